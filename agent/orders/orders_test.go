@@ -3,6 +3,7 @@ package orders
 import (
 	"errors"
 	"slices"
+	"sort"
 	"strings"
 	"testing"
 	"time"
@@ -89,7 +90,7 @@ func TestAnOrderThatCannotBeSavedDoesNotCount(t *testing.T) {
 	full := errors.New("disk full")
 	j.Fail(full)
 	_, err := s.SetPause(Pause{Paused: true, Host: "h1"})
-	_, _, err2 := s.MergePause(Pause{Version: 7, Paused: true, Host: "h2"})
+	_, _, err2 := s.MergePause(testNoon, Pause{Version: 7, Paused: true, Host: "h2"})
 	for _, err := range []error{err, err2, s.Drain(testNoon, "", false), s.AddAnswer(testNoon, planner.Answer{VM: "web", Until: testNoon.Add(time.Hour)})} {
 		if !errors.Is(err, full) {
 			t.Errorf("%v, want the disk's error", err)
@@ -127,7 +128,7 @@ func TestPausesConverge(t *testing.T) {
 		end := func(order []Pause) Pause {
 			s := mustOpen(t, &historytest.Journal{})
 			for _, p := range order {
-				if _, _, err := s.MergePause(p); err != nil {
+				if _, _, err := s.MergePause(testNoon, p); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -148,7 +149,7 @@ func TestNoActionOnGossip(t *testing.T) {
 		j := &historytest.Journal{}
 		s := mustOpen(t, j)
 		for _, p := range rapid.SliceOfN(rapid.Custom(genPause), 0, 4).Draw(t, "orders") {
-			if _, _, err := s.MergePause(p); err != nil {
+			if _, _, err := s.MergePause(testNoon, p); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -156,7 +157,7 @@ func TestNoActionOnGossip(t *testing.T) {
 		for range rapid.IntRange(1, 10).Draw(t, "hints") {
 			before := s.WhyPaused(testNoon, nameOfID) != ""
 			p := genPause(t)
-			s.NotePauseHint(p.Host, p.Version, p.Paused)
+			s.NotePauseHint(testNoon, p.Host, p.Version, p.Paused)
 			if before && s.WhyPaused(testNoon, nameOfID) == "" {
 				t.Fatalf("gossip of %+v let migrations begin", p)
 			}
@@ -175,31 +176,31 @@ func TestNoActionOnGossip(t *testing.T) {
 // answer.
 func TestAHintPausesUntilItIsConfirmed(t *testing.T) {
 	s := mustOpen(t, &historytest.Journal{})
-	if !s.NotePauseHint("h2", 3, true) {
+	if !s.NotePauseHint(testNoon, "h2", 3, true) {
 		t.Fatal("the peer is not asked for its newer order")
 	}
 	if why := s.WhyPaused(testNoon, nameOfID); !strings.Contains(why, "h2") {
 		t.Errorf("paused because %q, want h2 named", why)
 	}
-	if _, _, err := s.MergePause(Pause{Version: 3, Paused: true, Host: "h2", Reason: "switch"}); err != nil {
+	if _, _, err := s.MergePause(testNoon, Pause{Version: 3, Paused: true, Host: "h2", Reason: "switch"}); err != nil {
 		t.Fatal(err)
 	}
 	if why := s.WhyPaused(testNoon, nameOfID); !strings.Contains(why, "switch") {
 		t.Errorf("paused because %q, want the reason", why)
 	}
-	if s.NotePauseHint("h2", 3, true) || s.NotePauseHint("h2", 2, false) {
+	if s.NotePauseHint(testNoon, "h2", 3, true) || s.NotePauseHint(testNoon, "h2", 2, false) {
 		t.Error("a peer is asked for an order that this host has")
 	}
-	if !s.NotePauseHint("h3", 4, false) || s.WhyPaused(testNoon, nameOfID) == "" {
+	if !s.NotePauseHint(testNoon, "h3", 4, false) || s.WhyPaused(testNoon, nameOfID) == "" {
 		t.Error("gossip of a newer order to resume: want the peer asked, and migrations paused until then")
 	}
-	if _, _, err := s.MergePause(Pause{Version: 4, Host: "h3"}); err != nil {
+	if _, _, err := s.MergePause(testNoon, Pause{Version: 4, Host: "h3"}); err != nil {
 		t.Fatal(err)
 	}
 	if why := s.WhyPaused(testNoon, nameOfID); why != "" {
 		t.Errorf("resumed, and still paused because %q", why)
 	}
-	if s.NotePauseHint("h4", maxPauseVersion+1, true) || s.WhyPaused(testNoon, nameOfID) != "" {
+	if s.NotePauseHint(testNoon, "h4", maxPauseVersion(testNoon)+1, true) || s.WhyPaused(testNoon, nameOfID) != "" {
 		t.Error("a version that leaves no room for another order is believed")
 	}
 }
@@ -208,17 +209,43 @@ func TestAHintPausesUntilItIsConfirmed(t *testing.T) {
 // the hint was about never answers.
 func TestResumeOverrulesAHint(t *testing.T) {
 	s := mustOpen(t, &historytest.Journal{})
-	s.NotePauseHint("dead", 41, true)
+	s.NotePauseHint(testNoon, "dead", 41, true)
 	p, err := s.SetPause(Pause{Host: "h1"})
 	if err != nil || p.Version != 42 || s.WhyPaused(testNoon, nameOfID) != "" {
 		t.Errorf("order %+v, %v, paused because %q", p, err, s.WhyPaused(testNoon, nameOfID))
 	}
 }
 
+// A host that was taken over pauses the cluster with the highest version that the others accept.
+// An operator's order must still reach them.
+func TestResumeAfterTheHighestVersion(t *testing.T) {
+	highest := sort.Search(1<<62, func(v int) bool {
+		_, changed, _ := mustOpen(t, &historytest.Journal{}).MergePause(testNoon, Pause{Version: uint64(v) + 1, Paused: true})
+		return !changed
+	})
+	here, there := mustOpen(t, &historytest.Journal{}), mustOpen(t, &historytest.Journal{})
+	for _, s := range []*Store{here, there} {
+		if _, changed, err := s.MergePause(testNoon, Pause{Version: uint64(highest), Paused: true}); err != nil || !changed {
+			t.Fatalf("version %d is not accepted: %v", highest, err)
+		}
+	}
+	resume, err := here.SetPause(Pause{Host: "h1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	later := testNoon.Add(time.Second)
+	if !there.NotePauseHint(later, "h1", resume.Version, false) {
+		t.Error("the other host does not ask for the order")
+	}
+	if _, _, err := there.MergePause(later, resume); err != nil || there.WhyPaused(later, nameOfID) != "" {
+		t.Errorf("the other host is still paused: %v", err)
+	}
+}
+
 func TestReasonsAreBoundedAndHarmless(t *testing.T) {
 	s := mustOpen(t, &historytest.Journal{})
 	own, errOwn := s.SetPause(Pause{Reason: "a\nb"})
-	peers, _, errPeers := s.MergePause(Pause{Version: 2, Reason: "a\nb"})
+	peers, _, errPeers := s.MergePause(testNoon, Pause{Version: 2, Reason: "a\nb"})
 	if err := errors.Join(errOwn, errPeers, s.Drain(testNoon, "a\nb", false)); err != nil {
 		t.Fatal(err)
 	}

@@ -7,9 +7,10 @@ import (
 	"headroom/planner"
 )
 
-// maxPauseVersion is far above what operators can reach. A larger version is refused,
-// because it would leave no number for the next order.
-const maxPauseVersion = 1 << 48
+// maxPauseVersion returns the highest version that is accepted from another host. It is far above
+// what operators can reach. It grows with time, so that a host that sends this very version still
+// leaves a number for the next order.
+func maxPauseVersion(now time.Time) uint64 { return 1<<48 + uint64(max(0, now.UnixMilli())) }
 
 // Pause is the cluster's order to pause or resume migrations. The newest version
 // replaces all others.
@@ -27,8 +28,6 @@ type Pause struct {
 // of the greater host ID wins, so that all hosts choose the same one.
 func (p Pause) replaces(old Pause) bool {
 	switch {
-	case p.Version > maxPauseVersion:
-		return false
 	case p.Version != old.Version:
 		return p.Version > old.Version
 	case p.Paused != old.Paused:
@@ -69,10 +68,10 @@ func (s *Store) SetPause(p Pause) (Pause, error) {
 
 // MergePause keeps a peer's order if it is newer than this host's. It returns the order
 // that now counts, and whether it is the peer's.
-func (s *Store) MergePause(p Pause) (current Pause, changed bool, err error) {
+func (s *Store) MergePause(now time.Time, p Pause) (current Pause, changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !p.replaces(s.saved.Pause) {
+	if p.Version > maxPauseVersion(now) || !p.replaces(s.saved.Pause) {
 		return s.saved.Pause, false, nil
 	}
 	p.Reason = cleanReason(p.Reason)
@@ -85,11 +84,11 @@ func (s *Store) MergePause(p Pause) (current Pause, changed bool, err error) {
 // NotePauseHint notes what gossip says of a peer's order, and reports whether that
 // order is newer, so that the peer should be asked for it. A hint of a pause stops
 // migrations until then; a hint of a resume changes nothing.
-func (s *Store) NotePauseHint(host planner.HostID, version uint64, paused bool) (newer bool) {
+func (s *Store) NotePauseHint(now time.Time, host planner.HostID, version uint64, paused bool) (newer bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	own := s.saved.Pause
-	if !(Pause{Version: version, Paused: paused, Host: own.Host}).replaces(own) {
+	if version > maxPauseVersion(now) || !(Pause{Version: version, Paused: paused, Host: own.Host}).replaces(own) {
 		return false
 	}
 	if paused && version >= s.hint.version {

@@ -58,7 +58,7 @@ func (c *Cluster) ComparePauses(ctx context.Context) {
 // handlePauseHint takes what gossip says of a peer's order. A pause stops new
 // migrations at once. Everything else needs the peer's own answer.
 func (c *Cluster) handlePauseHint(ctx context.Context, host planner.HostID, version uint64, paused bool) {
-	if host == c.opts.ID || !c.opts.Orders.NotePauseHint(host, version, paused) {
+	if host == c.opts.ID || !c.opts.Orders.NotePauseHint(time.Now(), host, version, paused) {
 		return
 	}
 	select {
@@ -102,7 +102,7 @@ func (c *Cluster) mergePause(body []byte) (orders.Pause, error) {
 	if err := json.Unmarshal(body, &p); err != nil {
 		return p, fmt.Errorf("decode order: %w", err)
 	}
-	current, changed, err := c.opts.Orders.MergePause(p)
+	current, changed, err := c.opts.Orders.MergePause(time.Now(), p)
 	if changed {
 		c.publishPause(current)
 	}
