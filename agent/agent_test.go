@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/hypervisor"
 	"headroom/agent/migration"
 	"headroom/planner/negotiate"
 )
@@ -53,6 +54,27 @@ func TestContentionMovesAVM(t *testing.T) {
 		if s := f.hosts[0].Status(); !s.Ready || s.Host.Leases+s.Host.Incoming > 0 {
 			t.Errorf("status %+v", s)
 		}
+	})
+}
+
+// A host that was too slow to compare a VM's hardware refuses the VM. It is asked again after a
+// minute, and not after ten like one that has other hardware.
+func TestSlowHostIsAskedAgainSoon(t *testing.T) {
+	inFleet(t, 2, "auto", func(f *fleet) {
+		slow := &f.hosts[1].faults.slowOnce
+		slow.Store(true)
+		pinned := hypervisor.Domain{ID: "id-db", Name: "db", PID: 1, VCPUs: 1, MemoryMiB: 256, MaxMemoryMiB: 256}
+		pinned.Metadata.Pin = "h0"
+		if err := f.world.AddVM("h0", pinned, constantDemand(0.6)); err != nil {
+			f.t.Fatal(err)
+		}
+		web := f.addVM(0, "web", constantDemand(0.96))
+		f.waitUntil(5*time.Minute, "the other host is asked", func() bool { return !slow.Load() }, web)
+		f.runFor(30*time.Second, web)
+		if at := f.runnersOf(web); at != "h0" {
+			f.t.Fatalf("web runs on %s, whose hardware was not compared", at)
+		}
+		f.waitUntil(time.Minute, "web has left", func() bool { return f.runnersOf(web) == "h1" }, web)
 	})
 }
 

@@ -118,7 +118,7 @@ func (f *fleet) startAgent(i int, mode string) {
 	m := f.hosts[i]
 	a, err := New(Options{
 		Config: newFleetConfig(mode), ID: planner.HostID(m.name), Name: m.name, Version: "test", DriverName: "simulated", Simulated: true,
-		Driver: m.driver, Sampler: faultySampler{simulated.NewSampler(m.driver), m.faults}, Mesh: f.mesh.nodes[i], Store: m.store,
+		Driver: faultyDriver{m.driver, m.faults}, Sampler: faultySampler{simulated.NewSampler(m.driver), m.faults}, Mesh: f.mesh.nodes[i], Store: m.store,
 		Journal: m.journal, Host: faultyHost{m.driver, m.faults}, Random: rand.New(rand.NewPCG(1, uint64(i))), Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
@@ -189,6 +189,7 @@ type faults struct {
 	host, sampler error // guarded by mu
 
 	inventories atomic.Int32 // so far: each asks for the host's status once
+	slowOnce    atomic.Bool  // the next comparison of hardware does not end in time
 }
 
 func (f *faults) set(host, sampler error) {
@@ -201,6 +202,20 @@ func (f *faults) get() (host, sampler error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.host, f.sampler
+}
+
+// faultyDriver is a simulated hypervisor that can be slow.
+type faultyDriver struct {
+	*simulated.Driver
+	faults *faults
+}
+
+func (d faultyDriver) CompareHardware(ctx context.Context, machine string, h hypervisor.Hardware) []string {
+	if d.faults.slowOnce.Swap(false) {
+		<-ctx.Done()
+		return []string{ctx.Err().Error()}
+	}
+	return d.Driver.CompareHardware(ctx, machine, h)
 }
 
 // faultySampler is a simulated sampler that can fail.

@@ -250,12 +250,8 @@ func (h *Host) constraintRefusals(need *Need, p Policy) []Refusal {
 	if m := need.MachineType; m != "" && !slices.Contains(h.MachineTypes, m) {
 		out = append(out, refuse(RefuseMachineType, "needs machine type %s, which the host's QEMU does not have", m))
 	}
-	for _, problem := range need.DiskProblems {
-		out = append(out, refuse(RefuseDisk, "%s", problem))
-	}
-	for _, problem := range need.HardwareProblems {
-		out = append(out, refuse(RefuseHardware, "%s", problem))
-	}
+	out = append(out, need.problemRefusals(RefuseDisk, need.DiskProblems)...)
+	out = append(out, need.problemRefusals(RefuseHardware, need.HardwareProblems)...)
 	out = append(out, h.numaRefusals(need)...)
 	if r := pinRefusal(need.Pin, h.ID, h.Name); r != nil {
 		out = append(out, *r)
@@ -268,6 +264,19 @@ func (h *Host) constraintRefusals(need *Need, p Policy) []Refusal {
 	}
 	if n := h.Arriving(); n >= p.MaxIncoming {
 		out = append(out, refuse(RefuseConcurrency, "already receives VMs (%d); the limit is %d", n, p.MaxIncoming))
+	}
+	return out
+}
+
+// problemRefusals returns a refusal for each problem that the destination has found. After a
+// time-out their kind is not a lasting one, so that the source asks again soon.
+func (n *Need) problemRefusals(kind RefusalKind, problems []string) []Refusal {
+	if n.CompareTimedOut {
+		kind = RefuseUnhealthy
+	}
+	var out []Refusal
+	for _, problem := range problems {
+		out = append(out, refuse(kind, "%s", problem))
 	}
 	return out
 }

@@ -17,7 +17,7 @@ const (
 	RefuseUnreachable  RefusalKind = "unreachable"    // the host does not answer
 	RefuseStale        RefusalKind = "stale"          // the digest or offer is too old
 	RefuseDraining     RefusalKind = "draining"       // the destination is being drained
-	RefuseUnhealthy    RefusalKind = "unhealthy"      // the destination answers its peers too late
+	RefuseUnhealthy    RefusalKind = "unhealthy"      // the destination or its storage answers too late
 	RefuseCPU          RefusalKind = "cpu"            // the destination's cores would be too full
 	RefuseMemory       RefusalKind = "memory"         // the destination has too little free memory
 	RefuseTraffic      RefusalKind = "traffic"        // the destination's disks or networks would be too full

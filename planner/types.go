@@ -265,6 +265,9 @@ type Need struct {
 	DiskProblems []string `json:"-"`
 	// HardwareProblems say what the VM would lack at the destination, likewise.
 	HardwareProblems []string `json:"-"`
+	// CompareTimedOut says that the destination ran out of time while it looked. Its
+	// problems may be gone at the next probe.
+	CompareTimedOut bool `json:"-"`
 }
 
 // Lease is a slot reserved for one VM and one migration. Host.Leases must not

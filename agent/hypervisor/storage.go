@@ -17,7 +17,7 @@ var errStorageHangs = errors.New("its storage does not answer: check the mount, 
 // before the first one has returned: libvirt and VMs on other storage are not delayed.
 func lookAtStorage[T any](ctx context.Context, d *Libvirt, disk *Disk, fn func() (T, error)) (T, error) {
 	v, err := runCall(ctx, d.storagePool, libvirtCall[T]{subject: storageOf(disk), timeout: d.o.Timeout, fn: fn})
-	if errors.Is(err, ErrTimeout) || errors.Is(err, ErrOverloaded) {
+	if errors.Is(err, ErrTimeout) || errors.Is(err, ErrOverloaded) || errors.Is(err, context.DeadlineExceeded) {
 		return v, errStorageHangs
 	}
 	return v, err

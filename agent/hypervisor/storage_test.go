@@ -1,6 +1,7 @@
 package hypervisor_test
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -109,8 +110,12 @@ func TestDeadStorageHidesNoVM(t *testing.T) {
 func TestDeadStorageOfAKernel(t *testing.T) {
 	d, _ := testDriver(t)
 	h := hypervisor.Hardware{Files: []hypervisor.File{{Path: filepath.Join(mountDeadStorage(t), "vmlinuz")}}}
-	if problems := d.CompareHardware(t.Context(), "", h); len(problems) != 1 || !strings.Contains(problems[0], "storage does not answer") {
-		t.Errorf("the problems are %q", problems)
+	probe, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond) // a probe has less time than the driver
+	defer cancel()
+	for _, ctx := range []context.Context{probe, t.Context()} {
+		if problems := d.CompareHardware(ctx, "", h); len(problems) != 1 || !strings.Contains(problems[0], "storage does not answer") {
+			t.Errorf("the problems are %q", problems)
+		}
 	}
 }
 

@@ -54,7 +54,7 @@ func (c *Cluster) answerProbe(ctx context.Context, from mesh.HostID, body []byte
 		return nil, errors.New("the probe names no VM")
 	}
 	need.From = planner.HostID(from) // whatever the probe says
-	need.DiskProblems, need.HardwareProblems = c.compareVM(ctx, need)
+	need.DiskProblems, need.HardwareProblems, need.CompareTimedOut = c.compareVM(ctx, need)
 	host, speed := c.opts.Host(), need.CoreSpeed
 	need = need.OnCoresOf(host.CoreSpeed)
 	o := planner.MakeOffer(time.Now(), host, need, c.opts.Policy())
@@ -66,14 +66,14 @@ func (c *Cluster) answerProbe(ctx context.Context, from mesh.HostID, body []byte
 
 // compareVM compares the VM's disks and its hardware with those of this host. It leaves time
 // for the answer: storage that hangs proves nothing.
-func (c *Cluster) compareVM(ctx context.Context, need planner.Need) (disks, hardware []string) {
+func (c *Cluster) compareVM(ctx context.Context, need planner.Need) (disks, hardware []string, timedOut bool) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout/2)
 	defer cancel()
 	var wg sync.WaitGroup
 	wg.Go(func() { disks = c.opts.CompareDisks(ctx, need) })
 	hardware = c.opts.CompareHardware(ctx, need)
 	wg.Wait()
-	return disks, hardware
+	return disks, hardware, ctx.Err() != nil
 }
 
 // AnswerReserve decides whether a peer gets the lease that it asks for. The rule is the
