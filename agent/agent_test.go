@@ -57,6 +57,29 @@ func TestContentionMovesAVM(t *testing.T) {
 	})
 }
 
+func TestMigrationIsLoggedOnce(t *testing.T) {
+	inFleet(t, 2, "advise", func(f *fleet) {
+		web := f.addVM(0, "web", constantDemand(0.1))
+		f.waitUntil(time.Minute, "the demand is known", f.hosts[0].knowsDemand, web)
+		if _, err := f.hosts[0].Migrate(f.t.Context(), "web", api.MigrateRequest{To: "h1"}); err != nil {
+			f.t.Fatal(err)
+		}
+		f.runFor(time.Minute, web)
+		const about = " vm=web from=h0 to=h1 attempt=1 "
+		for i, lines := range [][]string{
+			{`"migration started"` + about + "cause=operator", `"migration ended"` + about + "outcome=moved"},
+			{`"migration ended"` + about + "outcome=owned"},
+		} {
+			f.stopAgent(i)
+			for _, line := range lines {
+				if log := f.hosts[i].log.String(); strings.Count(log, line) != 1 {
+					f.t.Errorf("want %s once in the log of h%d:\n%s", line, i, log)
+				}
+			}
+		}
+	})
+}
+
 // A host that was too slow to compare a VM's hardware refuses the VM. It is asked again after a
 // minute, and not after ten like one that has other hardware.
 func TestSlowHostIsAskedAgainSoon(t *testing.T) {

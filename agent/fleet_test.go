@@ -39,6 +39,7 @@ type testHost struct {
 	store   *historytest.Store
 	journal *historytest.Journal
 	faults  *faults
+	log     strings.Builder // read it when the agent has stopped
 
 	*socket.Source // answers for the agent that runs now
 	agent          *Agent
@@ -119,7 +120,7 @@ func (f *fleet) startAgent(i int, mode string) {
 	a, err := New(Options{
 		Config: newFleetConfig(mode), ID: planner.HostID(m.name), Name: m.name, Version: "test", DriverName: "simulated", Simulated: true,
 		Driver: faultyDriver{m.driver, m.faults}, Sampler: faultySampler{simulated.NewSampler(m.driver), m.faults}, Mesh: f.mesh.nodes[i], Store: m.store,
-		Journal: m.journal, Host: faultyHost{m.driver, m.faults}, Random: rand.New(rand.NewPCG(1, uint64(i))), Logger: slog.New(slog.DiscardHandler),
+		Journal: m.journal, Host: faultyHost{m.driver, m.faults}, Random: rand.New(rand.NewPCG(1, uint64(i))), Logger: slog.New(slog.NewTextHandler(&m.log, nil)),
 	})
 	if err != nil {
 		f.t.Fatal(err)

@@ -178,6 +178,7 @@ func (a *Agent) handleMigrationUpdate(u migration.Update) {
 	}
 	m := a.migrations.Update(u, names)
 	a.publish("migration", m.VM, fmt.Sprintf("%s: attempt %d %s -> %s: %s as %s %s", m.VMName, m.Attempt, m.From, m.To, u.State, u.Role, u.Reason))
+	a.logMigration(u, &m)
 	if u.Closed {
 		a.requestInventory()
 	}
@@ -195,6 +196,17 @@ func (a *Agent) handleMigrationUpdate(u migration.Update) {
 	case a.migrationUpdates <- u:
 	default:
 		a.log.Warn("the loop is too slow, and the planner does not learn from a migration", "vm", m.VMName)
+	}
+}
+
+// logMigration logs the start of a copy at its source, and the end of a migration on both hosts.
+func (a *Agent) logMigration(u migration.Update, m *records.Migration) {
+	about := []any{"vm", m.VMName, "from", m.From, "to", m.To, "attempt", m.Attempt}
+	switch {
+	case u.Closed:
+		a.log.Info("migration ended", append(about, "outcome", m.Outcome, "reason", m.Reason)...)
+	case u.State == string(negotiate.SourceMigrating):
+		a.log.Info("migration started", append(about, "cause", m.Cause)...)
 	}
 }
 
