@@ -26,6 +26,12 @@ func requireMachines(t *testing.T) {
 	}
 }
 
+// coalesceTimers lets the kernel wake the agent once for several timers. Wake-ups are so slow in an
+// emulated Domain-0 that an idle agent otherwise takes a third of its CPU, and all of it on a slow
+// machine. The benchmarks do without this.
+const coalesceTimers = `mkdir -p /etc/systemd/system/headroom.service.d &&
+	printf '[Service]\nTimerSlackNSec=50ms\n' > /etc/systemd/system/headroom.service.d/timers.conf`
+
 // startMachines starts machines with the package installed, or skips.
 func startMachines(t *testing.T, releases ...machines.Release) *machines.Group {
 	t.Helper()
@@ -51,6 +57,11 @@ func startMachines(t *testing.T, releases ...machines.Release) *machines.Group {
 			t.Error(err)
 		}
 	})
+	for _, m := range g.Machines() {
+		if m.Release == machines.BookwormXen {
+			run(t, m, coalesceTimers)
+		}
+	}
 	if err := g.Install(ctx, deb); err != nil {
 		t.Fatal(err)
 	}
@@ -89,13 +100,16 @@ func buildTests(t *testing.T, pkg string) string {
 	return program
 }
 
-// logJournals shows what a failed test leaves.
+// logJournals shows what a failed test leaves. The migrations come last, because the end of
+// the output may be all that is kept.
 func logJournals(t *testing.T, g *machines.Group) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // the test's own has ended
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute) // the test's own has ended
 	defer cancel()
-	for _, m := range g.Machines() {
-		out, err := m.Run(ctx, "headroom vms; headroom migrations; journalctl -q -u headroom -n 30")
-		t.Logf("%s: %v\n%s", m.Name(), err, out)
+	for _, command := range []string{"journalctl -q -u headroom -n 30; headroom vms", "headroom decisions --limit 3; headroom migrations"} {
+		for _, m := range g.Machines() {
+			out, err := m.Run(ctx, command)
+			t.Logf("%s: %v\n%s", m.Name(), err, out)
+		}
 	}
 }
 

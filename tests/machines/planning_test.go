@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
-	"headroom/agent/api"
 	"headroom/tests/machines"
 )
 
@@ -45,15 +45,16 @@ func checkMovesBeforeJob(t *testing.T, home, other *machines.Machine) {
 	})
 
 	run(t, home, `sed -i 's/^mode = .*/mode = "auto"/' /etc/headroom/headroom.toml && systemctl reload headroom`)
-	var moved api.Migration
-	waitUntil(t, time.Until(job), func(ctx context.Context) error {
-		list, err := home.Migrations(ctx)
-		if err != nil || len(list) == 0 || list[0].Outcome != "moved" {
-			return errors.Join(fmt.Errorf("no VM has left: %+v", list), err)
-		}
-		moved = list[0]
-		return nil
-	})
+	beforeJob, cancel := context.WithDeadline(t.Context(), job)
+	defer cancel()
+	if err := home.WaitLog(beforeJob, regexp.MustCompile(`"migration ended" vm=batch .* outcome=moved`)); err != nil {
+		t.Fatal(err)
+	}
+	list, err := home.Migrations(t.Context())
+	if err != nil || len(list) == 0 || list[0].Outcome != "moved" {
+		t.Fatalf("no VM has left: %+v, %v", list, err)
+	}
+	moved := list[0]
 	t.Logf("batch moved in %v, %v before the job", moved.Ended.Sub(moved.Started), job.Sub(*moved.Ended).Round(time.Second))
 	if moved.Cause != "planner" || !isForeseen(moved.ContentionAt) {
 		t.Errorf("%+v is not because of the job at %v", moved, job)

@@ -4,6 +4,8 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -79,7 +81,34 @@ func SumOutputs(ctx context.Context, command string, all ...*Machine) (int, erro
 // WatchGuest calls seen for each report that a guest sends on this machine from now on, until
 // ctx ends. A report needs some milliseconds to come here.
 func (m *Machine) WatchGuest(ctx context.Context, guest string, seen func(wire.Report)) error {
-	cmd := m.group.command(ctx, append(m.sshArgs(), "tail -q -n0 -F "+m.Release.consolePath(guest)+" 2>/dev/null")...)
+	return m.followOutput(ctx, "tail -q -n0 -F "+m.Release.consolePath(guest)+" 2>/dev/null", func(line string) {
+		if r, err := wire.ParseReport(line); err == nil {
+			seen(r)
+		}
+	})
+}
+
+// WaitLog waits until the agent's log has a line that matches. It takes no CPU time from the
+// machine meanwhile, whereas each command of headroom takes seconds there.
+func (m *Machine) WaitLog(ctx context.Context, want *regexp.Regexp) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	found := false
+	err := m.followOutput(ctx, "journalctl -q -u headroom -o cat -n all -f", func(line string) {
+		if want.MatchString(line) {
+			found = true
+			stop()
+		}
+	})
+	if found {
+		return nil
+	}
+	return errors.Join(fmt.Errorf("the agent of %s has not logged %q", m.Name(), want), err, ctx.Err())
+}
+
+// followOutput calls seen for each line that a shell command prints, until it or ctx ends.
+func (m *Machine) followOutput(ctx context.Context, command string, seen func(line string)) error {
+	cmd := m.group.command(ctx, append(m.sshArgs(), command)...)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return err
@@ -90,9 +119,7 @@ func (m *Machine) WatchGuest(ctx context.Context, guest string, seen func(wire.R
 	// The shared connection may hold the other end open.
 	defer context.AfterFunc(ctx, func() { _ = out.Close() })()
 	for lines := bufio.NewScanner(out); lines.Scan(); {
-		if r, err := wire.ParseReport(lines.Text()); err == nil {
-			seen(r)
-		}
+		seen(lines.Text())
 	}
 	if err := cmd.Wait(); ctx.Err() == nil {
 		return err

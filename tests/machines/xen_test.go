@@ -2,6 +2,7 @@ package machines_test
 
 import (
 	"testing"
+	"time"
 
 	"headroom/tests/machines"
 )
@@ -13,7 +14,10 @@ func TestXenOnDebian(t *testing.T) {
 	tests := buildTests(t, "headroom/agent/hypervisor/xen") // slow beside running machines
 	g := startCluster(t, machines.BookwormXen, machines.BookwormXen)
 	first, second := g.Machine(1), g.Machine(2)
-	startGuest(t, first, "batch")
+	// Only the guest's past is to move it. Its work and its reports would slow the hosts down.
+	if err := first.StartGuest(t.Context(), machines.Guest{Name: "batch", Demand: "constant:0.01", MemoryMiB: 80, Interval: 5 * time.Second}); err != nil {
+		t.Fatal(err)
+	}
 	run(t, first, "headroom doctor && headroom status | grep -q 'xen:///system, connected'")
 
 	if err := first.CopyTo(t.Context(), tests, "/root/xen.test"); err != nil {
