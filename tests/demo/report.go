@@ -60,9 +60,6 @@ func checkResults(without, with runResult) error {
 		return fmt.Errorf("the demo failed: no VM moved")
 	case with.leadS == nil:
 		return fmt.Errorf("the demo failed: a VM moved, but no contention was expected")
-	case *with.leadS <= 0 && without.calmDemand > mostCalmDemand:
-		return fmt.Errorf("the demo failed: this machine is probably too slow for it: the VMs of the first host needed %.2f of %.2f cores before their demand rose. `make play` needs less",
-			without.calmDemand, quota)
 	case *with.leadS <= 0:
 		return fmt.Errorf("the demo failed: the migration ended %.1f s after the expected start of the contention", -*with.leadS)
 	}

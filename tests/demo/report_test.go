@@ -23,8 +23,6 @@ func TestCheckResults(t *testing.T) {
 		"no move":                {lost, runResult{}, "no VM moved"},
 		"no expected contention": {lost, runResult{migrations: 1}, "no contention was expected"},
 		"too late":               {lost, runResult{migrations: 1, leadS: floatPtr(-1.8)}, "1.8 s after the expected start"},
-		"slow machine":           {runResult{lost: 7, calmDemand: 0.7}, runResult{migrations: 1, leadS: floatPtr(-1.8)}, "too slow"},
-		"slow, but in time":      {runResult{lost: 7, calmDemand: 0.7}, moved, ""},
 		"a VM stopped working":   {lost, runResult{migrations: 1, leadS: floatPtr(3), brokenGuests: []string{"db stopped working: h1 says crashed"}}, "db stopped working"},
 	} {
 		err := checkResults(c.without, c.with)

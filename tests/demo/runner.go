@@ -9,8 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"gonum.org/v1/gonum/stat"
-
 	"headroom/agent/api"
 )
 
@@ -123,7 +121,7 @@ func (r *runner) runScenario(ctx context.Context, t demoRun) (f runResult, err e
 	if err != nil {
 		return f, err
 	}
-	if f.calmDemand, err = r.watchRun(ctx); err != nil {
+	if err := r.watchRun(ctx); err != nil {
 		return f, err
 	}
 	work, err := r.testbed.readWork()
@@ -159,9 +157,8 @@ func (r *runner) runQueueWait(ctx context.Context) (float64, error) {
 	return sum, nil
 }
 
-// watchRun shows the hosts until runDuration is over. It returns the mean demand of the first host
-// in the calm part.
-func (r *runner) watchRun(ctx context.Context) (calmDemand float64, err error) {
+// watchRun shows the hosts until runDuration is over.
+func (r *runner) watchRun(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, runDuration)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -176,28 +173,17 @@ func (r *runner) watchRun(ctx context.Context) (calmDemand float64, err error) {
 	begun := time.Now()
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
-	var calm []float64
 	for {
-		elapsed := time.Since(begun)
-		r.refresh(ctx, elapsed)
-		if elapsed > calmFrom && elapsed < calmTo {
-			calm = append(calm, r.firstHostDemand())
-		}
+		r.refresh(ctx, time.Since(begun))
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return stat.Mean(calm, nil), nil
+				return nil
 			}
-			return 0, ctx.Err()
+			return ctx.Err()
 		}
 	}
-}
-
-func (r *runner) firstHostDemand() float64 {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.now.hosts[0].host.DemandCores
 }
 
 // addEvent adds an event to the screen. Every host sends the announcements of the

@@ -17,10 +17,11 @@ const (
 )
 
 // The scenario has three hosts with 0.8 cores each. On the first host the demand of a
-// web server rises until the host cannot serve all its VMs. The other hosts have room for
-// one or two of them. QEMU needs about a fifth more CPU time than the script demands: a VM
-// with a demand of 0.20 cores uses 0.24. The web server needs half as much again, because
-// the network is emulated too.
+// web server, its database and its cache rises until the host cannot serve them all. The other
+// hosts have room for one or two of them. QEMU needs about a fifth more CPU time than the script
+// demands: a VM with a demand of 0.20 cores uses 0.24. The web server needs half as much again,
+// because the network is emulated too. On a slow machine QEMU needs nearly three times as much as
+// the script, so the demand begins low.
 const (
 	hosts = 3
 	quota = 0.8 // cores per host
@@ -29,24 +30,15 @@ const (
 var guests = []guest{
 	{1, "mail", "constant:0.05"},
 	{2, "wiki", "constant:0.06"},
-	{0, "db", "constant:0.16"},
-	{0, "cache", "constant:0.12"},
-	{0, webServer, "ramp:0.08,0.48,36s,46s"},
+	{0, "db", "ramp:0.03,0.16,52s,60s"}, // each VM starts some seconds after the one before
+	{0, "cache", "ramp:0.02,0.12,48s,60s"},
+	{0, webServer, "ramp:0.03,0.48,44s,60s"},
 }
 
 // runDuration is the length of one run after the last VM has started. The demand is
-// constant for 36 s, in which the agents learn it, rises for 46 s, and stays at the top
-// for 22 s.
-const runDuration = 104 * time.Second
-
-// In the calm part of a run, the VMs have finished booting and the demand has not risen yet.
-const (
-	calmFrom = 15 * time.Second
-	calmTo   = 36 * time.Second
-	// mostCalmDemand is for the first host. It needs about 0.5 cores then. On a slow machine it
-	// needs more, because QEMU does.
-	mostCalmDemand = 0.65 * quota
-)
+// constant for 44 s, in which the agents learn it, rises for 60 s, and stays at the top
+// for 18 s.
+const runDuration = 122 * time.Second
 
 // demoRun is one run of the scenario.
 type demoRun struct {
@@ -63,7 +55,6 @@ var demoRuns = []demoRun{
 type runResult struct {
 	demanded, lost float64 // work of all VMs, core-seconds
 	contention     float64 // run-queue wait on all hosts, core-seconds
-	calmDemand     float64 // mean demand of the first host in the calm part, cores
 	migrations     int
 	failed         int
 	copyS          float64

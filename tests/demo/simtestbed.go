@@ -38,16 +38,28 @@ func (s *simTestbed) startRun(ctx context.Context, mode string, showStep func(st
 		return err
 	}
 	for i, g := range guests {
-		script, err := demand.Parse(g.demand)
+		cores, err := g.simulateDemand()
 		if err != nil {
-			return fmt.Errorf("script of %s: %w", g.name, err)
+			return err
 		}
 		vm := hypervisor.Domain{ID: simVMID(i), Name: g.name, PID: simulated.FirstPID + i, VCPUs: 1, MemoryMiB: 96, MaxMemoryMiB: 96}
-		if err := s.cluster.AddVM(s.cluster.Hosts[g.host], vm, script.At); err != nil {
+		if err := s.cluster.AddVM(s.cluster.Hosts[g.host], vm, cores); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// emulationFactor is the CPU time that a VM of the lab needs for each second of its script.
+const emulationFactor = 1.35
+
+// simulateDemand returns the cores that the guest would need in the lab, by the time since its start.
+func (g guest) simulateDemand() (func(time.Duration) float64, error) {
+	script, err := demand.Parse(g.demand)
+	if err != nil {
+		return nil, fmt.Errorf("script of %s: %w", g.name, err)
+	}
+	return func(at time.Duration) float64 { return emulationFactor * script.At(at) }, nil
 }
 
 func simVMID(i int) string { return fmt.Sprintf("00000000-0000-4000-8000-%012d", i+1) }
