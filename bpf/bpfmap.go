@@ -84,7 +84,11 @@ func (a *vmArray[T]) setVMs(vms []*vm) {
 // explainLoadError wraps an error of loading a program in ErrNotPermitted or
 // ErrNotSupported, and says what is needed.
 func explainLoadError(needs string, err error) error {
+	var refusal *ebpf.VerifierError
 	switch {
+	// The verifier answers EACCES to a program that does not fit the kernel.
+	case errors.Is(err, unix.EACCES) && errors.As(err, &refusal) && len(refusal.Log) > 0 && hasLoadCapabilities():
+		return fmt.Errorf("%w: its verifier refuses the program; upgrade headroom, or report this with the kernel's version: %w", ErrNotSupported, err)
 	// If one of the two capabilities is missing, the error may also be EINVAL.
 	case errors.Is(err, unix.EPERM), errors.Is(err, unix.EACCES), !hasLoadCapabilities():
 		return fmt.Errorf("%w: give the agent CAP_BPF and CAP_PERFMON: %w", ErrNotPermitted, err)

@@ -2,8 +2,8 @@
 /*
  * The kernel structs that the programs read, with only the fields that are used. With
  * preserve_access_index, the loader looks up the offset of each field in the BTF of the
- * running kernel. So the order, the size and missing fields do not matter, and one object
- * fits many kernels.
+ * running kernel. So the order and missing fields do not matter, and one object fits many
+ * kernels. The loader does not adjust sizes: a field must not be larger than the kernel's.
  *
  * To read another field, declare it here under the kernel's name.
  */
@@ -84,7 +84,7 @@ struct task_struct {
 	struct sched_entity se;
 	struct sched_info sched_info;
 	struct mm_struct *mm;
-	int on_cpu;
+	u8 on_cpu; /* 0 or 1. Older kernels have an int, of which this is the lowest byte. */
 	int exit_state;
 	s32 pid;
 	s32 tgid;
