@@ -36,7 +36,7 @@ func setTarget(t testing.TB, s *Sampler, pid int) {
 }
 
 // sampleAtRest takes a sample while the process is at rest: /proc shows the same before
-// and after, and so do two samples. A sample counts the time of a thread that runs now,
+// and after, and so do two samples. A sample counts the time of a thread that runs or waits now,
 // which /proc shows when it stops. It returns both.
 func sampleAtRest(t *testing.T, s *Sampler, pid int) (sample Sample, cpu [numRoles]time.Duration, wait time.Duration) {
 	t.Helper()
@@ -45,7 +45,7 @@ func sampleAtRest(t *testing.T, s *Sampler, pid int) (sample Sample, cpu [numRol
 		first := sampleOne(t, s)
 		sample = sampleOne(t, s)
 		cpu, wait = procfsTotals(t, pid)
-		return cpu0 == cpu && wait0 == wait && first.CPU() == sample.CPU()
+		return cpu0 == cpu && wait0 == wait && first.CPU() == sample.CPU() && first.Wait == sample.Wait
 	})
 	return sample, cpu, wait
 }
