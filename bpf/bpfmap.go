@@ -88,7 +88,7 @@ func explainLoadError(needs string, err error) error {
 	switch {
 	// The verifier answers EACCES to a program that does not fit the kernel.
 	case errors.Is(err, unix.EACCES) && errors.As(err, &refusal) && len(refusal.Log) > 0 && hasLoadCapabilities():
-		return fmt.Errorf("%w: its verifier refuses the program; upgrade headroom, or report this with the kernel's version: %w", ErrNotSupported, err)
+		return fmt.Errorf("the kernel's verifier refuses the program; upgrade headroom, or report this with the kernel's version: %w", err)
 	// If one of the two capabilities is missing, the error may also be EINVAL.
 	case errors.Is(err, unix.EPERM), errors.Is(err, unix.EACCES), !hasLoadCapabilities():
 		return fmt.Errorf("%w: give the agent CAP_BPF and CAP_PERFMON: %w", ErrNotPermitted, err)
