@@ -44,7 +44,9 @@ func (c *backtestCmd) newCommand() *cobra.Command {
 		Example: `  headroom backtest demand.csv --season 24h --chart demand.svg
   headroom backtest web1 --window 6h --step 10s`,
 		Args: exactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error { return c.run(cmd.Context(), args[0]) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return runUntilInterrupted(cmd.Context(), func() error { return c.run(cmd.Context(), args[0]) })
+		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.column, "column", "", "`name` of the value column (default: the second column)")

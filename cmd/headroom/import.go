@@ -87,7 +87,7 @@ func (c *importCmd) run(ctx context.Context, args []string) error {
 	if c.prometheus != "" {
 		err = past.readPrometheus(ctx, c.prometheus, c.query, c.since)
 	} else {
-		err = past.readFile(args[0])
+		err = runUntilInterrupted(ctx, func() error { return past.readFile(args[0]) })
 	}
 	if err != nil {
 		return err

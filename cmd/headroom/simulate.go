@@ -58,7 +58,7 @@ func (c *simulateCmd) newCommand() *cobra.Command {
 		Example: `  headroom simulate --trace planetlab/20110303
   headroom simulate --trace planetlab/20110303 --policy headroom,reactive --chart compare.svg`,
 		Args: exactArgs(0),
-		RunE: func(*cobra.Command, []string) error { return c.run() },
+		RunE: func(cmd *cobra.Command, _ []string) error { return runUntilInterrupted(cmd.Context(), c.run) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.trace, "trace", "", "`folder` with the trace")
