@@ -188,13 +188,19 @@ func TestCallErrorTellsReason(t *testing.T) {
 		{"no address", "nonsense", ErrNotMember, "no usable address"},
 	} {
 		setAddr(c.addr)
+		const reason = "rpc_foreign_peer"
+		before := a.Stats().Refused[reason]
 		_, err := a.Call(t.Context(), "b", "echo", nil)
 		if !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.text) {
 			t.Errorf("%s: %v", c.what, err)
 		}
-	}
-	if n := a.Stats().Refused["rpc_foreign_peer"]; n != 2 {
-		t.Errorf("%d foreign peers counted, want 2", n)
+		// The exact count is not known: a also calls b by itself, to compare whom they trust.
+		switch s, isForeign := a.Stats(), c.want == ErrForeignCertificate; {
+		case isForeign && s.Refused[reason] == before:
+			t.Errorf("%s: not counted as a foreign peer", c.what)
+		case !isForeign && s.RefusedFrom[reason] == c.addr:
+			t.Errorf("%s: counted as a foreign peer", c.what)
+		}
 	}
 }
 
