@@ -20,40 +20,49 @@ type blackoutFigures struct {
 	VirshMS        float64 `json:"blackout_virsh_ms"`
 }
 
-// blackout holds the medians of what was measured, in milliseconds.
+// blackout holds what was measured, in milliseconds.
 type blackout struct {
-	headroom, virsh float64 // of the usual VM
-	small, large    float64 // of VMs with smallGiB and largeGiB of memory
+	headroom, virsh []float64 // of the usual VM
+	small, large    []float64 // of VMs with smallGiB and largeGiB of memory
 }
 
 const (
-	usualMoves         = 5 // with headroom and with virsh each
+	usualMoves         = 21 // with headroom and with virsh each; those of virsh vary much
 	largeMoves         = 5
 	smallGiB, largeGiB = 1, 6
 )
 
 func (b *blackout) figures() blackoutFigures {
-	if b.virsh == 0 {
+	if len(b.virsh) == 0 {
 		return blackoutFigures{} // not measured
 	}
-	return blackoutFigures{Ratio: b.headroom / b.virsh, GrowthMSPerGiB: (b.large - b.small) / (largeGiB - smallGiB), HeadroomMS: b.headroom, VirshMS: b.virsh}
+	headroom, virsh := median(b.headroom), median(b.virsh)
+	return blackoutFigures{Ratio: headroom / virsh, GrowthMSPerGiB: (median(b.large) - median(b.small)) / (largeGiB - smallGiB), HeadroomMS: headroom, VirshMS: virsh}
 }
 
 func (b *blackout) table() string {
-	return fmt.Sprintf("| VM, moved with | blackout, ms |\n| --- | --: |\n| %d MiB, `virsh migrate` | %.0f |\n| %d MiB, headroom | %.0f |\n"+
-		"| %d GiB in pages of 4 KiB, headroom | %.0f |\n| %d GiB in pages of 4 KiB, headroom | %.0f |\n",
-		lab.DefaultMemory, b.virsh, lab.DefaultMemory, b.headroom, smallGiB, b.small, largeGiB, b.large)
+	out := "| VM, moved with | moves | median, ms | shortest | longest |\n| --- | --: | --: | --: | --: |\n"
+	addRow := func(what string, ms []float64) {
+		if len(ms) > 0 {
+			out += fmt.Sprintf("| %s | %d | %.0f | %.0f | %.0f |\n", what, len(ms), median(ms), slices.Min(ms), slices.Max(ms))
+		}
+	}
+	addRow(fmt.Sprintf("%d MiB, `virsh migrate`", lab.DefaultMemory), b.virsh)
+	addRow(fmt.Sprintf("%d MiB, headroom", lab.DefaultMemory), b.headroom)
+	addRow(fmt.Sprintf("%d GiB in pages of 4 KiB, headroom", smallGiB), b.small)
+	addRow(fmt.Sprintf("%d GiB in pages of 4 KiB, headroom", largeGiB), b.large)
+	return out
 }
 
 func (b *blackout) measure(ctx context.Context, c *cluster.Cluster) error {
 	var err error
 	b.headroom, b.virsh, err = measureMoves(ctx, c, lab.VMOptions{}, usualMoves, true)
 	for _, m := range []struct {
-		gib    int
-		median *float64
+		gib int
+		ms  *[]float64
 	}{{smallGiB, &b.small}, {largeGiB, &b.large}} {
 		if err == nil {
-			*m.median, _, err = measureMoves(ctx, c, vmInSmallPages(m.gib), largeMoves, false)
+			*m.ms, _, err = measureMoves(ctx, c, vmInSmallPages(m.gib), largeMoves, false)
 		}
 	}
 	if err != nil {
@@ -68,30 +77,29 @@ func vmInSmallPages(gib int) lab.VMOptions {
 	return lab.VMOptions{Memory: gib << 10, Change: strings.NewReplacer("<os>", "<memoryBacking><source type='memfd'/><allocation mode='immediate'/></memoryBacking><os>")}
 }
 
-// measureMoves moves a VM to and fro, and returns the medians of its blackouts.
-func measureMoves(ctx context.Context, c *cluster.Cluster, vm lab.VMOptions, n int, compare bool) (headroom, virsh float64, err error) {
+// measureMoves moves a VM to and fro, and returns its blackouts.
+func measureMoves(ctx context.Context, c *cluster.Cluster, vm lab.VMOptions, n int, compare bool) (headroom, virsh []float64, err error) {
 	r, err := faults.New(ctx, c)
 	if err != nil {
-		return 0, 0, err
+		return nil, nil, err
 	}
 	r.Guest = vm
 	defer func() { err = errors.Join(err, r.RemoveGuest(context.WithoutCancel(ctx)), r.Close()) }()
-	var with, without []float64
 	for range n {
 		t, err := r.Measure(ctx, false)
 		if err != nil {
-			return 0, 0, err
+			return nil, nil, err
 		}
-		with = append(with, t.BlackoutMS)
+		headroom = append(headroom, t.BlackoutMS)
 		if !compare {
 			continue
 		}
 		if t, err = r.Measure(ctx, true); err != nil {
-			return 0, 0, err
+			return nil, nil, err
 		}
-		without = append(without, t.BlackoutMS)
+		virsh = append(virsh, t.BlackoutMS)
 	}
-	return median(with), median(without), nil
+	return headroom, virsh, nil
 }
 
 func median(list []float64) float64 {

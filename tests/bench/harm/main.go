@@ -78,7 +78,7 @@ func run(ctx context.Context) (err error) {
 		{"Obstacles", "In these situations the VM must stay, and headroom must say why.", b.table(obstacles)},
 		{"Large VMs", fmt.Sprintf("These write to their memory all the time. The link carries %d MiB/s.", linkMiBs), b.table(largeVMs)},
 		{"Breakdowns", "Something breaks while the VM moves; it must run on one of the two hosts, and both must go on working.", b.table(breakdowns)},
-		{"Blackout", "Medians of the time in which a moving VM runs on neither host.", b.blackout.table()},
+		{"Blackout", "The time in which a moving VM runs on neither host.", b.blackout.table()},
 	} {
 		page.ShowSection(s.title, s.howToRead, s.table)
 	}
