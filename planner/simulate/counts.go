@@ -143,13 +143,14 @@ func (st *simulation) addVMDemand(kind int, g *vmState, sum []float64) {
 	if kind != cpuKind {
 		demand, scale = g.trafficSeries(kind), 1
 	}
-	step := -1
-	var from, to float64
-	for k, t := range st.dayScratch.times {
-		if i := int(t / st.setup.Step); i != step {
-			step = i
-			from, to = stepEnds(demand, i)
+	step := int(st.now / st.setup.Step)
+	from, _ := stepEnds(demand, step)
+	for k, t := range st.dayScratch.times { // one in each step
+		to := from // after the trace
+		if step+1 < len(demand) {
+			to = recordedOrZero(demand[step+1])
 		}
 		sum[k] += st.interpolate(from, to, step, t) * scale
+		from, step = to, step+1
 	}
 }
