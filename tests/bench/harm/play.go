@@ -53,7 +53,7 @@ type play struct {
 const (
 	pollInterval = 100 * time.Millisecond
 	moveLimit    = 5 * time.Minute
-	reasonLimit  = 30 * time.Second // for the agent to notice an obstacle, or its end
+	reasonLimit  = 45 * time.Second // for the agent to notice an obstacle, or its end: a new storage pool takes up to 35 s
 	repairAfter  = 3 * time.Second
 )
 
