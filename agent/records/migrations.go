@@ -58,7 +58,7 @@ func LoadMigrations(s Store) (*Migrations, error) {
 			continue // another version wrote it, and nothing depends on it
 		}
 		if m.Ended == nil { // the next update says that it goes on
-			m.Ended, m.Outcome = &m.Started, outcomeUnknown
+			m.Ended, m.Outcome, m.Reason = &m.Started, outcomeUnknown, "the agent restarted during the migration"
 		}
 		l.list = append(l.list, m)
 	}

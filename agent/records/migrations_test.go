@@ -86,12 +86,12 @@ func TestMigrationGoesOnAfterRestart(t *testing.T) {
 	before := l.Update(u, Names{Self: "a", Peer: "b"})
 
 	again := mustLoadMigrations(t, store)
-	if list := again.Latest(); len(list) != 1 || list[0].Ended == nil || list[0].Outcome != outcomeUnknown {
+	if list := again.Latest(); len(list) != 1 || list[0].Ended == nil || list[0].Outcome != outcomeUnknown || list[0].Reason == "" {
 		t.Errorf("before it goes on: %+v", list)
 	}
 	u.Closed, u.State, u.Done = true, "moved", &migration.Result{Outcome: negotiate.OutcomeMoved}
 	m := again.Update(u, Names{Self: "a", Peer: "b"})
-	if m.VMName != "web" || m.Cause != CauseOperator || !m.Started.Equal(before.Started) || m.Outcome != "moved" || m.CopyS != nil || m.BlackoutMS != nil {
+	if m.VMName != "web" || m.Cause != CauseOperator || !m.Started.Equal(before.Started) || m.Outcome != "moved" || m.Reason != "" || m.CopyS != nil || m.BlackoutMS != nil {
 		t.Errorf("after a restart: %+v", m)
 	}
 	if list := again.Latest(); len(list) != 1 {
