@@ -22,7 +22,7 @@ func (d *slowDriver) answerSlowly(count *atomic.Int32) {
 	count.Add(1)
 	n := d.underWay.Add(1)
 	d.most.Store(max(d.most.Load(), n)) // a race would hide a call, and the next run shows it
-	time.Sleep(500 * time.Millisecond)  // virtual
+	time.Sleep(503 * time.Millisecond)  // virtual; chance would order an answer and a timer of the same moment
 	d.underWay.Add(-1)
 }
 
