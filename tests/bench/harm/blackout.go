@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"headroom/tests/bench/report"
 	"headroom/tests/cluster"
 	"headroom/tests/faults"
 	"headroom/tests/lab"
@@ -102,10 +103,10 @@ func measureMoves(ctx context.Context, c *cluster.Cluster, vm lab.VMOptions, n i
 	return headroom, virsh, nil
 }
 
+// median is 0 for what was not measured.
 func median(list []float64) float64 {
 	if len(list) == 0 {
 		return 0
 	}
-	slices.Sort(list)
-	return list[len(list)/2]
+	return *report.Median(list)
 }
