@@ -448,3 +448,16 @@ func latencyClass(rtt time.Duration, known bool) int {
 	}
 	return 3
 }
+
+// addPreferenceCost adds the price of the preferences that a move breaks, less those that
+// it fulfils.
+func (s *sourceHost) addPreferenceCost(c *Cost, vm *VM, dst *Offer, horizon time.Duration) {
+	v := &vm.Policy
+	here := s.h.preferenceScore(vm.ID, vm.Name, v.PreferNear, v.PreferApart) + hostPreference(v.Hosts, s.h.ID, s.h.Name)
+	there := dst.PreferenceScore + hostPreference(v.Hosts, dst.Host, dst.Name)
+	if here == 0 && there == 0 {
+		return
+	}
+	c.addTerm(groupNetwork, "preferences", CoreSeconds(float64(s.p.PreferenceCores)*float64(here-there)*horizon.Seconds()),
+		"preferences fulfilled less those broken: %d here, %d there", here, there)
+}

@@ -2,9 +2,9 @@ package planner
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
-	"time"
 )
 
 // RuleLevel says how strictly a HostRule binds.
@@ -103,15 +103,61 @@ func (h *Host) preferenceScore(id VMID, name string, near, apart []string) int {
 	return n
 }
 
-// addPreferenceCost adds the price of the preferences that a move breaks, less those that
-// it fulfils.
-func (s *sourceHost) addPreferenceCost(c *Cost, vm *VM, dst *Offer, horizon time.Duration) {
-	v := &vm.Policy
-	here := s.h.preferenceScore(vm.ID, vm.Name, v.PreferNear, v.PreferApart) + hostPreference(v.Hosts, s.h.ID, s.h.Name)
-	there := dst.PreferenceScore + hostPreference(v.Hosts, dst.Host, dst.Name)
-	if here == 0 && there == 0 {
-		return
+// pinRefusal returns the refusal of a pin that forbids the destination, or nil.
+func pinRefusal(pin string, id HostID, name string) *Refusal {
+	if pin == "" || pin == string(id) || (name != "" && pin == name) {
+		return nil
 	}
-	c.addTerm(groupNetwork, "preferences", CoreSeconds(float64(s.p.PreferenceCores)*float64(here-there)*horizon.Seconds()),
-		"preferences fulfilled less those broken: %d here, %d there", here, there)
+	r := refuse(RefusePinned, "is pinned to %s", pin)
+	if pin == PinHere {
+		r.Text = "is pinned to its present host"
+	}
+	return &r
+}
+
+// antiAffinityConflict names a VM of the host, running or arriving, that must not share a
+// host with this one; empty: there is none.
+func (h *Host) antiAffinityConflict(need *Need) string {
+	for i := range h.VMs {
+		vm := &h.VMs[i]
+		if excludeEachOther(need.AntiAffinity, vm.Policy.AntiAffinity, need.VM, need.Name, vm.ID, vm.Name) {
+			return vm.displayName()
+		}
+	}
+	for _, n := range h.pendingNeeds() {
+		if excludeEachOther(need.AntiAffinity, n.AntiAffinity, need.VM, need.Name, n.VM, n.Name) {
+			return fmt.Sprintf("%s, which is arriving there", n.displayName())
+		}
+	}
+	return ""
+}
+
+// groupPrefix marks a rule that names a group, not a VM.
+const groupPrefix = "group:"
+
+// excludeEachOther says whether one of two VMs is named in the other's list, or both lists
+// have a group in common.
+func excludeEachOther(a, b []string, aID VMID, aName string, bID VMID, bName string) bool {
+	if listContainsVM(a, bID, bName) || listContainsVM(b, aID, aName) {
+		return true
+	}
+	return slices.ContainsFunc(a, func(g string) bool {
+		return len(g) > len(groupPrefix) && g[:len(groupPrefix)] == groupPrefix && slices.Contains(b, g)
+	})
+}
+
+// listContainsVM says whether a list has the ID or the name of a VM.
+func listContainsVM(list []string, id VMID, name string) bool {
+	return slices.Contains(list, string(id)) || (name != "" && slices.Contains(list, name))
+}
+
+// residentsNamed returns the entries of list that name a VM of this host.
+func (h *Host) residentsNamed(list []string) []string {
+	var out []string
+	for _, want := range list {
+		if slices.ContainsFunc(h.VMs, func(vm VM) bool { return listContainsVM([]string{want}, vm.ID, vm.Name) }) {
+			out = append(out, want)
+		}
+	}
+	return out
 }
