@@ -47,6 +47,7 @@ type policyXML struct {
 	Mode         string        `xml:"mode,attr,omitempty"`
 	Pin          string        `xml:"pin,attr,omitempty"`
 	Disks        string        `xml:"disks,attr,omitempty"`
+	Private      string        `xml:"private-networks,attr,omitempty"`
 	Affinity     []affinityXML `xml:"affinity"`
 	AntiAffinity []affinityXML `xml:"anti-affinity"`
 	Hosts        []hostXML     `xml:"host"`
@@ -72,6 +73,7 @@ const (
 	levelMustNot   = "must-not"
 	levelShouldNot = "should-not"
 	disksMove      = "move"
+	privateLeave   = "leave"
 )
 
 // encodeAffinity joins the VMs of requirements and preferences.
@@ -121,7 +123,8 @@ func (m Metadata) equal(o Metadata) bool {
 	return m.Attempt == o.Attempt && m.Lease == o.Lease && m.From == o.From && m.To == o.To && m.PreviousHost == o.PreviousHost && m.Autostart == o.Autostart &&
 		m.MovedAt.Equal(o.MovedAt) && slices.EqualFunc(m.RecentMigrations, o.RecentMigrations, time.Time.Equal) &&
 		m.Mode == o.Mode && m.Pin == o.Pin && slices.Equal(m.Affinity, o.Affinity) && slices.Equal(m.AntiAffinity, o.AntiAffinity) &&
-		slices.Equal(m.PreferredAffinity, o.PreferredAffinity) && slices.Equal(m.PreferredAntiAffinity, o.PreferredAntiAffinity) && slices.Equal(m.Hosts, o.Hosts) && slices.Equal(m.Partners, o.Partners) && m.MovesDisks == o.MovesDisks
+		slices.Equal(m.PreferredAffinity, o.PreferredAffinity) && slices.Equal(m.PreferredAntiAffinity, o.PreferredAntiAffinity) && slices.Equal(m.Hosts, o.Hosts) && slices.Equal(m.Partners, o.Partners) && m.MovesDisks == o.MovesDisks &&
+		m.LeavesPrivateNetworks == o.LeavesPrivateNetworks
 }
 
 // Clone returns a copy that shares nothing with m.
@@ -140,7 +143,10 @@ func (m Metadata) encodePolicy() *policyXML {
 	if m.MovesDisks {
 		p.Disks = disksMove
 	}
-	if p.Mode+p.Pin+p.Disks == "" && len(p.Affinity)+len(p.AntiAffinity)+len(p.Hosts)+len(p.Partners) == 0 {
+	if m.LeavesPrivateNetworks {
+		p.Private = privateLeave
+	}
+	if p.Mode+p.Pin+p.Disks+p.Private == "" && len(p.Affinity)+len(p.AntiAffinity)+len(p.Hosts)+len(p.Partners) == 0 {
 		return nil
 	}
 	return &p
@@ -151,6 +157,9 @@ func (m *Metadata) decodePolicy(p *policyXML) (err error) {
 	m.Mode, m.Pin, m.Partners, m.MovesDisks = p.Mode, p.Pin, p.Partners, p.Disks == disksMove
 	if p.Disks != "" && !m.MovesDisks {
 		return fmt.Errorf("%w: disks %q: use %s, or leave it out", ErrMetadata, p.Disks, disksMove)
+	}
+	if m.LeavesPrivateNetworks = p.Private == privateLeave; p.Private != "" && !m.LeavesPrivateNetworks {
+		return fmt.Errorf("%w: private-networks %q: use %s, or leave it out", ErrMetadata, p.Private, privateLeave)
 	}
 	if m.Affinity, m.PreferredAffinity, err = decodeAffinity(p.Affinity); err != nil {
 		return err

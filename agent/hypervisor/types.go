@@ -136,6 +136,9 @@ type Metadata struct {
 	Partners                                 []string // VMs with much common traffic
 	// MovesDisks lets headroom move the VM together with the disks that only its host has.
 	MovesDisks bool
+	// LeavesPrivateNetworks lets the VM move although it is on a network that ends at its host,
+	// such as one with NAT. It then loses its connections there.
+	LeavesPrivateNetworks bool
 }
 
 // Withdrawn reports whether the source gave up the last attempt before the VM moved. A
