@@ -98,7 +98,7 @@ func (r *planningRound) modeRank(vm *VM) int {
 // hardRefusals lists the reasons that keep a VM on its host even when it is drained.
 func (r *planningRound) hardRefusals(vm *VM) []Refusal {
 	out := vm.MigrationRefusals()
-	if pin := vm.Policy.Pin; pin == PinHere || pin != "" && (pin == string(r.h.ID) || pin == r.h.Name) {
+	if pin := vm.Policy.Pin; pin == PinHere || pin != "" && namesHost(pin, r.h.ID, r.h.Name) {
 		out = append(out, refuse(RefusePinned, "is pinned to this host"))
 	}
 	if o, ok := r.st.answerFor(vm.ID); ok && !o.Approve {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"headroom/internal/names"
 )
 
 // RuleLevel says how strictly a HostRule binds.
@@ -26,7 +28,13 @@ type HostRule struct {
 }
 
 func (r *HostRule) matchesHost(id HostID, name string) bool {
-	return r.Host == string(id) || name != "" && r.Host == name
+	return namesHost(r.Host, id, name)
+}
+
+// namesHost says whether a rule's word stands for a host. Case does not matter, and neither does a
+// domain that only one of the two has.
+func namesHost(word string, id HostID, name string) bool {
+	return strings.EqualFold(word, string(id)) || names.SameHost(word, name)
 }
 
 // hostRuleRefusal returns the refusal of a rule that forbids the host, or nil.
@@ -105,7 +113,7 @@ func (h *Host) preferenceScore(id VMID, name string, near, apart []string) int {
 
 // pinRefusal returns the refusal of a pin that forbids the destination, or nil.
 func pinRefusal(pin string, id HostID, name string) *Refusal {
-	if pin == "" || pin == string(id) || (name != "" && pin == name) {
+	if pin == "" || pin != PinHere && namesHost(pin, id, name) {
 		return nil
 	}
 	r := refuse(RefusePinned, "is pinned to %s", pin)
@@ -142,13 +150,25 @@ func excludeEachOther(a, b []string, aID VMID, aName string, bID VMID, bName str
 		return true
 	}
 	return slices.ContainsFunc(a, func(g string) bool {
-		return len(g) > len(groupPrefix) && g[:len(groupPrefix)] == groupPrefix && slices.Contains(b, g)
+		return len(g) > len(groupPrefix) && g[:len(groupPrefix)] == groupPrefix && containsFold(b, g)
 	})
 }
 
-// listContainsVM says whether a list has the ID or the name of a VM.
+// listContainsVM says whether a list has the ID or the name of a VM, in any case.
 func listContainsVM(list []string, id VMID, name string) bool {
-	return slices.Contains(list, string(id)) || (name != "" && slices.Contains(list, name))
+	if len(list) == 0 {
+		return false
+	}
+	if containsFold(list, string(id)) || name != "" && containsFold(list, name) {
+		return true
+	}
+	// A name with commas in it was read as a list.
+	return strings.Contains(name, ",") &&
+		!slices.ContainsFunc(strings.Split(name, ","), func(part string) bool { return !containsFold(list, strings.TrimSpace(part)) })
+}
+
+func containsFold(list []string, word string) bool {
+	return slices.ContainsFunc(list, func(w string) bool { return strings.EqualFold(w, word) })
 }
 
 // residentsNamed returns the entries of list that name a VM of this host.

@@ -4,6 +4,7 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 )
@@ -87,44 +88,62 @@ func encodeAffinity(must, should []string) (out []affinityXML) {
 	return out
 }
 
-// decodeAffinity is the inverse of encodeAffinity.
-func decodeAffinity(list []affinityXML) (must, should []string, err error) {
-	for _, w := range list {
-		switch w.Level {
-		case "", levelMust:
-			must = append(must, w.VM)
-		case levelShould:
-			should = append(should, w.VM)
-		default:
-			return nil, nil, fmt.Errorf("%w: level %q: use must or should", ErrMetadata, w.Level)
-		}
-	}
-	return must, should, nil
-}
-
-// Encode returns the metadata as an XML element. It returns an error that wraps
-// ErrMetadata if XML cannot hold a value, such as a control character.
+// Encode returns the metadata as an XML element. Rules that have not changed since they were
+// decoded are written as their owner wrote them, also those that were not understood. It returns
+// an error that wraps ErrMetadata if XML cannot hold a value, such as a control character.
 func (m Metadata) Encode() (string, error) {
 	text, err := m.marshalXML()
 	if err != nil {
 		return "", err
 	}
+	if len(m.RulesXML) > maxMetadata {
+		return "", fmt.Errorf("%w: %d bytes, at most %d", ErrMetadata, len(m.RulesXML), maxMetadata)
+	}
+	if m.RulesXML != "" {
+		if text, err = m.restoreRules(text); err != nil {
+			return "", err
+		}
+	}
 	back, err := DecodeMetadata(text)
-	if err != nil {
+	if err != nil && (back.RulesProblem == "" || back.RulesProblem != m.RulesProblem) {
 		return "", err
 	}
-	if !back.equal(m) {
+	if !back.equal(m) || back.RulesProblem != m.RulesProblem {
 		return "", fmt.Errorf("%w: a value cannot be written as XML", ErrMetadata)
 	}
 	return text, nil
 }
 
+// restoreRules replaces the rules in an encoded text by m.RulesXML, unless they have changed.
+func (m Metadata) restoreRules(text string) (string, error) {
+	written, errWritten := parseElement(m.RulesXML)
+	encoded, errEncoded := parseElement(text)
+	if err := errors.Join(errWritten, errEncoded); err != nil {
+		return "", fmt.Errorf("%w: %w", ErrMetadata, err)
+	}
+	before := readRules(&written)
+	switch {
+	case before.hasSameRules(m):
+		stamp := slices.DeleteFunc(encoded.parts, func(e element) bool { return !isStamp(e) })
+		written.parts = append(stamp, slices.DeleteFunc(written.parts, isStamp)...)
+		return written.format(), nil
+	case before.RulesProblem != "":
+		return "", fmt.Errorf("%w: %s", ErrMetadata, before.RulesProblem)
+	}
+	return text, nil
+}
+
+// isStamp reports whether headroom wrote a part of its element, and not the VM's owner.
+func isStamp(e element) bool { return e.name == "migration" || e.name == "past" }
+
 func (m Metadata) equal(o Metadata) bool {
-	return m.Attempt == o.Attempt && m.Lease == o.Lease && m.From == o.From && m.To == o.To && m.PreviousHost == o.PreviousHost && m.Autostart == o.Autostart &&
-		m.MovedAt.Equal(o.MovedAt) && slices.EqualFunc(m.RecentMigrations, o.RecentMigrations, time.Time.Equal) &&
-		m.Mode == o.Mode && m.Pin == o.Pin && slices.Equal(m.Affinity, o.Affinity) && slices.Equal(m.AntiAffinity, o.AntiAffinity) &&
-		slices.Equal(m.PreferredAffinity, o.PreferredAffinity) && slices.Equal(m.PreferredAntiAffinity, o.PreferredAntiAffinity) && slices.Equal(m.Hosts, o.Hosts) && slices.Equal(m.Partners, o.Partners) && m.MovesDisks == o.MovesDisks &&
-		m.LeavesPrivateNetworks == o.LeavesPrivateNetworks
+	return m.Attempt == o.Attempt && m.Lease == o.Lease && m.From == o.From && m.To == o.To &&
+		m.PreviousHost == o.PreviousHost && m.Autostart == o.Autostart && m.MovedAt.Equal(o.MovedAt) &&
+		slices.EqualFunc(m.RecentMigrations, o.RecentMigrations, time.Time.Equal) && m.hasSameRules(o)
+}
+
+func (m Metadata) hasSameRules(o Metadata) bool {
+	return reflect.DeepEqual(m.encodePolicy(), o.encodePolicy())
 }
 
 // Clone returns a copy that shares nothing with m.
@@ -136,7 +155,7 @@ func (m Metadata) Clone() Metadata {
 
 // encodePolicy returns the owner's rules, or nil if there are none.
 func (m Metadata) encodePolicy() *policyXML {
-	p := policyXML{Mode: m.Mode, Pin: m.Pin, Affinity: encodeAffinity(m.Affinity, m.PreferredAffinity), AntiAffinity: encodeAffinity(m.AntiAffinity, m.PreferredAntiAffinity), Partners: m.Partners}
+	p := policyXML{Mode: m.Mode, Pin: m.Pin, Affinity: encodeAffinity(m.Affinity, m.PreferredAffinity), AntiAffinity: encodeAffinity(m.AntiAffinity, m.PreferredAntiAffinity), Partners: append([]string(nil), m.Partners...)}
 	for _, h := range m.Hosts {
 		p.Hosts = append(p.Hosts, hostXML{Rule: h.Level, Host: h.Host})
 	}
@@ -150,31 +169,6 @@ func (m Metadata) encodePolicy() *policyXML {
 		return nil
 	}
 	return &p
-}
-
-// decodePolicy is the inverse of encodePolicy.
-func (m *Metadata) decodePolicy(p *policyXML) (err error) {
-	m.Mode, m.Pin, m.Partners, m.MovesDisks = p.Mode, p.Pin, p.Partners, p.Disks == disksMove
-	if p.Disks != "" && !m.MovesDisks {
-		return fmt.Errorf("%w: disks %q: use %s, or leave it out", ErrMetadata, p.Disks, disksMove)
-	}
-	if m.LeavesPrivateNetworks = p.Private == privateLeave; p.Private != "" && !m.LeavesPrivateNetworks {
-		return fmt.Errorf("%w: private-networks %q: use %s, or leave it out", ErrMetadata, p.Private, privateLeave)
-	}
-	if m.Affinity, m.PreferredAffinity, err = decodeAffinity(p.Affinity); err != nil {
-		return err
-	}
-	if m.AntiAffinity, m.PreferredAntiAffinity, err = decodeAffinity(p.AntiAffinity); err != nil {
-		return err
-	}
-	for _, h := range p.Hosts {
-		word := h.Rule
-		if word == "" {
-			word = levelMust
-		}
-		m.Hosts = append(m.Hosts, HostRule{Host: h.Host, Level: word})
-	}
-	return nil
 }
 
 func (m Metadata) marshalXML() (string, error) {
@@ -193,49 +187,73 @@ func (m Metadata) marshalXML() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("encode metadata: %w", err)
 	}
-	if len(b) > maxMetadata {
-		return "", fmt.Errorf("%w: %d bytes, at most %d", ErrMetadata, len(b), maxMetadata)
-	}
 	return string(b), nil
 }
 
-// DecodeMetadata is the inverse of Encode. An empty text gives the zero Metadata. The
-// error wraps ErrMetadata.
+// DecodeMetadata is the inverse of Encode. An empty text gives the zero Metadata. The error wraps
+// ErrMetadata. With an error, the result has all that was understood, and RulesXML: writing it back
+// loses nothing that the owner wrote.
 func DecodeMetadata(text string) (Metadata, error) {
 	if text == "" {
 		return Metadata{}, nil
 	}
+	refuse := func(m Metadata) (Metadata, error) { return m, fmt.Errorf("%w: %s", ErrMetadata, m.RulesProblem) }
 	if len(text) > maxMetadata {
-		return Metadata{}, fmt.Errorf("%w: %d bytes, at most %d are read", ErrMetadata, len(text), maxMetadata)
+		return refuse(Metadata{RulesXML: text, RulesProblem: fmt.Sprintf("%d bytes, at most %d are read", len(text), maxMetadata)})
 	}
-	var x metadataXML
+	root, err := parseElement(text)
+	if err != nil {
+		return refuse(Metadata{RulesXML: text, RulesProblem: err.Error()})
+	}
+	root.parts = slices.DeleteFunc(root.parts, isStamp)
+	m := readRules(&root)
+	if written := root.format(); !m.isPlainly(written) {
+		m.RulesXML = written
+	}
+	if err := m.decodeStamp(text); err != nil {
+		return m, err
+	}
+	if m.RulesProblem != "" {
+		return refuse(m)
+	}
+	return m, nil
+}
+
+// isPlainly reports whether the rules of m would be written as the given XML anyway.
+func (m Metadata) isPlainly(written string) bool {
+	plain, err := xml.Marshal(struct {
+		XMLName xml.Name   `xml:"urn:headroom:1 vm"`
+		Policy  *policyXML `xml:"policy"`
+	}{Policy: m.encodePolicy()})
+	return err == nil && string(plain) == written
+}
+
+// decodeStamp reads what headroom wrote.
+func (m *Metadata) decodeStamp(text string) (err error) {
+	var x struct {
+		Migration *migrationXML `xml:"migration"`
+		Past      []timeXML     `xml:"past>moved"`
+	}
 	if err := xml.Unmarshal([]byte(text), &x); err != nil {
-		return Metadata{}, fmt.Errorf("%w: %w", ErrMetadata, err)
+		return fmt.Errorf("%w: %w", ErrMetadata, err)
 	}
-	var m Metadata
-	var err error
 	if v := x.Migration; v != nil {
 		m.Attempt, m.Lease, m.From, m.To, m.PreviousHost, m.Autostart = v.Attempt, v.Lease, v.From, v.To, v.PreviousHost, v.Autostart
 		if m.MovedAt, err = parseTime(v.MovedAt); err != nil {
-			return Metadata{}, err
+			return err
 		}
 	}
 	if len(x.Past) > maxListed {
-		return Metadata{}, fmt.Errorf("%w: %d past moves, at most %d are read", ErrMetadata, len(x.Past), maxListed)
+		return fmt.Errorf("%w: %d past moves, at most %d are read", ErrMetadata, len(x.Past), maxListed)
 	}
 	for _, p := range x.Past {
 		at, err := parseTime(p.At)
 		if err != nil {
-			return Metadata{}, err
+			return err
 		}
 		m.RecentMigrations = append(m.RecentMigrations, at)
 	}
-	if p := x.Policy; p != nil {
-		if err := m.decodePolicy(p); err != nil {
-			return Metadata{}, err
-		}
-	}
-	return m, m.validateMetadata()
+	return nil
 }
 
 func parseTime(text string) (time.Time, error) {
@@ -247,23 +265,4 @@ func parseTime(text string) (time.Time, error) {
 		return time.Time{}, fmt.Errorf("%w: time %q: %w", ErrMetadata, text, err)
 	}
 	return at.UTC(), nil
-}
-
-func (m Metadata) validateMetadata() error {
-	switch m.Mode {
-	case "", "advise", "approve", "auto":
-	default:
-		return fmt.Errorf("%w: mode %q: use advise, approve or auto", ErrMetadata, m.Mode)
-	}
-	for _, h := range m.Hosts {
-		switch h.Level {
-		case levelMust, levelShould, levelShouldNot, levelMustNot:
-		default:
-			return fmt.Errorf("%w: rule %q for host %q: use must, should, should-not or must-not", ErrMetadata, h.Level, h.Host)
-		}
-	}
-	if max(len(m.Affinity), len(m.AntiAffinity), len(m.PreferredAffinity), len(m.PreferredAntiAffinity), len(m.Hosts), len(m.Partners)) > maxListed {
-		return fmt.Errorf("%w: more than %d affinities, hosts or partners", ErrMetadata, maxListed)
-	}
-	return nil
 }

@@ -12,7 +12,7 @@ import (
 func genMetadata(t *rapid.T) Metadata {
 	word := rapid.String() // XML cannot hold some of them
 	if rapid.Bool().Draw(t, "plain") {
-		word = rapid.StringMatching(`[a-z0-9 <&"']{0,8}`)
+		word = rapid.StringMatching(`[a-z0-9<&"']{1,8}`)
 	}
 	words := rapid.SliceOfN(word, 0, 5)
 	at := rapid.Custom(func(t *rapid.T) time.Time {

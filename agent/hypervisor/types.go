@@ -139,6 +139,10 @@ type Metadata struct {
 	// LeavesPrivateNetworks lets the VM move although it is on a network that ends at its host,
 	// such as one with NAT. It then loses its connections there.
 	LeavesPrivateNetworks bool
+
+	// RulesXML is the element as the owner wrote it, without the stamp; "" if Encode would write
+	// the same. RulesProblem says what in it is not understood. Such a VM does not move.
+	RulesXML, RulesProblem string
 }
 
 // Withdrawn reports whether the source gave up the last attempt before the VM moved. A

@@ -1,0 +1,30 @@
+package planner
+
+import "testing"
+
+func TestRulesMatchNamesAsPeopleWriteThem(t *testing.T) {
+	for word, want := range map[string]bool{"hv2": true, "HV2": true, "hv2.example.com": true, "AB12": true, "hv20": false, "hv": false} {
+		if got := hostRuleRefusal([]HostRule{{word, HostMustNot}}, "ab12", "hv2") != nil; got != want {
+			t.Errorf("must-not %q forbids hv2: %v", word, got)
+		}
+		if got := pinRefusal(word, "ab12", "hv2") == nil; got != want {
+			t.Errorf("pin %q allows hv2: %v", word, got)
+		}
+	}
+	for _, c := range []struct {
+		a, b []string
+		name string
+		want bool
+	}{
+		{[]string{"DB2"}, nil, "db2", true},
+		{[]string{"ABCDEF00-01"}, nil, "db2", true},
+		{[]string{"db2", "old"}, nil, "db2, old", true},
+		{[]string{"db2"}, nil, "db2, old", false},
+		{[]string{"group:Web"}, []string{"group:web"}, "db2", true},
+		{[]string{"db"}, nil, "db2", false},
+	} {
+		if got := excludeEachOther(c.a, c.b, "x", "db1", "abcdef00-01", c.name); got != c.want {
+			t.Errorf("%+v: %v", c, got)
+		}
+	}
+}
