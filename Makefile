@@ -9,7 +9,7 @@ BIN   := bin/headroom
 export GOFLAGS := -tags=libvirt_dlopen
 
 .PHONY: all help deps build release deb rpm clean play demo test test-machines unit lint fmt tidy generate verify-generate fuzz \
-        reference lab-up lab-down bench-sampler bench-planner bench-faults bench-harm bench-predict bench-mesh bench-foresight bench-ui bench-machines bench-xen
+        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-harm bench-predict bench-mesh bench-foresight bench-ui bench-machines bench-xen
 
 all: build
 
@@ -98,6 +98,10 @@ generate: ## compile the eBPF programs; needs clang 14
 
 verify-generate: generate ## check that the committed eBPF objects match their sources
 	@git diff --exit-code -- bpf tests/bench || { echo "the eBPF objects differ from their sources: run make generate with clang 14 and commit the result"; exit 1; }
+
+promises: ## at a release: make what the code offers and writes now the promise that tests/compat holds
+	$(GO) test -count 1 ./tests/compat -release
+	$(GO) test -count 1 ./cmd/headroom -run TestReleased -release
 
 reference: ## calculate the reference values of package predict with R; git diff shows changes
 	@.ci/deps bench-predict

@@ -1,0 +1,64 @@
+package compat
+
+import (
+	"archive/zip"
+	"bytes"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"testing"
+)
+
+// must ends the test at an error.
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func readFile(t *testing.T, file string) []byte {
+	t.Helper()
+	content, err := os.ReadFile(file)
+	must(t, err)
+	return content
+}
+
+func writeZip(t *testing.T, file string, files map[string][]byte) {
+	t.Helper()
+	var b bytes.Buffer
+	archive := zip.NewWriter(&b)
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		w, err := archive.Create(name)
+		must(t, err)
+		_, err = w.Write(files[name])
+		must(t, err)
+	}
+	must(t, archive.Close())
+	must(t, os.WriteFile(file, b.Bytes(), 0o644))
+}
+
+func readZip(t *testing.T, file string) map[string][]byte {
+	t.Helper()
+	archive, err := zip.OpenReader(file)
+	must(t, err)
+	defer archive.Close()
+	return readFiles(t, archive)
+}
+
+// readFiles returns the contents of all regular files, by their paths. There must be some.
+func readFiles(t *testing.T, folder fs.FS) map[string][]byte {
+	t.Helper()
+	files := map[string][]byte{}
+	must(t, fs.WalkDir(folder, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Type().IsRegular() {
+			files[name], err = fs.ReadFile(folder, name)
+		}
+		return err
+	}))
+	if len(files) == 0 {
+		t.Fatal("there is no file to read")
+	}
+	return files
+}
