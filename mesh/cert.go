@@ -20,6 +20,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"headroom/internal/durable"
 )
 
 const (
@@ -292,18 +294,11 @@ func writeCertAndKey(certPath, keyPath string, der []byte, key *ecdsa.PrivateKey
 // writeNewFile writes a file that must not exist yet. If it overwrote a CA key, the
 // hosts could get no more certificates.
 func writeNewFile(path string, b []byte, mode os.FileMode) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+	err := durable.WriteFile(path, b, durable.Options{Mode: mode, Exclusive: true})
 	if errors.Is(err, os.ErrExist) {
 		return fmt.Errorf("%s exists and is not overwritten: move it away first", path)
 	}
-	if err != nil {
-		return fmt.Errorf("write: %w", err)
-	}
-	_, err = f.Write(b)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return errors.Join(fmt.Errorf("write %s: %w", path, err), os.Remove(path))
-	}
-	return nil
+	return err
 }
 
 // certFingerprint returns the first 16 hexadecimal digits of a certificate's SHA-256.

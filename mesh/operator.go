@@ -107,8 +107,10 @@ func (m *Mesh) answerCertificate(_ context.Context, _ HostID, body []byte) ([]by
 		return nil, fmt.Errorf("encode the key: %w", err)
 	}
 	files := renewedFiles(m.cfg.StateDir)
-	err = errors.Join(replaceFile(files.key, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})), replaceFile(files.cert, body))
-	if err != nil {
+	if err := replaceFile(files.key, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})); err != nil {
+		return nil, err
+	}
+	if err := replaceFile(files.cert, body); err != nil {
 		return nil, err
 	}
 	m.log.Info("the operator has renewed this host's certificate", "until", cert.NotAfter)

@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+
+	"headroom/internal/durable"
 )
 
 const (
@@ -90,14 +92,7 @@ func StateFiles(stateDir string) []string {
 
 // replaceFile writes a secret file at once.
 func replaceFile(path string, b []byte) error {
-	err := os.WriteFile(path+".new", b, 0o600)
-	if err == nil {
-		err = os.Rename(path+".new", path)
-	}
-	if err != nil {
-		return fmt.Errorf("write: %w", err)
-	}
-	return nil
+	return durable.WriteFile(path, b, durable.Options{Mode: 0o600})
 }
 
 // currentTrust returns the trust that counts, or nil if the configured files do.

@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"headroom/internal/durable"
 )
 
 // DefaultDir is libvirt's folder of hooks.
@@ -147,19 +149,7 @@ func readHook(path string) (string, error) {
 // replaceFile replaces a program atomically, because libvirt may run it at any time.
 func replaceFile(path, text string) error {
 	// Write it outside the folder whose programs libvirt runs.
-	tmp, err := os.CreateTemp(filepath.Dir(filepath.Dir(path)), ".headroom-hook-")
-	if err != nil {
-		return err
-	}
-	_, err = tmp.WriteString(text)
-	err = errors.Join(err, tmp.Sync(), tmp.Chmod(0o755), tmp.Close())
-	if err == nil {
-		err = os.Rename(tmp.Name(), path)
-	}
-	if err != nil {
-		err = errors.Join(err, os.Remove(tmp.Name()))
-	}
-	return err
+	return durable.WriteFile(path, []byte(text), durable.Options{Mode: 0o755, TempFolder: filepath.Dir(filepath.Dir(path))})
 }
 
 // hookScript returns the text of the hook. The script itself allows every operation but

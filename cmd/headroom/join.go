@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/config"
+	"headroom/internal/durable"
 	"headroom/mesh"
 	"headroom/mesh/invite"
 )
@@ -323,10 +324,8 @@ func writeSecret(path string, b []byte) error { return writeForAgent(path, b, 0o
 
 // writeForAgent writes a file that belongs to the agent's user.
 func writeForAgent(path string, b []byte, mode os.FileMode) error {
-	if err := writeAndRename(path, b, mode, agentUserID()); err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	return nil
+	owner := agentUserID()
+	return durable.WriteFile(path, b, durable.Options{Mode: mode, Owner: &owner})
 }
 
 // agentUserID returns the ID of the agent's user, or -1 to leave files as they are if there is no
@@ -349,21 +348,5 @@ func replaceFile(path string, b []byte) error {
 	if err != nil {
 		return err
 	}
-	return writeAndRename(path, b, info.Mode().Perm(), -1)
-}
-
-func writeAndRename(path string, b []byte, mode os.FileMode, owner int) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".headroom-*")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(b)
-	err = errors.Join(err, f.Chown(owner, -1), f.Chmod(mode), f.Sync(), f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return nil
+	return durable.WriteFile(path, b, durable.Options{Mode: info.Mode().Perm()})
 }

@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/net/netutil"
 
+	"headroom/internal/durable"
 	"headroom/mesh"
 )
 
@@ -273,7 +274,7 @@ func writeHosts(dir string, hosts []HostRecord) error {
 		return fmt.Errorf("list of hosts: %w", err)
 	}
 	path := filepath.Join(dir, hostsFileName)
-	if err := errors.Join(os.WriteFile(path+".new", append(b, '\n'), 0o600), os.Rename(path+".new", path)); err != nil {
+	if err := durable.WriteFile(path, append(b, '\n'), durable.Options{Mode: 0o600}); err != nil {
 		return fmt.Errorf("list of hosts: %w", err)
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"headroom/internal/durable"
 	"headroom/mesh"
 	"headroom/mesh/invite"
 )
@@ -322,7 +323,7 @@ func (a *Authority) finishReplacement() error {
 	}
 	// The certificate is last: without it, the next call would not come here.
 	for _, name := range []string{mesh.CAKeyFileName, mesh.CAFileName} {
-		if err := os.Rename(filepath.Join(next, name), filepath.Join(a.dir, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := durable.Rename(filepath.Join(next, name), filepath.Join(a.dir, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("use the new CA: %w", err)
 		}
 	}

@@ -1,0 +1,33 @@
+package hygiene
+
+import (
+	"go/types"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// plainWriters are the files that may write or rename a file without package durable.
+var plainWriters = map[string]string{
+	"agent/tunnel/arrival.go": "its notes are in /run, and are about VMs that a power failure ends",
+	"agent/history/retain.go": "it sets a damaged database aside, and would do so again",
+}
+
+// TestKeptFilesAreSynced: what the agent and the cluster's tools keep is written by one function.
+func TestKeptFilesAreSynced(t *testing.T) {
+	for _, p := range loadPackages(t) {
+		dir := folderOf(p)
+		for name, used := range p.TypesInfo.Uses {
+			f, ok := used.(*types.Func)
+			if !ok || !slices.Contains([]string{"os.WriteFile", "os.Rename", "os.Create"}, f.FullName()) {
+				continue
+			}
+			file := dir + "/" + filepath.Base(fset.Position(name.Pos()).Filename)
+			keeps := isWithin(dir, "agent") || isWithin(dir, "mesh") || strings.HasPrefix(file, "cmd/headroom/join")
+			if keeps && plainWriters[file] == "" {
+				t.Errorf("%s calls %s: use package internal/durable", fset.Position(name.Pos()), f.FullName())
+			}
+		}
+	}
+}
