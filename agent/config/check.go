@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"headroom/internal/redact"
 )
 
 // Problem is one thing that is wrong with a configuration.
@@ -131,11 +133,11 @@ func (k *checker) checkAgent(a Agent) {
 
 func (k *checker) checkLibvirt(l Libvirt) {
 	if l.URI != "" && l.URI != SimulatedURI && !strings.Contains(l.URI, ":/") {
-		k.addProblem("libvirt.uri", fmt.Sprintf("%q is not a libvirt URI", l.URI), `give one such as "qemu:///system", or "sim"`)
+		k.addProblem("libvirt.uri", fmt.Sprintf("%q is not a libvirt URI", redact.URL(l.URI)), `give one such as "qemu:///system", or "sim"`)
 	}
 	k.checkDuration("libvirt.timeout", l.Timeout, 100*time.Millisecond, time.Minute)
 	if l.MigrateURI != "" && (!strings.Contains(l.MigrateURI, "{host}") || !strings.Contains(l.MigrateURI, "://")) {
-		k.addProblem("libvirt.migrate_uri", fmt.Sprintf("%q does not say where the host's address belongs", l.MigrateURI),
+		k.addProblem("libvirt.migrate_uri", fmt.Sprintf("%q does not say where the host's address belongs", redact.URL(l.MigrateURI)),
 			`give a URI with {host} in it, such as "qemu+tls://{host}/system"`)
 	}
 	for i, path := range l.SharedPaths {
@@ -234,7 +236,7 @@ func (k *checker) checkHistory(h History) {
 	checkNumber(k, "history.min_free_mib", h.MinFree, 16, 65536)
 	u, err := url.Parse(h.InfluxDBURL)
 	if h.InfluxDBURL != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || !strings.HasSuffix(u.Path, "/write")) {
-		k.addProblem("history.influxdb_url", fmt.Sprintf("%q is not the address of a write interface", h.InfluxDBURL),
+		k.addProblem("history.influxdb_url", fmt.Sprintf("%q is not the address of a write interface", redact.URL(h.InfluxDBURL)),
 			`give one such as "http://10.0.0.9:8086/write?db=headroom"`)
 	}
 	if h.InfluxDBLoginFile != "" {

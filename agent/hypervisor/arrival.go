@@ -42,7 +42,7 @@ var bannedElements = []string{"hostdev", "filesystem", "shmem", "smartcard", "la
 var portDevices = []string{"serial", "parallel", "console", "channel", "redirdev", "rng", "backend", "tpm"}
 
 // freeTexts are elements and attributes whose values may have a slash but are not paths.
-var freeTexts = []string{"cmdline", "partition", "sysinfo/bios/entry", "sysinfo/system/entry", "sysinfo/baseBoard/entry", "clock/timezone"}
+var freeTexts = []string{"cmdline", "partition", "sysinfo/bios/entry", "sysinfo/system/entry", "sysinfo/baseBoard/entry", "clock/timezone", "graphics/passwd"}
 
 // CheckDescription checks what another host sends to libvirtd about the VM: its description,
 // or a migration cookie, which can have a second one. That host may be hostile, and libvirtd

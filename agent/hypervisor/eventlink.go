@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"libvirt.org/go/libvirt"
+
+	"headroom/internal/redact"
 )
 
 const (
@@ -91,7 +93,7 @@ func (l *eventLink) connect(ctx context.Context) bool {
 	case err != nil && l.closed:
 		return false
 	case err != nil:
-		if l.err = fmt.Errorf("%s: %w", l.d.o.URI, err); !errors.Is(err, ErrNotConnected) {
+		if l.err = fmt.Errorf("%s: %w", redact.URL(l.d.o.URI), err); !errors.Is(err, ErrNotConnected) {
 			l.err = fmt.Errorf("%w: %w", ErrNotConnected, l.err)
 		}
 		return false
@@ -156,7 +158,7 @@ func (l *eventLink) dropWatcher(conn *watcher, why error) {
 	}
 	l.conn, l.err = nil, fmt.Errorf("%w: %w", ErrNotConnected, why)
 	l.mu.Unlock()
-	l.d.o.Logger.Warn("connection to libvirtd lost; reconnecting", "uri", l.d.o.URI, "err", why)
+	l.d.o.Logger.Warn("connection to libvirtd lost; reconnecting", "uri", redact.URL(l.d.o.URI), "err", why)
 	l.d.events.Emit(Event{Kind: EventLost, Detail: why.Error()})
 	for _, p := range l.d.allPools() {
 		p.closeIdle()

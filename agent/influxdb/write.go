@@ -7,10 +7,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
 	"headroom/agent/history"
+	"headroom/internal/redact"
 )
 
 // escapeTag escapes the value of a tag. A backslash at its end could not be escaped.
@@ -51,8 +54,13 @@ func (e *statusError) Error() string {
 // create the database, or mend a password.
 func isFinal(err error) bool {
 	var status *statusError
-	return errors.As(err, &status) && (status.code == http.StatusBadRequest || status.code == http.StatusRequestEntityTooLarge)
+	final := []int{http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity}
+	return errors.As(err, &status) && slices.Contains(final, status.code)
 }
+
+// An answer is read up to maxAnswer bytes, and shown up to maxShown. So a password in it is not
+// cut before it is found.
+const maxAnswer, maxShown = 8 << 10, 500
 
 // post writes points.
 func (m *Mirror) post(ctx context.Context, lines []byte) error {
@@ -60,7 +68,7 @@ func (m *Mirror) post(ctx context.Context, lines []byte) error {
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, m.opts.URL, bytes.NewReader(lines))
 	if err != nil {
-		return fmt.Errorf("write to InfluxDB: %w", err)
+		return fmt.Errorf("%s is not an address", redact.URL(m.opts.URL)) // the error would quote it
 	}
 	query := req.URL.Query()
 	query.Set("precision", "s")
@@ -71,12 +79,16 @@ func (m *Mirror) post(ctx context.Context, lines []byte) error {
 	}
 	resp, err := m.opts.Client.Do(req)
 	if err != nil {
+		if failed := (*url.Error)(nil); errors.As(err, &failed) {
+			failed.URL = redact.URL(failed.URL)
+		}
 		return err // it names the address
 	}
 	defer resp.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, 500))
+	text, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
 	if resp.StatusCode/100 != 2 {
-		return &statusError{resp.StatusCode, strings.TrimSpace(string(text))}
+		answer := redact.Text(strings.TrimSpace(string(text)), m.opts.URL, m.opts.Password) // a proxy may quote the request
+		return &statusError{resp.StatusCode, answer[:min(len(answer), maxShown)]}
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"headroom/agent/hypervisor"
 	"headroom/agent/vms"
 	"headroom/bpf"
+	"headroom/internal/redact"
 	"headroom/mesh"
 	"headroom/planner"
 	"headroom/predict"
@@ -50,7 +51,7 @@ func (s *Source) notReady(v *View, f api.Forecast) []string {
 }
 
 func (s *Source) hypervisorStatus() api.HypervisorStatus {
-	out := api.HypervisorStatus{Driver: s.opts.DriverName, URI: hypervisor.ResolveURI(s.opts.Config().Libvirt.URI)}
+	out := api.HypervisorStatus{Driver: s.opts.DriverName, URI: redact.URL(hypervisor.ResolveURI(s.opts.Config().Libvirt.URI))}
 	var err error
 	if out.Connected, err = s.opts.Driver.Connected(); err != nil {
 		out.Error = err.Error()

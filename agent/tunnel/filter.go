@@ -251,7 +251,8 @@ func (f *filter) checkCommon(params libvirtrpc.Params, cookie []byte, flags uint
 			ok = true
 		}
 		if !ok {
-			return fmt.Errorf("parameter %s is %.100s", name, fmt.Sprint(value))
+			text, _, _ := strings.Cut(fmt.Sprint(value), "<") // a description may have passwords
+			return fmt.Errorf("parameter %.100q is %.100q", name, text)
 		}
 	}
 	// libvirt's cookies end with a zero byte.

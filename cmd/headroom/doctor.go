@@ -17,6 +17,7 @@ import (
 	"headroom/agent/hypervisor"
 	"headroom/agent/hypervisor/meters"
 	"headroom/bpf"
+	"headroom/internal/redact"
 	"headroom/mesh"
 )
 
@@ -212,7 +213,7 @@ func checkLibvirt(ctx context.Context, cfg config.Config) finding {
 	if err != nil {
 		return finding{check, gradeFail, err.Error(), "look for errors with journalctl -u libvirtd"}
 	}
-	return finding{Check: check, Grade: gradeOK, What: fmt.Sprintf("%s, libvirt %s, %s", hypervisor.ResolveURI(cfg.Libvirt.URI), info.Version, info.CPUModel)}
+	return finding{Check: check, Grade: gradeOK, What: fmt.Sprintf("%s, libvirt %s, %s", redact.URL(hypervisor.ResolveURI(cfg.Libvirt.URI)), info.Version, info.CPUModel)}
 }
 
 // checkLibvirtLogs reads one of libvirt's VM logs with the rights of this user.

@@ -12,6 +12,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/config"
 	"headroom/agent/hypervisor"
+	"headroom/internal/redact"
 )
 
 // maxCheckedPeers is the number of hosts to which the doctor connects.
@@ -69,7 +70,7 @@ func tryPeers(members []api.Member, libvirt config.Libvirt, connect func(uri str
 		}
 	}
 	if len(out) == 0 && len(peers) > 0 {
-		out = []finding{{Check: check, Grade: gradeOK, What: fmt.Sprintf("%d can be reached by %s", len(peers), libvirt.MigrateURI)}}
+		out = []finding{{Check: check, Grade: gradeOK, What: fmt.Sprintf("%d can be reached by %s", len(peers), redact.URL(libvirt.MigrateURI))}}
 	}
 	return out
 }
