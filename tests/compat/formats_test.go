@@ -1,0 +1,78 @@
+package compat
+
+import (
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"headroom/agent/hypervisor"
+	"headroom/predict"
+	"headroom/tests/compat/promised"
+)
+
+// TestVMMetadata reads metadata with every element and attribute that the release wrote.
+func TestVMMetadata(t *testing.T) {
+	const file = "testdata/metadata.xml"
+	moved := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+	want := hypervisor.Metadata{
+		Attempt: 3, Lease: "7-00c0ffee00c0ffee", From: "id-alpha", To: "id-beta", PreviousHost: "id-gamma",
+		MovedAt: moved, RecentMigrations: []time.Time{moved.Add(-time.Hour), moved}, Autostart: true,
+		Mode: "advise", Pin: "alpha", MovesDisks: true, Partners: []string{"cache"},
+		Affinity: []string{"db"}, PreferredAffinity: []string{"queue"},
+		AntiAffinity: []string{"web2"}, PreferredAntiAffinity: []string{"web3"},
+		Hosts: []hypervisor.HostRule{
+			{Host: "alpha", Level: "must"}, {Host: "beta", Level: "should"},
+			{Host: "gamma", Level: "should-not"}, {Host: "delta", Level: "must-not"},
+		},
+	}
+	if promised.IsRelease() {
+		text, err := want.Encode()
+		must(t, err)
+		must(t, os.WriteFile(file, []byte(text+"\n"), 0o644))
+	}
+	got, err := hypervisor.DecodeMetadata(string(readFile(t, file)))
+	must(t, err)
+	if diff := cmp.Diff(want, got, cmpopts.IgnoreUnexported(hypervisor.Metadata{})); diff != "" {
+		promised.ReportBroken(t, "metadata of a VM (-written +read):\n"+diff)
+	}
+}
+
+// TestForecasterStates reads what forecasters of each version wrote after the same samples. Each must then
+// know as much as one of today that has seen them. Its methods may have changed, so the forecasts
+// need only be close.
+func TestForecasterStates(t *testing.T) {
+	config := predict.Config{Interval: time.Second, Step: 10 * time.Second, Horizon: 12, Warmup: 60}
+	today, err := predict.New(config)
+	must(t, err)
+	for i := range 400 {
+		today.Observe(2 + float64(i%13)/100 + float64(i/200))
+	}
+	if promised.IsRelease() {
+		state, err := today.MarshalBinary()
+		must(t, err)
+		must(t, os.WriteFile(fmt.Sprintf("testdata/forecaster-v%d.bin", state[4]), state, 0o644))
+	}
+	files, err := filepath.Glob("testdata/forecaster-v*.bin")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no states: %v", err)
+	}
+	for _, file := range files {
+		loaded, err := predict.New(config)
+		must(t, err)
+		if err := loaded.UnmarshalBinary(readFile(t, file)); err != nil {
+			promised.ReportBroken(t, fmt.Sprintf("%s: %v", file, err))
+			continue
+		}
+		got, want := loaded.Forecast(), today.Forecast()
+		if !got.Ready || got.Observed != want.Observed || !(math.Abs(got.Peak[0]/want.Peak[0]-1) < 0.05) {
+			promised.ReportBroken(t, fmt.Sprintf("%s: ready %v after %d samples with the peak %v, want %d and %v",
+				file, got.Ready, got.Observed, got.Peak, want.Observed, want.Peak))
+		}
+	}
+}
