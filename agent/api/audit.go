@@ -47,7 +47,7 @@ var orderNames = map[string]string{
 	"PUT /drain": "drain", "DELETE /drain": "undrain", "PUT /pause": "pause", "DELETE /pause": "resume",
 	"POST /decisions/{id}/approve": "approve", "POST /decisions/{id}/reject": "reject",
 	"POST /vms/{vm}/migrate": "migrate", "POST /vms/{vm}/override": "override",
-	"POST /images/delete": "delete-image",
+	"POST /images/delete": "delete-image", "POST /vms/{vm}/rules": "change-rules",
 }
 
 func addAuditRoutes(mux *http.ServeMux, s AuditSource) {

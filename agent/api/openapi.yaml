@@ -344,6 +344,40 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: '#/components/schemas/Destinations'}}}
         '404': {$ref: '#/components/responses/Error'}
+  /v1/vms/{vm}/rules:
+    post:
+      operationId: changeRules
+      summary: Change the rules of a VM
+      parameters:
+        - {$ref: '#/components/parameters/vm'}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: '#/components/schemas/RuleChange'}}}
+      responses:
+        '200':
+          description: The rules as they are now
+          content: {application/json: {schema: {$ref: '#/components/schemas/VMRules'}}}
+        '400': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+  /v1/rules:
+    get:
+      operationId: rules
+      summary: All VMs of this host with their rules
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/VMRulesList'}}}
+  /v1/cluster/rules:
+    get:
+      operationId: checkRules
+      summary: 'The rules of all VMs of the cluster, and whether they hold'
+      parameters:
+        - {name: host, in: query, schema: {type: string}, description: 'only those of the VMs on this host (name or ID)'}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/RuleReport'}}}
   /v1/orphans:
     get:
       operationId: orphans
@@ -1038,6 +1072,50 @@ components:
       properties:
         to: {type: string}
         with_disks: {type: boolean, description: let the VM take along the disks that only its host has}
+    VMRulesList:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/VMRules'}}
+        next: {$ref: '#/components/schemas/Next'}
+    Rule:
+      type: object
+      required: [kind, value]
+      properties:
+        kind: {type: string, description: 'mode, pin, disks, private-networks, affinity, anti-affinity, host or partner'}
+        value: {type: string}
+        level: {type: string, description: 'must or should; for a host also must-not or should-not'}
+    VMRules:
+      type: object
+      required: [vm, name, rules]
+      properties:
+        vm: {type: string, description: UUID}
+        name: {type: string}
+        rules: {type: array, items: {$ref: '#/components/schemas/Rule'}}
+        problem: {type: string, description: 'what is not understood; such a VM does not move'}
+    CheckedRule:
+      type: object
+      required: [vm, vm_name, host, rule, state]
+      properties:
+        vm: {type: string, description: UUID}
+        vm_name: {type: string}
+        host: {type: string}
+        rule: {allOf: [{$ref: '#/components/schemas/Rule'}], nullable: true, description: null if it is not understood}
+        state: {type: string, description: 'holds, broken, unmatched or not-understood'}
+        note: {type: string, description: why it does not hold}
+    RuleReport:
+      type: object
+      required: [rules, silent]
+      properties:
+        rules: {type: array, items: {$ref: '#/components/schemas/CheckedRule'}}
+        silent: {type: array, items: {type: string}, description: 'the hosts whose rules are missing, each with the reason'}
+    RuleChange:
+      type: object
+      additionalProperties: false
+      properties:
+        clear: {type: boolean, description: 'first remove all rules, also those that are not understood'}
+        remove: {type: array, items: {$ref: '#/components/schemas/Rule'}, description: an empty value stands for all rules of the kind}
+        add: {type: array, items: {$ref: '#/components/schemas/Rule'}}
     Destinations:
       type: object
       required: [vm, name, obstacles, hosts]

@@ -29,7 +29,7 @@ func NewReader(source Source) *Reader {
 
 // readable are the first parts of the paths that other hosts may read. Those that make
 // this host ask others in turn (cluster, hosts, plan) are not among them.
-var readable = []string{"overview", "status", "host", "vms", "slots", "decisions", "explain", "report", "migrations", "orphans"}
+var readable = []string{"overview", "status", "host", "vms", "slots", "decisions", "explain", "report", "migrations", "orphans", "rules"}
 
 // Read answers a GET request. target is its path without the version, and its query.
 func (r *Reader) Read(ctx context.Context, target string) Reply {

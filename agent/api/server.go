@@ -74,6 +74,9 @@ func addDataRoutes(mux *http.ServeMux, source Source) {
 	addReportRoutes(mux, source)
 	addMigrationRoutes(mux, source)
 	addImageRoutes(mux, source)
+	if rules, ok := source.(RuleSource); ok {
+		addRuleRoutes(mux, rules)
+	}
 }
 
 // Handler returns what answers the requests, for tests.

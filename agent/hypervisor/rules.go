@@ -48,7 +48,7 @@ func readRules(root *element) Metadata {
 		case slices.Contains(policyElements, e.name):
 			r.refuse("<%s> is outside of <policy>: put it in there", e.name)
 		default:
-			r.refuse("unknown element <%s>%s", e.name, adviseWord(e.name, []string{"policy"}))
+			r.refuse("unknown element <%s>%s", e.name, names.Advise(e.name, []string{"policy"}))
 		}
 	}
 	m := r.rules
@@ -69,14 +69,6 @@ func (r *ruleReader) refuseText(e *element) {
 	if text := e.content(); text != "" {
 		r.refuse("the text %.40q in <%s> is no rule: remove it, or make it a comment", text, e.name)
 	}
-}
-
-// adviseWord ends a message about an unknown word.
-func adviseWord(written string, known []string) string {
-	if suggestion := names.Suggest(written, known); suggestion != "" {
-		return suggestion
-	}
-	return ": use " + names.Choices(known)
 }
 
 func (r *ruleReader) readPolicy(policy *element) {
@@ -102,7 +94,7 @@ func (r *ruleReader) readPolicy(policy *element) {
 		case slices.Contains(policyAttributes, e.name):
 			r.refuse("%s is an attribute, not an element: write <policy %s=%.40q>", e.name, e.name, e.content())
 		default:
-			r.refuse("unknown element <%s>%s", e.name, adviseWord(e.name, policyElements))
+			r.refuse("unknown element <%s>%s", e.name, names.Advise(e.name, policyElements))
 		}
 	}
 }
@@ -127,7 +119,7 @@ func (r *ruleReader) readPolicyAttribute(name, value string) {
 	case slices.Contains(policyElements, name):
 		r.refuse("%s is an element, not an attribute: write <%s>NAME</%s> in <policy>", name, name, name)
 	default:
-		r.refuse("<policy> has no attribute %s%s", name, adviseWord(name, policyAttributes))
+		r.refuse("<policy> has no attribute %s%s", name, names.Advise(name, policyAttributes))
 	}
 }
 
@@ -135,7 +127,7 @@ func (r *ruleReader) readPolicyAttribute(name, value string) {
 func (r *ruleReader) readWord(attribute, value string, known []string) (word string, ok bool) {
 	word = strings.ToLower(strings.TrimSpace(value))
 	if word != "" && !slices.Contains(known, word) {
-		r.refuse("unknown %s %.40q%s", attribute, value, adviseWord(word, known))
+		r.refuse("unknown %s %.40q%s", attribute, value, names.Advise(word, known))
 		return "", false
 	}
 	return word, true

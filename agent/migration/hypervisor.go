@@ -49,6 +49,11 @@ func errorText(err error) string {
 
 // updateMetadata reads the VM's metadata, changes it and writes it back.
 func (m *Manager) updateMetadata(ctx context.Context, vm negotiate.VMID, change func(*hypervisor.Domain) bool) error {
+	unlock, err := m.lockMetadata(ctx, vm)
+	if err != nil {
+		return fmt.Errorf("wait for the metadata of %s: %w", vm, err)
+	}
+	defer unlock()
 	dom, ok, err := m.opts.Hypervisor.LookupState(ctx, string(vm))
 	if err != nil {
 		return fmt.Errorf("look up %s: %w", vm, err)

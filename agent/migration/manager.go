@@ -114,6 +114,7 @@ type Manager struct {
 	wg      sync.WaitGroup
 	copies  atomic.Int32  // copies under way, for which Run does not wait
 	cancels sync.Map      // Route.Cancel of the copies under way that have one, by VM
+	editing sync.Map      // of lockMetadata
 	stopped chan struct{} // closed when Run has stopped
 
 	copyQueue copyQueue

@@ -95,6 +95,7 @@ func (c *doctorCmd) runChecks(ctx context.Context) []finding {
 	findings = append(findings, checkMachineID(), sampler, checkNetwork(cfg))
 	findings = append(findings, checkCapacity(cfg, m)...)
 	findings = append(findings, checkLibvirt(ctx, cfg), checkLibvirtLogs(hypervisor.DefaultLogDir), checkHook(cfg), checkMesh(cfg), c.checkAgent(ctx))
+	findings = append(findings, c.checkRules(ctx, "")...)
 	return append(findings, c.checkPeers(ctx, cfg)...)
 }
 

@@ -10,11 +10,12 @@ import (
 
 // checkVM shows where a VM could go, and fails if it can go nowhere.
 func (c *doctorCmd) checkVM(ctx context.Context, vm string) error {
-	d, err := c.useClient().Destinations(ctx, vm)
+	d, err := orderVM(ctx, c.env, vm, (*api.Client).Destinations)
 	if err != nil {
 		return err
 	}
 	findings, movable := checkDestinations(d)
+	findings = append(findings, c.checkRules(ctx, d.VM)...)
 	if err := c.printResult(d, func(w *tabwriter.Writer) { findingsTable(w, findings) }); err != nil {
 		return err
 	}

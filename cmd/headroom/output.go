@@ -8,6 +8,7 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+	"unicode"
 )
 
 // printResult writes v as JSON if the user gave --json, and the table otherwise.
@@ -33,7 +34,27 @@ func writeJSON(w io.Writer, v any) error {
 }
 
 // writeRow writes one line of a table. The tabwriter aligns the cells.
-func writeRow(w io.Writer, cells ...string) { fmt.Fprintln(w, strings.Join(cells, "\t")) }
+func writeRow(w io.Writer, cells ...string) { fmt.Fprintln(w, printable(strings.Join(cells, "\t"))) }
+
+// printable writes control characters as escapes, but for tabs and line ends: the name of a VM must
+// not steer the terminal.
+func printable(text string) string {
+	isControl := func(r rune) bool {
+		return unicode.IsControl(r) && r != '\t' && r != '\n' || unicode.Is(unicode.Bidi_Control, r)
+	}
+	if !strings.ContainsFunc(text, isControl) {
+		return text
+	}
+	var b strings.Builder
+	for _, r := range text {
+		if isControl(r) {
+			b.WriteString(strings.Trim(strconv.QuoteRuneToASCII(r), "'"))
+		} else {
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
+}
 
 const absent = "-" // stands in tables for an unknown value
 

@@ -28,7 +28,13 @@ guard is never moved automatically.`,
 			if err != nil {
 				return err
 			}
-			return c.printResult(vms, func(w *tabwriter.Writer) { vmsTable(w, vms) })
+			return c.printResult(vms, func(w *tabwriter.Writer) {
+				vmsTable(w, vms)
+				problems, _ := c.findRuleProblems(cmd.Context()) // an older agent cannot tell
+				for _, r := range problems {
+					writeRow(w, "Warning: "+r.VMName+": "+r.Warning())
+				}
+			})
 		},
 	}
 }

@@ -3,6 +3,7 @@
 package names
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -75,6 +76,11 @@ func Suggest(written string, known []string) string {
 		return "; did you mean " + near + "?"
 	}
 	return ""
+}
+
+// Advise ends a message about an unknown keyword: with a similar one, or with all of them.
+func Advise(written string, known []string) string {
+	return cmp.Or(Suggest(written, known), ": use "+Choices(known))
 }
 
 // Choices lists words as "a, b or c".

@@ -19,6 +19,7 @@ type vmBody struct {
 	Chart          []vmChart
 	Quality        string // how good its forecasts are
 	Why            *api.Explanation
+	Rules          []api.CheckedRule
 	Moves          []move
 	Orders         []link
 	Span           span
@@ -75,6 +76,8 @@ func (s *Server) showVM(r *http.Request) (page, error) {
 	if e, err := client.Explain(r.Context(), name); err == nil { // before the first planning round there is none
 		body.Why = &e
 	}
+	rules, _ := s.opts.Client.CheckRules(r.Context(), host) // an older agent cannot tell
+	body.Rules = slices.DeleteFunc(rules.Rules, func(rule api.CheckedRule) bool { return rule.VM != list[i].ID })
 	for _, m := range listMoves(frame.Cluster, now, math.MaxInt) {
 		if m.Migration != nil && m.Migration.VM == list[i].ID && len(body.Moves) < 5 {
 			body.Moves = append(body.Moves, m)

@@ -1,0 +1,175 @@
+package rules
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"headroom/agent/api"
+	"headroom/internal/names"
+)
+
+// Host is a host with its VMs. Those of a silent host are not known.
+type Host struct {
+	ID, Name string
+	VMs      []api.VMRules
+	Silent   bool
+}
+
+// isNamed reports whether a rule's word stands for the host, as the planner takes it.
+func (h *Host) isNamed(word string) bool {
+	return strings.EqualFold(word, h.ID) || names.SameHost(word, h.Name)
+}
+
+// placed is a VM on its host.
+type placed struct {
+	*api.VMRules
+	host *Host
+}
+
+// cluster finds what the words of rules stand for.
+type cluster struct {
+	hosts              []Host
+	vms                map[string][]placed   // by name and by UUID, in lower case
+	groups             map[api.Rule][]placed // by the rule that they share, in lower case
+	vmNames, hostNames []string
+	silent             string // a host whose VMs are not known
+	suggestions        int    // how many more are looked for: each compares with all names
+}
+
+const maxSuggestions = 200
+
+func newCluster(hosts []Host) *cluster {
+	c := &cluster{hosts: hosts, vms: map[string][]placed{}, groups: map[api.Rule][]placed{}, suggestions: maxSuggestions}
+	for i := range hosts {
+		h := &hosts[i]
+		c.hostNames = append(c.hostNames, h.Name)
+		if h.Silent {
+			c.silent = h.Name
+		}
+		for j := range h.VMs {
+			vm := placed{&h.VMs[j], h}
+			c.vmNames = append(c.vmNames, vm.Name)
+			for _, key := range []string{strings.ToLower(vm.Name), strings.ToLower(vm.VM)} {
+				c.vms[key] = append(c.vms[key], vm)
+			}
+			for _, r := range vm.Rules {
+				if r.Value = strings.ToLower(r.Value); strings.HasPrefix(r.Value, group) {
+					c.groups[r] = append(c.groups[r], vm)
+				}
+			}
+		}
+	}
+	return c
+}
+
+// Check says for each rule whether it holds where the VMs run now. If only is the name or ID of a
+// host, it leaves out the rules of other hosts' VMs.
+func Check(hosts []Host, only string) []api.CheckedRule {
+	c, out := newCluster(hosts), []api.CheckedRule{}
+	for i := range hosts {
+		h := &hosts[i]
+		if only != "" && !h.isNamed(only) {
+			continue
+		}
+		for j := range h.VMs {
+			vm := placed{&h.VMs[j], h}
+			line := api.CheckedRule{VM: vm.VM, VMName: vm.Name, Host: h.Name, State: api.RuleNotUnderstood, Note: vm.Problem}
+			if vm.Problem != "" {
+				out = append(out, line)
+			}
+			for _, r := range vm.Rules {
+				line.Rule = &r
+				line.State, line.Note = c.checkRule(vm, r)
+				out = append(out, line)
+			}
+		}
+	}
+	slices.SortStableFunc(out, func(a, b api.CheckedRule) int { return strings.Compare(a.VMName, b.VMName) })
+	return out
+}
+
+func (c *cluster) checkRule(vm placed, r api.Rule) (state, note string) {
+	switch r.Kind {
+	case "affinity", "anti-affinity", "partner":
+		return c.checkVMRule(vm, r)
+	case "host", "pin":
+		if r.Kind == "host" || r.Value != pinHere {
+			return c.checkHostRule(vm, r)
+		}
+	}
+	return api.RuleHolds, ""
+}
+
+func (c *cluster) suggest(word string, known []string) string {
+	if c.suggestions--; c.suggestions < 0 {
+		return ""
+	}
+	return names.Suggest(word, known)
+}
+
+func (c *cluster) checkHostRule(vm placed, r api.Rule) (state, note string) {
+	var named []string
+	for i := range c.hosts {
+		if h := &c.hosts[i]; h.isNamed(r.Value) && !slices.Contains(named, h.Name) {
+			named = append(named, h.Name)
+		}
+	}
+	switch {
+	case len(named) == 0:
+		return api.RuleUnmatched, "no host has this name" + c.suggest(r.Value, c.hostNames)
+	case len(named) > 1:
+		return api.RuleUnmatched, "it stands for each of " + strings.Join(named, ", ") + ": give the whole name or the ID"
+	}
+	holds := !vm.host.isNamed(r.Value)
+	if r.Level != mustNot && r.Level != shouldNot { // one of several such hosts is enough
+		holds = slices.ContainsFunc(vm.Rules, func(o api.Rule) bool {
+			return o.Kind == r.Kind && o.Level == r.Level && vm.host.isNamed(o.Value)
+		})
+	}
+	if !holds {
+		return api.RuleBroken, "it runs on " + vm.host.Name
+	}
+	return api.RuleHolds, ""
+}
+
+func (c *cluster) checkVMRule(vm placed, r api.Rule) (state, note string) {
+	word := strings.ToLower(r.Value)
+	isGroup, named := strings.HasPrefix(word, group), c.vms[word]
+	if isGroup {
+		if r.Kind == "partner" || r.Kind == "affinity" && r.Level == must {
+			return api.RuleUnmatched, "groups count for anti-affinity and preferences only: name the VMs"
+		}
+		named = c.groups[api.Rule{Kind: r.Kind, Level: r.Level, Value: word}]
+	}
+	others := slices.DeleteFunc(slices.Clone(named), func(o placed) bool { return o.VM == vm.VM })
+	switch {
+	case len(others) == 0:
+		return api.RuleUnmatched, c.whyNoVM(r.Value, isGroup, len(named) > 0)
+	case !isGroup && slices.ContainsFunc(others, func(o placed) bool { return o.VM != others[0].VM }):
+		return api.RuleUnmatched, fmt.Sprintf("it stands for each of %d VMs: give the UUID of one", len(others))
+	}
+	for _, o := range others {
+		if together := o.host == vm.host; r.Kind == "anti-affinity" && together {
+			return api.RuleBroken, o.Name + " runs on " + o.host.Name + " too"
+		} else if r.Kind == "affinity" && !together {
+			return api.RuleBroken, o.Name + " runs on " + o.host.Name
+		}
+	}
+	return api.RuleHolds, ""
+}
+
+func (c *cluster) whyNoVM(word string, isGroup, isSelf bool) string {
+	unless := ""
+	if c.silent != "" {
+		unless = ", unless on a host that did not tell, such as " + c.silent
+	}
+	switch {
+	case isGroup:
+		return "no other running VM has this rule" + unless
+	case isSelf:
+		return "it names the VM itself"
+	}
+	return "no running VM has this name" + cmp.Or(unless, c.suggest(word, c.vmNames))
+}

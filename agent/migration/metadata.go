@@ -1,0 +1,39 @@
+package migration
+
+import (
+	"context"
+
+	"headroom/agent/hypervisor"
+	"headroom/planner/negotiate"
+)
+
+// EditMetadata reads a VM's metadata, lets edit change it and writes it back. No stamp is written
+// in between. If edit fails, nothing is written.
+func (m *Manager) EditMetadata(ctx context.Context, vm negotiate.VMID, edit func(*hypervisor.Metadata) error) error {
+	var refused error
+	err := m.updateMetadata(ctx, vm, func(dom *hypervisor.Domain) bool {
+		refused = edit(&dom.Metadata)
+		return refused == nil
+	})
+	if err != nil {
+		return err
+	}
+	return refused
+}
+
+// lockMetadata waits until nobody else changes the metadata of a VM. libvirt can only replace it as
+// a whole, so that of two changes at a time one would be lost.
+func (m *Manager) lockMetadata(ctx context.Context, vm negotiate.VMID) (unlock func(), err error) {
+	done := make(chan struct{})
+	for {
+		other, taken := m.editing.LoadOrStore(vm, done)
+		if !taken {
+			return func() { m.editing.Delete(vm); close(done) }, nil
+		}
+		select {
+		case <-other.(chan struct{}):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}

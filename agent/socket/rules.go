@@ -1,0 +1,84 @@
+package socket
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"headroom/agent/api"
+	"headroom/agent/hypervisor"
+	"headroom/agent/internal/rules"
+	"headroom/mesh"
+	"headroom/planner/negotiate"
+)
+
+var _ api.RuleSource = (*Source)(nil)
+
+// Rules returns all VMs of this host with their rules.
+func (s *Source) Rules() []api.VMRules {
+	list := s.opts.View().VMs
+	out := make([]api.VMRules, len(list))
+	for i := range list {
+		dom := &list[i].Domain
+		out[i] = api.VMRules{VM: dom.ID, Name: dom.Name, Rules: rules.List(&dom.Metadata), Problem: dom.Metadata.RulesProblem}
+	}
+	return out
+}
+
+// CheckRules says whether the rules of the cluster hold, or those of the VMs on one host.
+func (s *Source) CheckRules(ctx context.Context, host string) api.RuleReport {
+	own := rules.Host{ID: string(s.opts.ID), Name: s.opts.Name, VMs: s.Rules()}
+	hosts, silent := []rules.Host{own}, []string{}
+	hasRules := slices.ContainsFunc(own.VMs, func(vm api.VMRules) bool { return len(vm.Rules) > 0 })
+	if hasRules || host != own.Name && host != own.ID {
+		for _, r := range s.opts.Cluster.ReadAll(ctx, api.RulesTarget) {
+			h := rules.Host{ID: string(r.Member.ID), Name: r.Member.Name}
+			list, problem := decodeReply[api.List[api.VMRules]](r)
+			switch {
+			case list != nil:
+				h.VMs = list.Items
+			case r.Member.Status == mesh.StatusLeft:
+			case r.Err == nil:
+				h.Silent, silent = true, append(silent, h.Name+": its agent is too old to tell its rules")
+			default:
+				h.Silent, silent = true, append(silent, h.Name+": "+problem)
+			}
+			hosts = append(hosts, h)
+		}
+	}
+	return api.RuleReport{Rules: rules.Check(hosts, host), Silent: silent}
+}
+
+// ChangeRules changes the rules of a VM of this host.
+func (s *Source) ChangeRules(ctx context.Context, vm string, change api.RuleChange) (api.VMRules, error) {
+	v, err := s.findVM(vm)
+	if err != nil {
+		return api.VMRules{}, err
+	}
+	out := api.VMRules{VM: v.Domain.ID, Name: v.Domain.Name}
+	err = s.opts.Manager.EditMetadata(ctx, negotiate.VMID(out.VM), func(m *hypervisor.Metadata) error {
+		if m.Lease != "" { // the destination may have its copy of the metadata already
+			return fmt.Errorf("%w: %s is migrating; change its rules where it runs afterwards", api.ErrConflict, out.Name)
+		}
+		if err := rules.Change(m, change); err != nil {
+			return err
+		}
+		out.Rules = rules.List(m)
+		return nil
+	})
+	if errors.Is(err, hypervisor.ErrNoSuchDomain) {
+		err = fmt.Errorf("%w: %w", api.ErrNotFound, err)
+	}
+	if err != nil {
+		return api.VMRules{}, fmt.Errorf("rules of %s: %w", out.Name, err)
+	}
+	var words []string
+	for _, r := range out.Rules {
+		words = append(words, r.String())
+	}
+	s.publish("rules", out.VM, "the rules of "+out.Name+" are: "+cmp.Or(strings.Join(words, "; "), "none"))
+	return out, nil
+}

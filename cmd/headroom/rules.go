@@ -1,0 +1,176 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"headroom/agent/api"
+)
+
+// rulesCmd lists and changes the rules of VMs.
+type rulesCmd struct {
+	*env
+	level string
+}
+
+const rulesAddLong = `Add rules to a running VM of this host. They replace rules of the same kind about the
+same VM or host, and are written to the VM's libvirt metadata.
+
+  anti-affinity VM...       never share a host with these VMs, or with those of group:LABEL
+  affinity VM...            stay with these VMs
+  host HOST...              run only on one of these hosts; see --level
+  pin [HOST]                never move, or only to this host
+  mode advise|approve|auto  whatever agent.mode says
+  disks                     take along the disks that only this host has
+  private-networks          move although connections through a network of this host end
+  partner VM...             exchanges much traffic with these VMs`
+
+func (c *rulesCmd) newCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "rules [VM]",
+		Short: "List the rules of all VMs and whether they hold, or change them",
+		Long: `List the rules of all running VMs of the cluster, or of one, as they were understood.
+
+STATE is "holds", "broken" if the VMs do not run as the rule says, "unmatched" if its name
+stands for no VM or host or for several, or "not-understood". A VM with a rule that is
+not understood does not move.`,
+		Example: "  headroom rules\n  headroom rules add db1 anti-affinity db2\n  headroom rules remove db1 anti-affinity",
+		Args:    rangeArgs(0, 1),
+
+		ValidArgsFunction: c.completeArgument(c.vmNames),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return c.show(cmd.Context(), "")
+			}
+			vm, err := c.locateVM(cmd.Context(), args[0], fmt.Errorf("VM %q: %w in the cluster", args[0], api.ErrNotFound))
+			if err != nil {
+				_, noAgent := c.useClient().Rules(cmd.Context())
+				return errors.Join(noAgent, err)
+			}
+			return c.show(cmd.Context(), vm.ID)
+		},
+	}
+	add := c.newChangeCommand("add VM KIND [VALUE...]", "Add rules to a VM", rangeArgs(2, 258),
+		func(rules []api.Rule) api.RuleChange { return api.RuleChange{Add: rules} })
+	add.Long = rulesAddLong
+	add.Example = "  headroom rules add web1 anti-affinity group:web\n  headroom rules add db1 host hv2 hv3 --level must-not\n  headroom rules add db1 pin"
+	add.Flags().StringVar(&c.level, "level", "", "must (the default) or should; for hosts also must-not or should-not")
+	cmd.AddCommand(add,
+		c.newChangeCommand("remove VM KIND [VALUE...]", "Remove rules of a VM; without a value all of that kind", rangeArgs(2, 258),
+			func(rules []api.Rule) api.RuleChange { return api.RuleChange{Remove: rules} }),
+		c.newChangeCommand("clear VM", "Remove all rules of a VM, also those that are not understood", exactArgs(1),
+			func([]api.Rule) api.RuleChange { return api.RuleChange{Clear: true} }))
+	return cmd
+}
+
+func (c *rulesCmd) newChangeCommand(use, short string, args cobra.PositionalArgs, newChange func([]api.Rule) api.RuleChange) *cobra.Command {
+	return &cobra.Command{
+		Use: use, Short: short, Args: args,
+		ValidArgsFunction: c.completeArgument(c.vmNames),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.change(cmd.Context(), args[0], newChange(c.readRules(args[1:])))
+		},
+	}
+}
+
+// readRules reads a kind and its values.
+func (c *rulesCmd) readRules(words []string) (out []api.Rule) {
+	if len(words) == 0 {
+		return nil
+	}
+	for _, value := range strings.Split(strings.Join(words[1:], ","), ",") {
+		if value = strings.TrimSpace(value); value != "" {
+			out = append(out, api.Rule{Kind: words[0], Value: value, Level: c.level})
+		}
+	}
+	if out == nil {
+		return []api.Rule{{Kind: words[0], Level: c.level}}
+	}
+	return out
+}
+
+// rulesTimeout is how long the agent may take to see changed rules in the hypervisor.
+const rulesTimeout = 30 * time.Second
+
+// change returns when the agent plans with the new rules.
+func (c *rulesCmd) change(ctx context.Context, name string, change api.RuleChange) error {
+	ctx, cancel := context.WithTimeout(ctx, rulesTimeout)
+	defer cancel()
+	vm, err := orderVM(ctx, c.env, name, func(client *api.Client, ctx context.Context, vm string) (api.VMRules, error) {
+		return client.ChangeRules(ctx, vm, change)
+	})
+	if err != nil {
+		return err
+	}
+	err = poll(ctx, func() (bool, error) {
+		list, err := c.useClient().Rules(ctx)
+		i := slices.IndexFunc(list, func(v api.VMRules) bool { return v.VM == vm.VM })
+		return i < 0 || list[i].Problem == "" && slices.Equal(list[i].Rules, vm.Rules), err
+	})
+	if err != nil {
+		return fmt.Errorf("the rules are written, but the agent has not read them back yet: %w", err)
+	}
+	return c.show(ctx, vm.VM)
+}
+
+// show prints the rules of the VM with a UUID, or of all if it is empty.
+func (c *rulesCmd) show(ctx context.Context, vm string) error {
+	report, err := c.useClient().CheckRules(ctx, "")
+	if err != nil {
+		return err
+	}
+	report.Rules = slices.DeleteFunc(report.Rules, func(r api.CheckedRule) bool { return vm != "" && r.VM != vm })
+	return c.printResult(report, func(w *tabwriter.Writer) {
+		if len(report.Rules) == 0 {
+			writeRow(w, "There are no rules. `headroom rules add --help` shows how to add one.")
+		} else {
+			writeRow(w, "VM", "HOST", "RULE", "STATE", "NOTE")
+		}
+		for _, r := range report.Rules {
+			words := absent
+			if r.Rule != nil {
+				words = r.Rule.String()
+			}
+			writeRow(w, r.VMName, r.Host, words, r.State, orDash(r.Note))
+		}
+		for _, why := range report.Silent {
+			writeRow(w, "Not listed: "+why)
+		}
+	})
+}
+
+// findRuleProblems returns the rules of this host's VMs that need a warning. An agent that cannot
+// tell them has none.
+func (e *env) findRuleProblems(ctx context.Context) ([]api.CheckedRule, error) {
+	status, err := e.useClient().Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	report, err := e.useClient().CheckRules(ctx, status.HostID)
+	return slices.DeleteFunc(report.Rules, func(r api.CheckedRule) bool { return r.Warning() == "" }), err
+}
+
+// checkRules returns doctor's findings about the rules of this host's VMs, or of the one with a UUID.
+func (e *env) checkRules(ctx context.Context, vm string) (out []finding) {
+	const check = "rules"
+	problems, err := e.findRuleProblems(ctx)
+	if err != nil { // the check of the agent says why
+		return nil
+	}
+	for _, r := range problems {
+		if vm == "" || r.VM == vm {
+			out = append(out, finding{check, gradeWarn, r.VMName + ": " + r.Warning(), "see `headroom rules " + r.VMName + "`"})
+		}
+	}
+	if out == nil && vm == "" {
+		return []finding{{Check: check, Grade: gradeOK, What: "those of this host's VMs are understood and hold"}}
+	}
+	return out
+}
