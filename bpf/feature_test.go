@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headroom/bpf/internal/kern"
+	"headroom/tests/require"
 )
 
 // openWithFeature opens a sampler with a feature, or skips the test.
@@ -173,7 +174,7 @@ func TestExitsOfARealVM(t *testing.T) {
 	s := openWithFeature(t, FeatureExits)
 	vm := startTestProcessAs(t, "vm")
 	if !vm.lines.Scan() || vm.lines.Text() != "<nil>" {
-		t.Skipf("no VM can be made here: %s", vm.lines.Text())
+		require.Missing(t, require.KVM, "no VM can be made here: %s", vm.lines.Text())
 	}
 	setTarget(t, s, vm.pid())
 	sampleOne(t, s)
@@ -182,7 +183,7 @@ func TestExitsOfARealVM(t *testing.T) {
 		t.Fatalf("%+v, %v", before, err)
 	}
 	if answer := vm.command("500"); answer != "<nil>" {
-		t.Skipf("the VM does not run here: %s", answer)
+		require.Missing(t, require.KVM, "the VM does not run here: %s", answer)
 	}
 	sampleOne(t, s)
 	after, err := s.Exits("vm")

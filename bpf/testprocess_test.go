@@ -16,6 +16,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"headroom/tests/require"
 )
 
 // The tests sample real processes. These are this test binary itself, started with the
@@ -320,20 +322,11 @@ func procfsTotals(t testing.TB, pid int) (cpu [numRoles]time.Duration, wait time
 	return cpu, wait
 }
 
-// isRequired reports whether this machine must have something. CI sets
-// HEADROOM_REQUIRE, so that missing pieces fail the tests.
-func isRequired(piece string) bool {
-	return slices.Contains(strings.Split(os.Getenv("HEADROOM_REQUIRE"), ","), piece)
-}
-
 // skipOrFail skips the test because the machine lacks something, or fails it if the
 // machine must have it.
 func skipOrFail(t testing.TB, format string, args ...any) {
 	t.Helper()
-	if isRequired("bpf") {
-		t.Fatalf(format, args...)
-	}
-	t.Skipf(format, args...)
+	require.Missing(t, require.BPF, format, args...)
 }
 
 // openTier opens a Sampler with one tier, or skips the test.

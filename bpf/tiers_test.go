@@ -311,7 +311,7 @@ func TestReusedPIDIsNotTheVM(t *testing.T) {
 				}
 				other.kill()
 			}
-			t.Skip("the PID went to others each time")
+			skipOrFail(t, "the PID went to others each time")
 		})
 	}
 }

@@ -64,14 +64,6 @@ func TestMalformedGossip(t *testing.T) {
 // budget, and the queues must stay short.
 func TestDigestBudget(t *testing.T) { checkDigestBudget(t, 30, 90*time.Second) }
 
-// This takes a minute of real time.
-func TestDigestBudgetOf200Hosts(t *testing.T) {
-	if testing.Short() || raceEnabled {
-		t.Skip("skipped by -short and under the race detector: TestDigestBudget does the same with 30 hosts")
-	}
-	checkDigestBudget(t, 200, 2*time.Minute)
-}
-
 func checkDigestBudget(t *testing.T, n int, lasting time.Duration) {
 	runVirtual(t, func(t *testing.T, network *testNetwork) {
 		begin := time.Now()

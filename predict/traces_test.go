@@ -2,6 +2,8 @@ package predict
 
 import (
 	"bufio"
+	"math"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -12,14 +14,15 @@ import (
 	"gonum.org/v1/gonum/stat"
 )
 
-// TestTraces forecasts public traces with samples of 5 minutes one hour ahead. It expects
-// what must be so on every set: quantiles that are calibrated, and a smaller loss than
-// naive's. It needs HEADROOM_TRACES, a folder with the unpacked traces (20110303, GCD_VMs,
-// fastStorage). The benchmark in tests/bench/predict measures more.
+// TestTraces forecasts traces with samples of 5 minutes one hour ahead. It expects what must be so
+// on every set: quantiles that are calibrated, and a smaller loss than naive's. It makes one set
+// itself. If HEADROOM_TRACES names a folder with the unpacked public traces (20110303, GCD_VMs,
+// fastStorage), it takes these too. The benchmark in tests/bench/predict measures more.
 func TestTraces(t *testing.T) {
+	t.Run("made", func(t *testing.T) { checkForecasts(t, makeTraces(), 200) })
 	root := os.Getenv("HEADROOM_TRACES")
 	if root == "" {
-		t.Skip("HEADROOM_TRACES names no folder of unpacked traces")
+		return
 	}
 	for _, set := range []struct {
 		name, glob string
@@ -38,32 +41,58 @@ func TestTraces(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			var skill, steps, peaks []float64
-			for i := 1; i < len(names) && len(steps) < 60; i += 2 { // the others served to choose constants
+			var traces [][]float64
+			for i := 1; i < len(names) && len(traces) < 60; i += 2 { // the others served to choose constants
 				x := readColumn(t, names[i], set.column, set.separator)
 				if len(x) < set.to {
 					continue
 				}
-				if mean, sd := stat.PopMeanStdDev(x[:set.from], nil); mean < set.mean || sd < set.sd {
-					continue
+				if mean, sd := stat.PopMeanStdDev(x[:set.from], nil); mean >= set.mean && sd >= set.sd {
+					traces = append(traces, x[:set.to])
 				}
-				scores, err := Backtest(Config{Step: 5 * time.Minute}, x[:set.to], set.from, 1, nil)
-				if err != nil {
-					t.Fatal(err)
-				}
-				skill = append(skill, 1-scores[0].Pinball()/scores[1].Pinball())
-				steps = append(steps, scores[0].Coverage())
-				peaks = append(peaks, scores[0].PeakCoverage())
 			}
-			s, c, p := stat.Mean(skill, nil), stat.Mean(steps, nil), stat.Mean(peaks, nil)
-			t.Logf("%d series: skill %.3f; at or below the 0.95 quantile: steps %.3f, peaks %.3f", len(steps), s, c, p)
-			if !(s > 0) {
-				t.Errorf("skill %.3f: naive is no worse", s)
-			}
-			if !(c > 0.92 && c < 0.98 && p > 0.9) {
-				t.Errorf("coverage of the 0.95 quantile: steps %.3f, peaks %.3f", c, p)
-			}
+			checkForecasts(t, traces, set.from)
 		})
+	}
+}
+
+// makeTraces returns days of demand in percent: a daily wave, a level that wanders, noise and rare bursts.
+func makeTraces() [][]float64 {
+	rng := rand.New(rand.NewPCG(1, 2))
+	traces := make([][]float64, 24)
+	for i := range traces {
+		base, noise, phase, level := 20+30*rng.Float64(), 1+4*rng.Float64(), rng.Float64(), 0.0
+		for step := range 288 {
+			level = 0.9*level + rng.NormFloat64()
+			x := base + 8*math.Sin(2*math.Pi*(float64(step)/288+phase)) + level + noise*rng.NormFloat64()
+			if rng.IntN(50) == 0 {
+				x += 15 * rng.ExpFloat64()
+			}
+			traces[i] = append(traces[i], max(0, x))
+		}
+	}
+	return traces
+}
+
+// checkForecasts scores the forecasts from the given sample on.
+func checkForecasts(t *testing.T, traces [][]float64, from int) {
+	var skill, steps, peaks []float64
+	for _, x := range traces {
+		scores, err := Backtest(Config{Step: 5 * time.Minute}, x, from, 1, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		skill = append(skill, 1-scores[0].Pinball()/scores[1].Pinball())
+		steps = append(steps, scores[0].Coverage())
+		peaks = append(peaks, scores[0].PeakCoverage())
+	}
+	s, c, p := stat.Mean(skill, nil), stat.Mean(steps, nil), stat.Mean(peaks, nil)
+	t.Logf("%d series: skill %.3f; at or below the 0.95 quantile: steps %.3f, peaks %.3f", len(steps), s, c, p)
+	if !(s > 0) {
+		t.Errorf("skill %.3f: naive is no worse", s)
+	}
+	if !(c > 0.92 && c < 0.98 && p > 0.9) {
+		t.Errorf("coverage of the 0.95 quantile: steps %.3f, peaks %.3f", c, p)
 	}
 }
 

@@ -1,21 +1,20 @@
 package events
 
 import (
-	"os"
 	"os/exec"
 	"runtime"
 	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"headroom/tests/require"
 )
 
 // TestProgramsGetNoCapabilities gives a thread an ambient capability, as the systemd unit
 // gives the agent some.
 func TestProgramsGetNoCapabilities(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("needs root, to have capabilities at all")
-	}
+	require.Root(t) // to have capabilities at all
 	done := make(chan string)
 	go func() {
 		defer close(done)

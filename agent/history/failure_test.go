@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"headroom/tests/require"
 )
 
 // overwriteValue overwrites the stored value of a key.
@@ -194,7 +196,7 @@ func TestOpenWithLessThanMinFree(t *testing.T) {
 func TestARealFullDiskEndsInAnErrorAndNotInASignal(t *testing.T) {
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=96m"); err != nil {
-		t.Skipf("needs the right to mount a tmpfs: %v", err)
+		require.Missing(t, require.Privileges, "mount a tmpfs: %v", err)
 	}
 	t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
 	c := &clock{now: epoch}
@@ -255,7 +257,7 @@ func TestPowerFailureLosesNoRecord(t *testing.T) {
 	must(t, os.WriteFile(disk, nil, 0o600))
 	must(t, os.Truncate(disk, 256<<20))
 	if out, err := exec.Command("mkfs.ext4", "-q", disk).CombinedOutput(); err != nil {
-		t.Skipf("needs mkfs.ext4: %v: %s", err, out)
+		require.Missing(t, require.Programs, "mkfs.ext4: %v: %s", err, out)
 	}
 	before := mountDisk(t, disk)
 	s := openTest(t, filepath.Join(before, "history"), &clock{now: epoch}, nil)
@@ -286,7 +288,7 @@ func mountDisk(t *testing.T, disk string) string {
 	t.Helper()
 	dir := t.TempDir()
 	if out, err := exec.Command("mount", "-o", "loop", disk, dir).CombinedOutput(); err != nil {
-		t.Skipf("needs the right to mount a file: %v: %s", err, out)
+		require.Missing(t, require.Privileges, "mount a file: %v: %s", err, out)
 	}
 	t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
 	return dir

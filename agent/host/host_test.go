@@ -271,9 +271,6 @@ func TestMissingCapacityIsAnError(t *testing.T) {
 }
 
 func TestThisMachineCanBeRead(t *testing.T) {
-	if _, err := os.Stat("/proc/meminfo"); err != nil {
-		t.Skip("no procfs here")
-	}
 	s, err := New(Options{DataDir: t.TempDir()}).Status()
 	if err != nil || s.CPU.Cores <= 0 || s.Memory.CapacityMiB <= 0 || s.Agent == nil || s.Disk == nil {
 		t.Errorf("%+v, %v", s, err)

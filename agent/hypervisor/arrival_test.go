@@ -3,9 +3,10 @@ package hypervisor
 import (
 	"errors"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
+
+	"headroom/tests/require"
 )
 
 // arrivingVM is what libvirt sends about a VM with most devices that may migrate.
@@ -47,10 +48,7 @@ const arrivingVM = `<domain type='kvm'>
 
 func arrivalOf(t *testing.T) (Arrival, string) {
 	t.Helper()
-	emulator, err := exec.LookPath("qemu-system-x86_64")
-	if err != nil {
-		t.Skip("no QEMU is installed")
-	}
+	emulator := require.Program(t, "qemu-system-x86_64")
 	return Arrival{ID: "00000000-0000-4000-8000-000000000001", Name: "web", MemoryMiB: 1024, VCPUs: 2,
 		Disks:    []Disk{{Source: "/srv/vms/web.qcow2"}, {Source: "/srv/vms/base.img"}, {Source: "rbd:pool/web"}},
 		Networks: []string{"bridge:br0"}, SharedPaths: []string{"/srv/boot/"}}, strings.Replace(arrivingVM, "EMULATOR", emulator, 1)

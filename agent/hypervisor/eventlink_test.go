@@ -3,13 +3,15 @@ package hypervisor
 import (
 	"errors"
 	"testing"
+
+	"headroom/tests/require"
 )
 
 // TestConnectionThatComesAfterCloseIsNotKept reconnects after Close.
 func TestConnectionThatComesAfterCloseIsNotKept(t *testing.T) {
 	d, err := Open(t.Context(), Options{URI: "test:///default"})
 	if errors.Is(err, ErrLibvirtMissing) {
-		t.Skip(err)
+		require.Available(t, require.Libvirt, err)
 	}
 	if err != nil {
 		t.Fatal(err)

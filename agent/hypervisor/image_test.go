@@ -8,16 +8,13 @@ import (
 	"testing"
 
 	"libvirt.org/go/libvirtxml"
+
+	"headroom/tests/require"
 )
 
 // TestReadImage reads images that QEMU has made. What a copy would lose is an error.
 func TestReadImage(t *testing.T) {
-	if _, err := exec.LookPath("qemu-img"); err != nil {
-		if strings.Contains(os.Getenv("HEADROOM_REQUIRE"), "lab") {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
+	require.Program(t, "qemu-img")
 	dir := t.TempDir()
 	run := func(args ...string) {
 		t.Helper()

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -15,30 +14,14 @@ import (
 	"headroom/agent/hypervisor"
 	"headroom/tests/lab"
 	"headroom/tests/lab/image"
+	"headroom/tests/require"
 )
-
-// required reports whether HEADROOM_REQUIRE names one of the words.
-func required(words ...string) bool {
-	for _, need := range strings.Split(os.Getenv("HEADROOM_REQUIRE"), ",") {
-		if slices.Contains(words, need) {
-			return true
-		}
-	}
-	return false
-}
 
 // realHosts creates hosts with a libvirtd each, and returns a driver for each.
 func realHosts(t *testing.T, hosts int) (*lab.Lab, []*hypervisor.Libvirt) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("a lab takes a minute: skipped with -short")
-	}
-	if err := lab.Available(); err != nil {
-		if required("libvirt", "lab") {
-			t.Fatalf("HEADROOM_REQUIRE asks for real hypervisors: %v", err)
-		}
-		t.Skipf("no real hypervisors on this machine: %v", err)
-	}
+	require.Time(t)
+	require.Available(t, require.Lab, lab.Available())
 	l, err := lab.Up(t.Context(), lab.Options{Name: fmt.Sprintf("hv%d", os.Getpid()), Hosts: hosts, Rate: 1e8})
 	if err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/hypervisor"
+	"headroom/tests/require"
 )
 
 // testDriver is a driver on libvirt's own simulated hypervisor, which needs no
@@ -16,8 +17,8 @@ import (
 func testDriver(t *testing.T, shared ...string) (*hypervisor.Libvirt, hypervisor.Domain) {
 	t.Helper()
 	d, err := hypervisor.Open(t.Context(), hypervisor.Options{URI: "test:///default", RunDir: t.TempDir(), ProcDir: t.TempDir(), SharedPaths: shared})
-	if errors.Is(err, hypervisor.ErrLibvirtMissing) && !required("libvirt") {
-		t.Skip(err)
+	if errors.Is(err, hypervisor.ErrLibvirtMissing) {
+		require.Available(t, require.Libvirt, err)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -165,8 +166,8 @@ func TestClosedDriverAnswersAtOnce(t *testing.T) {
 // TestAbsentDaemonIsNoError opens a driver before libvirtd runs.
 func TestAbsentDaemonIsNoError(t *testing.T) {
 	d, err := hypervisor.Open(t.Context(), hypervisor.Options{URI: "qemu+unix:///system?socket=" + filepath.Join(t.TempDir(), "none")})
-	if errors.Is(err, hypervisor.ErrLibvirtMissing) && !required("libvirt") {
-		t.Skip(err)
+	if errors.Is(err, hypervisor.ErrLibvirtMissing) {
+		require.Available(t, require.Libvirt, err)
 	}
 	if err != nil {
 		t.Fatal(err)

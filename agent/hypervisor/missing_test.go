@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"headroom/agent/hypervisor"
+	"headroom/tests/require"
 )
 
 const childMissing = "HEADROOM_TEST_LIBVIRT_MISSING"
@@ -35,11 +36,8 @@ func TestMissingLibraryIsSaid(t *testing.T) {
 	for _, lib := range libs {
 		hide += " && mount --bind /dev/null " + lib
 	}
-	if os.Geteuid() != 0 && len(libs) > 0 {
-		if required("libvirt") {
-			t.Fatal("HEADROOM_REQUIRE names libvirt: hiding the library needs root")
-		}
-		t.Skip("hiding the installed library needs root")
+	if len(libs) > 0 {
+		require.Root(t)
 	}
 	self, err := os.Executable()
 	if err != nil {
@@ -48,9 +46,7 @@ func TestMissingLibraryIsSaid(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", hide+` && exec "$0" -test.run '^TestMissingLibraryIsSaid$'`, self)
 	if len(libs) > 0 {
 		cmd.Args = append([]string{"unshare", "-m"}, cmd.Args...)
-		if cmd.Path, err = exec.LookPath("unshare"); err != nil {
-			t.Skip(err)
-		}
+		cmd.Path = require.Program(t, "unshare")
 	}
 	cmd.Env = append(os.Environ(), childMissing+"=1")
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -9,6 +9,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
+
+	"headroom/tests/require"
 )
 
 // ovsDatapath is the beginning of a request to the kernel's Open vSwitch.
@@ -23,7 +25,7 @@ func (d ovsDatapath) Serialize() []byte { return []byte{d.command, 2, 0, 0, 0, 0
 func TestOpenVSwitchBridgesAreListed(t *testing.T) {
 	family, err := netlink.GenlFamilyGet("ovs_datapath")
 	if err != nil || os.Getuid() != 0 {
-		t.Skipf("needs root and the kernel's module openvswitch: %v", err)
+		require.Missing(t, require.OpenVSwitch, "root and the kernel's module openvswitch: %v", err)
 	}
 	const name, create, remove, attrName, attrUpcall = "ovstest0", 1, 2, 1, 2
 	request := func(command byte) error {

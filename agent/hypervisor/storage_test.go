@@ -13,6 +13,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"headroom/agent/hypervisor"
+	"headroom/tests/require"
 )
 
 // mountDeadStorage mounts a file system whose server never answers. Whoever looks at a file
@@ -20,14 +21,12 @@ import (
 func mountDeadStorage(t *testing.T) string {
 	t.Helper()
 	server, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
-	if err != nil {
-		t.Skip(err)
-	}
+	require.Available(t, require.Privileges, err)
 	dir := t.TempDir()
 	options := fmt.Sprintf("fd=%d,rootmode=40000,user_id=0,group_id=0", server.Fd())
 	if err := unix.Mount("dead", dir, "fuse", 0, options); err != nil {
 		_ = server.Close()
-		t.Skipf("mount a file system: %v", err)
+		require.Missing(t, require.Privileges, "mount a file system: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := server.Close(); err != nil { // ends everything that hangs

@@ -5,7 +5,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/events"
+	"headroom/tests/require"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -144,15 +144,9 @@ func TestKey(t *testing.T) {
 	}
 }
 
-// TestStockSerf runs the program `serf` of Debian's package. It fails without it if
-// HEADROOM_REQUIRE contains serf.
+// TestStockSerf runs the program `serf` of Debian's package.
 func TestStockSerf(t *testing.T) {
-	if _, err := exec.LookPath("serf"); err != nil {
-		if strings.Contains(os.Getenv("HEADROOM_REQUIRE"), "serf") {
-			t.Fatalf("HEADROOM_REQUIRE contains serf: %v", err)
-		}
-		t.Skipf("this test needs Debian's package serf: %v", err)
-	}
+	require.Program(t, "serf")
 	following := make(logWriter, 10)
 	s, addr := startServer(t, "secret", following)
 	run := func(args ...string) string {

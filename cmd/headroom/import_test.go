@@ -14,6 +14,7 @@ import (
 	"headroom/agent/config"
 	"headroom/agent/hypervisor/simulated"
 	"headroom/tests/monitoring"
+	"headroom/tests/require"
 	"headroom/tests/simcluster"
 )
 
@@ -131,7 +132,7 @@ func TestImportRefusesMistakes(t *testing.T) {
 // TestImportFromPrometheus reads two days from a real Prometheus, whose data promtool made
 // from what an exporter for libvirt would have said.
 func TestImportFromPrometheus(t *testing.T) {
-	monitoring.NeedProgram(t, "prometheus", "prometheus")
+	require.Program(t, "prometheus")
 	socket, vm := startHost(t)
 	dir := t.TempDir()
 	end := time.Now().Truncate(api.ImportStep)

@@ -1,23 +1,20 @@
 package simulate
 
 import (
+	"fmt"
 	"math"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"sort"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 )
 
-// planetlab reads one day, with the files sorted by name as in CloudSim.
-func planetlab(t testing.TB, day string, hosts int, memory float64) Setup {
+// planetlab reads one day from a folder of unpacked traces, with the files sorted by name as in CloudSim.
+func planetlab(t testing.TB, root, day string, hosts int, memory float64) Setup {
 	t.Helper()
-	root := os.Getenv("HEADROOM_TRACES")
-	if root == "" {
-		t.Skip("HEADROOM_TRACES names no directory of unpacked traces")
-	}
 	names, err := filepath.Glob(filepath.Join(root, day, "*"))
 	if err != nil || len(names) == 0 {
 		t.Fatalf("no traces of %s in %s: %v", day, root, err)
@@ -42,54 +39,79 @@ func planetlab(t testing.TB, day string, hosts int, memory float64) Setup {
 	return PlanetLab(day, names, demand, hosts, memory)
 }
 
-// TestCloudSimFidelity compares the results for 20110303 with the output of CloudSim
-// 3.0.3. Energy and migrations must be within 1 %.
-func TestCloudSimFidelity(t *testing.T) {
-	s := planetlab(t, "20110303", 800, 4096)
-	for _, want := range []struct {
-		policy              string
-		kwh, migrations     float64
-		slav, slatah, pdmPc float64
-	}{
-		{"dvfs", 802.75, 0, 0, 0, 0},
-		{"thr-mmt-0.8", 192.62, 26711, 0.00318, 4.91, 0.06},
-		{"iqr-mmt-1.5", 189.98, 26282, 0.00301, 4.82, 0.06},
-		{"mad-mmt-2.5", 185.79, 26556, 0.00334, 5.05, 0.07},
-		{"lr-mmt-1.2", 163.48, 27859, 0.00464, 5.86, 0.08},
-		{"lr-mc-1.2", 151.07, 23380, 0.00683, 7.01, 0.10},
-	} {
-		t.Run(want.policy, func(t *testing.T) {
-			began := time.Now()
+// madeDay returns a small day in the manner of PlanetLab's: low and noisy demand, and some busy hours.
+func madeDay(memory float64) Setup {
+	rng := rand.New(rand.NewPCG(1, 2))
+	var names []string
+	var demand [][]float32
+	for i := range 80 {
+		level, busyFrom := 2+rng.IntN(20), rng.IntN(288)
+		x := make([]float32, 288)
+		for step := range x {
+			percent := rng.IntN(2 * level)
+			if i%4 == 0 && step >= busyFrom && step < busyFrom+36 {
+				percent += 55
+			}
+			x[step] = float32(percent) / 100
+		}
+		names, demand = append(names, fmt.Sprintf("vm%02d", i)), append(demand, x)
+	}
+	return PlanetLab("made", names, demand, 60, memory)
+}
+
+// figures are what a policy must come to, within a tolerance.
+type figures struct {
+	policy          string
+	kwh, migrations float64
+}
+
+func checkFigures(t *testing.T, s Setup, tolerance float64, list []figures) {
+	for _, want := range list {
+		t.Run(s.Name+"/"+want.policy, func(t *testing.T) {
 			r, err := Run(s, Options{Policy: want.policy})
 			if err != nil {
 				t.Fatal(err)
 			}
-			t.Logf("%.2f kWh (CloudSim %.2f), %d migrations (%.0f), SLAV %.5f %% (%.5f), SLATAH %.2f %% (%.2f), PDM %.2f %% (%.2f), %d VMs left, %v",
-				r.EnergyKWh, want.kwh, r.Migrations, want.migrations, r.SLAVPercent, want.slav, r.SLATAHPercent, want.slatah, r.PDMPercent, want.pdmPc, r.VMsAtEnd, time.Since(began))
-			if math.Abs(r.EnergyKWh/want.kwh-1) > 0.01 {
-				t.Errorf("energy %.2f kWh, CloudSim has %.2f", r.EnergyKWh, want.kwh)
+			t.Logf("%.2f kWh, %d migrations, SLATAH %.2f %%, PDM %.2f %%",
+				r.EnergyKWh, r.Migrations, r.SLATAHPercent, r.PDMPercent)
+			if math.Abs(r.EnergyKWh-want.kwh) > tolerance*want.kwh {
+				t.Errorf("energy %.2f kWh, want %.2f", r.EnergyKWh, want.kwh)
 			}
-			if math.Abs(float64(r.Migrations)-want.migrations) > 0.01*want.migrations {
-				t.Errorf("%d migrations, CloudSim has %.0f", r.Migrations, want.migrations)
+			if math.Abs(float64(r.Migrations)-want.migrations) > tolerance*want.migrations {
+				t.Errorf("%d migrations, want %.0f", r.Migrations, want.migrations)
+			}
+			if s.KeepIdle && r.VMsAtEnd != r.VMs {
+				t.Errorf("%d of %d VMs are left", r.VMsAtEnd, r.VMs)
 			}
 		})
 	}
 }
 
-// TestCorrectedCloudSim compares with a CloudSim that enforces memory and deletes no VM,
+// TestCloudSimFidelity holds CloudSim's policies to their results, within 1 %. If HEADROOM_TRACES names a
+// folder of unpacked traces, it compares the day 20110303 with the output of CloudSim 3.0.3. The figures
+// of the made day are not CloudSim's: they are those of this code at a time when that comparison passed.
+func TestCloudSimFidelity(t *testing.T) {
+	checkFigures(t, madeDay(4096), 0.01, []figures{
+		{"dvfs", 62.37, 0}, {"thr-mmt-0.8", 16.00, 2732}, {"iqr-mmt-1.5", 16.61, 2985},
+		{"mad-mmt-2.5", 16.19, 2831}, {"lr-mmt-1.2", 12.92, 1783}, {"lr-mc-1.2", 11.59, 1244},
+	})
+	if root := os.Getenv("HEADROOM_TRACES"); root != "" {
+		checkFigures(t, planetlab(t, root, "20110303", 800, 4096), 0.01, []figures{
+			{"dvfs", 802.75, 0}, {"thr-mmt-0.8", 192.62, 26711}, {"iqr-mmt-1.5", 189.98, 26282},
+			{"mad-mmt-2.5", 185.79, 26556}, {"lr-mmt-1.2", 163.48, 27859}, {"lr-mc-1.2", 151.07, 23380},
+		})
+	}
+}
+
+// TestCorrectedCloudSim does the same with a CloudSim that enforces memory and deletes no VM,
 // on hosts with 16 GiB.
 func TestCorrectedCloudSim(t *testing.T) {
-	s := planetlab(t, "20110303", 800, 16384).Corrected()
-	for _, want := range []struct {
-		policy          string
-		kwh, migrations float64
-	}{
-		{"lr-mmt-1.2", 221.84, 2410}, {"iqr-mmt-1.5", 227.64, 7349}, {"thr-mmt-0.8", 225.68, 5686},
-	} {
-		r, err := Run(s, Options{Policy: want.policy})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Logf("%s: %.2f kWh (CloudSim %.2f), %d migrations (%.0f), SLATAH %.2f %%, %.0f core-s waited", want.policy, r.EnergyKWh, want.kwh, r.Migrations, want.migrations, r.SLATAHPercent, r.Contention)
+	checkFigures(t, madeDay(16384).Corrected(), 0.01, []figures{
+		{"lr-mmt-1.2", 18.85, 172}, {"iqr-mmt-1.5", 19.26, 489}, {"thr-mmt-0.8", 18.77, 143},
+	})
+	if root := os.Getenv("HEADROOM_TRACES"); root != "" {
+		checkFigures(t, planetlab(t, root, "20110303", 800, 16384).Corrected(), 0.01, []figures{
+			{"lr-mmt-1.2", 221.84, 2410}, {"iqr-mmt-1.5", 227.64, 7349}, {"thr-mmt-0.8", 225.68, 5686},
+		})
 	}
 }

@@ -2,8 +2,7 @@
 // libvirt, QEMU, eBPF, Serf, Badger and mutual TLS.
 //
 // The package needs what the lab needs (root, libvirt and QEMU). If something is missing,
-// the tests are skipped and say why. If HEADROOM_REQUIRE contains "lab", they fail
-// instead.
+// the tests are skipped and say why.
 //
 // All tests share one lab and run one after another, because they measure CPU time.
 package e2e

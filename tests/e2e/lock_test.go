@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -10,17 +9,13 @@ import (
 
 	"headroom/tests/cluster"
 	"headroom/tests/lab"
+	"headroom/tests/require"
 )
 
 // TestLockGuard moves a VM with a disk on GlusterFS and the guard lock. Before and after
 // the migration, no host may open the disk for a second writer.
 func TestLockGuard(t *testing.T) {
-	if err := lab.StorageAvailable(); err != nil {
-		if strings.Contains(os.Getenv("HEADROOM_REQUIRE"), "lab") {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
+	require.Available(t, require.Lab, lab.StorageAvailable())
 	c := requireCluster(t, "advise", map[string]string{"migration.guard": `"lock"`, "libvirt.migrate_uri": `"qemu+tcp://{host}/system"`})
 	if err := c.Lab.ShareStorage(t.Context(), c.Lab.Host(2)); err != nil {
 		t.Fatal(err)

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,6 +13,7 @@ import (
 
 	"headroom/tests/cluster"
 	"headroom/tests/lab"
+	"headroom/tests/require"
 )
 
 // quota is the CPU capacity of each host in cores. With it, three hosts and their agents
@@ -28,8 +30,9 @@ var (
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
+	flag.Parse()
 	unavailable = lab.Available()
-	if unavailable == nil {
+	if unavailable == nil && !testing.Short() {
 		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 		defer cancel()
 		down, err := startCluster(ctx)
@@ -74,12 +77,8 @@ func startCluster(ctx context.Context) (down func(), err error) {
 // Agents and VMs are removed at the end of the test.
 func requireCluster(t *testing.T, mode string, extra map[string]string) *cluster.Cluster {
 	t.Helper()
-	if sharedCluster == nil {
-		if strings.Contains(os.Getenv("HEADROOM_REQUIRE"), "lab") {
-			t.Fatalf("the lab is required: %v", unavailable)
-		}
-		t.Skipf("no lab: %v", unavailable)
-	}
+	require.Time(t)
+	require.Available(t, require.Lab, unavailable)
 	c := sharedCluster
 	t.Cleanup(func() {
 		if t.Failed() {

@@ -15,6 +15,7 @@ import (
 	"headroom/agent/api"
 	"headroom/tests/cluster"
 	"headroom/tests/lab"
+	"headroom/tests/require"
 )
 
 // TestDiskShortageMovesAVM lets two VMs read 40 MB/s on a host with a configured limit of
@@ -71,10 +72,7 @@ func attachLoopDisk(t *testing.T, n *cluster.Node, vm string) {
 	}
 	out, err := exec.Command("losetup", "--find", "--show", image).CombinedOutput()
 	if err != nil {
-		if strings.Contains(os.Getenv("HEADROOM_REQUIRE"), "lab") {
-			t.Fatalf("losetup: %v: %s", err, out)
-		}
-		t.Skipf("no loop device: %v: %s", err, out)
+		require.Missing(t, require.Lab, "no loop device: %v: %s", err, out)
 	}
 	device := strings.TrimSpace(string(out))
 	t.Cleanup(func() { // the kernel removes the device when the VM closes it

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"headroom/tests/require"
 )
 
 // TestCgroupV2Files uses a plain folder in place of a cgroup v2 hierarchy.
@@ -48,15 +50,13 @@ func findUnifiedMount(t *testing.T) string {
 			return m.point
 		}
 	}
-	t.Skip("no cgroup2 is mounted")
+	require.Missing(t, require.Lab, "no cgroup2 is mounted")
 	return ""
 }
 
 // TestRemoveGroup uses a real cgroup v2 hierarchy. It needs no controller.
 func TestRemoveGroup(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("creating a cgroup needs root")
-	}
+	require.Root(t)
 	h := hierarchy{mount: findUnifiedMount(t), v2: true}
 	name := "unit-" + strings.ToLower(filepath.Base(t.TempDir())) + "-" + time.Now().Format("150405.000000")
 	dir := h.path(name, "h0", "machine")

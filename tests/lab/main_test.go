@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"headroom/tests/lab"
+	"headroom/tests/require"
 )
 
 // childUp is an environment variable with the name of a lab. If it is set, the test
@@ -26,23 +27,11 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// requireLab skips the test if this machine cannot run a lab. If HEADROOM_REQUIRE
-// contains "lab", the test fails instead.
+// requireLab ends the test if this machine cannot run a lab.
 func requireLab(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("a lab takes a minute: skipped because of -short")
-	}
-	err := lab.Available()
-	if err == nil {
-		return
-	}
-	for _, need := range strings.Split(os.Getenv("HEADROOM_REQUIRE"), ",") {
-		if need == "lab" {
-			t.Fatalf("HEADROOM_REQUIRE contains lab: %v", err)
-		}
-	}
-	t.Skipf("this machine cannot run a lab: %v", err)
+	require.Time(t)
+	require.Available(t, require.Lab, lab.Available())
 }
 
 // labName returns a name that no other test process uses.

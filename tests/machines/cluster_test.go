@@ -10,12 +10,13 @@ import (
 
 	"headroom/agent/api"
 	"headroom/tests/machines"
+	"headroom/tests/require"
 )
 
 // TestClusterOnDebian does to two hosts what happens to real ones: a CPU quota, an upgrade
 // and a power failure, both while a VM migrates.
 func TestClusterOnDebian(t *testing.T) {
-	requireMigrations(t)
+	require.Asked(t, require.Migrations)
 	g := startCluster(t, machines.Bookworm, machines.Trixie)
 	first, second := g.Machine(1), g.Machine(2)
 	for _, m := range g.Machines() { // a copy must take a while
@@ -68,7 +69,7 @@ func TestClusterOnDebian(t *testing.T) {
 
 // TestDrainOnKVM empties a host for maintenance.
 func TestDrainOnKVM(t *testing.T) {
-	requireMigrations(t)
+	require.Asked(t, require.Migrations)
 	g := startCluster(t, machines.Bookworm, machines.Bookworm)
 	first, second := g.Machine(1), g.Machine(2)
 	startGuest(t, first, "web")
@@ -81,7 +82,7 @@ func TestDrainOnKVM(t *testing.T) {
 // TestKilledOnKVM kills the agent and libvirtd of both hosts early, in the middle and late in a
 // migration.
 func TestKilledOnKVM(t *testing.T) {
-	requireMigrations(t)
+	require.Asked(t, require.Migrations)
 	g := startCluster(t, machines.Bookworm, machines.Bookworm)
 	startGuest(t, g.Machine(1), "web")
 	const migrationTime = 50 * time.Second

@@ -8,12 +8,13 @@ import (
 
 	"headroom/tests/lab/wire"
 	"headroom/tests/machines"
+	"headroom/tests/require"
 )
 
 // TestDisksMoveOnDebian moves a VM together with its disk, a qcow2 image on its host, under
 // AppArmor. Nothing that the VM has written may be missing.
 func TestDisksMoveOnDebian(t *testing.T) {
-	requireMigrations(t)
+	require.Asked(t, require.Migrations)
 	g := startCluster(t, machines.Bookworm, machines.Trixie)
 	from, to := g.Machine(1), g.Machine(2)
 	startGuest(t, from, "web")

@@ -2,12 +2,12 @@ package machines_test
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"headroom/tests/machines"
+	"headroom/tests/require"
 )
 
 // TestMigrationBetweenReleases moves a VM from Debian 12 up to Debian 13 and down again.
@@ -16,7 +16,7 @@ import (
 // make test-machines leaves it out: with two guests, threads of the emulated Debian 13
 // sometimes get no processor any more.
 func TestMigrationBetweenReleases(t *testing.T) {
-	requireMigrations(t)
+	require.Asked(t, require.Migrations)
 	g := startCluster(t, machines.Bookworm, machines.Trixie)
 	old, recent := g.Machine(1), g.Machine(2)
 	startGuest(t, old, "web")
@@ -37,7 +37,7 @@ func TestMigrationBetweenReleases(t *testing.T) {
 // TestMixedCluster has a KVM host and a Xen host in one cluster. Each sees the other, and neither
 // takes the other's VMs, even if everything must leave.
 func TestMixedCluster(t *testing.T) {
-	requireMigrations(t)
+	require.Asked(t, require.Migrations)
 	g := startCluster(t, machines.Bookworm, machines.BookwormXen)
 	for i, m := range g.Machines() {
 		waitFor(t, m, time.Minute, "headroom members | grep -c alive | grep -qx 2")
@@ -54,13 +54,6 @@ func TestMixedCluster(t *testing.T) {
 		}
 	}
 	checkJournals(t, g.Machines()...)
-}
-
-func requireMigrations(t *testing.T) {
-	t.Helper()
-	if !strings.Contains(os.Getenv("HEADROOM_REQUIRE"), "migrations") {
-		t.Skip("takes ten minutes, and the machines may hang: run it with HEADROOM_REQUIRE=machines,migrations")
-	}
 }
 
 func startGuest(t *testing.T, m *machines.Machine, name string) {

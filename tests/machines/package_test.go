@@ -12,18 +12,15 @@ import (
 	"time"
 
 	"headroom/tests/machines"
+	"headroom/tests/require"
 )
 
 // requireMachines skips the test outside of `make test-machines`: whole machines take
 // minutes, and their images gigabytes.
 func requireMachines(t *testing.T) {
 	t.Helper()
-	if !strings.Contains(os.Getenv("HEADROOM_REQUIRE"), "machines") {
-		t.Skip("run `make test-machines`")
-	}
-	if err := machines.Available(); err != nil {
-		t.Fatal(err)
-	}
+	require.Asked(t, require.Machines)
+	require.Available(t, require.Machines, machines.Available())
 }
 
 // coalesceTimers lets the kernel wake the agent once for several timers. Wake-ups are so slow in an

@@ -1,10 +1,14 @@
 package monitoring
 
-import "testing"
+import (
+	"testing"
+
+	"headroom/tests/require"
+)
 
 func TestInfluxDBGetsAllPoints(t *testing.T) {
 	t.Parallel()
-	NeedProgram(t, "influxd", "influxdb")
+	require.Program(t, "influxd")
 	lost, err := CountLostPoints(t.Context(), t.TempDir())
 	if err != nil || lost != 0 {
 		t.Errorf("%d points are lost, %v", lost, err)

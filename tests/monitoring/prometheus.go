@@ -21,24 +21,10 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
-	"testing"
 )
 
 // errUnavailable is the HTTP status 503.
 var errUnavailable = errors.New("service unavailable")
-
-// NeedProgram skips the test if a program is not installed, or lets it fail if
-// HEADROOM_REQUIRE contains the name of its Debian package.
-func NeedProgram(t *testing.T, program, debianPackage string) {
-	t.Helper()
-	if _, err := exec.LookPath(program); err == nil {
-		return
-	}
-	if strings.Contains(os.Getenv("HEADROOM_REQUIRE"), debianPackage) {
-		t.Fatalf("HEADROOM_REQUIRE contains %s, and %s is not installed", debianPackage, program)
-	}
-	t.Skipf("this test needs Debian's package %s", debianPackage)
-}
 
 // FindMetricProblems reads the metrics at an address, and returns what `promtool check
 // metrics` says about them.

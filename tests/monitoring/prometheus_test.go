@@ -15,6 +15,7 @@ import (
 
 	"headroom/agent/config"
 	"headroom/agent/hypervisor/simulated"
+	"headroom/tests/require"
 	"headroom/tests/simcluster"
 )
 
@@ -26,7 +27,7 @@ const (
 
 func TestAlertRules(t *testing.T) {
 	t.Parallel()
-	NeedProgram(t, "promtool", "prometheus")
+	require.Program(t, "promtool")
 	for _, args := range [][]string{{"check", "rules", rulesFile}, {"test", "rules", ruleTests}} {
 		if out, err := exec.Command("promtool", args...).CombinedOutput(); err != nil {
 			t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
@@ -39,7 +40,7 @@ func TestAlertRules(t *testing.T) {
 // quiet while all is well, so every series that they name must exist instead.
 func TestQueries(t *testing.T) {
 	t.Parallel()
-	NeedProgram(t, "prometheus", "prometheus")
+	require.Program(t, "prometheus")
 	var copied atomic.Int64
 	influx := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		copied.Add(r.ContentLength)

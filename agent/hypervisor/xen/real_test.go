@@ -4,20 +4,19 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"os/exec"
-	"strings"
 	"testing"
 	"time"
 
 	"headroom/bpf"
+	"headroom/tests/require"
 )
 
 // TestRealXen measures Domain-0 and the VMs of this host. tests/machines runs it on Xen.
 func TestRealXen(t *testing.T) {
 	h, err := Open()
-	if errors.Is(err, fs.ErrNotExist) && !strings.Contains(os.Getenv("HEADROOM_REQUIRE"), "xen") {
-		t.Skip("this is not Domain-0 of Xen")
+	if errors.Is(err, fs.ErrNotExist) {
+		require.Missing(t, require.Xen, "this is not Domain-0 of Xen")
 	}
 	if err != nil {
 		t.Fatal(err)

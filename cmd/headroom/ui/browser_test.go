@@ -2,7 +2,6 @@ package ui_test
 
 import (
 	"context"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -10,22 +9,17 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"headroom/tests/chromium"
+	"headroom/tests/require"
 	"headroom/tests/simcluster"
 )
 
-// startBrowser starts Chromium. If it is not installed, the test is skipped, or fails if
-// HEADROOM_REQUIRE contains chromium.
+// startBrowser starts Chromium.
 func startBrowser(t *testing.T) *chromium.Browser {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	t.Cleanup(cancel)
 	b, stop, err := chromium.Start(ctx)
-	if err != nil && !strings.Contains(os.Getenv("HEADROOM_REQUIRE"), "chromium") {
-		t.Skip(err)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.Available(t, require.Programs, err)
 	t.Cleanup(stop)
 	return b
 }

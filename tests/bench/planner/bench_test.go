@@ -14,6 +14,7 @@ import (
 	"headroom/planner"
 	"headroom/planner/simulate"
 	"headroom/predict"
+	"headroom/tests/require"
 )
 
 // Other programs read the last line by these names.
@@ -258,9 +259,9 @@ func TestContenders(t *testing.T) {
 }
 
 func TestRunHbal(t *testing.T) {
-	if testing.Short() || !hbalInstalled() {
-		t.Skip("hbal is missing (Debian package ganeti-htools)")
-	}
+	require.Time(t)
+	require.Program(t, "hbal")
+	require.Program(t, "prlimit")
 	steps, took, finished, err := runHbal(t.TempDir(), crowded())
 	if err != nil || !finished || took <= 0 {
 		t.Fatalf("%d steps in %v s, finished %v: %v", len(steps), took, finished, err)

@@ -5,12 +5,12 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"headroom/tests/require"
 )
 
 func TestArchiveIsReadByCpio(t *testing.T) {
-	if _, err := exec.LookPath("cpio"); err != nil {
-		t.Skip("cpio is not installed")
-	}
+	require.Program(t, "cpio")
 	var buf bytes.Buffer
 	c := &cpioWriter{w: &buf}
 	c.addEntry("dev", typeDir|0o755, [2]int{}, nil)
