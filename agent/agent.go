@@ -287,11 +287,11 @@ func (a *Agent) clusterOptions() peers.Options {
 			return a.addPresentState(a.view.Load().Host, now)
 		},
 		CompareDisks:    a.compareDisks,
-		CompareHardware: a.compareHardware,
-		ReceiveMessage:  func(from negotiate.HostID, body []byte) error { return a.manager.Receive(from, body) },
-		Read:            func(ctx context.Context, target string) api.Reply { return a.source.Read(ctx, target) },
-		Models:          a.models,
-		History:         a.opts.Store,
+		CompareHardware: a.compareHardware, Processor: a.processor, HasProcessorOf: a.hasProcessorOf,
+		ReceiveMessage: func(from negotiate.HostID, body []byte) error { return a.manager.Receive(from, body) },
+		Read:           func(ctx context.Context, target string) api.Reply { return a.source.Read(ctx, target) },
+		Models:         a.models,
+		History:        a.opts.Store,
 	}
 }
 

@@ -109,7 +109,9 @@ func (a *Agent) readInventory(ctx context.Context) inventory {
 	a.updateProgress(ctx)
 	a.manager.RestoreAutostart(inv.domains)
 	a.warnOfOldImages(ctx, inv.domains)
-	a.definitions.Store(findDefinitions(inv.domains, string(a.opts.ID)))
+	known := findDefinitions(inv.domains, string(a.opts.ID))
+	known.processor = inv.info.Processor
+	a.definitions.Store(known)
 	return inv
 }
 
@@ -117,8 +119,9 @@ func (a *Agent) readInventory(ctx context.Context) inventory {
 type definitions struct {
 	// standby has the VMs that run elsewhere, if at all. A VM that has left this host may have
 	// left its definition too; that one still has its token.
-	standby map[string]bool
-	ids     map[string]string // by name
+	standby   map[string]bool
+	ids       map[string]string // by name
+	processor string            // of the host on which they are defined
 }
 
 func findDefinitions(domains []hypervisor.Domain, self string) *definitions {

@@ -133,19 +133,6 @@ func useMemoryTLS(c config.Migration) bool {
 	return true
 }
 
-// compareHardware returns what a VM of another host would lack here.
-func (a *Agent) compareHardware(ctx context.Context, need planner.Need) []string {
-	h := hypervisor.Hardware{Type: need.Hardware.Type, Arch: need.Hardware.Arch, CPU: need.Hardware.CPU, TPM: need.Hardware.TPM}
-	for _, f := range need.Hardware.Files {
-		h.Files = append(h.Files, hypervisor.File(f))
-	}
-	problems := a.opts.Driver.CompareHardware(ctx, need.MachineType, h)
-	if a.isNameTaken(need.VM, need.Name) {
-		problems = append(problems, fmt.Sprintf("another VM has the name %s here: rename it (virsh domrename), or undefine it", need.Name))
-	}
-	return problems
-}
-
 // migratingVMs returns the UUIDs of the VMs that are leaving this host or coming to it.
 func (a *Agent) migratingVMs() []string {
 	now := a.manager.Snapshot()

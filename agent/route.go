@@ -39,6 +39,7 @@ func (a *Agent) openRoute(ctx context.Context, e negotiate.StartMigration) (migr
 		return migration.Route{}, err
 	}
 	out := migration.Route{DestURI: r.ControlURI, DataURI: r.DataURI, Tunnelled: transport.Tunnelled, Disks: disks, DisksURI: r.DisksURI, Close: r.Close}
+	out.VouchedImages = dom.HasVouchedImages()
 	if transport.Tunnelled {
 		out.Cancel = r.Cancel
 	}
@@ -92,7 +93,7 @@ func (a *Agent) findArrival(ctx context.Context, from negotiate.HostID, vm negot
 		return hypervisor.Arrival{}, fmt.Errorf("%w: the agent of this host was restarted after it had checked the VM", tunnel.ErrNoLease)
 	}
 	out := hypervisor.Arrival{ID: string(vm), Name: need.Name, MemoryMiB: float64(need.Memory), VCPUs: need.VCPUs, Networks: need.Networks,
-		SharedPaths: a.config().Libvirt.SharedPaths}
+		SharedPaths: a.config().Libvirt.SharedPaths, Claims: hardwareOf(&need).Claims}
 	out.Disks = a.findArrivingDisks(vm, attempt, lease, need.Disks)
 	return out, nil
 }

@@ -222,10 +222,7 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 	if !math.IsNaN(v.DirtyRate) {
 		p.DirtyRate, p.HasDirtyRate = planner.BytesPerSecond(v.DirtyRate), true
 	}
-	p.Hardware = planner.Hardware{Type: dom.Hardware.Type, Arch: dom.Hardware.Arch, CPU: dom.Hardware.CPU, TPM: dom.Hardware.TPM}
-	for _, f := range dom.Hardware.Files {
-		p.Hardware.Files = append(p.Hardware.Files, planner.File(f))
-	}
+	p.Hardware = plannerHardware(&dom.Hardware)
 	for _, d := range dom.Disks {
 		p.Pools = appendUnique(p.Pools, d.Pool)
 		p.Disks = append(p.Disks, planner.Disk{Target: d.Target, Source: d.Source, Pool: d.Pool, Identity: d.Identity, Image: (*planner.Image)(d.Image)})

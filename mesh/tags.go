@@ -33,6 +33,9 @@ func (t Tags) encode() (map[string]string, error) {
 	if size > maxTags {
 		return nil, fmt.Errorf("name, addresses, CPU model, pools and zone take %d bytes, at most %d fit: shorten mesh.name or mesh.zone", size, maxTags)
 	}
+	if t.Processor != "" && size+len("pr")+len(t.Processor)+4 <= maxTags { // peers can do without it
+		m["pr"] = t.Processor
+	}
 	return m, nil
 }
 
@@ -46,7 +49,7 @@ func decodeTags(m map[string]string) Tags {
 	order, paused := decodePause(m["o"])
 	return Tags{PauseVersion: order, Paused: paused, Version: version, Name: replaceUnprintable(m["n"]), RPCAddr: replaceUnprintable(m["rpc"]),
 		CertFingerprint: replaceUnprintable(m["fp"]), CPUModel: replaceUnprintable(m["cpu"]), Pools: replaceUnprintable(m["p"]),
-		Zone: replaceUnprintable(m["z"]), Draining: m["drain"] == "1"}
+		Processor: replaceUnprintable(m["pr"]), Zone: replaceUnprintable(m["z"]), Draining: m["drain"] == "1"}
 }
 
 // encodePause returns the letter p (paused) or r (resumed) and the order's version.

@@ -69,6 +69,7 @@ type Tags struct {
 	RPCAddr         string // ip:port
 	CertFingerprint string // first 16 hex digits of the certificate's SHA-256
 	CPUModel        string
+	Processor       string // vendor, family, model and stepping of the CPU
 	Pools           string // storage pools and networks, or a hash of them
 	Zone            string
 	Draining        bool

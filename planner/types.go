@@ -199,11 +199,22 @@ type Image struct {
 // Hardware is what a guest sees of its machine, besides CPUModel and MachineType. The planner
 // only passes it on: the destination's hypervisor compares it.
 type Hardware struct {
-	Type  string `json:"type,omitempty"` // of the virtual machine, such as "kvm"
-	Arch  string `json:"arch,omitempty"`
-	CPU   string `json:"cpu,omitempty"`   // the processor with its features, as the hypervisor describes it
-	Files []File `json:"files,omitempty"` // firmware and the like, which must be there
-	TPM   bool   `json:"tpm,omitempty"`   // an emulated one
+	Type   string  `json:"type,omitempty"` // of the virtual machine, such as "kvm"
+	Arch   string  `json:"arch,omitempty"`
+	CPU    string  `json:"cpu,omitempty"`   // the processor with its features, as the hypervisor describes it
+	Files  []File  `json:"files,omitempty"` // firmware and the like, which must be there
+	TPM    bool    `json:"tpm,omitempty"`   // an emulated one
+	Claims []Claim `json:"claims,omitempty"`
+}
+
+// Claim is something else that a VM needs of a host, such as a secret or a free port. The
+// hypervisors of both hosts know what it means.
+type Claim struct {
+	Kind   string `json:"kind"`
+	Value  string `json:"value,omitempty"`
+	Place  string `json:"place,omitempty"`
+	Detail string `json:"detail,omitempty"`
+	Saved  bool   `json:"saved,omitempty"`
 }
 
 // File is a file of a host.

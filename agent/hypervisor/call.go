@@ -45,6 +45,32 @@ func callLibvirt[T any](ctx context.Context, d *Libvirt, p *connectionPool, subj
 	return runCall(ctx, p, libvirtCall[T]{subject: subject, timeout: d.o.Timeout, fn: func() (T, error) { return withConnection(p, fn) }})
 }
 
+// askDriver is callLibvirt for networks, storage pools, secrets and filters, which may have daemons
+// of their own. When one of these has restarted, each connection that had used it fails for ever,
+// and a new one works.
+func askDriver[T any](ctx context.Context, d *Libvirt, subject string, fn func(*libvirt.Connect) (T, error)) (T, error) {
+	return callLibvirt(ctx, d, d.domainPool, subject, retryConnected(d.domainPool, fn))
+}
+
+// retryConnected returns fn with a second try on a new connection.
+func retryConnected[T any](p *connectionPool, fn func(*libvirt.Connect) (T, error)) func(*libvirt.Connect) (T, error) {
+	return func(c *libvirt.Connect) (T, error) {
+		v, err := fn(c)
+		if !isConnectionError(err) {
+			return v, err
+		}
+		fresh, dialErr := p.dial()
+		if dialErr != nil {
+			return v, err
+		}
+		defer func() { _, _ = fresh.Close() }() // an error would change nothing
+		if v, err = fn(fresh); !isConnectionError(err) {
+			p.closeIdle()
+		}
+		return v, err
+	}
+}
+
 // callOnDomain calls fn with a domain. what describes the call in errors, and tells calls
 // on the same domain apart.
 func callOnDomain[T any](ctx context.Context, d *Libvirt, p *connectionPool, id, what string, fn func(*libvirt.Domain) (T, error)) (T, error) {

@@ -28,6 +28,8 @@ type dialect struct {
 	// guests' memory and of migrations. Others write an error to libvirt's log each time they
 	// are asked. They also show a VM that is coming in as shut off, with a job.
 	complete bool
+	// sendsSaved means that a migration also sends the definition for the VM's next start.
+	sendsSaved bool
 	// adjust corrects and completes what libvirt says about a domain.
 	adjust func(*Domain, Facts)
 	// resume lets a domain run that is paused, or that has stopped for its migration.
@@ -69,12 +71,13 @@ type Facts interface {
 var qemu = dialect{
 	transport: Transport{Scheme: "qemu", Sockets: []string{"/run/libvirt/libvirt-sock", "/run/libvirt/virtqemud-sock"},
 		StateFolder: "/var/lib/libvirt/qemu"},
-	flags:     libvirt.MIGRATE_ABORT_ON_ERROR,
-	tunable:   true,
-	processes: true,
-	complete:  true,
-	adjust:    func(*Domain, Facts) {},
-	resume:    (*libvirt.Domain).Resume,
+	flags:      libvirt.MIGRATE_ABORT_ON_ERROR,
+	tunable:    true,
+	processes:  true,
+	complete:   true,
+	sendsSaved: true,
+	adjust:     func(*Domain, Facts) {},
+	resume:     (*libvirt.Domain).Resume,
 }
 
 // xen is libvirt's driver for Xen's library libxl. It refuses the flags of a migration that

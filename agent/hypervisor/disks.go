@@ -68,11 +68,14 @@ func (d *Libvirt) identifyDisks(ctx context.Context, dom *Domain) {
 	}
 }
 
+// ejectCommand empties a drive in both definitions of a VM.
+const ejectCommand = "virsh change-media --eject --live --config"
+
 // suggestSharing says what to do about a disk that other hosts may not have.
 func (disk *Disk) suggestSharing() string {
-	advice := "if it is the same on every host, add its folder to libvirt.shared_paths"
+	advice := "if it is the same on every host, add its folder to libvirt.shared_paths" + explainHidden(disk.Source)
 	if disk.ReadOnly {
-		return "if it is a CD that the VM no longer needs, eject it (virsh change-media --eject); " + advice
+		return "if it is a CD that the VM no longer needs, eject it (" + ejectCommand + "); " + advice
 	}
 	return advice
 }
@@ -90,10 +93,10 @@ func (d *Libvirt) CompareDisks(ctx context.Context, disks []Disk) []string {
 		id, err := d.identifyDisk(ctx, disk)
 		switch {
 		case err != nil:
-			out = append(out, fmt.Sprintf("disk %s (%s) is not proven to be the same here: %v", disk.Target, disk.Source, err))
+			out = append(out, fmt.Sprintf("disk %s (%s) is not proven to be the same here: %v%s", disk.Target, disk.Source, err, explainHidden(disk.Source)))
 		case id != disk.Identity && strings.HasPrefix(disk.Identity, contentIdentity):
-			out = append(out, fmt.Sprintf("disk %s: the file %s has another content here: copy it from the source, or eject it (virsh change-media --eject)", disk.Target, disk.Source))
-		case id != disk.Identity:
+			out = append(out, fmt.Sprintf("disk %s: the file %s has another content here: copy it from the source, or eject it (%s)", disk.Target, disk.Source, ejectCommand))
+		case !isSameDisk(id, disk.Identity):
 			out = append(out, fmt.Sprintf("disk %s: another disk has the name %s here (%s, at the source %s)", disk.Target, disk.Source, id, disk.Identity))
 		}
 	}
@@ -106,7 +109,8 @@ func (d *Libvirt) identifyDisk(ctx context.Context, disk *Disk) (string, error) 
 		if disk.Pool == "" {
 			return d.finder.identify(disk)
 		}
-		return withConnection(d.storagePool, func(c *libvirt.Connect) (string, error) { return d.identifyVolume(c, disk) })
+		identify := func(c *libvirt.Connect) (string, error) { return d.identifyVolume(c, disk) }
+		return withConnection(d.storagePool, retryConnected(d.storagePool, identify))
 	})
 }
 

@@ -38,6 +38,7 @@ func (d *Libvirt) Domains(ctx context.Context) ([]Domain, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list domains: %w", err)
 	}
+	d.definitions.keepOnly(all)
 	found := make([]*Domain, len(all))
 	work := make(chan int)
 	var wg sync.WaitGroup
@@ -64,7 +65,7 @@ func (d *Libvirt) Domains(ctx context.Context) ([]Domain, error) {
 
 // describeListed returns the description of a domain, or nil if it no longer exists.
 func (d *Libvirt) describeListed(ctx context.Context, x domainRef) *Domain {
-	dom, ok, err := d.describeDomain(ctx, d.listPool, x.id)
+	dom, ok, err := d.describeDomain(ctx, d.listPool, x.id, reachMaxAge)
 	switch {
 	case err != nil:
 		dom = d.seen.recall(x, &d.pids)
@@ -94,38 +95,61 @@ const reasonStarting = "starting up"
 
 // Lookup describes one domain; ok is false if it is not on this host.
 func (d *Libvirt) Lookup(ctx context.Context, id string) (dom Domain, ok bool, err error) {
-	return d.describeDomain(ctx, d.domainPool, id)
+	return d.describeDomain(ctx, d.domainPool, id, 0)
 }
 
 // LookupState describes one domain as Lookup does, but not its disks, its processes and its
 // CPU. That is faster, for a domain that waits to run on.
 func (d *Libvirt) LookupState(ctx context.Context, id string) (dom Domain, ok bool, err error) {
-	return d.lookupState(ctx, d.domainPool, id)
+	found, ok, err := d.lookupState(ctx, d.domainPool, id, false)
+	return found.Domain, ok, err
 }
 
-func (d *Libvirt) lookupState(ctx context.Context, p *connectionPool, id string) (dom Domain, ok bool, err error) {
-	dom, err = callOnDomain(ctx, d, p, id, "look up", d.readDomain)
+// inspectedDomain is a domain with the check of its definitions, if that was made.
+type inspectedDomain struct {
+	Domain
+	definitions definitions
+}
+
+func (d *Libvirt) lookupState(ctx context.Context, p *connectionPool, id string, inspect bool) (dom inspectedDomain, ok bool, err error) {
+	dom, err = callOnDomain(ctx, d, p, id, "look up", func(x *libvirt.Domain) (dom inspectedDomain, err error) {
+		text, err := x.GetXMLDesc(0)
+		if err == nil {
+			dom.Domain, err = d.readDomain(x, text)
+		}
+		if err == nil && inspect && dom.State.Live() && !dom.Incoming {
+			dom.definitions, err = d.readDefinitions(x, &dom.Domain, text)
+		}
+		return dom, err
+	})
 	if errors.Is(err, ErrNoSuchDomain) {
-		return Domain{}, false, nil
+		return inspectedDomain{}, false, nil
 	}
 	if err != nil {
-		return Domain{}, false, err
+		return inspectedDomain{}, false, err
 	}
-	d.dialect.adjust(&dom, d.o.Facts)
+	d.dialect.adjust(&dom.Domain, d.o.Facts)
 	if !dom.State.Live() && dom.Reason == "" && dom.Metadata.Lease != "" && migratedAway(d.o.LogDir, dom.Name) {
 		dom.Reason = ReasonMigrated
 	}
 	return dom, true, nil
 }
 
-func (d *Libvirt) describeDomain(ctx context.Context, p *connectionPool, id string) (dom Domain, ok bool, err error) {
-	dom, ok, err = d.lookupState(ctx, p, id)
+// describeDomain finds out all about a domain. What it says of networks is at most maxAge old.
+func (d *Libvirt) describeDomain(ctx context.Context, p *connectionPool, id string, maxAge time.Duration) (Domain, bool, error) {
+	found, ok, err := d.lookupState(ctx, p, id, true)
+	dom := found.Domain
 	if err != nil || !ok {
 		return dom, ok, err
 	}
+	found.definitions.applyTo(&dom)
 	d.identifyDisks(ctx, &dom)
 	d.readFileSizes(ctx, &dom)
 	if dom.State.Live() {
+		found.definitions.compareSaved(&dom)
+		d.addHostClaims(ctx, &dom)
+		d.addLinkClaims(ctx, &dom, maxAge)
+		d.addImageClaims(ctx, &dom)
 		d.checkDiskLocks(ctx, &dom)
 		if d.dialect.processes {
 			dom.PID = d.pids.findProcess(dom.Name, dom.ID)
@@ -140,12 +164,8 @@ func (d *Libvirt) describeDomain(ctx context.Context, p *connectionPool, id stri
 	return dom, true, nil
 }
 
-// readDomain reads all that libvirt says about a domain.
-func (d *Libvirt) readDomain(x *libvirt.Domain) (Domain, error) {
-	text, err := x.GetXMLDesc(0)
-	if err != nil {
-		return Domain{}, err
-	}
+// readDomain reads all that libvirt says about a domain with that description.
+func (d *Libvirt) readDomain(x *libvirt.Domain, text string) (Domain, error) {
 	dom, err := parseDomain(text)
 	if err != nil {
 		return Domain{}, err

@@ -41,6 +41,11 @@ func isCode(err error, codes ...libvirt.ErrorNumber) bool {
 	return false
 }
 
+// isMissing reports whether libvirt lacks the network, secret or filter that it was asked for.
+func isMissing(err error) bool {
+	return isCode(err, libvirt.ERR_NO_NETWORK, libvirt.ERR_NO_SECRET, libvirt.ERR_NO_NWFILTER)
+}
+
 // classifyError wraps an error of libvirt in that of this package with the same meaning.
 func classifyError(err error) error {
 	switch {

@@ -21,6 +21,10 @@ type Hardware struct {
 	// Files are images of the firmware and the like. libvirt does not copy them.
 	Files []File
 	TPM   bool // an emulated one
+	// Claims are all else that the VM needs of a host.
+	Claims []Claim
+	// VM is its UUID. Only CompareHardware needs it, to tell the VM from others of this host.
+	VM string
 }
 
 // Limits of a Hardware. libvirt describes a processor in some kilobytes.
@@ -28,6 +32,8 @@ const (
 	maxFiles   = 8
 	maxCPUText = 64 << 10
 )
+
+const malformedHardware = "the description of its hardware is malformed"
 
 // File is a file that the destination must have with the same size.
 type File struct {
@@ -124,10 +130,10 @@ func readHostCPU(c *libvirt.Connect) string {
 // CompareHardware returns a text for each part of another host's VM that this host does not
 // provide.
 func (d *Libvirt) CompareHardware(ctx context.Context, machine string, h Hardware) []string {
-	var out []string
-	if len(h.Files) > maxFiles || len(h.CPU) > maxCPUText { // another host sent it
-		return []string{"the description of its hardware is malformed"}
+	if len(h.Files) > maxFiles || len(h.CPU) > maxCPUText || len(h.Claims) > maxClaims { // another host sent it
+		return []string{malformedHardware}
 	}
+	out := d.compareClaims(ctx, &h)
 	for _, f := range h.Files {
 		size, err := d.fileSize(ctx, f.Path)
 		switch {
@@ -137,8 +143,8 @@ func (d *Libvirt) CompareHardware(ctx context.Context, machine string, h Hardwar
 			out = append(out, fmt.Sprintf("it was started with the file %s, which this host does not have: install the same package, or copy the file", f.Path))
 		case size != f.Size:
 			out = append(out, fmt.Sprintf("it was started with the file %s, which has another size here: install the same version of its package", f.Path))
-		case !isWithin(f.Path, "/usr/share") && !isWithin(f.Path, d.finder.sharedPaths...):
-			// The tunnel would refuse it: see Arrival.
+		case len(h.Claims) == 0 && !isWithin(f.Path, "/usr/share") && !isWithin(f.Path, d.finder.sharedPaths...):
+			// An agent of the first release makes no claims. The tunnel would refuse the file.
 			out = append(out, fmt.Sprintf("it was started with the file %s: if any VM may use it, add its folder to libvirt.shared_paths there", f.Path))
 		}
 	}

@@ -43,6 +43,11 @@ func checkHardware(t *testing.T, d *hypervisor.Libvirt, id string) {
 	if dom.Hardware.Type != "qemu" || dom.Hardware.Arch != "x86_64" || !strings.Contains(dom.Hardware.CPU, "<model") || len(dom.Hardware.Files) == 0 {
 		t.Errorf("hardware %+v", dom.Hardware)
 	}
+	problems := d.CompareHardware(t.Context(), dom.MachineType, dom.Hardware)
+	if !strings.Contains(strings.Join(problems, " "), "both hosts have the UUID") {
+		t.Errorf("its own host is not recognised: %q", problems)
+	}
+	dom.Hardware.Claims = nil // this driver sees the files and networks of the machine, not those of the lab's host
 	if problems := d.CompareHardware(t.Context(), dom.MachineType, dom.Hardware); len(problems) > 0 {
 		t.Errorf("on its own host: %q", problems)
 	}

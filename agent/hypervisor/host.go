@@ -4,11 +4,8 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"os"
-	"path/filepath"
 	"time"
 
-	"golang.org/x/sys/unix"
 	"libvirt.org/go/libvirt"
 )
 
@@ -27,6 +24,8 @@ func (d *Libvirt) HostInfo(ctx context.Context) (HostInfo, error) {
 	if err != nil {
 		return HostInfo{}, fmt.Errorf("ask libvirt about the host: %w", err)
 	}
+	info.Networks = append(d.listOptional(ctx, "networks", (*libvirt.Connect).ListNetworks), info.Networks...)
+	info.Pools = d.listOptional(ctx, "storage pools", (*libvirt.Connect).ListStoragePools)
 	d.mu.Lock()
 	d.info, d.infoAt = &info, time.Now()
 	d.mu.Unlock()
@@ -51,51 +50,24 @@ func readHostInfo(c *libvirt.Connect) (HostInfo, error) {
 	if v, err := c.GetLibVersion(); err == nil {
 		h.Version = fmt.Sprintf("%d.%d.%d", v/1000000, v/1000%1000, v%1000)
 	}
-	// libvirtd may lack the drivers for networks and storage.
-	if names, err := c.ListNetworks(); err == nil {
-		h.Networks = names
-	}
-	if names, err := c.ListStoragePools(); err == nil {
-		h.Pools = names
-	}
-	h.Networks = append(h.Networks, listNetworkDevices("/sys/class/net")...)
-	return h, nil
+	links, err := readLinks()
+	h.Networks = links.names()
+	return h, err
 }
 
-// listNetworkDevices lists the host's bridges and physical interfaces, in the form of
-// Domain.Networks.
-func listNetworkDevices(root string) []string {
-	entries, err := os.ReadDir(root)
-	if err != nil {
+// listOptional returns what a driver of libvirt lists that the host need not have.
+func (d *Libvirt) listOptional(ctx context.Context, what string, list func(*libvirt.Connect) ([]string, error)) []string {
+	names, err := askDriver(ctx, d, "list "+what, list)
+	if isCode(err, libvirt.ERR_NO_SUPPORT) {
 		return nil
 	}
-	has := func(dev, file string) bool {
-		_, err := os.Stat(filepath.Join(root, dev, file))
-		return err == nil
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err != nil && !d.unlisted[what] {
+		d.o.Logger.Warn("libvirt does not list its "+what+", so no VM that needs one can come here", "err", err)
 	}
-	var out []string
-	for _, e := range entries {
-		dev := e.Name()
-		if has(dev, "bridge") || isOpenVSwitch(dev) {
-			out = append(out, "bridge:"+dev)
-		}
-		if has(dev, "device") || has(dev, "bonding") {
-			out = append(out, "direct:"+dev)
-		}
-	}
-	return out
-}
-
-// isOpenVSwitch reports whether an interface is that of an Open vSwitch bridge. sysfs does
-// not tell.
-func isOpenVSwitch(dev string) bool {
-	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = unix.Close(fd) }() // nothing was written
-	info, err := unix.IoctlGetEthtoolDrvinfo(fd, dev)
-	return err == nil && unix.ByteSliceToString(info.Driver[:]) == "openvswitch"
+	d.unlisted[what] = err != nil
+	return names
 }
 
 // Memory returns what the guests report about their memory, by domain. A guest reports it

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,7 +43,7 @@ func isWithin(file string, folders ...string) bool {
 func (f *diskFinder) identify(disk *Disk) (string, error) {
 	path := disk.Source
 	if isWithin(path, f.sharedPaths...) {
-		return "path:" + path, nil
+		return pathIdentity + path, nil
 	}
 	var st unix.Stat_t
 	if err := unix.Stat(path, &st); err != nil {
@@ -88,6 +89,29 @@ func (f *diskFinder) identifyFile(path string, st *unix.Stat_t) (string, error) 
 		return device + ":" + inode, nil
 	}
 	return m.FSType + ":" + m.Source + ":" + inode, nil
+}
+
+// isSameDisk compares two identities. Hosts may mount one CephFS with different sources.
+func isSameDisk(a, b string) bool {
+	namesA, inodeA := splitCephIdentity(a)
+	namesB, inodeB := splitCephIdentity(b)
+	return a == b || inodeA == inodeB && slices.ContainsFunc(namesA, func(name string) bool { return slices.Contains(namesB, name) })
+}
+
+// cephIdentity matches "ceph:MONITORS:/FOLDER:INODE" and "ceph:USER@CLUSTER.NAME=/FOLDER:INODE".
+var cephIdentity = regexp.MustCompile(`^ceph:(?:[^@/]*@([^./]+\.[^=]*)=|([^@/]+):)/.*:([0-9]+)$`)
+
+// splitCephIdentity returns the names of a file's CephFS, each of which no other cluster has, and
+// its inode. It returns none for other disks.
+func splitCephIdentity(identity string) (names []string, inode string) {
+	found := cephIdentity.FindStringSubmatch(identity)
+	if found == nil {
+		return nil, ""
+	}
+	for name := range strings.SplitSeq(found[1]+found[2], ",") {
+		names = append(names, strings.TrimSuffix(strings.TrimSuffix(name, ":6789"), ":3300")) // the usual ports
+	}
+	return names, found[3]
 }
 
 // identifyDevice returns the identity of a block device by its number.

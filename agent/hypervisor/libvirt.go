@@ -23,8 +23,10 @@ type Options struct {
 	// SharedPaths are folders that are the same on every host although the driver
 	// cannot know it.
 	SharedPaths []string
-	Facts       Facts // nil: libvirt is always right
-	Logger      *slog.Logger
+	// Direct means that VMs do not migrate through the tunnel: the hosts' libvirtd trust each other.
+	Direct bool
+	Facts  Facts // nil: libvirt is always right
+	Logger *slog.Logger
 }
 
 // Limits for the calls of each pool that have not returned. libvirtd serves twenty calls
@@ -60,10 +62,14 @@ type Libvirt struct {
 	seen                              lastSeen
 	pools                             poolCache
 	finder                            diskFinder
+	definitions                       definitionCache
+	reaches                           reachCache
+	qemuConf                          qemuConfCache
 
-	mu     sync.Mutex
-	info   *HostInfo // guarded by mu
-	infoAt time.Time // guarded by mu
+	mu       sync.Mutex
+	info     *HostInfo       // guarded by mu
+	infoAt   time.Time       // guarded by mu
+	unlisted map[string]bool // what libvirt failed to list the last time; guarded by mu
 }
 
 // eventLoop starts libvirt's event loop, once per process. libvirt cannot stop it.
@@ -93,7 +99,7 @@ func Open(ctx context.Context, o Options) (*Libvirt, error) {
 		return nil, err
 	}
 	keepCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
-	d := &Libvirt{o: o, dialect: dialectOf(o.URI), stop: stop, events: NewEventQueue(time.Now)}
+	d := &Libvirt{o: o, dialect: dialectOf(o.URI), stop: stop, events: NewEventQueue(time.Now), unlisted: map[string]bool{}}
 	d.finder = diskFinder{sysfs: "/sys", mountTable: mountTable, sharedPaths: o.SharedPaths, contents: &contentCache{}}
 	d.pids = pidTable{runDir: o.RunDir, procDir: o.ProcDir}
 	fresh := func() (*libvirt.Connect, error) { return dial(o.URI) }

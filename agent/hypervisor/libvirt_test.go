@@ -31,6 +31,10 @@ func testDriver(t *testing.T, shared ...string) (*hypervisor.Libvirt, hypervisor
 	if ok, err := d.Connected(); !ok {
 		t.Fatalf("not connected: %v", err)
 	}
+	const id = "6695eb01-f6a4-8304-79aa-97f2502e193f" // of its VM, whose network has NAT
+	if err := d.SetMetadata(t.Context(), id, hypervisor.Metadata{LeavesPrivateNetworks: true}); err != nil {
+		t.Fatal(err)
+	}
 	all, err := d.Domains(t.Context())
 	if err != nil || len(all) != 1 {
 		t.Fatalf("domains %+v, %v; want one", all, err)
@@ -51,6 +55,16 @@ func TestRunningDomainIsDescribed(t *testing.T) {
 	if dom.Name != "test" || dom.State != hypervisor.Running || dom.VCPUs != 2 || dom.MemoryMiB != 2048 || dom.MaxMemoryMiB != 8192 ||
 		!dom.Persistent || !dom.Migratable || dom.PID != 0 || dom.Incoming || dom.Job != "" {
 		t.Errorf("described as %+v", dom)
+	}
+}
+
+func TestNATKeepsTheVM(t *testing.T) {
+	d, dom := testDriver(t, "/guest")
+	if err := d.SetMetadata(t.Context(), dom.ID, hypervisor.Metadata{}); err != nil {
+		t.Fatal(err)
+	}
+	if dom, _, err := d.Lookup(t.Context(), dom.ID); err != nil || dom.Migratable || !strings.Contains(dom.MigrationBlocker, "NAT") {
+		t.Errorf("migratable %t (%q), %v", dom.Migratable, dom.MigrationBlocker, err)
 	}
 }
 

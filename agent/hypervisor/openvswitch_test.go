@@ -46,7 +46,14 @@ func TestOpenVSwitchBridgesAreListed(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	if list := listNetworkDevices("/sys/class/net"); !slices.Contains(list, "bridge:"+name) || slices.Contains(list, "bridge:lo") {
+	links, err := readLinks()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r := links.reachOfBridge(name); r.private != "" || r.down != "" {
+		t.Errorf("its ports are not known, and it is judged: %+v", r)
+	}
+	if list := links.names(); !slices.Contains(list, "bridge:"+name) || slices.Contains(list, "bridge:lo") {
 		t.Errorf("listed %q, want bridge:%s", list, name)
 	}
 }

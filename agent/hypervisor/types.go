@@ -177,6 +177,11 @@ type HostInfo struct {
 	Networks     []string // libvirt networks and bridges on this host
 	Pools        []string // active storage pools
 	Nodes        []Node
+	// Processor is vendor, family, model and stepping, such as "Intel-6-85.7"; "" if they are not
+	// known. Unlike CPUModel it does not change with libvirt's version.
+	Processor string
+	// SecurityModels are those with which libvirt confines VMs, such as "apparmor".
+	SecurityModels []string
 }
 
 // Node is one NUMA node of a host.
@@ -214,6 +219,9 @@ type MigrateRequest struct {
 	// DisksURI.
 	Disks    []CopiedDisk
 	DisksURI string
+	// VouchedImages lets the VM move although libvirt takes some of its images for local ones. The
+	// destination must have proven them: see Domain.HasVouchedImages.
+	VouchedImages bool
 	// Left, if it is not nil, is called when the VM has migrated and can never run here
 	// again. That may be long before Migrate returns.
 	Left func()

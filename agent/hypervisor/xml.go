@@ -2,6 +2,7 @@ package hypervisor
 
 import (
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,10 +11,13 @@ import (
 )
 
 // parseDomain parses the description of a domain. If headroom's metadata is malformed, the
-// domain is not migratable.
+// domain is not migratable. Package definition says whether its devices let it move.
 func parseDomain(text string) (Domain, error) {
 	var x libvirtxml.Domain
 	if err := x.Unmarshal(text); err != nil {
+		if syntax := (*xml.SyntaxError)(nil); errors.As(err, &syntax) { // which may quote a password
+			err = fmt.Errorf("no XML in line %d", syntax.Line)
+		}
 		return Domain{}, fmt.Errorf("parse domain: %w", err)
 	}
 	d := Domain{ID: x.UUID, Name: x.Name, Migratable: true}
@@ -48,9 +52,6 @@ func parseDomain(text string) (Domain, error) {
 	}
 	d.readHardware(&x)
 	d.readPlacement(&x)
-	if x.LaunchSecurity != nil {
-		d.blockMigration("its memory is encrypted for this host's CPU")
-	}
 	if x.Devices != nil {
 		if err := nameNetworks(x.Devices.Interfaces, text); err != nil {
 			return Domain{}, fmt.Errorf("parse domain: %w", err)
@@ -115,22 +116,8 @@ func (d *Domain) blockMigration(why string) {
 	}
 }
 
-// readDevices sets interfaces and disks, and finds devices that cannot migrate.
+// readDevices sets interfaces and disks.
 func (d *Domain) readDevices(x *libvirtxml.DomainDeviceList) {
-	if len(x.Hostdevs) > 0 {
-		d.blockMigration("it has a device of the host")
-	}
-	if len(x.Filesystems) > 0 {
-		d.blockMigration("it has a folder of the host")
-	}
-	if len(x.Shmems) > 0 {
-		d.blockMigration("it shares memory with another program of the host")
-	}
-	for i := range x.Memorydevs {
-		if m := x.Memorydevs[i].Model; m == "nvdimm" || m == "virtio-pmem" {
-			d.blockMigration("it has persistent memory of the host")
-		}
-	}
 	for i := range x.Interfaces {
 		d.addInterface(&x.Interfaces[i])
 	}
@@ -139,31 +126,24 @@ func (d *Domain) readDevices(x *libvirtxml.DomainDeviceList) {
 	}
 }
 
-// addInterface adds an interface and its network. An interface that libvirt did not set up
-// may not exist at the destination, so it blocks a migration.
+// addInterface adds an interface and its network.
 func (d *Domain) addInterface(x *libvirtxml.DomainInterface) {
 	tap := ""
 	if x.Target != nil {
 		tap = x.Target.Dev
 	}
-	s := x.Source // the parser always sets it
+	s := x.Source
 	var name string
 	switch {
+	case s == nil: // of a type that the parser does not know
 	case s.Network != nil:
 		name = s.Network.Network
 	case s.Bridge != nil:
-		name = "bridge:" + s.Bridge.Bridge
+		name = bridgePrefix + s.Bridge.Bridge
 	case s.Direct != nil: // macvtap
-		name = "direct:" + s.Direct.Dev
-	case s.Hostdev != nil, s.VDPA != nil:
-		d.blockMigration("it has a network device of the host")
+		name = directPrefix + s.Direct.Dev
 	case s.VHostUser != nil:
 		tap = "" // the name is not that of an interface of the host
-		d.blockMigration("it has a vhost-user interface, whose socket the destination may lack")
-	case s.Ethernet != nil:
-		d.blockMigration("its interface was set up outside libvirt (type ethernet)")
-	default:
-		d.blockMigration("it has a network interface whose connections would not survive")
 	}
 	if tap != "" {
 		d.Taps = append(d.Taps, tap)
@@ -186,11 +166,11 @@ func (d *Domain) addDisk(x *libvirtxml.DomainDisk) {
 	if x.Mirror != nil {
 		d.setJob("block copy of " + out.Target)
 	}
-	d.readDiskSource(&out, x.Source)
+	out.readSource(x.Source)
 	d.Disks = append(d.Disks, out)
 	for b := x.BackingStore; b != nil && b.Source != nil; b = b.BackingStore {
 		image := Disk{Target: out.Target, ReadOnly: true}
-		if d.readDiskSource(&image, b.Source); image.Source != "" {
+		if image.readSource(b.Source); image.Source != "" {
 			d.Disks = append(d.Disks, image)
 		}
 	}
@@ -200,22 +180,20 @@ func (d *Domain) addDisk(x *libvirtxml.DomainDisk) {
 // VM's own definition names the server, so it is the same from every host.
 const networkIdentity = "network:"
 
-func (d *Domain) readDiskSource(out *Disk, s *libvirtxml.DomainDiskSource) {
+func (disk *Disk) readSource(s *libvirtxml.DomainDiskSource) {
 	switch {
 	case s == nil: // an empty drive
 	case s.File != nil:
-		out.Source = s.File.File
+		disk.Source = s.File.File
 	case s.Block != nil:
-		out.Source = s.Block.Dev
+		disk.Source = s.Block.Dev
 	case s.Dir != nil:
-		out.Source = s.Dir.Dir
+		disk.Source = s.Dir.Dir
 	case s.Volume != nil:
-		out.Source, out.Pool = s.Volume.Volume, s.Volume.Pool
+		disk.Source, disk.Pool = s.Volume.Volume, s.Volume.Pool
 	case s.Network != nil:
-		out.Source = s.Network.Protocol + ":" + s.Network.Name
-		out.Identity = networkIdentity + out.Source
-	case s.NVME != nil, s.VHostUser != nil, s.VHostVDPA != nil:
-		d.blockMigration("disk " + out.Target + " is a device of the host")
+		disk.Source = s.Network.Protocol + ":" + s.Network.Name
+		disk.Identity = networkIdentity + disk.Source
 	}
 }
 
@@ -259,6 +237,12 @@ func parseCapabilities(text string) (HostInfo, error) {
 	h := HostInfo{UUID: x.Host.UUID, Nodes: numaNodes(&x.Host)}
 	if x.Host.CPU != nil {
 		h.CPUModel = x.Host.CPU.Arch + "/" + x.Host.CPU.Model
+		if s := x.Host.CPU.Signature; s != nil {
+			h.Processor = fmt.Sprintf("%s-%d-%d.%d", x.Host.CPU.Vendor, s.Family, s.Model, s.Stepping)
+		}
+	}
+	for _, m := range x.Host.SecModel {
+		h.SecurityModels = append(h.SecurityModels, m.Name)
 	}
 	for i := range x.Guests {
 		arch := &x.Guests[i].Arch
@@ -268,6 +252,13 @@ func parseCapabilities(text string) (HostInfo, error) {
 		}
 	}
 	return h, nil
+}
+
+// withoutStepping returns a HostInfo.Processor without the revision of its chip. Revisions with
+// other features have other names in libvirt.
+func withoutStepping(processor string) string {
+	model, _, _ := strings.Cut(processor, ".")
+	return model
 }
 
 func (h *HostInfo) addMachineTypes(machines []libvirtxml.CapsGuestMachine) {

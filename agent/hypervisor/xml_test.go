@@ -1,7 +1,6 @@
 package hypervisor
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -24,7 +23,7 @@ func TestDomainsAreReadFromXML(t *testing.T) {
 			Metadata: Metadata{Attempt: 3, PreviousHost: "h2", MovedAt: moved, RecentMigrations: []time.Time{moved}, Mode: "approve", AntiAffinity: []string{"db"}}}},
 		{"vhostuser", Domain{ID: "21111111-2222-4333-8444-555555555555", Name: "dpdk", VCPUs: 8, MemoryMiB: 8192, MaxMemoryMiB: 8192,
 			Hardware: Hardware{Type: "kvm", Arch: "x86_64", CPU: `<cpu match="exact" mode="custom"><model>Cascadelake-Server</model></cpu>`},
-			Taps:     []string{"vnet0"}, Networks: []string{"bridge:br0"}, MigrationBlocker: "it has a vhost-user interface, whose socket the destination may lack",
+			Taps:     []string{"vnet0"}, Networks: []string{"bridge:br0"}, Migratable: true,
 			Disks: []Disk{{Target: "vda", Source: "/var/lib/libvirt/images/dpdk.qcow2", Cache: "writeback", Image: &Image{Format: FormatQcow2}}}}},
 		{"blockcopy", Domain{ID: "31111111-2222-4333-8444-555555555555", Name: "copying", VCPUs: 1, MemoryMiB: 1024, MaxMemoryMiB: 1024,
 			Migratable: true, Job: "block copy of vdb", Hardware: Hardware{Type: "kvm", Arch: "x86_64"},
@@ -86,7 +85,7 @@ func TestDevicesOfTheHostBlockMigrations(t *testing.T) {
 		{"<interface type='user'/>", "would not survive"},
 		{"<disk type='nvme'><source type='pci' namespace='1'><address domain='0x0' bus='0x1' slot='0x0' function='0x0'/></source><target dev='vda'/></disk>", "device of the host"},
 	} {
-		d, err := parseDomain("<domain type='kvm'><name>x</name><devices>" + c.device + "</devices></domain>")
+		d, err := judgeDomain("<domain type='kvm'><name>x</name><devices>" + c.device + "</devices></domain>")
 		if err != nil {
 			t.Errorf("%s: %v", c.device, err)
 		} else if d.Migratable || !strings.Contains(d.MigrationBlocker, c.why) {
@@ -142,22 +141,6 @@ func FuzzParseDomain(f *testing.F) {
 			t.Error("an empty text has capabilities")
 		}
 	})
-}
-
-func TestBridgesAndCardsOfTheHost(t *testing.T) {
-	root := t.TempDir()
-	for _, dir := range []string{"br0/bridge", "eno1/device", "bond0/bonding", "vnet0"} {
-		if err := os.MkdirAll(filepath.Join(root, dir), 0o755); err != nil {
-			t.Fatal(err)
-		}
-	}
-	got := fmt.Sprint(listNetworkDevices(root))
-	if want := "[direct:bond0 bridge:br0 direct:eno1]"; got != want {
-		t.Errorf("attachable %s, want %s", got, want)
-	}
-	if got := listNetworkDevices(filepath.Join(root, "none")); got != nil {
-		t.Errorf("without /sys: %v", got)
-	}
 }
 
 // TestNetworksHaveTheirOwnNames checks that a VM needs libvirt's network at its destination,

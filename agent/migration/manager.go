@@ -99,6 +99,8 @@ type Route struct {
 	// Disks and DisksURI are too.
 	Disks    []hypervisor.CopiedDisk
 	DisksURI string
+	// VouchedImages is too.
+	VouchedImages bool
 	// Cancel ends a migration that libvirt cannot abort; nil: it can.
 	Cancel func()
 	// Close is called when libvirt has returned, if it is not nil. It returns why the route

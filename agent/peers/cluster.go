@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"headroom/agent/api"
@@ -61,6 +62,10 @@ type Options struct {
 	CompareDisks func(ctx context.Context, need planner.Need) []string
 	// CompareHardware returns what the VM of a need would lack on this host.
 	CompareHardware func(ctx context.Context, need planner.Need) []string
+	// Processor returns what this host's processor is, whatever libvirt calls it, and HasProcessorOf
+	// whether a VM needs that one. Both may be nil.
+	Processor      func() string
+	HasProcessorOf func(need *planner.Need) bool
 	// ReceiveMessage takes a message of the migration protocol.
 	ReceiveMessage func(from negotiate.HostID, body []byte) error
 	// Models takes the learned models of VMs that come to this host.
@@ -77,10 +82,11 @@ type Cluster struct {
 	opts Options
 	log  *slog.Logger
 
-	needs     probedNeeds
-	arrivals  arrivals
-	digestSeq uint32    // of PublishDigest
-	sentTags  mesh.Tags // of PublishDigest
+	needs       probedNeeds
+	arrivals    arrivals
+	digestSeq   uint32                 // of PublishDigest
+	sentTags    mesh.Tags              // of PublishDigest
+	ownCPUModel atomic.Pointer[string] // as in sentTags
 
 	background      sync.WaitGroup
 	sendingTags     chan struct{} // full while the tags are being sent

@@ -55,7 +55,7 @@ func (c *Cluster) List() []planner.Peer {
 		}
 		peer := planner.Peer{
 			ID: planner.HostID(m.ID), Name: m.Name, Alive: m.Status == mesh.StatusAlive, Draining: m.Tags.Draining,
-			RTT: m.RTT, RTTKnown: m.RTTKnown, CPUModel: m.Tags.CPUModel, Pools: poolsOf(m.Tags),
+			RTT: m.RTT, RTTKnown: m.RTTKnown, CPUModel: c.nameProcessor(m.Tags), Pools: poolsOf(m.Tags),
 		}
 		if m.HasDigest {
 			peer.Free = map[string]int{}
@@ -100,6 +100,9 @@ func poolsOf(t mesh.Tags) []string {
 // since.
 func (c *Cluster) updateTags(h planner.Host) {
 	tags := hostTags(h, c.opts.Zone)
+	tags.Processor = c.ownProcessor()
+	name := h.CPUModel
+	c.ownCPUModel.Store(&name)
 	p := c.opts.Orders.Pause()
 	tags.PauseVersion, tags.Paused = p.Version, p.Paused
 	if tags == c.sentTags {

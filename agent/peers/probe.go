@@ -56,6 +56,9 @@ func (c *Cluster) answerProbe(ctx context.Context, from mesh.HostID, body []byte
 	need.From = planner.HostID(from) // whatever the probe says
 	need.DiskProblems, need.HardwareProblems, need.CompareTimedOut = c.compareVM(ctx, need)
 	host, speed := c.opts.Host(), need.CoreSpeed
+	if c.opts.HasProcessorOf != nil && c.opts.HasProcessorOf(&need) {
+		need.CPUModel = host.CPUModel // another version of libvirt may have another name for it
+	}
 	need = need.OnCoresOf(host.CoreSpeed)
 	o := planner.MakeOffer(time.Now(), host, need, c.opts.Policy())
 	c.needs.addProbe(need, time.Now())

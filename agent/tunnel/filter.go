@@ -31,12 +31,13 @@ const (
 	flagPaused           = 1 << 5
 	flagCopyDisks        = 1 << 6 // VIR_MIGRATE_NON_SHARED_DISK
 	flagChangeProtection = 1 << 8
+	flagUnsafe           = 1 << 9 // only the source's libvirtd acts on it
 	flagAbortOnError     = 1 << 12
 	flagAutoConverge     = 1 << 13
 	flagParallel         = 1 << 17
 
 	allowedFlags = flagLive | flagPeer2Peer | flagPersistDest | flagUndefineSource | flagPaused | flagChangeProtection |
-		flagAbortOnError | flagAutoConverge | flagParallel
+		flagUnsafe | flagAbortOnError | flagAutoConverge | flagParallel
 )
 
 // errRefused is wrapped by the errors of a filter about a call that must not pass.

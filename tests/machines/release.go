@@ -47,8 +47,12 @@ func (r Release) chooseQEMU(linux string) []string {
 		"-kernel", files + ".vmlinuz", "-initrd", files + ".initrd", "-append", "console=ttyS0 " + linux}
 }
 
+// leavesNAT lets a guest move although each machine has a network "default" of its own.
+const leavesNAT = `<metadata><headroom:vm xmlns:headroom="urn:headroom:1"><policy private-networks="leave"/></headroom:vm></metadata>`
+
 const kvmGuest = `<domain type='kvm'>
   <name>%[1]s</name>
+  ` + leavesNAT + `
   <memory unit='MiB'>%[2]d</memory>
   <vcpu>1</vcpu>
   <os><type arch='x86_64' machine='pc'>hvm</type>
@@ -70,6 +74,7 @@ const kvmGuest = `<domain type='kvm'>
 // xenGuest is a PVH guest: Debian's Xen can move no other kind live without QEMU.
 const xenGuest = `<domain type='xen'>
   <name>%[1]s</name>
+  ` + leavesNAT + `
   <memory unit='MiB'>%[2]d</memory>
   <vcpu>1</vcpu>
   <os><type arch='x86_64' machine='xenpvh'>xenpvh</type>

@@ -1,0 +1,140 @@
+package hypervisor
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"libvirt.org/go/libvirt"
+
+	"headroom/agent/hypervisor/internal/definition"
+)
+
+// A VM has two definitions, that with which it runs and the saved one for its next start.
+// libvirt sends both to the destination, whose tunnel checks them. The source makes the same
+// check first, so that a VM which would be refused does not count as movable.
+
+// definitions is what the definitions of a VM mean for its migration.
+type definitions struct {
+	blocker string
+	claims  []Claim
+	saved   *Domain // nil if none is sent
+}
+
+// inspectDefinitions checks the definitions of a VM as libvirt would send them. saved may be "".
+func inspectDefinitions(live, saved string, throughTunnel bool) (out definitions, err error) {
+	for i, text := range []string{live, saved} {
+		all, err := definition.Inspect(text)
+		if err != nil {
+			return out, err
+		}
+		for _, found := range all {
+			isSaved := i > 0
+			why := findBlocker(&found, throughTunnel)
+			if why != "" && isSaved {
+				why = "by its saved definition (virsh dumpxml --inactive), " + why
+			}
+			out.blocker = cmp.Or(out.blocker, why)
+			out.addClaims(found.Claims, isSaved)
+		}
+	}
+	if saved != "" && throughTunnel {
+		dom, err := parseDomain(saved)
+		if err != nil {
+			return out, err
+		}
+		out.saved = &dom
+	}
+	return out, nil
+}
+
+// applyTo adds the blocker and the claims to a VM.
+func (all *definitions) applyTo(dom *Domain) {
+	dom.Hardware.Claims = append(dom.Hardware.Claims, all.claims...)
+	if all.blocker != "" {
+		dom.blockMigration(all.blocker)
+	}
+}
+
+func (all *definitions) addClaims(list []definition.Claim, isSaved bool) {
+	for _, found := range list {
+		c := newClaim(found)
+		c.Saved = isSaved
+		if found.Kind != definition.Disk && !slices.ContainsFunc(all.claims, c.isSame) { // disks are proven by their identity
+			all.claims = append(all.claims, c)
+		}
+	}
+}
+
+// compareSaved keeps a VM whose saved definition has more than a lease for the running VM would
+// allow. Its disks must be identified.
+func (all *definitions) compareSaved(dom *Domain) {
+	if all.saved == nil {
+		return
+	}
+	lease := Arrival{ID: dom.ID, Name: dom.Name, MemoryMiB: dom.MaxMemoryMiB, VCPUs: dom.VCPUs, Disks: dom.Disks, Networks: dom.Networks}
+	if err := lease.checkDomain(all.saved); err != nil {
+		dom.blockMigration(fmt.Sprintf("its saved definition %v, unlike the running VM: "+
+			"undo that change (virsh edit), or shut the VM down and start it", err))
+	}
+}
+
+// definitionCache keeps the result for each VM until one of its definitions changes. To show them
+// as it would send them takes libvirt much longer than to show them as they are.
+type definitionCache struct {
+	mu   sync.Mutex
+	byID map[string]cachedDefinitions // guarded by mu
+}
+
+type cachedDefinitions struct {
+	definitions
+	digest [sha256.Size]byte
+}
+
+// keepOnly forgets the VMs that are not listed.
+func (c *definitionCache) keepOnly(listed []domainRef) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.byID, func(id string, _ cachedDefinitions) bool {
+		return !slices.ContainsFunc(listed, func(x domainRef) bool { return x.id == id })
+	})
+}
+
+// readDefinitions checks the definitions of a VM that runs. live is the one that it runs with.
+func (d *Libvirt) readDefinitions(x *libvirt.Domain, dom *Domain, live string) (_ definitions, err error) {
+	saved := ""
+	if dom.Persistent && d.dialect.sendsSaved {
+		if saved, err = x.GetXMLDesc(libvirt.DOMAIN_XML_INACTIVE); err != nil {
+			return definitions{}, err
+		}
+	}
+	entry := cachedDefinitions{digest: sha256.Sum256([]byte(live + saved))}
+	d.definitions.mu.Lock()
+	known := d.definitions.byID[dom.ID]
+	d.definitions.mu.Unlock()
+	if known.digest == entry.digest {
+		return known.definitions, nil
+	}
+	if saved != "" {
+		// This form lacks what the host has added, such as the address in its vnc_listen.
+		if live, err = x.GetXMLDesc(libvirt.DOMAIN_XML_MIGRATABLE); err != nil {
+			return definitions{}, err
+		}
+		if saved, err = x.GetXMLDesc(libvirt.DOMAIN_XML_MIGRATABLE | libvirt.DOMAIN_XML_INACTIVE); err != nil {
+			return definitions{}, err
+		}
+	}
+	if entry.definitions, err = inspectDefinitions(live, saved, !d.o.Direct); err != nil {
+		entry.blocker = err.Error()
+	}
+	d.definitions.mu.Lock()
+	defer d.definitions.mu.Unlock()
+	if d.definitions.byID == nil {
+		d.definitions.byID = map[string]cachedDefinitions{}
+	}
+	d.definitions.byID[dom.ID] = entry
+	return entry.definitions, nil
+}
