@@ -70,7 +70,7 @@ from cron.` + authorityHelp,
 			})
 		},
 	})
-	cmd.Flags().DurationVar(&c.within, "within", 60*24*time.Hour, "renew certificates that expire within this `time`")
+	addDuration(cmd.Flags(), &c.within, "within", 60*24*time.Hour, "renew certificates that expire within this `time`")
 	return cmd
 }
 

@@ -14,23 +14,28 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/series"
 	"headroom/predict"
 )
 
 // backtestCmd measures the forecasting methods on recorded data.
 type backtestCmd struct {
 	*env
-	column, chart                string
+	chart                        string
+	table                        series.Options
+	picker                       seriesPicker
 	sample, step, season, window time.Duration
 	horizon, every               int
 	train                        float64
 	lstm                         bool
 }
 
-const backtestLong = `Measure how good the forecasts would have been on recorded data. The data is a CSV
-file of timestamps and values, or the CPU demand of a VM that the agent has recorded.
+const backtestLong = `Measure how good the forecasts would have been on recorded data. The data is a
+file of times and values, or the CPU demand of a VM that the agent has recorded.
 The command replays the data, makes a forecast at each sample from the samples before
 it, and compares the forecast with the samples after it.
+
+` + tableHelp + `
 
 For MASE, RMSE and PINBALL, smaller is better. MASE is the mean error relative to that
 of a forecast that repeats the last value, one step ahead. BELOW-P95 is the share of
@@ -49,15 +54,17 @@ func (c *backtestCmd) newCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&c.column, "column", "", "`name` of the value column (default: the second column)")
+	addTableFlags(f, &c.table)
+	f.StringVar(&c.picker.vm, "vm", "", "`name` of the series in the file (default: the first)")
+	f.Float64Var(&c.picker.vcpus, "vcpus", 0, "`number` of virtual CPUs, to turn percent into cores")
 	f.StringVar(&c.chart, "chart", "", "write a chart of demand and forecast to this .svg or .png `file`")
-	f.DurationVar(&c.sample, "sample", 0, "time between two samples (default: as in the data)")
-	f.DurationVar(&c.step, "step", 0, "length of one forecast step (default: one sample)")
+	addDuration(f, &c.sample, "sample", 0, "time between two samples (default: as in the data)")
+	addDuration(f, &c.step, "step", 0, "length of one forecast step (default: one sample)")
 	f.IntVar(&c.horizon, "horizon", 12, "number of steps to forecast")
-	f.DurationVar(&c.season, "season", 0, "length of a season, such as 24h (default: no season)")
+	addDuration(f, &c.season, "season", 0, "length of a season, such as 24h (default: no season)")
 	f.Float64Var(&c.train, "train", 0.5, "share of the data that is only used for learning, between 0 and 1")
 	f.IntVar(&c.every, "every", 1, "measure the forecast at every `N`th sample")
-	f.DurationVar(&c.window, "window", 24*time.Hour, "how much of a VM's recorded demand to read")
+	addDuration(f, &c.window, "window", 24*time.Hour, "how much of a VM's recorded demand to read")
 	f.BoolVar(&c.lstm, "lstm", false, "include the LSTM network")
 	return cmd
 }
@@ -86,20 +93,20 @@ type backtestScore struct {
 }
 
 func (c *backtestCmd) run(ctx context.Context, source string) error {
-	series, err := c.readSource(ctx, source)
+	data, err := c.readSource(ctx, source)
 	if err != nil {
 		return err
 	}
 	if !(c.train > 0 && c.train < 1) || c.every < 1 {
 		return fmt.Errorf("%w: --train %g must be between 0 and 1, and --every %d at least 1", errUsage, c.train, c.every)
 	}
-	conf := predict.Config{Interval: series.Sample, Step: c.step, Horizon: c.horizon, Season: c.season, LSTM: c.lstm}
+	conf := predict.Config{Interval: data.Sample, Step: c.step, Horizon: c.horizon, Season: c.season, LSTM: c.lstm}
 	if conf.Step == 0 {
-		conf.Step = series.Sample
+		conf.Step = data.Sample
 	}
-	from := max(1, int(c.train*float64(len(series.X))))
-	track := newBacktestChart(series, conf)
-	scores, err := predict.Backtest(conf, series.X, from, c.every, track.addForecast)
+	from := max(1, int(c.train*float64(len(data.X))))
+	track := newBacktestChart(data, conf)
+	scores, err := predict.Backtest(conf, data.X, from, c.every, track.addForecast)
 	if err != nil {
 		return err
 	}
@@ -108,26 +115,21 @@ func (c *backtestCmd) run(ctx context.Context, source string) error {
 			return err
 		}
 	}
-	r := newBacktestReport(source, series, conf, scores)
+	r := newBacktestReport(source, data, conf, scores)
 	return c.printResult(r, func(w *tabwriter.Writer) { backtestTable(w, r) })
 }
 
 // readSource reads the file source, or the history of the VM source if there is no
 // such file.
 func (c *backtestCmd) readSource(ctx context.Context, source string) (regularSeries, error) {
-	f, err := os.Open(source)
-	if err == nil {
-		defer f.Close()
-		s, err := readSeries(f, c.column, c.sample)
-		if err != nil {
-			return s, fmt.Errorf("%s: %w", source, err)
-		}
-		return s, nil
+	if _, err := os.Stat(source); !errors.Is(err, fs.ErrNotExist) || source == "-" || strings.ContainsAny(source, "/.") {
+		s, notes, err := c.picker.readSeries(source, c.table, c.sample)
+		c.printNotes(notes)
+		return s, err
 	}
-	if !errors.Is(err, fs.ErrNotExist) || strings.ContainsAny(source, "/.") {
-		return regularSeries{}, err
-	}
-	h, err := c.useClient().History(ctx, source, c.window, c.sample)
+	h, err := lookAtVM(ctx, c.env, source, func(client *api.Client, ctx context.Context, vm string) (api.History, error) {
+		return client.History(ctx, vm, c.window, c.sample)
+	})
 	if err != nil {
 		return regularSeries{}, fmt.Errorf("there is no file %s, and the history of a VM with this name cannot be read: %w", source, err)
 	}

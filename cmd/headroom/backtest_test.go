@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"encoding/xml"
-	"errors"
 	"fmt"
 	"image/png"
 	"io"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/series"
 )
 
 func TestReadSeries(t *testing.T) {
@@ -37,17 +37,20 @@ func TestReadSeries(t *testing.T) {
 		"missing words":        {in: "0,1\n1,NA\n2,NaN\n3\n4,5\n", want: []float64{1, nan, nan, nan, 5}, step: time.Second},
 		"repeated times":       {in: "0,1\n0,9\n1,2\n2,3\n", want: []float64{1, 2, 3}, step: time.Second},
 		"a coarser grid":       {in: "0,1\n1,3\n2,5\n3,7\n", sample: 2 * time.Second, want: []float64{2, 6}, step: 2 * time.Second},
-		"not sorted":           {in: "5,1\n4,1\n", says: "sort"},
+		"newest first":         {in: "5,1\n4,2\n", want: []float64{2, 1}, step: time.Second},
+		"the first VM":         {in: "time,vm,cpu\n0,a,1\n0,b,7\n1,b,8\n1,a,2\n", want: []float64{1, 2}, step: time.Second},
+		"an empty cell":        {in: "time,a,b\n0,,7\n1,2,8\n", want: []float64{nan, 2}, step: time.Second},
+		"sizes":                {in: "0,512 MiB\n1,1 GiB\n", want: []float64{512, 1024}, step: time.Second},
 		"no number":            {in: "0,1\n1,x\n", says: "line 2"},
 		"no time":              {in: "t,v\nyesterday,1\n", says: "yesterday"},
 		"no such column":       {in: "t,v\n0,1\n", column: "cpu", says: "cpu"},
-		"empty":                {in: "", says: "0 lines"},
+		"empty":                {in: "", says: "empty"},
 		"centuries of seconds": {in: "0,1\n1,1\n2,1\n9000000000,1\n", says: "--sample"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, err := readSeries(strings.NewReader(c.in), c.column, c.sample)
+			got, _, err := new(seriesPicker).readSeries(writeInput(t, c.in), series.Options{Column: c.column}, c.sample)
 			if c.says != "" {
-				if !errors.Is(err, errSeries) || !strings.Contains(err.Error(), c.says) {
+				if err == nil || !strings.Contains(err.Error(), c.says) {
 					t.Fatalf("error %v does not say %q", err, c.says)
 				}
 				return
@@ -59,16 +62,26 @@ func TestReadSeries(t *testing.T) {
 	}
 }
 
-// FuzzReadSeries: no file makes it panic, or take more memory than lines allow.
-func FuzzReadSeries(f *testing.F) {
-	f.Add("t,v\n2026-01-01T00:00:00Z,1\n2026-01-01T00:00:05Z,2\n", "v", int64(0))
-	f.Add("1376314846000;1\n1376315146000;NaN\n", "", int64(1e9))
-	f.Fuzz(func(t *testing.T, in, column string, sample int64) {
-		s, err := readSeries(strings.NewReader(in), column, time.Duration(max(0, sample)))
-		if err == nil && (len(s.X) == 0 || s.Sample <= 0) {
-			t.Fatalf("no error and no series: %+v", s)
+// FuzzResample: no times make it panic, or take more memory than samples allow.
+func FuzzResample(f *testing.F) {
+	f.Add(uint32(5), uint32(7), int64(0))
+	f.Add(uint32(1<<31), uint32(1<<31), int64(1))
+	f.Fuzz(func(t *testing.T, a, b uint32, sample int64) {
+		points := []dataPoint{{time.Unix(0, 0), 1}, {time.Unix(int64(a), 1), 2}, {time.Unix(int64(a)+int64(b), 2), 3}}
+		s, err := resampleToGrid(points, time.Duration(max(0, sample)))
+		if err == nil && (len(s.X) == 0 || len(s.X) > maxSamples || s.Sample <= 0) {
+			t.Fatalf("no error and %d samples of %v", len(s.X), s.Sample)
 		}
 	})
+}
+
+func writeInput(t *testing.T, text string) string {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "input.csv")
+	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return name
 }
 
 // writeWaves writes a file with 400 samples of a noisy daily wave, some missing.
@@ -157,6 +170,8 @@ func TestBacktestRefuses(t *testing.T) {
 	}{
 		{[]string{"/no/such/file.csv"}, exitFailed, "/no/such/file.csv"},
 		{[]string{"web1"}, exitNoAgent, "no file web1"},
+		{[]string{file, "--sample", "-5m"}, exitUsage, "negative"},
+		{[]string{file, "--timezone", "Mars"}, exitUsage, "Europe/Berlin"},
 		{[]string{file, "--train", "1"}, exitUsage, "--train"},
 		{[]string{file, "--horizon", "300"}, exitFailed, "horizon"},
 		{[]string{file, "--train", "0.99"}, exitFailed, "too short"},

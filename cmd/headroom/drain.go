@@ -56,7 +56,7 @@ the time --timeout.`,
 	cmd.Flags().StringVar(&c.reason, "reason", "", "`text` that headroom status shows")
 	cmd.Flags().BoolVar(&c.disks, "with-disks", false, "let VMs take along the disks that only this host has")
 	cmd.Flags().BoolVar(&c.wait, "wait", false, "return when the host is empty")
-	cmd.Flags().DurationVar(&c.timeout, "timeout", time.Hour, "longest time to wait with --wait; the host stays drained")
+	addDuration(cmd.Flags(), &c.timeout, "timeout", time.Hour, "longest time to wait with --wait; the host stays drained")
 	return cmd
 }
 

@@ -51,7 +51,7 @@ New hosts must reach this machine at port ` + strconv.Itoa(invitePort) + `, TCP,
 	f.StringVar(&c.dir, "dir", "headroom-ca", "`folder` with the secrets of the cluster")
 	f.StringVar(&c.cluster, "cluster", config.Default().Mesh.Cluster, "`name` of a new cluster")
 	f.IntVar(&c.hosts, "hosts", 1, "`number` of hosts that may join")
-	f.DurationVar(&c.lifetime, "for", time.Hour, "`time` until the token expires")
+	addDuration(f, &c.lifetime, "for", time.Hour, "`time` until the token expires")
 	f.StringVar(&c.settings, "settings", "", "`file` with settings for the new hosts, in the form of headroom.toml")
 	f.StringVar(&c.address, "address", "", "`IP:PORT` at which new hosts reach this machine (default: all its addresses)")
 	return cmd

@@ -68,7 +68,7 @@ gain, the cool-down and a pause of the cluster do not apply.`,
 	cmd.Flags().StringVar(&c.to, "to", "", "name or ID of the destination `host`")
 	cmd.Flags().BoolVar(&c.disks, "with-disks", false, "take along the disks that only this host has")
 	cmd.Flags().BoolVar(&c.wait, "wait", false, "show the progress, and return when the migration has ended")
-	cmd.Flags().DurationVar(&c.timeout, "timeout", time.Hour, "longest time to wait with --wait; the migration goes on")
+	addDuration(cmd.Flags(), &c.timeout, "timeout", time.Hour, "longest time to wait with --wait; the migration goes on")
 	return cmd
 }
 

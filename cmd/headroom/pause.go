@@ -48,7 +48,7 @@ pause and resume are given on several hosts, the latest one counts.`,
 		},
 	}
 	cmd.Flags().StringVar(&c.reason, "reason", "", "`text` that headroom status shows on every host")
-	cmd.Flags().DurationVar(&c.duration, "for", 0, "resume automatically after this time (default: never)")
+	addDuration(cmd.Flags(), &c.duration, "for", 0, "resume automatically after this time (default: never)")
 	addWaitFlag(cmd, &c.wait)
 	return cmd
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -11,12 +10,13 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/ui"
+	"headroom/internal/units"
 )
 
 // reportCmd says what headroom moved, or would have moved, and what came of it.
 type reportCmd struct {
 	*env
-	since string
+	since time.Duration
 	html  bool
 }
 
@@ -36,14 +36,13 @@ know, for instance because an agent was off.`,
 		Example: "  headroom report --since 7d\n  headroom report --html > report.html",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			back, err := parseDays(c.since)
-			if err != nil {
-				return err
+			if c.since == 0 || c.since > 400*units.Day {
+				return fmt.Errorf("%w: --since: give a time such as 12h or 30d, at most 400d", errUsage)
 			}
 			if c.html && c.json {
 				return fmt.Errorf("%w: choose --html or --json", errUsage)
 			}
-			r, err := c.useClient().ClusterReport(cmd.Context(), back)
+			r, err := c.useClient().ClusterReport(cmd.Context(), c.since)
 			if err != nil {
 				return err
 			}
@@ -53,21 +52,9 @@ know, for instance because an agent was off.`,
 			return c.printResult(r, func(w *tabwriter.Writer) { reportTable(w, &r) })
 		},
 	}
-	cmd.Flags().StringVar(&c.since, "since", "30d", "look back for this `time`, such as 12h or 30d")
+	addDuration(cmd.Flags(), &c.since, "since", 30*units.Day, "look back for this `time`, such as 12h or 30d")
 	cmd.Flags().BoolVar(&c.html, "html", false, "print a page for a web browser, which can also be printed on paper")
 	return cmd
-}
-
-// parseDays reads a time such as 12h or 30d.
-func parseDays(text string) (time.Duration, error) {
-	if days, isDays := strings.CutSuffix(text, "d"); isDays {
-		if n, err := strconv.ParseFloat(days, 64); err == nil && n > 0 && n <= 400 {
-			return time.Duration(n * 24 * float64(time.Hour)), nil
-		}
-	} else if d, err := time.ParseDuration(text); err == nil && d > 0 {
-		return d, nil
-	}
-	return 0, fmt.Errorf("%w: --since %s: give a time such as 12h or 30d, at most 400d", errUsage, text)
 }
 
 func reportTable(w *tabwriter.Writer, r *api.ClusterReport) {

@@ -1,24 +1,18 @@
 package main
 
 import (
-	"bufio"
-	"errors"
+	"cmp"
 	"fmt"
-	"io"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
+
+	"headroom/cmd/headroom/internal/series"
 )
 
-// errSeries is wrapped by errors about the contents of a file.
-var errSeries = errors.New("not a time series")
-
-const (
-	maxSeriesLines = 2_000_000
-	maxSeriesBytes = 1 << 16 // per line
-)
+// maxSamples bounds the series of a backtest.
+const maxSamples = 2_000_000
 
 // regularSeries is a series with equal distances. A missing value is NaN.
 type regularSeries struct {
@@ -32,104 +26,85 @@ type dataPoint struct {
 	v  float64
 }
 
-// readSeries reads lines of a timestamp and a value, separated by a comma, a
-// semicolon or a tab. The first line may be a header; column then selects the
-// value by its name. The lines must be sorted by time.
-//
-// A timestamp is RFC 3339, "2006-01-02 15:04:05" in UTC, or a Unix time in seconds
-// or milliseconds. An empty value, "NaN" and "NA" mean a missing value. If several
-// lines have the same time, the first one counts.
-//
-// The distance of the result is sample, or the median distance of the lines if
-// sample is 0.
-func readSeries(in io.Reader, column string, sample time.Duration) (regularSeries, error) {
-	var points []dataPoint
-	at, lines := 1, 0
-	s := bufio.NewScanner(in)
-	s.Buffer(make([]byte, 4096), maxSeriesBytes)
-	for s.Scan() {
-		if lines++; lines > maxSeriesLines {
-			return regularSeries{}, fmt.Errorf("%w: more than %d lines", errSeries, maxSeriesLines)
-		}
-		cells := strings.FieldsFunc(s.Text(), func(r rune) bool { return r == ',' || r == ';' || r == '\t' })
-		if len(cells) == 0 {
-			continue
-		}
-		p, err := readPoint(cells, at)
-		switch {
-		case err == nil && (len(points) == 0 || p.at.After(points[len(points)-1].at)):
-			points = append(points, p)
-		case err == nil && p.at.Before(points[len(points)-1].at):
-			return regularSeries{}, fmt.Errorf("%w: line %d is earlier than the line before it: sort the file by time", errSeries, lines)
-		case err != nil && len(points) == 0 && lines == 1:
-			if at, err = findColumn(cells, column); err != nil {
-				return regularSeries{}, err
-			}
-		case err != nil:
-			return regularSeries{}, fmt.Errorf("%w: line %d: %w", errSeries, lines, err)
-		}
-	}
-	if err := s.Err(); err != nil {
-		return regularSeries{}, fmt.Errorf("%w: line %d: %w", errSeries, lines+1, err)
-	}
-	return resampleToGrid(points, sample)
+// seriesPicker keeps the values of one series of a file: that of a VM, or else the first.
+type seriesPicker struct {
+	vm     string
+	vcpus  float64
+	points []dataPoint
+	names  []string // of all series
+	seen   map[string]bool
+	chosen string
+	unit   series.Unit
 }
 
-// findColumn returns the index of the column name in the header line.
-func findColumn(head []string, name string) (int, error) {
-	if name == "" {
-		return 1, nil
+func (p *seriesPicker) add(v series.Value) error {
+	if !p.seen[v.Name] {
+		if p.seen == nil {
+			p.seen, p.chosen = map[string]bool{}, cmp.Or(p.vm, v.Name)
+		}
+		p.seen[v.Name], p.names = true, append(p.names, v.Name)
+		if len(p.points) == 0 && strings.EqualFold(v.Name, p.chosen) {
+			p.chosen = v.Name
+		}
 	}
-	i := slices.IndexFunc(head, func(c string) bool { return strings.EqualFold(strings.TrimSpace(c), name) })
-	if i < 1 {
-		return 0, fmt.Errorf("%w: there is no column %q, only %q", errSeries, name, head)
+	if v.Name != p.chosen {
+		return nil
 	}
-	return i, nil
+	if len(p.points) == maxSamples {
+		return fmt.Errorf("the series has more than %d values: export less time, or longer steps", maxSamples)
+	}
+	vcpus := cmp.Or(p.vcpus, v.VCPUs)
+	if p.unit.Kind == series.Plain {
+		p.unit = chooseUnit(v.Unit, vcpus)
+	}
+	number, err := v.In(p.unit, vcpus)
+	p.points = append(p.points, dataPoint{v.At, number})
+	return err
 }
 
-func readPoint(cells []string, at int) (dataPoint, error) {
-	when, err := readTime(strings.TrimSpace(cells[0]))
+// chooseUnit returns the unit in which headroom has values of the same kind, if they can be turned into it.
+func chooseUnit(u series.Unit, vcpus float64) series.Unit {
+	switch {
+	case u.Kind == series.Cores, u.Kind == series.Share && vcpus > 0:
+		return series.OneCore
+	case u.Kind == series.Bytes:
+		return series.MiB
+	case u.Kind == series.BytesPerSecond:
+		return series.Rate
+	}
+	return u
+}
+
+// readSeries reads one series of a file. If several values have the same time, the first one counts. The
+// distance of the result is sample, or the median distance of the values if sample is 0.
+func (p *seriesPicker) readSeries(path string, o series.Options, sample time.Duration) (regularSeries, []string, error) {
+	o.Words, o.EachColumn = cpuWords, true
+	notes, err := readTable(path, o, p.add)
 	if err != nil {
-		return dataPoint{}, err
+		return regularSeries{}, nil, err
 	}
-	if at >= len(cells) {
-		return dataPoint{when, math.NaN()}, nil
+	if len(p.points) == 0 {
+		return regularSeries{}, notes, fmt.Errorf("%s: --vm %q: the series are %s", path, p.vm, cmp.Or(listFew(p.names), "without names"))
 	}
-	text := strings.TrimSpace(cells[at])
-	if text == "" || text == "NA" {
-		return dataPoint{when, math.NaN()}, nil
+	if len(p.names) > 1 {
+		notes = append(notes, fmt.Sprintf("Of %d series, that of %s is used; --vm chooses another.", len(p.names), p.chosen))
 	}
-	v, err := strconv.ParseFloat(text, 64)
+	if p.unit.Kind != series.Plain {
+		notes = append(notes, "Errors are in "+p.unit.Name+".")
+	}
+	slices.SortStableFunc(p.points, func(a, b dataPoint) int { return a.at.Compare(b.at) })
+	out, err := resampleToGrid(slices.CompactFunc(p.points, func(a, b dataPoint) bool { return a.at.Equal(b.at) }), sample)
 	if err != nil {
-		return dataPoint{}, fmt.Errorf("%q is not a number", text)
+		return out, notes, fmt.Errorf("%s: %w", path, err)
 	}
-	return dataPoint{when, v}, nil
-}
-
-func readTime(s string) (time.Time, error) {
-	if v, err := strconv.ParseFloat(s, 64); err == nil {
-		if v > 1e11 {
-			v /= 1000
-		}
-		if !(v >= 0 && v <= 1e11) {
-			return time.Time{}, fmt.Errorf("%q is not a Unix time", s)
-		}
-		whole, part := math.Modf(v)
-		return time.Unix(int64(whole), int64(part*1e9)).UTC(), nil
-	}
-	for _, layout := range []string{time.RFC3339Nano, time.DateTime} {
-		if t, err := time.Parse(layout, s); err == nil {
-			return t, nil
-		}
-	}
-	return time.Time{}, fmt.Errorf("%q is not a time: want RFC 3339, 2006-01-02 15:04:05 or a Unix time", s)
+	return out, notes, nil
 }
 
 // resampleToGrid averages points over intervals of sample, or of their median
 // distance if sample is 0.
 func resampleToGrid(points []dataPoint, sample time.Duration) (regularSeries, error) {
 	if len(points) < 2 {
-		return regularSeries{}, fmt.Errorf("%w: found %d lines with a timestamp and a value, want at least 2", errSeries, len(points))
+		return regularSeries{}, fmt.Errorf("a series needs values of at least 2 times, and this has %d", len(points))
 	}
 	if sample == 0 {
 		gaps := make([]time.Duration, len(points)-1)
@@ -142,10 +117,11 @@ func resampleToGrid(points []dataPoint, sample time.Duration) (regularSeries, er
 		}
 	}
 	out := regularSeries{Start: points[0].at, Sample: sample}
-	n := points[len(points)-1].at.Sub(out.Start)/sample + 1
-	if n > maxSeriesLines {
-		return regularSeries{}, fmt.Errorf("%w: %d samples of %v between the first and the last line are too many, the limit is %d: give a longer --sample", errSeries, n, sample, maxSeriesLines)
+	last := points[len(points)-1].at.Sub(out.Start) / sample
+	if last >= maxSamples {
+		return regularSeries{}, fmt.Errorf("the values span more than %d samples of %v: give a longer --sample", maxSamples, sample)
 	}
+	n := last + 1
 	sums, counts := make([]float64, n), make([]int, n)
 	for _, p := range points {
 		if i := p.at.Sub(out.Start) / sample; !math.IsNaN(p.v) {

@@ -1,0 +1,238 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/history"
+	"headroom/cmd/headroom/internal/series"
+	"headroom/internal/names"
+)
+
+// importedVM is what is imported of one VM. Values counts the steps of five minutes, and Skipped the
+// values that cannot be.
+type importedVM struct {
+	VM      string    `json:"vm"`
+	Name    string    `json:"name"`
+	From    time.Time `json:"from"`
+	To      time.Time `json:"to"`
+	Values  int       `json:"values"`
+	Skipped int       `json:"skipped"`
+	Mean    float64   `json:"mean"`
+	history api.ImportedHistory
+}
+
+// pastDemand collects the values of this host's VMs. Its size is bounded by these and by maxImport.
+type pastDemand struct {
+	vms    []api.VM
+	signal history.Signal
+	now    time.Time
+	// isOnlyVM says that the user has named the one VM in vms, so that a single series of any name is its.
+	isOnlyVM bool
+
+	grid    series.Grid
+	byName  map[string]*pastSeries // as the input has it; nil: no VM of this host
+	found   []*pastSeries
+	others  []string // names that are no VMs of this host
+	tooOld  int
+	lastOld time.Time
+}
+
+// pastSeries is what may be the values of a VM. It is sure if it has the VM's name or UUID. Otherwise it
+// counts only if it is the only one: "web1.test" may be web1, or another VM.
+type pastSeries struct {
+	tally
+	vm     *api.VM
+	name   string
+	isSure bool
+}
+
+func (s *pastSeries) key() string { return s.vm.ID + " " + s.name }
+
+func newPastDemand(vms []api.VM, signal history.Signal, now time.Time) *pastDemand {
+	return &pastDemand{vms: vms, signal: signal, now: now, byName: map[string]*pastSeries{}}
+}
+
+func (p *pastDemand) findVMs(name string) []int {
+	return names.Find(p.vms, name, func(v *api.VM) (string, string) { return v.Name, v.ID })
+}
+
+// minCutScope is the length from which libvirt may have cut a VM's name in that of its scope.
+const minCutScope = 50
+
+func (p *pastDemand) findSeries(v series.Value) (*pastSeries, error) {
+	found := p.findVMs(v.Name)
+	if v.IsScope {
+		found = nil
+		for i := range p.vms {
+			if scope := series.ScopeName(p.vms[i].Name); scope == v.Name || len(v.Name) >= minCutScope && strings.HasPrefix(scope, v.Name) {
+				found = append(found, i)
+			}
+		}
+	}
+	switch {
+	case len(found) > 1:
+		return nil, fmt.Errorf("%q may be the VM %s or %s: name it by its UUID", v.Name, p.vms[found[0]].Name, p.vms[found[1]].Name)
+	case len(found) == 0 && p.isOnlyVM && len(p.found) < 2:
+		found = []int{0}
+	case len(found) == 0 && v.Name == "":
+		return nil, errors.New("nothing names the VM of the values: give it with --vm, or its column with --vm-column")
+	case len(found) == 0:
+		p.others = append(p.others, v.Name)
+		return nil, nil
+	}
+	vm := &p.vms[found[0]]
+	s := &pastSeries{vm: vm, name: v.Name, isSure: v.IsScope || strings.EqualFold(v.Name, vm.Name) || strings.EqualFold(v.Name, vm.ID)}
+	if i := slices.IndexFunc(p.found, func(o *pastSeries) bool { return o.vm == vm && o.isSure && s.isSure }); i >= 0 {
+		return p.found[i], nil
+	}
+	p.found = append(p.found, s)
+	return s, nil
+}
+
+var signalUnits = map[string]series.Unit{"cores": series.OneCore, "MiB": series.MiB, "bytes/s": series.Rate}
+
+// limitOf returns the most that a VM can have of the signal. QEMU's own threads and memory come on top
+// of the guest's.
+func (p *pastDemand) limitOf(vm *api.VM) (limit float64, why string) {
+	switch unit := p.signal.Unit(); {
+	case unit == "cores":
+		return 1.1*float64(vm.VCPUs) + 0.1, fmt.Sprintf("it has %d virtual CPUs", vm.VCPUs)
+	case unit == "MiB" && vm.MemoryMiB > 0:
+		return 2*vm.MemoryMiB + 1024, fmt.Sprintf("it has %.0f MiB", vm.MemoryMiB)
+	}
+	return 1e12, "no VM has such"
+}
+
+// add adds a value. It leaves out what is too old or cannot be, and other VMs.
+func (p *pastDemand) add(v series.Value) error {
+	s, known := p.byName[v.Name]
+	if !known {
+		var err error
+		if s, err = p.findSeries(v); err != nil {
+			return err
+		}
+		p.byName[v.Name] = s
+	}
+	switch {
+	case s == nil || math.IsNaN(v.Number):
+		return nil
+	case v.At.After(p.now):
+		return fmt.Errorf("%s is in the future: if the file has local times, give --timezone", v.At.Format(time.RFC3339))
+	case v.At.Before(p.now.Add(-maxImport)):
+		if p.tooOld++; v.At.After(p.lastOld) {
+			p.lastOld = v.At
+		}
+		return nil
+	}
+	number, err := v.In(signalUnits[p.signal.Unit()], cmp.Or(v.VCPUs, float64(s.vm.VCPUs)))
+	if err != nil {
+		return fmt.Errorf("--signal %s: %w", p.signal, err)
+	}
+	if limit, _ := p.limitOf(s.vm); !s.admit(v, number, limit) {
+		return nil
+	}
+	return p.grid.Add(s.key(), v.At, number)
+}
+
+// chooseSeries returns the series of a VM, or nil.
+func (p *pastDemand) chooseSeries(vm *api.VM) (*pastSeries, error) {
+	all := slices.DeleteFunc(slices.Clone(p.found), func(s *pastSeries) bool { return s.vm != vm })
+	i := slices.IndexFunc(all, func(s *pastSeries) bool { return s.isSure })
+	switch {
+	case len(all) == 0:
+		return nil, nil
+	case i < 0 && len(all) > 1:
+		return nil, fmt.Errorf("%q and %q may both be %s: give a file with one of them, or choose one with --column", all[0].name, all[1].name, vm.Name)
+	}
+	chosen := all[max(i, 0)]
+	for _, s := range all {
+		if s != chosen {
+			p.others = append(p.others, s.name)
+		}
+	}
+	return chosen, nil
+}
+
+// list returns what was collected, sorted by name, and sentences about what was left out.
+func (p *pastDemand) list() (out []importedVM, notes []string, err error) {
+	for i := range p.vms {
+		vm := &p.vms[i]
+		s, err := p.chooseSeries(vm)
+		if err != nil {
+			return nil, nil, err
+		}
+		if s == nil || s.all == 0 {
+			continue
+		}
+		_, why := p.limitOf(vm)
+		if s.hasWrongUnit() {
+			return nil, nil, fmt.Errorf("%d of %d values of %s cannot be %s, such as %s: %s. Say what they are with --unit",
+				s.impossible, s.all, vm.Name, p.signal.Unit(), s.example, why)
+		}
+		if s.impossible > 0 {
+			notes = append(notes, fmt.Sprintf("Values of %s that cannot be and were skipped: %d, such as %s; %s.", vm.Name, s.impossible, s.example, why))
+		}
+		if !s.isSure && s.name != "" {
+			notes = append(notes, fmt.Sprintf("%q was taken for %s.", s.name, vm.Name))
+		}
+		out = append(out, p.newImportedVM(s))
+	}
+	slices.SortFunc(out, func(a, b importedVM) int { return strings.Compare(a.Name, b.Name) })
+	if len(out) == 0 {
+		return nil, nil, p.errNothing()
+	}
+	if p.tooOld > 0 {
+		notes = append(notes, fmt.Sprintf("Values that are older than %.0f days and were left out: %d.", maxImport.Hours()/24, p.tooOld))
+	}
+	return out, notes, nil
+}
+
+func (p *pastDemand) newImportedVM(s *pastSeries) importedVM {
+	first, end := p.grid.Span(s.key())
+	out := importedVM{VM: s.vm.ID, Name: s.vm.Name, From: series.TimeOf(first), To: series.TimeOf(end), Skipped: s.impossible,
+		history: api.ImportedHistory{Signal: p.signal.String(), From: series.TimeOf(first), Means: make([]*float64, end-first)}}
+	means := p.grid.Means(s.key(), first, end)
+	for i := range means {
+		if !math.IsNaN(means[i]) {
+			out.history.Means[i] = &means[i]
+			out.Values, out.Mean = out.Values+1, out.Mean+means[i]
+		}
+	}
+	out.Mean /= float64(out.Values)
+	return out
+}
+
+func (p *pastDemand) errNothing() error {
+	switch {
+	case p.tooOld > 0:
+		return fmt.Errorf("the history keeps %.0f days, and the latest value of this host's VMs is of %s",
+			maxImport.Hours()/24, p.lastOld.Format(time.DateOnly))
+	case len(p.found) > 0:
+		return errors.New("all values of this host's VMs are missing")
+	case len(p.others) == 1:
+		return fmt.Errorf("no value is about a VM of this host, but all about %s: if that is one, name it with --vm", p.describeOthers())
+	case len(p.others) > 1:
+		return fmt.Errorf("no value is about a VM of this host, but about %s", p.describeOthers())
+	}
+	return errors.New("no value is about a VM of this host: the query gives none")
+}
+
+// describeOthers lists some of the VMs that are not on this host.
+func (p *pastDemand) describeOthers() string { return listFew(slices.Sorted(slices.Values(p.others))) }
+
+// listFew lists the first few of some names.
+func listFew(list []string) string {
+	const few = 5
+	text := printable(strings.Join(list[:min(len(list), few)], ", "))
+	if len(list) > few {
+		text += fmt.Sprintf(" and %d more", len(list)-few)
+	}
+	return text
+}

@@ -1,0 +1,177 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"headroom/cmd/headroom/internal/series"
+	"headroom/internal/names"
+)
+
+// tableHelp is part of the help of each command that reads a table.
+const tableHelp = `FILE is a table with a row for each value or a column for each VM, as Grafana, Excel,
+Zabbix, InfluxDB or PowerCLI export it, or the JSON of Proxmox. "-" is standard input.
+The command says what it took each column for. Where a file may mean two things, it
+names the flag that decides.`
+
+// cpuWords are names of columns with the CPU use of VMs.
+var cpuWords = []string{"cores", "cpu", "demand"}
+
+// addTableFlags adds the flags that decide what a file cannot say.
+func addTableFlags(f *pflag.FlagSet, o *series.Options) {
+	f.StringVar(&o.Column, "column", "", "`name` or number of the column with the values, or name of a metric")
+	f.StringVar(&o.TimeColumn, "time-column", "", "`name` or number of the column with the times")
+	f.StringVar(&o.VMColumn, "vm-column", "", "`name` or number of the column, or name of the label, with the VMs")
+	f.Func("unit", "`unit` of values that have none: "+series.UnitsHelp, func(text string) (err error) {
+		o.Unit, err = series.ParseUnit(text)
+		return err
+	})
+	f.Func("timezone", "`zone` of times that have none, such as Europe/Berlin, +01:00 or local (default UTC)", func(text string) (err error) {
+		o.Zone, err = parseZone(text)
+		return err
+	})
+	f.Func("date", "`day` of the first row if rows have only a time of day, such as 2026-12-01", func(text string) (err error) {
+		if o.Date, err = time.Parse(time.DateOnly, text); err != nil {
+			return fmt.Errorf("write it as %s", time.Now().Format(time.DateOnly))
+		}
+		return nil
+	})
+	addChoice(f, &o.DateOrder, "date-order", "`order` of dates such as 01/02/2026", series.DayFirst, series.MonthFirst)
+	addChoice(f, &o.Decimal, "decimal", "decimal `mark` of numbers such as 1,234", series.DecimalPoint, series.DecimalComma)
+}
+
+// addChoice adds a flag that takes one of some words.
+func addChoice(f *pflag.FlagSet, to *string, name, usage string, words ...string) {
+	f.Func(name, usage+": "+names.Choices(words), func(text string) error {
+		if *to = strings.ToLower(text); !slices.Contains(words, *to) {
+			return fmt.Errorf("give %s", names.Choices(words))
+		}
+		return nil
+	})
+}
+
+func parseZone(text string) (*time.Location, error) {
+	switch strings.ToLower(text) {
+	case "local":
+		return time.Local, nil
+	case "utc", "z":
+		return time.UTC, nil
+	}
+	for _, layout := range []string{"-07:00", "-0700", "-07"} {
+		if at, err := time.Parse(layout, strings.TrimPrefix(text, "UTC")); err == nil {
+			_, offset := at.Zone()
+			return time.FixedZone(text, offset), nil
+		}
+	}
+	zone, err := time.LoadLocation(text)
+	if err != nil {
+		return nil, fmt.Errorf("%w: give one such as Europe/Berlin, +01:00 or local", err)
+	}
+	return zone, nil
+}
+
+// readTable reads the file at path, or standard input if that is "-".
+func readTable(path string, o series.Options, use func(series.Value) error) ([]string, error) {
+	var in io.Reader = os.Stdin
+	if path != "-" {
+		file, err := os.Open(path)
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close()
+		in = file
+	}
+	notes, err := series.Read(in, o, use)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return notes, nil
+}
+
+// printNotes says how the input was read. It is for people, also beside JSON.
+func (e *env) printNotes(notes []string) {
+	for _, note := range notes {
+		fmt.Fprintln(e.errOut, printable(note))
+	}
+}
+
+const (
+	defaultImport = 21 * 24 * time.Hour // as much as forecasts learn from
+	maxImport     = 90 * 24 * time.Hour // as much as the history keeps
+)
+
+// demandSource has the flags of a command that reads the demand of VMs from a file or from Prometheus.
+type demandSource struct {
+	table      series.Options
+	prometheus series.Prometheus
+	since      time.Duration
+}
+
+func (s *demandSource) addFlags(f *pflag.FlagSet) {
+	addTableFlags(f, &s.table)
+	f.StringVar(&s.prometheus.URL, "prometheus", "", "`URL` of a Prometheus server")
+	f.StringVar(&s.prometheus.Query, "query", series.LibvirtQuery, "`expression` that gives one series for each VM")
+	f.StringVar(&s.prometheus.TokenFile, "prometheus-token-file", "", "`file` with a bearer token for Prometheus")
+	f.StringVar(&s.prometheus.CAFile, "prometheus-ca", "", "`file` with the CA that signed Prometheus' certificate")
+	addDuration(f, &s.since, "since", defaultImport, "how far back to ask; a file is read whole")
+}
+
+func (s *demandSource) checkFlags(args []string) error {
+	switch {
+	case len(args) > 0 && s.prometheus.URL != "":
+		return fmt.Errorf("%w: give a FILE or --prometheus URL, not both", errUsage)
+	case s.since <= 0 || s.since > maxImport:
+		return fmt.Errorf("%w: --since: give a time of up to %.0f days, such as 21d", errUsage, maxImport.Hours()/24)
+	}
+	return nil
+}
+
+// read calls use for each value of the file that args name, or else of Prometheus.
+func (s *demandSource) read(ctx context.Context, args []string, now time.Time, use func(series.Value) error) ([]string, error) {
+	if len(args) == 0 {
+		p := s.prometheus
+		p.Label, p.Unit = s.table.VMColumn, s.table.Unit
+		return p.Read(ctx, now, s.since, use)
+	}
+	return readTable(args[0], s.table, func(v series.Value) error {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		return use(v)
+	})
+}
+
+// tally counts the values of a VM that cannot be.
+type tally struct {
+	all, impossible, farOff int
+	example                 string
+}
+
+// admit counts a value, and reports whether it can be: from 0 to the limit.
+func (t *tally) admit(v series.Value, number, limit float64) bool {
+	if t.all++; number >= 0 && number <= limit {
+		return true
+	}
+	if t.impossible++; number > 3*limit {
+		t.farOff++
+	}
+	if t.example == "" {
+		t.example = fmt.Sprintf("%.10g at %s", number, v.At.Format(time.RFC3339))
+		if v.Line > 0 {
+			t.example = fmt.Sprintf("%.10g in line %d", number, v.Line)
+		}
+	}
+	return false
+}
+
+// hasWrongUnit reports whether too many values cannot be for them to be single mistakes.
+func (t *tally) hasWrongUnit() bool {
+	return 2*t.impossible > t.all || t.farOff > 2 && 20*t.farOff > t.all
+}
