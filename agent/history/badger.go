@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
@@ -31,6 +33,8 @@ type database struct {
 	*badger.DB
 	dir     string
 	options databaseOptions
+	// compacting is held by compactIfDue and close: Badger allows neither during a compaction.
+	compacting sync.Mutex
 }
 
 // openDatabase opens the database in dir. Only the agent's user can read it.
@@ -110,9 +114,11 @@ func badgerOptions(dir string, tune databaseOptions, log *slog.Logger) badger.Op
 	o.BaseLevelSize = tune.memTable
 	o.ValueThreshold = min(1<<20, tune.memTable/8)
 	o.ValueLogFileSize = 1 << 20
-	o.NumCompactors = 2
+	// Each of Badger's compactors wakes up 20 times a second, so there are none: see compactIfDue.
+	// No write may wait for them, then.
+	o.NumCompactors = 0
 	o.NumLevelZeroTables = 2
-	o.NumLevelZeroTablesStall = 8
+	o.NumLevelZeroTablesStall = math.MaxInt32
 	o.NumGoroutines = 1
 	o.MetricsEnabled = false
 	o.DetectConflicts = false
@@ -201,6 +207,8 @@ func (db *database) checkSpace() error {
 // them, it only syncs the logs, which the next start reads, and the database stays open
 // until the process ends.
 func (db *database) close() error {
+	db.compacting.Lock()
+	defer db.compacting.Unlock()
 	if err := checkFree(db.dir, 3*db.options.memTable); errors.Is(err, ErrDiskFull) {
 		return errors.Join(fmt.Errorf("close %s: the next start reads its logs: %w", db.dir, err), classifyError(db.Sync()))
 	}

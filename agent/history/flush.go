@@ -57,7 +57,10 @@ func (s *Store) flush() error {
 			return err
 		}
 	}
-	return s.db.reserveBlocks()
+	if err := s.db.reserveBlocks(); err != nil {
+		return err
+	}
+	return s.db.compactIfDue()
 }
 
 // collectChanges returns the points that are not in the log, by tier, and the VMs whose

@@ -52,6 +52,10 @@ func (j *Journal) Delete(key string) error {
 func (j *Journal) update(what, key string, fn func(*badger.Txn) error) error {
 	err := j.db.checkSpace()
 	if err == nil {
+		// A migration must be able to end even so: the journal only takes more room than it needs.
+		if err := j.db.compactIfDue(); err != nil {
+			slog.Warn("the journal is not compacted", "err", err)
+		}
 		err = classifyError(j.db.Update(fn))
 	}
 	if err == nil {
