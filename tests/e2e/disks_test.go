@@ -133,7 +133,7 @@ func moveWithDisks(t *testing.T, from, to *cluster.Node) api.Migration {
 // TestDisksMoveWithTheirVM moves a VM with its disk there and back. No record is lost, and no VM
 // gets an image that was left behind.
 func TestDisksMoveWithTheirVM(t *testing.T) {
-	c := requireCluster(t, "advise", nil)
+	c := requireQuickCluster(t, nil)
 	h0, h2 := c.Nodes[0], c.Nodes[2]
 	image := createVMWithLocalDisk(t, c)
 	end := readImage(t, h0.Host, image)[localDiskMiB<<19:]
@@ -233,7 +233,7 @@ func waitLeft(t *testing.T, n *cluster.Node, image string) {
 // TestFailedCopyOfDisk aborts a migration while it copies the disk. The VM goes on with its own
 // image, and nothing is left at the destination.
 func TestFailedCopyOfDisk(t *testing.T) {
-	c := requireCluster(t, "advise", slowCopy)
+	c := requireQuickCluster(t, slowCopy)
 	h0, h2 := c.Nodes[0], c.Nodes[2]
 	image := createVMWithLocalDisk(t, c)
 	end := readImage(t, h0.Host, image)[localDiskMiB<<19:]

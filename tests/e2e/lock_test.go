@@ -16,7 +16,7 @@ import (
 // the migration, no host may open the disk for a second writer.
 func TestLockGuard(t *testing.T) {
 	require.Available(t, require.Lab, lab.StorageAvailable())
-	c := requireCluster(t, "advise", map[string]string{"migration.guard": `"lock"`, "libvirt.migrate_uri": `"qemu+tcp://{host}/system"`})
+	c := requireQuickCluster(t, map[string]string{"migration.guard": `"lock"`, "libvirt.migrate_uri": `"qemu+tcp://{host}/system"`})
 	if err := c.Lab.ShareStorage(t.Context(), c.Lab.Host(2)); err != nil {
 		t.Fatal(err)
 	}

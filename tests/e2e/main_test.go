@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -75,7 +76,7 @@ func startCluster(ctx context.Context) (down func(), err error) {
 
 // requireCluster returns the cluster with new agents in the given mode, or skips the test.
 // Agents and VMs are removed at the end of the test.
-func requireCluster(t *testing.T, mode string, extra map[string]string) *cluster.Cluster {
+func requireCluster(t testing.TB, mode string, extra map[string]string) *cluster.Cluster {
 	t.Helper()
 	require.Time(t)
 	require.Available(t, require.Lab, unavailable)
@@ -102,7 +103,16 @@ func requireCluster(t *testing.T, mode string, extra map[string]string) *cluster
 	return c
 }
 
-func destroyAll(t *testing.T, l *lab.Lab) {
+// requireQuickCluster is requireCluster for tests in which operators move the VMs. Its agents only advise, and
+// are ready some seconds after a VM has booted: these tests do not depend on how good the forecasts are.
+func requireQuickCluster(t testing.TB, extra map[string]string) *cluster.Cluster {
+	t.Helper()
+	settings := map[string]string{"forecast.warmup": "5", "mesh.stable_after": `"1s"`}
+	maps.Copy(settings, extra)
+	return requireCluster(t, "advise", settings)
+}
+
+func destroyAll(t testing.TB, l *lab.Lab) {
 	t.Helper()
 	vms, err := l.VMs()
 	if err != nil {
@@ -115,7 +125,7 @@ func destroyAll(t *testing.T, l *lab.Lab) {
 	}
 }
 
-func showGuests(t *testing.T, l *lab.Lab) {
+func showGuests(t testing.TB, l *lab.Lab) {
 	vms, err := l.VMs()
 	if err != nil {
 		t.Log(err)
@@ -125,7 +135,7 @@ func showGuests(t *testing.T, l *lab.Lab) {
 	}
 }
 
-func showLogs(t *testing.T, c *cluster.Cluster) {
+func showLogs(t testing.TB, c *cluster.Cluster) {
 	for _, n := range c.Nodes {
 		b, err := os.ReadFile(n.Log())
 		if err != nil {
@@ -144,7 +154,7 @@ func showLogs(t *testing.T, c *cluster.Cluster) {
 }
 
 // waitFor polls until fn returns true, and fails the test after limit.
-func waitFor(t *testing.T, limit time.Duration, what string, fn func() bool) {
+func waitFor(t testing.TB, limit time.Duration, what string, fn func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
@@ -160,7 +170,7 @@ func waitFor(t *testing.T, limit time.Duration, what string, fn func() bool) {
 }
 
 // createVMs creates VMs on a host.
-func createVMs(t *testing.T, c *cluster.Cluster, host int, vms ...lab.VMOptions) {
+func createVMs(t testing.TB, c *cluster.Cluster, host int, vms ...lab.VMOptions) {
 	t.Helper()
 	for _, o := range vms {
 		if _, err := c.Lab.CreateVM(t.Context(), c.Lab.Host(host), o); err != nil {

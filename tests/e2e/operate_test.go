@@ -24,7 +24,7 @@ const statusBudget = 50 * time.Millisecond
 // TestOperatorsMove moves a VM as an operator does, and measures how long the status takes
 // during the migration. Then it kills an agent and starts it again.
 func TestOperatorsMove(t *testing.T) {
-	c := requireCluster(t, "advise", nil)
+	c := requireQuickCluster(t, nil)
 	createVMs(t, c, 0, lab.VMOptions{Name: "app", Demand: "constant:0.10"})
 	createVMs(t, c, 1, lab.VMOptions{Name: "peer", Demand: "constant:0.10"})
 	waitReady(t, c.Nodes[0].Client, c.Nodes[1].Client, c.Nodes[2].Client)
@@ -79,7 +79,7 @@ func timeStatus(t *testing.T, c *cluster.Cluster) []time.Duration {
 }
 
 // waitReady waits until the agents may move VMs and know the demand of each.
-func waitReady(t *testing.T, clients ...*api.Client) {
+func waitReady(t testing.TB, clients ...*api.Client) {
 	t.Helper()
 	waitFor(t, 90*time.Second, "agents are ready", func() bool {
 		for _, client := range clients {
@@ -168,7 +168,7 @@ func TestWhatFitsNowhereStays(t *testing.T) {
 // TestStrangersAreRefused starts an agent with a wrong gossip key, and one with a
 // certificate of another cluster.
 func TestStrangersAreRefused(t *testing.T) {
-	c := requireCluster(t, "advise", nil)
+	c := requireQuickCluster(t, nil)
 	n := c.Nodes[2]
 	keep := map[string][]byte{}
 	for _, name := range []string{"gossip.key", "host.pem", "host.key", "ca.pem"} {
@@ -233,7 +233,7 @@ func TestStrangersAreRefused(t *testing.T) {
 
 // TestLibvirtdComesAndGoes kills libvirtd and starts it again while the agent runs.
 func TestLibvirtdComesAndGoes(t *testing.T) {
-	c := requireCluster(t, "advise", nil)
+	c := requireQuickCluster(t, nil)
 	n := c.Nodes[0]
 	if err := c.Lab.KillLibvirtd(t.Context(), n.Host); err != nil {
 		t.Fatal(err)
@@ -256,7 +256,7 @@ func TestLibvirtdComesAndGoes(t *testing.T) {
 }
 
 func TestWrongConfiguration(t *testing.T) {
-	c := requireCluster(t, "advise", nil)
+	c := requireQuickCluster(t, nil)
 	path := filepath.Join(t.TempDir(), "headroom.toml")
 	if err := os.WriteFile(path, []byte("[agent]\nmode = \"advise\"\nmodus = \"auto\"\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -274,7 +274,7 @@ var withoutBPF = []string{"setpriv", "--bounding-set", "-bpf,-perfmon,-sys_admin
 // TestMissingCapability starts agents without CAP_BPF. They must use procfs and say why. If
 // the configuration does not allow procfs, they must fail and name the capability.
 func TestMissingCapability(t *testing.T) {
-	c := requireCluster(t, "advise", nil)
+	c := requireQuickCluster(t, nil)
 	n := c.Nodes[0]
 	if _, err := n.Stop(); err != nil {
 		t.Fatal(err)
@@ -298,7 +298,7 @@ func TestMissingCapability(t *testing.T) {
 }
 
 func TestSecondAgentIsRefused(t *testing.T) {
-	c := requireCluster(t, "advise", nil)
+	c := requireQuickCluster(t, nil)
 	out, err := c.Nodes[0].Headroom(t.Context(), "agent", "--config", filepath.Join(c.Nodes[0].Dir(), "headroom.toml"))
 	if err == nil || !strings.Contains(err.Error(), "second agent") {
 		t.Errorf("a second agent: %v, want an error\n%s", err, out)
@@ -310,7 +310,7 @@ func TestSecondAgentIsRefused(t *testing.T) {
 
 // TestEveryCommandAnswers runs every command that talks to the agent.
 func TestEveryCommandAnswers(t *testing.T) {
-	c := requireCluster(t, "advise", nil)
+	c := requireQuickCluster(t, nil)
 	createVMs(t, c, 0, lab.VMOptions{Name: "app", Demand: "constant:0.10"})
 	n := c.Nodes[0]
 	waitReady(t, n.Client)

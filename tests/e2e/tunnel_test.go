@@ -16,7 +16,7 @@ func TestMigrateWithoutLibvirtPorts(t *testing.T) {
 }
 
 func migrateWithoutLibvirtPorts(t *testing.T, parallel string) {
-	c := requireCluster(t, "advise", map[string]string{"libvirt.migrate_uri": `""`, "migration.parallel": parallel})
+	c := requireQuickCluster(t, map[string]string{"libvirt.migrate_uri": `""`, "migration.parallel": parallel})
 	for _, n := range c.Nodes {
 		for _, rule := range [][]string{
 			{"-p", "udp", "--dport", "7946"}, {"-p", "tcp", "--dport", "7946:7947"}, {"-m", "state", "--state", "ESTABLISHED"}, {"-i", "lo"},
