@@ -4,7 +4,7 @@
 //
 // Results are appended to a file, one JSON object per line, so that several runs can
 // add up. The tables and the last line, one JSON object, cover the whole file. With
-// -doc the command also writes docs/benchmarks/migrations.md.
+// -doc the command also writes tests/bench/results/migrations.md.
 package main
 
 import (

@@ -9,7 +9,7 @@
 //
 // Results are appended to a file, one JSON object per line, so that a long measurement can
 // be made in parts. The tables and the last line, one JSON object, cover the whole file. With
-// -doc the command also writes docs/benchmarks/machines.md.
+// -doc the command also writes tests/bench/results/machines.md.
 package main
 
 import (

@@ -8,7 +8,7 @@
 //   - lab: faults during real migrations, measured by tests/bench/faults
 //
 // The command prints the tables and, as the last line, one JSON object. A figure that was
-// not measured is missing there. With -doc it writes docs/benchmarks/mesh.md.
+// not measured is missing there. With -doc it writes tests/bench/results/mesh.md.
 package main
 
 import (

@@ -176,11 +176,11 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// writePage writes the page in the docs.
+// writePage writes the page of results.
 func (r *results) writePage(page *report.Page, file string) error {
 	page.AddSection("Methods", "These rows appear in the tables below.", `| row | what it is |
 | --- | --- |
-| selected | the forecast that headroom makes: the members of its ensemble, combined and calibrated |
+| selected | the members of the ensemble, combined and calibrated. On Bitbrains it has a daily season, which the agent's near forecast has not |
 | naive, ses, holt, decay, theta, ar, arima, seasonal, blend, rise | its members |
 | lstm, selected with lstm | a small neural network, and the forecast when it takes part |
 | `+ownAuto+` | package predict/arima by itself, fitted once as R's auto.arima is |

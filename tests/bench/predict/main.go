@@ -1,7 +1,7 @@
 // Command predict compares headroom's forecasting methods with those of R's package
 // forecast on public traces. Both forecast the same moments of the same series in one
 // run. It prints tables and ends with one JSON line of figures. With -doc it also writes
-// docs/benchmarks/forecasts.md.
+// tests/bench/results/forecasts.md.
 package main
 
 import (

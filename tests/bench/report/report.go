@@ -1,4 +1,4 @@
-// Package report writes the pages below docs/benchmarks. A benchmark makes a
+// Package report writes the pages of results, such as those in tests/bench/results. A benchmark makes a
 // [Page], adds a section for each table, and writes the file. The page begins
 // with what a reader needs to judge the figures: date, commit, command, machine
 // and kernel. Nothing in such a page is written by hand.

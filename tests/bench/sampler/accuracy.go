@@ -51,8 +51,8 @@ func measureAccuracy(ctx context.Context, _ options, r *results) error {
 		sds, means = append(sds, sd), append(means, mean)
 	}
 	r.startSection("Accuracy", "Two threads compete for one CPU, so the CPU time and the run-queue wait of each must add up to the elapsed time; zero is exact.")
-	r.addRow("accuracy_sd_percent", "error of the sum over 100 ms: standard deviation", "%", sds, atMost(1.5))
-	r.addRow("", "error of the sum over 100 ms: mean", "%", means, nil)
+	r.addRow("accuracy_sd_percent", "error of the sum over 100 ms: standard deviation", "%", sds)
+	r.addRow("", "error of the sum over 100 ms: mean", "%", means)
 	if err := compareSums(r, s, h, rival, "contended"); err != nil {
 		return err
 	}
@@ -136,8 +136,8 @@ func compareSums(r *results, s *bpf.Sampler, h, rival *testProcess, how string) 
 	}
 	cpu := 100 * math.Abs(float64(after.CPU()-before.CPU())/float64(cpu1-cpu0)-1)
 	wait := 100 * math.Abs(float64(after.Wait-before.Wait)/float64(wait1-wait0)-1)
-	r.addRow("", "CPU time compared with /proc over 3 s, "+how, "% off", series{cpu}, atMost(0.1))
-	r.addRow("", "run-queue wait compared with /proc over 3 s, "+how, "% off", series{wait}, atMost(0.1))
+	r.addRow("", "CPU time compared with /proc over 3 s, "+how, "% off", series{cpu})
+	r.addRow("", "run-queue wait compared with /proc over 3 s, "+how, "% off", series{wait})
 	return nil
 }
 

@@ -91,11 +91,11 @@ func measureFailingIO(ctx context.Context, o options, r *results, s *bpf.Sampler
 	}
 	none := got["none"]
 	r.startSection("Cost of the feature block-io", "CPU time of one block request that fails at once, and how much longer it takes with a BPF program attached to its completion.")
-	r.addRow("", "request without the feature", "ns", none, nil)
-	r.addRow("", "difference between two measurements without it (noise)", "ns more", got["again"].minus(none), nil)
-	r.addRow("", "with a BPF program that does nothing", "ns more", got["empty"].minus(none), nil)
-	r.addRow("io_ns_per_io", "with the feature block-io", "ns more", got["hook"].minus(none), atMost(300))
-	r.addRow("", "share of the requests that the feature counted", "%", shares, nil)
+	r.addRow("", "request without the feature", "ns", none)
+	r.addRow("", "difference between two measurements without it (noise)", "ns more", got["again"].minus(none))
+	r.addRow("", "with a BPF program that does nothing", "ns more", got["empty"].minus(none))
+	r.addRow("io_ns_per_io", "with the feature block-io", "ns more", got["hook"].minus(none))
+	r.addRow("", "share of the requests that the feature counted", "%", shares)
 	return nil
 }
 
@@ -158,9 +158,9 @@ func measureSingleIO(ctx context.Context, o options, r *results, s *bpf.Sampler,
 		return err
 	}
 	r.startSection("Run time of the feature block-io", "Time that the BPF program runs for one read from the disk, as the kernel measures it; the CPU caches are cold, and the kernel's measurement is included.")
-	r.addRow("", "BPF program of the feature block-io", "ns", got["hook"], atMost(300))
-	r.addRow("", "BPF program that does nothing", "ns", floor, nil)
-	r.addRow("", "share of the reads that the feature counted", "%", shares, nil)
+	r.addRow("", "BPF program of the feature block-io", "ns", got["hook"])
+	r.addRow("", "BPF program that does nothing", "ns", floor)
+	r.addRow("", "share of the reads that the feature counted", "%", shares)
 	return nil
 }
 

@@ -8,5 +8,5 @@
 // elapsed time depends on what else runs.
 //
 // The command needs root, and removes everything that it creates. It prints the tables
-// and, as the last line, one JSON object. With -doc it writes docs/benchmarks/sampler.md.
+// and, as the last line, one JSON object. With -doc it writes tests/bench/results/sampler.md.
 package main

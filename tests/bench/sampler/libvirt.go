@@ -74,9 +74,9 @@ func measureLibvirt(ctx context.Context, o options, r *results) (err error) {
 	}
 	r.startSection(fmt.Sprintf("Comparison with libvirt, %d VMs", o.domains),
 		"CPU time to read the counters of one real QEMU process; for libvirt this includes libvirtd and QEMU.")
-	r.addRow("", "headroom", "us per VM", got[headroomName], nil)
-	r.addRow("", "libvirt, GetAllDomainStats", "us per VM", got["libvirt"], nil)
-	r.addRow("libvirt_ratio", "libvirt / headroom", "times", got["libvirt"].dividedBy(got[headroomName]), nil)
+	r.addRow("", "headroom", "us per VM", got[headroomName])
+	r.addRow("", "libvirt, GetAllDomainStats", "us per VM", got["libvirt"])
+	r.addRow("libvirt_ratio", "libvirt / headroom", "times", got["libvirt"].dividedBy(got[headroomName]))
 	return nil
 }
 

@@ -35,7 +35,7 @@ func addMachineRows(r *results, before machineTimes) error {
 	all := float64(after.all - before.all)
 	r.startSection("The machine during this run",
 		"Compare figures in microseconds between two runs only if these values are alike; the ratios stay comparable.")
-	r.addRow("", "CPU time taken away by the hypervisor of this machine", "%", series{100 * float64(after.stolen-before.stolen) / all}, nil)
+	r.addRow("", "CPU time taken away by the hypervisor of this machine", "%", series{100 * float64(after.stolen-before.stolen) / all})
 	var calls series
 	for range 11 {
 		const n = 20000
@@ -45,6 +45,6 @@ func addMachineRows(r *results, before machineTimes) error {
 		}
 		calls = append(calls, float64(d)/float64(time.Nanosecond))
 	}
-	r.addRow("", "a system call that does nothing (getppid)", "ns", calls, nil)
+	r.addRow("", "a system call that does nothing (getppid)", "ns", calls)
 	return nil
 }

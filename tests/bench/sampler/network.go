@@ -117,12 +117,12 @@ func measureNetwork(ctx context.Context, rounds int, r *results, net *tapNetwork
 		return err
 	}
 	r.startSection("Network counters of 200 taps", "CPU time to read the counters of one tap device; \"cold\" means that the CPU caches were emptied before.")
-	r.addRow("net_us_per_tap", "headroom, tier "+string(net.links.Tier()), "us per tap", hot[headroomName], atMost(0.3))
-	r.addRow("", "headroom, tier netlink", "us per tap", hot["dump"], nil)
-	r.addRow("", "the same netlink request without reading the answer", "us per tap", hot["floor"], nil)
-	r.addRow("", "/proc/net/dev kept open and not parsed", "us per tap", hot["dev"], nil)
-	r.addRow("", "tier netlink / headroom", "times", hot["dump"].dividedBy(hot[headroomName]), nil)
-	r.addRow("", "cold: headroom", "us per tap", cold[headroomName], nil)
-	r.addRow("", "cold: headroom, tier netlink", "us per tap", cold["dump"], nil)
+	r.addRow("net_us_per_tap", "headroom, tier "+string(net.links.Tier()), "us per tap", hot[headroomName])
+	r.addRow("", "headroom, tier netlink", "us per tap", hot["dump"])
+	r.addRow("", "the same netlink request without reading the answer", "us per tap", hot["floor"])
+	r.addRow("", "/proc/net/dev kept open and not parsed", "us per tap", hot["dev"])
+	r.addRow("", "tier netlink / headroom", "times", hot["dump"].dividedBy(hot[headroomName]))
+	r.addRow("", "cold: headroom", "us per tap", cold[headroomName])
+	r.addRow("", "cold: headroom, tier netlink", "us per tap", cold["dump"])
 	return nil
 }

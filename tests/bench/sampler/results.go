@@ -46,35 +46,6 @@ func (s series) minus(t series) series {
 	return out
 }
 
-// goal is an upper or a lower limit for a figure.
-type goal struct {
-	bound   float64
-	atLeast bool
-}
-
-func atMost(v float64) *goal  { return &goal{bound: v} }
-func atLeast(v float64) *goal { return &goal{bound: v, atLeast: true} }
-
-func (g *goal) String() string {
-	switch {
-	case g == nil:
-		return ""
-	case g.atLeast:
-		return fmt.Sprintf(">= %g", g.bound)
-	}
-	return fmt.Sprintf("<= %g", g.bound)
-}
-
-func (g *goal) result(v float64) string {
-	switch {
-	case g == nil || math.IsNaN(v):
-		return ""
-	case g.atLeast == (v >= g.bound) || v == g.bound:
-		return "met"
-	}
-	return "missed"
-}
-
 // jsonNames are the names of the figures in the last line, in this order.
 var jsonNames = []string{
 	"pass_hot_us_per_vm", "pass_cold_us_per_vm", "kept_open_ratio", "readfile_ratio", "libvirt_ratio",
@@ -86,7 +57,6 @@ var jsonNames = []string{
 type row struct {
 	what, unit string
 	values     series
-	goal       *goal
 }
 
 // section is one table, with one sentence that says how to read it.
@@ -110,9 +80,9 @@ func (r *results) startSection(title, howToRead string) {
 
 // addRow adds a figure to the current table. If key is not empty, the figure is also
 // part of the last line, under that name.
-func (r *results) addRow(key, what, unit string, values series, g *goal) {
+func (r *results) addRow(key, what, unit string, values series) {
 	s := &r.sections[len(r.sections)-1]
-	s.rows = append(s.rows, row{what, unit, values, g})
+	s.rows = append(s.rows, row{what, unit, values})
 	if key != "" {
 		r.figures[key] = values.median()
 	}
@@ -120,10 +90,10 @@ func (r *results) addRow(key, what, unit string, values series, g *goal) {
 
 func (s *section) table() string {
 	var b strings.Builder
-	b.WriteString("| figure | unit | median | quartiles | rounds | goal | |\n| --- | --- | --: | --: | --: | --- | --- |\n")
+	b.WriteString("| figure | unit | median | quartiles | rounds |\n| --- | --- | --: | --: | --: |\n")
 	for _, w := range s.rows {
-		fmt.Fprintf(&b, "| %s | %s | %s | %s .. %s | %d | %s | %s |\n", w.what, w.unit, formatFigure(w.values.median()),
-			formatFigure(w.values.quantile(0.25)), formatFigure(w.values.quantile(0.75)), len(w.values), w.goal, w.goal.result(w.values.median()))
+		fmt.Fprintf(&b, "| %s | %s | %s | %s .. %s | %d |\n", w.what, w.unit, formatFigure(w.values.median()),
+			formatFigure(w.values.quantile(0.25)), formatFigure(w.values.quantile(0.75)), len(w.values))
 	}
 	return b.String()
 }

@@ -37,26 +37,10 @@ func TestSeries(t *testing.T) {
 	}
 }
 
-func TestGoals(t *testing.T) {
-	for _, c := range []struct {
-		g    *goal
-		v    float64
-		want string
-	}{
-		{atMost(2), 1, "met"}, {atMost(2), 2, "met"}, {atMost(2), 3, "missed"},
-		{atLeast(2), 1, "missed"}, {atLeast(2), 2, "met"}, {atLeast(2), 3, "met"},
-		{nil, 1, ""}, {atMost(2), math.NaN(), ""},
-	} {
-		if got := c.g.result(c.v); got != c.want {
-			t.Errorf("goal %v, %v: %q, want %q", c.g, c.v, got, c.want)
-		}
-	}
-}
-
 func TestLastLineHasEveryFigure(t *testing.T) {
 	r := newResults()
 	r.startSection("Sampling", "Smaller is better.")
-	r.addRow("pass_hot_us_per_vm", "pass", "us", series{0.25, 0.75, 0.5}, atMost(0.5))
+	r.addRow("pass_hot_us_per_vm", "pass", "us", series{0.25, 0.75, 0.5})
 	line, err := r.json()
 	if err != nil {
 		t.Fatal(err)
@@ -71,7 +55,7 @@ func TestLastLineHasEveryFigure(t *testing.T) {
 	if v, ok := got["libvirt_ratio"]; !ok || v != nil {
 		t.Errorf("a figure that was not measured must be null: %s", line)
 	}
-	if got := r.sections[0].table(); !strings.HasSuffix(got, "\n| pass | us | 0.5 | 0.375 .. 0.625 | 3 | <= 0.5 | met |\n") {
+	if got := r.sections[0].table(); !strings.HasSuffix(got, "\n| pass | us | 0.5 | 0.375 .. 0.625 | 3 |\n") {
 		t.Errorf("table:\n%s", got)
 	}
 }

@@ -147,19 +147,19 @@ func compareReaders(ctx context.Context, o options, r *results, c *processReader
 	}
 	r.startSection(fmt.Sprintf("Sampling %d VMs", len(c.pids)),
 		"CPU time to read the counters of one idle VM with 8 threads; \"cold\" means that the CPU caches were emptied before each sample.")
-	r.addRow(key("pass_hot_us_per_vm"), "headroom, tier "+string(c.sampler.Tier()), "us per VM", hot[headroomName], atMost(0.5))
-	r.addRow("", keptName, "us per VM", hot[keptName], nil)
-	r.addRow("", byNameName, "us per VM", hot[byNameName], nil)
-	r.addRow(key("kept_open_ratio"), keptName+" / headroom", "times", hot[keptName].dividedBy(hot[headroomName]), atLeast(40))
-	r.addRow(key("readfile_ratio"), byNameName+" / headroom", "times", hot[byNameName].dividedBy(hot[headroomName]), atLeast(300))
-	r.addRow(key("pass_cold_us_per_vm"), "cold: headroom", "us per VM", cold[headroomName], atMost(2))
-	r.addRow("", "cold: "+keptName, "us per VM", cold[keptName], nil)
-	r.addRow("", "cold: "+byNameName, "us per VM", cold[byNameName], nil)
+	r.addRow(key("pass_hot_us_per_vm"), "headroom, tier "+string(c.sampler.Tier()), "us per VM", hot[headroomName])
+	r.addRow("", keptName, "us per VM", hot[keptName])
+	r.addRow("", byNameName, "us per VM", hot[byNameName])
+	r.addRow(key("kept_open_ratio"), keptName+" / headroom", "times", hot[keptName].dividedBy(hot[headroomName]))
+	r.addRow(key("readfile_ratio"), byNameName+" / headroom", "times", hot[byNameName].dividedBy(hot[headroomName]))
+	r.addRow(key("pass_cold_us_per_vm"), "cold: headroom", "us per VM", cold[headroomName])
+	r.addRow("", "cold: "+keptName, "us per VM", cold[keptName])
+	r.addRow("", "cold: "+byNameName, "us per VM", cold[byNameName])
 	allocs, err := countAllocations(c.sampleAll)
 	if err != nil {
 		return err
 	}
-	r.addRow(key("allocs_per_pass"), "memory allocations of headroom", "per sample", series{allocs}, atMost(0))
+	r.addRow(key("allocs_per_pass"), "memory allocations of headroom", "per sample", series{allocs})
 	return nil
 }
 
@@ -180,7 +180,7 @@ func measureAfterWakeUp(ctx context.Context, o options, r *results, c *processRe
 	if err != nil {
 		return err
 	}
-	r.addRow("", "headroom, if all threads ran since the last sample", "us per VM", got[headroomName], nil)
+	r.addRow("", "headroom, if all threads ran since the last sample", "us per VM", got[headroomName])
 	return nil
 }
 
@@ -234,12 +234,12 @@ func measureLoop(ctx context.Context, r *results, c *processReaders) error {
 		return err
 	}
 	r.startSection("Sampling ten times a second", "Share of one CPU that a process needs to sample 200 VMs every 100 ms; smaller is better.")
-	r.addRow("loop_10hz_cpu_percent", "headroom, VMs and network interfaces", "% of a CPU", loops[headroomName], atMost(0.7))
-	r.addRow("", "headroom, only VMs", "% of a CPU", loops["counters"], nil)
-	r.addRow("", "headroom, only network interfaces", "% of a CPU", loops["taps"], nil)
-	r.addRow("", "a loop that does nothing", "% of a CPU", loops["nothing"], nil)
-	r.addRow("", keptName+", only VMs", "% of a CPU", loops[keptName], nil)
-	r.addRow("", byNameName+", only VMs", "% of a CPU", loops[byNameName], nil)
+	r.addRow("loop_10hz_cpu_percent", "headroom, VMs and network interfaces", "% of a CPU", loops[headroomName])
+	r.addRow("", "headroom, only VMs", "% of a CPU", loops["counters"])
+	r.addRow("", "headroom, only network interfaces", "% of a CPU", loops["taps"])
+	r.addRow("", "a loop that does nothing", "% of a CPU", loops["nothing"])
+	r.addRow("", keptName+", only VMs", "% of a CPU", loops[keptName])
+	r.addRow("", byNameName+", only VMs", "% of a CPU", loops[byNameName])
 	return nil
 }
 

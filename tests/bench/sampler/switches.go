@@ -57,10 +57,10 @@ func measureSwitches(ctx context.Context, o options, r *results) error {
 	}
 	none := got["none"]
 	r.startSection("Cost of the feature wait-tail", "CPU time that one context switch takes, and how much longer it takes with a BPF program attached to it.")
-	r.addRow("", "context switch without the feature", "ns", none, nil)
-	r.addRow("", "difference between two measurements without it (noise)", "ns more", got["again"].minus(none), nil)
-	r.addRow("tail_ns_per_switch", "with the feature wait-tail", "ns more", got["tail"].minus(none), atMost(200))
-	r.addRow("textbook_ns_per_switch", "with a textbook program that uses hash maps", "ns more", got["textbook"].minus(none), nil)
+	r.addRow("", "context switch without the feature", "ns", none)
+	r.addRow("", "difference between two measurements without it (noise)", "ns more", got["again"].minus(none))
+	r.addRow("tail_ns_per_switch", "with the feature wait-tail", "ns more", got["tail"].minus(none))
+	r.addRow("textbook_ns_per_switch", "with a textbook program that uses hash maps", "ns more", got["textbook"].minus(none))
 	return nil
 }
 

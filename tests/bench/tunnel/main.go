@@ -8,7 +8,7 @@
 //   - lab: migrations of a small VM with headroom and with virsh, by tests/bench/faults
 //
 // The command prints the tables and, as the last line, one JSON object. A figure that was not
-// measured is missing there. With -doc it writes docs/benchmarks/tunnel.md.
+// measured is missing there. With -doc it writes tests/bench/results/tunnel.md.
 package main
 
 import (

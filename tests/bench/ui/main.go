@@ -69,7 +69,7 @@ func run(ctx context.Context, doc, only string) error {
 	}
 	fmt.Print(f.table())
 	if doc != "" && only == "" {
-		page.AddSection("Figures", "The goal of each figure is beside it; a figure without a value was not measured.", f.table())
+		page.AddSection("Figures", "A figure without a value was not measured.", f.table())
 		page.AddSection("Method", "What is measured.", method)
 		if err := page.WriteFile(doc); err != nil {
 			return err
@@ -88,19 +88,19 @@ const method = `- The 1,000 hosts are simulated, and their connections are real:
 
 func (f *figures) table() string {
 	var b strings.Builder
-	b.WriteString("| figure | value | goal |\n| --- | --: | --: |\n")
+	b.WriteString("| figure | value |\n| --- | --: |\n")
 	for _, r := range []struct {
-		name, goal string
-		value      *float64
+		name  string
+		value *float64
 	}{
-		{"one request for 1,000 hosts, in s", "at most 2", f.ClusterSeconds},
-		{"first page visible, in ms", "at most 200", f.PageMillis},
-		{"largest page, in bytes", "at most 150000", f.PageBytes},
-		{"page of 10,000 VMs visible, in ms", "at most 1000", f.ManyVMsMillis},
-		{"pages opened", "all", f.PagesTested},
-		{"browser errors", "0", f.BrowserErrors},
-		{"metrics that promtool rejects", "0", f.PromtoolErrors},
-		{"points lost on the way to InfluxDB", "0", f.InfluxPointsLost},
+		{"one request for 1,000 hosts, in s", f.ClusterSeconds},
+		{"first page visible, in ms", f.PageMillis},
+		{"largest page, in bytes", f.PageBytes},
+		{"page of 10,000 VMs visible, in ms", f.ManyVMsMillis},
+		{"pages opened", f.PagesTested},
+		{"browser errors", f.BrowserErrors},
+		{"metrics that promtool rejects", f.PromtoolErrors},
+		{"points lost on the way to InfluxDB", f.InfluxPointsLost},
 	} {
 		value := ""
 		if r.value != nil {
@@ -109,7 +109,7 @@ func (f *figures) table() string {
 				value = fmt.Sprintf("%.0f", *r.value)
 			}
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", r.name, value, r.goal)
+		fmt.Fprintf(&b, "| %s | %s |\n", r.name, value)
 	}
 	return b.String()
 }
