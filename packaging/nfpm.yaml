@@ -1,11 +1,11 @@
 # The Debian and RPM packages, as `make deb` and `make rpm` build them with nfpm.
 name: headroom
-arch: amd64
+arch: ${ARCH}
 version: ${VERSION}
 release: "1"
 section: admin
 priority: optional
-maintainer: headroom maintainers <maintainers@headroom.invalid>
+maintainer: headroom maintainers
 description: |
   move VMs to other hypervisors before they contend
   headroom is an agent on every hypervisor. It samples its VMs with eBPF,
@@ -67,5 +67,8 @@ contents:
   - src: dist/package/changelog.Debian.gz
     dst: /usr/share/doc/headroom/changelog.Debian.gz
     packager: deb
+  - src: docs/
+    dst: /usr/share/doc/headroom/
+    type: tree
   - src: packaging/copyright
     dst: /usr/share/doc/headroom/copyright

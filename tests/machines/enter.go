@@ -44,7 +44,7 @@ func Enter(machine, command string) error {
 	}
 	g := &Group{init: &exec.Cmd{Process: &os.Process{Pid: pid}}}
 	m := &Machine{group: g, number: number}
-	cmd := g.command(context.Background(), append(m.sshArgs(), command)...)
+	cmd := g.Command(context.Background(), append(m.sshArgs(), command)...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	return cmd.Run()
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -34,28 +35,54 @@ func savedDisk(r Release, number int) string {
 	return filepath.Join(Dir, fmt.Sprintf("hv%d-%s.saved", number, r))
 }
 
-// prepare builds and saves the machines that are missing. Concurrent callers wait for
-// each other.
-func prepare(ctx context.Context, releases []Release) error {
+// lockCache waits until no other process uses Dir. Closing the file frees it.
+func lockCache() (*os.File, error) {
 	if err := os.MkdirAll(Dir, 0o755); err != nil {
-		return err
+		return nil, err
 	}
 	lock, err := os.OpenFile(filepath.Join(Dir, ".lock"), os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
+		return nil, errors.Join(err, lock.Close())
+	}
+	return lock, nil
+}
+
+// BuildImages builds the images of the releases that have none, all at the same time: most of a
+// build uses one core. Up does so too, for the releases that it starts.
+func BuildImages(ctx context.Context, releases ...Release) error {
+	if err := Available(); err != nil {
+		return err
+	}
+	lock, err := lockCache()
 	if err != nil {
 		return err
 	}
 	defer lock.Close()
-	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
-		return err
-	}
 	if err := removeOldCaches(); err != nil {
 		return err
 	}
-	for _, r := range releases {
-		if err := buildImage(ctx, r); err != nil {
-			return err
-		}
+	// One failure does not cancel the others: a build that is killed leaves mounts.
+	var builds errgroup.Group
+	for _, r := range slices.Compact(slices.Sorted(slices.Values(releases))) {
+		builds.Go(func() error { return buildImage(ctx, r) })
 	}
+	return builds.Wait()
+}
+
+// prepare builds and saves the machines that are missing. Concurrent callers wait for
+// each other.
+func prepare(ctx context.Context, releases []Release) error {
+	if err := BuildImages(ctx, releases...); err != nil {
+		return err
+	}
+	lock, err := lockCache()
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
 	var missing []*Machine
 	for i, r := range releases {
 		if _, err := os.Stat(savedDisk(r, i+1)); errors.Is(err, fs.ErrNotExist) {

@@ -13,6 +13,10 @@ export DEBIAN_FRONTEND=noninteractive LC_ALL=C.UTF-8
 # An aborted build may have left mounts.
 awk -v root="$root/" 'index($2, root) == 1 {print $2}' /proc/mounts | sort -r | xargs -r umount -l
 rm -rf --one-file-system "$root"
+
+# The images of several releases are built at the same time, and share the key and QEMU.
+exec 9>.shared.lock
+flock 9
 [ -f key ] || ssh-keygen -q -t ed25519 -N '' -C machines -f key
 
 # QEMU 7.2 of Debian 12 mixes up the registers of the two levels when a nested guest runs.
@@ -29,6 +33,7 @@ if [ ! -d qemu ]; then
   rm -rf qemu.tmp/*.deb qemu.tmp/lists
   mv qemu.tmp qemu
 fi
+exec 9>&-
 
 packages=systemd-sysv,udev,dbus,kmod,procps,iproute2,iputils-ping,openssh-server,less
 packages+=,linux-image-amd64,apparmor,apparmor-utils,man-db,bash-completion

@@ -63,7 +63,7 @@ func (m *Machine) startQEMU(extra ...string) error {
 		"-drive", "file="+runDir+"/"+name+".qcow2,if=virtio,cache=unsafe,discard=unmap",
 		"-netdev", fmt.Sprintf("tap,id=n,ifname=tap%d,script=no,downscript=no", m.number),
 		"-device", fmt.Sprintf("virtio-net-pci,netdev=n,mac=52:54:00:77:00:1%d,romfile=", m.number), "-device", "virtio-rng-pci")
-	m.qemu = m.group.command(context.Background(), append(args, extra...)...)
+	m.qemu = m.group.Command(context.Background(), append(args, extra...)...)
 	m.qemu.Stderr = os.Stderr
 	if err := m.qemu.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", name, err)
@@ -130,7 +130,7 @@ func (m *Machine) RunQuietly(ctx context.Context, command string) error {
 
 // RunInput is Run with standard input.
 func (m *Machine) RunInput(ctx context.Context, in io.Reader, command string) (string, error) {
-	cmd := m.group.command(ctx, append(m.sshArgs(), command)...)
+	cmd := m.group.Command(ctx, append(m.sshArgs(), command)...)
 	var out, complaint bytes.Buffer
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = in, &out, &complaint
 	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) { // the shared connection stays open

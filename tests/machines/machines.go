@@ -52,9 +52,6 @@ func Up(ctx context.Context, releases ...Release) (*Group, error) {
 	if len(releases) == 0 || len(releases) > MaxMachines {
 		return nil, fmt.Errorf("%d machines: want 1 to %d", len(releases), MaxMachines)
 	}
-	if err := Available(); err != nil {
-		return nil, err
-	}
 	if err := prepare(ctx, releases); err != nil {
 		return nil, err
 	}
@@ -116,8 +113,9 @@ func (g *Group) Machine(n int) *Machine { return g.machines[n-1] }
 // Machines returns all machines in order.
 func (g *Group) Machines() []*Machine { return append([]*Machine(nil), g.machines...) }
 
-// command runs a program inside the namespaces.
-func (g *Group) command(ctx context.Context, args ...string) *exec.Cmd {
+// Command returns a program of this machine that runs on the network of the group, where this machine has
+// the address 10.77.0.1. Its paths must be absolute.
+func (g *Group) Command(ctx context.Context, args ...string) *exec.Cmd {
 	enter := []string{"--target", fmt.Sprint(g.init.Process.Pid), "--mount", "--net", "--pid", "--"}
 	cmd := exec.CommandContext(ctx, "nsenter", append(enter, args...)...)
 	// A killed ssh or QEMU may have children that hold its output open.

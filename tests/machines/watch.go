@@ -108,7 +108,7 @@ func (m *Machine) WaitLog(ctx context.Context, want *regexp.Regexp) error {
 
 // followOutput calls seen for each line that a shell command prints, until it or ctx ends.
 func (m *Machine) followOutput(ctx context.Context, command string, seen func(line string)) error {
-	cmd := m.group.command(ctx, append(m.sshArgs(), command)...)
+	cmd := m.group.Command(ctx, append(m.sshArgs(), command)...)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return err

@@ -34,6 +34,7 @@ const (
 	OpenVSwitch Need = "openvswitch"
 	Machines    Need = "machines"   // whole Debian machines
 	Migrations  Need = "migrations" // the long tests on these
+	Ansible     Need = "ansible"    // the test of the role on these
 )
 
 var all = []Need{Privileges, Programs, BPF, Libvirt, Lab}

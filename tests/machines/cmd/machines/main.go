@@ -19,6 +19,7 @@ import (
 
 const usage = `usage:
   machines up RELEASE...          start hv1, hv2, ... (bookworm, trixie, bookworm-xen) until Ctrl-C
+  machines build RELEASE...       only build the images that are missing
   machines run MACHINE COMMAND    run a shell command on a machine; standard input goes there too.
                                   If several groups run: GROUP/MACHINE`
 
@@ -34,18 +35,24 @@ func main() {
 func run(ctx context.Context, args []string) error {
 	switch {
 	case len(args) > 1 && args[0] == "up":
-		return up(ctx, args[1:])
+		return up(ctx, toReleases(args[1:]))
+	case len(args) > 1 && args[0] == "build":
+		return machines.BuildImages(ctx, toReleases(args[1:])...)
 	case len(args) > 2 && args[0] == "run":
 		return machines.Enter(args[1], strings.Join(args[2:], " "))
 	}
 	return errors.New(usage)
 }
 
-func up(ctx context.Context, names []string) error {
+func toReleases(names []string) []machines.Release {
 	var releases []machines.Release
 	for _, n := range names {
 		releases = append(releases, machines.Release(n))
 	}
+	return releases
+}
+
+func up(ctx context.Context, releases []machines.Release) error {
 	g, err := machines.Up(ctx, releases...)
 	if err != nil {
 		return err

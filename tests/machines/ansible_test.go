@@ -1,0 +1,73 @@
+package machines_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"headroom/tests/machines"
+	"headroom/tests/require"
+)
+
+var ansibleRecap = regexp.MustCompile(`(?m)^(hv\d) +: ok=\d+ +changed=(\d+) +unreachable=0 +failed=0`)
+
+// TestAnsibleRole lets the role make a cluster of one bare host, adds a second one, and runs it once
+// more, which must change nothing.
+func TestAnsibleRole(t *testing.T) {
+	require.Asked(t, require.Ansible)
+	playbook, err := filepath.Abs("../../packaging/ansible/headroom.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	program := filepath.Join(dir, "headroom")
+	if out, err := exec.Command("go", "build", "-o", program, "headroom/cmd/headroom").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	g, err := machines.Up(t.Context(), machines.Bookworm, machines.Bookworm)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := g.Down(); err != nil {
+			t.Error(err)
+		}
+	})
+	inventory := filepath.Join(dir, "inventory")
+	hosts := fmt.Sprintf("[hypervisors]\nhv1 ansible_host=%s\nhv2 ansible_host=%s\n", g.Machine(1).Address(), g.Machine(2).Address())
+	if err := os.WriteFile(inventory, []byte(hosts), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []struct{ limit, changed string }{{"hv1", "hv1"}, {"all", "hv2"}, {"all", ""}} {
+		cmd := g.Command(t.Context(), "ansible-playbook", "-i", inventory, playbook, "--limit", step.limit,
+			"--user", "root", "--private-key", filepath.Join(machines.Dir, "key"),
+			"--ssh-common-args", "-o UserKnownHostsFile=/dev/null", "-e", "ansible_become=false",
+			"-e", "headroom_ca_dir="+filepath.Join(dir, "ca"), "-e", "headroom_program="+program)
+		cmd.Env = append(cmd.Environ(), "LC_ALL=C.UTF-8", "ANSIBLE_HOME="+dir, "ANSIBLE_HOST_KEY_CHECKING=false",
+			"ANSIBLE_PIPELINING=true", "ANSIBLE_TIMEOUT=60", "ANSIBLE_PYTHON_INTERPRETER=/usr/bin/python3")
+		out, err := cmd.CombinedOutput()
+		t.Logf("%s", out)
+		if err != nil || strings.Contains(string(out), "headroom1-") {
+			t.Fatalf("the run on %s has failed or shown the token: %v", step.limit, err)
+		}
+		recaps := ansibleRecap.FindAllStringSubmatch(string(out), -1)
+		if len(recaps) == 0 {
+			t.Fatal("the run names no host")
+		}
+		for _, recap := range recaps {
+			// The tasks on this machine count for the first host.
+			if step.changed == "" && recap[2] != "0" || step.changed == recap[1] && recap[2] == "0" {
+				t.Errorf("the run on %s has made %s changes on %s", step.limit, recap[2], recap[1])
+			}
+		}
+	}
+	for _, m := range g.Machines() {
+		waitFor(t, m, time.Minute, "headroom members | grep -c alive | grep -qx 2")
+		run(t, m, "dpkg -L headroom | grep -q /usr/share/doc/headroom/guide/install.md")
+	}
+}
