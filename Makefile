@@ -3,12 +3,13 @@
 SHELL := /bin/bash
 GO    ?= go
 BIN   := bin/headroom
+PREFIX ?= /usr/local
 
 # With this tag the program loads libvirt when it starts. It then builds without the
 # headers of libvirt, and also runs on machines without libvirt.
 export GOFLAGS := -tags=libvirt_dlopen
 
-.PHONY: all help deps build release deb rpm clean play demo test test-machines unit lint fmt tidy generate verify-generate fuzz \
+.PHONY: all help deps build install release deb rpm clean play demo quick test test-machines unit lint fmt tidy generate verify-generate fuzz \
         promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-harm bench-predict bench-mesh bench-foresight bench-ui bench-machines bench-xen
 
 all: build
@@ -26,10 +27,14 @@ build: ## build bin/headroom, bin/lab and bin/play (the default)
 	$(GO) build -o bin/lab ./tests/lab/cmd/lab
 	$(GO) build -o bin/play ./tests/play
 
+install: ## install the program alone in PREFIX/bin (PREFIX=/usr/local)
+	$(GO) build -o $(BIN) ./cmd/headroom
+	install -D $(BIN) $(DESTDIR)$(PREFIX)/bin/headroom
+
 release: ## write the release archive and its checksum to dist
 	@.ci/release
 
-deb: ## write the Debian package dist/headroom.deb
+deb: ## write the Debian package dist/headroom.deb (ARCH=arm64: dist/headroom-arm64.deb)
 	@.ci/package deb
 
 rpm: ## write the RPM package dist/headroom.rpm
@@ -59,17 +64,20 @@ lab-down: build ## remove all labs, also after a crash
 
 ## Test
 
-test: deps build ## run all tests; needs root, takes half an hour
+quick: ## run the tests that need no lab, without the long ones
+	@.ci/test quick
+
+test: deps build ## run all tests but those on whole machines; needs root
 	$(GO) vet ./...
 	@.ci/test all
 
-# The first run on a machine builds the images, which takes about ten minutes. On a slow machine
-# the tests alone have taken 27.
+# The first run on a machine builds the images, which takes some minutes.
 test-machines: deps deb ## test the package on whole Debian machines with KVM; needs root
 	@.ci/deps machines
+	$(GO) run ./tests/machines/cmd/machines build bookworm trixie bookworm-xen
 	HEADROOM_REQUIRE=machines $(GO) test -v -timeout 45m ./tests/machines
 
-unit: ## run the tests that need no root
+unit: ## run all tests outside the lab, also with the race detector
 	@.ci/test unit
 
 lint: ## check format, go vet, staticcheck, go.mod and known vulnerabilities
@@ -113,16 +121,16 @@ reference: ## calculate the reference values of package predict with R; git diff
 
 bench-sampler: deps ## measure what sampling costs, compared with other ways
 	$(GO) build -o bin/bench-sampler ./tests/bench/sampler
-	bin/bench-sampler -doc docs/benchmarks/sampler.md
+	bin/bench-sampler -doc tests/bench/results/sampler.md
 
 # One fault takes about ten seconds, and half a minute if the reply to Finish is lost.
 bench-faults: deps build ## cause faults during migrations in the lab, and measure migrations (FAULTS=n BARE=n MOVES=n FINISH=n)
-	@$(GO) run ./tests/bench/faults -doc docs/benchmarks/migrations.md -bin $(BIN) -out $${OUT:-bin/faults.jsonl} -faults $${FAULTS:-240} -bare $${BARE:-24} -moves $${MOVES:-15} -finish $${FINISH:-12}
+	@$(GO) run ./tests/bench/faults -doc tests/bench/results/migrations.md -bin $(BIN) -out $${OUT:-bin/faults.jsonl} -faults $${FAULTS:-240} -bare $${BARE:-24} -moves $${MOVES:-15} -finish $${FINISH:-12}
 
 # The copies and the lab need root, QEMU and libvirt. An empty TUNNEL_LAB leaves the lab out.
 TUNNEL_LAB ?= rm -f bin/moves.jsonl && $(GO) run ./tests/bench/faults -bin $(BIN) -moves 16 -out bin/moves.jsonl
 bench-tunnel: deps build ## measure migrations through the agents' connection, joining, revoking, and a hostile host
-	@$(GO) run ./tests/bench/tunnel $(if $(ARGS),$(ARGS),-doc docs/benchmarks/tunnel.md -lab "$(TUNNEL_LAB)")
+	@$(GO) run ./tests/bench/tunnel $(if $(ARGS),$(ARGS),-doc tests/bench/results/tunnel.md -lab "$(TUNNEL_LAB)")
 
 bench-harm: deps build ## move VMs in situations of real sites, and count what goes wrong (ARGS='-only CD' for some)
 	@$(GO) run ./tests/bench/harm -bin $(BIN) -doc docs/benchmarks/harm.md $(ARGS)
@@ -130,7 +138,7 @@ bench-harm: deps build ## move VMs in situations of real sites, and count what g
 # The part in the lab needs root and libvirt. An empty MESH_LAB leaves it out.
 MESH_LAB ?= $(GO) run ./tests/bench/faults -bin $(BIN) -faults 20 -bare 0 -moves 5 -finish 2 -out bin/faults-short.jsonl
 bench-mesh: build ## check the migration protocol in a model and in simulated clusters, and measure gossip (SEEDS=n)
-	@$(GO) run ./tests/bench/mesh -doc docs/benchmarks/mesh.md -seeds $${SEEDS:-1000} -lab "$(MESH_LAB)"
+	@$(GO) run ./tests/bench/mesh -doc tests/bench/results/mesh.md -seeds $${SEEDS:-1000} -lab "$(MESH_LAB)"
 
 TRACES ?= $(HEADROOM_TRACES)
 bench-planner: ## policies on recorded traces (TRACES=DIR), CloudSim, hbal; writes docs/benchmarks/planner.md (ARGS='-only hbal' for a part)
@@ -142,16 +150,16 @@ bench-foresight: ## simulate what ships, also on a recorded month (TRACES=DIR); 
 # Each run adds to the results of the earlier ones. Remove the file to begin anew.
 bench-machines: deps deb ## measure the package on whole Debian machines with KVM; takes an hour (ARGS='-only sampler' for a part)
 	@.ci/deps machines
-	@$(GO) run ./tests/bench/machines -doc docs/benchmarks/machines.md $(ARGS)
+	@$(GO) run ./tests/bench/machines -doc tests/bench/results/machines.md $(ARGS)
 
 bench-xen: deps deb ## measure the package on two Debian hosts with Xen; takes hours (ARGS='-only wait' for a part)
 	@.ci/deps machines
-	@$(GO) run ./tests/bench/xen -doc docs/benchmarks/xen.md $(ARGS)
+	@$(GO) run ./tests/bench/xen -doc tests/bench/results/xen.md $(ARGS)
 
-bench-ui: ## measure how fast a cluster can be seen, in Chromium too; writes docs/benchmarks/ui.md (ARGS='-only cluster' for a part)
-	@$(GO) run ./tests/bench/ui $(if $(ARGS),$(ARGS),-doc docs/benchmarks/ui.md)
+bench-ui: ## measure how fast a cluster can be seen, in Chromium too; writes tests/bench/results/ui.md (ARGS='-only cluster' for a part)
+	@$(GO) run ./tests/bench/ui $(if $(ARGS),$(ARGS),-doc tests/bench/results/ui.md)
 
 DATA ?= $(HEADROOM_TRACES)
-bench-predict: ## compare the forecasts with those of R on recorded traces (DATA=DIR, ARGS=-full); writes docs/benchmarks/forecasts.md
+bench-predict: ## compare the forecasts with those of R on recorded traces (DATA=DIR, ARGS=-full); writes tests/bench/results/forecasts.md
 	@.ci/deps bench-predict
-	@$(GO) run ./tests/bench/predict -doc docs/benchmarks/forecasts.md $(if $(DATA),-data $(DATA)) $(ARGS)
+	@$(GO) run ./tests/bench/predict -doc tests/bench/results/forecasts.md $(if $(DATA),-data $(DATA)) $(ARGS)
