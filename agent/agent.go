@@ -168,7 +168,7 @@ func (a *Agent) Run(stop context.Context) error {
 			}
 		})
 	}
-	handlers := events.Handlers{Host: a.opts.Name, Members: a.source.Members, Programs: func() []config.Handler { return a.config().Events.Handlers }, Logger: a.log}
+	handlers := events.Handlers{Host: a.opts.Name, Members: a.source.Members, VMs: a.source.VMs, Programs: func() []config.Handler { return a.config().Events.Handlers }, Logger: a.log}
 	dirtyRates := vms.DirtyRateMeter{Measure: a.opts.Driver.DirtyRate, List: a.listVMs, Migrating: a.migratingVMs, Logger: a.log, Results: a.dirtyRates}
 	run("tunnels", a.acceptTunnels)
 	run("history", func(ctx context.Context) error { a.opts.Store.Run(ctx); return nil })

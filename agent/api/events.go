@@ -28,6 +28,7 @@ type Event struct {
 	Kind   string    `json:"kind"`
 	Host   string    `json:"host,omitempty"`
 	VM     string    `json:"vm,omitempty"`
+	VMName string    `json:"vm_name,omitempty"`
 	Text   string    `json:"text"`
 	Detail any       `json:"detail,omitempty"`
 }

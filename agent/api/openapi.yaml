@@ -944,6 +944,7 @@ components:
         kind: {type: string}
         host: {type: string}
         vm: {type: string}
+        vm_name: {type: string, description: with an announcement of a migration}
         text: {type: string}
         detail: {}
     Drain:

@@ -59,7 +59,7 @@ func (c *Config) Check() error {
 	k.checkProbeSize(c.Forecast, c.Planner)
 	k.checkMigration(c.Migration, c.Libvirt)
 	k.checkMesh(c.Mesh)
-	k.checkAddress("metrics.listen", c.Metrics.Listen)
+	k.checkListen("metrics.listen", c.Metrics.Listen)
 	k.checkEvents(c.Events)
 	k.checkSerf(c.Serf)
 	return errors.Join(k.problems...)
@@ -365,6 +365,14 @@ func (k *checker) checkAddress(key, addr string) (netip.AddrPort, bool) {
 		return netip.AddrPort{}, false
 	}
 	return ap, true
+}
+
+// checkListen also accepts a port alone, which stands for all addresses, and localhost.
+func (k *checker) checkListen(key, addr string) {
+	host, port, err := net.SplitHostPort(addr)
+	if n, _ := strconv.ParseUint(port, 10, 32); err != nil || host != "" && host != "localhost" || n == 0 || n > 65535 {
+		k.checkAddress(key, addr)
+	}
 }
 
 func (k *checker) checkMesh(m Mesh) {

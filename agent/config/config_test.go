@@ -293,7 +293,7 @@ func TestDurations(t *testing.T) {
 			t.Errorf("%q: %v (%v), want %v", text, d, err, want)
 		}
 	}
-	for _, text := range []string{"", "5", "d", "-1d", "1.5d", "1d-1h", "999999999d", "106751d24h", "1h2d", "month"} {
+	for _, text := range []string{"", "5", "d", "-1d", "1,5d", "1d-1h", "999999999d", "106751d24h", "1h2d", "month"} {
 		if d, err := ParseDuration(text); err == nil {
 			t.Errorf("%q is read as %v", text, d)
 		}

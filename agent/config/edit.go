@@ -14,6 +14,7 @@ import (
 // as it is: order, comments and other settings. Keys are dotted, such as "mesh.join". It
 // fails if the document or the result has a mistake. file is its name in errors.
 func Edit(file string, document []byte, values map[string]any) ([]byte, error) {
+	document = bytes.TrimPrefix(document, []byte(byteOrderMark))
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		section, name, ok := strings.Cut(key, ".")
 		if !ok || strings.ContainsAny(name, ".[") {
@@ -38,7 +39,8 @@ func Edit(file string, document []byte, values map[string]any) ([]byte, error) {
 
 // replaceSetting puts a new line in the place of a setting, or at the start of its section.
 func replaceSetting(file string, document []byte, section, key string, setting []byte) ([]byte, error) {
-	o, err := locateKeys(file, document)
+	respelled, _ := respell(file, document) // has the same lines
+	o, err := locateKeys(file, respelled)
 	if err != nil {
 		return nil, err
 	}
@@ -64,6 +66,7 @@ func Flatten(file string, document []byte) (map[string]any, error) {
 	if _, err := Parse(file, document); err != nil {
 		return nil, err
 	}
+	document, _ = respell(file, document)
 	var sections map[string]map[string]any
 	if err := toml.Unmarshal(document, &sections); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)

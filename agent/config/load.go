@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/pelletier/go-toml/v2"
+
+	"headroom/internal/names"
 )
 
 // maxFile bounds the size of the file, in case the path is that of a disk or an image.
@@ -54,10 +56,12 @@ func Parse(file string, document []byte) (Config, error) {
 	if len(document) > maxFile {
 		return Config{}, fmt.Errorf("%s is larger than %d bytes; is the path right?", file, maxFile)
 	}
+	document, oldKeys := respell(file, document)
 	o, err := locateKeys(file, document)
 	if err != nil {
 		return Config{}, err
 	}
+	o.oldKeys = oldKeys
 	cfg := Default()
 	problems := o.decodeDocument(&cfg, document)
 	cfg.positions = o
@@ -128,6 +132,9 @@ func (o *keyPositions) unknownKeys(err *toml.StrictMissingError) []error {
 		e := &err.Errors[i]
 		line, _ := e.Position()
 		key := strings.Join(e.Key(), ".")
+		if slices.Contains(retiredKeys, key) {
+			continue
+		}
 		do := "remove it"
 		if near := nearestKey(key); near != "" {
 			do = "did you mean " + near + "?"
@@ -179,6 +186,12 @@ func describeType(key string) string {
 		return ""
 	case t == reflect.TypeFor[Duration]():
 		return `a duration in quotes such as "250ms", "30s", "2h" or "90d"`
+	case t.Kind() == reflect.Bool:
+		return "true or false"
+	case isRateKey(key):
+		return `bytes per second, or a rate in quotes that says bits or bytes, such as "10Gbit" or "500MB/s"`
+	case isSizeKey(key):
+		return `a whole number of MiB, or a size in quotes such as "4G"`
 	case t.Kind() == reflect.String:
 		return "a text in quotes"
 	case t.Kind() == reflect.Int:
@@ -218,40 +231,24 @@ func listKeys(t reflect.Type, prefix string) []string {
 	return out
 }
 
-// nearestKey returns the key that differs from an unknown one in at most two characters,
-// or one with the same last part in another section, or "".
+// nearestKey returns the key that is like an unknown one in the same section, or one with the same last
+// part in another section, or "".
 func nearestKey(key string) string {
-	best, bestAt := "", 3
-	last := key[strings.LastIndex(key, ".")+1:]
+	cut := strings.LastIndex(key, ".") + 1
+	var siblings []string
+	elsewhere := ""
 	for _, k := range Keys() {
 		k = strings.ReplaceAll(k, "[]", "")
-		if d := editDistance(key, k); d < bestAt {
-			best, bestAt = k, d
+		if rest, ok := strings.CutPrefix(k, key[:cut]); ok {
+			name, _, _ := strings.Cut(rest, ".")
+			siblings = append(siblings, name)
 		}
-		if best == "" && k[strings.LastIndex(k, ".")+1:] == last {
-			best = k
-		}
-	}
-	return best
-}
-
-// editDistance returns the Levenshtein distance of two keys.
-func editDistance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := diagonal
-			if a[i] != b[j] {
-				cost++
-			}
-			diagonal = row[j+1]
-			row[j+1] = min(cost, row[j]+1, diagonal+1)
+		if elsewhere == "" && strings.HasSuffix(k, "."+key[cut:]) {
+			elsewhere = k
 		}
 	}
-	return row[len(b)]
+	if near := names.Nearest(key[cut:], siblings); near != "" {
+		return key[:cut] + near
+	}
+	return elsewhere
 }

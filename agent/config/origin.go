@@ -19,6 +19,7 @@ type keyPositions struct {
 	total    int            // number of lines
 	broken   []string       // keys whose values could not be decoded
 	unitless []keyPosition  // durations that are numbers without a unit
+	oldKeys  []*Problem
 }
 
 // keyPosition is where a key or an element of a list begins; lines and columns count
@@ -32,12 +33,7 @@ type keyPosition struct {
 // first syntax error.
 func locateKeys(file string, document []byte) (*keyPositions, error) {
 	o := &keyPositions{file: file, lines: map[string]int{}, total: bytes.Count(document, []byte{'\n'}) + 1}
-	w := &walker{keyPositions: o, doc: document, arrays: map[string]int{}}
-	for i, c := range document {
-		if c == '\n' {
-			w.newlines = append(w.newlines, i)
-		}
-	}
+	w := newWalker(o, document)
 	w.parser.Reset(document)
 	prefix := ""
 	for w.parser.NextExpression() {
@@ -71,6 +67,16 @@ type walker struct {
 	doc      []byte
 	newlines []int          // offsets of the line ends
 	arrays   map[string]int // number of elements so far, by the key of an array of tables
+}
+
+func newWalker(o *keyPositions, document []byte) walker {
+	w := walker{keyPositions: o, doc: document, arrays: map[string]int{}}
+	for i, c := range document {
+		if c == '\n' {
+			w.newlines = append(w.newlines, i)
+		}
+	}
+	return w
 }
 
 func (w *walker) lineOf(offset uint32) int {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -15,11 +16,13 @@ type QuietPeriod struct {
 
 var weekdays = [7]string{"sun", "mon", "tue", "wed", "thu", "fri", "sat"}
 
+var spacedMark = regexp.MustCompile(`\s*([-,])\s*`)
+
 // ParseQuietHours parses "[DAYS] HH:MM-HH:MM", such as "22:00-06:00" (every day),
 // "mon-fri 08:00-18:00" or "sat,sun 00:00-24:00".
 func ParseQuietHours(text string) (QuietPeriod, error) {
 	var q QuietPeriod
-	fields := strings.Fields(strings.ToLower(text))
+	fields := strings.Fields(spacedMark.ReplaceAllString(strings.ToLower(strings.ReplaceAll(text, "–", "-")), "$1"))
 	bad := func(what string) (QuietPeriod, error) {
 		return QuietPeriod{}, fmt.Errorf("quiet hours %q: %s: give them as \"22:00-06:00\" or \"mon-fri 08:00-18:00\"", text, what)
 	}
@@ -81,5 +84,5 @@ func minuteOf(text string) (int, bool) {
 		return 24 * 60, true
 	}
 	t, err := time.Parse("15:04", text)
-	return t.Hour()*60 + t.Minute(), err == nil && len(text) == 5
+	return t.Hour()*60 + t.Minute(), err == nil
 }

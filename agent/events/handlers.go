@@ -2,6 +2,7 @@ package events
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"iter"
@@ -24,13 +25,15 @@ const (
 
 // Handlers runs an operator's programs on events. A program gets the event as one line of
 // JSON on its standard input. Shell scripts find its kind, this host's name and the VM in
-// HEADROOM_EVENT, HEADROOM_HOST and HEADROOM_VM. Programs that were written for
+// HEADROOM_EVENT, HEADROOM_HOST and HEADROOM_VM, the VM's name in HEADROOM_VM_NAME, and the host
+// that it happened on in HEADROOM_EVENT_HOST. Programs that were written for
 // `serf agent -event-handler` get what that gives them. If a program fails, the log shows the beginning of its standard error;
 // other output is ignored.
 type Handlers struct {
 	Host     string                  // this host's name
 	Members  func() []api.Member     // the hosts of the cluster
 	Programs func() []config.Handler // that are configured now
+	VMs      func() []api.VM         // of this host, for their names; may be nil
 	Logger   *slog.Logger
 }
 
@@ -89,7 +92,8 @@ func (h *Handlers) runProgram(ctx context.Context, program config.Handler, ev ap
 
 // newInput returns the standard input and the environment of a program for an event.
 func (h *Handlers) newInput(program config.Handler, ev api.Event) (stdin []byte, env []string, err error) {
-	env = []string{"HEADROOM_EVENT=" + ev.Kind, "HEADROOM_HOST=" + h.Host, "HEADROOM_VM=" + ev.VM}
+	env = []string{"HEADROOM_EVENT=" + ev.Kind, "HEADROOM_HOST=" + h.Host, "HEADROOM_VM=" + ev.VM,
+		"HEADROOM_VM_NAME=" + h.findVMName(ev), "HEADROOM_EVENT_HOST=" + cmp.Or(ev.Host, h.Host)}
 	if !program.Serf {
 		stdin, err = json.Marshal(ev)
 		return append(stdin, '\n'), env, err
@@ -97,6 +101,18 @@ func (h *Handlers) newInput(program config.Handler, ev api.Event) (stdin []byte,
 	members := h.Members()
 	e, err := NewSerfEvent(ev, members)
 	return e.stdin(), append(env, e.environment(members)...), err
+}
+
+// findVMName returns the name of an event's VM, or what the event has if the VM is not known here.
+func (h *Handlers) findVMName(ev api.Event) string {
+	if ev.VM != "" && ev.VMName == "" && h.VMs != nil {
+		for _, vm := range h.VMs() {
+			if vm.ID == ev.VM {
+				return vm.Name
+			}
+		}
+	}
+	return cmp.Or(ev.VMName, ev.VM)
 }
 
 // firstBytes keeps the first maxHandlerStderr bytes that are written to it.

@@ -107,7 +107,7 @@ func checkPermitted(c Claim, sharedPaths []string) error {
 		isPackaged := c.kind() == definition.Firmware && isWithin(c.Value, "/usr/share")
 		if !isPlain || !isPackaged && !isWithin(c.Value, sharedPaths...) {
 			return fmt.Errorf("it uses the file %q (%s): if every host has it and any VM may use it, "+
-				"add its folder to libvirt.shared_paths on all hosts", c.Value, c.Place)
+				"add its folder to libvirt.shared_paths on all hosts and restart their agents", c.Value, c.Place)
 		}
 	}
 	return nil

@@ -73,7 +73,7 @@ const ejectCommand = "virsh change-media --eject --live --config"
 
 // suggestSharing says what to do about a disk that other hosts may not have.
 func (disk *Disk) suggestSharing() string {
-	advice := "if it is the same on every host, add its folder to libvirt.shared_paths" + explainHidden(disk.Source)
+	advice := "if it is the same on every host, add its folder to libvirt.shared_paths and restart the agents" + explainHidden(disk.Source)
 	if disk.ReadOnly {
 		return "if it is a CD that the VM no longer needs, eject it (" + ejectCommand + "); " + advice
 	}

@@ -145,7 +145,7 @@ func (d *Libvirt) CompareHardware(ctx context.Context, machine string, h Hardwar
 			out = append(out, fmt.Sprintf("it was started with the file %s, which has another size here: install the same version of its package", f.Path))
 		case len(h.Claims) == 0 && !isWithin(f.Path, "/usr/share") && !isWithin(f.Path, d.finder.sharedPaths...):
 			// An agent of the first release makes no claims. The tunnel would refuse the file.
-			out = append(out, fmt.Sprintf("it was started with the file %s: if any VM may use it, add its folder to libvirt.shared_paths there", f.Path))
+			out = append(out, fmt.Sprintf("it was started with the file %s: if any VM may use it, add its folder to libvirt.shared_paths there and restart the agent", f.Path))
 		}
 	}
 	if h.TPM {

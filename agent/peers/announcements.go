@@ -47,7 +47,7 @@ func (c *Cluster) handleEvent(ctx context.Context, ev mesh.Event) {
 			c.handlePauseHint(ctx, planner.HostID(n.Host), n.Version, n.Kind == clusterPaused)
 			return
 		}
-		out.VM, out.Kind, out.Detail = n.VM, n.Kind, n
+		out.VM, out.VMName, out.Kind, out.Detail = n.VM, n.Detail, n.Kind, n
 		out.Text = fmt.Sprintf("%s: %s -> %s", n.Detail, n.From, n.To)
 	}
 	c.opts.Events.Publish(out)

@@ -47,6 +47,7 @@ settings need a restart. If the file has a mistake, the old settings stay.`,
 				return err
 			}
 			log := newLogger(c.errOut, &level, cfg.Agent.LogFormat)
+			logWarnings(log, &cfg)
 			a, closeAll, err := agent.Open(cmd.Context(), cfg, readVersion().Version, log)
 			if err != nil {
 				return err
@@ -58,4 +59,10 @@ settings need a restart. If the file has a mistake, the old settings stay.`,
 	}
 	cmd.Flags().StringVar(&c.config, "config", config.DefaultPath, "configuration `file`")
 	return cmd
+}
+
+func logWarnings(log *slog.Logger, cfg *config.Config) {
+	for _, w := range cfg.Warnings() {
+		log.Warn("check the configuration", "warning", w)
+	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -43,7 +44,9 @@ was to begin.`
 	cmd.Args = exactArgs(1)
 	cmd.ValidArgsFunction = c.completeArgument(c.waitingDecisions)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		a, err := c.useClient().Answer(cmd.Context(), args[0], c.approve)
+		a, err := orderVM(cmd.Context(), c.env, args[0], func(client *api.Client, ctx context.Context, id string) (api.AnswerReply, error) {
+			return client.Answer(ctx, id, c.approve)
+		})
 		if err != nil {
 			return err
 		}

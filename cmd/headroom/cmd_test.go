@@ -41,7 +41,10 @@ func TestExitCodes(t *testing.T) {
 		{[]string{"status"}, exitNoAgent, "systemctl start headroom"},
 		{[]string{"forecast"}, exitUsage, "forecast VM"},
 		{[]string{"status", "--nonsense"}, exitUsage, "nonsense"},
-		{[]string{"events"}, exitUsage, "--follow"},
+		{[]string{"events"}, exitNoAgent, "systemctl start headroom"},
+		{[]string{"config", "chek"}, exitUsage, "did you mean check?"},
+		{[]string{"hook", "instal"}, exitUsage, "did you mean install?"},
+		{[]string{"migrations", "--since", "1d"}, exitNoAgent, "systemctl start headroom"},
 		{[]string{"orphans", "resume", "web"}, exitUsage, "--evidence"},
 		{[]string{"orphans", "destroy", "--evidence", "x"}, exitUsage, "destroy VM"},
 		{[]string{"drain", "--wait"}, exitNoAgent, "systemctl start headroom"},
@@ -163,9 +166,9 @@ func TestTables(t *testing.T) {
 			Method: "holt", Mode: "auto", Guard: "paused", HotSpots: []string{"rise: from 0.1 to 0.5"}},
 		{Name: "db", State: "paused", VCPUs: 1, MemoryMiB: 512, Why: "not running: paused", Mode: "advise", Guard: "paused"},
 	}
-	want := `NAME  STATE    VCPUS  MEMORY(MiB)  USED(cores)  WAIT(cores)  P50(cores)  P90(cores)  METHOD  MODE    GUARD   NOTE
-web   running  2      4096         0.50         0.12         0.60        0.90        holt    auto    paused  rise
-db    paused   1      512          -            -            -           -           -       advise  paused  not running: paused
+	want := `NAME  STATE    VCPUS  MEMORY(MiB)  USED(cores)  WAIT(cores)  P50(cores)  P90(cores)  METHOD  MODE    GUARD        NOTE
+web   running  2      4096         0.50         0.12         0.60        0.90        holt    auto    paused-copy  rise
+db    paused   1      512          -            -            -           -           -       advise  paused-copy  not running: paused
 `
 	if got := renderTable(func(w *tabwriter.Writer) { vmsTable(w, vms) }); got != want {
 		t.Errorf("vms:\n%s\nwant\n%s", got, want)

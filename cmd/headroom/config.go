@@ -2,27 +2,39 @@ package main
 
 import (
 	"fmt"
+	"net/url"
 
+	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/cobra"
 
 	"headroom/agent/config"
 )
 
-// configCmd checks configuration files.
-type configCmd struct{ *env }
+// configCmd checks and shows configuration files.
+type configCmd struct {
+	*env
+	strict bool
+}
 
 func (c *configCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config",
-		Short: "Check a configuration file",
-		Args:  exactArgs(0),
+		Short: "Check or show a configuration file",
 	}
-	cmd.AddCommand(&cobra.Command{
-		Use:   "check [FILE]",
-		Short: "Check a configuration file and list every problem with its line",
-		Long: `Check a configuration file and list every problem with its line. Without FILE the
-command checks ` + config.DefaultPath + `.`,
-		Args: rangeArgs(0, 1),
+	check := c.newSubcommand("check", "Check a configuration file and list every problem with its line", c.check)
+	check.Long = `Check a configuration file and list every problem with its line. Without FILE the
+command checks ` + config.DefaultPath + `.
+
+A warning is about a setting that is valid and probably not meant. The agent starts in
+spite of it.`
+	check.Flags().BoolVar(&c.strict, "strict", false, "fail on warnings too")
+	cmd.AddCommand(check, c.newSubcommand("show", "Print all settings as they are read from a file, with the defaults", c.show))
+	return cmd
+}
+
+func (c *configCmd) newSubcommand(name, short string, run func(path string, cfg config.Config) error) *cobra.Command {
+	return &cobra.Command{
+		Use: name + " [FILE]", Short: short, Args: rangeArgs(0, 1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			path := config.DefaultPath
 			if len(args) == 1 {
@@ -32,12 +44,51 @@ command checks ` + config.DefaultPath + `.`,
 			if err != nil {
 				return err
 			}
-			if err := cfg.Check(); err != nil {
-				return err
-			}
-			fmt.Fprintf(c.out, "%s: no problem found\n", path)
-			return nil
+			return run(path, cfg)
 		},
-	})
-	return cmd
+	}
+}
+
+func (c *configCmd) check(path string, cfg config.Config) error {
+	warnings := cfg.Warnings()
+	for _, w := range warnings {
+		writeRow(c.out, "warning: "+w.Error())
+	}
+	switch {
+	case len(warnings) == 0:
+		writeRow(c.out, path+": no problem found")
+	case c.strict:
+		return errChecksFailed
+	}
+	return nil
+}
+
+func (c *configCmd) show(_ string, cfg config.Config) error {
+	cfg.History.InfluxDBURL = hideSecrets(cfg.History.InfluxDBURL)
+	text, err := toml.Marshal(cfg)
+	if err != nil {
+		return fmt.Errorf("encode the settings: %w", err)
+	}
+	if !c.json {
+		_, err = c.out.Write(text)
+		return err
+	}
+	var sections map[string]map[string]any
+	if err := toml.Unmarshal(text, &sections); err != nil {
+		return fmt.Errorf("encode the settings: %w", err)
+	}
+	return writeJSON(c.out, sections)
+}
+
+// hideSecrets takes the password out of the URL of an InfluxDB.
+func hideSecrets(address string) string {
+	u, err := url.Parse(address)
+	if err != nil {
+		return ""
+	}
+	if query := u.Query(); query.Has("p") {
+		query.Set("p", "xxxxx")
+		u.RawQuery = query.Encode()
+	}
+	return u.Redacted()
 }

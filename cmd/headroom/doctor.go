@@ -114,6 +114,9 @@ func (c *doctorCmd) checkConfig() (config.Config, []finding) {
 	if err != nil {
 		return config.Default(), []finding{{check, gradeFail, err.Error(), "correct the file; the checks below use the defaults"}}
 	}
+	if err := errors.Join(cfg.Warnings()...); err != nil {
+		return cfg, []finding{{check, gradeWarn, strings.ReplaceAll(err.Error(), "\n", "; "), "correct the file"}}
+	}
 	return cfg, []finding{{Check: check, Grade: gradeOK, What: c.config}}
 }
 

@@ -35,13 +35,14 @@ kind events-lost says that some are missing.`,
   headroom events --follow --json | jq -r 'select(.kind == "migration-done") | .text'`,
 		Args: exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !c.follow && c.count == 0 {
-				return fmt.Errorf("%w: give --follow, or --count N to stop after N events", errUsage)
+			if c.count < 0 {
+				return fmt.Errorf("%w: --count must not be negative", errUsage)
 			}
+			c.follow = c.follow || c.count == 0
 			return c.printEvents(cmd.Context())
 		},
 	}
-	cmd.Flags().BoolVarP(&c.follow, "follow", "f", false, "print events until interrupted")
+	cmd.Flags().BoolVarP(&c.follow, "follow", "f", false, "print events until interrupted, as without --count")
 	cmd.Flags().IntVar(&c.count, "count", 0, "stop after `N` events")
 	return cmd
 }
@@ -86,7 +87,7 @@ func (c *eventsCmd) printEvent(ev api.Event) error {
 	if c.json {
 		err = json.NewEncoder(c.out).Encode(ev)
 	} else {
-		_, err = fmt.Fprintf(c.out, "%s  %-18s %-12s %s\n", formatTime(ev.At), ev.Kind, orDash(ev.Host), ev.Text)
+		_, err = fmt.Fprintf(c.out, "%s  %-18s %-12s %s\n", formatTime(ev.At), ev.Kind, printable(orDash(ev.Host)), printable(ev.Text))
 	}
 	if err != nil {
 		return fmt.Errorf("write: %w", err)

@@ -27,7 +27,7 @@ prediction was right.`,
 
 		ValidArgsFunction: c.completeArgument(c.vmNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			x, err := c.useClient().Explain(cmd.Context(), args[0])
+			x, err := lookAtVM(cmd.Context(), c.env, args[0], (*api.Client).Explain)
 			if err != nil {
 				return err
 			}

@@ -34,7 +34,7 @@ off. Skill compares the forecast with naive: 0 is as good, 1 is perfect.`,
 
 		ValidArgsFunction: c.completeArgument(c.vmNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f, err := c.useClient().Forecast(cmd.Context(), args[0])
+			f, err := lookAtVM(cmd.Context(), c.env, args[0], (*api.Client).Forecast)
 			if err != nil {
 				return err
 			}

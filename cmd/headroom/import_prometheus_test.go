@@ -18,13 +18,14 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/series"
 	"headroom/tests/monitoring"
+	"headroom/tests/require"
 )
 
 // startExporterPrometheus starts a real Prometheus that has six hours of what an exporter for libvirt and
 // cAdvisor would have said. Each VM uses 0.3 cores. It returns the URL.
 func startExporterPrometheus(t *testing.T, end time.Time) string {
 	t.Helper()
-
+	require.Program(t, "prometheus")
 	var text strings.Builder
 	counter := func(name string, from, to time.Duration, hasSpike bool) {
 		used := 0.0

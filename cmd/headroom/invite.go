@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -53,13 +55,13 @@ New hosts must reach this machine at port ` + strconv.Itoa(invitePort) + `, TCP,
 	f.IntVar(&c.hosts, "hosts", 1, "`number` of hosts that may join")
 	addDuration(f, &c.lifetime, "for", time.Hour, "`time` until the token expires")
 	f.StringVar(&c.settings, "settings", "", "`file` with settings for the new hosts, in the form of headroom.toml")
-	f.StringVar(&c.address, "address", "", "`IP:PORT` at which new hosts reach this machine (default: all its addresses)")
+	f.StringVar(&c.address, "address", "", "`IP:PORT` at which this machine listens for new hosts (default: all its addresses)")
 	return cmd
 }
 
 func (c *inviteCmd) invite(ctx context.Context) error {
 	if c.hosts < 1 || c.lifetime <= 0 || c.lifetime > 7*24*time.Hour {
-		return fmt.Errorf("%w: give at least one host, and at most 168h", errUsage)
+		return fmt.Errorf("%w: give at least one host, and at most 7d", errUsage)
 	}
 	settings, err := c.readSettings()
 	if err != nil {
@@ -72,13 +74,13 @@ func (c *inviteCmd) invite(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	l, err := net.Listen("tcp", net.JoinHostPort("", strconv.Itoa(int(addresses[0].Port()))))
+	l, err := c.listen(addresses[0])
 	if err != nil {
 		return fmt.Errorf("listen for new hosts: %w; does another `headroom invite` run? Choose another port with --address", err)
 	}
 	inviter, err := invite.New(invite.Options{Dir: c.dir, Addresses: addresses, Hosts: c.hosts, Lifetime: c.lifetime, Settings: settings,
 		Joined: func(h invite.HostRecord) {
-			fmt.Fprintf(c.out, "%s got its certificate. Its address is %s\n", h.Name, h.Gossip)
+			c.print(invitation{Host: h.Name, Address: fmt.Sprint(h.Gossip)}, fmt.Sprintf("%s got its certificate. Its address is %s", h.Name, h.Gossip))
 		}})
 	if err != nil {
 		return errors.Join(err, l.Close())
@@ -87,9 +89,42 @@ func (c *inviteCmd) invite(ctx context.Context) error {
 	if c.hosts > 1 {
 		where = fmt.Sprintf("each of the %d new hosts", c.hosts)
 	}
-	fmt.Fprintf(c.out, "Run this on %s, until %s:\n\n  sudo headroom join %s\n\nWaiting. Ctrl-C ends the invitation.\n",
-		where, time.Now().Add(c.lifetime).Format("2 January 15:04"), inviter.Token())
-	return inviter.Serve(ctx, l)
+	until := time.Now().Add(c.lifetime)
+	c.print(invitation{Token: inviter.Token().String(), Until: until.UTC()},
+		fmt.Sprintf("Run this on %s, until %s:\n\n  sudo headroom join %s\n\nWaiting. Ctrl-C ends the invitation.",
+			where, until.Format("2 January 15:04"), inviter.Token()))
+	if err = inviter.Serve(ctx, l); errors.Is(err, context.Canceled) {
+		return fmt.Errorf("the invitation has ended: %w", err)
+	}
+	return err
+}
+
+// invitation is a line of --json: first the token, then each host that has joined.
+type invitation struct {
+	Token   string    `json:"token,omitempty"`
+	Until   time.Time `json:"until,omitzero"`
+	Host    string    `json:"host,omitempty"`
+	Address string    `json:"address,omitempty"`
+}
+
+func (c *inviteCmd) print(line invitation, text string) {
+	if c.json {
+		_ = json.NewEncoder(c.out).Encode(line) // the hosts join whether or not somebody reads it
+		return
+	}
+	writeRow(c.out, text)
+}
+
+// listen listens at the given --address only, unless that is one that a router passes on to this machine.
+func (c *inviteCmd) listen(address netip.AddrPort) (net.Listener, error) {
+	if c.address != "" {
+		l, err := net.Listen("tcp", address.String())
+		if !errors.Is(err, syscall.EADDRNOTAVAIL) {
+			return l, err
+		}
+		fmt.Fprintf(c.errOut, "%s is no address of this machine: listening on all of them.\n", address.Addr())
+	}
+	return net.Listen("tcp", net.JoinHostPort("", strconv.Itoa(int(address.Port()))))
 }
 
 // readSettings checks the file for the new hosts before any host gets it.
@@ -114,7 +149,11 @@ func (c *inviteCmd) ensureCA() error {
 	if err := errors.Join(mesh.CreateCA(c.dir, c.cluster), mesh.CreateKey(filepath.Join(c.dir, invite.KeyFileName))); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.out, "Created the secrets of cluster %s in %s. Keep that folder, and keep it secret.\n\n", c.cluster, c.dir)
+	out := c.out
+	if c.json {
+		out = c.errOut
+	}
+	fmt.Fprintf(out, "Created the secrets of cluster %s in %s. Keep that folder, and keep it secret.\n\n", c.cluster, c.dir)
 	return nil
 }
 

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+
+	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
 	"headroom/internal/names"
@@ -34,7 +37,9 @@ func listClusterVMs(c api.Cluster) (out []locatedVM) {
 // notFound, with a similar name if there is one.
 func (e *env) locateVM(ctx context.Context, name string, notFound error) (locatedVM, error) {
 	cluster, err := e.useClient().Cluster(ctx, 0)
-	if err != nil {
+	if errors.Is(err, api.ErrNoAgent) {
+		return locatedVM{}, err
+	} else if err != nil {
 		return locatedVM{}, notFound
 	}
 	all := listClusterVMs(cluster)
@@ -88,10 +93,67 @@ func orderVM[T any](ctx context.Context, e *env, name string, order vmRequest[T]
 	switch {
 	case err != nil:
 		return out, err
+	case !strings.EqualFold(vm.Name, name) && !strings.EqualFold(vm.ID, name): // web1.test may be another VM than web1
+		return out, fmt.Errorf("%w; did you mean %s on %s?", refused, vm.Name, vm.host)
 	case !vm.isHere:
 		return out, fmt.Errorf("VM %q: %w on this host: it runs on %s; give this command there", vm.Name, api.ErrNotFound, vm.host)
 	case vm.Name == name || vm.ID == name:
 		return out, refused
 	}
 	return order(e.useClient(), ctx, vm.Name)
+}
+
+// respellVMFlag gives the flag --vm of a list the spelling that the records have. It stays as it is if no
+// such VM runs: the records may be about one that is gone.
+func (e *env) respellVMFlag(cmd *cobra.Command) {
+	flag := cmd.Flag("vm")
+	if flag == nil || !flag.Changed || cmd.GroupID != "show" {
+		return
+	}
+	written := flag.Value.String()
+	vm, err := e.locateVM(cmd.Context(), written, errNoSuchVM(written))
+	switch {
+	case errors.Is(err, api.ErrNoAgent):
+	case err != nil:
+		fmt.Fprintln(e.errOut, printable(err.Error()))
+	case cmd.Name() == "offers", strings.EqualFold(written, vm.ID): // offers know no names
+		_ = flag.Value.Set(vm.ID) // any text is valid
+	default:
+		_ = flag.Value.Set(vm.Name)
+	}
+}
+
+func errNoSuchVM(name string) error {
+	return fmt.Errorf("VM %q: %w among the running VMs of the cluster", name, api.ErrNotFound)
+}
+
+// findHost returns the name of the host that the user means. If there is none, it returns the same text, so
+// that the agent says why, unless it can suggest one.
+func (e *env) findHost(ctx context.Context, written string) (string, error) {
+	if written == "" {
+		return "", nil
+	}
+	members, err := e.useClient().Members(ctx)
+	if err != nil {
+		return "", err
+	}
+	var known, found []string
+	for _, m := range members {
+		known = append(known, m.Name)
+	}
+	for _, i := range names.Find(members, written, func(m *api.Member) (string, string) { return m.Name, m.ID }) {
+		if strings.EqualFold(members[i].ID, written) {
+			return members[i].ID, nil
+		}
+		found = append(found, members[i].Name)
+	}
+	switch found = slices.Compact(slices.Sorted(slices.Values(found))); {
+	case len(found) == 1:
+		return found[0], nil
+	case len(found) > 1:
+		return "", fmt.Errorf("%w: %q may be %s: give the whole name", errUsage, written, names.Choices(found))
+	case names.Nearest(written, known) != "":
+		return "", fmt.Errorf("host %q: %w%s", written, api.ErrNotFound, names.Suggest(written, known))
+	}
+	return written, nil
 }

@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 )
 
@@ -25,7 +26,7 @@ func main() {
 	err := newRoot(os.Stdout, os.Stderr).ExecuteContext(ctx)
 	stop()
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "headroom:", err)
+		fmt.Fprintln(os.Stderr, "headroom:", printable(strings.ReplaceAll(err.Error(), context.Canceled.Error(), "stopped by a signal")))
 	}
 	os.Exit(exitCode(err))
 }

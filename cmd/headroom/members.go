@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -48,9 +50,17 @@ func membersTable(w *tabwriter.Writer, members []api.Member) {
 	}
 }
 
+// usualClasses are the default classes of slots, the smallest first.
+var usualClasses = []string{"small", "medium", "large", "xlarge"}
+
+// freeSlots lists the smallest class first. That is the one of which most fit.
 func freeSlots(free map[string]int) string {
+	classes := sortedKeys(free)
+	slices.SortStableFunc(classes, func(a, b string) int {
+		return cmp.Or(free[b]-free[a], slices.Index(usualClasses, a)-slices.Index(usualClasses, b))
+	})
 	var parts []string
-	for _, class := range sortedKeys(free) {
+	for _, class := range classes {
 		parts = append(parts, fmt.Sprintf("%s %d", class, free[class]))
 	}
 	return orDash(strings.Join(parts, ", "))

@@ -24,9 +24,9 @@ type migrateCmd struct {
 
 func (c *migrateCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "migrate VM",
+		Use:   "migrate VM [HOST]",
 		Short: "Move a VM to another host now",
-		Long: `Move a VM to another host now. Without --to the agent asks the other hosts and
+		Long: `Move a VM to another host now. Without a HOST the agent asks the other hosts and
 chooses the one that suits the VM best. The command returns when the migration has
 started. With --wait it shows the progress and returns when the VM runs on the other host,
 or with exit code 5 if it stays here.
@@ -38,13 +38,13 @@ this host, and no VM uses them any more: ` + "`headroom images`" + ` lists and d
 The destination must be able to run the VM: memory, CPU model, storage and the
 requirements of the VM's owner are checked as always, but for affinity. The minimum
 gain, the cool-down and a pause of the cluster do not apply.`,
-		Example: "  headroom migrate web1\n  headroom migrate web1 --to hv3 --wait\n  headroom migrations",
-		Args:    exactArgs(1),
+		Example: "  headroom migrate web1\n  headroom migrate web1 hv3 --wait\n  headroom migrations",
+		Args:    rangeArgs(1, 2),
 
 		ValidArgsFunction: c.completeArgument(c.vmNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			begin := time.Now()
-			r, err := c.useClient().MigrateAs(cmd.Context(), args[0], api.MigrateRequest{To: c.to, WithDisks: c.disks})
+			r, err := c.start(cmd.Context(), args)
 			if err != nil {
 				return err
 			}
@@ -61,7 +61,7 @@ gain, the cool-down and a pause of the cluster do not apply.`,
 					to = r.To
 				}
 				fmt.Fprintf(w, "started to move %s to %s (attempt %d); watch it with `headroom migrations` or `headroom events --follow`\n", args[0], to, r.Attempt)
-				fmt.Fprintf(w, "the copy has %.1f GiB and takes about %s s\n", float64(r.Bytes)/(1<<30), formatOptional(r.CopyS, "%.0f"))
+				fmt.Fprintf(w, "the copy has %.1f GiB and takes %s\n", float64(r.Bytes)/(1<<30), describeCopyTime(r.CopyS))
 			})
 		},
 	}
@@ -70,6 +70,32 @@ gain, the cool-down and a pause of the cluster do not apply.`,
 	cmd.Flags().BoolVar(&c.wait, "wait", false, "show the progress, and return when the migration has ended")
 	addDuration(cmd.Flags(), &c.timeout, "timeout", time.Hour, "longest time to wait with --wait; the migration goes on")
 	return cmd
+}
+
+func (c *migrateCmd) start(ctx context.Context, args []string) (api.MigrateReply, error) {
+	if len(args) == 2 {
+		if c.to != "" {
+			return api.MigrateReply{}, fmt.Errorf("%w: give HOST or --to, not both", errUsage)
+		}
+		c.to = args[1]
+	}
+	to, err := c.findHost(ctx, c.to)
+	if err != nil {
+		return api.MigrateReply{}, err
+	}
+	return orderVM(ctx, c.env, args[0], func(client *api.Client, ctx context.Context, vm string) (api.MigrateReply, error) {
+		return client.MigrateAs(ctx, vm, api.MigrateRequest{To: to, WithDisks: c.disks})
+	})
+}
+
+func describeCopyTime(seconds *float64) string {
+	switch {
+	case seconds == nil:
+		return "an unknown time"
+	case *seconds < 1:
+		return "less than a second"
+	}
+	return fmt.Sprintf("about %.0f s", *seconds)
 }
 
 // waitUntilEnded polls until the migration, which was started after begin, has ended. It

@@ -97,7 +97,10 @@ func newRoot(out, errOut io.Writer) *cobra.Command {
 	}
 	root.PersistentFlags().StringVar(&e.socket, "socket", socket, "`path` of the agent's unix socket; overrides the environment variable HEADROOM_SOCKET")
 	root.PersistentFlags().BoolVar(&e.json, "json", false, "print JSON instead of text")
-	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) { e.noteSimulation(cmd) }
+	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
+		e.noteSimulation(cmd)
+		e.respellVMFlag(cmd)
+	}
 	root.SetOut(out)
 	root.SetErr(errOut)
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return fmt.Errorf("%w: %w", errUsage, err) })
@@ -125,6 +128,7 @@ func newRoot(out, errOut io.Writer) *cobra.Command {
 		(&agentCmd{env: e}).newCommand(), (&configCmd{env: e}).newCommand(), (&certCmd{env: e}).newCommand(),
 		(&hookCmd{env: e}).newCommand(), (&doctorCmd{env: e}).newCommand(), (&importCmd{env: e}).newCommand(), (&versionCmd{env: e}).newCommand())
 	root.AddCommand(newManCommand())
+	refuseUnknownCommands(root)
 	return root
 }
 

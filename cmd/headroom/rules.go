@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -49,10 +48,9 @@ not understood does not move.`,
 			if len(args) == 0 {
 				return c.show(cmd.Context(), "")
 			}
-			vm, err := c.locateVM(cmd.Context(), args[0], fmt.Errorf("VM %q: %w in the cluster", args[0], api.ErrNotFound))
+			vm, err := c.locateVM(cmd.Context(), args[0], errNoSuchVM(args[0]))
 			if err != nil {
-				_, noAgent := c.useClient().Rules(cmd.Context())
-				return errors.Join(noAgent, err)
+				return err
 			}
 			return c.show(cmd.Context(), vm.ID)
 		},

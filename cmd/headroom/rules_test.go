@@ -78,3 +78,20 @@ func TestRulesAreWrittenAndChecked(t *testing.T) {
 		{"audit", exitOK, "change-rules"},
 	})
 }
+
+func TestVMsAndHostsAreFoundAsPeopleNameThem(t *testing.T) {
+	t.Parallel()
+	checkCommands(t, startTwoHosts(t), []commandCase{
+		{"forecast WEB1", exitOK, "VM: web1"},
+		{"forecast db2.example.com", exitOK, "VM: db2"},
+		{"forecast wbe1", exitNotFound, "did you mean web1?"},
+		{"vms --all", exitOK, "hv2 db2 running"},
+		{"migrate DB2 hv1", exitNotFound, "it runs on hv2; give this command there"},
+		{"approve db2", exitNotFound, "it runs on hv2; give this command there"},
+		{"migrate web1.test", exitNotFound, "did you mean web1 on hv1?"},
+		{"migrate db1 vh2", exitNotFound, "did you mean hv2?"},
+		{"migrate db1 hv2 --to hv2", exitUsage, "not both"},
+		{"rules add web1 pin", exitOK, "pin here"},
+		{"audit --vm WEB1 --since 1d", exitOK, "change-rules"},
+	})
+}

@@ -77,6 +77,7 @@ func (s *service) reload() error {
 	if err != nil {
 		return err
 	}
+	logWarnings(s.log, &cfg)
 	if err := s.agent.Reload(cfg); err != nil {
 		return err
 	}

@@ -1,29 +1,38 @@
 package main
 
 import (
+	"context"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 
 	"headroom/agent/api"
 )
 
 // vmsCmd lists the host's VMs.
-type vmsCmd struct{ *env }
+type vmsCmd struct {
+	*env
+	all bool
+}
 
 func (c *vmsCmd) newCommand() *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "vms",
 		Short: "List the VMs of this host with their CPU demand",
 		Long: `List the VMs of this host with their CPU demand. USED is the CPU time that a VM got,
 WAIT the time that it was ready to run and had to wait for a CPU, both in cores. P50
 and P90 are quantiles of the forecast peak.
 
-GUARD is what keeps the VM from running on two hosts when it moves. A VM without a
-guard is never moved automatically.`,
+GUARD is what keeps the VM from running on two hosts when it moves: paused-copy means
+that its copy waits until it has stopped here. A VM without a guard is never moved
+automatically.`,
 		Args: exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if c.all {
+				return c.listAll(cmd.Context())
+			}
 			vms, err := c.useClient().VMs(cmd.Context())
 			if err != nil {
 				return err
@@ -37,23 +46,88 @@ guard is never moved automatically.`,
 			})
 		},
 	}
+	cmd.Flags().BoolVarP(&c.all, "all", "a", false, "list the VMs of all hosts")
+	return cmd
 }
 
-func vmsTable(w *tabwriter.Writer, vms []api.VM) {
-	writeRow(w, "NAME", "STATE", "VCPUS", "MEMORY(MiB)", "USED(cores)", "WAIT(cores)", "P50(cores)", "P90(cores)", "METHOD", "MODE", "GUARD", "NOTE")
-	for _, v := range vms {
-		used, wait, note := formatCores(v.UsedCores), formatCores(v.WaitCores), v.Busy
-		if !v.Measured {
-			used, wait, note = absent, absent, v.Why
+// hostVMs are the VMs of one host, or why they are not known.
+type hostVMs struct {
+	Host    string   `json:"host"`
+	VMs     []api.VM `json:"vms"`
+	Problem string   `json:"problem,omitempty"`
+}
+
+// maxAsked is how many hosts a command asks at a time.
+const maxAsked = 8
+
+// listHostVMs asks each host that has answered for its overview.
+func (e *env) listHostVMs(ctx context.Context, cluster api.Cluster) []hostVMs {
+	hosts, client := make([]hostVMs, len(cluster.Hosts)), e.useClient()
+	var group errgroup.Group
+	group.SetLimit(maxAsked)
+	for i, h := range cluster.Hosts {
+		if hosts[i] = (hostVMs{Host: h.Name, VMs: []api.VM{}, Problem: h.Problem}); h.Overview != nil {
+			group.Go(func() error {
+				if list, err := client.On(h.ID).VMs(ctx); err != nil {
+					hosts[i].Problem = err.Error()
+				} else {
+					hosts[i].VMs = list
+				}
+				return nil
+			})
 		}
-		if v.GuardWhy != "" {
-			note = joinNotes(note, "no guard: "+v.GuardWhy)
-		}
-		for _, h := range v.HotSpots { // `headroom forecast` shows the details
-			kind, _, _ := strings.Cut(h, ":")
-			note = joinNotes(note, kind)
-		}
-		writeRow(w, v.Name, v.State, itoa(v.VCPUs), formatMiB(v.MemoryMiB), used, wait,
-			formatOptional(v.PeakP50Cores, "%.2f"), formatOptional(v.PeakP90Cores, "%.2f"), orDash(v.Method), v.Mode, orDash(v.Guard), orDash(note))
 	}
+	_ = group.Wait() // errors are in the list
+	return hosts
+}
+
+func (c *vmsCmd) listAll(ctx context.Context) error {
+	cluster, err := c.useClient().Cluster(ctx, 0)
+	if err != nil {
+		return err
+	}
+	hosts := c.listHostVMs(ctx, cluster)
+	return c.printResult(hosts, func(w *tabwriter.Writer) {
+		writeRow(w, append([]string{"HOST"}, vmColumns...)...)
+		for _, h := range hosts {
+			for i := range h.VMs {
+				writeRow(w, append([]string{h.Host}, vmCells(&h.VMs[i])...)...)
+			}
+		}
+		for _, h := range hosts {
+			if h.Problem != "" {
+				writeRow(w, "Not listed: "+h.Host+": "+h.Problem)
+			}
+		}
+	})
+}
+
+var vmColumns = []string{"NAME", "STATE", "VCPUS", "MEMORY(MiB)", "USED(cores)", "WAIT(cores)", "P50(cores)", "P90(cores)",
+	"METHOD", "MODE", "GUARD", "NOTE"}
+
+func vmsTable(w *tabwriter.Writer, vms []api.VM) {
+	writeRow(w, vmColumns...)
+	for i := range vms {
+		writeRow(w, vmCells(&vms[i])...)
+	}
+}
+
+func vmCells(v *api.VM) []string {
+	used, wait, note := formatCores(v.UsedCores), formatCores(v.WaitCores), v.Busy
+	if !v.Measured {
+		used, wait, note = absent, absent, v.Why
+	}
+	if v.GuardWhy != "" {
+		note = joinNotes(note, "no guard: "+v.GuardWhy)
+	}
+	for _, h := range v.HotSpots { // `headroom forecast` shows the details
+		kind, _, _ := strings.Cut(h, ":")
+		note = joinNotes(note, kind)
+	}
+	guard := v.Guard
+	if guard == "paused" { // would read like the state of the VM
+		guard = "paused-copy"
+	}
+	return []string{strings.NewReplacer("\t", `\t`, "\n", `\n`).Replace(v.Name), v.State, itoa(v.VCPUs), formatMiB(v.MemoryMiB), used, wait,
+		formatOptional(v.PeakP50Cores, "%.2f"), formatOptional(v.PeakP90Cores, "%.2f"), orDash(v.Method), v.Mode, orDash(guard), orDash(note)}
 }

@@ -1,0 +1,36 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestConfigWarnsAndShows(t *testing.T) {
+	file := writeInput(t, "[migration]\nbandwidth_bytes_per_s = 100\n[planner]\nreserve_memory_mib = '4G'\n"+
+		"[history]\ninfluxdb_url = 'http://u:secret@127.0.0.1/write?p=secret'")
+	run := func(command string) (string, int) {
+		out, code, _ := runHeadroom(t, append(strings.Fields(command), file)...)
+		if strings.Contains(out, "secret") {
+			t.Errorf("%s prints the password", command)
+		}
+		return out, code
+	}
+	checkCommands(t, run, []commandCase{
+		{"config check", exitOK, ":2: migration.bandwidth_bytes_per_s: 100 bytes per second"},
+		{"config check --strict", exitFailed, "warning: "},
+		{"config show", exitOK, "reserve_memory_mib = 4096"},
+		{"config show --json", exitOK, `"interval": "1s"`},
+	})
+}
+
+func TestNamesCannotSteerTheTerminal(t *testing.T) {
+	if got, want := printable("web\x1b[2J\r\u202eü\t1"), `web\x1b[2J\r\u202eü`+"\t1"; got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+func TestSlotsAreListedBySize(t *testing.T) {
+	if got := freeSlots(map[string]int{"large": 0, "medium": 1, "small": 1, "xlarge": 0}); got != "small 1, medium 1, large 0, xlarge 0" {
+		t.Error(got)
+	}
+}
