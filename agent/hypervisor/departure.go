@@ -17,6 +17,11 @@ import (
 // libvirt ends the process of a VM that has migrated, and returns when all its memory is
 // free. That takes the kernel a second for some gigabytes, and libvirt looks only every 200
 // ms. But the copy may run as soon as no thread of the process can run the guest any more.
+//
+// Before libvirt ends the process, it waits for the viewer of a SPICE console to follow the VM:
+// ten seconds if that is asleep or cannot reach the destination. By then libvirt has saved that
+// the destination has the VM. From that moment it refuses to resume the VM, and ends the process
+// also after a restart of its own. So for such a VM that note is enough.
 
 // exitInterval is how often a process is looked at that will end within a moment.
 const exitInterval = 2 * time.Millisecond
@@ -37,6 +42,8 @@ func (d *Libvirt) watchDeparture(ctx context.Context, id string, left func()) (e
 		if pid == 0 {
 			return
 		}
+		status := statusFile{path: filepath.Join(d.o.RunDir, name+".xml")}
+		mayWait := status.hasSPICE()
 		select {
 		case <-stopped: // for the last pages
 		case <-ctx.Done():
@@ -45,6 +52,10 @@ func (d *Libvirt) watchDeparture(ctx context.Context, id string, left func()) (e
 		tick := time.NewTicker(exitInterval)
 		defer tick.Stop()
 		for !d.pids.isExiting(pid) {
+			if mayWait && status.isConfirmed() {
+				left()
+				return
+			}
 			select {
 			case <-tick.C:
 			case <-ctx.Done():

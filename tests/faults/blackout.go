@@ -63,6 +63,9 @@ func (r *Runner) splitBlackout(m *migration, suspended, resumed time.Time) (Blac
 	if recorded.Before(suspended) || told.Before(recorded) {
 		return Blackout{}, errors.New("the logs of the agents do not contain the end of this migration")
 	}
+	if complete.After(recorded) { // libvirt has waited for a viewer
+		complete = recorded
+	}
 	return newBlackout(suspended, complete, recorded, told, resumed), nil
 }
 

@@ -33,6 +33,13 @@ func (r *Runner) Measure(ctx context.Context, bare bool) (Timing, error) {
 	if err != nil {
 		return t, err
 	}
+	if r.Viewer {
+		viewer, err := m.from.host.OpenConsole(ctx, guestName)
+		if err != nil {
+			return t, err
+		}
+		defer viewer.Close()
+	}
 	begun := time.Now()
 	var ended time.Time
 	if bare {

@@ -61,6 +61,8 @@ type Runner struct {
 	uuid    string // of the VM
 	// Guest is what is special about the VM: its memory, or changes to its description.
 	Guest lab.VMOptions
+	// Viewer lets Measure move the VM with a viewer asleep at its lab.SPICEConsole.
+	Viewer bool
 }
 
 // side is one of the two hosts.

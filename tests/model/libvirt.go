@@ -163,7 +163,7 @@ func (w *World) finishCopy(h, v int) {
 }
 
 // confirmFinish ends the VM's process at the source. The agent learns it although libvirt
-// still waits until the memory is free.
+// still waits for the viewer of a console, or until the memory is free.
 func (w *World) confirmFinish(h, v int) {
 	j := w.Hosts[h].Jobs[v]
 	w.Hosts[h].Domains[v], w.Hosts[h].Jobs[v] = Domain{HasLeft: true}, Job{Phase: libvirtmodel.Ending}

@@ -15,8 +15,9 @@
 //	Confirm     Ending                 -                  running, or paused on request
 //	End         Idle                   -                  running, or paused on request
 //
-// After Confirm the source's process can never run the VM again. The kernel may take seconds
-// to free its memory, and libvirt returns only then, at End.
+// After Confirm the source's process can never run the VM again: libvirt has saved that the
+// destination has it, and ends the process also after a restart of its own. It may wait seconds
+// for the viewer of a console, and for the kernel to free the memory, and returns only then, at End.
 //
 // The two hosts fail apart from each other:
 //

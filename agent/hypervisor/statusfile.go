@@ -1,0 +1,45 @@
+package hypervisor
+
+import (
+	"bytes"
+	"encoding/xml"
+	"os"
+)
+
+// statusFile is the file in which libvirt keeps the state of a running VM for its own next start.
+// libvirt replaces it as a whole.
+type statusFile struct {
+	path string
+	last os.FileInfo // when it was last read
+}
+
+// hasSPICE reports whether the VM has a SPICE console.
+func (s *statusFile) hasSPICE() bool {
+	text, err := os.ReadFile(s.path)
+	return err == nil && bytes.Contains(text, []byte("<graphics type='spice'"))
+}
+
+// isConfirmed reports whether libvirt has noted, since the last call, that the destination has
+// finished the VM's migration. It returns false if the file cannot be read.
+func (s *statusFile) isConfirmed() bool {
+	info, err := os.Stat(s.path)
+	if err != nil || s.last != nil && os.SameFile(s.last, info) && info.ModTime().Equal(s.last.ModTime()) && info.Size() == s.last.Size() {
+		return false
+	}
+	text, err := os.ReadFile(s.path)
+	if err != nil {
+		return false
+	}
+	s.last = info
+	const confirmed = "confirm3" // after a failure it is confirm3_cancelled
+	if !bytes.Contains(text, []byte(confirmed)) {
+		return false
+	}
+	var status struct {
+		Job struct {
+			Kind  string `xml:"async,attr"`
+			Phase string `xml:"phase,attr"`
+		} `xml:"job"`
+	}
+	return xml.Unmarshal(text, &status) == nil && status.Job.Kind == JobMigrationOut && status.Job.Phase == confirmed
+}
