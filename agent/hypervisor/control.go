@@ -1,9 +1,11 @@
 package hypervisor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"libvirt.org/go/libvirt"
@@ -49,6 +51,7 @@ func readProgress(dom *libvirt.Domain) (JobProgress, error) {
 		p.Total, p.Remaining = j.DataTotal, j.DataRemaining
 	}
 	p.Sent, p.Pass = j.MemProcessed+j.DiskProcessed, j.MemIteration
+	p.Throttle = j.AutoConvergeThrottle
 	p.BytesPerSecond = float64(j.MemBps)
 	p.DirtyRate = float64(j.MemDirtyRate) * float64(j.MemPageSize)
 	return p, nil
@@ -111,23 +114,28 @@ func (d *Libvirt) SetMetadata(ctx context.Context, id string, m Metadata) error 
 		return err
 	}
 	return d.changeDomain(ctx, id, "write metadata of", func(dom *libvirt.Domain) error {
-		var impact libvirt.DomainModificationImpact
-		active, err := dom.IsActive()
-		if err != nil {
-			return err
-		}
-		persistent, err := dom.IsPersistent()
-		if err != nil {
-			return err
-		}
-		if active {
-			impact |= libvirt.DOMAIN_AFFECT_LIVE
-		}
-		if persistent {
-			impact |= libvirt.DOMAIN_AFFECT_CONFIG
-		}
-		return dom.SetMetadata(libvirt.DOMAIN_METADATA_ELEMENT, text, metadataKey, MetadataURI, impact)
+		return writeMetadata(dom, text, metadataKey, MetadataURI)
 	})
+}
+
+// writeMetadata sets an element of a name space in both definitions. "" removes it.
+func writeMetadata(dom *libvirt.Domain, text, key, uri string) error {
+	var impact libvirt.DomainModificationImpact
+	active, err := dom.IsActive()
+	if err != nil {
+		return err
+	}
+	persistent, err := dom.IsPersistent()
+	if err != nil {
+		return err
+	}
+	if active {
+		impact |= libvirt.DOMAIN_AFFECT_LIVE
+	}
+	if persistent {
+		impact |= libvirt.DOMAIN_AFFECT_CONFIG
+	}
+	return dom.SetMetadata(libvirt.DOMAIN_METADATA_ELEMENT, text, key, uri, impact)
 }
 
 // SetAutostart sets whether the domain starts with the host. It does nothing to a
@@ -144,6 +152,9 @@ func (d *Libvirt) SetAutostart(ctx context.Context, id string, on bool) error {
 // Resume continues a paused domain. It does nothing to one that runs: libvirt may be so slow
 // that it is asked twice.
 func (d *Libvirt) Resume(ctx context.Context, id string) error {
+	if d.dialect.processes {
+		d.refreshImages(ctx, id)
+	}
 	return d.changeDomain(ctx, id, "resume", func(dom *libvirt.Domain) error {
 		err := d.dialect.resume(dom)
 		if err == nil {
@@ -233,7 +244,15 @@ func (d *Libvirt) DirtyRate(ctx context.Context, id string) (float64, error) {
 		if p.Active {
 			return struct{}{}, fmt.Errorf("%w: %s", ErrJobActive, p.Kind)
 		}
-		return struct{}{}, dom.StartDirtyRateCalc(int(dirtyRatePeriod.Seconds()), libvirt.DOMAIN_DIRTYRATE_MODE_PAGE_SAMPLING)
+		text, err := dom.GetXMLDesc(0)
+		if err != nil {
+			return struct{}{}, err
+		}
+		mode, err := chooseDirtyRateMode(text)
+		if err != nil {
+			return struct{}{}, err
+		}
+		return struct{}{}, dom.StartDirtyRateCalc(int(dirtyRatePeriod.Seconds()), mode)
 	})
 	if err != nil {
 		return 0, err
@@ -256,6 +275,29 @@ func (d *Libvirt) DirtyRate(ctx context.Context, id string) (float64, error) {
 			return float64(stats.MegabytesPerSecond) * (1 << 20), nil
 		}
 	}
+}
+
+// chooseDirtyRateMode returns how to measure the VM with a description. To read samples of its
+// pages costs the guest least. But in memory that is a file or shared, a page that is read
+// comes into being, and the VM would grow with each measurement. There KVM notes the writes.
+func chooseDirtyRateMode(text string) (libvirt.DomainDirtyRateCalcFlags, error) {
+	var x libvirtxml.Domain
+	if err := x.Unmarshal(text); err != nil {
+		return 0, fmt.Errorf("parse domain: %w", err)
+	}
+	b := cmp.Or(x.MemoryBacking, &libvirtxml.DomainMemoryBacking{})
+	exists := b.MemoryHugePages != nil || b.MemoryLocked != nil || b.MemoryAllocation != nil && b.MemoryAllocation.Mode == "immediate"
+	isFile := b.MemorySource != nil && b.MemorySource.Type != "anonymous" || b.MemoryAccess != nil && b.MemoryAccess.Mode == "shared"
+	if x.CPU != nil && x.CPU.Numa != nil {
+		isFile = isFile || slices.ContainsFunc(x.CPU.Numa.Cell, func(c libvirtxml.DomainCell) bool { return c.MemAccess == "shared" })
+	}
+	switch {
+	case exists || !isFile:
+		return libvirt.DOMAIN_DIRTYRATE_MODE_PAGE_SAMPLING, nil
+	case x.Type == "kvm":
+		return libvirt.DOMAIN_DIRTYRATE_MODE_DIRTY_BITMAP, nil
+	}
+	return 0, errors.New("without KVM, measuring would make the VM's shared memory grow")
 }
 
 func readDirtyRate(dom *libvirt.Domain) (libvirt.DomainStatsDirtyRate, error) {

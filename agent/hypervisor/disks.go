@@ -27,6 +27,19 @@ var sharedFileSystems = map[int64]bool{
 // networkPools are the kinds of storage pools whose volumes are not files on the host.
 var networkPools = map[string]bool{"rbd": true, "gluster": true, "iscsi-direct": true, "sheepdog": true}
 
+// HasNetworkDisks reports whether QEMU itself reaches some of the VM's disks over the network, and
+// whether the VM writes to no others. The kernel counts that traffic for no disk.
+func (d *Domain) HasNetworkDisks() (some, only bool) {
+	only = true
+	for i := range d.Disks {
+		disk := &d.Disks[i]
+		poolKind, _, _ := strings.Cut(disk.Identity, "/")
+		isRemote := strings.HasPrefix(disk.Identity, networkIdentity) || disk.Pool != "" && networkPools[poolKind]
+		some, only = some || isRemote, only && (isRemote || disk.ReadOnly || disk.Source == "")
+	}
+	return some, some && only
+}
+
 // poolCache remembers the identity of volumes for infoMaxAge.
 type poolCache struct {
 	mu      sync.Mutex
@@ -162,14 +175,18 @@ func (d *Libvirt) identifyVolume(c *libvirt.Connect, disk *Disk) (string, error)
 		}
 		return strings.Join(append(parts, p.Source.Name, name), "/"), nil
 	}
-	volume, err := pool.LookupStorageVolByName(name)
-	if err != nil {
-		return "", fmt.Errorf("volume %s of storage pool %s: %w", name, poolName, err)
-	}
-	defer func() { _ = volume.Free() }() // fails only for a volume that is not one
-	path, err := volume.GetPath()
+	path, err := findVolumePath(pool, name)
 	if err != nil {
 		return "", fmt.Errorf("volume %s of storage pool %s: %w", name, poolName, err)
 	}
 	return d.finder.identify(&Disk{Source: path, Identity: disk.Identity, ReadOnly: disk.ReadOnly})
+}
+
+func findVolumePath(pool *libvirt.StoragePool, name string) (string, error) {
+	volume, err := pool.LookupStorageVolByName(name)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = volume.Free() }() // fails only for a volume that is not one
+	return volume.GetPath()
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -17,7 +18,7 @@ const maxDomains = 4096
 type domainRef struct{ id, name string }
 
 // Domains lists the host's domains. One that hangs does not delay the others: it is
-// listed as it was last seen, and not migratable.
+// listed as it was last seen, and not migratable. One that has arrived gets its checkpoints.
 func (d *Libvirt) Domains(ctx context.Context) ([]Domain, error) {
 	all, err := callLibvirt(ctx, d, d.listPool, "list", func(c *libvirt.Connect) ([]domainRef, error) {
 		list, err := c.ListAllDomains(0)
@@ -108,7 +109,8 @@ func (d *Libvirt) LookupState(ctx context.Context, id string) (dom Domain, ok bo
 // inspectedDomain is a domain with the check of its definitions, if that was made.
 type inspectedDomain struct {
 	Domain
-	definitions definitions
+	definitions         definitions
+	hasNotedCheckpoints bool
 }
 
 func (d *Libvirt) lookupState(ctx context.Context, p *connectionPool, id string, inspect bool) (dom inspectedDomain, ok bool, err error) {
@@ -119,6 +121,7 @@ func (d *Libvirt) lookupState(ctx context.Context, p *connectionPool, id string,
 		}
 		if err == nil && inspect && dom.State.Live() && !dom.Incoming {
 			dom.definitions, err = d.readDefinitions(x, &dom.Domain, text)
+			dom.hasNotedCheckpoints = d.dialect.complete && strings.Contains(text, checkpointsURI)
 		}
 		return dom, err
 	})
@@ -141,6 +144,10 @@ func (d *Libvirt) describeDomain(ctx context.Context, p *connectionPool, id stri
 	dom := found.Domain
 	if err != nil || !ok {
 		return dom, ok, err
+	}
+	// Until its stamp is gone, the VM may be about to leave, or not have arrived for good.
+	if found.hasNotedCheckpoints && dom.Metadata.Lease == "" && dom.Job == "" && !d.completed.isAwaited(id) {
+		d.restoreCheckpoints(ctx, &dom)
 	}
 	found.definitions.applyTo(&dom)
 	d.identifyDisks(ctx, &dom)

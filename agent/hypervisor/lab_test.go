@@ -278,7 +278,8 @@ func checkCancel(t *testing.T, l *lab.Lab, d []*hypervisor.Libvirt, id string) {
 	defer cancel()
 	done := make(chan error, 1)
 	go func() {
-		_, err := d[0].Migrate(ctx, hypervisor.MigrateRequest{ID: id, DestURI: l.Host(1).URI(), Live: true, Paused: true, BandwidthMiBps: 1})
+		_, err := d[0].Migrate(ctx, hypervisor.MigrateRequest{ID: id, DestURI: l.Host(1).URI(), Live: true, Paused: true, BandwidthMiBps: 1,
+			TargetBlackout: 100 * time.Millisecond})
 		done <- err
 	}()
 	await(t, "the copy makes progress", 20*time.Second, func() bool {
@@ -311,6 +312,9 @@ func checkCancel(t *testing.T, l *lab.Lab, d []*hypervisor.Libvirt, id string) {
 	}
 	if dom, ok := find(t, d[0], id); !ok || dom.State != hypervisor.Running {
 		t.Errorf("after the cancel: %+v", dom)
+	}
+	if ms, err := l.Host(0).Virsh(t.Context(), "migrate-getmaxdowntime", id); err != nil || strings.TrimSpace(ms) != "300" {
+		t.Errorf("after the cancel its maximum downtime is %s ms (%v), want QEMU's 300", ms, err)
 	}
 	await(t, "the copy is gone", 10*time.Second, func() bool {
 		_, ok := find(t, d[1], id)

@@ -24,12 +24,17 @@ const (
 // Migrate then returns an error that wraps that of ctx, or nil if the domain had moved
 // already. If the process ends meanwhile, the two libvirtd finish the migration. After an
 // error that wraps ErrUnknownOutcome the domain may be on either host.
-func (d *Libvirt) Migrate(ctx context.Context, r MigrateRequest) (MigrateResult, error) {
+func (d *Libvirt) Migrate(ctx context.Context, r MigrateRequest) (_ MigrateResult, err error) {
 	stats, forget := d.completed.waitFor(r.ID)
 	defer forget()
 	if r.Left != nil && d.dialect.processes {
 		defer d.watchDeparture(ctx, r.ID, r.Left)()
 	}
+	putBack, err := d.prepareDeparture(ctx, &r)
+	if err != nil {
+		return MigrateResult{}, fmt.Errorf("migrate domain %s: %w", r.ID, err)
+	}
+	defer func() { putBack(err) }() // after the next one has ended
 	if r.TargetBlackout > 0 && d.dialect.tunable {
 		defer d.lengthenBlackout(ctx, r.ID, r.TargetBlackout)()
 	}
@@ -55,6 +60,45 @@ func (d *Libvirt) Migrate(ctx context.Context, r MigrateRequest) (MigrateResult,
 	case <-limit.C: // the migration is complete all the same
 	}
 	return out, nil
+}
+
+// prepareDeparture takes care of what libvirt keeps beside a VM's definition. The caller must call
+// putBack with the result of the migration.
+func (d *Libvirt) prepareDeparture(ctx context.Context, r *MigrateRequest) (putBack func(error), err error) {
+	if !d.dialect.complete {
+		return func(error) {}, nil
+	}
+	type state struct {
+		maxDowntime    uint64 // 0: not known
+		hasCheckpoints bool
+	}
+	before, err := callOnDomain(ctx, d, d.domainPool, r.ID, "note the checkpoints of", func(dom *libvirt.Domain) (s state, err error) {
+		if p, err := readProgress(dom); err == nil && p.Active { // libvirt would let the next calls wait for its end
+			return s, fmt.Errorf("%w: %s", ErrJobActive, p.Kind)
+		}
+		if r.TargetBlackout > 0 {
+			s.maxDowntime, _ = dom.MigrateGetMaxDowntime(0) // if libvirt does not tell it, it does not set it either
+		}
+		s.hasCheckpoints, err = noteCheckpoints(dom)
+		return s, err
+	})
+	return func(failure error) {
+		if errors.Is(failure, ErrUnknownOutcome) || failure == nil && !before.hasCheckpoints {
+			return // the migration may go on, or has left nothing
+		}
+		err := d.changeDomain(context.WithoutCancel(ctx), r.ID, "put back the settings of", func(dom *libvirt.Domain) (err error) {
+			if failure != nil && before.maxDowntime > 0 {
+				err = dom.MigrateSetMaxDowntime(before.maxDowntime, 0)
+			}
+			if before.hasCheckpoints {
+				err = errors.Join(err, clearCheckpoints(dom, failure == nil))
+			}
+			return err
+		})
+		if err != nil && !errors.Is(err, ErrNoSuchDomain) {
+			d.o.Logger.Warn("the VM's maximum downtime or its checkpoints are not as before the migration", "vm", r.ID, "err", err)
+		}
+	}, err
 }
 
 // stopInterval is how often the hypervisor is asked whether a VM has stopped for its last pages.
@@ -219,6 +263,13 @@ func (m *mailbox[T]) waitFor(id string) (<-chan T, func()) {
 			delete(m.waiting, id)
 		}
 	}
+}
+
+// isAwaited reports whether a migration of the domain is under way.
+func (m *mailbox[T]) isAwaited(id string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.waiting[id] != nil
 }
 
 // deliver passes an event to the migration that waits for it, if any. It never blocks.

@@ -4,6 +4,11 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+	"libvirt.org/go/libvirt"
 )
 
 // maxStorageCalls limits the looks at storage that have not returned.
@@ -34,4 +39,50 @@ func storageOf(disk *Disk) string {
 		return filepath.Dir(disk.Source)
 	}
 	return m.Mountpoint
+}
+
+// refreshLimit is how long a VM that waits to run on waits for the sizes of its images.
+const refreshLimit = 500 * time.Millisecond
+
+// refreshImages lets the kernel ask the file server for the sizes of a VM's images that can grow.
+// The source's QEMU writes to them last of all, such as the bitmaps of checkpoints, and this host
+// remembers the old size for a second or more. Its QEMU would read zeros beyond that, and give the
+// disk up. If the storage does not answer, the VM is resumed all the same.
+func (d *Libvirt) refreshImages(ctx context.Context, id string) {
+	ctx, cancel := context.WithTimeout(ctx, refreshLimit)
+	defer cancel()
+	text, err := callOnDomain(ctx, d, d.domainPool, id, "list the images of", func(x *libvirt.Domain) (string, error) { return x.GetXMLDesc(0) })
+	if err != nil || !strings.Contains(text, "type='qcow2'") {
+		return // Resume tells the error
+	}
+	dom, err := parseDomain(text)
+	for i := range dom.Disks {
+		disk := &dom.Disks[i]
+		if disk.ReadOnly || disk.Pool == "" && !filepath.IsAbs(disk.Source) {
+			continue
+		}
+		_, diskErr := lookAtStorage(ctx, d, disk, func() (struct{}, error) { return struct{}{}, d.refreshImage(disk) })
+		err = errors.Join(err, diskErr)
+	}
+	if err != nil {
+		d.o.Logger.Warn("the sizes of the VM's images may be out of date here", "vm", dom.Name, "err", err)
+	}
+}
+
+func (d *Libvirt) refreshImage(disk *Disk) (err error) {
+	path := disk.Source
+	if disk.Pool != "" {
+		path, err = withConnection(d.storagePool, retryConnected(d.storagePool, func(c *libvirt.Connect) (string, error) {
+			pool, err := c.LookupStoragePoolByName(disk.Pool)
+			if err != nil {
+				return "", err
+			}
+			defer func() { _ = pool.Free() }() // fails only for a pool that is not one
+			return findVolumePath(pool, disk.Source)
+		}))
+	}
+	if err != nil || !filepath.IsAbs(path) {
+		return err
+	}
+	return unix.Statx(unix.AT_FDCWD, path, unix.AT_STATX_FORCE_SYNC, unix.STATX_SIZE|unix.STATX_MTIME, new(unix.Statx_t))
 }

@@ -53,6 +53,8 @@ type Domain struct {
 	MemoryMiB, MaxMemoryMiB float64
 	HugePageKiB             int      // size of the pages that its memory consists of; 0: ordinary ones
 	Taps                    []string // the VM's network interfaces on the host
+	// Macvtaps are those of Taps that count as the guest does: what they receive, it receives.
+	Macvtaps []string
 	// CPUModel is the host CPU that the VM needs (host-passthrough); "" for any.
 	CPUModel string
 	// MachineType is the hardware that the VM was made with, such as "pc-q35-7.2". Older
@@ -254,6 +256,7 @@ type JobProgress struct {
 	DirtyRate      float64 // bytes/s
 	Sent           uint64  // bytes of memory and disks
 	Pass           uint64  // number of the pass through the memory, from 1; 0: not known
+	Throttle       int     // percent of their time that auto-converge takes from the virtual CPUs
 }
 
 // Percent returns how much of the job is done, from 0 to 100; ok is false if that is not

@@ -53,6 +53,11 @@ func parseDomain(text string) (Domain, error) {
 	d.readHardware(&x)
 	d.readPlacement(&x)
 	if x.Devices != nil {
+		for _, card := range x.Devices.Interfaces { // before their networks hide what they are
+			if card.Source != nil && card.Source.Direct != nil && card.Target != nil {
+				d.Macvtaps = append(d.Macvtaps, card.Target.Dev)
+			}
+		}
 		if err := nameNetworks(x.Devices.Interfaces, text); err != nil {
 			return Domain{}, fmt.Errorf("parse domain: %w", err)
 		}

@@ -18,7 +18,7 @@ func TestDomainsAreReadFromXML(t *testing.T) {
 		want Domain
 	}{
 		{"macvtap", Domain{ID: "11111111-2222-4333-8444-555555555555", Name: "edge", VCPUs: 2, MemoryMiB: 2048, MaxMemoryMiB: 4096,
-			Taps: []string{"macvtap3", "vnet7", "vnet8"}, Networks: []string{"direct:eno1", "default"}, CPUModel: hostModel, MachineType: "pc-q35-7.2", Hardware: Hardware{Type: "kvm", Arch: "x86_64"}, Migratable: true,
+			Taps: []string{"macvtap3", "vnet7", "vnet8"}, Macvtaps: []string{"macvtap3"}, Networks: []string{"direct:eno1", "default"}, CPUModel: hostModel, MachineType: "pc-q35-7.2", Hardware: Hardware{Type: "kvm", Arch: "x86_64"}, Migratable: true,
 			Disks:    []Disk{{Target: "vda", Source: "rbd:vms/edge", Cache: "none", Identity: "network:rbd:vms/edge"}, {Target: "sda", ReadOnly: true}},
 			Metadata: Metadata{Attempt: 3, PreviousHost: "h2", MovedAt: moved, RecentMigrations: []time.Time{moved}, Mode: "approve", AntiAffinity: []string{"db"}}}},
 		{"vhostuser", Domain{ID: "21111111-2222-4333-8444-555555555555", Name: "dpdk", VCPUs: 8, MemoryMiB: 8192, MaxMemoryMiB: 8192,

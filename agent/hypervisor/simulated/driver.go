@@ -72,6 +72,7 @@ func (d *Driver) Domains(context.Context) ([]hypervisor.Domain, error) {
 
 func (v *vm) copyDomain() hypervisor.Domain {
 	d := v.dom
+	d.Macvtaps = slices.Clone(d.Macvtaps)
 	d.Taps, d.Disks, d.Networks = slices.Clone(d.Taps), slices.Clone(d.Disks), slices.Clone(d.Networks)
 	d.Metadata = d.Metadata.Clone()
 	return d
