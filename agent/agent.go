@@ -303,7 +303,7 @@ func (a *Agent) managerOptions() migration.Options {
 		Now: time.Now, Since: func() time.Duration { return time.Since(a.started) }, Random: rand.Uint64,
 		Limits:        negotiate.Limits{LeaseTTL: m.LeaseTTL.Duration, MaxIncoming: a.policy().MaxIncoming},
 		BandwidthMiBs: m.Bandwidth / (1 << 20), TargetBlackout: m.TargetBlackout.Duration,
-		NoProgress: m.NoProgress.Duration, AutoConverge: m.AutoConverge, Parallel: m.Parallel, TLS: a.config().Libvirt.MigrateURI != "" && useMemoryTLS(m), // the agents' connection encrypts by itself
+		NoProgress: m.NoProgress.Duration, AutoConverge: m.AutoConverge, Parallel: a.chooseStreams(), TLS: a.config().Libvirt.MigrateURI != "" && useMemoryTLS(m), // the agents' connection encrypts by itself
 		RefuseManual: m.ManualMigrations == "refuse",
 		Logger:       a.log.With("part", "migration"),
 	}

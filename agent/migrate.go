@@ -50,8 +50,8 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 		VM: vm.ID, LastAttempt: negotiate.Attempt(dom.Metadata.Attempt),
 		Need: negotiate.Need{MemoryMiB: float64(vm.Memory)}, Operator: operator, CopyLimit: a.policy().MaxCopyTime,
 	}
-	if vm.LocalDisks != "" {
-		s.CopyLimit = 0 // disks take as long as they are large; the copy must only make progress
+	if vm.LocalDisks != "" || operator != "" {
+		s.CopyLimit = 0 // disks take as long as they are large, and an operator can wait; the copy must only make progress
 	}
 	if vm.CPU.Peak.Known() {
 		s.Need.Cores = vm.CPU.Peak[2] // the 90th percentile

@@ -15,6 +15,7 @@ import (
 	"headroom/agent/vms"
 	"headroom/planner"
 	"headroom/planner/negotiate"
+	"headroom/predict"
 )
 
 // publishView lets other goroutines see what the loop sees now.
@@ -206,6 +207,9 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 	}
 	if len(dom.Taps) > 0 { // without taps no traffic can be measured
 		p.Network, p.Far.Network = v.Forecast(vms.Network), v.FarForecast(vms.Network)
+	}
+	if _, only := dom.HasNetworkDisks(); only { // it takes nothing of the host's disks
+		p.Disk, p.Far.Disk = predict.Forecast{}, predict.Forecast{}
 	}
 	guard, _ := a.guardOf(dom)
 	p.Guarded = guard != noGuard

@@ -14,19 +14,24 @@ type Uplinks struct {
 	BytesPerSecond float64 // of all together, in one direction
 }
 
-// FindUplinks looks for the physical ports of all bridges. A bond counts as physical, and all VLANs
-// of a port are one. It returns an error if there is none, or if the speed of one is not known.
+// FindUplinks looks for the physical ports that carry the traffic of VMs. A bond counts as
+// physical, and all VLANs of a port are one. It returns an error if there is none, if the speed of
+// one is not known, or if no VM runs and several bridges could be theirs.
 func (r *Reader) FindUplinks() (Uplinks, error) {
 	var up Uplinks
-	ports, err := filepath.Glob(filepath.Join(r.sys, "class/net/*/brif/*"))
+	used, unused, err := r.listSwitches()
 	if err != nil {
 		return up, err
 	}
-	for _, path := range ports {
-		port := r.findPhysicalPort(filepath.Base(path), maxStacked)
-		if port == "" || slices.Contains(up.Names, port) {
-			continue
+	names := slices.Concat(used...)
+	if len(names) == 0 {
+		if unused = slices.CompactFunc(unused, slices.Equal); len(unused) > 1 {
+			return up, errors.New("no VM shows yet which of the bridges is for VMs")
 		}
+		names = slices.Concat(unused...)
+	}
+	slices.Sort(names)
+	for _, port := range slices.Compact(names) {
 		l := readLink(filepath.Join(r.sys, "class/net", port), port)
 		if l.SpeedMb == 0 {
 			return Uplinks{}, fmt.Errorf("speed of %s: %s", port, l.Why)
@@ -38,6 +43,39 @@ func (r *Reader) FindUplinks() (Uplinks, error) {
 		return up, errors.New("no bridge has a physical port")
 	}
 	return up, nil
+}
+
+// listSwitches returns the physical ports of each bridge and macvtap that has any: those with VMs,
+// and the others. All bridges of Open vSwitch are one to the kernel.
+func (r *Reader) listSwitches() (used, unused [][]string, err error) {
+	devices, err := filepath.Glob(filepath.Join(r.sys, "class/net/*"))
+	for _, dir := range devices {
+		pattern, hasVMs := "brif/*", fileExists(filepath.Join(dir, "macvtap"))
+		if hasVMs || filepath.Base(dir) == "ovs-system" {
+			pattern = "lower_*"
+		}
+		ports, globErr := filepath.Glob(filepath.Join(dir, pattern))
+		err = errors.Join(err, globErr)
+		var physical []string
+		for _, path := range ports {
+			name := strings.TrimPrefix(filepath.Base(path), "lower_")
+			if r.isPortOfVM(name) {
+				hasVMs = true
+			} else if port := r.findPhysicalPort(name, maxStacked); port != "" {
+				physical = append(physical, port)
+			}
+		}
+		if hasVMs && physical != nil {
+			used = append(used, physical)
+		} else if physical != nil {
+			unused = append(unused, physical)
+		}
+	}
+	return used, unused, err
+}
+
+func (r *Reader) isPortOfVM(name string) bool {
+	return strings.HasPrefix(name, "vnet") || strings.HasPrefix(name, "vif") || fileExists(filepath.Join(r.sys, "class/net", name, "tun_flags"))
 }
 
 // maxStacked is how many interfaces may lie on top of each other, such as a VLAN on a bond.

@@ -60,7 +60,9 @@ func (m *Manager) checkProgress(ctx context.Context, vm negotiate.VMID, p hyperv
 		c.sent, c.sentAt = p.Sent, now
 	}
 	// During the first pass, QEMU does not know yet how fast the VM writes.
-	if p.DirtyRate <= 0 || p.BytesPerSecond <= 0 || p.DirtyRate < p.BytesPerSecond && c.notLess < 2 {
+	// With auto-converge it slows the VM down a little more after every second pass.
+	maySlowDown := m.opts.AutoConverge && p.Throttle < maxThrottle
+	if maySlowDown || p.DirtyRate <= 0 || p.BytesPerSecond <= 0 || p.DirtyRate < p.BytesPerSecond && c.notLess < 2 {
 		c.convergedAt = now
 	}
 	why := ""
@@ -80,6 +82,9 @@ func (m *Manager) checkProgress(ctx context.Context, vm negotiate.VMID, p hyperv
 	}
 	return m.stepSource(ctx, vm, negotiate.Cancel{VM: vm, Reason: why})
 }
+
+// maxThrottle is the most that QEMU takes from the virtual CPUs, in percent.
+const maxThrottle = 99
 
 // shorterPass is what a pass may send, as a share of the one before, to count as shorter.
 const shorterPass = 0.95

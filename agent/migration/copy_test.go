@@ -81,3 +81,23 @@ func TestCopyIsJudgedByItsPasses(t *testing.T) {
 type nothingToAbort struct{ Hypervisor }
 
 func (nothingToAbort) AbortJob(context.Context, string) error { return nil }
+
+// TestAutoConvergeGetsItsTime: the throttle of a large VM rises more slowly than no_progress passes.
+func TestAutoConvergeGetsItsTime(t *testing.T) {
+	var now time.Duration
+	alarms := 0
+	m := New(Options{Self: "a", NoProgress: time.Minute, AutoConverge: true, Logger: discard, Since: func() time.Duration { return now },
+		Random: func() uint64 { return 1 }, Notify: func(Update) { alarms++ }, Hypervisor: nothingToAbort{}})
+	m.sources[vmID] = negotiate.Source{Phase: negotiate.PhaseMigrating, Record: negotiate.SourceRecord{VM: vmID, Attempt: 1, To: "b"}}
+	p := hypervisor.JobProgress{Active: true, Total: 1 << 36, BytesPerSecond: 1e8, DirtyRate: 1e9}
+	for ; alarms == 0 && now < 3*time.Hour; now += time.Second {
+		p.Sent, p.Throttle = p.Sent+1e8, min(10*int(now/(5*time.Minute)), maxThrottle)
+		if err := m.checkProgress(t.Context(), vmID, p); err != nil {
+			t.Fatal(err)
+		}
+	}
+	m.wg.Wait()
+	if now < 50*time.Minute || now > 52*time.Minute {
+		t.Errorf("given up after %v, want a minute after the throttle has reached its end", now)
+	}
+}

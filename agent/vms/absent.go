@@ -25,6 +25,9 @@ func (m *Monitor) absentSignals(v *trackedVM) []string {
 	case !v.tapsRead:
 		add("network", "the VM's tap is not in the agent's network namespace")
 	}
+	if some, _ := v.Domain.HasNetworkDisks(); some {
+		add("disk", "the kernel does not count the disks that QEMU itself reaches over the network, such as RBD, iSCSI and NBD")
+	}
 	if v.GuestMemory == nil {
 		add("memory", "the guest reports nothing: give it a virtio balloon and a statistics period (virsh dommemstat --period 10)")
 	}

@@ -2,6 +2,7 @@ package vms
 
 import (
 	"math"
+	"strings"
 	"testing"
 	"time"
 
@@ -38,5 +39,37 @@ func TestTapsOfAVMAreSummed(t *testing.T) {
 	v.readTaps(links, 3*time.Second)
 	if v.tapsRead || !math.IsNaN(v.Rates.Network.Rx) {
 		t.Errorf("one tap of two is taken for all: %+v", v.Rates.Network)
+	}
+}
+
+func TestMacvtapCountsAsTheGuest(t *testing.T) {
+	links := &fakeLinks{taps: map[string]bpf.LinkStats{"macvtap0": {}}}
+	v := &trackedVM{VM: VM{Domain: hypervisor.Domain{Taps: []string{"macvtap0"}, Macvtaps: []string{"macvtap0"}}}}
+	v.readTaps(links, time.Second)
+	links.taps["macvtap0"] = bpf.LinkStats{RxBytes: 10, TxBytes: 20, RxPackets: 30, TxPackets: 40, RxDropped: 50, TxDropped: 60}
+	v.readTaps(links, 2*time.Second)
+	if want := (NetworkRates{Rx: 10, Tx: 20, RxPackets: 30, TxPackets: 40, RxDrops: 50, TxDrops: 60}); v.Rates.Network != want {
+		t.Errorf("%+v, want %+v", v.Rates.Network, want)
+	}
+}
+
+func TestNetworkDisksAreNotZero(t *testing.T) {
+	rbd, local := hypervisor.Disk{Source: "rbd:vms/web", Identity: "network:rbd:vms/web"}, hypervisor.Disk{Source: "/srv/a.raw"}
+	for _, c := range []struct {
+		disks     []hypervisor.Disk
+		isCounted bool
+	}{
+		{[]hypervisor.Disk{rbd, {Source: "/srv/seed.iso", ReadOnly: true}}, false},
+		{[]hypervisor.Disk{{Source: "web", Pool: "ceph", Identity: "rbd/mon:6789/vms/web"}}, false},
+		{[]hypervisor.Disk{rbd, local}, true},
+	} {
+		v := &trackedVM{VM: VM{Domain: hypervisor.Domain{State: hypervisor.Running, Disks: c.disks}}}
+		for i := range 2 {
+			v.addSample(&bpf.Sample{Valid: true, At: time.Duration(i) * time.Second}, 1)
+		}
+		absent := strings.Join(new(Monitor).absentSignals(v), "\n")
+		if math.IsNaN(v.Rates.DiskWrite) == c.isCounted || !strings.Contains(absent, "disk: ") {
+			t.Errorf("%+v: writes %v bytes/s; absent: %s", c.disks, v.Rates.DiskWrite, absent)
+		}
 	}
 }

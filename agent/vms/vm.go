@@ -2,6 +2,7 @@ package vms
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"headroom/agent/hypervisor"
@@ -94,6 +95,9 @@ const (
 // sampling intervals. updateModels follows when all VMs have theirs.
 func (v *trackedVM) addSample(s *bpf.Sample, intervals int) {
 	r, comparable := ratesBetween(&v.sample, s)
+	if _, only := v.Domain.HasNetworkDisks(); only {
+		r.DiskRead, r.DiskWrite = math.NaN(), math.NaN()
+	}
 	first := !v.sampled
 	v.elapsed = (s.At - v.sample.At).Seconds()
 	v.sample, v.sampled, v.missed = *s, true, min(intervals-1, maxMissed)
@@ -164,6 +168,10 @@ func (v *trackedVM) readTaps(links Links, at time.Duration) {
 		if !ok {
 			v.tapsRead = false
 			return
+		}
+		if slices.Contains(v.Domain.Macvtaps, name) { // the other way round than a tap
+			s = bpf.LinkStats{RxBytes: s.TxBytes, TxBytes: s.RxBytes, RxPackets: s.TxPackets, TxPackets: s.RxPackets,
+				RxDropped: s.TxDropped, TxDropped: s.RxDropped}
 		}
 		sum.Add(s)
 	}
