@@ -12,7 +12,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode"
 
+	"headroom/agent/api"
 	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/negotiate"
@@ -81,12 +83,17 @@ var requests = []attempt{
 	{"a demand below zero", func(s *site) error { n := need(ownID, ownName); n.CPU.Peak[0] = -1e9; return s.getsNoLease(n) }},
 	{"a VM that runs there", func(s *site) error { return s.getsNoLease(need(dbID, "db")) }},
 	{"more needs than a host remembers", func(s *site) error {
+		id := func(i int) string { return fmt.Sprintf("%s-%d", ownID, i) }
 		for i := range 2000 {
-			if _, err := s.call("offer", need(fmt.Sprintf("%s-%d", ownID, i), ownName)); err != nil {
-				return nil // it is refused
+			if _, err := s.call("offer", need(id(i), ownName)); err != nil {
+				return err
 			}
 		}
-		return nil
+		a, err := s.reserve(id(100), 1) // beyond the limit of one host, and within that of all
+		if err == nil && (a.Kind != negotiate.Refused || !strings.Contains(a.Refusal.Text, "probe first")) {
+			return fmt.Errorf("it remembers more than 100 needs of one host: %+v", a)
+		}
+		return err
 	}},
 	{"large needs, so that the host makes room", func(s *site) error {
 		for range 50 {
@@ -264,7 +271,26 @@ var gossip = []attempt{
 		return s.announce(mesh.Announcement{Kind: "migration-failed", VM: webID, From: "hv2", To: "hv1", Attempt: 7, Detail: "web"})
 	}},
 	{"news of an alarm", func(s *site) error {
-		return s.announce(mesh.Announcement{Kind: "alarm", VM: dbID, Detail: "\x1b[2Jdestroy db"})
+		ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
+		defer cancel()
+		shown := make(chan string, 1)
+		go func() {
+			_, _ = s.victim.Client.Events(ctx, "", func(ev api.Event) error { // it ends with ctx
+				if ev.Kind == "alarm" && len(shown) == 0 {
+					shown <- fmt.Sprint(ev.Text, ev.Detail)
+				}
+				return nil
+			})
+		}()
+		for ctx.Err() == nil { // until the stream is open, and has it
+			if err := s.announce(mesh.Announcement{Kind: "alarm", VM: dbID, Detail: "\x1b[2Jdestroy db"}); err != nil {
+				return err
+			}
+			if len(shown) > 0 {
+				return checkPrintable(<-shown, "destroy db")
+			}
+		}
+		return errors.New("the host shows no such event")
 	}},
 	{"news of a pause that it does not confirm", func(s *site) error {
 		if err := s.announce(mesh.Announcement{Kind: "paused", Version: 1 << 40}); err != nil {
@@ -279,7 +305,20 @@ var gossip = []attempt{
 		time.Sleep(2 * time.Second) // some rounds of the planner
 		return err
 	}},
-	{"a name that changes terminals", func(s *site) error { return s.evil.SetTags(mesh.Tags{Zone: "\x1b]0;x\x07", Pools: "\x00"}) }},
+	{"a name that changes terminals", func(s *site) error {
+		if err := s.evil.SetTags(mesh.Tags{Zone: "\x1b]0;title\x07", Pools: "\x00"}); err != nil {
+			return err
+		}
+		var zone string
+		s.waitFor("the host shows the zone", func() bool {
+			members, _ := s.victim.Client.Members(s.t.Context()) // none after an error
+			for _, m := range members {
+				zone += m.Zone
+			}
+			return zone != ""
+		})
+		return checkPrintable(zone, "title")
+	}},
 	{"the tags of a paused cluster", func(s *site) error {
 		if err := s.evil.SetTags(mesh.Tags{PauseVersion: 1<<64 - 1, Paused: true}); err != nil {
 			return err
@@ -287,6 +326,14 @@ var gossip = []attempt{
 		time.Sleep(2 * time.Second)
 		return nil
 	}},
+}
+
+// checkPrintable returns an error unless what a host shows has a text, and no control character.
+func checkPrintable(shown, text string) error {
+	if !strings.Contains(shown, text) || strings.ContainsFunc(shown, unicode.IsControl) {
+		return fmt.Errorf("the host shows %q", shown)
+	}
+	return nil
 }
 
 func (s *site) announce(n mesh.Announcement) error {
