@@ -19,26 +19,33 @@ type blackoutFigures struct {
 	GrowthMSPerGiB float64 `json:"blackout_growth_ms_per_gib"` // with the VM's memory
 	HeadroomMS     float64 `json:"blackout_ms"`
 	VirshMS        float64 `json:"blackout_virsh_ms"`
+	ConsoleRatio   float64 `json:"console_blackout_ratio"` // a viewer that is asleep / none
 }
 
 // blackout holds what was measured, in milliseconds.
 type blackout struct {
 	headroom, virsh []float64 // of the usual VM
 	small, large    []float64 // of VMs with smallGiB and largeGiB of memory
+	closed, asleep  []float64 // of a VM with a SPICE console, without and with a viewer
 }
 
 const (
 	usualMoves         = 21 // with headroom and with virsh each; those of virsh vary much
 	largeMoves         = 5
+	consoleMoves       = 9
 	smallGiB, largeGiB = 1, 6
 )
 
-func (b *blackout) figures() blackoutFigures {
-	if len(b.virsh) == 0 {
-		return blackoutFigures{} // not measured
+// figures leaves at 0 what was not measured.
+func (b *blackout) figures() (f blackoutFigures) {
+	if len(b.virsh) > 0 {
+		f.HeadroomMS, f.VirshMS = median(b.headroom), median(b.virsh)
+		f.Ratio, f.GrowthMSPerGiB = f.HeadroomMS/f.VirshMS, (median(b.large)-median(b.small))/(largeGiB-smallGiB)
 	}
-	headroom, virsh := median(b.headroom), median(b.virsh)
-	return blackoutFigures{Ratio: headroom / virsh, GrowthMSPerGiB: (median(b.large) - median(b.small)) / (largeGiB - smallGiB), HeadroomMS: headroom, VirshMS: virsh}
+	if len(b.closed) > 0 {
+		f.ConsoleRatio = median(b.asleep) / median(b.closed)
+	}
+	return f
 }
 
 func (b *blackout) table() string {
@@ -52,6 +59,8 @@ func (b *blackout) table() string {
 	addRow(fmt.Sprintf("%d MiB, headroom", lab.DefaultMemory), b.headroom)
 	addRow(fmt.Sprintf("%d GiB in pages of 4 KiB, headroom", smallGiB), b.small)
 	addRow(fmt.Sprintf("%d GiB in pages of 4 KiB, headroom", largeGiB), b.large)
+	addRow("a SPICE console without a viewer, headroom", b.closed)
+	addRow("a SPICE console with a viewer that is asleep, headroom", b.asleep)
 	return out
 }
 
@@ -71,6 +80,33 @@ func (b *blackout) measure(ctx context.Context, c *cluster.Cluster) error {
 	}
 	return nil
 }
+
+// measureConsole moves a VM in turn without a viewer, and with one that is asleep.
+func (b *blackout) measureConsole(ctx context.Context, c *cluster.Cluster) (err error) {
+	r, err := faults.New(ctx, c)
+	if err != nil {
+		return err
+	}
+	r.Guest = device(lab.SPICEConsole)
+	defer func() { err = errors.Join(err, r.RemoveGuest(context.WithoutCancel(ctx)), r.Close()) }()
+	for range consoleMoves {
+		for _, ms := range []*[]float64{&b.closed, &b.asleep} {
+			r.Viewer = ms == &b.asleep
+			t, err := r.Measure(ctx, false)
+			if err != nil {
+				return fmt.Errorf("measure the blackout with a console: %w", err)
+			}
+			if r.Viewer && t.TotalMS < viewerWaitMS {
+				return fmt.Errorf("libvirt has not waited for the viewer: the move took %.0f ms", t.TotalMS)
+			}
+			*ms = append(*ms, t.BlackoutMS)
+		}
+	}
+	return nil
+}
+
+// viewerWaitMS is less than libvirt waits for a viewer that is asleep.
+const viewerWaitMS = 5000
 
 // vmInSmallPages returns a VM all of whose memory exists, in pages of 4 KiB. The kernel takes
 // longest to free these.

@@ -3,8 +3,8 @@
 // in others it must stay, with a reason that names the obstacle. In the rest something breaks
 // in mid-migration, and the VM may do either, unharmed.
 //
-// The situations are in moves.go, obstacles.go and breakdowns.go, play.go plays one of them, and
-// blackout.go measures how long a VM stands still. The last line of the output is one JSON
+// The situations are in moves.go, obstacles.go, networks.go, definitions.go and breakdowns.go,
+// play.go plays one of them, and blackout.go measures how long a VM stands still. The last line of the output is one JSON
 // object. With -doc the command also writes docs/benchmarks/harm.md.
 package main
 
@@ -42,6 +42,9 @@ type figures struct {
 	StuckHosts          int `json:"stuck_hosts"`          // cannot plan, or have a migration that does not end
 	UnexplainedRefusals int `json:"unexplained_refusals"` // without the reason that an operator needs
 	NeedlessRefusals    int `json:"needless_refusals"`
+	VMsOffNetwork       int `json:"vms_off_network"` // have lost a connection
+	LateRefusals        int `json:"late_refusals"`   // doctor said yes, and the move was refused or failed
+	SecretsShown        int `json:"secrets_shown"`   // logs and outputs with a password
 	blackoutFigures
 }
 
@@ -56,7 +59,7 @@ func main() {
 
 func run(ctx context.Context) (err error) {
 	bin := flag.String("bin", "bin/headroom", "the headroom binary")
-	only := flag.String("only", "", "play only situations whose name matches this regular expression; \"blackout\" measures that")
+	only := flag.String("only", "", "play only situations whose name matches this regular expression; \"blackout\" and \"viewer\" measure that")
 	doc := flag.String("doc", "", "write the results to this Markdown page, if all situations are played")
 	flag.Parse()
 	if err := lab.StorageAvailable(); err != nil {
@@ -76,6 +79,8 @@ func run(ctx context.Context) (err error) {
 	for _, s := range []struct{ title, howToRead, table string }{
 		{"Moves", "In these situations the VM must move, and be as before at its destination.", b.table(moves)},
 		{"Obstacles", "In these situations the VM must stay, and headroom must say why.", b.table(obstacles)},
+		{"Networks", "The VM keeps its connections, or it stays. Where headroom gives advice, that is followed, and the VM must move.", b.table(networks)},
+		{"Definitions", "What a VM's definition names on its host, and what libvirt keeps beside it. Advice is followed here too.", b.table(definitions)},
 		{"Large VMs", fmt.Sprintf("These write to their memory all the time. The link carries %d MiB/s.", linkMiBs), b.table(largeVMs)},
 		{"Breakdowns", "Something breaks while the VM moves; it must run on one of the two hosts, and both must go on working.", b.table(breakdowns)},
 		{"Blackout", "The time in which a moving VM runs on neither host.", b.blackout.table()},
@@ -92,7 +97,8 @@ func run(ctx context.Context) (err error) {
 }
 
 const pageSummary = "What happens to VMs in situations that real sites have. Two real libvirt hosts and shared storage on one machine move emulated guests. " +
-	"Each guest writes numbered records to its disk, and afterwards every record must be there."
+	"Each guest writes numbered records to its disk, and afterwards every record must be there. " +
+	"It also holds a TCP connection, which must go on working."
 
 // bench is the lab, and what was found out in it.
 type bench struct {
@@ -118,6 +124,9 @@ func (b *bench) startLab(ctx context.Context, bin string) error {
 	if err := b.lab.ShareStorage(ctx, b.lab.Host(2)); err != nil {
 		return err
 	}
+	if err := os.Mkdir(b.vouchedFolder(), 0o755); err != nil {
+		return err
+	}
 	b.cluster, err = cluster.New(ctx, b.lab, bin)
 	return err
 }
@@ -141,10 +150,11 @@ const lanes = 4
 func (b *bench) playAll(ctx context.Context) error {
 	settings := faults.AgentSettings()
 	maps.Copy(settings, map[string]string{"planner.max_incoming": "4", "planner.max_outgoing": "4"})
+	maps.Copy(settings, b.siteSettings())
 	slow := maps.Clone(settings)
 	delete(settings, "migration.bandwidth_bytes_per_s")
 	var together, alone []situation
-	for _, s := range slices.Concat(moves, obstacles) {
+	for _, s := range slices.Concat(moves, obstacles, networks, definitions) {
 		if s.alone {
 			alone = append(alone, s)
 		} else {
@@ -155,6 +165,9 @@ func (b *bench) playAll(ctx context.Context) error {
 		err := errors.Join(b.playList(ctx, together, lanes), b.playList(ctx, alone, 1))
 		if b.only.MatchString("blackout") {
 			err = errors.Join(err, b.blackout.measure(ctx, b.cluster))
+		}
+		if b.only.MatchString("viewer") {
+			err = errors.Join(err, b.blackout.measureConsole(ctx, b.cluster))
 		}
 		return err
 	})
@@ -169,7 +182,7 @@ func (b *bench) withAgents(ctx context.Context, settings map[string]string, fn f
 		err = b.cluster.Start(ctx)
 	}
 	if err == nil {
-		err = fn()
+		err = errors.Join(fn(), b.countSecrets(ctx))
 	}
 	return errors.Join(err, b.cluster.Stop())
 }

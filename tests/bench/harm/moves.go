@@ -41,9 +41,6 @@ var moves = []situation{
 	{name: "a volume of a storage pool", source: "mkdir $images/$vm-pool; " + createPool + "; virsh vol-create-as $vm disk 1M; " + attachVolume, destination: createPool,
 		undoSource: "virsh pool-destroy $vm", undoDestination: "virsh pool-destroy $vm"},
 
-	{name: "a second bridge", source: addBridge + "; " + attachBridge, destination: addBridge, undoSource: "ip link del br-$vm", undoDestination: "ip link del br-$vm"},
-	{name: "a network of libvirt", source: addBridge + "; " + createNetwork + "; virsh attach-interface $vm network $vm --model virtio --live --config", destination: addBridge + "; " + createNetwork,
-		undoSource: "virsh net-destroy $vm; ip link del br-$vm", undoDestination: "virsh net-destroy $vm; ip link del br-$vm"},
 	{name: "a TPM", vm: device("<tpm model='tpm-tis'><backend type='emulator' version='2.0'/></tpm>")},
 	{name: "a channel for the guest agent", vm: device("<channel type='unix'><target type='virtio' name='org.qemu.guest_agent.0'/></channel>")},
 	{name: "a screen", vm: device("<graphics type='vnc' port='-1' autoport='yes'/><video><model type='vga'/></video>")},
@@ -69,20 +66,17 @@ var moves = []situation{
 // largeVMs write to their memory while a link of linkMiBs copies it.
 var largeVMs = []situation{
 	{name: "4 GiB, and it writes a third of what the link carries", vm: lab.VMOptions{Memory: 4 << 10, Writes: linkMiBs / 3}},
-	{name: "4 GiB, and it writes half more than the link carries", vm: lab.VMOptions{Memory: 4 << 10, Writes: linkMiBs * 3 / 2}, obstacle: "does not converge"},
+	{name: "4 GiB, and it writes half more than the link carries", vm: lab.VMOptions{Memory: 4 << 10, Writes: linkMiBs * 3 / 2}, obstacle: "does not converge", byLoad: true},
 }
 
 const linkMiBs = 96
 
 // Parts of shell commands.
 const (
-	insertCD      = "virsh attach-disk $vm /run/$vm.iso vdb --targetbus virtio --mode readonly --live --config" // the bus must allow that while the VM runs
-	attachQcow2   = "virsh attach-disk $vm $images/$vm.qcow2 vdb --driver qemu --subdriver qcow2 --targetbus virtio --live --config"
-	createPool    = "virsh pool-create-as $vm dir --target $images/$vm-pool"
-	attachVolume  = `echo "<disk type='volume'><source pool='$vm' volume='disk'/><target dev='vdb' bus='virtio'/></disk>" > /run/$vm.xml; virsh attach-device $vm /run/$vm.xml --live --config`
-	addBridge     = "ip link add br-$vm type bridge"
-	attachBridge  = "virsh attach-interface $vm bridge br-$vm --model virtio --live --config"
-	createNetwork = `echo "<network><name>$vm</name><forward mode='bridge'/><bridge name='br-$vm'/></network>" > /run/$vm-net.xml; virsh net-create /run/$vm-net.xml`
+	insertCD     = "virsh attach-disk $vm /run/$vm.iso vdb --targetbus virtio --mode readonly --live --config" // the bus must allow that while the VM runs
+	attachQcow2  = "virsh attach-disk $vm $images/$vm.qcow2 vdb --driver qemu --subdriver qcow2 --targetbus virtio --live --config"
+	createPool   = "virsh pool-create-as $vm dir --target $images/$vm-pool"
+	attachVolume = `echo "<disk type='volume'><source pool='$vm' volume='disk'/><target dev='vdb' bus='virtio'/></disk>" > /run/$vm.xml; virsh attach-device $vm /run/$vm.xml --live --config`
 	// As on RHEL 9. virtqemud and libvirtd answer the same calls.
 	splitSockets = "cd /run/libvirt; mv libvirt-sock virtqemud-sock; mv libvirt-sock-ro virtqemud-sock-ro"
 	joinSockets  = "cd /run/libvirt; mv virtqemud-sock libvirt-sock; mv virtqemud-sock-ro libvirt-sock-ro"

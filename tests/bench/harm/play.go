@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,7 +17,8 @@ import (
 )
 
 // situation is what is special about a site when a VM is to move from h0 to h1. Its shell
-// commands know the VM's name as $vm, and the folder of the shared storage as $images.
+// commands know the VM's name as $vm, the folder of the shared storage as $images, and as $vouched
+// a folder that all hosts have and that only libvirt.shared_paths calls shared.
 type situation struct {
 	name string
 	// obstacle is a part of the reason for which the VM must stay; "" if it must move.
@@ -34,6 +36,11 @@ type situation struct {
 	at              moment
 	destroy, repair func(context.Context, *play) error
 
+	// adviceSource and adviceDestination do what the refusal tells the operator. The VM must then move.
+	adviceSource, adviceDestination string
+	// byLoad means that the obstacle shows only while the VM is copied, so that doctor cannot know it.
+	byLoad bool
+
 	// wantSource and wantDestination are commands that must succeed afterwards.
 	wantSource, wantDestination string
 	// otherDisk is a file of the destination that the VM must not write to.
@@ -48,12 +55,18 @@ type play struct {
 	uuid    string
 	refusal string // why the VM stayed; "" if it moved
 	harm    []string
+	// advised is the refusal whose advice was followed.
+	advised    string
+	isLate     bool // doctor said yes, and the move was refused or failed
+	client     *client
+	offNetwork error
 }
 
 const (
 	pollInterval = 100 * time.Millisecond
 	moveLimit    = 5 * time.Minute
 	reasonLimit  = 45 * time.Second // for the agent to notice an obstacle, or its end: a new storage pool takes up to 35 s
+	doctorLimit  = 15 * time.Second // for the agent to list its VMs and networks again
 	repairAfter  = 3 * time.Second
 )
 
@@ -63,6 +76,7 @@ func (b *bench) play(ctx context.Context, s situation) (outcome string, err erro
 	b.mu.Lock()
 	b.figures.Situations++
 	p := &play{bench: b, situation: s, id: fmt.Sprintf("vm%d", b.figures.Situations)}
+	p.vm.Address = guestAddress(b.figures.Situations)
 	b.mu.Unlock()
 	p.vm.Name, p.vm.Demand = p.id, "constant:0.02"
 	vm, err := b.lab.CreateVM(ctx, b.lab.Host(0), p.vm)
@@ -77,9 +91,19 @@ func (b *bench) play(ctx context.Context, s situation) (outcome string, err erro
 	if !faults.PollUntil(ctx, pollInterval, moveLimit, func() bool { return p.countRecords() > 0 }) {
 		return "", errors.New("the VM writes no records")
 	}
+	defer func() { p.client.close() }()
+	if err := p.connect(ctx); err != nil {
+		return "", err
+	}
 	err = p.bringAbout(ctx)
+	if err == nil && strings.Contains(p.source, "virsh start") {
+		err = p.connect(ctx)
+	}
 	if err == nil {
 		err = p.move(ctx)
+	}
+	if err == nil && p.adviceSource+p.adviceDestination != "" && strings.Contains(p.refusal, p.obstacle) {
+		err = p.followAdvice(ctx)
 	}
 	if err == nil && p.refusal == "" {
 		p.check(ctx)
@@ -100,6 +124,21 @@ func (p *play) bringAbout(ctx context.Context) error {
 	return p.prepare(ctx, p)
 }
 
+// followAdvice does what the refusal says, and asks for the migration again.
+func (p *play) followAdvice(ctx context.Context) error {
+	p.advised, p.obstacle = p.refusal, ""
+	if err := errors.Join(p.exec(ctx, 0, p.adviceSource), p.exec(ctx, 1, p.adviceDestination), p.connect(ctx)); err != nil {
+		return err
+	}
+	return p.move(ctx)
+}
+
+// doctorAgrees reports whether `headroom doctor` says that the VM could move to h1.
+func (p *play) doctorAgrees(ctx context.Context) bool {
+	d, err := p.cluster.Nodes[0].Client.Destinations(ctx, p.id)
+	return err == nil && len(d.Obstacles) == 0 && slices.ContainsFunc(d.Hosts, func(h api.Destination) bool { return h.Host == "h1" && h.Accepts })
+}
+
 func (p *play) undoAll(ctx context.Context) error {
 	err := errors.Join(p.exec(ctx, 0, p.undoSource), p.exec(ctx, 1, p.undoDestination))
 	if p.undo != nil {
@@ -113,7 +152,7 @@ func (p *play) exec(ctx context.Context, host int, command string) error {
 	if command == "" {
 		return nil
 	}
-	_, err := p.lab.Host(host).Exec(ctx, "env", "vm="+p.id, "images="+lab.SharedImages, "sh", "-ec", command)
+	_, err := p.lab.Host(host).Exec(ctx, "env", "vm="+p.id, "images="+lab.SharedImages, "vouched="+p.vouchedFolder(), "sh", "-ec", command)
 	return err
 }
 
@@ -131,6 +170,7 @@ func (p *play) move(ctx context.Context) error {
 		return true
 	})
 	if p.refusal != "" {
+		p.isLate = p.isLate || !faults.PollUntil(ctx, pollInterval, doctorLimit, func() bool { return !p.doctorAgrees(ctx) })
 		return ctx.Err()
 	}
 	if p.destroy != nil {
@@ -151,6 +191,7 @@ func (p *play) move(ctx context.Context) error {
 	}
 	if where, err := p.lab.HostsRunning(p.id); err == nil && len(where) == 1 && where[0].Name() == "h0" {
 		p.refusal = last.Reason
+		p.isLate = p.isLate || p.destroy == nil && !p.byLoad // it began, so it had passed the checks of doctor
 		if p.refusal == "" {
 			p.refusal = "no reason"
 		}
@@ -197,6 +238,7 @@ func (p *play) check(ctx context.Context) {
 	if !faults.PollUntil(ctx, pollInterval, moveLimit, func() bool { return p.countRecords() > before }) {
 		p.harm = append(p.harm, "it writes no more records: "+p.lab.Diagnose(ctx, p.id))
 	}
+	p.offNetwork = p.client.request()
 	reports, err := p.lab.Reports(p.id)
 	if err != nil {
 		p.harm = append(p.harm, err.Error())
@@ -237,6 +279,17 @@ func (p *play) count() string {
 	}
 	if p.refusal != "" {
 		outcome = "stayed: " + p.refusal
+	}
+	if p.advised != "" {
+		outcome = "stayed: " + p.advised + ". After that was done it " + outcome
+	}
+	if p.isLate {
+		p.figures.LateRefusals++
+		outcome += "; LATE"
+	}
+	if p.offNetwork != nil {
+		p.figures.VMsOffNetwork++
+		p.harm = append(p.harm, "its connection is lost: "+p.offNetwork.Error())
 	}
 	if p.hasOpenedOther() {
 		p.figures.WrongDiskOpens++

@@ -26,7 +26,7 @@ const (
 	plainAddr   = "tcp:127.0.0.1:49152"
 )
 
-// copies sends the same memory in three ways.
+// copies sends the same memory in four ways.
 type copies struct {
 	dir, memory string
 	site        *site
@@ -50,8 +50,10 @@ func measureCopies(ctx context.Context, o options, r *results) (err error) {
 	ways := []struct {
 		name string
 		send func(context.Context) (result, error)
-	}{{"through the tunnel", c.sendThroughTunnel}, {"QEMU with TLS", c.sendWithTLS}, {"QEMU without encryption", c.sendPlain}}
-	speeds, cpu := make([][]float64, len(ways)), []float64{}
+	}{{"through the tunnel", c.sendThroughTunnel}, {"QEMU with TLS", c.sendWithTLS}, {"QEMU without encryption", c.sendPlain},
+		{"through a relay without encryption", c.sendThroughRelay}}
+	speeds := make([][]float64, len(ways))
+	var cpu, least, overLeast []float64
 	for range o.rounds {
 		for i, w := range ways {
 			got, err := w.send(ctx)
@@ -62,11 +64,19 @@ func measureCopies(ctx context.Context, o options, r *results) (err error) {
 			if i == 0 {
 				cpu = append(cpu, got.cpuSPerGiB)
 			}
+			if i == len(ways)-1 {
+				cipher, err := measureCipher()
+				if err != nil {
+					return err
+				}
+				least = append(least, got.cpuSPerGiB+cipher)
+				overLeast = append(overLeast, cpu[len(cpu)-1]/least[len(least)-1])
+			}
 		}
 	}
 	var table strings.Builder
 	fmt.Fprint(&table, "| way | MiB/s | tunnel / this |\n| --- | --: | --: |\n")
-	for i, name := range []string{"", "tunnel_throughput_ratio", "tunnel_plain_ratio"} {
+	for i, name := range []string{"", "tunnel_throughput_ratio", "tunnel_plain_ratio", ""} {
 		ratios := make([]float64, o.rounds)
 		for n := range ratios {
 			ratios[n] = speeds[0][n] / speeds[i][n]
@@ -76,9 +86,10 @@ func measureCopies(ctx context.Context, o options, r *results) (err error) {
 		}
 		fmt.Fprintf(&table, "| %s | %s | %s |\n", ways[i].name, spread(speeds[i], "%.0f"), spread(ratios, "%.2f"))
 	}
-	r.figures["tunnel_cpu_s_per_gib"] = median(cpu)
+	r.figures["tunnel_cpu_s_per_gib"], r.figures["tunnel_cpu_ratio"] = median(cpu), median(overLeast)
 	r.page.ShowSection("Copying memory", fmt.Sprintf("QEMU sends 2 GiB of random memory to another QEMU on the same machine. Medians of %d rounds, with the least and the greatest; in each round the ways take turns. "+
-		"The two agents together use %s s of CPU for each GiB.", o.rounds, spread(cpu, "%.2f")), table.String())
+		"The two agents together use %s s of CPU for each GiB. That is %s times the least that this machine needs, %s s: AES-GCM at both ends, and the relay.",
+		o.rounds, spread(cpu, "%.2f"), spread(overLeast, "%.2f"), spread(least, "%.2f")), table.String())
 	return nil
 }
 

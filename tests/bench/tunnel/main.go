@@ -2,7 +2,7 @@
 // agents' connection, beside QEMU's own, how long it takes to let a host in and to shut one
 // out, and what a hostile host achieves. It has four parts:
 //
-//   - copy: QEMU sends the memory of a paused VM to another QEMU, in three ways
+//   - copy: QEMU sends the memory of a paused VM to another QEMU, in four ways
 //   - cluster: hosts join with an invitation, and one is revoked
 //   - hostile: the test in tests/hostile
 //   - lab: migrations of a small VM with headroom and with virsh, by tests/bench/faults
