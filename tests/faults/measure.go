@@ -34,7 +34,7 @@ func (r *Runner) Measure(ctx context.Context, bare bool) (Timing, error) {
 		return t, err
 	}
 	if r.Viewer {
-		viewer, err := m.from.host.OpenConsole(ctx, guestName)
+		viewer, err := m.from.host.OpenConsole(ctx, guestName, "")
 		if err != nil {
 			return t, err
 		}

@@ -21,7 +21,7 @@ const SPICEConsole = "<graphics type='spice' autoport='yes' listen='127.0.0.1'/>
 
 // OpenConsole connects to a VM's SPICE console as a viewer that could follow a migration, and then
 // falls asleep: it answers nothing more, as one on a closed laptop.
-func (h *Host) OpenConsole(ctx context.Context, vm string) (io.Closer, error) {
+func (h *Host) OpenConsole(ctx context.Context, vm, password string) (io.Closer, error) {
 	display, err := h.Virsh(ctx, "domdisplay", vm)
 	if err != nil {
 		return nil, err
@@ -34,14 +34,14 @@ func (h *Host) OpenConsole(ctx context.Context, vm string) (io.Closer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(conn.SetDeadline(time.Now().Add(time.Minute)), linkMainChannel(conn)); err != nil {
+	if err := errors.Join(conn.SetDeadline(time.Now().Add(time.Minute)), linkMainChannel(conn, password)); err != nil {
 		return nil, errors.Join(fmt.Errorf("open the console of %s: %w", vm, err), conn.Close())
 	}
 	return conn, nil
 }
 
-// linkMainChannel makes the handshake of the SPICE protocol, without a password.
-func linkMainChannel(conn net.Conn) error {
+// linkMainChannel makes the handshake of the SPICE protocol.
+func linkMainChannel(conn net.Conn, password string) error {
 	type header struct {
 		Magic              [4]byte
 		Major, Minor, Size uint32
@@ -71,7 +71,7 @@ func linkMainChannel(conn net.Conn) error {
 	if !ok {
 		return errors.Join(fmt.Errorf("the server sends no key, and the error %d", reply.Error), err)
 	}
-	ticket, err := rsa.EncryptOAEP(sha1.New(), rand.Reader, key, []byte{0}, nil)
+	ticket, err := rsa.EncryptOAEP(sha1.New(), rand.Reader, key, []byte(password+"\x00"), nil)
 	if err != nil {
 		return err
 	}

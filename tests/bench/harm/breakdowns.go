@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"headroom/tests/faults"
+	"headroom/tests/lab"
 )
 
 // moment is a moment of a migration.
@@ -21,6 +22,7 @@ const (
 	negotiating moment = iota // the agents have begun to talk
 	copying                   // the VM's memory is being copied
 	leaving                   // libvirt ends the VM at its source, and the copy does not run yet
+	viewing                   // the copy runs, and libvirt at the source waits for a viewer that is asleep
 )
 
 // breakdowns are the situations in which something breaks while the VM moves.
@@ -40,6 +42,10 @@ var breakdowns = []situation{
 	{name: "the source's libvirtd is killed after the copy", at: leaving, destroy: killLibvirtd(0), repair: startLibvirtd(0)},
 	{name: "the destination's libvirtd is killed during the copy", at: copying, destroy: killLibvirtd(1), repair: startLibvirtd(1)},
 	{name: "the destination's libvirtd is killed after the copy", at: leaving, destroy: killLibvirtd(1), repair: startLibvirtd(1)},
+	{name: "the source's libvirtd is killed while it waits for a console", vm: device(lab.SPICEConsole), prepare: openConsole, undo: closeConsole,
+		at: viewing, destroy: killLibvirtd(0), repair: startLibvirtd(0), wantSource: "! virsh domstate $vm"},
+	{name: "the source's agent is killed while libvirt waits for a console", vm: device(lab.SPICEConsole), prepare: openConsole, undo: closeConsole,
+		at: viewing, destroy: killAgents(0), repair: startAgents(0), wantSource: "! virsh domstate $vm"},
 	{name: "the copy's QEMU is killed", at: copying, destroy: func(ctx context.Context, p *play) error { return p.lab.KillVM(ctx, p.lab.Host(1), p.id) }},
 	{name: "the network breaks during the copy", at: copying, destroy: func(_ context.Context, p *play) error { return p.lab.CutLink(p.lab.Host(1)) },
 		repair: func(_ context.Context, p *play) error { return p.lab.HealLink(p.lab.Host(1)) }},
@@ -69,6 +75,11 @@ func (p *play) breakDown(ctx context.Context) error {
 		err = p.awaitCopy(ctx, p.id)
 	case leaving:
 		err = p.awaitLeaving(ctx)
+	case viewing:
+		if !faults.PollUntil(ctx, pollInterval, moveLimit, func() bool { return p.exec(ctx, 1, "virsh domstate $vm | grep running") == nil }) {
+			return errors.New("the copy does not run")
+		}
+		err = p.exec(ctx, 0, "virsh domstate $vm | grep paused")
 	}
 	if err == nil {
 		err = p.destroy(ctx, p)
@@ -102,6 +113,18 @@ func (p *play) awaitLeaving(ctx context.Context) error {
 		return errors.New("the copy does not end")
 	}
 	return nil
+}
+
+func openConsole(ctx context.Context, p *play) (err error) {
+	p.viewer, err = p.lab.Host(0).OpenConsole(ctx, p.id, "")
+	return err
+}
+
+func closeConsole(_ context.Context, p *play) error {
+	if p.viewer == nil {
+		return nil
+	}
+	return p.viewer.Close()
 }
 
 func killAgents(hosts ...int) func(context.Context, *play) error {

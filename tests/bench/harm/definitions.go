@@ -75,9 +75,10 @@ func attachRaw(image string) string {
 }
 
 // editAndRestart returns a command that changes the VM's definition with a script of sed, and
-// starts the VM anew.
+// starts the VM anew. The reports of its first boot go, since the second numbers its own alike.
 func editAndRestart(script string) string {
-	return `virsh dumpxml --inactive $vm | sed "` + script + `" > /run/$vm.xml; virsh define /run/$vm.xml; virsh destroy $vm; virsh start $vm`
+	return `virsh dumpxml --inactive $vm | sed "` + script + `" > /run/$vm.xml; virsh define /run/$vm.xml; virsh destroy $vm; ` +
+		`rm /var/log/libvirt/console/$vm.log; virsh start $vm`
 }
 
 // cloneHostUUID gives h1 the UUID of h0.

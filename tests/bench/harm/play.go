@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -59,6 +60,7 @@ type play struct {
 	advised    string
 	isLate     bool // doctor said yes, and the move was refused or failed
 	client     *client
+	viewer     io.Closer
 	offNetwork error
 }
 
