@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/cmd/headroom/traces"
+	"headroom/internal/units"
 	"headroom/planner/simulate"
 )
 
@@ -28,17 +29,33 @@ type simulateCmd struct {
 	seed                 uint64
 	csv, published       bool
 	faults               simulate.Faults
+
+	// Of a site's own demand:
+	source      demandSource
+	cluster     bool
+	vcpus       uint16
+	vmMemoryMiB float64
 }
 
-const simulateLong = `Simulate which VMs a policy would have moved, and how much contention would have been
-left. The VMs have the demand that was recorded in a trace. The hosts are simulated.
-The same arguments always give the same result.
+const simulateLong = `Replay the demand of your VMs on simulated hosts: how much CPU did they lack, what would
+headroom and an ordinary balancer have left, and how many hosts would have been enough?
+The demand is that in FILE, in --prometheus, or in the histories of the running --cluster.
+Only the last needs an agent. The same arguments always give the same result.
 
+` + tableHelp + `
+
+Columns named host, vcpus and memory (GiB) are used. What is not known is assumed, and
+the answer says so. --hosts gives their number, cores, memory and the rate of migrations,
+as in 6x32c,256G or 4x32c,256G,10Gbit+2x64c,1T. It may also name a JSON file such as
+
+  [{"name":"hv","count":6,"cores":32,"mhz":2600,"memory_mib":262144}]
+
+With --policy or --trace, the command prints a table of policies instead.
 The policy headroom uses the forecasts and the planner of this program. The policies
 with -mmt- or -mc- in their names are those of CloudSim. The policy oracle knows the
 future demand.
 
-DIR is a folder with one day of the PlanetLab traces (files with one integer a line)
+--trace is a folder with PlanetLab traces (files with one integer a line)
 or with Bitbrains traces (.csv files). Without --hosts the number and the limits of the
 hosts follow from the trace: the 99th percentile of the total demand takes 65 % of
 their capacity.
@@ -52,18 +69,37 @@ Policies:
 
 func (c *simulateCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "simulate --trace DIR",
+		Use:   "simulate [FILE]",
 		Short: "Simulate which VMs headroom, or another policy, would have moved",
 		Long:  simulateLong + strings.Join(simulate.Policies(), "\n  "),
-		Example: `  headroom simulate --trace planetlab/20110303
+		Example: `  headroom simulate grafana.csv --hosts 6x32c,256G
+  headroom simulate --cluster --since 30d --chart month.svg
   headroom simulate --trace planetlab/20110303 --policy headroom,reactive --chart compare.svg`,
-		Args: exactArgs(0),
-		RunE: func(cmd *cobra.Command, _ []string) error { return runUntilInterrupted(cmd.Context(), c.run) },
+		Args: rangeArgs(0, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := c.checkFlags(args); err != nil {
+				return err
+			}
+			return runUntilInterrupted(cmd.Context(), func() error {
+				if c.trace != "" {
+					return c.runTrace()
+				}
+				return c.runSite(cmd.Context(), args, cmd.Flags().Changed("policy"))
+			})
+		},
 	}
 	f := cmd.Flags()
+	c.source.addFlags(f)
+	f.BoolVar(&c.cluster, "cluster", false, "replay what the agents of the cluster have recorded, on its hosts")
+	f.Uint16Var(&c.vcpus, "vcpus", 0, "`number` of virtual CPUs of each VM for which the input has none")
+	f.Func("vm-memory", "memory of each VM for which the input has none, a `size` such as 4G", func(text string) error {
+		size, err := units.ParseSize(text)
+		c.vmMemoryMiB = size / units.MiB
+		return err
+	})
 	f.StringVar(&c.trace, "trace", "", "`folder` with the trace")
 	f.StringVar(&c.policy, "policy", "headroom", "`names` of policies, separated by commas, or all")
-	f.StringVar(&c.hosts, "hosts", "", "JSON `file` that describes the hosts (default: derived from the trace)")
+	f.StringVar(&c.hosts, "hosts", "", "the `hosts`, such as 6x32c,256G, or a JSON file (default: derived from the demand)")
 	f.Uint64Var(&c.seed, "seed", 1, "seed of the random numbers")
 	f.StringVar(&c.chart, "chart", "", "write a chart of contention and migrations over time to this .svg or .png `file`")
 	f.BoolVar(&c.csv, "csv", false, "print CSV instead of text")
@@ -77,41 +113,82 @@ func (c *simulateCmd) newCommand() *cobra.Command {
 	return cmd
 }
 
-func (c *simulateCmd) run() error {
-	if c.trace == "" {
-		return fmt.Errorf("%w: give the folder of a trace with --trace", errUsage)
+func (c *simulateCmd) checkFlags(args []string) error {
+	sources := 0
+	for _, isGiven := range []bool{len(args) > 0, c.source.prometheus.URL != "", c.cluster, c.trace != ""} {
+		if isGiven {
+			sources++
+		}
+	}
+	if sources != 1 {
+		return fmt.Errorf("%w: give one of FILE, --prometheus URL, --cluster and --trace DIR", errUsage)
+	}
+	if c.published && c.trace == "" {
+		return fmt.Errorf("%w: --published needs --trace", errUsage)
 	}
 	if ext := strings.ToLower(filepath.Ext(c.chart)); c.chart != "" && ext != ".svg" && ext != ".png" {
 		return fmt.Errorf("%w: --chart %s: the name must end in .svg or .png", errUsage, c.chart)
 	}
+	f := &c.faults
+	shares := map[string]float64{"lose-gossip": f.LostGossip, "stale-offers": f.StaleOffers, "dead-agents": f.DeadAgents,
+		"fail-migrations": f.FailedMigrations, "slow-migrations": f.SlowMigrations}
+	for _, flag := range sortedKeys(shares) {
+		if share := shares[flag]; !(share >= 0 && share <= 1) {
+			return fmt.Errorf("%w: --%s %g: give a share from 0 to 1, such as 0.1 for 10 %%", errUsage, flag, share)
+		}
+	}
+	if !(f.WrongForecasts >= 0 && f.WrongForecasts <= 100) {
+		return fmt.Errorf("%w: --wrong-forecasts %g: give 0 to 100, such as 0.3 for 30 %%", errUsage, f.WrongForecasts)
+	}
+	return c.source.checkFlags(args)
+}
+
+func (c *simulateCmd) runTrace() error {
 	s, err := c.loadSetup()
 	if err != nil {
 		return err
 	}
+	return c.compare(s, c.trace)
+}
+
+// compare prints the results of the policies that --policy names.
+func (c *simulateCmd) compare(s simulate.Setup, title string) error {
 	policies := strings.Split(c.policy, ",")
 	if c.policy == "all" {
 		policies = simulate.Policies()
 	}
-	var results []simulate.Result
 	var chart policyChart
-	for _, p := range policies {
-		o := simulate.Options{Policy: p, Seed: c.seed, Faults: c.faults, ForEach: runParallel, OnProgress: c.newProgressBar(p)}
-		if c.chart != "" {
-			o.OnStep = chart.addPolicy(p)
-		}
-		r, err := simulate.Run(s, o)
-		if errors.Is(err, simulate.ErrPolicy) {
-			return fmt.Errorf("%w: %w", errUsage, err)
-		}
-		if err != nil {
-			return err
-		}
-		results = append(results, r)
+	results, err := c.runPolicies(s, policies, &chart)
+	if err != nil {
+		return err
 	}
 	if err := c.printResults(results); err != nil || c.chart == "" {
 		return err
 	}
-	return chart.writeFile(c.chart, c.trace)
+	return chart.writeFile(c.chart, title)
+}
+
+// newOptions returns the options of a run, whose progress is shown with a label.
+func (c *simulateCmd) newOptions(policy, label string) simulate.Options {
+	return simulate.Options{Policy: policy, Seed: c.seed, Faults: c.faults, ForEach: runParallel, OnProgress: c.newProgressBar(label)}
+}
+
+func (c *simulateCmd) runPolicies(s simulate.Setup, policies []string, chart *policyChart) (results []simulate.Result, err error) {
+	for _, p := range policies {
+		o := c.newOptions(strings.TrimSpace(p), p)
+		if c.chart != "" {
+			o.OnStep = chart.addPolicy(o.Policy)
+		}
+		r, err := simulate.Run(s, o)
+		if errors.Is(err, simulate.ErrPolicy) {
+			return nil, fmt.Errorf("%w: %w", errUsage, err)
+		}
+		if err != nil {
+			return nil, err
+		}
+		results = append(results, r)
+	}
+	return results, nil
 }
 
 // printResults prints the results as text, JSON or CSV. In JSON a single result is an
@@ -133,11 +210,25 @@ func (c *simulateCmd) loadSetup() (simulate.Setup, error) {
 	if c.hosts == "" {
 		return traces.Read(c.trace, nil, c.seed)
 	}
-	hosts, err := traces.ReadHosts(c.hosts)
+	hosts, err := c.readTraceHosts()
 	if err != nil {
 		return simulate.Setup{}, err
 	}
 	return traces.Read(c.trace, hosts, c.seed)
+}
+
+// traceMHz is the speed of a core of --hosts for a trace, whose demand is in MHz.
+const traceMHz = 3067
+
+func (c *simulateCmd) readTraceHosts() (out []simulate.Host, err error) {
+	if c.hasHostsFile() {
+		return traces.ReadHosts(c.hosts)
+	}
+	hosts, err := c.readSiteHosts()
+	for i, h := range hosts {
+		out = append(out, h.Simulated(i, traceMHz))
+	}
+	return out, err
 }
 
 // newProgressBar returns a function that draws a progress bar, or nil if standard

@@ -2,6 +2,7 @@ package traces
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 
@@ -22,7 +23,10 @@ type hostEntry struct {
 	Power simulate.Power `json:"watts"`
 }
 
-const maxHosts = 20_000
+const (
+	maxHosts         = 20_000
+	defaultBandwidth = 1000 // MiB/s
+)
 
 // ReadHosts reads a JSON file with a list of hosts, for example
 //
@@ -42,7 +46,7 @@ func ReadHosts(name string) ([]simulate.Host, error) {
 
 func parseHosts(text []byte) ([]simulate.Host, error) {
 	var lines []hostEntry
-	d := json.NewDecoder(bytes.NewReader(text))
+	d := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(text, []byte("\ufeff"))))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&lines); err != nil {
 		return nil, fmt.Errorf("want a JSON list of hosts: %w", err)
@@ -53,13 +57,16 @@ func parseHosts(text []byte) ([]simulate.Host, error) {
 		if n > maxHosts-len(out) {
 			return nil, fmt.Errorf("more than %d hosts", maxHosts)
 		}
+		if l.PEs < 1 || !(l.MIPS > 0) || !(l.Memory > 0) {
+			return nil, fmt.Errorf("host %.40q: give cores, mhz and memory_mib", l.Name)
+		}
 		power := l.Power
 		for i := range n {
 			id := l.Name
 			if l.Count > 1 {
 				id = fmt.Sprintf("%s-%d", l.Name, i)
 			}
-			out = append(out, simulate.Host{ID: id, PEs: l.PEs, MIPS: l.MIPS, Memory: l.Memory, Bandwidth: l.Bandwidth, Disk: l.Disk, Network: l.Network, Power: &power})
+			out = append(out, simulate.Host{ID: id, PEs: l.PEs, MIPS: l.MIPS, Memory: l.Memory, Bandwidth: cmp.Or(l.Bandwidth, defaultBandwidth), Disk: l.Disk, Network: l.Network, Power: &power})
 		}
 	}
 	if len(out) == 0 {

@@ -3,6 +3,7 @@ package traces
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -12,7 +13,9 @@ import (
 // daySteps is the number of lines in a PlanetLab file: one every five minutes.
 const daySteps = 288
 
-// readPlanetLab reads the files of one day.
+const hourSteps = daySteps / 24
+
+// readPlanetLab reads files of one day or of several.
 func readPlanetLab(dir string, names []string) (simulate.Setup, error) {
 	ids := make([]string, len(names))
 	demand := make([][]float32, len(names))
@@ -26,6 +29,14 @@ func readPlanetLab(dir string, names []string) (simulate.Setup, error) {
 		}
 		ids[i] = filepath.Base(name)
 	}
+	steps := len(slices.MinFunc(demand, func(a, b []float32) int { return len(a) - len(b) }))
+	for i := range demand {
+		if len(demand[i]) >= steps+hourSteps {
+			return simulate.Setup{}, fmt.Errorf("read trace %s: it has %d values, and another file %d: give files of the same time",
+				names[i], len(demand[i]), steps)
+		}
+		demand[i] = demand[i][:steps] // a recording may have ended a moment later
+	}
 	return simulate.PlanetLab(filepath.Base(dir), ids, demand, 800, 4096), nil
 }
 
@@ -35,8 +46,8 @@ func parsePercents(text string) ([]float32, error) {
 	if len(words) < daySteps {
 		return nil, fmt.Errorf("%d values, want %d: %w", len(words), daySteps, ErrNoTrace)
 	}
-	out := make([]float32, daySteps)
-	for k, word := range words[:daySteps] {
+	out := make([]float32, len(words))
+	for k, word := range words {
 		v, err := strconv.Atoi(word)
 		if err != nil || v < 0 || v > 100 {
 			return nil, fmt.Errorf("line %d: %q is not a percentage: %w", k+1, word, ErrNoTrace)

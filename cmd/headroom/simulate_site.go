@@ -1,0 +1,197 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"headroom/cmd/headroom/internal/series"
+	"headroom/cmd/headroom/internal/site"
+	"headroom/planner/simulate"
+)
+
+const (
+	// enoughShare is the share of their demand that VMs may lack on hosts that are enough.
+	enoughShare = 0.001
+	// maxGuesses is how many numbers of hosts the balancer is tried with.
+	maxGuesses = 4
+	// noticeable is the least contention, in core-seconds, that is worth a sentence.
+	noticeable = 1
+)
+
+// sitePolicies returns what a site is told about: no moves, an ordinary balancer and headroom.
+func sitePolicies() []string {
+	all := simulate.Policies()
+	if i := slices.IndexFunc(all, func(p string) bool { return strings.HasPrefix(p, "balance-") }); i >= 0 {
+		return []string{"none", all[i], "headroom"}
+	}
+	return []string{"none", "reactive", "headroom"}
+}
+
+// siteAnswer is what headroom would have done for a site. --json prints it.
+type siteAnswer struct {
+	From    time.Time `json:"from"` // after the time for learning
+	To      time.Time `json:"to"`
+	Assumed []string  `json:"assumed"`
+	// Results are those of sitePolicies.
+	Results []simulate.Result `json:"results"`
+	// LeastHosts is what any policy needs. EnoughHosts is the fewest that headroom was tried with and that
+	// were enough. Each is 0 if none was found. Trial is headroom's result with another number of hosts.
+	LeastHosts  int              `json:"least_hosts"`
+	EnoughHosts int              `json:"enough_hosts"`
+	Trial       *simulate.Result `json:"trial"`
+}
+
+// runSite replays the demand of a site. With --policy it prints the table of a trace.
+func (c *simulateCmd) runSite(ctx context.Context, args []string, hasPolicy bool) error {
+	s, err := c.readSite(ctx, args)
+	if err != nil {
+		return err
+	}
+	assumed, err := s.Complete()
+	if err != nil {
+		return err
+	}
+	setup, err := s.Setup(len(s.Hosts))
+	if err != nil {
+		return err
+	}
+	if hasPolicy || c.csv {
+		if c.printNotes(assumed); !hasPolicy {
+			c.policy = strings.Join(sitePolicies(), ",")
+		}
+		return c.compare(setup, s.Name)
+	}
+	a := siteAnswer{From: s.From.Add(time.Duration(s.Warmup()) * series.Step), To: s.From.Add(time.Duration(s.Steps()) * series.Step),
+		Assumed: append([]string{}, assumed...), LeastHosts: s.LeastHosts(enoughShare)}
+	var chart policyChart
+	if a.Results, err = c.runPolicies(setup, sitePolicies(), &chart); err != nil {
+		return err
+	}
+	if err := c.findEnoughHosts(s, &a); err != nil {
+		return err
+	}
+	if err := c.printResult(a, func(w *tabwriter.Writer) { a.write(w, s) }); err != nil || c.chart == "" {
+		return err
+	}
+	return chart.writeFile(c.chart, s.Name)
+}
+
+func isEnough(r *simulate.Result) bool { return r.Contention <= enoughShare*r.Demand }
+
+// findEnoughHosts tries headroom with one other number of hosts, as each run takes as long as all the rest.
+// That is the fewest with which the balancer, whose runs are quick, does well enough.
+func (c *simulateCmd) findEnoughHosts(s *site.Site, a *siteAnswer) error {
+	first, last := max(a.LeastHosts, len(s.Hosts)+1), math.MaxInt
+	if isEnough(&a.Results[2]) {
+		a.EnoughHosts, first, last = len(s.Hosts), a.LeastHosts, len(s.Hosts)-1
+	}
+	if a.LeastHosts == 0 || first > last {
+		return nil
+	}
+	run := func(policy string, count int) (simulate.Result, error) {
+		setup, err := s.Setup(count)
+		if err != nil {
+			return simulate.Result{}, err
+		}
+		return simulate.Run(setup, c.newOptions(policy, fmt.Sprintf("%d hosts", count)))
+	}
+	count := first
+	for ; count < min(last, first+maxGuesses); count++ {
+		if r, err := run(a.Results[1].Policy, count); err == nil && isEnough(&r) { // the run below reports errors
+			break
+		}
+	}
+	r, err := run("headroom", count)
+	if errors.Is(err, site.ErrMemory) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if a.Trial = &r; isEnough(&r) {
+		a.EnoughHosts = count
+	}
+	return nil
+}
+
+// formatCoreTime returns core-seconds in a unit that suits them.
+func formatCoreTime(seconds float64) string {
+	switch {
+	case seconds >= 2*3600:
+		return fmt.Sprintf("%.1f core-hours", seconds/3600)
+	case seconds >= 2*60:
+		return fmt.Sprintf("%.0f core-minutes", seconds/60)
+	}
+	return fmt.Sprintf("%.0f core-seconds", seconds)
+}
+
+func formatMoves(n int) string {
+	if n == 1 {
+		return "1 move"
+	}
+	return itoa(n) + " moves"
+}
+
+func (a *siteAnswer) write(w *tabwriter.Writer, s *site.Site) {
+	still, balancer, ours := &a.Results[0], &a.Results[1], &a.Results[2]
+	writeRow(w, fmt.Sprintf("%d VMs on %s, from %s to %s UTC. headroom learned from the %.0f hours before.", len(s.VMs), site.DescribeHosts(s.Hosts),
+		a.From.Format("2006-01-02 15:04"), a.To.Format("2006-01-02 15:04"), a.From.Sub(s.From).Hours()))
+	writeRow(w)
+	if still.Contention < noticeable {
+		writeRow(w, "Without moves, no VM waits for a CPU.")
+	} else {
+		writeRow(w, fmt.Sprintf("Without moves, the VMs lack %s: %.2g %% of their demand.", formatCoreTime(still.Contention), 100*still.Contention/still.Demand))
+	}
+	writeRow(w, "An ordinary balancer "+describeEffect(balancer, still))
+	writeRow(w, "headroom "+describeEffect(ours, still))
+	writeRow(w, a.describeEnough(len(s.Hosts)))
+	if most := max(still.Contention, balancer.Contention, ours.Contention); most >= noticeable {
+		writeRow(w)
+		for i, name := range []string{"no moves", "balancer (" + balancer.Policy + ")", "headroom"} {
+			r := &a.Results[i]
+			writeRow(w, name, strings.Repeat("█", int(math.Ceil(40*r.Contention/most-0.01))), formatCoreTime(r.Contention), formatMoves(r.Migrations))
+		}
+	}
+	if len(a.Assumed) > 0 {
+		writeRow(w)
+		writeRow(w, "Assumed:")
+	}
+	for _, sentence := range a.Assumed {
+		writeRow(w, "- "+sentence)
+	}
+}
+
+func describeEffect(r, still *simulate.Result) string {
+	text := fmt.Sprintf("would have left %s, with %s", formatCoreTime(r.Contention), formatMoves(r.Migrations))
+	switch change := 100 * (r.Contention/still.Contention - 1); {
+	case still.Contention < noticeable:
+		return text + "."
+	case change > 0:
+		return text + fmt.Sprintf(": %.0f %% more.", change)
+	default:
+		return text + fmt.Sprintf(": %.0f %% less.", math.Floor(math.Abs(change)))
+	}
+}
+
+func (a *siteAnswer) describeEnough(present int) string {
+	goal := fmt.Sprintf("for the VMs to lack less than %g %% of their demand", 100*enoughShare)
+	switch {
+	case a.EnoughHosts == 0 && a.Trial != nil:
+		return fmt.Sprintf("Even %d hosts would not have been enough %s.", a.Trial.Hosts, goal)
+	case a.EnoughHosts == 0:
+		return fmt.Sprintf("%d hosts are not enough %s.", present, goal)
+	}
+	text := fmt.Sprintf("With headroom, %d hosts would have been enough %s", a.EnoughHosts, goal)
+	if a.EnoughHosts == 1 {
+		text = "One host would have been enough " + goal
+	}
+	if a.LeastHosts > 1 {
+		text += fmt.Sprintf(".\nNo balancer could do with fewer than %d", a.LeastHosts)
+	}
+	return text + ". No spare host is counted."
+}

@@ -1,0 +1,179 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/series"
+	"headroom/cmd/headroom/internal/site"
+	"headroom/cmd/headroom/traces"
+	"headroom/internal/units"
+)
+
+// maxVMCores is the most that a VM of unknown size can have used.
+const maxVMCores = 1024
+
+// siteCollector collects the demand of all VMs of a site.
+type siteCollector struct {
+	vcpus, memoryMiB float64 // of VMs whose size the input does not have
+	grid             series.Grid
+	facts            map[string]site.VM
+	tallies          map[string]*tally
+	hasUnit          bool
+}
+
+func (c *siteCollector) add(v series.Value) error {
+	if math.IsNaN(v.Number) {
+		return nil
+	}
+	if v.Name == "" {
+		return errors.New("nothing names the VM of the values: give its column with --vm-column")
+	}
+	vm, t := c.facts[v.Name], c.tallies[v.Name]
+	if t == nil { // the first host is where the VM starts
+		vm, t = site.VM{Host: strings.Clone(v.Host), VCPUs: c.vcpus, MemoryMiB: c.memoryMiB}, &tally{}
+		c.facts[v.Name], c.tallies[v.Name] = vm, t
+	}
+	if v.VCPUs > 0 || v.MemoryMiB > 0 {
+		vm.VCPUs, vm.MemoryMiB = max(vm.VCPUs, min(v.VCPUs, maxVMCores)), max(vm.MemoryMiB, v.MemoryMiB)
+		c.facts[v.Name] = vm
+	}
+	cores, err := v.In(series.OneCore, cmp.Or(v.VCPUs, vm.VCPUs))
+	if err != nil {
+		return err
+	}
+	c.hasUnit = c.hasUnit || v.Unit.Kind != series.Plain
+	if !t.admit(v, cores, 1.1*cmp.Or(vm.VCPUs, maxVMCores)+0.1) {
+		return nil
+	}
+	return c.grid.Add(v.Name, v.At, cores)
+}
+
+// check refuses values in a wrong unit. It returns sentences about the values.
+func (c *siteCollector) check() (notes []string, err error) {
+	skipped, example := 0, ""
+	for _, name := range sortedKeys(c.tallies) {
+		t := c.tallies[name]
+		if t.hasWrongUnit() {
+			return nil, fmt.Errorf("%d of %d values of %s cannot be cores, such as %s: say what they are with --unit", t.impossible, t.all, name, t.example)
+		}
+		skipped, example = skipped+t.impossible, cmp.Or(example, t.example)
+	}
+	if !c.hasUnit {
+		notes = append(notes, "The values have no unit, and were taken as cores; --unit decides.")
+	}
+	if skipped > 0 {
+		notes = append(notes, fmt.Sprintf("Values that cannot be and were skipped: %d, such as %s.", skipped, example))
+	}
+	return notes, nil
+}
+
+// readSite reads the demand from the file that args name, from Prometheus or from the cluster.
+func (c *simulateCmd) readSite(ctx context.Context, args []string) (*site.Site, error) {
+	hosts, err := c.readSiteHosts()
+	if err != nil {
+		return nil, err
+	}
+	all := siteCollector{vcpus: float64(c.vcpus), memoryMiB: c.vmMemoryMiB, facts: map[string]site.VM{}, tallies: map[string]*tally{}}
+	name, notes := "Prometheus", []string(nil)
+	if c.cluster {
+		var own []site.Host
+		if name, own, notes, err = c.readCluster(ctx, all.add); hosts == nil {
+			hosts = own
+		}
+	} else {
+		if len(args) > 0 {
+			name = filepath.Base(args[0])
+		}
+		c.source.table.Words = cpuWords
+		notes, err = c.source.read(ctx, args, time.Now(), all.add)
+	}
+	if c.printNotes(notes); err != nil {
+		return nil, err
+	}
+	if notes, err = all.check(); err != nil {
+		return nil, err
+	}
+	c.printNotes(notes)
+	s, err := site.FromGrid(name, &all.grid, all.facts)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	s.Hosts = hosts
+	return s, nil
+}
+
+// readSiteHosts returns the hosts of --hosts, or nil.
+func (c *simulateCmd) readSiteHosts() (hosts []site.Host, err error) {
+	if c.hosts == "" {
+		return nil, nil
+	}
+	if !c.hasHostsFile() {
+		if hosts, err = site.ParseHosts(c.hosts); err != nil {
+			return nil, fmt.Errorf("%w: --hosts: %w", errUsage, err)
+		}
+		return hosts, nil
+	}
+	described, err := traces.ReadHosts(c.hosts)
+	for _, h := range described {
+		hosts = append(hosts, site.Host{Name: h.ID, Cores: float64(h.PEs), MemoryMiB: h.Memory, Rate: h.Bandwidth * units.MiB})
+	}
+	return hosts, err
+}
+
+// hasHostsFile reports whether --hosts is meant as the name of a file.
+func (c *simulateCmd) hasHostsFile() bool {
+	_, err := os.Stat(c.hosts)
+	return err == nil || !site.IsHostList(c.hosts) && strings.ContainsAny(c.hosts, "./")
+}
+
+// historySpan is how much history in steps of five minutes fits into an answer of another host.
+const historySpan = 31 * units.Day
+
+// readCluster calls use for the recorded demand of all VMs. It returns the name and the hosts of the cluster.
+func (c *simulateCmd) readCluster(ctx context.Context, use func(series.Value) error) (name string, hosts []site.Host, notes []string, err error) {
+	cluster, err := c.useClient().Cluster(ctx, 0)
+	if err != nil {
+		return "", nil, nil, err
+	}
+	var seen []string
+	step := series.Step * (1 + (c.source.since-1)/historySpan)
+	for i, h := range c.listHostVMs(ctx, cluster) {
+		overview := cluster.Hosts[i].Overview
+		if h.Problem != "" || overview.UsableCores <= 0 {
+			notes = append(notes, fmt.Sprintf("Warning: %s is left out: %s.", h.Host, cmp.Or(h.Problem, "its capacity is not known")))
+			continue
+		}
+		hosts = append(hosts, site.Host{Name: h.Host, Cores: overview.UsableCores, MemoryMiB: overview.MemoryMiB})
+		for _, vm := range h.VMs {
+			if slices.Contains(seen, vm.ID) { // it is migrating
+				continue
+			}
+			seen = append(seen, vm.ID)
+			past, err := c.useClient().On(cluster.Hosts[i].ID).History(ctx, vm.ID, c.source.since, step)
+			if errors.Is(err, api.ErrNotFound) { // it has just left
+				continue
+			}
+			if err != nil {
+				return "", nil, notes, fmt.Errorf("history of %s on %s: %w", vm.Name, h.Host, err)
+			}
+			v := series.Value{Name: vm.Name + " on " + h.Host, Host: h.Host, Unit: series.OneCore, VCPUs: float64(vm.VCPUs), MemoryMiB: vm.MemoryMiB}
+			for _, p := range past.Points {
+				v.At, v.Number = p.At, min(p.Cores, v.VCPUs)
+				if err := use(v); err != nil {
+					return "", nil, notes, err
+				}
+			}
+		}
+	}
+	return "cluster " + cluster.Name, hosts, notes, nil
+}
