@@ -141,11 +141,11 @@ bench-mesh: build ## check the migration protocol in a model and in simulated cl
 	@$(GO) run ./tests/bench/mesh -doc tests/bench/results/mesh.md -seeds $${SEEDS:-1000} -lab "$(MESH_LAB)"
 
 TRACES ?= $(HEADROOM_TRACES)
-bench-planner: ## policies on recorded traces (TRACES=DIR), CloudSim, hbal; writes docs/benchmarks/planner.md (ARGS='-only hbal' for a part)
+bench-planner: ## the planner beside other balancers on recorded traces (TRACES=DIR); writes docs/benchmarks/planner.md (ARGS='-only hbal' for a part)
 	@$(GO) run ./tests/bench/planner -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc docs/benchmarks/planner.md)
 
-bench-foresight: ## simulate what ships, also on a recorded month (TRACES=DIR); writes docs/benchmarks/foresight.md (ARGS='-only burst -explain' for a part)
-	@$(GO) run ./tests/bench/foresight -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc docs/benchmarks/foresight.md)
+bench-foresight: ## simulate ramps, bursts and nightly jobs second by second; writes docs/benchmarks/foresight.md (ARGS='-only burst -explain' for a part)
+	@$(GO) run ./tests/bench/foresight $(if $(ARGS),$(ARGS),-doc docs/benchmarks/foresight.md)
 
 # Each run adds to the results of the earlier ones. Remove the file to begin anew.
 bench-machines: deps deb ## measure the package on whole Debian machines with KVM; takes an hour (ARGS='-only sampler' for a part)

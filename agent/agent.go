@@ -111,7 +111,7 @@ type Agent struct {
 
 // New makes an agent. Nothing runs before Run.
 func New(o Options) (*Agent, error) {
-	s, err := newSettings(o.Config)
+	s, err := newSettings(o.Config, o.Uplinks.BytesPerSecond)
 	if err != nil {
 		return nil, err
 	}

@@ -106,9 +106,8 @@ func newFleetConfig(mode string) config.Config {
 	cfg.Libvirt.URI, cfg.Libvirt.MigrateURI = "sim", "sim://{host}"
 	cfg.Forecast = config.Forecast{Step: config.DurationOf(5 * time.Second), Horizon: 12, Warmup: 12, BootTime: config.DurationOf(0)}
 	p := &cfg.Planner
-	p.Round, p.PressureRounds, p.WindowRounds, p.High, p.Low = config.DurationOf(time.Second), 4, 6, 0.90, 0.75
-	p.ReserveMemoryMiB, p.MinGain, p.MigrationCores, p.Bandwidth = 0, 0.5, 0.1, 150e6
-	p.MaxJitter = config.DurationOf(0)
+	p.Round = config.DurationOf(time.Second)
+	p.ReserveMemoryMiB, p.MovePrice, p.MigrationCores, p.Bandwidth = 0, 0.5, 0.1, 150e6
 	cfg.Slots.Classes = []config.SlotClass{{Name: "small", VCPU: 0.1, MemoryMiB: 128}, {Name: "medium", VCPU: 0.2, MemoryMiB: 128}, {Name: "large", VCPU: 0.4, MemoryMiB: 128}, {Name: "xlarge", VCPU: 0.6, MemoryMiB: 256}}
 	return cfg
 }

@@ -171,7 +171,7 @@ func (a *Agent) handleMigrationUpdate(u migration.Update) {
 	}
 	if u.Role != migration.RoleSource {
 		if u.Closed {
-			a.cluster.EndArrival(u.Peer, u.VM, u.Attempt, u.State == string(negotiate.DestOwned))
+			a.endArrival(u)
 		}
 		return
 	}
@@ -183,6 +183,17 @@ func (a *Agent) handleMigrationUpdate(u migration.Update) {
 	case a.migrationUpdates <- u:
 	default:
 		a.log.Warn("the loop is too slow, and the planner does not learn from a migration", "vm", m.VMName)
+	}
+}
+
+// endArrival notes how a lease ended. If so many VMs have failed to arrive that this host takes no
+// more, it raises an alarm.
+func (a *Agent) endArrival(u migration.Update) {
+	arrived := u.State == string(negotiate.DestOwned)
+	if alarm := a.cluster.NoteArrival(u.Peer, u.VM, u.Attempt, arrived); alarm != "" {
+		a.totals.AddAlarm()
+		a.log.Error("arrivals fail", "detail", alarm)
+		a.publish("alarm", string(u.VM), alarm)
 	}
 }
 

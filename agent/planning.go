@@ -32,15 +32,14 @@ func (l *loop) planRound(ctx context.Context) {
 	if l.proposing {
 		return
 	}
-	var d planner.Decision
-	d, l.state = planner.Decide(now, host, a.cluster.List(), l.state, a.policy(), a.opts.Random)
-	if len(d.Candidates) == 0 {
-		l.recordDecision(d, now)
+	round := planner.BeginRound(now, host, a.cluster.List(), l.state, a.policy(), a.opts.Random)
+	if l.state = round.State; len(round.Decision.Candidates) == 0 {
+		l.recordDecision(round.Decision, now)
 		return
 	}
 	l.proposing = true
 	a.wg.Go(func() {
-		p := a.probeAndStart(ctx, d, host)
+		p := a.probeAndStart(ctx, round, host)
 		select {
 		case a.proposals <- p:
 		case <-ctx.Done():
@@ -48,15 +47,16 @@ func (l *loop) planRound(ctx context.Context) {
 	})
 }
 
-// probeAndStart probes the candidates of a decision, chooses one, and starts the
-// migration if the mode allows it. It runs beside the loop, because probing takes long.
-func (a *Agent) probeAndStart(ctx context.Context, d planner.Decision, src planner.Host) proposal {
-	if !sleep(ctx, d.Delay) {
+// probeAndStart probes the candidates of a round, chooses VM and host, and starts
+// the migration if the mode allows it. It runs beside the loop, because probing takes long.
+func (a *Agent) probeAndStart(ctx context.Context, round *planner.Round, src planner.Host) proposal {
+	if d := round.Decision; !sleep(ctx, d.Delay) {
 		return proposal{Conclusion: planner.Conclusion{Decision: d}, err: ctx.Err()}
 	}
-	offers := a.cluster.Probe(ctx, *d.Need, d.Candidates)
-	p := proposal{Conclusion: d.Conclude(src, offers, a.policy())}
-	a.offers.AddReceived(offers, p.Conclusion)
+	p := proposal{Conclusion: round.Finish(func(need planner.Need, hosts []planner.HostID) []planner.Offer {
+		return a.cluster.Probe(ctx, need, hosts)
+	})}
+	a.offers.AddReceived(p.Offers, p.Conclusion)
 	if len(p.Destinations) == 0 || p.Decision.Action != planner.ActionMove {
 		return p
 	}
@@ -65,7 +65,7 @@ func (a *Agent) probeAndStart(ctx context.Context, d planner.Decision, src plann
 		return p
 	}
 	for _, vm := range src.VMs {
-		if vm.ID == d.VM {
+		if vm.ID == p.Decision.VM {
 			p.err = a.startMigration(ctx, vm, p.Destinations, p.Decision, "")
 		}
 	}

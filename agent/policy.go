@@ -14,8 +14,19 @@ type settings struct {
 	policy planner.Policy
 }
 
-func newSettings(c config.Config) (*settings, error) {
+// portShare is the share of a port's speed that a copy is assumed to reach.
+const portShare = 0.9
+
+// newSettings returns the settings of a host whose ports carry some bytes/s; 0: not known. Until a
+// copy has measured a link, its speed is the configured one, or else that of the ports.
+func newSettings(c config.Config, portSpeed float64) (*settings, error) {
 	p, err := policyOf(c)
+	if portSpeed > 0 && p.Bandwidth == planner.DefaultPolicy().Bandwidth {
+		p.Bandwidth = planner.BytesPerSecond(portShare * portSpeed)
+	}
+	if limit := c.Migration.Bandwidth; limit > 0 {
+		p.Bandwidth = min(p.Bandwidth, planner.BytesPerSecond(limit))
+	}
 	return &settings{config: c, policy: p}, err
 }
 
@@ -31,7 +42,7 @@ func (a *Agent) policy() planner.Policy { return a.settings.Load().policy }
 func (a *Agent) Reload(next config.Config) error {
 	c := *a.config()
 	changed, waiting := c.Reload(next)
-	s, err := newSettings(c)
+	s, err := newSettings(c, a.opts.Uplinks.BytesPerSecond)
 	if err != nil {
 		return err
 	}
@@ -48,7 +59,8 @@ func (a *Agent) Reload(next config.Config) error {
 func policyOf(c config.Config) (planner.Policy, error) {
 	pl := c.Planner
 	p := planner.Policy{
-		Mode: planner.Mode(c.Agent.Mode), High: pl.High, Low: pl.Low, PressureRounds: pl.PressureRounds, WindowRounds: pl.WindowRounds,
+		Mode: planner.Mode(c.Agent.Mode), MovePrice: planner.CoreSeconds(pl.MovePrice), AutoConverge: c.Migration.AutoConverge,
+		High: pl.High, Low: pl.Low, PressureRounds: pl.PressureRounds, WindowRounds: pl.WindowRounds,
 		OverloadRounds: planner.DefaultPolicy().OverloadRounds,
 		GainFactor:     pl.GainFactor, MinGain: planner.CoreSeconds(pl.MinGain), MinGainShare: pl.MinGainShare, ResidualShare: pl.ResidualShare,
 		ContentionProbability: pl.ContentionProbability, SlotProbability: c.Slots.Probability,

@@ -44,7 +44,7 @@ func (a *Agent) addPresentState(host planner.Host, now migration.Snapshot) plann
 	if a.stopping.Load() {
 		host.Missing = append(slices.Clip(host.Missing), errStopping.Error())
 	}
-	host.UnmetNeeds = a.cluster.UnmetNeeds()
+	host.UnmetNeeds, host.ArrivalsFail = a.cluster.UnmetNeeds(), a.cluster.WhyArrivalsFail()
 	for _, l := range now.Leases {
 		need := a.cluster.NeedOfLease(l)
 		if l.State == negotiate.DestLeased {
@@ -81,6 +81,7 @@ func (l *loop) buildHost(list []vms.VM) planner.Host {
 		ID: a.opts.ID, Name: a.opts.Name, Learned: l.learned, CPUModel: info.CPUModel, MachineTypes: info.MachineTypes,
 		Capacity:         planner.Capacity{CPU: planner.Cores(l.vms.CapacityCores(cfg.ReserveCores)), Memory: planner.MiB(l.vms.CapacityMemory(float64(cfg.ReserveMemoryMiB)))},
 		Reserve:          planner.Capacity{CPU: planner.Cores(cfg.ReserveCores), Memory: planner.MiB(cfg.ReserveMemoryMiB)},
+		CPUs:             l.inventory.host.CPU.Threads,
 		CoreSpeed:        l.inventory.host.CPU.Speed,
 		MemoryOvercommit: cfg.MemoryOvercommit,
 		TrafficLimits:    planner.Traffic{Disk: planner.BytesPerSecond(cfg.DiskBandwidth), Network: l.networkLimit()},
@@ -107,8 +108,24 @@ func (l *loop) buildHost(list []vms.VM) planner.Host {
 		h.NUMANodes = append(h.NUMANodes, planner.NUMANode{ID: n.ID, Memory: planner.MiB(n.MemoryMiB), CPUs: n.CPUs})
 	}
 	h.HugePages = hugePagesForVMs(l.inventory.host.Memory.HugePages, h.VMs)
+	addMemoryPressure(&h, l.inventory.host.MemoryPressure)
 	slices.SortFunc(h.VMs, func(a, b planner.VM) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	return h
+}
+
+// memoryPressureShare is the share of a minute for which tasks must have waited for memory.
+const memoryPressureShare = 0.1
+
+// addMemoryPressure makes memory count as a resource while the kernel reports a lack of it. Where it
+// is not overcommitted, it is not forecast, and what the VMs occupy stands for their demand.
+func addMemoryPressure(h *planner.Host, p *host.Pressure) {
+	if h.MemoryPressure = p != nil && p.Some60 >= memoryPressureShare; !h.MemoryPressure || h.MemoryOvercommit > 1 {
+		return
+	}
+	for i := range h.VMs {
+		vm := &h.VMs[i]
+		vm.Mem = predict.Forecast{Ready: true, Method: "resident", Peak: planner.ConstantDemand(float64(cmp.Or(vm.Resident, vm.Memory))).Peak}
+	}
 }
 
 // hugePagesForVMs returns the huge pages that VMs can use: those that are free, and those of
@@ -190,6 +207,8 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 		Suspended: dom.State == hypervisor.Paused || dom.State == hypervisor.PMSuspended,
 		CPU:       v.Forecast(vms.CPU), Mem: v.Forecast(vms.Memory), Disk: v.Forecast(vms.Disk),
 		Far: planner.FarForecasts{CPU: v.FarForecast(vms.CPU), Mem: v.FarForecast(vms.Memory), Disk: v.FarForecast(vms.Disk)},
+		Observed: planner.Observations{CPU: observedOf(v, vms.CPU), Mem: observedOf(v, vms.Memory),
+			Disk: observedOf(v, vms.Disk), Network: observedOf(v, vms.Network)},
 		Policy: planner.VMPolicy{
 			Mode: planner.Mode(meta.Mode), Pin: meta.Pin, Affinity: meta.Affinity, AntiAffinity: meta.AntiAffinity,
 			PreferNear: meta.PreferredAffinity, PreferApart: meta.PreferredAntiAffinity, Hosts: plannerHostRules(meta.Hosts), Partners: meta.Partners,
@@ -201,7 +220,7 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 		Busy: dom.Job, CPUModel: dom.CPUModel, MachineType: dom.MachineType, HugePageKiB: dom.HugePageKiB, Networks: dom.Networks, Placement: plannerPlacement(dom),
 	}
 	if p.Busy == "" && meta.HasArrivedAt(string(a.opts.ID)) {
-		// The cool-down counts from the time in the metadata, which the migration
+		// The price of its next move follows from the time in the metadata, which the migration
 		// writes last.
 		p.Busy = "the note of its arrival in its metadata"
 	}
@@ -232,6 +251,15 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 		p.Disks = append(p.Disks, planner.Disk{Target: d.Target, Source: d.Source, Pool: d.Pool, Identity: d.Identity, Image: (*planner.Image)(d.Image)})
 	}
 	return p
+}
+
+// observedOf returns what was measured of a VM's demand for a resource.
+func observedOf(v *vms.VM, r vms.Resource) planner.Observed {
+	out := planner.Observed{Now: v.Present[r]}
+	if w := v.Far.Week; w != nil {
+		out.Past, out.PastUntil = w.Means[r], v.Far.At
+	}
+	return out
 }
 
 // addLocalDisks says whether a VM may take the disks along that only this host has.

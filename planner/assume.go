@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"headroom/planner/internal/risk"
 	"headroom/predict"
 )
 
@@ -17,7 +18,7 @@ import (
 // for each virtual CPU; else the most that the VM can use, of disks and networks half of
 // what they carry.
 func (h Host) WithAssumedDemand() Host {
-	limits := h.resourceLimits()
+	limits := h.limits()
 	var usual usualDemand
 	assumed := false
 	for i := range h.VMs {
@@ -37,32 +38,33 @@ func (h Host) WithAssumedDemand() Host {
 }
 
 // whyAssumed says which forecast of the VM is missing, and why; empty: none is.
-func (vm *VM) whyAssumed(limits [resourceCount]float64) string {
+func (vm *VM) whyAssumed(limits risk.Limits) string {
 	if why := vm.whyUnmeasured(); why != "" {
 		return why
 	}
 	for r, limit := range limits {
-		if limit == 0 {
+		if limit == 0 || risk.Resource(r) == risk.CPU {
 			continue
 		}
-		if why := vm.whyNotForecast(sharedResource(r)); why != "" {
-			return fmt.Sprintf("%s demand %s", sharedResource(r), why)
+		if why := vm.whyNotForecast(risk.Resource(r)); why != "" {
+			return fmt.Sprintf("%s demand %s", risk.Resource(r), why)
 		}
 	}
 	return ""
 }
 
-func (vm *VM) assumeDemand(usual *usualDemand, limits [resourceCount]float64) {
+func (vm *VM) assumeDemand(usual *usualDemand, limits risk.Limits) {
 	if vm.whyUnmeasured() != "" {
 		vcpus := float64(vm.VCPUs)
+		vm.Observed.CPU.Now = predict.Present{} // it may be that of its boot
 		vm.CPU = assumedForecast(&vm.CPU, usual.cpu.mean(vcpus), min(vcpus, float64(vm.maxCPU())))
 	}
 	for r, limit := range limits {
-		if limit == 0 || vm.whyNotForecast(sharedResource(r)) == "" {
+		if limit == 0 || risk.Resource(r) == risk.CPU || vm.whyNotForecast(risk.Resource(r)) == "" {
 			continue
 		}
-		f := vm.forecastOf(sharedResource(r))
-		if r == int(sharedMemory) { // a host without memory kills VMs, so no average is enough
+		f := vm.forecastOf(risk.Resource(r))
+		if risk.Resource(r) == risk.Memory { // a host without memory kills VMs, so no average is enough
 			*f = assumedForecast(f, nil, float64(vm.Memory))
 		} else {
 			*f = assumedForecast(f, usual.traffic[r].mean(1), limit/2)
@@ -98,7 +100,7 @@ func (vm *VM) causesNoMoves() bool { return vm.Suspended || vm.CPU.Method == gue
 // usualDemand is what the VMs of a host need that are measured.
 type usualDemand struct {
 	cpu     quantileSum // for each virtual CPU
-	traffic [resourceCount]quantileSum
+	traffic [risk.Resources]quantileSum
 }
 
 func (h *Host) usualDemand() (u usualDemand) {
@@ -108,7 +110,7 @@ func (h *Host) usualDemand() (u usualDemand) {
 			continue
 		}
 		u.cpu.add(&vm.CPU.Peak, float64(vm.VCPUs))
-		for r := sharedDisk; r <= sharedNetwork; r++ {
+		for r := risk.Disk; r <= risk.Network; r++ {
 			if f := vm.forecastOf(r); f.Ready && vm.whyNotForecast(r) == "" {
 				u.traffic[r].add(&f.Peak, 1)
 			}
@@ -144,8 +146,12 @@ func (s *quantileSum) mean(units float64) *predict.Quantiles {
 
 // ListAssumed lists the VMs whose demand is assumed, each with the reason.
 func ListAssumed(h Host) []string {
-	out := []string{}
 	h = h.WithAssumedDemand()
+	return h.listAssumed()
+}
+
+func (h *Host) listAssumed() []string {
+	out := []string{}
 	for i := range h.VMs {
 		if vm := &h.VMs[i]; vm.Assumed != "" {
 			out = append(out, fmt.Sprintf("%s (%s)", vm.displayName(), vm.Assumed))

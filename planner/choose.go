@@ -14,6 +14,184 @@ type Conclusion struct {
 	Destinations []HostID
 	// Refused are the probed hosts that were not chosen, each with its reasons.
 	Refused []RefusedDestination
+	// Offers are those that Round.Finish got for the VM of the decision.
+	Offers []Offer
+
+	lessons *lessons // nil unless Round.Finish made it
+}
+
+// Prober asks hosts whether they could take a VM: MakeOffer at each of them. A host that does
+// not answer has no offer, or one with a refusal.
+type Prober func(need Need, hosts []HostID) []Offer
+
+// search is the state of Round.Finish.
+type search struct {
+	*Round
+	probe Prober
+	// options has each candidate with each host that has answered. It is a guess until the host
+	// was asked about this very VM.
+	options []option
+	asked   []*candidate
+}
+
+// Finish probes the Candidates of the decision, and chooses VM and destination together. An
+// offer shows the host's whole demand, so the offers for one VM tell what each other VM would
+// gain there. Another VM is probed only if it seems to be the better choice.
+func (r *Round) Finish(probe Prober) Conclusion {
+	if len(r.candidates) == 0 {
+		return Conclusion{Decision: r.Decision, lessons: &lessons{plans: r.State.Plans, rest: r.State.Rest, askedForRoom: r.State.AskedForRoom}}
+	}
+	s := &search{Round: r, probe: probe}
+	s.askHosts(&r.candidates[0], r.Decision.Candidates)
+	s.guessOthers()
+	for {
+		slices.SortStableFunc(s.options, func(a, b option) int {
+			return cmp.Or(compareFalseFirst(!a.Allowed(), !b.Allowed()), r.comparePriority(a.c, b.c), compareOptions(&a, &b))
+		})
+		c := s.nextToAsk()
+		if c == nil {
+			return s.conclude()
+		}
+		var hosts []HostID
+		for _, o := range s.options {
+			if o.c == c && (o.Allowed() || c.apart != "") {
+				hosts = append(hosts, o.To)
+			}
+		}
+		s.askHosts(c, hosts)
+	}
+}
+
+// nextToAsk returns the candidate of the best option if that is a guess, or one that looks for its
+// companion; nil: the search is over.
+func (s *search) nextToAsk() *candidate {
+	for i, o := range s.options {
+		if (i == 0 && o.Allowed() || o.c.apart != "") && !slices.Contains(s.asked, o.c) {
+			return o.c
+		}
+	}
+	return nil
+}
+
+// askHosts probes hosts for each VM of a candidate, and replaces its options there.
+func (s *search) askHosts(c *candidate, hosts []HostID) {
+	s.asked = append(s.asked, c)
+	s.options = slices.DeleteFunc(s.options, func(o option) bool { return o.c == c && slices.Contains(hosts, o.To) })
+	offers := s.probe(s.needOf(c, c.vms[0]), hosts)
+	for _, vm := range c.vms[1:] {
+		more := s.probe(s.needOf(c, vm), hosts)
+		for i := range offers {
+			offers[i].Refusals = append(slices.Clip(offers[i].Refusals), refusalsOfFollower(vm, offers[i].Host, more)...)
+		}
+	}
+	for i := range offers {
+		s.addOption(c, s.newDestination(&offers[i]))
+	}
+}
+
+// refusalsOfFollower returns why a host does not take another VM of the group.
+func refusalsOfFollower(vm *VM, host HostID, offers []Offer) (out []Refusal) {
+	i := slices.IndexFunc(offers, func(o Offer) bool { return o.Host == host })
+	if i < 0 {
+		return []Refusal{refuse(RefuseUnreachable, "did not answer for %s, which must go along", vm.displayName())}
+	}
+	for _, r := range offers[i].Refusals {
+		out = append(out, refuse(r.Kind, "for %s, which must go along: %s", vm.displayName(), r.Text))
+	}
+	return out
+}
+
+// addOption weighs a move. A host may have been probed for the sake of another candidate, so
+// what gossip and earlier rounds say against it counts again.
+func (s *search) addOption(c *candidate, dst *destination) {
+	o := option{Evaluation: s.evaluate(c, dst), c: c, dst: dst}
+	if i := slices.IndexFunc(s.peers, func(p Peer) bool { return p.ID == dst.Host }); i >= 0 && o.Allowed() {
+		o.Refusals = s.peerRefusals(c, &s.peers[i])
+	}
+	s.options = append(s.options, o)
+}
+
+// guessOthers weighs the other candidates against the offers for the first.
+func (s *search) guessOthers() {
+	for _, first := range slices.Clone(s.options) {
+		offer, dst := *first.dst.Offer, *first.dst
+		offer.Refusals = slices.DeleteFunc(slices.Clone(offer.Refusals), func(r Refusal) bool { return !r.holdsForAnyVM() })
+		offer.Partners, offer.PreferenceScore, offer.Companions = nil, 0, 0
+		for i := 1; i < len(s.candidates); i++ {
+			c, offer, dst := &s.candidates[i], offer, dst
+			if dst.Offer = &offer; c.vms[0].HugePageKiB != first.c.vms[0].HugePageKiB {
+				offer.MemoryFree = c.memory // of its kind of pages nothing is known
+			}
+			s.addOption(c, &dst)
+		}
+	}
+}
+
+// conclude completes the decision with the best option.
+func (s *search) conclude() Conclusion {
+	d, c, learnt := s.Decision, &s.candidates[0], &lessons{askedForRoom: s.State.AskedForRoom}
+	found := len(s.options) > 0 && s.options[0].Allowed()
+	if found {
+		best := &s.options[0]
+		c = best.c
+		if c.joinsCompanion(best.dst.Offer) {
+			c.duty = cmp.Or(c.duty, brokenRule+c.apart)
+		}
+		d.Inputs, d.Foreseen, d.ContentionAt, d.Resource = s.stay.Inputs, false, s.stay.ContentionAt, s.stay.Resource
+		learnt.plans = s.propose(&d, c, &best.Evaluation)
+	}
+	out := d.chooseOption(slices.DeleteFunc(slices.Clone(s.options), func(o option) bool { return o.c != c }), s.p)
+	out.lessons = learnt
+	switch {
+	case !found:
+		s.concludeStaying(&out)
+	case out.Decision.Action == ActionMove:
+		for _, vm := range c.vms[1:] {
+			learnt.followers = append(learnt.followers, Follower{VM: vm.ID, Leader: c.VM, To: out.Decision.To, Until: s.now.Add(followTime)})
+			out.Destinations = out.Destinations[:1] // they must know where to
+		}
+	case out.Decision.Action == ActionPlan:
+		learnt.rest = s.newRest(&out.Decision, min(replanInterval, learnt.plans[0].StartAt.Sub(s.now)))
+	default: // an operator should not see another VM or host in each round
+		learnt.rest = s.newRest(&out.Decision, s.p.RefusalBackoff)
+	}
+	for _, o := range s.options {
+		if i := slices.IndexFunc(o.dst.Refusals, Refusal.isLasting); i >= 0 && o.dst.Refusals[i].Kind != RefuseMemory {
+			learnt.backoffs = append(learnt.backoffs, Backoff{VM: o.VM, Host: o.To, Why: o.dst.Refusals[i].Text,
+				Until: s.now.Add(maxBackoffFactor * s.p.RefusalBackoff)})
+		}
+	}
+	return out
+}
+
+// concludeStaying completes a round that found no move. The search is repeated soon while the host
+// is short of something, or while another one makes room.
+func (s *search) concludeStaying(out *Conclusion) {
+	d, learnt := &out.Decision, out.lessons
+	if d.Action == ActionPlan {
+		learnt.plans = s.State.Plans
+	} else if s.stay.Action == ActionStay && !d.Foreseen {
+		d.Action, d.Reason, d.VM, d.VMName, d.Need = ActionStay, s.stay.Reason, "", "", nil
+		d.Counterfactual, d.CounterfactualContention = s.stay.Counterfactual, s.stay.CounterfactualContention
+	}
+	learnt.askedForRoom = s.askForRoom()
+	for i := range s.candidates {
+		if c := &s.candidates[i]; c.room != nil {
+			learnt.backoffs = append(learnt.backoffs, Backoff{VM: c.VM, Host: roomRefused, Until: s.now.Add(unmetNeedBackoffs * s.p.RefusalBackoff)})
+			d.Reason += "; no host takes " + c.vms[0].displayName() + ", which was to make room for " + c.room.displayName()
+			return // the next round tries another VM
+		}
+	}
+	// Hosts that were busy or silent, or that were not asked, may say yes in the next round.
+	unknown := d.Feasible > len(d.Candidates) || d.RefusedKinds[RefuseConcurrency]+d.RefusedKinds[RefuseUnreachable]+d.RefusedKinds[RefuseStale] > 0
+	switch {
+	case d.Action == ActionStuck && unknown:
+		learnt.rest = s.newRest(d, s.p.RefusalBackoff/4)
+	case d.Action != ActionStay || learnt.askedForRoom != s.State.AskedForRoom || d.RefusedKinds[RefuseConcurrency] > 0:
+		learnt.rest = s.newRest(d, s.p.RefusalBackoff)
+	default:
+		learnt.rest = s.newRest(d, maxBackoffFactor*s.p.RefusalBackoff)
+	}
 }
 
 // Conclude chooses a destination for the VM of a decision from the offers that
@@ -21,79 +199,60 @@ type Conclusion struct {
 // caller probes the candidates, with MakeOffer at each of them, and passes the
 // result to State.NoteConclusion.
 func (d Decision) Conclude(src Host, offers []Offer, p Policy) Conclusion {
-	src = src.WithAssumedDemand()
-	if d.Foreseen {
-		src, _ = src.withFarForecasts()
-		offers = slices.Clone(offers)
-		for i := range offers {
-			offers[i] = offers[i].withFarDemand()
-		}
+	s, c := newSourceOf(d.At, VM{ID: d.VM}, src, p)
+	if i := slices.IndexFunc(d.Considered, func(x ConsideredVM) bool { return x.VM == d.VM }); i >= 0 {
+		c.ConsideredVM, c.roomGain = d.Considered[i], d.Considered[i].Evaluation.RoomGain
 	}
-	vm := VM{ID: d.VM}
-	if i := src.indexOfVM(d.VM); i >= 0 {
-		vm = src.VMs[i]
+	if d.Need != nil && d.Need.Drain {
+		c.duty = d.Reason
 	}
-	allowed, e, refused := chooseOffer(vm, src, offers, p)
-	return Conclusion{Decision: d.complete(e, refused, p), Destinations: allowed, Refused: refused}
+	return d.chooseOption(s.weighOffers(&c, offers), &p)
 }
 
-// chooseOffer evaluates every offer. It returns the hosts to which the move is
-// allowed, the one of greatest net gain first (ties: the emptier host, then the
-// smaller ID), the evaluation of that one, and the other hosts with their
-// reasons, in order of ID.
-func chooseOffer(vm VM, src Host, offers []Offer, p Policy) ([]HostID, Evaluation, []RefusedDestination) {
-	evaluations := make([]Evaluation, len(offers))
-	var best *Evaluation
+// weighOffers returns the moves of one candidate, the best first.
+func (s *source) weighOffers(c *candidate, offers []Offer) []option {
+	out := make([]option, len(offers))
 	for i := range offers {
-		e := &evaluations[i]
-		*e = EvaluateMigration(vm, src, offers[i], p)
-		if e.Allowed() && (best == nil || compareEvaluations(e, best) < 0) {
-			best = e
-		}
+		dst := s.newDestination(&offers[i])
+		out[i] = option{Evaluation: s.evaluate(c, dst), c: c, dst: dst}
 	}
-	var allowed []HostID
-	if best != nil {
-		allowed = []HostID{best.To}
-	}
-	var refused []RefusedDestination
-	for i := range evaluations {
-		e := &evaluations[i]
-		if e == best {
-			continue
-		}
-		r := RefusedDestination{Host: e.To, Name: offers[i].Name, Refusals: e.Refusals, Gain: e.Gain, Cost: e.Cost.Total}
-		if e.Allowed() {
-			allowed = append(allowed, e.To)
-			r.Refusals = []Refusal{refuse(RefuseGain, "another host is better: net gain %.2f instead of %.2f core-seconds, load %.0f %% instead of %.0f %%",
-				best.Net, e.Net, 100*best.DestP90, 100*e.DestP90)}
-		}
-		refused = append(refused, r)
-	}
-	slices.SortFunc(refused, func(a, b RefusedDestination) int { return cmp.Compare(a.Host, b.Host) })
-	if best == nil {
-		return nil, Evaluation{VM: vm.ID, ContentionAt: -1}, refused
-	}
-	return allowed, *best, refused
+	slices.SortFunc(out, func(a, b option) int { return compareOptions(&a, &b) })
+	return out
 }
 
-// compareEvaluations puts the better destination first.
-func compareEvaluations(a, b *Evaluation) int {
-	return cmp.Or(cmp.Compare(b.Net, a.Net), cmp.Compare(a.DestP90, b.DestP90), cmp.Compare(a.To, b.To))
+// chooseOption completes a decision with the first of its VM's options that is allowed.
+func (d Decision) chooseOption(options []option, p *Policy) (out Conclusion) {
+	var best *Evaluation
+	for i := range options {
+		o := &options[i]
+		out.Offers = append(out.Offers, *o.dst.Offer)
+		r := RefusedDestination{Host: o.To, Name: o.dst.Name, Refusals: o.Refusals, Gain: o.Gain, Cost: o.Cost.Total}
+		if o.Allowed() {
+			if out.Destinations = append(out.Destinations, o.To); best == nil {
+				best = &o.Evaluation
+				continue
+			}
+			r.Refusals = []Refusal{refuse(RefuseGain, "another host is better: net gain %.2f instead of %.2f core-seconds, load %.0f %% instead of %.0f %%",
+				best.Net, o.Net, 100*best.DestP90, 100*o.DestP90)}
+		}
+		out.Refused = append(out.Refused, r)
+	}
+	slices.SortFunc(out.Refused, func(a, b RefusedDestination) int { return cmp.Compare(a.Host, b.Host) })
+	out.Decision = d.complete(best, out.Refused, p)
+	return out
 }
 
 // RankOffers returns the hosts that accept a VM, the one of greatest net gain first. The move
 // may gain nothing: an operator wants it.
 func RankOffers(vm VM, src Host, offers []Offer, p Policy) []HostID {
-	var accepted []Evaluation
-	for i := range offers {
-		if len(offers[i].Refusals) == 0 {
-			accepted = append(accepted, EvaluateMigration(vm, src, offers[i], p))
-		}
+	out := []HostID{}
+	offers = slices.DeleteFunc(slices.Clone(offers), func(o Offer) bool { return len(o.Refusals) > 0 })
+	if len(offers) == 0 {
+		return out
 	}
-	slices.SortFunc(accepted, func(a, b Evaluation) int { return compareEvaluations(&a, &b) })
-	out := make([]HostID, len(accepted))
-	for i := range accepted {
-		out[i] = accepted[i].To
+	s, c := newSourceOf(offers[0].At, vm, src, p)
+	for _, o := range s.weighOffers(&c, offers) {
+		out = append(out, o.To)
 	}
 	return out
 }

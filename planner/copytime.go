@@ -12,13 +12,24 @@ type copyPlan struct {
 	blackout         time.Duration
 	ratio            float64 // dirty rate over bandwidth
 	dirtyRate        BytesPerSecond
-	dirtyRateAssumed bool // the dirty rate was not measured
+	dirtyRateAssumed bool    // the dirty rate was not measured
+	slowdown         float64 // the share of its work that the VM loses meanwhile
+	cores            float64 // that the copy uses at each end
 	link             LinkEstimate
 	refusals         []Refusal
 	converges        bool
 }
 
 const mib = 1 << 20
+
+const (
+	// guestSlowdown is how much slower a VM is assumed to run while its memory is copied.
+	guestSlowdown = 0.1
+	// copyCoreSeconds is the CPU time that one end of a copy takes for a GiB.
+	copyCoreSeconds = 1.5
+	// throttledRatio is the ratio of dirty rate to bandwidth that auto-converge brings a VM down to.
+	throttledRatio = 0.5
+)
 
 // planCopy predicts the copy of vm over link. Pre-copy sends all memory, then what
 // the VM changed meanwhile, and so on. Each round is smaller by the ratio of dirty rate
@@ -36,6 +47,13 @@ func planCopy(vm *VM, link LinkEstimate, learned *Learned, p *Policy) copyPlan {
 	}
 	bandwidth := float64(max(minBandwidth, link.Bandwidth))
 	c.ratio = float64(max(0, c.dirtyRate)) / bandwidth
+	c.slowdown, c.cores = guestSlowdown, copyCoreSeconds*bandwidth/(1024*mib)
+	if p.MigrationCores != defaultPolicy.MigrationCores {
+		c.cores = float64(p.MigrationCores / 2)
+	}
+	if throttled := min(throttledRatio, p.MaxDirtyRatio); p.AutoConverge && c.ratio > p.MaxDirtyRatio {
+		c.slowdown, c.ratio = max(guestSlowdown, 1-throttled/c.ratio), throttled
+	}
 
 	last, rounds := size, 1
 	c.bytes = size

@@ -32,9 +32,9 @@ func (n Need) OnCoresOf(speed float64) Need {
 	if r := coreRatio(n.CoreSpeed, speed); r != 1 {
 		n.CPU = n.CPU.scaledBy(r)
 		n.Far = n.Far.withScaledCPU(r)
-		if most := float64(n.VCPUs) + float64(emulatorThreads); n.VCPUs > 0 {
-			n.CPU = n.CPU.cappedAt(most)
-		}
+		most := float64((&VM{VCPUs: n.VCPUs}).maxCPU())
+		n.CPU, n.Profile = n.CPU.cappedAt(most), n.Profile.withScaledCPU(r, most)
+		n.Gain *= CoreSeconds(r)
 		n.CoreSpeed = speed
 	}
 	return n
@@ -47,6 +47,7 @@ func (o Offer) OnCoresOf(speed float64) Offer {
 		o.Usable.CPU *= Cores(r)
 		o.CPU = o.CPU.scaledBy(r)
 		o.Far = o.Far.withScaledCPU(r)
+		o.Profile = o.Profile.withScaledCPU(r, maxScenario)
 		o.CoreSpeed = speed
 	}
 	return o

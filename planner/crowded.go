@@ -4,14 +4,20 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"headroom/planner/internal/risk"
 )
 
 // ListCrowdedCPUs lists sets of CPUs that are too few for the VMs that are pinned to them,
 // although the host as a whole may have cores to spare. Nobody moves because of it: the VMs
 // would be pinned to the same CPUs elsewhere, and their owner can pin them better.
 func ListCrowdedCPUs(h Host, p Policy) []string {
-	out := []string{}
 	h = h.WithAssumedDemand()
+	return h.listCrowdedCPUs(&p)
+}
+
+func (h *Host) listCrowdedCPUs(p *Policy) []string {
+	out := []string{}
 	g := h.forecastGrid()
 	known := map[string]bool{}
 	for i := range h.VMs {
@@ -21,7 +27,8 @@ func ListCrowdedCPUs(h Host, p Policy) []string {
 			continue
 		}
 		known[name] = true
-		l := newLoad(g)
+		loads := newResourceLoads(g, risk.Limits{risk.CPU: float64(len(set))})
+		l := loads.loads[risk.CPU]
 		var vms []string
 		for j := range h.VMs {
 			vm := &h.VMs[j]
@@ -31,7 +38,7 @@ func ListCrowdedCPUs(h Host, p Policy) []string {
 				vms = append(vms, vm.displayName())
 			}
 		}
-		if len(vms) > 1 && l.contentionStart(Cores(len(set)), p.ContentionProbability) >= 0 {
+		if len(vms) > 1 && loads.firstContention(p.ContentionProbability).Resource != "" {
 			out = append(out, fmt.Sprintf("%s are pinned to CPU %s and need up to %.2f cores there", joinSome(vms), name, p90(l.peakQuantiles())))
 		}
 	}

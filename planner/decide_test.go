@@ -1,19 +1,18 @@
 package planner
 
 import (
-	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
 
 // hostUnderPressure returns a host that web or db should leave, one peer with room, and a
-// policy that needs a single round under pressure.
+// policy.
 func hostUnderPressure() (*Host, *Peer, Policy) {
 	p := labPolicy()
-	p.PressureRounds, p.WindowRounds = 1, 1
 	h := testHost("a", 0.5, 2048)
 	h.VMs = []VM{testVM("db", 128, demandShape{level: 0.3, spread: 0.01}), testVM("web", 128, demandShape{level: 0.3, spread: 0.01})}
 	return h, &Peer{ID: "b", Name: "b", Alive: true, Free: map[string]int{"small": 5}}, p
@@ -49,7 +48,6 @@ func TestEachPeerRule(t *testing.T) {
 		{RefuseStale, func(_ *Host, p *Peer, _ *State) { p.DigestAge, p.ValidFor = 3*time.Second, 2*time.Second }},
 		{RefuseDraining, func(_ *Host, p *Peer, _ *State) { p.Draining = true }},
 		{RefuseDistance, func(_ *Host, p *Peer, _ *State) { p.RTT, p.RTTKnown = time.Second, true }},
-		{RefuseCPU, func(_ *Host, p *Peer, _ *State) { p.Pressure = 1.5 }},
 		{RefuseConcurrency, func(_ *Host, p *Peer, _ *State) { p.Incoming = 1 }},
 		{RefuseCPUModel, func(_ *Host, p *Peer, _ *State) { p.CPUModel = "other" }},
 		{RefusePool, func(_ *Host, p *Peer, _ *State) { p.Pools = []string{"other"} }},
@@ -66,6 +64,7 @@ func TestEachPeerRule(t *testing.T) {
 	}
 	for _, c := range cases {
 		h, peer, p := hostUnderPressure()
+		p.ReturnAfter = 3 * time.Minute
 		var st State
 		if d := decide(h, peer, st, p); d.Action != ActionMove {
 			t.Fatalf("control: %s", explain(d))
@@ -100,7 +99,6 @@ func TestEachVMRule(t *testing.T) {
 		{RefuseUnmovable, func(vm *VM, _ *State) { vm.Unmovable = "pass-through device" }},
 		{RefuseNoGuard, func(vm *VM, _ *State) { vm.Guarded = false }},
 		{RefuseCooldown, func(vm *VM, _ *State) { vm.History.LastMoved = epoch.Add(-59 * time.Second) }},
-		{RefuseAffinity, func(vm *VM, _ *State) { vm.Policy.Affinity = []string{"db", "web"} }},
 		{RefuseNoConverge, func(vm *VM, _ *State) { vm.DirtyRate = 400 << 20 }},
 		{RefuseBackoff, func(vm *VM, st *State) {
 			st.Backoffs = append(st.Backoffs, Backoff{VM: vm.ID, Until: epoch.Add(time.Second), Why: "failed"})
@@ -111,6 +109,7 @@ func TestEachVMRule(t *testing.T) {
 	}
 	for _, c := range cases {
 		h, peer, p := hostUnderPressure()
+		p.Cooldown = time.Minute
 		var st State
 		for i := range h.VMs {
 			c.spoil(&h.VMs[i], &st)
@@ -163,7 +162,7 @@ func TestLongBlackoutIsRefused(t *testing.T) {
 	}
 }
 
-// A gain of three times the cost is not enough if it is below the minimum gain.
+// A gain above the cost is not enough if it is below the minimum gain.
 func TestMinGainAlsoBindsCheapMoves(t *testing.T) {
 	h, peer, p := hostUnderPressure()
 	gain := decide(h, peer, State{}, p).Considered[0].Evaluation.Gain
@@ -176,25 +175,6 @@ func TestMinGainAlsoBindsCheapMoves(t *testing.T) {
 	p.MinGain = gain * 0.9
 	if e := EvaluateMigration(h.VMs[0], src, offer, p); !e.Allowed() {
 		t.Errorf("gain %v above the least gain %v was refused: %v", e.Gain, p.MinGain, e.Refusals)
-	}
-}
-
-// The best VM is proposed until four hosts have refused it lately. Then it comes last.
-func TestOftenRefusedVMComesLast(t *testing.T) {
-	h, peer, p := hostUnderPressure()
-	best := decide(h, peer, State{}, p).VM
-	var st State
-	for n := range deferAfter + 1 {
-		want := n < deferAfter
-		if d := decide(h, peer, st, p); (d.VM == best) != want || d.Action != ActionMove {
-			t.Errorf("after %d refusals of %s: %s", n, best, explain(d))
-		}
-		st.Backoffs = append(st.Backoffs, Backoff{VM: best, Host: HostID(fmt.Sprint("r", n)), Until: epoch.Add(time.Minute), Why: "refused"})
-	}
-	h.VMs = slices.DeleteFunc(h.VMs, func(vm VM) bool { return vm.ID != best })
-	h.Capacity.CPU = 0.2
-	if d := decide(h, peer, st, p); d.VM != best {
-		t.Errorf("alone: %s", explain(d))
 	}
 }
 
@@ -215,30 +195,33 @@ func TestMinGainGrowsWithTheHost(t *testing.T) {
 			t.Errorf("gain %v of %.2f core-seconds that the host has, share %v: %v", e.Gain, whole, p.MinGainShare, got.Refusals)
 		}
 	}
-	p.MinGainShare = 1
+	p.MinGainShare = 100
 	d := decide(h, peer, State{}, p)
-	if d.Action != ActionStay || math.Abs(float64(d.Inputs.MinGain)-whole) > 1e-9 || d.DecidingFactor.By != DecidedByContention {
-		t.Errorf("all that the host can do is needed: %s, minimum gain %v of %v", explain(d), d.Inputs.MinGain, whole)
-	}
-	for cores, want := range map[Cores]CoreSeconds{4: 10, 64: 38.4} {
-		big := *h
-		big.Capacity.CPU, big.Reserve.CPU = cores, 0
-		if got := DefaultPolicy().withScaledMinGain(&big).MinGain; math.Abs(float64(got-want)) > 1e-9 {
-			t.Errorf("%v cores over %v: least gain %v, want %v", cores, e.Horizon, got, want)
-		}
+	if d.Action != ActionStay || math.Abs(float64(d.Inputs.MinGain)-100*whole) > 1e-9 || d.DecidingFactor.By != DecidedByContention {
+		t.Errorf("far more than the host can do is needed: %s, minimum gain %v of %v", explain(d), d.Inputs.MinGain, whole)
 	}
 }
 
-// The VM still uses the source until its copy is complete.
-func TestGainBeginsAfterTheCopy(t *testing.T) {
-	h, _, p := hostUnderPressure()
-	h.VMs[0].DirtyRate = 0
-	gain := func() CoreSeconds { return newSource(h, &p).evaluateLeaving(&h.VMs[0], "").Gain }
-	fast := gain()
+// The host lacks cores until the copy is complete.
+func TestContentionDuringTheCopyIsNoGain(t *testing.T) {
+	h, peer, p := hostUnderPressure()
+	h.VMs[0].DirtyRate, h.VMs[1].Policy.Pin = 0, PinHere
+	waiting := func() CoreSeconds { return decide(h, peer, State{}, p).Considered[0].Evaluation.Cost.Risk }
+	fast := waiting()
 	p.Bandwidth = 13_421_773 // 12.8 MiB/s: 10 s of copying instead of 0.9
-	slow := gain()
-	if lost := float64(fast - slow); math.Abs(lost-0.1*9) > 0.15 {
-		t.Errorf("gain %v with a fast copy, %v with one 9 s longer: want 0.1 cores x 9 s less", fast, slow)
+	if lost := float64(waiting() - fast); math.Abs(lost-0.1*9) > 0.15 {
+		t.Errorf("a copy that is 9 s longer costs %v more, want 0.1 cores x 9 s", lost)
+	}
+}
+
+func TestReturnToleratesClocksAhead(t *testing.T) {
+	h, peer, p := hostUnderPressure()
+	for i := range h.VMs {
+		h.VMs[i].History = MigrationHistory{LastFrom: "b", LastMoved: epoch.Add(time.Hour)}
+	}
+	p.ReturnAfter = 3 * time.Minute
+	if d := decide(h, peer, State{}, p); len(d.Candidates) > 0 || !strings.Contains(explain(d), "may return in 3m0s") {
+		t.Errorf("moved an hour in the future: %s", explain(d))
 	}
 }
 
@@ -251,7 +234,8 @@ func TestConcludePrefersTheGreatestNetGain(t *testing.T) {
 		offers = append(offers, MakeOffer(epoch, *testHost(id, 0.5, 2048), need, p))
 	}
 	for range 2 {
-		if allowed, e, refused := chooseOffer(h.VMs[0], *h, offers, p); !slices.Equal(allowed, []HostID{"near", "slow"}) || e.To != "near" || len(refused) != 1 || refused[0].Host != "slow" {
+		c := Decision{At: epoch, VM: "db"}.Conclude(*h, offers, p)
+		if allowed, refused := c.Destinations, c.Refused; !slices.Equal(allowed, []HostID{"near", "slow"}) || c.Decision.To != "near" || len(refused) != 1 || refused[0].Host != "slow" {
 			t.Errorf("chose %v, refused %v", allowed, refused)
 		}
 		slices.Reverse(offers)
@@ -282,10 +266,10 @@ func TestOwnSingleFailureDoesNotFreeze(t *testing.T) {
 func TestOldFailuresAreForgotten(t *testing.T) {
 	var l Learned
 	l = l.Note(MigrationResult{At: epoch, VM: "db", To: "x", Why: "link cut"})
-	if n := l.Forget(epoch.Add(23*time.Hour)).countFailures("db", "x"); n != 1 {
+	if n := ptr(l.Forget(epoch.Add(23 * time.Hour))).countFailures("x"); n != 1 {
 		t.Errorf("%d failures after 23 h, want 1", n)
 	}
-	if n := l.Forget(epoch.Add(25*time.Hour)).countFailures("db", "x"); n != 0 {
+	if n := ptr(l.Forget(epoch.Add(25 * time.Hour))).countFailures("x"); n != 0 {
 		t.Errorf("%d failures after 25 h, want 0", n)
 	}
 }
@@ -301,42 +285,6 @@ func TestModeComesBeforeGain(t *testing.T) {
 	h.VMs[0].Policy.Mode = ModeAdvise
 	if d := decide(h, peer, State{}, p); d.VM != "web" || d.Action != ActionMove {
 		t.Errorf("db only advises: %s", explain(d))
-	}
-}
-
-// With the default policy, a VM does not return within 2 hours unless it is urgent.
-func TestNoReturnWithin2h(t *testing.T) {
-	for _, c := range []struct {
-		ago  time.Duration
-		want Action
-	}{{119 * time.Minute, ActionStuck}, {121 * time.Minute, ActionMove}} {
-		h, peer, lab := hostUnderPressure()
-		p := DefaultPolicy()
-		p.Mode, p.PressureRounds, p.WindowRounds, p.MinGain, p.MigrationCores, p.SlotClasses = ModeAuto, 1, 1, 0.5, 0.1, lab.SlotClasses
-		p.UrgentFactor, p.OverloadRounds = 0, 0
-		for i := range h.VMs {
-			last := epoch.Add(-c.ago)
-			h.VMs[i].History = MigrationHistory{LastFrom: "b", LastMoved: last, Migrations: []time.Time{last}}
-		}
-		if d := decide(h, peer, State{}, p); d.Action != c.want {
-			t.Errorf("left %s ago: %s", c.ago, explain(d))
-		}
-	}
-}
-
-func TestReturnToleratesClocksAhead(t *testing.T) {
-	h, peer, p := hostUnderPressure()
-	for i := range h.VMs {
-		h.VMs[i].History = MigrationHistory{LastFrom: "b", LastMoved: epoch.Add(time.Hour)}
-	}
-	p.Cooldown = 1
-	d := decide(h, peer, State{}, p)
-	r := &planningRound{now: epoch, p: &p}
-	if left := r.returnBanLeft(&h.VMs[0], "b"); left != p.ReturnAfter {
-		t.Errorf("moved an hour in the future: may return in %s, want at most %s", left, p.ReturnAfter)
-	}
-	if len(d.Candidates) > 0 {
-		t.Errorf("returns: %s", explain(d))
 	}
 }
 

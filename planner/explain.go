@@ -12,12 +12,13 @@ import (
 // What can decide a round, beside the kinds of refusal.
 const (
 	DecidedByPressure   = "pressure"   // the pressure, compared with Policy.High
-	DecidedByContention = "contention" // the expected contention, compared with the minimum gain
-	DecidedByRounds     = "rounds"     // the rounds under pressure, compared with Policy.PressureRounds
+	DecidedByContention = "contention" // the risk, compared with the price of a move
+	DecidedByRounds     = "rounds"     // only in the records of older agents
 	DecidedByGain       = "gain"       // the gain, compared with what the cost requires
 	DecidedByMode       = "mode"       // the mode leaves the move to people
 	DecidedByFreeze     = "frozen"     // a condition under which nothing is planned
 	DecidedByDrain      = "drain"      // an operator drains the host
+	DecidedByRule       = "rule"       // a rule of an owner does not hold
 	DecidedByMigrations = "migrations" // as many migrations as allowed are under way
 	DecidedByEmpty      = "empty"      // the host has no VM that could leave
 )
@@ -84,37 +85,33 @@ func findDecidingFactor(d *Decision, p *Policy) *DecidingFactor {
 		if d.VM == "" {
 			f.Otherwise = "no VM is left that could leave"
 		}
+	case d.Action == ActionMove && (strings.Contains(d.Reason, brokenRule) || strings.Contains(d.Reason, mustFollow)):
+		f.By, f.Otherwise = DecidedByRule, d.vmLabel()+" would have needed a gain without its owner's rule"
 	case d.VM == "" && len(d.Considered) == 0:
-		f.setFromPressure(d, p)
+		f.setFromRisk(d, p)
 	default:
 		f.setFromEvaluation(d, p)
 	}
 	return f
 }
 
-// setFromPressure explains a round in which no VM was evaluated.
-func (f *DecidingFactor) setFromPressure(d *Decision, p *Policy) {
+// setFromRisk explains a round in which no VM was evaluated.
+func (f *DecidingFactor) setFromRisk(d *Decision, p *Policy) {
 	in := &d.Inputs
 	const search = "the host would have looked for a VM to move if "
 	switch {
 	case in.VMs == 0 || d.Action == ActionStuck:
 		f.By, f.Otherwise = DecidedByEmpty, "no VM is here that could leave"
-	case !(in.Pressure > p.High):
+	case in.Risk > in.MinGain:
 		f.By = DecidedByPressure
 		f.setComparison(in.Pressure, p.High, "share of "+cmp.Or(in.ScarcestResource, "usable cores"))
 		f.Otherwise = search + "its pressure had been " + f.describeRatio()
-	case !(in.Contention >= p.MinGain && in.Contention > 0):
-		f.By = DecidedByContention
-		f.setComparison(float64(in.Contention), float64(p.MinGain), "core-seconds")
-		f.Otherwise = search + "the expected contention had been " + f.describeRatio()
-	case in.OverloadRounds > 1 && in.OverloadRounds < p.OverloadRounds:
-		f.By = DecidedByRounds
-		f.setComparison(float64(in.OverloadRounds), float64(p.OverloadRounds), "rounds")
-		f.Otherwise = search + "the contention had lasted longer"
 	default:
-		f.By = DecidedByRounds
-		f.setComparison(float64(in.PressureRounds), float64(p.PressureRounds), "rounds")
-		f.Otherwise = fmt.Sprintf("the host looks for a VM to move after %s like this", plural(max(1, p.PressureRounds-in.PressureRounds), "more round"))
+		f.By = DecidedByContention
+		f.setComparison(float64(in.Risk), float64(in.MinGain), "core-seconds")
+		if f.Otherwise = search + "its risk had been " + f.describeRatio(); f.Ratio == nil {
+			f.Otherwise = search + "its VMs together came close to one of its limits"
+		}
 	}
 }
 
@@ -131,7 +128,7 @@ func (f *DecidingFactor) setFromEvaluation(d *Decision, p *Policy) {
 	switch {
 	case e != nil && (d.Action == ActionMove || d.Action == ActionPlan || d.Action == ActionAdvise || d.Action == ActionApprove):
 		f.By = DecidedByGain
-		f.setComparison(float64(e.Gain), float64(p.requiredGain(e.Cost.Total)), "core-seconds")
+		f.setComparison(float64(e.Gain), float64(p.requiredGain(e.Cost.Total, d.Inputs.MinGain)), "core-seconds")
 		f.Otherwise = fmt.Sprintf("%s would have stayed if the gain had been %s", label, f.describeRatio())
 		if d.Action == ActionAdvise || d.Action == ActionApprove {
 			f.By = DecidedByMode
@@ -139,7 +136,7 @@ func (f *DecidingFactor) setFromEvaluation(d *Decision, p *Policy) {
 		}
 	case len(refusals) > 0 && hasKind(refusals, RefuseGain) && e != nil:
 		f.By = DecidedByGain
-		f.setComparison(float64(e.Gain), float64(p.requiredGain(e.Cost.Total)), "core-seconds")
+		f.setComparison(float64(e.Gain), float64(p.requiredGain(e.Cost.Total, d.Inputs.MinGain)), "core-seconds")
 		f.Otherwise = fmt.Sprintf("%s would have moved if the gain had been %s", label, f.describeRatio())
 	case len(refusals) > 0:
 		f.By = string(refusals[0].Kind)
@@ -153,7 +150,7 @@ func (f *DecidingFactor) setFromEvaluation(d *Decision, p *Policy) {
 func (f *DecidingFactor) setFromRefusals(d *Decision, p *Policy, label string) {
 	if near := nearestMiss(d.Refused, p); near != nil {
 		f.By = DecidedByGain
-		f.setComparison(float64(near.Gain), float64(p.requiredGain(near.Cost)), "core-seconds")
+		f.setComparison(float64(near.Gain), float64(p.requiredGain(near.Cost, d.Inputs.MinGain)), "core-seconds")
 		f.Otherwise = fmt.Sprintf("%s would have moved to %s if the gain had been %s", label, cmp.Or(near.Name, string(near.Host)), f.describeRatio())
 		return
 	}
@@ -187,16 +184,11 @@ func (d *Decision) decisiveEvaluation() (*Evaluation, []Refusal) {
 	return nil, nil
 }
 
-// requiredGain is the least gain that is worth a move of that cost.
-func (p *Policy) requiredGain(cost CoreSeconds) CoreSeconds {
-	return max(p.MinGain, CoreSeconds(p.GainFactor)*cost)
-}
-
 // nearestMiss returns the destination that was refused for its gain alone, and by
 // the smallest factor.
 func nearestMiss(refused []RefusedDestination, p *Policy) *RefusedDestination {
 	var best *RefusedDestination
-	missing := func(r *RefusedDestination) float64 { return float64(p.requiredGain(r.Cost)) / float64(r.Gain) }
+	missing := func(r *RefusedDestination) float64 { return float64(p.requiredGain(r.Cost, 0)) / float64(r.Gain) }
 	for i := range refused {
 		r := &refused[i]
 		if len(r.Refusals) != 1 || r.Refusals[0].Kind != RefuseGain || !(r.Gain > 0) {
@@ -301,10 +293,16 @@ func (d *Decision) describeHost() string {
 	if !in.Forecast.Ready {
 		return "Host: its demand is not forecast: " + in.Forecast.Why + "."
 	}
-	line := fmt.Sprintf("Host: pressure %s. Its VMs need %.2f cores now and up to %.2f within %s (p90); %.2f are usable. %d of the last %d rounds were under pressure. Expected contention: %.2f core-seconds",
-		in.pressureText(), in.NowDemand, p90(in.Forecast.Peak), roundDuration(in.Horizon), in.Usable.CPU, in.PressureRounds, in.WindowRounds, in.Contention)
+	line := fmt.Sprintf("Host: pressure %s. Its VMs need %.2f cores now and up to %.2f within %s (p90); %.2f are usable. Expected contention: %.2f core-seconds",
+		in.pressureText(), in.NowDemand, p90(in.Forecast.Peak), roundDuration(in.Horizon), in.Usable.CPU, in.Contention)
 	if d.ContentionAt >= 0 {
 		line += ", from " + d.At.Add(d.ContentionAt).UTC().Format(time.TimeOnly) + " UTC on"
+	}
+	if in.WindowRounds == 0 { // else an older agent made the record, and knew no risk
+		line += fmt.Sprintf(". Risk over all scenarios: %.2f core-seconds", in.Risk)
+	}
+	if len(in.BrokenRules) > 0 {
+		line += ". Some rules are broken: " + strings.Join(in.BrokenRules, "; ")
 	}
 	if len(in.CrowdedCPUs) > 0 {
 		line += ". Some VMs fight for CPUs: " + strings.Join(in.CrowdedCPUs, "; ")
@@ -355,7 +353,7 @@ func (d Decision) ExplainVM(vm VMID, p Policy) string {
 	switch {
 	case hasKind(c.Refusals, RefuseGain):
 		f := DecidingFactor{}
-		f.setComparison(float64(e.Gain), float64(p.requiredGain(e.Cost.Total)), "")
+		f.setComparison(float64(e.Gain), float64(p.requiredGain(e.Cost.Total, d.Inputs.MinGain)), "")
 		return text + "; it would have been worth it if the gain had been " + f.describeRatio()
 	case len(c.Refusals) > 0:
 		return text + "; it cannot leave: " + c.Refusals[0].Text

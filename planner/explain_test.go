@@ -16,11 +16,11 @@ func TestDecidingRatioIsExact(t *testing.T) {
 		by     string
 		ease   func(p *Policy, by float64) // makes the comparison easier by a factor
 	}{
-		"gain": {func(_ *Host, p *Policy) { p.GainFactor = 60 }, DecidedByGain,
-			func(p *Policy, by float64) { p.GainFactor /= by; p.MinGain /= CoreSeconds(by) }},
-		"pressure": {func(h *Host, _ *Policy) { h.Capacity.CPU = 0.78 }, DecidedByPressure,
+		"gain": {func(_ *Host, p *Policy) { p.GainFactor = 6000 }, DecidedByGain,
+			func(p *Policy, by float64) { p.GainFactor /= by }},
+		"pressure": {func(h *Host, p *Policy) { h.Capacity.CPU, p.High = 0.63, 1 }, DecidedByPressure,
 			func(p *Policy, by float64) { p.High /= by }},
-		"contention": {func(_ *Host, p *Policy) { p.MinGain = 60 }, DecidedByContention,
+		"contention": {func(_ *Host, p *Policy) { p.MinGain = 6000 }, DecidedByContention,
 			func(p *Policy, by float64) { p.MinGain /= CoreSeconds(by) }},
 	}
 	for name, c := range cases {
@@ -53,7 +53,6 @@ func TestDecidingFactorIsNamed(t *testing.T) {
 		"move":     {func(*Host, *Peer, *State, *Policy) {}, DecidedByGain, "would have stayed if the gain had been"},
 		"advise":   {func(_ *Host, _ *Peer, _ *State, p *Policy) { p.Mode = ModeAdvise }, DecidedByMode, "in mode auto"},
 		"freeze":   {func(h *Host, _ *Peer, _ *State, _ *Policy) { h.Paused = "paused on h7" }, DecidedByFreeze, "paused on h7"},
-		"hold":     {func(_ *Host, _ *Peer, _ *State, p *Policy) { p.PressureRounds, p.WindowRounds = 3, 5 }, DecidedByRounds, "after 2 more rounds"},
 		"draining": {func(h *Host, _ *Peer, _ *State, _ *Policy) { h.Draining = true }, DecidedByDrain, "if the host were not drained"},
 		"moving":   {func(h *Host, _ *Peer, _ *State, _ *Policy) { h.Outgoing = []VMID{"web"} }, DecidedByMigrations, "under way"},
 		"busy": {func(h *Host, _ *Peer, _ *State, _ *Policy) { h.VMs[0].Busy, h.VMs[1].Busy = "backup job", "backup job" },
@@ -77,15 +76,15 @@ func TestDecidingFactorCountsProbedHosts(t *testing.T) {
 	h, peer, p := hostUnderPressure()
 	d := decide(h, peer, State{}, p)
 	gain := refuse(RefuseGain, "too little")
-	d = d.complete(Evaluation{}, []RefusedDestination{
+	d = d.complete(nil, []RefusedDestination{
 		{Host: "far", Refusals: []Refusal{gain}, Gain: 1, Cost: 10},
-		{Host: "near", Refusals: []Refusal{gain}, Gain: 10, Cost: 7},
+		{Host: "near", Refusals: []Refusal{gain}, Gain: 10, Cost: 21},
 		{Host: "full", Refusals: []Refusal{refuse(RefuseCPU, "full"), gain}, Gain: 20, Cost: 7},
-	}, p)
+	}, &p)
 	if g := d.DecidingFactor; g.By != DecidedByGain || !strings.Contains(g.Otherwise, "near if the gain had been 2.1 times higher") {
 		t.Errorf("%+v", g)
 	}
-	d = d.complete(Evaluation{}, []RefusedDestination{{Host: "full", Name: "hv9", Refusals: []Refusal{refuse(RefuseCPU, "p90 is too high")}}}, p)
+	d = d.complete(nil, []RefusedDestination{{Host: "full", Name: "hv9", Refusals: []Refusal{refuse(RefuseCPU, "p90 is too high")}}}, &p)
 	d.Refused = d.Refused[:1]
 	if g := findDecidingFactor(&d, &p); g.By != string(RefuseCPU) || !strings.Contains(g.Otherwise, "hv9: p90 is too high") {
 		t.Errorf("%+v", g)

@@ -1,16 +1,15 @@
 package planner
 
 import (
-	"cmp"
 	"math"
 	"slices"
 
+	"headroom/planner/internal/risk"
 	"headroom/predict"
 )
 
-// Each VM has a forecast of the next minutes and one of the next day, the far one. The
-// same rules hold for both. So a host can be viewed by its far forecasts: they then take
-// the place of the others.
+// Each VM has a forecast of the next minutes and one of the next day, the far one. A host
+// can be viewed by its far forecasts: they then take the place of the others.
 
 // withFarForecasts returns the host as it is expected within the next day. ok is false
 // if no VM has a far forecast.
@@ -71,16 +70,6 @@ func farOrHeld(far, near *predict.Forecast, g timeGrid) predict.Forecast {
 	return *near
 }
 
-// distrustHeldForecasts makes the VMs cause no moves whose forecast of the next day is only that
-// of the next minutes, held.
-func (h *Host) distrustHeldForecasts(near *Host) {
-	for i := range near.VMs {
-		if !near.VMs[i].Far.CPU.Ready {
-			h.VMs[i].CPU.Method = guessed
-		}
-	}
-}
-
 // maxAddedSpread limits what withSpread adds, as a share of the demand. The near forecast of
 // a VM that has just had a burst has a much wider spread, which tells nothing of the next day.
 const maxAddedSpread = 0.25
@@ -113,59 +102,13 @@ func (n Need) withFarDemand() Need {
 	return n
 }
 
-// withFarDemand is the same for an offer. A host without far forecasts, such as an empty
-// one, offers what it has now.
-func (o Offer) withFarDemand() Offer {
-	if o.Far != nil {
-		o.CPU, o.Mem, o.Disk, o.Network = o.Far.CPU, o.Far.Mem, o.Far.Disk, o.Far.Network
-		o.Far = nil
-	}
-	return o
-}
-
-// nextDayRefusals refuses a destination that has room now, and that the VM would overload
-// within the next day. Half of what the move avoids at the source in that time is allowed.
-func nextDayRefusals(vm *VM, src *Host, dst *Offer, p *Policy) []Refusal {
-	if dst.Far == nil || !vm.Far.CPU.Ready || src.Draining {
-		return nil
-	}
-	farVM, alone := vm.withFarForecasts(src.farGrid()), *src
-	alone.VMs = []VM{farVM}
-	need, later := nearNeedOf(&farVM, &alone), dst.withFarDemand()
-	added := later.contentionAddedBy(&need)
-	if added <= p.withScaledMinGain(&alone).MinGain {
-		return nil
-	}
-	far, _ := src.withFarForecasts() // takes long, and is seldom needed
-	avoided := newSource(&far, p).evaluateLeaving(&farVM, dst.Host).Gain
-	if added <= maxPassedOn*avoided {
-		return nil
-	}
-	return []Refusal{refuse(RefuseCPU, "has room now, but would get %.0f core-seconds of contention within the next day, of %.0f avoided at the source; the limit is half", added, avoided)}
-}
-
-// contentionAddedBy returns the contention that the VM would add at the destination.
-func (o *Offer) contentionAddedBy(need *Need) CoreSeconds {
-	l := offerLoad(o, &need.CPU)
-	s := o.resourceLoads(l.grid)
-	sum := func() CoreSeconds {
-		return CoreSeconds(sumValues(l.contentionPerStep(o.Usable.CPU, nil)) + s.addContention(make([]float64, l.grid.n)))
-	}
-	without := sum()
-	l.add(&need.CPU)
-	s.addVM(need.sharedDemand())
-	return sum() - without
-}
-
 // farDemand returns the VM's demand of the next day for a probe; nil: not known.
 func (vm *VM) farDemand() *FarDemand {
 	if !vm.Far.CPU.Ready {
 		return nil
 	}
 	far := vm.withFarForecasts(timeGrid{vm.Far.CPU.Step, len(vm.Far.CPU.Steps)})
-	shared := far.sharedDemand()
-	return &FarDemand{CPU: roundedDemand(far.cpuDemand()), Mem: roundedOrNil(shared[sharedMemory]),
-		Disk: roundedOrNil(shared[sharedDisk]), Network: roundedOrNil(shared[sharedNetwork])}
+	return newFarDemand(far.demands())
 }
 
 // withFarForecasts returns the VM with its far forecasts in the place of the near ones.
@@ -181,10 +124,13 @@ func (h *Host) farDemand() *FarDemand {
 	if !ok {
 		return nil
 	}
-	g := h.farGrid()
-	s := far.resourceLoads(g)
-	return &FarDemand{CPU: roundedDemand(far.cpuLoad(g).toDemand()), Mem: roundedOrNil(s.demandFor(sharedMemory)),
-		Disk: roundedOrNil(s.demandFor(sharedDisk)), Network: roundedOrNil(s.demandFor(sharedNetwork))}
+	s := far.resourceLoads(h.farGrid())
+	return newFarDemand(s.demands())
+}
+
+func newFarDemand(d [risk.Resources]*Demand) *FarDemand {
+	return &FarDemand{CPU: roundedDemand(*d[risk.CPU]), Mem: roundedOrNil(d[risk.Memory]),
+		Disk: roundedOrNil(d[risk.Disk]), Network: roundedOrNil(d[risk.Network])}
 }
 
 func roundedOrNil(d *Demand) *Demand {
@@ -222,17 +168,4 @@ func roundedQuantiles(q predict.Quantiles) predict.Quantiles {
 		}
 	}
 	return q
-}
-
-func (d *FarDemand) whyInvalid() string {
-	if d == nil {
-		return ""
-	}
-	why := d.CPU.whyInvalid()
-	for _, r := range []*Demand{d.Mem, d.Disk, d.Network} {
-		if r != nil {
-			why = cmp.Or(why, r.whyInvalid())
-		}
-	}
-	return prefixed("the next day: ", why)
 }

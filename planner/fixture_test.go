@@ -186,18 +186,13 @@ func (w *world) setVMWord(vm *VM, k, v string) error {
 func labPolicy() Policy {
 	p := DefaultPolicy()
 	p.Mode = ModeAuto
-	// The forecast takes a single spike of 4 s for the start of a ramp for up to 8 s,
-	// which is longer than 3 rounds.
-	p.PressureRounds, p.WindowRounds, p.OverloadRounds = 5, 6, 0
-	p.MinGain = 0.5
+	p.MovePrice = 0.5
 	p.SlotClasses = []SlotClass{
 		{Name: "small", VCPU: 0.1, Memory: 128},
 		{Name: "medium", VCPU: 0.2, Memory: 128},
 		{Name: "large", VCPU: 0.4, Memory: 256},
 	}
-	p.Cooldown, p.ReturnAfter = time.Minute, 3*time.Minute
-	p.UrgentFactor = 0 // the cool-down is no longer than the horizon
-	p.MaxJitter, p.RefusalBackoff = 0, 6*time.Second
+	p.RefusalBackoff = 6 * time.Second
 	p.MaxDigestAge = 30 * time.Second
 	p.Bandwidth = 150e6
 	p.BlackoutBase = 200 * time.Millisecond
@@ -211,12 +206,19 @@ func labPolicy() Policy {
 // evaluation and the other hosts with their reasons. The host is empty when the
 // VM fits nowhere.
 func findBestTargetHost(now time.Time, vm VM, src Host, hosts []Host, p Policy) (HostID, Evaluation, []RefusedDestination) {
-	src = src.WithAssumedDemand()
-	need := newSource(&src, &p).needOf(&vm)
 	offers := make([]Offer, 0, len(hosts))
 	for _, h := range hosts {
-		offers = append(offers, MakeOffer(now, h, need, p))
+		offers = append(offers, MakeOffer(now, h, probeFor(vm.ID, &src, p), p))
 	}
-	_, e, refused := chooseOffer(vm, src, offers, p)
-	return e.To, e, refused
+	c := Decision{At: now, VM: vm.ID}.Conclude(src, offers, p)
+	if c.Decision.To == "" {
+		return "", Evaluation{}, c.Refused
+	}
+	return c.Decision.To, *c.Decision.Evaluation, c.Refused
+}
+
+// probeFor returns what a round would send to probe for a VM.
+func probeFor(vm VMID, src *Host, p Policy) Need {
+	s, c := newSourceOf(epoch, VM{ID: vm}, *src, p)
+	return s.needOf(&c, c.vms[0])
 }

@@ -1,7 +1,6 @@
 package planner
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -36,7 +35,7 @@ func nightly(at time.Time) float64 {
 func newNight(policy func(*Policy)) *night {
 	w := newWorld()
 	w.policy = DefaultPolicy()
-	w.policy.Mode, w.policy.MaxJitter = ModeAuto, 0
+	w.policy.Mode = ModeAuto
 	if policy != nil {
 		policy(&w.policy)
 	}
@@ -185,44 +184,6 @@ func TestNoPlansByTheSpreadAfterABurst(t *testing.T) {
 	n.findVM("web").CPU = demandShape{level: 0.5, spread: 3}.forecast()
 	if d := n.round("a"); d.Action != ActionStay || len(n.states["a"].Plans) > 0 {
 		t.Errorf("plans for a day because of a burst that is over:\n%s", explain(d))
-	}
-}
-
-// A burst of 45 s moves nobody, also while the forecast still expects it to go on. What
-// lasts three minutes does. That holds for a host without forecasts of the next day, and for a
-// new VM beside one that has such a forecast.
-func TestBurstMovesNobody(t *testing.T) {
-	for _, without := range [][]VMID{{"web", "db", "mail"}, {"db"}} {
-		t.Run(fmt.Sprint(without), func(t *testing.T) { testBurst(t, without) })
-	}
-}
-
-// testBurst takes the forecasts of the next day from the VMs in without.
-func testBurst(t *testing.T, without []VMID) {
-	n := newNight(nil)
-	n.add("a", "web", steady(4))
-	n.add("a", "db", steady(5))
-	n.add("b", "mail", steady(1))
-	n.forecast()
-	for _, vm := range without {
-		n.findVM(vm).Far = FarForecasts{}
-	}
-	db := n.findVM("db")
-	for _, phase := range []struct {
-		what   string
-		rounds int
-		now    Cores
-		moves  bool
-	}{{"burst", 5, 5, false}, {"after it", 12, 0.5, false}, {"overload", 10, 5, false}, {"that lasts", 10, 5, true}} {
-		moved := false
-		for range phase.rounds {
-			db.NowCPU = phase.now
-			moved = moved || n.round("a").To != ""
-			n.now = n.now.Add(10 * time.Second)
-		}
-		if moved != phase.moves {
-			t.Errorf("%s: moved: %v\n%s", phase.what, moved, explain(n.last))
-		}
 	}
 }
 

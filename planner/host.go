@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"headroom/planner/internal/risk"
 	"headroom/predict"
 )
 
@@ -31,10 +32,23 @@ func (h *Host) missingData() []string {
 	return out
 }
 
+// summariseMissing names the first thing that is missing, and counts the others.
+func summariseMissing(missing []string) string {
+	if more := len(missing) - 1; more > 0 {
+		return fmt.Sprintf("%s (and %d more)", missing[0], more)
+	}
+	return missing[0]
+}
+
 // isArriving says whether the VM still arrives. It then counts with its Need, not with
 // its own samples.
 func (h *Host) isArriving(id VMID) bool {
-	return slices.ContainsFunc(h.Incoming, func(in Incoming) bool { return in.Need.VM == id })
+	for i := range h.Incoming {
+		if h.Incoming[i].Need.VM == id {
+			return true
+		}
+	}
+	return false
 }
 
 func (h *Host) overcommits() bool { return h.MemoryOvercommit > 1 }
@@ -114,24 +128,6 @@ func (h *Host) Arriving() int {
 	return n
 }
 
-// cpuLoad is the joint CPU demand of the host's VMs, leases and incoming VMs. Suspended
-// VMs count, because they may be resumed at any time.
-func (h *Host) cpuLoad(g timeGrid) *load {
-	l := newLoad(g)
-	for i := range h.VMs {
-		vm := &h.VMs[i]
-		if h.isArriving(vm.ID) {
-			continue
-		}
-		d := vm.cpuDemand()
-		l.add(&d)
-	}
-	for _, n := range h.pendingNeeds() {
-		l.add(&n.CPU)
-	}
-	return l
-}
-
 // memoryFree is the memory that may still be allocated: usable memory less what VMs,
 // leases and incoming VMs allocate. Where memory is overcommitted, their demand must fit
 // with probability p, too.
@@ -173,14 +169,11 @@ func (h *Host) memoryFree(p float64) MiB {
 func HostForecast(h Host) predict.Forecast {
 	f := predict.Forecast{Method: "sum", Skill: math.NaN(), Coverage: math.NaN(), PeakCoverage: math.NaN()}
 	if missing := h.missingData(); len(missing) > 0 {
-		f.Why = missing[0]
-		if n := len(missing) - 1; n > 0 {
-			f.Why += fmt.Sprintf(" (and %d more)", n)
-		}
+		f.Why = summariseMissing(missing)
 		return f
 	}
 	h = h.WithAssumedDemand()
-	d := h.cpuLoad(h.forecastGrid()).toDemand()
+	d := h.resourceLoads(h.forecastGrid()).loads[risk.CPU].toDemand()
 	f.Step, f.Steps, f.Peak, f.Ready = d.Step, d.Steps, d.Peak, true
 	f.Observed = shortestHistory(h.VMs)
 	return f
@@ -199,5 +192,10 @@ func shortestHistory(vms []VM) int {
 
 // indexOfVM returns the place of a VM in VMs, or -1.
 func (h *Host) indexOfVM(id VMID) int {
-	return slices.IndexFunc(h.VMs, func(vm VM) bool { return vm.ID == id })
+	for i := range h.VMs { // slices.IndexFunc would copy each VM
+		if h.VMs[i].ID == id {
+			return i
+		}
+	}
+	return -1
 }

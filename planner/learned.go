@@ -25,6 +25,11 @@ const (
 	ratioFloor        = 0.25 // limits of the factors that correct predictions
 	ratioCeil         = 8
 	minBandwidth      = BytesPerSecond(1 << 16)
+	keepLinks         = 7 * 24 * time.Hour
+	// A shorter or smaller copy tells nothing of the link: most of its time is QEMU's start, and
+	// the search for pages that are not empty.
+	minTellingTime  = 5 * time.Second
+	minTellingBytes = 256 << 20
 )
 
 // LinkEstimate is what is known of the network path to one peer.
@@ -85,17 +90,23 @@ func (l Learned) Note(m MigrationResult) Learned {
 		return l
 	}
 	l.Migrations++
-	l.CopyRatio = updateRatio(l.CopyRatio, m.CopyTime, m.PredictedCopyTime)
 	l.BlackoutRatio = updateRatio(l.BlackoutRatio, m.Blackout, m.PredictedBlackout)
-	if m.Bytes > 0 && m.CopyTime > 0 {
+	if m.Bytes >= minTellingBytes && m.CopyTime >= minTellingTime {
+		l.CopyRatio = updateRatio(l.CopyRatio, m.CopyTime, m.PredictedCopyTime)
 		l.Links = noteLink(l.Links, m.To, BytesPerSecond(float64(m.Bytes)/m.CopyTime.Seconds()), m.At)
 	}
 	return l
 }
 
-// Forget returns l without the migrations older than 24 h.
+// Forget returns l without the migrations older than 24 h, and without the links that no copy
+// has measured for a week. Corrections go with the last of both: a wrong one may forbid the very
+// migrations that would mend it.
 func (l Learned) Forget(now time.Time) Learned {
 	l.Recent = recentMigrations(l.Recent, now)
+	l.Links = slices.DeleteFunc(slices.Clone(l.Links), func(e LinkEstimate) bool { return now.Sub(e.LastAt) > keepLinks })
+	if len(l.Recent)+len(l.Links) == 0 {
+		l.CopyRatio, l.BlackoutRatio = 0, 0
+	}
 	return l
 }
 
@@ -169,64 +180,6 @@ func (l Learned) Link(to HostID, p Policy) LinkEstimate {
 		return LinkEstimate{Peer: to, Bandwidth: all[n/2].Bandwidth}
 	}
 	return LinkEstimate{Peer: to, Bandwidth: p.Bandwidth}
-}
-
-// countFailures counts the failed migrations of vm to a host; an empty ID: to any.
-func (l Learned) countFailures(vm VMID, to HostID) int {
-	n := 0
-	for _, m := range l.Recent {
-		if !m.OK && m.VM == vm && (to == "" || m.To == to) {
-			n++
-		}
-	}
-	return n
-}
-
-// A VM that failed to move rests before it is tried again, twice as long after each further
-// failure. The other VMs go on. If several VMs in a row fail, the host is probably the
-// reason, and it rests in the same way.
-
-// failureRest is the rest after n failures.
-func (p *Policy) failureRest(n int) time.Duration {
-	return maxBackoffFactor * p.RefusalBackoff << min(n-1, 16)
-}
-
-// vmRestLeft returns how long the VM still rests, after which failure, and how many there
-// were since its last success.
-func (l Learned) vmRestLeft(vm VMID, now time.Time, p *Policy) (left time.Duration, last PastMigration, failures int) {
-	for _, m := range l.Recent {
-		switch {
-		case m.VM != vm:
-		case m.OK:
-			failures = 0
-		default:
-			last, failures = m, failures+1
-		}
-	}
-	if failures == 0 {
-		return 0, last, 0
-	}
-	return max(0, p.failureRest(failures)-max(0, now.Sub(last.At))), last, failures
-}
-
-// hostRestLeft returns the same for the host, with the number of VMs that failed since its
-// last success.
-func (l Learned) hostRestLeft(now time.Time, p *Policy) (left time.Duration, last PastMigration, failed int) {
-	var vms []VMID
-	for _, m := range l.Recent {
-		if m.OK {
-			vms = nil
-			continue
-		}
-		last = m
-		if !slices.Contains(vms, m.VM) {
-			vms = append(vms, m.VM)
-		}
-	}
-	if len(vms) < 2 {
-		return 0, last, len(vms)
-	}
-	return max(0, p.failureRest(len(vms)-1)-max(0, now.Sub(last.At))), last, len(vms)
 }
 
 // learnedWire is the JSON form, with its version.

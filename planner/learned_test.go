@@ -44,8 +44,8 @@ func TestCopyPrediction(t *testing.T) {
 // The predictions approach what migrations really take.
 func TestLearningConverges(t *testing.T) {
 	p := labPolicy()
-	vm := testVM("v", 128, demandShape{})
-	const realCopy, realBlackout = 2400 * time.Millisecond, 600 * time.Millisecond
+	vm := testVM("v", 1280, demandShape{})
+	const realCopy, realBlackout = 24 * time.Second, 600 * time.Millisecond
 	var l Learned
 	for i := range 25 {
 		plan := planCopy(&vm, l.Link("b", p), &l, &p)
@@ -69,7 +69,7 @@ func TestLearnedIsBoundedAndShared(t *testing.T) {
 	var l Learned
 	for i := range 1000 {
 		at := epoch.Add(time.Duration(i) * time.Second)
-		l = l.Note(MigrationResult{At: at, VM: "v", To: HostID(fmt.Sprint(i)), OK: true, Bytes: 1 << 20, CopyTime: time.Second})
+		l = l.Note(MigrationResult{At: at, VM: "v", To: HostID(fmt.Sprint(i)), OK: true, Bytes: 1 << 30, CopyTime: time.Minute})
 	}
 	if len(l.Links) != maxLinks || len(l.Recent) != maxPastMigrations {
 		t.Errorf("%d links, %d moves: want %d and %d", len(l.Links), len(l.Recent), maxLinks, maxPastMigrations)
@@ -79,7 +79,7 @@ func TestLearnedIsBoundedAndShared(t *testing.T) {
 	}
 	old := l
 	before := mustMarshal(t, old)
-	l.Note(MigrationResult{At: epoch.Add(time.Hour), VM: "v", To: "999", OK: true, Bytes: 1, CopyTime: time.Second})
+	l.Note(MigrationResult{At: epoch.Add(time.Hour), VM: "v", To: "999", OK: true, Bytes: 1 << 31, CopyTime: time.Minute})
 	if string(before) != string(mustMarshal(t, old)) {
 		t.Error("Note changed the value it was called on")
 	}

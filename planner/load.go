@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"headroom/planner/internal/risk"
 	"headroom/predict"
 )
 
@@ -21,8 +22,7 @@ type timeGrid struct {
 }
 
 // stepSum is the distribution of a sum of demands in one step. It is kept as sums, so
-// that a VM can be added or removed in constant time: each round tries what remains
-// without each VM.
+// that a VM can be added or removed in constant time.
 //
 // A quantile of the sum is the sum of the medians, plus the part of the skewness that
 // does not cancel, plus the deviations d from the median, combined as
@@ -147,14 +147,21 @@ func (l *load) toDemand() Demand {
 	return d
 }
 
-// contentionPerStep returns the expected demand above capacity per step, in core-seconds.
-func (l *load) contentionPerStep(capacity Cores, dst []float64) []float64 {
-	dst = dst[:0]
-	for h := range l.steps {
-		q := l.steps[h].quantiles(l.rho)
-		dst = append(dst, expectedExcess(q, float64(capacity))*l.grid.step.Seconds())
+// quantilesAt returns the distribution in step h.
+func (l *load) quantilesAt(h int) predict.Quantiles { return l.steps[h].quantiles(l.rho) }
+
+// highestMean is the highest mean of any step.
+func (l *load) highestMean() float64 {
+	if l.grid.n == 0 {
+		q := l.peakQuantiles()
+		return mean(&q)
 	}
-	return dst
+	top := 0.0
+	for h := range l.steps {
+		q := l.quantilesAt(h)
+		top = max(top, mean(&q))
+	}
+	return top
 }
 
 // demandOf returns the demand that a forecast predicts.
@@ -217,14 +224,14 @@ func ConstantDemand(v float64) Demand {
 	return Demand{Peak: q}
 }
 
-// whyAnyInvalid says what is wrong with the demand for shared resources; empty: nothing.
-func whyAnyInvalid(demand [resourceCount]*Demand) string {
+// whyAnyInvalid says what is wrong with the demand for any resource; empty: nothing.
+func whyAnyInvalid(demand [risk.Resources]*Demand) string {
 	for r, d := range demand {
 		if d == nil {
 			continue
 		}
 		if why := d.whyInvalid(); why != "" {
-			return sharedResource(r).String() + ": " + why
+			return risk.Resource(r).String() + ": " + why
 		}
 	}
 	return ""

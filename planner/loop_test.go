@@ -23,6 +23,7 @@ type loop struct {
 	noise             float64
 	noises            *rand.Rand
 	predict           map[VMID]*predict.Forecaster
+	surges            map[VMID]*predict.SurgeTracker
 	contention        float64 // core-seconds that waited
 	moves             []loopMove
 	decisions         int
@@ -45,7 +46,7 @@ func (m loopMove) String() string { return fmt.Sprintf("%ds %s %s->%s", m.sec, m
 func newLoop(t testing.TB, seed uint64, noise float64) *loop {
 	l := &loop{
 		world: newWorld(), t: t, demand: map[VMID]func(int) float64{}, noise: noise,
-		noises: rand.New(rand.NewPCG(seed, 7)), predict: map[VMID]*predict.Forecaster{},
+		noises: rand.New(rand.NewPCG(seed, 7)), predict: map[VMID]*predict.Forecaster{}, surges: map[VMID]*predict.SurgeTracker{},
 	}
 	l.rng = rand.New(rand.NewPCG(seed, 8))
 	for _, id := range []HostID{"a", "b", "c"} {
@@ -67,7 +68,7 @@ func (l *loop) forget(id VMID) {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	l.predict[id] = f
+	l.predict[id], l.surges[id] = f, predict.NewSurgeTracker(time.Second, nil)
 }
 
 func (l *loop) run(seconds int) {
@@ -92,7 +93,8 @@ func (l *loop) playSecond(h *Host, sec int) {
 		x := math.Max(0, l.demand[vm.ID](sec)+l.noise*l.noises.NormFloat64())
 		sum += x
 		l.predict[vm.ID].Observe(x)
-		vm.NowCPU = Cores(x)
+		l.surges[vm.ID].Observe(x)
+		vm.NowCPU, vm.Observed.CPU.Now = Cores(x), l.surges[vm.ID].Present()
 	}
 	l.contention += math.Max(0, sum-float64(h.Capacity.CPU))
 }

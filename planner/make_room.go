@@ -1,22 +1,24 @@
 package planner
 
 import (
-	"cmp"
 	"slices"
 	"time"
+
+	"headroom/planner/internal/risk"
 )
 
-// Often a VM that should leave its host is refused for lack of memory alone, by hosts
-// whose memory is full of idle VMs. So a host remembers such needs. While it is not
-// under pressure itself, it may move VMs away to make room. The same rules hold as for
-// any move, but the gain of the move that becomes possible counts, too. The room is not
-// reserved: the other host has to probe again.
+// Often a VM that should leave its host is refused for lack of memory alone, by hosts whose memory
+// is full of idle VMs. Its host then asks one of them to make room. That one decides for itself:
+// it moves VMs away, also to the host that asked, if all moves together gain more than they cost.
+// The room is not reserved: the other host has to probe again.
 
 const (
 	maxUnmetNeeds = 16
-	// unmetNeedBackoffs times Policy.RefusalBackoff is how long an unmet need is kept:
-	// twice the longest back-off, so that the other host probes again within that time.
-	unmetNeedBackoffs = 2 * maxBackoffFactor
+	// unmetNeedBackoffs times Policy.RefusalBackoff is how long an unmet need is kept. A host
+	// that is short of something asks again before that.
+	unmetNeedBackoffs = 5
+	// maxRoomMoves is how many VMs may leave to make room for one.
+	maxRoomMoves = 4
 )
 
 // UnmetNeed is a need that was refused for lack of memory alone.
@@ -31,7 +33,8 @@ func FreshUnmetNeeds(list []UnmetNeed, now time.Time, p Policy) []UnmetNeed {
 }
 
 // NoteUnmetNeed adds the need if the offer refuses it for lack of memory alone, and
-// removes it otherwise. A tentative need is not noted, because advice moves no VM. If there are too many, the one of least gain goes.
+// removes it otherwise. A tentative need is not noted. If there
+// are too many, the one of least gain goes.
 func NoteUnmetNeed(list []UnmetNeed, now time.Time, need Need, o Offer, p Policy) []UnmetNeed {
 	out := slices.DeleteFunc(FreshUnmetNeeds(list, now, p), func(w UnmetNeed) bool { return w.Need.VM == need.VM })
 	memoryAlone := len(o.Refusals) > 0 && !slices.ContainsFunc(o.Refusals, func(r Refusal) bool { return r.Kind != RefuseMemory })
@@ -50,92 +53,87 @@ func NoteUnmetNeed(list []UnmetNeed, now time.Time, need Need, o Offer, p Policy
 	return append(out, UnmetNeed{Need: need, At: now})
 }
 
-// maxRoomMoves is how many VMs may leave to make room for one.
-const maxRoomMoves = 4
-
-// makesRoomFor returns the unmet need that vm makes room for by leaving, and the gain of
-// that. If several VMs have to leave, each has a part of the gain, by its memory. Hosts
-// that overcommit memory make no room, because there allocations do not show what is free.
-func (s *sourceHost) makesRoomFor(vm *VM) (*Need, CoreSeconds) {
-	if len(s.h.UnmetNeeds) == 0 || s.h.overcommits() {
-		return nil, 0
+// askForRoom asks the host to make room at which a move would gain most, if memory alone stands
+// against it. It returns that host; empty: there is none. Advice and plans make nobody move.
+func (s *search) askForRoom() HostID {
+	var best *option
+	for i := range s.options {
+		o := &s.options[i]
+		other := func(r Refusal) bool { return r.Kind != RefuseMemory && r.Kind != RefuseGain }
+		if hasKind(o.Refusals, RefuseMemory) && !slices.ContainsFunc(o.Refusals, other) && len(o.c.vms) == 1 &&
+			o.c.duty == "" && o.c.apart == "" && o.c.room == nil && s.mayMove(o.c) && (best == nil || o.Net > best.Net) {
+			best = o
+		}
 	}
-	// The gain is a peer's claim. No move gains more than all cores of this host can do.
-	ceiling := CoreSeconds(float64(s.usable) * s.h.forecastHorizon(s.grid).Seconds())
-	var best *Need
-	most := CoreSeconds(0)
-	for i := range s.h.UnmetNeeds {
-		n := &s.h.UnmetNeeds[i].Need
-		lacks := n.Memory - s.memoryFree
-		if n.VM == vm.ID || !(lacks > 0) || !s.h.canFreeMemory(vm, lacks) {
+	if best == nil || s.Decision.Action == ActionPlan {
+		return ""
+	}
+	need := s.needOf(best.c, best.c.vms[0])
+	need.Tentative = false
+	s.probe(need, []HostID{best.To})
+	return best.To
+}
+
+// assignRoom gives the candidates that make room for an unmet need their part of its gain. Hosts
+// that overcommit memory make no room, because there allocations do not show what is free.
+func (r *Round) assignRoom(all []candidate) {
+	if r.h.Draining || r.h.overcommits() {
+		return
+	}
+	for i := range r.h.UnmetNeeds {
+		need := &r.h.UnmetNeeds[i].Need
+		lacks := need.Memory - r.h.memoryFree(r.p.SlotProbability)
+		leave := r.chooseRoomMakers(all, lacks)
+		if len(leave) == 0 || r.h.indexOfVM(need.VM) >= 0 {
 			continue
 		}
-		if part := min(n.Gain, ceiling) * CoreSeconds(min(1, vm.Memory/lacks)); part > most {
-			best, most = n, part
+		after, freed := risk.Host{Limits: r.host.Limits}, MiB(0)
+		after.Demand.Add(&r.host.Demand, 1)
+		for _, c := range leave {
+			after.Demand.Add(&c.demand, -1)
+			freed += c.memory
 		}
-	}
-	return best, most
-}
-
-// hasUnmetNeedFrom says whether there is an unmet need of that host.
-func (h *Host) hasUnmetNeedFrom(host HostID) bool {
-	return slices.ContainsFunc(h.UnmetNeeds, func(w UnmetNeed) bool { return w.Need.From == host })
-}
-
-// hasUnmetNeedFor says whether there is an unmet need of that host for that VM. The host's
-// pressure is then no reason against it, because its VM leaves in turn.
-func (h *Host) hasUnmetNeedFor(host HostID, vm VMID) bool {
-	return slices.ContainsFunc(h.UnmetNeeds, func(w UnmetNeed) bool { return w.Need.From == host && w.Need.VM == vm })
-}
-
-// canFreeMemory says whether vm, and others if necessary, can free that much memory in at
-// most maxRoomMoves moves.
-func (h *Host) canFreeMemory(vm *VM, lacks MiB) bool {
-	least := lacks / maxRoomMoves
-	if vm.Memory < least {
-		return false
-	}
-	sum := vm.Memory
-	for i := range h.VMs {
-		if other := &h.VMs[i]; other.ID != vm.ID && other.Memory >= least && len(other.MigrationRefusals()) == 0 {
-			sum += other.Memory
-		}
-	}
-	return sum >= lacks
-}
-
-// makeRoom proposes a VM whose leaving makes room for an unmet need: one that is enough
-// alone, if there is one, and of these the one with the best gain per cost.
-func (r *planningRound) makeRoom() {
-	if r.src == nil || len(r.h.UnmetNeeds) == 0 {
-		return
-	}
-	candidates := slices.DeleteFunc(r.rankVMs(), func(c rankedVM) bool { return len(c.Refusals) > 0 || c.Evaluation.RoomGain == 0 })
-	if !r.canFreeEnough(candidates) {
-		return
-	}
-	slices.SortFunc(candidates, func(a, b rankedVM) int {
-		return cmp.Or(cmp.Compare(b.Evaluation.RoomGain, a.Evaluation.RoomGain), r.compareVMsPerCost(&a, &b))
-	})
-	for _, c := range candidates[:min(len(candidates), r.p.MaxConsidered)] {
-		if r.proposeVM(&c) {
-			r.recordConsidered(candidates)
-			return
+		// The gain is a peer's claim. No move gains more than all cores of this host can do.
+		demand := need.scenarios(r.now)
+		gain := min(float64(need.Gain), r.host.Limits[risk.CPU]*risk.PresentSeconds) - after.Added(&demand).Total
+		for _, c := range leave {
+			if part := CoreSeconds(gain * float64(c.memory/freed)); part > c.roomGain {
+				c.room, c.roomGain = need, part
+			}
 		}
 	}
 }
 
-// canFreeEnough says whether the VMs that can leave now make enough room together.
-func (r *planningRound) canFreeEnough(candidates []rankedVM) bool {
-	if len(candidates) == 0 {
-		return false
+// idleShare is the share of a host that even an idle VM counts for when room is made.
+const idleShare = 0.05
+
+// chooseRoomMakers returns large and quiet VMs that free some memory together; none if they cannot.
+// A peer's claim could move any VM again and again, so here the cool-down always holds.
+func (r *Round) chooseRoomMakers(all []candidate, lacks MiB) (leave []*candidate) {
+	empty := risk.Host{Limits: r.host.Limits}
+	for lacks > 0 {
+		var best *candidate
+		most := 0.0
+		for i := range all {
+			c := &all[i]
+			worth := float64(min(lacks, c.memory)) / (idleShare + empty.Share(risk.Present, &c.demand)) * (1 - 1e-9*float64(c.memory))
+			if worth > most && len(c.vms) == 1 && c.vms[0].HugePageKiB == 0 && !slices.Contains(leave, c) && r.canMakeRoom(c) {
+				best, most = c, worth
+			}
+		}
+		if best == nil || len(leave) == maxRoomMoves {
+			return nil
+		}
+		leave, lacks = append(leave, best), lacks-best.memory
 	}
-	lacks := -r.src.memoryFree
-	if need, _ := r.src.makesRoomFor(candidates[0].vm); need != nil {
-		lacks += need.Memory
-	}
-	for _, c := range candidates {
-		lacks -= c.vm.Memory
-	}
-	return lacks <= 0
+	return leave
 }
+
+func (r *Round) canMakeRoom(c *candidate) bool {
+	_, refused := r.State.backoffFor(c.VM, roomRefused)
+	return !refused && len(r.ruleRefusals(c)) == 0 && CooldownLeft(c.vms[0].History, r.now, *r.p) == 0
+}
+
+// roomRefused stands for the host in the back-off of a VM that was to make room and that no host
+// took. Other VMs are tried meanwhile.
+const roomRefused HostID = "*room"

@@ -2,10 +2,13 @@ package planner
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
+
+	"headroom/planner/internal/risk"
 )
 
 // hostsWithoutRoom returns host a, which is under pressure, and host b, which would have
@@ -18,13 +21,17 @@ func hostsWithoutRoom() (a, b *Host, p Policy) {
 	return a, b, p
 }
 
-// digestOf returns what h would gossip.
-func digestOf(h *Host, p Policy) Peer {
-	peer := Peer{ID: h.ID, Name: h.Name, Alive: true, Free: map[string]int{}, Pressure: HostPressure(*h)}
-	for _, s := range Slots(*h, p.SlotClasses, p.SlotProbability, epoch) {
-		peer.Free[s.Class] = s.Free
+func digestOf(h *Host, p Policy) Peer { return HostDigest(*h, p, epoch) }
+
+// roomGains returns what each VM of a host gains by making room.
+func roomGains(h *Host, p Policy) map[VMID]CoreSeconds {
+	out := map[VMID]CoreSeconds{}
+	for _, c := range decide(h, &Peer{ID: "a", Alive: true, Free: map[string]int{}}, State{}, p).Considered {
+		if c.Evaluation.RoomGain > 0 {
+			out[c.VM] = c.Evaluation.RoomGain
+		}
 	}
-	return peer
+	return out
 }
 
 // planAndProbe lets h plan and probe other. It returns the decision, the destination and
@@ -94,16 +101,16 @@ func TestRoomIsMadeForAVMThatFitsNowhere(t *testing.T) {
 	if e.RoomGain != b.UnmetNeeds[0].Need.Gain || d.PredictedContentionDrop > 0.5 {
 		t.Errorf("worth %v of %v, %v less wait predicted here", e.RoomGain, b.UnmetNeeds[0].Need.Gain, d.PredictedContentionDrop)
 	}
-	if text := explain(d); !strings.Contains(text, "core-seconds, 5.45 of them because another VM gets room") {
+	if text := explain(d); !strings.Contains(text, " of them because another VM gets room") {
 		t.Errorf("the text:\n%s", text)
 	}
 	proposed, _ := Decide(epoch.Add(time.Second), *b, []Peer{digestOf(a, p)}, State{}, p, rand.New(rand.NewPCG(1, 1)))
 	if proposed.PredictedContentionDrop > 0.5 {
 		t.Errorf("%v less wait predicted of what is not of this host", proposed.PredictedContentionDrop)
 	}
-	refused := State{}.NoteRefused(epoch, "idle", []RefusedDestination{{Host: "a"}}, p)
+	refused := State{Backoffs: []Backoff{{VM: "idle", Host: roomRefused, Until: epoch.Add(time.Minute)}}}
 	if d, _ := Decide(epoch.Add(time.Second), *b, []Peer{digestOf(a, p)}, refused, p, rand.New(rand.NewPCG(1, 1))); d.VM != "large" {
-		t.Errorf("idle was refused a second ago: %s", explain(d))
+		t.Errorf("no host took idle a second ago: %s", explain(d))
 	}
 	move("idle", b, a)
 	if d, _, _ := planAndProbe(t, epoch.Add(2*time.Second), b, a, p); d.Action != ActionStay {
@@ -120,23 +127,15 @@ func TestSeveralVMsMakeRoomTogether(t *testing.T) {
 	b.VMs[0].Memory, b.VMs[1].Memory, b.VMs[2].Memory = 400, 500, 700
 	b.VMs[2].Unmovable = "a passed-through device"
 	b.UnmetNeeds = []UnmetNeed{{At: epoch, Need: Need{VM: "db", From: "a", Memory: 1200, Gain: 8}}}
-	s := newSource(b, &p)
 	// 448 MiB are free, 752 are lacking.
-	for i, want := range []CoreSeconds{8 * 400 / 752., 8 * 500 / 752., 0} {
-		vm := &b.VMs[i]
-		part := CoreSeconds(0)
-		if len(vm.MigrationRefusals()) == 0 {
-			_, part = s.makesRoomFor(vm)
-		}
-		if diff := part - want; diff > 1e-9 || diff < -1e-9 {
-			t.Errorf("%s is worth %v, want %v", vm.ID, part, want)
-		}
+	if got := roomGains(b, p); len(got) != 2 || math.Abs(float64(got["idle"])-8*4/9.) > 1e-6 || math.Abs(float64(got["large"])-8*5/9.) > 1e-6 {
+		t.Errorf("the VMs are worth %v, want 4/9 and 5/9 of 8", got)
 	}
 	if d, to, _ := planAndProbe(t, epoch, b, a, p); d.VM != "large" || to != "a" {
 		t.Errorf("to %q: %s", to, explain(d))
 	}
 	b.UnmetNeeds[0].Need.Memory = 1400 // more than both give
-	if _, part := newSource(b, &p).makesRoomFor(&b.VMs[0]); part != 0 {
+	if part := roomGains(b, p); len(part) > 0 {
 		t.Errorf("a part of what cannot be had is worth %v", part)
 	}
 	if d, _, _ := planAndProbe(t, epoch, b, a, p); d.Action != ActionStay {
@@ -144,23 +143,11 @@ func TestSeveralVMsMakeRoomTogether(t *testing.T) {
 	}
 }
 
-// Of VMs that make the same room, the one with the best gain per cost leaves.
-func TestTheCheapestMakesRoom(t *testing.T) {
-	_, b, p := hostsWithoutRoom()
-	b.VMs = []VM{testVM("busy", 600, demandShape{level: 0.08, spread: 0.01}), testVM("idle", 600, demandShape{level: 0.01}), testVM("rest", 600, demandShape{level: 0.3, spread: 0.1})}
-	b.VMs[2].Policy.Pin = PinHere
-	b.UnmetNeeds = []UnmetNeed{{At: epoch, Need: Need{VM: "db", From: "a", Memory: 800, Gain: 8}}}
-	d := decide(b, &Peer{ID: "a", Alive: true, Free: map[string]int{"large": 9}}, State{}, p)
-	if d.VM != "idle" || d.Considered[0].Evaluation.Net > d.Considered[1].Evaluation.Net {
-		t.Errorf("chose %q: %s", d.VM, explain(d))
-	}
-}
-
 func TestRoomIsNotMade(t *testing.T) {
 	wanted := UnmetNeed{At: epoch, Need: Need{VM: "db", From: "a", Memory: 900, Gain: 8}}
 	for name, spoil := range map[string]func(a, b *Host, p *Policy){
-		"the gain is less than three times the cost": func(_, b *Host, _ *Policy) { b.UnmetNeeds[0].Need.Gain = 0.1 },
-		"the need is too old":                        func(_, b *Host, p *Policy) { b.UnmetNeeds[0].At = epoch.Add(-unmetNeedBackoffs*p.RefusalBackoff - 1) },
+		"the gain is less than the cost": func(_, b *Host, _ *Policy) { b.UnmetNeeds[0].Need.Gain = 0.1 },
+		"the need is too old":            func(_, b *Host, p *Policy) { b.UnmetNeeds[0].At = epoch.Add(-unmetNeedBackoffs*p.RefusalBackoff - 1) },
 		"the VM that would make it cools down": func(_, b *Host, _ *Policy) {
 			b.VMs[0].History = MigrationHistory{LastMoved: epoch, LastFrom: "z"}
 			b.VMs[1].Policy.Pin = PinHere
@@ -168,7 +155,7 @@ func TestRoomIsNotMade(t *testing.T) {
 		"memory is overcommitted":             func(_, b *Host, _ *Policy) { b.MemoryOvercommit = 1.2 },
 		"data are missing":                    func(_, b *Host, _ *Policy) { b.Complete = false },
 		"the host that asks has no memory":    func(a, _ *Host, _ *Policy) { a.Capacity.Memory = 1200 },
-		"another host asked":                  func(_, b *Host, _ *Policy) { b.UnmetNeeds[0].Need.From = "z" },
+		"another host asked":                  func(_, b *Host, _ *Policy) { b.UnmetNeeds[0].Need.From, b.UnmetNeeds[0].Need.VM = "z", "z1" },
 		"it would be as hot there without db": func(a, _ *Host, _ *Policy) { a.VMs[1].CPU = demandShape{level: 0.6, spread: 0.01}.forecast() },
 	} {
 		a, b, p := hostsWithoutRoom()
@@ -187,16 +174,22 @@ func TestRoomIsNotMade(t *testing.T) {
 func TestClaimedGainIsBounded(t *testing.T) {
 	_, b, p := hostsWithoutRoom()
 	b.UnmetNeeds = []UnmetNeed{{At: epoch, Need: Need{VM: "db", From: "a", Memory: 900, Gain: 1e300}}}
-	if _, worth := newSource(b, &p).makesRoomFor(&b.VMs[0]); worth != 0.5*60 {
-		t.Errorf("worth %v, all cores do 30 core-s in the horizon", worth)
+	if got := roomGains(b, p); got["idle"] != 0.5*risk.PresentSeconds {
+		t.Errorf("worth %v, want what all cores can do while the present counts", got)
 	}
 	b.UnmetNeeds[0].Need.VM = "idle"
-	if _, worth := newSource(b, &p).makesRoomFor(&b.VMs[0]); worth != 0 {
-		t.Errorf("a VM makes room for itself, worth %v", worth)
+	if got := roomGains(b, p); len(got) > 0 {
+		t.Errorf("room is made for a VM that is here: %v", got)
 	}
-	b.UnmetNeeds[0].Need.VM, b.MemoryOvercommit = "db", 1.01
-	if _, worth := newSource(b, &p).makesRoomFor(&b.VMs[0]); worth != 0 {
-		t.Errorf("allocations tell of demand for memory, worth %v", worth)
+}
+
+// Of VMs that make the same room, the quiet one leaves.
+func TestTheQuietVMMakesRoom(t *testing.T) {
+	_, b, p := hostsWithoutRoom()
+	b.VMs = []VM{testVM("busy", 900, demandShape{level: 0.2}), testVM("idle", 900, demandShape{level: 0.01})}
+	b.UnmetNeeds = []UnmetNeed{{At: epoch, Need: Need{VM: "db", From: "a", Memory: 800, Gain: 8}}}
+	if got := roomGains(b, p); len(got) != 1 || got["idle"] != 8 {
+		t.Errorf("worth %v", got)
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"headroom/planner/internal/risk"
 )
 
 // Offer is the answer to a probe. It does not bind. Leases and incoming VMs count as if
@@ -33,8 +35,14 @@ type Offer struct {
 	Mem           *Demand `json:"mem,omitempty"`
 	Disk          *Demand `json:"disk,omitempty"`
 	Network       *Demand `json:"network,omitempty"`
-	// Far is the joint demand of the next day; nil: it is not known.
-	Far *FarDemand `json:"far,omitempty"`
+	// Profile is the joint demand in all scenarios. If the probe had none, the offer has Far
+	// instead: the joint demand of the next day, if it is known.
+	Profile *Profile   `json:"profile,omitempty"`
+	Far     *FarDemand `json:"far,omitempty"`
+	// CPUs is as in Host; 0: not known.
+	CPUs int `json:"cpus,omitempty"`
+	// Companions counts the VMs there that this one must stay with.
+	Companions int `json:"companions,omitempty"`
 	// P90After is the forecast p90 of the peak with the VM, as a share of Usable.CPU.
 	P90After float64 `json:"p90_after"`
 	Leases   int     `json:"leases"`
@@ -62,13 +70,13 @@ func nearNeedOf(vm *VM, src *Host) Need {
 	n := Need{
 		VM: vm.ID, Name: vm.Name, From: src.ID, VCPUs: vm.VCPUs, Memory: vm.Memory, CoreSpeed: src.CoreSpeed,
 		CPUModel: vm.CPUModel, MachineType: vm.MachineType, HugePageKiB: vm.HugePageKiB, Pools: vm.Pools, Networks: vm.Networks, Disks: vm.Disks, Hardware: vm.Hardware, Placement: vm.Placement,
-		Pin: vm.Policy.Pin, AntiAffinity: vm.Policy.AntiAffinity, Partners: vm.Policy.Partners,
+		Pin: vm.Policy.Pin, Affinity: vm.Policy.Affinity, AntiAffinity: vm.Policy.AntiAffinity, Partners: vm.Policy.Partners,
 		PreferNear: vm.Policy.PreferNear, PreferApart: vm.Policy.PreferApart, Hosts: vm.Policy.Hosts,
 		Drain: src.Draining,
 	}
 	n.CPU, _ = vm.requiredCPU()
-	shared := vm.sharedDemand()
-	n.Mem, n.Disk, n.Network = shared[sharedMemory], shared[sharedDisk], shared[sharedNetwork]
+	d := vm.demands()
+	n.Mem, n.Disk, n.Network = d[risk.Memory], d[risk.Disk], d[risk.Network]
 	return n
 }
 
@@ -91,6 +99,7 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 		Host: h.ID, Name: h.Name, At: now, Usable: h.usableCapacity(), CoreSpeed: h.CoreSpeed,
 		Leases: len(h.Leases), Incoming: len(h.Incoming), Partners: h.residentsNamed(need.Partners),
 		PreferenceScore: h.preferenceScore(need.VM, need.Name, need.PreferNear, need.PreferApart),
+		CPUs:            cmp.Or(h.CPUs, int(math.Ceil(finiteOrZero(float64(h.Capacity.CPU))))), Companions: h.countCompanions(&need),
 	}
 	if missing := h.missingData(); len(missing) > 0 { // without data, other reasons would be guesses
 		o.Refusals = []Refusal{refuse(RefuseMissingData, "data of %s is missing: %s", h.displayName(), missing[0])}
@@ -101,33 +110,56 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 		o.Refusals = append(o.Refusals, refuse(RefuseMissingData, "the probe is malformed: %s", cmp.Or(why, "no memory size")))
 		return o
 	}
-	memory := h.memoryFreeFor(&need, p.SlotProbability)
+	o.MemoryFree, o.TrafficLimits = h.memoryFreeFor(&need, p.SlotProbability), h.TrafficLimits
 	h = h.withoutVM(need.MakesRoomFor)
 	g := h.forecastGrid()
 	if g.n == 0 {
 		g = timeGrid{need.CPU.Step, len(need.CPU.Steps)}
 	}
-	l := h.cpuLoad(g)
-	o.CPU = l.toDemand()
-	o.TrafficLimits = h.TrafficLimits
-	s := h.resourceLoads(g)
-	o.Mem, o.Disk, o.Network = s.demandFor(sharedMemory), s.demandFor(sharedDisk), s.demandFor(sharedNetwork)
-	o.Far = h.farDemand()
-	o.MemoryFree = memory
+	loads := h.resourceLoads(g)
+	d := loads.demands()
+	o.CPU, o.Mem, o.Disk, o.Network = *d[risk.CPU], d[risk.Memory], d[risk.Disk], d[risk.Network]
 	o.P90After = p90ShareAfter(&o, &need.CPU)
-	l.add(&need.CPU) // more precise than adding to the quantiles in o.CPU
-	o.Refusals = append(o.Refusals, capacityRefusals(&o, &need, p, l.highestMean()/float64(o.Usable.CPU))...)
+	// Without a gain to compare with, only a limit keeps the host from being overfilled.
+	noGain := need.Drain || need.Profile == nil
+	o.Refusals = append(o.Refusals, capacityRefusals(&o, &need, &p, noGain || p.wishes().low > 0, loads.loads[risk.CPU])...)
+	if need.Profile == nil {
+		o.Far = h.farDemand()
+		return o
+	}
+	host := h.riskHost(now, func(i int) *risk.Demand {
+		d := h.VMs[i].scenarios(now)
+		return &d
+	})
+	o.Profile = &Profile{at: now, demand: host.Demand}
+	if !noGain && len(o.Refusals) == 0 {
+		o.Refusals = riskRefusals(&host, &need, now)
+	}
 	return o
+}
+
+// riskRefusals refuses a VM that adds more risk here than its source gains. The source weighs the
+// same, but only the destination knows the leases that it has given since its offer.
+func riskRefusals(host *risk.Host, need *Need, now time.Time) []Refusal {
+	d := need.scenarios(now)
+	added, kind := host.Added(&d), RefuseCPU
+	if added.Total == 0 || added.Total <= float64(need.Gain) {
+		return nil
+	}
+	if added.NonCPU > added.Total/2 {
+		kind = RefuseTraffic
+	}
+	return []Refusal{refuse(kind, "would get a risk of %.2f core-seconds, and the move gains %.2f at the source", added.Total, need.Gain)}
 }
 
 // whyInvalid says what is wrong with a need from another host; empty: nothing.
 func (n *Need) whyInvalid() string {
-	return cmp.Or(whyAnyInvalid(n.sharedDemand()), n.CPU.whyInvalid(), n.Far.whyInvalid())
+	return cmp.Or(whyAnyInvalid(n.demands()), prefixed("the next day: ", whyAnyInvalid(n.Far.demands())))
 }
 
 // withoutVM returns the host without one of its VMs.
 func (h Host) withoutVM(vm VMID) Host {
-	if vm != "" {
+	if h.indexOfVM(vm) >= 0 {
 		h.VMs = slices.DeleteFunc(slices.Clone(h.VMs), func(x VM) bool { return x.ID == vm })
 	}
 	return h
@@ -146,89 +178,78 @@ func (o *Offer) whyInvalid() string {
 	switch {
 	case o.Host == "":
 		return "it names no host"
-	case !(o.Usable.CPU > 0) || math.IsInf(float64(o.Usable.CPU), 0):
+	case !(o.Usable.CPU > 0) || o.Usable.CPU > maxScenario:
 		return "it has no CPU capacity"
 	}
-	return cmp.Or(whyAnyInvalid(o.sharedDemand()), o.CPU.whyInvalid(), o.Far.whyInvalid())
+	return cmp.Or(whyAnyInvalid(o.demands()), prefixed("the next day: ", whyAnyInvalid(o.Far.demands())))
 }
 
 // p90ShareAfter is the p90 of the destination's peak with the VM, as a share of its
 // usable cores.
 func p90ShareAfter(o *Offer, vm *Demand) float64 {
-	after := loadWithVM(o, vm)
-	return p90(after.peakQuantiles()) / float64(o.Usable.CPU)
+	return p90(sumOf(&o.CPU, vm).peakQuantiles()) / float64(o.Usable.CPU)
 }
 
-// meanShareAfter is the highest mean of any step at the destination with the VM, as a
-// share of its usable cores.
-func meanShareAfter(o *Offer, vm *Demand) float64 {
-	return loadWithVM(o, vm).highestMean() / float64(o.Usable.CPU)
-}
-
-// highestMean is the highest mean of any step, cores.
-func (l *load) highestMean() float64 {
-	if l.grid.n == 0 {
-		q := l.peakQuantiles()
-		return mean(&q)
+// sumOf is the demand at a destination with a VM, on the VM's grid if it has one.
+func sumOf(there, vm *Demand) *load {
+	g := timeGrid{vm.Step, len(vm.Steps)}
+	if g.n == 0 {
+		g = timeGrid{there.Step, len(there.Steps)}
 	}
-	top := 0.0
-	for h := range l.steps {
-		q := l.steps[h].quantiles(l.rho)
-		top = max(top, mean(&q))
-	}
-	return top
-}
-
-// loadWithVM is the CPU demand at the destination with the VM.
-func loadWithVM(o *Offer, vm *Demand) *load {
-	l := offerLoad(o, vm)
+	l := newLoad(g)
+	l.add(there)
 	l.add(vm)
 	return l
 }
 
-// offerLoad is the CPU demand at the destination without the VM, on the VM's grid if it
-// has one.
-func offerLoad(o *Offer, vm *Demand) *load {
-	g := timeGrid{vm.Step, len(vm.Steps)}
-	if g.n == 0 {
-		g = timeGrid{o.CPU.Step, len(o.CPU.Steps)}
-	}
-	l := newLoad(g)
-	l.add(&o.CPU)
-	return l
-}
+// slightTraffic is the share of a limit below which a VM's traffic is ignored.
+const slightTraffic = 0.01
 
-// capacityRefusals checks whether the destination has enough cores, memory and traffic
-// left. load is the share of its usable cores that is expected to be in use with the VM.
-func capacityRefusals(o *Offer, need *Need, p Policy, load float64) []Refusal {
-	var out []Refusal
-	limit := loadLimit(need, &p)
-	// The negation refuses a NaN too.
-	if !(load <= limit) {
-		out = append(out, refuse(RefuseCPU, "would have a load of %.0f %% of %.2f cores; the limit is %.0f %%", 100*load, o.Usable.CPU, 100*limit))
-	}
-	if !(need.Memory <= o.MemoryFree) {
+// capacityRefusals checks whether the destination has enough memory, and with limitLoad whether
+// the VM would fill it too far: beyond Policy.High, or Policy.Low for its cores unless the move is
+// a drain. It may always get as full as the source. The destination itself passes its cores' load,
+// which is more precise than the quantiles in the offer.
+func capacityRefusals(o *Offer, need *Need, p *Policy, limitLoad bool, cores *load) (out []Refusal) {
+	if !(need.Memory <= o.MemoryFree) { // the negation refuses a NaN too
 		kind := "memory"
 		if need.HugePageKiB > 0 {
 			kind = fmt.Sprintf("memory in pages of %d KiB", need.HugePageKiB)
 		}
 		out = append(out, refuse(RefuseMemory, "needs %.0f MiB of %s, %.0f MiB are free", need.Memory, kind, max(0, o.MemoryFree)))
 	}
-	return append(out, trafficRefusals(o, need, &p)...)
-}
-
-// loadLimit is the load up to which the VM may fill a destination: Policy.Low, or
-// Policy.High for a drain. If the source has a higher load, it is that one: on a cluster
-// without room, a move can still end half of the contention.
-func loadLimit(need *Need, p *Policy) float64 {
-	limit := p.Low
-	if need.Drain {
-		limit = p.High
+	if !limitLoad {
+		return out
 	}
-	if need.SourceLoad > limit && !math.IsInf(need.SourceLoad, 0) {
-		return need.SourceLoad
+	there, vm := o.demands(), need.demands()
+	sourceLoad := [risk.Resources]float64{need.SourceLoad, 0, need.SourceDiskLoad, need.SourceNetworkLoad}
+	for r, limit := range o.limits() {
+		r, most := risk.Resource(r), p.High
+		if limit == 0 || r == risk.Memory || vm[r] == nil || r != risk.CPU && sumOf(&Demand{}, vm[r]).highestMean() <= slightTraffic*limit {
+			continue
+		}
+		if r == risk.CPU && !need.Drain {
+			most = p.Low
+		}
+		most = max(most, finiteOrZero(sourceLoad[r]))
+		own := *vm[r]
+		if r != risk.CPU { // traffic above the whole limit would be refused everywhere
+			own = own.cappedAt(limit)
+		}
+		after := sumOf(cmp.Or(there[r], &Demand{}), &own)
+		if r == risk.CPU && cores != nil {
+			after = newLoad(cores.grid)
+			after.copyFrom(cores)
+			after.add(&own)
+		}
+		switch level := after.highestMean() / limit; {
+		case level <= most:
+		case r == risk.CPU:
+			out = append(out, refuse(RefuseCPU, "would have a load of %.0f %% of %.2f cores; the limit is %.0f %%", 100*level, limit, 100*most))
+		default:
+			out = append(out, refuse(RefuseTraffic, "would have a %s load of %.0f %% of %.0f MB/s; the limit is %.0f %%", r, 100*level, limit/1e6, 100*most))
+		}
 	}
-	return limit
+	return out
 }
 
 // constraintRefusals lists the reasons against the need that do not depend on load.
@@ -242,6 +263,9 @@ func (h *Host) constraintRefusals(need *Need, p Policy) []Refusal {
 	}
 	if h.Paused != "" && !need.Operator {
 		out = append(out, refuse(RefusePaused, "no migration may begin: %s", h.Paused))
+	}
+	if h.ArrivalsFail != "" && !need.Operator {
+		out = append(out, refuse(RefuseUnhealthy, "%s", h.ArrivalsFail))
 	}
 	if h.HealthScore > 0 {
 		out = append(out, refuse(RefuseUnhealthy, "%s answers its peers too late (health score %d, must be 0)", h.displayName(), h.HealthScore))

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"headroom/planner/internal/risk"
 	"headroom/predict"
 )
 
@@ -17,7 +18,7 @@ func FuzzOffer(f *testing.F) {
 	src := testHost("a", 0.5, 2048)
 	src.VMs = []VM{vm, testVM("db", 128, demandShape{level: 0.3, spread: 0.01})}
 	p := labPolicy()
-	good, _ := json.Marshal(MakeOffer(epoch, *testHost("b", 0.5, 2048), NeedOf(vm, *src), p))
+	good, _ := json.Marshal(MakeOffer(epoch, *testHost("b", 0.5, 2048), probeFor("web", src, p), p))
 	f.Add(good)
 	f.Add([]byte(`{"host":"b","usable":{"cpu_cores":1e308,"memory_mib":-1},"cpu":{"step_ns":-5,"steps":[[1,2,3,4,5]]}}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -25,17 +26,15 @@ func FuzzOffer(f *testing.F) {
 		if json.Unmarshal(b, &o) != nil {
 			return
 		}
-		_, e, refused := chooseOffer(vm, *src, []Offer{o}, p)
-		to := e.To
-		if to == "" && len(refused) != 1 {
+		c := Decision{At: epoch, VM: "web"}.Conclude(*src, []Offer{o}, p)
+		e := c.Decision.Evaluation
+		if e == nil && len(c.Refused) != 1 {
 			t.Fatalf("neither chosen nor refused: %s", b)
 		}
-		fill := newSource(src, &p).highestLoad
-		need := NeedOf(vm, *src)
-		if to != "" && (meanShareAfter(&o, &need.CPU) > max(p.Low, fill) || o.MemoryFree < vm.Memory || len(o.Refusals) > 0) {
+		if e != nil && (!(e.Net > 0) || o.MemoryFree < vm.Memory || len(o.Refusals) > 0) {
 			t.Fatalf("accepted %s", b)
 		}
-		if _, err := json.Marshal(e); err != nil {
+		if _, err := json.Marshal(c.Decision); err != nil {
 			t.Fatalf("%v from %s", err, b)
 		}
 	})
@@ -77,7 +76,7 @@ func TestHugePagesAreNotShared(t *testing.T) {
 	need := NeedOf(vm, *testHost("x", 1, 1))
 	h.Leases = append(h.Leases, Lease{Need: need})
 	s := h.resourceLoads(h.forecastGrid())
-	if load := s.meanShare(sharedMemory); load != 0 {
+	if load := s.meanShare(risk.Memory); load != 0 {
 		t.Errorf("VMs on huge pages take %.0f %% of the ordinary memory", 100*load)
 	}
 }
@@ -124,7 +123,7 @@ func TestHerdBound(t *testing.T) {
 		src := testHost(HostID(fmt.Sprintf("s%02d", i)), 0.5, 2048)
 		vm := testVM(VMID(fmt.Sprintf("v%02d", i)), 128, demandShape{level: 0.15, spread: 0.005})
 		src.VMs = []VM{vm, testVM(VMID(fmt.Sprintf("w%02d", i)), 128, demandShape{level: 0.42, spread: 0.005})}
-		st := State{Pressure: ^uint64(0)}
+		st := State{}
 		for range 5 {
 			d, next := Decide(epoch, *src, peers, st, p, rng)
 			st = next
@@ -162,8 +161,8 @@ func Example_findBestTargetHost() {
 	fmt.Printf("%s gains %.1f at a cost of %.1f core-seconds\n", to, e.Gain, e.Cost.Total)
 	fmt.Println(refused[0].Host, refused[0].Refusals[0])
 	// Output:
-	// empty gains 6.0 at a cost of 0.2 core-seconds
-	// full gain: would get 5.95 core-seconds of contention, of 6.00 avoided at the source; the limit is half
+	// empty gains 592.1 at a cost of 0.8 core-seconds
+	// full gain: gains 0.00 core-seconds and needs more than 1.26
 }
 
 // Reasons that do not depend on demand lead to a longer back-off.
@@ -202,13 +201,13 @@ func TestOfferSumsUpEveryVM(t *testing.T) {
 	h.VMs = []VM{burst("bursty", 0.375), testVM("slow", 128, demandShape{0.015625, 0.0625, 0.3671875}), testVM("fast", 128, demandShape{0.015625, 0.09375, 0.3671875})}
 	need := NeedOf(burst("vm", 0.5), *testHost("a", 1, 1))
 	h.Leases = []Lease{{ID: "l", Need: need}}
-	level := h.cpuLoad(h.forecastGrid()).highestMean()
+	level := h.resourceLoads(h.forecastGrid()).loads[risk.CPU].highestMean()
 	h.Leases = nil
 	before := MakeOffer(epoch, *h, need, p)
-	byOffer := loadWithVM(&before, &need.CPU).highestMean()
+	byOffer := sumOf(&before.CPU, &need.CPU).highestMean()
 	h.Capacity.CPU = Cores((level + byOffer) / 2 / p.Low)
-	if o := MakeOffer(epoch, *h, need, p); level <= p.Low*float64(h.usableCapacity().CPU) || !(meanShareAfter(&o, &need.CPU) <= p.Low) {
-		t.Fatalf("no such case: %v cores with the VM, by the offer %v of %v", level, meanShareAfter(&o, &need.CPU), h.usableCapacity().CPU)
+	if o := MakeOffer(epoch, *h, need, p); level <= byOffer {
+		t.Fatalf("no such case: %v cores with the VM, by the offer %v", level, byOffer)
 	} else if !hasKind(o.Refusals, RefuseCPU) {
 		t.Errorf("promised up to %v of %v cores: %v", level, h.usableCapacity().CPU, o.Refusals)
 	}

@@ -21,7 +21,7 @@ const (
 )
 
 // HostRule says whether a VM is to run on a host, given by ID or name. Rules limit moves
-// and rank destinations. They never cause a move.
+// and rank destinations. Only a requirement that does not hold causes a move.
 type HostRule struct {
 	Host  string    `json:"host"`
 	Level RuleLevel `json:"level"`
@@ -73,19 +73,6 @@ func hostPreference(rules []HostRule, id HostID, name string) int {
 		}
 	}
 	return 0
-}
-
-// affinityPartners returns the VMs of the host that vm must stay with: those that it names,
-// and those that name it.
-func (h *Host) affinityPartners(vm *VM) []string {
-	out := h.residentsNamed(vm.Policy.Affinity)
-	for i := range h.VMs {
-		o := &h.VMs[i]
-		if len(o.Policy.Affinity) > 0 && o.ID != vm.ID && listContainsVM(o.Policy.Affinity, vm.ID, vm.Name) && !slices.Contains(out, o.displayName()) {
-			out = append(out, o.displayName())
-		}
-	}
-	return out
 }
 
 // preferenceScore counts the VMs of the host, with leases and incoming ones, that a VM

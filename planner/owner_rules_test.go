@@ -47,10 +47,9 @@ func TestHostRules(t *testing.T) {
 // It is enough that one of two VMs names the other.
 func TestAffinityBindsBothWays(t *testing.T) {
 	h, peer, p := hostUnderPressure()
-	h.VMs[1].Policy.Affinity = []string{"db"}
-	d := decide(h, peer, State{}, p)
-	if d.Action != ActionStuck || len(d.Considered) != 2 || !hasKind(d.Considered[0].Refusals, RefuseAffinity) || !hasKind(d.Considered[1].Refusals, RefuseAffinity) {
-		t.Errorf("web is bound to db: %s", explain(d))
+	h.VMs[1].Policy.Affinity, h.VMs[1].Busy = []string{"db"}, "backup job"
+	if d := decide(h, peer, State{}, p); d.Action != ActionStuck || len(d.Considered) != 1 || !hasKind(d.Considered[0].Refusals, RefuseAffinity) {
+		t.Errorf("db is bound to web, which is busy: %s", explain(d))
 	}
 	h.Draining = true
 	if d := decide(h, peer, State{}, p); d.Action != ActionMove {
@@ -92,7 +91,7 @@ func TestPreferencesChooseTheHost(t *testing.T) {
 				text = term.Text
 			}
 		}
-		if name != "apart from other" && name != "host should not" && !strings.Contains(text, "1 there") {
+		if name != "apart from other" && name != "host should not" && name != "more than it lost" && !strings.Contains(text, "1 there") {
 			t.Errorf("%s: the cost says %q", name, text)
 		}
 	}
@@ -101,7 +100,7 @@ func TestPreferencesChooseTheHost(t *testing.T) {
 // A preference that the move would fulfil adds no gain.
 func TestPreferencesAreNoReasonToMove(t *testing.T) {
 	h, _, p := hostUnderPressure()
-	p.GainFactor = 1000
+	p.MovePrice = 1e4
 	vm := &h.VMs[0]
 	dst := testHost("b", 1, 2048)
 	without := EvaluateMigration(*vm, *h, MakeOffer(epoch, *dst, NeedOf(*vm, *h), p), p)

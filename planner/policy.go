@@ -1,10 +1,13 @@
 package planner
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
 	"time"
+
+	"headroom/planner/internal/risk"
 )
 
 // Mode is what the agent may do without asking.
@@ -17,37 +20,47 @@ const (
 	ModeAuto    Mode = "auto"    // move VMs
 )
 
-// MinBand is the least distance between Policy.High and Policy.Low. It keeps a
-// destination that was filled up to Low from becoming a source at once.
+// MinBand is the least distance between Policy.High and Policy.Low, if both are set. It keeps
+// a destination that was filled up to Low from becoming a source at once.
 const MinBand = 0.15
 
-// Policy holds every threshold of the planner. Shares are of usable capacity,
-// which is capacity less reserve.
+// Policy holds the settings of the planner. Shares are of usable capacity, which is capacity
+// less reserve.
 type Policy struct {
 	Mode Mode `json:"mode"`
+	// MovePrice says how readily VMs move: it is what any move costs, doubled for each move of
+	// the VM within 24 h. 0: DefaultMovePrice.
+	MovePrice CoreSeconds `json:"move_price_core_s,omitempty"`
 
-	// High is the pressure above which a round counts as a round under pressure, if
-	// at least MinGain of contention is expected, too. Low is the load up to which a
-	// destination may be filled.
+	// The limits of this block bind only if they differ from those of DefaultPolicy.
+	//
+	// High is the pressure above which VMs may leave, and Low the load up to which a destination
+	// may be filled. A drain always fills destinations up to High.
 	High float64 `json:"high"`
 	Low  float64 `json:"low"`
-	// PressureRounds of the last WindowRounds must be under pressure before a VM
-	// moves.
-	PressureRounds int `json:"pressure_rounds"`
-	// OverloadRounds is how many rounds contention that has begun must have lasted before
-	// these rounds count. Until then it may be a burst, which is over before a copy would
-	// be. 0: it counts at once.
-	OverloadRounds int `json:"overload_rounds"`
-	WindowRounds   int `json:"window_rounds"`
-	// GainFactor is how many times its cost a move must gain. Its gain must also
-	// reach MinGain, and MinGainShare of what the source's usable cores can do within
-	// the horizon.
+	// A move must gain GainFactor times its cost, MinGain, and MinGainShare of what the source's
+	// usable cores can do within the near forecast.
 	GainFactor   float64     `json:"gain_factor"`
 	MinGain      CoreSeconds `json:"min_gain_core_s"`
 	MinGainShare float64     `json:"min_gain_share"`
-	// ResidualShare is the part of the contention that may remain if a VM's leaving
-	// is to count as sufficient.
-	ResidualShare float64 `json:"residual_share"`
+	// Cooldown is as in CooldownLeft. ReturnAfter is how long a VM may not return to its last host.
+	Cooldown    time.Duration `json:"cooldown_ns"`
+	ReturnAfter time.Duration `json:"return_after_ns"`
+	// MaxJitter limits a random delay before a probe.
+	MaxJitter time.Duration `json:"max_jitter_ns"`
+	// MigrationCores is what a copy uses at both ends together, instead of what follows from its speed.
+	MigrationCores Cores `json:"migration_cores"`
+
+	// The fields of this block have no effect.
+	PressureRounds int     `json:"pressure_rounds"`
+	OverloadRounds int     `json:"overload_rounds"`
+	WindowRounds   int     `json:"window_rounds"`
+	ResidualShare  float64 `json:"residual_share"`
+	UrgentFactor   float64 `json:"urgent_factor"`
+	RiskSpread     float64 `json:"risk_spread"`
+	RiskAge        float64 `json:"risk_age"`
+	RiskUnknown    float64 `json:"risk_unknown"`
+
 	// ContentionProbability is the probability that demand exceeds capacity from
 	// which on contention is said to begin.
 	ContentionProbability float64 `json:"contention_probability"`
@@ -55,23 +68,12 @@ type Policy struct {
 	SlotProbability float64     `json:"slot_probability"`
 	SlotClasses     []SlotClass `json:"slot_classes"`
 
-	// Cooldown is how long a VM stays after a migration. It doubles with each further
-	// migration in 24 h. ReturnAfter is how long the VM may not
-	// return to its last host. Neither applies when leaving gains UrgentFactor times
-	// the minimum gain, doubled with each further migration in 24 h. UrgentFactor 0:
-	// both always apply.
-	Cooldown     time.Duration `json:"cooldown_ns"`
-	ReturnAfter  time.Duration `json:"return_after_ns"`
-	UrgentFactor float64       `json:"urgent_factor"`
 	// MaxOutgoing and MaxIncoming limit the migrations under way from and to one
 	// host. Leases count as incoming.
 	MaxOutgoing int `json:"max_outgoing"`
 	MaxIncoming int `json:"max_incoming"`
-	// MaxJitter limits the random delay before a probe. Hosts that come under
-	// pressure together then do not all ask the same peer.
-	MaxJitter time.Duration `json:"max_jitter_ns"`
-	// RefusalBackoff is how long a refused pair of VM and host is not tried again. A VM
-	// whose migration failed rests for ten times that, and longer after each failure.
+	// RefusalBackoff is how long a refused pair of VM and host is not tried again. After a
+	// migration that failed it is ten times that, and longer after each further failure.
 	RefusalBackoff time.Duration `json:"refusal_backoff_ns"`
 	// MaxDigestAge and MaxOfferAge are the ages up to which digests and offers are
 	// used. MaxRTT is the longest round trip to a destination; 0: any.
@@ -98,21 +100,16 @@ type Policy struct {
 	TargetBlackout time.Duration `json:"target_blackout_ns"`
 	BlackoutBase   time.Duration `json:"blackout_base_ns"`
 	MaxBlackout    time.Duration `json:"max_blackout_ns"`
-	// MigrationCores is what a copy uses at both ends together. The others are prices
-	// in cores: LinkCores of a fully used link, PartnerCores of one latency class
-	// between VMs that exchange traffic, PreferenceCores of one broken preference.
-	MigrationCores  Cores `json:"migration_cores"`
+	// AutoConverge says that the hypervisor slows a VM down until its copy can end.
+	AutoConverge bool `json:"auto_converge,omitempty"`
+	// These are prices in cores: LinkCores of a fully used link, PartnerCores of one latency
+	// class between VMs that exchange traffic, PreferenceCores of one broken preference.
 	LinkCores       Cores `json:"link_cores"`
 	PartnerCores    Cores `json:"partner_cores"`
 	PreferenceCores Cores `json:"preference_cores"`
-	// The risk weights increase the cost of a move: by the relative spread of the
-	// VM's forecast, by the age of the offer as a share of MaxOfferAge, for each
-	// failed migration of the VM to the same host in 24 h, and for an assumed dirty
-	// rate.
-	RiskSpread  float64 `json:"risk_spread"`
-	RiskAge     float64 `json:"risk_age"`
+	// RiskFailure times MovePrice is added to the cost for each migration to the destination
+	// that has failed since the last success.
 	RiskFailure float64 `json:"risk_failure"`
-	RiskUnknown float64 `json:"risk_unknown"`
 
 	// MaxConsidered VMs and MaxRefused destinations are kept in a decision. The
 	// others are only counted.
@@ -123,7 +120,7 @@ type Policy struct {
 // DefaultPolicy returns the defaults for production.
 func DefaultPolicy() Policy {
 	return Policy{
-		Mode: ModeAdvise,
+		Mode: ModeAdvise, MovePrice: DefaultMovePrice,
 		High: 0.85, Low: 0.70,
 		PressureRounds: 3, WindowRounds: 5, OverloadRounds: 14,
 		GainFactor: 3, MinGain: 10, MinGainShare: 0.01, ResidualShare: 0.1,
@@ -141,15 +138,49 @@ func DefaultPolicy() Policy {
 	}
 }
 
-// withScaledMinGain returns the policy with MinGain raised to MinGainShare of what
-// the usable cores of h can do within the horizon, or within an hour of a longer one.
-func (p Policy) withScaledMinGain(h *Host) Policy {
-	horizon := min(time.Hour, h.forecastHorizon(h.forecastGrid()))
-	share := p.MinGainShare * float64(h.usableCapacity().CPU) * horizon.Seconds()
-	if share > float64(p.MinGain) { // false for NaN, too
-		p.MinGain = CoreSeconds(share)
+// DefaultMovePrice is the price of a move if Policy.MovePrice is 0.
+const DefaultMovePrice CoreSeconds = 10
+
+func (p *Policy) price() CoreSeconds { return cmp.Or(p.MovePrice, DefaultMovePrice) }
+
+// wishes are the limits that an operator has set beside the objective; 0: none.
+type wishes struct {
+	high, low, gainFactor, minGainShare float64
+	minGain                             CoreSeconds
+	cooldown, returnAfter, jitter       time.Duration
+}
+
+var defaultPolicy = DefaultPolicy()
+
+// wishes returns the fields that differ from their defaults. Configuration files list the
+// defaults, so only another value shows that somebody wants a limit.
+func (p *Policy) wishes() wishes {
+	d := &defaultPolicy
+	return wishes{
+		high: unlessDefault(p.High, d.High), low: unlessDefault(p.Low, d.Low), gainFactor: unlessDefault(p.GainFactor, d.GainFactor),
+		minGain: unlessDefault(p.MinGain, d.MinGain), minGainShare: unlessDefault(p.MinGainShare, d.MinGainShare),
+		cooldown: unlessDefault(p.Cooldown, d.Cooldown), returnAfter: unlessDefault(p.ReturnAfter, d.ReturnAfter),
+		jitter: unlessDefault(p.MaxJitter, d.MaxJitter),
 	}
-	return p
+}
+
+// LoadLimits returns the share of its cores from which on a host may move VMs away, and that up to
+// which it takes VMs without a doubt. Unless an operator has set them, both are where risk begins.
+func (p Policy) LoadLimits() (high, low float64) {
+	w := p.wishes()
+	return cmp.Or(w.high, risk.Begins), cmp.Or(w.low, risk.Begins)
+}
+
+func unlessDefault[T comparable](v, byDefault T) (wish T) {
+	if v != byDefault {
+		return v
+	}
+	return wish
+}
+
+// requiredGain is what a move of that cost must gain, if any move must gain least.
+func (p *Policy) requiredGain(cost, least CoreSeconds) CoreSeconds {
+	return max(least, cost, CoreSeconds(unlessDefault(p.GainFactor, defaultPolicy.GainFactor))*cost)
 }
 
 // Validate returns all errors of the policy, joined, or nil.
@@ -163,9 +194,10 @@ func (p Policy) Validate() error {
 	check(p.Mode == ModeAdvise || p.Mode == ModeApprove || p.Mode == ModeAuto,
 		"mode %q: use advise, approve or auto", p.Mode)
 	check(p.Low > 0 && p.High <= 1, "low %v, high %v: must be above 0 and at most 1", p.Low, p.High)
-	check(p.High-p.Low >= MinBand-1e-9, "high %v, low %v: must lie at least %v apart", p.High, p.Low, MinBand)
+	w := p.wishes()
+	check(w.high == 0 || w.low == 0 || p.High-p.Low >= MinBand-1e-9, "high %v, low %v: must lie at least %v apart", p.High, p.Low, MinBand)
 	check(p.PressureRounds >= 1 && p.PressureRounds <= p.WindowRounds, "pressure_rounds %d: must be 1..window_rounds", p.PressureRounds)
-	check(p.OverloadRounds >= 0 && p.overloadWindow() <= 64, "overload_rounds %d: must be 0..51", p.OverloadRounds)
+	check(p.OverloadRounds >= 0 && p.OverloadRounds <= 51, "overload_rounds %d: must be 0..51", p.OverloadRounds)
 	check(p.WindowRounds <= 64, "window_rounds %d: must be 64 or less", p.WindowRounds)
 	check(p.Cooldown > 0 && p.Cooldown <= 24*time.Hour, "cooldown %v: must be positive and at most a day", p.Cooldown)
 	check(p.MaxOutgoing >= 1 && p.MaxIncoming >= 1, "max_outgoing %d, max_incoming %d: must be 1 or more", p.MaxOutgoing, p.MaxIncoming)
@@ -195,6 +227,7 @@ func (p Policy) validateNumbers() []error {
 		}
 	}
 	for _, f := range []namedNumber{
+		{"move_price", float64(p.MovePrice)},
 		{"min_gain", float64(p.MinGain)}, {"min_gain_share", p.MinGainShare}, {"return_after", float64(p.ReturnAfter)}, {"urgent_factor", p.UrgentFactor}, {"max_jitter", float64(p.MaxJitter)},
 		{"refusal_backoff", float64(p.RefusalBackoff)}, {"max_rtt", float64(p.MaxRTT)}, {"dirty_share", p.DirtyShare},
 		{"blackout_base", float64(p.BlackoutBase)}, {"migration_cores", float64(p.MigrationCores)},

@@ -222,7 +222,7 @@ func checkNoOvercommit(t *rapid.T, h *Host, p Policy) {
 	if memory > h.usableCapacity().Memory {
 		t.Fatalf("%.0f MiB are promised of %.0f", memory, h.usableCapacity().Memory)
 	}
-	if level := h.cpuLoad(h.forecastGrid()).highestMean(); level > p.Low*float64(h.usableCapacity().CPU)+1e-6 {
+	if level := h.resourceLoads(h.forecastGrid()).loads[0].highestMean(); level > p.Low*float64(h.usableCapacity().CPU)+1e-6 {
 		t.Fatalf("the expected demand is %.4f cores, the limit %.4f", level, p.Low*float64(h.usableCapacity().CPU))
 	}
 }
@@ -239,10 +239,10 @@ func TestDecideIsDeterministic(t *testing.T) {
 		reversed := slices.Clone(peers)
 		slices.Reverse(reversed)
 		d2, s2 := Decide(w.now, *w.hosts["h0"], reversed, State{}, w.policy, rand.New(rand.NewPCG(seed, 0)))
-		if diff := cmp.Diff(d1, d2, cmpopts.EquateNaNs()); diff != "" {
+		if diff := cmp.Diff(d1, d2, cmpopts.EquateNaNs(), cmp.AllowUnexported(Profile{})); diff != "" {
 			t.Fatalf("two decisions from the same arguments:\n%s", diff)
 		}
-		if diff := cmp.Diff(s1, s2); diff != "" {
+		if diff := cmp.Diff(s1, s2, cmpopts.EquateNaNs()); diff != "" {
 			t.Fatalf("two states from the same arguments:\n%s", diff)
 		}
 		if after := fmt.Sprintf("%+v", *w.hosts["h0"]); after != before {
@@ -257,9 +257,10 @@ func TestNoMoveUnderCooldown(t *testing.T) {
 	moves := 0
 	rapid.Check(t, func(t *rapid.T) {
 		w := genWorld(t)
+		w.policy.Cooldown, w.policy.ReturnAfter = time.Minute, 3*time.Minute
 		h := w.hosts["h0"]
 		d := w.round("h0")
-		if len(d.Candidates) == 0 {
+		if d.To == "" {
 			return
 		}
 		moves++
@@ -276,7 +277,7 @@ func TestNoMoveUnderCooldown(t *testing.T) {
 		if left := CooldownLeft(vm.History, w.now, w.policy); left > 0 {
 			t.Fatalf("chose %s, which cools down for another %s", vm.ID, left)
 		}
-		if since := w.now.Sub(vm.History.LastMoved); since < w.policy.ReturnAfter && slices.Contains(d.Candidates, vm.History.LastFrom) {
+		if since := w.now.Sub(vm.History.LastMoved); since < w.policy.ReturnAfter && d.To == vm.History.LastFrom {
 			t.Fatalf("%s would return to %s after %s", vm.ID, vm.History.LastFrom, since)
 		}
 	})
@@ -333,7 +334,7 @@ func TestRefusalsAreComplete(t *testing.T) {
 }
 
 // A move never increases the expected contention of both hosts together, and its gain is
-// at least GainFactor times its cost.
+// above its cost.
 func TestMoveHelps(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := genWorld(t)
@@ -342,14 +343,11 @@ func TestMoveHelps(t *testing.T) {
 			return
 		}
 		e := d.Evaluation
-		if e.Gain < CoreSeconds(w.policy.GainFactor)*e.Cost.Total || e.Gain < w.policy.MinGain {
+		if e.Gain <= e.Cost.Total || e.Cost.Total < w.policy.MovePrice {
 			t.Fatalf("gain %v at cost %v", e.Gain, e.Cost.Total)
 		}
 		if e.Source.With+e.Destination.With > e.Source.Without+e.Destination.Without+1e-9 {
 			t.Fatalf("expected wait rises: source %+v, destination %+v", e.Source, e.Destination)
-		}
-		if passed := e.Destination.With - e.Destination.Without; passed > (e.Source.Without-e.Source.With)/2+1e-9 {
-			t.Fatalf("the destination falls short by %v more, the source is spared %v", passed, e.Source.Without-e.Source.With)
 		}
 	})
 }

@@ -3,6 +3,7 @@ package planner
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -59,10 +60,11 @@ type Inputs struct {
 	// usable cores, or of the limit of ScarcestResource if that share is larger.
 	Pressure         float64 `json:"pressure"`
 	ScarcestResource string  `json:"scarcest_resource,omitempty"` // empty: cores
-	// PressureRounds of the last WindowRounds were under pressure.
+	// Risk is the contention that is expected over all scenarios if no VM moves.
+	Risk CoreSeconds `json:"risk_core_s"`
+	// The counts of rounds are 0, except in the records of older agents.
 	PressureRounds int `json:"pressure_rounds"`
 	WindowRounds   int `json:"window_rounds"`
-	// OverloadRounds counts the latest rounds in which contention had begun.
 	OverloadRounds int `json:"overload_rounds,omitempty"`
 	// Contention is expected within the horizon if no VM moves. NonCPUContention is
 	// the part of it that is for memory, disk or network.
@@ -78,6 +80,8 @@ type Inputs struct {
 	Missing  []string    `json:"missing,omitempty"`
 	// Assumed lists VMs whose demand is assumed, each with the reason.
 	Assumed []string `json:"assumed,omitempty"`
+	// BrokenRules are the requirements of owners that do not hold on this host.
+	BrokenRules []string `json:"broken_rules,omitempty"`
 	// CrowdedCPUs are those that are too few for the VMs pinned to them.
 	CrowdedCPUs []string `json:"crowded_cpus,omitempty"`
 	NowUnserved Cores    `json:"now_wait_cores"`
@@ -99,13 +103,13 @@ type ConsideredVM struct {
 	Forecast ForecastSummary `json:"forecast"`
 	// Evaluation is that of leaving the source. No destination is known yet.
 	Evaluation Evaluation `json:"evaluation"`
-	// Sufficient says that the VM's leaving alone ends the expected contention.
+	// Sufficient says that the VM's leaving alone leaves no risk that is worth a move.
 	Sufficient bool      `json:"sufficient"`
 	NetPerCost float64   `json:"net_per_cost"`
 	Refusals   []Refusal `json:"refusals,omitempty"`
 }
 
-// Decision is the record of one planning round. Decide makes it; Conclude adds what
+// Decision is the record of one planning round. BeginRound makes it; Round.Finish adds what
 // the probed hosts answered.
 type Decision struct {
 	ID     string    `json:"id"`
@@ -149,45 +153,46 @@ type Decision struct {
 	// is its figure.
 	Counterfactual           string      `json:"counterfactual"`
 	CounterfactualContention CoreSeconds `json:"counterfactual_contention_core_s"`
-	// ContentionAt is when contention for cores is predicted to begin, from At; -1: it
+	// ContentionAt is when contention for Resource is predicted to begin, from At; -1: it
 	// is not.
 	ContentionAt time.Duration `json:"contention_at_ns"`
-	// PredictedContentionDrop is how much contention the move is predicted to avoid at
-	// both hosts together within the horizon.
+	Resource     string        `json:"resource,omitempty"`
+	// PredictedContentionDrop is how much contention for cores the move is predicted to
+	// avoid at this host within the horizon.
 	PredictedContentionDrop CoreSeconds `json:"predicted_wait_drop_core_s"`
 }
 
 func (d *Decision) vmLabel() string { return cmp.Or(d.VMName, string(d.VM)) }
 
-// complete adds what the probed hosts answered: the destination and its
-// evaluation, or, if e names no destination, the reasons why the VM stays.
-func (d Decision) complete(e Evaluation, refused []RefusedDestination, p Policy) Decision {
-	p.MinGain = max(p.MinGain, d.Inputs.MinGain)
+func (d *Decision) setAction(a Action, format string, args ...any) {
+	d.Action, d.Reason = a, fmt.Sprintf(format, args...)
+}
+
+// complete adds what the probed hosts answered: the evaluation of the move, or, if it is nil,
+// the reasons why the VM stays.
+func (d Decision) complete(e *Evaluation, refused []RefusedDestination, p *Policy) Decision {
 	kinds := map[RefusalKind]int{}
-	for k, n := range d.RefusedKinds {
-		kinds[k] = n
-	}
-	d.RefusedKinds = kinds
+	maps.Copy(kinds, d.RefusedKinds)
 	countRefusals(kinds, refused)
 	// The probed hosts come first: what they say is newer than gossip.
-	d.Refused = limitRefused(append(slices.Clone(refused), d.Refused...), p.MaxRefused)
-	if e.To == "" && d.Action == ActionPlan {
+	d.Refused, d.RefusedKinds = firstOf(slices.Concat(refused, d.Refused), p.MaxRefused), kinds
+	if d.Need != nil { // a record does not need the whole week
+		need := *d.Need
+		need.Profile, d.Need = nil, &need
+	}
+	switch {
+	case e != nil:
+		chosen := *e
+		chosen.ContentionAt = d.ContentionAt
+		d.To, d.Evaluation = e.To, &chosen
+		d.Counterfactual, d.CounterfactualContention = describeStaying(&d, e)
+	case d.Action == ActionPlan:
 		d.Reason += "; no probed host has room for it yet"
-		return d
-	}
-	if e.To == "" {
-		if d.Action == ActionMove || d.Action == ActionAdvise || d.Action == ActionApprove {
-			d.Action = ActionStuck
-		}
-		d.Reason = fmt.Sprintf("%s should leave, but no probed host can take it", d.vmLabel())
+	default:
+		d.setAction(ActionStuck, "%s should leave, but no probed host can take it", d.vmLabel())
 		d.PredictedContentionDrop = 0
-		d.DecidingFactor = findDecidingFactor(&d, &p)
-		return d
 	}
-	d.To, d.Evaluation = e.To, &e
-	d.PredictedContentionDrop = e.Gain - e.NonCPUGain - e.RoomGain
-	d.Counterfactual, d.CounterfactualContention = describeStaying(&d, &e)
-	d.DecidingFactor = findDecidingFactor(&d, &p)
+	d.DecidingFactor = findDecidingFactor(&d, p)
 	return d
 }
 
@@ -200,15 +205,11 @@ func countRefusals(kinds map[RefusalKind]int, refused []RefusedDestination) {
 	}
 }
 
-func limitRefused(refused []RefusedDestination, limit int) []RefusedDestination {
-	return refused[:min(len(refused), limit)]
-}
-
 // describeStaying says what is expected if the VM stays, compared with the move.
 func describeStaying(d *Decision, e *Evaluation) (string, CoreSeconds) {
 	if d.Drain {
 		return fmt.Sprintf("without the move, %s stays on a host that is being drained", d.vmLabel()), e.Source.Without
 	}
-	return fmt.Sprintf("without the move, %.2f core-seconds of contention are expected here within %s; with it, %.2f here and %.2f more at the destination",
-		e.Source.Without, roundDuration(e.Horizon), e.Source.With, e.Destination.With-e.Destination.Without), e.Source.Without
+	return fmt.Sprintf("without the move, the risk here is %.2f core-seconds; with it, %.2f here and %.2f more at the destination",
+		e.Source.Without, e.Source.With, e.Destination.With-e.Destination.Without), e.Source.Without
 }

@@ -78,6 +78,15 @@ func (r Refusal) isLasting() bool {
 	return false
 }
 
+// holdsForAnyVM says whether a host gives this refusal whichever VM it is asked about.
+func (r Refusal) holdsForAnyVM() bool {
+	switch r.Kind {
+	case RefuseMissingData, RefuseSameHost, RefuseUnreachable, RefuseDraining, RefuseUnhealthy, RefuseConcurrency, RefusePaused:
+		return true
+	}
+	return false
+}
+
 // RefusedDestination is a host that cannot take the VM, with all known reasons.
 type RefusedDestination struct {
 	Host     HostID    `json:"host"`

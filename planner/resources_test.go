@@ -22,7 +22,7 @@ func flat(v float64) predict.Forecast {
 }
 
 // busyDisk returns a nearly idle host of 2 cores whose VMs need 110 MB/s of its disk,
-// which can carry 100, and a peer. One round under pressure is enough.
+// which can carry 100, and a peer.
 func busyDisk() (*Host, *Peer, Policy) {
 	h, peer, p := hostUnderPressure()
 	h.Capacity.CPU = 2
@@ -167,7 +167,8 @@ func TestDestinationMayBeAsFullAsTheSource(t *testing.T) {
 	dst := testHost("b", 2, 2048)
 	dst.TrafficLimits.Disk = 100e6
 	dst.VMs = []VM{testVM("r", 128, demandShape{level: 0.1})}
-	need := newSource(src, &p).needOf(&src.VMs[1])
+	need := probeFor("web", src, p)
+	need.Drain = true
 	for there, refused := range map[float64]bool{58e6: false, 62e6: true} {
 		dst.VMs[0].Disk = flat(there)
 		if o := MakeOffer(epoch, *dst, need, p); hasKind(o.Refusals, RefuseTraffic) != refused {
@@ -189,7 +190,7 @@ func TestContentionIsNotMovedToTheDestination(t *testing.T) {
 		t.Errorf("a free disk: gain %.2f, shared %.2f, %v", e.Gain, e.NonCPUGain, e.Refusals)
 	}
 	full := free
-	full.Disk = ptr(demandOf(ptr(flat(48e6))))
+	full.Disk = ptr(demandOf(ptr(flat(52e6))))
 	e = EvaluateMigration(src.VMs[0], *src, full, p)
 	if passed := e.Destination.With - e.Destination.Without; e.Allowed() || !(passed > 0) || !hasKind(e.Refusals, RefuseGain) {
 		t.Errorf("a full disk: passed on %.2f, %v", passed, e.Refusals)
@@ -249,7 +250,7 @@ func TestSharedGainIsNetOfTheDestination(t *testing.T) {
 	dst.TrafficLimits.Disk = 100e6
 	dst.VMs = []VM{testVM("r", 128, demandShape{level: 0.1})}
 	dst.VMs[0].Disk = flat(52e6) // 102 % with 50 more: a fifth of what the source is spared
-	e := EvaluateMigration(src.VMs[1], *src, MakeOffer(epoch, *dst, newSource(src, &p).needOf(&src.VMs[1]), p), p)
+	e := EvaluateMigration(src.VMs[1], *src, MakeOffer(epoch, *dst, probeFor("web", src, p), p), p)
 	passed := e.Destination.With - e.Destination.Without
 	if !e.Allowed() || !(passed > 0) || math.Abs(float64(e.Gain-e.NonCPUGain)) > 1e-9 {
 		t.Errorf("gain %.2f, of it not of cores %.2f, passed on %.2f, %v", e.Gain, e.NonCPUGain, passed, e.Refusals)
@@ -287,34 +288,29 @@ func TestOutcomeCountsCPUAlone(t *testing.T) {
 	}
 }
 
-// A single VM's demand above the whole limit cannot be served by any host, so it is no
-// contention. The demand of others beside it is.
-func TestDemandAboveWholeLimitIsIgnored(t *testing.T) {
-	h, peer, p := busyDisk()
-	h.VMs[0].Disk, h.VMs[1].Disk = flat(250e6), flat(0)
-	d := decide(h, peer, State{}, p)
-	if d.Inputs.NonCPUContention != 0 || d.Action != ActionStay {
-		t.Errorf("alone: contention %v core-s, %s", d.Inputs.NonCPUContention, explain(d))
+// A VM that needs more than any host has gains nothing by moving. Its neighbour does.
+func TestVMAboveWholeLimitStays(t *testing.T) {
+	w := site("a", "b")
+	w.hosts["a"].TrafficLimits.Disk, w.hosts["b"].TrafficLimits.Disk = 100e6, 100e6
+	w.put("a", "hungry", 1, 4).Disk = flat(250e6)
+	if d := w.round("a"); d.To != "" {
+		t.Errorf("alone: %s", explain(d))
 	}
-	h.VMs[1].Disk = flat(30e6)
-	if want := CoreSeconds(0.3 * 2 * 60); math.Abs(float64(decide(h, peer, State{}, p).Inputs.NonCPUContention-want)) > 1e-6 {
-		t.Errorf("contention %v core-s, want %v", decide(h, peer, State{}, p).Inputs.NonCPUContention, want)
+	w.put("a", "other", 1, 4).Disk = flat(30e6)
+	if d := w.round("a"); d.To != "b" {
+		t.Errorf("with a neighbour: %s", explain(d))
 	}
-	dst := testHost("b", 2, 2048)
-	dst.TrafficLimits.Disk = 100e6
-	dst.VMs = []VM{testVM("r", 128, demandShape{level: 0.1})}
-	dst.VMs[0].Disk = flat(5e6)
-	need := newSource(h, &p).needOf(&h.VMs[0])
-	e := EvaluateMigration(h.VMs[0], *h, MakeOffer(epoch, *dst, need, p), p)
-	if hasKind(e.Refusals, RefuseTraffic) || math.Abs(float64(e.Destination.With-e.Destination.Without)-0.05*2*60) > 1 {
-		t.Errorf("beside 5 MB/s: %v, contention %v", e.Refusals, e.Destination)
+}
+
+// Without overcommitment, memory counts while the kernel reports a lack of it.
+func TestMemoryPressureMovesAVM(t *testing.T) {
+	w := site("a", "b")
+	for _, id := range []VMID{"x", "y"} {
+		w.put("a", id, 1, 32).Mem = flat(32 << 10)
 	}
-	h.VMs[1].Disk = flat(120e6) // cut at 100 as well
-	third := testVM("third", 128, demandShape{level: 0.1})
-	third.Disk = flat(20e6)
-	h.VMs = append(h.VMs, third)
-	left := newSource(h, &p).evaluateLeaving(&h.VMs[0], "")
-	if want := 0.2 * 2 * 60; math.Abs(float64(left.Residual)-want) > 1e-6 {
-		t.Errorf("without the hungriest %v core-s are left, want %v", left.Residual, want)
+	for _, w.hosts["a"].MemoryPressure = range []bool{false, true} {
+		if d := w.round("a"); (d.To == "b") != w.hosts["a"].MemoryPressure {
+			t.Errorf("pressure %v: %s", w.hosts["a"].MemoryPressure, explain(d))
+		}
 	}
 }

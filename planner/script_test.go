@@ -80,6 +80,7 @@ type world struct {
 	rng    *rand.Rand
 	out    strings.Builder
 	last   Decision
+	probed []VMID
 }
 
 func newWorld() *world {
@@ -111,32 +112,29 @@ func (w *world) peers(id HostID) []Peer {
 		if other == id {
 			continue
 		}
-		h := w.hosts[other]
-		p := Peer{ID: other, Name: h.Name, Alive: true, Draining: h.Draining, Incoming: len(h.Incoming) + len(h.Leases), Free: map[string]int{}, CPUModel: h.CPUModel, Pools: h.Pools}
-		for _, s := range Slots(*h, w.policy.SlotClasses, w.policy.SlotProbability, w.now) {
-			p.Free[s.Class] = s.Free
-		}
-		if f := HostForecast(*h); f.Ready {
-			p.Pressure = p90(f.Peak) / float64(h.usableCapacity().CPU)
-		}
-		out = append(out, p)
+		out = append(out, HostDigest(*w.hosts[other], w.policy, w.now))
 	}
 	return out
 }
 
 // round decides at one host, probes the candidates and concludes.
 func (w *world) round(id HostID) Decision {
-	d, st := Decide(w.now, *w.hosts[id], w.peers(id), w.states[id], w.policy, w.rng)
-	if len(d.Candidates) > 0 {
-		var offers []Offer
-		for _, c := range d.Candidates {
-			offers = append(offers, MakeOffer(w.now, *w.hosts[c], *d.Need, w.policy))
-		}
-		c := d.Conclude(*w.hosts[id], offers, w.policy)
-		d, st = c.Decision, st.NoteConclusion(w.now, c, w.policy)
-	}
+	r := BeginRound(w.now, *w.hosts[id], w.peers(id), w.states[id], w.policy, w.rng)
+	c := r.Finish(w.probe)
+	d, st := c.Decision, r.State.NoteConclusion(w.now, c, w.policy)
 	w.states[id], w.last = st, d
 	return d
+}
+
+// probe asks hosts about a VM.
+func (w *world) probe(need Need, hosts []HostID) (offers []Offer) {
+	w.probed = append(w.probed, need.VM)
+	for _, id := range hosts {
+		h := w.hosts[id]
+		o := MakeOffer(w.now, *h, need, w.policy)
+		offers, h.UnmetNeeds = append(offers, o), NoteUnmetNeed(h.UnmetNeeds, w.now, need, o, w.policy)
+	}
+	return offers
 }
 
 // apply moves the VM of a decision at once.
@@ -264,7 +262,7 @@ func (w *world) offer(id HostID, vmID VMID) {
 
 func (w *world) evaluate(id HostID, vmID VMID) {
 	src, vm := w.hostOf(vmID), w.findVM(vmID)
-	e := EvaluateMigration(*vm, *src, MakeOffer(w.now, *w.hosts[id], NeedOf(*vm, *src), w.policy), w.policy)
+	e := EvaluateMigration(*vm, *src, MakeOffer(w.now, *w.hosts[id], probeFor(vm.ID, src, w.policy), w.policy), w.policy)
 	at := "none expected"
 	if e.ContentionAt >= 0 {
 		at = "expected at +" + e.ContentionAt.String()

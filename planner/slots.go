@@ -3,6 +3,8 @@ package planner
 import (
 	"math"
 	"time"
+
+	"headroom/planner/internal/risk"
 )
 
 // MaxSlots is the highest number of slots of one class. A digest has one byte for it.
@@ -21,6 +23,23 @@ type Slot struct {
 	// Why says what prevents one more slot: cpu, memory, disk, network or a sentence.
 	Why string `json:"why,omitempty"`
 }
+
+// HostDigest returns what a host gossips of itself, as its peers then see it.
+func HostDigest(h Host, p Policy, now time.Time) Peer {
+	h = h.WithAssumedDemand()
+	d := Peer{ID: h.ID, Name: h.Name, Alive: true, Draining: h.Draining, Free: map[string]int{}, Incoming: h.Arriving(),
+		Pressure: HostPressure(h), CPUModel: h.CPUModel, Pools: h.Pools}
+	if !(d.Pressure < maxPressure) { // a host whose pressure is not known looks full
+		d.Pressure = maxPressure
+	}
+	for _, s := range Slots(h, p.SlotClasses, p.SlotProbability, now) {
+		d.Free[s.Class] = s.Free
+	}
+	return d
+}
+
+// maxPressure is the highest pressure in a digest, which has one byte of hundredths for it.
+const maxPressure = 2.55
 
 // Slots returns for each class how many more VMs of that size fit with probability p
 // (0..1). It leaves room for the forecast growth of the host's VMs, for leases and for
@@ -64,7 +83,7 @@ func (h *Host) countSlots(classes []SlotClass, p float64, now time.Time) []Slot 
 		}
 		return out
 	}
-	peak := h.cpuLoad(g).peakQuantiles()
+	peak := shared.loads[risk.CPU].peakQuantiles()
 	usable := h.usableCapacity()
 	cpuFree := float64(usable.CPU) - quantileAt(peak, p)
 	memFree := float64(h.memoryFree(p))
@@ -99,6 +118,8 @@ func (h *Host) whyNoSlots() string {
 	switch {
 	case h.Draining:
 		return "the host is being drained"
+	case h.ArrivalsFail != "":
+		return h.ArrivalsFail
 	case h.HealthScore > 0:
 		return "the agent answers its peers too late"
 	}

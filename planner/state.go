@@ -1,7 +1,6 @@
 package planner
 
 import (
-	"math/bits"
 	"slices"
 	"time"
 )
@@ -18,6 +17,10 @@ type Backoff struct {
 	Why   string    `json:"why"`
 }
 
+func (b *Backoff) refusal(now time.Time) Refusal {
+	return refuse(RefuseBackoff, "is tried again in %s, because of this: %s", roundDuration(b.Until.Sub(now)), b.Why)
+}
+
 // Answer is an operator's answer to a decision that waits for approval. An
 // approval permits a move that the planner still wants; it lifts no other rule.
 type Answer struct {
@@ -29,46 +32,43 @@ type Answer struct {
 // State is what Decide remembers between rounds. The zero value has seen no
 // round. Every change returns a new value.
 type State struct {
-	// Pressure has a bit per round, the latest in bit 0: 1 is a round under pressure.
+	// Pressure and Overload have no effect.
 	Pressure uint64 `json:"pressure"`
-	// Overload is the same for rounds in which contention had begun.
-	Overload uint64    `json:"overload,omitempty"`
+	Overload uint64 `json:"overload,omitempty"`
+
 	Backoffs []Backoff `json:"backoffs,omitempty"`
 	Answers  []Answer  `json:"answers,omitempty"`
 	// Plans are the moves that this host will start later, the next one first. PlannedAt
 	// is when they were made.
 	Plans     []PlannedMove `json:"plans,omitempty"`
 	PlannedAt time.Time     `json:"planned_at,omitzero"`
+	Followers []Follower    `json:"followers,omitempty"`
+	// Rest is the last search, if it is not to be repeated yet; nil: the next round searches.
+	Rest *Rest `json:"rest,omitempty"`
+	// AskedForRoom is the host that was asked to make room. It is probed again.
+	AskedForRoom HostID `json:"asked_for_room,omitempty"`
 }
 
-// addRound adds the latest round to the bits of the earlier ones.
-func addRound(rounds uint64, counts bool) uint64 {
-	rounds <<= 1
-	if counts {
-		rounds |= 1
-	}
-	return rounds
+// lessons is what Round.Finish has learned for the next rounds.
+type lessons struct {
+	backoffs     []Backoff
+	plans        []PlannedMove
+	followers    []Follower
+	rest         *Rest
+	askedForRoom HostID
 }
 
-// countRounds counts the bits of the last window rounds.
-func countRounds(rounds uint64, window int) int {
-	if window < 64 {
-		rounds &= 1<<window - 1
-	}
-	return bits.OnesCount64(rounds)
-}
-
-// NoteStarted notes that a migration has begun. It forgets the pressure of earlier
-// rounds, because they included the VM that is leaving. Plans are made again after it.
+// NoteStarted notes that a migration has begun. All is weighed again after it.
 func (s State) NoteStarted() State {
-	s.Pressure, s.PlannedAt = 0, time.Time{}
+	s.Rest, s.PlannedAt = nil, time.Time{}
 	return s
 }
 
-// dropExpired returns a copy without the back-offs and answers that are over.
+// dropExpired returns a copy without the back-offs, answers and followers that are over.
 func (s State) dropExpired(now time.Time) State {
 	s.Backoffs = slices.DeleteFunc(slices.Clone(s.Backoffs), func(b Backoff) bool { return !now.Before(b.Until) })
 	s.Answers = slices.DeleteFunc(slices.Clone(s.Answers), func(a Answer) bool { return !now.Before(a.Until) })
+	s.Followers = slices.DeleteFunc(slices.Clone(s.Followers), func(f Follower) bool { return !now.Before(f.Until) })
 	return s
 }
 
@@ -98,9 +98,7 @@ func (s State) NoteRefused(now time.Time, vm VMID, refused []RefusedDestination,
 		}
 		s.Backoffs = append(s.Backoffs, Backoff{VM: vm, Host: r.Host, Until: now.Add(lasts), Why: why})
 	}
-	if n := len(s.Backoffs) - maxBackoffPairs; n > 0 {
-		s.Backoffs = s.Backoffs[n:]
-	}
+	s.Backoffs = s.Backoffs[max(0, len(s.Backoffs)-maxBackoffPairs):]
 	return s
 }
 
@@ -108,6 +106,16 @@ func (s State) NoteRefused(now time.Time, vm VMID, refused []RefusedDestination,
 // the VM. Of a planned move it notes the destination: who has no room yet may have some
 // when the move starts.
 func (s State) NoteConclusion(now time.Time, c Conclusion, p Policy) State {
+	if l := c.lessons; l != nil {
+		s.Backoffs = slices.Concat(s.Backoffs, l.backoffs)
+		s.Backoffs = s.Backoffs[max(0, len(s.Backoffs)-maxBackoffPairs):]
+		if c.Decision.Action == ActionMove { // an earlier attempt may have had another destination
+			s.Followers = slices.DeleteFunc(slices.Clone(s.Followers), func(f Follower) bool { return f.Leader == c.Decision.VM })
+		}
+		s.Followers = slices.Concat(s.Followers, l.followers)
+		s.Plans, s.PlannedAt, s.Rest, s.AskedForRoom = l.plans, now, l.rest, l.askedForRoom
+		return s
+	}
 	if c.Decision.Action == ActionPlan {
 		s.Plans = slices.Clone(s.Plans)
 		for i := range s.Plans {
@@ -130,17 +138,6 @@ func (s *State) answerFor(vm VMID) (Answer, bool) {
 		}
 	}
 	return Answer{}, false
-}
-
-// countRefusingHosts counts the hosts that refused vm lately.
-func (s *State) countRefusingHosts(vm VMID) int {
-	n := 0
-	for _, b := range s.Backoffs {
-		if b.VM == vm && b.Host != "" {
-			n++
-		}
-	}
-	return n
 }
 
 func (s *State) backoffFor(vm VMID, host HostID) (Backoff, bool) {

@@ -74,8 +74,8 @@ type VMPolicy struct {
 	// Pin is PinHere, or the ID or name of the only host that the VM may run on;
 	// empty: not pinned.
 	Pin string `json:"pin,omitempty"`
-	// Affinity names VMs (by ID or name) that this VM stays with. Only a drain
-	// separates them.
+	// Affinity names VMs (by ID or name) that this VM stays with. They leave
+	// a host together, and only a drain may separate them.
 	Affinity []string `json:"affinity,omitempty"`
 	// AntiAffinity names VMs (by ID or name) that never share a host with this
 	// VM. Two VMs that both list "group:LABEL" exclude each other.
@@ -129,6 +129,8 @@ type VM struct {
 	// Far has the forecasts of the next day, in steps of some minutes. One that is not
 	// Ready is not known yet.
 	Far FarForecasts `json:"far,omitzero"`
+	// Observed is what was measured: the demand that is likely to last, and that of the last week.
+	Observed Observations `json:"-"`
 	// NowCPU is the present demand in cores, NowUnserved the part of it that waits for
 	// a core.
 	NowCPU      Cores `json:"now_cpu_cores"`
@@ -238,7 +240,10 @@ type Need struct {
 	// CoreSpeed is that of the cores in which CPU and Far are, as Host.CoreSpeed.
 	CoreSpeed float64 `json:"core_speed,omitempty"`
 	// Far is the demand of the next day; nil: it is not known.
-	Far          *FarDemand `json:"far,omitempty"`
+	Far *FarDemand `json:"far,omitempty"`
+	// Profile is the demand in all scenarios; nil: the source is an older agent.
+	Profile      *Profile   `json:"profile,omitempty"`
+	Affinity     []string   `json:"affinity,omitempty"`
 	CPUModel     string     `json:"cpu_model,omitempty"`
 	MachineType  string     `json:"machine_type,omitempty"`
 	HugePageKiB  int        `json:"huge_page_kib,omitempty"` // as in VM
@@ -259,12 +264,12 @@ type Need struct {
 	// SourceDiskLoad and SourceNetworkLoad are the same for its traffic.
 	SourceDiskLoad    float64 `json:"source_disk_load,omitempty"`
 	SourceNetworkLoad float64 `json:"source_network_load,omitempty"`
-	// Drain lets the destination fill up to Policy.High instead of Policy.Low.
+	// Drain says that the move needs no gain. The destination then fills up to Policy.High.
 	Drain bool `json:"drain,omitempty"`
-	// Gain is the contention that the source would avoid.
+	// Gain is the risk that the source would lose, less the cost of the move. The destination
+	// refuses to take on more.
 	Gain CoreSeconds `json:"gain_core_s,omitempty"`
-	// Tentative says that the VM does not come now, because the source only advises, waits
-	// for an approval, or plans the move for later. No host makes room for it.
+	// Tentative says that the source only asks. No host makes room for the VM.
 	Tentative bool `json:"tentative,omitempty"`
 	// MakesRoomFor is a VM of the destination that leaves once this VM has left its
 	// source, because it then has room there.
@@ -314,6 +319,8 @@ type Host struct {
 	// CoreSpeed compares the cores of hosts: twice as fast ones have twice the value. 0: it
 	// is not known, and a core counts as much as any other.
 	CoreSpeed float64 `json:"core_speed,omitempty"`
+	// CPUs is the number of hardware threads that VMs can run on; 0: as many as Capacity.
+	CPUs int `json:"cpus,omitempty"`
 	// Reserve is kept free for the host itself and never promised.
 	Reserve Capacity `json:"reserve"`
 	// TrafficLimits is what the host's disks and networks can carry for its VMs.
@@ -324,6 +331,9 @@ type Host struct {
 	// MemoryOvercommit above 1 lets allocations exceed memory by that factor, as
 	// long as the forecast demand fits; 0 and 1: no overcommit.
 	MemoryOvercommit float64 `json:"memory_overcommit,omitempty"`
+	// MemoryPressure says that the kernel reports a lack of memory. Then memory counts as a
+	// resource also without overcommit.
+	MemoryPressure bool `json:"memory_pressure,omitempty"`
 
 	VMs      []VM       `json:"vms"`
 	Leases   []Lease    `json:"leases,omitempty"`
@@ -339,6 +349,9 @@ type Host struct {
 	HealthScore int         `json:"health_score"` // memberlist's; 0 is healthy
 	View        ClusterView `json:"view"`
 	Draining    bool        `json:"draining"`
+	// ArrivalsFail is why the host takes no VM for some time: those of several hosts failed to
+	// arrive. Empty: it takes them.
+	ArrivalsFail string `json:"arrivals_fail,omitempty"`
 	// Paused is why no migration may begin; empty: they may.
 	Paused string `json:"paused,omitempty"`
 

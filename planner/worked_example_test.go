@@ -45,20 +45,15 @@ func Example_workedExample() {
 		{ID: "hv3", Name: "hv3", Alive: true, Free: map[string]int{"medium": 2}, Pressure: planner.HostPressure(hv3)},
 	}
 
-	var state planner.State
-	var d planner.Decision
-	rng := rand.New(rand.NewPCG(1, 2))
-	for range 3 {
-		d, state = planner.Decide(now, hv1, peers, state, policy, rng)
-		fmt.Printf("%s %s: pressure %.0f %%, %.1f core-seconds\n", now.Format(time.TimeOnly), d.Action, 100*d.Inputs.Pressure, d.Inputs.Contention)
-		now = now.Add(10 * time.Second)
-	}
-	fmt.Printf("contention begins in %s\n", d.ContentionAt)
+	round := planner.BeginRound(now, hv1, peers, planner.State{}, policy, rand.New(rand.NewPCG(1, 2)))
+	c := round.Finish(func(need planner.Need, _ []planner.HostID) []planner.Offer {
+		return []planner.Offer{planner.MakeOffer(now, hv2, need, policy), planner.MakeOffer(now, hv3, need, policy)}
+	})
+	d := c.Decision
+	fmt.Printf("%s: risk %.0f, contention begins in %s\n", d.Action, d.Inputs.Risk, d.ContentionAt)
 	for _, c := range d.Considered {
 		fmt.Printf("%s leaves: gain %.1f, cost %.1f\n", c.Name, c.Evaluation.Gain, c.Evaluation.Cost.Total)
 	}
-	offers := []planner.Offer{planner.MakeOffer(now, hv2, *d.Need, policy), planner.MakeOffer(now, hv3, *d.Need, policy)}
-	c := d.Conclude(hv1, offers, policy)
 	for _, r := range c.Refused {
 		fmt.Printf("%s refuses: %s\n", r.Host, r.Refusals[0].Kind)
 	}
@@ -68,20 +63,15 @@ func Example_workedExample() {
 		fmt.Printf("  %s/%s %.2f\n", t.Group, t.Name, t.Value)
 	}
 	// Output:
-	// 12:00:00 stay: pressure 116 %, 21.1 core-seconds
-	// 12:00:10 stay: pressure 116 %, 21.1 core-seconds
-	// 12:00:20 move: pressure 116 %, 21.1 core-seconds
-	// contention begins in 1m20s
-	// web leaves: gain 21.0, cost 4.4
-	// mail leaves: gain 20.9, cost 7.1
-	// db leaves: gain 20.7, cost 27.1
+	// move: risk 729, contention begins in 1m20s
+	// web leaves: gain 729.2, cost 13.8
+	// mail leaves: gain 729.2, cost 16.4
+	// db leaves: gain 729.2, cost 28.9
 	// hv2 refuses: memory
-	// web to hv3: gain 21.0, cost 4.42
+	// web to hv3: gain 729.2, cost 16.35
+	//   overhead/price 10.00
+	//   overhead/slowdown 1.80
+	//   overhead/blackout 0.23
 	//   network/transfer 1.79
-	//   overhead/slowdown 2.02
-	//   overhead/blackout 0.29
-	//   resource/copy 0.05
-	//   risk/spread 0.28
-	//   resource/copy-in 0.00
-	//   risk/offer-age 0.00
+	//   risk/crowding 2.53
 }

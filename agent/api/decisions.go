@@ -31,9 +31,11 @@ type Decision struct {
 	Reason string `json:"reason"`
 	// Repeats counts the further rounds with the same result. LastAt is the time of the
 	// last one.
-	Repeats        int          `json:"repeats"`
-	LastAt         time.Time    `json:"last_at"`
-	ContentionAt   *time.Time   `json:"predicted_contention_at"`
+	Repeats      int        `json:"repeats"`
+	LastAt       time.Time  `json:"last_at"`
+	ContentionAt *time.Time `json:"predicted_contention_at"`
+	// Resource is what runs short: cpu, memory, disk or network. Older agents name none.
+	Resource       string       `json:"resource,omitempty"`
 	GainCS         *float64     `json:"gain_core_seconds"`
 	CostCS         *float64     `json:"cost_core_seconds"`
 	Considered     []Considered `json:"considered"`
@@ -84,10 +86,12 @@ type PlannedMove struct {
 	To           string    `json:"to,omitempty"`
 	StartAt      time.Time `json:"start_at"`
 	ContentionAt time.Time `json:"contention_at"`
-	Probability  float64   `json:"probability"`
-	GainCS       float64   `json:"gain_core_seconds"`
-	CostCS       float64   `json:"cost_core_seconds"`
-	CopySeconds  float64   `json:"copy_seconds"`
+	// Resource is what runs short: cpu, memory, disk or network. Older agents name none.
+	Resource    string  `json:"resource,omitempty"`
+	Probability float64 `json:"probability"`
+	GainCS      float64 `json:"gain_core_seconds"`
+	CostCS      float64 `json:"cost_core_seconds"`
+	CopySeconds float64 `json:"copy_seconds"`
 }
 
 // Explanation says why a decision was made, or why a VM stays or moved.

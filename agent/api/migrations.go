@@ -44,10 +44,12 @@ type Migration struct {
 	PredictedCopyS      *float64 `json:"predicted_copy_s"`
 	PredictedBlackoutMS *float64 `json:"predicted_blackout_ms"`
 	// LeadS is how long before the predicted contention the migration ended.
-	LeadS           *float64   `json:"lead_s"`
-	ContentionAt    *time.Time `json:"predicted_contention_at"`
-	ProgressPercent *float64   `json:"progress_percent"`
-	DecisionID      string     `json:"decision_id,omitempty"`
+	LeadS        *float64   `json:"lead_s"`
+	ContentionAt *time.Time `json:"predicted_contention_at"`
+	// Resource is what runs short: cpu, memory, disk or network. Older agents name none.
+	Resource        string   `json:"resource,omitempty"`
+	ProgressPercent *float64 `json:"progress_percent"`
+	DecisionID      string   `json:"decision_id,omitempty"`
 	// Why is the reason of the decision, and Effect what was measured after it. Effect is
 	// null until that is known. Both are known only at the source.
 	Why    string   `json:"why,omitempty"`

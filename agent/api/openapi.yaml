@@ -807,6 +807,7 @@ components:
       type: object
       required: [at, probability]
       properties:
+        resource: {type: string, description: 'what runs short: cpu, memory, disk or network'}
         at: {type: string, format: date-time}
         probability: {type: number}
     Curve:
@@ -899,6 +900,7 @@ components:
         repeats: {type: integer}
         last_at: {type: string, format: date-time}
         predicted_contention_at: {type: string, format: date-time, nullable: true}
+        resource: {type: string, description: 'what runs short: cpu, memory, disk or network'}
         gain_core_seconds: {type: number, nullable: true}
         cost_core_seconds: {type: number, nullable: true}
         considered: {type: array, items: {$ref: '#/components/schemas/Considered'}}
@@ -931,6 +933,7 @@ components:
         predicted_blackout_ms: {type: number, nullable: true}
         lead_s: {type: number, nullable: true}
         predicted_contention_at: {type: string, format: date-time, nullable: true}
+        resource: {type: string, description: 'what runs short: cpu, memory, disk or network'}
         progress_percent: {type: number, nullable: true}
         decision_id: {type: string}
         why: {type: string, description: the reason of the decision}
@@ -1014,6 +1017,7 @@ components:
         to: {type: string, description: 'a host that has room; another one can be chosen when the move starts'}
         start_at: {type: string, format: date-time}
         contention_at: {type: string, format: date-time, description: when contention would begin without the move}
+        resource: {type: string, description: 'what runs short: cpu, memory, disk or network'}
         probability: {type: number, description: that demand exceeds capacity then}
         gain_core_seconds: {type: number}
         cost_core_seconds: {type: number}
@@ -1282,6 +1286,9 @@ components:
         psi_cpu_some_avg10_percent: {type: number}
         contention_probability: {type: number}
         contention_in_s: {type: number, nullable: true}
+        contention_resource: {type: string, description: 'what runs short: cpu, memory, disk or network'}
+        frozen: {type: array, items: {type: string}, description: why the host plans nothing now}
+        takes_no_vms: {type: string, description: why it has withdrawn its slots}
         forecast: {$ref: '#/components/schemas/Forecast'}
         assumed: {type: array, items: {type: string}}
         crowded_cpus: {type: array, items: {type: string}}

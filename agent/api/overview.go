@@ -50,7 +50,7 @@ type Overview struct {
 	NotReady []string `json:"not_ready"`
 	Draining bool     `json:"draining"`
 	CPUCores float64  `json:"cpu_cores"`
-	// UsableCores are those that VMs may use. Above HighCores the host moves VMs away.
+	// UsableCores are those that VMs may use. From HighCores on the host may move VMs away.
 	UsableCores   float64 `json:"usable_cores"`
 	HighCores     float64 `json:"high_cores"`
 	DemandCores   float64 `json:"demand_cores"`
@@ -77,11 +77,13 @@ type Overview struct {
 	Migrations []Migration `json:"migrations"`
 }
 
-// Contention is foreseen: from At on, the VMs' demand exceeds the usable cores with
-// Probability.
+// Contention is foreseen: from At on, the VMs' demand exceeds what the host has of
+// Resource with Probability.
 type Contention struct {
 	At          time.Time `json:"at"`
 	Probability float64   `json:"probability"`
+	// Resource is what runs short: cpu, memory, disk or network. Older agents name none.
+	Resource string `json:"resource,omitempty"`
 }
 
 // Curve is CPU demand over time, in steps of StepS seconds. A value that is not known is

@@ -129,7 +129,13 @@ type Host struct {
 	// ContentionInS is the time until the forecast exceeds the capacity, or null if it
 	// does not within the horizon.
 	ContentionInS *float64 `json:"contention_in_s"`
-	Forecast      Forecast `json:"forecast"`
+	// ContentionResource is what runs short then: cpu, memory, disk or network.
+	ContentionResource string `json:"contention_resource,omitempty"`
+	// Frozen lists why the host plans nothing now, as `headroom plan` says it. TakesNoVMs is why it
+	// has withdrawn its slots.
+	Frozen     []string `json:"frozen,omitempty"`
+	TakesNoVMs string   `json:"takes_no_vms,omitempty"`
+	Forecast   Forecast `json:"forecast"`
 	// Assumed lists the VMs whose demand is assumed, each with the reason.
 	Assumed []string `json:"assumed"`
 	// CrowdedCPUs lists CPUs that are too few for the VMs that are pinned to them.

@@ -264,10 +264,14 @@ func (k *checker) checkSlots(s Slots) {
 
 func (k *checker) checkPlanner(p Planner) {
 	k.checkDuration("planner.round", p.Round, time.Second, 10*time.Minute)
+	// A program that does not know the setting leaves it at 0, which the planner takes for its default.
+	if p.MovePrice != 0 || k.positions != nil && k.positions.lines["planner.move_price"] > 0 {
+		checkNumber(k, "planner.move_price", p.MovePrice, 0.01, 1e6)
+	}
 	checkNumber(k, "planner.high", p.High, 0.3, 1)
-	// Otherwise a destination could be under pressure soon after a VM has arrived, and
-	// would move it on.
-	if !(p.Low > 0 && p.Low <= p.High-0.15+1e-9) {
+	// If both are set, a destination must not be under pressure soon after a VM has arrived.
+	d := defaultPlanner()
+	if !(p.Low > 0 && p.Low <= 1) || p.High != d.High && p.Low != d.Low && p.Low > p.High-0.15+1e-9 {
 		k.addProblem("planner.low", fmt.Sprintf("%v is not at least 0.15 below high %v", p.Low, p.High),
 			fmt.Sprintf("give at most %.2f", p.High-0.15))
 	}

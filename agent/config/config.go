@@ -109,6 +109,8 @@ type SlotClass struct {
 // Planner decides when a VM moves, and to which host. The fields have the names of
 // those of planner.Policy.
 type Planner struct {
+	MovePrice float64 `toml:"move_price"`
+
 	Round          Duration `toml:"round"`
 	High           float64  `toml:"high"`
 	Low            float64  `toml:"low"`

@@ -21,6 +21,25 @@ var sameConfig = cmp.Options{cmpopts.IgnoreUnexported(Config{})}
 
 const example = "../../packaging/headroom.toml"
 
+// readWholeExample returns the installed example with the settings of the planner that it leaves out.
+func readWholeExample() ([]byte, error) {
+	text, err := os.ReadFile(example)
+	more, errMore := os.ReadFile("../../packaging/planner-more.toml")
+	_, settings, _ := strings.Cut(string(more), "\n[planner]\n")
+	return []byte(strings.Replace(string(text), "\n[planner]\n", "\n[planner]\n"+settings, 1)), errors.Join(err, errMore)
+}
+
+func TestInstalledFileShowsFewSettingsOfThePlanner(t *testing.T) {
+	c, err := Load(example)
+	if err != nil {
+		t.Fatal(err)
+	}
+	shown := slices.DeleteFunc(Keys(), func(key string) bool { return !strings.HasPrefix(key, "planner.") || c.positions.lines[key] == 0 })
+	if len(shown) > 12 || !slices.Contains(shown, "planner.move_price") {
+		t.Errorf("it shows %v, want move_price and at most 11 others", shown)
+	}
+}
+
 func TestDefaultPassesCheck(t *testing.T) {
 	c := Default()
 	if err := c.Check(); err != nil {
@@ -29,16 +48,16 @@ func TestDefaultPassesCheck(t *testing.T) {
 }
 
 func TestExampleHoldsEveryKeyWithItsDefaultAndAComment(t *testing.T) {
-	got, err := Load(example)
+	text, err := readWholeExample()
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := Parse(example, text)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(Default(), got, sameConfig); diff != "" {
 		t.Errorf("the example differs from the defaults (-default +example):\n%s", diff)
-	}
-	text, err := os.ReadFile(example)
-	if err != nil {
-		t.Fatal(err)
 	}
 	lines := strings.Split(string(text), "\n")
 	for _, key := range Keys() {
@@ -63,7 +82,7 @@ func TestExampleHoldsEveryKeyWithItsDefaultAndAComment(t *testing.T) {
 // that Check accepts.
 func TestRangesInTheExampleAreChecked(t *testing.T) {
 	withoutRange := []string{"forecast.step", "planner.low", "planner.pressure_rounds"} // they depend on other settings
-	text, err := os.ReadFile(example)
+	text, err := readWholeExample()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -163,8 +182,8 @@ func TestEachMistakeIsReportedWithItsLineAndAdvice(t *testing.T) {
 		{"not a number", "[planner]\nhigh = nan\nlow = nan",
 			[]string{"f:2: planner.high: NaN is out of range; give 0.3 to 1",
 				"f:3: planner.low: NaN is not at least 0.15 below high NaN; give at most NaN"}},
-		{"band too narrow", "[planner]\nhigh = 0.8\nlow = 0.7",
-			[]string{"f:3: planner.low: 0.7 is not at least 0.15 below high 0.8; give at most 0.65"}},
+		{"band too narrow", "[planner]\nhigh = 0.8\nlow = 0.75",
+			[]string{"f:3: planner.low: 0.75 is not at least 0.15 below high 0.8; give at most 0.65"}},
 		{"element of an inline list", "[history]\ntiers = [\n  { step = \"1s\", keep = \"1h\" },\n  { step = \"soon\", keep = \"24h\" },\n]",
 			[]string{`f:4: history.tiers[1].step: the value has the wrong type or form; give a duration in quotes such as "250ms", "30s", "2h" or "90d"`}},
 		{"element of a table list", "[[slots.classes]]\nname = \"a\"\nvcpu = 1\nmemory_mib = 1\n[[slots.classes]]\nname = \"A b\"\nvcpu = 0\nmemory_mib = 1",
@@ -323,4 +342,13 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestChangedSettingWithoutEffectIsAWarning(t *testing.T) {
+	for value, want := range map[string]int{"0.5": 0, "2": 1} {
+		c, err := Parse("f", []byte("[planner]\nrisk_age = "+value))
+		if got := c.Warnings(); err != nil || len(got) != want || want > 0 && !strings.Contains(got[0].Error(), "planner.move_price") {
+			t.Errorf("risk_age = %s: %v, %v", value, got, err)
+		}
+	}
 }

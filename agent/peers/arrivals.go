@@ -72,26 +72,28 @@ func (a *arrivals) begin(from planner.HostID, vm planner.VMID, attempt negotiate
 	}
 }
 
-// end notes how a lease ended. Further calls for the same lease change nothing.
-func (a *arrivals) end(from planner.HostID, vm planner.VMID, attempt negotiate.Attempt, arrived bool, now time.Time) {
+// end notes how a lease ended. Further calls for the same lease change nothing, and
+// return false.
+func (a *arrivals) end(from planner.HostID, vm planner.VMID, attempt negotiate.Attempt, arrived bool, now time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	h := a.byHost[from]
 	if h == nil || h.open[vm] != attempt {
-		return
+		return false
 	}
 	delete(h.open, vm)
 	if arrived {
 		h.failed = 0
-		return
+		return true
 	}
 	h.failed++
 	if n := h.failed - freeFailures; n > 0 {
 		h.notBefore = now.Add(min(maxWait, time.Minute<<min(n-1, 16)))
 	}
+	return true
 }
 
 // EndArrival notes that the lease of another host's VM has ended, and whether the VM is here.
 func (c *Cluster) EndArrival(from planner.HostID, vm planner.VMID, attempt negotiate.Attempt, arrived bool) {
-	c.arrivals.end(from, vm, attempt, arrived, time.Now())
+	c.NoteArrival(from, vm, attempt, arrived)
 }

@@ -84,6 +84,7 @@ type Cluster struct {
 
 	needs       probedNeeds
 	arrivals    arrivals
+	failures    arrivalFailures
 	digestSeq   uint32                 // of PublishDigest
 	sentTags    mesh.Tags              // of PublishDigest
 	ownCPUModel atomic.Pointer[string] // as in sentTags

@@ -22,12 +22,10 @@ func (c *Cluster) PublishDigest(host planner.Host, hasVMs bool, now time.Time) {
 	}
 	p := c.opts.Policy()
 	c.digestSeq++
-	d := mesh.Digest{Seq: c.digestSeq, ValidFor: p.MaxDigestAge, Pressure: pressureByte(planner.HostPressure(host)),
-		Incoming: uint8(min(255, host.Arriving()))}
-	for i, s := range planner.Slots(host, p.SlotClasses, p.SlotProbability, now) {
-		if i < len(d.Free) {
-			d.Free[i] = uint8(min(255, s.Free))
-		}
+	own := planner.HostDigest(host, p, now)
+	d := mesh.Digest{Seq: c.digestSeq, ValidFor: p.MaxDigestAge, Pressure: pressureByte(own.Pressure), Incoming: uint8(min(255, own.Incoming))}
+	for i, class := range p.SlotClasses[:min(len(p.SlotClasses), len(d.Free))] {
+		d.Free[i] = uint8(own.Free[class.Name])
 	}
 	if _, err := c.opts.Mesh.PublishDigest(d); err != nil {
 		c.log.Warn("digest not published", "err", err)

@@ -73,7 +73,7 @@ func (l *Migrations) Expect(vm planner.VM, d planner.Decision, cause string) {
 		m.PredictedCopyS, m.PredictedBlackoutMS = api.Seconds(m.PredictedCopy), api.Milliseconds(m.PredictedBlackout)
 		if e.ContentionAt >= 0 {
 			at := d.At.Add(e.ContentionAt).UTC()
-			m.ContentionAt = &at
+			m.ContentionAt, m.Resource = &at, d.Resource
 		}
 	}
 	l.mu.Lock()

@@ -58,7 +58,7 @@ func (s *Source) newDecision(r *records.Decision) api.Decision {
 	}
 	if d.ContentionAt >= 0 {
 		at := d.At.Add(d.ContentionAt).UTC()
-		out.ContentionAt = &at
+		out.ContentionAt, out.Resource = &at, d.Resource
 	}
 	if e := d.Evaluation; e != nil {
 		out.GainCS, out.CostCS = api.KnownOrNil(float64(e.Gain)), api.KnownOrNil(float64(e.Cost.Total))
@@ -144,12 +144,13 @@ func (s *Source) Plan(ctx context.Context) (api.Plan, error) {
 	now := time.Now()
 	v, p := s.opts.View(), s.opts.Policy()
 	v.Planner.Answers = s.opts.Orders.Answers(now)
-	v.Planner.PlannedAt = time.Time{} // plan anew
-	d, state := planner.Decide(now, v.Host, s.opts.Cluster.List(), v.Planner, p, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
-	if len(d.Candidates) > 0 {
-		c := d.Conclude(v.Host, s.opts.Cluster.Probe(ctx, *d.Need, d.Candidates), p)
-		d, state = c.Decision, state.NoteConclusion(now, c, p)
-	}
+	v.Planner.Rest = nil // search anew
+	round := planner.BeginRound(now, v.Host, s.opts.Cluster.List(), v.Planner, p, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	c := round.Finish(func(need planner.Need, hosts []planner.HostID) []planner.Offer {
+		need.Tentative = true // a question makes no host move a VM
+		return s.opts.Cluster.Probe(ctx, need, hosts)
+	})
+	d, state := c.Decision, round.State.NoteConclusion(now, c, p)
 	return api.Plan{At: now.UTC(), Planned: s.newPlannedMoves(state.Plans, now), Text: d.Explain(s.hostName), Learned: s.newLearned(v.Host.Learned),
 		Decision: s.newFullDecision(&records.Decision{Decision: d, LastAt: d.At})}, ctx.Err()
 }
@@ -161,7 +162,7 @@ func (s *Source) newPlannedMoves(plans []planner.PlannedMove, now time.Time) []a
 		if !m.StartAt.After(now) {
 			continue
 		}
-		p := api.PlannedMove{VM: string(m.VM), VMName: m.Name, StartAt: m.StartAt.UTC(), ContentionAt: m.ContentionAt.UTC(), Probability: m.Probability,
+		p := api.PlannedMove{VM: string(m.VM), VMName: m.Name, StartAt: m.StartAt.UTC(), ContentionAt: m.ContentionAt.UTC(), Resource: m.Resource, Probability: m.Probability,
 			GainCS: float64(m.Gain), CostCS: float64(m.Cost), CopySeconds: m.CopyTime.Seconds()}
 		if m.To != "" {
 			p.To = s.hostName(m.To)

@@ -37,7 +37,8 @@ var overviewSteps = []time.Duration{time.Second, 5 * time.Second, 10 * time.Seco
 func (s *Source) Overview(back time.Duration) api.Overview {
 	o, v, now := &s.opts, s.opts.View(), time.Now()
 	soon, day := planner.HostForecast(v.Host), planner.HostFarForecast(v.Host)
-	host, decisions := s.hostStatus(&v), s.newDecisions(s.opts.Decisions.Latest())
+	outlook := planner.HostOutlook(v.Host, o.Policy())
+	host, decisions := s.hostStatus(&v, outlook), s.newDecisions(s.opts.Decisions.Latest())
 	usable := float64(v.Host.Capacity.CPU - v.Host.Reserve.CPU)
 	out := api.Overview{
 		At: now.UTC(), Version: o.Version, Mode: string(o.Policy().Mode), Simulated: o.Simulated, NotReady: s.notReady(&v, host.Forecast),
@@ -47,7 +48,13 @@ func (s *Source) Overview(back time.Duration) api.Overview {
 		Slots: s.Slots(), VMCount: len(v.VMs), VMs: listOverviewVMs(v.VMs),
 		Planned: s.newPlannedMoves(v.Planner.Plans, now), Waiting: listWaiting(decisions, now), Migrations: s.listOutgoing(),
 	}
-	out.Contention = findContention(o.Policy().ContentionProbability, usable, now, soon, out.Soon.From, day, out.Day.From)
+	if outlook.Resource != "" {
+		at := now.Add(outlook.In)
+		if later := out.Day.From.Add(outlook.In); outlook.Far && later.After(now) {
+			at = later
+		}
+		out.Contention = &api.Contention{At: at.UTC(), Probability: roundCores(outlook.Probability), Resource: outlook.Resource}
+	}
 	if len(decisions) > 0 {
 		out.Decision = &decisions[0]
 	}
@@ -78,32 +85,6 @@ func newCurve(f *predict.Forecast, from time.Time) api.Curve {
 		c.Cores, c.P90 = append(c.Cores, roundOrNil(f.Steps[i][0])), append(c.P90, roundOrNil(f.Steps[i][2]))
 	}
 	return c
-}
-
-// findContention returns the first contention that one of the forecasts foresees.
-func findContention(p, usable float64, now time.Time, soon predict.Forecast, soonFrom time.Time, day predict.Forecast, dayFrom time.Time) *api.Contention {
-	if usable <= 0 {
-		return nil
-	}
-	for _, f := range []struct {
-		predict.Forecast
-		from time.Time
-	}{{soon, soonFrom}, {day, dayFrom}} {
-		for i, q := range f.Steps {
-			step, end := predict.Forecast{Peak: q}, f.from.Add(f.Step*time.Duration(i+1))
-			if !f.Ready || !q.Known() || end.Before(now) {
-				continue
-			}
-			if found := step.ExceedProbability(usable); found >= p {
-				at := f.from.Add(f.Step * time.Duration(i))
-				if at.Before(now) {
-					at = now
-				}
-				return &api.Contention{At: at.UTC(), Probability: roundCores(found)}
-			}
-		}
-	}
-	return nil
 }
 
 // pastDemand reads the demand of all VMs together. What cannot be read is a gap.

@@ -15,7 +15,6 @@ import (
 	"headroom/internal/redact"
 	"headroom/mesh"
 	"headroom/planner"
-	"headroom/predict"
 )
 
 // Status tells how the agent and its host are.
@@ -25,7 +24,7 @@ func (s *Source) Status() api.Status {
 		Version: o.Version, HostID: string(o.ID), HostName: o.Name, Cluster: o.Config().Mesh.Cluster,
 		Started: o.Started.UTC(), UptimeS: time.Since(o.Started).Seconds(), Mode: string(o.Policy().Mode), Simulated: o.Simulated,
 		Hypervisor: s.hypervisorStatus(), Sampler: s.samplerStatus(), Mesh: s.meshStatus(), History: s.historyStatus(),
-		Self: s.selfStatus(&v), Host: s.hostStatus(&v), Drain: s.Drain(), Pause: s.Pause(),
+		Self: s.selfStatus(&v), Host: s.hostStatus(&v, planner.HostOutlook(v.Host, o.Policy())), Drain: s.Drain(), Pause: s.Pause(),
 	}
 	out.NotReady = s.notReady(&v, out.Host.Forecast)
 	out.Ready = len(out.NotReady) == 0
@@ -135,13 +134,14 @@ func (s *Source) selfStatus(v *View) api.SelfStatus {
 	return out
 }
 
-func (s *Source) hostStatus(v *View) api.Host {
+func (s *Source) hostStatus(v *View, outlook planner.Outlook) api.Host {
 	host, f := &v.Host, planner.HostForecast(v.Host)
 	usable := float64(host.Capacity.CPU - host.Reserve.CPU)
+	high, low := s.opts.Policy().LoadLimits()
 	out := api.Host{
 		ID: string(host.ID), Name: host.Name, CPUCores: float64(host.Capacity.CPU), MemoryMiB: float64(host.Capacity.Memory),
 		MemoryFree: min(v.Measured.Memory.AvailableMiB, float64(host.Capacity.Memory)), WaitSeconds: v.TotalWait, VMs: len(host.VMs),
-		HighCores: usable * s.opts.Policy().High, LowCores: usable * s.opts.Policy().Low, Draining: host.Draining,
+		HighCores: usable * high, LowCores: usable * low, Draining: host.Draining,
 		Forecast: newForecast(f, vms.CPU), Assumed: planner.ListAssumed(v.Host), CrowdedCPUs: planner.ListCrowdedCPUs(v.Host, s.opts.Policy()), Leases: len(host.Leases), Incoming: len(host.Incoming), Outgoing: len(host.Outgoing),
 	}
 	if p := v.Measured.CPUPressure; p != nil {
@@ -155,21 +155,10 @@ func (s *Source) hostStatus(v *View) api.Host {
 			out.WaitCores += w
 		}
 	}
-	if f.Ready && usable > 0 && f.Peak.Known() {
-		out.ContentionProbability = f.ExceedProbability(usable)
-		out.ContentionInS = contentionIn(f, usable, s.opts.Policy().ContentionProbability)
+	out.ContentionProbability = outlook.PeakProbability
+	if outlook.Resource != "" && !outlook.Far {
+		out.ContentionInS, out.ContentionResource = api.Seconds(outlook.In), outlook.Resource
 	}
+	out.Frozen, out.TakesNoVMs = planner.WhyFrozen(time.Now(), v.Host, s.opts.Policy()), host.ArrivalsFail
 	return out
-}
-
-// contentionIn returns the time, in seconds, until the demand exceeds usable with
-// probability p or more. It returns nil if that does not happen within the horizon.
-func contentionIn(f predict.Forecast, usable, p float64) *float64 {
-	for i, q := range f.Steps {
-		step := predict.Forecast{Peak: q}
-		if q.Known() && step.ExceedProbability(usable) >= p {
-			return api.Seconds(f.Step * time.Duration(i))
-		}
-	}
-	return nil
 }

@@ -8,7 +8,6 @@ import (
 
 	"headroom/agent/config"
 	"headroom/bpf"
-	"headroom/predict"
 )
 
 // fakeReader reads in one tier after another one has failed, if failed is set.
@@ -32,22 +31,5 @@ func TestSamplerStatusNamesTheTiers(t *testing.T) {
 	if got.Taps != "netlink" || got.TapsUS != 70 || len(got.FailedTiers) != 1 ||
 		!strings.Contains(got.FailedTiers[0], "taps by syscall: no rights") {
 		t.Errorf("%+v", got)
-	}
-}
-
-func TestContentionIn(t *testing.T) {
-	f := predict.Forecast{Step: 5 * time.Second, Steps: []predict.Quantiles{
-		{0.1, 0.2, 0.3, 0.3, 0.4}, {0.4, 0.5, 0.6, 0.7, 0.8}, {0.9, 1, 1.1, 1.2, 1.3},
-	}}
-	for _, c := range []struct {
-		usable, p, want float64 // want -1: never
-	}{{0.7, 0.5, 10}, {0.55, 0.15, 5}, {2, 0.1, -1}, {0.05, 0.5, 0}} {
-		got := -1.0
-		if at := contentionIn(f, c.usable, c.p); at != nil {
-			got = *at
-		}
-		if got != c.want {
-			t.Errorf("usable %v, probability %v: in %v s, want %v", c.usable, c.p, got, c.want)
-		}
 	}
 }

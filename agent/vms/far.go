@@ -40,6 +40,8 @@ type FarForecasts struct {
 	At time.Time // when the first step begins
 	// Forecasts by Resource; nil: it is not forecast on this host.
 	Forecasts [resourceCount]*predict.Forecast
+	// Week ends at At; nil: nothing was read yet.
+	Week *Week
 	// CPUTime is what they took.
 	CPUTime time.Duration
 }
@@ -66,6 +68,7 @@ func (f *FarForecaster) Relearn(vm string) { f.changed.Store(vm, nil) }
 // farVM is what was learned of one VM.
 type farVM struct {
 	forecasters [resourceCount]*predict.Forecaster
+	week        *Week
 	next        time.Time // end of the last interval that was learned
 	slot        int64     // number of that interval by the clock on the wall
 }
@@ -148,7 +151,7 @@ func (f *FarForecaster) forecastVM(v *VM, now time.Time) (FarForecasts, error) {
 		return FarForecasts{VM: v.Domain.ID}, err
 	}
 	err = f.learnDemand(known, v.Domain.ID, now.Truncate(farInterval))
-	out := FarForecasts{VM: v.Domain.ID, At: known.next}
+	out := FarForecasts{VM: v.Domain.ID, At: known.next, Week: known.week}
 	for r, model := range known.forecasters {
 		if model == nil {
 			continue
@@ -168,7 +171,7 @@ func (f *FarForecaster) farVM(id string, now time.Time) (*farVM, error) {
 		return v, nil
 	}
 	day := now.Add(-farMemory).In(f.Location)
-	v := &farVM{next: time.Date(day.Year(), day.Month(), day.Day(), 0, 0, 0, 0, f.Location)}
+	v := &farVM{week: &Week{}, next: time.Date(day.Year(), day.Month(), day.Day(), 0, 0, 0, 0, f.Location)}
 	v.slot = wallSlot(v.next, f.Location) - 1
 	for _, r := range f.Resources {
 		model, err := predict.New(predict.NextDay())
@@ -190,6 +193,7 @@ func (f *FarForecaster) learnDemand(v *farVM, id string, until time.Time) error 
 		demand[r], err = readDemand(f.History, id, r, v.next, until)
 		errs = append(errs, err)
 	}
+	v.week = v.week.withIntervals(&demand, v.next, until)
 	for ; v.next.Before(until); v.next = v.next.Add(farInterval) {
 		slot := wallSlot(v.next, f.Location)
 		if slot <= v.slot { // summer time has ended, and this hour was there already

@@ -30,6 +30,8 @@ type Model struct {
 	Resource Resource  `json:"resource"`
 	At       time.Time `json:"at"`
 	State    []byte    `json:"state"`
+	// Surges tell the VM's bursts from demand that lasts.
+	Surges []predict.Surge `json:"surges,omitempty"`
 }
 
 // modelBlobs begins the names under which the store keeps models.
@@ -52,6 +54,7 @@ func (m *Monitor) newVM(dom hypervisor.Domain) (*trackedVM, error) {
 			return nil, err
 		}
 		v.forecasters[r], v.Forecasts[r] = model, &predict.Forecast{}
+		v.surges[r] = predict.NewSurgeTracker(m.opts.Sampling.Interval.Duration, nil)
 		if saved, ok := m.loadModel(dom.ID, r); ok {
 			m.useModel(v, saved, now)
 		}
@@ -98,6 +101,7 @@ func (m *Monitor) useModel(v *trackedVM, saved Model, now time.Time) {
 	if v.forecasters[saved.Resource] == nil || age > maxModelAge || age < -maxModelAge {
 		return
 	}
+	v.surges[saved.Resource] = predict.NewSurgeTracker(m.opts.Sampling.Interval.Duration, saved.Surges)
 	model, err := m.newForecaster()
 	if err == nil {
 		err = model.UnmarshalBinary(saved.State)
@@ -196,7 +200,7 @@ func (v *trackedVM) marshalModels() ([]Model, error) {
 			errs = append(errs, fmt.Errorf("model of %s (%s): %w", v.Domain.Name, Resource(r), err))
 			continue
 		}
-		models = append(models, Model{VM: v.Domain.ID, Resource: Resource(r), At: time.Now(), State: state})
+		models = append(models, Model{VM: v.Domain.ID, Resource: Resource(r), At: time.Now(), State: state, Surges: v.surges[r].Surges()})
 	}
 	return models, errors.Join(errs...)
 }

@@ -110,7 +110,8 @@ func (v *trackedVM) updateForecasts() {
 		}
 		f := model.Forecast()
 		capForecast(&f, v.maxDemand(Resource(r)))
-		v.Forecasts[r] = &f
+		v.Forecasts[r], v.Present[r] = &f, v.surges[r].Present()
+		v.Present[r].Demand = min(v.Present[r].Demand, v.maxDemand(Resource(r)))
 	}
 	v.HotSpots = v.forecasters[CPU].HotSpots()
 }

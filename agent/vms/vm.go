@@ -34,8 +34,9 @@ type VM struct {
 
 	// Forecasts by Resource; nil: it is not forecast on this host.
 	Forecasts [resourceCount]*predict.Forecast
-	HotSpots  []predict.HotSpot // of the CPU demand
-	Far       FarForecasts      // of the next day
+	Present   [resourceCount]predict.Present // as of the last forecast
+	HotSpots  []predict.HotSpot              // of the CPU demand
+	Far       FarForecasts                   // of the next day
 }
 
 // Forecast returns the forecast of a resource, or an empty one if it is not forecast on
@@ -81,7 +82,8 @@ type trackedVM struct {
 	leaving      bool
 	settlesUntil time.Time
 
-	forecasters [resourceCount]*predict.Forecaster // nil: not forecast
+	forecasters [resourceCount]*predict.Forecaster   // nil: not forecast
+	surges      [resourceCount]*predict.SurgeTracker // nil likewise
 }
 
 const (
@@ -146,6 +148,7 @@ func (v *trackedVM) updateModels(now time.Time, l hostLoad) bool {
 	for r, m := range v.forecasters {
 		if m != nil {
 			m.Observe(v.currentDemand(Resource(r)))
+			v.surges[r].Observe(v.currentDemand(Resource(r)))
 		}
 	}
 	return true
@@ -153,9 +156,10 @@ func (v *trackedVM) updateModels(now time.Time, l hostLoad) bool {
 
 // observeMissing passes one missing sample to every forecaster.
 func (v *trackedVM) observeMissing() {
-	for _, m := range v.forecasters {
+	for r, m := range v.forecasters {
 		if m != nil {
 			m.Observe(math.NaN())
+			v.surges[r].Observe(math.NaN())
 		}
 	}
 }

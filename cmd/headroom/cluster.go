@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"text/tabwriter"
@@ -46,7 +47,7 @@ func clusterTable(w *tabwriter.Writer, c api.Cluster) {
 		}
 		contention := "none"
 		if o.Contention != nil {
-			contention = fmt.Sprintf("%s (%.0f %%)", formatTime(o.Contention.At), 100*o.Contention.Probability)
+			contention = fmt.Sprintf("%s (%s, %.0f %%)", formatTime(o.Contention.At), cmp.Or(o.Contention.Resource, "cpu"), 100*o.Contention.Probability)
 		}
 		free := map[string]int{}
 		for _, s := range o.Slots {

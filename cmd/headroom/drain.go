@@ -31,9 +31,9 @@ func (c *drainCmd) newCommand() *cobra.Command {
 		Long: `Move all VMs away from this host, for maintenance. The host accepts no VM until
 ` + "`headroom undrain`" + `, even after a restart.
 
-The VMs leave one after another, whatever the mode of the agent is. The cool-down
-and the minimum gain do not apply. The destinations are filled up to planner.high,
-not only to planner.low. These VMs stay, and the output names them: pinned VMs, VMs
+The VMs leave one after another, whatever the mode of the agent is. A move needs no
+gain. The destinations are filled up to planner.high, or as far as this host is
+full. These VMs stay, and the output names them: pinned VMs, VMs
 with a running backup or block job, and VMs for which no host has room. VMs that
 are shut off stay too. So do VMs with disks that only this host has, unless you add
 --with-disks: then they take these disks along, as with ` + "`headroom migrate --with-disks`" + `.

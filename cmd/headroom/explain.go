@@ -74,7 +74,7 @@ func (c *planCmd) newCommand() *cobra.Command {
 agent would do now, without doing it. "headroom reject VM" cancels a planned migration.
 
 The agent decides as in its next
-planning round, and asks up to three peers whether they could take the VM. It starts
+planning round, and asks some peers whether they could take a VM. It starts
 no migration and records no decision. The peers are chosen at random, so the result
 can differ from that of the next round.`,
 		Example: "  headroom plan\n  headroom plan --json | jq .decision.considered",

@@ -37,7 +37,7 @@ this host, and no VM uses them any more: ` + "`headroom images`" + ` lists and d
 
 The destination must be able to run the VM: memory, CPU model, storage and the
 requirements of the VM's owner are checked as always, but for affinity. The minimum
-gain, the cool-down and a pause of the cluster do not apply.`,
+gain, a cool-down and a pause of the cluster do not apply.`,
 		Example: "  headroom migrate web1\n  headroom migrate web1 hv3 --wait\n  headroom migrations",
 		Args:    rangeArgs(1, 2),
 

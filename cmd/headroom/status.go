@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,10 +41,13 @@ func statusTable(w *tabwriter.Writer, s api.Status) {
 	writeRow(w, "Version:", s.Version)
 	writeRow(w, "Uptime:", formatSeconds(s.UptimeS))
 	writeRow(w, "Mode:", s.Mode)
-	if s.Ready {
-		writeRow(w, "Planning:", "ready")
-	} else {
+	switch {
+	case !s.Ready:
 		writeRow(w, "Planning:", "frozen: "+strings.Join(s.NotReady, "; "))
+	case len(s.Host.Frozen) > 0: // nothing is wrong, as in quiet hours
+		writeRow(w, "Planning:", "frozen: "+strings.Join(s.Host.Frozen, "; "))
+	default:
+		writeRow(w, "Planning:", "ready")
 	}
 	if len(s.Host.Assumed) > 0 {
 		writeRow(w, "", "the demand of some VMs is assumed: "+strings.Join(s.Host.Assumed, ", "))
@@ -113,11 +117,14 @@ func hostRows(w *tabwriter.Writer, h api.Host) {
 		writeRow(w, "CPU demand:", "not measured yet")
 		return
 	}
-	writeRow(w, "CPU demand:", fmt.Sprintf("%s of %s cores, of which %s wait; moves VMs away above %s, accepts VMs below %s",
-		formatCores(h.DemandCores), formatCores(h.CPUCores), formatCores(h.WaitCores), formatCores(h.HighCores), formatCores(h.LowCores)))
+	writeRow(w, "CPU demand:", fmt.Sprintf("%s of %s cores, of which %s wait; may move VMs away above %s",
+		formatCores(h.DemandCores), formatCores(h.CPUCores), formatCores(h.WaitCores), formatCores(h.HighCores)))
 	writeRow(w, "Memory:", fmt.Sprintf("%s of %s MiB free", formatMiB(h.MemoryFree), formatMiB(h.MemoryMiB)))
 	writeRow(w, "VMs:", fmt.Sprintf("%d here, %d leaving, %d arriving, %d leases", h.VMs, h.Outgoing, h.Incoming, h.Leases))
 	writeRow(w, "Forecast:", forecastLine(h))
+	if h.TakesNoVMs != "" {
+		writeRow(w, "Slots:", "withdrawn: "+h.TakesNoVMs)
+	}
 }
 
 func forecastLine(h api.Host) string {
@@ -133,7 +140,7 @@ func forecastLine(h api.Host) string {
 	}
 	text += fmt.Sprintf(": %s; contention with probability %.2f", quantileText(h.Forecast), h.ContentionProbability)
 	if h.ContentionInS != nil {
-		text += fmt.Sprintf(", beginning in %.0f s", *h.ContentionInS)
+		text += fmt.Sprintf(", beginning in %.0f s (%s)", *h.ContentionInS, cmp.Or(h.ContentionResource, "cpu"))
 	}
 	return text
 }

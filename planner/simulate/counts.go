@@ -20,6 +20,7 @@ type runCounts struct {
 	refused    int
 	bytes      float64 // MiB
 	blackout   float64 // s
+	moveLoss   float64 // MIPS * s
 	pingPongs  int
 	unhelpful  int
 	harmful    int
@@ -40,7 +41,10 @@ type Faults struct {
 	WrongForecasts   float64 // largest relative error of forecasts; each VM has its own
 }
 
-const slowFactor = 4
+const (
+	slowFactor   = 4
+	copySlowdown = 0.1 // of a VM while it is copied
+)
 
 func (t *runCounts) drawEvent(p float64) bool { return p > 0 && t.rng.Float64() < p }
 
@@ -56,6 +60,7 @@ func (t *runCounts) drawFailure() bool { return t.drawEvent(t.faults.FailedMigra
 func (t *runCounts) countStarted(st *simulation, f migration) {
 	t.migrations++
 	t.bytes += f.bytes
+	t.moveLoss += st.vms[f.vm].requested * (copySlowdown*(f.end-f.copyStart) + f.blackout)
 	if f.fails {
 		t.failed++
 	}
@@ -68,7 +73,7 @@ func (t *runCounts) countEnded(st *simulation, f migration) {
 	if g.lastFrom == f.to && st.now-g.leftAt <= returnWindow {
 		t.pingPongs++
 	}
-	if f.from < 0 {
+	if f.from < 0 || st.noVerdicts {
 		return
 	}
 	switch gain := st.avoidedContention(f); {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"headroom/planner"
-	"headroom/predict"
 )
 
 // headroomPolicy runs the real planner on every host. Each agent knows only what it would
@@ -18,7 +17,6 @@ type headroomPolicy struct {
 	o          Options
 	policy     planner.Policy
 	rng        *rand.Rand
-	startTime  time.Time
 	planRounds int // per step
 
 	forecasters    *forecasters
@@ -31,20 +29,14 @@ type headroomPolicy struct {
 
 // simulatedAgent is the agent of one host.
 type simulatedAgent struct {
-	host      planner.Host
-	state     planner.State
-	dead      bool
-	planAgain bool // the next round may decide differently without a new sample
-	attempts  map[planner.VMID]planner.Decision
-	rng       *rand.Rand
-	plan      agentPlan
-}
-
-// agentPlan is what an agent decides in one round, and its state afterwards.
-type agentPlan struct {
-	decision planner.Decision
+	host     planner.Host
 	state    planner.State
-	outdated bool // a VM is arriving since
+	dead     bool
+	planAt   float64                       // from when on a round may decide differently without a new sample, s
+	slotsAt  time.Time                     // of its last digest with new slots
+	probes   map[planner.VMID]planner.Need // that it answered since the last sample
+	attempts map[planner.VMID]planner.Decision
+	rng      *rand.Rand
 }
 
 // roundInterval is the time between planning rounds in s. Between two samples, an agent
@@ -55,27 +47,14 @@ const roundInterval = 10
 const horizonSteps = 12
 
 func newAgents(o Options) policy {
-	return &headroomPolicy{o: o, rng: rand.New(rand.NewPCG(o.Seed, 0xa9e2)), startTime: time.Date(2011, 3, 3, 0, 0, 0, 0, time.UTC)}
+	return &headroomPolicy{o: o, rng: rand.New(rand.NewPCG(o.Seed, 0xa9e2))}
 }
 
-// PlannerPolicy returns the planner's policy for simulations: the defaults in mode auto,
-// without the delay before a probe.
+// PlannerPolicy returns the planner's policy for simulations: what ships, in mode auto, on hosts
+// whose ports carry bandwidth MiB/s.
 func PlannerPolicy(bandwidth float64) planner.Policy {
 	p := planner.DefaultPolicy()
-	p.Mode = planner.ModeAuto
-	p.MaxJitter = 0
-	// A sample is the mean of five minutes. An agent would have seen pressure in many
-	// rounds by then.
-	p.PressureRounds, p.WindowRounds, p.OverloadRounds = 1, 1, 0
-	p.Bandwidth = planner.BytesPerSecond(bandwidth * (1 << 20))
-	// The VMs of the traces have about four GiB a core. Slots of other proportions would
-	// be of no use to them.
-	p.SlotClasses = []planner.SlotClass{
-		{Name: "small", VCPU: 0.25, Memory: 1024},
-		{Name: "medium", VCPU: 1, Memory: 4096},
-		{Name: "large", VCPU: 2, Memory: 8192},
-		{Name: "xlarge", VCPU: 4, Memory: 16384},
-	}
+	p.Mode, p.Bandwidth = planner.ModeAuto, planner.BytesPerSecond(bandwidth*(1<<20))
 	return p
 }
 
@@ -84,12 +63,12 @@ func (a *headroomPolicy) roundsPerStep() int { return a.planRounds }
 // prepareRun creates the agents.
 func (a *headroomPolicy) prepareRun(st *simulation) error {
 	a.policy = PlannerPolicy(st.setup.Hosts[0].Bandwidth)
-	step := time.Duration(st.setup.Step * float64(time.Second))
-	a.planRounds = substeps * max(1, int(math.Round(st.setup.Step/substeps/roundInterval)))
-	var err error
-	if a.forecasters, err = newForecasters(st); err != nil {
+	a.policy.MovePrice = planner.CoreSeconds(a.o.MovePrice)
+	if err := a.policy.Validate(); err != nil {
 		return err
 	}
+	step := time.Duration(st.setup.Step * float64(time.Second))
+	a.planRounds = substeps * max(1, int(math.Round(st.setup.Step/substeps/roundInterval)))
 	a.forecastErrors = make([]float64, len(st.vms))
 	for v := range st.vms {
 		g := &st.vms[v]
@@ -106,10 +85,12 @@ func (a *headroomPolicy) prepareRun(st *simulation) error {
 		a.hosts = append(a.hosts, simulatedAgent{
 			dead:     a.o.Faults.DeadAgents > 0 && a.rng.Float64() < a.o.Faults.DeadAgents,
 			attempts: map[planner.VMID]planner.Decision{},
+			probes:   map[planner.VMID]planner.Need{},
 			rng:      rand.New(rand.NewPCG(a.o.Seed, 0xa9e3+uint64(i))),
 			host: planner.Host{
 				ID: planner.HostID(strconv.Itoa(i)), Name: h.ID, Complete: true, View: planner.ClusterView{Stable: true}, Horizon: step * horizonSteps,
 				TrafficLimits: planner.Traffic{Disk: planner.BytesPerSecond(1e6 * h.Disk), Network: planner.BytesPerSecond(1e6 * h.Network)},
+				CPUs:          h.PEs,
 				Capacity:      planner.Capacity{CPU: planner.Cores(h.capacity / st.setup.CoreMIPS), Memory: planner.MiB(h.Memory)},
 			},
 		})
@@ -119,10 +100,10 @@ func (a *headroomPolicy) prepareRun(st *simulation) error {
 	return nil
 }
 
-// canSkipRound says whether no agent plans now and all digests have arrived.
-func (a *headroomPolicy) canSkipRound() bool {
+// canSkipRound says whether no agent plans at time t.
+func (a *headroomPolicy) canSkipRound(t float64) bool {
 	for i := range a.hosts {
-		if a.stale[i] || a.hosts[i].plansNow(false) {
+		if a.hosts[i].plansNow(t) {
 			return false
 		}
 	}
@@ -134,65 +115,46 @@ func (a *headroomPolicy) chooseMoves(st *simulation, sample bool) []Move {
 		a.observeVMs(st)
 		for i := range a.hosts {
 			a.refreshHost(st, i)
+			clear(a.hosts[i].probes)
 		}
 	}
 	if st.warming {
 		return nil
 	}
-	a.renewDigests()
-	at := a.startTime.Add(time.Duration(st.now * float64(time.Second)))
-	var due []int
-	for _, i := range a.rng.Perm(len(a.hosts)) {
-		if a.hosts[i].plansNow(sample) {
-			due = append(due, i)
-		}
-	}
-	a.o.ForEach(len(due), func(k int) { a.hosts[due[k]].planRound(at, a) })
 	var moves []Move
-	for _, i := range due {
-		x := &a.hosts[i]
-		if x.plan.outdated {
-			x.planRound(at, a)
-		}
-		x.state = x.plan.state
-		d := x.plan.decision
-		x.planAgain = d.Action == planner.ActionMove || d.Action == planner.ActionStuck
-		if d.Action == planner.ActionMove {
-			moves = a.probeAndStart(at, i, d, moves)
+	for _, i := range a.rng.Perm(len(a.hosts)) {
+		if a.hosts[i].plansNow(st.now) {
+			moves = a.planRound(st.now, i, moves)
 		}
 	}
 	return moves
 }
 
-// plansNow says whether the agent plans in this round.
-func (x *simulatedAgent) plansNow(sample bool) bool {
-	return !x.dead && len(x.host.VMs) > 0 && (sample || x.planAgain)
-}
-
-// planRound plans for one host. It changes nothing that other agents see, so agents can
-// plan at the same time.
-func (x *simulatedAgent) planRound(at time.Time, a *headroomPolicy) {
-	x.plan = agentPlan{}
-	x.host.UnmetNeeds = planner.FreshUnmetNeeds(x.host.UnmetNeeds, at, a.policy)
-	x.plan.decision, x.plan.state = planner.Decide(at, x.host, a.peers, x.state, a.policy, x.rng)
+// plansNow says whether the agent plans in the round at time t.
+func (x *simulatedAgent) plansNow(t float64) bool {
+	return !x.dead && len(x.host.VMs) > 0 && t >= x.planAt
 }
 
 // observeVMs updates the VMs after a sample.
 func (a *headroomPolicy) observeVMs(st *simulation) {
-	a.forecasters.observeSample(st, a.o.ForEach)
 	for v := range a.vms {
-		g, vm, seen := &st.vms[v], &a.vms[v], a.forecasters.latestOf(v)
-		vm.CPU, vm.Disk, vm.Network = seen.near[0], seen.near[1], seen.near[2]
-		vm.Far = planner.FarForecasts{CPU: seen.far[0], Disk: seen.far[1], Network: seen.far[2]}
+		g, vm, seen := &st.vms[v], &a.vms[v], *a.forecasters.latestOf(v)
+		for k := range seen {
+			a.o.Without.removeFrom(&seen[k])
+			if e := a.forecastErrors[v]; e != 0 {
+				scaleForecast(&seen[k].near, 1+e)
+				scaleForecast(&seen[k].far, 1+e)
+			}
+		}
+		vm.CPU, vm.Far.CPU, vm.Observed.CPU = seen[0].near, seen[0].far, seen[0].observed
+		if st.traffic { // else the forecasts may be those of another run
+			vm.Disk, vm.Far.Disk, vm.Observed.Disk = seen[1].near, seen[1].far, seen[1].observed
+			vm.Network, vm.Far.Network, vm.Observed.Network = seen[2].near, seen[2].far, seen[2].observed
+		}
 		vm.NowCPU = planner.Cores(g.requested / st.setup.CoreMIPS)
 		if g.Resident != nil {
 			vm.Resident = planner.MiB(math.Max(1, float64(g.Resident[min(st.tick, len(g.Resident)-1)])))
 			vm.DirtyRate = planner.BytesPerSecond(st.setup.DirtyShare * float64(vm.Resident) * (1 << 20))
-		}
-		if e := a.forecastErrors[v]; e != 0 {
-			for _, f := range []*predict.Forecast{&vm.CPU, &vm.Disk, &vm.Network, &vm.Far.CPU, &vm.Far.Disk, &vm.Far.Network} {
-				scaleForecast(f, 1+e)
-			}
 		}
 	}
 }
@@ -200,9 +162,9 @@ func (a *headroomPolicy) observeVMs(st *simulation) {
 // refreshHost updates what the agent of host i knows of its VMs.
 func (a *headroomPolicy) refreshHost(st *simulation, i int) {
 	h, m := &a.hosts[i].host, &st.hosts[i]
-	h.VMs = h.VMs[:0:0]
+	h.VMs = h.VMs[:0]
 	h.Reserve.Memory = 0
-	for _, v := range m.vms {
+	for _, v := range slices.Sorted(slices.Values(m.vms)) {
 		switch {
 		case m.isReceiving(v):
 		case st.isOff(v, st.now): // its agent does not see it, but its memory stays reserved
@@ -211,82 +173,92 @@ func (a *headroomPolicy) refreshHost(st *simulation, i int) {
 			h.VMs = append(h.VMs, a.vms[v])
 		}
 	}
-	a.hosts[i].planAgain = true
-	slices.SortFunc(h.VMs, func(x, y planner.VM) int {
-		if x.ID < y.ID {
-			return -1
-		}
-		return 1
-	})
+	a.hosts[i].planAt = 0
 	a.stale[i] = true
 }
 
-// renewDigests gossips the digests of hosts that changed.
-func (a *headroomPolicy) renewDigests() {
-	var due []int
+// renewDigests gossips the digests of hosts that changed. It is called before a digest is read,
+// because in most rounds none is.
+func (a *headroomPolicy) renewDigests(at time.Time) {
 	for i := range a.hosts {
 		lost := a.o.Faults.LostGossip > 0 && a.peers[i].ID != "" && a.rng.Float64() < a.o.Faults.LostGossip
-		if a.stale[i] && !lost {
-			due = append(due, i)
-		}
-	}
-	a.o.ForEach(len(due), func(k int) {
-		i := due[k]
-		a.stale[i] = false
-		a.peers[i] = a.digestOf(i)
-	})
-}
-
-// digestOf is the digest of host i.
-func (a *headroomPolicy) digestOf(i int) planner.Peer {
-	h := &a.hosts[i].host
-	p := planner.Peer{ID: h.ID, Name: h.Name, Alive: !a.hosts[i].dead, Free: map[string]int{}, Incoming: len(h.Incoming), Pressure: planner.HostPressure(*h)}
-	for _, s := range planner.Slots(*h, a.policy.SlotClasses, a.policy.SlotProbability, a.startTime) {
-		p.Free[s.Class] = s.Free
-	}
-	if math.IsNaN(p.Pressure) {
-		p.Pressure = 2.55 // the highest value in a digest
-	}
-	return p
-}
-
-// probeAndStart probes the candidates of a decision and starts the move if one of them
-// accepts.
-func (a *headroomPolicy) probeAndStart(at time.Time, i int, d planner.Decision, moves []Move) []Move {
-	x := &a.hosts[i]
-	v, _ := strconv.Atoi(string(d.VM))
-	var offers []planner.Offer
-	for _, id := range d.Candidates {
-		j, _ := strconv.Atoi(string(id))
-		if a.hosts[j].dead {
+		x := &a.hosts[i]
+		if !a.stale[i] || lost {
 			continue
 		}
-		y := &a.hosts[j].host
-		offer := planner.MakeOffer(at, *y, *d.Need, a.policy)
-		y.UnmetNeeds = planner.NoteUnmetNeed(y.UnmetNeeds, at, *d.Need, offer, a.policy)
+		a.stale[i] = false
+		if at.Sub(x.slotsAt) >= slotsInterval {
+			a.peers[i], x.slotsAt = planner.HostDigest(x.host, a.policy, at), at
+		} else if p := planner.HostPressure(x.host); !math.IsNaN(p) {
+			a.peers[i].Pressure = p
+		}
+		a.peers[i].Alive, a.peers[i].Incoming = !x.dead, len(x.host.Incoming)
+	}
+}
+
+// slotsInterval is how old the slots in a digest may be, while the host keeps its VMs. They count
+// for the whole next day, so they change slowly, and take most of the time of a simulation.
+const slotsInterval = time.Hour
+
+// planRound is the round of host i at time t. It adds the move that it starts.
+func (a *headroomPolicy) planRound(t float64, i int, moves []Move) []Move {
+	x, at := &a.hosts[i], timeAt(t)
+	a.renewDigests(at)
+	round := planner.BeginRound(at, x.host, a.peers, x.state, a.policy, x.rng)
+	x.state, x.planAt = round.State, math.Inf(1)
+	d := round.Decision
+	if len(d.Candidates) > 0 {
+		x.planAt = t
+		c := round.Finish(func(need planner.Need, hosts []planner.HostID) []planner.Offer { return a.probeHosts(at, need, hosts) })
+		d, x.state = c.Decision, x.state.NoteConclusion(at, c, a.policy)
+	}
+	if rest := x.state.Rest; rest != nil {
+		x.planAt = t + rest.Until.Sub(at).Seconds()
+	} else if d.Action == planner.ActionStuck {
+		x.planAt = t
+	}
+	if d.Action != planner.ActionMove || d.To == "" {
+		return moves
+	}
+	v, j := indexOf(d.VM), indexOf(d.To)
+	x.state = x.state.NoteStarted()
+	x.host.Outgoing = append(slices.Clone(x.host.Outgoing), d.VM)
+	x.attempts[d.VM] = d
+	y := &a.hosts[j]
+	y.host.Incoming = append(slices.Clone(y.host.Incoming), planner.Incoming{Need: y.probes[d.VM]})
+	a.stale[j] = true
+	return append(moves, Move{VM: v, To: j})
+}
+
+// probeHosts returns the offers of the hosts whose agents run.
+func (a *headroomPolicy) probeHosts(at time.Time, need planner.Need, hosts []planner.HostID) (offers []planner.Offer) {
+	for _, id := range hosts {
+		y := &a.hosts[indexOf(id)]
+		if y.dead {
+			continue
+		}
+		offer := planner.MakeOffer(at, y.host, need, a.policy)
+		y.probes[need.VM], y.host.UnmetNeeds = need, planner.NoteUnmetNeed(y.host.UnmetNeeds, at, need, offer, a.policy)
+		if !need.Tentative {
+			y.planAt = 0
+		}
 		if a.o.Faults.StaleOffers > 0 && a.rng.Float64() < a.o.Faults.StaleOffers {
 			offer.Age = 2 * a.policy.MaxOfferAge
 		}
 		offers = append(offers, offer)
 	}
-	c := d.Conclude(x.host, offers, a.policy)
-	d, x.state = c.Decision, x.state.NoteConclusion(at, c, a.policy)
-	if d.To == "" {
-		return moves
-	}
-	j, _ := strconv.Atoi(string(d.To))
-	x.state = x.state.NoteStarted()
-	x.host.Outgoing = append(slices.Clone(x.host.Outgoing), d.VM)
-	x.attempts[d.VM] = d
-	y := &a.hosts[j].host
-	y.Incoming = append(slices.Clone(y.Incoming), planner.Incoming{Need: *d.Need})
-	a.stale[j], a.hosts[j].plan.outdated = true, true
-	return append(moves, Move{VM: v, To: j})
+	return offers
+}
+
+// indexOf returns the number of a host or VM. prepareRun makes all IDs from numbers.
+func indexOf[ID ~string](id ID) int {
+	i, _ := strconv.Atoi(string(id))
+	return i
 }
 
 // migrationEnded tells the agents of both hosts that a migration has ended.
 func (a *headroomPolicy) migrationEnded(st *simulation, f migration) {
-	at := a.startTime.Add(time.Duration(st.now * float64(time.Second)))
+	at := timeAt(st.now)
 	id := a.vms[f.vm].ID
 	src, dst := &a.hosts[f.from], &a.hosts[f.to]
 	src.host.Outgoing = slices.DeleteFunc(slices.Clone(src.host.Outgoing), func(v planner.VMID) bool { return v == id })
@@ -294,7 +266,7 @@ func (a *headroomPolicy) migrationEnded(st *simulation, f migration) {
 	d := src.attempts[id]
 	delete(src.attempts, id)
 	r := planner.MigrationResult{At: at, VM: id, To: dst.host.ID, OK: !f.fails, Bytes: uint64(f.bytes * (1 << 20)),
-		CopyTime: secondsToDuration(f.end - f.start), Blackout: secondsToDuration(f.blackout)}
+		CopyTime: secondsToDuration(f.end - f.copyStart), Blackout: secondsToDuration(f.blackout)}
 	if d.Evaluation != nil {
 		r.PredictedCopyTime, r.PredictedBlackout = d.Evaluation.Cost.CopyTime, d.Evaluation.Cost.Blackout
 	}
@@ -308,6 +280,7 @@ func (a *headroomPolicy) migrationEnded(st *simulation, f migration) {
 	if f.end > f.start { // else it never began
 		src.host.Learned = src.host.Learned.Note(r)
 	}
+	src.slotsAt, dst.slotsAt = time.Time{}, time.Time{}
 	a.refreshHost(st, f.from)
 	a.refreshHost(st, f.to)
 }

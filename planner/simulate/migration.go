@@ -12,6 +12,7 @@ type Move struct{ VM, To int }
 type migration struct {
 	vm, from, to int
 	start, end   float64 // s
+	copyStart    float64 // after start if it waits for the link
 	bytes        float64 // MiB
 	blackout     float64 // s
 	fails        bool
@@ -52,9 +53,14 @@ func (st *simulation) startMigration(m Move) bool {
 		st.counts.refused++
 		return false
 	}
-	f := migration{vm: m.VM, from: g.home, to: m.To, start: st.now}
+	f := migration{vm: m.VM, from: g.home, to: m.To, start: st.now, copyStart: st.now}
 	f.bytes, f.blackout = st.simulateCopy(g, h)
-	f.end = st.now + f.bytes/h.Bandwidth*st.counts.drawSlowdown()
+	from := &st.hosts[g.home]
+	if st.setup.SharedLinks {
+		f.copyStart = max(st.now, from.sendsUntil, h.receivesUntil)
+	}
+	f.end = f.copyStart + f.bytes/h.Bandwidth*st.counts.drawSlowdown()
+	from.sendsUntil, h.receivesUntil = f.end, f.end
 	f.fails = st.counts.drawFailure()
 	g.moving = true
 	if !h.isReceiving(m.VM) {

@@ -121,9 +121,9 @@ func sumOverVMs(st *simulation, vms []int, load func(*simulation, int) float64) 
 }
 
 // newReactive is the threshold policy of oVirt and others. A host on which cores, disk or
-// network are used above 85 % gives away the VMs that need most of that resource, to the
+// network are used above the threshold gives away the VMs that need most of that resource, to the
 // emptiest host, until it is below.
-func newReactive() policy {
+func newReactive(threshold float64) policy {
 	fullest := func(st *simulation, i int, vms []int) (int, float64) {
 		var sum demandVector
 		for _, v := range vms {
@@ -134,13 +134,13 @@ func newReactive() policy {
 	return &reactivePolicy{
 		isHot: func(st *simulation, i int, vms []int) bool {
 			_, share := fullest(st, i, vms)
-			return share > 0.85
+			return share > threshold
 		},
 		sortVMs: func(st *simulation, i int, vms []int) {
 			which, _ := fullest(st, i, vms)
 			sortStable(vms, func(a, b int) bool { return currentDemand(st, a)[which] > currentDemand(st, b)[which] })
 		},
-		limit:  0.85,
+		limit:  threshold,
 		loadOf: currentDemand,
 	}
 }

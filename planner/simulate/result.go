@@ -20,9 +20,12 @@ type Result struct {
 	// of it for disk and network.
 	Contention       float64 `json:"contention_core_seconds"`
 	NonCPUContention float64 `json:"non_cpu_contention_core_seconds"`
-	SLATAHPercent    float64 `json:"slatah_percent"`
-	PDMPercent       float64 `json:"pdm_percent"`
-	SLAVPercent      float64 `json:"slav_percent"`
+	// MoveLoss is the work that VMs lost by being moved: a tenth while they were copied, and all of
+	// it in the blackout. It is not part of Contention.
+	MoveLoss      float64 `json:"move_loss_core_seconds"`
+	SLATAHPercent float64 `json:"slatah_percent"`
+	PDMPercent    float64 `json:"pdm_percent"`
+	SLAVPercent   float64 `json:"slav_percent"`
 	// UnhelpfulMoves avoided no contention in the following day, if all other VMs had
 	// stayed. HarmfulMoves are those of them that caused some.
 	UnhelpfulMoves int `json:"unhelpful_moves"`
@@ -64,6 +67,7 @@ func (st *simulation) buildResult(o Options) Result {
 	}
 	r.Contention = contention / st.setup.CoreMIPS
 	r.NonCPUContention = nonCPU / st.setup.CoreMIPS
+	r.MoveLoss = t.moveLoss / st.setup.CoreMIPS
 	r.Demand = requested / st.setup.CoreMIPS
 	if active > 0 && requested > 0 {
 		r.SLATAHPercent = 100 * violated / active

@@ -5,7 +5,12 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
+	"strconv"
 	"strings"
+
+	"headroom/planner"
+	"headroom/predict"
 )
 
 // Options are the options of a run.
@@ -13,6 +18,12 @@ type Options struct {
 	Policy string // see Policies
 	Seed   uint64
 	Faults Faults
+	// MovePrice is that of the policy headroom in core-seconds; 0: the one that ships. Without
+	// takes parts of what it knows away, to show what they are worth.
+	MovePrice float64
+	Without   Parts
+	// NoVerdicts leaves Result.UnhelpfulMoves and HarmfulMoves at 0. They take long.
+	NoVerdicts bool
 	// ForEach calls do(0) .. do(n-1) in any order, also at the same time. The result does
 	// not depend on it. nil: one after the other.
 	ForEach func(n int, do func(i int))
@@ -20,6 +31,30 @@ type Options struct {
 	OnProgress func(done, of int)
 	// OnStep is called after every step that counts, in order.
 	OnStep func(StepSummary)
+}
+
+// Parts is a set of things that the policy headroom knows beside the present demand.
+type Parts uint8
+
+// The parts.
+const (
+	NearForecast Parts = 1 << iota
+	FarForecast
+	LSTM // a member of the far forecast
+	CommonPast
+)
+
+func (p Parts) removeFrom(seen *demandSeen) {
+	if p&NearForecast != 0 && seen.near.Ready {
+		now := planner.ConstantDemand(seen.observed.Now.Demand).Peak
+		seen.near.Peak, seen.near.Steps = now, slices.Repeat([]predict.Quantiles{now}, len(seen.near.Steps))
+	}
+	if p&FarForecast != 0 {
+		seen.far = predict.Forecast{}
+	}
+	if p&CommonPast != 0 {
+		seen.observed.Past = nil
+	}
 }
 
 // StepSummary is the state of a run at the end of one step.
@@ -47,10 +82,10 @@ type migrationObserver interface {
 }
 
 // Policies returns the names that Options.Policy accepts. Those with a parameter accept
-// other values, too, as in thr-mmt-0.9.
+// other values, too, as in thr-mmt-0.9, reactive-95 or balance-15. reactive is reactive-85.
 func Policies() []string {
 	return []string{"none", "thr-mmt-0.8", "iqr-mmt-1.5", "mad-mmt-2.5", "lr-mmt-1.2", "thr-mc-0.8", "iqr-mc-1.5", "mad-mc-2.5",
-		"lr-mc-1.2", "reactive", "sandpiper", "n-sigma", "headroom", "oracle"}
+		"lr-mc-1.2", "reactive", "sandpiper", "n-sigma", "balance-30", "headroom", "oracle"}
 }
 
 // newPolicy returns the policy of a name.
@@ -60,7 +95,7 @@ func newPolicy(o Options) (policy, error) {
 	case "none", "dvfs":
 		return noMoves{}, nil
 	case "reactive":
-		return newReactive(), nil
+		return newReactive(0.85), nil
 	case "sandpiper":
 		return newSandpiper(), nil
 	case "n-sigma":
@@ -70,7 +105,18 @@ func newPolicy(o Options) (policy, error) {
 	case "headroom":
 		return newAgents(o), nil
 	}
-	return newConsolidator(name)
+	kind, number, _ := strings.Cut(name, "-")
+	if kind != "reactive" && kind != "balance" {
+		return newConsolidator(name)
+	}
+	percent, err := strconv.Atoi(number)
+	if err != nil || percent < 1 || percent > 100 {
+		return nil, fmt.Errorf("%w %q: give %s-1 to %s-100", ErrPolicy, o.Policy, kind, kind)
+	}
+	if kind == "balance" {
+		return &balancer{gap: float64(percent) / 100}, nil
+	}
+	return newReactive(float64(percent) / 100), nil
 }
 
 // preparer is a policy that needs the state of the simulation before the first step.
@@ -80,7 +126,7 @@ type preparer interface {
 
 // roundSkipper is a policy that can skip a round if demand has not changed.
 type roundSkipper interface {
-	canSkipRound() bool
+	canSkipRound(t float64) bool
 }
 
 // noMoves is the policy that moves no VM.
@@ -109,29 +155,83 @@ type run struct {
 // with its own seed, counted up from Options.Seed. It takes less time than single runs,
 // because the demand is forecast once for all.
 func RunPlacements(s Setup, starts [][]int, o Options) ([]Result, error) {
-	if o.ForEach == nil {
-		o.ForEach = runSerially
-	}
-	var runs []*run
+	cases := make([]Case, len(starts))
 	for i, start := range starts {
-		s, o := s, o
-		s.Start = start
-		o.Seed += uint64(i)
-		r, err := newRun(&s, o)
+		cases[i] = Case{s, o}
+		cases[i].Setup.Start = start
+		cases[i].Options.Seed += uint64(i)
+	}
+	return runCases(cases, o.ForEach, runSerially)
+}
+
+// Case is one run of RunTogether.
+type Case struct {
+	Setup   Setup
+	Options Options
+}
+
+// RunTogether replays the same recorded VMs in several cases, which may differ in hosts, placement
+// and options. The demand is forecast once for all. forEach is as Options.ForEach, and also runs
+// the cases beside each other.
+func RunTogether(cases []Case, forEach func(n int, do func(i int))) ([]Result, error) {
+	return runCases(cases, forEach, forEach)
+}
+
+func runCases(cases []Case, eachVM, eachRun func(n int, do func(i int))) ([]Result, error) {
+	if eachVM == nil {
+		eachVM, eachRun = runSerially, runSerially
+	}
+	runs := make([]*run, len(cases))
+	for i, c := range cases {
+		first := &cases[0].Setup
+		r, err := newRun(&c.Setup, c.Options)
+		if err == nil && (&c.Setup.VMs[0] != &first.VMs[0] || len(c.Setup.VMs) != len(first.VMs) || c.Setup.Steps != first.Steps ||
+			c.Setup.Step != first.Step || c.Setup.CoreMIPS != first.CoreMIPS || c.Setup.CloudSimClock != first.CloudSimClock) {
+			err = errors.New("all cases must have the same VMs and steps")
+		}
 		if err != nil {
 			return nil, fmt.Errorf("simulate: %w", err)
 		}
-		if a, ok := r.policy.(*headroomPolicy); ok && i > 0 {
-			a.forecasters = runs[0].policy.(*headroomPolicy).forecasters
-		}
-		runs = append(runs, r)
+		runs[i] = r
 	}
-	playSteps(runs)
-	var out []Result
-	for _, r := range runs {
-		out = append(out, r.buildResult(r.Options))
+	shared, err := shareForecasters(runs)
+	if err != nil || len(runs) == 0 {
+		return nil, err
+	}
+	playSteps(runs, func(t float64) {
+		for _, f := range shared {
+			f.observeSample(t, eachVM)
+		}
+	}, eachRun)
+	out := make([]Result, len(runs))
+	for i, r := range runs {
+		out[i] = r.buildResult(r.Options)
 	}
 	return out, nil
+}
+
+// shareForecasters gives the runs of the policy headroom their forecasters: one set with the LSTM
+// and one without, if needed. Runs with traffic come first, because theirs serve the others, too.
+func shareForecasters(runs []*run) (map[bool]*forecasters, error) {
+	shared := map[bool]*forecasters{}
+	for _, traffic := range []bool{true, false} {
+		for _, r := range runs {
+			a, ok := r.policy.(*headroomPolicy)
+			if !ok || r.traffic != traffic {
+				continue
+			}
+			withLSTM := r.Without&LSTM == 0
+			if shared[withLSTM] == nil {
+				f, err := newForecasters(r.simulation, withLSTM)
+				if err != nil {
+					return nil, fmt.Errorf("simulate: %w", err)
+				}
+				shared[withLSTM] = f
+			}
+			a.forecasters = shared[withLSTM]
+		}
+	}
+	return shared, nil
 }
 
 // newRun places the VMs and prepares the policy.
@@ -144,6 +244,7 @@ func newRun(s *Setup, o Options) (*run, error) {
 		return nil, err
 	}
 	st := newStage(s)
+	st.noVerdicts, st.noHistory = o.NoVerdicts, !readsHistory(o.Policy)
 	st.counts.faults, st.counts.rng = o.Faults, rand.New(rand.NewPCG(o.Seed, 0x51c0))
 	if err := st.placeVMs(p); err != nil {
 		return nil, err
@@ -154,6 +255,12 @@ func newRun(s *Setup, o Options) (*run, error) {
 		}
 	}
 	return &run{st, p, o}, nil
+}
+
+// readsHistory says whether a policy may read the samples that CloudSim keeps.
+func readsHistory(policy string) bool {
+	kind, _, _ := strings.Cut(strings.ToLower(policy), "-")
+	return kind != "headroom" && kind != "reactive" && kind != "balance"
 }
 
 func runSerially(n int, do func(i int)) {
@@ -168,16 +275,15 @@ const substeps = 5
 
 // playSteps plays all steps, from one step after the start to the end of the trace. The runs
 // take turns, because they share the forecasts of each step.
-func playSteps(runs []*run) {
+func playSteps(runs []*run, observe func(t float64), eachRun func(n int, do func(i int))) {
 	s := runs[0].setup
 	first, end := 0.0, s.Step*float64(s.Steps)
 	if s.CloudSimClock {
 		first = 0.1
 	}
 	for t := first + s.Step; t < end; t += s.Step {
-		for _, r := range runs {
-			r.playNextStep(t, end)
-		}
+		observe(t)
+		eachRun(len(runs), func(i int) { runs[i].playNextStep(t, end) })
 	}
 	for _, r := range runs {
 		r.endMigrations(math.Nextafter(end, 0), r.policy)
@@ -217,7 +323,7 @@ func (st *simulation) playStep(p policy, t float64, n int, end float64) {
 		}
 		st.endMigrations(at, p)
 		if r%every > 0 {
-			if w, ok := p.(roundSkipper); ok && w.canSkipRound() {
+			if w, ok := p.(roundSkipper); ok && w.canSkipRound(at) {
 				continue
 			}
 			st.passTime(at)

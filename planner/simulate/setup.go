@@ -47,6 +47,9 @@ type Setup struct {
 	// EnforceMemory limits every host to its memory at all times, not only at the start.
 	// KeepIdle keeps VMs without demand. CloudSim does neither.
 	EnforceMemory, KeepIdle bool
+	// SharedLinks lets the copies from a host, and those to a host, take turns. Else each has the
+	// whole bandwidth, as in CloudSim.
+	SharedLinks bool
 	// DirtyShare is the share of its memory that a VM changes per second.
 	DirtyShare float64
 	// CloudSimClock starts at 0.1 s as CloudSim does. Its rounding errors lose some

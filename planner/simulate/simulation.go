@@ -23,6 +23,8 @@ type vmState struct {
 	segment    int
 	from, to   float64
 	trafficNow [trafficKinds]float64 // MB/s
+	// trafficEnds are from and to of each kind of traffic.
+	trafficEnds [trafficKinds][2]float64
 	// shares is the history as a share of the host's capacity, per class of capacity.
 	shares [][historyLength]float64
 
@@ -40,6 +42,9 @@ type hostState struct {
 	incoming []int
 	util     float64 // MIPS in use, as CloudSim counts them
 	before   float64 // util at the last update but one
+
+	// sendsUntil and receivesUntil are when the last copy from and to the host ends, in s.
+	sendsUntil, receivesUntil float64
 
 	ledger hostLedger
 	// sums are computed by updateSums from hostState.vms alone.
@@ -66,6 +71,8 @@ type simulation struct {
 	tick       int       // index of the current step
 	migrations []migration
 	warming    bool // no VM moves yet, and nothing is counted
+	noVerdicts bool // as in Options
+	noHistory  bool // the policy does not read vmState.history
 	traffic    bool // hosts have limits for traffic
 	counts     runCounts
 	dayScratch dayDemand
@@ -153,15 +160,18 @@ func (st *simulation) updateTo(t float64, sample bool) {
 		if g.segment != step {
 			g.segment = step
 			g.from, g.to = stepEnds(g.Demand, step)
+			for f := 0; st.traffic && f < trafficKinds; f++ {
+				g.trafficEnds[f][0], g.trafficEnds[f][1] = stepEnds(g.trafficSeries(f), step)
+			}
 		}
 		u := st.interpolate(g.from, g.to, step, t)
 		g.requested = u * g.MIPS
 		if st.traffic {
 			for f := range trafficKinds {
-				g.trafficNow[f] = st.trafficAt(g, f, t)
+				g.trafficNow[f] = st.interpolate(g.trafficEnds[f][0], g.trafficEnds[f][1], step, t)
 			}
 		}
-		if sample {
+		if sample && !st.noHistory {
 			g.addSample(u, st.classes)
 		}
 	}
@@ -212,7 +222,7 @@ func (h *hostState) utilisation(mips float64) float64 {
 
 // maxMIPSFor is the most that VM g can get from the host: a core per virtual CPU.
 func (h *hostState) maxMIPSFor(g *vmState) float64 {
-	return math.Min(g.requested, float64(g.VCPUs)*h.MIPS)
+	return min(g.requested, float64(g.VCPUs)*h.MIPS)
 }
 
 // shareCapacity divides the capacity of host i among its VMs. If they request more, they
@@ -321,7 +331,7 @@ func (s *sums) addVM(h *hostState, g *vmState, in bool) {
 		request *= 0.1
 	}
 	s.used += request
-	s.free = math.Max(0, s.free-request)
+	s.free = max(0, s.free-request)
 	s.memory += g.Memory
 	shares := &g.shares[h.class]
 	for k := range g.samples {

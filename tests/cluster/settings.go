@@ -33,18 +33,10 @@ func (n *Node) defaultSettings(mode, join string) map[string]string {
 		"forecast.boot_time": `"8s"`,
 
 		"planner.round":              `"1s"`,
-		"planner.pressure_rounds":    "4",
-		"planner.window_rounds":      "6",
-		"planner.high":               "0.90",
-		"planner.low":                "0.75",
 		"planner.reserve_memory_mib": "0",
-		"planner.min_gain_core_s":    "0.5",
-		// Report contention as soon as the planner acts on it, which it does at P90.
+		"planner.move_price":         "0.5",
+		// The planner acts before contention is likely. Report it from P90 on.
 		"planner.contention_probability": "0.1",
-		"planner.cooldown":               `"1m"`,
-		"planner.return_after":           `"3m"`,
-		"planner.urgent_factor":          `0`,
-		"planner.max_jitter":             `"0s"`,
 		"planner.refusal_backoff":        `"6s"`,
 		"planner.max_digest_age":         `"30s"`,
 		"planner.bandwidth_bytes_per_s":  "150e6",

@@ -71,11 +71,10 @@ func simConfig(mode string) config.Config {
 	c.Mesh.StableAfter = config.DurationOf(3 * time.Second)
 	c.Forecast = config.Forecast{Step: config.DurationOf(5 * time.Second), Horizon: 12, Warmup: 30, BootTime: config.DurationOf(0)}
 	p := &c.Planner
-	p.Round, p.PressureRounds, p.WindowRounds, p.High, p.Low = config.DurationOf(time.Second), 4, 6, 0.90, 0.75
-	p.ReserveMemoryMiB, p.MinGain, p.MigrationCores, p.Bandwidth = 0, 0.5, 0.3, 150e6
-	p.ContentionProbability = 0.1 // the planner acts on P90
-	p.Cooldown, p.ReturnAfter, p.UrgentFactor = config.DurationOf(time.Minute), config.DurationOf(3*time.Minute), 0
-	p.MaxJitter, p.RefusalBackoff, p.MaxDigestAge = config.DurationOf(0), config.DurationOf(6*time.Second), config.DurationOf(30*time.Second)
+	p.Round = config.DurationOf(time.Second)
+	p.ReserveMemoryMiB, p.MovePrice, p.MigrationCores, p.Bandwidth = 0, 0.5, 0.3, 150e6
+	p.ContentionProbability = 0.1
+	p.RefusalBackoff, p.MaxDigestAge = config.DurationOf(6*time.Second), config.DurationOf(30*time.Second)
 	p.BlackoutBase = config.DurationOf(200 * time.Millisecond)
 	c.Slots.Classes = []config.SlotClass{{Name: "small", VCPU: 0.1, MemoryMiB: 128}, {Name: "medium", VCPU: 0.2, MemoryMiB: 128}, {Name: "large", VCPU: 0.4, MemoryMiB: 128}, {Name: "xlarge", VCPU: 0.6, MemoryMiB: 256}}
 	return c

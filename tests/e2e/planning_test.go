@@ -47,8 +47,8 @@ func TestMovesBeforeContention(t *testing.T) {
 		t.Errorf("the migration does not name its decision: %+v", moved)
 	}
 	d, err := c.Nodes[0].Client.Decision(t.Context(), moved.DecisionID)
-	if err != nil || d.Action != "move" || d.GainCS == nil || d.CostCS == nil || *d.GainCS < 3**d.CostCS {
-		t.Errorf("decision %+v, %v: want a gain of at least three times the cost", d, err)
+	if err != nil || d.Action != "move" || d.GainCS == nil || d.CostCS == nil || *d.GainCS <= *d.CostCS {
+		t.Errorf("decision %+v, %v: want a gain above the cost", d, err)
 	}
 	where, err := c.Lab.HostsRunning(moved.VMName)
 	if err != nil || len(where) != 1 || where[0].Name() != moved.To {

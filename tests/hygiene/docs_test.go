@@ -68,7 +68,7 @@ func TestPathsExist(t *testing.T) {
 func TestSettingsExist(t *testing.T) {
 	settings := map[string]bool{}
 	section := ""
-	for _, line := range strings.Split(readFile(t, "packaging/headroom.toml"), "\n") {
+	for _, line := range strings.Split(readFile(t, "packaging/headroom.toml")+readFile(t, "packaging/planner-more.toml"), "\n") {
 		if m := sectionPattern.FindStringSubmatch(line); m != nil {
 			section = m[1]
 		} else if m := settingPattern.FindStringSubmatch(line); m != nil {

@@ -55,7 +55,7 @@ func TestSettingsPage(t *testing.T) {
 	b.WriteString(settingsHead)
 	var comment []string
 	var name string // of the section
-	lines := strings.Split(readFile(t, "packaging/headroom.toml"), "\n")
+	lines := strings.Split(readFile(t, "packaging/headroom.toml")+"\n"+readFile(t, "packaging/planner-more.toml"), "\n")
 	for i := 0; i < len(lines); i++ {
 		text, isComment := strings.CutPrefix(lines[i], "# ")
 		section, setting := sectionPattern.FindStringSubmatch(lines[i]), settingPattern.FindStringSubmatch(lines[i])
@@ -68,6 +68,9 @@ func TestSettingsPage(t *testing.T) {
 			continue
 		case section != nil:
 			name = section[1]
+			if strings.Contains(b.String(), "\n## "+name+"\n") {
+				section[1] = "More of " + name
+			}
 			fmt.Fprintf(&b, "\n## %s\n\n%s\n\n| setting | default | applied by | meaning |\n| --- | --- | --- | --- |\n", section[1], strings.Join(comment, " "))
 		case setting != nil:
 			value := setting[2]

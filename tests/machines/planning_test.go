@@ -32,9 +32,9 @@ func checkMovesBeforeJob(t *testing.T, home, other *machines.Machine) {
 	if err := home.WriteFile(t.Context(), "/root/demand.csv", describePast(job)); err != nil {
 		t.Fatal(err)
 	}
-	// A guest still seems to need much when it has just booted. Within the next two minutes
-	// fewer than 100 core-seconds can be missing, so only the job is worth a move.
-	run(t, home, "sed -i 's/^reserve_cores = .*/reserve_cores = 1.5/; s/^min_gain_core_s = .*/min_gain_core_s = 100/' /etc/headroom/headroom.toml && "+
+	// A guest still seems to need much when it has just booted. The host only advises until the
+	// job is its reason.
+	run(t, home, "sed -i 's/^reserve_cores = .*/reserve_cores = 1.5/' /etc/headroom/headroom.toml && "+
 		"systemctl reload headroom && headroom import demand.csv")
 	waitUntil(t, 5*time.Minute, func(ctx context.Context) error {
 		p, err := home.Plan(ctx)

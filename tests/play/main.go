@@ -86,8 +86,7 @@ func settings() config.Config {
 	c.Forecast.Step, c.Forecast.Warmup, c.Forecast.BootTime = config.DurationOf(5*time.Second), 30, config.DurationOf(0)
 	p := &c.Planner
 	p.Round = config.DurationOf(2 * time.Second)
-	p.Cooldown, p.ReturnAfter = config.DurationOf(time.Minute), config.DurationOf(2*time.Minute)
-	p.MaxJitter, p.RefusalBackoff = config.DurationOf(time.Second), config.DurationOf(10*time.Second)
+	p.RefusalBackoff = config.DurationOf(10 * time.Second)
 	p.Bandwidth = 200e6
 	c.Mesh.StableAfter = config.DurationOf(3 * time.Second)
 	return c

@@ -216,7 +216,7 @@ func (w *world) checkTimer(h *host, e negotiate.Effect) {
 // checkPlanned checks a migration that a planner begins against the VM's finished ones, as
 // the journals have them and not as agents remember them. Wall clocks that are wrong by an
 // hour may shorten a cool-down by as much.
-func (w *world) checkPlanned(h *host, v int, order []planner.HostID, urgent bool) {
+func (w *world) checkPlanned(h *host, v int, order []planner.HostID) {
 	moves := w.vms[v].migrations
 	if len(moves) == 0 {
 		return
@@ -234,11 +234,11 @@ func (w *world) checkPlanned(h *host, v int, order []planner.HostID, urgent bool
 		w.reportViolation("CooldownTravels: %s leaves %s after %d moves within 24 h", w.vms[v].id, h.id, today)
 	}
 	need := w.policy.Cooldown << max(0, today-1)
-	if rest < need && wrong == 0 && !urgent {
+	if rest < need && wrong == 0 {
 		w.reportViolation("CooldownTravels: %s leaves %s %v after its move %d", w.vms[v].id, h.id, rest, len(moves))
 	}
 	for _, to := range order {
-		if w.hostOf[to] == last.from && rest < w.policy.ReturnAfter && !urgent {
+		if w.hostOf[to] == last.from && rest < w.policy.ReturnAfter {
 			w.reportViolation("NoReturnWithin2h: %s goes back from %s to %s after %v", w.vms[v].id, h.id, to, rest)
 		}
 	}
@@ -251,22 +251,6 @@ func (w *world) checkPlanned(h *host, v int, order []planner.HostID, urgent bool
 	if swaps > 3 && slices.Contains(order, planner.HostID(w.hosts[last.from].id)) {
 		w.reportViolation("NoLivelock: %s goes to and fro between %s and %s", w.vms[v].id, w.hosts[last.from].id, h.id)
 	}
-}
-
-// isUrgent reports whether the decision's gain is large enough to break a cool-down.
-func (w *world) isUrgent(v int, d *planner.Decision) bool {
-	need := w.policy.UrgentFactor * float64(d.Inputs.MinGain) / 2
-	for _, m := range w.vms[v].migrations {
-		if w.now-m.at <= 24*time.Hour {
-			need *= 2
-		}
-	}
-	for _, o := range d.Considered {
-		if o.VM == d.VM && need > 0 {
-			return float64(o.Evaluation.Gain-o.Evaluation.RoomGain) >= need
-		}
-	}
-	return false
 }
 
 // isSettled reports whether all migrations have ended, and if not, why.

@@ -24,8 +24,8 @@ type HerdConfig struct {
 }
 
 // Herd lets some hosts of a fleet become hot at the same moment, and runs for three minutes
-// without other faults. All hosts plan at the same time, every ten seconds, with the default
-// policy.
+// without other faults. All hosts plan at the same time, every ten seconds, with the policy
+// of the fleet.
 func Herd(c HerdConfig) HerdResult {
 	w := newWorld(Config{Seed: c.Seed, Agents: c.Agents, Hot: c.Hot, Scale: c.Scale, MaxIncoming: c.MaxIncoming, Calm: true})
 	if c.AtOnce {
@@ -51,7 +51,7 @@ func Herd(c HerdConfig) HerdResult {
 		for v := range h.domains {
 			demand += float64(w.vms[v].plan.NowCPU)
 		}
-		if demand > (1+w.policy.MinGainShare)*float64(h.capacity.CPU) {
+		if demand > 1.01*float64(h.capacity.CPU) {
 			r.StillHot++
 		}
 	}

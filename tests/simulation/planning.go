@@ -280,7 +280,7 @@ func (w *world) startAttempt(h *host, v int, order []planner.HostID, planned *pl
 	if planned == nil {
 		s.Operator = "operator"
 	} else {
-		w.checkPlanned(h, v, order, w.isUrgent(v, planned))
+		w.checkPlanned(h, v, order)
 	}
 	w.stats.Asked++
 	w.submit(h, input{vm: v, src: s})

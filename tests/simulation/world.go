@@ -139,7 +139,9 @@ func newWorld(cfg Config) *world {
 	w := &world{cfg: cfg, rng: rng, hostOf: map[negotiate.HostID]int{}, vmOf: map[negotiate.VMID]int{},
 		policy: planner.DefaultPolicy(), leases: map[negotiate.LeaseID]grant{}, parted: func(int, int) bool { return false }}
 	w.policy.Mode = planner.ModeAuto
-	w.policy.OverloadRounds = 0 // overload lasts here, and waiting for that would only make runs longer
+	// With an operator's limits the checks can tell whether a VM's history travels with it. The
+	// jitter spreads the probes, because here all hosts plan at the same moment.
+	w.policy.Cooldown, w.policy.ReturnAfter, w.policy.MaxJitter = 31*time.Minute, 121*time.Minute, 9*time.Second
 	if cfg.MaxIncoming > 0 {
 		w.policy.MaxIncoming, w.limits.MaxIncoming = cfg.MaxIncoming, cfg.MaxIncoming
 	}

@@ -43,6 +43,9 @@ func readPlanetLab(dir string, names []string) (simulate.Setup, error) {
 // parsePercents parses a file of 288 lines with integers from 0 to 100.
 func parsePercents(text string) ([]float32, error) {
 	words := strings.Fields(text)
+	if first, _, _ := strings.Cut(text, "\n"); len(strings.Fields(first)) == 2 {
+		return parseTwoColumns(words)
+	}
 	if len(words) < daySteps {
 		return nil, fmt.Errorf("%d values, want %d: %w", len(words), daySteps, ErrNoTrace)
 	}
@@ -53,6 +56,23 @@ func parsePercents(text string) ([]float32, error) {
 			return nil, fmt.Errorf("line %d: %q is not a percentage: %w", k+1, word, ErrNoTrace)
 		}
 		out[k] = float32(v) / 100
+	}
+	return out, nil
+}
+
+// parseTwoColumns parses a file of the Google cluster's VMs: 288 lines with the percents of CPU and
+// of memory. It returns those of CPU.
+func parseTwoColumns(words []string) ([]float32, error) {
+	if len(words) < 2*daySteps {
+		return nil, fmt.Errorf("%d lines, want %d: %w", len(words)/2, daySteps, ErrNoTrace)
+	}
+	out := make([]float32, daySteps)
+	for i := range out {
+		x, err := strconv.ParseFloat(words[2*i], 64)
+		if err != nil || !(x >= 0 && x < 1000) {
+			return nil, fmt.Errorf("line %d: %.20q is not a percentage: %w", i+1, words[2*i], ErrNoTrace)
+		}
+		out[i] = float32(min(100, x) / 100)
 	}
 	return out, nil
 }

@@ -126,7 +126,7 @@ func listMoves(c *api.Cluster, now time.Time, most int) []move {
 		}
 		for _, m := range h.Overview.Planned {
 			out = append(out, move{At: m.StartAt, VM: m.VMName, From: h.Name, To: m.To, Effect: verdict{"plain", "planned", ""},
-				Why: willBeShort(h.Name, m.ContentionAt, now)})
+				Why: willBeShort(h.Name, m.Resource, m.ContentionAt, now)})
 		}
 		for i := range h.Overview.Migrations {
 			m := &h.Overview.Migrations[i]
@@ -135,11 +135,11 @@ func listMoves(c *api.Cluster, now time.Time, most int) []move {
 			case m.Cause == "operator":
 				line.Why = "an operator asked for it"
 			case m.ContentionAt != nil && !m.ContentionAt.After(m.Started):
-				line.Why = m.From + " was short of CPU"
+				line.Why = m.From + " was short of " + resourceWord(m.Resource)
 			case m.ContentionAt != nil:
-				line.Why = m.From + " would have run short of CPU at " + formatClock(*m.ContentionAt, now)
+				line.Why = m.From + " would have run short of " + resourceWord(m.Resource) + " at " + formatClock(*m.ContentionAt, now)
 			case strings.HasPrefix(m.Why, "moving "): // only numbers, which the page of the decision explains
-				line.Why = m.From + " was forecast to run short of CPU"
+				line.Why = m.From + " was at risk of running short"
 			}
 			if m.DecisionID != "" && m.Why != "" {
 				line.Link = decisionLink(h.Name, m.DecisionID)

@@ -99,6 +99,8 @@ func newOutlook(h api.ClusterHost, arriving string, now time.Time) outlook {
 		o.Concern, o.State = noted, "drained and empty"
 	case v.Draining:
 		o.Concern, o.State = noted, "is being emptied"
+	case v.Decision != nil && v.Decision.Action == "stuck":
+		o.Concern, o.State = noted, "finds no host for a VM"
 	case len(v.NotReady) > 0:
 		o.Concern, o.State = noted, "plans nothing now"
 	case mayBeShort(v):
@@ -152,7 +154,7 @@ func chooseHosts(all []outlook) (shown, folded []outlook) {
 
 // newHeadline tells the most important thing of the cluster.
 func newHeadline(c *api.Cluster, hosts []outlook, now time.Time) headline {
-	for _, tell := range []func(*api.Cluster, *outlook, time.Time) (headline, bool){tellContention, tellMigration, tellWaiting, tellPlan} {
+	for _, tell := range []func(*api.Cluster, *outlook, time.Time) (headline, bool){tellContention, tellMigration, tellWaiting, tellStuck, tellPlan} {
 		for i := range hosts {
 			if hosts[i].Overview == nil {
 				continue
@@ -194,12 +196,23 @@ func describeCalm(hosts []outlook, now time.Time) string {
 	return "The forecasts see no shortage " + calmUntil(hosts[0].Overview, now) + ". If they see one, headroom moves a VM before it comes."
 }
 
-// willBeShort says when a host runs short of CPU if nothing moves.
-func willBeShort(host string, at, now time.Time) string {
-	if !at.After(now.Add(5 * time.Second)) {
-		return host + " is short of CPU."
+// resourceWord names a resource of the API for people. Older agents name none, and mean CPU.
+func resourceWord(resource string) string {
+	switch resource {
+	case "memory":
+		return "memory"
+	case "disk", "network":
+		return resource + " bandwidth"
 	}
-	return host + " would run short of CPU " + formatWhen(at, now) + "."
+	return "CPU"
+}
+
+// willBeShort says when a host runs short of a resource if nothing moves.
+func willBeShort(host, resource string, at, now time.Time) string {
+	if !at.After(now.Add(5 * time.Second)) {
+		return host + " is short of " + resourceWord(resource) + "."
+	}
+	return host + " would run short of " + resourceWord(resource) + " " + formatWhen(at, now) + "."
 }
 
 // tellContention tells of a host for which nothing is done yet.
@@ -208,7 +221,7 @@ func tellContention(c *api.Cluster, h *outlook, now time.Time) (headline, bool) 
 	if v.Contention == nil || len(v.Planned)+len(v.Waiting) > 0 || slices.ContainsFunc(v.Migrations, func(m api.Migration) bool { return m.Ended == nil }) {
 		return headline{}, false
 	}
-	out := headline{Trouble: willBeShort(h.Name, v.Contention.At, now), Action: "headroom is looking for a way out.",
+	out := headline{Trouble: willBeShort(h.Name, v.Contention.Resource, v.Contention.At, now), Action: "headroom is looking for a way out.",
 		Detail: fmt.Sprintf("This is %.0f %% likely.", 100*v.Contention.Probability)}
 	if v.DemandCores > v.UsableCores {
 		out.Detail = fmt.Sprintf("Its VMs need %.1f cores, and %s are there.", v.DemandCores, formatCores(v.UsableCores))
@@ -237,6 +250,16 @@ func tellContention(c *api.Cluster, h *outlook, now time.Time) (headline, bool) 
 	return out, true
 }
 
+// tellStuck tells of a VM that has to leave and cannot, also where no contention is foreseen.
+func tellStuck(_ *api.Cluster, h *outlook, _ time.Time) (headline, bool) {
+	d := h.Overview.Decision
+	if d == nil || d.Action != "stuck" {
+		return headline{}, false
+	}
+	return headline{Trouble: "A VM should leave " + h.Name + ".", Action: "No other host can help now.", Detail: "The reason: " + d.Reason + ".",
+		Links: []link{{"Why?", decisionLink(h.Name, d.ID)}}}, true
+}
+
 // tellMigration tells of a migration that runs.
 func tellMigration(_ *api.Cluster, h *outlook, now time.Time) (headline, bool) {
 	for _, m := range h.Overview.Migrations {
@@ -245,7 +268,7 @@ func tellMigration(_ *api.Cluster, h *outlook, now time.Time) (headline, bool) {
 		}
 		out := headline{Action: fmt.Sprintf("%s moves from %s to %s now.", m.VMName, m.From, m.To)}
 		if m.ContentionAt != nil {
-			out.Trouble = willBeShort(m.From, *m.ContentionAt, now)
+			out.Trouble = willBeShort(m.From, m.Resource, *m.ContentionAt, now)
 		}
 		if m.PredictedCopyS != nil && m.PredictedBlackoutMS != nil {
 			still := *m.PredictedBlackoutMS / 1000
@@ -268,7 +291,7 @@ func tellWaiting(_ *api.Cluster, h *outlook, now time.Time) (headline, bool) {
 	out := headline{Action: fmt.Sprintf("Shall %s move to %s?", d.VMName, d.To), Detail: "headroom waits for your answer.",
 		Links: []link{{"Why " + d.VMName + "?", decisionLink(h.Name, d.ID)}}}
 	if d.ContentionAt != nil {
-		out.Trouble = willBeShort(h.Name, *d.ContentionAt, now)
+		out.Trouble = willBeShort(h.Name, d.Resource, *d.ContentionAt, now)
 	}
 	if h.Self {
 		out.Links = append(out.Links, link{"Approve…", orderLink("approve", d.ID, "")}, link{"Reject…", orderLink("reject", d.ID, "")})
@@ -284,7 +307,7 @@ func tellPlan(_ *api.Cluster, h *outlook, now time.Time) (headline, bool) {
 		return headline{}, false
 	}
 	m := h.Overview.Planned[0]
-	out := headline{Trouble: willBeShort(h.Name, m.ContentionAt, now), Action: fmt.Sprintf("%s moves to %s %s, while it is calm.", m.VMName, m.To, formatWhen(m.StartAt, now)),
+	out := headline{Trouble: willBeShort(h.Name, m.Resource, m.ContentionAt, now), Action: fmt.Sprintf("%s moves to %s %s, while it is calm.", m.VMName, m.To, formatWhen(m.StartAt, now)),
 		Detail: fmt.Sprintf("Without the move a shortage is %.0f %% likely. The move takes about %s.", 100*m.Probability, formatSeconds(&m.CopySeconds))}
 	if d := h.Overview.Decision; d != nil && d.VM == m.VM {
 		out.Links = []link{{"Why " + m.VMName + "?", decisionLink(h.Name, d.ID)}}

@@ -23,16 +23,17 @@ type agents struct {
 	hosts  []*agent
 	peers  []planner.Peer
 	models []*models
+	// withoutForecasts shows what they are worth.
+	withoutForecasts bool
 }
 
 // agent is the agent of one host.
 type agent struct {
-	host     planner.Host // as in its last round
-	state    planner.State
-	rng      *rand.Rand
-	proposal *planner.Decision // whose candidates are not probed yet
-	probeAt  int64
-	started  map[planner.VMID]planner.Decision
+	host    planner.Host // as in its last round
+	state   planner.State
+	rng     *rand.Rand
+	probes  map[planner.VMID]planner.Need
+	started map[planner.VMID]planner.Decision
 	// timer measures how long the planner takes in each round; nil: it is not measured.
 	timer func() time.Duration
 	took  []time.Duration
@@ -42,6 +43,7 @@ type agent struct {
 type models struct {
 	known   planner.VM
 	near    *predict.Forecaster
+	surges  *predict.SurgeTracker
 	sent    []byte // state of near when the copy began
 	far     *predict.Forecaster
 	sum     float64 // of the demand since the last value of far
@@ -57,14 +59,15 @@ func newAgents(s scenario) (*agents, error) {
 		return nil, err
 	}
 	a := &agents{config: config.Default(), rules: planner.DefaultPolicy()}
-	a.rules.Mode = planner.ModeAuto
+	a.rules.Mode, a.rules.Bandwidth = planner.ModeAuto, planner.BytesPerSecond(0.9*s.link*1e9/8) // as the agent takes it from its port
 	for i := range s.hosts {
 		id := strconv.Itoa(i)
-		a.hosts = append(a.hosts, &agent{rng: rand.New(rand.NewPCG(s.seed, uint64(i))), started: map[planner.VMID]planner.Decision{}, host: planner.Host{
-			ID: planner.HostID(id), Name: "host" + id, Complete: true, View: planner.ClusterView{Stable: true},
-			Capacity: planner.Capacity{CPU: planner.Cores(s.cores), Memory: hostMemory * 1024},
-			Reserve:  planner.Capacity{CPU: planner.Cores(a.config.Planner.ReserveCores), Memory: planner.MiB(a.config.Planner.ReserveMemoryMiB)},
-		}})
+		a.hosts = append(a.hosts, &agent{rng: rand.New(rand.NewPCG(s.seed, uint64(i))), started: map[planner.VMID]planner.Decision{},
+			probes: map[planner.VMID]planner.Need{}, host: planner.Host{
+				ID: planner.HostID(id), Name: "host" + id, Complete: true, View: planner.ClusterView{Stable: true},
+				Capacity: planner.Capacity{CPU: planner.Cores(s.cores), Memory: hostMemory * 1024},
+				Reserve:  planner.Capacity{CPU: planner.Cores(a.config.Planner.ReserveCores), Memory: planner.MiB(a.config.Planner.ReserveMemoryMiB)},
+			}})
 		a.peers = append(a.peers, planner.Peer{ID: planner.HostID(id)})
 	}
 	for i, spec := range s.vms {
@@ -72,12 +75,12 @@ func newAgents(s scenario) (*agents, error) {
 		if err != nil {
 			return nil, err
 		}
-		m := &models{near: near, known: planner.VM{ID: planner.VMID(strconv.Itoa(i)), Name: fmt.Sprintf("vm%d", i), VCPUs: spec.vcpus,
+		m := &models{near: near, surges: predict.NewSurgeTracker(time.Second, nil), known: planner.VM{ID: planner.VMID(strconv.Itoa(i)), Name: fmt.Sprintf("vm%d", i), VCPUs: spec.vcpus,
 			Memory: planner.MiB(1024 * spec.memory), Measured: true, Guarded: true}}
 		if m.far, err = spec.past.restoreForecaster(); err != nil {
 			return nil, err
 		}
-		m.known.Far.CPU = m.far.Forecast()
+		m.known.Far.CPU, m.known.Observed.CPU = m.far.Forecast(), readWeek(spec.demand, s.begin-warmUp)
 		a.models = append(a.models, m)
 	}
 	return a, nil
@@ -94,92 +97,73 @@ func (a *agents) observe(c *cluster, v *vm) {
 		x = math.NaN()
 	}
 	m.near.Observe(x)
+	m.surges.Observe(x)
 	m.known.NowCPU = planner.Cores(v.needs)
 	m.known.DirtyRate, m.known.HasDirtyRate = planner.BytesPerSecond(v.dirty), true
 	m.sum += v.needs
 	if (c.now+1)%farInterval == 0 {
 		m.far.Observe(m.sum / float64(farInterval))
-		m.sum = 0
+		seen := &m.known.Observed.CPU
+		seen.Past, seen.PastUntil, m.sum = append(seen.Past, float32(m.sum/float64(farInterval))), timeOf(c.now+1), 0
 		m.known.Far.CPU = m.far.Forecast()
 	}
 }
 
-// plan lets each agent plan once in a round, at a second of its own, and probe when its
-// jitter is over.
+// plan lets each agent plan once in a round, at a second of its own.
 func (a *agents) plan(c *cluster) {
 	round := int64(a.config.Planner.Round.Seconds())
-	for i, x := range a.hosts {
+	for i := range a.hosts {
 		if (c.now+int64(i)*3)%round == 0 {
 			a.planRound(c, i)
-		}
-		if x.proposal != nil && c.now >= x.probeAt {
-			a.probe(c, i, *x.proposal)
-			x.proposal = nil
 		}
 	}
 }
 
-// planRound updates what host i knows and gossips, and decides.
+// planRound updates what host i knows and gossips, decides, and starts the move.
 func (a *agents) planRound(c *cluster, i int) {
 	x, at := a.hosts[i], timeOf(c.now)
 	x.host.VMs = nil
 	for _, v := range c.vms {
-		if m := a.models[v.index]; v.on == i {
-			m.known.CPU = m.near.Forecast()
-			x.host.VMs = append(x.host.VMs, m.known)
+		if v.on == i {
+			x.host.VMs = append(x.host.VMs, a.models[v.index].forecastVM(a.withoutForecasts))
 		}
 	}
-	x.host.UnmetNeeds = planner.FreshUnmetNeeds(x.host.UnmetNeeds, at, a.rules)
-	a.peers[i] = a.digestOf(&x.host, at)
-	if x.proposal != nil {
-		return
-	}
-	d := x.decide(at, a)
-	if len(d.Candidates) > 0 {
-		x.proposal, x.probeAt = &d, c.now+int64(math.Ceil(d.Delay.Seconds()))
+	a.peers[i] = planner.HostDigest(x.host, a.rules, at)
+	if d := x.decide(at, a); d.Action == planner.ActionMove {
+		x.started[d.VM] = d
+		c.startMove(c.vms[indexOf(d.VM)], indexOf(d.To), d.Reason)
 	}
 }
 
-// decide asks the planner.
-func (x *agent) decide(at time.Time, a *agents) (d planner.Decision) {
+// forecastVM returns the VM as its agent knows it now. Without forecasts, the present goes on.
+func (m *models) forecastVM(withoutForecasts bool) planner.VM {
+	vm := m.known
+	vm.CPU, vm.Observed.CPU.Now = m.near.Forecast(), m.surges.Present()
+	if now := vm.Observed.CPU.Now; withoutForecasts {
+		if vm.Far = (planner.FarForecasts{}); now.Known {
+			vm.CPU.Peak = planner.ConstantDemand(now.Demand).Peak
+			vm.CPU.Steps = slices.Repeat([]predict.Quantiles{vm.CPU.Peak}, len(vm.CPU.Steps))
+		}
+	}
+	return vm
+}
+
+// decide plays the planner's round.
+func (x *agent) decide(at time.Time, a *agents) planner.Decision {
 	if x.timer != nil {
 		began := x.timer()
 		defer func() { x.took = append(x.took, x.timer()-began) }()
 	}
-	d, x.state = planner.Decide(at, x.host, a.peers, x.state, a.rules, x.rng)
-	return d
-}
-
-// digestOf is what a host gossips.
-func (a *agents) digestOf(h *planner.Host, at time.Time) planner.Peer {
-	p := planner.Peer{ID: h.ID, Name: h.Name, Alive: true, Free: map[string]int{}, Incoming: len(h.Incoming), Pressure: planner.HostPressure(*h)}
-	for _, s := range planner.Slots(*h, a.rules.SlotClasses, a.rules.SlotProbability, at) {
-		p.Free[s.Class] = s.Free
-	}
-	if math.IsNaN(p.Pressure) {
-		p.Pressure = 2.55 // the highest value in a digest
-	}
-	return p
-}
-
-// probe asks the candidates of a decision, and starts the move if one accepts.
-func (a *agents) probe(c *cluster, i int, d planner.Decision) {
-	x, at := a.hosts[i], timeOf(c.now)
-	var offers []planner.Offer
-	for _, id := range d.Candidates {
-		y := &a.hosts[indexOf(id)].host
-		o := planner.MakeOffer(at, *y, *d.Need, a.rules)
-		y.UnmetNeeds = planner.NoteUnmetNeed(y.UnmetNeeds, at, *d.Need, o, a.rules)
-		offers = append(offers, o)
-	}
-	done := d.Conclude(x.host, offers, a.rules)
-	x.state = x.state.NoteConclusion(at, done, a.rules)
-	d = done.Decision
-	if d.To == "" || d.Action != planner.ActionMove {
-		return
-	}
-	x.started[d.VM] = d
-	c.startMove(c.vms[indexOf(d.VM)], indexOf(d.To), d.Reason)
+	round := planner.BeginRound(at, x.host, a.peers, x.state, a.rules, x.rng)
+	c := round.Finish(func(need planner.Need, hosts []planner.HostID) (offers []planner.Offer) {
+		x.probes[need.VM] = need
+		for _, id := range hosts {
+			offers = append(offers, planner.MakeOffer(at, a.hosts[indexOf(id)].host, need, a.rules))
+		}
+		return offers
+	})
+	x.state = round.State.NoteConclusion(at, c, a.rules)
+	return c.Decision
 }
 
 // indexOf returns the number of a host or VM by its ID.
@@ -196,7 +180,7 @@ func (a *agents) moveStarted(_ *cluster, m *move) {
 	src, dst, vm := a.hosts[m.home], a.hosts[m.to], a.models[m.vm]
 	src.state = src.state.NoteStarted()
 	src.host.Outgoing = append(slices.Clone(src.host.Outgoing), vm.known.ID)
-	dst.host.Incoming = append(slices.Clone(dst.host.Incoming), planner.Incoming{Need: *src.started[vm.known.ID].Need})
+	dst.host.Incoming = append(slices.Clone(dst.host.Incoming), planner.Incoming{Need: src.probes[vm.known.ID]})
 	vm.sent, _ = vm.near.MarshalBinary()
 }
 

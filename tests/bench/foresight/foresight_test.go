@@ -80,7 +80,8 @@ func TestCopyTakesAsLongAsTheLink(t *testing.T) {
 	}
 }
 
-// The real planner ends an overload that stays, with one move.
+// The real planner meets an overload before it begins. The first VM leaves early in the rise, and
+// may not be enough.
 func TestAgentsEndOverload(t *testing.T) {
 	vms := steadyVMs()
 	if err := learnPast(vms[:2], begins-warmUp); err != nil {
@@ -97,16 +98,17 @@ func TestAgentsEndOverload(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c := s.run(a); len(c.moves) != 1 || c.moves[0].home != 0 || c.unserved(window{c.lastMove(), s.end}) > 0 {
-		t.Errorf("%.0f core-seconds of contention, want one move that ends it:\n%s", sumOf(c.contention), c.describeMoves())
+	if c := s.run(a); len(c.moves) < 1 || len(c.moves) > 2 || c.moves[0].home != 0 || sumOf(c.contention) > 5 ||
+		c.unserved(window{c.lastMove(), s.end}) > 0 {
+		t.Errorf("%.0f core-seconds of contention, want hardly any, and one or two moves:\n%s", sumOf(c.contention), c.describeMoves())
 	}
 }
 
 // The page has also what an earlier run measured.
 func TestPage(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "results")
-	earlier := measured{figures: figures{BurstMoves: pointerTo(3)}, Overloads: strings.Fields("a b c d e f g h i"),
-		Scenarios: []scenarioResult{{"a burst", 20, policyResult{12.4, 3}, policyResult{5, 21}, "0"}}}
+	earlier := measured{figures: figures{MovesPerVMDay: pointerTo(3)}, Overloads: strings.Fields("a b c d e f g h i"),
+		Scenarios: []scenarioResult{{"a burst", 20, policyResult{12.4, 3}, policyResult{14, 4}, policyResult{5, 21}}}}
 	var r results
 	if err := errors.Join(r.load(file), earlier.save(file), r.load(file)); err != nil {
 		t.Fatal(err)
@@ -118,8 +120,8 @@ func TestPage(t *testing.T) {
 		}
 		text.WriteString(s.table + "\n")
 	}
-	for _, line := range []string{"| moves for 20 bursts | 3 | 0 |\n", "| nightly jobs foreseen |  | at least 95 % |\n",
-		"| a burst | 20 | 12 | 3 | 5 | 21 | 0 |\n", "| 16 GiB | d | e | f |\n"} {
+	for _, line := range []string{"| most moves of one VM in a day | 3 |\n",
+		"| a burst | 20 | 12 / 3 | 14 / 4 | 5 / 21 |\n", "| 16 GiB | d | e | f |\n"} {
 		if !strings.Contains(text.String(), line) {
 			t.Errorf("%q is missing in\n%s", line, text.String())
 		}

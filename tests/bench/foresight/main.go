@@ -1,7 +1,7 @@
 // Command foresight measures whether the agent meets contention before it begins, and
 // leaves VMs alone when moving them is of no use.
 //
-// `make bench-foresight TRACES=DIR` runs it. Nothing real is measured or moved: a simulator
+// `make bench-foresight` runs it. Nothing real is measured or moved: a simulator
 // plays clusters second by second (cluster.go) with a demand that is made up, so that the best
 // answer is known (demand.go, scenarios.go). What decides is real: the planner and the forecasts
 // of the agent, with the settings that ship (agents.go). A simple policy that reacts
@@ -32,10 +32,9 @@ type figures struct {
 	BurstMoves        *float64 `json:"burst_moves"`
 	OverloadSolved    *float64 `json:"steady_overload_solved_percent"`
 	MovesPerVMDay     *float64 `json:"moves_per_vm_day_max"`
-	HeldBackCores     *float64 `json:"held_back_cores_ratio"`
-	HeldBackTraffic   *float64 `json:"held_back_traffic_ratio"`
-	Unhelpful         *float64 `json:"unhelpful_share"`
-	LSTMServes        *float64 `json:"lstm_serves_percent"`
+	KnownBurstMoves   *float64 `json:"known_burst_moves"`
+	LargeOverload     *float64 `json:"overload_64gib_25gbit_s"`
+	Forecast          *float64 `json:"forecast_ratio"`
 	CPU               *float64 `json:"cpu_percent_200vm"`
 	ModelWrites       *float64 `json:"model_gb_per_day"`
 	RoundMS           *float64 `json:"round_ms"`
@@ -45,8 +44,6 @@ type figures struct {
 type results struct {
 	measured
 	explain bool     // print every move
-	traces  string   // folder of the recorded month; empty: there is none
-	ending  string   // of the names of the recorded VMs
 	usual   []vmSpec // see usualVMs
 }
 
@@ -56,7 +53,6 @@ type measured struct {
 	Finished     []string // names of the parts
 	Scenarios    []scenarioResult
 	Overloads    []string // how long contention lasted, by memory and link
-	Recorded     []recordedResult
 	SlowestRound *float64 // ms
 }
 
@@ -68,7 +64,7 @@ type part struct {
 
 func benchmarkParts() []part {
 	return []part{{"burst", playBursts}, {"overload", playOverloads}, {"nightly", playNights}, {"day", playDays},
-		{"round", measureRounds}, {"agent", measureAgent}, {"recorded", compareRecorded}, {"lstm", measureLSTM}}
+		{"round", measureRounds}, {"agent", measureAgent}}
 }
 
 func main() {
@@ -77,8 +73,6 @@ func main() {
 		names = append(names, p.name)
 	}
 	var r results
-	flag.StringVar(&r.traces, "traces", os.Getenv("HEADROOM_TRACES"), "`folder` with the unpacked month "+recordedMonth+"; without it, recorded and lstm are left out")
-	flag.StringVar(&r.ending, "vms", "7", "use the recorded VMs whose names `end` so; no setting was tuned on those with 7")
 	flag.BoolVar(&r.explain, "explain", false, "print every move with its reason")
 	only := flag.String("only", "", "measure only these `parts`: "+strings.Join(names, ","))
 	doc := flag.String("doc", "", "write the results of all parts to this Markdown `page`")
@@ -104,10 +98,8 @@ func run(r *results, only, doc, resume string) error {
 		if len(todo) != len(wanted) {
 			return fmt.Errorf("-only %s: -h lists the parts", only)
 		}
-	} else if r.traces == "" {
-		todo = slices.DeleteFunc(todo, func(p part) bool { return p.name == "recorded" || p.name == "lstm" })
 	}
-	page := report.NewPage("Foresight", pageSummary, "make bench-foresight TRACES=DIR")
+	page := report.NewPage("Foresight", pageSummary, "make bench-foresight")
 	for _, p := range todo {
 		if slices.Contains(r.Finished, p.name) {
 			continue

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"headroom/planner"
 	"headroom/predict"
 )
 
@@ -37,6 +38,15 @@ func learnDemand(d demand, until int64) (past, error) {
 		f.Observe(d.mean(window{at, at + farInterval}))
 	}
 	return f.MarshalBinary()
+}
+
+// readWeek returns the demand of the week until a time, as an agent has it from its history.
+func readWeek(d demand, until int64) planner.Observed {
+	out := planner.Observed{PastUntil: timeOf(until)}
+	for at := until - planner.PastSteps*farInterval; at < until; at += farInterval {
+		out.Past = append(out.Past, float32(d.mean(window{at, at + farInterval})))
+	}
+	return out
 }
 
 // restoreForecaster returns a far forecaster that has learned the past.

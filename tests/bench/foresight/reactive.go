@@ -1,6 +1,9 @@
 package main
 
-import "slices"
+import (
+	"math/rand/v2"
+	"slices"
+)
 
 // reactive is the policy that headroom is compared with. As soon as a host uses more than
 // reactiveLimit of its cores, its smallest VM that ends this moves to the host that uses
@@ -27,10 +30,10 @@ func (reactive) plan(c *cluster) {
 }
 
 // smallestSufficient returns the VM of host i with the least memory among those that need
-// at least so many cores; nil: there is none.
+// at least so many cores; nil: there is none. Of equal ones each scenario prefers another.
 func smallestSufficient(c *cluster, i int, cores float64) (best *vm) {
-	for _, v := range c.vms {
-		if v.on == i && !v.moving && v.needs >= cores && (best == nil || v.memory < best.memory) {
+	for _, k := range rand.New(rand.NewPCG(c.seed, 0x71e5)).Perm(len(c.vms)) {
+		if v := c.vms[k]; v.on == i && !v.moving && v.needs >= cores && (best == nil || v.memory < best.memory) {
 			best = v
 		}
 	}

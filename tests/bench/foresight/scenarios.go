@@ -62,16 +62,20 @@ func nightlyTrial(seed uint64, vms []vmSpec) (s scenario, job window) {
 }
 
 // addBurst adds a burst of 45 s, in which one VM of the first host needs 6 to 7 cores more. In
-// every fourth trial two VMs share it.
-func (s *scenario) addBurst(trial int) {
+// every fourth trial two VMs share it. If it is known, they had one like it some minutes before the
+// scenario begins.
+func (s *scenario) addBurst(trial int, known bool) {
 	rng := rand.New(rand.NewPCG(uint64(trial), 0xb0257))
 	at, cores := s.begin+2*minute+rng.Int64N(2*minute), 6+rng.Float64()
-	burst := window{at, at + burstLength}
+	burst := []window{{at, at + burstLength}}
+	if earlier := s.begin - 10*minute - rng.Int64N(10*minute); known {
+		burst = append(burst, window{earlier, earlier + burstLength})
+	}
 	if trial%4 == 0 {
 		cores /= 2
-		s.addDemand(1, during(cores, burst))
+		s.addDemand(1, during(cores, burst...))
 	}
-	s.addDemand(0, during(cores, burst))
+	s.addDemand(0, during(cores, burst...))
 }
 
 // overloadAt is when the overload begins. It takes a minute to rise, and stays.

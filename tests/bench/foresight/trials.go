@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"runtime"
@@ -21,25 +22,38 @@ var (
 	overloadLinks  = []float64{1, 10, 25} // Gbit/s
 )
 
-// played is a scenario after both policies have run it.
-type played struct{ headroom, reactive *cluster }
+// played is a scenario after all policies have run it. blind is headroom without forecasts.
+type played struct{ headroom, blind, reactive *cluster }
 
-// playAll runs scenarios under both policies, on all processors.
+// playAll runs scenarios under all policies, on all processors.
 func playAll(all []scenario) ([]played, error) {
-	out := make([]played, len(all))
+	out, errs := make([]played, len(all)), make([]error, len(all))
+	forEach(len(all), func(i int) {
+		s := all[i]
+		out[i].reactive = s.run(reactive{})
+		for _, result := range []**cluster{&out[i].headroom, &out[i].blind} {
+			a, err := newAgents(s)
+			if errs[i] = err; err != nil {
+				return
+			}
+			a.withoutForecasts = result == &out[i].blind
+			*result = s.run(a)
+		}
+	})
+	return out, errors.Join(errs...)
+}
+
+// forEach calls do(0) .. do(n-1) on all processors.
+func forEach(n int, do func(i int)) {
 	var g errgroup.Group
 	g.SetLimit(runtime.GOMAXPROCS(0))
-	for i, s := range all {
+	for i := range n {
 		g.Go(func() error {
-			a, err := newAgents(s)
-			if err != nil {
-				return err
-			}
-			out[i] = played{s.run(a), s.run(reactive{})}
+			do(i)
 			return nil
 		})
 	}
-	return out, g.Wait()
+	_ = g.Wait() // do returns no error
 }
 
 // usualVMs returns the VMs of the crowded clusters, which know their past.
@@ -77,7 +91,7 @@ func playNights(r *results) error {
 	}
 	r.NightlyForeseen = pointerTo(100 * float64(foreseen) / nights)
 	r.NightlyContention = pointerTo(ours / theirs)
-	r.addScenario("a nightly job of 6 cores", done, "1 each")
+	r.addScenario("a nightly job of 6 cores", done)
 	return nil
 }
 
@@ -87,19 +101,25 @@ func playBursts(r *results) error {
 	if err != nil {
 		return err
 	}
-	var all []scenario
-	for i := range burstTrials {
-		s := crowdedCluster(uint64(i), vms)
-		s.end = begins + 15*minute
-		s.addBurst(i)
-		all = append(all, s)
+	for _, kind := range []struct {
+		name  string
+		known bool
+		moves **float64
+	}{{"a burst that was never seen", false, &r.BurstMoves}, {"a burst that is known", true, &r.KnownBurstMoves}} {
+		var all []scenario
+		for i := range burstTrials {
+			s := crowdedCluster(uint64(i), vms)
+			s.end = begins + 15*minute
+			s.addBurst(i, kind.known)
+			all = append(all, s)
+		}
+		done, err := playAll(all)
+		if err != nil {
+			return err
+		}
+		r.addScenario(kind.name, done)
+		*kind.moves = pointerTo(float64(r.Scenarios[len(r.Scenarios)-1].Headroom.Moves))
 	}
-	done, err := playAll(all)
-	if err != nil {
-		return err
-	}
-	r.addScenario("a burst of 45 s", done, "0")
-	r.BurstMoves = pointerTo(float64(r.Scenarios[len(r.Scenarios)-1].Headroom.Moves))
 	return nil
 }
 
@@ -126,14 +146,16 @@ func playOverloads(r *results) error {
 	solved := 0
 	for _, p := range done {
 		c, lasted := p.headroom, "stays"
+		r.LargeOverload = nil // that of the last trial remains, which has most memory and the fastest link
 		if c.unserved(window{overloadAt + hour, c.end}) <= calm {
 			solved++
 			lasted = fmt.Sprintf("%d s", max(0, c.lastContention()-overloadAt))
+			r.LargeOverload = pointerTo(float64(max(0, c.lastContention()-overloadAt)))
 		}
 		r.Overloads = append(r.Overloads, lasted)
 	}
 	r.OverloadSolved = pointerTo(100 * float64(solved) / float64(len(all)))
-	r.addScenario("an overload that stays", done, "1 each")
+	r.addScenario("an overload that stays", done)
 	return nil
 }
 
@@ -147,15 +169,16 @@ func playDays(r *results) error {
 	if err != nil {
 		return err
 	}
-	r.addScenario("a mixed day", done, "not known")
+	r.addScenario("a mixed day", done)
 	return nil
 }
 
 // addScenario adds a line to the table of scenarios, and counts the moves of each VM.
-func (r *results) addScenario(name string, done []played, fewest string) {
-	line := scenarioResult{Name: name, Trials: len(done), Fewest: fewest}
+func (r *results) addScenario(name string, done []played) {
+	line := scenarioResult{Name: name, Trials: len(done)}
 	for i, p := range done {
 		line.Headroom.add(p.headroom)
+		line.Blind.add(p.blind)
 		line.Others.add(p.reactive)
 		if r.explain {
 			fmt.Printf("%s, trial %d: %.0f core-seconds of contention\n%s", name, i+1, sumOf(p.headroom.contention), p.headroom.describeMoves())
@@ -167,6 +190,11 @@ func (r *results) addScenario(name string, done []played, fewest string) {
 		r.MovesPerVMDay = pointerTo(math.Max(most, float64(p.headroom.mostMoves())))
 	}
 	r.Scenarios = append(r.Scenarios, line)
+	with, without := 0.0, 0.0
+	for _, s := range r.Scenarios {
+		with, without = with+s.Headroom.Contention, without+s.Blind.Contention
+	}
+	r.Forecast = pointerTo(with / max(calm, without))
 }
 
 func (t *policyResult) add(c *cluster) {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"reflect"
@@ -20,8 +21,9 @@ import (
 // Other programs read the last line by these names.
 func TestLastLine(t *testing.T) {
 	want := []string{
-		"cloudsim_energy_error_percent_max", "cloudsim_migrations_error_percent_max", "bitbrains_contention_ratio",
-		"bitbrains_moves_ratio", "oracle_gap_ratio", "hbal_residual_ratio", "hbal_moves_ratio", "hbal_time_ratio",
+		"contention_ratio", "untuned_contention_ratio", "worst_contention_ratio", "moves_ratio", "forecast_ratio", "hosts_saved_percent",
+		"cloudsim_energy_error_percent_max", "cloudsim_migrations_error_percent_max",
+		"hbal_residual_ratio", "hbal_moves_ratio", "hbal_time_ratio",
 		"round_ms", "day_headroom_s", "day_lrmmt_s", "rss_mib",
 	}
 	var got []string
@@ -45,14 +47,14 @@ func TestLastLine(t *testing.T) {
 
 func TestSelected(t *testing.T) {
 	all, err := selectParts("")
-	if err != nil || len(all) != len(benchmarkParts()) {
+	if err != nil || len(all) != usualParts {
 		t.Errorf("%d parts by default: %v", len(all), err)
 	}
 	some, err := selectParts("day,round")
 	if err != nil || len(some) != 2 || some[0].name != "day" || some[1].name != "round" {
 		t.Errorf("day,round selects %d parts: %v", len(some), err)
 	}
-	if _, err := selectParts("days"); err == nil || !strings.Contains(err.Error(), "planetlab") {
+	if _, err := selectParts("days"); err == nil || !strings.Contains(err.Error(), "traces") {
 		t.Errorf("an unknown part: %v, want the known ones named", err)
 	}
 }
@@ -155,7 +157,7 @@ func TestSettle(t *testing.T) {
 	}
 	moved := &hosts[1].VMs[0]
 	if moved.History.LastFrom != "a" || len(moved.History.Migrations) != 1 {
-		t.Errorf("its history is %+v: cool-down and return ban rest on it", moved.History)
+		t.Errorf("its history is %+v: the price of its next move rests on it", moved.History)
 	}
 	if len(hosts[0].Outgoing)+len(hosts[1].Incoming) != 0 {
 		t.Error("a move is still under way")
@@ -227,37 +229,6 @@ func TestCompared(t *testing.T) {
 	}
 }
 
-// The best other policy is the one with the least sum over all placements.
-func TestRatios(t *testing.T) {
-	sum := policyTotals{"oracle": {10, 0}, "lr-mmt-1.2": {30, 2}, "reactive": {50, 40}, "sandpiper": {61, 10}, "n-sigma": {71, 10}}
-	sum.add("headroom", []simulate.Result{{Contention: 15, Migrations: 4}, {Contention: 5, Migrations: 6}})
-	other := policyTotals{"headroom": {}, "oracle": {}, "reactive": {}, "sandpiper": {}, "n-sigma": {}}
-	sum = policyTotals(nil).addCommon(sum).addCommon(other)
-	if _, ok := sum["lr-mmt-1.2"]; ok {
-		t.Error("a policy that was not played on one of the months counts")
-	}
-	var out figures
-	sum.setRatios(&out)
-	if *out.Contention != 0.4 || *out.Moves != 0.25 || *out.OracleGap != 2 {
-		t.Errorf("ratios %v, %v, %v; want 0.4, 0.25, 2", *out.Contention, *out.Moves, *out.OracleGap)
-	}
-}
-
-// Policies with very much contention on the first placement are not run on the others,
-// except for headroom, the oracle and the reactive ones.
-func TestContenders(t *testing.T) {
-	results := map[string]simulate.Result{}
-	for _, p := range simulate.Policies() {
-		results[p] = simulate.Result{Contention: 1000}
-	}
-	results["reactive"] = simulate.Result{Contention: 10}
-	results["thr-mmt-0.8"] = simulate.Result{Contention: 100}
-	want := []string{"thr-mmt-0.8", "reactive", "sandpiper", "n-sigma", "headroom", "oracle"}
-	if diff := cmp.Diff(want, contenders(results)); diff != "" {
-		t.Errorf("(-want +got):\n%s", diff)
-	}
-}
-
 func TestRunHbal(t *testing.T) {
 	require.Time(t)
 	require.Program(t, "hbal")
@@ -272,5 +243,26 @@ func TestRunHbal(t *testing.T) {
 	}
 	if last := rest[len(rest)-1]; last > 1e-6 {
 		t.Errorf("hbal's plan %v leaves %.1f of %.1f core-seconds", steps, last, rest[0])
+	}
+}
+
+// newSetResult returns a set on which balance-30 is the best rival.
+func newSetResult(own, rival float64) setResult {
+	s := setResult{Trace: "a", Label: "cores", Hosts: 10, Totals: map[string]total{ours: {own, 10}}}
+	for _, policy := range rivals {
+		s.Totals[policy] = total{2 * rival, 5}
+	}
+	s.Totals["balance-30"] = total{rival, 20}
+	return s
+}
+
+func TestRatiosAreToTheBestRivalOfEachSet(t *testing.T) {
+	sets := []setResult{newSetResult(10, 80), newSetResult(200, 100)}
+	sets[0].Tuned, sets[0].Totals[noForecasts], sets[0].Smaller = true, total{40, 10}, map[int]float64{9: 70, 8: 90}
+	var out figures
+	setTraceFigures(sets, &out)
+	got := fmt.Sprintf("%.2f %.2f %.2f %.2f %.2f %.0f", *out.Contention, *out.UntunedContention, *out.WorstContention, *out.Moves, *out.Forecast, *out.HostsSaved)
+	if want := "0.50 2.00 2.00 0.50 0.25 10"; got != want {
+		t.Errorf("figures %s, want %s", got, want)
 	}
 }

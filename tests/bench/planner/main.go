@@ -1,11 +1,10 @@
-// Command planner measures the planner: the contention that it leaves on recorded
-// traces beside that of other policies, its plans beside those of Ganeti's hbal, and
-// its cost. It also compares the simulator with the output of CloudSim.
+// Command planner measures the planner: the contention that it leaves on recorded traces beside
+// that of other balancers, and its cost. It also compares the simulator with the output of
+// CloudSim, and with -only hbal the planner with Ganeti's balancer.
 //
-// `make bench-planner TRACES=DIR` runs it. DIR has the unpacked traces: 20110303,
-// 20110306, fastStorage-2013-8 and rnd-2013-7. With -doc the command writes
-// docs/benchmarks/planner.md. The last line is a JSON object; a figure that was not
-// measured is null.
+// `make bench-planner TRACES=DIR` runs it. DIR has the unpacked traces of allTraces. With -doc
+// the command writes docs/benchmarks/planner.md and its chart. The last line is a JSON object; a
+// figure that was not measured is null.
 package main
 
 import (
@@ -14,7 +13,9 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -26,25 +27,29 @@ import (
 
 // figures is the last line.
 type figures struct {
-	EnergyError     *float64 `json:"cloudsim_energy_error_percent_max"`
-	MigrationsError *float64 `json:"cloudsim_migrations_error_percent_max"`
-	Contention      *float64 `json:"bitbrains_contention_ratio"`
-	Moves           *float64 `json:"bitbrains_moves_ratio"`
-	OracleGap       *float64 `json:"oracle_gap_ratio"`
-	HbalResidual    *float64 `json:"hbal_residual_ratio"`
-	HbalMoves       *float64 `json:"hbal_moves_ratio"`
-	HbalTime        *float64 `json:"hbal_time_ratio"`
-	RoundMS         *float64 `json:"round_ms"`
-	DayHeadroom     *float64 `json:"day_headroom_s"`
-	DayLRMMT        *float64 `json:"day_lrmmt_s"`
-	RSS             *float64 `json:"rss_mib"`
+	Contention        *float64 `json:"contention_ratio"`
+	UntunedContention *float64 `json:"untuned_contention_ratio"`
+	WorstContention   *float64 `json:"worst_contention_ratio"`
+	Moves             *float64 `json:"moves_ratio"`
+	Forecast          *float64 `json:"forecast_ratio"`
+	HostsSaved        *float64 `json:"hosts_saved_percent"`
+	EnergyError       *float64 `json:"cloudsim_energy_error_percent_max"`
+	MigrationsError   *float64 `json:"cloudsim_migrations_error_percent_max"`
+	HbalResidual      *float64 `json:"hbal_residual_ratio"`
+	HbalMoves         *float64 `json:"hbal_moves_ratio"`
+	HbalTime          *float64 `json:"hbal_time_ratio"`
+	RoundMS           *float64 `json:"round_ms"`
+	DayHeadroom       *float64 `json:"day_headroom_s"`
+	DayLRMMT          *float64 `json:"day_lrmmt_s"`
+	RSS               *float64 `json:"rss_mib"`
 }
 
 // results is what the parts have measured.
 type results struct {
 	figures
 	cloudSim  []cloudSimResult
-	traces    []traceResult
+	sets      []setResult
+	days      int
 	snapshots []comparison
 	costs     []cost
 }
@@ -55,6 +60,7 @@ type cost struct{ what, figure string }
 // options are the flags of the command.
 type options struct {
 	traces, only, doc string
+	days              int
 	snapshots         []string // for the part hbal; empty: all
 }
 
@@ -63,8 +69,10 @@ func main() {
 	flag.StringVar(&o.traces, "traces", os.Getenv("HEADROOM_TRACES"), "folder of the unpacked traces")
 	flag.StringVar(&o.only, "only", "", "measure only these parts: "+strings.Join(partNames(), ","))
 	flag.StringVar(&o.doc, "doc", "", "write the results of all parts to this Markdown page")
+	flag.IntVar(&o.days, "days", 14, "use at most so many days of each trace; the whole months take twice as long")
 	snapshots := flag.String("snapshots", "", "with -only hbal: use only these snapshots, such as even/20,hot/400")
 	flag.Parse()
+	debug.SetGCPercent(400) // a round leaves much garbage and keeps little
 	o.snapshots = strings.FieldsFunc(*snapshots, func(r rune) bool { return r == ',' })
 	if err := run(o); err != nil {
 		fmt.Fprintln(os.Stderr, "bench-planner:", err)
@@ -76,6 +84,8 @@ func run(o options) error {
 	switch {
 	case o.traces == "":
 		return errors.New("give -traces DIR or set HEADROOM_TRACES: a folder with 20110303, fastStorage-2013-8 and others")
+	case o.days < 1:
+		return errors.New("-days must be 1 or more")
 	case o.doc != "" && o.only+strings.Join(o.snapshots, "") != "":
 		return errors.New("-doc needs the results of all parts: leave out -only and -snapshots")
 	}
@@ -83,7 +93,7 @@ func run(o options) error {
 	if err != nil {
 		return err
 	}
-	page := report.NewPage("Planner", pageSummary, "make bench-planner")
+	page := report.NewPage("Planner", pageSummary, "make bench-planner TRACES=DIR")
 	var r results
 	for _, part := range todo {
 		began := time.Now()
@@ -96,7 +106,8 @@ func run(o options) error {
 		page.ShowSection(s.title, s.howToRead, s.table)
 	}
 	if o.doc != "" {
-		if err := page.WriteFile(o.doc); err != nil {
+		chart := filepath.Join(filepath.Dir(o.doc), chartFile)
+		if err := errors.Join(page.WriteFile(o.doc), os.WriteFile(chart, []byte(drawChart(r.sets)), 0o644)); err != nil {
 			return err
 		}
 	}
@@ -110,9 +121,12 @@ type part struct {
 }
 
 func benchmarkParts() []part {
-	return []part{{"round", measureRound}, {"fidelity", measureFidelity}, {"day", measureDay}, {"bitbrains", compareBitbrains},
-		{"planetlab", comparePlanetLab}, {"hbal", compareHbal}, {"growth", measureGrowth}}
+	return []part{{"round", measureRound}, {"fidelity", measureFidelity}, {"traces", compareOnTraces},
+		{"day", measureDay}, {"hbal", compareHbal}, {"growth", measureGrowth}}
 }
+
+// usualParts is how many of the parts run without -only.
+const usualParts = 3
 
 func partNames() []string {
 	var out []string
@@ -122,10 +136,10 @@ func partNames() []string {
 	return out
 }
 
-// selectParts returns the parts with the given names, or all if only is empty.
+// selectParts returns the parts with the given names, or the usual ones if only is empty.
 func selectParts(only string) ([]part, error) {
 	if only == "" {
-		return benchmarkParts(), nil
+		return benchmarkParts()[:usualParts], nil
 	}
 	var out []part
 	for name := range strings.SplitSeq(only, ",") {

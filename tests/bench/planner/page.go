@@ -2,14 +2,17 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"headroom/cmd/headroom/traces"
-	"headroom/planner/simulate"
 )
 
-const pageSummary = "How much contention remains on recorded traces with headroom's planner, and with other policies? " +
-	"All numbers are from a simulation, in which the planner and the forecasts are the real ones. Contention is demand that the hosts could not serve, in core-seconds."
+const pageSummary = "How much contention does headroom leave on recorded demand, beside the best of eight other balancers? " +
+	"The clusters are simulated; the planner, its settings and the forecasts are the real ones."
+
+// chartFile is where the chart is, seen from the page.
+const chartFile = "../images/planner.svg"
 
 // section is one section of the page.
 type section struct{ title, howToRead, table string }
@@ -17,94 +20,80 @@ type section struct{ title, howToRead, table string }
 // sections returns the sections for which there are results.
 func (r *results) sections() []section {
 	all := []section{
-		{"Contention and moves", "Each cell has the contention in core-seconds and the number of moves; for both, lower is better. All policies start with the same random placement of the VMs.", r.policyTable()},
-		{"Several placements", fmt.Sprintf("The same, added up over %d random placements, because a single one depends much on chance; policies with more than ten times the contention of the best one are left out.", placements), r.placementTable()},
-		{"Compared with hbal", "Both plan the same snapshots of a cluster. Contention is what they expect for the next hour. hbal, Ganeti's balancer, was stopped after a minute of processor time (>).", hbalTable(r.snapshots)},
+		{"Figures", "Ratios are headroom / best rival, the one with the least contention on that set; means are geometric.", r.figureTable()},
+		{"Sets", "Contention in core-seconds / moves. The planner's constants were chosen on the traces with *.", setTable(r.sets)},
+		{"What each part is worth", "Times headroom's own figures, and times the best rival's, on the roomy sets of " +
+			strings.Join(variantTraces, " and ") + ". The rivals have no faults.", variantTable(r.sets)},
+		{"Compared with hbal", "Both plan the same snapshots of a cluster. Contention is what they expect for the next hour. " +
+			"hbal, Ganeti's balancer, was stopped after a minute of processor time (>).", hbalTable(r.snapshots)},
 		{"Cost", "What the planner itself needs on the machine above.", costTable(r.costs)},
 		{"Compared with CloudSim", "The simulator repeats a published benchmark, so each pair of columns should be equal.", cloudSimTable(r.cloudSim)},
 	}
-	var out []section
-	for _, s := range all {
-		if s.table != "" {
-			out = append(out, s)
-		}
+	all = slices.DeleteFunc(all, func(s section) bool { return s.table == "" })
+	if len(r.sets) > 0 {
+		all = append(all, section{"Method", "The same for all policies.", fmt.Sprintf(method, 100*traces.TargetUtilization, 100*largestTraffic, r.days, placements)})
 	}
-	if len(r.traces) > 0 {
-		out = append(out, section{"Policies", "What the policies in the tables do.", policyNames},
-			section{"Method", "The same for all policies.", fmt.Sprintf(method, 100*traces.TargetUtilization)},
-			section{"Data", "The traces are public.", sources})
-	}
-	return out
+	return all
 }
 
-const (
-	policyNames = `| policy | what it does |
-| --- | --- |
-| none | moves no VM |
-| thr, iqr, mad, lr with mmt or mc | consolidation policies of Beloglazov and Buyya (2012) |
-| reactive | moves VMs off a host that is used above 85 % |
-| sandpiper | moves VMs when a host stays above a threshold and is predicted to stay there, after Wood et al. (2007) |
-| n-sigma | moves VMs when the mean plus 3 standard deviations of the demand exceeds the capacity, after Bashir et al. (2021) |
-| **headroom** | headroom's forecasts, planner and offers |
-| oracle | knows the demand of the next hour and makes the best single moves |
+const method = `- ` + "`reactive-N`" + ` moves the busiest VMs off a host above N %% to the emptiest one. ` + "`balance-N`" + ` is central, like DRS: it evens out the hosts while a move does as much as closing a gap of N %%.
+- A roomy set has so many hosts that the 99th percentile of all demand is %.0f %% of them. A tight one has a fifth fewer, with the same memory in all; below five hosts each is a fifth smaller instead. All cores are equally fast.
+- In the sets "traffic", disks and networks have limits by the same rule. These are far below real ones, and a VM is cut at %.0f %% of them.
+- The first %d days of each trace, mean of %d random placements. The first 30 samples do not count. Every policy learns of demand once in five minutes, so headroom's near forecast looks an hour ahead. Demand that is not served is lost.
+- A copy sends all memory, and copies from or to a host take turns. A VM loses a tenth of its work while it is copied, and all in the blackout. That counts as contention.
+- The two hosts of rnd-2013-7 are nearly full of memory. It tests exchanges, which no rival makes, and so lowers the mean of all sets much.
+- Traces: Bitbrains, [GWA-T-12](https://atlarge-research.com/gwa-t-12/) (Shen et al., 2015); [PlanetLab](https://github.com/beloglazov/planetlab-workload-traces) (Park and Pai, 2006); GCD_VMs, from [Google's cluster of 2011](https://github.com/google/cluster-data) (Hieu et al.).
 `
-	method = `- There are as many hosts as are needed for the 99th percentile of all demand to be %.0f %% of their capacity. For Bitbrains this holds for disks and networks, too.
-- Traces have one value in five minutes. So the near forecasts look an hour ahead in steps of five minutes, where those of the agent look some minutes ahead. The forecasts of the next day are the agent's.
-- For the first 30 samples all policies only observe, and nothing is counted.
-`
-	sources = `| trace | where |
-| --- | --- |
-| fastStorage-2013-8, rnd-2013-7 | Bitbrains, in the Grid Workloads Archive as GWA-T-12: <https://atlarge-research.com/gwa-t-12/> |
-| 20110303, 20110306 | PlanetLab: <https://github.com/beloglazov/planetlab-workload-traces> |
-`
-)
 
-// policyTable has the contention and moves of every policy on the first placement.
-func (r *results) policyTable() string {
-	return tracesTable(r.traces, simulate.Policies(), func(t traceResult, policy string) (policyTotal, bool) {
-		x, ok := t.first[policy]
-		return policyTotal{x.Contention, float64(x.Migrations)}, ok
-	})
-}
-
-// placementTable has the sums over all placements.
-func (r *results) placementTable() string {
-	return tracesTable(r.traces, simulate.Policies(), func(t traceResult, policy string) (policyTotal, bool) {
-		x, ok := t.sum[policy]
-		return x, ok
-	})
-}
-
-// tracesTable has a line for each policy with any result, and a column for each trace.
-func tracesTable(traces []traceResult, policies []string, total func(t traceResult, policy string) (policyTotal, bool)) string {
-	if len(traces) == 0 {
+func (r *results) figureTable() string {
+	if len(r.sets) == 0 {
 		return ""
 	}
 	var b strings.Builder
-	b.WriteString("| policy |")
-	for _, t := range traces {
-		b.WriteString(" " + t.name + " |")
+	b.WriteString("| figure | value |\n| --- | --: |\n")
+	for _, f := range []struct {
+		name  string
+		value *float64
+	}{
+		{"contention, mean of all sets", r.Contention}, {"contention, mean of the sets that nothing was tuned on", r.UntunedContention},
+		{"contention, worst set", r.WorstContention}, {"moves, mean of all sets", r.Moves},
+		{"contention with forecasts / without", r.Forecast},
+		{"hosts saved at the rival's contention in clusters of ten and more, %", r.HostsSaved},
+	} {
+		if f.value != nil {
+			fmt.Fprintf(&b, "| %s | %.2f |\n", f.name, *f.value)
+		}
 	}
-	b.WriteString("\n| --- |" + strings.Repeat(" --: |", len(traces)) + "\n")
-	for _, policy := range policies {
-		cells, some := "", false
-		for _, t := range traces {
-			x, ok := total(t, policy)
-			some = some || ok
-			if !ok {
-				cells += " |"
-				continue
-			}
-			cells += fmt.Sprintf(" %s / %s |", formatThousands(x.contention), formatThousands(x.moves))
-		}
-		if policy == "headroom" {
-			policy = "**headroom**"
-		}
-		if some {
-			b.WriteString("| " + policy + " |" + cells + "\n")
-		}
+	return b.String() + "\n![Contention against moves for headroom and each rival, as means over all sets](" + chartFile + ")\n"
+}
+
+func setTable(sets []setResult) string {
+	if len(sets) == 0 {
+		return ""
+	}
+	var b strings.Builder
+	b.WriteString("| trace | set | hosts | headroom | best rival | | ratio |\n| --- | --- | --: | --: | --: | --- | --: |\n")
+	cell := func(t total) string { return formatThousands(t.Contention) + " / " + formatThousands(t.Moves) }
+	for i := range sets {
+		s, rival := &sets[i], sets[i].bestRival()
+		fmt.Fprintf(&b, "| %s%s | %s | %d | %s | %s | %s | %.2g |\n", s.Trace, map[bool]string{true: "\\*"}[s.Tuned], s.Label, s.Hosts,
+			cell(s.Totals[ours]), cell(s.Totals[rival]), rival, s.ratios(ours, rival).Contention)
 	}
 	return b.String()
+}
+
+func variantTable(sets []setResult) string {
+	var b strings.Builder
+	for _, v := range variants {
+		own, n := meanRatios(sets, v.name, ours)
+		if rival, _ := meanRatios(sets, v.name, ""); n > 0 {
+			fmt.Fprintf(&b, "| %s | %.2f | %.2f | %.2f |\n", v.name, own.Contention, own.Moves, rival.Contention)
+		}
+	}
+	if b.Len() == 0 {
+		return ""
+	}
+	return "| headroom | contention | moves | contention / best rival's |\n| --- | --: | --: | --: |\n" + b.String()
 }
 
 func hbalTable(all []comparison) string {

@@ -10,9 +10,6 @@ import (
 	"headroom/planner/simulate"
 )
 
-// lastingPressure is the state of a host whose last rounds were all under pressure.
-var lastingPressure = planner.State{Pressure: ^uint64(0)}
-
 // measureRound times one round of a host with 200 VMs and 1,000 peers.
 func measureRound(o options, r *results) error {
 	pool, err := forecastTrace(o.traces)
@@ -31,7 +28,7 @@ func measureRound(o options, r *results) error {
 	const rounds = 200
 	began := time.Now()
 	for range rounds {
-		planner.Decide(epoch, h, peers, lastingPressure, p, rng)
+		planner.BeginRound(epoch, h, peers, planner.State{}, p, rng)
 	}
 	r.RoundMS = pointerTo(time.Since(began).Seconds() * 1000 / rounds)
 	r.costs = append(r.costs, cost{"one planning round of a host with 200 VMs and 1,000 peers", fmt.Sprintf("%.1f ms", *r.RoundMS)})
@@ -52,7 +49,7 @@ func measureGrowth(o options, r *results) error {
 		peers := peersOf(hosts, p)
 		peers = peers[:min(1000, len(peers))] // an agent knows no more of them
 		for i := range hosts {
-			planner.Decide(epoch, hosts[i], peers, lastingPressure, p, rng)
+			planner.BeginRound(epoch, hosts[i], peers, planner.State{}, p, rng)
 		}
 		r.costs = append(r.costs, cost{fmt.Sprintf("one planning round of each of %s hosts, together", formatThousands(float64(n))), fmt.Sprintf("%.2f s", time.Since(began).Seconds())})
 	}

@@ -19,7 +19,7 @@ const (
 )
 
 // planUntilSettled runs planning rounds of all hosts, in random order, until no VM moves
-// any more. The forecasts do not change, but time passes, so cool-downs and back-offs
+// any more. The forecasts do not change, but time passes, so rests and back-offs
 // end. Migrations have ended by the next round.
 func planUntilSettled(hosts []planner.Host, p planner.Policy, rng *rand.Rand) outcome {
 	s := planningHosts{hosts: hosts, p: p, rng: rng, states: make([]planner.State, len(hosts)), index: map[planner.HostID]int{}}
@@ -61,12 +61,7 @@ type plannedMove struct {
 func (s *planningHosts) planRound(at time.Time) int {
 	s.moves = s.moves[:0]
 	for _, i := range s.rng.Perm(len(s.hosts)) {
-		h := &s.hosts[i]
-		d, next := planner.Decide(at, *h, s.peers, s.states[i], s.p, s.rng)
-		if d.Action == planner.ActionMove {
-			next = s.probeAndMove(at, i, &d, next)
-		}
-		s.states[i] = next
+		s.states[i] = s.planHost(at, i)
 	}
 	for _, m := range s.moves {
 		from, to := &s.hosts[m.from], &s.hosts[m.to]
@@ -77,24 +72,26 @@ func (s *planningHosts) planRound(at time.Time) int {
 		history.LastMoved, history.LastFrom = at, from.ID
 	}
 	for _, m := range s.moves {
-		s.peers[m.from], s.peers[m.to] = digestOf(&s.hosts[m.from], s.p), digestOf(&s.hosts[m.to], s.p)
+		s.peers[m.from], s.peers[m.to] = planner.HostDigest(s.hosts[m.from], s.p, at), planner.HostDigest(s.hosts[m.to], s.p, at)
 	}
 	return len(s.moves)
 }
 
-// probeAndMove probes the candidates of host i's decision, and begins the migration if
-// one accepts.
-func (s *planningHosts) probeAndMove(at time.Time, i int, d *planner.Decision, st planner.State) planner.State {
+// planHost is the round of host i. It begins the migration that the host decides on.
+func (s *planningHosts) planHost(at time.Time, i int) planner.State {
 	h := &s.hosts[i]
-	var offers []planner.Offer
-	for _, id := range d.Candidates {
-		offers = append(offers, planner.MakeOffer(at, s.hosts[s.index[id]], *d.Need, s.p))
+	round := planner.BeginRound(at, *h, s.peers, s.states[i], s.p, s.rng)
+	c := round.Finish(func(need planner.Need, hosts []planner.HostID) (offers []planner.Offer) {
+		for _, id := range hosts {
+			offers = append(offers, planner.MakeOffer(at, s.hosts[s.index[id]], need, s.p))
+		}
+		return offers
+	})
+	d, st := &c.Decision, round.State.NoteConclusion(at, c, s.p)
+	if d.Action != planner.ActionMove {
+		return st
 	}
-	c := d.Conclude(*h, offers, s.p)
-	if c.Decision.To == "" {
-		return st.NoteConclusion(at, c, s.p)
-	}
-	j := s.index[c.Decision.To]
+	j := s.index[d.To]
 	h.Outgoing = append(h.Outgoing, d.VM)
 	s.hosts[j].Incoming = append(s.hosts[j].Incoming, planner.Incoming{Need: *d.Need})
 	s.moves = append(s.moves, plannedMove{vm: d.VMName, from: i, to: j})

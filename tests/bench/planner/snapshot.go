@@ -106,15 +106,7 @@ func (c crowding) drawHost(n int, rng *rand.Rand) int {
 func peersOf(hosts []planner.Host, p planner.Policy) []planner.Peer {
 	peers := make([]planner.Peer, len(hosts))
 	for i := range hosts {
-		peers[i] = digestOf(&hosts[i], p)
+		peers[i] = planner.HostDigest(hosts[i], p, epoch)
 	}
 	return peers
-}
-
-func digestOf(h *planner.Host, p planner.Policy) planner.Peer {
-	d := planner.Peer{ID: h.ID, Name: h.Name, Alive: true, Free: map[string]int{}, Pressure: planner.HostPressure(*h)}
-	for _, s := range planner.Slots(*h, p.SlotClasses, p.SlotProbability, epoch) {
-		d.Free[s.Class] = s.Free
-	}
-	return d
 }

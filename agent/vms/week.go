@@ -1,0 +1,42 @@
+package vms
+
+import (
+	"slices"
+	"time"
+)
+
+// weekSteps is the number of intervals of a week.
+const weekSteps = 7 * 288
+
+// Week has a VM's mean demand in each five minutes of the last week, by Resource. The latest is
+// last. A Week never changes, so that other goroutines may read it.
+type Week struct {
+	Means [resourceCount][]float32
+	// isOn says that the VM ran in the latest interval.
+	isOn bool
+}
+
+// withIntervals returns the week with the intervals from one time until another. Where nothing is
+// known the demand is 0. The same holds for the interval in which the VM starts, because its few
+// samples are those of the boot.
+func (w Week) withIntervals(demand *[resourceCount]map[int64]float64, from, until time.Time) *Week {
+	if oldest := until.Add(-weekSteps * farInterval); from.Before(oldest) {
+		from = oldest
+	}
+	for r := range w.Means {
+		w.Means[r] = slices.Clone(w.Means[r])
+	}
+	for at := from; at.Before(until); at = at.Add(farInterval) {
+		for r, means := range w.Means {
+			x := demand[r][at.Unix()]
+			if !w.isOn || !(x > 0) {
+				x = 0
+			}
+			if x > 0 || len(means) > 0 {
+				w.Means[r] = append(means[max(0, len(means)+1-weekSteps):], float32(x))
+			}
+		}
+		_, w.isOn = demand[CPU][at.Unix()]
+	}
+	return &w
+}

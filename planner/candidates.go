@@ -1,0 +1,134 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+
+	"headroom/planner/internal/risk"
+)
+
+// weighedVMs is how many VMs are weighed against the offers in a round.
+const weighedVMs = 6
+
+// candidate is a VM that may leave, with those that must go along.
+type candidate struct {
+	ConsideredVM
+	vms    []*VM // the first leaves now, the others follow
+	demand risk.Demand
+	memory MiB
+	saved  risk.Risk // at this host
+	// best is the net gain on an empty host like this one. A VM that would fill any host saves
+	// much here, and gains nothing.
+	best CoreSeconds
+
+	// duty is why the VM has to leave, whatever that gains; empty: it need not.
+	duty string
+	to   HostID // the only host that it may go to; empty: any
+	// apart is why it has to go to a host that has its companion. That VM may be off, so this is
+	// no duty until such a host is found.
+	apart string
+	// room is the need of another host that it makes room for.
+	room     *Need
+	roomGain CoreSeconds
+}
+
+// newCandidate returns the candidate of some VMs of the host, given by their places.
+func (s *source) newCandidate(places ...int) candidate {
+	c := candidate{demand: s.demands[places[0]]}
+	if len(places) > 1 {
+		c.demand = risk.Demand{}
+	}
+	for _, i := range places {
+		c.vms, c.memory = append(c.vms, &s.h.VMs[i]), c.memory+s.h.VMs[i].Memory
+		if len(places) > 1 {
+			c.demand.Add(&s.demands[i], 1)
+		}
+	}
+	vm := c.vms[0]
+	c.VM, c.Name, c.Forecast = vm.ID, vm.Name, summariseForecast(&vm.CPU)
+	if !slices.ContainsFunc(c.vms, (*VM).causesNoMoves) { // else it is not part of the host's risk
+		c.saved = s.host.Removed(&c.demand)
+	}
+	return c
+}
+
+// rankCandidates evaluates every VM that is not migrating already, and sorts the best first.
+func (r *Round) rankCandidates() []candidate {
+	var all []candidate
+	for _, group := range r.groupVMs() {
+		c := r.newCandidate(group...)
+		r.assignDuty(&c)
+		all = append(all, c)
+	}
+	r.assignRoom(all)
+	whyNoGain, empty := r.whyNoGain(), risk.Host{Limits: r.host.Limits}
+	for i := range all {
+		c := &all[i]
+		e := r.evaluate(c, nil)
+		c.Refusals = append(r.ruleRefusals(c), e.Refusals...)
+		if whyNoGain != "" && len(c.Refusals) == 0 && c.duty == "" && c.apart == "" && c.room == nil {
+			c.Refusals = append(c.Refusals, refuse(RefuseGain, "%s", whyNoGain))
+		}
+		e.Refusals = nil
+		c.Evaluation, c.best = e, e.Net
+		c.Sufficient, c.NetPerCost = e.Residual <= r.leastGain(), float64(e.Net/e.Cost.Total)
+		if len(c.Refusals) == 0 {
+			c.best -= CoreSeconds(empty.Added(&c.demand).Total)
+		}
+	}
+	slices.SortFunc(all, func(a, b candidate) int { return r.compareCandidates(&a, &b) })
+	return all
+}
+
+// compareCandidates sorts the best first.
+func (r *Round) compareCandidates(a, b *candidate) int {
+	byRules := compareFalseFirst(len(a.Refusals) > 0, len(b.Refusals) > 0)
+	if r.h.Draining { // the largest first, because small ones still find room later
+		return cmp.Or(byRules, cmp.Compare(r.dominantShare(b), r.dominantShare(a)), cmp.Compare(a.VM, b.VM))
+	}
+	return cmp.Or(byRules, r.comparePriority(a, b), cmp.Compare(b.best, a.best), cmp.Compare(a.memory, b.memory), cmp.Compare(a.VM, b.VM))
+}
+
+// comparePriority sorts by what comes before any gain: the less the agent has to ask, the
+// earlier, and then VMs that have to leave. So advice never keeps a host from acting.
+func (r *Round) comparePriority(a, b *candidate) int {
+	return cmp.Or(
+		compareFalseFirst(hasKind(a.Refusals, RefuseGain), hasKind(b.Refusals, RefuseGain)),
+		compareFalseFirst(!r.mayMove(a), !r.mayMove(b)),
+		compareFalseFirst(r.modeOf(a) == ModeAdvise, r.modeOf(b) == ModeAdvise),
+		compareFalseFirst(a.duty == "", b.duty == ""))
+}
+
+func compareFalseFirst(a, b bool) int { return cmp.Compare(boolToInt(a), boolToInt(b)) }
+
+func boolToInt(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// dominantShare is the candidate's share of the host's cores or memory, whichever is larger.
+func (r *Round) dominantShare(c *candidate) float64 {
+	d, _ := c.vms[0].requiredCPU()
+	return max(finiteOrZero(p90(d.Peak)/float64(r.h.Capacity.CPU)), finiteOrZero(float64(c.memory/r.h.Capacity.Memory)))
+}
+
+// modeOf returns the mode of a candidate: of its VMs the one that allows least.
+func (r *Round) modeOf(c *candidate) Mode {
+	mode := ModeAuto
+	for _, vm := range c.vms {
+		if own := cmp.Or(vm.Policy.Mode, r.p.Mode); own != ModeAuto && mode != ModeAdvise {
+			mode = own
+		}
+	}
+	return mode
+}
+
+// mayMove says whether the agent may move the candidate without asking. A follower was permitted
+// together with the VM that it follows.
+func (r *Round) mayMove(c *candidate) bool {
+	answer, _ := r.State.answerFor(c.VM)
+	mode := r.modeOf(c)
+	return r.h.Draining || mode == ModeAuto || mode == ModeApprove && (answer.Approve || c.to != "")
+}

@@ -1,0 +1,155 @@
+package planner
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"headroom/planner/internal/risk"
+)
+
+// CostTerm is one part of a cost. Group is the sum that it belongs to.
+type CostTerm struct {
+	Name  string      `json:"name"`
+	Group string      `json:"group"` // resource, network, overhead, risk
+	Value CoreSeconds `json:"core_s"`
+	Text  string      `json:"text"`
+}
+
+// Cost is what a move costs. Total is the sum of the four groups.
+type Cost struct {
+	Resource CoreSeconds `json:"resource_core_s"`
+	Network  CoreSeconds `json:"network_core_s"`
+	Overhead CoreSeconds `json:"overhead_core_s"`
+	Risk     CoreSeconds `json:"risk_core_s"`
+	Total    CoreSeconds `json:"total_core_s"`
+	Terms    []CostTerm  `json:"terms"`
+	// CopyTime, Blackout and Bytes are predicted. Converges says whether pre-copy
+	// would finish.
+	CopyTime  time.Duration `json:"copy_time_ns"`
+	Blackout  time.Duration `json:"blackout_ns"`
+	Bytes     uint64        `json:"bytes"`
+	Converges bool          `json:"converges"`
+}
+
+// The groups of cost terms.
+const (
+	groupResource = "resource"
+	groupNetwork  = "network"
+	groupOverhead = "overhead"
+	groupRisk     = "risk"
+)
+
+// addTerm adds a term, unless it costs nothing.
+func (c *Cost) addTerm(group, name string, v float64, format string, args ...any) {
+	if v != 0 {
+		c.Terms = append(c.Terms, CostTerm{Name: name, Group: group, Value: CoreSeconds(v), Text: fmt.Sprintf(format, args...)})
+	}
+}
+
+func (c *Cost) sumOf(group string) (sum CoreSeconds) {
+	for i := range c.Terms {
+		if c.Terms[i].Group == group {
+			sum += c.Terms[i].Value
+		}
+	}
+	return sum
+}
+
+// sumTerms fills the sums. Partners and preferences can reduce the network cost to 0, but not
+// below: they are no reason to move.
+func (c *Cost) sumTerms() {
+	c.Resource, c.Network = c.sumOf(groupResource), max(0, c.sumOf(groupNetwork))
+	c.Overhead, c.Risk = c.sumOf(groupOverhead), c.sumOf(groupRisk)
+	c.Total = c.Resource + c.Network + c.Overhead + c.Risk
+}
+
+// bonus is what partners and preferences are worth beyond that. It only chooses among moves that
+// are worth their cost.
+func (c *Cost) bonus() CoreSeconds { return c.Network - c.sumOf(groupNetwork) }
+
+// maxDoublings keeps the price of a move finite.
+const maxDoublings = 30
+
+// addCosts works out what the move of a candidate costs, and returns what forbids its copy. dst
+// may be nil.
+func (s *source) addCosts(cost *Cost, c *candidate, dst *destination) (refusals []Refusal) {
+	var to HostID
+	if dst != nil {
+		to = dst.Host
+	}
+	link, copying := s.h.Learned.Link(to, *s.p), time.Duration(0)
+	for i, vm := range c.vms {
+		plan := planCopy(vm, link, &s.h.Learned, s.p)
+		if i == 0 {
+			cost.CopyTime, cost.Blackout, cost.Bytes, cost.Converges = plan.time, plan.blackout, uint64(plan.bytes), plan.converges
+		}
+		refusals, copying = append(refusals, plan.refusals...), copying+plan.time
+		s.addCopyCosts(cost, vm, &plan, dst)
+	}
+	lack := s.host.Lack(risk.Present)
+	cost.addTerm(groupRisk, "waiting", lack*copying.Seconds(), "this host lacks %.2f cores until the copy ends after %s", lack, roundDuration(copying))
+	if dst != nil {
+		s.addDestinationCosts(cost, c, dst)
+	}
+	cost.sumTerms()
+	return refusals
+}
+
+// addCopyCosts adds what the move of one VM costs at any destination, and its copy at this one.
+func (s *source) addCopyCosts(c *Cost, vm *VM, plan *copyPlan, dst *destination) {
+	moves := len(vm.History.recentMoves(s.now))
+	c.addTerm(groupOverhead, "price", math.Ldexp(float64(s.p.price()), min(moves, maxDoublings)),
+		"the price of a move, doubled for each of %s within 24 h", plural(moves, "migration"))
+	cores, seconds := s.demands[s.h.indexOfVM(vm.ID)].At(risk.CPU, risk.Present), plan.time.Seconds()
+	c.addTerm(groupOverhead, "slowdown", plan.slowdown*cores*seconds,
+		"a VM that needs %.2f cores is %.0f %% slower for %s", cores, 100*plan.slowdown, roundDuration(plan.time))
+	c.addTerm(groupOverhead, "blackout", cores*plan.blackout.Seconds(), "a blackout of %s with a demand of %.2f cores", roundDuration(plan.blackout), cores)
+	c.addTerm(groupNetwork, "transfer", float64(s.p.LinkCores)*plan.bytes/float64(max(minBandwidth, plan.link.Bandwidth)),
+		"sending %.0f MiB at %.1f MiB/s (%s)", plan.bytes/mib, float64(plan.link.Bandwidth)/mib, plural(plan.link.Samples, "measurement"))
+	const displaced = "demand displaced %s by copying for %s with %.2g cores"
+	c.addTerm(groupResource, "copy", displacedCores(&s.host, risk.Present, plan.cores)*seconds, displaced, "here", roundDuration(plan.time), plan.cores)
+	if dst != nil {
+		c.addTerm(groupResource, "copy-in", displacedCores(&dst.host, risk.Present, plan.cores)*seconds, displaced, "there", roundDuration(plan.time), plan.cores)
+	}
+}
+
+// displacedCores is the demand that a host cannot serve in a scenario because a copy uses some
+// cores. It is nothing while cores are idle, which is why a move before contention costs less.
+func displacedCores(h *risk.Host, scenario int, used float64) float64 {
+	return min(used, max(0, h.Demand.At(risk.CPU, scenario)+used-h.Limits[risk.CPU]))
+}
+
+// addDestinationCosts adds what depends on the destination alone. Distance to partners and broken
+// preferences count for as long as the present demand does.
+func (s *source) addDestinationCosts(cost *Cost, c *candidate, dst *destination) {
+	price := float64(s.p.price())
+	// No scenario has a surge that never happened. So of two safe hosts the emptier one is better.
+	share := min(1, dst.host.Share(risk.Present, &c.demand))
+	cost.addTerm(groupRisk, "crowding", price*share*share, "%.0f %% of the destination will be in use", 100*share)
+	failed := s.h.Learned.countFailures(dst.Host)
+	cost.addTerm(groupRisk, "failures", s.p.RiskFailure*price*float64(failed), "%s to that host failed since the last success", plural(failed, "migration"))
+
+	vm := c.vms[0]
+	v := &vm.Policy
+	// Latency counts by class, because network coordinates cannot tell the hosts of one rack apart.
+	class := latencyClass(dst.RTT, dst.RTTKnown)
+	here, there := len(s.h.residentsNamed(v.Partners)), len(dst.Partners)
+	cost.addTerm(groupNetwork, "partners", float64(s.p.PartnerCores)*float64(class*(here-there))*risk.PresentSeconds,
+		"%d traffic partners here, %d there, latency class %d", here, there, class)
+	here = s.h.preferenceScore(vm.ID, vm.Name, v.PreferNear, v.PreferApart) + hostPreference(v.Hosts, s.h.ID, s.h.Name)
+	there = dst.PreferenceScore + hostPreference(v.Hosts, dst.Host, dst.Name)
+	cost.addTerm(groupNetwork, "preferences", float64(s.p.PreferenceCores)*float64(here-there)*risk.PresentSeconds,
+		"preferences fulfilled less those broken: %d here, %d there", here, there)
+}
+
+// latencyClass is 1 below 1 ms or if unknown, 2 below 5 ms, 3 above.
+func latencyClass(rtt time.Duration, known bool) int {
+	switch {
+	case !known || rtt < time.Millisecond:
+		return 1
+	case rtt < 5*time.Millisecond:
+		return 2
+	}
+	return 3
+}

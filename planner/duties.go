@@ -1,0 +1,140 @@
+package planner
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Some VMs have to leave whatever that gains: all of a host that is being drained, those whose
+// owner's rule is broken here, and those that must follow a VM that has left.
+
+// followTime is how long the VMs of a group have to follow the first one. After that it goes
+// back to them.
+const followTime = time.Hour
+
+// brokenRule begins the duty of a VM whose rule does not hold.
+const brokenRule = "a rule is broken: "
+
+// mustFollow stands between a follower and its destination.
+const mustFollow = " must stay with a VM that has moved to "
+
+// Follower is a VM that must stay with one that has left, and so goes to the same host.
+type Follower struct {
+	VM     VMID      `json:"vm"`
+	Leader VMID      `json:"leader"`
+	To     HostID    `json:"to"`
+	Until  time.Time `json:"until"`
+}
+
+// groupVMs returns the places of the VMs that are not migrating, in groups that must stay on one
+// host. A drain moves each alone, because it must go on where no host has room for a group.
+func (r *Round) groupVMs() (groups [][]int) {
+	vms := r.h.VMs
+	done, bound := make([]bool, len(vms)), false
+	for i := range vms {
+		done[i] = slices.Contains(r.h.Outgoing, vms[i].ID) || r.h.isArriving(vms[i].ID)
+		bound = bound || len(vms[i].Policy.Affinity) > 0 && !r.h.Draining
+	}
+	for i := range vms {
+		if done[i] {
+			continue
+		}
+		group := []int{i}
+		done[i] = true
+		for k := 0; bound && k < len(group); k++ {
+			for j := range vms {
+				if a, b := &vms[group[k]], &vms[j]; !done[j] && (mustStayWith(a, b) || mustStayWith(b, a)) {
+					group, done[j] = append(group, j), true
+				}
+			}
+		}
+		groups = append(groups, group)
+	}
+	return groups
+}
+
+func mustStayWith(vm, other *VM) bool {
+	return listContainsVM(vm.Policy.Affinity, other.ID, other.Name)
+}
+
+// assignDuty notes why a candidate has to leave, and where to.
+func (r *Round) assignDuty(c *candidate) {
+	if r.h.Draining {
+		c.duty = "this host is being drained"
+		return
+	}
+	for _, vm := range c.vms {
+		if i := slices.IndexFunc(r.State.Followers, func(f Follower) bool { return f.VM == vm.ID }); i >= 0 {
+			if f := r.State.Followers[i]; r.h.indexOfVM(f.Leader) < 0 {
+				c.duty, c.to = vm.displayName()+mustFollow+r.hostName(f.To), f.To
+				return
+			}
+		}
+	}
+	for _, vm := range c.vms {
+		if c.duty = r.whyMisplaced(vm); c.duty != "" {
+			return
+		}
+	}
+	c.apart = r.whyApart(c.vms[0])
+}
+
+// whyMisplaced says which rule forbids the VM to run on this host; empty: none does.
+func (s *source) whyMisplaced(vm *VM) string {
+	refusal := hostRuleRefusal(vm.Policy.Hosts, s.h.ID, s.h.Name)
+	if refusal == nil && vm.Policy.Pin != PinHere {
+		refusal = pinRefusal(vm.Policy.Pin, s.h.ID, s.h.Name)
+	}
+	if refusal != nil {
+		return fmt.Sprintf(brokenRule+"%s %s", vm.displayName(), refusal.Text)
+	}
+	for i := range s.h.VMs {
+		other := &s.h.VMs[i]
+		if len(vm.Policy.AntiAffinity)+len(other.Policy.AntiAffinity) == 0 || other.ID == vm.ID || slices.Contains(s.h.Outgoing, other.ID) {
+			continue
+		}
+		if excludeEachOther(vm.Policy.AntiAffinity, other.Policy.AntiAffinity, vm.ID, vm.Name, other.ID, other.Name) {
+			return fmt.Sprintf(brokenRule+"%s must not share a host with %s", vm.displayName(), other.displayName())
+		}
+	}
+	return ""
+}
+
+// whyApart says which VMs the VM must stay with, if none of them is here; empty: it need not look
+// for them. After its own move it waits for them to follow.
+func (s *source) whyApart(vm *VM) string {
+	names := vm.Policy.Affinity
+	if len(names) == 0 || len(s.h.residentsNamed(names)) > 0 || s.now.Sub(vm.History.LastMoved) < followTime {
+		return ""
+	}
+	return fmt.Sprintf("%s must stay with %s, which does not run here", vm.displayName(), strings.Join(names, " and "))
+}
+
+// listBrokenRules lists the rules that do not hold on this host.
+func (s *source) listBrokenRules() (out []string) {
+	for i := range s.h.VMs {
+		vm := &s.h.VMs[i]
+		if v := &vm.Policy; v.Pin == "" && len(v.Hosts)+len(v.AntiAffinity)+len(v.Affinity) == 0 {
+			continue
+		}
+		if why := cmp.Or(s.whyMisplaced(vm), s.whyApart(vm)); why != "" {
+			out = append(out, strings.TrimPrefix(why, brokenRule))
+		}
+	}
+	return out
+}
+
+// countCompanions counts the VMs of the host that a VM must stay with, and that will not come to
+// it instead. Of two VMs that name each other, the one with the greater ID moves.
+func (h *Host) countCompanions(need *Need) (n int) {
+	for i := 0; len(need.Affinity) > 0 && i < len(h.VMs); i++ {
+		vm := &h.VMs[i]
+		comes := listContainsVM(vm.Policy.Affinity, need.VM, need.Name) && vm.ID > need.VM && !need.Drain &&
+			vm.Policy.Pin == "" && len(vm.MigrationRefusals()) == 0
+		n += boolToInt(listContainsVM(need.Affinity, vm.ID, vm.Name) && !comes && !slices.Contains(h.Outgoing, vm.ID))
+	}
+	return n
+}

@@ -1,0 +1,62 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// A source does not know why a migration failed, but the pattern tells. One failure counts against
+// its pair of VM and host. Failures of one VM at several hosts count against the VM, and failures
+// of several VMs at one host against the host. Whoever is blamed rests, twice as long after each
+// further failure, and all others go on. A success clears its VM and its host.
+
+// failuresOf returns the failures of a VM, or else those at a host, since its last success.
+func (l *Learned) failuresOf(vm VMID, to HostID) (out []PastMigration) {
+	for i := range l.Recent {
+		switch m := &l.Recent[i]; {
+		case vm != "" && m.VM != vm, vm == "" && m.To != to:
+		case m.OK:
+			out = nil
+		default:
+			out = append(out, *m)
+		}
+	}
+	return out
+}
+
+// countFailures counts the failed migrations to a host since the last success.
+func (l *Learned) countFailures(to HostID) int { return len(l.failuresOf("", to)) }
+
+// restOf returns why a VM may not be sent to a host now; an empty host: to any. nil: it may.
+func (l *Learned) restOf(vm VMID, to HostID, now time.Time, p *Policy) *Refusal {
+	own := l.failuresOf(vm, "")
+	if to == "" {
+		if !slices.ContainsFunc(own, func(m PastMigration) bool { return m.To != own[0].To }) {
+			return nil
+		}
+		return restAfter(own, len(own)-1, now, p)
+	}
+	there := l.failuresOf("", to)
+	if slices.ContainsFunc(there, func(m PastMigration) bool { return m.VM != there[0].VM }) {
+		if r := restAfter(there, len(there)-1, now, p); r != nil {
+			return r
+		}
+	}
+	own = slices.DeleteFunc(own, func(m PastMigration) bool { return m.To != to })
+	return restAfter(own, len(own), now, p)
+}
+
+// restAfter returns the n-th rest after some failures, if it is not over.
+func restAfter(failures []PastMigration, n int, now time.Time, p *Policy) *Refusal {
+	if n == 0 {
+		return nil
+	}
+	last := failures[len(failures)-1]
+	left := maxBackoffFactor*p.RefusalBackoff<<min(n-1, 12) - max(0, now.Sub(last.At))
+	if left <= 0 {
+		return nil
+	}
+	r := refuse(RefuseBackoff, "is tried again in %s, after %s: %s", roundDuration(left), plural(len(failures), "failed migration"), cmp.Or(last.Why, "no reason given"))
+	return &r
+}

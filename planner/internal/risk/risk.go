@@ -1,0 +1,224 @@
+// Package risk has the planner's one objective. The risk of a host is the contention that its
+// VMs would have together, summed over scenarios: the present, the near forecast, each step of
+// the far forecast, and each five minutes of their common past.
+//
+// A scenario is one number for each VM and resource. So the demand of a host is the sum of its
+// VMs', and what a move does to both hosts can be worked out from three such sums.
+//
+// The package is pure, and imports nothing of this module.
+package risk
+
+import (
+	"time"
+
+	"gonum.org/v1/gonum/blas/gonum"
+)
+
+// Resource is something that the VMs of a host share.
+type Resource int
+
+// The resources, and their number. CPU is in cores, memory in MiB, traffic in bytes/s.
+const (
+	CPU Resource = iota
+	Memory
+	Disk
+	Network
+	Resources
+)
+
+// String returns the name, as records and texts have it.
+func (r Resource) String() string { return [Resources]string{"cpu", "memory", "disk", "network"}[r] }
+
+// The scenarios of Series.Ahead, by their index. Hosts exchange them, so none may change.
+const (
+	Present    = 0 // the demand now, without bursts that are known to be short
+	Near       = 1 // at the end of the near forecast
+	FirstFar   = 2 // the steps of the far forecast follow
+	FarSteps   = 96
+	AheadSteps = FirstFar + FarSteps
+)
+
+// The scenarios of Series.Past: a week, so that it has what happens on one weekday only.
+const (
+	PastStep  = 5 * time.Minute
+	PastSteps = 7 * 288
+)
+
+// For how many seconds the scenarios count. The weights were chosen on half of the traces of
+// tests/bench/planner.
+const (
+	// PresentSeconds is the most, because contention that has begun mostly lasts.
+	PresentSeconds = 2700
+	nearSeconds    = PresentSeconds / 2
+	// The n-th step of the far forecast counts for farSeconds/(n+1), half an hour in all.
+	farSeconds = 450
+	// The n-th latest step of the past counts for pastSeconds/(n+1), two hours in all. With three
+	// times that, the past keeps a full cluster from relieving the present.
+	pastSeconds = 900
+)
+
+var aheadWeights, pastWeights = newWeights()
+
+func newWeights() (ahead, past []float32) {
+	ahead, past = make([]float32, AheadSteps), make([]float32, PastSteps)
+	ahead[Present], ahead[Near] = PresentSeconds, nearSeconds
+	for i := range FarSteps {
+		ahead[FirstFar+i] = farSeconds / float32(i+2)
+	}
+	for age := range PastSteps {
+		past[PastSteps-1-age] = pastSeconds / float32(age+2)
+	}
+	return ahead, past
+}
+
+// Series is the demand for one resource in all scenarios. The zero value is no demand.
+type Series struct {
+	// Ahead is empty, or has AheadSteps values.
+	Ahead []float32
+	// Past has at most PastSteps values, and ends with the latest. What is older counts as 0,
+	// like the time in which a VM was off.
+	Past []float32
+}
+
+// Demand is what one VM needs, or several together. All values are finite.
+type Demand [Resources]Series
+
+// Add adds sign times another demand. d must own its slices: begin with the zero value.
+func (d *Demand) Add(other *Demand, sign float32) {
+	for r := range d {
+		d[r].Ahead = addAtEnd(d[r].Ahead, other[r].Ahead, sign)
+		d[r].Past = addAtEnd(d[r].Past, other[r].Past, sign)
+	}
+}
+
+// addAtEnd adds sign*x to sum, so that their last values meet.
+func addAtEnd(sum, x []float32, sign float32) []float32 {
+	if lacks := len(x) - len(sum); lacks > 0 {
+		sum = append(make([]float32, lacks, len(x)), sum...)
+	}
+	gonum.Implementation{}.Saxpy(len(x), sign, x, 1, sum[len(sum)-len(x):], 1)
+	return sum
+}
+
+// At returns the demand in a scenario of Series.Ahead.
+func (d *Demand) At(r Resource, scenario int) float64 {
+	if len(d[r].Ahead) == 0 {
+		return 0
+	}
+	return float64(d[r].Ahead[scenario])
+}
+
+// Limits is what a host has of each resource for its VMs; 0: no limit. A lack of another
+// resource counts as the same share of the cores, so that all contention has one unit.
+type Limits [Resources]float64
+
+// Risk is expected contention in core-seconds, or a change of it.
+type Risk struct {
+	Total  float64
+	Soon   float64 // the part of the present and of the near forecast
+	NonCPU float64 // the part for memory, disk and network
+}
+
+// Host is the demand of a host's VMs together, with its limits.
+type Host struct {
+	Limits Limits
+	Demand Demand
+}
+
+// Risk returns the risk of the host.
+func (h *Host) Risk() Risk { return (&Host{Limits: h.Limits}).Added(&h.Demand) }
+
+// Added returns how much the risk rises if the demand arrives.
+func (h *Host) Added(d *Demand) Risk { return h.change(d, 1) }
+
+// Removed returns how much the risk falls if the demand leaves.
+func (h *Host) Removed(d *Demand) Risk {
+	c := h.change(d, -1)
+	return Risk{Total: 0 - c.Total, Soon: 0 - c.Soon, NonCPU: 0 - c.NonCPU} // not -0, which would be printed
+}
+
+func (h *Host) change(d *Demand, sign float32) (out Risk) {
+	for r, limit := range h.Limits {
+		there, more := &h.Demand[r], &d[r]
+		if limit <= 0 {
+			continue
+		}
+		g, cores := newHinge(limit), h.Limits[CPU]/limit
+		total := cores * (g.sumChanges(there.Ahead, more.Ahead, aheadWeights, sign) + g.sumChanges(there.Past, more.Past, pastWeights, sign))
+		out.Total += total
+		out.Soon += cores * g.sumChanges(soonOf(there.Ahead), soonOf(more.Ahead), aheadWeights[:FirstFar], sign)
+		if Resource(r) != CPU {
+			out.NonCPU += total
+		}
+	}
+	return out
+}
+
+func soonOf(ahead []float32) []float32 { return ahead[:min(len(ahead), FirstFar)] }
+
+// Share returns the largest share of a limit that the host would use in a scenario of
+// Series.Ahead, with more demand.
+func (h *Host) Share(scenario int, more *Demand) (share float64) {
+	for r, limit := range h.Limits {
+		if limit > 0 {
+			share = max(share, (h.Demand.At(Resource(r), scenario)+more.At(Resource(r), scenario))/limit)
+		}
+	}
+	return share
+}
+
+// Lack returns what the host lacks in a scenario of Series.Ahead, in cores.
+func (h *Host) Lack(scenario int) (cores float64) {
+	for r, limit := range h.Limits {
+		if limit > 0 {
+			cores += max(0, h.Demand.At(Resource(r), scenario)/limit-1) * h.Limits[CPU]
+		}
+	}
+	return cores
+}
+
+// softness is by which share of a limit the true demand may differ from a scenario. So risk
+// begins that far below the limit.
+const softness = 0.07
+
+// Begins is the share of a limit above which there is a risk.
+const Begins = 1 - softness
+
+// hinge is the contention of a load: max(0, load - limit), averaged over loads that differ by
+// up to softness.
+type hinge struct{ start, width float32 }
+
+func newHinge(limit float64) hinge {
+	return hinge{start: float32(Begins * limit), width: float32(2 * softness * limit)}
+}
+
+func (g hinge) contention(load float32) float32 {
+	switch x := load - g.start; {
+	case x <= 0:
+		return 0
+	case x < g.width:
+		return x * x / (2 * g.width)
+	default:
+		return x - g.width/2
+	}
+}
+
+// sumChanges returns how the weighted contention changes if sign*more is added to there. The
+// last values of all three slices belong together.
+func (g hinge) sumChanges(there, more, weights []float32, sign float32) (sum float64) {
+	weights = weights[len(weights)-len(more):]
+	older := max(0, len(more)-len(there))
+	for s, x := range more[:older] {
+		if x*sign > g.start {
+			sum += float64(weights[s] * g.contention(x*sign))
+		}
+	}
+	more, weights = more[older:], weights[older:]
+	there = there[len(there)-len(more):]
+	for s, x := range more {
+		if before, after := there[s], there[s]+sign*x; before > g.start || after > g.start {
+			sum += float64(weights[s] * (g.contention(after) - g.contention(before)))
+		}
+	}
+	return sum
+}

@@ -1,0 +1,50 @@
+package risk
+
+import (
+	"math"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+func TestHingeIsContentionWithSoftEdge(t *testing.T) {
+	g := newHinge(10)
+	for load, want := range map[float32]float64{0: 0, float32(10 * Begins): 0, 10: 10 * softness / 4, 12: 2, 30: 20} {
+		if got := float64(g.contention(load)); math.Abs(got-want) > 1e-5 {
+			t.Errorf("load %v of 10: contention %v, want %v", load, got, want)
+		}
+	}
+}
+
+func TestLackOfTrafficCountsAsThatShareOfCores(t *testing.T) {
+	cores, disk := Host{Limits: Limits{CPU: 8, Disk: 1e8}}, Host{Limits: Limits{CPU: 8, Disk: 1e8}}
+	cores.Demand[CPU].Ahead, disk.Demand[Disk].Ahead = slices.Repeat([]float32{12}, AheadSteps), slices.Repeat([]float32{1.5e8}, AheadSteps)
+	a, b := cores.Risk(), disk.Risk()
+	if math.Abs(a.Total/b.Total-1) > 1e-5 || a.NonCPU != 0 || b.NonCPU != b.Total || cores.Lack(Present) != 4 || disk.Lack(Present) != 4 {
+		t.Errorf("150 %% of the cores: %+v; of the disk: %+v", a, b)
+	}
+}
+
+func drawDemand(t *rapid.T) (d Demand) {
+	value := rapid.Float32Range(0, 8)
+	d[CPU] = Series{Ahead: rapid.SliceOfN(value, AheadSteps, AheadSteps).Draw(t, "ahead"), Past: rapid.SliceOfN(value, 0, 30).Draw(t, "past")}
+	return d
+}
+
+// What a VM adds is what its leaving removes, and both are the difference of two risks. So the sum
+// of all hosts' risks falls with each move, and VMs cannot go in circles.
+func TestChangesAreDifferencesOfRisks(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		there, vm := drawDemand(t), drawDemand(t)
+		without, with := Host{Limits: Limits{CPU: 6}, Demand: there}, Host{Limits: Limits{CPU: 6}}
+		with.Demand.Add(&there, 1)
+		with.Demand.Add(&vm, 1)
+		want := with.Risk().Total - without.Risk().Total
+		for _, got := range []float64{without.Added(&vm).Total, with.Removed(&vm).Total} {
+			if math.Abs(got-want) > 0.1 || got < 0 {
+				t.Fatalf("change %v, want %v", got, want)
+			}
+		}
+	})
+}

@@ -1,0 +1,235 @@
+package planner
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"headroom/planner/internal/risk"
+	"headroom/predict"
+)
+
+// Observed is what was measured of a VM's demand for one resource, in the unit of its
+// forecasts. All numbers are finite and not negative. With the zero value the planner takes the
+// first step of the forecast for the present, and knows no past.
+type Observed struct {
+	Now predict.Present
+	// Past has the mean of each five minutes until PastUntil, the latest last, and 0 where the
+	// VM was off. The planner reads the last PastSteps of them.
+	Past      []float32
+	PastUntil time.Time
+}
+
+// PastSteps is the number of values of Observed.Past that count: one week.
+const PastSteps = risk.PastSteps
+
+// Observations has what was measured of each resource.
+type Observations struct{ CPU, Mem, Disk, Network Observed }
+
+func (o *Observations) of(r risk.Resource) *Observed {
+	return [risk.Resources]*Observed{&o.CPU, &o.Mem, &o.Disk, &o.Network}[r]
+}
+
+// scenarios returns the VM's demand in the scenarios that hold now.
+func (vm *VM) scenarios(now time.Time) (d risk.Demand) {
+	far := [risk.Resources]*predict.Forecast{&vm.Far.CPU, &vm.Far.Mem, &vm.Far.Disk, &vm.Far.Network}
+	for r, near := range vm.demands() {
+		if near == nil {
+			continue
+		}
+		seen := vm.Observed.of(risk.Resource(r))
+		var day *Demand
+		if f := demandOf(far[r]); far[r].Ready {
+			day = &f
+		}
+		d[r].Ahead = scenariosAhead(seen.Now, near, day)
+		d[r].Past = pastUntil(now, seen.Past, seen.PastUntil, d[r].Ahead[risk.Present])
+	}
+	return d
+}
+
+// scenariosAhead returns risk.Series.Ahead. Without a far forecast the present goes on. Of the near
+// forecast the median counts, because its spread is wide for minutes after any spike.
+func scenariosAhead(now predict.Present, near, far *Demand) []float32 {
+	first, last := &near.Peak, &near.Peak
+	if n := len(near.Steps); n > 0 {
+		first, last = &near.Steps[0], &near.Steps[n-1]
+	}
+	present := first[0]
+	if now.Known {
+		present = now.Demand
+	}
+	out := make([]float32, risk.AheadSteps)
+	for i := range out {
+		out[i] = toScenario(present)
+	}
+	if !now.Burst { // else the forecast takes the burst for a new level
+		out[risk.Near] = toScenario(last[0])
+	}
+	if far != nil && far.Step > 0 && len(far.Steps) > 0 {
+		for i := range risk.FarSteps {
+			step := min(int(time.Duration(i)*predict.NextDayStep/far.Step), len(far.Steps)-1)
+			out[risk.FirstFar+i] = toScenario(mean(&far.Steps[step]))
+		}
+	}
+	return out
+}
+
+// maxScenario bounds a demand, so that no sum overflows.
+const maxScenario = 1e15
+
+// toScenario converts a demand. What is not a number counts as none.
+func toScenario(v float64) float32 {
+	if !(v > 0) {
+		return 0
+	}
+	return float32(min(v, maxScenario))
+}
+
+// pastUntil returns a past that ends with the last five minutes before now. Intervals that are
+// not known yet have the present demand.
+func pastUntil(now time.Time, past []float32, until time.Time, present float32) []float32 {
+	if len(past) == 0 {
+		return nil
+	}
+	if lag := min(risk.PastSteps, int(now.Sub(until)/risk.PastStep)); lag > 0 {
+		past = slices.Concat(past, slices.Repeat([]float32{present}, lag))
+	}
+	return past[max(0, len(past)-risk.PastSteps):]
+}
+
+// Profile is the demand of a VM or of a host in all scenarios of the planner, as probes and
+// offers carry it. Its JSON form has at most 24 KiB.
+type Profile struct {
+	at     time.Time
+	demand risk.Demand
+}
+
+// demandAt returns the scenarios that hold now.
+func (p *Profile) demandAt(now time.Time) risk.Demand {
+	d := p.demand
+	for r := range d {
+		d[r].Past = pastUntil(now, d[r].Past, p.at.Truncate(risk.PastStep), float32(d.At(risk.Resource(r), risk.Present)))
+	}
+	return d
+}
+
+// withScaledCPU returns the profile with its CPU demand multiplied, and cut at most.
+func (p *Profile) withScaledCPU(by, most float64) *Profile {
+	if p == nil {
+		return nil
+	}
+	out := *p
+	for _, values := range []*[]float32{&out.demand[risk.CPU].Ahead, &out.demand[risk.CPU].Past} {
+		*values = slices.Clone(*values)
+		for i, v := range *values {
+			(*values)[i] = toScenario(min(most, by*float64(v)))
+		}
+	}
+	return &out
+}
+
+// scenariosOf returns the scenarios of a need or an offer. Agents that send no profile have
+// their forecasts, and their present stands for their past: else they would seem to be safer
+// than the others.
+func scenariosOf(now time.Time, p *Profile, near [risk.Resources]*Demand, far *FarDemand) (d risk.Demand) {
+	if p != nil {
+		return p.demandAt(now)
+	}
+	for r, day := range far.demands() {
+		if near[r] != nil {
+			d[r].Ahead = scenariosAhead(predict.Present{}, near[r], day)
+			d[r].Past = slices.Repeat(d[r].Ahead[:1], risk.PastSteps)
+		}
+	}
+	return d
+}
+
+// riskHost returns the host with the demand of its leases, of its incoming VMs, and of those of
+// its own VMs for which demandOf returns one.
+func (h *Host) riskHost(now time.Time, demandOf func(i int) *risk.Demand) risk.Host {
+	out := risk.Host{Limits: h.limits()}
+	add := func(d risk.Demand) {
+		for r, limit := range out.Limits {
+			if limit == 0 {
+				d[r] = risk.Series{}
+			}
+		}
+		out.Demand.Add(&d, 1)
+	}
+	for i := range h.VMs {
+		if d := demandOf(i); d != nil && !h.isArriving(h.VMs[i].ID) {
+			add(*d)
+		}
+	}
+	for _, n := range h.pendingNeeds() {
+		add(n.scenarios(now))
+	}
+	return out
+}
+
+func (n *Need) scenarios(now time.Time) risk.Demand {
+	return scenariosOf(now, n.Profile, n.demands(), n.Far)
+}
+
+func (o *Offer) riskHost(now time.Time) risk.Host {
+	return risk.Host{Limits: o.limits(), Demand: scenariosOf(now, o.Profile, o.demands(), o.Far)}
+}
+
+// profileWire is the JSON form of a Profile.
+type profileWire struct {
+	At time.Time `json:"at"`
+	// Series are in the order cpu, memory, disk, network.
+	Series [risk.Resources]seriesWire `json:"series"`
+}
+
+// seriesWire has Series.Ahead and then Series.Past. Each value has two bytes, big-endian, and
+// 65535 stands for Highest.
+type seriesWire struct {
+	Highest float32 `json:"highest,omitempty"`
+	Values  []byte  `json:"values,omitempty"`
+}
+
+// MarshalJSON writes the profile in a compact form.
+func (p *Profile) MarshalJSON() ([]byte, error) {
+	out := profileWire{At: p.at}
+	for r, s := range p.demand {
+		if len(s.Ahead) == 0 {
+			continue
+		}
+		values, w := slices.Concat(s.Ahead, s.Past), &out.Series[r]
+		w.Highest = max(slices.Max(values), 1e-6)
+		for _, v := range values {
+			w.Values = binary.BigEndian.AppendUint16(w.Values, uint16(max(0, v)/w.Highest*math.MaxUint16+0.5))
+		}
+	}
+	return json.Marshal(out)
+}
+
+// UnmarshalJSON reads what MarshalJSON wrote.
+func (p *Profile) UnmarshalJSON(text []byte) error {
+	var in profileWire
+	if err := json.Unmarshal(text, &in); err != nil {
+		return fmt.Errorf("profile: %w", err)
+	}
+	*p = Profile{at: in.At}
+	for r, w := range in.Series {
+		n := len(w.Values) / 2
+		if n == 0 {
+			continue
+		}
+		if n < risk.AheadSteps || n > risk.AheadSteps+risk.PastSteps || !(w.Highest >= 0 && w.Highest <= maxScenario) {
+			return errors.New("profile: the demand for " + risk.Resource(r).String() + " is malformed")
+		}
+		values := make([]float32, n)
+		for i := range values {
+			values[i] = float32(binary.BigEndian.Uint16(w.Values[2*i:])) / math.MaxUint16 * w.Highest
+		}
+		p.demand[r] = risk.Series{Ahead: values[:risk.AheadSteps:risk.AheadSteps], Past: values[risk.AheadSteps:]}
+	}
+	return nil
+}

@@ -1,0 +1,218 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"time"
+
+	"headroom/planner/simulate"
+)
+
+// placements is the number of random placements on which policies are compared. On a single one,
+// a slight change can change the contention by a quarter.
+const placements = 4
+
+const ours = "headroom"
+
+var rivals = []string{"reactive-80", "reactive-85", "reactive-90", "reactive-95", "reactive-100", "balance-15", "balance-30", "balance-50"}
+
+// variant is headroom with less knowledge or with faults. These take long, so each runs only on
+// the roomy sets of some traces.
+type variant struct {
+	name    string
+	options simulate.Options
+}
+
+const noForecasts = "without both forecasts"
+
+var (
+	variantTraces = []string{"fastStorage-2013-8", "20110306"}
+	variants      = []variant{
+		{"without the near forecast", simulate.Options{Without: simulate.NearForecast}},
+		{"without the far forecast", simulate.Options{Without: simulate.FarForecast}},
+		{"without the LSTM", simulate.Options{Without: simulate.LSTM}},
+		{noForecasts, simulate.Options{Without: simulate.NearForecast | simulate.FarForecast}},
+		{"without the common past", simulate.Options{Without: simulate.CommonPast}},
+		{"a third of gossip lost, a tenth of moves failing", simulate.Options{Faults: simulate.Faults{LostGossip: 0.33, FailedMigrations: 0.1}}},
+		{"the same, and one agent in 20 dead", simulate.Options{Faults: simulate.Faults{LostGossip: 0.33, FailedMigrations: 0.1, DeadAgents: 0.05}}},
+	}
+)
+
+// savedShares are the smaller clusters that headroom is tried on, if a set has at least minHostsToSave.
+var savedShares = []float64{0.95, 0.9}
+
+const minHostsToSave = 10
+
+// total is the mean of a policy over the placements.
+type total struct {
+	// Contention includes what VMs lost by being moved.
+	Contention, Moves float64
+}
+
+// setResult has the totals of all policies and variants on one set.
+type setResult struct {
+	Trace, Label string
+	Tuned, Tight bool
+	Hosts        int
+	Totals       map[string]total
+	// Smaller has headroom's contention with fewer hosts, by their number.
+	Smaller map[int]float64
+}
+
+// bestRival returns the rival with the least contention.
+func (s *setResult) bestRival() string {
+	return slices.MinFunc(rivals, func(a, b string) int { return cmp.Compare(s.Totals[a].Contention, s.Totals[b].Contention) })
+}
+
+// ratios divides the totals of a policy by those of another.
+func (s *setResult) ratios(policy, other string) total {
+	a, b := s.Totals[policy], s.Totals[other]
+	return total{a.Contention / b.Contention, max(1, a.Moves) / max(1, b.Moves)}
+}
+
+// savedPercent is how many fewer hosts give headroom no more contention than the best rival has on all.
+func (s *setResult) savedPercent() (saved float64) {
+	for hosts, contention := range s.Smaller {
+		if contention <= s.Totals[s.bestRival()].Contention {
+			saved = max(saved, 100*(1-float64(hosts)/float64(s.Hosts)))
+		}
+	}
+	return saved
+}
+
+// batch is the runs of one trace, each with what to do with its mean.
+type batch struct {
+	cases []simulate.Case
+	keep  []func(total)
+}
+
+func (b *batch) addRuns(s simulate.Setup, o simulate.Options, keep func(total)) error {
+	for seed := range uint64(placements) {
+		placed, err := placeRandomly(s, seed+1)
+		if err != nil {
+			return err
+		}
+		o.Seed, o.NoVerdicts = seed+1, true
+		b.cases = append(b.cases, simulate.Case{Setup: placed, Options: o})
+	}
+	b.keep = append(b.keep, keep)
+	return nil
+}
+
+func (b *batch) runAll() error {
+	results, err := simulate.RunTogether(b.cases, runParallel)
+	for i := range len(results) / placements {
+		var t total
+		for _, r := range results[i*placements:][:placements] {
+			t.Contention, t.Moves = t.Contention+(r.Contention+r.MoveLoss)/placements, t.Moves+float64(r.Migrations)/placements
+		}
+		b.keep[i](t)
+	}
+	return err
+}
+
+// addSet adds all runs of a set.
+func (b *batch) addSet(s *set, out *setResult) (err error) {
+	add := func(name string, o simulate.Options) {
+		err = cmp.Or(err, b.addRuns(s.Setup, o, func(t total) { out.Totals[name] = t }))
+	}
+	for _, policy := range append([]string{ours}, rivals...) {
+		add(policy, simulate.Options{Policy: policy})
+	}
+	for _, v := range variants {
+		if v.options.Policy = ours; !s.tight && slices.Contains(variantTraces, s.Name) {
+			add(v.name, v.options)
+		}
+	}
+	if s.tight || s.traffic || len(s.Hosts) < minHostsToSave {
+		return err
+	}
+	for _, share := range savedShares {
+		smaller := shrinkCluster(s.Setup, share)
+		if _, known := out.Smaller[len(smaller.Hosts)]; !known {
+			out.Smaller[len(smaller.Hosts)] = math.Inf(1)
+			err = cmp.Or(err, b.addRuns(smaller, simulate.Options{Policy: ours}, func(t total) { out.Smaller[len(smaller.Hosts)] = t.Contention }))
+		}
+	}
+	return err
+}
+
+// compareOnTrace runs all policies on all sets of a trace. Its demand is forecast once.
+func compareOnTrace(o options, t trace) ([]setResult, error) {
+	sets, err := readSets(o.traces, t.folder, o.days)
+	if err != nil {
+		return nil, err
+	}
+	var b batch
+	out := make([]setResult, len(sets))
+	for i := range sets {
+		s := &sets[i]
+		out[i] = setResult{Trace: t.folder, Label: s.label(), Tuned: t.tuned, Tight: s.tight, Hosts: len(s.Hosts), Totals: map[string]total{}, Smaller: map[int]float64{}}
+		if err := b.addSet(s, &out[i]); err != nil {
+			return nil, err
+		}
+	}
+	if err := b.runAll(); err != nil {
+		return nil, err
+	}
+	if roomy, tight := &out[0], &out[1]; len(roomy.Smaller) > 0 {
+		roomy.Smaller[tight.Hosts] = tight.Totals[ours].Contention
+	}
+	return out, nil
+}
+
+func compareOnTraces(o options, r *results) error {
+	for _, t := range allTraces {
+		began := time.Now()
+		sets, err := compareOnTrace(o, t)
+		if err != nil {
+			return err
+		}
+		r.sets = append(r.sets, sets...)
+		fmt.Fprintf(os.Stderr, "%s%s took %s\n", setTable(sets), t.folder, time.Since(began).Round(time.Second))
+	}
+	r.days = o.days
+	setTraceFigures(r.sets, &r.figures)
+	return nil
+}
+
+// meanRatios returns the geometric means of a policy's ratios over the sets that it ran on, and
+// their number. They are to another policy; empty: to each set's best rival.
+func meanRatios(sets []setResult, policy, other string) (mean total, n int) {
+	for i := range sets {
+		s := &sets[i]
+		if _, ran := s.Totals[policy]; ran {
+			r := s.ratios(policy, cmp.Or(other, s.bestRival()))
+			mean, n = total{mean.Contention + math.Log(r.Contention), mean.Moves + math.Log(r.Moves)}, n+1
+		}
+	}
+	return total{math.Exp(mean.Contention / float64(max(1, n))), math.Exp(mean.Moves / float64(max(1, n)))}, n
+}
+
+func setTraceFigures(sets []setResult, out *figures) {
+	mean, _ := meanRatios(sets, ours, "")
+	untuned, _ := meanRatios(slices.DeleteFunc(slices.Clone(sets), func(s setResult) bool { return s.Tuned }), ours, "")
+	out.Contention, out.Moves, out.UntunedContention = &mean.Contention, &mean.Moves, &untuned.Contention
+	if without, n := meanRatios(sets, noForecasts, ours); n > 0 {
+		out.Forecast = pointerTo(1 / without.Contention)
+	}
+	worst, saved, large := 0.0, 0.0, 0
+	for i := range sets {
+		s := &sets[i]
+		worst = max(worst, s.ratios(ours, s.bestRival()).Contention)
+		if len(s.Smaller) > 0 {
+			saved, large = saved+s.savedPercent(), large+1
+		}
+	}
+	out.WorstContention, out.HostsSaved = &worst, ratioOrNil(saved, float64(large))
+}
+
+func ratioOrNil(a, b float64) *float64 {
+	if b == 0 {
+		return nil
+	}
+	return pointerTo(a / b)
+}
