@@ -118,6 +118,7 @@ func TestUnmovableDefinitions(t *testing.T) {
 		{devices: "<graphics type='spice'><gl enable='yes'/></graphics>"}:                                       "3D graphics",
 		{devices: "<tpm><backend type='passthrough'><device path='/dev/tpm0'/></backend></tpm>"}:                "TPM",
 		{devices: "<input type='evdev'><source dev='/dev/input/event1'/></input>"}:                              "input device",
+		{devices: "<interface type='bridge'><source network='lan' bridge='br-admin'/></interface>"}:             "both a network and a device",
 		{devices: "<smartcard mode='host'/>"}:                                                                   "smart card",
 		{devices: "<serial type='null' qemu:type='tcp'/>"}:                                                      "name space",
 		{devices: "<serial type='tcp'><source mode='bind' host='::' service='1'/></serial>"}:                    "libvirt.migrate_uri",
@@ -157,6 +158,22 @@ func TestSavedDefinitionMustFitTheLease(t *testing.T) {
 		if d, err := judgeBoth(saved, live); err != nil || !d.Migratable {
 			t.Errorf("%s only while it runs: %q, %v", changed, d.MigrationBlocker, err)
 		}
+	}
+}
+
+// TestXenGuestPasses with what libvirt says of it while it runs, and with both notes in its metadata.
+func TestXenGuestPasses(t *testing.T) {
+	const text = `<domain type='xen' id='1'><name>web</name><uuid>00000000-0000-4000-8000-000000000001</uuid>
+		<metadata><headroom:vm xmlns:headroom="urn:headroom:1"><policy private-networks="leave"/></headroom:vm>
+		<checkpoints:list xmlns:checkpoints="` + checkpointsURI + `"><checkpoints:domaincheckpoint/></checkpoints:list></metadata>
+		<memory>131072</memory><vcpu placement='static'>1</vcpu><clock offset='utc' adjustment='reset'/>
+		<os><type arch='x86_64' machine='xenpvh'>xenpvh</type><kernel>/srv/shared/vmlinuz</kernel></os>
+		<devices><controller type='xenbus' index='0'/><memballoon model='xen'/>
+		<interface type='bridge'><source network='default' bridge='virbr0'/><script path='vif-bridge'/><target dev='vif1.0'/></interface>
+		<console type='pty' tty='/dev/pts/1'><source path='/dev/pts/1'/><target type='xen' port='0'/></console></devices></domain>`
+	d, err := judgeBoth(text, "")
+	if err := errors.Join(err, checkTunnel(&d, testShared, text)); err != nil || !d.Migratable || !d.Metadata.LeavesPrivateNetworks {
+		t.Errorf("%+v, %v", d, err)
 	}
 }
 

@@ -68,3 +68,37 @@ func checkHardware(t *testing.T, d *hypervisor.Libvirt, id string) {
 		t.Errorf("without a feature: %q, want it named", problems)
 	}
 }
+
+// TestClaimsAreLookedFor on a host with a VM that was renamed.
+func TestClaimsAreLookedFor(t *testing.T) {
+	const variables = "/var/lib/libvirt/qemu/nvram/old_VARS.fd"
+	folder := t.TempDir()
+	d, _ := testDriver(t, folder)
+	owner, err := startTestVM(t, "renamed", "<disk type='file'><source file='"+variables+"'/><target dev='vda'/></disk>").GetUUIDString()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for c, want := range map[hypervisor.Claim]string{
+		{Kind: "variables", Value: variables}:                  "as VM renamed does here",
+		{Kind: "variables", Value: variables, Saved: true}:     "as VM renamed does here",
+		{Kind: "variables", Value: variables + ".qcow2"}:       "",
+		{Kind: "output", Value: folder + "/web.log"}:           "",
+		{Kind: "output", Value: folder + "/logs/web.log"}:      "does not have",
+		{Kind: "output", Value: "/etc/web.log", Saved: true}:   "libvirt.shared_paths",
+		{Kind: "input", Value: folder + "/a.ign"}:              "does not have",
+		{Kind: "input", Value: folder + "/a.ign", Saved: true}: "",
+		{Kind: "network", Value: "default"}:                    "",
+		{Kind: "network", Value: "admin"}:                      "net-define",
+		{Kind: "link", Value: "default"}:                       "the network default",
+		{Kind: "of a later version", Value: "x"}:               "",
+	} {
+		got := strings.Join(d.CompareHardware(t.Context(), "", hypervisor.Hardware{Claims: []hypervisor.Claim{{Kind: "tunnel"}, c}}), "; ")
+		if (got == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("%+v: %q, want %q", c, got, want)
+		}
+	}
+	standby := hypervisor.Hardware{VM: owner, Claims: []hypervisor.Claim{{Kind: "variables", Value: variables}}}
+	if problems := d.CompareHardware(t.Context(), "", standby); len(problems) > 0 {
+		t.Errorf("its own definition is in its way: %q", problems)
+	}
+}

@@ -89,7 +89,13 @@ func checkSecret(w *inspection, secret *node) {
 func checkInterface(w *inspection, card *node) {
 	checkOnce(w, card, "source")
 	switch card.attribute("type") {
-	case "network", "bridge", "direct":
+	case "network":
+	case "bridge", "direct":
+		// Xen's driver sends a network together with what it consists of. Where QEMU's gets that, it
+		// takes the bridge, and the lease is for the network.
+		if card.child("source").attribute("network") != "" && w.domain.attribute("type") != "xen" {
+			w.needTrust("its interface names both a network and a device of its host")
+		}
 	case "hostdev", "vdpa":
 		w.block("it has a network device of the host")
 	case "vhostuser":
