@@ -2,12 +2,12 @@ package main
 
 import (
 	"fmt"
-	"net/url"
 
 	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/cobra"
 
 	"headroom/agent/config"
+	"headroom/internal/redact"
 )
 
 // configCmd checks and shows configuration files.
@@ -64,7 +64,7 @@ func (c *configCmd) check(path string, cfg config.Config) error {
 }
 
 func (c *configCmd) show(_ string, cfg config.Config) error {
-	cfg.History.InfluxDBURL = hideSecrets(cfg.History.InfluxDBURL)
+	cfg.History.InfluxDBURL = redact.URL(cfg.History.InfluxDBURL)
 	text, err := toml.Marshal(cfg)
 	if err != nil {
 		return fmt.Errorf("encode the settings: %w", err)
@@ -78,17 +78,4 @@ func (c *configCmd) show(_ string, cfg config.Config) error {
 		return fmt.Errorf("encode the settings: %w", err)
 	}
 	return writeJSON(c.out, sections)
-}
-
-// hideSecrets takes the password out of the URL of an InfluxDB.
-func hideSecrets(address string) string {
-	u, err := url.Parse(address)
-	if err != nil {
-		return ""
-	}
-	if query := u.Query(); query.Has("p") {
-		query.Set("p", "xxxxx")
-		u.RawQuery = query.Encode()
-	}
-	return u.Redacted()
 }

@@ -2,6 +2,7 @@ package series
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -22,6 +23,7 @@ var (
 	memoryNames = []string{"maxmem", "memory", "memorymb", "memorygb"}
 	metricNames = []string{"metricid", "field", "metric", "key"}
 	valueNames  = []string{"value", "value avg", "wert", "mean", "avg", "average"}
+	totalNames  = []string{"total", "sum", "grand total", "summe", "gesamt", "gesamtergebnis"}
 	// otherNames are columns of numbers that are never values.
 	otherNames = []string{"table", "result", "ns", "interval", "intervalsecs", "id", "index", "unnamed: 0", "itemid", "vmid", "start", "stop", "num"}
 	// measures are words that say what a column measures, and so name no VM.
@@ -95,8 +97,8 @@ func newLayout(h *head, o *Options) (*layout, error) {
 	if err := l.findVM(o); err != nil {
 		return nil, err
 	}
-	l.host, l.vcpus, l.metric = l.findNamed(hostNames), l.findNamed(vcpuNames), l.findNamed(metricNames)
-	l.unitColumn = l.findNamed([]string{"unit", "units"})
+	l.host, l.vcpus, l.metric = l.findText(hostNames), l.findNamed(vcpuNames), l.findText(metricNames)
+	l.unitColumn = l.findText([]string{"unit", "units"})
 	l.findMemory()
 	if slices.Contains(l.keys, "entity") { // PowerCLI
 		l.part = l.findNamed([]string{"instance"})
@@ -112,6 +114,14 @@ func (l *layout) findNamed(known []string) int {
 		if i := slices.Index(l.keys, name); i >= 0 && i != l.time && i != l.vm {
 			return i
 		}
+	}
+	return none
+}
+
+// findText is findNamed for a column of text. One of numbers may be that of a VM with such a name.
+func (l *layout) findText(known []string) int {
+	if i := l.findNamed(known); i != none && l.isText(i) {
+		return i
 	}
 	return none
 }
@@ -188,6 +198,12 @@ func (l *layout) findTime(o *Options) (err error) {
 	if len(clocks) > 0 && len(days) > 0 && (l.time == clocks[0] || l.time == days[0]) {
 		l.time, l.timeOfDay = days[0], clocks[0]
 	}
+	if hasDay := slices.Contains(l.keys, "date") || slices.Contains(l.keys, "datum"); hasDay && l.timeOfDay == none && o.TimeColumn == "" {
+		isPart := func(c string) bool { n, ok := readTimeNumber(c); return ok && n <= 24 }
+		if l.mostly(l.time, isPart) || slices.Contains(l.keys, "hour") && len(days) > 0 && l.time == days[0] {
+			return errors.New("the time of day is a number in a column of its own: write it as 03:00, or choose a column with --time-column")
+		}
+	}
 	l.isSerial = l.mostly(l.time, isSerial) && slices.ContainsFunc(l.rows, func(r row) bool { return isSerial(r.cell(l.time)) && !isWhole(r.cell(l.time)) })
 	return nil
 }
@@ -221,7 +237,8 @@ func (l *layout) findVM(o *Options) (err error) {
 	}
 	for _, name := range vmNames {
 		// A VM may be called "server", and have a column of its own.
-		if i := l.findNamed([]string{name}); i != none && (l.isText(i) || l.mostly(i, isWhole) && l.width > 2) {
+		mayBeNumber := strings.HasPrefix(name, "vm") || name == "itemid" || name == "domain" || name == "entity"
+		if i := l.findNamed([]string{name}); i != none && (l.isText(i) || mayBeNumber && l.mostly(i, isWhole) && l.width > 2) {
 			l.vm = i
 			return nil
 		}
@@ -284,8 +301,11 @@ func (l *layout) canHaveValues(i int) bool {
 	if l.header == nil {
 		return !l.isText(i) && !l.mostly(i, isDate) && (!isEmpty || i < l.width-1)
 	}
-	return l.keys[i] != "" && !slices.Contains(otherNames, l.keys[i]) && rankTimeName(l.header[i]) == none &&
-		(l.mostly(i, isNumber) || isEmpty)
+	key := l.keys[i]
+	// In a table with a column for each VM, one may be called "index". Columns that count rows come first.
+	isOther := slices.Contains(otherNames, key) && (l.vm != none || i < l.time || strings.HasPrefix(key, "interval"))
+	isTotal := slices.Contains(totalNames, key) && l.width > 3
+	return key != "" && !isOther && !isTotal && rankTimeName(l.header[i]) == none && (l.mostly(i, isNumber) || isEmpty)
 }
 
 func (l *layout) findValues(o *Options) error {

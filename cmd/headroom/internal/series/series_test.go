@@ -101,6 +101,15 @@ func TestWhatIsAmbiguousNamesItsFlag(t *testing.T) {
 	}
 }
 
+func TestVMsMayBeNamedLikeOtherColumns(t *testing.T) {
+	for _, vm := range []string{"server", "node", "host", "key", "index", "table", "core", "unit", "101"} {
+		got := readAll(fill("Time,"+vm+",web1,Total\n<A>,1,0.9,1.9\n<B>,2,1.16,3.16"), Options{})
+		if want := vm + " 26-12-20T00:00:00 1; " + vm + " 26-12-20T00:05:00 2; " + clean; got != want {
+			t.Errorf("%s, want %s", got, want)
+		}
+	}
+}
+
 func TestLaterRowsDecideEarlierOnes(t *testing.T) {
 	got := readAll("01/02/2026;1.234\n13/02/2026;0,5", Options{})
 	if want := " 26-02-01T00:00:00 1234;  26-02-13T00:00:00 0.5"; got != want {
@@ -112,6 +121,8 @@ func TestMistakesAreRefusedWithTheirPlace(t *testing.T) {
 	for text, says := range map[string]string{
 		"":                                       "empty",
 		"PK\x03\x04":                             "save the sheet as CSV",
+		"Date,Time,a\n46376,0.5,1":               "time of day",
+		"Date,Hour,a\n2026-12-20,1,1":            "time of day",
 		"time,cpu\n":                             "no row has a time",
 		"time,cpu\n<A>,inf\n<B>,1":               `line 2: "inf" is not a number`,
 		"time,cpu\n<A>,0,9\n<B>,1,16":            "line 2: it has 3 cells",

@@ -2,6 +2,7 @@ package series
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"headroom/internal/units"
@@ -114,7 +115,8 @@ func splitUnit(header string) (name string, u Unit) {
 		return strings.TrimSpace(strings.Trim(header, "%")), Percent
 	}
 	i := strings.LastIndexAny(header, "_ ")
-	if u, ok := findUnit(header[i+1:]); ok && len(header)-i > 2 && (i < 0 && u.Kind != Share || i > 0 && isMeasure(header[:i]) || strings.EqualFold(header, "percent")) {
+	isAlone := slices.Contains([]string{"cores", "millicores", "percent", "bytes", "mib", "gib", "mhz"}, strings.ToLower(header))
+	if u, ok := findUnit(header[i+1:]); ok && (isAlone || i > 0 && len(header)-i > 2 && isMeasure(header[:i])) {
 		return header[:max(i, 0)], u
 	}
 	return header, Unit{}
