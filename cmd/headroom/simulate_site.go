@@ -2,10 +2,8 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -24,14 +22,11 @@ const (
 	noticeable = 1
 )
 
-// sitePolicies returns what a site is told about: no moves, an ordinary balancer and headroom.
-func sitePolicies() []string {
-	all := simulate.Policies()
-	if i := slices.IndexFunc(all, func(p string) bool { return strings.HasPrefix(p, "balance-") }); i >= 0 {
-		return []string{"none", all[i], "headroom"}
-	}
-	return []string{"none", "reactive", "headroom"}
-}
+// ordinaryBalancer is the policy that headroom is compared with.
+const ordinaryBalancer = "balance-30"
+
+// sitePolicies are those that a site is told about.
+var sitePolicies = []string{"none", ordinaryBalancer, "headroom"}
 
 // siteAnswer is what headroom would have done for a site. --json prints it.
 type siteAnswer struct {
@@ -63,17 +58,14 @@ func (c *simulateCmd) runSite(ctx context.Context, args []string, hasPolicy bool
 	}
 	if hasPolicy || c.csv {
 		if c.printNotes(assumed); !hasPolicy {
-			c.policy = strings.Join(sitePolicies(), ",")
+			c.policy = strings.Join(sitePolicies, ",")
 		}
 		return c.compare(setup, s.Name)
 	}
 	a := siteAnswer{From: s.From.Add(time.Duration(s.Warmup()) * series.Step), To: s.From.Add(time.Duration(s.Steps()) * series.Step),
 		Assumed: append([]string{}, assumed...), LeastHosts: s.LeastHosts(enoughShare)}
 	var chart policyChart
-	if a.Results, err = c.runPolicies(setup, sitePolicies(), &chart); err != nil {
-		return err
-	}
-	if err := c.findEnoughHosts(s, &a); err != nil {
+	if err := c.replaySite(s, setup, &a, &chart); err != nil {
 		return err
 	}
 	if err := c.printResult(a, func(w *tabwriter.Writer) { a.write(w, s) }); err != nil || c.chart == "" {
@@ -84,39 +76,60 @@ func (c *simulateCmd) runSite(ctx context.Context, args []string, hasPolicy bool
 
 func isEnough(r *simulate.Result) bool { return r.Contention <= enoughShare*r.Demand }
 
-// findEnoughHosts tries headroom with one other number of hosts, as each run takes as long as all the rest.
-// That is the fewest with which the balancer, whose runs are quick, does well enough.
-func (c *simulateCmd) findEnoughHosts(s *site.Site, a *siteAnswer) error {
-	first, last := max(a.LeastHosts, len(s.Hosts)+1), math.MaxInt
-	if isEnough(&a.Results[2]) {
-		a.EnoughHosts, first, last = len(s.Hosts), a.LeastHosts, len(s.Hosts)-1
+// replaySite runs the policies, and headroom with one other number of hosts. The runs share their forecasts,
+// which take most of the time.
+func (c *simulateCmd) replaySite(s *site.Site, setup simulate.Setup, a *siteAnswer, chart *policyChart) error {
+	var cases []simulate.Case
+	for _, policy := range sitePolicies {
+		o := simulate.Options{Policy: policy, Seed: c.seed, Faults: c.faults}
+		if c.chart != "" {
+			o.OnStep = chart.addPolicy(policy)
+		}
+		cases = append(cases, simulate.Case{Setup: setup, Options: o})
 	}
-	if a.LeastHosts == 0 || first > last {
-		return nil
+	cases[0].Options.OnProgress = c.newProgressBar("replay")
+	if other, ok := c.guessEnoughHosts(s, a.LeastHosts); ok {
+		cases = append(cases, simulate.Case{Setup: other, Options: simulate.Options{Policy: "headroom", Seed: c.seed, Faults: c.faults}})
 	}
-	run := func(policy string, count int) (simulate.Result, error) {
+	results, err := simulate.RunTogether(cases, runParallel)
+	if err != nil {
+		return err
+	}
+	a.Results = results[:len(sitePolicies)]
+	if len(results) > len(sitePolicies) {
+		a.Trial = &results[len(sitePolicies)]
+	}
+	for _, r := range results[len(sitePolicies)-1:] {
+		if isEnough(&r) && (a.EnoughHosts == 0 || r.Hosts < a.EnoughHosts) {
+			a.EnoughHosts = r.Hosts
+		}
+	}
+	return nil
+}
+
+// guessEnoughHosts returns the site with the fewest hosts on which the balancer, whose runs are quick, does
+// well enough. If these are the site's own, it returns one host less, provided that could be enough.
+func (c *simulateCmd) guessEnoughHosts(s *site.Site, least int) (simulate.Setup, bool) {
+	if least == 0 {
+		return simulate.Setup{}, false
+	}
+	count := least
+	for ; count < least+maxGuesses; count++ {
 		setup, err := s.Setup(count)
 		if err != nil {
-			return simulate.Result{}, err
+			continue
 		}
-		return simulate.Run(setup, c.newOptions(policy, fmt.Sprintf("%d hosts", count)))
-	}
-	count := first
-	for ; count < min(last, first+maxGuesses); count++ {
-		if r, err := run(a.Results[1].Policy, count); err == nil && isEnough(&r) { // the run below reports errors
+		o := c.newOptions(ordinaryBalancer, fmt.Sprintf("%d hosts", count))
+		o.NoVerdicts = true
+		if r, err := simulate.Run(setup, o); err == nil && isEnough(&r) { // the replay reports errors
 			break
 		}
 	}
-	r, err := run("headroom", count)
-	if errors.Is(err, site.ErrMemory) {
-		return nil
-	} else if err != nil {
-		return err
+	if count == len(s.Hosts) {
+		count--
 	}
-	if a.Trial = &r; isEnough(&r) {
-		a.EnoughHosts = count
-	}
-	return nil
+	setup, err := s.Setup(max(count, least))
+	return setup, err == nil && count >= least
 }
 
 // formatCoreTime returns core-seconds in a unit that suits them.
@@ -181,7 +194,7 @@ func describeEffect(r, still *simulate.Result) string {
 func (a *siteAnswer) describeEnough(present int) string {
 	goal := fmt.Sprintf("for the VMs to lack less than %g %% of their demand", 100*enoughShare)
 	switch {
-	case a.EnoughHosts == 0 && a.Trial != nil:
+	case a.EnoughHosts == 0 && a.Trial != nil && a.Trial.Hosts > present:
 		return fmt.Sprintf("Even %d hosts would not have been enough %s.", a.Trial.Hosts, goal)
 	case a.EnoughHosts == 0:
 		return fmt.Sprintf("%d hosts are not enough %s.", present, goal)

@@ -38,7 +38,7 @@ func TestSimulateAnswersForASite(t *testing.T) {
 	if want := 0.5 * 6 * 3600; still.Contention < 0.95*want || still.Contention > 1.05*want || still.Migrations != 0 {
 		t.Errorf("without moves: %+v", still)
 	}
-	if ours.Contention > still.Contention/5 || ours.Migrations == 0 || a.LeastHosts != 2 {
+	if ours.Contention > still.Contention/5 || ours.Migrations == 0 || a.LeastHosts != 2 || a.EnoughHosts != 2 {
 		t.Errorf("with headroom: %+v; at least %d hosts", ours, a.LeastHosts)
 	}
 	run := func(flags string) (string, int) {

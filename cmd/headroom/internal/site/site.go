@@ -262,21 +262,21 @@ func (s *Site) chooseHosts(count int) []Host {
 	return hosts[:count]
 }
 
-// LeastHosts returns the number of hosts with which the VMs fit into memory, and lack at most a share of
-// their demand even if all cores were those of one host. No policy can do with fewer. It returns 0 if a
-// host for each VM is not enough.
+// LeastHosts returns the number of hosts with which the VMs would fit into memory and lack at most a share
+// of their demand, if all these were one large host. No policy can do with fewer. It returns 0 if a host
+// for each VM is not enough.
 func (s *Site) LeastHosts(share float64) int {
-	cores := 0.0
+	cores, freeMiB := 0.0, 0.0
+	for _, vm := range s.VMs {
+		freeMiB -= vm.MemoryMiB
+	}
 	for i, h := range s.chooseHosts(max(len(s.VMs), len(s.Hosts)+1)) {
-		cores += h.Cores
+		cores, freeMiB = cores+h.Cores, freeMiB+cmp.Or(h.MemoryMiB, ampleMiB)
 		demand, lacked := 0.0, 0.0
 		for _, total := range s.total[s.Warmup():] {
 			demand, lacked = demand+total, lacked+max(0, total-cores)
 		}
-		if lacked > share*demand {
-			continue
-		}
-		if _, err := s.Setup(i + 1); err == nil {
+		if lacked <= share*demand && freeMiB >= 0 {
 			return i + 1
 		}
 	}
