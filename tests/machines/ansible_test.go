@@ -16,8 +16,8 @@ import (
 
 var ansibleRecap = regexp.MustCompile(`(?m)^(hv\d) +: ok=\d+ +changed=(\d+) +unreachable=0 +failed=0`)
 
-// TestAnsibleRole lets the role make a cluster of one bare host, adds a second one, and runs it once
-// more, which must change nothing.
+// TestAnsibleRole lets the role make a cluster of two bare hosts. A second run must change nothing, and
+// a third one must bring back a host that has left.
 func TestAnsibleRole(t *testing.T) {
 	require.Asked(t, require.Ansible)
 	playbook, err := filepath.Abs("../../packaging/ansible/headroom.yml")
@@ -43,8 +43,8 @@ func TestAnsibleRole(t *testing.T) {
 	if err := os.WriteFile(inventory, []byte(hosts), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, step := range []struct{ limit, changed string }{{"hv1", "hv1"}, {"all", "hv2"}, {"all", ""}} {
-		cmd := g.Command(t.Context(), "ansible-playbook", "-i", inventory, playbook, "--limit", step.limit,
+	play := func(changes bool) {
+		cmd := g.Command(t.Context(), "ansible-playbook", "-i", inventory, playbook,
 			"--user", "root", "--private-key", filepath.Join(machines.Dir, "key"),
 			"--ssh-common-args", "-o UserKnownHostsFile=/dev/null", "-e", "ansible_become=false",
 			"-e", "headroom_ca_dir="+filepath.Join(dir, "ca"), "-e", "headroom_program="+program)
@@ -53,19 +53,23 @@ func TestAnsibleRole(t *testing.T) {
 		out, err := cmd.CombinedOutput()
 		t.Logf("%s", out)
 		if err != nil || strings.Contains(string(out), "headroom1-") {
-			t.Fatalf("the run on %s has failed or shown the token: %v", step.limit, err)
+			t.Fatalf("the run has failed or shown the token: %v", err)
 		}
 		recaps := ansibleRecap.FindAllStringSubmatch(string(out), -1)
-		if len(recaps) == 0 {
-			t.Fatal("the run names no host")
+		if len(recaps) != 2 {
+			t.Fatalf("the run has succeeded on %d hosts", len(recaps))
 		}
 		for _, recap := range recaps {
-			// The tasks on this machine count for the first host.
-			if step.changed == "" && recap[2] != "0" || step.changed == recap[1] && recap[2] == "0" {
-				t.Errorf("the run on %s has made %s changes on %s", step.limit, recap[2], recap[1])
+			// The tasks on this machine count for hv1.
+			if (recap[2] != "0") != changes {
+				t.Errorf("the run has made %s changes on %s", recap[2], recap[1])
 			}
 		}
 	}
+	play(true)
+	play(false)
+	run(t, g.Machine(2), "headroom leave")
+	play(true)
 	for _, m := range g.Machines() {
 		waitFor(t, m, time.Minute, "headroom members | grep -c alive | grep -qx 2")
 		run(t, m, "dpkg -L headroom | grep -q /usr/share/doc/headroom/guide/install.md")

@@ -6,11 +6,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"headroom/tests/require"
 )
 
 // TestEveryOrder visits every order of messages, faults, restarts and timers within each
 // of Bounds. HEADROOM_MODEL=full adds those that take minutes.
 func TestEveryOrder(t *testing.T) {
+	require.Time(t)
 	for name, cfg := range Bounds(os.Getenv("HEADROOM_MODEL") == "full") {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

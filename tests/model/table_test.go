@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headroom/planner/negotiate"
+	"headroom/tests/require"
 )
 
 // usedRules counts how often each rule of the protocol was used.
@@ -50,6 +51,7 @@ func (u *usedRules) wantAllUsed(except func(Rule) bool) {
 // TestTableOfTheCode steps the state machines from every state with every event. Each step
 // must follow the table, and every rule must be used.
 func TestTableOfTheCode(t *testing.T) {
+	require.Time(t)
 	u := newUsed(t)
 	steps := 0
 	everySource(func(s negotiate.Source) {
@@ -73,6 +75,7 @@ func TestTableOfTheCode(t *testing.T) {
 // TestTableOfTheModel does the same for the steps of an exhaustive search, which uses every
 // rule but the rare ones.
 func TestTableOfTheModel(t *testing.T) {
+	require.Time(t)
 	u := newUsed(t)
 	for _, cfg := range []Config{
 		twoHosts(negotiate.GuardPaused, Budget{Attempts: 1, AgentCrashes: 1, Cuts: 1, Cancels: 1}),

@@ -34,13 +34,17 @@ func TestSeeds(t *testing.T) {
 		}
 		return
 	}
+	seeds := *seedsFlag
+	if testing.Short() {
+		seeds /= 10
+	}
 	const shards = 2
 	results := make([]Summary, shards)
 	t.Run("all", func(t *testing.T) {
 		for shard := range uint64(shards) {
 			t.Run(fmt.Sprint(shard), func(t *testing.T) {
 				t.Parallel()
-				for seed := *firstFlag + shard; seed < *firstFlag+*seedsFlag; seed += shards {
+				for seed := *firstFlag + shard; seed < *firstFlag+seeds; seed += shards {
 					r := Run(Config{Seed: seed})
 					results[shard].Add(r)
 					if r.Violation != "" {
