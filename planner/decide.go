@@ -34,6 +34,7 @@ func BeginRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *ra
 	h.Learned = h.Learned.Forget(now)
 	h.UnmetNeeds = FreshUnmetNeeds(h.UnmetNeeds, now, p)
 	r := &Round{source: newSource(now, h, p), State: st.dropExpired(now), peers: peers, rng: rng}
+	r.State.Followers = slices.DeleteFunc(r.State.Followers, func(f Follower) bool { return h.indexOfVM(f.VM) < 0 })
 	r.recordInputs()
 	r.decide()
 	if r.Decision.DecidingFactor == nil {

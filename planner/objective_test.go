@@ -153,6 +153,9 @@ func TestVMsWithAffinityLeaveTogether(t *testing.T) {
 	if w.hostOf("app").ID != "c" || w.hostOf("cache").ID != "c" {
 		t.Errorf("want both on c: %v", log)
 	}
+	if left := w.states["a"].Followers; len(left) > 0 {
+		t.Errorf("a VM that has followed would have to follow again if it came back: %v", left)
+	}
 }
 
 func TestBrokenRuleIsRepairedByMode(t *testing.T) {

@@ -33,6 +33,7 @@ func (n *Node) defaultSettings(mode, join string) map[string]string {
 		"forecast.boot_time": `"8s"`,
 
 		"planner.round":              `"1s"`,
+		"planner.high":               "0.90", // how far a drain fills these small hosts
 		"planner.reserve_memory_mib": "0",
 		"planner.move_price":         "0.5",
 		// The planner acts before contention is likely. Report it from P90 on.

@@ -25,7 +25,7 @@ func TestOperatorsOrders(t *testing.T) {
 	// the machine is half as fast as it was when the lab measured it, so their demand does not
 	// change while the test runs.
 	c := requireCluster(t, "approve", map[string]string{"planner.rejection_holds": strconv.Quote(rejectionHolds.String()), "forecast.warmup": "10",
-		"planner.reserve_cores": "0.6", "planner.min_gain_core_s": "3"})
+		"planner.reserve_cores": "0.6", "planner.move_price": "3"})
 	busy, other, late := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	createVMs(t, c, 0,
 		lab.VMOptions{Name: "db", Demand: "constant:0.15"},
