@@ -21,7 +21,7 @@ import (
 	"strings"
 	"time"
 
-	"headroom/internal/durable"
+	"headroom/mesh/durable"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"headroom/internal/durable"
+	"headroom/mesh/durable"
 )
 
 const (

@@ -21,6 +21,6 @@
 // must call MakeOffer again with its present leases. Gossip only narrows the
 // choice of peers. A host that lacks any data moves no VM and accepts none.
 //
-// The package may import predict, gonum and the standard library, and nothing else of
+// The package may import predict, its own subpackages and the standard library, and nothing else of
 // this module. Tests need neither hypervisor nor network.
 package planner

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"headroom/internal/names"
+	"headroom/planner/hostname"
 )
 
 // RuleLevel says how strictly a HostRule binds.
@@ -34,7 +34,7 @@ func (r *HostRule) matchesHost(id HostID, name string) bool {
 // namesHost says whether a rule's word stands for a host. Case does not matter, and neither does a
 // domain that only one of the two has.
 func namesHost(word string, id HostID, name string) bool {
-	return strings.EqualFold(word, string(id)) || names.SameHost(word, name)
+	return strings.EqualFold(word, string(id)) || hostname.Same(word, name)
 }
 
 // hostRuleRefusal returns the refusal of a rule that forbids the host, or nil.

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"headroom/internal/redact"
+	"headroom/agent/redact"
 )
 
 // Problem is one thing that is wrong with a configuration.

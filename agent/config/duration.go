@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"headroom/internal/units"
+	"headroom/agent/units"
 )
 
 // Duration is a time.Duration that is written as "250ms", "30s", "1h30m" or "90d". It is

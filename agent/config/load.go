@@ -12,7 +12,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
-	"headroom/internal/names"
+	"headroom/agent/names"
 )
 
 // maxFile bounds the size of the file, in case the path is that of a disk or an image.

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"headroom/internal/durable"
+	"headroom/mesh/durable"
 )
 
 // DefaultDir is libvirt's folder of hooks.

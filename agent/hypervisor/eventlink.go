@@ -9,7 +9,7 @@ import (
 
 	"libvirt.org/go/libvirt"
 
-	"headroom/internal/redact"
+	"headroom/agent/redact"
 )
 
 const (

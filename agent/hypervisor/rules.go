@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode"
 
-	"headroom/internal/names"
+	"headroom/agent/names"
 )
 
 // The words that the owner of a VM may write.

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"headroom/agent/history"
-	"headroom/internal/redact"
+	"headroom/agent/redact"
 )
 
 // escapeTag escapes the value of a tag. A backslash at its end could not be escaped.

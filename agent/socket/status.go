@@ -10,9 +10,9 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/hypervisor"
+	"headroom/agent/redact"
 	"headroom/agent/vms"
 	"headroom/bpf"
-	"headroom/internal/redact"
 	"headroom/mesh"
 	"headroom/planner"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"headroom/internal/names"
+	"headroom/agent/names"
 )
 
 // exactArgs is cobra.ExactArgs with an error that wraps errUsage.

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/config"
-	"headroom/internal/redact"
+	"headroom/agent/redact"
 )
 
 // configCmd checks and shows configuration files.

@@ -16,8 +16,8 @@ import (
 	"headroom/agent/host"
 	"headroom/agent/hypervisor"
 	"headroom/agent/hypervisor/meters"
+	"headroom/agent/redact"
 	"headroom/bpf"
-	"headroom/internal/redact"
 	"headroom/mesh"
 )
 

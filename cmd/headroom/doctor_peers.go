@@ -12,7 +12,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/config"
 	"headroom/agent/hypervisor"
-	"headroom/internal/redact"
+	"headroom/agent/redact"
 )
 
 // maxCheckedPeers is the number of hosts to which the doctor connects.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"headroom/internal/units"
+	"headroom/agent/units"
 )
 
 // durationValue is a flag with a duration, written as in the configuration.

@@ -11,8 +11,8 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/history"
+	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/series"
-	"headroom/internal/names"
 )
 
 // importCmd adds what other programs measured to the history of the VMs.

@@ -11,8 +11,8 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/history"
+	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/series"
-	"headroom/internal/names"
 )
 
 // importedVM is what is imported of one VM. Values counts the steps of five minutes, and Skipped the

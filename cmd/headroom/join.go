@@ -18,8 +18,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/config"
-	"headroom/internal/durable"
 	"headroom/mesh"
+	"headroom/mesh/durable"
 	"headroom/mesh/invite"
 )
 

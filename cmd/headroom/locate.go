@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
-	"headroom/internal/names"
+	"headroom/agent/names"
 )
 
 // locatedVM is a VM and the host that it runs on.

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/agent/units"
 	"headroom/cmd/headroom/ui"
-	"headroom/internal/units"
 )
 
 // reportCmd says what headroom moved, or would have moved, and what came of it.

@@ -16,8 +16,8 @@ import (
 	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
 
+	"headroom/agent/units"
 	"headroom/cmd/headroom/traces"
-	"headroom/internal/units"
 	"headroom/planner/simulate"
 )
 

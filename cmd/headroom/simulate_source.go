@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/units"
 	"headroom/cmd/headroom/internal/series"
 	"headroom/cmd/headroom/internal/site"
 	"headroom/cmd/headroom/traces"
-	"headroom/internal/units"
 )
 
 // maxVMCores is the most that a VM of unknown size can have used.

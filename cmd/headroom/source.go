@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/series"
-	"headroom/internal/names"
 )
 
 // tableHelp is part of the help of each command that reads a table.

@@ -19,8 +19,8 @@ import (
 
 	"golang.org/x/net/netutil"
 
-	"headroom/internal/durable"
 	"headroom/mesh"
+	"headroom/mesh/durable"
 )
 
 const (

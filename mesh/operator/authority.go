@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
-	"headroom/internal/durable"
 	"headroom/mesh"
+	"headroom/mesh/durable"
 	"headroom/mesh/invite"
 )
 

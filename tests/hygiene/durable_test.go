@@ -10,6 +10,7 @@ import (
 
 // plainWriters are the files that may write or rename a file without package durable.
 var plainWriters = map[string]string{
+	"mesh/durable/durable.go": "it is the one that syncs",
 	"agent/tunnel/arrival.go": "its notes are in /run, and are about VMs that a power failure ends",
 	"agent/history/retain.go": "it sets a damaged database aside, and would do so again",
 }
@@ -26,7 +27,7 @@ func TestKeptFilesAreSynced(t *testing.T) {
 			file := dir + "/" + filepath.Base(fset.Position(name.Pos()).Filename)
 			keeps := isWithin(dir, "agent") || isWithin(dir, "mesh") || strings.HasPrefix(file, "cmd/headroom/join")
 			if keeps && plainWriters[file] == "" {
-				t.Errorf("%s calls %s: use package internal/durable", fset.Position(name.Pos()), f.FullName())
+				t.Errorf("%s calls %s: use package mesh/durable", fset.Position(name.Pos()), f.FullName())
 			}
 		}
 	}

@@ -10,7 +10,8 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/hypervisor"
-	"headroom/internal/names"
+	"headroom/agent/names"
+	"headroom/planner/hostname"
 )
 
 const (
@@ -144,7 +145,7 @@ func Change(m *hypervisor.Metadata, change api.RuleChange) error {
 }
 
 func hasSameValue(a, b api.Rule) bool {
-	return strings.EqualFold(a.Value, b.Value) || a.Kind == "host" && names.SameHost(a.Value, b.Value)
+	return strings.EqualFold(a.Value, b.Value) || a.Kind == "host" && hostname.Same(a.Value, b.Value)
 }
 
 // readRule returns a rule in the spelling of List.

@@ -7,7 +7,8 @@ import (
 	"strings"
 
 	"headroom/agent/api"
-	"headroom/internal/names"
+	"headroom/agent/names"
+	"headroom/planner/hostname"
 )
 
 // Host is a host with its VMs. Those of a silent host are not known.
@@ -19,7 +20,7 @@ type Host struct {
 
 // isNamed reports whether a rule's word stands for the host, as the planner takes it.
 func (h *Host) isNamed(word string) bool {
-	return strings.EqualFold(word, h.ID) || names.SameHost(word, h.Name)
+	return strings.EqualFold(word, h.ID) || hostname.Same(word, h.Name)
 }
 
 // placed is a VM on its host.

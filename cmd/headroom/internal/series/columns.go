@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"headroom/internal/names"
+	"headroom/agent/names"
 )
 
 // The names by which columns are known, as normalize returns them. Earlier ones count first.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"headroom/internal/units"
+	"headroom/agent/units"
 )
 
 // Kind is what a unit measures, in its base.

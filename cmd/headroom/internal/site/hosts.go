@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"headroom/internal/units"
+	"headroom/agent/units"
 	"headroom/planner/simulate"
 )
 

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
+	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/series"
-	"headroom/internal/names"
 	"headroom/planner/simulate"
 )
 

@@ -1,25 +1,14 @@
 // Package names matches the names that people write with those of VMs, hosts and keywords, and
-// suggests a name where none matches. Begin at Find. It is pure and imports nothing of this module.
+// suggests a name where none matches. Begin at Find. It is pure.
 package names
 
 import (
 	"cmp"
 	"slices"
 	"strings"
-)
 
-// SameHost reports whether two names stand for the same host: they differ only in case, or one
-// is the other with a domain.
-func SameHost(a, b string) bool {
-	a, b = strings.TrimSuffix(a, "."), strings.TrimSuffix(b, ".")
-	if len(a) > len(b) {
-		a, b = b, a
-	}
-	if len(a) < len(b) && b[len(a)] == '.' {
-		b = b[:len(a)]
-	}
-	return a != "" && strings.EqualFold(a, b)
-}
+	"headroom/planner/hostname"
+)
 
 // Find returns the indices of the items that written stands for. keys returns the name and the ID
 // of an item. An exact ID counts first, then an exact name, then another case, then a name with or
@@ -33,7 +22,7 @@ func Find[T any](items []T, written string, keys func(*T) (name, id string)) []i
 		func(_, id string) bool { return id == written },
 		func(name, _ string) bool { return name == written },
 		func(name, id string) bool { return strings.EqualFold(name, written) || strings.EqualFold(id, written) },
-		func(name, _ string) bool { return SameHost(name, written) },
+		func(name, _ string) bool { return hostname.Same(name, written) },
 	} {
 		var found []int
 		for i := range items {
@@ -59,7 +48,7 @@ func Nearest(written string, known []string) string {
 	word := []rune(strings.ToLower(written))
 	best, least := "", min(3, max(1, len(word)/3))+1
 	for _, k := range known {
-		if SameHost(k, written) {
+		if hostname.Same(k, written) {
 			return k
 		}
 		if d := countEdits(word, []rune(strings.ToLower(k))); d < least {
