@@ -107,14 +107,22 @@ func (d *Libvirt) DestroyRest(ctx context.Context, id string) error {
 	return destroy()
 }
 
-// SetMetadata writes headroom's metadata to the running domain and to its definition.
+// SetMetadata writes headroom's metadata to the running domain and to its definition. Unless
+// the rules change, each keeps its own.
 func (d *Libvirt) SetMetadata(ctx context.Context, id string, m Metadata) error {
 	text, err := m.Encode()
 	if err != nil {
 		return err
 	}
 	return d.changeDomain(ctx, id, "write metadata of", func(dom *libvirt.Domain) error {
-		return writeMetadata(dom, text, metadataKey, MetadataURI)
+		saved, differs := stampSavedRules(dom, m)
+		if !differs {
+			return writeMetadata(dom, text, metadataKey, MetadataURI)
+		}
+		if err := dom.SetMetadata(libvirt.DOMAIN_METADATA_ELEMENT, saved, metadataKey, MetadataURI, libvirt.DOMAIN_AFFECT_CONFIG); err != nil {
+			return err
+		}
+		return dom.SetMetadata(libvirt.DOMAIN_METADATA_ELEMENT, text, metadataKey, MetadataURI, libvirt.DOMAIN_AFFECT_LIVE)
 	})
 }
 
