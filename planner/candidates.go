@@ -52,6 +52,9 @@ func (s *source) newCandidate(places ...int) candidate {
 	return c
 }
 
+// gainAtSource is what the move gains before its destination is known.
+func (c *candidate) gainAtSource() CoreSeconds { return CoreSeconds(c.saved.Total) + c.roomGain }
+
 // rankCandidates evaluates every VM that is not migrating already, and sorts the best first.
 func (r *Round) rankCandidates() []candidate {
 	var all []candidate

@@ -15,6 +15,9 @@ import (
 // back to them.
 const followTime = time.Hour
 
+// beingDrained is the duty of each VM of a host that is being drained.
+const beingDrained = "this host is being drained"
+
 // brokenRule begins the duty of a VM whose rule does not hold.
 const brokenRule = "a rule is broken: "
 
@@ -63,7 +66,7 @@ func mustStayWith(vm, other *VM) bool {
 // assignDuty notes why a candidate has to leave, and where to.
 func (r *Round) assignDuty(c *candidate) {
 	if r.h.Draining {
-		c.duty = "this host is being drained"
+		c.duty = beingDrained
 		return
 	}
 	for _, vm := range c.vms {

@@ -98,7 +98,7 @@ func newSourceOf(now time.Time, vm VM, src Host, p Policy) (*source, candidate) 
 	s := newSource(now, src, p)
 	c := s.newCandidate(s.h.indexOfVM(vm.ID))
 	if src.Draining {
-		c.duty = "this host is being drained"
+		c.duty = beingDrained
 	}
 	return s, c
 }
@@ -151,7 +151,7 @@ func (s *source) newDestination(o *Offer) *destination {
 func (s *source) evaluate(c *candidate, dst *destination) Evaluation {
 	e := Evaluation{
 		VM: c.VM, ContentionAt: s.contentionAt(), Horizon: s.h.forecastHorizon(s.loads.grid),
-		Gain: CoreSeconds(c.saved.Total) + c.roomGain, RoomGain: c.roomGain, NonCPUGain: CoreSeconds(c.saved.NonCPU),
+		Gain: c.gainAtSource(), RoomGain: c.roomGain, NonCPUGain: CoreSeconds(c.saved.NonCPU),
 		Residual: CoreSeconds(max(0, s.total.Total-c.saved.Total)),
 	}
 	e.Source = ExpectedContention{Without: CoreSeconds(s.total.Total), With: e.Residual}
@@ -221,7 +221,7 @@ func (s *source) nearNeedOf(c *candidate, vm *VM) Need {
 	n.SourceDiskLoad, n.SourceNetworkLoad = s.loads.meanShare(risk.Disk), s.loads.meanShare(risk.Network)
 	// A follower was weighed with its group, and must not be left behind.
 	n.Drain = c.duty != "" && c.to == ""
-	n.Gain = CoreSeconds(c.saved.Total) + c.roomGain - c.Evaluation.Cost.Total
+	n.Gain = c.gainAtSource() - c.Evaluation.Cost.Total
 	if c.to != "" || c.apart != "" {
 		n.Gain = math.MaxFloat32
 	}

@@ -96,15 +96,13 @@ func isShortLater(h *risk.Host) bool {
 // not short of anything within the next day.
 func (r *Round) listMovesNeeded(first *candidate, e *Evaluation) []PlannedMove {
 	plans := []PlannedMove{{VM: first.VM, Name: first.Name, To: e.To, Gain: e.Gain, Cost: e.Cost.Total, CopyTime: e.Cost.CopyTime}}
-	rest := risk.Host{Limits: r.host.Limits}
-	rest.Demand.Add(&r.host.Demand, 1)
-	rest.Demand.Add(&first.demand, -1)
+	rest := r.host.Without(&first.demand)
 	for i := range r.candidates {
 		c := &r.candidates[i]
 		gain, cost := CoreSeconds(rest.Removed(&c.demand).Total), &c.Evaluation.Cost
 		if c != first && isShortLater(&rest) && gain > cost.Total {
 			plans = append(plans, PlannedMove{VM: c.VM, Name: c.Name, Gain: gain, Cost: cost.Total, CopyTime: cost.CopyTime})
-			rest.Demand.Add(&c.demand, -1)
+			rest = rest.Without(&c.demand)
 		}
 	}
 	return plans

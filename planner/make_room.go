@@ -87,11 +87,9 @@ func (r *Round) assignRoom(all []candidate) {
 		if len(leave) == 0 || r.h.indexOfVM(need.VM) >= 0 {
 			continue
 		}
-		after, freed := risk.Host{Limits: r.host.Limits}, MiB(0)
-		after.Demand.Add(&r.host.Demand, 1)
+		after, freed := r.host, MiB(0)
 		for _, c := range leave {
-			after.Demand.Add(&c.demand, -1)
-			freed += c.memory
+			after, freed = after.Without(&c.demand), freed+c.memory
 		}
 		// The gain is a peer's claim. No move gains more than all cores of this host can do.
 		demand := need.scenarios(r.now)

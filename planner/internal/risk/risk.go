@@ -125,6 +125,14 @@ type Host struct {
 	Demand Demand
 }
 
+// Without returns a copy of the host from which a demand has left.
+func (h *Host) Without(d *Demand) Host {
+	rest := Host{Limits: h.Limits}
+	rest.Demand.Add(&h.Demand, 1)
+	rest.Demand.Add(d, -1)
+	return rest
+}
+
 // Risk returns the risk of the host.
 func (h *Host) Risk() Risk { return (&Host{Limits: h.Limits}).Added(&h.Demand) }
 
