@@ -21,15 +21,7 @@ import (
 // startHost runs a simulated host with one idle VM, and returns the name of the VM.
 func startHost(t *testing.T) (socket, vm string) {
 	t.Helper()
-	c, err := simcluster.New("hv1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	c := simcluster.NewForTest(t, "hv1")
 	if err := c.Start(t.Context(), config.Default(), 8, 16384); err != nil {
 		t.Fatal(err)
 	}

@@ -15,15 +15,7 @@ import (
 // returns a function that runs a command on hv1 and returns all that it printed.
 func startTwoHosts(t *testing.T) func(command string) (string, int) {
 	t.Helper()
-	c, err := simcluster.New("hv1", "hv2")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	c := simcluster.NewForTest(t, "hv1", "hv2")
 	if err := c.Start(t.Context(), config.Default(), 8, 16384); err != nil {
 		t.Fatal(err)
 	}

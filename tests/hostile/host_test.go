@@ -50,15 +50,7 @@ type site struct {
 
 func newSite(t *testing.T) *site {
 	t.Helper()
-	c, err := simcluster.New("hv1", "hv2")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	c := simcluster.NewForTest(t, "hv1", "hv2")
 	settings := config.Default()
 	settings.Agent.Mode = "auto"
 	settings.Forecast.Step, settings.Forecast.Warmup, settings.Sampling.Interval = config.DurationOf(time.Second), 3, config.DurationOf(100*time.Millisecond)

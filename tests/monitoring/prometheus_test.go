@@ -95,15 +95,7 @@ func TestQueries(t *testing.T) {
 // one has two VMs.
 func startCluster(t *testing.T, influxURL string) *simcluster.Cluster {
 	t.Helper()
-	c, err := simcluster.New("hv1", "hv2")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	c := simcluster.NewForTest(t, "hv1", "hv2")
 	settings := config.Default()
 	settings.Forecast.Step, settings.Forecast.Horizon = config.DurationOf(200*time.Millisecond), 3
 	settings.Forecast.Warmup, settings.Forecast.BootTime = 3, config.DurationOf(0)

@@ -22,15 +22,7 @@ import (
 // host has four VMs, the second one.
 func startCluster(t *testing.T) *simcluster.Cluster {
 	t.Helper()
-	c, err := simcluster.New("hv1", "hv2")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	c := simcluster.NewForTest(t, "hv1", "hv2")
 	settings := config.Default()
 	settings.Forecast.Step, settings.Forecast.Warmup, settings.Forecast.BootTime = config.DurationOf(time.Second), 3, config.DurationOf(0)
 	settings.Sampling.Interval, settings.Planner.Round = config.DurationOf(100*time.Millisecond), config.DurationOf(time.Second)
