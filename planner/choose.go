@@ -238,7 +238,7 @@ func (d Decision) chooseOption(options []option, p *Policy) (out Conclusion) {
 		out.Refused = append(out.Refused, r)
 	}
 	slices.SortFunc(out.Refused, func(a, b RefusedDestination) int { return cmp.Compare(a.Host, b.Host) })
-	out.Decision = d.complete(best, out.Refused, p)
+	out.Decision = d.withAnswers(best, out.Refused, p)
 	return out
 }
 

@@ -64,9 +64,9 @@ func (c *Cost) sumTerms() {
 	c.Total = c.Resource + c.Network + c.Overhead + c.Risk
 }
 
-// bonus is what partners and preferences are worth beyond that. It only chooses among moves that
+// placementBonus is what partners and preferences are worth beyond that. It only chooses among moves that
 // are worth their cost.
-func (c *Cost) bonus() CoreSeconds { return c.Network - c.sumOf(groupNetwork) }
+func (c *Cost) placementBonus() CoreSeconds { return c.Network - c.sumOf(groupNetwork) }
 
 // maxDoublings keeps the price of a move finite.
 const maxDoublings = 30

@@ -277,7 +277,7 @@ func compareOptions(a, b *option) int {
 	return cmp.Or(
 		compareFalseFirst(a.dst.Companions == 0, b.dst.Companions == 0),
 		compareFalseFirst(a.lacksCPUs(), b.lacksCPUs()),
-		cmp.Compare(b.Net+b.Cost.bonus(), a.Net+a.Cost.bonus()),
+		cmp.Compare(b.Net+b.Cost.placementBonus(), a.Net+a.Cost.placementBonus()),
 		cmp.Compare(a.DestP90, b.DestP90), cmp.Compare(a.To, b.To), cmp.Compare(a.VM, b.VM))
 }
 

@@ -76,7 +76,7 @@ func TestDecidingFactorCountsProbedHosts(t *testing.T) {
 	h, peer, p := hostUnderPressure()
 	d := decide(h, peer, State{}, p)
 	gain := refuse(RefuseGain, "too little")
-	d = d.complete(nil, []RefusedDestination{
+	d = d.withAnswers(nil, []RefusedDestination{
 		{Host: "far", Refusals: []Refusal{gain}, Gain: 1, Cost: 10},
 		{Host: "near", Refusals: []Refusal{gain}, Gain: 10, Cost: 21},
 		{Host: "full", Refusals: []Refusal{refuse(RefuseCPU, "full"), gain}, Gain: 20, Cost: 7},
@@ -84,7 +84,7 @@ func TestDecidingFactorCountsProbedHosts(t *testing.T) {
 	if g := d.DecidingFactor; g.By != DecidedByGain || !strings.Contains(g.Otherwise, "near if the gain had been 2.1 times higher") {
 		t.Errorf("%+v", g)
 	}
-	d = d.complete(nil, []RefusedDestination{{Host: "full", Name: "hv9", Refusals: []Refusal{refuse(RefuseCPU, "p90 is too high")}}}, &p)
+	d = d.withAnswers(nil, []RefusedDestination{{Host: "full", Name: "hv9", Refusals: []Refusal{refuse(RefuseCPU, "p90 is too high")}}}, &p)
 	d.Refused = d.Refused[:1]
 	if g := findDecidingFactor(&d, &p); g.By != string(RefuseCPU) || !strings.Contains(g.Otherwise, "hv9: p90 is too high") {
 		t.Errorf("%+v", g)

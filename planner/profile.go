@@ -30,7 +30,7 @@ const PastSteps = risk.PastSteps
 // Observations has what was measured of each resource.
 type Observations struct{ CPU, Mem, Disk, Network Observed }
 
-func (o *Observations) of(r risk.Resource) *Observed {
+func (o *Observations) ofResource(r risk.Resource) *Observed {
 	return [risk.Resources]*Observed{&o.CPU, &o.Mem, &o.Disk, &o.Network}[r]
 }
 
@@ -41,7 +41,7 @@ func (vm *VM) scenarios(now time.Time) (d risk.Demand) {
 		if near == nil {
 			continue
 		}
-		seen := vm.Observed.of(risk.Resource(r))
+		seen := vm.Observed.ofResource(risk.Resource(r))
 		var day *Demand
 		if f := demandOf(far[r]); far[r].Ready {
 			day = &f

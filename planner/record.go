@@ -168,9 +168,9 @@ func (d *Decision) setAction(a Action, format string, args ...any) {
 	d.Action, d.Reason = a, fmt.Sprintf(format, args...)
 }
 
-// complete adds what the probed hosts answered: the evaluation of the move, or, if it is nil,
+// withAnswers adds what the probed hosts answered: the evaluation of the move, or, if it is nil,
 // the reasons why the VM stays.
-func (d Decision) complete(e *Evaluation, refused []RefusedDestination, p *Policy) Decision {
+func (d Decision) withAnswers(e *Evaluation, refused []RefusedDestination, p *Policy) Decision {
 	kinds := map[RefusalKind]int{}
 	maps.Copy(kinds, d.RefusedKinds)
 	countRefusals(kinds, refused)

@@ -72,9 +72,9 @@ func (a *arrivals) begin(from planner.HostID, vm planner.VMID, attempt negotiate
 	}
 }
 
-// end notes how a lease ended. Further calls for the same lease change nothing, and
+// endLease notes how a lease ended. Further calls for the same lease change nothing, and
 // return false.
-func (a *arrivals) end(from planner.HostID, vm planner.VMID, attempt negotiate.Attempt, arrived bool, now time.Time) bool {
+func (a *arrivals) endLease(from planner.HostID, vm planner.VMID, attempt negotiate.Attempt, arrived bool, now time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	h := a.byHost[from]

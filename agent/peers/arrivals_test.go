@@ -19,8 +19,8 @@ func TestWastedLeases(t *testing.T) {
 		if r == nil {
 			a.begin("evil", "v", attempt, now)
 			a.begin("evil", "v", attempt, now) // the host asks again
-			a.end("evil", "v", attempt, arrives, now)
-			a.end("evil", "v", attempt, arrives, now)
+			a.endLease("evil", "v", attempt, arrives, now)
+			a.endLease("evil", "v", attempt, arrives, now)
 		}
 		return r
 	}
@@ -58,7 +58,7 @@ func TestArrivalsPerHour(t *testing.T) {
 			t.Fatalf("VM %d: %s", i, r.Text)
 		}
 		a.begin("evil", vm, 1, now)
-		a.end("evil", vm, 1, true, now)
+		a.endLease("evil", vm, 1, true, now)
 	}
 	if r := a.check("evil", "one more", 1, now.Add(time.Minute)); r == nil || r.RetryAfterMS != 59*60_000 {
 		t.Errorf("one more: %+v", r)

@@ -65,7 +65,7 @@ func (c *Cluster) WhyArrivalsFail() string { return c.failures.whyWithdrawn(time
 // NoteArrival is EndArrival, and returns the text of an alarm if this host withdraws its slots now.
 func (c *Cluster) NoteArrival(from planner.HostID, vm planner.VMID, attempt negotiate.Attempt, arrived bool) (alarm string) {
 	now := time.Now()
-	if c.arrivals.end(from, vm, attempt, arrived, now) && c.failures.noteArrival(from, arrived, now) {
+	if c.arrivals.endLease(from, vm, attempt, arrived, now) && c.failures.noteArrival(from, arrived, now) {
 		return c.WhyArrivalsFail()
 	}
 	return ""

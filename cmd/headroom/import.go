@@ -89,8 +89,8 @@ func parseSignal(name string) (history.Signal, error) {
 	return signal, nil
 }
 
-// collect reads the values of some VMs. It returns sentences that say how.
-func (c *importCmd) collect(ctx context.Context, args []string, past *pastDemand) ([]importedVM, []string, error) {
+// collectValues reads the values of some VMs. It returns sentences that say how.
+func (c *importCmd) collectValues(ctx context.Context, args []string, past *pastDemand) ([]importedVM, []string, error) {
 	if c.vm != "" {
 		found := past.findVMs(c.vm)
 		if len(found) != 1 {
@@ -122,7 +122,7 @@ func (c *importCmd) run(ctx context.Context, args []string) error {
 	var list []importedVM
 	err = runUntilInterrupted(ctx, func() (err error) {
 		var notes []string
-		list, notes, err = c.collect(ctx, args, past)
+		list, notes, err = c.collectValues(ctx, args, past)
 		c.printNotes(notes)
 		return err
 	})

@@ -135,7 +135,7 @@ func (p *pastDemand) add(v series.Value) error {
 	if err != nil {
 		return fmt.Errorf("--signal %s: %w", p.signal, err)
 	}
-	if limit, _ := p.limitOf(s.vm); !s.admit(v, number, limit) {
+	if limit, _ := p.limitOf(s.vm); !s.admitValue(v, number, limit) {
 		return nil
 	}
 	return p.grid.Add(s.key(), v.At, number)

@@ -73,7 +73,7 @@ func (c *rulesCmd) newChangeCommand(use, short string, args cobra.PositionalArgs
 		Use: use, Short: short, Args: args,
 		ValidArgsFunction: c.completeArgument(c.vmNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.change(cmd.Context(), args[0], newChange(c.readRules(args[1:])))
+			return c.changeRules(cmd.Context(), args[0], newChange(c.readRules(args[1:])))
 		},
 	}
 }
@@ -97,8 +97,8 @@ func (c *rulesCmd) readRules(words []string) (out []api.Rule) {
 // rulesTimeout is how long the agent may take to see changed rules in the hypervisor.
 const rulesTimeout = 30 * time.Second
 
-// change returns when the agent plans with the new rules.
-func (c *rulesCmd) change(ctx context.Context, name string, change api.RuleChange) error {
+// changeRules returns when the agent plans with the new rules.
+func (c *rulesCmd) changeRules(ctx context.Context, name string, change api.RuleChange) error {
 	ctx, cancel := context.WithTimeout(ctx, rulesTimeout)
 	defer cancel()
 	vm, err := orderVM(ctx, c.env, name, func(client *api.Client, ctx context.Context, vm string) (api.VMRules, error) {

@@ -148,11 +148,11 @@ func (c *simulateCmd) runTrace() error {
 	if err != nil {
 		return err
 	}
-	return c.compare(s, c.trace)
+	return c.comparePolicies(s, c.trace)
 }
 
-// compare prints the results of the policies that --policy names.
-func (c *simulateCmd) compare(s simulate.Setup, title string) error {
+// comparePolicies prints the results of the policies that --policy names.
+func (c *simulateCmd) comparePolicies(s simulate.Setup, title string) error {
 	policies := strings.Split(c.policy, ",")
 	if c.policy == "all" {
 		policies = simulate.Policies()

@@ -60,7 +60,7 @@ func (c *simulateCmd) runSite(ctx context.Context, args []string, hasPolicy bool
 		if c.printNotes(assumed); !hasPolicy {
 			c.policy = strings.Join(sitePolicies, ",")
 		}
-		return c.compare(setup, s.Name)
+		return c.comparePolicies(setup, s.Name)
 	}
 	a := siteAnswer{From: s.From.Add(time.Duration(s.Warmup()) * series.Step), To: s.From.Add(time.Duration(s.Steps()) * series.Step),
 		Assumed: append([]string{}, assumed...), LeastHosts: s.LeastHosts(enoughShare)}

@@ -52,14 +52,14 @@ func (c *siteCollector) add(v series.Value) error {
 		return err
 	}
 	c.hasUnit = c.hasUnit || v.Unit.Kind != series.Plain
-	if !t.admit(v, cores, 1.1*cmp.Or(vm.VCPUs, maxVMCores)+0.1) {
+	if !t.admitValue(v, cores, 1.1*cmp.Or(vm.VCPUs, maxVMCores)+0.1) {
 		return nil
 	}
 	return c.grid.Add(v.Name, v.At, cores)
 }
 
-// check refuses values in a wrong unit. It returns sentences about the values.
-func (c *siteCollector) check() (notes []string, err error) {
+// checkUnits refuses values in a wrong unit. It returns sentences about the values.
+func (c *siteCollector) checkUnits() (notes []string, err error) {
 	skipped, example := 0, ""
 	for _, name := range sortedKeys(c.tallies) {
 		t := c.tallies[name]
@@ -100,7 +100,7 @@ func (c *simulateCmd) readSite(ctx context.Context, args []string) (*site.Site, 
 	if c.printNotes(notes); err != nil {
 		return nil, err
 	}
-	if notes, err = all.check(); err != nil {
+	if notes, err = all.checkUnits(); err != nil {
 		return nil, err
 	}
 	c.printNotes(notes)

@@ -154,8 +154,8 @@ type tally struct {
 	example                 string
 }
 
-// admit counts a value, and reports whether it can be: from 0 to the limit.
-func (t *tally) admit(v series.Value, number, limit float64) bool {
+// admitValue counts a value, and reports whether it can be: from 0 to the limit.
+func (t *tally) admitValue(v series.Value, number, limit float64) bool {
 	if t.all++; number >= 0 && number <= limit {
 		return true
 	}

@@ -72,8 +72,8 @@ func List(m *hypervisor.Metadata) []api.Rule {
 	return out
 }
 
-// store is the inverse of List.
-func store(m *hypervisor.Metadata, list []api.Rule) {
+// storeRules is the inverse of List.
+func storeRules(m *hypervisor.Metadata, list []api.Rule) {
 	m.Mode, m.Pin, m.MovesDisks, m.LeavesPrivateNetworks, m.Hosts, m.Partners = "", "", false, false, nil, nil
 	m.Affinity, m.PreferredAffinity, m.AntiAffinity, m.PreferredAntiAffinity = nil, nil, nil, nil
 	for _, r := range list {
@@ -137,7 +137,7 @@ func Change(m *hypervisor.Metadata, change api.RuleChange) error {
 		list = slices.DeleteFunc(list, func(old api.Rule) bool { return old.Kind == r.Kind && (k.isSingle || hasSameValue(old, r)) })
 		list = append(list, r)
 	}
-	store(m, list)
+	storeRules(m, list)
 	if _, err := m.Encode(); err != nil {
 		return fmt.Errorf("%w: they would not be read back as given: give at most 256 plain names of a kind, one for each rule", api.ErrInvalid)
 	}

@@ -137,15 +137,15 @@ func (h *Host) Without(d *Demand) Host {
 func (h *Host) Risk() Risk { return (&Host{Limits: h.Limits}).Added(&h.Demand) }
 
 // Added returns how much the risk rises if the demand arrives.
-func (h *Host) Added(d *Demand) Risk { return h.change(d, 1) }
+func (h *Host) Added(d *Demand) Risk { return h.changeOfRisk(d, 1) }
 
 // Removed returns how much the risk falls if the demand leaves.
 func (h *Host) Removed(d *Demand) Risk {
-	c := h.change(d, -1)
+	c := h.changeOfRisk(d, -1)
 	return Risk{Total: 0 - c.Total, Soon: 0 - c.Soon, NonCPU: 0 - c.NonCPU} // not -0, which would be printed
 }
 
-func (h *Host) change(d *Demand, sign float32) (out Risk) {
+func (h *Host) changeOfRisk(d *Demand, sign float32) (out Risk) {
 	for r, limit := range h.Limits {
 		there, more := &h.Demand[r], &d[r]
 		if limit <= 0 {

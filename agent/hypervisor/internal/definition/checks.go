@@ -18,7 +18,7 @@ import (
 // first one, and its library for Go the last.
 func checkOnce(w *inspection, n *node, names ...string) {
 	for _, name := range names {
-		if all := n.all(name); len(all) > 1 {
+		if all := n.childrenNamed(name); len(all) > 1 {
 			w.block(fmt.Sprintf("it has the element <%s> twice", all[0].place()))
 		}
 	}
@@ -34,12 +34,12 @@ func checkBackingStore(w *inspection, n *node) { checkOnce(w, n, "source", "back
 // is fixed. A processor that is not "migratable" has such a counter.
 func checkClock(w *inspection, cpu *node) {
 	steady := cpu.attribute("migratable") == "off"
-	for _, f := range cpu.all("feature") {
+	for _, f := range cpu.childrenNamed("feature") {
 		if f.attribute("name") == "invtsc" {
 			steady = f.attribute("policy") != "disable" && f.attribute("policy") != "forbid"
 		}
 	}
-	fixed := slices.ContainsFunc(w.domain.child("clock").all("timer"), func(timer *node) bool {
+	fixed := slices.ContainsFunc(w.domain.child("clock").childrenNamed("timer"), func(timer *node) bool {
 		return timer.attribute("name") == "tsc" && timer.attribute("frequency") != ""
 	})
 	if steady && !fixed {

@@ -74,8 +74,8 @@ func (e *element) findChild(name string) *element {
 	return nil
 }
 
-// free is the rule for a text that names nothing of the host, whatever it looks like.
-func free(*inspection, *node, string) {}
+// freeText is the rule for a text that names nothing of the host, whatever it looks like.
+func freeText(*inspection, *node, string) {}
 
 // claims returns the rule for a value that is a claim.
 func claims(kind Kind) valueRule {

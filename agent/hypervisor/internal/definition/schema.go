@@ -6,15 +6,15 @@ package definition
 var domain = harmless("domain",
 	harmless("name uuid hwuuid genid memory maxMemory currentMemory vcpu iothreads defaultiothread"),
 	harmless("on_reboot on_poweroff on_crash on_lockfailure"),
-	harmless("title description").with(text, free),
+	harmless("title description").with(text, freeText),
 	ignored("metadata"),
 	harmless("sysinfo",
-		harmless("bios system baseBoard chassis oemStrings", harmless("entry").with(text, free)),
-		harmless("entry").with("name text", free).with("file", claims(Input))),
+		harmless("bios system baseBoard chassis oemStrings", harmless("entry").with(text, freeText)),
+		harmless("entry").with("name text", freeText).with("file", claims(Input))),
 	harmless("bootloader").with(text, claims(Input)),
 	harmless("bootloader_args").with(text, bootloaderArguments),
 	operatingSystem, processor, features, cpuTuning,
-	harmless("clock", harmless("timer", harmless("catchup"))).with("timezone", free),
+	harmless("clock", harmless("timer", harmless("catchup"))).with("timezone", freeText),
 	harmless("throttlegroups", harmless("throttlegroup", diskLimits)),
 	harmless("memoryBacking",
 		harmless("hugepages", harmless("page")),
@@ -26,7 +26,7 @@ var domain = harmless("domain",
 		harmless("weight read_iops_sec write_iops_sec read_bytes_sec write_bytes_sec"))),
 	harmless("memtune", harmless("hard_limit soft_limit min_guarantee swap_hard_limit")),
 	harmless("numatune", harmless("memory memnode")), // the planner compares NUMA nodes
-	harmless("resource", harmless("partition").with(text, free), harmless("fibrechannel")),
+	harmless("resource", harmless("partition").with(text, freeText), harmless("fibrechannel")),
 	harmless("pm", harmless("suspend-to-mem suspend-to-disk")),
 	harmless("perf", harmless("event")),
 	harmless("keywrap", harmless("cipher")),
@@ -40,7 +40,7 @@ var operatingSystem = harmless("os",
 	harmless("type boot bootmenu smbios bios"),
 	harmless("firmware", harmless("feature")),
 	harmless("kernel initrd shim dtb root").with(text, claims(Input)),
-	harmless("cmdline").with(text, free),
+	harmless("cmdline").with(text, freeText),
 	harmless("loader").with(text, loaderPath),
 	harmless("nvram", storageSource(variablesPath)).with(text, variablesPath).with("template", claims(Firmware)),
 	harmless("varstore").with("path", variablesPath).with("template", claims(Firmware)),
@@ -60,7 +60,7 @@ var features = harmless("features",
 	harmless("hyperv",
 		harmless("relaxed vapic spinlocks vpindex runtime synic reset frequencies reenlightenment ipi evmcs avic"),
 		harmless("emsr_bitmap xmm_input"),
-		harmless("vendor_id").with("value", free),
+		harmless("vendor_id").with("value", freeText),
 		harmless("stimer tlbflush", harmless("direct extended"))),
 	harmless("kvm", harmless("hidden hint-dedicated poll-control pv-ipi dirty-ring")),
 	harmless("xen", harmless("e820_host passthrough")),
@@ -123,8 +123,8 @@ func device(names string, children ...element) element {
 var (
 	guestAddress = harmless("address", harmless("zpci"))
 	ioThreads    = harmless("iothreads", harmless("iothread", harmless("queue")))
-	secret       = harmless("secret").with("usage", free).checked(checkSecret)
-	login        = harmless("auth", secret).with("username", free)
+	secret       = harmless("secret").with("usage", freeText).checked(checkSecret)
+	login        = harmless("auth", secret).with("username", freeText)
 	encryption   = harmless("encryption", secret, harmless("cipher ivgen"))
 	diskLimits   = harmless(`total_bytes_sec read_bytes_sec write_bytes_sec total_iops_sec read_iops_sec write_iops_sec
 		total_bytes_sec_max read_bytes_sec_max write_bytes_sec_max total_iops_sec_max read_iops_sec_max
@@ -135,7 +135,7 @@ var (
 var disk = device("disk",
 	diskSource, backingStore, login, encryption,
 	harmless("target backenddomain readonly shareable geometry blockio wwn"),
-	harmless("serial vendor product").with(text, free),
+	harmless("serial vendor product").with(text, freeText),
 	harmless("driver", ioThreads,
 		harmless("metadata_cache", harmless("max_size")),
 		harmless("statistics", harmless("statistic"), harmless("latency-histogram", harmless("bin")))),
@@ -159,7 +159,7 @@ func storageSource(path valueRule, more ...element) element {
 		harmless("slices", harmless("slice")),
 		harmless("reconnect snapshot readahead timeout ssl"),
 		harmless("initiator", harmless("iqn")),
-		harmless("cookies", harmless("cookie").with(text, free)),
+		harmless("cookies", harmless("cookie").with(text, freeText)),
 		harmless("host").with("socket", claims(Input)),
 		harmless("config").with("file", claims(Input)),
 		harmless("knownHosts").with("path", claims(Input)),
@@ -167,7 +167,7 @@ func storageSource(path valueRule, more ...element) element {
 		harmless("reservations", harmless("source", harmless("reconnect")).with("path", claims(Input))),
 		never("dataStore", "the data of its UEFI variables, or of an image's data, is in a further file"),
 		never("privateData", isStatus))...).
-		with("file dev dir name", path).with("query", free).
+		with("file dev dir name", path).with("query", freeText).
 		with("fdgroup", blocks("a program of the host has opened an image for it"))
 }
 
@@ -181,7 +181,7 @@ var networkInterface = device("interface",
 	harmless("script downscript").with("path", slashedPath),
 	harmless("backend").with("tap vhost", tapDevice).with("logFile", claims(Output)),
 	harmless("driver", harmless("host guest")),
-	harmless("filterref", harmless("parameter").with("value", free)).with("filter", claims(Filter)),
+	harmless("filterref", harmless("parameter").with("value", freeText)).with("filter", claims(Filter)),
 	harmless("tune", harmless("sndbuf")),
 	harmless("rom").with("file", claims(Firmware)),
 	harmless("bandwidth", harmless("inbound outbound")),
@@ -190,7 +190,7 @@ var networkInterface = device("interface",
 var graphics = harmless("graphics",
 	harmless("gl audio channel image jpeg zlib playback streaming clipboard mouse filetransfer"),
 	harmless("listen").with("socket", claims(Output)).with("network", claims(Network)),
-).with("passwd username", free).with("socket", claims(Output)).checked(checkGraphics)
+).with("passwd username", freeText).with("socket", claims(Output)).checked(checkGraphics)
 
 // port returns devices that exchange bytes with something of the host.
 func port(names string, more ...element) element {

@@ -30,7 +30,7 @@ func TestTableHasLibvirtsSchema(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, define := range root.child("grammar").all("define") {
+		for _, define := range root.child("grammar").childrenNamed("define") {
 			w.defines[define.attribute("name")] = append(w.defines[define.attribute("name")], define)
 		}
 	}

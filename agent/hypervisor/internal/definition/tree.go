@@ -85,8 +85,8 @@ func (n *node) attribute(name string) string {
 	return ""
 }
 
-// all returns the children of a name.
-func (n *node) all(name string) (found []*node) {
+// childrenNamed returns the children of a name.
+func (n *node) childrenNamed(name string) (found []*node) {
 	if n == nil {
 		return nil
 	}
@@ -100,7 +100,7 @@ func (n *node) all(name string) (found []*node) {
 
 // child returns the first child of a name, or nil.
 func (n *node) child(name string) *node {
-	if found := n.all(name); len(found) > 0 {
+	if found := n.childrenNamed(name); len(found) > 0 {
 		return found[0]
 	}
 	return nil

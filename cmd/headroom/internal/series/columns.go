@@ -12,7 +12,7 @@ import (
 	"headroom/agent/names"
 )
 
-// The names by which columns are known, as normalize returns them. Earlier ones count first.
+// The names by which columns are known, as normalizeHeader returns them. Earlier ones count first.
 var (
 	timeNames = []string{"time", "timestamp", "time stamp", "datetime", "date time", "clock", "date", "ts", "epoch", "unix time",
 		"zeit", "zeitstempel", "zeitpunkt", "datum", "uhrzeit", "heure", "fecha"}
@@ -33,8 +33,8 @@ var (
 
 var wordSeparators = strings.NewReplacer("_", " ", "-", " ", ".", " ", "/", " ")
 
-// normalize returns the name of a column in lower case and without its unit.
-func normalize(header string) string {
+// normalizeHeader returns the name of a column in lower case and without its unit.
+func normalizeHeader(header string) string {
 	name, _ := splitUnit(header)
 	return strings.Join(strings.Fields(strings.ToLower(wordSeparators.Replace(cmp.Or(name, header)))), " ")
 }
@@ -48,7 +48,7 @@ func isMeasure(header string) bool {
 func rankTimeName(header string) int {
 	header, _, _ = strings.Cut(header, "(")
 	header, _, _ = strings.Cut(header, "[")
-	return slices.Index(timeNames, normalize(header))
+	return slices.Index(timeNames, normalizeHeader(header))
 }
 
 // layout says what each column of a table is. A column that it does not have is none.
@@ -86,7 +86,7 @@ func newLayout(h *head, o *Options) (*layout, error) {
 		return nil, fmt.Errorf("it has more than %d columns", maxSeries)
 	}
 	for _, name := range h.header {
-		l.keys = append(l.keys, normalize(name))
+		l.keys = append(l.keys, normalizeHeader(name))
 	}
 	if err := l.findTime(o); err != nil {
 		return nil, err
@@ -146,8 +146,8 @@ func (l *layout) findGiven(flag, given string) (int, error) {
 	return none, fmt.Errorf("%s %.60q: there is no such column, only %s%s", flag, given, listSome(l.header), names.Suggest(given, l.header))
 }
 
-// mostly reports whether at least half of the first cells of a column are as wanted. Missing ones do not count.
-func (l *layout) mostly(column int, is func(string) bool) bool {
+// mostCellsAre reports whether at least half of the first cells of a column are as wanted. Missing ones do not count.
+func (l *layout) mostCellsAre(column int, is func(string) bool) bool {
 	yes, all := 0, 0
 	for _, r := range l.rows {
 		if c := r.cell(column); !isMissing(c) && all < 40 {
@@ -185,26 +185,26 @@ func (l *layout) findTime(o *Options) (err error) {
 			return err
 		}
 	}
-	dates := l.listColumns(func(i int) bool { return l.mostly(i, isDate) })
+	dates := l.listColumns(func(i int) bool { return l.mostCellsAre(i, isDate) })
 	if l.time == none {
-		numbers := l.listColumns(func(i int) bool { return l.mostly(i, isRecentNumber) })
+		numbers := l.listColumns(func(i int) bool { return l.mostCellsAre(i, isRecentNumber) })
 		l.time = slices.Concat(dates, numbers, []int{0})[0]
 		if len(dates) == 1 && len(numbers) > 0 && l.isSameTime(dates[0], numbers[0]) {
 			l.time = numbers[0] // as Zabbix prints it; the number needs no zone
 		}
 	}
-	clocks := slices.DeleteFunc(slices.Clone(dates), func(i int) bool { return !l.mostly(i, isTimeOfDay) })
-	days := slices.DeleteFunc(dates, func(i int) bool { return l.mostly(i, func(c string) bool { return strings.Contains(c, ":") }) })
+	clocks := slices.DeleteFunc(slices.Clone(dates), func(i int) bool { return !l.mostCellsAre(i, isTimeOfDay) })
+	days := slices.DeleteFunc(dates, func(i int) bool { return l.mostCellsAre(i, func(c string) bool { return strings.Contains(c, ":") }) })
 	if len(clocks) > 0 && len(days) > 0 && (l.time == clocks[0] || l.time == days[0]) {
 		l.time, l.timeOfDay = days[0], clocks[0]
 	}
 	if hasDay := slices.Contains(l.keys, "date") || slices.Contains(l.keys, "datum"); hasDay && l.timeOfDay == none && o.TimeColumn == "" {
 		isPart := func(c string) bool { n, ok := readTimeNumber(c); return ok && n <= 24 }
-		if l.mostly(l.time, isPart) || slices.Contains(l.keys, "hour") && len(days) > 0 && l.time == days[0] {
+		if l.mostCellsAre(l.time, isPart) || slices.Contains(l.keys, "hour") && len(days) > 0 && l.time == days[0] {
 			return errors.New("the time of day is a number in a column of its own: write it as 03:00, or choose a column with --time-column")
 		}
 	}
-	l.isSerial = l.mostly(l.time, isSerial) && slices.ContainsFunc(l.rows, func(r row) bool { return isSerial(r.cell(l.time)) && !isWhole(r.cell(l.time)) })
+	l.isSerial = l.mostCellsAre(l.time, isSerial) && slices.ContainsFunc(l.rows, func(r row) bool { return isSerial(r.cell(l.time)) && !isWhole(r.cell(l.time)) })
 	return nil
 }
 
@@ -227,7 +227,7 @@ func (l *layout) timeText(r row) string {
 func (l *layout) isHeader(cells []string) bool { return slices.Equal(cells, l.header) }
 
 func (l *layout) isText(column int) bool {
-	return column != l.time && !l.mostly(column, isNumber) && l.mostly(column, func(c string) bool { return !isDate(c) })
+	return column != l.time && !l.mostCellsAre(column, isNumber) && l.mostCellsAre(column, func(c string) bool { return !isDate(c) })
 }
 
 func (l *layout) findVM(o *Options) (err error) {
@@ -238,7 +238,7 @@ func (l *layout) findVM(o *Options) (err error) {
 	for _, name := range vmNames {
 		// A VM may be called "server", and have a column of its own.
 		mayBeNumber := strings.HasPrefix(name, "vm") || name == "itemid" || name == "domain" || name == "entity"
-		if i := l.findNamed([]string{name}); i != none && (l.isText(i) || mayBeNumber && l.mostly(i, isWhole) && l.width > 2) {
+		if i := l.findNamed([]string{name}); i != none && (l.isText(i) || mayBeNumber && l.mostCellsAre(i, isWhole) && l.width > 2) {
 			l.vm = i
 			return nil
 		}
@@ -249,7 +249,7 @@ func (l *layout) findVM(o *Options) (err error) {
 	})
 	switch {
 	case l.width == 2:
-	case l.width == 3 && l.time == 0 && o.IsVM != nil && l.mostly(1, isWhole) && !o.IsVM(row{cells: l.header}.cell(1)) &&
+	case l.width == 3 && l.time == 0 && o.IsVM != nil && l.mostCellsAre(1, isWhole) && !o.IsVM(row{cells: l.header}.cell(1)) &&
 		slices.ContainsFunc(l.rows, func(r row) bool { return o.IsVM(r.cell(1)) }):
 		l.vm = 1
 	case len(texts) == 0, o.EachColumn && texts[0] > 1 && !l.hasRepeatedTimes():
@@ -297,15 +297,15 @@ func (l *layout) canHaveValues(i int) bool {
 	if slices.Contains([]int{l.time, l.timeOfDay, l.vm, l.host, l.vcpus, l.part, l.unitColumn, l.metric}, i) {
 		return false
 	}
-	isEmpty := !l.mostly(i, func(string) bool { return true })
+	isEmpty := !l.mostCellsAre(i, func(string) bool { return true })
 	if l.header == nil {
-		return !l.isText(i) && !l.mostly(i, isDate) && (!isEmpty || i < l.width-1)
+		return !l.isText(i) && !l.mostCellsAre(i, isDate) && (!isEmpty || i < l.width-1)
 	}
 	key := l.keys[i]
 	// In a table with a column for each VM, one may be called "index". Columns that count rows come first.
 	isOther := slices.Contains(otherNames, key) && (l.vm != none || i < l.time || strings.HasPrefix(key, "interval"))
 	isTotal := slices.Contains(totalNames, key) && l.width > 3
-	return key != "" && !isOther && !isTotal && rankTimeName(l.header[i]) == none && (l.mostly(i, isNumber) || isEmpty)
+	return key != "" && !isOther && !isTotal && rankTimeName(l.header[i]) == none && (l.mostCellsAre(i, isNumber) || isEmpty)
 }
 
 func (l *layout) findValues(o *Options) error {

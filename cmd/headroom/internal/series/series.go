@@ -203,7 +203,7 @@ func (r *reader) readRow(row row) error {
 			}
 			return fmt.Errorf("%s names no VM", r.columnName(r.vm))
 		}
-		if err := r.emit(v); err != nil {
+		if err := r.emitValue(v); err != nil {
 			return err
 		}
 	}
@@ -273,7 +273,7 @@ func (r *reader) readFact(row row, column int, unit Unit) float64 {
 	return unit.toBase(number)
 }
 
-func (r *reader) emit(v Value) error {
+func (r *reader) emitValue(v Value) error {
 	last, ok := r.last[v.Name]
 	switch {
 	case len(v.Name) > maxName:

@@ -35,7 +35,7 @@ type spelled struct {
 	zoneName         string         // such as CET
 }
 
-func atoi(digits string) int {
+func parseDigits(digits string) int {
 	n, _ := strconv.Atoi(digits) // patterns have checked them; "" is 0
 	return n
 }
@@ -46,7 +46,7 @@ func parseSpelled(text string) (s spelled, ok bool) {
 		return s, false
 	}
 	if m := compactPattern.FindStringSubmatch(text); m != nil {
-		text = fmt.Sprintf("%s-%s-%s %02d:%02d:%02d%s", m[1], m[2], m[3], atoi(m[4]), atoi(m[5]), atoi(m[6]), m[7])
+		text = fmt.Sprintf("%s-%s-%s %02d:%02d:%02d%s", m[1], m[2], m[3], parseDigits(m[4]), parseDigits(m[5]), parseDigits(m[6]), m[7])
 	}
 	date := text
 	if at := clockPattern.FindStringSubmatchIndex(text); at != nil {
@@ -62,7 +62,7 @@ func parseSpelled(text string) (s spelled, ok bool) {
 }
 
 func (s *spelled) readClock(m []string) bool {
-	hour, minute, second := atoi(m[1]), atoi(m[2]), atoi(m[3])
+	hour, minute, second := parseDigits(m[1]), parseDigits(m[2]), parseDigits(m[3])
 	if half := strings.ToLower(m[5]); half != "" {
 		if hour < 1 || hour > 12 {
 			return false
@@ -71,10 +71,10 @@ func (s *spelled) readClock(m []string) bool {
 			hour += 12
 		}
 	}
-	s.clock = time.Duration((hour*60+minute)*60+second)*time.Second + time.Duration(atoi((m[4] + "000000000")[:9]))
+	s.clock = time.Duration((hour*60+minute)*60+second)*time.Second + time.Duration(parseDigits((m[4] + "000000000")[:9]))
 	switch name := strings.ToUpper(m[8]); {
 	case m[6] != "":
-		offset := atoi(m[6][1:])*3600 + atoi(m[7])*60
+		offset := parseDigits(m[6][1:])*3600 + parseDigits(m[7])*60
 		if m[6][0] == '-' {
 			offset = -offset
 		}
@@ -93,13 +93,13 @@ func findMonth(word string) int {
 }
 
 func (s *spelled) readDate(a, separator, b, c string) bool {
-	s.day, s.month, s.year = atoi(a), atoi(b), atoi(c)
+	s.day, s.month, s.year = parseDigits(a), parseDigits(b), parseDigits(c)
 	if !isPlainNumber(b) {
 		s.month = findMonth(b)
 	}
 	switch {
 	case !isPlainNumber(a):
-		s.month, s.day = findMonth(a), atoi(b)
+		s.month, s.day = findMonth(a), parseDigits(b)
 	case len(a) == 4:
 		s.year, s.day = s.day, s.year
 		return s.month > 0 && s.year > 0
