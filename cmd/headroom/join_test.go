@@ -22,6 +22,7 @@ import (
 
 	"headroom/agent/config"
 	"headroom/mesh"
+	"headroom/tests/ports"
 )
 
 // joiningHost has the configuration of an agent. Instead of the agent, a server says how
@@ -229,10 +230,9 @@ func TestJoinAfterChange(t *testing.T) {
 // freePort returns an address of this machine that no program uses.
 func freePort(t *testing.T) string {
 	t.Helper()
-	l, err := listenOnLoopback("127.0.0.1:0")
+	address, err := ports.Reserve("127.0.0.1")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
-	return l.Addr().String()
+	return address
 }

@@ -15,6 +15,8 @@ import (
 
 	"headroom/agent/history"
 	"headroom/agent/influxdb"
+
+	"headroom/tests/ports"
 )
 
 // influxServer is an InfluxDB 1 that keeps its data between starts.
@@ -27,11 +29,11 @@ type influxServer struct {
 const influxLogin = "u=admin&p=secret"
 
 func newInfluxServer(dir string) (*influxServer, error) {
-	address, err := FreeAddress()
+	address, err := ports.Reserve("127.0.0.1")
 	if err != nil {
 		return nil, err
 	}
-	rpc, err := FreeAddress()
+	rpc, err := ports.Reserve("127.0.0.1")
 	if err != nil {
 		return nil, err
 	}

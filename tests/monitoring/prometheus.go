@@ -13,7 +13,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -21,6 +20,8 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"headroom/tests/ports"
 )
 
 // errUnavailable is the HTTP status 503.
@@ -66,7 +67,7 @@ func StartPrometheus(ctx context.Context, dir string, addresses []string) (*Prom
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		return nil, fmt.Errorf("configure Prometheus: %w", err)
 	}
-	address, err := FreeAddress()
+	address, err := ports.Reserve("127.0.0.1")
 	if err != nil {
 		return nil, err
 	}
@@ -107,15 +108,6 @@ func (p *Prometheus) Query(ctx context.Context, expression string) (int, error) 
 		}
 	}
 	return n, nil
-}
-
-// FreeAddress returns a loopback address with a free port.
-func FreeAddress() (string, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", fmt.Errorf("find a free port: %w", err)
-	}
-	return l.Addr().String(), l.Close()
 }
 
 func get(ctx context.Context, address string) ([]byte, error) {

@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -25,6 +24,7 @@ import (
 	"headroom/agent/hypervisor/simulated"
 	"headroom/mesh"
 	"headroom/planner"
+	"headroom/tests/ports"
 )
 
 // Cluster is a set of simulated hosts.
@@ -83,35 +83,16 @@ func (c *Cluster) newHost(i int, name string) (*Host, error) {
 		id: planner.HostID(fmt.Sprintf("%032d", i+1)), ip: fmt.Sprintf("127.77.0.%d", 10+i)}
 	h.Client = api.NewClient(h.Socket)
 	var err error
-	if h.bind, err = freeAddress(h.ip); err != nil {
+	if h.bind, err = ports.Reserve(h.ip); err != nil {
 		return nil, err
 	}
-	if h.rpc, err = freeAddress(h.ip); err != nil {
+	if h.rpc, err = ports.Reserve(h.ip); err != nil {
 		return nil, err
 	}
-	if h.Metrics, err = freeAddress(h.ip); err != nil {
+	if h.Metrics, err = ports.Reserve(h.ip); err != nil {
 		return nil, err
 	}
 	return h, mesh.IssueHost(c.path("pki"), h.dir, mesh.HostID(h.id), name, nil)
-}
-
-// freeAddress returns an address with a port that is free for TCP and UDP.
-func freeAddress(ip string) (string, error) {
-	for range 20 {
-		tcp, err := net.Listen("tcp", net.JoinHostPort(ip, "0"))
-		if err != nil {
-			return "", fmt.Errorf("find a free port: %w", err)
-		}
-		address := tcp.Addr().String()
-		udp, err := net.ListenPacket("udp", address)
-		if err == nil {
-			return address, errors.Join(tcp.Close(), udp.Close())
-		}
-		if err := tcp.Close(); err != nil {
-			return "", err
-		}
-	}
-	return "", errors.New("find a free port of " + ip + ": none is free for TCP and UDP")
 }
 
 // Start runs an agent on every host, in a new World without VMs. It sets paths and addresses
