@@ -30,6 +30,10 @@ func (h Host) withFarForecasts() (far Host, ok bool) {
 	for i := range h.Incoming {
 		h.Incoming[i].Need = h.Incoming[i].Need.withFarDemand()
 	}
+	h.Held = slices.Clone(h.Held)
+	for i := range h.Held {
+		h.Held[i] = h.Held[i].withFarDemand()
+	}
 	return h, true
 }
 

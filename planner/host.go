@@ -97,7 +97,7 @@ func (h *Host) forecastGrid() timeGrid {
 	return timeGrid{}
 }
 
-// pendingNeeds returns the needs of incoming VMs and of leases, each VM once: when a
+// pendingNeeds returns the needs of incoming VMs, leases and held room, each VM once: when a
 // migration begins, the VM may be listed in both.
 func (h *Host) pendingNeeds() []Need {
 	out := make([]Need, 0, len(h.Incoming)+len(h.Leases))
@@ -114,12 +114,12 @@ func (h *Host) pendingNeeds() []Need {
 			out = append(out, h.Leases[i].Need)
 		}
 	}
-	return out
+	return append(out, h.Held...)
 }
 
 // Arriving counts the VMs that are coming in and the leases, against Policy.MaxIncoming.
 func (h *Host) Arriving() int {
-	n := len(h.pendingNeeds())
+	n := len(h.pendingNeeds()) - len(h.Held)
 	for i := range h.Incoming {
 		if h.Incoming[i].Stranded {
 			n--

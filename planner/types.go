@@ -338,6 +338,8 @@ type Host struct {
 	VMs      []VM       `json:"vms"`
 	Leases   []Lease    `json:"leases,omitempty"`
 	Incoming []Incoming `json:"incoming,omitempty"`
+	// Held is room that operators have reserved. It counts like leases, but keeps no VM from coming in.
+	Held []Need `json:"held,omitempty"`
 	// UnmetNeeds are needs that this host refused lately for lack of memory alone.
 	UnmetNeeds []UnmetNeed `json:"unmet_needs,omitempty"`
 	// Outgoing are VMs of this host whose migration has begun.

@@ -1,0 +1,63 @@
+package planner
+
+import (
+	"time"
+
+	"headroom/planner/internal/risk"
+)
+
+// This file lets package room answer with the planner's own scenarios and rules.
+
+// NewProfile returns the profile of a demand in the scenarios that hold at a time.
+func NewProfile(at time.Time, d risk.Demand) *Profile { return &Profile{at: at, demand: d} }
+
+// Scenarios returns the host's limits with the demand of its leases, incoming VMs and held room,
+// and the demand of each of its VMs. That of a VM which still arrives is nil. Call it on the
+// result of WithAssumedDemand.
+func (h *Host) Scenarios(now time.Time) (pending risk.Host, vms []*risk.Demand) {
+	vms = make([]*risk.Demand, len(h.VMs))
+	for i := range h.VMs {
+		if !h.isArriving(h.VMs[i].ID) {
+			d := h.VMs[i].scenarios(now)
+			vms[i] = &d
+		}
+	}
+	return h.riskHost(now, func(int) *risk.Demand { return nil }), vms
+}
+
+// FreeMemory returns the memory in pages of that size which may still be allocated; 0 stands for
+// ordinary pages.
+func (h *Host) FreeMemory(hugePageKiB int, p Policy) MiB {
+	return h.memoryFreeFor(&Need{HugePageKiB: hugePageKiB}, p.SlotProbability)
+}
+
+// WhyClosed says why the host promises no room to anybody; empty: it does.
+func (h *Host) WhyClosed() string { return h.whyNoSlots() }
+
+// Refusals lists the reasons against a need that do not depend on load.
+func (h *Host) Refusals(need *Need, p Policy) []Refusal { return h.constraintRefusals(need, p) }
+
+// Excludes says whether two VMs must not share a host.
+func (n *Need) Excludes(o *Need) bool {
+	return excludeEachOther(n.AntiAffinity, o.AntiAffinity, n.VM, n.Name, o.VM, o.Name)
+}
+
+// StaysWith says whether one of two VMs must stay with the other.
+func (n *Need) StaysWith(o *Need) bool {
+	return listContainsVM(n.Affinity, o.VM, o.Name) || listContainsVM(o.Affinity, n.VM, n.Name)
+}
+
+// PreferenceFor is 1 if two VMs should share a host, -1 if they should not, else 0.
+func (n *Need) PreferenceFor(o *Need) int {
+	return boolToInt(excludeEachOther(n.PreferNear, o.PreferNear, n.VM, n.Name, o.VM, o.Name)) -
+		boolToInt(excludeEachOther(n.PreferApart, o.PreferApart, n.VM, n.Name, o.VM, o.Name))
+}
+
+// PreferenceForHost is 1 for a host on which the VM should run, -1 where it should not, else 0.
+func (n *Need) PreferenceForHost(h *Host) int { return hostPreference(n.Hosts, h.ID, h.Name) }
+
+// CoresPerCore returns how many cores of a speed do the work of one core of the host.
+func (h *Host) CoresPerCore(speed float64) float64 { return coreRatio(h.CoreSpeed, speed) }
+
+// Price returns what any move costs.
+func (p *Policy) Price() CoreSeconds { return p.price() }
