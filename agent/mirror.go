@@ -2,13 +2,13 @@ package agent
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
 	"headroom/agent/history"
 	"headroom/agent/influxdb"
 	"headroom/agent/vms"
+	"headroom/mesh/bounded"
 )
 
 // newMirror returns what copies the history to InfluxDB, or nil if the configuration names no
@@ -20,7 +20,7 @@ func (a *Agent) newMirror() (*influxdb.Mirror, error) {
 	}
 	o := influxdb.Options{URL: c.InfluxDBURL, Host: a.opts.Name, VMName: a.vmName, Logger: a.log.With("part", "influxdb")}
 	if c.InfluxDBLoginFile != "" {
-		text, err := os.ReadFile(c.InfluxDBLoginFile)
+		text, err := bounded.ReadFile(c.InfluxDBLoginFile, bounded.MaxSecret)
 		if err != nil {
 			return nil, fmt.Errorf("read the login for InfluxDB: %w; set history.influxdb_login_file", err)
 		}

@@ -22,6 +22,7 @@ import (
 	"headroom/agent/tunnel"
 	"headroom/bpf"
 	"headroom/mesh"
+	"headroom/mesh/bounded"
 	"headroom/planner"
 )
 
@@ -235,7 +236,7 @@ func openListeners(_ context.Context, o *closerStack, opts *Options) error {
 		return err
 	}
 	if cfg.Serf.KeyFile != "" {
-		key, err := os.ReadFile(cfg.Serf.KeyFile)
+		key, err := bounded.ReadFile(cfg.Serf.KeyFile, bounded.MaxSecret)
 		if err != nil {
 			return fmt.Errorf("key for Serf's tools: %w", err)
 		}

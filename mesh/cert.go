@@ -21,6 +21,7 @@ import (
 	"strings"
 	"time"
 
+	"headroom/mesh/bounded"
 	"headroom/mesh/durable"
 )
 
@@ -232,7 +233,7 @@ func loadCA(dir string) (*x509.Certificate, *ecdsa.PrivateKey, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w; make the CA with `headroom cert ca`", err)
 	}
-	b, err := os.ReadFile(filepath.Join(dir, CAKeyFileName))
+	b, err := bounded.ReadFile(filepath.Join(dir, CAKeyFileName), bounded.MaxSecret)
 	if err != nil {
 		return nil, nil, fmt.Errorf("CA key: %w", err)
 	}
@@ -251,7 +252,7 @@ func loadCA(dir string) (*x509.Certificate, *ecdsa.PrivateKey, error) {
 }
 
 func readCert(path string) (*x509.Certificate, error) {
-	b, err := os.ReadFile(path)
+	b, err := bounded.ReadFile(path, bounded.MaxSecret)
 	if err != nil {
 		return nil, fmt.Errorf("certificate: %w", err)
 	}

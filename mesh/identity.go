@@ -8,6 +8,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"headroom/mesh/bounded"
 )
 
 // identity holds this host's certificate, and whom it trusts. It loads the certificates
@@ -103,6 +105,18 @@ func (id *identity) trustedCAs() ([]*x509.Certificate, error) {
 	return []*x509.Certificate{ca}, err
 }
 
+func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := bounded.ReadFile(certFile, bounded.MaxSecret)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := bounded.ReadFile(keyFile, bounded.MaxSecret)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
+}
+
 // newestPair returns the certificate that was issued last: an operator may have replaced the
 // configured one, or renewed it from afar.
 func (id *identity) newestPair() (*tls.Certificate, error) {
@@ -114,7 +128,7 @@ func (id *identity) newestPair() (*tls.Certificate, error) {
 		if err := checkPrivate(f.key); err != nil {
 			return nil, err
 		}
-		pair, err := tls.LoadX509KeyPair(f.cert, f.key)
+		pair, err := loadKeyPair(f.cert, f.key)
 		if err != nil {
 			return nil, fmt.Errorf("host certificate: %w; make one with `headroom cert host`", err)
 		}

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"headroom/mesh/bounded"
 )
 
 const gossipKeyLength = 32
@@ -34,7 +36,7 @@ func encodeKey(key []byte) []byte { return []byte(base64.StdEncoding.EncodeToStr
 
 // LoadKey reads a gossip key. It fails with ErrNoKey if there is no such file.
 func LoadKey(path string) ([]byte, error) {
-	b, err := os.ReadFile(path)
+	b, err := bounded.ReadFile(path, bounded.MaxSecret)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%w: %w", ErrNoKey, err)
 	}

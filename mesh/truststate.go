@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"headroom/mesh/bounded"
 	"headroom/mesh/durable"
 )
 
@@ -41,7 +42,7 @@ type savedTrust struct {
 }
 
 func checksumOfFiles(caFile string, key []byte) ([]byte, error) {
-	ca, err := os.ReadFile(caFile)
+	ca, err := bounded.ReadFile(caFile, bounded.MaxSecret)
 	if err != nil {
 		return nil, fmt.Errorf("certificate: %w", err)
 	}

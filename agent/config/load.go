@@ -13,10 +13,11 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"headroom/agent/names"
+	"headroom/mesh/bounded"
 )
 
-// maxFile bounds the size of the file, in case the path is that of a disk or an image.
-const maxFile = 64 << 10
+// MaxFile bounds the size of the file in bytes, in case the path is that of a disk or an image.
+const MaxFile = 64 << 10
 
 // maxProblems is how many problems end the search for more.
 const maxProblems = 50
@@ -25,36 +26,20 @@ const maxProblems = 50
 // a *Problem for each mistake, or wraps the operating system's error if the file cannot
 // be read. The Config is usable only if the error is nil.
 func Load(path string) (Config, error) {
-	f, err := os.Open(path)
-	if err != nil {
+	document, err := bounded.ReadFile(path, MaxFile)
+	if errors.Is(err, os.ErrNotExist) {
 		return Config{}, fmt.Errorf("open the configuration: %w; the package of headroom installs one", err)
 	}
-	defer f.Close()
-	var buf bytes.Buffer
-	if _, err := buf.ReadFrom(&limitedReader{f, maxFile}); err != nil {
-		return Config{}, fmt.Errorf("read the configuration %s: %w", path, err)
+	if err != nil {
+		return Config{}, fmt.Errorf("read the configuration: %w", err)
 	}
-	return Parse(path, buf.Bytes())
-}
-
-// limitedReader fails when more than left bytes are read.
-type limitedReader struct {
-	f    *os.File
-	left int
-}
-
-func (l *limitedReader) Read(p []byte) (int, error) {
-	n, err := l.f.Read(p)
-	if l.left -= n; l.left < 0 {
-		return 0, fmt.Errorf("it is larger than %d bytes; is the path right?", maxFile)
-	}
-	return n, err
+	return Parse(path, document)
 }
 
 // Parse is Load for a document that was read already. Problems name it file.
 func Parse(file string, document []byte) (Config, error) {
-	if len(document) > maxFile {
-		return Config{}, fmt.Errorf("%s is larger than %d bytes; is the path right?", file, maxFile)
+	if len(document) > MaxFile {
+		return Config{}, fmt.Errorf("%s is larger than %d bytes; is the path right?", file, MaxFile)
 	}
 	document, oldKeys := respell(file, document)
 	o, err := locateKeys(file, document)

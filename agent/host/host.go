@@ -2,10 +2,9 @@ package host
 
 import (
 	"errors"
-	"fmt"
-	"io"
-	"os"
 	"time"
+
+	"headroom/mesh/bounded"
 )
 
 // Options says what to read. The zero value is for this machine.
@@ -213,18 +212,4 @@ func (r *Reader) Status() (Status, error) {
 const maxFile = 4 << 20
 
 // readFile reads a file of /proc or /sys.
-func readFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(b) > maxFile {
-		return nil, fmt.Errorf("%s is larger than %d bytes", path, maxFile)
-	}
-	return b, nil
-}
+func readFile(path string) ([]byte, error) { return bounded.ReadFile(path, maxFile) }

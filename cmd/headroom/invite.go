@@ -17,6 +17,7 @@ import (
 
 	"headroom/agent/config"
 	"headroom/mesh"
+	"headroom/mesh/bounded"
 	"headroom/mesh/invite"
 )
 
@@ -132,7 +133,7 @@ func (c *inviteCmd) readSettings() ([]byte, error) {
 	if c.settings == "" {
 		return nil, nil
 	}
-	b, err := os.ReadFile(c.settings)
+	b, err := bounded.ReadFile(c.settings, config.MaxFile)
 	if err != nil {
 		return nil, fmt.Errorf("settings for new hosts: %w", err)
 	}

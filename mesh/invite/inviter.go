@@ -20,6 +20,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"headroom/mesh"
+	"headroom/mesh/bounded"
 	"headroom/mesh/durable"
 )
 
@@ -221,11 +222,11 @@ func (i *Inviter) credentials(csr *x509.CertificateRequest, host HostRecord) (Cr
 	if err != nil {
 		return Credentials{}, err
 	}
-	ca, err := os.ReadFile(filepath.Join(i.opts.Dir, mesh.CAFileName))
+	ca, err := bounded.ReadFile(filepath.Join(i.opts.Dir, mesh.CAFileName), bounded.MaxSecret)
 	if err != nil {
 		return Credentials{}, fmt.Errorf("CA certificate: %w", err)
 	}
-	key, err := os.ReadFile(filepath.Join(i.opts.Dir, KeyFileName))
+	key, err := bounded.ReadFile(filepath.Join(i.opts.Dir, KeyFileName), bounded.MaxSecret)
 	if err != nil {
 		return Credentials{}, fmt.Errorf("gossip key: %w", err)
 	}

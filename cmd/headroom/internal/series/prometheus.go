@@ -11,7 +11,6 @@ import (
 	"math"
 	"net/http"
 	"net/url"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,6 +19,8 @@ import (
 	promapi "github.com/prometheus/client_golang/api"
 	prom "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
+
+	"headroom/mesh/bounded"
 )
 
 // Queries that give the CPU use of each VM in cores.
@@ -35,7 +36,6 @@ const (
 	queryWindow  = 2 * 24 * time.Hour
 	maxAnswer    = 256 << 20
 	queryTimeout = 2 * time.Minute
-	maxSecret    = 1 << 20 // bytes of the file of a token or of certificates
 	// restartSteps is how many steps the two series of a restarted or migrated VM may have in common.
 	restartSteps = 3
 )
@@ -123,21 +123,21 @@ func (p Prometheus) connect() (prom.API, *http.Transport, error) {
 	base := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: 10 * time.Second}
 	t := &transport{next: base, origin: u.Scheme + "://" + u.Host}
 	if p.CAFile != "" {
-		pem, err := readSmallFile(p.CAFile)
+		pem, err := bounded.ReadFile(p.CAFile, bounded.MaxSecret)
 		if err != nil {
 			return nil, nil, fmt.Errorf("--prometheus-ca: %w", err)
 		}
 		base.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
-		if !base.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(pem)) {
+		if !base.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
 			return nil, nil, fmt.Errorf("--prometheus-ca: %s has no certificate in PEM form", p.CAFile)
 		}
 	}
 	if p.TokenFile != "" {
-		text, err := readSmallFile(p.TokenFile)
+		text, err := bounded.ReadFile(p.TokenFile, bounded.MaxSecret)
 		if err != nil {
 			return nil, nil, fmt.Errorf("--prometheus-token-file: %w", err)
 		}
-		t.token = strings.TrimPrefix(strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")), "Bearer ")
+		t.token = strings.TrimPrefix(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")), "Bearer ")
 		if t.token == "" || strings.ContainsFunc(t.token, func(r rune) bool { return r <= ' ' || r > '~' }) {
 			return nil, nil, fmt.Errorf("--prometheus-token-file: %s must have the token and nothing else in it", p.TokenFile)
 		}
@@ -147,16 +147,6 @@ func (p Prometheus) connect() (prom.API, *http.Transport, error) {
 		return nil, nil, fmt.Errorf("--prometheus: %w", err)
 	}
 	return prom.NewAPI(client), base, nil
-}
-
-func readSmallFile(path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	text, err := io.ReadAll(&limitedReader{f, maxSecret, fmt.Errorf("%s has more than %d bytes", path, maxSecret)})
-	return string(text), err
 }
 
 // transport sends the token, but not to where a redirect leads, and limits the answers.
