@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"headroom/planner/simulate"
 )
@@ -39,18 +41,24 @@ type sample struct{ at, cores, mhz, used, memory, inUse, disk, network float64 }
 func readBitbrains(dir string, names []string) (simulate.Setup, error) {
 	s := simulate.Setup{Name: filepath.Base(dir), Step: bitbrainsStep, CoreMIPS: 3067, DirtyShare: dirtyShare}
 	begin := map[string]float64{}
-	all := make([][]sample, len(names))
+	all, values := make([][]sample, len(names)), 0
 	for i, name := range names {
-		text, err := readFile(name)
+		text, err := readText(name, maxBytes)
 		if err != nil {
-			return s, err
+			return s, fmt.Errorf("read trace: %w", err)
 		}
 		if all[i], err = parseSamples(text); err != nil {
 			return s, fmt.Errorf("read trace %s: %w", name, err)
 		}
+		values += len(all[i])
+		if err := checkValues(dir, values); err != nil {
+			return s, err
+		}
 		folder := filepath.Dir(name)
-		if first, ok := begin[folder]; !ok || all[i][0].at < first {
-			begin[folder] = all[i][0].at
+		for _, x := range all[i] { // the lines may be in any order
+			if first, ok := begin[folder]; !ok || x.at < first {
+				begin[folder] = x.at
+			}
 		}
 	}
 	for i, name := range names {
@@ -60,6 +68,9 @@ func readBitbrains(dir string, names []string) (simulate.Setup, error) {
 	}
 	if s.Steps > maxMonth {
 		return s, fmt.Errorf("read trace %s: %d steps are too many, the limit is %d", dir, s.Steps, maxMonth)
+	}
+	if err := checkValues(dir, s.Steps*len(names)); err != nil {
+		return s, err
 	}
 	for i, name := range names {
 		if vm, ok := bitbrainsVM(name, all[i], begin[filepath.Dir(name)], s.Steps); ok {
@@ -98,23 +109,47 @@ func bitbrainsVM(name string, xs []sample, begin float64, steps int) (simulate.V
 	return vm, true
 }
 
+// columnNames are those of the header of the published files.
+var columnNames = [numColumns]string{
+	"Timestamp [ms]", "CPU cores", "CPU capacity provisioned [MHZ]", "CPU usage [MHZ]", "CPU usage [%]",
+	"Memory capacity provisioned [KB]", "Memory usage [KB]", "Disk read throughput [KB/s]", "Disk write throughput [KB/s]",
+	"Network received throughput [KB/s]", "Network transmitted throughput [KB/s]",
+}
+
+// checkHeader refuses columns that have changed places, because they are read by their place.
+func checkHeader(line string) error {
+	for i, cell := range strings.SplitN(line, ";", 2*numColumns) {
+		if want := slices.Index(columnNames[:], strings.TrimSpace(cell)); want >= 0 && want != i {
+			return fmt.Errorf("line 1: %q is column %d, want %d: %w", columnNames[want], i+1, want+1, ErrNoTrace)
+		}
+	}
+	return nil
+}
+
 // parseSamples parses one file.
 func parseSamples(text string) ([]sample, error) {
-	lines := strings.Split(text, "\n")
 	var out []sample
-	for n, line := range lines {
-		if n == 0 || strings.TrimSpace(line) == "" {
+	number := 0
+	for line := range strings.Lines(text) {
+		number++
+		if number == 1 && !unicode.IsDigit(rune(line[0])) {
+			if err := checkHeader(line); err != nil {
+				return nil, err
+			}
 			continue
 		}
-		cells := strings.Split(line, ";")
+		if strings.Trim(line, "; \t\r\n") == "" {
+			continue
+		}
+		cells := strings.SplitN(line, ";", numColumns+1)
 		if len(cells) < numColumns {
-			return nil, fmt.Errorf("line %d: %d columns, want %d: %w", n+1, len(cells), numColumns, ErrNoTrace)
+			return nil, fmt.Errorf("line %d: %d columns, want %d with semicolons between them: %w", number, len(cells), numColumns, ErrNoTrace)
 		}
 		var v [numColumns]float64
 		for c := range v {
 			x, err := strconv.ParseFloat(strings.TrimSpace(cells[c]), 64)
 			if err != nil || !(x >= 0 && x < 1e15) {
-				return nil, fmt.Errorf("line %d: column %d: %q is not a quantity: %w", n+1, c+1, cells[c], ErrNoTrace)
+				return nil, fmt.Errorf("line %d: column %d: %.20q is not a quantity: %w", number, c+1, strings.TrimSpace(cells[c]), ErrNoTrace)
 			}
 			v[c] = x
 		}

@@ -25,7 +25,8 @@ type hostEntry struct {
 
 const (
 	maxHosts         = 20_000
-	defaultBandwidth = 1000 // MiB/s
+	maxHostsFile     = 2 << 20 // bytes
+	defaultBandwidth = 1000    // MiB/s
 )
 
 // ReadHosts reads a JSON file with a list of hosts, for example
@@ -33,9 +34,9 @@ const (
 //	[{"name":"hv","count":4,"cores":12,"mhz":3067,"memory_mib":131072,
 //	  "bandwidth_mib_per_s":1000,"watts":[58,98,109,118,128,140,153,170,189,205,222]}]
 func ReadHosts(name string) ([]simulate.Host, error) {
-	text, err := readFile(name)
+	text, err := readText(name, maxHostsFile)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("hosts: %w", err)
 	}
 	hosts, err := parseHosts([]byte(text))
 	if err != nil {
@@ -46,13 +47,19 @@ func ReadHosts(name string) ([]simulate.Host, error) {
 
 func parseHosts(text []byte) ([]simulate.Host, error) {
 	var lines []hostEntry
-	d := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(text, []byte("\ufeff"))))
+	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&lines); err != nil {
 		return nil, fmt.Errorf("want a JSON list of hosts: %w", err)
 	}
+	if d.More() {
+		return nil, fmt.Errorf("more follows after byte %d: give all hosts in one list", d.InputOffset())
+	}
 	var out []simulate.Host
 	for _, l := range lines {
+		if l.Count < 0 || l.Bandwidth < 0 || l.Disk < 0 || l.Network < 0 {
+			return nil, fmt.Errorf("host %.40q: give no negative number", l.Name)
+		}
 		n := max(1, l.Count)
 		if n > maxHosts-len(out) {
 			return nil, fmt.Errorf("more than %d hosts", maxHosts)

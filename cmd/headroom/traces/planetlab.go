@@ -19,13 +19,18 @@ const hourSteps = daySteps / 24
 func readPlanetLab(dir string, names []string) (simulate.Setup, error) {
 	ids := make([]string, len(names))
 	demand := make([][]float32, len(names))
+	values := 0
 	for i, name := range names {
-		text, err := readFile(name)
+		text, err := readText(name, maxBytes)
 		if err != nil {
-			return simulate.Setup{}, err
+			return simulate.Setup{}, fmt.Errorf("read trace: %w", err)
 		}
 		if demand[i], err = parsePercents(text); err != nil {
 			return simulate.Setup{}, fmt.Errorf("read trace %s: %w", name, err)
+		}
+		values += len(demand[i])
+		if err := checkValues(dir, values); err != nil {
+			return simulate.Setup{}, err
 		}
 		ids[i] = filepath.Base(name)
 	}
@@ -40,39 +45,46 @@ func readPlanetLab(dir string, names []string) (simulate.Setup, error) {
 	return simulate.PlanetLab(filepath.Base(dir), ids, demand, 800, 4096), nil
 }
 
-// parsePercents parses a file of 288 lines with integers from 0 to 100.
-func parsePercents(text string) ([]float32, error) {
-	words := strings.Fields(text)
-	if first, _, _ := strings.Cut(text, "\n"); len(strings.Fields(first)) == 2 {
-		return parseTwoColumns(words)
-	}
-	if len(words) < daySteps {
-		return nil, fmt.Errorf("%d values, want %d: %w", len(words), daySteps, ErrNoTrace)
-	}
-	out := make([]float32, len(words))
-	for k, word := range words {
-		v, err := strconv.Atoi(word)
-		if err != nil || v < 0 || v > 100 {
-			return nil, fmt.Errorf("line %d: %q is not a percentage: %w", k+1, word, ErrNoTrace)
+// parsePercents parses the values of at least a day: integers from 0 to 100, or the two columns of
+// the Google cluster's VMs, the percents of CPU and of memory. It returns those of CPU.
+func parsePercents(text string) (out []float32, err error) {
+	first, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
+	hasMemory := countWords(first) == 2
+	number := 0
+	for line := range strings.Lines(text) {
+		number++
+		if n := countWords(line); hasMemory && n != 0 && n != 2 {
+			return nil, fmt.Errorf("line %d: %d columns, and 2 in the first line: %w", number, n, ErrNoTrace)
 		}
-		out[k] = float32(v) / 100
+		for word := range strings.FieldsSeq(line) {
+			share, ok := parseShare(word, hasMemory)
+			if !ok {
+				return nil, fmt.Errorf("line %d: %.20q is not a percentage: %w", number, word, ErrNoTrace)
+			}
+			if out = append(out, share); hasMemory {
+				break
+			}
+		}
+	}
+	if len(out) < daySteps {
+		return nil, fmt.Errorf("%d values, want %d: %w", len(out), daySteps, ErrNoTrace)
 	}
 	return out, nil
 }
 
-// parseTwoColumns parses a file of the Google cluster's VMs: 288 lines with the percents of CPU and
-// of memory. It returns those of CPU.
-func parseTwoColumns(words []string) ([]float32, error) {
-	if len(words) < 2*daySteps {
-		return nil, fmt.Errorf("%d lines, want %d: %w", len(words)/2, daySteps, ErrNoTrace)
+func countWords(line string) (n int) {
+	for range strings.FieldsSeq(line) {
+		n++
 	}
-	out := make([]float32, daySteps)
-	for i := range out {
-		x, err := strconv.ParseFloat(words[2*i], 64)
-		if err != nil || !(x >= 0 && x < 1000) {
-			return nil, fmt.Errorf("line %d: %.20q is not a percentage: %w", i+1, words[2*i], ErrNoTrace)
-		}
-		out[i] = float32(min(100, x) / 100)
+	return n
+}
+
+// parseShare parses a percentage. Those of Google have fractions, and a job may use more than it asked for.
+func parseShare(word string, isGoogle bool) (share float32, ok bool) {
+	if isGoogle {
+		x, err := strconv.ParseFloat(word, 64)
+		return float32(min(100, x) / 100), err == nil && x >= 0 && x < 1000
 	}
-	return out, nil
+	n, err := strconv.Atoi(word)
+	return float32(n) / 100, err == nil && n >= 0 && n <= 100
 }

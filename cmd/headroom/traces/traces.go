@@ -10,19 +10,20 @@
 // good placement avoids it.
 //
 // The size of all input is limited. Of this module the package imports only
-// planner/simulate.
+// planner/simulate and mesh/bounded.
 package traces
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
 	"math"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"headroom/mesh/bounded"
 	"headroom/planner/simulate"
 )
 
@@ -38,7 +39,16 @@ const Warmup = 30
 const (
 	maxFiles = 20_000
 	maxBytes = 64 << 20 // per file
+	// maxValues bounds the steps of all VMs together. All 1,750 VMs of Bitbrains have half as many in a month.
+	maxValues = 30_000_000
 )
+
+func checkValues(dir string, values int) error {
+	if values > maxValues {
+		return fmt.Errorf("read trace %s: it has more than %d values: give fewer VMs or a shorter time", dir, maxValues)
+	}
+	return nil
+}
 
 // ErrNoTrace is wrapped by errors about a folder or file that is not a trace.
 var ErrNoTrace = errors.New("not a known trace: want PlanetLab (files of integers) or Bitbrains (.csv files)")
@@ -112,19 +122,10 @@ func listFiles(dir string) ([]string, error) {
 	return names, nil
 }
 
-func readFile(name string) (string, error) {
-	info, err := os.Stat(name)
-	if err != nil {
-		return "", fmt.Errorf("read trace: %w", err)
-	}
-	if info.Size() > maxBytes {
-		return "", fmt.Errorf("read trace %s: %d bytes are too many, the limit is %d", name, info.Size(), maxBytes)
-	}
-	text, err := os.ReadFile(name)
-	if err != nil {
-		return "", fmt.Errorf("read trace: %w", err)
-	}
-	return string(text), nil
+// readText returns the text of a file, without the mark that Windows puts before UTF-8.
+func readText(name string, limit int64) (string, error) {
+	text, err := bounded.ReadFile(name, limit)
+	return string(bytes.TrimPrefix(text, []byte("\ufeff"))), err
 }
 
 // sizeHosts derives the hosts from the demand for CPU and traffic, and from the largest VM.
@@ -133,7 +134,7 @@ func sizeHosts(s *simulate.Setup) []simulate.Host {
 	for i := range s.VMs {
 		largest = max(largest, s.VMs[i].Memory)
 		for k, u := range s.VMs[i].Demand {
-			if u == u { // not NaN // not NaN
+			if u == u { // not NaN
 				total[k] += float64(u) * s.VMs[i].MIPS
 			}
 		}

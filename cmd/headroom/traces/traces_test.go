@@ -99,3 +99,45 @@ func FuzzSamples(f *testing.F) {
 		}
 	})
 }
+
+// TestFormsOfATrace writes the same demand in several ways. Its second value differs from the others.
+func TestFormsOfATrace(t *testing.T) {
+	row := func(step, used int) string {
+		return fmt.Sprintf("%d;2;5000;%d;0;1048576;1048576;0;0;0;0\n", 1000+300*step, used)
+	}
+	for name, c := range map[string]struct {
+		text  string
+		steps int
+	}{
+		"bom":           {"\ufeff10\r\n50\r\n" + strings.Repeat("10\r\n", 286), 288},
+		"google-week":   {"10 3\n50.0 3\n" + strings.Repeat("10 3\n", 2014), 2016},
+		"google-gap":    {"\n10 3\n50.0 3\n" + strings.Repeat("10 3\n", 286), 288},
+		"no-header.csv": {row(0, 500) + row(1, 2500) + row(2, 500), 3},
+		"backwards.csv": {"time\n" + row(3, 500) + row(2, 500) + row(1, 2500) + row(0, 500), 4},
+	} {
+		dir := t.TempDir()
+		writeFile(t, dir, name, c.text)
+		s, err := Read(dir, nil, 1)
+		if err != nil || s.Steps != c.steps || s.VMs[0].Demand[0] != 0.1 || s.VMs[0].Demand[1] != 0.5 {
+			t.Errorf("%s: %d steps, %v", name, s.Steps, err)
+		}
+	}
+}
+
+func TestNothingOfAFileIsLeftOut(t *testing.T) {
+	if _, err := parsePercents("10 3\n20\n" + strings.Repeat("10 3\n", 300)); err == nil || !strings.Contains(err.Error(), "line 2") {
+		t.Errorf("a missing column: %v", err)
+	}
+	if _, err := parseSamples("Timestamp [ms];\tCPU usage [MHZ]\n1;2;3;4;5;6;7;8;9;10;11\n"); err == nil || !strings.Contains(err.Error(), "want 4") {
+		t.Errorf("columns in another order: %v", err)
+	}
+	const host = `"name":"a","cores":2,"mhz":2000,"memory_mib":4096`
+	for text, says := range map[string]string{
+		"[{" + host + "}]\n[{" + host + "}]": "one list",
+		"[{" + host + `,"count":-3}]`:        "negative",
+	} {
+		if _, err := parseHosts([]byte(text)); err == nil || !strings.Contains(err.Error(), says) {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
