@@ -9,7 +9,9 @@ import (
 	"time"
 )
 
-// The functions in this file parse the text of one kernel file each.
+// The functions in this file parse the text of one kernel file each. The library procfs does not serve for
+// them: it panics on a line of meminfo without a value, leaves the tasks out of loadavg, and parses
+// each CPU and interrupt of stat, of which it reads only the first MiB.
 
 const mib = 1 << 20
 
@@ -114,61 +116,6 @@ func parseMeminfo(b []byte) (Memory, error) {
 		return Memory{}, errors.New("meminfo lacks MemTotal or MemAvailable")
 	}
 	return m, nil
-}
-
-// parsePressure parses a file of /proc/pressure.
-func parsePressure(b []byte) (Pressure, error) {
-	var p Pressure
-	some := false
-	for line := range strings.Lines(string(b)) {
-		f := strings.Fields(line)
-		if len(f) == 0 {
-			continue
-		}
-		var avg [3]*float64
-		var total *time.Duration
-		switch f[0] {
-		case "some":
-			avg, total, some = [3]*float64{&p.Some10, &p.Some60, &p.Some300}, &p.SomeTotal, true
-		case "full":
-			avg, total = [3]*float64{&p.Full10, &p.Full60, &p.Full300}, &p.FullTotal
-		default:
-			continue
-		}
-		if err := parsePressureLine(f[1:], avg, total); err != nil {
-			return Pressure{}, err
-		}
-	}
-	if !some {
-		return Pressure{}, errors.New(`pressure file has no "some" line`)
-	}
-	return p, nil
-}
-
-func parsePressureLine(fields []string, avg [3]*float64, total *time.Duration) error {
-	names := [3]string{"avg10", "avg60", "avg300"}
-	for _, f := range fields {
-		key, val, _ := strings.Cut(f, "=")
-		if key == "total" {
-			us, err := strconv.ParseUint(val, 10, 63)
-			if err != nil || us > math.MaxInt64/1000 {
-				return fmt.Errorf("pressure total %.40q is not microseconds", val)
-			}
-			*total = time.Duration(us) * time.Microsecond
-			continue
-		}
-		for i, n := range names {
-			if key != n {
-				continue
-			}
-			v, err := strconv.ParseFloat(val, 64)
-			if err != nil || !(v >= 0 && v <= 100) {
-				return fmt.Errorf("pressure %s=%.40q is not a percentage", key, val)
-			}
-			*avg[i] = v / 100
-		}
-	}
-	return nil
 }
 
 // parseLoadavg parses /proc/loadavg, such as "0.20 0.18 0.12 1/80 11206".

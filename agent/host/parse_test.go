@@ -72,9 +72,6 @@ func FuzzParse(f *testing.F) {
 		if m, err := parseMeminfo(b); err == nil {
 			sane(t, "meminfo", m.TotalMiB-1e-9, m.AvailableMiB, m.SwapUsedMiB)
 		}
-		if p, err := parsePressure(b); err == nil {
-			sane(t, "pressure", p.Some10, p.Some60, p.Some300, p.Full10, float64(p.SomeTotal), float64(p.FullTotal))
-		}
 		if l, err := parseLoadavg(b); err == nil {
 			sane(t, "load", l.One, l.Five, l.Fifteen, float64(l.Runnable))
 		}

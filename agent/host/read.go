@@ -1,15 +1,18 @@
 package host
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -123,7 +126,11 @@ func (r *Reader) readStat(s *Status, absent func(string, error)) {
 }
 
 func (r *Reader) readPressure(kind string) (*Pressure, error) {
-	b, err := readFile(filepath.Join(r.proc, "pressure", kind))
+	proc, err := procfs.NewFS(r.proc)
+	if err != nil {
+		return nil, err
+	}
+	stats, err := proc.PSIStatsForResource(kind)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, errors.New("the kernel has no pressure stall information; boot with psi=1 to have it")
 	}
@@ -134,11 +141,22 @@ func (r *Reader) readPressure(kind string) (*Pressure, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := parsePressure(b)
-	if err != nil {
-		return nil, err
+	if stats.Some == nil {
+		return nil, errors.New(`pressure file has no "some" line`)
 	}
-	return &p, nil
+	some, full := stats.Some, cmp.Or(stats.Full, &procfs.PSILine{}) // older kernels have no such line for the CPU
+	for _, percent := range []float64{some.Avg10, some.Avg60, some.Avg300, full.Avg10, full.Avg60, full.Avg300} {
+		if !(percent >= 0 && percent <= 100) {
+			return nil, fmt.Errorf("pressure %v is not a percentage", percent)
+		}
+	}
+	if total := max(some.Total, full.Total); total > math.MaxInt64/1000 {
+		return nil, fmt.Errorf("pressure total %d is not microseconds", total)
+	}
+	return &Pressure{
+		Some10: some.Avg10 / 100, Some60: some.Avg60 / 100, Some300: some.Avg300 / 100, SomeTotal: time.Duration(some.Total) * time.Microsecond,
+		Full10: full.Avg10 / 100, Full60: full.Avg60 / 100, Full300: full.Avg300 / 100, FullTotal: time.Duration(full.Total) * time.Microsecond,
+	}, nil
 }
 
 func (r *Reader) readLoad() (*Load, error) {

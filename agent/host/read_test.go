@@ -26,3 +26,17 @@ func TestStatOfLargeHost(t *testing.T) {
 		}
 	})
 }
+
+func TestImpossiblePressureIsAbsent(t *testing.T) {
+	for _, values := range []string{
+		"avg10=NaN avg60=0 avg300=0 total=1", "avg10=0 avg60=-1 avg300=0 total=1", "avg10=0 avg60=0 avg300=101 total=1",
+		"avg10=0 avg60=0 avg300=0 total=18446744073709551615", "avg10=1",
+	} {
+		for _, text := range []string{"some " + values, "some avg10=0 avg60=0 avg300=0 total=1\nfull " + values} {
+			s, err := newFixture().with(fixture{"proc/pressure/cpu": text}).read(t, "")
+			if err != nil || s.CPUPressure != nil || s.Absent["cpu_pressure"] == "" {
+				t.Errorf("%q: %+v, %v", text, s.CPUPressure, err)
+			}
+		}
+	}
+}
