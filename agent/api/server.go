@@ -52,7 +52,35 @@ func NewServer(source Source, metrics http.Handler, log *slog.Logger) *Server {
 		MaxHeaderBytes:    16 << 10,
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 	}
+	closeSilentOnShutdown(s.http)
 	return s
+}
+
+// closeSilentOnShutdown closes the connections on which no request has begun. net/http would wait five
+// seconds for each, and a client whose request was cancelled while it dialled leaves one behind.
+func closeSilentOnShutdown(server *http.Server) {
+	var mu sync.Mutex
+	silent, isEnding := map[net.Conn]bool{}, false
+	server.ConnState = func(conn net.Conn, state http.ConnState) {
+		mu.Lock()
+		defer mu.Unlock()
+		switch {
+		case state != http.StateNew:
+			delete(silent, conn)
+		case isEnding:
+			_ = conn.Close() // nothing was sent on it
+		default:
+			silent[conn] = true
+		}
+	}
+	server.RegisterOnShutdown(func() {
+		mu.Lock()
+		defer mu.Unlock()
+		isEnding = true
+		for conn := range silent {
+			_ = conn.Close()
+		}
+	})
 }
 
 // NewReadOnlyServer returns a server that shows everything and takes no orders, for users who
