@@ -159,7 +159,7 @@ type History struct {
 }
 
 // HistoryPoint is the mean demand in the step that begins at At. Waited is the part of it for
-// which no core was free.
+// which no core was free. It is 0 for a time that was imported, or that the VM spent on another host.
 type HistoryPoint struct {
 	At     time.Time `json:"at"`
 	Cores  float64   `json:"cores"`

@@ -175,10 +175,11 @@ func (s *Source) History(vm string, back, step time.Duration) (api.History, erro
 	}
 	used, errUsed := read(history.CPUUsed)
 	waited, errWaited := read(history.CPUWait)
-	if err := errors.Join(errUsed, errWaited); err != nil {
+	demand, errDemand := read(history.CPUDemand)
+	if err := errors.Join(errUsed, errWaited, errDemand); err != nil {
 		return api.History{}, fmt.Errorf("history of VM %s: %w", vm, err)
 	}
-	out := api.History{VM: v.Domain.ID, Name: v.Domain.Name, Points: sumPoints(used, waited)}
+	out := api.History{VM: v.Domain.ID, Name: v.Domain.Name, Points: addUnwaited(sumPoints(used, waited), demand, used)}
 	out.StepS = shortestStep(out.Points, step).Seconds()
 	return out, nil
 }
@@ -223,6 +224,16 @@ func sumPoints(used, waited []history.Point) []api.HistoryPoint {
 		}
 	}
 	return out
+}
+
+// addUnwaited adds the times whose wait is not known: those that were imported, or that the VM has
+// brought from another host. Of lists that have the same time, the first counts.
+func addUnwaited(points []api.HistoryPoint, lists ...[]history.Point) []api.HistoryPoint {
+	for _, p := range slices.Concat(lists...) {
+		points = append(points, api.HistoryPoint{At: p.At.UTC(), Cores: p.Mean})
+	}
+	slices.SortStableFunc(points, func(a, b api.HistoryPoint) int { return a.At.Compare(b.At) })
+	return slices.CompactFunc(points, func(a, b api.HistoryPoint) bool { return a.At.Equal(b.At) })
 }
 
 // shortestStep returns the shortest time between two points, because the store may have

@@ -25,3 +25,14 @@ func TestHistoryAddsUsedAndWaited(t *testing.T) {
 		t.Errorf("step of no points: %v, want the requested one", got)
 	}
 }
+
+func TestHistoryHasTimesWithoutAWait(t *testing.T) {
+	at := func(s int64) time.Time { return time.Unix(s, 0).UTC() }
+	measured := []api.HistoryPoint{{At: at(30), Cores: 2.5, Waited: 0.5}}
+	demand := []history.Point{{At: at(20), Mean: 3}, {At: at(30), Mean: 9}}
+	used := []history.Point{{At: at(10), Mean: 1}, {At: at(20), Mean: 2}, {At: at(30), Mean: 2}}
+	want := []api.HistoryPoint{{At: at(10), Cores: 1}, {At: at(20), Cores: 3}, measured[0]}
+	if diff := cmp.Diff(want, addUnwaited(measured, demand, used)); diff != "" {
+		t.Errorf("demand (-want +got):\n%s", diff)
+	}
+}

@@ -11,9 +11,8 @@ import (
 	"headroom/tests/simcluster"
 )
 
-// startTwoHosts runs hv1 with the VMs db1 and web1, and hv2 with db2, whose rule is not understood. It
-// returns a function that runs a command on hv1 and returns all that it printed.
-func startTwoHosts(t *testing.T) func(command string) (string, int) {
+// startTwoAgents runs hv1 with the VMs db1 and web1, and hv2 with db2, whose rule is not understood.
+func startTwoAgents(t *testing.T) *simcluster.Cluster {
 	t.Helper()
 	c := simcluster.NewForTest(t, "hv1", "hv2")
 	if err := c.Start(t.Context(), config.Default(), 8, 16384); err != nil {
@@ -33,6 +32,13 @@ func startTwoHosts(t *testing.T) func(command string) (string, int) {
 		cluster, err := c.Hosts[0].Client.Cluster(t.Context(), 0)
 		return err == nil && len(listClusterVMs(cluster)) == 3
 	})
+	return c
+}
+
+// startTwoHosts is startTwoAgents. It returns a function that runs a command on hv1 and returns all that it printed.
+func startTwoHosts(t *testing.T) func(command string) (string, int) {
+	t.Helper()
+	c := startTwoAgents(t)
 	return func(command string) (string, int) {
 		out, code, err := runHeadroom(t, append([]string{"--socket", c.Hosts[0].Socket}, strings.Fields(command)...)...)
 		if err != nil {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"path/filepath"
@@ -98,5 +99,29 @@ func TestSimulateReplaysTheCluster(t *testing.T) {
 	}
 	if err := server.Shutdown(t.Context()); err != nil || <-done != nil {
 		t.Error(err)
+	}
+}
+
+// TestSimulateReplaysRunningAgents gives two agents a past, in which the VMs of hv1 need 1 core each.
+func TestSimulateReplaysRunningAgents(t *testing.T) {
+	c := startTwoAgents(t)
+	for i, vms := range []string{"db1,web1", "db2"} {
+		table := "time," + vms + "\n"
+		for step := range int64(96) {
+			table += fmt.Sprint(time.Now().Unix()-300*(step+1), []string{",1,1", ",0.5"}[i], "\n")
+		}
+		if out, _, err := runHeadroom(t, "--socket", c.Hosts[i].Socket, "import", writeInput(t, table)); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+	}
+	out, _, err := runHeadroom(t, "--socket", c.Hosts[1].Socket, "simulate", "--cluster", "--json")
+	var answer siteAnswer
+	if err := errors.Join(err, json.Unmarshal([]byte(out), &answer)); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	// Six of the eight hours are replayed, give or take the steps in which the test runs.
+	r := answer.Results[0]
+	if hours := r.Demand / 2.5 / 3600; r.VMs != 3 || r.Hosts != 2 || len(answer.Assumed) != 0 || hours < 5.5 || hours > 6.5 {
+		t.Errorf("%.2f hours of the demand in %s", hours, out)
 	}
 }
