@@ -56,9 +56,22 @@ func locateKeys(file string, document []byte) (*keyPositions, error) {
 		if pe, ok := err.(*unstable.ParserError); ok && len(pe.Highlight) > 0 {
 			line = w.lineOf(w.parser.Range(pe.Highlight).Offset)
 		}
-		return nil, &Problem{File: file, Line: line, Message: "not TOML: " + err.Error(), Advice: "correct the syntax at this line"}
+		return nil, &Problem{File: file, Line: line, Message: "not TOML: " + err.Error(), Advice: adviseOnSyntax(document, line)}
 	}
 	return o, nil
+}
+
+// adviseOnSyntax names the characters that come with text from a web page or a word processor, and look right.
+func adviseOnSyntax(document []byte, line int) string {
+	if lines := bytes.Split(document, []byte("\n")); line >= 1 && line <= len(lines) {
+		switch text := lines[line-1]; {
+		case bytes.ContainsAny(text, "\u00a0\u202f\u200b"):
+			return "the line has a non-breaking or invisible space: type its spaces again"
+		case bytes.ContainsAny(text, "“”„‘’"):
+			return `the line has typographic quotes: write "`
+		}
+	}
+	return "correct the syntax at this line"
 }
 
 type walker struct {

@@ -91,3 +91,11 @@ func TestEventKindsAreThoseOfTheGuide(t *testing.T) {
 		t.Errorf("the guide lists\n%v\nand eventKinds\n%v", listed, eventKinds)
 	}
 }
+
+func TestPastedCharactersAreNamed(t *testing.T) {
+	for line, says := range map[string]string{"mode =\u00a0\"auto\"": "non-breaking", "mode = “auto”": "typographic quotes"} {
+		if _, err := Parse("f", []byte("[agent]\n"+line)); err == nil || !strings.HasPrefix(err.Error(), "f:2:") || !strings.Contains(err.Error(), says) {
+			t.Errorf("%s: %v", line, err)
+		}
+	}
+}

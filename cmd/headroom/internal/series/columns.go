@@ -26,6 +26,9 @@ var (
 	totalNames  = []string{"total", "sum", "grand total", "summe", "gesamt", "gesamtergebnis"}
 	// otherNames are columns of numbers that are never values.
 	otherNames = []string{"table", "result", "ns", "interval", "intervalsecs", "id", "index", "unnamed: 0", "itemid", "vmid", "start", "stop", "num"}
+	// otherTextNames are columns of text that never name VMs.
+	otherTextNames = []string{"unit", "units", "measurement", "field", "metricid",
+		"remark", "remarks", "comment", "comments", "note", "notes", "bemerkung", "kommentar"}
 	// measures are words that say what a column measures, and so name no VM.
 	measures = []string{"cpu", "cores", "demand", "usage", "used", "utilization", "util", "load", "auslastung", "mem", "memory", "ram", "rss",
 		"net", "netin", "netout", "rx", "tx", "disk", "diskread", "diskwrite", "read", "write", "value"}
@@ -245,7 +248,7 @@ func (l *layout) findVM(o *Options) (err error) {
 	}
 	texts := l.listColumns(func(i int) bool {
 		key := row{cells: l.keys}.cell(i)
-		return l.isText(i) && !l.isComment(i) && !slices.Contains(slices.Concat(otherNames, hostNames, []string{"unit", "units", "measurement", "field", "metricid"}), key)
+		return l.isText(i) && !l.isComment(i) && !slices.Contains(slices.Concat(otherNames, hostNames, otherTextNames), key)
 	})
 	switch {
 	case l.width == 2:

@@ -252,3 +252,14 @@ func FuzzRead(f *testing.F) {
 		}
 	})
 }
+
+func TestRemarksNameNoVM(t *testing.T) {
+	got := map[string]float64{}
+	_, err := Read(strings.NewReader("Time,web1,db1,Remarks\n2026-12-20 00:00,0.9,0.5,checked\n"), Options{}, func(v Value) error {
+		got[v.Name] = v.Number
+		return nil
+	})
+	if err != nil || len(got) != 2 || got["web1"] != 0.9 || got["db1"] != 0.5 {
+		t.Errorf("%v, %v", got, err)
+	}
+}
