@@ -38,17 +38,17 @@ func measureHosts(ctx context.Context, o options) (err error) {
 }
 
 func measureHost(ctx context.Context, o options, m *machines.Machine) error {
-	if o.isChosen("sampler") { // before the agent runs
+	if o.IsChosen("sampler") { // before the agent runs
 		if err := measureSampler(ctx, o, m); err != nil {
 			return fmt.Errorf("sampler: %w", err)
 		}
 	}
-	if o.isChosen("install") || o.isChosen("steal") {
+	if o.IsChosen("install", "steal") {
 		if err := installPackage(ctx, o, m); err != nil {
 			return fmt.Errorf("install: %w", err)
 		}
 	}
-	if o.isChosen("steal") {
+	if o.IsChosen("steal") {
 		if err := measureSteal(ctx, o, m); err != nil {
 			return fmt.Errorf("steal: %w", err)
 		}
@@ -64,7 +64,7 @@ func installPackage(ctx context.Context, o options, m *machines.Machine) error {
 	if _, err := m.Run(ctx, "apt-get install -y ./headroom.deb && headroom status"); err != nil {
 		return err
 	}
-	if !o.isChosen("install") {
+	if !o.IsChosen("install") {
 		return nil
 	}
 	return report.AppendResult(o.out, result{Part: "install", Release: m.Release, Figures: map[string]float64{"s": time.Since(begin).Seconds()}})

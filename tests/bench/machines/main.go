@@ -14,31 +14,20 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
-	"fmt"
-	"os"
-	"os/signal"
-	"slices"
-	"strings"
-	"syscall"
 
 	"headroom/tests/bench/report"
+	"headroom/tests/bench/runner"
 	"headroom/tests/machines"
 )
 
 type options struct {
-	deb, out, doc string
-	only          string
-	release       machines.Release
-	moves         int
-	report        bool
-}
-
-// isChosen reports whether a part is to be measured.
-func (o options) isChosen(part string) bool {
-	return o.only == "" || slices.Contains(strings.Split(o.only, ","), part)
+	*runner.Run
+	deb, out string
+	release  machines.Release
+	moves    int
+	report   bool
 }
 
 // result is what one measurement of a part has found. The names of its figures are those of
@@ -57,51 +46,43 @@ func main() {
 	var o options
 	flag.StringVar(&o.deb, "deb", "dist/headroom.deb", "the package")
 	flag.StringVar(&o.out, "out", "bin/machines.jsonl", "append the results to this file")
-	flag.StringVar(&o.only, "only", "", "measure only these parts, separated by commas (install, sampler, steal, migrations, agent)")
 	flag.IntVar(&o.moves, "moves", 50, "number of migrations")
 	flag.StringVar((*string)(&o.release), "release", "", "measure only hosts of this release (bookworm or trixie); migrations are otherwise between hosts with bookworm")
 	flag.BoolVar(&o.report, "report", false, "measure nothing and report the results in the file")
-	flag.StringVar(&o.doc, "doc", "", "write the results to this Markdown page")
-	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx, o); err != nil {
-		fmt.Fprintln(os.Stderr, "machines:", err)
-		os.Exit(1)
-	}
+	runner.Main(runner.Benchmark[figures]{
+		Name: "machines", Title: "Whole machines", Summary: pageSummary, KeepsResults: true,
+		Parts: []string{"install", "sampler", "steal", "migrations", "agent"},
+		Measure: func(ctx context.Context, run *runner.Run) (figures, error) {
+			o.Run = run
+			return measure(ctx, o)
+		},
+	})
 }
 
-func run(ctx context.Context, o options) error {
-	page := report.NewPage("Whole machines", pageSummary, "make bench-machines")
+func measure(ctx context.Context, o options) (figures, error) {
 	var errs error
 	if !o.report {
 		errs = measureParts(ctx, o)
 	}
 	results, err := report.ReadResults[result](o.out)
-	if err != nil {
-		return errors.Join(errs, err)
-	}
 	for _, s := range sections {
 		if table := s.formatTable(results); table != "" {
-			page.ShowSection(s.title, s.howToRead, table)
+			o.Page.ShowSection(s.title, s.howToRead, table)
 		}
 	}
-	if o.doc != "" && errs == nil {
-		errs = page.WriteFile(o.doc)
-	}
-	return errors.Join(errs, json.NewEncoder(os.Stdout).Encode(summarizeResults(results)))
+	return summarizeResults(results), errors.Join(errs, err)
 }
 
 // measureParts runs the chosen parts. One that fails does not keep the others from running.
 func measureParts(ctx context.Context, o options) error {
 	var errs error
-	if o.isChosen("agent") { // first, while this process is small
+	if o.IsChosen("agent") { // first, while this process is small
 		errs = errors.Join(errs, measureAgent(ctx, o))
 	}
-	if o.isChosen("install") || o.isChosen("sampler") || o.isChosen("steal") {
+	if o.IsChosen("install", "sampler", "steal") {
 		errs = errors.Join(errs, measureHosts(ctx, o))
 	}
-	if o.isChosen("migrations") {
+	if o.IsChosen("migrations") {
 		errs = errors.Join(errs, measureMigrations(ctx, o))
 	}
 	return errs

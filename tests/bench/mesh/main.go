@@ -12,12 +12,11 @@
 package main
 
 import (
-	"encoding/json"
+	"context"
 	"flag"
-	"fmt"
-	"os"
 
 	"headroom/tests/bench/report"
+	"headroom/tests/bench/runner"
 )
 
 // results collects what the parts measure.
@@ -33,10 +32,9 @@ type options struct {
 	full         bool
 	hosts        string
 	lab          string
-	only, doc    string
 }
 
-func parseFlags() options {
+func defineFlags() *options {
 	var o options
 	flag.Uint64Var(&o.seeds, "seeds", 1000, "number of clusters to simulate")
 	flag.Uint64Var(&o.first, "first", 1, "seed of the first simulated cluster")
@@ -44,44 +42,25 @@ func parseFlags() options {
 	flag.BoolVar(&o.full, "full", false, "also search the largest models, which takes minutes")
 	flag.StringVar(&o.hosts, "hosts", "10,100,200", "sizes of the clusters of real Serf nodes")
 	flag.StringVar(&o.lab, "lab", "", "shell command that measures faults in the lab and prints a JSON line at the end")
-	flag.StringVar(&o.only, "only", "", "measure only one part (model, seeds, herd, gossip or lab) and write no page")
-	flag.StringVar(&o.doc, "doc", "", "write the results to this Markdown page")
-	flag.Parse()
-	return o
+	return &o
 }
 
 const pageSummary = "Whether the migration protocol is safe whatever fails, what happens when many hosts are overloaded at the same time, " +
 	"and what gossip costs. [Migrations](migrations.md) has the results of real migrations."
 
 func main() {
-	o := parseFlags()
-	r := &results{page: report.NewPage("Migration protocol and gossip", pageSummary, "make bench-mesh"), figures: map[string]float64{}}
-	failed := false
-	for _, part := range []struct {
-		name string
-		run  func(options, *results) error
-	}{{"model", searchModel}, {"seeds", simulateFleets}, {"herd", measureHerds}, {"gossip", measureGossip}, {"lab", measureLab}} {
-		if o.only != "" && o.only != part.name {
-			continue
-		}
-		if err := part.run(o, r); err != nil {
-			fmt.Fprintf(os.Stderr, "%s: %v\n", part.name, err)
-			failed = true
-		}
-	}
-	if o.doc != "" && o.only == "" && !failed {
-		if err := r.page.WriteFile(o.doc); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			failed = true
-		}
-	}
-	line, err := json.Marshal(r.figures)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	fmt.Println(string(line))
-	if failed {
-		os.Exit(1)
-	}
+	o := defineFlags()
+	runner.Main(runner.Benchmark[map[string]float64]{
+		Name: "mesh", Title: "Migration protocol and gossip", Summary: pageSummary,
+		Parts: []string{"model", "seeds", "herd", "gossip", "lab"},
+		Measure: func(ctx context.Context, run *runner.Run) (map[string]float64, error) {
+			r := &results{page: run.Page, figures: map[string]float64{}}
+			run.MeasurePart(ctx, "model", func() error { return searchModel(*o, r) })
+			run.MeasurePart(ctx, "seeds", func() error { return simulateFleets(*o, r) })
+			run.MeasurePart(ctx, "herd", func() error { return measureHerds(*o, r) })
+			run.MeasurePart(ctx, "gossip", func() error { return measureGossip(*o, r) })
+			run.MeasurePart(ctx, "lab", func() error { return measureLab(*o, r) })
+			return r.figures, nil
+		},
+	})
 }

@@ -176,8 +176,8 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// writePage writes the page of results.
-func (r *results) writePage(page *report.Page, file string) error {
+// fillPage fills the page of results.
+func (r *results) fillPage(page *report.Page) {
 	page.AddSection("Methods", "These rows appear in the tables below.", `| row | what it is |
 | --- | --- |
 | selected | the members of the ensemble, combined and calibrated. On Bitbrains it has a daily season, which the agent's near forecast has not |
@@ -195,5 +195,4 @@ func (r *results) writePage(page *report.Page, file string) error {
 | Bitbrains, GWA-T-12 of the Grid Workloads Archive | <https://atlarge-research.com/gwa-t-12/> |
 | Numenta Anomaly Benchmark, for the hot spots | <https://github.com/numenta/NAB> |
 `)
-	return page.WriteFile(file)
 }

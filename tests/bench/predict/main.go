@@ -5,11 +5,10 @@
 package main
 
 import (
-	"encoding/json"
+	"context"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -19,14 +18,14 @@ import (
 
 	"headroom/predict"
 	"headroom/predict/arima"
-	"headroom/tests/bench/report"
+	"headroom/tests/bench/runner"
 )
 
 type options struct {
-	data, cache, half, only, doc string
-	google, bitbrains            int
-	seed                         uint64
-	full, lstm, noR              bool
+	data, cache, half string
+	google, bitbrains int
+	seed              uint64
+	full, lstm, noR   bool
 }
 
 func main() {
@@ -34,24 +33,32 @@ func main() {
 	flag.StringVar(&o.data, "data", os.Getenv("HEADROOM_TRACES"), "folder with google-gcd-800.tar.xz and bitbrains-68vms.tar.xz (or HEADROOM_TRACES)")
 	flag.StringVar(&o.cache, "cache", filepath.Join(os.TempDir(), "headroom-bench-predict"), "folder for unpacked traces and R's forecasts")
 	flag.StringVar(&o.half, "half", "report", "series by name: tune (even ones), report (odd ones) or all")
-	flag.StringVar(&o.only, "only", "", "one set: google_cpu, google_mem, bitbrains_cpu or bitbrains_mem")
-	flag.StringVar(&o.doc, "doc", "", "Markdown file to write the tables to")
 	flag.IntVar(&o.google, "google", 40, "Google VMs sampled")
 	flag.IntVar(&o.bitbrains, "bitbrains", 16, "Bitbrains windows sampled")
 	flag.Uint64Var(&o.seed, "seed", 1, "of the samples")
 	flag.BoolVar(&o.full, "full", false, "every series of both sets (hours in R)")
 	flag.BoolVar(&o.lstm, "lstm", true, "run the LSTM as well")
 	flag.BoolVar(&o.noR, "no-r", false, "leave R out; no figures")
-	flag.Parse()
-	if err := run(o, os.Stdout); err != nil {
-		fmt.Fprintln(os.Stderr, "bench-predict:", err)
-		os.Exit(1)
-	}
+	runner.Main(runner.Benchmark[map[string]float64]{
+		Name: "predict", Title: "Forecasts", Summary: pageSummary,
+		Parts: []string{"google_cpu", "google_mem", "bitbrains_cpu", "bitbrains_mem"},
+		Measure: func(ctx context.Context, run *runner.Run) (map[string]float64, error) {
+			var all results
+			err := all.measure(ctx, run, o)
+			all.print(os.Stdout)
+			all.fillPage(run.Page)
+			return all.figures, err
+		},
+	})
 }
 
-func run(o options, out io.Writer) error {
+const pageSummary = "Headroom's forecasting methods beside those of R's package `forecast`, on recorded demand with samples of 5 minutes.\n" +
+	"Each forecast is made from what was known at the time, one hour ahead, and compared with what happened. Constants were chosen on\n" +
+	"the other half of the series."
+
+func (r *results) measure(ctx context.Context, run *runner.Run, o options) error {
 	if o.data == "" {
-		return errors.New("no traces: name their folder with -data or HEADROOM_TRACES; docs/benchmarks/README.md says where to get them")
+		return errors.New("no traces: name their folder with -data or HEADROOM_TRACES; docs/contributing/testing.md says where to get them")
 	}
 	if o.full {
 		o.half, o.google, o.bitbrains = "all", 1<<20, 1<<20
@@ -60,53 +67,39 @@ func run(o options, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	page := report.NewPage("Forecasts", `Headroom's forecasting methods beside those of R's package `+"`forecast`"+`, on recorded demand with samples of 5 minutes.
-Each forecast is made from what was known at the time, one hour ahead, and compared with what happened. Constants were chosen on
-the other half of the series.`, "make bench-predict")
-	all := results{}
 	for _, s := range sets {
-		if o.only != "" && o.only != s.name {
-			continue
-		}
-		begin := time.Now()
-		var rs []result
-		if !o.noR {
-			if rs, err = runR(s, o.cache); err != nil {
-				return err
-			}
-		}
-		ours, err := runForecaster(s, o.lstm)
-		if err != nil {
-			return fmt.Errorf("%s: %w", s.name, err)
-		}
-		fmt.Fprintf(os.Stderr, "%s: %d series, %.0f s\n", s.name, len(s.series), time.Since(begin).Seconds())
-		own, err := runAutoARIMA(s)
-		if err != nil {
-			return fmt.Errorf("%s: %w", s.name, err)
-		}
-		all.tables = append(all.tables, newSetTable(s, append(append(ours, own), rs...)))
+		run.MeasurePart(ctx, s.name, func() error { return r.measureSet(s, o) })
 	}
-	if o.noR || o.only != "" {
-		all.print(out)
+	if run.LacksSections = o.noR || len(r.tables) < len(sets); run.LacksSections {
 		return nil
 	}
-	if all.hosts, err = scoreHosts(o); err != nil {
+	if r.hosts, err = scoreHosts(o); err != nil {
 		return err
 	}
-	if all.spots, err = scoreHotSpots(o.data, o.cache); err != nil {
+	if r.spots, err = scoreHotSpots(o.data, o.cache); err != nil {
 		return err
 	}
-	all.collectFigures()
-	if err := all.measureCosts(); err != nil {
-		return err
-	}
-	all.print(out)
-	if o.doc != "" {
-		if err := all.writePage(page, o.doc); err != nil {
+	r.collectFigures()
+	return r.measureCosts()
+}
+
+func (r *results) measureSet(s *traceSet, o options) (err error) {
+	var theirs []result
+	if !o.noR {
+		if theirs, err = runR(s, o.cache); err != nil {
 			return err
 		}
 	}
-	return json.NewEncoder(out).Encode(all.figures)
+	ours, err := runForecaster(s, o.lstm)
+	if err != nil {
+		return err
+	}
+	own, err := runAutoARIMA(s)
+	if err != nil {
+		return err
+	}
+	r.tables = append(r.tables, newSetTable(s, append(append(ours, own), theirs...)))
+	return nil
 }
 
 // scoreHosts uses more series than R has time for. Five hosts of 8 VMs have only some

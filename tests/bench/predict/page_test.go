@@ -18,7 +18,9 @@ func TestPage(t *testing.T) {
 		costs:  section{"Cost", "Less is better.", "| what | cost |\n"},
 	}
 	file := filepath.Join(t.TempDir(), "forecasts.md")
-	if err := all.writePage(report.NewPage("Forecasts", "What.", "make bench-predict"), file); err != nil {
+	filled := report.NewPage("Forecasts", "What.", "make bench-predict")
+	all.fillPage(filled)
+	if err := filled.WriteFile(file); err != nil {
 		t.Fatal(err)
 	}
 	page, err := os.ReadFile(file)

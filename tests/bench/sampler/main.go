@@ -5,10 +5,8 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/signal"
-	"strings"
 
-	"headroom/tests/bench/report"
+	"headroom/tests/bench/runner"
 )
 
 // pageSummary is the first paragraph of the generated page.
@@ -22,8 +20,6 @@ type options struct {
 	domains int // real QEMU domains
 	vms     int // if not 0, read only the counters of this many VMs
 	tier    string
-	doc     string
-	only    string
 }
 
 func main() {
@@ -39,65 +35,31 @@ func main() {
 	flag.IntVar(&o.domains, "domains", 20, "real QEMU domains for the comparison with libvirt; 0 leaves it out")
 	flag.IntVar(&o.vms, "vms", 0, "with -only sampling: compare the ways to read the counters of this many VMs, and nothing else")
 	flag.StringVar(&o.tier, "tier", "", "with -vms: read the counters in this way, syscall, iter or procfs")
-	flag.StringVar(&o.doc, "doc", "", "write the results to this Markdown page")
-	flag.StringVar(&o.only, "only", "", "measure only the stage whose name contains this, and write no page")
-	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	defer stop()
-	if err := run(ctx, o); err != nil {
-		fmt.Fprintln(os.Stderr, "bench-sampler:", err)
-		os.Exit(1)
-	}
+	runner.Main(runner.Benchmark[*results]{
+		Name: "sampler", Title: "What sampling costs", Summary: pageSummary,
+		Parts:   []string{"switches", "accuracy", "block", "sampling", "libvirt"},
+		Measure: func(ctx context.Context, run *runner.Run) (*results, error) { return measureParts(ctx, run, o) },
+	})
 }
 
-// stages run one after the other. Each ends its processes before the next begins.
-var stages = []struct {
-	name string
-	run  func(context.Context, options, *results) error
-}{
-	{"switches", measureSwitches},
-	{"accuracy", measureAccuracy},
-	{"block I/O", measureBlockIO},
-	{"sampling, network and loop", measureSampling},
-	{"libvirt", measureLibvirt},
-}
-
-func run(ctx context.Context, o options) error {
-	page := report.NewPage("What sampling costs", pageSummary, "make bench-sampler")
+// measureParts runs the parts one after the other. Each ends its processes before the next begins.
+func measureParts(ctx context.Context, run *runner.Run, o options) (*results, error) {
 	r := newResults()
 	before, err := readMachineTimes()
 	if err != nil {
-		return err
+		return r, err
 	}
-	for _, s := range stages {
-		if !strings.Contains(s.name, o.only) {
-			continue
-		}
-		fmt.Fprintln(os.Stderr, "measuring", s.name)
-		if err := s.run(ctx, o, r); err != nil {
-			return fmt.Errorf("%s: %w", s.name, err)
-		}
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-	}
+	run.MeasurePart(ctx, "switches", func() error { return measureSwitches(ctx, o, r) })
+	run.MeasurePart(ctx, "accuracy", func() error { return measureAccuracy(ctx, o, r) })
+	run.MeasurePart(ctx, "block", func() error { return measureBlockIO(ctx, o, r) })
+	run.MeasurePart(ctx, "sampling", func() error { return measureSampling(ctx, o, r) })
+	run.MeasurePart(ctx, "libvirt", func() error { return measureLibvirt(ctx, o, r) })
 	if err := addMachineRows(r, before); err != nil {
-		return err
+		return r, err
 	}
 	for i := range r.sections {
 		s := &r.sections[i]
-		fmt.Printf("\n%s: %s\n\n%s", s.title, s.howToRead, s.table())
-		page.AddSection(s.title, s.howToRead, s.table())
+		run.Page.ShowSection(s.title, s.howToRead, s.table())
 	}
-	if o.doc != "" && o.only == "" {
-		if err := page.WriteFile(o.doc); err != nil {
-			return err
-		}
-	}
-	line, err := r.json()
-	if err != nil {
-		return err
-	}
-	fmt.Println(line)
-	return nil
+	return r, nil
 }

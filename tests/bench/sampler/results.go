@@ -122,3 +122,9 @@ func (r *results) json() (string, error) {
 	}
 	return "{" + strings.Join(parts, ",") + "}", nil
 }
+
+// MarshalJSON returns the last line.
+func (r *results) MarshalJSON() ([]byte, error) {
+	line, err := r.json()
+	return []byte(line), err
+}

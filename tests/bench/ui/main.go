@@ -7,16 +7,10 @@ package main
 
 import (
 	"context"
-	"encoding/json"
-	"flag"
 	"fmt"
-	"os"
-	"os/signal"
 	"strings"
-	"syscall"
-	"time"
 
-	"headroom/tests/bench/report"
+	"headroom/tests/bench/runner"
 )
 
 // figures is what the command prints. A figure that was not measured is null.
@@ -31,51 +25,21 @@ type figures struct {
 	InfluxPointsLost *float64 `json:"influx_points_lost"`
 }
 
-// parts are what can be measured alone. Each sets its figures.
-var parts = []struct {
-	name    string
-	measure func(ctx context.Context, f *figures) error
-}{
-	{"cluster", measureCluster},
-	{"pages", measurePages},
-	{"manyvms", measureManyVMs},
-	{"monitoring", measureMonitoring},
-}
-
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	doc := flag.String("doc", "", "write the results to this Markdown `page`")
-	only := flag.String("only", "", "measure only this `part`: cluster, pages, manyvms or monitoring")
-	flag.Parse()
-	if err := run(ctx, *doc, *only); err != nil {
-		fmt.Fprintln(os.Stderr, "bench-ui:", err)
-		os.Exit(1)
-	}
+	runner.Main(runner.Benchmark[figures]{
+		Name: "ui", Title: "Looking at a cluster", Summary: "How fast can people see a cluster, from any host?",
+		Parts: []string{"cluster", "pages", "manyvms", "monitoring"}, Measure: measure,
+	})
 }
 
-func run(ctx context.Context, doc, only string) error {
-	var f figures
-	page := report.NewPage("Looking at a cluster", "How fast can people see a cluster, from any host?", "make bench-ui")
-	for _, p := range parts {
-		if only != "" && only != p.name {
-			continue
-		}
-		began := time.Now()
-		if err := p.measure(ctx, &f); err != nil {
-			return fmt.Errorf("%s: %w", p.name, err)
-		}
-		fmt.Fprintf(os.Stderr, "%s took %s\n", p.name, time.Since(began).Round(time.Second))
-	}
-	fmt.Print(f.table())
-	if doc != "" && only == "" {
-		page.AddSection("Figures", "A figure without a value was not measured.", f.table())
-		page.AddSection("Method", "What is measured.", method)
-		if err := page.WriteFile(doc); err != nil {
-			return err
-		}
-	}
-	return json.NewEncoder(os.Stdout).Encode(f)
+func measure(ctx context.Context, run *runner.Run) (f figures, err error) {
+	run.MeasurePart(ctx, "cluster", func() error { return measureCluster(ctx, &f) })
+	run.MeasurePart(ctx, "pages", func() error { return measurePages(ctx, &f) })
+	run.MeasurePart(ctx, "manyvms", func() error { return measureManyVMs(ctx, &f) })
+	run.MeasurePart(ctx, "monitoring", func() error { return measureMonitoring(ctx, &f) })
+	run.Page.ShowSection("Figures", "A figure without a value was not measured.", f.table())
+	run.Page.AddSection("Method", "What is measured.", method)
+	return f, nil
 }
 
 const method = `- The 1,000 hosts are simulated, and their connections are real: each answers over a new TLS connection with certificates on both ends. One client asks the socket of one agent. The answers are as large as those of hosts with 20 VMs. Both ends of each connection are on one machine. It is the best of 5 attempts.

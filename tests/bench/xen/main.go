@@ -12,31 +12,22 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
-	"os"
-	"os/signal"
 	"regexp"
-	"slices"
-	"strings"
-	"syscall"
 
 	"headroom/tests/bench/report"
+	"headroom/tests/bench/runner"
 	"headroom/tests/machines"
 )
 
 type options struct {
-	deb, out, doc string
-	only          string
+	*runner.Run
+	deb, out      string
 	moves, faults int
 	fault         regexp.Regexp
 	report        bool
-}
-
-func (o options) isChosen(part string) bool {
-	return o.only == "" || slices.Contains(strings.Split(o.only, ","), part)
 }
 
 const pageSummary = "The Debian package in Domain-0 of two Xen hosts. Their processors are emulated, so times are many times " +
@@ -46,40 +37,32 @@ func main() {
 	var o options
 	flag.StringVar(&o.deb, "deb", "dist/headroom.deb", "the package")
 	flag.StringVar(&o.out, "out", "bin/xen.jsonl", "append the results to this file")
-	flag.StringVar(&o.only, "only", "", "measure only these parts, separated by commas (migrations, faults, wait)")
 	flag.IntVar(&o.moves, "moves", 20, "number of migrations with headroom; every second is also made with virsh")
 	flag.IntVar(&o.faults, "faults", 40, "number of migrations in which something fails")
 	flag.TextVar(&o.fault, "fault", regexp.MustCompile(""), "let only what matches this regular expression fail")
 	flag.BoolVar(&o.report, "report", false, "measure nothing and report the results in the file")
-	flag.StringVar(&o.doc, "doc", "", "write the results to this Markdown page")
-	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx, o); err != nil {
-		fmt.Fprintln(os.Stderr, "xen:", err)
-		os.Exit(1)
-	}
+	runner.Main(runner.Benchmark[figures]{
+		Name: "xen", Title: "Xen", Summary: pageSummary, KeepsResults: true,
+		Parts: []string{"migrations", "faults", "wait"},
+		Measure: func(ctx context.Context, run *runner.Run) (figures, error) {
+			o.Run = run
+			return measure(ctx, o)
+		},
+	})
 }
 
-func run(ctx context.Context, o options) error {
-	page := report.NewPage("Xen", pageSummary, "make bench-xen")
+func measure(ctx context.Context, o options) (figures, error) {
 	var errs error
 	if !o.report {
 		errs = measureParts(ctx, o)
 	}
 	results, err := report.ReadResults[result](o.out)
-	if err != nil {
-		return errors.Join(errs, err)
-	}
 	for _, s := range sections {
 		if table := s.formatTable(results); table != "" {
-			page.ShowSection(s.title, s.howToRead, table)
+			o.Page.ShowSection(s.title, s.howToRead, table)
 		}
 	}
-	if o.doc != "" && errs == nil {
-		errs = page.WriteFile(o.doc)
-	}
-	return errors.Join(errs, json.NewEncoder(os.Stdout).Encode(summarizeResults(results)))
+	return summarizeResults(results), errors.Join(errs, err)
 }
 
 // guestName is the VM that moves to and fro.
@@ -95,24 +78,24 @@ func measureParts(ctx context.Context, o options) (err error) {
 	if err := errors.Join(g.Install(ctx, o.deb), g.JoinAgents(ctx)); err != nil {
 		return err
 	}
-	r := &runner{options: o, from: g.Machine(1), to: g.Machine(2)}
-	if o.isChosen("wait") {
+	r := &pair{options: o, from: g.Machine(1), to: g.Machine(2)}
+	if o.IsChosen("wait") {
 		if err := r.measureWait(ctx); err != nil {
 			return fmt.Errorf("wait: %w", err)
 		}
 	}
-	if !o.isChosen("migrations") && !o.isChosen("faults") {
+	if !o.IsChosen("migrations", "faults") {
 		return nil
 	}
 	if err := r.from.StartGuest(ctx, machines.Guest{Name: guestName, Demand: "constant:0.05", MemoryMiB: 80, Interval: reportInterval}); err != nil {
 		return err
 	}
-	if o.isChosen("migrations") {
+	if o.IsChosen("migrations") {
 		if err := r.measureMigrations(ctx); err != nil {
 			return fmt.Errorf("migrations: %w", err)
 		}
 	}
-	if o.isChosen("faults") {
+	if o.IsChosen("faults") {
 		if err := r.measureFaults(ctx); err != nil {
 			return fmt.Errorf("faults: %w", err)
 		}
@@ -120,8 +103,8 @@ func measureParts(ctx context.Context, o options) (err error) {
 	return nil
 }
 
-// runner measures one group of hosts. The guest is on from.
-type runner struct {
+// pair is the two hosts that are measured. The guest is on from.
+type pair struct {
 	options
 	from, to *machines.Machine
 }

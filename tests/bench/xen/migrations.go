@@ -28,7 +28,7 @@ var tools = []string{byHeadroom, byVirsh, byVirshSSH}
 var compareEvery = map[string]int{byHeadroom: 1, byVirsh: 2, byVirshSSH: 10}
 
 // measureMigrations moves the guest with headroom, and now and then with the other tools.
-func (r *runner) measureMigrations(ctx context.Context) error {
+func (r *pair) measureMigrations(ctx context.Context) error {
 	for i := range r.moves {
 		for _, tool := range tools {
 			if i%compareEvery[tool] != 0 {
@@ -43,7 +43,7 @@ func (r *runner) measureMigrations(ctx context.Context) error {
 }
 
 // moveGuest migrates the guest, and looks for all that may have gone wrong.
-func (r *runner) moveGuest(ctx context.Context, tool string) error {
+func (r *pair) moveGuest(ctx context.Context, tool string) error {
 	res := result{Part: "migrations", Tool: tool}
 	harm, err := machines.CheckMigration(ctx, guestName, r.from, r.to, func(uint64) error {
 		begun := time.Now()
@@ -59,7 +59,7 @@ func (r *runner) moveGuest(ctx context.Context, tool string) error {
 	return report.AppendResult(r.out, res)
 }
 
-func (r *runner) migrateWith(ctx context.Context, tool string) error {
+func (r *pair) migrateWith(ctx context.Context, tool string) error {
 	const migrate = "virsh migrate --live --p2p --persistent --undefinesource " + guestName
 	switch tool {
 	case byVirsh:
@@ -76,7 +76,7 @@ func (r *runner) migrateWith(ctx context.Context, tool string) error {
 
 // watchBlackout returns the time between the guest's last report at the source and its first at
 // the destination, while it migrates.
-func (r *runner) watchBlackout(ctx context.Context, migrate func() error) (time.Duration, error) {
+func (r *pair) watchBlackout(ctx context.Context, migrate func() error) (time.Duration, error) {
 	ctx, stop := context.WithCancel(ctx)
 	var last, first time.Time
 	arrived := make(chan struct{})

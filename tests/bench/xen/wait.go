@@ -14,7 +14,7 @@ const contentionTime = time.Minute
 
 // measureWait lets a guest compete with another one for a CPU. Before and after that it waits
 // for nobody, so it does not matter that guest and agent are not asked at the same moment.
-func (r *runner) measureWait(ctx context.Context) error {
+func (r *pair) measureWait(ctx context.Context) error {
 	host := r.from
 	for _, g := range []machines.Guest{{Name: "busy", Demand: "constant:0.5"}, {Name: "rival", Demand: "constant:1"}} {
 		if err := host.StartGuest(ctx, g); err != nil {
