@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"text/tabwriter"
 	"time"
 
@@ -104,6 +105,11 @@ type authorityHost struct {
 // run changes something, and shows what each host answered. done is what is then true for the
 // whole cluster; if it is empty, a host that does not answer is an error.
 func (c *authorityCmd) run(ctx context.Context, done string, change func(context.Context, *operator.Authority) ([]operator.Host, error)) error {
+	for _, address := range c.addresses {
+		if _, _, err := net.SplitHostPort(address); err != nil {
+			return fmt.Errorf("%w: --host %.60q: give an address and a port, such as 10.0.0.1:%d", errUsage, address, config.DefaultRPCPort)
+		}
+	}
 	a, err := operator.Open(c.dir)
 	if err != nil {
 		return fmt.Errorf("%w; give the folder of `headroom invite` with --dir", err)
