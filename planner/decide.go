@@ -33,6 +33,7 @@ type Round struct {
 func BeginRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *rand.Rand) *Round {
 	h.Learned = h.Learned.Forget(now)
 	h.UnmetNeeds = FreshUnmetNeeds(h.UnmetNeeds, now, p)
+	h.Held = slices.DeleteFunc(slices.Clone(h.Held), func(n Need) bool { return n.Tentative })
 	r := &Round{source: newSource(now, h, p), State: st.dropExpired(now), peers: peers, rng: rng}
 	r.State.Followers = slices.DeleteFunc(r.State.Followers, func(f Follower) bool { return h.indexOfVM(f.VM) < 0 })
 	r.recordInputs()

@@ -61,3 +61,6 @@ func (h *Host) CoresPerCore(speed float64) float64 { return coreRatio(h.CoreSpee
 
 // Price returns what any move costs.
 func (p *Policy) Price() CoreSeconds { return p.price() }
+
+// Demand returns the scenarios as they were when the profile was made. They must not be changed.
+func (p *Profile) Demand() *risk.Demand { return &p.demand }

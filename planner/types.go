@@ -339,6 +339,7 @@ type Host struct {
 	Leases   []Lease    `json:"leases,omitempty"`
 	Incoming []Incoming `json:"incoming,omitempty"`
 	// Held is room that operators have reserved. It counts like leases, but keeps no VM from coming in.
+	// What is Tentative makes no VM leave either.
 	Held []Need `json:"held,omitempty"`
 	// UnmetNeeds are needs that this host refused lately for lack of memory alone.
 	UnmetNeeds []UnmetNeed `json:"unmet_needs,omitempty"`

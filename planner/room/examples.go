@@ -1,0 +1,110 @@
+package room
+
+import (
+	"cmp"
+	"hash/fnv"
+	"math"
+	"slices"
+
+	"headroom/planner/internal/risk"
+)
+
+const (
+	// examplesOfSize is how many VMs stand for a new one at most. Those of other sizes are added
+	// until there are enoughExamples.
+	examplesOfSize = 32
+	enoughExamples = 8
+	// examplesOfHost limits what one host can make the others believe.
+	examplesOfHost = 32
+)
+
+// Examples are measured VMs. A VM that is not known is expected to behave like one of them. With
+// the zero value it keeps all its virtual CPUs busy.
+type Examples struct{ vms []example }
+
+// IsEmpty says whether no VM is known.
+func (e Examples) IsEmpty() bool { return len(e.vms) == 0 }
+
+type example struct {
+	demand      risk.Demand
+	vcpus, days int
+	order       uint64 // as good as random, and the same each time
+}
+
+// CollectExamples returns measured VMs of those hosts that have told their profiles.
+func (c *Cluster) CollectExamples() (out Examples) {
+	for _, h := range c.hosts {
+		var own []example
+		for i := range h.VMs {
+			if vm := &h.VMs[i]; !vm.Assumed && vm.Need.Profile != nil && vm.Need.VCPUs > 0 {
+				own = append(own, h.newExample(vm))
+			}
+		}
+		slices.SortFunc(own, func(a, b example) int { return cmp.Compare(a.order, b.order) })
+		out.vms = append(out.vms, firstOf(own, examplesOfHost)...)
+	}
+	return out
+}
+
+func (h *host) newExample(vm *VM) example {
+	hash := fnv.New64a()
+	hash.Write([]byte(vm.Need.VM))
+	return example{demand: h.demandOf(vm.Need.Profile), vcpus: vm.Need.VCPUs, days: vm.Days, order: hash.Sum64() * 0x9e3779b97f4a7c15}
+}
+
+// FindVM returns a VM by its name or ID, with itself as the only example. Its host must have told
+// its profile.
+func (c *Cluster) FindVM(word string) (VM, Examples, bool) {
+	for _, h := range c.hosts {
+		for i := range h.VMs {
+			if vm := &h.VMs[i]; vm.IsNamed(word) && vm.Need.Profile != nil {
+				return *vm, Examples{[]example{h.newExample(vm)}}, true
+			}
+		}
+	}
+	return VM{}, Examples{}, false
+}
+
+// demandsOfSize returns the demands of the examples that are nearest in size and were measured for
+// some days, as if they had that many virtual CPUs. Memory is left out: it counts as allocated.
+func (e Examples) demandsOfSize(vcpus float64, days int) (out []*risk.Demand) {
+	distance := func(x *example) float64 { return math.Abs(math.Log(float64(x.vcpus) / vcpus)) }
+	var nearest []*example
+	for i := range e.vms {
+		if e.vms[i].days >= days {
+			nearest = append(nearest, &e.vms[i])
+		}
+	}
+	slices.SortFunc(nearest, func(a, b *example) int {
+		return cmp.Or(cmp.Compare(distance(a), distance(b)), cmp.Compare(a.order, b.order))
+	})
+	for i, x := range firstOf(nearest, examplesOfSize) {
+		if i >= enoughExamples && distance(x) > distance(nearest[i-1]) {
+			break
+		}
+		d := x.demand
+		d[risk.CPU], d[risk.Memory] = scaleSeries(d[risk.CPU], vcpus/float64(x.vcpus), vcpus+1), risk.Series{} // one more for QEMU's threads
+		out = append(out, &d)
+	}
+	return out
+}
+
+// expectDemands is demandsOfSize, or a busy VM if there is no example.
+func (e Examples) expectDemands(vcpus float64) []*risk.Demand {
+	if found := e.demandsOfSize(vcpus, 0); len(found) > 0 {
+		return found
+	}
+	return []*risk.Demand{{risk.CPU: constantSeries(vcpus)}}
+}
+
+// addNth adds the n-th of a row of new VMs to a sum that has whole weeks. When all demands are used
+// they come again a day later, because two VMs are never quite the same.
+func addNth(sum *risk.Demand, demands []*risk.Demand, n int) {
+	d, shift := *demands[n%len(demands)], n/len(demands)%7*daySteps
+	for r := range d {
+		if past := d[r].Past; shift > 0 && len(past) > 0 {
+			d[r].Past = slices.Concat(past[shift:], past[:shift])
+		}
+	}
+	sum.Add(&d, 1)
+}

@@ -1,0 +1,192 @@
+package room
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"headroom/planner"
+	"headroom/planner/internal/risk"
+	"headroom/predict"
+)
+
+// HoldKind says what a Hold is for.
+type HoldKind string
+
+// The kinds of holds.
+const (
+	// ForNewVM keeps a slot until the VM of that name starts. It makes no VM leave, because other
+	// hosts may ask for it.
+	ForNewVM HoldKind = "slot"
+	// ForHost counts in addition to the host's VMs. Its memory is set aside at once, because no VM
+	// moves for the sake of memory that is only allocated.
+	ForHost HoldKind = "host"
+	// ForVM is the least that a VM is expected to need. So it does not count twice when the VM does.
+	ForVM HoldKind = "vm"
+)
+
+// Hold is room that a host has promised.
+type Hold struct {
+	Name string   `json:"name"`
+	Kind HoldKind `json:"kind"`
+	// Need has the memory; of a slot also the rules of the new VM; of ForVM only the VM's ID and name.
+	Need   planner.Need   `json:"need"`
+	Cores  float64        `json:"cores"`
+	From   time.Time      `json:"from"`
+	Until  time.Time      `json:"until"`
+	By     planner.HostID `json:"by"` // the host on which it was ordered
+	Reason string         `json:"reason,omitempty"`
+}
+
+// holdPrefix begins the ID that a hold has among the needs of its host.
+const holdPrefix = "hold:"
+
+// nearTime is how long before its time a hold counts as present demand.
+const nearTime = 2 * time.Minute
+
+// IsOver says whether the time has passed, or the VM of a slot has started on the host.
+func (o *Hold) IsOver(h *planner.Host, now time.Time) bool {
+	for i := 0; o.Kind == ForNewVM && i < len(h.VMs); i++ {
+		if strings.EqualFold(h.VMs[i].Name, o.Name) {
+			return true
+		}
+	}
+	return !now.Before(o.Until)
+}
+
+// WithHolds returns the host with the demand of those holds that are not over.
+func WithHolds(h planner.Host, holds []Hold, now time.Time) planner.Host {
+	h.Held = slices.Clip(h.Held)
+	for i := range holds {
+		switch o := &holds[i]; {
+		case o.IsOver(&h, now):
+		case o.Kind != ForVM:
+			h.Held = append(h.Held, o.asNeed(now))
+		default:
+			if k := slices.IndexFunc(h.VMs, func(vm planner.VM) bool { return vm.ID == o.Need.VM }); k >= 0 {
+				h.VMs = slices.Clone(h.VMs)
+				o.raiseDemand(&h.VMs[k], now)
+			}
+		}
+	}
+	return h
+}
+
+func (o *Hold) isNear(now time.Time) bool { return o.From.Before(now.Add(nearTime)) }
+
+// asNeed returns the hold as the planner counts it.
+func (o *Hold) asNeed(now time.Time) planner.Need {
+	n := o.Need
+	n.VM, n.Name, n.CPU = planner.VMID(holdPrefix+o.Name), o.Name, planner.ConstantDemand(0)
+	if o.Kind == ForNewVM { // the VM stays when the hold is over
+		n.CPU, n.Tentative = planner.ConstantDemand(o.Cores), true
+		return n
+	}
+	day := predict.Forecast{Step: predict.NextDayStep, Steps: make([]predict.Quantiles, risk.FarSteps)}
+	first, end := stepsBetween(now, o.From, o.Until, day.Step, risk.FarSteps)
+	raiseForecast(&day, o.Cores, first, end)
+	n.Far = &planner.FarDemand{CPU: planner.Demand{Step: day.Step, Steps: day.Steps, Peak: day.Peak}}
+	d := risk.Demand{risk.CPU: {Ahead: make([]float32, risk.AheadSteps)}, risk.Memory: constantSeries(float64(n.Memory))}
+	for i := first; i < end; i++ {
+		d[risk.CPU].Ahead[risk.FirstFar+i] = float32(o.Cores)
+	}
+	if o.isNear(now) {
+		n.CPU = planner.ConstantDemand(o.Cores)
+		d[risk.CPU].Ahead[risk.Present], d[risk.CPU].Ahead[risk.Near] = float32(o.Cores), float32(o.Cores)
+	}
+	n.Profile = planner.NewProfile(now, d)
+	return n
+}
+
+// raiseDemand raises the forecasts of the hold's VM.
+func (o *Hold) raiseDemand(vm *planner.VM, now time.Time) {
+	first, end := stepsBetween(now, o.From, o.Until, predict.NextDayStep, risk.FarSteps)
+	if first >= end || len(vm.CPU.Steps) == 0 {
+		return
+	}
+	far := &vm.Far.CPU
+	if !far.Ready { // as for the planner, the present goes on
+		*far = vm.CPU
+		far.Step, far.Steps = predict.NextDayStep, slices.Repeat(vm.CPU.Steps[:1], risk.FarSteps)
+	}
+	first, end = stepsBetween(now, o.From, o.Until, far.Step, len(far.Steps))
+	raiseForecast(far, o.Cores, first, end)
+	if o.isNear(now) {
+		raiseForecast(&vm.CPU, o.Cores, 0, len(vm.CPU.Steps))
+		present := &vm.Observed.CPU.Now
+		present.Demand = max(present.Demand, o.Cores)
+	}
+}
+
+// raiseForecast makes some steps of a forecast at least so high. Others may share its steps.
+func raiseForecast(f *predict.Forecast, least float64, first, end int) {
+	f.Steps = slices.Clone(f.Steps)
+	for step := first; step < end; step++ {
+		for i := range f.Peak {
+			f.Steps[step][i], f.Peak[i] = max(f.Steps[step][i], least), max(f.Peak[i], least)
+		}
+	}
+}
+
+// weekOf returns a demand with the hold in those scenarios of the past that stand for its time.
+func (o *Hold) weekOf(d risk.Demand, now time.Time) risk.Demand {
+	week := slices.Clone(d[risk.CPU].Past)
+	first, end := stepsBetween(now, o.From, o.Until, risk.PastStep, len(week))
+	for i := first; i < end; i++ {
+		if o.Kind == ForVM {
+			week[i] = max(week[i], float32(o.Cores))
+		} else {
+			week[i] += float32(o.Cores)
+		}
+	}
+	d[risk.CPU].Past = week
+	return d
+}
+
+// WhyRefused says why a host cannot promise a hold beside its other ones; empty: it can. A slot must
+// fit as the host is. For other holds VMs may leave.
+func (o *Hold) WhyRefused(h planner.Host, others []Hold, p planner.Policy, now time.Time) string {
+	if o.Kind == ForVM {
+		i := slices.IndexFunc(h.VMs, func(vm planner.VM) bool { return vm.ID == o.Need.VM })
+		if i < 0 {
+			return "the VM does not run on this host"
+		}
+		if vcpus := h.VMs[i].VCPUs; o.Cores > float64(vcpus) {
+			return fmt.Sprintf("the VM can use no more cores than it has virtual CPUs: %d", vcpus)
+		}
+		return ""
+	}
+	there := newHost(NewSheet(WithHolds(h, others, now), others, p, now), h.CoreSpeed)
+	n := o.asNeed(now)
+	if why := there.whyForbidden(&n, &p); why != "" && (o.Kind == ForNewVM || len(h.Missing) > 0) { // a drain ends, and a reservation may come later
+		return why
+	}
+	if !there.hasMemoryFor(&n) {
+		return there.describeMemory(&n)
+	}
+	taken := max(there.load.Demand.At(risk.CPU, risk.Present), there.load.Demand.At(risk.CPU, risk.Near))
+	if o.Kind == ForHost {
+		taken = o.mostHeldMeanwhile(others)
+	}
+	if free := there.load.Limits[risk.CPU] - taken; o.Cores > free {
+		return fmt.Sprintf("needs %.2f cores, %.2f are left", o.Cores, max(0, free))
+	}
+	return ""
+}
+
+// mostHeldMeanwhile returns the most cores that other holds for the host have at one time of this one.
+func (o *Hold) mostHeldMeanwhile(others []Hold) (most float64) {
+	for _, begins := range append(slices.Clip(others), *o) {
+		at, sum := begins.From, 0.0
+		for i := range others {
+			if x := &others[i]; x.Kind == ForHost && x.holdsAt(at) && o.holdsAt(at) {
+				sum += x.Cores
+			}
+		}
+		most = max(most, sum)
+	}
+	return most
+}
+
+func (o *Hold) holdsAt(t time.Time) bool { return !t.Before(o.From) && t.Before(o.Until) }

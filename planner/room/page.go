@@ -1,0 +1,133 @@
+package room
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"headroom/planner"
+	"headroom/planner/internal/risk"
+)
+
+// Limits of a Sheet. A page fits into a message between hosts.
+const (
+	maxPageBytes = 250 << 10
+	maxPages     = 64
+	maxVMs       = 2048
+	maxText      = 300
+	// maxAmount bounds cores, MiB and bytes/s, so that no sum overflows.
+	maxAmount = 1e15
+	// MaxHolds is how many holds a host keeps, and MaxHoldBytes how long the JSON of one may be.
+	MaxHolds     = 128
+	MaxHoldBytes = 1280
+)
+
+// Query asks for a page of a Sheet.
+type Query struct {
+	// Profiles asks for the demand of each VM, and ProfileOf for that of one, by its name or ID.
+	Profiles  bool   `json:"profiles,omitempty"`
+	ProfileOf string `json:"profile_of,omitempty"`
+	// After continues with the VMs after this one; empty: it is the first page.
+	After planner.VMID `json:"after,omitempty"`
+}
+
+// page is a part of a Sheet. Only the first has more than VMs.
+type page struct {
+	Sheet
+	HasMore bool `json:"has_more,omitempty"`
+}
+
+// EncodePage returns the page that q asks for.
+func (s *Sheet) EncodePage(q Query) ([]byte, error) {
+	var out page
+	if q.After == "" {
+		out.Sheet, out.VMs = *s, nil
+	}
+	head, err := json.Marshal(out)
+	size := len(head)
+	for i := 0; err == nil && i < len(s.VMs) && !out.HasMore; i++ {
+		vm := s.VMs[i]
+		if vm.Need.VM <= q.After {
+			continue
+		}
+		if !q.Profiles && !vm.IsNamed(q.ProfileOf) {
+			vm.Need.Profile = nil
+		}
+		var text []byte
+		text, err = json.Marshal(vm)
+		if size += len(text) + 1; size > maxPageBytes && len(out.VMs) > 0 {
+			out.HasMore = true
+		} else {
+			out.VMs = append(out.VMs, vm)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("describe the room of this host: %w", err)
+	}
+	return json.Marshal(out)
+}
+
+// IsNamed says whether a word is the name or the ID of the VM, in any case.
+func (vm *VM) IsNamed(word string) bool {
+	return word != "" && (strings.EqualFold(vm.Need.Name, word) || strings.EqualFold(string(vm.Need.VM), word))
+}
+
+// ReadSheet asks another host for all pages of its sheet, and checks them.
+func ReadSheet(q Query, ask func(Query) ([]byte, error)) (*Sheet, error) {
+	var s *Sheet
+	for range maxPages {
+		text, err := ask(q)
+		if err != nil {
+			return nil, err
+		}
+		var next page
+		if err := json.Unmarshal(text, &next); err != nil {
+			return nil, fmt.Errorf("its answer is malformed: %w", err)
+		}
+		if s == nil {
+			s = &next.Sheet
+		} else {
+			s.VMs = append(s.VMs, next.VMs...)
+		}
+		if len(s.VMs) > maxVMs {
+			break
+		}
+		if !next.HasMore || len(next.VMs) == 0 {
+			return s, s.tidy(q.Profiles)
+		}
+		q.After = next.VMs[len(next.VMs)-1].Need.VM
+	}
+	return nil, fmt.Errorf("its answer has more than %d pages or %d VMs", maxPages, maxVMs)
+}
+
+func isAmount[T ~float64](v T) bool { return v >= 0 && v <= maxAmount }
+
+// tidy checks a sheet of another host, and drops what does not belong there.
+func (s *Sheet) tidy(hasProfiles bool) error {
+	ok := s.Demand != nil && len(s.Demand.Demand()[risk.CPU].Ahead) > 0 && s.Limits[risk.CPU] > 0 && isAmount(s.Memory) && len(s.Holds) <= MaxHolds
+	for _, limit := range s.Limits {
+		ok = ok && isAmount(limit) && (limit == 0 || limit > 1e-3)
+	}
+	for _, free := range s.FreeMemory {
+		ok = ok && isAmount(max(free, -free))
+	}
+	for i := range s.Holds {
+		o := &s.Holds[i]
+		o.Name, o.Reason, o.Need = cutText(o.Name), cutText(o.Reason), Outline(&o.Need)
+		ok = ok && isAmount(o.Cores) && isAmount(o.Need.Memory)
+	}
+	for i := range s.VMs {
+		vm := &s.VMs[i]
+		profile := vm.Need.Profile
+		vm.Need, vm.Stays = Outline(&vm.Need), cutText(vm.Stays)
+		vm.Need.Name, vm.Need.Profile = cutText(vm.Need.Name), profile
+		ok = ok && isAmount(vm.Need.Memory) && (profile != nil || !hasProfiles || vm.Arrives)
+	}
+	if s.Closed = cutText(s.Closed); !ok {
+		return errors.New("its answer has figures that cannot be")
+	}
+	return nil
+}
+
+func cutText(text string) string { return strings.ToValidUTF8(text[:min(len(text), maxText)], "") }

@@ -1,0 +1,133 @@
+package room
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"headroom/planner"
+	"headroom/planner/internal/risk"
+)
+
+// Sheet is what a host tells about its room. Hosts exchange it as JSON, in pages.
+type Sheet struct {
+	// The receiver sets these, whatever the host says.
+	ID   planner.HostID `json:"-"`
+	Name string         `json:"-"`
+	Zone string         `json:"-"`
+
+	// Closed is why the host takes no VM; empty: it takes them.
+	Closed    string      `json:"closed,omitempty"`
+	Limits    risk.Limits `json:"limits"`
+	CoreSpeed float64     `json:"core_speed,omitempty"`
+	CPUs      int         `json:"cpus,omitempty"`
+	// Memory may be allocated in all. FreeMemory is what is left, by the size of its pages in KiB;
+	// 0 stands for ordinary ones.
+	Memory       planner.MiB         `json:"memory_mib"`
+	FreeMemory   map[int]planner.MiB `json:"free_memory_mib"`
+	MachineTypes []string            `json:"machine_types,omitempty"`
+	Pools        []string            `json:"pools,omitempty"`
+	Networks     []string            `json:"networks,omitempty"`
+	NUMANodes    []planner.NUMANode  `json:"numa_nodes,omitempty"`
+	// Demand is that of all VMs, leases and holds together.
+	Demand *planner.Profile `json:"demand,omitempty"`
+	Holds  []Hold           `json:"holds,omitempty"`
+	VMs    []VM             `json:"vms"` // sorted by ID
+}
+
+// VM is a VM in a Sheet.
+type VM struct {
+	// Need has no forecasts, and a Profile only if that was asked for.
+	Need planner.Need `json:"need"`
+	// Stays is why the VM cannot run on another host; empty: it can.
+	Stays string `json:"stays,omitempty"`
+	// Arrives says that the VM is still on another host.
+	Arrives bool `json:"arrives,omitempty"`
+	// Assumed says that its demand is not measured. Else Days is for how many whole days it is.
+	Assumed bool `json:"assumed,omitempty"`
+	Days    int  `json:"days,omitempty"`
+}
+
+// NewSheet describes a host, which is a result of WithHolds.
+func NewSheet(h planner.Host, holds []Hold, p planner.Policy, now time.Time) *Sheet {
+	h = h.WithAssumedDemand()
+	pending, demands := h.Scenarios(now)
+	s := &Sheet{ID: h.ID, Name: h.Name, Closed: h.WhyClosed(), Limits: pending.Limits, CoreSpeed: h.CoreSpeed, CPUs: h.CPUs,
+		Memory:       (h.Capacity.Memory - h.Reserve.Memory) * planner.MiB(max(1, h.MemoryOvercommit)),
+		FreeMemory:   map[int]planner.MiB{0: h.FreeMemory(0, p)},
+		MachineTypes: h.MachineTypes, Pools: h.Pools, Networks: h.Networks, NUMANodes: h.NUMANodes,
+		Holds: slices.DeleteFunc(slices.Clone(holds), func(o Hold) bool { return o.IsOver(&h, now) })}
+	for _, pages := range h.HugePages {
+		s.FreeMemory[pages.SizeKiB] = h.FreeMemory(pages.SizeKiB, p)
+	}
+	sum := sumDemands(&risk.Demand{risk.CPU: constantSeries(0)}, &pending.Demand)
+	for i, d := range demands {
+		if d != nil {
+			vm := s.describeVM(&h.VMs[i], *d, now)
+			sum.Add(vm.Need.Profile.Demand(), 1)
+			s.VMs = append(s.VMs, vm)
+		}
+	}
+	for _, l := range h.Leases {
+		s.VMs = append(s.VMs, VM{Need: Outline(&l.Need), Arrives: true, Assumed: true})
+	}
+	for _, in := range h.Incoming {
+		s.VMs = append(s.VMs, VM{Need: Outline(&in.Need), Arrives: true, Assumed: true})
+	}
+	for i := range s.Holds {
+		if o := &s.Holds[i]; o.Kind == ForHost {
+			sum = o.weekOf(sum, now)
+		}
+	}
+	s.Demand = planner.NewProfile(now, sum)
+	slices.SortStableFunc(s.VMs, func(a, b VM) int { return cmp.Compare(a.Need.VM, b.Need.VM) })
+	s.VMs = slices.CompactFunc(s.VMs, func(a, b VM) bool { return a.Need.VM == b.Need.VM })
+	return s
+}
+
+func (s *Sheet) describeVM(vm *planner.VM, d risk.Demand, now time.Time) VM {
+	out := VM{Need: OutlineVM(vm), Stays: cmp.Or(vm.Unmovable, vm.LocalDisks), Assumed: vm.Assumed != "" || vm.Suspended,
+		Days: len(d[risk.CPU].Past) / daySteps}
+	for r, limit := range s.Limits {
+		if limit == 0 && risk.Resource(r) != risk.CPU {
+			d[r] = risk.Series{}
+		}
+	}
+	d = fillWeek(d)
+	for i := range s.Holds {
+		if o := &s.Holds[i]; o.Kind == ForVM && o.Need.VM == vm.ID {
+			d = o.weekOf(d, now)
+		}
+	}
+	out.Need.Profile = planner.NewProfile(now, d)
+	return out
+}
+
+// OutlineVM returns the Outline of what a VM needs.
+func OutlineVM(vm *planner.VM) planner.Need {
+	n := planner.NeedOf(planner.VM{ID: vm.ID, Name: vm.Name, VCPUs: vm.VCPUs, Memory: vm.Memory, HugePageKiB: vm.HugePageKiB,
+		MachineType: vm.MachineType, Pools: vm.Pools, Networks: vm.Networks, Placement: vm.Placement, Policy: vm.Policy}, planner.Host{})
+	return Outline(&n)
+}
+
+// maxRules is how many rules of one kind count, as in a VM's metadata.
+const maxRules = 256
+
+// Outline returns the part of a need that says on which hosts a VM can start: its size, devices and rules.
+func Outline(n *planner.Need) planner.Need {
+	return planner.Need{VM: n.VM, Name: n.Name, VCPUs: n.VCPUs, Memory: n.Memory, HugePageKiB: n.HugePageKiB,
+		MachineType: n.MachineType, Pools: firstOf(n.Pools, maxRules), Networks: firstOf(n.Networks, maxRules), Placement: n.Placement,
+		Pin: n.Pin, Hosts: firstOf(n.Hosts, maxRules), Affinity: firstOf(n.Affinity, maxRules), AntiAffinity: firstOf(n.AntiAffinity, maxRules),
+		PreferNear: firstOf(n.PreferNear, maxRules), PreferApart: firstOf(n.PreferApart, maxRules)}
+}
+
+func firstOf[T any](list []T, n int) []T { return list[:min(len(list), n)] }
+
+// AddSlot notes a slot that the host has granted since it made the sheet.
+func (s *Sheet) AddSlot(o Hold) {
+	s.Holds = append(s.Holds, o)
+	if s.FreeMemory != nil {
+		s.FreeMemory[o.Need.HugePageKiB] -= o.Need.Memory
+	}
+	s.Demand = planner.NewProfile(o.From, sumDemands(s.Demand.Demand(), &risk.Demand{risk.CPU: constantSeries(o.Cores)}))
+}

@@ -1,0 +1,115 @@
+package room
+
+import (
+	"slices"
+	"time"
+
+	"headroom/planner/internal/risk"
+)
+
+const (
+	daySteps = risk.PastSteps / 7
+	// shortShare is the share of the time for which a host may lack something, and its VMs still fit.
+	shortShare = 0.01
+)
+
+// fillWeek returns a demand with a whole week for each resource that it has. The days before a
+// VM's first one are like those after it. In its first day, the time before is like its mean.
+func fillWeek(d risk.Demand) risk.Demand {
+	for r := range d {
+		s := &d[r]
+		if len(s.Ahead) == 0 || len(s.Past) == risk.PastSteps {
+			continue
+		}
+		lacks, level := risk.PastSteps-len(s.Past), s.Ahead[risk.Present]
+		for _, v := range s.Past {
+			level += v
+		}
+		week := slices.Concat(slices.Repeat([]float32{level / float32(len(s.Past)+1)}, lacks), s.Past)
+		for i, period := lacks-1, len(s.Past)/daySteps*daySteps; i >= 0 && period > 0; i-- {
+			week[i] = week[i+period]
+		}
+		s.Past = week
+	}
+	return d
+}
+
+// constantSeries is the same demand in all scenarios.
+func constantSeries(v float64) risk.Series {
+	all := slices.Repeat([]float32{float32(v)}, risk.AheadSteps+risk.PastSteps)
+	return risk.Series{Ahead: all[:risk.AheadSteps:risk.AheadSteps], Past: all[risk.AheadSteps:]}
+}
+
+// scaleSeries returns a copy that is multiplied, and cut at most.
+func scaleSeries(s risk.Series, by, most float64) risk.Series {
+	s = risk.Series{Ahead: slices.Clone(s.Ahead), Past: slices.Clone(s.Past)}
+	for _, values := range [][]float32{s.Ahead, s.Past} {
+		for i, v := range values {
+			values[i] = min(v*float32(by), float32(most))
+		}
+	}
+	return s
+}
+
+// sumDemands returns a sum that owns its slices.
+func sumDemands(parts ...*risk.Demand) (sum risk.Demand) {
+	for _, d := range parts {
+		sum.Add(d, 1)
+	}
+	return sum
+}
+
+// highestOf returns the highest value; 0 if there is none.
+func highestOf(values []float32) (top float32) {
+	for _, v := range values {
+		if v > top {
+			top = v
+		}
+	}
+	return top
+}
+
+func peakOf(s *risk.Series) float64 { return float64(max(highestOf(s.Ahead), highestOf(s.Past))) }
+
+// peakShare returns the largest share of a limit that a host uses in any scenario.
+func peakShare(h *risk.Host) (share float64) {
+	for r, limit := range h.Limits {
+		if limit > 0 {
+			share = max(share, peakOf(&h.Demand[r])/limit)
+		}
+	}
+	return share
+}
+
+// findShortage returns a resource that the host would lack with more demand, for more than
+// shortShare of the next day or of the week. Both have whole weeks.
+func findShortage(h *risk.Host, more *risk.Demand) (r risk.Resource, isShort bool) {
+	for r, limit := range h.Limits {
+		there, added := &h.Demand[r], &more[r]
+		if limit > 0 && (exceedsOften(there.Ahead, added.Ahead, float32(limit)) || exceedsOften(there.Past, added.Past, float32(limit))) {
+			return risk.Resource(r), true
+		}
+	}
+	return 0, false
+}
+
+func exceedsOften(there, more []float32, limit float32) bool {
+	allowed := max(1, int(shortShare*float64(len(more))))
+	if len(there) == 0 {
+		there = make([]float32, len(more))
+	}
+	for i, v := range more {
+		if v+there[i] > limit {
+			if allowed--; allowed < 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// stepsBetween returns which of n steps from now on overlap a time.
+func stepsBetween(now, from, until time.Time, step time.Duration, n int) (first, end int) {
+	clip := func(d time.Duration) int { return int(min(max(0, d/step), time.Duration(n))) }
+	return clip(from.Sub(now)), clip(until.Sub(now) + step - 1)
+}
