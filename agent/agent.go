@@ -18,6 +18,7 @@ import (
 	"headroom/agent/host"
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
+	"headroom/agent/internal/rooms"
 	"headroom/agent/migration"
 	"headroom/agent/orders"
 	"headroom/agent/peers"
@@ -76,6 +77,8 @@ type Agent struct {
 
 	events     *events.Stream
 	orders     *orders.Store
+	holds      *rooms.Book
+	rooms      *rooms.Service
 	totals     *records.Totals
 	decisions  *records.Decisions
 	migrations *records.Migrations
@@ -129,11 +132,12 @@ func New(o Options) (*Agent, error) {
 	a.offers = &records.Offers{Totals: a.totals}
 	a.settings.Store(s)
 	a.view.Store(&socket.View{Host: planner.Host{ID: o.ID, Name: o.Name, Missing: []string{"the agent has just started"}}})
-	var errDecisions, errMigrations, errOrders error
+	var errDecisions, errMigrations, errOrders, errHolds error
 	a.decisions, errDecisions = records.LoadDecisions(o.Store)
 	a.migrations, errMigrations = records.LoadMigrations(o.Store)
 	a.orders, errOrders = orders.Open(o.Journal)
-	if err := errors.Join(errDecisions, errMigrations, errOrders); err != nil {
+	a.holds, errHolds = rooms.OpenBook(o.Journal)
+	if err := errors.Join(errDecisions, errMigrations, errOrders, errHolds); err != nil {
 		return nil, err
 	}
 	if a.mirror, err = a.newMirror(); err != nil {
@@ -146,6 +150,7 @@ func New(o Options) (*Agent, error) {
 	if a.images, err = a.openImages(); err != nil {
 		return nil, err
 	}
+	a.rooms = rooms.New(a.roomOptions())
 	a.source = socket.New(a.socketOptions())
 	return a, nil
 }
@@ -186,6 +191,7 @@ func (a *Agent) Run(stop context.Context) error {
 	run("far forecasts", a.far.Run)
 	run("loop", a.runLoop)
 	run("cluster", a.cluster.Run)
+	run("room", a.rooms.Run)
 
 	metrics := socket.NewMetrics(a.source)
 	server := api.NewServer(a.source, metrics, a.log)
@@ -198,12 +204,7 @@ func (a *Agent) Run(stop context.Context) error {
 	}
 	metricsServer := newMetricsServer(metrics)
 	if a.opts.MetricsListener != nil {
-		run("metrics", func(context.Context) error {
-			if err := metricsServer.Serve(a.opts.MetricsListener); !errors.Is(err, http.ErrServerClosed) {
-				return err
-			}
-			return nil
-		})
+		run("metrics", func(context.Context) error { return serveUntilClosed(metricsServer, a.opts.MetricsListener) })
 	}
 	if a.opts.SerfListener != nil {
 		serf := serfrpc.Server{Name: a.opts.Name, Version: a.opts.Version, Members: a.source.Members, Events: a.events, Key: a.opts.SerfKey, Logger: a.log}
@@ -276,6 +277,13 @@ func newMetricsServer(metrics http.Handler) *http.Server {
 	return &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second}
 }
 
+func serveUntilClosed(s *http.Server, l net.Listener) error {
+	if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}
+
 func (a *Agent) clusterOptions() peers.Options {
 	return peers.Options{
 		ID: a.opts.ID, Name: a.opts.Name, Zone: a.config().Mesh.Zone, Simulated: a.opts.Simulated, Mesh: a.opts.Mesh, Policy: a.policy, Logger: a.log,
@@ -316,7 +324,7 @@ func (a *Agent) socketOptions() socket.Options {
 		Driver: a.opts.Driver, Sampler: a.opts.Sampler, Links: a.opts.Links, Mesh: a.opts.Mesh, Store: a.opts.Store, Mirror: a.mirror,
 		Manager: a.manager, Images: a.images, Cluster: a.cluster, Orders: a.orders, Decisions: a.decisions, Migrations: a.migrations,
 		Offers: a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store},
-		View: a.currentView, Guard: a.guardOf, StartMigration: a.startOperatorMigration, Relearn: a.far.Relearn,
+		View: a.currentView, Guard: a.guardOf, StartMigration: a.startOperatorMigration, Relearn: a.far.Relearn, Rooms: a.rooms,
 	}
 }
 

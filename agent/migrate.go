@@ -22,8 +22,13 @@ const operatorName = "operator on the local socket"
 
 // startOperatorMigration starts a migration that an operator wants.
 func (a *Agent) startOperatorMigration(ctx context.Context, vm planner.VM, to []planner.HostID) error {
-	forecast := planner.Evaluation{VM: vm.ID, ContentionAt: -1, Cost: planner.PredictCopy(vm, a.view.Load().Host.Learned, to[0], a.policy())}
-	return a.startMigration(ctx, vm, to, planner.Decision{ContentionAt: -1, Evaluation: &forecast}, operatorName)
+	return a.startMigration(ctx, vm, to, a.predictMove(&vm, to[0]), operatorName)
+}
+
+// predictMove stands for the decision of a move that no planning round has chosen.
+func (a *Agent) predictMove(vm *planner.VM, to planner.HostID) planner.Decision {
+	forecast := planner.Evaluation{VM: vm.ID, ContentionAt: -1, Cost: planner.PredictCopy(*vm, a.view.Load().Host.Learned, to, a.policy())}
+	return planner.Decision{ContentionAt: -1, Evaluation: &forecast}
 }
 
 // errStopping is the reason against new migrations while the agent stops.

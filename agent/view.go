@@ -36,9 +36,9 @@ func (a *Agent) currentView() socket.View {
 	return v
 }
 
-// addPresentState adds to a host what changes between two rounds of the loop: leases,
-// migrations, orders, and the needs of other hosts that it refused.
-func (a *Agent) addPresentState(host planner.Host, now migration.Snapshot) planner.Host {
+// addMigrationsAndOrders adds to a host its leases, migrations and orders, and the needs of other
+// hosts that it refused.
+func (a *Agent) addMigrationsAndOrders(host planner.Host, now migration.Snapshot) planner.Host {
 	_, host.Draining = a.orders.Draining()
 	host.Paused = a.cluster.WhyPaused()
 	if a.stopping.Load() {

@@ -48,6 +48,7 @@ var orderNames = map[string]string{
 	"POST /decisions/{id}/approve": "approve", "POST /decisions/{id}/reject": "reject",
 	"POST /vms/{vm}/migrate": "migrate", "POST /vms/{vm}/override": "override",
 	"POST /images/delete": "delete-image", "POST /vms/{vm}/rules": "change-rules",
+	"POST /place": "place", "POST /reservations": "reserve", "DELETE /reservations/{id}": "release", "POST /drain/return": "return",
 }
 
 func addAuditRoutes(mux *http.ServeMux, s AuditSource) {
@@ -86,6 +87,9 @@ func auditOrders(next http.Handler, s AuditSource) http.Handler {
 		if json.Valid(body) {
 			o.Details = body
 		}
+		if name == "place" {
+			o.Details = withoutXML(body)
+		}
 		if answer.status/100 != 2 {
 			var p Problem
 			_ = json.Unmarshal(answer.body, &p) // the server wrote it
@@ -93,6 +97,17 @@ func auditOrders(next http.Handler, s AuditSource) http.Handler {
 		}
 		s.SaveOrder(o)
 	})
+}
+
+// withoutXML returns a PlaceRequest for the audit log. A domain's XML may have passwords.
+func withoutXML(body []byte) json.RawMessage {
+	var r PlaceRequest
+	if json.Unmarshal(body, &r) != nil {
+		return nil
+	}
+	r.XML = ""
+	out, _ := json.Marshal(r) // it has just been decoded
+	return out
 }
 
 // auditedWriter remembers how an order was answered.

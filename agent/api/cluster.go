@@ -40,6 +40,10 @@ type Slot struct {
 	Free        int       `json:"free"`
 	Probability float64   `json:"probability"`
 	Until       time.Time `json:"until"`
+	// Careful is the count for VMs that keep all their virtual CPUs busy. If Measured is true, Free is
+	// that for VMs that behave like those of the cluster; else it is the same. Older agents tell neither.
+	Careful  *int `json:"careful,omitempty"`
+	Measured bool `json:"measured,omitempty"`
 	// Why is what prevents one more slot: cpu, memory, disk, network or missing data.
 	Why string `json:"why,omitempty"`
 }

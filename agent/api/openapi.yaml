@@ -277,6 +277,106 @@ paths:
         '200':
           description: OK
           content: {application/json: {schema: {$ref: '#/components/schemas/Drain'}}}
+  /v1/drain/plan:
+    get:
+      operationId: planDrain
+      summary: 'What a drain of this host would do, and the best time for it'
+      parameters:
+        - {name: for_s, in: query, description: how long the host is away, schema: {type: number, maximum: 604800, default: 3600}}
+        - {name: with_disks, in: query, schema: {type: boolean}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/DrainPlan'}}}
+        '400': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+  /v1/drain/return:
+    get:
+      operationId: returnState
+      summary: 'How far the VMs have come back that left in the last drain'
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Return'}}}
+    post:
+      operationId: return
+      summary: 'Ask for the VMs that left in the last drain'
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Return'}}}
+        '409': {$ref: '#/components/responses/Error'}
+  /v1/place:
+    get:
+      operationId: findPlace
+      summary: 'Where new VMs should start; the parameters are as in PlaceRequest'
+      parameters:
+        - {name: name, in: query, schema: {type: string}}
+        - {name: count, in: query, schema: {type: integer}}
+        - {name: vcpus, in: query, schema: {type: integer}}
+        - {name: memory_mib, in: query, schema: {type: number}}
+        - {name: like, in: query, schema: {type: string}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Placements'}}}
+        '400': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+    post:
+      operationId: place
+      summary: 'Where new VMs should start; the hosts may hold their slots, all or none'
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: '#/components/schemas/PlaceRequest'}}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Placements'}}}
+        '400': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+  /v1/reservations:
+    get:
+      operationId: reservations
+      summary: 'The reservations of all hosts'
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Reservations'}}}
+    post:
+      operationId: reserve
+      summary: 'Hold room on this host, or for one of its VMs'
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: '#/components/schemas/ReserveRequest'}}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Reservation'}}}
+        '400': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+  /v1/reservations/{id}:
+    delete:
+      operationId: release
+      summary: 'End a reservation of this host, or a slot that was ordered here'
+      parameters:
+        - {name: id, in: path, required: true, description: its name, schema: {type: string}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Reservation'}}}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+  /v1/capacity:
+    get:
+      operationId: capacity
+      summary: 'Whether the VMs fit for a week without each host and each zone'
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Capacity'}}}
   /v1/pause:
     get:
       operationId: pauseState
@@ -839,6 +939,8 @@ components:
         free: {type: integer}
         probability: {type: number}
         until: {type: string, format: date-time}
+        careful: {type: integer, description: the count for VMs that keep all their virtual CPUs busy}
+        measured: {type: boolean, description: free is for VMs that behave like those of the cluster; else it is the careful count}
         why: {type: string}
     Member:
       type: object
@@ -963,6 +1065,8 @@ components:
         outgoing: {type: integer}
         arriving: {type: integer}
         note: {type: string}
+        empty_by: {type: string, format: date-time, description: of a drain that is planned and has not begun}
+        begins_at: {type: string, format: date-time}
     DrainRequest:
       type: object
       additionalProperties: false
@@ -970,6 +1074,172 @@ components:
       properties:
         reason: {type: string}
         with_disks: {type: boolean, description: let VMs take along the disks that only this host has}
+        empty_by: {type: string, format: date-time, description: the drain begins only in time for this}
+    SilentHost:
+      type: object
+      required: [host, problem]
+      properties:
+        host: {type: string}
+        problem: {type: string}
+    PlaceRequest:
+      type: object
+      additionalProperties: false
+      properties:
+        name: {type: string, description: 'several VMs are called NAME-1, NAME-2 and so on'}
+        count: {type: integer}
+        vcpus: {type: integer}
+        memory_mib: {type: number}
+        like: {type: string, description: 'a running VM with the same size, networks, pools and demand'}
+        xml: {type: string, description: 'the definition of the domain; the other fields overrule it'}
+        rules: {type: array, items: {$ref: '#/components/schemas/Rule'}}
+        reserve_s: {type: number, description: 'for how long the slots are held, 3600 at most; 0: none is held'}
+    Placements:
+      type: object
+      required: [vcpus, memory_mib, examples, vms, silent]
+      properties:
+        vcpus: {type: integer}
+        memory_mib: {type: number}
+        examples: {type: integer, description: 'how many VMs stood for a new one; 0: it was taken to keep all its virtual CPUs busy'}
+        vms: {type: array, items: {$ref: '#/components/schemas/Placement'}}
+        silent: {type: array, items: {$ref: '#/components/schemas/SilentHost'}}
+    Placement:
+      type: object
+      required: [name, best, runners_up, refused, held_until]
+      properties:
+        name: {type: string}
+        best: {$ref: '#/components/schemas/HostChoice'}
+        runners_up: {type: array, items: {$ref: '#/components/schemas/HostChoice'}}
+        refused: {type: array, items: {$ref: '#/components/schemas/HostRefusal'}, description: 'the first few'}
+        held_until: {type: string, format: date-time, nullable: true}
+    HostChoice:
+      type: object
+      required: [host, reason, risk_core_seconds, peak_share, memory_left_mib]
+      properties:
+        host: {type: string}
+        reason: {type: string}
+        risk_core_seconds: {type: number, description: 'that the VM adds'}
+        peak_share: {type: number, description: 'the most of its scarcest resource that the host needs within a week, with the VM'}
+        memory_left_mib: {type: number}
+        lacks: {type: string, description: 'what the host would be short of for more than 1 % of the time'}
+    HostRefusal:
+      type: object
+      required: [host, reason]
+      properties:
+        host: {type: string}
+        reason: {type: string}
+    ReserveRequest:
+      type: object
+      additionalProperties: false
+      required: [name, until]
+      properties:
+        name: {type: string}
+        vm: {type: string, description: 'a VM of this host that will need the cores in all; without it the host keeps them free'}
+        cores: {type: number}
+        memory_mib: {type: number}
+        from: {type: string, format: date-time, nullable: true}
+        until: {type: string, format: date-time}
+        reason: {type: string}
+    Reservation:
+      type: object
+      required: [name, kind, host, cores, memory_mib, from, until, ordered_on]
+      properties:
+        name: {type: string}
+        kind: {type: string, description: 'slot (for a new VM), host or vm'}
+        host: {type: string}
+        vm: {type: string}
+        cores: {type: number}
+        memory_mib: {type: number}
+        from: {type: string, format: date-time}
+        until: {type: string, format: date-time}
+        ordered_on: {type: string}
+        reason: {type: string}
+        problem: {type: string, description: 'why it has no effect now'}
+    Reservations:
+      type: object
+      required: [items, silent]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/Reservation'}}
+        silent: {type: array, items: {$ref: '#/components/schemas/SilentHost'}}
+    Capacity:
+      type: object
+      required: [at, fits, hosts, zones, more, young_vms, silent]
+      properties:
+        at: {type: string, format: date-time}
+        fits: {type: boolean, description: 'the VMs fit without any one host, and no host is silent'}
+        hosts: {type: array, items: {$ref: '#/components/schemas/Loss'}}
+        zones: {type: array, items: {$ref: '#/components/schemas/Loss'}}
+        more: {type: array, items: {$ref: '#/components/schemas/MoreVMs'}}
+        young_vms: {type: integer, description: 'VMs that were measured for less than a week'}
+        silent: {type: array, items: {$ref: '#/components/schemas/SilentHost'}}
+    Loss:
+      type: object
+      required: [name, fits, vms, scarcest, share, homeless]
+      properties:
+        name: {type: string}
+        fits: {type: boolean}
+        vms: {type: integer}
+        scarcest: {type: string, description: 'what runs out first: cpu, memory, disk, network, rules or hosts'}
+        share: {type: number, nullable: true, description: 'how much of that resource the VMs need at most, of what the other hosts have together'}
+        homeless: {type: array, items: {$ref: '#/components/schemas/HomelessVM'}}
+    HomelessVM:
+      type: object
+      required: [vm, name, reason]
+      properties:
+        vm: {type: string}
+        name: {type: string}
+        reason: {type: string}
+    MoreVMs:
+      type: object
+      required: [class, vcpu, memory_mib, without_host, without_zone]
+      properties:
+        class: {type: string}
+        vcpu: {type: number}
+        memory_mib: {type: number}
+        without_host: {type: integer, description: 'how many more fit while any host may be lost'}
+        without_zone: {type: integer, nullable: true, description: 'the same for any zone; null without zones'}
+    DrainPlan:
+      type: object
+      required: [fits, moves, takes_s, frozen, for_s, now, best, silent]
+      properties:
+        fits: {type: boolean, description: 'all VMs can leave'}
+        moves: {type: array, items: {$ref: '#/components/schemas/DrainMove'}}
+        takes_s: {type: number}
+        frozen: {type: array, items: {type: string}, description: 'why no VM would leave at the moment'}
+        for_s: {type: number}
+        now: {$ref: '#/components/schemas/DrainWindow'}
+        best: {$ref: '#/components/schemas/DrainWindow'}
+        silent: {type: array, items: {$ref: '#/components/schemas/SilentHost'}}
+    DrainMove:
+      type: object
+      required: [vm, name, copy_s]
+      properties:
+        vm: {type: string}
+        name: {type: string}
+        to: {type: string}
+        copy_s: {type: number, nullable: true}
+        reason: {type: string, description: 'why it would stay'}
+    DrainWindow:
+      type: object
+      required: [from, contention_core_seconds, peak_share]
+      properties:
+        from: {type: string, format: date-time}
+        contention_core_seconds: {type: number, description: 'that the VMs add on the hosts that get them'}
+        peak_share: {type: number, description: 'of the fullest of these hosts'}
+    Return:
+      type: object
+      required: [running, vms]
+      properties:
+        running: {type: boolean}
+        vms: {type: array, items: {$ref: '#/components/schemas/ReturningVM'}}
+    ReturningVM:
+      type: object
+      required: [vm, name, host, state]
+      properties:
+        vm: {type: string}
+        name: {type: string}
+        host: {type: string, description: 'where it went'}
+        state: {type: string, enum: [waits, moves, returned, advised, stays]}
+        reason: {type: string}
     Pause:
       type: object
       required: [paused, version, since, until, hosts, aware]

@@ -37,6 +37,9 @@ type Drain struct {
 	Known bool `json:"known"`
 	// Note is the reason of the last decision, such as a VM that fits nowhere.
 	Note string `json:"note,omitempty"`
+	// EmptyBy and BeginsAt are the times of a drain that is planned and has not begun.
+	EmptyBy  *time.Time `json:"empty_by,omitempty"`
+	BeginsAt *time.Time `json:"begins_at,omitempty"`
 }
 
 // Done reports whether the host is empty.
@@ -47,6 +50,8 @@ type DrainRequest struct {
 	Reason string `json:"reason"`
 	// WithDisks lets VMs take along the disks that only this host has.
 	WithDisks bool `json:"with_disks,omitempty"`
+	// EmptyBy lets the drain begin only in time for that; null: it begins now.
+	EmptyBy *time.Time `json:"empty_by,omitempty"`
 }
 
 // Pause is the order to pause or resume the migrations of the whole cluster.

@@ -113,6 +113,9 @@ func (s *Server) Handler() http.Handler {
 	addDataRoutes(mux, s.source)
 	addOrderRoutes(mux, s.source)
 	addAuditRoutes(mux, s.source)
+	if room, ok := s.source.(RoomSource); ok {
+		addRoomRoutes(mux, room)
+	}
 	mux.HandleFunc("GET /"+Version+"/events", s.streamEvents)
 	mux.HandleFunc("GET /"+Version+"/openapi.yaml", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/yaml")

@@ -37,6 +37,8 @@ type Drain struct {
 type savedOrders struct {
 	Version int              `json:"version"`
 	Drain   *Drain           `json:"drain,omitempty"`
+	Planned *Drain           `json:"planned_drain,omitempty"`
+	Last    drainTimes       `json:"last_drain,omitzero"`
 	Pause   Pause            `json:"pause"`
 	Answers []planner.Answer `json:"answers,omitempty"`
 }
@@ -104,11 +106,16 @@ func (s *Store) Drain(now time.Time, reason string, withDisks bool) error {
 	})
 }
 
-// Undrain takes the order to drain back.
+// Undrain takes the order to drain back, also a planned one.
 func (s *Store) Undrain() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.save(func(o *savedOrders) { o.Drain = nil })
+	return s.save(func(o *savedOrders) {
+		if o.Drain != nil {
+			o.Last = drainTimes{From: o.Drain.At, Until: time.Now().UTC()}
+		}
+		o.Drain, o.Planned = nil, nil
+	})
 }
 
 // Draining returns the order to drain this host, if there is one.

@@ -38,10 +38,17 @@ func (s *Source) Members() []api.Member {
 func (s *Source) Slots() []api.Slot {
 	p := s.opts.Policy()
 	var out []api.Slot
+	var measured []planner.Slot
+	if s.opts.Rooms != nil {
+		measured = s.opts.Rooms.CountSlots(p)
+	}
 	for i, slot := range planner.Slots(s.opts.View().Host, p.SlotClasses, p.SlotProbability, time.Now()) {
-		class := p.SlotClasses[i]
+		class, careful := p.SlotClasses[i], slot.Free
+		if measured != nil {
+			slot = measured[i]
+		}
 		out = append(out, api.Slot{Class: slot.Class, VCPU: float64(class.VCPU), MemoryMiB: float64(class.Memory), Free: slot.Free,
-			Probability: slot.Probability, Until: slot.Until.UTC(), Why: slot.Why})
+			Careful: &careful, Measured: measured != nil, Probability: slot.Probability, Until: slot.Until.UTC(), Why: slot.Why})
 	}
 	return out
 }

@@ -41,6 +41,7 @@ var (
 	descContention = newDesc("host_contention_probability", "Probability that the demand exceeds the capacity within the forecast horizon.")
 	descMembers    = newDesc("members", "Hosts of the cluster, by status.", "status")
 	descSlots      = newDesc("slots_free", "Free shadow slots: how many more VMs of the class fit.", "class")
+	descHomeless   = newDesc("vms_without_other_host", "VMs of this host that would find no place on the others for a week if it were lost. Absent while that is not known.")
 	descUsed       = newDesc("vm_cpu_used_cores", "CPU that the VM uses.", "vm", "name")
 	descWaited     = newDesc("vm_run_queue_wait_cores", "CPU that the VM waits for.", "vm", "name")
 	descVMWait     = newDesc("vm_run_queue_wait_core_seconds_total", "Run-queue wait of the VM since the agent found it.", "vm", "name")
@@ -134,6 +135,11 @@ func (c *collector) collectCluster(gauge emitFunc) {
 	}
 	for _, s := range c.source.Slots() {
 		gauge(descSlots, float64(s.Free), s.Class)
+	}
+	if rooms := c.source.opts.Rooms; rooms != nil {
+		if n, isKnown := rooms.CountHomeless(); isKnown {
+			gauge(descHomeless, float64(n))
+		}
 	}
 	gauge(descOrphans, float64(len(c.source.Orphans())))
 }

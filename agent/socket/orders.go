@@ -1,12 +1,14 @@
 package socket
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
 	"headroom/agent/api"
 	"headroom/agent/orders"
 	"headroom/agent/records"
+	"headroom/agent/units"
 	"headroom/planner"
 )
 
@@ -30,6 +32,10 @@ func (s *Source) Drain() api.Drain {
 	host := &v.Host
 	out := api.Drain{Draining: isDraining, Reason: order.Reason, WithDisks: order.WithDisks, Known: v.HasVMs,
 		VMs: len(host.VMs), Outgoing: len(host.Outgoing), Arriving: len(host.Leases) + len(host.Incoming)}
+	if planned, ok := s.opts.Orders.PlannedDrain(); ok && s.opts.Rooms != nil {
+		begins := s.opts.Rooms.WhenDrainBegins(planned.At)
+		out.EmptyBy, out.BeginsAt, out.Reason = &planned.At, &begins, cmp.Or(out.Reason, planned.Reason)
+	}
 	if !isDraining {
 		return out
 	}
@@ -45,9 +51,12 @@ func (s *Source) Drain() api.Drain {
 func (s *Source) SetDrain(on bool, r api.DrainRequest) (api.Drain, error) {
 	_, was := s.opts.Orders.Draining()
 	var err error
-	if on {
+	switch {
+	case on && r.EmptyBy != nil:
+		return s.planDrain(r)
+	case on:
 		err = s.opts.Orders.Drain(time.Now(), r.Reason, r.WithDisks)
-	} else {
+	default:
 		err = s.opts.Orders.Undrain()
 	}
 	if err != nil {
@@ -61,6 +70,18 @@ func (s *Source) SetDrain(on bool, r api.DrainRequest) (api.Drain, error) {
 		s.opts.Logger.Info("this host "+text, "reason", r.Reason)
 		s.publish("drain", "", s.opts.Name+" "+text)
 	}
+	return s.Drain(), nil
+}
+
+// planDrain orders this host to be empty by a time.
+func (s *Source) planDrain(r api.DrainRequest) (api.Drain, error) {
+	if in := time.Until(*r.EmptyBy); in <= 0 || in > 366*units.Day {
+		return api.Drain{}, fmt.Errorf("%w: give a time within the next year by which the host is to be empty", api.ErrInvalid)
+	}
+	if err := s.opts.Orders.PlanDrain(*r.EmptyBy, r.Reason, r.WithDisks); err != nil {
+		return api.Drain{}, err
+	}
+	s.publish("drain", "", s.opts.Name+" is to be empty by "+r.EmptyBy.UTC().Format(time.RFC3339))
 	return s.Drain(), nil
 }
 

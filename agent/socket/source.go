@@ -13,6 +13,7 @@ import (
 	"headroom/agent/hypervisor"
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
+	"headroom/agent/internal/rooms"
 	"headroom/agent/migration"
 	"headroom/agent/orders"
 	"headroom/agent/peers"
@@ -96,6 +97,7 @@ type Options struct {
 	Offers     *records.Offers
 	Totals     *records.Totals
 	Events     *events.Stream
+	Rooms      *rooms.Service // nil: nothing is known about room but the careful slots
 
 	// View returns what the agent knows now.
 	View func() View
@@ -114,12 +116,13 @@ type Options struct {
 type Source struct {
 	opts            Options
 	api.EventSource // the event stream answers Subscribe
+	api.RoomSource  // Options.Rooms
 	reader          *api.Reader
 }
 
 // New returns a Source.
 func New(o Options) *Source {
-	s := &Source{opts: o, EventSource: o.Events}
+	s := &Source{opts: o, EventSource: o.Events, RoomSource: o.Rooms}
 	s.reader = api.NewReader(s)
 	return s
 }

@@ -1,0 +1,246 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+)
+
+// RoomSource answers questions about the room in the cluster, and holds room. A Source may also be a
+// RoomSource; otherwise the server has no such routes. Its methods may wait for other hosts.
+type RoomSource interface {
+	Place(ctx context.Context, r PlaceRequest) (Placements, error)
+	Reserve(ctx context.Context, r ReserveRequest) (Reservation, error)
+	Release(ctx context.Context, name string) (Reservation, error)
+	Reservations(ctx context.Context) (Reservations, error)
+	Capacity(ctx context.Context) (Capacity, error)
+	// PlanDrain says what a drain of this host would do, if the host is away for the time lasts.
+	PlanDrain(ctx context.Context, lasts time.Duration, withDisks bool) (DrainPlan, error)
+	// BeginReturn begins to bring back the VMs that left in the last drain. Return says how far that is.
+	BeginReturn() (Return, error)
+	Return() Return
+}
+
+// SilentHost is a host that is missing in an answer.
+type SilentHost struct {
+	Host    string `json:"host"`
+	Problem string `json:"problem"`
+}
+
+// PlaceRequest asks where new VMs should start. XML or Like describe them, and what else is given
+// overrules that.
+type PlaceRequest struct {
+	// Name is that of the VM. Several are called NAME-1, NAME-2 and so on.
+	Name      string  `json:"name,omitempty"`
+	Count     int     `json:"count,omitempty"` // 0: one
+	VCPUs     int     `json:"vcpus,omitempty"`
+	MemoryMiB float64 `json:"memory_mib,omitempty"`
+	Like      string  `json:"like,omitempty"` // a running VM with the same size, devices and demand
+	XML       string  `json:"xml,omitempty"`  // libvirt's definition of the domain
+	Rules     []Rule  `json:"rules,omitempty"`
+	// ReserveS is for how long the hosts hold the slots at most; 0: they hold none.
+	ReserveS float64 `json:"reserve_s,omitempty"`
+}
+
+// Placements says where new VMs should start.
+type Placements struct {
+	VCPUs     int     `json:"vcpus"`
+	MemoryMiB float64 `json:"memory_mib"`
+	// Examples is how many VMs of the cluster stood for a new one; 0: it was taken to keep all its
+	// virtual CPUs busy.
+	Examples int          `json:"examples"`
+	VMs      []Placement  `json:"vms"`
+	Silent   []SilentHost `json:"silent"`
+}
+
+// Placement is the best host for one VM.
+type Placement struct {
+	Name      string        `json:"name"`
+	Best      HostChoice    `json:"best"`
+	RunnersUp []HostChoice  `json:"runners_up"`
+	Refused   []HostRefusal `json:"refused"` // the first few
+	HeldUntil *time.Time    `json:"held_until"`
+}
+
+// HostChoice is a host that can take a new VM.
+type HostChoice struct {
+	Host   string  `json:"host"`
+	Reason string  `json:"reason"`
+	RiskCS float64 `json:"risk_core_seconds"` // that the VM adds
+	// PeakShare is the most of its scarcest resource that the host needs within a week, with the VM.
+	PeakShare     float64 `json:"peak_share"`
+	MemoryLeftMiB float64 `json:"memory_left_mib"`
+	// Lacks is what the host would be short of for more than 1 % of the time.
+	Lacks string `json:"lacks,omitempty"`
+}
+
+// HostRefusal is a host that cannot take a new VM.
+type HostRefusal struct {
+	Host   string `json:"host"`
+	Reason string `json:"reason"`
+}
+
+// ReserveRequest orders this host to hold room. It replaces a reservation of the same name.
+type ReserveRequest struct {
+	Name string `json:"name"`
+	// VM is a VM of this host that will need Cores in all; empty: the host keeps them free.
+	VM        string     `json:"vm,omitempty"`
+	Cores     float64    `json:"cores,omitempty"`
+	MemoryMiB float64    `json:"memory_mib,omitempty"`
+	From      *time.Time `json:"from,omitempty"` // null: now
+	Until     time.Time  `json:"until"`
+	Reason    string     `json:"reason,omitempty"`
+}
+
+// Reservation is room that a host holds.
+type Reservation struct {
+	Name string `json:"name"`
+	// Kind is slot (for a new VM), host or vm.
+	Kind      string    `json:"kind"`
+	Host      string    `json:"host"`
+	VM        string    `json:"vm,omitempty"`
+	Cores     float64   `json:"cores"`
+	MemoryMiB float64   `json:"memory_mib"`
+	From      time.Time `json:"from"`
+	Until     time.Time `json:"until"`
+	OrderedOn string    `json:"ordered_on"`
+	Reason    string    `json:"reason,omitempty"`
+	// Problem says why it has no effect now.
+	Problem string `json:"problem,omitempty"`
+}
+
+// Reservations are those of all hosts, the earliest first.
+type Reservations struct {
+	Items  []Reservation `json:"items"`
+	Silent []SilentHost  `json:"silent"`
+}
+
+// Capacity says whether the cluster's VMs fit for a week without one of its hosts or zones.
+type Capacity struct {
+	At time.Time `json:"at"`
+	// Fits is true if they do without any one host, and no host is silent.
+	Fits  bool      `json:"fits"`
+	Hosts []Loss    `json:"hosts"`
+	Zones []Loss    `json:"zones"`
+	More  []MoreVMs `json:"more"`
+	// YoungVMs counts the VMs that were measured for less than a week.
+	YoungVMs int          `json:"young_vms"`
+	Silent   []SilentHost `json:"silent"`
+}
+
+// Loss is the loss of one host or zone.
+type Loss struct {
+	Name string `json:"name"`
+	Fits bool   `json:"fits"`
+	VMs  int    `json:"vms"`
+	// Scarcest is what runs out first: cpu, memory, disk, network, rules or hosts. Share is how much
+	// of that resource the VMs need at most, of what the other hosts have together.
+	Scarcest string       `json:"scarcest"`
+	Share    *float64     `json:"share"`
+	Homeless []HomelessVM `json:"homeless"`
+}
+
+// HomelessVM is a VM that would find no other host.
+type HomelessVM struct {
+	VM     string `json:"vm"`
+	Name   string `json:"name"`
+	Reason string `json:"reason"`
+}
+
+// MoreVMs says how many more VMs of a class the cluster takes while it can lose any host, or any
+// zone. The latter is null without zones.
+type MoreVMs struct {
+	Class       string  `json:"class"`
+	VCPU        float64 `json:"vcpu"`
+	MemoryMiB   float64 `json:"memory_mib"`
+	WithoutHost int     `json:"without_host"`
+	WithoutZone *int    `json:"without_zone"`
+}
+
+// roomTimeout is how long the agent may take to ask all hosts and to work out its answer.
+const roomTimeout = time.Minute
+
+func addRoomRoutes(mux *http.ServeMux, s RoomSource) {
+	handle(mux, "GET /place", func(r *http.Request) (any, error) {
+		q, err := parsePlaceQuery(r.URL.Query())
+		if err != nil {
+			return nil, err
+		}
+		return s.Place(r.Context(), q)
+	})
+	handle(mux, "POST /place", answerBody(s.Place))
+	handle(mux, "GET /reservations", func(r *http.Request) (any, error) { return s.Reservations(r.Context()) })
+	handle(mux, "POST /reservations", answerBody(s.Reserve))
+	handle(mux, "DELETE /reservations/{id}", func(r *http.Request) (any, error) { return s.Release(r.Context(), r.PathValue("id")) })
+	handle(mux, "GET /capacity", func(r *http.Request) (any, error) { return s.Capacity(r.Context()) })
+	addMaintenanceRoutes(mux, s)
+}
+
+// answerBody returns a handler that passes the request's body to fn.
+func answerBody[Request, Answer any](fn func(context.Context, Request) (Answer, error)) func(*http.Request) (any, error) {
+	return func(r *http.Request) (any, error) {
+		request, err := decodeBody[Request](r)
+		if err != nil {
+			return nil, err
+		}
+		return fn(r.Context(), request)
+	}
+}
+
+func parsePlaceQuery(values url.Values) (r PlaceRequest, err error) {
+	r.Name, r.Like = values.Get("name"), values.Get("like")
+	for name, to := range map[string]*int{"count": &r.Count, "vcpus": &r.VCPUs} {
+		if text := values.Get(name); text != "" {
+			if *to, err = strconv.Atoi(text); err != nil {
+				return r, fmt.Errorf("%w: %s %.40q: give a whole number", ErrInvalid, name, text)
+			}
+		}
+	}
+	if text := values.Get("memory_mib"); text != "" {
+		if r.MemoryMiB, err = strconv.ParseFloat(text, 64); err != nil {
+			return r, fmt.Errorf("%w: memory_mib %.40q: give a number", ErrInvalid, text)
+		}
+	}
+	return r, nil
+}
+
+// askRoom is get for an answer for which the agent asks all hosts.
+func askRoom[T any](ctx context.Context, c *Client, path string, q url.Values) (T, error) {
+	var out T
+	ctx, cancel := context.WithTimeout(ctx, roomTimeout)
+	defer cancel()
+	err := c.do(ctx, http.MethodGet, path, q, nil, &out)
+	return out, err
+}
+
+// Place says where new VMs should start. Users who may only look can ask without XML, rules and reservation.
+func (c *Client) Place(ctx context.Context, r PlaceRequest) (Placements, error) {
+	if r.XML != "" || len(r.Rules) > 0 || r.ReserveS != 0 {
+		return post[Placements](ctx, c, "/place", r)
+	}
+	return askRoom[Placements](ctx, c, "/place", url.Values{"name": {r.Name}, "like": {r.Like}, "count": {strconv.Itoa(r.Count)},
+		"vcpus": {strconv.Itoa(r.VCPUs)}, "memory_mib": {strconv.FormatFloat(r.MemoryMiB, 'f', -1, 64)}})
+}
+
+// Reserve orders the host to hold room.
+func (c *Client) Reserve(ctx context.Context, r ReserveRequest) (Reservation, error) {
+	return sendOrder[Reservation](ctx, c, http.MethodPost, "/reservations", r)
+}
+
+// Release ends a reservation of the host, or a slot that was ordered on it.
+func (c *Client) Release(ctx context.Context, name string) (Reservation, error) {
+	return sendOrder[Reservation](ctx, c, http.MethodDelete, "/reservations/"+url.PathEscape(name), nil)
+}
+
+// Reservations returns the reservations of all hosts.
+func (c *Client) Reservations(ctx context.Context) (Reservations, error) {
+	return askRoom[Reservations](ctx, c, "/reservations", nil)
+}
+
+// Capacity says whether the cluster's VMs fit without one of its hosts or zones.
+func (c *Client) Capacity(ctx context.Context) (Capacity, error) {
+	return askRoom[Capacity](ctx, c, "/capacity", nil)
+}

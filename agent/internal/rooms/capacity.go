@@ -1,0 +1,140 @@
+package rooms
+
+import (
+	"cmp"
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/mesh"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+const (
+	// surveyRounds is after how many planning rounds the examples and the metric are renewed.
+	surveyRounds = 30
+	// exampleHosts are drawn at random and asked for examples. surveyedHosts are asked for the metric,
+	// the emptiest by gossip. Each host does both, so neither may grow with the cluster.
+	exampleHosts  = 8
+	surveyedHosts = 64
+	// keepFactor says how long an answer about the capacity is kept: that many times as long as it
+	// took. So users who may only look cannot keep the cluster busy.
+	keepFactor = 4
+)
+
+// Capacity says whether the cluster's VMs fit without one of its hosts or zones.
+func (s *Service) Capacity(ctx context.Context) (api.Capacity, error) {
+	done, err := takeTurn(ctx, s.checking)
+	if err != nil {
+		return api.Capacity{}, err
+	}
+	defer done()
+	began := time.Now()
+	if began.Before(s.capacityUntil) {
+		return s.capacity, nil
+	}
+	g, err := s.gather(context.WithoutCancel(ctx), s.listPeers(), room.Query{Profiles: true}) // others get the answer too
+	if err != nil {
+		return api.Capacity{}, err
+	}
+	losses := s.newCluster(&g).CheckLosses()
+	out := api.Capacity{At: began.UTC(), Hosts: newLosses(losses.Hosts), Zones: newLosses(losses.Zones), More: []api.MoreVMs{}, Silent: g.silent}
+	out.Fits = len(g.silent) == 0 && !slices.ContainsFunc(out.Hosts, func(l api.Loss) bool { return !l.Fits })
+	for i, class := range losses.Classes[:len(losses.More)] {
+		more := api.MoreVMs{Class: class.Name, VCPU: float64(class.VCPU), MemoryMiB: float64(class.Memory), WithoutHost: losses.More[i]}
+		if losses.MoreForZones != nil {
+			more.WithoutZone = &losses.MoreForZones[i]
+		}
+		out.More = append(out.More, more)
+	}
+	for _, sheet := range g.sheets {
+		for i := range sheet.VMs {
+			if vm := &sheet.VMs[i]; vm.Days < 7 && !vm.Arrives {
+				out.YoungVMs++
+			}
+		}
+	}
+	s.capacity, s.capacityUntil = out, time.Now().Add(keepFactor*time.Since(began))
+	return out, nil
+}
+
+func newLosses(losses []room.Loss) []api.Loss {
+	out := make([]api.Loss, len(losses))
+	for i, l := range losses {
+		out[i] = api.Loss{Name: l.Name, Fits: l.Fits, VMs: len(l.Moves), Scarcest: l.Scarcest, Homeless: []api.HomelessVM{}}
+		if l.Share > 0 {
+			out[i].Share = api.KnownOrNil(l.Share)
+		}
+		for _, m := range l.Moves {
+			if m.To == "" {
+				out[i].Homeless = append(out[i].Homeless, api.HomelessVM{VM: string(m.VM), Name: m.Name, Reason: m.Why})
+			}
+		}
+	}
+	return out
+}
+
+// CountHomeless returns how many VMs of this host would find no place without it, as of the last survey.
+func (s *Service) CountHomeless() (n int, isKnown bool) {
+	if known := s.homeless.Load(); known != nil {
+		return *known, true
+	}
+	return 0, false
+}
+
+func (s *Service) listLivePeers() []mesh.Member {
+	return slices.DeleteFunc(s.listPeers(), func(m mesh.Member) bool { return m.Status != mesh.StatusAlive })
+}
+
+// surveyPeers renews the examples and the count of CountHomeless.
+func (s *Service) surveyPeers(ctx context.Context) {
+	if _, err := s.findExamples(ctx, 0); err != nil || s.opts.Mesh == nil {
+		return
+	}
+	peers := s.listLivePeers()
+	slices.SortFunc(peers, func(a, b mesh.Member) int { return cmp.Compare(a.Digest.Pressure, b.Digest.Pressure) })
+	g, err := s.gather(ctx, peers[:min(len(peers), surveyedHosts)], room.Query{})
+	n := s.newCluster(&g).CountHomeless(s.opts.ID)
+	// A host that gave no answer may have the room.
+	if err != nil || !slices.ContainsFunc(g.sheets, s.isOwn) || n > 0 && len(g.silent) > 0 {
+		s.homeless.Store(nil)
+		return
+	}
+	s.homeless.Store(&n)
+}
+
+func (s *Service) isOwn(sheet *room.Sheet) bool { return sheet.ID == s.opts.ID }
+
+type datedExamples struct {
+	room.Examples
+	at time.Time
+}
+
+// findExamples returns VMs of this host and of some others, as they were at most so long ago.
+func (s *Service) findExamples(ctx context.Context, maxAge time.Duration) (room.Examples, error) {
+	if known := s.examples.Load(); known != nil && time.Since(known.at) < maxAge && !known.IsEmpty() {
+		return known.Examples, nil
+	}
+	peers := s.listLivePeers()
+	rand.Shuffle(len(peers), func(a, b int) { peers[a], peers[b] = peers[b], peers[a] })
+	g, err := s.gather(ctx, peers[:min(len(peers), exampleHosts)], room.Query{Profiles: true})
+	if err != nil {
+		return room.Examples{}, err
+	}
+	found := s.newCluster(&g).CollectExamples()
+	s.examples.Store(&datedExamples{found, time.Now()})
+	return found, nil
+}
+
+// CountSlots returns this host's slots by what the cluster's VMs really use; nil: that is not known.
+func (s *Service) CountSlots(p planner.Policy) []planner.Slot {
+	known := s.examples.Load()
+	sheet, err := s.describeSelf()
+	if known == nil || err != nil {
+		return nil
+	}
+	return room.CountSlots(sheet, known.Examples, p, time.Now())
+}

@@ -1,0 +1,159 @@
+package rooms
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"headroom/agent/api"
+	"headroom/mesh"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+const (
+	maxCalls = 128 // at a time, for one question
+	// gatherTime and gatherBytes are what all hosts together may take for their sheets.
+	gatherTime  = 8 * time.Second
+	gatherBytes = 256 << 20
+	maxProblem  = 400 // bytes of another host's error that are shown
+)
+
+var errTooOld = errors.New("its agent is too old for this question: upgrade it")
+
+// refusedError is another host's answer that it does not do what it was asked to.
+type refusedError struct{ text string }
+
+func (e refusedError) Error() string { return e.text }
+
+// send calls another host with a request as JSON.
+func (s *Service) send(ctx context.Context, to planner.HostID, method string, request any) ([]byte, error) {
+	if s.opts.Mesh == nil {
+		return nil, errors.New(s.opts.Cluster.WhyAlone())
+	}
+	body, err := json.Marshal(request)
+	if err != nil {
+		return nil, fmt.Errorf("encode the request: %w", err)
+	}
+	body, err = s.opts.Mesh.Call(ctx, mesh.HostID(to), method, body)
+	var remote *mesh.RemoteError
+	switch {
+	case errors.As(err, &remote) && remote.Code == http.StatusNotFound:
+		return nil, errTooOld
+	case errors.As(err, &remote):
+		return nil, refusedError{cutText(remote.Text, maxProblem)}
+	case err != nil:
+		return nil, fmt.Errorf("it does not answer: %w", err)
+	}
+	return body, nil
+}
+
+func cutText(text string, most int) string {
+	return strings.ToValidUTF8(text[:min(len(text), most)], "")
+}
+
+// describeSelf returns this host's sheet. Without all its data it has none.
+func (s *Service) describeSelf() (*room.Sheet, error) {
+	now := time.Now()
+	h, holds := s.hostWithHolds(now)
+	if len(h.Missing) > 0 {
+		return nil, errors.New("missing data: " + h.Missing[0])
+	}
+	sheet := room.NewSheet(h, holds, s.opts.Policy(), now)
+	sheet.Zone = s.opts.Zone
+	return sheet, nil
+}
+
+func (s *Service) answerSheet(_ context.Context, _ mesh.HostID, body []byte) ([]byte, error) {
+	var q room.Query
+	if err := json.Unmarshal(body, &q); err != nil {
+		return nil, fmt.Errorf("decode the request: %w", err)
+	}
+	sheet, err := s.describeSelf()
+	if err != nil {
+		return nil, err
+	}
+	return sheet.EncodePage(q)
+}
+
+// listPeers returns the other hosts that have not left the cluster. One that was installed anew
+// counts once.
+func (s *Service) listPeers() []mesh.Member {
+	members, alive := s.opts.Cluster.Members(), map[string]bool{}
+	for _, m := range members {
+		alive[m.Name] = alive[m.Name] || m.Status == mesh.StatusAlive
+	}
+	return slices.DeleteFunc(slices.Clone(members), func(m mesh.Member) bool {
+		return planner.HostID(m.ID) == s.opts.ID || m.Status == mesh.StatusLeft || m.Status != mesh.StatusAlive && alive[m.Name]
+	})
+}
+
+// gathered is the sheets of the hosts that have answered.
+type gathered struct {
+	sheets []*room.Sheet
+	silent []api.SilentHost // sorted by name
+	speed  float64          // of this host's cores
+}
+
+// gather asks some peers and this host for their sheets.
+func (s *Service) gather(ctx context.Context, peers []mesh.Member, q room.Query) (gathered, error) {
+	done, err := takeTurn(ctx, s.asking)
+	if err != nil {
+		return gathered{}, err
+	}
+	defer done()
+	ctx, cancel := context.WithTimeout(ctx, gatherTime)
+	defer cancel()
+	sheets, errs := make([]*room.Sheet, len(peers)+1), make([]error, len(peers)+1)
+	var bytes atomic.Int64
+	var calls errgroup.Group
+	calls.SetLimit(maxCalls)
+	for i := range peers {
+		calls.Go(func() error {
+			sheets[i], errs[i] = s.askSheet(ctx, &peers[i], q, &bytes)
+			return nil
+		})
+	}
+	sheets[len(peers)], errs[len(peers)] = s.describeSelf()
+	_ = calls.Wait() // errs has what failed
+	out := gathered{silent: []api.SilentHost{}, speed: s.opts.Host().CoreSpeed}
+	for i, m := range append(slices.Clip(peers), mesh.Member{Name: s.opts.Name}) {
+		if errs[i] != nil {
+			out.silent = append(out.silent, api.SilentHost{Host: m.Name, Problem: errs[i].Error()})
+		} else {
+			out.sheets = append(out.sheets, sheets[i])
+		}
+	}
+	slices.SortFunc(out.silent, func(a, b api.SilentHost) int { return strings.Compare(a.Host, b.Host) })
+	return out, nil
+}
+
+func (s *Service) askSheet(ctx context.Context, m *mesh.Member, q room.Query, bytes *atomic.Int64) (*room.Sheet, error) {
+	if m.Status != mesh.StatusAlive {
+		return nil, fmt.Errorf("gossip says that it has %s", m.Status)
+	}
+	sheet, err := room.ReadSheet(q, func(q room.Query) ([]byte, error) {
+		page, err := s.send(ctx, planner.HostID(m.ID), methodSheet, q)
+		if bytes.Add(int64(len(page))) > gatherBytes {
+			return nil, fmt.Errorf("the answers of all hosts together have more than %d MiB", gatherBytes>>20)
+		}
+		return page, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	sheet.ID, sheet.Name, sheet.Zone = planner.HostID(m.ID), m.Name, m.Tags.Zone
+	return sheet, nil
+}
+
+func (s *Service) newCluster(g *gathered) *room.Cluster {
+	return room.NewCluster(g.sheets, g.speed, s.opts.Policy(), time.Now())
+}

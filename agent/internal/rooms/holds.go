@@ -1,0 +1,281 @@
+package rooms
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"headroom/agent/api"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// Limits of holds. Those of slots bind other hosts, which need no operator of this one.
+const (
+	maxName     = 100 // bytes
+	maxReason   = 200
+	maxSlotTime = time.Hour
+	maxHoldTime = 366 * 24 * time.Hour // from now until its end
+	// Slots and what VMs have brought along leave a quarter of the book to this host's operators.
+	maxOfPeers    = room.MaxHolds * 3 / 4
+	maxOfOnePeer  = room.MaxHolds / 2
+	grantsPerHour = 600 // for one peer
+	// carryTime is how long after a migration its source may pass on the reservations of the VM.
+	carryTime = time.Hour
+)
+
+// holdRequest asks another host for a hold. Its times count from now, because clocks may differ.
+type holdRequest struct {
+	Hold     room.Hold     `json:"hold"`
+	BeginsIn time.Duration `json:"begins_in_ns"`
+	EndsIn   time.Duration `json:"ends_in_ns"`
+}
+
+// askHold asks a host, which may be this one, for a hold.
+func (s *Service) askHold(ctx context.Context, to planner.HostID, o room.Hold) error {
+	r := holdRequest{Hold: o, BeginsIn: time.Until(o.From), EndsIn: time.Until(o.Until)}
+	var err error
+	if to == s.opts.ID {
+		_, err = s.answerHold(ctx, to, r)
+	} else {
+		_, err = callHost[room.Hold](ctx, s, to, methodHold, r)
+	}
+	return err
+}
+
+// answerHold holds a slot for another host, or takes over the reservation of a VM that has just come
+// from there. Nothing else may be asked: it would make VMs leave.
+func (s *Service) answerHold(ctx context.Context, from planner.HostID, r holdRequest) (room.Hold, error) {
+	now, asked := time.Now().UTC(), &r.Hold
+	o := room.Hold{Name: asked.Name, Kind: asked.Kind, Cores: asked.Cores, Reason: asked.Reason, By: from, From: now, Until: now.Add(r.EndsIn)}
+	vms := s.opts.Host().VMs
+	sent := slices.IndexFunc(vms, func(vm planner.VM) bool {
+		return vm.ID == asked.Need.VM && vm.History.LastFrom == from && now.Sub(vm.History.LastMoved) < carryTime
+	})
+	switch {
+	case o.Kind == room.ForNewVM && r.EndsIn <= maxSlotTime:
+		o.Need = room.Outline(&asked.Need)
+		o.Need.VM, o.Need.Name = "", o.Name
+	case o.Kind == room.ForVM && sent >= 0:
+		o.Need, o.From = planner.Need{VM: vms[sent].ID, Name: vms[sent].Name}, now.Add(max(0, r.BeginsIn))
+	default:
+		return o, refusedError{"another host may hold only a slot for an hour, or room for a VM that it has just sent"}
+	}
+	if err := checkHold(&o, now); err != nil {
+		return o, err
+	}
+	err := s.grant(ctx, o)
+	if err == nil && from != s.opts.ID {
+		s.auditPeer("reserve", from, &o)
+	}
+	return o, err
+}
+
+// checkHold checks the figures of a hold.
+func checkHold(o *room.Hold, now time.Time) error {
+	var why string
+	switch {
+	case !isPlainName(o.Name):
+		why = fmt.Sprintf("give it a name of 1 to %d bytes without a slash or control characters", maxName)
+	case len(o.Reason) > maxReason || strings.ContainsFunc(o.Reason, unicode.IsControl):
+		why = fmt.Sprintf("give a reason of one line and at most %d bytes", maxReason)
+	case !(o.Cores >= 0 && o.Cores <= maxVCPUs && o.Need.Memory >= 0 && o.Need.Memory <= maxMemoryMiB && o.Cores+float64(o.Need.Memory) > 0):
+		why = "give it cores or memory, and no negative amount"
+	case !o.Until.After(now) || !o.Until.After(o.From):
+		why = "its end must be in the future, and after its beginning"
+	case o.Until.Sub(now) > maxHoldTime:
+		why = "it must end within a year"
+	default:
+		return nil
+	}
+	return fmt.Errorf("%w: reservation %.40q: %s", api.ErrInvalid, o.Name, why)
+}
+
+func isPlainName(name string) bool {
+	return strings.Trim(name, ". ") != "" && len(name) <= maxName && !strings.ContainsFunc(name, func(r rune) bool { return r == '/' || !unicode.IsPrint(r) })
+}
+
+// grant keeps a hold if this host has the room. It is on disk when grant returns.
+func (s *Service) grant(ctx context.Context, o room.Hold) error {
+	done, err := takeTurn(ctx, s.granting)
+	if err != nil {
+		return err
+	}
+	defer done()
+	s.dropEnded()
+	if why := s.whyBookIsClosed(&o); why != "" {
+		return refusedError{why}
+	}
+	err = s.opts.Book.add(o, func(others []room.Hold) error {
+		if err := s.opts.AwaitLeases(ctx); err != nil {
+			return err
+		}
+		h, now := s.opts.Host(), time.Now()
+		if o.IsOver(&h, now) {
+			return refusedError{"its time is over, or a VM of that name runs here"}
+		}
+		if why := o.WhyRefused(h, others, s.opts.Policy(), now); why != "" {
+			return refusedError{why}
+		}
+		return nil
+	})
+	if err == nil {
+		s.publish("reservation", fmt.Sprintf("%s is held until %s: %.2f cores and %.0f MiB", o.Name, o.Until.Format(time.RFC3339), o.Cores, o.Need.Memory))
+	}
+	return err
+}
+
+// whyBookIsClosed says which limit stands against one more hold; empty: none.
+func (s *Service) whyBookIsClosed(o *room.Hold) string {
+	others, ofPeers, ofAsker := s.opts.Book.listOthers(o.Name), 0, 0
+	for i := range others {
+		if others[i].By != s.opts.ID || others[i].Kind == room.ForNewVM {
+			ofPeers++
+		}
+		if others[i].By == o.By {
+			ofAsker++
+		}
+	}
+	isPeer := o.By != s.opts.ID
+	old, exists := s.opts.Book.find(o.Name)
+	switch {
+	case exists && (old.Kind != o.Kind || isPeer && old.By != o.By):
+		return "another reservation has that name"
+	case len(others) >= room.MaxHolds, (isPeer || o.Kind == room.ForNewVM) && ofPeers >= maxOfPeers, isPeer && ofAsker >= maxOfOnePeer:
+		return fmt.Sprintf("the host has too many reservations: %d", len(others))
+	case isPeer && !s.grants.add(o.By, time.Now()):
+		return fmt.Sprintf("one host may ask for %d reservations an hour", grantsPerHour)
+	}
+	return ""
+}
+
+// grantCounter counts how often each peer has asked within the present hour.
+type grantCounter struct {
+	since  time.Time
+	counts map[planner.HostID]int
+}
+
+// add counts a request, and says whether it is within the limit.
+func (c *grantCounter) add(from planner.HostID, now time.Time) bool {
+	if now.Sub(c.since) > time.Hour {
+		c.since, c.counts = now, map[planner.HostID]int{}
+	}
+	c.counts[from]++
+	return c.counts[from] <= grantsPerHour
+}
+
+// auditPeer notes in the audit log what another host has ordered.
+func (s *Service) auditPeer(order string, from planner.HostID, o *room.Hold) {
+	entry := api.Order{At: time.Now().UTC(), Order: order, Target: o.Name, User: "host " + s.opts.Cluster.HostName(from)}
+	entry.ID = strconv.FormatInt(entry.At.UnixNano(), 36)
+	var err error
+	if entry.Details, err = json.Marshal(api.ReserveRequest{Name: o.Name, Cores: o.Cores, MemoryMiB: float64(o.Need.Memory), Until: o.Until}); err == nil {
+		err = s.opts.Audit.Add(entry)
+	}
+	if err != nil {
+		s.opts.Logger.Error("an order is not in the audit log", "order", order, "user", entry.User, "err", err)
+	}
+}
+
+// answerRelease ends a hold that the asking host has ordered. This host may end any.
+func (s *Service) answerRelease(ctx context.Context, from planner.HostID, name string) (room.Hold, error) {
+	done, err := takeTurn(ctx, s.granting)
+	if err != nil {
+		return room.Hold{}, err
+	}
+	defer done()
+	o, ok := s.opts.Book.find(name)
+	if !ok || from != s.opts.ID && (o.By != from || o.Kind != room.ForNewVM) {
+		return room.Hold{}, refusedError{"only that host's operators can release it"}
+	}
+	if err := s.opts.Book.remove(name); err != nil {
+		return o, err
+	}
+	if s.publish("reservation", o.Name+" is released"); from != s.opts.ID {
+		s.auditPeer("release", from, &o)
+	}
+	return o, nil
+}
+
+func (s *Service) askRelease(ctx context.Context, to planner.HostID, name string) (room.Hold, error) {
+	if to == s.opts.ID {
+		return s.answerRelease(ctx, to, name)
+	}
+	return callHost[room.Hold](ctx, s, to, methodRelease, name)
+}
+
+// dropEnded forgets the holds that are over. The caller has its turn in granting.
+func (s *Service) dropEnded() {
+	h, now := s.opts.Host(), time.Now()
+	for _, o := range s.opts.Book.List() {
+		if !o.IsOver(&h, now) {
+			continue
+		}
+		if err := s.opts.Book.remove(o.Name); err != nil {
+			s.opts.Logger.Warn("a reservation that is over is still on the disk", "name", o.Name, "err", err)
+		} else if now.Before(o.Until) {
+			s.publish("reservation", o.Name+" has started in its slot")
+		} else {
+			s.publish("reservation", o.Name+" has expired")
+		}
+	}
+}
+
+// tendHolds forgets the holds that are over, and sends those of VMs that have left after them.
+func (s *Service) tendHolds(ctx context.Context) {
+	if len(s.opts.Book.List()) == 0 {
+		return
+	}
+	done, err := takeTurn(ctx, s.granting)
+	if err != nil {
+		return
+	}
+	s.dropEnded()
+	done()
+	h := s.opts.Host()
+	for _, o := range s.opts.Book.List() {
+		if o.Kind != room.ForVM || len(h.Missing) > 0 || findVM(&h, o.Need.VM) != nil {
+			continue
+		}
+		m, ok := s.opts.Migrations.LatestOutgoing(string(o.Need.VM))
+		if !ok || !hasMoved(&m.Migration) || time.Since(*m.Ended) > carryTime {
+			continue
+		}
+		to, err := s.findPeer(m.To)
+		if err == nil {
+			err = s.askHold(ctx, to, o)
+		}
+		if err == nil {
+			_, err = s.answerRelease(ctx, s.opts.ID, o.Name)
+		}
+		if err != nil {
+			s.opts.Logger.Debug("a reservation has not followed its VM yet", "name", o.Name, "to", m.To, "err", err)
+		}
+	}
+}
+
+func findVM(h *planner.Host, id planner.VMID) *planner.VM {
+	for i := range h.VMs {
+		if h.VMs[i].ID == id {
+			return &h.VMs[i]
+		}
+	}
+	return nil
+}
+
+// findPeer returns the ID of a live host that a record names.
+func (s *Service) findPeer(name string) (planner.HostID, error) {
+	for _, p := range s.opts.Cluster.List() {
+		if p.Alive && cmp.Or(p.Name, string(p.ID)) == name {
+			return p.ID, nil
+		}
+	}
+	return "", errors.New("it is not a live member of the cluster")
+}

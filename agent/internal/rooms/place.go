@@ -1,0 +1,233 @@
+package rooms
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/names"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// Limits of a question for a place.
+const (
+	maxCount      = 100
+	maxVCPUs      = 8192
+	maxMemoryMiB  = 1 << 30
+	shownRefusals = 8
+	reserveTime   = 45 * time.Second // for all slots of one order
+)
+
+// placing is one question for a place.
+type placing struct {
+	gathered
+	needs    []planner.Need
+	examples room.Examples
+}
+
+// Place says where new VMs should start, and lets the hosts hold their slots if that is asked for:
+// all of them, or none.
+func (s *Service) Place(ctx context.Context, r api.PlaceRequest) (api.Placements, error) {
+	vm, err := s.readRequest(&r)
+	if err != nil {
+		return api.Placements{}, err
+	}
+	if r.ReserveS > 0 { // each order sees the slots of those before it
+		done, err := takeTurn(ctx, s.reserving)
+		if err != nil {
+			return api.Placements{}, err
+		}
+		defer done()
+	}
+	p, err := s.beginPlacing(ctx, &r, &vm)
+	if err != nil {
+		return api.Placements{}, err
+	}
+	out := api.Placements{VCPUs: p.needs[0].VCPUs, MemoryMiB: float64(p.needs[0].Memory), Silent: p.silent}
+	var found []room.Placement
+	var until []*time.Time
+	if r.ReserveS > 0 {
+		found, until, err = s.holdSlots(ctx, p, time.Duration(r.ReserveS*float64(time.Second)))
+	} else {
+		found, until = s.newCluster(&p.gathered).Place(p.needs, p.examples), make([]*time.Time, len(p.needs))
+	}
+	if err != nil {
+		return api.Placements{}, err
+	}
+	for i := range found {
+		if len(found[i].Choices) == 0 {
+			return api.Placements{}, p.explainNoRoom(i, found[i].Refused)
+		}
+		out.VMs, out.Examples = append(out.VMs, newPlacement(p.needs[i].Name, &found[i], until[i])), max(out.Examples, found[i].Examples)
+	}
+	return out, nil
+}
+
+// readRequest checks a request, and returns the VM of its definition and rules.
+func (s *Service) readRequest(r *api.PlaceRequest) (planner.VM, error) {
+	vm, err := s.opts.ReadDefinition(r.XML, r.Rules)
+	if err != nil {
+		return vm, err
+	}
+	vm.ID, vm.Name, vm.VCPUs, vm.Memory = "", cmp.Or(r.Name, vm.Name), cmp.Or(r.VCPUs, vm.VCPUs), cmp.Or(planner.MiB(r.MemoryMiB), vm.Memory)
+	if vm.Policy.Pin == planner.PinHere { // wherever it starts
+		vm.Policy.Pin = ""
+	}
+	var why string
+	switch r.Count = cmp.Or(r.Count, 1); {
+	case r.Count < 1 || r.Count > maxCount:
+		why = fmt.Sprintf("give a count from 1 to %d", maxCount)
+	case !(vm.VCPUs >= 0 && vm.VCPUs <= maxVCPUs && vm.Memory >= 0 && vm.Memory <= maxMemoryMiB):
+		why = fmt.Sprintf("give 1 to %d virtual CPUs, and at most %d MiB", maxVCPUs, maxMemoryMiB)
+	case r.Like == "" && (vm.VCPUs == 0 || vm.Memory == 0):
+		why = "give the VM's virtual CPUs and memory, its XML, or a VM that it is like"
+	case !(r.ReserveS >= 0 && r.ReserveS <= maxSlotTime.Seconds()):
+		why = "a slot is held for an hour at most"
+	case r.ReserveS > 0 && vm.Name == "":
+		why = "give the VM's name: its slot is held until a VM of that name starts"
+	case vm.Name != "" && !isPlainName(vm.Name+"-100"):
+		why = fmt.Sprintf("give a name of at most %d bytes without a slash or control characters", maxName-4)
+	default:
+		return vm, nil
+	}
+	return vm, fmt.Errorf("%w: %s", api.ErrInvalid, why)
+}
+
+// beginPlacing asks the hosts, and completes what the new VMs need.
+func (s *Service) beginPlacing(ctx context.Context, r *api.PlaceRequest, vm *planner.VM) (*placing, error) {
+	g, err := s.gather(ctx, s.listPeers(), room.Query{ProfileOf: r.Like})
+	if err != nil {
+		return nil, err
+	}
+	p, need := &placing{gathered: g}, room.OutlineVM(vm)
+	if r.Like == "" {
+		if p.examples, err = s.findExamples(ctx, time.Minute); err != nil {
+			return nil, err
+		}
+	} else {
+		like, examples, ok := s.newCluster(&g).FindVM(r.Like)
+		if !ok {
+			return nil, fmt.Errorf("VM %q: %w among the running VMs%s%s", r.Like, api.ErrNotFound, describeSilent(g.silent), names.Suggest(r.Like, g.listVMNames()))
+		}
+		p.examples, need.VCPUs, need.Memory = examples, cmp.Or(need.VCPUs, max(1, min(maxVCPUs, like.Need.VCPUs))), cmp.Or(need.Memory, like.Need.Memory)
+		if r.XML == "" {
+			need.HugePageKiB, need.Pools, need.Networks = like.Need.HugePageKiB, like.Need.Pools, like.Need.Networks
+		}
+	}
+	for i := range r.Count {
+		if p.needs = append(p.needs, need); r.Count > 1 && need.Name != "" {
+			p.needs[i].Name = fmt.Sprintf("%s-%d", need.Name, i+1)
+		}
+	}
+	return p, nil
+}
+
+func (g *gathered) listVMNames() (out []string) {
+	for _, sheet := range g.sheets {
+		for i := range sheet.VMs {
+			out = append(out, sheet.VMs[i].Need.Name)
+		}
+	}
+	return out
+}
+
+// holdSlots places the VMs one after the other, and asks their hosts for the slots. A host that
+// refuses is not asked again. If a VM finds no host, the slots of the others are released.
+func (s *Service) holdSlots(ctx context.Context, p *placing, lasts time.Duration) (found []room.Placement, until []*time.Time, err error) {
+	ctx, cancel := context.WithTimeout(ctx, reserveTime)
+	defer cancel()
+	held := map[string]planner.HostID{}
+	defer func() {
+		if err != nil {
+			s.releaseSlots(ctx, held)
+		}
+	}()
+	var plan []room.Placement
+	for len(found) < len(p.needs) {
+		if len(plan) == 0 {
+			plan = s.newCluster(&p.gathered).Place(p.needs[len(found):], p.examples)
+		}
+		next, need := plan[0], p.needs[len(found)]
+		if len(next.Choices) == 0 || ctx.Err() != nil {
+			return nil, nil, errors.Join(p.explainNoRoom(len(found), next.Refused), ctx.Err())
+		}
+		ends, err := s.holdSlot(ctx, p, &next, need, lasts)
+		if err != nil {
+			plan = nil
+			continue
+		}
+		if !next.Runs && !next.IsHeld {
+			held[need.Name] = next.Choices[0].Host
+		}
+		found, until, plan = append(found, next), append(until, ends), plan[1:]
+	}
+	return found, until, nil
+}
+
+// holdSlot asks the first choice for a slot, and notes its answer in its sheet. It returns when the
+// slot ends; nil: the VM needs none.
+func (s *Service) holdSlot(ctx context.Context, p *placing, at *room.Placement, need planner.Need, lasts time.Duration) (*time.Time, error) {
+	to, now := &at.Choices[0], time.Now().UTC()
+	sheet := p.sheets[slices.IndexFunc(p.sheets, func(x *room.Sheet) bool { return x.ID == to.Host })]
+	o := room.Hold{Name: need.Name, Kind: room.ForNewVM, Need: need, Cores: to.Cores, From: now, Until: now.Add(lasts)}
+	isSame := func(x room.Hold) bool { return strings.EqualFold(x.Name, o.Name) }
+	switch {
+	case at.Runs:
+		return nil, nil
+	case at.IsHeld:
+		return &sheet.Holds[slices.IndexFunc(sheet.Holds, isSame)].Until, nil
+	}
+	err := s.askHold(ctx, to.Host, o)
+	if err == nil {
+		sheet.AddSlot(o)
+		return &o.Until, nil
+	}
+	if sheet.Closed = err.Error(); !errors.As(err, &refusedError{}) { // it may have granted it
+		s.releaseSlots(ctx, map[string]planner.HostID{o.Name: to.Host})
+	}
+	return nil, err
+}
+
+// releaseSlots gives slots back, also after ctx has ended. One that cannot be given back expires.
+func (s *Service) releaseSlots(ctx context.Context, slots map[string]planner.HostID) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	defer cancel()
+	for name, host := range slots {
+		if _, err := s.askRelease(ctx, host, name); err != nil {
+			s.opts.Logger.Info("a slot that is not needed may be held until it expires", "name", name, "host", s.opts.Cluster.HostName(host), "err", err)
+		}
+	}
+}
+
+func (p *placing) explainNoRoom(i int, refused []room.Refusal) error {
+	text := "no host takes " + cmp.Or(p.needs[i].Name, "the VM")
+	if len(p.needs) > 1 {
+		text = fmt.Sprintf("only %d of the %d VMs find a host", i, len(p.needs))
+	}
+	for _, r := range refused[:min(len(refused), shownRefusals)] {
+		text += "; " + r.Host + ": " + r.Text
+	}
+	return fmt.Errorf("%w: %s%s", api.ErrConflict, text, describeSilent(p.silent))
+}
+
+func newPlacement(name string, p *room.Placement, until *time.Time) api.Placement {
+	out := api.Placement{Name: name, HeldUntil: until, RunnersUp: []api.HostChoice{}, Refused: []api.HostRefusal{}}
+	for i, c := range p.Choices {
+		choice := api.HostChoice{Host: c.Name, Reason: c.Reason, RiskCS: float64(c.Risk), PeakShare: c.PeakShare, MemoryLeftMiB: float64(c.MemoryLeft), Lacks: c.Lacks}
+		if i == 0 {
+			out.Best = choice
+		} else {
+			out.RunnersUp = append(out.RunnersUp, choice)
+		}
+	}
+	for _, r := range p.Refused[:min(len(p.Refused), shownRefusals)] {
+		out.Refused = append(out.Refused, api.HostRefusal{Host: r.Host, Reason: r.Text})
+	}
+	return out
+}
