@@ -22,6 +22,9 @@ type drainCmd struct {
 	disks   bool
 	wait    bool
 	timeout time.Duration
+	dryRun  bool
+	lasts   time.Duration
+	at      momentValue
 }
 
 func (c *drainCmd) newCommand() *cobra.Command {
@@ -39,25 +42,46 @@ are shut off stay too. So do VMs with disks that only this host has, unless you 
 --with-disks: then they take these disks along, as with ` + "`headroom migrate --with-disks`" + `.
 
 With --wait the command returns when the host is empty, or with exit code 5 after
-the time --timeout.`,
-		Example: "  headroom drain --reason 'new disks' --wait && systemctl reboot\n  headroom undrain",
+the time --timeout.
+
+With --dry-run nothing moves: it says where each VM would go, how long that takes and
+what contention to expect. The exit code is 5 if a VM would stay. With --at the drain
+begins by itself, early enough for the host to be empty by then.`,
+		Example: "  headroom drain --dry-run --for 2h\n  headroom drain --at 'Sat 02:00'\n  headroom drain --reason 'new disks' --wait && systemctl reboot\n  headroom undrain --return",
 		Args:    exactArgs(0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			d, err := c.useClient().OrderDrain(cmd.Context(), api.DrainRequest{Reason: c.reason, WithDisks: c.disks})
-			if err == nil && c.wait {
-				d, err = c.waitUntilEmpty(cmd.Context())
-			}
-			if err != nil {
-				return err
-			}
-			return c.printResult(d, func(w *tabwriter.Writer) { writeRow(w, drainSummary(d)) })
-		},
+		RunE:    c.run,
 	}
 	cmd.Flags().StringVar(&c.reason, "reason", "", "`text` that headroom status shows")
 	cmd.Flags().BoolVar(&c.disks, "with-disks", false, "let VMs take along the disks that only this host has")
 	cmd.Flags().BoolVar(&c.wait, "wait", false, "return when the host is empty")
 	addDuration(cmd.Flags(), &c.timeout, "timeout", time.Hour, "longest time to wait with --wait; the host stays drained")
+	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false, "only say what would happen")
+	addDuration(cmd.Flags(), &c.lasts, "for", time.Hour, "with --dry-run: how long the host is away; names the best time within a week")
+	cmd.Flags().Var(&c.at, "at", "when the host is to be empty, such as 22:00, 'Sat 02:00' or '2027-01-31 22:00'")
 	return cmd
+}
+
+func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
+	r := api.DrainRequest{Reason: c.reason, WithDisks: c.disks}
+	switch hasFor := cmd.Flags().Changed("for"); {
+	case c.dryRun && (c.wait || !c.at.IsZero()):
+		return fmt.Errorf("%w: --dry-run goes with neither --wait nor --at", errUsage)
+	case c.dryRun:
+		return c.showPlan(cmd.Context(), hasFor)
+	case hasFor:
+		return fmt.Errorf("%w: --for needs --dry-run; a drain lasts until `headroom undrain`", errUsage)
+	case !c.at.IsZero():
+		r.EmptyBy = &c.at.Time
+		c.timeout += time.Until(c.at.Time)
+	}
+	d, err := c.useClient().OrderDrain(cmd.Context(), r)
+	if err == nil && c.wait {
+		d, err = c.waitUntilEmpty(cmd.Context())
+	}
+	if err != nil {
+		return err
+	}
+	return c.printResult(d, func(w *tabwriter.Writer) { writeRow(w, drainSummary(d)) })
 }
 
 // waitUntilEmpty polls until the host is empty, and prints each change.
@@ -70,7 +94,7 @@ func (c *drainCmd) waitUntilEmpty(ctx context.Context) (api.Drain, error) {
 		if d, err = c.useClient().Drain(ctx); err != nil {
 			return false, err
 		}
-		if !d.Draining {
+		if !d.Draining && d.EmptyBy == nil {
 			return false, fmt.Errorf("%w: the drain was cancelled with `headroom undrain`", api.ErrConflict)
 		}
 		if line := drainLine(d); line != last && !d.Done() {
@@ -107,6 +131,9 @@ func poll(ctx context.Context, fn func() (done bool, err error)) error {
 
 // drainLine is the progress of a drain on one line.
 func drainLine(d api.Drain) string {
+	if !d.Draining && d.EmptyBy != nil {
+		return describePlannedDrain(d)
+	}
 	if !d.Known {
 		return joinNotes("the list of VMs is not known yet", d.Note)
 	}
@@ -117,8 +144,18 @@ func drainLine(d api.Drain) string {
 	return joinNotes(text, d.Note)
 }
 
+func describePlannedDrain(d api.Drain) string {
+	begins := "now"
+	if d.BeginsAt != nil && time.Until(*d.BeginsAt) > 0 {
+		begins = "at about " + d.BeginsAt.Local().Format("15:04")
+	}
+	return "this host is to be empty by " + formatOptionalTime(d.EmptyBy) + "; its drain begins " + begins
+}
+
 func drainSummary(d api.Drain) string {
 	switch {
+	case !d.Draining && d.EmptyBy != nil:
+		return describePlannedDrain(d) + "; `headroom undrain` cancels that"
 	case !d.Draining:
 		return "this host is not drained and accepts VMs"
 	case d.Done():
@@ -128,21 +165,33 @@ func drainSummary(d api.Drain) string {
 }
 
 // undrainCmd cancels a drain.
-type undrainCmd struct{ *env }
+type undrainCmd struct {
+	*env
+	returns bool
+}
 
 func (c *undrainCmd) newCommand() *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "undrain",
 		Short: "Let this host accept VMs again",
-		Long: `Let this host accept VMs again after ` + "`headroom drain`" + `. The VMs that left do not come
-back by themselves. A migration that is under way finishes.`,
+		Long: `Let this host accept VMs again after ` + "`headroom drain`" + `, and cancel a planned drain.
+A migration that is under way finishes.
+
+With --return the VMs that left are asked back, and the command waits for them. Their
+hosts decide: a VM comes if rules and room allow it and it adds no risk. If its mode is
+not auto it is only "advised": move it with ` + "`headroom migrate`" + ` on its host.`,
 		Args: exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d, err := c.useClient().SetDrain(cmd.Context(), false, "")
 			if err != nil {
 				return err
 			}
+			if c.returns {
+				return c.bringBack(cmd.Context())
+			}
 			return c.printResult(d, func(w *tabwriter.Writer) { writeRow(w, drainSummary(d)) })
 		},
 	}
+	cmd.Flags().BoolVar(&c.returns, "return", false, "bring back the VMs that left in the last drain")
+	return cmd
 }

@@ -116,12 +116,12 @@ func newRoot(out, errOut io.Writer) *cobra.Command {
 		}
 	}
 	add("show", (&clusterCmd{env: e}).newCommand(), (&uiCmd{env: e}).newCommand(), (&topCmd{env: e}).newCommand(), (&statusCmd{env: e}).newCommand(), (&vmsCmd{env: e}).newCommand(), (&forecastCmd{env: e}).newCommand(),
-		(&slotsCmd{env: e}).newCommand(), (&membersCmd{env: e}).newCommand(), (&offersCmd{env: e}).newCommand(),
+		(&slotsCmd{env: e}).newCommand(), (&capacityCmd{env: e}).newCommand(), (&membersCmd{env: e}).newCommand(), (&offersCmd{env: e}).newCommand(),
 		(&decisionsCmd{env: e}).newCommand(), (&planCmd{env: e}).newCommand(), (&explainCmd{env: e}).newCommand(), (&reportCmd{env: e}).newCommand(),
 		(&migrationsCmd{env: e}).newCommand(), (&eventsCmd{env: e}).newCommand(), (&auditCmd{env: e}).newCommand())
 	add("control", (&migrateCmd{env: e}).newCommand(), (&answerCmd{env: e, approve: true}).newCommand(), (&answerCmd{env: e}).newCommand(),
 		(&drainCmd{env: e}).newCommand(), (&undrainCmd{env: e}).newCommand(), (&pauseCmd{env: e}).newCommand(), (&resumeCmd{env: e}).newCommand(),
-		(&orphansCmd{env: e}).newCommand(), (&imagesCmd{env: e}).newCommand(), (&rulesCmd{env: e}).newCommand())
+		(&placeCmd{env: e}).newCommand(), (&reserveCmd{env: e}).newCommand(), (&orphansCmd{env: e}).newCommand(), (&imagesCmd{env: e}).newCommand(), (&rulesCmd{env: e}).newCommand())
 	add("evaluate", (&backtestCmd{env: e}).newCommand(), (&simulateCmd{env: e}).newCommand())
 	add("setup", (&inviteCmd{env: e}).newCommand(), (&joinCmd{env: e, restart: restartAgent}).newCommand(), (&leaveCmd{env: e, restart: restartAgent}).newCommand(),
 		(&authorityCmd{env: e}).newRevokeCommand(), (&authorityCmd{env: e}).newRenewCommand(), (&authorityCmd{env: e}).newRotateCommand(),

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"text/tabwriter"
 
@@ -18,6 +19,9 @@ func (c *slotsCmd) newCommand() *cobra.Command {
 growth of the present VMs is taken into account. The number holds until the given time
 with the given probability. Nothing is allocated for a slot.
 
+FREE is for VMs that behave like the cluster's other VMs of that size, once some have been
+measured for a day. CAREFUL is for VMs that keep all their virtual CPUs busy.
+
 The sizes are configured in slots.classes.`,
 		Args: exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -26,9 +30,10 @@ The sizes are configured in slots.classes.`,
 				return err
 			}
 			return c.printResult(slots, func(w *tabwriter.Writer) {
-				writeRow(w, "CLASS", "VCPUS", "MEMORY(MiB)", "FREE", "PROBABILITY", "UNTIL", "LIMITED-BY")
+				writeRow(w, "CLASS", "VCPUS", "MEMORY(MiB)", "FREE", "PROBABILITY", "UNTIL", "LIMITED-BY", "CAREFUL")
 				for _, s := range slots {
-					writeRow(w, s.Class, fmt.Sprintf("%g", s.VCPU), formatMiB(s.MemoryMiB), itoa(s.Free), fmt.Sprintf("%.2f", s.Probability), formatTime(s.Until), orDash(s.Why))
+					careful := cmp.Or(s.Careful, &s.Free)
+					writeRow(w, s.Class, fmt.Sprintf("%g", s.VCPU), formatMiB(s.MemoryMiB), itoa(s.Free), fmt.Sprintf("%.2f", s.Probability), formatTime(s.Until), orDash(s.Why), itoa(*careful))
 				}
 			})
 		},

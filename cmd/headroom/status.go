@@ -58,6 +58,9 @@ func statusTable(w *tabwriter.Writer, s api.Status) {
 	if s.Pause.Version > 0 {
 		writeRow(w, "Cluster:", pauseLine(s.Pause))
 	}
+	if s.Drain.EmptyBy != nil {
+		writeRow(w, "Planned drain:", joinNotes(describePlannedDrain(s.Drain), s.Drain.Reason))
+	}
 	if s.Drain.Draining {
 		writeRow(w, "Drain:", joinNotes(drainLine(s.Drain), s.Drain.Reason))
 	}

@@ -21,6 +21,19 @@ tests:
     promql_expr_test:
       - expr: ALERTS
         eval_time: 1500m
+  - name: a host that cannot be lost, and one that cannot for a moment
+    interval: 1m
+    input_series:
+      - {series: 'headroom_vms_without_other_host{job="headroom",instance="hv1"}', values: '2x90'}
+      - {series: 'headroom_vms_without_other_host{job="headroom",instance="hv2"}', values: '0x40 1x50'}
+    alert_rule_test:
+      - alertname: HeadroomCannotLoseHost
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {severity: info, job: headroom, instance: hv1}
+            exp_annotations:
+              summary: 2 VMs of hv1 would find no other host
+              description: "`headroom capacity` says which, and what runs out."
   - name: one alert after the other
     interval: 1m
     input_series:

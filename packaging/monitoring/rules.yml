@@ -52,6 +52,13 @@ groups:
         annotations:
           summary: Migrations from {{ $labels.instance }} keep failing
           description: "`headroom migrations` on this host lists them with their reasons."
+      - alert: HeadroomCannotLoseHost
+        expr: headroom_vms_without_other_host > 0
+        for: 1h
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $value }} VMs of {{ $labels.instance }} would find no other host"
+          description: "`headroom capacity` says which, and what runs out."
       - alert: HeadroomForecastsTooLow
         expr: |
           sum by (job) (increase(headroom_forecasts_exceeded_total[1d]))

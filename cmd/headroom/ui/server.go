@@ -45,6 +45,7 @@ type Server struct {
 
 	clusters clusterCache
 	reports  reportCache
+	room     roomCache
 }
 
 // notice is what came of an order. All pages show it for a while.
@@ -74,7 +75,7 @@ func linkPath(token string) string { return "/open/" + token }
 
 func parsePages() (map[string]*template.Template, error) {
 	out := map[string]*template.Template{}
-	for _, name := range []string{"cluster", "host", "vms", "vm", "decision", "migrations", "report", "ask", "error"} {
+	for _, name := range []string{"cluster", "host", "vms", "vm", "decision", "migrations", "report", "room", "ask", "error"} {
 		t, err := template.New("layout.html").Funcs(templateFuncs).ParseFS(files, "pages/layout.html", "pages/charts.html", "pages/"+name+".html")
 		if err != nil {
 			return nil, fmt.Errorf("page %s: %w", name, err)
@@ -94,6 +95,7 @@ func (s *Server) Handler() http.Handler {
 	show("/vms", s.showVMs)
 	show("/migrations", s.showMigrations)
 	show("/report", s.showReport)
+	show("/room", s.showRoom)
 	show("/hosts/{host}", s.showHost)
 	show("/hosts/{host}/vms/{vm}", s.showVM)
 	show("/hosts/{host}/decisions/{id}", s.showDecision)

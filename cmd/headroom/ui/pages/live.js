@@ -4,7 +4,8 @@ const every = 5000;
 
 async function update() {
   const busy = document.querySelector("form.ask") || /INPUT|SELECT/.test(document.activeElement.tagName);
-  if (document.hidden || busy) return;
+  const edited = [...document.querySelectorAll("form.question input")].some((i) => i.value !== i.defaultValue);
+  if (document.hidden || busy || edited) return;
   const offline = document.getElementById("offline");
   try {
     const answer = await fetch(location.href, { signal: AbortSignal.timeout(20000) });

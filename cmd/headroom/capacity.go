@@ -1,0 +1,80 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"headroom/agent/api"
+)
+
+// capacityCmd says whether the cluster can lose a host.
+type capacityCmd struct {
+	*env
+	check bool
+}
+
+func (c *capacityCmd) newCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "capacity",
+		Short: "Say whether the VMs still fit without a host or a zone",
+		Long: `Say for the loss of each host, and of each zone, whether its VMs could start on the other
+hosts and run there for the coming week. They fit if memory and rules allow it, and no
+host that gets one lacks anything for more than 1 % of the time. The last week stands for
+the coming one, together with the forecasts and the reservations.
+
+It also says how many more VMs of each size the cluster can take while that holds.
+headroom does not restart the VMs of a lost host.`,
+		Example: "  headroom capacity\n  headroom capacity --check --json",
+		Args:    exactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			all, err := c.useClient().Capacity(cmd.Context())
+			if err == nil {
+				err = c.printResult(all, func(w *tabwriter.Writer) { writeCapacity(w, &all) })
+			}
+			if err == nil && c.check && !all.Fits {
+				return errChecksFailed
+			}
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&c.check, "check", false, "exit with 1 unless the cluster can lose any one host")
+	return cmd
+}
+
+func writeCapacity(w io.Writer, c *api.Capacity) {
+	writeRow(w, c.Summary()+"\n")
+	writeRow(w, "WITHOUT", "VMS", "FIT", "RUNS OUT FIRST")
+	var homeless []string
+	for i, l := range append(c.Hosts, c.Zones...) {
+		if i >= len(c.Hosts) {
+			l.Name = "zone " + l.Name
+		}
+		writeRow(w, l.Name, itoa(l.VMs), yesNo(l.Fits), orDash(l.DescribeScarcest()))
+		for _, vm := range l.Homeless {
+			homeless = append(homeless, fmt.Sprintf("Without %s, %s has no place: %s.", l.Name, vm.Name, vm.Reason))
+		}
+	}
+	if len(homeless) > 0 {
+		writeRow(w, "\n"+strings.Join(homeless, "\n"))
+	}
+	head := []string{"\nCLASS", "VCPUS", "MEMORY(MiB)", "MORE, WITH A HOST TO SPARE"}
+	if len(c.Zones) > 0 {
+		head = append(head, "WITH A ZONE TO SPARE")
+	}
+	writeRow(w, head...)
+	for _, m := range c.More {
+		row := []string{m.Class, fmt.Sprintf("%g", m.VCPU), formatMiB(m.MemoryMiB), itoa(m.WithoutHost)}
+		if m.WithoutZone != nil {
+			row = append(row, itoa(*m.WithoutZone))
+		}
+		writeRow(w, row...)
+	}
+	if c.YoungVMs > 0 {
+		writeRow(w, fmt.Sprintf("\nVMs that were measured for less than a week: %d. Their peaks may be unknown.", c.YoungVMs))
+	}
+	writeSilent(w, c.Silent)
+}

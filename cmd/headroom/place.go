@@ -1,0 +1,220 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"headroom/agent/api"
+	"headroom/agent/names"
+	"headroom/agent/units"
+)
+
+// placeCmd says where new VMs should start.
+type placeCmd struct {
+	*env
+	request        api.PlaceRequest
+	size, xml      string
+	rules          []*ruleFlag
+	reserve, quiet bool
+	lasts          time.Duration
+}
+
+// ruleFlag is a flag that gives rules of one kind and level.
+type ruleFlag struct {
+	name, kind, level, usage string
+	values                   []string
+}
+
+const placeLong = `Name the host on which a new VM adds least risk, with the reason and the runners-up. All
+hosts are asked. Describe the VM by its size, by its XML, or by a running VM that it is
+like. Without --like it is expected to behave like the cluster's other VMs of its size.
+
+With --reserve the host holds the slot until a VM of that name starts there, or the time
+is over. Several VMs are called NAME-1, NAME-2 and so on, and get all their slots or none.
+If the VM runs or has a slot already, the answer is that host.
+
+The rules count for this answer. To keep them, put them into the VM's XML, or use
+` + "`headroom rules add`" + ` when it runs. The exit code is 5 if a VM finds no host.`
+
+func (c *placeCmd) newCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "place [NAME]", Short: "Say on which host a new VM should start, and hold its slot", Long: placeLong,
+		Example: "  headroom place --vcpus 4 --memory 8G\n  headroom place web --like web1 --count 3 --anti-affinity group:web\n" +
+			"  host=$(headroom place --xml db3.xml --reserve -q) &&\n    virsh -c \"qemu+ssh://$host/system\" create db3.xml",
+		Args: rangeArgs(0, 1),
+		RunE: c.run,
+	}
+	f := cmd.Flags()
+	f.IntVar(&c.request.VCPUs, "vcpus", 0, "`number` of virtual CPUs")
+	f.Var((*memoryValue)(&c.request.MemoryMiB), "memory", "memory, such as 8G; a number alone is MiB")
+	f.StringVar(&c.size, "size", "", "`class` of slots whose size the VM has, such as medium")
+	f.StringVar(&c.xml, "xml", "", "`file` with the domain's XML, for its name, size, networks, pools and rules; - is the standard input")
+	f.StringVar(&c.request.Like, "like", "", "running `VM` with the same size, networks, pools and demand")
+	f.IntVar(&c.request.Count, "count", 1, "`number` of such VMs")
+	f.BoolVar(&c.reserve, "reserve", false, "let the host hold the slot")
+	addDuration(f, &c.lasts, "for", 15*time.Minute, "how long the slot is held, an hour at most")
+	f.BoolVarP(&c.quiet, "quiet", "q", false, "print only the host, one line for each VM")
+	c.rules = []*ruleFlag{
+		{name: "affinity", kind: "affinity", level: "must", usage: "start with these `VMs`"},
+		{name: "anti-affinity", kind: "anti-affinity", level: "must", usage: "never share a host with these `VMs`, or with those of group:LABEL"},
+		{name: "host", kind: "host", level: "must", usage: "start on one of these `hosts`"},
+		{name: "not-host", kind: "host", level: "must-not", usage: "start on none of these `hosts`"},
+	}
+	for _, r := range c.rules {
+		f.StringSliceVar(&r.values, r.name, nil, r.usage)
+	}
+	return cmd
+}
+
+func (c *placeCmd) run(cmd *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		c.request.Name = args[0]
+	}
+	if err := c.completeRequest(cmd); err != nil {
+		return err
+	}
+	p, err := c.useClient().Place(cmd.Context(), c.request)
+	if err != nil {
+		return err
+	}
+	if c.quiet && !c.json {
+		return c.printHosts(&p)
+	}
+	return c.printResult(p, func(w *tabwriter.Writer) { writePlacements(w, &p) })
+}
+
+func (c *placeCmd) completeRequest(cmd *cobra.Command) (err error) {
+	r := &c.request
+	switch {
+	case r.Count < 1:
+		return fmt.Errorf("%w: --count must be 1 or more", errUsage)
+	case cmd.Flags().Changed("for") && (!c.reserve || c.lasts == 0):
+		return fmt.Errorf("%w: --for needs --reserve, and a time above 0", errUsage)
+	case c.reserve:
+		r.ReserveS = c.lasts.Seconds()
+	}
+	for _, flag := range c.rules {
+		for _, value := range flag.values {
+			r.Rules = append(r.Rules, api.Rule{Kind: flag.kind, Value: value, Level: flag.level})
+		}
+	}
+	if c.xml != "" {
+		if r.XML, err = readDomainXML(c.xml, cmd.InOrStdin()); err != nil {
+			return err
+		}
+	}
+	if c.size == "" {
+		return nil
+	}
+	slots, err := c.useClient().Slots(cmd.Context())
+	if err != nil {
+		return err
+	}
+	var known []string
+	for _, s := range slots {
+		if known = append(known, s.Class); strings.EqualFold(s.Class, c.size) {
+			r.VCPUs, r.MemoryMiB = cmp.Or(r.VCPUs, int(math.Ceil(s.VCPU))), cmp.Or(r.MemoryMiB, s.MemoryMiB)
+			return nil
+		}
+	}
+	return fmt.Errorf("%w: there is no size %.40q%s", errUsage, c.size, names.Advise(c.size, known))
+}
+
+// maxDomainXML leaves room for its escapes in a request.
+const maxDomainXML = 40 << 10
+
+func readDomainXML(file string, in io.Reader) (string, error) {
+	if file != "-" {
+		f, err := os.Open(file)
+		if err != nil {
+			return "", fmt.Errorf("read the XML: %w", err)
+		}
+		defer f.Close()
+		in = f
+	}
+	text, err := io.ReadAll(io.LimitReader(in, maxDomainXML+1))
+	if err != nil {
+		return "", fmt.Errorf("read the XML: %w", err)
+	}
+	if len(text) == 0 || len(text) > maxDomainXML {
+		return "", fmt.Errorf("%w: the XML is empty or longer than %d KiB: give --vcpus and --memory instead", errUsage, maxDomainXML>>10)
+	}
+	return string(text), nil
+}
+
+// plainHost is a name that cannot change the meaning of a URI or a command line. A host chooses its own.
+var plainHost = regexp.MustCompile(`^\w[\w.-]*$`)
+
+func (c *placeCmd) printHosts(p *api.Placements) error {
+	writeSilent(c.errOut, p.Silent)
+	var lines string
+	for _, vm := range p.VMs {
+		if !plainHost.MatchString(vm.Best.Host) {
+			return fmt.Errorf("the best host has the name %q, which is not safe in a script: change its mesh.name, or use --not-host", vm.Best.Host)
+		}
+		if vm.Best.Lacks != "" {
+			writeRow(c.errOut, vm.Best.Host+" will be short of "+vm.Best.Lacks+".")
+		}
+		lines += vm.Best.Host + "\n"
+	}
+	_, err := io.WriteString(c.out, lines)
+	return err
+}
+
+func writePlacements(w io.Writer, p *api.Placements) {
+	for i, vm := range p.VMs {
+		name := cmp.Or(vm.Name, "the VM")
+		if vm.Name == "" && len(p.VMs) > 1 {
+			name = "VM " + itoa(i+1)
+		}
+		writeRow(w, "Start "+name+" on "+vm.Best.Host+": "+vm.Best.Reason+".")
+		if vm.HeldUntil != nil {
+			writeRow(w, "  Its slot is held until "+formatTime(*vm.HeldUntil)+".")
+		}
+		if len(p.VMs) > 1 {
+			continue
+		}
+		for _, other := range vm.RunnersUp {
+			writeRow(w, "  or "+other.Host+":", other.Reason)
+		}
+		for _, other := range vm.Refused {
+			writeRow(w, "  not "+other.Host+":", other.Reason)
+		}
+	}
+	if p.Examples > 0 {
+		writeRow(w, fmt.Sprintf("Its demand was taken from %d of the cluster's VMs.", p.Examples))
+	}
+	writeSilent(w, p.Silent)
+}
+
+func writeSilent(w io.Writer, silent []api.SilentHost) {
+	for _, h := range silent {
+		writeRow(w, "This answer lacks "+h.Host+": "+h.Problem+".")
+	}
+}
+
+// memoryValue is a flag with an amount of memory in MiB.
+type memoryValue float64
+
+func (m *memoryValue) Type() string   { return "size" }
+func (m *memoryValue) String() string { return formatMiB(float64(*m)) }
+
+func (m *memoryValue) Set(text string) error {
+	if n, err := strconv.ParseUint(text, 10, 32); err == nil { // as for virt-install
+		*m = memoryValue(n)
+		return nil
+	}
+	bytes, err := units.ParseSize(text)
+	*m = memoryValue(bytes / units.MiB)
+	return err
+}

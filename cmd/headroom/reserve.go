@@ -1,0 +1,123 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"headroom/agent/api"
+)
+
+// reserveCmd holds room, lists what is held, or releases it.
+type reserveCmd struct {
+	*env
+	request     api.ReserveRequest
+	from, until momentValue
+	lasts       time.Duration
+	release     bool
+}
+
+const reserveLong = `Hold room for growth that you know of. Without a name, list the reservations of all hosts.
+
+Without --vm this host keeps cores and memory free beside its VMs. The memory is set aside
+at once. With --vm, --cores is what that VM of this host will need in all, and the
+reservation follows it when headroom moves it.
+
+The planner counts the cores as demand, and clears the room before their time, as far as
+the agent's mode allows. A reservation survives restarts, ends within a year, and replaces
+one of the same name on this host.`
+
+func (c *reserveCmd) newCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "reserve [NAME]", Short: "Hold room on this host or for a VM, or list what is held", Long: reserveLong,
+		Example: "  headroom reserve closing --vm db1 --cores 6 --from '2027-01-31 18:00' --for 12h\n" +
+			"  headroom reserve launch --cores 8 --memory 32G --until 'Fri 18:00'\n  headroom reserve\n  headroom reserve launch --release",
+		Args: rangeArgs(0, 1),
+		RunE: c.run,
+	}
+	f := cmd.Flags()
+	f.Float64Var(&c.request.Cores, "cores", 0, "`number` of cores")
+	f.Var((*memoryValue)(&c.request.MemoryMiB), "memory", "memory, such as 8G; a number alone is MiB")
+	f.StringVar(&c.request.VM, "vm", "", "`VM` that will need the cores")
+	f.Var(&c.from, "from", "when it begins, such as 22:00, 'Sat 22:00' or '2027-01-31 22:00' (default: now)")
+	f.Var(&c.until, "until", "when it ends")
+	addDuration(f, &c.lasts, "for", 0, "how long it lasts, instead of --until")
+	f.StringVar(&c.request.Reason, "reason", "", "`text` that the list shows")
+	f.BoolVar(&c.release, "release", false, "end the reservation, or the slot, of that name")
+	return cmd
+}
+
+func (c *reserveCmd) run(cmd *cobra.Command, args []string) error {
+	describes := c.request != api.ReserveRequest{} || !c.from.IsZero() || !c.until.IsZero() || c.lasts > 0
+	var r api.Reservation
+	var err error
+	switch {
+	case len(args) == 0 && (describes || c.release):
+		return fmt.Errorf("%w: give the name of the reservation", errUsage)
+	case len(args) == 0:
+		return c.list(cmd.Context())
+	case c.release && describes:
+		return fmt.Errorf("%w: --release takes only the name", errUsage)
+	case c.release:
+		r, err = c.useClient().Release(cmd.Context(), args[0])
+	default:
+		r, err = c.hold(cmd.Context(), args[0])
+	}
+	if err != nil {
+		return err
+	}
+	return c.printResult(r, func(w *tabwriter.Writer) {
+		if c.release {
+			writeRow(w, r.Name+" on "+r.Host+" is released")
+		} else {
+			writeReservations(w, r)
+		}
+	})
+}
+
+func (c *reserveCmd) hold(ctx context.Context, name string) (api.Reservation, error) {
+	r := c.request
+	if c.until.IsZero() == (c.lasts == 0) {
+		return api.Reservation{}, fmt.Errorf("%w: a reservation always ends: give either --until or --for", errUsage)
+	}
+	if math.IsNaN(r.Cores) || math.IsInf(r.Cores, 0) {
+		return api.Reservation{}, fmt.Errorf("%w: --cores must be a number", errUsage)
+	}
+	from := cmp.Or(c.from.Time, time.Now())
+	r.Name, r.From, r.Until = name, &from, cmp.Or(c.until.Time, from.Add(c.lasts))
+	if r.VM == "" {
+		return c.useClient().Reserve(ctx, r)
+	}
+	return orderVM(ctx, c.env, r.VM, func(client *api.Client, ctx context.Context, vm string) (api.Reservation, error) {
+		r.VM = vm
+		return client.Reserve(ctx, r)
+	})
+}
+
+func (c *reserveCmd) list(ctx context.Context) error {
+	all, err := c.useClient().Reservations(ctx)
+	if err != nil {
+		return err
+	}
+	return c.printResult(all, func(w *tabwriter.Writer) {
+		writeReservations(w, all.Items...)
+		writeSilent(w, all.Silent)
+	})
+}
+
+func writeReservations(w io.Writer, list ...api.Reservation) {
+	if len(list) == 0 {
+		writeRow(w, "Nothing is reserved.")
+		return
+	}
+	writeRow(w, "NAME", "HOST", "FOR", "CORES", "MEMORY(MiB)", "FROM", "UNTIL", "NOTE")
+	for _, r := range list {
+		writeRow(w, r.Name, r.Host, r.Purpose(), formatCores(r.Cores), formatMiB(r.MemoryMiB), formatTime(r.From), formatTime(r.Until), orDash(joinNotes(r.Problem, r.Reason)))
+	}
+}

@@ -1,0 +1,223 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/config"
+	"headroom/agent/hypervisor/simulated"
+	"headroom/mesh"
+	"headroom/tests/simcluster"
+)
+
+// roomCluster is hv1 with the VM web1, and hv2 with db1. Each has 8 cores, and memory for 8 such VMs.
+type roomCluster struct {
+	*simcluster.Cluster
+	t *testing.T
+}
+
+func startRoomCluster(t *testing.T, mode string) roomCluster {
+	t.Helper()
+	c := roomCluster{simcluster.NewForTest(t, "hv1", "hv2"), t}
+	settings := config.Default()
+	settings.Forecast.Step, settings.Forecast.Warmup, settings.Forecast.BootTime = config.DurationOf(time.Second), 3, config.DurationOf(0)
+	settings.Sampling.Interval, settings.Planner.Round = config.DurationOf(250*time.Millisecond), config.DurationOf(time.Second)
+	settings.Mesh.StableAfter, settings.Agent.Mode = config.DurationOf(0), mode
+	if err := c.Start(t.Context(), settings, 8, 512+float64(settings.Planner.ReserveMemoryMiB)); err != nil {
+		t.Fatal(err)
+	}
+	c.addVM(0, 0, "web1")
+	c.addVM(1, 1, "db1")
+	for i := range c.Hosts {
+		waitFor(t, "each host sees both VMs", func() bool {
+			all, err := c.Hosts[i].Client.Capacity(t.Context())
+			vms, _ := c.Hosts[i].Client.VMs(t.Context())
+			return err == nil && all.Fits && len(all.Hosts) == 2 && all.YoungVMs == 2 && len(vms) == 1 && vms[0].PeakP90Cores != nil
+		})
+	}
+	return c
+}
+
+func (c roomCluster) addVM(host, id int, name string) {
+	domain, _ := simulated.ExampleVM(1, id)
+	domain.Name, domain.MemoryMiB, domain.MaxMemoryMiB = name, 64, 64
+	if err := c.AddVM(c.Hosts[host], domain, func(time.Duration) float64 { return 0.1 }); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// isLate says whether an answer comes from a machine that is too busy for its agents.
+func isLate(answer string) bool {
+	return strings.Contains(answer, "too late") || strings.Contains(answer, "does not answer") || strings.Contains(answer, "gossip says")
+}
+
+// on returns a function that runs a command on a host.
+func (c roomCluster) on(host int) func(command string) (string, int) {
+	return func(command string) (out string, code int) {
+		waitFor(c.t, "the agents have time for "+command, func() bool {
+			var err error
+			if out, code, err = runHeadroom(c.t, append([]string{"--socket", c.Hosts[host].Socket}, strings.Fields(command)...)...); err != nil {
+				out += err.Error()
+			}
+			return !isLate(out)
+		})
+		return strings.Join(strings.Fields(out), " "), code
+	}
+}
+
+func (c roomCluster) awaitOutput(host int, command, says string) {
+	c.t.Helper()
+	waitFor(c.t, command+" says "+says, func() bool {
+		out, _ := c.on(host)(command)
+		return strings.Contains(out, says)
+	})
+}
+
+func TestPlaceAndReserve(t *testing.T) {
+	t.Parallel()
+	c := startRoomCluster(t, "advise")
+	xml := writeInput(t, `<domain><name>new</name><memory unit="MiB">64</memory><metadata><vm xmlns="urn:headroom:1"><policy>`+
+		`<host rule="must-not">hv1</host></policy></vm></metadata><devices><graphics type="vnc" passwd="secret"/></devices></domain>`)
+	checkCommands(t, c.on(0), []commandCase{
+		{"place --like DB1 --anti-affinity db1", exitOK, "not hv2: must not share a host with db1"},
+		{"place --like bd1", exitNotFound, "did you mean db1?"},
+		{"place --size small", exitConflict, "hv1: needs 1024 MiB of memory, 448 MiB are free"},
+		{"place --vcpus 1", exitUsage, "virtual CPUs and memory"},
+		{"place --like db1 --reserve", exitUsage, "give the VM's name"},
+		{"place many --vcpus 1 --memory 300M --count 3 --reserve", exitConflict, "only 2 of the 3 VMs find a host"},
+		{"reserve", exitOK, "Nothing is reserved"},
+		{"place --reserve --xml " + xml, exitOK, "Start new on hv2"},
+		{"place --reserve --xml " + xml, exitOK, "its slot is held there already"},
+		{"reserve launch --cores 2", exitUsage, "always ends"},
+		{"reserve launch --memory 1G --for 1h", exitConflict, "448 MiB are free"},
+		{"reserve closing --vm web1 --cores 3 --for 1h", exitConflict, "than it has virtual CPUs"},
+		{"reserve closing --vm db1 --cores 1 --for 1h", exitNotFound, "it runs on hv2"},
+		{"reserve launch --memory 448M --from +1d --for 1h", exitOK, "launch hv1 the host 0.00 448"},
+		{"reserve launch --release", exitOK, "launch on hv1 is released"},
+		{"reserve lunch --memory 400M --for 1h", exitOK, "lunch"},
+	})
+	c.awaitOutput(1, "capacity", "Without hv2, db1 has no place: no host has enough free memory")
+	checkCommands(t, c.on(1), []commandCase{
+		{"capacity --check", exitFailed, "The VMs do not fit without hv2"},
+		{"reserve lunch --release", exitConflict, "only that host's operators"},
+		{"reserve", exitOK, "new hv2 a new VM"},
+		{"audit", exitOK, "host hv1"},
+	})
+	if out, _ := c.on(0)("audit --json"); strings.Contains(out, "secret") || !strings.Contains(out, `"place"`) {
+		t.Errorf("the audit log: %s", out)
+	}
+	c.addVM(1, 2, "new")
+	c.awaitOutput(0, "place --xml "+xml, "it runs there already")
+	if out, _ := c.on(0)("reserve"); strings.Contains(out, "a new VM") {
+		t.Errorf("the slot is still held: %s", out)
+	}
+}
+
+func TestManyCallersOverbookNoHost(t *testing.T) {
+	t.Parallel()
+	c := startRoomCluster(t, "advise")
+	var wg sync.WaitGroup
+	var hosts [24]string
+	for i := range hosts {
+		wg.Go(func() {
+			for range 600 {
+				p, err := c.Hosts[i%2].Client.Place(t.Context(), api.PlaceRequest{Name: fmt.Sprint("vm", i), VCPUs: 1, MemoryMiB: 64, ReserveS: 3600})
+				if err == nil {
+					hosts[i] = p.VMs[0].Best.Host
+				}
+				if !isLate(fmt.Sprint(err)) {
+					return
+				}
+				time.Sleep(100 * time.Millisecond)
+			}
+		})
+	}
+	wg.Wait()
+	for _, name := range []string{"hv1", "hv2"} {
+		if n := strings.Count(strings.Join(hosts[:], " "), name); n > 7 {
+			t.Errorf("%s has promised %d of its 7 slots", name, n)
+		}
+	}
+	checkCommands(t, c.on(0), []commandCase{{"place --vcpus 1 --memory 64", exitConflict, "0 MiB are free"}})
+}
+
+func TestDrainAndReturn(t *testing.T) {
+	t.Parallel()
+	for mode, says := range map[string]string{"auto": "web1 hv2 returned", "advise": "web1 hv2 advised"} {
+		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
+			c := startRoomCluster(t, mode)
+			c.awaitOutput(0, "drain --dry-run --for 2h", "web1 hv2")
+			checkCommands(t, c.on(0), []commandCase{
+				{"reserve closing --vm web1 --cores 1 --for 1h", exitOK, "closing hv1 VM web1"},
+				{"drain --for 2h", exitUsage, "--for needs --dry-run"},
+				{"drain --at 2001-01-01", exitUsage, "within the next year"},
+				{"drain --at +1d", exitOK, "is to be empty by"},
+				{"status", exitOK, "Planned drain:"},
+				{"undrain --return", exitOK, "none has left"},
+				{"drain --at +2m --wait", exitOK, "drained and empty"},
+			})
+			c.awaitOutput(1, "reserve", "NOTE closing hv2 VM web1")
+			checkCommands(t, c.on(1), []commandCase{{"drain --dry-run", exitConflict, "no other host takes VMs"}})
+			checkCommands(t, c.on(0), []commandCase{{"undrain --return", exitOK, says}})
+		})
+	}
+}
+
+// TestOtherHostsGetOnlySlots: a member without an agent answers no call, like an older one, and asks
+// for what no agent would.
+func TestOtherHostsGetOnlySlots(t *testing.T) {
+	t.Parallel()
+	c := startRoomCluster(t, "auto")
+	other, err := c.StartMember(t.Context(), "hv3")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	c.awaitOutput(0, "capacity", "This answer lacks hv3: its agent is too old")
+	checkCommands(t, c.on(0), []commandCase{{"capacity --check", exitFailed, "It is not known"}, {"reserve mine --cores 1 --for 1h", exitOK, "mine"}})
+	web1, _ := simulated.ExampleVM(1, 0)
+	hold := func(name, kind string, cores float64, lasts time.Duration) string {
+		return fmt.Sprintf(`{"hold":{"name":%q,"kind":%q,"cores":%g,"need":{"vm":%q}},"ends_in_ns":%d}`, name, kind, cores, web1.ID, lasts)
+	}
+	cases := [][3]string{
+		{"hold", hold("x", "host", 1, time.Minute), "only a slot"}, {"hold", hold("x", "vm", 1, time.Minute), "only a slot"},
+		{"hold", hold("x", "slot", 1, 2*time.Hour), "only a slot"}, {"hold", hold("x", "slot", -1, time.Minute), "negative"},
+		{"hold", hold("x", "slot", 8, time.Minute), "are left"}, {"hold", hold("a/b", "slot", 1, time.Minute), "slash"},
+		{"hold", hold("MINE", "slot", 1, time.Minute), "another reservation"}, {"release", `"mine"`, "only that host's operators"},
+		{"return", fmt.Sprintf("%q", web1.ID), "its last move was not"}, {"sheet", "[", "decode"},
+	}
+	for i := range 64 {
+		cases = append(cases, [3]string{"hold", hold(fmt.Sprint("x", i), "slot", 0.001, time.Hour), `"kind":"slot"`})
+	}
+	for _, call := range append(cases, [3]string{"hold", hold("y", "slot", 0.001, time.Hour), "too many"}) {
+		var answer json.RawMessage
+		waitFor(t, "hv1 answers", func() bool {
+			answer, err = other.Call(t.Context(), mesh.HostID(fmt.Sprintf("%032d", 1)), call[0], []byte(call[1]))
+			return !errors.Is(err, mesh.ErrNotMember) && !errors.Is(err, mesh.ErrUnreachable) && !isLate(fmt.Sprint(err))
+		})
+		if got := fmt.Sprint(string(answer), err); !strings.Contains(got, call[2]) {
+			t.Errorf("%s %s: got %s, want %q", call[0], call[1], got, call[2])
+		}
+	}
+}
+
+func TestParseMoment(t *testing.T) {
+	now := time.Date(2027, 1, 5, 12, 0, 0, 0, time.FixedZone("", 3600)) // a Tuesday
+	for text, want := range map[string]string{
+		"22:00": "01-05 21:00", "9:30": "01-06 08:30", "tue 12:00": "01-12 11:00", "Saturday 02:00": "01-09 01:00", "+2h": "01-05 13:00", "1d": "01-06 11:00",
+		"2027-01-31": "01-30 23:00", "2027-01-31 22:00": "01-31 21:00", "2027-01-31T22:00:00Z": "01-31 22:00", "2027-01-31t22:00+02:00": "01-31 20:00",
+		"": "", "22": "", "25:00": "", "s 02:00": "", "-2h": "", "01/02/2027": "", "2027-02-30": "",
+	} {
+		got, err := parseMoment(text, now)
+		if (err != nil) != (want == "") || err == nil && got.UTC().Format("01-02 15:04") != want {
+			t.Errorf("%q: got %v, %v, want %q", text, got, err, want)
+		}
+	}
+}

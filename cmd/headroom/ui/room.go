@@ -1,0 +1,102 @@
+package ui
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"strconv"
+	"sync"
+	"time"
+
+	"headroom/agent/api"
+)
+
+// roomPageTime is how long an answer is shown again while the page refreshes itself.
+const roomPageTime = 30 * time.Second
+
+// roomBody is the page about room: the answers that are always there, and those that were asked for.
+type roomBody struct {
+	Host         string
+	Capacity     api.Capacity
+	Reservations api.Reservations
+	Drain        api.Drain
+	Form         url.Values
+	Placements   *api.Placements
+	Plan         *api.DrainPlan
+	// PlaceProblem and PlanProblem say why a question has no answer.
+	PlaceProblem, PlanProblem string
+}
+
+// roomCache keeps the last page about room, for which all hosts were asked several times.
+type roomCache struct {
+	mu   sync.Mutex // held while the agent asks the hosts
+	at   time.Time
+	body roomBody
+}
+
+func (s *Server) showRoom(r *http.Request) (page, error) {
+	c, err := s.clusters.get(r.Context(), 0)
+	if err != nil {
+		return page{}, err
+	}
+	kept, form := &s.room, r.URL.Query()
+	kept.mu.Lock()
+	defer kept.mu.Unlock()
+	if time.Since(kept.at) > roomPageTime || form.Encode() != kept.body.Form.Encode() {
+		body := roomBody{Host: c.AskedBy, Form: form}
+		if err := body.ask(r.Context(), s.opts.Client); err != nil {
+			return page{}, err
+		}
+		kept.at, kept.body = time.Now(), body
+	}
+	return page{name: "room", Title: "Room", Frame: s.newFrame(c, "room"), Body: kept.body}, nil
+}
+
+func (b *roomBody) ask(ctx context.Context, client *api.Client) (err error) {
+	if b.Capacity, err = client.Capacity(ctx); err != nil {
+		return err
+	}
+	if b.Reservations, err = client.Reservations(ctx); err != nil {
+		return err
+	}
+	if b.Drain, err = client.Drain(ctx); err != nil {
+		return err
+	}
+	if b.Form.Has("vcpus") {
+		if b.Placements, err = askPlace(ctx, client, b.Form); err != nil {
+			b.PlaceProblem = err.Error()
+		}
+	}
+	if b.Form.Has("hours") {
+		if b.Plan, err = askDrainPlan(ctx, client, b.Form.Get("hours")); err != nil {
+			b.PlanProblem = err.Error()
+		}
+	}
+	return nil
+}
+
+func askPlace(ctx context.Context, client *api.Client, form url.Values) (*api.Placements, error) {
+	vcpus, errCPUs := strconv.Atoi(form.Get("vcpus"))
+	gib, errMemory := strconv.ParseFloat(form.Get("gib"), 64)
+	if errCPUs != nil || errMemory != nil {
+		return nil, errors.New("give the virtual CPUs and the memory as numbers")
+	}
+	p, err := client.Place(ctx, api.PlaceRequest{VCPUs: vcpus, MemoryMiB: 1024 * gib})
+	if err != nil {
+		return nil, err
+	}
+	return &p, nil
+}
+
+func askDrainPlan(ctx context.Context, client *api.Client, text string) (*api.DrainPlan, error) {
+	hours, err := strconv.ParseFloat(text, 64)
+	if err != nil || !(hours > 0 && hours <= 7*24) {
+		return nil, errors.New("give the hours as a number, a week at most")
+	}
+	p, err := client.PlanDrain(ctx, time.Duration(hours*float64(time.Hour)), false)
+	if err != nil {
+		return nil, err
+	}
+	return &p, nil
+}

@@ -1,0 +1,77 @@
+# Upgrades and reboots the hosts of the group "hypervisors", one after the other, while their VMs run
+# elsewhere. It stops at the first host whose VMs would not fit on the others:
+#
+#   ansible-playbook -i INVENTORY packaging/ansible/upgrade.yml
+#
+# The inventory must know the hosts by the names that `headroom members` shows.
+- name: Upgrade the hypervisors host by host
+  hosts: hypervisors
+  become: true
+  gather_facts: false
+  serial: 1
+  any_errors_fatal: true
+  vars:
+    headroom_away: 30m           # how long a host is expected to be away
+    headroom_max_contention: 0   # core-seconds that its VMs may add elsewhere meanwhile
+    headroom_drain_timeout: 1h
+    headroom_upgrade: true
+    headroom_reboot: true
+  tasks:
+    - name: Ask what a drain would do
+      ansible.builtin.command:
+        argv: [headroom, drain, --dry-run, --json, --for, "{{ headroom_away }}"]
+      register: dry_run
+      changed_when: false
+      check_mode: false
+      failed_when: dry_run.stdout == ''
+
+    - name: Stop unless the VMs fit on the other hosts
+      vars:
+        plan: "{{ dry_run.stdout | from_json }}"
+      ansible.builtin.assert:
+        that:
+          - plan.fits
+          - plan.now.contention_core_seconds <= headroom_max_contention | float
+        fail_msg: "Its VMs do not fit elsewhere. On {{ inventory_hostname }}, `headroom drain --dry-run --for {{ headroom_away }}` says why."
+        quiet: true
+
+    - name: Move the VMs away
+      ansible.builtin.command:
+        argv: [headroom, drain, --wait, --reason, upgrade, --timeout, "{{ headroom_drain_timeout }}"]
+
+    - name: Upgrade the packages
+      when: headroom_upgrade | bool
+      block:
+        - name: Find the package manager
+          ansible.builtin.setup: {gather_subset: ['!all', '!min', pkg_mgr]}
+        - name: Upgrade with apt
+          ansible.builtin.apt: {update_cache: true, upgrade: dist}
+          when: ansible_facts.pkg_mgr == 'apt'
+        - name: Upgrade with another package manager
+          ansible.builtin.package: {name: '*', state: latest}
+          when: ansible_facts.pkg_mgr != 'apt'
+
+    - name: Reboot
+      ansible.builtin.reboot:
+      when: headroom_reboot | bool
+
+    - name: Wait for the agent
+      ansible.builtin.command: headroom status
+      register: agent
+      changed_when: false
+      until: agent is succeeded
+      retries: 60
+      delay: 5
+
+    - name: Ask the VMs back
+      ansible.builtin.command: headroom undrain --return --json
+      register: returning
+
+    - name: Move those back whose hosts wait for an operator
+      ansible.builtin.command:
+        argv: [headroom, migrate, --wait, --to, "{{ inventory_hostname }}", --, "{{ item.vm }}"]
+      delegate_to: "{{ item.host }}"
+      loop: "{{ [] if returning is skipped else (returning.stdout | from_json).vms | selectattr('state', 'eq', 'advised') | selectattr('host', 'in', groups.hypervisors) | list }}"
+      loop_control: {label: "{{ item.name }}"}
+      register: moved
+      failed_when: moved.rc not in [0, 5]   # 5: those before it have taken the room
