@@ -10,7 +10,7 @@ PREFIX ?= /usr/local
 export GOFLAGS := -tags=libvirt_dlopen
 
 .PHONY: all help deps build install release deb rpm clean play demo quick test test-machines unit lint fmt tidy generate verify-generate fuzz \
-        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-harm bench-predict bench-mesh bench-foresight bench-ui bench-machines bench-xen
+        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-harm bench-predict bench-mesh bench-foresight bench-slots bench-ui bench-machines bench-xen
 
 all: build
 
@@ -146,6 +146,9 @@ bench-planner: ## the planner beside other balancers on recorded traces (TRACES=
 
 bench-foresight: ## simulate ramps, bursts and nightly jobs second by second; writes docs/benchmarks/foresight.md (ARGS='-only burst -explain' for a part)
 	@$(GO) run ./tests/bench/foresight $(if $(ARGS),$(ARGS),-doc docs/benchmarks/foresight.md)
+
+bench-slots: ## where VMs start, slots and the loss of a host on recorded traces (TRACES=DIR); writes docs/benchmarks/room.md (ARGS='-only place' for a part)
+	@$(GO) run ./tests/bench/slots -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc docs/benchmarks/room.md)
 
 # Each run adds to the results of the earlier ones. Remove the file to begin anew.
 bench-machines: deps deb ## measure the package on whole Debian machines with KVM; takes an hour (ARGS='-only sampler' for a part)

@@ -100,20 +100,25 @@ func (c *Cluster) newHost(i int, name string) (*Host, error) {
 func (c *Cluster) Start(ctx context.Context, settings config.Config, cores, memoryMiB float64) error {
 	c.World = simulated.NewWorld()
 	ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	var join []string
-	for _, h := range c.Hosts {
-		join = append(join, h.bind)
-	}
 	for _, h := range c.Hosts {
 		if err := os.RemoveAll(filepath.Join(h.dir, "data")); err != nil {
 			return errors.Join(err, c.Stop())
 		}
-		cfg := h.configure(settings, join, c.path("pki"))
+		_, cfg := c.Configure(h, settings)
 		if err := c.startAgent(ctx, h, cfg, c.World.AddHost(h.ip, cores, memoryMiB)); err != nil {
 			return errors.Join(fmt.Errorf("agent of %s: %w", h.Name, err), c.Stop())
 		}
 	}
 	return nil
+}
+
+// Configure returns the ID and the settings of a host, for a caller that runs its agent itself.
+func (c *Cluster) Configure(h *Host, settings config.Config) (planner.HostID, config.Config) {
+	var join []string
+	for _, other := range c.Hosts {
+		join = append(join, other.bind)
+	}
+	return h.id, h.configure(settings, join, c.path("pki"))
 }
 
 // configure sets the paths and addresses of the host.
