@@ -32,8 +32,8 @@ func newHostLoad(cpu *host.CPU, used float64) hostLoad {
 	return l
 }
 
-// cpuDemand returns the CPU, in cores, that a VM would have used if nothing had held it
-// back, and the part of it that no core served.
+// cpuDemandRange returns the CPU, in cores, that a VM got, and the most that it would have
+// used if nothing had held it back.
 //
 // Not every wait is demand. Work that waits for some milliseconds and is done within
 // the same interval was late, not unserved. So a wait counts in two cases: the VM's
@@ -43,18 +43,18 @@ func newHostLoad(cpu *host.CPU, used float64) hostLoad {
 //
 // limit is what the VM's own cgroups let it use, in cores; 0: no limit. The kernel counts
 // the time in which that limit stops the VM as waiting, too, but no host could serve it.
-func (r Rates) cpuDemand(vcpus int, limit float64, l hostLoad) (demand, unserved float64) {
+func (r Rates) cpuDemandRange(vcpus int, limit float64, l hostLoad) (served, most float64) {
 	runnable := r.Used + r.Waited
 	if !(runnable > 0) {
 		return runnable, runnable // 0 or NaN
 	}
-	served := r.Used * (1 - l.slowed)
+	served = r.Used * (1 - l.slowed)
 	starved := l.full * linearRamp(r.Waited/runnable, servedShare, starvedShare)
-	demand = served + (runnable-served)*max(saturation(runnable, float64(vcpus)), starved)
+	most = served + (runnable-served)*max(saturation(runnable, float64(vcpus)), starved)
 	if limit > 0 {
-		demand = max(served, min(demand, limit))
+		most = max(served, min(most, limit))
 	}
-	return demand, demand - served
+	return served, most
 }
 
 // saturation returns how far a capacity is used up, from 0 to 1.

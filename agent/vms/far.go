@@ -249,7 +249,7 @@ func readDemand(h History, id string, r Resource, from, to time.Time) (map[int64
 			}
 		}
 		for at, v := range sum {
-			if _, known := demand[at]; !known || r != CPU { // what was used may be more: see cpuDemand
+			if _, known := demand[at]; !known || r != CPU { // what was used may be more: see cpuDemandRange
 				demand[at] = max(demand[at], v)
 			}
 		}

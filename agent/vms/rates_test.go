@@ -47,9 +47,9 @@ func TestBetween(t *testing.T) {
 	}
 }
 
-// demandOf returns the demand on a host whose threads have a core each.
+// demandOf returns the most demand on a host whose threads have a core each.
 func demandOf(r Rates, vcpus int, limit, full float64) float64 {
-	demand, _ := r.cpuDemand(vcpus, limit, hostLoad{full: full})
+	_, demand := r.cpuDemandRange(vcpus, limit, hostLoad{full: full})
 	return demand
 }
 
@@ -64,7 +64,8 @@ func TestThreadsOfOneCoreSlowEachOther(t *testing.T) {
 		{16, 0.4, 0.25, 0},
 		{12, 0.4, 0.3, 0},
 	} {
-		got, unserved := Rates{Used: c.used}.cpuDemand(1, 0, newHostLoad(&cpu, c.hostUsed))
+		served, got := Rates{Used: c.used}.cpuDemandRange(1, 0, newHostLoad(&cpu, c.hostUsed))
+		unserved := got - served
 		if math.Abs(got-c.want) > 1e-9 || math.Abs(unserved-c.unserved) > 1e-9 {
 			t.Errorf("%v used, the host %v: demand %v, unserved %v, want %v and %v", c.used, c.hostUsed, got, unserved, c.want, c.unserved)
 		}

@@ -82,6 +82,7 @@ type trackedVM struct {
 	leaving      bool
 	settlesUntil time.Time
 
+	estimator   predict.DemandEstimator
 	forecasters [resourceCount]*predict.Forecaster   // nil: not forecast
 	surges      [resourceCount]*predict.SurgeTracker // nil likewise
 }
@@ -133,7 +134,9 @@ func (v *trackedVM) addSample(s *bpf.Sample, intervals int) {
 // updateModels trains the forecasters with the demand of the last interval. Missing samples
 // are passed on as missing, not as zero. It reports whether there was a demand to learn from.
 func (v *trackedVM) updateModels(now time.Time, l hostLoad) bool {
-	v.Demand, v.Unserved = v.Rates.cpuDemand(v.Domain.VCPUs, v.CPULimit, l)
+	served, most := v.Rates.cpuDemandRange(v.Domain.VCPUs, v.CPULimit, l)
+	v.Demand = v.estimator.Estimate(v.Rates.Used, most)
+	v.Unserved = v.Demand - served
 	if now.Before(v.bootsUntil) {
 		v.WhyUnmeasured = "it has just started, and its boot is not its usual demand"
 		return false

@@ -80,10 +80,28 @@ func TestAbsentSignalsSayWhatToDo(t *testing.T) {
 // TestOrdinaryLatencyIsServed: work that was late is no contention, work that piles up is.
 func TestOrdinaryLatencyIsServed(t *testing.T) {
 	for _, c := range []struct{ used, waited, want float64 }{{0.2, 0.3, 0}, {0.5, 0.5, 0.5}} {
-		v := trackedVM{VM: VM{Domain: hypervisor.Domain{VCPUs: 1}, Rates: Rates{Used: c.used, Waited: c.waited}}}
+		v := trackedVM{VM: VM{Domain: hypervisor.Domain{VCPUs: 1}, Rates: Rates{Used: 1}}}
+		v.updateModels(time.Now(), hostLoad{})
+		v.Rates = Rates{Used: c.used, Waited: c.waited}
 		v.updateModels(time.Now(), hostLoad{})
 		if math.Abs(v.Unserved-c.want) > 1e-9 {
 			t.Errorf("used %v, waited %v: %v cores unserved, want %v", c.used, c.waited, v.Unserved, c.want)
 		}
+	}
+}
+
+// Three VMs that ask for 0.9 cores share 0.8. All of them wait nearly all the time, but the host
+// does not lack two cores.
+func TestQueuedWorkIsNotTakenForFullDemand(t *testing.T) {
+	sum := 0.0
+	for _, c := range []struct{ asked, got float64 }{{0.5, 0.4}, {0.2, 0.2}, {0.2, 0.2}} {
+		v := trackedVM{VM: VM{Domain: hypervisor.Domain{VCPUs: 1}, Rates: Rates{Used: c.asked}}}
+		v.updateModels(time.Now(), hostLoad{})
+		v.Rates = Rates{Used: c.got, Waited: 1 - c.got}
+		v.updateModels(time.Now(), hostLoad{full: 1})
+		sum += v.Demand
+	}
+	if sum < 0.9 || sum > 1.25 {
+		t.Errorf("the VMs together demand %.2f cores, want a little more than 0.9", sum)
 	}
 }
