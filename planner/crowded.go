@@ -39,7 +39,7 @@ func (h *Host) listCrowdedCPUs(p *Policy) []string {
 			}
 		}
 		if len(vms) > 1 && loads.firstContention(p.ContentionProbability).Resource != "" {
-			out = append(out, fmt.Sprintf("%s are pinned to CPU %s and need up to %.2f cores there", joinSome(vms), name, p90(l.peakQuantiles())))
+			out = append(out, fmt.Sprintf("%s are pinned to CPU %s and need up to %.2f cores there", joinSome(vms), name, p90(l.Peak())))
 		}
 	}
 	slices.Sort(out)

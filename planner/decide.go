@@ -156,7 +156,7 @@ func (r *Round) recordInputs() {
 // setForecast records what the near or the far forecasts of a host expect.
 func (in *Inputs) setForecast(h *Host, loads *resourceLoads) {
 	steps, cpu := loads.expectedContention()
-	in.Horizon, in.Forecast.Peak = h.forecastHorizon(loads.grid), loads.loads[risk.CPU].peakQuantiles()
+	in.Horizon, in.Forecast.Peak = h.forecastHorizon(loads.grid), loads.loads[risk.CPU].Peak()
 	in.Contention, in.NonCPUContention = CoreSeconds(sumValues(steps)), CoreSeconds(max(0, sumValues(steps)-cpu))
 	which, pressure := loads.scarcestResource()
 	if in.Pressure, in.ScarcestResource = pressure, ""; which != risk.CPU {

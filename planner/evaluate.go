@@ -246,13 +246,12 @@ func predictDrop(loads resourceLoads, vm *VM, gone time.Duration) (drop CoreSeco
 	if !measured || vm.causesNoMoves() {
 		return 0
 	}
-	with, without, step := loads.loads[risk.CPU], newLoad(loads.grid), loads.grid.step
-	without.copyFrom(with)
-	without.remove(&d)
+	with, step := loads.loads[risk.CPU], loads.grid.step
+	without := with.withSigned(&d, -1)
 	for h := range loads.grid.n {
 		seconds := min(step, max(0, time.Duration(h+1)*step-gone)).Seconds()
 		cores := loads.limit[risk.CPU]
-		drop += CoreSeconds(seconds * (expectedExcess(with.quantilesAt(h), cores) - expectedExcess(without.quantilesAt(h), cores)))
+		drop += CoreSeconds(seconds * (with.Step(h).ExpectedExcess(cores) - without.Step(h).ExpectedExcess(cores)))
 	}
 	return drop
 }

@@ -160,7 +160,7 @@ func (h *Host) memoryFree(p float64) MiB {
 		return usable - allocated
 	}
 	byAllocation := usable*MiB(h.MemoryOvercommit) - allocated
-	byDemand := usable - MiB(quantileAt(demand.peakQuantiles(), p))
+	byDemand := usable - MiB(demand.Peak().At(p))
 	return min(byAllocation, byDemand)
 }
 

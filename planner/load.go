@@ -21,148 +21,48 @@ type timeGrid struct {
 	n    int
 }
 
-// stepSum is the distribution of a sum of demands in one step. It is kept as sums, so
-// that a VM can be added or removed in constant time.
-//
-// A quantile of the sum is the sum of the medians, plus the part of the skewness that
-// does not cancel, plus the deviations d from the median, combined as
-// sqrt((1-rho) sum d^2 + rho (sum d)^2). This is exact for one VM, for normal demands
-// with correlation rho, and for rho = 1. It never falls when a demand is added.
-type stepSum struct {
-	med, skew, skew2 float64
-	dev, dev2        [levels]float64
-}
-
-func (s *stepSum) add(q *predict.Quantiles, sign float64) {
-	med := q[0]
-	skew := max(0, mean(q)-med)
-	s.med += sign * med
-	s.skew += sign * skew
-	s.skew2 += sign * skew * skew
-	for i := range q {
-		d := q[i] - med
-		s.dev[i] += sign * d
-		s.dev2[i] += sign * d * d
-	}
-}
-
-// median returns the median of the sum. Removals leave rounding errors, so it is kept
-// from becoming negative.
-func (s *stepSum) median() float64 {
-	c := s.med + s.skew - math.Sqrt(max(0, s.skew2))
-	return max(0, c)
-}
-
-func (s *stepSum) deviation(i int, rho float64) float64 {
-	v := (1-rho)*max(0, s.dev2[i]) + rho*s.dev[i]*s.dev[i]
-	return math.Sqrt(v)
-}
-
-func (s *stepSum) quantiles(rho float64) predict.Quantiles {
-	var q predict.Quantiles
-	c := s.median()
-	for i := range q {
-		q[i] = c + s.deviation(i, rho)
-		if i > 0 {
-			q[i] = max(q[i], q[i-1])
-		}
-	}
-	return q
-}
-
 // load is the joint distribution of several demands.
 type load struct {
-	grid  timeGrid
-	rho   float64
-	steps []stepSum
-	// peak adds up how far each peak lies above the highest median of its own steps.
-	// Adding up the peaks themselves would assume that all VMs peak together.
-	peak stepSum
+	grid timeGrid
+	*predict.RunningSum
 }
 
-func newLoad(g timeGrid) *load {
-	return &load{grid: g, rho: assumedCorrelation, steps: make([]stepSum, g.n)}
-}
+func newLoad(g timeGrid) *load { return &load{g, predict.NewRunningSum(g.n, assumedCorrelation)} }
 
-// quantilesAt returns the demand in step h of g. A demand on another grid counts with
-// its peak in every step, which is never too low.
-func (d *Demand) quantilesAt(g timeGrid, h int) *predict.Quantiles {
-	if d.Step == g.step && h < len(d.Steps) {
-		return &d.Steps[h]
-	}
-	return &d.Peak
-}
+func (l *load) add(d *Demand) { l.addSigned(d, 1) }
 
-// copyFrom makes l a copy of o. Both must have the same grid.
-func (l *load) copyFrom(o *load) {
-	copy(l.steps, o.steps)
-	l.peak, l.rho = o.peak, o.rho
-}
-
-func (l *load) add(d *Demand)    { l.addSigned(d, 1) }
-func (l *load) remove(d *Demand) { l.addSigned(d, -1) }
-
+// addSigned adds or removes a demand. One on another grid counts with its peak in every step.
 func (l *load) addSigned(d *Demand, sign float64) {
-	top := 0.0
-	for h := range l.steps {
-		q := d.quantilesAt(l.grid, h)
-		l.steps[h].add(q, sign)
-		top = max(top, q[0])
+	if d.Step != l.grid.step {
+		l.Add(nil, &d.Peak, sign)
+		return
 	}
-	if l.grid.n == 0 {
-		top = d.Peak[0]
-		l.peak.med += sign * top
-	}
-	for i, v := range d.Peak {
-		e := max(0, v-top)
-		l.peak.dev[i] += sign * e
-		l.peak.dev2[i] += sign * e * e
-	}
+	l.Add(d.Steps, &d.Peak, sign)
 }
 
-// peakQuantiles is the distribution of the highest demand over the horizon.
-func (l *load) peakQuantiles() predict.Quantiles {
-	top := max(0, l.peak.med)
-	var floor, q predict.Quantiles
-	for h := range l.steps {
-		top = max(top, l.steps[h].median())
-		for i, v := range l.steps[h].quantiles(l.rho) {
-			floor[i] = max(floor[i], v)
-		}
-	}
-	for i := range q {
-		q[i] = max(floor[i], top+l.peak.deviation(i, l.rho))
-		if i > 0 {
-			q[i] = max(q[i], q[i-1])
-		}
-	}
-	return q
+// withSigned returns a copy with a demand added or removed.
+func (l *load) withSigned(d *Demand, sign float64) *load {
+	out := &load{l.grid, l.Clone()}
+	out.addSigned(d, sign)
+	return out
 }
-
-func (l *load) toDemand() Demand {
-	d := Demand{Step: l.grid.step, Steps: make([]predict.Quantiles, l.grid.n), Peak: l.peakQuantiles()}
-	for h := range l.steps {
-		d.Steps[h] = l.steps[h].quantiles(l.rho)
-	}
-	return d
-}
-
-// quantilesAt returns the distribution in step h.
-func (l *load) quantilesAt(h int) predict.Quantiles { return l.steps[h].quantiles(l.rho) }
 
 // highestMean is the highest mean of any step.
-func (l *load) highestMean() float64 {
-	if l.grid.n == 0 {
-		q := l.peakQuantiles()
-		return mean(&q)
+func (l *load) highestMean() (top float64) {
+	steps := l.Steps()
+	if len(steps) == 0 {
+		steps = append(steps, l.Peak())
 	}
-	top := 0.0
-	for h := range l.steps {
-		q := l.quantilesAt(h)
-		top = max(top, mean(&q))
+	for i := range steps {
+		top = max(top, steps[i].Mean())
 	}
 	return top
 }
+
+func (l *load) toDemand() Demand { return Demand{Step: l.grid.step, Steps: l.Steps(), Peak: l.Peak()} }
+
+// p90 is the quantile 0.9, by which pressure is measured.
+func p90(q predict.Quantiles) float64 { return q[2] }
 
 // demandOf returns the demand that a forecast predicts.
 func demandOf(f *predict.Forecast) Demand { return Demand{Step: f.Step, Steps: f.Steps, Peak: f.Peak} }

@@ -187,7 +187,7 @@ func (o *Offer) whyInvalid() string {
 // p90ShareAfter is the p90 of the destination's peak with the VM, as a share of its
 // usable cores.
 func p90ShareAfter(o *Offer, vm *Demand) float64 {
-	return p90(sumOf(&o.CPU, vm).peakQuantiles()) / float64(o.Usable.CPU)
+	return p90(sumOf(&o.CPU, vm).Peak()) / float64(o.Usable.CPU)
 }
 
 // sumOf is the demand at a destination with a VM, on the VM's grid if it has one.
@@ -237,9 +237,7 @@ func capacityRefusals(o *Offer, need *Need, p *Policy, limitLoad bool, cores *lo
 		}
 		after := sumOf(cmp.Or(there[r], &Demand{}), &own)
 		if r == risk.CPU && cores != nil {
-			after = newLoad(cores.grid)
-			after.copyFrom(cores)
-			after.add(&own)
+			after = cores.withSigned(&own, 1)
 		}
 		switch level := after.highestMean() / limit; {
 		case level <= most:

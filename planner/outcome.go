@@ -59,9 +59,9 @@ func (d *Decision) UnservedIfStayed(after time.Duration, staying Cores) Cores {
 	if near := demand.Step * time.Duration(len(demand.Steps)); after >= near && d.Need.Far != nil {
 		demand = d.Need.Far.CPU
 	}
-	expected := mean(&demand.Peak)
+	expected := demand.Peak.Mean()
 	if n := len(demand.Steps); n > 0 && demand.Step > 0 {
-		expected = mean(&demand.Steps[min(int(after/demand.Step), n-1)])
+		expected = demand.Steps[min(int(after/demand.Step), n-1)].Mean()
 	}
 	return max(0, staying+Cores(expected)-d.Inputs.Usable.CPU)
 }

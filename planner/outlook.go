@@ -40,7 +40,7 @@ func HostOutlook(h Host, p Policy) Outlook {
 	}
 	for r, limit := range near.limit {
 		if limit > 0 {
-			out.PeakProbability = max(out.PeakProbability, exceedProbability(near.loads[r].peakQuantiles(), limit))
+			out.PeakProbability = max(out.PeakProbability, near.loads[r].Peak().ExceedProbability(limit))
 		}
 	}
 	return out
@@ -63,7 +63,7 @@ func (s *resourceLoads) likeliestContention(h int) (which risk.Resource, probabi
 		if limit == 0 {
 			continue
 		}
-		if p := exceedProbability(s.loads[r].quantilesAt(h), limit); p > probability {
+		if p := s.loads[r].Step(h).ExceedProbability(limit); p > probability {
 			which, probability = risk.Resource(r), p
 		}
 	}

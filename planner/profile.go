@@ -47,6 +47,9 @@ func (vm *VM) scenarios(now time.Time) (d risk.Demand) {
 			day = &f
 		}
 		d[r].Ahead = scenariosAhead(seen.Now, near, day)
+		if rise := vm.forecastOf(risk.Resource(r)).Rise; rise > 0 && seen.Now.Known && !seen.Now.Burst {
+			d[r].Ahead[risk.Near] = max(d[r].Ahead[risk.Near], toScenario(min(seen.Now.Demand+rise, near.Peak[levels-1])))
+		}
 		d[r].Past = pastUntil(now, seen.Past, seen.PastUntil, d[r].Ahead[risk.Present])
 	}
 	return d
@@ -73,7 +76,7 @@ func scenariosAhead(now predict.Present, near, far *Demand) []float32 {
 	if far != nil && far.Step > 0 && len(far.Steps) > 0 {
 		for i := range risk.FarSteps {
 			step := min(int(time.Duration(i)*predict.NextDayStep/far.Step), len(far.Steps)-1)
-			out[risk.FirstFar+i] = toScenario(mean(&far.Steps[step]))
+			out[risk.FirstFar+i] = toScenario(far.Steps[step].Mean())
 		}
 	}
 	return out

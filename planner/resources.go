@@ -180,7 +180,7 @@ func (s *resourceLoads) expectedContention() (steps []float64, cpu float64) {
 	steps = make([]float64, s.grid.n)
 	for r, limit := range s.limit {
 		for h := 0; limit > 0 && h < s.grid.n; h++ {
-			v := s.limit[risk.CPU] / limit * s.grid.step.Seconds() * expectedExcess(s.loads[r].quantilesAt(h), limit)
+			v := s.limit[risk.CPU] / limit * s.grid.step.Seconds() * s.loads[r].Step(h).ExpectedExcess(limit)
 			if steps[h] += v; risk.Resource(r) == risk.CPU {
 				cpu += v
 			}
@@ -193,7 +193,7 @@ func (s *resourceLoads) expectedContention() (steps []float64, cpu float64) {
 // probability above 1-p, and whether there is one.
 func (s *resourceLoads) fullResource(p float64) (risk.Resource, bool) {
 	for r := risk.Memory; r < risk.Resources; r++ {
-		if l := s.loads[r]; l != nil && quantileAt(l.peakQuantiles(), p) >= s.limit[r] {
+		if l := s.loads[r]; l != nil && l.Peak().At(p) >= s.limit[r] {
 			return r, true
 		}
 	}
@@ -207,7 +207,7 @@ func (s *resourceLoads) scarcestResource() (which risk.Resource, pressure float6
 		if limit == 0 {
 			continue
 		}
-		if p := p90(s.loads[r].peakQuantiles()) / limit; p > pressure {
+		if p := p90(s.loads[r].Peak()) / limit; p > pressure {
 			which, pressure = risk.Resource(r), p
 		}
 	}

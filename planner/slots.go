@@ -83,9 +83,9 @@ func (h *Host) countSlots(classes []SlotClass, p float64, now time.Time) []Slot 
 		}
 		return out
 	}
-	peak := shared.loads[risk.CPU].peakQuantiles()
+	peak := shared.loads[risk.CPU].Peak()
 	usable := h.usableCapacity()
-	cpuFree := float64(usable.CPU) - quantileAt(peak, p)
+	cpuFree := float64(usable.CPU) - peak.At(p)
 	memFree := float64(h.memoryFree(p))
 	for i, c := range classes {
 		byCPU, byMem := countFitting(cpuFree, float64(c.VCPU)), countFitting(memFree, float64(c.Memory))
@@ -96,7 +96,7 @@ func (h *Host) countSlots(classes []SlotClass, p float64, now time.Time) []Slot 
 		}
 		if s.Free > 0 || byMem > 0 {
 			left := float64(usable.CPU) - float64(max(1, s.Free))*float64(c.VCPU)
-			s.Probability = 1 - exceedProbability(peak, left)
+			s.Probability = 1 - peak.ExceedProbability(left)
 		}
 	}
 	return out

@@ -16,6 +16,9 @@ type Forecast struct {
 	// Peak is the distribution of the highest step within the horizon. It is calibrated
 	// on past peaks and not derived from Steps.
 	Peak Quantiles
+	// Rise is what a steady rise is expected to add to the present value within the horizon;
+	// 0: there is none. The medians of Steps follow a rise only in part.
+	Rise float64
 	// Method names the member that made the forecast.
 	Method string
 	// Skill is 1 - loss/loss of naive, over the recent past. NaN until it is known.
@@ -54,42 +57,12 @@ type MemberStatus struct {
 func (f Forecast) Horizon() time.Duration { return f.Step * time.Duration(len(f.Steps)) }
 
 // ExceedProbability returns the probability that the peak within the horizon is above
-// level. Between two quantiles it is interpolated. Above the highest one the tail falls
-// exponentially, at the rate between the 0.95 and the 0.99 quantile. Below the median,
-// the upper half is mirrored. It returns NaN when the peak is unknown.
+// level, or NaN when the peak is unknown.
 func (f Forecast) ExceedProbability(level float64) float64 {
 	if !f.Peak.Known() || math.IsNaN(level) {
 		return math.NaN()
 	}
-	if level < 0 {
-		return 1
-	}
-	if level < f.Peak[0] {
-		return 1 - exceedance(f.Peak, 2*f.Peak[0]-level)
-	}
-	return exceedance(f.Peak, level)
-}
-
-// exceedance returns P(X > level) for a level at or above the median.
-func exceedance(q Quantiles, level float64) float64 {
-	top := len(q) - 1
-	if level >= q[top] {
-		width := q[top] - q[top-1]
-		if width <= 0 || level == q[top] {
-			if level > q[top] || width <= 0 {
-				return 0
-			}
-			return 1 - Levels[top]
-		}
-		return (1 - Levels[top]) * math.Exp(-(level-q[top])/width*math.Ln2*math.Log2(5))
-	}
-	for i := top; i > 0; i-- {
-		if level >= q[i-1] {
-			share := (level - q[i-1]) / (q[i] - q[i-1])
-			return 1 - Levels[i-1] - share*(Levels[i]-Levels[i-1])
-		}
-	}
-	return 1 - Levels[0]
+	return f.Peak.ExceedProbability(level)
 }
 
 // forecastJSON is the JSON form of a Forecast. Unknown numbers are null.

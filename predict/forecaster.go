@@ -306,6 +306,9 @@ func (f *Forecaster) Forecast() Forecast {
 	if f.publishedOK {
 		out.Steps = slices.Clone(f.published)
 	}
+	if f.rises(f.riseIndex()) {
+		out.Rise = f.rise.steadyClimb(float64(f.series.perStep * f.series.horizon))
+	}
 	if f.stepCoverage.n >= minCovered {
 		out.Coverage = f.stepCoverage.mean
 	}

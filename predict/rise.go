@@ -205,6 +205,22 @@ func (m *rise) Forecast(h int, dst []Quantiles) bool {
 	return true
 }
 
+// steadyClimb returns the mean of what the rise will add within some samples. It is 0 unless each
+// of the last three stretches of samples climbed. A step lies within two.
+func (m *rise) steadyClimb(samples float64) float64 {
+	const stretch = 6
+	if !m.active || m.n < 3*stretch+2 {
+		return 0
+	}
+	for _, ago := range [...]int{0, stretch, 2 * stretch} {
+		climb := (m.sampleAt(ago) + m.sampleAt(ago+1) - m.sampleAt(ago+stretch) - m.sampleAt(ago+stretch+1)) / 2
+		if !(climb > m.slope*stretch/3) {
+			return 0
+		}
+	}
+	return m.slope * m.age * math.Log1p(samples/m.age)
+}
+
 // forecastPeak returns the last step, which is the highest while demand rises.
 func (m *rise) forecastPeak(dst *Quantiles) bool {
 	steps := make([]Quantiles, m.s.horizon)

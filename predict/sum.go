@@ -3,17 +3,13 @@ package predict
 import (
 	"fmt"
 	"math"
+	"slices"
 )
 
 // Sum returns the distribution of the sum of several series, for each step and for the
 // peak. residualCorrelation returns the correlation of the forecast errors of series i
 // and j, within -1 and 1; nil means that they are independent.
-//
-// Means are added, and the distances of the quantiles from the mean are combined like
-// standard deviations. That is exact for a single series, for normal distributions and
-// for full correlation. The peak of the sum is its highest step, plus the distance of
-// each series' peak from its own highest step, combined in the same way: peaks of
-// independent series rarely coincide.
+// It is a RunningSum with the mean of these correlations, weighted by the spread of the series.
 //
 // The sum is Ready when all parts are ready and have the same steps. Otherwise Why names
 // the first part that does not. A sum of nothing is not Ready.
@@ -38,109 +34,128 @@ func Sum(fs []Forecast, residualCorrelation func(i, j int) float64) Forecast {
 		out.Missing = max(out.Missing, f.Missing)
 	}
 	out.Ready = out.Why == ""
-	rho := boundedCorrelations(len(fs), residualCorrelation)
-	out.Steps = make([]Quantiles, len(fs[0].Steps))
-	parts := make([]Quantiles, len(fs))
-	for h := range out.Steps {
-		for i := range fs {
-			parts[i] = fs[i].Steps[h]
-		}
-		out.Steps[h] = sumQuantiles(parts, rho)
+	sum := NewRunningSum(len(fs[0].Steps), meanCorrelation(fs, residualCorrelation))
+	for i := range fs {
+		sum.Add(fs[i].Steps, &fs[i].Peak, 1)
 	}
-	out.Peak = sumPeak(fs, out.Steps, parts, rho)
+	out.Steps, out.Peak = sum.Steps(), sum.Peak()
 	return out
 }
 
-// boundedCorrelations returns the lower triangle of the correlation matrix, without NaN,
-// and nil for independent series.
-func boundedCorrelations(n int, corr func(i, j int) float64) [][]float64 {
-	if corr == nil {
-		return nil
-	}
-	rho := make([][]float64, n)
-	for i := range rho {
-		rho[i] = make([]float64, i)
-		for j := range rho[i] {
-			if r := corr(i, j); !math.IsNaN(r) {
-				rho[i][j] = min(max(r, -1), 1)
+// meanCorrelation returns the one correlation that gives the sum the same spread. NaN counts as 0.
+func meanCorrelation(fs []Forecast, correlation func(i, j int) float64) float64 {
+	spread := func(i int) float64 { return fs[i].Steps[0][highestLevel] - fs[i].Steps[0][0] + 1e-12 }
+	sum, weights := 0.0, 0.0
+	for i := 1; correlation != nil && i < len(fs); i++ {
+		for j := range i {
+			weights += spread(i) * spread(j)
+			if r := correlation(i, j); !math.IsNaN(r) {
+				sum += min(max(r, -1), 1) * spread(i) * spread(j)
 			}
 		}
 	}
-	return rho
+	if !(weights > 0) {
+		return 0
+	}
+	return sum / weights
 }
 
-// correlatedNorm combines the distances d like standard deviations: the square root of d'
-// rho d, with the sign of their sum.
-func correlatedNorm(d []float64, rho [][]float64) float64 {
-	var sum, sign float64
-	for i, v := range d {
-		sum += v * v
-		sign += v
-		if rho == nil {
-			continue
-		}
-		for j, r := range rho[i] {
-			sum += 2 * r * v * d[j]
-		}
-	}
-	return math.Copysign(math.Sqrt(max(0, sum)), sign)
+// RunningSum is the distribution of a sum of series, in each step and at its peak. A series can be
+// added or removed in a time that does not depend on their number.
+//
+// Medians are added, and the distances of the quantiles from them are combined like standard
+// deviations, as is the distance of the mean. That is exact for one series, for normal ones and for
+// full correlation. With a correlation of 0 or more, no quantile falls when a series is added.
+type RunningSum struct {
+	correlation float64
+	steps       []stepSum
+	// peak adds up how far each peak lies above the highest median of its own steps. Adding up the
+	// peaks themselves would assume that all series peak together.
+	peak stepSum
 }
 
-func sumQuantiles(parts []Quantiles, rho [][]float64) (out Quantiles) {
-	d := make([]float64, len(parts))
-	means := make([]float64, len(parts))
-	var mean float64
-	for i := range parts {
-		means[i] = parts[i].mean()
-		mean += means[i]
-	}
-	for l := range out {
-		for i := range parts {
-			d[i] = parts[i][l] - means[i]
+type stepSum struct {
+	median float64
+	skew   distances // of the means from the medians
+	levels [len(Levels)]distances
+}
+
+type distances struct{ sum, squares float64 }
+
+func (d *distances) addSigned(x, sign float64) {
+	d.sum, d.squares = d.sum+sign*x, d.squares+sign*x*x
+}
+
+// combine returns the distance of the sum. Removals leave rounding errors, so its square may be negative.
+func (d *distances) combine(correlation float64) float64 {
+	return math.Sqrt(max(0, (1-correlation)*d.squares+correlation*d.sum*d.sum))
+}
+
+// NewRunningSum returns an empty sum of series whose forecast errors have one correlation. Without
+// steps it adds up only peaks.
+func NewRunningSum(steps int, correlation float64) *RunningSum {
+	return &RunningSum{correlation: correlation, steps: make([]stepSum, steps)}
+}
+
+// Clone returns a copy.
+func (s *RunningSum) Clone() *RunningSum {
+	return &RunningSum{correlation: s.correlation, steps: slices.Clone(s.steps), peak: s.peak}
+}
+
+// Add adds a series, or with sign -1 removes it. In the steps that it lacks it counts with its peak,
+// which is never too low.
+func (s *RunningSum) Add(steps []Quantiles, peak *Quantiles, sign float64) {
+	highest := 0.0
+	for h := range s.steps {
+		q, sum := peak, &s.steps[h]
+		if h < len(steps) {
+			q = &steps[h]
 		}
-		out[l] = mean + correlatedNorm(d, rho)
+		sum.median, highest = sum.median+sign*q[0], max(highest, q[0])
+		sum.skew.addSigned(max(0, q.Mean()-q[0]), sign)
+		for i := range q {
+			sum.levels[i].addSigned(q[i]-q[0], sign)
+		}
 	}
-	out.makeValid()
+	if len(s.steps) == 0 {
+		highest = peak[0]
+		s.peak.median += sign * highest
+	}
+	for i, v := range peak {
+		s.peak.levels[i].addSigned(max(0, v-highest), sign)
+	}
+}
+
+// Step returns the distribution in step h.
+func (s *RunningSum) Step(h int) Quantiles {
+	sum := &s.steps[h]
+	return s.spreadAround(sum.median+sum.skew.sum-sum.skew.combine(s.correlation), sum)
+}
+
+// Steps returns the distributions of all steps.
+func (s *RunningSum) Steps() []Quantiles {
+	out := make([]Quantiles, len(s.steps))
+	for h := range out {
+		out[h] = s.Step(h)
+	}
 	return out
 }
 
-func sumPeak(fs []Forecast, steps, parts []Quantiles, rho [][]float64) (out Quantiles) {
-	for i := range steps {
-		out.raiseTo(&steps[i])
+// Peak returns the distribution of the highest value of all steps.
+func (s *RunningSum) Peak() Quantiles {
+	var floor Quantiles
+	for h := range s.steps {
+		q := s.Step(h)
+		floor.raiseTo(&q)
 	}
-	d := make([]float64, len(fs))
-	for i, f := range fs {
-		parts[i] = Quantiles{}
-		for h := range f.Steps {
-			parts[i].raiseTo(&f.Steps[h])
-		}
-	}
-	for l := range out {
-		for i, f := range fs {
-			d[i] = max(0, f.Peak[l]-parts[i][l])
-		}
-		out[l] += correlatedNorm(d, rho)
-	}
-	out.makeValid()
-	return out
+	q := s.spreadAround(max(s.peak.median, floor[0]), &s.peak)
+	q.raiseTo(&floor)
+	return q
 }
 
-// mean returns the mean of the distribution, with straight lines between the quantiles.
-// The lower half is not forecast. It is taken for normal, with the scale of the 0.75
-// quantile, and narrower if the upper half has a longer tail than a normal one: demand
-// that bursts upwards does not burst downwards.
-func (q *Quantiles) mean() float64 {
-	near, far := q[1]-q[0], q[2]-q[0]
-	narrow := 1.0
-	if far > 0 {
-		narrow = min(1, math.Pow(near/far*normalQuantiles[2]/normalQuantiles[1], 2.5))
+func (s *RunningSum) spreadAround(median float64, sum *stepSum) (q Quantiles) {
+	for i := range q {
+		q[i] = max(q[max(0, i-1)], max(0, median)+sum.levels[i].combine(s.correlation))
 	}
-	low := func(i int) float64 { return max(0, q[0]-near/normalQuantiles[1]*narrow*normalQuantiles[i]) }
-	var sum float64
-	for i := 1; i < len(q); i++ {
-		width := Levels[i] - Levels[i-1]
-		sum += width * (q[i] + q[i-1] + low(i) + low(i-1)) / 2
-	}
-	top := len(q) - 1
-	return sum + (1-Levels[top])*(q[top]+low(top))
+	return q
 }
