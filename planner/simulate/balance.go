@@ -57,7 +57,7 @@ func newBalance(st *simulation) *balance {
 func (s *balance) findBestMove(st *simulation, least float64) (best Move, ok bool) {
 	for v := range st.vms {
 		g, x := &st.vms[v], currentDemand(st, v)
-		if g.moving || g.home < 0 || s.moved[v] {
+		if g.moving || g.home < 0 || s.moved[v] || st.hosts[g.home].unmanaged {
 			continue
 		}
 		gain := 0.0
@@ -69,7 +69,7 @@ func (s *balance) findBestMove(st *simulation, least float64) (best Move, ok boo
 			for k := range x {
 				net -= s.weight[j][k] * x[k] * (2*s.load[j][k] + x[k])
 			}
-			if net > least && j != g.home && s.memory[j]+g.Memory <= st.hosts[j].Memory {
+			if net > least && j != g.home && !st.hosts[j].unmanaged && s.memory[j]+g.Memory <= st.hosts[j].Memory {
 				best, least, ok = Move{VM: v, To: j}, net, true
 			}
 		}

@@ -38,6 +38,7 @@ type Faults struct {
 	LostGossip       float64 // digests that are lost in a round
 	StaleOffers      float64 // offers that are too old
 	DeadAgents       float64 // hosts whose agent does not run
+	UnmanagedHosts   float64 // hosts that no policy can move a VM from or to, because its daemon there is dead
 	WrongForecasts   float64 // largest relative error of forecasts; each VM has its own
 }
 

@@ -11,7 +11,9 @@
 // Setup.Corrected removes both errors.
 //
 // The policy "headroom" is the real planner, one per host, with real forecasts of the
-// demand until now. To add a policy, implement the interface policy and name it in
+// demand until now. Where a host is full, work queues up, and the planner gets the agent's
+// estimate of the demand; other policies get the true one. Steps may be as short as a
+// second. To add a policy, implement the interface policy and name it in
 // newPolicy and Policies.
 //
 // The package is pure: traces are values and random numbers come from a seed, so the same

@@ -10,7 +10,7 @@ import (
 	"headroom/predict"
 )
 
-// samplesAhead is how many samples of a VM are forecast in one go. Its demand does not
+// samplesAhead is how many samples of a VM are forecast in one go. Its recorded demand does not
 // depend on where it runs, so this changes no result, but the models are too many for the
 // cache and are loaded only once. Agents see each forecast only after its sample.
 const samplesAhead = 8
@@ -18,7 +18,10 @@ const samplesAhead = 8
 // demandKinds is the number of kinds of demand: CPU and the kinds of traffic.
 const demandKinds = 1 + trafficKinds
 
-// forecasters observe and forecast the demand of all VMs. Runs of the same VMs share them.
+// forecasters observe and forecast the demand of all VMs.
+//
+// With samples of minutes they learn the recorded demand, and runs of the same VMs share them. With
+// samples of seconds each run has its own, which learn what its agents measure.
 type forecasters struct {
 	st      *simulation            // any of these runs
 	models  [][]demandModel        // of each VM, by kind of demand
@@ -28,13 +31,22 @@ type forecasters struct {
 
 // demandModel is what an agent keeps of one kind of demand of a VM.
 type demandModel struct {
-	near, far *predict.Forecaster
+	near, far *predict.Forecaster // nil if the run does without it, or if it would never be ready
 	surges    *predict.SurgeTracker
 	lastFar   predict.Forecast
-	// past has the mean of each five minutes that have ended. sum is that of the samples since,
-	// and count their number.
-	past       []float32
-	sum, count float64
+	// past has the mean of each five minutes that have ended, of which ended lie within the run.
+	past  []float32
+	ended int
+	// forPast and forFar have the samples that are not yet in past, and not yet known to far.
+	forPast, forFar runningMean
+}
+
+type runningMean struct{ sum, count float64 }
+
+func (m *runningMean) addSample(x float64) {
+	if !math.IsNaN(x) {
+		m.sum, m.count = m.sum+x, m.count+1
+	}
 }
 
 // demandSeen is what an agent knows of one kind of demand after a sample.
@@ -45,26 +57,29 @@ type demandSeen struct {
 
 type vmSeen [demandKinds]demandSeen
 
-func newForecasters(st *simulation, withLSTM bool) (*forecasters, error) {
-	step := secondsToDuration(st.setup.Step)
-	near, far := predict.Config{Step: step, Horizon: horizonSteps}, predict.NextDay()
-	far.LSTM = withLSTM
+// nearConfig is that of the forecast of the next minutes. With a sample each second it is the agent's.
+func nearConfig(s *Setup) predict.Config {
+	interval := secondsToDuration(s.Step)
+	c := predict.Config{Interval: interval, Step: interval * time.Duration(s.samplesPerRound()), Horizon: horizonSteps}
+	if s.hasShortSteps() {
+		c.Warmup, c.MaxGap = 6*s.samplesPerRound(), 2*s.samplesPerRound()
+	}
+	return c
+}
+
+// newForecasters returns forecasters that leave out some parts.
+func newForecasters(st *simulation, without Parts) (*forecasters, error) {
 	kinds := 1
 	if st.traffic { // else no host has a limit
 		kinds = demandKinds
 	}
 	o := &forecasters{st: st, made: make([][samplesAhead]vmSeen, len(st.vms)), models: make([][]demandModel, len(st.vms))}
 	for v := range o.models {
-		for range kinds {
-			m := demandModel{surges: predict.NewSurgeTracker(step, nil)}
-			var err error
-			if m.near, err = predict.New(near); err != nil {
+		past := [demandKinds]*Past{st.vms[v].Past}
+		for kind := range kinds {
+			m, err := newDemandModel(st.setup, past[kind], without)
+			if err != nil {
 				return nil, fmt.Errorf("forecaster: %w", err)
-			}
-			if step == far.Interval && st.setup.Steps > far.Warmup { // else it would never be ready
-				if m.far, err = predict.New(far); err != nil {
-					return nil, fmt.Errorf("forecaster of the next day: %w", err)
-				}
 			}
 			o.models[v] = append(o.models[v], m)
 		}
@@ -72,14 +87,41 @@ func newForecasters(st *simulation, withLSTM bool) (*forecasters, error) {
 	return o, nil
 }
 
-// observeSample takes the sample of the step that begins at t. each calls
-// its argument for every VM.
-func (o *forecasters) observeSample(t float64, each func(n int, do func(v int))) {
+func newDemandModel(s *Setup, past *Past, without Parts) (m demandModel, err error) {
+	step, far := secondsToDuration(s.Step), predict.NextDay()
+	m.surges, far.LSTM = predict.NewSurgeTracker(step, nil), without&LSTM == 0
+	if past != nil {
+		m.past = slices.Clip(past.week)
+	}
+	if without&NearForecast == 0 {
+		if m.near, err = predict.New(nearConfig(s)); err != nil {
+			return m, err
+		}
+	}
+	neverReady := past == nil && s.Step*float64(s.Steps) <= far.Interval.Seconds()*float64(far.Warmup)
+	if without&FarForecast != 0 || step > far.Interval || neverReady {
+		return m, nil
+	}
+	if m.far, err = predict.New(far); err != nil || past == nil {
+		return m, err
+	}
+	if err := m.far.UnmarshalBinary(past.forecaster); err != nil {
+		return m, err
+	}
+	m.lastFar = forecastOf(m.far)
+	return m, nil
+}
+
+// observeRecorded takes the recorded sample of the step that begins at t. each calls its argument
+// for every VM.
+func (o *forecasters) observeRecorded(t float64, each func(n int, do func(v int))) {
 	if s := o.st.setup; o.samples%samplesAhead == 0 {
 		each(len(o.models), func(v int) {
+			g := &o.st.vms[v]
 			for k := range samplesAhead {
 				if t := t + float64(k)*s.Step; int(t/s.Step) < s.Steps {
-					o.observeVM(&o.made[v][k], v, t, o.samples+k+1)
+					o.observeVM(v, t, o.st.cpuShareAt(g, t)*g.MIPS/s.CoreMIPS, false)
+					o.made[v][k] = o.forecastVM(v, t)
 				}
 			}
 		})
@@ -87,45 +129,75 @@ func (o *forecasters) observeSample(t float64, each func(n int, do func(v int)))
 	o.samples++
 }
 
-// latestOf returns what is known of VM v after the last sample.
-func (o *forecasters) latestOf(v int) *vmSeen { return &o.made[v][(o.samples-1)%samplesAhead] }
+// latestOf returns what is known of VM v after the last recorded sample.
+func (o *forecasters) latestOf(v int) vmSeen { return o.made[v][(o.samples-1)%samplesAhead] }
 
-// observeVM takes the n-th sample of VM v, that at time t. While the VM is off, it is unknown.
-func (o *forecasters) observeVM(out *vmSeen, v int, t float64, n int) {
-	st, g := o.st, &o.st.vms[v]
-	on := 1.0
-	if st.isOff(v, t) {
-		on = math.NaN()
-	}
+// observeVM takes the sample of VM v at time t. While the VM is off, it is unknown. While it is
+// disturbed by a move, the forecast of the next minutes learns nothing.
+func (o *forecasters) observeVM(v int, t, cores float64, disturbed bool) {
+	st := o.st
 	for kind := range o.models[v] {
-		m, seen := &o.models[v][kind], &out[kind]
-		x := on * st.cpuShareAt(g, t) * g.MIPS / st.setup.CoreMIPS
+		m, x := &o.models[v][kind], cores
 		if kind > 0 {
-			x = on * 1e6 * st.trafficAt(g, kind-1, t)
+			x = 1e6 * st.trafficAt(&st.vms[v], kind-1, t)
+		}
+		if st.isOff(v, t) {
+			x = math.NaN()
 		}
 		m.addToPast(x, t)
+		m.addToFar(x, t, st.setup.Step)
+		if disturbed {
+			x = math.NaN()
+		}
 		m.surges.Observe(x)
-		seen.observed = planner.Observed{Now: m.surges.Present(), Past: m.past, PastUntil: timeAt(t).Truncate(predict.NextDayInterval)}
-		m.near.Observe(x)
-		seen.near = forecastOf(m.near)
-		if m.far != nil {
-			m.far.Observe(x)
-			if c := m.far.Config(); n%int(c.Step/c.Interval) == 0 { // a step has ended
-				m.lastFar = forecastOf(m.far)
-			}
-			seen.far = m.lastFar
+		if m.near != nil {
+			m.near.Observe(x)
 		}
 	}
 }
 
+// forecastVM returns what is known of VM v after its sample at time t.
+func (o *forecasters) forecastVM(v int, t float64) (out vmSeen) {
+	for kind := range o.models[v] {
+		m := &o.models[v][kind]
+		out[kind] = demandSeen{far: m.lastFar,
+			observed: planner.Observed{Now: m.surges.Present(), Past: m.past, PastUntil: timeAt(t).Truncate(predict.NextDayInterval)}}
+		if m.near != nil {
+			out[kind].near = forecastOf(m.near)
+		} else { // Parts.removeFrom fills it
+			out[kind].near = predict.Forecast{Ready: true, Step: nearConfig(o.st.setup).Step}
+		}
+	}
+	return out
+}
+
+// intervalsUntil counts the intervals of five minutes that have ended at time t.
+func intervalsUntil(t float64) int { return int(t / predict.NextDayInterval.Seconds()) }
+
 // addToPast ends the intervals before t, and adds the sample to the one that t is in.
 func (m *demandModel) addToPast(x, t float64) {
-	if ended := int(t / predict.NextDayInterval.Seconds()); len(m.past) < ended {
-		m.past = append(m.past, slices.Repeat([]float32{float32(m.sum / max(1, m.count))}, ended-len(m.past))...)
-		m.sum, m.count = 0, 0
+	if ended := intervalsUntil(t); m.ended < ended {
+		m.past = append(m.past, slices.Repeat([]float32{float32(m.forPast.sum / max(1, m.forPast.count))}, ended-m.ended)...)
+		m.ended, m.forPast = ended, runningMean{}
 	}
-	if !math.IsNaN(x) {
-		m.sum, m.count = m.sum+x, m.count+1
+	m.forPast.addSample(x)
+}
+
+// addToFar adds a sample that lasts for a step. With the last one of an interval the forecaster of
+// the next day gets their mean and forecasts. With samples of five minutes it does so only at the end
+// of its own step, to save time.
+func (m *demandModel) addToFar(x, t, step float64) {
+	if m.far == nil {
+		return
+	}
+	m.forFar.addSample(x)
+	if intervalsUntil(t+step) == intervalsUntil(t) {
+		return
+	}
+	m.far.Observe(m.forFar.sum / m.forFar.count) // NaN without a sample
+	m.forFar = runningMean{}
+	if step < predict.NextDayInterval.Seconds() || intervalsUntil(t)%int(predict.NextDayStep/predict.NextDayInterval) == 0 {
+		m.lastFar = forecastOf(m.far)
 	}
 }
 
@@ -142,7 +214,7 @@ func timeAt(t float64) time.Time {
 
 // scaleForecast multiplies a forecast by a factor. Other runs may share its steps.
 func scaleForecast(f *predict.Forecast, by float64) {
-	f.Steps = slices.Clone(f.Steps)
+	f.Steps, f.Rise = slices.Clone(f.Steps), by*f.Rise
 	for i := range f.Peak {
 		f.Peak[i] *= by
 	}

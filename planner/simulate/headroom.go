@@ -11,7 +11,7 @@ import (
 )
 
 // headroomPolicy runs the real planner on every host. Each agent knows only what it would
-// know in production: the demand until now, the digests of other hosts, and the answers
+// know in production: what it has measured until now, the digests of other hosts, and the answers
 // to its probes.
 type headroomPolicy struct {
 	o          Options
@@ -21,6 +21,7 @@ type headroomPolicy struct {
 
 	forecasters    *forecasters
 	forecastErrors []float64 // relative error of each VM's forecasts, from Faults
+	meters         []meter
 	vms            []planner.VM
 	hosts          []simulatedAgent
 	peers          []planner.Peer
@@ -61,15 +62,15 @@ func PlannerPolicy(bandwidth float64) planner.Policy {
 func (a *headroomPolicy) roundsPerStep() int { return a.planRounds }
 
 // prepareRun creates the agents.
-func (a *headroomPolicy) prepareRun(st *simulation) error {
+func (a *headroomPolicy) prepareRun(st *simulation) (err error) {
 	a.policy = PlannerPolicy(st.setup.Hosts[0].Bandwidth)
 	a.policy.MovePrice = planner.CoreSeconds(a.o.MovePrice)
 	if err := a.policy.Validate(); err != nil {
 		return err
 	}
-	step := time.Duration(st.setup.Step * float64(time.Second))
-	a.planRounds = substeps * max(1, int(math.Round(st.setup.Step/substeps/roundInterval)))
-	a.forecastErrors = make([]float64, len(st.vms))
+	updates := st.setup.updatesPerStep()
+	a.planRounds = updates * max(1, int(math.Round(st.setup.Step/float64(updates)/roundInterval)))
+	a.forecastErrors, a.meters = make([]float64, len(st.vms)), make([]meter, len(st.vms))
 	for v := range st.vms {
 		g := &st.vms[v]
 		a.vms = append(a.vms, planner.VM{
@@ -83,12 +84,13 @@ func (a *headroomPolicy) prepareRun(st *simulation) error {
 	for i := range st.hosts {
 		h := &st.hosts[i]
 		a.hosts = append(a.hosts, simulatedAgent{
-			dead:     a.o.Faults.DeadAgents > 0 && a.rng.Float64() < a.o.Faults.DeadAgents,
+			dead:     h.unmanaged || a.o.Faults.DeadAgents > 0 && a.rng.Float64() < a.o.Faults.DeadAgents,
 			attempts: map[planner.VMID]planner.Decision{},
 			probes:   map[planner.VMID]planner.Need{},
 			rng:      rand.New(rand.NewPCG(a.o.Seed, 0xa9e3+uint64(i))),
 			host: planner.Host{
-				ID: planner.HostID(strconv.Itoa(i)), Name: h.ID, Complete: true, View: planner.ClusterView{Stable: true}, Horizon: step * horizonSteps,
+				ID: planner.HostID(strconv.Itoa(i)), Name: h.ID, Complete: true, View: planner.ClusterView{Stable: true},
+				Horizon:       nearConfig(st.setup).Step * horizonSteps,
 				TrafficLimits: planner.Traffic{Disk: planner.BytesPerSecond(1e6 * h.Disk), Network: planner.BytesPerSecond(1e6 * h.Network)},
 				CPUs:          h.PEs,
 				Capacity:      planner.Capacity{CPU: planner.Cores(h.capacity / st.setup.CoreMIPS), Memory: planner.MiB(h.Memory)},
@@ -97,7 +99,10 @@ func (a *headroomPolicy) prepareRun(st *simulation) error {
 	}
 	a.peers = make([]planner.Peer, len(a.hosts))
 	a.stale = make([]bool, len(a.hosts))
-	return nil
+	if st.setup.hasShortSteps() {
+		a.forecasters, err = newForecasters(st, a.o.Without)
+	}
+	return err
 }
 
 // canSkipRound says whether no agent plans at time t.
@@ -112,7 +117,11 @@ func (a *headroomPolicy) canSkipRound(t float64) bool {
 
 func (a *headroomPolicy) chooseMoves(st *simulation, sample bool) []Move {
 	if sample {
-		a.observeVMs(st)
+		a.measureVMs(st)
+		if st.tick%st.setup.samplesPerRound() != 0 {
+			return nil
+		}
+		a.updateVMs(st)
 		for i := range a.hosts {
 			a.refreshHost(st, i)
 			clear(a.hosts[i].probes)
@@ -135,10 +144,37 @@ func (x *simulatedAgent) plansNow(t float64) bool {
 	return !x.dead && len(x.host.VMs) > 0 && t >= x.planAt
 }
 
-// observeVMs updates the VMs after a sample.
-func (a *headroomPolicy) observeVMs(st *simulation) {
+// settleTime is how long the agent ignores the demand of a VM that has arrived, in s.
+const settleTime = 3
+
+// measureVMs takes a sample of all VMs.
+func (a *headroomPolicy) measureVMs(st *simulation) {
+	for i := range st.hosts {
+		st.readMeters(&st.hosts[i], a.meters)
+	}
+	for v := 0; st.setup.hasShortSteps() && v < len(st.vms); v++ {
+		g := &st.vms[v]
+		a.forecasters.observeVM(v, st.now, a.meters[v].estimate, g.moving || g.lastFrom >= 0 && st.now < g.leftAt+settleTime)
+	}
+}
+
+// knownOf returns what agents know of VM v now. Shared forecasters know nothing of this run's
+// contention, so with them only the present is as it was measured.
+func (a *headroomPolicy) knownOf(st *simulation, v int) vmSeen {
+	if st.setup.hasShortSteps() {
+		return a.forecasters.forecastVM(v, st.now)
+	}
+	seen := a.forecasters.latestOf(v)
+	if m := &a.meters[v]; m.heldBack {
+		seen[0].observed.Now.Demand = m.estimate
+	}
+	return seen
+}
+
+// updateVMs tells the planner what is known of the VMs.
+func (a *headroomPolicy) updateVMs(st *simulation) {
 	for v := range a.vms {
-		g, vm, seen := &st.vms[v], &a.vms[v], *a.forecasters.latestOf(v)
+		g, vm, seen := &st.vms[v], &a.vms[v], a.knownOf(st, v)
 		for k := range seen {
 			a.o.Without.removeFrom(&seen[k])
 			if e := a.forecastErrors[v]; e != 0 {
@@ -151,7 +187,7 @@ func (a *headroomPolicy) observeVMs(st *simulation) {
 			vm.Disk, vm.Far.Disk, vm.Observed.Disk = seen[1].near, seen[1].far, seen[1].observed
 			vm.Network, vm.Far.Network, vm.Observed.Network = seen[2].near, seen[2].far, seen[2].observed
 		}
-		vm.NowCPU = planner.Cores(g.requested / st.setup.CoreMIPS)
+		vm.NowCPU = planner.Cores(a.meters[v].estimate)
 		if g.Resident != nil {
 			vm.Resident = planner.MiB(math.Max(1, float64(g.Resident[min(st.tick, len(g.Resident)-1)])))
 			vm.DirtyRate = planner.BytesPerSecond(st.setup.DirtyShare * float64(vm.Resident) * (1 << 20))

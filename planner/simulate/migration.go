@@ -46,10 +46,11 @@ func (st *simulation) simulateCopy(g *vmState, h *hostState) (sent, blackout flo
 }
 
 // startMigration begins a migration, and says whether it could begin. It cannot if the VM
-// is deleted or already there, or if the host has too little memory.
+// is deleted or already there, if the host has too little memory, or if either host is unmanaged.
 func (st *simulation) startMigration(m Move) bool {
 	g, h := &st.vms[m.VM], &st.hosts[m.To]
-	if g.deleted || g.home < 0 || g.home == m.To || !h.isReceiving(m.VM) && !st.memoryFits(m.To, m.VM) {
+	if g.deleted || g.home < 0 || g.home == m.To || h.unmanaged || st.hosts[g.home].unmanaged ||
+		!h.isReceiving(m.VM) && !st.memoryFits(m.To, m.VM) {
 		st.counts.refused++
 		return false
 	}

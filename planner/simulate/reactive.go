@@ -56,7 +56,7 @@ func (r *reactivePolicy) chooseMoves(st *simulation, _ bool) []Move {
 	var moves []Move
 	for i := range st.hosts {
 		stay := slices.DeleteFunc(slices.Clone(st.hosts[i].vms), func(v int) bool { return st.vms[v].moving })
-		if len(stay) == 0 || !r.isHot(st, i, stay) {
+		if len(stay) == 0 || st.hosts[i].unmanaged || !r.isHot(st, i, stay) {
 			continue
 		}
 		leave := slices.Clone(stay)
@@ -85,7 +85,7 @@ func (r *reactivePolicy) emptiestHost(st *simulation, from, v int, planned []dem
 	best, least := -1, r.limit
 	for i := range st.hosts {
 		h := &st.hosts[i]
-		if i == from || st.setup.EnforceMemory && memory[i]+st.vms[v].Memory > h.Memory {
+		if i == from || h.unmanaged || st.setup.EnforceMemory && memory[i]+st.vms[v].Memory > h.Memory {
 			continue
 		}
 		after := planned[i]

@@ -31,6 +31,8 @@ type Options struct {
 	OnProgress func(done, of int)
 	// OnStep is called after every step that counts, in order.
 	OnStep func(StepSummary)
+	// OnMove is called when a migration begins.
+	OnMove func(MoveSummary)
 }
 
 // Parts is a set of things that the policy headroom knows beside the present demand.
@@ -47,7 +49,7 @@ const (
 func (p Parts) removeFrom(seen *demandSeen) {
 	if p&NearForecast != 0 && seen.near.Ready {
 		now := planner.ConstantDemand(seen.observed.Now.Demand).Peak
-		seen.near.Peak, seen.near.Steps = now, slices.Repeat([]predict.Quantiles{now}, len(seen.near.Steps))
+		seen.near.Rise, seen.near.Peak, seen.near.Steps = 0, now, slices.Repeat([]predict.Quantiles{now}, horizonSteps)
 	}
 	if p&FarForecast != 0 {
 		seen.far = predict.Forecast{}
@@ -63,6 +65,14 @@ type StepSummary struct {
 	At         float64 // s since the beginning of the trace
 	Contention float64 // core-seconds until now
 	Migrations int     // that began until now
+}
+
+// MoveSummary is a migration. Its times are in s since the beginning of the trace.
+type MoveSummary struct {
+	Move
+	From       int
+	Start, End float64
+	Reason     string // of the policy headroom
 }
 
 // ErrPolicy is returned for an unknown policy.
@@ -200,7 +210,7 @@ func runCases(cases []Case, eachVM, eachRun func(n int, do func(i int))) ([]Resu
 	}
 	playSteps(runs, func(t float64) {
 		for _, f := range shared {
-			f.observeSample(t, eachVM)
+			f.observeRecorded(t, eachVM)
 		}
 	}, eachRun)
 	out := make([]Result, len(runs))
@@ -217,12 +227,12 @@ func shareForecasters(runs []*run) (map[bool]*forecasters, error) {
 	for _, traffic := range []bool{true, false} {
 		for _, r := range runs {
 			a, ok := r.policy.(*headroomPolicy)
-			if !ok || r.traffic != traffic {
+			if !ok || r.traffic != traffic || r.setup.hasShortSteps() {
 				continue
 			}
 			withLSTM := r.Without&LSTM == 0
 			if shared[withLSTM] == nil {
-				f, err := newForecasters(r.simulation, withLSTM)
+				f, err := newForecasters(r.simulation, r.Without&LSTM)
 				if err != nil {
 					return nil, fmt.Errorf("simulate: %w", err)
 				}
@@ -246,6 +256,9 @@ func newRun(s *Setup, o Options) (*run, error) {
 	st := newStage(s)
 	st.noVerdicts, st.noHistory = o.NoVerdicts, !readsHistory(o.Policy)
 	st.counts.faults, st.counts.rng = o.Faults, rand.New(rand.NewPCG(o.Seed, 0x51c0))
+	for i := range st.hosts {
+		st.hosts[i].unmanaged = st.counts.drawEvent(o.Faults.UnmanagedHosts)
+	}
 	if err := st.placeVMs(p); err != nil {
 		return nil, err
 	}
@@ -269,8 +282,7 @@ func runSerially(n int, do func(i int)) {
 	}
 }
 
-// substeps is how often within a step demand is updated. It is the same for all policies,
-// so that their contention can be compared.
+// substeps is how often demand is updated within a long step.
 const substeps = 5
 
 // playSteps plays all steps, from one step after the start to the end of the trace. The runs
@@ -301,9 +313,9 @@ func (r *run) playNextStep(t, end float64) {
 	}
 	n := r.policy.roundsPerStep()
 	if !r.setup.CloudSimClock {
-		n = max(substeps, n)
+		n = max(r.setup.updatesPerStep(), n)
 	}
-	r.playStep(r.policy, t, n, end)
+	r.playStep(t, n, end)
 	if r.OnStep != nil && !r.warming {
 		r.OnStep(StepSummary{Step: r.tick - r.setup.Warmup, At: math.Min(end, t+r.setup.Step), Contention: r.contentionUntil(math.Min(end, t+r.setup.Step)), Migrations: r.counts.migrations})
 	}
@@ -312,31 +324,31 @@ func (r *run) playNextStep(t, end float64) {
 	}
 }
 
-// playStep plays the step that begins at t in n rounds. n is a multiple of substeps, or
-// less than that. Demand changes only with the substeps.
-func (st *simulation) playStep(p policy, t float64, n int, end float64) {
-	every := max(1, n/substeps)
-	for r := range n {
-		at := t + float64(r)*st.setup.Step/float64(n)
+// playStep plays the step that begins at t in n rounds. n is a multiple of the updates of
+// demand in a step, or less than that.
+func (r *run) playStep(t float64, n int, end float64) {
+	st, p, every := r.simulation, r.policy, max(1, n/r.setup.updatesPerStep())
+	for round := range n {
+		at := t + float64(round)*st.setup.Step/float64(n)
 		if at >= end {
 			return
 		}
 		st.endMigrations(at, p)
-		if r%every > 0 {
+		if round%every > 0 {
 			if w, ok := p.(roundSkipper); ok && w.canSkipRound(at) {
 				continue
 			}
 			st.passTime(at)
 		} else {
-			st.updateTo(at, r == 0 && st.takesSample(at))
-			if r > 0 && p.roundsPerStep() == 1 {
+			st.updateTo(at, round == 0 && st.takesSample(at))
+			if round > 0 && p.roundsPerStep() == 1 {
 				continue // the policy does not need the sums
 			}
 			st.updateAllSums()
 		}
-		for _, m := range p.chooseMoves(st, r == 0) {
+		for _, m := range p.chooseMoves(st, round == 0) {
 			if !st.warming {
-				st.beginMove(m, p)
+				r.beginMove(m)
 			}
 		}
 	}
@@ -353,10 +365,21 @@ func (st *simulation) contentionUntil(t float64) float64 {
 	return sum / st.setup.CoreMIPS
 }
 
-// beginMove starts a migration, and tells the policy if it could not begin.
-func (st *simulation) beginMove(m Move, p policy) {
-	if w, ok := p.(migrationObserver); !st.startMigration(m) && ok {
-		w.migrationEnded(st, migration{vm: m.VM, from: st.vms[m.VM].home, to: m.To, start: st.now, end: st.now, fails: true})
+// beginMove starts a migration and tells the caller of Run, or tells the policy that it could not begin.
+func (r *run) beginMove(m Move) {
+	if !r.startMigration(m) {
+		if w, ok := r.policy.(migrationObserver); ok {
+			w.migrationEnded(r.simulation, migration{vm: m.VM, from: r.vms[m.VM].home, to: m.To, start: r.now, end: r.now, fails: true})
+		}
+		return
+	}
+	if r.OnMove != nil {
+		f := r.migrations[len(r.migrations)-1]
+		summary := MoveSummary{Move: m, From: f.from, Start: f.start, End: f.end}
+		if a, ok := r.policy.(*headroomPolicy); ok {
+			summary.Reason = a.hosts[f.from].attempts[a.vms[m.VM].ID].Reason
+		}
+		r.OnMove(summary)
 	}
 }
 

@@ -20,6 +20,8 @@ type VM struct {
 	// Disk and Network are the traffic per step in MB/s (10^6 bytes); nil: not recorded.
 	// Network is that of the busier direction.
 	Disk, Network []float32
+	// Past is what agents know of the time before the first step; nil: nothing.
+	Past *Past
 }
 
 // Host is a host to simulate.
@@ -60,6 +62,21 @@ type Setup struct {
 	Warmup int
 	// Start is the first host of each VM; nil: the policy places them as CloudSim does.
 	Start []int
+}
+
+// hasShortSteps says whether agents get a sample at least once in each planning round.
+func (s *Setup) hasShortSteps() bool { return s.Step <= roundInterval }
+
+// samplesPerRound is how many samples agents get from one planning round to the next, at least 1.
+func (s *Setup) samplesPerRound() int { return max(1, int(roundInterval/s.Step)) }
+
+// updatesPerStep is how often within a step demand is updated. It is the same for all policies,
+// so that their contention can be compared.
+func (s *Setup) updatesPerStep() int {
+	if s.hasShortSteps() {
+		return 1
+	}
+	return substeps
 }
 
 // The limits of a run.

@@ -43,6 +43,8 @@ type hostState struct {
 	util     float64 // MIPS in use, as CloudSim counts them
 	before   float64 // util at the last update but one
 
+	unmanaged bool // see Faults.UnmanagedHosts
+
 	// sendsUntil and receivesUntil are when the last copy from and to the host ends, in s.
 	sendsUntil, receivesUntil float64
 

@@ -3,59 +3,32 @@ package main
 import (
 	"context"
 	"errors"
-	"slices"
 	"syscall"
 	"time"
 
 	"headroom/agent/config"
 	"headroom/agent/hypervisor/simulated"
+	"headroom/agent/vms"
 	"headroom/tests/simcluster"
 )
 
 // costVMs is the number of VMs of the host whose agent is measured.
 const costVMs = 200
 
-// measureRounds plays a night with a host of 200 VMs, and measures the CPU time of its planning
-// rounds. The VMs are those of a crowded cluster, each many times.
-func measureRounds(r *results) error {
-	vms, err := r.usualVMs()
+// measureModels measures the state of the near forecasts that an agent writes when it stops.
+func measureModels(r *results) error {
+	c := config.Default()
+	model, err := vms.NewModel(c.Sampling, c.Forecast)
 	if err != nil {
 		return err
 	}
-	small, _ := nightlyTrial(3, vms)
-	if err := learnPast(small.vms, small.begin-warmUp); err != nil {
-		return err
+	d := steady(2, 1)
+	for at := int64(today); at < today+2*hour; at++ {
+		model.Observe(d(at))
 	}
-	s := small
-	s.cores, s.end, s.vms = hostCores*costVMs/7, s.begin+hour, nil
-	for i, host := 0, 0; i < costVMs+hostCount-1; i++ {
-		v := small.vms[i%7] // those of the first host
-		if i >= costVMs {
-			host++ // one VM for each other host
-		}
-		v.host = host
-		s.vms = append(s.vms, v)
-	}
-	a, err := newAgents(s)
-	if err != nil {
-		return err
-	}
-	a.hosts[0].timer = cpuTime
-	s.run(a)
-	took := a.hosts[0].took
-	slices.Sort(took)
-	r.RoundMS = pointerTo(1000 * took[len(took)/2].Seconds())
-	r.SlowestRound = pointerTo(1000 * took[len(took)-1].Seconds())
-	size := 0
-	for _, m := range a.models[:costVMs] {
-		state, err := m.near.MarshalBinary()
-		if err != nil {
-			return err
-		}
-		size += len(state)
-	}
-	r.ModelWrites = pointerTo(float64(size) / 1e9)
-	return nil
+	state, err := model.MarshalBinary()
+	r.ModelWrites = pointerTo(float64(costVMs*len(state)) / 1e9)
+	return err
 }
 
 // measureAgent measures the CPU time of a whole agent with 200 VMs. Only the hypervisor and

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"headroom/planner/simulate"
 )
 
 func TestDailyJobStartsAtItsTime(t *testing.T) {
@@ -60,22 +62,22 @@ func TestBurstsTogether(t *testing.T) {
 	}
 }
 
-// One VM of 16 GiB leaves over a link of 1 Gbit/s, at 117.5 MB/s. It changes 10 to 20 MB/s, so
-// the copy sends 1.09 to 1.21 times its memory.
+// One VM of 16 GiB leaves over a link of 1 Gbit/s, at 112 MiB/s. It changes 15 MiB/s, so the copy
+// sends 1.15 times its memory.
 func TestCopyTakesAsLongAsTheLink(t *testing.T) {
 	s := crowdedCluster(1, steadyVMs())
 	s.link, s.end = 1, begins+5*minute
 	s.setMemory(16)
 	s.addDemand(0, during(6, window{begins, begins + day}))
-	c := s.run(reactive{})
-	if len(c.moves) != 1 {
-		t.Fatalf("%d moves, want 1:\n%s", len(c.moves), c.describeMoves())
+	c, err := s.play(simulate.Options{Policy: "reactive-85"})
+	if err != nil || len(c.moves) != 1 {
+		t.Fatalf("%v, want one move:\n%s", err, c.describeEvents())
 	}
 	m := c.moves[0]
-	if took := float64(m.end - m.began); took < 146.2*1.09 || took > 146.2*1.21+1 {
+	if took := float64(m.to - m.from); math.Abs(took-146.2*1.15) > 3 {
 		t.Errorf("copied for %v s", took)
 	}
-	if before, after := c.unserved(window{m.began, m.end}), c.unserved(window{m.end, s.end}); before < 100 || after != 0 {
+	if before, after := c.unserved(m.window), c.unserved(window{m.to + 1, s.end}); before < 100 || after != 0 || c.lastContention() != m.to {
 		t.Errorf("%v core-seconds of contention during the copy and %v after it, want some and none", before, after)
 	}
 }
@@ -94,13 +96,12 @@ func TestAgentsEndOverload(t *testing.T) {
 	s.end = overloadAt + 5*minute
 	s.setMemory(4)
 	s.addOverload()
-	a, err := newAgents(s)
+	c, err := s.play(simulate.Options{Policy: "headroom"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c := s.run(a); len(c.moves) < 1 || len(c.moves) > 2 || c.moves[0].home != 0 || sumOf(c.contention) > 5 ||
-		c.unserved(window{c.lastMove(), s.end}) > 0 {
-		t.Errorf("%.0f core-seconds of contention, want hardly any, and one or two moves:\n%s", sumOf(c.contention), c.describeMoves())
+	if len(c.moves) < 1 || len(c.moves) > 2 || c.moves[0].home != 0 || c.unserved(c.span) > 5 || c.lastContention() > c.lastMove() {
+		t.Errorf("%.0f core-seconds of contention, want hardly any, and one or two moves:\n%s", c.unserved(c.span), c.describeEvents())
 	}
 }
 

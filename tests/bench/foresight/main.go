@@ -1,11 +1,10 @@
 // Command foresight measures whether the agent meets contention before it begins, and
 // leaves VMs alone when moving them is of no use.
 //
-// `make bench-foresight` runs it. Nothing real is measured or moved: a simulator
-// plays clusters second by second (cluster.go) with a demand that is made up, so that the best
-// answer is known (demand.go, scenarios.go). What decides is real: the planner and the forecasts
-// of the agent, with the settings that ship (agents.go). A simple policy that reacts
-// (reactive.go) plays the same.
+// `make bench-foresight` runs it. Nothing real is measured or moved: package simulate plays
+// clusters second by second (play.go), with a demand that is made up, so that the best answer is
+// known (demand.go, scenarios.go). What decides is real: the planner and the forecasts of the agent,
+// with the settings that ship.
 //
 // With -doc the command writes docs/benchmarks/foresight.md. The last line is a JSON object; a
 // figure that was not measured is null.
@@ -37,7 +36,6 @@ type figures struct {
 	Forecast          *float64 `json:"forecast_ratio"`
 	CPU               *float64 `json:"cpu_percent_200vm"`
 	ModelWrites       *float64 `json:"model_gb_per_day"`
-	RoundMS           *float64 `json:"round_ms"`
 }
 
 // results is what the parts have measured.
@@ -50,10 +48,9 @@ type results struct {
 // measured is the part of the results that -resume keeps in a file.
 type measured struct {
 	figures
-	Finished     []string // names of the parts
-	Scenarios    []scenarioResult
-	Overloads    []string // how long contention lasted, by memory and link
-	SlowestRound *float64 // ms
+	Finished  []string // names of the parts
+	Scenarios []scenarioResult
+	Overloads []string // how long contention lasted, by memory and link
 }
 
 // part is one part of the benchmark. Each can be measured alone.
@@ -64,7 +61,7 @@ type part struct {
 
 func benchmarkParts() []part {
 	return []part{{"burst", playBursts}, {"overload", playOverloads}, {"nightly", playNights}, {"day", playDays},
-		{"round", measureRounds}, {"agent", measureAgent}}
+		{"models", measureModels}, {"agent", measureAgent}}
 }
 
 func main() {

@@ -30,11 +30,10 @@ func (r *results) sections() []section {
 
 const method = `- Four hosts of 16 cores. One is crowded: its VMs need three quarters of it, and what happens in a scenario is more than it has left. The others have room.
 - The job starts up to 10 minutes earlier or later each night. It is foreseen if there is no contention while it runs and all moves are over before it starts. The burst takes 45 s, and in every fourth trial two VMs share it; a known one happened once before. The overload rises within a minute and stays. In the mixed day, VMs have daily jobs, bursts, bursts together and a daily curve, and one needs more for good from noon on.
-- The agents plan every 10 s, each at its own time. They know the demand until now, what others gossip and answer, and nothing else. Leases are granted at once, and no migration fails.
-- A copy takes as long as its memory, the VM's dirty rate (10 to 20 MB/s) and 94 % of the link allow. It uses a quarter of a core at each end.
-- The planner's time is the CPU time of a round on a host whose VMs have nightly jobs. A round that probes takes longest, and includes the work of the peers. Models are written when an agent stops; the figure is for one stop a day. The agent's CPU time is that of a whole agent, with simulated counters and hypervisor, as a share of one core.
-- Demand that is not served is lost, and not made up for later.
-- The reactive policy looks once a second. If a host uses more than 85 % of its cores, it moves the smallest VM that ends this to the host that uses least.
+- The agents plan every 10 s. They know 14 nights, what others gossip and answer, and their own estimate of the demand: work that is not served queues for five seconds. No migration fails.
+- A copy takes as long as the VM's memory, its dirty rate (15 MiB/s on average) and 94 % of the link allow.
+- The reactive policy is ` + "`reactive-85`" + ` of [the planner's benchmark](planner.md). It knows the true demand, and looks once a second.
+- The agent's CPU time is that of a whole agent, with simulated counters and hypervisor. Models are written when it stops, here once a day.
 `
 
 // scenarioResult is a line of the table of scenarios.
@@ -94,8 +93,6 @@ func (r *results) figureTable() string {
 		{"most moves of one VM in a day", r.MovesPerVMDay},
 		{"CPU of the agent with 200 VMs, % of a core", r.CPU},
 		{"models written in a day with 200 VMs, GB", r.ModelWrites},
-		{"median planning round with 200 VMs, ms", r.RoundMS},
-		{"longest planning round with 200 VMs, ms", r.SlowestRound},
 	} {
 		if f.value != nil {
 			fmt.Fprintf(&b, "| %s | %.3g |\n", f.name, *f.value)

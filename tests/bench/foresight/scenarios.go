@@ -13,9 +13,9 @@ const (
 // nothing.
 func steadyVMs() []vmSpec {
 	const count = 24
-	vms := []vmSpec{{vcpus: 8, demand: steady(0.3, 1)}}
+	vms := []vmSpec{{demand: steady(0.3, 1)}}
 	for i := range count {
-		vms = append(vms, vmSpec{vcpus: 8, demand: steady(1.7+0.5*float64(i)/count, uint64(i+2))})
+		vms = append(vms, vmSpec{demand: steady(1.7+0.5*float64(i)/count, uint64(i+2))})
 	}
 	return vms
 }
@@ -24,7 +24,7 @@ func steadyVMs() []vmSpec {
 // host, and the others have room for any VM. VM 0 is the one that needs nearly nothing, so that
 // a scenario can add what happens to it.
 func crowdedCluster(seed uint64, vms []vmSpec) scenario {
-	s := scenario{hosts: hostCount, cores: hostCores, link: 10, seed: seed, begin: begins, vms: vms[:1:1]}
+	s := scenario{link: 10, seed: seed, begin: begins, vms: vms[:1:1]}
 	rng := rand.New(rand.NewPCG(seed, 0xc207))
 	for i, v := range rng.Perm(len(vms) - 1)[:6+3*(hostCount-1)] {
 		s.vms = append(s.vms, vms[v+1])
@@ -87,7 +87,7 @@ func (s *scenario) addOverload() { s.addDemand(0, rise(6, window{overloadAt, ove
 // in addition has a daily job, bursts, or bursts together with other VMs. At noon, one VM begins
 // to need more and goes on. Spread evenly, all demand would fit at any time.
 func mixedDay(seed uint64) scenario {
-	s := scenario{hosts: hostCount, cores: hostCores, link: 10, seed: seed, begin: today, end: today + day}
+	s := scenario{link: 10, seed: seed, begin: today, end: today + day}
 	rng := rand.New(rand.NewPCG(seed, 0xda7))
 	for i := range 8 * hostCount {
 		d := dayCurve(0.6+0.8*rng.Float64(), rng.Uint64())
@@ -99,7 +99,7 @@ func mixedDay(seed uint64) scenario {
 		case 2:
 			d = d.plus(bursts(2, 3*hour, seed))
 		}
-		s.vms = append(s.vms, vmSpec{vcpus: 8, memory: float64(4 * (1 + rng.IntN(4))), host: rng.IntN(hostCount), demand: d})
+		s.vms = append(s.vms, vmSpec{memory: float64(4 * (1 + rng.IntN(4))), host: rng.IntN(hostCount), demand: d})
 	}
 	const noon = today + 12*hour
 	s.addDemand(3, rise(4, window{noon, noon + 10*minute}))

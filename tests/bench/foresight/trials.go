@@ -7,6 +7,8 @@ import (
 	"runtime"
 
 	"golang.org/x/sync/errgroup"
+
+	"headroom/planner/simulate"
 )
 
 const (
@@ -23,24 +25,28 @@ var (
 )
 
 // played is a scenario after all policies have run it. blind is headroom without forecasts.
-type played struct{ headroom, blind, reactive *cluster }
+type played struct{ headroom, blind, reactive *outcome }
 
 // playAll runs scenarios under all policies, on all processors.
 func playAll(all []scenario) ([]played, error) {
-	out, errs := make([]played, len(all)), make([]error, len(all))
-	forEach(len(all), func(i int) {
-		s := all[i]
-		out[i].reactive = s.run(reactive{})
-		for _, result := range []**cluster{&out[i].headroom, &out[i].blind} {
-			a, err := newAgents(s)
-			if errs[i] = err; err != nil {
-				return
-			}
-			a.withoutForecasts = result == &out[i].blind
-			*result = s.run(a)
+	for i := range all {
+		if err := learnPast(all[i].vms, all[i].begin-warmUp); err != nil {
+			return nil, err
 		}
+	}
+	out, errs := make([]played, len(all)), make([][3]error, len(all))
+	forEach(len(all), func(i int) {
+		s, p, err := &all[i], &out[i], &errs[i]
+		p.headroom, err[0] = s.play(simulate.Options{Policy: "headroom"})
+		p.blind, err[1] = s.play(simulate.Options{Policy: "headroom", Without: simulate.NearForecast | simulate.FarForecast})
+		p.reactive, err[2] = s.play(simulate.Options{Policy: "reactive-85"})
 	})
-	return out, errors.Join(errs...)
+	for _, of := range errs {
+		if err := errors.Join(of[:]...); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
 }
 
 // forEach calls do(0) .. do(n-1) on all processors.
@@ -147,7 +153,7 @@ func playOverloads(r *results) error {
 	for _, p := range done {
 		c, lasted := p.headroom, "stays"
 		r.LargeOverload = nil // that of the last trial remains, which has most memory and the fastest link
-		if c.unserved(window{overloadAt + hour, c.end}) <= calm {
+		if c.unserved(window{overloadAt + hour, c.span.to}) <= calm {
 			solved++
 			lasted = fmt.Sprintf("%d s", max(0, c.lastContention()-overloadAt))
 			r.LargeOverload = pointerTo(float64(max(0, c.lastContention()-overloadAt)))
@@ -181,7 +187,7 @@ func (r *results) addScenario(name string, done []played) {
 		line.Blind.add(p.blind)
 		line.Others.add(p.reactive)
 		if r.explain {
-			fmt.Printf("%s, trial %d: %.0f core-seconds of contention\n%s", name, i+1, sumOf(p.headroom.contention), p.headroom.describeMoves())
+			fmt.Printf("%s, trial %d:\n%swithout forecasts:\n%s", name, i+1, p.headroom.describeEvents(), p.blind.describeEvents())
 		}
 		most := 0.0
 		if r.MovesPerVMDay != nil {
@@ -197,14 +203,7 @@ func (r *results) addScenario(name string, done []played) {
 	r.Forecast = pointerTo(with / max(calm, without))
 }
 
-func (t *policyResult) add(c *cluster) {
-	t.Contention += sumOf(c.contention)
-	t.Moves += len(c.moves) + len(c.copies)
-}
-
-func sumOf(x []float64) (sum float64) {
-	for _, v := range x {
-		sum += v
-	}
-	return sum
+func (t *policyResult) add(c *outcome) {
+	t.Contention += c.unserved(c.span)
+	t.Moves += len(c.moves)
 }
