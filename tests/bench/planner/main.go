@@ -69,7 +69,7 @@ func main() {
 	flag.StringVar(&o.traces, "traces", os.Getenv("HEADROOM_TRACES"), "folder of the unpacked traces")
 	flag.StringVar(&o.only, "only", "", "measure only these parts: "+strings.Join(partNames(), ","))
 	flag.StringVar(&o.doc, "doc", "", "write the results of all parts to this Markdown page")
-	flag.IntVar(&o.days, "days", 14, "use at most so many days of each trace; the whole months take twice as long")
+	flag.IntVar(&o.days, "days", 10, "use at most so many days of each trace; the whole months take three times as long")
 	snapshots := flag.String("snapshots", "", "with -only hbal: use only these snapshots, such as even/20,hot/400")
 	flag.Parse()
 	debug.SetGCPercent(400) // a round leaves much garbage and keeps little

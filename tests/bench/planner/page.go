@@ -21,9 +21,9 @@ type section struct{ title, howToRead, table string }
 func (r *results) sections() []section {
 	all := []section{
 		{"Figures", "Ratios are headroom / best rival, the one with the least contention on that set; means are geometric.", r.figureTable()},
-		{"Sets", "Contention in core-seconds / moves. The planner's constants were chosen on the traces with *.", setTable(r.sets)},
-		{"What each part is worth", "Times headroom's own figures, and times the best rival's, on the roomy sets of " +
-			strings.Join(variantTraces, " and ") + ". The rivals have no faults.", variantTable(r.sets)},
+		{"Sets", "Contention in core-seconds / moves. The planner's constants were chosen or tried on the traces with *.", setTable(r.sets)},
+		{"What each part is worth", "Times headroom's own figures, and times the best rival's, on the sets \"cores\" of " +
+			strings.Join(variantTraces, " and ") + ". The rivals have faults only in the last row.", variantTable(r.sets)},
 		{"Compared with hbal", "Both plan the same snapshots of a cluster. Contention is what they expect for the next hour. " +
 			"hbal, Ganeti's balancer, was stopped after a minute of processor time (>).", hbalTable(r.snapshots)},
 		{"Cost", "What the planner itself needs on the machine above.", costTable(r.costs)},
@@ -31,7 +31,7 @@ func (r *results) sections() []section {
 	}
 	all = slices.DeleteFunc(all, func(s section) bool { return s.table == "" })
 	if len(r.sets) > 0 {
-		all = append(all, section{"Method", "The same for all policies.", fmt.Sprintf(method, 100*traces.TargetUtilization, 100*largestTraffic, r.days, placements)})
+		all = append(all, section{"Method", "The same for all policies.", fmt.Sprintf(method, 100*traces.TargetUtilization, 100*largestTraffic, r.days, placements, morePlacements, largeCluster)})
 	}
 	return all
 }
@@ -39,7 +39,7 @@ func (r *results) sections() []section {
 const method = `- ` + "`reactive-N`" + ` moves the busiest VMs off a host above N %% to the emptiest one. ` + "`balance-N`" + ` is central, like DRS: it evens out the hosts while a move does as much as closing a gap of N %%.
 - A roomy set has so many hosts that the 99th percentile of all demand is %.0f %% of them. A tight one has a fifth fewer, with the same memory in all; below five hosts each is a fifth smaller instead. All cores are equally fast.
 - In the sets "traffic", disks and networks have limits by the same rule. These are far below real ones, and a VM is cut at %.0f %% of them.
-- The first %d days of each trace, mean of %d random placements. The first 30 samples do not count. Every policy learns of demand once in five minutes, so headroom's near forecast looks an hour ahead. Demand that is not served is lost.
+- The first %d days of each trace, mean of %d random placements; %d in roomy sets of fewer than %d hosts, where contention is rare. The first 30 samples do not count. Every policy learns of demand once in five minutes, so headroom's near forecast looks an hour ahead. Rivals know the true demand. On a full host headroom has the agent's estimate of the present, but its forecasts learn the recorded demand.
 - A copy sends all memory, and copies from or to a host take turns. A VM loses a tenth of its work while it is copied, and all in the blackout. That counts as contention.
 - The two hosts of rnd-2013-7 are nearly full of memory. It tests exchanges, which no rival makes, and so lowers the mean of all sets much.
 - Traces: Bitbrains, [GWA-T-12](https://atlarge-research.com/gwa-t-12/) (Shen et al., 2015); [PlanetLab](https://github.com/beloglazov/planetlab-workload-traces) (Park and Pai, 2006); GCD_VMs, from [Google's cluster of 2011](https://github.com/google/cluster-data) (Hieu et al.).

@@ -14,12 +14,12 @@ import (
 // trace is a folder of recorded VMs.
 type trace struct {
 	folder string
-	tuned  bool // the planner's constants were chosen on it
+	tuned  bool // the planner's constants were chosen on it, or tried
 }
 
 var allTraces = []trace{
 	{"fastStorage-2013-8", true}, {"rnd-2013-7", true}, {"20110303", true},
-	{"rnd-2013-8", false}, {"rnd-2013-7-150", false}, {"20110306", false}, {"GCD_VMs", false},
+	{"rnd-2013-8", true}, {"rnd-2013-7-150", false}, {"20110306", false}, {"GCD_VMs", false},
 }
 
 // set is a trace on certain hosts.

@@ -11,20 +11,34 @@ import (
 	"headroom/planner/simulate"
 )
 
-// placements is the number of random placements on which policies are compared. On a single one,
-// a slight change can change the contention by a quarter.
-const placements = 4
+// Policies are compared on several random placements: on a single one, a slight change can change the
+// contention by a quarter. A small cluster with room has contention only a few times, so it needs more.
+const (
+	placements     = 4
+	morePlacements = 8
+	largeCluster   = 20 // hosts
+)
+
+func (s *set) countPlacements() int {
+	if !s.tight && len(s.Hosts) < largeCluster {
+		return morePlacements
+	}
+	return placements
+}
 
 const ours = "headroom"
 
 var rivals = []string{"reactive-80", "reactive-85", "reactive-90", "reactive-95", "reactive-100", "balance-15", "balance-30", "balance-50"}
 
 // variant is headroom with less knowledge or with faults. These take long, so each runs only on
-// the roomy sets of some traces.
+// the roomy set without traffic of some traces.
 type variant struct {
 	name    string
 	options simulate.Options
 }
+
+// hitsRivals says whether the rivals have the faults of the variant, too.
+func (v *variant) hitsRivals() bool { return v.options.Faults.UnmanagedHosts > 0 }
 
 const noForecasts = "without both forecasts"
 
@@ -38,6 +52,7 @@ var (
 		{"without the common past", simulate.Options{Without: simulate.CommonPast}},
 		{"a third of gossip lost, a tenth of moves failing", simulate.Options{Faults: simulate.Faults{LostGossip: 0.33, FailedMigrations: 0.1}}},
 		{"the same, and one agent in 20 dead", simulate.Options{Faults: simulate.Faults{LostGossip: 0.33, FailedMigrations: 0.1, DeadAgents: 0.05}}},
+		{"the same, but rivals lose those hosts and moves, too", simulate.Options{Faults: simulate.Faults{LostGossip: 0.33, FailedMigrations: 0.1, UnmanagedHosts: 0.05}}},
 	}
 )
 
@@ -58,6 +73,8 @@ type setResult struct {
 	Tuned, Tight bool
 	Hosts        int
 	Totals       map[string]total
+	// FaultyRivals has the total of the best rival with the faults of a variant, by the variant's name.
+	FaultyRivals map[string]total
 	// Smaller has headroom's contention with fewer hosts, by their number.
 	Smaller map[int]float64
 }
@@ -70,6 +87,9 @@ func (s *setResult) bestRival() string {
 // ratios divides the totals of a policy by those of another.
 func (s *setResult) ratios(policy, other string) total {
 	a, b := s.Totals[policy], s.Totals[other]
+	if faulty, ok := s.FaultyRivals[policy]; ok && other != ours {
+		b = faulty
+	}
 	return total{a.Contention / b.Contention, max(1, a.Moves) / max(1, b.Moves)}
 }
 
@@ -83,14 +103,20 @@ func (s *setResult) savedPercent() (saved float64) {
 	return saved
 }
 
-// batch is the runs of one trace, each with what to do with its mean.
+// batch is the runs of one trace.
 type batch struct {
 	cases []simulate.Case
-	keep  []func(total)
+	means []meanOfRuns
 }
 
-func (b *batch) addRuns(s simulate.Setup, o simulate.Options, keep func(total)) error {
-	for seed := range uint64(placements) {
+// meanOfRuns says what to do with the mean of the next runs.
+type meanOfRuns struct {
+	runs int
+	keep func(total)
+}
+
+func (b *batch) addRuns(s simulate.Setup, o simulate.Options, runs int, keep func(total)) error {
+	for seed := range uint64(runs) {
 		placed, err := placeRandomly(s, seed+1)
 		if err != nil {
 			return err
@@ -98,33 +124,46 @@ func (b *batch) addRuns(s simulate.Setup, o simulate.Options, keep func(total)) 
 		o.Seed, o.NoVerdicts = seed+1, true
 		b.cases = append(b.cases, simulate.Case{Setup: placed, Options: o})
 	}
-	b.keep = append(b.keep, keep)
+	b.means = append(b.means, meanOfRuns{runs, keep})
 	return nil
 }
 
 func (b *batch) runAll() error {
 	results, err := simulate.RunTogether(b.cases, runParallel)
-	for i := range len(results) / placements {
-		var t total
-		for _, r := range results[i*placements:][:placements] {
-			t.Contention, t.Moves = t.Contention+(r.Contention+r.MoveLoss)/placements, t.Moves+float64(r.Migrations)/placements
-		}
-		b.keep[i](t)
+	if err != nil {
+		return err
 	}
-	return err
+	for _, m := range b.means {
+		var t total
+		for _, r := range results[:m.runs] {
+			t.Contention, t.Moves = t.Contention+r.Contention+r.MoveLoss, t.Moves+float64(r.Migrations)
+		}
+		m.keep(total{t.Contention / float64(m.runs), t.Moves / float64(m.runs)})
+		results = results[m.runs:]
+	}
+	return nil
 }
 
 // addSet adds all runs of a set.
 func (b *batch) addSet(s *set, out *setResult) (err error) {
-	add := func(name string, o simulate.Options) {
-		err = cmp.Or(err, b.addRuns(s.Setup, o, func(t total) { out.Totals[name] = t }))
+	add := func(o simulate.Options, keep func(total)) {
+		err = cmp.Or(err, b.addRuns(s.Setup, o, s.countPlacements(), keep))
 	}
 	for _, policy := range append([]string{ours}, rivals...) {
-		add(policy, simulate.Options{Policy: policy})
+		add(simulate.Options{Policy: policy}, func(t total) { out.Totals[policy] = t })
 	}
 	for _, v := range variants {
-		if v.options.Policy = ours; !s.tight && slices.Contains(variantTraces, s.Name) {
-			add(v.name, v.options)
+		if s.tight || s.traffic || !slices.Contains(variantTraces, s.Name) {
+			break
+		}
+		v.options.Policy = ours
+		add(v.options, func(t total) { out.Totals[v.name] = t })
+		for i := 0; v.hitsRivals() && i < len(rivals); i++ {
+			add(simulate.Options{Policy: rivals[i], Faults: v.options.Faults}, func(t total) {
+				if i == 0 || t.Contention < out.FaultyRivals[v.name].Contention {
+					out.FaultyRivals[v.name] = t
+				}
+			})
 		}
 	}
 	if s.tight || s.traffic || len(s.Hosts) < minHostsToSave {
@@ -134,7 +173,9 @@ func (b *batch) addSet(s *set, out *setResult) (err error) {
 		smaller := shrinkCluster(s.Setup, share)
 		if _, known := out.Smaller[len(smaller.Hosts)]; !known {
 			out.Smaller[len(smaller.Hosts)] = math.Inf(1)
-			err = cmp.Or(err, b.addRuns(smaller, simulate.Options{Policy: ours}, func(t total) { out.Smaller[len(smaller.Hosts)] = t.Contention }))
+			err = cmp.Or(err, b.addRuns(smaller, simulate.Options{Policy: ours}, placements, func(t total) {
+				out.Smaller[len(smaller.Hosts)] = t.Contention
+			}))
 		}
 	}
 	return err
@@ -150,7 +191,8 @@ func compareOnTrace(o options, t trace) ([]setResult, error) {
 	out := make([]setResult, len(sets))
 	for i := range sets {
 		s := &sets[i]
-		out[i] = setResult{Trace: t.folder, Label: s.label(), Tuned: t.tuned, Tight: s.tight, Hosts: len(s.Hosts), Totals: map[string]total{}, Smaller: map[int]float64{}}
+		out[i] = setResult{Trace: t.folder, Label: s.label(), Tuned: t.tuned, Tight: s.tight, Hosts: len(s.Hosts),
+			Totals: map[string]total{}, FaultyRivals: map[string]total{}, Smaller: map[int]float64{}}
 		if err := b.addSet(s, &out[i]); err != nil {
 			return nil, err
 		}
