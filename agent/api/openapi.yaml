@@ -840,6 +840,7 @@ components:
         measured_from: {type: string, format: date-time, nullable: true}
         measured_s: {type: number, description: how long the agent measured since then}
         contention_core_seconds: {type: number}
+        foreseen: {$ref: '#/components/schemas/Contention'}
         advised: {$ref: '#/components/schemas/MoveSum'}
         moved: {$ref: '#/components/schemas/MoveSum'}
         moves: {type: array, items: {$ref: '#/components/schemas/ReportedMove'}, description: 'the latest, newest first'}

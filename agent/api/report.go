@@ -41,6 +41,8 @@ type Report struct {
 	MeasuredFrom *time.Time `json:"measured_from"`
 	MeasuredS    float64    `json:"measured_s"`
 	ContentionCS float64    `json:"contention_core_seconds"`
+	// Foreseen is the contention that is expected now; nil: none.
+	Foreseen *Contention `json:"foreseen,omitempty"`
 	// Advised are moves that headroom wanted, and that nobody made. Moved are those that it
 	// made.
 	Advised MoveSum `json:"advised"`

@@ -48,17 +48,23 @@ func (s *Source) Overview(back time.Duration) api.Overview {
 		Slots: s.Slots(), VMCount: len(v.VMs), VMs: listOverviewVMs(v.VMs),
 		Planned: s.newPlannedMoves(v.Planner.Plans, now), Waiting: listWaiting(decisions, now), Migrations: s.listOutgoing(),
 	}
-	if outlook.Resource != "" {
-		at := now.Add(outlook.In)
-		if later := out.Day.From.Add(outlook.In); outlook.Far && later.After(now) {
-			at = later
-		}
-		out.Contention = &api.Contention{At: at.UTC(), Probability: roundCores(outlook.Probability), Resource: outlook.Resource}
-	}
+	out.Contention = newContention(outlook, now, v.VMs)
 	if len(decisions) > 0 {
 		out.Decision = &decisions[0]
 	}
 	return out
+}
+
+// newContention returns the contention of a host's outlook; nil: none is foreseen.
+func newContention(outlook planner.Outlook, now time.Time, list []vms.VM) *api.Contention {
+	if outlook.Resource == "" {
+		return nil
+	}
+	at := now.Add(outlook.In)
+	if later := farStart(list).Add(outlook.In); outlook.Far && later.After(now) {
+		at = later
+	}
+	return &api.Contention{At: at.UTC(), Probability: roundCores(outlook.Probability), Resource: outlook.Resource}
 }
 
 func roundCores(v float64) float64 { return math.Round(v*overviewPrecision) / overviewPrecision }

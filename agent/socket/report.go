@@ -25,6 +25,8 @@ const (
 func (s *Source) Report(ctx context.Context, back time.Duration) (api.Report, error) {
 	now := time.Now()
 	out := api.Report{At: now.UTC(), From: now.Add(-back).UTC(), Mode: string(s.opts.Policy().Mode), Moves: []api.ReportedMove{}}
+	v := s.opts.View()
+	out.Foreseen = newContention(planner.HostOutlook(v.Host, s.opts.Policy()), now, v.VMs)
 	if err := s.addContention(&out); err != nil {
 		return out, err
 	}

@@ -58,6 +58,11 @@ func NewReportStory(r *api.ClusterReport, moves int) ReportStory {
 	slices.SortStableFunc(s.Moves, func(a, b ReportedMove) int { return b.At.Compare(a.At) })
 	s.Moves = s.Moves[:min(moves, len(s.Moves))]
 	s.Findings = describeFindings(contention, &advised, &moved)
+	for _, h := range s.Hosts {
+		if c := h.Foreseen; c != nil {
+			s.Findings = append(s.Findings, willBeShort(h.Name, c.Resource, c.At, h.At))
+		}
+	}
 	s.Unknown = append(s.Unknown, describeLimits(&advised, &moved)...)
 	return s
 }

@@ -18,7 +18,7 @@ func testReport() *api.ClusterReport {
 			Advised: api.MoveSum{Moves: 3, Measured: 2, PredictedCS: 3000, AvoidedCS: 3600, ContentionCS: 4000},
 			Moves:   []api.ReportedMove{{At: noon.Add(-time.Hour), Result: "advised", VMName: "web<1>", To: "hv2", PredictedCS: value(20), AvoidedCS: value(30)}}}},
 		{Name: "hv2", Report: &api.Report{At: noon, From: from, Mode: "auto", MeasuredFrom: &from, MeasuredS: 30 * 24 * 3600, ContentionCS: 100,
-			Moved: api.MoveSum{Moves: 2, Failed: 1, Measured: 1, PredictedCS: 50, AvoidedCS: 45}}},
+			Moved: api.MoveSum{Moves: 2, Failed: 1, Measured: 1, PredictedCS: 50, AvoidedCS: 45}, Foreseen: &api.Contention{At: noon, Probability: 1, Resource: "network"}}},
 		{Name: "hv3", Problem: "it did not answer in time"},
 	}}
 }
@@ -32,6 +32,7 @@ func TestReportStory(t *testing.T) {
 		"headroom would have moved a VM 3 times. While it advised that, the VMs did not get 4000 core-seconds. The moves would have spared them 3600 core-seconds of it (90 %).",
 		"headroom moved a VM once. That spared the VMs 45 core-seconds of waiting for CPU; 50 core-seconds were predicted.",
 		"1 migration failed.",
+		"hv2 is short of network bandwidth.",
 		"hv3 did not answer, so nothing of it is in this report: it did not answer in time.",
 		"hv1 has measured only since 22 February 2026",
 		"The agent of hv1 was off for 24 hours.",
