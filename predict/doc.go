@@ -19,8 +19,8 @@
 // unusual about a series. Backtest scores the methods on a recorded one. The state
 // survives a restart through MarshalBinary.
 //
-// Sum forecasts the sum of several series. Benchmarks and tests use it. The planner adds
-// up the forecasts of a host's VMs itself, because it also asks what remains without each.
+// Quantiles give probabilities and expected values. RunningSum adds up several series, such as the
+// VMs of a host, and Sum does so in one call.
 //
 // Samples arrive once for each Config.Interval. A step is the mean of the samples in one
 // Config.Step. A missing sample is NaN and stays missing: it never counts as zero demand.
