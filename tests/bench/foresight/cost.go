@@ -3,12 +3,12 @@ package main
 import (
 	"context"
 	"errors"
-	"syscall"
 	"time"
 
 	"headroom/agent/config"
 	"headroom/agent/hypervisor/simulated"
 	"headroom/agent/vms"
+	"headroom/tests/bench/runner"
 	"headroom/tests/simcluster"
 )
 
@@ -50,17 +50,8 @@ func measureAgent(r *results) (err error) {
 		}
 	}
 	time.Sleep(learns)
-	before, began := cpuTime(), time.Now()
+	before, began := runner.CPUTime(), time.Now()
 	time.Sleep(lasts)
-	r.CPU = pointerTo(100 * float64(cpuTime()-before) / float64(time.Since(began)))
+	r.CPU = pointerTo(100 * float64(runner.CPUTime()-before) / float64(time.Since(began)))
 	return nil
-}
-
-// cpuTime is the CPU time that this process has used.
-func cpuTime() time.Duration {
-	var u syscall.Rusage
-	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
-		return 0
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

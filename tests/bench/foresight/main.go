@@ -11,6 +11,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -18,10 +19,8 @@ import (
 	"io/fs"
 	"os"
 	"slices"
-	"strings"
-	"time"
 
-	"headroom/tests/bench/report"
+	"headroom/tests/bench/runner"
 )
 
 // figures is the last line.
@@ -42,6 +41,7 @@ type figures struct {
 type results struct {
 	measured
 	explain bool     // print every move
+	resume  string   // file
 	usual   []vmSpec // see usualVMs
 }
 
@@ -71,56 +71,30 @@ func main() {
 	}
 	var r results
 	flag.BoolVar(&r.explain, "explain", false, "print every move with its reason")
-	only := flag.String("only", "", "measure only these `parts`: "+strings.Join(names, ","))
-	doc := flag.String("doc", "", "write the results of all parts to this Markdown `page`")
-	resume := flag.String("resume", "", "keep what is measured in this `file`, and leave out the parts that it has")
-	flag.Parse()
-	if err := run(&r, *only, *doc, *resume); err != nil {
-		fmt.Fprintln(os.Stderr, "bench-foresight:", err)
-		os.Exit(1)
-	}
+	flag.StringVar(&r.resume, "resume", "", "keep what is measured in this `file`, and leave out the parts that it has")
+	runner.Main(runner.Benchmark[figures]{Name: "foresight", Title: "Foresight", Summary: pageSummary, Parts: names, Measure: r.measureParts})
 }
 
-func run(r *results, only, doc, resume string) error {
-	if err := r.load(resume); err != nil {
-		return err
+func (r *results) measureParts(ctx context.Context, run *runner.Run) (figures, error) {
+	if err := r.load(r.resume); err != nil {
+		return r.figures, err
 	}
-	if doc != "" && only != "" {
-		return errors.New("-doc needs the results of all parts: leave out -only")
-	}
-	todo := benchmarkParts()
-	if only != "" {
-		wanted := strings.Split(only, ",")
-		todo = slices.DeleteFunc(todo, func(p part) bool { return !slices.Contains(wanted, p.name) })
-		if len(todo) != len(wanted) {
-			return fmt.Errorf("-only %s: -h lists the parts", only)
-		}
-	}
-	page := report.NewPage("Foresight", pageSummary, "make bench-foresight")
-	for _, p := range todo {
+	for _, p := range benchmarkParts() {
 		if slices.Contains(r.Finished, p.name) {
 			continue
 		}
-		began := time.Now()
-		if err := p.measure(r); err != nil {
-			return fmt.Errorf("%s: %w", p.name, err)
-		}
-		r.Finished = append(r.Finished, p.name)
-		if err := r.save(resume); err != nil {
-			return err
-		}
-		fmt.Fprintf(os.Stderr, "%s took %s\n", p.name, time.Since(began).Round(time.Second))
+		run.MeasurePart(ctx, p.name, func() error {
+			if err := p.measure(r); err != nil {
+				return err
+			}
+			r.Finished = append(r.Finished, p.name)
+			return r.save(r.resume)
+		})
 	}
 	for _, s := range r.sections() {
-		fmt.Printf("%s: %s\n\n%s\n", s.title, s.howToRead, s.table)
-		page.AddSection(s.title, s.howToRead, s.table)
+		run.Page.ShowSection(s.title, s.howToRead, s.table)
 	}
-	if doc != "" {
-		if err := page.WriteFile(doc); err != nil {
-			return err
-		}
-	}
-	return json.NewEncoder(os.Stdout).Encode(r.figures)
+	return r.figures, nil
 }
 
 // load reads what an earlier run has measured, if there was one. Without a file it does nothing.

@@ -45,20 +45,6 @@ func TestLastLine(t *testing.T) {
 	}
 }
 
-func TestSelected(t *testing.T) {
-	all, err := selectParts("")
-	if err != nil || len(all) != usualParts {
-		t.Errorf("%d parts by default: %v", len(all), err)
-	}
-	some, err := selectParts("day,round")
-	if err != nil || len(some) != 2 || some[0].name != "day" || some[1].name != "round" {
-		t.Errorf("day,round selects %d parts: %v", len(some), err)
-	}
-	if _, err := selectParts("days"); err == nil || !strings.Contains(err.Error(), "traces") {
-		t.Errorf("an unknown part: %v, want the known ones named", err)
-	}
-}
-
 // hbalOutput is what hbal 3.0.2 prints, shortened.
 const hbalOutput = `Loaded 20 nodes, 430 instances
 Group size 20 nodes, 430 instances

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
-	"time"
 
 	"headroom/cmd/headroom/traces"
 	"headroom/planner/simulate"
+	"headroom/tests/bench/runner"
 )
 
 // published is the output of CloudSim 3.0.3 for 20110303, with the files sorted by name.
@@ -32,11 +32,11 @@ func measureFidelity(o options, r *results) error {
 	}
 	energy, migrations := 0.0, 0.0
 	for _, x := range published {
-		began := time.Now()
+		began := runner.CPUTime()
 		if x.result, err = simulate.Run(s, simulate.Options{Policy: x.policy, ForEach: runParallel}); err != nil {
 			return err
 		}
-		x.seconds = time.Since(began).Seconds()
+		x.seconds = (runner.CPUTime() - began).Seconds()
 		r.cloudSim = append(r.cloudSim, x)
 		energy = math.Max(energy, 100*math.Abs(x.result.EnergyKWh/x.kwh-1))
 		if x.migrations > 0 {
@@ -62,11 +62,11 @@ func measureDay(o options, r *results) error {
 	if s, err = s.Corrected().PlaceRandomly(1); err != nil {
 		return err
 	}
-	began := time.Now()
+	began := runner.CPUTime()
 	if _, err := simulate.Run(s, simulate.Options{Policy: "headroom", Seed: 1, ForEach: runParallel}); err != nil {
 		return err
 	}
-	r.DayHeadroom, r.RSS = pointerTo(time.Since(began).Seconds()), pointerTo(peakMiB())
+	r.DayHeadroom, r.RSS = pointerTo((runner.CPUTime() - began).Seconds()), pointerTo(peakMiB())
 	r.costs = append(r.costs, cost{fmt.Sprintf("simulating a day of %d hosts and %s VMs, with all forecasts", len(s.Hosts), formatThousands(float64(len(s.VMs)))),
 		fmt.Sprintf("%.1f s, %.0f MiB", *r.DayHeadroom, *r.RSS)})
 	return nil

@@ -8,7 +8,7 @@
 package main
 
 import (
-	"encoding/json"
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -16,13 +16,11 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
-	"headroom/tests/bench/report"
+	"headroom/tests/bench/runner"
 )
 
 // figures is the last line.
@@ -59,59 +57,48 @@ type cost struct{ what, figure string }
 
 // options are the flags of the command.
 type options struct {
-	traces, only, doc string
-	days              int
-	snapshots         []string // for the part hbal; empty: all
+	traces    string
+	days      int
+	snapshots []string // for the part hbal; empty: all
 }
 
 func main() {
 	var o options
 	flag.StringVar(&o.traces, "traces", os.Getenv("HEADROOM_TRACES"), "folder of the unpacked traces")
-	flag.StringVar(&o.only, "only", "", "measure only these parts: "+strings.Join(partNames(), ","))
-	flag.StringVar(&o.doc, "doc", "", "write the results of all parts to this Markdown page")
 	flag.IntVar(&o.days, "days", 10, "use at most so many days of each trace; the whole months take three times as long")
-	snapshots := flag.String("snapshots", "", "with -only hbal: use only these snapshots, such as even/20,hot/400")
-	flag.Parse()
+	flag.Func("snapshots", "with -only hbal: use only these `snapshots`, such as even/20,hot/400", func(list string) error {
+		o.snapshots = strings.Split(list, ",")
+		return nil
+	})
 	debug.SetGCPercent(400) // a round leaves much garbage and keeps little
-	o.snapshots = strings.FieldsFunc(*snapshots, func(r rune) bool { return r == ',' })
-	if err := run(o); err != nil {
-		fmt.Fprintln(os.Stderr, "bench-planner:", err)
-		os.Exit(1)
+	var names []string
+	for _, p := range benchmarkParts() {
+		names = append(names, p.name)
 	}
+	runner.Main(runner.Benchmark[figures]{Name: "planner", Title: "Planner", Summary: pageSummary, Parts: names, Measure: o.measureParts})
 }
 
-func run(o options) error {
-	switch {
-	case o.traces == "":
-		return errors.New("give -traces DIR or set HEADROOM_TRACES: a folder with 20110303, fastStorage-2013-8 and others")
-	case o.days < 1:
-		return errors.New("-days must be 1 or more")
-	case o.doc != "" && o.only+strings.Join(o.snapshots, "") != "":
-		return errors.New("-doc needs the results of all parts: leave out -only and -snapshots")
+func (o *options) measureParts(ctx context.Context, run *runner.Run) (figures, error) {
+	if o.traces == "" {
+		return figures{}, errors.New("give -traces DIR or set HEADROOM_TRACES: a folder with 20110303, fastStorage-2013-8 and others")
 	}
-	todo, err := selectParts(o.only)
-	if err != nil {
-		return err
+	if o.days < 1 {
+		return figures{}, errors.New("-days must be 1 or more")
 	}
-	page := report.NewPage("Planner", pageSummary, "make bench-planner TRACES=DIR")
 	var r results
-	for _, part := range todo {
-		began := time.Now()
-		if err := part.measure(o, &r); err != nil {
-			return fmt.Errorf("%s: %w", part.name, err)
+	for i, p := range benchmarkParts() {
+		if i < usualParts || !run.IsWhole() {
+			run.MeasurePart(ctx, p.name, func() error { return p.measure(*o, &r) })
 		}
-		fmt.Fprintf(os.Stderr, "%s took %s\n", part.name, time.Since(began).Round(time.Second))
 	}
+	r.costs = append(r.costs, cost{"this benchmark", fmt.Sprintf("%.0f min", runner.CPUTime().Minutes())})
 	for _, s := range r.sections() {
-		page.ShowSection(s.title, s.howToRead, s.table)
+		run.Page.ShowSection(s.title, s.howToRead, s.table)
 	}
-	if o.doc != "" {
-		chart := filepath.Join(filepath.Dir(o.doc), chartFile)
-		if err := errors.Join(page.WriteFile(o.doc), os.WriteFile(chart, []byte(drawChart(r.sets)), 0o644)); err != nil {
-			return err
-		}
+	if run.Doc == "" || !run.IsWhole() || len(r.sets) == 0 {
+		return r.figures, nil
 	}
-	return json.NewEncoder(os.Stdout).Encode(r.figures)
+	return r.figures, os.WriteFile(filepath.Join(filepath.Dir(run.Doc), chartFile), []byte(drawChart(r.sets)), 0o644)
 }
 
 // part is one part of the benchmark. Each can be measured alone.
@@ -127,30 +114,6 @@ func benchmarkParts() []part {
 
 // usualParts is how many of the parts run without -only.
 const usualParts = 3
-
-func partNames() []string {
-	var out []string
-	for _, p := range benchmarkParts() {
-		out = append(out, p.name)
-	}
-	return out
-}
-
-// selectParts returns the parts with the given names, or the usual ones if only is empty.
-func selectParts(only string) ([]part, error) {
-	if only == "" {
-		return benchmarkParts()[:usualParts], nil
-	}
-	var out []part
-	for name := range strings.SplitSeq(only, ",") {
-		i := slices.Index(partNames(), name)
-		if i < 0 {
-			return nil, fmt.Errorf("unknown part %q: use some of %s", name, strings.Join(partNames(), ","))
-		}
-		out = append(out, benchmarkParts()[i])
-	}
-	return out, nil
-}
 
 func pointerTo(v float64) *float64 { return &v }
 

@@ -26,7 +26,7 @@ func (r *results) sections() []section {
 			strings.Join(variantTraces, " and ") + ". The rivals have faults only in the last row.", variantTable(r.sets)},
 		{"Compared with hbal", "Both plan the same snapshots of a cluster. Contention is what they expect for the next hour. " +
 			"hbal, Ganeti's balancer, was stopped after a minute of processor time (>).", hbalTable(r.snapshots)},
-		{"Cost", "What the planner itself needs on the machine above.", costTable(r.costs)},
+		{"Cost", "CPU time on the machine above.", costTable(r.costs)},
 		{"Compared with CloudSim", "The simulator repeats a published benchmark, so each pair of columns should be equal.", cloudSimTable(r.cloudSim)},
 	}
 	all = slices.DeleteFunc(all, func(s section) bool { return s.table == "" })
@@ -36,7 +36,8 @@ func (r *results) sections() []section {
 	return all
 }
 
-const method = `- ` + "`reactive-N`" + ` moves the busiest VMs off a host above N %% to the emptiest one. ` + "`balance-N`" + ` is central, like DRS: it evens out the hosts while a move does as much as closing a gap of N %%.
+const method = `- ` + "`make bench-planner TRACES=DIR`" + ` reads the traces from DIR.
+- ` + "`reactive-N`" + ` moves the busiest VMs off a host above N %% to the emptiest one. ` + "`balance-N`" + ` is central, like DRS: it evens out the hosts while a move does as much as closing a gap of N %%.
 - A roomy set has so many hosts that the 99th percentile of all demand is %.0f %% of them. A tight one has a fifth fewer, with the same memory in all; below five hosts each is a fifth smaller instead. All cores are equally fast.
 - In the sets "traffic", disks and networks have limits by the same rule. These are far below real ones, and a VM is cut at %.0f %% of them.
 - The first %d days of each trace, mean of %d random placements; %d in roomy sets of fewer than %d hosts, where contention is rare. The first 30 samples do not count. Every policy learns of demand once in five minutes, so headroom's near forecast looks an hour ahead. Rivals know the true demand. On a full host headroom has the agent's estimate of the present, but its forecasts learn the recorded demand.

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
-	"time"
 
 	"headroom/planner"
 	"headroom/planner/simulate"
+	"headroom/tests/bench/runner"
 )
 
 // measureRound times one round of a host with 200 VMs and 1,000 peers.
@@ -26,11 +26,11 @@ func measureRound(o options, r *results) error {
 	}
 	peers := peersOf(newSnapshot(pool, 1000, even, rng), p)
 	const rounds = 200
-	began := time.Now()
+	began := runner.CPUTime()
 	for range rounds {
 		planner.BeginRound(epoch, h, peers, planner.State{}, p, rng)
 	}
-	r.RoundMS = pointerTo(time.Since(began).Seconds() * 1000 / rounds)
+	r.RoundMS = pointerTo((runner.CPUTime() - began).Seconds() * 1000 / rounds)
 	r.costs = append(r.costs, cost{"one planning round of a host with 200 VMs and 1,000 peers", fmt.Sprintf("%.1f ms", *r.RoundMS)})
 	return nil
 }
@@ -45,13 +45,13 @@ func measureGrowth(o options, r *results) error {
 		rng := rand.New(rand.NewPCG(3, uint64(n)))
 		p := simulate.PlannerPolicy(62.5)
 		hosts := newSnapshot(pool, n, even, rng)
-		began := time.Now()
+		began := runner.CPUTime()
 		peers := peersOf(hosts, p)
 		peers = peers[:min(1000, len(peers))] // an agent knows no more of them
 		for i := range hosts {
 			planner.BeginRound(epoch, hosts[i], peers, planner.State{}, p, rng)
 		}
-		r.costs = append(r.costs, cost{fmt.Sprintf("one planning round of each of %s hosts, together", formatThousands(float64(n))), fmt.Sprintf("%.2f s", time.Since(began).Seconds())})
+		r.costs = append(r.costs, cost{fmt.Sprintf("one planning round of each of %s hosts, together", formatThousands(float64(n))), fmt.Sprintf("%.2f s", (runner.CPUTime() - began).Seconds())})
 	}
 	return nil
 }

@@ -3,10 +3,10 @@ package main
 import (
 	"math/rand/v2"
 	"slices"
-	"syscall"
 	"time"
 
 	"headroom/planner"
+	"headroom/tests/bench/runner"
 )
 
 // The hosts plan every roundEvery. They have settled after quietRounds without a move. One
@@ -26,7 +26,7 @@ func planUntilSettled(hosts []planner.Host, p planner.Policy, rng *rand.Rand) ou
 	for i := range hosts {
 		s.index[hosts[i].ID] = i
 	}
-	began := processorTime()
+	began := runner.CPUTime()
 	s.peers = peersOf(hosts, p)
 	var out outcome
 	for quiet := 0; quiet < quietRounds && out.rounds < maxRounds; out.rounds++ {
@@ -36,7 +36,7 @@ func planUntilSettled(hosts []planner.Host, p planner.Policy, rng *rand.Rand) ou
 			quiet = 0
 		}
 	}
-	out.took = (processorTime() - began).Seconds()
+	out.took = (runner.CPUTime() - began).Seconds()
 	out.residual = totalContention(hosts, p)
 	return out
 }
@@ -129,13 +129,4 @@ func totalContention(hosts []planner.Host, p planner.Policy) float64 {
 func hostContention(h *planner.Host, p planner.Policy) float64 {
 	d, _ := planner.Decide(epoch, *h, nil, planner.State{}, p, rand.New(rand.NewPCG(1, 1)))
 	return float64(d.Inputs.Contention)
-}
-
-// processorTime is the processor time that this process has used.
-func processorTime() time.Duration {
-	var use syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &use); err != nil {
-		return 0
-	}
-	return time.Duration(use.Utime.Nano() + use.Stime.Nano())
 }

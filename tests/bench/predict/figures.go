@@ -7,11 +7,11 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"slices"
-	"syscall"
 	"time"
 
 	"headroom/predict"
 	"headroom/tests/bench/report"
+	"headroom/tests/bench/runner"
 )
 
 // results are all tables, and the figures of the last line of output.
@@ -113,11 +113,11 @@ func updateCost(c predict.Config, n int) (float64, error) {
 		}
 	}
 	feed()
-	begin := cpuTime()
+	begin := runner.CPUTime()
 	for range 4 {
 		feed()
 	}
-	return (cpuTime() - begin).Seconds() * 1000 / float64(4*n), nil
+	return (runner.CPUTime() - begin).Seconds() * 1000 / float64(4*n), nil
 }
 
 // fleetCost runs forecasters for 200 VMs with 4 signals each. After forty simulated
@@ -155,25 +155,15 @@ func fleetCost() (percents []float64, kb float64, err error) {
 	runtime.GC()
 	runtime.ReadMemStats(&after)
 	for t := warm; t < warm+runs*run; {
-		begin := cpuTime()
+		begin := runner.CPUTime()
 		for range run {
 			second(t)
 			t++
 		}
-		percents = append(percents, 100*(cpuTime()-begin).Seconds()/run)
+		percents = append(percents, 100*(runner.CPUTime()-begin).Seconds()/run)
 	}
 	slices.Sort(percents)
 	return percents, float64(after.HeapAlloc-before.HeapAlloc) / 1024 / n, nil
-}
-
-// cpuTime returns the processor time of this process, with all threads and garbage
-// collection.
-func cpuTime() time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		return 0
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // fillPage fills the page of results.

@@ -187,12 +187,12 @@ const ownAuto = "arima.Auto"
 func runAutoARIMA(s *traceSet) (result, error) {
 	r := result{name: ownAuto}
 	for _, x := range s.series {
-		begin := cpuTime()
+		begin := runner.CPUTime()
 		m, err := arima.Auto(x[:s.train])
 		if err != nil {
 			return r, err
 		}
-		r.fit = append(r.fit, (cpuTime() - begin).Seconds())
+		r.fit = append(r.fit, (runner.CPUTime() - begin).Seconds())
 		score := predict.Score{Name: r.name, Unit: meanChange(x[:s.train])}
 		for o := range s.origins {
 			now := s.train + o*s.every

@@ -38,6 +38,8 @@ type Benchmark[F any] struct {
 // Run is one run of a benchmark.
 type Run struct {
 	Page *report.Page
+	// Doc is the file of the page; empty: none is written.
+	Doc string
 	// LacksSections is set by a benchmark whose own flags leave something out. No page is written then.
 	LacksSections bool
 
@@ -79,7 +81,7 @@ func Main[F any](b Benchmark[F]) {
 }
 
 func (b Benchmark[F]) run(ctx context.Context, only, doc string, out io.Writer) error {
-	r := &Run{Page: report.NewPage(b.Title, b.Summary, "make bench-"+b.Name), only: strings.Fields(strings.ReplaceAll(only, ",", " "))}
+	r := &Run{Doc: doc, Page: report.NewPage(b.Title, b.Summary, "make bench-"+b.Name), only: strings.Fields(strings.ReplaceAll(only, ",", " "))}
 	for _, part := range r.only {
 		if !slices.Contains(b.Parts, part) {
 			return fmt.Errorf("-only %s: the parts are %s", part, strings.Join(b.Parts, ", "))
