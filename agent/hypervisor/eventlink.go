@@ -160,6 +160,7 @@ func (l *eventLink) dropWatcher(conn *watcher, why error) {
 	l.mu.Unlock()
 	l.d.o.Logger.Warn("connection to libvirtd lost; reconnecting", "uri", redact.URL(l.d.o.URI), "err", why)
 	l.d.events.Emit(Event{Kind: EventLost, Detail: why.Error()})
+	l.d.forgetHostInfo()
 	for _, p := range l.d.allPools() {
 		p.closeIdle()
 	}

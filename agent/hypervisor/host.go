@@ -32,6 +32,13 @@ func (d *Libvirt) HostInfo(ctx context.Context) (HostInfo, error) {
 	return info, nil
 }
 
+// forgetHostInfo makes HostInfo ask again: libvirtd is restarted to change what it says.
+func (d *Libvirt) forgetHostInfo() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.info = nil
+}
+
 func readHostInfo(c *libvirt.Connect) (HostInfo, error) {
 	text, err := c.GetCapabilities()
 	if err != nil {
