@@ -160,7 +160,7 @@ func (h *HostInfo) checkClaim(c Claim) error {
 		return fmt.Errorf("it uses its host's whole processor (%s), and this host has another one (%s): "+
 			"give the VM a CPU model that all hosts have, and start it again", c.Value, h.Processor)
 	case kind == definition.SecurityModel && !slices.Contains(h.SecurityModels, c.Value):
-		return fmt.Errorf("it is confined by %s, which libvirt does not use here: set security_driver in qemu.conf", c.Value)
+		return fmt.Errorf("it is confined by %s, which libvirt does not use here: set security_driver in qemu.conf, and restart libvirtd", c.Value)
 	}
 	return nil
 }
@@ -181,7 +181,7 @@ func explainHidden(path string) string {
 	if !isWithin(path, "/home", "/root", "/run/user") {
 		return ""
 	}
-	return "; systemd hides that folder from the agent unless you set ProtectHome=read-only (systemctl edit headroom)"
+	return "; systemd hides that folder from the agent unless you set ProtectHome=read-only (systemctl edit headroom) and restart it"
 }
 
 var secretUsages = map[string]libvirt.SecretUsageType{

@@ -73,6 +73,9 @@ func (m *Manager) checkProgress(ctx context.Context, vm negotiate.VMID, p hyperv
 	case now-c.convergedAt >= m.opts.NoProgress:
 		why = fmt.Sprintf("the copy does not converge and is aborted: for %s the VM has changed its memory as fast as the network carries it (%.0f MiB/s). "+
 			"Move the VM when it writes less", (now - c.convergedAt).Round(time.Second), p.BytesPerSecond/(1<<20))
+		if !m.opts.AutoConverge {
+			why += ", or allow migration.auto_converge and restart the agent"
+		}
 	default:
 		return nil
 	}
