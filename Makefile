@@ -133,7 +133,7 @@ bench-tunnel: deps build ## measure migrations through the agents' connection, j
 	@$(GO) run ./tests/bench/tunnel $(if $(ARGS),$(ARGS),-doc tests/bench/results/tunnel.md -lab "$(TUNNEL_LAB)")
 
 bench-harm: deps build ## move VMs in situations of real sites, and count what goes wrong (ARGS='-only CD' for some)
-	@$(GO) run ./tests/bench/harm -bin $(BIN) -doc docs/benchmarks/harm.md $(ARGS)
+	@$(GO) run ./tests/bench/harm -bin $(BIN) -doc tests/bench/results/harm.md $(ARGS)
 
 # The part in the lab needs root and libvirt. An empty MESH_LAB leaves it out.
 MESH_LAB ?= $(GO) run ./tests/bench/faults -bin $(BIN) -faults 20 -bare 0 -moves 5 -finish 2 -out bin/faults-short.jsonl

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -24,9 +25,9 @@ type blackoutFigures struct {
 
 // blackout holds what was measured, in milliseconds.
 type blackout struct {
-	headroom, virsh []float64 // of the usual VM
-	small, large    []float64 // of VMs with smallGiB and largeGiB of memory
-	closed, asleep  []float64 // of a VM with a SPICE console, without and with a viewer
+	Headroom, Virsh []float64 // of the usual VM
+	Small, Large    []float64 // of VMs with smallGiB and largeGiB of memory
+	Closed, Asleep  []float64 // of a VM with a SPICE console, without and with a viewer
 }
 
 const (
@@ -36,14 +37,40 @@ const (
 	smallGiB, largeGiB = 1, 6
 )
 
+func (b *blackout) add(o blackout) {
+	b.Headroom, b.Virsh = append(b.Headroom, o.Headroom...), append(b.Virsh, o.Virsh...)
+	b.Small, b.Large = append(b.Small, o.Small...), append(b.Large, o.Large...)
+	b.Closed, b.Asleep = append(b.Closed, o.Closed...), append(b.Asleep, o.Asleep...)
+}
+
+// measurements have names as situations do.
+var measurements = map[string]func(*blackout, context.Context, *cluster.Cluster) error{
+	"blackout": (*blackout).measure, "viewer": (*blackout).measureConsole,
+}
+
+func (b *bench) measureBlackouts(ctx context.Context) (errs error) {
+	for _, name := range slices.Sorted(maps.Keys(measurements)) {
+		if !b.isDue(name) {
+			continue
+		}
+		measured := result{Name: name}
+		err := measurements[name](&measured.Blackout, ctx, b.cluster)
+		if err == nil {
+			err = b.results.add(measured)
+		}
+		errs = errors.Join(errs, err)
+	}
+	return errs
+}
+
 // figures leaves at 0 what was not measured.
 func (b *blackout) figures() (f blackoutFigures) {
-	if len(b.virsh) > 0 {
-		f.HeadroomMS, f.VirshMS = median(b.headroom), median(b.virsh)
-		f.Ratio, f.GrowthMSPerGiB = f.HeadroomMS/f.VirshMS, (median(b.large)-median(b.small))/(largeGiB-smallGiB)
+	if len(b.Virsh) > 0 {
+		f.HeadroomMS, f.VirshMS = median(b.Headroom), median(b.Virsh)
+		f.Ratio, f.GrowthMSPerGiB = f.HeadroomMS/f.VirshMS, (median(b.Large)-median(b.Small))/(largeGiB-smallGiB)
 	}
-	if len(b.closed) > 0 {
-		f.ConsoleRatio = median(b.asleep) / median(b.closed)
+	if len(b.Closed) > 0 {
+		f.ConsoleRatio = median(b.Asleep) / median(b.Closed)
 	}
 	return f
 }
@@ -55,22 +82,22 @@ func (b *blackout) table() string {
 			out += fmt.Sprintf("| %s | %d | %.0f | %.0f | %.0f |\n", what, len(ms), median(ms), slices.Min(ms), slices.Max(ms))
 		}
 	}
-	addRow(fmt.Sprintf("%d MiB, `virsh migrate`", lab.DefaultMemory), b.virsh)
-	addRow(fmt.Sprintf("%d MiB, headroom", lab.DefaultMemory), b.headroom)
-	addRow(fmt.Sprintf("%d GiB in pages of 4 KiB, headroom", smallGiB), b.small)
-	addRow(fmt.Sprintf("%d GiB in pages of 4 KiB, headroom", largeGiB), b.large)
-	addRow("a SPICE console without a viewer, headroom", b.closed)
-	addRow("a SPICE console with a viewer that is asleep, headroom", b.asleep)
+	addRow(fmt.Sprintf("%d MiB, `virsh migrate`", lab.DefaultMemory), b.Virsh)
+	addRow(fmt.Sprintf("%d MiB, headroom", lab.DefaultMemory), b.Headroom)
+	addRow(fmt.Sprintf("%d GiB in pages of 4 KiB, headroom", smallGiB), b.Small)
+	addRow(fmt.Sprintf("%d GiB in pages of 4 KiB, headroom", largeGiB), b.Large)
+	addRow("a SPICE console without a viewer, headroom", b.Closed)
+	addRow("a SPICE console with a viewer that is asleep, headroom", b.Asleep)
 	return out
 }
 
 func (b *blackout) measure(ctx context.Context, c *cluster.Cluster) error {
 	var err error
-	b.headroom, b.virsh, err = measureMoves(ctx, c, lab.VMOptions{}, usualMoves, true)
+	b.Headroom, b.Virsh, err = measureMoves(ctx, c, lab.VMOptions{}, usualMoves, true)
 	for _, m := range []struct {
 		gib int
 		ms  *[]float64
-	}{{smallGiB, &b.small}, {largeGiB, &b.large}} {
+	}{{smallGiB, &b.Small}, {largeGiB, &b.Large}} {
 		if err == nil {
 			*m.ms, _, err = measureMoves(ctx, c, vmInSmallPages(m.gib), largeMoves, false)
 		}
@@ -90,8 +117,8 @@ func (b *blackout) measureConsole(ctx context.Context, c *cluster.Cluster) (err 
 	r.Guest = device(lab.SPICEConsole)
 	defer func() { err = errors.Join(err, r.RemoveGuest(context.WithoutCancel(ctx)), r.Close()) }()
 	for range consoleMoves {
-		for _, ms := range []*[]float64{&b.closed, &b.asleep} {
-			r.Viewer = ms == &b.asleep
+		for _, ms := range []*[]float64{&b.Closed, &b.Asleep} {
+			r.Viewer = ms == &b.Asleep
 			t, err := r.Measure(ctx, false)
 			if err != nil {
 				return fmt.Errorf("measure the blackout with a console: %w", err)

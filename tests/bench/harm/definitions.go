@@ -1,11 +1,6 @@
 package main
 
-import (
-	"context"
-	"errors"
-
-	"headroom/tests/lab"
-)
+import "headroom/tests/lab"
 
 // definitions are the situations about what a VM's definition names on its host, and about what
 // libvirt keeps beside it.
@@ -16,6 +11,8 @@ var definitions = []situation{
 	{name: "a smart card through SPICE", vm: change(`model="none"`, `model="piix3-uhci"`, "</devices>", lab.SPICEConsole+"<smartcard mode='passthrough' type='spicevmc'/></devices>")},
 	{name: "no security label", vm: change("</devices>", "</devices><seclabel type='none' model='none'/>")},
 	{name: "an image in a folder that only the operator knows to be shared", source: "truncate -s 1M $vouched/$vm.raw; " + attachRaw("$vouched/$vm.raw")},
+	{name: "firmware variables with the VM's former name", source: addVariables("/var/lib/libvirt/qemu/nvram/old-$vm.fd"), undoDestination: "virsh undefine $vm --nvram || true"},
+	{name: "firmware variables in a shared folder", source: addVariables("$vouched/$vm.fd"), undoDestination: "virsh undefine $vm --nvram || true"},
 	{name: "checkpoints of backups", source: attachQcow2WithBackup, wantDestination: incrementalBackup},
 	{name: "checkpoints, and the VM is defined on both hosts", source: attachQcow2WithBackup + "; virsh dumpxml --inactive $vm > $images/$vm.xml",
 		destination: "virsh define $images/$vm.xml && sleep 6", wantDestination: incrementalBackup, undoSource: "virsh undefine $vm --checkpoints-metadata",
@@ -39,7 +36,22 @@ var definitions = []situation{
 		adviceSource: editAndRestart("/<qemu:commandline/,/<.qemu:commandline/d")},
 	{name: "a transient disk", obstacle: "transient disk", source: "truncate -s 1M $images/$vm-2.raw; " +
 		attachXML("<disk type='file'><source file='$images/$vm-2.raw'/><target dev='vdb' bus='virtio'/><transient/></disk>")},
-	{name: "both hosts have one UUID", alone: true, obstacle: "set another host_uuid", prepare: cloneHostUUID, undo: restoreHostUUID},
+	{name: "both hosts have one UUID", alone: true, obstacle: "set another host_uuid in libvirtd.conf on one of them, and restart libvirtd",
+		source: "grep host_uuid " + libvirtdConf + " > $vouched/uuid", destination: "sed -i /host_uuid/d " + libvirtdConf + "; cat $vouched/uuid >> " + libvirtdConf, prepare: restartLibvirtd(1),
+		adviceDestination: newHostUUID, advice: restartLibvirtd(1), undoDestination: newHostUUID, undo: restartLibvirtd(1)},
+	{name: "the CPU feature invtsc", obstacle: "add <timer name='tsc' frequency='HERTZ'/>", vm: change("</cpu>", "<feature policy='require' name='invtsc'/></cpu>"),
+		adviceSource: editAndRestart("s|<clock offset='utc'/>|<clock offset='utc'><timer name='tsc' frequency='2000000000'/></clock>|")},
+	// Without a graphics card QEMU does not start with 3D.
+	{name: "3D graphics for its next start", obstacle: "switch accel3d and gl off", vm: device(lab.SPICEConsole),
+		source:       edit(`s|</devices>|<video><model type='virtio'><acceleration accel3d='yes'/></model></video>&|; s|</graphics>|<gl enable='yes' rendernode='/dev/dri/renderD128'/>&|`),
+		adviceSource: editAndRestart("s/accel3d='yes'/accel3d='no'/; s/<gl enable='yes'[^>]*>/<gl enable='no'\\/>/")},
+	{name: "its console's port is in use there", obstacle: "give it autoport='yes'", vm: device(fixedPort), prepare: createOther(1, device(fixedPort)), undo: destroyOther,
+		adviceSource: editAndRestart("s/port='5977' autoport='no'/autoport='yes'/")},
+	{name: "an image in a shared folder that the agents were not told of", alone: true, obstacle: "add its folder to libvirt.shared_paths and restart the agents",
+		source: "truncate -s 1M $vouched/$vm.raw; " + attachRaw("$vouched/$vm.raw"), prepare: configure(withoutVouched), advice: configure(nil), undo: configure(nil)},
+	{name: "Ignition's file in a shared folder that the agents were not told of", alone: true, obstacle: "add its folder to libvirt.shared_paths on all hosts and restart their agents",
+		source:  "echo '{}' > $vouched/$vm.ign; " + editAndRestart("s|<os>|<sysinfo type='fwcfg'><entry name='opt/com.coreos/config' file='$vouched/$vm.ign'/></sysinfo>&|"),
+		prepare: configure(withoutVouched), advice: configure(nil), undo: configure(nil)},
 	{name: "libvirt insists on its own TLS there", alone: true, obstacle: "migrate_tls_force",
 		destination: "echo 'migrate_tls_force = 1' >> /etc/libvirt/qemu.conf", adviceDestination: "sed -i /migrate_tls_force/d /etc/libvirt/qemu.conf",
 		undoDestination: "sed -i /migrate_tls_force/d /etc/libvirt/qemu.conf"},
@@ -48,6 +60,9 @@ var definitions = []situation{
 // Parts of shell commands and of definitions.
 const (
 	cdDrive       = "<disk type='file' device='cdrom'><driver name='qemu' type='raw'/><target dev='hdc' bus='ide'/><readonly/></disk>"
+	fixedPort     = "<graphics type='vnc' port='5977' autoport='no'/><video><model type='vga'/></video>"
+	libvirtdConf  = "/etc/libvirt/libvirtd.conf"
+	newHostUUID   = `sed -i "s/^host_uuid.*/host_uuid = '$(cat /proc/sys/kernel/random/uuid)'/" ` + libvirtdConf
 	insertLargeCD = "truncate -s 100M /run/$vm.iso; virsh change-media $vm hdc /run/$vm.iso --insert --live --config"
 
 	secretID     = "0a81f5b2-8403-4b23-88d6-21ccc2f80d6f"
@@ -74,25 +89,20 @@ func attachRaw(image string) string {
 	return "virsh attach-disk $vm " + image + " vdb --targetbus virtio --live --config"
 }
 
-// editAndRestart returns a command that changes the VM's definition with a script of sed, and
-// starts the VM anew. The reports of its first boot go, since the second numbers its own alike.
+// edit returns a command that changes the VM's saved definition with a script of sed.
+func edit(script string) string {
+	return `virsh dumpxml --inactive $vm | sed "` + script + `" > /run/$vm.xml; virsh define /run/$vm.xml`
+}
+
+// editAndRestart is edit, and starts the VM anew. The reports of its first boot go, since the
+// second numbers its own alike.
 func editAndRestart(script string) string {
-	return `virsh dumpxml --inactive $vm | sed "` + script + `" > /run/$vm.xml; virsh define /run/$vm.xml; virsh destroy $vm; ` +
-		`rm /var/log/libvirt/console/$vm.log; virsh start $vm`
+	return edit(script) + "; virsh destroy $vm; rm /var/log/libvirt/console/$vm.log; virsh start $vm"
 }
 
-// cloneHostUUID gives h1 the UUID of h0.
-func cloneHostUUID(ctx context.Context, p *play) error {
-	const conf = "/etc/libvirt/libvirtd.conf"
-	return errors.Join(p.exec(ctx, 0, "grep host_uuid "+conf+" > $vouched/uuid"),
-		p.exec(ctx, 1, "cp "+conf+" /run/libvirtd.conf; sed -i /host_uuid/d "+conf+"; cat $vouched/uuid >> "+conf), restartForUUID(ctx, p))
-}
-
-func restoreHostUUID(ctx context.Context, p *play) error {
-	return errors.Join(p.exec(ctx, 1, "cp /run/libvirtd.conf /etc/libvirt/libvirtd.conf"), restartForUUID(ctx, p))
-}
-
-// restartForUUID restarts libvirtd on h1, and then its agent, which remembers the UUID for a while.
-func restartForUUID(ctx context.Context, p *play) error {
-	return errors.Join(restartLibvirtd(1)(ctx, p), p.cluster.Nodes[1].Kill(), p.cluster.Nodes[1].Start(ctx))
+// addVariables returns a command that gives the VM flash memory as UEFI has it: one for the firmware,
+// here SeaBIOS, and one for variables.
+func addVariables(file string) string {
+	const firmware = "/usr/share/seabios/bios.bin"
+	return editAndRestart("s|</os>|<loader readonly='yes' type='pflash'>" + firmware + "</loader><nvram template='" + firmware + "'>" + file + "</nvram>&|")
 }

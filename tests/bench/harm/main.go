@@ -3,9 +3,10 @@
 // in others it must stay, with a reason that names the obstacle. In the rest something breaks
 // in mid-migration, and the VM may do either, unharmed.
 //
-// The situations are in moves.go, obstacles.go, networks.go, definitions.go and breakdowns.go,
-// play.go plays one of them, and blackout.go measures how long a VM stands still. The last line of the output is one JSON
-// object. With -doc the command also writes docs/benchmarks/harm.md.
+// The situations are in moves.go, obstacles.go, networks.go, definitions.go, large.go and
+// breakdowns.go, play.go plays one of them, and blackout.go measures how long a VM stands still.
+// The last line of the output is one JSON object. With -doc the command also writes
+// tests/bench/results/harm.md. With -out and -limit it runs in parts.
 package main
 
 import (
@@ -20,8 +21,8 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -30,23 +31,6 @@ import (
 	"headroom/tests/faults"
 	"headroom/tests/lab"
 )
-
-// figures is what the command prints.
-type figures struct {
-	Situations          int `json:"situations"`
-	MigrationsCompleted int `json:"migrations_completed"`
-	// These should be 0.
-	VMsHarmed           int `json:"vms_harmed"` // ended, run twice, or are not as they were
-	RecordsLost         int `json:"records_lost"`
-	WrongDiskOpens      int `json:"wrong_disk_opens"`
-	StuckHosts          int `json:"stuck_hosts"`          // cannot plan, or have a migration that does not end
-	UnexplainedRefusals int `json:"unexplained_refusals"` // without the reason that an operator needs
-	NeedlessRefusals    int `json:"needless_refusals"`
-	VMsOffNetwork       int `json:"vms_off_network"` // have lost a connection
-	LateRefusals        int `json:"late_refusals"`   // doctor said yes, and the move was refused or failed
-	SecretsShown        int `json:"secrets_shown"`   // logs and outputs with a password
-	blackoutFigures
-}
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -61,39 +45,49 @@ func run(ctx context.Context) (err error) {
 	bin := flag.String("bin", "bin/headroom", "the headroom binary")
 	only := flag.String("only", "", "play only situations whose name matches this regular expression; \"blackout\" and \"viewer\" measure that")
 	doc := flag.String("doc", "", "write the results to this Markdown page, if all situations are played")
+	out := flag.String("out", "", "add the results to this file, and play only what it lacks")
+	limit := flag.Duration("limit", 24*time.Hour, "begin no situation after this time")
 	flag.Parse()
 	if err := lab.StorageAvailable(); err != nil {
 		return err
 	}
-	page := report.NewPage("Harm", pageSummary, "make bench-harm")
-	selected, err := regexp.Compile(*only)
-	if err != nil {
+	begun := time.Now()
+	b := &bench{until: begun.Add(*limit)}
+	if b.only, err = regexp.Compile(*only); err != nil {
 		return fmt.Errorf("-only: %w", err)
 	}
-	b := &bench{only: selected, outcomes: map[string]string{}}
+	if b.results, err = readResults(*out); err != nil {
+		return err
+	}
+	page := report.NewPage("Harm", pageSummary, "make bench-harm")
+	page.AddEarlierRuns(b.results.sum().Took)
 	if err := b.startLab(ctx, *bin); err != nil {
 		return errors.Join(err, b.stopLab())
 	}
 	defer func() { err = errors.Join(err, b.stopLab()) }()
-	failed := b.playAll(ctx)
+	failed := errors.Join(b.playAll(ctx), b.results.add(result{Took: time.Since(begun)}))
+	sum := b.results.sum()
 	for _, s := range []struct{ title, howToRead, table string }{
-		{"Moves", "In these situations the VM must move, and be as before at its destination.", b.table(moves)},
-		{"Obstacles", "In these situations the VM must stay, and headroom must say why.", b.table(obstacles)},
-		{"Networks", "The VM keeps its connections, or it stays. Where headroom gives advice, that is followed, and the VM must move.", b.table(networks)},
-		{"Definitions", "What a VM's definition names on its host, and what libvirt keeps beside it. Advice is followed here too.", b.table(definitions)},
-		{"Large VMs", fmt.Sprintf("These write to their memory all the time. The link carries %d MiB/s.", linkMiBs), b.table(largeVMs)},
-		{"Breakdowns", "Something breaks while the VM moves; it must run on one of the two hosts, and both must go on working.", b.table(breakdowns)},
-		{"Blackout", "The time in which a moving VM runs on neither host.", b.blackout.table()},
+		{"Sums", "Of all situations below.", sum.Counts.table()},
+		{"Moves", "In these situations the VM must move, and be as before at its destination.", b.results.table(moves)},
+		{"Obstacles", "In these situations the VM must stay, and headroom must say why. Where its advice is followed, the VM must then move.", b.results.table(obstacles)},
+		{"Networks", "The VM keeps its connections, or it stays. Where headroom gives advice, that is followed, and the VM must move.", b.results.table(networks)},
+		{"Definitions", "What a VM's definition names on its host, and what libvirt keeps beside it. Advice is followed here too.", b.results.table(definitions)},
+		{"Large VMs", fmt.Sprintf("These write to their memory all the time. The link carries %d MiB/s, but for the large host.", linkMiBs), b.results.table(largeVMs)},
+		{"Breakdowns", "Something breaks while the VM moves; it must run on one of the two hosts, and both must go on working.", b.results.table(breakdowns)},
+		{"Blackout", "The time in which a moving VM runs on neither host.", sum.Blackout.table()},
 	} {
 		page.ShowSection(s.title, s.howToRead, s.table)
 	}
-	if *doc != "" && *only == "" && failed == nil {
+	if *doc != "" && b.isComplete() && failed == nil {
 		if err := page.WriteFile(*doc); err != nil {
 			return err
 		}
 	}
-	b.figures.blackoutFigures = b.blackout.figures()
-	return errors.Join(failed, json.NewEncoder(os.Stdout).Encode(b.figures))
+	return errors.Join(failed, json.NewEncoder(os.Stdout).Encode(struct {
+		counts
+		blackoutFigures
+	}{sum.Counts, sum.Blackout.figures()}))
 }
 
 const pageSummary = "What happens to VMs in situations that real sites have. Two real libvirt hosts and shared storage on one machine move emulated guests. " +
@@ -105,11 +99,29 @@ type bench struct {
 	lab     *lab.Lab
 	cluster *cluster.Cluster
 	only    *regexp.Regexp
+	until   time.Time // no situation begins after it
+	results *results
+	vms     atomic.Int32 // how many were made
+	// settings are those of the agents for the present list of situations.
+	settings map[string]string
+}
 
-	mu       sync.Mutex
-	figures  figures           // guarded by mu
-	outcomes map[string]string // by the situation's name; guarded by mu
-	blackout blackout
+// isDue reports whether a situation or a measurement is to begin now.
+func (b *bench) isDue(name string) bool {
+	_, isPlayed := b.results.find(name)
+	return !isPlayed && b.only.MatchString(name) && time.Now().Before(b.until)
+}
+
+// isComplete reports whether all situations and measurements have a result.
+func (b *bench) isComplete() bool {
+	names := slices.Collect(maps.Keys(measurements))
+	for _, s := range slices.Concat(moves, obstacles, networks, definitions, largeVMs, breakdowns) {
+		names = append(names, s.name)
+	}
+	return !slices.ContainsFunc(names, func(name string) bool {
+		_, isPlayed := b.results.find(name)
+		return !isPlayed
+	})
 }
 
 // quota is the CPU capacity of each host in cores, whatever else runs on the machine.
@@ -162,14 +174,7 @@ func (b *bench) playAll(ctx context.Context) error {
 		}
 	}
 	err := b.withAgents(ctx, settings, func() error {
-		err := errors.Join(b.playList(ctx, together, lanes), b.playList(ctx, alone, 1))
-		if b.only.MatchString("blackout") {
-			err = errors.Join(err, b.blackout.measure(ctx, b.cluster))
-		}
-		if b.only.MatchString("viewer") {
-			err = errors.Join(err, b.blackout.measureConsole(ctx, b.cluster))
-		}
-		return err
+		return errors.Join(b.playList(ctx, together, lanes), b.playList(ctx, alone, 1), b.measureBlackouts(ctx))
 	})
 	err = errors.Join(err, b.withAgents(ctx, slow, func() error { return b.playList(ctx, breakdowns, 1) }))
 	settings["migration.bandwidth_bytes_per_s"] = strconv.Itoa(linkMiBs << 20)
@@ -177,14 +182,27 @@ func (b *bench) playAll(ctx context.Context) error {
 }
 
 func (b *bench) withAgents(ctx context.Context, settings map[string]string, fn func() error) error {
-	err := b.cluster.Configure("advise", settings)
-	if err == nil {
-		err = b.cluster.Start(ctx)
-	}
+	b.settings = settings
+	err := b.restartAgents(ctx, nil)
 	if err == nil {
 		err = errors.Join(fn(), b.countSecrets(ctx))
 	}
 	return errors.Join(err, b.cluster.Stop())
+}
+
+// restartAgents starts all agents anew, with changes to the usual settings.
+func (b *bench) restartAgents(ctx context.Context, changes map[string]string) error {
+	settings := maps.Clone(b.settings)
+	maps.Copy(settings, changes)
+	if err := errors.Join(b.cluster.Stop(), b.cluster.Configure("advise", settings)); err != nil {
+		return err
+	}
+	return b.cluster.Start(ctx)
+}
+
+// configure returns a function that calls restartAgents. Its situation must be played alone.
+func configure(changes map[string]string) func(context.Context, *play) error {
+	return func(ctx context.Context, p *play) error { return p.restartAgents(ctx, changes) }
 }
 
 // playList plays situations, n at a time.
@@ -196,34 +214,24 @@ func (b *bench) playList(ctx context.Context, list []situation, n int) error {
 		wg.Go(func() {
 			for s := range next {
 				begun := time.Now()
-				outcome, err := b.play(ctx, s)
+				played, err := b.play(ctx, s)
+				if err == nil {
+					err = b.results.add(played)
+				}
 				if err != nil {
-					outcome = "NOT PLAYED: " + err.Error()
+					played.Outcome = "NOT PLAYED: " + err.Error()
 					errs[lane] = errors.Join(errs[lane], fmt.Errorf("%s: %w", s.name, err))
 				}
-				fmt.Fprintf(os.Stderr, "%4.0f s  %s: %s\n", time.Since(begun).Seconds(), s.name, outcome)
-				b.mu.Lock()
-				b.outcomes[s.name] = outcome
-				b.mu.Unlock()
+				fmt.Fprintf(os.Stderr, "%4.0f s  %s: %s\n", time.Since(begun).Seconds(), s.name, played.Outcome)
 			}
 		})
 	}
 	for _, s := range list {
-		if b.only.MatchString(s.name) && ctx.Err() == nil {
+		if b.isDue(s.name) && ctx.Err() == nil {
 			next <- s
 		}
 	}
 	close(next)
 	wg.Wait()
 	return errors.Join(errs...)
-}
-
-func (b *bench) table(list []situation) string {
-	out := "| situation | outcome |\n| --- | --- |\n"
-	for _, s := range list {
-		if outcome, ok := b.outcomes[s.name]; ok {
-			out += fmt.Sprintf("| %s | %s |\n", s.name, strings.ReplaceAll(outcome, "|", "\\|"))
-		}
-	}
-	return out
 }

@@ -46,10 +46,10 @@ var moves = []situation{
 	{name: "a screen", vm: device("<graphics type='vnc' port='-1' autoport='yes'/><video><model type='vga'/></video>")},
 	{name: "a watchdog and a source of random numbers", vm: device("<watchdog model='i6300esb' action='none'/><rng model='virtio'><backend model='random'>/dev/urandom</backend></rng>")},
 
-	{name: "another VM has just started there", prepare: createOther(1), undo: destroyOther},
+	{name: "another VM has just started there", prepare: createOther(1, lab.VMOptions{}), undo: destroyOther},
 	{name: "another VM is suspended there", prepare: suspendOther, undo: destroyOther},
 	{name: "another VM's QEMU hangs", alone: true, prepare: func(ctx context.Context, p *play) error {
-		return errors.Join(createOther(0)(ctx, p), p.signalVM(p.id+"-other", syscall.SIGSTOP))
+		return errors.Join(createOther(0, lab.VMOptions{})(ctx, p), p.signalVM(p.id+"-other", syscall.SIGSTOP))
 	}, undo: func(ctx context.Context, p *play) error {
 		return errors.Join(p.signalVM(p.id+"-other", syscall.SIGCONT), destroyOther(ctx, p))
 	}},
@@ -63,14 +63,6 @@ var moves = []situation{
 	{name: "libvirt has a daemon for each driver", alone: true, source: splitSockets, destination: splitSockets, undoSource: joinSockets, undoDestination: joinSockets},
 }
 
-// largeVMs write to their memory while a link of linkMiBs copies it.
-var largeVMs = []situation{
-	{name: "4 GiB, and it writes a third of what the link carries", vm: lab.VMOptions{Memory: 4 << 10, Writes: linkMiBs / 3}},
-	{name: "4 GiB, and it writes half more than the link carries", vm: lab.VMOptions{Memory: 4 << 10, Writes: linkMiBs * 3 / 2}, obstacle: "does not converge", byLoad: true},
-}
-
-const linkMiBs = 96
-
 // Parts of shell commands.
 const (
 	insertCD     = "virsh attach-disk $vm /run/$vm.iso vdb --targetbus virtio --mode readonly --live --config" // the bus must allow that while the VM runs
@@ -83,9 +75,10 @@ const (
 )
 
 // createOther returns a function that creates a second VM on a host.
-func createOther(host int) func(context.Context, *play) error {
+func createOther(host int, vm lab.VMOptions) func(context.Context, *play) error {
 	return func(ctx context.Context, p *play) error {
-		_, err := p.lab.CreateVM(ctx, p.lab.Host(host), lab.VMOptions{Name: p.id + "-other", Demand: "constant:0.02"})
+		vm.Name, vm.Demand = p.id+"-other", "constant:0.02"
+		_, err := p.lab.CreateVM(ctx, p.lab.Host(host), vm)
 		return err
 	}
 }
@@ -94,7 +87,7 @@ func destroyOther(ctx context.Context, p *play) error { return p.lab.DestroyVM(c
 
 // suspendOther creates a second VM on h1, and suspends it when the agent knows that it is idle.
 func suspendOther(ctx context.Context, p *play) error {
-	if err := createOther(1)(ctx, p); err != nil {
+	if err := createOther(1, lab.VMOptions{})(ctx, p); err != nil {
 		return err
 	}
 	if !faults.PollUntil(ctx, pollInterval, moveLimit, func() bool {

@@ -32,7 +32,7 @@ var obstacles = []situation{
 		source: "qemu-img create -f qcow2 /run/$vm-base.qcow2 16M; qemu-img create -f qcow2 -b /run/$vm-base.qcow2 -F qcow2 $images/$vm.qcow2; " + attachQcow2, destination: "echo other > /run/$vm-base.qcow2"},
 	{name: "local CD, another one there", obstacle: "has another content here", source: "echo user-data > /run/$vm.iso; " + insertCD, destination: "echo other > /run/$vm.iso",
 		adviceDestination: "echo user-data > /run/$vm.iso"},
-	{name: "local CD, none there", obstacle: "no such file", source: "echo user-data > /run/$vm.iso; " + insertCD},
+	{name: "local CD, none there", obstacle: "no such file", source: "echo user-data > /run/$vm.iso; " + insertCD, adviceDestination: "echo user-data > /run/$vm.iso"},
 	{name: "a storage pool that the other host lacks", obstacle: "needs storage pool",
 		source: "mkdir $images/$vm-pool; " + createPool + "; virsh vol-create-as $vm disk 1M; " + attachVolume, adviceDestination: createPool,
 		undoSource: "virsh pool-destroy $vm", undoDestination: "virsh pool-destroy $vm || true"},
@@ -43,7 +43,7 @@ var obstacles = []situation{
 	{name: "managed by oVirt", obstacle: "oVirt manages it", source: metadata("http://ovirt.org/vm/1.0", "ovirt-vm")},
 	{name: "managed by KubeVirt", obstacle: "KubeVirt manages it", source: metadata("http://kubevirt.io", "kubevirt")},
 	{name: "managed by OpenNebula", obstacle: "OpenNebula manages it", source: metadata("http://opennebula.org/xmlns/libvirt/1.0", "one")},
-	{name: "its owner lets it run only here", obstacle: "is pinned to", source: rule(` pin="here">`)},
+	{name: "its owner lets it run only here", obstacle: "is pinned to", source: rule(` pin="here">`), adviceSource: rule(">")},
 	{name: "its owner forbids the other host", obstacle: "must not run on h1", source: rule(`><host rule="must-not">h1</host>`)},
 
 	{name: "has a snapshot", obstacle: "no VM with snapshots", source: "virsh snapshot-create-as $vm before --live --memspec file=/run/$vm.mem,snapshot=external --diskspec vda,snapshot=no",
@@ -55,7 +55,8 @@ var obstacles = []situation{
 	{name: "a folder of the host", obstacle: "it has a folder of the host", vm: device("<filesystem type='mount' accessmode='mapped'><source dir='/run'/><target dir='host'/></filesystem>")},
 	{name: "memory shared with a program of the host", obstacle: "it shares memory with another program", vm: device("<shmem name='harm'><model type='ivshmem-plain'/><size unit='M'>4</size></shmem>")},
 	{name: "a network card that QEMU itself connects", obstacle: "whose connections would not survive", vm: device("<interface type='user'><model type='virtio'/></interface>")},
-	{name: "a port on the network", obstacle: "opens a network connection or port", vm: device("<parallel type='tcp'><source mode='bind' host='127.0.0.1' service='4555'/><protocol type='raw'/><target port='0'/></parallel>")},
+	{name: "a port on the network", obstacle: "opens a network connection or port", vm: device("<parallel type='tcp'><source mode='bind' host='127.0.0.1' service='4555'/><protocol type='raw'/><target port='0'/></parallel>"),
+		adviceSource: editAndRestart("/<parallel/,/<.parallel/d")},
 	{name: "larger than the other host's free memory", obstacle: "of memory, ", vm: lab.VMOptions{Memory: machineMemory()}},
 
 	{name: "its QEMU hangs", obstacle: "monitor has not answered", prepare: func(ctx context.Context, p *play) error {
@@ -63,18 +64,19 @@ var obstacles = []situation{
 	},
 		undo: func(_ context.Context, p *play) error { return p.signalVM(p.id, syscall.SIGCONT) }},
 	{name: "a CPU feature that the other host lacks", alone: true, obstacle: "the processor lacks features", destination: "sed -i \"/name='svm'/s/value='true'/value='false'/\" " + capabilities,
-		prepare: restartLibvirtd(1), undo: func(ctx context.Context, p *play) error {
+		prepare: restartLibvirtd(1), adviceSource: editAndRestart("s/>qemu64</>kvm64</"), undo: func(ctx context.Context, p *play) error {
 			return errors.Join(p.exec(ctx, 1, "rm "+capabilities), restartLibvirtd(1)(ctx, p))
 		}},
-	{name: "another version of its kernel there", alone: true, obstacle: "has another size here", destination: "echo old > /run/kernel; mount --bind /run/kernel " + kernel, undoDestination: "umount -l " + kernel},
+	{name: "another version of its kernel there", alone: true, obstacle: "has another size here", destination: "echo old > /run/kernel; mount --bind /run/kernel " + kernel,
+		adviceDestination: "umount -l " + kernel, undoDestination: "umount -l " + kernel + " || true"},
 	{name: "a TPM, and the other host has no swtpm", alone: true, obstacle: "install swtpm here", vm: device("<tpm model='tpm-tis'><backend type='emulator' version='2.0'/></tpm>"),
-		destination: "mount --bind /etc/hostname /usr/bin/swtpm", undoDestination: "umount -l /usr/bin/swtpm"},
+		destination: "mount --bind /etc/hostname /usr/bin/swtpm", adviceDestination: "umount -l /usr/bin/swtpm", undoDestination: "umount -l /usr/bin/swtpm || true"},
 	{name: "the shared storage hangs there", alone: true, obstacle: "its storage does not answer", prepare: signalStorage(1, "glusterfs", syscall.SIGSTOP), undo: signalStorage(1, "glusterfs", syscall.SIGCONT)},
 	{name: "libvirtd is down there", alone: true, obstacle: "the hypervisor does not answer", prepare: killLibvirtd(1), undo: startLibvirtd(1)},
 	{name: "the agent is down there", alone: true, obstacle: "peer is not reachable", prepare: func(_ context.Context, p *play) error { return p.cluster.Nodes[1].Kill() },
 		undo: func(ctx context.Context, p *play) error { return p.cluster.Nodes[1].Start(ctx) }},
 	{name: "a firewall blocks the agents", alone: true, obstacle: "peer is not reachable", destination: "iptables -A INPUT -p tcp --dport 7947 -j DROP", undoDestination: "iptables -D INPUT -p tcp --dport 7947 -j DROP"},
-	{name: "the other host is being drained", alone: true, obstacle: "is being drained", prepare: drain(true), undo: drain(false)},
+	{name: "the other host is being drained", alone: true, obstacle: "is being drained", prepare: drain(true), advice: drain(false), undo: drain(false)},
 }
 
 // kernel is a shell command for the path of the VM's kernel, which all hosts have.

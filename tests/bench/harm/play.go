@@ -37,13 +37,17 @@ type situation struct {
 	at              moment
 	destroy, repair func(context.Context, *play) error
 
-	// adviceSource and adviceDestination do what the refusal tells the operator. The VM must then move.
+	// adviceSource and adviceDestination do what the refusal tells the operator, and advice does
+	// what a shell cannot do of that. The VM must then move.
 	adviceSource, adviceDestination string
+	advice                          func(context.Context, *play) error
 	// byLoad means that the obstacle shows only while the VM is copied, so that doctor cannot know it.
 	byLoad bool
 
 	// wantSource and wantDestination are commands that must succeed afterwards.
 	wantSource, wantDestination string
+	// wantInCopy is a command that must succeed on the source at some time while the VM moves.
+	wantInCopy string
 	// otherDisk is a file of the destination that the VM must not write to.
 	otherDisk string
 }
@@ -56,6 +60,7 @@ type play struct {
 	uuid    string
 	refusal string // why the VM stayed; "" if it moved
 	harm    []string
+	counts  counts
 	// advised is the refusal whose advice was followed.
 	advised    string
 	isLate     bool // doctor said yes, and the move was refused or failed
@@ -72,30 +77,28 @@ const (
 	repairAfter  = 3 * time.Second
 )
 
-// play plays a situation with a VM of its own. It returns a text about the outcome, and an
-// error only if the situation cannot be played.
-func (b *bench) play(ctx context.Context, s situation) (outcome string, err error) {
-	b.mu.Lock()
-	b.figures.Situations++
-	p := &play{bench: b, situation: s, id: fmt.Sprintf("vm%d", b.figures.Situations)}
-	p.vm.Address = guestAddress(b.figures.Situations)
-	b.mu.Unlock()
+// play plays a situation with a VM of its own. It returns an error only if the situation
+// cannot be played.
+func (b *bench) play(ctx context.Context, s situation) (_ result, err error) {
+	number := int(b.vms.Add(1))
+	p := &play{bench: b, situation: s, id: fmt.Sprintf("vm%d", number), counts: counts{Situations: 1}}
+	p.vm.Address = guestAddress(number)
 	p.vm.Name, p.vm.Demand = p.id, "constant:0.02"
 	vm, err := b.lab.CreateVM(ctx, b.lab.Host(0), p.vm)
 	if err != nil {
-		return "", err
+		return result{}, err
 	}
 	p.uuid = vm.UUID
 	defer func() { err = errors.Join(err, b.lab.DestroyVM(context.WithoutCancel(ctx), p.id)) }()
 	if err := b.lab.AttachDisk(ctx, b.lab.Host(0), p.id, lab.SharedImage(p.id), 16); err != nil {
-		return "", err
+		return result{}, err
 	}
 	if !faults.PollUntil(ctx, pollInterval, moveLimit, func() bool { return p.countRecords() > 0 }) {
-		return "", errors.New("the VM writes no records")
+		return result{}, errors.New("the VM writes no records")
 	}
 	defer func() { p.client.close() }()
 	if err := p.connect(ctx); err != nil {
-		return "", err
+		return result{}, err
 	}
 	err = p.bringAbout(ctx)
 	if err == nil && strings.Contains(p.source, "virsh start") {
@@ -104,19 +107,20 @@ func (b *bench) play(ctx context.Context, s situation) (outcome string, err erro
 	if err == nil {
 		err = p.move(ctx)
 	}
-	if err == nil && p.adviceSource+p.adviceDestination != "" && strings.Contains(p.refusal, p.obstacle) {
+	if err == nil && p.hasAdvice() && strings.Contains(p.refusal, p.obstacle) {
 		err = p.followAdvice(ctx)
 	}
 	if err == nil && p.refusal == "" {
 		p.check(ctx)
 	}
 	if err = errors.Join(err, p.undoAll(context.WithoutCancel(ctx))); err != nil {
-		return "", err
+		return result{}, err
 	}
 	if p.refusal != "" { // the obstacle may have kept the VM from working
 		p.check(ctx)
 	}
-	return p.count(), nil
+	outcome := p.count()
+	return result{Name: p.name, Outcome: outcome, Counts: p.counts}, nil
 }
 
 func (p *play) bringAbout(ctx context.Context) error {
@@ -126,10 +130,18 @@ func (p *play) bringAbout(ctx context.Context) error {
 	return p.prepare(ctx, p)
 }
 
+func (s *situation) hasAdvice() bool {
+	return s.adviceSource+s.adviceDestination != "" || s.advice != nil
+}
+
 // followAdvice does what the refusal says, and asks for the migration again.
 func (p *play) followAdvice(ctx context.Context) error {
 	p.advised, p.obstacle = p.refusal, ""
-	if err := errors.Join(p.exec(ctx, 0, p.adviceSource), p.exec(ctx, 1, p.adviceDestination), p.connect(ctx)); err != nil {
+	err := errors.Join(p.exec(ctx, 0, p.adviceSource), p.exec(ctx, 1, p.adviceDestination))
+	if err == nil && p.advice != nil {
+		err = p.advice(ctx, p)
+	}
+	if err = errors.Join(err, p.connect(ctx)); err != nil {
 		return err
 	}
 	return p.move(ctx)
@@ -180,16 +192,25 @@ func (p *play) move(ctx context.Context) error {
 			return err
 		}
 	}
+	p.awaitEnd(ctx, attempt)
+	return ctx.Err()
+}
+
+// awaitEnd waits for the end of a migration, and notes what went wrong in it.
+func (p *play) awaitEnd(ctx context.Context, attempt uint64) {
 	var last api.Migration
+	isAsWanted := p.obstacle != ""
 	if !faults.PollUntil(ctx, pollInterval, moveLimit, func() bool {
+		isAsWanted = isAsWanted || p.exec(ctx, 0, p.wantInCopy) == nil
 		var ended bool
 		last, ended = p.hasEnded(ctx, attempt)
 		return ended
 	}) {
-		p.mu.Lock()
-		p.figures.StuckHosts++
-		p.mu.Unlock()
+		p.counts.StuckHosts++
 		p.harm = append(p.harm, "the migration does not end: "+last.Phase+" "+last.Reason)
+	}
+	if !isAsWanted {
+		p.harm = append(p.harm, "at no time of its copy: "+p.wantInCopy)
 	}
 	if where, err := p.lab.HostsRunning(p.id); err == nil && len(where) == 1 && where[0].Name() == "h0" {
 		p.refusal = last.Reason
@@ -198,7 +219,6 @@ func (p *play) move(ctx context.Context) error {
 			p.refusal = "no reason"
 		}
 	}
-	return ctx.Err()
 }
 
 // hasEnded reports whether both agents see the end of the VM's migration, and whether the VM
@@ -262,47 +282,46 @@ func (p *play) hasOpenedOther() bool {
 	return err != nil || len(bytes.Trim(b, "\x00")) > 0
 }
 
-// count adds the outcome to the figures, and returns it.
+// count adds the outcome to the counts, and returns it.
 func (p *play) count() string {
 	lost := p.lostRecords()
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	outcome := "moved"
 	switch {
 	case p.refusal == "":
-		p.figures.MigrationsCompleted++
+		p.counts.MigrationsCompleted++
 		if p.obstacle != "" {
 			p.harm = append(p.harm, "it should have stayed")
 		}
 	case p.obstacle == "" && p.destroy == nil:
-		p.figures.NeedlessRefusals++
+		p.counts.NeedlessRefusals++
 	case !strings.Contains(p.refusal, p.obstacle), p.refusal == "no reason":
-		p.figures.UnexplainedRefusals++
+		p.counts.UnexplainedRefusals++
 	}
 	if p.refusal != "" {
 		outcome = "stayed: " + p.refusal
 	}
 	if p.advised != "" {
+		p.counts.AdviceFollowed++
 		outcome = "stayed: " + p.advised + ". After that was done it " + outcome
 	}
 	if p.isLate {
-		p.figures.LateRefusals++
+		p.counts.LateRefusals++
 		outcome += "; LATE"
 	}
 	if p.offNetwork != nil {
-		p.figures.VMsOffNetwork++
+		p.counts.VMsOffNetwork++
 		p.harm = append(p.harm, "its connection is lost: "+p.offNetwork.Error())
 	}
 	if p.hasOpenedOther() {
-		p.figures.WrongDiskOpens++
+		p.counts.WrongDiskOpens++
 		p.harm = append(p.harm, "it wrote to another disk")
 	}
 	if lost > 0 {
-		p.figures.RecordsLost += lost
+		p.counts.RecordsLost += lost
 		p.harm = append(p.harm, fmt.Sprintf("%d records are lost", lost))
 	}
 	if len(p.harm) > 0 {
-		p.figures.VMsHarmed++
+		p.counts.VMsHarmed++
 		outcome += "; HARMED: " + strings.Join(p.harm, ", ")
 	}
 	return outcome

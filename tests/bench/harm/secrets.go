@@ -19,17 +19,24 @@ func (b *bench) vouchedFolder() string {
 	return filepath.Join(filepath.Dir(b.lab.Host(0).Dir()), "vouched")
 }
 
+// labFolders have the kernel and the console of every guest.
+const labFolders = `"/var/cache/headroom-lab", "/var/log/libvirt/console"`
+
+// withoutVouched takes vouchedFolder out of the agents' settings.
+var withoutVouched = map[string]string{"libvirt.shared_paths": "[" + labFolders + "]"}
+
 // siteSettings are those of a site with a folder that it knows to be shared, and with an InfluxDB
 // that is down: nothing listens on that port of a lab's host.
 func (b *bench) siteSettings() map[string]string {
 	return map[string]string{
-		"libvirt.shared_paths": fmt.Sprintf(`["/var/cache/headroom-lab", "/var/log/libvirt/console", "/run/vouched", %q]`, b.vouchedFolder()),
+		"libvirt.shared_paths": fmt.Sprintf(`[%s, "/run/vouched", %q]`, labFolders, b.vouchedFolder()),
 		"history.influxdb_url": `"http://127.0.0.1:8086/write?db=headroom&u=headroom&p=` + password + `"`,
 	}
 }
 
 // countSecrets searches the agents' logs, and what they tell every user, for the password.
 func (b *bench) countSecrets(ctx context.Context) error {
+	var found counts
 	for _, n := range b.cluster.Nodes {
 		log, err := os.ReadFile(n.Log())
 		if err != nil {
@@ -47,11 +54,11 @@ func (b *bench) countSecrets(ctx context.Context) error {
 		for where, text := range shown {
 			if strings.Contains(text, "Zk2") { // however the rest is escaped
 				fmt.Fprintf(os.Stderr, "%s of %s has a password\n", where, n.Host.Name())
-				b.figures.SecretsShown++
+				found.SecretsShown++
 			}
 		}
 	}
-	return nil
+	return b.results.add(result{Counts: found})
 }
 
 func readMetrics(ctx context.Context, socket string) (string, error) {

@@ -23,6 +23,7 @@ import (
 type Page struct {
 	title, summary, command string
 	started                 time.Time
+	isInParts               bool
 	sections                strings.Builder
 }
 
@@ -31,6 +32,11 @@ type Page struct {
 // measuring: the page tells how long the benchmark took.
 func NewPage(title, summary, command string) *Page {
 	return &Page{title: title, summary: summary, command: command, started: time.Now()}
+}
+
+// AddEarlierRuns counts the time of earlier runs, whose results the page has too.
+func (p *Page) AddEarlierRuns(took time.Duration) {
+	p.started, p.isInParts = p.started.Add(-took), took > 0
 }
 
 // AddSection adds a heading, one plain sentence that says how to read the table,
@@ -62,7 +68,11 @@ func (p *Page) text(now time.Time) string {
 	fmt.Fprintf(&b, "<!-- Written by `%s`. Do not edit. -->\n\n# %s\n\n%s\n\n", p.command, p.title, p.summary)
 	fmt.Fprintf(&b, "| | |\n| --- | --- |\n| Date | %s |\n| Commit | %s |\n| Command | `%s` |\n", now.UTC().Format(time.DateOnly), currentCommit(), p.command)
 	if took := now.Sub(p.started).Round(time.Second); took > 0 { // else the results are from earlier runs
-		fmt.Fprintf(&b, "| Duration | %s |\n", took)
+		duration := took.String()
+		if p.isInParts {
+			duration += ", in parts"
+		}
+		fmt.Fprintf(&b, "| Duration | %s |\n", duration)
 	}
 	fmt.Fprintf(&b, "| Machine | %s |\n| Kernel | %s |\n| Go | %s |\n", describeMachine(), kernelRelease(), runtime.Version())
 	return b.String() + p.sections.String()

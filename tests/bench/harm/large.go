@@ -1,0 +1,45 @@
+package main
+
+import (
+	"context"
+
+	"headroom/tests/lab"
+)
+
+const linkMiBs = 96
+
+// largeVMs write to their memory while a link of linkMiBs copies it.
+var largeVMs = []situation{
+	{name: "4 GiB, it writes a third of what the link carries, and its copy takes over three times max_copy_time", vm: lab.VMOptions{Memory: 4 << 10, Writes: linkMiBs / 3},
+		prepare: configure(map[string]string{"planner.max_copy_time": `"5s"`}), undo: configure(nil),
+		wantInCopy: "test $(virsh domjobinfo $vm | awk '/^Time elapsed:/ {print $3}') -gt 15000"},
+	{name: "4 GiB, and it writes half more than the link carries", vm: lab.VMOptions{Memory: 4 << 10, Writes: linkMiBs * 3 / 2}, obstacle: "does not converge", byLoad: true},
+	{name: "it writes half more than the link carries, and needs auto-converge", vm: lab.VMOptions{Memory: 384, Writes: linkMiBs * 3 / 2},
+		prepare: configure(map[string]string{"migration.no_progress": `"10s"`}), obstacle: "allow migration.auto_converge", byLoad: true,
+		advice: configure(map[string]string{"migration.no_progress": `"10s"`, "migration.auto_converge": "true"}), undo: configure(nil),
+		wantInCopy: "virsh domjobinfo $vm | grep -E 'converge throttle: +[1-9]'"},
+	{name: "1 GiB in four streams, from a host that seems to have 32 threads and 25 Gbit/s", vm: lab.VMOptions{Memory: 1 << 10, Writes: linkMiBs / 3},
+		prepare: enlargeSource, undo: configure(nil),
+		wantInCopy: `test $(ss -xH | grep -c "tunnelmigrate.dest.$vm ") = 5`}, // QEMU's main connection, and one for each stream
+}
+
+// enlargeSource lifts the limit of the link, and shows the source's agent a large host.
+func enlargeSource(ctx context.Context, p *play) error {
+	if err := p.restartAgents(ctx, map[string]string{"migration.bandwidth_bytes_per_s": "0"}); err != nil {
+		return err
+	}
+	if _, err := p.cluster.Nodes[0].Stop(); err != nil {
+		return err
+	}
+	return p.cluster.Nodes[0].StartUnder(ctx, "unshare", "--mount", "sh", "-ec", onLargeHost, "sh")
+}
+
+// onLargeHost runs its arguments with other files in /sys.
+const onLargeHost = `mkdir -p /run/large/net/card/device; cd /run/large
+echo 25000 > net/card/speed; echo up > net/card/operstate; echo 0-31 > cpus
+for link in /sys/class/net/*; do ln -sfn "$(readlink -f "$link")" "net/${link##*/}"; done
+mount --bind net /sys/class/net
+for file in /sys/devices/system/cpu/online $(find /sys/fs/cgroup -name cpuset.effective_cpus -o -name cpuset.cpus.effective); do
+	mount --bind cpus "$file"
+done
+exec "$@"`
