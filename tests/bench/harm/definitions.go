@@ -39,14 +39,24 @@ var definitions = []situation{
 	{name: "both hosts have one UUID", alone: true, obstacle: "set another host_uuid in libvirtd.conf on one of them, and restart libvirtd",
 		source: "grep host_uuid " + libvirtdConf + " > $vouched/uuid", destination: "sed -i /host_uuid/d " + libvirtdConf + "; cat $vouched/uuid >> " + libvirtdConf, prepare: restartLibvirtd(1),
 		adviceDestination: newHostUUID, advice: restartLibvirtd(1), undoDestination: newHostUUID, undo: restartLibvirtd(1)},
-	{name: "the CPU feature invtsc", obstacle: "add <timer name='tsc' frequency='HERTZ'/>", vm: change("</cpu>", "<feature policy='require' name='invtsc'/></cpu>"),
-		adviceSource: editAndRestart("s|<clock offset='utc'/>|<clock offset='utc'><timer name='tsc' frequency='2000000000'/></clock>|")},
+	// An emulated processor does not start with invtsc.
+	{name: "the CPU feature invtsc for its next start", obstacle: "add <timer name='tsc' frequency='HERTZ'/>", source: edit("s|</cpu>|<feature policy='require' name='invtsc'/>&|"),
+		adviceSource: edit("s|<clock offset='utc'/>|<clock offset='utc'><timer name='tsc' frequency='2000000000'/></clock>|")},
 	// Without a graphics card QEMU does not start with 3D.
 	{name: "3D graphics for its next start", obstacle: "switch accel3d and gl off", vm: device(lab.SPICEConsole),
 		source:       edit(`s|</devices>|<video><model type='virtio'><acceleration accel3d='yes'/></model></video>&|; s|</graphics>|<gl enable='yes' rendernode='/dev/dri/renderD128'/>&|`),
 		adviceSource: editAndRestart("s/accel3d='yes'/accel3d='no'/; s/<gl enable='yes'[^>]*>/<gl enable='no'\\/>/")},
 	{name: "its console's port is in use there", obstacle: "give it autoport='yes'", vm: device(fixedPort), prepare: createOther(1, device(fixedPort)), undo: destroyOther,
 		adviceSource: editAndRestart("s/port='5977' autoport='no'/autoport='yes'/")},
+	{name: "it writes to a folder that the other host lacks", obstacle: "create it here", adviceDestination: "mkdir -p /run/vouched/$vm",
+		source: "mkdir -p /run/vouched/$vm; " + editAndRestart("s|</devices>|<parallel type='file'><source path='/run/vouched/$vm/printer'/></parallel>&|")},
+	{name: "another VM has its firmware variables there", obstacle: "give one of them another", source: addVariables("/var/lib/libvirt/qemu/nvram/old-$vm.fd") +
+		`; virsh dumpxml --inactive $vm | sed "/uuid/d; s/<name>$vm/&-twin/" > $images/$vm.xml`, destination: "virsh define $images/$vm.xml",
+		adviceDestination: "virsh dumpxml $vm-twin | sed s/old-$vm/$vm-twin/ > /run/$vm.xml; virsh define /run/$vm.xml",
+		undoDestination:   "virsh undefine $vm-twin --nvram; virsh undefine $vm --nvram || true"},
+	{name: "a CD in a folder that ProtectHome hides from the other agent", alone: true, obstacle: "set ProtectHome=read-only",
+		source: homeCD + "; virsh attach-disk $vm /run/user/$vm.iso vdb --targetbus virtio --mode readonly --live --config", destination: homeCD,
+		prepare: restartUnderMounts(1, "mount -t tmpfs -o ro,mode=000 tmpfs /run/user"), advice: restartUnderMounts(1, "mount --bind -o ro /run/user /run/user"), undo: configure(nil)},
 	{name: "an image in a shared folder that the agents were not told of", alone: true, obstacle: "add its folder to libvirt.shared_paths and restart the agents",
 		source: "truncate -s 1M $vouched/$vm.raw; " + attachRaw("$vouched/$vm.raw"), prepare: configure(withoutVouched), advice: configure(nil), undo: configure(nil)},
 	{name: "Ignition's file in a shared folder that the agents were not told of", alone: true, obstacle: "add its folder to libvirt.shared_paths on all hosts and restart their agents",
@@ -61,6 +71,7 @@ var definitions = []situation{
 const (
 	cdDrive       = "<disk type='file' device='cdrom'><driver name='qemu' type='raw'/><target dev='hdc' bus='ide'/><readonly/></disk>"
 	fixedPort     = "<graphics type='vnc' port='5977' autoport='no'/><video><model type='vga'/></video>"
+	homeCD        = "mkdir -p /run/user; echo user-data > /run/user/$vm.iso"
 	libvirtdConf  = "/etc/libvirt/libvirtd.conf"
 	newHostUUID   = `sed -i "s/^host_uuid.*/host_uuid = '$(cat /proc/sys/kernel/random/uuid)'/" ` + libvirtdConf
 	insertLargeCD = "truncate -s 100M /run/$vm.iso; virsh change-media $vm hdc /run/$vm.iso --insert --live --config"

@@ -28,18 +28,14 @@ func enlargeSource(ctx context.Context, p *play) error {
 	if err := p.restartAgents(ctx, map[string]string{"migration.bandwidth_bytes_per_s": "0"}); err != nil {
 		return err
 	}
-	if _, err := p.cluster.Nodes[0].Stop(); err != nil {
-		return err
-	}
-	return p.cluster.Nodes[0].StartUnder(ctx, "unshare", "--mount", "sh", "-ec", onLargeHost, "sh")
+	return restartUnderMounts(0, onLargeHost)(ctx, p)
 }
 
-// onLargeHost runs its arguments with other files in /sys.
+// onLargeHost puts other files into /sys.
 const onLargeHost = `mkdir -p /run/large/net/card/device; cd /run/large
 echo 25000 > net/card/speed; echo up > net/card/operstate; echo 0-31 > cpus
 for link in /sys/class/net/*; do ln -sfn "$(readlink -f "$link")" "net/${link##*/}"; done
 mount --bind net /sys/class/net
 for file in /sys/devices/system/cpu/online $(find /sys/fs/cgroup -name cpuset.effective_cpus -o -name cpuset.cpus.effective); do
 	mount --bind cpus "$file"
-done
-exec "$@"`
+done`

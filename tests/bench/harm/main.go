@@ -205,6 +205,17 @@ func configure(changes map[string]string) func(context.Context, *play) error {
 	return func(ctx context.Context, p *play) error { return p.restartAgents(ctx, changes) }
 }
 
+// restartUnderMounts returns a function that starts a host's agent anew, with mounts of its own as
+// systemd makes them for a service. Its situation must be played alone.
+func restartUnderMounts(host int, commands string) func(context.Context, *play) error {
+	return func(ctx context.Context, p *play) error {
+		if _, err := p.cluster.Nodes[host].Stop(); err != nil {
+			return err
+		}
+		return p.cluster.Nodes[host].StartUnder(ctx, "unshare", "--mount", "sh", "-ec", commands+`; exec "$@"`, "sh")
+	}
+}
+
 // playList plays situations, n at a time.
 func (b *bench) playList(ctx context.Context, list []situation, n int) error {
 	next := make(chan situation)
