@@ -62,7 +62,8 @@ func (m *Manager) checkProgress(ctx context.Context, vm negotiate.VMID, p hyperv
 	// During the first pass, QEMU does not know yet how fast the VM writes.
 	// With auto-converge it slows the VM down a little more after every second pass.
 	maySlowDown := m.opts.AutoConverge && p.Throttle < maxThrottle
-	if maySlowDown || p.DirtyRate <= 0 || p.BytesPerSecond <= 0 || p.DirtyRate < p.BytesPerSecond && c.notLess < 2 {
+	isOutrun := p.BytesPerSecond > 0 && p.DirtyRate >= p.BytesPerSecond
+	if maySlowDown || !isOutrun && c.notLess < 2 {
 		c.convergedAt = now
 	}
 	why := ""
@@ -92,6 +93,10 @@ const maxThrottle = 99
 // shorterPass is what a pass may send, as a share of the one before, to count as shorter.
 const shorterPass = 0.95
 
+// patientPasses is how many passes need only be shorter than the one before. Each later one must
+// be the shortest so far, or passes that go up and down would never end.
+const patientPasses = 10
+
 // updatePass notes how much the present pass has to send. It must be called before c.sent is
 // updated.
 func (c *copyProgress) updatePass(p *hypervisor.JobProgress) {
@@ -103,6 +108,9 @@ func (c *copyProgress) updatePass(p *hypervisor.JobProgress) {
 		c.notLess++
 	} else {
 		c.notLess = 0
+	}
+	if c.pass > 0 && p.Pass > patientPasses {
+		size = min(size, c.passBytes)
 	}
 	c.pass, c.passBytes = p.Pass, size
 }

@@ -77,6 +77,32 @@ func TestCopyIsJudgedByItsPasses(t *testing.T) {
 	}
 }
 
+// TestCopyWithShortPassesIsGivenUp: the VM writes to the same memory again and again, so that QEMU's
+// dirty rate stays below the speed. Passes of a few seconds are measured roughly, and many seem shorter
+// than the one before.
+func TestCopyWithShortPassesIsGivenUp(t *testing.T) {
+	const speed = 96 << 20
+	for used := uint64(speed / 2); used < 10*speed; used += speed / 7 {
+		var now time.Duration
+		alarms := 0
+		m := New(Options{Self: "a", NoProgress: time.Minute, Logger: discard, Since: func() time.Duration { return now },
+			Random: func() uint64 { return 1 }, Notify: func(Update) { alarms++ }, Hypervisor: nothingToAbort{}})
+		m.sources[vmID] = negotiate.Source{Phase: negotiate.PhaseMigrating, Record: negotiate.SourceRecord{VM: vmID, Attempt: 1, To: "b"}}
+		p := hypervisor.JobProgress{Active: true, Total: used, BytesPerSecond: speed, DirtyRate: 0.9 * speed}
+		for ; alarms == 0 && now < 5*time.Minute; now += time.Second {
+			p.Sent += speed
+			p.Pass, p.Remaining = 1+p.Sent/used, used-p.Sent%used
+			if err := m.checkProgress(t.Context(), vmID, p); err != nil {
+				t.Fatal(err)
+			}
+		}
+		m.wg.Wait()
+		if alarms == 0 {
+			t.Errorf("the VM writes to %d MiB, and its copy goes on after %v", used>>20, now)
+		}
+	}
+}
+
 // nothingToAbort is a driver for copies that exist only in a test.
 type nothingToAbort struct{ Hypervisor }
 

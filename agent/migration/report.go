@@ -77,8 +77,8 @@ type copyProgress struct {
 	reported    bool
 
 	pass      uint64
-	passBytes uint64 // to send in this pass
-	notLess   int    // so many passes in a row, up to this one, had as much to send as the one before
+	passBytes uint64 // to send in this pass; after patientPasses, in the shortest one
+	notLess   int    // so many passes in a row, up to this one, had as much to send as passBytes
 }
 
 // trackMessage notes when messages were sent and received.
