@@ -208,6 +208,7 @@ func (p *play) awaitEnd(ctx context.Context, attempt uint64) {
 	}) {
 		p.counts.StuckHosts++
 		p.harm = append(p.harm, "the migration does not end: "+last.Phase+" "+last.Reason)
+		p.refusal = "its copy goes on"
 	}
 	if !isAsWanted {
 		p.harm = append(p.harm, "at no time of its copy: "+p.wantInCopy)
