@@ -132,8 +132,9 @@ TUNNEL_LAB ?= rm -f bin/moves.jsonl && $(GO) run ./tests/bench/faults -bin $(BIN
 bench-tunnel: deps build ## measure migrations through the agents' connection, joining, revoking, and a hostile host
 	@$(GO) run ./tests/bench/tunnel $(if $(ARGS),$(ARGS),-doc tests/bench/results/tunnel.md -lab "$(TUNNEL_LAB)")
 
+# It takes half an hour. Runs with ARGS='-out bin/harm.jsonl -limit 10m' add up until all is played.
 bench-harm: deps build ## move VMs in situations of real sites, and count what goes wrong (ARGS='-only CD' for some)
-	@$(GO) run ./tests/bench/harm -bin $(BIN) -doc tests/bench/results/harm.md $(ARGS)
+	@$(GO) run ./tests/bench/harm -bin $(BIN) -doc docs/benchmarks/harm.md $(ARGS)
 
 # The part in the lab needs root and libvirt. An empty MESH_LAB leaves it out.
 MESH_LAB ?= $(GO) run ./tests/bench/faults -bin $(BIN) -faults 20 -bare 0 -moves 5 -finish 2 -out bin/faults-short.jsonl

@@ -34,8 +34,9 @@ var definitions = []situation{
 	{name: "an argument for QEMU", obstacle: "<qemu:commandline>", vm: change("</devices>",
 		"</devices><commandline xmlns='http://libvirt.org/schemas/domain/qemu/1.0'><arg value='-no-reboot'/></commandline>"),
 		adviceSource: editAndRestart("/<qemu:commandline/,/<.qemu:commandline/d")},
-	{name: "a transient disk", obstacle: "transient disk", source: "truncate -s 1M $images/$vm-2.raw; " +
-		attachXML("<disk type='file'><source file='$images/$vm-2.raw'/><target dev='vdb' bus='virtio'/><transient/></disk>")},
+	// On GlusterFS QEMU does not always get the lock of the overlay that it has just made.
+	{name: "a transient disk", obstacle: "transient disk", source: "truncate -s 1M $vouched/$vm-2.raw; " +
+		attachXML("<disk type='file'><source file='$vouched/$vm-2.raw'/><target dev='vdb' bus='virtio'/><transient/></disk>")},
 	{name: "both hosts have one UUID", alone: true, obstacle: "set another host_uuid in libvirtd.conf on one of them, and restart libvirtd",
 		source: "grep host_uuid " + libvirtdConf + " > $vouched/uuid", destination: "sed -i /host_uuid/d " + libvirtdConf + "; cat $vouched/uuid >> " + libvirtdConf, prepare: restartLibvirtd(1),
 		adviceDestination: newHostUUID, advice: restartLibvirtd(1), undoDestination: newHostUUID, undo: restartLibvirtd(1)},

@@ -6,7 +6,7 @@
 // The situations are in moves.go, obstacles.go, networks.go, definitions.go, large.go and
 // breakdowns.go, play.go plays one of them, and blackout.go measures how long a VM stands still.
 // The last line of the output is one JSON object. With -doc the command also writes
-// tests/bench/results/harm.md. With -out and -limit it runs in parts.
+// docs/benchmarks/harm.md. With -out and -limit it runs in parts.
 package main
 
 import (
@@ -44,7 +44,8 @@ func main() {
 func run(ctx context.Context) (err error) {
 	bin := flag.String("bin", "bin/headroom", "the headroom binary")
 	only := flag.String("only", "", "play only situations whose name matches this regular expression; \"blackout\" and \"viewer\" measure that")
-	doc := flag.String("doc", "", "write the results to this Markdown page, if all situations are played")
+	doc := flag.String("doc", "", "write the sums to this Markdown page, if all situations are played")
+	outcomes := flag.String("outcomes", "tests/bench/results/harm.md", "with -doc, write the outcome of each situation to this page")
 	out := flag.String("out", "", "add the results to this file, and play only what it lacks")
 	limit := flag.Duration("limit", 24*time.Hour, "begin no situation after this time")
 	flag.Parse()
@@ -59,28 +60,20 @@ func run(ctx context.Context) (err error) {
 	if b.results, err = readResults(*out); err != nil {
 		return err
 	}
-	page := report.NewPage("Harm", pageSummary, "make bench-harm")
+	page, list := report.NewPage("Harm", pageSummary, "make bench-harm"), report.NewPage("Harm, by situation", listSummary, "make bench-harm")
 	page.AddEarlierRuns(b.results.sum().Took)
+	list.AddEarlierRuns(b.results.sum().Took)
 	if err := b.startLab(ctx, *bin); err != nil {
 		return errors.Join(err, b.stopLab())
 	}
 	defer func() { err = errors.Join(err, b.stopLab()) }()
 	failed := errors.Join(b.playAll(ctx), b.results.add(result{Took: time.Since(begun)}))
 	sum := b.results.sum()
-	for _, s := range []struct{ title, howToRead, table string }{
-		{"Sums", "Of all situations below.", sum.Counts.table()},
-		{"Moves", "In these situations the VM must move, and be as before at its destination.", b.results.table(moves)},
-		{"Obstacles", "In these situations the VM must stay, and headroom must say why. Where its advice is followed, the VM must then move.", b.results.table(obstacles)},
-		{"Networks", "The VM keeps its connections, or it stays. Where headroom gives advice, that is followed, and the VM must move.", b.results.table(networks)},
-		{"Definitions", "What a VM's definition names on its host, and what libvirt keeps beside it. Advice is followed here too.", b.results.table(definitions)},
-		{"Large VMs", fmt.Sprintf("These write to their memory all the time. The link carries %d MiB/s, but for the large host.", linkMiBs), b.results.table(largeVMs)},
-		{"Breakdowns", "Something breaks while the VM moves; it must run on one of the two hosts, and both must go on working.", b.results.table(breakdowns)},
-		{"Blackout", "The time in which a moving VM runs on neither host.", sum.Blackout.table()},
-	} {
-		page.ShowSection(s.title, s.howToRead, s.table)
-	}
+	b.results.showOutcomes(list)
+	page.ShowSection("Sums", sumsSummary, sum.Counts.table())
+	page.ShowSection("Blackout", "The time in which a moving VM runs on neither host.", sum.Blackout.table())
 	if *doc != "" && b.isComplete() && failed == nil {
-		if err := page.WriteFile(*doc); err != nil {
+		if err := errors.Join(page.WriteFile(*doc), list.WriteFile(*outcomes)); err != nil {
 			return err
 		}
 	}
@@ -93,6 +86,13 @@ func run(ctx context.Context) (err error) {
 const pageSummary = "What happens to VMs in situations that real sites have. Two real libvirt hosts and shared storage on one machine move emulated guests. " +
 	"Each guest writes numbered records to its disk, and afterwards every record must be there. " +
 	"It also holds a TCP connection, which must go on working."
+
+const sumsSummary = "In some situations the VM must move. In others it must stay, with a reason that names the obstacle; " +
+	"where the lab can follow the advice in it, that is done, and the VM must then move. In the rest something breaks in mid-migration. " +
+	"A refusal is late if `headroom doctor` had said yes. A password is planted in definitions and settings, and searched for in logs, output and metrics. " +
+	"All rows but the first three should be 0. [Each situation and its outcome](../../tests/bench/results/harm.md)."
+
+const listSummary = "The situations whose sums are in [Harm](../../../docs/benchmarks/harm.md)."
 
 // bench is the lab, and what was found out in it.
 type bench struct {

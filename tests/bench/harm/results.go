@@ -123,3 +123,20 @@ func (r *results) table(list []situation) string {
 	}
 	return out
 }
+
+// showOutcomes adds a section for each list of situations.
+func (r *results) showOutcomes(page *report.Page) {
+	for _, s := range []struct {
+		title, howToRead string
+		list             []situation
+	}{
+		{"Moves", "In these situations the VM must move, and be as before at its destination.", moves},
+		{"Obstacles", "In these situations the VM must stay, and headroom must say why. Where its advice is followed, the VM must then move.", obstacles},
+		{"Networks", "The VM keeps its connections, or it stays. Where headroom gives advice, that is followed, and the VM must move.", networks},
+		{"Definitions", "What a VM's definition names on its host, and what libvirt keeps beside it. Advice is followed here too.", definitions},
+		{"Large VMs", fmt.Sprintf("These write to their memory all the time. The link carries %d MiB/s, but for the large host.", linkMiBs), largeVMs},
+		{"Breakdowns", "Something breaks while the VM moves; it must run on one of the two hosts, and both must go on working.", breakdowns},
+	} {
+		page.ShowSection(s.title, s.howToRead, r.table(s.list))
+	}
+}
