@@ -224,6 +224,9 @@ func (b *bench) playList(ctx context.Context, list []situation, n int) error {
 	for lane := range n {
 		wg.Go(func() {
 			for s := range next {
+				if !b.isDue(s.name) || ctx.Err() != nil {
+					continue
+				}
 				begun := time.Now()
 				played, err := b.play(ctx, s)
 				if err == nil {
@@ -238,9 +241,7 @@ func (b *bench) playList(ctx context.Context, list []situation, n int) error {
 		})
 	}
 	for _, s := range list {
-		if b.isDue(s.name) && ctx.Err() == nil {
-			next <- s
-		}
+		next <- s
 	}
 	close(next)
 	wg.Wait()
