@@ -43,8 +43,9 @@ type Cluster struct {
 type Node struct {
 	Host   *lab.Host
 	Client *api.Client
-	dir    string
-	bin    string
+	// Program is the path of headroom on this host. Change it only while the agent does not run.
+	Program string
+	dir     string
 
 	mu   sync.Mutex
 	cmd  *exec.Cmd     // nil when not running; guarded by mu
@@ -113,7 +114,7 @@ func (c *Cluster) newNode(ctx context.Context, h *lab.Host) (*Node, error) {
 			return nil, fmt.Errorf("copy %s: %w", name, err)
 		}
 	}
-	return &Node{Host: h, dir: dir, bin: c.bin, Client: api.NewClient(filepath.Join(dir, "s"))}, nil
+	return &Node{Host: h, dir: dir, Program: c.bin, Client: api.NewClient(filepath.Join(dir, "s"))}, nil
 }
 
 func runProgram(ctx context.Context, bin string, args ...string) error {
@@ -160,7 +161,7 @@ func (n *Node) StartUnder(ctx context.Context, command ...string) error {
 		return fmt.Errorf("agent log: %w", err)
 	}
 	defer log.Close()
-	cmd := n.Host.Command(context.WithoutCancel(ctx), append(slices.Clone(command), n.bin, "agent", "--config", n.configPath())...)
+	cmd := n.Host.Command(context.WithoutCancel(ctx), append(slices.Clone(command), n.Program, "agent", "--config", n.configPath())...)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start the agent of %s: %w", n.Host.Name(), err)
@@ -284,7 +285,7 @@ func (c *Cluster) Node(name string) (*Node, error) {
 // Headroom runs a command of the headroom program on the host, and returns its standard output.
 // The error contains its standard error.
 func (n *Node) Headroom(ctx context.Context, args ...string) (string, error) {
-	cmd := n.Host.Command(ctx, append([]string{n.bin, "--socket", n.Socket()}, args...)...)
+	cmd := n.Host.Command(ctx, append([]string{n.Program, "--socket", n.Socket()}, args...)...)
 	var errOut strings.Builder
 	cmd.Stderr = &errOut
 	out, err := cmd.Output()

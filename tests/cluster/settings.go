@@ -66,10 +66,11 @@ func cgroupPath(folder string) string {
 	return folder
 }
 
-// renderTOML returns settings as a TOML file. Those in extra replace others.
+// renderTOML returns settings as a TOML file. Those in extra replace others, and an empty one is left out.
 func renderTOML(settings, extra map[string]string) string {
 	all := maps.Clone(settings)
 	maps.Copy(all, extra)
+	maps.DeleteFunc(all, func(_, value string) bool { return value == "" })
 	sections := map[string][]string{}
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		section, name, _ := strings.Cut(key, ".")

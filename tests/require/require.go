@@ -35,6 +35,7 @@ const (
 	Machines    Need = "machines"   // whole Debian machines
 	Migrations  Need = "migrations" // the long tests on these
 	Ansible     Need = "ansible"    // the test of the role on these
+	History     Need = "history"    // git has the last release, which a shallow clone lacks
 )
 
 var all = []Need{Privileges, Programs, BPF, Libvirt, Lab}

@@ -1,0 +1,73 @@
+package e2e
+
+import (
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"headroom/tests/cluster"
+	"headroom/tests/lab"
+	"headroom/tests/require"
+)
+
+// releaseCommit is the last release.
+const releaseCommit = "5d685a2"
+
+// TestReleasesWorkTogether runs the last release on one host. Its planner sends a VM to a newer
+// agent, whose planner sends it back, and then the host is upgraded with its data.
+func TestReleasesWorkTogether(t *testing.T) {
+	require.Asked(t, require.History)
+	release := buildRelease(t)
+	c := requireQuickCluster(t, nil)
+	older, newer := c.Nodes[0], c.Nodes[1]
+	// Only these two hosts take VMs.
+	awaitAnswer(t, c.Nodes[2], "drain", "drained")
+	current := older.Program
+	t.Cleanup(func() { older.Program = current })
+	restartWith(t, c, older, release)
+	createVMs(t, c, 0, lab.VMOptions{Name: "web", Demand: "constant:0.1"})
+	waitReady(t, older.Client, newer.Client)
+
+	for _, hosts := range [][2]*cluster.Node{{older, newer}, {newer, older}} {
+		from, to := hosts[0], hosts[1]
+		awaitAnswer(t, from, "drain --wait --timeout 80s", "drained and empty")
+		checkRunsOn(t, c, "web", to.Host.Name())
+		awaitAnswer(t, from, "undrain", "not drained")
+	}
+	awaitAnswer(t, newer, "capacity", "This answer lacks h0: its agent is too old")
+
+	restartWith(t, c, older, current)
+	awaitAnswer(t, older, "migrations", "web", "moved")
+	awaitAnswer(t, older, "decisions", "web")
+	waitFor(t, 30*time.Second, "the upgraded host answers", func() bool {
+		all, err := newer.Client.Capacity(t.Context())
+		return err == nil && len(all.Silent) == 0
+	})
+}
+
+// buildRelease builds the last release from the history of git.
+func buildRelease(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	const script = `git -C ../.. archive "$1" | tar -x -C "$2" && cd "$2" && go build -tags=libvirt_dlopen -o headroom ./cmd/headroom`
+	if out, err := exec.CommandContext(t.Context(), "sh", "-c", script, "sh", releaseCommit, dir).CombinedOutput(); err != nil {
+		t.Fatalf("build commit %s: %v: %s", releaseCommit, err, out)
+	}
+	return filepath.Join(dir, "headroom")
+}
+
+// restartWith starts a node's agent anew from another program. The settings are those that all releases know.
+func restartWith(t *testing.T, c *cluster.Cluster, n *cluster.Node, program string) {
+	t.Helper()
+	if _, err := n.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	n.Program = program
+	if err := c.Configure("advise", map[string]string{"forecast.warmup": "5", "planner.move_price": ""}); err != nil {
+		t.Fatal(err)
+	}
+	if err := n.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
