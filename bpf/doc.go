@@ -43,7 +43,7 @@
 //  3. Add a constant to feature.go and the feature to allFeatures.
 //
 // If it belongs to a network interface, add it to [LinkStats] in links.go. Fill it in
-// links_netlink.go and in links_taps.go, and compare it in LinkStats.noneAbove.
+// links_netlink.go.
 //
 // # Rules
 //

@@ -27,7 +27,6 @@ type netlinkReader struct {
 	socket, ioctlSocket int
 	seq                 uint32
 	reads               int
-	staleNames          bool // the next read must read all names again
 	table               linkTable
 	byName              map[string]int // index in table.links
 	buf                 []byte
@@ -68,7 +67,7 @@ func (l *netlinkReader) readAll() error {
 	renamed := l.table.endDump()
 	for i := range l.table.links {
 		e := &l.table.links[i]
-		if e.name != "" && !l.staleNames && l.reads%nameRefreshReads != 0 {
+		if e.name != "" && l.reads%nameRefreshReads != 0 {
 			continue
 		}
 		was := e.name
@@ -77,7 +76,6 @@ func (l *netlinkReader) readAll() error {
 		}
 		renamed = renamed || e.name != was
 	}
-	l.staleNames = false
 	if renamed {
 		clear(l.byName)
 		for i := range l.table.links {

@@ -1,7 +1,5 @@
 package bpf
 
-import "fmt"
-
 // linkTable contains the interfaces in the order in which the kernel lists them. So the
 // next one in the list is usually the one at position.
 type linkTable struct {
@@ -64,49 +62,4 @@ func (t *linkTable) endDump() bool {
 
 func (t *linkTable) removeAll() {
 	t.links, t.position, t.changed = t.links[:0], 0, false
-}
-
-// checkTaps compares the taps that the BPF program has read with netlink. The program
-// read them before and after the dump, and counters never fall. So the values of
-// netlink must be in between.
-func (t *linkTable) checkTaps(before, after []tapRecord) error {
-	at := 0
-	for i := range before {
-		e := t.findEntry(before[i].Index, &at)
-		if e == nil {
-			if len(t.links) == maxLinks {
-				continue // the table is full
-			}
-			return fmt.Errorf("%w: netlink does not list tap %s", ErrNotSupported, tapName(&before[i]))
-		}
-		low, high := toLinkStats(&before[i]), toLinkStats(&after[i])
-		if !low.noneAbove(&e.stats) || !e.stats.noneAbove(&high) {
-			return fmt.Errorf("%w: for tap %s the BPF program read %+v and then %+v, but netlink %+v in between",
-				ErrNotSupported, tapName(&before[i]), low, high, e.stats)
-		}
-	}
-	return nil
-}
-
-// findEntry returns the entry of an interface, or nil. It starts at position *at and
-// updates it, because the entries are usually searched in order.
-func (t *linkTable) findEntry(index uint32, at *int) *linkEntry {
-	for range t.links {
-		if *at >= len(t.links) {
-			*at = 0
-		}
-		e := &t.links[*at]
-		*at++
-		if e.index == index {
-			return e
-		}
-	}
-	return nil
-}
-
-// noneAbove reports whether no counter is higher than in limit.
-func (s *LinkStats) noneAbove(limit *LinkStats) bool {
-	return s.RxBytes <= limit.RxBytes && s.TxBytes <= limit.TxBytes &&
-		s.RxPackets <= limit.RxPackets && s.TxPackets <= limit.TxPackets &&
-		s.RxDropped <= limit.RxDropped && s.TxDropped <= limit.TxDropped
 }

@@ -1,39 +1,13 @@
 package bpf
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"runtime"
-	"strings"
-	"sync"
 	"testing"
 
 	"golang.org/x/sys/unix"
 )
-
-// openTapLinks opens the links of this namespace with BPF, or skips the test.
-func openTapLinks(t *testing.T) *Links {
-	t.Helper()
-	l := openLinks(t)
-	if l.Tier() != TierSyscall {
-		skipOrFail(t, "taps cannot be read by BPF here: %v", l.FailedTiers())
-	}
-	return l
-}
-
-func openNetlinkOnly(t *testing.T) *Links {
-	t.Helper()
-	l, err := OpenLinks(Options{Tiers: []Tier{TierNetlink}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	if l.Tier() != TierNetlink || len(l.FailedTiers()) != 0 {
-		t.Fatalf("netlink alone was asked for: tier %s, %v", l.Tier(), l.FailedTiers())
-	}
-	return l
-}
 
 func readLinks(t *testing.T, l *Links) {
 	t.Helper()
@@ -42,37 +16,24 @@ func readLinks(t *testing.T, l *Links) {
 	}
 }
 
-// compareWithNetlink compares l with netlink at a moment when the counters of the
-// interface do not change.
-func compareWithNetlink(t *testing.T, l, netlink *Links, name string) LinkStats {
+func readStats(t *testing.T, l *Links, name string) LinkStats {
 	t.Helper()
-	var got, want LinkStats
-	waitUntil(t, name+" to be still", func() bool {
-		readLinks(t, netlink)
-		before, _ := netlink.Stats(name)
-		readLinks(t, l)
-		var ok bool
-		if got, ok = l.Stats(name); !ok {
-			t.Fatalf("%s is missing", name)
-		}
-		readLinks(t, netlink)
-		want, _ = netlink.Stats(name)
-		return before == want
-	})
-	if got != want {
-		t.Errorf("%s: %+v, netlink says %+v", name, got, want)
+	readLinks(t, l)
+	got, ok := l.Stats(name)
+	if !ok {
+		t.Fatalf("%s is missing", name)
 	}
 	return got
 }
 
-func TestTapsAgreeWithNetlink(t *testing.T) {
+func TestTapsCountFramesAndDrops(t *testing.T) {
 	inOwnNamespace(t)
-	l, netlink := openTapLinks(t), openNetlinkOnly(t)
+	l := openLinks(t)
 	busy, idle := newTap(t, "vnet0"), newTap(t, "vnet1")
 	if busy.sendFrames(3, 100) != 0 {
 		t.Fatal("a tap that is down takes frames")
 	}
-	if got := compareWithNetlink(t, l, netlink, "vnet0"); got.RxDropped != 3 || got.RxPackets != 0 {
+	if got := readStats(t, l, "vnet0"); got.RxDropped != 3 || got.RxPackets != 0 {
 		t.Errorf("3 frames to a tap that is down: %+v", got)
 	}
 	runIP(t, "link", "set", "vnet0", "up", "txqueuelen", "4")
@@ -80,7 +41,7 @@ func TestTapsAgreeWithNetlink(t *testing.T) {
 		busy.sendFrames(50, 200)
 		busy.receiveFrames(t, 20, 300) // the queue has room for 4
 	})
-	got := compareWithNetlink(t, l, netlink, "vnet0")
+	got := readStats(t, l, "vnet0")
 	frames := uint64(50 * runtime.NumCPU())
 	if got.RxPackets != frames || got.RxBytes != frames*200 && got.RxBytes != frames*(200-14) {
 		t.Errorf("%d frames of 200 bytes from the guest: %+v", frames, got)
@@ -88,11 +49,11 @@ func TestTapsAgreeWithNetlink(t *testing.T) {
 	if got.TxPackets == 0 || got.TxBytes < 300*4 || got.TxDropped == 0 {
 		t.Errorf("more frames to the guest than its queue holds: %+v", got)
 	}
-	if got := compareWithNetlink(t, l, netlink, "vnet1"); got != (LinkStats{}) {
+	if got := readStats(t, l, "vnet1"); got != (LinkStats{}) {
 		t.Errorf("nobody uses %s: %+v", idle.name, got)
 	}
-	if l.Tier() != TierSyscall || l.Len() != 3 {
-		t.Errorf("tier %s, %d interfaces, want vnet0, vnet1 and lo: %v", l.Tier(), l.Len(), l.FailedTiers())
+	if l.Len() != 3 {
+		t.Errorf("%d interfaces, want vnet0, vnet1 and lo", l.Len())
 	}
 }
 
@@ -114,84 +75,14 @@ func onEachCPU(t *testing.T, f func()) {
 	}
 }
 
-// The values that BPF reads must agree with netlink even while packets flow.
-func TestTapsUnderTraffic(t *testing.T) {
-	inOwnNamespace(t)
-	busy := newTap(t, "vnet0")
-	runIP(t, "link", "set", "vnet0", "up")
-	l := openTapLinks(t)
-	stop := make(chan bool)
-	var guest sync.WaitGroup
-	for range 2 {
-		guest.Go(func() {
-			for {
-				select {
-				case <-stop:
-					return
-				default:
-					busy.sendFrames(100, 60)
-				}
-			}
-		})
-	}
-	var last LinkStats
-	reads := 0
-	waitUntil(t, "300 readings under traffic", func() bool {
-		l.checkDue = true // compare every reading with netlink
-		readLinks(t, l)
-		got, _ := l.Stats("vnet0")
-		if !last.noneAbove(&got) {
-			t.Errorf("%+v after %+v", got, last)
-		}
-		if got != last {
-			reads++
-		}
-		last = got
-		return reads == 300 || t.Failed() || l.Tier() != TierSyscall
-	})
-	close(stop)
-	guest.Wait()
-	if l.Tier() != TierSyscall {
-		t.Errorf("tier %s, %+v: %v", l.Tier(), last, l.FailedTiers())
-	}
-}
-
-// The kernel counts the traffic of other interfaces in other places.
-func TestOtherInterfacesComeFromNetlink(t *testing.T) {
-	inOwnNamespace(t)
-	l, netlink := openTapLinks(t), openNetlinkOnly(t)
-	runIP(t, "link", "set", "lo", "up")
-	runIP(t, "link", "add", "veth0", "type", "veth", "peer", "name", "veth1")
-	runIP(t, "link", "add", "link", "veth0", "name", "macvtap0", "type", "macvtap")
-	for _, name := range []string{"veth0", "veth1", "macvtap0"} {
-		runIP(t, "link", "set", name, "up")
-	}
-	newTap(t, "vnet0")
-	sendFrom(t, "veth0", 5, 100)
-	for _, name := range []string{"lo", "veth0", "veth1", "macvtap0", "vnet0"} {
-		got := compareWithNetlink(t, l, netlink, name)
-		_, isTap := l.taps.statsOf(name)
-		if isTap != (name == "vnet0") {
-			t.Errorf("%s is taken for a tap: %v", name, isTap)
-		}
-		// The frames are lost if the queue is not ready yet.
-		if name == "veth0" && got.TxPackets+got.TxDropped < 5 {
-			t.Errorf("5 frames out of %s show as %+v", name, got)
-		}
-	}
-	if _, ok := l.Stats("nobody"); ok {
-		t.Error("returns counters of an interface that does not exist")
-	}
-}
-
 func TestTapsAddedRemovedAndRenamed(t *testing.T) {
 	inOwnNamespace(t)
-	l := openTapLinks(t)
+	l := openLinks(t)
 	want := func(names ...string) {
 		t.Helper()
 		readLinks(t, l)
-		if l.Len() != len(names)+1 || len(l.taps.byName) != len(names) {
-			t.Errorf("%d interfaces, taps %v, want %v", l.Len(), l.taps.byName, names)
+		if l.Len() != len(names)+1 {
+			t.Errorf("%d interfaces, want lo and %v", l.Len(), names)
 		}
 		for _, name := range names {
 			got, ok := l.Stats(name)
@@ -216,31 +107,12 @@ func TestTapsAddedRemovedAndRenamed(t *testing.T) {
 	want("vnet", "vnet2")
 	want("vnet", "vnet2")
 	runIP(t, "link", "set", "vnet", "name", "tap9")
+	for range nameRefreshReads {
+		readLinks(t, l)
+	}
 	want("tap9", "vnet2")
 	if _, ok := l.Stats("vnet"); ok {
 		t.Error("the old name of a tap is still known")
-	}
-}
-
-// If the BPF program reads wrong values, the next comparison must notice it.
-func TestWrongTapsFallBackToNetlink(t *testing.T) {
-	inOwnNamespace(t)
-	dev := newTap(t, "vnet0")
-	runIP(t, "link", "set", "vnet0", "up")
-	l, netlink := openTapLinks(t), openNetlinkOnly(t)
-	onEachCPU(t, func() { dev.sendFrames(10, 60) })
-	compareWithNetlink(t, l, netlink, "vnet0")
-	l.taps.reading.Cpus = 0 // it then skips the counters of every CPU
-	for range checkInterval {
-		readLinks(t, l)
-	}
-	if got := compareWithNetlink(t, l, netlink, "vnet0"); got.RxPackets != uint64(10*runtime.NumCPU()) {
-		t.Errorf("%+v", got)
-	}
-	refused := l.FailedTiers()
-	if l.Tier() != TierNetlink || len(refused) != 1 || refused[0].Tier != TierSyscall ||
-		!errors.Is(refused[0].Err, ErrNotSupported) || !strings.Contains(refused[0].Err.Error(), "vnet0") {
-		t.Errorf("tier %s, refused %v", l.Tier(), refused)
 	}
 }
 
@@ -248,7 +120,7 @@ func TestWrongTapsFallBackToNetlink(t *testing.T) {
 func TestLinksStayInTheirNamespace(t *testing.T) {
 	outside := openLinks(t)
 	inOwnNamespace(t)
-	l := openTapLinks(t)
+	l := openLinks(t)
 	name := fmt.Sprintf("t%d", os.Getpid())
 	newTap(t, name)
 	readLinks(t, outside)
@@ -260,38 +132,7 @@ func TestLinksStayInTheirNamespace(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	if _, ok := l.taps.statsOf(name); !ok || l.Tier() != TierSyscall {
-		t.Errorf("does not read the tap of its own namespace: %v", l.FailedTiers())
-	}
-}
-
-func TestCheckTaps(t *testing.T) {
-	record := func(index uint32, n uint64) tapRecord {
-		return tapRecord{Index: index, RxBytes: n, TxBytes: n, RxPackets: n, TxPackets: n, RxDropped: n, TxDropped: n}
-	}
-	before, after := []tapRecord{record(7, 10), record(5, 20)}, []tapRecord{record(7, 15), record(5, 20)}
-	table := linkTable{links: []linkEntry{{index: 1}, {index: 5}, {index: 7}}}
-	set := func(i int, n uint64) { r := record(0, n); table.links[i].stats = toLinkStats(&r) }
-	set(1, 20)
-	for n, good := range map[uint64]bool{9: false, 10: true, 15: true, 16: false} {
-		set(2, n)
-		if err := table.checkTaps(before, after); (err == nil) != good {
-			t.Errorf("%d between 10 and 15: %v", n, err)
-		}
-	}
-	set(2, 12)
-	for _, field := range []*uint64{
-		&table.links[1].stats.RxBytes, &table.links[1].stats.TxBytes, &table.links[1].stats.RxPackets,
-		&table.links[1].stats.TxPackets, &table.links[1].stats.RxDropped, &table.links[1].stats.TxDropped,
-	} {
-		*field++
-		if table.checkTaps(before, after) == nil {
-			t.Error("accepts a counter that is too high")
-		}
-		*field--
-	}
-	table.links = table.links[:2]
-	if err := table.checkTaps(before, after); !errors.Is(err, ErrNotSupported) {
-		t.Errorf("netlink does not list it: %v", err)
+	if _, ok := l.Stats(name); !ok {
+		t.Error("does not read the tap of its own namespace")
 	}
 }

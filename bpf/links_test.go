@@ -35,7 +35,7 @@ func TestLinksAgreeWithSysfs(t *testing.T) {
 		if err := l.Read(); err != nil {
 			t.Fatal(err)
 		}
-		got, _ = l.Stats("lo") // it is no tap, so it may be read only now
+		got, _ = l.Stats("lo")
 		after = sysfsStats(t, "lo")
 		return before == after
 	})
@@ -86,20 +86,12 @@ func sysfsStats(t *testing.T, name string) LinkStats {
 func TestLinksAllocateNothing(t *testing.T) {
 	inOwnNamespace(t)
 	newTap(t, "vnet0")
-	for _, l := range []*Links{openLinks(t), openNetlinkOnly(t)} {
-		pass := func() {
-			readLinks(t, l)
-			for _, name := range []string{"vnet0", "lo"} {
-				if _, ok := l.Stats(name); !ok {
-					t.Fatalf("%s is missing", name)
-				}
-			}
-		}
-		pass()
-		// Enough reads to include comparisons with netlink and reading the names again.
-		if n := testing.AllocsPerRun(2*nameRefreshReads, pass); n != 0 {
-			t.Errorf("%v allocations a read by tier %s", n, l.Tier())
-		}
+	l := openLinks(t)
+	pass := func() { readStats(t, l, "vnet0") }
+	pass()
+	// Enough reads to include reading the names again.
+	if n := testing.AllocsPerRun(2*nameRefreshReads, pass); n != 0 {
+		t.Errorf("%v allocations a read", n)
 	}
 }
 

@@ -99,7 +99,7 @@ type Absence struct {
 // Tier is one way to read counters. The best tier that works is used.
 type Tier string
 
-// The tiers of a Sampler, best first, and the additional one of Links.
+// The tiers of a Sampler, best first, and that of Links.
 const (
 	TierSyscall Tier = "syscall" // a BPF program reads the threads of the targets
 	TierIter    Tier = "iter"    // a BPF program is called for every thread of the host

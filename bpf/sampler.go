@@ -30,7 +30,7 @@ var (
 // DefaultMaxTargets is used if Options.MaxTargets is 0.
 const DefaultMaxTargets = 512
 
-// Options configures Open and OpenLinks. The zero value is ready to use.
+// Options configures Open. The zero value is ready to use.
 type Options struct {
 	// Tiers are the tiers to try, in this order. Empty means all, the best first.
 	Tiers []Tier

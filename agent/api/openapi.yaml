@@ -1491,7 +1491,7 @@ components:
         interval_s: {type: number}
         sample_us: {type: number, description: CPU time of one sample of all VMs}
         samples: {type: integer}
-        taps: {type: string, description: 'how the taps are read: syscall or netlink; empty if they are not'}
+        taps: {type: string, description: 'how the taps are read: netlink; empty if they are not'}
         taps_us: {type: number, description: CPU time of one reading of all taps}
     MeshStatus:
       type: object

@@ -63,21 +63,13 @@ func (s *Source) samplerStatus() api.SamplerStatus {
 	cost := sampler.Cost()
 	out := api.SamplerStatus{Tier: string(sampler.Tier()), FailedTiers: []string{}, IntervalS: s.opts.Config().Sampling.Interval.Seconds(),
 		SampleUS: microseconds(cost.MeanCPU), Samples: cost.Samples}
-	out.FailedTiers = appendFailures(out.FailedTiers, "", sampler.FailedTiers())
-	if links == nil {
-		return out
-	}
-	out.Taps, out.TapsUS = string(links.Tier()), microseconds(links.Cost().MeanCPU)
-	out.FailedTiers = appendFailures(out.FailedTiers, "taps by ", links.FailedTiers())
-	return out
-}
-
-// appendFailures describes the tiers that an operator can mend. What an older kernel lacks is none.
-func appendFailures(out []string, prefix string, failed []bpf.TierFailure) []string {
-	for _, r := range failed {
-		if !errors.Is(r.Err, bpf.ErrNotSupported) {
-			out = append(out, fmt.Sprintf("%s%s: %v", prefix, r.Tier, r.Err))
+	for _, r := range sampler.FailedTiers() {
+		if !errors.Is(r.Err, bpf.ErrNotSupported) { // no operator can mend what an older kernel lacks
+			out.FailedTiers = append(out.FailedTiers, fmt.Sprintf("%s: %v", r.Tier, r.Err))
 		}
+	}
+	if links != nil {
+		out.Taps, out.TapsUS = string(links.Tier()), microseconds(links.Cost().MeanCPU)
 	}
 	return out
 }

@@ -25,11 +25,12 @@ func TestSamplerStatusNamesTheTiers(t *testing.T) {
 	if got := s.samplerStatus(); got.Tier != "syscall" || got.SampleUS != 70 || got.Taps != "" || got.TapsUS != 0 {
 		t.Errorf("without taps: %+v", got)
 	}
-	s.opts.Links = fakeReader{tier: bpf.TierNetlink, failed: []bpf.TierFailure{
+	s.opts.Links = fakeReader{tier: bpf.TierNetlink}
+	s.opts.Sampler = fakeReader{tier: bpf.TierProcfs, failed: []bpf.TierFailure{
 		{Tier: bpf.TierSyscall, Err: errors.New("no rights")}, {Tier: bpf.TierIter, Err: bpf.ErrNotSupported}}}
 	got := s.samplerStatus()
 	if got.Taps != "netlink" || got.TapsUS != 70 || len(got.FailedTiers) != 1 ||
-		!strings.Contains(got.FailedTiers[0], "taps by syscall: no rights") {
+		!strings.Contains(got.FailedTiers[0], "syscall: no rights") {
 		t.Errorf("%+v", got)
 	}
 }

@@ -172,8 +172,7 @@ func checkNetwork(cfg config.Config) finding {
 	if err := l.Read(); err != nil {
 		return finding{check, gradeWarn, err.Error(), fix}
 	}
-	return addTierFailures(l.FailedTiers(), finding{Check: check, Grade: gradeOK,
-		What: fmt.Sprintf("%d interfaces, tier %s", l.Len(), l.Tier())})
+	return finding{Check: check, Grade: gradeOK, What: fmt.Sprintf("%d interfaces, tier %s", l.Len(), l.Tier())}
 }
 
 func checkCapacity(cfg config.Config, m *meters.Meters) []finding {

@@ -14,5 +14,4 @@ package kern
 //go:generate compile -type sample -type process -type thread Sampler sampler.bpf.c
 //go:generate compile -type request_counts -type vm_counts -type cache_entry BlockIO blockio.bpf.c
 //go:generate compile -type wait_counts WaitTail waittail.bpf.c
-//go:generate compile -type reading -type tap Taps taps.bpf.c
 //go:generate compile -type exit_counts Exits exits.bpf.c

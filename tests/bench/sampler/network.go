@@ -18,7 +18,6 @@ import (
 // compared. Their sockets and files belong to that namespace.
 type tapNetwork struct {
 	links   *bpf.Links
-	netlink *bpf.Links // only netlink
 	minimal *minimalDump
 	procFD  int
 	buf     []byte
@@ -60,16 +59,13 @@ func (net *tapNetwork) createTaps(n int) (err error) {
 	if net.minimal, err = openMinimalDump(); err != nil {
 		return err
 	}
-	if net.netlink, err = bpf.OpenLinks(bpf.Options{Tiers: []bpf.Tier{bpf.TierNetlink}}); err != nil {
-		return err
-	}
 	net.links, err = bpf.OpenLinks(bpf.Options{})
 	return err
 }
 
 func (net *tapNetwork) close() error {
 	close(net.release)
-	return errors.Join(net.links.Close(), net.netlink.Close(), net.minimal.close(), unix.Close(net.procFD))
+	return errors.Join(net.links.Close(), net.minimal.close(), unix.Close(net.procFD))
 }
 
 // readDev reads all of /proc/net/dev through an open file.
@@ -83,18 +79,16 @@ func (net *tapNetwork) readDev() error {
 	}
 }
 
-// tapReads is large enough that each round includes one of the reads that Links
-// compares with netlink.
+// tapReads is large enough that each round includes one of the reads in which Links
+// reads the names again.
 const tapReads, coldTapReads = 64, 5
 
 func measureNetwork(ctx context.Context, rounds int, r *results, net *tapNetwork) error {
-	for _, l := range []*bpf.Links{net.links, net.netlink} {
-		if err := l.Read(); err != nil {
-			return err
-		}
-		if l.Len() < manyVMs {
-			return fmt.Errorf("%d interfaces seen of %d taps by tier %s", l.Len(), manyVMs, l.Tier())
-		}
+	if err := net.links.Read(); err != nil {
+		return err
+	}
+	if net.links.Len() < manyVMs {
+		return fmt.Errorf("%d interfaces seen of %d taps", net.links.Len(), manyVMs)
 	}
 	perTap := func(measure func(int, func() error) (time.Duration, error), n int, call func() error) func() (float64, error) {
 		return func() (float64, error) {
@@ -104,25 +98,19 @@ func measureNetwork(ctx context.Context, rounds int, r *results, net *tapNetwork
 	}
 	hot, err := takeTurns(ctx, rounds,
 		method{headroomName, perTap(cpuOf, tapReads, net.links.Read)},
-		method{"dump", perTap(cpuOf, tapReads, net.netlink.Read)},
 		method{"floor", perTap(cpuOf, tapReads, net.minimal.read)},
 		method{"dev", perTap(cpuOf, tapReads, net.readDev)})
 	if err != nil {
 		return err
 	}
-	cold, err := takeTurns(ctx, rounds,
-		method{headroomName, perTap(coldCPUOf, coldTapReads, net.links.Read)},
-		method{"dump", perTap(coldCPUOf, coldTapReads, net.netlink.Read)})
+	cold, err := takeTurns(ctx, rounds, method{headroomName, perTap(coldCPUOf, coldTapReads, net.links.Read)})
 	if err != nil {
 		return err
 	}
 	r.startSection("Network counters of 200 taps", "CPU time to read the counters of one tap device; \"cold\" means that the CPU caches were emptied before.")
-	r.addRow("net_us_per_tap", "headroom, tier "+string(net.links.Tier()), "us per tap", hot[headroomName])
-	r.addRow("", "headroom, tier netlink", "us per tap", hot["dump"])
+	r.addRow("net_us_per_tap", "headroom", "us per tap", hot[headroomName])
 	r.addRow("", "the same netlink request without reading the answer", "us per tap", hot["floor"])
 	r.addRow("", "/proc/net/dev kept open and not parsed", "us per tap", hot["dev"])
-	r.addRow("", "tier netlink / headroom", "times", hot["dump"].dividedBy(hot[headroomName]))
 	r.addRow("", "cold: headroom", "us per tap", cold[headroomName])
-	r.addRow("", "cold: headroom, tier netlink", "us per tap", cold["dump"])
 	return nil
 }
