@@ -133,7 +133,7 @@ bench-tunnel: deps build ## measure migrations through the agents' connection, j
 	@$(GO) run ./tests/bench/tunnel $(if $(ARGS),$(ARGS),-doc tests/bench/results/tunnel.md -lab "$(TUNNEL_LAB)")
 
 # It takes half an hour. Runs with ARGS='-out bin/harm.jsonl -limit 10m' add up until all is played.
-bench-harm: deps build ## move VMs in situations of real sites, and count what goes wrong (ARGS='-only CD' for some)
+bench-harm: deps build ## move VMs in situations of real sites, and count what goes wrong (ARGS='-match CD' for some)
 	@$(GO) run ./tests/bench/harm -bin $(BIN) -doc docs/benchmarks/harm.md $(ARGS)
 
 # The part in the lab needs root and libvirt. An empty MESH_LAB leaves it out.

@@ -15,12 +15,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 	"time"
 
 	"headroom/tests/bench/report"
+	"headroom/tests/bench/runner"
 	"headroom/tests/cluster"
 	"headroom/tests/faults"
 	"headroom/tests/lab"
@@ -31,12 +30,8 @@ import (
 const copyTime = 2500 * time.Millisecond
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx); err != nil {
-		fmt.Fprintln(os.Stderr, "faults:", err)
-		os.Exit(1)
-	}
+	o := defineFlags()
+	runner.Main(runner.Benchmark[map[string]float64]{Name: "faults", Title: "Migrations", Summary: pageSummary, KeepsResults: true, Measure: o.measureFaults})
 }
 
 // quota is the CPU capacity of each host in cores, whatever else runs on the machine.
@@ -52,10 +47,9 @@ type options struct {
 	limit        time.Duration
 	fault, phase string
 	report       bool
-	doc          string
 }
 
-func parseFlags() options {
+func defineFlags() *options {
 	var o options
 	flag.StringVar(&o.bin, "bin", "bin/headroom", "the headroom binary")
 	flag.StringVar(&o.out, "out", "faults.jsonl", "append the results to this file")
@@ -68,22 +62,18 @@ func parseFlags() options {
 	flag.StringVar(&o.fault, "fault", "", "use only this fault")
 	flag.StringVar(&o.phase, "phase", "", "use only this phase")
 	flag.BoolVar(&o.report, "report", false, "measure nothing and report the results in the file")
-	flag.StringVar(&o.doc, "doc", "", "write the results to this Markdown page")
-	flag.Parse()
-	return o
+	return &o
 }
 
-func run(ctx context.Context) error {
-	o := parseFlags()
-	page := report.NewPage("Migrations", pageSummary, "make bench-faults")
+func (o *options) measureFaults(ctx context.Context, run *runner.Run) (map[string]float64, error) {
 	if !o.report {
-		if err := runPlan(ctx, o); err != nil {
-			return err
+		if err := runPlan(ctx, *o); err != nil {
+			return nil, err
 		}
 	}
 	trials, timings, err := readRecords(o.out)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	sum := faults.Summarize(trials, timings)
 	var blackout, table strings.Builder
@@ -99,14 +89,9 @@ func run(ctx context.Context) error {
 		if s.table == "" {
 			continue // not measured
 		}
-		page.ShowSection(s.title, s.howToRead, s.table)
+		run.Page.ShowSection(s.title, s.howToRead, s.table)
 	}
-	if o.doc != "" {
-		if err := page.WriteFile(o.doc); err != nil {
-			return err
-		}
-	}
-	return json.NewEncoder(os.Stdout).Encode(sum.Figures())
+	return sum.Figures(), nil
 }
 
 const pageSummary = "What happens to a VM if processes, hosts or the network fail during its migration, and how long an undisturbed migration takes. " +

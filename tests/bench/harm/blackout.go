@@ -66,11 +66,11 @@ func (b *bench) measureBlackouts(ctx context.Context) (errs error) {
 // figures leaves at 0 what was not measured.
 func (b *blackout) figures() (f blackoutFigures) {
 	if len(b.Virsh) > 0 {
-		f.HeadroomMS, f.VirshMS = median(b.Headroom), median(b.Virsh)
-		f.Ratio, f.GrowthMSPerGiB = f.HeadroomMS/f.VirshMS, (median(b.Large)-median(b.Small))/(largeGiB-smallGiB)
+		f.HeadroomMS, f.VirshMS = report.MedianOrZero(b.Headroom), report.MedianOrZero(b.Virsh)
+		f.Ratio, f.GrowthMSPerGiB = f.HeadroomMS/f.VirshMS, (report.MedianOrZero(b.Large)-report.MedianOrZero(b.Small))/(largeGiB-smallGiB)
 	}
 	if len(b.Closed) > 0 {
-		f.ConsoleRatio = median(b.Asleep) / median(b.Closed)
+		f.ConsoleRatio = report.MedianOrZero(b.Asleep) / report.MedianOrZero(b.Closed)
 	}
 	return f
 }
@@ -79,7 +79,7 @@ func (b *blackout) table() string {
 	out := "| VM, moved with | moves | median, ms | shortest | longest |\n| --- | --: | --: | --: | --: |\n"
 	addRow := func(what string, ms []float64) {
 		if len(ms) > 0 {
-			out += fmt.Sprintf("| %s | %d | %.0f | %.0f | %.0f |\n", what, len(ms), median(ms), slices.Min(ms), slices.Max(ms))
+			out += fmt.Sprintf("| %s | %d | %.0f | %.0f | %.0f |\n", what, len(ms), report.MedianOrZero(ms), slices.Min(ms), slices.Max(ms))
 		}
 	}
 	addRow(fmt.Sprintf("%d MiB, `virsh migrate`", lab.DefaultMemory), b.Virsh)
@@ -164,12 +164,4 @@ func measureMoves(ctx context.Context, c *cluster.Cluster, vm lab.VMOptions, n i
 		virsh = append(virsh, t.BlackoutMS)
 	}
 	return headroom, virsh, nil
-}
-
-// median is 0 for what was not measured.
-func median(list []float64) float64 {
-	if len(list) == 0 {
-		return 0
-	}
-	return *report.Median(list)
 }

@@ -11,76 +11,75 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
 	"maps"
 	"os"
-	"os/signal"
 	"regexp"
 	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"headroom/tests/bench/report"
+	"headroom/tests/bench/runner"
 	"headroom/tests/cluster"
 	"headroom/tests/faults"
 	"headroom/tests/lab"
 )
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx); err != nil {
-		fmt.Fprintln(os.Stderr, "harm:", err)
-		os.Exit(1)
-	}
+// options are the flags of the command.
+type options struct {
+	bin, match, outcomes, out string
+	limit                     time.Duration
 }
 
-func run(ctx context.Context) (err error) {
-	bin := flag.String("bin", "bin/headroom", "the headroom binary")
-	only := flag.String("only", "", "play only situations whose name matches this regular expression; \"blackout\" and \"viewer\" measure that")
-	doc := flag.String("doc", "", "write the sums to this Markdown page, if all situations are played")
-	outcomes := flag.String("outcomes", "tests/bench/results/harm.md", "with -doc, write the outcome of each situation to this page")
-	out := flag.String("out", "", "add the results to this file, and play only what it lacks")
-	limit := flag.Duration("limit", 24*time.Hour, "begin no situation after this time")
-	flag.Parse()
+// figures are those of the last line.
+type figures struct {
+	counts
+	blackoutFigures
+}
+
+func main() {
+	var o options
+	flag.StringVar(&o.bin, "bin", "bin/headroom", "the headroom binary")
+	flag.StringVar(&o.match, "match", "", `play only situations whose name matches this regular expression; "blackout" and "viewer" measure that`)
+	flag.StringVar(&o.outcomes, "outcomes", "tests/bench/results/harm.md", "with -doc, write the outcome of each situation to this page")
+	flag.StringVar(&o.out, "out", "", "add the results to this file, and play only what it lacks")
+	flag.DurationVar(&o.limit, "limit", 24*time.Hour, "begin no situation after this time")
+	runner.Main(runner.Benchmark[figures]{Name: "harm", Title: "Harm", Summary: pageSummary, Measure: o.measureHarm})
+}
+
+func (o *options) measureHarm(ctx context.Context, run *runner.Run) (_ figures, err error) {
 	if err := lab.StorageAvailable(); err != nil {
-		return err
+		return figures{}, err
 	}
 	begun := time.Now()
-	b := &bench{until: begun.Add(*limit)}
-	if b.only, err = regexp.Compile(*only); err != nil {
-		return fmt.Errorf("-only: %w", err)
+	b := &bench{until: begun.Add(o.limit)}
+	if b.only, err = regexp.Compile(o.match); err != nil {
+		return figures{}, fmt.Errorf("-match: %w", err)
 	}
-	if b.results, err = readResults(*out); err != nil {
-		return err
+	if b.results, err = readResults(o.out); err != nil {
+		return figures{}, err
 	}
-	page, list := report.NewPage("Harm", pageSummary, "make bench-harm"), report.NewPage("Harm, by situation", listSummary, "make bench-harm")
-	page.AddEarlierRuns(b.results.sum().Took)
+	list := report.NewPage("Harm, by situation", listSummary, "make bench-harm")
+	run.Page.AddEarlierRuns(b.results.sum().Took)
 	list.AddEarlierRuns(b.results.sum().Took)
-	if err := b.startLab(ctx, *bin); err != nil {
-		return errors.Join(err, b.stopLab())
-	}
 	defer func() { err = errors.Join(err, b.stopLab()) }()
-	failed := errors.Join(b.playAll(ctx), b.results.add(result{Took: time.Since(begun)}))
+	if err := b.startLab(ctx, o.bin); err != nil {
+		return figures{}, err
+	}
+	err = errors.Join(b.playAll(ctx), b.results.add(result{Took: time.Since(begun)}))
 	sum := b.results.sum()
 	b.results.showOutcomes(list)
-	page.ShowSection("Sums", sumsSummary, sum.Counts.table())
-	page.ShowSection("Blackout", "The time in which a moving VM runs on neither host.", sum.Blackout.table())
-	if *doc != "" && b.isComplete() && failed == nil {
-		if err := errors.Join(page.WriteFile(*doc), list.WriteFile(*outcomes)); err != nil {
-			return err
-		}
+	run.Page.ShowSection("Sums", sumsSummary, sum.Counts.table())
+	run.Page.ShowSection("Blackout", "The time in which a moving VM runs on neither host.", sum.Blackout.table())
+	if run.LacksSections = !b.isComplete(); run.Doc != "" && !run.LacksSections && err == nil {
+		err = list.WriteFile(o.outcomes)
 	}
-	return errors.Join(failed, json.NewEncoder(os.Stdout).Encode(struct {
-		counts
-		blackoutFigures
-	}{sum.Counts, sum.Blackout.figures()}))
+	return figures{sum.Counts, sum.Blackout.figures()}, err
 }
 
 const pageSummary = "What happens to VMs in situations that real sites have. Two real libvirt hosts and shared storage on one machine move emulated guests. " +

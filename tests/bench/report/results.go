@@ -27,6 +27,14 @@ func Median(values []float64) *float64 {
 	return &slices.Sorted(slices.Values(values))[len(values)/2]
 }
 
+// MedianOrZero is Median, with 0 for what was not measured.
+func MedianOrZero(values []float64) float64 {
+	if m := Median(values); m != nil {
+		return *m
+	}
+	return 0
+}
+
 // ReadResults reads a file to which a benchmark appends its results, one JSON object after the
 // other. A file that does not exist has none.
 func ReadResults[T any](file string) ([]T, error) {

@@ -26,7 +26,7 @@ type Benchmark[F any] struct {
 	Name string
 	// Title and Summary begin the page.
 	Title, Summary string
-	// Parts are the names that -only takes.
+	// Parts are the names that -only takes. Without any there is no such flag.
 	Parts []string
 	// KeepsResults says that page and figures cover earlier runs too. Otherwise -only writes no
 	// page, because that would lose the other parts.
@@ -69,12 +69,15 @@ func (r *Run) MeasurePart(ctx context.Context, part string, measure func() error
 
 // Main parses the flags and runs the benchmark. The caller defines its own flags before.
 func Main[F any](b Benchmark[F]) {
-	only := flag.String("only", "", "measure only these `parts`, separated by commas: "+strings.Join(b.Parts, ", "))
+	var only string
+	if len(b.Parts) > 0 {
+		flag.StringVar(&only, "only", "", "measure only these `parts`, separated by commas: "+strings.Join(b.Parts, ", "))
+	}
 	doc := flag.String("doc", "", "write the results to this Markdown `page`")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second Ctrl-C ends a part that does not watch ctx
-	if err := b.run(ctx, *only, *doc, os.Stdout); err != nil {
+	if err := b.run(ctx, only, *doc, os.Stdout); err != nil {
 		fmt.Fprintf(os.Stderr, "bench-%s: %v\n", b.Name, err)
 		os.Exit(1)
 	}

@@ -16,6 +16,7 @@ import (
 	"headroom/mesh"
 	"headroom/mesh/invite"
 	"headroom/mesh/operator"
+	"headroom/tests/bench/report"
 )
 
 const (
@@ -143,7 +144,7 @@ func (s *site) close() error {
 }
 
 // measureCluster lets hosts join, and revokes the last one.
-func measureCluster(ctx context.Context, _ options, r *results) (err error) {
+func measureCluster(ctx context.Context, r *results) (err error) {
 	s, err := startSite(ctx, hosts)
 	if err != nil {
 		return err
@@ -186,7 +187,7 @@ func measureCluster(ctx context.Context, _ options, r *results) (err error) {
 		return fmt.Errorf("the revoked host is not out: %w", err)
 	}
 	out := time.Since(begin).Seconds()
-	r.figures["join_s"], r.figures["revoke_s"], r.figures["open_ports"] = median(joins), out, float64(ports)
+	r.figures["join_s"], r.figures["revoke_s"], r.figures["open_ports"] = report.MedianOrZero(joins), out, float64(ports)
 	r.page.ShowSection("Hosts come and go", fmt.Sprintf("A cluster of %d hosts on the loopback interface. The time to join leaves out the restart of the agent.", hosts),
 		fmt.Sprintf("| | |\n| --- | --: |\n| from `headroom join` until all others see the host | %s s |\n| from `headroom revoke` until every host refuses the certificate | %.1f s |\n"+
 			"| ... and has lost it from gossip | %.1f s |\n| ports that a host must reach of another | %d |\n", spread(joins, "%.2f"), refused, out, ports))

@@ -11,13 +11,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
-	"time"
 
 	"headroom/agent/hypervisor"
 	"headroom/agent/tunnel"
 	"headroom/mesh"
 	"headroom/planner/negotiate"
+	"headroom/tests/bench/report"
+	"headroom/tests/bench/runner"
 )
 
 const (
@@ -82,11 +82,11 @@ func measureCopies(ctx context.Context, o options, r *results) (err error) {
 			ratios[n] = speeds[0][n] / speeds[i][n]
 		}
 		if name != "" {
-			r.figures[name] = median(ratios)
+			r.figures[name] = report.MedianOrZero(ratios)
 		}
 		fmt.Fprintf(&table, "| %s | %s | %s |\n", ways[i].name, spread(speeds[i], "%.0f"), spread(ratios, "%.2f"))
 	}
-	r.figures["tunnel_cpu_s_per_gib"], r.figures["tunnel_cpu_ratio"] = median(cpu), median(overLeast)
+	r.figures["tunnel_cpu_s_per_gib"], r.figures["tunnel_cpu_ratio"] = report.MedianOrZero(cpu), report.MedianOrZero(overLeast)
 	r.page.ShowSection("Copying memory", fmt.Sprintf("QEMU sends 2 GiB of random memory to another QEMU on the same machine. Medians of %d rounds, with the least and the greatest; in each round the ways take turns. "+
 		"The two agents together use %s s of CPU for each GiB. That is %s times the least that this machine needs, %s s: AES-GCM at both ends, and the relay.",
 		o.rounds, spread(cpu, "%.2f"), spread(overLeast, "%.2f"), spread(least, "%.2f")), table.String())
@@ -207,7 +207,7 @@ func (c *copies) send(ctx context.Context, incoming, uri string, encrypted bool)
 		to.run("migrate-incoming", map[string]any{"uri": incoming}, nil)); err != nil {
 		return result{}, err
 	}
-	before := cpuTime()
+	before := runner.CPUTime()
 	m, err := from.send(uri)
 	if err != nil {
 		return result{}, err
@@ -216,14 +216,5 @@ func (c *copies) send(ctx context.Context, incoming, uri string, encrypted bool)
 		return result{}, fmt.Errorf("only %d bytes were sent", m.RAM.Transferred)
 	}
 	gib := float64(m.RAM.Transferred) / (1 << 30)
-	return result{mibPerS: gib * 1024 / (float64(m.Total) / 1000), cpuSPerGiB: (cpuTime() - before).Seconds() / gib}, nil
-}
-
-// cpuTime returns the CPU time of this process, which has both ends of the tunnel.
-func cpuTime() time.Duration {
-	var u syscall.Rusage
-	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
-		return 0
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	return result{mibPerS: gib * 1024 / (float64(m.Total) / 1000), cpuSPerGiB: (runner.CPUTime() - before).Seconds() / gib}, nil
 }

@@ -9,6 +9,8 @@ import (
 	"net"
 	"path/filepath"
 	"sync"
+
+	"headroom/tests/bench/runner"
 )
 
 // The least that a tunnel could cost is to relay the bytes, and to encrypt and decrypt them.
@@ -26,14 +28,14 @@ func measureCipher() (float64, error) {
 		return 0, err
 	}
 	nonce, buffer := make([]byte, gcm.NonceSize()), make([]byte, record+gcm.Overhead())
-	before := cpuTime()
+	before := runner.CPUTime()
 	for range (1 << 30) / record {
 		sealed := gcm.Seal(buffer[:0], nonce, buffer[:record], nil)
 		if _, err := gcm.Open(sealed[:0], nonce, sealed, nil); err != nil {
 			return 0, err
 		}
 	}
-	return (cpuTime() - before).Seconds(), nil
+	return (runner.CPUTime() - before).Seconds(), nil
 }
 
 // sendThroughRelay sends the memory on the tunnel's way, from a unix socket over TCP to another,

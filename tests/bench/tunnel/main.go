@@ -19,19 +19,18 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"os/signal"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"headroom/tests/bench/report"
+	"headroom/tests/bench/runner"
 )
 
 type options struct {
-	rounds         int
-	lab, only, doc string
+	rounds int
+	lab    string
 }
 
 // results collects what the parts measure.
@@ -46,39 +45,21 @@ func main() {
 	var o options
 	flag.IntVar(&o.rounds, "rounds", 5, "number of copies in each way")
 	flag.StringVar(&o.lab, "lab", "", "shell command that times migrations in the lab and prints a JSON line at the end")
-	flag.StringVar(&o.only, "only", "", "measure only one part (copy, cluster, hostile or lab) and write no page")
-	flag.StringVar(&o.doc, "doc", "", "write the results to this Markdown page")
-	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx, o); err != nil {
-		fmt.Fprintln(os.Stderr, "tunnel:", err)
-		os.Exit(1)
-	}
+	runner.Main(runner.Benchmark[map[string]float64]{Name: "tunnel", Title: "The tunnel", Summary: pageSummary,
+		Parts: []string{"copy", "cluster", "hostile", "lab"}, Measure: o.measureParts})
 }
 
-func run(ctx context.Context, o options) error {
-	r := &results{page: report.NewPage("The tunnel", pageSummary, "make bench-tunnel"), figures: map[string]float64{}}
-	var errs error
-	for _, part := range []struct {
-		name string
-		run  func(context.Context, options, *results) error
-	}{{"copy", measureCopies}, {"cluster", measureCluster}, {"hostile", countAttempts}, {"lab", measureLab}} {
-		if o.only != "" && o.only != part.name {
-			continue
-		}
-		if err := part.run(ctx, o, r); err != nil {
-			errs = errors.Join(errs, fmt.Errorf("%s: %w", part.name, err))
-		}
-	}
-	if o.doc != "" && o.only == "" && errs == nil {
-		errs = r.page.WriteFile(o.doc)
-	}
-	return errors.Join(errs, json.NewEncoder(os.Stdout).Encode(r.figures))
+func (o *options) measureParts(ctx context.Context, run *runner.Run) (map[string]float64, error) {
+	r := &results{page: run.Page, figures: map[string]float64{}}
+	run.MeasurePart(ctx, "copy", func() error { return measureCopies(ctx, *o, r) })
+	run.MeasurePart(ctx, "cluster", func() error { return measureCluster(ctx, r) })
+	run.MeasurePart(ctx, "hostile", func() error { return countAttempts(ctx, r) })
+	run.MeasurePart(ctx, "lab", func() error { return measureLab(ctx, *o, r) })
+	return r.figures, nil
 }
 
 // countAttempts runs the hostile host.
-func countAttempts(ctx context.Context, _ options, r *results) error {
+func countAttempts(ctx context.Context, r *results) error {
 	out, err := exec.CommandContext(ctx, "go", "test", "-count=1", "-v", "./tests/hostile").CombinedOutput()
 	found := regexp.MustCompile(`hostile attempts: (\d+), successes: (\d+)`).FindSubmatch(out)
 	if found == nil {
@@ -120,14 +101,7 @@ func measureLab(ctx context.Context, o options, r *results) error {
 	return nil
 }
 
-// median returns the middle value, or the mean of the two in the middle.
-func median(values []float64) float64 {
-	sorted := slices.Sorted(slices.Values(values))
-	n := len(sorted)
-	return (sorted[(n-1)/2] + sorted[n/2]) / 2
-}
-
 // spread formats the median with the least and the greatest value.
 func spread(values []float64, format string) string {
-	return fmt.Sprintf(format+" ("+format+" to "+format+")", median(values), slices.Min(values), slices.Max(values))
+	return fmt.Sprintf(format+" ("+format+" to "+format+")", report.MedianOrZero(values), slices.Min(values), slices.Max(values))
 }
