@@ -173,7 +173,8 @@ func (a *Agent) Run(stop context.Context) error {
 			}
 		})
 	}
-	handlers := events.Handlers{Host: a.opts.Name, Members: a.source.Members, VMs: a.source.VMs, Programs: func() []config.Handler { return a.config().Events.Handlers }, Logger: a.log}
+	handlers := events.Handlers{Host: a.opts.Name, Members: a.source.Members, VMs: a.source.VMs,
+		Programs: func() []config.Handler { return a.config().Events.Handlers }, Logger: a.log}
 	dirtyRates := vms.DirtyRateMeter{Measure: a.opts.Driver.DirtyRate, List: a.listVMs, Migrating: a.migratingVMs, Logger: a.log, Results: a.dirtyRates}
 	run("tunnels", a.acceptTunnels)
 	run("history", func(ctx context.Context) error { a.opts.Store.Run(ctx); return nil })
@@ -307,11 +308,13 @@ func (a *Agent) managerOptions() migration.Options {
 	m := a.config().Migration
 	return migration.Options{
 		Self: a.opts.ID, Hypervisor: a.opts.Driver, Journal: a.opts.Journal,
-		HostName: a.cluster.HostName, Post: a.cluster.SendMessage, OpenRoute: a.openRoute, Admit: a.cluster.AnswerReserve, IsStandby: a.isStandby, Notify: a.handleMigrationUpdate,
+		HostName: a.cluster.HostName, Post: a.cluster.SendMessage, OpenRoute: a.openRoute,
+		Admit: a.cluster.AnswerReserve, IsStandby: a.isStandby, Notify: a.handleMigrationUpdate,
 		Now: time.Now, Since: func() time.Duration { return time.Since(a.started) }, Random: rand.Uint64,
 		Limits:        negotiate.Limits{LeaseTTL: m.LeaseTTL.Duration, MaxIncoming: a.policy().MaxIncoming},
 		BandwidthMiBs: m.Bandwidth / (1 << 20), TargetBlackout: m.TargetBlackout.Duration,
-		NoProgress: m.NoProgress.Duration, AutoConverge: m.AutoConverge, Parallel: a.chooseStreams(), TLS: a.config().Libvirt.MigrateURI != "" && useMemoryTLS(m), // the agents' connection encrypts by itself
+		NoProgress: m.NoProgress.Duration, AutoConverge: m.AutoConverge, Parallel: a.chooseStreams(),
+		TLS:          a.config().Libvirt.MigrateURI != "" && useMemoryTLS(m), // the agents' connection encrypts by itself
 		RefuseManual: m.ManualMigrations == "refuse",
 		Logger:       a.log.With("part", "migration"),
 	}

@@ -121,7 +121,8 @@ func (a *Agent) prepareDisks(ctx context.Context, source *tunnel.Source, e negot
 }
 
 // makeImages makes images for the disks that a VM brings along.
-func (a *Agent) makeImages(ctx context.Context, from negotiate.HostID, vm negotiate.VMID, attempt negotiate.Attempt, lease negotiate.LeaseID) (map[string]string, error) {
+func (a *Agent) makeImages(ctx context.Context, from negotiate.HostID, vm negotiate.VMID,
+	attempt negotiate.Attempt, lease negotiate.LeaseID) (map[string]string, error) {
 	need, ok := a.cluster.NeedOfArrival(vm, from)
 	if !ok || a.images == nil {
 		return nil, tunnel.ErrNoLease

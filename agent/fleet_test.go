@@ -108,7 +108,8 @@ func newFleetConfig(mode string) config.Config {
 	p := &cfg.Planner
 	p.Round = config.DurationOf(time.Second)
 	p.ReserveMemoryMiB, p.MovePrice, p.MigrationCores, p.Bandwidth = 0, 0.5, 0.1, 150e6
-	cfg.Slots.Classes = []config.SlotClass{{Name: "small", VCPU: 0.1, MemoryMiB: 128}, {Name: "medium", VCPU: 0.2, MemoryMiB: 128}, {Name: "large", VCPU: 0.4, MemoryMiB: 128}, {Name: "xlarge", VCPU: 0.6, MemoryMiB: 256}}
+	cfg.Slots.Classes = []config.SlotClass{{Name: "small", VCPU: 0.1, MemoryMiB: 128}, {Name: "medium", VCPU: 0.2, MemoryMiB: 128},
+		{Name: "large", VCPU: 0.4, MemoryMiB: 128}, {Name: "xlarge", VCPU: 0.6, MemoryMiB: 256}}
 	return cfg
 }
 
@@ -119,7 +120,8 @@ func (f *fleet) startAgent(i int, mode string) {
 	a, err := New(Options{
 		Config: newFleetConfig(mode), ID: planner.HostID(m.name), Name: m.name, Version: "test", DriverName: "simulated", Simulated: true,
 		Driver: faultyDriver{m.driver, m.faults}, Sampler: faultySampler{simulated.NewSampler(m.driver), m.faults}, Mesh: f.mesh.nodes[i], Store: m.store,
-		Journal: m.journal, Host: faultyHost{m.driver, m.faults}, Random: rand.New(rand.NewPCG(1, uint64(i))), Logger: slog.New(slog.NewTextHandler(&m.log, nil)),
+		Journal: m.journal, Host: faultyHost{m.driver, m.faults},
+		Random: rand.New(rand.NewPCG(1, uint64(i))), Logger: slog.New(slog.NewTextHandler(&m.log, nil)),
 	})
 	if err != nil {
 		f.t.Fatal(err)

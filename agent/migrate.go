@@ -87,7 +87,8 @@ func (a *Agent) checkUnchanged(asked *planner.VM, dom *hypervisor.Domain) error 
 		return fmt.Errorf("%s cannot be migrated: %s", asked.Name, now.LocalDisks)
 	}
 	needs := func(vm *planner.VM) []any {
-		return []any{vm.Memory, vm.HugePageKiB, vm.CPUModel, vm.MachineType, vm.Hardware, withoutGrowth(vm.Disks), vm.Pools, vm.Networks, vm.Placement, vm.Policy}
+		return []any{vm.Memory, vm.HugePageKiB, vm.CPUModel, vm.MachineType, vm.Hardware,
+			withoutGrowth(vm.Disks), vm.Pools, vm.Networks, vm.Placement, vm.Policy}
 	}
 	if !reflect.DeepEqual(needs(asked), needs(&now)) {
 		return fmt.Errorf("the devices or rules of %s have changed since the other hosts were asked whether they could take it: try again", asked.Name)

@@ -170,7 +170,8 @@ func adviseWritable(err error, dir string) string {
 func openDriver(ctx context.Context, o *closerStack, opts *Options, m *meters.Meters) error {
 	driver, err := hypervisor.Open(ctx, hypervisor.Options{URI: opts.Config.Libvirt.URI,
 		Direct:  opts.Config.Libvirt.MigrateURI != "",
-		Timeout: opts.Config.Libvirt.Timeout.Duration, SharedPaths: opts.Config.Libvirt.SharedPaths, Facts: m.Facts, Logger: opts.Logger.With("part", "hypervisor")})
+		Timeout: opts.Config.Libvirt.Timeout.Duration, SharedPaths: opts.Config.Libvirt.SharedPaths,
+		Facts: m.Facts, Logger: opts.Logger.With("part", "hypervisor")})
 	if err != nil {
 		return fmt.Errorf("open the hypervisor: %w", err)
 	}

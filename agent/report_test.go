@@ -25,7 +25,8 @@ func TestReportOfAdvice(t *testing.T) {
 		if r.ContentionCS < 850 || r.ContentionCS > 950 || r.MeasuredS < 1000 {
 			t.Errorf("contention %.0f core-seconds in %.0f s, want half a core all the time", r.ContentionCS, r.MeasuredS)
 		}
-		if a := r.Advised; a.Moves == 0 || a.Moves > 2 || a.Measured != a.Moves || a.ContentionCS < 60 || a.AvoidedCS < a.ContentionCS/2 || a.AvoidedCS > a.ContentionCS {
+		if a := r.Advised; a.Moves == 0 || a.Moves > 2 || a.Measured != a.Moves ||
+			a.ContentionCS < 60 || a.AvoidedCS < a.ContentionCS/2 || a.AvoidedCS > a.ContentionCS {
 			t.Errorf("advised: %+v", a)
 		}
 		if len(r.Moves) != r.Advised.Moves || r.Moves[0].To != "h1" || r.Moved.Moves != 0 {

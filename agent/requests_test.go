@@ -119,7 +119,8 @@ func TestRequestsAboutAQuietCluster(t *testing.T) {
 		if v, err := h.History("web", time.Minute, 0); err != nil || v.StepS != 1 {
 			t.Errorf("history: %+v, %v", v, err)
 		}
-		for _, err := range []error{second(h.Forecast("nosuch")), second(h.History("nosuch", time.Minute, 0)), second(h.Explain("nosuch")), second(h.Decision("nosuch"))} {
+		for _, err := range []error{second(h.Forecast("nosuch")), second(h.History("nosuch", time.Minute, 0)),
+			second(h.Explain("nosuch")), second(h.Decision("nosuch"))} {
 			if !errors.Is(err, api.ErrNotFound) {
 				t.Errorf("a VM or decision that does not exist: %v", err)
 			}
@@ -131,10 +132,12 @@ func TestRequestsAboutAQuietCluster(t *testing.T) {
 		if slots := h.Slots(); len(slots) != 4 || slots[0].Free == 0 || slots[3].Free != 1 {
 			t.Errorf("slots: %+v", slots)
 		}
-		if e, err := h.Explain("web"); err != nil || e.VM != "web" || e.Decision.Action != "stay" || !strings.Contains(strings.Join(e.Text, "\n"), "\nRepeated: ") {
+		if e, err := h.Explain("web"); err != nil || e.VM != "web" || e.Decision.Action != "stay" ||
+			!strings.Contains(strings.Join(e.Text, "\n"), "\nRepeated: ") {
 			t.Errorf("explain: %+v, %v", e, err)
 		}
-		if r, err := h.Incoming(f.t.Context(), api.IncomingRequest{VM: "id-new", Name: "new", Lease: "1-x", Attempt: 1, From: "h1", To: "h0"}); err != nil || r.Allow {
+		if r, err := h.Incoming(f.t.Context(),
+			api.IncomingRequest{VM: "id-new", Name: "new", Lease: "1-x", Attempt: 1, From: "h1", To: "h0"}); err != nil || r.Allow {
 			t.Errorf("a VM may come without its lease: %+v, %v", r, err)
 		}
 		if err := h.Override(f.t.Context(), "web", api.OverrideRequest{Action: "resume", By: "me", Evidence: "h1 is off"}); !errors.Is(err, api.ErrNotFound) {
@@ -142,7 +145,8 @@ func TestRequestsAboutAQuietCluster(t *testing.T) {
 		}
 		w := httptest.NewRecorder()
 		socket.NewMetrics(h.Source).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
-		for _, want := range []string{"headroom_ready 1", "headroom_history_samples_total 0", "headroom_hypervisor_connected 1", `headroom_members{status="alive"} 2`, `headroom_vm_cpu_used_cores{name="web",vm="id-web"} 0.3`, `headroom_slots_free{class="xlarge"} 1`} {
+		for _, want := range []string{"headroom_ready 1", "headroom_history_samples_total 0", "headroom_hypervisor_connected 1",
+			`headroom_members{status="alive"} 2`, `headroom_vm_cpu_used_cores{name="web",vm="id-web"} 0.3`, `headroom_slots_free{class="xlarge"} 1`} {
 			if !strings.Contains(w.Body.String(), want) {
 				t.Errorf("the metrics lack %q", want)
 			}

@@ -75,7 +75,8 @@ func (a *Agent) admitArrival(ctx context.Context, from negotiate.HostID, vm nego
 }
 
 // findArrival returns what was agreed for a lease that another host uses now.
-func (a *Agent) findArrival(ctx context.Context, from negotiate.HostID, vm negotiate.VMID, attempt negotiate.Attempt, lease negotiate.LeaseID) (hypervisor.Arrival, error) {
+func (a *Agent) findArrival(ctx context.Context, from negotiate.HostID, vm negotiate.VMID,
+	attempt negotiate.Attempt, lease negotiate.LeaseID) (hypervisor.Arrival, error) {
 	r, err := a.manager.FindLease(ctx, vm)
 	if err != nil {
 		return hypervisor.Arrival{}, err

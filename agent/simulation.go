@@ -17,7 +17,8 @@ import (
 
 // OpenSimulated is Open for a simulated host, with an ID in place of the machine ID. Agents
 // can migrate VMs to each other if their hosts are in the same world.
-func OpenSimulated(ctx context.Context, cfg config.Config, id planner.HostID, driver *simulated.Driver, version string, log *slog.Logger) (*Agent, func(error) error, error) {
+func OpenSimulated(ctx context.Context, cfg config.Config, id planner.HostID,
+	driver *simulated.Driver, version string, log *slog.Logger) (*Agent, func(error) error, error) {
 	return openParts(ctx, Options{Config: cfg, Version: version, Logger: log}, func(_ context.Context, _ *closerStack, opts *Options) error {
 		opts.ID = id
 		opts.setSimulated(driver)
@@ -74,6 +75,7 @@ func openLoneSimulation(_ context.Context, _ *closerStack, opts *Options) error 
 	}
 	opts.ID = "00000000000000000000000000000001"
 	opts.setSimulated(driver)
-	opts.Logger.Warn("the hypervisor and its VMs are SIMULATED: nothing real is measured or moved; ask with `headroom --socket " + opts.Config.Agent.Socket + " status`")
+	opts.Logger.Warn("the hypervisor and its VMs are SIMULATED: nothing real is measured or moved; " +
+		"ask with `headroom --socket " + opts.Config.Agent.Socket + " status`")
 	return nil
 }

@@ -67,7 +67,8 @@ func markUnconfirmed(list []planner.VM, by map[planner.VMID]planner.HostID, host
 	list = slices.Clone(list) // others may read it
 	for i := range list {
 		if to, ok := by[list[i].ID]; ok && list[i].Busy == "" {
-			list[i].Busy = fmt.Sprintf("%s has to confirm that it dropped the copy of a failed migration; if it is gone for good, use `headroom orphans`", hostName(to))
+			list[i].Busy = fmt.Sprintf("%s has to confirm that it dropped the copy of a failed migration; "+
+				"if it is gone for good, use `headroom orphans`", hostName(to))
 		}
 	}
 	return list
@@ -79,7 +80,8 @@ func (l *loop) buildHost(list []vms.VM) planner.Host {
 	l.learned = l.learned.Forget(time.Now())
 	h := planner.Host{
 		ID: a.opts.ID, Name: a.opts.Name, Learned: l.learned, CPUModel: info.CPUModel, MachineTypes: info.MachineTypes,
-		Capacity:         planner.Capacity{CPU: planner.Cores(l.vms.CapacityCores(cfg.ReserveCores)), Memory: planner.MiB(l.vms.CapacityMemory(float64(cfg.ReserveMemoryMiB)))},
+		Capacity: planner.Capacity{CPU: planner.Cores(l.vms.CapacityCores(cfg.ReserveCores)),
+			Memory: planner.MiB(l.vms.CapacityMemory(float64(cfg.ReserveMemoryMiB)))},
 		Reserve:          planner.Capacity{CPU: planner.Cores(cfg.ReserveCores), Memory: planner.MiB(cfg.ReserveMemoryMiB)},
 		CPUs:             l.inventory.host.CPU.Threads,
 		CoreSpeed:        l.inventory.host.CPU.Speed,
@@ -217,7 +219,8 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 			Attempt: planner.Attempt(meta.Attempt), LastMoved: meta.MovedAt,
 			LastFrom: planner.HostID(meta.PreviousHost), Migrations: meta.RecentMigrations,
 		},
-		Busy: dom.Job, CPUModel: dom.CPUModel, MachineType: dom.MachineType, HugePageKiB: dom.HugePageKiB, Networks: dom.Networks, Placement: plannerPlacement(dom),
+		Busy: dom.Job, CPUModel: dom.CPUModel, MachineType: dom.MachineType,
+		HugePageKiB: dom.HugePageKiB, Networks: dom.Networks, Placement: plannerPlacement(dom),
 	}
 	if p.Busy == "" && meta.HasArrivedAt(string(a.opts.ID)) {
 		// The price of its next move follows from the time in the metadata, which the migration

@@ -235,7 +235,8 @@ func (m *Mesh) rpcAddr(to HostID) (string, error) {
 		}
 		t := decodeTags(s.Tags)
 		if t.Version != ProtocolVersion {
-			return "", fmt.Errorf("%w: it speaks version %d of the peer protocol, this host %d; upgrade the older one", ErrNotMember, t.Version, ProtocolVersion)
+			return "", fmt.Errorf("%w: it speaks version %d of the peer protocol, this host %d; upgrade the older one",
+				ErrNotMember, t.Version, ProtocolVersion)
 		}
 		if _, err := netip.ParseAddrPort(t.RPCAddr); err != nil {
 			return "", fmt.Errorf("%w: it advertises no usable address: %w", ErrNotMember, err)

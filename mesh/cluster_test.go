@@ -25,7 +25,8 @@ func TestClusterSeesJoinLeaveAndFailure(t *testing.T) {
 			network.waitFor(pushPull, "the leaver is seen as left", func() bool { return findMember(t, all[0], idOf(n)).Status == StatusLeft })
 
 			network.hosts[ipOf(n-1)].disconnect() // like a crash
-			took := network.waitFor(30*time.Second, "the crashed is seen as failed", func() bool { return findMember(t, all[0], idOf(n-1)).Status == StatusFailed })
+			took := network.waitFor(30*time.Second, "the crashed is seen as failed",
+				func() bool { return findMember(t, all[0], idOf(n-1)).Status == StatusFailed })
 			t.Logf("%d hosts: crash seen after %v", n, took)
 
 			// Serf updates the member's status before it sends the event.

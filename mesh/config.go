@@ -65,7 +65,8 @@ func checkKey(key []byte) error {
 func checkBind(what, addr string) error {
 	ap, err := netip.ParseAddrPort(addr)
 	if err != nil || ap.Addr().IsUnspecified() {
-		return fmt.Errorf("mesh.%s %q: name one address of the management network, as ip:port; an unspecified address is open to every network, and peers could not connect to it", what, addr)
+		return fmt.Errorf("mesh.%s %q: name one address of the management network, as ip:port; "+
+			"an unspecified address is open to every network, and peers could not connect to it", what, addr)
 	}
 	return nil
 }

@@ -58,8 +58,9 @@ func TestDigestRefusals(t *testing.T) {
 		want error
 	}{
 		"empty": {nil, errMalformedDigest}, "short": {good[:16], errMalformedDigest}, "long": {make([]byte, 65), errMalformedDigest},
-		"no id": {edit(1, 0), errMalformedDigest}, "id beyond the end": {edit(1, 40), errMalformedDigest}, "valid for a day": {edit(8, 255), errMalformedDigest},
-		"version 0": {edit(0, 0), errDigestVersion}, "version 2": {edit(0, 2), errDigestVersion},
+		"no id": {edit(1, 0), errMalformedDigest}, "id beyond the end": {edit(1, 40), errMalformedDigest},
+		"valid for a day": {edit(8, 255), errMalformedDigest},
+		"version 0":       {edit(0, 0), errDigestVersion}, "version 2": {edit(0, 2), errDigestVersion},
 	} {
 		if _, _, err := decodeDigest(c.b); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
@@ -110,7 +111,8 @@ func TestEventBudget(t *testing.T) {
 	for _, n := range []int{0, 1, 2, 10, 50, 200, 1000} {
 		got[n] = digestInterval(n).Round(time.Second)
 	}
-	wantEvery := map[int]time.Duration{0: time.Second, 1: time.Second, 2: time.Second, 10: 2 * time.Second, 50: 8 * time.Second, 200: 46 * time.Second, 1000: 305 * time.Second}
+	wantEvery := map[int]time.Duration{0: time.Second, 1: time.Second, 2: time.Second,
+		10: 2 * time.Second, 50: 8 * time.Second, 200: 46 * time.Second, 1000: 305 * time.Second}
 	if diff := cmp.Diff(wantEvery, got); diff != "" {
 		t.Errorf("interval by hosts (-want +got):\n%s", diff)
 	}

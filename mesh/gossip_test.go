@@ -40,14 +40,16 @@ func TestMalformedGossip(t *testing.T) {
 		}
 		// Send packets that are not encrypted, with and without the cluster's label.
 		junk := network.addHost(netip.MustParseAddr("10.0.9.9"))
-		for _, b := range [][]byte{{0}, []byte("hello"), append([]byte{244, 3}, "lab"...), append([]byte{244, 3}, "lab\x01aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"...)} {
+		for _, b := range [][]byte{{0}, []byte("hello"), append([]byte{244, 3}, "lab"...),
+			append([]byte{244, 3}, "lab\x01aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"...)} {
 			if _, err := junk.WriteTo(b, gossipAt(1)); err != nil {
 				t.Fatal(err)
 			}
 		}
 		time.Sleep(pushPull)
 		s := all[0].Stats()
-		want := map[string]uint64{"digest_malformed": 3, "digest_version": 1, "announcement_malformed": 2, "event_unknown": 1, "gossip_label": 2, "gossip_key": 2}
+		want := map[string]uint64{"digest_malformed": 3, "digest_version": 1,
+			"announcement_malformed": 2, "event_unknown": 1, "gossip_label": 2, "gossip_key": 2}
 		if diff := cmp.Diff(want, s.Refused); diff != "" {
 			t.Errorf("refused (-want +got):\n%s", diff)
 		}
@@ -90,7 +92,8 @@ func checkDigestBudget(t *testing.T, n int, lasting time.Duration) {
 		}
 		rate := float64(sent-uint64(n)) / time.Since(begin).Seconds()
 		s := all[0].Stats()
-		t.Logf("%d hosts: %.2f digests/s of a budget of %.1f, one every %v per host; %d delayed, queue at most %d", n, rate, s.BudgetPerSecond, s.MinInterval, delayed, deepest)
+		t.Logf("%d hosts: %.2f digests/s of a budget of %.1f, one every %v per host; %d delayed, queue at most %d",
+			n, rate, s.BudgetPerSecond, s.MinInterval, delayed, deepest)
 		if limit := s.BudgetPerSecond * digestShare; rate > limit {
 			t.Errorf("%.2f digests/s, at most %.2f", rate, limit)
 		}
@@ -248,7 +251,8 @@ func TestAnnouncementsReachAllHosts(t *testing.T) {
 			if e.Host != idOf(1) || e.Name != "h1" || e.Announcement.Host != idOf(1) {
 				t.Errorf("announcement of %s %q", e.Host, e.Name)
 			}
-			if e.Announcement.Kind != "later" && (e.Announcement.VM != "vm?[2J" || !strings.HasPrefix(long, e.Announcement.Detail) || len(e.Announcement.Detail) < 100) {
+			if e.Announcement.Kind != "later" && (e.Announcement.VM != "vm?[2J" ||
+				!strings.HasPrefix(long, e.Announcement.Detail) || len(e.Announcement.Detail) < 100) {
 				t.Errorf("announcement %+v", e.Announcement)
 			}
 		}

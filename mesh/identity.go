@@ -83,7 +83,8 @@ func (id *identity) loadFiles() error {
 		return fmt.Errorf("this host's certificate %s: %w", id.certs[0].cert, err)
 	}
 	if self != id.self {
-		return fmt.Errorf("this host's certificate %s belongs to host %s, but this host is %s: issue one with `headroom cert host --id %s`", id.certs[0].cert, self, id.self, id.self)
+		return fmt.Errorf("this host's certificate %s belongs to host %s, but this host is %s: issue one with `headroom cert host --id %s`",
+			id.certs[0].cert, self, id.self, id.self)
 	}
 	id.cert, id.pool, id.loadedTimes = pair, pool, times
 	return nil

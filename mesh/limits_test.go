@@ -25,7 +25,8 @@ func TestSlowCallersDoNotBlockOthers(t *testing.T) {
 		all := network.startHosts(2)
 		all[1].Handle("echo", func(_ context.Context, _ HostID, b []byte) ([]byte, error) { return b, nil })
 		conf := network.certs.identityOf(idOf(1), "lab").clientTLS(idOf(2))
-		for _, begin := range []string{"", "POST /rpc/v1/echo HTTP/1.1\r\nHost: x\r\n", "POST /rpc/v1/echo HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nabc"} {
+		for _, begin := range []string{"", "POST /rpc/v1/echo HTTP/1.1\r\nHost: x\r\n",
+			"POST /rpc/v1/echo HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nabc"} {
 			var wg sync.WaitGroup
 			start := time.Now()
 			for range maxConcurrent + 6 {

@@ -104,7 +104,8 @@ func startWith(ctx context.Context, cfg Config, s networkAccess) (*Mesh, error) 
 	now := time.Now()
 	m := &Mesh{
 		cfg: cfg, log: cfg.Logger, started: now, refusals: newCounters(cfg.Logger), publisher: newPublisher(now),
-		events: make(chan serf.Event, eventBuffer), tagRequests: make(chan tagRequest), keyChanged: make(chan struct{}, 1), trustChanged: make(chan struct{}, 1),
+		events: make(chan serf.Event, eventBuffer), tagRequests: make(chan tagRequest),
+		keyChanged: make(chan struct{}, 1), trustChanged: make(chan struct{}, 1),
 		digests: map[HostID]receivedDigest{}, aliveSince: map[HostID]time.Time{}, names: map[HostID]string{},
 		subscribers: map[int]chan Event{}, lastChange: now,
 	}

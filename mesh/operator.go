@@ -219,7 +219,8 @@ func (c *OperatorClient) dial(ctx context.Context, network, addr string) (conn *
 
 // post sends one request over a connection of its own. It returns the answer and the
 // certificates of the host that gave it.
-func post(ctx context.Context, dial func(ctx context.Context, network, addr string) (*tls.Conn, error), addr, method string, body []byte) ([]byte, []*x509.Certificate, error) {
+func post(ctx context.Context, dial func(ctx context.Context, network, addr string) (*tls.Conn, error),
+	addr, method string, body []byte) ([]byte, []*x509.Certificate, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	conn, err := dial(ctx, "tcp", addr)

@@ -81,7 +81,8 @@ func TestRPCOverLoopback(t *testing.T) {
 		t.Errorf("call of the host itself: %q %v", out, err)
 	}
 	for method, want := range map[string]RemoteError{
-		"refuse": {422, "no room?[2J"}, "panic": {500, "the handler failed"}, "flood": {500, fmt.Sprintf("at most %d", maxBody)}, "absent": {404, "older?"}, "a/b?c": {404, "older?"},
+		"refuse": {422, "no room?[2J"}, "panic": {500, "the handler failed"},
+		"flood": {500, fmt.Sprintf("at most %d", maxBody)}, "absent": {404, "older?"}, "a/b?c": {404, "older?"},
 	} {
 		_, err := a.Call(t.Context(), "b", method, []byte("x"))
 		var got *RemoteError

@@ -145,7 +145,8 @@ func (m *Mesh) adoptTrust(signed []byte) error {
 	}
 	t, _ := m.identity.currentTrust()
 	closed := m.identity.conns.closeRevoked(m.identity.isRevoked)
-	m.log.Info("the operator has changed whom this host trusts", "version", t.Version, "cas", len(t.CAs), "revoked", len(t.Revoked), "closed_connections", closed)
+	m.log.Info("the operator has changed whom this host trusts",
+		"version", t.Version, "cas", len(t.CAs), "revoked", len(t.Revoked), "closed_connections", closed)
 	if m.cfg.StateDir != "" {
 		// It counts even if the disk is full. After a restart this host asks the others.
 		b, err := PackTrust(m.cfg.CAFile, m.cfg.Key, signed)

@@ -110,7 +110,8 @@ func (s *source) addCopyCosts(c *Cost, vm *VM, plan *copyPlan, dst *destination)
 	const displaced = "demand displaced %s by copying for %s with %.2g cores"
 	c.addTerm(groupResource, "copy", displacedCores(&s.host, risk.Present, plan.cores)*seconds, displaced, "here", roundDuration(plan.time), plan.cores)
 	if dst != nil {
-		c.addTerm(groupResource, "copy-in", displacedCores(&dst.host, risk.Present, plan.cores)*seconds, displaced, "there", roundDuration(plan.time), plan.cores)
+		c.addTerm(groupResource, "copy-in", displacedCores(&dst.host, risk.Present, plan.cores)*seconds,
+			displaced, "there", roundDuration(plan.time), plan.cores)
 	}
 }
 

@@ -53,7 +53,8 @@ func TestEachPeerRule(t *testing.T) {
 		{RefusePool, func(_ *Host, p *Peer, _ *State) { p.Pools = []string{"other"} }},
 		{RefuseNetwork, func(_ *Host, p *Peer, _ *State) { p.Networks = []string{"other"} }},
 		{RefuseBackoff, func(_ *Host, _ *Peer, st *State) {
-			st.Backoffs = []Backoff{{VM: "db", Host: "b", Until: epoch.Add(time.Second), Why: "refused"}, {VM: "web", Host: "b", Until: epoch.Add(time.Second), Why: "refused"}}
+			st.Backoffs = []Backoff{{VM: "db", Host: "b", Until: epoch.Add(time.Second), Why: "refused"},
+				{VM: "web", Host: "b", Until: epoch.Add(time.Second), Why: "refused"}}
 		}},
 		{RefusePinned, func(h *Host, _ *Peer, _ *State) { h.VMs[0].Policy.Pin, h.VMs[1].Policy.Pin = "c", "c" }},
 		{RefuseReturn, func(h *Host, _ *Peer, _ *State) {
@@ -235,7 +236,8 @@ func TestConcludePrefersTheGreatestNetGain(t *testing.T) {
 	}
 	for range 2 {
 		c := Decision{At: epoch, VM: "db"}.Conclude(*h, offers, p)
-		if allowed, refused := c.Destinations, c.Refused; !slices.Equal(allowed, []HostID{"near", "slow"}) || c.Decision.To != "near" || len(refused) != 1 || refused[0].Host != "slow" {
+		if allowed, refused := c.Destinations, c.Refused; !slices.Equal(allowed, []HostID{"near", "slow"}) ||
+			c.Decision.To != "near" || len(refused) != 1 || refused[0].Host != "slow" {
 			t.Errorf("chose %v, refused %v", allowed, refused)
 		}
 		slices.Reverse(offers)

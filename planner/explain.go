@@ -242,7 +242,8 @@ func (d Decision) Explain(hostName func(HostID) string) []string {
 	}
 	for i := range d.Considered {
 		c := &d.Considered[i]
-		line := fmt.Sprintf("VM %s: gain %.2f, cost %.2f, net %.2f core-seconds", cmp.Or(c.Name, string(c.VM)), c.Evaluation.Gain, c.Evaluation.Cost.Total, c.Evaluation.Net)
+		line := fmt.Sprintf("VM %s: gain %.2f, cost %.2f, net %.2f core-seconds",
+			cmp.Or(c.Name, string(c.VM)), c.Evaluation.Gain, c.Evaluation.Cost.Total, c.Evaluation.Net)
 		if len(c.Refusals) > 0 {
 			line += "; " + joinRefusals(c.Refusals)
 		}
@@ -293,7 +294,8 @@ func (d *Decision) describeHost() string {
 	if !in.Forecast.Ready {
 		return "Host: its demand is not forecast: " + in.Forecast.Why + "."
 	}
-	line := fmt.Sprintf("Host: pressure %s. Its VMs need %.2f cores now and up to %.2f within %s (p90); %.2f are usable. Expected contention: %.2f core-seconds",
+	line := fmt.Sprintf("Host: pressure %s. Its VMs need %.2f cores now and up to %.2f within %s (p90); "+
+		"%.2f are usable. Expected contention: %.2f core-seconds",
 		in.pressureText(), in.NowDemand, p90(in.Forecast.Peak), roundDuration(in.Horizon), in.Usable.CPU, in.Contention)
 	if d.ContentionAt >= 0 {
 		line += ", from " + d.At.Add(d.ContentionAt).UTC().Format(time.TimeOnly) + " UTC on"
@@ -322,7 +324,8 @@ func (d *Decision) describeMigration(hostName func(HostID) string) []string {
 	}
 	out := []string{
 		"Prediction: " + d.Counterfactual + ".",
-		fmt.Sprintf("%s; cost %.2f (resource %.2f, network %.2f, overhead %.2f, risk %.2f). The copy takes %s, the blackout %s. Afterwards %s has a load of %.0f %% (p90).",
+		fmt.Sprintf("%s; cost %.2f (resource %.2f, network %.2f, overhead %.2f, risk %.2f). "+
+			"The copy takes %s, the blackout %s. Afterwards %s has a load of %.0f %% (p90).",
 			gain, c.Total, c.Resource, c.Network, c.Overhead, c.Risk, roundDuration(c.CopyTime), roundDuration(c.Blackout), hostName(e.To), 100*e.DestP90),
 	}
 	if f := d.DecidingFactor; f != nil && f.Term != "" {

@@ -57,6 +57,7 @@ func restAfter(failures []PastMigration, n int, now time.Time, p *Policy) *Refus
 	if left <= 0 {
 		return nil
 	}
-	r := refuse(RefuseBackoff, "is tried again in %s, after %s: %s", roundDuration(left), plural(len(failures), "failed migration"), cmp.Or(last.Why, "no reason given"))
+	r := refuse(RefuseBackoff, "is tried again in %s, after %s: %s",
+		roundDuration(left), plural(len(failures), "failed migration"), cmp.Or(last.Why, "no reason given"))
 	return &r
 }

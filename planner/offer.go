@@ -69,7 +69,8 @@ func NeedOf(vm VM, src Host) Need {
 func nearNeedOf(vm *VM, src *Host) Need {
 	n := Need{
 		VM: vm.ID, Name: vm.Name, From: src.ID, VCPUs: vm.VCPUs, Memory: vm.Memory, CoreSpeed: src.CoreSpeed,
-		CPUModel: vm.CPUModel, MachineType: vm.MachineType, HugePageKiB: vm.HugePageKiB, Pools: vm.Pools, Networks: vm.Networks, Disks: vm.Disks, Hardware: vm.Hardware, Placement: vm.Placement,
+		CPUModel: vm.CPUModel, MachineType: vm.MachineType, HugePageKiB: vm.HugePageKiB, Pools: vm.Pools,
+		Networks: vm.Networks, Disks: vm.Disks, Hardware: vm.Hardware, Placement: vm.Placement,
 		Pin: vm.Policy.Pin, Affinity: vm.Policy.Affinity, AntiAffinity: vm.Policy.AntiAffinity, Partners: vm.Policy.Partners,
 		PreferNear: vm.Policy.PreferNear, PreferApart: vm.Policy.PreferApart, Hosts: vm.Policy.Hosts,
 		Drain: src.Draining,

@@ -198,7 +198,8 @@ func TestOfferSumsUpEveryVM(t *testing.T) {
 		vm.CPU.Peak = ConstantDemand(burst).Peak
 		return vm
 	}
-	h.VMs = []VM{burst("bursty", 0.375), testVM("slow", 128, demandShape{0.015625, 0.0625, 0.3671875}), testVM("fast", 128, demandShape{0.015625, 0.09375, 0.3671875})}
+	h.VMs = []VM{burst("bursty", 0.375), testVM("slow", 128, demandShape{0.015625, 0.0625, 0.3671875}),
+		testVM("fast", 128, demandShape{0.015625, 0.09375, 0.3671875})}
 	need := NeedOf(burst("vm", 0.5), *testHost("a", 1, 1))
 	h.Leases = []Lease{{ID: "l", Need: need}}
 	level := h.resourceLoads(h.forecastGrid()).loads[risk.CPU].highestMean()

@@ -228,7 +228,8 @@ func (p Policy) validateNumbers() []error {
 	}
 	for _, f := range []namedNumber{
 		{"move_price", float64(p.MovePrice)},
-		{"min_gain", float64(p.MinGain)}, {"min_gain_share", p.MinGainShare}, {"return_after", float64(p.ReturnAfter)}, {"urgent_factor", p.UrgentFactor}, {"max_jitter", float64(p.MaxJitter)},
+		{"min_gain", float64(p.MinGain)}, {"min_gain_share", p.MinGainShare}, {"return_after", float64(p.ReturnAfter)},
+		{"urgent_factor", p.UrgentFactor}, {"max_jitter", float64(p.MaxJitter)},
 		{"refusal_backoff", float64(p.RefusalBackoff)}, {"max_rtt", float64(p.MaxRTT)}, {"dirty_share", p.DirtyShare},
 		{"blackout_base", float64(p.BlackoutBase)}, {"migration_cores", float64(p.MigrationCores)},
 		{"link_cores", float64(p.LinkCores)}, {"partner_cores", float64(p.PartnerCores)}, {"preference_cores", float64(p.PreferenceCores)},

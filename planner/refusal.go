@@ -51,7 +51,8 @@ const (
 func RefusalKinds() []RefusalKind {
 	return []RefusalKind{
 		RefuseMissingData, RefuseSameHost, RefuseUnreachable, RefuseStale, RefuseDraining, RefuseUnhealthy,
-		RefuseCPU, RefuseMemory, RefuseTraffic, RefuseSlots, RefuseCPUModel, RefuseMachineType, RefuseHardware, RefusePool, RefuseDisk, RefuseNetwork, RefuseNUMA, RefusePinned,
+		RefuseCPU, RefuseMemory, RefuseTraffic, RefuseSlots, RefuseCPUModel, RefuseMachineType,
+		RefuseHardware, RefusePool, RefuseDisk, RefuseNetwork, RefuseNUMA, RefusePinned,
 		RefuseAffinity, RefuseAntiAffinity, RefuseCooldown, RefuseReturn, RefuseBackoff, RefuseBusy,
 		RefuseUnmovable, RefuseNoGuard, RefuseConcurrency, RefuseDistance, RefuseNoConverge,
 		RefuseBlackout, RefuseGain, RefuseRejected, RefusePaused,

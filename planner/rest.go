@@ -48,7 +48,8 @@ func (r *Round) hashSituation() uint64 {
 	for i := range r.peers {
 		usable += boolToInt(r.peers[i].Alive && !r.peers[i].Draining && r.peers[i].Free != nil)
 	}
-	fmt.Fprint(h, usable, r.p.Mode, r.p.price(), r.h.Draining, len(r.h.Leases), len(r.h.Incoming), len(r.h.Held), r.State.Answers, r.Decision.Inputs.BrokenRules)
+	fmt.Fprint(h, usable, r.p.Mode, r.p.price(), r.h.Draining, len(r.h.Leases),
+		len(r.h.Incoming), len(r.h.Held), r.State.Answers, r.Decision.Inputs.BrokenRules)
 	for i := range r.h.VMs {
 		vm := &r.h.VMs[i]
 		canLeave := vm.Assumed == "" && vm.Busy == "" && vm.Unmovable == "" && (vm.LocalDisks == "" || vm.MovesDisks)

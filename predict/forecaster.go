@@ -70,7 +70,8 @@ func New(c Config) (*Forecaster, error) {
 func newMembers(c Config, s *series, lags []lag) []member {
 	members := []member{newNaive(s, lags), newDecayingHistogram(s)}
 	if !c.coversSeason() { // over a season the others only add to the loss
-		members = []member{newNaive(s, lags), newSES(s, lags), newHolt(s, lags), newDecayingHistogram(s), newTheta(s, lags), newAR(s, lags), newARIMA(c, s, lags)}
+		members = []member{newNaive(s, lags), newSES(s, lags), newHolt(s, lags),
+			newDecayingHistogram(s), newTheta(s, lags), newAR(s, lags), newARIMA(c, s, lags)}
 	}
 	var days *similarDay
 	if c.Season > 0 && c.Season/c.Interval <= maxSimilarSamples {

@@ -56,7 +56,8 @@ type lstmCell struct {
 
 func newLSTM(s *series, lags []lag, days *similarDay) *lstm {
 	n := lstmGates*lstmIn + len(lags)*len(Levels)*(lstmHidden+1)
-	m := &lstm{s: s, lags: lags, days: days, usual: make([]float64, s.horizon+lstmSteps+1), weights: make([]float64, n), m1: make([]float64, n), m2: make([]float64, n),
+	m := &lstm{s: s, lags: lags, days: days, usual: make([]float64, s.horizon+lstmSteps+1),
+		weights: make([]float64, n), m1: make([]float64, n), m2: make([]float64, n),
 		grad: make([]float64, n), cached: make([]Quantiles, s.horizon)}
 	rng := rand.New(rand.NewSource(1))
 	for i := range m.weights[:lstmGates*lstmIn] {

@@ -35,7 +35,8 @@ type fakeSource struct {
 
 func (f *fakeSource) Status() Status {
 	return Status{HostID: "h1", HostName: "alpha", NotReady: []string{}, Host: f.host(),
-		Sampler: SamplerStatus{FailedTiers: []string{}}, History: HistoryStatus{InfluxDB: &InfluxDBStatus{Error: "away"}}, Mesh: MeshStatus{Refused: map[string]uint64{"foreign_ca": 2}}}
+		Sampler: SamplerStatus{FailedTiers: []string{}}, History: HistoryStatus{InfluxDB: &InfluxDBStatus{Error: "away"}},
+		Mesh: MeshStatus{Refused: map[string]uint64{"foreign_ca": 2}}}
 }
 
 func (f *fakeSource) host() Host {
@@ -77,7 +78,8 @@ func (f *fakeSource) Overview(back time.Duration) Overview {
 }
 func (f *fakeSource) Cluster(_ context.Context, back time.Duration) Cluster {
 	own := f.Overview(back)
-	return Cluster{Name: "prod", Pause: f.Pause(), Hosts: []ClusterHost{{ID: "h1", Self: true, Overview: &own}, {ID: "h2", Problem: "it did not answer in time"}}}
+	return Cluster{Name: "prod", Pause: f.Pause(),
+		Hosts: []ClusterHost{{ID: "h1", Self: true, Overview: &own}, {ID: "h2", Problem: "it did not answer in time"}}}
 }
 func (f *fakeSource) ReadHost(ctx context.Context, host, target string) (Reply, error) {
 	if host != "beta" {
@@ -146,7 +148,8 @@ func (f *fakeSource) Destinations(_ context.Context, vm string) (Destinations, e
 	if vm != "web" {
 		return Destinations{}, fmt.Errorf("VM %q: %w", vm, ErrNotFound)
 	}
-	return Destinations{VM: "v1", Name: vm, Obstacles: []Obstacle{}, Hosts: []Destination{{Host: "h2", Obstacles: []Obstacle{{Kind: "cpu", Text: "full", Fix: "wait"}}}}}, nil
+	return Destinations{VM: "v1", Name: vm, Obstacles: []Obstacle{},
+		Hosts: []Destination{{Host: "h2", Obstacles: []Obstacle{{Kind: "cpu", Text: "full", Fix: "wait"}}}}}, nil
 }
 
 func (f *fakeSource) Orphans() []Orphan {
@@ -188,7 +191,8 @@ func (f *fakeSource) Answer(id string, approve bool) (AnswerReply, error) {
 }
 
 func (f *fakeSource) Plan(context.Context) (Plan, error) {
-	return Plan{Planned: []PlannedMove{{VMName: "web1", To: "beta"}}, Decision: Decision{Considered: []Considered{}}, Text: []string{"stay"}, Learned: Learned{Links: []LearnedLink{{Peer: "beta"}}}}, nil
+	return Plan{Planned: []PlannedMove{{VMName: "web1", To: "beta"}}, Decision: Decision{Considered: []Considered{}},
+		Text: []string{"stay"}, Learned: Learned{Links: []LearnedLink{{Peer: "beta"}}}}, nil
 }
 func (f *fakeSource) Report(context.Context, time.Duration) (Report, error) {
 	return Report{MeasuredFrom: pointerTo(time.Unix(5, 0).UTC()), Moves: []ReportedMove{{Result: "moved", AvoidedCS: pointerTo(2.0)}}}, nil
@@ -201,7 +205,8 @@ func (f *fakeSource) Explain(what string) (Explanation, error) {
 		return Explanation{}, fmt.Errorf("%q: %w", what, ErrNotFound)
 	}
 	return Explanation{VM: what, Decision: Decision{Considered: []Considered{}}, Text: []string{"because"}, Learned: Learned{Links: []LearnedLink{}},
-		DecidingFactor: &DecidingFactor{By: "gain", Ratio: pointerTo(2.1)}, Outcome: &Outcome{Finding: "better"}, OutcomeDue: pointerTo(time.Unix(5, 0).UTC())}, nil
+		DecidingFactor: &DecidingFactor{By: "gain", Ratio: pointerTo(2.1)},
+		Outcome:        &Outcome{Finding: "better"}, OutcomeDue: pointerTo(time.Unix(5, 0).UTC())}, nil
 }
 
 func pointerTo[T any](v T) *T { return &v }
@@ -329,14 +334,17 @@ func checkAnswer(t *testing.T, router routers.Router, c *Client, path string, wa
 // optional fields, which an answer may leave out, are seen only here.
 func TestSchemasMatchTypes(t *testing.T) {
 	doc := loadDoc(t)
-	types := []any{Status{}, HypervisorStatus{}, SamplerStatus{}, MeshStatus{}, HistoryStatus{}, InfluxDBStatus{}, ImportedHistory{}, ImportReply{}, SelfStatus{}, Host{},
+	types := []any{Status{}, HypervisorStatus{}, SamplerStatus{}, MeshStatus{}, HistoryStatus{},
+		InfluxDBStatus{}, ImportedHistory{}, ImportReply{}, SelfStatus{}, Host{},
 		VM{}, VMBlockIO{}, VMWaitTail{}, VMExits{}, Forecast{}, ForecasterMember{}, VMForecast{}, FarForecast{}, History{}, HistoryPoint{},
 		Slot{}, Member{}, Offer{}, CostTerm{}, Considered{}, Decision{}, Migration{}, Event{}, MigrateRequest{}, Image{}, DeleteImageRequest{},
-		MigrateReply{}, Destinations{}, Destination{}, Obstacle{}, IncomingRequest{}, IncomingReply{}, Orphan{}, OverrideRequest{}, OverrideReply{}, Drain{}, DrainRequest{}, Pause{},
+		MigrateReply{}, Destinations{}, Destination{}, Obstacle{}, IncomingRequest{}, IncomingReply{},
+		Orphan{}, OverrideRequest{}, OverrideReply{}, Drain{}, DrainRequest{}, Pause{},
 		PauseRequest{}, AnswerReply{}, Plan{}, PlannedMove{}, Explanation{}, DecidingFactor{}, Outcome{}, Learned{}, LearnedLink{}, Problem{},
 		Order{}, Cluster{}, ClusterHost{}, Overview{}, Contention{}, Curve{}, OverviewVM{},
 		ClusterReport{}, HostReport{}, Report{}, MoveSum{}, ReportedMove{}}
-	types = append(types, List[VM]{}, List[Slot]{}, List[Member]{}, List[Orphan]{}, List[Offer]{}, List[Decision]{}, List[Migration]{}, List[Order]{}, List[Image]{})
+	types = append(types, List[VM]{}, List[Slot]{}, List[Member]{}, List[Orphan]{},
+		List[Offer]{}, List[Decision]{}, List[Migration]{}, List[Order]{}, List[Image]{})
 	types = append(types, Rule{}, VMRules{}, CheckedRule{}, RuleReport{}, RuleChange{}, List[VMRules]{})
 	types = append(types, roomTypes...)
 	if len(types)+1 != len(doc.Components.Schemas) { // Next is no type of its own
@@ -516,7 +524,8 @@ func TestOtherHostsOnlyRead(t *testing.T) {
 		t.Errorf("an order through another host: %v", err)
 	}
 	r := NewReader(&fakeSource{})
-	for _, target := range []string{"/cluster", "/hosts/beta/status", "/plan", "/events", "/drain", "/pause", "/metrics", "", "/", "//status", "/vms/../plan", "/status/../cluster", "/vms/%zz"} {
+	for _, target := range []string{"/cluster", "/hosts/beta/status", "/plan", "/events", "/drain",
+		"/pause", "/metrics", "", "/", "//status", "/vms/../plan", "/status/../cluster", "/vms/%zz"} {
 		if reply := r.Read(t.Context(), target); reply.Status/100 != 4 {
 			t.Errorf("another host may read %q: %+v", target, reply)
 		}

@@ -67,14 +67,16 @@ func setSocketOwner(path, group string) error {
 	}
 	g, err := user.LookupGroup(group)
 	if err != nil {
-		return fmt.Errorf("socket group %s: %w; create it with `groupadd --system %s`, add the agent's user to it with `usermod -aG %s headroom`, and restart the agent", group, err, group, group)
+		return fmt.Errorf("socket group %s: %w; create it with `groupadd --system %s`, "+
+			"add the agent's user to it with `usermod -aG %s headroom`, and restart the agent", group, err, group, group)
 	}
 	gid, err := strconv.Atoi(g.Gid)
 	if err != nil {
 		return fmt.Errorf("socket group %s: gid %q: %w", group, g.Gid, err)
 	}
 	if err := os.Chown(path, -1, gid); err != nil {
-		return fmt.Errorf("set socket group %s: %w; if the agent's user is not in that group, run `usermod -aG %s headroom`, and restart the agent", group, err, group)
+		return fmt.Errorf("set socket group %s: %w; if the agent's user is not in that group, run `usermod -aG %s headroom`, and restart the agent",
+			group, err, group)
 	}
 	return nil
 }

@@ -81,7 +81,8 @@ func addMaintenanceRoutes(mux *http.ServeMux, s RoomSource) {
 
 // PlanDrain says what a drain of the host would do, if the host is away for the time lasts.
 func (c *Client) PlanDrain(ctx context.Context, lasts time.Duration, withDisks bool) (DrainPlan, error) {
-	return askRoom[DrainPlan](ctx, c, "/drain/plan", url.Values{"for_s": {strconv.FormatFloat(lasts.Seconds(), 'f', -1, 64)}, "with_disks": {strconv.FormatBool(withDisks)}})
+	return askRoom[DrainPlan](ctx, c, "/drain/plan",
+		url.Values{"for_s": {strconv.FormatFloat(lasts.Seconds(), 'f', -1, 64)}, "with_disks": {strconv.FormatBool(withDisks)}})
 }
 
 // BeginReturn orders the host to ask for the VMs that left in its last drain.

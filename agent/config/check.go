@@ -142,7 +142,8 @@ func (k *checker) checkLibvirt(l Libvirt) {
 	}
 	for i, path := range l.SharedPaths {
 		if !filepath.IsAbs(path) {
-			k.addProblem(fmt.Sprintf("libvirt.shared_paths[%d]", i), fmt.Sprintf("%q is not an absolute path", path), "give the folder as the paths of disks begin")
+			k.addProblem(fmt.Sprintf("libvirt.shared_paths[%d]", i),
+				fmt.Sprintf("%q is not an absolute path", path), "give the folder as the paths of disks begin")
 		}
 	}
 	if l.MachineCgroup == "" || strings.HasPrefix(l.MachineCgroup, "/sys/") || slices.Contains(strings.Split(l.MachineCgroup, "/"), "..") {
@@ -224,7 +225,8 @@ func (k *checker) checkHistory(h History) {
 		}
 	}
 	if n := len(h.Tiers); n > 0 && h.Tiers[0].Step.Duration > 0 && h.Tiers[n-1].Step.Duration/h.Tiers[0].Step.Duration > maxTierRatio {
-		k.addProblem(fmt.Sprintf("history.tiers[%d].step", n-1), fmt.Sprintf("%q is more than %d times the finest step %q", h.Tiers[n-1].Step, maxTierRatio, h.Tiers[0].Step),
+		k.addProblem(fmt.Sprintf("history.tiers[%d].step", n-1),
+			fmt.Sprintf("%q is more than %d times the finest step %q", h.Tiers[n-1].Step, maxTierRatio, h.Tiers[0].Step),
 			"give a shorter one")
 	}
 	if n := len(h.Tiers); n > 0 && h.Tiers[0].Keep.Duration < h.Tiers[n-1].Step.Duration {
@@ -438,7 +440,8 @@ func (k *checker) checkSecret(key, path string) {
 
 func (k *checker) checkSerf(s Serf) {
 	if at, ok := k.checkAddress("serf.listen", s.Listen); ok && !at.Addr().IsLoopback() {
-		k.addProblem("serf.listen", fmt.Sprintf("%q can be reached by other hosts, and the protocol is not encrypted", s.Listen), `give a loopback address such as "127.0.0.1:7373"`)
+		k.addProblem("serf.listen", fmt.Sprintf("%q can be reached by other hosts, and the protocol is not encrypted", s.Listen),
+			`give a loopback address such as "127.0.0.1:7373"`)
 	}
 	if s.KeyFile != "" {
 		k.checkSecret("serf.key_file", s.KeyFile)

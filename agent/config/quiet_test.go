@@ -17,7 +17,8 @@ func TestQuietHoursAreRead(t *testing.T) {
 			t.Errorf("%q: %+v, %v, want %+v", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"", "night", "22:00", "22:00-22:00", "24:00-06:00", "25:00-06:00", "8-9", "mo 08:00-09:00", "mon- 08:00-09:00", "a b 08:00-09:00"} {
+	for _, text := range []string{"", "night", "22:00", "22:00-22:00", "24:00-06:00",
+		"25:00-06:00", "8-9", "mo 08:00-09:00", "mon- 08:00-09:00", "a b 08:00-09:00"} {
 		if q, err := ParseQuietHours(text); err == nil || !strings.Contains(err.Error(), "mon-fri") {
 			t.Errorf("%q is understood as %+v (%v)", text, q, err)
 		}

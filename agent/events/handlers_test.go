@@ -39,7 +39,8 @@ func TestHandlersGetTheirEvents(t *testing.T) {
 	script := writeScript(t, `cat > "$1/$HEADROOM_EVENT.json"; echo "$HEADROOM_HOST $HEADROOM_VM $2" > "$1/$HEADROOM_EVENT.env"`)
 	var log bytes.Buffer
 	want := api.Event{At: time.Date(2026, 9, 1, 0, 0, 0, 0, time.UTC), Kind: "migration-done", Host: "h2", VM: "web $(touch x)", Text: "web: h1 -> h2"}
-	newHandlers(&log, config.Handler{On: []string{"migration-done", "alarm"}, Command: []string{script, dir, "a b"}}).dispatch(t.Context(), slices.Values([]api.Event{{Kind: "member-join"}, want}))
+	newHandlers(&log, config.Handler{On: []string{"migration-done", "alarm"}, Command: []string{script, dir, "a b"}}).dispatch(t.Context(),
+		slices.Values([]api.Event{{Kind: "member-join"}, want}))
 	text, err := os.ReadFile(filepath.Join(dir, "migration-done.json"))
 	if err != nil {
 		t.Fatalf("%v; log: %s", err, &log)

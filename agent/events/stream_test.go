@@ -58,7 +58,8 @@ func TestLostEventsAreTold(t *testing.T) {
 	_, slow, _ := s.EventsAfter("")
 	publish(s, 2, maxKept+11)
 	events, _, _ := s.EventsAfter(slow)
-	if len(events) != maxKept+1 || events[0].Kind != KindLost || !strings.HasPrefix(events[0].Text, "10 events") || events[1].Text != "12" || s.Dropped() != 10 {
+	if len(events) != maxKept+1 || events[0].Kind != KindLost ||
+		!strings.HasPrefix(events[0].Text, "10 events") || events[1].Text != "12" || s.Dropped() != 10 {
 		t.Fatalf("%d events, the first ones %+v, %d dropped", len(events), events[:2], s.Dropped())
 	}
 	if again, _, _ := s.EventsAfter(events[0].ID); len(again) != maxKept || again[0].Text != "12" {

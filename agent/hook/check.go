@@ -78,7 +78,8 @@ func Check(ctx context.Context, args []string, description io.Reader, agent Agen
 			"start the agent, or remove the stamp with `virsh metadata %s %s --remove --live --config` at the source",
 			ErrRefused, m.Attempt, vm.Name, err, vm.Name, hypervisor.MetadataURI)
 	case policy == ManualRefuse:
-		return fmt.Errorf("%w: %s has no lease, and migration.manual_migrations is \"refuse\": migrate it with `headroom migrate %s`", ErrRefused, vm.Name, vm.Name)
+		return fmt.Errorf("%w: %s has no lease, and migration.manual_migrations is \"refuse\": migrate it with `headroom migrate %s`",
+			ErrRefused, vm.Name, vm.Name)
 	}
 	return nil
 }

@@ -126,7 +126,8 @@ func isEmulator(file string) bool {
 	}
 	var fs unix.Statfs_t
 	owner, ok := info.Sys().(*syscall.Stat_t)
-	return ok && owner.Uid == 0 && unix.Statfs(real, &fs) == nil && !sharedFileSystems[int64(fs.Type)] //nolint:unconvert // its type differs between architectures
+	// The type of fs.Type differs between architectures.
+	return ok && owner.Uid == 0 && unix.Statfs(real, &fs) == nil && !sharedFileSystems[int64(fs.Type)]
 }
 
 // checkDomain compares a definition with what the VM may have. The error lacks its subject.
@@ -144,7 +145,8 @@ func (a *Arrival) checkDomain(d *Domain) error {
 	for _, disk := range d.Disks {
 		same := func(known Disk) bool {
 			// The image that was made for a copy has the format of the lease.
-			return disk.Source == known.Source && disk.Pool == known.Pool && (known.Image == nil || disk.Image != nil && disk.Image.Format == known.Image.Format)
+			return disk.Source == known.Source && disk.Pool == known.Pool &&
+				(known.Image == nil || disk.Image != nil && disk.Image.Format == known.Image.Format)
 		}
 		if disk.Source != "" && !slices.ContainsFunc(a.Disks, same) {
 			return fmt.Errorf("has another disk %s (%s)", disk.Target, disk.Source)

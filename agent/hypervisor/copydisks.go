@@ -53,7 +53,8 @@ func renameImages(text string, disks []CopiedDisk) (string, error) {
 	for _, disk := range disks {
 		from, to := "<source file='"+escapeXML.Replace(disk.From)+"'", "<source file='"+escapeXML.Replace(disk.To)+"'"
 		if n := strings.Count(text, from); n != 1 {
-			return "", fmt.Errorf("disk %s (%s) is in the VM's description %d times: if its definition was changed, restart the VM first", disk.Target, disk.From, n)
+			return "", fmt.Errorf("disk %s (%s) is in the VM's description %d times: if its definition was changed, restart the VM first",
+				disk.Target, disk.From, n)
 		}
 		pairs = append(pairs, from, to)
 	}

@@ -90,7 +90,8 @@ func TestStopWithoutEvents(t *testing.T) {
 			t.Errorf("it left after %v, want 9s", left)
 		}
 		left = 0
-		for name, f := range map[string]Facts{"no hypervisor to ask": nil, "still runs": facts{}, "never ran": facts{halted: true}, "no answer": facts{err: errors.New("no")}} {
+		for name, f := range map[string]Facts{"no hypervisor to ask": nil, "still runs": facts{},
+			"never ran": facts{halted: true}, "no answer": facts{err: errors.New("no")}} {
 			if got := measure(f); got != 0 {
 				t.Errorf("%s: it stopped %v ago, want 0", name, got)
 			}

@@ -62,10 +62,11 @@ func TestEveryDiskMustBeLocked(t *testing.T) {
 		disks []Disk
 		want  string
 	}{
-		"one locked":          {[]Disk{{Target: "vda", Source: locked, Identity: "x"}}, ""},
-		"a CD beside":         {[]Disk{{Target: "vda", Source: locked, Identity: "x"}, {Target: "sda", Source: open, ReadOnly: true}}, ""},
-		"an empty drive":      {[]Disk{{Target: "vda", Source: locked, Identity: "x"}, {Target: "sda"}}, ""},
-		"one is open":         {[]Disk{{Target: "vda", Source: locked, Identity: "x"}, {Target: "vdb", Source: open, Identity: "x"}}, "disk vdb: it is not locked"},
+		"one locked":     {[]Disk{{Target: "vda", Source: locked, Identity: "x"}}, ""},
+		"a CD beside":    {[]Disk{{Target: "vda", Source: locked, Identity: "x"}, {Target: "sda", Source: open, ReadOnly: true}}, ""},
+		"an empty drive": {[]Disk{{Target: "vda", Source: locked, Identity: "x"}, {Target: "sda"}}, ""},
+		"one is open": {[]Disk{{Target: "vda", Source: locked, Identity: "x"}, {Target: "vdb", Source: open, Identity: "x"}},
+			"disk vdb: it is not locked"},
 		"a block device":      {[]Disk{{Target: "vda", Source: "/dev/sdb", Identity: "x"}}, "not an image file"},
 		"a network disk":      {[]Disk{{Target: "vda", Source: "rbd/vm", Identity: "x"}}, "not an image file"},
 		"not on shared disks": {[]Disk{{Target: "vda", Source: locked}}, "not on shared storage"},

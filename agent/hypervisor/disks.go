@@ -108,7 +108,8 @@ func (d *Libvirt) CompareDisks(ctx context.Context, disks []Disk) []string {
 		case err != nil:
 			out = append(out, fmt.Sprintf("disk %s (%s) is not proven to be the same here: %v%s", disk.Target, disk.Source, err, explainHidden(disk.Source)))
 		case id != disk.Identity && strings.HasPrefix(disk.Identity, contentIdentity):
-			out = append(out, fmt.Sprintf("disk %s: the file %s has another content here: copy it from the source, or eject it (%s)", disk.Target, disk.Source, ejectCommand))
+			out = append(out, fmt.Sprintf("disk %s: the file %s has another content here: copy it from the source, or eject it (%s)",
+				disk.Target, disk.Source, ejectCommand))
 		case !isSameDisk(id, disk.Identity):
 			out = append(out, fmt.Sprintf("disk %s: another disk has the name %s here (%s, at the source %s)", disk.Target, disk.Source, id, disk.Identity))
 		}

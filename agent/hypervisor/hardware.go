@@ -145,7 +145,8 @@ func (d *Libvirt) CompareHardware(ctx context.Context, machine string, h Hardwar
 			out = append(out, fmt.Sprintf("it was started with the file %s, which has another size here: install the same version of its package", f.Path))
 		case len(h.Claims) == 0 && !isWithin(f.Path, "/usr/share") && !isWithin(f.Path, d.finder.sharedPaths...):
 			// An agent of the first release makes no claims. The tunnel would refuse the file.
-			out = append(out, fmt.Sprintf("it was started with the file %s: if any VM may use it, add its folder to libvirt.shared_paths there and restart the agent", f.Path))
+			out = append(out, fmt.Sprintf("it was started with the file %s: "+
+				"if any VM may use it, add its folder to libvirt.shared_paths there and restart the agent", f.Path))
 		}
 	}
 	if h.TPM {
@@ -163,7 +164,8 @@ func (d *Libvirt) CompareHardware(ctx context.Context, machine string, h Hardwar
 	switch {
 	case err == nil, isCode(err, libvirt.ERR_NO_SUPPORT, libvirt.ERR_OPERATION_UNSUPPORTED, libvirt.ERR_CONFIG_UNSUPPORTED): // Xen, and old versions of QEMU
 	case isCode(err, libvirt.ERR_CPU_INCOMPATIBLE) && errors.As(err, &e):
-		out = append(out, fmt.Sprintf("the processor lacks features that the guest uses: %s. Give the VM a CPU model that all hosts have, and start it again", e.Message))
+		out = append(out, fmt.Sprintf("the processor lacks features that the guest uses: %s. "+
+			"Give the VM a CPU model that all hosts have, and start it again", e.Message))
 	default:
 		out = append(out, fmt.Sprintf("it is not known whether the processor has what the guest uses: %v", err))
 	}

@@ -68,8 +68,10 @@ func TestBlockDevicesAreComparedByIdentity(t *testing.T) {
 			host{"sda": scsiDisk(lun), "sda/sda1": {attributes: map[string]string{"partition": "1", "start": "2048"}}},
 			host{"sda": scsiDisk(lun), "sda/sda2": {attributes: map[string]string{"partition": "2", "start": "4096"}}}, "sda/sda1", "sda/sda2", false},
 		{"images of one name in two Ceph clusters",
-			host{"rbd0": {attributes: map[string]string{"device/cluster_fsid": "a", "device/pool_id": "1", "device/image_id": "12ab", "device/snap_id": "18446744073709551614"}}},
-			host{"rbd0": {attributes: map[string]string{"device/cluster_fsid": "b", "device/pool_id": "1", "device/image_id": "12ab", "device/snap_id": "18446744073709551614"}}}, "rbd0", "rbd0", false},
+			host{"rbd0": {attributes: map[string]string{"device/cluster_fsid": "a", "device/pool_id": "1",
+				"device/image_id": "12ab", "device/snap_id": "18446744073709551614"}}},
+			host{"rbd0": {attributes: map[string]string{"device/cluster_fsid": "b", "device/pool_id": "1",
+				"device/image_id": "12ab", "device/snap_id": "18446744073709551614"}}}, "rbd0", "rbd0", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var ids [2]string

@@ -219,7 +219,8 @@ func checkBusyMemory(t *testing.T, l *lab.Lab, d *hypervisor.Libvirt) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	r, err := d.Migrate(ctx, hypervisor.MigrateRequest{ID: vm.UUID, DestURI: l.Host(1).URI(), Live: true, Paused: true, BandwidthMiBps: 50, TargetBlackout: 800 * time.Millisecond})
+	r, err := d.Migrate(ctx, hypervisor.MigrateRequest{ID: vm.UUID, DestURI: l.Host(1).URI(),
+		Live: true, Paused: true, BandwidthMiBps: 50, TargetBlackout: 800 * time.Millisecond})
 	if err != nil {
 		t.Fatal(err)
 	}

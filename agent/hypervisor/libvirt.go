@@ -103,7 +103,8 @@ func Open(ctx context.Context, o Options) (*Libvirt, error) {
 	d.finder = diskFinder{sysfs: "/sys", mountTable: mountTable, sharedPaths: o.SharedPaths, contents: &contentCache{}}
 	d.pids = pidTable{runDir: o.RunDir, procDir: o.ProcDir}
 	fresh := func() (*libvirt.Connect, error) { return dial(o.URI) }
-	d.listPool, d.domainPool, d.migratePool = newConnectionPool(maxListCalls, fresh), newConnectionPool(maxDomainCalls, fresh), newConnectionPool(maxMigrateCalls, fresh)
+	d.listPool, d.domainPool = newConnectionPool(maxListCalls, fresh), newConnectionPool(maxDomainCalls, fresh)
+	d.migratePool = newConnectionPool(maxMigrateCalls, fresh)
 	d.storagePool = newConnectionPool(maxStorageCalls, fresh)
 	d.eventLink = &eventLink{d: d, err: fmt.Errorf("%w yet", ErrNotConnected)}
 	d.eventLink.connect(ctx)

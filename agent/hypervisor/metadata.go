@@ -149,13 +149,15 @@ func (m Metadata) hasSameRules(o Metadata) bool {
 // Clone returns a copy that shares nothing with m.
 func (m Metadata) Clone() Metadata {
 	m.RecentMigrations, m.Affinity, m.AntiAffinity = slices.Clone(m.RecentMigrations), slices.Clone(m.Affinity), slices.Clone(m.AntiAffinity)
-	m.PreferredAffinity, m.PreferredAntiAffinity, m.Hosts, m.Partners = slices.Clone(m.PreferredAffinity), slices.Clone(m.PreferredAntiAffinity), slices.Clone(m.Hosts), slices.Clone(m.Partners)
+	m.PreferredAffinity, m.PreferredAntiAffinity = slices.Clone(m.PreferredAffinity), slices.Clone(m.PreferredAntiAffinity)
+	m.Hosts, m.Partners = slices.Clone(m.Hosts), slices.Clone(m.Partners)
 	return m
 }
 
 // encodePolicy returns the owner's rules, or nil if there are none.
 func (m Metadata) encodePolicy() *policyXML {
-	p := policyXML{Mode: m.Mode, Pin: m.Pin, Affinity: encodeAffinity(m.Affinity, m.PreferredAffinity), AntiAffinity: encodeAffinity(m.AntiAffinity, m.PreferredAntiAffinity), Partners: append([]string(nil), m.Partners...)}
+	p := policyXML{Mode: m.Mode, Pin: m.Pin, Affinity: encodeAffinity(m.Affinity, m.PreferredAffinity),
+		AntiAffinity: encodeAffinity(m.AntiAffinity, m.PreferredAntiAffinity), Partners: append([]string(nil), m.Partners...)}
 	for _, h := range m.Hosts {
 		p.Hosts = append(p.Hosts, hostXML{Rule: h.Level, Host: h.Host})
 	}

@@ -26,7 +26,8 @@ func genMetadata(t *rapid.T) Metadata {
 		Affinity: words.Draw(t, "affinity"), AntiAffinity: words.Draw(t, "anti"),
 		PreferredAffinity: words.Draw(t, "near"), PreferredAntiAffinity: words.Draw(t, "apart"), Partners: words.Draw(t, "partners"),
 		Hosts: rapid.SliceOfN(rapid.Custom(func(t *rapid.T) HostRule {
-			return HostRule{Host: word.Draw(t, "host"), Level: rapid.SampledFrom([]string{levelMust, levelShould, levelShouldNot, levelMustNot}).Draw(t, "word")}
+			return HostRule{Host: word.Draw(t, "host"),
+				Level: rapid.SampledFrom([]string{levelMust, levelShould, levelShouldNot, levelMustNot}).Draw(t, "word")}
 		}), 0, 4).Draw(t, "hosts"),
 	}
 }
@@ -72,7 +73,8 @@ const rulesExample = `<headroom:vm xmlns:headroom="urn:headroom:1"><headroom:pol
 
 func TestOwnersRulesAreRead(t *testing.T) {
 	got, err := DecodeMetadata(rulesExample)
-	want := Metadata{Mode: "approve", MovesDisks: true, Affinity: []string{"db1"}, PreferredAffinity: []string{"cache1"}, AntiAffinity: []string{"group:web"}, PreferredAntiAffinity: []string{"batch1"},
+	want := Metadata{Mode: "approve", MovesDisks: true, Affinity: []string{"db1"}, PreferredAffinity: []string{"cache1"},
+		AntiAffinity: []string{"group:web"}, PreferredAntiAffinity: []string{"batch1"},
 		Hosts: []HostRule{{"hv1", "must"}, {"hv2", "must"}, {"hv3", "should-not"}}, Partners: []string{"db1"}}
 	if err != nil || !got.equal(want) {
 		t.Errorf("%+v (%v), want %+v", got, err, want)

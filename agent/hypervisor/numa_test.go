@@ -29,7 +29,8 @@ func TestPlacementIsReadFromXML(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(Domain{MemoryBindings: c.bound, PinnedCPUs: c.pinned}, Domain{MemoryBindings: d.MemoryBindings, PinnedCPUs: d.PinnedCPUs}); diff != "" || !d.Migratable {
+			if diff := cmp.Diff(Domain{MemoryBindings: c.bound, PinnedCPUs: c.pinned},
+				Domain{MemoryBindings: d.MemoryBindings, PinnedCPUs: d.PinnedCPUs}); diff != "" || !d.Migratable {
 				t.Errorf("migratable %t\n%s", d.Migratable, diff)
 			}
 		})

@@ -95,7 +95,8 @@ func TestDeadStorageHidesNoVM(t *testing.T) {
 	for range 3 {
 		for i := range 6 {
 			dom := findByName(t, d, fmt.Sprintf("dead%d", i))
-			if dom.State != hypervisor.Running || dom.MaxMemoryMiB != 512 || dom.Migratable || !strings.Contains(dom.MigrationBlocker, "storage does not answer") {
+			if dom.State != hypervisor.Running || dom.MaxMemoryMiB != 512 || dom.Migratable ||
+				!strings.Contains(dom.MigrationBlocker, "storage does not answer") {
 				t.Fatalf("a VM on dead storage is %+v", dom)
 			}
 		}

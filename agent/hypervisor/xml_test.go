@@ -18,9 +18,11 @@ func TestDomainsAreReadFromXML(t *testing.T) {
 		want Domain
 	}{
 		{"macvtap", Domain{ID: "11111111-2222-4333-8444-555555555555", Name: "edge", VCPUs: 2, MemoryMiB: 2048, MaxMemoryMiB: 4096,
-			Taps: []string{"macvtap3", "vnet7", "vnet8"}, Macvtaps: []string{"macvtap3"}, Networks: []string{"direct:eno1", "default"}, CPUModel: hostModel, MachineType: "pc-q35-7.2", Hardware: Hardware{Type: "kvm", Arch: "x86_64"}, Migratable: true,
-			Disks:    []Disk{{Target: "vda", Source: "rbd:vms/edge", Cache: "none", Identity: "network:rbd:vms/edge"}, {Target: "sda", ReadOnly: true}},
-			Metadata: Metadata{Attempt: 3, PreviousHost: "h2", MovedAt: moved, RecentMigrations: []time.Time{moved}, Mode: "approve", AntiAffinity: []string{"db"}}}},
+			Taps: []string{"macvtap3", "vnet7", "vnet8"}, Macvtaps: []string{"macvtap3"}, Networks: []string{"direct:eno1", "default"},
+			CPUModel: hostModel, MachineType: "pc-q35-7.2", Hardware: Hardware{Type: "kvm", Arch: "x86_64"}, Migratable: true,
+			Disks: []Disk{{Target: "vda", Source: "rbd:vms/edge", Cache: "none", Identity: "network:rbd:vms/edge"}, {Target: "sda", ReadOnly: true}},
+			Metadata: Metadata{Attempt: 3, PreviousHost: "h2", MovedAt: moved,
+				RecentMigrations: []time.Time{moved}, Mode: "approve", AntiAffinity: []string{"db"}}}},
 		{"vhostuser", Domain{ID: "21111111-2222-4333-8444-555555555555", Name: "dpdk", VCPUs: 8, MemoryMiB: 8192, MaxMemoryMiB: 8192,
 			Hardware: Hardware{Type: "kvm", Arch: "x86_64", CPU: `<cpu match="exact" mode="custom"><model>Cascadelake-Server</model></cpu>`},
 			Taps:     []string{"vnet0"}, Networks: []string{"bridge:br0"}, Migratable: true,
@@ -46,7 +48,8 @@ func TestDomainsAreReadFromXML(t *testing.T) {
 }
 
 func TestHugePagesAreRecognised(t *testing.T) {
-	for backing, want := range map[string]int{"": 0, "<memoryBacking><locked/></memoryBacking>": 0, "<memoryBacking><hugepages/></memoryBacking>": defaultHugePage(),
+	for backing, want := range map[string]int{"": 0, "<memoryBacking><locked/></memoryBacking>": 0,
+		"<memoryBacking><hugepages/></memoryBacking>":                                     defaultHugePage(),
 		"<memoryBacking><hugepages><page size='1' unit='G'/></hugepages></memoryBacking>": 1 << 20} {
 		if d, err := parseDomain("<domain type='kvm'><name>x</name>" + backing + "</domain>"); err != nil || d.HugePageKiB != want {
 			t.Errorf("%q: huge pages of %d KiB, %v; want %d", backing, d.HugePageKiB, err, want)
@@ -75,15 +78,18 @@ func TestVMsOfOtherManagersStay(t *testing.T) {
 
 func TestDevicesOfTheHostBlockMigrations(t *testing.T) {
 	for _, c := range []struct{ device, why string }{
-		{"<hostdev mode='subsystem' type='pci'><source><address domain='0x0000' bus='0x01' slot='0x00' function='0x0'/></source></hostdev>", "device of the host"},
+		{"<hostdev mode='subsystem' type='pci'><source><address domain='0x0000' bus='0x01' slot='0x00' function='0x0'/></source></hostdev>",
+			"device of the host"},
 		{"<filesystem type='mount'><source dir='/srv'/><target dir='x'/></filesystem>", "folder of the host"},
 		{"<shmem name='s'><model type='ivshmem-plain'/></shmem>", "shares memory"},
 		{"<memory model='nvdimm'><source><path>/dev/pmem0</path></source><target><size unit='KiB'>524288</size></target></memory>", "persistent memory"},
-		{"<interface type='hostdev'><source><address type='pci' domain='0x0000' bus='0x01' slot='0x00' function='0x1'/></source></interface>", "network device of the host"},
+		{"<interface type='hostdev'><source><address type='pci' domain='0x0000' bus='0x01' slot='0x00' function='0x1'/></source></interface>",
+			"network device of the host"},
 		{"<interface type='vdpa'><source dev='/dev/vhost-vdpa-0'/></interface>", "network device of the host"},
 		{"<interface type='ethernet'><target dev='tap9'/></interface>", "outside libvirt"},
 		{"<interface type='user'/>", "would not survive"},
-		{"<disk type='nvme'><source type='pci' namespace='1'><address domain='0x0' bus='0x1' slot='0x0' function='0x0'/></source><target dev='vda'/></disk>", "device of the host"},
+		{"<disk type='nvme'><source type='pci' namespace='1'><address domain='0x0' bus='0x1' " +
+			"slot='0x0' function='0x0'/></source><target dev='vda'/></disk>", "device of the host"},
 	} {
 		d, err := judgeDomain("<domain type='kvm'><name>x</name><devices>" + c.device + "</devices></domain>")
 		if err != nil {

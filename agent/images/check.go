@@ -28,11 +28,13 @@ func (k *Keeper) CheckRoom(ctx context.Context, vm negotiate.VMID, disks []hyper
 		const gib = 1 << 30
 		switch {
 		case errors.Is(err, hypervisor.ErrNoPool):
-			out = append(out, fmt.Sprintf("its disks need a storage pool for the folder %s here: `virsh pool-define-as NAME dir --target %s`, then pool-start and pool-autostart", folder, folder))
+			out = append(out, fmt.Sprintf("its disks need a storage pool for the folder %s here: "+
+				"`virsh pool-define-as NAME dir --target %s`, then pool-start and pool-autostart", folder, folder))
 		case err != nil:
 			out = append(out, fmt.Sprintf("its disks cannot be copied to %s here: %v", folder, err))
 		case free < needed[folder]:
-			out = append(out, fmt.Sprintf("its disks need %.1f GiB in %s, where %.1f GiB are free", float64(needed[folder])/gib, folder, float64(max(0, free))/gib))
+			out = append(out, fmt.Sprintf("its disks need %.1f GiB in %s, where %.1f GiB are free",
+				float64(needed[folder])/gib, folder, float64(max(0, free))/gib))
 		}
 	}
 	return out

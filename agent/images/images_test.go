@@ -212,7 +212,8 @@ func TestArrival(t *testing.T) {
 		{"the copy never began", unused, nil, false, "", ""},
 		{"it may be the only complete image", lease(negotiate.DestReleased), nil, false, "/i/web.raw", "arriving"},
 		{"a VM has it", aborted, nil, true, "/i/web.raw", "arriving"},
-		{"unknown lease, and the VM is here", negotiate.DestRecord{}, &hypervisor.Domain{Disks: []hypervisor.Disk{disk("/i/web.raw")}}, false, "/i/web.raw", ""},
+		{"unknown lease, and the VM is here",
+			negotiate.DestRecord{}, &hypervisor.Domain{Disks: []hypervisor.Disk{disk("/i/web.raw")}}, false, "/i/web.raw", ""},
 		{"unknown lease, and the VM is not here", negotiate.DestRecord{}, nil, false, "/i/web.raw", "left"},
 	} {
 		h := newHost(t)

@@ -68,7 +68,8 @@ func decodeRecord(key string, value []byte) (r Record, ok bool, err error) {
 		return Record{}, false, fmt.Errorf("journal entry %s: %w", key, err)
 	}
 	if r.Version != recordVersion {
-		return Record{}, false, fmt.Errorf("journal entry %s has version %d, and this agent reads version %d: start the agent that wrote it", key, r.Version, recordVersion)
+		return Record{}, false,
+			fmt.Errorf("journal entry %s has version %d, and this agent reads version %d: start the agent that wrote it", key, r.Version, recordVersion)
 	}
 	return r, true, nil
 }

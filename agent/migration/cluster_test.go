@@ -117,7 +117,8 @@ const vmID = "00000000-0000-4000-8000-000000000001"
 
 func newCluster(t *testing.T, hosts ...negotiate.HostID) *cluster {
 	b := &cluster{t: t, world: simulated.NewWorld(), drivers: map[negotiate.HostID]*simulated.Driver{},
-		nodes: map[negotiate.HostID]*node{}, begun: time.Now(), noProgress: 5 * time.Second, refuse: map[negotiate.HostID]*negotiate.Refusal{}, withoutEvents: map[negotiate.HostID]bool{}}
+		nodes: map[negotiate.HostID]*node{}, begun: time.Now(), noProgress: 5 * time.Second,
+		refuse: map[negotiate.HostID]*negotiate.Refusal{}, withoutEvents: map[negotiate.HostID]bool{}}
 	b.logger = slog.New(slog.NewJSONHandler(&b.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	for _, h := range hosts {
 		b.drivers[h] = b.world.AddHost(string(h), 4, 8192)

@@ -186,9 +186,11 @@ func (m *Manager) copyVM(ctx context.Context, e negotiate.StartMigration, route 
 	end := m.watchCopy(ctx, e.VM)
 	defer end()
 	r, err := m.opts.Hypervisor.Migrate(ctx, hypervisor.MigrateRequest{
-		ID: string(e.VM), DestURI: route.DestURI, DataURI: route.DataURI, Tunnelled: route.Tunnelled, Live: true, Paused: e.Paused, KeepDefinition: e.KeepDefinition,
+		ID: string(e.VM), DestURI: route.DestURI, DataURI: route.DataURI, Tunnelled: route.Tunnelled,
+		Live: true, Paused: e.Paused, KeepDefinition: e.KeepDefinition,
 		Disks: route.Disks, DisksURI: route.DisksURI, VouchedImages: route.VouchedImages,
-		BandwidthMiBps: m.opts.BandwidthMiBs, TargetBlackout: m.opts.TargetBlackout, TLS: m.opts.TLS, AutoConverge: m.opts.AutoConverge, Parallel: m.opts.Parallel,
+		BandwidthMiBps: m.opts.BandwidthMiBs, TargetBlackout: m.opts.TargetBlackout,
+		TLS: m.opts.TLS, AutoConverge: m.opts.AutoConverge, Parallel: m.opts.Parallel,
 		Left: func() { m.submit(task{vm: e.VM, source: negotiate.MigrationDone{VM: e.VM}}) },
 	})
 	if route.Close == nil {
@@ -278,7 +280,8 @@ func (m *Manager) cleanUpMoved(ctx context.Context, r negotiate.SourceRecord) {
 		err = errors.Join(err, m.opts.Hypervisor.SetMetadata(ctx, string(r.VM), dom.Metadata))
 	}
 	if err != nil {
-		m.opts.Logger.Warn("the VM has moved away, and its old domain is still here: remove it with `virsh destroy` and `virsh undefine`, and do not start it", "vm", r.VM, "err", err)
+		m.opts.Logger.Warn("the VM has moved away, and its old domain is still here: "+
+			"remove it with `virsh destroy` and `virsh undefine`, and do not start it", "vm", r.VM, "err", err)
 	}
 }
 

@@ -111,7 +111,8 @@ func (m *Manager) listOpen() []OpenMigration {
 	var out []OpenMigration
 	for vm, s := range m.sources {
 		if s.Busy() {
-			out = append(out, OpenMigration{VM: vm, Role: RoleSource, Peer: s.Record.To, Attempt: s.Record.Attempt, State: string(s.Phase), VMState: string(s.Local),
+			out = append(out, OpenMigration{VM: vm, Role: RoleSource, Peer: s.Record.To,
+				Attempt: s.Record.Attempt, State: string(s.Phase), VMState: string(s.Local),
 				Advice: sourceAdvice[s.Phase]})
 		}
 	}
@@ -145,7 +146,10 @@ func (m *Manager) listOpen() []OpenMigration {
 
 // sourceAdvice says what an operator can do while the source waits for the destination.
 var sourceAdvice = map[negotiate.Phase]string{
-	negotiate.PhaseDeciding:   "it asks the destination for the state of the copy. If the copy surely does not run, `resume` keeps the VM here; if the copy is to be the VM, `destroy` removes the VM here",
-	negotiate.PhaseCommitting: "the VM has moved, and the destination has not confirmed it. If that host is gone for good, `close` ends the migration; `resume` takes the VM back if it is still paused here",
-	negotiate.PhaseAborting:   "the VM stays here, and the destination has not confirmed that it dropped the copy. If that host is gone for good, `close` ends the migration",
+	negotiate.PhaseDeciding: "it asks the destination for the state of the copy. " +
+		"If the copy surely does not run, `resume` keeps the VM here; if the copy is to be the VM, `destroy` removes the VM here",
+	negotiate.PhaseCommitting: "the VM has moved, and the destination has not confirmed it. " +
+		"If that host is gone for good, `close` ends the migration; `resume` takes the VM back if it is still paused here",
+	negotiate.PhaseAborting: "the VM stays here, and the destination has not confirmed that it dropped the copy. " +
+		"If that host is gone for good, `close` ends the migration",
 }

@@ -38,7 +38,8 @@ func (b *cluster) strandCopy() OpenMigration {
 func TestOrphanIsListedAndNeverRun(t *testing.T) {
 	scenario(t, []negotiate.HostID{"a", "b"}, func(b *cluster) {
 		o := b.strandCopy()
-		if o.Role != RoleDestination || o.Peer != "a" || o.VMState != string(negotiate.CopyPaused) || o.Waiting < 30*time.Second || o.Waiting > time.Minute || o.Advice == "" {
+		if o.Role != RoleDestination || o.Peer != "a" || o.VMState != string(negotiate.CopyPaused) ||
+			o.Waiting < 30*time.Second || o.Waiting > time.Minute || o.Advice == "" {
 			t.Errorf("orphan %+v", o)
 		}
 		if !b.hasAlarm("waits for a to commit or abort") {

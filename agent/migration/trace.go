@@ -27,7 +27,8 @@ func (m *Manager) traceSource(ctx context.Context, old negotiate.Source, ev nego
 }
 
 // traceDestination must be called before m.destination changes.
-func (m *Manager) traceDestination(ctx context.Context, vm negotiate.VMID, ev negotiate.DestinationEvent, next negotiate.Destination, effects []negotiate.Effect) {
+func (m *Manager) traceDestination(ctx context.Context, vm negotiate.VMID,
+	ev negotiate.DestinationEvent, next negotiate.Destination, effects []negotiate.Effect) {
 	m.traceStep(ctx, func() negotiate.Transition {
 		return negotiate.DestinationTransition(vm, m.destination, ev, next, effects)
 	})

@@ -65,7 +65,8 @@ func Open(j Journal) (*Store, error) {
 			return fmt.Errorf("decode: %w", err)
 		}
 		if o.Version != journalVersion {
-			return fmt.Errorf("their format has version %d, and this agent reads version %d: start the agent that wrote them, run `headroom undrain` and `headroom resume`, and try again", o.Version, journalVersion)
+			return fmt.Errorf("their format has version %d, and this agent reads version %d: "+
+				"start the agent that wrote them, run `headroom undrain` and `headroom resume`, and try again", o.Version, journalVersion)
 		}
 		s.saved = o
 		return nil

@@ -34,7 +34,8 @@ func TestOrdersSurviveARestart(t *testing.T) {
 	if _, on := s.Draining(); on || s.WhyPaused(testNoon, nameOfID) != "" {
 		t.Fatal("a new agent drains or is paused")
 	}
-	if err := errors.Join(s.Drain(testNoon, "new disks", false), s.AddAnswer(testNoon, planner.Answer{VM: "web", Approve: true, Until: testNoon.Add(time.Minute)})); err != nil {
+	if err := errors.Join(s.Drain(testNoon, "new disks", false),
+		s.AddAnswer(testNoon, planner.Answer{VM: "web", Approve: true, Until: testNoon.Add(time.Minute)})); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := s.SetPause(Pause{Paused: true, Host: "h1", Reason: "switch", At: testNoon, Until: testNoon.Add(time.Hour)}); err != nil {
@@ -252,7 +253,8 @@ func TestReasonsAreBoundedAndHarmless(t *testing.T) {
 	if drain, _ := s.Draining(); own.Reason != "a b" || peers.Reason != "a b" || drain.Reason != "a b" {
 		t.Errorf("reasons %q, %q and %q, want a space for the control character", own.Reason, peers.Reason, drain.Reason)
 	}
-	if got := cleanReason("a\x1b[31mb\n" + strings.Repeat("ö", 200)); len(got) > maxReason || strings.ContainsAny(got, "\x1b\n") || !strings.HasSuffix(got, "ö") {
+	if got := cleanReason("a\x1b[31mb\n" + strings.Repeat("ö", 200)); len(got) > maxReason ||
+		strings.ContainsAny(got, "\x1b\n") || !strings.HasSuffix(got, "ö") {
 		t.Errorf("%q (%d bytes)", got, len(got))
 	}
 }

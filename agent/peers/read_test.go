@@ -52,7 +52,8 @@ func exampleOverview() api.Overview {
 	}
 	o.Past.Cores, o.Soon.Cores, o.Soon.P90, o.Day.Cores, o.Day.P90 = values(120), values(12), values(12), values(96), values(96)
 	for i := range 20 {
-		o.VMs = append(o.VMs, api.OverviewVM{ID: fmt.Sprintf("00000000-0000-4000-8000-%012d", i), Name: fmt.Sprintf("vm%d", i), State: "running", DemandCores: values(i + 1)[i]})
+		o.VMs = append(o.VMs, api.OverviewVM{ID: fmt.Sprintf("00000000-0000-4000-8000-%012d", i),
+			Name: fmt.Sprintf("vm%d", i), State: "running", DemandCores: values(i + 1)[i]})
 	}
 	for i := range 8 {
 		o.Migrations = append(o.Migrations, api.Migration{ID: fmt.Sprint(i), VMName: "web", From: "hv1", To: "hv2", Why: strings.Repeat("why ", 20)})

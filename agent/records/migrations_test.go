@@ -34,7 +34,8 @@ func TestMigrationsFollowTheirUpdates(t *testing.T) {
 	names := Names{Self: "a", Peer: "b", VM: "?"}
 	u := migration.Update{VM: "id-web", Attempt: 3, Role: migration.RoleSource, State: "migrating"}
 	m := l.Update(u, names)
-	if m.VMName != "web" || m.Cause != CausePlanner || m.DecisionID != "7" || m.From != "a" || m.To != "b" || m.Phase != "migrating" || m.Ended != nil || m.PredictedCopy != cost.CopyTime || *m.PredictedBlackoutMS != 50 {
+	if m.VMName != "web" || m.Cause != CausePlanner || m.DecisionID != "7" || m.From != "a" || m.To != "b" ||
+		m.Phase != "migrating" || m.Ended != nil || m.PredictedCopy != cost.CopyTime || *m.PredictedBlackoutMS != 50 {
 		t.Errorf("after the start: %+v", m)
 	}
 	l.SetProgress("id-web", 40)
@@ -91,7 +92,8 @@ func TestMigrationGoesOnAfterRestart(t *testing.T) {
 	}
 	u.Closed, u.State, u.Done = true, "moved", &migration.Result{Outcome: negotiate.OutcomeMoved}
 	m := again.Update(u, Names{Self: "a", Peer: "b"})
-	if m.VMName != "web" || m.Cause != CauseOperator || !m.Started.Equal(before.Started) || m.Outcome != "moved" || m.Reason != "" || m.CopyS != nil || m.BlackoutMS != nil {
+	if m.VMName != "web" || m.Cause != CauseOperator || !m.Started.Equal(before.Started) ||
+		m.Outcome != "moved" || m.Reason != "" || m.CopyS != nil || m.BlackoutMS != nil {
 		t.Errorf("after a restart: %+v", m)
 	}
 	if list := again.Latest(); len(list) != 1 {

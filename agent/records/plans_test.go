@@ -17,7 +17,8 @@ func TestPlannedMoveIsOneDecision(t *testing.T) {
 	}
 	at := time.Date(2026, 9, 1, 20, 0, 0, 0, time.UTC)
 	for i, to := range []planner.HostID{"b", "c", ""} {
-		d := planner.Decision{ID: "a-" + string(to) + "1", At: at.Add(time.Duration(i) * time.Minute), Action: planner.ActionPlan, VM: "id1", VMName: "web", To: to}
+		d := planner.Decision{ID: "a-" + string(to) + "1", At: at.Add(time.Duration(i) * time.Minute),
+			Action: planner.ActionPlan, VM: "id1", VMName: "web", To: to}
 		if isNew := l.Add(d); isNew != (i == 0) {
 			t.Errorf("plan to %q is a new decision: %v", to, isNew)
 		}

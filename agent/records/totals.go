@@ -25,16 +25,21 @@ const accepted = "accepted"
 // Prometheus sees their first increase.
 func NewTotals() *Totals {
 	t := &Totals{
-		alarms:            newCounter("alarms_total", "Alarms: migrations that needed an operator.").WithLabelValues(),
-		forecastsExceeded: newCounter("forecasts_exceeded_total", "Peaks of a VM's CPU demand that were above the 95th percentile of their forecast: 1 in 20 is expected.").WithLabelValues(),
-		migrations:        newCounter("migrations_total", "Migrations away from this host that have ended.", "outcome"),
-		offers:            newCounter("offers_total", "Answers to hosts that asked whether this one could take a VM: accepted, or the first reason against it.", "answer"),
-		copyTime:          newHistogram("migration_copy_seconds", "Time from the start of a copy until the VM ran at its new host.", 1, 3, 10, 30, 100, 300, 1000, 3000),
-		blackout:          newHistogram("migration_blackout_seconds", "Time in which a migrating VM ran nowhere.", 0.05, 0.1, 0.2, 0.3, 0.5, 1, 2, 5, 10, 30),
-		forecastError:     newHistogram("forecast_error_cores", "Difference between the forecast median of a VM's peak CPU demand and the peak that came.", 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30),
+		alarms: newCounter("alarms_total", "Alarms: migrations that needed an operator.").WithLabelValues(),
+		forecastsExceeded: newCounter("forecasts_exceeded_total",
+			"Peaks of a VM's CPU demand that were above the 95th percentile of their forecast: 1 in 20 is expected.").WithLabelValues(),
+		migrations: newCounter("migrations_total", "Migrations away from this host that have ended.", "outcome"),
+		offers: newCounter("offers_total",
+			"Answers to hosts that asked whether this one could take a VM: accepted, or the first reason against it.", "answer"),
+		copyTime: newHistogram("migration_copy_seconds", "Time from the start of a copy until the VM ran at its new host.",
+			1, 3, 10, 30, 100, 300, 1000, 3000),
+		blackout: newHistogram("migration_blackout_seconds", "Time in which a migrating VM ran nowhere.", 0.05, 0.1, 0.2, 0.3, 0.5, 1, 2, 5, 10, 30),
+		forecastError: newHistogram("forecast_error_cores",
+			"Difference between the forecast median of a VM's peak CPU demand and the peak that came.", 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30),
 	}
 	t.offers.WithLabelValues(accepted)
-	for _, o := range []negotiate.Outcome{negotiate.OutcomeMoved, negotiate.OutcomeRefused, negotiate.OutcomeAborted, negotiate.OutcomeLost, negotiate.OutcomeClosed} {
+	for _, o := range []negotiate.Outcome{negotiate.OutcomeMoved, negotiate.OutcomeRefused,
+		negotiate.OutcomeAborted, negotiate.OutcomeLost, negotiate.OutcomeClosed} {
 		t.migrations.WithLabelValues(string(o))
 	}
 	return t

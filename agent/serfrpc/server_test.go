@@ -87,7 +87,8 @@ func TestSerfClientReads(t *testing.T) {
 	if _, err := c.Monitor("warn", lines); err != nil {
 		t.Fatal(err)
 	}
-	for _, ev := range []api.Event{{Kind: "migration-started"}, {Kind: "migration-done", Text: "web"}, {Kind: "member-failed", Host: "hv2"}, {Kind: "alarm", Host: "hv1", Text: "look"}} {
+	for _, ev := range []api.Event{{Kind: "migration-started"}, {Kind: "migration-done", Text: "web"},
+		{Kind: "member-failed", Host: "hv2"}, {Kind: "alarm", Host: "hv1", Text: "look"}} {
 		s.Events.Publish(ev)
 	}
 	if ev := <-stream; ev["Event"] != "user" || ev["Name"] != "migration-done" || !strings.Contains(string(ev["Payload"].([]byte)), `"text":"web"`) {

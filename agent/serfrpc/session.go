@@ -253,7 +253,8 @@ func (c *session) answerMonitor(ctx context.Context, seq uint64) error {
 		if level < least {
 			return nil
 		}
-		return c.send(seq, "", logRecord{fmt.Sprintf("%s [%s] headroom: %s %s %s", ev.At.Local().Format("2006/01/02 15:04:05"), levels[level], ev.Kind, ev.Host, ev.Text)})
+		return c.send(seq, "",
+			logRecord{fmt.Sprintf("%s [%s] headroom: %s %s %s", ev.At.Local().Format("2006/01/02 15:04:05"), levels[level], ev.Kind, ev.Host, ev.Text)})
 	})
 }
 

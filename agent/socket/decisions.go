@@ -162,7 +162,8 @@ func (s *Source) newPlannedMoves(plans []planner.PlannedMove, now time.Time) []a
 		if !m.StartAt.After(now) {
 			continue
 		}
-		p := api.PlannedMove{VM: string(m.VM), VMName: m.Name, StartAt: m.StartAt.UTC(), ContentionAt: m.ContentionAt.UTC(), Resource: m.Resource, Probability: m.Probability,
+		p := api.PlannedMove{VM: string(m.VM), VMName: m.Name, StartAt: m.StartAt.UTC(),
+			ContentionAt: m.ContentionAt.UTC(), Resource: m.Resource, Probability: m.Probability,
 			GainCS: float64(m.Gain), CostCS: float64(m.Cost), CopySeconds: m.CopyTime.Seconds()}
 		if m.To != "" {
 			p.To = s.hostName(m.To)

@@ -27,7 +27,8 @@ func (s *Source) Destinations(ctx context.Context, name string) (api.Destination
 		case p.Alive && len(alive) < maxCheckedHosts:
 			alive = append(alive, p.ID)
 		case !p.Alive:
-			out.Hosts = append(out.Hosts, api.Destination{Host: p.Name, Obstacles: newObstacles([]planner.Refusal{{Kind: planner.RefuseUnreachable, Text: "the host is not alive"}})})
+			out.Hosts = append(out.Hosts, api.Destination{Host: p.Name,
+				Obstacles: newObstacles([]planner.Refusal{{Kind: planner.RefuseUnreachable, Text: "the host is not alive"}})})
 		}
 	}
 	need := planner.NeedOf(vm, host)

@@ -77,7 +77,8 @@ func (s *Source) Migrate(ctx context.Context, name string, r api.MigrateRequest)
 	}
 	m, _ := s.opts.Migrations.LatestOutgoing(string(vm.ID))
 	forecast := planner.PredictCopy(vm, host.Learned, accepted[0], s.opts.Policy())
-	return api.MigrateReply{VM: string(vm.ID), Attempt: m.Attempt, To: s.hostName(accepted[0]), Bytes: forecast.Bytes, CopyS: api.Seconds(forecast.CopyTime)}, nil
+	return api.MigrateReply{VM: string(vm.ID), Attempt: m.Attempt, To: s.hostName(accepted[0]),
+		Bytes: forecast.Bytes, CopyS: api.Seconds(forecast.CopyTime)}, nil
 }
 
 // findDestinations returns the host of the given name or ID, or some live peers if to

@@ -136,10 +136,12 @@ func (s *Source) Answer(id string, approve bool) (api.AnswerReply, error) {
 		return s.saveAnswer(r, out, d.At.Add(hold))
 	}
 	if d.Action != planner.ActionApprove {
-		return out, fmt.Errorf("decision %s: %w: it does not wait for an answer, its action is %q%s", out.Decision, api.ErrConflict, d.Action, suggestCommand(d))
+		return out, fmt.Errorf("decision %s: %w: it does not wait for an answer, its action is %q%s",
+			out.Decision, api.ErrConflict, d.Action, suggestCommand(d))
 	}
 	if at := s.expiresAt(&r); !now.Before(at) {
-		return out, fmt.Errorf("decision %s: %w: it expired at %s; `headroom plan` shows what is needed now", out.Decision, api.ErrConflict, at.Format(time.RFC3339))
+		return out, fmt.Errorf("decision %s: %w: it expired at %s; `headroom plan` shows what is needed now",
+			out.Decision, api.ErrConflict, at.Format(time.RFC3339))
 	}
 	valid := s.opts.Config().Planner.RejectionHolds.Duration
 	if approve {

@@ -134,7 +134,8 @@ func (s *Source) hostStatus(v *View, outlook planner.Outlook) api.Host {
 		ID: string(host.ID), Name: host.Name, CPUCores: float64(host.Capacity.CPU), MemoryMiB: float64(host.Capacity.Memory),
 		MemoryFree: min(v.Measured.Memory.AvailableMiB, float64(host.Capacity.Memory)), WaitSeconds: v.TotalWait, VMs: len(host.VMs),
 		HighCores: usable * high, LowCores: usable * low, Draining: host.Draining,
-		Forecast: newForecast(f, vms.CPU), Assumed: planner.ListAssumed(v.Host), CrowdedCPUs: planner.ListCrowdedCPUs(v.Host, s.opts.Policy()), Leases: len(host.Leases), Incoming: len(host.Incoming), Outgoing: len(host.Outgoing),
+		Forecast: newForecast(f, vms.CPU), Assumed: planner.ListAssumed(v.Host), CrowdedCPUs: planner.ListCrowdedCPUs(v.Host, s.opts.Policy()),
+		Leases: len(host.Leases), Incoming: len(host.Incoming), Outgoing: len(host.Outgoing),
 	}
 	if p := v.Measured.CPUPressure; p != nil {
 		out.PSICPUSome10 = 100 * p.Some10

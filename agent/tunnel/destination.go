@@ -37,13 +37,15 @@ var ErrNoLease = errors.New("there is no lease for this migration")
 type Destination struct {
 	// FindLease returns what was agreed for a lease. The error wraps ErrNoLease unless the
 	// lease lives and belongs to that host, VM and attempt.
-	FindLease func(ctx context.Context, from negotiate.HostID, vm negotiate.VMID, attempt negotiate.Attempt, lease negotiate.LeaseID) (hypervisor.Arrival, error)
+	FindLease func(ctx context.Context, from negotiate.HostID, vm negotiate.VMID,
+		attempt negotiate.Attempt, lease negotiate.LeaseID) (hypervisor.Arrival, error)
 	// Admit records that the VM of a lease comes in now, or refuses it. It lets a VM in once for
 	// each lease.
 	Admit func(ctx context.Context, from negotiate.HostID, vm negotiate.VMID, attempt negotiate.Attempt, lease negotiate.LeaseID) error
 	// MakeImages makes empty images for the disks that come with the VM of a lease, and returns
 	// their paths by target. It may take a minute.
-	MakeImages func(ctx context.Context, from negotiate.HostID, vm negotiate.VMID, attempt negotiate.Attempt, lease negotiate.LeaseID) (map[string]string, error)
+	MakeImages func(ctx context.Context, from negotiate.HostID, vm negotiate.VMID,
+		attempt negotiate.Attempt, lease negotiate.LeaseID) (map[string]string, error)
 	// IsAwaited reports whether libvirt still waits for a VM that was coming in.
 	IsAwaited func(ctx context.Context, vm negotiate.VMID) (bool, error)
 	// DestroyRest destroys what the hypervisor keeps of a VM that did not arrive, if libvirt has

@@ -94,7 +94,8 @@ func TestForeignDisks(t *testing.T) {
 func TestRequestImages(t *testing.T) {
 	h := newHosts(t, qemuURI)
 	var refusal error
-	h.destination.MakeImages = func(_ context.Context, from negotiate.HostID, vm negotiate.VMID, attempt negotiate.Attempt, lease negotiate.LeaseID) (map[string]string, error) {
+	h.destination.MakeImages = func(_ context.Context, from negotiate.HostID, vm negotiate.VMID,
+		attempt negotiate.Attempt, lease negotiate.LeaseID) (map[string]string, error) {
 		if from != "source" || vm != vmID || attempt != 7 || lease != "lease" {
 			t.Errorf("asked by %s for %s, attempt %d, lease %s", from, vm, attempt, lease)
 		}

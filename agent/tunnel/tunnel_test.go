@@ -120,7 +120,8 @@ func (h *hosts) admit(_ context.Context, _ negotiate.HostID, vm negotiate.VMID, 
 	return nil
 }
 
-func (h *hosts) findLease(_ context.Context, from negotiate.HostID, vm negotiate.VMID, attempt negotiate.Attempt, lease negotiate.LeaseID) (hypervisor.Arrival, error) {
+func (h *hosts) findLease(_ context.Context, from negotiate.HostID, vm negotiate.VMID,
+	attempt negotiate.Attempt, lease negotiate.LeaseID) (hypervisor.Arrival, error) {
 	if from != "source" || vm != vmID || attempt != 7 || lease != "lease" || h.leaseEnded.Load() {
 		return hypervisor.Arrival{}, ErrNoLease
 	}

@@ -10,10 +10,11 @@ import (
 func TestVMCgroupIsTheVMsOwn(t *testing.T) {
 	const scope = `machine.slice/machine-qemu\x2d2\x2dweb.scope`
 	for name, c := range map[string]struct{ text, dir, want string }{
-		"v2":                     {"0::/" + scope + "/libvirt/emulator\n", scope + "/libvirt/emulator", scope},
-		"v2 beside v1":           {"4:cpu,cpuacct:/\n0::/" + scope + "\n", "unified/" + scope, "unified/" + scope},
-		"v1 of systemd":          {"1:name=systemd:/" + scope + "\n", "systemd/" + scope, "systemd/" + scope},
-		"v1 without systemd":     {"3:cpu,cpuacct:/machine/qemu-1-web.libvirt-qemu/vcpu0\n", "cpu,cpuacct/machine/qemu-1-web.libvirt-qemu", "cpu,cpuacct/machine/qemu-1-web.libvirt-qemu"},
+		"v2":            {"0::/" + scope + "/libvirt/emulator\n", scope + "/libvirt/emulator", scope},
+		"v2 beside v1":  {"4:cpu,cpuacct:/\n0::/" + scope + "\n", "unified/" + scope, "unified/" + scope},
+		"v1 of systemd": {"1:name=systemd:/" + scope + "\n", "systemd/" + scope, "systemd/" + scope},
+		"v1 without systemd": {"3:cpu,cpuacct:/machine/qemu-1-web.libvirt-qemu/vcpu0\n",
+			"cpu,cpuacct/machine/qemu-1-web.libvirt-qemu", "cpu,cpuacct/machine/qemu-1-web.libvirt-qemu"},
 		"libvirtd's own":         {"0::/system.slice/libvirtd.service\n", "system.slice/libvirtd.service", ""},
 		"not mounted here":       {"0::/" + scope + "\n", "other", ""},
 		"lines not understood":   {"\n::\n0\n", "other", ""},

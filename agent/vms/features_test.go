@@ -88,7 +88,8 @@ func TestFeaturesAreEnabledWhereTheSamplerHasThem(t *testing.T) {
 func TestFeaturesAreRates(t *testing.T) {
 	var before, after bpf.Histogram
 	before[3], after[3], after[10] = 100, 100, 50
-	s := &featuredSampler{enabled: map[bpf.Feature]bool{}, blockIO: bpf.BlockIO{Read: bpf.BlockCounts{Ops: 100, Latency: before}}, exits: bpf.Exits{VCPUs: 1, All: 10, Halt: 5}}
+	s := &featuredSampler{enabled: map[bpf.Feature]bool{},
+		blockIO: bpf.BlockIO{Read: bpf.BlockCounts{Ops: 100, Latency: before}}, exits: bpf.Exits{VCPUs: 1, All: 10, Halt: 5}}
 	m, v := newFeatureMonitor(s), &trackedVM{}
 	read := func(at time.Duration) {
 		v.sample.At = at

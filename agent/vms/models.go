@@ -43,7 +43,8 @@ func modelBlob(vm string, r Resource) string { return modelBlobs + r.String() + 
 // restart, or on the host that the VM came from. It returns nil if there can be no
 // forecaster.
 func (m *Monitor) newVM(dom hypervisor.Domain) (*trackedVM, error) {
-	v := &trackedVM{VM: VM{Domain: dom, Rates: unknownRates(), Demand: math.NaN(), DirtyRate: math.NaN(), ResidentMiB: math.NaN(), WhyUnmeasured: "no sample yet"}}
+	v := &trackedVM{VM: VM{Domain: dom, Rates: unknownRates(), Demand: math.NaN(),
+		DirtyRate: math.NaN(), ResidentMiB: math.NaN(), WhyUnmeasured: "no sample yet"}}
 	now := time.Now()
 	if left := m.opts.Forecast.BootTime.Duration - m.ageOf(dom); left > 0 {
 		v.bootsUntil = now.Add(left)

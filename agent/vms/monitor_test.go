@@ -34,7 +34,8 @@ func addSampledVM(t *testing.T, m *Monitor, intervals int) *trackedVM {
 	}
 	for i := range intervals {
 		at := time.Duration(i+1) * time.Second
-		s := bpf.Sample{ID: "v", At: at, Since: time.Second, VCPU: at / 2, Valid: true, ReadBytes: uint64(i) * 20e6, WriteBytes: uint64(i) * 10e6, RSS: 400 << 20}
+		s := bpf.Sample{ID: "v", At: at, Since: time.Second, VCPU: at / 2, Valid: true,
+			ReadBytes: uint64(i) * 20e6, WriteBytes: uint64(i) * 10e6, RSS: 400 << 20}
 		v.addSample(&s, 1)
 		if i > 0 {
 			v.Rates.Network.Rx, v.Rates.Network.Tx = 5e6, 1e6

@@ -86,9 +86,10 @@ stopped.` + authorityHelp,
 		Example: "  headroom rotate",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.run(cmd.Context(), "The certificate authority and the gossip key are new.", func(ctx context.Context, a *operator.Authority) ([]operator.Host, error) {
-				return a.Replace(ctx)
-			})
+			return c.run(cmd.Context(), "The certificate authority and the gossip key are new.",
+				func(ctx context.Context, a *operator.Authority) ([]operator.Host, error) {
+					return a.Replace(ctx)
+				})
 		},
 	})
 }
@@ -137,7 +138,8 @@ func (c *authorityCmd) run(ctx context.Context, done string, change func(context
 		return errors.New("no host answers: can this machine reach them at port 7947?")
 	}
 	if silent > 0 && done == "" {
-		return fmt.Errorf("%d of %d hosts did not answer, and may have a certificate that expires: run this again when they are back, or remove those that are gone with `headroom revoke`", silent, len(hosts))
+		return fmt.Errorf("%d of %d hosts did not answer, and may have a certificate that expires: "+
+			"run this again when they are back, or remove those that are gone with `headroom revoke`", silent, len(hosts))
 	}
 	if c.json {
 		return nil

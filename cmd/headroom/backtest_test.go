@@ -140,7 +140,8 @@ func TestBacktestOfAFile(t *testing.T) {
 	} else if c, err := png.DecodeConfig(bytes.NewReader(data)); err != nil || c.Width != chartWidth || c.Height != chartHeight {
 		t.Errorf("the chart is no PNG of %d x %d: %+v, %v", chartWidth, chartHeight, c, err)
 	}
-	if out, _, err = runHeadroom(t, "backtest", file, "--column", "demand"); err != nil || !strings.Contains(out, "METHOD") || !strings.Contains(out, "11 missing") {
+	if out, _, err = runHeadroom(t, "backtest", file, "--column", "demand"); err != nil ||
+		!strings.Contains(out, "METHOD") || !strings.Contains(out, "11 missing") {
 		t.Errorf("table: %v\n%s", err, out)
 	}
 }

@@ -69,7 +69,8 @@ func TestExitCodes(t *testing.T) {
 			t.Errorf("headroom %v: exit %d, want %d; %v does not say %q", c.args, code, c.want, err, c.says)
 		}
 	}
-	for err, want := range map[error]int{nil: exitOK, fmt.Errorf("wait: %w", context.Canceled): exitInterrupted, api.ErrNotFound: exitNotFound, api.ErrConflict: exitConflict, errors.New("x"): exitFailed} {
+	for err, want := range map[error]int{nil: exitOK, fmt.Errorf("wait: %w", context.Canceled): exitInterrupted,
+		api.ErrNotFound: exitNotFound, api.ErrConflict: exitConflict, errors.New("x"): exitFailed} {
 		if got := exitCode(err); got != want {
 			t.Errorf("exit code of %v: %d, want %d", err, got, want)
 		}
@@ -187,10 +188,13 @@ func TestOrdersOnOneLine(t *testing.T) {
 	until := time.Now().Add(time.Minute)
 	for want, got := range map[string]string{
 		"migrations are allowed": pauseLine(api.Pause{Hosts: 3, Aware: 3}),
-		"migrations are paused by hv1 (switch) until " + until.Local().Format("15:04:05") + "; known to 2 of 3 hosts": pauseLine(api.Pause{Paused: true, Version: 1, Host: "hv1", Reason: "switch", Until: &until, Hosts: 3, Aware: 2}),
-		"migrations are allowed, resumed on hv2; known to 3 of 3 hosts":                                               pauseLine(api.Pause{Version: 2, Host: "hv2", Hosts: 3, Aware: 3}),
-		"no migrations: gossip mentions a pause":                                                                      pauseLine(api.Pause{Why: "gossip mentions a pause"}),
-		"2 VMs left, 1 of them leaving, 1 still arriving; web: pinned":                                                drainLine(api.Drain{Known: true, VMs: 2, Outgoing: 1, Arriving: 1, Note: "web: pinned"}),
+		"migrations are paused by hv1 (switch) until " + until.Local().Format("15:04:05") +
+			"; known to 2 of 3 hosts": pauseLine(api.Pause{Paused: true, Version: 1, Host: "hv1", Reason: "switch", Until: &until, Hosts: 3, Aware: 2}),
+		"migrations are allowed, resumed on hv2; " +
+			"known to 3 of 3 hosts": pauseLine(api.Pause{Version: 2, Host: "hv2", Hosts: 3, Aware: 3}),
+		"no migrations: gossip mentions a pause": pauseLine(api.Pause{Why: "gossip mentions a pause"}),
+		"2 VMs left, 1 of them leaving, 1 still arriving; " +
+			"web: pinned": drainLine(api.Drain{Known: true, VMs: 2, Outgoing: 1, Arriving: 1, Note: "web: pinned"}),
 	} {
 		if got != want {
 			t.Errorf("%q, want %q", got, want)

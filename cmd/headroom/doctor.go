@@ -216,7 +216,8 @@ func checkLibvirt(ctx context.Context, cfg config.Config) finding {
 	if err != nil {
 		return finding{check, gradeFail, err.Error(), "look for errors with journalctl -u libvirtd"}
 	}
-	return finding{Check: check, Grade: gradeOK, What: fmt.Sprintf("%s, libvirt %s, %s", redact.URL(hypervisor.ResolveURI(cfg.Libvirt.URI)), info.Version, info.CPUModel)}
+	return finding{Check: check, Grade: gradeOK,
+		What: fmt.Sprintf("%s, libvirt %s, %s", redact.URL(hypervisor.ResolveURI(cfg.Libvirt.URI)), info.Version, info.CPUModel)}
 }
 
 // checkLibvirtLogs reads one of libvirt's VM logs with the rights of this user.
@@ -258,7 +259,8 @@ func checkMesh(cfg config.Config) finding {
 	const check = "mesh"
 	m := cfg.Mesh
 	if !m.Enabled() {
-		return finding{check, gradeWarn, "this host is not part of a cluster", "run `headroom join` with a token of `headroom invite`; without other hosts no VM can move"}
+		return finding{check, gradeWarn, "this host is not part of a cluster",
+			"run `headroom join` with a token of `headroom invite`; without other hosts no VM can move"}
 	}
 	key, err := mesh.LoadKey(m.KeyFile)
 	if errors.Is(err, fs.ErrPermission) {

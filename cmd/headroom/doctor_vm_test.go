@@ -21,9 +21,11 @@ func TestDoctorOfAVM(t *testing.T) {
 			{"web", gradeOK, "may move; 1 of 2 hosts could take it", ""}, {"h2", gradeFail, "needs memory", "move others"}, {"", gradeFail, "lacks a pool", ""},
 			{"h3", gradeOK, "could take it now", ""}}},
 		{"no host is free", api.Destinations{Name: "web", Hosts: []api.Destination{full}}, false, []finding{
-			{"web", gradeOK, "may move; 0 of 1 hosts could take it", ""}, {"h2", gradeFail, "needs memory", "move others"}, {"", gradeFail, "lacks a pool", ""}}},
-		{"it has a snapshot", api.Destinations{Name: "web", Obstacles: []api.Obstacle{{Text: "has a snapshot"}}, Hosts: []api.Destination{free}}, false, []finding{
-			{"web", gradeFail, "has a snapshot", ""}, {"h3", gradeOK, "could take it now", ""}}},
+			{"web", gradeOK, "may move; 0 of 1 hosts could take it", ""},
+			{"h2", gradeFail, "needs memory", "move others"}, {"", gradeFail, "lacks a pool", ""}}},
+		{"it has a snapshot", api.Destinations{Name: "web", Obstacles: []api.Obstacle{{Text: "has a snapshot"}}, Hosts: []api.Destination{free}},
+			false, []finding{
+				{"web", gradeFail, "has a snapshot", ""}, {"h3", gradeOK, "could take it now", ""}}},
 	} {
 		got, movable := checkDestinations(c.d)
 		if diff := cmp.Diff(c.want, got); diff != "" || movable != c.movable {

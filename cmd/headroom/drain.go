@@ -47,9 +47,10 @@ the time --timeout.
 With --dry-run nothing moves: it says where each VM would go, how long that takes and
 what contention to expect. The exit code is 5 if a VM would stay. With --at the drain
 begins by itself, early enough for the host to be empty by then.`,
-		Example: "  headroom drain --dry-run --for 2h\n  headroom drain --at 'Sat 02:00'\n  headroom drain --reason 'new disks' --wait && systemctl reboot\n  headroom undrain --return",
-		Args:    exactArgs(0),
-		RunE:    c.run,
+		Example: "  headroom drain --dry-run --for 2h\n  headroom drain --at 'Sat 02:00'\n" +
+			"  headroom drain --reason 'new disks' --wait && systemctl reboot\n  headroom undrain --return",
+		Args: exactArgs(0),
+		RunE: c.run,
 	}
 	cmd.Flags().StringVar(&c.reason, "reason", "", "`text` that headroom status shows")
 	cmd.Flags().BoolVar(&c.disks, "with-disks", false, "let VMs take along the disks that only this host has")

@@ -49,7 +49,8 @@ install changes nothing and prints what to add to it.`,
 			return hook.Check(cmd.Context(), args, cmd.InOrStdin(), c.useClient(), hook.ManualPolicy(c.manualMigrations))
 		},
 	}
-	run.Flags().StringVar(&c.manualMigrations, "manual-migrations", string(hook.ManualAllow), "what to do with a VM without a lease while the agent is down: allow or refuse")
+	run.Flags().StringVar(&c.manualMigrations, "manual-migrations", string(hook.ManualAllow),
+		"what to do with a VM without a lease while the agent is down: allow or refuse")
 	run.Flags().SetInterspersed(false)
 	cmd.AddCommand(install, remove, status, run)
 	return cmd
@@ -79,7 +80,8 @@ func newHookInstaller(dir string, cfg config.Config) (hook.Installer, error) {
 	if err != nil {
 		return hook.Installer{}, fmt.Errorf("path of this program: %w", err)
 	}
-	return hook.Installer{Dir: dir, Version: version, Program: program, Socket: cfg.Agent.Socket, Manual: hook.ManualPolicy(cfg.Migration.ManualMigrations)}, nil
+	return hook.Installer{Dir: dir, Version: version, Program: program,
+		Socket: cfg.Agent.Socket, Manual: hook.ManualPolicy(cfg.Migration.ManualMigrations)}, nil
 }
 
 func (c *hookCmd) installHook() error {

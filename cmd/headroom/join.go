@@ -60,7 +60,8 @@ Undo it with ` + "`headroom leave`" + `.`,
 		RunE:    func(cmd *cobra.Command, args []string) error { return c.join(cmd.Context(), args[0]) },
 	}
 	cmd.Flags().StringVar(&c.config, "config", config.DefaultPath, "configuration `file` of the agent")
-	cmd.Flags().StringVar(&c.bind, "bind", "", "`IP:PORT` of this host for the other hosts (default: the address that reaches the other machine, and port "+strconv.Itoa(gossipPort)+")")
+	cmd.Flags().StringVar(&c.bind, "bind", "",
+		"`IP:PORT` of this host for the other hosts (default: the address that reaches the other machine, and port "+strconv.Itoa(gossipPort)+")")
 	return cmd
 }
 

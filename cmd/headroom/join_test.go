@@ -37,7 +37,8 @@ func newJoiningHost(t *testing.T) *joiningHost {
 	t.Helper()
 	dir := t.TempDir()
 	h := &joiningHost{file: filepath.Join(dir, "headroom.toml"), socket: filepath.Join(dir, "socket")}
-	text := "# mine\n[agent]\ndata_dir = \"DIR\"\n[mesh]\n# secrets\nkey_file = \"DIR/gossip.key\"\nca_file = \"DIR/ca.pem\"\ncert_file = \"DIR/host.pem\"\ntls_key_file = \"DIR/host.key\"\n"
+	text := "# mine\n[agent]\ndata_dir = \"DIR\"\n[mesh]\n# secrets\nkey_file = \"DIR/gossip.key\"\n" +
+		"ca_file = \"DIR/ca.pem\"\ncert_file = \"DIR/host.pem\"\ntls_key_file = \"DIR/host.key\"\n"
 	if err := os.WriteFile(h.file, []byte(strings.ReplaceAll(text, "DIR", dir)), 0o640); err != nil {
 		t.Fatal(err)
 	}

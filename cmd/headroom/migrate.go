@@ -60,7 +60,8 @@ gain, a cool-down and a pause of the cluster do not apply.`,
 				if r.To != "" {
 					to = r.To
 				}
-				fmt.Fprintf(w, "started to move %s to %s (attempt %d); watch it with `headroom migrations` or `headroom events --follow`\n", args[0], to, r.Attempt)
+				fmt.Fprintf(w, "started to move %s to %s (attempt %d); watch it with `headroom migrations` or `headroom events --follow`\n",
+					args[0], to, r.Attempt)
 				fmt.Fprintf(w, "the copy has %.1f GiB and takes %s\n", float64(r.Bytes)/(1<<30), describeCopyTime(r.CopyS))
 			})
 		},

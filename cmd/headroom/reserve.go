@@ -118,6 +118,7 @@ func writeReservations(w io.Writer, list ...api.Reservation) {
 	}
 	writeRow(w, "NAME", "HOST", "FOR", "CORES", "MEMORY(MiB)", "FROM", "UNTIL", "NOTE")
 	for _, r := range list {
-		writeRow(w, r.Name, r.Host, r.Purpose(), formatCores(r.Cores), formatMiB(r.MemoryMiB), formatTime(r.From), formatTime(r.Until), orDash(joinNotes(r.Problem, r.Reason)))
+		writeRow(w, r.Name, r.Host, r.Purpose(), formatCores(r.Cores), formatMiB(r.MemoryMiB),
+			formatTime(r.From), formatTime(r.Until), orDash(joinNotes(r.Problem, r.Reason)))
 	}
 }

@@ -104,6 +104,13 @@ func newRoot(out, errOut io.Writer) *cobra.Command {
 	root.SetOut(out)
 	root.SetErr(errOut)
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return fmt.Errorf("%w: %w", errUsage, err) })
+	addCommands(root, e)
+	refuseUnknownCommands(root)
+	return root
+}
+
+// addCommands adds all commands, in the groups of the help.
+func addCommands(root *cobra.Command, e *env) {
 	root.AddGroup(
 		&cobra.Group{ID: "show", Title: "Show what the agent sees and does:"},
 		&cobra.Group{ID: "control", Title: "Move VMs and control the agents:"},
@@ -115,21 +122,59 @@ func newRoot(out, errOut io.Writer) *cobra.Command {
 			root.AddCommand(c)
 		}
 	}
-	add("show", (&clusterCmd{env: e}).newCommand(), (&uiCmd{env: e}).newCommand(), (&topCmd{env: e}).newCommand(), (&statusCmd{env: e}).newCommand(), (&vmsCmd{env: e}).newCommand(), (&forecastCmd{env: e}).newCommand(),
-		(&slotsCmd{env: e}).newCommand(), (&capacityCmd{env: e}).newCommand(), (&membersCmd{env: e}).newCommand(), (&offersCmd{env: e}).newCommand(),
-		(&decisionsCmd{env: e}).newCommand(), (&planCmd{env: e}).newCommand(), (&explainCmd{env: e}).newCommand(), (&reportCmd{env: e}).newCommand(),
-		(&migrationsCmd{env: e}).newCommand(), (&eventsCmd{env: e}).newCommand(), (&auditCmd{env: e}).newCommand())
-	add("control", (&migrateCmd{env: e}).newCommand(), (&answerCmd{env: e, approve: true}).newCommand(), (&answerCmd{env: e}).newCommand(),
-		(&drainCmd{env: e}).newCommand(), (&undrainCmd{env: e}).newCommand(), (&pauseCmd{env: e}).newCommand(), (&resumeCmd{env: e}).newCommand(),
-		(&placeCmd{env: e}).newCommand(), (&reserveCmd{env: e}).newCommand(), (&orphansCmd{env: e}).newCommand(), (&imagesCmd{env: e}).newCommand(), (&rulesCmd{env: e}).newCommand())
-	add("evaluate", (&backtestCmd{env: e}).newCommand(), (&simulateCmd{env: e}).newCommand())
-	add("setup", (&inviteCmd{env: e}).newCommand(), (&joinCmd{env: e, restart: restartAgent}).newCommand(), (&leaveCmd{env: e, restart: restartAgent}).newCommand(),
-		(&authorityCmd{env: e}).newRevokeCommand(), (&authorityCmd{env: e}).newRenewCommand(), (&authorityCmd{env: e}).newRotateCommand(),
-		(&agentCmd{env: e}).newCommand(), (&configCmd{env: e}).newCommand(), (&certCmd{env: e}).newCommand(),
-		(&hookCmd{env: e}).newCommand(), (&doctorCmd{env: e}).newCommand(), (&importCmd{env: e}).newCommand(), (&versionCmd{env: e}).newCommand())
+	add("show",
+		(&clusterCmd{env: e}).newCommand(),
+		(&uiCmd{env: e}).newCommand(),
+		(&topCmd{env: e}).newCommand(),
+		(&statusCmd{env: e}).newCommand(),
+		(&vmsCmd{env: e}).newCommand(),
+		(&forecastCmd{env: e}).newCommand(),
+		(&slotsCmd{env: e}).newCommand(),
+		(&capacityCmd{env: e}).newCommand(),
+		(&membersCmd{env: e}).newCommand(),
+		(&offersCmd{env: e}).newCommand(),
+		(&decisionsCmd{env: e}).newCommand(),
+		(&planCmd{env: e}).newCommand(),
+		(&explainCmd{env: e}).newCommand(),
+		(&reportCmd{env: e}).newCommand(),
+		(&migrationsCmd{env: e}).newCommand(),
+		(&eventsCmd{env: e}).newCommand(),
+		(&auditCmd{env: e}).newCommand(),
+	)
+	add("control",
+		(&migrateCmd{env: e}).newCommand(),
+		(&answerCmd{env: e, approve: true}).newCommand(),
+		(&answerCmd{env: e}).newCommand(),
+		(&drainCmd{env: e}).newCommand(),
+		(&undrainCmd{env: e}).newCommand(),
+		(&pauseCmd{env: e}).newCommand(),
+		(&resumeCmd{env: e}).newCommand(),
+		(&placeCmd{env: e}).newCommand(),
+		(&reserveCmd{env: e}).newCommand(),
+		(&orphansCmd{env: e}).newCommand(),
+		(&imagesCmd{env: e}).newCommand(),
+		(&rulesCmd{env: e}).newCommand(),
+	)
+	add("evaluate",
+		(&backtestCmd{env: e}).newCommand(),
+		(&simulateCmd{env: e}).newCommand(),
+	)
+	add("setup",
+		(&inviteCmd{env: e}).newCommand(),
+		(&joinCmd{env: e, restart: restartAgent}).newCommand(),
+		(&leaveCmd{env: e, restart: restartAgent}).newCommand(),
+		(&authorityCmd{env: e}).newRevokeCommand(),
+		(&authorityCmd{env: e}).newRenewCommand(),
+		(&authorityCmd{env: e}).newRotateCommand(),
+		(&agentCmd{env: e}).newCommand(),
+		(&configCmd{env: e}).newCommand(),
+		(&certCmd{env: e}).newCommand(),
+		(&hookCmd{env: e}).newCommand(),
+		(&doctorCmd{env: e}).newCommand(),
+		(&importCmd{env: e}).newCommand(),
+		(&versionCmd{env: e}).newCommand(),
+	)
 	root.AddCommand(newManCommand())
-	refuseUnknownCommands(root)
-	return root
 }
 
 // noteSimulation says, before what a command prints for people, that the agent runs on

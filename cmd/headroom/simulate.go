@@ -103,7 +103,8 @@ func (c *simulateCmd) newCommand() *cobra.Command {
 	f.Uint64Var(&c.seed, "seed", 1, "seed of the random numbers")
 	f.StringVar(&c.chart, "chart", "", "write a chart of contention and migrations over time to this .svg or .png `file`")
 	f.BoolVar(&c.csv, "csv", false, "print CSV instead of text")
-	f.BoolVar(&c.published, "published", false, "use the setup of CloudSim's publications for PlanetLab: 800 hosts of 4 GiB, memory not enforced, idle VMs deleted")
+	f.BoolVar(&c.published, "published", false,
+		"use the setup of CloudSim's publications for PlanetLab: 800 hosts of 4 GiB, memory not enforced, idle VMs deleted")
 	f.Float64Var(&c.faults.LostGossip, "lose-gossip", 0, "`share` of gossip digests that are lost, from 0 to 1")
 	f.Float64Var(&c.faults.StaleOffers, "stale-offers", 0, "`share` of offers that arrive too late, from 0 to 1")
 	f.Float64Var(&c.faults.DeadAgents, "dead-agents", 0, "`share` of hosts whose agent does not run, from 0 to 1")
@@ -265,19 +266,22 @@ func runParallel(n int, do func(i int)) {
 	wg.Wait()
 }
 
-var simulateColumns = []string{"policy", "contention_core_seconds", "non_cpu_contention_core_seconds", "migrations", "migrated_gib", "blackout_s", "unhelpful_moves", "ping_pongs",
+var simulateColumns = []string{"policy", "contention_core_seconds", "non_cpu_contention_core_seconds",
+	"migrations", "migrated_gib", "blackout_s", "unhelpful_moves", "ping_pongs",
 	"energy_kwh", "slatah_percent", "pdm_percent", "slav_percent"}
 
 func simulateRow(r *simulate.Result) []string {
 	f := func(v float64, digits int) string { return strconv.FormatFloat(v, 'f', digits, 64) }
-	return []string{r.Policy, f(r.Contention, 1), f(r.NonCPUContention, 1), itoa(r.Migrations), f(r.MigratedGiB, 1), f(r.BlackoutS, 1), itoa(r.UnhelpfulMoves), itoa(r.PingPongs),
+	return []string{r.Policy, f(r.Contention, 1), f(r.NonCPUContention, 1), itoa(r.Migrations),
+		f(r.MigratedGiB, 1), f(r.BlackoutS, 1), itoa(r.UnhelpfulMoves), itoa(r.PingPongs),
 		f(r.EnergyKWh, 2), f(r.SLATAHPercent, 3), f(r.PDMPercent, 4), f(r.SLAVPercent, 5)}
 }
 
 func simulateTable(w *tabwriter.Writer, results []simulate.Result) {
 	r := &results[0]
 	writeRow(w, fmt.Sprintf("%s: %d VMs, %d hosts, %d steps, %.0f core-seconds of demand", r.Setup, r.VMs, r.Hosts, r.Steps, r.Demand))
-	writeRow(w, "POLICY", "CONTENTION(core-s)", "DISK+NETWORK(core-s)", "MIGRATIONS", "COPIED(GiB)", "BLACKOUT(s)", "UNHELPFUL", "PING-PONGS", "ENERGY(kWh)", "SLATAH(%)", "PDM(%)", "SLAV(%)")
+	writeRow(w, "POLICY", "CONTENTION(core-s)", "DISK+NETWORK(core-s)", "MIGRATIONS", "COPIED(GiB)",
+		"BLACKOUT(s)", "UNHELPFUL", "PING-PONGS", "ENERGY(kWh)", "SLATAH(%)", "PDM(%)", "SLAV(%)")
 	for i := range results {
 		writeRow(w, simulateRow(&results[i])...)
 	}

@@ -40,7 +40,8 @@ const (
 )
 
 // policyColors are those of all policies except headroom, which has headroomColor.
-var policyColors = []string{"#5c7cfa", "#f08c00", "#2b8a3e", "#ae3ec9", "#0c8599", "#868e96", "#212529", "#94d82d", "#fcc419", "#22b8cf", "#845ef7", "#a0522d", "#495057"}
+var policyColors = []string{"#5c7cfa", "#f08c00", "#2b8a3e", "#ae3ec9", "#0c8599",
+	"#868e96", "#212529", "#94d82d", "#fcc419", "#22b8cf", "#845ef7", "#a0522d", "#495057"}
 
 const headroomColor = "#e03131"
 

@@ -158,7 +158,8 @@ func (a *siteAnswer) write(w *tabwriter.Writer, s *site.Site) {
 	if still.Contention < noticeable {
 		writeRow(w, "Without moves, no VM waits for a CPU.")
 	} else {
-		writeRow(w, fmt.Sprintf("Without moves, the VMs lack %s: %.2g %% of their demand.", formatCoreTime(still.Contention), 100*still.Contention/still.Demand))
+		writeRow(w, fmt.Sprintf("Without moves, the VMs lack %s: %.2g %% of their demand.",
+			formatCoreTime(still.Contention), 100*still.Contention/still.Demand))
 	}
 	writeRow(w, "An ordinary balancer "+describeEffect(balancer, still))
 	writeRow(w, "headroom "+describeEffect(ours, still))

@@ -94,7 +94,8 @@ func TestSimulateReplaysTheCluster(t *testing.T) {
 	server, done := api.NewServer(crowdedCluster{}, nil, slog.New(slog.DiscardHandler)), make(chan error, 1)
 	go func() { done <- server.Serve(l) }()
 	out, _, err := runHeadroom(t, "--socket", path, "simulate", "--cluster")
-	if err != nil || !strings.Contains(out, "4 VMs on 2 hosts of 4 cores") || !strings.Contains(out, "lack 3.0 core-hours") || strings.Contains(out, "Assumed") {
+	if err != nil || !strings.Contains(out, "4 VMs on 2 hosts of 4 cores") ||
+		!strings.Contains(out, "lack 3.0 core-hours") || strings.Contains(out, "Assumed") {
 		t.Errorf("%v\n%s", err, out)
 	}
 	if err := server.Shutdown(t.Context()); err != nil || <-done != nil {

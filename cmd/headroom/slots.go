@@ -33,7 +33,8 @@ The sizes are configured in slots.classes.`,
 				writeRow(w, "CLASS", "VCPUS", "MEMORY(MiB)", "FREE", "PROBABILITY", "UNTIL", "LIMITED-BY", "CAREFUL")
 				for _, s := range slots {
 					careful := cmp.Or(s.Careful, &s.Free)
-					writeRow(w, s.Class, fmt.Sprintf("%g", s.VCPU), formatMiB(s.MemoryMiB), itoa(s.Free), fmt.Sprintf("%.2f", s.Probability), formatTime(s.Until), orDash(s.Why), itoa(*careful))
+					writeRow(w, s.Class, fmt.Sprintf("%g", s.VCPU), formatMiB(s.MemoryMiB), itoa(s.Free),
+						fmt.Sprintf("%.2f", s.Probability), formatTime(s.Until), orDash(s.Why), itoa(*careful))
 				}
 			})
 		},

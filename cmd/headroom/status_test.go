@@ -21,7 +21,8 @@ func TestStatusOfNewAgent(t *testing.T) {
 		}
 		return out.String()
 	}
-	s := api.Status{Sampler: api.SamplerStatus{Tier: "iter", FailedTiers: []string{"syscall: not permitted"}}, Mesh: api.MeshStatus{Why: "this host stands alone"}}
+	s := api.Status{Sampler: api.SamplerStatus{Tier: "iter", FailedTiers: []string{"syscall: not permitted"}},
+		Mesh: api.MeshStatus{Why: "this host stands alone"}}
 	got := format(s)
 	for _, want := range []string{"Mesh: this host stands alone\n", "CPU demand: not measured yet\n", "tier iter", "not available: syscall: not permitted\n"} {
 		if !strings.Contains(strings.Join(strings.Fields(got), " ")+"\n", strings.TrimSpace(want)) {
@@ -40,7 +41,8 @@ func TestStatusOfNewAgent(t *testing.T) {
 // TestOldKernelIsNoProblem checks that only what an administrator can mend is a warning.
 func TestOldKernelIsNoProblem(t *testing.T) {
 	ok := finding{Check: "sampler", Grade: gradeOK, What: "tier iter"}
-	if f := addTierFailures([]bpf.TierFailure{{Tier: bpf.TierSyscall, Err: errors.Join(bpf.ErrNotSupported, errors.New("kfunc"))}}, ok); f.Grade != gradeOK || strings.Contains(f.What, "kfunc") {
+	if f := addTierFailures([]bpf.TierFailure{{Tier: bpf.TierSyscall, Err: errors.Join(bpf.ErrNotSupported, errors.New("kfunc"))}},
+		ok); f.Grade != gradeOK || strings.Contains(f.What, "kfunc") {
 		t.Errorf("an old kernel: %+v", f)
 	}
 	if f := addTierFailures([]bpf.TierFailure{{Tier: bpf.TierSyscall, Err: bpf.ErrNotPermitted}}, ok); f.Grade != gradeWarn {

@@ -56,7 +56,8 @@ func host(n int) invite.NewHost {
 func TestHostsJoin(t *testing.T) {
 	dir := newCluster(t)
 	var joined []string
-	token, done := startInviter(t, dir, invite.Options{Hosts: 2, Settings: []byte("[agent]\nmode = \"auto\"\n"), Joined: func(h invite.HostRecord) { joined = append(joined, h.Name) }})
+	token, done := startInviter(t, dir,
+		invite.Options{Hosts: 2, Settings: []byte("[agent]\nmode = \"auto\"\n"), Joined: func(h invite.HostRecord) { joined = append(joined, h.Name) }})
 	token, err := invite.ParseToken(token.String() + "\n")
 	if err != nil {
 		t.Fatal(err)

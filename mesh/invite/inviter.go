@@ -178,7 +178,8 @@ func (i *Inviter) admit(req request) (Credentials, error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if !i.served[req.Host.ID] && len(i.served) >= i.opts.Hosts {
-		return Credentials{}, &refusal{http.StatusForbidden, fmt.Sprintf("the token was for %d hosts, and they have joined: make another with `headroom invite`", i.opts.Hosts)}
+		return Credentials{}, &refusal{http.StatusForbidden,
+			fmt.Sprintf("the token was for %d hosts, and they have joined: make another with `headroom invite`", i.opts.Hosts)}
 	}
 	answer, err := i.credentials(csr, req.Host)
 	if err != nil {
@@ -202,7 +203,8 @@ func (i *Inviter) admit(req request) (Credentials, error) {
 func checkMachineID(hosts []HostRecord, host HostRecord) error {
 	for _, h := range hosts {
 		if h.ID == host.ID && h.Name != host.Name && h.Gossip != host.Gossip {
-			return &refusal{http.StatusConflict, fmt.Sprintf("%s has the machine ID of %s (%s): on %s, remove /etc/machine-id, run systemd-machine-id-setup and restart. If both are one host with a new name, run `headroom revoke %s` first",
+			return &refusal{http.StatusConflict, fmt.Sprintf("%s has the machine ID of %s (%s): on %s, remove /etc/machine-id, "+
+				"run systemd-machine-id-setup and restart. If both are one host with a new name, run `headroom revoke %s` first",
 				host.Name, h.Name, h.Gossip, host.Name, h.Name)}
 		}
 	}

@@ -44,9 +44,10 @@ func startCluster(t *testing.T, n int) *testCluster {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m, err := mesh.Start(t.Context(), mesh.Config{Cluster: "lab", ID: hostID(i), Name: fmt.Sprintf("hv%d", i), Bind: address(i, gossipPort), RPCBind: address(i, rpcPort),
-			Join: []string{address(0, gossipPort)}, Key: key, StateDir: t.TempDir(), CAFile: filepath.Join(c.dir, mesh.CAFileName),
-			CertFile: filepath.Join(out, mesh.HostCertName), KeyFile: filepath.Join(out, mesh.HostKeyName), Logger: slog.New(slog.DiscardHandler)})
+		m, err := mesh.Start(t.Context(),
+			mesh.Config{Cluster: "lab", ID: hostID(i), Name: fmt.Sprintf("hv%d", i), Bind: address(i, gossipPort), RPCBind: address(i, rpcPort),
+				Join: []string{address(0, gossipPort)}, Key: key, StateDir: t.TempDir(), CAFile: filepath.Join(c.dir, mesh.CAFileName),
+				CertFile: filepath.Join(out, mesh.HostCertName), KeyFile: filepath.Join(out, mesh.HostKeyName), Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}

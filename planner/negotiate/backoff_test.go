@@ -20,7 +20,8 @@ func TestResendsSpread(t *testing.T) {
 		for range draws {
 			s := negotiate.NewSource("A", negotiate.Timing{})
 			s.Phase, s.Tries, s.Local = negotiate.PhaseCommitting, n-1, negotiate.LocalMigrated
-			s.Record = negotiate.SourceRecord{VM: "vm", Attempt: 1, Lease: "l", From: "A", To: "B", Guard: negotiate.GuardPaused, State: negotiate.SourceCommitted}
+			s.Record = negotiate.SourceRecord{VM: "vm", Attempt: 1, Lease: "l", From: "A",
+				To: "B", Guard: negotiate.GuardPaused, State: negotiate.SourceCommitted}
 			_, effects := s.Step(negotiate.Moment{Random: rng.Uint64()}, negotiate.TimerFired{Kind: negotiate.TimerResend, VM: "vm"})
 			timer, ok := effects[len(effects)-1].(negotiate.SetTimer)
 			if !ok || timer.Kind != negotiate.TimerResend {

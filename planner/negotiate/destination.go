@@ -186,7 +186,8 @@ func (d Destination) handleTimer(at Moment, t TimerFired) (Destination, []Effect
 		d, look := d.newQueryCopy(e)
 		effects := []Effect{look, SetTimer{TimerRetry, t.VM, d.stampRetryDelay(e)}}
 		if e.Tries == stampAlarmTries && e.Copy != CopyNone {
-			effects = append(effects, Alarm{t.VM, "the VM's libvirt metadata cannot be written, and the VM is not moved away before that works. Look at libvirt's log"})
+			effects = append(effects,
+				Alarm{t.VM, "the VM's libvirt metadata cannot be written, and the VM is not moved away before that works. Look at libvirt's log"})
 		}
 		return d, effects
 	}

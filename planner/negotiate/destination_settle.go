@@ -147,7 +147,8 @@ func (d Destination) handleActionFailed(ev ActionFailed) (Destination, []Effect)
 	e.Tries++
 	effects := []Effect{Note{ev.VM, "libvirt: " + ev.Err}}
 	if e.Tries == 1 {
-		effects = append(effects, Alarm{ev.VM, fmt.Sprintf("libvirt cannot resume or destroy the VM's copy here, and is asked again every %s: %s", d.Limits.RetryInterval, ev.Err)})
+		effects = append(effects, Alarm{ev.VM,
+			fmt.Sprintf("libvirt cannot resume or destroy the VM's copy here, and is asked again every %s: %s", d.Limits.RetryInterval, ev.Err)})
 	}
 	return d.withEntry(e), append(effects, SetTimer{TimerRetry, ev.VM, d.Limits.RetryInterval})
 }

@@ -210,7 +210,8 @@ func (b *destinationDriver) actions() map[string]func(*rapid.T) {
 					t.Fatalf("NoActionOnTimeout: %s does %T", kind, ef)
 				}
 			}
-			if after, ok := b.dest.Entry(vm); ok && e.Copy != negotiate.CopyNone && e.Record.State == negotiate.DestIncoming && after.Record.State != e.Record.State {
+			if after, ok := b.dest.Entry(vm); ok && e.Copy != negotiate.CopyNone &&
+				e.Record.State == negotiate.DestIncoming && after.Record.State != e.Record.State {
 				t.Fatalf("a copy expired: %+v became %+v", e, after)
 			}
 		},
@@ -330,11 +331,13 @@ func drawSourceEvent(t *rapid.T, s negotiate.Source, kinds []negotiate.TimerKind
 	switch rapid.SampledFrom([]string{"start", "reply", "reply", "stamped", "done", "job", "local", "local", "timer", "timer"}).Draw(t, "event") {
 	case "start":
 		guard := rapid.SampledFrom([]negotiate.Guard{negotiate.GuardPaused, negotiate.GuardLock, negotiate.GuardPlain}).Draw(t, "guard")
-		return negotiate.Start{VM: "vm", Operator: "ann", CopyLimit: time.Minute, Candidates: []negotiate.Candidate{{Host: "B", Guard: guard}, {Host: "C", Guard: guard}}}
+		return negotiate.Start{VM: "vm", Operator: "ann", CopyLimit: time.Minute,
+			Candidates: []negotiate.Candidate{{Host: "B", Guard: guard}, {Host: "C", Guard: guard}}}
 	case "reply":
 		return reply(rapid.SampledFrom([]negotiate.Kind{negotiate.Granted, negotiate.Refused, negotiate.StatusReply, negotiate.Ack}).Draw(t, "kind"))
 	case "stamped":
-		return negotiate.Stamped{VM: "vm", Attempt: attempt, Lease: rapid.SampledFrom([]negotiate.LeaseID{lease, ""}).Draw(t, "lease"), Err: rapid.SampledFrom([]string{"", "", "no"}).Draw(t, "err")}
+		return negotiate.Stamped{VM: "vm", Attempt: attempt, Lease: rapid.SampledFrom([]negotiate.LeaseID{lease, ""}).Draw(t, "lease"),
+			Err: rapid.SampledFrom([]string{"", "", "no"}).Draw(t, "err")}
 	case "done":
 		return negotiate.MigrationDone{VM: "vm", Err: rapid.SampledFrom([]string{"", "no"}).Draw(t, "err")}
 	case "job":

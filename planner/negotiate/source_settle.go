@@ -33,8 +33,9 @@ func (s Source) resendDecision(at Moment) (Source, []Effect) {
 	s.Tries++
 	var effects []Effect
 	if s.Tries == unconfirmedAlarmTries && s.StaysHere() {
-		effects = append(effects, Alarm{s.Record.VM, fmt.Sprintf("the VM stays here and works, but it cannot be moved before %s confirms that it has dropped the copy. "+
-			"If that host is gone for good, close the migration with `headroom orphans`", s.Record.To)})
+		effects = append(effects,
+			Alarm{s.Record.VM, fmt.Sprintf("the VM stays here and works, but it cannot be moved before %s confirms that it has dropped the copy. "+
+				"If that host is gone for good, close the migration with `headroom orphans`", s.Record.To)})
 	}
 	if s.Record.Resume || s.Contested || (s.Phase == PhaseCommitting && !s.isGoneHere()) {
 		var look []Effect
@@ -95,7 +96,8 @@ func (s Source) handleLocalWhileAborting(e LocalState) (Source, []Effect) {
 		s.LastQuery++
 		effects := []Effect{ResumeLocal{s.Record.VM, s.LastQuery}}
 		if s.Tries == 1 {
-			effects = append(effects, Alarm{s.Record.VM, "the VM stays here, but libvirt does not resume it: it is paused. Try `virsh resume`, and look at libvirt's log"})
+			effects = append(effects,
+				Alarm{s.Record.VM, "the VM stays here, but libvirt does not resume it: it is paused. Try `virsh resume`, and look at libvirt's log"})
 		}
 		s.Tries++
 		return s, effects

@@ -12,7 +12,8 @@ func TestStrandedCopyLeavesRoomForOthers(t *testing.T) {
 		return effects
 	}
 	reserve := func(vm VMID) Kind {
-		effects := step(Received{From: "A", Message: Message{Version: MessageVersion, Kind: Reserve, VM: vm, Attempt: 1, Guard: GuardPaused, Need: &Need{MemoryMiB: 512, Cores: 1}}})
+		effects := step(Received{From: "A",
+			Message: Message{Version: MessageVersion, Kind: Reserve, VM: vm, Attempt: 1, Guard: GuardPaused, Need: &Need{MemoryMiB: 512, Cores: 1}}})
 		for _, e := range effects {
 			if s, ok := e.(Send); ok {
 				return s.Message.Kind
@@ -47,7 +48,8 @@ func TestUnusedLeaseKeepsNobodyAway(t *testing.T) {
 	for _, used := range []bool{false, true} {
 		d := NewDestination("B", Limits{})
 		reserve := func(from HostID, attempt Attempt) {
-			d, _ = d.Step(Moment{Random: 7}, Received{From: from, Message: Message{Version: MessageVersion, Kind: Reserve, VM: "vm", Attempt: attempt, Guard: GuardPaused, Need: &Need{}}})
+			d, _ = d.Step(Moment{Random: 7}, Received{From: from,
+				Message: Message{Version: MessageVersion, Kind: Reserve, VM: "vm", Attempt: attempt, Guard: GuardPaused, Need: &Need{}}})
 		}
 		reserve("evil", 1<<64-1)
 		e, _ := d.Entry("vm")
@@ -56,7 +58,8 @@ func TestUnusedLeaseKeepsNobodyAway(t *testing.T) {
 			d, _ = d.Step(Moment{}, CopyAppeared{VM: "vm", Attempt: e.Record.Attempt, Lease: e.Record.Lease, State: CopyPaused})
 			d, _ = d.Step(Moment{}, CopyGone{VM: "vm"})
 		} else {
-			d, _ = d.Step(Moment{}, Received{From: "evil", Message: Message{Version: MessageVersion, Kind: Abort, VM: "vm", Attempt: e.Record.Attempt, Lease: e.Record.Lease}})
+			d, _ = d.Step(Moment{},
+				Received{From: "evil", Message: Message{Version: MessageVersion, Kind: Abort, VM: "vm", Attempt: e.Record.Attempt, Lease: e.Record.Lease}})
 		}
 		reserve("A", 3)
 		if e, _ = d.Entry("vm"); (e.Record.Source == "A") == used {

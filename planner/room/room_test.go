@@ -115,7 +115,8 @@ func TestLossOfAHost(t *testing.T) {
 	} {
 		cluster := clusterOf(hostOf("a", c.vms...), hostOf("b", newVM("other", 1, 4.5)))
 		loss := cluster.CheckLosses().Hosts[0]
-		if homeless := cluster.CountHomeless("id-a"); loss.Fits != c.fits || loss.Scarcest != c.scarcest || c.fits != (homeless == 0) || !c.fits && homeless != len(c.vms) {
+		if homeless := cluster.CountHomeless("id-a"); loss.Fits != c.fits ||
+			loss.Scarcest != c.scarcest || c.fits != (homeless == 0) || !c.fits && homeless != len(c.vms) {
 			t.Errorf("%s: %d VMs without a place, %+v", name, homeless, loss)
 		}
 	}
@@ -169,7 +170,8 @@ func TestPlannerClearsReservedRoomButNotForASlot(t *testing.T) {
 		{Hold{Kind: ForNewVM, Name: "new", Cores: 3, From: now, Until: end}, planner.ActionStay},
 	} {
 		empty := hostOf("b")
-		round := planner.BeginRound(now, WithHolds(h, []Hold{c.hold}, now), []planner.Peer{planner.HostDigest(empty, p, now)}, planner.State{}, p, rand.New(rand.NewPCG(1, 1)))
+		round := planner.BeginRound(now, WithHolds(h, []Hold{c.hold}, now),
+			[]planner.Peer{planner.HostDigest(empty, p, now)}, planner.State{}, p, rand.New(rand.NewPCG(1, 1)))
 		d := round.Finish(func(n planner.Need, _ []planner.HostID) []planner.Offer {
 			return []planner.Offer{planner.MakeOffer(now, empty, n, p)}
 		}).Decision

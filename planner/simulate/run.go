@@ -317,7 +317,8 @@ func (r *run) playNextStep(t, end float64) {
 	}
 	r.playStep(t, n, end)
 	if r.OnStep != nil && !r.warming {
-		r.OnStep(StepSummary{Step: r.tick - r.setup.Warmup, At: math.Min(end, t+r.setup.Step), Contention: r.contentionUntil(math.Min(end, t+r.setup.Step)), Migrations: r.counts.migrations})
+		r.OnStep(StepSummary{Step: r.tick - r.setup.Warmup, At: math.Min(end, t+r.setup.Step),
+			Contention: r.contentionUntil(math.Min(end, t+r.setup.Step)), Migrations: r.counts.migrations})
 	}
 	if r.OnProgress != nil {
 		r.OnProgress(r.tick, r.setup.Steps-1)

@@ -56,7 +56,8 @@ func TestTrafficIsContentionToo(t *testing.T) {
 	}
 	none, err := Run(s, Options{Policy: "none"})
 	// 0.6 of two cores from the end of the first step to the last update.
-	if want := 0.6 * 2 * (300*float64(s.Steps-1) - 300./substeps); err != nil || none.Contention != none.NonCPUContention || math.Abs(none.NonCPUContention-want) > 1 {
+	if want := 0.6 * 2 * (300*float64(s.Steps-1) - 300./substeps); err != nil ||
+		none.Contention != none.NonCPUContention || math.Abs(none.NonCPUContention-want) > 1 {
 		t.Fatalf("without moves %.0f core-s, %.0f of them for the disk, want %.0f: %v", none.Contention, none.NonCPUContention, want, err)
 	}
 	if r, err := Run(s, Options{Policy: "sandpiper"}); err != nil || r.NonCPUContention != none.NonCPUContention || r.Migrations > 0 {
@@ -65,7 +66,8 @@ func TestTrafficIsContentionToo(t *testing.T) {
 	for _, p := range []string{"reactive", "oracle", "headroom"} {
 		r, err := Run(s, Options{Policy: p, Seed: 1})
 		if err != nil || r.NonCPUContention > none.NonCPUContention/10 || r.Migrations != 2 || r.UnhelpfulMoves > 0 {
-			t.Errorf("%s: %.0f core-s for the disk after %d moves, %d unhelpful, %v; two moves end it", p, r.NonCPUContention, r.Migrations, r.UnhelpfulMoves, err)
+			t.Errorf("%s: %.0f core-s for the disk after %d moves, %d unhelpful, %v; two moves end it",
+				p, r.NonCPUContention, r.Migrations, r.UnhelpfulMoves, err)
 		}
 	}
 	s.VMs[0].Disk = s.VMs[0].Disk[:5]
@@ -139,7 +141,8 @@ func TestForecastsUseThePastAlone(t *testing.T) {
 }
 
 func TestSameArgumentsSameResult(t *testing.T) {
-	o := Options{Policy: "headroom", Seed: 3, Faults: Faults{FailedMigrations: 0.5, SlowMigrations: 0.5, LostGossip: 0.5, StaleOffers: 0.5, WrongForecasts: 0.3}}
+	o := Options{Policy: "headroom", Seed: 3,
+		Faults: Faults{FailedMigrations: 0.5, SlowMigrations: 0.5, LostGossip: 0.5, StaleOffers: 0.5, WrongForecasts: 0.3}}
 	a, err := Run(lopsided(), o)
 	if err != nil {
 		t.Fatal(err)

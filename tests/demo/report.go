@@ -79,7 +79,8 @@ func writeTable(out io.Writer, without, with runResult, simulated bool) error {
 		ms := func(d time.Duration) string { return fmt.Sprintf("%.0f ms", milliseconds(d)) }
 		row("response time of the web server, median", ms(a.median), ms(b.median))
 		row("response time of the web server, 99th percentile", ms(a.p99), ms(b.p99))
-		row(fmt.Sprintf("requests without an answer within %s", patience), fmt.Sprintf("%d of %d", a.lost, a.requests), fmt.Sprintf("%d of %d", b.lost, b.requests))
+		row(fmt.Sprintf("requests without an answer within %s", patience),
+			fmt.Sprintf("%d of %d", a.lost, a.requests), fmt.Sprintf("%d of %d", b.lost, b.requests))
 	}
 	row("work demanded by the VMs", n(without.demanded, "core-s"), n(with.demanded, "core-s"))
 	row("work lost, as the VMs report", n(without.lost, "core-s"), n(with.lost, "core-s"))

@@ -23,7 +23,8 @@ func TestCheckResults(t *testing.T) {
 		"no move":                {lost, runResult{}, "no VM moved"},
 		"no expected contention": {lost, runResult{migrations: 1}, "no contention was expected"},
 		"too late":               {lost, runResult{migrations: 1, leadS: floatPtr(-1.8)}, "1.8 s after the expected start"},
-		"a VM stopped working":   {lost, runResult{migrations: 1, leadS: floatPtr(3), brokenGuests: []string{"db stopped working: h1 says crashed"}}, "db stopped working"},
+		"a VM stopped working": {lost,
+			runResult{migrations: 1, leadS: floatPtr(3), brokenGuests: []string{"db stopped working: h1 says crashed"}}, "db stopped working"},
 	} {
 		err := checkResults(c.without, c.with)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
@@ -51,7 +52,8 @@ func TestAddMigration(t *testing.T) {
 
 // TestSummaryNames guards the names in the JSON object, which programs read.
 func TestSummaryNames(t *testing.T) {
-	b, err := json.Marshal(newSummary(runResult{lost: 8, contention: 100, response: &response{p99: 8 * time.Second}}, runResult{lost: 2, contention: 25, leadS: floatPtr(3.14), migrations: 2, blackoutMS: 600.4, response: &response{p99: 400 * time.Millisecond}}, true))
+	b, err := json.Marshal(newSummary(runResult{lost: 8, contention: 100, response: &response{p99: 8 * time.Second}}, runResult{lost: 2,
+		contention: 25, leadS: floatPtr(3.14), migrations: 2, blackoutMS: 600.4, response: &response{p99: 400 * time.Millisecond}}, true))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -76,7 +76,8 @@ func simConfig(mode string) config.Config {
 	p.ContentionProbability = 0.1
 	p.RefusalBackoff, p.MaxDigestAge = config.DurationOf(6*time.Second), config.DurationOf(30*time.Second)
 	p.BlackoutBase = config.DurationOf(200 * time.Millisecond)
-	c.Slots.Classes = []config.SlotClass{{Name: "small", VCPU: 0.1, MemoryMiB: 128}, {Name: "medium", VCPU: 0.2, MemoryMiB: 128}, {Name: "large", VCPU: 0.4, MemoryMiB: 128}, {Name: "xlarge", VCPU: 0.6, MemoryMiB: 256}}
+	c.Slots.Classes = []config.SlotClass{{Name: "small", VCPU: 0.1, MemoryMiB: 128}, {Name: "medium", VCPU: 0.2, MemoryMiB: 128},
+		{Name: "large", VCPU: 0.4, MemoryMiB: 128}, {Name: "xlarge", VCPU: 0.6, MemoryMiB: 256}}
 	return c
 }
 

@@ -26,9 +26,10 @@ func TestUsersMeasureWaiting(t *testing.T) {
 	}))
 	defer server.Close()
 	// The script began a second ago, so its first 50 requests are sent at once.
-	u := startUsers(server.URL, demand.MustParse("constant:0.5"), time.Now().Add(-time.Second), func(ctx context.Context, network, address string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, network, address)
-	})
+	u := startUsers(server.URL, demand.MustParse("constant:0.5"), time.Now().Add(-time.Second),
+		func(ctx context.Context, network, address string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, address)
+		})
 	<-enough
 	got := u.measured()
 	u.leave()

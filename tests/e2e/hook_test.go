@@ -35,7 +35,8 @@ func TestHook(t *testing.T) {
 		t.Fatal(err)
 	}
 	checkRunsOn(t, c, "app", "h1")
-	if out, err := c.Nodes[1].Headroom(t.Context(), "hook", "status", "--config", c.Nodes[1].Dir()+"/headroom.toml"); err != nil || !strings.Contains(out, "installed") {
+	if out, err := c.Nodes[1].Headroom(t.Context(), "hook", "status", "--config", c.Nodes[1].Dir()+"/headroom.toml"); err != nil ||
+		!strings.Contains(out, "installed") {
 		t.Errorf("hook status: %q, %v", out, err)
 	}
 }

@@ -60,10 +60,12 @@ func waitForGuard(t *testing.T, n *cluster.Node, want string) {
 func checkOtherDisk(t *testing.T, c *cluster.Cluster, image string) {
 	t.Helper()
 	h2 := c.Lab.Host(2)
-	if _, err := h2.Exec(t.Context(), "sh", "-c", "mkdir -p /run/other && cp "+image+" /run/other/ && mount --bind /run/other "+filepath.Dir(image)); err != nil {
+	if _, err := h2.Exec(t.Context(), "sh", "-c",
+		"mkdir -p /run/other && cp "+image+" /run/other/ && mount --bind /run/other "+filepath.Dir(image)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Nodes[0].Client.Migrate(t.Context(), "app", "h2"); err == nil || !strings.Contains(err.Error(), image+") is not proven to be the same here") {
+	if _, err := c.Nodes[0].Client.Migrate(t.Context(), "app", "h2"); err == nil ||
+		!strings.Contains(err.Error(), image+") is not proven to be the same here") {
 		t.Errorf("migrate to a host with another disk of the same name: %v, want it refused for that disk", err)
 	}
 	if _, err := h2.Exec(t.Context(), "umount", filepath.Dir(image)); err != nil {

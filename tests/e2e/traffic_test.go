@@ -21,7 +21,8 @@ import (
 // TestDiskShortageMovesAVM lets two VMs read 40 MB/s on a host with a configured limit of
 // 25 MB/s. One VM must move because of the disk, although the CPUs are idle.
 func TestDiskShortageMovesAVM(t *testing.T) {
-	settings := map[string]string{"planner.disk_bytes_per_s": "25e6", "forecast.warmup": "20", "libvirt.shared_paths": `["/dev", "/var/cache/headroom-lab", "/var/log/libvirt/console"]`}
+	settings := map[string]string{"planner.disk_bytes_per_s": "25e6", "forecast.warmup": "20",
+		"libvirt.shared_paths": `["/dev", "/var/cache/headroom-lab", "/var/log/libvirt/console"]`}
 	c := requireCluster(t, "advise", settings)
 	busy := c.Nodes[0]
 	createVMs(t, c, 0, lab.VMOptions{Name: "db", Demand: "constant:0.05"}, lab.VMOptions{Name: "etl", Demand: "constant:0.05"})

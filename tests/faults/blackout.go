@@ -23,7 +23,8 @@ type Blackout struct {
 
 // newBlackout returns the parts between these times.
 func newBlackout(suspended, complete, recorded, told, resumed time.Time) Blackout {
-	return Blackout{FinishMS: toMilliseconds(complete.Sub(suspended)), StopMS: toMilliseconds(recorded.Sub(complete)), NotifyMS: toMilliseconds(told.Sub(recorded)), ResumeMS: toMilliseconds(resumed.Sub(told))}
+	return Blackout{FinishMS: toMilliseconds(complete.Sub(suspended)), StopMS: toMilliseconds(recorded.Sub(complete)),
+		NotifyMS: toMilliseconds(told.Sub(recorded)), ResumeMS: toMilliseconds(resumed.Sub(told))}
 }
 
 // splitBlackout measures the parts of the blackout of the latest migration. The times

@@ -11,7 +11,8 @@ import (
 func TestMigratedAt(t *testing.T) {
 	const first, last = "2026-11-23 10:09:40.612+0000: shutting down, reason=migrated\n", "2026-11-23 11:09:40.700+0000: shutting down, reason=migrated\n"
 	for _, c := range []struct{ name, log, want string }{
-		{"the last of two", "2026-11-23 10:09:37.625+0000: initiating migration\n" + first + "char device\n" + last + "2026-11-23 12:00:00.000+0000: starting up\n", "2026-11-23T11:09:40.7Z"},
+		{"the last of two", "2026-11-23 10:09:37.625+0000: initiating migration\n" + first +
+			"char device\n" + last + "2026-11-23 12:00:00.000+0000: starting up\n", "2026-11-23T11:09:40.7Z"},
 		{"the only line", last, "2026-11-23T11:09:40.7Z"},
 		{"crashed", strings.ReplaceAll(first, "migrated", "crashed"), ""},
 		{"no time", ": shutting down, reason=migrated\n", ""},
@@ -37,7 +38,8 @@ func TestWriteBlackoutTable(t *testing.T) {
 	}
 	var out strings.Builder
 	WriteBlackoutTable(&out, []Timing{{Bare: true}, {Parts: parts}})
-	if got := out.String(); !strings.Contains(got, "median of 1") || !strings.Contains(got, "| QEMU ends at the source, and the agent there records that | 25.0 |") {
+	if got := out.String(); !strings.Contains(got, "median of 1") ||
+		!strings.Contains(got, "| QEMU ends at the source, and the agent there records that | 25.0 |") {
 		t.Errorf("table %s", got)
 	}
 	out.Reset()

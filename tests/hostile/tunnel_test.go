@@ -130,7 +130,8 @@ func procedure(n int, args ...any) func(s *site) error {
 // prepare begins a migration with a description that is changed.
 func prepare(old, changed string) func(s *site) error {
 	return doesNotPass(func(s *site) []byte {
-		xml := strings.Replace("<domain type='kvm'><name>"+ownName+"</name><uuid>"+ownID+"</uuid><memory unit='MiB'>256</memory><vcpu>1</vcpu><devices></devices></domain>", old, changed, 1)
+		xml := strings.Replace("<domain type='kvm'><name>"+ownName+"</name><uuid>"+ownID+
+			"</uuid><memory unit='MiB'>256</memory><vcpu>1</vcpu><devices></devices></domain>", old, changed, 1)
 		uri := "unix://" + filepath.Join(s.victim.DataDir(), "tunnel", "1.tunnelmigrate.dest."+ownName)
 		return call(remote, int(libvirtrpc.ProcPrepare), 2, "migrate_uri", 7, uri, "destination_xml", 7, xml, "", flags)
 	})
@@ -160,7 +161,8 @@ var tunnels = []attempt{
 	{"a file of the host as a disk", prepare("<devices>", "<devices><disk type='file'><source file='/etc/shadow'/><target dev='vda'/></disk>")},
 	{"a file of the host as a kernel", prepare("<devices>", "<os><kernel>/etc/shadow</kernel></os><devices>")},
 	{"another program as QEMU", prepare("<devices>", "<devices><emulator>/bin/sh</emulator>")},
-	{"arguments for QEMU", prepare("<devices>", "<q:commandline xmlns:q='http://libvirt.org/schemas/domain/qemu/1.0'><q:arg value='-S'/></q:commandline><devices>")},
+	{"arguments for QEMU",
+		prepare("<devices>", "<q:commandline xmlns:q='http://libvirt.org/schemas/domain/qemu/1.0'><q:arg value='-S'/></q:commandline><devices>")},
 	{"a device of the host", prepare("<devices>", "<devices><hostdev mode='subsystem' type='pci'/>")},
 }
 

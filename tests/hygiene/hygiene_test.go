@@ -3,6 +3,7 @@ package hygiene
 import (
 	"fmt"
 	"go/ast"
+	"go/parser"
 	"go/token"
 	"go/types"
 	"path"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"unicode/utf8"
 
 	"golang.org/x/tools/go/packages"
 )
@@ -239,7 +241,8 @@ func TestPackageDocs(t *testing.T) {
 		case len(docs) != 1:
 			t.Errorf("%s has %d package comments, want 1", p.PkgPath, len(docs))
 		case len(docs[0]) < 120:
-			t.Errorf("%s: the package comment has only %d characters: describe the purpose, the entry points, and what the package must not import", p.PkgPath, len(docs[0]))
+			t.Errorf("%s: the package comment has only %d characters: describe the purpose, the entry points, and what the package must not import",
+				p.PkgPath, len(docs[0]))
 		}
 	}
 }
@@ -279,6 +282,35 @@ func TestSizes(t *testing.T) {
 				if n := countLines(fn); n > maxFunction {
 					t.Errorf("%s: %s has %d lines, at most %d", short, fn.Name.Name, n, maxFunction)
 				}
+			}
+		}
+	}
+}
+
+// maxColumns is what fits a wide screen. A tab counts as four.
+const maxColumns = 160
+
+// TestLinesFitAScreen leaves out what cannot be broken: raw strings and directives.
+func TestLinesFitAScreen(t *testing.T) {
+	for _, file := range findFiles(t, ".go") {
+		text := readFile(t, file)
+		parsed, err := parser.ParseFile(fset, file, text, parser.ParseComments|parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		isExempt := map[int]bool{}
+		ast.Inspect(parsed, func(n ast.Node) bool {
+			if literal, ok := n.(*ast.BasicLit); ok && literal.Value[0] == '`' {
+				for i := range countLines(n) {
+					isExempt[fset.Position(n.Pos()).Line+i] = true
+				}
+			}
+			return true
+		})
+		for i, line := range strings.Split(text, "\n") {
+			columns := utf8.RuneCountInString(line) + 3*strings.Count(line, "\t")
+			if columns > maxColumns && !isExempt[i+1] && !strings.HasPrefix(line, "//go:") && !ast.IsGenerated(parsed) {
+				t.Errorf("%s:%d has %d columns, at most %d", file, i+1, columns, maxColumns)
 			}
 		}
 	}

@@ -71,7 +71,8 @@ func TestSettingsPage(t *testing.T) {
 			if strings.Contains(b.String(), "\n## "+name+"\n") {
 				section[1] = "More of " + name
 			}
-			fmt.Fprintf(&b, "\n## %s\n\n%s\n\n| setting | default | applied by | meaning |\n| --- | --- | --- | --- |\n", section[1], strings.Join(comment, " "))
+			fmt.Fprintf(&b, "\n## %s\n\n%s\n\n| setting | default | applied by | meaning |\n| --- | --- | --- | --- |\n",
+				section[1], strings.Join(comment, " "))
 		case setting != nil:
 			value := setting[2]
 			for strings.Count(value, "[") > strings.Count(value, "]") {

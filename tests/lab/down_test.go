@@ -271,7 +271,8 @@ func TestTwoLabsAtOnce(t *testing.T) {
 
 func TestUpRefuses(t *testing.T) {
 	requireLab(t)
-	for _, o := range []lab.Options{{Name: "../x", Hosts: 1}, {Name: labName("none")}, {Name: labName("many"), Hosts: lab.MaxHosts + 1}, {Name: labName("neg"), Hosts: 1, Quota: -1}} {
+	for _, o := range []lab.Options{{Name: "../x", Hosts: 1}, {Name: labName("none")},
+		{Name: labName("many"), Hosts: lab.MaxHosts + 1}, {Name: labName("neg"), Hosts: 1, Quota: -1}} {
 		if _, err := lab.Up(t.Context(), o); err == nil {
 			t.Errorf("Up(%+v) succeeded", o)
 		}

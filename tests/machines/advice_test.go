@@ -43,7 +43,8 @@ func TestAdviceOnDebian(t *testing.T) {
 const adviceLimit = 3 * time.Minute
 
 func setSecurityDriver(name string) string {
-	return `sed -i /^security_driver/d /etc/libvirt/qemu.conf && echo 'security_driver = "` + name + `"' >> /etc/libvirt/qemu.conf && systemctl restart libvirtd`
+	return `sed -i /^security_driver/d /etc/libvirt/qemu.conf && echo 'security_driver = "` +
+		name + `"' >> /etc/libvirt/qemu.conf && systemctl restart libvirtd`
 }
 
 // awaitAdvice waits until `headroom doctor` gives this advice about a VM.

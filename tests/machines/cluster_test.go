@@ -86,13 +86,14 @@ func TestKilledOnKVM(t *testing.T) {
 	g := startCluster(t, machines.Bookworm, machines.Bookworm)
 	startGuest(t, g.Machine(1), "web")
 	const migrationTime = 50 * time.Second
-	err := machines.BreakMigrations(t.Context(), "web", regexp.MustCompile("killed"), 4*3, migrationTime, g.Machine(1), g.Machine(2), func(b machines.BrokenMigration) error {
-		t.Logf("%+v", b)
-		if b.Double || b.Lost || b.Leaked > 0 {
-			t.Errorf("%s after %v did harm", b.Fault, b.Delay)
-		}
-		return nil
-	})
+	err := machines.BreakMigrations(t.Context(), "web", regexp.MustCompile("killed"), 4*3,
+		migrationTime, g.Machine(1), g.Machine(2), func(b machines.BrokenMigration) error {
+			t.Logf("%+v", b)
+			if b.Double || b.Lost || b.Leaked > 0 {
+				t.Errorf("%s after %v did harm", b.Fault, b.Delay)
+			}
+			return nil
+		})
 	if err != nil {
 		t.Fatal(err)
 	}

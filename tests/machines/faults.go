@@ -65,7 +65,8 @@ type BrokenMigration struct {
 // time: the faults whose names match only, in turn. They are spread over the time that a
 // migration takes, and those of the last round strike while the guest is stopped for its last
 // pages. It calls seen with each result.
-func BreakMigrations(ctx context.Context, guest string, only *regexp.Regexp, n int, lasts time.Duration, from, to *Machine, seen func(BrokenMigration) error) error {
+func BreakMigrations(ctx context.Context, guest string, only *regexp.Regexp, n int,
+	lasts time.Duration, from, to *Machine, seen func(BrokenMigration) error) error {
 	chosen := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return !only.MatchString(f.name) })
 	if len(chosen) == 0 {
 		return fmt.Errorf("there is no fault that matches %q", only)

@@ -58,7 +58,8 @@ func (m *Machine) prepareForGuests(ctx context.Context, guest image.Image) error
 	if _, err := m.Run(ctx, "test -e "+images+"/initrd"); err == nil {
 		return nil
 	}
-	if err := errors.Join(m.CopyTo(ctx, guest.Kernel, filepath.Join(images, "vmlinuz")), m.CopyTo(ctx, guest.Initrd, filepath.Join(images, "initrd"))); err != nil {
+	if err := errors.Join(m.CopyTo(ctx, guest.Kernel, filepath.Join(images, "vmlinuz")),
+		m.CopyTo(ctx, guest.Initrd, filepath.Join(images, "initrd"))); err != nil {
 		return err
 	}
 	return m.RunQuietly(ctx, "virsh net-autostart default && { virsh net-list --name | grep -qx default || virsh net-start default; }")

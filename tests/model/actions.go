@@ -199,7 +199,8 @@ func (w *World) newActions(h, v int, dst []Action) []Action {
 			}
 		}
 	}
-	if p := host.Sources[v].Phase; w.Budget.Cancels > 0 && !idle && p != negotiate.PhaseCommitting && p != negotiate.PhaseAborting && p != negotiate.PhaseDeciding {
+	if p := host.Sources[v].Phase; w.Budget.Cancels > 0 && !idle && p != negotiate.PhaseCommitting &&
+		p != negotiate.PhaseAborting && p != negotiate.PhaseDeciding {
 		dst = append(dst, Action{Cancel, h, v, 0, -1})
 	}
 	if s := host.Sources[v]; s.Phase == negotiate.PhaseDeciding && s.Local == negotiate.LocalPaused && s.StampWithdrawn &&

@@ -47,7 +47,8 @@ func TestReadLogs(t *testing.T) {
 				logs = append(logs, []byte(l))
 			}
 			steps, err := ReadLogs(logs...)
-			if steps != c.steps || (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) || errors.Is(err, ErrTrace) != c.table {
+			if steps != c.steps || (err == nil) != (c.want == "") ||
+				err != nil && !strings.Contains(err.Error(), c.want) || errors.Is(err, ErrTrace) != c.table {
 				t.Errorf("got %d steps, %v; want %d, %q", steps, err, c.steps, c.want)
 			}
 		})

@@ -38,8 +38,10 @@ var Protocol = []Rule{
 	// After a failure the source decides by the VM's state on both hosts.
 	{"source", "deciding", "unstamped|unstamped_failed", "deciding", nil, false},
 	{"source", "deciding", "local_running", "deciding|aborting", []string{"record aborted", "send abort"}, false},
-	{"source", "deciding", "local_paused", "deciding|aborting", []string{"record migrating", "record aborted", "destroy_local", "resume_local", "send abort"}, false},
-	{"source", "deciding", "local_gone|local_migrated", "deciding|committing|aborting", []string{"record committed", "record aborted", "send commit", "send abort"}, false},
+	{"source", "deciding", "local_paused", "deciding|aborting",
+		[]string{"record migrating", "record aborted", "destroy_local", "resume_local", "send abort"}, false},
+	{"source", "deciding", "local_gone|local_migrated", "deciding|committing|aborting",
+		[]string{"record committed", "record aborted", "send commit", "send abort"}, false},
 	{"source", "deciding", "status_reply", "deciding|committing|aborting",
 		[]string{"record migrating", "record committed", "record aborted", "destroy_local", "resume_local", "send commit", "send abort"}, false},
 	{"source", "deciding", "override_commit", "deciding|committing", []string{"record migrating", "record committed", "destroy_local", "send commit"}, true},
@@ -52,7 +54,8 @@ var Protocol = []Rule{
 	{"source", "aborting", "timer_resend", "aborting", []string{"send abort"}, false},
 	{"source", "aborting", "ack|local_running|override_close", "idle|aborting", []string{"record aborted"}, true},
 	{"source", "aborting", "local_paused", "aborting|deciding", []string{"resume_local", "record migrating", "record aborted", "destroy_local"}, true},
-	{"source", "aborting", "local_gone|local_migrated", "idle|aborting|committing|deciding", []string{"record aborted", "record committed", "send commit"}, true},
+	{"source", "aborting", "local_gone|local_migrated", "idle|aborting|committing|deciding",
+		[]string{"record aborted", "record committed", "send commit"}, true},
 	// A lease that comes too late is given back.
 	{"source", "idle|reserving|stamping|migrating|deciding|committing|aborting", "granted", "", []string{"send abort"}, false},
 

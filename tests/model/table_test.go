@@ -147,7 +147,8 @@ func sourceEvents(s negotiate.Source) []negotiate.SourceEvent {
 		negotiate.MigrationStillRunning{VM: "vm", Query: s.LastQuery}, negotiate.Cancel{VM: "vm", Reason: "no"},
 		negotiate.PersistFailed{VM: "vm", Err: "disk full"},
 	}
-	for _, l := range []negotiate.RunState{negotiate.LocalUnknown, negotiate.LocalRunning, negotiate.LocalPaused, negotiate.LocalGone, negotiate.LocalMigrated} {
+	for _, l := range []negotiate.RunState{negotiate.LocalUnknown, negotiate.LocalRunning,
+		negotiate.LocalPaused, negotiate.LocalGone, negotiate.LocalMigrated} {
 		out = append(out, negotiate.LocalState{VM: "vm", Query: s.LastQuery, State: l}, negotiate.LocalState{VM: "vm", Query: s.LastQuery - 1, State: l})
 	}
 	for _, k := range []negotiate.TimerKind{negotiate.TimerReserve, negotiate.TimerStamp, negotiate.TimerCopy, negotiate.TimerAsk, negotiate.TimerResend} {
@@ -169,10 +170,12 @@ func sourceEvents(s negotiate.Source) []negotiate.SourceEvent {
 		attempt, lease, from := o.attempt, o.lease, o.from
 		receive(from, negotiate.Message{Kind: negotiate.Granted, Attempt: attempt, Lease: lease, TTLMS: 30_000})
 		receive(from, negotiate.Message{Kind: negotiate.Ack, Attempt: attempt, Lease: lease})
-		for _, k := range []negotiate.RefusalKind{negotiate.RefusedBusy, negotiate.RefusedCopyMissing, negotiate.RefusedCopyRunning, negotiate.RefusedUnknownToken} {
+		for _, k := range []negotiate.RefusalKind{negotiate.RefusedBusy, negotiate.RefusedCopyMissing,
+			negotiate.RefusedCopyRunning, negotiate.RefusedUnknownToken} {
 			receive(from, negotiate.Message{Kind: negotiate.Refused, Attempt: attempt, Lease: lease, Refusal: &negotiate.Refusal{Kind: k}})
 		}
-		for _, c := range []negotiate.CopyState{negotiate.CopyUnknown, negotiate.CopyNone, negotiate.CopyIncoming, negotiate.CopyPaused, negotiate.CopyRunning} {
+		for _, c := range []negotiate.CopyState{negotiate.CopyUnknown, negotiate.CopyNone,
+			negotiate.CopyIncoming, negotiate.CopyPaused, negotiate.CopyRunning} {
 			receive(from, negotiate.Message{Kind: negotiate.StatusReply, Attempt: attempt, Lease: lease, Copy: c})
 			receive(from, negotiate.Message{Kind: negotiate.StatusReply, Attempt: attempt, Lease: lease, Copy: c, NeverRan: true})
 		}
@@ -183,7 +186,8 @@ func sourceEvents(s negotiate.Source) []negotiate.SourceEvent {
 // everyDestination calls do for every state that a Destination can be in with one VM.
 func everyDestination(do func(negotiate.Destination)) {
 	do(negotiate.NewDestination("B", negotiate.Limits{}))
-	states := []negotiate.DestState{negotiate.DestLeased, negotiate.DestIncoming, negotiate.DestCommitted, negotiate.DestOwned, negotiate.DestAborting, negotiate.DestReleased}
+	states := []negotiate.DestState{negotiate.DestLeased, negotiate.DestIncoming,
+		negotiate.DestCommitted, negotiate.DestOwned, negotiate.DestAborting, negotiate.DestReleased}
 	copies := []negotiate.CopyState{negotiate.CopyUnknown, negotiate.CopyNone, negotiate.CopyIncoming, negotiate.CopyPaused, negotiate.CopyRunning}
 	for _, st := range states {
 		for _, c := range copies {
@@ -192,7 +196,8 @@ func everyDestination(do func(negotiate.Destination)) {
 					d := negotiate.NewDestination("B", negotiate.Limits{})
 					d.LastQuery = 7
 					e := negotiate.Entry{Copy: c, LastQuery: 5, Watched: bits&1 > 0, Ran: bits&2 > 0, Tries: bits & 4 >> 2, Record: negotiate.DestRecord{
-						Version: 1, VM: "vm", Attempt: 3, Lease: "l", Source: "A", Guard: g, State: st, Aborted: bits&8 > 0, Suspended: bits&32 > 0, Counter: 1}}
+						Version: 1, VM: "vm", Attempt: 3, Lease: "l", Source: "A", Guard: g,
+						State: st, Aborted: bits&8 > 0, Suspended: bits&32 > 0, Counter: 1}}
 					if bits&16 > 0 {
 						e.Expires, e.ExpiryQuery = time.Minute, 6
 					}
@@ -248,7 +253,8 @@ func TestMatchRefuses(t *testing.T) {
 			t.Errorf("allowed: %s", tr)
 		}
 	}
-	if _, err := Match(negotiate.Transition{Side: "source", From: "deciding", Event: "timer_ask", To: "deciding", Actions: slices.Clone(harmlessActions)}); err != nil {
+	if _, err := Match(negotiate.Transition{Side: "source", From: "deciding", Event: "timer_ask",
+		To: "deciding", Actions: slices.Clone(harmlessActions)}); err != nil {
 		t.Error(err)
 	}
 }

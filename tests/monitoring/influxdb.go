@@ -38,7 +38,8 @@ func newInfluxServer(dir string) (*influxServer, error) {
 		return nil, err
 	}
 	s := &influxServer{address: address, config: filepath.Join(dir, "influxdb.conf")}
-	text := fmt.Sprintf("reporting-disabled = true\nbind-address = %q\n[meta]\ndir = %q\n[data]\ndir = %q\nwal-dir = %q\n[http]\nbind-address = %q\nauth-enabled = true\n",
+	text := fmt.Sprintf("reporting-disabled = true\nbind-address = %q\n[meta]\ndir = %q\n"+
+		"[data]\ndir = %q\nwal-dir = %q\n[http]\nbind-address = %q\nauth-enabled = true\n",
 		rpc, filepath.Join(dir, "meta"), filepath.Join(dir, "data"), filepath.Join(dir, "wal"), address)
 	return s, os.WriteFile(s.config, []byte(text), 0o600)
 }

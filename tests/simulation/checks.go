@@ -48,7 +48,8 @@ func (w *world) checkHost(h *host, v int) {
 	if e, ok := h.agent.dest.Entry(w.vms[v].id); ok && h.agent.alive && h.agent.writing == nil {
 		r := h.dstJournal[v]
 		if holdsSlot(e.Record.State) && (r.State != e.Record.State || r.Lease != e.Record.Lease) {
-			w.reportViolation("SlotConservation: the lease table of %s has %s %s for %s, its journal %s %s", h.id, e.Record.State, e.Record.Lease, e.Record.VM, r.State, r.Lease)
+			w.reportViolation("SlotConservation: the lease table of %s has %s %s for %s, its journal %s %s",
+				h.id, e.Record.State, e.Record.Lease, e.Record.VM, r.State, r.Lease)
 		}
 	}
 }
@@ -81,7 +82,8 @@ func (w *world) checkAlive(v int) {
 		return
 	}
 	for _, h := range w.hosts {
-		if d := h.domains[v]; d != nil && d.epoch == vm.epoch && (d.process == libvirtmodel.Running || d.process == libvirtmodel.Paused || d.process == libvirtmodel.Complete) {
+		if d := h.domains[v]; d != nil && d.epoch == vm.epoch &&
+			(d.process == libvirtmodel.Running || d.process == libvirtmodel.Paused || d.process == libvirtmodel.Complete) {
 			return
 		}
 	}

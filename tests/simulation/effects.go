@@ -188,7 +188,8 @@ func (w *world) performCopy(h *host, e negotiate.Effect) {
 		w.checkCopyAct(h, v, "ResumeCopy", e.Attempt, e.Lease, negotiate.DestCommitted)
 		w.callLibvirt(h, v, func() input {
 			d := h.domains[v]
-			if h.libvirtd && d != nil && h.hasToken(v, e.Attempt, e.Lease) && (d.process == libvirtmodel.Running || d.process == libvirtmodel.Paused && w.startRunning(h, v, false)) {
+			if h.libvirtd && d != nil && h.hasToken(v, e.Attempt, e.Lease) &&
+				(d.process == libvirtmodel.Running || d.process == libvirtmodel.Paused && w.startRunning(h, v, false)) {
 				return input{dst: w.lookCopy(h, v, e.Query)}
 			}
 			return input{dst: negotiate.ActionFailed{VM: e.VM, Err: "cannot resume"}}
@@ -199,7 +200,8 @@ func (w *world) performCopy(h *host, e negotiate.Effect) {
 		w.callLibvirt(h, v, func() input {
 			d := h.domains[v]
 			mine := h.hasToken(v, e.Attempt, e.Lease) || w.cfg.Mutant == model.MutantTokensNotCompared
-			if h.libvirtd && d != nil && mine && (d.process == libvirtmodel.Incoming || d.process == libvirtmodel.Complete || d.process == libvirtmodel.Paused) {
+			if h.libvirtd && d != nil && mine && (d.process == libvirtmodel.Incoming ||
+				d.process == libvirtmodel.Complete || d.process == libvirtmodel.Paused) {
 				w.undefineVM(h, v)
 			}
 			return input{dst: w.lookCopy(h, v, e.Query)}

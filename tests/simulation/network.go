@@ -55,7 +55,8 @@ func (w *world) deliverMessage(from, to int, m negotiate.Message) {
 	switch m.Kind {
 	case negotiate.Granted, negotiate.Refused, negotiate.Ack, negotiate.StatusReply:
 		s := h.agent.sources[v]
-		if m.Kind == negotiate.Refused && s.Phase == negotiate.PhaseReserving && s.NextCandidate == 1 && s.Record.Attempt == m.Attempt && s.Record.To == ev.From {
+		if m.Kind == negotiate.Refused && s.Phase == negotiate.PhaseReserving &&
+			s.NextCandidate == 1 && s.Record.Attempt == m.Attempt && s.Record.To == ev.From {
 			w.stats.FirstRefusals++
 		}
 		w.submit(h, input{vm: v, src: ev})

@@ -33,7 +33,8 @@ func (w *world) viewHost(h *host) planner.Host {
 			continue
 		}
 		p, m := w.vms[v].plan, h.meta[v]
-		p.History = planner.MigrationHistory{Attempt: planner.Attempt(m.attempt), LastMoved: m.movedAt, LastFrom: planner.HostID(m.previousHost), Migrations: m.recent}
+		p.History = planner.MigrationHistory{Attempt: planner.Attempt(m.attempt),
+			LastMoved: m.movedAt, LastFrom: planner.HostID(m.previousHost), Migrations: m.recent}
 		if m.lease != "" && m.to == h.id && w.cfg.Mutant != MutantStampedOnce {
 			p.Busy = "the note of its move"
 		}
@@ -55,7 +56,8 @@ func (w *world) withLeases(h *host, out planner.Host, leases []negotiate.Lease) 
 		need, ok := h.agent.needs[probeKey{w.vmOf[l.VM], w.hostOf[l.Source]}]
 		if !ok {
 			f := flatForecast(l.Need.Cores)
-			need = planner.Need{VM: l.VM, From: l.Source, Memory: planner.MiB(l.Need.MemoryMiB), CPU: planner.Demand{Step: f.Step, Steps: f.Steps, Peak: f.Peak}}
+			need = planner.Need{VM: l.VM, From: l.Source, Memory: planner.MiB(l.Need.MemoryMiB),
+				CPU: planner.Demand{Step: f.Step, Steps: f.Steps, Peak: f.Peak}}
 		}
 		if l.State == negotiate.DestLeased {
 			out.Leases = append(out.Leases, planner.Lease{ID: l.Lease, Attempt: l.Attempt, Need: need})

@@ -91,7 +91,8 @@ func (w *world) decideAsOperator() {
 				w.undefineVM(h, v)
 				continue
 			}
-			w.submit(h, input{vm: v, src: negotiate.Override{VM: w.vms[v].id, Action: negotiate.OverrideAbort, By: "operator", Evidence: "the disk was not written"}})
+			w.submit(h, input{vm: v,
+				src: negotiate.Override{VM: w.vms[v].id, Action: negotiate.OverrideAbort, By: "operator", Evidence: "the disk was not written"}})
 		}
 	}
 }

@@ -111,7 +111,8 @@ func TestHerdBound(t *testing.T) {
 		}
 		t.Logf("scale %d: %+v", scale, sum)
 		if sum.Busiest > 3 || 20*sum.FirstRefusals >= sum.Asked {
-			t.Errorf("scale %d: busiest destination %d, want at most 3; %d of %d first choices refused, want below 5 %%", scale, sum.Busiest, sum.FirstRefusals, sum.Asked)
+			t.Errorf("scale %d: busiest destination %d, want at most 3; %d of %d first choices refused, want below 5 %%",
+				scale, sum.Busiest, sum.FirstRefusals, sum.Asked)
 		}
 	}
 }

@@ -132,7 +132,8 @@ func (d *Driver) Progress(_ context.Context, id string) (hypervisor.JobProgress,
 
 // progress is a migration as libvirt shows it.
 func (m *migration) progress(now time.Time) hypervisor.JobProgress {
-	return hypervisor.JobProgress{Active: true, Kind: hypervisor.JobMigrationOut, Elapsed: now.Sub(m.begun), Total: uint64(m.total), Remaining: uint64(m.remaining),
+	return hypervisor.JobProgress{Active: true, Kind: hypervisor.JobMigrationOut,
+		Elapsed: now.Sub(m.begun), Total: uint64(m.total), Remaining: uint64(m.remaining),
 		BytesPerSecond: m.speed, DirtyRate: m.vm.dirtyRate, Sent: uint64(m.sent)}
 }
 

@@ -291,8 +291,10 @@ func TestSimulatedFailures(t *testing.T) {
 		"the hook refuses": {before: func(w *simulated.World, _ []*simulated.Driver) {
 			w.SetHook("h1", func(_ context.Context, d hypervisor.Domain) error { return errors.New("no lease for " + d.Name) })
 		}, after: wantUntouched},
-		"the destination is down":         {before: func(w *simulated.World, _ []*simulated.Driver) { w.SetDown("h1", true) }, after: wantUntouchedAfterRestart("h1")},
-		"the destination's libvirtd dies": {during: func(w *simulated.World, _ []*simulated.Driver) { w.SetDown("h1", true) }, after: wantUntouchedAfterRestart("h1")},
+		"the destination is down": {before: func(w *simulated.World, _ []*simulated.Driver) { w.SetDown("h1", true) },
+			after: wantUntouchedAfterRestart("h1")},
+		"the destination's libvirtd dies": {during: func(w *simulated.World, _ []*simulated.Driver) { w.SetDown("h1", true) },
+			after: wantUntouchedAfterRestart("h1")},
 		"our libvirtd dies": {during: func(w *simulated.World, _ []*simulated.Driver) { w.SetDown("h0", true) },
 			is: hypervisor.ErrUnknownOutcome, after: wantUntouchedAfterRestart("h0")},
 		"the VM hangs":  {before: func(w *simulated.World, _ []*simulated.Driver) { w.SetHung("id-a", true) }, is: hypervisor.ErrTimeout},

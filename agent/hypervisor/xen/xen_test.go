@@ -201,7 +201,8 @@ func TestWait(t *testing.T) {
 		}
 
 		const shutdown, paused, reboot, suspend = 1 << 2, 1 << 3, 1 << 16, 2 << 16
-		for flags, want := range map[uint32]bool{paused: false, shutdown | suspend: false, shutdown | reboot | paused: false, shutdown | suspend | paused: true} {
+		for flags, want := range map[uint32]bool{paused: false, shutdown | suspend: false,
+			shutdown | reboot | paused: false, shutdown | suspend | paused: true} {
 			x.change(func() { x.flags = flags })
 			if left, err := h.HasLeft(web); err != nil || left != want {
 				t.Errorf("with flags %#x it has left: %v, %v", flags, left, err)

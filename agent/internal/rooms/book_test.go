@@ -19,7 +19,8 @@ func TestBookKeepsOnlyWhatWasGranted(t *testing.T) {
 		t.Fatal(err)
 	}
 	agree, full := func([]room.Hold) error { return nil }, errors.New("full")
-	if err := errors.Join(b.add(room.Hold{Name: "a", Cores: 1}, agree), b.add(room.Hold{Name: "A", Cores: 2}, agree), b.add(room.Hold{Name: "b"}, agree), b.remove("B")); err != nil {
+	if err := errors.Join(b.add(room.Hold{Name: "a", Cores: 1}, agree), b.add(room.Hold{Name: "A", Cores: 2}, agree),
+		b.add(room.Hold{Name: "b"}, agree), b.remove("B")); err != nil {
 		t.Fatal(err)
 	}
 	err = b.add(room.Hold{Name: "a", Cores: 3}, func(others []room.Hold) error {

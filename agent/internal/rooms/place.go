@@ -113,7 +113,8 @@ func (s *Service) beginPlacing(ctx context.Context, r *api.PlaceRequest, vm *pla
 	} else {
 		like, examples, ok := s.newCluster(&g).FindVM(r.Like)
 		if !ok {
-			return nil, fmt.Errorf("VM %q: %w among the running VMs%s%s", r.Like, api.ErrNotFound, describeSilent(g.silent), names.Suggest(r.Like, g.listVMNames()))
+			return nil, fmt.Errorf("VM %q: %w among the running VMs%s%s",
+				r.Like, api.ErrNotFound, describeSilent(g.silent), names.Suggest(r.Like, g.listVMNames()))
 		}
 		p.examples, need.VCPUs, need.Memory = examples, cmp.Or(need.VCPUs, max(1, min(maxVCPUs, like.Need.VCPUs))), cmp.Or(need.Memory, like.Need.Memory)
 		if r.XML == "" {
@@ -219,7 +220,8 @@ func (p *placing) explainNoRoom(i int, refused []room.Refusal) error {
 func newPlacement(name string, p *room.Placement, until *time.Time) api.Placement {
 	out := api.Placement{Name: name, HeldUntil: until, RunnersUp: []api.HostChoice{}, Refused: []api.HostRefusal{}}
 	for i, c := range p.Choices {
-		choice := api.HostChoice{Host: c.Name, Reason: c.Reason, RiskCS: float64(c.Risk), PeakShare: c.PeakShare, MemoryLeftMiB: float64(c.MemoryLeft), Lacks: c.Lacks}
+		choice := api.HostChoice{Host: c.Name, Reason: c.Reason, RiskCS: float64(c.Risk),
+			PeakShare: c.PeakShare, MemoryLeftMiB: float64(c.MemoryLeft), Lacks: c.Lacks}
 		if i == 0 {
 			out.Best = choice
 		} else {

@@ -28,7 +28,8 @@ func (s *Service) Reserve(ctx context.Context, r api.ReserveRequest) (api.Reserv
 	}
 	if r.VM != "" {
 		if r.MemoryMiB > 0 {
-			return api.Reservation{}, fmt.Errorf("%w: all memory of a VM is counted wherever it runs: reserve only cores for it, or memory on a host", api.ErrInvalid)
+			return api.Reservation{},
+				fmt.Errorf("%w: all memory of a VM is counted wherever it runs: reserve only cores for it, or memory on a host", api.ErrInvalid)
 		}
 		vms := s.opts.Host().VMs
 		i := slices.IndexFunc(vms, func(vm planner.VM) bool { return vm.Name == r.VM || string(vm.ID) == r.VM })

@@ -205,7 +205,8 @@ func (s *Service) answerReturn(ctx context.Context, to planner.HostID, id planne
 
 // isPassing says whether a refusal may be gone in a moment.
 func isPassing(r planner.Refusal) bool {
-	return slices.Contains([]planner.RefusalKind{planner.RefuseConcurrency, planner.RefuseUnreachable, planner.RefuseUnhealthy, planner.RefuseMissingData, planner.RefuseBusy}, r.Kind)
+	return slices.Contains([]planner.RefusalKind{planner.RefuseConcurrency, planner.RefuseUnreachable,
+		planner.RefuseUnhealthy, planner.RefuseMissingData, planner.RefuseBusy}, r.Kind)
 }
 
 // checkReturn returns what this host can answer without asking the other one.

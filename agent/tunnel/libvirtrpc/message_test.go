@@ -62,7 +62,8 @@ func TestReadMessage(t *testing.T) {
 		}
 		buffer = m.Raw
 	}
-	for name, b := range map[string][]byte{"too long": encode(101), "too short": encode(27), "cut in the header": first[:20], "cut in the arguments": first[:40]} {
+	for name, b := range map[string][]byte{"too long": encode(101), "too short": encode(27),
+		"cut in the header": first[:20], "cut in the arguments": first[:40]} {
 		if _, err := ReadMessage(bytes.NewReader(b), 100, nil); err == nil || errors.Is(err, io.EOF) {
 			t.Errorf("%s: %v", name, err)
 		}

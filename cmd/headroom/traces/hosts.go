@@ -73,7 +73,8 @@ func parseHosts(text []byte) ([]simulate.Host, error) {
 			if l.Count > 1 {
 				id = fmt.Sprintf("%s-%d", l.Name, i)
 			}
-			out = append(out, simulate.Host{ID: id, PEs: l.PEs, MIPS: l.MIPS, Memory: l.Memory, Bandwidth: cmp.Or(l.Bandwidth, defaultBandwidth), Disk: l.Disk, Network: l.Network, Power: &power})
+			out = append(out, simulate.Host{ID: id, PEs: l.PEs, MIPS: l.MIPS, Memory: l.Memory,
+				Bandwidth: cmp.Or(l.Bandwidth, defaultBandwidth), Disk: l.Disk, Network: l.Network, Power: &power})
 		}
 	}
 	if len(out) == 0 {

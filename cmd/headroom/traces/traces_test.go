@@ -64,7 +64,8 @@ func TestTrafficIsReadAndSized(t *testing.T) {
 func TestLargestVMFitsOnDerivedHosts(t *testing.T) {
 	dir := t.TempDir()
 	for i, gib := range []int{16, 16, 512, 16} {
-		writeFile(t, dir, fmt.Sprintf("%d.csv", i), fmt.Sprintf("header\n%d;2;5000;2500;0;%d;1048576;0;0;0;0\n%[1]d;2;5000;2500;0;%[2]d;1048576;0;0;0;0\n", 1000+300*i, gib<<20))
+		writeFile(t, dir, fmt.Sprintf("%d.csv", i),
+			fmt.Sprintf("header\n%d;2;5000;2500;0;%d;1048576;0;0;0;0\n%[1]d;2;5000;2500;0;%[2]d;1048576;0;0;0;0\n", 1000+300*i, gib<<20))
 	}
 	for seed := range uint64(8) {
 		if _, err := Read(dir, nil, seed); err != nil {

@@ -137,7 +137,8 @@ func (s *Server) newQuestion(r *http.Request, problem error) (page, error) {
 		return page{}, err
 	}
 	what, to := r.FormValue("what"), r.FormValue("to")
-	body := askBody{Question: o.question(c.AskedBy, what, to), About: o.about, Yes: o.yes, What: what, To: to, TakesReason: o.takesReason, Bad: o.bad, OwnedHost: c.AskedBy}
+	body := askBody{Question: o.question(c.AskedBy, what, to), About: o.about, Yes: o.yes,
+		What: what, To: to, TakesReason: o.takesReason, Bad: o.bad, OwnedHost: c.AskedBy}
 	if problem != nil {
 		body.Problem = problem.Error()
 	}

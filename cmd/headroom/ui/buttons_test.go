@@ -26,7 +26,8 @@ func (a *orderedAgent) Status() api.Status { return api.Status{HostName: "hv1"} 
 
 func (a *orderedAgent) Cluster(context.Context, time.Duration) api.Cluster {
 	return api.Cluster{At: time.Now(), Name: "prod", AskedBy: "hv1", Pause: api.Pause{Paused: a.paused}, Hosts: []api.ClusterHost{
-		{ID: "1", Name: "hv1", Status: "alive", Self: true, Overview: &a.own}, {ID: "2", Name: "hv2", Status: "alive", Overview: &api.Overview{UsableCores: 4}}}}
+		{ID: "1", Name: "hv1", Status: "alive", Self: true, Overview: &a.own},
+		{ID: "2", Name: "hv2", Status: "alive", Overview: &api.Overview{UsableCores: 4}}}}
 }
 
 func (a *orderedAgent) decision() api.Decision {
@@ -80,8 +81,10 @@ func TestButtons(t *testing.T) {
 		{name: "drain", page: "/hosts/hv1", button: `a[href="/do/drain"]`, reason: "disks", want: "drain disks"},
 		{name: "undrain", page: "/hosts/hv1", button: `a[href="/do/undrain"]`, want: "undrain", change: func(a *orderedAgent) { a.own.Draining = true }},
 		{name: "migrate", page: "/hosts/hv1/vms/web1", button: `a[href^="/do/migrate"]`, want: "migrate web1 to "},
-		{name: "approve", page: "/", button: `a[href^="/do/approve"]`, want: "approve 17", change: func(a *orderedAgent) { a.own.Waiting = []api.Decision{a.decision()} }},
-		{name: "reject", page: "/", button: `a[href^="/do/reject"]`, want: "reject 17", change: func(a *orderedAgent) { a.own.Waiting = []api.Decision{a.decision()} }},
+		{name: "approve", page: "/", button: `a[href^="/do/approve"]`, want: "approve 17",
+			change: func(a *orderedAgent) { a.own.Waiting = []api.Decision{a.decision()} }},
+		{name: "reject", page: "/", button: `a[href^="/do/reject"]`, want: "reject 17",
+			change: func(a *orderedAgent) { a.own.Waiting = []api.Decision{a.decision()} }},
 		{name: "cancel a plan", page: "/", button: `a[href^="/do/reject"]`, want: "reject 17", change: func(a *orderedAgent) {
 			d := a.decision()
 			a.own.Decision, a.own.Planned = &d, []api.PlannedMove{{VM: "v1", VMName: "web1", To: "hv2", StartAt: contention.At, ContentionAt: contention.At}}

@@ -67,7 +67,8 @@ var (
 const axisHeight = 30
 
 func newClusterChart(l layout, hosts []outlook, s span, now time.Time) clusterChart {
-	c := clusterChart{ID: l.id, Narrow: l.narrow, Lanes: l.lanes, Width: l.width, Top: axisHeight - 6, Height: axisHeight + l.rowHeight*float64(len(hosts)) + 14}
+	c := clusterChart{ID: l.id, Narrow: l.narrow, Lanes: l.lanes, Width: l.width,
+		Top: axisHeight - 6, Height: axisHeight + l.rowHeight*float64(len(hosts)) + 14}
 	c.Bottom = c.Height - 14
 	base := plot{From: now.Add(-s.Back), To: now.Add(s.Ahead), Left: l.left, Right: l.right}
 	c.NowX, c.Ticks = base.x(now), base.ticks(l.ticks)

@@ -16,9 +16,11 @@ func testReport() *api.ClusterReport {
 	return &api.ClusterReport{Name: "prod", At: noon, From: from, Hosts: []api.HostReport{
 		{Name: "hv1", Report: &api.Report{At: noon, From: from, Mode: "advise", MeasuredFrom: &measured, MeasuredS: 9 * 24 * 3600, ContentionCS: 5000,
 			Advised: api.MoveSum{Moves: 3, Measured: 2, PredictedCS: 3000, AvoidedCS: 3600, ContentionCS: 4000},
-			Moves:   []api.ReportedMove{{At: noon.Add(-time.Hour), Result: "advised", VMName: "web<1>", To: "hv2", PredictedCS: value(20), AvoidedCS: value(30)}}}},
+			Moves: []api.ReportedMove{{At: noon.Add(-time.Hour), Result: "advised",
+				VMName: "web<1>", To: "hv2", PredictedCS: value(20), AvoidedCS: value(30)}}}},
 		{Name: "hv2", Report: &api.Report{At: noon, From: from, Mode: "auto", MeasuredFrom: &from, MeasuredS: 30 * 24 * 3600, ContentionCS: 100,
-			Moved: api.MoveSum{Moves: 2, Failed: 1, Measured: 1, PredictedCS: 50, AvoidedCS: 45}, Foreseen: &api.Contention{At: noon, Probability: 1, Resource: "network"}}},
+			Moved:    api.MoveSum{Moves: 2, Failed: 1, Measured: 1, PredictedCS: 50, AvoidedCS: 45},
+			Foreseen: &api.Contention{At: noon, Probability: 1, Resource: "network"}}},
 		{Name: "hv3", Problem: "it did not answer in time"},
 	}}
 }
@@ -29,7 +31,8 @@ func TestReportStory(t *testing.T) {
 	got := strings.Join(append(s.Findings, s.Unknown...), "\n")
 	for _, want := range []string{
 		"The VMs did not get 5100 core-seconds of CPU that they needed.",
-		"headroom would have moved a VM 3 times. While it advised that, the VMs did not get 4000 core-seconds. The moves would have spared them 3600 core-seconds of it (90 %).",
+		"headroom would have moved a VM 3 times. While it advised that, the VMs did not get 4000 core-seconds. " +
+			"The moves would have spared them 3600 core-seconds of it (90 %).",
 		"headroom moved a VM once. That spared the VMs 45 core-seconds of waiting for CPU; 50 core-seconds were predicted.",
 		"1 migration failed.",
 		"hv2 is short of network bandwidth.",
@@ -44,7 +47,8 @@ func TestReportStory(t *testing.T) {
 		}
 	}
 	calm := NewReportStory(&api.ClusterReport{At: noon, From: noon.Add(-time.Hour), Hosts: []api.HostReport{{Name: "hv1", Report: &api.Report{}}}}, 10)
-	if text := strings.Join(append(calm.Findings, calm.Unknown...), "\n"); !strings.Contains(text, "no reason to move") || !strings.Contains(text, "hv1 has no measurements") {
+	if text := strings.Join(append(calm.Findings, calm.Unknown...), "\n"); !strings.Contains(text, "no reason to move") ||
+		!strings.Contains(text, "hv1 has no measurements") {
 		t.Errorf("nothing happened:\n%s", text)
 	}
 }

@@ -163,8 +163,9 @@ func (s *screen) vmLines() []line {
 	})
 	out := make([]line, len(list))
 	for i, vm := range list {
-		out[i] = line{key: vm.ID, host: vm.Host, vm: vm.Name, cells: []string{vm.Name, vm.Host, drawBar(valueOf(vm.DemandCores), vm.PeakP90Cores, float64(vm.VCPUs)),
-			formatOptionalCores(vm.DemandCores), formatOptionalCores(vm.PeakP90Cores), fmt.Sprint(vm.VCPUs), formatMiB(vm.MemoryMiB), vm.State}}
+		out[i] = line{key: vm.ID, host: vm.Host, vm: vm.Name,
+			cells: []string{vm.Name, vm.Host, drawBar(valueOf(vm.DemandCores), vm.PeakP90Cores, float64(vm.VCPUs)),
+				formatOptionalCores(vm.DemandCores), formatOptionalCores(vm.PeakP90Cores), fmt.Sprint(vm.VCPUs), formatMiB(vm.MemoryMiB), vm.State}}
 	}
 	return out
 }

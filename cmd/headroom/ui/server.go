@@ -121,12 +121,14 @@ func (s *Server) Handler() http.Handler {
 func refuseOtherSites(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
-		h.Set("Content-Security-Policy", "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
+		h.Set("Content-Security-Policy", "default-src 'none'; style-src 'self'; script-src 'self'; "+
+			"connect-src 'self'; img-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Referrer-Policy", "no-referrer")
 		h.Set("Cache-Control", "no-store")
 		if !isLoopback(r.Host) {
-			http.Error(w, "headroom ui answers only to localhost and 127.0.0.1. To see it from another machine, forward its port with ssh -L.", http.StatusForbidden)
+			http.Error(w, "headroom ui answers only to localhost and 127.0.0.1. To see it from another machine, forward its port with ssh -L.",
+				http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, r)
@@ -173,7 +175,8 @@ func (s *Server) openLink(w http.ResponseWriter, r *http.Request) {
 	http.SetCookie(w, &http.Cookie{Name: cookieName, Value: session, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode})
 	// A redirect would arrive without the cookie if the link was clicked on another site.
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	_, _ = w.Write([]byte(`<!doctype html><title>headroom</title><link rel="icon" href="/icon.svg"><meta http-equiv="refresh" content="0;url=/"><a href="/">The cluster</a>`))
+	_, _ = w.Write([]byte(`<!doctype html><title>headroom</title><link rel="icon" href="/icon.svg">` +
+		`<meta http-equiv="refresh" content="0;url=/"><a href="/">The cluster</a>`))
 }
 
 func (s *Server) requireSession(next http.Handler) http.Handler {

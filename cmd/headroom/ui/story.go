@@ -174,7 +174,8 @@ func newHeadline(c *api.Cluster, hosts []outlook, now time.Time) headline {
 	}
 	switch {
 	case quiet == 1:
-		return headline{Trouble: name + " does not answer.", Action: "The other hosts have room for their VMs.", Detail: "Nothing is known of its VMs. Other hosts never start them by themselves."}
+		return headline{Trouble: name + " does not answer.", Action: "The other hosts have room for their VMs.",
+			Detail: "Nothing is known of its VMs. Other hosts never start them by themselves."}
 	case quiet > 1:
 		return headline{Trouble: count(quiet, "host") + " do not answer.", Action: "The others have room for their VMs."}
 	}
@@ -272,7 +273,8 @@ func tellMigration(_ *api.Cluster, h *outlook, now time.Time) (headline, bool) {
 		}
 		if m.PredictedCopyS != nil && m.PredictedBlackoutMS != nil {
 			still := *m.PredictedBlackoutMS / 1000
-			out.Detail = fmt.Sprintf("The move takes about %s, and %s stands still for %s of it.", formatSeconds(m.PredictedCopyS), m.VMName, formatSeconds(&still))
+			out.Detail = fmt.Sprintf("The move takes about %s, and %s stands still for %s of it.",
+				formatSeconds(m.PredictedCopyS), m.VMName, formatSeconds(&still))
 		}
 		if m.DecisionID != "" {
 			out.Links = []link{{"Why " + m.VMName + "?", decisionLink(h.Name, m.DecisionID)}}
@@ -307,7 +309,8 @@ func tellPlan(_ *api.Cluster, h *outlook, now time.Time) (headline, bool) {
 		return headline{}, false
 	}
 	m := h.Overview.Planned[0]
-	out := headline{Trouble: willBeShort(h.Name, m.Resource, m.ContentionAt, now), Action: fmt.Sprintf("%s moves to %s %s, while it is calm.", m.VMName, m.To, formatWhen(m.StartAt, now)),
+	out := headline{Trouble: willBeShort(h.Name, m.Resource, m.ContentionAt, now),
+		Action: fmt.Sprintf("%s moves to %s %s, while it is calm.", m.VMName, m.To, formatWhen(m.StartAt, now)),
 		Detail: fmt.Sprintf("Without the move a shortage is %.0f %% likely. The move takes about %s.", 100*m.Probability, formatSeconds(&m.CopySeconds))}
 	if d := h.Overview.Decision; d != nil && d.VM == m.VM {
 		out.Links = []link{{"Why " + m.VMName + "?", decisionLink(h.Name, d.ID)}}

@@ -23,7 +23,8 @@ func newScreen(hosts int) *terminal {
 		h := &c.Hosts[i]
 		for k := range 10 {
 			need := float64(k) / 10
-			h.Overview.VMs = append(h.Overview.VMs, api.OverviewVM{ID: fmt.Sprintf("%s-%d", h.Name, k), Name: fmt.Sprintf("vm%d-%d", i+1, k), State: "running", VCPUs: 2, DemandCores: &need})
+			h.Overview.VMs = append(h.Overview.VMs,
+				api.OverviewVM{ID: fmt.Sprintf("%s-%d", h.Name, k), Name: fmt.Sprintf("vm%d-%d", i+1, k), State: "running", VCPUs: 2, DemandCores: &need})
 		}
 	}
 	at := noon.Add(40 * time.Second)

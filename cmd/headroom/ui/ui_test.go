@@ -148,7 +148,8 @@ func TestPages(t *testing.T) {
 			t.Errorf("%s has an unsafe or unknown value:\n%s", path, body)
 		}
 	}
-	for path, want := range map[string]int{"/nosuch": 404, "/hosts/nosuch": 404, "/hosts/hv1/vms/nosuch": 404, "/do/nosuch": 404, "/hosts/hv1/decisions/1": 404} {
+	for path, want := range map[string]int{"/nosuch": 404, "/hosts/nosuch": 404,
+		"/hosts/hv1/vms/nosuch": 404, "/do/nosuch": 404, "/hosts/hv1/decisions/1": 404} {
 		if status, _ := get(path); status != want {
 			t.Errorf("%s: %d, want %d", path, status, want)
 		}
@@ -162,7 +163,8 @@ func TestPages(t *testing.T) {
 		t.Errorf("drain: %+v, %v", d, err)
 	}
 	resp, err = browser.PostForm(base+"/do/migrate", url.Values{"what": {"nosuch"}})
-	if status, body := read(t, resp, err); status != http.StatusNotFound || !strings.Contains(body, "not found on this host") || !strings.Contains(body, "go back") {
+	if status, body := read(t, resp, err); status != http.StatusNotFound ||
+		!strings.Contains(body, "not found on this host") || !strings.Contains(body, "go back") {
 		t.Errorf("an order that fails: %d %s", status, body)
 	}
 }

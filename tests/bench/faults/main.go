@@ -82,9 +82,12 @@ func (o *options) measureFaults(ctx context.Context, run *runner.Run) (map[strin
 		faults.WriteTable(&table, trials)
 	}
 	for _, s := range []struct{ title, howToRead, table string }{
-		{"Time of a migration", "Medians of undisturbed migrations of the same VM; the blackout is the time in which the VM runs on neither host.", timesTable(sum, len(timings)/2)},
-		{"Parts of the blackout", "What happens between the VM's last instruction at the source and its first at the destination, in this order.", blackout.String()},
-		{"Faults during a migration", "Each line counts migrations that were broken at that phase and then repaired; no VM may run twice or be lost, and no lease may leak.", table.String()},
+		{"Time of a migration", "Medians of undisturbed migrations of the same VM; the blackout is the time in which the VM runs on neither host.",
+			timesTable(sum, len(timings)/2)},
+		{"Parts of the blackout", "What happens between the VM's last instruction at the source and its first at the destination, in this order.",
+			blackout.String()},
+		{"Faults during a migration", "Each line counts migrations that were broken at that phase and then repaired; " +
+			"no VM may run twice or be lost, and no lease may leak.", table.String()},
 	} {
 		if s.table == "" {
 			continue // not measured
@@ -103,7 +106,8 @@ func timesTable(s faults.Summary, n int) string {
 		return ""
 	}
 	return fmt.Sprintf("| median of %d migrations | value |\n| --- | --: |\n| total time, headroom / virsh | %.2f |\n| blackout with headroom, ms | %.0f |\n"+
-		"| blackout with virsh, ms | %.0f |\n| negotiation between the hosts, ms | %.0f |\n", n, s.MigrateTimeRatio, s.PausedBlackoutMS, s.PlainBlackoutMS, s.NegotiateMS)
+		"| blackout with virsh, ms | %.0f |\n| negotiation between the hosts, ms | %.0f |\n",
+		n, s.MigrateTimeRatio, s.PausedBlackoutMS, s.PlainBlackoutMS, s.NegotiateMS)
 }
 
 // runPlan starts a lab and runs all migrations.
@@ -227,7 +231,8 @@ func (p *trialRunner) runTrials(ctx context.Context, r *faults.Runner, plan []fa
 			mark = "  <-- FAILED\n" + res.Logs
 		}
 		logf("%3d %-28s %-9s +%-6v hit %-5v %-8s runs %-6s settled %-5v %5.1f s double %d forks %v lost %v died %v leaked %d %s%s", i+1, t.Fault, t.Phase,
-			t.Delay.Round(time.Millisecond), res.Hit, res.Outcome, res.Runs, res.Settled, res.SettleS, res.Doubles, res.Forks, res.Lost, res.Died, res.Leaked, res.Note, mark)
+			t.Delay.Round(time.Millisecond), res.Hit, res.Outcome, res.Runs, res.Settled,
+			res.SettleS, res.Doubles, res.Forks, res.Lost, res.Died, res.Leaked, res.Note, mark)
 		if err := p.out.Encode(record{Trial: &res}); err != nil {
 			return err
 		}

@@ -16,7 +16,8 @@ func (r *results) sections() []section {
 	all := []section{
 		{"Figures", "Ratios are of the contention.", r.figureTable()},
 		{"Scenarios", "Contention in core-seconds / moves, of all trials together.", r.scenarioTable()},
-		{"Steady overload", "From the beginning of the rise until the contention ends, by the memory of the VMs and the link between the hosts.", r.overloadTable()},
+		{"Steady overload", "From the beginning of the rise until the contention ends, by the memory of the VMs and the link between the hosts.",
+			r.overloadTable()},
 		{"Method", "What is simulated.", method},
 	}
 	var out []section

@@ -138,7 +138,8 @@ const viewerWaitMS = 5000
 // vmInSmallPages returns a VM all of whose memory exists, in pages of 4 KiB. The kernel takes
 // longest to free these.
 func vmInSmallPages(gib int) lab.VMOptions {
-	return lab.VMOptions{Memory: gib << 10, Change: strings.NewReplacer("<os>", "<memoryBacking><source type='memfd'/><allocation mode='immediate'/></memoryBacking><os>")}
+	return lab.VMOptions{Memory: gib << 10,
+		Change: strings.NewReplacer("<os>", "<memoryBacking><source type='memfd'/><allocation mode='immediate'/></memoryBacking><os>")}
 }
 
 // measureMoves moves a VM to and fro, and returns its blackouts.

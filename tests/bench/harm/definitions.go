@@ -8,17 +8,20 @@ var definitions = []situation{
 	{name: "a console password with a slash", vm: device("<graphics type='vnc' autoport='yes' passwd='" + password + "'/><video><model type='vga'/></video>")},
 	{name: "credentials in SMBIOS and fw_cfg", vm: change("<os>", "<sysinfo type='smbios'><oemStrings><entry>key="+password+"</entry></oemStrings></sysinfo>"+
 		"<sysinfo type='fwcfg'><entry name='opt/org.example/key'>"+password+"</entry></sysinfo><os><smbios mode='sysinfo'/>")},
-	{name: "a smart card through SPICE", vm: change(`model="none"`, `model="piix3-uhci"`, "</devices>", lab.SPICEConsole+"<smartcard mode='passthrough' type='spicevmc'/></devices>")},
+	{name: "a smart card through SPICE",
+		vm: change(`model="none"`, `model="piix3-uhci"`, "</devices>", lab.SPICEConsole+"<smartcard mode='passthrough' type='spicevmc'/></devices>")},
 	{name: "no security label", vm: change("</devices>", "</devices><seclabel type='none' model='none'/>")},
 	{name: "an image in a folder that only the operator knows to be shared", source: "truncate -s 1M $vouched/$vm.raw; " + attachRaw("$vouched/$vm.raw")},
-	{name: "firmware variables with the VM's former name", source: addVariables("/var/lib/libvirt/qemu/nvram/old-$vm.fd"), undoDestination: "virsh undefine $vm --nvram || true"},
+	{name: "firmware variables with the VM's former name",
+		source: addVariables("/var/lib/libvirt/qemu/nvram/old-$vm.fd"), undoDestination: "virsh undefine $vm --nvram || true"},
 	{name: "firmware variables in a shared folder", source: addVariables("$vouched/$vm.fd"), undoDestination: "virsh undefine $vm --nvram || true"},
 	{name: "checkpoints of backups", source: attachQcow2WithBackup, wantDestination: incrementalBackup},
 	{name: "checkpoints, and the VM is defined on both hosts", source: attachQcow2WithBackup + "; virsh dumpxml --inactive $vm > $images/$vm.xml",
 		destination: "virsh define $images/$vm.xml && sleep 6", wantDestination: incrementalBackup, undoSource: "virsh undefine $vm --checkpoints-metadata",
 		wantSource: `test -z "$(virsh checkpoint-list $vm --name)" && ! virsh dumpxml $vm | grep checkpoints`},
 
-	{name: "a local image in a folder that the operator calls shared", obstacle: "not proven to be the file that the VM has open", otherDisk: "/run/vouched/$vm.raw",
+	{name: "a local image in a folder that the operator calls shared",
+		obstacle: "not proven to be the file that the VM has open", otherDisk: "/run/vouched/$vm.raw",
 		source:      "mkdir -p /run/vouched; truncate -s 1M /run/vouched/$vm.raw; " + attachRaw("/run/vouched/$vm.raw"),
 		destination: "mkdir -p /run/vouched; truncate -s 1M /run/vouched/$vm.raw"},
 	{name: "its definition was changed since it started", obstacle: "its saved definition has 200 MiB", source: "virsh setmaxmem $vm 200M --config",
@@ -29,8 +32,9 @@ var definitions = []situation{
 		source: insertLargeCD + "; virsh change-media $vm hdc --eject --live", adviceSource: "virsh change-media $vm hdc --eject --config"},
 	{name: "a secret that the other host lacks", obstacle: "secret-define", source: defineSecret + attachEncrypted, adviceDestination: defineSecret},
 	{name: "a console on its host's own address", obstacle: "which is no address of this host", alone: true,
-		vm:     device("<graphics type='vnc' autoport='yes' listen='127.0.0.1'/><video><model type='vga'/></video>"),
-		source: `a=$(getent hosts h0 | cut -d' ' -f1); ` + editAndRestart("s/127.0.0.1/$a/"), adviceSource: editAndRestart("/<graphics\\|<listen/s/'[0-9]*\\.[0-9.]*'/'127.0.0.1'/")},
+		vm:           device("<graphics type='vnc' autoport='yes' listen='127.0.0.1'/><video><model type='vga'/></video>"),
+		source:       `a=$(getent hosts h0 | cut -d' ' -f1); ` + editAndRestart("s/127.0.0.1/$a/"),
+		adviceSource: editAndRestart("/<graphics\\|<listen/s/'[0-9]*\\.[0-9.]*'/'127.0.0.1'/")},
 	{name: "an argument for QEMU", obstacle: "<qemu:commandline>", vm: change("</devices>",
 		"</devices><commandline xmlns='http://libvirt.org/schemas/domain/qemu/1.0'><arg value='-no-reboot'/></commandline>"),
 		adviceSource: editAndRestart("/<qemu:commandline/,/<.qemu:commandline/d")},
@@ -38,16 +42,19 @@ var definitions = []situation{
 	{name: "a transient disk", obstacle: "transient disk", source: "truncate -s 1M $vouched/$vm-2.raw; " +
 		attachXML("<disk type='file'><source file='$vouched/$vm-2.raw'/><target dev='vdb' bus='virtio'/><transient/></disk>")},
 	{name: "both hosts have one UUID", alone: true, obstacle: "set another host_uuid in libvirtd.conf on one of them, and restart libvirtd",
-		source: "grep host_uuid " + libvirtdConf + " > $vouched/uuid", destination: "sed -i /host_uuid/d " + libvirtdConf + "; cat $vouched/uuid >> " + libvirtdConf, prepare: restartLibvirtd(1),
+		source:      "grep host_uuid " + libvirtdConf + " > $vouched/uuid",
+		destination: "sed -i /host_uuid/d " + libvirtdConf + "; cat $vouched/uuid >> " + libvirtdConf, prepare: restartLibvirtd(1),
 		adviceDestination: newHostUUID, advice: restartLibvirtd(1), undoDestination: newHostUUID, undo: restartLibvirtd(1)},
 	// An emulated processor does not start with invtsc.
-	{name: "the CPU feature invtsc for its next start", obstacle: "add <timer name='tsc' frequency='HERTZ'/>", source: edit("s|</cpu>|<feature policy='require' name='invtsc'/>&|"),
+	{name: "the CPU feature invtsc for its next start", obstacle: "add <timer name='tsc' frequency='HERTZ'/>",
+		source:       edit("s|</cpu>|<feature policy='require' name='invtsc'/>&|"),
 		adviceSource: edit("s|<clock offset='utc'/>|<clock offset='utc'><timer name='tsc' frequency='2000000000'/></clock>|")},
 	// Without a graphics card QEMU does not start with 3D.
 	{name: "3D graphics for its next start", obstacle: "switch accel3d and gl off", vm: device(lab.SPICEConsole),
 		source:       edit(`s|</devices>|<video><model type='virtio'><acceleration accel3d='yes'/></model></video>&|; s|</graphics>|<gl enable='yes' rendernode='/dev/dri/renderD128'/>&|`),
 		adviceSource: editAndRestart("s/accel3d='yes'/accel3d='no'/; s/<gl enable='yes'[^>]*>/<gl enable='no'\\/>/")},
-	{name: "its console's port is in use there", obstacle: "give it autoport='yes'", vm: device(fixedPort), prepare: createOther(1, device(fixedPort)), undo: destroyOther,
+	{name: "its console's port is in use there", obstacle: "give it autoport='yes'",
+		vm: device(fixedPort), prepare: createOther(1, device(fixedPort)), undo: destroyOther,
 		adviceSource: editAndRestart("s/port='5977' autoport='no'/autoport='yes'/")},
 	{name: "it writes to a folder that the other host lacks", obstacle: "create it here", adviceDestination: "mkdir -p /run/vouched/$vm",
 		source: "mkdir -p /run/vouched/$vm; " + editAndRestart("s|</devices>|<parallel type='file'><source path='/run/vouched/$vm/printer'/></parallel>&|")},
@@ -57,11 +64,16 @@ var definitions = []situation{
 		undoDestination:   "virsh undefine $vm-twin --nvram; virsh undefine $vm --nvram || true"},
 	{name: "a CD in a folder that ProtectHome hides from the other agent", alone: true, obstacle: "set ProtectHome=read-only",
 		source: homeCD + "; virsh attach-disk $vm /run/user/$vm.iso vdb --targetbus virtio --mode readonly --live --config", destination: homeCD,
-		prepare: restartUnderMounts(1, "mount -t tmpfs -o ro,mode=000 tmpfs /run/user"), advice: restartUnderMounts(1, "mount --bind -o ro /run/user /run/user"), undo: configure(nil)},
-	{name: "an image in a shared folder that the agents were not told of", alone: true, obstacle: "add its folder to libvirt.shared_paths and restart the agents",
-		source: "truncate -s 1M $vouched/$vm.raw; " + attachRaw("$vouched/$vm.raw"), prepare: configure(withoutVouched), advice: configure(nil), undo: configure(nil)},
-	{name: "Ignition's file in a shared folder that the agents were not told of", alone: true, obstacle: "add its folder to libvirt.shared_paths on all hosts and restart their agents",
-		source:  "echo '{}' > $vouched/$vm.ign; " + editAndRestart("s|<os>|<sysinfo type='fwcfg'><entry name='opt/com.coreos/config' file='$vouched/$vm.ign'/></sysinfo>&|"),
+		prepare: restartUnderMounts(1, "mount -t tmpfs -o ro,mode=000 tmpfs /run/user"),
+		advice:  restartUnderMounts(1, "mount --bind -o ro /run/user /run/user"), undo: configure(nil)},
+	{name: "an image in a shared folder that the agents were not told of",
+		alone: true, obstacle: "add its folder to libvirt.shared_paths and restart the agents",
+		source:  "truncate -s 1M $vouched/$vm.raw; " + attachRaw("$vouched/$vm.raw"),
+		prepare: configure(withoutVouched), advice: configure(nil), undo: configure(nil)},
+	{name: "Ignition's file in a shared folder that the agents were not told of",
+		alone: true, obstacle: "add its folder to libvirt.shared_paths on all hosts and restart their agents",
+		source: "echo '{}' > $vouched/$vm.ign; " +
+			editAndRestart("s|<os>|<sysinfo type='fwcfg'><entry name='opt/com.coreos/config' file='$vouched/$vm.ign'/></sysinfo>&|"),
 		prepare: configure(withoutVouched), advice: configure(nil), undo: configure(nil)},
 	{name: "libvirt insists on its own TLS there", alone: true, obstacle: "migrate_tls_force",
 		destination: "echo 'migrate_tls_force = 1' >> /etc/libvirt/qemu.conf", adviceDestination: "sed -i /migrate_tls_force/d /etc/libvirt/qemu.conf",
@@ -90,7 +102,8 @@ const (
 )
 
 var attachEncrypted = "qemu-img create -f luks --object secret,id=key,file=/run/$vm.key -o key-secret=key,iter-time=10 $images/$vm.luks 1M; " +
-	attachXML("<disk type='file'><source file='$images/$vm.luks'><encryption format='luks'><secret type='passphrase' uuid='"+secretID+"'/></encryption></source>"+
+	attachXML("<disk type='file'><source file='$images/$vm.luks'><encryption format='luks'><secret type='passphrase' uuid='"+
+		secretID+"'/></encryption></source>"+
 		"<target dev='vdb' bus='virtio'/></disk>")
 
 func attachXML(device string) string {

@@ -24,27 +24,33 @@ var moves = []situation{
 	{name: "nothing special"},
 	{name: "suspended", source: "virsh suspend $vm", wantDestination: "virsh domstate $vm | grep paused && virsh resume $vm"},
 	{name: "starts with its host", source: "virsh autostart $vm", wantDestination: "virsh dominfo $vm | grep -E 'Autostart: +enable'"},
-	{name: "defined on both hosts", source: "virsh dumpxml --inactive $vm > $images/$vm.xml", destination: "virsh define $images/$vm.xml && sleep 6", // until the agent lists its VMs again
+	// until the agent lists its VMs again
+	{name: "defined on both hosts", source: "virsh dumpxml --inactive $vm > $images/$vm.xml", destination: "virsh define $images/$vm.xml && sleep 6",
 		wantSource: "virsh domstate $vm | grep 'shut off'", undoSource: "virsh undefine $vm"},
-	{name: "with a title and metadata of the site", source: "virsh desc $vm --title --live --config 'web shop' && virsh metadata $vm http://example.org/site --key site --set '<owner/>' --live --config",
+	{name: "with a title and metadata of the site", source: "virsh desc $vm --title --live --config 'web " +
+		"shop' && virsh metadata $vm http://example.org/site --key site --set '<owner/>' --live --config",
 		wantDestination: "virsh dumpxml $vm | grep 'web shop' && virsh dumpxml $vm --inactive | grep site:owner"},
 	{name: "two virtual CPUs", vm: lab.VMOptions{VCPUs: 2}},
 	{name: "a pinned virtual CPU", source: "virsh vcpupin $vm 0 1 --live --config", wantDestination: "virsh vcpupin $vm | grep -E '0 +1$'"},
 	{name: "memory taken back by the balloon", source: "virsh setmem $vm 90M --live"},
 	{name: "memory that other processes could map", vm: change("<os>", "<memoryBacking><source type='memfd'/><access mode='shared'/></memoryBacking><os>")},
-	{name: "all features of the emulated CPU", vm: change(`mode="custom" match="exact" check="none"`, `mode="maximum"`, `<model fallback="forbid">qemu64</model>`, "")},
+	{name: "all features of the emulated CPU",
+		vm: change(`mode="custom" match="exact" check="none"`, `mode="maximum"`, `<model fallback="forbid">qemu64</model>`, "")},
 
 	{name: "local CD, the same on both hosts", source: "echo user-data > /run/$vm.iso; " + insertCD, destination: "echo user-data > /run/$vm.iso"},
 	{name: "an empty CD drive", vm: device("<disk type='file' device='cdrom'><target dev='hdc' bus='ide'/><readonly/></disk>")},
 	{name: "a qcow2 image", source: "qemu-img create -f qcow2 $images/$vm.qcow2 16M; " + attachQcow2},
-	{name: "an image based on another one", source: "qemu-img create -f qcow2 $images/$vm-base.qcow2 16M; qemu-img create -f qcow2 -b $images/$vm-base.qcow2 -F qcow2 $images/$vm.qcow2; " + attachQcow2},
-	{name: "a volume of a storage pool", source: "mkdir $images/$vm-pool; " + createPool + "; virsh vol-create-as $vm disk 1M; " + attachVolume, destination: createPool,
+	{name: "an image based on another one", source: "qemu-img create -f qcow2 $images/$vm-base.qcow2 16M; " +
+		"qemu-img create -f qcow2 -b $images/$vm-base.qcow2 -F qcow2 $images/$vm.qcow2; " + attachQcow2},
+	{name: "a volume of a storage pool",
+		source: "mkdir $images/$vm-pool; " + createPool + "; virsh vol-create-as $vm disk 1M; " + attachVolume, destination: createPool,
 		undoSource: "virsh pool-destroy $vm", undoDestination: "virsh pool-destroy $vm"},
 
 	{name: "a TPM", vm: device("<tpm model='tpm-tis'><backend type='emulator' version='2.0'/></tpm>")},
 	{name: "a channel for the guest agent", vm: device("<channel type='unix'><target type='virtio' name='org.qemu.guest_agent.0'/></channel>")},
 	{name: "a screen", vm: device("<graphics type='vnc' port='-1' autoport='yes'/><video><model type='vga'/></video>")},
-	{name: "a watchdog and a source of random numbers", vm: device("<watchdog model='i6300esb' action='none'/><rng model='virtio'><backend model='random'>/dev/urandom</backend></rng>")},
+	{name: "a watchdog and a source of random numbers",
+		vm: device("<watchdog model='i6300esb' action='none'/><rng model='virtio'><backend model='random'>/dev/urandom</backend></rng>")},
 
 	{name: "another VM has just started there", prepare: createOther(1, lab.VMOptions{}), undo: destroyOther},
 	{name: "another VM is suspended there", prepare: suspendOther, undo: destroyOther},
@@ -60,7 +66,8 @@ var moves = []situation{
 		return errors.Join(p.cluster.Nodes[1].Kill(), p.cluster.Nodes[1].Start(ctx))
 	}},
 	{name: "the cluster is paused, and an operator moves the VM", alone: true, prepare: pauseCluster(true), undo: pauseCluster(false)},
-	{name: "libvirt has a daemon for each driver", alone: true, source: splitSockets, destination: splitSockets, undoSource: joinSockets, undoDestination: joinSockets},
+	{name: "libvirt has a daemon for each driver", alone: true, source: splitSockets,
+		destination: splitSockets, undoSource: joinSockets, undoDestination: joinSockets},
 }
 
 // Parts of shell commands.

@@ -19,10 +19,13 @@ var networks = []situation{
 		adviceDestination: "ip link set br-$vm up", undoSource: removeBridge, undoDestination: removeBridge},
 	{name: "the bridge has no uplink there", obstacle: "has no uplink", source: connectedBridge + attachBridge, destination: addBridge,
 		adviceDestination: addUplink + joinUplink, undoSource: removeBridge, undoDestination: removeBridge},
-	{name: "the cable is pulled there", obstacle: "has no carrier", source: connectedBridge + attachBridge, destination: connectedBridge + "ip link set sw-$vm down",
+	{name: "the cable is pulled there",
+		obstacle: "has no carrier", source: connectedBridge + attachBridge, destination: connectedBridge + "ip link set sw-$vm down",
 		adviceDestination: "ip link set sw-$vm up", undoSource: removeBridge, undoDestination: removeBridge},
-	{name: "the network of that name has NAT there", obstacle: "unlike at the VM's", source: connectedBridge + bridgedNetwork + attachNetwork, destination: natNetwork,
-		adviceDestination: removeNetwork + connectedBridge + bridgedNetwork, undoSource: removeNetwork + removeBridge, undoDestination: removeNetwork + removeBridge},
+	{name: "the network of that name has NAT there",
+		obstacle: "unlike at the VM's", source: connectedBridge + bridgedNetwork + attachNetwork, destination: natNetwork,
+		adviceDestination: removeNetwork + connectedBridge + bridgedNetwork,
+		undoSource:        removeNetwork + removeBridge, undoDestination: removeNetwork + removeBridge},
 }
 
 // Parts of shell commands. An uplink is one end of a pair of interfaces, and the other end stands

@@ -45,7 +45,8 @@ func summarizeResults(all []result) figures {
 		Tier12: lastTier(sampler12), Hot12: medianFigure(sampler12, "us_per_vm"), Ratio12: medianFigure(sampler12, "ratio"),
 		Tier13: lastTier(sampler13), Hot13: medianFigure(sampler13, "us_per_vm"), Ratio13: medianFigure(sampler13, "ratio"),
 		StealError: worse("steal", "error_percent"), Install: worse("install", "s"),
-		Migrations: sumFigures(moves, "moved"), Alarms: sumFigures(moves, "alarms"), DoubleRuns: sumFigures(moves, "double"), LostVMs: sumFigures(moves, "lost"),
+		Migrations: sumFigures(moves, "moved"), Alarms: sumFigures(moves, "alarms"),
+		DoubleRuns: sumFigures(moves, "double"), LostVMs: sumFigures(moves, "lost"),
 		AgentPercent: medianFigure(agent, "cpu_percent"), AgentMiB: medianFigure(agent, "mib"),
 	}
 }

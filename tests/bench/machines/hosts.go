@@ -101,7 +101,8 @@ func measureSampler(ctx context.Context, o options, m *machines.Machine) error {
 	if err != nil || figures.Hot == nil || figures.Times == nil || tier == nil {
 		return errors.Join(errors.New("no figures: "+out), err)
 	}
-	return report.AppendResult(o.out, result{Part: "sampler", Release: m.Release, Tier: tier[1], Figures: map[string]float64{"us_per_vm": *figures.Hot, "ratio": 1 / *figures.Times}})
+	return report.AppendResult(o.out,
+		result{Part: "sampler", Release: m.Release, Tier: tier[1], Figures: map[string]float64{"us_per_vm": *figures.Hot, "ratio": 1 / *figures.Times}})
 }
 
 // measureSteal lets a guest that always wants to run compete for a CPU. Before and after
@@ -130,7 +131,8 @@ func measureSteal(ctx context.Context, o options, m *machines.Machine) error {
 		return fmt.Errorf("the guest has lost only %.1f s of %v", guest, stolenFor)
 	}
 	_, err = m.Run(ctx, "virsh destroy busy && virsh undefine busy")
-	return errors.Join(err, report.AppendResult(o.out, result{Part: "steal", Release: m.Release, Figures: map[string]float64{"guest_s": guest, "host_s": host, "error_percent": 100 * max(host/guest-1, 1-host/guest)}}))
+	return errors.Join(err, report.AppendResult(o.out, result{Part: "steal", Release: m.Release,
+		Figures: map[string]float64{"guest_s": guest, "host_s": host, "error_percent": 100 * max(host/guest-1, 1-host/guest)}}))
 }
 
 // readWaits returns the steal time that the guest counts and the run-queue wait that the

@@ -47,7 +47,8 @@ func main() {
 	flag.StringVar(&o.deb, "deb", "dist/headroom.deb", "the package")
 	flag.StringVar(&o.out, "out", "bin/machines.jsonl", "append the results to this file")
 	flag.IntVar(&o.moves, "moves", 50, "number of migrations")
-	flag.StringVar((*string)(&o.release), "release", "", "measure only hosts of this release (bookworm or trixie); migrations are otherwise between hosts with bookworm")
+	flag.StringVar((*string)(&o.release), "release", "",
+		"measure only hosts of this release (bookworm or trixie); migrations are otherwise between hosts with bookworm")
 	flag.BoolVar(&o.report, "report", false, "measure nothing and report the results in the file")
 	runner.Main(runner.Benchmark[figures]{
 		Name: "machines", Title: "Whole machines", Summary: pageSummary, KeepsResults: true,

@@ -73,7 +73,8 @@ func measureGossip(o options, r *results) error {
 func addGossipTables(r *results, list []gossipFigures) {
 	var traffic, digests strings.Builder
 	traffic.WriteString("| hosts | UDP packets per s | UDP bytes per s | TCP bytes per s | longest queue |\n| --- | --: | --: | --: | --: |\n")
-	digests.WriteString("| hosts | digests per s, whole cluster | shortest interval, s | age, median, s | age, p99, s | transfer, median, s | transfer, p99, s |\n" +
+	digests.WriteString("| hosts | digests per s, whole cluster | shortest interval, " +
+		"s | age, median, s | age, p99, s | transfer, median, s | transfer, p99, s |\n" +
 		"| --- | --: | --: | --: | --: | --: | --: |\n")
 	for _, c := range list {
 		hosts, queue := fmt.Sprint(c.Hosts), fmt.Sprint(c.Queue)
@@ -81,10 +82,13 @@ func addGossipTables(r *results, list []gossipFigures) {
 			hosts, queue = hosts+" (extrapolated)", "-"
 		}
 		fmt.Fprintf(&traffic, "| %s | %.1f | %.0f | %.0f | %s |\n", hosts, c.PacketsPerS, c.PacketBytes, c.StreamBytes, queue)
-		fmt.Fprintf(&digests, "| %s | %.2f | %.1f | %.1f | %.1f | %.2f | %.2f |\n", hosts, c.DigestsPerS, c.IntervalS, c.AgeMedianS, c.AgeP99S, c.ArriveMedianS, c.ArriveP99S)
+		fmt.Fprintf(&digests, "| %s | %.2f | %.1f | %.1f | %.1f | %.2f | %.2f |\n",
+			hosts, c.DigestsPerS, c.IntervalS, c.AgeMedianS, c.AgeP99S, c.ArriveMedianS, c.ArriveP99S)
 	}
-	r.page.ShowSection("Gossip traffic", "What each host sends if the state of all hosts changes all the time; the longest queue is the number of messages that waited to be sent.", traffic.String())
-	r.page.ShowSection("Age of the digests", "How old the peers' digests are that a host knows, and how long a digest takes from one host to another.", digests.String())
+	r.page.ShowSection("Gossip traffic", "What each host sends if the state of all hosts changes all the time; "+
+		"the longest queue is the number of messages that waited to be sent.", traffic.String())
+	r.page.ShowSection("Age of the digests",
+		"How old the peers' digests are that a host knows, and how long a digest takes from one host to another.", digests.String())
 }
 
 // extrapolateTo estimates the figures of a larger cluster. The budget for digests limits the

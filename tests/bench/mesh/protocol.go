@@ -33,7 +33,8 @@ func searchModel(o options, r *results) error {
 		fmt.Fprintf(&table, "| %s | %d | %d | %s | %.1f |\n", name, found.States, found.Settled, orNone(found.Broken), time.Since(start).Seconds())
 	}
 	r.page.ShowSection("Exhaustive search of the protocol's model",
-		"Every order of messages, crashes and network failures within each model was tried; a violation would be a VM that runs twice, is lost, or never settles.", table.String())
+		"Every order of messages, crashes and network failures within each model was tried; "+
+			"a violation would be a VM that runs twice, is lost, or never settles.", table.String())
 	table.Reset()
 	table.WriteString("| rule that was broken | violation found | states until then |\n| --- | --- | --: |\n")
 	caught := 0
@@ -46,7 +47,8 @@ func searchModel(o options, r *results) error {
 		}
 		fmt.Fprintf(&table, "| %s | %s | %d |\n", m, orNone(found.Broken), found.States)
 	}
-	r.page.ShowSection("Does the search find mistakes?", "Each line is the protocol with one rule broken on purpose; the search must find a violation in every one.", table.String())
+	r.page.ShowSection("Does the search find mistakes?",
+		"Each line is the protocol with one rule broken on purpose; the search must find a violation in every one.", table.String())
 	r.figures["model_states"], r.figures["model_violations"] = float64(states), float64(violations)
 	r.figures["mutants"], r.figures["mutants_caught"] = float64(len(mutants)), float64(caught)
 	return nil
@@ -91,7 +93,8 @@ func simulateFleets(o options, r *results) error {
 	wg.Wait()
 	r.page.ShowSection("Simulated clusters with random faults",
 		"Each cluster has other VMs, demand and faults; a violation would be a VM that runs twice, is lost, or never settles.",
-		fmt.Sprintf("| figure | value |\n| --- | --: |\n| clusters | %d |\n| hosts | %d |\n| violations | %d |\n| migrations started | %d |\n| VMs moved | %d |\n"+
+		fmt.Sprintf("| figure | value |\n| --- | --: |\n| clusters | %d |\n| hosts | %d |\n"+
+			"| violations | %d |\n| migrations started | %d |\n| VMs moved | %d |\n"+
 			"| agents crashed | %d |\n| reservations refused | %d |\n| migrations settled by an operator | %d |\n| longest time to settle, s | %.0f |\n",
 			sum.Seeds, sum.Agents, sum.Violations, sum.Attempts, sum.Moved, sum.Crashes, sum.Refusals, sum.Operators, sum.SettleSMax))
 	r.figures["seeds"], r.figures["seed_violations"] = float64(sum.Seeds), float64(sum.Violations)
@@ -119,7 +122,8 @@ var herds = []struct {
 // time.
 func measureHerds(o options, r *results) error {
 	var table strings.Builder
-	table.WriteString("| the other hosts have | migrations tried | first choice refused | % | most VMs to one host | still overloaded |\n| --- | --: | --: | --: | --: | --: |\n")
+	table.WriteString("| the other hosts have | migrations tried | first choice refused | % | most VMs to one host | still overloaded |\n" +
+		"| --- | --: | --: | --: | --: | --: |\n")
 	for _, h := range herds {
 		var tried, refused, busiest, hot int
 		for seed := range o.herds {
@@ -139,6 +143,7 @@ func measureHerds(o options, r *results) error {
 		fmt.Fprintf(&table, "| %s | %d | %d | %.2f | %d | %d |\n", h.name, tried, refused, percent, busiest, hot)
 	}
 	r.page.ShowSection("Many overloaded hosts at the same time",
-		fmt.Sprintf("In each of %d clusters per line, 20 of 100 hosts are overloaded at once; they should spread over the destinations, so few first choices are refused.", o.herds), table.String())
+		fmt.Sprintf("In each of %d clusters per line, 20 of 100 hosts are overloaded at once; "+
+			"they should spread over the destinations, so few first choices are refused.", o.herds), table.String())
 	return nil
 }

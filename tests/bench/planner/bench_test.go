@@ -247,7 +247,8 @@ func TestRatiosAreToTheBestRivalOfEachSet(t *testing.T) {
 	sets[0].Tuned, sets[0].Totals[noForecasts], sets[0].Smaller = true, total{40, 10}, map[int]float64{9: 70, 8: 90}
 	var out figures
 	setTraceFigures(sets, &out)
-	got := fmt.Sprintf("%.2f %.2f %.2f %.2f %.2f %.0f", *out.Contention, *out.UntunedContention, *out.WorstContention, *out.Moves, *out.Forecast, *out.HostsSaved)
+	got := fmt.Sprintf("%.2f %.2f %.2f %.2f %.2f %.0f",
+		*out.Contention, *out.UntunedContention, *out.WorstContention, *out.Moves, *out.Forecast, *out.HostsSaved)
 	if want := "0.50 2.00 2.00 0.50 0.25 10"; got != want {
 		t.Errorf("figures %s, want %s", got, want)
 	}

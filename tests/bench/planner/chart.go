@@ -39,6 +39,7 @@ func drawChart(sets []setResult) string {
 		fmt.Fprintf(&b, `<g fill="%s"><circle cx="%.0f" cy="%.0f" r="4"/><text x="%.0f" y="%.0f" text-anchor="middle">%s</text></g>`+"\n",
 			colours[kind], x(mean.Moves), y(mean.Contention), x(mean.Moves), y(mean.Contention)-8, number)
 	}
-	fmt.Fprintf(&b, `<text x="520" y="300" fill="%s">● reactive-N</text><text x="520" y="318" fill="%s">● balance-N</text>`, colours["reactive"], colours["balance"])
+	fmt.Fprintf(&b, `<text x="520" y="300" fill="%s">● reactive-N</text><text x="520" y="318" fill="%s">● balance-N</text>`,
+		colours["reactive"], colours["balance"])
 	return b.String() + "\n</svg>\n"
 }

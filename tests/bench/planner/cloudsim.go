@@ -12,8 +12,10 @@ import (
 
 // published is the output of CloudSim 3.0.3 for 20110303, with the files sorted by name.
 var published = []cloudSimResult{
-	{policy: "dvfs", kwh: 802.75, migrations: 0}, {policy: "thr-mmt-0.8", kwh: 192.62, migrations: 26711}, {policy: "iqr-mmt-1.5", kwh: 189.98, migrations: 26282},
-	{policy: "mad-mmt-2.5", kwh: 185.79, migrations: 26556}, {policy: "lr-mmt-1.2", kwh: 163.48, migrations: 27859}, {policy: "lr-mc-1.2", kwh: 151.07, migrations: 23380},
+	{policy: "dvfs", kwh: 802.75, migrations: 0}, {policy: "thr-mmt-0.8", kwh: 192.62, migrations: 26711},
+	{policy: "iqr-mmt-1.5", kwh: 189.98, migrations: 26282},
+	{policy: "mad-mmt-2.5", kwh: 185.79, migrations: 26556}, {policy: "lr-mmt-1.2", kwh: 163.48, migrations: 27859},
+	{policy: "lr-mc-1.2", kwh: 151.07, migrations: 23380},
 }
 
 // cloudSimResult is what CloudSim and the simulator give for one policy.
@@ -67,7 +69,8 @@ func measureDay(o options, r *results) error {
 		return err
 	}
 	r.DayHeadroom, r.RSS = pointerTo((runner.CPUTime() - began).Seconds()), pointerTo(peakMiB())
-	r.costs = append(r.costs, cost{fmt.Sprintf("simulating a day of %d hosts and %s VMs, with all forecasts", len(s.Hosts), formatThousands(float64(len(s.VMs)))),
-		fmt.Sprintf("%.1f s, %.0f MiB", *r.DayHeadroom, *r.RSS)})
+	r.costs = append(r.costs,
+		cost{fmt.Sprintf("simulating a day of %d hosts and %s VMs, with all forecasts", len(s.Hosts), formatThousands(float64(len(s.VMs)))),
+			fmt.Sprintf("%.1f s, %.0f MiB", *r.DayHeadroom, *r.RSS)})
 	return nil
 }

@@ -261,7 +261,8 @@ func hbalText(hosts []planner.Host) (cluster, use string) {
 			fmt.Fprintf(&instances, "%s|%.0f|1024|1|running|Y|%s||ext||1|1|N\n", vm.Name, float64(vm.Memory), h.Name)
 			fmt.Fprintf(&util, "%s %.6f 0 0 0\n", vm.Name, math.Max(1e-6, vm.CPU.Peak[0]/float64(h.Capacity.CPU)))
 		}
-		fmt.Fprintf(&nodes, "%s|%.0f|0|%.0f|1000000000|1000000000|%d|N|g|1||N|0|1|1.0\n", h.Name, float64(h.Capacity.Memory), float64(h.Capacity.Memory)-used, 64)
+		fmt.Fprintf(&nodes, "%s|%.0f|0|%.0f|1000000000|1000000000|%d|N|g|1||N|0|1|1.0\n",
+			h.Name, float64(h.Capacity.Memory), float64(h.Capacity.Memory)-used, 64)
 	}
 	return "group|g|preferred||\n\n" + nodes.String() + "\n" + instances.String() + hbalLimits, util.String()
 }

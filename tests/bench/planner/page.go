@@ -31,13 +31,15 @@ func (r *results) sections() []section {
 	}
 	all = slices.DeleteFunc(all, func(s section) bool { return s.table == "" })
 	if len(r.sets) > 0 {
-		all = append(all, section{"Method", "The same for all policies.", fmt.Sprintf(method, 100*traces.TargetUtilization, 100*largestTraffic, r.days, placements, morePlacements, largeCluster)})
+		all = append(all, section{"Method", "The same for all policies.",
+			fmt.Sprintf(method, 100*traces.TargetUtilization, 100*largestTraffic, r.days, placements, morePlacements, largeCluster)})
 	}
 	return all
 }
 
 const method = `- ` + "`make bench-planner TRACES=DIR`" + ` reads the traces from DIR.
-- ` + "`reactive-N`" + ` moves the busiest VMs off a host above N %% to the emptiest one. ` + "`balance-N`" + ` is central, like DRS: it evens out the hosts while a move does as much as closing a gap of N %%.
+- ` + "`reactive-N`" + ` moves the busiest VMs off a host above N %% to the emptiest one. ` + "`balance-N`" +
+	` is central, like DRS: it evens out the hosts while a move does as much as closing a gap of N %%.
 - A roomy set has so many hosts that the 99th percentile of all demand is %.0f %% of them. A tight one has a fifth fewer, with the same memory in all; below five hosts each is a fifth smaller instead. All cores are equally fast.
 - In the sets "traffic", disks and networks have limits by the same rule. These are far below real ones, and a VM is cut at %.0f %% of them.
 - The first %d days of each trace, mean of %d random placements; %d in roomy sets of fewer than %d hosts, where contention is rare. The first 30 samples do not count. Every policy learns of demand once in five minutes, so headroom's near forecast looks an hour ahead. Rivals know the true demand. On a full host headroom has the agent's estimate of the present, but its forecasts learn the recorded demand.
@@ -112,7 +114,8 @@ func hbalTable(all []comparison) string {
 		if c.needed >= 0 {
 			needed = fmt.Sprint(c.needed)
 		}
-		fmt.Fprintf(&b, "| %d, %s | %s | %s | %s | %d | %.2f | %s | %d | %s%.1f | %s |\n", c.hosts, c.crowding.text, formatThousands(float64(c.vms)), formatThousands(c.before),
+		fmt.Fprintf(&b, "| %d, %s | %s | %s | %s | %d | %.2f | %s | %d | %s%.1f | %s |\n",
+			c.hosts, c.crowding.text, formatThousands(float64(c.vms)), formatThousands(c.before),
 			formatThousands(c.ours.residual), c.ours.moves, c.ours.took, formatThousands(c.theirs.residual), c.theirs.moves, cutOff, c.theirs.took, needed)
 	}
 	return b.String()

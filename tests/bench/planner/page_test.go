@@ -12,10 +12,12 @@ func TestSections(t *testing.T) {
 		t.Errorf("%d sections without any result", len(s))
 	}
 	r := results{
-		sets:      []setResult{newSetResult(1234567, 2469134)},
-		snapshots: []comparison{{crowding: hot, hosts: 50, vms: 1000, before: 9000, ours: outcome{residual: 1000, moves: 20, took: 0.1}, theirs: outcome{residual: 400, moves: 41, took: 60}, needed: -1}},
-		costs:     []cost{{"one round", "2.7 ms"}},
-		cloudSim:  []cloudSimResult{{policy: "dvfs", kwh: 802.75, migrations: 26711, result: simulate.Result{EnergyKWh: 802.75, Migrations: 26711}, seconds: 0.06}},
+		sets: []setResult{newSetResult(1234567, 2469134)},
+		snapshots: []comparison{{crowding: hot, hosts: 50, vms: 1000, before: 9000,
+			ours: outcome{residual: 1000, moves: 20, took: 0.1}, theirs: outcome{residual: 400, moves: 41, took: 60}, needed: -1}},
+		costs: []cost{{"one round", "2.7 ms"}},
+		cloudSim: []cloudSimResult{{policy: "dvfs", kwh: 802.75, migrations: 26711,
+			result: simulate.Result{EnergyKWh: 802.75, Migrations: 26711}, seconds: 0.06}},
 	}
 	var text strings.Builder
 	for _, s := range r.sections() {

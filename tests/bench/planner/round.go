@@ -51,7 +51,8 @@ func measureGrowth(o options, r *results) error {
 		for i := range hosts {
 			planner.BeginRound(epoch, hosts[i], peers, planner.State{}, p, rng)
 		}
-		r.costs = append(r.costs, cost{fmt.Sprintf("one planning round of each of %s hosts, together", formatThousands(float64(n))), fmt.Sprintf("%.2f s", (runner.CPUTime() - began).Seconds())})
+		r.costs = append(r.costs, cost{fmt.Sprintf("one planning round of each of %s hosts, together",
+			formatThousands(float64(n))), fmt.Sprintf("%.2f s", (runner.CPUTime() - began).Seconds())})
 	}
 	return nil
 }

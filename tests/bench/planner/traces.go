@@ -52,7 +52,8 @@ var (
 		{"without the common past", simulate.Options{Without: simulate.CommonPast}},
 		{"a third of gossip lost, a tenth of moves failing", simulate.Options{Faults: simulate.Faults{LostGossip: 0.33, FailedMigrations: 0.1}}},
 		{"the same, and one agent in 20 dead", simulate.Options{Faults: simulate.Faults{LostGossip: 0.33, FailedMigrations: 0.1, DeadAgents: 0.05}}},
-		{"the same, but rivals lose those hosts and moves, too", simulate.Options{Faults: simulate.Faults{LostGossip: 0.33, FailedMigrations: 0.1, UnmanagedHosts: 0.05}}},
+		{"the same, but rivals lose those hosts and moves, too",
+			simulate.Options{Faults: simulate.Faults{LostGossip: 0.33, FailedMigrations: 0.1, UnmanagedHosts: 0.05}}},
 	}
 )
 

@@ -50,7 +50,8 @@ func measureAccuracy(ctx context.Context, _ options, r *results) error {
 		mean, sd := meanAndDeviation(errs)
 		sds, means = append(sds, sd), append(means, mean)
 	}
-	r.startSection("Accuracy", "Two threads compete for one CPU, so the CPU time and the run-queue wait of each must add up to the elapsed time; zero is exact.")
+	r.startSection("Accuracy",
+		"Two threads compete for one CPU, so the CPU time and the run-queue wait of each must add up to the elapsed time; zero is exact.")
 	r.addRow("accuracy_sd_percent", "error of the sum over 100 ms: standard deviation", "%", sds)
 	r.addRow("", "error of the sum over 100 ms: mean", "%", means)
 	if err := compareSums(r, s, h, rival, "contended"); err != nil {

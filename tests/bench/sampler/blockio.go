@@ -90,7 +90,8 @@ func measureFailingIO(ctx context.Context, o options, r *results, s *bpf.Sampler
 		return err
 	}
 	none := got["none"]
-	r.startSection("Cost of the feature block-io", "CPU time of one block request that fails at once, and how much longer it takes with a BPF program attached to its completion.")
+	r.startSection("Cost of the feature block-io",
+		"CPU time of one block request that fails at once, and how much longer it takes with a BPF program attached to its completion.")
 	r.addRow("", "request without the feature", "ns", none)
 	r.addRow("", "difference between two measurements without it (noise)", "ns more", got["again"].minus(none))
 	r.addRow("", "with a BPF program that does nothing", "ns more", got["empty"].minus(none))
@@ -157,7 +158,8 @@ func measureSingleIO(ctx context.Context, o options, r *results, s *bpf.Sampler,
 	if err != nil {
 		return err
 	}
-	r.startSection("Run time of the feature block-io", "Time that the BPF program runs for one read from the disk, as the kernel measures it; the CPU caches are cold, and the kernel's measurement is included.")
+	r.startSection("Run time of the feature block-io", "Time that the BPF program runs for one read from the disk, as the kernel measures it; "+
+		"the CPU caches are cold, and the kernel's measurement is included.")
 	r.addRow("", "BPF program of the feature block-io", "ns", got["hook"])
 	r.addRow("", "BPF program that does nothing", "ns", floor)
 	r.addRow("", "share of the reads that the feature counted", "%", shares)

@@ -115,7 +115,8 @@ func (a *agents) bookAll() (promised [callers]string, err error) {
 		wg.Go(func() {
 			defer func() { answered <- struct{}{} }()
 			for range 100 { // as a script would, while its agent is down
-				p, err := a.Hosts[i%bookedHosts].Client.Place(context.Background(), api.PlaceRequest{Name: fmt.Sprint("vm", i), VCPUs: 1, MemoryMiB: slotMiB, ReserveS: 3600})
+				p, err := a.Hosts[i%bookedHosts].Client.Place(context.Background(),
+					api.PlaceRequest{Name: fmt.Sprint("vm", i), VCPUs: 1, MemoryMiB: slotMiB, ReserveS: 3600})
 				if err == nil {
 					promised[i] = p.VMs[0].Best.Host
 				}
@@ -187,8 +188,11 @@ func (b *bench) countOverbooked(promised []string, held []api.Reservation) error
 		return errors.New("no slot was granted")
 	}
 	b.Overbooked = &overbooked
-	b.page.ShowSection("Many callers at once", fmt.Sprintf("Real agents run on %d simulated hosts with memory for %d VMs in all. %d of them are killed with SIGKILL and started again while the callers ask. "+
-		"Overbooked is a slot beyond its host's memory, or a promised one that its host does not know afterwards.", bookedHosts, bookedHosts*slotsOfHost, kills),
-		fmt.Sprintf("| callers | got a slot | slots held afterwards | overbooked |\n| --: | --: | --: | --: |\n| %d | %d | %d | %d |\n", callers, granted, len(held), overbooked))
+	b.page.ShowSection("Many callers at once", fmt.Sprintf("Real agents run on %d simulated hosts with memory for %d VMs in all. "+
+		"%d of them are killed with SIGKILL and started again while the callers ask. "+
+		"Overbooked is a slot beyond its host's memory, or a promised one that its host does not know afterwards.",
+		bookedHosts, bookedHosts*slotsOfHost, kills),
+		fmt.Sprintf("| callers | got a slot | slots held afterwards | overbooked |\n| --: | --: | --: | --: |\n| %d | %d | %d | %d |\n",
+			callers, granted, len(held), overbooked))
 	return nil
 }

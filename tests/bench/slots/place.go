@@ -66,14 +66,17 @@ func (b *bench) measurePlacement() error {
 			const least = 0.01 // so that no contention gives a ratio too
 			ratio := (ours + least) / (min(byMemory, byCPU) + least)
 			logs, n = logs+math.Log(ratio), n+1
-			table += fmt.Sprintf("| %s | %d | %d | %.0f %% | %.2f | %.2f | %.2f | %.2f |\n", t.name, len(t.vms), t.hosts, 100*share, ours, byMemory, byCPU, ratio)
+			table += fmt.Sprintf("| %s | %d | %d | %.0f %% | %.2f | %.2f | %.2f | %.2f |\n",
+				t.name, len(t.vms), t.hosts, 100*share, ours, byMemory, byCPU, ratio)
 		}
 	}
 	if n == 0 {
 		return errors.New("no trace")
 	}
 	b.PlacementRatio = roundTo(math.Exp(logs/n), 2)
-	b.page.ShowSection("Where VMs start", fmt.Sprintf("The VMs start one by one in the first half of the trace, and nothing migrates. `place` knows only the size of a new VM. "+
-		"The figures are core-hours of contention, as the mean of %d random orders. The ratio is `place` to the better of the other two; its geometric mean is %.2f.", arrivalOrders, *b.PlacementRatio), table)
+	b.page.ShowSection("Where VMs start",
+		fmt.Sprintf("The VMs start one by one in the first half of the trace, and nothing migrates. `place` knows only the size of a new VM. "+
+			"The figures are core-hours of contention, as the mean of %d random orders. "+
+			"The ratio is `place` to the better of the other two; its geometric mean is %.2f.", arrivalOrders, *b.PlacementRatio), table)
 	return nil
 }

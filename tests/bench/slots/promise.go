@@ -28,7 +28,8 @@ func (t *trace) trySlots(rng *rand.Rand, p *promises) {
 		for i, h := range hosts {
 			careful := planner.Slots(h.observe(step), policy.SlotClasses, policy.SlotProbability, timeOf(step))
 			for class, slot := range room.CountSlots(sheets[i], examples, policy, timeOf(step)) {
-				unseen := slices.DeleteFunc(slices.Clone(vms[len(vms)/2:]), func(vm *recordedVM) bool { return vm.vcpus != int(policy.SlotClasses[class].VCPU) })
+				unseen := slices.DeleteFunc(slices.Clone(vms[len(vms)/2:]),
+					func(vm *recordedVM) bool { return vm.vcpus != int(policy.SlotClasses[class].VCPU) })
 				if len(unseen) == 0 {
 					continue
 				}
@@ -71,14 +72,17 @@ func (b *bench) measureSlots() error {
 		}
 		if p.made > 0 {
 			made, held = made+p.made, held+p.held
-			table += fmt.Sprintf("| %s | %.0f | %.0f | %.1f %% | %.1f | %.1f |\n", t.name, p.asked, p.made, 100*p.held/p.made, p.slots/p.asked, p.careful/p.asked)
+			table += fmt.Sprintf("| %s | %.0f | %.0f | %.1f %% | %.1f | %.1f |\n",
+				t.name, p.asked, p.made, 100*p.held/p.made, p.slots/p.asked, p.careful/p.asked)
 		}
 	}
 	if made == 0 {
 		return errors.New("no slot was promised")
 	}
 	b.PromiseHeld = roundTo(100*held/made, 1)
-	b.page.ShowSection("Slots", fmt.Sprintf("Half of the VMs run on random hosts. Once a day all slots of a host and class are filled with VMs of that many virtual CPUs from the other half. "+
-		"The promise has held if the host lacks no core in any five minutes of the next day. Of all counts above 0, %.1f %% held. The way of counting was chosen on these same traces.", *b.PromiseHeld), table)
+	b.page.ShowSection("Slots", fmt.Sprintf("Half of the VMs run on random hosts. "+
+		"Once a day all slots of a host and class are filled with VMs of that many virtual CPUs from the other half. "+
+		"The promise has held if the host lacks no core in any five minutes of the next day. "+
+		"Of all counts above 0, %.1f %% held. The way of counting was chosen on these same traces.", *b.PromiseHeld), table)
 	return nil
 }

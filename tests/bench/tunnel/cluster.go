@@ -57,7 +57,8 @@ func startSite(ctx context.Context, n int) (_ *site, err error) {
 	if err != nil {
 		return nil, err
 	}
-	inviter, err := invite.New(invite.Options{Dir: s.dir, Addresses: []netip.AddrPort{netip.MustParseAddrPort(l.Addr().String())}, Hosts: n, Lifetime: time.Hour})
+	inviter, err := invite.New(invite.Options{Dir: s.dir,
+		Addresses: []netip.AddrPort{netip.MustParseAddrPort(l.Addr().String())}, Hosts: n, Lifetime: time.Hour})
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +85,8 @@ func (s *site) join(ctx context.Context, token invite.Token, i int) error {
 	}
 	m.dir = filepath.Join(filepath.Dir(s.dir), m.name)
 	err = os.MkdirAll(m.dir, 0o700)
-	for name, b := range map[string][]byte{mesh.HostCertName: joined.Cert, mesh.HostKeyName: joined.Key, mesh.CAFileName: joined.CA, invite.KeyFileName: joined.GossipKey} {
+	for name, b := range map[string][]byte{mesh.HostCertName: joined.Cert, mesh.HostKeyName: joined.Key,
+		mesh.CAFileName: joined.CA, invite.KeyFileName: joined.GossipKey} {
 		err = errors.Join(err, os.WriteFile(filepath.Join(m.dir, name), b, 0o600))
 	}
 	if err != nil {
@@ -94,7 +96,8 @@ func (s *site) join(ctx context.Context, token invite.Token, i int) error {
 	if err != nil {
 		return err
 	}
-	m.Mesh, err = mesh.Start(ctx, mesh.Config{Cluster: "bench", ID: id, Name: m.name, Bind: netip.AddrPortFrom(m.ip, gossipPort).String(), RPCBind: netip.AddrPortFrom(m.ip, rpcPort).String(),
+	m.Mesh, err = mesh.Start(ctx, mesh.Config{Cluster: "bench", ID: id, Name: m.name,
+		Bind: netip.AddrPortFrom(m.ip, gossipPort).String(), RPCBind: netip.AddrPortFrom(m.ip, rpcPort).String(),
 		Join: joined.Join, Key: key, StateDir: m.dir, CAFile: filepath.Join(m.dir, mesh.CAFileName), CertFile: filepath.Join(m.dir, mesh.HostCertName),
 		KeyFile: filepath.Join(m.dir, mesh.HostKeyName), Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
 	if err != nil {
@@ -188,8 +191,10 @@ func measureCluster(ctx context.Context, r *results) (err error) {
 	}
 	out := time.Since(begin).Seconds()
 	r.figures["join_s"], r.figures["revoke_s"], r.figures["open_ports"] = report.MedianOrZero(joins), out, float64(ports)
-	r.page.ShowSection("Hosts come and go", fmt.Sprintf("A cluster of %d hosts on the loopback interface. The time to join leaves out the restart of the agent.", hosts),
-		fmt.Sprintf("| | |\n| --- | --: |\n| from `headroom join` until all others see the host | %s s |\n| from `headroom revoke` until every host refuses the certificate | %.1f s |\n"+
+	r.page.ShowSection("Hosts come and go",
+		fmt.Sprintf("A cluster of %d hosts on the loopback interface. The time to join leaves out the restart of the agent.", hosts),
+		fmt.Sprintf("| | |\n| --- | --: |\n| from `headroom join` until all others see the host | %s s |\n"+
+			"| from `headroom revoke` until every host refuses the certificate | %.1f s |\n"+
 			"| ... and has lost it from gossip | %.1f s |\n| ports that a host must reach of another | %d |\n", spread(joins, "%.2f"), refused, out, ports))
 	return nil
 }

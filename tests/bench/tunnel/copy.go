@@ -87,7 +87,8 @@ func measureCopies(ctx context.Context, o options, r *results) (err error) {
 		fmt.Fprintf(&table, "| %s | %s | %s |\n", ways[i].name, spread(speeds[i], "%.0f"), spread(ratios, "%.2f"))
 	}
 	r.figures["tunnel_cpu_s_per_gib"], r.figures["tunnel_cpu_ratio"] = report.MedianOrZero(cpu), report.MedianOrZero(overLeast)
-	r.page.ShowSection("Copying memory", fmt.Sprintf("QEMU sends 2 GiB of random memory to another QEMU on the same machine. Medians of %d rounds, with the least and the greatest; in each round the ways take turns. "+
+	r.page.ShowSection("Copying memory", fmt.Sprintf("QEMU sends 2 GiB of random memory to another QEMU on the same machine. "+
+		"Medians of %d rounds, with the least and the greatest; in each round the ways take turns. "+
 		"The two agents together use %s s of CPU for each GiB. That is %s times the least that this machine needs, %s s: AES-GCM at both ends, and the relay.",
 		o.rounds, spread(cpu, "%.2f"), spread(overLeast, "%.2f"), spread(least, "%.2f")), table.String())
 	return nil
@@ -157,7 +158,8 @@ func (c *copies) close() error {
 
 func (c *copies) sendThroughTunnel(ctx context.Context) (result, error) {
 	c.attempt++ // the last tunnel may not have ended yet
-	route, err := c.source.Open(negotiate.StartMigration{VM: "vm", To: negotiate.HostID(c.site.members[1].Self()), Attempt: c.attempt, Lease: "lease"}, vmName, false)
+	route, err := c.source.Open(negotiate.StartMigration{VM: "vm",
+		To: negotiate.HostID(c.site.members[1].Self()), Attempt: c.attempt, Lease: "lease"}, vmName, false)
 	if err != nil {
 		return result{}, err
 	}

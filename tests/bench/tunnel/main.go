@@ -70,7 +70,8 @@ func countAttempts(ctx context.Context, r *results) error {
 			return err
 		}
 	}
-	r.page.ShowSection("A hostile host", "It has a valid certificate and the gossip key, and tries every kind of attack in tests/hostile against an agent on a simulated hypervisor.",
+	r.page.ShowSection("A hostile host",
+		"It has a valid certificate and the gossip key, and tries every kind of attack in tests/hostile against an agent on a simulated hypervisor.",
 		fmt.Sprintf("| kinds of attempt | successes |\n| --: | --: |\n| %s | %s |\n", found[1], found[2]))
 	return nil
 }
@@ -96,7 +97,8 @@ func measureLab(ctx context.Context, o options, r *results) error {
 		return errors.New("no migrate_time_ratio was measured")
 	}
 	r.figures["migrate_time_ratio"] = ratio
-	r.page.ShowSection("A small VM", "Median time of a whole migration between two libvirt hosts, headroom through the tunnel divided by `virsh migrate` over plain TCP.",
+	r.page.ShowSection("A small VM",
+		"Median time of a whole migration between two libvirt hosts, headroom through the tunnel divided by `virsh migrate` over plain TCP.",
 		fmt.Sprintf("| headroom / virsh |\n| --: |\n| %.2f |\n", ratio))
 	return nil
 }

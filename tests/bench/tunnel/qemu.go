@@ -122,7 +122,8 @@ func tlsObject(dir, endpoint string) string {
 
 // writeQEMUCertificates copies a certificate to the names that QEMU expects.
 func writeQEMUCertificates(dir, ca, cert, key string) error {
-	for name, from := range map[string]string{"ca-cert.pem": ca, "server-cert.pem": cert, "server-key.pem": key, "client-cert.pem": cert, "client-key.pem": key} {
+	for name, from := range map[string]string{"ca-cert.pem": ca, "server-cert.pem": cert,
+		"server-key.pem": key, "client-cert.pem": cert, "client-key.pem": key} {
 		b, err := os.ReadFile(from)
 		if err == nil {
 			err = os.WriteFile(filepath.Join(dir, name), b, 0o600)

@@ -90,7 +90,8 @@ func measureCluster(ctx context.Context, f *figures) error {
 	if err != nil {
 		return err
 	}
-	server := &http.Server{ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0), Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(answer) })}
+	server := &http.Server{ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0),
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(answer) })}
 	defer server.Close()
 	for i := range manyHosts - 1 {
 		l, err := tls.Listen("tcp", fmt.Sprintf("127.1.%d.%d:0", i/250, i%250+1), h.config)
@@ -157,7 +158,8 @@ func newSource(ctx context.Context, m *hosts) (*socket.Source, error) {
 		return nil, err
 	}
 	return socket.New(socket.Options{Config: func() *config.Config { return &settings }, Policy: policy, ID: askedHost, Name: askedHost, Logger: log,
-		Store: &historytest.Store{}, Cluster: cluster, Orders: orders, Decisions: decisions, Migrations: migrations, View: func() socket.View { return socket.View{} }}), nil
+		Store: &historytest.Store{}, Cluster: cluster, Orders: orders, Decisions: decisions,
+		Migrations: migrations, View: func() socket.View { return socket.View{} }}), nil
 }
 
 // newCertificates returns a TLS configuration for both ends of a connection.

@@ -114,8 +114,10 @@ func measurePages(ctx context.Context, f *figures) (err error) {
 	if err != nil {
 		return err
 	}
-	pages := []string{"/", "/?span=day", "/?span=minutes", "/vms", "/vms?search=web", "/migrations", "/report", "/hosts/hv1", "/hosts/hv2", "/hosts/hv1/vms/" + vm,
-		"/hosts/hv1/decisions/" + decision, "/do/drain", "/do/undrain", "/do/pause", "/do/resume", "/do/migrate?what=" + vm, "/do/approve?what=" + decision, "/do/reject?what=" + decision}
+	pages := []string{"/", "/?span=day", "/?span=minutes", "/vms", "/vms?search=web",
+		"/migrations", "/report", "/hosts/hv1", "/hosts/hv2", "/hosts/hv1/vms/" + vm,
+		"/hosts/hv1/decisions/" + decision, "/do/drain", "/do/undrain", "/do/pause", "/do/resume",
+		"/do/migrate?what=" + vm, "/do/approve?what=" + decision, "/do/reject?what=" + decision}
 	tooWide := 0.0
 	for _, width := range []int64{1240, 390} {
 		if err := s.Do(chromedp.EmulateViewport(width, 800)); err != nil {

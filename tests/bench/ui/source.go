@@ -50,13 +50,16 @@ func newOverview(host, vms int) api.Overview {
 	o.Past.P90 = nil
 	for i := range vms {
 		id := host*vms + i
-		o.VMs = append(o.VMs, api.OverviewVM{ID: fmt.Sprintf("00000000-0000-4000-8000-%012d", id), Name: fmt.Sprintf("vm%d", id), State: "running", VCPUs: 4, MemoryMiB: 4096,
+		o.VMs = append(o.VMs, api.OverviewVM{ID: fmt.Sprintf("00000000-0000-4000-8000-%012d", id),
+			Name: fmt.Sprintf("vm%d", id), State: "running", VCPUs: 4, MemoryMiB: 4096,
 			DemandCores: pointerTo(float64(id%400) / 100), PeakP90Cores: pointerTo(float64(id%500) / 100)})
 	}
 	for i := range 8 {
 		ended := now.Add(-time.Duration(i) * time.Hour)
-		o.Migrations = append(o.Migrations, api.Migration{ID: fmt.Sprint(i), VMName: "web", From: fmt.Sprintf("hv%d", host), To: fmt.Sprintf("hv%d", host+1), Role: "source",
-			Outcome: "moved", Cause: "planner", Started: ended.Add(-time.Minute), Ended: &ended, Why: "moving it ends the contention that is expected within the next minutes", DecisionID: "1"})
+		o.Migrations = append(o.Migrations,
+			api.Migration{ID: fmt.Sprint(i), VMName: "web", From: fmt.Sprintf("hv%d", host), To: fmt.Sprintf("hv%d", host+1), Role: "source",
+				Outcome: "moved", Cause: "planner", Started: ended.Add(-time.Minute), Ended: &ended,
+				Why: "moving it ends the contention that is expected within the next minutes", DecisionID: "1"})
 	}
 	return o
 }

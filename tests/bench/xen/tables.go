@@ -58,7 +58,8 @@ func summarizeResults(all []result) figures {
 		if r.Tool != "" && r.Tool != byHeadroom {
 			continue
 		}
-		f.DoubleRuns, f.LostVMs, f.LeakedLeases, f.Alarms = f.DoubleRuns+countTrue(r.Double), f.LostVMs+countTrue(r.Lost), f.LeakedLeases+r.Leaked, f.Alarms+r.Alarms
+		f.DoubleRuns, f.LostVMs, f.LeakedLeases, f.Alarms = f.DoubleRuns+countTrue(r.Double),
+			f.LostVMs+countTrue(r.Lost), f.LeakedLeases+r.Leaked, f.Alarms+r.Alarms
 	}
 	f.BlackoutRatio, f.EncryptedBlackoutRatio = compareBlackouts(all, byVirsh), compareBlackouts(all, byVirshSSH)
 	return f
@@ -99,9 +100,13 @@ var sections = []struct {
 	title, howToRead string
 	formatTable      func([]result) string // "" if it was not measured
 }{
-	{"Migrations", "A PVH guest of 80 MiB moves to and fro, with headroom and with `virsh migrate` alone. headroom always encrypts, which costs an emulated processor far more than a real one, so `virsh` does too in the last line. The blackout is the time between its last report from the source and its first from the destination; it reports four times a second.", formatMigrations},
-	{"Faults", "Each line counts migrations in which that failed, at times spread over the migration. No VM may run twice or be lost, and no lease may leak. A VM dies with its host, which does not count.", formatFaults},
-	{"Waiting", "A guest that wants half a CPU shares it with another for a minute. It counts its steal time, and headroom asks Xen. To do that, it looks at each virtual CPU 50 times a second; the last column is what a second of that costs, on an emulated processor.", formatWait},
+	{"Migrations", "A PVH guest of 80 MiB moves to and fro, with headroom and with `virsh migrate` alone. " +
+		"headroom always encrypts, which costs an emulated processor far more than a real one, so `virsh` does too in the last line. The blackout " +
+		"is the time between its last report from the source and its first from the destination; it reports four times a second.", formatMigrations},
+	{"Faults", "Each line counts migrations in which that failed, at times spread over the migration. " +
+		"No VM may run twice or be lost, and no lease may leak. A VM dies with its host, which does not count.", formatFaults},
+	{"Waiting", "A guest that wants half a CPU shares it with another for a minute. It counts its steal time, and headroom asks Xen. To do that, " +
+		"it looks at each virtual CPU 50 times a second; the last column is what a second of that costs, on an emulated processor.", formatWait},
 }
 
 func formatMigrations(all []result) string {

@@ -29,7 +29,8 @@ func TestParamsOnCommandLine(t *testing.T) {
 }
 
 func TestParamsWithoutRateAreRefused(t *testing.T) {
-	for _, line := range []string{"", "lab_demand=constant:1", "lab_rate=0", "lab_rate=x", "lab_rate=NaN", "lab_rate=1e300", "lab_rate=1e8 lab_address=x", "lab_rate=1e8 lab_address=::1", "lab_rate=1e8 lab_interval=0s", "lab_rate=1e8 lab_writes=0"} {
+	for _, line := range []string{"", "lab_demand=constant:1", "lab_rate=0", "lab_rate=x", "lab_rate=NaN", "lab_rate=1e300",
+		"lab_rate=1e8 lab_address=x", "lab_rate=1e8 lab_address=::1", "lab_rate=1e8 lab_interval=0s", "lab_rate=1e8 lab_writes=0"} {
 		if _, err := wire.ParseParams(line); !errors.Is(err, wire.ErrMalformed) {
 			t.Errorf("ParseParams(%q) = %v, want ErrMalformed", line, err)
 		}

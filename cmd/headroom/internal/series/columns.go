@@ -207,7 +207,8 @@ func (l *layout) findTime(o *Options) (err error) {
 			return errors.New("the time of day is a number in a column of its own: write it as 03:00, or choose a column with --time-column")
 		}
 	}
-	l.isSerial = l.mostCellsAre(l.time, isSerial) && slices.ContainsFunc(l.rows, func(r row) bool { return isSerial(r.cell(l.time)) && !isWhole(r.cell(l.time)) })
+	l.isSerial = l.mostCellsAre(l.time, isSerial) &&
+		slices.ContainsFunc(l.rows, func(r row) bool { return isSerial(r.cell(l.time)) && !isWhole(r.cell(l.time)) })
 	return nil
 }
 

@@ -23,7 +23,8 @@ var (
 	compactPattern = regexp.MustCompile(`^(20\d\d)(\d\d)(\d\d)(?:[T_ ]?(\d\d)(\d\d)(\d\d)?(Z|[-+]\d+)?)?$`)
 	datePattern    = regexp.MustCompile(`^(?:\pL{2,9}\.?,? )??(\d{1,4}|\pL{3,9})([-./ ]) *(\d\d?|\pL{3,9})[-./, ]+(\d{1,4})\.?$`)
 	// months has the beginnings of the months' names in English and German.
-	months = []string{"jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec", "", "", "mär", "", "mai", "", "", "", "", "okt", "", "dez"}
+	months = []string{"jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep",
+		"oct", "nov", "dec", "", "", "mär", "", "mai", "", "", "", "", "okt", "", "dez"}
 )
 
 // spelled is a date and a time of day, taken apart.

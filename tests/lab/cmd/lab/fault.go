@@ -12,8 +12,10 @@ import (
 func newLinkCommand(name *string) *cobra.Command {
 	c := &cobra.Command{Use: "link", Short: "Disconnect a host from the others, and connect it again"}
 	c.AddCommand(
-		newHostCommand(name, "cut HOST", "Disconnect a host from the others; its link stays up", func(_ context.Context, l *lab.Lab, h *lab.Host) error { return l.CutLink(h) }),
-		newHostCommand(name, "heal HOST", "Connect a host to the others again", func(_ context.Context, l *lab.Lab, h *lab.Host) error { return l.HealLink(h) }),
+		newHostCommand(name, "cut HOST", "Disconnect a host from the others; its link stays up",
+			func(_ context.Context, l *lab.Lab, h *lab.Host) error { return l.CutLink(h) }),
+		newHostCommand(name, "heal HOST", "Connect a host to the others again",
+			func(_ context.Context, l *lab.Lab, h *lab.Host) error { return l.HealLink(h) }),
 	)
 	return c
 }
@@ -21,11 +23,14 @@ func newLinkCommand(name *string) *cobra.Command {
 func newFaultCommand(name *string) *cobra.Command {
 	c := &cobra.Command{Use: "fault", Short: "Kill libvirtd or a VM, start libvirtd again, or change a quota"}
 	var quota float64
-	setQuota := newHostCommand(name, "quota HOST", "Limit the CPU time of the VMs on a host", func(_ context.Context, _ *lab.Lab, h *lab.Host) error { return h.SetQuota(quota) })
+	setQuota := newHostCommand(name, "quota HOST", "Limit the CPU time of the VMs on a host",
+		func(_ context.Context, _ *lab.Lab, h *lab.Host) error { return h.SetQuota(quota) })
 	setQuota.Flags().Float64Var(&quota, "cores", 0, "limit in `cores`, 0 for none")
 	c.AddCommand(
-		newHostCommand(name, "kill-libvirtd HOST", "Kill the libvirtd of a host with SIGKILL", func(ctx context.Context, l *lab.Lab, h *lab.Host) error { return l.KillLibvirtd(ctx, h) }),
-		newHostCommand(name, "start-libvirtd HOST", "Start the libvirtd of a host", func(ctx context.Context, _ *lab.Lab, h *lab.Host) error { return h.StartLibvirtd(ctx) }),
+		newHostCommand(name, "kill-libvirtd HOST", "Kill the libvirtd of a host with SIGKILL",
+			func(ctx context.Context, l *lab.Lab, h *lab.Host) error { return l.KillLibvirtd(ctx, h) }),
+		newHostCommand(name, "start-libvirtd HOST", "Start the libvirtd of a host",
+			func(ctx context.Context, _ *lab.Lab, h *lab.Host) error { return h.StartLibvirtd(ctx) }),
 		setQuota,
 		&cobra.Command{
 			Use:   "kill-qemu VM",

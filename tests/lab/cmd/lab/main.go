@@ -40,6 +40,7 @@ func newRootCommand() *cobra.Command {
 		SilenceErrors: true,
 	}
 	name := c.PersistentFlags().String("name", lab.DefaultName, "`name` of the lab")
-	c.AddCommand(newUpCommand(name), newDownCommand(name), newStatusCommand(name), newExecCommand(name), newVMCommand(name), newLinkCommand(name), newFaultCommand(name))
+	c.AddCommand(newUpCommand(name), newDownCommand(name), newStatusCommand(name),
+		newExecCommand(name), newVMCommand(name), newLinkCommand(name), newFaultCommand(name))
 	return c
 }
