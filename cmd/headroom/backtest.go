@@ -107,6 +107,9 @@ func (c *backtestCmd) run(ctx context.Context, source string) error {
 	from := max(1, int(c.train*float64(len(data.X))))
 	track := newBacktestChart(data, conf)
 	scores, err := predict.Backtest(conf, data.X, from, c.every, track.addForecast)
+	if errors.Is(err, predict.ErrShortSeries) {
+		return fmt.Errorf("%w; give more data, or a smaller --horizon", err)
+	}
 	if err != nil {
 		return err
 	}

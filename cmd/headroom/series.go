@@ -86,6 +86,9 @@ func (p *seriesPicker) readSeries(path string, o series.Options, sample time.Dur
 	if len(p.points) == 0 {
 		return regularSeries{}, notes, fmt.Errorf("%s: --vm %q: the series are %s", path, p.vm, cmp.Or(listFew(p.names), "without names"))
 	}
+	if !slices.ContainsFunc(p.points, func(point dataPoint) bool { return !math.IsNaN(point.v) }) {
+		return regularSeries{}, notes, fmt.Errorf("%s: all %d values of the series are missing: choose another with --column or --vm", path, len(p.points))
+	}
 	if len(p.names) > 1 {
 		notes = append(notes, fmt.Sprintf("Of %d series, that of %s is used; --vm chooses another.", len(p.names), p.chosen))
 	}
