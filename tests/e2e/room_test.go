@@ -1,6 +1,10 @@
 package e2e
 
 import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -8,6 +12,7 @@ import (
 	"headroom/agent/api"
 	"headroom/tests/cluster"
 	"headroom/tests/lab"
+	"headroom/tests/require"
 )
 
 // TestRoom follows docs/guide/room.md: it places a VM, asks about the loss of a host, empties one
@@ -69,4 +74,53 @@ func awaitAnswer(t *testing.T, n *cluster.Node, command string, says ...string) 
 		}
 		return true
 	})
+}
+
+// TestUpgradePlaybook runs the playbook without its upgrade and reboot, which would hit this machine.
+// Each VM leaves and comes back. With a VM that cannot leave, the playbook stops before it drains.
+func TestUpgradePlaybook(t *testing.T) {
+	require.Asked(t, require.Ansible)
+	c := requireQuickCluster(t, nil)
+	createVMs(t, c, 0, lab.VMOptions{Name: "web", Demand: "constant:0.05"})
+	createVMs(t, c, 1, lab.VMOptions{Name: "db", Demand: "constant:0.05"})
+	waitReady(t, c.Nodes[0].Client, c.Nodes[1].Client, c.Nodes[2].Client)
+	inventory := writeInventory(t, c)
+	runPlaybook := func() (string, error) {
+		cmd := exec.CommandContext(t.Context(), "ansible-playbook", "-i", inventory, "../../packaging/ansible/upgrade.yml",
+			"-e", "ansible_become=false headroom_upgrade=false headroom_reboot=false")
+		cmd.Env = append(cmd.Environ(), "LC_ALL=C.UTF-8", "ANSIBLE_HOME="+t.TempDir())
+		out, err := cmd.CombinedOutput()
+		return string(out), err
+	}
+	if out, err := runPlaybook(); err != nil {
+		t.Fatalf("%v:\n%s", err, out)
+	}
+	for i, vm := range []string{"web", "db"} {
+		awaitAnswer(t, c.Nodes[i], "migrations", vm, "moved")
+		checkRunsOn(t, c, vm, c.Nodes[i].Host.Name())
+	}
+	awaitAnswer(t, c.Nodes[0], "rules add web host h0", "h0")
+	awaitAnswer(t, c.Nodes[1], "capacity", "Without h0, web has no place")
+	if out, err := runPlaybook(); err == nil || !strings.Contains(out, "do not fit elsewhere") || strings.Contains(out, "Move the VMs away") {
+		t.Errorf("with a VM that cannot leave: %v:\n%s", err, out)
+	}
+}
+
+// writeInventory returns Ansible's inventory of the lab. Each host's Python finds that host's agent.
+func writeInventory(t *testing.T, c *cluster.Cluster) string {
+	t.Helper()
+	dir, hosts := t.TempDir(), "[hypervisors]\n"
+	for _, n := range c.Nodes {
+		python := filepath.Join(dir, n.Host.Name())
+		script := fmt.Sprintf("#!/bin/sh\nPATH=%s:$PATH HEADROOM_SOCKET=%s exec /usr/bin/python3 \"$@\"\n", filepath.Dir(n.Program), n.Socket())
+		if err := os.WriteFile(python, []byte(script), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		hosts += n.Host.Name() + " ansible_connection=local ansible_python_interpreter=" + python + "\n"
+	}
+	inventory := filepath.Join(dir, "inventory")
+	if err := os.WriteFile(inventory, []byte(hosts), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return inventory
 }

@@ -34,7 +34,7 @@ const (
 	OpenVSwitch Need = "openvswitch"
 	Machines    Need = "machines"   // whole Debian machines
 	Migrations  Need = "migrations" // the long tests on these
-	Ansible     Need = "ansible"    // the test of the role on these
+	Ansible     Need = "ansible"    // ansible-playbook
 	History     Need = "history"    // git has the last release, which a shallow clone lacks
 )
 
