@@ -65,7 +65,7 @@ type options struct {
 func main() {
 	var o options
 	flag.StringVar(&o.traces, "traces", os.Getenv("HEADROOM_TRACES"), "folder of the unpacked traces")
-	flag.IntVar(&o.days, "days", 10, "use at most so many days of each trace; the whole months take three times as long")
+	flag.IntVar(&o.days, "days", 31, "use at most so many days of each trace; ten take a third of the time")
 	flag.Func("snapshots", "with -only hbal: use only these `snapshots`, such as even/20,hot/400", func(list string) error {
 		o.snapshots = strings.Split(list, ",")
 		return nil
