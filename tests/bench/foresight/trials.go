@@ -14,7 +14,7 @@ import (
 const (
 	nights      = 20
 	burstTrials = 20
-	mixedDays   = 2
+	mixedDays   = 8 // on one day, where the bursts happen to meet decides much
 	// calm is the contention in core-seconds up to which a time counts as free of it.
 	calm = 1
 )
