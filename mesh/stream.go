@@ -16,7 +16,7 @@ import (
 const (
 	streamPrefix   = "/stream/v1/"
 	streamProtocol = "headroom-stream" // in the Upgrade header
-	streamBuffer   = 64 << 10          // of what arrives
+	streamBuffer   = 256 << 10         // of what arrives
 	maxStreams     = 256               // that other hosts have opened here
 )
 

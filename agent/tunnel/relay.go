@@ -118,6 +118,8 @@ func dialUnix(paths ...string) (*net.UnixConn, error) {
 	for _, path := range paths {
 		conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: filepath.Clean(path), Net: "unix"})
 		if err == nil {
+			// With the usual buffer, one piece fills the socket, and the agent and QEMU take turns.
+			_ = conn.SetWriteBuffer(4 * copyBuffer) // net.core.wmem_max may allow less, which is only slower
 			return conn, nil
 		}
 		errs = errors.Join(errs, err)
