@@ -61,13 +61,13 @@ func (c *reserveCmd) run(cmd *cobra.Command, args []string) error {
 	case len(args) == 0 && (describes || c.release):
 		return fmt.Errorf("%w: give the name of the reservation", errUsage)
 	case len(args) == 0:
-		return c.list(cmd.Context())
+		return c.listReservations(cmd.Context())
 	case c.release && describes:
 		return fmt.Errorf("%w: --release takes only the name", errUsage)
 	case c.release:
 		r, err = c.useClient().Release(cmd.Context(), args[0])
 	default:
-		r, err = c.hold(cmd.Context(), args[0])
+		r, err = c.holdRoom(cmd.Context(), args[0])
 	}
 	if err != nil {
 		return err
@@ -81,7 +81,7 @@ func (c *reserveCmd) run(cmd *cobra.Command, args []string) error {
 	})
 }
 
-func (c *reserveCmd) hold(ctx context.Context, name string) (api.Reservation, error) {
+func (c *reserveCmd) holdRoom(ctx context.Context, name string) (api.Reservation, error) {
 	r := c.request
 	if c.until.IsZero() == (c.lasts == 0) {
 		return api.Reservation{}, fmt.Errorf("%w: a reservation always ends: give either --until or --for", errUsage)
@@ -100,7 +100,7 @@ func (c *reserveCmd) hold(ctx context.Context, name string) (api.Reservation, er
 	})
 }
 
-func (c *reserveCmd) list(ctx context.Context) error {
+func (c *reserveCmd) listReservations(ctx context.Context) error {
 	all, err := c.useClient().Reservations(ctx)
 	if err != nil {
 		return err

@@ -145,9 +145,9 @@ type option struct {
 	lacksCPUs   bool
 }
 
-// weigh returns what it costs to put a VM on a host, by the terms of the planner that do not concern
+// weighHost returns what it costs to put a VM on a host, by the terms of the planner that do not concern
 // the copy. The VM may behave like any of several demands.
-func (c *Cluster) weigh(h *host, n *planner.Need, demands ...*risk.Demand) option {
+func (c *Cluster) weighHost(h *host, n *planner.Need, demands ...*risk.Demand) option {
 	added, present := 0.0, 0.0
 	for _, d := range demands {
 		added += h.load.Added(d).Total / float64(len(demands))
@@ -156,7 +156,7 @@ func (c *Cluster) weigh(h *host, n *planner.Need, demands ...*risk.Demand) optio
 	return c.addCosts(h, n, added, present)
 }
 
-// addCosts is weigh, once it is known which risk the VM adds, and how full the host is with it now.
+// addCosts is weighHost, once it is known which risk the VM adds, and how full the host is with it now.
 func (c *Cluster) addCosts(h *host, n *planner.Need, added, present float64) option {
 	o := option{host: h, risk: added, preferences: n.PreferenceForHost(h.rules), lacksCPUs: h.CPUs > 0 && n.VCPUs > h.CPUs}
 	share := (h.peak + present) / 2

@@ -40,7 +40,7 @@ func (c *Cluster) PlanDrain(id planner.HostID, lasts time.Duration, whyRefused f
 		if u.stays == "" {
 			// As in a drain, a host is filled up to Policy.High, or as far as the source is.
 			if to := e.findDestination(u, max(c.policy.High, rest.Share(risk.Near, &risk.Demand{})), whyRefused, &move); to != nil {
-				e.put(u, to)
+				e.placeUnit(u, to)
 				rest = rest.Without(&u.demand)
 			}
 		}

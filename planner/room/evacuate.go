@@ -106,7 +106,7 @@ func (e *evacuation) findOptions(u *unit, isFull func(*risk.Host, *risk.Demand) 
 		} else if r, full := isFull(&h.load, &u.demand); full {
 			why = obstacle{r.String(), "each host that could run it would be short of " + r.String()}
 		} else {
-			options = append(options, e.weigh(h, u.needs[0], &u.demand))
+			options = append(options, e.weighHost(h, u.needs[0], &u.demand))
 		}
 		if tried++; tried == triedForMove || len(options) == weighedForMove {
 			break
@@ -135,8 +135,8 @@ func (e *evacuation) whyForbiddenFor(h *host, u *unit) string {
 	return ""
 }
 
-// put puts a unit on a host.
-func (e *evacuation) put(u *unit, h *host) {
+// placeUnit puts a unit on a host.
+func (e *evacuation) placeUnit(u *unit, h *host) {
 	after, i := h.withVMs(&u.demand, u.needs...), slices.Index(e.hosts, h)
 	for ; i+1 < len(e.hosts) && e.hosts[i+1].peak < after.peak; i++ {
 		e.hosts[i] = e.hosts[i+1]

@@ -124,7 +124,7 @@ func (e *evacuation) restartUnits(units []*unit, compare func(a, b option) int) 
 		}
 		if len(options) > 0 {
 			best := slices.MinFunc(options, compare)
-			e.put(u, best.host)
+			e.placeUnit(u, best.host)
 			move.To, move.HostName = best.ID, best.Name
 		} else {
 			loss.Fits, loss.Scarcest, move.Why = false, cmp.Or(loss.Scarcest, why.lacks), why.text

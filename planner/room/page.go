@@ -94,7 +94,7 @@ func ReadSheet(q Query, ask func(Query) ([]byte, error)) (*Sheet, error) {
 			break
 		}
 		if !next.HasMore || len(next.VMs) == 0 {
-			return s, s.tidy(q.Profiles)
+			return s, s.checkAndTrim(q.Profiles)
 		}
 		q.After = next.VMs[len(next.VMs)-1].Need.VM
 	}
@@ -103,8 +103,8 @@ func ReadSheet(q Query, ask func(Query) ([]byte, error)) (*Sheet, error) {
 
 func isAmount[T ~float64](v T) bool { return v >= 0 && v <= maxAmount }
 
-// tidy checks a sheet of another host, and drops what does not belong there.
-func (s *Sheet) tidy(hasProfiles bool) error {
+// checkAndTrim checks a sheet of another host, and drops what does not belong there.
+func (s *Sheet) checkAndTrim(hasProfiles bool) error {
 	ok := s.Demand != nil && len(s.Demand.Demand()[risk.CPU].Ahead) > 0 && s.Limits[risk.CPU] > 0 && isAmount(s.Memory) && len(s.Holds) <= MaxHolds
 	for _, limit := range s.Limits {
 		ok = ok && isAmount(limit) && (limit == 0 || limit > 1e-3)

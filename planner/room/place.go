@@ -111,7 +111,7 @@ func (c *Cluster) weighHosts(hosts []*host, n *planner.Need, demands []*risk.Dem
 		case !h.hasMemoryFor(n):
 			why = h.describeMemory(n)
 		default:
-			options = append(options, c.weigh(h, n, &risk.Demand{}))
+			options = append(options, c.weighHost(h, n, &risk.Demand{}))
 			continue
 		}
 		refused = append(refused, Refusal{h.Name, why})
@@ -119,7 +119,7 @@ func (c *Cluster) weighHosts(hosts []*host, n *planner.Need, demands []*risk.Dem
 	slices.SortStableFunc(options, compareOptions)
 	options = firstOf(options, weighedForNewVM)
 	for i := range options {
-		options[i] = c.weigh(options[i].host, n, demands...)
+		options[i] = c.weighHost(options[i].host, n, demands...)
 	}
 	slices.SortStableFunc(options, compareOptions)
 	return options, refused

@@ -35,14 +35,14 @@ func OpenBook(j migration.Journal) (*Book, error) {
 		return nil, fmt.Errorf("read the reservations: %w", err)
 	}
 	b := &Book{journal: j}
-	b.show(holds)
+	b.setHolds(holds)
 	return b, nil
 }
 
 // List returns the holds, also those that are over since a moment. They must not be changed.
 func (b *Book) List() []room.Hold { return *b.holds.Load() }
 
-func (b *Book) show(holds []room.Hold) { b.holds.Store(&holds) }
+func (b *Book) setHolds(holds []room.Hold) { b.holds.Store(&holds) }
 
 func (b *Book) find(name string) (room.Hold, bool) {
 	for _, o := range b.List() {
@@ -68,15 +68,15 @@ func (b *Book) add(o room.Hold, check func(others []room.Hold) error) error {
 		return refusedError{fmt.Sprintf("with its rules and its reason it has %d bytes; the limit is %d", len(text), room.MaxHoldBytes)}
 	}
 	before, others := b.List(), b.listOthers(o.Name)
-	b.show(append(slices.Clip(before), o))
+	b.setHolds(append(slices.Clip(before), o))
 	if err = check(others); err == nil {
 		err = b.journal.Put(journalPrefix+strings.ToLower(o.Name), text)
 	}
 	if err != nil {
-		b.show(before)
+		b.setHolds(before)
 		return err
 	}
-	b.show(append(others, o))
+	b.setHolds(append(others, o))
 	return nil
 }
 
@@ -84,6 +84,6 @@ func (b *Book) remove(name string) error {
 	if err := b.journal.Delete(journalPrefix + strings.ToLower(name)); err != nil {
 		return fmt.Errorf("release the reservation: %w", err)
 	}
-	b.show(b.listOthers(name))
+	b.setHolds(b.listOthers(name))
 	return nil
 }

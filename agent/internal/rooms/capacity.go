@@ -36,7 +36,7 @@ func (s *Service) Capacity(ctx context.Context) (api.Capacity, error) {
 	if began.Before(s.capacityUntil) {
 		return s.capacity, nil
 	}
-	g, err := s.gather(context.WithoutCancel(ctx), s.listPeers(), room.Query{Profiles: true}) // others get the answer too
+	g, err := s.gatherSheets(context.WithoutCancel(ctx), s.listPeers(), room.Query{Profiles: true}) // others get the answer too
 	if err != nil {
 		return api.Capacity{}, err
 	}
@@ -96,7 +96,7 @@ func (s *Service) surveyPeers(ctx context.Context) {
 	}
 	peers := s.listLivePeers()
 	slices.SortFunc(peers, func(a, b mesh.Member) int { return cmp.Compare(a.Digest.Pressure, b.Digest.Pressure) })
-	g, err := s.gather(ctx, peers[:min(len(peers), surveyedHosts)], room.Query{})
+	g, err := s.gatherSheets(ctx, peers[:min(len(peers), surveyedHosts)], room.Query{})
 	n := s.newCluster(&g).CountHomeless(s.opts.ID)
 	// A host that gave no answer may have the room.
 	if err != nil || !slices.ContainsFunc(g.sheets, s.isOwn) || n > 0 && len(g.silent) > 0 {
@@ -120,7 +120,7 @@ func (s *Service) findExamples(ctx context.Context, maxAge time.Duration) (room.
 	}
 	peers := s.listLivePeers()
 	rand.Shuffle(len(peers), func(a, b int) { peers[a], peers[b] = peers[b], peers[a] })
-	g, err := s.gather(ctx, peers[:min(len(peers), exampleHosts)], room.Query{Profiles: true})
+	g, err := s.gatherSheets(ctx, peers[:min(len(peers), exampleHosts)], room.Query{Profiles: true})
 	if err != nil {
 		return room.Examples{}, err
 	}

@@ -35,7 +35,7 @@ func (s *Service) PlanDrain(ctx context.Context, lasts time.Duration, withDisks 
 		return api.DrainPlan{}, err
 	}
 	defer done()
-	g, err := s.gather(ctx, s.listPeers(), room.Query{})
+	g, err := s.gatherSheets(ctx, s.listPeers(), room.Query{})
 	if err != nil {
 		return api.DrainPlan{}, err
 	}
@@ -130,6 +130,6 @@ func (s *Service) beginDueDrain() {
 	if begun, err := s.opts.Orders.BeginPlannedDrain(time.Now(), planned); err != nil {
 		s.opts.Logger.Error("the planned drain has not begun", "err", err)
 	} else if begun {
-		s.publish("drain", s.opts.Name+" is being drained, to be empty by "+planned.At.Format(time.RFC3339))
+		s.publishEvent("drain", s.opts.Name+" is being drained, to be empty by "+planned.At.Format(time.RFC3339))
 	}
 }

@@ -34,8 +34,8 @@ type refusedError struct{ text string }
 
 func (e refusedError) Error() string { return e.text }
 
-// send calls another host with a request as JSON.
-func (s *Service) send(ctx context.Context, to planner.HostID, method string, request any) ([]byte, error) {
+// sendRequest calls another host with a request as JSON.
+func (s *Service) sendRequest(ctx context.Context, to planner.HostID, method string, request any) ([]byte, error) {
 	if s.opts.Mesh == nil {
 		return nil, errors.New(s.opts.Cluster.WhyAlone())
 	}
@@ -103,8 +103,8 @@ type gathered struct {
 	speed  float64          // of this host's cores
 }
 
-// gather asks some peers and this host for their sheets.
-func (s *Service) gather(ctx context.Context, peers []mesh.Member, q room.Query) (gathered, error) {
+// gatherSheets asks some peers and this host for their sheets.
+func (s *Service) gatherSheets(ctx context.Context, peers []mesh.Member, q room.Query) (gathered, error) {
 	done, err := takeTurn(ctx, s.asking)
 	if err != nil {
 		return gathered{}, err
@@ -141,7 +141,7 @@ func (s *Service) askSheet(ctx context.Context, m *mesh.Member, q room.Query, by
 		return nil, fmt.Errorf("gossip says that it has %s", m.Status)
 	}
 	sheet, err := room.ReadSheet(q, func(q room.Query) ([]byte, error) {
-		page, err := s.send(ctx, planner.HostID(m.ID), methodSheet, q)
+		page, err := s.sendRequest(ctx, planner.HostID(m.ID), methodSheet, q)
 		if bytes.Add(int64(len(page))) > gatherBytes {
 			return nil, fmt.Errorf("the answers of all hosts together have more than %d MiB", gatherBytes>>20)
 		}

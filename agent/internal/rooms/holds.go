@@ -71,7 +71,7 @@ func (s *Service) answerHold(ctx context.Context, from planner.HostID, r holdReq
 	if err := checkHold(&o, now); err != nil {
 		return o, err
 	}
-	err := s.grant(ctx, o)
+	err := s.grantHold(ctx, o)
 	if err == nil && from != s.opts.ID {
 		s.auditPeer("reserve", from, &o)
 	}
@@ -102,8 +102,8 @@ func isPlainName(name string) bool {
 	return strings.Trim(name, ". ") != "" && len(name) <= maxName && !strings.ContainsFunc(name, func(r rune) bool { return r == '/' || !unicode.IsPrint(r) })
 }
 
-// grant keeps a hold if this host has the room. It is on disk when grant returns.
-func (s *Service) grant(ctx context.Context, o room.Hold) error {
+// grantHold keeps a hold if this host has the room. It is on disk when this returns.
+func (s *Service) grantHold(ctx context.Context, o room.Hold) error {
 	done, err := takeTurn(ctx, s.granting)
 	if err != nil {
 		return err
@@ -127,7 +127,7 @@ func (s *Service) grant(ctx context.Context, o room.Hold) error {
 		return nil
 	})
 	if err == nil {
-		s.publish("reservation", fmt.Sprintf("%s is held until %s: %.2f cores and %.0f MiB", o.Name, o.Until.Format(time.RFC3339), o.Cores, o.Need.Memory))
+		s.publishEvent("reservation", fmt.Sprintf("%s is held until %s: %.2f cores and %.0f MiB", o.Name, o.Until.Format(time.RFC3339), o.Cores, o.Need.Memory))
 	}
 	return err
 }
@@ -150,7 +150,7 @@ func (s *Service) whyBookIsClosed(o *room.Hold) string {
 		return "another reservation has that name"
 	case len(others) >= room.MaxHolds, (isPeer || o.Kind == room.ForNewVM) && ofPeers >= maxOfPeers, isPeer && ofAsker >= maxOfOnePeer:
 		return fmt.Sprintf("the host has too many reservations: %d", len(others))
-	case isPeer && !s.grants.add(o.By, time.Now()):
+	case isPeer && !s.grants.admitRequest(o.By, time.Now()):
 		return fmt.Sprintf("one host may ask for %d reservations an hour", grantsPerHour)
 	}
 	return ""
@@ -162,8 +162,8 @@ type grantCounter struct {
 	counts map[planner.HostID]int
 }
 
-// add counts a request, and says whether it is within the limit.
-func (c *grantCounter) add(from planner.HostID, now time.Time) bool {
+// admitRequest counts a request, and says whether it is within the limit.
+func (c *grantCounter) admitRequest(from planner.HostID, now time.Time) bool {
 	if now.Sub(c.since) > time.Hour {
 		c.since, c.counts = now, map[planner.HostID]int{}
 	}
@@ -198,7 +198,7 @@ func (s *Service) answerRelease(ctx context.Context, from planner.HostID, name s
 	if err := s.opts.Book.remove(name); err != nil {
 		return o, err
 	}
-	if s.publish("reservation", o.Name+" is released"); from != s.opts.ID {
+	if s.publishEvent("reservation", o.Name+" is released"); from != s.opts.ID {
 		s.auditPeer("release", from, &o)
 	}
 	return o, nil
@@ -221,9 +221,9 @@ func (s *Service) dropEnded() {
 		if err := s.opts.Book.remove(o.Name); err != nil {
 			s.opts.Logger.Warn("a reservation that is over is still on the disk", "name", o.Name, "err", err)
 		} else if now.Before(o.Until) {
-			s.publish("reservation", o.Name+" has started in its slot")
+			s.publishEvent("reservation", o.Name+" has started in its slot")
 		} else {
-			s.publish("reservation", o.Name+" has expired")
+			s.publishEvent("reservation", o.Name+" has expired")
 		}
 	}
 }

@@ -101,7 +101,7 @@ func (s *Service) readRequest(r *api.PlaceRequest) (planner.VM, error) {
 
 // beginPlacing asks the hosts, and completes what the new VMs need.
 func (s *Service) beginPlacing(ctx context.Context, r *api.PlaceRequest, vm *planner.VM) (*placing, error) {
-	g, err := s.gather(ctx, s.listPeers(), room.Query{ProfileOf: r.Like})
+	g, err := s.gatherSheets(ctx, s.listPeers(), room.Query{ProfileOf: r.Like})
 	if err != nil {
 		return nil, err
 	}

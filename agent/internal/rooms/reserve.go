@@ -38,7 +38,7 @@ func (s *Service) Reserve(ctx context.Context, r api.ReserveRequest) (api.Reserv
 		}
 		o.Kind, o.Need = room.ForVM, planner.Need{VM: vms[i].ID, Name: vms[i].Name}
 	}
-	if err := s.grant(ctx, o); err != nil {
+	if err := s.grantHold(ctx, o); err != nil {
 		return api.Reservation{}, explainRefusal(o.Name, s.opts.Name, err)
 	}
 	return s.newReservation(&o, s.opts.Name), nil
@@ -79,7 +79,7 @@ func (s *Service) Release(ctx context.Context, name string) (api.Reservation, er
 
 // findHolder returns the host that has a hold.
 func (s *Service) findHolder(ctx context.Context, name string) (*room.Sheet, error) {
-	g, err := s.gather(ctx, s.listPeers(), room.Query{})
+	g, err := s.gatherSheets(ctx, s.listPeers(), room.Query{})
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +104,7 @@ func describeSilent(silent []api.SilentHost) string {
 
 // Reservations lists the reservations of all hosts.
 func (s *Service) Reservations(ctx context.Context) (api.Reservations, error) {
-	g, err := s.gather(ctx, s.listPeers(), room.Query{})
+	g, err := s.gatherSheets(ctx, s.listPeers(), room.Query{})
 	out := api.Reservations{Items: []api.Reservation{}, Silent: g.silent}
 	for _, sheet := range g.sheets {
 		for i := range sheet.Holds {

@@ -199,7 +199,7 @@ func (s *Service) answerReturn(ctx context.Context, to planner.HostID, id planne
 	if err := s.opts.StartMigration(ctx, *vm, to); err != nil {
 		return returnAnswer{api.ReturnStays, err.Error()}, nil
 	}
-	s.publish("drain", vm.Name+" returns to "+s.opts.Cluster.HostName(to))
+	s.publishEvent("drain", vm.Name+" returns to "+s.opts.Cluster.HostName(to))
 	return returnAnswer{State: api.ReturnMoves}, nil
 }
 

@@ -100,16 +100,16 @@ func (s *Service) Run(ctx context.Context) error {
 		m.Handle(methodReturn, newHandler(s.answerReturn))
 	}
 	var wg sync.WaitGroup
-	wg.Go(func() { repeat(ctx, time.Second, 4*time.Second, s.tendHolds) })
-	wg.Go(func() { repeat(ctx, time.Second, time.Second, func(context.Context) { s.beginDueDrain() }) })
-	wg.Go(func() { repeat(ctx, 2*s.opts.Round, surveyRounds*s.opts.Round, s.surveyPeers) })
+	wg.Go(func() { repeatWork(ctx, time.Second, 4*time.Second, s.tendHolds) })
+	wg.Go(func() { repeatWork(ctx, time.Second, time.Second, func(context.Context) { s.beginDueDrain() }) })
+	wg.Go(func() { repeatWork(ctx, 2*s.opts.Round, surveyRounds*s.opts.Round, s.surveyPeers) })
 	s.runReturns(ctx)
 	wg.Wait()
 	return nil
 }
 
-// repeat calls fn until ctx ends. The pause before each call is twice the last one, up to longest.
-func repeat(ctx context.Context, pause, longest time.Duration, fn func(context.Context)) {
+// repeatWork calls fn until ctx ends. The pause before each call is twice the last one, up to longest.
+func repeatWork(ctx context.Context, pause, longest time.Duration, fn func(context.Context)) {
 	for ; ; pause = min(2*pause, longest) {
 		select {
 		case <-time.After(pause):
@@ -137,7 +137,7 @@ func newHandler[Request, Answer any](fn func(context.Context, planner.HostID, Re
 
 // callHost is the other end of newHandler.
 func callHost[Answer, Request any](ctx context.Context, s *Service, to planner.HostID, method string, request Request) (answer Answer, err error) {
-	body, err := s.send(ctx, to, method, request)
+	body, err := s.sendRequest(ctx, to, method, request)
 	if err == nil {
 		err = json.Unmarshal(body, &answer)
 	}
@@ -150,7 +150,7 @@ func (s *Service) hostWithHolds(now time.Time) (planner.Host, []room.Hold) {
 	return room.WithHolds(s.opts.Host(), holds, now), holds
 }
 
-func (s *Service) publish(kind, text string) {
+func (s *Service) publishEvent(kind, text string) {
 	s.opts.Logger.Info(text)
 	s.opts.Events.Publish(api.Event{Kind: kind, Host: s.opts.Name, Text: text})
 }

@@ -45,7 +45,7 @@ func (s *Server) showRoom(r *http.Request) (page, error) {
 	defer kept.mu.Unlock()
 	if time.Since(kept.at) > roomPageTime || form.Encode() != kept.body.Form.Encode() {
 		body := roomBody{Host: c.AskedBy, Form: form}
-		if err := body.ask(r.Context(), s.opts.Client); err != nil {
+		if err := body.askQuestions(r.Context(), s.opts.Client); err != nil {
 			return page{}, err
 		}
 		kept.at, kept.body = time.Now(), body
@@ -53,7 +53,7 @@ func (s *Server) showRoom(r *http.Request) (page, error) {
 	return page{name: "room", Title: "Room", Frame: s.newFrame(c, "room"), Body: kept.body}, nil
 }
 
-func (b *roomBody) ask(ctx context.Context, client *api.Client) (err error) {
+func (b *roomBody) askQuestions(ctx context.Context, client *api.Client) (err error) {
 	if b.Capacity, err = client.Capacity(ctx); err != nil {
 		return err
 	}

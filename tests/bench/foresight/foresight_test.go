@@ -77,7 +77,7 @@ func TestCopyTakesAsLongAsTheLink(t *testing.T) {
 	if took := float64(m.to - m.from); math.Abs(took-146.2*1.15) > 3 {
 		t.Errorf("copied for %v s", took)
 	}
-	if before, after := c.unserved(m.window), c.unserved(window{m.to + 1, s.end}); before < 100 || after != 0 || c.lastContention() != m.to {
+	if before, after := c.sumContention(m.window), c.sumContention(window{m.to + 1, s.end}); before < 100 || after != 0 || c.lastContention() != m.to {
 		t.Errorf("%v core-seconds of contention during the copy and %v after it, want some and none", before, after)
 	}
 }
@@ -100,8 +100,8 @@ func TestAgentsEndOverload(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(c.moves) < 1 || len(c.moves) > 2 || c.moves[0].home != 0 || c.unserved(c.span) > 5 || c.lastContention() > c.lastMove() {
-		t.Errorf("%.0f core-seconds of contention, want hardly any, and one or two moves:\n%s", c.unserved(c.span), c.describeEvents())
+	if len(c.moves) < 1 || len(c.moves) > 2 || c.moves[0].home != 0 || c.sumContention(c.span) > 5 || c.lastContention() > c.lastMove() {
+		t.Errorf("%.0f core-seconds of contention, want hardly any, and one or two moves:\n%s", c.sumContention(c.span), c.describeEvents())
 	}
 }
 

@@ -105,8 +105,8 @@ func (s *scenario) play(o simulate.Options) (*outcome, error) {
 	return out, err
 }
 
-// unserved is the contention within a window, in core-seconds.
-func (c *outcome) unserved(w window) float64 {
+// sumContention is the contention within a window, in core-seconds.
+func (c *outcome) sumContention(w window) float64 {
 	until := func(at int64) float64 { return c.sums[min(max(at, c.span.from), c.span.to)-c.span.from] }
 	return until(w.to) - until(w.from)
 }
@@ -114,7 +114,7 @@ func (c *outcome) unserved(w window) float64 {
 // lastContention is when the last contention ends, or the scenario begins if there is none.
 func (c *outcome) lastContention() int64 {
 	const rounding = 1e-6
-	total := c.unserved(c.span)
+	total := c.sumContention(c.span)
 	return c.span.from + int64(slices.IndexFunc(c.sums, func(sum float64) bool { return sum >= total-rounding }))
 }
 
@@ -145,7 +145,7 @@ func (c *outcome) describeEvents() string {
 			clock(m.from), m.vm, m.home, m.destination, m.to-m.from, cmp.Or(m.why, "no reason given")))
 	}
 	for at := c.span.from; at < c.span.to; at += 10 * minute {
-		if lacked := c.unserved(window{at, at + 10*minute}); lacked > calm {
+		if lacked := c.sumContention(window{at, at + 10*minute}); lacked > calm {
 			lines = append(lines, fmt.Sprintf("  %s %.0f core-seconds of contention within ten minutes\n", clock(at), lacked))
 		}
 	}

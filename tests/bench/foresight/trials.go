@@ -89,11 +89,11 @@ func playNights(r *results) error {
 	}
 	foreseen, ours, theirs := 0, 0.0, 0.0
 	for i, p := range done {
-		left := p.headroom.unserved(jobs[i])
+		left := p.headroom.sumContention(jobs[i])
 		if left <= calm && p.headroom.lastMove() <= jobs[i].from {
 			foreseen++
 		}
-		ours, theirs = ours+left, theirs+p.reactive.unserved(jobs[i])
+		ours, theirs = ours+left, theirs+p.reactive.sumContention(jobs[i])
 	}
 	r.NightlyForeseen = pointerTo(100 * float64(foreseen) / nights)
 	r.NightlyContention = pointerTo(ours / theirs)
@@ -153,7 +153,7 @@ func playOverloads(r *results) error {
 	for _, p := range done {
 		c, lasted := p.headroom, "stays"
 		r.LargeOverload = nil // that of the last trial remains, which has most memory and the fastest link
-		if c.unserved(window{overloadAt + hour, c.span.to}) <= calm {
+		if c.sumContention(window{overloadAt + hour, c.span.to}) <= calm {
 			solved++
 			lasted = fmt.Sprintf("%d s", max(0, c.lastContention()-overloadAt))
 			r.LargeOverload = pointerTo(float64(max(0, c.lastContention()-overloadAt)))
@@ -204,6 +204,6 @@ func (r *results) addScenario(name string, done []played) {
 }
 
 func (t *policyResult) add(c *outcome) {
-	t.Contention += c.unserved(c.span)
+	t.Contention += c.sumContention(c.span)
 	t.Moves += len(c.moves)
 }

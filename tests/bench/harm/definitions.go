@@ -47,11 +47,11 @@ var definitions = []situation{
 		adviceDestination: newHostUUID, advice: restartLibvirtd(1), undoDestination: newHostUUID, undo: restartLibvirtd(1)},
 	// An emulated processor does not start with invtsc.
 	{name: "the CPU feature invtsc for its next start", obstacle: "add <timer name='tsc' frequency='HERTZ'/>",
-		source:       edit("s|</cpu>|<feature policy='require' name='invtsc'/>&|"),
-		adviceSource: edit("s|<clock offset='utc'/>|<clock offset='utc'><timer name='tsc' frequency='2000000000'/></clock>|")},
+		source:       editDefinition("s|</cpu>|<feature policy='require' name='invtsc'/>&|"),
+		adviceSource: editDefinition("s|<clock offset='utc'/>|<clock offset='utc'><timer name='tsc' frequency='2000000000'/></clock>|")},
 	// Without a graphics card QEMU does not start with 3D.
 	{name: "3D graphics for its next start", obstacle: "switch accel3d and gl off", vm: device(lab.SPICEConsole),
-		source:       edit(`s|</devices>|<video><model type='virtio'><acceleration accel3d='yes'/></model></video>&|; s|</graphics>|<gl enable='yes' rendernode='/dev/dri/renderD128'/>&|`),
+		source:       editDefinition(`s|</devices>|<video><model type='virtio'><acceleration accel3d='yes'/></model></video>&|; s|</graphics>|<gl enable='yes' rendernode='/dev/dri/renderD128'/>&|`),
 		adviceSource: editAndRestart("s/accel3d='yes'/accel3d='no'/; s/<gl enable='yes'[^>]*>/<gl enable='no'\\/>/")},
 	{name: "its console's port is in use there", obstacle: "give it autoport='yes'",
 		vm: device(fixedPort), prepare: createOther(1, device(fixedPort)), undo: destroyOther,
@@ -65,16 +65,16 @@ var definitions = []situation{
 	{name: "a CD in a folder that ProtectHome hides from the other agent", alone: true, obstacle: "set ProtectHome=read-only",
 		source: homeCD + "; virsh attach-disk $vm /run/user/$vm.iso vdb --targetbus virtio --mode readonly --live --config", destination: homeCD,
 		prepare: restartUnderMounts(1, "mount -t tmpfs -o ro,mode=000 tmpfs /run/user"),
-		advice:  restartUnderMounts(1, "mount --bind -o ro /run/user /run/user"), undo: configure(nil)},
+		advice:  restartUnderMounts(1, "mount --bind -o ro /run/user /run/user"), undo: changeSettings(nil)},
 	{name: "an image in a shared folder that the agents were not told of",
 		alone: true, obstacle: "add its folder to libvirt.shared_paths and restart the agents",
 		source:  "truncate -s 1M $vouched/$vm.raw; " + attachRaw("$vouched/$vm.raw"),
-		prepare: configure(withoutVouched), advice: configure(nil), undo: configure(nil)},
+		prepare: changeSettings(withoutVouched), advice: changeSettings(nil), undo: changeSettings(nil)},
 	{name: "Ignition's file in a shared folder that the agents were not told of",
 		alone: true, obstacle: "add its folder to libvirt.shared_paths on all hosts and restart their agents",
 		source: "echo '{}' > $vouched/$vm.ign; " +
 			editAndRestart("s|<os>|<sysinfo type='fwcfg'><entry name='opt/com.coreos/config' file='$vouched/$vm.ign'/></sysinfo>&|"),
-		prepare: configure(withoutVouched), advice: configure(nil), undo: configure(nil)},
+		prepare: changeSettings(withoutVouched), advice: changeSettings(nil), undo: changeSettings(nil)},
 	{name: "libvirt insists on its own TLS there", alone: true, obstacle: "migrate_tls_force",
 		destination: "echo 'migrate_tls_force = 1' >> /etc/libvirt/qemu.conf", adviceDestination: "sed -i /migrate_tls_force/d /etc/libvirt/qemu.conf",
 		undoDestination: "sed -i /migrate_tls_force/d /etc/libvirt/qemu.conf"},
@@ -114,15 +114,15 @@ func attachRaw(image string) string {
 	return "virsh attach-disk $vm " + image + " vdb --targetbus virtio --live --config"
 }
 
-// edit returns a command that changes the VM's saved definition with a script of sed.
-func edit(script string) string {
+// editDefinition returns a command that changes the VM's saved definition with a script of sed.
+func editDefinition(script string) string {
 	return `virsh dumpxml --inactive $vm | sed "` + script + `" > /run/$vm.xml; virsh define /run/$vm.xml`
 }
 
 // editAndRestart is edit, and starts the VM anew. The reports of its first boot go, since the
 // second numbers its own alike.
 func editAndRestart(script string) string {
-	return edit(script) + "; virsh destroy $vm; rm /var/log/libvirt/console/$vm.log; virsh start $vm"
+	return editDefinition(script) + "; virsh destroy $vm; rm /var/log/libvirt/console/$vm.log; virsh start $vm"
 }
 
 // addVariables returns a command that gives the VM flash memory as UEFI has it: one for the firmware,

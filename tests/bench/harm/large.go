@@ -12,16 +12,16 @@ const linkMiBs = 96
 var largeVMs = []situation{
 	{name: "4 GiB, it writes a third of what the link carries, and its copy takes over three times max_copy_time",
 		vm:      lab.VMOptions{Memory: 4 << 10, Writes: linkMiBs / 3},
-		prepare: configure(map[string]string{"planner.max_copy_time": `"5s"`}), undo: configure(nil),
+		prepare: changeSettings(map[string]string{"planner.max_copy_time": `"5s"`}), undo: changeSettings(nil),
 		wantInCopy: "test $(virsh domjobinfo $vm | awk '/^Time elapsed:/ {print $3}') -gt 15000"},
 	{name: "4 GiB, and it writes half more than the link carries",
 		vm: lab.VMOptions{Memory: 4 << 10, Writes: linkMiBs * 3 / 2}, obstacle: "does not converge", byLoad: true},
 	{name: "it writes half more than the link carries, and needs auto-converge", vm: lab.VMOptions{Memory: 384, Writes: linkMiBs * 3 / 2},
-		prepare: configure(map[string]string{"migration.no_progress": `"10s"`}), obstacle: "allow migration.auto_converge", byLoad: true,
-		advice: configure(map[string]string{"migration.no_progress": `"10s"`, "migration.auto_converge": "true"}), undo: configure(nil),
+		prepare: changeSettings(map[string]string{"migration.no_progress": `"10s"`}), obstacle: "allow migration.auto_converge", byLoad: true,
+		advice: changeSettings(map[string]string{"migration.no_progress": `"10s"`, "migration.auto_converge": "true"}), undo: changeSettings(nil),
 		wantInCopy: "virsh domjobinfo $vm | grep -E 'converge throttle: +[1-9]'"},
 	{name: "1 GiB in four streams, from a host that seems to have 32 threads and 25 Gbit/s", vm: lab.VMOptions{Memory: 1 << 10, Writes: linkMiBs / 3},
-		prepare: enlargeSource, undo: configure(nil),
+		prepare: enlargeSource, undo: changeSettings(nil),
 		wantInCopy: `test $(ss -xH | grep -c "tunnelmigrate.dest.$vm ") = 5`}, // QEMU's main connection, and one for each stream
 }
 

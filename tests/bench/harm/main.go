@@ -199,8 +199,8 @@ func (b *bench) restartAgents(ctx context.Context, changes map[string]string) er
 	return b.cluster.Start(ctx)
 }
 
-// configure returns a function that calls restartAgents. Its situation must be played alone.
-func configure(changes map[string]string) func(context.Context, *play) error {
+// changeSettings returns a function that calls restartAgents. Its situation must be played alone.
+func changeSettings(changes map[string]string) func(context.Context, *play) error {
 	return func(ctx context.Context, p *play) error { return p.restartAgents(ctx, changes) }
 }
 

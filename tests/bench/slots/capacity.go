@@ -44,8 +44,8 @@ func (h *weekHost) countShort(vm *recordedVM, step int) (short int, squares floa
 	return short, squares
 }
 
-// take starts a VM, and says whether the host holds it.
-func (h *weekHost) take(vm *recordedVM, step int) bool {
+// takeVM starts a VM, and says whether the host holds it.
+func (h *weekHost) takeVM(vm *recordedVM, step int) bool {
 	short, _ := h.countShort(vm, step)
 	for k := range h.load {
 		h.load[k] += vm.cores[step+k]
@@ -58,7 +58,7 @@ func (h *weekHost) take(vm *recordedVM, step int) bool {
 func replayMoves(others []*weekHost, lost *host, moves []room.Move, step int) bool {
 	for _, m := range moves {
 		to := others[slices.IndexFunc(others, func(h *weekHost) bool { return h.name == m.HostName })]
-		if !to.take(lost.vms[slices.IndexFunc(lost.vms, func(vm *recordedVM) bool { return vm.name == m.Name })], step) {
+		if !to.takeVM(lost.vms[slices.IndexFunc(lost.vms, func(vm *recordedVM) bool { return vm.name == m.Name })], step) {
 			return false
 		}
 	}
@@ -82,7 +82,7 @@ func fitsInHindsight(hosts []*host, lost *host, step int, rng *rand.Rand) bool {
 					best, least = h, squares
 				}
 			}
-			return best == nil || !best.take(vm, step)
+			return best == nil || !best.takeVM(vm, step)
 		}
 		if !slices.ContainsFunc(vms, hasNoPlace) {
 			return true
