@@ -27,7 +27,7 @@ func measureModels(r *results) error {
 		model.Observe(d(at))
 	}
 	state, err := model.MarshalBinary()
-	r.ModelWrites = pointerTo(float64(costVMs*len(state)) / 1e9)
+	r.ModelWrites = new(float64(costVMs*len(state)) / 1e9)
 	return err
 }
 
@@ -52,6 +52,6 @@ func measureAgent(r *results) (err error) {
 	time.Sleep(learns)
 	before, began := runner.CPUTime(), time.Now()
 	time.Sleep(lasts)
-	r.CPU = pointerTo(100 * float64(runner.CPUTime()-before) / float64(time.Since(began)))
+	r.CPU = new(100 * float64(runner.CPUTime()-before) / float64(time.Since(began)))
 	return nil
 }

@@ -108,7 +108,7 @@ func TestAgentsEndOverload(t *testing.T) {
 // The page has also what an earlier run measured.
 func TestPage(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "results")
-	earlier := measured{figures: figures{MovesPerVMDay: pointerTo(3)}, Overloads: strings.Fields("a b c d e f g h i"),
+	earlier := measured{figures: figures{MovesPerVMDay: new(3.0)}, Overloads: strings.Fields("a b c d e f g h i"),
 		Scenarios: []scenarioResult{{"a burst", 20, policyResult{12.4, 3}, policyResult{14, 4}, policyResult{5, 21}}}}
 	var r results
 	if err := errors.Join(r.load(file), earlier.save(file), r.load(file)); err != nil {

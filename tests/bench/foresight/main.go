@@ -123,5 +123,3 @@ func (m *measured) save(file string) error {
 	}
 	return os.WriteFile(file, text, 0o644)
 }
-
-func pointerTo(v float64) *float64 { return &v }

@@ -95,8 +95,8 @@ func playNights(r *results) error {
 		}
 		ours, theirs = ours+left, theirs+p.reactive.sumContention(jobs[i])
 	}
-	r.NightlyForeseen = pointerTo(100 * float64(foreseen) / nights)
-	r.NightlyContention = pointerTo(ours / theirs)
+	r.NightlyForeseen = new(100 * float64(foreseen) / nights)
+	r.NightlyContention = new(ours / theirs)
 	r.addScenario("a nightly job of 6 cores", done)
 	return nil
 }
@@ -124,7 +124,7 @@ func playBursts(r *results) error {
 			return err
 		}
 		r.addScenario(kind.name, done)
-		*kind.moves = pointerTo(float64(r.Scenarios[len(r.Scenarios)-1].Headroom.Moves))
+		*kind.moves = new(float64(r.Scenarios[len(r.Scenarios)-1].Headroom.Moves))
 	}
 	return nil
 }
@@ -156,11 +156,11 @@ func playOverloads(r *results) error {
 		if c.sumContention(window{overloadAt + hour, c.span.to}) <= calm {
 			solved++
 			lasted = fmt.Sprintf("%d s", max(0, c.lastContention()-overloadAt))
-			r.LargeOverload = pointerTo(float64(max(0, c.lastContention()-overloadAt)))
+			r.LargeOverload = new(float64(max(0, c.lastContention()-overloadAt)))
 		}
 		r.Overloads = append(r.Overloads, lasted)
 	}
-	r.OverloadSolved = pointerTo(100 * float64(solved) / float64(len(all)))
+	r.OverloadSolved = new(100 * float64(solved) / float64(len(all)))
 	r.addScenario("an overload that stays", done)
 	return nil
 }
@@ -193,14 +193,14 @@ func (r *results) addScenario(name string, done []played) {
 		if r.MovesPerVMDay != nil {
 			most = *r.MovesPerVMDay
 		}
-		r.MovesPerVMDay = pointerTo(math.Max(most, float64(p.headroom.mostMoves())))
+		r.MovesPerVMDay = new(math.Max(most, float64(p.headroom.mostMoves())))
 	}
 	r.Scenarios = append(r.Scenarios, line)
 	with, without := 0.0, 0.0
 	for _, s := range r.Scenarios {
 		with, without = with+s.Headroom.Contention, without+s.Blind.Contention
 	}
-	r.Forecast = pointerTo(with / max(calm, without))
+	r.Forecast = new(with / max(calm, without))
 }
 
 func (t *policyResult) add(c *outcome) {

@@ -34,7 +34,7 @@ func TestLastLine(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("names (-want +got):\n%s", diff)
 	}
-	line, err := json.Marshal(figures{RoundMS: pointerTo(2.5)})
+	line, err := json.Marshal(figures{RoundMS: new(2.5)})
 	if err != nil {
 		t.Fatal(err)
 	}

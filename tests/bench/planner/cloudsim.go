@@ -45,10 +45,10 @@ func measureFidelity(o options, r *results) error {
 			migrations = math.Max(migrations, 100*math.Abs(float64(x.result.Migrations)/x.migrations-1))
 		}
 		if x.policy == "lr-mmt-1.2" {
-			r.DayLRMMT = pointerTo(x.seconds)
+			r.DayLRMMT = new(x.seconds)
 		}
 	}
-	r.EnergyError, r.MigrationsError = pointerTo(energy), pointerTo(migrations)
+	r.EnergyError, r.MigrationsError = new(energy), new(migrations)
 	return nil
 }
 
@@ -68,7 +68,7 @@ func measureDay(o options, r *results) error {
 	if _, err := simulate.Run(s, simulate.Options{Policy: "headroom", Seed: 1, ForEach: runParallel}); err != nil {
 		return err
 	}
-	r.DayHeadroom, r.RSS = pointerTo((runner.CPUTime() - began).Seconds()), pointerTo(peakMiB())
+	r.DayHeadroom, r.RSS = new((runner.CPUTime() - began).Seconds()), new(peakMiB())
 	r.costs = append(r.costs,
 		cost{fmt.Sprintf("simulating a day of %d hosts and %s VMs, with all forecasts", len(s.Hosts), formatThousands(float64(len(s.VMs)))),
 			fmt.Sprintf("%.1f s, %.0f MiB", *r.DayHeadroom, *r.RSS)})

@@ -115,8 +115,6 @@ func benchmarkParts() []part {
 // usualParts is how many of the parts run without -only.
 const usualParts = 3
 
-func pointerTo(v float64) *float64 { return &v }
-
 // peakMiB is the most memory that this process has used.
 func peakMiB() float64 {
 	text, err := os.ReadFile("/proc/self/status")

@@ -30,7 +30,7 @@ func measureRound(o options, r *results) error {
 	for range rounds {
 		planner.BeginRound(epoch, h, peers, planner.State{}, p, rng)
 	}
-	r.RoundMS = pointerTo((runner.CPUTime() - began).Seconds() * 1000 / rounds)
+	r.RoundMS = new((runner.CPUTime() - began).Seconds() * 1000 / rounds)
 	r.costs = append(r.costs, cost{"one planning round of a host with 200 VMs and 1,000 peers", fmt.Sprintf("%.1f ms", *r.RoundMS)})
 	return nil
 }

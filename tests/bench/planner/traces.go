@@ -240,7 +240,7 @@ func setTraceFigures(sets []setResult, out *figures) {
 	untuned, _ := meanRatios(slices.DeleteFunc(slices.Clone(sets), func(s setResult) bool { return s.Tuned }), ours, "")
 	out.Contention, out.Moves, out.UntunedContention = &mean.Contention, &mean.Moves, &untuned.Contention
 	if without, n := meanRatios(sets, noForecasts, ours); n > 0 {
-		out.Forecast = pointerTo(1 / without.Contention)
+		out.Forecast = new(1 / without.Contention)
 	}
 	worst, saved, large := 0.0, 0.0, 0
 	for i := range sets {
@@ -257,5 +257,5 @@ func ratioOrNil(a, b float64) *float64 {
 	if b == 0 {
 		return nil
 	}
-	return pointerTo(a / b)
+	return new(a / b)
 }

@@ -127,7 +127,7 @@ func measureCluster(ctx context.Context, f *figures) error {
 		}
 	}
 	if best < time.Hour { // else some hosts were too slow in every attempt, and there is no figure
-		f.ClusterSeconds = pointerTo(best.Seconds())
+		f.ClusterSeconds = new(best.Seconds())
 	}
 	return nil
 }

@@ -77,5 +77,3 @@ func (f *figures) table() string {
 	}
 	return b.String()
 }
-
-func pointerTo(v float64) *float64 { return &v }

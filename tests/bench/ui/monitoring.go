@@ -32,7 +32,7 @@ func measureMonitoring(ctx context.Context, f *figures) (err error) {
 		}
 		rejected += len(problems)
 	}
-	f.PromtoolErrors = pointerTo(float64(rejected))
+	f.PromtoolErrors = new(float64(rejected))
 
 	dir, err := os.MkdirTemp("", "headroom-influxdb-")
 	if err != nil {
@@ -43,6 +43,6 @@ func measureMonitoring(ctx context.Context, f *figures) (err error) {
 	if err != nil {
 		return err
 	}
-	f.InfluxPointsLost = pointerTo(float64(lost))
+	f.InfluxPointsLost = new(float64(lost))
 	return nil
 }

@@ -149,9 +149,9 @@ func measurePages(ctx context.Context, f *figures) (err error) {
 	for _, text := range problems {
 		fmt.Fprintln(os.Stderr, "browser error:", text)
 	}
-	f.PageMillis, f.PageBytes = pointerTo(millis), pointerTo(max(largest, valueOf(f.PageBytes)))
-	f.PagesTested = pointerTo(float64(len(pages) + 1))
-	f.BrowserErrors = pointerTo(valueOf(f.BrowserErrors) + float64(len(problems)) + tooWide)
+	f.PageMillis, f.PageBytes = new(millis), new(max(largest, valueOf(f.PageBytes)))
+	f.PagesTested = new(float64(len(pages) + 1))
+	f.BrowserErrors = new(valueOf(f.BrowserErrors) + float64(len(problems)) + tooWide)
 	return nil
 }
 
@@ -226,10 +226,10 @@ func measureManyVMs(ctx context.Context, f *figures) error {
 			return err
 		}
 		fmt.Fprintf(os.Stderr, "10,000 VMs, %s: %.0f ms, %.0f bytes\n", path, millis, size)
-		f.ManyVMsMillis = pointerTo(max(millis, valueOf(f.ManyVMsMillis)))
+		f.ManyVMsMillis = new(max(millis, valueOf(f.ManyVMsMillis)))
 		largest = max(largest, size)
 	}
 	f.PageBytes = &largest
-	f.BrowserErrors = pointerTo(valueOf(f.BrowserErrors) + float64(len(s.Errors())))
+	f.BrowserErrors = new(valueOf(f.BrowserErrors) + float64(len(s.Errors())))
 	return nil
 }

@@ -42,7 +42,7 @@ func newOverview(host, vms int) api.Overview {
 	curve := func(from time.Time, step time.Duration, n int) api.Curve {
 		c := api.Curve{From: from, StepS: step.Seconds()}
 		for i := range n {
-			c.Cores, c.P90 = append(c.Cores, pointerTo(float64((i+host)*7919%12000)/1000)), append(c.P90, pointerTo(float64((i+host)*7919%20000)/1000))
+			c.Cores, c.P90 = append(c.Cores, new(float64((i+host)*7919%12000)/1000)), append(c.P90, new(float64((i+host)*7919%20000)/1000))
 		}
 		return c
 	}
@@ -52,7 +52,7 @@ func newOverview(host, vms int) api.Overview {
 		id := host*vms + i
 		o.VMs = append(o.VMs, api.OverviewVM{ID: fmt.Sprintf("00000000-0000-4000-8000-%012d", id),
 			Name: fmt.Sprintf("vm%d", id), State: "running", VCPUs: 4, MemoryMiB: 4096,
-			DemandCores: pointerTo(float64(id%400) / 100), PeakP90Cores: pointerTo(float64(id%500) / 100)})
+			DemandCores: new(float64(id%400) / 100), PeakP90Cores: new(float64(id%500) / 100)})
 	}
 	for i := range 8 {
 		ended := now.Add(-time.Duration(i) * time.Hour)
