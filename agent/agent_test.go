@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/hypervisor"
 	"headroom/agent/migration"
+	"headroom/agent/platform"
 	"headroom/planner/negotiate"
 )
 
@@ -86,7 +86,7 @@ func TestSlowHostIsAskedAgainSoon(t *testing.T) {
 	inFleet(t, 2, "auto", func(f *fleet) {
 		slow := &f.hosts[1].faults.slowOnce
 		slow.Store(true)
-		pinned := hypervisor.Domain{ID: "id-db", Name: "db", PID: 1, VCPUs: 1, MemoryMiB: 256, MaxMemoryMiB: 256}
+		pinned := platform.Domain{ID: "id-db", Name: "db", PID: 1, VCPUs: 1, MemoryMiB: 256, MaxMemoryMiB: 256}
 		pinned.Metadata.Pin = "h0"
 		if err := f.world.AddVM("h0", pinned, constantDemand(0.6)); err != nil {
 			f.t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 
 	"headroom/agent/hypervisor"
 	"headroom/agent/images"
+	"headroom/agent/platform"
 	"headroom/agent/tunnel"
 	"headroom/planner"
 	"headroom/planner/negotiate"
@@ -26,10 +27,10 @@ func (a *Agent) openImages() (*images.Keeper, error) {
 // compareDisks returns the problems with the disks of another host's VM: those that are not proven
 // to be the same here, and why the others cannot be copied.
 func (a *Agent) compareDisks(ctx context.Context, need planner.Need) []string {
-	var shared, copied []hypervisor.Disk
+	var shared, copied []platform.Disk
 	var problems []string
 	for _, d := range need.Disks {
-		disk := hypervisor.Disk{Target: d.Target, Source: d.Source, Pool: d.Pool, Identity: d.Identity, Image: (*hypervisor.Image)(d.Image)}
+		disk := platform.Disk{Target: d.Target, Source: d.Source, Pool: d.Pool, Identity: d.Identity, Image: (*platform.Image)(d.Image)}
 		if d.Image != nil {
 			copied = append(copied, disk)
 			continue
@@ -56,7 +57,7 @@ func (a *Agent) compareDisks(ctx context.Context, need planner.Need) []string {
 
 // warnOfOldImages raises an alarm for each VM that somebody has started with an image that was left
 // behind. Only the goroutine of the inventory calls it.
-func (a *Agent) warnOfOldImages(ctx context.Context, domains []hypervisor.Domain) {
+func (a *Agent) warnOfOldImages(ctx context.Context, domains []platform.Domain) {
 	if a.images == nil {
 		return
 	}
@@ -95,7 +96,7 @@ func withoutGrowth(disks []planner.Disk) []planner.Disk {
 }
 
 // prepareDisks lets the destination make empty images for the disks that move with a VM.
-func (a *Agent) prepareDisks(ctx context.Context, source *tunnel.Source, e negotiate.StartMigration, dom *hypervisor.Domain) ([]hypervisor.CopiedDisk, error) {
+func (a *Agent) prepareDisks(ctx context.Context, source *tunnel.Source, e negotiate.StartMigration, dom *platform.Domain) ([]hypervisor.CopiedDisk, error) {
 	disks := dom.CopiedDisks()
 	if len(disks) == 0 {
 		return nil, nil
@@ -127,10 +128,10 @@ func (a *Agent) makeImages(ctx context.Context, from negotiate.HostID, vm negoti
 	if !ok || a.images == nil {
 		return nil, tunnel.ErrNoLease
 	}
-	var disks []hypervisor.Disk
+	var disks []platform.Disk
 	for _, d := range need.Disks {
 		if d.Image != nil {
-			disks = append(disks, hypervisor.Disk{Target: d.Target, Source: d.Source, Image: (*hypervisor.Image)(d.Image)})
+			disks = append(disks, platform.Disk{Target: d.Target, Source: d.Source, Image: (*platform.Image)(d.Image)})
 		}
 	}
 	return a.images.Make(ctx, images.Arrival{VM: vm, Name: need.Name, Attempt: attempt, Lease: lease, From: from}, disks)
@@ -138,14 +139,14 @@ func (a *Agent) makeImages(ctx context.Context, from negotiate.HostID, vm negoti
 
 // findArrivingDisks returns the disks that a VM may use here. Those that it brings along have the
 // images that were made for them, and no other file.
-func (a *Agent) findArrivingDisks(vm negotiate.VMID, attempt negotiate.Attempt, lease negotiate.LeaseID, disks []planner.Disk) []hypervisor.Disk {
+func (a *Agent) findArrivingDisks(vm negotiate.VMID, attempt negotiate.Attempt, lease negotiate.LeaseID, disks []planner.Disk) []platform.Disk {
 	var made map[string]string
 	if a.images != nil {
 		made = a.images.Paths(vm, attempt, lease)
 	}
-	var out []hypervisor.Disk
+	var out []platform.Disk
 	for _, d := range disks {
-		disk := hypervisor.Disk{Target: d.Target, Source: d.Source, Pool: d.Pool, Image: (*hypervisor.Image)(d.Image)}
+		disk := platform.Disk{Target: d.Target, Source: d.Source, Pool: d.Pool, Image: (*platform.Image)(d.Image)}
 		if d.Image != nil {
 			if disk.Source = made[d.Target]; disk.Source == "" {
 				continue

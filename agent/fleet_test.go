@@ -15,8 +15,8 @@ import (
 	"headroom/agent/config"
 	"headroom/agent/history/historytest"
 	"headroom/agent/host"
-	"headroom/agent/hypervisor"
 	"headroom/agent/hypervisor/simulated"
+	"headroom/agent/platform"
 	"headroom/agent/socket"
 	"headroom/bpf"
 	"headroom/planner"
@@ -88,7 +88,7 @@ func (f *fleet) addHosts(n int, mode string) {
 func (f *fleet) addVM(host int, name string, demand func(time.Duration) float64) string {
 	f.t.Helper()
 	id := "id-" + name
-	d := hypervisor.Domain{ID: id, Name: name, PID: 1, VCPUs: 1, MemoryMiB: 256, MaxMemoryMiB: 256}
+	d := platform.Domain{ID: id, Name: name, PID: 1, VCPUs: 1, MemoryMiB: 256, MaxMemoryMiB: 256}
 	if err := f.world.AddVM(f.hosts[host].name, d, demand); err != nil {
 		f.t.Fatal(err)
 	}
@@ -126,7 +126,7 @@ func (f *fleet) startAgent(i int, mode string) {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	f.world.SetHook(m.name, func(ctx context.Context, d hypervisor.Domain) error {
+	f.world.SetHook(m.name, func(ctx context.Context, d platform.Domain) error {
 		return a.manager.CheckIncoming(ctx, negotiate.PrepareCheck{VM: negotiate.VMID(d.ID), Source: negotiate.HostID(d.Metadata.From),
 			Attempt: negotiate.Attempt(d.Metadata.Attempt), Lease: negotiate.LeaseID(d.Metadata.Lease)})
 	})
@@ -212,7 +212,7 @@ type faultyDriver struct {
 	faults *faults
 }
 
-func (d faultyDriver) CompareHardware(ctx context.Context, machine string, h hypervisor.Hardware) []string {
+func (d faultyDriver) CompareHardware(ctx context.Context, machine string, h platform.Hardware) []string {
 	if d.faults.slowOnce.Swap(false) {
 		<-ctx.Done()
 		return []string{ctx.Err().Error()}

@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 
-	"headroom/agent/hypervisor"
+	"headroom/agent/platform"
 	"headroom/planner"
 )
 
 // plannerHardware returns a VM's hardware as it travels in a probe.
-func plannerHardware(h *hypervisor.Hardware) planner.Hardware {
+func plannerHardware(h *platform.Hardware) planner.Hardware {
 	out := planner.Hardware{Type: h.Type, Arch: h.Arch, CPU: h.CPU, TPM: h.TPM}
 	for _, f := range h.Files {
 		out.Files = append(out.Files, planner.File(f))
@@ -21,14 +21,14 @@ func plannerHardware(h *hypervisor.Hardware) planner.Hardware {
 }
 
 // hardwareOf is the inverse of plannerHardware, for the VM of a need.
-func hardwareOf(need *planner.Need) hypervisor.Hardware {
+func hardwareOf(need *planner.Need) platform.Hardware {
 	h := &need.Hardware
-	out := hypervisor.Hardware{VM: string(need.VM), Type: h.Type, Arch: h.Arch, CPU: h.CPU, TPM: h.TPM}
+	out := platform.Hardware{VM: string(need.VM), Type: h.Type, Arch: h.Arch, CPU: h.CPU, TPM: h.TPM}
 	for _, f := range h.Files {
-		out.Files = append(out.Files, hypervisor.File(f))
+		out.Files = append(out.Files, platform.File(f))
 	}
 	for _, c := range h.Claims {
-		out.Claims = append(out.Claims, hypervisor.Claim(c))
+		out.Claims = append(out.Claims, platform.Claim(c))
 	}
 	return out
 }

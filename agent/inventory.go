@@ -8,16 +8,16 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/host"
-	"headroom/agent/hypervisor"
+	"headroom/agent/platform"
 	"headroom/planner"
 )
 
 // inventory is what the hypervisor and the host said at one time.
 type inventory struct {
 	at      time.Time
-	domains []hypervisor.Domain
-	memory  map[string]hypervisor.MemoryStats
-	info    hypervisor.HostInfo
+	domains []platform.Domain
+	memory  map[string]platform.MemoryStats
+	info    platform.HostInfo
 	host    host.Status
 	// err says why the domains are not known, and hostErr why the host's capacity is
 	// not.
@@ -124,12 +124,12 @@ type definitions struct {
 	processor string            // of the host on which they are defined
 }
 
-func findDefinitions(domains []hypervisor.Domain, self string) *definitions {
+func findDefinitions(domains []platform.Domain, self string) *definitions {
 	out := &definitions{standby: map[string]bool{}, ids: map[string]string{}}
 	for i := range domains {
 		dom := &domains[i]
 		out.ids[dom.Name] = dom.ID
-		off := dom.State == hypervisor.ShutOff || dom.State == hypervisor.Crashed
+		off := dom.State == platform.ShutOff || dom.State == platform.Crashed
 		if meta := &dom.Metadata; off && dom.Persistent && !(meta.Lease != "" && meta.From == self) {
 			out.standby[dom.ID] = true
 		}

@@ -9,8 +9,8 @@ import (
 	"reflect"
 
 	"headroom/agent/config"
-	"headroom/agent/hypervisor"
 	"headroom/agent/migration"
+	"headroom/agent/platform"
 	"headroom/agent/records"
 	"headroom/agent/vms"
 	"headroom/planner"
@@ -78,7 +78,7 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 
 // checkUnchanged returns an error if the VM may not move any more, or needs something else of
 // a destination than the hosts were asked about. Somebody may have attached a disk a moment ago.
-func (a *Agent) checkUnchanged(asked *planner.VM, dom *hypervisor.Domain) error {
+func (a *Agent) checkUnchanged(asked *planner.VM, dom *platform.Domain) error {
 	now := a.newPlannerVM(&vms.VM{Domain: *dom})
 	if now.Unmovable != "" {
 		return fmt.Errorf("%s cannot be migrated: %s", asked.Name, now.Unmovable)
@@ -101,7 +101,7 @@ const noGuard negotiate.Guard = "none"
 
 // guardOf returns what keeps a VM from running on two hosts in a migration, and, if
 // there is none, why. Without a guard the planner does not move the VM.
-func (a *Agent) guardOf(dom *hypervisor.Domain) (negotiate.Guard, string) {
+func (a *Agent) guardOf(dom *platform.Domain) (negotiate.Guard, string) {
 	switch g := negotiate.Guard(a.config().Migration.Guard); {
 	case g == negotiate.GuardPlain:
 		return noGuard, "migration.guard is \"plain\""
@@ -114,7 +114,7 @@ func (a *Agent) guardOf(dom *hypervisor.Domain) (negotiate.Guard, string) {
 
 // guardOfMigration returns the guard of a migration that starts now. If an operator
 // moves a VM whose disk lock is not proven, the guard is the one that needs no lock.
-func (a *Agent) guardOfMigration(dom *hypervisor.Domain, operator string) negotiate.Guard {
+func (a *Agent) guardOfMigration(dom *platform.Domain, operator string) negotiate.Guard {
 	g, _ := a.guardOf(dom)
 	switch {
 	case g != noGuard:

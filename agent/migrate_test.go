@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"headroom/agent/config"
-	"headroom/agent/hypervisor"
+	"headroom/agent/platform"
 	"headroom/agent/vms"
 	"headroom/planner/negotiate"
 )
@@ -46,7 +46,7 @@ func TestGuards(t *testing.T) {
 		{"plain", true, "none", "plain", "plain"},
 	} {
 		a := newViewAgent(c.configured)
-		dom := hypervisor.Domain{DisksLocked: c.locked, UnlockedReason: "disk vda: nothing locks it"}
+		dom := platform.Domain{DisksLocked: c.locked, UnlockedReason: "disk vda: nothing locks it"}
 		g, why := a.guardOf(&dom)
 		if g != c.shown || (why != "") != (g == noGuard) {
 			t.Errorf("%s, locked %v: %s (%s), want %s", c.configured, c.locked, g, why, c.shown)
@@ -61,19 +61,19 @@ func TestGuards(t *testing.T) {
 // take it: with another disk it could resume on the wrong one there.
 func TestHostsWereAskedAboutThisVM(t *testing.T) {
 	a := newViewAgent("paused")
-	dom := hypervisor.Domain{ID: "v", Name: "web", State: hypervisor.Running, Migratable: true, MaxMemoryMiB: 512,
-		Disks: []hypervisor.Disk{{Target: "vda", Source: "/srv/a", Identity: "nfs:1"}}, Networks: []string{"bridge:br0"}}
+	dom := platform.Domain{ID: "v", Name: "web", State: platform.Running, Migratable: true, MaxMemoryMiB: 512,
+		Disks: []platform.Disk{{Target: "vda", Source: "/srv/a", Identity: "nfs:1"}}, Networks: []string{"bridge:br0"}}
 	asked := a.newPlannerVM(&vms.VM{Domain: dom})
 	if err := a.checkUnchanged(&asked, &dom); err != nil {
 		t.Errorf("the same VM: %v", err)
 	}
-	for what, change := range map[string]func(*hypervisor.Domain){
-		"a second disk": func(d *hypervisor.Domain) {
-			d.Disks = append(d.Disks[:1:1], hypervisor.Disk{Target: "vdb", Source: "/srv/b"})
+	for what, change := range map[string]func(*platform.Domain){
+		"a second disk": func(d *platform.Domain) {
+			d.Disks = append(d.Disks[:1:1], platform.Disk{Target: "vdb", Source: "/srv/b"})
 		},
-		"another network": func(d *hypervisor.Domain) { d.Networks = []string{"bridge:br1"} },
-		"a rule":          func(d *hypervisor.Domain) { d.Metadata.Pin = "here" },
-		"a snapshot":      func(d *hypervisor.Domain) { d.Migratable, d.MigrationBlocker = false, "snapshot" },
+		"another network": func(d *platform.Domain) { d.Networks = []string{"bridge:br1"} },
+		"a rule":          func(d *platform.Domain) { d.Metadata.Pin = "here" },
+		"a snapshot":      func(d *platform.Domain) { d.Migratable, d.MigrationBlocker = false, "snapshot" },
 	} {
 		now := dom
 		change(&now)

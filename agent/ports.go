@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"headroom/agent/host"
-	"headroom/agent/hypervisor"
 	"headroom/agent/migration"
 	"headroom/agent/peers"
+	"headroom/agent/platform"
 	"headroom/agent/records"
 	"headroom/agent/socket"
 	"headroom/agent/vms"
@@ -20,22 +20,22 @@ import (
 type Driver interface {
 	migration.Hypervisor
 	socket.Driver
-	Domains(ctx context.Context) ([]hypervisor.Domain, error)
-	Memory(ctx context.Context) (map[string]hypervisor.MemoryStats, error)
+	Domains(ctx context.Context) ([]platform.Domain, error)
+	Memory(ctx context.Context) (map[string]platform.MemoryStats, error)
 	// DirtyRate measures for about a second. It returns ErrJobActive during a
 	// migration.
 	DirtyRate(ctx context.Context, id string) (bytesPerSecond float64, err error)
 	// CompareDisks returns the problems with the disks of another host's VM: those that
 	// are not proven to be the same here.
-	CompareDisks(ctx context.Context, disks []hypervisor.Disk) []string
+	CompareDisks(ctx context.Context, disks []platform.Disk) []string
 	// CompareHardware returns what another host's VM, of the given machine type, would lack
 	// here.
-	CompareHardware(ctx context.Context, machine string, h hypervisor.Hardware) []string
-	HostInfo(ctx context.Context) (hypervisor.HostInfo, error)
+	CompareHardware(ctx context.Context, machine string, h platform.Hardware) []string
+	HostInfo(ctx context.Context) (platform.HostInfo, error)
 	// DestroyRest destroys what the hypervisor keeps of a VM that did not arrive, if libvirt has
 	// lost it.
 	DestroyRest(ctx context.Context, id string) error
-	Events() <-chan hypervisor.Event
+	Events() <-chan platform.Event
 }
 
 // Sampler reads the VMs' counters: bpf.Sampler, or a simulated one.

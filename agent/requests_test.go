@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/hypervisor"
+	"headroom/agent/platform"
 	"headroom/agent/socket"
 )
 
@@ -163,7 +163,7 @@ func TestDestinationsOfAVM(t *testing.T) {
 		id := f.addVM(0, "web", constantDemand(0.1))
 		f.addVM(2, "db", constantDemand(0.1))
 		f.waitUntil(3*time.Minute, "all are ready", func() bool { return f.hosts[0].knowsDemand() && f.hosts[2].knowsDemand() && f.hosts[3].Status().Ready })
-		if err := f.hosts[0].driver.SetMetadata(f.t.Context(), id, hypervisor.Metadata{AntiAffinity: []string{"db"}}); err != nil {
+		if err := f.hosts[0].driver.SetMetadata(f.t.Context(), id, platform.Metadata{AntiAffinity: []string{"db"}}); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := f.hosts[1].SetDrain(true, api.DrainRequest{Reason: "test"}); err != nil {

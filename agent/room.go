@@ -11,6 +11,7 @@ import (
 	"headroom/agent/internal/rooms"
 	"headroom/agent/internal/rules"
 	"headroom/agent/migration"
+	"headroom/agent/platform"
 	"headroom/agent/records"
 	"headroom/agent/vms"
 	"headroom/planner"
@@ -40,7 +41,7 @@ func (a *Agent) addPresentState(host planner.Host, now migration.Snapshot) plann
 
 // readDefinition returns a VM that does not run yet, by its XML and more rules. Both may be empty.
 func (a *Agent) readDefinition(xml string, more []api.Rule) (planner.VM, error) {
-	var dom hypervisor.Domain
+	var dom platform.Domain
 	var err error
 	if xml != "" {
 		if dom, err = hypervisor.ParseDefinition(xml); err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"headroom/agent/hypervisor"
 	"headroom/agent/migration"
+	"headroom/agent/platform"
 	"headroom/agent/tunnel"
 	"headroom/planner/negotiate"
 )
@@ -23,7 +24,7 @@ func (a *Agent) openRoute(ctx context.Context, e negotiate.StartMigration) (migr
 	}
 	dom, ok, err := a.opts.Driver.Lookup(ctx, string(e.VM))
 	if err == nil && !ok {
-		err = hypervisor.ErrNoSuchDomain
+		err = platform.ErrNoSuchDomain
 	}
 	if err != nil {
 		return migration.Route{}, fmt.Errorf("look up the VM: %w", err)
@@ -64,7 +65,7 @@ func (a *Agent) acceptTunnels(ctx context.Context) error {
 // isAwaited reports whether libvirt waits for a VM that was coming in.
 func (a *Agent) isAwaited(ctx context.Context, vm negotiate.VMID) (bool, error) {
 	p, err := a.opts.Driver.Progress(ctx, string(vm))
-	if errors.Is(err, hypervisor.ErrNoSuchDomain) {
+	if errors.Is(err, platform.ErrNoSuchDomain) {
 		return false, nil
 	}
 	return p.Active, err

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"headroom/agent/host"
-	"headroom/agent/hypervisor"
 	"headroom/agent/migration"
+	"headroom/agent/platform"
 	"headroom/agent/socket"
 	"headroom/agent/vms"
 	"headroom/planner"
@@ -206,7 +206,7 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 	p := planner.VM{
 		ID: planner.VMID(dom.ID), Name: dom.Name, VCPUs: dom.VCPUs, CPULimit: planner.Cores(v.CPULimit), Memory: planner.MiB(dom.MaxMemoryMiB),
 		Measured: v.WhyUnmeasured == "", Why: v.WhyUnmeasured,
-		Suspended: dom.State == hypervisor.Paused || dom.State == hypervisor.PMSuspended,
+		Suspended: dom.State == platform.Paused || dom.State == platform.PMSuspended,
 		CPU:       v.Forecast(vms.CPU), Mem: v.Forecast(vms.Memory), Disk: v.Forecast(vms.Disk),
 		Far: planner.FarForecasts{CPU: v.FarForecast(vms.CPU), Mem: v.FarForecast(vms.Memory), Disk: v.FarForecast(vms.Disk)},
 		Observed: planner.Observations{CPU: observedOf(v, vms.CPU), Mem: observedOf(v, vms.Memory),
@@ -266,7 +266,7 @@ func observedOf(v *vms.VM, r vms.Resource) planner.Observed {
 }
 
 // addLocalDisks says whether a VM may take the disks along that only this host has.
-func (a *Agent) addLocalDisks(vm *planner.VM, dom *hypervisor.Domain) {
+func (a *Agent) addLocalDisks(vm *planner.VM, dom *platform.Domain) {
 	vm.LocalDisks = dom.LocalDisks
 	if dom.LocalDisks == "" {
 		return
@@ -278,7 +278,7 @@ func (a *Agent) addLocalDisks(vm *planner.VM, dom *hypervisor.Domain) {
 	vm.MovesDisks = dom.Metadata.MovesDisks || isDraining && drain.WithDisks
 }
 
-func plannerPlacement(dom *hypervisor.Domain) planner.Placement {
+func plannerPlacement(dom *platform.Domain) planner.Placement {
 	out := planner.Placement{CPUs: dom.PinnedCPUs}
 	for _, b := range dom.MemoryBindings {
 		out.Bindings = append(out.Bindings, planner.NUMABinding{Nodes: b.Nodes, Memory: planner.MiB(b.MemoryMiB)})
@@ -286,7 +286,7 @@ func plannerPlacement(dom *hypervisor.Domain) planner.Placement {
 	return out
 }
 
-func plannerHostRules(rules []hypervisor.HostRule) (out []planner.HostRule) {
+func plannerHostRules(rules []platform.HostRule) (out []planner.HostRule) {
 	for _, r := range rules {
 		out = append(out, planner.HostRule{Host: r.Host, Level: planner.RuleLevel(r.Level)})
 	}

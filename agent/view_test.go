@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"headroom/agent/config"
-	"headroom/agent/hypervisor"
+	"headroom/agent/platform"
 	"headroom/agent/vms"
 	"headroom/planner"
 	"headroom/predict"
@@ -24,18 +24,18 @@ func newViewAgent(guard string) *Agent {
 func TestArrivalIsNotedFirst(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		meta hypervisor.Metadata
+		meta platform.Metadata
 		job  string
 		busy string
 	}{
-		{"never moved", hypervisor.Metadata{}, "", ""},
-		{"arrived", hypervisor.Metadata{Attempt: 1, Lease: "1-a", From: "a", To: "b"}, "", "the note of its arrival in its metadata"},
-		{"arrived and busy", hypervisor.Metadata{Attempt: 1, Lease: "1-a", From: "a", To: "b"}, "backup", "backup"},
-		{"arrived and noted", hypervisor.Metadata{Attempt: 1, From: "a", To: "b", PreviousHost: "a"}, "", ""},
-		{"stamped to leave", hypervisor.Metadata{Attempt: 2, Lease: "2-b", From: "b", To: "c"}, "", ""},
-		{"stayed", hypervisor.Metadata{Attempt: 2, From: "b"}, "", ""},
+		{"never moved", platform.Metadata{}, "", ""},
+		{"arrived", platform.Metadata{Attempt: 1, Lease: "1-a", From: "a", To: "b"}, "", "the note of its arrival in its metadata"},
+		{"arrived and busy", platform.Metadata{Attempt: 1, Lease: "1-a", From: "a", To: "b"}, "backup", "backup"},
+		{"arrived and noted", platform.Metadata{Attempt: 1, From: "a", To: "b", PreviousHost: "a"}, "", ""},
+		{"stamped to leave", platform.Metadata{Attempt: 2, Lease: "2-b", From: "b", To: "c"}, "", ""},
+		{"stayed", platform.Metadata{Attempt: 2, From: "b"}, "", ""},
 	} {
-		vm := newViewAgent("paused").newPlannerVM(&vms.VM{Domain: hypervisor.Domain{Metadata: c.meta, Job: c.job}})
+		vm := newViewAgent("paused").newPlannerVM(&vms.VM{Domain: platform.Domain{Metadata: c.meta, Job: c.job}})
 		if vm.Busy != c.busy {
 			t.Errorf("%s: waits for %q, want %q", c.name, vm.Busy, c.busy)
 		}
@@ -55,7 +55,7 @@ func TestUnconfirmedMigrationKeepsTheVM(t *testing.T) {
 // TestForecastsReachThePlanner: a VM without taps has no network forecast, because its
 // traffic cannot be measured.
 func TestForecastsReachThePlanner(t *testing.T) {
-	v := &vms.VM{Domain: hypervisor.Domain{Taps: []string{"tap0"}}, Demand: 0.5}
+	v := &vms.VM{Domain: platform.Domain{Taps: []string{"tap0"}}, Demand: 0.5}
 	for _, r := range []vms.Resource{vms.CPU, vms.Memory, vms.Disk, vms.Network} {
 		v.Forecasts[r] = &predict.Forecast{Method: r.String()}
 	}
@@ -71,12 +71,12 @@ func TestForecastsReachThePlanner(t *testing.T) {
 
 // TestStandbyIsTold from a VM that runs here, and from what one has left behind.
 func TestStandbyIsTold(t *testing.T) {
-	found := findDefinitions([]hypervisor.Domain{
-		{ID: "standby", State: hypervisor.ShutOff, Persistent: true},
-		{ID: "used before", State: hypervisor.ShutOff, Persistent: true, Metadata: hypervisor.Metadata{Attempt: 2, From: "a", To: "b"}},
-		{ID: "left behind", State: hypervisor.ShutOff, Persistent: true, Metadata: hypervisor.Metadata{Attempt: 2, Lease: "l", From: "a", To: "b"}},
-		{ID: "running", Name: "web", State: hypervisor.Running, Persistent: true},
-		{ID: "unknown", State: hypervisor.NoState},
+	found := findDefinitions([]platform.Domain{
+		{ID: "standby", State: platform.ShutOff, Persistent: true},
+		{ID: "used before", State: platform.ShutOff, Persistent: true, Metadata: platform.Metadata{Attempt: 2, From: "a", To: "b"}},
+		{ID: "left behind", State: platform.ShutOff, Persistent: true, Metadata: platform.Metadata{Attempt: 2, Lease: "l", From: "a", To: "b"}},
+		{ID: "running", Name: "web", State: platform.Running, Persistent: true},
+		{ID: "unknown", State: platform.NoState},
 	}, "a")
 	if want := map[string]bool{"standby": true, "used before": true}; !maps.Equal(found.standby, want) {
 		t.Errorf("found %v, want %v", found.standby, want)

@@ -30,11 +30,7 @@ type Arrival struct {
 }
 
 // CopiedDisks returns the disks that are copied to this host.
-func (a *Arrival) CopiedDisks() []Disk { return copiedDisks(a.Disks) }
-
-func copiedDisks(all []Disk) []Disk {
-	return slices.DeleteFunc(slices.Clone(all), func(disk Disk) bool { return disk.Image == nil })
-}
+func (a *Arrival) CopiedDisks() []Disk { return (&Domain{Disks: a.Disks}).CopiedDisks() }
 
 // CheckDescription checks what another host sends to libvirtd about the VM: its description,
 // or a migration cookie, which can have a second one. That host may be hostile, and libvirtd
@@ -77,7 +73,7 @@ func findBlocker(found *definition.Findings, throughTunnel bool) string {
 
 // checkClaim returns an error unless the VM may have what its definition names.
 func (a *Arrival) checkClaim(c Claim) error {
-	switch c.kind() {
+	switch kindOf(c) {
 	case definition.Disk:
 		isLeased := func(d Disk) bool {
 			_, name, network := strings.Cut(d.Source, ":")
@@ -87,7 +83,7 @@ func (a *Arrival) checkClaim(c Claim) error {
 			return fmt.Errorf("its disk %q (%s) was not checked for its lease", c.Value, c.Place)
 		}
 	case definition.Variables:
-		if !slices.ContainsFunc(a.Claims, c.isSame) {
+		if !hasClaim(a.Claims, c) {
 			return fmt.Errorf("its UEFI variables %q are named after another VM, and were not checked for its lease", c.Value)
 		}
 	}
@@ -98,13 +94,13 @@ func (a *Arrival) checkClaim(c Claim) error {
 // whether it exists or not.
 func checkPermitted(c Claim, sharedPaths []string) error {
 	isPlain := path.IsAbs(c.Value) && path.Clean(c.Value) == c.Value
-	switch c.kind() {
+	switch kindOf(c) {
 	case definition.Emulator:
 		if !isPlain || !isEmulator(c.Value) {
 			return fmt.Errorf("its emulator %q is not a QEMU that root has installed there: install the same package", c.Value)
 		}
 	case definition.Firmware, definition.Input, definition.Output:
-		isPackaged := c.kind() == definition.Firmware && isWithin(c.Value, "/usr/share")
+		isPackaged := kindOf(c) == definition.Firmware && isWithin(c.Value, "/usr/share")
 		if !isPlain || !isPackaged && !isWithin(c.Value, sharedPaths...) {
 			return fmt.Errorf("it uses the file %q (%s): if every host has it and any VM may use it, "+
 				"add its folder to libvirt.shared_paths on all hosts and restart their agents", c.Value, c.Place)

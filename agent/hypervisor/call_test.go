@@ -137,27 +137,6 @@ func TestErrorsAreTyped(t *testing.T) {
 	}
 }
 
-func TestSlowConsumerLosesEventsAndIsTold(t *testing.T) {
-	f := NewEventQueue(func() time.Time { return time.Unix(5, 0) })
-	for range eventBuffer + 3 {
-		f.Emit(Event{Kind: EventStarted, Name: "a"})
-	}
-	if n := f.dropped.Load(); n != 3 {
-		t.Errorf("%d events lost, want 3", n)
-	}
-	for range eventBuffer {
-		<-f.ch
-	}
-	f.Emit(Event{Kind: EventStopped, Name: "a"})
-	if first, second := <-f.ch, <-f.ch; first.Kind != EventLost || second.Kind != EventStopped || first.At.IsZero() {
-		t.Errorf("after the lost events came %v and %v, want EventLost first", first, second)
-	}
-	f.Emit(Event{Kind: EventStarted})
-	if ev := <-f.ch; ev.Kind != EventStarted {
-		t.Errorf("a second EventLost instead of the event: %v", ev)
-	}
-}
-
 const uuidA, uuidB = "aaaaaaaa-0000-4000-8000-000000000001", "bbbbbbbb-0000-4000-8000-000000000002"
 
 // newProcessTable creates a /proc with the given command lines, and PID files.

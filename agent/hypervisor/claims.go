@@ -14,29 +14,16 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"headroom/agent/hypervisor/internal/definition"
+	"headroom/agent/platform"
 )
-
-// Claim is something that a VM needs of a host besides room: a file, a secret, a free port, a
-// network that leads somewhere. Its source finds it, and a destination's CompareHardware looks
-// for it. A host ignores the kinds that it does not know.
-type Claim struct {
-	Kind  string
-	Value string
-	// Place says what in the VM's definition names it.
-	Place string
-	// Detail is what tells it from another thing of that name.
-	Detail string
-	// Saved means that only the VM's next start needs it. It must be permitted, and need not be there.
-	Saved bool
-}
 
 // Kinds of claims that follow from the VM's host. The others are those of its definition.
 const (
-	claimTunnel    definition.Kind = "tunnel"     // the VM comes through the tunnel
-	claimOtherHost definition.Kind = "other-host" // UUID of its host
-	claimProcessor definition.Kind = "processor"  // HostInfo.Processor
-	claimLink      definition.Kind = "link"       // one of Domain.Networks; see networks.go
-	claimOpenImage definition.Kind = "open-image" // path of a disk; see vouched.go
+	claimTunnel    definition.Kind = "tunnel"                // the VM comes through the tunnel
+	claimOtherHost definition.Kind = "other-host"            // UUID of its host
+	claimProcessor definition.Kind = platform.ClaimProcessor // HostInfo.Processor
+	claimLink      definition.Kind = "link"                  // one of Domain.Networks; see networks.go
+	claimOpenImage definition.Kind = platform.ClaimOpenImage // path of a disk; see vouched.go
 )
 
 // Limits of the claims that another host sends.
@@ -49,35 +36,30 @@ func newClaim(c definition.Claim) Claim {
 	return Claim{Kind: string(c.Kind), Value: c.Value, Place: c.Place}
 }
 
-func (c Claim) kind() definition.Kind { return definition.Kind(c.Kind) }
+func kindOf(c Claim) definition.Kind { return definition.Kind(c.Kind) }
 
-func (c Claim) isSame(o Claim) bool { return c.Kind == o.Kind && c.Value == o.Value }
+func hasClaim(list []Claim, c Claim) bool {
+	return slices.ContainsFunc(list, func(o Claim) bool { return c.Kind == o.Kind && c.Value == o.Value })
+}
 
-func (h *Hardware) addClaim(kind definition.Kind, value, detail string) {
+func addClaim(h *Hardware, kind definition.Kind, value, detail string) {
 	h.Claims = append(h.Claims, Claim{Kind: string(kind), Value: value, Detail: detail})
 }
 
-func (h *Hardware) findClaim(kind definition.Kind) (c Claim, ok bool) {
-	i := slices.IndexFunc(h.Claims, func(c Claim) bool { return c.kind() == kind })
+func findClaim(h *Hardware, kind definition.Kind) (c Claim, ok bool) {
+	i := slices.IndexFunc(h.Claims, func(c Claim) bool { return kindOf(c) == kind })
 	if i < 0 {
 		return Claim{}, false
 	}
 	return h.Claims[i], true
 }
 
-// HasProcessor reports whether the VM uses the whole processor of its host, and that is the one
-// with this HostInfo.Processor.
-func (h *Hardware) HasProcessor(processor string) bool {
-	c, ok := h.findClaim(claimProcessor)
-	return ok && c.Value == processor
-}
-
 // addHostClaims adds the claims of a running VM that follow from this host.
 func (d *Libvirt) addHostClaims(ctx context.Context, dom *Domain) {
 	if !d.o.Direct {
-		dom.Hardware.addClaim(claimTunnel, "", "")
+		addClaim(&dom.Hardware, claimTunnel, "", "")
 		if err := d.checkTunnelAllowed(); err != nil {
-			dom.blockMigration(err.Error())
+			blockMigration(dom, err.Error())
 		}
 	}
 	info, err := d.HostInfo(ctx)
@@ -85,16 +67,16 @@ func (d *Libvirt) addHostClaims(ctx context.Context, dom *Domain) {
 		return // the host then plans nothing
 	}
 	if d.dialect.processes && info.UUID != "" { // Xen's libvirt does not mind
-		dom.Hardware.addClaim(claimOtherHost, info.UUID, "")
+		addClaim(&dom.Hardware, claimOtherHost, info.UUID, "")
 	}
 	if dom.CPUModel != "" && info.Processor != "" {
-		dom.Hardware.addClaim(claimProcessor, info.Processor, "")
+		addClaim(&dom.Hardware, claimProcessor, info.Processor, "")
 	}
 }
 
 // compareClaims returns a text for each claim of another host's VM that this host does not meet.
 func (d *Libvirt) compareClaims(ctx context.Context, h *Hardware) (problems []string) {
-	_, throughTunnel := h.findClaim(claimTunnel)
+	_, throughTunnel := findClaim(h, claimTunnel)
 	for _, c := range h.Claims {
 		if len(c.Value)+len(c.Place)+len(c.Detail) > maxClaimText {
 			return []string{malformedHardware}
@@ -106,7 +88,7 @@ func (d *Libvirt) compareClaims(ctx context.Context, h *Hardware) (problems []st
 		isCompared := slices.ContainsFunc(h.Files, func(f File) bool { return f.Path == c.Value })
 		switch {
 		case err != nil:
-		case c.kind() == definition.Variables: // whatever else the other host says: the tunnel relies on this
+		case kindOf(c) == definition.Variables: // whatever else the other host says: the tunnel relies on this
 			err = d.checkUnclaimed(ctx, c, h.VM)
 		case !c.Saved && !isCompared:
 			err = d.checkPresent(ctx, c, h.VM)
@@ -120,7 +102,7 @@ func (d *Libvirt) compareClaims(ctx context.Context, h *Hardware) (problems []st
 
 // checkPresent returns an error unless this host has what a VM claims, or has it free.
 func (d *Libvirt) checkPresent(ctx context.Context, c Claim, vm string) error {
-	switch c.kind() {
+	switch kindOf(c) {
 	case claimTunnel:
 		return d.checkTunnelAllowed()
 	case claimOtherHost, claimProcessor, definition.SecurityModel:
@@ -128,7 +110,7 @@ func (d *Libvirt) checkPresent(ctx context.Context, c Claim, vm string) error {
 		if err != nil {
 			return err
 		}
-		return info.checkClaim(c)
+		return checkClaim(&info, c)
 	case claimLink:
 		return d.checkLink(ctx, c)
 	case claimOpenImage:
@@ -151,8 +133,8 @@ func (d *Libvirt) checkPresent(ctx context.Context, c Claim, vm string) error {
 	return nil
 }
 
-func (h *HostInfo) checkClaim(c Claim) error {
-	switch kind := c.kind(); {
+func checkClaim(h *HostInfo, c Claim) error {
+	switch kind := kindOf(c); {
 	case kind == claimOtherHost && c.Value == h.UUID:
 		return fmt.Errorf("both hosts have the UUID %s, so libvirt takes them for one: "+
 			"set another host_uuid in libvirtd.conf on one of them, and restart libvirtd", h.UUID)
@@ -193,9 +175,9 @@ func (d *Libvirt) checkDefined(ctx context.Context, c Claim) error {
 	_, err := askDriver(ctx, d, "find "+c.Kind, func(conn *libvirt.Connect) (_ struct{}, err error) {
 		var found interface{ Free() error }
 		switch usage, name, hasUsage := strings.Cut(c.Value, " "); {
-		case c.kind() == definition.Filter:
+		case kindOf(c) == definition.Filter:
 			found, err = conn.LookupNWFilterByName(c.Value)
-		case c.kind() == definition.Network:
+		case kindOf(c) == definition.Network:
 			found, err = conn.LookupNetworkByName(c.Value)
 		case hasUsage:
 			found, err = conn.LookupSecretByUsage(secretUsages[usage], name)
@@ -215,7 +197,7 @@ func (d *Libvirt) checkDefined(ctx context.Context, c Claim) error {
 	}
 	command := map[definition.Kind]string{
 		definition.Secret: "secret-define, secret-set-value", definition.Filter: "nwfilter-define", definition.Network: "net-define",
-	}[c.kind()]
+	}[kindOf(c)]
 	return fmt.Errorf("it needs libvirt's %s %q (%s): define it here as at its host (virsh %s)", c.Kind, c.Value, c.Place, command)
 }
 
@@ -251,7 +233,7 @@ func checkAddress(address string) error {
 // checkUnclaimed returns an error if another VM of this host has what only one can have.
 func (d *Libvirt) checkUnclaimed(ctx context.Context, c Claim, vm string) error {
 	var which libvirt.ConnectListAllDomainsFlags
-	if c.kind() == definition.ContextID {
+	if kindOf(c) == definition.ContextID {
 		which = libvirt.CONNECT_LIST_DOMAINS_ACTIVE
 	}
 	other, err := callLibvirt(ctx, d, d.domainPool, "find "+c.Kind, func(conn *libvirt.Connect) (other string, err error) {
@@ -277,7 +259,7 @@ func (d *Libvirt) checkUnclaimed(ctx context.Context, c Claim, vm string) error 
 func nameIfClaims(x *libvirt.Domain, c Claim) (string, error) {
 	value := escapeXML.Replace(c.Value)
 	forms := []string{">" + value + "<", "'" + value + "'"}
-	if c.kind() == definition.ContextID {
+	if kindOf(c) == definition.ContextID {
 		forms = []string{"<cid auto='no' address='" + value + "'", "<cid auto='yes' address='" + value + "'"}
 	}
 	for _, flags := range []libvirt.DomainXMLFlags{0, libvirt.DOMAIN_XML_INACTIVE} {

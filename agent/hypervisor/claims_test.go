@@ -24,7 +24,7 @@ func TestHostsAreCompared(t *testing.T) {
 		{Kind: "processor", Value: "Intel-6-85.6"}: true, {Kind: "processor", Value: "Intel-6-106.7"}: false,
 		{Kind: "security-model", Value: "apparmor"}: true, {Kind: "security-model", Value: "selinux"}: false,
 	} {
-		if err := h.checkClaim(c); (err == nil) != accepted {
+		if err := checkClaim(&h, c); (err == nil) != accepted {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

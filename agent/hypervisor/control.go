@@ -126,6 +126,9 @@ func (d *Libvirt) SetMetadata(ctx context.Context, id string, m Metadata) error 
 	})
 }
 
+// metadataKey is the prefix of MetadataURI.
+const metadataKey = "headroom"
+
 // writeMetadata sets an element of a name space in both definitions. "" removes it.
 func writeMetadata(dom *libvirt.Domain, text, key, uri string) error {
 	var impact libvirt.DomainModificationImpact

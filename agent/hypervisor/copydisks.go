@@ -7,9 +7,6 @@ import (
 	"libvirt.org/go/libvirt"
 )
 
-// CopiedDisks returns the disks that only this host has, and that can be copied with the VM.
-func (d *Domain) CopiedDisks() []Disk { return copiedDisks(d.Disks) }
-
 // addDisks lets libvirt copy disks too. If an image has another name at the destination, the
 // VM's descriptions must say so: that of the running VM, and that for its next start.
 func addDisks(dom *libvirt.Domain, params *libvirt.DomainMigrateParameters, r *MigrateRequest) error {

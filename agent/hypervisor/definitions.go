@@ -55,7 +55,7 @@ func inspectDefinitions(live, saved string, throughTunnel bool) (out definitions
 func (all *definitions) applyTo(dom *Domain) {
 	dom.Hardware.Claims = append(dom.Hardware.Claims, all.claims...)
 	if all.blocker != "" {
-		dom.blockMigration(all.blocker)
+		blockMigration(dom, all.blocker)
 	}
 }
 
@@ -63,7 +63,7 @@ func (all *definitions) addClaims(list []definition.Claim, isSaved bool) {
 	for _, found := range list {
 		c := newClaim(found)
 		c.Saved = isSaved
-		if found.Kind != definition.Disk && !slices.ContainsFunc(all.claims, c.isSame) { // disks are proven by their identity
+		if found.Kind != definition.Disk && !hasClaim(all.claims, c) { // disks are proven by their identity
 			all.claims = append(all.claims, c)
 		}
 	}
@@ -77,7 +77,7 @@ func (all *definitions) compareSaved(dom *Domain) {
 	}
 	lease := Arrival{ID: dom.ID, Name: dom.Name, MemoryMiB: dom.MaxMemoryMiB, VCPUs: dom.VCPUs, Disks: dom.Disks, Networks: dom.Networks}
 	if err := lease.checkDomain(all.saved); err != nil {
-		dom.blockMigration(fmt.Sprintf("its saved definition %v, unlike the running VM: "+
+		blockMigration(dom, fmt.Sprintf("its saved definition %v, unlike the running VM: "+
 			"undo that change (virsh edit), or shut the VM down and start it", err))
 	}
 }

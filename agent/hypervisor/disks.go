@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"headroom/agent/platform"
+
 	"golang.org/x/sys/unix"
 	"libvirt.org/go/libvirt"
 	"libvirt.org/go/libvirtxml"
@@ -22,22 +24,6 @@ var sharedFileSystems = map[int64]bool{
 	0x47504653: true, // GPFS
 	0x0BD00BD0: true, // Lustre
 	0x19830326: true, // BeeGFS
-}
-
-// networkPools are the kinds of storage pools whose volumes are not files on the host.
-var networkPools = map[string]bool{"rbd": true, "gluster": true, "iscsi-direct": true, "sheepdog": true}
-
-// HasNetworkDisks reports whether QEMU itself reaches some of the VM's disks over the network, and
-// whether the VM writes to no others. The kernel counts that traffic for no disk.
-func (d *Domain) HasNetworkDisks() (some, only bool) {
-	only = true
-	for i := range d.Disks {
-		disk := &d.Disks[i]
-		poolKind, _, _ := strings.Cut(disk.Identity, "/")
-		isRemote := strings.HasPrefix(disk.Identity, networkIdentity) || disk.Pool != "" && networkPools[poolKind]
-		some, only = some || isRemote, only && (isRemote || disk.ReadOnly || disk.Source == "")
-	}
-	return some, some && only
 }
 
 // poolCache remembers the identity of volumes for infoMaxAge.
@@ -64,18 +50,18 @@ func (d *Libvirt) identifyDisks(ctx context.Context, dom *Domain) {
 		name := fmt.Sprintf("disk %s (%s)", disk.Target, disk.Source)
 		switch {
 		case errors.Is(err, errStorageHangs):
-			dom.blockMigration(fmt.Sprintf("%s: %v", name, err))
+			blockMigration(dom, fmt.Sprintf("%s: %v", name, err))
 		case errors.Is(err, errNotShared) && disk.Image != nil && !d.dialect.transport.Tunnelled:
 			if why := d.describeImage(ctx, disk); why != nil {
-				dom.blockMigration(fmt.Sprintf("%s: %v, and it cannot be copied: %v", name, err, why))
+				blockMigration(dom, fmt.Sprintf("%s: %v, and it cannot be copied: %v", name, err, why))
 				break
 			}
 			if dom.LocalDisks == "" {
-				dom.LocalDisks = fmt.Sprintf("%s: %v; move the VM with its disks (--with-disks), or, %s", name, err, disk.suggestSharing())
+				dom.LocalDisks = fmt.Sprintf("%s: %v; move the VM with its disks (--with-disks), or, %s", name, err, suggestSharing(disk))
 			}
 			continue
 		case err != nil:
-			dom.blockMigration(fmt.Sprintf("%s: %v; %s", name, err, disk.suggestSharing()))
+			blockMigration(dom, fmt.Sprintf("%s: %v; %s", name, err, suggestSharing(disk)))
 		}
 		disk.Identity, disk.Image = id, nil
 	}
@@ -85,7 +71,7 @@ func (d *Libvirt) identifyDisks(ctx context.Context, dom *Domain) {
 const ejectCommand = "virsh change-media --eject --live --config"
 
 // suggestSharing says what to do about a disk that other hosts may not have.
-func (disk *Disk) suggestSharing() string {
+func suggestSharing(disk *Disk) string {
 	advice := "if it is the same on every host, add its folder to libvirt.shared_paths and restart the agents" + explainHidden(disk.Source)
 	if disk.ReadOnly {
 		return "if it is a CD that the VM no longer needs, eject it (" + ejectCommand + "); " + advice
@@ -100,7 +86,7 @@ func (d *Libvirt) CompareDisks(ctx context.Context, disks []Disk) []string {
 	var out []string
 	for i := range disks {
 		disk := &disks[i]
-		if disk.Source == "" || strings.HasPrefix(disk.Identity, networkIdentity) {
+		if disk.Source == "" || strings.HasPrefix(disk.Identity, platform.NetworkIdentity) {
 			continue
 		}
 		id, err := d.identifyDisk(ctx, disk)
@@ -166,7 +152,7 @@ func (d *Libvirt) identifyVolume(c *libvirt.Connect, disk *Disk) (string, error)
 	if err := p.Unmarshal(text); err != nil {
 		return "", fmt.Errorf("storage pool %s: %w", poolName, err)
 	}
-	if networkPools[p.Type] && p.Source != nil {
+	if platform.IsNetworkPool(p.Type) && p.Source != nil {
 		parts := []string{p.Type}
 		for _, h := range p.Source.Host {
 			parts = append(parts, h.Name+":"+h.Port)

@@ -32,6 +32,6 @@
 // libvirt's event loop runs until the process ends; libvirt cannot stop it. Each driver
 // has one goroutine that keeps the connection, until Close, and one for each call.
 //
-// No exported declaration has a type of libvirt. The package must not import other
-// packages of headroom.
+// No exported declaration has a type of libvirt. Its words for a VM are those of package
+// platform. It must not import the planner.
 package hypervisor

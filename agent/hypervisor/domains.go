@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"headroom/agent/platform"
+
 	"libvirt.org/go/libvirt"
 )
 
@@ -86,9 +88,9 @@ var states = map[libvirt.DomainState]State{
 }
 
 var pausedReasons = map[libvirt.DomainPausedReason]string{
-	libvirt.DOMAIN_PAUSED_USER: "user", libvirt.DOMAIN_PAUSED_MIGRATION: ReasonMigration, libvirt.DOMAIN_PAUSED_SAVE: reasonSave,
-	libvirt.DOMAIN_PAUSED_DUMP: reasonDump, libvirt.DOMAIN_PAUSED_IOERROR: "I/O error", libvirt.DOMAIN_PAUSED_WATCHDOG: "watchdog",
-	libvirt.DOMAIN_PAUSED_SNAPSHOT: reasonSnapshot, libvirt.DOMAIN_PAUSED_STARTING_UP: reasonStarting,
+	libvirt.DOMAIN_PAUSED_USER: "user", libvirt.DOMAIN_PAUSED_MIGRATION: ReasonMigration, libvirt.DOMAIN_PAUSED_SAVE: platform.ReasonSave,
+	libvirt.DOMAIN_PAUSED_DUMP: platform.ReasonDump, libvirt.DOMAIN_PAUSED_IOERROR: "I/O error", libvirt.DOMAIN_PAUSED_WATCHDOG: "watchdog",
+	libvirt.DOMAIN_PAUSED_SNAPSHOT: platform.ReasonSnapshot, libvirt.DOMAIN_PAUSED_STARTING_UP: reasonStarting,
 	libvirt.DOMAIN_PAUSED_POSTCOPY: "post-copy", libvirt.DOMAIN_PAUSED_POSTCOPY_FAILED: "post-copy failed",
 }
 
@@ -177,38 +179,38 @@ func (d *Libvirt) readDomain(x *libvirt.Domain, text string) (Domain, error) {
 	if err != nil {
 		return Domain{}, err
 	}
-	if err := dom.readState(x); err != nil {
+	if err := readState(&dom, x); err != nil {
 		return Domain{}, err
 	}
-	dom.checkPersistent()
+	checkPersistent(&dom)
 	if !dom.State.Live() {
 		return dom, d.dialect.findArrival(&dom, x)
 	}
 	if d.dialect.complete {
-		if err := dom.checkSnapshots(x); err != nil {
+		if err := checkSnapshots(&dom, x); err != nil {
 			return Domain{}, err
 		}
-		if ok, err := dom.readControl(x); !ok || err != nil {
+		if ok, err := readControl(&dom, x); !ok || err != nil {
 			return dom, err
 		}
 	}
-	return dom, dom.readJob(x)
+	return dom, readJob(&dom, x)
 }
 
 // checkSnapshots keeps a VM with snapshots where it is, because libvirt refuses to migrate it.
-func (dom *Domain) checkSnapshots(x *libvirt.Domain) error {
+func checkSnapshots(dom *Domain, x *libvirt.Domain) error {
 	n, err := x.SnapshotNum(0)
 	if isCode(err, libvirt.ERR_NO_SUPPORT) {
 		return nil
 	}
 	if n > 0 {
-		dom.blockMigration(fmt.Sprintf("libvirt migrates no VM with snapshots, and it has %d: `virsh snapshot-list` shows them, "+
+		blockMigration(dom, fmt.Sprintf("libvirt migrates no VM with snapshots, and it has %d: `virsh snapshot-list` shows them, "+
 			"and `virsh snapshot-delete` removes one", n))
 	}
 	return err
 }
 
-func (dom *Domain) readState(x *libvirt.Domain) error {
+func readState(dom *Domain, x *libvirt.Domain) error {
 	state, reason, err := x.GetState()
 	if err != nil {
 		return err
@@ -229,17 +231,13 @@ func (dom *Domain) readState(x *libvirt.Domain) error {
 	return nil
 }
 
-// JobMonitorCommand is the job of a domain while QEMU answers a command of libvirt. That
-// takes milliseconds, and libvirt lets a migration wait for it.
-const JobMonitorCommand = "monitor command"
-
 // maxMonitorTime is how long QEMU may take to answer a command before it counts as hanging. A
 // migration would wait for it, and keep other VMs from leaving the host.
 const maxMonitorTime = 3 * time.Second
 
 // readControl reports whether libvirt can be asked for the domain's job. Its answer would have
 // to wait for QEMU, so it is not asked while QEMU is busy with a command.
-func (dom *Domain) readControl(x *libvirt.Domain) (ok bool, err error) {
+func readControl(dom *Domain, x *libvirt.Domain) (ok bool, err error) {
 	control, err := x.GetControlInfo(0)
 	switch {
 	case isCode(err, libvirt.ERR_NO_SUPPORT): // libvirt's test driver
@@ -247,13 +245,13 @@ func (dom *Domain) readControl(x *libvirt.Domain) (ok bool, err error) {
 	case err != nil:
 		return false, err
 	case control.State == libvirt.DOMAIN_CONTROL_ERROR:
-		dom.blockMigration("QEMU's monitor does not answer")
+		blockMigration(dom, "QEMU's monitor does not answer")
 		return false, nil
 	case control.State != libvirt.DOMAIN_CONTROL_OK:
 		if since := time.Duration(control.StateTime) * time.Millisecond; since > maxMonitorTime {
-			dom.blockMigration(fmt.Sprintf("QEMU's monitor has not answered for %s: the VM hangs, or its storage", since.Round(time.Second)))
+			blockMigration(dom, fmt.Sprintf("QEMU's monitor has not answered for %s: the VM hangs, or its storage", since.Round(time.Second)))
 		}
-		dom.setJob(JobMonitorCommand)
+		setJob(dom, JobMonitorCommand)
 		dom.Incoming = dom.State == Paused && (dom.Reason == ReasonMigration || dom.Reason == reasonStarting)
 		return false, nil
 	}
@@ -261,7 +259,7 @@ func (dom *Domain) readControl(x *libvirt.Domain) (ok bool, err error) {
 }
 
 // readJob reads the domain's job.
-func (dom *Domain) readJob(x *libvirt.Domain) error {
+func readJob(dom *Domain, x *libvirt.Domain) error {
 	p, err := readProgress(x)
 	if err != nil {
 		return err
@@ -269,13 +267,13 @@ func (dom *Domain) readJob(x *libvirt.Domain) error {
 	dom.Incoming = p.Kind == JobMigrationIn ||
 		dom.State == Paused && (dom.Reason == ReasonMigration || dom.Reason == reasonStarting) && p.Kind != JobMigrationOut
 	if p.Active && p.Kind != JobMigrationOut {
-		dom.setJob(p.Kind)
+		setJob(dom, p.Kind)
 	}
 	return nil
 }
 
 // setJob records the domain's job, unless it has one.
-func (dom *Domain) setJob(job string) {
+func setJob(dom *Domain, job string) {
 	if dom.Job == "" {
 		dom.Job = job
 	}

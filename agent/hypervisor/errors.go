@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"headroom/agent/platform"
+
 	"libvirt.org/go/libvirt"
 )
 
@@ -16,7 +18,7 @@ var (
 	// reconnect.
 	ErrNotConnected = errors.New("libvirtd is not connected")
 	// ErrNoSuchDomain means that the domain is not on this host.
-	ErrNoSuchDomain = errors.New("no such domain")
+	ErrNoSuchDomain = platform.ErrNoSuchDomain
 	// ErrTimeout means that a call has not returned. It may still take effect.
 	ErrTimeout = errors.New("libvirt did not answer in time")
 	// ErrUnknownOutcome means that a migration may have failed or succeeded. Ask both

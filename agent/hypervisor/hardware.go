@@ -12,21 +12,6 @@ import (
 	"libvirt.org/go/libvirtxml"
 )
 
-// Hardware is what a guest sees of its machine, and what it was started with. A destination
-// has to provide the same, besides Domain.MachineType.
-type Hardware struct {
-	Type, Arch string // of the domain, such as "kvm" and "x86_64"
-	// CPU describes the processor with its features, in libvirt's XML; "" if it is not known.
-	CPU string
-	// Files are images of the firmware and the like. libvirt does not copy them.
-	Files []File
-	TPM   bool // an emulated one
-	// Claims are all else that the VM needs of a host.
-	Claims []Claim
-	// VM is its UUID. Only CompareHardware needs it, to tell the VM from others of this host.
-	VM string
-}
-
 // Limits of a Hardware. libvirt describes a processor in some kilobytes.
 const (
 	maxFiles   = 8
@@ -35,15 +20,9 @@ const (
 
 const malformedHardware = "the description of its hardware is malformed"
 
-// File is a file that the destination must have with the same size.
-type File struct {
-	Path string
-	Size int64
-}
-
 // readHardware sets the domain's hardware. A VM with the features of its host's CPU gets the
 // description of that one later.
-func (d *Domain) readHardware(x *libvirtxml.Domain) {
+func readHardware(d *Domain, x *libvirtxml.Domain) {
 	d.Hardware.Type = x.Type
 	if x.CPU != nil && x.CPU.Model != nil {
 		d.Hardware.CPU = describeCPU(*x.CPU)

@@ -148,7 +148,7 @@ func TestBackingFilesCount(t *testing.T) {
 // would keep the VM on its host.
 func TestLocalCDMayBeEjected(t *testing.T) {
 	cd, disk := Disk{Target: "sda", ReadOnly: true}, Disk{Target: "vda"}
-	if !strings.Contains(cd.suggestSharing(), "eject") || strings.Contains(disk.suggestSharing(), "eject") {
-		t.Errorf("CD: %s; disk: %s", cd.suggestSharing(), disk.suggestSharing())
+	if !strings.Contains(suggestSharing(&cd), "eject") || strings.Contains(suggestSharing(&disk), "eject") {
+		t.Errorf("CD: %s; disk: %s", suggestSharing(&cd), suggestSharing(&disk))
 	}
 }

@@ -13,29 +13,6 @@ import (
 	"libvirt.org/go/libvirtxml"
 )
 
-// Image describes the file of a disk that only this host has. It can be copied with its VM.
-type Image struct {
-	Format    string // FormatRaw or FormatQcow2
-	Size      int64  // of the disk that the guest sees, in bytes
-	Allocated int64  // bytes that the file takes on its host
-}
-
-// SpaceForCopy returns how many bytes a copy of the image takes. QEMU first clears the whole disk,
-// for which a raw image needs its full size. A qcow2 image grows with what it holds, and a little
-// more for what the VM writes meanwhile.
-func (i *Image) SpaceForCopy() int64 {
-	if i.Format == FormatRaw {
-		return i.Size
-	}
-	return i.Allocated + i.Allocated/10
-}
-
-// Formats of images that can be copied.
-const (
-	FormatRaw   = "raw"
-	FormatQcow2 = "qcow2"
-)
-
 // findImage returns what is known of the image from the description of its disk, or nil if such
 // a disk cannot be copied.
 func findImage(x *libvirtxml.DomainDisk) *Image {

@@ -209,7 +209,7 @@ func (d *Libvirt) onLifecycleEvent(_ *libvirt.Connect, dom *libvirt.Domain, ev *
 func (d *Libvirt) Events() <-chan Event { return d.events.Events() }
 
 // DroppedEvents returns the number of events that were dropped.
-func (d *Libvirt) DroppedEvents() uint64 { return d.events.dropped.Load() }
+func (d *Libvirt) DroppedEvents() uint64 { return d.events.Dropped() }
 
 // Connected reports whether the driver is connected to libvirtd, and why not.
 func (d *Libvirt) Connected() (bool, error) {

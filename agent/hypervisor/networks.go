@@ -41,13 +41,13 @@ func (d *Libvirt) addLinkClaims(ctx context.Context, dom *Domain, maxAge time.Du
 		r, err := d.findReach(ctx, name, maxAge)
 		switch {
 		case err != nil:
-			dom.blockMigration(fmt.Sprintf("it is not known where its network %s leads: %v", name, err))
+			blockMigration(dom, fmt.Sprintf("it is not known where its network %s leads: %v", name, err))
 		case r.private == "":
-			dom.Hardware.addClaim(claimLink, name, strings.Join(r.tags, tagSeparator))
+			addClaim(&dom.Hardware, claimLink, name, strings.Join(r.tags, tagSeparator))
 		case dom.Metadata.LeavesPrivateNetworks:
-			dom.Hardware.addClaim(claimLink, name, privateLink)
+			addClaim(&dom.Hardware, claimLink, name, privateLink)
 		default:
-			dom.blockMigration(fmt.Sprintf("its network %s ends at this host (%s), so it would lose its connections: "+
+			blockMigration(dom, fmt.Sprintf("its network %s ends at this host (%s), so it would lose its connections: "+
 				`connect it to a bridge with an uplink, or allow that with <policy private-networks="leave"/> in its metadata`, name, r.private))
 		}
 	}

@@ -40,33 +40,33 @@ func parseSet(text string) ([]int, error) {
 
 // readPlacement sets the CPUs and NUMA nodes that the domain is bound to. libvirt cannot
 // start the domain on a host that does not have them.
-func (d *Domain) readPlacement(x *libvirtxml.Domain) {
+func readPlacement(d *Domain, x *libvirtxml.Domain) {
 	if x.VCPU != nil {
-		d.addPinnedCPUs(x.VCPU.CPUSet)
+		addPinnedCPUs(d, x.VCPU.CPUSet)
 	}
 	if t := x.CPUTune; t != nil {
 		for _, p := range t.VCPUPin {
-			d.addPinnedCPUs(p.CPUSet)
+			addPinnedCPUs(d, p.CPUSet)
 		}
 		for _, p := range t.IOThreadPin {
-			d.addPinnedCPUs(p.CPUSet)
+			addPinnedCPUs(d, p.CPUSet)
 		}
 		if t.EmulatorPin != nil {
-			d.addPinnedCPUs(t.EmulatorPin.CPUSet)
+			addPinnedCPUs(d, t.EmulatorPin.CPUSet)
 		}
 	}
 	if x.NUMATune != nil {
-		d.readBindings(x)
+		readBindings(d, x)
 	}
 }
 
-func (d *Domain) addPinnedCPUs(set string) {
+func addPinnedCPUs(d *Domain, set string) {
 	if set == "" {
 		return
 	}
 	cpus, err := parseSet(set)
 	if err != nil {
-		d.blockMigration("its CPU pinning: " + err.Error())
+		blockMigration(d, "its CPU pinning: "+err.Error())
 		return
 	}
 	d.PinnedCPUs = append(d.PinnedCPUs, cpus...)
@@ -76,24 +76,24 @@ func (d *Domain) addPinnedCPUs(set string) {
 
 // readBindings adds a binding for each of the guest's NUMA cells that has its own nodes,
 // and one for the rest of the memory.
-func (d *Domain) readBindings(x *libvirtxml.Domain) {
+func readBindings(d *Domain, x *libvirtxml.Domain) {
 	left := d.MaxMemoryMiB
 	for _, m := range x.NUMATune.MemNodes {
 		size := cellMiB(x.CPU, m.CellID)
 		left -= size
-		d.addBinding(m.Nodeset, m.Mode, size)
+		addBinding(d, m.Nodeset, m.Mode, size)
 	}
 	if m := x.NUMATune.Memory; m != nil && m.Nodeset != "" && m.Placement != "auto" {
-		d.addBinding(m.Nodeset, m.Mode, max(0, left))
+		addBinding(d, m.Nodeset, m.Mode, max(0, left))
 	}
 }
 
 // addBinding adds a binding to the nodes in set. In modes other than strict and
 // restrictive the memory may also come from other nodes.
-func (d *Domain) addBinding(set, mode string, memory float64) {
+func addBinding(d *Domain, set, mode string, memory float64) {
 	nodes, err := parseSet(set)
 	if err != nil {
-		d.blockMigration("its NUMA nodes: " + err.Error())
+		blockMigration(d, "its NUMA nodes: "+err.Error())
 		return
 	}
 	if mode != "" && mode != "strict" && mode != "restrictive" {

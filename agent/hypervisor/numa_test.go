@@ -15,12 +15,12 @@ func TestPlacementIsReadFromXML(t *testing.T) {
 		pinned    []int
 	}{
 		{"nothing", ``, nil, nil},
-		{"strict is the default", `<numatune><memory nodeset='0-1'/></numatune>`, []Binding{{[]int{0, 1}, 4096}}, nil},
-		{"restrictive", `<numatune><memory mode='restrictive' nodeset='1'/></numatune>`, []Binding{{[]int{1}, 4096}}, nil},
-		{"a preference binds no memory", `<numatune><memory mode='preferred' nodeset='2'/></numatune>`, []Binding{{[]int{2}, 0}}, nil},
+		{"strict is the default", `<numatune><memory nodeset='0-1'/></numatune>`, []Binding{{Nodes: []int{0, 1}, MemoryMiB: 4096}}, nil},
+		{"restrictive", `<numatune><memory mode='restrictive' nodeset='1'/></numatune>`, []Binding{{Nodes: []int{1}, MemoryMiB: 4096}}, nil},
+		{"a preference binds no memory", `<numatune><memory mode='preferred' nodeset='2'/></numatune>`, []Binding{{Nodes: []int{2}, MemoryMiB: 0}}, nil},
 		{"numad chooses anew", `<numatune><memory mode='strict' placement='auto'/></numatune>`, nil, nil},
 		{"cells of the guest", cells + `<numatune><memory mode='strict' nodeset='0-3,^1'/><memnode cellid='1' mode='strict' nodeset='2'/></numatune>`,
-			[]Binding{{[]int{2}, 3072}, {[]int{0, 2, 3}, 1024}}, nil},
+			[]Binding{{Nodes: []int{2}, MemoryMiB: 3072}, {Nodes: []int{0, 2, 3}, MemoryMiB: 1024}}, nil},
 		{"pins", `<vcpu cpuset='4-5'>2</vcpu><cputune><vcpupin vcpu='0' cpuset='4'/><emulatorpin cpuset='0'/><iothreadpin iothread='1' cpuset='9'/></cputune>`,
 			nil, []int{0, 4, 5, 9}},
 	} {

@@ -36,9 +36,9 @@ func managerOf(metadata string) string {
 // checkPersistent keeps a running transient domain where it is. Programs that start
 // VMs by themselves, such as Pacemaker, make them transient. When such a VM is gone
 // from its host, they start it again, and it would run twice.
-func (d *Domain) checkPersistent() {
+func checkPersistent(d *Domain) {
 	if d.State.Live() && !d.Persistent {
-		d.blockMigration("it is transient, as VMs of Pacemaker and other managers are, which would start it again here: " +
+		blockMigration(d, "it is transient, as VMs of Pacemaker and other managers are, which would start it again here: "+
 			"if no other program manages it, make it persistent with `virsh define`")
 	}
 }

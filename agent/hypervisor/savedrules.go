@@ -9,7 +9,7 @@ import (
 // stampSavedRules returns the stamp of m with the rules of the saved definition, if m only stamps a
 // running domain whose owner has written other rules for its next start.
 func stampSavedRules(dom *libvirt.Domain, m Metadata) (text string, differs bool) {
-	isSame := func(a, b Metadata) bool { return a.hasSameRules(b) && a.RulesProblem == b.RulesProblem }
+	isSame := func(a, b Metadata) bool { return a.HasSameRules(b) && a.RulesProblem == b.RulesProblem }
 	saved, isSaved := readMetadata(dom, libvirt.DOMAIN_XML_INACTIVE)
 	if !isSaved || isSame(saved, m) {
 		return "", false
@@ -37,5 +37,5 @@ func readMetadata(dom *libvirt.Domain, flags libvirt.DomainXMLFlags) (Metadata, 
 		return Metadata{}, false
 	}
 	m, _ := findMetadata(x.Metadata.XML)
-	return m, m.RulesXML != "" || !m.equal(Metadata{})
+	return m, m.RulesXML != "" || !m.Equal(Metadata{})
 }

@@ -3,7 +3,6 @@ package hypervisor
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -38,9 +37,9 @@ func (d *Libvirt) addImageClaims(ctx context.Context, dom *Domain) {
 			return inode, nil
 		})
 		if err != nil {
-			dom.blockMigration(fmt.Sprintf("disk %s (%s): %v", disk.Target, disk.Source, err))
+			blockMigration(dom, fmt.Sprintf("disk %s (%s): %v", disk.Target, disk.Source, err))
 		} else if inode != "" {
-			dom.Hardware.addClaim(claimOpenImage, disk.Source, inode)
+			addClaim(&dom.Hardware, claimOpenImage, disk.Source, inode)
 		}
 	}
 }
@@ -74,10 +73,4 @@ func (d *Libvirt) checkOpenImage(ctx context.Context, c Claim) error {
 			"mount the same file system on both hosts, with locks", c.Value, err)
 	}
 	return nil
-}
-
-// HasVouchedImages reports whether the VM writes to an image that only libvirt.shared_paths calls
-// shared. Its migration then needs MigrateRequest.VouchedImages.
-func (d *Domain) HasVouchedImages() bool {
-	return slices.ContainsFunc(d.Hardware.Claims, func(c Claim) bool { return c.kind() == claimOpenImage })
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"headroom/agent/platform"
+
 	"libvirt.org/go/libvirtxml"
 )
 
@@ -44,14 +46,14 @@ func parseDomain(text string) (Domain, error) {
 	if x.Metadata != nil {
 		var err error
 		if d.Metadata, err = findMetadata(x.Metadata.XML); err != nil {
-			d.blockMigration(err.Error())
+			blockMigration(&d, err.Error())
 		}
 		if manager := managerOf(x.Metadata.XML); manager != "" {
-			d.blockMigration(manager + " manages it: move it with " + manager)
+			blockMigration(&d, manager+" manages it: move it with "+manager)
 		}
 	}
-	d.readHardware(&x)
-	d.readPlacement(&x)
+	readHardware(&d, &x)
+	readPlacement(&d, &x)
 	if x.Devices != nil {
 		for _, card := range x.Devices.Interfaces { // before their networks hide what they are
 			if card.Source != nil && card.Source.Direct != nil && card.Target != nil {
@@ -61,7 +63,7 @@ func parseDomain(text string) (Domain, error) {
 		if err := nameNetworks(x.Devices.Interfaces, text); err != nil {
 			return Domain{}, fmt.Errorf("parse domain: %w", err)
 		}
-		d.readDevices(x.Devices)
+		readDevices(&d, x.Devices)
 	}
 	return d, nil
 }
@@ -115,24 +117,24 @@ func ParseIncoming(text string) (Domain, error) {
 const hostModel = "host"
 
 // blockMigration records why the domain cannot migrate, unless there is a reason already.
-func (d *Domain) blockMigration(why string) {
+func blockMigration(d *Domain, why string) {
 	if d.Migratable {
 		d.Migratable, d.MigrationBlocker = false, why
 	}
 }
 
 // readDevices sets interfaces and disks.
-func (d *Domain) readDevices(x *libvirtxml.DomainDeviceList) {
+func readDevices(d *Domain, x *libvirtxml.DomainDeviceList) {
 	for i := range x.Interfaces {
-		d.addInterface(&x.Interfaces[i])
+		addInterface(d, &x.Interfaces[i])
 	}
 	for i := range x.Disks {
-		d.addDisk(&x.Disks[i])
+		addDisk(d, &x.Disks[i])
 	}
 }
 
 // addInterface adds an interface and its network.
-func (d *Domain) addInterface(x *libvirtxml.DomainInterface) {
+func addInterface(d *Domain, x *libvirtxml.DomainInterface) {
 	tap := ""
 	if x.Target != nil {
 		tap = x.Target.Dev
@@ -160,7 +162,7 @@ func (d *Domain) addInterface(x *libvirtxml.DomainInterface) {
 
 // addDisk adds a disk, and the images that it is based on. identifyDisks finds out later
 // whether other hosts can open them.
-func (d *Domain) addDisk(x *libvirtxml.DomainDisk) {
+func addDisk(d *Domain, x *libvirtxml.DomainDisk) {
 	out := Disk{ReadOnly: x.ReadOnly != nil, Image: findImage(x)}
 	if x.Target != nil {
 		out.Target = x.Target.Dev
@@ -169,23 +171,19 @@ func (d *Domain) addDisk(x *libvirtxml.DomainDisk) {
 		out.Cache = x.Driver.Cache
 	}
 	if x.Mirror != nil {
-		d.setJob("block copy of " + out.Target)
+		setJob(d, "block copy of "+out.Target)
 	}
-	out.readSource(x.Source)
+	readSource(&out, x.Source)
 	d.Disks = append(d.Disks, out)
 	for b := x.BackingStore; b != nil && b.Source != nil; b = b.BackingStore {
 		image := Disk{Target: out.Target, ReadOnly: true}
-		if image.readSource(b.Source); image.Source != "" {
+		if readSource(&image, b.Source); image.Source != "" {
 			d.Disks = append(d.Disks, image)
 		}
 	}
 }
 
-// networkIdentity begins the identity of a disk that QEMU opens over the network. The
-// VM's own definition names the server, so it is the same from every host.
-const networkIdentity = "network:"
-
-func (disk *Disk) readSource(s *libvirtxml.DomainDiskSource) {
+func readSource(disk *Disk, s *libvirtxml.DomainDiskSource) {
 	switch {
 	case s == nil: // an empty drive
 	case s.File != nil:
@@ -198,7 +196,7 @@ func (disk *Disk) readSource(s *libvirtxml.DomainDiskSource) {
 		disk.Source, disk.Pool = s.Volume.Volume, s.Volume.Pool
 	case s.Network != nil:
 		disk.Source = s.Network.Protocol + ":" + s.Network.Name
-		disk.Identity = networkIdentity + disk.Source
+		disk.Identity = platform.NetworkIdentity + disk.Source
 	}
 }
 
@@ -251,9 +249,9 @@ func parseCapabilities(text string) (HostInfo, error) {
 	}
 	for i := range x.Guests {
 		arch := &x.Guests[i].Arch
-		h.addMachineTypes(arch.Machines)
+		addMachineTypes(&h, arch.Machines)
 		for j := range arch.Domains { // those of KVM, if they differ
-			h.addMachineTypes(arch.Domains[j].Machines)
+			addMachineTypes(&h, arch.Domains[j].Machines)
 		}
 	}
 	return h, nil
@@ -266,7 +264,7 @@ func withoutStepping(processor string) string {
 	return model
 }
 
-func (h *HostInfo) addMachineTypes(machines []libvirtxml.CapsGuestMachine) {
+func addMachineTypes(h *HostInfo, machines []libvirtxml.CapsGuestMachine) {
 	for _, m := range machines {
 		if !slices.Contains(h.MachineTypes, m.Name) {
 			h.MachineTypes = append(h.MachineTypes, m.Name)

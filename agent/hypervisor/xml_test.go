@@ -107,8 +107,8 @@ func TestMalformedMetadataKeepsTheDomainVisible(t *testing.T) {
 		`<h:vm xmlns:h="urn:headroom:1"><migration attempt="-1"/></h:vm>`,
 		`<h:vm xmlns:h="urn:headroom:1"><migration moved-at="yesterday"/></h:vm>`,
 		`<h:vm xmlns:h="urn:headroom:1"><policy mode="fast"/></h:vm>`,
-		`<h:vm xmlns:h="urn:headroom:1"><policy pin="` + strings.Repeat("x", maxMetadata) + `"/></h:vm>`,
-		`<h:vm xmlns:h="urn:headroom:1"><past>` + strings.Repeat(`<moved at=""/>`, maxListed+1) + `</past></h:vm>`,
+		`<h:vm xmlns:h="urn:headroom:1"><policy pin="` + strings.Repeat("x", 16<<10) + `"/></h:vm>`,
+		`<h:vm xmlns:h="urn:headroom:1"><past>` + strings.Repeat(`<moved at=""/>`, 257) + `</past></h:vm>`,
 	} {
 		d, err := parseDomain("<domain><name>x</name><metadata>" + inner + "</metadata></domain>")
 		if err != nil || d.Name != "x" || d.Migratable || !strings.Contains(d.MigrationBlocker, "metadata") {
@@ -163,5 +163,19 @@ func TestNetworksHaveTheirOwnNames(t *testing.T) {
 	}
 	if !slices.Equal(d.Taps, []string{"vnet0"}) {
 		t.Errorf("has the taps %v", d.Taps)
+	}
+}
+
+// TestMetadataIsFoundInADefinition beside that of another program, which contains an element like ours.
+func TestMetadataIsFoundInADefinition(t *testing.T) {
+	const foreign = `<other xmlns="urn:x"><vm/><vm xmlns="urn:headroom:1"><migration attempt="99"/></vm></other>`
+	for policy, blocker := range map[string]string{`<policy pin="hv1"/>`: "", `<policy pin="hv1"><afinity>db</afinity></policy>`: "afinity"} {
+		d, err := parseDomain("<domain><metadata>" + foreign + `<vm xmlns="urn:headroom:1"><migration attempt="3"/>` + policy + "</vm></metadata></domain>")
+		if err != nil || d.Metadata.Attempt != 3 || d.Metadata.Pin != "hv1" {
+			t.Errorf("%s is read as %+v, %v", policy, d.Metadata, err)
+		}
+		if blocker != "" && (d.Migratable || !strings.Contains(d.MigrationBlocker, blocker)) {
+			t.Errorf("%s: the VM may move: %q", policy, d.MigrationBlocker)
+		}
 	}
 }

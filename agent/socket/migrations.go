@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/hypervisor"
 	"headroom/agent/migration"
+	"headroom/agent/platform"
 	"headroom/agent/records"
 	"headroom/agent/vms"
 	"headroom/planner"
@@ -107,8 +107,8 @@ func (s *Source) findDestinations(to string) ([]planner.HostID, error) {
 // checkMovable returns an error if not even an operator can move the VM now. An arrival
 // that is not in the VM's metadata yet (vm.Busy) is no such reason: the planner needs
 // it for the cool-down, which operators may ignore.
-func checkMovable(vm planner.VM, dom hypervisor.Domain) error {
-	if dom.Job == hypervisor.JobMonitorCommand {
+func checkMovable(vm planner.VM, dom platform.Domain) error {
+	if dom.Job == platform.JobMonitorCommand {
 		dom.Job = ""
 	}
 	why := vm.Unmovable
@@ -165,7 +165,7 @@ func (s *Source) Orphans() []api.Orphan {
 	for i := range list {
 		dom := &list[i].Domain
 		stamp := &dom.Metadata
-		if known[dom.ID] || dom.State != hypervisor.Paused || dom.Incoming || stamp.Lease == "" {
+		if known[dom.ID] || dom.State != platform.Paused || dom.Incoming || stamp.Lease == "" {
 			continue
 		}
 		out = append(out, api.Orphan{VM: dom.ID, Name: dom.Name, Role: "unknown", Peer: s.hostName(planner.HostID(stamp.From)),

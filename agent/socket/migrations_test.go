@@ -3,7 +3,7 @@ package socket
 import (
 	"testing"
 
-	"headroom/agent/hypervisor"
+	"headroom/agent/platform"
 	"headroom/planner"
 )
 
@@ -11,17 +11,17 @@ import (
 // for a job.
 func TestOperatorsNeedNotWaitForTheNote(t *testing.T) {
 	vm := planner.VM{Busy: "the note of its arrival in its metadata"}
-	if err := checkMovable(vm, hypervisor.Domain{}); err != nil {
+	if err := checkMovable(vm, platform.Domain{}); err != nil {
 		t.Errorf("an operator must wait: %v", err)
 	}
-	if err := checkMovable(vm, hypervisor.Domain{Job: hypervisor.JobMonitorCommand}); err != nil {
+	if err := checkMovable(vm, platform.Domain{Job: platform.JobMonitorCommand}); err != nil {
 		t.Errorf("an operator must wait for a command that takes milliseconds: %v", err)
 	}
-	if err := checkMovable(vm, hypervisor.Domain{Job: "backup"}); err == nil {
+	if err := checkMovable(vm, platform.Domain{Job: "backup"}); err == nil {
 		t.Error("an operator may move a VM while its backup runs")
 	}
 	vm.Unmovable = "pass-through device"
-	if err := checkMovable(vm, hypervisor.Domain{}); err == nil {
+	if err := checkMovable(vm, platform.Domain{}); err == nil {
 		t.Error("an operator may move a VM with a pass-through device")
 	}
 }

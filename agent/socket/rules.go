@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"headroom/agent/api"
-	"headroom/agent/hypervisor"
 	"headroom/agent/internal/rules"
+	"headroom/agent/platform"
 	"headroom/mesh"
 	"headroom/planner/negotiate"
 )
@@ -59,7 +59,7 @@ func (s *Source) ChangeRules(ctx context.Context, vm string, change api.RuleChan
 		return api.VMRules{}, err
 	}
 	out := api.VMRules{VM: v.Domain.ID, Name: v.Domain.Name}
-	err = s.opts.Manager.EditMetadata(ctx, negotiate.VMID(out.VM), func(m *hypervisor.Metadata) error {
+	err = s.opts.Manager.EditMetadata(ctx, negotiate.VMID(out.VM), func(m *platform.Metadata) error {
 		if m.Lease != "" { // the destination may have its copy of the metadata already
 			return fmt.Errorf("%w: %s is migrating; change its rules where it runs afterwards", api.ErrConflict, out.Name)
 		}
@@ -69,7 +69,7 @@ func (s *Source) ChangeRules(ctx context.Context, vm string, change api.RuleChan
 		out.Rules = rules.List(m)
 		return nil
 	})
-	if errors.Is(err, hypervisor.ErrNoSuchDomain) {
+	if errors.Is(err, platform.ErrNoSuchDomain) {
 		err = fmt.Errorf("%w: %w", api.ErrNotFound, err)
 	}
 	if err != nil {

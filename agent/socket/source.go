@@ -10,13 +10,13 @@ import (
 	"headroom/agent/events"
 	"headroom/agent/history"
 	"headroom/agent/host"
-	"headroom/agent/hypervisor"
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
 	"headroom/agent/internal/rooms"
 	"headroom/agent/migration"
 	"headroom/agent/orders"
 	"headroom/agent/peers"
+	"headroom/agent/platform"
 	"headroom/agent/records"
 	"headroom/agent/vms"
 	"headroom/bpf"
@@ -28,7 +28,7 @@ import (
 // Driver is the hypervisor: hypervisor.Libvirt, or simulated.Driver.
 type Driver interface {
 	Connected() (bool, error)
-	Lookup(ctx context.Context, id string) (hypervisor.Domain, bool, error)
+	Lookup(ctx context.Context, id string) (platform.Domain, bool, error)
 }
 
 // Reader tells about a way to read counters: bpf.Sampler, bpf.Links.
@@ -103,7 +103,7 @@ type Options struct {
 	View func() View
 	// Guard returns what keeps a VM from running on two hosts in a migration, and, if
 	// there is none, why.
-	Guard func(*hypervisor.Domain) (negotiate.Guard, string)
+	Guard func(*platform.Domain) (negotiate.Guard, string)
 	// StartMigration starts a migration that an operator wants, to the first of the
 	// hosts that grants a lease.
 	StartMigration func(ctx context.Context, vm planner.VM, to []planner.HostID) error

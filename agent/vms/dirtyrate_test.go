@@ -4,15 +4,15 @@ import (
 	"testing"
 	"time"
 
-	"headroom/agent/hypervisor"
+	"headroom/agent/platform"
 )
 
 func TestTheOldestDirtyRateIsMeasuredNext(t *testing.T) {
 	now := time.Unix(10000, 0)
 	ago := func(d time.Duration) time.Time { return now.Add(-d) }
-	vm := func(id string) VM { return VM{Domain: hypervisor.Domain{ID: id, State: hypervisor.Running}} }
+	vm := func(id string) VM { return VM{Domain: platform.Domain{ID: id, State: platform.Running}} }
 	busy, paused := vm("a"), vm("a")
-	busy.Domain.Job, paused.Domain.State = "backup", hypervisor.Paused
+	busy.Domain.Job, paused.Domain.State = "backup", platform.Paused
 	for _, c := range []struct {
 		name      string
 		list      []VM
@@ -43,7 +43,7 @@ func TestTheOldestDirtyRateIsMeasuredNext(t *testing.T) {
 func TestDirtyRatesAreRateLimitedAndFair(t *testing.T) {
 	var list []VM
 	for _, id := range []string{"a", "b", "c", "d"} {
-		list = append(list, VM{Domain: hypervisor.Domain{ID: id, State: hypervisor.Running}})
+		list = append(list, VM{Domain: platform.Domain{ID: id, State: platform.Running}})
 	}
 	measured := map[string]time.Time{}
 	times := map[string]int{}

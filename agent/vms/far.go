@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"headroom/agent/history"
-	"headroom/agent/hypervisor"
+	"headroom/agent/platform"
 	"headroom/predict"
 )
 
@@ -128,7 +128,7 @@ func (f *FarForecaster) chooseVM(list []VM, now time.Time) *VM {
 		var next time.Time
 		if known := f.vms[v.Domain.ID]; known != nil {
 			next = known.next
-		} else if v.Domain.State != hypervisor.Running {
+		} else if v.Domain.State != platform.Running {
 			continue // it may be arriving, and its past with it
 		}
 		if !next.After(oldest) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"headroom/agent/history"
-	"headroom/agent/hypervisor"
+	"headroom/agent/platform"
 )
 
 // nightlyHistory is the history of a VM that uses 0.5 cores, and 6 from 03:00 to 04:00 by
@@ -49,7 +49,7 @@ func TestFarForecastsFollowTheWallClock(t *testing.T) {
 			t.Fatal(err)
 		}
 		clear(f.vms)
-		got, err := f.forecastVM(&VM{CPULimit: math.Inf(1), Domain: hypervisor.Domain{ID: "v", VCPUs: 8}}, now)
+		got, err := f.forecastVM(&VM{CPULimit: math.Inf(1), Domain: platform.Domain{ID: "v", VCPUs: 8}}, now)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -69,8 +69,8 @@ func TestFarForecastsFollowTheWallClock(t *testing.T) {
 // TestFarForecasterLearnsWhatIsNew and not all again.
 func TestFarForecasterLearnsWhatIsNew(t *testing.T) {
 	f := newTestFarForecaster(t)
-	list := []VM{{Domain: hypervisor.Domain{ID: "a", VCPUs: 8, State: hypervisor.Running}},
-		{Domain: hypervisor.Domain{ID: "b", VCPUs: 8, State: hypervisor.Running}}, {Domain: hypervisor.Domain{ID: "arriving", State: hypervisor.Paused}}}
+	list := []VM{{Domain: platform.Domain{ID: "a", VCPUs: 8, State: platform.Running}},
+		{Domain: platform.Domain{ID: "b", VCPUs: 8, State: platform.Running}}, {Domain: platform.Domain{ID: "arriving", State: platform.Paused}}}
 	now := time.Date(2026, 1, 20, 12, 0, 1, 0, time.UTC)
 	var order string
 	for range 3 {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"headroom/agent/config"
-	"headroom/agent/hypervisor"
+	"headroom/agent/platform"
 	"headroom/bpf"
 )
 
@@ -71,7 +71,7 @@ func TestFeaturesAreEnabledWhereTheSamplerHasThem(t *testing.T) {
 			if m.waitTail.when != waitTailOn || m.waitTail.budget != 2 {
 				t.Errorf("policy of the single waits: %+v", m.waitTail)
 			}
-			v := &trackedVM{VM: VM{Domain: hypervisor.Domain{ID: "vm"}}}
+			v := &trackedVM{VM: VM{Domain: platform.Domain{ID: "vm"}}}
 			m.readFeatures(v)
 			if got := v.features.blockIO != nil && v.features.blockIO.Read.Ops == 3; got != c.want {
 				t.Errorf("block I/O read: %v, want %v", got, c.want)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"headroom/agent/host"
-	"headroom/agent/hypervisor"
+	"headroom/agent/platform"
 )
 
 // TestCapacityIsWhatTheHostLeaves: of 8 cores, VMs use 3, the host 2, and a provider takes 1.
@@ -32,7 +32,7 @@ func TestCapacityIsWhatTheHostLeaves(t *testing.T) {
 			t.Errorf("%v cores with a reserve of %v, want %v", got, reserve, want)
 		}
 	}
-	m.vms["new"] = &trackedVM{VM: VM{Domain: hypervisor.Domain{State: hypervisor.Running}, Rates: unknownRates()}}
+	m.vms["new"] = &trackedVM{VM: VM{Domain: platform.Domain{State: platform.Running}, Rates: unknownRates()}}
 	cpu.Busy += time.Hour
 	pass(1)
 	if got := m.CapacityCores(0); math.Abs(got-5) > 1e-9 {
@@ -50,8 +50,8 @@ func TestCapacityIsWhatTheHostLeaves(t *testing.T) {
 func TestMemoryOfTheHostIsNotPromised(t *testing.T) {
 	const gib = 1024
 	m, _ := newTestMonitor(t, nil)
-	m.vms["v"] = &trackedVM{VM: VM{Domain: hypervisor.Domain{MaxMemoryMiB: 8 * gib}, ResidentMiB: 4 * gib}}
-	m.vms["huge"] = &trackedVM{VM: VM{Domain: hypervisor.Domain{MaxMemoryMiB: 8 * gib, HugePageKiB: 2048}, ResidentMiB: 8 * gib}}
+	m.vms["v"] = &trackedVM{VM: VM{Domain: platform.Domain{MaxMemoryMiB: 8 * gib}, ResidentMiB: 4 * gib}}
+	m.vms["huge"] = &trackedVM{VM: VM{Domain: platform.Domain{MaxMemoryMiB: 8 * gib, HugePageKiB: 2048}, ResidentMiB: 8 * gib}}
 	memory := host.Memory{TotalMiB: 64 * gib, CapacityMiB: 64 * gib, AvailableMiB: (64 - 16 - 12 - 4) * gib,
 		HugePages: []host.HugePages{{SizeKiB: 2048, TotalMiB: 16 * gib, FreeMiB: 8 * gib}}}
 	m.SetHostStatus(time.Unix(1000, 0), host.Status{Memory: memory})

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"headroom/agent/config"
-	"headroom/agent/hypervisor"
+	"headroom/agent/platform"
 	"headroom/predict"
 )
 
@@ -42,7 +42,7 @@ func modelBlob(vm string, r Resource) string { return modelBlobs + r.String() + 
 // newVM returns a VM with what its forecasters learned before: on this host before a
 // restart, or on the host that the VM came from. It returns nil if there can be no
 // forecaster.
-func (m *Monitor) newVM(dom hypervisor.Domain) (*trackedVM, error) {
+func (m *Monitor) newVM(dom platform.Domain) (*trackedVM, error) {
 	v := &trackedVM{VM: VM{Domain: dom, Rates: unknownRates(), Demand: math.NaN(),
 		DirtyRate: math.NaN(), ResidentMiB: math.NaN(), WhyUnmeasured: "no sample yet"}}
 	now := time.Now()
@@ -73,7 +73,7 @@ func (m *Monitor) newVM(dom hypervisor.Domain) (*trackedVM, error) {
 
 // ageOf returns for how long a VM that has just been found has been running. Where that
 // is not known, a VM that was here before the agent is taken for an old one.
-func (m *Monitor) ageOf(dom hypervisor.Domain) time.Duration {
+func (m *Monitor) ageOf(dom platform.Domain) time.Duration {
 	if age, ok := processAge("/proc", dom.PID); ok {
 		return age
 	}

@@ -10,7 +10,7 @@ import (
 	"headroom/agent/config"
 	"headroom/agent/history"
 	"headroom/agent/host"
-	"headroom/agent/hypervisor"
+	"headroom/agent/platform"
 	"headroom/bpf"
 	"headroom/predict"
 )
@@ -101,7 +101,7 @@ func (m *Monitor) SetHostStatus(at time.Time, s host.Status) {
 // measuresAll reports whether the CPU time of all running VMs is known.
 func (m *Monitor) measuresAll() bool {
 	for _, v := range m.vms {
-		if v.Domain.State == hypervisor.Running && math.IsNaN(v.Rates.Used) {
+		if v.Domain.State == platform.Running && math.IsNaN(v.Rates.Used) {
 			return false
 		}
 	}
@@ -141,7 +141,7 @@ func (m *Monitor) residentMiB() float64 {
 // SetDomains tells the Monitor which domains the hypervisor has, and what the guests
 // report of their memory. Domains that are new are sampled from now on, and those that
 // are gone are forgotten.
-func (m *Monitor) SetDomains(domains []hypervisor.Domain, memory map[string]hypervisor.MemoryStats) {
+func (m *Monitor) SetDomains(domains []platform.Domain, memory map[string]platform.MemoryStats) {
 	present := map[string]bool{}
 	targets := make([]bpf.Target, 0, len(domains))
 	for _, dom := range domains {
@@ -155,7 +155,7 @@ func (m *Monitor) SetDomains(domains []hypervisor.Domain, memory map[string]hype
 				continue
 			}
 		}
-		if v.Domain.State != hypervisor.Running && dom.State == hypervisor.Running {
+		if v.Domain.State != platform.Running && dom.State == platform.Running {
 			v.settlesUntil = time.Now().Add(settleTime)
 		}
 		v.Domain = dom
@@ -188,7 +188,7 @@ func (m *Monitor) SetDomains(domains []hypervisor.Domain, memory map[string]hype
 }
 
 // addVM begins to follow a domain. It returns nil if no forecaster can be made.
-func (m *Monitor) addVM(dom hypervisor.Domain) *trackedVM {
+func (m *Monitor) addVM(dom platform.Domain) *trackedVM {
 	v, err := m.newVM(dom)
 	if err != nil {
 		m.log.Warn("VM found, and it cannot be forecast", "vm", dom.Name, "err", err)

@@ -7,7 +7,7 @@ import (
 
 	"headroom/agent/config"
 	"headroom/agent/history/historytest"
-	"headroom/agent/hypervisor"
+	"headroom/agent/platform"
 	"headroom/bpf"
 )
 
@@ -28,7 +28,7 @@ func newTestMonitor(t *testing.T, change func(*config.Config)) (*Monitor, *histo
 // 30 MB/s, and has 5 MB/s in the busier direction of its network.
 func addSampledVM(t *testing.T, m *Monitor, intervals int) *trackedVM {
 	t.Helper()
-	v := m.addVM(hypervisor.Domain{ID: "v", Name: "web", State: hypervisor.Running, VCPUs: 2, MaxMemoryMiB: 512, Taps: []string{"tap0"}})
+	v := m.addVM(platform.Domain{ID: "v", Name: "web", State: platform.Running, VCPUs: 2, MaxMemoryMiB: 512, Taps: []string{"tap0"}})
 	if v == nil {
 		t.Fatal("the VM has no forecaster")
 	}

@@ -7,7 +7,7 @@ import (
 
 	"headroom/agent/history"
 	"headroom/agent/history/historytest"
-	"headroom/agent/hypervisor"
+	"headroom/agent/platform"
 )
 
 // TestNextDayIsForeseenAfterAMove: what the old host kept is enough for the new one.
@@ -28,7 +28,7 @@ func TestNextDayIsForeseenAfterAMove(t *testing.T) {
 	}
 	destination := newTestFarForecaster(t)
 	destination.History = store
-	got, err := destination.forecastVM(&VM{Domain: hypervisor.Domain{ID: "v", VCPUs: 8}}, now)
+	got, err := destination.forecastVM(&VM{Domain: platform.Domain{ID: "v", VCPUs: 8}}, now)
 	if err != nil {
 		t.Fatal(err)
 	}

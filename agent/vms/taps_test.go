@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"headroom/agent/hypervisor"
+	"headroom/agent/platform"
 	"headroom/bpf"
 )
 
@@ -24,7 +24,7 @@ func (l *fakeLinks) Stats(name string) (bpf.LinkStats, bool) {
 func TestTapsOfAVMAreSummed(t *testing.T) {
 	all := bpf.LinkStats{RxBytes: 10, TxBytes: 20, RxPackets: 30, TxPackets: 40, RxDropped: 50, TxDropped: 60}
 	links := &fakeLinks{taps: map[string]bpf.LinkStats{"vnet0": all, "vnet1": all}}
-	v := &trackedVM{VM: VM{Domain: hypervisor.Domain{Taps: []string{"vnet0", "vnet1"}}, Rates: unknownRates()}}
+	v := &trackedVM{VM: VM{Domain: platform.Domain{Taps: []string{"vnet0", "vnet1"}}, Rates: unknownRates()}}
 	v.readTaps(links, time.Second)
 	if !v.tapsRead || !math.IsNaN(v.Rates.Network.Rx) {
 		t.Errorf("rates of a single reading: %+v", v.Rates.Network)
@@ -44,7 +44,7 @@ func TestTapsOfAVMAreSummed(t *testing.T) {
 
 func TestMacvtapCountsAsTheGuest(t *testing.T) {
 	links := &fakeLinks{taps: map[string]bpf.LinkStats{"macvtap0": {}}}
-	v := &trackedVM{VM: VM{Domain: hypervisor.Domain{Taps: []string{"macvtap0"}, Macvtaps: []string{"macvtap0"}}}}
+	v := &trackedVM{VM: VM{Domain: platform.Domain{Taps: []string{"macvtap0"}, Macvtaps: []string{"macvtap0"}}}}
 	v.readTaps(links, time.Second)
 	links.taps["macvtap0"] = bpf.LinkStats{RxBytes: 10, TxBytes: 20, RxPackets: 30, TxPackets: 40, RxDropped: 50, TxDropped: 60}
 	v.readTaps(links, 2*time.Second)
@@ -54,16 +54,16 @@ func TestMacvtapCountsAsTheGuest(t *testing.T) {
 }
 
 func TestNetworkDisksAreNotZero(t *testing.T) {
-	rbd, local := hypervisor.Disk{Source: "rbd:vms/web", Identity: "network:rbd:vms/web"}, hypervisor.Disk{Source: "/srv/a.raw"}
+	rbd, local := platform.Disk{Source: "rbd:vms/web", Identity: "network:rbd:vms/web"}, platform.Disk{Source: "/srv/a.raw"}
 	for _, c := range []struct {
-		disks     []hypervisor.Disk
+		disks     []platform.Disk
 		isCounted bool
 	}{
-		{[]hypervisor.Disk{rbd, {Source: "/srv/seed.iso", ReadOnly: true}}, false},
-		{[]hypervisor.Disk{{Source: "web", Pool: "ceph", Identity: "rbd/mon:6789/vms/web"}}, false},
-		{[]hypervisor.Disk{rbd, local}, true},
+		{[]platform.Disk{rbd, {Source: "/srv/seed.iso", ReadOnly: true}}, false},
+		{[]platform.Disk{{Source: "web", Pool: "ceph", Identity: "rbd/mon:6789/vms/web"}}, false},
+		{[]platform.Disk{rbd, local}, true},
 	} {
-		v := &trackedVM{VM: VM{Domain: hypervisor.Domain{State: hypervisor.Running, Disks: c.disks}}}
+		v := &trackedVM{VM: VM{Domain: platform.Domain{State: platform.Running, Disks: c.disks}}}
 		for i := range 2 {
 			v.addSample(&bpf.Sample{Valid: true, At: time.Duration(i) * time.Second}, 1)
 		}

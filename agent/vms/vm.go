@@ -5,15 +5,15 @@ import (
 	"slices"
 	"time"
 
-	"headroom/agent/hypervisor"
+	"headroom/agent/platform"
 	"headroom/bpf"
 	"headroom/predict"
 )
 
 // VM is what is known of one VM of this host. A number that is not known is NaN.
 type VM struct {
-	Domain      hypervisor.Domain
-	GuestMemory *hypervisor.MemoryStats // as the guest reports it; nil: it does not
+	Domain      platform.Domain
+	GuestMemory *platform.MemoryStats // as the guest reports it; nil: it does not
 	// WhyUnmeasured is "" when Rates and Demand are known.
 	WhyUnmeasured string
 	Rates         Rates
@@ -117,7 +117,7 @@ func (v *trackedVM) addSample(s *bpf.Sample, intervals int) {
 	switch {
 	case !s.Valid:
 		v.Rates, v.WhyUnmeasured = unknownRates(), s.Reason
-	case v.Domain.State != hypervisor.Running:
+	case v.Domain.State != platform.Running:
 		v.Rates, v.WhyUnmeasured = unknownRates(), "not running: "+string(v.Domain.State)
 	case first:
 		v.Rates, v.WhyUnmeasured = unknownRates(), "only one sample yet"

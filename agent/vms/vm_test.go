@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"headroom/agent/hypervisor"
+	"headroom/agent/platform"
 	"headroom/bpf"
 )
 
@@ -16,18 +16,18 @@ func TestWhyUnmeasured(t *testing.T) {
 	noWait := []bpf.Absence{{Signal: bpf.SignalWait, Reason: "test"}}
 	for name, c := range map[string]struct {
 		first  bool
-		state  hypervisor.State
+		state  platform.State
 		change func(*bpf.Sample)
 		want   string // part of the reason
 	}{
-		"measured":       {false, hypervisor.Running, func(*bpf.Sample) {}, ""},
-		"first sample":   {true, hypervisor.Running, func(*bpf.Sample) {}, "only one sample"},
-		"paused":         {false, hypervisor.Paused, func(*bpf.Sample) {}, "not running: paused"},
-		"process gone":   {false, hypervisor.Running, func(s *bpf.Sample) { s.Valid, s.Reason = false, "gone" }, "gone"},
-		"new process":    {false, hypervisor.Running, func(s *bpf.Sample) { s.Since = time.Minute }, "new process"},
-		"wait not known": {false, hypervisor.Running, func(s *bpf.Sample) { s.Absent = noWait }, "run-queue wait is not known"},
+		"measured":       {false, platform.Running, func(*bpf.Sample) {}, ""},
+		"first sample":   {true, platform.Running, func(*bpf.Sample) {}, "only one sample"},
+		"paused":         {false, platform.Paused, func(*bpf.Sample) {}, "not running: paused"},
+		"process gone":   {false, platform.Running, func(s *bpf.Sample) { s.Valid, s.Reason = false, "gone" }, "gone"},
+		"new process":    {false, platform.Running, func(s *bpf.Sample) { s.Since = time.Minute }, "new process"},
+		"wait not known": {false, platform.Running, func(s *bpf.Sample) { s.Absent = noWait }, "run-queue wait is not known"},
 	} {
-		v := &trackedVM{VM: VM{Domain: hypervisor.Domain{State: c.state}}}
+		v := &trackedVM{VM: VM{Domain: platform.Domain{State: c.state}}}
 		prev, next := newSample(time.Second, 0, 0), newSample(2*time.Second, time.Second, time.Second)
 		if !c.first {
 			v.addSample(&prev, 1)
@@ -47,7 +47,7 @@ func TestWhyUnmeasured(t *testing.T) {
 // QEMU allocates all of them at its start.
 func TestHugePagesAreResident(t *testing.T) {
 	for huge, want := range map[int]float64{0: 100, 2048: 100 + 4096} {
-		v := &trackedVM{VM: VM{Domain: hypervisor.Domain{State: hypervisor.Running, MaxMemoryMiB: 4096, HugePageKiB: huge}}}
+		v := &trackedVM{VM: VM{Domain: platform.Domain{State: platform.Running, MaxMemoryMiB: 4096, HugePageKiB: huge}}}
 		s := newSample(time.Second, 0, 0)
 		s.RSS = 100 << 20
 		if v.addSample(&s, 1); v.ResidentMiB != want {
@@ -80,7 +80,7 @@ func TestAbsentSignalsSayWhatToDo(t *testing.T) {
 // TestOrdinaryLatencyIsServed: work that was late is no contention, work that piles up is.
 func TestOrdinaryLatencyIsServed(t *testing.T) {
 	for _, c := range []struct{ used, waited, want float64 }{{0.2, 0.3, 0}, {0.5, 0.5, 0.5}} {
-		v := trackedVM{VM: VM{Domain: hypervisor.Domain{VCPUs: 1}, Rates: Rates{Used: 1}}}
+		v := trackedVM{VM: VM{Domain: platform.Domain{VCPUs: 1}, Rates: Rates{Used: 1}}}
 		v.updateModels(time.Now(), hostLoad{})
 		v.Rates = Rates{Used: c.used, Waited: c.waited}
 		v.updateModels(time.Now(), hostLoad{})
@@ -95,7 +95,7 @@ func TestOrdinaryLatencyIsServed(t *testing.T) {
 func TestQueuedWorkIsNotTakenForFullDemand(t *testing.T) {
 	sum := 0.0
 	for _, c := range []struct{ asked, got float64 }{{0.5, 0.4}, {0.2, 0.2}, {0.2, 0.2}} {
-		v := trackedVM{VM: VM{Domain: hypervisor.Domain{VCPUs: 1}, Rates: Rates{Used: c.asked}}}
+		v := trackedVM{VM: VM{Domain: platform.Domain{VCPUs: 1}, Rates: Rates{Used: c.asked}}}
 		v.updateModels(time.Now(), hostLoad{})
 		v.Rates = Rates{Used: c.got, Waited: 1 - c.got}
 		v.updateModels(time.Now(), hostLoad{full: 1})

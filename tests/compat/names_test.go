@@ -82,9 +82,54 @@ func TestGoNames(t *testing.T) {
 		}
 		released = append(released, p)
 	}
+	for _, old := range released {
+		checkMovedTypes(t, old, today.Packages)
+	}
+	today.Packages = undoMoves(t, today.Packages)
 	for _, c := range apidiff.ModuleChanges(&apidiff.Module{Path: module, Packages: released}, today).Changes {
 		if !c.Compatible {
 			promised.ReportBroken(t, c.Message)
+		}
+	}
+}
+
+// movedFrom has the packages to which types have moved since the release, and where they were.
+var movedFrom = map[string]string{"headroom/agent/platform": "headroom/agent/hypervisor"}
+
+// undoMoves gives the packages of movedFrom their former paths until the test ends, and returns the
+// others. apidiff takes a type of another package for another type, though an alias makes it the same.
+func undoMoves(t *testing.T, today []*types.Package) []*types.Package {
+	return slices.DeleteFunc(today, func(p *types.Package) bool {
+		former, hasMoved := movedFrom[p.Path()]
+		if hasMoved {
+			saved := *p
+			*p = *types.NewPackage(former, p.Name())
+			t.Cleanup(func() { *p = saved })
+		}
+		return hasMoved
+	})
+}
+
+// checkMovedTypes compares the types that have left an alias behind with what they were.
+func checkMovedTypes(t *testing.T, old *types.Package, today []*types.Package) {
+	i := slices.IndexFunc(today, func(p *types.Package) bool { return p.Path() == old.Path() })
+	if i < 0 {
+		return
+	}
+	for _, name := range old.Scope().Names() {
+		alias, ok := today[i].Scope().Lookup(name).(*types.TypeName)
+		if !ok || !alias.IsAlias() || !alias.Exported() {
+			continue
+		}
+		now, ok := types.Unalias(alias.Type()).(*types.Named)
+		if !ok || movedFrom[now.Obj().Pkg().Path()] != old.Path() {
+			continue
+		}
+		for _, c := range apidiff.Changes(old, now.Obj().Pkg()).Changes {
+			subject := strings.TrimLeft(c.Message, "(*")
+			if rest, isAbout := strings.CutPrefix(subject, name); !c.Compatible && isAbout && strings.ContainsAny(rest[:1], ".:)") {
+				promised.ReportBroken(t, c.Message)
+			}
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"headroom/agent/api"
-	"headroom/agent/hypervisor"
 	"headroom/agent/names"
+	"headroom/agent/platform"
 	"headroom/planner/hostname"
 )
 
@@ -44,7 +44,7 @@ var kinds = []kind{
 }
 
 // List returns the rules in a VM's metadata.
-func List(m *hypervisor.Metadata) []api.Rule {
+func List(m *platform.Metadata) []api.Rule {
 	out := []api.Rule{}
 	add := func(kind, level string, values ...string) {
 		for _, v := range values {
@@ -73,7 +73,7 @@ func List(m *hypervisor.Metadata) []api.Rule {
 }
 
 // storeRules is the inverse of List.
-func storeRules(m *hypervisor.Metadata, list []api.Rule) {
+func storeRules(m *platform.Metadata, list []api.Rule) {
 	m.Mode, m.Pin, m.MovesDisks, m.LeavesPrivateNetworks, m.Hosts, m.Partners = "", "", false, false, nil, nil
 	m.Affinity, m.PreferredAffinity, m.AntiAffinity, m.PreferredAntiAffinity = nil, nil, nil, nil
 	for _, r := range list {
@@ -95,7 +95,7 @@ func storeRules(m *hypervisor.Metadata, list []api.Rule) {
 		case r.Kind == "anti-affinity":
 			m.PreferredAntiAffinity = append(m.PreferredAntiAffinity, r.Value)
 		case r.Kind == "host":
-			m.Hosts = append(m.Hosts, hypervisor.HostRule{Host: r.Value, Level: r.Level})
+			m.Hosts = append(m.Hosts, platform.HostRule{Host: r.Value, Level: r.Level})
 		case r.Kind == "partner":
 			m.Partners = append(m.Partners, r.Value)
 		}
@@ -104,7 +104,7 @@ func storeRules(m *hypervisor.Metadata, list []api.Rule) {
 
 // Change changes the rules in a VM's metadata. A new rule replaces one of its kind about the same VM
 // or host. After an error m must not be written.
-func Change(m *hypervisor.Metadata, change api.RuleChange) error {
+func Change(m *platform.Metadata, change api.RuleChange) error {
 	list := List(m)
 	if change.Clear {
 		list, m.RulesXML, m.RulesProblem = nil, "", ""

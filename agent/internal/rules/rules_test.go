@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"headroom/agent/api"
-	"headroom/agent/hypervisor"
+	"headroom/agent/platform"
 )
 
 // parseRules reads "KIND VALUE LEVEL; ...".
@@ -63,12 +63,12 @@ func TestChange(t *testing.T) {
 		{"", "partner a,b", "one for each rule"},
 		{"host hv3", "", "there is no rule"},
 	} {
-		m, _ := hypervisor.DecodeMetadata(before)
+		m, _ := platform.DecodeMetadata(before)
 		err := Change(&m, api.RuleChange{Remove: parseRules(c.remove), Add: parseRules(c.add)})
 		got := fmt.Sprint(err)
 		if err == nil {
 			text, _ := m.Encode()
-			m, _ = hypervisor.DecodeMetadata(text)
+			m, _ = platform.DecodeMetadata(text)
 			got = fmt.Sprint(List(&m))
 		}
 		if !strings.Contains(got, c.want) || m.Attempt != 3 {
@@ -78,7 +78,7 @@ func TestChange(t *testing.T) {
 }
 
 func TestOnlyClearOverwritesWhatIsNotUnderstood(t *testing.T) {
-	m, _ := hypervisor.DecodeMetadata(`<vm xmlns="urn:headroom:1"><migration attempt="3"/><Policy pin="here"/></vm>`)
+	m, _ := platform.DecodeMetadata(`<vm xmlns="urn:headroom:1"><migration attempt="3"/><Policy pin="here"/></vm>`)
 	if err := Change(&m, api.RuleChange{Add: parseRules("pin")}); err == nil {
 		t.Error("a rule was added")
 	}

@@ -1,4 +1,4 @@
-package hypervisor
+package platform
 
 import (
 	"fmt"

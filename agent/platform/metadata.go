@@ -1,4 +1,4 @@
-package hypervisor
+package platform
 
 import (
 	"encoding/xml"
@@ -9,10 +9,52 @@ import (
 	"time"
 )
 
-// MetadataURI is the XML namespace of headroom's metadata, and metadataKey its prefix.
+// Metadata is what headroom knows of a VM besides its demand. It moves with the VM. The
+// first group of fields is the stamp, which headroom writes. The second group has the
+// rules of the VM's owner.
+type Metadata struct {
+	Attempt          uint64 // counts the VM's migrations
+	Lease            string // of the migration under way; "" for none
+	From, To         string // host IDs of the last migration
+	PreviousHost     string // the host that the VM last came from
+	MovedAt          time.Time
+	RecentMigrations []time.Time // within the last 24 hours
+	// Autostart says that the VM starts with its host. libvirt's own flag is off while the
+	// VM migrates, and is switched on again where the VM then is.
+	Autostart bool
+
+	Mode                   string // overrides the host's mode
+	Pin                    string
+	Affinity, AntiAffinity []string
+	// The same as preferences and not as requirements.
+	PreferredAffinity, PreferredAntiAffinity []string
+	Hosts                                    []HostRule
+	Partners                                 []string // VMs with much common traffic
+	// MovesDisks lets headroom move the VM together with the disks that only its host has.
+	MovesDisks bool
+	// LeavesPrivateNetworks lets the VM move although it is on a network that ends at its host,
+	// such as one with NAT. It then loses its connections there.
+	LeavesPrivateNetworks bool
+
+	// RulesXML is the element as the owner wrote it, without the stamp; "" if Encode would write
+	// the same. RulesProblem says what in it is not understood. Such a VM does not move.
+	RulesXML, RulesProblem string
+}
+
+// Withdrawn reports whether the source gave up the last attempt before the VM moved. A
+// VM with this stamp must not come in by migration, however late.
+func (m Metadata) Withdrawn() bool { return m.Attempt > 0 && m.Lease == "" && m.To == "" }
+
+// HasArrivedAt reports whether the VM still has the stamp with which it migrated to a
+// host, because the end of that migration is not recorded yet.
+func (m Metadata) HasArrivedAt(host string) bool { return m.Lease != "" && m.To == host }
+
+// HostRule says whether a VM "must", "should", "should-not" or "must-not" run on a host.
+type HostRule struct{ Host, Level string }
+
+// MetadataURI is the XML namespace of headroom's metadata.
 const (
 	MetadataURI = "urn:headroom:1"
-	metadataKey = "headroom"
 	// maxMetadata bounds the metadata in bytes, because everybody who may edit the domain
 	// can write it.
 	maxMetadata = 16 << 10
@@ -108,7 +150,7 @@ func (m Metadata) Encode() (string, error) {
 	if err != nil && (back.RulesProblem == "" || back.RulesProblem != m.RulesProblem) {
 		return "", err
 	}
-	if !back.equal(m) || back.RulesProblem != m.RulesProblem {
+	if !back.Equal(m) || back.RulesProblem != m.RulesProblem {
 		return "", fmt.Errorf("%w: a value cannot be written as XML", ErrMetadata)
 	}
 	return text, nil
@@ -123,7 +165,7 @@ func (m Metadata) restoreRules(text string) (string, error) {
 	}
 	before := readRules(&written)
 	switch {
-	case before.hasSameRules(m):
+	case before.HasSameRules(m):
 		stamp := slices.DeleteFunc(encoded.parts, func(e element) bool { return !isStamp(e) })
 		written.parts = append(stamp, slices.DeleteFunc(written.parts, isStamp)...)
 		return written.format(), nil
@@ -136,13 +178,15 @@ func (m Metadata) restoreRules(text string) (string, error) {
 // isStamp reports whether headroom wrote a part of its element, and not the VM's owner.
 func isStamp(e element) bool { return e.name == "migration" || e.name == "past" }
 
-func (m Metadata) equal(o Metadata) bool {
+// Equal reports whether both have the same stamp and the same rules.
+func (m Metadata) Equal(o Metadata) bool {
 	return m.Attempt == o.Attempt && m.Lease == o.Lease && m.From == o.From && m.To == o.To &&
 		m.PreviousHost == o.PreviousHost && m.Autostart == o.Autostart && m.MovedAt.Equal(o.MovedAt) &&
-		slices.EqualFunc(m.RecentMigrations, o.RecentMigrations, time.Time.Equal) && m.hasSameRules(o)
+		slices.EqualFunc(m.RecentMigrations, o.RecentMigrations, time.Time.Equal) && m.HasSameRules(o)
 }
 
-func (m Metadata) hasSameRules(o Metadata) bool {
+// HasSameRules reports whether the rules that were understood are the same in both.
+func (m Metadata) HasSameRules(o Metadata) bool {
 	return reflect.DeepEqual(m.encodePolicy(), o.encodePolicy())
 }
 

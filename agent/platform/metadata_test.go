@@ -1,4 +1,4 @@
-package hypervisor
+package platform
 
 import (
 	"errors"
@@ -32,9 +32,6 @@ func genMetadata(t *rapid.T) Metadata {
 	}
 }
 
-// foreign is the metadata of another program. It contains an element like headroom's.
-const foreign = `<other xmlns="urn:x"><vm/><vm xmlns="urn:headroom:1"><migration attempt="99"/></vm></other>`
-
 // TestMetadataIsReadAsWrittenOrRefused encodes and decodes random metadata. If XML cannot
 // hold a value, Encode must fail.
 func TestMetadataIsReadAsWrittenOrRefused(t *testing.T) {
@@ -49,9 +46,8 @@ func TestMetadataIsReadAsWrittenOrRefused(t *testing.T) {
 			return
 		}
 		written++
-		d, err := parseDomain("<domain><metadata>" + foreign + text + "</metadata></domain>")
-		if err != nil || !d.Metadata.equal(m) {
-			t.Fatalf("%+v was read back as %+v (%v) from %s", m, d.Metadata, err, text)
+		if back, err := DecodeMetadata(text); err != nil || !back.Equal(m) {
+			t.Fatalf("%+v was read back as %+v (%v) from %s", m, back, err, text)
 		}
 	})
 	if written == 0 {
@@ -76,7 +72,7 @@ func TestOwnersRulesAreRead(t *testing.T) {
 	want := Metadata{Mode: "approve", MovesDisks: true, Affinity: []string{"db1"}, PreferredAffinity: []string{"cache1"},
 		AntiAffinity: []string{"group:web"}, PreferredAntiAffinity: []string{"batch1"},
 		Hosts: []HostRule{{"hv1", "must"}, {"hv2", "must"}, {"hv3", "should-not"}}, Partners: []string{"db1"}}
-	if err != nil || !got.equal(want) {
+	if err != nil || !got.Equal(want) {
 		t.Errorf("%+v (%v), want %+v", got, err, want)
 	}
 	for _, wrong := range []string{`<affinity level="maybe">a</affinity>`, `<anti-affinity level="must-not">a</anti-affinity>`, `<host rule="never">a</host>`} {
@@ -111,7 +107,7 @@ func TestAttemptZeroLosesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if back, err := DecodeMetadata(text); err != nil || !back.equal(m) {
+	if back, err := DecodeMetadata(text); err != nil || !back.Equal(m) {
 		t.Errorf("read back as %+v, %v", back, err)
 	}
 }
@@ -136,7 +132,7 @@ func FuzzMetadata(f *testing.F) {
 			}
 			return
 		}
-		if back, err := DecodeMetadata(again); err != nil || !back.equal(m) {
+		if back, err := DecodeMetadata(again); err != nil || !back.Equal(m) {
 			t.Fatalf("%+v became %+v (%v)", m, back, err)
 		}
 	})

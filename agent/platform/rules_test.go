@@ -1,4 +1,4 @@
-package hypervisor
+package platform
 
 import (
 	"errors"
@@ -31,7 +31,7 @@ func TestRulesAreReadAsMeant(t *testing.T) {
 		inVM(`<policy pin="false"/>`):                                                    {},
 		inVM(`<policy pin="here"/><policy mode="auto"/>`):                                {Pin: "here", Mode: "auto"},
 	} {
-		if got, err := DecodeMetadata(text); err != nil || !got.equal(want) {
+		if got, err := DecodeMetadata(text); err != nil || !got.Equal(want) {
 			t.Errorf("%s is read as %+v, %v", text, got, err)
 		}
 		checkStampKeepsRules(t, text)
@@ -64,10 +64,6 @@ func TestUnknownRulesAreRefusedByName(t *testing.T) {
 		m, err := DecodeMetadata(text)
 		if !errors.Is(err, ErrMetadata) || !strings.Contains(m.RulesProblem, says) || len(m.Hosts)+len(m.AntiAffinity) > 0 {
 			t.Errorf("%s is read as %+v, %v; want a refusal with %q", text, m, err, says)
-		}
-		d, err := parseDomain("<domain><metadata>" + text + "</metadata></domain>")
-		if err != nil || d.Migratable || !strings.Contains(d.MigrationBlocker, says) {
-			t.Errorf("%s: the VM may move: %q, %v", text, d.MigrationBlocker, err)
 		}
 		checkStampKeepsRules(t, text)
 	}

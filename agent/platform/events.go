@@ -1,6 +1,7 @@
-package hypervisor
+package platform
 
 import (
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,6 +30,9 @@ func NewEventQueue(now func() time.Time) *EventQueue {
 // Events returns the channel to read from.
 func (f *EventQueue) Events() <-chan Event { return f.ch }
 
+// Dropped returns the number of events that were dropped.
+func (f *EventQueue) Dropped() uint64 { return f.dropped.Load() }
+
 // Emit adds an event and never blocks.
 func (f *EventQueue) Emit(ev Event) {
 	f.mu.Lock()
@@ -47,4 +51,41 @@ func (f *EventQueue) Emit(ev Event) {
 		f.dropped.Add(1)
 		f.gap = true
 	}
+}
+
+// EventKind is a kind of event.
+type EventKind string
+
+// Kinds of events. After an EventLost the consumer has to list the domains, because
+// other events may be missing.
+const (
+	EventDefined   EventKind = "defined"
+	EventUndefined EventKind = "undefined"
+	EventStarted   EventKind = "started"
+	EventSuspended EventKind = "suspended"
+	EventResumed   EventKind = "resumed"
+	EventStopped   EventKind = "stopped"
+	EventCrashed   EventKind = "crashed"
+	EventOther     EventKind = "changed"
+	EventConnected EventKind = "connected"
+	EventLost      EventKind = "events lost"
+)
+
+// Event is a change of a domain or of the connection to libvirtd.
+type Event struct {
+	At       time.Time
+	Kind     EventKind
+	ID, Name string
+	Detail   string
+}
+
+// String describes the event in one line.
+func (e Event) String() string {
+	if e.Name == "" {
+		return string(e.Kind)
+	}
+	if e.Detail == "" {
+		return fmt.Sprintf("%s %s", e.Name, e.Kind)
+	}
+	return fmt.Sprintf("%s %s (%s)", e.Name, e.Kind, e.Detail)
 }

@@ -1,0 +1,70 @@
+package platform
+
+import (
+	"slices"
+	"strings"
+)
+
+// Disk is one disk of a VM.
+type Disk struct {
+	Target string // vda
+	Source string // file, device or volume; "" for an empty drive
+	Pool   string // storage pool; "" for none
+	Cache  string
+	// Identity is the same on every host that opens this disk, and differs for any other
+	// disk; "" if it is not known.
+	Identity string
+	// ReadOnly means that the VM does not write to it.
+	ReadOnly bool
+	// Image is set if only this host has the disk, and it can be copied with the VM.
+	Image *Image
+}
+
+// Image describes the file of a disk that only this host has. It can be copied with its VM.
+type Image struct {
+	Format    string // FormatRaw or FormatQcow2
+	Size      int64  // of the disk that the guest sees, in bytes
+	Allocated int64  // bytes that the file takes on its host
+}
+
+// SpaceForCopy returns how many bytes a copy of the image takes. QEMU first clears the whole disk,
+// for which a raw image needs its full size. A qcow2 image grows with what it holds, and a little
+// more for what the VM writes meanwhile.
+func (i *Image) SpaceForCopy() int64 {
+	if i.Format == FormatRaw {
+		return i.Size
+	}
+	return i.Allocated + i.Allocated/10
+}
+
+// Formats of images that can be copied.
+const (
+	FormatRaw   = "raw"
+	FormatQcow2 = "qcow2"
+)
+
+// CopiedDisks returns the disks that only this host has, and that can be copied with the VM.
+func (d *Domain) CopiedDisks() []Disk {
+	return slices.DeleteFunc(slices.Clone(d.Disks), func(d Disk) bool { return d.Image == nil })
+}
+
+// NetworkIdentity begins the identity of a disk that QEMU itself reaches over the network.
+const NetworkIdentity = "network:"
+
+// IsNetworkPool reports whether the volumes of a kind of storage pool are not files on the host.
+func IsNetworkPool(kind string) bool {
+	return kind == "rbd" || kind == "gluster" || kind == "iscsi-direct" || kind == "sheepdog"
+}
+
+// HasNetworkDisks reports whether QEMU itself reaches some of the VM's disks over the network, and
+// whether the VM writes to no others. The kernel counts that traffic for no disk.
+func (d *Domain) HasNetworkDisks() (some, only bool) {
+	only = true
+	for i := range d.Disks {
+		disk := &d.Disks[i]
+		poolKind, _, _ := strings.Cut(disk.Identity, "/")
+		isRemote := strings.HasPrefix(disk.Identity, NetworkIdentity) || disk.Pool != "" && IsNetworkPool(poolKind)
+		some, only = some || isRemote, only && (isRemote || disk.ReadOnly || disk.Source == "")
+	}
+	return some, some && only
+}

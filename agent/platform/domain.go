@@ -1,0 +1,107 @@
+package platform
+
+import "errors"
+
+// State says whether a domain runs.
+type State string
+
+// States of a domain, as in libvirt.
+const (
+	NoState     State = "no state"
+	Running     State = "running"
+	Blocked     State = "blocked"
+	Paused      State = "paused"
+	ShutDown    State = "shutting down"
+	ShutOff     State = "shut off"
+	Crashed     State = "crashed"
+	PMSuspended State = "suspended"
+)
+
+// Reasons for a domain's state that callers compare with Domain.Reason.
+const (
+	ReasonMigration = "migration" // of a paused domain that migrates to or from this host
+	ReasonMigrated  = "migrated"  // of a shut-off domain that libvirt has moved to another host
+	ReasonSave      = "save"
+	ReasonDump      = "dump"
+	ReasonSnapshot  = "snapshot"
+)
+
+// Live reports whether the domain has a process.
+func (s State) Live() bool { return s != NoState && s != ShutOff && s != Crashed }
+
+// Domain describes a VM.
+type Domain struct {
+	ID, Name string // UUID and name
+	State    State
+	// Reason is libvirt's reason why the domain is paused or shut off, such as
+	// "migration" or "I/O error"; "" if it does not matter.
+	Reason string
+	// Incoming means that the VM migrates to this host and its memory is not complete.
+	Incoming bool
+	// PID is that of the QEMU process; 0 if it is not known.
+	PID                     int
+	VCPUs                   int
+	MemoryMiB, MaxMemoryMiB float64
+	HugePageKiB             int      // size of the pages that its memory consists of; 0: ordinary ones
+	Taps                    []string // the VM's network interfaces on the host
+	// Macvtaps are those of Taps that count as the guest does: what they receive, it receives.
+	Macvtaps []string
+	// CPUModel is the host CPU that the VM needs (host-passthrough); "" for any.
+	CPUModel string
+	// MachineType is the hardware that the VM was made with, such as "pc-q35-7.2". Older
+	// versions of QEMU do not know it.
+	MachineType string
+	Hardware    Hardware
+	Disks       []Disk
+	Networks    []string // libvirt networks and bridges that it is connected to
+	// MemoryBindings bind the VM's memory to NUMA nodes of the host, and PinnedCPUs are
+	// the host's CPUs to which threads of the VM are pinned.
+	MemoryBindings []Binding
+	PinnedCPUs     []int
+	Metadata       Metadata
+	// Autostart and Persistent are libvirt's flags.
+	Autostart, Persistent bool
+	// Job names the running job, such as "backup" or "snapshot"; "" for none.
+	Job string
+	// Migratable is false if the VM cannot be moved. MigrationBlocker then says why.
+	Migratable       bool
+	MigrationBlocker string
+	// LocalDisks says why the VM can move only with its disks; "" if it can move without them.
+	LocalDisks string
+	// DisksLocked means that no second process could write to the VM's disks, on any
+	// host, when they were last looked at. Otherwise UnlockedReason says why.
+	DisksLocked    bool
+	UnlockedReason string
+}
+
+// StaysPaused reports whether the domain is paused until somebody resumes it. A domain that a job of
+// libvirt has paused runs on when the job ends.
+func (d *Domain) StaysPaused() bool {
+	switch d.Reason {
+	case ReasonMigration, ReasonSave, ReasonDump, ReasonSnapshot:
+		return false
+	}
+	return d.State == Paused
+}
+
+// Binding is an amount of memory that must come from the given NUMA nodes. If it is 0,
+// the nodes only have to exist.
+type Binding struct {
+	Nodes     []int // ascending
+	MemoryMiB float64
+}
+
+// MemoryStats is what a guest reports about its memory through the balloon device.
+type MemoryStats struct {
+	AvailableMiB float64 // all that the guest has
+	UsedMiB      float64 // without caches that it could drop
+	UnusedMiB    float64 // used for nothing, not even caches; NaN if not reported
+	RSSMiB       float64 // resident on the host
+}
+
+// JobMonitorCommand is the job of a domain while QEMU answers a command of libvirt. That
+// takes milliseconds, and libvirt lets a migration wait for it.
+const JobMonitorCommand = "monitor command"
+
+// ErrNoSuchDomain means that the domain is not on this host.
+var ErrNoSuchDomain = errors.New("no such domain")
