@@ -18,10 +18,12 @@ import (
 	"headroom/agent/host"
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
+	"headroom/agent/internal/driver"
 	"headroom/agent/internal/rooms"
 	"headroom/agent/migration"
 	"headroom/agent/orders"
 	"headroom/agent/peers"
+	"headroom/agent/platform"
 	"headroom/agent/records"
 	"headroom/agent/serfrpc"
 	"headroom/agent/socket"
@@ -84,13 +86,11 @@ type Agent struct {
 	migrations *records.Migrations
 	offers     *records.Offers
 	cluster    *peers.Cluster
-	manager    *migration.Manager
-	images     *images.Keeper // nil: no disks move
-	// usesOldImage has the VMs that warnOfOldImages has seen the last time.
-	usesOldImage map[string]bool
-	far          *vms.FarForecaster
-	mirror       *influxdb.Mirror // nil: no InfluxDB gets the history
-	source       *socket.Source
+	driver     driver.Driver
+	images     *images.Keeper // nil: this agent copies no disks
+	far        *vms.FarForecaster
+	mirror     *influxdb.Mirror // nil: no InfluxDB gets the history
+	source     *socket.Source
 
 	// view is what the loop last saw, without what changes between its rounds:
 	// currentView adds that.
@@ -109,7 +109,7 @@ type Agent struct {
 	inventoryRequests chan struct{} // asks for an inventory soon
 	wg                sync.WaitGroup
 	stopping          atomic.Bool // no migration begins any more
-	definitions       atomic.Pointer[definitions]
+	info              atomic.Pointer[platform.HostInfo]
 }
 
 // New makes an agent. Nothing runs before Run.
@@ -146,8 +146,7 @@ func New(o Options) (*Agent, error) {
 	a.far = &vms.FarForecaster{History: o.Store, Resources: a.forecastResources(), List: a.listVMs,
 		Location: time.Local, Logger: a.log, Results: a.farForecasts}
 	a.cluster = peers.New(a.clusterOptions())
-	a.manager = migration.New(a.managerOptions())
-	if a.images, err = a.openImages(); err != nil {
+	if err := a.openDriver(); err != nil {
 		return nil, err
 	}
 	a.rooms = rooms.New(a.roomOptions())
@@ -161,7 +160,7 @@ func (a *Agent) Run(stop context.Context) error {
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(stop))
 	defer cancel(nil)
 	defer context.AfterFunc(stop, func() {
-		if a.config().Libvirt.MigrateURI == "" {
+		if a.driver.Traits().CarriesCopies {
 			a.finishMigrations(ctx)
 		}
 		cancel(context.Cause(stop))
@@ -175,18 +174,14 @@ func (a *Agent) Run(stop context.Context) error {
 	}
 	handlers := events.Handlers{Host: a.opts.Name, Members: a.source.Members, VMs: a.source.VMs,
 		Programs: func() []config.Handler { return a.config().Events.Handlers }, Logger: a.log}
-	dirtyRates := vms.DirtyRateMeter{Measure: a.opts.Driver.DirtyRate, List: a.listVMs, Migrating: a.migratingVMs, Logger: a.log, Results: a.dirtyRates}
-	run("tunnels", a.acceptTunnels)
+	dirtyRates := vms.DirtyRateMeter{Measure: a.driver.DirtyRate, List: a.listVMs, Logger: a.log, Results: a.dirtyRates,
+		Migrating: func() []string { return a.driver.Snapshot().MovingVMs() }}
 	run("history", func(ctx context.Context) error { a.opts.Store.Run(ctx); return nil })
 	if a.mirror != nil {
 		run("influxdb", a.mirror.Run)
 	}
-	run("migrations", a.manager.Run)
+	run("driver", a.driver.Run)
 	run("inventory", a.takeInventories)
-	run("domain events", a.handleDomainEvents)
-	if a.images != nil {
-		run("disk images", a.images.Run)
-	}
 	run("event handlers", func(ctx context.Context) error { return handlers.Run(ctx, a.events) })
 	run("dirty rates", dirtyRates.Run)
 	run("far forecasts", a.far.Run)
@@ -237,7 +232,7 @@ func (a *Agent) finishMigrations(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, stopPatience)
 	defer cancel()
 	for waits := false; ; waits = true {
-		n := countUnderWay(a.manager.Snapshot())
+		n := countUnderWay(a.driver.Snapshot())
 		if n == 0 {
 			return
 		}
@@ -291,43 +286,37 @@ func (a *Agent) clusterOptions() peers.Options {
 		Events: a.events, Offers: a.offers, Orders: a.orders,
 		Host: func() planner.Host { return a.currentView().Host },
 		HostWithLeases: func(leases []negotiate.Lease) planner.Host {
-			now := a.manager.Snapshot()
+			now := a.driver.Snapshot()
 			now.Leases = leases
 			return a.addPresentState(a.view.Load().Host, now)
 		},
-		CompareDisks:    a.compareDisks,
-		CompareHardware: a.compareHardware, Processor: a.processor, HasProcessorOf: a.hasProcessorOf,
-		ReceiveMessage: func(from negotiate.HostID, body []byte) error { return a.manager.Receive(from, body) },
+		CompareDisks:    func(ctx context.Context, need planner.Need) []string { return a.driver.CompareDisks(ctx, need) },
+		CompareHardware: func(ctx context.Context, need planner.Need) []string { return a.driver.CompareHardware(ctx, need) },
+		Processor:       a.processor, HasProcessorOf: a.hasProcessorOf,
+		ReceiveMessage: func(from negotiate.HostID, body []byte) error { return a.driver.Receive(from, body) },
 		Read:           func(ctx context.Context, target string) api.Reply { return a.source.Read(ctx, target) },
 		Models:         a.models,
 		History:        a.opts.Store,
 	}
 }
 
-func (a *Agent) managerOptions() migration.Options {
-	m := a.config().Migration
-	return migration.Options{
-		Self: a.opts.ID, Hypervisor: a.opts.Driver, Journal: a.opts.Journal,
-		HostName: a.cluster.HostName, Post: a.cluster.SendMessage, OpenRoute: a.openRoute,
-		Admit: a.cluster.AnswerReserve, IsStandby: a.isStandby, Notify: a.handleMigrationUpdate,
-		Now: time.Now, Since: func() time.Duration { return time.Since(a.started) }, Random: rand.Uint64,
-		Limits:        negotiate.Limits{LeaseTTL: m.LeaseTTL.Duration, MaxIncoming: a.policy().MaxIncoming},
-		BandwidthMiBs: m.Bandwidth / (1 << 20), TargetBlackout: m.TargetBlackout.Duration,
-		NoProgress: m.NoProgress.Duration, AutoConverge: m.AutoConverge, Parallel: a.chooseStreams(),
-		TLS:          a.config().Libvirt.MigrateURI != "" && useMemoryTLS(m), // the agents' connection encrypts by itself
-		RefuseManual: m.ManualMigrations == "refuse",
-		Logger:       a.log.With("part", "migration"),
+func (a *Agent) driverOptions() driver.Agent {
+	return driver.Agent{
+		ID: a.opts.ID, Config: a.config, Policy: a.policy, Logger: a.log,
+		Journal: a.opts.Journal, Cluster: a.cluster, Mesh: a.opts.Mesh, ReadStatus: a.opts.Host.Status,
+		Notify: a.handleMigrationUpdate, NoteProgress: a.migrations.SetProgress, Alarm: a.raiseAlarm,
+		Publish: a.events.Publish, RequestInventory: a.requestInventory,
 	}
 }
 
 func (a *Agent) socketOptions() socket.Options {
 	return socket.Options{
 		Config: a.config, Policy: a.policy, ID: a.opts.ID, Name: a.opts.Name, Version: a.opts.Version,
-		DriverName: a.opts.DriverName, Simulated: a.opts.Simulated, Started: a.started, Logger: a.log,
-		Driver: a.opts.Driver, Sampler: a.opts.Sampler, Links: a.opts.Links, Mesh: a.opts.Mesh, Store: a.opts.Store, Mirror: a.mirror,
-		Manager: a.manager, Images: a.images, Cluster: a.cluster, Orders: a.orders, Decisions: a.decisions, Migrations: a.migrations,
+		DriverName: a.driver.Traits().Name, DriverAddress: a.driver.Traits().Address, Simulated: a.opts.Simulated, Started: a.started, Logger: a.log,
+		Driver: a.driver, Sampler: a.opts.Sampler, Links: a.opts.Links, Mesh: a.opts.Mesh, Store: a.opts.Store, Mirror: a.mirror,
+		Mover: a.driver, Images: a.images, Cluster: a.cluster, Orders: a.orders, Decisions: a.decisions, Migrations: a.migrations,
 		Offers: a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store},
-		View: a.currentView, Guard: a.guardOf, StartMigration: a.startOperatorMigration, Relearn: a.far.Relearn, Rooms: a.rooms,
+		View: a.currentView, Guard: a.driver.Guard, StartMigration: a.startOperatorMigration, Relearn: a.far.Relearn, Rooms: a.rooms,
 	}
 }
 

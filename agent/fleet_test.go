@@ -127,7 +127,7 @@ func (f *fleet) startAgent(i int, mode string) {
 		f.t.Fatal(err)
 	}
 	f.world.SetHook(m.name, func(ctx context.Context, d platform.Domain) error {
-		return a.manager.CheckIncoming(ctx, negotiate.PrepareCheck{VM: negotiate.VMID(d.ID), Source: negotiate.HostID(d.Metadata.From),
+		return a.driver.CheckIncoming(ctx, negotiate.PrepareCheck{VM: negotiate.VMID(d.ID), Source: negotiate.HostID(d.Metadata.From),
 			Attempt: negotiate.Attempt(d.Metadata.Attempt), Lease: negotiate.LeaseID(d.Metadata.Lease)})
 	})
 	ctx, cancel := context.WithCancel(context.Background())

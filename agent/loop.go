@@ -52,7 +52,7 @@ func (a *Agent) runLoop(ctx context.Context) error {
 			l.applyInventory(inv)
 			l.publishView()
 		case <-sample.C:
-			l.vms.Sample(toStrings(a.manager.Snapshot().Outgoing))
+			l.vms.Sample(toStrings(a.driver.Snapshot().Outgoing))
 			l.publishView()
 		case <-round.C:
 			l.planRound(ctx)

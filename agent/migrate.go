@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"reflect"
+	"slices"
 
-	"headroom/agent/config"
+	"headroom/agent/internal/driver"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
 	"headroom/agent/records"
@@ -40,7 +39,7 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 	if a.stopping.Load() {
 		return errStopping
 	}
-	dom, ok, err := a.opts.Driver.Lookup(ctx, string(vm.ID))
+	dom, ok, err := a.driver.Lookup(ctx, string(vm.ID))
 	switch {
 	case err != nil:
 		return fmt.Errorf("look at %s before its migration: %w", vm.Name, err)
@@ -51,25 +50,16 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 		a.requestInventory()
 		return err
 	}
-	s := negotiate.Start{
-		VM: vm.ID, LastAttempt: negotiate.Attempt(dom.Metadata.Attempt),
-		Need: negotiate.Need{MemoryMiB: float64(vm.Memory)}, Operator: operator, CopyLimit: a.policy().MaxCopyTime,
-	}
-	if vm.LocalDisks != "" || operator != "" {
-		s.CopyLimit = 0 // disks take as long as they are large, and an operator can wait; the copy must only make progress
-	}
+	move := driver.Move{Domain: dom, To: to, Need: negotiate.Need{MemoryMiB: float64(vm.Memory)}, Operator: operator}
 	if vm.CPU.Peak.Known() {
-		s.Need.Cores = vm.CPU.Peak[2] // the 90th percentile
-	}
-	for _, id := range to {
-		s.Candidates = append(s.Candidates, negotiate.Candidate{Host: id, Guard: a.guardOfMigration(&dom, operator)})
+		move.Need.Cores = vm.CPU.Peak[2] // the 90th percentile
 	}
 	cause := records.CausePlanner
 	if operator != "" {
 		cause = records.CauseOperator
 	}
 	a.migrations.Expect(vm, d, cause)
-	if err := a.manager.Start(ctx, s); err != nil {
+	if err := a.driver.Start(ctx, move); err != nil {
 		a.migrations.CancelExpected(vm.ID)
 		return fmt.Errorf("start the migration of %s: %w", vm.Name, err)
 	}
@@ -96,59 +86,6 @@ func (a *Agent) checkUnchanged(asked *planner.VM, dom *platform.Domain) error {
 	return nil
 }
 
-// noGuard is shown for a VM that nothing would keep from running on two hosts.
-const noGuard negotiate.Guard = "none"
-
-// guardOf returns what keeps a VM from running on two hosts in a migration, and, if
-// there is none, why. Without a guard the planner does not move the VM.
-func (a *Agent) guardOf(dom *platform.Domain) (negotiate.Guard, string) {
-	switch g := negotiate.Guard(a.config().Migration.Guard); {
-	case g == negotiate.GuardPlain:
-		return noGuard, "migration.guard is \"plain\""
-	case g == negotiate.GuardLock && !dom.DisksLocked:
-		return noGuard, "no disk lock is proven: " + dom.UnlockedReason
-	default:
-		return g, ""
-	}
-}
-
-// guardOfMigration returns the guard of a migration that starts now. If an operator
-// moves a VM whose disk lock is not proven, the guard is the one that needs no lock.
-func (a *Agent) guardOfMigration(dom *platform.Domain, operator string) negotiate.Guard {
-	g, _ := a.guardOf(dom)
-	switch {
-	case g != noGuard:
-		return g
-	case operator != "" && a.config().Migration.Guard == string(negotiate.GuardLock):
-		return negotiate.GuardPaused
-	}
-	return negotiate.GuardPlain
-}
-
-// useMemoryTLS reports whether copied memory is encrypted: as configured, or, with
-// "auto", if this host has the certificates that QEMU needs.
-func useMemoryTLS(c config.Migration) bool {
-	if c.TLS != "auto" {
-		return c.TLS == "on"
-	}
-	for _, file := range []string{"ca-cert.pem", "server-cert.pem", "client-cert.pem"} {
-		if _, err := os.Stat(filepath.Join(c.TLSDir, file)); err != nil {
-			return false
-		}
-	}
-	return true
-}
-
-// migratingVMs returns the UUIDs of the VMs that are leaving this host or coming to it.
-func (a *Agent) migratingVMs() []string {
-	now := a.manager.Snapshot()
-	ids := toStrings(now.Outgoing)
-	for _, l := range now.Leases {
-		ids = append(ids, string(l.VM))
-	}
-	return ids
-}
-
 func toStrings[T ~string](list []T) []string {
 	out := make([]string, len(list))
 	for i, s := range list {
@@ -161,8 +98,7 @@ func toStrings[T ~string](list []T) []string {
 // concerned. The manager calls it and must not wait.
 func (a *Agent) handleMigrationUpdate(u migration.Update) {
 	if u.Alarm != "" {
-		a.totals.AddAlarm()
-		a.publish("alarm", string(u.VM), u.Alarm)
+		a.raiseAlarm(string(u.VM), u.Alarm)
 		return
 	}
 	names := records.Names{Self: a.opts.Name, Peer: a.cluster.HostName(u.Peer), VM: a.vmName(string(u.VM))}
@@ -192,14 +128,19 @@ func (a *Agent) handleMigrationUpdate(u migration.Update) {
 	}
 }
 
+// raiseAlarm counts and publishes what needs an operator. The caller has logged it.
+func (a *Agent) raiseAlarm(vm, text string) {
+	a.totals.AddAlarm()
+	a.publish("alarm", vm, text)
+}
+
 // endArrival notes how a lease ended. If so many VMs have failed to arrive that this host takes no
 // more, it raises an alarm.
 func (a *Agent) endArrival(u migration.Update) {
 	arrived := u.State == string(negotiate.DestOwned)
 	if alarm := a.cluster.NoteArrival(u.Peer, u.VM, u.Attempt, arrived); alarm != "" {
-		a.totals.AddAlarm()
 		a.log.Error("arrivals fail", "detail", alarm)
-		a.publish("alarm", string(u.VM), alarm)
+		a.raiseAlarm(string(u.VM), alarm)
 	}
 }
 
@@ -222,4 +163,15 @@ func (a *Agent) vmName(id string) string {
 		}
 	}
 	return ""
+}
+
+// withoutGrowth returns the disks without what changes while the VM runs.
+func withoutGrowth(disks []planner.Disk) []planner.Disk {
+	out := slices.Clone(disks)
+	for i := range out {
+		if image := out[i].Image; image != nil {
+			out[i].Image = &planner.Image{Format: image.Format, Size: image.Size}
+		}
+	}
+	return out
 }

@@ -17,9 +17,7 @@ import (
 	"headroom/agent/config"
 	"headroom/agent/history"
 	"headroom/agent/host"
-	"headroom/agent/hypervisor"
 	"headroom/agent/hypervisor/meters"
-	"headroom/agent/tunnel"
 	"headroom/bpf"
 	"headroom/mesh"
 	"headroom/mesh/bounded"
@@ -107,7 +105,7 @@ func openHypervisor(ctx context.Context, o *closerStack, opts *Options) error {
 		o.add(links.Close)
 		opts.Links = links
 	}
-	return openDriver(ctx, o, opts, m)
+	return connectLibvirt(ctx, o, opts, m)
 }
 
 func openHost(opts *Options, m *meters.Meters) error {
@@ -165,20 +163,6 @@ func adviseWritable(err error, dir string) string {
 		return fmt.Sprintf("; if only the agent may not write there, run `systemctl edit headroom` and add the lines [Service] and ReadWritePaths=%s", dir)
 	}
 	return ""
-}
-
-func openDriver(ctx context.Context, o *closerStack, opts *Options, m *meters.Meters) error {
-	driver, err := hypervisor.Open(ctx, hypervisor.Options{URI: opts.Config.Libvirt.URI,
-		Direct:  opts.Config.Libvirt.MigrateURI != "",
-		Timeout: opts.Config.Libvirt.Timeout.Duration, SharedPaths: opts.Config.Libvirt.SharedPaths,
-		Facts: m.Facts, Logger: opts.Logger.With("part", "hypervisor")})
-	if err != nil {
-		return fmt.Errorf("open the hypervisor: %w", err)
-	}
-	o.add(driver.Close)
-	opts.Driver, opts.DriverName, opts.Images = driver, "libvirt", driver
-	opts.Tunnel = &tunnel.Destination{Folder: tunnel.DefaultFolder, Transport: hypervisor.TransportOf(opts.Config.Libvirt.URI)}
-	return nil
 }
 
 func openMesh(ctx context.Context, o *closerStack, opts *Options) error {

@@ -25,7 +25,7 @@ func (l *loop) planRound(ctx context.Context) {
 	a.cluster.ComparePauses(ctx)
 	l.state.Answers = a.orders.Answers(now)
 	list := l.vms.List()
-	host := a.addPresentState(l.buildHost(list), a.manager.Snapshot())
+	host := a.addPresentState(l.buildHost(list), a.driver.Snapshot())
 	a.cluster.PublishDigest(host, l.hasInventory, now)
 	l.outcomes.Record(now, l.vms.TotalUnserved(), host.VMs)
 	l.advice.Record(now, l.vms.TotalUnserved(), host.VMs)

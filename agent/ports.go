@@ -16,7 +16,8 @@ import (
 // The interfaces of this file are what the agent needs of the parts that Open opens.
 // Most consist of what single packages need.
 
-// Driver is the hypervisor: hypervisor.Libvirt, or simulated.Driver.
+// Driver is the hypervisor of a host that hands its VMs over itself: hypervisor.Libvirt, or
+// simulated.Driver.
 type Driver interface {
 	migration.Hypervisor
 	socket.Driver

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/hypervisor"
 	"headroom/agent/internal/rooms"
 	"headroom/agent/internal/rules"
 	"headroom/agent/migration"
@@ -23,11 +22,8 @@ func (a *Agent) roomOptions() rooms.Options {
 		ID: a.opts.ID, Name: a.opts.Name, Zone: a.config().Mesh.Zone, Mesh: a.opts.Mesh, Cluster: a.cluster, Book: a.holds, Orders: a.orders,
 		Migrations: a.migrations, Audit: records.Audit{Store: a.opts.Store}, Events: a.events, Logger: a.log, Policy: a.policy,
 		Round: a.config().Planner.Round.Duration, ReadDefinition: a.readDefinition,
-		Host: func() planner.Host { return a.addMigrationsAndOrders(a.view.Load().Host, a.manager.Snapshot()) },
-		AwaitLeases: func(ctx context.Context) error {
-			_, err := a.manager.FindLease(ctx, "") // it waits for all that the manager was asked before
-			return err
-		},
+		Host:        func() planner.Host { return a.addMigrationsAndOrders(a.view.Load().Host, a.driver.Snapshot()) },
+		AwaitLeases: a.driver.AwaitLeases,
 		StartMigration: func(ctx context.Context, vm planner.VM, to planner.HostID) error {
 			return a.startMigration(ctx, vm, []planner.HostID{to}, a.predictMove(&vm, to), "")
 		},
@@ -44,7 +40,7 @@ func (a *Agent) readDefinition(xml string, more []api.Rule) (planner.VM, error) 
 	var dom platform.Domain
 	var err error
 	if xml != "" {
-		if dom, err = hypervisor.ParseDefinition(xml); err != nil {
+		if dom, err = parseDefinition(xml); err != nil {
 			return planner.VM{}, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 		}
 	}

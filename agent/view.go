@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"headroom/agent/host"
+	"headroom/agent/internal/driver"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
 	"headroom/agent/socket"
@@ -32,7 +33,7 @@ func (l *loop) publishView() {
 // moment.
 func (a *Agent) currentView() socket.View {
 	v := *a.view.Load()
-	v.Host = a.addPresentState(v.Host, a.manager.Snapshot())
+	v.Host = a.addPresentState(v.Host, a.driver.Snapshot())
 	return v
 }
 
@@ -233,8 +234,8 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 	if _, only := dom.HasNetworkDisks(); only { // it takes nothing of the host's disks
 		p.Disk, p.Far.Disk = predict.Forecast{}, predict.Forecast{}
 	}
-	guard, _ := a.guardOf(dom)
-	p.Guarded = guard != noGuard
+	guard, _ := a.driver.Guard(dom)
+	p.Guarded = guard != driver.NoGuard
 	if !dom.Migratable {
 		p.Unmovable = dom.MigrationBlocker
 	}
@@ -271,8 +272,8 @@ func (a *Agent) addLocalDisks(vm *planner.VM, dom *platform.Domain) {
 	if dom.LocalDisks == "" {
 		return
 	}
-	if a.images == nil || a.config().Libvirt.MigrateURI != "" {
-		vm.Unmovable = cmp.Or(vm.Unmovable, dom.LocalDisks+". Disks move only if libvirt.migrate_uri is empty")
+	if why := a.driver.Traits().WhyDisksStay; why != "" {
+		vm.Unmovable = cmp.Or(vm.Unmovable, dom.LocalDisks+". "+why)
 	}
 	drain, isDraining := a.orders.Draining()
 	vm.MovesDisks = dom.Metadata.MovesDisks || isDraining && drain.WithDisks
@@ -289,6 +290,18 @@ func plannerPlacement(dom *platform.Domain) planner.Placement {
 func plannerHostRules(rules []platform.HostRule) (out []planner.HostRule) {
 	for _, r := range rules {
 		out = append(out, planner.HostRule{Host: r.Host, Level: planner.RuleLevel(r.Level)})
+	}
+	return out
+}
+
+// plannerHardware returns a VM's hardware as it travels in a probe.
+func plannerHardware(h *platform.Hardware) planner.Hardware {
+	out := planner.Hardware{Type: h.Type, Arch: h.Arch, CPU: h.CPU, TPM: h.TPM}
+	for _, f := range h.Files {
+		out.Files = append(out.Files, planner.File(f))
+	}
+	for _, c := range h.Claims {
+		out.Claims = append(out.Claims, planner.Claim(c))
 	}
 	return out
 }

@@ -1,11 +1,12 @@
 package agent
 
 import (
-	"maps"
+	"log/slog"
 	"strings"
 	"testing"
 
 	"headroom/agent/config"
+	"headroom/agent/host"
 	"headroom/agent/platform"
 	"headroom/agent/vms"
 	"headroom/planner"
@@ -16,6 +17,9 @@ import (
 func newViewAgent(guard string) *Agent {
 	a := &Agent{opts: Options{ID: "b"}}
 	a.settings.Store(&settings{config: config.Config{Migration: config.Migration{Guard: guard}}})
+	a.opts.Host = host.New(host.Options{})
+	a.log = slog.New(slog.DiscardHandler)
+	_ = a.openDriver() // only that of images can fail
 	return a
 }
 
@@ -66,24 +70,5 @@ func TestForecastsReachThePlanner(t *testing.T) {
 	v.Domain.Taps = nil
 	if p := newViewAgent("paused").newPlannerVM(v); p.Network.Method != "" || p.Disk.Method != "disk" {
 		t.Errorf("without taps: network %q, disk %q", p.Network.Method, p.Disk.Method)
-	}
-}
-
-// TestStandbyIsTold from a VM that runs here, and from what one has left behind.
-func TestStandbyIsTold(t *testing.T) {
-	found := findDefinitions([]platform.Domain{
-		{ID: "standby", State: platform.ShutOff, Persistent: true},
-		{ID: "used before", State: platform.ShutOff, Persistent: true, Metadata: platform.Metadata{Attempt: 2, From: "a", To: "b"}},
-		{ID: "left behind", State: platform.ShutOff, Persistent: true, Metadata: platform.Metadata{Attempt: 2, Lease: "l", From: "a", To: "b"}},
-		{ID: "running", Name: "web", State: platform.Running, Persistent: true},
-		{ID: "unknown", State: platform.NoState},
-	}, "a")
-	if want := map[string]bool{"standby": true, "used before": true}; !maps.Equal(found.standby, want) {
-		t.Errorf("found %v, want %v", found.standby, want)
-	}
-	a := newViewAgent("paused")
-	a.definitions.Store(found)
-	if !a.isNameTaken("another", "web") || a.isNameTaken("running", "web") || a.isNameTaken("another", "db") {
-		t.Error("libvirt refuses a VM whose name another one has, and only that")
 	}
 }

@@ -182,6 +182,18 @@ type Snapshot struct {
 	Open        []OpenMigration // all migrations that have not ended here
 }
 
+// MovingVMs returns the UUIDs of the VMs that are leaving this host or coming to it.
+func (s Snapshot) MovingVMs() []string {
+	var ids []string
+	for _, vm := range s.Outgoing {
+		ids = append(ids, string(vm))
+	}
+	for _, l := range s.Leases {
+		ids = append(ids, string(l.VM))
+	}
+	return ids
+}
+
 // Snapshot returns what is under way. It may be called from any goroutine.
 func (m *Manager) Snapshot() Snapshot {
 	now := m.opts.Since()

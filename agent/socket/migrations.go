@@ -56,7 +56,7 @@ func (s *Source) Migrate(ctx context.Context, name string, r api.MigrateRequest)
 	}
 	dom, found, err := s.opts.Driver.Lookup(ctx, string(vm.ID))
 	if err != nil || !found {
-		return api.MigrateReply{}, fmt.Errorf("VM %s: %w: libvirt does not list it now: %v", vm.Name, api.ErrConflict, err)
+		return api.MigrateReply{}, fmt.Errorf("VM %s: %w: the hypervisor does not list it now: %v", vm.Name, api.ErrConflict, err)
 	}
 	if err := checkMovable(vm, dom); err != nil {
 		return api.MigrateReply{}, err
@@ -126,7 +126,7 @@ func (s *Source) Incoming(ctx context.Context, r api.IncomingRequest) (api.Incom
 	if r.VM == "" {
 		return api.IncomingReply{}, fmt.Errorf("%w: the request names no VM", api.ErrInvalid)
 	}
-	err := s.opts.Manager.CheckIncoming(ctx, negotiate.PrepareCheck{VM: planner.VMID(r.VM), Source: planner.HostID(r.From),
+	err := s.opts.Mover.CheckIncoming(ctx, negotiate.PrepareCheck{VM: planner.VMID(r.VM), Source: planner.HostID(r.From),
 		Attempt: planner.Attempt(r.Attempt), Lease: planner.LeaseID(r.Lease)})
 	switch {
 	case err == nil:
@@ -150,7 +150,7 @@ func (s *Source) Orphans() []api.Orphan {
 	list := s.opts.View().VMs
 	known := map[string]bool{}
 	var out []api.Orphan
-	for _, m := range s.opts.Manager.Snapshot().Open {
+	for _, m := range s.opts.Mover.Snapshot().Open {
 		known[string(m.VM)] = true
 		if m.Waiting < orphanAfter {
 			continue
@@ -184,7 +184,7 @@ func (s *Source) Override(ctx context.Context, name string, r api.OverrideReques
 		return fmt.Errorf("%w: an override needs a name and the evidence that the other host does not run the VM", api.ErrInvalid)
 	}
 	id := s.findOrphan(name)
-	err := s.opts.Manager.Override(ctx, negotiate.VMID(id), migration.Action(r.Action), r.By, r.Evidence)
+	err := s.opts.Mover.Override(ctx, negotiate.VMID(id), migration.Action(r.Action), r.By, r.Evidence)
 	switch {
 	case err == nil:
 		s.publish("override", id, fmt.Sprintf("%s forced %s of %s: %s", r.By, r.Action, name, r.Evidence))

@@ -59,7 +59,7 @@ func (s *Source) ChangeRules(ctx context.Context, vm string, change api.RuleChan
 		return api.VMRules{}, err
 	}
 	out := api.VMRules{VM: v.Domain.ID, Name: v.Domain.Name}
-	err = s.opts.Manager.EditMetadata(ctx, negotiate.VMID(out.VM), func(m *platform.Metadata) error {
+	err = s.opts.Mover.EditMetadata(ctx, negotiate.VMID(out.VM), func(m *platform.Metadata) error {
 		if m.Lease != "" { // the destination may have its copy of the metadata already
 			return fmt.Errorf("%w: %s is migrating; change its rules where it runs afterwards", api.ErrConflict, out.Name)
 		}

@@ -31,6 +31,14 @@ type Driver interface {
 	Lookup(ctx context.Context, id string) (platform.Domain, bool, error)
 }
 
+// Mover moves the VMs of this host, as migration.Manager does.
+type Mover interface {
+	Snapshot() migration.Snapshot
+	EditMetadata(ctx context.Context, vm negotiate.VMID, edit func(*platform.Metadata) error) error
+	CheckIncoming(ctx context.Context, p negotiate.PrepareCheck) error
+	Override(ctx context.Context, vm negotiate.VMID, a migration.Action, by, evidence string) error
+}
+
 // Reader tells about a way to read counters: bpf.Sampler, bpf.Links.
 type Reader interface {
 	Tier() bpf.Tier
@@ -70,15 +78,16 @@ type View struct {
 // Options is what a Source is made from.
 type Options struct {
 	// Config and Policy return the settings that hold now.
-	Config     func() *config.Config
-	Policy     func() planner.Policy
-	ID         planner.HostID // of this host
-	Name       string
-	Version    string
-	DriverName string
-	Simulated  bool
-	Started    time.Time
-	Logger     *slog.Logger
+	Config  func() *config.Config
+	Policy  func() planner.Policy
+	ID      planner.HostID // of this host
+	Name    string
+	Version string
+	// DriverName and DriverAddress are shown in the status. Without an address it is libvirt.uri.
+	DriverName, DriverAddress string
+	Simulated                 bool
+	Started                   time.Time
+	Logger                    *slog.Logger
 
 	Driver  Driver
 	Sampler Reader
@@ -88,8 +97,9 @@ type Options struct {
 	Audit   records.Audit
 	Mirror  *influxdb.Mirror // nil: there is none
 
-	Manager    *migration.Manager
-	Images     *images.Keeper // nil: no VM moves with its disks
+	Mover      Mover
+	Manager    *migration.Manager // serves if there is no Mover
+	Images     *images.Keeper     // nil: no VM moves with its disks
 	Cluster    *peers.Cluster
 	Orders     *orders.Store
 	Decisions  *records.Decisions
@@ -122,6 +132,9 @@ type Source struct {
 
 // New returns a Source.
 func New(o Options) *Source {
+	if o.Mover == nil {
+		o.Mover = o.Manager
+	}
 	s := &Source{opts: o, EventSource: o.Events, RoomSource: o.Rooms}
 	s.reader = api.NewReader(s)
 	return s

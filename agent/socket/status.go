@@ -1,6 +1,7 @@
 package socket
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -9,7 +10,6 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/hypervisor"
 	"headroom/agent/redact"
 	"headroom/agent/vms"
 	"headroom/bpf"
@@ -50,7 +50,7 @@ func (s *Source) notReady(v *View, f api.Forecast) []string {
 }
 
 func (s *Source) hypervisorStatus() api.HypervisorStatus {
-	out := api.HypervisorStatus{Driver: s.opts.DriverName, URI: redact.URL(hypervisor.ResolveURI(s.opts.Config().Libvirt.URI))}
+	out := api.HypervisorStatus{Driver: s.opts.DriverName, URI: cmp.Or(s.opts.DriverAddress, redact.URL(s.opts.Config().Libvirt.URI))}
 	var err error
 	if out.Connected, err = s.opts.Driver.Connected(); err != nil {
 		out.Error = err.Error()

@@ -2,14 +2,12 @@ package vms
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"math"
 	"slices"
 	"time"
 
 	"headroom/agent/history"
-	"headroom/agent/hypervisor"
 	"headroom/agent/platform"
 )
 
@@ -61,9 +59,7 @@ func (d *DirtyRateMeter) Run(ctx context.Context) error {
 		measured[id] = time.Now() // also if it fails, so that a VM that hangs waits for its turn
 		rate, err := d.Measure(ctx, id)
 		if err != nil {
-			if !errors.Is(err, hypervisor.ErrJobActive) {
-				d.Logger.Debug("dirty rate not measured", "vm", id, "err", err)
-			}
+			d.Logger.Debug("dirty rate not measured", "vm", id, "err", err)
 			continue
 		}
 		select {

@@ -1,4 +1,4 @@
-package agent
+package libvirt
 
 import (
 	"math"
@@ -16,12 +16,12 @@ const (
 )
 
 // chooseStreams returns migration.parallel, or if that is 0, what this host can make use of.
-func (a *Agent) chooseStreams() int {
-	c := a.config()
+func (d *Driver) chooseStreams() int {
+	c := d.agent.Config()
 	if c.Migration.Parallel > 0 || c.Libvirt.MigrateURI != "" {
 		return c.Migration.Parallel
 	}
-	status, err := a.opts.Host.Status()
+	status, err := d.agent.ReadStatus()
 	if err != nil {
 		return 0 // the inventory reports it
 	}

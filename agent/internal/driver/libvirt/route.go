@@ -1,4 +1,4 @@
-package agent
+package libvirt
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"headroom/agent/hypervisor"
+	"headroom/agent/internal/driver"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
 	"headroom/agent/tunnel"
@@ -14,24 +15,24 @@ import (
 
 // openRoute returns how this host's libvirt reaches that of the destination: through the
 // agents' own connection, or by libvirt.migrate_uri if that is set.
-func (a *Agent) openRoute(ctx context.Context, e negotiate.StartMigration) (migration.Route, error) {
-	if a.config().Libvirt.MigrateURI != "" {
-		address, err := a.cluster.Address(e.To)
-		return migration.Route{DestURI: a.config().Libvirt.URIOf(address)}, err
+func (d *Driver) openRoute(ctx context.Context, e negotiate.StartMigration) (migration.Route, error) {
+	if d.agent.Config().Libvirt.MigrateURI != "" {
+		address, err := d.agent.Cluster.Address(e.To)
+		return migration.Route{DestURI: d.agent.Config().Libvirt.URIOf(address)}, err
 	}
-	if a.opts.Mesh == nil {
-		return migration.Route{}, errors.New(a.cluster.WhyAlone())
+	if d.agent.Mesh == nil {
+		return migration.Route{}, errors.New(d.agent.Cluster.WhyAlone())
 	}
-	dom, ok, err := a.opts.Driver.Lookup(ctx, string(e.VM))
+	dom, ok, err := d.hv.Lookup(ctx, string(e.VM))
 	if err == nil && !ok {
 		err = platform.ErrNoSuchDomain
 	}
 	if err != nil {
 		return migration.Route{}, fmt.Errorf("look up the VM: %w", err)
 	}
-	transport := hypervisor.TransportOf(a.config().Libvirt.URI)
-	source := tunnel.Source{OpenStream: a.opts.Mesh.OpenStream, DropCopy: a.opts.Driver.DropCopy, Folder: tunnel.DefaultFolder, Transport: transport}
-	disks, err := a.prepareDisks(ctx, &source, e, &dom)
+	transport := hypervisor.TransportOf(d.agent.Config().Libvirt.URI)
+	source := tunnel.Source{OpenStream: d.agent.Mesh.OpenStream, DropCopy: d.hv.DropCopy, Folder: tunnel.DefaultFolder, Transport: transport}
+	disks, err := d.prepareDisks(ctx, &source, e, &dom)
 	if err != nil {
 		return migration.Route{}, err
 	}
@@ -48,37 +49,37 @@ func (a *Agent) openRoute(ctx context.Context, e negotiate.StartMigration) (migr
 }
 
 // acceptTunnels lets other hosts send the VMs for which they have a lease.
-func (a *Agent) acceptTunnels(ctx context.Context) error {
-	d := a.opts.Tunnel
-	if a.opts.Mesh == nil || d == nil {
+func (d *Driver) acceptTunnels(ctx context.Context) error {
+	dest := d.tunnel
+	if d.agent.Mesh == nil || dest == nil {
 		return nil
 	}
-	d.FindLease, d.Admit, d.MakeImages, d.Logger = a.findArrival, a.admitArrival, a.makeImages, a.log.With("part", "tunnel")
-	d.IsAwaited, d.DestroyRest = a.isAwaited, a.opts.Driver.DestroyRest
-	if err := d.CancelArrivals(ctx); err != nil {
+	dest.FindLease, dest.Admit, dest.MakeImages, dest.Logger = d.findArrival, d.admitArrival, d.makeImages, d.agent.Logger.With("part", "tunnel")
+	dest.IsAwaited, dest.DestroyRest = d.isAwaited, d.hv.DestroyRest
+	if err := dest.CancelArrivals(ctx); err != nil {
 		return err
 	}
-	a.opts.Mesh.HandleStream(tunnel.StreamKind, d.Accept)
+	d.agent.Mesh.HandleStream(tunnel.StreamKind, dest.Accept)
 	return nil
 }
 
 // isAwaited reports whether libvirt waits for a VM that was coming in.
-func (a *Agent) isAwaited(ctx context.Context, vm negotiate.VMID) (bool, error) {
-	p, err := a.opts.Driver.Progress(ctx, string(vm))
+func (d *Driver) isAwaited(ctx context.Context, vm negotiate.VMID) (bool, error) {
+	p, err := d.hv.Progress(ctx, string(vm))
 	if errors.Is(err, platform.ErrNoSuchDomain) {
 		return false, nil
 	}
 	return p.Active, err
 }
 
-func (a *Agent) admitArrival(ctx context.Context, from negotiate.HostID, vm negotiate.VMID, attempt negotiate.Attempt, lease negotiate.LeaseID) error {
-	return a.manager.AdmitArrival(ctx, negotiate.PrepareCheck{VM: vm, Source: from, Attempt: attempt, Lease: lease})
+func (d *Driver) admitArrival(ctx context.Context, from negotiate.HostID, vm negotiate.VMID, attempt negotiate.Attempt, lease negotiate.LeaseID) error {
+	return d.AdmitArrival(ctx, negotiate.PrepareCheck{VM: vm, Source: from, Attempt: attempt, Lease: lease})
 }
 
 // findArrival returns what was agreed for a lease that another host uses now.
-func (a *Agent) findArrival(ctx context.Context, from negotiate.HostID, vm negotiate.VMID,
+func (d *Driver) findArrival(ctx context.Context, from negotiate.HostID, vm negotiate.VMID,
 	attempt negotiate.Attempt, lease negotiate.LeaseID) (hypervisor.Arrival, error) {
-	r, err := a.manager.FindLease(ctx, vm)
+	r, err := d.FindLease(ctx, vm)
 	if err != nil {
 		return hypervisor.Arrival{}, err
 	}
@@ -90,12 +91,12 @@ func (a *Agent) findArrival(ctx context.Context, from negotiate.HostID, vm negot
 	case r.Guard != negotiate.GuardPaused:
 		return hypervisor.Arrival{}, fmt.Errorf("%w with the guard %q: set migration.guard to \"paused\", or libvirt.migrate_uri", tunnel.ErrNoLease, r.Guard)
 	}
-	need, ok := a.cluster.NeedOfArrival(vm, from)
+	need, ok := d.agent.Cluster.NeedOfArrival(vm, from)
 	if !ok {
 		return hypervisor.Arrival{}, fmt.Errorf("%w: the agent of this host was restarted after it had checked the VM", tunnel.ErrNoLease)
 	}
 	out := hypervisor.Arrival{ID: string(vm), Name: need.Name, MemoryMiB: float64(need.Memory), VCPUs: need.VCPUs, Networks: need.Networks,
-		SharedPaths: a.config().Libvirt.SharedPaths, Claims: hardwareOf(&need).Claims}
-	out.Disks = a.findArrivingDisks(vm, attempt, lease, need.Disks)
+		SharedPaths: d.agent.Config().Libvirt.SharedPaths, Claims: driver.HardwareOf(&need).Claims}
+	out.Disks = d.findArrivingDisks(vm, attempt, lease, need.Disks)
 	return out, nil
 }

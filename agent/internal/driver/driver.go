@@ -1,0 +1,136 @@
+// Package driver says what the agent needs of a platform: its VMs with their processes and rules, a
+// verdict on a destination, and a move that can be followed. Begin at Driver.
+//
+// Each folder below has one driver, or what some of them share. Only agent/platforms.go may import them.
+package driver
+
+import (
+	"context"
+	"log/slog"
+
+	"headroom/agent/api"
+	"headroom/agent/config"
+	"headroom/agent/host"
+	"headroom/agent/migration"
+	"headroom/agent/peers"
+	"headroom/agent/platform"
+	"headroom/mesh"
+	"headroom/planner"
+	"headroom/planner/negotiate"
+)
+
+// Driver is a platform as the agent sees it. All methods may be called from any goroutine.
+type Driver interface {
+	Traits() Traits
+	// Run works until ctx ends. It first takes up the moves that are in the journal.
+	Run(ctx context.Context) error
+
+	Inventory
+	// Memory returns what the guests report, as far as they do.
+	Memory(ctx context.Context) (map[string]platform.MemoryStats, error)
+	// DirtyRate measures how fast a VM writes to its memory, in bytes/s.
+	DirtyRate(ctx context.Context, id string) (float64, error)
+
+	// CompareDisks and CompareHardware return why a VM of another host could not run here.
+	CompareDisks(ctx context.Context, need planner.Need) []string
+	CompareHardware(ctx context.Context, need planner.Need) []string
+
+	Mover
+}
+
+// Inventory lists the VMs of this host.
+type Inventory interface {
+	// Connected reports whether the platform answers, and if not, why.
+	Connected() (bool, error)
+	// Domains is called every few seconds, by one goroutine.
+	Domains(ctx context.Context) ([]platform.Domain, error)
+	// Lookup returns a VM as it is now, not as it was listed.
+	Lookup(ctx context.Context, id string) (platform.Domain, bool, error)
+	HostInfo(ctx context.Context) (platform.HostInfo, error)
+}
+
+// Mover moves VMs away, and keeps the leases of those that come. It reports by Agent.Notify.
+type Mover interface {
+	// Guard returns what keeps a VM from running on two hosts. With NoGuard it says why.
+	Guard(dom *platform.Domain) (negotiate.Guard, string)
+	// Start returns when the move is in the journal.
+	Start(ctx context.Context, m Move) error
+	Snapshot() migration.Snapshot
+	// AwaitLeases returns when Snapshot has all leases that were asked for before.
+	AwaitLeases(ctx context.Context) error
+	// Receive takes a message of package negotiate from another host.
+	Receive(from planner.HostID, message []byte) error
+
+	// These are as in migration.Manager.
+	EditMetadata(ctx context.Context, vm planner.VMID, edit func(*platform.Metadata) error) error
+	CheckIncoming(ctx context.Context, p negotiate.PrepareCheck) error
+	Override(ctx context.Context, vm planner.VMID, a migration.Action, by, evidence string) error
+}
+
+// NoGuard is shown for a VM that nothing would keep from running on two hosts. The planner does not move it.
+const NoGuard negotiate.Guard = "none"
+
+// Move asks for a VM to go to the first of some hosts that grants a lease.
+type Move struct {
+	Domain platform.Domain
+	To     []planner.HostID
+	Need   negotiate.Need
+	// Operator is who ordered it; empty: the planner.
+	Operator string
+}
+
+// Traits say what a platform is and what it cannot do. They do not change while the agent runs.
+type Traits struct {
+	Name, Address string // for the status
+	// CanCancel says that a copy can be given up without harm.
+	CanCancel bool
+	// CarriesCopies says that copies go through the agent, and fail when it stops.
+	CarriesCopies bool
+	// WhyDisksStay is why no VM can take its disks along; empty: one can.
+	WhyDisksStay string
+}
+
+// Open makes a driver. Nothing runs before its Run.
+type Open func(Agent) (Driver, error)
+
+// Agent is what a driver gets of the agent. No function in it blocks.
+type Agent struct {
+	ID planner.HostID
+	// Config and Policy return the settings that hold now.
+	Config func() *config.Config
+	Policy func() planner.Policy
+	Logger *slog.Logger
+
+	Journal    migration.Journal
+	Cluster    *peers.Cluster
+	Mesh       Mesh // nil: the host stands alone
+	ReadStatus func() (host.Status, error)
+
+	// Notify gets each change of a move, and NoteProgress how much of a VM is copied.
+	Notify       func(migration.Update)
+	NoteProgress func(vm string, percent float64)
+	Alarm        func(vm, text string)
+	Publish      func(api.Event)
+	// RequestInventory asks for a call of Domains soon.
+	RequestInventory func()
+}
+
+// Mesh connects this host to its cluster: mesh.Mesh.
+type Mesh interface {
+	peers.Mesh
+	OpenStream(ctx context.Context, to mesh.HostID, kind string, request []byte) (mesh.Stream, error)
+	HandleStream(kind string, fn mesh.StreamHandler)
+}
+
+// HardwareOf returns the hardware of the VM of a need.
+func HardwareOf(need *planner.Need) platform.Hardware {
+	h := &need.Hardware
+	out := platform.Hardware{VM: string(need.VM), Type: h.Type, Arch: h.Arch, CPU: h.CPU, TPM: h.TPM}
+	for _, f := range h.Files {
+		out.Files = append(out.Files, platform.File(f))
+	}
+	for _, c := range h.Claims {
+		out.Claims = append(out.Claims, platform.Claim(c))
+	}
+	return out
+}

@@ -1,0 +1,124 @@
+// Package libvirt is the driver for hosts on which headroom itself hands a VM over. It joins the
+// packages that were released for that: hypervisor calls libvirt, migration runs the protocol, tunnel
+// carries the copy, and images keeps track of the disks that move. Begin at Open.
+package libvirt
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"headroom/agent/hypervisor"
+	"headroom/agent/images"
+	"headroom/agent/internal/driver"
+	"headroom/agent/migration"
+	"headroom/agent/platform"
+	"headroom/agent/redact"
+	"headroom/agent/tunnel"
+	"headroom/planner/negotiate"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// Hypervisor is hypervisor.Libvirt, or simulated.Driver. agent.Driver describes the methods.
+type Hypervisor interface {
+	migration.Hypervisor
+	driver.Inventory
+	Memory(ctx context.Context) (map[string]platform.MemoryStats, error)
+	DirtyRate(ctx context.Context, id string) (float64, error)
+	CompareDisks(ctx context.Context, disks []platform.Disk) []string
+	CompareHardware(ctx context.Context, machine string, h platform.Hardware) []string
+	DestroyRest(ctx context.Context, id string) error
+	Events() <-chan platform.Event
+}
+
+// Options is what a Driver is made from.
+type Options struct {
+	Name       string
+	Hypervisor Hypervisor
+	Images     images.Hypervisor   // nil: no disks move with their VMs
+	Tunnel     *tunnel.Destination // nil: no VM may come through the mesh
+}
+
+// Driver is a driver.Driver. Make it with Open.
+type Driver struct {
+	*migration.Manager
+	hv     Hypervisor
+	agent  driver.Agent
+	name   string
+	tunnel *tunnel.Destination
+	// Images is nil if no disks move.
+	Images *images.Keeper
+
+	definitions atomic.Pointer[definitions]
+	// usesOldImage has the VMs that warnOfOldImages has seen the last time.
+	usesOldImage map[string]bool
+}
+
+// Open returns the driver of a hypervisor.
+func Open(o Options, a driver.Agent) (*Driver, error) {
+	d := &Driver{hv: o.Hypervisor, agent: a, name: o.Name, tunnel: o.Tunnel}
+	d.Manager = migration.New(d.managerOptions())
+	if o.Images == nil {
+		return d, nil
+	}
+	var err error
+	d.Images, err = images.Open(images.Options{Hypervisor: o.Images, Journal: a.Journal, FindLease: d.FindLease, Logger: a.Logger.With("part", "images"),
+		IsLeaving: func(vm negotiate.VMID) bool { return slices.Contains(d.Snapshot().Outgoing, vm) }})
+	return d, err
+}
+
+func (d *Driver) managerOptions() migration.Options {
+	a, m, started := &d.agent, d.agent.Config().Migration, time.Now()
+	return migration.Options{
+		Self: a.ID, Hypervisor: d.hv, Journal: a.Journal,
+		HostName: a.Cluster.HostName, Post: a.Cluster.SendMessage, OpenRoute: d.openRoute,
+		Admit: a.Cluster.AnswerReserve, IsStandby: d.isStandby, Notify: a.Notify,
+		Now: time.Now, Since: func() time.Duration { return time.Since(started) }, Random: rand.Uint64,
+		Limits:        negotiate.Limits{LeaseTTL: m.LeaseTTL.Duration, MaxIncoming: a.Policy().MaxIncoming},
+		BandwidthMiBs: m.Bandwidth / (1 << 20), TargetBlackout: m.TargetBlackout.Duration,
+		NoProgress: m.NoProgress.Duration, AutoConverge: m.AutoConverge, Parallel: d.chooseStreams(),
+		TLS:          a.Config().Libvirt.MigrateURI != "" && useMemoryTLS(m), // the agents' connection encrypts by itself
+		RefuseManual: m.ManualMigrations == "refuse",
+		Logger:       a.Logger.With("part", "migration"),
+	}
+}
+
+// Traits depend on whether copies go through the tunnel.
+func (d *Driver) Traits() driver.Traits {
+	c := &d.agent.Config().Libvirt
+	t := driver.Traits{Name: d.name, Address: redact.URL(hypervisor.ResolveURI(c.URI)), CanCancel: true, CarriesCopies: c.MigrateURI == ""}
+	if d.Images == nil || c.MigrateURI != "" {
+		t.WhyDisksStay = "Disks move only if libvirt.migrate_uri is empty"
+	}
+	return t
+}
+
+// Run runs the migrations, and follows libvirt's events.
+func (d *Driver) Run(ctx context.Context) error {
+	parts, ctx := errgroup.WithContext(ctx)
+	run := func(name string, fn func(context.Context) error) {
+		parts.Go(func() error {
+			if err := fn(ctx); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+			return nil
+		})
+	}
+	run("tunnels", d.acceptTunnels)
+	run("migrations", d.Manager.Run)
+	run("domain events", d.handleEvents)
+	if d.Images != nil {
+		run("disk images", d.Images.Run)
+	}
+	return parts.Wait()
+}
+
+// AwaitLeases waits for all that the manager was asked before.
+func (d *Driver) AwaitLeases(ctx context.Context) error {
+	_, err := d.FindLease(ctx, "")
+	return err
+}

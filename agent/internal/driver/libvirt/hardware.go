@@ -1,0 +1,18 @@
+package libvirt
+
+import (
+	"context"
+	"fmt"
+
+	"headroom/agent/internal/driver"
+	"headroom/planner"
+)
+
+// CompareHardware returns what a VM of another host would lack here.
+func (d *Driver) CompareHardware(ctx context.Context, need planner.Need) []string {
+	problems := d.hv.CompareHardware(ctx, need.MachineType, driver.HardwareOf(&need))
+	if d.isNameTaken(need.VM, need.Name) {
+		problems = append(problems, fmt.Sprintf("another VM has the name %s here: rename it (virsh domrename), or undefine it", need.Name))
+	}
+	return problems
+}

@@ -1,0 +1,108 @@
+package libvirt
+
+import (
+	"context"
+	"slices"
+
+	"headroom/agent/api"
+	"headroom/agent/platform"
+	"headroom/planner"
+)
+
+// Connected reports whether libvirtd answers.
+func (d *Driver) Connected() (bool, error) { return d.hv.Connected() }
+
+// Lookup returns one domain.
+func (d *Driver) Lookup(ctx context.Context, id string) (platform.Domain, bool, error) {
+	return d.hv.Lookup(ctx, id)
+}
+
+// HostInfo describes the host.
+func (d *Driver) HostInfo(ctx context.Context) (platform.HostInfo, error) { return d.hv.HostInfo(ctx) }
+
+// Memory returns what the guests' balloons report.
+func (d *Driver) Memory(ctx context.Context) (map[string]platform.MemoryStats, error) {
+	return d.hv.Memory(ctx)
+}
+
+// DirtyRate measures for about a second.
+func (d *Driver) DirtyRate(ctx context.Context, id string) (float64, error) {
+	return d.hv.DirtyRate(ctx, id)
+}
+
+// Domains lists the domains, and does what has to be done with each list.
+func (d *Driver) Domains(ctx context.Context) ([]platform.Domain, error) {
+	domains, err := d.hv.Domains(ctx)
+	if err != nil {
+		return nil, err
+	}
+	d.updateProgress(ctx)
+	d.RestoreAutostart(domains)
+	d.warnOfOldImages(ctx, domains)
+	d.definitions.Store(findDefinitions(domains, string(d.agent.ID)))
+	return domains, nil
+}
+
+// handleEvents passes on what libvirt says about domains, until ctx ends.
+func (d *Driver) handleEvents(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case ev := <-d.hv.Events():
+			d.HandleEvent(ev)
+			d.agent.Publish(api.Event{Kind: "domain", VM: ev.ID, Text: ev.String()})
+			// A VM changes several times while it migrates, and must not wait while libvirt
+			// describes all domains. The end of a migration asks for an inventory.
+			if !slices.Contains(d.Snapshot().MovingVMs(), ev.ID) {
+				d.agent.RequestInventory()
+			}
+		}
+	}
+}
+
+// definitions are the VMs that this host's hypervisor has defined, running or not.
+type definitions struct {
+	// standby has the VMs that run elsewhere, if at all. A VM that has left this host may have
+	// left its definition too; that one still has its token.
+	standby map[string]bool
+	ids     map[string]string // by name
+}
+
+func findDefinitions(domains []platform.Domain, self string) *definitions {
+	out := &definitions{standby: map[string]bool{}, ids: map[string]string{}}
+	for i := range domains {
+		dom := &domains[i]
+		out.ids[dom.Name] = dom.ID
+		off := dom.State == platform.ShutOff || dom.State == platform.Crashed
+		if meta := &dom.Metadata; off && dom.Persistent && !(meta.Lease != "" && meta.From == self) {
+			out.standby[dom.ID] = true
+		}
+	}
+	return out
+}
+
+// isStandby reports whether this host has a definition of a VM of another host.
+func (d *Driver) isStandby(vm planner.VMID) bool {
+	known := d.definitions.Load()
+	return known != nil && known.standby[string(vm)]
+}
+
+// isNameTaken reports whether this host has another VM with the name of a VM of another host.
+func (d *Driver) isNameTaken(vm planner.VMID, name string) bool {
+	known := d.definitions.Load()
+	return known != nil && known.ids[name] != "" && known.ids[name] != string(vm)
+}
+
+// updateProgress notes how far the migrations from this host are.
+func (d *Driver) updateProgress(ctx context.Context) {
+	for _, id := range d.Snapshot().Outgoing {
+		p, err := d.hv.Progress(ctx, string(id))
+		if err != nil || !p.Active { // a copy that has just ended has no progress
+			continue
+		}
+		if percent, ok := p.Percent(); ok {
+			d.agent.NoteProgress(string(id), percent)
+		}
+	}
+}

@@ -1,0 +1,65 @@
+package libvirt
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+
+	"headroom/agent/config"
+	"headroom/agent/internal/driver"
+	"headroom/agent/platform"
+	"headroom/planner/negotiate"
+)
+
+// Start begins the hand-over.
+func (d *Driver) Start(ctx context.Context, m driver.Move) error {
+	s := negotiate.Start{VM: negotiate.VMID(m.Domain.ID), LastAttempt: negotiate.Attempt(m.Domain.Metadata.Attempt),
+		Need: m.Need, Operator: m.Operator, CopyLimit: d.agent.Policy().MaxCopyTime}
+	if m.Domain.LocalDisks != "" || m.Operator != "" {
+		s.CopyLimit = 0 // disks take as long as they are large, and an operator can wait; the copy must only make progress
+	}
+	for _, id := range m.To {
+		s.Candidates = append(s.Candidates, negotiate.Candidate{Host: id, Guard: d.guardOfMigration(&m.Domain, m.Operator)})
+	}
+	return d.Manager.Start(ctx, s)
+}
+
+// Guard returns what keeps a VM from running on two hosts in a migration, and, if
+// there is none, why. Without a guard the planner does not move the VM.
+func (d *Driver) Guard(dom *platform.Domain) (negotiate.Guard, string) {
+	switch g := negotiate.Guard(d.agent.Config().Migration.Guard); {
+	case g == negotiate.GuardPlain:
+		return driver.NoGuard, "migration.guard is \"plain\""
+	case g == negotiate.GuardLock && !dom.DisksLocked:
+		return driver.NoGuard, "no disk lock is proven: " + dom.UnlockedReason
+	default:
+		return g, ""
+	}
+}
+
+// guardOfMigration returns the guard of a migration that starts now. If an operator
+// moves a VM whose disk lock is not proven, the guard is the one that needs no lock.
+func (d *Driver) guardOfMigration(dom *platform.Domain, operator string) negotiate.Guard {
+	g, _ := d.Guard(dom)
+	switch {
+	case g != driver.NoGuard:
+		return g
+	case operator != "" && d.agent.Config().Migration.Guard == string(negotiate.GuardLock):
+		return negotiate.GuardPaused
+	}
+	return negotiate.GuardPlain
+}
+
+// useMemoryTLS reports whether copied memory is encrypted: as configured, or, with
+// "auto", if this host has the certificates that QEMU needs.
+func useMemoryTLS(c config.Migration) bool {
+	if c.TLS != "auto" {
+		return c.TLS == "on"
+	}
+	for _, file := range []string{"ca-cert.pem", "server-cert.pem", "client-cert.pem"} {
+		if _, err := os.Stat(filepath.Join(c.TLSDir, file)); err != nil {
+			return false
+		}
+	}
+	return true
+}
