@@ -14,6 +14,9 @@ type Target struct {
 	// too. SetTargets looks for them. If several VMs share the cgroup, its processes
 	// count for only one of them.
 	CgroupPath string
+	// VCPUs is the number of the VM's virtual CPUs, or 0. If no thread has the name of one,
+	// SetTargets looks for so many threads that have run a guest.
+	VCPUs int
 }
 
 // Sample contains the counters of one VM. All except RSS and Threads start at 0 at the

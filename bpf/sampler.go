@@ -218,6 +218,7 @@ func (s *Sampler) SetTargets(targets []Target) error {
 			v = newVM(t)
 		}
 		v.updateHelpers(taken)
+		v.findUnnamedVCPUs()
 		vms = append(vms, v)
 		s.byID[t.ID] = v
 	}
