@@ -67,6 +67,8 @@ type Options struct {
 	SerfKey      string
 	Random       *rand.Rand
 	Logger       *slog.Logger
+
+	open driver.Open // makes the driver in place of Driver
 }
 
 // Agent is the agent of one host. Make it with New, and run it with Run.
@@ -77,20 +79,21 @@ type Agent struct {
 	// settings are what of the configuration holds now.
 	settings atomic.Pointer[settings]
 
-	events     *events.Stream
-	orders     *orders.Store
-	holds      *rooms.Book
-	rooms      *rooms.Service
-	totals     *records.Totals
-	decisions  *records.Decisions
-	migrations *records.Migrations
-	offers     *records.Offers
-	cluster    *peers.Cluster
-	driver     driver.Driver
-	images     *images.Keeper // nil: this agent copies no disks
-	far        *vms.FarForecaster
-	mirror     *influxdb.Mirror // nil: no InfluxDB gets the history
-	source     *socket.Source
+	events       *events.Stream
+	orders       *orders.Store
+	holds        *rooms.Book
+	rooms        *rooms.Service
+	totals       *records.Totals
+	decisions    *records.Decisions
+	migrations   *records.Migrations
+	offers       *records.Offers
+	cluster      *peers.Cluster
+	driver       driver.Driver
+	cannotCancel bool           // as the driver's traits say
+	images       *images.Keeper // nil: this agent copies no disks
+	far          *vms.FarForecaster
+	mirror       *influxdb.Mirror // nil: no InfluxDB gets the history
+	source       *socket.Source
 
 	// view is what the loop last saw, without what changes between its rounds:
 	// currentView adds that.
@@ -105,6 +108,7 @@ type Agent struct {
 	models           chan vms.Model
 	dirtyRates       chan vms.DirtyRate
 	farForecasts     chan vms.FarForecasts
+	departed         chan departedVM
 
 	inventoryRequests chan struct{} // asks for an inventory soon
 	wg                sync.WaitGroup
@@ -127,6 +131,7 @@ func New(o Options) (*Agent, error) {
 		models:            make(chan vms.Model, 16),
 		dirtyRates:        make(chan vms.DirtyRate, 1),
 		farForecasts:      make(chan vms.FarForecasts, 1),
+		departed:          make(chan departedVM, 16),
 		inventoryRequests: make(chan struct{}, 1),
 	}
 	a.offers = &records.Offers{Totals: a.totals}
@@ -149,6 +154,7 @@ func New(o Options) (*Agent, error) {
 	if err := a.openDriver(); err != nil {
 		return nil, err
 	}
+	a.cannotCancel = !a.driver.Traits().CanCancel
 	a.rooms = rooms.New(a.roomOptions())
 	a.source = socket.New(a.socketOptions())
 	return a, nil
@@ -296,6 +302,7 @@ func (a *Agent) clusterOptions() peers.Options {
 		ReceiveMessage: func(from negotiate.HostID, body []byte) error { return a.driver.Receive(from, body) },
 		Read:           func(ctx context.Context, target string) api.Reply { return a.source.Read(ctx, target) },
 		Models:         a.models,
+		Relearn:        a.far.Relearn,
 		History:        a.opts.Store,
 	}
 }
@@ -306,6 +313,7 @@ func (a *Agent) driverOptions() driver.Agent {
 		Journal: a.opts.Journal, Cluster: a.cluster, Mesh: a.opts.Mesh, ReadStatus: a.opts.Host.Status,
 		Notify: a.handleMigrationUpdate, NoteProgress: a.migrations.SetProgress, Alarm: a.raiseAlarm,
 		Publish: a.events.Publish, RequestInventory: a.requestInventory,
+		NoteOthersMove: a.noteOthersMove, SendKnowledge: a.sendKnowledge, LacksPast: a.lacksPast, ImportPast: a.importPast,
 	}
 }
 

@@ -1,11 +1,11 @@
 // Package agent is the agent of one host. It makes the parts of the program, connects
 // them, and plans.
 //
-//	vms -> planner -> peers -> migration
+//	vms -> planner -> peers -> driver
 //
 // In each planning round the agent forecasts the demand of its VMs (package vms), lets
 // package planner decide, probes other hosts (package peers), and hands the VM to
-// package migration. What operators order (orders), what was decided (records) and what
+// the driver of its platform (platforms.go). What operators order (orders), what was decided (records) and what
 // happens (events) have packages too, and package socket answers requests about all of
 // them.
 //
@@ -13,7 +13,7 @@
 // each with state of its own:
 //
 //   - the loop (loop.go, planning.go) samples the VMs and plans
-//   - migration.Manager runs migrations, and is the only one that changes a VM's run state
+//   - the driver runs migrations, and is the only one that changes a VM's run state
 //   - the inventory (inventory.go) lists the hypervisor's domains
 //
 // The loop never waits for the hypervisor or another host. It publishes what it sees as

@@ -26,10 +26,11 @@ import (
 // fleet is a cluster of whole agents in virtual time, on simulated hypervisors, with a
 // history in memory and a perfect network.
 type fleet struct {
-	t     *testing.T
-	world *simulated.World
-	mesh  *fakeCluster
-	hosts []*testHost
+	t       *testing.T
+	world   *simulated.World
+	mesh    *fakeCluster
+	hosts   []*testHost
+	manager *fakeManager // of the agents that start from now on; nil: they have none
 }
 
 // testHost is one host. All but the last four fields outlive its agent.
@@ -117,16 +118,23 @@ func newFleetConfig(mode string) config.Config {
 func (f *fleet) startAgent(i int, mode string) {
 	f.t.Helper()
 	m := f.hosts[i]
-	a, err := New(Options{
+	o := Options{
 		Config: newFleetConfig(mode), ID: planner.HostID(m.name), Name: m.name, Version: "test", DriverName: "simulated", Simulated: true,
 		Driver: faultyDriver{m.driver, m.faults}, Sampler: faultySampler{simulated.NewSampler(m.driver), m.faults}, Mesh: f.mesh.nodes[i], Store: m.store,
 		Journal: m.journal, Host: faultyHost{m.driver, m.faults},
 		Random: rand.New(rand.NewPCG(1, uint64(i))), Logger: slog.New(slog.NewTextHandler(&m.log, nil)),
-	})
+	}
+	if f.manager != nil {
+		o.setManager(&fakeManagerNode{Driver: m.driver, m: f.manager, name: m.name})
+	}
+	a, err := New(o)
 	if err != nil {
 		f.t.Fatal(err)
 	}
 	f.world.SetHook(m.name, func(ctx context.Context, d platform.Domain) error {
+		if o.open != nil {
+			return nil
+		}
 		return a.driver.CheckIncoming(ctx, negotiate.PrepareCheck{VM: negotiate.VMID(d.ID), Source: negotiate.HostID(d.Metadata.From),
 			Attempt: negotiate.Attempt(d.Metadata.Attempt), Lease: negotiate.LeaseID(d.Metadata.Lease)})
 	})

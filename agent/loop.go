@@ -61,6 +61,8 @@ func (a *Agent) runLoop(ctx context.Context) error {
 			l.finishProposal(p)
 		case u := <-a.migrationUpdates:
 			l.learnFromMigration(u)
+		case d := <-a.departed:
+			a.cluster.SendKnowledge(d.to, d.vm, l.vms.Models(string(d.vm)))
 		case m := <-a.models:
 			l.vms.ReceiveModel(m)
 		case d := <-a.dirtyRates:

@@ -50,6 +50,10 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 		a.requestInventory()
 		return err
 	}
+	if a.cannotCancel && !planner.PredictCopy(vm, a.view.Load().Host.Learned, to[0], a.policy()).Converges {
+		return fmt.Errorf("the copy of %s is not predicted to end with room to spare, and could not be cancelled: "+
+			"move it with the manager's own command, or correct planner.dirty_share_per_s and planner.bandwidth_bytes_per_s", vm.Name)
+	}
 	move := driver.Move{Domain: dom, To: to, Need: negotiate.Need{MemoryMiB: float64(vm.Memory)}, Operator: operator}
 	if vm.CPU.Peak.Known() {
 		move.Need.Cores = vm.CPU.Peak[2] // the 90th percentile

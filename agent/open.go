@@ -105,7 +105,7 @@ func openHypervisor(ctx context.Context, o *closerStack, opts *Options) error {
 		o.add(links.Close)
 		opts.Links = links
 	}
-	return connectLibvirt(ctx, o, opts, m)
+	return connectPlatform(ctx, o, opts, m)
 }
 
 func openHost(opts *Options, m *meters.Meters) error {

@@ -1,21 +1,108 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"os"
+	"slices"
+	"strings"
 
+	"headroom/agent/config"
 	"headroom/agent/hypervisor"
 	"headroom/agent/hypervisor/meters"
+	"headroom/agent/internal/driver"
+	"headroom/agent/internal/driver/incus"
 	"headroom/agent/internal/driver/libvirt"
+	"headroom/agent/internal/driver/managed"
+	"headroom/agent/internal/driver/proxmox"
 	"headroom/agent/platform"
 	"headroom/agent/tunnel"
 )
 
 // This is the one file that knows which platforms there are.
 
+// Values of agent.platform, besides the names of the managers. Nothing given is the same as autoPlatform.
+const (
+	autoPlatform    = "auto"
+	libvirtPlatform = "libvirt"
+)
+
+// managerKind is a platform that moves VMs itself.
+type managerKind struct {
+	name        string
+	isInstalled func() bool
+	open        func() managed.Manager
+}
+
+var managerKinds = []managerKind{
+	{"proxmox", proxmox.IsInstalled, func() managed.Manager { return proxmox.New() }},
+	{"incus", incus.IsInstalled, func() managed.Manager { return incus.New() }},
+}
+
+// chooseManager returns the manager of this host, or nil if it has libvirt. A host with both keeps libvirt, as
+// before there were managers. What is installed counts, and not what runs: the agent may start first.
+func chooseManager(c *config.Config, kinds []managerKind, hasLibvirt bool) (*managerKind, error) {
+	name, known := cmp.Or(c.Agent.Platform, autoPlatform), []string{autoPlatform, libvirtPlatform}
+	mayFind := name == autoPlatform && !hasLibvirt && c.Libvirt.URI == ""
+	for i, k := range kinds {
+		if k.name == name || mayFind && k.isInstalled() {
+			return &kinds[i], nil
+		}
+		known = append(known, k.name)
+	}
+	if !slices.Contains(known, name) {
+		return nil, &config.Problem{Key: "agent.platform", Message: fmt.Sprintf("%q is not known", name), Advice: "give one of " + strings.Join(known, ", ")}
+	}
+	return nil, nil
+}
+
+// openManager returns the manager of this host, or nil. It asks it nothing yet.
+func openManager(c *config.Config) (managed.Manager, error) {
+	kind, err := chooseManager(c, managerKinds, libvirt.IsInstalled())
+	if kind == nil {
+		return nil, err
+	}
+	return kind.open(), nil
+}
+
+// CheckPlatform returns an error if agent.platform names none. Config.Check does not know the platforms.
+func CheckPlatform(c config.Config) error {
+	_, err := chooseManager(&c, managerKinds, true)
+	return err
+}
+
+// DiagnoseManager checks the manager of this host as the agent would use it. It returns nothing if the host has none.
+func DiagnoseManager(ctx context.Context, c config.Config) []platform.Finding {
+	m, _ := openManager(&c) // CheckPlatform tells
+	if m == nil {
+		return nil
+	}
+	name, _ := os.Hostname()
+	return managed.Diagnose(ctx, m, cmp.Or(c.Mesh.Name, name))
+}
+
+// connectPlatform opens what New makes the driver from.
+func connectPlatform(ctx context.Context, o *closerStack, opts *Options, m *meters.Meters) error {
+	manager, err := openManager(&opts.Config)
+	if manager == nil && err == nil {
+		return connectLibvirt(ctx, o, opts, m)
+	}
+	opts.setManager(manager)
+	return err
+}
+
+func (o *Options) setManager(m managed.Manager) {
+	o.open = func(a driver.Agent) (driver.Driver, error) { return managed.Open(m, a) }
+}
+
 // openDriver makes the driver of this host's platform.
-func (a *Agent) openDriver() error {
+func (a *Agent) openDriver() (err error) {
 	o := &a.opts
+	if o.open != nil {
+		a.driver, err = o.open(a.driverOptions())
+		return err
+	}
 	d, err := libvirt.Open(libvirt.Options{Name: o.DriverName, Hypervisor: o.Driver, Images: o.Images, Tunnel: o.Tunnel}, a.driverOptions())
 	a.driver, a.images = d, d.Images
 	return err
@@ -33,7 +120,7 @@ func connectLibvirt(ctx context.Context, o *closerStack, opts *Options, m *meter
 		return fmt.Errorf("open the hypervisor: %w", err)
 	}
 	o.add(driver.Close)
-	opts.Driver, opts.DriverName, opts.Images = driver, "libvirt", driver
+	opts.Driver, opts.DriverName, opts.Images = driver, libvirtPlatform, driver
 	opts.Tunnel = &tunnel.Destination{Folder: tunnel.DefaultFolder, Transport: hypervisor.TransportOf(opts.Config.Libvirt.URI)}
 	return nil
 }

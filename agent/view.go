@@ -45,7 +45,7 @@ func (a *Agent) addMigrationsAndOrders(host planner.Host, now migration.Snapshot
 	if a.stopping.Load() {
 		host.Missing = append(slices.Clip(host.Missing), errStopping.Error())
 	}
-	host.UnmetNeeds, host.ArrivalsFail = a.cluster.UnmetNeeds(), a.cluster.WhyArrivalsFail()
+	host.UnmetNeeds, host.ArrivalsFail = a.cluster.UnmetNeeds(), cmp.Or(a.hostInfo().Maintenance, a.cluster.WhyArrivalsFail())
 	for _, l := range now.Leases {
 		need := a.cluster.NeedOfLease(l)
 		if l.State == negotiate.DestLeased {
@@ -80,7 +80,7 @@ func (l *loop) buildHost(list []vms.VM) planner.Host {
 	a, cfg, info := l.a, &l.a.config().Planner, &l.inventory.info
 	l.learned = l.learned.Forget(time.Now())
 	h := planner.Host{
-		ID: a.opts.ID, Name: a.opts.Name, Learned: l.learned, CPUModel: info.CPUModel, MachineTypes: info.MachineTypes,
+		ID: a.opts.ID, Name: a.opts.Name, Learned: l.learned, Platform: info.Platform, CPUModel: info.CPUModel, MachineTypes: info.MachineTypes,
 		Capacity: planner.Capacity{CPU: planner.Cores(l.vms.CapacityCores(cfg.ReserveCores)),
 			Memory: planner.MiB(l.vms.CapacityMemory(float64(cfg.ReserveMemoryMiB)))},
 		Reserve:          planner.Capacity{CPU: planner.Cores(cfg.ReserveCores), Memory: planner.MiB(cfg.ReserveMemoryMiB)},
@@ -179,6 +179,9 @@ func (l *loop) missingData() []string {
 	if err := l.inventory.err; err != nil {
 		out = append(out, err.Error())
 	}
+	if why := l.inventory.info.Unready; why != "" {
+		out = append(out, why)
+	}
 	if err := l.inventory.hostErr; err != nil {
 		out = append(out, "capacity: "+err.Error())
 	}
@@ -228,6 +231,7 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 		// writes last.
 		p.Busy = "the note of its arrival in its metadata"
 	}
+	a.addRestraints(&p, dom)
 	if len(dom.Taps) > 0 { // without taps no traffic can be measured
 		p.Network, p.Far.Network = v.Forecast(vms.Network), v.FarForecast(vms.Network)
 	}
@@ -255,6 +259,19 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 		p.Disks = append(p.Disks, planner.Disk{Target: d.Target, Source: d.Source, Pool: d.Pool, Identity: d.Identity, Image: (*planner.Image)(d.Image)})
 	}
 	return p
+}
+
+// addRestraints keeps the planner from moving a VM against its platform. A drain goes on.
+func (a *Agent) addRestraints(vm *planner.VM, dom *platform.Domain) {
+	if a.hostInfo().AdviseOnly != "" {
+		vm.Policy.Mode = ""
+	}
+	if dom.Held == "" {
+		return
+	}
+	if _, isDraining := a.orders.Draining(); !isDraining {
+		vm.Busy = cmp.Or(vm.Busy, dom.Held)
+	}
 }
 
 // observedOf returns what was measured of a VM's demand for a resource.
@@ -296,7 +313,7 @@ func plannerHostRules(rules []platform.HostRule) (out []planner.HostRule) {
 
 // plannerHardware returns a VM's hardware as it travels in a probe.
 func plannerHardware(h *platform.Hardware) planner.Hardware {
-	out := planner.Hardware{Type: h.Type, Arch: h.Arch, CPU: h.CPU, TPM: h.TPM}
+	out := planner.Hardware{Platform: h.Platform, Type: h.Type, Arch: h.Arch, CPU: h.CPU, TPM: h.TPM}
 	for _, f := range h.Files {
 		out.Files = append(out.Files, planner.File(f))
 	}

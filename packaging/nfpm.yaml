@@ -15,11 +15,13 @@ description: |
 license: Apache-2.0
 depends:
   - libc6 (>= 2.34)
-  - libvirt0 (>= 8.0)
   - systemd
 recommends:
-  - libvirt-daemon-system
-  - qemu-utils # libvirt creates qcow2 images with it
+  - libvirt-daemon-system | incus-base | incus | pve-manager
+  - qemu-utils | pve-qemu-kvm # libvirt creates qcow2 images with it
+deb:
+  breaks:
+    - libvirt0 (<< 8.0)
 overrides:
   deb:
     scripts:
@@ -32,11 +34,12 @@ overrides:
       postinstall: packaging/rpm/postinst
       preremove: packaging/rpm/prerm
     depends:
-      - libvirt-libs >= 8.0
       - systemd
     recommends:
-      - libvirt-daemon-kvm
+      - (libvirt-daemon-kvm or incus)
       - qemu-img
+    conflicts:
+      - libvirt-libs < 8.0
 contents:
   - src: dist/package/headroom
     dst: /usr/bin/headroom

@@ -253,6 +253,9 @@ func capacityRefusals(o *Offer, need *Need, p *Policy, limitLoad bool, cores *lo
 
 // constraintRefusals lists the reasons against the need that do not depend on load.
 func (h *Host) constraintRefusals(need *Need, p Policy) []Refusal {
+	if from := need.Hardware.Platform; from != "" && h.Platform != "" && from != h.Platform {
+		return []Refusal{refuse(RefuseHardware, "runs under %.80s, and %s under %s", from, h.displayName(), h.Platform)}
+	}
 	var out []Refusal
 	if need.From == h.ID {
 		out = append(out, refuse(RefuseSameHost, "%s runs here already", need.displayName()))

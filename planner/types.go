@@ -201,12 +201,13 @@ type Image struct {
 // Hardware is what a guest sees of its machine, besides CPUModel and MachineType. The planner
 // only passes it on: the destination's hypervisor compares it.
 type Hardware struct {
-	Type   string  `json:"type,omitempty"` // of the virtual machine, such as "kvm"
-	Arch   string  `json:"arch,omitempty"`
-	CPU    string  `json:"cpu,omitempty"`   // the processor with its features, as the hypervisor describes it
-	Files  []File  `json:"files,omitempty"` // firmware and the like, which must be there
-	TPM    bool    `json:"tpm,omitempty"`   // an emulated one
-	Claims []Claim `json:"claims,omitempty"`
+	Platform string  `json:"platform,omitempty"` // Host.Platform of its host
+	Type     string  `json:"type,omitempty"`     // of the virtual machine, such as "kvm"
+	Arch     string  `json:"arch,omitempty"`
+	CPU      string  `json:"cpu,omitempty"`   // the processor with its features, as the hypervisor describes it
+	Files    []File  `json:"files,omitempty"` // firmware and the like, which must be there
+	TPM      bool    `json:"tpm,omitempty"`   // an emulated one
+	Claims   []Claim `json:"claims,omitempty"`
 }
 
 // Claim is something else that a VM needs of a host, such as a secret or a free port. The
@@ -358,6 +359,8 @@ type Host struct {
 	// Paused is why no migration may begin; empty: they may.
 	Paused string `json:"paused,omitempty"`
 
+	// Platform is what runs its VMs. None moves to another platform. Empty: it is not known.
+	Platform string `json:"platform,omitempty"`
 	CPUModel string `json:"cpu_model,omitempty"`
 	// MachineTypes are those that the host's QEMU can emulate.
 	MachineTypes []string   `json:"machine_types,omitempty"`

@@ -34,7 +34,7 @@ type Migration struct {
 	Phase   string     `json:"phase"`
 	Outcome string     `json:"outcome,omitempty"`
 	Reason  string     `json:"reason,omitempty"`
-	Cause   string     `json:"cause"` // "planner", "operator" or "peer"
+	Cause   string     `json:"cause"` // "planner", "operator", "peer" or "other"
 	Started time.Time  `json:"started"`
 	Ended   *time.Time `json:"ended"`
 	// NegotiateMS is the time from the first message to the lease.

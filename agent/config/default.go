@@ -14,6 +14,7 @@ func Default() Config {
 			Socket:      "/run/headroom/headroom.sock",
 			SocketGroup: "headroom",
 			Mode:        "advise",
+			Platform:    "auto",
 			LogLevel:    "info",
 			LogFormat:   "text",
 		},

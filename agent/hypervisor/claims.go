@@ -59,7 +59,7 @@ func (d *Libvirt) addHostClaims(ctx context.Context, dom *Domain) {
 	if !d.o.Direct {
 		addClaim(&dom.Hardware, claimTunnel, "", "")
 		if err := d.checkTunnelAllowed(); err != nil {
-			blockMigration(dom, err.Error())
+			dom.Block(err.Error())
 		}
 	}
 	info, err := d.HostInfo(ctx)

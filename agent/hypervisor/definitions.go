@@ -55,7 +55,7 @@ func inspectDefinitions(live, saved string, throughTunnel bool) (out definitions
 func (all *definitions) applyTo(dom *Domain) {
 	dom.Hardware.Claims = append(dom.Hardware.Claims, all.claims...)
 	if all.blocker != "" {
-		blockMigration(dom, all.blocker)
+		dom.Block(all.blocker)
 	}
 }
 
@@ -77,7 +77,7 @@ func (all *definitions) compareSaved(dom *Domain) {
 	}
 	lease := Arrival{ID: dom.ID, Name: dom.Name, MemoryMiB: dom.MaxMemoryMiB, VCPUs: dom.VCPUs, Disks: dom.Disks, Networks: dom.Networks}
 	if err := lease.checkDomain(all.saved); err != nil {
-		blockMigration(dom, fmt.Sprintf("its saved definition %v, unlike the running VM: "+
+		dom.Block(fmt.Sprintf("its saved definition %v, unlike the running VM: "+
 			"undo that change (virsh edit), or shut the VM down and start it", err))
 	}
 }

@@ -50,10 +50,10 @@ func (d *Libvirt) identifyDisks(ctx context.Context, dom *Domain) {
 		name := fmt.Sprintf("disk %s (%s)", disk.Target, disk.Source)
 		switch {
 		case errors.Is(err, errStorageHangs):
-			blockMigration(dom, fmt.Sprintf("%s: %v", name, err))
+			dom.Block(fmt.Sprintf("%s: %v", name, err))
 		case errors.Is(err, errNotShared) && disk.Image != nil && !d.dialect.transport.Tunnelled:
 			if why := d.describeImage(ctx, disk); why != nil {
-				blockMigration(dom, fmt.Sprintf("%s: %v, and it cannot be copied: %v", name, err, why))
+				dom.Block(fmt.Sprintf("%s: %v, and it cannot be copied: %v", name, err, why))
 				break
 			}
 			if dom.LocalDisks == "" {
@@ -61,7 +61,7 @@ func (d *Libvirt) identifyDisks(ctx context.Context, dom *Domain) {
 			}
 			continue
 		case err != nil:
-			blockMigration(dom, fmt.Sprintf("%s: %v; %s", name, err, suggestSharing(disk)))
+			dom.Block(fmt.Sprintf("%s: %v; %s", name, err, suggestSharing(disk)))
 		}
 		disk.Identity, disk.Image = id, nil
 	}

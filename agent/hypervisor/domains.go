@@ -204,7 +204,7 @@ func checkSnapshots(dom *Domain, x *libvirt.Domain) error {
 		return nil
 	}
 	if n > 0 {
-		blockMigration(dom, fmt.Sprintf("libvirt migrates no VM with snapshots, and it has %d: `virsh snapshot-list` shows them, "+
+		dom.Block(fmt.Sprintf("libvirt migrates no VM with snapshots, and it has %d: `virsh snapshot-list` shows them, "+
 			"and `virsh snapshot-delete` removes one", n))
 	}
 	return err
@@ -245,11 +245,11 @@ func readControl(dom *Domain, x *libvirt.Domain) (ok bool, err error) {
 	case err != nil:
 		return false, err
 	case control.State == libvirt.DOMAIN_CONTROL_ERROR:
-		blockMigration(dom, "QEMU's monitor does not answer")
+		dom.Block("QEMU's monitor does not answer")
 		return false, nil
 	case control.State != libvirt.DOMAIN_CONTROL_OK:
 		if since := time.Duration(control.StateTime) * time.Millisecond; since > maxMonitorTime {
-			blockMigration(dom, fmt.Sprintf("QEMU's monitor has not answered for %s: the VM hangs, or its storage", since.Round(time.Second)))
+			dom.Block(fmt.Sprintf("QEMU's monitor has not answered for %s: the VM hangs, or its storage", since.Round(time.Second)))
 		}
 		setJob(dom, JobMonitorCommand)
 		dom.Incoming = dom.State == Paused && (dom.Reason == ReasonMigration || dom.Reason == reasonStarting)

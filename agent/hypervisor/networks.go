@@ -41,13 +41,13 @@ func (d *Libvirt) addLinkClaims(ctx context.Context, dom *Domain, maxAge time.Du
 		r, err := d.findReach(ctx, name, maxAge)
 		switch {
 		case err != nil:
-			blockMigration(dom, fmt.Sprintf("it is not known where its network %s leads: %v", name, err))
+			dom.Block(fmt.Sprintf("it is not known where its network %s leads: %v", name, err))
 		case r.private == "":
 			addClaim(&dom.Hardware, claimLink, name, strings.Join(r.tags, tagSeparator))
 		case dom.Metadata.LeavesPrivateNetworks:
 			addClaim(&dom.Hardware, claimLink, name, privateLink)
 		default:
-			blockMigration(dom, fmt.Sprintf("its network %s ends at this host (%s), so it would lose its connections: "+
+			dom.Block(fmt.Sprintf("its network %s ends at this host (%s), so it would lose its connections: "+
 				`connect it to a bridge with an uplink, or allow that with <policy private-networks="leave"/> in its metadata`, name, r.private))
 		}
 	}

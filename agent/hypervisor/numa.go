@@ -66,7 +66,7 @@ func addPinnedCPUs(d *Domain, set string) {
 	}
 	cpus, err := parseSet(set)
 	if err != nil {
-		blockMigration(d, "its CPU pinning: "+err.Error())
+		d.Block("its CPU pinning: " + err.Error())
 		return
 	}
 	d.PinnedCPUs = append(d.PinnedCPUs, cpus...)
@@ -93,7 +93,7 @@ func readBindings(d *Domain, x *libvirtxml.Domain) {
 func addBinding(d *Domain, set, mode string, memory float64) {
 	nodes, err := parseSet(set)
 	if err != nil {
-		blockMigration(d, "its NUMA nodes: "+err.Error())
+		d.Block("its NUMA nodes: " + err.Error())
 		return
 	}
 	if mode != "" && mode != "strict" && mode != "restrictive" {

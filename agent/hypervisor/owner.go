@@ -38,7 +38,7 @@ func managerOf(metadata string) string {
 // from its host, they start it again, and it would run twice.
 func checkPersistent(d *Domain) {
 	if d.State.Live() && !d.Persistent {
-		blockMigration(d, "it is transient, as VMs of Pacemaker and other managers are, which would start it again here: "+
+		d.Block("it is transient, as VMs of Pacemaker and other managers are, which would start it again here: " +
 			"if no other program manages it, make it persistent with `virsh define`")
 	}
 }

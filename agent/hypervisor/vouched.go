@@ -37,7 +37,7 @@ func (d *Libvirt) addImageClaims(ctx context.Context, dom *Domain) {
 			return inode, nil
 		})
 		if err != nil {
-			blockMigration(dom, fmt.Sprintf("disk %s (%s): %v", disk.Target, disk.Source, err))
+			dom.Block(fmt.Sprintf("disk %s (%s): %v", disk.Target, disk.Source, err))
 		} else if inode != "" {
 			addClaim(&dom.Hardware, claimOpenImage, disk.Source, inode)
 		}

@@ -46,10 +46,10 @@ func parseDomain(text string) (Domain, error) {
 	if x.Metadata != nil {
 		var err error
 		if d.Metadata, err = findMetadata(x.Metadata.XML); err != nil {
-			blockMigration(&d, err.Error())
+			d.Block(err.Error())
 		}
 		if manager := managerOf(x.Metadata.XML); manager != "" {
-			blockMigration(&d, manager+" manages it: move it with "+manager)
+			d.Block(manager + " manages it: move it with " + manager)
 		}
 	}
 	readHardware(&d, &x)
@@ -115,13 +115,6 @@ func ParseIncoming(text string) (Domain, error) {
 // hostModel in Domain.CPUModel stands for the CPU of this host. The driver replaces it by
 // the model.
 const hostModel = "host"
-
-// blockMigration records why the domain cannot migrate, unless there is a reason already.
-func blockMigration(d *Domain, why string) {
-	if d.Migratable {
-		d.Migratable, d.MigrationBlocker = false, why
-	}
-}
 
 // readDevices sets interfaces and disks.
 func readDevices(d *Domain, x *libvirtxml.DomainDeviceList) {

@@ -74,6 +74,8 @@ type Options struct {
 	Read func(ctx context.Context, target string) api.Reply
 	// History has what VMs take along.
 	History History
+	// Relearn is called when the history of a VM has changed; nil: nobody wants to know.
+	Relearn func(vm string)
 }
 
 // Cluster is the other hosts as this host knows them. Make it with New. All methods may

@@ -34,6 +34,11 @@ func (c *Cluster) SendKnowledge(to planner.HostID, vm planner.VMID, models []vms
 	})
 }
 
+// ExpectKnowledge lets a host send what it knows of a VM that has come without a lease.
+func (c *Cluster) ExpectKnowledge(from planner.HostID, vm planner.VMID) {
+	c.needs.addLease(planner.Need{VM: vm, From: from}, time.Now())
+}
+
 func (c *Cluster) sendJSON(to planner.HostID, method string, message any) error {
 	body, err := json.Marshal(message)
 	if err == nil {
@@ -77,5 +82,11 @@ func (c *Cluster) answerHistory(_ context.Context, from mesh.HostID, body []byte
 	if err != nil {
 		return nil, err
 	}
-	return nil, c.opts.History.Import(history.Key{VM: p.VM, Signal: signal}, points)
+	if err := c.opts.History.Import(history.Key{VM: p.VM, Signal: signal}, points); err != nil {
+		return nil, err
+	}
+	if c.opts.Relearn != nil { // the VM may be here already
+		c.opts.Relearn(p.VM)
+	}
+	return nil, nil
 }

@@ -1,6 +1,8 @@
 package platform
 
-import "errors"
+import (
+	"errors"
+)
 
 // State says whether a domain runs.
 type State string
@@ -59,6 +61,12 @@ type Domain struct {
 	MemoryBindings []Binding
 	PinnedCPUs     []int
 	Metadata       Metadata
+	// Reference is how a manager's API names the VM.
+	Reference string
+	// Cgroup is the name of the VM's own cgroup, without those above it; "": it has libvirt's, or none.
+	Cgroup string
+	// Held is what the planner waits for before it moves the VM. A drain and an operator do not.
+	Held string
 	// Autostart and Persistent are libvirt's flags.
 	Autostart, Persistent bool
 	// Job names the running job, such as "backup" or "snapshot"; "" for none.
@@ -72,6 +80,13 @@ type Domain struct {
 	// host, when they were last looked at. Otherwise UnlockedReason says why.
 	DisksLocked    bool
 	UnlockedReason string
+}
+
+// Block keeps the VM from being moved. The first reason stays.
+func (d *Domain) Block(why string) {
+	if d.Migratable {
+		d.Migratable, d.MigrationBlocker = false, why
+	}
 }
 
 // StaysPaused reports whether the domain is paused until somebody resumes it. A domain that a job of

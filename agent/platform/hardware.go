@@ -5,6 +5,8 @@ import "slices"
 // Hardware is what a guest sees of its machine, and what it was started with. A destination
 // has to provide the same, besides Domain.MachineType.
 type Hardware struct {
+	// Platform is HostInfo.Platform of its host.
+	Platform   string
 	Type, Arch string // of the domain, such as "kvm" and "x86_64"
 	// CPU describes the processor with its features, in libvirt's XML; "" if it is not known.
 	CPU string

@@ -1,7 +1,15 @@
 package platform
 
-// HostInfo is what libvirt reports about the host.
+// HostInfo is what the platform reports about the host.
 type HostInfo struct {
+	// Platform names what runs the host's VMs, for people. A VM can move only where it is the same.
+	Platform string
+	// Node is how a manager names the host.
+	Node string
+	// Maintenance is why the host takes no VM, AdviseOnly why the planner must move none, and
+	// Unready why nothing can be planned. Empty: there is no such reason.
+	Maintenance, AdviseOnly, Unready string
+
 	UUID      string
 	CPUModel  string
 	CPU       string // what VMs with host-passthrough see, as in Hardware
@@ -26,3 +34,21 @@ type Node struct {
 	MemoryMiB float64
 	CPUs      []int // online CPUs
 }
+
+// Finding is the result of one check of `headroom doctor`.
+type Finding struct {
+	Check string
+	Grade Grade
+	What  string
+	Fix   string // what to do about it
+}
+
+// Grade says how bad a finding is.
+type Grade string
+
+// With GradeWarn the agent works without some feature, and with GradeFail it does not work.
+const (
+	GradeOK   Grade = "ok"
+	GradeWarn Grade = "warn"
+	GradeFail Grade = "fail"
+)

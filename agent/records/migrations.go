@@ -22,7 +22,8 @@ const MaxMigrations = 200
 const (
 	CausePlanner  = "planner"
 	CauseOperator = "operator"
-	causePeer     = "peer" // at the destination
+	CauseOther    = "other" // not headroom, but a manager or its user
+	causePeer     = "peer"  // at the destination
 )
 
 // outcomeUnknown is that of a migration during which the agent has stopped.

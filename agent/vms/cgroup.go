@@ -13,9 +13,9 @@ import (
 
 // findVMCgroups returns the directories of a VM's own cgroup, which also holds its helper
 // processes (virtiofsd, swtpm, vhost threads of older kernels). There is one in each
-// hierarchy of cgroup version 1. It returns none where libvirt makes no such cgroup: one
+// hierarchy of cgroup version 1. It returns none where the platform makes no such cgroup: one
 // that is shared must not count for the VM.
-func findVMCgroups(procRoot, cgroupRoot string, pid int) (dirs []string) {
+func findVMCgroups(procRoot, cgroupRoot string, pid int, name string) (dirs []string) {
 	text, err := os.ReadFile(filepath.Join(procRoot, strconv.Itoa(pid), "cgroup"))
 	if err != nil {
 		return nil // the process is gone, and the next sample will say so
@@ -25,7 +25,7 @@ func findVMCgroups(procRoot, cgroupRoot string, pid int) (dirs []string) {
 		if len(part) != 3 {
 			continue
 		}
-		own := cutToVMCgroup(part[2])
+		own := cutToVMCgroup(part[2], name)
 		if own == "" {
 			continue
 		}
@@ -40,12 +40,12 @@ func findVMCgroups(procRoot, cgroupRoot string, pid int) (dirs []string) {
 	return dirs
 }
 
-// cutToVMCgroup shortens a process's cgroup path to the part that libvirt names after
-// the VM: a scope of systemd-machined, or a directory. It returns "" if there is none.
-func cutToVMCgroup(p string) string {
+// cutToVMCgroup shortens a process's cgroup path to the part that is named after the VM: own, or as
+// libvirt names a scope of systemd-machined or a directory. It returns "" if there is none.
+func cutToVMCgroup(p, own string) string {
 	for p = path.Clean("/" + p); p != "/"; p = path.Dir(p) {
 		name := path.Base(p)
-		if strings.HasPrefix(name, "machine-qemu") && strings.HasSuffix(name, ".scope") || strings.HasSuffix(name, ".libvirt-qemu") {
+		if name == own || strings.HasPrefix(name, "machine-qemu") && strings.HasSuffix(name, ".scope") || strings.HasSuffix(name, ".libvirt-qemu") {
 			return p
 		}
 	}

@@ -37,7 +37,7 @@ func TestVMCgroupIsTheVMsOwn(t *testing.T) {
 			if c.want != "" {
 				want = []string{filepath.Join(root, "cg", c.want)}
 			}
-			if got := findVMCgroups(filepath.Join(root, "proc"), filepath.Join(root, "cg"), 42); !slices.Equal(got, want) {
+			if got := findVMCgroups(filepath.Join(root, "proc"), filepath.Join(root, "cg"), 42, "100.scope"); !slices.Equal(got, want) {
 				t.Errorf("%q, want %q", got, want)
 			}
 		})

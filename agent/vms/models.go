@@ -155,9 +155,20 @@ func (m *Monitor) ReceiveModel(received Model) {
 	}
 }
 
-// Models returns the models of a VM, for the host that it moves to.
+// maxGone is how many VMs that are gone keep their models.
+const maxGone = 8
+
+func (m *Monitor) keepGone(v *trackedVM) {
+	m.gone = slices.DeleteFunc(m.gone, func(old *trackedVM) bool { return old.Domain.ID == v.Domain.ID })
+	m.gone = append(slices.Delete(m.gone, 0, max(0, len(m.gone)+1-maxGone)), v)
+}
+
+// Models returns the models of a VM, for the host that it moves to or has just been moved to.
 func (m *Monitor) Models(id string) []Model {
 	v := m.vms[id]
+	if i := slices.IndexFunc(m.gone, func(old *trackedVM) bool { return old.Domain.ID == id }); v == nil && i >= 0 {
+		v = m.gone[i]
+	}
 	if v == nil {
 		return nil
 	}

@@ -60,7 +60,8 @@ type Monitor struct {
 	// hasDomains is false before the first SetDomains. A VM that appears later has just
 	// started or has just arrived.
 	hasDomains bool
-	waiting    []Model // of VMs that are about to arrive
+	waiting    []Model      // of VMs that are about to arrive
+	gone       []*trackedVM // the last ones, whose new hosts may want their models
 	host       host.Status
 	hostAt     time.Time
 	hostUse    hostUse
@@ -164,12 +165,12 @@ func (m *Monitor) SetDomains(domains []platform.Domain, memory map[string]platfo
 			v.GuestMemory = &stats
 		}
 		if len(v.cgroups) == 0 || v.cgroupPID != dom.PID {
-			v.cgroups, v.cgroupPID = findVMCgroups("/proc", "/sys/fs/cgroup", dom.PID), dom.PID
+			v.cgroups, v.cgroupPID = findVMCgroups("/proc", "/sys/fs/cgroup", dom.PID, dom.Cgroup), dom.PID
 		}
 		if len(v.cgroups) > 0 {
 			v.CPULimit = readCPULimit(v.cgroups) // each time, because it can change while the VM runs
 		}
-		target := bpf.Target{ID: dom.ID, PID: dom.PID}
+		target := bpf.Target{ID: dom.ID, PID: dom.PID, VCPUs: dom.VCPUs}
 		if len(v.cgroups) > 0 {
 			target.CgroupPath = v.cgroups[0]
 		}
@@ -178,6 +179,7 @@ func (m *Monitor) SetDomains(domains []platform.Domain, memory map[string]platfo
 	for id, v := range m.vms {
 		if !present[id] {
 			delete(m.vms, id)
+			m.keepGone(v)
 			m.log.Info("VM is gone", "vm", v.Domain.Name, "id", id)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/cobra"
 
+	"headroom/agent"
 	"headroom/agent/config"
 	"headroom/agent/redact"
 )
@@ -41,6 +42,9 @@ func (c *configCmd) newSubcommand(name, short string, run func(path string, cfg 
 				path = args[0]
 			}
 			cfg, err := config.Load(path)
+			if err == nil {
+				err = agent.CheckPlatform(cfg)
+			}
 			if err != nil {
 				return err
 			}

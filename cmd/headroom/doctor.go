@@ -12,11 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"headroom/agent"
 	"headroom/agent/config"
 	"headroom/agent/host"
-	"headroom/agent/hypervisor"
 	"headroom/agent/hypervisor/meters"
-	"headroom/agent/redact"
 	"headroom/bpf"
 	"headroom/mesh"
 )
@@ -94,7 +93,8 @@ func (c *doctorCmd) runChecks(ctx context.Context) []finding {
 	defer m.Close()
 	findings = append(findings, checkMachineID(), sampler, checkNetwork(cfg))
 	findings = append(findings, checkCapacity(cfg, m)...)
-	findings = append(findings, checkLibvirt(ctx, cfg), checkLibvirtLogs(hypervisor.DefaultLogDir), checkHook(cfg), checkMesh(cfg), c.checkAgent(ctx))
+	findings = append(findings, checkPlatform(ctx, cfg)...)
+	findings = append(findings, checkMesh(cfg), c.checkAgent(ctx))
 	findings = append(findings, c.checkRules(ctx, "")...)
 	return append(findings, c.checkPeers(ctx, cfg)...)
 }
@@ -109,7 +109,7 @@ func (c *doctorCmd) checkConfig() (config.Config, []finding) {
 			"install the example configuration; the checks below use the defaults"}}
 	}
 	if err == nil {
-		err = cfg.Check()
+		err = errors.Join(cfg.Check(), agent.CheckPlatform(cfg))
 	}
 	if err != nil {
 		return config.Default(), []finding{{check, gradeFail, err.Error(), "correct the file; the checks below use the defaults"}}
@@ -196,60 +196,6 @@ func checkCapacity(cfg config.Config, m *meters.Meters) []finding {
 		out = append(out, finding{"pressure stall information", gradeWarn, s.Absent["cpu_pressure"], "boot the host with psi=1"})
 	}
 	return out
-}
-
-// checkLibvirt connects to libvirt as the agent does.
-func checkLibvirt(ctx context.Context, cfg config.Config) finding {
-	const check = "libvirt"
-	if cfg.Libvirt.URI == config.SimulatedURI {
-		return finding{check, gradeWarn, "the hypervisor is simulated", "set libvirt.uri to use the real one"}
-	}
-	d, err := hypervisor.Open(ctx, hypervisor.Options{URI: cfg.Libvirt.URI, Timeout: cfg.Libvirt.Timeout.Duration})
-	if err != nil {
-		return finding{check, gradeFail, err.Error(), "install libvirt: apt install libvirt-daemon-system, or dnf install libvirt"}
-	}
-	defer d.Close()
-	if ok, err := d.Connected(); !ok {
-		return finding{check, gradeFail, err.Error(), "run systemctl start libvirtd; the agent must be in the group libvirt, or root"}
-	}
-	info, err := d.HostInfo(ctx)
-	if err != nil {
-		return finding{check, gradeFail, err.Error(), "look for errors with journalctl -u libvirtd"}
-	}
-	return finding{Check: check, Grade: gradeOK,
-		What: fmt.Sprintf("%s, libvirt %s, %s", redact.URL(hypervisor.ResolveURI(cfg.Libvirt.URI)), info.Version, info.CPUModel)}
-}
-
-// checkLibvirtLogs reads one of libvirt's VM logs with the rights of this user.
-func checkLibvirtLogs(dir string) finding {
-	const check = "libvirt's VM logs"
-	if err := hypervisor.CheckLogs(dir); err != nil {
-		return finding{check, gradeWarn, err.Error(), "give the agent CAP_DAC_READ_SEARCH, as its systemd unit does. " +
-			"If libvirtd dies at the end of a migration, only the log says that the VM moved and did not crash"}
-	}
-	return finding{Check: check, Grade: gradeOK, What: dir}
-}
-
-// checkHook looks for headroom's hook in libvirt's hook folder.
-func checkHook(cfg config.Config) finding {
-	const check = "libvirt hook"
-	if hypervisor.TransportOf(cfg.Libvirt.URI).Tunnelled {
-		return finding{Check: check, Grade: gradeOK, What: "not used with this hypervisor: the agents themselves check incoming VMs"}
-	}
-	p, err := newHookInstaller("", cfg)
-	if err != nil {
-		return finding{check, gradeWarn, err.Error(), "install libvirt first"}
-	}
-	s, err := p.Status()
-	switch {
-	case err != nil:
-		return finding{check, gradeWarn, err.Error(), "run headroom doctor as root"}
-	case !s.Installed && cfg.Libvirt.MigrateURI == "" && cfg.Migration.ManualMigrations != "refuse":
-		return finding{Check: check, Grade: gradeOK, What: "not installed, and not needed"}
-	case !s.Installed || !s.Current:
-		return finding{check, gradeWarn, s.Path + ": " + describeHook(s), "without the hook, an incoming VM is checked only after it has arrived"}
-	}
-	return finding{Check: check, Grade: gradeOK, What: s.Path}
 }
 
 // expiryWarning is how long before its expiry a certificate causes a warning.

@@ -129,5 +129,12 @@ func (c *migrateCmd) waitUntilEnded(ctx context.Context, r api.MigrateReply, beg
 }
 
 func migrationSummary(m api.Migration) string {
-	return fmt.Sprintf("%s runs on %s; copied in %s s, blackout %s ms", m.VMName, m.To, formatOptional(m.CopyS, "%.1f"), formatOptional(m.BlackoutMS, "%.0f"))
+	text := m.VMName + " runs on " + m.To
+	if m.CopyS != nil {
+		text += fmt.Sprintf("; copied in %.1f s", *m.CopyS)
+	}
+	if m.BlackoutMS != nil {
+		text += fmt.Sprintf(", blackout %.0f ms", *m.BlackoutMS)
+	}
+	return text
 }

@@ -44,8 +44,8 @@ type host struct {
 
 func newHost(s *Sheet, coreSpeed float64) *host {
 	h := &host{Sheet: s, free: s.FreeMemory, rules: &planner.Host{ID: s.ID, Name: s.Name, CoreSpeed: s.CoreSpeed, CPUs: s.CPUs,
-		Capacity:     planner.Capacity{CPU: planner.Cores(s.Limits[risk.CPU]), Memory: s.Memory},
-		MachineTypes: s.MachineTypes, Pools: s.Pools, Networks: s.Networks, NUMANodes: s.NUMANodes}}
+		Capacity: planner.Capacity{CPU: planner.Cores(s.Limits[risk.CPU]), Memory: s.Memory},
+		Platform: s.Platform, MachineTypes: s.MachineTypes, Pools: s.Pools, Networks: s.Networks, NUMANodes: s.NUMANodes}}
 	h.scale = h.rules.CoresPerCore(coreSpeed)
 	h.load = risk.Host{Limits: s.Limits, Demand: h.demandOf(s.Demand)}
 	h.load.Limits[risk.CPU] *= h.scale

@@ -25,6 +25,7 @@ type Sheet struct {
 	// 0 stands for ordinary ones.
 	Memory       planner.MiB         `json:"memory_mib"`
 	FreeMemory   map[int]planner.MiB `json:"free_memory_mib"`
+	Platform     string              `json:"platform,omitempty"`
 	MachineTypes []string            `json:"machine_types,omitempty"`
 	Pools        []string            `json:"pools,omitempty"`
 	Networks     []string            `json:"networks,omitempty"`
@@ -53,9 +54,9 @@ func NewSheet(h planner.Host, holds []Hold, p planner.Policy, now time.Time) *Sh
 	h = h.WithAssumedDemand()
 	pending, demands := h.Scenarios(now)
 	s := &Sheet{ID: h.ID, Name: h.Name, Closed: h.WhyClosed(), Limits: pending.Limits, CoreSpeed: h.CoreSpeed, CPUs: h.CPUs,
-		Memory:       (h.Capacity.Memory - h.Reserve.Memory) * planner.MiB(max(1, h.MemoryOvercommit)),
-		FreeMemory:   map[int]planner.MiB{0: h.FreeMemory(0, p)},
-		MachineTypes: h.MachineTypes, Pools: h.Pools, Networks: h.Networks, NUMANodes: h.NUMANodes,
+		Memory:     (h.Capacity.Memory - h.Reserve.Memory) * planner.MiB(max(1, h.MemoryOvercommit)),
+		FreeMemory: map[int]planner.MiB{0: h.FreeMemory(0, p)},
+		Platform:   h.Platform, MachineTypes: h.MachineTypes, Pools: h.Pools, Networks: h.Networks, NUMANodes: h.NUMANodes,
 		Holds: slices.DeleteFunc(slices.Clone(holds), func(o Hold) bool { return o.IsOver(&h, now) })}
 	for _, pages := range h.HugePages {
 		s.FreeMemory[pages.SizeKiB] = h.FreeMemory(pages.SizeKiB, p)
@@ -105,7 +106,7 @@ func (s *Sheet) describeVM(vm *planner.VM, d risk.Demand, now time.Time) VM {
 
 // OutlineVM returns the Outline of what a VM needs.
 func OutlineVM(vm *planner.VM) planner.Need {
-	n := planner.NeedOf(planner.VM{ID: vm.ID, Name: vm.Name, VCPUs: vm.VCPUs, Memory: vm.Memory, HugePageKiB: vm.HugePageKiB,
+	n := planner.NeedOf(planner.VM{ID: vm.ID, Name: vm.Name, VCPUs: vm.VCPUs, Memory: vm.Memory, HugePageKiB: vm.HugePageKiB, Hardware: vm.Hardware,
 		MachineType: vm.MachineType, Pools: vm.Pools, Networks: vm.Networks, Placement: vm.Placement, Policy: vm.Policy}, planner.Host{})
 	return Outline(&n)
 }
@@ -116,6 +117,7 @@ const maxRules = 256
 // Outline returns the part of a need that says on which hosts a VM can start: its size, devices and rules.
 func Outline(n *planner.Need) planner.Need {
 	return planner.Need{VM: n.VM, Name: n.Name, VCPUs: n.VCPUs, Memory: n.Memory, HugePageKiB: n.HugePageKiB,
+		Hardware:    planner.Hardware{Platform: n.Hardware.Platform},
 		MachineType: n.MachineType, Pools: firstOf(n.Pools, maxRules), Networks: firstOf(n.Networks, maxRules), Placement: n.Placement,
 		Pin: n.Pin, Hosts: firstOf(n.Hosts, maxRules), Affinity: firstOf(n.Affinity, maxRules), AntiAffinity: firstOf(n.AntiAffinity, maxRules),
 		PreferNear: firstOf(n.PreferNear, maxRules), PreferApart: firstOf(n.PreferApart, maxRules)}

@@ -10,6 +10,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/config"
+	"headroom/agent/history"
 	"headroom/agent/host"
 	"headroom/agent/migration"
 	"headroom/agent/peers"
@@ -93,7 +94,7 @@ type Traits struct {
 // Open makes a driver. Nothing runs before its Run.
 type Open func(Agent) (Driver, error)
 
-// Agent is what a driver gets of the agent. No function in it blocks.
+// Agent is what a driver gets of the agent. No function in it waits for another host.
 type Agent struct {
 	ID planner.HostID
 	// Config and Policy return the settings that hold now.
@@ -113,6 +114,21 @@ type Agent struct {
 	Publish      func(api.Event)
 	// RequestInventory asks for a call of Domains soon.
 	RequestInventory func()
+
+	NoteOthersMove func(OthersMove)
+	// SendKnowledge sends the history and the forecasters of a VM that has left to its new host.
+	SendKnowledge func(to planner.HostID, vm planner.VMID)
+	// LacksPast reports whether the history of a VM begins within the last hour. ImportPast adds means
+	// of five minutes to it. Both read or write the disk.
+	LacksPast  func(vm string) bool
+	ImportPast func(vm string, past map[history.Signal][]history.Point) error
+}
+
+// OthersMove is a move from this host that headroom has not ordered.
+type OthersMove struct {
+	VM       planner.VMID
+	Name, To string
+	Attempt  planner.Attempt
 }
 
 // Mesh connects this host to its cluster: mesh.Mesh.
@@ -125,7 +141,7 @@ type Mesh interface {
 // HardwareOf returns the hardware of the VM of a need.
 func HardwareOf(need *planner.Need) platform.Hardware {
 	h := &need.Hardware
-	out := platform.Hardware{VM: string(need.VM), Type: h.Type, Arch: h.Arch, CPU: h.CPU, TPM: h.TPM}
+	out := platform.Hardware{VM: string(need.VM), Platform: h.Platform, Type: h.Type, Arch: h.Arch, CPU: h.CPU, TPM: h.TPM}
 	for _, f := range h.Files {
 		out.Files = append(out.Files, platform.File(f))
 	}

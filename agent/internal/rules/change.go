@@ -110,7 +110,7 @@ func Change(m *platform.Metadata, change api.RuleChange) error {
 		list, m.RulesXML, m.RulesProblem = nil, "", ""
 	}
 	if m.RulesProblem != "" {
-		return fmt.Errorf("%w: they are not understood, and are not overwritten: %s. Correct them with virsh, "+
+		return fmt.Errorf("%w: they are not understood, and are not overwritten: %s. Correct them where they were written, "+
 			"or remove all with `headroom rules clear`", api.ErrConflict, m.RulesProblem)
 	}
 	for _, written := range change.Remove {

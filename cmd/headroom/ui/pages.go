@@ -134,6 +134,8 @@ func listMoves(c *api.Cluster, now time.Time, most int) []move {
 			switch {
 			case m.Cause == "operator":
 				line.Why = "an operator asked for it"
+			case m.Cause == "other":
+				line.Why = "the manager or one of its users moved it"
 			case m.ContentionAt != nil && !m.ContentionAt.After(m.Started):
 				line.Why = m.From + " was short of " + resourceWord(m.Resource)
 			case m.ContentionAt != nil:

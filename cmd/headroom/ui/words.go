@@ -144,6 +144,8 @@ func describeEffect(m api.Migration) verdict {
 		return verdict{"bad", "did not move", m.Reason}
 	case m.Cause == "operator":
 		return verdict{"plain", "moved", "as an operator asked"}
+	case m.Cause == "other":
+		return verdict{"plain", "moved", "not by headroom"}
 	case m.Effect == nil:
 		return verdict{"plain", "moved", "whether it helped is being measured"}
 	}

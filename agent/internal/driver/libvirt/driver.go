@@ -7,6 +7,8 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"os/exec"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -22,6 +24,15 @@ import (
 
 	"golang.org/x/sync/errgroup"
 )
+
+// IsInstalled reports whether this host has a daemon of libvirt.
+func IsInstalled() bool {
+	return slices.ContainsFunc([]string{"libvirtd", "virtqemud", "virtxend"}, func(daemon string) bool {
+		_, errPackaged := os.Stat("/usr/sbin/" + daemon)
+		_, errOther := exec.LookPath(daemon)
+		return errPackaged == nil || errOther == nil
+	})
+}
 
 // Hypervisor is hypervisor.Libvirt, or simulated.Driver. agent.Driver describes the methods.
 type Hypervisor interface {

@@ -9,16 +9,25 @@ import (
 	"headroom/planner"
 )
 
+// platformName is HostInfo.Platform.
+const platformName = "libvirt"
+
 // Connected reports whether libvirtd answers.
 func (d *Driver) Connected() (bool, error) { return d.hv.Connected() }
 
 // Lookup returns one domain.
 func (d *Driver) Lookup(ctx context.Context, id string) (platform.Domain, bool, error) {
-	return d.hv.Lookup(ctx, id)
+	dom, ok, err := d.hv.Lookup(ctx, id)
+	dom.Hardware.Platform = platformName
+	return dom, ok, err
 }
 
 // HostInfo describes the host.
-func (d *Driver) HostInfo(ctx context.Context) (platform.HostInfo, error) { return d.hv.HostInfo(ctx) }
+func (d *Driver) HostInfo(ctx context.Context) (platform.HostInfo, error) {
+	info, err := d.hv.HostInfo(ctx)
+	info.Platform = platformName
+	return info, err
+}
 
 // Memory returns what the guests' balloons report.
 func (d *Driver) Memory(ctx context.Context) (map[string]platform.MemoryStats, error) {
@@ -35,6 +44,9 @@ func (d *Driver) Domains(ctx context.Context) ([]platform.Domain, error) {
 	domains, err := d.hv.Domains(ctx)
 	if err != nil {
 		return nil, err
+	}
+	for i := range domains {
+		domains[i].Hardware.Platform = platformName
 	}
 	d.updateProgress(ctx)
 	d.RestoreAutostart(domains)

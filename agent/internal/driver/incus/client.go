@@ -1,0 +1,126 @@
+// Package incus is the managed.Manager for Incus. It asks the local incusd through its unix socket,
+// which has all rights on the whole cluster. Begin at New, then read instance.go.
+//
+// How often it asks does not depend on the number of VMs.
+package incus
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"headroom/agent/internal/driver"
+	"headroom/agent/internal/driver/rest"
+)
+
+const (
+	dataDir = "/var/lib/incus"
+	guide   = "/usr/share/doc/headroom/guide/incus.md"
+)
+
+// IsInstalled reports whether this host has Incus.
+func IsInstalled() bool {
+	_, err := os.Stat(dataDir)
+	return err == nil
+}
+
+// How long answers are kept. The agent asks every five seconds.
+const (
+	listAge    = 9 * time.Second
+	memberAge  = 29 * time.Second
+	clusterAge = 2 * time.Minute
+)
+
+// Manager is a managed.Manager. Make it with New.
+type Manager struct {
+	client rest.Client
+	socket string
+	// runDir has a folder for each VM that runs, and netDir one for each network interface.
+	runDir, netDir string
+
+	cluster rest.Cache[cluster]
+	member  rest.Cache[member]
+	list    rest.Cache[listing]
+	// backedUp has the references of VMs that CheckMove has found with backups, and when.
+	backedUp sync.Map
+}
+
+// New returns the manager of this host. It asks nothing yet.
+func New() *Manager {
+	m := &Manager{socket: dataDir + "/unix.socket", runDir: "/run/incus", netDir: "/sys/class/net"}
+	if _, err := os.Stat(m.runDir + "/unix.socket"); err == nil { // as some distributions have it
+		m.socket = m.runDir + "/unix.socket"
+	}
+	m.client = rest.Client{URL: "http://incus", Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", m.socket)
+	}}}
+	return m
+}
+
+// Traits say that no move can be cancelled: after a cancelled one, the VM's next move hangs.
+func (m *Manager) Traits() driver.Traits { return driver.Traits{Name: "incus", Address: m.socket} }
+
+// Run has nothing to do.
+func (m *Manager) Run(context.Context, driver.Agent) error { return nil }
+
+// Connected reports whether incusd has answered the last time.
+func (m *Manager) Connected() (bool, error) {
+	_, errCluster := m.cluster.Last()
+	_, errList := m.list.Last()
+	err := cmp.Or(errCluster, errList)
+	return err == nil, err
+}
+
+// call sends a request, and returns what its answer has under "metadata".
+func call[T any](ctx context.Context, m *Manager, method, path, body string) (T, error) {
+	var reply struct {
+		Type      string `json:"type"`
+		Error     string `json:"error"`
+		ErrorCode int    `json:"error_code"`
+		Metadata  T      `json:"metadata"`
+	}
+	answer, err := m.client.Call(ctx, method, path, http.Header{"Content-Type": {"application/json"}}, body)
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		return reply.Metadata, fmt.Errorf("%w; run usermod -aG incus-admin headroom, and restart the agent", err)
+	case err != nil:
+		return reply.Metadata, fmt.Errorf("incusd does not answer: %w; see systemctl status incus", err)
+	}
+	if err := json.Unmarshal(answer.Body, &reply); err != nil {
+		return reply.Metadata, fmt.Errorf("the answer of incusd (status %d) is not understood: %w", answer.Status, err)
+	}
+	if reply.Type == "error" { // also with the status 200, of an operation that has failed
+		return reply.Metadata, &rest.Error{Status: reply.ErrorCode, Text: reply.Error}
+	}
+	return reply.Metadata, nil
+}
+
+func get[T any](ctx context.Context, m *Manager, path string) (T, error) {
+	return call[T](ctx, m, http.MethodGet, path, "")
+}
+
+// isTrue reads a switch as Incus does.
+func isTrue(value string) bool {
+	return slices.Contains([]string{"true", "1", "yes", "on"}, strings.ToLower(value))
+}
+
+// splitList reads names with commas between them.
+func splitList(value string) []string {
+	var out []string
+	for name := range strings.SplitSeq(value, ",") {
+		if name = strings.TrimSpace(name); name != "" {
+			out = append(out, name)
+		}
+	}
+	return out
+}

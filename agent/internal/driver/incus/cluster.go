@@ -1,0 +1,170 @@
+package incus
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"headroom/agent/platform"
+	"headroom/planner"
+)
+
+// cluster is what changes seldom.
+type cluster struct {
+	server   server
+	projects []object
+	pools    []object
+	networks []object // with the interfaces of this host
+}
+
+type server struct {
+	Config      map[string]string `json:"config"`
+	Environment struct {
+		Name        string `json:"server_name"`
+		Version     string `json:"server_version"`
+		IsClustered bool   `json:"server_clustered"`
+		// Fingerprint is that of the certificate that all members of a cluster share.
+		Fingerprint string `json:"certificate_fingerprint"`
+		Drivers     string `json:"driver"`
+		Storage     []struct {
+			Name   string
+			Remote bool
+		} `json:"storage_supported_drivers"`
+	} `json:"environment"`
+}
+
+// object is a project, a storage pool or a network.
+type object struct {
+	Name      string            `json:"name"`
+	Config    map[string]string `json:"config"`
+	Driver    string            `json:"driver"` // of a pool
+	Type      string            `json:"type"`   // of a network
+	IsManaged bool              `json:"managed"`
+}
+
+func findObject(list []object, name string) object {
+	if i := slices.IndexFunc(list, func(o object) bool { return o.Name == name }); i >= 0 {
+		return list[i]
+	}
+	return object{}
+}
+
+// member is this host in its cluster.
+type member struct {
+	Status string            `json:"status"`
+	Groups []string          `json:"groups"`
+	Config map[string]string `json:"config"`
+}
+
+func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
+	return m.cluster.Get(ctx, clusterAge, func(ctx context.Context) (c cluster, err error) {
+		if c.server, err = get[server](ctx, m, "/1.0"); err != nil {
+			return c, err
+		}
+		for path, list := range map[string]*[]object{"projects": &c.projects, "storage-pools": &c.pools, "networks": &c.networks} {
+			if *list, err = get[[]object](ctx, m, "/1.0/"+path+"?recursion=1"); err != nil {
+				return c, fmt.Errorf("list %s: %w", path, err)
+			}
+		}
+		return c, nil
+	})
+}
+
+func (c *cluster) node() string { return c.server.Environment.Name }
+
+func (c *cluster) platform() string {
+	return fmt.Sprintf("Incus cluster %.12s", c.server.Environment.Fingerprint)
+}
+
+// isShared reports whether all members reach the volumes of a pool.
+func (c *cluster) isShared(pool string) bool {
+	for _, d := range c.server.Environment.Storage {
+		if d.Name == findObject(c.pools, pool).Driver {
+			return d.Remote
+		}
+	}
+	return false
+}
+
+// whyAdviseOnly says whether Incus moves VMs by load itself.
+func (c *cluster) whyAdviseOnly() string {
+	if interval := c.server.Config["cluster.rebalance.interval"]; interval != "" && interval != "0" {
+		return "Incus rebalances the cluster itself; to let headroom do it, run incus config unset cluster.rebalance.interval"
+	}
+	return ""
+}
+
+// HostInfo describes this member.
+func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
+	c, err := m.readCluster(ctx)
+	if err != nil {
+		return platform.HostInfo{}, err
+	}
+	info := platform.HostInfo{Platform: c.platform(), Node: c.node(), Version: c.server.Environment.Version, AdviseOnly: c.whyAdviseOnly()}
+	for _, n := range c.networks {
+		info.Networks = append(info.Networks, n.Name)
+	}
+	if !c.server.Environment.IsClustered {
+		info.AdviseOnly = "this Incus is no member of a cluster"
+		return info, nil
+	}
+	self, err := m.member.Get(ctx, memberAge, func(ctx context.Context) (member, error) { return m.readMember(ctx, c.node()) })
+	if err == nil && self.Status != online {
+		info.Maintenance = fmt.Sprintf("Incus has %s as %s", c.node(), strings.ToLower(self.Status))
+		info.AdviseOnly = info.Maintenance
+	}
+	if self.Config[scheduler] == "manual" {
+		info.Maintenance = cmp.Or(info.Maintenance, fmt.Sprintf("%s of %s is manual", scheduler, c.node()))
+	}
+	return info, err
+}
+
+const (
+	online    = "Online"
+	scheduler = "scheduler.instance"
+)
+
+func (m *Manager) readMember(ctx context.Context, name string) (member, error) {
+	return get[member](ctx, m, "/1.0/cluster/members/"+url.PathEscape(name))
+}
+
+// claimGroups lists cluster groups, of which a host must be in one. Place says who wants that.
+const claimGroups = "cluster-groups"
+
+// Compare holds a VM to its cluster groups. Incus itself does not, if a move names its target.
+func (m *Manager) Compare(need *planner.Need) []string {
+	self, _ := m.member.Last()
+	var problems []string
+	namesGroup := false
+	for _, claim := range need.Hardware.Claims {
+		if claim.Kind != claimGroups {
+			continue
+		}
+		namesGroup = true
+		if !slices.ContainsFunc(splitList(claim.Value), func(g string) bool { return slices.Contains(self.Groups, g) }) {
+			problems = append(problems, fmt.Sprintf("%.80s keeps it in the cluster groups %.200s, and this host is in none of them", claim.Place, claim.Value))
+		}
+	}
+	if self.Config[scheduler] == "group" && !namesGroup {
+		problems = append(problems, "this host takes only the VMs of its cluster groups, by its "+scheduler)
+	}
+	return problems
+}
+
+// Diagnose checks the socket, the cluster and the VMs.
+func (m *Manager) Diagnose(ctx context.Context) []platform.Finding {
+	const check = "incus"
+	info, err := m.HostInfo(ctx)
+	if err != nil {
+		return []platform.Finding{{Check: check, Grade: platform.GradeFail, What: err.Error()}}
+	}
+	out := []platform.Finding{{Check: check, Grade: platform.GradeOK, What: fmt.Sprintf("%s, version %s, member %s", m.socket, info.Version, info.Node)}}
+	if c, _ := m.cluster.Last(); !strings.Contains(c.server.Environment.Drivers, "qemu") {
+		out = append(out, platform.Finding{Check: "QEMU", Grade: platform.GradeWarn, What: "Incus can run no VM on this host",
+			Fix: "install QEMU, and run systemctl restart incus"})
+	}
+	return out
+}

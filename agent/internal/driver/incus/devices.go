@@ -1,0 +1,67 @@
+package incus
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"headroom/agent/platform"
+)
+
+func (m *Manager) addNIC(dom *platform.Domain, c *cluster, in *instance, name string) {
+	nic := in.Devices[name]
+	network := findObject(c.networks, cmp.Or(nic["network"], nic["parent"]))
+	if tap := in.Config["volatile."+name+".host_name"]; tap != "" {
+		dom.Taps = append(dom.Taps, tap)
+		if nic["nictype"] == "macvlan" || network.Type == "macvlan" {
+			dom.Macvtaps = append(dom.Macvtaps, tap)
+		}
+	}
+	switch kind := nic["nictype"]; {
+	case nic["network"] != "": // each member has it
+	case kind == "bridged" || kind == "macvlan":
+		dom.Networks = append(dom.Networks, nic["parent"])
+	default:
+		dom.Block(fmt.Sprintf("its device %s of nictype %.40s belongs to this host: connect it to a bridge or to an OVN network", name, kind))
+	}
+	if network.IsManaged && network.Type == "bridge" && !m.leadsOutside(network.Name) && !dom.Metadata.LeavesPrivateNetworks {
+		dom.Block(fmt.Sprintf("its network %s ends at this host, so it would lose its connections: if that does no harm, run %s",
+			network.Name, in.formatCommand("config set", keyPrefix+"private-networks=leave")))
+	}
+}
+
+// leadsOutside reports whether a bridge of Incus has a port that is no instance's: an interface of the
+// host, or a tunnel. Otherwise each member has a network of its own under that name.
+func (m *Manager) leadsOutside(bridge string) bool {
+	ports, _ := os.ReadDir(filepath.Join(m.netDir, bridge, "brif"))
+	return slices.ContainsFunc(ports, func(p os.DirEntry) bool {
+		return !strings.HasPrefix(p.Name(), "tap") && !strings.HasPrefix(p.Name(), "veth") && !strings.HasSuffix(p.Name(), "-mtu")
+	})
+}
+
+func addDisk(dom *platform.Domain, c *cluster, in *instance, name string) {
+	d := in.Devices[name]
+	disk := platform.Disk{Target: name, Source: cmp.Or(d["source"], in.fullName())}
+	switch pool := d["pool"]; {
+	case d["source"] == "cloud-init:config" || d["source"] == "agent:config": // Incus makes them anew
+		return
+	case pool != "" && c.isShared(pool):
+		if findObject(c.pools, pool).Driver == "ceph" {
+			disk.Identity = platform.NetworkIdentity + pool + "/" + disk.Source
+		}
+	case pool != "" && d["path"] == "/":
+		size, err := parseSize(cmp.Or(d["size"], findObject(c.pools, pool).Config["volume.size"]))
+		if err != nil {
+			size = defaultDiskBytes
+		}
+		disk.Image = &platform.Image{Format: platform.FormatRaw, Size: int64(size), Allocated: int64(size)}
+		dom.LocalDisks = fmt.Sprintf("its disk %s is in the pool %s, which each host has for itself: to copy it with each move, run %s",
+			name, pool, in.formatCommand("config set", keyPrefix+"disks=move"))
+	default:
+		dom.Block(fmt.Sprintf("its disk %s is only on this host: put it into a shared pool, or run %s", name, in.formatCommand("config device remove", name)))
+	}
+	dom.Disks = append(dom.Disks, disk)
+}

@@ -1,0 +1,231 @@
+package incus
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"headroom/agent/internal/driver/managed"
+	"headroom/agent/internal/driver/rest"
+	"headroom/agent/platform"
+	"headroom/planner"
+)
+
+// fakeDaemon answers as incusd 6.0.4 does, by path. tests/machines has the real one.
+type fakeDaemon struct {
+	answers map[string]string
+	calls   []string
+	body    string // of the last request
+}
+
+func (d *fakeDaemon) RoundTrip(r *http.Request) (*http.Response, error) {
+	body, _ := io.ReadAll(r.Body)
+	d.calls, d.body = append(d.calls, r.Method+" "+r.URL.RequestURI()), string(body)
+	answer, ok := d.answers[r.URL.Path]
+	switch {
+	case !ok:
+		answer = `{"type":"error","error_code":404,"error":"Not found","metadata":null}`
+	case !strings.HasPrefix(answer, `{"type":"error"`):
+		answer = `{"type":"sync","metadata":` + answer + `}`
+	}
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(answer))}, nil
+}
+
+func newWeb() instance {
+	return instance{Name: "web", Project: "shop", Type: "virtual-machine", Status: "Running", Location: "hv1", Description: "the shop",
+		Config: map[string]string{"volatile.uuid": "u", "migration.stateful": "true",
+			"limits.cpu": "4", "limits.memory": "2GiB", "volatile.eth0.host_name": "tap1"},
+		Devices: map[string]device{"root": {"type": "disk", "path": "/", "pool": "ceph"}, "eth0": {"type": "nic", "nictype": "bridged", "parent": "br0"}}}
+}
+
+// newFake returns a manager on hv1 with instances, of which the first can be asked for.
+func newFake(t *testing.T, all ...instance) (*Manager, *fakeDaemon) {
+	list, _ := json.Marshal(all)
+	first, _ := json.Marshal(all[0])
+	d := &fakeDaemon{answers: map[string]string{
+		"/1.0": `{"environment":{"server_name":"hv1","server_clustered":true,"certificate_fingerprint":"b62348f305e686",
+			"storage_supported_drivers":[{"Name":"ceph","Remote":true},{"Name":"dir","Remote":false}]}}`,
+		"/1.0/projects":      `[{"name":"shop","config":{"restricted":"true","restricted.cluster.groups":"eu, us"}}]`,
+		"/1.0/storage-pools": `[{"name":"ceph","driver":"ceph"},{"name":"local","driver":"dir"}]`,
+		"/1.0/networks": `[{"name":"incusbr0","type":"bridge","managed":true},{"name":"lan","type":"bridge","managed":true},
+			{"name":"br0","type":"bridge"}]`,
+		"/1.0/cluster/members/hv1":   `{"status":"Online","groups":["default"]}`,
+		"/1.0/cluster/members/hv2":   `{"status":"Online"}`,
+		"/1.0/operations":            `{}`,
+		"/1.0/instances":             string(list),
+		"/1.0/instances/web":         string(first),
+		"/1.0/instances/web/backups": `[]`,
+	}}
+	m := &Manager{client: rest.Client{URL: "http://incus", Transport: d}, runDir: t.TempDir(), netDir: t.TempDir()}
+	for _, port := range []string{"lan/brif/eth1", "incusbr0/brif/tap1", "incusbr0/brif/incusbr0-mtu"} {
+		if err := os.MkdirAll(filepath.Join(m.netDir, port), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return m, d
+}
+
+func readFirst(t *testing.T, m *Manager) platform.Domain {
+	t.Helper()
+	list, err := m.Domains(t.Context())
+	if err != nil || len(list) != 1 {
+		t.Fatalf("%+v, %v", list, err)
+	}
+	return list[0]
+}
+
+func TestOnlyTheVMsOfThisMemberAreListed(t *testing.T) {
+	container, elsewhere := newWeb(), newWeb()
+	container.Type, elsewhere.Location = "container", "hv2"
+	m, _ := newFake(t, newWeb(), container, elsewhere)
+	if err := errors.Join(os.Mkdir(m.runDir+"/shop_web", 0o755), os.WriteFile(m.runDir+"/shop_web/qemu.pid", []byte("884\n"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	d := readFirst(t, m)
+	_, isRemote := d.HasNetworkDisks()
+	if got := fmt.Sprint(d.Name, " ", d.Reference, " ", d.PID, d.VCPUs, d.MaxMemoryMiB, d.Taps,
+		d.Networks, d.Migratable, isRemote); got != "shop_web shop/web 884 4 2048 [tap1] [br0] true true" {
+		t.Errorf("%s: %+v", got, d)
+	}
+}
+
+func TestWhatKeepsAVMHereIsSaidWithItsMend(t *testing.T) {
+	config := func(key, value string) func(*instance) { return func(in *instance) { in.Config[key] = value } }
+	dev := func(name string, d device) func(*instance) { return func(in *instance) { in.Devices[name] = d } }
+	for says, change := range map[string]func(*instance){
+		"incus config set web migration.stateful=true --project shop": config("migration.stateful", ""),
+		"cluster.evacuate is stop":                                    config("cluster.evacuate", "stop"),
+		"pins it":                                                     config("limits.cpu", "0-3"),
+		"no size that holds":                                          config("limits.memory", "50%"),
+		"did you mean anti-affinity":                                  config("user.headroom.anti-afinity", "db"),
+		"unknown level":                                               config("user.headroom.host.never", "hv2"),
+		"is not one value":                                            config("user.headroom.pin", "hv1,hv2"),
+		"user.headroom.disks=move":                                    dev("root", device{"type": "disk", "path": "/", "pool": "local"}),
+		"disk data is only on this host":                              dev("data", device{"type": "disk", "source": "/srv"}),
+		"device gpu0 of type gpu":                                     dev("gpu0", device{"type": "gpu"}),
+		"nictype routed":                                              dev("eth0", device{"type": "nic", "nictype": "routed"}),
+		"network incusbr0 ends at this host":                          dev("eth0", device{"type": "nic", "network": "incusbr0"}),
+		"":                                                            dev("eth0", device{"type": "nic", "network": "lan"}),
+	} {
+		in := newWeb()
+		change(&in)
+		m, _ := newFake(t, in)
+		if d := readFirst(t, m); !strings.Contains(d.MigrationBlocker+d.LocalDisks, says) || says == "" && !d.Migratable {
+			t.Errorf("%q %q, want %q", d.MigrationBlocker, d.LocalDisks, says)
+		}
+	}
+}
+
+func TestRulesAreReadInTheirProjectAndWrittenBack(t *testing.T) {
+	in := newWeb()
+	in.Own = map[string]string{"user.headroom.anti-affinity": "db, default_dns,group:Web", "user.headroom.host.should-not": "hv3", "user.headroom.pin": "no"}
+	maps.Copy(in.Config, in.Own)
+	in.Config["user.headroom.mode"] = "approve" // of a profile
+	m, daemon := newFake(t, in)
+	d := readFirst(t, m)
+	if got := fmt.Sprint(d.Metadata.AntiAffinity, d.Metadata.Hosts,
+		d.Metadata.Mode+d.Metadata.Pin); got != "[shop_db dns group:web] [{hv3 should-not}]approve" {
+		t.Errorf("%s: %q", got, d.MigrationBlocker)
+	}
+	changed := d.Metadata.Clone()
+	changed.Hosts, changed.AntiAffinity = nil, []string{"dns", "shop_cache"}
+	const want = `{"description":"the shop","config":{"user.headroom.anti-affinity":"default_dns,shop_cache",` +
+		`"user.headroom.host.should-not":"","user.headroom.pin":""}}`
+	if err := m.StoreRules(t.Context(), &d, &changed); err != nil || daemon.body != want {
+		t.Errorf("%s, %v", daemon.body, err)
+	}
+	changed.Mode = ""
+	if err := m.StoreRules(t.Context(), &d, &changed); err == nil || !strings.Contains(err.Error(), "comes from a profile") {
+		t.Errorf("a rule of a profile is removed: %v", err)
+	}
+}
+
+func TestMemberTakesWhatItsStateAndGroupsAllow(t *testing.T) {
+	for member, says := range map[string]string{
+		`{"status":"Online","groups":["default","us"]}`:                                "",
+		`{"status":"Online","groups":["default"]}`:                                     "project shop keeps it in the cluster groups eu, us",
+		`{"status":"Evacuated","groups":["eu"]}`:                                       "evacuated",
+		`{"status":"Online","groups":["eu"],"config":{"scheduler.instance":"manual"}}`: "is manual",
+	} {
+		m, daemon := newFake(t, newWeb())
+		daemon.answers["/1.0/cluster/members/hv1"] = member
+		info, err := m.HostInfo(t.Context())
+		need := planner.Need{Hardware: planner.Hardware{Claims: []planner.Claim{planner.Claim(readFirst(t, m).Hardware.Claims[0])}}}
+		if got := info.Maintenance + strings.Join(m.Compare(&need), ""); err != nil || !strings.Contains(got, says) || says == "" && got != "" {
+			t.Errorf("%s: %q, %v", member, got, err)
+		}
+	}
+}
+
+func TestMoveIsFollowed(t *testing.T) {
+	const wait = "/1.0/operations/t/wait"
+	open := func(description, query string) string {
+		return `{"running":[{"class":"task","location":"hv2","description":"` + description +
+			`","resources":{"instances":["/1.0/instances/web` + query + `"]}}]}`
+	}
+	for _, c := range []struct{ path, answer, want string }{
+		{wait, `{"type":"error","error_code":500,"error":"context deadline exceeded"}`, "{true  false  }"},
+		{wait, `{"type":"error","error_code":500,"error":"no space"}`, "{false hv1 true no space }"},
+		{"/1.0/operations", open("Migrating instance", "?project=shop"), "{true  false  }"},
+		{"/1.0/operations", open("Migrating instance", ""), "{false hv1 true  }"}, // of another project
+		{"/1.0/operations", open("Creating instance", "?project=shop"), "{false hv1 true  Incus on hv2 still waits"},
+	} {
+		m, daemon := newFake(t, newWeb())
+		daemon.answers[c.path] = c.answer
+		if p, err := m.FollowMove(t.Context(), managed.Order{Reference: "shop/web", From: "hv1", To: "hv2", Task: "t"}); err != nil ||
+			!strings.HasPrefix(fmt.Sprint(p), c.want) {
+			t.Errorf("%s: %v, %v", c.answer, p, err)
+		}
+	}
+}
+
+func TestNoMoveIsOrderedThatWouldBeColdOrRefused(t *testing.T) {
+	for says, c := range map[string]struct{ path, answer string }{
+		"stopped on hv1": {"/1.0/instances/web", `{"status":"Stopped","location":"hv1"}`},
+		"has backups":    {"/1.0/instances/web/backups", `["/1.0/instances/web/backups/b"]`},
+		"evacuated":      {"/1.0/cluster/members/hv2", `{"status":"Evacuated"}`},
+		"<nil>":          {},
+	} {
+		m, daemon := newFake(t, newWeb())
+		readFirst(t, m)
+		daemon.answers[c.path] = c.answer
+		if err := m.CheckMove(t.Context(), "shop/web", "hv2"); !strings.Contains(fmt.Sprint(err), says) {
+			t.Errorf("%v, want %q", err, says)
+		}
+	}
+}
+
+func TestNamesOfOtherHostsStayNames(t *testing.T) {
+	m, daemon := newFake(t, newWeb())
+	_, err := m.OrderMove(t.Context(), managed.Order{Reference: "a&b=c/../x?y", To: "hv2&live=no"})
+	if want := "POST /1.0/instances/..%2Fx%3Fy?project=a%26b%3Dc&target=hv2%26live%3Dno"; !errors.Is(err, managed.ErrRefused) || daemon.calls[0] != want {
+		t.Errorf("%q, %v", daemon.calls, err)
+	}
+}
+
+// TestCallsDoNotGrowWithTheVMs asks each second, more often than the agent does.
+func TestCallsDoNotGrowWithTheVMs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, daemon := newFake(t, slices.Repeat([]instance{newWeb()}, 100)...)
+		for range 60 {
+			_, errInfo := m.HostInfo(t.Context())
+			if list, err := m.Domains(t.Context()); errors.Join(err, errInfo) != nil || len(list) != 100 {
+				t.Fatalf("%d VMs, %v, %v", len(list), err, errInfo)
+			}
+			time.Sleep(time.Second)
+		}
+		if len(daemon.calls) > 30 {
+			t.Errorf("%d calls in the first minute", len(daemon.calls))
+		}
+	})
+}

@@ -1,0 +1,237 @@
+package incus
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"headroom/agent/internal/driver/rest"
+	"headroom/agent/platform"
+	"headroom/agent/units"
+)
+
+// instance is a VM or a container.
+type instance struct {
+	Name        string `json:"name"`
+	Project     string `json:"project"`
+	Description string `json:"description"`
+	Type        string `json:"type"`
+	Status      string `json:"status"`
+	Location    string `json:"location"`
+	// Own is the instance's own configuration. Config and Devices have its profiles too.
+	Own     map[string]string `json:"config"`
+	Config  map[string]string `json:"expanded_config"`
+	Devices map[string]device `json:"expanded_devices"`
+}
+
+type device map[string]string
+
+const defaultProject = "default"
+
+// reference is Domain.Reference. No name of a project or an instance has a slash.
+func (i *instance) reference() string { return i.Project + "/" + i.Name }
+
+// pathOf returns the path of a reference, or of a part of its instance.
+func pathOf(reference, part string) string {
+	project, name, _ := strings.Cut(reference, "/")
+	return "/1.0/instances/" + url.PathEscape(name) + part + "?project=" + url.QueryEscape(project)
+}
+
+// fullName is unique in the cluster. Incus names its folders so.
+func (i *instance) fullName() string {
+	if i.Project == defaultProject {
+		return i.Name
+	}
+	return i.Project + "_" + i.Name
+}
+
+// formatCommand returns a command of incus about the instance, such as "config set NAME KEY=VALUE".
+func (i *instance) formatCommand(verb, arguments string) string {
+	text := strings.TrimSpace("incus " + verb + " " + i.Name + " " + arguments)
+	if i.Project != defaultProject {
+		text += " --project " + i.Project
+	}
+	return text
+}
+
+func (i *instance) state() platform.State {
+	switch i.Status {
+	case "Running", "Ready":
+		return platform.Running
+	case "Frozen":
+		return platform.Paused
+	case "Stopped":
+		return platform.ShutOff
+	}
+	return platform.NoState
+}
+
+// listing is the instances of this host, and what is being done in the cluster.
+type listing struct {
+	instances  []instance
+	operations operations
+}
+
+// Domains lists the VMs of this host. Containers are none: they count as the host's own load.
+func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
+	c, err := m.readCluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	list, err := m.list.Get(ctx, listAge, func(ctx context.Context) (l listing, err error) {
+		path := "/1.0/instances?recursion=1&all-projects=true"
+		if c.server.Environment.IsClustered { // so that it asks no other member
+			path += "&filter=" + url.QueryEscape("location eq "+c.node())
+		}
+		if l.instances, err = get[[]instance](ctx, m, path); err == nil {
+			l.operations, _ = m.readOperations(ctx) // it fails while another member dies, and CheckMove asks again
+		}
+		return l, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	var out []platform.Domain
+	for i := range list.instances {
+		if in := &list.instances[i]; c.hasVM(in) {
+			out = append(out, m.newDomain(&c, in, list.operations))
+		}
+	}
+	return out, nil
+}
+
+func (c *cluster) hasVM(in *instance) bool {
+	return in.Type == "virtual-machine" && in.Config["volatile.uuid"] != "" && (in.Location == c.node() || !c.server.Environment.IsClustered)
+}
+
+// idOf returns Domain.ID. It is the VM's UUID, which stays when the VM is moved or renamed.
+func idOf(in *instance) string { return in.Config["volatile.uuid"] }
+
+// ForgetDomains drops the list.
+func (m *Manager) ForgetDomains() { m.list.Forget() }
+
+// Lookup asks for a VM of the last list.
+func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool, error) {
+	list, _ := m.list.Last()
+	i := slices.IndexFunc(list.instances, func(in instance) bool { return idOf(&in) == id })
+	if i < 0 {
+		return platform.Domain{}, false, nil
+	}
+	c, _ := m.cluster.Last()
+	in, err := get[instance](ctx, m, pathOf(list.instances[i].reference(), ""))
+	if rest.StatusOf(err) == http.StatusNotFound || err == nil && (idOf(&in) != id || !c.hasVM(&in)) {
+		return platform.Domain{}, false, nil
+	}
+	if err != nil {
+		return platform.Domain{}, false, err
+	}
+	return m.newDomain(&c, &in, list.operations), true, nil
+}
+
+func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.Domain {
+	dom := platform.Domain{ID: idOf(in), Name: in.fullName(), Reference: in.reference(), State: in.state(), Persistent: true, Migratable: true,
+		Hardware: platform.Hardware{Platform: c.platform()}, Job: busy.describeJob(in.reference())}
+	if dom.State.Live() {
+		text, _ := os.ReadFile(filepath.Join(m.runDir, in.fullName(), "qemu.pid")) // without it, the sampler says that there is no process
+		dom.PID, _ = strconv.Atoi(strings.TrimSpace(string(text)))
+	}
+	if dom.State == platform.Paused {
+		dom.Job = cmp.Or(dom.Job, "its pause")
+	}
+	readRules(&dom, in)
+	m.checkLive(&dom, in)
+	readSize(&dom, in)
+	for _, name := range slices.Sorted(maps.Keys(in.Devices)) {
+		switch d := in.Devices[name]; d["type"] {
+		case "nic":
+			m.addNIC(&dom, c, in, name)
+		case "disk":
+			addDisk(&dom, c, in, name)
+		case "none", "tpm":
+		default:
+			dom.Block(fmt.Sprintf("its device %s of type %s belongs to this host: %s", name, d["type"], in.formatCommand("config device remove", name)))
+		}
+	}
+	if p := findObject(c.projects, in.Project).Config; isTrue(p["restricted"]) && p["restricted.cluster.groups"] != "" {
+		dom.Hardware.Claims = append(dom.Hardware.Claims,
+			platform.Claim{Kind: claimGroups, Value: p["restricted.cluster.groups"], Place: "project " + in.Project})
+	}
+	if group := in.Config["volatile.cluster.group"]; group != "" {
+		dom.Hardware.Claims = append(dom.Hardware.Claims, platform.Claim{Kind: claimGroups, Value: group, Place: "the target of its launch"})
+	}
+	return dom
+}
+
+// backupsAge is how long a VM that was found with backups is taken to have some.
+const backupsAge = 10 * time.Minute
+
+// checkLive keeps a VM here that Incus would not move live.
+func (m *Manager) checkLive(dom *platform.Domain, in *instance) {
+	if !isTrue(in.Config["migration.stateful"]) {
+		dom.Block(fmt.Sprintf("it was started without migration.stateful: run %s && %s && %s", in.formatCommand("stop", ""),
+			in.formatCommand("config set", "migration.stateful=true"), in.formatCommand("start", "")))
+	}
+	if how := in.Config["cluster.evacuate"]; how != "" && how != "auto" && how != "live-migrate" {
+		dom.Block(fmt.Sprintf("its cluster.evacuate is %.40s: if it may move live, run %s", how, in.formatCommand("config set", "cluster.evacuate=auto")))
+	}
+	if at, ok := m.backedUp.Load(in.reference()); ok && time.Since(at.(time.Time)) < backupsAge {
+		dom.Block(describeBackups(in.reference()))
+	} else if ok {
+		m.backedUp.Delete(in.reference())
+	}
+}
+
+// What Incus gives a VM that sets no limit.
+const (
+	defaultMemoryMiB = 1024
+	defaultDiskBytes = 10 << 30
+)
+
+func readSize(dom *platform.Domain, in *instance) {
+	cpus := cmp.Or(in.Config["limits.cpu"], "1")
+	var err error
+	if dom.VCPUs, err = strconv.Atoi(cpus); err != nil {
+		dom.VCPUs = countCPUs(cpus)
+		dom.Block(fmt.Sprintf("its limits.cpu %.40q pins it to CPUs of this host: give a number of CPUs, and restart it", cpus))
+	}
+	dom.MaxMemoryMiB = defaultMemoryMiB
+	if text := in.Config["limits.memory"]; text != "" {
+		size, err := parseSize(text)
+		if dom.MaxMemoryMiB = max(1, size/units.MiB); err != nil {
+			dom.MaxMemoryMiB = defaultMemoryMiB
+			dom.Block(fmt.Sprintf("its limits.memory %.40q is no size that holds on every host: give one such as 4GiB, and restart it", text))
+		}
+	}
+	dom.MemoryMiB = dom.MaxMemoryMiB
+	if isTrue(in.Config["limits.memory.hugepages"]) {
+		dom.HugePageKiB = 2048
+	}
+}
+
+// countCPUs counts those of a list such as "0-3,8".
+func countCPUs(list string) (n int) {
+	for _, part := range splitList(list) {
+		first, last, _ := strings.Cut(part, "-")
+		from, _ := strconv.Atoi(first)
+		to, _ := strconv.Atoi(cmp.Or(last, first))
+		n += max(1, to-from+1)
+	}
+	return n
+}
+
+// parseSize reads a size of Incus, in which a bare number is bytes.
+func parseSize(text string) (float64, error) {
+	if n, err := strconv.ParseUint(text, 10, 63); err == nil {
+		return float64(n), nil
+	}
+	return units.ParseSize(text)
+}

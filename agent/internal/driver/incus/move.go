@@ -1,0 +1,168 @@
+package incus
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"headroom/agent/internal/driver/managed"
+	"headroom/agent/internal/driver/rest"
+	"headroom/agent/platform"
+)
+
+// operation is a task of Incus. It is forgotten some seconds after its end.
+type operation struct {
+	ID          string `json:"id"`
+	Class       string `json:"class"`
+	Description string `json:"description"`
+	Status      string `json:"status"`
+	Error       string `json:"err"`
+	Location    string `json:"location"`
+	Resources   struct {
+		Instances []string `json:"instances"`
+	} `json:"resources"`
+}
+
+// operations are those of the cluster, by their status in lower case.
+type operations map[string][]operation
+
+func (m *Manager) readOperations(ctx context.Context) (operations, error) {
+	return get[operations](ctx, m, "/1.0/operations?recursion=1&all-projects=true")
+}
+
+// findOpen returns the operations on an instance that have not ended.
+func (all operations) findOpen(reference string) []operation {
+	project, name, _ := strings.Cut(reference, "/")
+	isAbout := func(address string) bool {
+		u, err := url.Parse(address)
+		return err == nil && u.Path == "/1.0/instances/"+name && cmp.Or(u.Query().Get("project"), defaultProject) == project
+	}
+	return slices.DeleteFunc(slices.Concat(all["pending"], all["running"], all["cancelling"]), func(o operation) bool {
+		return !slices.ContainsFunc(o.Resources.Instances, isAbout)
+	})
+}
+
+// describeJob returns what is being done with an instance, or "". A console or a command in it is nothing.
+func (all operations) describeJob(reference string) string {
+	for _, o := range all.findOpen(reference) {
+		if o.Class == "task" {
+			return strings.ToLower(o.Description)
+		}
+	}
+	return ""
+}
+
+// isMoving reports whether a member sends an instance. Only the sender can complete a move.
+func (all operations) isMoving(reference string) bool {
+	return slices.ContainsFunc(all.findOpen(reference), func(o operation) bool { return strings.Contains(strings.ToLower(o.Description), "migrating") })
+}
+
+// describeLeftover says what a failed move has left at its destination, or "". If the sender's incusd dies,
+// the receiver waits for ever, with a QEMU.
+func (all operations) describeLeftover(reference string) string {
+	for _, o := range all.findOpen(reference) {
+		if o.Description == "Creating instance" {
+			return fmt.Sprintf("Incus on %s still waits for the VM, and cannot take it again until that is cleared: "+
+				"see \"After a failed move\" in %s", o.Location, guide)
+		}
+	}
+	return ""
+}
+
+func describeBackups(reference string) string {
+	return "Incus moves no instance that has backups: incus query '" + pathOf(reference, "/backups") + "' lists them"
+}
+
+// CheckMove looks at the VM last, because Incus would move one that has stopped, and that cold.
+func (m *Manager) CheckMove(ctx context.Context, reference, node string) error {
+	target, err := m.readMember(ctx, node)
+	if err != nil {
+		return fmt.Errorf("member %.80s: %w", node, err)
+	}
+	if target.Status != online {
+		return fmt.Errorf("the member %s is %s", node, strings.ToLower(target.Status))
+	}
+	backups, err := get[[]string](ctx, m, pathOf(reference, "/backups"))
+	if err != nil {
+		return err
+	}
+	if len(backups) > 0 {
+		m.backedUp.Store(reference, time.Now())
+		return errors.New(describeBackups(reference))
+	}
+	busy, err := m.readOperations(ctx)
+	if err != nil {
+		return err
+	}
+	in, err := get[instance](ctx, m, pathOf(reference, ""))
+	if err != nil {
+		return err
+	}
+	c, _ := m.cluster.Last()
+	switch dom := m.newDomain(&c, &in, busy); {
+	case !c.hasVM(&in) || dom.State != platform.Running:
+		return fmt.Errorf("the VM is %s on %s", strings.ToLower(in.Status), in.Location)
+	case dom.Job != "" || busy.isMoving(reference):
+		return fmt.Errorf("the VM waits until this ends: %s", cmp.Or(dom.Job, "another move"))
+	case !dom.Migratable:
+		return errors.New(dom.MigrationBlocker)
+	}
+	return nil
+}
+
+// OrderMove returns the ID of the operation.
+func (m *Manager) OrderMove(ctx context.Context, o managed.Order) (string, error) {
+	path := pathOf(o.Reference, "") + "&target=" + url.QueryEscape(o.To)
+	op, err := call[operation](ctx, m, http.MethodPost, path, `{"migration":true,"live":true}`)
+	if rest.StatusOf(err) != 0 || rest.WasNotSent(err) {
+		return "", fmt.Errorf("%w by Incus: %w", managed.ErrRefused, err)
+	}
+	return op.ID, err
+}
+
+const (
+	// waitSeconds is how long Incus is asked to wait for the end of an operation. It is below rest.Timeout.
+	waitSeconds = "15"
+	// waitHasEnded is the error with which it then says that the operation goes on.
+	waitHasEnded = "context deadline exceeded"
+)
+
+// FollowMove asks where the VM is only when no operation moves it: until then Incus has it at its
+// source, and near the end as stopped.
+func (m *Manager) FollowMove(ctx context.Context, o managed.Order) (place managed.Place, err error) {
+	if o.Task != "" {
+		op, err := get[operation](ctx, m, "/1.0/operations/"+url.PathEscape(o.Task)+"/wait?timeout="+waitSeconds)
+		switch status := rest.StatusOf(err); {
+		case err == nil && (op.Status == "Running" || op.Status == "Pending"), status != 0 && err.Error() == waitHasEnded:
+			return managed.Place{IsMoving: true}, nil
+		case err != nil && status == 0:
+			return place, err
+		case err != nil && status != http.StatusNotFound:
+			place.Failure = err.Error()
+		default:
+			place.Failure = op.Error
+		}
+	}
+	busy, err := m.readOperations(ctx)
+	if place.IsMoving = busy.isMoving(o.Reference); err != nil || place.IsMoving {
+		return place, err
+	}
+	place.Leftover = busy.describeLeftover(o.Reference)
+	in, err := get[instance](ctx, m, pathOf(o.Reference, ""))
+	if rest.StatusOf(err) == http.StatusNotFound {
+		return place, nil
+	}
+	if c, _ := m.cluster.Last(); err != nil && o.From != c.node() { // only its own member describes a VM
+		if source, errSource := m.readMember(ctx, o.From); errSource == nil && source.Status == "Offline" {
+			return managed.Place{Node: o.From, Failure: o.From + " is offline"}, nil
+		}
+	}
+	place.Node, place.IsLive = in.Location, in.state().Live()
+	return place, err
+}

@@ -1,0 +1,134 @@
+package managed
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"headroom/agent/migration"
+	"headroom/planner"
+	"headroom/planner/negotiate"
+)
+
+// leasePoll is the time between two questions of a destination to its manager. It only asks once
+// its lease is older than its time to live.
+const leasePoll = 20 * time.Second
+
+// arrival is a lease of this host.
+type arrival struct {
+	Lease planner.LeaseID `json:"lease"`
+	Host  planner.HostID  `json:"host"` // the source
+	// Attempt is the number in this host's lists, and SourceAttempt that in the source's. They
+	// differ if others have moved the VM.
+	Attempt       planner.Attempt `json:"attempt"`
+	SourceAttempt planner.Attempt `json:"source_attempt"`
+	// State is DestLeased, or DestIncoming once the manager was seen to move the VM.
+	State negotiate.DestState `json:"state"`
+	Need  negotiate.Need      `json:"need"`
+	Moves []time.Time         `json:"moves,omitempty"`
+	Order Order               `json:"order"`
+}
+
+// grantLease answers kindReserve. The caller holds d.mu.
+func (d *Driver) grantLease(from planner.HostID, ask *request) reply {
+	r, ttl, node := d.records[ask.VM], d.agent.Config().Migration.LeaseTTL.Duration, d.info.Load().Node
+	switch a := r.Arrival; {
+	case a != nil && a.Host == from && a.SourceAttempt == ask.Attempt:
+		return reply{Node: node, TTLMS: (ttl - time.Since(a.Order.At)).Milliseconds()}
+	case a != nil:
+		return refuse(negotiate.RefusedBusy, "attempt %d to move the VM here has not ended (%s)", a.Attempt, a.State)
+	case r.Departure != nil:
+		return refuse(negotiate.RefusedBusy, "this host is still moving the VM away")
+	}
+	r.Attempt++
+	if ask.Attempt < math.MaxUint32 { // so that no host can use the numbers up
+		r.Attempt = max(r.Attempt, ask.Attempt)
+	}
+	asked := negotiate.Message{Kind: negotiate.Reserve, VM: ask.VM, Attempt: r.Attempt, Need: &ask.Need}
+	if no := d.agent.Cluster.AnswerReserve(from, asked, d.snapshot.Load().Leases); no != nil {
+		return reply{Refusal: no}
+	}
+	a := arrival{Lease: planner.LeaseID(fmt.Sprintf("%d-%016x", r.Attempt, rand.Uint64())), Host: from, Attempt: r.Attempt, SourceAttempt: ask.Attempt,
+		State: negotiate.DestLeased, Need: ask.Need, Moves: ask.Moves, Order: Order{Reference: ask.Reference, From: ask.Node, To: node, At: time.Now()}}
+	r.Arrival = new(a)
+	if err := d.saveRecord(ask.VM, r); err != nil {
+		return refuse(negotiate.RefusedIncomplete, "%v", err)
+	}
+	d.notifyArrival(ask.VM, &a, "")
+	if err := d.addWork(func(ctx context.Context) { d.watchArrival(ctx, ask.VM, a) }); err != nil {
+		d.closeArrival(ask.VM, a.Lease, negotiate.DestReleased, err.Error())
+		return refuse(negotiate.RefusedBusy, "%v", err)
+	}
+	return reply{Node: node, TTLMS: ttl.Milliseconds()}
+}
+
+// endLease answers kindEnd. That the VM has come is believed only of the manager, and its room
+// stays reserved until the agent counts it as its own. The caller holds d.mu.
+func (d *Driver) endLease(from planner.HostID, end *request) {
+	switch a := d.records[end.VM].Arrival; {
+	case a == nil || a.Host != from || a.SourceAttempt != end.Attempt:
+	case end.HasMoved:
+		_ = d.addWork(func(context.Context) { d.refreshDomains() }) // else the next regular list has the VM
+	default:
+		d.closeArrival(end.VM, a.Lease, negotiate.DestReleased, "the source aborted")
+	}
+}
+
+// watchArrival keeps a lease for as long as the manager moves its VM, or does not answer. An order
+// that was sent at the last moment may take a while to show, so one answer does not end the lease.
+func (d *Driver) watchArrival(ctx context.Context, vm planner.VMID, a arrival) {
+	wait := d.agent.Config().Migration.LeaseTTL.Duration
+	for idle := 0; sleep(ctx, wait) && d.hasLease(vm, a.Lease); wait = leasePoll {
+		place, err := d.manager.FollowMove(ctx, a.Order)
+		if err != nil {
+			d.log.Debug("the manager does not say how a move is", "vm", vm, "err", err)
+			continue
+		}
+		if place.Node == a.Order.To {
+			d.refreshDomains()
+		}
+		if idle++; place.IsMoving {
+			idle = 0
+		}
+		d.mu.Lock()
+		switch r := d.records[vm]; {
+		case r.Arrival == nil || r.Arrival.Lease != a.Lease:
+		case place.IsMoving && a.State == negotiate.DestLeased:
+			a.State = negotiate.DestIncoming
+			r.Arrival = new(a)
+			d.noteRecord(vm, r)
+			d.notifyArrival(vm, &a, "")
+		case idle > 1:
+			d.closeArrival(vm, a.Lease, negotiate.DestReleased, joinReasons("the manager does not move the VM here", place.Failure))
+		}
+		d.mu.Unlock()
+	}
+}
+
+func (d *Driver) hasLease(vm planner.VMID, lease planner.LeaseID) bool {
+	return slices.ContainsFunc(d.snapshot.Load().Leases, func(l negotiate.Lease) bool { return l.VM == vm && l.Lease == lease })
+}
+
+// closeArrival ends a lease as DestOwned or DestReleased. The caller holds d.mu.
+func (d *Driver) closeArrival(vm planner.VMID, lease planner.LeaseID, state negotiate.DestState, reason string) {
+	r := d.records[vm]
+	if r.Arrival == nil || r.Arrival.Lease != lease {
+		return
+	}
+	a := *r.Arrival
+	a.State, r.Arrival = state, nil
+	if state == negotiate.DestOwned {
+		r.SentAway, r.HeldUntil = time.Time{}, time.Time{}
+		r.addMove(a.Host, a.Moves, time.Now())
+	}
+	d.noteRecord(vm, r)
+	d.notifyArrival(vm, &a, reason)
+}
+
+func (d *Driver) notifyArrival(vm planner.VMID, a *arrival, reason string) {
+	d.agent.Notify(migration.Update{VM: vm, Attempt: a.Attempt, Role: migration.RoleDestination, Peer: a.Host, State: string(a.State),
+		Closed: a.State == negotiate.DestOwned || a.State == negotiate.DestReleased, Reason: reason})
+}

@@ -1,0 +1,255 @@
+package managed
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"headroom/agent/internal/driver"
+	"headroom/agent/migration"
+	"headroom/planner"
+	"headroom/planner/negotiate"
+)
+
+const (
+	// pollInterval is the time between two questions about a move.
+	pollInterval = 5 * time.Second
+	// orderPatience is how long after an order without an answer the manager may still begin the move.
+	orderPatience = 2 * time.Minute
+	// clearPatience is how long the manager may clear up after a move. Meanwhile the VM may seem not to run.
+	clearPatience = time.Minute
+)
+
+// departure is a move from this host that has not ended.
+type departure struct {
+	Attempt planner.Attempt `json:"attempt"`
+	Host    planner.HostID  `json:"host"` // the destination
+	// State is SourceReserving until the order may have been sent, and then SourceMigrating.
+	State negotiate.SourceState `json:"state"`
+	Order Order                 `json:"order"`
+}
+
+// Start writes the move to the journal, and carries it out in the background.
+func (d *Driver) Start(_ context.Context, m driver.Move) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	vm := planner.VMID(m.Domain.ID)
+	r := d.records[vm]
+	switch {
+	case r.Departure != nil || r.Arrival != nil:
+		return migration.ErrUnderWay
+	case len(m.To) == 0:
+		return errors.New("no host was chosen")
+	}
+	r.Attempt++
+	dep := departure{Attempt: r.Attempt, Host: m.To[0], State: negotiate.SourceReserving,
+		Order: Order{Reference: m.Domain.Reference, From: d.info.Load().Node, At: time.Now(), WithDisks: m.Domain.LocalDisks != ""}}
+	r.Departure = new(dep)
+	if err := d.saveRecord(vm, r); err != nil {
+		return err
+	}
+	d.notifyDeparture(vm, dep)
+	ask := request{Kind: kindReserve, VM: vm, Attempt: dep.Attempt, Reference: dep.Order.Reference, Node: dep.Order.From, Need: m.Need, Moves: r.Moves}
+	err := d.addWork(func(ctx context.Context) { d.depart(ctx, dep, ask, m.To[:min(len(m.To), negotiate.MaxCandidates)]) })
+	if err != nil {
+		d.closeDeparture(vm, dep, err.Error(), migration.Result{Outcome: negotiate.OutcomeRefused})
+	}
+	return err
+}
+
+// depart moves a VM to the first host that grants a lease and passes the manager's check.
+func (d *Driver) depart(ctx context.Context, dep departure, ask request, hosts []planner.HostID) {
+	vm, begun := ask.VM, time.Now()
+	var result migration.Result
+	for _, dep.Host = range hosts {
+		lease := d.reserveAndCheck(ctx, dep.Host, ask)
+		if ctx.Err() != nil {
+			return
+		}
+		if lease.Refusal != nil {
+			result.Refused = append(result.Refused, negotiate.CandidateRefusal{Host: dep.Host, Refusal: *lease.Refusal})
+			continue
+		}
+		dep.State, dep.Order.To, dep.Order.At = negotiate.SourceMigrating, lease.Node, time.Now()
+		result.NegotiationTime, result.Outcome = time.Since(begun), negotiate.OutcomeAborted
+		d.orderAndFollow(ctx, vm, dep, result)
+		return
+	}
+	result.Outcome = negotiate.OutcomeRefused
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.closeDeparture(vm, dep, "no candidate took the VM", result)
+}
+
+// reserveAndCheck returns a lease that may be used at once, or a refusal.
+func (d *Driver) reserveAndCheck(ctx context.Context, to planner.HostID, ask request) reply {
+	asked := time.Now()
+	lease := d.sendRequest(ctx, to, ask)
+	if lease.Refusal != nil { // a lease whose reply was lost expires
+		return lease
+	}
+	err := d.manager.CheckMove(ctx, ask.Reference, lease.Node)
+	if err == nil && time.Since(asked).Milliseconds() > lease.TTLMS {
+		err = errors.New("the manager took so long to check the move that the lease may have expired")
+	}
+	if err == nil {
+		return lease
+	}
+	d.sendRequest(ctx, to, request{Kind: kindEnd, VM: ask.VM, Attempt: ask.Attempt})
+	return refuse(negotiate.RefusedConstraint, "%v", err)
+}
+
+// orderAndFollow is the one place that orders a move.
+func (d *Driver) orderAndFollow(ctx context.Context, vm planner.VMID, dep departure, result migration.Result) {
+	if err := d.updateDeparture(vm, dep); err != nil {
+		d.endDeparture(ctx, vm, dep, err.Error(), result)
+		return
+	}
+	d.notifyDeparture(vm, dep)
+	task, err := d.manager.OrderMove(ctx, dep.Order)
+	if errors.Is(err, ErrRefused) {
+		d.endDeparture(ctx, vm, dep, err.Error(), result)
+		return
+	}
+	failure := ""
+	if err != nil {
+		failure = "the order got no answer: " + err.Error()
+	} else {
+		dep.Order.Task = task
+		if err := d.updateDeparture(vm, dep); err != nil { // the next agent looks for the task
+			d.log.Warn("the manager's task is not in the journal", "vm", vm, "task", task, "err", err)
+		}
+	}
+	d.followDeparture(ctx, vm, dep, failure, result)
+}
+
+// resumeDeparture goes on with what the last agent has left.
+func (d *Driver) resumeDeparture(ctx context.Context, vm planner.VMID, dep departure) {
+	if dep.State == negotiate.SourceReserving {
+		d.endDeparture(ctx, vm, dep, "the agent restarted before the migration began", migration.Result{Outcome: negotiate.OutcomeAborted})
+		return
+	}
+	d.notifyDeparture(vm, dep)
+	d.followDeparture(ctx, vm, dep, "the agent restarted during the migration", migration.Result{})
+}
+
+// followDeparture waits until the manager has done with the VM, and ends the move by where the VM is.
+// failure is why it may not have moved, unless the manager says why.
+func (d *Driver) followDeparture(ctx context.Context, vm planner.VMID, dep departure, failure string, result migration.Result) {
+	begun, wasMoving := time.Now(), time.Now()
+	hasBegun, hasAlarmed := dep.Order.Task != "", false
+	for next := time.Now(); d.isDeparting(vm, dep) && sleep(ctx, time.Until(next)); {
+		next = time.Now().Add(pollInterval)
+		place, err := d.manager.FollowMove(ctx, dep.Order)
+		failure = cmp.Or(place.Failure, failure)
+		switch {
+		case err != nil:
+			d.log.Debug("the manager does not say how a move is", "vm", vm, "err", err)
+			wasMoving = time.Now()
+		case place.IsMoving:
+			hasBegun, wasMoving = true, time.Now()
+		case (!place.IsLive && place.Node != "" || place.Leftover != "") && time.Since(wasMoving) < clearPatience:
+		case place.Node == dep.Order.From && !hasBegun && place.Failure == "" && time.Since(begun) < orderPatience:
+		default:
+			if result.NegotiationTime > 0 { // this agent has seen all of it
+				result.CopyTime = time.Since(dep.Order.At)
+			}
+			d.concludeDeparture(ctx, vm, dep, place, failure, result)
+			return
+		}
+		if limit := d.agent.Policy().MaxCopyTime; !hasAlarmed && !dep.Order.WithDisks && time.Since(dep.Order.At) > limit {
+			hasAlarmed = true
+			d.raiseAlarm(vm, dep.Host, fmt.Sprintf("the move to %s has not ended within %s, and headroom cannot cancel it: look at the manager's task %s",
+				dep.Order.To, limit, dep.Order.Task))
+		}
+	}
+}
+
+// concludeDeparture ends a move that the manager has done with.
+func (d *Driver) concludeDeparture(ctx context.Context, vm planner.VMID, dep departure, place Place, failure string, result migration.Result) {
+	if place.Leftover != "" {
+		d.raiseAlarm(vm, dep.Host, place.Leftover)
+	}
+	var reason string
+	switch {
+	case place.Node == "":
+		result.Outcome, reason = negotiate.OutcomeAborted, "the VM was removed"
+	case !place.IsLive:
+		result.Outcome, reason = negotiate.OutcomeLost, joinReasons("the VM is on "+place.Node+" and does not run", failure)
+		d.raiseAlarm(vm, dep.Host, fmt.Sprintf("after its move to %s the manager has the VM on %s, where it does not run. "+
+			"Unless somebody has stopped it, make sure that only one host has a process of it, if any, and resume or start it", dep.Order.To, place.Node))
+	case place.Node == dep.Order.To:
+		result.Outcome, reason = negotiate.OutcomeMoved, place.Failure
+	case place.Node == dep.Order.From:
+		result.Outcome, reason = negotiate.OutcomeAborted, joinReasons("the VM runs here", failure)
+	default:
+		result.Outcome, reason = negotiate.OutcomeAborted, "the manager has moved the VM to "+place.Node+" instead"
+	}
+	d.endDeparture(ctx, vm, dep, reason, result)
+}
+
+func joinReasons(what, why string) string {
+	if why == "" {
+		return what
+	}
+	return what + ": " + why
+}
+
+// endDeparture closes a move, and tells its destination. That host would find it out itself, later.
+func (d *Driver) endDeparture(ctx context.Context, vm planner.VMID, dep departure, reason string, result migration.Result) {
+	d.manager.ForgetDomains() // before SentAway, so that no later list has the VM from before its move
+	d.mu.Lock()
+	d.closeDeparture(vm, dep, reason, result)
+	d.mu.Unlock()
+	d.sendRequest(ctx, dep.Host, request{Kind: kindEnd, VM: vm, Attempt: dep.Attempt, HasMoved: result.Outcome == negotiate.OutcomeMoved})
+}
+
+// closeDeparture records the end of a move, unless an operator has closed it. The caller holds d.mu.
+func (d *Driver) closeDeparture(vm planner.VMID, dep departure, reason string, result migration.Result) {
+	r := d.records[vm]
+	if !r.isDeparting(dep) {
+		return
+	}
+	r.Departure = nil
+	if result.Outcome == negotiate.OutcomeMoved {
+		r.SentAway = time.Now()
+		r.addMove(d.agent.ID, r.Moves, r.SentAway)
+		delete(d.seen, vm)
+	}
+	d.noteRecord(vm, r)
+	d.agent.Notify(migration.Update{VM: vm, Attempt: dep.Attempt, Role: migration.RoleSource, Peer: dep.Host,
+		State: string(result.Outcome), Closed: true, Reason: reason, Done: &result})
+}
+
+// updateDeparture writes a later state of an open move to the journal.
+func (d *Driver) updateDeparture(vm planner.VMID, dep departure) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	r := d.records[vm]
+	if !r.isDeparting(dep) {
+		return migration.ErrNothingOpen
+	}
+	r.Departure = &dep
+	return d.saveRecord(vm, r)
+}
+
+func (r record) isDeparting(dep departure) bool {
+	return r.Departure != nil && r.Departure.Attempt == dep.Attempt
+}
+
+func (d *Driver) isDeparting(vm planner.VMID, dep departure) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.records[vm].isDeparting(dep)
+}
+
+func (d *Driver) notifyDeparture(vm planner.VMID, dep departure) {
+	d.agent.Notify(migration.Update{VM: vm, Attempt: dep.Attempt, Role: migration.RoleSource, Peer: dep.Host, State: string(dep.State)})
+}
+
+func (d *Driver) raiseAlarm(vm planner.VMID, to planner.HostID, text string) {
+	d.log.Error("a migration needs an operator", "vm", vm, "alarm", text)
+	d.agent.Notify(migration.Update{VM: vm, Role: migration.RoleSource, Peer: to, Alarm: text})
+}

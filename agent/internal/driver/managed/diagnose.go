@@ -1,0 +1,49 @@
+package managed
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"headroom/agent/platform"
+	"headroom/planner/hostname"
+)
+
+// Diagnose checks a manager for `headroom doctor`, on a host with a name.
+func Diagnose(ctx context.Context, m Manager, name string) []platform.Finding {
+	out := m.Diagnose(ctx)
+	info, err := m.HostInfo(ctx)
+	if err != nil { // the manager's own check says it
+		return out
+	}
+	warn := func(check, what, fix string) {
+		out = append(out, platform.Finding{Check: check, Grade: platform.GradeWarn, What: what, Fix: fix})
+	}
+	if info.Unready != "" {
+		warn("manager", "headroom plans nothing: "+info.Unready, "")
+	}
+	if info.Maintenance != "" {
+		warn("manager", "this host takes no VM: "+info.Maintenance, "")
+	}
+	if info.AdviseOnly != "" {
+		warn("manager", "headroom only advises: "+info.AdviseOnly, "")
+	}
+	if !hostname.Same(name, info.Node) {
+		warn("name", fmt.Sprintf("the manager calls this host %s, and headroom %s: rules about it would not match", info.Node, name),
+			fmt.Sprintf("set mesh.name to %q", info.Node))
+	}
+	domains, _ := m.Domains(ctx)
+	stuck := slices.DeleteFunc(domains, func(d platform.Domain) bool { return !d.State.Live() || whyStays(&d) == "" })
+	if len(stuck) > 0 {
+		warn("VMs", fmt.Sprintf("%d cannot move, such as %s: %s", len(stuck), stuck[0].Name, whyStays(&stuck[0])), "`headroom vms` says why for each")
+	}
+	return out
+}
+
+func whyStays(d *platform.Domain) string {
+	if d.Metadata.MovesDisks {
+		return d.MigrationBlocker
+	}
+	return cmp.Or(d.MigrationBlocker, d.LocalDisks)
+}

@@ -1,0 +1,208 @@
+package managed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/driver"
+	"headroom/agent/migration"
+	"headroom/agent/platform"
+	"headroom/planner"
+	"headroom/planner/negotiate"
+)
+
+// Guard is shown for the VMs of a manager, which keeps them from running twice.
+const Guard negotiate.Guard = "manager"
+
+// Driver is a driver.Driver. Make it with Open.
+type Driver struct {
+	manager Manager
+	agent   driver.Agent
+	log     *slog.Logger
+
+	// work takes what Run is to do on a goroutine of its own.
+	work     chan func(context.Context)
+	vanished chan sighting // VMs that others may have moved away
+	info     atomic.Pointer[platform.HostInfo]
+	snapshot atomic.Pointer[migration.Snapshot]
+
+	mu      sync.Mutex
+	records map[planner.VMID]record   // as in the journal; guarded by mu
+	seen    map[planner.VMID]sighting // the VMs of the last list that have run here; guarded by mu
+}
+
+// maxWaiting bounds the work and the vanished VMs that wait for Run.
+const maxWaiting = 256
+
+// Open returns the driver of a manager, with the moves that the journal has.
+func Open(m Manager, a driver.Agent) (*Driver, error) {
+	d := &Driver{manager: m, agent: a, log: a.Logger.With("part", "migration"),
+		work: make(chan func(context.Context), maxWaiting), vanished: make(chan sighting, maxWaiting)}
+	d.info.Store(&platform.HostInfo{})
+	var err error
+	if d.records, err = loadRecords(a.Journal); err != nil {
+		return nil, err
+	}
+	d.publishSnapshot()
+	for vm, r := range d.records {
+		if r.Departure != nil {
+			err = errors.Join(err, d.addWork(func(ctx context.Context) { d.resumeDeparture(ctx, vm, *r.Departure) }))
+		}
+		if r.Arrival != nil {
+			err = errors.Join(err, d.addWork(func(ctx context.Context) { d.watchArrival(ctx, vm, *r.Arrival) }))
+		}
+	}
+	return d, err
+}
+
+// Run answers other hosts and follows the moves, until ctx ends. The moves go on without it.
+func (d *Driver) Run(ctx context.Context) error {
+	if m := d.agent.Mesh; m != nil {
+		m.Handle(method, d.answerRequest)
+	}
+	parts, ctx := errgroup.WithContext(ctx)
+	parts.Go(func() error { return d.manager.Run(ctx, d.agent) })
+	parts.Go(func() error { d.traceVanished(ctx); return nil })
+	for {
+		select {
+		case <-ctx.Done():
+			return parts.Wait()
+		case do := <-d.work:
+			parts.Go(func() error { do(ctx); return nil })
+		}
+	}
+}
+
+func (d *Driver) addWork(do func(context.Context)) error {
+	select {
+	case d.work <- do:
+		return nil
+	default:
+		return migration.ErrBusy
+	}
+}
+
+// Traits are the manager's.
+func (d *Driver) Traits() driver.Traits { return d.manager.Traits() }
+
+// Connected reports whether the manager answers.
+func (d *Driver) Connected() (bool, error) { return d.manager.Connected() }
+
+// HostInfo describes this host.
+func (d *Driver) HostInfo(ctx context.Context) (platform.HostInfo, error) {
+	info, err := d.manager.HostInfo(ctx)
+	if err == nil {
+		info.MachineTypes = []string{d.Traits().Name}
+		d.info.Store(&info)
+	}
+	return info, err
+}
+
+// Lookup returns a VM as the manager has it now.
+func (d *Driver) Lookup(ctx context.Context, id string) (platform.Domain, bool, error) {
+	dom, ok, err := d.manager.Lookup(ctx, id)
+	if ok {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.completeDomain(&dom)
+	}
+	return dom, ok, err
+}
+
+// completeDomain adds what a manager does not know. The caller holds d.mu.
+func (d *Driver) completeDomain(dom *platform.Domain) {
+	// A host of the first release knows no platforms, and refuses a machine type that it lacks.
+	dom.MachineType = d.Traits().Name
+	r := d.records[planner.VMID(dom.ID)]
+	m := &dom.Metadata
+	m.Attempt, m.PreviousHost, m.RecentMigrations = uint64(r.Attempt), string(r.From), slices.Clone(r.Moves)
+	if n := len(r.Moves); n > 0 {
+		m.MovedAt = r.Moves[n-1]
+	}
+	if time.Now().Before(r.HeldUntil) {
+		dom.Held = fmt.Sprintf("its rest until %s: headroom had moved it away, and somebody has moved it back",
+			r.HeldUntil.UTC().Format("2006-01-02 15:04 MST"))
+	}
+}
+
+// Memory returns nothing: what guests report costs a call for each VM.
+func (d *Driver) Memory(context.Context) (map[string]platform.MemoryStats, error) { return nil, nil }
+
+// DirtyRate fails: only the manager talks to QEMU.
+func (d *Driver) DirtyRate(context.Context, string) (float64, error) { return 0, errors.ErrUnsupported }
+
+// CompareDisks finds no problem. The storage of a cluster is the manager's, and CheckMove asks about it.
+func (d *Driver) CompareDisks(context.Context, planner.Need) []string { return nil }
+
+// CompareHardware returns why a VM of another host could not run here.
+func (d *Driver) CompareHardware(_ context.Context, need planner.Need) []string {
+	switch info := d.info.Load(); {
+	case info.Platform == "":
+		return []string{"the manager of this host has not answered yet"}
+	case need.Hardware.Platform == "": // else the planner says that the platforms differ
+		return []string{"it runs on another platform than " + info.Platform}
+	case need.Hardware.Platform != info.Platform:
+		return nil
+	case info.Maintenance != "":
+		return []string{info.Maintenance}
+	}
+	return d.manager.Compare(&need)
+}
+
+// Guard is the same for all VMs.
+func (d *Driver) Guard(*platform.Domain) (negotiate.Guard, string) { return Guard, "" }
+
+// errNoHandOver answers what belongs to the protocol of package negotiate.
+var errNoHandOver = errors.New("on this host only its manager moves VMs")
+
+// Receive refuses the message.
+func (d *Driver) Receive(planner.HostID, []byte) error { return errNoHandOver }
+
+// CheckIncoming refuses the VM.
+func (d *Driver) CheckIncoming(context.Context, negotiate.PrepareCheck) error {
+	return fmt.Errorf("%w: %w", migration.ErrRefused, errNoHandOver)
+}
+
+// EditMetadata changes the rules of a VM, if the manager lets it.
+func (d *Driver) EditMetadata(ctx context.Context, vm planner.VMID, edit func(*platform.Metadata) error) error {
+	dom, ok, err := d.manager.Lookup(ctx, string(vm))
+	switch {
+	case err != nil:
+		return err
+	case !ok:
+		return platform.ErrNoSuchDomain
+	case slices.Contains(d.Snapshot().Outgoing, vm):
+		return fmt.Errorf("%w: it is migrating; change its rules where it runs afterwards", api.ErrConflict)
+	}
+	changed := dom.Metadata.Clone()
+	if err := edit(&changed); err != nil {
+		return err
+	}
+	defer d.refreshDomains()
+	return d.manager.StoreRules(ctx, &dom, &changed)
+}
+
+// refreshDomains lets the agent see a change soon.
+func (d *Driver) refreshDomains() {
+	d.manager.ForgetDomains()
+	d.agent.RequestInventory()
+}
+
+// sleep waits for some time. It reports false if ctx ends first.
+func sleep(ctx context.Context, wait time.Duration) bool {
+	select {
+	case <-time.After(wait):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

@@ -1,0 +1,80 @@
+// Package managed is the driver for hosts whose manager moves the VMs. It does what is the same
+// for all managers: it gets a lease, orders the move, follows it, and notices the moves of others.
+// A Manager does the rest. Begin at Manager, then read departure.go.
+//
+//	SOURCE                               DESTINATION
+//	reserving  --- reserve ---------->   leased
+//	           check, write the journal
+//	migrating  order the move, follow    incoming, while the manager says that it moves the VM
+//	           --- end -------------->   owned, once the manager lists the VM there; or released
+//
+// Two rules hold. The intent to order a move is in the journal before the order is sent, and an
+// agent that finds it there only follows: no move is ordered twice. And both hosts take the outcome
+// from the manager, so that neither waits for the other one's agent.
+//
+// No move is ever cancelled. That the VM never runs twice is the manager's guarantee.
+package managed
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"headroom/agent/internal/driver"
+	"headroom/agent/platform"
+	"headroom/planner"
+)
+
+// Manager is a platform that moves VMs itself. It names a VM by Domain.Reference, and a host by
+// HostInfo.Node. Both may come from another host, and must be escaped.
+type Manager interface {
+	Traits() driver.Traits
+	// Run does what the manager's driver does in the background, until ctx ends.
+	Run(ctx context.Context, a driver.Agent) error
+
+	driver.Inventory
+	// ForgetDomains makes the next call of Domains ask the manager.
+	ForgetDomains()
+	// StoreRules replaces the rules of a VM.
+	StoreRules(ctx context.Context, dom *platform.Domain, m *platform.Metadata) error
+
+	// Compare returns why a VM of the same cluster could not run here. It asks nobody, and goes
+	// by the last HostInfo.
+	Compare(need *planner.Need) []string
+	// CheckMove returns why the VM must not be ordered to a node at this moment.
+	CheckMove(ctx context.Context, reference, node string) error
+	// OrderMove asks once for a live move, and returns the manager's task. Unless the error wraps
+	// ErrRefused, the move may have begun.
+	OrderMove(ctx context.Context, o Order) (task string, err error)
+	// FollowMove says how the VM is. It may wait some seconds for the task of the order to end.
+	FollowMove(ctx context.Context, o Order) (Place, error)
+
+	// Diagnose checks what the driver needs, for `headroom doctor`.
+	Diagnose(ctx context.Context) []platform.Finding
+}
+
+// ErrRefused says that the manager has answered an order with no.
+var ErrRefused = errors.New("refused")
+
+// Order is a move that a manager was asked for, or may have been.
+type Order struct {
+	Reference string    `json:"reference"`
+	From      string    `json:"from"` // nodes
+	To        string    `json:"to,omitempty"`
+	At        time.Time `json:"at"` // no task of it is older
+	WithDisks bool      `json:"with_disks,omitempty"`
+	Task      string    `json:"task,omitempty"` // empty: not known
+}
+
+// Place is what a manager says about a VM.
+type Place struct {
+	// IsMoving says that the manager works on a move of the VM, or is about to. Node and IsLive are not set then.
+	IsMoving bool
+	// Node has the VM; empty: it does not exist any more.
+	Node   string
+	IsLive bool
+	// Failure is what the manager says about a task of the order that has failed.
+	Failure string
+	// Leftover says what a failed move has left behind, and what to do about it.
+	Leftover string
+}

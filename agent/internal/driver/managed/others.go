@@ -1,0 +1,163 @@
+package managed
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"headroom/agent/internal/driver"
+	"headroom/agent/platform"
+	"headroom/planner"
+	"headroom/planner/hostname"
+	"headroom/planner/negotiate"
+)
+
+const (
+	// holdTime is how long a VM stays that somebody has moved back.
+	holdTime = day
+	// welcomeTime is how long after a VM has appeared its last host may say that it had it.
+	welcomeTime = 15 * time.Minute
+	// traceTries is how often the manager and the new host are asked about a VM that has vanished.
+	traceTries = 8
+)
+
+// sighting is a VM that has run on this host.
+type sighting struct {
+	vm              planner.VMID
+	name, reference string
+	// appeared is when it came without a lease; zero if it did not, or once its last host is known.
+	appeared time.Time
+}
+
+// Domains lists the VMs, and compares them with the last list: that shows what has come and gone.
+func (d *Driver) Domains(ctx context.Context) ([]platform.Domain, error) {
+	asked := time.Now()
+	domains, err := d.manager.Domains(ctx)
+	if err != nil {
+		return nil, err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	seen := make(map[planner.VMID]sighting, len(domains))
+	for i := range domains {
+		dom := &domains[i]
+		vm := planner.VMID(dom.ID)
+		s, wasHere := d.seen[vm]
+		isCurrent := asked.After(d.records[vm].SentAway)
+		if !wasHere && dom.State.Live() && isCurrent {
+			s, wasHere = d.noteAppeared(vm, dom.Name), true
+		}
+		if wasHere {
+			s.name, s.reference = dom.Name, dom.Reference
+			seen[vm] = s
+		}
+		d.completeDomain(dom)
+	}
+	for vm, s := range d.seen {
+		switch _, isHere := seen[vm]; {
+		case isHere:
+		case d.records[vm].Departure != nil: // it counts as another's move unless this one succeeds
+			seen[vm] = s
+		default:
+			select {
+			case d.vanished <- s:
+			default:
+				d.log.Warn("too many VMs are gone at once, and one is not traced", "vm", s.name)
+			}
+		}
+	}
+	d.seen = seen
+	return domains, nil
+}
+
+// noteAppeared ends the lease of a VM that runs here now. One that has come back without a lease is
+// left alone for a time: whoever moved it back would do so again. The caller holds d.mu.
+func (d *Driver) noteAppeared(vm planner.VMID, name string) sighting {
+	r, now := d.records[vm], time.Now()
+	if r.Arrival != nil {
+		d.closeArrival(vm, r.Arrival.Lease, negotiate.DestOwned, "")
+		return sighting{vm: vm}
+	}
+	if now.Sub(r.SentAway) < day {
+		r.SentAway, r.HeldUntil = time.Time{}, now.Add(holdTime)
+		d.noteRecord(vm, r)
+		d.log.Info("somebody has moved a VM back, and it is left here", "vm", name, "until", r.HeldUntil)
+	}
+	if d.seen == nil { // the agent has just started
+		return sighting{vm: vm}
+	}
+	return sighting{vm: vm, appeared: now}
+}
+
+// traceVanished finds out where VMs have gone, one at a time, until ctx ends.
+func (d *Driver) traceVanished(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case s := <-d.vanished:
+			if node := d.findNewNode(ctx, s); node != "" {
+				d.handOverPast(ctx, s, node)
+			}
+			sleep(ctx, pollInterval) // an evacuation must not become a flood of calls
+		}
+	}
+}
+
+// findNewNode returns the other node on which a VM runs, or "".
+func (d *Driver) findNewNode(ctx context.Context, s sighting) string {
+	here := d.info.Load().Node
+	for range traceTries {
+		place, err := d.manager.FollowMove(ctx, Order{Reference: s.reference, From: here, At: time.Now()})
+		switch {
+		case err != nil || place.IsMoving:
+		case place.IsLive && place.Node != here:
+			return place.Node
+		default:
+			return ""
+		}
+		if !sleep(ctx, 2*pollInterval) {
+			break
+		}
+	}
+	return ""
+}
+
+// handOverPast records another's move, and sends what is known of the VM to its new host.
+func (d *Driver) handOverPast(ctx context.Context, s sighting, node string) {
+	d.mu.Lock()
+	r := d.records[s.vm]
+	tell := request{Kind: kindMoved, VM: s.vm, Moves: r.Moves}
+	r.Attempt++
+	r.addMove(d.agent.ID, r.Moves, time.Now())
+	d.noteRecord(s.vm, r)
+	d.mu.Unlock()
+	d.agent.NoteOthersMove(driver.OthersMove{VM: s.vm, Name: s.name, Attempt: r.Attempt, To: node})
+
+	peers := d.agent.Cluster.List()
+	i := slices.IndexFunc(peers, func(p planner.Peer) bool { return p.Alive && hostname.Same(p.Name, node) })
+	for try := 0; i >= 0 && try < traceTries; try++ {
+		if d.sendRequest(ctx, peers[i].ID, tell).Refusal == nil {
+			d.agent.SendKnowledge(peers[i].ID, s.vm)
+			return
+		}
+		if !sleep(ctx, pollInterval) { // that host has not listed the VM yet
+			return
+		}
+	}
+}
+
+// welcomeVM answers kindMoved. Of a VM that has just appeared, it believes one host. The caller holds d.mu.
+func (d *Driver) welcomeVM(from planner.HostID, moved *request) reply {
+	s := d.seen[moved.VM]
+	if time.Since(s.appeared) > welcomeTime {
+		return refuse(negotiate.RefusedIncomplete, "the VM has not just come to this host")
+	}
+	s.appeared = time.Time{}
+	d.seen[moved.VM] = s
+	r := d.records[moved.VM]
+	r.addMove(from, moved.Moves, time.Now())
+	d.noteRecord(moved.VM, r)
+	d.agent.Cluster.ExpectKnowledge(from, moved.VM)
+	return reply{}
+}

@@ -1,0 +1,224 @@
+// Package proxmox is the managed.Manager for Proxmox VE. It asks the HTTP API of the local node, with
+// a token. Begin at New, then read guest.go.
+//
+// What takes a call for each VM is read in the background, slowly (details.go), so that the number of
+// calls in a minute does not depend on the number of VMs.
+package proxmox
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"headroom/agent/internal/driver"
+	"headroom/agent/internal/driver/rest"
+	"headroom/mesh/bounded"
+)
+
+const (
+	clusterDir = "/etc/pve"
+	tokenFile  = "/etc/headroom/proxmox.token"
+	address    = "https://127.0.0.1:8006"
+	guide      = "/usr/share/doc/headroom/guide/proxmox.md"
+)
+
+// IsInstalled reports whether this host is a node of Proxmox VE.
+func IsInstalled() bool {
+	_, err := os.Stat(clusterDir)
+	return err == nil
+}
+
+// How long answers are kept. The agent asks every five seconds.
+const (
+	listAge    = 9 * time.Second
+	clusterAge = 34 * time.Second
+	optionsAge = 2 * time.Minute
+)
+
+// Manager is a managed.Manager. Make it with New.
+type Manager struct {
+	client rest.Client
+	// root is "/", but in tests.
+	root string
+
+	cluster  rest.Cache[cluster]
+	options  rest.Cache[options]
+	replicas rest.Cache[map[string][]string]
+	list     rest.Cache[[]guest]
+	// hasConntrack says that both nodes of the last CheckMove can move the state of a VM's firewall.
+	hasConntrack atomic.Bool
+
+	mu      sync.Mutex
+	details map[string]details // by Domain.ID; guarded by mu
+	// wasBusy is when a move was last checked or followed; guarded by mu
+	wasBusy time.Time
+}
+
+// New returns the manager of this host. It asks nothing yet.
+func New() *Manager {
+	m := &Manager{root: "/", details: map[string]details{}}
+	m.client = rest.Client{URL: address + "/api2/json", Transport: &http.Transport{
+		// No certificate of a node has to name the loopback address, and any user could listen on the port
+		// while pveproxy is down. So the certificate must be the very one in the node's files.
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true, VerifyConnection: m.checkCertificate},
+		IdleConnTimeout: 4 * time.Second, // pveproxy closes a connection after five
+	}}
+	return m
+}
+
+func (m *Manager) checkCertificate(s tls.ConnectionState) error {
+	var problem error
+	for _, name := range []string{"pveproxy-ssl.pem", "pve-ssl.pem"} {
+		text, err := bounded.ReadFile(filepath.Join(m.root, clusterDir, "local", name), bounded.MaxSecret)
+		for block, more := pem.Decode(text); block != nil; block, more = pem.Decode(more) {
+			if bytes.Equal(block.Bytes, s.PeerCertificates[0].Raw) {
+				return nil
+			}
+		}
+		problem = err
+	}
+	if problem != nil {
+		return fmt.Errorf("read the node's certificate: %w", problem)
+	}
+	return errors.New("the server's certificate is not the one in " + clusterDir + "/local: run systemctl restart pveproxy")
+}
+
+// Traits say that no move is cancelled. That of a guest under HA is a task of root, which the token may not stop.
+func (m *Manager) Traits() driver.Traits { return driver.Traits{Name: "proxmox", Address: address} }
+
+// Connected reports whether the API has answered the last time.
+func (m *Manager) Connected() (bool, error) {
+	_, errCluster := m.cluster.Last()
+	_, errList := m.list.Last()
+	err := cmp.Or(errCluster, errList)
+	return err == nil, err
+}
+
+var tokenForm = regexp.MustCompile(`^[^\s@!=]+(@[^\s@!=]+)+![^\s!=]+=[0-9A-Za-z-]+$`)
+
+// errToken says that no request was sent.
+var errToken = errors.New("no token for the API of Proxmox VE")
+
+// readToken reads the file each time, so that a new token needs no restart.
+func (m *Manager) readToken() (string, error) {
+	path := filepath.Join(m.root, tokenFile)
+	text, err := bounded.ReadFile(path, bounded.MaxSecret)
+	if err != nil {
+		return "", fmt.Errorf("%w: %w; make one as %s says", errToken, err, guide)
+	}
+	if s, err := os.Stat(path); err == nil && s.Mode().Perm()&0o007 != 0 {
+		return "", fmt.Errorf("%w: every user may read %s: run chmod o= on it", errToken, tokenFile)
+	}
+	token := strings.TrimPrefix(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")), "PVEAPIToken=")
+	if !tokenForm.MatchString(token) {
+		return "", fmt.Errorf("%w: %s must have one line, USER@REALM!NAME=SECRET", errToken, tokenFile)
+	}
+	return token, nil
+}
+
+// call sends a request, and returns what its answer has under "data".
+func call[T any](ctx context.Context, m *Manager, method, path string, form url.Values) (T, error) {
+	var reply struct {
+		Data T `json:"data"`
+	}
+	token, err := m.readToken()
+	if err != nil {
+		return reply.Data, err
+	}
+	header := http.Header{"Authorization": {"PVEAPIToken=" + token}}
+	if method == http.MethodPost {
+		header.Set("Content-Type", "application/x-www-form-urlencoded")
+	}
+	answer, err := m.client.Call(ctx, method, path, header, form.Encode())
+	if err != nil {
+		return reply.Data, fmt.Errorf("the API of Proxmox VE does not answer: %w; "+
+			"see systemctl status pveproxy; /etc/default/pveproxy must allow 127.0.0.1", err)
+	}
+	if answer.Status != http.StatusOK {
+		return reply.Data, newError(answer)
+	}
+	if err := json.Unmarshal(answer.Body, &reply); err != nil {
+		return reply.Data, fmt.Errorf("the answer of Proxmox VE to %s is not understood: %w", path, err)
+	}
+	return reply.Data, nil
+}
+
+func get[T any](ctx context.Context, m *Manager, path string) (T, error) {
+	return call[T](ctx, m, http.MethodGet, path, nil)
+}
+
+// newError returns why a request was refused. Older versions say it only in the status line.
+func newError(a rest.Answer) error {
+	var body struct {
+		Message string            `json:"message"`
+		Errors  map[string]string `json:"errors"`
+	}
+	_ = json.Unmarshal(a.Body, &body) // errors of the proxy have no JSON
+	text := cmp.Or(body.Message, a.Reason)
+	for _, name := range slices.Sorted(maps.Keys(body.Errors)) {
+		text += " " + name + ": " + body.Errors[name]
+	}
+	switch a.Status {
+	case http.StatusUnauthorized:
+		text = "Proxmox VE does not know the token in " + tokenFile + ", or it has expired"
+	case http.StatusForbidden:
+		text += "; give the token that right, as " + guide + " says"
+	}
+	return &rest.Error{Status: a.Status, Text: text}
+}
+
+// number is a number or a switch, which Perl writes as 1, "1" or true. Anything else is 0.
+type number float64
+
+func (n *number) UnmarshalJSON(text []byte) error {
+	value, _ := strconv.ParseFloat(strings.Trim(string(text), `"`), 64)
+	if string(text) == "true" {
+		value = 1
+	}
+	if !math.IsNaN(value) && !math.IsInf(value, 0) {
+		*n = number(value)
+	}
+	return nil
+}
+
+// word is a text, which Perl may write as a number. An object or a list is kept as JSON.
+type word string
+
+func (w *word) UnmarshalJSON(text []byte) error {
+	if json.Unmarshal(text, (*string)(w)) != nil {
+		*w = word(text)
+	}
+	return nil
+}
+
+// findProperty returns a value of a text such as "virtio=…,bridge=vmbr0".
+func findProperty(text, name string) string {
+	for part := range strings.SplitSeq(text, ",") {
+		if value, ok := strings.CutPrefix(part, name+"="); ok {
+			return value
+		}
+	}
+	return ""
+}
+
+func guestPath(node, vmid string) string {
+	return "/nodes/" + url.PathEscape(node) + "/qemu/" + url.PathEscape(vmid)
+}

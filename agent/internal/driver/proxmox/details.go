@@ -1,0 +1,277 @@
+package proxmox
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"headroom/agent/internal/driver"
+	"headroom/agent/internal/driver/rest"
+	"headroom/agent/platform"
+	"headroom/planner"
+)
+
+const (
+	// backgroundStep is the time between two steps in the background. Each makes two calls.
+	backgroundStep = 10 * time.Second
+	// busyPause is how long the background rests after a call about a move.
+	busyPause = 30 * time.Second
+	// How long details are kept: of any VM, of one that they keep from moving, and of one that is about to move.
+	detailsAge   = time.Hour
+	blockedAge   = 3 * time.Minute
+	freshDetails = 5 * time.Second
+)
+
+// details are what only a VM's configuration and Proxmox VE's check of a migration tell.
+type details struct {
+	read   time.Time // zero: not yet
+	pid    number
+	config map[string]word
+	check  precondition
+	// problem is why they could not be read. isForbidden says that the token may not migrate the VM.
+	problem     string
+	isForbidden bool
+	// hasPast says that the VM's history needs nothing more of Proxmox VE.
+	hasPast bool
+}
+
+// precondition is the answer of the check.
+type precondition struct {
+	Running number `json:"running"`
+	// NotAllowed has the other nodes. Only those with an entry that is not empty are not allowed.
+	NotAllowed map[string]struct {
+		Storages  []word `json:"unavailable_storages"`
+		Resources []word `json:"unavailable-resources"`
+		Blocking  []struct {
+			ID    string `json:"sid"`
+			Cause string `json:"cause"`
+		} `json:"blocking-ha-resources"`
+	} `json:"not_allowed_nodes"`
+	Allowed    []word `json:"allowed_nodes"`
+	LocalDisks []struct {
+		Volume string `json:"volid"`
+		Size   number `json:"size"`
+		IsCD   number `json:"cdrom"`
+		// Snapshots has the names of those that use the disk.
+		Snapshots map[string]number `json:"referenced_in_snapshot"`
+	} `json:"local_disks"`
+	LocalResources []word                     `json:"local_resources"`
+	Mapped         map[string]json.RawMessage `json:"mapped-resource-info"`
+	Partners       []string                   `json:"dependent-ha-resources"`
+	// HasConntrack says that this node can send the state of the VM's firewall along.
+	HasConntrack number `json:"has-dbus-vmstate"`
+}
+
+func (d details) age() time.Duration { return time.Since(d.read) }
+
+func (m *Manager) detailsOf(id string) details {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.details[id]
+}
+
+func (m *Manager) noteBusy() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.wasBusy = time.Now()
+}
+
+// onlyReads reports whether the token may migrate none of the VMs that were checked.
+func (m *Manager) onlyReads() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	some := false
+	for _, d := range m.details {
+		if !d.read.IsZero() && d.problem == "" && !d.isForbidden {
+			return false
+		}
+		some = some || d.isForbidden
+	}
+	return some
+}
+
+// readDetails makes two calls.
+func (m *Manager) readDetails(ctx context.Context, node string, g *guest) error {
+	path := guestPath(node, string(g.VMID))
+	d := details{read: time.Now(), pid: g.PID}
+	var err error
+	if d.config, err = get[map[string]word](ctx, m, path+"/config?current=1"); err == nil {
+		d.check, err = get[precondition](ctx, m, path+"/migrate")
+		if d.isForbidden = rest.StatusOf(err) == http.StatusForbidden; d.isForbidden {
+			err = nil
+		}
+	}
+	if err != nil {
+		d.problem = err.Error()
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	d.hasPast = m.details[g.id].hasPast
+	m.details[g.id] = d
+	return err
+}
+
+// deviceKey matches the settings that the check would find, if the token had the right to ask it.
+var deviceKey = regexp.MustCompile(`^((hostpci|usb|virtiofs)\d+|ivshmem|amd-sev|intel-tdx)$`)
+
+// apply adds the details to a VM.
+func (d details) apply(dom *platform.Domain, g *guest, isReplicated bool) {
+	if d.pid != g.PID || d.problem != "" {
+		dom.Job = cmp.Or(dom.Job, joinProblem("Proxmox VE's check of it", d.problem))
+		return
+	}
+	for _, key := range slices.Sorted(maps.Keys(d.config)) {
+		if bridge := findProperty(string(d.config[key]), "bridge"); strings.HasPrefix(key, "net") && bridge != "" && !slices.Contains(dom.Networks, bridge) {
+			dom.Networks = append(dom.Networks, bridge)
+		}
+		if key == "affinity" || strings.HasPrefix(key, "numa") && findProperty(string(d.config[key]), "hostnodes") != "" {
+			dom.Block(fmt.Sprintf("its setting %s binds it to CPUs or memory of this node: remove that, and restart it", key))
+		}
+		if d.isForbidden && deviceKey.MatchString(key) && !strings.Contains(string(d.config[key]), "spice") {
+			dom.Block("it uses devices of this node: " + key)
+		}
+	}
+	size := d.config["hugepages"]
+	if dom.HugePageKiB = map[word]int{"2": 2 << 10, "1024": 1 << 20}[size]; size != "" && dom.HugePageKiB == 0 {
+		dom.Block(fmt.Sprintf("its setting hugepages is %s: choose one size, and restart it", size))
+	}
+	if d.isForbidden { // it is advised on, and an order would be refused
+		dom.Metadata.Mode = string(planner.ModeAdvise)
+	}
+	d.check.apply(dom, isReplicated)
+	for _, node := range slices.Sorted(maps.Keys(d.check.NotAllowed)) {
+		if why := d.check.describeLacks(node); why != "" {
+			refuseNode(dom, node, why)
+		}
+	}
+}
+
+func joinProblem(what, problem string) string {
+	if problem == "" {
+		return what
+	}
+	return what + ", which fails: " + problem
+}
+
+var (
+	cloudInitVolume = regexp.MustCompile(`vm-\d+-cloudinit`)
+	linkedClone     = regexp.MustCompile(`base-\d+-[^/]*/`)
+)
+
+// apply adds to a VM what holds for all destinations. The check lists all local disks alike, also those that
+// a migration then refuses.
+func (p *precondition) apply(dom *platform.Domain, isReplicated bool) {
+	devices := slices.Sorted(maps.Keys(p.Mapped))
+	for _, r := range p.LocalResources {
+		devices = append(devices, string(r))
+	}
+	if slices.Sort(devices); len(devices) > 0 {
+		dom.Block("it uses devices of this node: " + strings.Join(slices.Compact(devices), ", "))
+	}
+	for _, disk := range p.LocalDisks {
+		switch {
+		case disk.IsCD != 0 && cloudInitVolume.MatchString(disk.Volume): // it moves along by itself
+		case disk.IsCD != 0:
+			dom.Block(fmt.Sprintf("its CD %s is only on this node: eject it, and remove the snapshots that have it", disk.Volume))
+		case strings.HasPrefix(disk.Volume, "/") || linkedClone.MatchString(disk.Volume):
+			dom.Block(fmt.Sprintf("its disk %s is a device of this node or a linked clone: move the disk to another storage", disk.Volume))
+		case len(disk.Snapshots) > 0 && !isReplicated:
+			dom.Block(fmt.Sprintf("its disk %s is only on this node and has snapshots: remove them, or replicate it", disk.Volume))
+		case disk.Size <= 0 && !isReplicated:
+			dom.Block(fmt.Sprintf("its disk %s is only on this node, and its size is not known: remove it if it is unused", disk.Volume))
+		default:
+			dom.Disks = append(dom.Disks, platform.Disk{Target: disk.Volume, Source: disk.Volume,
+				Image: &platform.Image{Format: platform.FormatRaw, Size: int64(disk.Size), Allocated: int64(disk.Size)}})
+		}
+	}
+	if slices.SortFunc(dom.Disks, func(a, b platform.Disk) int { return cmp.Compare(a.Target, b.Target) }); len(dom.Disks) > 0 {
+		dom.LocalDisks = fmt.Sprintf("its disk %s is only on this node: to copy it with each move, give the VM the tag %sdisks.move",
+			dom.Disks[0].Source, tagPrefix)
+	}
+}
+
+// describeLacks returns what a node lacks for the VM, or "".
+func (p *precondition) describeLacks(node string) string {
+	switch n := p.NotAllowed[node]; {
+	case len(n.Storages) > 0:
+		return fmt.Sprintf("%s does not have its storage %s", node, n.Storages[0])
+	case len(n.Resources) > 0:
+		return fmt.Sprintf("%s does not have its mapped device %s", node, n.Resources[0])
+	}
+	return ""
+}
+
+// Run reads the details and the past of one VM after the other.
+func (m *Manager) Run(ctx context.Context, a driver.Agent) error {
+	tick := time.NewTicker(backgroundStep)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+		c, _ := m.cluster.Last()
+		guests, err := m.list.Last()
+		if err != nil {
+			continue
+		}
+		switch g, wantsPast := m.chooseGuest(guests); {
+		case g == nil:
+		case wantsPast:
+			err = m.importPast(ctx, a, c.node, g)
+		default:
+			err = m.readDetails(ctx, c.node, g)
+			a.RequestInventory()
+		}
+		if err != nil && ctx.Err() == nil {
+			a.Logger.Debug("not all is known of a VM, and it is asked for again", "err", err)
+		}
+	}
+}
+
+// chooseGuest returns the VM whose turn it is, or nil: first those that were never checked, then those without
+// a past, then that with the oldest details. It forgets the VMs that are gone.
+func (m *Manager) chooseGuest(guests []guest) (next *guest, wantsPast bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	maps.DeleteFunc(m.details, func(id string, _ details) bool {
+		return !slices.ContainsFunc(guests, func(g guest) bool { return g.id == id })
+	})
+	if time.Since(m.wasBusy) < busyPause {
+		return nil, false
+	}
+	var oldest, withoutPast *guest
+	for i := range guests {
+		g := &guests[i]
+		d := m.details[g.id]
+		switch {
+		case g.Lock != "": // the check would fail
+		case d.pid != g.PID:
+			return g, false
+		case !d.hasPast && d.problem == "":
+			withoutPast = cmp.Or(withoutPast, g)
+		case d.age() > d.maxAge() && (oldest == nil || d.read.Before(m.details[oldest.id].read)):
+			oldest = g
+		}
+	}
+	return cmp.Or(withoutPast, oldest), withoutPast != nil
+}
+
+func (d details) maxAge() time.Duration {
+	dom := platform.Domain{Migratable: true}
+	switch d.apply(&dom, &guest{PID: d.pid}, false); {
+	case d.problem != "":
+		return 2 * backgroundStep
+	case d.isForbidden || !dom.Migratable || len(dom.Hardware.Claims) > 0:
+		return blockedAge
+	}
+	return detailsAge
+}

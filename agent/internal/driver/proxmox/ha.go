@@ -1,0 +1,190 @@
+package proxmox
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/driver/rest"
+	"headroom/agent/platform"
+)
+
+// highAvailability is the state and the rules of HA.
+type highAvailability struct {
+	// closed has the nodes to which HA sends nothing, with their mode, such as "maintenance".
+	closed map[string]string
+	// hasMaster says that a node takes up HA's requests. isDisarmed says that HA moves nothing for now.
+	hasMaster, isDisarmed bool
+	services              map[string]service // that HA acts on, by an ID such as "vm:100"
+	rules                 []haRule           // that are in force
+	// lacksRules says that this version has groups instead.
+	lacksRules bool
+}
+
+// service is an entry of HA's status: a guest, or else a node's resource manager.
+type service struct {
+	Type     string  `json:"type"`
+	ID       string  `json:"sid"`
+	Node     word    `json:"node"`
+	Status   string  `json:"status"`
+	State    string  `json:"state"`     // for people
+	CRMState string  `json:"crm_state"` // empty: HA has not taken it up yet
+	Wanted   string  `json:"request_state"`
+	Armed    string  `json:"armed-state"`
+	Group    word    `json:"group"`
+	Failback *number `json:"failback"`
+}
+
+func (s *service) isMoving() bool { return s.CRMState == "migrate" || s.CRMState == "relocate" }
+
+type haRule struct {
+	Name      word                       `json:"rule"`
+	Type      string                     `json:"type"`
+	Resources string                     `json:"resources"`
+	Nodes     word                       `json:"nodes"` // such as "pve1:2,pve2"; a higher number is preferred
+	Strict    number                     `json:"strict"`
+	Affinity  string                     `json:"affinity"`
+	Disable   number                     `json:"disable"`
+	Errors    map[string]json.RawMessage `json:"errors"` // HA ignores a rule that has some
+}
+
+// closedMode finds the mode of a node's resource manager, which is only in the text of its status.
+var closedMode = regexp.MustCompile(`\((maintenance|shutdown|restart) mode`)
+
+// whyClosed returns why HA sends nothing to a node, or "".
+func (ha *highAvailability) whyClosed(node string) string {
+	if mode := ha.closed[node]; mode != "" {
+		return node + " is in HA's " + mode + " mode"
+	}
+	return ""
+}
+
+func (m *Manager) readServices(ctx context.Context) (highAvailability, error) {
+	ha := highAvailability{closed: map[string]string{}, services: map[string]service{}}
+	status, err := get[[]service](ctx, m, "/cluster/ha/status/current")
+	for _, s := range status {
+		switch {
+		case s.Type == "lrm":
+			if mode := closedMode.FindStringSubmatch(s.Status); mode != nil {
+				ha.closed[string(s.Node)] = mode[1]
+			}
+		case s.Type == "master":
+			ha.hasMaster = strings.Contains(s.Status, "(active,")
+		case s.Type == "fencing":
+			ha.isDisarmed = strings.HasPrefix(s.Armed, "disarm")
+		case s.Type == "service" && s.Wanted != "ignored" && s.State != "ignore" && s.State != "ignored":
+			ha.services[s.ID] = s
+		}
+	}
+	return ha, err
+}
+
+func (m *Manager) readHA(ctx context.Context) (highAvailability, error) {
+	ha, err := m.readServices(ctx)
+	if err != nil || len(ha.services) == 0 {
+		return ha, err
+	}
+	rules, err := get[[]haRule](ctx, m, "/cluster/ha/rules")
+	if ha.lacksRules = rest.StatusOf(err) == http.StatusNotImplemented; ha.lacksRules {
+		return ha, nil
+	}
+	ha.rules = slices.DeleteFunc(rules, func(r haRule) bool { return r.Disable != 0 || len(r.Errors) > 0 })
+	return ha, err
+}
+
+// applyHA adds to a VM what HA wants of it, as rules by their place.
+func (c *cluster) applyHA(dom *platform.Domain, written map[string][]api.Rule) {
+	id := "vm:" + dom.Reference
+	s, ok := c.ha.services[id]
+	if !ok {
+		return
+	}
+	if s.CRMState != "started" || s.Wanted != "started" && s.Wanted != "enabled" {
+		dom.Job = cmp.Or(dom.Job, "HA's state "+cmp.Or(s.State, s.CRMState, "queued"))
+	}
+	if s.Group != "" && c.ha.lacksRules {
+		dom.Block(fmt.Sprintf("it is in the HA group %s, and headroom reads only the HA rules of Proxmox VE 9", s.Group))
+	}
+	for _, r := range c.ha.rules {
+		members := strings.Split(r.Resources, ",")
+		if !slices.Contains(members, id) {
+			continue
+		}
+		place := "HA rule " + string(r.Name)
+		switch {
+		case r.Type == "node-affinity" && r.Affinity == "negative":
+			for entry := range strings.SplitSeq(string(r.Nodes), ",") {
+				node, _, _ := strings.Cut(entry, ":")
+				refuseNode(dom, node, place+" keeps it away from "+node)
+			}
+		case r.Type == "node-affinity":
+			written[place] = c.applyNodeAffinity(dom, &s, &r)
+		case r.Type == "resource-affinity" && r.Affinity == "negative":
+			written[place] = []api.Rule{{Kind: "anti-affinity", Value: "group:ha-" + string(r.Name)}}
+			for _, other := range members { // containers and stopped VMs are in no host's list
+				if o, ok := c.ha.services[other]; ok && other != id && (strings.HasPrefix(other, "ct:") || o.CRMState != "started") {
+					refuseNode(dom, string(o.Node), fmt.Sprintf("%s keeps it apart from %s, which is there", place, other))
+				}
+			}
+		case r.Type == "resource-affinity" && r.Affinity == "positive":
+			if i := slices.IndexFunc(members, func(other string) bool { return other != id && c.ha.services[other].ID != "" }); i >= 0 {
+				dom.Block(describePartner(members[i]))
+			}
+		default:
+			dom.Block(fmt.Sprintf("%s is of a kind that headroom does not know (%s %s)", place, r.Type, r.Affinity))
+		}
+	}
+}
+
+// describePartner says why a VM stays that HA keeps together with another guest. One order would move them
+// all: without a lease or a check, with their local disks, and a container with a restart.
+func describePartner(id string) string {
+	return "HA keeps it together with " + id + ", which would move along unchecked: move them with ha-manager"
+}
+
+// applyNodeAffinity returns the rules that keep a VM where HA would leave it. With failback HA moves it
+// back to the best nodes that are online, whether the rule is strict or not.
+func (c *cluster) applyNodeAffinity(dom *platform.Domain, s *service, r *haRule) (out []api.Rule) {
+	var listed, best []string
+	highest := -1
+	for entry := range strings.SplitSeq(string(r.Nodes), ",") {
+		node, text, _ := strings.Cut(entry, ":")
+		priority, _ := strconv.Atoi(text)
+		if listed = append(listed, node); !c.online[node] || c.ha.closed[node] != "" || priority < highest {
+			continue
+		}
+		if priority > highest {
+			best, highest = nil, priority
+		}
+		best = append(best, node)
+	}
+	allowed, level := listed, "must"
+	switch failsBack := s.Failback == nil || *s.Failback != 0; {
+	case failsBack && len(best) > 0:
+		allowed = best
+	case r.Strict == 0:
+		level = "should"
+	}
+	for _, node := range allowed {
+		out = append(out, api.Rule{Kind: "host", Level: level, Value: node})
+	}
+	// A tag that names more hosts must not widen the rule.
+	for _, node := range slices.Sorted(maps.Keys(c.online)) {
+		if level == "must" && node != c.node && !slices.Contains(allowed, node) {
+			refuseNode(dom, node, fmt.Sprintf("HA rule %s keeps it on %s", r.Name, strings.Join(allowed, ", ")))
+		}
+	}
+	return out
+}
+
+func refuseNode(dom *platform.Domain, node, why string) {
+	dom.Hardware.Claims = append(dom.Hardware.Claims, platform.Claim{Kind: claimRefusal, Place: node, Value: why})
+}

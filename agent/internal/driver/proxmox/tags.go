@@ -1,0 +1,66 @@
+package proxmox
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/rules"
+	"headroom/agent/platform"
+)
+
+// tagPrefix begins the tags that are rules: headroom.KIND, headroom.KIND.VALUE or headroom.KIND.LEVEL.VALUE.
+// A tag can have no colon, so a group is written as group+LABEL.
+const tagPrefix = "headroom."
+
+// readTags returns the rules in a guest's tags, by their place.
+func readTags(tags string) map[string][]api.Rule {
+	written := map[string][]api.Rule{}
+	for tag := range strings.FieldsFuncSeq(tags, func(c rune) bool { return c == ';' || c == ',' || unicode.IsSpace(c) }) {
+		if len(tag) < len(tagPrefix) || !strings.EqualFold(tag[:len(tagPrefix)], tagPrefix) {
+			continue
+		}
+		kind, value, _ := strings.Cut(tag[len(tagPrefix):], ".")
+		r := api.Rule{Kind: kind, Value: value}
+		if level, name, _ := strings.Cut(value, "."); slices.Contains([]string{"must", "must-not", "should", "should-not"}, strings.ToLower(level)) {
+			r.Level, r.Value = level, name
+		}
+		r.Value = strings.Replace(r.Value, "+", ":", 1)
+		written["tag "+tag] = []api.Rule{r}
+	}
+	return written
+}
+
+// StoreRules fails, and says which tags to set: the token has no right to change a guest.
+func (m *Manager) StoreRules(_ context.Context, dom *platform.Domain, changed *platform.Metadata) error {
+	var steps []string
+	for _, r := range subtractRules(changed, &dom.Metadata) {
+		steps = append(steps, "add the tag "+formatTag(r))
+	}
+	for _, r := range subtractRules(&dom.Metadata, changed) {
+		steps = append(steps, "remove the tag "+formatTag(r)+", or the HA rule that says so")
+	}
+	if dom.Metadata.RulesProblem != "" {
+		steps = append(steps, "correct "+dom.Metadata.RulesProblem)
+	}
+	if len(steps) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: headroom changes no guest of Proxmox VE: on VM %s, %s", api.ErrConflict, dom.Reference, strings.Join(steps, "; "))
+}
+
+func subtractRules(m, other *platform.Metadata) []api.Rule {
+	known := rules.List(other)
+	return slices.DeleteFunc(rules.List(m), func(r api.Rule) bool { return slices.Contains(known, r) })
+}
+
+func formatTag(r api.Rule) string {
+	tag := tagPrefix + r.Kind
+	if r.Level != "" && r.Level != "must" {
+		tag += "." + r.Level
+	}
+	return tag + "." + strings.Replace(r.Value, ":", "+", 1)
+}

@@ -1,0 +1,379 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/config"
+	"headroom/agent/history/historytest"
+	"headroom/agent/hypervisor"
+	"headroom/agent/hypervisor/simulated"
+	"headroom/agent/internal/driver"
+	"headroom/agent/internal/driver/managed"
+	"headroom/agent/platform"
+	"headroom/planner"
+)
+
+// fakeManager is a manager of the simulated world. Its moves go on without any agent.
+type fakeManager struct {
+	mu      sync.Mutex
+	f       *fleet
+	orders  []managed.Order
+	moving  map[string]bool
+	info    map[string]platform.HostInfo // by node, beyond its name
+	isAway  bool
+	delay   time.Duration // before a move begins to show
+	lasts   time.Duration // before its copy begins
+	fails   bool
+	answer  error // to an order, which is carried out unless it is refused
+	onOrder func()
+}
+
+// fakeManagerNode is what one host sees of it.
+type fakeManagerNode struct {
+	managed.Manager
+	*simulated.Driver
+	m    *fakeManager
+	name string
+}
+
+func (m *fakeManager) change(do func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	do()
+}
+
+func (m *fakeManager) countOrders() (n int) { m.change(func() { n = len(m.orders) }); return n }
+
+func (m *fakeManager) move(id string, from int, to string) {
+	var delay, lasts time.Duration
+	var fails bool
+	m.change(func() { delay, lasts, fails = m.delay, m.lasts, m.fails; m.moving[id] = delay == 0 })
+	go func() {
+		time.Sleep(delay)
+		m.change(func() { m.moving[id] = true })
+		if time.Sleep(lasts); !fails {
+			if _, err := m.f.hosts[from].driver.Migrate(context.Background(),
+				hypervisor.MigrateRequest{ID: id, DestURI: "sim://" + to, Live: true}); err != nil {
+				m.f.t.Error(err)
+			}
+		}
+		m.change(func() { m.moving[id] = false })
+	}()
+}
+
+func (n *fakeManagerNode) Traits() driver.Traits                           { return driver.Traits{Name: "fake"} }
+func (n *fakeManagerNode) Run(context.Context, driver.Agent) error         { return nil }
+func (n *fakeManagerNode) ForgetDomains()                                  {}
+func (n *fakeManagerNode) Compare(*planner.Need) []string                  { return nil }
+func (n *fakeManagerNode) CheckMove(context.Context, string, string) error { return nil }
+func (n *fakeManagerNode) Connected() (bool, error)                        { return true, nil }
+
+func (n *fakeManagerNode) HostInfo(context.Context) (info platform.HostInfo, _ error) {
+	n.m.change(func() { info = n.m.info[n.name] })
+	info.Platform, info.Node = cmp.Or(info.Platform, "fake cluster"), n.name
+	return info, nil
+}
+
+func (n *fakeManagerNode) Domains(ctx context.Context) ([]platform.Domain, error) {
+	all, err := n.Driver.Domains(ctx)
+	info, _ := n.HostInfo(ctx)
+	all = slices.DeleteFunc(all, func(d platform.Domain) bool { return d.Incoming || d.State == platform.ShutOff })
+	for i := range all {
+		all[i].Reference, all[i].Hardware.Platform, all[i].CPUModel, all[i].Networks = all[i].ID, info.Platform, "", nil
+	}
+	return all, err
+}
+
+func (n *fakeManagerNode) Lookup(ctx context.Context, id string) (platform.Domain, bool, error) {
+	all, err := n.Domains(ctx)
+	if i := slices.IndexFunc(all, func(d platform.Domain) bool { return d.ID == id }); i >= 0 {
+		return all[i], true, nil
+	}
+	return platform.Domain{}, false, err
+}
+
+func (n *fakeManagerNode) OrderMove(_ context.Context, o managed.Order) (task string, err error) {
+	var onOrder func()
+	n.m.change(func() { n.m.orders, err, onOrder = append(n.m.orders, o), n.m.answer, n.m.onOrder })
+	if onOrder != nil {
+		onOrder()
+	}
+	if !errors.Is(err, managed.ErrRefused) {
+		n.m.move(o.Reference, int(o.From[1]-'0'), o.To)
+	}
+	return "task", err
+}
+
+func (n *fakeManagerNode) FollowMove(_ context.Context, o managed.Order) (p managed.Place, err error) {
+	n.m.change(func() {
+		if p.IsMoving = n.m.moving[o.Reference]; n.m.isAway {
+			err = errors.New("away")
+		}
+	})
+	if !p.IsMoving {
+		p.Node = n.m.f.runnersOf(o.Reference)
+		p.IsLive = p.Node != ""
+	}
+	return p, err
+}
+
+// underManager runs fn with three agents under a manager, when they know the VM web on h0.
+func underManager(t *testing.T, mode string, fn func(f *fleet, m *fakeManager, web string)) {
+	t.Helper()
+	inFleet(t, 0, mode, func(f *fleet) {
+		f.manager = &fakeManager{f: f, moving: map[string]bool{}, info: map[string]platform.HostInfo{}, lasts: 10 * time.Second}
+		f.addHosts(3, mode)
+		web := f.addVM(0, "web", constantDemand(0.1))
+		f.waitForDemand()
+		fn(f, f.manager, web)
+	})
+}
+
+func (f *fleet) waitForDemand() {
+	f.t.Helper()
+	f.waitUntil(5*time.Minute, "all are ready", func() bool { return !slices.ContainsFunc(f.hosts, func(h *testHost) bool { return !h.knowsDemand() }) })
+}
+
+func (f *fleet) startMove(from int, to string) {
+	f.t.Helper()
+	if _, err := f.hosts[from].Migrate(f.t.Context(), "web", api.MigrateRequest{To: to}); err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+func (f *fleet) countLeases(host int) int {
+	h := f.hosts[host].Status().Host
+	return h.Leases + h.Incoming
+}
+
+// awaitEnd waits until the last migration of h0 has ended and no host has a lease, and returns it.
+func (f *fleet) awaitEnd() (m api.Migration) {
+	f.t.Helper()
+	f.waitUntil(10*time.Minute, "the move has ended", func() bool {
+		list := latest(f.hosts[0].Migrations, 1)
+		if len(list) > 0 {
+			m = list[0]
+		}
+		return m.Ended != nil && m.Outcome != "unknown" && f.countLeases(1)+f.countLeases(2) == 0
+	})
+	return m
+}
+
+// TestManagedMoveSurvivesRestarts stops either agent at each moment of a move, for a short and a long time.
+func TestManagedMoveSurvivesRestarts(t *testing.T) {
+	for _, host := range []int{0, 1} {
+		for _, after := range []time.Duration{0, 3 * time.Second, 11 * time.Second, 14 * time.Second} {
+			underManager(t, "advise", func(f *fleet, m *fakeManager, web string) {
+				f.startMove(0, "h1")
+				synctest.Wait()
+				time.Sleep(after)
+				f.stopAgent(host)
+				time.Sleep(after * after / time.Second)
+				f.startAgent(host, "advise")
+				if end := f.awaitEnd(); end.Outcome != "moved" || m.countOrders() != 1 || f.runnersOf(web) != "h1" {
+					t.Errorf("h%d stopped after %v: %d orders, on %s, %+v", host, after, m.countOrders(), f.runnersOf(web), end)
+				}
+			})
+		}
+	}
+}
+
+// TestManagedOrderIsInTheJournalFirst starts an agent with the journal as it was when the order was sent,
+// and lets the manager show the move only after a minute.
+func TestManagedOrderIsInTheJournalFirst(t *testing.T) {
+	underManager(t, "advise", func(f *fleet, m *fakeManager, web string) {
+		saved := &historytest.Journal{}
+		m.change(func() {
+			m.delay, m.answer, m.onOrder = time.Minute, io.EOF, func() { _ = f.hosts[0].journal.Each(saved.Put) }
+		})
+		f.startMove(0, "h1")
+		synctest.Wait()
+		f.stopAgent(0)
+		f.hosts[0].journal = saved
+		f.startAgent(0, "advise")
+		if end := f.awaitEnd(); end.Outcome != "moved" || m.countOrders() != 1 {
+			t.Errorf("%d orders, %+v", m.countOrders(), end)
+		}
+	})
+}
+
+func TestManagedMoveEndsAsTheManagerSays(t *testing.T) {
+	for name, c := range map[string]struct {
+		set           func(*fakeManager)
+		outcome, home string
+	}{
+		"refused":          {func(m *fakeManager) { m.answer = managed.ErrRefused }, "aborted", "h0"},
+		"fails":            {func(m *fakeManager) { m.fails = true }, "aborted", "h0"},
+		"no answer":        {func(m *fakeManager) { m.answer, m.delay = io.EOF, 40*time.Second }, "moved", "h1"},
+		"no answer, fails": {func(m *fakeManager) { m.answer, m.fails, m.lasts = io.EOF, true, 0 }, "aborted", "h0"},
+	} {
+		underManager(t, "advise", func(f *fleet, m *fakeManager, web string) {
+			m.change(func() { c.set(m) })
+			f.startMove(0, "h1")
+			if end := f.awaitEnd(); end.Outcome != c.outcome || f.runnersOf(web) != c.home || m.countOrders() != 1 {
+				t.Errorf("%s: %d orders, on %s, %+v", name, m.countOrders(), f.runnersOf(web), end)
+			}
+		})
+	}
+}
+
+// TestManagedLeaseLastsAsLongAsTheMove, and no longer, although the source's agent is gone for good.
+func TestManagedLeaseLastsAsLongAsTheMove(t *testing.T) {
+	for _, fails := range []bool{false, true} {
+		underManager(t, "advise", func(f *fleet, m *fakeManager, web string) {
+			m.change(func() { m.lasts, m.fails = 3*time.Minute, fails })
+			f.startMove(0, "h1")
+			synctest.Wait()
+			f.stopAgent(0)
+			if f.runFor(170 * time.Second); f.countLeases(1) != 1 {
+				t.Error("the lease has ended during the move")
+			}
+			f.waitUntil(time.Minute, "the lease ends", func() bool { return f.countLeases(1) == 0 })
+		})
+	}
+}
+
+func TestManagedMoveWaitsForAnOperatorIfTheManagerIsAway(t *testing.T) {
+	underManager(t, "advise", func(f *fleet, m *fakeManager, web string) {
+		m.change(func() { m.isAway = true })
+		f.startMove(0, "h1")
+		time.Sleep(31 * time.Minute)
+		if orphans := f.hosts[0].Orphans(); len(orphans) != 1 || !strings.Contains(orphans[0].Advice, "close") {
+			t.Fatalf("orphans: %+v", orphans)
+		}
+		for action, works := range map[string]bool{"destroy": false, "close": true} {
+			if err := f.hosts[0].Override(f.t.Context(), web, api.OverrideRequest{Action: action, By: "me", Evidence: "seen"}); (err == nil) != works {
+				t.Errorf("%s: %v", action, err)
+			}
+		}
+		if end := f.awaitEnd(); end.Outcome != "closed" {
+			t.Errorf("%+v", end)
+		}
+	})
+}
+
+// TestManagedVMThatIsMovedBackIsLeftAlone overloads a host. What the planner moves away, the manager moves back.
+func TestManagedVMThatIsMovedBackIsLeftAlone(t *testing.T) {
+	underManager(t, "auto", func(f *fleet, m *fakeManager, _ string) {
+		f.addVM(0, "a", constantDemand(0.7))
+		f.addVM(0, "b", constantDemand(0.7))
+		f.waitUntil(10*time.Minute, "a move", func() bool { return m.countOrders() > 0 })
+		first := f.awaitEnd()
+		m.move(first.VM, int(first.To[1]-'0'), "h0")
+		f.runFor(10 * time.Minute)
+		if f.runnersOf(first.VM) != "h0" || m.countOrders() < 2 {
+			t.Errorf("%s runs on %s after %d orders; another VM should have left", first.VM, f.runnersOf(first.VM), m.countOrders())
+		}
+		if vm := findVM(f.hosts[0].agent.currentView().Host.VMs, first.VM); len(vm.History.Migrations) != 2 || !strings.Contains(vm.Busy, "moved it back") {
+			t.Errorf("its moves are %v, and it waits for %q", vm.History.Migrations, vm.Busy)
+		}
+	})
+}
+
+func findVM(list []planner.VM, id string) planner.VM {
+	return list[slices.IndexFunc(list, func(vm planner.VM) bool { return string(vm.ID) == id })]
+}
+
+func TestOthersMoveIsListedAndForecastsFollow(t *testing.T) {
+	underManager(t, "advise", func(f *fleet, m *fakeManager, web string) {
+		m.move(web, 0, "h2")
+		if end := f.awaitEnd(); end.Cause != "other" || end.To != "h2" || end.Outcome != "moved" {
+			t.Errorf("%+v", end)
+		}
+		f.waitUntil(8*time.Second, "h2 knows its demand, sooner than it could learn it", f.hosts[2].knowsDemand)
+	})
+}
+
+func TestManagedHostsThatTakeNothing(t *testing.T) {
+	for why, info := range map[string]platform.HostInfo{"evacuated": {Maintenance: "evacuated"}, "under other cluster": {Platform: "other cluster"}} {
+		underManager(t, "advise", func(f *fleet, m *fakeManager, _ string) {
+			m.change(func() { m.info["h1"] = info })
+			f.runFor(10 * time.Second)
+			if _, err := f.hosts[0].Migrate(f.t.Context(), "web", api.MigrateRequest{To: "h1"}); err == nil || !strings.Contains(err.Error(), why) {
+				t.Errorf("%s: %v", why, err)
+			}
+		})
+	}
+}
+
+func TestLibvirtAndAManagerTakeNoVMsOfEachOther(t *testing.T) {
+	underManager(t, "advise", func(f *fleet, _ *fakeManager, _ string) {
+		f.stopAgent(1)
+		f.manager = nil
+		f.startAgent(1, "advise")
+		f.addVM(1, "db", constantDemand(0.1))
+		f.waitForDemand()
+		for from, vm := range []string{"web", "db"} {
+			_, err := f.hosts[from].Migrate(f.t.Context(), vm, api.MigrateRequest{To: fmt.Sprint("h", 1-from)})
+			if err == nil || !strings.Contains(err.Error(), "under libvirt") {
+				t.Errorf("%s: %v", vm, err)
+			}
+		}
+	})
+}
+
+// TestManagerThatBalancesGetsOnlyAdvice, also for a VM whose own mode is auto.
+func TestManagerThatBalancesGetsOnlyAdvice(t *testing.T) {
+	underManager(t, "auto", func(f *fleet, m *fakeManager, _ string) {
+		m.change(func() { m.info["h0"] = platform.HostInfo{AdviseOnly: "it balances"} })
+		for _, name := range []string{"a", "b"} {
+			if err := f.hosts[0].driver.SetMetadata(f.t.Context(), f.addVM(0, name, constantDemand(0.7)), platform.Metadata{Mode: "auto"}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		f.runFor(5 * time.Minute)
+		if d := latest(f.hosts[0].Decisions, 1); m.countOrders() > 0 || d[0].Action != string(planner.ActionAdvise) {
+			t.Errorf("%d orders, %+v", m.countOrders(), d)
+		}
+	})
+}
+
+// TestCopyThatCannotBeCancelledNeedsRoomToSpare: the VM is assumed to write 0.6 of what the link carries.
+func TestCopyThatCannotBeCancelledNeedsRoomToSpare(t *testing.T) {
+	underManager(t, "advise", func(f *fleet, m *fakeManager, web string) {
+		a := f.hosts[0].agent
+		vm, cfg := findVM(a.currentView().Host.VMs, web), *a.config()
+		cfg.Planner.Bandwidth = cfg.Planner.DirtyShare * float64(cmp.Or(vm.Resident, vm.Memory)) * (1 << 20) / 0.6
+		if err := a.Reload(cfg); err != nil {
+			t.Fatal(err)
+		}
+		if !planner.PredictCopy(vm, planner.Learned{}, "h1", a.settings.Load().policy).Converges {
+			t.Fatal("libvirt would not move it either")
+		}
+		if _, err := f.hosts[0].Migrate(f.t.Context(), "web", api.MigrateRequest{To: "h1"}); err == nil || !strings.Contains(err.Error(), "room to spare") {
+			t.Errorf("%v, %d orders", err, m.countOrders())
+		}
+	})
+}
+
+func TestPlatformIsChosen(t *testing.T) {
+	kinds := []managerKind{{name: "absent", isInstalled: func() bool { return false }}, {name: "there", isInstalled: func() bool { return true }}}
+	for _, c := range []struct {
+		setting, uri string
+		hasLibvirt   bool
+		want         string
+	}{
+		{"auto", "", false, "there"}, {"", "", false, "there"}, {"auto", "", true, ""}, {"auto", "xen:///system", false, ""},
+		{"libvirt", "", false, ""}, {"absent", "", true, "absent"},
+	} {
+		kind, err := chooseManager(&config.Config{Agent: config.Agent{Platform: c.setting}, Libvirt: config.Libvirt{URI: c.uri}}, kinds, c.hasLibvirt)
+		if got := cmp.Or(kind, &managerKind{}).name; err != nil || got != c.want {
+			t.Errorf("%+v: %q, %v", c, got, err)
+		}
+	}
+	if err := CheckPlatform(config.Config{Agent: config.Agent{Platform: "pve"}}); err == nil ||
+		!strings.Contains(err.Error(), "auto, libvirt, proxmox, incus") {
+		t.Errorf("an unknown platform: %v", err)
+	}
+}

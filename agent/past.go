@@ -1,0 +1,53 @@
+package agent
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"headroom/agent/history"
+	"headroom/agent/internal/driver"
+	"headroom/agent/migration"
+	"headroom/agent/records"
+	"headroom/planner"
+	"headroom/planner/negotiate"
+)
+
+// noteOthersMove lists a move that headroom has not ordered. The planner learns nothing from it.
+func (a *Agent) noteOthersMove(m driver.OthersMove) {
+	a.migrations.Expect(planner.VM{ID: m.VM, Name: m.Name}, planner.Decision{}, records.CauseOther)
+	a.migrations.Update(migration.Update{VM: m.VM, Attempt: m.Attempt, Role: migration.RoleSource, State: string(negotiate.OutcomeMoved), Closed: true},
+		records.Names{Self: a.opts.Name, Peer: m.To, VM: m.Name})
+	a.log.Info("somebody else has moved a VM", "vm", m.Name, "to", m.To)
+	a.publish("migration", string(m.VM), fmt.Sprintf("%s: somebody else has moved it to %s", m.Name, m.To))
+}
+
+// departedVM is a VM whose new host waits for what is known of it.
+type departedVM struct {
+	vm planner.VMID
+	to planner.HostID
+}
+
+func (a *Agent) sendKnowledge(to planner.HostID, vm planner.VMID) {
+	select {
+	case a.departed <- departedVM{vm, to}:
+	default:
+		a.log.Warn("the loop is too slow, and the new host of a VM learns it anew", "vm", vm)
+	}
+}
+
+func (a *Agent) lacksPast(vm string) bool {
+	const step, back = 5 * time.Minute, 7 * 24 * time.Hour
+	now := time.Now()
+	points, err := a.opts.Store.Range(history.Key{VM: vm, Signal: history.CPUDemand}, now.Add(-back), now.Add(-time.Hour), step)
+	return err == nil && len(points) == 0
+}
+
+func (a *Agent) importPast(vm string, past map[history.Signal][]history.Point) error {
+	var errs []error
+	for signal, points := range past {
+		errs = append(errs, a.opts.Store.Import(history.Key{VM: vm, Signal: signal}, points))
+	}
+	a.far.Relearn(vm)
+	return errors.Join(errs...)
+}
