@@ -1,0 +1,58 @@
+package hygiene
+
+import (
+	"go/ast"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const (
+	drivers    = "agent/internal/driver"
+	openerFile = "agent/platforms.go"
+)
+
+var managerName = regexp.MustCompile(`(?i)incus|proxmox`)
+
+// libvirtUsers may import agent/hypervisor: libvirt's driver, the packages that it joins, and the commands about
+// libvirt. They were released under these paths.
+var libvirtUsers = []string{drivers + "/libvirt", "agent/hypervisor", "agent/migration", "agent/tunnel", "agent/images", "agent/hook",
+	openerFile, "agent/simulation.go", "agent/socket/images.go", "cmd/headroom/doctor_libvirt.go", "cmd/headroom/doctor_peers.go", "cmd/headroom/hook.go"}
+
+// readersOfExports read the files that managers export, on any platform.
+var readersOfExports = []string{"cmd/headroom/internal/series", "cmd/headroom/source.go"}
+
+// TestPlatformsStayInTheirDrivers checks imports, names and texts. Comments may name a platform.
+func TestPlatformsStayInTheirDrivers(t *testing.T) {
+	for _, p := range loadPackages(t) {
+		if isWithin(folderOf(p), "tests") {
+			continue
+		}
+		for _, f := range p.Syntax {
+			file := path.Join(folderOf(p), filepath.Base(fset.Position(f.Pos()).Filename))
+			isIn := func(places ...string) bool {
+				return slices.ContainsFunc(places, func(d string) bool { return isWithin(file, d) })
+			}
+			ast.Inspect(f, func(n ast.Node) bool {
+				var text string
+				switch n := n.(type) {
+				case *ast.Ident:
+					text = n.Name
+				case *ast.BasicLit:
+					text = n.Value
+				}
+				name := strings.ToLower(managerName.FindString(text))
+				switch {
+				case name != "" && !isIn(openerFile, drivers+"/"+name) && !isIn(readersOfExports...),
+					text == `"headroom/agent/hypervisor"` && !isIn(libvirtUsers...),
+					strings.HasPrefix(text, `"headroom/`+drivers+"/") && !isIn(openerFile, drivers):
+					t.Errorf("%s has %.60s: only a driver and %s may know of a platform", file, text, openerFile)
+				}
+				return true
+			})
+		}
+	}
+}
