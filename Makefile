@@ -10,7 +10,7 @@ PREFIX ?= /usr/local
 export GOFLAGS := -tags=libvirt_dlopen
 
 .PHONY: all help deps build install release deb rpm clean play demo quick test test-machines unit lint fmt tidy generate verify-generate fuzz \
-        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-harm bench-predict bench-mesh bench-foresight bench-slots bench-ui bench-machines bench-xen
+        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-harm bench-predict bench-mesh bench-foresight bench-slots bench-ui bench-machines bench-xen bench-managers
 
 all: build
 
@@ -74,7 +74,7 @@ test: deps build ## run all tests but those on whole machines; needs root
 # The first run on a machine builds the images, which takes some minutes.
 test-machines: deps deb ## test the package on whole Debian machines with KVM; needs root
 	@.ci/deps machines
-	$(GO) run ./tests/machines/cmd/machines build bookworm trixie bookworm-xen
+	$(GO) run ./tests/machines/cmd/machines build bookworm trixie bookworm-xen trixie-incus
 	HEADROOM_REQUIRE=machines $(GO) test -v -timeout 45m ./tests/machines
 
 unit: ## run all tests outside the lab, also with the race detector
@@ -159,6 +159,11 @@ bench-machines: deps deb ## measure the package on whole Debian machines with KV
 bench-xen: deps deb ## measure the package on two Debian hosts with Xen; takes hours (ARGS='-only wait' for a part)
 	@.ci/deps machines
 	@$(GO) run ./tests/bench/xen -doc tests/bench/results/xen.md $(ARGS)
+
+SCHEMA ?=
+bench-managers: deps build deb ## measure on a real cluster of Incus and on a stand-in for Proxmox VE (SCHEMA=FILE, ARGS='-only incus' for a part)
+	@.ci/deps machines
+	@$(GO) run ./tests/bench/managers -schema "$(SCHEMA)" -doc tests/bench/results/managers.md $(ARGS)
 
 bench-ui: ## measure how fast a cluster can be seen, in Chromium too; writes tests/bench/results/ui.md (ARGS='-only cluster' for a part)
 	@$(GO) run ./tests/bench/ui $(if $(ARGS),$(ARGS),-doc tests/bench/results/ui.md)

@@ -103,6 +103,15 @@ func (l *Lab) DialGuest(ctx context.Context, address string) (conn net.Conn, err
 	return conn, err
 }
 
+// Listen listens on a TCP address inside the host, such as one of its loopback interface.
+func (h *Host) Listen(address string) (l net.Listener, err error) {
+	err = runInNetNS(h.lab.netPin(h.name), func() error {
+		l, err = net.Listen("tcp4", address)
+		return err
+	})
+	return l, err
+}
+
 func addAddress(name string, address netip.Prefix) error {
 	link, err := netlink.LinkByName(name)
 	if err != nil {

@@ -1,5 +1,5 @@
 // Package machines runs whole Debian hypervisors on one machine: stock kernel, systemd,
-// AppArmor, libvirt and a working /dev/kvm, or Xen. headroom is installed there from its package,
+// AppArmor, libvirt and a working /dev/kvm, or Xen, or Incus. headroom is installed there from its package,
 // never from the source tree.
 //
 //	group, err := machines.Up(ctx, machines.Bookworm, machines.Trixie)

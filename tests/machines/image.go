@@ -138,7 +138,7 @@ func buildImage(ctx context.Context, r Release) error {
 	return nil
 }
 
-// bootAndSave starts a machine for the first time and saves it when libvirt has examined
+// bootAndSave starts a machine for the first time and saves it when libvirt or Incus has examined
 // its QEMU, which takes long under emulation.
 func (m *Machine) bootAndSave(ctx context.Context) error {
 	disk := m.group.outsidePath(m.Name() + ".qcow2")
@@ -149,7 +149,7 @@ func (m *Machine) bootAndSave(ctx context.Context) error {
 	if err := m.startQEMU(); err != nil {
 		return err
 	}
-	if err := m.waitReady(ctx, "virsh domcapabilities >/dev/null"); err != nil {
+	if err := m.waitReady(ctx, m.Release.examineQEMU()); err != nil {
 		return err
 	}
 	if _, err := m.Run(ctx, "sync; echo 3 >/proc/sys/vm/drop_caches"); err != nil {

@@ -2,10 +2,10 @@
 # image.sh RELEASE: build a whole Debian hypervisor in the current folder: RELEASE.raw is
 # its disk, RELEASE.vmlinuz and RELEASE.initrd start it, and qemu/ holds a QEMU that can
 # run it. Everything comes from this machine's Debian mirror. If RELEASE ends in -xen, the
-# machine is Domain-0 of RELEASE.xen.
+# machine is Domain-0 of RELEASE.xen. If it ends in -incus, it has Incus and no libvirt.
 set -euo pipefail
 release=$1
-suite=${release%-xen}
+suite=${release%-*}
 root=$PWD/$release.root
 sources=/etc/apt/sources.list.d/debian.sources
 export DEBIAN_FRONTEND=noninteractive LC_ALL=C.UTF-8
@@ -37,12 +37,14 @@ exec 9>&-
 
 packages=systemd-sysv,udev,dbus,kmod,procps,iproute2,iputils-ping,openssh-server,less
 packages+=,linux-image-amd64,apparmor,apparmor-utils,man-db,bash-completion
-packages+=,libvirt-daemon-system,libvirt-clients,dnsmasq-base
-if [ "$release" = "$suite" ]; then
-  packages+=,qemu-system-x86,qemu-utils
-else
-  packages+=,xen-system-amd64,libvirt-daemon-driver-xen
-fi
+packages+=,dnsmasq-base
+libvirt=libvirt-daemon-system,libvirt-clients
+case $release in
+  *-xen) packages+=,$libvirt,xen-system-amd64,libvirt-daemon-driver-xen ;;
+  # Without the modules for SPICE, which incus does not depend on, no VM starts.
+  *-incus) packages+=,incus,ovmf,qemu-utils,qemu-system-modules-spice,curl,jq ;;
+  *) packages+=,$libvirt,qemu-system-x86,qemu-utils ;;
+esac
 
 # An initramfs with all drivers takes a minute to build, twice, and seconds to load.
 initramfs='cd "$1" && mkdir -p etc/initramfs-tools/conf.d usr/share/initramfs-tools/modules.d
@@ -65,15 +67,21 @@ printf '/dev/vda / ext4 defaults,noatime 0 1\n' >"$root/etc/fstab"
 : >"$root/etc/machine-id" # each machine gets its own on the kernel command line
 printf '127.0.0.1 localhost\n' >"$root/etc/hosts"
 for i in {1..8}; do printf '10.77.0.1%d hv%d\n' "$i" "$i"; done >>"$root/etc/hosts"
-# The machines reach each other's libvirtd by plain TCP, without certificates.
-sed -i 's/^#*auth_tcp.*/auth_tcp = "none"/' "$root/etc/libvirt/libvirtd.conf"
-chroot "$root" systemctl -q enable systemd-networkd libvirtd-tcp.socket
+chroot "$root" systemctl -q enable systemd-networkd
+if [[ $release == *-incus ]]; then
+  rm "$root/usr/libexec/incus/incus-agent" # its 15 MB would travel with every VM
+  : >"$root/etc/resolv.conf"               # incusd looks for its image server at each start
+else
+  # The machines reach each other's libvirtd by plain TCP, without certificates.
+  sed -i 's/^#*auth_tcp.*/auth_tcp = "none"/' "$root/etc/libvirt/libvirtd.conf"
+  chroot "$root" systemctl -q enable libvirtd-tcp.socket
+fi
 # These only cost time under emulation.
 chroot "$root" systemctl -q mask systemd-networkd-wait-online.service apt-daily.timer \
   apt-daily-upgrade.timer e2scrub_reap.service e2scrub_all.timer dpkg-db-backup.timer \
   man-db.timer libvirt-guests.service
 
-if [ "$release" != "$suite" ]; then
+if [[ $release == *-xen ]]; then
   mkdir -p "$root/var/log/xen/console" # for what guests say
   printf 'XENCONSOLED_ARGS=--log=guest\n' >>"$root/etc/default/xen"
   # libvirt 9.0 finds no model for an AMD processor on which Xen hides SYSENTER.

@@ -81,12 +81,12 @@ func (m *Machine) startQEMU(extra ...string) error {
 // on an idle machine, and several minutes on a busy one.
 const readyLimit = 10 * time.Minute
 
-// waitReady runs a command on the machine until it and libvirt succeed.
+// waitReady runs a command on the machine until it succeeds and libvirt or Incus answers.
 func (m *Machine) waitReady(ctx context.Context, command string) error {
 	ctx, cancel := context.WithTimeout(ctx, readyLimit)
 	defer cancel()
 	for {
-		_, err := m.Run(ctx, command+" && virsh list >/dev/null")
+		_, err := m.Run(ctx, command+" && "+m.Release.askDaemon())
 		if err == nil {
 			return nil
 		}

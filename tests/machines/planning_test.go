@@ -17,16 +17,17 @@ func TestKVMOnDebian(t *testing.T) {
 	g := startCluster(t, machines.Bookworm, machines.Bookworm)
 	first, second := g.Machine(1), g.Machine(2)
 	startGuest(t, first, "batch")
-	checkMovesBeforeJob(t, first, second)
+	waitReady(t, first, second)
+	checkMovesBeforeJob(t, first)
+	checkRunsOnce(t, "batch", second, first)
 	checkJournals(t, g.Machines()...)
 }
 
 // checkMovesBeforeJob keeps most of a host for itself, and imports two weeks in which its guest
 // batch needed more than the rest for some hours each day, soon after the time of this test.
 // Nothing that can be measured now tells of it. The guest must leave before the job would start.
-func checkMovesBeforeJob(t *testing.T, home, other *machines.Machine) {
+func checkMovesBeforeJob(t *testing.T, home *machines.Machine) {
 	t.Helper()
-	waitReady(t, home, other)
 	job := time.Now().Add(15 * time.Minute)
 	isForeseen := func(at *time.Time) bool { return at != nil && at.Sub(job).Abs() < 10*time.Minute }
 	if err := home.WriteFile(t.Context(), "/root/demand.csv", describePast(job)); err != nil {
@@ -59,7 +60,6 @@ func checkMovesBeforeJob(t *testing.T, home, other *machines.Machine) {
 	if moved.Cause != "planner" || !isForeseen(moved.ContentionAt) {
 		t.Errorf("%+v is not because of the job at %v", moved, job)
 	}
-	checkRunsOnce(t, "batch", other, home)
 }
 
 // describePast returns the demand of the last two weeks in the format of `headroom import`. The

@@ -16,7 +16,27 @@ const (
 	Trixie   Release = "trixie"   // Debian 13, kernel 6.12, libvirt 11.3
 	// BookwormXen is Debian 12 with Xen 4.17 and libvirt 9.0, instead of KVM.
 	BookwormXen Release = "bookworm-xen"
+	// TrixieIncus is Debian 13 with Incus 6.0, instead of libvirt.
+	TrixieIncus Release = "trixie-incus"
 )
+
+// askDaemon returns a command that succeeds when libvirt or Incus answers.
+func (r Release) askDaemon() string {
+	if r == TrixieIncus {
+		return "curl -sf --unix-socket " + incusSocket + " http://incus/1.0 >/dev/null"
+	}
+	return "virsh list >/dev/null"
+}
+
+// examineQEMU returns a command that succeeds when libvirt or Incus has found out what QEMU can do.
+func (r Release) examineQEMU() string {
+	if r == TrixieIncus { // at its start, incusd gives QEMU five seconds, and refuses all VMs if that was too short
+		return "{ incus query /1.0 | grep -q '\"driver\": .*qemu' || { systemctl restart incus; false; }; }"
+	}
+	return "virsh domcapabilities >/dev/null"
+}
+
+const incusSocket = "/var/lib/incus/unix.socket"
 
 // hasXen reports whether the machine is Domain-0 of Xen. The others have KVM.
 func (r Release) hasXen() bool { return r == BookwormXen }

@@ -25,6 +25,8 @@ func TestXenOnDebian(t *testing.T) {
 	}
 	t.Log(run(t, first, "chmod +x xen.test && HEADROOM_REQUIRE=xen ./xen.test -test.v -test.run TestRealXen"))
 
-	checkMovesBeforeJob(t, first, second)
+	waitReady(t, first, second)
+	checkMovesBeforeJob(t, first)
+	checkRunsOnce(t, "batch", second, first)
 	checkJournals(t, g.Machines()...)
 }

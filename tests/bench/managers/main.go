@@ -1,0 +1,54 @@
+// Command managers measures headroom under managers. It has three parts:
+//
+//   - incus: the package on a real cluster of Incus, which package tests/machines runs. A guest moves
+//     to and fro, and in some moves an agent or incusd is killed
+//   - proxmox: the situations of package tests/proxmox, which is a STAND-IN for Proxmox VE
+//   - calls: how often an agent with 100 VMs asks that stand-in
+//
+// With -doc it writes tests/bench/results/managers.md.
+package main
+
+import (
+	"context"
+	"flag"
+	"regexp"
+
+	"headroom/tests/bench/runner"
+)
+
+type options struct {
+	deb, bin, schema string
+	moves            int
+	match            regexp.Regexp
+}
+
+// figures are nil where their part has not run.
+type figures struct {
+	*incusFigures
+	*proxmoxFigures
+	// CallsPerMinute is the higher of the two managers' figures, without moves.
+	CallsPerMinute     int `json:"calls_per_minute"`
+	CallsPerMinuteMove int `json:"calls_per_minute_with_move,omitempty"`
+}
+
+const pageSummary = "Incus is real, on whole Debian 13 machines with emulated processors. Proxmox VE is a stand-in with real processes of QEMU: " +
+	"headroom has not run on a real node."
+
+func main() {
+	var o options
+	flag.StringVar(&o.deb, "deb", "dist/headroom.deb", "the package")
+	flag.StringVar(&o.bin, "bin", "bin/headroom", "the program")
+	flag.StringVar(&o.schema, "schema", "", "a `file` with the methods of Proxmox VE's API; without it, proxmox_schema_errors is null")
+	flag.IntVar(&o.moves, "moves", 10, "number of moves on Incus in which nothing fails")
+	flag.TextVar(&o.match, "match", regexp.MustCompile(""), "play only the situations and faults that match this regular expression")
+	runner.Main(runner.Benchmark[figures]{
+		Name: "managers", Title: "Managers", Summary: pageSummary, Parts: []string{"incus", "proxmox", "calls"},
+		Measure: func(ctx context.Context, run *runner.Run) (f figures, _ error) {
+			run.LacksSections = o.match.String() != ""
+			run.MeasurePart(ctx, "incus", func() error { return measureIncus(ctx, run, &o, &f) })
+			run.MeasurePart(ctx, "proxmox", func() error { return playSituations(ctx, run, &o, &f) })
+			run.MeasurePart(ctx, "calls", func() error { return countCalls(ctx, run, &o, &f) })
+			return f, nil
+		},
+	})
+}

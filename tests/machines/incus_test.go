@@ -1,0 +1,81 @@
+package machines_test
+
+import (
+	"context"
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"headroom/tests/machines"
+)
+
+// TestIncusOnDebian installs the package on a cluster of Incus, as docs/guide/incus.md says. Then a VM
+// is refused, one leaves before its job, and it is drained back while its agent is killed.
+func TestIncusOnDebian(t *testing.T) {
+	g := startMachines(t, machines.TrixieIncus, machines.TrixieIncus)
+	first, second := g.Machine(1), g.Machine(2)
+	if err := g.FormIncusCluster(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if out := run(t, first, "dpkg -l | grep -c libvirt || true"); out != "0\n" {
+		t.Errorf("packages of libvirt: %s", out)
+	}
+	run(t, first, "incus launch tiny cold --vm --target hv1 -c migration.stateful=false")
+	if err := errors.Join(g.JoinAgents(t.Context()), first.LaunchTinyGuest(t.Context(), "batch", "")); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, first, time.Minute, "headroom vms | grep batch")
+
+	_, err := first.Run(t.Context(), "headroom migrate cold --to hv2")
+	if err == nil || !strings.Contains(err.Error(), "incus config set cold migration.stateful=true") {
+		t.Errorf("a VM that cannot move live: %v", err)
+	}
+	run(t, first, "incus delete --force cold")
+
+	waitReady(t, first, second)
+	checkMovesBeforeJob(t, first)
+	checkCountsOn(t, "batch", second, first)
+
+	run(t, first, `sed -i 's/^reserve_cores = .*/reserve_cores = 0/; s/^mode = .*/mode = "advise"/' /etc/headroom/headroom.toml && systemctl reload headroom`)
+	waitReady(t, first, second)
+	run(t, second, "headroom drain")
+	awaitLog(t, second, `"migration started" vm=batch from=hv2`)
+	run(t, second, "sleep 2; systemctl kill -s KILL headroom")
+	awaitLog(t, second, `"migration ended" vm=batch from=hv2 .* outcome=moved`)
+	checkCountsOn(t, "batch", first, second)
+	checkJournals(t, first, second)
+}
+
+func awaitLog(t *testing.T, m *machines.Machine, pattern string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	if err := m.WaitLog(ctx, regexp.MustCompile(pattern)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// checkCountsOn fails unless a tiny guest has come to its home live, and nothing of its move is left.
+func checkCountsOn(t *testing.T, vm string, home, other *machines.Machine) {
+	t.Helper()
+	if err := errors.Join(home.WaitLeases(t.Context()), other.WaitLeases(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	member, isRunning, err := home.LocateInstance(t.Context(), vm)
+	if err != nil || member != home.Name() || !isRunning {
+		t.Fatalf("%s is on %s, and runs: %v; %v", vm, member, isRunning, err)
+	}
+	counts, err := home.WaitTinyCount(t.Context(), vm, 0)
+	if err == nil {
+		_, err = home.WaitTinyCount(t.Context(), vm, counts[len(counts)-1])
+	}
+	if err != nil || slices.Contains(counts, 0) {
+		t.Errorf("%s was restarted, or does not count on: %v, %v", vm, counts, err)
+	}
+	if out := run(t, other, "pgrep -c qemu-system || true"); out != "0\n" {
+		t.Errorf("%s has processes of QEMU: %s", other.Name(), out)
+	}
+}

@@ -1,0 +1,132 @@
+package proxmox
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// refusal is an answer other than 200.
+type refusal struct {
+	status  int
+	message string
+}
+
+func (r *refusal) Error() string { return r.message }
+
+// die is how the API refuses most things.
+func die(format string, args ...any) error {
+	return &refusal{http.StatusInternalServerError, fmt.Sprintf(format, args...)}
+}
+
+// request is one to the API. guest is set if its path names one.
+type request struct {
+	*http.Request
+	local string // the node that was asked
+	guest *guest
+}
+
+// method is one of the API. It is called with Cluster.mu held.
+type method struct {
+	pattern, right string
+	answer         func(*Cluster, *request) (any, error)
+}
+
+var methods = []method{
+	{"GET /version", "", func(c *Cluster, _ *request) (any, error) {
+		return object{"version": fmt.Sprint(c.version, ".0.0-stand-in")}, nil
+	}},
+	{"GET /cluster/status", "Sys.Audit", (*Cluster).getStatus},
+	{"GET /cluster/options", "", (*Cluster).getOptions},
+	{"GET /cluster/resources", "", (*Cluster).listResources},
+	{"GET /cluster/replication", "", (*Cluster).listReplication},
+	{"GET /cluster/ha/status/current", "Sys.Audit", (*Cluster).getHAStatus},
+	{"GET /cluster/ha/rules", "Sys.Audit", (*Cluster).listRules},
+	{"GET /nodes/{node}/capabilities/qemu/migration", "Sys.Audit", func(*Cluster, *request) (any, error) { return object{"has-dbus-vmstate": true}, nil }},
+	{"GET /nodes/{node}/tasks", "", (*Cluster).listTasks},
+	{"GET /nodes/{node}/qemu", "", (*Cluster).listGuests},
+	{"GET /nodes/{node}/qemu/{vmid}/config", "VM.Audit", func(_ *Cluster, r *request) (any, error) { return r.guest.config, nil }},
+	{"GET /nodes/{node}/qemu/{vmid}/status/current", "VM.Audit", (*Cluster).getGuest},
+	{"GET /nodes/{node}/qemu/{vmid}/rrddata", "VM.Audit", (*Cluster).getRRD},
+	{"GET /nodes/{node}/qemu/{vmid}/migrate", "VM.Migrate", (*Cluster).checkMigration},
+	{"POST /nodes/{node}/qemu/{vmid}/migrate", "VM.Migrate", (*Cluster).orderMigration},
+}
+
+func (c *Cluster) newHandler(node string) http.Handler {
+	mux := http.NewServeMux()
+	unknown := method{"/", "", func(_ *Cluster, r *request) (any, error) { return nil, notImplemented(r) }}
+	for _, m := range append(slices.Clone(methods), unknown) {
+		mux.HandleFunc(m.pattern, func(w http.ResponseWriter, r *http.Request) { c.serve(w, &request{Request: r, local: node}, m) })
+	}
+	return http.StripPrefix("/api2/json", mux)
+}
+
+func notImplemented(r *request) error {
+	return &refusal{http.StatusNotImplemented, fmt.Sprintf("Method '%s %s' not implemented", r.Method, r.URL.Path)}
+}
+
+func (c *Cluster) serve(w http.ResponseWriter, r *request, m method) {
+	var delay time.Duration
+	var isDropped bool
+	c.change(func() {
+		c.calls, delay, isDropped = append(c.calls, call{r.local, time.Now()}), c.delay, c.isAway
+		if err := errors.Join(r.ParseForm(), c.schema.check(m.pattern, r.Request)); err != nil {
+			c.schemaErrors = append(c.schemaErrors, fmt.Sprintf("%s %s: %v", r.Method, r.URL, err))
+		}
+	})
+	time.Sleep(delay)
+	status, body := http.StatusOK, []byte(nil)
+	c.change(func() {
+		if isDropped {
+			return
+		}
+		data, err := c.answer(r, m)
+		reply := object{"data": data}
+		if no, ok := errors.AsType[*refusal](err); ok {
+			status, reply["message"] = no.status, no.message+"\n"
+		}
+		body, _ = json.Marshal(reply) // it has only maps, lists, numbers and texts
+		if r.Method == http.MethodPost {
+			isDropped, c.losesOrder = c.losesOrder, false
+		}
+	})
+	if isDropped {
+		panic(http.ErrAbortHandler)
+	}
+	w.Header().Set("Content-Type", "application/json;charset=UTF-8")
+	w.WriteHeader(status)
+	_, _ = w.Write(body) // the agent may be gone
+}
+
+func (c *Cluster) answer(r *request, m method) (any, error) {
+	if r.Header.Get("Authorization") != "PVEAPIToken="+token || c.rights == nil {
+		return nil, &refusal{http.StatusUnauthorized, "invalid token value!"}
+	}
+	if r.Method == http.MethodPost {
+		c.orders++
+	}
+	vmid := r.PathValue("vmid")
+	if m.right != "" && !slices.Contains(c.rights, m.right) {
+		return nil, &refusal{http.StatusForbidden, fmt.Sprintf("Permission check failed (%s, %s)", strings.TrimSuffix("/vms/"+vmid, "vms/"), m.right)}
+	}
+	if vmid != "" {
+		n, _ := strconv.Atoi(vmid)
+		if r.guest = c.guests[n]; r.guest == nil || r.guest.node != r.PathValue("node") {
+			return nil, die("Configuration file 'nodes/%s/qemu-server/%s.conf' does not exist", r.PathValue("node"), vmid)
+		}
+	}
+	return m.answer(c, r)
+}
+
+// toNumber writes a switch as Perl does.
+func toNumber(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,185 @@
+// Package proxmox is a STAND-IN for a cluster of Proxmox VE, which cannot be installed where the tests
+// run. It is not Proxmox VE, and proves only that the driver agrees with a reading of its source.
+//
+// Each host of a lab is a node, with an HTTPS server on 127.0.0.1:8006 that answers the methods that
+// the driver uses. Guests are real processes of QEMU in qemu.slice/VMID.scope with taps named
+// tapVMIDiN, and they migrate live. The agents are the real program. Begin at Situations.
+package proxmox
+
+import (
+	"context"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"headroom/tests/cluster"
+	"headroom/tests/lab"
+	"headroom/tests/lab/tiny"
+)
+
+// Cluster is the stand-in and its agents. Make it with Up.
+type Cluster struct {
+	Agents *cluster.Cluster
+	schema schema // nil: requests are not checked
+	dir    string
+	// ctx ends the tasks and the guests.
+	ctx     context.Context
+	close   func()
+	working sync.WaitGroup // tasks
+
+	mu    sync.Mutex
+	state // guarded by mu
+	// schemaErrors are the requests that the schema does not allow; guarded by mu
+	schemaErrors []string
+}
+
+// state is all that a situation may change. Reset clears it.
+type state struct {
+	guests map[int]*guest
+	tasks  []*task // oldest first
+	calls  []call
+
+	rights     []string // of the token; nil: it is not known
+	hasQuorum  bool
+	rebalances bool
+	version    int               // of Proxmox VE
+	modes      map[string]string // of the nodes' resource managers, if not "active"
+	rules      []object          // of HA
+	// delay is how long an answer takes, and copyTime a copy at least.
+	delay, copyTime time.Duration
+	isAway          bool // connections are dropped
+	losesOrder      bool // the next order is carried out, and its connection is dropped
+	// failure ends the next copy. With resumeFails the guest then stays paused at its destination.
+	failure     string
+	resumeFails bool
+	// orders counts the requests to migrate that came with the token, and coldMoves those of a stopped guest.
+	orders, coldMoves int
+}
+
+// object is a JSON object. Perl's have no fixed types.
+type object = map[string]any
+
+type call struct {
+	node string
+	at   time.Time
+}
+
+// token is that of the agents.
+const token = "headroom@pve!agent=0f6b1c52-7d1e-4a55-9c1b-3e2a8d40c7aa"
+
+// Up starts a lab of three nodes, and returns what removes it. bin is headroom. schemaFile has the methods
+// of the real API, or is "".
+func Up(ctx context.Context, bin, schemaFile string) (c *Cluster, down func() error, err error) {
+	l, err := lab.Up(ctx, lab.Options{Name: fmt.Sprint("pve", os.Getpid()), Hosts: 3, Quota: 0.8, Rate: 1})
+	if err != nil {
+		return nil, nil, err
+	}
+	if c, err = newCluster(ctx, l, bin, schemaFile); err != nil {
+		return nil, nil, errors.Join(err, l.Down(context.WithoutCancel(ctx)))
+	}
+	return c, func() error { return errors.Join(c.shutDown(), l.Down(context.WithoutCancel(ctx))) }, nil
+}
+
+func newCluster(ctx context.Context, l *lab.Lab, bin, schemaFile string) (*Cluster, error) {
+	c := &Cluster{dir: filepath.Join(l.Host(0).Dir(), "proxmox")}
+	var err error
+	if c.schema, err = readSchema(schemaFile); err != nil {
+		return nil, err
+	}
+	if c.Agents, err = cluster.New(ctx, l, bin); err != nil {
+		return nil, err
+	}
+	c.ctx, c.close = context.WithCancel(context.WithoutCancel(ctx))
+	err = errors.Join(os.MkdirAll(c.dir, 0o755), tiny.Build(ctx, c.diskOf(false), false), tiny.Build(ctx, c.diskOf(true), true))
+	for _, n := range c.Agents.Nodes {
+		err = errors.Join(err, c.addNode(ctx, n))
+	}
+	if err = errors.Join(err, c.Reset()); err != nil {
+		return nil, errors.Join(err, c.shutDown())
+	}
+	return c, nil
+}
+
+// inNode runs a program with more files in /etc, which no other process sees.
+const inNode = `#!/bin/sh
+exec unshare --mount sh -c 'mount -t overlay overlay -o "lowerdir=$0:/etc" /etc && exec "$@"' %q %q "$@"
+`
+
+func etcOf(n *cluster.Node) string { return filepath.Join(n.Host.Dir(), "etc") }
+
+func (c *Cluster) addNode(ctx context.Context, n *cluster.Node) error {
+	listener, err := n.Host.Listen("127.0.0.1:8006")
+	if err != nil {
+		return err
+	}
+	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: c.newHandler(n.Host.Name()), IdleTimeout: 5 * time.Second,
+		ErrorLog: log.New(io.Discard, "", 0)}}
+	server.StartTLS()
+	context.AfterFunc(c.ctx, func() { server.CloseClientConnections(); server.Close() })
+	script := filepath.Join(n.Host.Dir(), "headroom-on-node")
+	err = errors.Join(writeFile(script, fmt.Sprintf(inNode, etcOf(n), n.Program)),
+		writeFile(filepath.Join(etcOf(n), "machine-id"), n.Host.MachineID()+"\n"),
+		writeFile(filepath.Join(etcOf(n), "pve/local/pve-ssl.pem"),
+			string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))))
+	n.Program = script
+	_, errRun := n.Host.Exec(ctx, "mkdir", "-p", "/run/qemu-server")
+	return errors.Join(err, errRun)
+}
+
+func writeFile(path, text string) error {
+	return errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o700))
+}
+
+func tokenFileOf(n *cluster.Node) string { return filepath.Join(etcOf(n), "headroom/proxmox.token") }
+
+// Reset stops agents and guests, and leaves a sound cluster of version 9.
+func (c *Cluster) Reset() error {
+	err := errors.Join(c.Agents.Stop(), c.Agents.RemoveData())
+	c.working.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, g := range c.guests {
+		g.process.stop()
+	}
+	c.state = state{guests: map[int]*guest{}, modes: map[string]string{}, hasQuorum: true, version: 9, rights: []string{"Sys.Audit", "VM.Audit", "VM.Migrate"}}
+	for _, n := range c.Agents.Nodes {
+		_ = os.Remove(n.Log()) // there is none at first
+		err = errors.Join(err, writeFile(tokenFileOf(n), token+"\n"))
+	}
+	return err
+}
+
+// shutDown ends the servers, the guests and the agents.
+func (c *Cluster) shutDown() error {
+	c.close()
+	return c.Reset()
+}
+
+// change calls do with the lock held.
+func (c *Cluster) change(do func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	do()
+}
+
+// SchemaErrors returns the requests so far that the real API would not accept.
+func (c *Cluster) SchemaErrors() (out []string) {
+	c.change(func() { out = slices.Clone(c.schemaErrors) })
+	return out
+}
+
+func (c *Cluster) nodeNames() (names []string) {
+	for _, n := range c.Agents.Nodes {
+		names = append(names, n.Host.Name())
+	}
+	return names
+}

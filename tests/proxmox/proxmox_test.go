@@ -1,0 +1,61 @@
+package proxmox
+
+import (
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"headroom/tests/lab"
+	"headroom/tests/require"
+)
+
+// TestSituations plays a few situations. `make bench-managers` plays all.
+func TestSituations(t *testing.T) {
+	require.Available(t, require.Lab, lab.Available())
+	bin := filepath.Join(t.TempDir(), "headroom")
+	if out, err := exec.Command("go", "build", "-tags=libvirt_dlopen", "-o", bin, "headroom/cmd/headroom").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	c, down, err := Up(t.Context(), bin, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if err := down(); err != nil {
+			t.Error(err)
+		}
+	}()
+	for _, name := range []string{"an operator moves a guest", "HA would fail back", "the source's agent is away until a move has ended"} {
+		all := Situations()
+		if err := c.Play(t.Context(), all[slices.IndexFunc(all, func(s Situation) bool { return s.Name == name })]); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	if wrong := c.SchemaErrors(); len(wrong) > 0 {
+		t.Errorf("requests that the API does not know: %q", wrong)
+	}
+}
+
+func TestSchemaRefusesWrongRequests(t *testing.T) {
+	var s schema
+	if err := json.Unmarshal([]byte(`{"GET /rrd": {"parameters": {"properties": {
+		"frame": {"type": "string", "enum": ["day"]}, "n": {"type": "integer", "optional": 1}, "full": {"type": "boolean", "optional": 1}}}}}`),
+		&s); err != nil {
+		t.Fatal(err)
+	}
+	for query, isRight := range map[string]bool{"frame=day": true, "frame=day&n=3&full=1": true,
+		"": false, "frame=week": false, "frame=day&n=x": false, "frame=day&full=true": false, "frame=day&more=1": false} {
+		r := httptest.NewRequest(http.MethodGet, "/rrd?"+query, nil)
+		if err := errors.Join(r.ParseForm(), s.check("GET /rrd", r)); (err == nil) != isRight {
+			t.Errorf("%q: %v", query, err)
+		}
+	}
+	if s.check("GET /other", httptest.NewRequest(http.MethodGet, "/other", nil)) == nil {
+		t.Error("a method that the schema lacks is accepted")
+	}
+}
