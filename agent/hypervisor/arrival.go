@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"headroom/agent/hypervisor/internal/definition"
+	"headroom/agent/hypervisor/internal/storage"
 )
 
 // Arrival is what a host has agreed to take in: a VM of another host, with at most this
@@ -100,8 +101,8 @@ func checkPermitted(c Claim, sharedPaths []string) error {
 			return fmt.Errorf("its emulator %q is not a QEMU that root has installed there: install the same package", c.Value)
 		}
 	case definition.Firmware, definition.Input, definition.Output:
-		isPackaged := kindOf(c) == definition.Firmware && isWithin(c.Value, "/usr/share")
-		if !isPlain || !isPackaged && !isWithin(c.Value, sharedPaths...) {
+		isPackaged := kindOf(c) == definition.Firmware && storage.IsWithin(c.Value, "/usr/share")
+		if !isPlain || !isPackaged && !storage.IsWithin(c.Value, sharedPaths...) {
 			return fmt.Errorf("it uses the file %q (%s): if every host has it and any VM may use it, "+
 				"add its folder to libvirt.shared_paths on all hosts and restart their agents", c.Value, c.Place)
 		}
@@ -123,7 +124,7 @@ func isEmulator(file string) bool {
 	var fs unix.Statfs_t
 	owner, ok := info.Sys().(*syscall.Stat_t)
 	// The type of fs.Type differs between architectures.
-	return ok && owner.Uid == 0 && unix.Statfs(real, &fs) == nil && !sharedFileSystems[int64(fs.Type)]
+	return ok && owner.Uid == 0 && unix.Statfs(real, &fs) == nil && !storage.SharedFileSystems[int64(fs.Type)]
 }
 
 // checkDomain compares a definition with what the VM may have. The error lacks its subject.

@@ -14,6 +14,8 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"headroom/agent/hypervisor/internal/definition"
+	"headroom/agent/hypervisor/internal/qemu"
+	"headroom/agent/hypervisor/internal/storage"
 	"headroom/agent/platform"
 )
 
@@ -160,7 +162,7 @@ func (d *Libvirt) checkExists(ctx context.Context, path, place string) error {
 
 // explainHidden returns an addition to an error about a file that the agent's service hides.
 func explainHidden(path string) string {
-	if !isWithin(path, "/home", "/root", "/run/user") {
+	if !storage.IsWithin(path, "/home", "/root", "/run/user") {
 		return ""
 	}
 	return "; systemd hides that folder from the agent unless you set ProtectHome=read-only (systemctl edit headroom) and restart it"
@@ -272,4 +274,13 @@ func nameIfClaims(x *libvirt.Domain, c Claim) (string, error) {
 		}
 	}
 	return "", nil
+}
+
+// checkTunnelAllowed returns an error if libvirt sends and takes no memory through the tunnel.
+func (d *Libvirt) checkTunnelAllowed() error {
+	if d.dialect.processes && d.qemuConf.Read(qemu.ConfPath).ForcesTLS {
+		return errors.New("migrate_tls_force in " + qemu.ConfPath + " forbids the agents' own encryption: " +
+			"remove it and restart libvirtd, or set libvirt.migrate_uri and migration.tls")
+	}
+	return nil
 }

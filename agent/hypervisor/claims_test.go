@@ -5,12 +5,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
 	"libvirt.org/go/libvirt"
+
+	"headroom/agent/hypervisor/internal/storage"
 )
 
 func TestHostsAreCompared(t *testing.T) {
@@ -47,27 +48,17 @@ func TestConsoleAddress(t *testing.T) {
 	}
 }
 
-func TestQEMUConf(t *testing.T) {
-	conf := parseQEMUConf("#migrate_tls_force = 1\nshared_filesystems = [\n  \"/srv/a\",\n#  \"/srv/b\",\n  \"/srv/c\"\n]\nuser = \"root\"\n")
-	if conf.forcesTLS || !slices.Equal(conf.sharedFileSystems, []string{"/srv/a", "/srv/c"}) {
-		t.Errorf("%+v", conf)
-	}
-	if !parseQEMUConf("user = \"root\"\n migrate_tls_force=1 # all\n").forcesTLS {
-		t.Error("migrate_tls_force is not found")
-	}
-}
-
 // TestVouchedImageIsProven: a file of the same path, and even of the same inode, is not enough.
 func TestVouchedImageIsProven(t *testing.T) {
 	folder := t.TempDir()
-	d := &Libvirt{o: Options{SharedPaths: []string{folder}}, dialect: &qemu, storagePool: newConnectionPool(1, nil)}
+	d := &Libvirt{o: Options{SharedPaths: []string{folder}}, dialect: &qemuDialect, storagePool: newConnectionPool(1, nil)}
 	d.o.setDefaults()
 	f, err := os.Create(filepath.Join(folder, "web.raw"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	dom := Domain{Disks: []Disk{{Source: f.Name(), Identity: pathIdentity + f.Name()}}}
+	dom := Domain{Disks: []Disk{{Source: f.Name(), Identity: storage.PathIdentity + f.Name()}}}
 	if d.addImageClaims(t.Context(), &dom); !dom.HasVouchedImages() {
 		t.Fatalf("no claim: %+v", dom)
 	}
@@ -75,7 +66,7 @@ func TestVouchedImageIsProven(t *testing.T) {
 	if err := d.checkOpenImage(t.Context(), c); err == nil {
 		t.Error("a file that no VM has open is accepted")
 	}
-	lock := unix.Flock_t{Type: unix.F_RDLCK, Start: qemuUnsharedWrite, Len: 1}
+	lock := unix.Flock_t{Type: unix.F_RDLCK, Start: storage.QemuUnsharedWrite, Len: 1}
 	if err := errors.Join(unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &lock), d.checkOpenImage(t.Context(), c)); err != nil {
 		t.Error(err)
 	}
@@ -91,7 +82,7 @@ func TestCephIsKnownByAnyMonitor(t *testing.T) {
 		{current, "ceph:hv2@0b1c.cephfs=/:77"}: true, {current, "ceph:vms@0b1c.other=/:77"}: false,
 		{"ceph:a@.cephfs=/:77", "ceph:b@.cephfs=/:77"}: false, {"nfs:1", "nfs:2"}: false,
 	} {
-		if got := isSameDisk(pair[0], pair[1]); got != want {
+		if got := storage.IsSameDisk(pair[0], pair[1]); got != want {
 			t.Errorf("%q: %t", pair, got)
 		}
 	}

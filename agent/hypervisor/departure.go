@@ -1,17 +1,13 @@
 package hypervisor
 
 import (
-	"bytes"
 	"context"
-	"errors"
-	"io/fs"
-	"os"
 	"path/filepath"
-	"strconv"
 	"time"
 
-	"golang.org/x/sys/unix"
 	"libvirt.org/go/libvirt"
+
+	"headroom/agent/hypervisor/internal/qemu"
 )
 
 // libvirt ends the process of a VM that has migrated, and returns when all its memory is
@@ -38,12 +34,12 @@ func (d *Libvirt) watchDeparture(ctx context.Context, id string, left func()) (e
 		if err != nil {
 			return // Migrate tells the end
 		}
-		pid := d.pids.findProcess(name, id)
+		pid := d.pids.FindProcess(name, id)
 		if pid == 0 {
 			return
 		}
-		status := statusFile{path: filepath.Join(d.o.RunDir, name+".xml")}
-		mayWait := status.hasSPICE()
+		status := qemu.StatusFile{Path: filepath.Join(d.o.RunDir, name+".xml")}
+		mayWait := status.HasSPICE()
 		select {
 		case <-stopped: // for the last pages
 		case <-ctx.Done():
@@ -51,8 +47,8 @@ func (d *Libvirt) watchDeparture(ctx context.Context, id string, left func()) (e
 		}
 		tick := time.NewTicker(exitInterval)
 		defer tick.Stop()
-		for !d.pids.isExiting(pid) {
-			if mayWait && status.isConfirmed() {
+		for !d.pids.IsExiting(pid) {
+			if mayWait && status.IsConfirmed() {
 				left()
 				return
 			}
@@ -63,7 +59,7 @@ func (d *Libvirt) watchDeparture(ctx context.Context, id string, left func()) (e
 			}
 		}
 		// The process may also have crashed. libvirt writes to the log before it ends one.
-		if migratedAway(d.o.LogDir, name) {
+		if qemu.MigratedAway(d.o.LogDir, name) {
 			left()
 		}
 	}()
@@ -72,44 +68,4 @@ func (d *Libvirt) watchDeparture(ctx context.Context, id string, left func()) (e
 		forget()
 		<-done
 	}
-}
-
-// exitingFlag is PF_EXITING in the flags of a thread (include/linux/sched.h). A thread with it
-// never returns from the kernel.
-const exitingFlag = 0x4
-
-// isExiting reports whether all threads of a process are ending, or have ended.
-func (t *pidTable) isExiting(pid int) bool {
-	dir := filepath.Join(t.procDir, strconv.Itoa(pid))
-	if !isThreadExiting(dir) { // that of QEMU's main loop, which ends the others
-		return false
-	}
-	threads, err := os.ReadDir(filepath.Join(dir, "task"))
-	if err != nil {
-		return isGone(err)
-	}
-	for _, thread := range threads {
-		if !isThreadExiting(filepath.Join(dir, "task", thread.Name())) {
-			return false
-		}
-	}
-	return true
-}
-
-// isGone reports whether a file of /proc could not be read because its process has ended.
-func isGone(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ESRCH) }
-
-// isThreadExiting reads the stat file in the folder of a thread.
-func isThreadExiting(dir string) bool {
-	b, err := os.ReadFile(filepath.Join(dir, "stat"))
-	if err != nil {
-		return isGone(err)
-	}
-	const flags = 6 // place after the name, which may have spaces
-	fields := bytes.Fields(b[bytes.LastIndexByte(b, ')')+1:])
-	if len(fields) <= flags {
-		return false
-	}
-	n, err := strconv.ParseUint(string(fields[flags]), 10, 32)
-	return err == nil && n&exitingFlag != 0
 }

@@ -68,7 +68,7 @@ type Facts interface {
 	FindRest(id string) (destroy func() error, err error)
 }
 
-var qemu = dialect{
+var qemuDialect = dialect{
 	transport: Transport{Scheme: "qemu", Sockets: []string{"/run/libvirt/libvirt-sock", "/run/libvirt/virtqemud-sock"},
 		StateFolder: "/var/lib/libvirt/qemu"},
 	flags:      libvirt.MIGRATE_ABORT_ON_ERROR,
@@ -80,9 +80,9 @@ var qemu = dialect{
 	resume:     (*libvirt.Domain).Resume,
 }
 
-// xen is libvirt's driver for Xen's library libxl. It refuses the flags of a migration that
+// xenDialect is libvirt's driver for Xen's library libxl. It refuses the flags of a migration that
 // it does not know.
-var xen = dialect{
+var xenDialect = dialect{
 	transport:  Transport{Scheme: "xen", Tunnelled: true, Sockets: []string{"/run/libvirt/libvirt-sock", "/run/libvirt/virtxend-sock"}},
 	hostDomain: "00000000-0000-0000-0000-000000000000", // Domain-0, on every host
 	adjust:     adjustXen,
@@ -116,11 +116,11 @@ func localURI(features string) string {
 // dialectOf returns the dialect for a URI such as "xen:///system".
 func dialectOf(uri string) *dialect {
 	if u, err := url.Parse(ResolveURI(uri)); err == nil {
-		if scheme, _, _ := strings.Cut(u.Scheme, "+"); scheme == xen.transport.Scheme {
-			return &xen
+		if scheme, _, _ := strings.Cut(u.Scheme, "+"); scheme == xenDialect.transport.Scheme {
+			return &xenDialect
 		}
 	}
-	return &qemu
+	return &qemuDialect
 }
 
 // TransportOf returns how the VMs of a libvirt with that URI migrate.

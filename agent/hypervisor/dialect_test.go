@@ -13,8 +13,8 @@ import (
 
 func TestDialectOf(t *testing.T) {
 	for uri, want := range map[string]*dialect{
-		"xen:///system": &xen, "xen+tls://10.0.0.1/system": &xen, "xen+unix:///system?socket=/run/x": &xen,
-		"qemu:///system": &qemu, "qemu+ssh://root@xen/system": &qemu, "": &qemu, "test:///default": &qemu,
+		"xen:///system": &xenDialect, "xen+tls://10.0.0.1/system": &xenDialect, "xen+unix:///system?socket=/run/x": &xenDialect,
+		"qemu:///system": &qemuDialect, "qemu+ssh://root@xen/system": &qemuDialect, "": &qemuDialect, "test:///default": &qemuDialect,
 	} {
 		if dialectOf(uri) != want {
 			t.Errorf("%q has the dialect of %q", uri, dialectOf(uri).transport.Scheme)
@@ -27,15 +27,15 @@ func TestMigrateFlags(t *testing.T) {
 	r := MigrateRequest{Live: true, Paused: true, Tunnelled: true, AutoConverge: true, Parallel: 4}
 	const accepted = libvirt.MIGRATE_LIVE | libvirt.MIGRATE_PEER2PEER | libvirt.MIGRATE_TUNNELLED | libvirt.MIGRATE_PERSIST_DEST |
 		libvirt.MIGRATE_UNDEFINE_SOURCE | libvirt.MIGRATE_PAUSED
-	if got := xen.migrateFlags(r); got != accepted {
+	if got := xenDialect.migrateFlags(r); got != accepted {
 		t.Errorf("Xen gets the flags %#x, want %#x", got, accepted)
 	}
 	const more = libvirt.MIGRATE_ABORT_ON_ERROR | libvirt.MIGRATE_AUTO_CONVERGE | libvirt.MIGRATE_PARALLEL
-	if got := qemu.migrateFlags(r); got != accepted|more {
+	if got := qemuDialect.migrateFlags(r); got != accepted|more {
 		t.Errorf("QEMU gets the flags %#x, want %#x", got, accepted|more)
 	}
 	r.TLS = true
-	if xen.migrateFlags(r)&libvirt.MIGRATE_TLS == 0 {
+	if xenDialect.migrateFlags(r)&libvirt.MIGRATE_TLS == 0 {
 		t.Error("memory that shall be encrypted would be sent without encryption")
 	}
 }
@@ -118,7 +118,7 @@ func TestAdjustXen(t *testing.T) {
 		"PV with shadows":       {pv, facts{shadow: true}, Running, true},
 	} {
 		dom := c.dom
-		xen.adjust(&dom, c.facts)
+		xenDialect.adjust(&dom, c.facts)
 		if dom.State != c.state || dom.Migratable != c.migratable {
 			t.Errorf("%s: %s, migratable %v (%s)", name, dom.State, dom.Migratable, dom.MigrationBlocker)
 		}

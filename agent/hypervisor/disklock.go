@@ -4,17 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
-	"golang.org/x/sys/unix"
-)
-
-// Bytes of an image file that are locked while a VM writes to it. A second QEMU that wants
-// to write finds one locked, and does not start.
-const (
-	qemuUnsharedWrite = 200 + 1 // by QEMU, see block/file-posix.c
-	virtlockdByte     = 0       // by virtlockd
+	"headroom/agent/hypervisor/internal/storage"
 )
 
 // checkDiskLocks sets whether locks keep a second process from writing to the VM's disks.
@@ -47,29 +39,9 @@ func (d *Libvirt) checkDiskLock(ctx context.Context, disk *Disk) error {
 	case disk.Identity == "":
 		return errors.New("it is not on shared storage")
 	}
-	if err := checkLocksShared(disk.Source, mountTable); err != nil {
+	if err := storage.CheckLocksShared(disk.Source, storage.MountTable); err != nil {
 		return err
 	}
-	_, err := lookAtStorage(ctx, d, disk, func() (struct{}, error) { return struct{}{}, checkWriteLock(disk.Source) })
+	_, err := lookAtStorage(ctx, d, disk, func() (struct{}, error) { return struct{}{}, storage.CheckWriteLock(disk.Source) })
 	return err
-}
-
-// checkWriteLock returns an error if nothing locks the image file against a second writer.
-// It asks the kernel without opening the file for writing.
-func checkWriteLock(path string) error {
-	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
-	if err != nil {
-		return fmt.Errorf("check its lock: %w", err)
-	}
-	defer f.Close()
-	for _, at := range []int64{qemuUnsharedWrite, virtlockdByte} {
-		lock := unix.Flock_t{Type: unix.F_WRLCK, Start: at, Len: 1}
-		if err := unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &lock); err != nil {
-			return fmt.Errorf("check its lock: %w", err)
-		}
-		if lock.Type != unix.F_UNLCK {
-			return nil
-		}
-	}
-	return errors.New("it is not locked, so that a second QEMU could write to it")
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"headroom/agent/hypervisor/internal/storage"
 )
 
 // lockByte locks a byte of a file as another program would, until the test ends.
@@ -38,15 +40,15 @@ func TestImageIsLockedAgainstAWriter(t *testing.T) {
 		lock func(path string)
 		want string // "" for proven
 	}{
-		"QEMU writes":               {func(p string) { lockByte(t, p, unix.F_RDLCK, qemuUnsharedWrite) }, ""},
-		"virtlockd":                 {func(p string) { lockByte(t, p, unix.F_WRLCK, virtlockdByte) }, ""},
+		"QEMU writes":               {func(p string) { lockByte(t, p, unix.F_RDLCK, storage.QemuUnsharedWrite) }, ""},
+		"virtlockd":                 {func(p string) { lockByte(t, p, unix.F_WRLCK, storage.VirtlockdByte) }, ""},
 		"QEMU shares its writing":   {func(p string) { lockByte(t, p, unix.F_RDLCK, 100+1) }, "not locked"},
 		"nobody":                    {func(string) {}, "not locked"},
 		"the image cannot be found": {func(p string) { os.Remove(p) }, "check its lock"},
 	} {
 		path := newImage(t)
 		c.lock(path)
-		err := checkWriteLock(path)
+		err := storage.CheckWriteLock(path)
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
@@ -56,7 +58,7 @@ func TestImageIsLockedAgainstAWriter(t *testing.T) {
 // TestEveryDiskMustBeLocked tries VMs with several disks, and with none.
 func TestEveryDiskMustBeLocked(t *testing.T) {
 	locked, open := newImage(t), newImage(t)
-	lockByte(t, locked, unix.F_RDLCK, qemuUnsharedWrite)
+	lockByte(t, locked, unix.F_RDLCK, storage.QemuUnsharedWrite)
 	d := &Libvirt{storagePool: newConnectionPool(1, nil), o: Options{Timeout: time.Minute}}
 	for name, c := range map[string]struct {
 		disks []Disk
@@ -78,30 +80,5 @@ func TestEveryDiskMustBeLocked(t *testing.T) {
 		if dom.DisksLocked != (c.want == "") || !strings.Contains(dom.UnlockedReason, c.want) {
 			t.Errorf("%s: locked %v, %q; want %q", name, dom.DisksLocked, dom.UnlockedReason, c.want)
 		}
-	}
-}
-
-// TestLocksMustReachOtherHosts tries mounts with local locks.
-func TestLocksMustReachOtherHosts(t *testing.T) {
-	table := filepath.Join(t.TempDir(), "mountinfo")
-	text := "22 1 8:1 / / rw,relatime - ext4 /dev/sda1 rw\n" +
-		"40 22 0:40 / /srv/a rw - nfs4 nas:/a rw,vers=4.2,local_lock=none\n" +
-		"41 22 0:41 / /srv/b rw - nfs nas:/b rw,vers=3,nolock,local_lock=all\n" +
-		"42 41 0:42 / /srv/b/c rw - nfs nas:/c rw,vers=3,local_lock=none\n"
-	if err := os.WriteFile(table, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for path, kind := range map[string]string{"/x": "ext4", "/srv/a": "nfs4", "/srv/b/c/d/e": "nfs", "/srv/bb": "ext4"} {
-		if m, err := mountOf(path, table); err != nil || m.FSType != kind {
-			t.Errorf("%s is on %+v, %v: want %s", path, m, err, kind)
-		}
-	}
-	for path, ok := range map[string]bool{"/srv/a/x": true, "/srv/b/x": false, "/srv/b/c/x": true, "/srv/bb": true, "/x": true} {
-		if err := checkLocksShared(path, table); (err == nil) != ok {
-			t.Errorf("%s: %v", path, err)
-		}
-	}
-	if checkLocksShared("/x", filepath.Join(t.TempDir(), "none")) == nil {
-		t.Error("no error without a mount table")
 	}
 }

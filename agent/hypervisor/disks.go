@@ -8,23 +8,12 @@ import (
 	"sync"
 	"time"
 
-	"headroom/agent/platform"
-
-	"golang.org/x/sys/unix"
 	"libvirt.org/go/libvirt"
 	"libvirt.org/go/libvirtxml"
-)
 
-// sharedFileSystems are the file systems that several hosts can mount at the same time,
-// by their numbers in statfs. They are the same as in libvirt.
-var sharedFileSystems = map[int64]bool{
-	unix.NFS_SUPER_MAGIC: true, unix.CEPH_SUPER_MAGIC: true, unix.OCFS2_SUPER_MAGIC: true, unix.AFS_SUPER_MAGIC: true,
-	unix.AFS_FS_MAGIC: true, unix.CIFS_SUPER_MAGIC: true, unix.SMB2_SUPER_MAGIC: true, unix.SMB_SUPER_MAGIC: true,
-	0x01161970: true, // GFS2
-	0x47504653: true, // GPFS
-	0x0BD00BD0: true, // Lustre
-	0x19830326: true, // BeeGFS
-}
+	"headroom/agent/hypervisor/internal/storage"
+	"headroom/agent/platform"
+)
 
 // poolCache remembers the identity of volumes for infoMaxAge.
 type poolCache struct {
@@ -51,7 +40,7 @@ func (d *Libvirt) identifyDisks(ctx context.Context, dom *Domain) {
 		switch {
 		case errors.Is(err, errStorageHangs):
 			dom.Block(fmt.Sprintf("%s: %v", name, err))
-		case errors.Is(err, errNotShared) && disk.Image != nil && !d.dialect.transport.Tunnelled:
+		case errors.Is(err, storage.ErrNotShared) && disk.Image != nil && !d.dialect.transport.Tunnelled:
 			if why := d.describeImage(ctx, disk); why != nil {
 				dom.Block(fmt.Sprintf("%s: %v, and it cannot be copied: %v", name, err, why))
 				break
@@ -93,10 +82,10 @@ func (d *Libvirt) CompareDisks(ctx context.Context, disks []Disk) []string {
 		switch {
 		case err != nil:
 			out = append(out, fmt.Sprintf("disk %s (%s) is not proven to be the same here: %v%s", disk.Target, disk.Source, err, explainHidden(disk.Source)))
-		case id != disk.Identity && strings.HasPrefix(disk.Identity, contentIdentity):
+		case id != disk.Identity && strings.HasPrefix(disk.Identity, storage.ContentIdentity):
 			out = append(out, fmt.Sprintf("disk %s: the file %s has another content here: copy it from the source, or eject it (%s)",
 				disk.Target, disk.Source, ejectCommand))
-		case !isSameDisk(id, disk.Identity):
+		case !storage.IsSameDisk(id, disk.Identity):
 			out = append(out, fmt.Sprintf("disk %s: another disk has the name %s here (%s, at the source %s)", disk.Target, disk.Source, id, disk.Identity))
 		}
 	}
@@ -107,7 +96,7 @@ func (d *Libvirt) CompareDisks(ctx context.Context, disks []Disk) []string {
 func (d *Libvirt) identifyDisk(ctx context.Context, disk *Disk) (string, error) {
 	return lookAtStorage(ctx, d, disk, func() (string, error) {
 		if disk.Pool == "" {
-			return d.finder.identify(disk)
+			return d.finder.Identify(disk)
 		}
 		identify := func(c *libvirt.Connect) (string, error) { return d.identifyVolume(c, disk) }
 		return withConnection(d.storagePool, retryConnected(d.storagePool, identify))
@@ -166,7 +155,7 @@ func (d *Libvirt) identifyVolume(c *libvirt.Connect, disk *Disk) (string, error)
 	if err != nil {
 		return "", fmt.Errorf("volume %s of storage pool %s: %w", name, poolName, err)
 	}
-	return d.finder.identify(&Disk{Source: path, Identity: disk.Identity, ReadOnly: disk.ReadOnly})
+	return d.finder.Identify(&Disk{Source: path, Identity: disk.Identity, ReadOnly: disk.ReadOnly})
 }
 
 func findVolumePath(pool *libvirt.StoragePool, name string) (string, error) {

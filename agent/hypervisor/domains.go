@@ -8,9 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"headroom/agent/platform"
-
 	"libvirt.org/go/libvirt"
+
+	"headroom/agent/hypervisor/internal/qemu"
+	"headroom/agent/platform"
 )
 
 // maxDomains bounds the domains that are listed.
@@ -134,7 +135,7 @@ func (d *Libvirt) lookupState(ctx context.Context, p *connectionPool, id string,
 		return inspectedDomain{}, false, err
 	}
 	d.dialect.adjust(&dom.Domain, d.o.Facts)
-	if !dom.State.Live() && dom.Reason == "" && dom.Metadata.Lease != "" && migratedAway(d.o.LogDir, dom.Name) {
+	if !dom.State.Live() && dom.Reason == "" && dom.Metadata.Lease != "" && qemu.MigratedAway(d.o.LogDir, dom.Name) {
 		dom.Reason = ReasonMigrated
 	}
 	return dom, true, nil
@@ -161,7 +162,7 @@ func (d *Libvirt) describeDomain(ctx context.Context, p *connectionPool, id stri
 		d.addImageClaims(ctx, &dom)
 		d.checkDiskLocks(ctx, &dom)
 		if d.dialect.processes {
-			dom.PID = d.pids.findProcess(dom.Name, dom.ID)
+			dom.PID = d.pids.FindProcess(dom.Name, dom.ID)
 		}
 	}
 	if dom.CPUModel == hostModel {
@@ -278,3 +279,6 @@ func setJob(dom *Domain, job string) {
 		dom.Job = job
 	}
 }
+
+// CheckLogs returns an error if the logs of VMs in dir cannot be read.
+func CheckLogs(dir string) error { return qemu.CheckLogs(dir) }

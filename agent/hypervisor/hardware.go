@@ -10,6 +10,8 @@ import (
 
 	"libvirt.org/go/libvirt"
 	"libvirt.org/go/libvirtxml"
+
+	"headroom/agent/hypervisor/internal/storage"
 )
 
 // Limits of a Hardware. libvirt describes a processor in some kilobytes.
@@ -122,7 +124,7 @@ func (d *Libvirt) CompareHardware(ctx context.Context, machine string, h Hardwar
 			out = append(out, fmt.Sprintf("it was started with the file %s, which this host does not have: install the same package, or copy the file", f.Path))
 		case size != f.Size:
 			out = append(out, fmt.Sprintf("it was started with the file %s, which has another size here: install the same version of its package", f.Path))
-		case len(h.Claims) == 0 && !isWithin(f.Path, "/usr/share") && !isWithin(f.Path, d.finder.sharedPaths...):
+		case len(h.Claims) == 0 && !storage.IsWithin(f.Path, "/usr/share") && !storage.IsWithin(f.Path, d.o.SharedPaths...):
 			// An agent of the first release makes no claims. The tunnel would refuse the file.
 			out = append(out, fmt.Sprintf("it was started with the file %s: "+
 				"if any VM may use it, add its folder to libvirt.shared_paths there and restart the agent", f.Path))

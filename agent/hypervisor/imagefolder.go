@@ -12,6 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 	"libvirt.org/go/libvirt"
 	"libvirt.org/go/libvirtxml"
+
+	"headroom/agent/hypervisor/internal/storage"
 )
 
 // The images of VMs that come with their disks are made and deleted by libvirt, in the folders
@@ -154,7 +156,7 @@ func (d *Libvirt) DeleteImage(ctx context.Context, path string) error {
 
 // checkImageUnused returns an error if a VM has the image, or a process has locked it.
 func checkImageUnused(c *libvirt.Connect, path string) error {
-	if checkWriteLock(path) == nil {
+	if storage.CheckWriteLock(path) == nil {
 		return fmt.Errorf("%w: a process writes to it", ErrImageInUse)
 	}
 	domains, err := c.ListAllDomains(0)

@@ -1,6 +1,10 @@
 package hypervisor
 
-import "sync"
+import (
+	"sync"
+
+	"headroom/agent/hypervisor/internal/qemu"
+)
 
 // lastSeen remembers the domains as libvirt last described them. A busy libvirt may answer
 // too late about a VM that runs and needs its memory.
@@ -24,10 +28,10 @@ func (l *lastSeen) remember(dom Domain) {
 
 // recall returns a domain as it was last seen, if its process is still the same. Otherwise
 // the VM may have left the host, and only its name is known.
-func (l *lastSeen) recall(x domainRef, pids *pidTable) Domain {
+func (l *lastSeen) recall(x domainRef, pids *qemu.Processes) Domain {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if dom, ok := l.domains[x.id]; ok && pids.domainOf(dom.PID) == x.id {
+	if dom, ok := l.domains[x.id]; ok && pids.DomainOf(dom.PID) == x.id {
 		return dom
 	}
 	delete(l.domains, x.id)

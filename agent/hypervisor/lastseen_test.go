@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"headroom/agent/hypervisor/internal/qemu"
 )
 
 // TestVMThatLibvirtCannotDescribeIsRecalled lets libvirt answer too late about a VM whose
@@ -20,9 +22,9 @@ func TestVMThatLibvirtCannotDescribeIsRecalled(t *testing.T) {
 		"another VM runs":      {"id-db", web, false},
 		"it was off":           {"id-web", Domain{ID: "id-web", Name: "web", State: ShutOff}, false},
 	} {
-		pids := &pidTable{procDir: t.TempDir()}
+		pids := &qemu.Processes{ProcDir: t.TempDir()}
 		if c.process != "" {
-			dir := filepath.Join(pids.procDir, "42")
+			dir := filepath.Join(pids.ProcDir, "42")
 			if err := os.Mkdir(dir, 0o755); err != nil {
 				t.Fatal(err)
 			}

@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"libvirt.org/go/libvirt"
+
+	"headroom/agent/hypervisor/internal/qemu"
+	"headroom/agent/hypervisor/internal/storage"
 )
 
 // DefaultLogDir is where libvirt writes QEMU's logs.
@@ -58,13 +61,13 @@ type Libvirt struct {
 	stop                              context.CancelFunc
 	closeOnce                         sync.Once
 	wg                                sync.WaitGroup
-	pids                              pidTable
+	pids                              qemu.Processes
 	seen                              lastSeen
 	pools                             poolCache
-	finder                            diskFinder
+	finder                            storage.Finder
 	definitions                       definitionCache
 	reaches                           reachCache
-	qemuConf                          qemuConfCache
+	qemuConf                          qemu.ConfCache
 
 	mu       sync.Mutex
 	info     *HostInfo       // guarded by mu
@@ -100,8 +103,8 @@ func Open(ctx context.Context, o Options) (*Libvirt, error) {
 	}
 	keepCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	d := &Libvirt{o: o, dialect: dialectOf(o.URI), stop: stop, events: NewEventQueue(time.Now), unlisted: map[string]bool{}}
-	d.finder = diskFinder{sysfs: "/sys", mountTable: mountTable, sharedPaths: o.SharedPaths, contents: &contentCache{}}
-	d.pids = pidTable{runDir: o.RunDir, procDir: o.ProcDir}
+	d.finder = storage.NewFinder(o.SharedPaths)
+	d.pids = qemu.Processes{RunDir: o.RunDir, ProcDir: o.ProcDir}
 	fresh := func() (*libvirt.Connect, error) { return dial(o.URI) }
 	d.listPool, d.domainPool = newConnectionPool(maxListCalls, fresh), newConnectionPool(maxDomainCalls, fresh)
 	d.migratePool = newConnectionPool(maxMigrateCalls, fresh)

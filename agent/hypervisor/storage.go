@@ -9,6 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 	"libvirt.org/go/libvirt"
+
+	"headroom/agent/hypervisor/internal/storage"
 )
 
 // maxStorageCalls limits the looks at storage that have not returned.
@@ -34,7 +36,7 @@ func storageOf(disk *Disk) string {
 	if disk.Pool != "" {
 		return "pool " + disk.Pool
 	}
-	m, err := mountOf(disk.Source, mountTable)
+	m, err := storage.MountOf(disk.Source, storage.MountTable)
 	if err != nil || m.Mountpoint == "/" {
 		return filepath.Dir(disk.Source)
 	}

@@ -7,6 +7,9 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"headroom/agent/hypervisor/internal/qemu"
+	"headroom/agent/hypervisor/internal/storage"
 )
 
 // libvirt migrates no VM that writes to an image on a file system that it does not know to be
@@ -15,9 +18,6 @@ import (
 // or for the kernels in it, and the VM would then go on with another disk. So the destination
 // must see that it is this very file: it has its number, and QEMU's lock is on it.
 
-// pathIdentity begins the identity of a disk in libvirt.shared_paths.
-const pathIdentity = "path:"
-
 // addImageClaims adds a claim for each image that libvirt would take for a local one.
 func (d *Libvirt) addImageClaims(ctx context.Context, dom *Domain) {
 	if d.o.Direct || !d.dialect.processes {
@@ -25,13 +25,13 @@ func (d *Libvirt) addImageClaims(ctx context.Context, dom *Domain) {
 	}
 	for i := range dom.Disks {
 		disk := &dom.Disks[i]
-		if disk.ReadOnly || disk.Pool != "" || !strings.HasPrefix(disk.Identity, pathIdentity) ||
-			isWithin(disk.Source, d.qemuConf.read(qemuConfPath).sharedFileSystems...) {
+		if disk.ReadOnly || disk.Pool != "" || !strings.HasPrefix(disk.Identity, storage.PathIdentity) ||
+			storage.IsWithin(disk.Source, d.qemuConf.Read(qemu.ConfPath).SharedFileSystems...) {
 			continue
 		}
 		inode, err := lookAtStorage(ctx, d, disk, func() (string, error) {
 			inode, err := readImageNumber(disk.Source)
-			if err != nil || isFileSystemShared(disk.Source, mountTable) {
+			if err != nil || storage.IsFileSystemShared(disk.Source, storage.MountTable) {
 				return "", nil // libvirt judges it
 			}
 			return inode, nil
@@ -55,7 +55,7 @@ func readImageNumber(path string) (string, error) {
 
 // checkOpenImage returns an error unless the file of a claim is the one that the VM writes to.
 func (d *Libvirt) checkOpenImage(ctx context.Context, c Claim) error {
-	if !isWithin(c.Value, d.o.SharedPaths...) {
+	if !storage.IsWithin(c.Value, d.o.SharedPaths...) {
 		return nil // CompareDisks refuses it
 	}
 	_, err := lookAtStorage(ctx, d, &Disk{Source: c.Value}, func() (struct{}, error) {
@@ -64,7 +64,7 @@ func (d *Libvirt) checkOpenImage(ctx context.Context, c Claim) error {
 			err = fmt.Errorf("it has the inode %s here, and %s at the source", inode, c.Detail)
 		}
 		if err == nil {
-			err = checkWriteLock(c.Value)
+			err = storage.CheckWriteLock(c.Value)
 		}
 		return struct{}{}, err
 	})

@@ -179,3 +179,29 @@ func TestMetadataIsFoundInADefinition(t *testing.T) {
 		}
 	}
 }
+
+// TestBackingFilesCount: a disk is shared only if the images that it is based on are.
+func TestBackingFilesCount(t *testing.T) {
+	d, err := parseDomain(`<domain type='kvm'><name>x</name><devices><disk type='file' device='disk'><source file='/nfs/web.qcow2'/>
+<backingStore type='file'><source file='/var/lib/base.qcow2'/><backingStore type='network'><source protocol='rbd' name='vms/base'/><backingStore/></backingStore></backingStore>
+<target dev='vda'/></disk></devices></domain>`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var sources []string
+	for _, disk := range d.Disks {
+		sources = append(sources, disk.Source)
+	}
+	if got := strings.Join(sources, " "); got != "/nfs/web.qcow2 /var/lib/base.qcow2 rbd:vms/base" {
+		t.Errorf("the disks are %q, want the whole chain", got)
+	}
+}
+
+// TestLocalCDMayBeEjected: the CD of cloud-init stays in the drive after the first boot, and
+// would keep the VM on its host.
+func TestLocalCDMayBeEjected(t *testing.T) {
+	cd, disk := Disk{Target: "sda", ReadOnly: true}, Disk{Target: "vda"}
+	if !strings.Contains(suggestSharing(&cd), "eject") || strings.Contains(suggestSharing(&disk), "eject") {
+		t.Errorf("CD: %s; disk: %s", suggestSharing(&cd), suggestSharing(&disk))
+	}
+}

@@ -1,4 +1,4 @@
-package hypervisor
+package storage
 
 import (
 	"fmt"
@@ -9,15 +9,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const mountTable = "/proc/self/mountinfo"
+const MountTable = "/proc/self/mountinfo"
 
 // sharedFUSE are the FUSE file systems that several hosts can mount at the same time, by
 // their names in the mount table. They are the same as in libvirt. statfs shows no
 // difference between FUSE file systems.
 var sharedFUSE = map[string]bool{"fuse.glusterfs": true, "fuse.quobyte": true}
 
-// mountOf finds the mount of a path in a table such as /proc/self/mountinfo.
-func mountOf(path, table string) (*mountinfo.Info, error) {
+// MountOf finds the mount of a path in a table such as /proc/self/mountinfo.
+func MountOf(path, table string) (*mountinfo.Info, error) {
 	f, err := os.Open(table)
 	if err != nil {
 		return nil, err
@@ -39,25 +39,25 @@ func mountOf(path, table string) (*mountinfo.Info, error) {
 	return deepest, nil
 }
 
-// isFileSystemShared reports whether several hosts can mount the file system of a path at
+// IsFileSystemShared reports whether several hosts can mount the file system of a path at
 // the same time.
-func isFileSystemShared(path, table string) bool {
+func IsFileSystemShared(path, table string) bool {
 	var st unix.Statfs_t
 	if err := unix.Statfs(path, &st); err != nil {
 		return false
 	}
 	magic := int64(st.Type) & 0xffffffff // sign-extended where Type is 32 bits
 	if magic == unix.FUSE_SUPER_MAGIC {
-		m, err := mountOf(path, table)
+		m, err := MountOf(path, table)
 		return err == nil && sharedFUSE[m.FSType]
 	}
-	return sharedFileSystems[magic]
+	return SharedFileSystems[magic]
 }
 
-// checkLocksShared returns an error if other hosts do not see locks of files at path,
+// CheckLocksShared returns an error if other hosts do not see locks of files at path,
 // because of how its file system is mounted.
-func checkLocksShared(path, table string) error {
-	m, err := mountOf(path, table)
+func CheckLocksShared(path, table string) error {
+	m, err := MountOf(path, table)
 	if err != nil {
 		return fmt.Errorf("find its file system: %w", err)
 	}
@@ -68,4 +68,15 @@ func checkLocksShared(path, table string) error {
 		}
 	}
 	return nil
+}
+
+// SharedFileSystems are the file systems that several hosts can mount at the same time,
+// by their numbers in statfs. They are the same as in libvirt.
+var SharedFileSystems = map[int64]bool{
+	unix.NFS_SUPER_MAGIC: true, unix.CEPH_SUPER_MAGIC: true, unix.OCFS2_SUPER_MAGIC: true, unix.AFS_SUPER_MAGIC: true,
+	unix.AFS_FS_MAGIC: true, unix.CIFS_SUPER_MAGIC: true, unix.SMB2_SUPER_MAGIC: true, unix.SMB_SUPER_MAGIC: true,
+	0x01161970: true, // GFS2
+	0x47504653: true, // GPFS
+	0x0BD00BD0: true, // Lustre
+	0x19830326: true, // BeeGFS
 }

@@ -1,10 +1,9 @@
-package hypervisor
+package storage
 
 import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -17,9 +16,9 @@ type blockDevice struct {
 }
 
 // fakeSysfs writes devices below a folder; a path such as sda/sda1 is a partition.
-func fakeSysfs(t *testing.T, devices map[string]blockDevice) diskFinder {
+func fakeSysfs(t *testing.T, devices map[string]blockDevice) Finder {
 	t.Helper()
-	f := diskFinder{sysfs: t.TempDir(), mountTable: mountTable}
+	f := Finder{sysfs: t.TempDir(), mountTable: MountTable}
 	for name, d := range devices {
 		for file, value := range d.attributes {
 			path := filepath.Join(f.sysfs, name, file)
@@ -106,7 +105,7 @@ func TestLocalDevicesHaveNoIdentity(t *testing.T) {
 		"loop0": {attributes: map[string]string{"loop/backing_file": "/srv/image"}},
 	})
 	for _, name := range []string{"vda", "sda", "sdb", "sdc", "dm-0", "dm-1", "loop0"} {
-		if id, err := f.identifyBlock(filepath.Join(f.sysfs, name), 0); !errors.Is(err, errNotShared) {
+		if id, err := f.identifyBlock(filepath.Join(f.sysfs, name), 0); !errors.Is(err, ErrNotShared) {
 			t.Errorf("%s has the identity %q (%v), want none", name, id, err)
 		}
 	}
@@ -124,31 +123,5 @@ func TestDevicesAreFoundByNumber(t *testing.T) {
 	}
 	if _, err := f.identifyDevice(unix.Mkdev(8, 32)); err == nil {
 		t.Error("a device that is not there has an identity")
-	}
-}
-
-// TestBackingFilesCount: a disk is shared only if the images that it is based on are.
-func TestBackingFilesCount(t *testing.T) {
-	d, err := parseDomain(`<domain type='kvm'><name>x</name><devices><disk type='file' device='disk'><source file='/nfs/web.qcow2'/>
-<backingStore type='file'><source file='/var/lib/base.qcow2'/><backingStore type='network'><source protocol='rbd' name='vms/base'/><backingStore/></backingStore></backingStore>
-<target dev='vda'/></disk></devices></domain>`)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var sources []string
-	for _, disk := range d.Disks {
-		sources = append(sources, disk.Source)
-	}
-	if got := strings.Join(sources, " "); got != "/nfs/web.qcow2 /var/lib/base.qcow2 rbd:vms/base" {
-		t.Errorf("the disks are %q, want the whole chain", got)
-	}
-}
-
-// TestLocalCDMayBeEjected: the CD of cloud-init stays in the drive after the first boot, and
-// would keep the VM on its host.
-func TestLocalCDMayBeEjected(t *testing.T) {
-	cd, disk := Disk{Target: "sda", ReadOnly: true}, Disk{Target: "vda"}
-	if !strings.Contains(suggestSharing(&cd), "eject") || strings.Contains(suggestSharing(&disk), "eject") {
-		t.Errorf("CD: %s; disk: %s", suggestSharing(&cd), suggestSharing(&disk))
 	}
 }

@@ -1,4 +1,4 @@
-package hypervisor
+package storage
 
 import (
 	"crypto/sha256"
@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// contentIdentity begins the identity of a local file that the VM only reads, such as the
+// ContentIdentity begins the identity of a local file that the VM only reads, such as the
 // CD with the settings of cloud-init. Another host may have a file of the same content.
-const contentIdentity = "content:"
+const ContentIdentity = "content:"
 
 const (
 	maxContentSize = 64 << 20 // of a file that is read for its identity
@@ -33,10 +33,10 @@ type fileVersion struct {
 	seconds, nanosec int64 // of the last change
 }
 
-// identify returns an identity that files with the same content have on every host.
+// Identify returns an identity that files with the same content have on every host.
 func (c *contentCache) identify(path string, st *unix.Stat_t) (string, error) {
 	if st.Size > maxContentSize {
-		return "", fmt.Errorf("%w, and it is too large to compare its content with that on other hosts", errNotShared)
+		return "", fmt.Errorf("%w, and it is too large to compare its content with that on other hosts", ErrNotShared)
 	}
 	version := fileVersion{uint64(st.Dev), st.Ino, st.Size, int64(st.Ctim.Sec), int64(st.Ctim.Nsec)}
 	c.mu.Lock()
@@ -54,7 +54,7 @@ func (c *contentCache) identify(path string, st *unix.Stat_t) (string, error) {
 	if _, err := io.Copy(sum, io.LimitReader(f, maxContentSize)); err != nil {
 		return "", fmt.Errorf("read %s: %w", path, err)
 	}
-	id = contentIdentity + hex.EncodeToString(sum.Sum(nil))
+	id = ContentIdentity + hex.EncodeToString(sum.Sum(nil))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.known == nil || len(c.known) >= maxContents {

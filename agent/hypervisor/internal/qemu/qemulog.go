@@ -1,4 +1,4 @@
-package hypervisor
+package qemu
 
 import (
 	"errors"
@@ -12,11 +12,11 @@ import (
 // maxLogTail is how many bytes are read from the end of a log.
 const maxLogTail = 64 << 10
 
-// migratedAway reports whether the VM's log says that its last process ended because the
+// MigratedAway reports whether the VM's log says that its last process ended because the
 // VM had migrated to another host. If libvirtd dies in that moment, its next start shows
 // the VM as shut off for an unknown reason, as after a crash. The log, which is written
 // before, tells the difference. It returns false if the log cannot be read.
-func migratedAway(dir, name string) bool {
+func MigratedAway(dir, name string) bool {
 	if !filepath.IsLocal(name) || strings.ContainsRune(name, filepath.Separator) {
 		return false
 	}

@@ -1,4 +1,4 @@
-package hypervisor
+package qemu
 
 import (
 	"bytes"
@@ -14,47 +14,47 @@ import (
 // file would cause that.
 const scanInterval = 2 * time.Second
 
-// pidTable finds the QEMU processes of domains.
-type pidTable struct {
-	runDir, procDir string
+// Processes finds the QEMU processes of domains.
+type Processes struct {
+	RunDir, ProcDir string
 
 	mu      sync.Mutex
 	found   map[string][]int // processes by UUID; guarded by mu
 	scanned time.Time        // guarded by mu
 }
 
-// findProcess returns the PID of the domain's QEMU process. It uses the PID file if that
+// FindProcess returns the PID of the domain's QEMU process. It uses the PID file if that
 // process has the domain's UUID, and otherwise looks for a process that has. It returns 0
 // if there is none, or more than one, as during a migration between hosts that share
 // /proc.
-func (t *pidTable) findProcess(name, id string) int {
-	b, err := os.ReadFile(filepath.Join(t.runDir, name+".pid"))
+func (t *Processes) FindProcess(name, id string) int {
+	b, err := os.ReadFile(filepath.Join(t.RunDir, name+".pid"))
 	if err == nil {
-		if pid, err := strconv.Atoi(strings.TrimSpace(string(b))); err == nil && t.domainOf(pid) == id {
+		if pid, err := strconv.Atoi(strings.TrimSpace(string(b))); err == nil && t.DomainOf(pid) == id {
 			return pid
 		}
 	}
-	if pids := t.scanProcesses()[id]; len(pids) == 1 && t.domainOf(pids[0]) == id {
+	if pids := t.scanProcesses()[id]; len(pids) == 1 && t.DomainOf(pids[0]) == id {
 		return pids[0]
 	}
 	return 0
 }
 
 // scanProcesses returns the PIDs of all QEMU processes by domain.
-func (t *pidTable) scanProcesses() map[string][]int {
+func (t *Processes) scanProcesses() map[string][]int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.found != nil && time.Since(t.scanned) < scanInterval {
 		return t.found
 	}
-	entries, err := os.ReadDir(t.procDir)
+	entries, err := os.ReadDir(t.ProcDir)
 	if err != nil {
 		return nil
 	}
 	t.found, t.scanned = map[string][]int{}, time.Now()
 	for _, e := range entries {
 		if pid, err := strconv.Atoi(e.Name()); err == nil {
-			if id := t.domainOf(pid); id != "" {
+			if id := t.DomainOf(pid); id != "" {
 				t.found[id] = append(t.found[id], pid)
 			}
 		}
@@ -62,9 +62,9 @@ func (t *pidTable) scanProcesses() map[string][]int {
 	return t.found
 }
 
-// domainOf returns the UUID of a QEMU process's domain, "" for any other process.
-func (t *pidTable) domainOf(pid int) string {
-	b, err := os.ReadFile(filepath.Join(t.procDir, strconv.Itoa(pid), "cmdline"))
+// DomainOf returns the UUID of a QEMU process's domain, "" for any other process.
+func (t *Processes) DomainOf(pid int) string {
+	b, err := os.ReadFile(filepath.Join(t.ProcDir, strconv.Itoa(pid), "cmdline"))
 	if err != nil {
 		return ""
 	}

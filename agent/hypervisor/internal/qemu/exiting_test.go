@@ -1,4 +1,4 @@
-package hypervisor
+package qemu
 
 import (
 	"os"
@@ -11,25 +11,25 @@ import (
 
 // TestIsExiting ends a process of the test, which stays a zombie until the test waits for it.
 func TestIsExiting(t *testing.T) {
-	pids := pidTable{procDir: "/proc"}
+	pids := Processes{ProcDir: "/proc"}
 	cmd := exec.Command("sleep", "1000")
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	pid := cmd.Process.Pid
-	if pids.isExiting(pid) {
+	if pids.IsExiting(pid) {
 		t.Error("a process that runs counts as ending")
 	}
 	if err := cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	for begun := time.Now(); !pids.isExiting(pid); {
+	for begun := time.Now(); !pids.IsExiting(pid); {
 		if time.Since(begun) > 10*time.Second {
 			t.Fatal("a killed process does not count as ending")
 		}
 	}
 	_ = cmd.Wait() // it was killed
-	if !pids.isExiting(pid) {
+	if !pids.IsExiting(pid) {
 		t.Error("a process that is gone does not count as ended")
 	}
 }
@@ -51,7 +51,7 @@ func TestEveryThreadMustExit(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := (&pidTable{procDir: root}).isExiting(7); got != c.want {
+		if got := (&Processes{ProcDir: root}).IsExiting(7); got != c.want {
 			t.Errorf("main thread %q, virtual CPU %q: exiting %t, want %t", c.leader, c.vcpu, got, c.want)
 		}
 	}

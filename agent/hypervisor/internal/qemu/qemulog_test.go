@@ -1,4 +1,4 @@
-package hypervisor
+package qemu
 
 import (
 	"os"
@@ -35,12 +35,12 @@ func TestMigrationIsFoundInTheLog(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "web.log"), []byte(c.text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got := migratedAway(dir, "web"); got != c.want {
+		if got := MigratedAway(dir, "web"); got != c.want {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
 	}
 	for _, name := range []string{"absent", "../web", "a/b", ""} {
-		if migratedAway(t.TempDir(), name) {
+		if MigratedAway(t.TempDir(), name) {
 			t.Errorf("%q counts as migrated without a log", name)
 		}
 	}

@@ -1,4 +1,4 @@
-package hypervisor
+package qemu
 
 import (
 	"os"
@@ -17,14 +17,14 @@ func TestOnlyLibvirtsConfirmationCounts(t *testing.T) {
 		"<domain><metadata>" + confirmed + "</metadata></domain>": false, // the VM's owner wrote it
 		confirmed + "<cut": false,
 	} {
-		status := statusFile{path: filepath.Join(t.TempDir(), "web.xml")}
-		if status.isConfirmed() {
+		status := StatusFile{Path: filepath.Join(t.TempDir(), "web.xml")}
+		if status.IsConfirmed() {
 			t.Error("confirmed without a file")
 		}
-		if err := os.WriteFile(status.path, []byte("<domstatus>"+within+"</domstatus>"), 0o600); err != nil {
+		if err := os.WriteFile(status.Path, []byte("<domstatus>"+within+"</domstatus>"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got := status.isConfirmed(); got != want {
+		if got := status.IsConfirmed(); got != want {
 			t.Errorf("%s: confirmed %t", within, got)
 		}
 	}

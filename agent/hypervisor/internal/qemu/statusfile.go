@@ -1,4 +1,4 @@
-package hypervisor
+package qemu
 
 import (
 	"bytes"
@@ -6,27 +6,27 @@ import (
 	"os"
 )
 
-// statusFile is the file in which libvirt keeps the state of a running VM for its own next start.
+// StatusFile is the file in which libvirt keeps the state of a running VM for its own next start.
 // libvirt replaces it as a whole.
-type statusFile struct {
-	path string
+type StatusFile struct {
+	Path string
 	last os.FileInfo // when it was last read
 }
 
-// hasSPICE reports whether the VM has a SPICE console.
-func (s *statusFile) hasSPICE() bool {
-	text, err := os.ReadFile(s.path)
+// HasSPICE reports whether the VM has a SPICE console.
+func (s *StatusFile) HasSPICE() bool {
+	text, err := os.ReadFile(s.Path)
 	return err == nil && bytes.Contains(text, []byte("<graphics type='spice'"))
 }
 
-// isConfirmed reports whether libvirt has noted, since the last call, that the destination has
+// IsConfirmed reports whether libvirt has noted, since the last call, that the destination has
 // finished the VM's migration. It returns false if the file cannot be read.
-func (s *statusFile) isConfirmed() bool {
-	info, err := os.Stat(s.path)
+func (s *StatusFile) IsConfirmed() bool {
+	info, err := os.Stat(s.Path)
 	if err != nil || s.last != nil && os.SameFile(s.last, info) && info.ModTime().Equal(s.last.ModTime()) && info.Size() == s.last.Size() {
 		return false
 	}
-	text, err := os.ReadFile(s.path)
+	text, err := os.ReadFile(s.Path)
 	if err != nil {
 		return false
 	}
@@ -41,5 +41,5 @@ func (s *statusFile) isConfirmed() bool {
 			Phase string `xml:"phase,attr"`
 		} `xml:"job"`
 	}
-	return xml.Unmarshal(text, &status) == nil && status.Job.Kind == JobMigrationOut && status.Job.Phase == confirmed
+	return xml.Unmarshal(text, &status) == nil && status.Job.Kind == "migration out" && status.Job.Phase == confirmed
 }

@@ -1,4 +1,4 @@
-package hypervisor
+package storage
 
 import (
 	"crypto/sha256"
@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 
+	"headroom/agent/platform"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -20,30 +22,38 @@ import (
 // that opens the same disk, and differs for any other disk. A VM moves only where all
 // its disks have the identity that they have at its source.
 
-// errNotShared means that a disk belongs to this host alone, as far as can be known.
-var errNotShared = errors.New("it is not on shared storage")
+// PathIdentity begins the identity of a disk in libvirt.shared_paths.
+const PathIdentity = "path:"
 
-// diskFinder reads the identity of disks from this host's kernel.
-type diskFinder struct {
+// ErrNotShared means that a disk belongs to this host alone, as far as can be known.
+var ErrNotShared = errors.New("it is not on shared storage")
+
+// Finder reads the identity of disks from this host's kernel.
+type Finder struct {
 	sysfs       string   // /sys
 	mountTable  string   // /proc/self/mountinfo
 	sharedPaths []string // folders that the operator knows to be the same on every host
 	contents    *contentCache
 }
 
-// isWithin reports whether a file is in one of the folders, or below it.
-func isWithin(file string, folders ...string) bool {
+// NewFinder returns a finder for this host.
+func NewFinder(sharedPaths []string) Finder {
+	return Finder{sysfs: "/sys", mountTable: MountTable, sharedPaths: sharedPaths, contents: &contentCache{}}
+}
+
+// IsWithin reports whether a file is in one of the folders, or below it.
+func IsWithin(file string, folders ...string) bool {
 	return slices.ContainsFunc(folders, func(folder string) bool {
 		rel, err := filepath.Rel(folder, file)
 		return err == nil && filepath.IsLocal(rel)
 	})
 }
 
-// identify returns the identity of an image file or a block device.
-func (f *diskFinder) identify(disk *Disk) (string, error) {
+// Identify returns the identity of an image file or a block device.
+func (f *Finder) Identify(disk *platform.Disk) (string, error) {
 	path := disk.Source
-	if isWithin(path, f.sharedPaths...) {
-		return pathIdentity + path, nil
+	if IsWithin(path, f.sharedPaths...) {
+		return PathIdentity + path, nil
 	}
 	var st unix.Stat_t
 	if err := unix.Stat(path, &st); err != nil {
@@ -53,7 +63,7 @@ func (f *diskFinder) identify(disk *Disk) (string, error) {
 		return f.identifyDevice(st.Rdev)
 	}
 	id, err := f.identifyFile(path, &st)
-	if errors.Is(err, errNotShared) && (disk.ReadOnly || strings.HasPrefix(disk.Identity, contentIdentity)) {
+	if errors.Is(err, ErrNotShared) && (disk.ReadOnly || strings.HasPrefix(disk.Identity, ContentIdentity)) {
 		return f.contents.identify(path, &st)
 	}
 	return id, err
@@ -61,11 +71,11 @@ func (f *diskFinder) identify(disk *Disk) (string, error) {
 
 // identifyFile returns the identity of a file on a file system that several hosts
 // mount at once.
-func (f *diskFinder) identifyFile(path string, st *unix.Stat_t) (string, error) {
-	if !isFileSystemShared(path, f.mountTable) {
-		return "", errNotShared
+func (f *Finder) identifyFile(path string, st *unix.Stat_t) (string, error) {
+	if !IsFileSystemShared(path, f.mountTable) {
+		return "", ErrNotShared
 	}
-	m, err := mountOf(path, f.mountTable)
+	m, err := MountOf(path, f.mountTable)
 	if err != nil {
 		return "", err
 	}
@@ -91,8 +101,8 @@ func (f *diskFinder) identifyFile(path string, st *unix.Stat_t) (string, error) 
 	return m.FSType + ":" + m.Source + ":" + inode, nil
 }
 
-// isSameDisk compares two identities. Hosts may mount one CephFS with different sources.
-func isSameDisk(a, b string) bool {
+// IsSameDisk compares two identities. Hosts may mount one CephFS with different sources.
+func IsSameDisk(a, b string) bool {
 	namesA, inodeA := splitCephIdentity(a)
 	namesB, inodeB := splitCephIdentity(b)
 	return a == b || inodeA == inodeB && slices.ContainsFunc(namesA, func(name string) bool { return slices.Contains(namesB, name) })
@@ -115,7 +125,7 @@ func splitCephIdentity(identity string) (names []string, inode string) {
 }
 
 // identifyDevice returns the identity of a block device by its number.
-func (f *diskFinder) identifyDevice(number uint64) (string, error) {
+func (f *Finder) identifyDevice(number uint64) (string, error) {
 	link := filepath.Join(f.sysfs, "dev/block", fmt.Sprintf("%d:%d", unix.Major(number), unix.Minor(number)))
 	dir, err := filepath.EvalSymlinks(link)
 	if err != nil {
@@ -132,7 +142,7 @@ const maxDeviceDepth = 16
 // and for a mapped device its own UUID with the identities of what it lies on. The
 // UUID alone is not enough: hosts that were cloned have volume groups of equal UUIDs
 // on different disks.
-func (f *diskFinder) identifyBlock(dir string, depth int) (string, error) {
+func (f *Finder) identifyBlock(dir string, depth int) (string, error) {
 	if depth > maxDeviceDepth {
 		return "", fmt.Errorf("more than %d block devices lie on each other", maxDeviceDepth)
 	}
@@ -152,13 +162,13 @@ func (f *diskFinder) identifyBlock(dir string, depth int) (string, error) {
 			return "wwn:" + name, nil
 		}
 	}
-	return "", fmt.Errorf("%w, or its device %s has no world-wide name that proves it", errNotShared, filepath.Base(dir))
+	return "", fmt.Errorf("%w, or its device %s has no world-wide name that proves it", ErrNotShared, filepath.Base(dir))
 }
 
-func (f *diskFinder) identifyMapped(dir, uuid string, depth int) (string, error) {
+func (f *Finder) identifyMapped(dir, uuid string, depth int) (string, error) {
 	below, err := os.ReadDir(filepath.Join(dir, "slaves"))
 	if err != nil || len(below) == 0 {
-		return "", fmt.Errorf("%w: the kernel does not say what %s lies on", errNotShared, filepath.Base(dir))
+		return "", fmt.Errorf("%w: the kernel does not say what %s lies on", ErrNotShared, filepath.Base(dir))
 	}
 	var parts []string
 	for _, d := range below {

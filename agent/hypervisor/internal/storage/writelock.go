@@ -1,0 +1,36 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// Bytes of an image file that are locked while a VM writes to it. A second QEMU that wants
+// to write finds one locked, and does not start.
+const (
+	QemuUnsharedWrite = 200 + 1 // by QEMU, see block/file-posix.c
+	VirtlockdByte     = 0       // by virtlockd
+)
+
+// CheckWriteLock returns an error if nothing locks the image file against a second writer.
+// It asks the kernel without opening the file for writing.
+func CheckWriteLock(path string) error {
+	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
+	if err != nil {
+		return fmt.Errorf("check its lock: %w", err)
+	}
+	defer f.Close()
+	for _, at := range []int64{QemuUnsharedWrite, VirtlockdByte} {
+		lock := unix.Flock_t{Type: unix.F_WRLCK, Start: at, Len: 1}
+		if err := unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &lock); err != nil {
+			return fmt.Errorf("check its lock: %w", err)
+		}
+		if lock.Type != unix.F_UNLCK {
+			return nil
+		}
+	}
+	return errors.New("it is not locked, so that a second QEMU could write to it")
+}
