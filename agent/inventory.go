@@ -3,7 +3,6 @@ package agent
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"time"
 
 	"headroom/agent/host"
@@ -75,10 +74,6 @@ func (a *Agent) requestInventory() {
 func (a *Agent) readInventory(ctx context.Context) inventory {
 	inv := inventory{at: time.Now()}
 	inv.host, inv.hostErr = a.opts.Host.Status()
-	if ok, err := a.driver.Connected(); !ok {
-		inv.err = fmt.Errorf("the hypervisor does not answer: %w", err)
-		return inv
-	}
 	if inv.domains, inv.err = a.driver.Domains(ctx); inv.err != nil {
 		return inv
 	}
@@ -103,5 +98,7 @@ func (a *Agent) processor() string { return a.hostInfo().Processor }
 
 // hostInfo returns what the platform said about this host at the last inventory.
 func (a *Agent) hostInfo() *platform.HostInfo {
-	return cmp.Or(a.info.Load(), &platform.HostInfo{})
+	return cmp.Or(a.info.Load(), &noHostInfo)
 }
+
+var noHostInfo platform.HostInfo

@@ -99,6 +99,16 @@ func TestOnlyTheVMsOfThisMemberAreListed(t *testing.T) {
 	}
 }
 
+func TestVMsOfOneUUIDAreToldApart(t *testing.T) {
+	stopped, twin := newWeb(), newWeb()
+	stopped.Name, stopped.Status, twin.Name = "old", "Stopped", "twin"
+	m, _ := newFake(t, stopped, newWeb(), twin)
+	list, err := m.Domains(t.Context())
+	if err != nil || len(list) != 2 || list[0].ID != "u" || list[1].ID == "u" || !strings.Contains(list[1].MigrationBlocker, "UUID of shop_web") {
+		t.Errorf("%+v, %v", list, err)
+	}
+}
+
 func TestWhatKeepsAVMHereIsSaidWithItsMend(t *testing.T) {
 	config := func(key, value string) func(*instance) { return func(in *instance) { in.Config[key] = value } }
 	dev := func(name string, d device) func(*instance) { return func(in *instance) { in.Devices[name] = d } }

@@ -81,7 +81,7 @@ type listing struct {
 	operations operations
 }
 
-// Domains lists the VMs of this host. Containers are none: they count as the host's own load.
+// Domains lists the VMs that run on this host. Containers are none: they count as the host's own load.
 func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 	c, err := m.readCluster(ctx)
 	if err != nil {
@@ -93,6 +93,7 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 			path += "&filter=" + url.QueryEscape("location eq "+c.node())
 		}
 		if l.instances, err = get[[]instance](ctx, m, path); err == nil {
+			l.instances = slices.DeleteFunc(l.instances, func(in instance) bool { return in.state() == platform.ShutOff })
 			l.operations, _ = m.readOperations(ctx) // it fails while another member dies, and CheckMove asks again
 		}
 		return l, err
@@ -101,10 +102,18 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 		return nil, err
 	}
 	var out []platform.Domain
+	names := map[string]string{} // by ID
 	for i := range list.instances {
-		if in := &list.instances[i]; c.hasVM(in) {
-			out = append(out, m.newDomain(&c, in, list.operations))
+		in := &list.instances[i]
+		if !c.hasVM(in) {
+			continue
 		}
+		dom := m.newDomain(&c, in, list.operations)
+		if other := names[dom.ID]; other != "" { // an imported backup keeps the UUID
+			dom.ID += "-" + dom.Name
+			dom.Block(fmt.Sprintf("it has the UUID of %s: stop it, and run %s", other, in.formatCommand("config unset", "volatile.uuid")))
+		}
+		names[dom.ID], out = dom.Name, append(out, dom)
 	}
 	return out, nil
 }

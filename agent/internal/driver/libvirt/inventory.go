@@ -2,6 +2,7 @@ package libvirt
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"headroom/agent/api"
@@ -41,6 +42,9 @@ func (d *Driver) DirtyRate(ctx context.Context, id string) (float64, error) {
 
 // Domains lists the domains, and does what has to be done with each list.
 func (d *Driver) Domains(ctx context.Context) ([]platform.Domain, error) {
+	if ok, err := d.hv.Connected(); !ok {
+		return nil, fmt.Errorf("the hypervisor does not answer: %w", err)
+	}
 	domains, err := d.hv.Domains(ctx)
 	if err != nil {
 		return nil, err
