@@ -11,7 +11,7 @@ import (
 // The part after the slash is the tier.
 var samplerTests = map[machines.Release]string{
 	machines.Bookworm: "(TestFaultsSwitchesAndBytes|TestKnownThreadsAgreeWithWalk|TestWaitTailCountsSingleWaits|TestExitsOfARealVM)/iter",
-	machines.Trixie:   "(TestTiersAgreeWithProcfs|TestSleepOfMovedThreadIsNoWait|TestTapsCountFramesAndDrops|TestExitsOfARealVM|TestUnnamedVCPUIsFound)/syscall",
+	machines.Trixie:   "(TestTiersAgreeWithProcfs|TestSleepOfMovedThreadIsNoWait|TestTapsCountFramesAndDrops|TestExitsOfARealVM|TestUnnamedVCPU)/syscall",
 }
 
 // TestSamplerOnDebian runs tests of package bpf on stock kernels. There a test that is

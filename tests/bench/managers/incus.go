@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,26 +21,28 @@ type incusFigures struct {
 	Cold         int `json:"cold_moves"`
 	DoubleOrders int `json:"double_orders"`
 	Leaked       int `json:"leaked_leases"`
+	Calls        int `json:"incus_calls_per_minute"`
 }
 
-// fault is a daemon that is killed some time after a move was ordered. systemd starts it again.
+// fault is a daemon that is killed during a move. systemd starts it again.
 type fault struct {
 	daemon   string
 	atSource bool
-	after    time.Duration
+	// isLate waits until the destination has a QEMU. Else the move has just been ordered.
+	isLate bool
 }
 
 func (f fault) String() string {
 	if f.daemon == "" {
 		return "nothing"
 	}
-	return fmt.Sprintf("%s at the %s after %v", f.daemon, map[bool]string{true: "source", false: "destination"}[f.atSource], f.after)
+	return fmt.Sprintf("%s at the %s, %s", f.daemon, map[bool]string{true: "source", false: "destination"}[f.atSource],
+		map[bool]string{true: "late", false: "early"}[f.isLate])
 }
 
-// A move takes about 15 seconds.
 var faults = []fault{
-	{"headroom", true, 0}, {"headroom", true, 8 * time.Second}, {"headroom", false, 0}, {"headroom", false, 8 * time.Second},
-	{"incus", false, 2 * time.Second}, {"incus", true, 2 * time.Second}, {"incus", false, 8 * time.Second}, {"incus", true, 8 * time.Second},
+	{"incus", true, true}, {"incus", false, true}, {"incus", true, false}, {"incus", false, false},
+	{"headroom", true, true}, {"headroom", false, true}, {"headroom", true, false}, {"headroom", false, false},
 }
 
 // logRequests lets incusd log each request.
@@ -48,6 +51,8 @@ const logRequests = `sed -i 's/--group incus-admin/& --debug/' /usr/libexec/incu
 
 // agentRequests prints what the agent has asked of incusd.
 const agentRequests = `grep -a 'Handling API request' /var/log/incus/incus.log | grep -a username=headroom`
+
+const countOrders = agentRequests + " | grep -a method=POST | wc -l"
 
 // pair is the two members. The guest is on from.
 type pair struct {
@@ -77,11 +82,14 @@ func measureIncus(ctx context.Context, run *runner.Run, o *options, all *figures
 			return err
 		}
 	}
-	calls, err := machines.SumOutputs(ctx, fmt.Sprintf("n=$(%[1]s | wc -l); sleep 120; echo $(($(%[1]s | wc -l) - n))", agentRequests), p.from)
-	if all.CallsPerMinute = (calls + 1) / 2; err != nil || calls == 0 {
+	calls, err := machines.SumOutputs(ctx, fmt.Sprintf("n=$(%[1]s | wc -l); sleep 60; echo $(($(%[1]s | wc -l) - n))", agentRequests), p.from)
+	if all.Calls = calls; err != nil || calls == 0 {
 		return errors.Join(errors.New("the agent's calls are not counted"), err)
 	}
-	for _, f := range append(make([]fault, o.moves), faults...) {
+	if err := p.runCommands(ctx); err != nil {
+		return err
+	}
+	for _, f := range slices.Concat(faults, make([]fault, o.moves)) {
 		if f.daemon != "" && !o.match.MatchString(f.String()) {
 			continue
 		}
@@ -90,13 +98,41 @@ func measureIncus(ctx context.Context, run *runner.Run, o *options, all *figures
 		}
 	}
 	run.Page.ShowSection("Incus", fmt.Sprintf("Each line is one move of a guest with its disk, until both agents have ended it. Between moves an agent "+
-		"made %d calls a minute, with one VM; it makes none for each VM.", all.CallsPerMinute), p.table)
+		"made %d calls a minute, with one VM; it makes none for each VM.", all.Calls), p.table)
+	return p.measureContainer(ctx, run)
+}
+
+// runCommands runs the commands that must work on every platform.
+func (p *pair) runCommands(ctx context.Context) error {
+	for _, command := range []string{"doctor", "cluster", "plan", "explain web", "rules", "place --like web", "capacity", "drain --dry-run", "report"} {
+		out, err := p.from.Run(ctx, "headroom "+command)
+		if fmt.Fprintf(os.Stderr, "$ headroom %s\n%s", command, out); err != nil {
+			return err
+		}
+	}
 	return nil
+}
+
+// launchBusyContainer starts a container whose only process is a shell in a loop.
+const launchBusyContainer = `mkdir -p busy/rootfs/{sbin,proc,sys,dev} && cd busy && cp --parents -L /bin/sh $(ldd /bin/sh | grep -o '/[^ ]*') rootfs &&
+	printf '#!/bin/sh\nwhile :; do :; done\n' >rootfs/sbin/init && chmod +x rootfs/sbin/init &&
+	printf 'architecture: x86_64\ncreation_date: 1\n' >metadata.yaml && tar cf ../busy.tar . --transform 's,^./,,' &&
+	incus image import ../busy.tar --alias busy && incus launch busy busy --no-profiles --storage local --target $HOSTNAME -c security.privileged=true`
+
+// measureContainer measures how a busy container lowers the capacity of its host.
+func (p *pair) measureContainer(ctx context.Context, run *runner.Run) error {
+	before, err := p.from.Status(ctx)
+	if err := cmp.Or(err, p.from.RunQuietly(ctx, launchBusyContainer+" && sleep 120")); err != nil {
+		return err
+	}
+	after, err := p.from.Status(ctx)
+	run.Page.ShowSection("A container", "The cores that the agent counts for VMs, before a container keeps one CPU busy and two minutes later. "+
+		"It averages over five minutes.", fmt.Sprintf("| before | after |\n| --: | --: |\n| %.2f | %.2f |\n", before.Host.CPUCores, after.Host.CPUCores))
+	return err
 }
 
 // moveGuest moves the guest once, and counts what went wrong.
 func (p *pair) moveGuest(ctx context.Context, f fault) error {
-	const countOrders = agentRequests + " | grep -a method=POST | wc -l"
 	before, err := p.from.WaitTinyCount(ctx, p.guest, 0)
 	ordersBefore, errOrders := machines.SumOutputs(ctx, countOrders, p.from, p.to)
 	if err := errors.Join(err, errOrders, p.from.WaitReady(ctx), p.to.WaitReady(ctx)); err != nil {
@@ -106,9 +142,7 @@ func (p *pair) moveGuest(ctx context.Context, f fault) error {
 	attempt, err := p.from.StartMigration(ctx, p.guest, p.to)
 	begun := time.Now()
 	if err == nil && f.daemon != "" {
-		victim := map[bool]*machines.Machine{true: p.from, false: p.to}[f.atSource]
-		err = errors.Join(p.from.RunQuietly(ctx, fmt.Sprintf("until [ $(%s) -gt %d ] || [ $SECONDS -gt 60 ]; do sleep 0.3; done; sleep %g",
-			countOrders, ordersHere, f.after.Seconds())), victim.RunQuietly(ctx, "systemctl kill -s KILL --kill-whom=main "+f.daemon))
+		err = p.strike(ctx, f, ordersHere)
 	}
 	struck := time.Now()
 	if err != nil {
@@ -140,6 +174,20 @@ func (p *pair) moveGuest(ctx context.Context, f fault) error {
 		return err
 	}
 	return p.replaceGuest(ctx)
+}
+
+// strike kills a daemon, once the source's agent has sent more than a number of orders.
+func (p *pair) strike(ctx context.Context, f fault, orders int) error {
+	const await = "until %s || [ $SECONDS -gt 120 ]; do sleep 0.5; done"
+	err := p.from.RunQuietly(ctx, fmt.Sprintf(await, fmt.Sprintf("[ $(%s) -gt %d ]", countOrders, orders)))
+	if err == nil && f.isLate {
+		err = p.to.RunQuietly(ctx, fmt.Sprintf(await, "pgrep qemu-system"))
+	}
+	victim := p.to
+	if f.atSource {
+		victim = p.from
+	}
+	return cmp.Or(err, victim.RunQuietly(ctx, "systemctl kill -s KILL --kill-whom=main "+f.daemon))
 }
 
 // findGuest checks that the guest counts on where its agent says, and returns how many processes the other host has.

@@ -7,7 +7,6 @@ import (
 	"os"
 	"time"
 
-	"headroom/tests/bench/runner"
 	"headroom/tests/proxmox"
 )
 
@@ -17,12 +16,12 @@ type proxmoxFigures struct {
 	SchemaErrors *int `json:"proxmox_schema_errors"`
 }
 
-func playSituations(ctx context.Context, run *runner.Run, o *options, all *figures) (err error) {
+func playSituations(ctx context.Context, o *options, all *figures) (out section) {
 	c, down, err := proxmox.Up(ctx, o.bin, o.schema)
 	if err != nil {
-		return err
+		return section{err: err}
 	}
-	defer func() { err = errors.Join(err, down()) }()
+	defer func() { out.err = errors.Join(out.err, down()) }()
 	f := &proxmoxFigures{}
 	all.proxmoxFigures = f
 	table := "| situation | result |\n| --- | --- |\n"
@@ -46,22 +45,20 @@ func playSituations(ctx context.Context, run *runner.Run, o *options, all *figur
 	if o.schema != "" {
 		f.SchemaErrors = new(len(c.SchemaErrors()))
 	}
-	run.Page.AddSection("A stand-in for Proxmox VE", "A situation is right if the agents say what they should, order as many moves as they should, "+
-		"leave no lease, and the guest counts on where it belongs.", table)
-	return nil
+	return section{"A stand-in for Proxmox VE", "A situation is right if the agents say what they should, order as many moves as they should, " +
+		"leave no lease, and the guest counts on where it belongs.", table, nil}
 }
 
-func countCalls(ctx context.Context, run *runner.Run, o *options, f *figures) (err error) {
+func countCalls(ctx context.Context, o *options, f *figures) (out section) {
 	const guests, lasts = 100, 4 * time.Minute
 	c, down, err := proxmox.Up(ctx, o.bin, o.schema)
 	if err != nil {
-		return err
+		return section{err: err}
 	}
-	defer func() { err = errors.Join(err, down()) }()
+	defer func() { out.err = errors.Join(out.err, down()) }()
 	idle, moving, err := c.CountCalls(ctx, guests, lasts)
-	f.CallsPerMinute, f.CallsPerMinuteMove = max(f.CallsPerMinute, idle), moving
-	run.Page.ShowSection("Calls to the stand-in", fmt.Sprintf("The most calls in any minute of an agent with %d VMs, in its first %v, "+
+	f.CallsPerMinute, f.CallsPerMinuteMove = idle, moving
+	return section{"Calls to the stand-in", fmt.Sprintf("The most calls in any minute of an agent with %d VMs, in its first %v, "+
 		"in which it reads the VMs' details.", guests, lasts),
-		fmt.Sprintf("| without a move | with a move under HA |\n| --: | --: |\n| %d | %d |\n", idle, moving))
-	return err
+		fmt.Sprintf("| without a move | with a move under HA |\n| --: | --: |\n| %d | %d |\n", idle, moving), err}
 }
