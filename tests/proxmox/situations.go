@@ -54,9 +54,9 @@ var moveSituations = []Situation{
 		play: inOrder(says("h0", "drain --dry-run", "web.*h2"), says("h0", "drain --wait --timeout 2m", "<nil>"))},
 	{Name: "room is counted",
 		play: inOrder(soon(says("h0", "place --vcpus 1 --memory 64MiB", `h\d.*\n<nil>|(?s)h\d.*<nil>`)), says("h0", "capacity", "(?s)h0.*<nil>"))},
-	{Name: "the past is imported", guest: func(g *guest) { g.meanCPU = 0.25 },
-		play: inOrder(soon(says("h0", "status", "forecast for 1 of 1 VMs")),
-			says("h0", "simulate --cluster", "(?s)days.*<nil>"), says("h0", "report", "<nil>"))},
+	{Name: "the past is imported", guest: func(g *guest) { g.meanCPU = 0.25 }, prepare: hasNeighbour(func(g *guest) { g.meanCPU = 0.5 }),
+		play: inOrder(soon(says("h0", "status", "forecast for 2 of 2 VMs")),
+			says("h0", "simulate --cluster", "(?s)2 VMs on 3 hosts.*<nil>"), says("h0", "report", "<nil>"))},
 	{Name: "another's move is counted, and the past follows", guest: func(g *guest) { g.meanCPU = 0.25 }, home: "h2",
 		play: inOrder(soon(says("h0", "status", "forecast for 1 of 1 VMs")), changes(func(s *state) { s.guests[web].meanCPU = 0 }), isMovedByHand("h2"),
 			soon(says("h0", "migrations", `web +h0 +h2 +source +1 +moved .* other`)), soon(says("h2", "status", "forecast for 1 of 1 VMs")))},
@@ -134,7 +134,7 @@ var faultSituations = []Situation{
 	{Name: "the source's agent is away until a move has ended", guest: underHA, home: "h1", orders: 1,
 		play: inOrder(starts, restarts("h0", 25*time.Second), hasMoved)},
 	{Name: "the destination's agent is killed during a move", cluster: slowCopy, home: "h1", orders: 1,
-		play: inOrder(starts, restarts("h1", 0), says("h1", "status", "1 leases"), hasMoved)},
+		play: inOrder(starts, restarts("h1", 0), soon(says("h1", "status", "1 leases")), hasMoved)},
 }
 
 var tokenSituations = []Situation{

@@ -58,8 +58,10 @@ func addDisk(dom *platform.Domain, c *cluster, in *instance, name string) {
 			size = defaultDiskBytes
 		}
 		disk.Image = &platform.Image{Format: platform.FormatRaw, Size: int64(size), Allocated: int64(size)}
-		dom.LocalDisks = fmt.Sprintf("its disk %s is in the pool %s, which each host has for itself: to copy it with each move, run %s",
-			name, pool, in.formatCommand("config set", keyPrefix+"disks=move"))
+		dom.LocalDisks = fmt.Sprintf("its disk %s is in the pool %s, which each host has for itself", name, pool)
+		if !dom.Metadata.MovesDisks {
+			dom.LocalDisks += ": to copy it with each move, run " + in.formatCommand("config set", keyPrefix+"disks=move")
+		}
 	default:
 		dom.Block(fmt.Sprintf("its disk %s is only on this host: put it into a shared pool, or run %s", name, in.formatCommand("config device remove", name)))
 	}

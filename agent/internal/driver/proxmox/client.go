@@ -172,7 +172,7 @@ func newError(a rest.Answer) error {
 		Errors  map[string]string `json:"errors"`
 	}
 	_ = json.Unmarshal(a.Body, &body) // errors of the proxy have no JSON
-	text := cmp.Or(body.Message, a.Reason)
+	text := strings.TrimSpace(cmp.Or(body.Message, a.Reason))
 	for _, name := range slices.Sorted(maps.Keys(body.Errors)) {
 		text += " " + name + ": " + body.Errors[name]
 	}

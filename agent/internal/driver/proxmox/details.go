@@ -192,8 +192,10 @@ func (p *precondition) apply(dom *platform.Domain, isReplicated bool) {
 		}
 	}
 	if slices.SortFunc(dom.Disks, func(a, b platform.Disk) int { return cmp.Compare(a.Target, b.Target) }); len(dom.Disks) > 0 {
-		dom.LocalDisks = fmt.Sprintf("its disk %s is only on this node: to copy it with each move, give the VM the tag %sdisks.move",
-			dom.Disks[0].Source, tagPrefix)
+		dom.LocalDisks = fmt.Sprintf("its disk %s is only on this node", dom.Disks[0].Source)
+		if !dom.Metadata.MovesDisks {
+			dom.LocalDisks += ": to copy it with each move, give the VM the tag " + tagPrefix + "disks.move"
+		}
 	}
 }
 
