@@ -183,7 +183,8 @@ func (d *Driver) concludeDeparture(ctx context.Context, vm planner.VMID, dep dep
 	case place.Node == dep.Order.To:
 		result.Outcome, reason = negotiate.OutcomeMoved, place.Failure
 	case place.Node == dep.Order.From:
-		result.Outcome, reason = negotiate.OutcomeAborted, joinReasons("the VM runs here", failure)
+		result.Outcome, reason = negotiate.OutcomeAborted,
+			"the VM runs here: "+cmp.Or(failure, "the manager has lost its task, or does not say why it has ended")
 	default:
 		result.Outcome, reason = negotiate.OutcomeAborted, "the manager has moved the VM to "+place.Node+" instead"
 	}
