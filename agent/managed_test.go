@@ -179,7 +179,7 @@ func TestManagedMoveSurvivesRestarts(t *testing.T) {
 				synctest.Wait()
 				time.Sleep(after)
 				f.stopAgent(host)
-				time.Sleep(after * after / time.Second)
+				time.Sleep(after / time.Second * after)
 				f.startAgent(host, "advise")
 				if end := f.awaitEnd(); end.Outcome != "moved" || m.countOrders() != 1 || f.runnersOf(web) != "h1" {
 					t.Errorf("h%d stopped after %v: %d orders, on %s, %+v", host, after, m.countOrders(), f.runnersOf(web), end)
@@ -248,7 +248,12 @@ func TestManagedMoveWaitsForAnOperatorIfTheManagerIsAway(t *testing.T) {
 	underManager(t, "advise", func(f *fleet, m *fakeManager, web string) {
 		m.change(func() { m.isAway = true })
 		f.startMove(0, "h1")
-		time.Sleep(31 * time.Minute)
+		cfg := *f.hosts[0].agent.config()
+		cfg.Planner.MaxCopyTime = config.DurationOf(time.Minute)
+		if err := f.hosts[0].agent.Reload(cfg); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Minute)
 		if orphans := f.hosts[0].Orphans(); len(orphans) != 1 || !strings.Contains(orphans[0].Advice, "close") {
 			t.Fatalf("orphans: %+v", orphans)
 		}
@@ -271,7 +276,7 @@ func TestManagedVMThatIsMovedBackIsLeftAlone(t *testing.T) {
 		f.waitUntil(10*time.Minute, "a move", func() bool { return m.countOrders() > 0 })
 		first := f.awaitEnd()
 		m.move(first.VM, int(first.To[1]-'0'), "h0")
-		f.runFor(10 * time.Minute)
+		f.runFor(4 * time.Minute)
 		if f.runnersOf(first.VM) != "h0" || m.countOrders() < 2 {
 			t.Errorf("%s runs on %s after %d orders; another VM should have left", first.VM, f.runnersOf(first.VM), m.countOrders())
 		}
@@ -332,7 +337,7 @@ func TestManagerThatBalancesGetsOnlyAdvice(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		f.runFor(5 * time.Minute)
+		f.runFor(2 * time.Minute)
 		if d := latest(f.hosts[0].Decisions, 1); m.countOrders() > 0 || d[0].Action != string(planner.ActionAdvise) {
 			t.Errorf("%d orders, %+v", m.countOrders(), d)
 		}

@@ -177,6 +177,15 @@ func TestMemberTakesWhatItsStateAndGroupsAllow(t *testing.T) {
 	}
 }
 
+func TestRebalancingIncusGetsOnlyAdvice(t *testing.T) {
+	for interval, want := range map[string]bool{"": false, "0": false, "5": true} {
+		c := cluster{server: server{Config: map[string]string{"cluster.rebalance.interval": interval}}}
+		if why := c.whyAdviseOnly(); (why != "") != want {
+			t.Errorf("%q: %q", interval, why)
+		}
+	}
+}
+
 func TestMoveIsFollowed(t *testing.T) {
 	const wait = "/1.0/operations/t/wait"
 	open := func(description, query string) string {
