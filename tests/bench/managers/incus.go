@@ -94,6 +94,7 @@ func measureIncus(ctx context.Context, run *runner.Run, o *options, all *figures
 			continue
 		}
 		if err := p.moveGuest(ctx, f); err != nil {
+			fmt.Fprintln(os.Stderr, err) // the stand-in may play for a long time yet
 			return fmt.Errorf("move with %v killed: %w", f, err)
 		}
 	}
@@ -214,16 +215,25 @@ func (p *pair) findGuest(ctx context.Context, m api.Migration, before int) (left
 	return machines.SumOutputs(ctx, "pgrep -c qemu-system || true", p.to)
 }
 
-// replaceGuest clears up as docs/guide/incus.md says, and starts another guest: after incusd has died during a
-// move, a VM may not move again before it is restarted.
-func (p *pair) replaceGuest(ctx context.Context) error {
-	const clear = `if pkill qemu-system; then until systemctl restart incus && incus query /1.0 | grep -q '"driver": .*qemu'; do :; done; fi`
-	if err := errors.Join(p.to.RunQuietly(ctx, clear), p.from.RunQuietly(ctx, "incus delete --force "+p.guest)); err != nil {
-		return err
+// restartIncus kills all VMs and incusd, which would wait five minutes for an operation that hangs. A busy
+// machine may need several starts until incusd finds QEMU.
+const restartIncus = `pkill -KILL qemu-system
+	for try in 1 2 3 4 5; do
+		systemctl kill -s KILL --kill-whom=main incus; sleep 2
+		timeout 120 incus query /1.0 | grep -q '"driver": .*qemu' && exit
+	done; false`
+
+// replaceGuest starts anew with another guest: after incusd has died during a move, a VM may not move again
+// before it is restarted.
+func (p *pair) replaceGuest(ctx context.Context) (err error) {
+	for range 3 {
+		err = errors.Join(p.to.RunQuietly(ctx, restartIncus), p.from.RunQuietly(ctx, restartIncus))
+		_ = p.from.RunQuietly(ctx, "timeout 60 incus delete --force "+p.guest) // one that stays is stopped, and in nobody's way
+		p.guest += "x"
+		if err = cmp.Or(err, p.from.LaunchTinyGuest(ctx, p.guest, "")); err == nil {
+			return p.from.RunQuietly(ctx, "until headroom vms | grep -q "+p.guest+" || [ $SECONDS -gt 120 ]; do sleep 2; done")
+		}
+		fmt.Fprintln(os.Stderr, "no new guest yet:", err)
 	}
-	p.guest += "x"
-	if err := p.from.LaunchTinyGuest(ctx, p.guest, ""); err != nil {
-		return err
-	}
-	return p.from.RunQuietly(ctx, "until headroom vms | grep -q "+p.guest+" || [ $SECONDS -gt 120 ]; do sleep 2; done")
+	return err
 }
