@@ -40,10 +40,10 @@ func (f fault) String() string {
 		map[bool]string{true: "late", false: "early"}[f.isLate])
 }
 
-var faults = []fault{
-	{"incus", true, true}, {"incus", false, true}, {"incus", true, false}, {"incus", false, false},
-	{"headroom", true, true}, {"headroom", false, true}, {"headroom", true, false}, {"headroom", false, false},
-}
+var (
+	agentFaults  = []fault{{"headroom", true, false}, {"headroom", false, false}, {"headroom", true, true}, {"headroom", false, true}}
+	incusdFaults = []fault{{"incus", true, false}, {"incus", false, false}, {"incus", true, true}, {"incus", false, true}}
+)
 
 // logRequests lets incusd log each request.
 const logRequests = `sed -i 's/--group incus-admin/& --debug/' /usr/libexec/incus/startup &&
@@ -86,21 +86,31 @@ func measureIncus(ctx context.Context, run *runner.Run, o *options, all *figures
 	if all.Calls = calls; err != nil || calls == 0 {
 		return errors.Join(errors.New("the agent's calls are not counted"), err)
 	}
-	if err := p.runCommands(ctx); err != nil {
-		return err
-	}
-	for _, f := range slices.Concat(faults, make([]fault, o.moves)) {
+	err = p.runCommands(ctx)
+	err = cmp.Or(err, p.moveGuests(ctx, o, slices.Concat(make([]fault, o.moves), agentFaults)))
+	err = cmp.Or(err, p.measureContainer(ctx, run))
+	err = cmp.Or(err, p.moveGuests(ctx, o, incusdFaults)) // last, because they may leave Incus unable to go on
+	run.Page.ShowSection("Incus", fmt.Sprintf("Each line is one move of a guest with its disk, until both agents have ended it. Between moves an agent "+
+		"made %d calls a minute, with one VM; it makes none for each VM.", all.Calls), p.table)
+	return err
+}
+
+// moveGuests moves the guest once for each fault.
+func (p *pair) moveGuests(ctx context.Context, o *options, faults []fault) error {
+	for i, f := range faults {
 		if f.daemon != "" && !o.match.MatchString(f.String()) {
 			continue
 		}
-		if err := p.moveGuest(ctx, f); err != nil {
+		err := p.moveGuest(ctx, f)
+		if err == nil && f.daemon == "incus" && i < len(faults)-1 {
+			err = p.replaceGuest(ctx)
+		}
+		if err != nil {
 			fmt.Fprintln(os.Stderr, err) // the stand-in may play for a long time yet
 			return fmt.Errorf("move with %v killed: %w", f, err)
 		}
 	}
-	run.Page.ShowSection("Incus", fmt.Sprintf("Each line is one move of a guest with its disk, until both agents have ended it. Between moves an agent "+
-		"made %d calls a minute, with one VM; it makes none for each VM.", all.Calls), p.table)
-	return p.measureContainer(ctx, run)
+	return nil
 }
 
 // runCommands runs the commands that must work on every platform.
@@ -123,13 +133,13 @@ const launchBusyContainer = `mkdir -p busy/rootfs/{sbin,proc,sys,dev} && cd busy
 // measureContainer measures how a busy container lowers the capacity of its host.
 func (p *pair) measureContainer(ctx context.Context, run *runner.Run) error {
 	before, err := p.from.Status(ctx)
-	if err := cmp.Or(err, p.from.RunQuietly(ctx, launchBusyContainer+" && sleep 120")); err != nil {
+	if err := cmp.Or(err, p.from.RunQuietly(ctx, launchBusyContainer+" && sleep 60")); err != nil {
 		return err
 	}
 	after, err := p.from.Status(ctx)
-	run.Page.ShowSection("A container", "The cores that the agent counts for VMs, before a container keeps one CPU busy and two minutes later. "+
+	run.Page.ShowSection("A container", "The cores that the agent counts for VMs, before a container keeps one CPU busy and a minute later. "+
 		"It averages over five minutes.", fmt.Sprintf("| before | after |\n| --: | --: |\n| %.2f | %.2f |\n", before.Host.CPUCores, after.Host.CPUCores))
-	return err
+	return cmp.Or(err, p.from.RunQuietly(ctx, "incus delete --force busy"))
 }
 
 // moveGuest moves the guest once, and counts what went wrong.
@@ -142,10 +152,10 @@ func (p *pair) moveGuest(ctx context.Context, f fault) error {
 	ordersHere, _ := machines.SumOutputs(ctx, countOrders, p.from) // it has just worked
 	attempt, err := p.from.StartMigration(ctx, p.guest, p.to)
 	begun := time.Now()
+	var struck time.Time
 	if err == nil && f.daemon != "" {
-		err = p.strike(ctx, f, ordersHere)
+		struck, err = p.strike(ctx, f, ordersHere)
 	}
-	struck := time.Now()
 	if err != nil {
 		return err
 	}
@@ -165,20 +175,19 @@ func (p *pair) moveGuest(ctx context.Context, f fault) error {
 	switch {
 	case f.daemon == "" && ended.Outcome == "moved":
 		p.Migrations++
-	case f.daemon != "" && ended.Ended.After(struck): // the machines have this clock
+	case f.daemon != "" && ended.Ended.After(struck):
 		p.Faults++
 	}
 	left, err := p.findGuest(ctx, ended, before[len(before)-1])
 	line := fmt.Sprintf("| %v | %s | %.0f | %d |\n", f, ended.Outcome, seconds, left)
 	fmt.Fprint(os.Stderr, line, ended.Reason, "\n")
-	if p.table += line; err != nil || f.daemon != "incus" {
-		return err
-	}
-	return p.replaceGuest(ctx)
+	p.table += line
+	return err
 }
 
-// strike kills a daemon, once the source's agent has sent more than a number of orders.
-func (p *pair) strike(ctx context.Context, f fault, orders int) error {
+// strike kills a daemon, once the source's agent has sent more than a number of orders. It returns
+// when that was by the victim's clock: those of the machines lag behind this one.
+func (p *pair) strike(ctx context.Context, f fault, orders int) (time.Time, error) {
 	const await = "until %s || [ $SECONDS -gt 120 ]; do sleep 0.5; done"
 	err := p.from.RunQuietly(ctx, fmt.Sprintf(await, fmt.Sprintf("[ $(%s) -gt %d ]", countOrders, orders)))
 	if err == nil && f.isLate {
@@ -188,7 +197,11 @@ func (p *pair) strike(ctx context.Context, f fault, orders int) error {
 	if f.atSource {
 		victim = p.from
 	}
-	return cmp.Or(err, victim.RunQuietly(ctx, "systemctl kill -s KILL --kill-whom=main "+f.daemon))
+	if err != nil {
+		return time.Time{}, err
+	}
+	at, err := machines.SumOutputs(ctx, "systemctl kill -s KILL --kill-whom=main "+f.daemon+" && date +%s", victim)
+	return time.Unix(int64(at), 0), err
 }
 
 // findGuest checks that the guest counts on where its agent says, and returns how many processes the other host has.
@@ -202,13 +215,16 @@ func (p *pair) findGuest(ctx context.Context, m api.Migration, before int) (left
 	} else if hasMoved {
 		p.from, p.to = p.to, p.from
 	}
-	counts, err := p.from.WaitTinyCount(ctx, p.guest, -1)
+	soon, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	counts, err := p.from.WaitTinyCount(soon, p.guest, -1)
 	if err == nil && isRunning {
-		_, err = p.from.WaitTinyCount(ctx, p.guest, counts[len(counts)-1])
+		_, err = p.from.WaitTinyCount(soon, p.guest, counts[len(counts)-1])
 	}
 	switch {
 	case err != nil || !isRunning:
 		p.Lost++
+		fmt.Fprintln(os.Stderr, "the guest does not count on:", err)
 	case counts[len(counts)-1] <= before || m.Outcome == "moved" && slices.Contains(counts, 0) && counts[0] != 0:
 		p.Cold++
 	}
