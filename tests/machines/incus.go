@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"time"
 
 	"headroom/tests/lab/tiny"
 )
@@ -71,11 +72,18 @@ func (m *Machine) LaunchTinyGuest(ctx context.Context, name, options string) err
 	return err
 }
 
+// askIncus runs a command of incus that only reads, and may be repeated. Under emulation one now and then never ends.
+func (m *Machine) askIncus(ctx context.Context, command string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	return m.Run(ctx, "incus "+command)
+}
+
 // WaitTinyCount waits until a tiny guest has counted beyond a number, and returns all counts that the
 // console on its present host has.
 func (m *Machine) WaitTinyCount(ctx context.Context, name string, after int) (counts []int, err error) {
 	err = m.retry(ctx, func() error {
-		out, err := m.Run(ctx, "incus console --show-log "+name)
+		out, err := m.askIncus(ctx, "console --show-log "+name)
 		if counts = tiny.ReadCounts(out); err == nil && (len(counts) == 0 || counts[len(counts)-1] <= after) {
 			err = fmt.Errorf("guest %s has not counted beyond %d: %s", name, after, lastLines(out, 3))
 		}
@@ -88,7 +96,7 @@ func (m *Machine) WaitTinyCount(ctx context.Context, name string, after int) (co
 func (m *Machine) LocateInstance(ctx context.Context, name string) (member string, isRunning bool, err error) {
 	var instance struct{ Location, Status string }
 	err = m.retry(ctx, func() error {
-		out, err := m.Run(ctx, "incus query /1.0/instances/"+name)
+		out, err := m.askIncus(ctx, "query /1.0/instances/"+name)
 		if err != nil {
 			return err
 		}
