@@ -72,7 +72,7 @@ func (m *Machine) LaunchTinyGuest(ctx context.Context, name, options string) err
 	return err
 }
 
-// askIncus runs a command of incus that only reads, and may be repeated. Under emulation one now and then never ends.
+// askIncus runs a command of incus that only reads, and fails if incusd does not answer soon.
 func (m *Machine) askIncus(ctx context.Context, command string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()

@@ -86,10 +86,16 @@ func measureIncus(ctx context.Context, run *runner.Run, o *options, all *figures
 	if all.Calls = calls; err != nil || calls == 0 {
 		return errors.Join(errors.New("the agent's calls are not counted"), err)
 	}
-	err = p.runCommands(ctx)
-	err = cmp.Or(err, p.moveGuests(ctx, o, slices.Concat(make([]fault, o.moves), agentFaults)))
-	err = cmp.Or(err, p.measureContainer(ctx, run))
-	err = cmp.Or(err, p.moveGuests(ctx, o, incusdFaults)) // last, because they may leave Incus unable to go on
+	for _, step := range []func() error{
+		func() error { return p.runCommands(ctx) },
+		func() error { return p.moveGuests(ctx, o, slices.Concat(make([]fault, o.moves), agentFaults)) },
+		func() error { return p.measureContainer(ctx, run) },
+		func() error { return p.moveGuests(ctx, o, incusdFaults) }, // last, because they may leave Incus unable to go on
+	} {
+		if err = step(); err != nil {
+			break
+		}
+	}
 	run.Page.ShowSection("Incus", fmt.Sprintf("Each line is one move of a guest with its disk, until both agents have ended it. Between moves an agent "+
 		"made %d calls a minute, with one VM; it makes none for each VM.", all.Calls), p.table)
 	return err

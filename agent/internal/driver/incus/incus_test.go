@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -229,6 +232,37 @@ func TestNamesOfOtherHostsStayNames(t *testing.T) {
 	_, err := m.OrderMove(t.Context(), managed.Order{Reference: "a&b=c/../x?y", To: "hv2&live=no"})
 	if want := "POST /1.0/instances/..%2Fx%3Fy?project=a%26b%3Dc&target=hv2%26live%3Dno"; !errors.Is(err, managed.ErrRefused) || daemon.calls[0] != want {
 		t.Errorf("%q, %v", daemon.calls, err)
+	}
+}
+
+// TestNoConnectionStaysOpen: incusd accepts no other connection until a new one has sent something.
+func TestNoConnectionStaysOpen(t *testing.T) {
+	m := New()
+	m.socket = filepath.Join(t.TempDir(), "s")
+	listener, err := net.Listen("unix", m.socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var open atomic.Int32
+	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"metadata":1}`) }),
+		ConnState: func(_ net.Conn, s http.ConnState) {
+			open.Add(map[http.ConnState]int32{http.StateNew: 1, http.StateClosed: -1}[s])
+		}}
+	go func() { _ = server.Serve(listener) }()
+	defer server.Close()
+	var calls sync.WaitGroup
+	for range 20 {
+		calls.Go(func() {
+			if _, err := get[int](t.Context(), m, "/1.0"); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	calls.Wait()
+	for end := time.Now().Add(5 * time.Second); open.Load() > 0; time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("%d connections stay open", open.Load())
+		}
 	}
 }
 
