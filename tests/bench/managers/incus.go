@@ -237,8 +237,7 @@ func (p *pair) findGuest(ctx context.Context, m api.Migration, before int) (left
 	return machines.SumOutputs(ctx, "pgrep -c qemu-system || true", p.to)
 }
 
-// restartIncus kills all VMs and incusd, which would wait five minutes for an operation that hangs. A busy
-// machine may need several starts until incusd finds QEMU.
+// restartIncus kills all VMs and incusd. A busy machine may need several starts until incusd finds QEMU.
 const restartIncus = `pkill -KILL qemu-system
 	for try in 1 2 3 4 5; do
 		systemctl kill -s KILL --kill-whom=main incus; sleep 2
