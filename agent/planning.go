@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"headroom/agent/internal/driver"
 	"headroom/agent/records"
 	"headroom/planner"
 )
@@ -50,7 +51,7 @@ func (l *loop) planRound(ctx context.Context) {
 // probeAndStart probes the candidates of a round, chooses VM and host, and starts
 // the migration if the mode allows it. It runs beside the loop, because probing takes long.
 func (a *Agent) probeAndStart(ctx context.Context, round *planner.Round, src planner.Host) proposal {
-	if d := round.Decision; !sleep(ctx, d.Delay) {
+	if d := round.Decision; !driver.Sleep(ctx, d.Delay) {
 		return proposal{Conclusion: planner.Conclusion{Decision: d}, err: ctx.Err()}
 	}
 	p := proposal{Conclusion: round.Finish(func(need planner.Need, hosts []planner.HostID) []planner.Offer {
@@ -71,21 +72,6 @@ func (a *Agent) probeAndStart(ctx context.Context, round *planner.Round, src pla
 	}
 	p.started = p.err == nil
 	return p
-}
-
-// sleep waits for d. It reports false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	if d <= 0 {
-		return ctx.Err() == nil
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // finishProposal records what came of a decision whose candidates were probed.

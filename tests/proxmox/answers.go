@@ -147,10 +147,10 @@ func (c *Cluster) getRRD(r *request) (any, error) {
 // checkGuest is what both the check and the order begin with.
 func (c *Cluster) checkGuest(g *guest) error {
 	if !c.hasQuorum {
-		return die("cluster not ready - no quorum?")
+		return newServerError("cluster not ready - no quorum?")
 	}
 	if lock, ok := g.config["lock"]; ok {
-		return die("VM is locked (%s)", lock)
+		return newServerError("VM is locked (%s)", lock)
 	}
 	return nil
 }
@@ -200,13 +200,13 @@ func (c *Cluster) orderMigration(r *request) (any, error) {
 	case err != nil:
 		return nil, err
 	case !slices.Contains(c.nodeNames(), to):
-		return nil, die("no such cluster node '%s'", to)
+		return nil, newServerError("no such cluster node '%s'", to)
 	case g.process != nil && r.FormValue("online") != "1":
-		return nil, die("can't migrate running VM without --online")
+		return nil, newServerError("can't migrate running VM without --online")
 	case g.replicas != nil && !slices.Contains(g.replicas, to):
-		return nil, die("Cannot live-migrate replicated VM to node '%s' - not a replication target.", to)
+		return nil, newServerError("Cannot live-migrate replicated VM to node '%s' - not a replication target.", to)
 	case slices.Contains(g.lacksStorage, to):
-		return nil, die("storage 'fast' is not available on node '%s'", to)
+		return nil, newServerError("storage 'fast' is not available on node '%s'", to)
 	}
 	return c.startMigration(g, to, "headroom@pve!agent", r.FormValue("with-local-disks") == "1").upid(), nil
 }

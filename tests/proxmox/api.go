@@ -19,8 +19,8 @@ type refusal struct {
 
 func (r *refusal) Error() string { return r.message }
 
-// die is how the API refuses most things.
-func die(format string, args ...any) error {
+// newServerError is how the API refuses most things.
+func newServerError(format string, args ...any) error {
 	return &refusal{http.StatusInternalServerError, fmt.Sprintf(format, args...)}
 }
 
@@ -117,7 +117,7 @@ func (c *Cluster) answer(r *request, m method) (any, error) {
 	if vmid != "" {
 		n, _ := strconv.Atoi(vmid)
 		if r.guest = c.guests[n]; r.guest == nil || r.guest.node != r.PathValue("node") {
-			return nil, die("Configuration file 'nodes/%s/qemu-server/%s.conf' does not exist", r.PathValue("node"), vmid)
+			return nil, newServerError("Configuration file 'nodes/%s/qemu-server/%s.conf' does not exist", r.PathValue("node"), vmid)
 		}
 	}
 	return m.answer(c, r)

@@ -89,15 +89,15 @@ func (c *Cluster) startQEMU(g *guest, node string, more ...string) (*process, er
 	if err := p.cmd.Start(); err != nil {
 		return nil, err
 	}
-	if err := await(c.ctx, 20*time.Second, func() error { _, err := p.ask("info status"); return err }); err != nil {
+	if err := retryCheck(c.ctx, 20*time.Second, func() error { _, err := p.askMonitor("info status"); return err }); err != nil {
 		p.stop()
 		return nil, fmt.Errorf("start guest %d: %w: %s", g.vmid, err, complaint.String())
 	}
 	return p, nil
 }
 
-// ask gives a command to QEMU's monitor.
-func (p *process) ask(command string) (string, error) {
+// askMonitor gives a command to QEMU's monitor.
+func (p *process) askMonitor(command string) (string, error) {
 	conn, err := net.Dial("unix", p.monitor)
 	if err != nil {
 		return "", err
@@ -120,13 +120,13 @@ func (p *process) ask(command string) (string, error) {
 func (p *process) stop() {
 	if p != nil {
 		_ = p.cmd.Process.Kill() // fails if it has ended
-		_ = p.cmd.Wait()         // says that it was killed
+		_ = p.cmd.Wait()         // expectOutput that it was killed
 		_ = os.Remove(p.pidFile) // QEMU had no time to
 	}
 }
 
-// await repeats a check until it succeeds, and else returns its last error.
-func await(ctx context.Context, limit time.Duration, check func() error) error {
+// retryCheck repeats a check until it succeeds, and else returns its last error.
+func retryCheck(ctx context.Context, limit time.Duration, check func() error) error {
 	for end := time.Now().Add(limit); ; time.Sleep(200 * time.Millisecond) {
 		if err := check(); err == nil || time.Now().After(end) || ctx.Err() != nil {
 			return err

@@ -66,7 +66,7 @@ func (c *Cluster) Play(ctx context.Context, s Situation) error {
 
 // awaitReady waits until the agents know each other, and each has checked its guests.
 func (c *Cluster) awaitReady(ctx context.Context) error {
-	return await(ctx, 2*time.Minute, func() error {
+	return retryCheck(ctx, 2*time.Minute, func() error {
 		for _, n := range c.Agents.Nodes {
 			s, err := n.Client.Status(ctx)
 			if err != nil || !s.Ready || s.Mesh.Alive < len(c.Agents.Nodes) || len(s.Host.Assumed) > 0 {
@@ -83,7 +83,7 @@ func (c *Cluster) awaitReady(ctx context.Context) error {
 
 // checkEnd checks what must hold after each situation.
 func (c *Cluster) checkEnd(ctx context.Context, s *Situation) error {
-	errs := []error{await(ctx, 90*time.Second, func() error {
+	errs := []error{retryCheck(ctx, 90*time.Second, func() error {
 		for _, n := range c.Agents.Nodes {
 			if s, err := n.Client.Status(ctx); err != nil || s.Host.Leases+s.Host.Incoming+s.Host.Outgoing > 0 {
 				return errors.Join(fmt.Errorf("%s has a lease or a move left", n.Host.Name()), err)
@@ -113,7 +113,7 @@ func (c *Cluster) checkEnd(ctx context.Context, s *Situation) error {
 func (c *Cluster) checkCounts(ctx context.Context) error {
 	read := func() []int { text, _ := os.ReadFile(c.consoleOf(web)); return tiny.ReadCounts(string(text)) }
 	before := len(read())
-	return await(ctx, 20*time.Second, func() error {
+	return retryCheck(ctx, 20*time.Second, func() error {
 		if counts := read(); len(counts) == before || !slices.IsSorted(counts) || len(slices.Compact(slices.Clone(counts))) != len(counts) {
 			return fmt.Errorf("web has counted %v", counts)
 		}
@@ -133,8 +133,8 @@ func inOrder(steps ...step) step {
 	}
 }
 
-// says runs a command of headroom on a node. What it prints, or its error, must match a pattern.
-func says(node, command, pattern string) step {
+// expectOutput runs a command of headroom on a node. What it prints, or its error, must match a pattern.
+func expectOutput(node, command, pattern string) step {
 	return func(ctx context.Context, c *Cluster) error {
 		n, err := c.Agents.Node(node)
 		if err != nil {
@@ -154,20 +154,20 @@ func says(node, command, pattern string) step {
 	}
 }
 
-// soon repeats a step until it succeeds.
-func soon(do step) step {
+// retryStep repeats a step until it succeeds.
+func retryStep(do step) step {
 	return func(ctx context.Context, c *Cluster) error {
-		return await(ctx, 3*time.Minute, func() error { time.Sleep(time.Second); return do(ctx, c) })
+		return retryCheck(ctx, 3*time.Minute, func() error { time.Sleep(time.Second); return do(ctx, c) })
 	}
 }
 
-// changes changes the cluster.
-func changes(edit func(*state)) step {
+// changeState changes the cluster.
+func changeState(edit func(*state)) step {
 	return func(_ context.Context, c *Cluster) error { c.change(func() { edit(&c.state) }); return nil }
 }
 
-// restarts kills the agent of a node, and starts it after some time.
-func restarts(node string, after time.Duration) step {
+// restartAgent kills the agent of a node, and starts it after some time.
+func restartAgent(node string, after time.Duration) step {
 	return func(ctx context.Context, c *Cluster) error {
 		n, err := c.Agents.Node(node)
 		if err != nil {
@@ -190,7 +190,7 @@ func isMovedByHand(to string) step {
 
 // isOrdered waits until an agent has ordered a move.
 func isOrdered(ctx context.Context, c *Cluster) error {
-	return await(ctx, time.Minute, func() (err error) {
+	return retryCheck(ctx, time.Minute, func() (err error) {
 		c.change(func() {
 			if c.orders == 0 {
 				err = errors.New("no move was ordered")
@@ -212,7 +212,7 @@ func (c *Cluster) CountCalls(ctx context.Context, guests int, lasts time.Duratio
 	}
 	time.Sleep(lasts)
 	idle = c.countBusiestMinute("h0")
-	err = inOrder(says("h0", "status", fmt.Sprint(guests, " here")), moves)(ctx, c)
+	err = inOrder(expectOutput("h0", "status", fmt.Sprint(guests, " here")), moves)(ctx, c)
 	return idle, c.countBusiestMinute("h0"), err
 }
 

@@ -14,17 +14,17 @@ func Situations() []Situation {
 const migrate = "migrate web --to h1 --wait"
 
 var (
-	moves    = says("h0", migrate, "web runs on h1")
-	hasMoved = soon(says("h0", "migrations", `web +h0 +h1 +source +1 +moved`))
-	starts   = inOrder(says("h0", "migrate web --to h1", "h1"), isOrdered)
+	moves    = expectOutput("h0", migrate, "web runs on h1")
+	hasMoved = retryStep(expectOutput("h0", "migrations", `web +h0 +h1 +source +1 +moved`))
+	starts   = inOrder(expectOutput("h0", "migrate web --to h1", "h1"), isOrdered)
 )
 
 // isRefused checks that the move is refused with a reason, which `doctor` gives beforehand.
 func isRefused(why string) step {
-	return inOrder(says("h0", "doctor web", why), says("h0", migrate, "not possible now.*"+why))
+	return inOrder(expectOutput("h0", "doctor web", why), expectOutput("h0", migrate, "not possible now.*"+why))
 }
 
-func tagged(tags string) func(*guest) { return func(g *guest) { g.config["tags"] = tags } }
+func withTags(tags string) func(*guest) { return func(g *guest) { g.config["tags"] = tags } }
 
 func hasLocal(disk object, tags string) func(*guest) {
 	return func(g *guest) { g.localDisks, g.config["tags"] = []object{disk}, tags }
@@ -44,28 +44,32 @@ func slowCopy(s *state) { s.copyTime = 15 * time.Second }
 var localDisk = object{"volid": "local-lvm:vm-100-disk-0", "size": 1 << 20, "cdrom": 0, "is_unused": 0, "is_attached": 1}
 
 var moveSituations = []Situation{
-	{Name: "an operator moves a guest", home: "h1", orders: 1, play: inOrder(says("h0", "doctor", `proxmox +ok`), says("h0", "doctor web", "2 of 2 hosts"),
-		moves, soon(says("h1", "vms", `web +running +1 +32 +0\.`)), says("h1", "status", "proxmox https.*connected"))},
+	{Name: "an operator moves a guest",
+		home: "h1", orders: 1, play: inOrder(expectOutput("h0", "doctor", `proxmox +ok`), expectOutput("h0", "doctor web", "2 of 2 hosts"),
+			moves, retryStep(expectOutput("h1", "vms", `web +running +1 +32 +0\.`)), expectOutput("h1", "status", "proxmox https.*connected"))},
 	{Name: "the planner ends contention", mode: "auto", home: "h1", orders: 1,
 		guest:   func(g *guest) { g.isBusy, g.config["tags"] = true, "headroom.host.must-not.h2" },
 		prepare: hasNeighbour(func(g *guest) { g.isBusy, g.config["tags"] = true, "headroom.pin" }), isUnready: true,
-		play: inOrder(hasMoved, says("h0", "migrations", "planner"), says("h0", "explain web", "(?s)web.*<nil>"))},
-	{Name: "a drain", guest: tagged("headroom.host.h0;headroom.host.h2"), home: "h2", orders: 1,
-		play: inOrder(says("h0", "drain --dry-run", "web.*h2"), says("h0", "drain --wait --timeout 2m", "<nil>"))},
+		play: inOrder(hasMoved, expectOutput("h0", "migrations", "planner"), expectOutput("h0", "explain web", "(?s)web.*<nil>"))},
+	{Name: "a drain", guest: withTags("headroom.host.h0;headroom.host.h2"), home: "h2", orders: 1,
+		play: inOrder(expectOutput("h0", "drain --dry-run", "web.*h2"), expectOutput("h0", "drain --wait --timeout 2m", "<nil>"))},
 	{Name: "room is counted",
-		play: inOrder(soon(says("h0", "place --vcpus 1 --memory 64MiB", `h\d.*\n<nil>|(?s)h\d.*<nil>`)), says("h0", "capacity", "(?s)h0.*<nil>"))},
+		play: inOrder(retryStep(expectOutput("h0", "place --vcpus 1 --memory 64MiB", `h\d.*\n<nil>|(?s)h\d.*<nil>`)),
+			expectOutput("h0", "capacity", "(?s)h0.*<nil>"))},
 	{Name: "the past is imported", guest: func(g *guest) { g.meanCPU = 0.25 }, prepare: hasNeighbour(func(g *guest) { g.meanCPU = 0.5 }),
-		play: inOrder(soon(says("h0", "status", "forecast for 2 of 2 VMs")),
-			says("h0", "simulate --cluster", "(?s)2 VMs on 3 hosts.*<nil>"), says("h0", "report", "<nil>"))},
+		play: inOrder(retryStep(expectOutput("h0", "status", "forecast for 2 of 2 VMs")),
+			expectOutput("h0", "simulate --cluster", "(?s)2 VMs on 3 hosts.*<nil>"), expectOutput("h0", "report", "<nil>"))},
 	{Name: "another's move is counted, and the past follows", guest: func(g *guest) { g.meanCPU = 0.25 }, home: "h2",
-		play: inOrder(soon(says("h0", "status", "forecast for 1 of 1 VMs")), changes(func(s *state) { s.guests[web].meanCPU = 0 }), isMovedByHand("h2"),
-			soon(says("h0", "migrations", `web +h0 +h2 +source +1 +moved .* other`)), soon(says("h2", "status", "forecast for 1 of 1 VMs")))},
+		play: inOrder(retryStep(expectOutput("h0", "status", "forecast for 1 of 1 VMs")),
+			changeState(func(s *state) { s.guests[web].meanCPU = 0 }), isMovedByHand("h2"),
+			retryStep(expectOutput("h0", "migrations", `web +h0 +h2 +source +1 +moved .* other`)),
+			retryStep(expectOutput("h2", "status", "forecast for 1 of 1 VMs")))},
 	{Name: "a guest that is moved back is left alone", orders: 1,
-		play: inOrder(moves, isMovedByHand("h0"), soon(says("h0", "doctor web", "somebody has moved it back")))},
+		play: inOrder(moves, isMovedByHand("h0"), retryStep(expectOutput("h0", "doctor web", "somebody has moved it back")))},
 	{Name: "a locked guest", guest: func(g *guest) { g.config["lock"] = "backup" }, play: isRefused("its lock backup")},
-	{Name: "a guest that was just stopped", play: inOrder(changes(func(s *state) { s.guests[web].process.stop(); s.guests[web].process = nil }),
-		says("h0", migrate, "does not list it|not found"))},
-	{Name: "a paused guest", guest: func(g *guest) { g.isPaused = true }, play: says("h0", migrate, "its state paused")},
+	{Name: "a guest that was just stopped", play: inOrder(changeState(func(s *state) { s.guests[web].process.stop(); s.guests[web].process = nil }),
+		expectOutput("h0", migrate, "does not list it|not found"))},
+	{Name: "a paused guest", guest: func(g *guest) { g.isPaused = true }, play: expectOutput("h0", migrate, "its state paused")},
 	{Name: "a local disk", guest: hasLocal(localDisk, ""), play: isRefused("give the VM the tag headroom.disks.move")},
 	{Name: "a local disk that may move", guest: hasLocal(localDisk, "prod;headroom.disks.move"), play: moves, home: "h1", orders: 1},
 	{Name: "a local disk with a snapshot", play: isRefused("has snapshots"),
@@ -83,17 +87,18 @@ var moveSituations = []Situation{
 }
 
 var ruleSituations = []Situation{
-	{Name: "a tag pins", guest: tagged("headroom.pin"), play: inOrder(says("h0", "rules web", "pin"), says("h0", migrate, "not possible now.*pinned"))},
-	{Name: "a tag is misspelt", guest: tagged("headroom.anti-afinity.db"), play: isRefused("tag headroom.anti-afinity.db.*anti-affinity")},
-	{Name: "tags keep guests apart", guest: tagged("headroom.anti-affinity.group+db"), play: isRefused("must not share a host with db"),
+	{Name: "a tag pins", guest: withTags("headroom.pin"),
+		play: inOrder(expectOutput("h0", "rules web", "pin"), expectOutput("h0", migrate, "not possible now.*pinned"))},
+	{Name: "a tag is misspelt", guest: withTags("headroom.anti-afinity.db"), play: isRefused("tag headroom.anti-afinity.db.*anti-affinity")},
+	{Name: "tags keep guests apart", guest: withTags("headroom.anti-affinity.group+db"), play: isRefused("must not share a host with db"),
 		prepare: hasNeighbour(func(g *guest) { g.node, g.config["tags"] = "h1", "headroom.anti-affinity.group+db" })},
-	{Name: "a rule is to be added", play: says("h0", "rules add web anti-affinity db", "on VM 100, add the tag headroom.anti-affinity.db")},
+	{Name: "a rule is to be added", play: expectOutput("h0", "rules add web anti-affinity db", "on VM 100, add the tag headroom.anti-affinity.db")},
 }
 
 var haSituations = []Situation{
 	{Name: "a guest under HA has two tasks", guest: underHA, play: moves, home: "h1", orders: 1},
 	{Name: "HA's copy fails", guest: underHA, cluster: func(s *state) { s.failure = "migration problems" }, orders: 1,
-		play: says("h0", migrate, "stays on this host.*migration problems; see pvenode task log UPID:h0:.*qmigrate")},
+		play: expectOutput("h0", migrate, "stays on this host.*migration problems; see pvenode task log UPID:h0:.*qmigrate")},
 	{Name: "HA would fail back", guest: underHA, play: isRefused("HA rule best keeps it on h0"),
 		cluster: hasRule(object{"rule": "best", "type": "node-affinity", "resources": "vm:100", "nodes": "h0:2,h1:1", "strict": 0})},
 	{Name: "HA only prefers a node", guest: func(g *guest) { g.haState, g.failback = "started", 0 }, play: moves, home: "h1", orders: 1,
@@ -109,43 +114,46 @@ var haSituations = []Situation{
 	{Name: "the destination is in maintenance",
 		cluster: func(s *state) { s.modes["h1"] = "maintenance mode" }, play: isRefused("h1 is in HA's maintenance mode")},
 	{Name: "HA has no master", guest: underHA, cluster: func(s *state) { s.modes["master"] = "old timestamp - dead?" },
-		play: says("h0", migrate, "no active master")},
+		play: expectOutput("h0", migrate, "no active master")},
 	{Name: "a group of HA in version 8", guest: func(g *guest) { g.haState, g.group = "started", "fast" }, cluster: func(s *state) { s.version = 8 },
 		play: isRefused("HA group fast")},
 	{Name: "Proxmox VE rebalances", mode: "auto", cluster: func(s *state) { s.rebalances = true },
-		play: inOrder(says("h0", "doctor", "only advises: Proxmox VE rebalances"), says("h0", "status", `Mode: +advise`))},
+		play: inOrder(expectOutput("h0", "doctor", "only advises: Proxmox VE rebalances"), expectOutput("h0", "status", `Mode: +advise`))},
 }
 
 var faultSituations = []Situation{
 	{Name: "no quorum", cluster: func(s *state) { s.hasQuorum = false }, isUnready: true,
-		play: inOrder(soon(says("h0", "status", "no quorum")), says("h0", migrate, "not possible now.*quorum"))},
+		play: inOrder(retryStep(expectOutput("h0", "status", "no quorum")), expectOutput("h0", migrate, "not possible now.*quorum"))},
 	{Name: "a task fails", cluster: func(s *state) { s.failure = "migration aborted" }, orders: 1,
-		play: says("h0", migrate, "stays on this host.*migration aborted; see pvenode task log")},
+		play: expectOutput("h0", migrate, "stays on this host.*migration aborted; see pvenode task log")},
 	{Name: "the guest stays paused at its destination", cluster: func(s *state) { s.resumeFails = true }, home: "h1", orders: 1,
-		play: inOrder(starts, soon(says("h0", "migrations", "lost.*on h1 and does not run")))},
+		play: inOrder(starts, retryStep(expectOutput("h0", "migrations", "lost.*on h1 and does not run")))},
 	{Name: "the answer to the order is lost", cluster: func(s *state) { s.losesOrder = true }, play: moves, home: "h1", orders: 1},
-	{Name: "the API is slow", play: inOrder(changes(func(s *state) { s.delay = 2 * time.Second }), moves), home: "h1", orders: 1},
-	{Name: "the API is away", play: inOrder(changes(func(s *state) { s.isAway = true }), soon(says("h0", "status", "NOT connected.*does not answer")),
-		says("h0", migrate, "not possible now"), changes(func(s *state) { s.isAway = false }), soon(says("h0", "status", ", connected")))},
+	{Name: "the API is slow", play: inOrder(changeState(func(s *state) { s.delay = 2 * time.Second }), moves), home: "h1", orders: 1},
+	{Name: "the API is away",
+		play: inOrder(changeState(func(s *state) { s.isAway = true }), retryStep(expectOutput("h0", "status", "NOT connected.*does not answer")),
+			expectOutput("h0", migrate, "not possible now"), changeState(func(s *state) { s.isAway = false }),
+			retryStep(expectOutput("h0", "status", ", connected")))},
 	{Name: "the API is away during a move", cluster: slowCopy, home: "h1", orders: 1,
-		play: inOrder(starts, changes(func(s *state) { s.isAway = true }), soon(says("h0", "status", "NOT connected")),
-			changes(func(s *state) { s.isAway = false }), hasMoved)},
-	{Name: "the source's agent is killed during a move", cluster: slowCopy, play: inOrder(starts, restarts("h0", 0), hasMoved), home: "h1", orders: 1},
+		play: inOrder(starts, changeState(func(s *state) { s.isAway = true }), retryStep(expectOutput("h0", "status", "NOT connected")),
+			changeState(func(s *state) { s.isAway = false }), hasMoved)},
+	{Name: "the source's agent is killed during a move", cluster: slowCopy, play: inOrder(starts, restartAgent("h0", 0), hasMoved), home: "h1", orders: 1},
 	{Name: "the source's agent is away until a move has ended", guest: underHA, home: "h1", orders: 1,
-		play: inOrder(starts, restarts("h0", 25*time.Second), hasMoved)},
+		play: inOrder(starts, restartAgent("h0", 25*time.Second), hasMoved)},
 	{Name: "the destination's agent is killed during a move", cluster: slowCopy, home: "h1", orders: 1,
-		play: inOrder(starts, restarts("h1", 0), soon(says("h1", "status", "1 leases")), hasMoved)},
+		play: inOrder(starts, restartAgent("h1", 0), retryStep(expectOutput("h1", "status", "1 leases")), hasMoved)},
 }
 
 var tokenSituations = []Situation{
 	{Name: "a token that only reads", mode: "auto", cluster: func(s *state) { s.rights = []string{"Sys.Audit", "VM.Audit"} },
-		play: inOrder(says("h0", "doctor", "only advises.*VM.Migrate"), soon(says("h0", "status", `Mode: +advise`)),
-			says("h0", migrate, `check failed \(/vms/100, VM.Migrate`))},
-	{Name: "a token that sees no guest", cluster: func(s *state) { s.rights = []string{"Sys.Audit"} }, play: says("h0", "doctor", "sees 0 of the 1 VMs")},
+		play: inOrder(expectOutput("h0", "doctor", "only advises.*VM.Migrate"), retryStep(expectOutput("h0", "status", `Mode: +advise`)),
+			expectOutput("h0", migrate, `check failed \(/vms/100, VM.Migrate`))},
+	{Name: "a token that sees no guest",
+		cluster: func(s *state) { s.rights = []string{"Sys.Audit"} }, play: expectOutput("h0", "doctor", "sees 0 of the 1 VMs")},
 	{Name: "a token without rights", cluster: func(s *state) { s.rights = []string{} }, isUnready: true,
-		play: inOrder(says("h0", "doctor", `fail.*\(/, Sys.Audit\); give the token`), soon(says("h0", "status", "NOT connected")))},
+		play: inOrder(expectOutput("h0", "doctor", `fail.*\(/, Sys.Audit\); give the token`), retryStep(expectOutput("h0", "status", "NOT connected")))},
 	{Name: "a token that is not known", cluster: func(s *state) { s.rights = nil },
-		isUnready: true, play: says("h0", "doctor", "fail.*does not know the token")},
+		isUnready: true, play: expectOutput("h0", "doctor", "fail.*does not know the token")},
 	{Name: "no token", prepare: func(c *Cluster) error { return os.Remove(tokenFileOf(c.Agents.Nodes[0])) }, isUnready: true,
-		play: says("h0", "doctor", "fail.*no token.*guide/proxmox.md")},
+		play: expectOutput("h0", "doctor", "fail.*no token.*guide/proxmox.md")},
 }

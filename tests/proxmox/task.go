@@ -83,9 +83,9 @@ func (c *Cluster) migrate(g *guest, to string, withDisks bool) error {
 		next.stop()
 		return errors.New(s.failure)
 	}
-	_, err = old.ask("migrate unix:" + socket)
-	err = errors.Join(err, await(c.ctx, time.Minute, func() error {
-		if status, err := next.ask("info status"); err != nil || strings.Contains(status, "inmigrate") {
+	_, err = old.askMonitor("migrate unix:" + socket)
+	err = errors.Join(err, retryCheck(c.ctx, time.Minute, func() error {
+		if status, err := next.askMonitor("info status"); err != nil || strings.Contains(status, "inmigrate") {
 			return errors.Join(errors.New("the copy has not ended"), err)
 		}
 		return nil
@@ -99,6 +99,6 @@ func (c *Cluster) migrate(g *guest, to string, withDisks bool) error {
 	if s.resumeFails {
 		return errors.New("migration problems")
 	}
-	_, err = next.ask("cont")
+	_, err = next.askMonitor("cont")
 	return err
 }

@@ -7,6 +7,7 @@ package driver
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"headroom/agent/api"
 	"headroom/agent/config"
@@ -149,4 +150,19 @@ func HardwareOf(need *planner.Need) platform.Hardware {
 		out.Claims = append(out.Claims, platform.Claim(c))
 	}
 	return out
+}
+
+// Sleep waits for d. It reports false if ctx ends first.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	if d <= 0 {
+		return ctx.Err() == nil
+	}
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }

@@ -160,7 +160,7 @@ func (p *pair) moveGuest(ctx context.Context, f fault) error {
 	begun := time.Now()
 	var struck time.Time
 	if err == nil && f.daemon != "" {
-		struck, err = p.strike(ctx, f, ordersHere)
+		struck, err = p.killDaemon(ctx, f, ordersHere)
 	}
 	if err != nil {
 		return err
@@ -191,9 +191,9 @@ func (p *pair) moveGuest(ctx context.Context, f fault) error {
 	return err
 }
 
-// strike kills a daemon, once the source's agent has sent more than a number of orders. It returns
+// killDaemon kills a daemon, once the source's agent has sent more than a number of orders. It returns
 // when that was by the victim's clock: those of the machines lag behind this one.
-func (p *pair) strike(ctx context.Context, f fault, orders int) (time.Time, error) {
+func (p *pair) killDaemon(ctx context.Context, f fault, orders int) (time.Time, error) {
 	const await = "until %s || [ $SECONDS -gt 120 ]; do sleep 0.5; done"
 	err := p.from.RunQuietly(ctx, fmt.Sprintf(await, fmt.Sprintf("[ $(%s) -gt %d ]", countOrders, orders)))
 	if err == nil && f.isLate {

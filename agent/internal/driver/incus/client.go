@@ -86,8 +86,8 @@ func (m *Manager) Connected() (bool, error) {
 	return err == nil, err
 }
 
-// call sends a request, and returns what its answer has under "metadata".
-func call[T any](ctx context.Context, m *Manager, method, path, body string) (T, error) {
+// callAPI sends a request, and returns what its answer has under "metadata".
+func callAPI[T any](ctx context.Context, m *Manager, method, path, body string) (T, error) {
 	var reply struct {
 		Type      string `json:"type"`
 		Error     string `json:"error"`
@@ -110,8 +110,8 @@ func call[T any](ctx context.Context, m *Manager, method, path, body string) (T,
 	return reply.Metadata, nil
 }
 
-func get[T any](ctx context.Context, m *Manager, path string) (T, error) {
-	return call[T](ctx, m, http.MethodGet, path, "")
+func getFromAPI[T any](ctx context.Context, m *Manager, path string) (T, error) {
+	return callAPI[T](ctx, m, http.MethodGet, path, "")
 }
 
 // isTrue reads a switch as Incus does.

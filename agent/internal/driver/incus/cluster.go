@@ -61,11 +61,11 @@ type member struct {
 
 func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
 	return m.cluster.Get(ctx, clusterAge, func(ctx context.Context) (c cluster, err error) {
-		if c.server, err = get[server](ctx, m, "/1.0"); err != nil {
+		if c.server, err = getFromAPI[server](ctx, m, "/1.0"); err != nil {
 			return c, err
 		}
 		for path, list := range map[string]*[]object{"projects": &c.projects, "storage-pools": &c.pools, "networks": &c.networks} {
-			if *list, err = get[[]object](ctx, m, "/1.0/"+path+"?recursion=1"); err != nil {
+			if *list, err = getFromAPI[[]object](ctx, m, "/1.0/"+path+"?recursion=1"); err != nil {
 				return c, fmt.Errorf("list %s: %w", path, err)
 			}
 		}
@@ -73,9 +73,9 @@ func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
 	})
 }
 
-func (c *cluster) node() string { return c.server.Environment.Name }
+func (c *cluster) nodeName() string { return c.server.Environment.Name }
 
-func (c *cluster) platform() string {
+func (c *cluster) platformName() string {
 	return fmt.Sprintf("Incus cluster %.12s", c.server.Environment.Fingerprint)
 }
 
@@ -103,7 +103,7 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 	if err != nil {
 		return platform.HostInfo{}, err
 	}
-	info := platform.HostInfo{Platform: c.platform(), Node: c.node(), Version: c.server.Environment.Version, AdviseOnly: c.whyAdviseOnly()}
+	info := platform.HostInfo{Platform: c.platformName(), Node: c.nodeName(), Version: c.server.Environment.Version, AdviseOnly: c.whyAdviseOnly()}
 	for _, n := range c.networks {
 		info.Networks = append(info.Networks, n.Name)
 	}
@@ -111,13 +111,13 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 		info.AdviseOnly = "this Incus is no member of a cluster"
 		return info, nil
 	}
-	self, err := m.member.Get(ctx, memberAge, func(ctx context.Context) (member, error) { return m.readMember(ctx, c.node()) })
+	self, err := m.member.Get(ctx, memberAge, func(ctx context.Context) (member, error) { return m.readMember(ctx, c.nodeName()) })
 	if err == nil && self.Status != online {
-		info.Maintenance = fmt.Sprintf("Incus has %s as %s", c.node(), strings.ToLower(self.Status))
+		info.Maintenance = fmt.Sprintf("Incus has %s as %s", c.nodeName(), strings.ToLower(self.Status))
 		info.AdviseOnly = info.Maintenance
 	}
 	if self.Config[scheduler] == "manual" {
-		info.Maintenance = cmp.Or(info.Maintenance, fmt.Sprintf("%s of %s is manual", scheduler, c.node()))
+		info.Maintenance = cmp.Or(info.Maintenance, fmt.Sprintf("%s of %s is manual", scheduler, c.nodeName()))
 	}
 	return info, err
 }
@@ -128,7 +128,7 @@ const (
 )
 
 func (m *Manager) readMember(ctx context.Context, name string) (member, error) {
-	return get[member](ctx, m, "/1.0/cluster/members/"+url.PathEscape(name))
+	return getFromAPI[member](ctx, m, "/1.0/cluster/members/"+url.PathEscape(name))
 }
 
 // claimGroups lists cluster groups, of which a host must be in one. Place says who wants that.

@@ -253,7 +253,7 @@ func TestNoConnectionStaysOpen(t *testing.T) {
 	var calls sync.WaitGroup
 	for range 20 {
 		calls.Go(func() {
-			if _, err := get[int](t.Context(), m, "/1.0"); err != nil {
+			if _, err := getFromAPI[int](t.Context(), m, "/1.0"); err != nil {
 				t.Error(err)
 			}
 		})

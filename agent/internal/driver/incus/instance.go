@@ -63,7 +63,7 @@ func (i *instance) formatCommand(verb, arguments string) string {
 	return text
 }
 
-func (i *instance) state() platform.State {
+func (i *instance) domainState() platform.State {
 	switch i.Status {
 	case "Running", "Ready":
 		return platform.Running
@@ -90,10 +90,10 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 	list, err := m.list.Get(ctx, listAge, func(ctx context.Context) (l listing, err error) {
 		path := "/1.0/instances?recursion=1&all-projects=true"
 		if c.server.Environment.IsClustered { // so that it asks no other member
-			path += "&filter=" + url.QueryEscape("location eq "+c.node())
+			path += "&filter=" + url.QueryEscape("location eq "+c.nodeName())
 		}
-		if l.instances, err = get[[]instance](ctx, m, path); err == nil {
-			l.instances = slices.DeleteFunc(l.instances, func(in instance) bool { return in.state() == platform.ShutOff })
+		if l.instances, err = getFromAPI[[]instance](ctx, m, path); err == nil {
+			l.instances = slices.DeleteFunc(l.instances, func(in instance) bool { return in.domainState() == platform.ShutOff })
 			l.operations, _ = m.readOperations(ctx) // it fails while another member dies, and CheckMove asks again
 		}
 		return l, err
@@ -119,7 +119,7 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 }
 
 func (c *cluster) hasVM(in *instance) bool {
-	return in.Type == "virtual-machine" && in.Config["volatile.uuid"] != "" && (in.Location == c.node() || !c.server.Environment.IsClustered)
+	return in.Type == "virtual-machine" && in.Config["volatile.uuid"] != "" && (in.Location == c.nodeName() || !c.server.Environment.IsClustered)
 }
 
 // idOf returns Domain.ID. It is the VM's UUID, which stays when the VM is moved or renamed.
@@ -136,7 +136,7 @@ func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool,
 		return platform.Domain{}, false, nil
 	}
 	c, _ := m.cluster.Last()
-	in, err := get[instance](ctx, m, pathOf(list.instances[i].reference(), ""))
+	in, err := getFromAPI[instance](ctx, m, pathOf(list.instances[i].reference(), ""))
 	if rest.StatusOf(err) == http.StatusNotFound || err == nil && (idOf(&in) != id || !c.hasVM(&in)) {
 		return platform.Domain{}, false, nil
 	}
@@ -147,8 +147,8 @@ func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool,
 }
 
 func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.Domain {
-	dom := platform.Domain{ID: idOf(in), Name: in.fullName(), Reference: in.reference(), State: in.state(), Persistent: true, Migratable: true,
-		Hardware: platform.Hardware{Platform: c.platform()}, Job: busy.describeJob(in.reference())}
+	dom := platform.Domain{ID: idOf(in), Name: in.fullName(), Reference: in.reference(), State: in.domainState(), Persistent: true, Migratable: true,
+		Hardware: platform.Hardware{Platform: c.platformName()}, Job: busy.describeJob(in.reference())}
 	if dom.State.Live() {
 		text, _ := os.ReadFile(filepath.Join(m.runDir, in.fullName(), "qemu.pid")) // without it, the sampler says that there is no process
 		dom.PID, _ = strconv.Atoi(strings.TrimSpace(string(text)))

@@ -33,7 +33,7 @@ type operation struct {
 type operations map[string][]operation
 
 func (m *Manager) readOperations(ctx context.Context) (operations, error) {
-	return get[operations](ctx, m, "/1.0/operations?recursion=1&all-projects=true")
+	return getFromAPI[operations](ctx, m, "/1.0/operations?recursion=1&all-projects=true")
 }
 
 // findOpen returns the operations on an instance that have not ended.
@@ -88,7 +88,7 @@ func (m *Manager) CheckMove(ctx context.Context, reference, node string) error {
 	if target.Status != online {
 		return fmt.Errorf("the member %s is %s", node, strings.ToLower(target.Status))
 	}
-	backups, err := get[[]string](ctx, m, pathOf(reference, "/backups"))
+	backups, err := getFromAPI[[]string](ctx, m, pathOf(reference, "/backups"))
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (m *Manager) CheckMove(ctx context.Context, reference, node string) error {
 	if err != nil {
 		return err
 	}
-	in, err := get[instance](ctx, m, pathOf(reference, ""))
+	in, err := getFromAPI[instance](ctx, m, pathOf(reference, ""))
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func (m *Manager) CheckMove(ctx context.Context, reference, node string) error {
 // OrderMove returns the ID of the operation.
 func (m *Manager) OrderMove(ctx context.Context, o managed.Order) (string, error) {
 	path := pathOf(o.Reference, "") + "&target=" + url.QueryEscape(o.To)
-	op, err := call[operation](ctx, m, http.MethodPost, path, `{"migration":true,"live":true}`)
+	op, err := callAPI[operation](ctx, m, http.MethodPost, path, `{"migration":true,"live":true}`)
 	if rest.StatusOf(err) != 0 || rest.WasNotSent(err) {
 		return "", fmt.Errorf("%w by Incus: %w", managed.ErrRefused, err)
 	}
@@ -137,7 +137,7 @@ const (
 // source, and near the end as stopped.
 func (m *Manager) FollowMove(ctx context.Context, o managed.Order) (place managed.Place, err error) {
 	if o.Task != "" {
-		op, err := get[operation](ctx, m, "/1.0/operations/"+url.PathEscape(o.Task)+"/wait?timeout="+waitSeconds)
+		op, err := getFromAPI[operation](ctx, m, "/1.0/operations/"+url.PathEscape(o.Task)+"/wait?timeout="+waitSeconds)
 		switch status := rest.StatusOf(err); {
 		case err == nil && (op.Status == "Running" || op.Status == "Pending"), status != 0 && err.Error() == waitHasEnded:
 			return managed.Place{IsMoving: true}, nil
@@ -154,15 +154,15 @@ func (m *Manager) FollowMove(ctx context.Context, o managed.Order) (place manage
 		return place, err
 	}
 	place.Leftover = busy.describeLeftover(o.Reference)
-	in, err := get[instance](ctx, m, pathOf(o.Reference, ""))
+	in, err := getFromAPI[instance](ctx, m, pathOf(o.Reference, ""))
 	if rest.StatusOf(err) == http.StatusNotFound {
 		return place, nil
 	}
-	if c, _ := m.cluster.Last(); err != nil && o.From != c.node() { // only its own member describes a VM
+	if c, _ := m.cluster.Last(); err != nil && o.From != c.nodeName() { // only its own member describes a VM
 		if source, errSource := m.readMember(ctx, o.From); errSource == nil && source.Status == "Offline" {
 			return managed.Place{Node: o.From, Failure: o.From + " is offline"}, nil
 		}
 	}
-	place.Node, place.IsLive = in.Location, in.state().Live()
+	place.Node, place.IsLive = in.Location, in.domainState().Live()
 	return place, err
 }

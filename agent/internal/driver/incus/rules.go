@@ -83,7 +83,7 @@ func (i *instance) formatRules(m *platform.Metadata) map[string]string {
 
 // StoreRules writes the rules that differ from those of the VM's profiles.
 func (m *Manager) StoreRules(ctx context.Context, dom *platform.Domain, changed *platform.Metadata) error {
-	in, err := get[instance](ctx, m, pathOf(dom.Reference, ""))
+	in, err := getFromAPI[instance](ctx, m, pathOf(dom.Reference, ""))
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (m *Manager) StoreRules(ctx context.Context, dom *platform.Domain, changed 
 		Config      map[string]string `json:"config"`
 	}{in.Description, patch})
 	if err == nil {
-		_, err = call[struct{}](ctx, m, http.MethodPatch, pathOf(dom.Reference, ""), string(body))
+		_, err = callAPI[struct{}](ctx, m, http.MethodPatch, pathOf(dom.Reference, ""), string(body))
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/agent/internal/driver"
 	"headroom/agent/migration"
 	"headroom/planner"
 	"headroom/planner/negotiate"
@@ -39,9 +40,9 @@ func (d *Driver) grantLease(from planner.HostID, ask *request) reply {
 	case a != nil && a.Host == from && a.SourceAttempt == ask.Attempt:
 		return reply{Node: node, TTLMS: (ttl - time.Since(a.Order.At)).Milliseconds()}
 	case a != nil:
-		return refuse(negotiate.RefusedBusy, "attempt %d to move the VM here has not ended (%s)", a.Attempt, a.State)
+		return newRefusal(negotiate.RefusedBusy, "attempt %d to move the VM here has not ended (%s)", a.Attempt, a.State)
 	case r.Departure != nil:
-		return refuse(negotiate.RefusedBusy, "this host is still moving the VM away")
+		return newRefusal(negotiate.RefusedBusy, "this host is still moving the VM away")
 	}
 	r.Attempt++
 	if ask.Attempt < math.MaxUint32 { // so that no host can use the numbers up
@@ -55,12 +56,12 @@ func (d *Driver) grantLease(from planner.HostID, ask *request) reply {
 		State: negotiate.DestLeased, Need: ask.Need, Moves: ask.Moves, Order: Order{Reference: ask.Reference, From: ask.Node, To: node, At: time.Now()}}
 	r.Arrival = new(a)
 	if err := d.saveRecord(ask.VM, r); err != nil {
-		return refuse(negotiate.RefusedIncomplete, "%v", err)
+		return newRefusal(negotiate.RefusedIncomplete, "%v", err)
 	}
 	d.notifyArrival(ask.VM, &a, "")
 	if err := d.addWork(func(ctx context.Context) { d.watchArrival(ctx, ask.VM, a) }); err != nil {
 		d.closeArrival(ask.VM, a.Lease, negotiate.DestReleased, err.Error())
-		return refuse(negotiate.RefusedBusy, "%v", err)
+		return newRefusal(negotiate.RefusedBusy, "%v", err)
 	}
 	return reply{Node: node, TTLMS: ttl.Milliseconds()}
 }
@@ -81,7 +82,7 @@ func (d *Driver) endLease(from planner.HostID, end *request) {
 // that was sent at the last moment may take a while to show, so one answer does not end the lease.
 func (d *Driver) watchArrival(ctx context.Context, vm planner.VMID, a arrival) {
 	wait := d.agent.Config().Migration.LeaseTTL.Duration
-	for idle := 0; sleep(ctx, wait) && d.hasLease(vm, a.Lease); wait = leasePoll {
+	for idle := 0; driver.Sleep(ctx, wait) && d.hasLease(vm, a.Lease); wait = leasePoll {
 		place, err := d.manager.FollowMove(ctx, a.Order)
 		if err != nil {
 			d.log.Debug("the manager does not say how a move is", "vm", vm, "err", err)

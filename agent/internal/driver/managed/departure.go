@@ -52,15 +52,17 @@ func (d *Driver) Start(_ context.Context, m driver.Move) error {
 	}
 	d.notifyDeparture(vm, dep)
 	ask := request{Kind: kindReserve, VM: vm, Attempt: dep.Attempt, Reference: dep.Order.Reference, Node: dep.Order.From, Need: m.Need, Moves: r.Moves}
-	err := d.addWork(func(ctx context.Context) { d.depart(ctx, dep, ask, m.To[:min(len(m.To), negotiate.MaxCandidates)]) })
+	err := d.addWork(func(ctx context.Context) {
+		d.runDeparture(ctx, dep, ask, m.To[:min(len(m.To), negotiate.MaxCandidates)])
+	})
 	if err != nil {
 		d.closeDeparture(vm, dep, err.Error(), migration.Result{Outcome: negotiate.OutcomeRefused})
 	}
 	return err
 }
 
-// depart moves a VM to the first host that grants a lease and passes the manager's check.
-func (d *Driver) depart(ctx context.Context, dep departure, ask request, hosts []planner.HostID) {
+// runDeparture moves a VM to the first host that grants a lease and passes the manager's check.
+func (d *Driver) runDeparture(ctx context.Context, dep departure, ask request, hosts []planner.HostID) {
 	vm, begun := ask.VM, time.Now()
 	var result migration.Result
 	for _, dep.Host = range hosts {
@@ -98,7 +100,7 @@ func (d *Driver) reserveAndCheck(ctx context.Context, to planner.HostID, ask req
 		return lease
 	}
 	d.sendRequest(ctx, to, request{Kind: kindEnd, VM: ask.VM, Attempt: ask.Attempt})
-	return refuse(negotiate.RefusedConstraint, "%v", err)
+	return newRefusal(negotiate.RefusedConstraint, "%v", err)
 }
 
 // orderAndFollow is the one place that orders a move.
@@ -140,7 +142,7 @@ func (d *Driver) resumeDeparture(ctx context.Context, vm planner.VMID, dep depar
 func (d *Driver) followDeparture(ctx context.Context, vm planner.VMID, dep departure, failure string, result migration.Result) {
 	begun, wasMoving := time.Now(), time.Now()
 	hasBegun, hasAlarmed := dep.Order.Task != "", false
-	for next := time.Now(); d.isDeparting(vm, dep) && sleep(ctx, time.Until(next)); {
+	for next := time.Now(); d.isDeparting(vm, dep) && driver.Sleep(ctx, time.Until(next)); {
 		next = time.Now().Add(pollInterval)
 		place, err := d.manager.FollowMove(ctx, dep.Order)
 		failure = cmp.Or(place.Failure, failure)

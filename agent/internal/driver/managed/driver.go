@@ -196,13 +196,3 @@ func (d *Driver) refreshDomains() {
 	d.manager.ForgetDomains()
 	d.agent.RequestInventory()
 }
-
-// sleep waits for some time. It reports false if ctx ends first.
-func sleep(ctx context.Context, wait time.Duration) bool {
-	select {
-	case <-time.After(wait):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

@@ -99,7 +99,7 @@ func (d *Driver) traceVanished(ctx context.Context) {
 			if node := d.findNewNode(ctx, s); node != "" {
 				d.handOverPast(ctx, s, node)
 			}
-			sleep(ctx, pollInterval) // an evacuation must not become a flood of calls
+			driver.Sleep(ctx, pollInterval) // an evacuation must not become a flood of calls
 		}
 	}
 }
@@ -116,7 +116,7 @@ func (d *Driver) findNewNode(ctx context.Context, s sighting) string {
 		default:
 			return ""
 		}
-		if !sleep(ctx, 2*pollInterval) {
+		if !driver.Sleep(ctx, 2*pollInterval) {
 			break
 		}
 	}
@@ -141,7 +141,7 @@ func (d *Driver) handOverPast(ctx context.Context, s sighting, node string) {
 			d.agent.SendKnowledge(peers[i].ID, s.vm)
 			return
 		}
-		if !sleep(ctx, pollInterval) { // that host has not listed the VM yet
+		if !driver.Sleep(ctx, pollInterval) { // that host has not listed the VM yet
 			return
 		}
 	}
@@ -151,7 +151,7 @@ func (d *Driver) handOverPast(ctx context.Context, s sighting, node string) {
 func (d *Driver) welcomeVM(from planner.HostID, moved *request) reply {
 	s := d.seen[moved.VM]
 	if time.Since(s.appeared) > welcomeTime {
-		return refuse(negotiate.RefusedIncomplete, "the VM has not just come to this host")
+		return newRefusal(negotiate.RefusedIncomplete, "the VM has not just come to this host")
 	}
 	s.appeared = time.Time{}
 	d.seen[moved.VM] = s

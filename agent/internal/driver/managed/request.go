@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"headroom/agent/internal/driver"
 	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/negotiate"
@@ -54,7 +55,7 @@ type reply struct {
 	TTLMS int64  `json:"ttl_ms,omitempty"`
 }
 
-func refuse(kind negotiate.RefusalKind, format string, args ...any) reply {
+func newRefusal(kind negotiate.RefusalKind, format string, args ...any) reply {
 	return reply{Refusal: &negotiate.Refusal{Kind: kind, Text: fmt.Sprintf(format, args...)}}
 }
 
@@ -62,7 +63,7 @@ func refuse(kind negotiate.RefusalKind, format string, args ...any) reply {
 func (d *Driver) sendRequest(ctx context.Context, to planner.HostID, r request) reply {
 	body, err := json.Marshal(r)
 	if err != nil || d.agent.Mesh == nil {
-		return refuse(negotiate.RefusedIncomplete, "%v", cmp.Or(err, errors.New(d.agent.Cluster.WhyAlone())))
+		return newRefusal(negotiate.RefusedIncomplete, "%v", cmp.Or(err, errors.New(d.agent.Cluster.WhyAlone())))
 	}
 	for try := 1; ; try++ {
 		call, cancel := context.WithTimeout(ctx, callTimeout)
@@ -75,8 +76,8 @@ func (d *Driver) sendRequest(ctx context.Context, to planner.HostID, r request) 
 		if err == nil {
 			return out
 		}
-		if try == callTries || !sleep(ctx, time.Second) {
-			return refuse(negotiate.RefusedTimeout, "the host did not answer %d requests: %v", try, err)
+		if try == callTries || !driver.Sleep(ctx, time.Second) {
+			return newRefusal(negotiate.RefusedTimeout, "the host did not answer %d requests: %v", try, err)
 		}
 	}
 }

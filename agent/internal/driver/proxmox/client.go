@@ -134,8 +134,8 @@ func (m *Manager) readToken() (string, error) {
 	return token, nil
 }
 
-// call sends a request, and returns what its answer has under "data".
-func call[T any](ctx context.Context, m *Manager, method, path string, form url.Values) (T, error) {
+// callAPI sends a request, and returns what its answer has under "data".
+func callAPI[T any](ctx context.Context, m *Manager, method, path string, form url.Values) (T, error) {
 	var reply struct {
 		Data T `json:"data"`
 	}
@@ -161,8 +161,8 @@ func call[T any](ctx context.Context, m *Manager, method, path string, form url.
 	return reply.Data, nil
 }
 
-func get[T any](ctx context.Context, m *Manager, path string) (T, error) {
-	return call[T](ctx, m, http.MethodGet, path, nil)
+func getFromAPI[T any](ctx context.Context, m *Manager, path string) (T, error) {
+	return callAPI[T](ctx, m, http.MethodGet, path, nil)
 }
 
 // newError returns why a request was refused. Older versions say it only in the status line.

@@ -45,7 +45,7 @@ type options struct {
 func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
 	return m.cluster.Get(ctx, clusterAge, func(ctx context.Context) (cluster, error) {
 		c := cluster{hasQuorum: true, online: map[string]bool{}}
-		status, err := get[[]statusEntry](ctx, m, "/cluster/status")
+		status, err := getFromAPI[[]statusEntry](ctx, m, "/cluster/status")
 		if err != nil {
 			return c, err
 		}
@@ -72,7 +72,7 @@ func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
 }
 
 func (m *Manager) readReplicas(ctx context.Context) (map[string][]string, error) {
-	jobs, err := get[[]struct {
+	jobs, err := getFromAPI[[]struct {
 		Guest  word `json:"guest"`
 		Target word `json:"target"`
 		Remove word `json:"remove_job"`
@@ -97,15 +97,15 @@ func (c *cluster) applyReplicas(dom *platform.Domain) {
 	}
 }
 
-func (c *cluster) platform() string {
+func (c *cluster) platformName() string {
 	if c.name == "" {
 		return "Proxmox VE node " + c.node
 	}
 	return "Proxmox VE cluster " + c.name
 }
 
-// rebalances reports whether HA moves guests by load.
-func (o options) rebalances() bool {
+// isRebalancing reports whether HA moves guests by load.
+func (o options) isRebalancing() bool {
 	const key = "ha-auto-rebalance"
 	var settings map[string]number
 	if json.Unmarshal(o.CRS, &settings) == nil {
@@ -120,8 +120,8 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 	if err != nil {
 		return platform.HostInfo{}, err
 	}
-	o, err := m.options.Get(ctx, optionsAge, func(ctx context.Context) (options, error) { return get[options](ctx, m, "/cluster/options") })
-	info := platform.HostInfo{Platform: c.platform(), Node: c.node, CPUModel: readProcessor()}
+	o, err := m.options.Get(ctx, optionsAge, func(ctx context.Context) (options, error) { return getFromAPI[options](ctx, m, "/cluster/options") })
+	info := platform.HostInfo{Platform: c.platformName(), Node: c.node, CPUModel: readProcessor()}
 	for _, name := range listInterfaces() {
 		if !guestInterface.MatchString(name) {
 			info.Networks = append(info.Networks, name)
@@ -134,7 +134,7 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 	switch {
 	case c.name == "":
 		info.AdviseOnly = "this node is in no cluster of Proxmox VE"
-	case o.rebalances():
+	case o.isRebalancing():
 		info.AdviseOnly = "Proxmox VE rebalances its guests itself; to let headroom do it, switch ha-auto-rebalance off in the datacenter's options"
 	case c.ha.isDisarmed:
 		info.AdviseOnly = "HA is disarmed, and might move VMs back when it is armed again"
@@ -190,7 +190,7 @@ func (m *Manager) Compare(need *planner.Need) []string {
 // Diagnose checks the token and its rights.
 func (m *Manager) Diagnose(ctx context.Context) []platform.Finding {
 	const check = "proxmox"
-	version, err := get[struct{ Version word }](ctx, m, "/version")
+	version, err := getFromAPI[struct{ Version word }](ctx, m, "/version")
 	var domains []platform.Domain
 	if err == nil {
 		domains, err = m.Domains(ctx)

@@ -102,8 +102,8 @@ func (m *Manager) readDetails(ctx context.Context, node string, g *guest) error 
 	path := guestPath(node, string(g.VMID))
 	d := details{read: time.Now(), pid: g.PID}
 	var err error
-	if d.config, err = get[map[string]word](ctx, m, path+"/config?current=1"); err == nil {
-		d.check, err = get[precondition](ctx, m, path+"/migrate")
+	if d.config, err = getFromAPI[map[string]word](ctx, m, path+"/config?current=1"); err == nil {
+		d.check, err = getFromAPI[precondition](ctx, m, path+"/migrate")
 		if d.isForbidden = rest.StatusOf(err) == http.StatusForbidden; d.isForbidden {
 			err = nil
 		}
@@ -121,8 +121,8 @@ func (m *Manager) readDetails(ctx context.Context, node string, g *guest) error 
 // deviceKey matches the settings that the check would find, if the token had the right to ask it.
 var deviceKey = regexp.MustCompile(`^((hostpci|usb|virtiofs)\d+|ivshmem|amd-sev|intel-tdx)$`)
 
-// apply adds the details to a VM.
-func (d details) apply(dom *platform.Domain, g *guest, isReplicated bool) {
+// addToDomain adds the details to a VM.
+func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) {
 	if d.pid != g.PID || d.problem != "" {
 		dom.Job = cmp.Or(dom.Job, joinProblem("Proxmox VE's check of it", d.problem))
 		return
@@ -145,7 +145,7 @@ func (d details) apply(dom *platform.Domain, g *guest, isReplicated bool) {
 	if d.isForbidden { // it is advised on, and an order would be refused
 		dom.Metadata.Mode = string(planner.ModeAdvise)
 	}
-	d.check.apply(dom, isReplicated)
+	d.check.addToDomain(dom, isReplicated)
 	for _, node := range slices.Sorted(maps.Keys(d.check.NotAllowed)) {
 		if why := d.check.describeLacks(node); why != "" {
 			refuseNode(dom, node, why)
@@ -165,9 +165,9 @@ var (
 	linkedClone     = regexp.MustCompile(`base-\d+-[^/]*/`)
 )
 
-// apply adds to a VM what holds for all destinations. The check lists all local disks alike, also those that
+// addToDomain adds to a VM what holds for all destinations. The check lists all local disks alike, also those that
 // a migration then refuses.
-func (p *precondition) apply(dom *platform.Domain, isReplicated bool) {
+func (p *precondition) addToDomain(dom *platform.Domain, isReplicated bool) {
 	devices := slices.Sorted(maps.Keys(p.Mapped))
 	for _, r := range p.LocalResources {
 		devices = append(devices, string(r))
@@ -269,7 +269,7 @@ func (m *Manager) chooseGuest(guests []guest) (next *guest, wantsPast bool) {
 
 func (d details) maxAge() time.Duration {
 	dom := platform.Domain{Migratable: true}
-	switch d.apply(&dom, &guest{PID: d.pid}, false); {
+	switch d.addToDomain(&dom, &guest{PID: d.pid}, false); {
 	case d.problem != "":
 		return 2 * backgroundStep
 	case d.isForbidden || !dom.Migratable || len(dom.Hardware.Claims) > 0:

@@ -64,7 +64,7 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 		return nil, err
 	}
 	guests, err := m.list.Get(ctx, listAge, func(ctx context.Context) ([]guest, error) {
-		all, err := get[[]guest](ctx, m, "/nodes/"+url.PathEscape(c.node)+"/qemu")
+		all, err := getFromAPI[[]guest](ctx, m, "/nodes/"+url.PathEscape(c.node)+"/qemu")
 		var running []guest
 		for _, g := range all {
 			if g.PID > 0 && m.readProcess(&g) {
@@ -117,7 +117,7 @@ func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool,
 	}
 	m.noteBusy()
 	c, _ := m.cluster.Last()
-	g, err := get[guest](ctx, m, guestPath(c.node, string(guests[i].VMID))+"/status/current")
+	g, err := getFromAPI[guest](ctx, m, guestPath(c.node, string(guests[i].VMID))+"/status/current")
 	if isNotHere(err) || err == nil && (g.PID <= 0 || !m.readProcess(&g) || g.id != id) {
 		return platform.Domain{}, false, nil
 	}
@@ -139,7 +139,8 @@ func isNotHere(err error) bool {
 func (m *Manager) newDomain(c *cluster, g *guest, names map[string]string, interfaces []string) platform.Domain {
 	vmid, memory := string(g.VMID), float64(g.Memory)/units.MiB
 	dom := platform.Domain{ID: g.id, Name: names[vmid], Reference: vmid, State: platform.Running, PID: int(g.PID), Cgroup: vmid + ".scope",
-		VCPUs: int(g.CPUs), MemoryMiB: memory, MaxMemoryMiB: memory, Persistent: true, Migratable: true, Hardware: platform.Hardware{Platform: c.platform()}}
+		VCPUs: int(g.CPUs), MemoryMiB: memory, MaxMemoryMiB: memory, Persistent: true,
+		Migratable: true, Hardware: platform.Hardware{Platform: c.platformName()}}
 	for _, name := range interfaces {
 		if strings.HasPrefix(name, "tap"+vmid+"i") {
 			dom.Taps = append(dom.Taps, name)
@@ -157,7 +158,7 @@ func (m *Manager) newDomain(c *cluster, g *guest, names map[string]string, inter
 	written := readTags(string(g.Tags))
 	c.applyHA(&dom, written)
 	managed.ReadRules(&dom, written)
-	m.detailsOf(g.id).apply(&dom, g, c.replicas[vmid] != nil)
+	m.detailsOf(g.id).addToDomain(&dom, g, c.replicas[vmid] != nil)
 	c.applyReplicas(&dom)
 	return dom
 }

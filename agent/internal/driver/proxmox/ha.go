@@ -69,7 +69,7 @@ func (ha *highAvailability) whyClosed(node string) string {
 
 func (m *Manager) readServices(ctx context.Context) (highAvailability, error) {
 	ha := highAvailability{closed: map[string]string{}, services: map[string]service{}}
-	status, err := get[[]service](ctx, m, "/cluster/ha/status/current")
+	status, err := getFromAPI[[]service](ctx, m, "/cluster/ha/status/current")
 	for _, s := range status {
 		switch {
 		case s.Type == "lrm":
@@ -92,7 +92,7 @@ func (m *Manager) readHA(ctx context.Context) (highAvailability, error) {
 	if err != nil || len(ha.services) == 0 {
 		return ha, err
 	}
-	rules, err := get[[]haRule](ctx, m, "/cluster/ha/rules")
+	rules, err := getFromAPI[[]haRule](ctx, m, "/cluster/ha/rules")
 	if ha.lacksRules = rest.StatusOf(err) == http.StatusNotImplemented; ha.lacksRules {
 		return ha, nil
 	}

@@ -37,14 +37,14 @@ func (m *Manager) CheckMove(ctx context.Context, vmid, node string) error {
 		return fmt.Errorf("HA has the VM in the state %s", s.State)
 	}
 	// Older nodes do not know this path.
-	there, _ := get[precondition](ctx, m, "/nodes/"+url.PathEscape(node)+"/capabilities/qemu/migration")
-	check, err := get[precondition](ctx, m, guestPath(c.node, vmid)+"/migrate?target="+url.QueryEscape(node))
+	there, _ := getFromAPI[precondition](ctx, m, "/nodes/"+url.PathEscape(node)+"/capabilities/qemu/migration")
+	check, err := getFromAPI[precondition](ctx, m, guestPath(c.node, vmid)+"/migrate?target="+url.QueryEscape(node))
 	if err != nil {
 		return err
 	}
 	m.hasConntrack.Store(check.HasConntrack != 0 && there.HasConntrack != 0)
 	dom := platform.Domain{Migratable: true}
-	check.apply(&dom, c.replicas[vmid] != nil)
+	check.addToDomain(&dom, c.replicas[vmid] != nil)
 	if len(check.Partners) > 0 {
 		dom.Block(describePartner(check.Partners[0]))
 	}
@@ -73,7 +73,7 @@ func (m *Manager) OrderMove(ctx context.Context, o managed.Order) (string, error
 	if m.hasConntrack.Load() { // else a firewall may drop the VM's connections
 		form.Set("with-conntrack-state", "1")
 	}
-	task, err := call[string](ctx, m, http.MethodPost, guestPath(o.From, o.Reference)+"/migrate", form)
+	task, err := callAPI[string](ctx, m, http.MethodPost, guestPath(o.From, o.Reference)+"/migrate", form)
 	if status := rest.StatusOf(err); status != 0 && status < firstProxyStatus || rest.WasNotSent(err) || errors.Is(err, errToken) {
 		return "", fmt.Errorf("%w by Proxmox VE: %w", managed.ErrRefused, err)
 	}
@@ -103,7 +103,7 @@ const (
 func (m *Manager) FollowMove(ctx context.Context, o managed.Order) (managed.Place, error) {
 	m.noteBusy()
 	query := url.Values{"vmid": {o.Reference}, "source": {"all"}, "since": {strconv.FormatInt(o.At.Add(-clockSlack).Unix(), 10)}}
-	tasks, err := get[[]task](ctx, m, "/nodes/"+url.PathEscape(o.From)+"/tasks?"+query.Encode())
+	tasks, err := getFromAPI[[]task](ctx, m, "/nodes/"+url.PathEscape(o.From)+"/tasks?"+query.Encode())
 	if c, _ := m.cluster.Last(); err != nil && (o.From == c.node || c.online[o.From]) { // a source that is dead moves nothing
 		return managed.Place{}, err
 	}
@@ -156,7 +156,7 @@ func (m *Manager) findGuest(ctx context.Context, vmid string, place *managed.Pla
 		VMID word `json:"vmid"`
 		Node word `json:"node"`
 	}
-	all, err := get[[]resource](ctx, m, "/cluster/resources?type=vm")
+	all, err := getFromAPI[[]resource](ctx, m, "/cluster/resources?type=vm")
 	i := slices.IndexFunc(all, func(r resource) bool { return string(r.VMID) == vmid })
 	if err != nil || i < 0 {
 		return err
@@ -166,7 +166,7 @@ func (m *Manager) findGuest(ctx context.Context, vmid string, place *managed.Pla
 		return nil
 	}
 	// The status in that list is some seconds old.
-	g, err := get[guest](ctx, m, guestPath(string(all[i].Node), vmid)+"/status/current")
+	g, err := getFromAPI[guest](ctx, m, guestPath(string(all[i].Node), vmid)+"/status/current")
 	place.Node, place.IsLive = string(all[i].Node), g.PID > 0 && (g.QMPStatus == "running" || g.QMPStatus == "suspended")
 	return err
 }

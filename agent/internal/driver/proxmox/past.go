@@ -37,7 +37,7 @@ func (m *Manager) importPast(ctx context.Context, a driver.Agent, node string, g
 		// Older rows are those of a VM that had the vmid before.
 		created, _ := strconv.ParseFloat(findProperty(string(m.detailsOf(g.id).config["meta"]), "ctime"), 64)
 		for _, frame := range []string{"month", "day"} { // the finer one replaces the other
-			rows, err := get[[]row](ctx, m, guestPath(node, string(g.VMID))+"/rrddata?cf=AVERAGE&timeframe="+frame)
+			rows, err := getFromAPI[[]row](ctx, m, guestPath(node, string(g.VMID))+"/rrddata?cf=AVERAGE&timeframe="+frame)
 			if err != nil && rest.StatusOf(err) != http.StatusInternalServerError { // else it has none, and would say so again
 				return err
 			}

@@ -55,7 +55,7 @@ func TestPerlsValuesAreRead(t *testing.T) {
 		t.Errorf("%+v, %v", g, err)
 	}
 	for crs, want := range map[string]bool{``: false, `{"ha":"static"}`: false, `{"ha-auto-rebalance":"1"}`: true, `"ha=dynamic,ha-auto-rebalance=1"`: true} {
-		if got := (options{CRS: json.RawMessage(crs)}).rebalances(); got != want {
+		if got := (options{CRS: json.RawMessage(crs)}).isRebalancing(); got != want {
 			t.Errorf("%s: %v", crs, got)
 		}
 	}
@@ -125,11 +125,11 @@ func TestTokenGoesOnlyToTheNodesCertificate(t *testing.T) {
 	}
 	writeFile(t, m, tokenFile, "headroom@pve!agent="+secret, 0o600)
 	writeFile(t, m, clusterDir+"/local/pve-ssl.pem", encode([]byte("another")), 0o600)
-	if _, err := get[int](t.Context(), m, "/version"); err == nil || requests.Load() > 0 {
+	if _, err := getFromAPI[int](t.Context(), m, "/version"); err == nil || requests.Load() > 0 {
 		t.Errorf("%d requests, %v", requests.Load(), err)
 	}
 	writeFile(t, m, clusterDir+"/local/pveproxy-ssl.pem", encode(server.Certificate().Raw), 0o600)
-	if _, err := get[int](t.Context(), m, "/version"); err != nil {
+	if _, err := getFromAPI[int](t.Context(), m, "/version"); err != nil {
 		t.Error(err)
 	}
 }
