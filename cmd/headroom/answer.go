@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // answerCmd approves or rejects a decision.
@@ -57,9 +58,9 @@ was to begin.`
 
 func answerLine(a api.AnswerReply) string {
 	if a.Approved {
-		return "approved: " + a.VMName + " moves as soon as it should, if that is still worthwhile; expires at " + formatTime(a.Until)
+		return "approved: " + a.VMName + " moves as soon as it should, if that is still worthwhile; expires at " + words.Time(a.Until)
 	}
-	return "rejected: " + a.VMName + " stays on this host until " + formatTime(a.Until)
+	return "rejected: " + a.VMName + " stays on this host until " + words.Time(a.Until)
 }
 
 // waitingDecisions lists the decisions that wait for an answer, for the shell's

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // auditCmd lists what operators ordered.
@@ -40,6 +41,7 @@ instance before sudo. Both come from the kernel.`,
 func auditTable(w *tabwriter.Writer, orders []api.Order) {
 	writeRow(w, "TIME", "USER", "LOGIN", "PROGRAM", "ORDER", "ON", "DETAILS", "REFUSED")
 	for _, o := range orders {
-		writeRow(w, formatTime(o.At), o.User, orDash(o.LoginUser), orDash(o.Program), o.Order, orDash(o.Target), orDash(string(o.Details)), orDash(o.Error))
+		writeRow(w, words.Time(o.At), o.User, words.OrAbsent(o.LoginUser), words.OrAbsent(o.Program),
+			o.Order, words.OrAbsent(o.Target), words.OrAbsent(string(o.Details)), words.OrAbsent(o.Error))
 	}
 }

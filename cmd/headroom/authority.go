@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/config"
+	"headroom/cmd/headroom/internal/words"
 	"headroom/mesh/operator"
 )
 
@@ -156,10 +157,10 @@ func (c *authorityCmd) run(ctx context.Context, done string, change func(context
 func authorityTable(w *tabwriter.Writer, hosts []authorityHost) {
 	writeRow(w, "HOST", "ADDRESS", "CERTIFICATE UNTIL", "PROBLEM")
 	for _, h := range hosts {
-		until := absent
+		until := words.Absent
 		if h.Expires != nil {
 			until = h.Expires.Format(time.DateOnly)
 		}
-		writeRow(w, h.Name, h.Address, until, orDash(h.Error))
+		writeRow(w, h.Name, h.Address, until, words.OrAbsent(h.Error))
 	}
 }

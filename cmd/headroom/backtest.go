@@ -15,6 +15,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/series"
+	"headroom/cmd/headroom/internal/words"
 	"headroom/predict"
 )
 
@@ -169,8 +170,8 @@ func backtestTable(w *tabwriter.Writer, r backtestReport) {
 	writeRow(w)
 	writeRow(w, "METHOD", "MASE", "RMSE", "PINBALL", "PINBALL-P95", "BELOW-P95", "PEAK-PINBALL-P95", "PEAK-BELOW-P95")
 	for _, m := range r.Methods {
-		writeRow(w, m.Name, formatOptional(m.MASE, "%.3f"), formatOptional(m.RMSE, "%.4g"),
-			formatOptional(m.Pinball, "%.4g"), formatOptional(m.Pinball95, "%.4g"),
-			formatOptional(m.Coverage95, "%.3f"), formatOptional(m.PeakPin95, "%.4g"), formatOptional(m.PeakCoverage, "%.3f"))
+		writeRow(w, m.Name, words.Optional(m.MASE, "%.3f"), words.Optional(m.RMSE, "%.4g"),
+			words.Optional(m.Pinball, "%.4g"), words.Optional(m.Pinball95, "%.4g"),
+			words.Optional(m.Coverage95, "%.3f"), words.Optional(m.PeakPin95, "%.4g"), words.Optional(m.PeakCoverage, "%.3f"))
 	}
 }

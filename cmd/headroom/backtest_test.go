@@ -154,12 +154,6 @@ func TestChartTitles(t *testing.T) {
 	if got := chartName("/a/web1"); got != "web1" {
 		t.Errorf("name %q", got)
 	}
-	for d, want := range map[time.Duration]string{time.Hour: "1h", 90 * time.Minute: "1h30m", time.Minute: "1m",
-		10 * time.Second: "10s", 90 * time.Second: "1m30s", 20 * time.Minute: "20m", time.Hour + 30*time.Second: "1h0m30s"} {
-		if got := formatDuration(d); got != want {
-			t.Errorf("%v is %q, want %q", d, got, want)
-		}
-	}
 }
 
 func TestBacktestRefuses(t *testing.T) {

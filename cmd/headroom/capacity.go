@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // capacityCmd says whether the cluster can lose a host.
@@ -53,7 +54,7 @@ func writeCapacity(w io.Writer, c *api.Capacity) {
 		if i >= len(c.Hosts) {
 			l.Name = "zone " + l.Name
 		}
-		writeRow(w, l.Name, itoa(l.VMs), yesNo(l.Fits), orDash(l.DescribeScarcest()))
+		writeRow(w, l.Name, itoa(l.VMs), yesNo(l.Fits), words.OrAbsent(l.DescribeScarcest()))
 		for _, vm := range l.Homeless {
 			homeless = append(homeless, fmt.Sprintf("Without %s, %s has no place: %s.", l.Name, vm.Name, vm.Reason))
 		}
@@ -67,7 +68,7 @@ func writeCapacity(w io.Writer, c *api.Capacity) {
 	}
 	writeRow(w, head...)
 	for _, m := range c.More {
-		row := []string{m.Class, fmt.Sprintf("%g", m.VCPU), formatMiB(m.MemoryMiB), itoa(m.WithoutHost)}
+		row := []string{m.Class, fmt.Sprintf("%g", m.VCPU), words.MiB(m.MemoryMiB), itoa(m.WithoutHost)}
 		if m.WithoutZone != nil {
 			row = append(row, itoa(*m.WithoutZone))
 		}

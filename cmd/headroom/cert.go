@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"headroom/cmd/headroom/internal/words"
 	"headroom/mesh"
 )
 
@@ -116,7 +117,8 @@ func (c *certCmd) newShowCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(c.out, "host %s (%s) of cluster %s, valid until %s\n", info.Host, orDash(info.Name), info.Cluster, info.NotAfter.Format("2006-01-02"))
+			fmt.Fprintf(c.out, "host %s (%s) of cluster %s, valid until %s\n",
+				info.Host, words.OrAbsent(info.Name), info.Cluster, info.NotAfter.Format("2006-01-02"))
 			return nil
 		},
 	}

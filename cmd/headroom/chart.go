@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-analyze/charts"
 
+	"headroom/cmd/headroom/internal/words"
 	"headroom/predict"
 )
 
@@ -64,7 +65,7 @@ func (t *backtestChart) writeFile(name, source string) error {
 		labels[i] = t.series.Start.Add(time.Duration(from+i) * t.series.Sample).Format(layout)
 	}
 	o := charts.NewLineChartOptionWithData([][]float64{demand, t.median[from:], t.p95[from:]})
-	o.Title.Text = fmt.Sprintf("%s, and its forecast made %s earlier", chartName(source), formatDuration(t.conf.Step*time.Duration(t.conf.Horizon)))
+	o.Title.Text = fmt.Sprintf("%s, and its forecast made %s earlier", chartName(source), words.Duration(t.conf.Step*time.Duration(t.conf.Horizon)))
 	o.Theme = charts.GetTheme(charts.ThemeLight).WithSeriesColors(chartColors)
 	o.Legend.SeriesNames = []string{"demand", "forecast P50", "forecast P95"}
 	o.Legend.Offset = charts.OffsetStr{Left: charts.PositionRight, Top: "0"}
@@ -91,16 +92,4 @@ func chartName(source string) string {
 		return string(name[:limit-1]) + "…"
 	}
 	return string(name)
-}
-
-// formatDuration is d.String without trailing zero units: "1h" instead of "1h0m0s".
-func formatDuration(d time.Duration) string {
-	text := d.String()
-	if strings.HasSuffix(text, "m0s") {
-		text = strings.TrimSuffix(text, "0s")
-	}
-	if strings.HasSuffix(text, "h0m") {
-		text = strings.TrimSuffix(text, "0m")
-	}
-	return text
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // clusterCmd shows all hosts as each of them tells it.
@@ -42,19 +43,15 @@ func clusterTable(w *tabwriter.Writer, c api.Cluster) {
 	for _, h := range c.Hosts {
 		o := h.Overview
 		if o == nil {
-			writeRow(w, h.Name, absent, absent, absent, absent, absent, absent, h.Problem)
+			writeRow(w, h.Name, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, h.Problem)
 			continue
 		}
 		contention := "none"
 		if o.Contention != nil {
-			contention = fmt.Sprintf("%s (%s, %.0f %%)", formatTime(o.Contention.At), cmp.Or(o.Contention.Resource, "cpu"), 100*o.Contention.Probability)
+			contention = fmt.Sprintf("%s (%s, %.0f %%)", words.Time(o.Contention.At), cmp.Or(o.Contention.Resource, "cpu"), 100*o.Contention.Probability)
 		}
-		free := map[string]int{}
-		for _, s := range o.Slots {
-			free[s.Class] = s.Free
-		}
-		writeRow(w, h.Name, itoa(o.VMCount), formatCores(o.DemandCores), formatOptional(highestValue(o.Soon.P90), "%.2f"), formatCores(o.UsableCores),
-			contention, freeSlots(free), orDash(strings.Join(hostNotes(h), "; ")))
+		writeRow(w, h.Name, itoa(o.VMCount), words.Cores(o.DemandCores), words.OptionalCores(words.Peak(o)), words.Cores(o.UsableCores),
+			contention, words.Slots(o.Slots), words.OrAbsent(strings.Join(hostNotes(h), "; ")))
 	}
 	if c.Pause.Version > 0 {
 		writeRow(w)
@@ -78,7 +75,7 @@ func hostNotes(h api.ClusterHost) []string {
 		}
 	}
 	for _, m := range o.Planned {
-		notes = append(notes, fmt.Sprintf("%s is to move at %s", m.VMName, formatTime(m.StartAt)))
+		notes = append(notes, fmt.Sprintf("%s is to move at %s", m.VMName, words.Time(m.StartAt)))
 	}
 	for _, d := range o.Waiting {
 		notes = append(notes, fmt.Sprintf("%s waits for approval to move to %s", d.VMName, d.To))
@@ -87,15 +84,4 @@ func hostNotes(h api.ClusterHost) []string {
 		notes = append(notes, "plans nothing: "+o.NotReady[0])
 	}
 	return notes
-}
-
-// highestValue returns the highest value that is known, or nil.
-func highestValue(values []*float64) *float64 {
-	var top *float64
-	for _, v := range values {
-		if v != nil && (top == nil || *v > *top) {
-			top = v
-		}
-	}
-	return top
 }

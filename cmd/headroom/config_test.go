@@ -22,15 +22,3 @@ func TestConfigWarnsAndShows(t *testing.T) {
 		{"config show --json", exitOK, `"interval": "1s"`},
 	})
 }
-
-func TestNamesCannotSteerTheTerminal(t *testing.T) {
-	if got, want := printable("web\x1b[2J\r\u202eü\t1"), `web\x1b[2J\r\u202eü`+"\t1"; got != want {
-		t.Errorf("%q, want %q", got, want)
-	}
-}
-
-func TestSlotsAreListedBySize(t *testing.T) {
-	if got := freeSlots(map[string]int{"large": 0, "medium": 1, "small": 1, "xlarge": 0}); got != "small 1, medium 1, large 0, xlarge 0" {
-		t.Error(got)
-	}
-}

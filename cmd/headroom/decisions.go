@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // decisionsCmd lists decisions, or shows one of them with all details.
@@ -57,32 +58,32 @@ Actions:
 func decisionsTable(w *tabwriter.Writer, list []api.Decision) {
 	writeRow(w, "TIME", "ID", "ACTION", "VM", "TO", "GAIN(core-s)", "COST(core-s)", "ROUNDS", "REASON")
 	for _, d := range list {
-		writeRow(w, formatTime(d.LastAt), d.ID, d.Action, orDash(d.VMName), orDash(d.To), formatOptional(d.GainCS, "%.2f"), formatOptional(d.CostCS, "%.2f"),
-			itoa(d.Repeats+1), d.Reason)
+		writeRow(w, words.Time(d.LastAt), d.ID, d.Action, words.OrAbsent(d.VMName), words.OrAbsent(d.To),
+			words.Optional(d.GainCS, "%.2f"), words.Optional(d.CostCS, "%.2f"), itoa(d.Repeats+1), d.Reason)
 	}
 }
 
 func decisionTable(w *tabwriter.Writer, d api.Decision) {
 	writeRow(w, "Decision:", d.ID)
-	writeRow(w, "Time:", formatTime(d.At))
+	writeRow(w, "Time:", words.Time(d.At))
 	if d.Repeats > 0 {
-		writeRow(w, "Repeated:", fmt.Sprintf("in %d more rounds, last at %s", d.Repeats, formatTime(d.LastAt)))
+		writeRow(w, "Repeated:", fmt.Sprintf("in %d more rounds, last at %s", d.Repeats, words.Time(d.LastAt)))
 	}
 	writeRow(w, "Action:", d.Action)
-	writeRow(w, "VM:", orDash(d.VMName))
+	writeRow(w, "VM:", words.OrAbsent(d.VMName))
 	if d.To != "" {
 		writeRow(w, "Hosts:", d.From+" -> "+d.To)
 	}
 	writeRow(w, "Reason:", d.Reason)
-	writeRow(w, "Contention expected at:", formatOptionalTime(d.ContentionAt))
-	writeRow(w, "Gain:", formatOptional(d.GainCS, "%.3f core-seconds"))
-	writeRow(w, "Cost:", formatOptional(d.CostCS, "%.3f core-seconds"))
-	writeRow(w, "Expected:", orDash(d.Counterfactual))
+	writeRow(w, "Contention expected at:", words.OptionalTime(d.ContentionAt))
+	writeRow(w, "Gain:", words.Optional(d.GainCS, "%.3f core-seconds"))
+	writeRow(w, "Cost:", words.Optional(d.CostCS, "%.3f core-seconds"))
+	writeRow(w, "Expected:", words.OrAbsent(d.Counterfactual))
 	if d.ExpiresAt != nil {
 		answer := cmp.Or(d.Answer, "answer with `headroom approve "+d.ID+"` or `headroom reject "+d.ID+"`")
-		writeRow(w, "Waits for approval until:", formatTime(*d.ExpiresAt)+"; "+answer)
+		writeRow(w, "Waits for approval until:", words.Time(*d.ExpiresAt)+"; "+answer)
 	}
-	writeRow(w, "Outcome:", orDash(d.Outcome))
+	writeRow(w, "Outcome:", words.OrAbsent(d.Outcome))
 	if len(d.Considered) == 0 {
 		return
 	}
@@ -95,7 +96,7 @@ func decisionTable(w *tabwriter.Writer, d api.Decision) {
 func consideredTable(w *tabwriter.Writer, list []api.Considered) {
 	writeRow(w, "VM", "HOST", "CHOSEN", "GAIN(core-s)", "COST(core-s)", "REASON")
 	for _, o := range list {
-		writeRow(w, orDash(o.VM), orDash(o.Host), yesNo(o.Chosen), formatOptional(o.GainCS, "%.3f"), formatOptional(o.CostCS, "%.3f"), o.Reason)
+		writeRow(w, words.OrAbsent(o.VM), words.OrAbsent(o.Host), yesNo(o.Chosen), words.Optional(o.GainCS, "%.3f"), words.Optional(o.CostCS, "%.3f"), o.Reason)
 		for _, t := range o.Terms {
 			writeRow(w, "", "", "", "", fmt.Sprintf("%.3f", t.CoreSeconds), t.Name+" "+t.Detail)
 		}

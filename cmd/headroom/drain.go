@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // pollInterval is the time between two requests of a command that waits.
@@ -150,7 +151,7 @@ func describePlannedDrain(d api.Drain) string {
 	if d.BeginsAt != nil && time.Until(*d.BeginsAt) > 0 {
 		begins = "at about " + d.BeginsAt.Local().Format("15:04")
 	}
-	return "this host is to be empty by " + formatOptionalTime(d.EmptyBy) + "; its drain begins " + begins
+	return "this host is to be empty by " + words.OptionalTime(d.EmptyBy) + "; its drain begins " + begins
 }
 
 func drainSummary(d api.Drain) string {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // eventsCmd prints the event stream.
@@ -87,7 +88,7 @@ func (c *eventsCmd) printEvent(ev api.Event) error {
 	if c.json {
 		err = json.NewEncoder(c.out).Encode(ev)
 	} else {
-		_, err = fmt.Fprintf(c.out, "%s  %-18s %-12s %s\n", formatTime(ev.At), ev.Kind, printable(orDash(ev.Host)), printable(ev.Text))
+		_, err = fmt.Fprintf(c.out, "%s  %-18s %-12s %s\n", words.Time(ev.At), ev.Kind, words.Printable(words.OrAbsent(ev.Host)), words.Printable(ev.Text))
 	}
 	if err != nil {
 		return fmt.Errorf("write: %w", err)

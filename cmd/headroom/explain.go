@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // explainCmd explains a decision.
@@ -99,8 +100,8 @@ func plannedTable(w *tabwriter.Writer, list []api.PlannedMove) {
 	}
 	writeRow(w, "START", "VM", "TO", "CONTENTION", "PROBABILITY", "GAIN(core-s)", "COST(core-s)", "COPY")
 	for _, m := range list {
-		writeRow(w, formatTime(m.StartAt), m.VMName, orDash(m.To), formatTime(m.ContentionAt), fmt.Sprintf("%.2f", m.Probability),
-			fmt.Sprintf("%.0f", m.GainCS), fmt.Sprintf("%.2f", m.CostCS), formatSeconds(m.CopySeconds))
+		writeRow(w, words.Time(m.StartAt), m.VMName, words.OrAbsent(m.To), words.Time(m.ContentionAt), fmt.Sprintf("%.2f", m.Probability),
+			fmt.Sprintf("%.0f", m.GainCS), fmt.Sprintf("%.2f", m.CostCS), words.Seconds(m.CopySeconds))
 	}
 	writeRow(w, "")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // forecastCmd shows the forecast of one VM.
@@ -52,7 +53,7 @@ func forecastTable(w *tabwriter.Writer, f api.VMForecast) {
 	resourceRows(w, f.Memory, f.Disk, f.Network)
 	var steps [][]string
 	for i, q := range f.CPU.Steps {
-		steps = append(steps, quantileRow(formatSeconds(f.CPU.StepS*float64(i+1)), q))
+		steps = append(steps, quantileRow(words.Seconds(f.CPU.StepS*float64(i+1)), q))
 	}
 	stepRows(w, f.CPU, "AHEAD", steps)
 	writeRow(w)
@@ -93,7 +94,7 @@ func describeForecast(f api.Forecast) string {
 		return "no forecast yet: " + f.Why
 	}
 	return fmt.Sprintf("method %s, skill %s, P95 coverage %s; %d samples, %d missing",
-		f.Method, formatOptional(f.Skill, "%.2f"), formatOptional(f.Coverage, "%.2f"), f.Observed, f.Missing)
+		f.Method, words.Optional(f.Skill, "%.2f"), words.Optional(f.Coverage, "%.2f"), f.Observed, f.Missing)
 }
 
 func quantileHead(w *tabwriter.Writer, first string, f api.Forecast) {
@@ -118,7 +119,7 @@ func memberRows(w *tabwriter.Writer, f api.Forecast) {
 		if slices.Contains(strings.Split(f.Method, "+"), m.Name) {
 			state = "used"
 		}
-		writeRow(w, m.Name, formatOptional(m.Loss, "%.4f"), fmt.Sprintf("%.2f", m.Weight), state)
+		writeRow(w, m.Name, words.Optional(m.Loss, "%.4f"), fmt.Sprintf("%.2f", m.Weight), state)
 	}
 }
 
@@ -180,7 +181,7 @@ func resourceRows(w *tabwriter.Writer, memory, disk, network *api.Forecast) {
 		default:
 			p := s.forecast.Peak
 			writeRow(w, s.name, fmt.Sprintf("peak P50 %.1f, P90 %.1f %s; method %s, skill %s",
-				p[0]*s.scale, p[2]*s.scale, s.unit, s.forecast.Method, formatOptional(s.forecast.Skill, "%.2f")))
+				p[0]*s.scale, p[2]*s.scale, s.unit, s.forecast.Method, words.Optional(s.forecast.Skill, "%.2f")))
 		}
 	}
 }
@@ -188,7 +189,7 @@ func resourceRows(w *tabwriter.Writer, memory, disk, network *api.Forecast) {
 func formatQuantiles(q []float64) []string {
 	out := make([]string, len(q))
 	for i, v := range q {
-		out[i] = formatCores(v)
+		out[i] = words.Cores(v)
 	}
 	return out
 }

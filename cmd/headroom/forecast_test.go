@@ -29,7 +29,7 @@ func TestForecastShowsBothForecasts(t *testing.T) {
 	forecastTable(w, api.VMForecast{Name: "web1", CPU: near, Far: &api.FarForecast{From: time.Date(2026, 1, 5, 2, 0, 0, 0, time.Local), CPU: far}})
 	w.Flush()
 	text := strings.Join(strings.Fields(out.String()), " ")
-	for _, want := range []string{"10s 1.00 2.00", "Mon 02:00 0.50 0.60 Mon 03:00 0.50 0.60 Mon 03:15 6.00 6.50",
+	for _, want := range []string{"10 s 1.00 2.00", "Mon 02:00 0.50 0.60 Mon 03:00 0.50 0.60 Mon 03:15 6.00 6.50",
 		"Mon 04:15 0.50 0.60", "Mon 05:00 0.50 0.60 Mon 06:00",
 		"peak 6.00 6.50", "similar-day 0.5000 0.90 on", "lstm - 0.00 off: loses to naive", "Tue 01:00"} {
 		if !strings.Contains(text, want) {

@@ -5,6 +5,8 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+
+	"headroom/cmd/headroom/internal/words"
 )
 
 // imagesCmd lists the disk images that VMs have left behind, and deletes them.
@@ -27,7 +29,7 @@ the same VM when it comes back. headroom never deletes it by itself.`,
 			return c.printResult(list, func(w *tabwriter.Writer) {
 				writeRow(w, "IMAGE", "VM", "DISK", "STATE", "PEER", "SIZE(GiB)", "SINCE")
 				for _, i := range list {
-					writeRow(w, i.Path, i.VMName, i.Disk, i.State, i.Peer, fmt.Sprintf("%.1f", float64(i.Size)/(1<<30)), formatTime(i.At))
+					writeRow(w, i.Path, i.VMName, i.Disk, i.State, i.Peer, fmt.Sprintf("%.1f", float64(i.Size)/(1<<30)), words.Time(i.At))
 				}
 			})
 		},

@@ -13,6 +13,7 @@ import (
 	"headroom/agent/history"
 	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/series"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // importCmd adds what other programs measured to the history of the VMs.
@@ -140,7 +141,7 @@ func (c *importCmd) run(ctx context.Context, args []string) error {
 		writeRow(w, "VM", "FROM", "TO", "DAYS-WITH-VALUES", "MEAN("+signal.Unit()+")")
 		for _, v := range list {
 			days := float64(v.Values) * api.ImportStep.Hours() / 24
-			writeRow(w, v.Name, formatTime(v.From), formatTime(v.To), fmt.Sprintf("%.1f", days), fmt.Sprintf("%.2f", v.Mean))
+			writeRow(w, v.Name, words.Time(v.From), words.Time(v.To), fmt.Sprintf("%.1f", days), fmt.Sprintf("%.2f", v.Mean))
 		}
 		if len(past.others) > 0 {
 			writeRow(w, "Left out: "+past.describeOthers())

@@ -13,6 +13,7 @@ import (
 	"headroom/agent/history"
 	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/series"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // importedVM is what is imported of one VM. Values counts the steps of five minutes, and Skipped the
@@ -230,7 +231,7 @@ func (p *pastDemand) describeOthers() string { return listFew(slices.Sorted(slic
 // listFew lists the first few of some names.
 func listFew(list []string) string {
 	const few = 5
-	text := printable(strings.Join(list[:min(len(list), few)], ", "))
+	text := words.Printable(strings.Join(list[:min(len(list), few)], ", "))
 	if len(list) > few {
 		text += fmt.Sprintf(" and %d more", len(list)-few)
 	}

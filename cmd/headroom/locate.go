@@ -11,6 +11,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/names"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // locatedVM is a VM and the host that it runs on.
@@ -79,7 +80,7 @@ func lookAtVM[T any](ctx context.Context, e *env, name string, ask vmRequest[T])
 	if vm.isHere {
 		return ask(e.useClient(), ctx, vm.Name)
 	}
-	fmt.Fprintf(e.errOut, "%s runs on %s.\n", printable(vm.Name), printable(vm.host))
+	fmt.Fprintf(e.errOut, "%s runs on %s.\n", words.Printable(vm.Name), words.Printable(vm.host))
 	return ask(e.useClient().On(vm.host), ctx, vm.ID)
 }
 
@@ -115,7 +116,7 @@ func (e *env) respellVMFlag(cmd *cobra.Command) {
 	switch {
 	case errors.Is(err, api.ErrNoAgent):
 	case err != nil:
-		fmt.Fprintln(e.errOut, printable(err.Error()))
+		fmt.Fprintln(e.errOut, words.Printable(err.Error()))
 	case cmd.Name() == "offers", strings.EqualFold(written, vm.ID): // offers know no names
 		_ = flag.Value.Set(vm.ID) // any text is valid
 	default:

@@ -16,6 +16,8 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
+
+	"headroom/cmd/headroom/internal/words"
 )
 
 func main() {
@@ -26,7 +28,7 @@ func main() {
 	err := newRoot(os.Stdout, os.Stderr).ExecuteContext(ctx)
 	stop()
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "headroom:", printable(strings.ReplaceAll(err.Error(), context.Canceled.Error(), "stopped by a signal")))
+		fmt.Fprintln(os.Stderr, "headroom:", words.Printable(strings.ReplaceAll(err.Error(), context.Canceled.Error(), "stopped by a signal")))
 	}
 	os.Exit(exitCode(err))
 }

@@ -9,6 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/units"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // showPlan prints what a drain would do. It fails if a VM would stay.
@@ -31,12 +32,12 @@ func writeDrainPlan(w io.Writer, p *api.DrainPlan, namesBestTime bool) {
 	writeRow(w, "VM", "TO", "COPY", "WHY IT STAYS")
 	leaving := 0
 	for _, m := range p.Moves {
-		writeRow(w, m.Name, orDash(m.To), formatOptional(m.CopyS, "%.0fs"), orDash(m.Reason))
+		writeRow(w, m.Name, words.OrAbsent(m.To), words.OptionalSeconds(m.CopyS), words.OrAbsent(m.Reason))
 		if m.To != "" {
 			leaving++
 		}
 	}
-	writeRow(w, fmt.Sprintf("\n%d of %d VMs would leave, in about %s.", leaving, len(p.Moves), formatSeconds(p.TakesS)))
+	writeRow(w, fmt.Sprintf("\n%d of %d VMs would leave, in about %s.", leaving, len(p.Moves), words.Seconds(p.TakesS)))
 	lasts := units.FormatDuration(time.Duration(p.ForS * float64(time.Second)))
 	if leaving > 0 {
 		writeRow(w, "In the next "+lasts+": "+p.Now.Describe()+".")
@@ -85,7 +86,7 @@ func (c *undrainCmd) bringBack(ctx context.Context) error {
 		}
 		writeRow(w, "VM", "FROM", "STATE", "WHY")
 		for _, vm := range r.VMs {
-			writeRow(w, vm.Name, vm.Host, string(vm.State), orDash(vm.Reason))
+			writeRow(w, vm.Name, vm.Host, string(vm.State), words.OrAbsent(vm.Reason))
 		}
 	})
 }

@@ -1,15 +1,12 @@
 package main
 
 import (
-	"cmp"
-	"fmt"
-	"slices"
-	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // membersCmd lists the hosts of the cluster.
@@ -45,23 +42,7 @@ func membersTable(w *tabwriter.Writer, members []api.Member) {
 		if m.Draining {
 			note = joinNotes(note, "draining")
 		}
-		writeRow(w, m.Name, m.Addr, m.Status, formatOptional(m.Pressure, "%.2f"), freeSlots(m.Free), itoa(m.Incoming),
-			formatOptional(m.DigestAgeS, "%.0f"), formatOptional(m.RTTMS, "%.2f"), orDash(note))
+		writeRow(w, m.Name, m.Addr, m.Status, words.Optional(m.Pressure, "%.2f"), words.FreeSlots(m.Free), itoa(m.Incoming),
+			words.Optional(m.DigestAgeS, "%.0f"), words.Optional(m.RTTMS, "%.2f"), words.OrAbsent(note))
 	}
-}
-
-// usualClasses are the default classes of slots, the smallest first.
-var usualClasses = []string{"small", "medium", "large", "xlarge"}
-
-// freeSlots lists the smallest class first. That is the one of which most fit.
-func freeSlots(free map[string]int) string {
-	classes := sortedKeys(free)
-	slices.SortStableFunc(classes, func(a, b string) int {
-		return cmp.Or(free[b]-free[a], slices.Index(usualClasses, a)-slices.Index(usualClasses, b))
-	})
-	var parts []string
-	for _, class := range classes {
-		parts = append(parts, fmt.Sprintf("%s %d", class, free[class]))
-	}
-	return orDash(strings.Join(parts, ", "))
 }

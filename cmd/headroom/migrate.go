@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // migrateCmd moves a VM when the operator asks for it.
@@ -96,7 +97,7 @@ func describeCopyTime(seconds *float64) string {
 	case *seconds < 1:
 		return "less than a second"
 	}
-	return fmt.Sprintf("about %.0f s", *seconds)
+	return "about " + words.Seconds(*seconds)
 }
 
 // waitUntilEnded polls until the migration, which was started after begin, has ended. It

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // migrationsCmd lists migrations.
@@ -41,8 +42,8 @@ long before the expected contention the migration was over.`,
 func migrationsTable(w *tabwriter.Writer, list []api.Migration) {
 	writeRow(w, "STARTED", "VM", "FROM", "TO", "ROLE", "ATTEMPT", "STATE", "COPY(s)", "BLACKOUT(ms)", "LEAD(s)", "CAUSE", "REASON")
 	for _, m := range list {
-		writeRow(w, formatTime(m.Started), cmp.Or(m.VMName, m.VM), m.From, m.To, m.Role, itoa(int(m.Attempt)), migrationState(m),
-			formatOptional(m.CopyS, "%.2f"), formatOptional(m.BlackoutMS, "%.0f"), formatOptional(m.LeadS, "%.1f"), m.Cause, orDash(m.Reason))
+		writeRow(w, words.Time(m.Started), cmp.Or(m.VMName, m.VM), m.From, m.To, m.Role, itoa(int(m.Attempt)), migrationState(m),
+			words.Optional(m.CopyS, "%.2f"), words.Optional(m.BlackoutMS, "%.0f"), words.Optional(m.LeadS, "%.1f"), m.Cause, words.OrAbsent(m.Reason))
 	}
 }
 
@@ -52,7 +53,7 @@ func migrationState(m api.Migration) string {
 	case m.Outcome != "":
 		return m.Outcome
 	case m.ProgressPercent != nil:
-		return m.Phase + formatOptional(m.ProgressPercent, " %.0f %%")
+		return m.Phase + words.Optional(m.ProgressPercent, " %.0f %%")
 	}
 	return m.Phase
 }

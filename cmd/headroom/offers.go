@@ -4,6 +4,8 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+
+	"headroom/cmd/headroom/internal/words"
 )
 
 // offersCmd lists the latest offers given and received.
@@ -28,8 +30,8 @@ whether it could take a VM. It is not binding.`,
 			return c.printResult(offers, func(w *tabwriter.Writer) {
 				writeRow(w, "TIME", "DIRECTION", "PEER", "VM", "ACCEPTED", "FREE(cores)", "FREE(MiB)", "GAIN(core-s)", "COST(core-s)", "REASON")
 				for _, o := range offers {
-					writeRow(w, formatTime(o.At), o.Direction, o.Peer, o.VM, yesNo(o.Accepts), formatCores(o.FreeCores), formatMiB(o.FreeMiB),
-						formatOptional(o.GainCS, "%.2f"), formatOptional(o.CostCS, "%.2f"), orDash(o.Reason))
+					writeRow(w, words.Time(o.At), o.Direction, o.Peer, o.VM, yesNo(o.Accepts), words.Cores(o.FreeCores), words.MiB(o.FreeMiB),
+						words.Optional(o.GainCS, "%.2f"), words.Optional(o.CostCS, "%.2f"), words.OrAbsent(o.Reason))
 				}
 			})
 		},

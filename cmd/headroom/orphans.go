@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // orphansCmd lists migrations that cannot end without the other host, and lets
@@ -92,6 +93,6 @@ func orphansTable(w *tabwriter.Writer, list []api.Orphan) {
 		if name == "" {
 			name = o.VM
 		}
-		writeRow(w, name, o.Role, o.Peer, fmt.Sprint(o.Attempt), o.State, orDash(o.LocalState), formatSeconds(o.WaitsS), o.Advice)
+		writeRow(w, name, o.Role, o.Peer, fmt.Sprint(o.Attempt), o.State, words.OrAbsent(o.LocalState), words.Seconds(o.WaitsS), o.Advice)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // awareTimeout is how long --wait waits until all hosts know an order.
@@ -54,7 +55,7 @@ pause and resume are given on several hosts, the latest one counts.`,
 }
 
 func addWaitFlag(cmd *cobra.Command, wait *bool) {
-	cmd.Flags().BoolVar(wait, "wait", false, "return when every live host knows the order, or with exit code 5 after "+formatDuration(awareTimeout))
+	cmd.Flags().BoolVar(wait, "wait", false, "return when every live host knows the order, or with exit code 5 after "+words.Duration(awareTimeout))
 }
 
 // resumeCmd cancels a pause.
@@ -111,14 +112,14 @@ func pauseLine(p api.Pause) string {
 	case !p.Paused && p.Why != "": // gossip mentions an order that this agent does not have yet
 		return "no migrations: " + p.Why
 	case !p.Paused:
-		return fmt.Sprintf("migrations are allowed, resumed on %s; %s", orDash(p.Host), known)
+		return fmt.Sprintf("migrations are allowed, resumed on %s; %s", words.OrAbsent(p.Host), known)
 	}
-	text := "migrations are paused by " + orDash(p.Host)
+	text := "migrations are paused by " + words.OrAbsent(p.Host)
 	if p.Reason != "" {
 		text += " (" + p.Reason + ")"
 	}
 	if p.Until != nil {
-		text += " until " + formatTime(*p.Until)
+		text += " until " + words.Time(*p.Until)
 	}
 	return text + "; " + known
 }

@@ -17,6 +17,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/names"
 	"headroom/agent/units"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // placeCmd says where new VMs should start.
@@ -179,7 +180,7 @@ func writePlacements(w io.Writer, p *api.Placements) {
 		}
 		writeRow(w, "Start "+name+" on "+vm.Best.Host+": "+vm.Best.Reason+".")
 		if vm.HeldUntil != nil {
-			writeRow(w, "  Its slot is held until "+formatTime(*vm.HeldUntil)+".")
+			writeRow(w, "  Its slot is held until "+words.Time(*vm.HeldUntil)+".")
 		}
 		if len(p.VMs) > 1 {
 			continue
@@ -207,7 +208,7 @@ func writeSilent(w io.Writer, silent []api.SilentHost) {
 type memoryValue float64
 
 func (m *memoryValue) Type() string   { return "size" }
-func (m *memoryValue) String() string { return formatMiB(float64(*m)) }
+func (m *memoryValue) String() string { return words.MiB(float64(*m)) }
 
 func (m *memoryValue) Set(text string) error {
 	if n, err := strconv.ParseUint(text, 10, 32); err == nil { // as for virt-install

@@ -10,6 +10,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/units"
+	"headroom/cmd/headroom/internal/words"
 	"headroom/cmd/headroom/ui"
 )
 
@@ -71,7 +72,7 @@ func reportTable(w *tabwriter.Writer, r *api.ClusterReport) {
 	if len(s.Moves) > 0 {
 		writeRow(w, "TIME", "VM", "FROM", "TO", "RESULT")
 		for _, m := range s.Moves {
-			writeRow(w, formatTime(m.At), m.VMName, m.From, m.To, m.Text)
+			writeRow(w, words.Time(m.At), m.VMName, m.From, m.To, m.Text)
 		}
 		writeRow(w)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // reserveCmd holds room, lists what is held, or releases it.
@@ -118,7 +119,7 @@ func writeReservations(w io.Writer, list ...api.Reservation) {
 	}
 	writeRow(w, "NAME", "HOST", "FOR", "CORES", "MEMORY(MiB)", "FROM", "UNTIL", "NOTE")
 	for _, r := range list {
-		writeRow(w, r.Name, r.Host, r.Purpose(), formatCores(r.Cores), formatMiB(r.MemoryMiB),
-			formatTime(r.From), formatTime(r.Until), orDash(joinNotes(r.Problem, r.Reason)))
+		writeRow(w, r.Name, r.Host, r.Purpose(), words.Cores(r.Cores), words.MiB(r.MemoryMiB),
+			words.Time(r.From), words.Time(r.Until), words.OrAbsent(joinNotes(r.Problem, r.Reason)))
 	}
 }

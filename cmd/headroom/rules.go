@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // rulesCmd lists and changes the rules of VMs.
@@ -132,11 +133,11 @@ func (c *rulesCmd) show(ctx context.Context, vm string) error {
 			writeRow(w, "VM", "HOST", "RULE", "STATE", "NOTE")
 		}
 		for _, r := range report.Rules {
-			words := absent
+			rule := words.Absent
 			if r.Rule != nil {
-				words = r.Rule.String()
+				rule = r.Rule.String()
 			}
-			writeRow(w, r.VMName, r.Host, words, r.State, orDash(r.Note))
+			writeRow(w, r.VMName, r.Host, rule, r.State, words.OrAbsent(r.Note))
 		}
 		for _, why := range report.Silent {
 			writeRow(w, "Not listed: "+why)

@@ -10,6 +10,7 @@ import (
 
 	"headroom/cmd/headroom/internal/series"
 	"headroom/cmd/headroom/internal/site"
+	"headroom/cmd/headroom/internal/words"
 	"headroom/planner/simulate"
 )
 
@@ -132,24 +133,6 @@ func (c *simulateCmd) guessEnoughHosts(s *site.Site, least int) (simulate.Setup,
 	return setup, err == nil && count >= least
 }
 
-// formatCoreTime returns core-seconds in a unit that suits them.
-func formatCoreTime(seconds float64) string {
-	switch {
-	case seconds >= 2*3600:
-		return fmt.Sprintf("%.1f core-hours", seconds/3600)
-	case seconds >= 2*60:
-		return fmt.Sprintf("%.0f core-minutes", seconds/60)
-	}
-	return fmt.Sprintf("%.0f core-seconds", seconds)
-}
-
-func formatMoves(n int) string {
-	if n == 1 {
-		return "1 move"
-	}
-	return itoa(n) + " moves"
-}
-
 func (a *siteAnswer) write(w *tabwriter.Writer, s *site.Site) {
 	still, balancer, ours := &a.Results[0], &a.Results[1], &a.Results[2]
 	writeRow(w, fmt.Sprintf("%d VMs on %s, from %s to %s UTC. headroom learned from the %.0f hours before.", len(s.VMs), site.DescribeHosts(s.Hosts),
@@ -159,7 +142,7 @@ func (a *siteAnswer) write(w *tabwriter.Writer, s *site.Site) {
 		writeRow(w, "Without moves, no VM waits for a CPU.")
 	} else {
 		writeRow(w, fmt.Sprintf("Without moves, the VMs lack %s: %.2g %% of their demand.",
-			formatCoreTime(still.Contention), 100*still.Contention/still.Demand))
+			words.CoreTime(still.Contention), 100*still.Contention/still.Demand))
 	}
 	writeRow(w, "An ordinary balancer "+describeEffect(balancer, still))
 	writeRow(w, "headroom "+describeEffect(ours, still))
@@ -168,7 +151,7 @@ func (a *siteAnswer) write(w *tabwriter.Writer, s *site.Site) {
 		writeRow(w)
 		for i, name := range []string{"no moves", "balancer (" + balancer.Policy + ")", "headroom"} {
 			r := &a.Results[i]
-			writeRow(w, name, strings.Repeat("█", int(math.Ceil(40*r.Contention/most-0.01))), formatCoreTime(r.Contention), formatMoves(r.Migrations))
+			writeRow(w, name, strings.Repeat("█", int(math.Ceil(40*r.Contention/most-0.01))), words.CoreTime(r.Contention), words.Count(r.Migrations, "move"))
 		}
 	}
 	if len(a.Assumed) > 0 {
@@ -181,7 +164,7 @@ func (a *siteAnswer) write(w *tabwriter.Writer, s *site.Site) {
 }
 
 func describeEffect(r, still *simulate.Result) string {
-	text := fmt.Sprintf("would have left %s, with %s", formatCoreTime(r.Contention), formatMoves(r.Migrations))
+	text := fmt.Sprintf("would have left %s, with %s", words.CoreTime(r.Contention), words.Count(r.Migrations, "move"))
 	switch change := 100 * (r.Contention/still.Contention - 1); {
 	case still.Contention < noticeable:
 		return text + "."

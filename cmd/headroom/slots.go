@@ -6,6 +6,8 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+
+	"headroom/cmd/headroom/internal/words"
 )
 
 // slotsCmd lists the host's shadow slots.
@@ -33,8 +35,8 @@ The sizes are configured in slots.classes.`,
 				writeRow(w, "CLASS", "VCPUS", "MEMORY(MiB)", "FREE", "PROBABILITY", "UNTIL", "LIMITED-BY", "CAREFUL")
 				for _, s := range slots {
 					careful := cmp.Or(s.Careful, &s.Free)
-					writeRow(w, s.Class, fmt.Sprintf("%g", s.VCPU), formatMiB(s.MemoryMiB), itoa(s.Free),
-						fmt.Sprintf("%.2f", s.Probability), formatTime(s.Until), orDash(s.Why), itoa(*careful))
+					writeRow(w, s.Class, fmt.Sprintf("%g", s.VCPU), words.MiB(s.MemoryMiB), itoa(s.Free),
+						fmt.Sprintf("%.2f", s.Probability), words.Time(s.Until), words.OrAbsent(s.Why), itoa(*careful))
 				}
 			})
 		},

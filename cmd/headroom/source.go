@@ -13,6 +13,7 @@ import (
 
 	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/series"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // tableHelp is part of the help of each command that reads a table.
@@ -98,7 +99,7 @@ func readTable(path string, o series.Options, use func(series.Value) error) ([]s
 // printNotes says how the input was read. It is for people, also beside JSON.
 func (e *env) printNotes(notes []string) {
 	for _, note := range notes {
-		fmt.Fprintln(e.errOut, printable(note))
+		fmt.Fprintln(e.errOut, words.Printable(note))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // statusCmd shows the state of the agent and its host.
@@ -39,7 +40,7 @@ func statusTable(w *tabwriter.Writer, s api.Status) {
 	writeRow(w, "Host:", s.HostName)
 	writeRow(w, "Host ID:", s.HostID)
 	writeRow(w, "Version:", s.Version)
-	writeRow(w, "Uptime:", formatSeconds(s.UptimeS))
+	writeRow(w, "Uptime:", words.Seconds(s.UptimeS))
 	writeRow(w, "Mode:", s.Mode)
 	switch {
 	case !s.Ready:
@@ -121,8 +122,8 @@ func hostRows(w *tabwriter.Writer, h api.Host) {
 		return
 	}
 	writeRow(w, "CPU demand:", fmt.Sprintf("%s of %s cores, of which %s wait; may move VMs away above %s",
-		formatCores(h.DemandCores), formatCores(h.CPUCores), formatCores(h.WaitCores), formatCores(h.HighCores)))
-	writeRow(w, "Memory:", fmt.Sprintf("%s of %s MiB free", formatMiB(h.MemoryFree), formatMiB(h.MemoryMiB)))
+		words.Cores(h.DemandCores), words.Cores(h.CPUCores), words.Cores(h.WaitCores), words.Cores(h.HighCores)))
+	writeRow(w, "Memory:", fmt.Sprintf("%s of %s free", words.Memory(h.MemoryFree), words.Memory(h.MemoryMiB)))
 	writeRow(w, "VMs:", fmt.Sprintf("%d here, %d leaving, %d arriving, %d leases", h.VMs, h.Outgoing, h.Incoming, h.Leases))
 	writeRow(w, "Forecast:", forecastLine(h))
 	if h.TakesNoVMs != "" {
@@ -139,7 +140,7 @@ func forecastLine(h api.Host) string {
 	}
 	text := "peak"
 	if n := len(h.Forecast.Steps); n > 0 { // else the demand of all VMs is assumed
-		text += " of the next " + formatSeconds(h.Forecast.StepS*float64(n))
+		text += " of the next " + words.Seconds(h.Forecast.StepS*float64(n))
 	}
 	text += fmt.Sprintf(": %s; contention with probability %.2f", quantileText(h.Forecast), h.ContentionProbability)
 	if h.ContentionInS != nil {
@@ -153,7 +154,7 @@ func quantileText(f api.Forecast) string {
 	var parts []string
 	for i, level := range f.Levels {
 		if i < len(f.Peak) && (level == 0.5 || level == 0.9 || level == 0.99) {
-			parts = append(parts, fmt.Sprintf("P%.0f %s", level*100, formatCores(f.Peak[i])))
+			parts = append(parts, fmt.Sprintf("P%.0f %s", level*100, words.Cores(f.Peak[i])))
 		}
 	}
 	return strings.Join(parts, ", ") + " " + f.Unit

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // vmsCmd lists the host's VMs.
@@ -113,9 +114,9 @@ func vmsTable(w *tabwriter.Writer, vms []api.VM) {
 }
 
 func vmCells(v *api.VM) []string {
-	used, wait, note := formatCores(v.UsedCores), formatCores(v.WaitCores), v.Busy
+	used, wait, note := words.Cores(v.UsedCores), words.Cores(v.WaitCores), v.Busy
 	if !v.Measured {
-		used, wait, note = absent, absent, v.Why
+		used, wait, note = words.Absent, words.Absent, v.Why
 	}
 	if v.GuardWhy != "" {
 		note = joinNotes(note, "no guard: "+v.GuardWhy)
@@ -128,6 +129,6 @@ func vmCells(v *api.VM) []string {
 	if guard == "paused" { // would read like the state of the VM
 		guard = "paused-copy"
 	}
-	return []string{strings.NewReplacer("\t", `\t`, "\n", `\n`).Replace(v.Name), v.State, itoa(v.VCPUs), formatMiB(v.MemoryMiB), used, wait,
-		formatOptional(v.PeakP50Cores, "%.2f"), formatOptional(v.PeakP90Cores, "%.2f"), orDash(v.Method), v.Mode, orDash(guard), orDash(note)}
+	return []string{strings.NewReplacer("\t", `\t`, "\n", `\n`).Replace(v.Name), v.State, itoa(v.VCPUs), words.MiB(v.MemoryMiB), used, wait,
+		words.OptionalCores(v.PeakP50Cores), words.OptionalCores(v.PeakP90Cores), words.OrAbsent(v.Method), v.Mode, words.OrAbsent(guard), words.OrAbsent(note)}
 }

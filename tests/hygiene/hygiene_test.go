@@ -98,9 +98,13 @@ var importBans = []importBan{
 	{"agent/migration", "headroom/agent/history", "the journal is an interface, so that tests can let it fail"},
 }
 
+const commandParts = "headroom/cmd/headroom/internal/"
+
 // onlyImports lists folders that may import only some packages of this module.
 var onlyImports = map[string][]string{
-	"cmd/headroom/ui": {"headroom/agent/api"}, // it shows what any program can read from the socket
+	// They show what any program can read from the socket.
+	"cmd/headroom/ui":             {"headroom/agent/api", commandParts + "words"},
+	"cmd/headroom/internal/words": {"headroom/agent/api"},
 }
 
 // bannedInPure lists the standard packages that the pure folders predict and planner must

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // order is something that an operator can tell the agent to do.
@@ -31,7 +32,7 @@ var orders = map[string]order{
 		yes:      "Empty the host", takesReason: true, bad: true,
 		do: func(ctx context.Context, c *api.Client, f url.Values) (string, error) {
 			d, err := c.SetDrain(ctx, true, f.Get("reason"))
-			return "The host is being emptied: " + count(d.VMs, "VM") + " to go.", err
+			return "The host is being emptied: " + words.Count(d.VMs, "VM") + " to go.", err
 		},
 	},
 	"undrain": {

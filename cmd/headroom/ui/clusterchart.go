@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // clusterChart shows hosts over the same time, one below the other, and migrations as
@@ -78,7 +79,7 @@ func newClusterChart(l layout, hosts []outlook, s span, now time.Time) clusterCh
 		row.Top, row.Bottom = row.Y+l.plotTop, row.Y+l.plotTop+l.plot
 		if v := h.Overview; v != nil && !l.lanes {
 			row.curves = newCurves(row.plot, v.Past, s.next(v.Soon, v.Day), v.UsableCores, now)
-			row.Use = fmt.Sprintf("%s of %s cores", formatCores(v.DemandCores), formatCores(v.UsableCores))
+			row.Use = fmt.Sprintf("%s of %s cores", words.RoughCores(v.DemandCores), words.RoughCores(v.UsableCores))
 			row.Slots = v.Slots[:min(3, len(v.Slots))]
 		}
 		c.Rows = append(c.Rows, row)
@@ -100,7 +101,7 @@ func (c *clusterChart) addArrows(now time.Time) {
 			continue
 		}
 		for _, m := range from.Overview.Planned {
-			c.addArrow(from, rows[m.To], m.StartAt, "planned", m.VMName+" moves "+formatWhen(m.StartAt, now))
+			c.addArrow(from, rows[m.To], m.StartAt, "planned", m.VMName+" moves "+words.When(m.StartAt, now))
 		}
 		for _, m := range from.Overview.Migrations {
 			switch {

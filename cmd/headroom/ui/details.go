@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // vmBody is the page of one VM.
@@ -105,7 +106,7 @@ func curveOf(f api.Forecast, from time.Time) api.Curve {
 }
 
 func newVMChart(isNarrow bool, vm api.VM, h api.History, next api.Curve, s span, now time.Time) vmChart {
-	c := vmChart{Narrow: isNarrow, Width: 1160, Height: 250, Capacity: count(vm.VCPUs, "virtual CPU")}
+	c := vmChart{Narrow: isNarrow, Width: 1160, Height: 250, Capacity: words.Count(vm.VCPUs, "virtual CPU")}
 	p := plot{From: now.Add(-s.Back), To: now.Add(s.Ahead), Right: 1160, Top: 26, Bottom: 246}
 	ticks := 12
 	if isNarrow {

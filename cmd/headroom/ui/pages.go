@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // chooseSpan returns the span that the address names. Without one it is a day if the next
@@ -100,7 +101,7 @@ func describePause(p api.Pause, now time.Time) string {
 	}
 	text := "Migrations are paused"
 	if p.Until != nil {
-		text += " until " + formatClock(*p.Until, now)
+		text += " until " + words.Clock(*p.Until, now)
 	}
 	if p.Reason != "" {
 		text += ": " + p.Reason
@@ -139,7 +140,7 @@ func listMoves(c *api.Cluster, now time.Time, most int) []move {
 			case m.ContentionAt != nil && !m.ContentionAt.After(m.Started):
 				line.Why = m.From + " was short of " + resourceWord(m.Resource)
 			case m.ContentionAt != nil:
-				line.Why = m.From + " would have run short of " + resourceWord(m.Resource) + " at " + formatClock(*m.ContentionAt, now)
+				line.Why = m.From + " would have run short of " + resourceWord(m.Resource) + " at " + words.Clock(*m.ContentionAt, now)
 			case strings.HasPrefix(m.Why, "moving "): // only numbers, which the page of the decision explains
 				line.Why = m.From + " was at risk of running short"
 			}

@@ -8,6 +8,8 @@ import (
 	"unicode"
 
 	"github.com/charmbracelet/x/ansi"
+
+	"headroom/cmd/headroom/internal/words"
 )
 
 // Styles of a terminal. Nothing is told by colour alone.
@@ -87,7 +89,8 @@ func (s *screen) renderTop() []string {
 	if isSimulated {
 		simulated = "SIMULATED "
 	}
-	title := fmt.Sprintf("%s  %scluster %s: %s, %s", s.now.Local().Format("15:04:05"), simulated, c.Name, count(len(c.Hosts), "host"), count(vms, "VM"))
+	title := fmt.Sprintf("%s  %scluster %s: %s, %s", s.now.Local().Format("15:04:05"), simulated, c.Name,
+		words.Count(len(c.Hosts), "host"), words.Count(vms, "VM"))
 	out := []string{s.fit(bold, title)}
 	if s.problem != "" {
 		old := fmt.Sprintf("The agent has not answered since %s. What you see is old. %s", s.since.Local().Format("15:04:05"), s.problem)

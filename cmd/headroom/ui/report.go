@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // ReportStory tells a report in words.
@@ -76,7 +77,7 @@ func formatDay(t time.Time) string { return t.Local().Format("2 January 2006, 15
 
 // describeFindings says what there was, what was advised and what moved.
 func describeFindings(contention float64, advised, moved *api.MoveSum) []string {
-	out := []string{fmt.Sprintf("The VMs did not get %s of CPU that they needed.", coreTime(contention))}
+	out := []string{fmt.Sprintf("The VMs did not get %s of CPU that they needed.", words.CoreTime(contention))}
 	if contention < 1 {
 		out[0] = "The VMs got all the CPU that they needed."
 	}
@@ -84,7 +85,7 @@ func describeFindings(contention float64, advised, moved *api.MoveSum) []string 
 		text := fmt.Sprintf("headroom would have moved a VM %s.", times(advised.Moves))
 		if advised.ContentionCS >= 1 {
 			text += fmt.Sprintf(" While it advised that, the VMs did not get %s. The moves would have spared them %s of it (%.0f %%).",
-				coreTime(advised.ContentionCS), coreTime(advised.AvoidedCS), 100*advised.AvoidedCS/advised.ContentionCS)
+				words.CoreTime(advised.ContentionCS), words.CoreTime(advised.AvoidedCS), 100*advised.AvoidedCS/advised.ContentionCS)
 		} else if advised.Measured > 0 {
 			text += " The shortage that it expected did not come."
 		}
@@ -93,12 +94,13 @@ func describeFindings(contention float64, advised, moved *api.MoveSum) []string 
 	if done := moved.Moves - moved.Failed; done > 0 {
 		text := fmt.Sprintf("headroom moved a VM %s.", times(done))
 		if moved.Measured > 0 {
-			text += fmt.Sprintf(" That spared the VMs %s of waiting for CPU; %s were predicted.", coreTime(moved.AvoidedCS), coreTime(moved.PredictedCS))
+			text += fmt.Sprintf(" That spared the VMs %s of waiting for CPU; %s were predicted.",
+				words.CoreTime(moved.AvoidedCS), words.CoreTime(moved.PredictedCS))
 		}
 		out = append(out, text)
 	}
 	if moved.Failed > 0 {
-		out = append(out, fmt.Sprintf("%s failed. The VM then stayed where it was.", count(moved.Failed, "migration")))
+		out = append(out, fmt.Sprintf("%s failed. The VM then stayed where it was.", words.Count(moved.Failed, "migration")))
 	}
 	if advised.Moves+moved.Moves == 0 {
 		out = append(out, "headroom saw no reason to move a VM.")
@@ -111,17 +113,6 @@ func times(n int) string {
 		return "once"
 	}
 	return fmt.Sprintf("%d times", n)
-}
-
-// coreTime returns a number of core-seconds for people.
-func coreTime(v float64) string {
-	switch {
-	case v >= 2*3600:
-		return fmt.Sprintf("%.1f core-hours", v/3600)
-	case v >= 10:
-		return fmt.Sprintf("%.0f core-seconds", v)
-	}
-	return fmt.Sprintf("%.1f core-seconds", v)
 }
 
 // describeGaps says for which time nothing is known of a host.
@@ -144,18 +135,18 @@ func describeGaps(host string, r *api.Report) []string {
 func roughTime(minutes float64) string {
 	switch {
 	case minutes < 90:
-		return count(int(minutes+0.5), "minute")
+		return words.Count(int(minutes+0.5), "minute")
 	case minutes < 48*60:
-		return count(int(minutes/60+0.5), "hour")
+		return words.Count(int(minutes/60+0.5), "hour")
 	}
-	return count(int(minutes/60/24+0.5), "day")
+	return words.Count(int(minutes/60/24+0.5), "day")
 }
 
 // describeLimits says what the figures about moves leave out.
 func describeLimits(advised, moved *api.MoveSum) []string {
 	var out []string
 	if n := advised.Moves + moved.Moves - moved.Failed - advised.Measured - moved.Measured; n > 0 {
-		out = append(out, fmt.Sprintf("The effect of %s was not measured. It is not in the sums.", count(n, "move")))
+		out = append(out, fmt.Sprintf("The effect of %s was not measured. It is not in the sums.", words.Count(n, "move")))
 	}
 	if advised.Moves > 0 {
 		out = append(out, "A move that was only advised did not happen. The figures assume that the other host would have served the VM, as it had offered.")
@@ -173,9 +164,9 @@ func describeReportedMove(m *api.ReportedMove) string {
 	case m.AvoidedCS == nil || m.PredictedCS == nil:
 		return m.Result + ", effect not known"
 	case m.Result == "advised":
-		return fmt.Sprintf("advised, would have spared %s (expected %s)", coreTime(*m.AvoidedCS), coreTime(*m.PredictedCS))
+		return fmt.Sprintf("advised, would have spared %s (expected %s)", words.CoreTime(*m.AvoidedCS), words.CoreTime(*m.PredictedCS))
 	}
-	return fmt.Sprintf("moved, spared %s (expected %s)", coreTime(*m.AvoidedCS), coreTime(*m.PredictedCS))
+	return fmt.Sprintf("moved, spared %s (expected %s)", words.CoreTime(*m.AvoidedCS), words.CoreTime(*m.PredictedCS))
 }
 
 // reportBody is what the page of a report shows.

@@ -30,9 +30,9 @@ func TestReportStory(t *testing.T) {
 	s := NewReportStory(testReport(), 10)
 	got := strings.Join(append(s.Findings, s.Unknown...), "\n")
 	for _, want := range []string{
-		"The VMs did not get 5100 core-seconds of CPU that they needed.",
-		"headroom would have moved a VM 3 times. While it advised that, the VMs did not get 4000 core-seconds. " +
-			"The moves would have spared them 3600 core-seconds of it (90 %).",
+		"The VMs did not get 85 core-minutes of CPU that they needed.",
+		"headroom would have moved a VM 3 times. While it advised that, the VMs did not get 67 core-minutes. " +
+			"The moves would have spared them 60 core-minutes of it (90 %).",
 		"headroom moved a VM once. That spared the VMs 45 core-seconds of waiting for CPU; 50 core-seconds were predicted.",
 		"1 migration failed.",
 		"hv2 is short of network bandwidth.",

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // list is one of the lists that a terminal can show.
@@ -113,33 +114,14 @@ func (s *screen) hostLines() []line {
 	for _, h := range hosts {
 		l := line{key: h.Name, host: h.Name, bad: h.Alarm, cells: []string{h.Name, "", "", "", "", "", h.State}}
 		if v := h.Overview; v != nil {
-			peak := highestOf(v.Soon.P90)
+			peak := words.Peak(v)
 			l.cells = []string{h.Name, fmt.Sprint(v.VMCount), drawBar(v.DemandCores, peak, v.UsableCores),
-				fmt.Sprintf("%s of %s", formatCores(v.DemandCores), formatCores(v.UsableCores)), formatOptionalCores(peak), freeSlots(v.Slots), h.State}
+				fmt.Sprintf("%s of %s", words.RoughCores(v.DemandCores), words.RoughCores(v.UsableCores)),
+				words.OptionalCores(peak), words.Slots(v.Slots[:min(3, len(v.Slots))]), h.State}
 		}
 		out = append(out, l)
 	}
 	return out
-}
-
-// highestOf returns the highest value that is known, or nil.
-func highestOf(values []*float64) *float64 {
-	var top *float64
-	for _, v := range values {
-		if v != nil && (top == nil || *v > *top) {
-			top = v
-		}
-	}
-	return top
-}
-
-// freeSlots says how many more VMs of the first sizes a host could take.
-func freeSlots(slots []api.Slot) string {
-	text := ""
-	for _, s := range slots[:min(3, len(slots))] {
-		text += fmt.Sprintf("%d %s  ", s.Free, s.Class)
-	}
-	return text
 }
 
 func (s *screen) vmLines() []line {
@@ -165,7 +147,7 @@ func (s *screen) vmLines() []line {
 	for i, vm := range list {
 		out[i] = line{key: vm.ID, host: vm.Host, vm: vm.Name,
 			cells: []string{vm.Name, vm.Host, drawBar(valueOf(vm.DemandCores), vm.PeakP90Cores, float64(vm.VCPUs)),
-				formatOptionalCores(vm.DemandCores), formatOptionalCores(vm.PeakP90Cores), fmt.Sprint(vm.VCPUs), formatMiB(vm.MemoryMiB), vm.State}}
+				words.OptionalCores(vm.DemandCores), words.OptionalCores(vm.PeakP90Cores), fmt.Sprint(vm.VCPUs), words.Memory(vm.MemoryMiB), vm.State}}
 	}
 	return out
 }
@@ -181,7 +163,7 @@ func (s *screen) moveLines(most int) []line {
 	var out []line
 	for _, m := range listMoves(s.cluster, s.now, most) {
 		l := line{key: m.VM + m.At.String(), host: m.From, vm: m.VM, bad: m.Effect.Kind == "bad",
-			cells: []string{formatClock(m.At, s.now), m.VM, m.From, m.To, m.Effect.Word, m.Why}}
+			cells: []string{words.Clock(m.At, s.now), m.VM, m.From, m.To, m.Effect.Word, m.Why}}
 		if m.Migration != nil {
 			l.decision = m.Migration.DecisionID
 		}
@@ -199,7 +181,7 @@ func (s *screen) decisionLines() []line {
 			title += " (" + d.Answer + ")"
 		}
 		out = append(out, line{key: d.ID, host: s.hostOfDecisions(), vm: d.VMName, decision: d.ID, bad: d.Action == "stuck",
-			cells: []string{formatClock(d.LastAt, s.now), title, d.Reason}})
+			cells: []string{words.Clock(d.LastAt, s.now), title, d.Reason}})
 	}
 	return out
 }

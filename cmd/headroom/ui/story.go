@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // headline says in one sentence what is coming, and in another what is done about it.
@@ -56,7 +57,7 @@ func newOutlooks(c *api.Cluster, now time.Time) []outlook {
 			continue
 		}
 		for _, m := range h.Overview.Planned {
-			arriving[m.To] = fmt.Sprintf("takes %s %s", m.VMName, formatWhen(m.StartAt, now))
+			arriving[m.To] = fmt.Sprintf("takes %s %s", m.VMName, words.When(m.StartAt, now))
 		}
 		for _, m := range h.Overview.Migrations {
 			if m.Ended == nil {
@@ -81,7 +82,7 @@ func newOutlook(h api.ClusterHost, arriving string, now time.Time) outlook {
 	}
 	leaving := ""
 	for _, m := range v.Planned {
-		leaving = fmt.Sprintf("gives %s away %s", m.VMName, formatWhen(m.StartAt, now))
+		leaving = fmt.Sprintf("gives %s away %s", m.VMName, words.When(m.StartAt, now))
 	}
 	for _, m := range v.Migrations {
 		if m.Ended == nil {
@@ -90,7 +91,7 @@ func newOutlook(h api.ClusterHost, arriving string, now time.Time) outlook {
 	}
 	switch {
 	case v.Contention != nil:
-		o.Concern, o.State, o.Alarm = short, "full "+formatWhen(v.Contention.At, now), true
+		o.Concern, o.State, o.Alarm = short, "full "+words.When(v.Contention.At, now), true
 	case leaving != "":
 		o.Concern, o.State = moving, leaving
 	case arriving != "":
@@ -127,7 +128,7 @@ func calmUntil(v *api.Overview, now time.Time) string {
 		if d := end.Sub(now); d < 10*time.Minute {
 			return fmt.Sprintf("for the next %.0f s", d.Round(10*time.Second).Seconds())
 		}
-		return "until " + formatClock(end, now)
+		return "until " + words.Clock(end, now)
 	}
 	return "now"
 }
@@ -177,7 +178,7 @@ func newHeadline(c *api.Cluster, hosts []outlook, now time.Time) headline {
 		return headline{Trouble: name + " does not answer.", Action: "The other hosts have room for their VMs.",
 			Detail: "Nothing is known of its VMs. Other hosts never start them by themselves."}
 	case quiet > 1:
-		return headline{Trouble: count(quiet, "host") + " do not answer.", Action: "The others have room for their VMs."}
+		return headline{Trouble: words.Count(quiet, "host") + " do not answer.", Action: "The others have room for their VMs."}
 	}
 	return headline{Action: "All hosts have room for what their VMs will need.", Detail: describeCalm(hosts, now)}
 }
@@ -213,7 +214,7 @@ func willBeShort(host, resource string, at, now time.Time) string {
 	if !at.After(now.Add(5 * time.Second)) {
 		return host + " is short of " + resourceWord(resource) + "."
 	}
-	return host + " would run short of " + resourceWord(resource) + " " + formatWhen(at, now) + "."
+	return host + " would run short of " + resourceWord(resource) + " " + words.When(at, now) + "."
 }
 
 // tellContention tells of a host for which nothing is done yet.
@@ -225,7 +226,7 @@ func tellContention(c *api.Cluster, h *outlook, now time.Time) (headline, bool) 
 	out := headline{Trouble: willBeShort(h.Name, v.Contention.Resource, v.Contention.At, now), Action: "headroom is looking for a way out.",
 		Detail: fmt.Sprintf("This is %.0f %% likely.", 100*v.Contention.Probability)}
 	if v.DemandCores > v.UsableCores {
-		out.Detail = fmt.Sprintf("Its VMs need %.1f cores, and %s are there.", v.DemandCores, formatCores(v.UsableCores))
+		out.Detail = fmt.Sprintf("Its VMs need %.1f cores, and %s are there.", v.DemandCores, words.RoughCores(v.UsableCores))
 	}
 	d := v.Decision
 	if d == nil {
@@ -274,7 +275,7 @@ func tellMigration(_ *api.Cluster, h *outlook, now time.Time) (headline, bool) {
 		if m.PredictedCopyS != nil && m.PredictedBlackoutMS != nil {
 			still := *m.PredictedBlackoutMS / 1000
 			out.Detail = fmt.Sprintf("The move takes about %s, and %s stands still for %s of it.",
-				formatSeconds(m.PredictedCopyS), m.VMName, formatSeconds(&still))
+				words.Seconds(*m.PredictedCopyS), m.VMName, words.Seconds(still))
 		}
 		if m.DecisionID != "" {
 			out.Links = []link{{"Why " + m.VMName + "?", decisionLink(h.Name, m.DecisionID)}}
@@ -310,8 +311,8 @@ func tellPlan(_ *api.Cluster, h *outlook, now time.Time) (headline, bool) {
 	}
 	m := h.Overview.Planned[0]
 	out := headline{Trouble: willBeShort(h.Name, m.Resource, m.ContentionAt, now),
-		Action: fmt.Sprintf("%s moves to %s %s, while it is calm.", m.VMName, m.To, formatWhen(m.StartAt, now)),
-		Detail: fmt.Sprintf("Without the move a shortage is %.0f %% likely. The move takes about %s.", 100*m.Probability, formatSeconds(&m.CopySeconds))}
+		Action: fmt.Sprintf("%s moves to %s %s, while it is calm.", m.VMName, m.To, words.When(m.StartAt, now)),
+		Detail: fmt.Sprintf("Without the move a shortage is %.0f %% likely. The move takes about %s.", 100*m.Probability, words.Seconds(m.CopySeconds))}
 	if d := h.Overview.Decision; d != nil && d.VM == m.VM {
 		out.Links = []link{{"Why " + m.VMName + "?", decisionLink(h.Name, d.ID)}}
 		if h.Self {

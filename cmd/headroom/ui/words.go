@@ -5,24 +5,23 @@ import (
 	"html/template"
 	"math"
 	"strings"
-	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // templateFuncs are the functions of the templates.
 var templateFuncs = template.FuncMap{
-	"cores": formatCores, "coresOf": formatOptionalCores, "mib": formatMiB,
-	"seconds": formatSeconds,
+	"cores": words.RoughCores, "coresOf": words.OptionalCores, "mib": words.Memory,
+	"seconds": words.OptionalSeconds,
 	"capital": capitalize, "add": add, "sub": func(a, b float64) float64 { return tenth(a - b) },
 	"times":   func(n int, v float64) float64 { return float64(n) * v },
 	"percent": percentOf,
 	"millis": func(v *float64) string {
 		if v == nil {
-			return formatSeconds(nil)
+			return words.Absent
 		}
-		seconds := *v / 1000
-		return formatSeconds(&seconds)
+		return words.Seconds(*v / 1000)
 	},
 }
 
@@ -34,81 +33,6 @@ func add(values ...float64) float64 {
 	return tenth(sum)
 }
 
-// formatClock returns the time of day, with the day if it is not today's.
-func formatClock(t, now time.Time) string {
-	t = t.Local()
-	if y, d := t.YearDay(), now.Local().YearDay(); y == d && t.Year() == now.Local().Year() {
-		return t.Format("15:04")
-	}
-	return t.Format("Mon 15:04")
-}
-
-// formatWhen returns a time as it stands in a sentence.
-func formatWhen(t, now time.Time) string {
-	switch d := t.Sub(now); {
-	case d.Abs() < 5*time.Second:
-		return "now"
-	case d > 0 && d < 2*time.Minute:
-		return fmt.Sprintf("in %.0f s", d.Seconds())
-	case d < 0 && d > -2*time.Minute:
-		return fmt.Sprintf("%.0f s ago", -d.Seconds())
-	}
-	day := t.Local().Format("on Monday ")
-	switch {
-	case sameDay(t, now):
-		day = ""
-	case sameDay(t, now.AddDate(0, 0, 1)):
-		day = "tomorrow "
-	case sameDay(t, now.AddDate(0, 0, -1)):
-		day = "yesterday "
-	}
-	return day + "at " + t.Local().Format("15:04")
-}
-
-func sameDay(a, b time.Time) bool {
-	return a.Local().Format(time.DateOnly) == b.Local().Format(time.DateOnly)
-}
-
-// formatCores returns a number of cores with as many digits as one can use.
-func formatCores(v float64) string {
-	if v >= 10 {
-		return fmt.Sprintf("%.0f", v)
-	}
-	return strings.TrimSuffix(fmt.Sprintf("%.1f", v), ".0")
-}
-
-func formatOptionalCores(v *float64) string {
-	if v == nil {
-		return "–"
-	}
-	return fmt.Sprintf("%.2f", *v)
-}
-
-func formatMiB(v float64) string {
-	if v >= 10*1024 {
-		return fmt.Sprintf("%.0f GiB", v/1024)
-	}
-	if v >= 1024 {
-		return strings.Replace(fmt.Sprintf("%.1f GiB", v/1024), ".0 ", " ", 1)
-	}
-	return fmt.Sprintf("%.0f MiB", v)
-}
-
-// formatSeconds returns a duration that may not be known.
-func formatSeconds(v *float64) string {
-	switch {
-	case v == nil:
-		return "–"
-	case *v < 0.95:
-		return fmt.Sprintf("%.0f ms", *v*1000)
-	case *v < 9.95:
-		return strings.TrimSuffix(fmt.Sprintf("%.1f", *v), ".0") + " s"
-	case *v < 120:
-		return fmt.Sprintf("%.0f s", *v)
-	}
-	return time.Duration(*v * float64(time.Second)).Round(time.Second).String()
-}
-
 // capitalize begins a sentence, unless its first word is a name.
 func capitalize(s string) string {
 	for _, word := range []string{"a ", "an ", "the ", "no ", "moving ", "it ", "open ", "this ", "steady", "burst"} {
@@ -117,14 +41,6 @@ func capitalize(s string) string {
 		}
 	}
 	return s
-}
-
-// count returns a number with its noun, such as "1 VM" or "3 VMs".
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // verdict is a word on whether something helped, with what it rests on. Kind selects its

@@ -1,0 +1,92 @@
+package words
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Seconds returns a length of time with as many digits as one can use: "80 ms", "1.5 s", "45 s", "2m30s".
+func Seconds(s float64) string {
+	switch {
+	case s > 0 && s < 0.95:
+		return fmt.Sprintf("%.0f ms", s*1000)
+	case s < 9.95:
+		return formatTenths(s) + " s"
+	case s < 120:
+		return fmt.Sprintf("%.0f s", s)
+	}
+	return Duration(time.Duration(s * float64(time.Second)).Round(time.Second))
+}
+
+// OptionalSeconds is Seconds for a length of time that may not be known.
+func OptionalSeconds(s *float64) string {
+	if s == nil {
+		return Absent
+	}
+	return Seconds(*s)
+}
+
+// Duration returns d as a flag takes it, without trailing zero units: "1h" instead of "1h0m0s".
+func Duration(d time.Duration) string {
+	text := d.String()
+	if strings.HasSuffix(text, "m0s") {
+		text = strings.TrimSuffix(text, "0s")
+	}
+	if strings.HasSuffix(text, "h0m") {
+		text = strings.TrimSuffix(text, "0m")
+	}
+	return text
+}
+
+// Time returns the local time of day to the second, for records. It adds the date if t is more than 20
+// hours away.
+func Time(t time.Time) string {
+	t = t.Local()
+	if time.Since(t) > 20*time.Hour || time.Until(t) > 20*time.Hour {
+		return t.Format("2006-01-02 15:04:05")
+	}
+	return t.Format("15:04:05")
+}
+
+// OptionalTime is Time for a time that may not be known.
+func OptionalTime(t *time.Time) string {
+	if t == nil {
+		return Absent
+	}
+	return Time(*t)
+}
+
+// Clock returns the local time of day to the minute, with the weekday if it is not today's.
+func Clock(t, now time.Time) string {
+	if sameDay(t, now) {
+		return t.Local().Format("15:04")
+	}
+	return t.Local().Format("Mon 15:04")
+}
+
+// When returns a time as it stands in a sentence.
+func When(t, now time.Time) string {
+	switch d := t.Sub(now); {
+	case d.Abs() < 5*time.Second:
+		return "now"
+	case d > 0 && d < 2*time.Minute:
+		return fmt.Sprintf("in %.0f s", d.Seconds())
+	case d < 0 && d > -2*time.Minute:
+		return fmt.Sprintf("%.0f s ago", -d.Seconds())
+	}
+	day := t.Local().Format("on Monday ")
+	switch {
+	case sameDay(t, now):
+		day = ""
+	case sameDay(t, now.AddDate(0, 0, 1)):
+		day = "tomorrow "
+	case sameDay(t, now.AddDate(0, 0, -1)):
+		day = "yesterday "
+	}
+	return day + "at " + t.Local().Format("15:04")
+}
+
+func sameDay(a, b time.Time) bool {
+	return a.Local().Format(time.DateOnly) == b.Local().Format(time.DateOnly)
+}
