@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -40,7 +41,7 @@ of 90 %. With --json the answer also has the VMs and the forecasts of the next d
 
 func clusterTable(w *tabwriter.Writer, c api.Cluster) {
 	writeRow(w, "HOST", "VMS", "DEMAND", "PEAK(P90)", "CORES", "CONTENTION", "FREE-SLOTS", "NOTE")
-	for _, h := range c.Hosts {
+	for _, h := range words.DescribeHosts(&c, time.Now()) {
 		o := h.Overview
 		if o == nil {
 			writeRow(w, h.Name, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, h.Problem)
@@ -51,7 +52,7 @@ func clusterTable(w *tabwriter.Writer, c api.Cluster) {
 			contention = fmt.Sprintf("%s (%s, %.0f %%)", words.Time(o.Contention.At), cmp.Or(o.Contention.Resource, "cpu"), 100*o.Contention.Probability)
 		}
 		writeRow(w, h.Name, itoa(o.VMCount), words.Cores(o.DemandCores), words.OptionalCores(words.Peak(o)), words.Cores(o.UsableCores),
-			contention, words.Slots(o.Slots), words.OrAbsent(strings.Join(hostNotes(h), "; ")))
+			contention, words.Slots(o.Slots), words.OrAbsent(strings.Join(listHostNotes(h), "; ")))
 	}
 	if c.Pause.Version > 0 {
 		writeRow(w)
@@ -59,29 +60,15 @@ func clusterTable(w *tabwriter.Writer, c api.Cluster) {
 	}
 }
 
-// hostNotes says what is special about a host that answered.
-func hostNotes(h api.ClusterHost) []string {
-	var notes []string
-	o := h.Overview
+// listHostNotes says what is special about a host that answered, except for contention, which has its column.
+func listHostNotes(h words.Host) (notes []string) {
 	if h.Self {
 		notes = append(notes, "this host")
 	}
-	if o.Draining {
-		notes = append(notes, "draining")
-	}
-	for _, m := range o.Migrations {
-		if m.Ended == nil {
-			notes = append(notes, fmt.Sprintf("%s moves to %s", m.VMName, m.To))
+	for _, n := range h.Notes {
+		if n.Concern != words.Short {
+			notes = append(notes, n.String())
 		}
-	}
-	for _, m := range o.Planned {
-		notes = append(notes, fmt.Sprintf("%s is to move at %s", m.VMName, words.Time(m.StartAt)))
-	}
-	for _, d := range o.Waiting {
-		notes = append(notes, fmt.Sprintf("%s waits for approval to move to %s", d.VMName, d.To))
-	}
-	if len(o.NotReady) > 0 {
-		notes = append(notes, "plans nothing: "+o.NotReady[0])
 	}
 	return notes
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
 
-	"headroom/cmd/headroom/ui"
+	"headroom/cmd/headroom/internal/top"
 )
 
 // topCmd shows the cluster in the terminal.
@@ -38,7 +38,7 @@ Colours follow the environment variable NO_COLOR.`,
 			if _, err := client.Status(cmd.Context()); err != nil {
 				return err
 			}
-			return ui.RunTerminal(cmd.Context(), client, c.readOnly)
+			return top.Run(cmd.Context(), client, c.readOnly)
 		},
 	}
 	cmd.Flags().BoolVar(&c.readOnly, "read-only", false, "only show, and give no orders")

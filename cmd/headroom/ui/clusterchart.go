@@ -27,7 +27,7 @@ type clusterChart struct {
 
 // chartRow is one host.
 type chartRow struct {
-	outlook
+	words.Host
 	curves
 	Y     float64 // top of the row
 	Use   string  // "2.1 of 4 cores"
@@ -67,14 +67,14 @@ var (
 
 const axisHeight = 30
 
-func newClusterChart(l layout, hosts []outlook, s span, now time.Time) clusterChart {
+func newClusterChart(l layout, hosts []words.Host, s span, now time.Time) clusterChart {
 	c := clusterChart{ID: l.id, Narrow: l.narrow, Lanes: l.lanes, Width: l.width,
 		Top: axisHeight - 6, Height: axisHeight + l.rowHeight*float64(len(hosts)) + 14}
 	c.Bottom = c.Height - 14
 	base := plot{From: now.Add(-s.Back), To: now.Add(s.Ahead), Left: l.left, Right: l.right}
 	c.NowX, c.Ticks = base.x(now), base.ticks(l.ticks)
 	for i, h := range hosts {
-		row := chartRow{outlook: h, Y: axisHeight + l.rowHeight*float64(i), Clip: fmt.Sprintf("%s%d", l.id, i)}
+		row := chartRow{Host: h, Y: axisHeight + l.rowHeight*float64(i), Clip: fmt.Sprintf("%s%d", l.id, i)}
 		row.plot = base
 		row.Top, row.Bottom = row.Y+l.plotTop, row.Y+l.plotTop+l.plot
 		if v := h.Overview; v != nil && !l.lanes {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/order"
+	"headroom/cmd/headroom/internal/story"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -21,7 +23,7 @@ type vmBody struct {
 	Quality        string // how good its forecasts are
 	Why            *api.Explanation
 	Rules          []api.CheckedRule
-	Moves          []move
+	Moves          []story.Move
 	Orders         []link
 	Span           span
 	Spans          []span
@@ -79,13 +81,13 @@ func (s *Server) showVM(r *http.Request) (page, error) {
 	}
 	rules, _ := s.opts.Client.CheckRules(r.Context(), host) // an older agent cannot tell
 	body.Rules = slices.DeleteFunc(rules.Rules, func(rule api.CheckedRule) bool { return rule.VM != list[i].ID })
-	for _, m := range listMoves(frame.Cluster, now, math.MaxInt) {
+	for _, m := range story.ListMoves(frame.Cluster, now, math.MaxInt) {
 		if m.Migration != nil && m.Migration.VM == list[i].ID && len(body.Moves) < 5 {
 			body.Moves = append(body.Moves, m)
 		}
 	}
 	if self && !s.opts.ReadOnly {
-		body.Orders = []link{{"Move it…", orderLink("migrate", name, "")}}
+		body.Orders = []link{{"Move it…", orderLink(order.Migrate, name, "")}}
 	}
 	return page{name: "vm", Title: name, Frame: frame, Body: body}, nil
 }
@@ -187,7 +189,7 @@ func (s *Server) showDecision(r *http.Request) (page, error) {
 		return page{}, err
 	}
 	d := &e.Decision
-	body := decisionBody{Host: host, HostLink: hostLink(host), Explanation: e, Title: titleOf(d)}
+	body := decisionBody{Host: host, HostLink: hostLink(host), Explanation: e, Title: story.TitleOf(d)}
 	for _, c := range d.Considered {
 		if c.Chosen && c.Host != "" {
 			body.Terms = newTermBars(c.Terms)
@@ -203,33 +205,14 @@ func (s *Server) showDecision(r *http.Request) (page, error) {
 	if self && !s.opts.ReadOnly && d.Answer == "" {
 		switch {
 		case d.ExpiresAt != nil && d.ExpiresAt.After(time.Now()):
-			body.Orders = []link{{"Approve…", orderLink("approve", d.ID, "")}, {"Reject…", orderLink("reject", d.ID, "")}}
+			body.Orders = []link{{"Approve…", orderLink(order.Approve, d.ID, "")}, {"Reject…", orderLink(order.Reject, d.ID, "")}}
 		case d.Action == "plan":
-			body.Orders = []link{{"Cancel the move…", orderLink("reject", d.ID, "")}}
+			body.Orders = []link{{"Cancel the move…", orderLink(order.Reject, d.ID, "")}}
 		case d.Action == "advise":
-			body.Orders = []link{{"Move " + d.VMName + "…", orderLink("migrate", d.VMName, d.To)}}
+			body.Orders = []link{{"Move " + d.VMName + "…", orderLink(order.Migrate, d.VMName, d.To)}}
 		}
 	}
 	return page{name: "decision", Title: body.Title, Frame: frame, Body: body}, nil
-}
-
-func titleOf(d *api.Decision) string {
-	move := d.VMName + " to " + d.To
-	switch d.Action {
-	case "move":
-		return "Move " + move
-	case "advise":
-		return "Advice: move " + move
-	case "wait-approval":
-		return "Shall " + d.VMName + " move to " + d.To + "?"
-	case "plan":
-		return "Plan: move " + d.VMName + " later"
-	case "stuck":
-		return "No host can take " + cmp.Or(d.VMName, "a VM")
-	case "frozen":
-		return "Nothing is planned now"
-	}
-	return "All VMs stay"
 }
 
 func newTermBars(terms []api.CostTerm) []termBar {

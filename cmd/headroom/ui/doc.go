@@ -1,18 +1,14 @@
 // Package ui shows people the whole cluster, its hosts, VMs, decisions and migrations: the
-// web page of `headroom ui`, for a browser on the operator's own machine, and the terminal of
-// `headroom top`.
+// web page of `headroom ui`, for a browser on the operator's own machine, and the report.
 //
 // Server answers the browser. It asks the agent of this host by its socket (agent/api),
-// and the agent asks the other hosts. story.go says in words what is coming and what is
+// and the agent asks the other hosts. Package story says in words what is coming and what is
 // done about it, chart.go and clusterchart.go work out the pictures, and the files in
-// pages draw both. actions.go lists what an operator can order.
-//
-// RunTerminal shows the same in a terminal. screen.go lists what it shows, render.go draws
-// that, and terminal.go joins it with the keyboard and the agent.
+// pages draw both. actions.go asks before an order, and gives it.
 //
 // To add a page, write a method like Server.showMigrations, a template in pages, and its
 // route in Server.Handler.
 //
-// Nothing here is kept: there are no accounts and no files. The package must import only
-// agent/api of this module.
+// Nothing here is kept: there are no accounts and no files. Of the agent the package must
+// import only agent/api.
 package ui

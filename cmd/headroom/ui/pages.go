@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/order"
+	"headroom/cmd/headroom/internal/story"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -30,12 +32,13 @@ func chooseSpan(r *http.Request, hasDay bool) span {
 
 // clusterBody is the first page.
 type clusterBody struct {
-	Headline headline
+	Headline story.Headline
+	Links    []link // of the headline
 	Span     span
 	Spans    []span
 	Charts   []clusterChart
-	Folded   []outlook
-	Moves    []move
+	Folded   []words.Host
+	Moves    []story.Move
 	Pause    string // empty: migrations are not paused
 	NoDay    bool   // the next day is to be shown, and no host has forecast it yet
 	Orders   []link
@@ -50,23 +53,43 @@ func (s *Server) showCluster(r *http.Request) (page, error) {
 }
 
 func newClusterBody(c *api.Cluster, chosen span, readOnly bool, now time.Time) clusterBody {
-	all := newOutlooks(c, now)
+	all := story.ListHosts(c, now)
 	shown, folded := chooseHosts(all)
-	body := clusterBody{Headline: newHeadline(c, all, now), Span: chosen, Spans: []span{spanMinutes, spanDay}, Folded: folded,
-		Moves: listMoves(c, now, 8), Pause: describePause(c.Pause, now)}
+	body := clusterBody{Headline: story.NewHeadline(c, all, now), Span: chosen, Spans: []span{spanMinutes, spanDay}, Folded: folded,
+		Moves: story.ListMoves(c, now, 8), Pause: story.DescribePause(c.Pause, now)}
+	body.Links = newLinks(body.Headline.Choices, readOnly)
 	body.NoDay = chosen.Day && !foreseesDay(c)
 	for _, l := range []layout{wide, narrow} {
 		body.Charts = append(body.Charts, newClusterChart(l, shown, chosen, now))
 	}
 	switch {
-	case readOnly:
-		body.Headline.Links = slices.DeleteFunc(body.Headline.Links, func(l link) bool { return strings.HasPrefix(l.To, "/do/") })
+	case readOnly: // no orders
 	case c.Pause.Paused:
-		body.Orders = []link{{"Resume migrations…", orderLink("resume", "", "")}}
+		body.Orders = []link{{"Resume migrations…", orderLink(order.Resume, "", "")}}
 	default:
-		body.Orders = []link{{"Pause all migrations…", orderLink("pause", "", "")}}
+		body.Orders = []link{{"Pause all migrations…", orderLink(order.Pause, "", "")}}
 	}
 	return body
+}
+
+// chooseHosts returns the hosts to draw and the calm ones to fold into one line. A small
+// cluster is shown whole, in the order of the names.
+func chooseHosts(all []words.Host) (shown, folded []words.Host) {
+	const (
+		wholeCluster = 8
+		mostShown    = 12
+	)
+	if len(all) <= wholeCluster {
+		return all, nil
+	}
+	sorted := slices.Clone(all)
+	slices.SortStableFunc(sorted, func(a, b words.Host) int { return cmp.Compare(b.Concern, a.Concern) })
+	n := 0
+	for n < mostShown && n < len(sorted) && sorted[n].Concern > words.Calm {
+		n++
+	}
+	n = max(n, 3) // something to compare with
+	return sorted[:n], sorted[n:]
 }
 
 // clusterFor asks the agent for the cluster with as much of the past as the page shows.
@@ -95,68 +118,9 @@ func foreseesDay(c *api.Cluster) bool {
 	return slices.ContainsFunc(c.Hosts, func(h api.ClusterHost) bool { return h.Overview != nil && len(h.Overview.Day.Cores) > 0 })
 }
 
-func describePause(p api.Pause, now time.Time) string {
-	if !p.Paused {
-		return ""
-	}
-	text := "Migrations are paused"
-	if p.Until != nil {
-		text += " until " + words.Clock(*p.Until, now)
-	}
-	if p.Reason != "" {
-		text += ": " + p.Reason
-	}
-	return text + "."
-}
-
-// move is a migration that is planned, runs or has ended, as a line of a table.
-type move struct {
-	At                time.Time
-	VM, From, To, Why string
-	Link              string // to the decision; may be empty
-	Effect            verdict
-	Migration         *api.Migration // nil: it is only planned
-}
-
-// listMoves lists the moves of all hosts, the latest first.
-func listMoves(c *api.Cluster, now time.Time, most int) []move {
-	var out []move
-	for _, h := range c.Hosts {
-		if h.Overview == nil {
-			continue
-		}
-		for _, m := range h.Overview.Planned {
-			out = append(out, move{At: m.StartAt, VM: m.VMName, From: h.Name, To: m.To, Effect: verdict{"plain", "planned", ""},
-				Why: willBeShort(h.Name, m.Resource, m.ContentionAt, now)})
-		}
-		for i := range h.Overview.Migrations {
-			m := &h.Overview.Migrations[i]
-			line := move{At: m.Started, VM: m.VMName, From: m.From, To: m.To, Why: m.Why, Effect: describeEffect(*m), Migration: m}
-			switch {
-			case m.Cause == "operator":
-				line.Why = "an operator asked for it"
-			case m.Cause == "other":
-				line.Why = "the manager or one of its users moved it"
-			case m.ContentionAt != nil && !m.ContentionAt.After(m.Started):
-				line.Why = m.From + " was short of " + resourceWord(m.Resource)
-			case m.ContentionAt != nil:
-				line.Why = m.From + " would have run short of " + resourceWord(m.Resource) + " at " + words.Clock(*m.ContentionAt, now)
-			case strings.HasPrefix(m.Why, "moving "): // only numbers, which the page of the decision explains
-				line.Why = m.From + " was at risk of running short"
-			}
-			if m.DecisionID != "" && m.Why != "" {
-				line.Link = decisionLink(h.Name, m.DecisionID)
-			}
-			out = append(out, line)
-		}
-	}
-	slices.SortStableFunc(out, func(a, b move) int { return b.At.Compare(a.At) })
-	return out[:min(most, len(out))]
-}
-
 // migrationsBody is the page of all migrations.
 type migrationsBody struct {
-	Moves  []move
+	Moves  []story.Move
 	Charts []clusterChart
 }
 
@@ -166,22 +130,22 @@ func (s *Server) showMigrations(r *http.Request) (page, error) {
 		return page{}, err
 	}
 	now := time.Now()
-	body := migrationsBody{Moves: listMoves(c, now, 200)}
+	body := migrationsBody{Moves: story.ListMoves(c, now, 200)}
 	if len(body.Moves) > 0 {
 		latest := body.Moves[:min(12, len(body.Moves))]
 		back := max(10*time.Minute, now.Sub(latest[len(latest)-1].At)*21/20)
 		ahead := max(back/20, latest[0].At.Sub(now)*21/20)
 		for _, l := range []layout{wideLanes, narrowLanes} {
-			body.Charts = append(body.Charts, newClusterChart(l, hostsOf(latest, newOutlooks(c, now)), span{Back: back, Ahead: ahead}, now))
+			body.Charts = append(body.Charts, newClusterChart(l, hostsOf(latest, story.ListHosts(c, now)), span{Back: back, Ahead: ahead}, now))
 		}
 	}
 	return page{name: "migrations", Title: "Migrations", Frame: s.newFrame(c, "migrations"), Body: body}, nil
 }
 
 // hostsOf returns the hosts that took part in moves.
-func hostsOf(moves []move, hosts []outlook) []outlook {
-	return slices.DeleteFunc(hosts, func(h outlook) bool {
-		return !slices.ContainsFunc(moves, func(m move) bool { return m.From == h.Name || m.To == h.Name })
+func hostsOf(moves []story.Move, hosts []words.Host) []words.Host {
+	return slices.DeleteFunc(hosts, func(h words.Host) bool {
+		return !slices.ContainsFunc(moves, func(m story.Move) bool { return m.From == h.Name || m.To == h.Name })
 	})
 }
 
@@ -193,11 +157,7 @@ type vmLine struct {
 }
 
 func newVMLine(host string, vm api.OverviewVM) vmLine {
-	v := vmLine{OverviewVM: vm, Host: host, Link: vmLink(host, vm.Name)}
-	if vm.DemandCores != nil && vm.VCPUs > 0 {
-		v.Share = tenth(min(100, 100**vm.DemandCores/float64(vm.VCPUs)))
-	}
-	return v
+	return vmLine{OverviewVM: vm, Host: host, Link: vmLink(host, vm.Name), Share: tenth(story.BusyPercent(&vm))}
 }
 
 // vmsBody is the page of all VMs.
@@ -233,10 +193,10 @@ func (s *Server) showVMs(r *http.Request) (page, error) {
 
 // hostBody is the page of one host.
 type hostBody struct {
-	Host   outlook
+	Host   words.Host
 	Charts []clusterChart
 	VMs    []vmLine
-	Moves  []move
+	Moves  []story.Move
 	Notes  []string
 	Orders []link
 	Span   span
@@ -249,8 +209,8 @@ func (s *Server) showHost(r *http.Request) (page, error) {
 		return page{}, err
 	}
 	now, name := time.Now(), r.PathValue("host")
-	all := newOutlooks(c, now)
-	i := slices.IndexFunc(all, func(h outlook) bool { return h.Name == name || h.ID == name })
+	all := story.ListHosts(c, now)
+	i := slices.IndexFunc(all, func(h words.Host) bool { return h.Name == name || h.ID == name })
 	if i < 0 {
 		return page{}, errors.Join(api.ErrNotFound, errors.New("there is no host "+name))
 	}
@@ -268,12 +228,12 @@ func (s *Server) showHost(r *http.Request) (page, error) {
 		switch {
 		case !all[i].Self || s.opts.ReadOnly:
 		case v.Draining:
-			body.Orders = []link{{"Take VMs again…", orderLink("undrain", "", "")}}
+			body.Orders = []link{{"Take VMs again…", orderLink(order.Undrain, "", "")}}
 		default:
-			body.Orders = []link{{"Move all VMs away…", orderLink("drain", "", "")}}
+			body.Orders = []link{{"Move all VMs away…", orderLink(order.Drain, "", "")}}
 		}
 	}
-	for _, m := range listMoves(c, now, 1000) {
+	for _, m := range story.ListMoves(c, now, 1000) {
 		if (m.From == all[i].Name || m.To == all[i].Name) && len(body.Moves) < 10 {
 			body.Moves = append(body.Moves, m)
 		}

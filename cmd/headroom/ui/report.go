@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/story"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -61,7 +62,7 @@ func NewReportStory(r *api.ClusterReport, moves int) ReportStory {
 	s.Findings = describeFindings(contention, &advised, &moved)
 	for _, h := range s.Hosts {
 		if c := h.Foreseen; c != nil {
-			s.Findings = append(s.Findings, willBeShort(h.Name, c.Resource, c.At, h.At))
+			s.Findings = append(s.Findings, story.WillBeShort(h.Name, c.Resource, c.At, h.At))
 		}
 	}
 	s.Unknown = append(s.Unknown, describeLimits(&advised, &moved)...)

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/story"
 )
 
 //go:embed pages
@@ -220,7 +221,7 @@ func (s *Server) newFrame(c *api.Cluster, section string) frame {
 	f := frame{Cluster: c, ReadOnly: s.opts.ReadOnly, Section: section, Now: time.Now()}
 	if c != nil {
 		f.Hosts = len(c.Hosts)
-		f.VMs, f.Simulated = countVMs(c)
+		f.VMs, f.Simulated = story.CountVMs(c)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -228,22 +229,6 @@ func (s *Server) newFrame(c *api.Cluster, section string) frame {
 		f.Notice = s.notice.text
 	}
 	return f
-}
-
-// countVMs returns how many VMs a cluster has, and whether they are simulated.
-func countVMs(c *api.Cluster) (vms int, simulated bool) {
-	ids := map[string]bool{}
-	for _, h := range c.Hosts {
-		if h.Overview == nil {
-			continue
-		}
-		vms += h.Overview.VMCount - len(h.Overview.VMs)
-		for _, vm := range h.Overview.VMs {
-			ids[vm.ID] = true // while it moves, two hosts have it
-		}
-		simulated = simulated || h.Overview.Simulated
-	}
-	return vms + len(ids), simulated
 }
 
 func (s *Server) showPage(w http.ResponseWriter, r *http.Request, fn func(*http.Request) (page, error)) {

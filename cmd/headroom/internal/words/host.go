@@ -1,6 +1,149 @@
 package words
 
-import "headroom/agent/api"
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"headroom/agent/api"
+)
+
+// Concern ranks what can be said of a host. The greater, the sooner an operator should know.
+type Concern int
+
+// Degrees of concern.
+const (
+	Calm   Concern = iota
+	Noted          // nothing is short or moves, but something is unusual
+	Moving         // a VM leaves or arrives, or is planned to
+	Short          // contention is foreseen
+	Silent         // the host does not answer
+)
+
+// IsAlarm reports whether the state is bad.
+func (c Concern) IsAlarm() bool { return c >= Short }
+
+// Note is one thing that is special about a host.
+type Note struct {
+	Concern Concern
+	Text    string // a few words, which fit below the host's name in a chart
+	Detail  string // for where there is room; may be empty
+}
+
+// String returns the text with its detail.
+func (n Note) String() string {
+	if n.Detail == "" {
+		return n.Text
+	}
+	return n.Text + " (" + n.Detail + ")"
+}
+
+// Host is a host with what matters about it now.
+type Host struct {
+	api.ClusterHost
+	// Notes has the most important first. A calm host has none.
+	Notes []Note
+	// Concern and State are those of the first note. Without one, State says how long the host stays calm.
+	Concern Concern
+	State   string
+}
+
+// DescribeHosts says of each host of a cluster what matters now, in the cluster's order.
+func DescribeHosts(c *api.Cluster, now time.Time) []Host {
+	leaving, arriving := describeMoves(c, now)
+	out := make([]Host, len(c.Hosts))
+	for i, host := range c.Hosts {
+		h := Host{ClusterHost: host}
+		if v := h.Overview; v == nil {
+			h.Notes = []Note{{Silent, "does not answer", h.Problem}}
+		} else {
+			h.Notes = slices.Concat(describeContention(v, now), leaving[h.Name], arriving[h.Name], describeUnusual(v))
+		}
+		if len(h.Notes) == 0 {
+			h.State = "calm " + CalmUntil(h.Overview, now)
+		} else {
+			h.Concern, h.State = h.Notes[0].Concern, h.Notes[0].Text
+		}
+		out[i] = h
+	}
+	return out
+}
+
+func describeContention(v *api.Overview, now time.Time) []Note {
+	if v.Contention == nil {
+		return nil
+	}
+	return []Note{{Short, "full " + When(v.Contention.At, now), ""}}
+}
+
+// describeMoves returns notes by the names of hosts. Moves that run come before those that are planned.
+func describeMoves(c *api.Cluster, now time.Time) (leaving, arriving map[string][]Note) {
+	leaving, arriving = map[string][]Note{}, map[string][]Note{}
+	add := func(vm, from, to, when string) {
+		leaving[from] = append(leaving[from], Note{Moving, "gives " + vm + " away " + when, "to " + cmp.Or(to, "another host")})
+		arriving[to] = append(arriving[to], Note{Moving, "takes " + vm + " " + when, "from " + from})
+	}
+	answered := slices.DeleteFunc(slices.Clone(c.Hosts), func(h api.ClusterHost) bool { return h.Overview == nil })
+	for _, h := range answered {
+		for _, m := range h.Overview.Migrations {
+			if m.Ended == nil {
+				add(m.VMName, h.Name, m.To, "now")
+			}
+		}
+	}
+	for _, h := range answered {
+		for _, m := range h.Overview.Planned {
+			add(m.VMName, h.Name, m.To, When(m.StartAt, now))
+		}
+	}
+	return leaving, arriving
+}
+
+// describeUnusual returns the notes of the concern Noted.
+func describeUnusual(v *api.Overview) (notes []Note) {
+	add := func(text, detail string) { notes = append(notes, Note{Noted, text, detail}) }
+	switch {
+	case v.Draining && v.VMCount == 0:
+		add("drained and empty", "")
+	case v.Draining:
+		add("draining", "")
+	}
+	for _, d := range v.Waiting {
+		add("waits for approval", "to move "+d.VMName+" to "+d.To)
+	}
+	if v.Decision != nil && v.Decision.Action == "stuck" {
+		add("finds no host for a VM", "")
+	}
+	if len(v.NotReady) > 0 {
+		add("plans nothing now", v.NotReady[0])
+	}
+	if v.Contention == nil && MayBeShort(v) {
+		add("may run short soon", "")
+	}
+	return notes
+}
+
+// MayBeShort reports whether the VMs could need more than the host has, although that is
+// not likely.
+func MayBeShort(v *api.Overview) bool {
+	return slices.ContainsFunc(slices.Concat(v.Soon.P90, v.Day.P90), func(cores *float64) bool { return cores != nil && *cores > v.UsableCores })
+}
+
+// CalmUntil says how far the host's forecasts look.
+func CalmUntil(v *api.Overview, now time.Time) string {
+	for _, c := range []api.Curve{v.Day, v.Soon} {
+		if len(c.Cores) == 0 {
+			continue
+		}
+		end := c.From.Add(time.Duration(float64(len(c.Cores)) * c.StepS * float64(time.Second)))
+		if d := end.Sub(now); d < 10*time.Minute {
+			return fmt.Sprintf("for the next %.0f s", d.Round(10*time.Second).Seconds())
+		}
+		return "until " + Clock(end, now)
+	}
+	return "now"
+}
 
 // Peak returns the highest demand that a host's VMs are forecast to have in the next minutes (P90), or nil.
 func Peak(v *api.Overview) *float64 {

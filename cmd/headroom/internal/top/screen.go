@@ -1,13 +1,13 @@
-package ui
+package top
 
 import (
 	"cmp"
 	"fmt"
-	"net/url"
 	"slices"
 	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/story"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -24,9 +24,11 @@ const (
 
 var listNames = [listCount]string{"hosts", "VMs", "migrations", "decisions"}
 
-// What lists are sorted by. Migrations and decisions always begin with the latest.
+// sorting is what hosts and VMs are sorted by. Migrations and decisions always begin with the latest.
+type sorting int
+
 const (
-	sortNeed = iota // those that need attention first
+	sortNeed sorting = iota // those that need attention first
 	sortName
 	sortDemand
 	sortCount
@@ -45,7 +47,7 @@ type screen struct {
 	list          list
 	onlyHost      string            // whose VMs are listed; empty: those of all
 	chosen        [listCount]string // keys of the chosen lines
-	sortBy        int
+	sortBy        sorting
 	decisions     []api.Decision // of the chosen host
 	question      *question
 	notice        string
@@ -100,8 +102,8 @@ func (s *screen) lines() []line {
 }
 
 func (s *screen) hostLines() []line {
-	hosts := newOutlooks(s.cluster, s.now)
-	slices.SortStableFunc(hosts, func(a, b outlook) int {
+	hosts := story.ListHosts(s.cluster, s.now)
+	slices.SortStableFunc(hosts, func(a, b words.Host) int {
 		switch {
 		case s.sortBy == sortName:
 			return 0 // as the agent sorts them
@@ -112,7 +114,7 @@ func (s *screen) hostLines() []line {
 	})
 	var out []line
 	for _, h := range hosts {
-		l := line{key: h.Name, host: h.Name, bad: h.Alarm, cells: []string{h.Name, "", "", "", "", "", h.State}}
+		l := line{key: h.Name, host: h.Name, bad: h.Concern.IsAlarm(), cells: []string{h.Name, "", "", "", "", "", h.State}}
 		if v := h.Overview; v != nil {
 			peak := words.Peak(v)
 			l.cells = []string{h.Name, fmt.Sprint(v.VMCount), drawBar(v.DemandCores, peak, v.UsableCores),
@@ -124,24 +126,30 @@ func (s *screen) hostLines() []line {
 	return out
 }
 
+// placedVM is a VM with the name of its host.
+type placedVM struct {
+	api.OverviewVM
+	Host string
+}
+
 func (s *screen) vmLines() []line {
-	var list []vmLine
+	var list []placedVM
 	for _, h := range s.cluster.Hosts {
 		if h.Overview == nil || s.onlyHost != "" && s.onlyHost != h.Name {
 			continue
 		}
 		for _, vm := range h.Overview.VMs {
-			list = append(list, newVMLine(h.Name, vm))
+			list = append(list, placedVM{vm, h.Name})
 		}
 	}
-	slices.SortStableFunc(list, func(a, b vmLine) int {
+	slices.SortStableFunc(list, func(a, b placedVM) int {
 		switch s.sortBy {
 		case sortName:
 			return cmp.Compare(a.Name, b.Name)
 		case sortDemand:
 			return cmp.Compare(valueOf(b.DemandCores), valueOf(a.DemandCores))
 		}
-		return cmp.Compare(b.Share, a.Share)
+		return cmp.Compare(story.BusyPercent(&b.OverviewVM), story.BusyPercent(&a.OverviewVM))
 	})
 	out := make([]line, len(list))
 	for i, vm := range list {
@@ -161,8 +169,8 @@ func valueOf(v *float64) float64 {
 
 func (s *screen) moveLines(most int) []line {
 	var out []line
-	for _, m := range listMoves(s.cluster, s.now, most) {
-		l := line{key: m.VM + m.At.String(), host: m.From, vm: m.VM, bad: m.Effect.Kind == "bad",
+	for _, m := range story.ListMoves(s.cluster, s.now, most) {
+		l := line{key: m.VM + m.At.String(), host: m.From, vm: m.VM, bad: m.Effect.Kind == story.Bad,
 			cells: []string{words.Clock(m.At, s.now), m.VM, m.From, m.To, m.Effect.Word, m.Why}}
 		if m.Migration != nil {
 			l.decision = m.Migration.DecisionID
@@ -176,7 +184,7 @@ func (s *screen) decisionLines() []line {
 	var out []line
 	for i := range s.decisions {
 		d := &s.decisions[i]
-		title := titleOf(d)
+		title := story.TitleOf(d)
 		if d.Answer != "" {
 			title += " (" + d.Answer + ")"
 		}
@@ -213,59 +221,4 @@ func (s *screen) chosenLine() (line, bool) {
 		return line{}, false
 	}
 	return lines[s.chosenIndex(lines)], true
-}
-
-// ask returns the question before the order that a key stands for, or says why the order
-// is not possible.
-func (s *screen) ask(key string) (*question, string) {
-	if s.cluster == nil || !slices.Contains([]string{"p", "d", "m", "a", "r"}, key) {
-		return nil, "Press ? for the keys."
-	}
-	if s.readOnly {
-		return nil, "This is headroom top --read-only: it gives no orders."
-	}
-	if key == "p" {
-		if s.cluster.Pause.Paused {
-			return &question{order: "resume"}, ""
-		}
-		return &question{order: "pause"}, ""
-	}
-	l, ok := s.chosenLine()
-	if own := s.cluster.AskedBy; ok && l.host != own {
-		return nil, fmt.Sprintf("Orders for %s are given on %s. Choose a line of %s, or run headroom top there.", l.host, l.host, own)
-	}
-	if i := slices.IndexFunc(s.cluster.Hosts, func(h api.ClusterHost) bool { return h.Self }); ok && i >= 0 && s.cluster.Hosts[i].Overview != nil {
-		return s.askOwn(key, l, s.cluster.Hosts[i].Overview)
-	}
-	return nil, "Choose a line first."
-}
-
-// askOwn returns the question before an order to this host.
-func (s *screen) askOwn(key string, l line, own *api.Overview) (*question, string) {
-	switch key {
-	case "d":
-		if own.Draining {
-			return &question{order: "undrain"}, ""
-		}
-		return &question{order: "drain"}, ""
-	case "m":
-		if s.list != vmList {
-			return nil, "Choose a VM first: press 2."
-		}
-		q := &question{order: "migrate", form: url.Values{"what": {l.vm}}}
-		for _, h := range s.cluster.Hosts {
-			if !h.Self && h.Status == "alive" {
-				q.hosts = append(q.hosts, h.Name)
-			}
-		}
-		return q, ""
-	}
-	order := map[string]string{"a": "approve", "r": "reject"}[key]
-	if s.list == decisionList {
-		return &question{order: order, form: url.Values{"what": {l.decision}}}, ""
-	}
-	if len(own.Waiting) == 0 {
-		return nil, "No migration waits for an answer on this host."
-	}
-	return &question{order: order, form: url.Values{"what": {own.Waiting[0].ID}}}, ""
 }

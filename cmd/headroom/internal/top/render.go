@@ -1,14 +1,15 @@
-package ui
+package top
 
 import (
 	"cmp"
 	"fmt"
 	"math"
 	"strings"
-	"unicode"
 
 	"github.com/charmbracelet/x/ansi"
 
+	"headroom/cmd/headroom/internal/order"
+	"headroom/cmd/headroom/internal/story"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -84,7 +85,7 @@ func (s *screen) renderTop() []string {
 		return append([]string{bold.Styled("headroom")}, s.wrap("Asking the agent… "+s.problem, ansi.Style{}, 3)...)
 	}
 	c := s.cluster
-	vms, isSimulated := countVMs(c)
+	vms, isSimulated := story.CountVMs(c)
 	simulated := ""
 	if isSimulated {
 		simulated = "SIMULATED "
@@ -96,7 +97,7 @@ func (s *screen) renderTop() []string {
 		old := fmt.Sprintf("The agent has not answered since %s. What you see is old. %s", s.since.Local().Format("15:04:05"), s.problem)
 		return append(append(out, s.wrap(old, alarm, 3)...), "")
 	}
-	h := newHeadline(c, newOutlooks(c, s.now), s.now)
+	h := story.NewHeadline(c, story.ListHosts(c, s.now), s.now)
 	if h.Trouble != "" {
 		out = append(out, s.wrap(h.Trouble, alarm, 2)...)
 	}
@@ -104,7 +105,7 @@ func (s *screen) renderTop() []string {
 	if s.height >= 16 {
 		out = append(out, s.wrap(h.Detail, ansi.Style{}, 2)...)
 	}
-	if text := describePause(c.Pause, s.now); text != "" {
+	if text := story.DescribePause(c.Pause, s.now); text != "" {
 		out = append(out, s.fit(alarm, text))
 	}
 	if s.height >= 12 {
@@ -116,12 +117,12 @@ func (s *screen) renderTop() []string {
 // renderFoot has the question, or what came of the last order, and the keys.
 func (s *screen) renderFoot() []string {
 	if q := s.question; q != nil {
-		o, to := orders[q.order], q.form.Get("to")
-		out := s.wrap(o.question(s.cluster.AskedBy, q.form.Get("what"), to), alarm, 2)
-		out = append(out, s.wrap(o.about, ansi.Style{}, 3)...)
-		keys := "y: " + o.yes + "   any other key: no"
+		o := order.ByName[q.order]
+		out := s.wrap(o.Question(s.cluster.AskedBy, q.args), alarm, 2)
+		out = append(out, s.wrap(o.About, ansi.Style{}, 3)...)
+		keys := "y: " + o.Yes + "   any other key: no"
 		if len(q.hosts) > 0 {
-			keys = "y: " + o.yes + "   tab: choose the host   any other key: no"
+			keys = "y: " + o.Yes + "   tab: choose the host   any other key: no"
 		}
 		return append(out, s.fit(marked, keys))
 	}
@@ -241,16 +242,10 @@ func (s *screen) wrap(text string, style ansi.Style, most int) []string {
 	return lines
 }
 
-// plain removes control characters. Names come from other hosts, and must not command the
-// terminal.
-func plain(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return -1
-		}
-		return r
-	}, text)
-}
+// plain returns a text as one line that cannot command the terminal. Names come from other hosts.
+func plain(text string) string { return words.Printable(oneLine.Replace(text)) }
+
+var oneLine = strings.NewReplacer("\t", " ", "\n", " ")
 
 const barWidth = 16
 

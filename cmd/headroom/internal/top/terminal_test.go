@@ -1,4 +1,4 @@
-package ui
+package top
 
 import (
 	"errors"
@@ -14,11 +14,14 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/story/storytest"
 )
+
+var noon = storytest.Noon
 
 // newScreen returns a screen that shows a cluster in which hv2 runs short and a VM moves.
 func newScreen(hosts int) *terminal {
-	c := testCluster(hosts)
+	c := storytest.NewCluster(hosts)
 	for i := range c.Hosts {
 		h := &c.Hosts[i]
 		for k := range 10 {

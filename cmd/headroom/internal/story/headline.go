@@ -1,0 +1,201 @@
+package story
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/order"
+	"headroom/cmd/headroom/internal/words"
+)
+
+// Headline says in one sentence what is coming, and in another what is done about it.
+type Headline struct {
+	Trouble string // empty: there is none
+	Action  string
+	Detail  string
+	Choices []Choice
+}
+
+// Choice is what an operator can do next: give an order to this host, or read a decision of any host.
+type Choice struct {
+	Text  string
+	Order order.Name // empty: read the decision What of Host
+	Host  string
+	// What is a VM or a decision, and To the host that a VM is to move to.
+	What, To string
+}
+
+// teller returns a headline about a host that has answered, if it has something to tell.
+type teller func(*api.Cluster, *words.Host, time.Time) (Headline, bool)
+
+// NewHeadline tells the most important thing of the cluster.
+func NewHeadline(c *api.Cluster, hosts []words.Host, now time.Time) Headline {
+	for _, tell := range []teller{tellContention, tellMigration, tellWaiting, tellStuck, tellPlan} {
+		for i := range hosts {
+			if hosts[i].Overview == nil {
+				continue
+			}
+			if h, ok := tell(c, &hosts[i], now); ok {
+				return h
+			}
+		}
+	}
+	quiet := 0
+	var name string
+	for _, h := range hosts {
+		if h.Overview == nil {
+			quiet++
+			name = h.Name
+		}
+	}
+	switch {
+	case quiet == 1:
+		return Headline{Trouble: name + " does not answer.", Action: "The other hosts have room for their VMs.",
+			Detail: "Nothing is known of its VMs. Other hosts never start them by themselves."}
+	case quiet > 1:
+		return Headline{Trouble: words.Count(quiet, "host") + " do not answer.", Action: "The others have room for their VMs."}
+	}
+	return Headline{Action: "All hosts have room for what their VMs will need.", Detail: describeCalm(hosts, now)}
+}
+
+func describeCalm(hosts []words.Host, now time.Time) string {
+	for _, h := range hosts {
+		switch {
+		case len(h.Overview.NotReady) > 0:
+			return h.Name + " plans nothing now: " + h.Overview.NotReady[0] + "."
+		case words.MayBeShort(h.Overview):
+			return "Only if its VMs need more than expected, " + h.Name + " runs short."
+		}
+	}
+	if len(hosts) == 0 {
+		return ""
+	}
+	return "The forecasts see no shortage " + words.CalmUntil(hosts[0].Overview, now) + ". If they see one, headroom moves a VM before it comes."
+}
+
+// tellContention tells of a host for which nothing is done yet.
+func tellContention(c *api.Cluster, h *words.Host, now time.Time) (Headline, bool) {
+	v := h.Overview
+	if v.Contention == nil || len(v.Planned)+len(v.Waiting) > 0 || slices.ContainsFunc(v.Migrations, func(m api.Migration) bool { return m.Ended == nil }) {
+		return Headline{}, false
+	}
+	out := Headline{Trouble: WillBeShort(h.Name, v.Contention.Resource, v.Contention.At, now), Action: "headroom is looking for a way out.",
+		Detail: fmt.Sprintf("This is %.0f %% likely.", 100*v.Contention.Probability)}
+	if v.DemandCores > v.UsableCores {
+		out.Detail = fmt.Sprintf("Its VMs need %.1f cores, and %s are there.", v.DemandCores, words.RoughCores(v.UsableCores))
+	}
+	d := v.Decision
+	if d == nil {
+		return out, true
+	}
+	out.Choices = []Choice{{Text: "Why?", Host: h.Name, What: d.ID}}
+	switch {
+	case c.Pause.Paused:
+		out.Action = "Nothing moves, because migrations are paused."
+	case d.Action == "advise":
+		out.Action = fmt.Sprintf("Move %s to %s.", d.VMName, d.To)
+		out.Detail += " headroom only advises: it is in mode advise and moves nothing by itself."
+		if h.Self {
+			out.Choices = append(out.Choices, Choice{Text: "Move " + d.VMName + "…", Order: order.Migrate, What: d.VMName, To: d.To})
+		}
+	case d.Action == "stuck":
+		out.Action = "No other host can help now."
+	case d.Action == "frozen":
+		out.Action = "headroom plans nothing on this host now."
+	case d.Action == "stay":
+		out.Action = "No move is worth its cost yet."
+	}
+	return out, true
+}
+
+// tellStuck tells of a VM that has to leave and cannot, also where no contention is foreseen.
+func tellStuck(_ *api.Cluster, h *words.Host, _ time.Time) (Headline, bool) {
+	d := h.Overview.Decision
+	if d == nil || d.Action != "stuck" {
+		return Headline{}, false
+	}
+	return Headline{Trouble: "A VM should leave " + h.Name + ".", Action: "No other host can help now.", Detail: "The reason: " + d.Reason + ".",
+		Choices: []Choice{{Text: "Why?", Host: h.Name, What: d.ID}}}, true
+}
+
+// tellMigration tells of a migration that runs.
+func tellMigration(_ *api.Cluster, h *words.Host, now time.Time) (Headline, bool) {
+	for _, m := range h.Overview.Migrations {
+		if m.Ended != nil {
+			continue
+		}
+		out := Headline{Action: fmt.Sprintf("%s moves from %s to %s now.", m.VMName, m.From, m.To)}
+		if m.ContentionAt != nil {
+			out.Trouble = WillBeShort(m.From, m.Resource, *m.ContentionAt, now)
+		}
+		if m.PredictedCopyS != nil && m.PredictedBlackoutMS != nil {
+			still := *m.PredictedBlackoutMS / 1000
+			out.Detail = fmt.Sprintf("The move takes about %s, and %s stands still for %s of it.",
+				words.Seconds(*m.PredictedCopyS), m.VMName, words.Seconds(still))
+		}
+		if m.DecisionID != "" {
+			out.Choices = []Choice{{Text: "Why " + m.VMName + "?", Host: h.Name, What: m.DecisionID}}
+		}
+		return out, true
+	}
+	return Headline{}, false
+}
+
+// tellWaiting tells of a decision that an operator can approve.
+func tellWaiting(_ *api.Cluster, h *words.Host, now time.Time) (Headline, bool) {
+	if len(h.Overview.Waiting) == 0 {
+		return Headline{}, false
+	}
+	d := h.Overview.Waiting[0]
+	out := Headline{Action: fmt.Sprintf("Shall %s move to %s?", d.VMName, d.To), Detail: "headroom waits for your answer.",
+		Choices: []Choice{{Text: "Why " + d.VMName + "?", Host: h.Name, What: d.ID}}}
+	if d.ContentionAt != nil {
+		out.Trouble = WillBeShort(h.Name, d.Resource, *d.ContentionAt, now)
+	}
+	if h.Self {
+		out.Choices = append(out.Choices,
+			Choice{Text: "Approve…", Order: order.Approve, What: d.ID}, Choice{Text: "Reject…", Order: order.Reject, What: d.ID})
+	} else {
+		out.Detail = "headroom waits for your answer, on " + h.Name + "."
+	}
+	return out, true
+}
+
+// tellPlan tells of a move that starts later.
+func tellPlan(_ *api.Cluster, h *words.Host, now time.Time) (Headline, bool) {
+	if len(h.Overview.Planned) == 0 {
+		return Headline{}, false
+	}
+	m := h.Overview.Planned[0]
+	out := Headline{Trouble: WillBeShort(h.Name, m.Resource, m.ContentionAt, now),
+		Action: fmt.Sprintf("%s moves to %s %s, while it is calm.", m.VMName, m.To, words.When(m.StartAt, now)),
+		Detail: fmt.Sprintf("Without the move a shortage is %.0f %% likely. The move takes about %s.", 100*m.Probability, words.Seconds(m.CopySeconds))}
+	if d := h.Overview.Decision; d != nil && d.VM == m.VM {
+		out.Choices = []Choice{{Text: "Why " + m.VMName + "?", Host: h.Name, What: d.ID}}
+		if h.Self {
+			out.Choices = append(out.Choices, Choice{Text: "Cancel the move…", Order: order.Reject, What: d.ID})
+		}
+	}
+	return out, true
+}
+
+// nameResource names a resource of the API for people. Older agents name none, and mean CPU.
+func nameResource(resource string) string {
+	switch resource {
+	case "memory":
+		return "memory"
+	case "disk", "network":
+		return resource + " bandwidth"
+	}
+	return "CPU"
+}
+
+// WillBeShort says when a host runs short of a resource if nothing moves.
+func WillBeShort(host, resource string, at, now time.Time) string {
+	if !at.After(now.Add(5 * time.Second)) {
+		return host + " is short of " + nameResource(resource) + "."
+	}
+	return host + " would run short of " + nameResource(resource) + " " + words.When(at, now) + "."
+}

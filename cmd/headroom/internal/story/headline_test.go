@@ -1,0 +1,54 @@
+package story
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/story/storytest"
+)
+
+var noon = storytest.Noon
+
+// TestHeadline: the first sentence tells the most important thing, and the second what is
+// done about it.
+func TestHeadline(t *testing.T) {
+	at := noon.Add(15 * time.Hour)
+	contention := &api.Contention{At: at, Probability: 0.93}
+	for _, c := range []struct {
+		name   string
+		change func(c *api.Cluster, hv2 *api.Overview)
+		want   string
+	}{
+		{"calm", func(*api.Cluster, *api.Overview) {}, "All hosts have room for what their VMs will need."},
+		{"a host is silent", func(c *api.Cluster, _ *api.Overview) { c.Hosts[2].Overview = nil },
+			"hv3 does not answer. The other hosts have room for their VMs."},
+		{"a planned move", func(_ *api.Cluster, o *api.Overview) {
+			o.Contention = contention
+			o.Planned = []api.PlannedMove{{VMName: "web1", To: "hv3", StartAt: at.Add(-20 * time.Minute), ContentionAt: at}}
+		}, "hv2 would run short of CPU tomorrow at 03:00. web1 moves to hv3 tomorrow at 02:40, while it is calm."},
+		{"a running move", func(_ *api.Cluster, o *api.Overview) {
+			soon := noon.Add(40 * time.Second)
+			o.Migrations = []api.Migration{{VMName: "web1", From: "hv2", To: "hv3", Started: noon, ContentionAt: &soon}}
+		}, "hv2 would run short of CPU in 40 s. web1 moves from hv2 to hv3 now."},
+		{"mode approve", func(_ *api.Cluster, o *api.Overview) {
+			o.Contention = contention
+			o.Waiting = []api.Decision{{ID: "1", VMName: "web1", To: "hv3", ContentionAt: &at}}
+		}, "hv2 would run short of CPU tomorrow at 03:00. Shall web1 move to hv3?"},
+		{"mode advise", func(_ *api.Cluster, o *api.Overview) {
+			o.Contention, o.Decision = contention, &api.Decision{ID: "1", Action: "advise", VMName: "web1", To: "hv3"}
+		}, "hv2 would run short of CPU tomorrow at 03:00. Move web1 to hv3."},
+		{"paused", func(c *api.Cluster, o *api.Overview) {
+			c.Pause.Paused = true
+			o.Contention, o.Decision = &api.Contention{At: noon, Probability: 1}, &api.Decision{ID: "1", Action: "stay"}
+		}, "hv2 is short of CPU. Nothing moves, because migrations are paused."},
+	} {
+		cluster := storytest.NewCluster(3)
+		c.change(cluster, cluster.Hosts[1].Overview)
+		h := NewHeadline(cluster, ListHosts(cluster, noon), noon)
+		if got := strings.TrimSpace(h.Trouble + " " + h.Action); got != c.want {
+			t.Errorf("%s: %q, want %q", c.name, got, c.want)
+		}
+	}
+}

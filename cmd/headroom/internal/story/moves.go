@@ -1,0 +1,107 @@
+package story
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
+)
+
+// Move is a migration that is planned, runs or has ended, as a line of a table.
+type Move struct {
+	At                time.Time
+	VM, From, To, Why string
+	// Decision explains the move, and DecidedBy is the host that has it. Both may be empty.
+	Decision, DecidedBy string
+	Effect              Verdict
+	Migration           *api.Migration // nil: it is only planned
+}
+
+// ListMoves lists the moves of all hosts, the latest first.
+func ListMoves(c *api.Cluster, now time.Time, most int) []Move {
+	var out []Move
+	for _, h := range c.Hosts {
+		if h.Overview == nil {
+			continue
+		}
+		for _, m := range h.Overview.Planned {
+			out = append(out, Move{At: m.StartAt, VM: m.VMName, From: h.Name, To: m.To, Effect: Verdict{Plain, "planned", ""},
+				Why: WillBeShort(h.Name, m.Resource, m.ContentionAt, now)})
+		}
+		for i := range h.Overview.Migrations {
+			m := &h.Overview.Migrations[i]
+			line := Move{At: m.Started, VM: m.VMName, From: m.From, To: m.To, Why: m.Why, Effect: describeEffect(*m), Migration: m}
+			switch {
+			case m.Cause == "operator":
+				line.Why = "an operator asked for it"
+			case m.Cause == "other":
+				line.Why = "the manager or one of its users moved it"
+			case m.ContentionAt != nil && !m.ContentionAt.After(m.Started):
+				line.Why = m.From + " was short of " + nameResource(m.Resource)
+			case m.ContentionAt != nil:
+				line.Why = m.From + " would have run short of " + nameResource(m.Resource) + " at " + words.Clock(*m.ContentionAt, now)
+			case strings.HasPrefix(m.Why, "moving "): // only numbers, which the page of the decision explains
+				line.Why = m.From + " was at risk of running short"
+			}
+			if m.DecisionID != "" && m.Why != "" {
+				line.Decision, line.DecidedBy = m.DecisionID, h.Name
+			}
+			out = append(out, line)
+		}
+	}
+	slices.SortStableFunc(out, func(a, b Move) int { return b.At.Compare(a.At) })
+	return out[:min(most, len(out))]
+}
+
+// Verdict is a word on whether something helped, with what it rests on.
+type Verdict struct {
+	Kind         VerdictKind
+	Word, Detail string
+}
+
+// VerdictKind selects the colour of a verdict.
+type VerdictKind string
+
+// The values are classes of the web page's style sheet.
+const (
+	Good  VerdictKind = "good"
+	Bad   VerdictKind = "bad"
+	Plain VerdictKind = "plain"
+)
+
+// describeEffect says whether a migration helped.
+func describeEffect(m api.Migration) Verdict {
+	switch {
+	case m.Ended == nil:
+		text := "it runs"
+		if m.ProgressPercent != nil {
+			text = fmt.Sprintf("%.0f %% of its memory is copied", *m.ProgressPercent)
+		}
+		return Verdict{Plain, "moving", text}
+	case m.Outcome != "moved":
+		return Verdict{Bad, "did not move", m.Reason}
+	case m.Cause == "operator":
+		return Verdict{Plain, "moved", "as an operator asked"}
+	case m.Cause == "other":
+		return Verdict{Plain, "moved", "not by headroom"}
+	case m.Effect == nil:
+		return Verdict{Plain, "moved", "whether it helped is being measured"}
+	}
+	avoided, predicted := math.Max(0, m.Effect.Measured), m.Effect.Predicted
+	numbers := fmt.Sprintf("%s was spared %.0f core-seconds of waiting, %.0f were expected", m.From, avoided, predicted)
+	switch m.Effect.Finding {
+	case "as-predicted", "better":
+		return Verdict{Good, "yes", numbers}
+	case "less":
+		return Verdict{Good, "partly", numbers}
+	case "no-effect":
+		return Verdict{Bad, "no", numbers}
+	case "false-alarm":
+		return Verdict{Plain, "not needed", "the demand did not come as forecast"}
+	}
+	return Verdict{Plain, "not known", m.Effect.Text}
+}

@@ -1,0 +1,7 @@
+// Package top is `headroom top`: it shows the cluster in a terminal, and gives orders. Begin at Run.
+//
+// screen.go lists what is shown, render.go draws that, question.go asks before an order, and terminal.go
+// joins them with the keyboard and the agent. The sentences are those of the web page (package story).
+//
+// Of the agent it must import only agent/api.
+package top

@@ -1,0 +1,90 @@
+package top
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	tea "charm.land/bubbletea/v2"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/order"
+)
+
+// question is asked before an order.
+type question struct {
+	order order.Name
+	args  order.Arguments
+	hosts []string // that the VM could go to
+}
+
+// ask returns the question before the order that a key stands for, or says why the order
+// is not possible.
+func (s *screen) ask(key string) (*question, string) {
+	if s.cluster == nil || !slices.Contains([]string{"p", "d", "m", "a", "r"}, key) {
+		return nil, "Press ? for the keys."
+	}
+	if s.readOnly {
+		return nil, "This is headroom top --read-only: it gives no orders."
+	}
+	if key == "p" {
+		if s.cluster.Pause.Paused {
+			return &question{order: order.Resume}, ""
+		}
+		return &question{order: order.Pause}, ""
+	}
+	l, ok := s.chosenLine()
+	if own := s.cluster.AskedBy; ok && l.host != own {
+		return nil, fmt.Sprintf("Orders for %s are given on %s. Choose a line of %s, or run headroom top there.", l.host, l.host, own)
+	}
+	if i := slices.IndexFunc(s.cluster.Hosts, func(h api.ClusterHost) bool { return h.Self }); ok && i >= 0 && s.cluster.Hosts[i].Overview != nil {
+		return s.askOwn(key, l, s.cluster.Hosts[i].Overview)
+	}
+	return nil, "Choose a line first."
+}
+
+// askOwn returns the question before an order to this host.
+func (s *screen) askOwn(key string, l line, own *api.Overview) (*question, string) {
+	switch key {
+	case "d":
+		if own.Draining {
+			return &question{order: order.Undrain}, ""
+		}
+		return &question{order: order.Drain}, ""
+	case "m":
+		if s.list != vmList {
+			return nil, "Choose a VM first: press 2."
+		}
+		return &question{order: order.Migrate, args: order.Arguments{What: l.vm}, hosts: order.ListDestinations(s.cluster)}, ""
+	}
+	answer := map[string]order.Name{"a": order.Approve, "r": order.Reject}[key]
+	if s.list == decisionList {
+		return &question{order: answer, args: order.Arguments{What: l.decision}}, ""
+	}
+	if len(own.Waiting) == 0 {
+		return nil, "No migration waits for an answer on this host."
+	}
+	return &question{order: answer, args: order.Arguments{What: own.Waiting[0].ID}}, ""
+}
+
+// answer takes the answer to a question. Only y gives the order.
+func (t *terminal) answer(key string) tea.Cmd {
+	q := t.question
+	if key == "tab" && len(q.hosts) > 0 {
+		i := slices.Index(q.hosts, q.args.To) + 1
+		q.args.To = append(q.hosts, "")[i]
+		return nil
+	}
+	t.question = nil
+	if key != "y" && key != "Y" {
+		t.notice = "Nothing was changed."
+		return nil
+	}
+	t.notice = "…"
+	return func() tea.Msg {
+		ctx, cancel := context.WithTimeout(t.ctx, orderTimeout)
+		defer cancel()
+		text, err := order.ByName[q.order].Give(ctx, t.client, q.args)
+		return orderMsg{text, err}
+	}
+}

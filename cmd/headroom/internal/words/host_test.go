@@ -1,0 +1,38 @@
+package words
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/story/storytest"
+)
+
+func TestNotesOfHosts(t *testing.T) {
+	now := storytest.Noon
+	c := storytest.NewCluster(5)
+	busy := c.Hosts[0].Overview
+	busy.Contention = &api.Contention{At: now.Add(time.Hour)}
+	busy.Planned = []api.PlannedMove{{VMName: "db", To: "hv2", StartAt: now.Add(30 * time.Minute)}}
+	busy.Migrations = []api.Migration{{VMName: "web", To: "hv2"}, {VMName: "old", To: "hv3", Ended: &now}}
+	idle := c.Hosts[2].Overview
+	idle.Draining, idle.NotReady = true, []string{"no samples"}
+	idle.Waiting = []api.Decision{{VMName: "mail", To: "hv1"}}
+	c.Hosts[3].Overview, c.Hosts[3].Problem = nil, "timed out"
+	hosts := DescribeHosts(c, now)
+	for i, want := range []struct {
+		concern      Concern
+		state, notes string
+	}{
+		{Short, "full at 13:00", "[full at 13:00 gives web away now (to hv2) gives db away at 12:30 (to hv2)]"},
+		{Moving, "takes web now", "[takes web now (from hv1) takes db at 12:30 (from hv1)]"},
+		{Noted, "draining", "[draining waits for approval (to move mail to hv1) plans nothing now (no samples)]"},
+		{Silent, "does not answer", "[does not answer (timed out)]"},
+		{Calm, "calm until Thu 12:00", "[]"},
+	} {
+		if h := hosts[i]; h.Concern != want.concern || h.State != want.state || fmt.Sprint(h.Notes) != want.notes {
+			t.Errorf("%s: %d, %q, %v; want %+v", h.Name, h.Concern, h.State, h.Notes, want)
+		}
+	}
+}

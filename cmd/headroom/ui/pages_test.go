@@ -1,0 +1,43 @@
+package ui
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/story/storytest"
+)
+
+// TestManyHosts: of hundreds of hosts those that matter come first, the others are folded
+// into one line, and the page stays small.
+func TestManyHosts(t *testing.T) {
+	c := storytest.NewCluster(500)
+	c.Hosts[200].Overview.Contention = &api.Contention{At: storytest.Noon.Add(time.Hour), Probability: 0.8}
+	c.Hosts[300].Overview = nil
+	c.Hosts[400].Overview.Migrations = []api.Migration{{VMName: "web1", From: "hv401", To: "hv450", Started: storytest.Noon}}
+	body := newClusterBody(c, spanDay, false, storytest.Noon)
+	var shown []string
+	for _, r := range body.Charts[0].Rows {
+		shown = append(shown, r.Name)
+	}
+	if got := strings.Join(shown, " "); got != "hv301 hv201 hv401 hv450" || len(body.Folded) != 496 {
+		t.Errorf("shown are %s, folded %d", got, len(body.Folded))
+	}
+	if a := body.Charts[0].Arrows; len(a) != 1 || a[0].Kind != "running" {
+		t.Errorf("arrows: %+v", a)
+	}
+	s, _, err := New(Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out bytes.Buffer
+	if err := s.pages["cluster"].Execute(&out, page{Title: "Cluster", Frame: s.newFrame(c, "cluster"), Body: body}); err != nil {
+		t.Fatal(err)
+	}
+	if most := 150_000; out.Len() > most {
+		t.Errorf("the page has %d bytes, at most %d", out.Len(), most)
+	}
+	t.Logf("%d bytes", out.Len())
+}

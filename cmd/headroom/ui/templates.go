@@ -1,0 +1,42 @@
+package ui
+
+import (
+	"html/template"
+	"strings"
+
+	"headroom/cmd/headroom/internal/words"
+)
+
+// templateFuncs are the functions of the templates.
+var templateFuncs = template.FuncMap{
+	"cores": words.RoughCores, "coresOf": words.OptionalCores, "mib": words.Memory,
+	"seconds": words.OptionalSeconds,
+	"capital": capitalize, "add": add, "sub": func(a, b float64) float64 { return tenth(a - b) },
+	"times":    func(n int, v float64) float64 { return float64(n) * v },
+	"percent":  percentOf,
+	"hostLink": hostLink, "decisionLink": decisionLink,
+	"millis": func(v *float64) string {
+		if v == nil {
+			return words.Absent
+		}
+		return words.Seconds(*v / 1000)
+	},
+}
+
+func add(values ...float64) float64 {
+	sum := 0.0
+	for _, v := range values {
+		sum += v
+	}
+	return tenth(sum)
+}
+
+// capitalize begins a sentence, unless its first word is a name.
+func capitalize(s string) string {
+	for _, word := range []string{"a ", "an ", "the ", "no ", "moving ", "it ", "open ", "this ", "steady", "burst"} {
+		if strings.HasPrefix(s, word) {
+			return strings.ToUpper(s[:1]) + s[1:]
+		}
+	}
+	return s
+}
