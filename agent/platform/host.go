@@ -35,12 +35,12 @@ type Node struct {
 	CPUs      []int // online CPUs
 }
 
-// Finding is the result of one check of `headroom doctor`.
+// Finding is the result of one check of `headroom doctor`, which prints it with --json.
 type Finding struct {
-	Check string
-	Grade Grade
-	What  string
-	Fix   string // what to do about it
+	Check string `json:"check"`
+	Grade Grade  `json:"grade"`
+	What  string `json:"what"`
+	Fix   string `json:"fix,omitempty"` // what to do about it
 }
 
 // Grade says how bad a finding is.

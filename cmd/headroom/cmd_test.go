@@ -20,6 +20,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/agent/platform"
+	"headroom/cmd/headroom/internal/doctor"
 )
 
 // runHeadroom runs the program with arguments and returns its output and exit code.
@@ -220,12 +222,12 @@ func TestDoctorSaysHowToFix(t *testing.T) {
 	if code != exitFailed {
 		t.Errorf("exit %d (%v), want %d without a configuration", code, err, exitFailed)
 	}
-	var findings []finding
+	var findings []doctor.Finding
 	if err := json.Unmarshal([]byte(out), &findings); err != nil {
 		t.Fatal(err)
 	}
 	for _, f := range findings {
-		if f.Grade == gradeFail && f.Fix == "" {
+		if f.Grade == platform.GradeFail && f.Fix == "" {
 			t.Errorf("the failed check %s does not say how to fix it: %+v", f.Check, f)
 		}
 	}

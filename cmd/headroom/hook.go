@@ -11,6 +11,7 @@ import (
 	"headroom/agent/config"
 	"headroom/agent/hook"
 	"headroom/agent/hypervisor"
+	"headroom/cmd/headroom/internal/doctor"
 )
 
 // hookCmd installs headroom's hook for libvirt, and is that hook.
@@ -135,21 +136,9 @@ func (c *hookCmd) printStatus() error {
 		return err
 	}
 	return c.printResult(s, func(w *tabwriter.Writer) {
-		writeRow(w, s.Path, describeHook(s))
+		writeRow(w, s.Path, doctor.DescribeHook(s))
 		for _, path := range s.Others {
 			writeRow(w, path, "another program's hook, left alone")
 		}
 	})
-}
-
-func describeHook(s hook.State) string {
-	switch {
-	case s.Foreign:
-		return "another program's hook; `headroom hook install` prints what to add to it"
-	case !s.Installed:
-		return "not installed; run `headroom hook install`"
-	case !s.Current:
-		return "installed, but outdated; run `headroom hook install`"
-	}
-	return "installed"
 }

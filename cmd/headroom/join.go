@@ -18,6 +18,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/config"
+	"headroom/agent/platform"
+	"headroom/cmd/headroom/internal/doctor"
 	"headroom/mesh"
 	"headroom/mesh/durable"
 	"headroom/mesh/invite"
@@ -78,7 +80,7 @@ func (c *joinCmd) join(ctx context.Context, text string) error {
 	if renew {
 		c.bind = cfg.Mesh.Bind
 		// An expired certificate is an error, but its authorities are known.
-		if member, err := inspectMember(cfg); !slices.Contains(member.CAs, token.CA) {
+		if member, err := doctor.InspectMember(cfg); !slices.Contains(member.CAs, token.CA) {
 			return errors.Join(fmt.Errorf("this host is in another cluster, %s: run `headroom leave` first", cfg.Mesh.Cluster), err)
 		}
 	}
@@ -128,7 +130,7 @@ func (c *joinCmd) renewCertificate(cfg config.Config, joined invite.Joined) erro
 	if err := errors.Join(writeSecret(m.TLSKeyFile, joined.Key), writeForAgent(m.CertFile, joined.Cert, 0o644)); err != nil {
 		return err
 	}
-	info, err := inspectMember(cfg)
+	info, err := doctor.InspectMember(cfg)
 	if err != nil {
 		return err
 	}
@@ -179,16 +181,6 @@ func writeTrust(cfg config.Config, signed []byte) error {
 	return writeSecret(mesh.StateFiles(cfg.Agent.DataDir)[0], b)
 }
 
-// inspectMember returns the certificate that the agent uses.
-func inspectMember(cfg config.Config) (mesh.CertInfo, error) {
-	m := cfg.Mesh
-	key, err := mesh.LoadKey(m.KeyFile)
-	if err != nil {
-		return mesh.CertInfo{}, err
-	}
-	return mesh.InspectMember(mesh.Config{CAFile: m.CAFile, CertFile: m.CertFile, KeyFile: m.TLSKeyFile, Key: key, StateDir: cfg.Agent.DataDir})
-}
-
 // removeSecrets removes the host's certificates, the keys and the CA's certificate.
 func removeSecrets(cfg config.Config) error {
 	m := cfg.Mesh
@@ -226,10 +218,10 @@ func (c *joinCmd) startMember(ctx context.Context, others bool) error {
 
 // showProblems prints what `headroom doctor` finds missing.
 func (c *joinCmd) showProblems(ctx context.Context) error {
-	var problems []finding
-	for _, f := range (&doctorCmd{env: c.env, config: c.config}).runChecks(ctx) {
+	var problems []doctor.Finding
+	for _, f := range c.checkHost(ctx, c.config) {
 		// The agent has just been started, and what it waits for passes.
-		if f.Grade != gradeOK && f.Check != agentCheck {
+		if f.Grade != platform.GradeOK && f.Check != doctor.AgentCheck {
 			problems = append(problems, f)
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"headroom/agent/config"
+	"headroom/cmd/headroom/internal/doctor"
 	"headroom/mesh"
 	"headroom/tests/ports"
 )
@@ -223,7 +224,7 @@ func TestJoinAfterChange(t *testing.T) {
 	if err != nil || !bytes.Contains(kept, []byte(base64.StdEncoding.EncodeToString(signed))) {
 		t.Errorf("the host does not know whom to trust: %.100s, %v", kept, err)
 	}
-	if _, err := inspectMember(cfg); err != nil {
+	if _, err := doctor.InspectMember(cfg); err != nil {
 		t.Error(err)
 	}
 }

@@ -144,32 +144,3 @@ func (c *rulesCmd) show(ctx context.Context, vm string) error {
 		}
 	})
 }
-
-// findRuleProblems returns the rules of this host's VMs that need a warning. An agent that cannot
-// tell them has none.
-func (e *env) findRuleProblems(ctx context.Context) ([]api.CheckedRule, error) {
-	status, err := e.useClient().Status(ctx)
-	if err != nil {
-		return nil, err
-	}
-	report, err := e.useClient().CheckRules(ctx, status.HostID)
-	return slices.DeleteFunc(report.Rules, func(r api.CheckedRule) bool { return r.Warning() == "" }), err
-}
-
-// checkRules returns doctor's findings about the rules of this host's VMs, or of the one with a UUID.
-func (e *env) checkRules(ctx context.Context, vm string) (out []finding) {
-	const check = "rules"
-	problems, err := e.findRuleProblems(ctx)
-	if err != nil { // the check of the agent says why
-		return nil
-	}
-	for _, r := range problems {
-		if vm == "" || r.VM == vm {
-			out = append(out, finding{check, gradeWarn, r.VMName + ": " + r.Warning(), "see `headroom rules " + r.VMName + "`"})
-		}
-	}
-	if out == nil && vm == "" {
-		return []finding{{Check: check, Grade: gradeOK, What: "those of this host's VMs are understood and hold"}}
-	}
-	return out
-}

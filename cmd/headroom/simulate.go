@@ -4,9 +4,11 @@ import (
 	"encoding/csv"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -133,7 +135,7 @@ func (c *simulateCmd) checkFlags(args []string) error {
 	f := &c.faults
 	shares := map[string]float64{"lose-gossip": f.LostGossip, "stale-offers": f.StaleOffers, "dead-agents": f.DeadAgents,
 		"fail-migrations": f.FailedMigrations, "slow-migrations": f.SlowMigrations}
-	for _, flag := range sortedKeys(shares) {
+	for _, flag := range slices.Sorted(maps.Keys(shares)) {
 		if share := shares[flag]; !(share >= 0 && share <= 1) {
 			return fmt.Errorf("%w: --%s %g: give a share from 0 to 1, such as 0.1 for 10 %%", errUsage, flag, share)
 		}

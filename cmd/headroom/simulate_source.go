@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -61,7 +62,7 @@ func (c *siteCollector) add(v series.Value) error {
 // checkUnits refuses values in a wrong unit. It returns sentences about the values.
 func (c *siteCollector) checkUnits() (notes []string, err error) {
 	skipped, example := 0, ""
-	for _, name := range sortedKeys(c.tallies) {
+	for _, name := range slices.Sorted(maps.Keys(c.tallies)) {
 		t := c.tallies[name]
 		if t.hasWrongUnit() {
 			return nil, fmt.Errorf("%d of %d values of %s cannot be cores, such as %s: say what they are with --unit", t.impossible, t.all, name, t.example)

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -109,7 +110,7 @@ func meshRows(w *tabwriter.Writer, m api.MeshStatus) {
 	writeRow(w, "Mesh:", text)
 	writeRow(w, "Gossip:", fmt.Sprintf("at most one digest every %.0f s; %d sent, %d delayed, longest queue %d",
 		m.DigestIntervalS, m.DigestsSent, m.DigestsDelayed, m.QueueDepthPeak))
-	for _, reason := range sortedKeys(m.Refused) {
+	for _, reason := range slices.Sorted(maps.Keys(m.Refused)) {
 		if n := m.Refused[reason]; n > 0 {
 			writeRow(w, "", fmt.Sprintf("refused messages: %d (%s)", n, reason))
 		}
@@ -158,13 +159,4 @@ func quantileText(f api.Forecast) string {
 		}
 	}
 	return strings.Join(parts, ", ") + " " + f.Unit
-}
-
-func sortedKeys[V any](m map[string]V) []string {
-	keys := make([]string, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
 }

@@ -1,13 +1,11 @@
 package main
 
 import (
-	"errors"
 	"strings"
 	"testing"
 	"text/tabwriter"
 
 	"headroom/agent/api"
-	"headroom/bpf"
 )
 
 // TestStatusOfNewAgent checks what somebody reads right after the installation.
@@ -35,17 +33,5 @@ func TestStatusOfNewAgent(t *testing.T) {
 	s.Host = api.Host{CPUCores: 2, VMs: 1, Forecast: api.Forecast{Ready: true, Unit: "cores", Levels: []float64{0.5}, Peak: []float64{1}}}
 	if got := format(s); !strings.Contains(got, " peak: P50 1.00 cores") {
 		t.Errorf("the forecast of a host whose VMs have just started:\n%s", got)
-	}
-}
-
-// TestOldKernelIsNoProblem checks that only what an administrator can mend is a warning.
-func TestOldKernelIsNoProblem(t *testing.T) {
-	ok := finding{Check: "sampler", Grade: gradeOK, What: "tier iter"}
-	if f := addTierFailures([]bpf.TierFailure{{Tier: bpf.TierSyscall, Err: errors.Join(bpf.ErrNotSupported, errors.New("kfunc"))}},
-		ok); f.Grade != gradeOK || strings.Contains(f.What, "kfunc") {
-		t.Errorf("an old kernel: %+v", f)
-	}
-	if f := addTierFailures([]bpf.TierFailure{{Tier: bpf.TierSyscall, Err: bpf.ErrNotPermitted}}, ok); f.Grade != gradeWarn {
-		t.Errorf("a missing capability: %+v", f)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/doctor"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -40,7 +41,7 @@ automatically.`,
 			}
 			return c.printResult(vms, func(w *tabwriter.Writer) {
 				vmsTable(w, vms)
-				problems, _ := c.findRuleProblems(cmd.Context()) // an older agent cannot tell
+				problems, _ := doctor.FindRuleProblems(cmd.Context(), c.useClient()) // an older agent cannot tell
 				for _, r := range problems {
 					writeRow(w, "Warning: "+r.VMName+": "+r.Warning())
 				}

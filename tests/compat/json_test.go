@@ -40,8 +40,8 @@ func TestJSONFields(t *testing.T) {
 }
 
 // TestJSONOfPrivateTypes does the same for the types that no other program can name, such as the
-// output of `headroom doctor --json`. They may be renamed and moved, so any type below the same top
-// folder will do that has all the fields.
+// output of `headroom doctor --json`. They may be renamed and moved, so any type or alias below the
+// same top folder will do that has all the fields.
 func TestJSONOfPrivateTypes(t *testing.T) {
 	var private []string
 	structs := map[string][][]string{} // by top folder
@@ -53,6 +53,9 @@ func TestJSONOfPrivateTypes(t *testing.T) {
 				switch n := n.(type) {
 				case *ast.TypeSpec:
 					isExported[n.Type] = n.Name.IsExported() && isPublic(p)
+					if n.Assign.IsValid() {
+						structs[top] = append(structs[top], listFields(p.TypesInfo.TypeOf(n.Type), "json"))
+					}
 				case *ast.StructType:
 					fields := listFields(p.TypesInfo.TypeOf(n), "json")
 					structs[top] = append(structs[top], fields)

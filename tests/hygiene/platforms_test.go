@@ -20,7 +20,8 @@ var managerName = regexp.MustCompile(`(?i)incus|proxmox`)
 // libvirtUsers may import agent/hypervisor: libvirt's driver, the packages that it joins, and the commands about
 // libvirt. They were released under these paths.
 var libvirtUsers = []string{drivers + "/libvirt", "agent/hypervisor", "agent/migration", "agent/tunnel", "agent/images", "agent/hook",
-	openerFile, "agent/simulation.go", "agent/socket/images.go", "cmd/headroom/doctor_libvirt.go", "cmd/headroom/doctor_peers.go", "cmd/headroom/hook.go"}
+	openerFile, "agent/simulation.go", "agent/socket/images.go", "cmd/headroom/hook.go",
+	"cmd/headroom/internal/doctor/libvirt.go", "cmd/headroom/internal/doctor/peers.go"}
 
 // readersOfExports read the files that managers export, on any platform.
 var readersOfExports = []string{"cmd/headroom/internal/series", "cmd/headroom/source.go"}

@@ -1,4 +1,4 @@
-package main
+package doctor
 
 import (
 	"errors"
@@ -9,6 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/config"
+	"headroom/agent/platform"
 )
 
 // TestDoctorTriesThePeers lets the doctor find a host without certificates and one whose
@@ -43,12 +44,12 @@ func TestDoctorTriesThePeers(t *testing.T) {
 	}
 	for i, want := range []struct{ host, fix string }{{"hv2", "certificates"}, {"hv3", "libvirtd-tls.socket"}} {
 		f := findings[i]
-		if f.Grade != gradeFail || !strings.Contains(f.What, want.host) || !strings.Contains(f.Fix, want.fix) {
+		if f.Grade != platform.GradeFail || !strings.Contains(f.What, want.host) || !strings.Contains(f.Fix, want.fix) {
 			t.Errorf("finding %+v, want a failure of %s whose fix names %s", f, want.host, want.fix)
 		}
 	}
 	findings = tryPeers(members, direct, func(string) error { return nil })
-	if len(findings) != 1 || findings[0].Grade != gradeOK {
+	if len(findings) != 1 || findings[0].Grade != platform.GradeOK {
 		t.Errorf("findings %+v, want one that says that all is well", findings)
 	}
 }

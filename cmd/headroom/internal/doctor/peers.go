@@ -1,4 +1,4 @@
-package main
+package doctor
 
 import (
 	"context"
@@ -20,11 +20,11 @@ const maxCheckedPeers = 32
 
 // checkPeers connects to libvirt on the other hosts, as a migration does if
 // libvirt.migrate_uri is set.
-func (c *doctorCmd) checkPeers(ctx context.Context, cfg config.Config) []finding {
+func checkPeers(ctx context.Context, client *api.Client, cfg config.Config) []Finding {
 	if !cfg.Mesh.Enabled() || cfg.Libvirt.MigrateURI == "" || cfg.Libvirt.URI == config.SimulatedURI {
 		return nil
 	}
-	members, err := c.useClient().Members(ctx)
+	members, err := client.Members(ctx)
 	if err != nil {
 		return nil // the check of the agent says so
 	}
@@ -43,7 +43,7 @@ func connectOnce(ctx context.Context, uri string, timeout time.Duration) error {
 
 // tryPeers calls connect for every other host that is alive, and returns a finding for each
 // that cannot be reached.
-func tryPeers(members []api.Member, libvirt config.Libvirt, connect func(uri string) error) []finding {
+func tryPeers(members []api.Member, libvirt config.Libvirt, connect func(uri string) error) []Finding {
 	const check = "libvirt of other hosts"
 	var peers []api.Member
 	for _, m := range members {
@@ -63,14 +63,14 @@ func tryPeers(members []api.Member, libvirt config.Libvirt, connect func(uri str
 		})
 	}
 	wg.Wait()
-	var out []finding
+	var out []Finding
 	for i, m := range peers {
 		if errs[i] != nil {
-			out = append(out, finding{check, gradeFail, fmt.Sprintf("no VM can move to %s: %v", m.Name, errs[i]), howToReach(m.Name, errs[i])})
+			out = append(out, newFailure(check, fmt.Sprintf("no VM can move to %s: %v", m.Name, errs[i]), howToReach(m.Name, errs[i])))
 		}
 	}
 	if len(out) == 0 && len(peers) > 0 {
-		out = []finding{{Check: check, Grade: gradeOK, What: fmt.Sprintf("%d can be reached by %s", len(peers), redact.URL(libvirt.MigrateURI))}}
+		out = []Finding{newOK(check, fmt.Sprintf("%d can be reached by %s", len(peers), redact.URL(libvirt.MigrateURI)))}
 	}
 	return out
 }

@@ -1,0 +1,54 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"headroom/agent/api"
+)
+
+// AgentCheck names the check of whether the agent runs and may move VMs.
+const AgentCheck = "agent"
+
+func checkAgent(ctx context.Context, client *api.Client) Finding {
+	const check = AgentCheck
+	s, err := client.Status(ctx)
+	if err != nil {
+		return newWarning(check, err.Error(), "run systemctl start headroom")
+	}
+	if !s.Ready {
+		return newWarning(check, "runs, but may not move VMs: "+strings.Join(s.NotReady, "; "), "")
+	}
+	return newOK(check, fmt.Sprintf("runs in mode %s, %d of %d hosts alive", s.Mode, s.Mesh.Alive, s.Mesh.Members))
+}
+
+// FindRuleProblems returns the rules of this host's VMs that need a warning. An agent that cannot
+// tell them has none.
+func FindRuleProblems(ctx context.Context, client *api.Client) ([]api.CheckedRule, error) {
+	status, err := client.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	report, err := client.CheckRules(ctx, status.HostID)
+	return slices.DeleteFunc(report.Rules, func(r api.CheckedRule) bool { return r.Warning() == "" }), err
+}
+
+// CheckRules returns the findings about the rules of this host's VMs, or of the one with a UUID.
+func CheckRules(ctx context.Context, client *api.Client, vm string) (out []Finding) {
+	const check = "rules"
+	problems, err := FindRuleProblems(ctx, client)
+	if err != nil { // the check of the agent says why
+		return nil
+	}
+	for _, r := range problems {
+		if vm == "" || r.VM == vm {
+			out = append(out, newWarning(check, r.VMName+": "+r.Warning(), "see `headroom rules "+r.VMName+"`"))
+		}
+	}
+	if out == nil && vm == "" {
+		return []Finding{newOK(check, "those of this host's VMs are understood and hold")}
+	}
+	return out
+}

@@ -1,0 +1,34 @@
+package doctor
+
+import (
+	"fmt"
+
+	"headroom/agent/api"
+)
+
+// CheckDestinations returns a finding for each obstacle of the VM, and for each obstacle at
+// each host. movable is false if the VM can go nowhere.
+func CheckDestinations(d api.Destinations) (findings []Finding, movable bool) {
+	add := func(check string, obstacles []api.Obstacle) {
+		for i, o := range obstacles {
+			if i > 0 {
+				check = ""
+			}
+			findings = append(findings, newFailure(check, o.Text, o.Fix))
+		}
+	}
+	add(d.Name, d.Obstacles)
+	accept := 0
+	for _, h := range d.Hosts {
+		if h.Accepts {
+			accept++
+			findings = append(findings, newOK(h.Host, "could take it now"))
+		}
+		add(h.Host, h.Obstacles)
+	}
+	if len(d.Obstacles) == 0 {
+		what := newOK(d.Name, fmt.Sprintf("may move; %d of %d hosts could take it", accept, len(d.Hosts)))
+		findings = append([]Finding{what}, findings...)
+	}
+	return findings, len(d.Obstacles) == 0 && accept > 0
+}

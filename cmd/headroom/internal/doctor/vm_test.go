@@ -1,0 +1,35 @@
+package doctor
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"headroom/agent/api"
+)
+
+func TestDoctorOfAVM(t *testing.T) {
+	full := api.Destination{Host: "h2", Obstacles: []api.Obstacle{{Text: "needs memory", Fix: "move others"}, {Text: "lacks a pool"}}}
+	free := api.Destination{Host: "h3", Accepts: true}
+	for _, c := range []struct {
+		name    string
+		d       api.Destinations
+		movable bool
+		want    []Finding
+	}{
+		{"one host is free", api.Destinations{Name: "web", Hosts: []api.Destination{full, free}}, true, []Finding{
+			newOK("web", "may move; 1 of 2 hosts could take it"), newFailure("h2", "needs memory", "move others"),
+			newFailure("", "lacks a pool", ""), newOK("h3", "could take it now")}},
+		{"no host is free", api.Destinations{Name: "web", Hosts: []api.Destination{full}}, false, []Finding{
+			newOK("web", "may move; 0 of 1 hosts could take it"),
+			newFailure("h2", "needs memory", "move others"), newFailure("", "lacks a pool", "")}},
+		{"it has a snapshot", api.Destinations{Name: "web", Obstacles: []api.Obstacle{{Text: "has a snapshot"}}, Hosts: []api.Destination{free}},
+			false, []Finding{
+				newFailure("web", "has a snapshot", ""), newOK("h3", "could take it now")}},
+	} {
+		got, movable := CheckDestinations(c.d)
+		if diff := cmp.Diff(c.want, got); diff != "" || movable != c.movable {
+			t.Errorf("%s: movable %t, findings (-want +got):\n%s", c.name, movable, diff)
+		}
+	}
+}
