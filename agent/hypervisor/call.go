@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"libvirt.org/go/libvirt"
+
+	"headroom/agent/hypervisor/internal/calls"
 )
 
 // RetryCall calls fn until it succeeds, for about a minute: libvirtd may be starting. It returns the
@@ -24,56 +26,25 @@ func RetryCall(ctx context.Context, fn func() error) error {
 	return err
 }
 
-// withConnection calls fn with a connection that no other call uses.
-func withConnection[T any](p *connectionPool, fn func(*libvirt.Connect) (T, error)) (T, error) {
-	c, generation, err := p.takeConnection()
-	if err != nil {
-		var zero T
-		return zero, err
-	}
-	v, err := fn(c)
-	p.returnConnection(c, generation, isConnectionError(err))
-	return v, err
-}
-
 // callLibvirt calls fn with a connection, and gives it up after the driver's timeout.
-func callLibvirt[T any](ctx context.Context, d *Libvirt, p *connectionPool, subject string, fn func(*libvirt.Connect) (T, error)) (T, error) {
+func callLibvirt[T any](ctx context.Context, d *Libvirt, p *calls.Pool, subject string, fn func(*libvirt.Connect) (T, error)) (T, error) {
 	if err := d.eventLink.checkConnected(); err != nil {
 		var zero T
 		return zero, err
 	}
-	return runCall(ctx, p, libvirtCall[T]{subject: subject, timeout: d.o.Timeout, fn: func() (T, error) { return withConnection(p, fn) }})
+	return calls.Run(ctx, p, calls.Call[T]{Subject: subject, Timeout: d.o.Timeout, Fn: func() (T, error) { return calls.WithConnection(p, fn) }})
 }
 
 // askDriver is callLibvirt for networks, storage pools, secrets and filters, which may have daemons
 // of their own. When one of these has restarted, each connection that had used it fails for ever,
 // and a new one works.
 func askDriver[T any](ctx context.Context, d *Libvirt, subject string, fn func(*libvirt.Connect) (T, error)) (T, error) {
-	return callLibvirt(ctx, d, d.domainPool, subject, retryConnected(d.domainPool, fn))
-}
-
-// retryConnected returns fn with a second try on a new connection.
-func retryConnected[T any](p *connectionPool, fn func(*libvirt.Connect) (T, error)) func(*libvirt.Connect) (T, error) {
-	return func(c *libvirt.Connect) (T, error) {
-		v, err := fn(c)
-		if !isConnectionError(err) {
-			return v, err
-		}
-		fresh, dialErr := p.dial()
-		if dialErr != nil {
-			return v, err
-		}
-		defer func() { _, _ = fresh.Close() }() // an error would change nothing
-		if v, err = fn(fresh); !isConnectionError(err) {
-			p.closeIdle()
-		}
-		return v, err
-	}
+	return callLibvirt(ctx, d, d.domainPool, subject, calls.RetryConnected(d.domainPool, fn))
 }
 
 // callOnDomain calls fn with a domain. what describes the call in errors, and tells calls
 // on the same domain apart.
-func callOnDomain[T any](ctx context.Context, d *Libvirt, p *connectionPool, id, what string, fn func(*libvirt.Domain) (T, error)) (T, error) {
+func callOnDomain[T any](ctx context.Context, d *Libvirt, p *calls.Pool, id, what string, fn func(*libvirt.Domain) (T, error)) (T, error) {
 	v, err := callLibvirt(ctx, d, p, what+" "+id, func(c *libvirt.Connect) (T, error) {
 		dom, err := c.LookupDomainByUUIDString(id)
 		if err != nil {

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"libvirt.org/go/libvirt"
+
+	"headroom/agent/hypervisor/internal/calls"
 )
 
 // An incremental backup begins at a checkpoint: a bitmap in each image, and a record of libvirt.
@@ -47,7 +49,7 @@ type checkpoint struct {
 // visitCheckpoints calls fn for each checkpoint of a VM, parents first, until it fails.
 func visitCheckpoints(dom *libvirt.Domain, fn func(*libvirt.DomainCheckpoint) error) error {
 	list, err := dom.ListAllCheckpoints(libvirt.DOMAIN_CHECKPOINT_LIST_TOPOLOGICAL)
-	if isCode(err, libvirt.ERR_NO_SUPPORT) {
+	if calls.HasCode(err, libvirt.ERR_NO_SUPPORT) {
 		return nil
 	}
 	for i := range list {
@@ -96,7 +98,7 @@ func clearCheckpoints(dom *libvirt.Domain, hasLeft bool) (err error) {
 			return c.Delete(libvirt.DOMAIN_CHECKPOINT_DELETE_METADATA_ONLY)
 		})
 	}
-	if err = errors.Join(err, removeCheckpointNote(dom)); isCode(err, libvirt.ERR_NO_DOMAIN) {
+	if err = errors.Join(err, removeCheckpointNote(dom)); calls.HasCode(err, libvirt.ERR_NO_DOMAIN) {
 		return nil
 	}
 	return err
@@ -115,7 +117,7 @@ func (d *Libvirt) restoreCheckpoints(ctx context.Context, vm *Domain) {
 
 func (d *Libvirt) defineNoted(dom *libvirt.Domain, vmName string) error {
 	text, err := dom.GetMetadata(libvirt.DOMAIN_METADATA_ELEMENT, checkpointsURI, libvirt.DOMAIN_AFFECT_LIVE)
-	if isCode(err, libvirt.ERR_NO_DOMAIN_METADATA) {
+	if calls.HasCode(err, libvirt.ERR_NO_DOMAIN_METADATA) {
 		return nil
 	}
 	if err != nil {
@@ -139,7 +141,7 @@ func (d *Libvirt) defineNoted(dom *libvirt.Domain, vmName string) error {
 		if slices.Contains(present, c.Name) {
 			continue
 		}
-		if err := defineCheckpoint(dom, &c); isConnectionError(err) || isJobActive(err) || isCode(err, libvirt.ERR_INTERNAL_ERROR) {
+		if err := defineCheckpoint(dom, &c); calls.IsConnectionError(err) || calls.IsJobActive(err) || calls.HasCode(err, libvirt.ERR_INTERNAL_ERROR) {
 			return err
 		} else if err != nil {
 			d.o.Logger.Error("a checkpoint has not come with its VM: no backup can begin at it", "vm", vmName, "checkpoint", c.Name, "err", err)

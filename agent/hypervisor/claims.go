@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 	"libvirt.org/go/libvirt"
 
+	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/definition"
 	"headroom/agent/hypervisor/internal/qemu"
 	"headroom/agent/hypervisor/internal/storage"
@@ -266,7 +267,7 @@ func nameIfClaims(x *libvirt.Domain, c Claim) (string, error) {
 	}
 	for _, flags := range []libvirt.DomainXMLFlags{0, libvirt.DOMAIN_XML_INACTIVE} {
 		text, err := x.GetXMLDesc(flags)
-		if err != nil && !isCode(err, libvirt.ERR_NO_DOMAIN) {
+		if err != nil && !calls.HasCode(err, libvirt.ERR_NO_DOMAIN) {
 			return "", err
 		}
 		if slices.ContainsFunc(forms, func(form string) bool { return strings.Contains(text, form) }) {

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
-	"libvirt.org/go/libvirt"
 
+	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/storage"
 )
 
@@ -51,7 +51,7 @@ func TestConsoleAddress(t *testing.T) {
 // TestVouchedImageIsProven: a file of the same path, and even of the same inode, is not enough.
 func TestVouchedImageIsProven(t *testing.T) {
 	folder := t.TempDir()
-	d := &Libvirt{o: Options{SharedPaths: []string{folder}}, dialect: &qemuDialect, storagePool: newConnectionPool(1, nil)}
+	d := &Libvirt{o: Options{SharedPaths: []string{folder}}, dialect: &qemuDialect, storagePool: calls.NewPool(1, nil)}
 	d.o.setDefaults()
 	f, err := os.Create(filepath.Join(folder, "web.raw"))
 	if err != nil {
@@ -85,21 +85,5 @@ func TestCephIsKnownByAnyMonitor(t *testing.T) {
 		if got := storage.IsSameDisk(pair[0], pair[1]); got != want {
 			t.Errorf("%q: %t", pair, got)
 		}
-	}
-}
-
-// TestRestartedDaemonIsAskedAgain: the connection that had used it fails for ever.
-func TestRestartedDaemonIsAskedAgain(t *testing.T) {
-	pool := newConnectionPool(1, func() (*libvirt.Connect, error) { return dial("test:///default") })
-	var stale *libvirt.Connect
-	list := retryConnected(pool, func(c *libvirt.Connect) ([]string, error) {
-		if stale == nil || c == stale {
-			stale = c
-			return nil, libvirt.Error{Code: libvirt.ERR_INTERNAL_ERROR, Domain: libvirt.FROM_RPC, Message: "client socket is closed"}
-		}
-		return c.ListNetworks()
-	})
-	if names, err := withConnection(pool, list); err != nil || len(names) == 0 || len(pool.idle) > 0 {
-		t.Errorf("networks %q, %v; %d connections are kept", names, err, len(pool.idle))
 	}
 }

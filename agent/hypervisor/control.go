@@ -10,6 +10,8 @@ import (
 
 	"libvirt.org/go/libvirt"
 	"libvirt.org/go/libvirtxml"
+
+	"headroom/agent/hypervisor/internal/calls"
 )
 
 var jobKinds = map[libvirt.DomainJobOperationType]string{
@@ -28,9 +30,9 @@ func (d *Libvirt) Progress(ctx context.Context, id string) (JobProgress, error) 
 func readProgress(dom *libvirt.Domain) (JobProgress, error) {
 	j, err := dom.GetJobStats(0)
 	switch {
-	case isCode(err, libvirt.ERR_NO_SUPPORT):
+	case calls.HasCode(err, libvirt.ERR_NO_SUPPORT):
 		return JobProgress{}, nil
-	case isCode(err, libvirt.ERR_OPERATION_INVALID, libvirt.ERR_OPERATION_UNSUPPORTED):
+	case calls.HasCode(err, libvirt.ERR_OPERATION_INVALID, libvirt.ERR_OPERATION_UNSUPPORTED):
 		return progressWithoutStats(dom, err)
 	case err != nil:
 		return JobProgress{}, err
@@ -74,7 +76,7 @@ func progressWithoutStats(dom *libvirt.Domain, refusal error) (JobProgress, erro
 // AbortJob aborts the domain's job, if there is one.
 func (d *Libvirt) AbortJob(ctx context.Context, id string) error {
 	err := d.changeDomain(ctx, id, "abort job of", (*libvirt.Domain).AbortJob)
-	if isCode(err, libvirt.ERR_OPERATION_INVALID) {
+	if calls.HasCode(err, libvirt.ERR_OPERATION_INVALID) {
 		return nil
 	}
 	return err
@@ -213,7 +215,7 @@ func undefineDomain(dom *libvirt.Domain) error {
 	const flags = libvirt.DOMAIN_UNDEFINE_KEEP_NVRAM | libvirt.DOMAIN_UNDEFINE_MANAGED_SAVE |
 		libvirt.DOMAIN_UNDEFINE_SNAPSHOTS_METADATA | libvirt.DOMAIN_UNDEFINE_CHECKPOINTS_METADATA
 	err := dom.UndefineFlags(flags | libvirt.DOMAIN_UNDEFINE_KEEP_TPM)
-	if !isCode(err, libvirt.ERR_INVALID_ARG) {
+	if !calls.HasCode(err, libvirt.ERR_INVALID_ARG) {
 		return err
 	}
 	// libvirt before 8.9 does not know the flag, and deletes the TPM's state.
@@ -230,7 +232,7 @@ func undefineDomain(dom *libvirt.Domain) error {
 			"or run `virsh undefine --keep-nvram` if no other host uses that state")
 	}
 	err = dom.UndefineFlags(flags)
-	if isCode(err, libvirt.ERR_INVALID_ARG) { // drivers other than QEMU's know fewer flags
+	if calls.HasCode(err, libvirt.ERR_INVALID_ARG) { // drivers other than QEMU's know fewer flags
 		return dom.Undefine()
 	}
 	return err

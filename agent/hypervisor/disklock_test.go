@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/storage"
 )
 
@@ -59,7 +60,7 @@ func TestImageIsLockedAgainstAWriter(t *testing.T) {
 func TestEveryDiskMustBeLocked(t *testing.T) {
 	locked, open := newImage(t), newImage(t)
 	lockByte(t, locked, unix.F_RDLCK, storage.QemuUnsharedWrite)
-	d := &Libvirt{storagePool: newConnectionPool(1, nil), o: Options{Timeout: time.Minute}}
+	d := &Libvirt{storagePool: calls.NewPool(1, nil), o: Options{Timeout: time.Minute}}
 	for name, c := range map[string]struct {
 		disks []Disk
 		want  string

@@ -11,6 +11,7 @@ import (
 	"libvirt.org/go/libvirt"
 	"libvirt.org/go/libvirtxml"
 
+	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/storage"
 	"headroom/agent/platform"
 )
@@ -99,7 +100,7 @@ func (d *Libvirt) identifyDisk(ctx context.Context, disk *Disk) (string, error) 
 			return d.finder.Identify(disk)
 		}
 		identify := func(c *libvirt.Connect) (string, error) { return d.identifyVolume(c, disk) }
-		return withConnection(d.storagePool, retryConnected(d.storagePool, identify))
+		return calls.WithConnection(d.storagePool, calls.RetryConnected(d.storagePool, identify))
 	})
 }
 

@@ -5,10 +5,10 @@
 // # Calls that hang
 //
 // A call to libvirt blocks while the domain or its daemon hangs. So each call has a
-// goroutine and a connection of its own, and a timeout. A call that timed out may still
-// take effect. Until it returns, no second call of that kind starts on the same domain:
-// one hanging domain cannot use up all connections. Looks at disks have limits of their own
-// (storage.go), because the kernel may never return from dead storage.
+// goroutine and a connection of its own, and a timeout (internal/calls). A call that timed
+// out may still take effect. Until it returns, no second call of that kind starts on the same
+// domain: one hanging domain cannot use up all connections. Looks at disks have limits of their
+// own (storage.go), because the kernel may never return from dead storage.
 //
 // # Lost connections
 //

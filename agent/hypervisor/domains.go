@@ -10,6 +10,7 @@ import (
 
 	"libvirt.org/go/libvirt"
 
+	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/qemu"
 	"headroom/agent/platform"
 )
@@ -116,7 +117,7 @@ type inspectedDomain struct {
 	hasNotedCheckpoints bool
 }
 
-func (d *Libvirt) lookupState(ctx context.Context, p *connectionPool, id string, inspect bool) (dom inspectedDomain, ok bool, err error) {
+func (d *Libvirt) lookupState(ctx context.Context, p *calls.Pool, id string, inspect bool) (dom inspectedDomain, ok bool, err error) {
 	dom, err = callOnDomain(ctx, d, p, id, "look up", func(x *libvirt.Domain) (dom inspectedDomain, err error) {
 		text, err := x.GetXMLDesc(0)
 		if err == nil {
@@ -142,7 +143,7 @@ func (d *Libvirt) lookupState(ctx context.Context, p *connectionPool, id string,
 }
 
 // describeDomain finds out all about a domain. What it says of networks is at most maxAge old.
-func (d *Libvirt) describeDomain(ctx context.Context, p *connectionPool, id string, maxAge time.Duration) (Domain, bool, error) {
+func (d *Libvirt) describeDomain(ctx context.Context, p *calls.Pool, id string, maxAge time.Duration) (Domain, bool, error) {
 	found, ok, err := d.lookupState(ctx, p, id, true)
 	dom := found.Domain
 	if err != nil || !ok {
@@ -201,7 +202,7 @@ func (d *Libvirt) readDomain(x *libvirt.Domain, text string) (Domain, error) {
 // checkSnapshots keeps a VM with snapshots where it is, because libvirt refuses to migrate it.
 func checkSnapshots(dom *Domain, x *libvirt.Domain) error {
 	n, err := x.SnapshotNum(0)
-	if isCode(err, libvirt.ERR_NO_SUPPORT) {
+	if calls.HasCode(err, libvirt.ERR_NO_SUPPORT) {
 		return nil
 	}
 	if n > 0 {
@@ -226,7 +227,7 @@ func readState(dom *Domain, x *libvirt.Domain) error {
 	if dom.Persistent, err = x.IsPersistent(); err != nil || !dom.Persistent {
 		return err
 	}
-	if dom.Autostart, err = x.GetAutostart(); err != nil && !isCode(err, libvirt.ERR_NO_SUPPORT) {
+	if dom.Autostart, err = x.GetAutostart(); err != nil && !calls.HasCode(err, libvirt.ERR_NO_SUPPORT) {
 		return err
 	}
 	return nil
@@ -241,7 +242,7 @@ const maxMonitorTime = 3 * time.Second
 func readControl(dom *Domain, x *libvirt.Domain) (ok bool, err error) {
 	control, err := x.GetControlInfo(0)
 	switch {
-	case isCode(err, libvirt.ERR_NO_SUPPORT): // libvirt's test driver
+	case calls.HasCode(err, libvirt.ERR_NO_SUPPORT): // libvirt's test driver
 		return true, nil
 	case err != nil:
 		return false, err

@@ -9,6 +9,7 @@ import (
 
 	"libvirt.org/go/libvirt"
 
+	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/redact"
 )
 
@@ -86,7 +87,7 @@ func (l *eventLink) keepConnected(ctx context.Context) {
 
 // connect tries to connect once, and reports whether it did.
 func (l *eventLink) connect(ctx context.Context) bool {
-	conn, err := runCall(ctx, l.d.domainPool, libvirtCall[*watcher]{subject: "connect", timeout: l.d.o.Timeout, fn: l.dialWatcher, late: (*watcher).release})
+	conn, err := calls.Run(ctx, l.d.domainPool, calls.Call[*watcher]{Subject: "connect", Timeout: l.d.o.Timeout, Fn: l.dialWatcher, Late: (*watcher).release})
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
@@ -128,7 +129,7 @@ func (l *eventLink) dialWatcher() (*watcher, error) {
 		default:
 		}
 	})
-	if err == nil || isCode(err, libvirt.ERR_NO_SUPPORT) {
+	if err == nil || calls.HasCode(err, libvirt.ERR_NO_SUPPORT) {
 		err = l.d.registerCallbacks(conn)
 	}
 	if err != nil {
@@ -162,7 +163,7 @@ func (l *eventLink) dropWatcher(conn *watcher, why error) {
 	l.d.events.Emit(Event{Kind: EventLost, Detail: why.Error()})
 	l.d.forgetHostInfo()
 	for _, p := range l.d.allPools() {
-		p.closeIdle()
+		p.CloseIdle()
 	}
 	conn.release()
 }

@@ -11,6 +11,7 @@ import (
 	"libvirt.org/go/libvirt"
 	"libvirt.org/go/libvirtxml"
 
+	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/storage"
 )
 
@@ -143,8 +144,9 @@ func (d *Libvirt) CompareHardware(ctx context.Context, machine string, h Hardwar
 	})
 	var e libvirt.Error
 	switch {
-	case err == nil, isCode(err, libvirt.ERR_NO_SUPPORT, libvirt.ERR_OPERATION_UNSUPPORTED, libvirt.ERR_CONFIG_UNSUPPORTED): // Xen, and old versions of QEMU
-	case isCode(err, libvirt.ERR_CPU_INCOMPATIBLE) && errors.As(err, &e):
+	case err == nil:
+	case calls.HasCode(err, libvirt.ERR_NO_SUPPORT, libvirt.ERR_OPERATION_UNSUPPORTED, libvirt.ERR_CONFIG_UNSUPPORTED): // Xen, and old versions of QEMU
+	case calls.HasCode(err, libvirt.ERR_CPU_INCOMPATIBLE) && errors.As(err, &e):
 		out = append(out, fmt.Sprintf("the processor lacks features that the guest uses: %s. "+
 			"Give the VM a CPU model that all hosts have, and start it again", e.Message))
 	default:

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"libvirt.org/go/libvirt"
+
+	"headroom/agent/hypervisor/internal/calls"
 )
 
 // infoMaxAge is how long the driver uses what libvirt said about the host.
@@ -65,7 +67,7 @@ func readHostInfo(c *libvirt.Connect) (HostInfo, error) {
 // listOptional returns what a driver of libvirt lists that the host need not have.
 func (d *Libvirt) listOptional(ctx context.Context, what string, list func(*libvirt.Connect) ([]string, error)) []string {
 	names, err := askDriver(ctx, d, "list "+what, list)
-	if isCode(err, libvirt.ERR_NO_SUPPORT) {
+	if calls.HasCode(err, libvirt.ERR_NO_SUPPORT) {
 		return nil
 	}
 	d.mu.Lock()

@@ -13,6 +13,7 @@ import (
 	"libvirt.org/go/libvirt"
 	"libvirt.org/go/libvirtxml"
 
+	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/storage"
 )
 
@@ -35,7 +36,7 @@ var (
 // ErrNoPool if none may be made there.
 func (d *Libvirt) FreeSpace(ctx context.Context, folder string) (int64, error) {
 	return lookAtStorage(ctx, d, &Disk{Source: filepath.Join(folder, "image")}, func() (int64, error) {
-		return withConnection(d.storagePool, func(c *libvirt.Connect) (int64, error) {
+		return calls.WithConnection(d.storagePool, func(c *libvirt.Connect) (int64, error) {
 			pool, err := findImagePool(c, folder)
 			if err != nil {
 				return 0, err
@@ -53,7 +54,7 @@ func (d *Libvirt) FreeSpace(ctx context.Context, folder string) (int64, error) {
 // findImagePool returns the active storage pool whose images are the files of a folder.
 func findImagePool(c *libvirt.Connect, folder string) (*libvirt.StoragePool, error) {
 	pool, err := c.LookupStoragePoolByTargetPath(folder)
-	if isCode(err, libvirt.ERR_NO_STORAGE_POOL) {
+	if calls.HasCode(err, libvirt.ERR_NO_STORAGE_POOL) {
 		return nil, ErrNoPool
 	}
 	if err != nil {
@@ -76,8 +77,8 @@ func findImagePool(c *libvirt.Connect, folder string) (*libvirt.StoragePool, err
 
 // changeImagePool calls fn with the pool of an image, after libvirt has read which images it has.
 func (d *Libvirt) changeImagePool(ctx context.Context, path, what string, fn func(*libvirt.Connect, *libvirt.StoragePool) error) error {
-	_, err := runCall(ctx, d.storagePool, libvirtCall[struct{}]{subject: what + " " + path, timeout: imageTimeout, fn: func() (struct{}, error) {
-		return withConnection(d.storagePool, func(c *libvirt.Connect) (struct{}, error) {
+	_, err := calls.Run(ctx, d.storagePool, calls.Call[struct{}]{Subject: what + " " + path, Timeout: imageTimeout, Fn: func() (struct{}, error) {
+		return calls.WithConnection(d.storagePool, func(c *libvirt.Connect) (struct{}, error) {
 			pool, err := findImagePool(c, filepath.Dir(path))
 			if err != nil {
 				return struct{}{}, err
@@ -176,7 +177,7 @@ func checkImageUnused(c *libvirt.Connect, path string) error {
 // checkDisksOf returns an error if one of the descriptions of a VM has the image, or cannot be read.
 func checkDisksOf(x *libvirt.Domain, flags libvirt.DomainXMLFlags, path string) error {
 	text, err := x.GetXMLDesc(flags)
-	if isCode(err, libvirt.ERR_NO_DOMAIN) {
+	if calls.HasCode(err, libvirt.ERR_NO_DOMAIN) {
 		return nil
 	}
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"libvirt.org/go/libvirt"
 
+	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/qemu"
 	"headroom/agent/hypervisor/internal/storage"
 )
@@ -51,8 +52,8 @@ type Libvirt struct {
 	dialect *dialect
 	// listPool is for listing all domains, domainPool for calls on one domain, and
 	// migratePool for migrations. So none of these has to wait for another.
-	listPool, domainPool, migratePool *connectionPool
-	storagePool                       *connectionPool // for looks at disks, which may hang
+	listPool, domainPool, migratePool *calls.Pool
+	storagePool                       *calls.Pool // for looks at disks, which may hang
 	eventLink                         *eventLink
 	events                            *EventQueue
 	completed                         mailbox[libvirt.DomainJobInfo] // jobs with their measurements
@@ -95,7 +96,7 @@ var eventLoop = sync.OnceValue(func() error {
 // ErrLibvirtMissing.
 func Open(ctx context.Context, o Options) (*Libvirt, error) {
 	o.setDefaults()
-	if err := libraryPresent(); err != nil {
+	if _, err := LibraryVersion(); err != nil {
 		return nil, err
 	}
 	if err := eventLoop(); err != nil {
@@ -106,9 +107,9 @@ func Open(ctx context.Context, o Options) (*Libvirt, error) {
 	d.finder = storage.NewFinder(o.SharedPaths)
 	d.pids = qemu.Processes{RunDir: o.RunDir, ProcDir: o.ProcDir}
 	fresh := func() (*libvirt.Connect, error) { return dial(o.URI) }
-	d.listPool, d.domainPool = newConnectionPool(maxListCalls, fresh), newConnectionPool(maxDomainCalls, fresh)
-	d.migratePool = newConnectionPool(maxMigrateCalls, fresh)
-	d.storagePool = newConnectionPool(maxStorageCalls, fresh)
+	d.listPool, d.domainPool = calls.NewPool(maxListCalls, fresh), calls.NewPool(maxDomainCalls, fresh)
+	d.migratePool = calls.NewPool(maxMigrateCalls, fresh)
+	d.storagePool = calls.NewPool(maxStorageCalls, fresh)
 	d.eventLink = &eventLink{d: d, err: fmt.Errorf("%w yet", ErrNotConnected)}
 	d.eventLink.connect(ctx)
 	d.wg.Go(func() { d.eventLink.keepConnected(keepCtx) })
@@ -134,8 +135,8 @@ func (o *Options) setDefaults() {
 	}
 }
 
-func (d *Libvirt) allPools() []*connectionPool {
-	return []*connectionPool{d.listPool, d.domainPool, d.storagePool, d.migratePool}
+func (d *Libvirt) allPools() []*calls.Pool {
+	return []*calls.Pool{d.listPool, d.domainPool, d.storagePool, d.migratePool}
 }
 
 // LibraryVersion returns the version of the libvirt library, as major*1,000,000 +
@@ -146,14 +147,6 @@ func LibraryVersion() (uint32, error) {
 		return 0, fmt.Errorf("%w: %w", ErrLibvirtMissing, err)
 	}
 	return v, nil
-}
-
-// libraryPresent returns ErrLibvirtMissing if the library is not installed.
-func libraryPresent() error {
-	if _, err := libvirt.GetVersion(); err != nil {
-		return fmt.Errorf("%w: %w", ErrLibvirtMissing, err)
-	}
-	return nil
 }
 
 // registerCallbacks subscribes to changes of all domains, to the ends of their jobs, and to the
@@ -169,7 +162,7 @@ func (d *Libvirt) registerCallbacks(c *watcher) error {
 		{"migration", true, func() (int, error) { return c.DomainEventMigrationIterationRegister(nil, d.onMigrationPass) }},
 	} {
 		id, err := s.register()
-		if s.optional && isCode(err, libvirt.ERR_NO_SUPPORT) {
+		if s.optional && calls.HasCode(err, libvirt.ERR_NO_SUPPORT) {
 			continue
 		}
 		if err != nil {
@@ -224,7 +217,7 @@ func (d *Libvirt) Connected() (bool, error) {
 func (d *Libvirt) Hanging() int {
 	n := 0
 	for _, p := range d.allPools() {
-		n += p.countHanging()
+		n += p.CountHanging()
 	}
 	return n
 }
@@ -240,20 +233,13 @@ func (d *Libvirt) closeAll() {
 	d.stop()
 	d.wg.Wait()
 	d.eventLink.close()
-	limit := time.NewTimer(closeTimeout)
-	defer limit.Stop()
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+	defer cancel()
 	for _, p := range d.allPools() {
-		p.closeIdle()
-		if p == d.migratePool {
-			continue
-		}
-		for range cap(p.semaphore) { // prevents new calls too
-			select {
-			case p.semaphore <- struct{}{}:
-			case <-limit.C:
-				d.o.Logger.Warn("closing while calls to libvirt hang", "hanging", d.Hanging())
-				return
-			}
+		p.CloseIdle()
+		if p != d.migratePool && !p.Shut(ctx) {
+			d.o.Logger.Warn("closing while calls to libvirt hang", "hanging", d.Hanging())
+			return
 		}
 	}
 }

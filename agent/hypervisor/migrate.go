@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"libvirt.org/go/libvirt"
+
+	"headroom/agent/hypervisor/internal/calls"
 )
 
 const (
@@ -38,7 +40,7 @@ func (d *Libvirt) Migrate(ctx context.Context, r MigrateRequest) (_ MigrateResul
 	if r.TargetBlackout > 0 && d.dialect.tunable {
 		defer d.lengthenBlackout(ctx, r.ID, r.TargetBlackout)()
 	}
-	ch := make(chan callResult[time.Duration], 1)
+	ch := make(chan migrationEnd, 1)
 	if err := d.startMigration(r, ch); err != nil {
 		return MigrateResult{}, fmt.Errorf("migrate domain %s: %w", r.ID, err)
 	}
@@ -149,36 +151,39 @@ func (d *Libvirt) watchStop(id string, left func()) (stoppedFor func() time.Dura
 	}
 }
 
+// migrationEnd is what libvirt's call returns.
+type migrationEnd struct {
+	took time.Duration
+	err  error
+}
+
 // startMigration calls libvirt on a goroutine of its own, which sends the result to ch.
-func (d *Libvirt) startMigration(r MigrateRequest, ch chan<- callResult[time.Duration]) error {
+func (d *Libvirt) startMigration(r MigrateRequest, ch chan<- migrationEnd) error {
 	if err := d.eventLink.checkConnected(); err != nil {
 		return err
 	}
-	select {
-	case d.migratePool.semaphore <- struct{}{}:
-	default:
-		return fmt.Errorf("%w: %d migrations", ErrOverloaded, maxMigrateCalls)
-	}
-	go func() {
-		defer func() { <-d.migratePool.semaphore }()
-		took, err := withConnection(d.migratePool, func(c *libvirt.Connect) (time.Duration, error) { return d.dialect.migrate(c, r) })
+	hasBegun := d.migratePool.Go(func() {
+		took, err := calls.WithConnection(d.migratePool, func(c *libvirt.Connect) (time.Duration, error) { return d.dialect.migrate(c, r) })
 		switch {
 		case err == nil, isUnreachable(err):
-		case isConnectionError(err):
+		case calls.IsConnectionError(err):
 			err = fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 		default:
-			err = classifyError(err)
+			err = calls.ClassifyError(err)
 		}
-		ch <- callResult[time.Duration]{took, err}
-	}()
+		ch <- migrationEnd{took, err}
+	})
+	if !hasBegun {
+		return fmt.Errorf("%w: %d migrations", ErrOverloaded, maxMigrateCalls)
+	}
 	return nil
 }
 
 // awaitMigration waits for the call, and aborts the job when ctx ends.
-func (d *Libvirt) awaitMigration(ctx context.Context, id string, ch <-chan callResult[time.Duration]) (time.Duration, error) {
+func (d *Libvirt) awaitMigration(ctx context.Context, id string, ch <-chan migrationEnd) (time.Duration, error) {
 	select {
 	case a := <-ch:
-		return a.value, a.err
+		return a.took, a.err
 	case <-ctx.Done():
 	}
 	abortCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
@@ -192,7 +197,7 @@ func (d *Libvirt) awaitMigration(ctx context.Context, id string, ch <-chan callR
 			if a.err != nil {
 				return 0, fmt.Errorf("%w: %w", ctx.Err(), a.err)
 			}
-			return a.value, nil
+			return a.took, nil
 		case <-again.C:
 		case <-abortCtx.Done():
 			return 0, errors.Join(fmt.Errorf("%w: not aborted within %v: %w", ErrUnknownOutcome, abortTimeout, ctx.Err()), abortErr)

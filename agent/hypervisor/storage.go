@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 	"libvirt.org/go/libvirt"
 
+	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/storage"
 )
 
@@ -23,7 +24,7 @@ var errStorageHangs = errors.New("its storage does not answer: check the mount, 
 // the storage is dead. Then it is given up, and no second look at the same storage begins
 // before the first one has returned: libvirt and VMs on other storage are not delayed.
 func lookAtStorage[T any](ctx context.Context, d *Libvirt, disk *Disk, fn func() (T, error)) (T, error) {
-	v, err := runCall(ctx, d.storagePool, libvirtCall[T]{subject: storageOf(disk), timeout: d.o.Timeout, fn: fn})
+	v, err := calls.Run(ctx, d.storagePool, calls.Call[T]{Subject: storageOf(disk), Timeout: d.o.Timeout, Fn: fn})
 	if errors.Is(err, ErrTimeout) || errors.Is(err, ErrOverloaded) || errors.Is(err, context.DeadlineExceeded) {
 		return v, errStorageHangs
 	}
@@ -74,7 +75,7 @@ func (d *Libvirt) refreshImages(ctx context.Context, id string) {
 func (d *Libvirt) refreshImage(disk *Disk) (err error) {
 	path := disk.Source
 	if disk.Pool != "" {
-		path, err = withConnection(d.storagePool, retryConnected(d.storagePool, func(c *libvirt.Connect) (string, error) {
+		path, err = calls.WithConnection(d.storagePool, calls.RetryConnected(d.storagePool, func(c *libvirt.Connect) (string, error) {
 			pool, err := c.LookupStoragePoolByName(disk.Pool)
 			if err != nil {
 				return "", err
