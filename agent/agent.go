@@ -20,6 +20,7 @@ import (
 	"headroom/agent/influxdb"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/rooms"
+	"headroom/agent/internal/view"
 	"headroom/agent/migration"
 	"headroom/agent/orders"
 	"headroom/agent/peers"
@@ -97,7 +98,7 @@ type Agent struct {
 
 	// view is what the loop last saw, without what changes between its rounds:
 	// currentView adds that.
-	view atomic.Pointer[socket.View]
+	view atomic.Pointer[view.View]
 	// publishedAt is how long after the start the view was published, in nanoseconds.
 	publishedAt atomic.Int64
 
@@ -136,7 +137,7 @@ func New(o Options) (*Agent, error) {
 	}
 	a.offers = &records.Offers{Totals: a.totals}
 	a.settings.Store(s)
-	a.view.Store(&socket.View{Host: planner.Host{ID: o.ID, Name: o.Name, Missing: []string{"the agent has just started"}}})
+	a.view.Store(&view.View{Host: planner.Host{ID: o.ID, Name: o.Name, Missing: []string{"the agent has just started"}}})
 	var errDecisions, errMigrations, errOrders, errHolds error
 	a.decisions, errDecisions = records.LoadDecisions(o.Store)
 	a.migrations, errMigrations = records.LoadMigrations(o.Store)

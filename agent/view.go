@@ -10,9 +10,9 @@ import (
 
 	"headroom/agent/host"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/view"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
-	"headroom/agent/socket"
 	"headroom/agent/vms"
 	"headroom/planner"
 	"headroom/planner/negotiate"
@@ -22,7 +22,7 @@ import (
 // publishView lets other goroutines see what the loop sees now.
 func (l *loop) publishView() {
 	list := l.vms.List()
-	l.a.view.Store(&socket.View{
+	l.a.view.Store(&view.View{
 		Host: l.buildHost(list), HasVMs: l.hasInventory && l.inventory.err == nil, VMs: list,
 		TotalWait: l.vms.TotalWait(), TotalUnserved: l.vms.TotalUnserved(), Measured: l.inventory.host, Planner: l.state,
 	})
@@ -31,7 +31,7 @@ func (l *loop) publishView() {
 
 // currentView returns what the loop last saw, with the migrations and orders of this
 // moment.
-func (a *Agent) currentView() socket.View {
+func (a *Agent) currentView() view.View {
 	v := *a.view.Load()
 	v.Host = a.addPresentState(v.Host, a.driver.Snapshot())
 	return v

@@ -9,16 +9,15 @@ import (
 	"headroom/agent/config"
 	"headroom/agent/events"
 	"headroom/agent/history"
-	"headroom/agent/host"
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
 	"headroom/agent/internal/rooms"
+	"headroom/agent/internal/view"
 	"headroom/agent/migration"
 	"headroom/agent/orders"
 	"headroom/agent/peers"
 	"headroom/agent/platform"
 	"headroom/agent/records"
-	"headroom/agent/vms"
 	"headroom/bpf"
 	"headroom/mesh"
 	"headroom/planner"
@@ -62,18 +61,8 @@ type Store interface {
 	Err() error
 }
 
-// View is what the agent knows of its host at one moment. It is not changed later.
-type View struct {
-	Host   planner.Host // with the leases and orders of this moment
-	HasVMs bool         // the hypervisor has listed its VMs
-	VMs    []vms.VM     // sorted by name
-	// Of all VMs since the agent's start, in core-seconds: the run-queue wait, and the part
-	// of the demand that no core served.
-	TotalWait, TotalUnserved float64
-
-	Measured host.Status // of the host as a whole
-	Planner  planner.State
-}
+// View is what the agent knows of its host at one moment.
+type View = view.View
 
 // Options is what a Source is made from.
 type Options struct {

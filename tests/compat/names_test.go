@@ -82,6 +82,11 @@ func TestGoNames(t *testing.T) {
 		}
 		released = append(released, p)
 	}
+	for _, p := range loadProduct(t) {
+		if !isPublic(p) && movedFrom[p.PkgPath] != "" { // its types are promised under their former names
+			today.Packages = append(today.Packages, p.Types)
+		}
+	}
 	for _, old := range released {
 		checkMovedTypes(t, old, today.Packages)
 	}
@@ -94,7 +99,10 @@ func TestGoNames(t *testing.T) {
 }
 
 // movedFrom has the packages to which types have moved since the release, and where they were.
-var movedFrom = map[string]string{"headroom/agent/platform": "headroom/agent/hypervisor"}
+var movedFrom = map[string]string{
+	"headroom/agent/platform":      "headroom/agent/hypervisor",
+	"headroom/agent/internal/view": "headroom/agent/socket",
+}
 
 // undoMoves gives the packages of movedFrom their former paths until the test ends, and returns the
 // others. apidiff takes a type of another package for another type, though an alias makes it the same.

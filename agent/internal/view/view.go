@@ -1,0 +1,25 @@
+// Package view has the snapshot that the agent's loop publishes. Other goroutines answer probes and
+// commands from it, so none of them waits for the loop.
+//
+// It must import neither package agent nor one that reads a View.
+package view
+
+import (
+	"headroom/agent/host"
+	"headroom/agent/vms"
+	"headroom/planner"
+)
+
+// View is what the agent knows of its host at one moment. Goroutines share it without a lock, so nothing
+// that it refers to changes after it was published: who wants to change a slice copies it first.
+type View struct {
+	Host   planner.Host // with the leases and orders of this moment
+	HasVMs bool         // the hypervisor has listed its VMs
+	VMs    []vms.VM     // sorted by name
+	// Of all VMs since the agent's start, in core-seconds: the run-queue wait, and the part
+	// of the demand that no core served.
+	TotalWait, TotalUnserved float64
+
+	Measured host.Status // of the host as a whole
+	Planner  planner.State
+}
