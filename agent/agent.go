@@ -19,6 +19,7 @@ import (
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/past"
 	"headroom/agent/internal/rooms"
 	"headroom/agent/internal/view"
 	"headroom/agent/migration"
@@ -314,7 +315,8 @@ func (a *Agent) driverOptions() driver.Agent {
 		Journal: a.opts.Journal, Cluster: a.cluster, Mesh: a.opts.Mesh, ReadStatus: a.opts.Host.Status,
 		Notify: a.handleMigrationUpdate, NoteProgress: a.migrations.SetProgress, Alarm: a.raiseAlarm,
 		Publish: a.events.Publish, RequestInventory: a.requestInventory,
-		NoteOthersMove: a.noteOthersMove, SendKnowledge: a.sendKnowledge, LacksPast: a.lacksPast, ImportPast: a.importPast,
+		NoteOthersMove: a.noteOthersMove, SendKnowledge: a.sendKnowledge, LacksPast: a.lacksPast,
+		ImportPast: past.Importer{Store: a.opts.Store, Relearn: a.far.Relearn}.Import,
 	}
 }
 

@@ -1,10 +1,10 @@
 package agent
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
+	"headroom/agent/api"
 	"headroom/agent/history"
 	"headroom/agent/internal/driver"
 	"headroom/agent/migration"
@@ -37,17 +37,8 @@ func (a *Agent) sendKnowledge(to planner.HostID, vm planner.VMID) {
 }
 
 func (a *Agent) lacksPast(vm string) bool {
-	const step, back = 5 * time.Minute, 7 * 24 * time.Hour
+	const back = 7 * 24 * time.Hour
 	now := time.Now()
-	points, err := a.opts.Store.Range(history.Key{VM: vm, Signal: history.CPUDemand}, now.Add(-back), now.Add(-time.Hour), step)
+	points, err := a.opts.Store.Range(history.Key{VM: vm, Signal: history.CPUDemand}, now.Add(-back), now.Add(-time.Hour), api.ImportStep)
 	return err == nil && len(points) == 0
-}
-
-func (a *Agent) importPast(vm string, past map[history.Signal][]history.Point) error {
-	var errs []error
-	for signal, points := range past {
-		errs = append(errs, a.opts.Store.Import(history.Key{VM: vm, Signal: signal}, points))
-	}
-	a.far.Relearn(vm)
-	return errors.Join(errs...)
 }

@@ -9,6 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/history"
+	"headroom/agent/internal/past"
 	"headroom/agent/vms"
 	"headroom/predict"
 )
@@ -188,29 +189,28 @@ func (s *Source) History(vm string, back, step time.Duration) (api.History, erro
 
 // ImportHistory adds what another program measured to the history of a VM, and lets its next
 // day be forecast anew.
-func (s *Source) ImportHistory(vm string, past api.ImportedHistory) (api.ImportReply, error) {
+func (s *Source) ImportHistory(vm string, imported api.ImportedHistory) (api.ImportReply, error) {
 	v, err := s.findVM(vm)
 	if err != nil {
 		return api.ImportReply{}, err
 	}
-	signal, err := history.ParseSignal(past.Signal)
+	signal, err := history.ParseSignal(imported.Signal)
 	if err != nil {
 		return api.ImportReply{}, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	var points []history.Point
-	for i, mean := range past.Means {
+	for i, mean := range imported.Means {
 		if mean != nil {
-			points = append(points, history.Point{At: past.From.Add(time.Duration(i) * api.ImportStep), Mean: *mean})
+			points = append(points, history.Point{At: imported.From.Add(time.Duration(i) * api.ImportStep), Mean: *mean})
 		}
 	}
-	err = s.opts.Store.Import(history.Key{VM: v.Domain.ID, Signal: signal}, points)
+	err = past.Importer{Store: s.opts.Store, Relearn: s.opts.Relearn}.Import(v.Domain.ID, map[history.Signal][]history.Point{signal: points})
 	if errors.Is(err, history.ErrBadSample) {
 		err = fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	if err != nil {
 		return api.ImportReply{}, err
 	}
-	s.opts.Relearn(v.Domain.ID)
 	return api.ImportReply{VM: v.Domain.ID, Values: len(points)}, nil
 }
 

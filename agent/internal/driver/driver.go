@@ -120,7 +120,7 @@ type Agent struct {
 	// SendKnowledge sends the history and the forecasters of a VM that has left to its new host.
 	SendKnowledge func(to planner.HostID, vm planner.VMID)
 	// LacksPast reports whether the history of a VM begins within the last hour. ImportPast adds means
-	// of five minutes to it. Both read or write the disk.
+	// of api.ImportStep to it. Both read or write the disk.
 	LacksPast  func(vm string) bool
 	ImportPast func(vm string, past map[history.Signal][]history.Point) error
 }

@@ -9,14 +9,12 @@ import (
 	"strconv"
 	"time"
 
+	"headroom/agent/api"
 	"headroom/agent/history"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/driver/rest"
 	"headroom/agent/units"
 )
-
-// pastStep is that of the history's means.
-const pastStep = 5 * time.Minute
 
 // row has the means of the time up to Time. What was not measured is left out.
 type row struct {
@@ -82,7 +80,7 @@ func averageRows(rows []row, now time.Time) means {
 		if r.Memory != nil {
 			values[history.RSS] = new(*r.Memory / units.MiB)
 		}
-		for at := from.Truncate(pastStep); at.Before(to) && !at.Add(pastStep).After(now); at = at.Add(pastStep) {
+		for at := from.Truncate(api.ImportStep); at.Before(to) && !at.Add(api.ImportStep).After(now); at = at.Add(api.ImportStep) {
 			for signal, v := range values {
 				if key := (meanKey{signal, at.Unix()}); v != nil && *v >= 0 {
 					out[key] = mean{out[key].sum + float64(*v), out[key].count + 1}
