@@ -49,7 +49,7 @@ func (d *Driver) grantLease(from planner.HostID, ask *request) reply {
 		r.Attempt = max(r.Attempt, ask.Attempt)
 	}
 	asked := negotiate.Message{Kind: negotiate.Reserve, VM: ask.VM, Attempt: r.Attempt, Need: &ask.Need}
-	if no := d.agent.Cluster.AnswerReserve(from, asked, d.snapshot.Load().Leases); no != nil {
+	if no := d.agent.Cluster.AnswerReserve(from, asked, d.underWay.Load().leases); no != nil {
 		return reply{Refusal: no}
 	}
 	a := arrival{Lease: planner.LeaseID(fmt.Sprintf("%d-%016x", r.Attempt, rand.Uint64())), Host: from, Attempt: r.Attempt, SourceAttempt: ask.Attempt,
@@ -110,7 +110,7 @@ func (d *Driver) watchArrival(ctx context.Context, vm planner.VMID, a arrival) {
 }
 
 func (d *Driver) hasLease(vm planner.VMID, lease planner.LeaseID) bool {
-	return slices.ContainsFunc(d.snapshot.Load().Leases, func(l negotiate.Lease) bool { return l.VM == vm && l.Lease == lease })
+	return slices.ContainsFunc(d.underWay.Load().leases, func(l negotiate.Lease) bool { return l.VM == vm && l.Lease == lease })
 }
 
 // closeArrival ends a lease as DestOwned or DestReleased. The caller holds d.mu.

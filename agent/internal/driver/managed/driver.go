@@ -33,7 +33,7 @@ type Driver struct {
 	work     chan func(context.Context)
 	vanished chan sighting // VMs that others may have moved away
 	info     atomic.Pointer[platform.HostInfo]
-	snapshot atomic.Pointer[migration.Snapshot]
+	underWay atomic.Pointer[underWay]
 
 	mu      sync.Mutex
 	records map[planner.VMID]record   // as in the journal; guarded by mu

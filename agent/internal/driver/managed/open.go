@@ -16,39 +16,49 @@ import (
 const closeAdvice = "the manager has not ended this move, or does not answer: look at its tasks. " +
 	"`close` stops waiting, and changes nothing about the VM"
 
-// Snapshot returns what is under way.
+// underWay is what Snapshot is made from. It does not change after it was published.
+type underWay struct {
+	leases   []negotiate.Lease
+	outgoing []planner.VMID
+	open     []openMove
+}
+
+// openMove lacks Waiting and Advice, which depend on when they are asked for.
+type openMove struct {
+	migration.OpenMigration
+	began time.Time
+}
+
+// Snapshot returns what is under way. A move waits from the moment at which its copy should have ended.
 func (d *Driver) Snapshot() migration.Snapshot {
-	s := *d.snapshot.Load()
-	s.Open = slices.Clone(s.Open)
-	for i := range s.Open {
-		o := &s.Open[i]
-		if o.Waiting = time.Since(time.Unix(0, int64(o.Waiting))) - d.agent.Policy().MaxCopyTime; o.Waiting > 0 {
-			o.Advice = closeAdvice
-		} else {
-			o.Waiting = 0
+	u := d.underWay.Load()
+	s := migration.Snapshot{Leases: u.leases, Outgoing: u.outgoing}
+	for _, m := range u.open {
+		if overdue := time.Since(m.began) - d.agent.Policy().MaxCopyTime; overdue > 0 {
+			m.Waiting, m.Advice = overdue, closeAdvice
 		}
+		s.Open = append(s.Open, m.OpenMigration)
 	}
 	return s
 }
 
-// publishSnapshot stores what Snapshot returns, with the begin of each move in place of how long it
-// has waited. The caller holds d.mu.
+// publishSnapshot lets Snapshot see the records without a lock. The caller holds d.mu.
 func (d *Driver) publishSnapshot() {
-	var s migration.Snapshot
+	var u underWay
 	for _, vm := range slices.Sorted(maps.Keys(d.records)) {
 		r := d.records[vm]
 		if m := r.Departure; m != nil {
-			s.Outgoing = append(s.Outgoing, vm)
-			s.Open = append(s.Open, migration.OpenMigration{VM: vm, Role: migration.RoleSource, Peer: m.Host, Attempt: m.Attempt,
-				State: string(m.State), Waiting: time.Duration(m.Order.At.UnixNano())})
+			u.outgoing = append(u.outgoing, vm)
+			open := migration.OpenMigration{VM: vm, Role: migration.RoleSource, Peer: m.Host, Attempt: m.Attempt, State: string(m.State)}
+			u.open = append(u.open, openMove{open, m.Order.At})
 		}
 		if m := r.Arrival; m != nil {
-			s.Leases = append(s.Leases, negotiate.Lease{VM: vm, Lease: m.Lease, Attempt: m.Attempt, Source: m.Host, Need: m.Need, State: m.State})
-			s.Open = append(s.Open, migration.OpenMigration{VM: vm, Role: migration.RoleDestination, Peer: m.Host, Attempt: m.Attempt,
-				State: string(m.State), Waiting: time.Duration(m.Order.At.UnixNano())})
+			u.leases = append(u.leases, negotiate.Lease{VM: vm, Lease: m.Lease, Attempt: m.Attempt, Source: m.Host, Need: m.Need, State: m.State})
+			open := migration.OpenMigration{VM: vm, Role: migration.RoleDestination, Peer: m.Host, Attempt: m.Attempt, State: string(m.State)}
+			u.open = append(u.open, openMove{open, m.Order.At})
 		}
 	}
-	d.snapshot.Store(&s)
+	d.underWay.Store(&u)
 }
 
 // AwaitLeases waits for a lease that is being granted.
