@@ -5,7 +5,6 @@
 package incus
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -34,9 +33,8 @@ func IsInstalled() bool {
 	return err == nil
 }
 
-// How long answers are kept. The agent asks every five seconds.
+// How long the answers are kept that change more seldom than the list of VMs (rest.ListAge).
 const (
-	listAge    = 9 * time.Second
 	memberAge  = 29 * time.Second
 	clusterAge = 2 * time.Minute
 )
@@ -80,10 +78,7 @@ func (m *Manager) Run(context.Context, driver.Agent) error { return nil }
 
 // Connected reports whether incusd has answered the last time.
 func (m *Manager) Connected() (bool, error) {
-	_, errCluster := m.cluster.Last()
-	_, errList := m.list.Last()
-	err := cmp.Or(errCluster, errList)
-	return err == nil, err
+	return rest.HaveAnswers(&m.cluster, &m.list)
 }
 
 // callAPI sends a request, and returns what its answer has under "metadata".

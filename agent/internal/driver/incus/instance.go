@@ -37,8 +37,8 @@ type device map[string]string
 
 const defaultProject = "default"
 
-// reference is Domain.Reference. No name of a project or an instance has a slash.
-func (i *instance) reference() string { return i.Project + "/" + i.Name }
+// domainReference is Domain.Reference. No name of a project or an instance has a slash.
+func (i *instance) domainReference() string { return i.Project + "/" + i.Name }
 
 // pathOf returns the path of a reference, or of a part of its instance.
 func pathOf(reference, part string) string {
@@ -87,7 +87,7 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 	if err != nil {
 		return nil, err
 	}
-	list, err := m.list.Get(ctx, listAge, func(ctx context.Context) (l listing, err error) {
+	list, err := m.list.Get(ctx, rest.ListAge, func(ctx context.Context) (l listing, err error) {
 		path := "/1.0/instances?recursion=1&all-projects=true"
 		if c.server.Environment.IsClustered { // so that it asks no other member
 			path += "&filter=" + url.QueryEscape("location eq "+c.nodeName())
@@ -136,7 +136,7 @@ func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool,
 		return platform.Domain{}, false, nil
 	}
 	c, _ := m.cluster.Last()
-	in, err := getFromAPI[instance](ctx, m, pathOf(list.instances[i].reference(), ""))
+	in, err := getFromAPI[instance](ctx, m, pathOf(list.instances[i].domainReference(), ""))
 	if rest.StatusOf(err) == http.StatusNotFound || err == nil && (idOf(&in) != id || !c.hasVM(&in)) {
 		return platform.Domain{}, false, nil
 	}
@@ -147,8 +147,8 @@ func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool,
 }
 
 func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.Domain {
-	dom := platform.Domain{ID: idOf(in), Name: in.fullName(), Reference: in.reference(), State: in.domainState(), Persistent: true, Migratable: true,
-		Hardware: platform.Hardware{Platform: c.platformName()}, Job: busy.describeJob(in.reference())}
+	dom := platform.Domain{ID: idOf(in), Name: in.fullName(), Reference: in.domainReference(), State: in.domainState(), Persistent: true, Migratable: true,
+		Hardware: platform.Hardware{Platform: c.platformName()}, Job: busy.describeJob(in.domainReference())}
 	if dom.State.Live() {
 		text, _ := os.ReadFile(filepath.Join(m.runDir, in.fullName(), "qemu.pid")) // without it, the sampler says that there is no process
 		dom.PID, _ = strconv.Atoi(strings.TrimSpace(string(text)))
@@ -192,10 +192,10 @@ func (m *Manager) checkLive(dom *platform.Domain, in *instance) {
 	if how := in.Config["cluster.evacuate"]; how != "" && how != "auto" && how != "live-migrate" {
 		dom.Block(fmt.Sprintf("its cluster.evacuate is %.40s: if it may move live, run %s", how, in.formatCommand("config set", "cluster.evacuate=auto")))
 	}
-	if at, ok := m.backedUp.Load(in.reference()); ok && time.Since(at.(time.Time)) < backupsAge {
-		dom.Block(describeBackups(in.reference()))
+	if at, ok := m.backedUp.Load(in.domainReference()); ok && time.Since(at.(time.Time)) < backupsAge {
+		dom.Block(describeBackups(in.domainReference()))
 	} else if ok {
-		m.backedUp.Delete(in.reference())
+		m.backedUp.Delete(in.domainReference())
 	}
 }
 

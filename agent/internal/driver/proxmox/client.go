@@ -46,9 +46,8 @@ func IsInstalled() bool {
 	return err == nil
 }
 
-// How long answers are kept. The agent asks every five seconds.
+// How long the answers are kept that change more seldom than the list of VMs (rest.ListAge).
 const (
-	listAge    = 9 * time.Second
 	clusterAge = 34 * time.Second
 	optionsAge = 2 * time.Minute
 )
@@ -106,10 +105,7 @@ func (m *Manager) Traits() driver.Traits { return driver.Traits{Name: "proxmox",
 
 // Connected reports whether the API has answered the last time.
 func (m *Manager) Connected() (bool, error) {
-	_, errCluster := m.cluster.Last()
-	_, errList := m.list.Last()
-	err := cmp.Or(errCluster, errList)
-	return err == nil, err
+	return rest.HaveAnswers(&m.cluster, &m.list)
 }
 
 var tokenForm = regexp.MustCompile(`^[^\s@!=]+(@[^\s@!=]+)+![^\s!=]+=[0-9A-Za-z-]+$`)

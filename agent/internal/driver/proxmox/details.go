@@ -69,8 +69,6 @@ type precondition struct {
 	HasConntrack number `json:"has-dbus-vmstate"`
 }
 
-func (d details) age() time.Duration { return time.Since(d.read) }
-
 func (m *Manager) detailsOf(id string) details {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -123,8 +121,13 @@ var deviceKey = regexp.MustCompile(`^((hostpci|usb|virtiofs)\d+|ivshmem|amd-sev|
 
 // addToDomain adds the details to a VM.
 func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) {
-	if d.pid != g.PID || d.problem != "" {
-		dom.Job = cmp.Or(dom.Job, joinProblem("Proxmox VE's check of it", d.problem))
+	const check = "Proxmox VE's check of it"
+	switch {
+	case d.problem != "":
+		dom.Job = cmp.Or(dom.Job, check+", which fails: "+d.problem)
+		return
+	case d.pid != g.PID:
+		dom.Job = cmp.Or(dom.Job, check)
 		return
 	}
 	for _, key := range slices.Sorted(maps.Keys(d.config)) {
@@ -151,13 +154,6 @@ func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) 
 			refuseNode(dom, node, why)
 		}
 	}
-}
-
-func joinProblem(what, problem string) string {
-	if problem == "" {
-		return what
-	}
-	return what + ", which fails: " + problem
 }
 
 var (
@@ -260,7 +256,7 @@ func (m *Manager) chooseGuest(guests []guest) (next *guest, wantsPast bool) {
 			return g, false
 		case !d.hasPast && d.problem == "":
 			withoutPast = cmp.Or(withoutPast, g)
-		case d.age() > d.maxAge() && (oldest == nil || d.read.Before(m.details[oldest.id].read)):
+		case time.Since(d.read) > d.maxAge() && (oldest == nil || d.read.Before(m.details[oldest.id].read)):
 			oldest = g
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/driver/rest"
@@ -63,7 +64,7 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 	if err != nil {
 		return nil, err
 	}
-	guests, err := m.list.Get(ctx, listAge, func(ctx context.Context) ([]guest, error) {
+	guests, err := m.list.Get(ctx, rest.ListAge, func(ctx context.Context) ([]guest, error) {
 		all, err := getFromAPI[[]guest](ctx, m, "/nodes/"+url.PathEscape(c.node)+"/qemu")
 		var running []guest
 		for _, g := range all {
@@ -121,7 +122,7 @@ func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool,
 	if isNotHere(err) || err == nil && (g.PID <= 0 || !m.readProcess(&g) || g.id != id) {
 		return platform.Domain{}, false, nil
 	}
-	if err == nil && g.Lock == "" && m.detailsOf(id).age() > freshDetails {
+	if err == nil && g.Lock == "" && time.Since(m.detailsOf(id).read) > freshDetails {
 		err = m.readDetails(ctx, c.node, &g)
 	}
 	if err != nil {

@@ -1,13 +1,19 @@
 package rest
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
 )
 
-// maxErrorAge is how long a failure is kept at most.
-const maxErrorAge = 9 * time.Second
+const (
+	// ListAge is how long a list of VMs is kept. The agent asks every five seconds, so the manager is asked
+	// every second time.
+	ListAge = 9 * time.Second
+	// maxErrorAge is how long a failure is kept at most.
+	maxErrorAge = ListAge
+)
 
 // Cache keeps one answer. Callers must not change it. The zero value is empty.
 type Cache[T any] struct {
@@ -51,6 +57,14 @@ func (c *Cache[T]) Last() (T, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.value, c.err
+}
+
+// HaveAnswers reports whether the last try of both caches has succeeded, and if not, why. It does not wait.
+func HaveAnswers[A, B any](a *Cache[A], b *Cache[B]) (bool, error) {
+	_, errA := a.Last()
+	_, errB := b.Last()
+	err := cmp.Or(errA, errB)
+	return err == nil, err
 }
 
 // Forget makes the next Get ask, also if an answer is on its way.
