@@ -150,13 +150,7 @@ func (m *Mesh) Call(ctx context.Context, to HostID, method string, body []byte) 
 }
 
 func (m *Mesh) callPeer(ctx context.Context, to HostID, method string, body []byte) ([]byte, error) {
-	if err := m.checkRunning(); err != nil {
-		return nil, err
-	}
-	if len(body) > maxBody {
-		return nil, fmt.Errorf("request of %d bytes, at most %d", len(body), maxBody)
-	}
-	addr, err := m.rpcAddr(to)
+	addr, err := m.routeRequest(to, body)
 	if err != nil {
 		return nil, err
 	}
@@ -222,6 +216,17 @@ func decodeError(code int, body []byte) *RemoteError {
 	}
 	remote.Code, remote.Text = code, replaceUnprintable(remote.Text)
 	return remote
+}
+
+// routeRequest returns where to send a call or the request of a stream, or why it cannot be sent.
+func (m *Mesh) routeRequest(to HostID, body []byte) (addr string, err error) {
+	if err := m.checkRunning(); err != nil {
+		return "", err
+	}
+	if len(body) > maxBody {
+		return "", fmt.Errorf("request of %d bytes, at most %d", len(body), maxBody)
+	}
+	return m.rpcAddr(to)
 }
 
 // rpcAddr returns the address of a live member's RPC server.

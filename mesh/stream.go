@@ -51,13 +51,7 @@ func (m *Mesh) OpenStream(ctx context.Context, to HostID, kind string, request [
 }
 
 func (m *Mesh) openStream(ctx context.Context, to HostID, kind string, request []byte) (Stream, error) {
-	if err := m.checkRunning(); err != nil {
-		return nil, err
-	}
-	if len(request) > maxBody {
-		return nil, fmt.Errorf("request of %d bytes, at most %d", len(request), maxBody)
-	}
-	addr, err := m.rpcAddr(to)
+	addr, err := m.routeRequest(to, request)
 	if err != nil {
 		return nil, err
 	}
