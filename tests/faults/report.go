@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"slices"
+
+	"headroom/tests/bench/report"
 )
 
 // Summary contains the figures of many trials and timings. A time that was not measured
@@ -89,16 +90,16 @@ func splitTimings(timings []Timing) (ours, bare []Timing) {
 	return ours, bare
 }
 
+// median returns NaN if nothing was measured.
 func median(list []Timing, figure func(Timing) float64) float64 {
 	var values []float64
 	for _, t := range list {
 		values = append(values, figure(t))
 	}
-	if len(values) == 0 {
-		return math.NaN()
+	if m := report.Median(values); m != nil {
+		return *m
 	}
-	slices.Sort(values)
-	return values[len(values)/2]
+	return math.NaN()
 }
 
 // Figures returns the figures by their names in the output of the benchmarks, without
