@@ -19,19 +19,17 @@ import (
 // what they carry.
 func (h Host) WithAssumedDemand() Host {
 	limits := h.limits()
-	var usual usualDemand
-	assumed := false
+	var usual *usualDemand
 	for i := range h.VMs {
 		why := h.VMs[i].whyAssumed(limits)
 		if why == "" || h.isArriving(h.VMs[i].ID) {
 			continue
 		}
-		if !assumed {
-			usual, assumed = h.usualDemand(), true
-			h.VMs = slices.Clone(h.VMs)
+		if usual == nil {
+			usual, h.VMs = new(h.usualDemand()), slices.Clone(h.VMs)
 		}
 		vm := &h.VMs[i]
-		vm.assumeDemand(&usual, limits)
+		vm.assumeDemand(usual, limits)
 		vm.Measured, vm.Assumed = true, why
 	}
 	return h
@@ -57,37 +55,33 @@ func (vm *VM) assumeDemand(usual *usualDemand, limits risk.Limits) {
 	if vm.whyUnmeasured() != "" {
 		vcpus := float64(vm.VCPUs)
 		vm.Observed.CPU.Now = predict.Present{} // it may be that of its boot
-		vm.CPU = assumedForecast(&vm.CPU, usual.cpu.mean(vcpus), min(vcpus, float64(vm.maxCPU())))
+		vm.CPU = assumedForecast(&vm.CPU, usual[risk.CPU], vcpus, min(vcpus, float64(vm.maxCPU())))
 	}
 	for r, limit := range limits {
 		if limit == 0 || risk.Resource(r) == risk.CPU || vm.whyNotForecast(risk.Resource(r)) == "" {
 			continue
 		}
-		f := vm.forecastOf(risk.Resource(r))
-		if risk.Resource(r) == risk.Memory { // a host without memory kills VMs, so no average is enough
-			*f = assumedForecast(f, nil, float64(vm.Memory))
-		} else {
-			*f = assumedForecast(f, usual.traffic[r].mean(1), limit/2)
+		f, most := vm.forecastOf(risk.Resource(r)), limit/2
+		if risk.Resource(r) == risk.Memory {
+			most = float64(vm.Memory)
 		}
+		*f = assumedForecast(f, usual[r], 1, most)
 	}
 }
 
-// assumedForecast returns the last forecast if there is one, else the usual demand if that
-// is known, else the most.
-func assumedForecast(last *predict.Forecast, usual *predict.Quantiles, most float64) predict.Forecast {
+// assumedForecast returns the last forecast if there is one, else the usual demand of some units
+// if that is known, else the most.
+func assumedForecast(last *predict.Forecast, usual quantileSum, units, most float64) predict.Forecast {
 	if d := demandOf(last); last.Peak != (predict.Quantiles{}) && d.whyInvalid() == "" {
 		out := *last
 		out.Ready = true
 		return out
 	}
-	out := predict.Forecast{Method: guessed, Ready: true, Skill: math.NaN(), Coverage: math.NaN(), PeakCoverage: math.NaN()}
-	switch {
-	case usual != nil:
-		out.Peak = clipQuantiles(*usual, most)
-	default:
-		out.Peak = ConstantDemand(most).Peak
+	d := ConstantDemand(most)
+	if usual.units > 0 {
+		d = Demand{Peak: usual.sum}.scaledBy(units / usual.units).cappedAt(most)
 	}
-	return out
+	return predict.Forecast{Method: guessed, Ready: true, Peak: d.Peak, Skill: math.NaN(), Coverage: math.NaN(), PeakCoverage: math.NaN()}
 }
 
 // guessed is the Method of an assumption that does not rest on the VM's own demand.
@@ -97,11 +91,9 @@ const guessed = "guess"
 // it is suspended, or its demand is a guess. Its room is promised to nobody either.
 func (vm *VM) causesNoMoves() bool { return vm.Suspended || vm.CPU.Method == guessed }
 
-// usualDemand is what the VMs of a host need that are measured.
-type usualDemand struct {
-	cpu     quantileSum // for each virtual CPU
-	traffic [risk.Resources]quantileSum
-}
+// usualDemand is what the measured VMs of a host need: cores for each virtual CPU, traffic for each
+// VM. It has no memory: a host without memory kills VMs, so no average is enough.
+type usualDemand [risk.Resources]quantileSum
 
 func (h *Host) usualDemand() (u usualDemand) {
 	for i := range h.VMs {
@@ -109,10 +101,10 @@ func (h *Host) usualDemand() (u usualDemand) {
 		if h.isArriving(vm.ID) || vm.whyUnmeasured() != "" {
 			continue
 		}
-		u.cpu.add(&vm.CPU.Peak, float64(vm.VCPUs))
+		u[risk.CPU].add(&vm.CPU.Peak, float64(vm.VCPUs))
 		for r := risk.Disk; r <= risk.Network; r++ {
 			if f := vm.forecastOf(r); f.Ready && vm.whyNotForecast(r) == "" {
-				u.traffic[r].add(&f.Peak, 1)
+				u[r].add(&f.Peak, 1)
 			}
 		}
 	}
@@ -132,25 +124,9 @@ func (s *quantileSum) add(q *predict.Quantiles, units float64) {
 	s.units += units
 }
 
-// mean returns the mean of that many units together; nil: it is not known.
-func (s *quantileSum) mean(units float64) *predict.Quantiles {
-	if !(s.units > 0) {
-		return nil
-	}
-	q := s.sum
-	for i := range q {
-		q[i] *= units / s.units
-	}
-	return &q
-}
-
 // ListAssumed lists the VMs whose demand is assumed, each with the reason.
 func ListAssumed(h Host) []string {
 	h = h.WithAssumedDemand()
-	return h.listAssumed()
-}
-
-func (h *Host) listAssumed() []string {
 	out := []string{}
 	for i := range h.VMs {
 		if vm := &h.VMs[i]; vm.Assumed != "" {

@@ -12,18 +12,14 @@ func compatibilityRefusals(model, hostModel string, pools, hostPools, nets, host
 	if model != "" && model != hostModel && (strict || hostModel != "") {
 		out = append(out, refuse(RefuseCPUModel, "needs CPU model %s, the host has %s", model, cmp.Or(hostModel, "an unknown one")))
 	}
-	if strict || len(hostPools) > 0 {
-		for _, pool := range pools {
-			if !slices.Contains(hostPools, pool) {
-				out = append(out, refuse(RefusePool, "needs storage pool %s, which the host does not have", pool))
-			}
+	for _, pool := range pools {
+		if !slices.Contains(hostPools, pool) && (strict || len(hostPools) > 0) {
+			out = append(out, refuse(RefusePool, "needs storage pool %s, which the host does not have", pool))
 		}
 	}
-	if strict || len(hostNets) > 0 {
-		for _, net := range nets {
-			if !slices.Contains(hostNets, net) {
-				out = append(out, refuse(RefuseNetwork, "needs network %s, which the host does not have", net))
-			}
+	for _, net := range nets {
+		if !slices.Contains(hostNets, net) && (strict || len(hostNets) > 0) {
+			out = append(out, refuse(RefuseNetwork, "needs network %s, which the host does not have", net))
 		}
 	}
 	return out

@@ -76,8 +76,7 @@ func planCopy(vm *VM, link LinkEstimate, learned *Learned, p *Policy) copyPlan {
 
 // diskBytes returns how much a copy sends of the disks that move with the VM. That comes before
 // the memory, so it changes nothing about whether the copy converges.
-func (vm *VM) diskBytes() float64 {
-	sum := 0.0
+func (vm *VM) diskBytes() (sum float64) {
 	for i := range vm.Disks {
 		if image := vm.Disks[i].Image; image != nil {
 			sum += float64(max(0, image.Allocated))

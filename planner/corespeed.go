@@ -1,11 +1,5 @@
 package planner
 
-import (
-	"slices"
-
-	"headroom/predict"
-)
-
 const (
 	// sameCoreSpeed is how much the measured speeds of two equal cores may differ.
 	sameCoreSpeed = 1.15
@@ -53,27 +47,9 @@ func (o Offer) OnCoresOf(speed float64) Offer {
 	return o
 }
 
-func (d Demand) scaledBy(r float64) Demand {
-	d.Steps = slices.Clone(d.Steps)
-	for i := range d.Steps {
-		d.Steps[i] = scaleQuantiles(d.Steps[i], r)
-	}
-	d.Peak = scaleQuantiles(d.Peak, r)
-	return d
-}
-
-func scaleQuantiles(q predict.Quantiles, r float64) predict.Quantiles {
-	for i := range q {
-		q[i] *= r
-	}
-	return q
-}
-
 func (f *FarDemand) withScaledCPU(r float64) *FarDemand {
 	if f == nil {
 		return nil
 	}
-	scaled := *f
-	scaled.CPU = f.CPU.scaledBy(r)
-	return &scaled
+	return &FarDemand{CPU: f.CPU.scaledBy(r), Mem: f.Mem, Disk: f.Disk, Network: f.Network}
 }

@@ -99,7 +99,7 @@ func (s *source) addCosts(cost *Cost, c *candidate, dst *destination) (refusals 
 // addCopyCosts adds what the move of one VM costs at any destination, and its copy at this one.
 func (s *source) addCopyCosts(c *Cost, vm *VM, plan *copyPlan, dst *destination) {
 	moves := len(vm.History.recentMoves(s.now))
-	c.addTerm(groupOverhead, "price", math.Ldexp(float64(s.p.price()), min(moves, maxDoublings)),
+	c.addTerm(groupOverhead, "price", math.Ldexp(float64(s.p.Price()), min(moves, maxDoublings)),
 		"the price of a move, doubled for each of %s within 24 h", plural(moves, "migration"))
 	cores, seconds := s.demands[s.h.indexOfVM(vm.ID)].At(risk.CPU, risk.Present), plan.time.Seconds()
 	c.addTerm(groupOverhead, "slowdown", plan.slowdown*cores*seconds,
@@ -124,11 +124,11 @@ func displacedCores(h *risk.Host, scenario int, used float64) float64 {
 // addDestinationCosts adds what depends on the destination alone. Distance to partners and broken
 // preferences count for as long as the present demand does.
 func (s *source) addDestinationCosts(cost *Cost, c *candidate, dst *destination) {
-	price := float64(s.p.price())
+	price := float64(s.p.Price())
 	// No scenario has a surge that never happened. So of two safe hosts the emptier one is better.
 	share := min(1, dst.host.Share(risk.Present, &c.demand))
 	cost.addTerm(groupRisk, "crowding", price*share*share, "%.0f %% of the destination will be in use", 100*share)
-	failed := s.h.Learned.countFailures(dst.Host)
+	failed := len(s.h.Learned.failuresOf("", dst.Host))
 	cost.addTerm(groupRisk, "failures", s.p.RiskFailure*price*float64(failed), "%s to that host failed since the last success", plural(failed, "migration"))
 
 	vm := c.vms[0]

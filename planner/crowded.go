@@ -13,10 +13,6 @@ import (
 // would be pinned to the same CPUs elsewhere, and their owner can pin them better.
 func ListCrowdedCPUs(h Host, p Policy) []string {
 	h = h.WithAssumedDemand()
-	return h.listCrowdedCPUs(&p)
-}
-
-func (h *Host) listCrowdedCPUs(p *Policy) []string {
 	out := []string{}
 	g := h.forecastGrid()
 	known := map[string]bool{}
@@ -33,8 +29,7 @@ func (h *Host) listCrowdedCPUs(p *Policy) []string {
 		for j := range h.VMs {
 			vm := &h.VMs[j]
 			if len(vm.Placement.CPUs) > 0 && isSubset(vm.Placement.CPUs, set) && !vm.Suspended {
-				d := vm.cpuDemand()
-				l.add(&d)
+				l.add(new(vm.cpuDemand()))
 				vms = append(vms, vm.displayName())
 			}
 		}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"gonum.org/v1/gonum/floats"
+
 	"headroom/planner/internal/risk"
 )
 
@@ -137,8 +139,8 @@ func (r *Round) recordInputs() {
 		Capacity: finiteCapacity(h.Capacity), Usable: finiteCapacity(h.usableCapacity()),
 		VMs: len(h.VMs), Leases: len(h.Leases), Incoming: len(h.Incoming), Outgoing: len(h.Outgoing), Peers: len(r.peers),
 		Missing: h.missingData(), MinGain: r.leastGain(), Risk: CoreSeconds(r.total.Total),
-		Assumed:     firstOf(h.listAssumed(), p.MaxConsidered),
-		CrowdedCPUs: firstOf(h.listCrowdedCPUs(p), p.MaxConsidered),
+		Assumed:     firstOf(ListAssumed(*h), p.MaxConsidered),
+		CrowdedCPUs: firstOf(ListCrowdedCPUs(*h, *p), p.MaxConsidered),
 		BrokenRules: firstOf(r.listBrokenRules(), p.MaxConsidered),
 	}
 	for i := range h.VMs {
@@ -157,7 +159,7 @@ func (r *Round) recordInputs() {
 func (in *Inputs) setForecast(h *Host, loads *resourceLoads) {
 	steps, cpu := loads.expectedContention()
 	in.Horizon, in.Forecast.Peak = h.forecastHorizon(loads.grid), loads.loads[risk.CPU].Peak()
-	in.Contention, in.NonCPUContention = CoreSeconds(sumValues(steps)), CoreSeconds(max(0, sumValues(steps)-cpu))
+	in.Contention, in.NonCPUContention = CoreSeconds(floats.Sum(steps)), CoreSeconds(max(0, floats.Sum(steps)-cpu))
 	which, pressure := loads.scarcestResource()
 	if in.Pressure, in.ScarcestResource = pressure, ""; which != risk.CPU {
 		in.ScarcestResource = which.String()
@@ -165,6 +167,7 @@ func (in *Inputs) setForecast(h *Host, loads *resourceLoads) {
 }
 
 func firstOf[T any](list []T, n int) []T { return list[:min(len(list), n)] }
+func lastOf[T any](list []T, n int) []T  { return list[max(0, len(list)-n):] }
 
 // finiteCapacity replaces what JSON cannot represent by 0, so that a decision about
 // malformed data can be stored, too.

@@ -87,12 +87,9 @@ func (r *Round) assignDuty(c *candidate) {
 
 // whyMisplaced says which rule forbids the VM to run on this host; empty: none does.
 func (s *source) whyMisplaced(vm *VM) string {
-	refusal := hostRuleRefusal(vm.Policy.Hosts, s.h.ID, s.h.Name)
-	if refusal == nil && vm.Policy.Pin != PinHere {
-		refusal = pinRefusal(vm.Policy.Pin, s.h.ID, s.h.Name)
-	}
-	if refusal != nil {
-		return fmt.Sprintf(brokenRule+"%s %s", vm.displayName(), refusal.Text)
+	// A pin to the present host holds wherever the VM is.
+	if refusals := hostRuleRefusals(unlessDefault(vm.Policy.Pin, PinHere), vm.Policy.Hosts, s.h.ID, s.h.Name); len(refusals) > 0 {
+		return brokenRule + vm.displayName() + " " + refusals[len(refusals)-1].Text
 	}
 	for i := range s.h.VMs {
 		other := &s.h.VMs[i]

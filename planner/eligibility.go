@@ -25,9 +25,7 @@ func (r *Round) vmRefusals(vm *VM, c *candidate) []Refusal {
 	if o, ok := r.State.answerFor(vm.ID); ok && !o.Approve {
 		out = append(out, refuse(RefuseRejected, "an operator rejected the move until %s", o.Until.UTC().Format("2006-01-02 15:04:05 MST")))
 	}
-	if rest := r.h.Learned.restOf(vm.ID, "", r.now, r.p); rest != nil {
-		out = append(out, *rest)
-	}
+	out = append(out, r.h.Learned.restOf(vm.ID, "", r.now, r.p)...)
 	if b, ok := r.State.backoffFor(vm.ID, ""); ok {
 		out = append(out, b.refusal(r.now))
 	}
@@ -48,19 +46,11 @@ func (r *Round) vmRefusals(vm *VM, c *candidate) []Refusal {
 
 // MigrationRefusals lists the reasons why a VM cannot be migrated at all now.
 func (vm *VM) MigrationRefusals() []Refusal {
-	var out []Refusal
-	if vm.Unmovable != "" {
-		out = append(out, refuse(RefuseUnmovable, "cannot be migrated: %s", vm.Unmovable))
-	}
-	if vm.LocalDisks != "" && !vm.MovesDisks {
-		out = append(out, refuse(RefuseUnmovable, "cannot be migrated: %s", vm.LocalDisks))
-	}
-	if !vm.Guarded {
-		out = append(out, refuse(RefuseNoGuard, "has no guard that keeps it from running on two hosts"))
-	}
-	if vm.Busy != "" {
-		out = append(out, refuse(RefuseBusy, "waits until this ends: %s", vm.Busy))
-	}
+	var out refusalList
+	out.addIf(vm.Unmovable != "", RefuseUnmovable, "cannot be migrated: %s", vm.Unmovable)
+	out.addIf(vm.LocalDisks != "" && !vm.MovesDisks, RefuseUnmovable, "cannot be migrated: %s", vm.LocalDisks)
+	out.addIf(!vm.Guarded, RefuseNoGuard, "has no guard that keeps it from running on two hosts")
+	out.addIf(vm.Busy != "", RefuseBusy, "waits until this ends: %s", vm.Busy)
 	return out
 }
 

@@ -117,7 +117,7 @@ func (s *source) isShortSoon() bool { return s.host.Lack(risk.Present)+s.host.La
 // leastGain is what any move from this host must gain.
 func (s *source) leastGain() CoreSeconds {
 	horizon := min(time.Hour, s.h.forecastHorizon(s.loads.grid))
-	return max(s.p.price(), s.wishes.minGain, CoreSeconds(s.wishes.minGainShare*s.host.Limits[risk.CPU]*horizon.Seconds()))
+	return max(s.p.Price(), s.wishes.minGain, CoreSeconds(s.wishes.minGainShare*s.host.Limits[risk.CPU]*horizon.Seconds()))
 }
 
 // requiredGain is what a move of that cost must gain.
@@ -181,37 +181,23 @@ func (c *candidate) joinsCompanion(o *Offer) bool { return c.apart != "" && o.Co
 // offerRefusals lists the refusals of an offer, and those that the destination does not know or
 // may ignore: it may be an older agent.
 func (s *source) offerRefusals(c *candidate, dst *destination) []Refusal {
-	out := slices.Clone(dst.Refusals)
-	add := func(r *Refusal) {
-		if r != nil && !hasKind(out, r.Kind) {
-			out = append(out, *r)
-		}
-	}
-	addIf := func(holds bool, kind RefusalKind, format string, args ...any) {
-		if holds {
-			r := refuse(kind, format, args...)
-			add(&r)
-		}
-	}
+	var own refusalList
 	for _, vm := range c.vms {
-		out = append(out, vm.MigrationRefusals()...)
-		add(pinRefusal(vm.Policy.Pin, dst.Host, dst.Name))
-		add(hostRuleRefusal(vm.Policy.Hosts, dst.Host, dst.Name))
+		own = slices.Concat(own, vm.MigrationRefusals(), hostRuleRefusals(vm.Policy.Pin, vm.Policy.Hosts, dst.Host, dst.Name))
 	}
 	if missing := s.h.missingData(); len(missing) > 0 && !s.h.Draining {
-		out = append(out, refuse(RefuseMissingData, "data of the source is missing: %s", missing[0]))
+		own = append(own, refuse(RefuseMissingData, "data of the source is missing: %s", missing[0]))
 	}
-	addIf(dst.Host == s.h.ID, RefuseSameHost, "%s runs there already", c.vms[0].displayName())
-	addIf(dst.Age > s.p.MaxOfferAge, RefuseStale, "its offer is %s old; the limit is %s", roundDuration(dst.Age), s.p.MaxOfferAge)
-	addIf(dst.whyInvalid != "" && len(out) == 0, RefuseMissingData, "its offer is malformed: %s", dst.whyInvalid)
+	own.addIf(dst.Host == s.h.ID, RefuseSameHost, "%s runs there already", c.vms[0].displayName())
+	own.addIf(dst.Age > s.p.MaxOfferAge, RefuseStale, "its offer is %s old; the limit is %s", roundDuration(dst.Age), s.p.MaxOfferAge)
+	own.addIf(dst.whyInvalid != "" && len(dst.Refusals)+len(own) == 0, RefuseMissingData, "its offer is malformed: %s", dst.whyInvalid)
 	if dst.whyInvalid == "" {
 		need := s.nearNeedOf(c, c.vms[0])
 		need.Memory = c.memory
-		for _, r := range capacityRefusals(dst.Offer, &need, s.p, need.Drain || s.wishes.low > 0, nil) {
-			add(&r)
-		}
+		own = append(own, capacityRefusals(dst.Offer, &need, s.p, need.Drain || s.wishes.low > 0, nil)...)
 	}
-	return out
+	// What both hosts have found is said once.
+	return slices.Concat(dst.Refusals, slices.DeleteFunc(own, func(r Refusal) bool { return hasKind(dst.Refusals, r.Kind) }))
 }
 
 // nearNeedOf returns what a VM of a candidate requires, without what takes long to work out.
@@ -254,13 +240,6 @@ func predictDrop(loads resourceLoads, vm *VM, gone time.Duration) (drop CoreSeco
 		drop += CoreSeconds(seconds * (with.Step(h).ExpectedExcess(cores) - without.Step(h).ExpectedExcess(cores)))
 	}
 	return drop
-}
-
-func sumValues(xs []float64) (sum float64) {
-	for _, x := range xs {
-		sum += x
-	}
-	return sum
 }
 
 // option is a move that was weighed.

@@ -50,6 +50,12 @@ func (f *DecidingFactor) setComparison(value, threshold float64, unit string) {
 	}
 }
 
+// setGain notes that a gain decided, compared with what its cost requires.
+func (f *DecidingFactor) setGain(gain, cost CoreSeconds, d *Decision, p *Policy) {
+	f.By = DecidedByGain
+	f.setComparison(float64(gain), float64(p.requiredGain(cost, d.Inputs.MinGain)), "core-seconds")
+}
+
 // describeRatio says how far the value was from the threshold, as in "2.1 times
 // higher".
 func (f *DecidingFactor) describeRatio() string {
@@ -127,16 +133,14 @@ func (f *DecidingFactor) setFromEvaluation(d *Decision, p *Policy) {
 	}
 	switch {
 	case e != nil && (d.Action == ActionMove || d.Action == ActionPlan || d.Action == ActionAdvise || d.Action == ActionApprove):
-		f.By = DecidedByGain
-		f.setComparison(float64(e.Gain), float64(p.requiredGain(e.Cost.Total, d.Inputs.MinGain)), "core-seconds")
+		f.setGain(e.Gain, e.Cost.Total, d, p)
 		f.Otherwise = fmt.Sprintf("%s would have stayed if the gain had been %s", label, f.describeRatio())
 		if d.Action == ActionAdvise || d.Action == ActionApprove {
 			f.By = DecidedByMode
 			f.Otherwise = fmt.Sprintf("%s would have moved in mode auto, and stayed if the gain had been %s", label, f.describeRatio())
 		}
 	case len(refusals) > 0 && hasKind(refusals, RefuseGain) && e != nil:
-		f.By = DecidedByGain
-		f.setComparison(float64(e.Gain), float64(p.requiredGain(e.Cost.Total, d.Inputs.MinGain)), "core-seconds")
+		f.setGain(e.Gain, e.Cost.Total, d, p)
 		f.Otherwise = fmt.Sprintf("%s would have moved if the gain had been %s", label, f.describeRatio())
 	case len(refusals) > 0:
 		f.By = string(refusals[0].Kind)
@@ -149,12 +153,13 @@ func (f *DecidingFactor) setFromEvaluation(d *Decision, p *Policy) {
 // setFromRefusals explains why a VM that should leave found no destination.
 func (f *DecidingFactor) setFromRefusals(d *Decision, p *Policy, label string) {
 	if near := nearestMiss(d.Refused, p); near != nil {
-		f.By = DecidedByGain
-		f.setComparison(float64(near.Gain), float64(p.requiredGain(near.Cost, d.Inputs.MinGain)), "core-seconds")
+		f.setGain(near.Gain, near.Cost, d, p)
 		f.Otherwise = fmt.Sprintf("%s would have moved to %s if the gain had been %s", label, cmp.Or(near.Name, string(near.Host)), f.describeRatio())
 		return
 	}
-	kind, n := mostCommonKind(d.RefusedKinds)
+	// The list of kinds settles a tie, and not the random order of the map.
+	kind := slices.MaxFunc(RefusalKinds(), func(a, b RefusalKind) int { return cmp.Compare(d.RefusedKinds[a], d.RefusedKinds[b]) })
+	n := d.RefusedKinds[kind]
 	if n == 0 {
 		f.By, f.Otherwise = string(RefuseUnreachable), label+" might have moved if there were another host"
 		return
@@ -201,17 +206,6 @@ func nearestMiss(refused []RefusedDestination, p *Policy) *RefusedDestination {
 	return best
 }
 
-func mostCommonKind(kinds map[RefusalKind]int) (RefusalKind, int) {
-	var kind RefusalKind
-	most := 0
-	for _, k := range RefusalKinds() { // not in the random order of the map
-		if kinds[k] > most {
-			kind, most = k, kinds[k]
-		}
-	}
-	return kind, most
-}
-
 func (f *DecidingFactor) setLargestCost(c *Cost) {
 	if len(c.Terms) == 0 {
 		return
@@ -242,12 +236,8 @@ func (d Decision) Explain(hostName func(HostID) string) []string {
 	}
 	for i := range d.Considered {
 		c := &d.Considered[i]
-		line := fmt.Sprintf("VM %s: gain %.2f, cost %.2f, net %.2f core-seconds",
-			cmp.Or(c.Name, string(c.VM)), c.Evaluation.Gain, c.Evaluation.Cost.Total, c.Evaluation.Net)
-		if len(c.Refusals) > 0 {
-			line += "; " + joinRefusals(c.Refusals)
-		}
-		out = append(out, line+".")
+		out = append(out, fmt.Sprintf("VM %s: gain %.2f, cost %.2f, net %.2f core-seconds%s.",
+			cmp.Or(c.Name, string(c.VM)), c.Evaluation.Gain, c.Evaluation.Cost.Total, c.Evaluation.Net, prefixed("; ", joinRefusals(c.Refusals))))
 	}
 	for _, r := range d.Refused {
 		out = append(out, fmt.Sprintf("Not to %s: %s.", cmp.Or(r.Name, hostName(r.Host)), joinRefusals(r.Refusals)))
@@ -257,17 +247,15 @@ func (d Decision) Explain(hostName func(HostID) string) []string {
 
 // describeAction says in one sentence what was decided.
 func (d *Decision) describeAction(hostName func(HostID) string) string {
-	move := "move " + d.vmLabel()
-	switch {
-	case d.To != "":
-		move += " to " + hostName(d.To)
-	case len(d.Candidates) > 0:
-		names := make([]string, len(d.Candidates))
-		for i, id := range d.Candidates {
-			names[i] = hostName(id)
-		}
-		move += " to " + strings.Join(names, " or ")
+	hosts := d.Candidates
+	if d.To != "" {
+		hosts = []HostID{d.To}
 	}
+	names := make([]string, len(hosts))
+	for i, id := range hosts {
+		names[i] = hostName(id)
+	}
+	move := "move " + d.vmLabel() + prefixed(" to ", strings.Join(names, " or "))
 	switch d.Action {
 	case ActionMove:
 		return move
@@ -303,16 +291,9 @@ func (d *Decision) describeHost() string {
 	if in.WindowRounds == 0 { // else an older agent made the record, and knew no risk
 		line += fmt.Sprintf(". Risk over all scenarios: %.2f core-seconds", in.Risk)
 	}
-	if len(in.BrokenRules) > 0 {
-		line += ". Some rules are broken: " + strings.Join(in.BrokenRules, "; ")
-	}
-	if len(in.CrowdedCPUs) > 0 {
-		line += ". Some VMs fight for CPUs: " + strings.Join(in.CrowdedCPUs, "; ")
-	}
-	if len(in.Assumed) > 0 {
-		line += ". The demand of some VMs is assumed: " + strings.Join(in.Assumed, ", ")
-	}
-	return line + "."
+	return line + prefixed(". Some rules are broken: ", strings.Join(in.BrokenRules, "; ")) +
+		prefixed(". Some VMs fight for CPUs: ", strings.Join(in.CrowdedCPUs, "; ")) +
+		prefixed(". The demand of some VMs is assumed: ", strings.Join(in.Assumed, ", ")) + "."
 }
 
 // describeMigration gives the figures of the move to the chosen host.
@@ -356,7 +337,7 @@ func (d Decision) ExplainVM(vm VMID, p Policy) string {
 	switch {
 	case hasKind(c.Refusals, RefuseGain):
 		f := DecidingFactor{}
-		f.setComparison(float64(e.Gain), float64(p.requiredGain(e.Cost.Total, d.Inputs.MinGain)), "")
+		f.setGain(e.Gain, e.Cost.Total, &d, &p)
 		return text + "; it would have been worth it if the gain had been " + f.describeRatio()
 	case len(c.Refusals) > 0:
 		return text + "; it cannot leave: " + c.Refusals[0].Text

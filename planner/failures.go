@@ -25,11 +25,8 @@ func (l *Learned) failuresOf(vm VMID, to HostID) (out []PastMigration) {
 	return out
 }
 
-// countFailures counts the failed migrations to a host since the last success.
-func (l *Learned) countFailures(to HostID) int { return len(l.failuresOf("", to)) }
-
 // restOf returns why a VM may not be sent to a host now; an empty host: to any. nil: it may.
-func (l *Learned) restOf(vm VMID, to HostID, now time.Time, p *Policy) *Refusal {
+func (l *Learned) restOf(vm VMID, to HostID, now time.Time, p *Policy) []Refusal {
 	own := l.failuresOf(vm, "")
 	if to == "" {
 		if !slices.ContainsFunc(own, func(m PastMigration) bool { return m.To != own[0].To }) {
@@ -48,7 +45,7 @@ func (l *Learned) restOf(vm VMID, to HostID, now time.Time, p *Policy) *Refusal 
 }
 
 // restAfter returns the n-th rest after some failures, if it is not over.
-func restAfter(failures []PastMigration, n int, now time.Time, p *Policy) *Refusal {
+func restAfter(failures []PastMigration, n int, now time.Time, p *Policy) []Refusal {
 	if n == 0 {
 		return nil
 	}
@@ -57,7 +54,6 @@ func restAfter(failures []PastMigration, n int, now time.Time, p *Policy) *Refus
 	if left <= 0 {
 		return nil
 	}
-	r := refuse(RefuseBackoff, "is tried again in %s, after %s: %s",
-		roundDuration(left), plural(len(failures), "failed migration"), cmp.Or(last.Why, "no reason given"))
-	return &r
+	return []Refusal{refuse(RefuseBackoff, "is tried again in %s, after %s: %s",
+		roundDuration(left), plural(len(failures), "failed migration"), cmp.Or(last.Why, "no reason given"))}
 }

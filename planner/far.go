@@ -18,21 +18,14 @@ func (h Host) withFarForecasts() (far Host, ok bool) {
 	if g.n == 0 {
 		return h, false
 	}
-	h.VMs = slices.Clone(h.VMs)
+	h.VMs, h.Leases, h.Incoming, h.Held = slices.Clone(h.VMs), slices.Clone(h.Leases), slices.Clone(h.Incoming), slices.Clone(h.Held)
 	for i := range h.VMs {
 		h.VMs[i] = h.VMs[i].withFarForecasts(g)
 	}
-	h.Leases = slices.Clone(h.Leases)
-	for i := range h.Leases {
-		h.Leases[i].Need = h.Leases[i].Need.withFarDemand()
-	}
-	h.Incoming = slices.Clone(h.Incoming)
-	for i := range h.Incoming {
-		h.Incoming[i].Need = h.Incoming[i].Need.withFarDemand()
-	}
-	h.Held = slices.Clone(h.Held)
-	for i := range h.Held {
-		h.Held[i] = h.Held[i].withFarDemand()
+	for _, n := range h.pendingNeeds() {
+		if n.Far != nil {
+			n.CPU, n.Mem, n.Disk, n.Network = n.Far.CPU, n.Far.Mem, n.Far.Disk, n.Far.Network
+		}
 	}
 	return h, true
 }
@@ -97,15 +90,6 @@ func withSpread(far *predict.Forecast, near *predict.Quantiles) predict.Forecast
 	return f
 }
 
-// withFarDemand returns the need with the demand of the next day in the place of that of
-// the next minutes, if it is known.
-func (n Need) withFarDemand() Need {
-	if n.Far != nil {
-		n.CPU, n.Mem, n.Disk, n.Network = n.Far.CPU, n.Far.Mem, n.Far.Disk, n.Far.Network
-	}
-	return n
-}
-
 // farDemand returns the VM's demand of the next day for a probe; nil: not known.
 func (vm *VM) farDemand() *FarDemand {
 	if !vm.Far.CPU.Ready {
@@ -132,44 +116,25 @@ func (h *Host) farDemand() *FarDemand {
 	return newFarDemand(s.demands())
 }
 
+// newFarDemand rounds to three digits. A day has many steps, and messages between hosts are limited.
 func newFarDemand(d [risk.Resources]*Demand) *FarDemand {
-	return &FarDemand{CPU: roundedDemand(*d[risk.CPU]), Mem: roundedOrNil(d[risk.Memory]),
-		Disk: roundedOrNil(d[risk.Disk]), Network: roundedOrNil(d[risk.Network])}
-}
-
-func roundedOrNil(d *Demand) *Demand {
-	if d == nil {
-		return nil
-	}
-	r := roundedDemand(*d)
-	return &r
-}
-
-// roundedDemand rounds to three digits. A day has many steps, and messages between hosts
-// are limited.
-func roundedDemand(d Demand) Demand {
-	d.Peak = roundedQuantiles(d.Peak)
-	steps := make([]predict.Quantiles, len(d.Steps))
-	for i, q := range d.Steps {
-		steps[i] = roundedQuantiles(q)
-	}
-	d.Steps = steps
-	return d
-}
-
-func roundedQuantiles(q predict.Quantiles) predict.Quantiles {
-	for i, v := range q {
-		if !(v > 0) || math.IsInf(v, 0) {
-			continue
-		}
-		// Powers of ten above 1 are exact, so the result is the nearest short number.
-		if magnitude := math.Floor(math.Log10(v)) - 2; magnitude < 0 {
-			scale := math.Pow(10, -magnitude)
-			q[i] = math.Round(v*scale) / scale
-		} else {
-			scale := math.Pow(10, magnitude)
-			q[i] = math.Round(v/scale) * scale
+	for r := range d {
+		if d[r] != nil {
+			d[r] = new(d[r].mapValues(roundToThreeDigits))
 		}
 	}
-	return q
+	return &FarDemand{CPU: *d[risk.CPU], Mem: d[risk.Memory], Disk: d[risk.Disk], Network: d[risk.Network]}
+}
+
+func roundToThreeDigits(v float64) float64 {
+	if !(v > 0) || math.IsInf(v, 0) {
+		return v
+	}
+	// Powers of ten above 1 are exact, so the result is the nearest short number.
+	magnitude := math.Floor(math.Log10(v)) - 2
+	scale := math.Pow(10, math.Abs(magnitude))
+	if magnitude < 0 {
+		return math.Round(v*scale) / scale
+	}
+	return math.Round(v/scale) * scale
 }

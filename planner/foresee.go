@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"gonum.org/v1/gonum/floats"
+
 	"headroom/planner/internal/risk"
 	"headroom/predict"
 )
@@ -111,7 +113,7 @@ func (r *Round) listMovesNeeded(first *candidate, e *Evaluation) []PlannedMove {
 // earliestContention is when the expected contention begins to matter, from now.
 func (s *resourceLoads) earliestContention() time.Duration {
 	steps, _ := s.expectedContention()
-	left := startShare * sumValues(steps)
+	left := startShare * floats.Sum(steps)
 	return s.grid.step * time.Duration(max(0, slices.IndexFunc(steps, func(v float64) bool {
 		left -= v
 		return left <= 0

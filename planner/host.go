@@ -12,10 +12,7 @@ import (
 
 // usableCapacity is what VMs may use: capacity less reserve.
 func (h *Host) usableCapacity() Capacity {
-	return Capacity{
-		CPU:    h.Capacity.CPU - h.Reserve.CPU,
-		Memory: h.Capacity.Memory - h.Reserve.Memory,
-	}
+	return Capacity{CPU: h.Capacity.CPU - h.Reserve.CPU, Memory: h.Capacity.Memory - h.Reserve.Memory}
 }
 
 // missingData lists what is not known of the host itself. Nothing is planned until it is
@@ -61,11 +58,7 @@ func (vm *VM) whyUnmeasured() string {
 	if !vm.CPU.Ready {
 		return "demand is not forecast: " + cmp.Or(vm.CPU.Why, "no reason given")
 	}
-	d := demandOf(&vm.CPU)
-	if why := d.whyInvalid(); why != "" {
-		return "the forecast is malformed: " + why
-	}
-	return ""
+	return prefixed("the forecast is malformed: ", new(demandOf(&vm.CPU)).whyInvalid())
 }
 
 // displayName returns the name, or the ID of a VM without one.
@@ -83,85 +76,45 @@ func plural(n int, noun string) string {
 
 // forecastGrid is the time grid of the first forecast. Most others have the same one. An
 // empty host has none.
-func (h *Host) forecastGrid() timeGrid {
-	for i := range h.VMs {
-		if f := &h.VMs[i].CPU; f.Step > 0 && len(f.Steps) > 0 {
-			return timeGrid{f.Step, len(f.Steps)}
-		}
+func (h *Host) forecastGrid() (g timeGrid) {
+	for i := 0; i < len(h.VMs) && g.n == 0; i++ {
+		g = new(demandOf(&h.VMs[i].CPU)).timeGrid()
 	}
 	for _, n := range h.pendingNeeds() {
-		if n.CPU.Step > 0 && len(n.CPU.Steps) > 0 {
-			return timeGrid{n.CPU.Step, len(n.CPU.Steps)}
-		}
+		g = cmp.Or(g, n.CPU.timeGrid())
 	}
-	return timeGrid{}
+	return g
 }
 
 // pendingNeeds returns the needs of incoming VMs, leases and held room, each VM once: when a
-// migration begins, the VM may be listed in both.
-func (h *Host) pendingNeeds() []Need {
-	out := make([]Need, 0, len(h.Incoming)+len(h.Leases))
-	seen := func(id VMID) bool {
-		return slices.ContainsFunc(out, func(n Need) bool { return n.VM == id })
-	}
+// migration begins, the VM may be listed in both. They point into the host.
+func (h *Host) pendingNeeds() (out []*Need) {
 	for i := range h.Incoming {
-		if !seen(h.Incoming[i].Need.VM) {
-			out = append(out, h.Incoming[i].Need)
-		}
+		out = appendNeedOnce(out, &h.Incoming[i].Need)
 	}
 	for i := range h.Leases {
-		if !seen(h.Leases[i].Need.VM) {
-			out = append(out, h.Leases[i].Need)
-		}
+		out = appendNeedOnce(out, &h.Leases[i].Need)
 	}
-	return append(out, h.Held...)
+	for i := range h.Held {
+		out = append(out, &h.Held[i])
+	}
+	return out
+}
+
+func appendNeedOnce(list []*Need, need *Need) []*Need {
+	if slices.ContainsFunc(list, func(n *Need) bool { return n.VM == need.VM }) {
+		return list
+	}
+	return append(list, need)
 }
 
 // Arriving counts the VMs that are coming in and the leases, against Policy.MaxIncoming.
 func (h *Host) Arriving() int {
 	n := len(h.pendingNeeds()) - len(h.Held)
 	for i := range h.Incoming {
-		if h.Incoming[i].Stranded {
-			n--
-		}
+		n -= boolToInt(h.Incoming[i].Stranded)
 	}
 	return n
-}
-
-// memoryFree is the memory that may still be allocated: usable memory less what VMs,
-// leases and incoming VMs allocate. Where memory is overcommitted, their demand must fit
-// with probability p, too.
-func (h *Host) memoryFree(p float64) MiB {
-	usable := h.usableCapacity().Memory
-	allocated := MiB(0)
-	demand := newLoad(timeGrid{})
-	for i := range h.VMs {
-		vm := &h.VMs[i]
-		if h.isArriving(vm.ID) || vm.HugePageKiB > 0 {
-			continue
-		}
-		allocated += vm.Memory
-		if h.overcommits() && vm.Mem.Peak.Known() {
-			demand.add(&Demand{Peak: vm.Mem.Peak})
-		}
-	}
-	for _, n := range h.pendingNeeds() {
-		if n.HugePageKiB > 0 {
-			continue
-		}
-		allocated += n.Memory
-		d := ConstantDemand(float64(n.Memory))
-		if n.Mem != nil {
-			d = Demand{Peak: n.Mem.Peak}
-		}
-		demand.add(&d)
-	}
-	if !h.overcommits() {
-		return usable - allocated
-	}
-	byAllocation := usable*MiB(h.MemoryOvercommit) - allocated
-	byDemand := usable - MiB(demand.Peak().At(p))
-	return min(byAllocation, byDemand)
 }
 
 // HostForecast forecasts the CPU demand of a host in cores: of its VMs, leases and
@@ -180,8 +133,7 @@ func HostForecast(h Host) predict.Forecast {
 }
 
 // shortestHistory is the number of samples of the VM with the fewest.
-func shortestHistory(vms []VM) int {
-	n := 0
+func shortestHistory(vms []VM) (n int) {
 	for i := range vms {
 		if o := vms[i].CPU.Observed; i == 0 || o < n {
 			n = o

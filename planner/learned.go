@@ -82,10 +82,7 @@ type MigrationResult struct {
 // Note returns l with one more migration.
 func (l Learned) Note(m MigrationResult) Learned {
 	l.Recent = append(recentMigrations(l.Recent, m.At), PastMigration{At: m.At, VM: m.VM, To: m.To, OK: m.OK, Why: m.Why})
-	if n := len(l.Recent) - maxPastMigrations; n > 0 {
-		l.Recent = l.Recent[n:]
-	}
-	l.Links = slices.Clone(l.Links)
+	l.Recent, l.Links = lastOf(l.Recent, maxPastMigrations), slices.Clone(l.Links)
 	if !m.OK {
 		return l
 	}
@@ -117,9 +114,7 @@ func updateRatio(old float64, actual, predicted time.Duration) float64 {
 	if actual <= 0 || predicted <= 0 {
 		return old
 	}
-	target := old * float64(actual) / float64(predicted)
-	target = math.Min(ratioCeil, math.Max(ratioFloor, target))
-	return old + learnRate*(target-old)
+	return old + learnRate*(correctionFactor(old*float64(actual)/float64(predicted))-old)
 }
 
 // correctionFactor limits a stored factor. 0 and invalid values mean no correction.
@@ -134,7 +129,8 @@ func noteLink(links []LinkEstimate, to HostID, rate BytesPerSecond, at time.Time
 	i := slices.IndexFunc(links, func(e LinkEstimate) bool { return e.Peer == to })
 	if i < 0 {
 		if len(links) >= maxLinks {
-			links = slices.Delete(links, oldestLink(links), oldestLink(links)+1)
+			oldest := slices.MinFunc(links, func(a, b LinkEstimate) int { return a.LastAt.Compare(b.LastAt) })
+			links = slices.DeleteFunc(links, func(e LinkEstimate) bool { return e.Peer == oldest.Peer })
 		}
 		return append(links, LinkEstimate{Peer: to, Bandwidth: max(minBandwidth, rate), Samples: 1, LastAt: at})
 	}
@@ -144,39 +140,20 @@ func noteLink(links []LinkEstimate, to HostID, rate BytesPerSecond, at time.Time
 	return links
 }
 
-func oldestLink(links []LinkEstimate) int {
-	oldest := 0
-	for i := range links {
-		if links[i].LastAt.Before(links[oldest].LastAt) {
-			oldest = i
-		}
-	}
-	return oldest
-}
-
 // recentMigrations copies the moves not older than keepMigrations at now.
 func recentMigrations(moves []PastMigration, now time.Time) []PastMigration {
-	out := make([]PastMigration, 0, len(moves)+1)
-	for _, m := range moves {
-		if now.Sub(m.At) <= keepMigrations {
-			out = append(out, m)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(moves), func(m PastMigration) bool { return now.Sub(m.At) > keepMigrations })
 }
 
 // Link returns the estimate for the path to a peer: the learned one, or the median of
 // all learned ones, or what the policy assumes. An empty ID means that no destination is
 // chosen yet.
 func (l Learned) Link(to HostID, p Policy) LinkEstimate {
-	for _, e := range l.Links {
-		if e.Peer == to && to != "" {
-			return e
-		}
+	if i := slices.IndexFunc(l.Links, func(e LinkEstimate) bool { return e.Peer == to }); i >= 0 && to != "" {
+		return l.Links[i]
 	}
 	if n := len(l.Links); n > 0 {
-		all := slices.Clone(l.Links)
-		slices.SortFunc(all, func(a, b LinkEstimate) int { return cmp.Compare(a.Bandwidth, b.Bandwidth) })
+		all := slices.SortedFunc(slices.Values(l.Links), func(a, b LinkEstimate) int { return cmp.Compare(a.Bandwidth, b.Bandwidth) })
 		return LinkEstimate{Peer: to, Bandwidth: all[n/2].Bandwidth}
 	}
 	return LinkEstimate{Peer: to, Bandwidth: p.Bandwidth}
@@ -207,11 +184,6 @@ func (l *Learned) UnmarshalJSON(b []byte) error {
 	}
 	*l = Learned(w.learnedFields)
 	l.Links = slices.DeleteFunc(l.Links, func(e LinkEstimate) bool { return !(e.Bandwidth >= minBandwidth) })
-	if len(l.Links) > maxLinks {
-		l.Links = l.Links[:maxLinks]
-	}
-	if n := len(l.Recent) - maxPastMigrations; n > 0 {
-		l.Recent = l.Recent[n:]
-	}
+	l.Links, l.Recent = firstOf(l.Links, maxLinks), lastOf(l.Recent, maxPastMigrations)
 	return nil
 }

@@ -1,8 +1,10 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"headroom/planner/internal/risk"
@@ -19,6 +21,14 @@ const levels = len(predict.Levels)
 type timeGrid struct {
 	step time.Duration
 	n    int
+}
+
+// timeGrid returns the grid of the steps; the zero value if there are none.
+func (d *Demand) timeGrid() timeGrid {
+	if len(d.Steps) == 0 || d.Step <= 0 {
+		return timeGrid{}
+	}
+	return timeGrid{d.Step, len(d.Steps)}
 }
 
 // load is the joint distribution of several demands.
@@ -99,38 +109,32 @@ func (d Demand) cappedAt(top float64) Demand {
 	if highest <= top {
 		return d
 	}
-	d.Peak = clipQuantiles(d.Peak, top)
-	steps := make([]predict.Quantiles, len(d.Steps))
-	for h, q := range d.Steps {
-		steps[h] = clipQuantiles(q, top)
+	return d.mapValues(func(v float64) float64 { return min(v, top) })
+}
+
+func (d Demand) scaledBy(r float64) Demand {
+	return d.mapValues(func(v float64) float64 { return r * v })
+}
+
+// mapValues returns a copy of the demand with f applied to each value.
+func (d Demand) mapValues(f func(float64) float64) Demand {
+	d.Steps = slices.Clone(d.Steps)
+	for i := range levels {
+		d.Peak[i] = f(d.Peak[i])
+		for h := range d.Steps {
+			d.Steps[h][i] = f(d.Steps[h][i])
+		}
 	}
-	d.Steps = steps
 	return d
 }
 
-func clipQuantiles(q predict.Quantiles, top float64) predict.Quantiles {
-	for i := range q {
-		q[i] = min(q[i], top)
-	}
-	return q
-}
-
 // ConstantDemand returns a demand of exactly v at any time.
-func ConstantDemand(v float64) Demand {
-	var q predict.Quantiles
-	for i := range q {
-		q[i] = v
-	}
-	return Demand{Peak: q}
-}
+func ConstantDemand(v float64) Demand { return Demand{}.mapValues(func(float64) float64 { return v }) }
 
 // whyAnyInvalid says what is wrong with the demand for any resource; empty: nothing.
-func whyAnyInvalid(demand [risk.Resources]*Demand) string {
-	for r, d := range demand {
-		if d == nil {
-			continue
-		}
-		if why := d.whyInvalid(); why != "" {
+func whyAnyInvalid(demand [risk.Resources]*Demand, far *FarDemand) string {
+	for r, day := range far.demands() {
+		if why := cmp.Or(demand[r].whyInvalid(), prefixed("the next day: ", day.whyInvalid())); why != "" {
 			return risk.Resource(r).String() + ": " + why
 		}
 	}
@@ -139,6 +143,9 @@ func whyAnyInvalid(demand [risk.Resources]*Demand) string {
 
 // whyInvalid says what is wrong with a demand; empty: nothing.
 func (d *Demand) whyInvalid() string {
+	if d == nil {
+		return ""
+	}
 	if why := whyInvalidQuantiles(&d.Peak); why != "" {
 		return "peak: " + why
 	}

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -42,13 +43,8 @@ func NoteUnmetNeed(list []UnmetNeed, now time.Time, need Need, o Offer, p Policy
 		return out
 	}
 	if len(out) == maxUnmetNeeds {
-		least := 0
-		for i := range out {
-			if out[i].Need.Gain < out[least].Need.Gain {
-				least = i
-			}
-		}
-		out = slices.Delete(out, least, least+1)
+		least := slices.MinFunc(out, func(a, b UnmetNeed) int { return cmp.Compare(a.Need.Gain, b.Need.Gain) })
+		out = slices.DeleteFunc(out, func(w UnmetNeed) bool { return w.Need.VM == least.Need.VM })
 	}
 	return append(out, UnmetNeed{Need: need, At: now})
 }
@@ -82,7 +78,7 @@ func (r *Round) assignRoom(all []candidate) {
 	}
 	for i := range r.h.UnmetNeeds {
 		need := &r.h.UnmetNeeds[i].Need
-		lacks := need.Memory - r.h.memoryFree(r.p.SlotProbability)
+		lacks := need.Memory - r.h.memoryFree(0, r.p.SlotProbability)
 		leave := r.chooseRoomMakers(all, lacks)
 		if len(leave) == 0 || r.h.indexOfVM(need.VM) >= 0 {
 			continue

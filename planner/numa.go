@@ -31,33 +31,20 @@ type Placement struct {
 // memory of a node is free unless it is bound to VMs. Where the kernel puts the memory
 // of other VMs is not known.
 func (h *Host) numaRefusals(need *Need) []Refusal {
-	var out []Refusal
-	if absent := h.missingCPUs(need.Placement.CPUs); len(absent) > 0 {
-		out = append(out, refuse(RefuseNUMA, "is pinned to CPU %s, which the host does not have", formatRanges(absent)))
-	}
+	var out refusalList
+	cpus, nodes := need.Placement.CPUs, []int(nil)
 	for _, b := range need.Placement.Bindings {
-		absent := slices.DeleteFunc(slices.Clone(b.Nodes), func(id int) bool { return h.findNode(id) != nil })
-		if len(absent) > 0 {
-			out = append(out, refuse(RefuseNUMA, "is bound to NUMA node %s, which the host does not have", formatRanges(absent)))
-		}
+		nodes = unionOf(nodes, b.Nodes)
 	}
+	for _, n := range h.NUMANodes {
+		cpus, nodes = differenceOf(cpus, n.CPUs), differenceOf(nodes, []int{n.ID})
+	}
+	out.addIf(len(cpus) > 0, RefuseNUMA, "is pinned to CPU %s, which the host does not have", formatRanges(cpus))
+	out.addIf(len(nodes) > 0, RefuseNUMA, "is bound to NUMA node %s, which the host does not have", formatRanges(nodes))
 	if len(out) > 0 {
 		return out
 	}
 	return h.bindingRefusals(need.Placement.Bindings)
-}
-
-func (h *Host) findNode(id int) *NUMANode {
-	if i := slices.IndexFunc(h.NUMANodes, func(n NUMANode) bool { return n.ID == id }); i >= 0 {
-		return &h.NUMANodes[i]
-	}
-	return nil
-}
-
-func (h *Host) missingCPUs(want []int) []int {
-	return slices.DeleteFunc(slices.Clone(want), func(cpu int) bool {
-		return slices.ContainsFunc(h.NUMANodes, func(n NUMANode) bool { return slices.Contains(n.CPUs, cpu) })
-	})
 }
 
 // maxNodeSets limits the sets of nodes that bindingRefusals checks.
@@ -78,8 +65,8 @@ func (h *Host) bindingRefusals(extra []NUMABinding) []Refusal {
 			continue
 		}
 		var has, needed MiB
-		for _, id := range set {
-			if n := h.findNode(id); n != nil {
+		for _, n := range h.NUMANodes {
+			if slices.Contains(set, n.ID) {
 				has += n.Memory
 			}
 		}
@@ -124,13 +111,19 @@ func nodeSetUnions(bindings []NUMABinding) [][]int {
 	for i := 0; i < len(out); i++ {
 		for _, b := range bindings {
 			if slices.ContainsFunc(b.Nodes, func(id int) bool { return slices.Contains(out[i], id) }) {
-				set := append(slices.Clone(out[i]), b.Nodes...)
-				slices.Sort(set)
-				keep(slices.Compact(set))
+				keep(unionOf(out[i], b.Nodes))
 			}
 		}
 	}
 	return out
+}
+
+func unionOf(a, b []int) []int {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}
+
+func differenceOf(a, b []int) []int {
+	return slices.DeleteFunc(slices.Clone(a), func(id int) bool { return slices.Contains(b, id) })
 }
 
 // isSubset says whether set contains all of part.

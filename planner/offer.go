@@ -106,18 +106,14 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 		o.Refusals = []Refusal{refuse(RefuseMissingData, "data of %s is missing: %s", h.displayName(), missing[0])}
 		return o
 	}
-	o.Refusals = h.constraintRefusals(&need, p)
-	if why := need.whyInvalid(); why != "" || !(need.Memory > 0) {
+	o.Refusals = h.Refusals(&need, p)
+	if why := whyAnyInvalid(need.demands(), need.Far); why != "" || !(need.Memory > 0) {
 		o.Refusals = append(o.Refusals, refuse(RefuseMissingData, "the probe is malformed: %s", cmp.Or(why, "no memory size")))
 		return o
 	}
-	o.MemoryFree, o.TrafficLimits = h.memoryFreeFor(&need, p.SlotProbability), h.TrafficLimits
+	o.MemoryFree, o.TrafficLimits = h.memoryFree(need.HugePageKiB, p.SlotProbability), h.TrafficLimits
 	h = h.withoutVM(need.MakesRoomFor)
-	g := h.forecastGrid()
-	if g.n == 0 {
-		g = timeGrid{need.CPU.Step, len(need.CPU.Steps)}
-	}
-	loads := h.resourceLoads(g)
+	loads := h.resourceLoads(cmp.Or(h.forecastGrid(), need.CPU.timeGrid()))
 	d := loads.demands()
 	o.CPU, o.Mem, o.Disk, o.Network = *d[risk.CPU], d[risk.Memory], d[risk.Disk], d[risk.Network]
 	o.P90After = p90ShareAfter(&o, &need.CPU)
@@ -128,10 +124,7 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 		o.Far = h.farDemand()
 		return o
 	}
-	host := h.riskHost(now, func(i int) *risk.Demand {
-		d := h.VMs[i].scenarios(now)
-		return &d
-	})
+	host := h.riskHost(now, func(i int) *risk.Demand { return new(h.VMs[i].scenarios(now)) })
 	o.Profile = &Profile{at: now, demand: host.Demand}
 	if !noGain && len(o.Refusals) == 0 {
 		o.Refusals = riskRefusals(&host, &need, now)
@@ -151,11 +144,6 @@ func riskRefusals(host *risk.Host, need *Need, now time.Time) []Refusal {
 		kind = RefuseTraffic
 	}
 	return []Refusal{refuse(kind, "would get a risk of %.2f core-seconds, and the move gains %.2f at the source", added.Total, need.Gain)}
-}
-
-// whyInvalid says what is wrong with a need from another host; empty: nothing.
-func (n *Need) whyInvalid() string {
-	return cmp.Or(whyAnyInvalid(n.demands()), prefixed("the next day: ", whyAnyInvalid(n.Far.demands())))
 }
 
 // withoutVM returns the host without one of its VMs.
@@ -182,7 +170,7 @@ func (o *Offer) whyInvalid() string {
 	case !(o.Usable.CPU > 0) || o.Usable.CPU > maxScenario:
 		return "it has no CPU capacity"
 	}
-	return cmp.Or(whyAnyInvalid(o.demands()), prefixed("the next day: ", whyAnyInvalid(o.Far.demands())))
+	return whyAnyInvalid(o.demands(), o.Far)
 }
 
 // p90ShareAfter is the p90 of the destination's peak with the VM, as a share of its
@@ -193,11 +181,7 @@ func p90ShareAfter(o *Offer, vm *Demand) float64 {
 
 // sumOf is the demand at a destination with a VM, on the VM's grid if it has one.
 func sumOf(there, vm *Demand) *load {
-	g := timeGrid{vm.Step, len(vm.Steps)}
-	if g.n == 0 {
-		g = timeGrid{there.Step, len(there.Steps)}
-	}
-	l := newLoad(g)
+	l := newLoad(cmp.Or(vm.timeGrid(), there.timeGrid()))
 	l.add(there)
 	l.add(vm)
 	return l
@@ -251,46 +235,27 @@ func capacityRefusals(o *Offer, need *Need, p *Policy, limitLoad bool, cores *lo
 	return out
 }
 
-// constraintRefusals lists the reasons against the need that do not depend on load.
-func (h *Host) constraintRefusals(need *Need, p Policy) []Refusal {
+// Refusals lists the reasons against the need that do not depend on load.
+func (h *Host) Refusals(need *Need, p Policy) []Refusal {
 	if from := need.Hardware.Platform; from != "" && h.Platform != "" && from != h.Platform {
 		return []Refusal{refuse(RefuseHardware, "runs under %.80s, and %s under %s", from, h.displayName(), h.Platform)}
 	}
-	var out []Refusal
-	if need.From == h.ID {
-		out = append(out, refuse(RefuseSameHost, "%s runs here already", need.displayName()))
-	}
-	if h.Draining {
-		out = append(out, refuse(RefuseDraining, "%s is being drained", h.displayName()))
-	}
-	if h.Paused != "" && !need.Operator {
-		out = append(out, refuse(RefusePaused, "no migration may begin: %s", h.Paused))
-	}
-	if h.ArrivalsFail != "" && !need.Operator {
-		out = append(out, refuse(RefuseUnhealthy, "%s", h.ArrivalsFail))
-	}
-	if h.HealthScore > 0 {
-		out = append(out, refuse(RefuseUnhealthy, "%s answers its peers too late (health score %d, must be 0)", h.displayName(), h.HealthScore))
-	}
+	var out refusalList
+	out.addIf(need.From == h.ID, RefuseSameHost, "%s runs here already", need.displayName())
+	out.addIf(h.Draining, RefuseDraining, "%s is being drained", h.displayName())
+	out.addIf(h.Paused != "" && !need.Operator, RefusePaused, "no migration may begin: %s", h.Paused)
+	out.addIf(h.ArrivalsFail != "" && !need.Operator, RefuseUnhealthy, "%s", h.ArrivalsFail)
+	out.addIf(h.HealthScore > 0, RefuseUnhealthy, "%s answers its peers too late (health score %d, must be 0)", h.displayName(), h.HealthScore)
 	out = append(out, compatibilityRefusals(need.CPUModel, h.CPUModel, need.Pools, h.Pools, need.Networks, h.Networks, true)...)
-	if m := need.MachineType; m != "" && !slices.Contains(h.MachineTypes, m) {
-		out = append(out, refuse(RefuseMachineType, "needs machine type %s, which the host's QEMU does not have", m))
-	}
+	out.addIf(need.MachineType != "" && !slices.Contains(h.MachineTypes, need.MachineType),
+		RefuseMachineType, "needs machine type %s, which the host's QEMU does not have", need.MachineType)
 	out = append(out, need.problemRefusals(RefuseDisk, need.DiskProblems)...)
 	out = append(out, need.problemRefusals(RefuseHardware, need.HardwareProblems)...)
 	out = append(out, h.numaRefusals(need)...)
-	if r := pinRefusal(need.Pin, h.ID, h.Name); r != nil {
-		out = append(out, *r)
-	}
-	if r := hostRuleRefusal(need.Hosts, h.ID, h.Name); r != nil {
-		out = append(out, *r)
-	}
-	if other := h.antiAffinityConflict(need); other != "" {
-		out = append(out, refuse(RefuseAntiAffinity, "must not share a host with %s", other))
-	}
-	if n := h.Arriving(); n >= p.MaxIncoming {
-		out = append(out, refuse(RefuseConcurrency, "already receives VMs (%d); the limit is %d", n, p.MaxIncoming))
-	}
+	out = append(out, hostRuleRefusals(need.Pin, need.Hosts, h.ID, h.Name)...)
+	other, arriving := h.antiAffinityConflict(need), h.Arriving()
+	out.addIf(other != "", RefuseAntiAffinity, "must not share a host with %s", other)
+	out.addIf(arriving >= p.MaxIncoming, RefuseConcurrency, "already receives VMs (%d); the limit is %d", arriving, p.MaxIncoming)
 	return out
 }
 

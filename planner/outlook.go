@@ -47,25 +47,17 @@ func HostOutlook(h Host, p Policy) Outlook {
 }
 
 // firstContention finds the first step in which the demand for a resource exceeds its limit
-// with probability p.
-func (s *resourceLoads) firstContention(p float64) Outlook {
-	for h := range s.grid.n {
-		if r, found := s.likeliestContention(h); found >= p {
-			return Outlook{Resource: r.String(), In: time.Duration(h) * s.grid.step, Probability: found}
+// with probability p, and the resource that is most likely to be short then.
+func (s *resourceLoads) firstContention(p float64) (out Outlook) {
+	for h := 0; h < s.grid.n && out.Resource == ""; h++ {
+		for r, limit := range s.limit {
+			if limit == 0 {
+				continue
+			}
+			if found := s.loads[r].Step(h).ExceedProbability(limit); found >= p && found > out.Probability {
+				out = Outlook{Resource: risk.Resource(r).String(), In: time.Duration(h) * s.grid.step, Probability: found}
+			}
 		}
 	}
-	return Outlook{}
-}
-
-// likeliestContention returns the resource that is most likely to be short in step h.
-func (s *resourceLoads) likeliestContention(h int) (which risk.Resource, probability float64) {
-	for r, limit := range s.limit {
-		if limit == 0 {
-			continue
-		}
-		if p := s.loads[r].Step(h).ExceedProbability(limit); p > probability {
-			which, probability = risk.Resource(r), p
-		}
-	}
-	return which, probability
+	return out
 }

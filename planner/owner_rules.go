@@ -27,49 +27,38 @@ type HostRule struct {
 	Level RuleLevel `json:"level"`
 }
 
-func (r *HostRule) matchesHost(id HostID, name string) bool {
-	return namesHost(r.Host, id, name)
-}
-
 // namesHost says whether a rule's word stands for a host. Case does not matter, and neither does a
 // domain that only one of the two has.
 func namesHost(word string, id HostID, name string) bool {
 	return strings.EqualFold(word, string(id)) || hostname.Same(word, name)
 }
 
-// hostRuleRefusal returns the refusal of a rule that forbids the host, or nil.
-func hostRuleRefusal(rules []HostRule, id HostID, name string) *Refusal {
+// hostRuleRefusals lists the pin and the rule of an owner that forbid a host.
+func hostRuleRefusals(pin string, rules []HostRule, id HostID, name string) (out []Refusal) {
+	if pin == PinHere {
+		out = append(out, refuse(RefusePinned, "is pinned to its present host"))
+	} else if pin != "" && !namesHost(pin, id, name) {
+		out = append(out, refuse(RefusePinned, "is pinned to %s", pin))
+	}
 	var musts []string
-	there := false
-	for i := range rules {
-		r := &rules[i]
-		switch {
-		case r.Level == HostMustNot && r.matchesHost(id, name):
-			out := refuse(RefuseAntiAffinity, "must not run on %s", cmp.Or(name, string(id)))
-			return &out
-		case r.Level == HostMust:
+	for _, r := range rules {
+		if r.Level == HostMustNot && namesHost(r.Host, id, name) {
+			return append(out, refuse(RefuseAntiAffinity, "must not run on %s", cmp.Or(name, string(id))))
+		} else if r.Level == HostMust {
 			musts = append(musts, r.Host)
-			there = there || r.matchesHost(id, name)
 		}
 	}
-	if len(musts) > 0 && !there {
-		out := refuse(RefuseAffinity, "must run on %s", strings.Join(musts, " or "))
-		return &out
+	if len(musts) > 0 && !slices.ContainsFunc(musts, func(host string) bool { return namesHost(host, id, name) }) {
+		out = append(out, refuse(RefuseAffinity, "must run on %s", strings.Join(musts, " or ")))
 	}
-	return nil
+	return out
 }
 
 // hostPreference is 1 on a host where the VM should run, -1 where it should not, else 0.
 func hostPreference(rules []HostRule, id HostID, name string) int {
-	for i := range rules {
-		if !rules[i].matchesHost(id, name) {
-			continue
-		}
-		switch rules[i].Level {
-		case HostShould:
-			return 1
-		case HostShouldNot:
-			return -1
+	for _, r := range rules {
+		if (r.Level == HostShould || r.Level == HostShouldNot) && namesHost(r.Host, id, name) {
+			return boolToInt(r.Level == HostShould) - boolToInt(r.Level == HostShouldNot)
 		}
 	}
 	return 0
@@ -81,10 +70,9 @@ func hostPreference(rules []HostRule, id HostID, name string) int {
 func (h *Host) preferenceScore(id VMID, name string, near, apart []string) int {
 	n := 0
 	count := func(oID VMID, oName string, oNear, oApart []string) {
-		if oID == id {
-			return
+		if oID != id {
+			n += boolToInt(excludeEachOther(near, oNear, id, name, oID, oName)) - boolToInt(excludeEachOther(apart, oApart, id, name, oID, oName))
 		}
-		n += boolToInt(excludeEachOther(near, oNear, id, name, oID, oName)) - boolToInt(excludeEachOther(apart, oApart, id, name, oID, oName))
 	}
 	for i := range h.VMs {
 		o := &h.VMs[i]
@@ -96,18 +84,6 @@ func (h *Host) preferenceScore(id VMID, name string, near, apart []string) int {
 		count(o.VM, o.Name, o.PreferNear, o.PreferApart)
 	}
 	return n
-}
-
-// pinRefusal returns the refusal of a pin that forbids the destination, or nil.
-func pinRefusal(pin string, id HostID, name string) *Refusal {
-	if pin == "" || pin != PinHere && namesHost(pin, id, name) {
-		return nil
-	}
-	r := refuse(RefusePinned, "is pinned to %s", pin)
-	if pin == PinHere {
-		r.Text = "is pinned to its present host"
-	}
-	return &r
 }
 
 // antiAffinityConflict names a VM of the host, running or arriving, that must not share a
@@ -137,7 +113,7 @@ func excludeEachOther(a, b []string, aID VMID, aName string, bID VMID, bName str
 		return true
 	}
 	return slices.ContainsFunc(a, func(g string) bool {
-		return len(g) > len(groupPrefix) && g[:len(groupPrefix)] == groupPrefix && containsFold(b, g)
+		return g != groupPrefix && strings.HasPrefix(g, groupPrefix) && containsFold(b, g)
 	})
 }
 
@@ -160,11 +136,7 @@ func containsFold(list []string, word string) bool {
 
 // residentsNamed returns the entries of list that name a VM of this host.
 func (h *Host) residentsNamed(list []string) []string {
-	var out []string
-	for _, want := range list {
-		if slices.ContainsFunc(h.VMs, func(vm VM) bool { return listContainsVM([]string{want}, vm.ID, vm.Name) }) {
-			out = append(out, want)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(list), func(want string) bool {
+		return !slices.ContainsFunc(h.VMs, func(vm VM) bool { return listContainsVM([]string{want}, vm.ID, vm.Name) })
+	})
 }

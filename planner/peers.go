@@ -129,11 +129,6 @@ func (r *Round) peerRefusals(c *candidate, peer *Peer) []Refusal {
 	if len(out) > 0 {
 		return out
 	}
-	add := func(r *Refusal) {
-		if r != nil {
-			out = append(out, *r)
-		}
-	}
 	if peer.Incoming >= r.p.MaxIncoming {
 		out = append(out, refuse(RefuseConcurrency, "already receives VMs (%d); the limit is %d", peer.Incoming, r.p.MaxIncoming))
 	}
@@ -142,9 +137,8 @@ func (r *Round) peerRefusals(c *candidate, peer *Peer) []Refusal {
 	}
 	for _, vm := range c.vms {
 		out = append(out, compatibilityRefusals(vm.CPUModel, peer.CPUModel, vm.Pools, peer.Pools, vm.Networks, peer.Networks, false)...)
-		add(pinRefusal(vm.Policy.Pin, peer.ID, peer.Name))
-		add(hostRuleRefusal(vm.Policy.Hosts, peer.ID, peer.Name))
-		add(r.h.Learned.restOf(vm.ID, peer.ID, r.now, r.p))
+		out = append(out, hostRuleRefusals(vm.Policy.Pin, vm.Policy.Hosts, peer.ID, peer.Name)...)
+		out = append(out, r.h.Learned.restOf(vm.ID, peer.ID, r.now, r.p)...)
 		ago := max(0, r.now.Sub(vm.History.LastMoved))
 		if left := r.wishes.returnAfter - ago; left > 0 && vm.History.LastFrom == peer.ID && c.duty == "" {
 			out = append(out, refuse(RefuseReturn, "the VM left that host %s ago and may return in %s", roundDuration(ago), roundDuration(left)))

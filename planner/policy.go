@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"headroom/planner/internal/risk"
@@ -141,7 +143,8 @@ func DefaultPolicy() Policy {
 // DefaultMovePrice is the price of a move if Policy.MovePrice is 0.
 const DefaultMovePrice CoreSeconds = 10
 
-func (p *Policy) price() CoreSeconds { return cmp.Or(p.MovePrice, DefaultMovePrice) }
+// Price returns what any move costs.
+func (p *Policy) Price() CoreSeconds { return cmp.Or(p.MovePrice, DefaultMovePrice) }
 
 // wishes are the limits that an operator has set beside the objective; 0: none.
 type wishes struct {
@@ -208,47 +211,35 @@ func (p Policy) Validate() error {
 	return errors.Join(errs...)
 }
 
-// namedNumber is a field of Policy with its name in the configuration.
-type namedNumber struct {
-	name  string
-	value float64
+// numberRange is what some settings may be. No setting may be infinite, or not a number.
+type numberRange struct {
+	must     string
+	includes func(float64) bool
+	settings map[string]float64 // by their names in the configuration
 }
 
-func (p Policy) validateNumbers() []error {
-	var errs []error
-	for _, f := range []namedNumber{
-		{"gain_factor", p.GainFactor}, {"bandwidth", float64(p.Bandwidth)},
-		{"max_copy_time", float64(p.MaxCopyTime)}, {"target_blackout", float64(p.TargetBlackout)},
-		{"max_blackout", float64(p.MaxBlackout)}, {"max_digest_age", float64(p.MaxDigestAge)},
-		{"max_offer_age", float64(p.MaxOfferAge)},
+func (p Policy) validateNumbers() (errs []error) {
+	for _, r := range []numberRange{
+		{"be positive", func(v float64) bool { return v > 0 }, map[string]float64{
+			"gain_factor": p.GainFactor, "bandwidth": float64(p.Bandwidth), "max_copy_time": float64(p.MaxCopyTime),
+			"target_blackout": float64(p.TargetBlackout), "max_blackout": float64(p.MaxBlackout),
+			"max_digest_age": float64(p.MaxDigestAge), "max_offer_age": float64(p.MaxOfferAge)}},
+		{"not be negative", func(v float64) bool { return v >= 0 }, map[string]float64{
+			"move_price": float64(p.MovePrice), "min_gain": float64(p.MinGain), "min_gain_share": p.MinGainShare,
+			"return_after": float64(p.ReturnAfter), "urgent_factor": p.UrgentFactor, "max_jitter": float64(p.MaxJitter),
+			"refusal_backoff": float64(p.RefusalBackoff), "max_rtt": float64(p.MaxRTT), "dirty_share": p.DirtyShare,
+			"blackout_base": float64(p.BlackoutBase), "migration_cores": float64(p.MigrationCores), "link_cores": float64(p.LinkCores),
+			"partner_cores": float64(p.PartnerCores), "preference_cores": float64(p.PreferenceCores),
+			"risk_spread": p.RiskSpread, "risk_age": p.RiskAge, "risk_failure": p.RiskFailure, "risk_unknown": p.RiskUnknown}},
+		{"be between 0 and 1", func(v float64) bool { return v > 0 && v < 1 }, map[string]float64{
+			"max_dirty_ratio": p.MaxDirtyRatio, "contention_probability": p.ContentionProbability, "slot_probability": p.SlotProbability}},
+		{"be 0 or more and below 1", func(v float64) bool { return v >= 0 && v < 1 }, map[string]float64{"residual_share": p.ResidualShare}},
 	} {
-		if !(f.value > 0) || math.IsInf(f.value, 0) {
-			errs = append(errs, fmt.Errorf("%s %v: must be positive", f.name, f.value))
+		for _, name := range slices.Sorted(maps.Keys(r.settings)) {
+			if v := r.settings[name]; !r.includes(v) || math.IsInf(v, 0) {
+				errs = append(errs, fmt.Errorf("%s %v: must %s", name, v, r.must))
+			}
 		}
-	}
-	for _, f := range []namedNumber{
-		{"move_price", float64(p.MovePrice)},
-		{"min_gain", float64(p.MinGain)}, {"min_gain_share", p.MinGainShare}, {"return_after", float64(p.ReturnAfter)},
-		{"urgent_factor", p.UrgentFactor}, {"max_jitter", float64(p.MaxJitter)},
-		{"refusal_backoff", float64(p.RefusalBackoff)}, {"max_rtt", float64(p.MaxRTT)}, {"dirty_share", p.DirtyShare},
-		{"blackout_base", float64(p.BlackoutBase)}, {"migration_cores", float64(p.MigrationCores)},
-		{"link_cores", float64(p.LinkCores)}, {"partner_cores", float64(p.PartnerCores)}, {"preference_cores", float64(p.PreferenceCores)},
-		{"risk_spread", p.RiskSpread}, {"risk_age", p.RiskAge}, {"risk_failure", p.RiskFailure}, {"risk_unknown", p.RiskUnknown},
-	} {
-		if !(f.value >= 0) || math.IsInf(f.value, 0) {
-			errs = append(errs, fmt.Errorf("%s %v: must not be negative", f.name, f.value))
-		}
-	}
-	for _, f := range []namedNumber{
-		{"max_dirty_ratio", p.MaxDirtyRatio}, {"contention_probability", p.ContentionProbability},
-		{"slot_probability", p.SlotProbability},
-	} {
-		if !(f.value > 0 && f.value < 1) {
-			errs = append(errs, fmt.Errorf("%s %v: must be between 0 and 1", f.name, f.value))
-		}
-	}
-	if !(p.ResidualShare >= 0 && p.ResidualShare < 1) {
-		errs = append(errs, fmt.Errorf("residual_share %v: must be 0 or more and below 1", p.ResidualShare))
 	}
 	return errs
 }

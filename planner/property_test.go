@@ -201,7 +201,7 @@ func TestNoOvercommit(t *testing.T) {
 }
 
 func holds(h *Host, vm VMID) bool {
-	return slices.ContainsFunc(h.pendingNeeds(), func(n Need) bool { return n.VM == vm })
+	return slices.ContainsFunc(h.pendingNeeds(), func(n *Need) bool { return n.VM == vm })
 }
 
 func checkNoOvercommit(t *rapid.T, h *Host, p Policy) {

@@ -104,6 +104,16 @@ func refuse(k RefusalKind, format string, args ...any) Refusal {
 	return Refusal{Kind: k, Text: fmt.Sprintf(format, args...)}
 }
 
+// refusalList gathers the reasons of a chain of hard rules.
+type refusalList []Refusal
+
+// addIf adds a refusal if a rule is broken.
+func (l *refusalList) addIf(isBroken bool, k RefusalKind, format string, args ...any) {
+	if isBroken {
+		*l = append(*l, refuse(k, format, args...))
+	}
+}
+
 func hasKind(rs []Refusal, k RefusalKind) bool {
 	return slices.ContainsFunc(rs, func(r Refusal) bool { return r.Kind == k })
 }

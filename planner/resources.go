@@ -42,12 +42,10 @@ func (vm *VM) forecastOf(r risk.Resource) *predict.Forecast {
 // demands returns the VM's forecast demand for each resource; nil: not forecast. Memory in huge
 // pages is the VM's own.
 func (vm *VM) demands() (out [risk.Resources]*Demand) {
-	cpu := vm.cpuDemand()
-	out[risk.CPU] = &cpu
+	out[risk.CPU] = new(vm.cpuDemand())
 	for r := risk.Memory; r < risk.Resources; r++ {
 		if f := vm.forecastOf(r); f.Ready && f.Peak.Known() && (r != risk.Memory || vm.HugePageKiB == 0) {
-			d := demandOf(f)
-			out[r] = &d
+			out[r] = new(demandOf(f))
 		}
 	}
 	return out
@@ -57,8 +55,7 @@ func (vm *VM) demands() (out [risk.Resources]*Demand) {
 func (n *Need) demands() [risk.Resources]*Demand {
 	out := [risk.Resources]*Demand{&n.CPU, n.Mem, n.Disk, n.Network}
 	if n.Mem == nil && n.HugePageKiB == 0 && n.Memory > 0 {
-		all := ConstantDemand(float64(n.Memory))
-		out[risk.Memory] = &all
+		out[risk.Memory] = new(ConstantDemand(float64(n.Memory)))
 	}
 	return out
 }
@@ -84,8 +81,7 @@ func (vm *VM) whyNotForecast(r risk.Resource) string {
 	case !f.Ready || !f.Peak.Known():
 		return "is not forecast" + prefixed(": ", f.Why)
 	}
-	d := demandOf(f)
-	return prefixed("has a malformed forecast: ", d.whyInvalid())
+	return prefixed("has a malformed forecast: ", new(demandOf(f)).whyInvalid())
 }
 
 func prefixed(prefix, s string) string {
@@ -159,8 +155,7 @@ func (s *resourceLoads) addSigned(d [risk.Resources]*Demand, sign float64) {
 func (s *resourceLoads) demands() (out [risk.Resources]*Demand) {
 	for r, l := range s.loads {
 		if l != nil {
-			d := l.toDemand()
-			out[r] = &d
+			out[r] = new(l.toDemand())
 		}
 	}
 	return out
@@ -189,15 +184,15 @@ func (s *resourceLoads) expectedContention() (steps []float64, cpu float64) {
 	return steps, cpu
 }
 
-// fullResource returns a resource other than CPU whose limit the demand reaches with a
-// probability above 1-p, and whether there is one.
-func (s *resourceLoads) fullResource(p float64) (risk.Resource, bool) {
+// fullResource names a resource other than CPU whose limit the demand reaches with a
+// probability above 1-p; empty: there is none.
+func (s *resourceLoads) fullResource(p float64) string {
 	for r := risk.Memory; r < risk.Resources; r++ {
 		if l := s.loads[r]; l != nil && l.Peak().At(p) >= s.limit[r] {
-			return r, true
+			return r.String()
 		}
 	}
-	return 0, false
+	return ""
 }
 
 // scarcestResource returns the resource whose forecast p90 is the largest share of its

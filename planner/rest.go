@@ -26,9 +26,9 @@ func (r *Round) newRest(d *Decision, lasts time.Duration) *Rest {
 
 func (rest *Rest) holdsIn(r *Round) bool {
 	soon := CoreSeconds(r.total.Soon)
-	isOver := soon <= r.p.price() && rest.Soon > r.p.price()
+	isOver := soon <= r.p.Price() && rest.Soon > r.p.Price()
 	return r.now.Before(rest.Until) && !r.now.Before(rest.Decision.At) && !isOver &&
-		soon <= (1+restRise)*rest.Soon+r.p.price() && rest.Situation == r.hashSituation()
+		soon <= (1+restRise)*rest.Soon+r.p.Price() && rest.Situation == r.hashSituation()
 }
 
 // repeatIn gives the decision of this round the result of the search.
@@ -48,7 +48,7 @@ func (r *Round) hashSituation() uint64 {
 	for i := range r.peers {
 		usable += boolToInt(r.peers[i].Alive && !r.peers[i].Draining && r.peers[i].Free != nil)
 	}
-	fmt.Fprint(h, usable, r.p.Mode, r.p.price(), r.h.Draining, len(r.h.Leases),
+	fmt.Fprint(h, usable, r.p.Mode, r.p.Price(), r.h.Draining, len(r.h.Leases),
 		len(r.h.Incoming), len(r.h.Held), r.State.Answers, r.Decision.Inputs.BrokenRules)
 	for i := range r.h.VMs {
 		vm := &r.h.VMs[i]

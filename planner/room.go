@@ -18,8 +18,7 @@ func (h *Host) Scenarios(now time.Time) (pending risk.Host, vms []*risk.Demand) 
 	vms = make([]*risk.Demand, len(h.VMs))
 	for i := range h.VMs {
 		if !h.isArriving(h.VMs[i].ID) {
-			d := h.VMs[i].scenarios(now)
-			vms[i] = &d
+			vms[i] = new(h.VMs[i].scenarios(now))
 		}
 	}
 	return h.riskHost(now, func(int) *risk.Demand { return nil }), vms
@@ -28,14 +27,8 @@ func (h *Host) Scenarios(now time.Time) (pending risk.Host, vms []*risk.Demand) 
 // FreeMemory returns the memory in pages of that size which may still be allocated; 0 stands for
 // ordinary pages.
 func (h *Host) FreeMemory(hugePageKiB int, p Policy) MiB {
-	return h.memoryFreeFor(&Need{HugePageKiB: hugePageKiB}, p.SlotProbability)
+	return h.memoryFree(hugePageKiB, p.SlotProbability)
 }
-
-// WhyClosed says why the host promises no room to anybody; empty: it does.
-func (h *Host) WhyClosed() string { return h.whyNoSlots() }
-
-// Refusals lists the reasons against a need that do not depend on load.
-func (h *Host) Refusals(need *Need, p Policy) []Refusal { return h.constraintRefusals(need, p) }
 
 // Excludes says whether two VMs must not share a host.
 func (n *Need) Excludes(o *Need) bool {
@@ -58,9 +51,6 @@ func (n *Need) PreferenceForHost(h *Host) int { return hostPreference(n.Hosts, h
 
 // CoresPerCore returns how many cores of a speed do the work of one core of the host.
 func (h *Host) CoresPerCore(speed float64) float64 { return coreRatio(h.CoreSpeed, speed) }
-
-// Price returns what any move costs.
-func (p *Policy) Price() CoreSeconds { return p.price() }
 
 // Demand returns the scenarios as they were when the profile was made. They must not be changed.
 func (p *Profile) Demand() *risk.Demand { return &p.demand }

@@ -66,27 +66,22 @@ func Slots(h Host, classes []SlotClass, p float64, now time.Time) []Slot {
 func (h *Host) countSlots(classes []SlotClass, p float64, now time.Time) []Slot {
 	g := h.forecastGrid()
 	horizon := h.forecastHorizon(g)
+	shared, why := newResourceLoads(g, risk.Limits{}), h.WhyClosed()
+	if why == "" {
+		shared = h.resourceLoads(g)
+		why = shared.fullResource(p)
+	}
 	out := make([]Slot, len(classes))
 	for i, c := range classes {
-		out[i] = Slot{Class: c.Name, Until: now.Add(horizon), Horizon: horizon}
+		out[i] = Slot{Class: c.Name, Until: now.Add(horizon), Horizon: horizon, Why: why}
 	}
-	if why := h.whyNoSlots(); why != "" {
-		for i := range out {
-			out[i].Why = why
-		}
-		return out
-	}
-	shared := h.resourceLoads(g)
-	if r, full := shared.fullResource(p); full {
-		for i := range out {
-			out[i].Why = r.String()
-		}
+	if why != "" {
 		return out
 	}
 	peak := shared.loads[risk.CPU].Peak()
 	usable := h.usableCapacity()
 	cpuFree := float64(usable.CPU) - peak.At(p)
-	memFree := float64(h.memoryFree(p))
+	memFree := float64(h.memoryFree(0, p))
 	for i, c := range classes {
 		byCPU, byMem := countFitting(cpuFree, float64(c.VCPU)), countFitting(memFree, float64(c.Memory))
 		s := &out[i]
@@ -113,8 +108,8 @@ func (h *Host) forecastHorizon(g timeGrid) time.Duration {
 	return time.Minute
 }
 
-// whyNoSlots says why the host cannot promise any slot; empty: it can.
-func (h *Host) whyNoSlots() string {
+// WhyClosed says why the host promises no room to anybody; empty: it does.
+func (h *Host) WhyClosed() string {
 	switch {
 	case h.Draining:
 		return "the host is being drained"

@@ -98,7 +98,7 @@ func (s State) NoteRefused(now time.Time, vm VMID, refused []RefusedDestination,
 		}
 		s.Backoffs = append(s.Backoffs, Backoff{VM: vm, Host: r.Host, Until: now.Add(lasts), Why: why})
 	}
-	s.Backoffs = s.Backoffs[max(0, len(s.Backoffs)-maxBackoffPairs):]
+	s.Backoffs = lastOf(s.Backoffs, maxBackoffPairs)
 	return s
 }
 
@@ -107,8 +107,7 @@ func (s State) NoteRefused(now time.Time, vm VMID, refused []RefusedDestination,
 // when the move starts.
 func (s State) NoteConclusion(now time.Time, c Conclusion, p Policy) State {
 	if l := c.lessons; l != nil {
-		s.Backoffs = slices.Concat(s.Backoffs, l.backoffs)
-		s.Backoffs = s.Backoffs[max(0, len(s.Backoffs)-maxBackoffPairs):]
+		s.Backoffs = lastOf(slices.Concat(s.Backoffs, l.backoffs), maxBackoffPairs)
 		if c.Decision.Action == ActionMove { // an earlier attempt may have had another destination
 			s.Followers = slices.DeleteFunc(slices.Clone(s.Followers), func(f Follower) bool { return f.Leader == c.Decision.VM })
 		}

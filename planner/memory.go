@@ -1,0 +1,43 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+)
+
+// HugePages are pages of one size that a host has set aside. A VM that consists of them
+// takes nothing from the host's other memory, and no other VM can use them.
+type HugePages struct {
+	SizeKiB int `json:"size_kib"`
+	Memory  MiB `json:"memory_mib"` // that VMs can use
+}
+
+// memoryFree is the memory in pages of a size that may still be allocated; 0 stands for ordinary
+// pages. VMs, leases and incoming VMs count. Where ordinary memory is overcommitted, their demand
+// must fit with probability p, too.
+func (h *Host) memoryFree(pageKiB int, p float64) MiB {
+	allocated, demand := MiB(0), newLoad(timeGrid{})
+	for i := range h.VMs {
+		if vm := &h.VMs[i]; vm.HugePageKiB == pageKiB && !h.isArriving(vm.ID) {
+			if allocated += vm.Memory; h.overcommits() && vm.Mem.Peak.Known() {
+				demand.add(&Demand{Peak: vm.Mem.Peak})
+			}
+		}
+	}
+	for _, n := range h.pendingNeeds() {
+		if n.HugePageKiB == pageKiB {
+			allocated += n.Memory
+			demand.add(&Demand{Peak: cmp.Or(n.Mem, new(ConstantDemand(float64(n.Memory)))).Peak})
+		}
+	}
+	usable := h.usableCapacity().Memory
+	switch i := slices.IndexFunc(h.HugePages, func(x HugePages) bool { return x.SizeKiB == pageKiB }); {
+	case pageKiB != 0 && i < 0:
+		return 0
+	case pageKiB != 0:
+		return h.HugePages[i].Memory - allocated
+	case h.overcommits():
+		return min(usable*MiB(h.MemoryOvercommit)-allocated, usable-MiB(demand.Peak().At(p)))
+	}
+	return usable - allocated
+}
