@@ -35,7 +35,7 @@ avoid. Meanwhile the agent may propose to move another VM.`,
 With the name of a VM, it is the latest decision about that VM. Migrations wait for
 approval when the agent runs in mode approve. "headroom plan" lists the planned ones.
 
-The agent checks the migration again in its next round. It starts if it is still
+The agent checks the migration again in its next planning round. It starts if it is still
 worthwhile, no rule forbids it and a host accepts the VM. That host can be another
 one than the decision names. An approval that has not been used expires after the
 time planner.approval_expires. That of a planned migration expires when the contention
