@@ -56,3 +56,12 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestDurationsHaveNoZeroUnits(t *testing.T) {
+	for d, want := range map[time.Duration]string{time.Hour: "1h", 90 * time.Minute: "1h30m", time.Minute: "1m",
+		10 * time.Second: "10s", 90 * time.Second: "1m30s", 20 * time.Minute: "20m", time.Hour + 30*time.Second: "1h0m30s"} {
+		if got := FormatDuration(d); got != want {
+			t.Errorf("%v is %q, want %q", d, got, want)
+		}
+	}
+}

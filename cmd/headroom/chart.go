@@ -9,7 +9,7 @@ import (
 
 	"github.com/go-analyze/charts"
 
-	"headroom/cmd/headroom/internal/words"
+	"headroom/agent/units"
 	"headroom/predict"
 )
 
@@ -65,7 +65,7 @@ func (t *backtestChart) writeFile(name, source string) error {
 		labels[i] = t.series.Start.Add(time.Duration(from+i) * t.series.Sample).Format(layout)
 	}
 	o := charts.NewLineChartOptionWithData([][]float64{demand, t.median[from:], t.p95[from:]})
-	o.Title.Text = fmt.Sprintf("%s, and its forecast made %s earlier", chartName(source), words.Duration(t.conf.Step*time.Duration(t.conf.Horizon)))
+	o.Title.Text = fmt.Sprintf("%s, and its forecast made %s earlier", chartName(source), units.FormatDuration(t.conf.Step*time.Duration(t.conf.Horizon)))
 	o.Theme = charts.GetTheme(charts.ThemeLight).WithSeriesColors(chartColors)
 	o.Legend.SeriesNames = []string{"demand", "forecast P50", "forecast P95"}
 	o.Legend.Offset = charts.OffsetStr{Left: charts.PositionRight, Top: "0"}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/agent/units"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -55,7 +56,7 @@ pause and resume are given on several hosts, the latest one counts.`,
 }
 
 func addWaitFlag(cmd *cobra.Command, wait *bool) {
-	cmd.Flags().BoolVar(wait, "wait", false, "return when every live host knows the order, or with exit code 5 after "+words.Duration(awareTimeout))
+	cmd.Flags().BoolVar(wait, "wait", false, "return when every live host knows the order, or with exit code 5 after "+units.FormatDuration(awareTimeout))
 }
 
 // resumeCmd cancels a pause.

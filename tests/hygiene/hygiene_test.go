@@ -107,7 +107,7 @@ var onlyImports = map[string][]string{
 	"cmd/headroom/internal/top":   {"headroom/agent/api", commandParts + "words", commandParts + "story", commandParts + "order"},
 	"cmd/headroom/internal/story": {"headroom/agent/api", commandParts + "words", commandParts + "order"},
 	"cmd/headroom/internal/order": {"headroom/agent/api", commandParts + "words"},
-	"cmd/headroom/internal/words": {"headroom/agent/api"},
+	"cmd/headroom/internal/words": {"headroom/agent/api", "headroom/agent/units"},
 }
 
 // bannedInPure lists the standard packages that the pure folders predict and planner must

@@ -4,5 +4,5 @@
 // An amount has two forms at most: one for a column, whose head names the unit and whose digits line up,
 // and a shorter one for a sentence or a label. Begin at numbers.go.
 //
-// The package must import only agent/api of this module.
+// The package must import only agent/api and agent/units of this module.
 package words

@@ -2,8 +2,9 @@ package words
 
 import (
 	"fmt"
-	"strings"
 	"time"
+
+	"headroom/agent/units"
 )
 
 // Seconds returns a length of time with as many digits as one can use: "80 ms", "1.5 s", "45 s", "2m30s".
@@ -16,7 +17,7 @@ func Seconds(s float64) string {
 	case s < 120:
 		return fmt.Sprintf("%.0f s", s)
 	}
-	return Duration(time.Duration(s * float64(time.Second)).Round(time.Second))
+	return units.FormatDuration(time.Duration(s * float64(time.Second)).Round(time.Second))
 }
 
 // OptionalSeconds is Seconds for a length of time that may not be known.
@@ -25,18 +26,6 @@ func OptionalSeconds(s *float64) string {
 		return Absent
 	}
 	return Seconds(*s)
-}
-
-// Duration returns d as a flag takes it, without trailing zero units: "1h" instead of "1h0m0s".
-func Duration(d time.Duration) string {
-	text := d.String()
-	if strings.HasSuffix(text, "m0s") {
-		text = strings.TrimSuffix(text, "0s")
-	}
-	if strings.HasSuffix(text, "h0m") {
-		text = strings.TrimSuffix(text, "0m")
-	}
-	return text
 }
 
 // Time returns the local time of day to the second, for records. It adds the date if t is more than 20

@@ -1,9 +1,6 @@
 package words
 
-import (
-	"testing"
-	"time"
-)
+import "testing"
 
 func TestNamesCannotSteerTheTerminal(t *testing.T) {
 	if got, want := Printable("web\x1b[2J\r\u202eü\t1"), `web\x1b[2J\r\u202eü`+"\t1"; got != want {
@@ -14,15 +11,6 @@ func TestNamesCannotSteerTheTerminal(t *testing.T) {
 func TestSlotsAreListedBySize(t *testing.T) {
 	if got := FreeSlots(map[string]int{"large": 0, "medium": 1, "small": 1, "xlarge": 0}); got != "small 1, medium 1, large 0, xlarge 0" {
 		t.Error(got)
-	}
-}
-
-func TestDurationsHaveNoZeroUnits(t *testing.T) {
-	for d, want := range map[time.Duration]string{time.Hour: "1h", 90 * time.Minute: "1h30m", time.Minute: "1m",
-		10 * time.Second: "10s", 90 * time.Second: "1m30s", 20 * time.Minute: "20m", time.Hour + 30*time.Second: "1h0m30s"} {
-		if got := Duration(d); got != want {
-			t.Errorf("%v is %q, want %q", d, got, want)
-		}
 	}
 }
 
