@@ -195,7 +195,13 @@ func TestMoveIsFollowed(t *testing.T) {
 		return `{"running":[{"class":"task","location":"hv2","description":"` + description +
 			`","resources":{"instances":["/1.0/instances/web` + query + `"]}}]}`
 	}
+	companion := func(status string) string {
+		return `{"` + strings.ToLower(status) + `":[{"class":"websocket","status":"` + status +
+			`","description":"Migrating instance","resources":{"instances":["/1.0/instances/web?project=shop"]}}]}`
+	}
 	for _, c := range []struct{ path, answer, want string }{
+		{"/1.0/operations", companion("Running"), "{true  false  }"},
+		{"/1.0/operations", companion("Pending"), "{false hv1 true  }"},
 		{wait, `{"type":"error","error_code":500,"error":"context deadline exceeded"}`, "{true  false  }"},
 		{wait, `{"type":"error","error_code":500,"error":"no space"}`, "{false hv1 true no space }"},
 		{"/1.0/operations", open("Migrating instance", "?project=shop"), "{true  false  }"},

@@ -59,8 +59,13 @@ func (all operations) describeJob(reference string) string {
 }
 
 // isMoving reports whether a member sends an instance. Only the sender can complete a move.
+//
+// A move is a task with a companion of class websocket. A companion that is pending sends nothing, and
+// stays for ever if the task fails before it has started it, as when the database has no leader.
 func (all operations) isMoving(reference string) bool {
-	return slices.ContainsFunc(all.findOpen(reference), func(o operation) bool { return strings.Contains(strings.ToLower(o.Description), "migrating") })
+	return slices.ContainsFunc(all.findOpen(reference), func(o operation) bool {
+		return strings.Contains(strings.ToLower(o.Description), "migrating") && (o.Class != "websocket" || o.Status != "Pending")
+	})
 }
 
 // describeLeftover says what a failed move has left at its destination, or "". If the sender's incusd dies,
