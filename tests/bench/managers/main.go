@@ -46,21 +46,17 @@ func main() {
 		Name: "managers", Title: "Managers", Summary: pageSummary, Parts: []string{"incus", "proxmox", "calls"},
 		Measure: func(ctx context.Context, run *runner.Run) (f figures, _ error) {
 			run.LacksSections = o.match.String() != ""
-			// The stand-in mostly waits, so it plays beside Incus. Its sections follow when both have ended.
+			// The situations mostly wait, so they are played beside Incus. The hundred processes of the
+			// part "calls" are not: emulated members need those cores for their heartbeats.
 			var standIn sync.WaitGroup
-			var situations, calls section
-			standIn.Go(func() {
-				if run.IsChosen("proxmox") {
-					situations = playSituations(ctx, &o, &f)
-				}
-				if run.IsChosen("calls") {
-					calls = countCalls(ctx, &o, &f)
-				}
-			})
+			var situations section
+			if run.IsChosen("proxmox") {
+				standIn.Go(func() { situations = playSituations(ctx, &o, &f) })
+			}
 			run.MeasurePart(ctx, "incus", func() error { return measureIncus(ctx, run, &o, &f) })
 			standIn.Wait()
 			run.MeasurePart(ctx, "proxmox", func() error { return situations.addTo(run) })
-			run.MeasurePart(ctx, "calls", func() error { return calls.addTo(run) })
+			run.MeasurePart(ctx, "calls", func() error { return countCalls(ctx, &o, &f).addTo(run) })
 			if f.incusFigures != nil {
 				f.CallsPerMinute = max(f.CallsPerMinute, f.Calls)
 			}
