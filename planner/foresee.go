@@ -12,7 +12,8 @@ import (
 )
 
 // A move that only foreseen contention makes worth its cost can wait. It starts when the VM and
-// the host are calm, because a copy then costs least. A plan reserves nothing: when it is due, all
+// the host are calm, because a copy then costs least. It never waits through a time in which the host
+// is above Policy.High: there any burst causes contention. A plan reserves nothing: when it is due, all
 // is weighed again.
 
 const (
@@ -70,7 +71,7 @@ func (r *Round) planAhead(d *Decision, c *candidate, e *Evaluation) []PlannedMov
 	for i := range plans {
 		lasts += plans[i].CopyTime + settleBetweenMoves
 	}
-	start := r.calmestStart(c, e, begins-planMargin-lasts)
+	start := r.calmestStart(c, e, min(begins, timeBelow(&r.host, r.p.High))-planMargin-lasts)
 	for i := range plans {
 		m := &plans[i]
 		m.StartAt, m.ContentionAt, m.Probability = r.now.Add(start), r.now.Add(begins), outlook.Probability
@@ -84,15 +85,17 @@ func (r *Round) planAhead(d *Decision, c *candidate, e *Evaluation) []PlannedMov
 	return plans
 }
 
-// isShortLater says whether the host lacks something in a step of the far forecast.
-func isShortLater(h *risk.Host) bool {
-	for step := range risk.FarSteps {
-		if h.Lack(risk.FirstFar+step) > 0 {
-			return true
-		}
+// timeBelow is for how long the far forecast has the host use at most a share of its limits.
+func timeBelow(h *risk.Host, share float64) time.Duration {
+	step := 0
+	for step < risk.FarSteps && h.Share(risk.FirstFar+step, &risk.Demand{}) <= share {
+		step++
 	}
-	return false
+	return time.Duration(step) * predict.NextDayStep
 }
+
+// isShortLater says whether the host lacks something in a step of the far forecast.
+func isShortLater(h *risk.Host) bool { return timeBelow(h, 1) < risk.FarSteps*predict.NextDayStep }
 
 // listMovesNeeded returns the move of a candidate, and those that must follow until the host is
 // not short of anything within the next day.

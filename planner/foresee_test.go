@@ -204,3 +204,22 @@ func TestSlotsLeaveRoomForTheNight(t *testing.T) {
 		t.Errorf("control: %d slots without the forecast of the night, want 3", got)
 	}
 }
+
+// A host that is nearly full has no room for what no forecast knows, such as a burst.
+func TestPlanDoesNotWaitThroughCrowdedHours(t *testing.T) {
+	n := newNight(nil)
+	n.add("a", "web", func(at time.Time) float64 {
+		if at.Hour() >= 23 || at.Hour() < 5 {
+			return 6.6 // with batch, 89 % of the host
+		}
+		return 6.1
+	})
+	n.add("a", "batch", nightly)
+	crowded := time.Date(2026, 9, 1, 23, 0, 0, 0, time.UTC)
+	if d := n.plan("a"); d.Action != ActionPlan {
+		t.Fatalf("no move is planned at 20:00:\n%s", explain(d))
+	}
+	if start := n.states["a"].Plans[0].StartAt; !start.Before(crowded) {
+		t.Errorf("the move is to start at %s, and the host is crowded from 23:00 on", start.Format("15:04"))
+	}
+}

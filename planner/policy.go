@@ -37,7 +37,7 @@ type Policy struct {
 	// The limits of this block bind only if they differ from those of DefaultPolicy.
 	//
 	// High is the pressure above which VMs may leave, and Low the load up to which a destination
-	// may be filled. A drain always fills destinations up to High.
+	// may be filled. A drain always fills destinations up to High, and a plan waits only below it.
 	High float64 `json:"high"`
 	Low  float64 `json:"low"`
 	// A move must gain GainFactor times its cost, MinGain, and MinGainShare of what the source's
