@@ -159,7 +159,8 @@ func (r *Round) recordInputs() {
 func (in *Inputs) setForecast(h *Host, loads *resourceLoads) {
 	steps, cpu := loads.expectedContention()
 	in.Horizon, in.Forecast.Peak = h.forecastHorizon(loads.grid), loads.loads[risk.CPU].Peak()
-	in.Contention, in.NonCPUContention = CoreSeconds(floats.Sum(steps)), CoreSeconds(max(0, floats.Sum(steps)-cpu))
+	all := floats.SumCompensated(steps) // the last digit of floats.Sum depends on where the slice lies in memory
+	in.Contention, in.NonCPUContention = CoreSeconds(all), CoreSeconds(max(0, all-cpu))
 	which, pressure := loads.scarcestResource()
 	if in.Pressure, in.ScarcestResource = pressure, ""; which != risk.CPU {
 		in.ScarcestResource = which.String()

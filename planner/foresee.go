@@ -116,7 +116,7 @@ func (r *Round) listMovesNeeded(first *candidate, e *Evaluation) []PlannedMove {
 // earliestContention is when the expected contention begins to matter, from now.
 func (s *resourceLoads) earliestContention() time.Duration {
 	steps, _ := s.expectedContention()
-	left := startShare * floats.Sum(steps)
+	left := startShare * floats.SumCompensated(steps)
 	return s.grid.step * time.Duration(max(0, slices.IndexFunc(steps, func(v float64) bool {
 		left -= v
 		return left <= 0
