@@ -88,8 +88,8 @@ func measureIncus(ctx context.Context, run *runner.Run, o *options, all *figures
 	}
 	for _, step := range []func() error{
 		func() error { return p.runCommands(ctx) },
+		func() error { return p.measureContainer(ctx, run) }, // before the moves, whose copies are the host's own load too
 		func() error { return p.moveGuests(ctx, o, slices.Concat(make([]fault, o.moves), agentFaults)) },
-		func() error { return p.measureContainer(ctx, run) },
 		func() error { return p.moveGuests(ctx, o, incusdFaults) }, // last, because they may leave Incus unable to go on
 	} {
 		if err = step(); err != nil {
