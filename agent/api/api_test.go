@@ -342,7 +342,7 @@ func TestSchemasMatchTypes(t *testing.T) {
 		Orphan{}, OverrideRequest{}, OverrideReply{}, Drain{}, DrainRequest{}, Pause{},
 		PauseRequest{}, AnswerReply{}, Plan{}, PlannedMove{}, Explanation{}, DecidingFactor{}, Outcome{}, Learned{}, LearnedLink{}, Problem{},
 		Order{}, Cluster{}, ClusterHost{}, Overview{}, Contention{}, Curve{}, OverviewVM{},
-		ClusterReport{}, HostReport{}, Report{}, MoveSum{}, ReportedMove{}}
+		ClusterReport{}, HostReport{}, Report{}, EarlierUse{}, MoveSum{}, ReportedMove{}}
 	types = append(types, List[VM]{}, List[Slot]{}, List[Member]{}, List[Orphan]{},
 		List[Offer]{}, List[Decision]{}, List[Migration]{}, List[Order]{}, List[Image]{})
 	types = append(types, Rule{}, VMRules{}, CheckedRule{}, RuleReport{}, RuleChange{}, List[VMRules]{})

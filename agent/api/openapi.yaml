@@ -840,10 +840,21 @@ components:
         measured_from: {type: string, format: date-time, nullable: true}
         measured_s: {type: number, description: how long the agent measured since then}
         contention_core_seconds: {type: number}
+        earlier: {$ref: '#/components/schemas/EarlierUse'}
         foreseen: {$ref: '#/components/schemas/Contention'}
         advised: {$ref: '#/components/schemas/MoveSum'}
         moved: {$ref: '#/components/schemas/MoveSum'}
         moves: {type: array, items: {$ref: '#/components/schemas/ReportedMove'}, description: 'the latest, newest first'}
+    EarlierUse:
+      type: object
+      description: 'The CPU that the present VMs of a host used together before its agent measured, such as by an imported past'
+      required: [from, peak_at, peak_cores, usable_cores, full_s]
+      properties:
+        from: {type: string, format: date-time}
+        peak_at: {type: string, format: date-time}
+        peak_cores: {type: number}
+        usable_cores: {type: number, description: of the host now}
+        full_s: {type: number, description: for how long they used so much that the host may move VMs away}
     MoveSum:
       type: object
       required: [moves, failed, measured, predicted_core_seconds, avoided_core_seconds, contention_core_seconds]

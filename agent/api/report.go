@@ -41,6 +41,8 @@ type Report struct {
 	MeasuredFrom *time.Time `json:"measured_from"`
 	MeasuredS    float64    `json:"measured_s"`
 	ContentionCS float64    `json:"contention_core_seconds"`
+	// Earlier is what is known of the time before MeasuredFrom; nil: nothing.
+	Earlier *EarlierUse `json:"earlier,omitempty"`
 	// Foreseen is the contention that is expected now; nil: none.
 	Foreseen *Contention `json:"foreseen,omitempty"`
 	// Advised are moves that headroom wanted, and that nobody made. Moved are those that it
@@ -49,6 +51,17 @@ type Report struct {
 	Moved   MoveSum `json:"moved"`
 	// Moves are the latest of both, newest first.
 	Moves []ReportedMove `json:"moves"`
+}
+
+// EarlierUse is the CPU that a host's present VMs used together before its agent measured, wherever they
+// ran. It is from means of five minutes, such as imported ones.
+type EarlierUse struct {
+	From        time.Time `json:"from"`
+	PeakAt      time.Time `json:"peak_at"`
+	PeakCores   float64   `json:"peak_cores"`
+	UsableCores float64   `json:"usable_cores"` // of the host now
+	// FullS is for how long they used so much that the host may move VMs away.
+	FullS float64 `json:"full_s"`
 }
 
 // MoveSum is the sum of some moves.

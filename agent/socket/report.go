@@ -30,6 +30,11 @@ func (s *Source) Report(ctx context.Context, back time.Duration) (api.Report, er
 	if err := s.addContention(&out); err != nil {
 		return out, err
 	}
+	fullShare, _ := s.opts.Policy().LoadLimits()
+	earlier, err := readEarlierUse(s.opts.Store, &v.Host, fullShare, &out)
+	if out.Earlier = earlier; err != nil {
+		return out, err
+	}
 	failed, err := s.failedMigrations(ctx, out.From)
 	if err != nil {
 		return out, err

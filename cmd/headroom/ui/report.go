@@ -64,6 +64,12 @@ func NewReportStory(r *api.ClusterReport, moves int) ReportStory {
 		if c := h.Foreseen; c != nil {
 			s.Findings = append(s.Findings, story.WillBeShort(h.Name, c.Resource, c.At, h.At))
 		}
+		if h.Earlier != nil {
+			s.Findings = append(s.Findings, describeEarlierUse(h.Name, h.Earlier))
+		}
+	}
+	if slices.ContainsFunc(s.Hosts, func(h ReportedHost) bool { return h.Earlier != nil }) {
+		s.Unknown = append(s.Unknown, "An imported past has what the VMs used, not what they lacked. `headroom simulate --cluster` replays it.")
 	}
 	s.Unknown = append(s.Unknown, describeLimits(&advised, &moved)...)
 	return s
@@ -107,6 +113,16 @@ func describeFindings(contention float64, advised, moved *api.MoveSum) []string 
 		out = append(out, "headroom saw no reason to move a VM.")
 	}
 	return out
+}
+
+// describeEarlierUse says how full a host's VMs would have made it before its agent measured.
+func describeEarlierUse(host string, e *api.EarlierUse) string {
+	full := "never nearly full"
+	if e.FullS > 0 {
+		full = "nearly full for " + roughTime(e.FullS/60)
+	}
+	return fmt.Sprintf("Before %s measured, from %s on, its present VMs used up to %s of its %s cores (%s). With them it was %s.",
+		host, formatDay(e.From), words.RoughCores(e.PeakCores), words.RoughCores(e.UsableCores), formatDay(e.PeakAt), full)
 }
 
 func times(n int) string {

@@ -16,6 +16,7 @@ func testReport() *api.ClusterReport {
 	value := func(v float64) *float64 { return &v }
 	return &api.ClusterReport{Name: "prod", At: storytest.Noon, From: from, Hosts: []api.HostReport{
 		{Name: "hv1", Report: &api.Report{At: storytest.Noon, From: from, Mode: "advise", MeasuredFrom: &measured, MeasuredS: 9 * 24 * 3600, ContentionCS: 5000,
+			Earlier: &api.EarlierUse{From: from, PeakAt: from, PeakCores: 7.8, UsableCores: 8, FullS: 5 * 3600},
 			Advised: api.MoveSum{Moves: 3, Measured: 2, PredictedCS: 3000, AvoidedCS: 3600, ContentionCS: 4000},
 			Moves: []api.ReportedMove{{At: storytest.Noon.Add(-time.Hour), Result: "advised",
 				VMName: "web<1>", To: "hv2", PredictedCS: value(20), AvoidedCS: value(30)}}}},
@@ -36,6 +37,8 @@ func TestReportStory(t *testing.T) {
 			"The moves would have spared them 60 core-minutes of it (90 %).",
 		"headroom moved a VM once. That spared the VMs 45 core-seconds of waiting for CPU; 50 core-seconds were predicted.",
 		"1 migration failed.",
+		"its present VMs used up to 7.8 of its 8 cores",
+		"With them it was nearly full for 5 hours.",
 		"hv2 is short of network bandwidth.",
 		"hv3 did not answer, so nothing of it is in this report: it did not answer in time.",
 		"hv1 has measured only since 22 February 2026",
