@@ -268,10 +268,10 @@ func TestOwnSingleFailureDoesNotFreeze(t *testing.T) {
 func TestOldFailuresAreForgotten(t *testing.T) {
 	var l Learned
 	l = l.Note(MigrationResult{At: epoch, VM: "db", To: "x", Why: "link cut"})
-	if n := len(ptr(l.Forget(epoch.Add(23 * time.Hour))).failuresOf("", "x")); n != 1 {
+	if n := len(ptr(l.Forget(epoch.Add(23*time.Hour))).failuresOf("", "x")); n != 1 {
 		t.Errorf("%d failures after 23 h, want 1", n)
 	}
-	if n := len(ptr(l.Forget(epoch.Add(25 * time.Hour))).failuresOf("", "x")); n != 0 {
+	if n := len(ptr(l.Forget(epoch.Add(25*time.Hour))).failuresOf("", "x")); n != 0 {
 		t.Errorf("%d failures after 25 h, want 0", n)
 	}
 }
