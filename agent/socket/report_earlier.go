@@ -2,6 +2,7 @@ package socket
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,12 +25,16 @@ func readEarlierUse(store Store, h *planner.Host, fullShare float64, r *api.Repo
 	}
 	cores := map[int64]float64{} // by Unix time
 	for i := range h.VMs {
-		points, err := store.Range(history.Key{VM: string(h.VMs[i].ID), Signal: history.CPUDemand}, r.From, until, reportStep)
-		if err != nil {
+		read := func(signal history.Signal) ([]history.Point, error) {
+			return store.Range(history.Key{VM: string(h.VMs[i].ID), Signal: signal}, r.From, until, reportStep)
+		}
+		demand, errDemand := read(history.CPUDemand)
+		used, errUsed := read(history.CPUUsed) // what `headroom import` writes
+		if err := errors.Join(errDemand, errUsed); err != nil {
 			return nil, fmt.Errorf("read the past of %s: %w", h.VMs[i].Name, err)
 		}
-		for _, p := range points {
-			cores[p.At.Unix()] += p.Mean
+		for _, p := range addUnwaited(nil, demand, used) {
+			cores[p.At.Unix()] += p.Cores
 		}
 	}
 	if time.Duration(len(cores))*step < minEarlierUse {

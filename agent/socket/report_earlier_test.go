@@ -17,7 +17,8 @@ func TestReportHasThePastFromBeforeTheAgent(t *testing.T) {
 	started := from.AddDate(0, 0, 2)
 	store := &historytest.Store{}
 	store.SetSeries(history.Key{VM: "web", Signal: history.CPUDemand}, func(time.Time) float64 { return 3 })
-	store.SetSeries(history.Key{VM: "batch", Signal: history.CPUDemand}, func(at time.Time) float64 {
+	store.SetSeries(history.Key{VM: "web", Signal: history.CPUUsed}, func(time.Time) float64 { return 2 }) // its demand comes first
+	store.SetSeries(history.Key{VM: "batch", Signal: history.CPUUsed}, func(at time.Time) float64 {
 		switch {
 		case !at.Before(started): // the agent has measured this itself
 			return 20
