@@ -59,7 +59,7 @@ var moveSituations = []Situation{
 	{Name: "the past is imported", guest: func(g *guest) { g.meanCPU = 0.25 }, prepare: hasNeighbour(func(g *guest) { g.meanCPU = 0.5 }),
 		play: inOrder(retryStep(expectOutput("h0", "status", "forecast for 2 of 2 VMs")),
 			expectOutput("h0", "simulate --cluster", "(?s)2 VMs on 3 hosts.*<nil>"),
-			expectOutput("h0", "report", "(?s)Before h0 measured, .* used up to [0-9.]+ of .*<nil>"))},
+			expectOutput("h0", "report", "(?s)Before h0 measured, .* used up to [0-9.]+ cores.*<nil>"))},
 	{Name: "another's move is counted, and the past follows", guest: func(g *guest) { g.meanCPU = 0.25 }, home: "h2",
 		play: inOrder(retryStep(expectOutput("h0", "status", "forecast for 1 of 1 VMs")),
 			changeState(func(s *state) { s.guests[web].meanCPU = 0 }), isMovedByHand("h2"),

@@ -117,12 +117,12 @@ func describeFindings(contention float64, advised, moved *api.MoveSum) []string 
 
 // describeEarlierUse says how full a host's VMs would have made it before its agent measured.
 func describeEarlierUse(host string, e *api.EarlierUse) string {
-	full := "never nearly full"
+	full := "They never came close to that."
 	if e.FullS > 0 {
-		full = "nearly full for " + roughTime(e.FullS/60)
+		full = "They were close to that, or above, for " + roughTime(e.FullS/60) + "."
 	}
-	return fmt.Sprintf("Before %s measured, from %s on, its present VMs used up to %s of its %s cores (%s). With them it was %s.",
-		host, formatDay(e.From), words.RoughCores(e.PeakCores), words.RoughCores(e.UsableCores), formatDay(e.PeakAt), full)
+	return fmt.Sprintf("Before %s measured, from %s on, its present VMs used up to %s cores together (%s). It has %s. %s",
+		host, formatDay(e.From), words.RoughCores(e.PeakCores), formatDay(e.PeakAt), words.RoughCores(e.UsableCores), full)
 }
 
 func times(n int) string {
