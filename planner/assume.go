@@ -125,8 +125,9 @@ func (s *quantileSum) add(q *predict.Quantiles, units float64) {
 }
 
 // ListAssumed lists the VMs whose demand is assumed, each with the reason.
-func ListAssumed(h Host) []string {
-	h = h.WithAssumedDemand()
+func ListAssumed(h Host) []string { return new(h.WithAssumedDemand()).listAssumed() }
+
+func (h *Host) listAssumed() []string {
 	out := []string{}
 	for i := range h.VMs {
 		if vm := &h.VMs[i]; vm.Assumed != "" {

@@ -12,7 +12,10 @@ import (
 // although the host as a whole may have cores to spare. Nobody moves because of it: the VMs
 // would be pinned to the same CPUs elsewhere, and their owner can pin them better.
 func ListCrowdedCPUs(h Host, p Policy) []string {
-	h = h.WithAssumedDemand()
+	return new(h.WithAssumedDemand()).listCrowdedCPUs(&p)
+}
+
+func (h *Host) listCrowdedCPUs(p *Policy) []string {
 	out := []string{}
 	g := h.forecastGrid()
 	known := map[string]bool{}

@@ -139,8 +139,8 @@ func (r *Round) recordInputs() {
 		Capacity: finiteCapacity(h.Capacity), Usable: finiteCapacity(h.usableCapacity()),
 		VMs: len(h.VMs), Leases: len(h.Leases), Incoming: len(h.Incoming), Outgoing: len(h.Outgoing), Peers: len(r.peers),
 		Missing: h.missingData(), MinGain: r.leastGain(), Risk: CoreSeconds(r.total.Total),
-		Assumed:     firstOf(ListAssumed(*h), p.MaxConsidered),
-		CrowdedCPUs: firstOf(ListCrowdedCPUs(*h, *p), p.MaxConsidered),
+		Assumed:     firstOf(h.listAssumed(), p.MaxConsidered),
+		CrowdedCPUs: firstOf(h.listCrowdedCPUs(p), p.MaxConsidered),
 		BrokenRules: firstOf(r.listBrokenRules(), p.MaxConsidered),
 	}
 	for i := range h.VMs {

@@ -34,13 +34,13 @@ func (h *Host) numaRefusals(need *Need) []Refusal {
 	var out refusalList
 	cpus, nodes := need.Placement.CPUs, []int(nil)
 	for _, b := range need.Placement.Bindings {
-		nodes = unionOf(nodes, b.Nodes)
+		nodes = append(nodes, b.Nodes...)
 	}
 	for _, n := range h.NUMANodes {
 		cpus, nodes = differenceOf(cpus, n.CPUs), differenceOf(nodes, []int{n.ID})
 	}
 	out.addIf(len(cpus) > 0, RefuseNUMA, "is pinned to CPU %s, which the host does not have", formatRanges(cpus))
-	out.addIf(len(nodes) > 0, RefuseNUMA, "is bound to NUMA node %s, which the host does not have", formatRanges(nodes))
+	out.addIf(len(nodes) > 0, RefuseNUMA, "is bound to NUMA node %s, which the host does not have", formatRanges(sortedSet(nodes)))
 	if len(out) > 0 {
 		return out
 	}
@@ -111,16 +111,14 @@ func nodeSetUnions(bindings []NUMABinding) [][]int {
 	for i := 0; i < len(out); i++ {
 		for _, b := range bindings {
 			if slices.ContainsFunc(b.Nodes, func(id int) bool { return slices.Contains(out[i], id) }) {
-				keep(unionOf(out[i], b.Nodes))
+				keep(sortedSet(slices.Concat(out[i], b.Nodes)))
 			}
 		}
 	}
 	return out
 }
 
-func unionOf(a, b []int) []int {
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
-}
+func sortedSet(ids []int) []int { return slices.Compact(slices.Sorted(slices.Values(ids))) }
 
 func differenceOf(a, b []int) []int {
 	return slices.DeleteFunc(slices.Clone(a), func(id int) bool { return slices.Contains(b, id) })

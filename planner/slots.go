@@ -66,7 +66,8 @@ func Slots(h Host, classes []SlotClass, p float64, now time.Time) []Slot {
 func (h *Host) countSlots(classes []SlotClass, p float64, now time.Time) []Slot {
 	g := h.forecastGrid()
 	horizon := h.forecastHorizon(g)
-	shared, why := newResourceLoads(g, risk.Limits{}), h.WhyClosed()
+	var shared resourceLoads
+	why := h.WhyClosed()
 	if why == "" {
 		shared = h.resourceLoads(g)
 		why = shared.fullResource(p)
