@@ -11,7 +11,7 @@ import (
 var templateFuncs = template.FuncMap{
 	"cores": words.RoughCores, "coresOf": words.OptionalCores, "mib": words.Memory,
 	"seconds": words.OptionalSeconds,
-	"capital": capitalize, "add": add, "sub": func(a, b float64) float64 { return tenth(a - b) },
+	"capital": capitalizeSentence, "add": sumToTenth, "sub": func(a, b float64) float64 { return tenth(a - b) },
 	"times":    func(n int, v float64) float64 { return float64(n) * v },
 	"percent":  percentOf,
 	"hostLink": hostLink, "decisionLink": decisionLink,
@@ -23,7 +23,7 @@ var templateFuncs = template.FuncMap{
 	},
 }
 
-func add(values ...float64) float64 {
+func sumToTenth(values ...float64) float64 {
 	sum := 0.0
 	for _, v := range values {
 		sum += v
@@ -31,8 +31,8 @@ func add(values ...float64) float64 {
 	return tenth(sum)
 }
 
-// capitalize begins a sentence, unless its first word is a name.
-func capitalize(s string) string {
+// capitalizeSentence begins a sentence, unless its first word is a name.
+func capitalizeSentence(s string) string {
 	for _, word := range []string{"a ", "an ", "the ", "no ", "moving ", "it ", "open ", "this ", "steady", "burst"} {
 		if strings.HasPrefix(s, word) {
 			return strings.ToUpper(s[:1]) + s[1:]

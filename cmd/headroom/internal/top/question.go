@@ -18,9 +18,9 @@ type question struct {
 	hosts []string // that the VM could go to
 }
 
-// ask returns the question before the order that a key stands for, or says why the order
+// chooseQuestion returns the question before the order that a key stands for, or says why the order
 // is not possible.
-func (s *screen) ask(key string) (*question, string) {
+func (s *screen) chooseQuestion(key string) (*question, string) {
 	if s.cluster == nil || !slices.Contains([]string{"p", "d", "m", "a", "r"}, key) {
 		return nil, "Press ? for the keys."
 	}
@@ -38,13 +38,13 @@ func (s *screen) ask(key string) (*question, string) {
 		return nil, fmt.Sprintf("Orders for %s are given on %s. Choose a line of %s, or run headroom top there.", l.host, l.host, own)
 	}
 	if i := slices.IndexFunc(s.cluster.Hosts, func(h api.ClusterHost) bool { return h.Self }); ok && i >= 0 && s.cluster.Hosts[i].Overview != nil {
-		return s.askOwn(key, l, s.cluster.Hosts[i].Overview)
+		return s.chooseOwnQuestion(key, l, s.cluster.Hosts[i].Overview)
 	}
 	return nil, "Choose a line first."
 }
 
-// askOwn returns the question before an order to this host.
-func (s *screen) askOwn(key string, l line, own *api.Overview) (*question, string) {
+// chooseOwnQuestion returns the question before an order to this host.
+func (s *screen) chooseOwnQuestion(key string, l line, own *api.Overview) (*question, string) {
 	switch key {
 	case "d":
 		if own.Draining {
@@ -67,8 +67,8 @@ func (s *screen) askOwn(key string, l line, own *api.Overview) (*question, strin
 	return &question{order: answer, args: order.Arguments{What: own.Waiting[0].ID}}, ""
 }
 
-// answer takes the answer to a question. Only y gives the order.
-func (t *terminal) answer(key string) tea.Cmd {
+// takeAnswer takes the answer to a question. Only y gives the order.
+func (t *terminal) takeAnswer(key string) tea.Cmd {
 	q := t.question
 	if key == "tab" && len(q.hosts) > 0 {
 		i := slices.Index(q.hosts, q.args.To) + 1

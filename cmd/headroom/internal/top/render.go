@@ -202,7 +202,7 @@ func (s *screen) columnWidths(columns []column, lines []line) []int {
 		}
 		widths[i] = len(c.head)
 		for _, l := range lines {
-			widths[i] = max(widths[i], ansi.StringWidth(plain(l.cells[i])))
+			widths[i] = max(widths[i], ansi.StringWidth(printableLine(l.cells[i])))
 		}
 	}
 	return widths
@@ -214,7 +214,7 @@ func joinCells(columns []column, widths []int, cells []string) string {
 		if widths[i] == 0 {
 			continue
 		}
-		text := plain(cells[i])
+		text := printableLine(cells[i])
 		space := strings.Repeat(" ", max(0, widths[i]-ansi.StringWidth(text)))
 		if c.right {
 			text, space = space+text, ""
@@ -226,7 +226,7 @@ func joinCells(columns []column, widths []int, cells []string) string {
 
 // fit cuts a text off at the edge of the window.
 func (s *screen) fit(style ansi.Style, text string) string {
-	return style.Styled(ansi.Truncate(plain(text), s.width, "…"))
+	return style.Styled(ansi.Truncate(printableLine(text), s.width, "…"))
 }
 
 // wrap breaks a text into lines, at most so many.
@@ -234,7 +234,7 @@ func (s *screen) wrap(text string, style ansi.Style, most int) []string {
 	if text == "" {
 		return nil
 	}
-	lines := strings.Split(ansi.Wrap(plain(text), s.width, ""), "\n")
+	lines := strings.Split(ansi.Wrap(printableLine(text), s.width, ""), "\n")
 	lines = lines[:min(len(lines), most)]
 	for i := range lines {
 		lines[i] = style.Styled(lines[i])
@@ -242,8 +242,8 @@ func (s *screen) wrap(text string, style ansi.Style, most int) []string {
 	return lines
 }
 
-// plain returns a text as one line that cannot command the terminal. Names come from other hosts.
-func plain(text string) string { return words.Printable(oneLine.Replace(text)) }
+// printableLine returns a text as one line that cannot command the terminal. Names come from other hosts.
+func printableLine(text string) string { return words.Printable(oneLine.Replace(text)) }
 
 var oneLine = strings.NewReplacer("\t", " ", "\n", " ")
 

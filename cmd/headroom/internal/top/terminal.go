@@ -91,7 +91,7 @@ func (t *terminal) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		}
 		return t, nil
 	case tea.KeyPressMsg:
-		return t, t.press(msg.String())
+		return t, t.handleKey(msg.String())
 	}
 	return t, nil
 }
@@ -122,8 +122,8 @@ func (t *terminal) clientOf(host string) *api.Client {
 	return t.client.On(host)
 }
 
-// explain asks why a VM stays or moved, or why a decision was made.
-func (t *terminal) explain(host, what, title string) tea.Cmd {
+// askExplanation asks why a VM stays or moved, or why a decision was made.
+func (t *terminal) askExplanation(host, what, title string) tea.Cmd {
 	client := t.clientOf(host)
 	return func() tea.Msg {
 		e, err := client.Explain(t.ctx, what)
@@ -134,8 +134,8 @@ func (t *terminal) explain(host, what, title string) tea.Cmd {
 	}
 }
 
-// press does what a key stands for.
-func (t *terminal) press(key string) tea.Cmd {
+// handleKey does what a key stands for.
+func (t *terminal) handleKey(key string) tea.Cmd {
 	t.notice = ""
 	switch {
 	case key == "ctrl+c":
@@ -143,9 +143,9 @@ func (t *terminal) press(key string) tea.Cmd {
 	case key == "ctrl+z":
 		return tea.Suspend
 	case t.question != nil:
-		return t.answer(key)
+		return t.takeAnswer(key)
 	case t.text != nil:
-		t.pressInText(key)
+		t.handleKeyInText(key)
 		return nil
 	}
 	switch key {
@@ -176,15 +176,15 @@ func (t *terminal) press(key string) tea.Cmd {
 	case "s":
 		t.sortBy = (t.sortBy + 1) % sortCount
 	case "enter":
-		return t.open()
+		return t.openChosenLine()
 	default:
-		t.question, t.notice = t.ask(key)
+		t.question, t.notice = t.chooseQuestion(key)
 	}
 	return nil
 }
 
-// pressInText moves in a text, or closes it.
-func (t *terminal) pressInText(key string) {
+// handleKeyInText moves in a text, or closes it.
+func (t *terminal) handleKeyInText(key string) {
 	switch key {
 	case "up", "k":
 		t.scroll = max(0, t.scroll-1)
@@ -195,8 +195,8 @@ func (t *terminal) pressInText(key string) {
 	}
 }
 
-// open shows more about the chosen line.
-func (t *terminal) open() tea.Cmd {
+// openChosenLine shows more about the chosen line.
+func (t *terminal) openChosenLine() tea.Cmd {
 	l, ok := t.chosenLine()
 	if !ok {
 		return nil
@@ -210,9 +210,9 @@ func (t *terminal) open() tea.Cmd {
 			t.notice = "An operator asked for this migration."
 			return nil
 		}
-		return t.explain(l.host, l.decision, "Why "+l.vm+"?")
+		return t.askExplanation(l.host, l.decision, "Why "+l.vm+"?")
 	case vmList:
-		return t.explain(l.host, l.key, "Why does "+l.vm+" stay, or why did it move?")
+		return t.askExplanation(l.host, l.key, "Why does "+l.vm+" stay, or why did it move?")
 	}
-	return t.explain(l.host, l.key, "Why was this decided?")
+	return t.askExplanation(l.host, l.key, "Why was this decided?")
 }
