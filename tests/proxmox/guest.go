@@ -120,7 +120,7 @@ func (p *process) askMonitor(command string) (string, error) {
 func (p *process) stop() {
 	if p != nil {
 		_ = p.cmd.Process.Kill() // fails if it has ended
-		_ = p.cmd.Wait()         // expectOutput that it was killed
+		_ = p.cmd.Wait()         // says that it was killed
 		_ = os.Remove(p.pidFile) // QEMU had no time to
 	}
 }
