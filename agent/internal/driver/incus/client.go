@@ -59,7 +59,7 @@ func New() *Manager {
 	if _, err := os.Stat(m.runDir + "/unix.socket"); err == nil { // as some distributions have it
 		m.socket = m.runDir + "/unix.socket"
 	}
-	m.client = rest.Client{URL: "http://incus", Transport: &http.Transport{
+	m.client = rest.Client{URL: "http://incus", Budget: rest.Budget{MoveCalls: moveCalls}, Transport: &http.Transport{
 		// incusd accepts nobody else until a new connection has sent its first bytes. A pool may keep one
 		// that it has dialled and then not needed, and every command of incus on this host would hang.
 		DisableKeepAlives: true,

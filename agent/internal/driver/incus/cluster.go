@@ -60,7 +60,7 @@ type member struct {
 }
 
 func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
-	return m.cluster.Get(ctx, clusterAge, func(ctx context.Context) (c cluster, err error) {
+	return m.cluster.Get(ctx, m.client.StretchAge(clusterAge, 4), func(ctx context.Context) (c cluster, err error) {
 		if c.server, err = getFromAPI[server](ctx, m, "/1.0"); err != nil {
 			return c, err
 		}
@@ -111,7 +111,9 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 		info.AdviseOnly = "this Incus is no member of a cluster"
 		return info, nil
 	}
-	self, err := m.member.Get(ctx, memberAge, func(ctx context.Context) (member, error) { return m.readMember(ctx, c.nodeName()) })
+	self, err := m.member.Get(ctx, m.client.StretchAge(memberAge, 1), func(ctx context.Context) (member, error) {
+		return m.readMember(ctx, c.nodeName())
+	})
 	if err == nil && self.Status != online {
 		info.Maintenance = fmt.Sprintf("Incus has %s as %s", c.nodeName(), strings.ToLower(self.Status))
 		info.AdviseOnly = info.Maintenance

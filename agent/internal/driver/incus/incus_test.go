@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"headroom/agent/internal/driver/managed"
-	"headroom/agent/internal/driver/rest"
 	"headroom/agent/platform"
 	"headroom/planner"
 )
@@ -69,7 +68,8 @@ func newFake(t *testing.T, all ...instance) (*Manager, *fakeDaemon) {
 		"/1.0/instances/web":         string(first),
 		"/1.0/instances/web/backups": `[]`,
 	}}
-	m := &Manager{client: rest.Client{URL: "http://incus", Transport: d}, runDir: t.TempDir(), netDir: t.TempDir()}
+	m := New()
+	m.client.Transport, m.runDir, m.netDir = d, t.TempDir(), t.TempDir()
 	for _, port := range []string{"lan/brif/eth1", "incusbr0/brif/tap1", "incusbr0/brif/incusbr0-mtu"} {
 		if err := os.MkdirAll(filepath.Join(m.netDir, port), 0o755); err != nil {
 			t.Fatal(err)

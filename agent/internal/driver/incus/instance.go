@@ -87,7 +87,7 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 	if err != nil {
 		return nil, err
 	}
-	list, err := m.list.Get(ctx, rest.ListAge, func(ctx context.Context) (l listing, err error) {
+	list, err := m.list.Get(ctx, m.client.StretchAge(rest.ListAge, 2), func(ctx context.Context) (l listing, err error) {
 		path := "/1.0/instances?recursion=1&all-projects=true"
 		if c.server.Environment.IsClustered { // so that it asks no other member
 			path += "&filter=" + url.QueryEscape("location eq "+c.nodeName())

@@ -136,6 +136,9 @@ const (
 	waitSeconds = "15"
 	// waitHasEnded is the error with which it then says that the operation goes on.
 	waitHasEnded = "context deadline exceeded"
+	// moveCalls are all calls of a short move, and the list of VMs after it. FollowMove cannot wait for room:
+	// the operation would be forgotten.
+	moveCalls = 12
 )
 
 // FollowMove asks where the VM is only when no operation moves it: until then Incus has it at its

@@ -67,14 +67,12 @@ type Manager struct {
 
 	mu      sync.Mutex
 	details map[string]details // by Domain.ID; guarded by mu
-	// wasBusy is when a move was last checked or followed; guarded by mu
-	wasBusy time.Time
 }
 
 // New returns the manager of this host. It asks nothing yet.
 func New() *Manager {
 	m := &Manager{root: "/", details: map[string]details{}}
-	m.client = rest.Client{URL: address + "/api2/json", Transport: &http.Transport{
+	m.client = rest.Client{URL: address + "/api2/json", Budget: rest.Budget{MoveCalls: moveCalls}, Transport: &http.Transport{
 		// No certificate of a node has to name the loopback address, and any user could listen on the port
 		// while pveproxy is down. So the certificate must be the very one in the node's files.
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true, VerifyConnection: m.checkCertificate},

@@ -43,7 +43,7 @@ type options struct {
 }
 
 func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
-	return m.cluster.Get(ctx, clusterAge, func(ctx context.Context) (cluster, error) {
+	return m.cluster.Get(ctx, m.client.StretchAge(clusterAge, 3), func(ctx context.Context) (cluster, error) {
 		c := cluster{hasQuorum: true, online: map[string]bool{}}
 		status, err := getFromAPI[[]statusEntry](ctx, m, "/cluster/status")
 		if err != nil {
@@ -63,7 +63,7 @@ func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
 		if c.node == "" {
 			return c, errors.New("the cluster's status does not name this node: see pvecm status")
 		}
-		if c.replicas, err = m.replicas.Get(ctx, optionsAge, m.readReplicas); err != nil {
+		if c.replicas, err = m.replicas.Get(ctx, m.client.StretchAge(optionsAge, 3), m.readReplicas); err != nil {
 			return c, err
 		}
 		c.ha, err = m.readHA(ctx)
@@ -120,7 +120,9 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 	if err != nil {
 		return platform.HostInfo{}, err
 	}
-	o, err := m.options.Get(ctx, optionsAge, func(ctx context.Context) (options, error) { return getFromAPI[options](ctx, m, "/cluster/options") })
+	o, err := m.options.Get(ctx, m.client.StretchAge(optionsAge, 1), func(ctx context.Context) (options, error) {
+		return getFromAPI[options](ctx, m, "/cluster/options")
+	})
 	info := platform.HostInfo{Platform: c.platformName(), Node: c.node, CPUModel: readProcessor()}
 	for _, name := range listInterfaces() {
 		if !guestInterface.MatchString(name) {

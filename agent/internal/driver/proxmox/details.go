@@ -19,10 +19,11 @@ import (
 )
 
 const (
-	// backgroundStep is the time between two steps in the background. Each makes two calls.
-	backgroundStep = 10 * time.Second
-	// busyPause is how long the background rests after a call about a move.
-	busyPause = 30 * time.Second
+	// backgroundStep is the time between two steps in the background, and stepCalls what each costs. That is what
+	// the lists leave of the calls of a minute. After a step that had nothing to do comes idleStep.
+	backgroundStep = 15 * time.Second
+	stepCalls      = 2
+	idleStep       = 5 * time.Second
 	// How long details are kept: of any VM, of one that they keep from moving, and of one that is about to move.
 	detailsAge   = time.Hour
 	blockedAge   = 3 * time.Minute
@@ -73,12 +74,6 @@ func (m *Manager) detailsOf(id string) details {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.details[id]
-}
-
-func (m *Manager) noteBusy() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.wasBusy = time.Now()
 }
 
 // onlyReads reports whether the token may migrate none of the VMs that were checked.
@@ -208,31 +203,26 @@ func (p *precondition) describeLacks(node string) string {
 
 // Run reads the details and the past of one VM after the other.
 func (m *Manager) Run(ctx context.Context, a driver.Agent) error {
-	tick := time.NewTicker(backgroundStep)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for wait := idleStep; driver.Sleep(ctx, wait); {
 		c, _ := m.cluster.Last()
 		guests, err := m.list.Last()
-		if err != nil {
+		if wait = idleStep; err != nil || !m.client.HasRoom(stepCalls) {
 			continue
 		}
 		switch g, wantsPast := m.chooseGuest(guests); {
 		case g == nil:
+			continue
 		case wantsPast:
 			err = m.importPast(ctx, a, c.node, g)
 		default:
 			err = m.readDetails(ctx, c.node, g)
 			a.RequestInventory()
 		}
-		if err != nil && ctx.Err() == nil {
+		if wait = backgroundStep; err != nil && ctx.Err() == nil {
 			a.Logger.Debug("not all is known of a VM, and it is asked for again", "err", err)
 		}
 	}
+	return nil
 }
 
 // chooseGuest returns the VM whose turn it is, or nil: first those that were never checked, then those without
@@ -243,9 +233,6 @@ func (m *Manager) chooseGuest(guests []guest) (next *guest, wantsPast bool) {
 	maps.DeleteFunc(m.details, func(id string, _ details) bool {
 		return !slices.ContainsFunc(guests, func(g guest) bool { return g.id == id })
 	})
-	if time.Since(m.wasBusy) < busyPause {
-		return nil, false
-	}
 	var oldest, withoutPast *guest
 	for i := range guests {
 		g := &guests[i]

@@ -64,7 +64,7 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 	if err != nil {
 		return nil, err
 	}
-	guests, err := m.list.Get(ctx, rest.ListAge, func(ctx context.Context) ([]guest, error) {
+	guests, err := m.list.Get(ctx, m.client.StretchAge(rest.ListAge, 1), func(ctx context.Context) ([]guest, error) {
 		all, err := getFromAPI[[]guest](ctx, m, "/nodes/"+url.PathEscape(c.node)+"/qemu")
 		var running []guest
 		for _, g := range all {
@@ -116,7 +116,6 @@ func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool,
 	if i < 0 {
 		return platform.Domain{}, false, nil
 	}
-	m.noteBusy()
 	c, _ := m.cluster.Last()
 	g, err := getFromAPI[guest](ctx, m, guestPath(c.node, string(guests[i].VMID))+"/status/current")
 	if isNotHere(err) || err == nil && (g.PID <= 0 || !m.readProcess(&g) || g.id != id) {

@@ -19,7 +19,6 @@ import (
 
 // CheckMove asks Proxmox VE's own check, and whether the VM runs: one that does not would move cold.
 func (m *Manager) CheckMove(ctx context.Context, vmid, node string) error {
-	m.noteBusy()
 	c, _ := m.cluster.Last()
 	ha, err := m.readServices(ctx)
 	if err != nil {
@@ -97,11 +96,17 @@ const (
 	haPatience = 150 * time.Second
 	// clockSlack is by how much the clocks of two nodes may differ.
 	clockSlack = 5 * time.Second
+	// moveCalls are those of two Lookups, CheckMove and OrderMove.
+	moveCalls = 8
+	// followCalls are those of FollowMove at the end of a move, the list of VMs after it, and one list meanwhile.
+	followCalls = 6
 )
 
 // FollowMove goes by the tasks of the VM at its source, and then by where the cluster has it.
 func (m *Manager) FollowMove(ctx context.Context, o managed.Order) (managed.Place, error) {
-	m.noteBusy()
+	if err := m.client.AwaitRoom(ctx, followCalls); err != nil {
+		return managed.Place{}, err
+	}
 	query := url.Values{"vmid": {o.Reference}, "source": {"all"}, "since": {strconv.FormatInt(o.At.Add(-clockSlack).Unix(), 10)}}
 	tasks, err := getFromAPI[[]task](ctx, m, "/nodes/"+url.PathEscape(o.From)+"/tasks?"+query.Encode())
 	if c, _ := m.cluster.Last(); err != nil && (o.From == c.node || c.online[o.From]) { // a source that is dead moves nothing
@@ -112,14 +117,16 @@ func (m *Manager) FollowMove(ctx context.Context, o managed.Order) (managed.Plac
 		return place, nil
 	}
 	ha, err := m.readServices(ctx)
-	if s := ha.services["vm:"+o.Reference]; err != nil || s.isMoving() {
-		return managed.Place{IsMoving: s.isMoving(), Failure: place.Failure}, err
+	s := ha.services["vm:"+o.Reference]
+	isAwaited := request != nil && (!ha.hasMaster || time.Since(time.Unix(int64(request.Ended), 0)) < haPatience)
+	if err != nil || s.isMoving() || isAwaited && s.CRMState == "started" && string(s.Node) == o.From {
+		return managed.Place{IsMoving: err == nil, Failure: place.Failure}, err
 	}
 	if err := m.findGuest(ctx, o.Reference, &place); err != nil {
 		return managed.Place{}, err
 	}
 	if request != nil && place.Node == o.From {
-		if !ha.hasMaster || time.Since(time.Unix(int64(request.Ended), 0)) < haPatience {
+		if isAwaited {
 			return managed.Place{IsMoving: true}, nil
 		}
 		place.Failure = "HA has not carried out the request: see journalctl -u pve-ha-crm on its master"

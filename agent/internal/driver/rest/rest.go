@@ -1,5 +1,5 @@
-// Package rest asks a manager's HTTP API, and keeps its answers for a time. Begin at Client. It knows no
-// manager, and must not import one.
+// Package rest asks a manager's HTTP API, counts the calls, and keeps the answers for a time. Begin at Client.
+// It knows no manager, and must not import one.
 package rest
 
 import (
@@ -26,6 +26,7 @@ type Client struct {
 	Transport http.RoundTripper
 	// URL begins the address of each request.
 	URL string
+	Budget
 }
 
 // Answer is what came of a request.
@@ -49,6 +50,7 @@ func (c *Client) Call(ctx context.Context, method, path string, header http.Head
 	if idle, ok := c.Transport.(interface{ CloseIdleConnections() }); ok && request.Close {
 		idle.CloseIdleConnections()
 	}
+	c.noteCall()
 	response, err := c.Transport.RoundTrip(request)
 	if err != nil {
 		return Answer{}, err

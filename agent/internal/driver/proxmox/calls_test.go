@@ -1,0 +1,71 @@
+package proxmox
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"path"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"headroom/agent/internal/driver/managed/managedtest"
+)
+
+// fakeAPI is node a, with more guests than the test leaves time to check. The first is under HA, which takes
+// half of a move to begin its copy.
+type fakeAPI struct {
+	lasts   time.Duration
+	ordered atomic.Pointer[time.Time]
+}
+
+func (f *fakeAPI) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Method == http.MethodPost {
+		f.ordered.Store(new(time.Now()))
+	}
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(`{"data":` + f.answerRequest(r) + `}`))}, nil
+}
+
+func (f *fakeAPI) answerRequest(r *http.Request) string {
+	node, state, tasks := "a", "started", ""
+	switch ordered := f.ordered.Load(); {
+	case ordered == nil:
+	case time.Since(*ordered) >= f.lasts:
+		node, tasks = "b", `{"type":"qmigrate","status":"OK"},`
+	case time.Since(*ordered) >= f.lasts/2:
+		state, tasks = "migrate", `{"type":"qmigrate","status":"RUNNING"},`
+	}
+	switch name := path.Base(r.URL.Path); {
+	case r.Method == http.MethodPost:
+		return `"ours"`
+	case name == "tasks":
+		return fmt.Sprintf(`[%s{"upid":"ours","type":"hamigrate","status":"OK","endtime":%d}]`, tasks, f.ordered.Load().Unix())
+	case name == "status":
+		return `[{"type":"cluster","name":"c","quorate":1},{"name":"a","local":1,"online":1},{"name":"b","online":1}]`
+	case strings.Contains(r.URL.Path, "/ha/status/"):
+		return fmt.Sprintf(`[{"type":"master","status":"a (active, now)"},
+			{"type":"service","sid":"vm:100","node":%q,"crm_state":%q,"request_state":"started"}]`, node, state)
+	case name == "resources":
+		return fmt.Sprintf(`[{"vmid":100,"node":%q}]`, node)
+	case name == "qemu":
+		var guests []string
+		for i := range 30 {
+			guests = append(guests, fmt.Sprintf(`{"vmid":%d,"pid":7}`, 100+i))
+		}
+		return "[" + strings.Join(guests, ",") + "]"
+	case name == "current", name == "migrate":
+		return `{"vmid":100,"pid":7,"qmpstatus":"running","running":1}`
+	}
+	return "null"
+}
+
+func TestCallsStayWithinTheirLimit(t *testing.T) {
+	managedtest.CheckCalls(t, func(t *testing.T, lasts time.Duration) managedtest.Subject {
+		m := New()
+		m.root, m.client.Transport = t.TempDir(), &fakeAPI{lasts: lasts}
+		writeFile(t, m, tokenFile, "headroom@pve!agent="+secret, 0o600)
+		writeFile(t, m, "proc/7/cmdline", "kvm", 0o600)
+		return managedtest.Subject{Manager: m, Client: &m.client, From: "a", To: "b"}
+	})
+}
