@@ -37,6 +37,8 @@ type fakeManager struct {
 	fails   bool
 	answer  error // to an order, which is carried out unless it is refused
 	onOrder func()
+	// leftovers are what a node sees of a failed move, by its name.
+	leftovers map[string]string
 }
 
 // fakeManagerNode is what one host sees of it.
@@ -117,6 +119,7 @@ func (n *fakeManagerNode) OrderMove(_ context.Context, o managed.Order) (task st
 
 func (n *fakeManagerNode) FollowMove(_ context.Context, o managed.Order) (p managed.Place, err error) {
 	n.m.change(func() {
+		p.Leftover = n.m.leftovers[n.name]
 		if p.IsMoving = n.m.moving[o.Reference]; n.m.isAway {
 			err = errors.New("away")
 		}
@@ -223,6 +226,28 @@ func TestManagedMoveEndsAsTheManagerSays(t *testing.T) {
 			f.startMove(0, "h1")
 			if end := f.awaitEnd(); end.Outcome != c.outcome || f.runnersOf(web) != c.home || m.countOrders() != 1 {
 				t.Errorf("%s: %d orders, on %s, %+v", name, m.countOrders(), f.runnersOf(web), end)
+			}
+		})
+	}
+}
+
+func TestManagedDestinationTellsOfWhatAFailedMoveHasLeft(t *testing.T) {
+	for _, leftover := range []string{"", "a process is left"} {
+		underManager(t, "advise", func(f *fleet, m *fakeManager, _ string) {
+			m.change(func() { m.fails, m.leftovers = true, map[string]string{"h1": leftover} })
+			f.startMove(0, "h1")
+			f.awaitEnd()
+			_, before, _ := f.hosts[1].agent.events.EventsAfter("")
+			f.runFor(2 * time.Minute)
+			events, _, _ := f.hosts[1].agent.events.EventsAfter(before)
+			alarms := ""
+			for _, e := range events {
+				if e.Kind == "alarm" {
+					alarms += e.Text
+				}
+			}
+			if alarms != leftover {
+				t.Errorf("alarms %q, want %q", alarms, leftover)
 			}
 		})
 	}

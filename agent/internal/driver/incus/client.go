@@ -43,8 +43,8 @@ const (
 type Manager struct {
 	client rest.Client
 	socket string
-	// runDir has a folder for each VM that runs, and netDir one for each network interface.
-	runDir, netDir string
+	// runDir has a folder for each VM that runs, netDir one for each network interface, procDir one for each process.
+	runDir, netDir, procDir string
 
 	cluster rest.Cache[cluster]
 	member  rest.Cache[member]
@@ -55,7 +55,7 @@ type Manager struct {
 
 // New returns the manager of this host. It asks nothing yet.
 func New() *Manager {
-	m := &Manager{socket: dataDir + "/unix.socket", runDir: "/run/incus", netDir: "/sys/class/net"}
+	m := &Manager{socket: dataDir + "/unix.socket", runDir: "/run/incus", netDir: "/sys/class/net", procDir: "/proc"}
 	if _, err := os.Stat(m.runDir + "/unix.socket"); err == nil { // as some distributions have it
 		m.socket = m.runDir + "/unix.socket"
 	}

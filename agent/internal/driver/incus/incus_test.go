@@ -139,6 +139,24 @@ func TestWhatKeepsAVMHereIsSaidWithItsMend(t *testing.T) {
 	}
 }
 
+func TestVMWaitsUntilItsProjectAndNetworkAreKnown(t *testing.T) {
+	const known, ownNetworks = `[{"name":"shop"}]`, `[{"name":"shop","config":{"features.networks":"true"}}]`
+	for _, c := range []struct{ projects, network, job string }{
+		{`[]`, "lan", "the first look at its project"},
+		{known, "new", "the first look at its network new"},
+		{known, "lan", ""},
+		{ownNetworks, "ovn0", ""},
+	} {
+		in := newWeb()
+		in.Devices["eth0"] = device{"type": "nic", "network": c.network}
+		m, daemon := newFake(t, in)
+		daemon.answers["/1.0/projects"] = c.projects
+		if d := readFirst(t, m); d.Job != c.job {
+			t.Errorf("%+v: it waits for %q", c, d.Job)
+		}
+	}
+}
+
 func TestRulesAreReadInTheirProjectAndWrittenBack(t *testing.T) {
 	in := newWeb()
 	in.Own = map[string]string{"user.headroom.anti-affinity": "db, default_dns,group:Web", "user.headroom.host.should-not": "hv3", "user.headroom.pin": "no"}
@@ -213,6 +231,33 @@ func TestMoveIsFollowed(t *testing.T) {
 		if p, err := m.FollowMove(t.Context(), managed.Order{Reference: "shop/web", From: "hv1", To: "hv2", Task: "t"}); err != nil ||
 			!strings.HasPrefix(fmt.Sprint(p), c.want) {
 			t.Errorf("%s: %v, %v", c.answer, p, err)
+		}
+	}
+}
+
+// TestQEMUThatIsLeftAtTheDestinationIsFound: after incusd has died there, no operation tells of it.
+func TestQEMUThatIsLeftAtTheDestinationIsFound(t *testing.T) {
+	for _, c := range []struct {
+		location    string
+		isQEMU, has bool
+	}{{"hv2", true, true}, {"hv2", false, false}, {"hv1", true, false}} {
+		in := newWeb()
+		in.Location = c.location
+		m, _ := newFake(t, in)
+		if _, err := m.HostInfo(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		pidFile := m.runDir + "/shop_web/qemu.pid"
+		arguments := map[bool]string{true: "qemu\x00-pidfile\x00" + pidFile + "\x00", false: "bash\x00"}[c.isQEMU]
+		m.procDir = t.TempDir()
+		for path, text := range map[string]string{pidFile: "884\n", m.procDir + "/884/cmdline": arguments} {
+			if err := errors.Join(os.Mkdir(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		p, err := m.FollowMove(t.Context(), managed.Order{Reference: "shop/web", From: "hv2", To: "hv1"})
+		if err != nil || strings.Contains(p.Leftover, "process 884") != c.has {
+			t.Errorf("%+v: %+v, %v", c, p, err)
 		}
 	}
 }

@@ -150,12 +150,12 @@ func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.
 	dom := platform.Domain{ID: idOf(in), Name: in.fullName(), Reference: in.domainReference(), State: in.domainState(), Persistent: true, Migratable: true,
 		Hardware: platform.Hardware{Platform: c.platformName()}, Job: busy.describeJob(in.domainReference())}
 	if dom.State.Live() {
-		text, _ := os.ReadFile(filepath.Join(m.runDir, in.fullName(), "qemu.pid")) // without it, the sampler says that there is no process
-		dom.PID, _ = strconv.Atoi(strings.TrimSpace(string(text)))
+		dom.PID = m.readPID(in) // without it, the sampler says that there is no process
 	}
 	if dom.State == platform.Paused {
 		dom.Job = cmp.Or(dom.Job, "its pause")
 	}
+	dom.Job = cmp.Or(dom.Job, c.describeUnknown(in))
 	readRules(&dom, in)
 	m.checkLive(&dom, in)
 	readSize(&dom, in)
@@ -178,6 +178,34 @@ func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.
 		dom.Hardware.Claims = append(dom.Hardware.Claims, platform.Claim{Kind: claimGroups, Value: group, Place: "the target of its launch"})
 	}
 	return dom
+}
+
+func (m *Manager) pidFileOf(in *instance) string {
+	return filepath.Join(m.runDir, in.fullName(), "qemu.pid")
+}
+
+// readPID returns the last process of an instance on this host, or 0.
+func (m *Manager) readPID(in *instance) int {
+	text, _ := os.ReadFile(m.pidFileOf(in))
+	pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
+	return pid
+}
+
+// describeUnknown is the job of a VM whose project or network is newer than c, or "". Either may keep it here.
+func (c *cluster) describeUnknown(in *instance) string {
+	project := findObject(c.projects, in.Project)
+	if project.Name == "" {
+		return "the first look at its project"
+	}
+	if in.Project != defaultProject && isTrue(project.Config["features.networks"]) { // those are of OVN, and not listed
+		return ""
+	}
+	for _, name := range slices.Sorted(maps.Keys(in.Devices)) {
+		if network := in.Devices[name]["network"]; network != "" && findObject(c.networks, network).Name == "" {
+			return "the first look at its network " + network
+		}
+	}
+	return ""
 }
 
 // backupsAge is how long a VM that was found with backups is taken to have some.

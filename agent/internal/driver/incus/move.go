@@ -7,7 +7,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
+	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -78,6 +81,18 @@ func (all operations) describeLeftover(reference string) string {
 		}
 	}
 	return ""
+}
+
+// describeProcess says that this host has a QEMU of a VM that is on another member, or "". If the receiver's incusd
+// dies, its QEMU stays, and no operation tells of it.
+func (m *Manager) describeProcess(in *instance) string {
+	pid := m.readPID(in)
+	arguments, _ := os.ReadFile(filepath.Join(m.procDir, strconv.Itoa(pid), "cmdline")) // the process is gone
+	if !slices.Contains(strings.Split(string(arguments), "\x00"), m.pidFileOf(in)) {
+		return ""
+	}
+	return fmt.Sprintf("%s is on %s, and its failed move has left process %d of QEMU on this host: see \"After a failed move\" in %s",
+		in.fullName(), in.Location, pid, guide)
 }
 
 func describeBackups(reference string) string {
@@ -166,7 +181,11 @@ func (m *Manager) FollowMove(ctx context.Context, o managed.Order) (place manage
 	if rest.StatusOf(err) == http.StatusNotFound {
 		return place, nil
 	}
-	if c, _ := m.cluster.Last(); err != nil && o.From != c.nodeName() { // only its own member describes a VM
+	c, _ := m.cluster.Last()
+	if err == nil && o.To == c.nodeName() && in.Location != o.To {
+		place.Leftover = cmp.Or(m.describeProcess(&in), place.Leftover)
+	}
+	if err != nil && o.From != c.nodeName() { // only its own member describes a VM
 		if source, errSource := m.readMember(ctx, o.From); errSource == nil && source.Status == "Offline" {
 			return managed.Place{Node: o.From, Failure: o.From + " is offline"}, nil
 		}

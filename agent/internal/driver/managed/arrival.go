@@ -14,9 +14,13 @@ import (
 	"headroom/planner/negotiate"
 )
 
-// leasePoll is the time between two questions of a destination to its manager. It only asks once
-// its lease is older than its time to live.
-const leasePoll = 20 * time.Second
+const (
+	// leasePoll is the time between two questions of a destination to its manager. It only asks once
+	// its lease is older than its time to live.
+	leasePoll = 20 * time.Second
+	// leftoverTries is how often a manager that does not answer is asked what a failed move has left.
+	leftoverTries = 10
+)
 
 // arrival is a lease of this host.
 type arrival struct {
@@ -124,9 +128,25 @@ func (d *Driver) closeArrival(vm planner.VMID, lease planner.LeaseID, state nego
 	if state == negotiate.DestOwned {
 		r.SentAway, r.HeldUntil = time.Time{}, time.Time{}
 		r.addMove(a.Host, a.Moves, time.Now())
+	} else {
+		_ = d.addWork(func(ctx context.Context) { d.findLeftover(ctx, vm, &a) }) // a host that is so busy does without
 	}
 	d.noteRecord(vm, r)
 	d.notifyArrival(vm, &a, reason)
+}
+
+// findLeftover raises an alarm if a move that has failed has left something here, which the source may not see.
+func (d *Driver) findLeftover(ctx context.Context, vm planner.VMID, a *arrival) {
+	for try := 0; try < leftoverTries && driver.Sleep(ctx, clearPatience); try++ {
+		place, err := d.manager.FollowMove(ctx, a.Order)
+		if err != nil {
+			continue
+		}
+		if place.Leftover != "" && !place.IsMoving {
+			d.raiseAlarm(vm, place.Leftover)
+		}
+		return
+	}
 }
 
 func (d *Driver) notifyArrival(vm planner.VMID, a *arrival, reason string) {

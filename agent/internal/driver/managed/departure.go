@@ -163,7 +163,7 @@ func (d *Driver) followDeparture(ctx context.Context, vm planner.VMID, dep depar
 		}
 		if limit := d.agent.Policy().MaxCopyTime; !hasAlarmed && !dep.Order.WithDisks && time.Since(dep.Order.At) > limit {
 			hasAlarmed = true
-			d.raiseAlarm(vm, dep.Host, fmt.Sprintf("the move to %s has not ended within %s, and headroom cannot cancel it: look at the manager's task %s",
+			d.raiseAlarm(vm, fmt.Sprintf("the move to %s has not ended within %s, and headroom cannot cancel it: look at the manager's task %s",
 				dep.Order.To, limit, dep.Order.Task))
 		}
 	}
@@ -172,7 +172,7 @@ func (d *Driver) followDeparture(ctx context.Context, vm planner.VMID, dep depar
 // concludeDeparture ends a move that the manager has done with.
 func (d *Driver) concludeDeparture(ctx context.Context, vm planner.VMID, dep departure, place Place, failure string, result migration.Result) {
 	if place.Leftover != "" {
-		d.raiseAlarm(vm, dep.Host, place.Leftover)
+		d.raiseAlarm(vm, place.Leftover)
 	}
 	var reason string
 	switch {
@@ -180,7 +180,7 @@ func (d *Driver) concludeDeparture(ctx context.Context, vm planner.VMID, dep dep
 		result.Outcome, reason = negotiate.OutcomeAborted, "the VM was removed"
 	case !place.IsLive:
 		result.Outcome, reason = negotiate.OutcomeLost, joinReasons("the VM is on "+place.Node+" and does not run", failure)
-		d.raiseAlarm(vm, dep.Host, fmt.Sprintf("after its move to %s the manager has the VM on %s, where it does not run. "+
+		d.raiseAlarm(vm, fmt.Sprintf("after its move to %s the manager has the VM on %s, where it does not run. "+
 			"Unless somebody has stopped it, make sure that only one host has a process of it, if any, and resume or start it", dep.Order.To, place.Node))
 	case place.Node == dep.Order.To:
 		result.Outcome, reason = negotiate.OutcomeMoved, place.Failure
@@ -252,7 +252,7 @@ func (d *Driver) notifyDeparture(vm planner.VMID, dep departure) {
 	d.agent.Notify(migration.Update{VM: vm, Attempt: dep.Attempt, Role: migration.RoleSource, Peer: dep.Host, State: string(dep.State)})
 }
 
-func (d *Driver) raiseAlarm(vm planner.VMID, to planner.HostID, text string) {
+func (d *Driver) raiseAlarm(vm planner.VMID, text string) {
 	d.log.Error("a migration needs an operator", "vm", vm, "alarm", text)
-	d.agent.Notify(migration.Update{VM: vm, Role: migration.RoleSource, Peer: to, Alarm: text})
+	d.agent.Alarm(string(vm), text)
 }
