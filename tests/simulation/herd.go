@@ -28,6 +28,7 @@ type HerdConfig struct {
 // of the fleet.
 func Herd(c HerdConfig) HerdResult {
 	w := newWorld(Config{Seed: c.Seed, Agents: c.Agents, Hot: c.Hot, Scale: c.Scale, MaxIncoming: c.MaxIncoming, Calm: true})
+	defer w.endSearches()
 	if c.AtOnce {
 		w.policy.MaxJitter = 0
 	}

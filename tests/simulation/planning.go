@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -112,7 +113,7 @@ func (w *world) publishDigest(h *host) {
 // listPeers returns the other hosts as gossip shows them to h. Each digest takes up to a
 // second to each receiver, and one in fifty up to a minute.
 func (w *world) listPeers(h *host) []planner.Peer {
-	out := w.scratch[:0] // Decide does not keep it
+	out := make([]planner.Peer, 0, len(w.hosts))
 	for _, o := range w.hosts {
 		if o == h {
 			continue
@@ -133,7 +134,6 @@ func (w *world) listPeers(h *host) []planner.Peer {
 		}
 		out = append(out, p)
 	}
-	w.scratch = out
 	return out
 }
 
@@ -176,30 +176,61 @@ func (w *world) planRound(h *host) {
 		return
 	}
 	host := w.withLeases(h, w.viewHost(h), h.agent.dest.Leases())
-	d, state := planner.Decide(w.wallClock(h), host, w.listPeers(h), h.agent.state, w.policy, w.rng)
-	h.agent.state = state
-	if d.Action != planner.ActionMove || len(d.Candidates) == 0 {
+	round := planner.BeginRound(w.wallClock(h), host, w.listPeers(h), h.agent.state, w.policy, w.rng)
+	if h.agent.state = round.State; len(round.Decision.Candidates) == 0 {
 		return
 	}
 	h.agent.probing = true
 	life := h.agent.starts
-	w.schedule(d.Delay, func() {
-		if h.agent.starts != life {
-			return
+	w.schedule(round.Decision.Delay, func() {
+		if h.agent.starts == life {
+			w.finishRound(h, round)
 		}
-		w.probeHosts(h, w.vmOf[d.VM], *d.Need, d.Candidates, func(offers []planner.Offer) {
-			h.agent.probing = false
-			w.chooseDestination(h, &d, host, offers)
-		})
 	})
 }
 
-// chooseDestination chooses among the offers, as the agent does.
-func (w *world) chooseDestination(h *host, d *planner.Decision, src planner.Host, offers []planner.Offer) {
-	c := d.Conclude(src, offers, w.policy)
-	h.agent.state = h.agent.state.NoteConclusion(w.wallClock(h), c, w.policy)
-	if len(c.Destinations) > 0 {
-		w.startAttempt(h, w.vmOf[d.VM], c.Destinations, d)
+// probe is one question of a round to other hosts.
+type probe struct {
+	need  planner.Need
+	hosts []planner.HostID
+}
+
+// finishRound chooses VM and destination, as the agent does. Round.Finish waits for the answers to each of its
+// probes, so it runs as a coroutine that goes on when they have come in virtual time.
+func (w *world) finishRound(h *host, round *planner.Round) {
+	var offers []planner.Offer
+	var c planner.Conclusion
+	nextProbe, stop := iter.Pull(func(yield func(probe) bool) {
+		c = round.Finish(func(need planner.Need, hosts []planner.HostID) []planner.Offer {
+			if !yield(probe{need, hosts}) {
+				return nil
+			}
+			return offers
+		})
+	})
+	if last := w.searches[h]; last != nil { // its agent has died
+		last()
+	}
+	w.searches[h] = stop
+	var goOn func([]planner.Offer)
+	goOn = func(answers []planner.Offer) {
+		offers = answers
+		if p, asks := nextProbe(); asks {
+			w.probeHosts(h, w.vmOf[p.need.VM], p.need, p.hosts, goOn)
+			return
+		}
+		h.agent.probing, h.agent.state = false, h.agent.state.NoteConclusion(w.wallClock(h), c, w.policy)
+		if len(c.Destinations) > 0 && c.Decision.Action == planner.ActionMove {
+			w.startAttempt(h, w.vmOf[c.Decision.VM], c.Destinations, &c.Decision)
+		}
+	}
+	goOn(nil)
+}
+
+// endSearches ends the coroutines that still wait at the end of a run.
+func (w *world) endSearches() {
+	for _, stop := range w.searches {
+		stop()
 	}
 }
 

@@ -19,6 +19,7 @@ const (
 // Run simulates a fleet. The same configuration gives the same result.
 func Run(cfg Config) Result {
 	w := newWorld(cfg)
+	defer w.endSearches()
 	for _, h := range w.hosts {
 		w.publishDigest(h)
 		w.repeatEvery(w.drawDuration(0, 50*time.Second), 50*time.Second, func() { w.publishDigest(h) })

@@ -87,11 +87,12 @@ type world struct {
 	limits    negotiate.Limits
 	parted    func(a, b int) bool // messages from a to b do not arrive
 	partition int                 // number of the present partition
-	scratch   []planner.Peer
-	settling  bool // the faults have ended, and no migration begins
-	leases    map[negotiate.LeaseID]grant
-	stats     Result
-	broken    string
+	// searches has for each host what ends its last call of Round.Finish, if that still waits for offers.
+	searches map[*host]func()
+	settling bool // the faults have ended, and no migration begins
+	leases   map[negotiate.LeaseID]grant
+	stats    Result
+	broken   string
 }
 
 // vm is a VM, wherever it is.
@@ -136,7 +137,7 @@ type rates struct {
 
 func newWorld(cfg Config) *world {
 	rng := rand.New(rand.NewPCG(cfg.Seed, 0x6865616472))
-	w := &world{cfg: cfg, rng: rng, hostOf: map[negotiate.HostID]int{}, vmOf: map[negotiate.VMID]int{},
+	w := &world{cfg: cfg, rng: rng, searches: map[*host]func(){}, hostOf: map[negotiate.HostID]int{}, vmOf: map[negotiate.VMID]int{},
 		policy: planner.DefaultPolicy(), leases: map[negotiate.LeaseID]grant{}, parted: func(int, int) bool { return false }}
 	w.policy.Mode = planner.ModeAuto
 	// With an operator's limits the checks can tell whether a VM's history travels with it. The

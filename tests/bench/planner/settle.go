@@ -127,6 +127,5 @@ func totalContention(hosts []planner.Host, p planner.Policy) float64 {
 
 // hostContention is the contention expected on one host within an hour, in core-seconds.
 func hostContention(h *planner.Host, p planner.Policy) float64 {
-	d, _ := planner.Decide(epoch, *h, nil, planner.State{}, p, rand.New(rand.NewPCG(1, 1)))
-	return float64(d.Inputs.Contention)
+	return float64(planner.BeginRound(epoch, *h, nil, planner.State{}, p, rand.New(rand.NewPCG(1, 1))).Decision.Inputs.Contention)
 }
