@@ -105,7 +105,7 @@ func (m *Machine) consoleEnd() string {
 	if err != nil {
 		return err.Error()
 	}
-	return lastLines(string(b), 5)
+	return lastLines(string(b), 40)
 }
 
 // sshArgs are the arguments of ssh before the command. The first call opens a connection
@@ -128,12 +128,18 @@ func (m *Machine) RunQuietly(ctx context.Context, command string) error {
 	return err
 }
 
+// sshHasFailed is the exit status of ssh when it has no connection, as when the kernel has crashed.
+const sshHasFailed = 255
+
 // RunInput is Run with standard input.
 func (m *Machine) RunInput(ctx context.Context, in io.Reader, command string) (string, error) {
 	cmd := m.group.Command(ctx, append(m.sshArgs(), command)...)
 	var out, complaint bytes.Buffer
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = in, &out, &complaint
 	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) { // the shared connection stays open
+		if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == sshHasFailed {
+			err = fmt.Errorf("%w (its console says: %s)", err, m.consoleEnd())
+		}
 		return out.String(), fmt.Errorf("%s: %s: %w: %s", m.Name(), command, err, lastLines(out.String()+complaint.String(), 12))
 	}
 	return out.String(), nil
