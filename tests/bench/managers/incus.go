@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"time"
 
@@ -70,7 +71,7 @@ func measureIncus(ctx context.Context, run *runner.Run, o *options, all *figures
 	defer func() { err = errors.Join(err, g.Down()) }()
 	all.incusFigures = &incusFigures{}
 	p := &pair{incusFigures: all.incusFigures, from: g.Machine(1), to: g.Machine(2), guest: "web",
-		table: "| killed | outcome | seconds | processes left by Incus |\n| --- | --- | --: | --: |\n"}
+		table: "| killed | outcome | seconds | left by Incus |\n| --- | --- | --: | --- |\n"}
 	for _, step := range []func(context.Context) error{
 		func(ctx context.Context) error {
 			return errors.Join(p.from.RunQuietly(ctx, logRequests), p.to.RunQuietly(ctx, logRequests))
@@ -89,6 +90,7 @@ func measureIncus(ctx context.Context, run *runner.Run, o *options, all *figures
 	for _, step := range []func() error{
 		func() error { return p.runCommands(ctx) },
 		func() error { return p.measureContainer(ctx, run) }, // before the moves, whose copies are the host's own load too
+		func() error { return p.playSettings(ctx, run, o) },
 		func() error { return p.moveGuests(ctx, o, slices.Concat(make([]fault, o.moves), agentFaults)) },
 		func() error { return p.moveGuests(ctx, o, incusdFaults) }, // last, because they may leave Incus unable to go on
 	} {
@@ -134,7 +136,7 @@ func (p *pair) runCommands(ctx context.Context) error {
 const launchBusyContainer = `mkdir -p busy/rootfs/{sbin,proc,sys,dev} && cd busy && cp --parents -L /bin/sh $(ldd /bin/sh | grep -o '/[^ ]*') rootfs &&
 	printf '#!/bin/sh\nwhile :; do :; done\n' >rootfs/sbin/init && chmod +x rootfs/sbin/init &&
 	printf 'architecture: x86_64\ncreation_date: 1\n' >metadata.yaml && tar cf ../busy.tar . --transform 's,^./,,' &&
-	incus image import ../busy.tar --alias busy && incus launch busy busy --no-profiles --storage local --target $HOSTNAME -c security.privileged=true`
+	incus image import ../busy.tar --alias busy && incus launch --quiet busy busy --no-profiles --storage local --target $HOSTNAME -c security.privileged=true`
 
 // measureContainer measures how a busy container lowers the capacity of its host.
 func (p *pair) measureContainer(ctx context.Context, run *runner.Run) error {
@@ -185,10 +187,23 @@ func (p *pair) moveGuest(ctx context.Context, f fault) error {
 		p.Faults++
 	}
 	left, err := p.findGuest(ctx, ended, before[len(before)-1])
-	line := fmt.Sprintf("| %v | %s | %.0f | %d |\n", f, ended.Outcome, seconds, left)
+	line := fmt.Sprintf("| %v | %s | %.0f | %s |\n", f, ended.Outcome, seconds, p.describeLeft(ctx, left))
 	fmt.Fprint(os.Stderr, line, ended.Reason, "\n")
 	p.table += line
 	return err
+}
+
+// describeLeft says whether the other host has raised an alarm about the processes that it has of the guest.
+func (p *pair) describeLeft(ctx context.Context, processes int) string {
+	if processes == 0 {
+		return "nothing"
+	}
+	soon, cancel := context.WithTimeout(ctx, 3*time.Minute)
+	defer cancel()
+	if err := p.to.WaitLog(soon, regexp.MustCompile(`alarm="`+p.guest+` is on .* has left process`)); err != nil {
+		return "a QEMU, WITHOUT an alarm"
+	}
+	return "a QEMU, with an alarm"
 }
 
 // killDaemon kills a daemon, once the source's agent has sent more than a number of orders. It returns

@@ -1,0 +1,82 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+
+	"headroom/tests/bench/runner"
+)
+
+// setting is something that an administrator does in Incus, and what headroom must say and do then.
+type setting struct {
+	name string
+	// script runs on the guest's member, with the other one in $other. It leaves all as it has found it.
+	script string
+}
+
+// scriptHead defines `says PATTERN COMMAND...`, which repeats a command of headroom until it prints that.
+const scriptHead = `set -e
+	says() {
+		local pattern=$1 end=$((SECONDS + 300)) out; shift
+		until out=$(headroom "$@" 2>&1) || true; grep -qE -- "$pattern" <<<"$out"; do
+			[ $SECONDS -lt $end ] || { echo "headroom $* does not say $pattern: $out" >&2; return 1; }
+			sleep 10
+		done
+		printf '$ headroom %s\n%s\n' "$*" "$out"
+	}
+	`
+
+var settings = []setting{
+	{"Incus rebalances: headroom only advises", `
+		incus config set cluster.rebalance.interval=600
+		says 'rebalances the cluster itself' doctor
+		incus config unset cluster.rebalance.interval`},
+	{"an evacuated member takes no VM", `
+		incus cluster evacuate --force $other
+		says 'evacuated' doctor web
+		says 'evacuated' migrate web --to $other --wait
+		incus cluster restore --force $other
+		says '1 of 1 host' doctor web`},
+	{"a VM of a restricted project stays in its cluster group, and moves within it", `
+		incus cluster group create eu
+		incus cluster group add $HOSTNAME eu
+		incus project create shop -c features.images=false -c restricted=true -c restricted.cluster.groups=eu \
+			-c restricted.cluster.target=allow -c restricted.virtual-machines.lowlevel=allow
+		incus profile show default | incus profile edit default --project shop
+		incus launch --quiet tiny db --vm --project shop
+		says 'project shop keeps it in the cluster groups eu' doctor shop_db
+		says 'cluster groups eu' migrate shop_db --to $other --wait
+		incus cluster group add $other eu
+		says '1 of 1 host' doctor shop_db
+		says "runs on $other" migrate shop_db --to $other --wait
+		incus delete --force db --project shop`},
+	{"a move by hand is listed, and so is the way back", `
+		incus move web --target $other
+		says "web .* $other .* other" migrations
+		incus move web --target $HOSTNAME
+		says 'web +running' vms
+		says '1 of 1 host' doctor web`},
+}
+
+// playSettings stops at the first that goes wrong, because the cluster is then not as the next one expects it.
+func (p *pair) playSettings(ctx context.Context, run *runner.Run, o *options) (err error) {
+	var table strings.Builder
+	table.WriteString("| situation | result |\n| --- | --- |\n")
+	for _, s := range settings {
+		if err != nil || !o.match.MatchString(s.name) {
+			continue
+		}
+		out, errRun := p.from.Run(ctx, "other="+p.to.Name()+"; "+scriptHead+s.script)
+		result := "right"
+		if fmt.Fprint(os.Stderr, out); errRun != nil {
+			result, err = "WRONG", fmt.Errorf("%s: %w", s.name, errRun)
+			fmt.Fprintln(os.Stderr, err) // the stand-in may play for a long time yet
+		}
+		fmt.Fprintf(&table, "| %s | %s |\n", s.name, result)
+	}
+	run.Page.ShowSection("What is done in Incus", "A situation is right if `headroom doctor`, `migrate` and `migrations` say and do what they should.",
+		table.String())
+	return err
+}
