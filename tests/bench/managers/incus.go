@@ -267,7 +267,8 @@ func (p *pair) replaceGuest(ctx context.Context) (err error) {
 		_ = p.from.RunQuietly(ctx, "timeout 60 incus delete --force "+p.guest) // one that stays is stopped, and in nobody's way
 		p.guest += "x"
 		if err = cmp.Or(err, p.from.LaunchTinyGuest(ctx, p.guest, "")); err == nil {
-			return p.from.RunQuietly(ctx, "until headroom vms | grep -q "+p.guest+" || [ $SECONDS -gt 120 ]; do sleep 2; done")
+			// Incus may have a member as offline for a while after it was killed.
+			return p.from.RunQuietly(ctx, scriptHead+"says '1 of 1 host' doctor "+p.guest)
 		}
 		fmt.Fprintln(os.Stderr, "no new guest yet:", err)
 	}

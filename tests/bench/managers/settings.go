@@ -52,7 +52,7 @@ var settings = []setting{
 		says '1 of 1 host' doctor shop_db
 		says "runs on $other" migrate shop_db --to $other --wait
 		incus delete --force db --project shop`},
-	{"a move by hand is listed, and so is the way back", `
+	{"a move by hand is listed", `
 		incus move web --target $other
 		says "web .* $other .* other" migrations
 		incus move web --target $HOSTNAME
