@@ -83,8 +83,8 @@ func moveVM(t *testing.T, s Subject) time.Duration {
 	if err := errors.Join(errRequest, errStart, errCheck, err); err != nil {
 		t.Fatal(err)
 	}
-	for next := time.Now(); ; time.Sleep(time.Until(next)) {
-		next = time.Now().Add(tick)
+	for {
+		next := time.Now().Add(tick)
 		place, err := m.FollowMove(ctx, o)
 		if err != nil {
 			t.Fatal(err)
@@ -97,6 +97,7 @@ func moveVM(t *testing.T, s Subject) time.Duration {
 			}
 			return time.Since(o.At)
 		}
+		time.Sleep(time.Until(next))
 	}
 }
 
