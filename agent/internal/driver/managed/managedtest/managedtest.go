@@ -1,4 +1,5 @@
-// Package managedtest has the checks that every managed.Manager must pass. Only tests may import it.
+// Package managedtest has the checks that every managed.Manager must pass. Begin at CheckCalls.
+// It must import no manager, and only tests may import it.
 package managedtest
 
 import (
