@@ -208,7 +208,7 @@ func (w *world) finishRound(h *host, round *planner.Round) {
 			return offers
 		})
 	})
-	if last := w.searches[h]; last != nil { // its agent has died
+	if last := w.searches[h]; last != nil { // it still waits if its agent has died
 		last()
 	}
 	w.searches[h] = stop

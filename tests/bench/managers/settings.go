@@ -12,7 +12,7 @@ import (
 // setting is something that an administrator does in Incus, and what headroom must say and do then.
 type setting struct {
 	name string
-	// script runs on the guest's member, with the other one in $other. It leaves all as it has found it.
+	// script runs on the guest's member, with the other one in $other. It leaves the guest there, free to move.
 	script string
 }
 
