@@ -107,9 +107,10 @@ generate: ## compile the eBPF programs; needs clang 14
 verify-generate: generate ## check that the committed eBPF objects match their sources
 	@git diff --exit-code -- bpf tests/bench || { echo "the eBPF objects differ from their sources: run make generate with clang 14 and commit the result"; exit 1; }
 
-promises: ## at a release: make what the code offers and writes now the promise that tests/compat holds
-	$(GO) test -count 1 ./tests/compat -release
-	$(GO) test -count 1 ./cmd/headroom -run TestReleased -release
+promises: ## at a release: add what the code offers and writes now to the promises that tests/compat holds (RELEASE=NAME)
+	@test -n "$(RELEASE)" || { echo "name the release: make promises RELEASE=v1.2.3"; exit 1; }
+	$(GO) test -count 1 ./tests/compat -release $(RELEASE)
+	$(GO) test -count 1 ./agent ./cmd/headroom -run TestReleased -release $(RELEASE)
 
 reference: ## calculate the reference values of package predict with R; git diff shows changes
 	@.ci/deps bench-predict

@@ -25,13 +25,11 @@ var exampleValues = map[string]string{
 // it takes N arguments, and "COMMAND: --FLAG TYPE [-SHORT]" that it has such a flag.
 func TestReleasedCommands(t *testing.T) {
 	today := listCommands(newRoot(io.Discard, io.Discard))
-	for _, line := range promised.Lines(t, "../../tests/compat/testdata/commands.txt", today) {
+	promised.CheckEach(t, "commands.txt", today, func(line string) bool {
 		name, promise, _ := strings.Cut(line, ": ")
 		cmd, rest, err := newRoot(io.Discard, io.Discard).Find(strings.Fields(name)[1:])
-		if err != nil || len(rest) > 0 || !keepsPromise(cmd, strings.Fields(promise)) {
-			promised.ReportBroken(t, line)
-		}
-	}
+		return err == nil && len(rest) == 0 && keepsPromise(cmd, strings.Fields(promise))
+	})
 }
 
 func listCommands(cmd *cobra.Command) []string {
@@ -84,5 +82,5 @@ func TestReleasedExitCodes(t *testing.T) {
 	} {
 		today = append(today, fmt.Sprintf("%d %s", exitCode(err), name))
 	}
-	promised.Check(t, "../../tests/compat/testdata/exit-codes.txt", today)
+	promised.Check(t, "exit-codes.txt", today)
 }

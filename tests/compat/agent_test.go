@@ -57,8 +57,14 @@ func askAgent(t *testing.T, site, name string, store *history.Store, journal *hi
 	get("/pause", &pause)
 	pause.Why = ""
 	out["draining"], out["pause"] = drain.Draining, pause
+	time.Sleep(1500 * time.Millisecond) // one sample, which is far too few for a new forecaster
+	var reservations api.List[map[string]any]
+	get("/reservations", &reservations)
+	for _, item := range reservations.Items {
+		delete(item, "problem")
+	}
+	out["reservations"] = reservations.Items
 	if name == source {
-		time.Sleep(1500 * time.Millisecond) // one sample, which is far too few for a new forecaster
 		var forecast api.VMForecast
 		get("/vms/"+vmBig.Name+"/forecast", &forecast)
 		out["forecast is ready"] = forecast.CPU.Ready

@@ -21,8 +21,8 @@ import (
 	"headroom/tests/compat/promised"
 )
 
-// siteFile has what agents of the release left on two hosts. Its keys belong to no real cluster.
-const siteFile = "testdata/site.zip"
+// siteFile has what agents of a release left on two hosts. Its keys belong to no real cluster.
+const siteFile = "site.zip"
 
 // The files and folders in siteFile.
 const (
@@ -34,22 +34,24 @@ const (
 	contentFile         = "content.json" // what the release itself read from the files
 )
 
-// TestDataFolders opens the data folders of the release, and must find all that the release found in
+// TestDataFolders opens the data folders of each release, and must find all that the release found in
 // them. The clock is set to a moment after they were written, because data and certificates expire.
 func TestDataFolders(t *testing.T) {
-	if promised.IsRelease() {
+	promised.Keep(t, siteFile, func() []byte {
 		files := writeSite(t)
 		files[contentFile] = readSite(t, files)
-		writeZip(t, siteFile, files)
-	}
-	files := readZip(t, siteFile)
-	var want, got any
-	must(t, json.Unmarshal(files[contentFile], &want))
-	must(t, json.Unmarshal(readSite(t, files), &got))
-	losses := findLosses("", want, got)
-	for _, loss := range losses[:min(len(losses), 20)] {
-		promised.ReportBroken(t, "stored data: "+loss)
-	}
+		return packZip(t, files)
+	})
+	promised.ForEach(t, siteFile, func(t *testing.T, _ string, content []byte) {
+		files := unpackZip(t, content)
+		var want, got any
+		must(t, json.Unmarshal(files[contentFile], &want))
+		must(t, json.Unmarshal(readSite(t, files), &got))
+		losses := findLosses("", want, got)
+		for _, loss := range losses[:min(len(losses), 20)] {
+			promised.ReportBroken(t, "stored data: "+loss)
+		}
+	})
 }
 
 // readSite unpacks the files, and returns as JSON what today's code reads from them.
@@ -141,6 +143,8 @@ func readJournal(t *testing.T, journal *history.Journal) map[string]any {
 	must(t, err)
 	out["images"], out["pause"], out["answers"] = keeper.List(), given.Pause(), given.Answers(time.Now())
 	out["drain"], out["draining"] = given.Draining()
+	out["planned drain"], _ = given.PlannedDrain()
+	out["last drain began"], out["last drain ended"], _ = given.LastDrain()
 	return out
 }
 

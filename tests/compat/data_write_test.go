@@ -64,6 +64,7 @@ func writeSite(t *testing.T) map[string][]byte {
 	}
 	answerDecisions(t, from.Client)
 	changeTrust(t, from.Client, filepath.Join(folder, "pki"))
+	planAhead(t, from.Client, to.Client)
 	leaveMigrationUnderWay(t, from.Client, to.Client)
 	must(t, c.Stop())
 	noteImages(t, from.DataDir())
@@ -116,6 +117,25 @@ func changeTrust(t *testing.T, agent *api.Client, pki string) {
 	_, err = authority.Renew(t.Context(), math.MaxInt64)
 	must(t, err)
 	_, err = authority.Revoke(t.Context(), "gamma")
+	must(t, err)
+}
+
+// planAhead leaves a reservation of each kind, a drain that has ended and one that is planned.
+func planAhead(t *testing.T, from, to *api.Client) {
+	begins := time.Now().Add(72 * time.Hour)
+	_, err := from.Reserve(t.Context(), api.ReserveRequest{
+		Name: "closing", VM: vmBig.Name, Cores: 1, From: &begins, Until: begins.Add(12 * time.Hour), Reason: "end of the month"})
+	must(t, err)
+	_, err = to.Reserve(t.Context(), api.ReserveRequest{Name: "launch", Cores: 0.5, MemoryMiB: 2048, From: &begins, Until: begins.Add(time.Hour)})
+	must(t, err)
+	_, err = from.Place(t.Context(), api.PlaceRequest{Name: "db3", VCPUs: 1, MemoryMiB: 512, ReserveS: 3600,
+		Rules: []api.Rule{{Kind: "pin", Value: destination}}})
+	must(t, err)
+	for _, isOn := range []bool{true, false} {
+		_, err = to.SetDrain(t.Context(), isOn, "")
+		must(t, err)
+	}
+	_, err = to.OrderDrain(t.Context(), api.DrainRequest{EmptyBy: &begins, Reason: "firmware", WithDisks: true})
 	must(t, err)
 }
 

@@ -25,7 +25,7 @@ func readFile(t *testing.T, file string) []byte {
 	return content
 }
 
-func writeZip(t *testing.T, file string, files map[string][]byte) {
+func packZip(t *testing.T, files map[string][]byte) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	archive := zip.NewWriter(&b)
@@ -36,14 +36,13 @@ func writeZip(t *testing.T, file string, files map[string][]byte) {
 		must(t, err)
 	}
 	must(t, archive.Close())
-	must(t, os.WriteFile(file, b.Bytes(), 0o644))
+	return b.Bytes()
 }
 
-func readZip(t *testing.T, file string) map[string][]byte {
+func unpackZip(t *testing.T, content []byte) map[string][]byte {
 	t.Helper()
-	archive, err := zip.OpenReader(file)
+	archive, err := zip.NewReader(bytes.NewReader(content), int64(len(content)))
 	must(t, err)
-	defer archive.Close()
 	return readFiles(t, archive)
 }
 

@@ -3,8 +3,6 @@ package compat
 import (
 	"fmt"
 	"math"
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -16,14 +14,14 @@ import (
 	"headroom/tests/compat/promised"
 )
 
-// TestVMMetadata reads metadata with every element and attribute that the release wrote.
+// TestVMMetadata reads metadata with every element and attribute that a release wrote.
 func TestVMMetadata(t *testing.T) {
-	const file = "testdata/metadata.xml"
+	const file = "metadata.xml"
 	moved := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	want := hypervisor.Metadata{
 		Attempt: 3, Lease: "7-00c0ffee00c0ffee", From: "id-alpha", To: "id-beta", PreviousHost: "id-gamma",
 		MovedAt: moved, RecentMigrations: []time.Time{moved.Add(-time.Hour), moved}, Autostart: true,
-		Mode: "advise", Pin: "alpha", MovesDisks: true, Partners: []string{"cache"},
+		Mode: "advise", Pin: "alpha", MovesDisks: true, LeavesPrivateNetworks: true, Partners: []string{"cache"},
 		Affinity: []string{"db"}, PreferredAffinity: []string{"queue"},
 		AntiAffinity: []string{"web2"}, PreferredAntiAffinity: []string{"web3"},
 		Hosts: []hypervisor.HostRule{
@@ -31,16 +29,20 @@ func TestVMMetadata(t *testing.T) {
 			{Host: "gamma", Level: "should-not"}, {Host: "delta", Level: "must-not"},
 		},
 	}
-	if promised.IsRelease() {
+	promised.Keep(t, file, func() []byte {
 		text, err := want.Encode()
 		must(t, err)
-		must(t, os.WriteFile(file, []byte(text+"\n"), 0o644))
-	}
-	got, err := hypervisor.DecodeMetadata(string(readFile(t, file)))
-	must(t, err)
-	if diff := cmp.Diff(want, got, cmpopts.IgnoreUnexported(hypervisor.Metadata{})); diff != "" {
-		promised.ReportBroken(t, "metadata of a VM (-written +read):\n"+diff)
-	}
+		return []byte(text + "\n")
+	})
+	promised.ForEach(t, file, func(t *testing.T, release string, content []byte) {
+		want := want
+		want.LeavesPrivateNetworks = release != "5d685a2" // which had no such rule
+		got, err := hypervisor.DecodeMetadata(string(content))
+		must(t, err)
+		if diff := cmp.Diff(want, got, cmpopts.IgnoreUnexported(hypervisor.Metadata{})); diff != "" {
+			promised.ReportBroken(t, "metadata of a VM (-written +read):\n"+diff)
+		}
+	})
 }
 
 // TestForecasterStates reads what forecasters of each version wrote after the same samples. Each must then
@@ -53,26 +55,23 @@ func TestForecasterStates(t *testing.T) {
 	for i := range 400 {
 		today.Observe(2 + float64(i%13)/100 + float64(i/200))
 	}
-	if promised.IsRelease() {
+	const file = "forecaster.bin"
+	promised.Keep(t, file, func() []byte {
 		state, err := today.MarshalBinary()
 		must(t, err)
-		must(t, os.WriteFile(fmt.Sprintf("testdata/forecaster-v%d.bin", state[4]), state, 0o644))
-	}
-	files, err := filepath.Glob("testdata/forecaster-v*.bin")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no states: %v", err)
-	}
-	for _, file := range files {
+		return state
+	})
+	promised.ForEach(t, file, func(t *testing.T, _ string, state []byte) {
 		loaded, err := predict.New(config)
 		must(t, err)
-		if err := loaded.UnmarshalBinary(readFile(t, file)); err != nil {
-			promised.ReportBroken(t, fmt.Sprintf("%s: %v", file, err))
-			continue
+		if err := loaded.UnmarshalBinary(state); err != nil {
+			promised.ReportBroken(t, fmt.Sprintf("a forecaster's state: %v", err))
+			return
 		}
 		got, want := loaded.Forecast(), today.Forecast()
 		if !got.Ready || got.Observed != want.Observed || !(math.Abs(got.Peak[0]/want.Peak[0]-1) < 0.05) {
-			promised.ReportBroken(t, fmt.Sprintf("%s: ready %v after %d samples with the peak %v, want %d and %v",
-				file, got.Ready, got.Observed, got.Peak, want.Observed, want.Peak))
+			promised.ReportBroken(t, fmt.Sprintf("a forecaster's state: ready %v after %d samples with the peak %v, want %d and %v",
+				got.Ready, got.Observed, got.Peak, want.Observed, want.Peak))
 		}
-	}
+	})
 }

@@ -32,11 +32,7 @@ func TestJSONFields(t *testing.T) {
 			}
 		}
 	}
-	for _, line := range promised.Lines(t, "testdata/json.txt", today) {
-		if !hasField(today, line) {
-			promised.ReportBroken(t, line)
-		}
-	}
+	promised.CheckEach(t, "json.txt", today, func(line string) bool { return hasField(today, line) })
 }
 
 // TestJSONOfPrivateTypes does the same for the types that no other program can name, such as the
@@ -67,15 +63,13 @@ func TestJSONOfPrivateTypes(t *testing.T) {
 			}
 		}
 	}
-	for _, line := range promised.Lines(t, "testdata/json-private.txt", private) {
+	promised.CheckEach(t, "json-private.txt", private, func(line string) bool {
 		words := strings.Fields(line)
 		hasAll := func(fields []string) bool {
 			return !slices.ContainsFunc(words[1:], func(want string) bool { return !hasField(fields, want) })
 		}
-		if !slices.ContainsFunc(structs[words[0]], hasAll) {
-			promised.ReportBroken(t, line)
-		}
-	}
+		return slices.ContainsFunc(structs[words[0]], hasAll)
+	})
 }
 
 func hasField(fields []string, want string) bool {

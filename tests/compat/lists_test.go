@@ -5,7 +5,6 @@ import (
 	"go/ast"
 	"go/constant"
 	"go/types"
-	"os"
 	"path"
 	"regexp"
 	"strings"
@@ -18,16 +17,15 @@ import (
 	"headroom/tests/compat/promised"
 )
 
-// TestSettings reads the configuration file that the release installed. It names every setting, and
-// each must still be accepted and get the value that the file gives it. Defaults may change.
+// TestSettings reads the configuration file that each release installed. Each setting in it must
+// still be accepted and get the value that the file gives it. Defaults may change.
 func TestSettings(t *testing.T) {
-	const file = "testdata/headroom.toml"
-	if promised.IsRelease() {
-		if err := os.WriteFile(file, readFile(t, root+"/packaging/headroom.toml"), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	cfg, err := config.Load(file)
+	promised.Keep(t, settingsFile, func() []byte { return readFile(t, root+"/packaging/headroom.toml") })
+	promised.ForEach(t, settingsFile, checkSettings)
+}
+
+func checkSettings(t *testing.T, _ string, content []byte) {
+	cfg, err := config.Parse(settingsFile, content)
 	if err != nil {
 		t.Fatalf("the file of the release is refused: %v", err)
 	}
@@ -36,7 +34,7 @@ func TestSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	var want, got map[string]any
-	if err := toml.Unmarshal(readFile(t, file), &want); err != nil {
+	if err := toml.Unmarshal(content, &want); err != nil {
 		t.Fatal(err)
 	}
 	if err := toml.Unmarshal(loaded, &got); err != nil {
@@ -55,7 +53,7 @@ func TestSettingTypes(t *testing.T) {
 			today = listSettings("", p.Types.Scope().Lookup("Config").Type())
 		}
 	}
-	promised.Check(t, "testdata/settings.txt", today)
+	promised.Check(t, "settings.txt", today)
 }
 
 func listSettings(prefix string, t types.Type) []string {
@@ -148,7 +146,7 @@ func TestRoutes(t *testing.T) {
 			}
 		}
 	}
-	promised.Check(t, "testdata/routes.txt", today)
+	promised.Check(t, "routes.txt", today)
 }
 
 func describeSchema(s *openapi3.SchemaRef) string {
@@ -173,7 +171,7 @@ func TestMetrics(t *testing.T) {
 			today = append(today, row[1]+" label "+label)
 		}
 	}
-	promised.Check(t, "testdata/metrics.txt", today)
+	promised.Check(t, "metrics.txt", today)
 }
 
 // TestEvents holds the kinds of events that the agent publishes: the constants in calls of functions
@@ -207,7 +205,7 @@ func TestEvents(t *testing.T) {
 			}
 		}
 	}
-	promised.Check(t, "testdata/events.txt", today)
+	promised.Check(t, "events.txt", today)
 }
 
 // TestPeerWords holds the words that agents of different releases say to each other: the methods of
@@ -224,5 +222,5 @@ func TestPeerWords(t *testing.T) {
 			}
 		}
 	}
-	promised.Check(t, "testdata/peer-words.txt", today)
+	promised.Check(t, "peer-words.txt", today)
 }

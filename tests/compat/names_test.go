@@ -20,7 +20,7 @@ const (
 	module = "headroom"
 	root   = "../.."
 	// namesFile has the types of the released packages, as the compiler exports them.
-	namesFile    = "testdata/names.zip"
+	namesFile    = "names.zip"
 	exportSuffix = ".types"
 )
 
@@ -53,17 +53,21 @@ func isPublic(p *packages.Package) bool {
 	return p.Name != "main" && !slices.Contains(strings.Split(p.PkgPath, "/"), "internal")
 }
 
-// TestGoNames fails if a program that compiled against the release may not compile any more.
-func TestGoNames(t *testing.T) {
-	today := &apidiff.Module{Path: module}
+// listPublic returns the packages that another program can import.
+func listPublic(t *testing.T) (out []*types.Package) {
 	for _, p := range loadProduct(t) {
 		if isPublic(p) {
-			today.Packages = append(today.Packages, p.Types)
+			out = append(out, p.Types)
 		}
 	}
-	if promised.IsRelease() {
+	return out
+}
+
+// TestGoNames fails if a program that compiled against a release may not compile any more.
+func TestGoNames(t *testing.T) {
+	promised.Keep(t, namesFile, func() []byte {
 		files := map[string][]byte{}
-		for _, p := range today.Packages {
+		for _, p := range listPublic(t) {
 			var b bytes.Buffer
 			// Without a file set the data names no folder of the machine that wrote it.
 			if err := gcexportdata.Write(&b, nil, p); err != nil {
@@ -71,10 +75,15 @@ func TestGoNames(t *testing.T) {
 			}
 			files[p.Path()+exportSuffix] = b.Bytes()
 		}
-		writeZip(t, namesFile, files)
-	}
+		return packZip(t, files)
+	})
+	promised.ForEach(t, namesFile, checkNames)
+}
+
+func checkNames(t *testing.T, release string, content []byte) {
+	today, movedFrom := &apidiff.Module{Path: module, Packages: listPublic(t)}, movedSince[release]
 	var released []*types.Package
-	for name, data := range readZip(t, namesFile) {
+	for name, data := range unpackZip(t, content) {
 		path := strings.TrimSuffix(name, exportSuffix)
 		p, err := gcexportdata.Read(bytes.NewReader(data), token.NewFileSet(), map[string]*types.Package{}, path)
 		if err != nil {
@@ -88,9 +97,9 @@ func TestGoNames(t *testing.T) {
 		}
 	}
 	for _, old := range released {
-		checkMovedTypes(t, old, today.Packages)
+		checkMovedTypes(t, old, today.Packages, movedFrom)
 	}
-	today.Packages = undoMoves(t, today.Packages)
+	today.Packages = undoMoves(t, today.Packages, movedFrom)
 	for _, c := range apidiff.ModuleChanges(&apidiff.Module{Path: module, Packages: released}, today).Changes {
 		if !c.Compatible {
 			promised.ReportBroken(t, c.Message)
@@ -98,15 +107,17 @@ func TestGoNames(t *testing.T) {
 	}
 }
 
-// movedFrom has the packages to which types have moved since the release, and where they were.
-var movedFrom = map[string]string{
-	"headroom/agent/platform":      "headroom/agent/hypervisor",
-	"headroom/agent/internal/view": "headroom/agent/socket",
+// movedSince has for a release the packages to which types have moved since, and where they were.
+var movedSince = map[string]map[string]string{
+	"5d685a2": {
+		"headroom/agent/platform":      "headroom/agent/hypervisor",
+		"headroom/agent/internal/view": "headroom/agent/socket",
+	},
 }
 
 // undoMoves gives the packages of movedFrom their former paths until the test ends, and returns the
 // others. apidiff takes a type of another package for another type, though an alias makes it the same.
-func undoMoves(t *testing.T, today []*types.Package) []*types.Package {
+func undoMoves(t *testing.T, today []*types.Package, movedFrom map[string]string) []*types.Package {
 	return slices.DeleteFunc(today, func(p *types.Package) bool {
 		former, hasMoved := movedFrom[p.Path()]
 		if hasMoved {
@@ -119,7 +130,7 @@ func undoMoves(t *testing.T, today []*types.Package) []*types.Package {
 }
 
 // checkMovedTypes compares the types that have left an alias behind with what they were.
-func checkMovedTypes(t *testing.T, old *types.Package, today []*types.Package) {
+func checkMovedTypes(t *testing.T, old *types.Package, today []*types.Package, movedFrom map[string]string) {
 	i := slices.IndexFunc(today, func(p *types.Package) bool { return p.Path() == old.Path() })
 	if i < 0 {
 		return

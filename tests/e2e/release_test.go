@@ -11,14 +11,17 @@ import (
 	"headroom/tests/require"
 )
 
-// releaseCommit is the last release.
-const releaseCommit = "5d685a2"
-
-// TestReleasesWorkTogether runs the last release on one host. Its planner sends a VM to a newer
+// TestReleasesWorkTogether runs each release on one host. Its planner sends a VM to a newer
 // agent, whose planner sends it back, and then the host is upgraded with its data.
 func TestReleasesWorkTogether(t *testing.T) {
 	require.Asked(t, require.History)
-	release := buildRelease(t)
+	for commit, capacity := range map[string]string{"5d685a2": "h0: its agent is too old", "0714727": "WITHOUT"} {
+		t.Run(commit, func(t *testing.T) { playBesideRelease(t, buildRelease(t, commit), capacity) })
+	}
+}
+
+// playBesideRelease plays that with one program. capacity is a part of a newer agent's answer to that command.
+func playBesideRelease(t *testing.T, release, capacity string) {
 	c := requireQuickCluster(t, nil)
 	older, newer := c.Nodes[0], c.Nodes[1]
 	// Only these two hosts take VMs.
@@ -35,7 +38,7 @@ func TestReleasesWorkTogether(t *testing.T) {
 		checkRunsOn(t, c, "web", to.Host.Name())
 		awaitAnswer(t, from, "undrain", "not drained")
 	}
-	awaitAnswer(t, newer, "capacity", "This answer lacks h0: its agent is too old")
+	awaitAnswer(t, newer, "capacity", capacity)
 
 	restartWith(t, c, older, current)
 	awaitAnswer(t, older, "migrations", "web", "moved")
@@ -46,13 +49,13 @@ func TestReleasesWorkTogether(t *testing.T) {
 	})
 }
 
-// buildRelease builds the last release from the history of git.
-func buildRelease(t *testing.T) string {
+// buildRelease builds a release from the history of git.
+func buildRelease(t *testing.T, commit string) string {
 	t.Helper()
 	dir := t.TempDir()
 	const script = `git -C ../.. archive "$1" | tar -x -C "$2" && cd "$2" && go build -tags=libvirt_dlopen -o headroom ./cmd/headroom`
-	if out, err := exec.CommandContext(t.Context(), "sh", "-c", script, "sh", releaseCommit, dir).CombinedOutput(); err != nil {
-		t.Fatalf("build commit %s: %v: %s", releaseCommit, err, out)
+	if out, err := exec.CommandContext(t.Context(), "sh", "-c", script, "sh", commit, dir).CombinedOutput(); err != nil {
+		t.Fatalf("build commit %s: %v: %s", commit, err, out)
 	}
 	return filepath.Join(dir, "headroom")
 }

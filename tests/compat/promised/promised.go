@@ -1,48 +1,83 @@
-// Package promised compares what the code offers today with a list of what the last release offered.
-// A list is a file in tests/compat/testdata with one promise a line. With the flag -release the
-// tests write their lists instead of reading them.
+// Package promised compares what the code offers today with what each release offered. A release has
+// a folder in tests/compat/testdata, which never changes. A list in it has one promise a line. With the
+// flag -release NAME the tests first write the folder of a new release.
 package promised
 
 import (
 	"flag"
 	"os"
+	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 )
 
-var release = flag.Bool("release", false, "make what the code offers and writes now the promise to keep")
+var release = flag.String("release", "", "keep what the code offers and writes now as the promise of the release of this `name`")
 
-// IsRelease reports whether the tests are to write their files anew.
-func IsRelease() bool { return *release }
-
-// Lines returns the promises in a file. At a release it first replaces them by those of today.
-func Lines(t testing.TB, file string, today []string) []string {
-	t.Helper()
-	if IsRelease() {
-		lines := slices.Compact(slices.Sorted(slices.Values(today)))
-		if err := os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if strings.TrimSpace(string(text)) == "" {
-		t.Fatalf("%s promises nothing", file)
-	}
-	return strings.Split(strings.TrimSpace(string(text)), "\n")
+// findTestdata returns the folder of all releases.
+func findTestdata() string {
+	_, file, _, _ := runtime.Caller(0)
+	return filepath.Join(filepath.Dir(file), "..", "testdata")
 }
 
-// Check fails for each promise in a file that is not among those of today.
-func Check(t testing.TB, file string, today []string) {
+// Keep writes a file of the new release, if the tests were asked for one. It never replaces a file.
+func Keep(t testing.TB, name string, makeContent func() []byte) {
 	t.Helper()
-	for _, line := range Lines(t, file, today) {
-		if !slices.Contains(today, line) {
-			ReportBroken(t, line)
-		}
+	if *release == "" {
+		return
 	}
+	file := filepath.Join(findTestdata(), *release, name)
+	if _, err := os.Stat(file); err == nil {
+		t.Fatalf("release %s has promised its %s already: give a new name", *release, name)
+	}
+	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(file, makeContent(), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// ForEach runs a subtest with the content of a file, for each release that has it. Some release must.
+func ForEach(t *testing.T, name string, check func(t *testing.T, release string, content []byte)) {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(findTestdata(), "*", name))
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no release has %s: %v", name, err)
+	}
+	for _, file := range files {
+		release := filepath.Base(filepath.Dir(file))
+		t.Run(release, func(t *testing.T) {
+			content, err := os.ReadFile(file)
+			if err != nil || len(content) == 0 {
+				t.Fatalf("%s promises nothing: %v", file, err)
+			}
+			check(t, release, content)
+		})
+	}
+}
+
+// CheckEach fails for each line that any release has in a list and that isKept denies. today is the
+// list of a new release.
+func CheckEach(t *testing.T, list string, today []string, isKept func(line string) bool) {
+	t.Helper()
+	Keep(t, list, func() []byte {
+		return []byte(strings.Join(slices.Compact(slices.Sorted(slices.Values(today))), "\n") + "\n")
+	})
+	ForEach(t, list, func(t *testing.T, _ string, content []byte) {
+		for line := range strings.SplitSeq(strings.TrimSpace(string(content)), "\n") {
+			if !isKept(line) {
+				ReportBroken(t, line)
+			}
+		}
+	})
+}
+
+// Check fails for each promise in a list that is not among those of today.
+func Check(t *testing.T, list string, today []string) {
+	t.Helper()
+	CheckEach(t, list, today, func(line string) bool { return slices.Contains(today, line) })
 }
 
 // ReportBroken fails the test because a promise is not kept.
