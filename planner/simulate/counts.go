@@ -24,6 +24,7 @@ type runCounts struct {
 	pingPongs  int
 	unhelpful  int
 	harmful    int
+	evenness   evenness
 
 	faults Faults
 	rng    *rand.Rand

@@ -1,6 +1,7 @@
 // Package simulate replays the recorded demand of VMs on a set of hosts and lets a
 // policy move the VMs. Run returns what the policy would have cost: contention,
-// migrations and energy. Policies lists the policies.
+// migrations and energy. Policies lists the policies, and Rivals those that headroom
+// is compared with.
 //
 // The model is the power-aware part of CloudSim 3.0.3 (Beloglazov and Buyya, CCPE
 // 24(13), 2012). Demand is interpolated between samples of five minutes. A host shares
@@ -14,7 +15,7 @@
 // demand until now. Where a host is full, work queues up, and the planner gets the agent's
 // estimate of the demand; other policies get the true one. Steps may be as short as a
 // second. To add a policy, implement the interface policy and name it in
-// newPolicy and Policies.
+// policies.go.
 //
 // The package is pure: traces are values and random numbers come from a seed, so the same
 // arguments give exactly the same result. A caller can use several cores with

@@ -82,14 +82,14 @@ func (r *reactivePolicy) chooseMoves(st *simulation, _ bool) []Move {
 // emptiestHost returns the host whose fullest resource would have the smallest share in
 // use with VM v, within the limit; -1: none.
 func (r *reactivePolicy) emptiestHost(st *simulation, from, v int, planned []demandVector, memory []float64) int {
-	best, least := -1, r.limit
+	best, least, load := -1, r.limit, r.loadOf(st, v)
 	for i := range st.hosts {
 		h := &st.hosts[i]
 		if i == from || h.unmanaged || st.setup.EnforceMemory && memory[i]+st.vms[v].Memory > h.Memory {
 			continue
 		}
 		after := planned[i]
-		after.add(r.loadOf(st, v), 1)
+		after.add(load, 1)
 		if _, u := h.fullestShare(after); u < least {
 			best, least = i, u
 		}
@@ -112,12 +112,15 @@ func currentDemand(st *simulation, v int) demandVector {
 	return w
 }
 
-func sumOverVMs(st *simulation, vms []int, load func(*simulation, int) float64) float64 {
-	sum := 0.0
+// sumHistories returns the MIPS that some VMs requested together at each of the last samples, the newest first.
+func sumHistories(st *simulation, vms []int) (sums [historyLength]float64) {
 	for _, v := range vms {
-		sum += load(st, v)
+		g := &st.vms[v]
+		for ago := range sums {
+			sums[ago] += g.history[ago] * g.MIPS
+		}
 	}
-	return sum
+	return sums
 }
 
 // newReactive is the threshold policy of oVirt and others. A host on which cores, disk or
@@ -151,19 +154,16 @@ func newReactive(threshold float64) policy {
 // this policy and N-sigma consider only cores.
 func newSandpiper() policy {
 	const high, k, n = 0.75, 3, 5
-	past := func(st *simulation, vms []int, i, ago int) float64 {
-		return sumOverVMs(st, vms, func(st *simulation, v int) float64 { return st.vms[v].history[ago] * st.vms[v].MIPS }) / st.hosts[i].capacity
-	}
 	return &reactivePolicy{
 		isHot: func(st *simulation, i int, vms []int) bool {
 			above := 0
-			var x [historyLength]float64
+			x := sumHistories(st, vms)
 			length := historyLength
 			for _, v := range vms {
 				length = min(length, st.vms[v].samples)
 			}
 			for ago := range length {
-				x[ago] = past(st, vms, i, ago)
+				x[ago] /= st.hosts[i].capacity
 				if ago < n && x[ago] > high {
 					above++
 				}
@@ -214,8 +214,8 @@ func newNSigma() policy {
 			return 0
 		}
 		var mean, square float64
-		for ago := range length {
-			x := sumOverVMs(st, vms, func(st *simulation, v int) float64 { return st.vms[v].history[ago] * st.vms[v].MIPS })
+		sums := sumHistories(st, vms)
+		for _, x := range sums[:length] {
 			mean += x
 			square += x * x
 		}
@@ -227,7 +227,11 @@ func newNSigma() policy {
 	return &reactivePolicy{
 		isHot: func(st *simulation, i int, vms []int) bool { return peak(st, vms) > st.hosts[i].capacity },
 		sortVMs: func(st *simulation, _ int, vms []int) {
-			sortStable(vms, func(a, b int) bool { return own(st, a) > own(st, b) })
+			peaks := make(map[int]float64, len(vms))
+			for _, v := range vms {
+				peaks[v] = own(st, v)
+			}
+			sortStable(vms, func(a, b int) bool { return peaks[a] > peaks[b] })
 		},
 		limit:  1,
 		loadOf: cpuOnly(own),

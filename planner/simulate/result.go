@@ -1,5 +1,7 @@
 package simulate
 
+import "math"
+
 // Result is what one run came to. The definitions of the percentages are those of
 // Beloglazov and Buyya: SLATAH is the share of active host time in which a host could not
 // serve all requests, PDM is the share of the requested work that was lost by migrations,
@@ -39,6 +41,11 @@ type Result struct {
 	Demand            float64 `json:"demand_core_seconds"`
 	VMsAtEnd          int     `json:"vms_at_end"`
 	OverallSLAPercent float64 `json:"overall_sla_percent"`
+	// CPUGap and MemoryGap are between the fullest and the emptiest host, in percentage points of demand and of
+	// allocated memory. FullestMemory is the percent that the fullest has allocated. All are means over time.
+	CPUGap        float64 `json:"cpu_gap_points"`
+	MemoryGap     float64 `json:"memory_gap_points"`
+	FullestMemory float64 `json:"fullest_memory_percent"`
 }
 
 func (st *simulation) buildResult(o Options) Result {
@@ -48,6 +55,8 @@ func (st *simulation) buildResult(o Options) Result {
 		EnergyKWh: t.energy / 3.6e6, Migrations: t.migrations, MigratedGiB: t.bytes / 1024, BlackoutS: t.blackout,
 		UnhelpfulMoves: t.unhelpful, HarmfulMoves: t.harmful, PingPongs: t.pingPongs, FailedMigrations: t.failed, RefusedMoves: t.refused,
 	}
+	e := &t.evenness
+	r.CPUGap, r.MemoryGap, r.FullestMemory = e.meanPercent(e.cpuGap), e.meanPercent(e.memoryGap), e.meanPercent(e.fullestMemory)
 	var active, violated, contention, nonCPU, requested, allocated, degraded float64
 	for i := range st.hosts {
 		l := &st.hosts[i].ledger
@@ -77,3 +86,28 @@ func (st *simulation) buildResult(o Options) Result {
 	}
 	return r
 }
+
+// Lost is all the work that the VMs did not get: by contention, and by being moved. Policies are compared by it.
+func (r *Result) Lost() float64 { return r.Contention + r.MoveLoss }
+
+// evenness adds up how far the hosts were apart at each sample, in shares of a host.
+type evenness struct {
+	samples, cpuGap, memoryGap, fullestMemory float64
+}
+
+func (e *evenness) addSample(hosts []hostState) {
+	leastCPU, leastMemory := math.Inf(1), math.Inf(1)
+	var mostCPU, mostMemory float64
+	for i := range hosts {
+		cpu, memory := hosts[i].requested/hosts[i].capacity, hosts[i].memory/hosts[i].Memory
+		leastCPU, mostCPU = min(leastCPU, cpu), max(mostCPU, cpu)
+		leastMemory, mostMemory = min(leastMemory, memory), max(mostMemory, memory)
+	}
+	e.samples++
+	e.cpuGap += mostCPU - leastCPU
+	e.memoryGap += mostMemory - leastMemory
+	e.fullestMemory += mostMemory
+}
+
+// meanPercent turns one of the sums into its mean in percent.
+func (e *evenness) meanPercent(sum float64) float64 { return 100 * sum / max(1, e.samples) }

@@ -6,8 +6,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
-	"strconv"
-	"strings"
 
 	"headroom/planner"
 	"headroom/predict"
@@ -74,76 +72,6 @@ type MoveSummary struct {
 	Start, End float64
 	Reason     string // of the policy headroom
 }
-
-// ErrPolicy is returned for an unknown policy.
-var ErrPolicy = errors.New("unknown policy")
-
-// policy decides which VMs move.
-type policy interface {
-	// roundsPerStep is how often chooseMoves is called within a step, 1 or more.
-	roundsPerStep() int
-	// chooseMoves returns the moves to start now. sample says that there is a new sample.
-	chooseMoves(st *simulation, sample bool) []Move
-}
-
-// migrationObserver is a policy that is told when a migration has ended.
-type migrationObserver interface {
-	migrationEnded(st *simulation, f migration)
-}
-
-// Policies returns the names that Options.Policy accepts. Those with a parameter accept
-// other values, too, as in thr-mmt-0.9, reactive-95 or balance-15. reactive is reactive-85.
-func Policies() []string {
-	return []string{"none", "thr-mmt-0.8", "iqr-mmt-1.5", "mad-mmt-2.5", "lr-mmt-1.2", "thr-mc-0.8", "iqr-mc-1.5", "mad-mc-2.5",
-		"lr-mc-1.2", "reactive", "sandpiper", "n-sigma", "balance-30", "headroom", "oracle"}
-}
-
-// newPolicy returns the policy of a name.
-func newPolicy(o Options) (policy, error) {
-	name := strings.ToLower(o.Policy)
-	switch name {
-	case "none", "dvfs":
-		return noMoves{}, nil
-	case "reactive":
-		return newReactive(0.85), nil
-	case "sandpiper":
-		return newSandpiper(), nil
-	case "n-sigma":
-		return newNSigma(), nil
-	case "oracle":
-		return newOracle(), nil
-	case "headroom":
-		return newAgents(o), nil
-	}
-	kind, number, _ := strings.Cut(name, "-")
-	if kind != "reactive" && kind != "balance" {
-		return newConsolidator(name)
-	}
-	percent, err := strconv.Atoi(number)
-	if err != nil || percent < 1 || percent > 100 {
-		return nil, fmt.Errorf("%w %q: give %s-1 to %s-100", ErrPolicy, o.Policy, kind, kind)
-	}
-	if kind == "balance" {
-		return &balancer{gap: float64(percent) / 100}, nil
-	}
-	return newReactive(float64(percent) / 100), nil
-}
-
-// preparer is a policy that needs the state of the simulation before the first step.
-type preparer interface {
-	prepareRun(st *simulation) error
-}
-
-// roundSkipper is a policy that can skip a round if demand has not changed.
-type roundSkipper interface {
-	canSkipRound(t float64) bool
-}
-
-// noMoves is the policy that moves no VM.
-type noMoves struct{}
-
-func (noMoves) roundsPerStep() int                   { return 1 }
-func (noMoves) chooseMoves(*simulation, bool) []Move { return nil }
 
 // Run replays the setup under one policy.
 func Run(s Setup, o Options) (Result, error) {
@@ -254,7 +182,7 @@ func newRun(s *Setup, o Options) (*run, error) {
 		return nil, err
 	}
 	st := newStage(s)
-	st.noVerdicts, st.noHistory = o.NoVerdicts, !readsHistory(o.Policy)
+	st.noVerdicts, st.historyUse = o.NoVerdicts, findHistoryUse(o.Policy)
 	st.counts.faults, st.counts.rng = o.Faults, rand.New(rand.NewPCG(o.Seed, 0x51c0))
 	for i := range st.hosts {
 		st.hosts[i].unmanaged = st.counts.drawEvent(o.Faults.UnmanagedHosts)
@@ -268,12 +196,6 @@ func newRun(s *Setup, o Options) (*run, error) {
 		}
 	}
 	return &run{st, p, o}, nil
-}
-
-// readsHistory says whether a policy may read the samples that CloudSim keeps.
-func readsHistory(policy string) bool {
-	kind, _, _ := strings.Cut(strings.ToLower(policy), "-")
-	return kind != "headroom" && kind != "reactive" && kind != "balance"
 }
 
 func runSerially(n int, do func(i int)) {
@@ -345,7 +267,9 @@ func (r *run) playStep(t float64, n int, end float64) {
 			if round > 0 && p.roundsPerStep() == 1 {
 				continue // the policy does not need the sums
 			}
-			st.updateAllSums()
+			if st.updateAllSums(); round == 0 && !st.warming {
+				st.counts.evenness.addSample(st.hosts)
+			}
 		}
 		for _, m := range p.chooseMoves(st, round == 0) {
 			if !st.warming {

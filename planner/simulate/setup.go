@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 )
 
 // VM is one recorded VM. MIPS is CloudSim's unit of CPU; one is a MHz.
@@ -181,6 +182,19 @@ func PlanetLab(name string, ids []string, demand [][]float32, hosts int, memory 
 // counts at all times, and no VM is deleted.
 func (s Setup) Corrected() Setup {
 	s.EnforceMemory, s.KeepIdle = true, true
+	return s
+}
+
+// usualDirtyShare is the share of its memory that a VM is taken to change in a second.
+const usualDirtyShare = 0.001
+
+// WithRealCopies returns the setup with the migrations under which policies are compared. A copy sends all
+// memory, not only what is active, and again what the VM changes meanwhile. Copies from or to a host take turns.
+func (s Setup) WithRealCopies() Setup {
+	s.SharedLinks, s.DirtyShare, s.VMs = true, usualDirtyShare, slices.Clone(s.VMs)
+	for i := range s.VMs {
+		s.VMs[i].Resident = nil
+	}
 	return s
 }
 

@@ -26,7 +26,8 @@ type vmState struct {
 	// trafficEnds are from and to of each kind of traffic.
 	trafficEnds [trafficKinds][2]float64
 	// shares is the history as a share of the host's capacity, per class of capacity.
-	shares [][historyLength]float64
+	shares     [][historyLength]float64
+	sharesKept int
 
 	ledger   vmLedger
 	lastFrom int
@@ -74,8 +75,8 @@ type simulation struct {
 	migrations []migration
 	warming    bool // no VM moves yet, and nothing is counted
 	noVerdicts bool // as in Options
-	noHistory  bool // the policy does not read vmState.history
 	traffic    bool // hosts have limits for traffic
+	historyUse historyUse
 	counts     runCounts
 	dayScratch dayDemand
 }
@@ -173,8 +174,11 @@ func (st *simulation) updateTo(t float64, sample bool) {
 				g.trafficNow[f] = st.interpolate(g.trafficEnds[f][0], g.trafficEnds[f][1], step, t)
 			}
 		}
-		if sample && !st.noHistory {
-			g.addSample(u, st.classes)
+		if sample && st.historyUse == readsHostHistory {
+			g.addShares(u, st.classes)
+		}
+		if sample && st.historyUse != readsNoHistory {
+			g.addSample(u)
 		}
 	}
 	dt := t - st.now
@@ -201,10 +205,14 @@ func (st *simulation) passTime(t float64) {
 	st.now = t
 }
 
-func (g *vmState) addSample(u float64, classes []float64) {
+func (g *vmState) addSample(u float64) {
 	copy(g.history[1:], g.history[:historyLength-1])
 	g.history[0] = u
 	g.samples = min(historyLength, g.samples+1)
+}
+
+func (g *vmState) addShares(u float64, classes []float64) {
+	g.sharesKept = min(historyLength, g.sharesKept+1)
 	for c, capacity := range classes {
 		shares := &g.shares[c]
 		copy(shares[1:], shares[:historyLength-1])
@@ -336,7 +344,7 @@ func (s *sums) addVM(h *hostState, g *vmState, in bool) {
 	s.free = max(0, s.free-request)
 	s.memory += g.Memory
 	shares := &g.shares[h.class]
-	for k := range g.samples {
+	for k := range g.sharesKept {
 		s.history[k] += shares[k]
 		if s.history[k] != 0 && k >= s.length {
 			s.length = k + 1

@@ -21,6 +21,7 @@ import (
 // Other programs read the last line by these names.
 func TestLastLine(t *testing.T) {
 	want := []string{
+		"median_contention_ratio", "median_moves_ratio",
 		"contention_ratio", "untuned_contention_ratio", "worst_contention_ratio", "moves_ratio", "forecast_ratio", "hosts_saved_percent",
 		"cloudsim_energy_error_percent_max", "cloudsim_migrations_error_percent_max",
 		"hbal_residual_ratio", "hbal_moves_ratio", "hbal_time_ratio",

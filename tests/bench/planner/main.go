@@ -25,6 +25,8 @@ import (
 
 // figures is the last line.
 type figures struct {
+	MedianContention  *float64 `json:"median_contention_ratio"` // of the sets that nothing was tuned on
+	MedianMoves       *float64 `json:"median_moves_ratio"`
 	Contention        *float64 `json:"contention_ratio"`
 	UntunedContention *float64 `json:"untuned_contention_ratio"`
 	WorstContention   *float64 `json:"worst_contention_ratio"`

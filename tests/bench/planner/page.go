@@ -8,8 +8,8 @@ import (
 	"headroom/cmd/headroom/traces"
 )
 
-const pageSummary = "How much contention does headroom leave on recorded demand, beside the best of eight other balancers? " +
-	"The clusters are simulated; the planner, its settings and the forecasts are the real ones."
+const pageSummary = "How much contention does headroom leave on recorded demand, beside other balancers? " +
+	"The clusters are simulated, and the rivals are models of this repository; the planner, its settings and the forecasts are the real ones."
 
 // chartFile is where the chart is, seen from the page.
 const chartFile = "../images/planner.svg"
@@ -20,7 +20,9 @@ type section struct{ title, howToRead, table string }
 // sections returns the sections for which there are results.
 func (r *results) sections() []section {
 	all := []section{
-		{"Figures", "Ratios are headroom / best rival, the one with the least contention on that set; means are geometric.", r.figureTable()},
+		{"Typical figures", "Ratios are headroom / rival, so above 1 is a loss. Each is the median of the sets that nothing was tuned on, " +
+			"with their range. The best rival is the one with the least contention on a set.", rivalTable(r.sets)},
+		{"All sets", "Ratios are headroom / best rival. Means are geometric, and a few sets with very low ratios pull them down.", r.figureTable()},
 		{"Sets", "Contention in core-seconds / moves. The planner's constants were chosen or tried on the traces with *.", setTable(r.sets)},
 		{"What each part is worth", "Times headroom's own figures, and times the best rival's, on the sets \"cores\" of " +
 			strings.Join(variantTraces, " and ") + ". The rivals have faults only in the last row.", variantTable(r.sets)},
@@ -32,14 +34,17 @@ func (r *results) sections() []section {
 	all = slices.DeleteFunc(all, func(s section) bool { return s.table == "" })
 	if len(r.sets) > 0 {
 		all = append(all, section{"Method", "The same for all policies.",
-			fmt.Sprintf(method, 100*traces.TargetUtilization, 100*largestTraffic, r.days, placements, morePlacements, largeCluster)})
+			fmt.Sprintf(method, 100*traces.TargetUtilization, 100*traces.LargestTraffic, r.days, placements, morePlacements, largeCluster)})
 	}
 	return all
 }
 
 const method = `- ` + "`make bench-planner TRACES=DIR`" + ` reads the traces from DIR.
-- ` + "`reactive-N`" + ` moves the busiest VMs off a host above N %% to the emptiest one. ` + "`balance-N`" +
+- ` + "`reactive-N`" + ` moves the busiest VMs off a host above N %% to the emptiest one; without a number N is 85. ` + "`balance-N`" +
 	` is central, like DRS: it evens out the hosts while a move does as much as closing a gap of N %%.
+- ` + "`proxmox-N` and `incus-N`" + ` follow the rules in the sources of Proxmox VE 9.2 and Incus 7 with a threshold of N %%; 30 and 20 are their defaults. They even out the mean of CPU and memory, and do not aim at contention. Proxmox's measure of imbalance shrinks as a cluster grows, so it also runs at 5 %%. Neither product was run.
+- ` + "`sandpiper`" + ` (Wood et al., 2007) and ` + "`n-sigma`" + ` (Bashir et al., 2021) judge a host by its last 30 samples. These four see neither disks nor networks.
+- The four sets of rnd-2013-7-150 have other VMs of a data centre and month that were tuned on, and 20110306 is another day of a source that was. Only GCD_VMs is unrelated.
 - A roomy set has so many hosts that the 99th percentile of all demand is %.0f %% of them. A tight one has a fifth fewer, with the same memory in all; below five hosts each is a fifth smaller instead. All cores are equally fast.
 - In the sets "traffic", disks and networks have limits by the same rule. These are far below real ones, and a VM is cut at %.0f %% of them.
 - The first %d days of each trace, mean of %d random placements; %d in roomy sets of fewer than %d hosts, where contention is rare. The first 30 samples do not count. Every policy learns of demand once in five minutes, so headroom's near forecast looks an hour ahead. Rivals know the true demand. On a full host headroom has the agent's estimate of the present, but its forecasts learn the recorded demand.
@@ -58,7 +63,7 @@ func (r *results) figureTable() string {
 		name  string
 		value *float64
 	}{
-		{"contention, mean of all sets", r.Contention}, {"contention, mean of the sets that nothing was tuned on", r.UntunedContention},
+		{"contention, mean of all sets", r.Contention},
 		{"contention, worst set", r.WorstContention}, {"moves, mean of all sets", r.Moves},
 		{"contention with forecasts / without", r.Forecast},
 		{"hosts saved at the rival's contention in clusters of ten and more, %", r.HostsSaved},
@@ -79,8 +84,12 @@ func setTable(sets []setResult) string {
 	cell := func(t total) string { return formatThousands(t.Contention) + " / " + formatThousands(t.Moves) }
 	for i := range sets {
 		s, rival := &sets[i], sets[i].bestRival()
-		fmt.Fprintf(&b, "| %s%s | %s | %d | %s | %s | %s | %.2g |\n", s.Trace, map[bool]string{true: "\\*"}[s.Tuned], s.Label, s.Hosts,
-			cell(s.Totals[ours]), cell(s.Totals[rival]), rival, s.ratios(ours, rival).Contention)
+		ratio := formatRatio(s.ratios(ours, rival).Contention)
+		if s.Totals[ours].Contention > s.Totals[rival].Contention {
+			ratio += ", a loss"
+		}
+		fmt.Fprintf(&b, "| %s%s | %s | %d | %s | %s | %s | %s |\n", s.Trace, map[bool]string{true: "\\*"}[s.Tuned], s.Label, s.Hosts,
+			cell(s.Totals[ours]), cell(s.Totals[rival]), rival, ratio)
 	}
 	return b.String()
 }

@@ -27,7 +27,7 @@ func TestSections(t *testing.T) {
 		text.WriteString(s.table + "\n")
 	}
 	for _, line := range []string{
-		"| a | cores | 10 | 1,234,567 / 10 | 2,469,134 / 20 | balance-30 | 0.5 |\n",
+		"| a | cores | 10 | 1,234,567 / 10 | 2,469,134 / 20 | balance-30 | 0.50 |\n",
 		"| 50, a fifth overloaded | 1,000 | 9,000 | 1,000 | 20 | 0.10 | 400 | 41 | > 60.0 | never |\n",
 		"| one round | 2.7 ms |\n", "| dvfs | 802.75 | 802.75 | 26,711 | 26,711 | 0.06 |\n", "percentile of all demand is 65 % of",
 	} {
@@ -41,6 +41,20 @@ func TestFormatThousands(t *testing.T) {
 	for v, want := range map[float64]string{0: "0", 999.4: "999", 1000: "1,000", 1234567: "1,234,567", -1000: "-1,000", -100: "-100"} {
 		if got := formatThousands(v); got != want {
 			t.Errorf("%v: %s, want %s", v, got, want)
+		}
+	}
+}
+
+func TestTypicalFiguresLeaveOutTunedSetsAndShowLosses(t *testing.T) {
+	sets := []setResult{newSetResult(1, 1000), newSetResult(20, 100), newSetResult(50, 100), newSetResult(1002, 1000)}
+	sets[0].Tuned = true
+	for table, want := range map[string]string{
+		rivalTable(sets):     "set** | 0.50 (0.20 to 1.01) | 0.50 (0.50 to 0.50) | 1 of 3 |\n",
+		setTable(sets[3:]):   "| balance-30 | 1.01, a loss |\n",
+		rivalTable(sets[:3]): "| incus-20 | 0.17 (0.10 to 0.25) | 2.00 (2.00 to 2.00) | 0 of 2 |\n",
+	} {
+		if !strings.Contains(table, want) {
+			t.Errorf("%q is missing in\n%s", want, table)
 		}
 	}
 }

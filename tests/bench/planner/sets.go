@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"path/filepath"
@@ -35,27 +34,21 @@ func (s *set) label() string {
 
 const (
 	tightShare = 0.8
-	// largestTraffic is the share of a roomy host's limit at which a VM's traffic is cut. With the
-	// whole limit, all traffic of its neighbours would count as contention.
-	largestTraffic = 0.6
-	// dirtyShare is the share of its memory that a VM changes in a second.
-	dirtyShare = 0.001
 	daySteps   = 288
 )
 
 // readSets reads at most some days of a trace, and returns it on all kinds of hosts.
 func readSets(dir, folder string, days int) ([]set, error) {
-	s, err := traces.Read(filepath.Join(dir, folder), nil, 1)
+	s, err := traces.ReadToCompare(filepath.Join(dir, folder), nil, 1)
 	if err != nil {
 		return nil, err
 	}
-	s.Name, s.Steps, s.SharedLinks, s.DirtyShare = folder, min(s.Steps, days*daySteps), true, dirtyShare
+	s.Name, s.Steps = folder, min(s.Steps, days*daySteps)
+	cutDays := func(x []float32) []float32 { return x[:min(s.Steps, len(x))] }
 	for i := range s.VMs {
 		v := &s.VMs[i]
-		v.Demand, v.Resident = v.Demand[:s.Steps], nil // a copy sends all memory, not only what is active
-		v.Disk, v.Network = cutTraffic(v.Disk, s.Steps, s.Hosts[0].Disk), cutTraffic(v.Network, s.Steps, s.Hosts[0].Network)
+		v.Demand, v.Disk, v.Network = cutDays(v.Demand), cutDays(v.Disk), cutDays(v.Network)
 	}
-	s.Hosts = withEqualCores(s.Hosts)
 	cores := s
 	cores.Hosts = slices.Clone(s.Hosts)
 	for i := range cores.Hosts {
@@ -66,25 +59,6 @@ func readSets(dir, folder string, days int) ([]set, error) {
 		out = append(out, set{Setup: s, traffic: true}, set{Setup: shrinkCluster(s, tightShare), traffic: true, tight: true})
 	}
 	return out, nil
-}
-
-func cutTraffic(x []float32, steps int, limit float64) []float32 {
-	x = x[:min(steps, len(x))]
-	for i := range x {
-		x[i] = min(x[i], float32(largestTraffic*limit))
-	}
-	return x
-}
-
-// withEqualCores returns hosts with the same capacity and memory together, all with the fastest
-// cores. Else a VM may be too fast for any core of its host, which no policy sees.
-func withEqualCores(hosts []simulate.Host) []simulate.Host {
-	fastest := slices.MaxFunc(hosts, func(a, b simulate.Host) int { return cmp.Compare(a.MIPS, b.MIPS) })
-	sum := 0.0
-	for _, h := range hosts {
-		sum += h.MIPS
-	}
-	return repeatHost(fastest, int(math.Round(sum/fastest.MIPS)), len(hosts))
 }
 
 // repeatHost returns n hosts that have as much memory as a number of them had before.

@@ -28,7 +28,7 @@ func (s *set) countPlacements() int {
 
 const ours = "headroom"
 
-var rivals = []string{"reactive-80", "reactive-85", "reactive-90", "reactive-95", "reactive-100", "balance-15", "balance-30", "balance-50"}
+var rivals = simulate.Rivals()
 
 // variant is headroom with less knowledge or with faults. These take long, so each runs only on
 // the roomy set without traffic of some traces.
@@ -50,6 +50,7 @@ var (
 		{"without the LSTM", simulate.Options{Without: simulate.LSTM}},
 		{noForecasts, simulate.Options{Without: simulate.NearForecast | simulate.FarForecast}},
 		{"without the common past", simulate.Options{Without: simulate.CommonPast}},
+		{"without both forecasts and the common past", simulate.Options{Without: simulate.NearForecast | simulate.FarForecast | simulate.CommonPast}},
 		{"a third of gossip lost, a tenth of moves failing", simulate.Options{Faults: simulate.Faults{LostGossip: 0.33, FailedMigrations: 0.1}}},
 		{"the same, and one agent in 20 dead", simulate.Options{Faults: simulate.Faults{LostGossip: 0.33, FailedMigrations: 0.1, DeadAgents: 0.05}}},
 		{"the same, but rivals lose those hosts and moves, too",
@@ -137,7 +138,7 @@ func (b *batch) runAll() error {
 	for _, m := range b.means {
 		var t total
 		for _, r := range results[:m.runs] {
-			t.Contention, t.Moves = t.Contention+r.Contention+r.MoveLoss, t.Moves+float64(r.Migrations)
+			t.Contention, t.Moves = t.Contention+r.Lost(), t.Moves+float64(r.Migrations)
 		}
 		m.keep(total{t.Contention / float64(m.runs), t.Moves / float64(m.runs)})
 		results = results[m.runs:]
@@ -237,8 +238,12 @@ func meanRatios(sets []setResult, policy, other string) (mean total, n int) {
 
 func setTraceFigures(sets []setResult, out *figures) {
 	mean, _ := meanRatios(sets, ours, "")
-	untuned, _ := meanRatios(slices.DeleteFunc(slices.Clone(sets), func(s setResult) bool { return s.Tuned }), ours, "")
+	untuned, _ := meanRatios(untunedSets(sets), ours, "")
 	out.Contention, out.Moves, out.UntunedContention = &mean.Contention, &mean.Moves, &untuned.Contention
+	if sets := untunedSets(sets); len(sets) > 0 {
+		s := findStanding(sets, ours, "")
+		out.MedianContention, out.MedianMoves = &s.contention.median, &s.moves.median
+	}
 	if without, n := meanRatios(sets, noForecasts, ours); n > 0 {
 		out.Forecast = new(1 / without.Contention)
 	}
