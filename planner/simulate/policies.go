@@ -41,15 +41,15 @@ func (noMoves) roundsPerStep() int                   { return 1 }
 func (noMoves) chooseMoves(*simulation, bool) []Move { return nil }
 
 // Rivals returns the policies that headroom is compared with: other balancers, at several settings. All are
-// models in this package. proxmox-30 and incus-20 have the default thresholds of those products, and
+// models in this package. imbalance-30 follows the defaults of Proxmox VE, score-20 those of Incus, and
 // reactive is reactive-85.
 func Rivals() []string {
 	return []string{"reactive-80", "reactive", "reactive-90", "reactive-95", "reactive-100", "balance-15", "balance-30", "balance-50",
-		"proxmox-30", "proxmox-5", "incus-20", "sandpiper", "n-sigma"}
+		"imbalance-30", "imbalance-5", "score-20", "sandpiper", "n-sigma"}
 }
 
 // Policies returns the names that Options.Policy accepts. Those with a parameter accept
-// other values, too, as in thr-mmt-0.9, reactive-70 or proxmox-15.
+// other values, too, as in thr-mmt-0.9, reactive-70 or imbalance-15.
 func Policies() []string {
 	cloudSim := []string{"thr-mmt-0.8", "iqr-mmt-1.5", "mad-mmt-2.5", "lr-mmt-1.2", "thr-mc-0.8", "iqr-mc-1.5", "mad-mc-2.5", "lr-mc-1.2"}
 	return slices.Concat([]string{"none"}, cloudSim, Rivals(), []string{"headroom", "oracle"})
@@ -57,14 +57,14 @@ func Policies() []string {
 
 // policiesWithPercent makes the policies whose names end in a threshold.
 var policiesWithPercent = map[string]func(percent int) policy{
-	"reactive": func(percent int) policy { return newReactive(float64(percent) / 100) },
-	"balance":  func(percent int) policy { return &balancer{gap: float64(percent) / 100} },
-	"proxmox":  func(percent int) policy { return &proxmoxBalancer{threshold: float64(percent) / 100} },
-	"incus":    func(percent int) policy { return &incusBalancer{threshold: percent} },
+	"reactive":  func(percent int) policy { return newReactive(float64(percent) / 100) },
+	"balance":   func(percent int) policy { return &balancer{gap: float64(percent) / 100} },
+	"imbalance": func(percent int) policy { return &imbalanceBalancer{threshold: float64(percent) / 100} },
+	"score":     func(percent int) policy { return &scoreBalancer{threshold: percent} },
 }
 
 // usualPercent is the threshold of a policy whose name has none.
-var usualPercent = map[string]string{"reactive": "85", "balance": "30", "proxmox": "30", "incus": "20"}
+var usualPercent = map[string]string{"reactive": "85", "balance": "30", "imbalance": "30", "score": "20"}
 
 // newPolicy returns the policy of a name.
 func newPolicy(o Options) (policy, error) {

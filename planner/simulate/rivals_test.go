@@ -37,13 +37,13 @@ func TestManagersBalanceIdleVMsByTheirMemory(t *testing.T) {
 		moves  int
 		why    string
 	}{
-		{"proxmox", []int{12, 0}, 5, "7 and 5 have an imbalance of 17 %, 8 and 4 of 33 %"},
-		{"proxmox", []int{9, 5}, 0, "the imbalance is 29 %"},
-		{"proxmox-5", []int{9, 5}, 2, "7 and 7 are even"},
-		{"proxmox-5", []int{8, 7}, 0, "a move gains nothing"},
-		{"proxmox-5", []int{16, 16, 16, 16, 0, 0, 0, 0}, 0, "no move gains a tenth"},
-		{"incus", []int{12, 0}, 4, "with its whole virtual CPU a fifth VM brings the score to 18, which is the middle"},
-		{"incus", []int{10, 9}, 0, "the scores differ by less than a fifth"},
+		{"imbalance", []int{12, 0}, 5, "7 and 5 have an imbalance of 17 %, 8 and 4 of 33 %"},
+		{"imbalance", []int{9, 5}, 0, "the imbalance is 29 %"},
+		{"imbalance-5", []int{9, 5}, 2, "7 and 7 are even"},
+		{"imbalance-5", []int{8, 7}, 0, "a move gains nothing"},
+		{"imbalance-5", []int{16, 16, 16, 16, 0, 0, 0, 0}, 0, "no move gains a tenth"},
+		{"score", []int{12, 0}, 4, "with its whole virtual CPU a fifth VM brings the score to 18, which is the middle"},
+		{"score", []int{10, 9}, 0, "the scores differ by less than a fifth"},
 		{"balance-15", []int{12, 0}, 0, "it does not look at memory"},
 	} {
 		if moves := listMoves(t, steadySite(0, c.vms...), c.policy); len(moves) != c.moves {
@@ -53,9 +53,9 @@ func TestManagersBalanceIdleVMsByTheirMemory(t *testing.T) {
 }
 
 func TestProxmoxWaitsThreeRoundsAfterEachMove(t *testing.T) {
-	moves := listMoves(t, steadySite(0.5, 12, 0), "proxmox")
+	moves := listMoves(t, steadySite(0.5, 12, 0), "imbalance")
 	for i := 1; i < len(moves); i++ {
-		if pause := moves[i].Start - moves[i-1].End; pause < proxmoxHold || pause > 2*proxmoxCycle {
+		if pause := moves[i].Start - moves[i-1].End; pause < imbalanceHold || pause > 2*imbalanceCycle {
 			t.Errorf("move %d begins %.0f s after the one before has ended", i, pause)
 		}
 	}
@@ -74,9 +74,9 @@ func TestIncusLetsAVMRestForSixHours(t *testing.T) {
 		}
 	}
 	arrived, again := map[int]float64{}, 0
-	for _, m := range listMoves(t, s, "incus") {
+	for _, m := range listMoves(t, s, "score") {
 		if at, ok := arrived[m.VM]; ok {
-			if again++; m.Start-at < incusCooldown {
+			if again++; m.Start-at < scoreCooldown {
 				t.Errorf("VM %d moves again after %.0f s", m.VM, m.Start-at)
 			}
 		}

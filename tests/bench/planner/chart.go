@@ -42,7 +42,7 @@ func drawChart(sets []setResult) string {
 
 // chartKinds are the kinds of policies. One kind has a point for each of its settings.
 var chartKinds = []struct{ name, colour string }{{ours, "#087f5b"}, {"reactive", "#1864ab"}, {"balance", "#c2410c"},
-	{"proxmox", "#862e9c"}, {"incus", "#c2255c"}, {"sandpiper", "#a08000"}, {"n-sigma", "#495057"}}
+	{"imbalance", "#862e9c"}, {"score", "#c2255c"}, {"sandpiper", "#a08000"}, {"n-sigma", "#495057"}}
 
 func colourOf(policy string) string {
 	for _, kind := range chartKinds {

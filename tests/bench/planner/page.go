@@ -42,7 +42,7 @@ func (r *results) sections() []section {
 const method = `- ` + "`make bench-planner TRACES=DIR`" + ` reads the traces from DIR.
 - ` + "`reactive-N`" + ` moves the busiest VMs off a host above N %% to the emptiest one; without a number N is 85. ` + "`balance-N`" +
 	` is central, like DRS: it evens out the hosts while a move does as much as closing a gap of N %%.
-- ` + "`proxmox-N` and `incus-N`" + ` follow the rules in the sources of Proxmox VE 9.2 and Incus 7 with a threshold of N %%; 30 and 20 are their defaults. They even out the mean of CPU and memory, and do not aim at contention. Proxmox's measure of imbalance shrinks as a cluster grows, so it also runs at 5 %%. Neither product was run.
+- ` + "`imbalance-N` and `score-N`" + ` follow the rules in the sources of Proxmox VE 9.2 and Incus 7 with a threshold of N %%; 30 and 20 are their defaults. They even out the mean of CPU and memory, and do not aim at contention. Proxmox's measure of imbalance shrinks as a cluster grows, so it also runs at 5 %%. Neither product was run.
 - ` + "`sandpiper`" + ` (Wood et al., 2007) and ` + "`n-sigma`" + ` (Bashir et al., 2021) judge a host by its last 30 samples. These four see neither disks nor networks.
 - The four sets of rnd-2013-7-150 have other VMs of a data centre and month that were tuned on, and 20110306 is another day of a source that was. Only GCD_VMs is unrelated.
 - A roomy set has so many hosts that the 99th percentile of all demand is %.0f %% of them. A tight one has a fifth fewer, with the same memory in all; below five hosts each is a fifth smaller instead. All cores are equally fast.

@@ -51,7 +51,7 @@ func TestTypicalFiguresLeaveOutTunedSetsAndShowLosses(t *testing.T) {
 	for table, want := range map[string]string{
 		rivalTable(sets):     "set** | 0.50 (0.20 to 1.01) | 0.50 (0.50 to 0.50) | 1 of 3 |\n",
 		setTable(sets[3:]):   "| balance-30 | 1.01, a loss |\n",
-		rivalTable(sets[:3]): "| incus-20 | 0.17 (0.10 to 0.25) | 2.00 (2.00 to 2.00) | 0 of 2 |\n",
+		rivalTable(sets[:3]): "of Incus's default | 0.17 (0.10 to 0.25) | 2.00 (2.00 to 2.00) | 0 of 2 |\n",
 	} {
 		if !strings.Contains(table, want) {
 			t.Errorf("%q is missing in\n%s", want, table)

@@ -55,6 +55,10 @@ func untunedSets(sets []setResult) []setResult {
 	return slices.DeleteFunc(slices.Clone(sets), func(s setResult) bool { return s.Tuned })
 }
 
+// rivalNotes says what a rival stands for, where its name does not.
+var rivalNotes = map[string]string{"": "**the best rival of each set**", "imbalance-30": ", a model of Proxmox VE's default",
+	"imbalance-5": ", the same with a low threshold", "score-20": ", a model of Incus's default"}
+
 // rivalTable compares headroom with the best rival of each set, and with each rival alone.
 func rivalTable(all []setResult) string {
 	sets := untunedSets(all)
@@ -65,7 +69,7 @@ func rivalTable(all []setResult) string {
 	b.WriteString("| headroom against | contention | moves | sets lost |\n| --- | --: | --: | --: |\n")
 	for _, rival := range append([]string{""}, rivals...) {
 		s := findStanding(sets, ours, rival)
-		fmt.Fprintf(&b, "| %s | %v | %v | %d of %d |\n", cmp.Or(rival, "**the best rival of each set**"), s.contention, s.moves, s.losses, len(sets))
+		fmt.Fprintf(&b, "| %s | %v | %v | %d of %d |\n", rival+rivalNotes[rival], s.contention, s.moves, s.losses, len(sets))
 	}
 	return b.String()
 }

@@ -2,14 +2,14 @@ package simulate
 
 import "math"
 
-// proxmoxBalancer follows the rules and defaults of the balancer of Proxmox VE 9.2, with the scheduler
+// imbalanceBalancer follows the rules and defaults of the balancer of Proxmox VE 9.2, with the scheduler
 // "dynamic", the method "bruteforce" and all guests under HA. It is a model, not that program.
 //
 // A host's load is the mean of its shares of CPU and of memory in use. The imbalance is the standard
 // deviation of the loads over their mean, as a share of the most that it can be with so many hosts. If it
 // stays above the threshold for three rounds, the one move is made that lowers it most, provided that this
 // is by a tenth. Nothing is decided while a VM migrates.
-type proxmoxBalancer struct {
+type imbalanceBalancer struct {
 	threshold float64 // of the imbalance, 0..1
 	rounds    int     // in a step
 
@@ -19,23 +19,23 @@ type proxmoxBalancer struct {
 }
 
 const (
-	// proxmoxHold is the time in s from the first to the third round, and proxmoxCycle that of all three.
-	proxmoxHold, proxmoxCycle = 20, 30
-	proxmoxMargin             = 0.1
+	// imbalanceHold is the time in s from the first to the third round, and imbalanceCycle that of all three.
+	imbalanceHold, imbalanceCycle = 20, 30
+	imbalanceMargin               = 0.1
 )
 
-func (p *proxmoxBalancer) prepareRun(st *simulation) error {
+func (p *imbalanceBalancer) prepareRun(st *simulation) error {
 	updates := st.setup.updatesPerStep()
-	p.rounds = updates * max(1, int(st.setup.Step/proxmoxCycle)/updates)
+	p.rounds = updates * max(1, int(st.setup.Step/imbalanceCycle)/updates)
 	p.demand, p.aboveSince = make([]float64, len(st.vms)), math.Inf(1)
 	return nil
 }
 
-func (p *proxmoxBalancer) roundsPerStep() int { return p.rounds }
+func (p *imbalanceBalancer) roundsPerStep() int { return p.rounds }
 
-func (p *proxmoxBalancer) canSkipRound(float64) bool { return p.isSettled }
+func (p *imbalanceBalancer) canSkipRound(float64) bool { return p.isSettled }
 
-func (p *proxmoxBalancer) chooseMoves(st *simulation, sample bool) []Move {
+func (p *imbalanceBalancer) chooseMoves(st *simulation, sample bool) []Move {
 	if sample {
 		for v := range st.vms {
 			p.demand[v] = st.vms[v].requested
@@ -51,12 +51,12 @@ func (p *proxmoxBalancer) chooseMoves(st *simulation, sample bool) []Move {
 		p.aboveSince, p.isSettled = math.Inf(1), true
 		return nil
 	}
-	if p.aboveSince = min(p.aboveSince, st.now); st.now-p.aboveSince < proxmoxHold {
+	if p.aboveSince = min(p.aboveSince, st.now); st.now-p.aboveSince < imbalanceHold {
 		return nil
 	}
 	p.aboveSince = math.Inf(1)
 	move, after := p.findBestMove(st, loads, all)
-	if after > (1-proxmoxMargin)*before {
+	if after > (1-imbalanceMargin)*before {
 		p.isSettled = true
 		return nil
 	}
@@ -64,11 +64,11 @@ func (p *proxmoxBalancer) chooseMoves(st *simulation, sample bool) []Move {
 }
 
 // loadOn is what VM v adds to the load of host i.
-func (p *proxmoxBalancer) loadOn(st *simulation, v, i int) float64 {
+func (p *imbalanceBalancer) loadOn(st *simulation, v, i int) float64 {
 	return (p.demand[v]/st.hosts[i].capacity + st.vms[v].Memory/st.hosts[i].Memory) / 2
 }
 
-func (p *proxmoxBalancer) measureLoads(st *simulation) (loads []float64, all loadSums) {
+func (p *imbalanceBalancer) measureLoads(st *simulation) (loads []float64, all loadSums) {
 	loads = make([]float64, len(st.hosts))
 	for i := range st.hosts {
 		if st.hosts[i].unmanaged {
@@ -84,7 +84,7 @@ func (p *proxmoxBalancer) measureLoads(st *simulation) (loads []float64, all loa
 }
 
 // findBestMove returns the move that leaves the least imbalance, and that imbalance: infinite if no VM can move.
-func (p *proxmoxBalancer) findBestMove(st *simulation, loads []float64, all loadSums) (best Move, least float64) {
+func (p *imbalanceBalancer) findBestMove(st *simulation, loads []float64, all loadSums) (best Move, least float64) {
 	least = math.Inf(1)
 	for v := range st.vms {
 		from := st.vms[v].home
