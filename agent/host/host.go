@@ -95,6 +95,12 @@ type Memory struct {
 	LimitMiB     float64 `json:"limit_mib,omitempty"` // smallest limit; 0 for none
 	LimitAt      string  `json:"limit_at,omitempty"`  // cgroup with that limit
 	SwapUsedMiB  float64 `json:"swap_used_mib"`       // used swap
+	// ZFSCacheMiB is the cache of ZFS, which is not part of AvailableMiB. ZFSKeptMiB is what ZFS needs
+	// when VMs want the memory: its smallest cache, and a margin in which it can shrink.
+	ZFSCacheMiB float64 `json:"zfs_cache_mib,omitempty"`
+	ZFSKeptMiB  float64 `json:"zfs_kept_mib,omitempty"`
+	// MergedMiB is what KSM saves. Each process that shares a page counts it as resident.
+	MergedMiB float64 `json:"merged_mib,omitempty"`
 	// HugePages are set aside from TotalMiB, and not part of AvailableMiB.
 	HugePages []HugePages `json:"huge_pages,omitempty"`
 }

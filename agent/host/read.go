@@ -77,6 +77,9 @@ func (r *Reader) readMemory(s *Status, absent func(string, error)) error {
 	}
 	s.Memory.HugePages, err = r.readHugePages()
 	absent("memory.huge_pages", err)
+	absent("memory.zfs_cache", r.readZFSCache(&s.Memory))
+	s.Memory.MergedMiB, err = r.readMergedMemory()
+	absent("memory.merged", err)
 	return nil
 }
 

@@ -23,9 +23,11 @@ type hostUse struct {
 const memoryAverage = 60
 
 // updateMemory takes the host's memory some seconds after the last reading. vms is what VMs
-// occupy of it, in MiB. What the kernel could free without swapping is not in use.
+// occupy of it, in MiB. What the kernel could free without swapping is not in use, and
+// neither is what ZFS gives back. VMs count a page that KSM has merged more than once.
 func (u *hostUse) updateMemory(seconds float64, all *host.Memory, vms float64) {
-	own := max(0, all.TotalMiB-all.AvailableMiB-all.HugePagesMiB()-vms)
+	used := all.TotalMiB - all.AvailableMiB - all.HugePagesMiB() - all.ZFSCacheMiB
+	own := max(0, used-max(0, vms-all.MergedMiB)) + all.ZFSKeptMiB
 	if u.memorySeconds == 0 {
 		u.memory, u.memorySeconds = own, 1
 		return
