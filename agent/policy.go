@@ -73,7 +73,8 @@ func policyOf(c config.Config) (planner.Policy, error) {
 	pl := c.Planner
 	p := planner.Policy{
 		Mode: planner.Mode(c.Agent.Mode), MovePrice: planner.CoreSeconds(pl.MovePrice), AutoConverge: c.Migration.AutoConverge,
-		High: pl.High, Low: pl.Low, PressureRounds: pl.PressureRounds, WindowRounds: pl.WindowRounds,
+		Strategy: planner.Strategy(pl.Strategy),
+		High:     pl.High, Low: pl.Low, PressureRounds: pl.PressureRounds, WindowRounds: pl.WindowRounds,
 		OverloadRounds: planner.DefaultPolicy().OverloadRounds,
 		GainFactor:     pl.GainFactor, MinGain: planner.CoreSeconds(pl.MinGain), MinGainShare: pl.MinGainShare, ResidualShare: pl.ResidualShare,
 		ContentionProbability: pl.ContentionProbability, SlotProbability: c.Slots.Probability,
@@ -90,6 +91,9 @@ func policyOf(c config.Config) (planner.Policy, error) {
 		PreferenceCores: planner.Cores(pl.PreferenceCores),
 		RiskSpread:      pl.RiskSpread, RiskAge: pl.RiskAge, RiskFailure: pl.RiskFailure, RiskUnknown: pl.RiskUnknown,
 		MaxConsidered: pl.MaxConsidered, MaxRefused: pl.MaxRefused,
+	}
+	for _, key := range c.BindingLimits() {
+		p.Binding = append(p.Binding, planner.Limit(key))
 	}
 	for _, s := range c.Slots.Classes {
 		p.SlotClasses = append(p.SlotClasses, planner.SlotClass{Name: s.Name, VCPU: planner.Cores(s.VCPU), Memory: planner.MiB(s.MemoryMiB)})

@@ -15,7 +15,8 @@ type Digest struct {
 	Free     [4]uint8      // free shadow slots of each slot class, in the order of the configuration
 	Pressure uint8         // forecast p90 of CPU demand in percent of the usable CPU, at most 255
 	Incoming uint8         // leases and VMs that are being migrated to the host
-	Flags    uint8         // reserved
+	Flags    uint8         // FlagSpreads; the other bits are reserved
+	Use      DigestUse
 }
 
 // maxDigest is the largest size of an encoded digest, including the sender's ID.
@@ -45,7 +46,7 @@ func encodeDigest(from HostID, d Digest) ([]byte, error) {
 	b = binary.BigEndian.AppendUint32(b, d.Seq)
 	b = binary.BigEndian.AppendUint16(b, uint16(min(maxDigestLifetime, max(0, d.ValidFor))/time.Second))
 	b = append(b, d.Free[:]...)
-	return append(b, d.Pressure, d.Incoming, d.Flags), nil
+	return appendUse(append(b, d.Pressure, d.Incoming, d.Flags), d.Use), nil
 }
 
 // decodeDigest is the inverse of encodeDigest. It ignores bytes after the known fields,
@@ -67,6 +68,7 @@ func decodeDigest(b []byte) (HostID, Digest, error) {
 	d.ValidFor = time.Duration(binary.BigEndian.Uint16(rest[4:])) * time.Second
 	copy(d.Free[:], rest[6:10])
 	d.Pressure, d.Incoming, d.Flags = rest[10], rest[11], rest[12]
+	d.Use = decodeUse(rest[digestFixedSize:])
 	if d.ValidFor > maxDigestLifetime {
 		return "", d, fmt.Errorf("%w: valid for %v, at most %v", errMalformedDigest, d.ValidFor, maxDigestLifetime)
 	}
@@ -86,7 +88,7 @@ func (d Digest) differsFrom(next Digest) bool {
 			return true
 		}
 	}
-	return d.Incoming != next.Incoming || d.Flags != next.Flags || absDiff(d.Pressure, next.Pressure) >= pressureStep
+	return d.Incoming != next.Incoming || d.Flags != next.Flags || absDiff(d.Pressure, next.Pressure) >= pressureStep || d.Use.differsFrom(next.Use)
 }
 
 func absDiff(a, b uint8) int { return max(int(a), int(b)) - min(int(a), int(b)) }

@@ -18,6 +18,8 @@ var digestGenerator = rapid.Custom(func(t *rapid.T) Digest {
 		Pressure: rapid.Byte().Draw(t, "pressure"), Incoming: rapid.Byte().Draw(t, "incoming"), Flags: rapid.Byte().Draw(t, "flags"),
 	}
 	copy(d.Free[:], rapid.SliceOfN(rapid.Byte(), 4, 4).Draw(t, "free"))
+	size := func(name string) Size { return Size(rapid.Uint16Min(1).Draw(t, name)) }
+	d.Use = DigestUse{Usable: size("usable"), Allocated: size("allocated"), LargestVM: size("largest"), CPUShare: rapid.Byte().Draw(t, "cpu")}
 	return d
 })
 
@@ -47,6 +49,23 @@ func TestDigestBytes(t *testing.T) {
 	want := []byte{1, 2, 'a', 'b', 1, 2, 3, 4, 1, 44, 9, 5, 2, 1, 90, 1, 128}
 	if err != nil || !bytes.Equal(b, want) {
 		t.Errorf("%v %v, want %v", b, err, want)
+	}
+}
+
+// How full a host is follows what older agents read.
+func TestDigestBytesWithUse(t *testing.T) {
+	b, err := encodeDigest("ab", Digest{Flags: FlagSpreads, Use: DigestUse{Usable: SizeOf(65536), Allocated: SizeOf(1024), CPUShare: 30}})
+	want := []byte{1, 2, 'a', 'b', 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 128, 0, 80, 0, 0, 0, 30}
+	if err != nil || !bytes.Equal(b, want) {
+		t.Errorf("%v %v, want %v", b, err, want)
+	}
+	if _, d, err := decodeDigest(b[:17]); err != nil || d.Use != (DigestUse{}) {
+		t.Errorf("of an older agent: %+v %v", d, err)
+	}
+	for _, mib := range []float64{0, 100, 3072, 257_000, 6e6} {
+		if got := SizeOf(mib).MiB(); math.Abs(got-mib) > 0.0002*mib {
+			t.Errorf("%v MiB become %v", mib, got)
+		}
 	}
 }
 

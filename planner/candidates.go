@@ -16,7 +16,10 @@ type candidate struct {
 	vms    []*VM // the first leaves now, the others follow
 	demand risk.Demand
 	memory MiB
+	use    Capacity  // what it adds to HostUse
 	saved  risk.Risk // at this host
+	// memoryGain is for the memory that this host has allocated beyond what it has.
+	memoryGain CoreSeconds
 	// best is the net gain on an empty host like this one. A VM that would fill any host saves
 	// much here, and gains nothing.
 	best CoreSeconds
@@ -30,6 +33,12 @@ type candidate struct {
 	// room is the need of another host that it makes room for.
 	room     *Need
 	roomGain CoreSeconds
+	// exchangeRisk is a guess of the risk that it adds at the host with which it is exchanged.
+	exchangeRisk CoreSeconds
+	// evenTo is the peer at which it gains most for evenness, by gossip, and evenGain that gain. Empty:
+	// it does not move for evenness.
+	evenTo   HostID
+	evenGain CoreSeconds
 }
 
 // newCandidate returns the candidate of some VMs of the host, given by their places.
@@ -40,10 +49,12 @@ func (s *source) newCandidate(places ...int) candidate {
 	}
 	for _, i := range places {
 		c.vms, c.memory = append(c.vms, &s.h.VMs[i]), c.memory+s.h.VMs[i].Memory
+		c.use = c.use.plus(s.h.VMs[i].usualUse())
 		if len(places) > 1 {
 			c.demand.Add(&s.demands[i], 1)
 		}
 	}
+	c.memoryGain = s.memoryGain(c.use.Memory)
 	vm := c.vms[0]
 	c.VM, c.Name, c.Forecast = vm.ID, vm.Name, summariseForecast(&vm.CPU)
 	if !slices.ContainsFunc(c.vms, (*VM).causesNoMoves) { // else it is not part of the host's risk
@@ -53,7 +64,9 @@ func (s *source) newCandidate(places ...int) candidate {
 }
 
 // gainAtSource is what the move gains before its destination is known.
-func (c *candidate) gainAtSource() CoreSeconds { return CoreSeconds(c.saved.Total) + c.roomGain }
+func (c *candidate) gainAtSource() CoreSeconds {
+	return CoreSeconds(c.saved.Total) + c.roomGain + c.memoryGain
+}
 
 // rankCandidates evaluates every VM that is not migrating already, and sorts the best first.
 func (r *Round) rankCandidates() []candidate {
@@ -67,16 +80,17 @@ func (r *Round) rankCandidates() []candidate {
 	whyNoGain, empty := r.whyNoGain(), risk.Host{Limits: r.host.Limits}
 	for i := range all {
 		c := &all[i]
+		r.assignEvenness(c)
 		e := r.evaluate(c, nil)
 		c.Refusals = append(r.ruleRefusals(c), e.Refusals...)
-		if whyNoGain != "" && len(c.Refusals) == 0 && c.duty == "" && c.apart == "" && c.room == nil {
+		if whyNoGain != "" && len(c.Refusals) == 0 && c.duty == "" && c.apart == "" && c.room == nil && c.memoryGain+c.evenGain == 0 {
 			c.Refusals = append(c.Refusals, refuse(RefuseGain, "%s", whyNoGain))
 		}
 		e.Refusals = nil
-		c.Evaluation, c.best = e, e.Net
+		c.Evaluation, c.best = e, e.Net-e.Waiting
 		c.Sufficient, c.NetPerCost = e.Residual <= r.leastGain(), float64(e.Net/e.Cost.Total)
 		if len(c.Refusals) == 0 {
-			c.best -= CoreSeconds(empty.Added(&c.demand).Total)
+			c.best -= max(c.exchangeRisk, CoreSeconds(empty.Added(&c.demand).Total))
 		}
 	}
 	slices.SortFunc(all, func(a, b candidate) int { return r.compareCandidates(&a, &b) })
@@ -93,13 +107,14 @@ func (r *Round) compareCandidates(a, b *candidate) int {
 }
 
 // comparePriority sorts by what comes before any gain: the less the agent has to ask, the
-// earlier, and then VMs that have to leave. So advice never keeps a host from acting.
+// earlier, and then VMs that have to leave. So advice never keeps a host from acting. Evenness comes last.
 func (r *Round) comparePriority(a, b *candidate) int {
 	return cmp.Or(
 		compareFalseFirst(hasKind(a.Refusals, RefuseGain), hasKind(b.Refusals, RefuseGain)),
 		compareFalseFirst(!r.mayMove(a), !r.mayMove(b)),
 		compareFalseFirst(r.modeOf(a) == ModeAdvise, r.modeOf(b) == ModeAdvise),
-		compareFalseFirst(a.duty == "", b.duty == ""))
+		compareFalseFirst(a.duty == "", b.duty == ""),
+		compareFalseFirst(a.Evaluation.EvenGain > 0, b.Evaluation.EvenGain > 0))
 }
 
 func compareFalseFirst(a, b bool) int { return cmp.Compare(boolToInt(a), boolToInt(b)) }

@@ -84,6 +84,7 @@ func (s *search) askHosts(c *candidate, hosts []HostID) {
 			offers[i].Refusals = append(slices.Clip(offers[i].Refusals), refusalsOfFollower(vm, offers[i].Host, more)...)
 		}
 	}
+	s.noteBusyHosts(offers)
 	for i := range offers {
 		s.addOption(c, s.newDestination(&offers[i]))
 	}
@@ -104,7 +105,7 @@ func refusalsOfFollower(vm *VM, host HostID, offers []Offer) (out []Refusal) {
 // addOption weighs a move. A host may have been probed for the sake of another candidate, so
 // what gossip and earlier rounds say against it counts again.
 func (s *search) addOption(c *candidate, dst *destination) {
-	o := option{Evaluation: s.evaluate(c, dst), c: c, dst: dst}
+	o := s.newOption(c, dst)
 	if i := slices.IndexFunc(s.peers, func(p Peer) bool { return p.ID == dst.Host }); i >= 0 && o.Allowed() {
 		o.Refusals = s.peerRefusals(c, &s.peers[i])
 	}
@@ -146,6 +147,9 @@ func (s *search) conclude() Conclusion {
 	case !found:
 		s.concludeStaying(&out)
 	case out.Decision.Action == ActionMove:
+		if out.Decision.IsForEvenness() { // it can wait for the best host
+			out.Destinations = out.Destinations[:1]
+		}
 		for _, vm := range c.vms[1:] {
 			learnt.followers = append(learnt.followers, Follower{VM: vm.ID, Leader: c.VM, To: out.Decision.To, Until: s.now.Add(followTime)})
 			out.Destinations = out.Destinations[:1] // they must know where to
@@ -174,7 +178,7 @@ func (s *search) concludeStaying(out *Conclusion) {
 		d.Action, d.Reason, d.VM, d.VMName, d.Need = ActionStay, s.stay.Reason, "", "", nil
 		d.Counterfactual, d.CounterfactualContention = s.stay.Counterfactual, s.stay.CounterfactualContention
 	}
-	learnt.askedForRoom = s.askForRoom()
+	learnt.askedForRoom, learnt.backoffs = s.askForRoom(), s.restEvenCandidates()
 	for i := range s.candidates {
 		if c := &s.candidates[i]; c.room != nil {
 			learnt.backoffs = append(learnt.backoffs, Backoff{VM: c.VM, Host: roomRefused, Until: s.now.Add(unmetNeedBackoffs * s.p.RefusalBackoff)})
@@ -213,8 +217,7 @@ func (d Decision) Conclude(src Host, offers []Offer, p Policy) Conclusion {
 func (s *source) weighOffers(c *candidate, offers []Offer) []option {
 	out := make([]option, len(offers))
 	for i := range offers {
-		dst := s.newDestination(&offers[i])
-		out[i] = option{Evaluation: s.evaluate(c, dst), c: c, dst: dst}
+		out[i] = s.newOption(c, s.newDestination(&offers[i]))
 	}
 	slices.SortFunc(out, func(a, b option) int { return compareOptions(&a, &b) })
 	return out

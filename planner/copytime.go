@@ -2,6 +2,7 @@ package planner
 
 import (
 	"math"
+	"slices"
 	"time"
 )
 
@@ -48,7 +49,7 @@ func planCopy(vm *VM, link LinkEstimate, learned *Learned, p *Policy) copyPlan {
 	bandwidth := float64(max(minBandwidth, link.Bandwidth))
 	c.ratio = float64(max(0, c.dirtyRate)) / bandwidth
 	c.slowdown, c.cores = guestSlowdown, copyCoreSeconds*bandwidth/(1024*mib)
-	if p.MigrationCores != defaultPolicy.MigrationCores {
+	if p.MigrationCores != defaultPolicy.MigrationCores || slices.Contains(p.Binding, LimitMigrationCores) {
 		c.cores = float64(p.MigrationCores / 2)
 	}
 	if throttled := min(throttledRatio, p.MaxDirtyRatio); p.AutoConverge && c.ratio > p.MaxDirtyRatio {

@@ -71,9 +71,13 @@ func (c *Cost) placementBonus() CoreSeconds { return c.Network - c.sumOf(groupNe
 // maxDoublings keeps the price of a move finite.
 const maxDoublings = 30
 
+// preferencesTerm is the name of the cost of broken preferences.
+const preferencesTerm = "preferences"
+
 // addCosts works out what the move of a candidate costs, and returns what forbids its copy. dst
 // may be nil.
-func (s *source) addCosts(cost *Cost, c *candidate, dst *destination) (refusals []Refusal) {
+func (s *source) addCosts(e *Evaluation, c *candidate, dst *destination) (refusals []Refusal) {
+	cost := &e.Cost
 	var to HostID
 	if dst != nil {
 		to = dst.Host
@@ -87,8 +91,7 @@ func (s *source) addCosts(cost *Cost, c *candidate, dst *destination) (refusals 
 		refusals, copying = append(refusals, plan.refusals...), copying+plan.time
 		s.addCopyCosts(cost, vm, &plan, dst)
 	}
-	lack := s.host.Lack(risk.Present)
-	cost.addTerm(groupRisk, "waiting", lack*copying.Seconds(), "this host lacks %.2f cores until the copy ends after %s", lack, roundDuration(copying))
+	e.Waiting = CoreSeconds(s.host.Lack(risk.Present) * copying.Seconds())
 	if dst != nil {
 		s.addDestinationCosts(cost, c, dst)
 	}
@@ -140,7 +143,7 @@ func (s *source) addDestinationCosts(cost *Cost, c *candidate, dst *destination)
 		"%d traffic partners here, %d there, latency class %d", here, there, class)
 	here = s.h.preferenceScore(vm.ID, vm.Name, v.PreferNear, v.PreferApart) + hostPreference(v.Hosts, s.h.ID, s.h.Name)
 	there = dst.PreferenceScore + hostPreference(v.Hosts, dst.Host, dst.Name)
-	cost.addTerm(groupNetwork, "preferences", float64(s.p.PreferenceCores)*float64(here-there)*risk.PresentSeconds,
+	cost.addTerm(groupNetwork, preferencesTerm, float64(s.p.PreferenceCores)*float64(here-there)*risk.PresentSeconds,
 		"preferences fulfilled less those broken: %d here, %d there", here, there)
 }
 

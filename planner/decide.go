@@ -56,6 +56,7 @@ func Decide(now time.Time, h Host, peers []Peer, st State, p Policy, rng *rand.R
 
 func (r *Round) decide() {
 	d := &r.Decision
+	r.findGap()
 	// First what forbids any move.
 	if why := WhyFrozen(r.now, *r.h, *r.p); len(why) > 0 {
 		d.setAction(ActionFrozen, "%s", why[0])
@@ -70,7 +71,7 @@ func (r *Round) decide() {
 	d.Counterfactual = fmt.Sprintf("if no VM moves, %.2f core-seconds of contention are expected within %s",
 		d.Inputs.Contention, roundDuration(d.Inputs.Horizon))
 	if why := r.whyNoGain(); why != "" && !r.hasDuties() {
-		d.setAction(ActionStay, "%s", why)
+		d.setAction(ActionStay, "%s%s", why, prefixed("; ", r.describeFullness()))
 		r.State.Plans, r.State.Rest = nil, nil
 		return
 	}
@@ -103,7 +104,8 @@ func (r *Round) highestPressure() float64 {
 
 // hasDuties says whether a VM may have to leave for another reason than this host's risk.
 func (r *Round) hasDuties() bool {
-	return r.h.Draining || len(r.h.UnmetNeeds) > 0 || len(r.Decision.Inputs.BrokenRules) > 0 || len(r.State.Followers) > 0
+	return r.h.Draining || len(r.h.UnmetNeeds) > 0 || len(r.Decision.Inputs.BrokenRules) > 0 || len(r.State.Followers) > 0 ||
+		r.excess > 0 || len(r.even.emptier) > 0
 }
 
 // WhyFrozen lists the reasons why a host plans nothing now.
@@ -138,7 +140,7 @@ func (r *Round) recordInputs() {
 	*in = Inputs{
 		Capacity: finiteCapacity(h.Capacity), Usable: finiteCapacity(h.usableCapacity()),
 		VMs: len(h.VMs), Leases: len(h.Leases), Incoming: len(h.Incoming), Outgoing: len(h.Outgoing), Peers: len(r.peers),
-		Missing: h.missingData(), MinGain: r.leastGain(), Risk: CoreSeconds(r.total.Total),
+		Missing: h.missingData(), MinGain: r.leastGain(), Risk: CoreSeconds(r.total.Total), MemoryShare: r.use.MemoryShare(),
 		Assumed:     firstOf(h.listAssumed(), p.MaxConsidered),
 		CrowdedCPUs: firstOf(h.listCrowdedCPUs(p), p.MaxConsidered),
 		BrokenRules: firstOf(r.listBrokenRules(), p.MaxConsidered),
@@ -236,6 +238,8 @@ func (r *Round) recordStaying(all []candidate) {
 		d.setAction(ActionStuck, "%s, but it %s", best.duty, best.Refusals[0].Text)
 	case best.duty != "":
 		d.setAction(ActionStuck, "%s, but no other host can take it", best.duty)
+	case r.describeFullness() != "" && (r.whyNoGain() != "" || r.excess > 0 && r.host.Lack(risk.Present) == 0):
+		d.setAction(ActionStay, "%s", r.describeFullness())
 	case hasKind(best.Refusals, RefuseGain):
 		d.setAction(ActionStay, "no move is worth its cost: the best VM, %s, would gain %.2f core-seconds and needs %.2f",
 			name, e.Gain, r.requiredGain(e.Cost.Total))
@@ -289,7 +293,12 @@ func (r *Round) describeGain(c *candidate, e *Evaluation) string {
 	for _, vm := range c.vms[1:] {
 		names += " with " + vm.displayName()
 	}
-	if c.room != nil {
+	switch {
+	case e.EvenGain > 0:
+		return r.describeEvenMove(names, c, e)
+	case e.MemoryGain > e.Gain/2:
+		return fmt.Sprintf("%s; moving %s frees %.1f GiB", r.describeExcess(), names, c.use.Memory/1024)
+	case c.room != nil:
 		return fmt.Sprintf("moving %s makes room for %s of %s, which avoids %.2f core-seconds of contention there, and costs %.2f",
 			names, c.room.displayName(), r.hostName(c.room.From), e.RoomGain, e.Cost.Total)
 	}

@@ -203,11 +203,11 @@ func TestMinGainGrowsWithTheHost(t *testing.T) {
 	}
 }
 
-// The host lacks cores until the copy is complete.
-func TestContentionDuringTheCopyIsNoGain(t *testing.T) {
+// The host lacks cores until the copy is complete, which ranks moves.
+func TestContentionDuringTheCopyIsNoted(t *testing.T) {
 	h, peer, p := hostUnderPressure()
 	h.VMs[0].DirtyRate, h.VMs[1].Policy.Pin = 0, PinHere
-	waiting := func() CoreSeconds { return decide(h, peer, State{}, p).Considered[0].Evaluation.Cost.Risk }
+	waiting := func() CoreSeconds { return decide(h, peer, State{}, p).Considered[0].Evaluation.Waiting }
 	fast := waiting()
 	p.Bandwidth = 13_421_773 // 12.8 MiB/s: 10 s of copying instead of 0.9
 	if lost := float64(waiting() - fast); math.Abs(lost-0.1*9) > 0.15 {

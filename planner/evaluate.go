@@ -16,7 +16,7 @@ type ExpectedContention struct {
 }
 
 // Evaluation compares the gain of a move with its cost. Gain is the risk that the move
-// removes at the source, less what it adds at the destination, if one is known.
+// removes at the source, less what it adds at the destination, if one is known, and the parts named below.
 // Net is Gain less Cost.Total. The move is allowed if Refusals is empty.
 type Evaluation struct {
 	VM          VMID               `json:"vm"`
@@ -33,6 +33,13 @@ type Evaluation struct {
 	MemoryAfter MiB     `json:"memory_after_mib"`
 	// RoomGain is the part of Gain that comes from making room for another VM.
 	RoomGain CoreSeconds `json:"room_gain_core_s,omitempty"`
+	// MemoryGain is the part of Gain that is for memory which the source has allocated and does not have.
+	MemoryGain CoreSeconds `json:"memory_gain_core_s,omitempty"`
+	// EvenGain is the part of Gain that is for evenness. It is 0 if the move is worth its cost without it.
+	EvenGain CoreSeconds `json:"even_gain_core_s,omitempty"`
+	// Waiting is the contention at the source until the copy has ended. The source has it without the
+	// move too, so it is no cost. It lets the quicker of two moves go first.
+	Waiting CoreSeconds `json:"waiting_core_s,omitempty"`
 	// NonCPUGain is the part of Gain that is for memory, disk or network.
 	NonCPUGain CoreSeconds `json:"non_cpu_gain_core_s,omitempty"`
 	// ContentionAt is when contention is predicted to begin at the source if no VM moves,
@@ -69,11 +76,16 @@ type source struct {
 	// tell people what to expect and when, and decide nothing but the time of a move.
 	loads   resourceLoads
 	outlook Outlook
+	// use is how full the host is, and excess the memory that it has allocated beyond what it may.
+	use    HostUse
+	excess MiB
+	even   evenness
 }
 
 func newSource(now time.Time, h Host, p Policy) *source {
 	h = h.WithAssumedDemand()
 	s := &source{now: now, h: &h, p: &p, wishes: p.wishes(), demands: make([]risk.Demand, len(h.VMs)), loads: h.resourceLoadsAfterMoves()}
+	s.use, s.excess = h.Use(), h.excessMemory()
 	s.outlook = s.loads.firstContention(p.ContentionProbability)
 	s.host = h.riskHost(now, func(i int) *risk.Demand {
 		vm := &h.VMs[i]
@@ -151,7 +163,7 @@ func (s *source) newDestination(o *Offer) *destination {
 func (s *source) evaluate(c *candidate, dst *destination) Evaluation {
 	e := Evaluation{
 		VM: c.VM, ContentionAt: s.contentionAt(), Horizon: s.h.forecastHorizon(s.loads.grid),
-		Gain: c.gainAtSource(), RoomGain: c.roomGain, NonCPUGain: CoreSeconds(c.saved.NonCPU),
+		Gain: c.gainAtSource(), RoomGain: c.roomGain, MemoryGain: c.memoryGain, NonCPUGain: CoreSeconds(c.saved.NonCPU),
 		Residual: CoreSeconds(max(0, s.total.Total-c.saved.Total)),
 	}
 	e.Source = ExpectedContention{Without: CoreSeconds(s.total.Total), With: e.Residual}
@@ -168,12 +180,27 @@ func (s *source) evaluate(c *candidate, dst *destination) Evaluation {
 		e.DestP90, e.MemoryAfter = p90ShareAfter(dst.Offer, &cpu), dst.MemoryFree-c.memory
 		needsGain = c.duty == "" && !c.joinsCompanion(dst.Offer)
 	}
-	e.Refusals = append(e.Refusals, s.addCosts(&e.Cost, c, dst)...)
+	e.Refusals = append(e.Refusals, s.addCosts(&e, c, dst)...)
+	if needsGain {
+		s.requireGain(&e, c, dst)
+	}
 	e.Net = e.Gain - e.Cost.Total
-	if need := s.requiredGain(e.Cost.Total); needsGain && !(e.Gain > need) { // the negation refuses a NaN too
+	return e
+}
+
+// requireGain refuses a move that is not worth its cost. Contention comes first: evenness counts only
+// for a move that is not worth it otherwise, and never against one that is.
+func (s *source) requireGain(e *Evaluation, c *candidate, dst *destination) {
+	need, whyNotEven := s.requiredGain(e.Cost.Total), ""
+	if c.evenGain > 0 && e.Gain <= need {
+		whyNotEven = s.addEvenGain(e, c, dst)
+	}
+	switch {
+	case whyNotEven != "":
+		e.Refusals = append(e.Refusals, refuse(RefuseGain, "no move for evenness: %s", whyNotEven))
+	case !(e.Gain > need): // the negation refuses a NaN too
 		e.Refusals = append(e.Refusals, refuse(RefuseGain, "gains %.2f core-seconds and needs more than %.2f", e.Gain, need))
 	}
-	return e
 }
 
 func (c *candidate) joinsCompanion(o *Offer) bool { return c.apart != "" && o.Companions > 0 }
@@ -208,6 +235,9 @@ func (s *source) nearNeedOf(c *candidate, vm *VM) Need {
 	// A follower was weighed with its group, and must not be left behind.
 	n.Drain = c.duty != "" && c.to == ""
 	n.Gain = c.gainAtSource() - c.Evaluation.Cost.Total
+	if c.evenGain > 0 {
+		n.Gain = max(n.Gain, s.harmlessRisk())
+	}
 	if c.to != "" || c.apart != "" {
 		n.Gain = math.MaxFloat32
 	}
@@ -247,6 +277,17 @@ type option struct {
 	Evaluation
 	c   *candidate
 	dst *destination
+	// worth ranks moves: the net gain, with what is no reason for or against a move.
+	worth CoreSeconds
+}
+
+func (s *source) newOption(c *candidate, dst *destination) option {
+	o := option{Evaluation: s.evaluate(c, dst), c: c, dst: dst}
+	o.worth = o.Net - o.Waiting + o.Cost.placementBonus()
+	if dst.whyInvalid == "" {
+		o.worth -= s.placementPrice(c, dst)
+	}
+	return o
 }
 
 // compareOptions puts the better move first. A VM goes to a host that has fewer CPUs than it only
@@ -255,7 +296,7 @@ func compareOptions(a, b *option) int {
 	return cmp.Or(
 		compareFalseFirst(a.dst.Companions == 0, b.dst.Companions == 0),
 		compareFalseFirst(a.lacksCPUs(), b.lacksCPUs()),
-		cmp.Compare(b.Net+b.Cost.placementBonus(), a.Net+a.Cost.placementBonus()),
+		compareFalseFirst(a.EvenGain > 0, b.EvenGain > 0), cmp.Compare(b.worth, a.worth),
 		cmp.Compare(a.DestP90, b.DestP90), cmp.Compare(a.To, b.To), cmp.Compare(a.VM, b.VM))
 }
 

@@ -15,6 +15,7 @@ const (
 	DecidedByContention = "contention" // the risk, compared with the price of a move
 	DecidedByRounds     = "rounds"     // only in the records of older agents
 	DecidedByGain       = "gain"       // the gain, compared with what the cost requires
+	DecidedByEvenness   = "evenness"   // the gain for evenness, compared with the cost
 	DecidedByMode       = "mode"       // the mode leaves the move to people
 	DecidedByFreeze     = "frozen"     // a condition under which nothing is planned
 	DecidedByDrain      = "drain"      // an operator drains the host
@@ -135,6 +136,9 @@ func (f *DecidingFactor) setFromEvaluation(d *Decision, p *Policy) {
 	case e != nil && (d.Action == ActionMove || d.Action == ActionPlan || d.Action == ActionAdvise || d.Action == ActionApprove):
 		f.setGain(e.Gain, e.Cost.Total, d, p)
 		f.Otherwise = fmt.Sprintf("%s would have stayed if the gain had been %s", label, f.describeRatio())
+		if e.EvenGain > 0 {
+			f.By, f.Otherwise = DecidedByEvenness, label+` would have stayed on hosts that are more even, or with planner.strategy = "relieve"`
+		}
 		if d.Action == ActionAdvise || d.Action == ActionApprove {
 			f.By = DecidedByMode
 			f.Otherwise = fmt.Sprintf("%s would have moved in mode auto, and stayed if the gain had been %s", label, f.describeRatio())
@@ -288,6 +292,9 @@ func (d *Decision) describeHost() string {
 	if d.ContentionAt >= 0 {
 		line += ", from " + d.At.Add(d.ContentionAt).UTC().Format(time.TimeOnly) + " UTC on"
 	}
+	if in.MemoryShare > 0 {
+		line += fmt.Sprintf(". Memory in use: %.0f %%", 100*in.MemoryShare)
+	}
 	if in.WindowRounds == 0 { // else an older agent made the record, and knew no risk
 		line += fmt.Sprintf(". Risk over all scenarios: %.2f core-seconds", in.Risk)
 	}
@@ -302,6 +309,12 @@ func (d *Decision) describeMigration(hostName func(HostID) string) []string {
 	gain := fmt.Sprintf("Move: gain %.2f core-seconds", e.Gain)
 	if e.RoomGain > 0 {
 		gain += fmt.Sprintf(", %.2f of them because another VM gets room", e.RoomGain)
+	}
+	if e.MemoryGain > 0 {
+		gain += fmt.Sprintf(", %.2f of them for memory that this host lacks", e.MemoryGain)
+	}
+	if e.EvenGain > 0 {
+		gain += fmt.Sprintf(", %.2f of them for evenness", e.EvenGain)
 	}
 	out := []string{
 		"Prediction: " + d.Counterfactual + ".",

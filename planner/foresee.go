@@ -50,7 +50,8 @@ type PlannedMove struct {
 // planAhead notes in the decision to move a candidate which contention the far forecasts foresee,
 // and makes it a plan if there is time. It returns the planned moves.
 func (r *Round) planAhead(d *Decision, c *candidate, e *Evaluation) []PlannedMove {
-	if c.duty != "" || c.room != nil || r.isShortSoon() || CoreSeconds(c.saved.Soon) > e.Cost.Total || !isShortLater(&r.host) {
+	if c.duty != "" || c.room != nil || e.EvenGain+e.MemoryGain > 0 ||
+		r.isShortSoon() || CoreSeconds(c.saved.Soon) > e.Cost.Total || !isShortLater(&r.host) {
 		return nil
 	}
 	far, ok := r.h.withFarForecasts()
@@ -71,7 +72,7 @@ func (r *Round) planAhead(d *Decision, c *candidate, e *Evaluation) []PlannedMov
 	for i := range plans {
 		lasts += plans[i].CopyTime + settleBetweenMoves
 	}
-	start := r.calmestStart(c, e, min(begins, timeBelow(&r.host, r.p.High))-planMargin-lasts)
+	start := r.calmestStart(c, e, lasts, min(begins, timeBelow(&r.host, r.p.High))-planMargin-lasts)
 	for i := range plans {
 		m := &plans[i]
 		m.StartAt, m.ContentionAt, m.Probability = r.now.Add(start), r.now.Add(begins), outlook.Probability
@@ -124,13 +125,14 @@ func (s *resourceLoads) earliestContention() time.Duration {
 }
 
 // calmestStart returns when the move costs least, from now until latest. If several times
-// cost about the same, it is the last one, because more is known by then.
-func (r *Round) calmestStart(c *candidate, e *Evaluation, latest time.Duration) (best time.Duration) {
+// cost about the same, it is the last one, because more is known by then. The moves that follow it
+// last for some time, in which no quiet hour may begin.
+func (r *Round) calmestStart(c *candidate, e *Evaluation, lasts, latest time.Duration) (best time.Duration) {
 	plan := planCopy(c.vms[0], r.h.Learned.Link(e.To, *r.p), &r.h.Learned, r.p)
 	lowest := math.Inf(1)
 	for step := range risk.FarSteps {
 		at, scenario := time.Duration(step)*predict.NextDayStep, risk.FirstFar+step
-		if _, quiet := r.p.quietUntil(r.now.Add(at)); quiet || at > latest {
+		if at > latest || r.p.hasQuietWithin(r.now.Add(at), lasts) {
 			continue
 		}
 		if cost := displacedCores(&r.host, scenario, plan.cores) + plan.slowdown*c.demand.At(risk.CPU, scenario); cost <= similarCost*lowest {

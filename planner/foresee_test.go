@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -221,5 +222,30 @@ func TestPlanDoesNotWaitThroughCrowdedHours(t *testing.T) {
 	}
 	if start := n.states["a"].Plans[0].StartAt; !start.Before(crowded) {
 		t.Errorf("the move is to start at %s, and the host is crowded from 23:00 on", start.Format("15:04"))
+	}
+}
+
+// Three moves of ten minutes each must all begin before the host is frozen at 22:00.
+func TestAllPlannedMovesBeginBeforeQuietHours(t *testing.T) {
+	n := newNight(func(p *Policy) {
+		p.Bandwidth = 0.9 * 125e6
+		p.Quiet = []QuietHours{{Days: [7]bool{true, true, true, true, true, true, true}, From: 22 * 60, To: 6 * 60}}
+	})
+	n.hosts["d"] = testHost("d", 8, 0)
+	for _, h := range n.hosts {
+		h.Capacity.Memory = 1536 << 10
+	}
+	for i := range 4 { // each needs 6 of the 8 cores at 03:00
+		n.add("a", VMID(fmt.Sprint("batch", i)), nightly)
+		n.hosts["a"].VMs[i].Memory = 64 << 10
+	}
+	for end := n.now.Add(150 * time.Minute); n.now.Before(end); n.now = n.now.Add(time.Minute) {
+		if d := n.plan("a"); d.Action == ActionMove && d.To != "" {
+			n.apply(d)
+			n.now = n.now.Add(d.Evaluation.Cost.CopyTime)
+		}
+	}
+	if left := len(n.hosts["a"].VMs); left != 1 {
+		t.Errorf("%d VMs are left for the night, want 1", left)
 	}
 }

@@ -22,7 +22,7 @@ const (
 	maxRoomMoves = 4
 )
 
-// UnmetNeed is a need that was refused for lack of memory alone.
+// UnmetNeed is a need that was refused for lack of memory alone, or for its risk alone.
 type UnmetNeed struct {
 	Need Need      `json:"need"`
 	At   time.Time `json:"at"`
@@ -33,13 +33,13 @@ func FreshUnmetNeeds(list []UnmetNeed, now time.Time, p Policy) []UnmetNeed {
 	return slices.DeleteFunc(slices.Clone(list), func(w UnmetNeed) bool { return now.Sub(w.At) > unmetNeedBackoffs*p.RefusalBackoff })
 }
 
-// NoteUnmetNeed adds the need if the offer refuses it for lack of memory alone, and
-// removes it otherwise. A tentative need is not noted. If there
+// NoteUnmetNeed adds the need if the offer refuses it for lack of memory alone or for its risk
+// alone, and removes it otherwise. A tentative need is not noted. If there
 // are too many, the one of least gain goes.
 func NoteUnmetNeed(list []UnmetNeed, now time.Time, need Need, o Offer, p Policy) []UnmetNeed {
 	out := slices.DeleteFunc(FreshUnmetNeeds(list, now, p), func(w UnmetNeed) bool { return w.Need.VM == need.VM })
-	memoryAlone := len(o.Refusals) > 0 && !slices.ContainsFunc(o.Refusals, func(r Refusal) bool { return r.Kind != RefuseMemory })
-	if !memoryAlone || !(need.Gain > 0) || need.Drain || need.Tentative || need.HugePageKiB > 0 {
+	roomAlone := len(o.Refusals) == 1 && (o.Refusals[0].Kind == RefuseMemory || o.Refusals[0].isForRisk())
+	if !roomAlone || !(need.Gain > 0) || need.Drain || need.Tentative || need.HugePageKiB > 0 {
 		return out
 	}
 	if len(out) == maxUnmetNeeds {
@@ -50,15 +50,19 @@ func NoteUnmetNeed(list []UnmetNeed, now time.Time, need Need, o Offer, p Policy
 }
 
 // askForRoom asks the host to make room at which a move would gain most, if memory alone stands
-// against it. It returns that host; empty: there is none. Advice and plans make nobody move.
+// against it, or else a host for an exchange. It returns that host; empty: there is none. Advice and plans make nobody move.
 func (s *search) askForRoom() HostID {
 	var best *option
 	for i := range s.options {
 		o := &s.options[i]
 		other := func(r Refusal) bool { return r.Kind != RefuseMemory && r.Kind != RefuseGain }
-		if hasKind(o.Refusals, RefuseMemory) && !slices.ContainsFunc(o.Refusals, other) && len(o.c.vms) == 1 &&
-			o.c.duty == "" && o.c.apart == "" && o.c.room == nil && s.mayMove(o.c) && (best == nil || o.Net > best.Net) {
+		if hasKind(o.Refusals, RefuseMemory) && !slices.ContainsFunc(o.Refusals, other) && s.mayAskForRoom(o.c) && (best == nil || o.Net > best.Net) {
 			best = o
+		}
+	}
+	if best == nil || best.Net <= 0 {
+		if asked := s.askForExchange(); asked != "" {
+			return asked
 		}
 	}
 	if best == nil || s.Decision.Action == ActionPlan {
@@ -70,32 +74,47 @@ func (s *search) askForRoom() HostID {
 	return best.To
 }
 
+// mayAskForRoom says whether a candidate is one VM that leaves against contention. For nothing less do
+// the VMs of another host move.
+func (s *search) mayAskForRoom(c *candidate) bool {
+	return len(c.vms) == 1 && c.duty == "" && c.apart == "" && c.room == nil && c.memoryGain == 0 && c.Evaluation.EvenGain == 0 && s.mayMove(c)
+}
+
 // assignRoom gives the candidates that make room for an unmet need their part of its gain. Hosts
 // that overcommit memory make no room, because there allocations do not show what is free.
 func (r *Round) assignRoom(all []candidate) {
-	if r.h.Draining || r.h.overcommits() {
+	if r.h.Draining {
 		return
 	}
 	for i := range r.h.UnmetNeeds {
 		need := &r.h.UnmetNeeds[i].Need
 		lacks := need.Memory - r.h.memoryFree(0, r.p.SlotProbability)
-		leave := r.chooseRoomMakers(all, lacks)
-		if len(leave) == 0 || r.h.indexOfVM(need.VM) >= 0 {
+		if r.h.indexOfVM(need.VM) >= 0 || r.h.isArriving(need.VM) || lacks > 0 && r.h.overcommits() {
 			continue
 		}
+		if lacks <= 0 {
+			r.assignExchanges(all, need)
+			continue
+		}
+		leave := r.chooseRoomMakers(all, lacks)
 		after, freed := r.host, MiB(0)
 		for _, c := range leave {
 			after, freed = after.Without(&c.demand), freed+c.memory
 		}
-		// The gain is a peer's claim. No move gains more than all cores of this host can do.
 		demand := need.scenarios(r.now)
-		gain := min(float64(need.Gain), r.host.Limits[risk.CPU]*risk.PresentSeconds) - after.Added(&demand).Total
+		gain := r.believeGain(need) - after.Added(&demand).Total
 		for _, c := range leave {
 			if part := CoreSeconds(gain * float64(c.memory/freed)); part > c.roomGain {
-				c.room, c.roomGain = need, part
+				c.room, c.roomGain, c.exchangeRisk = need, part, 0
 			}
 		}
 	}
+}
+
+// believeGain bounds the gain of a need, which is a peer's claim. No move gains more than all cores of
+// this host can do.
+func (r *Round) believeGain(need *Need) float64 {
+	return min(float64(need.Gain), r.host.Limits[risk.CPU]*risk.PresentSeconds)
 }
 
 // idleShare is the share of a host that even an idle VM counts for when room is made.

@@ -90,13 +90,14 @@ func TestKnownBurstMovesNobody(t *testing.T) {
 	}
 }
 
-// A host that nobody can help probes once a minute, and at once when its demand rises.
+// A host that nobody can help searches once a minute, and at once when its demand rises. A search
+// has one probe, and asks for the exchange of both VMs.
 func TestFruitlessSearchRests(t *testing.T) {
 	w := site("a", "b")
 	w.put("a", "x", 9, 4)
 	w.put("a", "y", 9, 4)
 	w.put("b", "z", 14, 4)
-	if log := w.play("a", 3*time.Minute, nil, nil); len(w.probed) != 3 || w.last.Action != ActionStuck {
+	if log := w.play("a", 3*time.Minute, nil, nil); len(w.probed) != 3*3 || w.last.Action != ActionStuck {
 		t.Errorf("%d probes in three minutes: %v", len(w.probed), log)
 	}
 	w.round("a")

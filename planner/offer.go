@@ -27,6 +27,8 @@ type Offer struct {
 	// CoreSpeed is that of the cores in which Usable, CPU and Far are, as Host.CoreSpeed.
 	CoreSpeed  float64 `json:"core_speed,omitempty"`
 	MemoryFree MiB     `json:"memory_free_mib"`
+	// Use is how full it is; nil: it is an older agent.
+	Use *HostUse `json:"use,omitempty"`
 	// CPU is the joint demand at the destination without the VM.
 	CPU Demand `json:"cpu"`
 	// Disk and Network are the joint traffic at the destination, if TrafficLimits has a
@@ -112,6 +114,7 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 		return o
 	}
 	o.MemoryFree, o.TrafficLimits = h.memoryFree(need.HugePageKiB, p.SlotProbability), h.TrafficLimits
+	o.Use = h.useAt(now, &p)
 	h = h.withoutVM(need.MakesRoomFor)
 	loads := h.resourceLoads(cmp.Or(h.forecastGrid(), need.CPU.timeGrid()))
 	d := loads.demands()
@@ -200,7 +203,8 @@ func capacityRefusals(o *Offer, need *Need, p *Policy, limitLoad bool, cores *lo
 		if need.HugePageKiB > 0 {
 			kind = fmt.Sprintf("memory in pages of %d KiB", need.HugePageKiB)
 		}
-		out = append(out, refuse(RefuseMemory, "needs %.0f MiB of %s, %.0f MiB are free", need.Memory, kind, max(0, o.MemoryFree)))
+		out = append(out, refuse(RefuseMemory, "needs %.0f MiB of %s, %.0f MiB are free%s",
+			need.Memory, kind, max(0, o.MemoryFree), adviseOvercommit(o.MemoryFree, need.HugePageKiB)))
 	}
 	if !limitLoad {
 		return out

@@ -162,7 +162,7 @@ func Example_findBestTargetHost() {
 	fmt.Println(refused[0].Host, refused[0].Refusals[0])
 	// Output:
 	// empty gains 592.1 at a cost of 0.8 core-seconds
-	// full gain: gains 0.00 core-seconds and needs more than 1.26
+	// full gain: gains 0.00 core-seconds and needs more than 1.17
 }
 
 // Reasons that do not depend on demand lead to a longer back-off.

@@ -39,6 +39,9 @@ func (r *Round) choosePeers() {
 		if c.room != nil {
 			wanted = c.room.From
 		}
+		if c.evenTo != "" && !slices.Contains(d.Candidates, c.evenTo) {
+			d.Candidates = append(d.Candidates, c.evenTo)
+		}
 		if !slices.Contains(d.Candidates, wanted) && r.hasFeasiblePeerAmong(c, wanted) {
 			d.Candidates = append(d.Candidates, wanted)
 		}

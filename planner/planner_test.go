@@ -250,7 +250,7 @@ func TestCostTermsAddUp(t *testing.T) {
 	if math.Abs(float64(sum-e.Cost.Total)) > 1e-9 {
 		t.Errorf("terms add up to %v, total is %v", sum, e.Cost.Total)
 	}
-	for _, name := range []string{"transfer", "partners", "copy", "blackout", "copy-in", "price", "waiting", "crowding"} {
+	for _, name := range []string{"transfer", "partners", "copy", "blackout", "copy-in", "price", "crowding"} {
 		if !seen[name] {
 			t.Errorf("no term %q", name)
 		}

@@ -8,8 +8,6 @@ import (
 	"math"
 	"slices"
 	"time"
-
-	"headroom/planner/internal/risk"
 )
 
 // Mode is what the agent may do without asking.
@@ -30,12 +28,14 @@ const MinBand = 0.15
 // less reserve.
 type Policy struct {
 	Mode Mode `json:"mode"`
+	// Strategy says what VMs move for. Empty: StrategyRelieve.
+	Strategy Strategy `json:"strategy,omitempty"`
 	// MovePrice says how readily VMs move: it is what any move costs, doubled for each move of
 	// the VM within 24 h. 0: DefaultMovePrice.
 	MovePrice CoreSeconds `json:"move_price_core_s,omitempty"`
 
-	// The limits of this block bind only if they differ from those of DefaultPolicy.
-	//
+	// The limits of this block bind only if they are listed in Binding, or differ from those of DefaultPolicy.
+	Binding []Limit `json:"binding,omitempty"`
 	// High is the pressure above which VMs may leave, and Low the load up to which a destination
 	// may be filled. A drain always fills destinations up to High, and a plan waits only below it.
 	High float64 `json:"high"`
@@ -122,7 +122,7 @@ type Policy struct {
 // DefaultPolicy returns the defaults for production.
 func DefaultPolicy() Policy {
 	return Policy{
-		Mode: ModeAdvise, MovePrice: DefaultMovePrice,
+		Mode: ModeAdvise, Strategy: StrategySpread, MovePrice: DefaultMovePrice,
 		High: 0.85, Low: 0.70,
 		PressureRounds: 3, WindowRounds: 5, OverloadRounds: 14,
 		GainFactor: 3, MinGain: 10, MinGainShare: 0.01, ResidualShare: 0.1,
@@ -146,46 +146,6 @@ const DefaultMovePrice CoreSeconds = 10
 // Price returns what any move costs.
 func (p *Policy) Price() CoreSeconds { return cmp.Or(p.MovePrice, DefaultMovePrice) }
 
-// wishes are the limits that an operator has set beside the objective; 0: none.
-type wishes struct {
-	high, low, gainFactor, minGainShare float64
-	minGain                             CoreSeconds
-	cooldown, returnAfter, jitter       time.Duration
-}
-
-var defaultPolicy = DefaultPolicy()
-
-// wishes returns the fields that differ from their defaults. Configuration files list the
-// defaults, so only another value shows that somebody wants a limit.
-func (p *Policy) wishes() wishes {
-	d := &defaultPolicy
-	return wishes{
-		high: unlessDefault(p.High, d.High), low: unlessDefault(p.Low, d.Low), gainFactor: unlessDefault(p.GainFactor, d.GainFactor),
-		minGain: unlessDefault(p.MinGain, d.MinGain), minGainShare: unlessDefault(p.MinGainShare, d.MinGainShare),
-		cooldown: unlessDefault(p.Cooldown, d.Cooldown), returnAfter: unlessDefault(p.ReturnAfter, d.ReturnAfter),
-		jitter: unlessDefault(p.MaxJitter, d.MaxJitter),
-	}
-}
-
-// LoadLimits returns the share of its cores from which on a host may move VMs away, and that up to
-// which it takes VMs without a doubt. Unless an operator has set them, both are where risk begins.
-func (p Policy) LoadLimits() (high, low float64) {
-	w := p.wishes()
-	return cmp.Or(w.high, risk.Begins), cmp.Or(w.low, risk.Begins)
-}
-
-func unlessDefault[T comparable](v, byDefault T) (wish T) {
-	if v != byDefault {
-		return v
-	}
-	return wish
-}
-
-// requiredGain is what a move of that cost must gain, if any move must gain least.
-func (p *Policy) requiredGain(cost, least CoreSeconds) CoreSeconds {
-	return max(least, cost, CoreSeconds(unlessDefault(p.GainFactor, defaultPolicy.GainFactor))*cost)
-}
-
 // Validate returns all errors of the policy, joined, or nil.
 func (p Policy) Validate() error {
 	var errs []error
@@ -196,9 +156,10 @@ func (p Policy) Validate() error {
 	}
 	check(p.Mode == ModeAdvise || p.Mode == ModeApprove || p.Mode == ModeAuto,
 		"mode %q: use advise, approve or auto", p.Mode)
+	check(p.Strategy == "" || p.Strategy == StrategyRelieve || p.Strategy == StrategySpread, "strategy %q: use spread or relieve", p.Strategy)
 	check(p.Low > 0 && p.High <= 1, "low %v, high %v: must be above 0 and at most 1", p.Low, p.High)
-	w := p.wishes()
-	check(w.high == 0 || w.low == 0 || p.High-p.Low >= MinBand-1e-9, "high %v, low %v: must lie at least %v apart", p.High, p.Low, MinBand)
+	check(p.High == defaultPolicy.High || p.Low == defaultPolicy.Low || p.High-p.Low >= MinBand-1e-9,
+		"high %v, low %v: must lie at least %v apart", p.High, p.Low, MinBand)
 	check(p.PressureRounds >= 1 && p.PressureRounds <= p.WindowRounds, "pressure_rounds %d: must be 1..window_rounds", p.PressureRounds)
 	check(p.OverloadRounds >= 0 && p.OverloadRounds <= 51, "overload_rounds %d: must be 0..51", p.OverloadRounds)
 	check(p.WindowRounds <= 64, "window_rounds %d: must be 64 or less", p.WindowRounds)

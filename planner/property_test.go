@@ -333,8 +333,8 @@ func TestRefusalsAreComplete(t *testing.T) {
 	})
 }
 
-// A move never increases the expected contention of both hosts together, and its gain is
-// above its cost.
+// A move never increases the expected contention of both hosts together, unless the source lacks
+// memory, and its gain is above its cost.
 func TestMoveHelps(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := genWorld(t)
@@ -346,7 +346,7 @@ func TestMoveHelps(t *testing.T) {
 		if e.Gain <= e.Cost.Total || e.Cost.Total < w.policy.MovePrice {
 			t.Fatalf("gain %v at cost %v", e.Gain, e.Cost.Total)
 		}
-		if e.Source.With+e.Destination.With > e.Source.Without+e.Destination.Without+1e-9 {
+		if e.Source.With+e.Destination.With > e.Source.Without+e.Destination.Without+e.MemoryGain+1e-9 {
 			t.Fatalf("expected wait rises: source %+v, destination %+v", e.Source, e.Destination)
 		}
 	})

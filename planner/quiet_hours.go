@@ -35,3 +35,13 @@ func (p *Policy) quietUntil(now time.Time) (until time.Time, quiet bool) {
 	}
 	return until, quiet
 }
+
+// hasQuietWithin says whether any minute of some time is a quiet one. A day tells enough.
+func (p *Policy) hasQuietWithin(from time.Time, lasts time.Duration) bool {
+	for after := time.Duration(0); len(p.Quiet) > 0 && after <= min(lasts, 24*time.Hour); after += time.Minute {
+		if _, quiet := p.quietUntil(from.Add(after)); quiet {
+			return true
+		}
+	}
+	return false
+}

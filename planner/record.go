@@ -62,6 +62,8 @@ type Inputs struct {
 	ScarcestResource string  `json:"scarcest_resource,omitempty"` // empty: cores
 	// Risk is the contention that is expected over all scenarios if no VM moves.
 	Risk CoreSeconds `json:"risk_core_s"`
+	// MemoryShare is the share of its usable memory that is allocated.
+	MemoryShare float64 `json:"memory_share,omitempty"`
 	// The counts of rounds are 0, except in the records of older agents.
 	PressureRounds int `json:"pressure_rounds"`
 	WindowRounds   int `json:"window_rounds"`
@@ -209,6 +211,10 @@ func countRefusals(kinds map[RefusalKind]int, refused []RefusedDestination) {
 func describeStaying(d *Decision, e *Evaluation) (string, CoreSeconds) {
 	if d.Drain {
 		return fmt.Sprintf("without the move, %s stays on a host that is being drained", d.vmLabel()), e.Source.Without
+	}
+	if e.EvenGain > 0 {
+		return fmt.Sprintf("without the move, the hosts stay uneven; it adds a risk of %.2f core-seconds at the destination",
+			e.Destination.With-e.Destination.Without), e.Source.Without
 	}
 	return fmt.Sprintf("without the move, the risk here is %.2f core-seconds; with it, %.2f here and %.2f more at the destination",
 		e.Source.Without, e.Source.With, e.Destination.With-e.Destination.Without), e.Source.Without

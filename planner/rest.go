@@ -49,7 +49,10 @@ func (r *Round) hashSituation() uint64 {
 		usable += boolToInt(r.peers[i].Alive && !r.peers[i].Draining && r.peers[i].Free != nil)
 	}
 	fmt.Fprint(h, usable, r.p.Mode, r.p.Price(), r.h.Draining, len(r.h.Leases),
-		len(r.h.Incoming), len(r.h.Held), r.State.Answers, r.Decision.Inputs.BrokenRules)
+		len(r.h.Incoming), len(r.h.Held), r.State.Answers, r.Decision.Inputs.BrokenRules, r.excess > 0)
+	for _, peer := range firstOf(r.even.emptier, 1) {
+		fmt.Fprint(h, peer.ID, peer.Use.Allocated, peer.Incoming)
+	}
 	for i := range r.h.VMs {
 		vm := &r.h.VMs[i]
 		canLeave := vm.Assumed == "" && vm.Busy == "" && vm.Unmovable == "" && (vm.LocalDisks == "" || vm.MovesDisks)

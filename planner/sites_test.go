@@ -150,6 +150,7 @@ func TestSiteIgnoredButDrained(t *testing.T) {
 // Memory is uneven and CPUs idle: nothing must move to and fro.
 func TestSiteCalmCluster(t *testing.T) {
 	w := site("a", "b", "c")
+	w.policy.Strategy = StrategyRelieve
 	for i := range 15 {
 		w.put([]HostID{"a", "a", "a", "b", "c"}[i%5], VMID(fmt.Sprint("vm", i)), 0.3, 6)
 	}

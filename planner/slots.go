@@ -28,7 +28,7 @@ type Slot struct {
 func HostDigest(h Host, p Policy, now time.Time) Peer {
 	h = h.WithAssumedDemand()
 	d := Peer{ID: h.ID, Name: h.Name, Alive: true, Draining: h.Draining, Free: map[string]int{}, Incoming: h.Arriving(),
-		Pressure: HostPressure(h), CPUModel: h.CPUModel, Pools: h.Pools}
+		Pressure: HostPressure(h), Use: h.useAt(now, &p), CPUModel: h.CPUModel, Pools: h.Pools}
 	if !(d.Pressure < maxPressure) { // a host whose pressure is not known looks full
 		d.Pressure = maxPressure
 	}

@@ -47,6 +47,8 @@ type State struct {
 	Rest *Rest `json:"rest,omitempty"`
 	// AskedForRoom is the host that was asked to make room. It is probed again.
 	AskedForRoom HostID `json:"asked_for_room,omitempty"`
+	// Uneven is nil unless the host is fuller than a peer that spreads.
+	Uneven *Unevenness `json:"uneven,omitempty"`
 }
 
 // lessons is what Round.Finish has learned for the next rounds.

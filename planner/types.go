@@ -342,7 +342,7 @@ type Host struct {
 	// Held is room that operators have reserved. It counts like leases, but keeps no VM from coming in.
 	// What is Tentative makes no VM leave either.
 	Held []Need `json:"held,omitempty"`
-	// UnmetNeeds are needs that this host refused lately for lack of memory alone.
+	// UnmetNeeds are needs that this host refused lately for lack of memory alone, or for their risk alone.
 	UnmetNeeds []UnmetNeed `json:"unmet_needs,omitempty"`
 	// Outgoing are VMs of this host whose migration has begun.
 	Outgoing []VMID `json:"outgoing,omitempty"`
@@ -384,7 +384,9 @@ type Peer struct {
 	// Free are the free slots per class in its last digest; nil: no digest.
 	Free map[string]int `json:"free,omitempty"`
 	// Pressure is its HostPressure.
-	Pressure  float64       `json:"pressure"`
+	Pressure float64 `json:"pressure"`
+	// Use is how full it is; nil: it is an older agent, or lacks data.
+	Use       *HostUse      `json:"use,omitempty"`
 	Incoming  int           `json:"incoming"`
 	DigestAge time.Duration `json:"digest_age_ns"`
 	// ValidFor is how long the digest may be used; 0: Policy.MaxDigestAge.

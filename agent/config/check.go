@@ -266,8 +266,11 @@ func (k *checker) checkSlots(s Slots) {
 
 func (k *checker) checkPlanner(p Planner) {
 	k.checkDuration("planner.round", p.Round, time.Second, 10*time.Minute)
-	// A program that does not know the setting leaves it at 0, which the planner takes for its default.
-	if p.MovePrice != 0 || k.positions != nil && k.positions.lines["planner.move_price"] > 0 {
+	// A program that does not know these settings leaves them empty, which the planner accepts.
+	if p.Strategy != "" || k.positions.hasPlannerKey("strategy") {
+		k.checkOneOf("planner.strategy", p.Strategy, "spread", "relieve")
+	}
+	if p.MovePrice != 0 || k.positions.hasPlannerKey("move_price") {
 		checkNumber(k, "planner.move_price", p.MovePrice, 0.01, 1e6)
 	}
 	checkNumber(k, "planner.high", p.High, 0.3, 1)

@@ -26,6 +26,8 @@ type Config struct {
 	// positions lets Check name the line of a value. It is nil for a Config that does
 	// not come from a file.
 	positions *keyPositions
+	// binding is what BindingLimits returns.
+	binding []string
 }
 
 // Agent is about the agent's process.
@@ -110,6 +112,7 @@ type SlotClass struct {
 // Planner decides when a VM moves, and to which host. The fields have the names of
 // those of planner.Policy.
 type Planner struct {
+	Strategy  string  `toml:"strategy"`
 	MovePrice float64 `toml:"move_price"`
 
 	Round          Duration `toml:"round"`

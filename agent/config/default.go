@@ -76,8 +76,8 @@ func defaultHistory() History {
 
 func defaultPlanner() Planner {
 	return Planner{
-		MovePrice: 10,
-		Round:     DurationOf(10 * time.Second), High: 0.85, Low: 0.7, PressureRounds: 3, WindowRounds: 5,
+		Strategy: "spread", MovePrice: 10,
+		Round: DurationOf(10 * time.Second), High: 0.85, Low: 0.7, PressureRounds: 3, WindowRounds: 5,
 		ReserveMemoryMiB: 1024, MemoryOvercommit: 1,
 		GainFactor: 3, MinGain: 10, MinGainShare: 0.01, ResidualShare: 0.1, ContentionProbability: 0.5,
 		Cooldown: DurationOf(30 * time.Minute), ReturnAfter: DurationOf(2 * time.Hour), UrgentFactor: 5,

@@ -50,6 +50,7 @@ func Parse(file string, document []byte) (Config, error) {
 	cfg := Default()
 	problems := o.decodeDocument(&cfg, document)
 	cfg.positions = o
+	cfg.findBindingLimits()
 	if cfg.Libvirt.URI == SimulatedURI {
 		cfg.useTemporaryPaths()
 	}

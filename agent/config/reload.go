@@ -2,6 +2,7 @@ package config
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 )
 
@@ -46,6 +47,11 @@ func (c *Config) Reload(next Config) (changed, waiting []string) {
 				old.Set(value)
 				changed = append(changed, key)
 			}
+		}
+	}
+	for _, key := range c.reloadBindingLimits(&next) {
+		if !slices.Contains(changed, key) {
+			changed = append(changed, key)
 		}
 	}
 	return changed, waiting

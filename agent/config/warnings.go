@@ -30,6 +30,7 @@ func (c *Config) Warnings() []error {
 	k.warnOfRate("planner.network_bytes_per_s", c.Planner.NetworkBandwidth)
 	k.warnOfRate("migration.bandwidth_bytes_per_s", c.Migration.Bandwidth)
 	k.warnOfNoEffect(c.Planner)
+	k.warnOfOldLimits(c)
 	for i, h := range c.Events.Handlers {
 		k.warnOfHandler(fmt.Sprintf("events.handlers[%d]", i), h)
 	}

@@ -27,6 +27,13 @@ func (c *Cluster) PublishDigest(host planner.Host, hasVMs bool, now time.Time) {
 	for i, class := range p.SlotClasses[:min(len(p.SlotClasses), len(d.Free))] {
 		d.Free[i] = uint8(own.Free[class.Name])
 	}
+	if u := own.Use; u != nil {
+		d.Use = mesh.DigestUse{Usable: mesh.SizeOf(float64(u.Usable)), Allocated: mesh.SizeOf(float64(u.Allocated)),
+			LargestVM: mesh.SizeOf(float64(u.LargestVM)), CPUShare: pressureByte(u.CPUShare)}
+		if u.Spreads {
+			d.Flags |= mesh.FlagSpreads
+		}
+	}
 	if _, err := c.opts.Mesh.PublishDigest(d); err != nil {
 		c.log.Warn("digest not published", "err", err)
 	}
@@ -62,10 +69,21 @@ func (c *Cluster) List() []planner.Peer {
 			}
 			peer.Pressure, peer.Incoming = float64(m.Digest.Pressure)/100, int(m.Digest.Incoming)
 			peer.DigestAge, peer.ValidFor = m.DigestAge, min(maxAge, m.Digest.ValidFor)
+			peer.Use = useOf(&m.Digest)
 		}
 		out = append(out, peer)
 	}
 	return out
+}
+
+// useOf returns how full a digest says that its host is; nil: it does not tell.
+func useOf(d *mesh.Digest) *planner.HostUse {
+	u := &d.Use
+	if u.Usable == 0 {
+		return nil
+	}
+	return &planner.HostUse{Usable: planner.MiB(u.Usable.MiB()), Allocated: planner.MiB(u.Allocated.MiB()),
+		LargestVM: planner.MiB(u.LargestVM.MiB()), CPUShare: float64(u.CPUShare) / 100, Spreads: d.Flags&mesh.FlagSpreads != 0}
 }
 
 // maxPoolsTag bounds the list of storage pools in a tag, in bytes. All tags of a host

@@ -14,6 +14,7 @@ import (
 
 	"headroom/agent/history"
 	"headroom/agent/platform"
+	"headroom/planner"
 	"headroom/predict"
 )
 
@@ -187,13 +188,14 @@ func (f *FarForecaster) farVM(id string, now time.Time) (*farVM, error) {
 // learnDemand passes the demand until a time on to the forecasters of a VM.
 func (f *FarForecaster) learnDemand(v *farVM, id string, until time.Time) error {
 	var demand [resourceCount]map[int64]float64
+	var levels [resourceCount]map[int64]float64
 	var errs []error
 	for _, r := range f.Resources {
 		var err error
-		demand[r], err = readDemand(f.History, id, r, v.next, until)
+		demand[r], levels[r], err = readDemand(f.History, id, r, v.next, until)
 		errs = append(errs, err)
 	}
-	v.week = v.week.withIntervals(&demand, v.next, until)
+	v.week = v.week.withIntervals(&levels, v.next, until)
 	for ; v.next.Before(until); v.next = v.next.Add(farInterval) {
 		slot := wallSlot(v.next, f.Location)
 		if slot <= v.slot { // summer time has ended, and this hour was there already
@@ -233,28 +235,33 @@ func stepsOfRealTime(steps []predict.Quantiles, from time.Time, slot int64, loc 
 	return out
 }
 
-// readDemand returns a VM's mean demand in each interval, by the time in Unix seconds at
-// which it begins.
-func readDemand(h History, id string, r Resource, from, to time.Time) (map[int64]float64, error) {
-	demand := map[int64]float64{}
+// readDemand returns a VM's mean demand in each interval, and what Week keeps of it, by the time
+// in Unix seconds at which it begins.
+func readDemand(h History, id string, r Resource, from, to time.Time) (demand, levels map[int64]float64, err error) {
+	demand, levels = map[int64]float64{}, map[int64]float64{}
 	for _, signals := range demandSignals[r] {
-		sum := map[int64]float64{}
+		sum, peaks := map[int64]float64{}, map[int64]float64{}
 		for _, signal := range signals {
 			points, err := h.Range(history.Key{VM: id, Signal: signal}, from, to, farInterval)
 			if err != nil {
-				return demand, fmt.Errorf("history of %s: %w", r, err)
+				return demand, levels, fmt.Errorf("history of %s: %w", r, err)
 			}
 			for _, p := range points {
 				sum[p.At.Unix()] += p.Mean
+				peaks[p.At.Unix()] += p.P95
 			}
 		}
 		for at, v := range sum {
-			if _, known := demand[at]; !known || r != CPU { // what was used may be more: see cpuDemandRange
+			switch _, known := demand[at]; {
+			case r != CPU:
 				demand[at] = max(demand[at], v)
+				levels[at] = demand[at]
+			case !known: // what was used may be more: see cpuDemandRange
+				demand[at], levels[at] = max(0, v), planner.PastLevel(v, peaks[at])
 			}
 		}
 	}
-	return demand, nil
+	return demand, levels, nil
 }
 
 // demandSignals lists the signals of each resource's demand, which is the highest of the

@@ -19,6 +19,9 @@ type Past struct {
 	// Means has the mean of each five minutes: the upper half of a float32, big-endian,
 	// and NaN where nothing was kept. Its error is at most 0.4 %.
 	Means []byte `json:"means"`
+	// Peaks has the 95th percentiles of CPU demand likewise, of the last week at most, so that it ends with
+	// Means. Older agents send none.
+	Peaks []byte `json:"peaks,omitempty"`
 }
 
 const maxPastMeans = int(farMemory/farInterval) + 1
@@ -50,9 +53,12 @@ func newPast(vm string, signal history.Signal, points []history.Point) Past {
 	for _, point := range points {
 		slot := int(point.At.Sub(p.From) / farInterval)
 		for len(p.Means) < 2*slot {
-			p.Means = appendMean(p.Means, math.NaN())
+			p.Means, p.Peaks = appendMean(p.Means, math.NaN()), appendMean(p.Peaks, math.NaN())
 		}
-		p.Means = appendMean(p.Means, point.Mean)
+		p.Means, p.Peaks = appendMean(p.Means, point.Mean), appendMean(p.Peaks, point.P95)
+	}
+	if p.Peaks = p.Peaks[max(0, len(p.Peaks)-2*weekSteps):]; signal != history.CPUDemand {
+		p.Peaks = nil
 	}
 	return p
 }
@@ -77,10 +83,20 @@ func (p Past) Points() (history.Signal, []history.Point, error) {
 	}
 	var points []history.Point
 	for i := range len(p.Means) / 2 {
-		v := float64(math.Float32frombits(uint32(binary.BigEndian.Uint16(p.Means[2*i:])) << 16))
-		if !math.IsNaN(v) {
-			points = append(points, history.Point{At: p.From.Add(time.Duration(i) * farInterval), Min: v, Mean: v, Max: v, P95: v, N: 1})
+		v := meanAt(p.Means, i)
+		if math.IsNaN(v) {
+			continue
 		}
+		peak := v
+		if k := i - len(p.Means)/2 + len(p.Peaks)/2; k >= 0 && meanAt(p.Peaks, k) > v {
+			peak = meanAt(p.Peaks, k)
+		}
+		points = append(points, history.Point{At: p.From.Add(time.Duration(i) * farInterval), Min: v, Mean: v, Max: peak, P95: peak, N: 1})
 	}
 	return signal, points, nil
+}
+
+// meanAt reads the i-th value that appendMean has written.
+func meanAt(b []byte, i int) float64 {
+	return float64(math.Float32frombits(uint32(binary.BigEndian.Uint16(b[2*i:])) << 16))
 }

@@ -8,8 +8,8 @@ import (
 // weekSteps is the number of intervals of a week.
 const weekSteps = 7 * 288
 
-// Week has a VM's mean demand in each five minutes of the last week, by Resource. The latest is
-// last. A Week never changes, so that other goroutines may read it.
+// Week has a VM's mean demand in each five minutes of the last week, by Resource, for CPU its
+// planner.PastLevel. The latest is last. A Week never changes, so that other goroutines may read it.
 type Week struct {
 	Means [resourceCount][]float32
 	// isOn says that the VM ran in the latest interval.

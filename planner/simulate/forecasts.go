@@ -34,11 +34,14 @@ type demandModel struct {
 	near, far *predict.Forecaster // nil if the run does without it, or if it would never be ready
 	surges    *predict.SurgeTracker
 	lastFar   predict.Forecast
-	// past has the mean of each five minutes that have ended, of which ended lie within the run.
+	// past has the level of each five minutes that have ended, of which ended lie within the run.
 	past  []float32
 	ended int
 	// forPast and forFar have the samples that are not yet in past, and not yet known to far.
 	forPast, forFar runningMean
+	// samples are those of forPast, if the past keeps peaks: it does for CPU.
+	samples    []float64
+	keepsPeaks bool
 }
 
 type runningMean struct{ sum, count float64 }
@@ -81,6 +84,7 @@ func newForecasters(st *simulation, without Parts) (*forecasters, error) {
 			if err != nil {
 				return nil, fmt.Errorf("forecaster: %w", err)
 			}
+			m.keepsPeaks = kind == 0
 			o.models[v] = append(o.models[v], m)
 		}
 	}
@@ -177,10 +181,14 @@ func intervalsUntil(t float64) int { return int(t / predict.NextDayInterval.Seco
 // addToPast ends the intervals before t, and adds the sample to the one that t is in.
 func (m *demandModel) addToPast(x, t float64) {
 	if ended := intervalsUntil(t); m.ended < ended {
-		m.past = append(m.past, slices.Repeat([]float32{float32(m.forPast.sum / max(1, m.forPast.count))}, ended-m.ended)...)
-		m.ended, m.forPast = ended, runningMean{}
+		level := planner.PastLevel(m.forPast.sum/max(1, m.forPast.count), PeakOf(m.samples))
+		m.past = append(m.past, slices.Repeat([]float32{float32(level)}, ended-m.ended)...)
+		m.ended, m.forPast, m.samples = ended, runningMean{}, m.samples[:0]
 	}
 	m.forPast.addSample(x)
+	if m.keepsPeaks && !math.IsNaN(x) {
+		m.samples = append(m.samples, x)
+	}
 }
 
 // addToFar adds a sample that lasts for a step. With the last one of an interval the forecaster of

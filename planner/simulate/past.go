@@ -30,3 +30,23 @@ func LearnPast(cores []float32) (*Past, error) {
 	}
 	return &Past{week: slices.Clone(cores[max(0, len(cores)-planner.PastSteps):]), forecaster: state}, nil
 }
+
+// WithPeaks returns the past of an agent that has also kept the PeakOf each five minutes. The last of
+// peaks is that of the last five minutes.
+func (p *Past) WithPeaks(peaks []float32) *Past {
+	out := &Past{week: slices.Clone(p.week), forecaster: p.forecaster}
+	for back := 1; back <= min(len(peaks), len(out.week)); back++ {
+		level := &out.week[len(out.week)-back]
+		*level = float32(planner.PastLevel(float64(*level), float64(peaks[len(peaks)-back])))
+	}
+	return out
+}
+
+// PeakOf returns the 95th percentile of some samples, as the agent's history keeps it; 0 of none. It sorts them.
+func PeakOf(samples []float64) float64 {
+	if len(samples) == 0 {
+		return 0
+	}
+	slices.Sort(samples)
+	return samples[(95*len(samples)+99)/100-1]
+}

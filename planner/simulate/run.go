@@ -19,6 +19,7 @@ type Options struct {
 	// MovePrice is that of the policy headroom in core-seconds; 0: the one that ships. Without
 	// takes parts of what it knows away, to show what they are worth.
 	MovePrice float64
+	Strategy  planner.Strategy // of the policy headroom; empty: the one that ships
 	Without   Parts
 	// NoVerdicts leaves Result.UnhelpfulMoves and HarmfulMoves at 0. They take long.
 	NoVerdicts bool
@@ -62,6 +63,7 @@ type StepSummary struct {
 	Step       int     // from 0, without the steps of the warm-up
 	At         float64 // s since the beginning of the trace
 	Contention float64 // core-seconds until now
+	MoveLoss   float64 // what moves have cost the VMs until now, as Result.MoveLoss
 	Migrations int     // that began until now
 }
 
@@ -240,7 +242,8 @@ func (r *run) playNextStep(t, end float64) {
 	r.playStep(t, n, end)
 	if r.OnStep != nil && !r.warming {
 		r.OnStep(StepSummary{Step: r.tick - r.setup.Warmup, At: math.Min(end, t+r.setup.Step),
-			Contention: r.contentionUntil(math.Min(end, t+r.setup.Step)), Migrations: r.counts.migrations})
+			Contention: r.contentionUntil(math.Min(end, t+r.setup.Step)), MoveLoss: r.counts.moveLoss / r.setup.CoreMIPS,
+			Migrations: r.counts.migrations})
 	}
 	if r.OnProgress != nil {
 		r.OnProgress(r.tick, r.setup.Steps-1)

@@ -199,7 +199,7 @@ func TestNightlyJobIsForeseen(t *testing.T) {
 		t.Fatalf("without moves %.0f core-s wait, %v", none.Contention, err)
 	}
 	movedBy := -1
-	r, err := Run(s, Options{Policy: "headroom", Seed: 1, OnStep: func(x StepSummary) {
+	r, err := Run(s, Options{Policy: "headroom", Strategy: "relieve", Seed: 1, OnStep: func(x StepSummary) {
 		if x.Migrations > 0 && movedBy < 0 {
 			movedBy = x.Step
 		}

@@ -1,0 +1,75 @@
+package config
+
+import (
+	"slices"
+	"strings"
+)
+
+// The planner has limits that are off unless an operator asks for them. One that is written binds,
+// whatever its value. But the file that release 5d685a2 installed lists them all, and nobody has asked
+// for those. That file is known by its keys that have no effect today.
+
+// idleKeys are the keys of section planner that have no effect.
+var idleKeys = []string{"pressure_rounds", "window_rounds", "residual_share", "urgent_factor", "risk_spread", "risk_age", "risk_unknown"}
+
+// limitsAtDefault returns the limits that a file has with their default values.
+func (c *Config) limitsAtDefault() (keys []string) {
+	p, d := &c.Planner, defaultPlanner()
+	for _, l := range []struct {
+		key       string
+		isDefault bool
+	}{
+		{"high", p.High == d.High}, {"low", p.Low == d.Low}, {"gain_factor", p.GainFactor == d.GainFactor},
+		{"min_gain_core_s", p.MinGain == d.MinGain}, {"min_gain_share", p.MinGainShare == d.MinGainShare},
+		{"cooldown", p.Cooldown == d.Cooldown}, {"return_after", p.ReturnAfter == d.ReturnAfter},
+		{"max_jitter", p.MaxJitter == d.MaxJitter}, {"migration_cores", p.MigrationCores == d.MigrationCores},
+	} {
+		if l.isDefault && c.positions.hasPlannerKey(l.key) {
+			keys = append(keys, l.key)
+		}
+	}
+	return keys
+}
+
+func (o *keyPositions) hasPlannerKey(key string) bool { return o != nil && o.lines["planner."+key] > 0 }
+
+// idleKeysOfOldFile returns the keys without effect if the file has so many that it is an old
+// installed one, and else none.
+func (o *keyPositions) idleKeysOfOldFile() []string {
+	keys := slices.DeleteFunc(slices.Clone(idleKeys), func(key string) bool { return !o.hasPlannerKey(key) })
+	if 2*len(keys) < len(idleKeys) {
+		return nil
+	}
+	return keys
+}
+
+// findBindingLimits notes the limits that bind although they have their default values.
+func (c *Config) findBindingLimits() {
+	if c.positions.idleKeysOfOldFile() == nil {
+		c.binding = c.limitsAtDefault()
+	}
+}
+
+// BindingLimits returns the keys of the limits in section planner that an operator has written with
+// their default values. They bind, as do all that have another value.
+func (c *Config) BindingLimits() []string { return slices.Clone(c.binding) }
+
+// reloadBindingLimits takes over those of next. It returns the keys that begin or cease to bind.
+func (c *Config) reloadBindingLimits(next *Config) (changed []string) {
+	for _, key := range slices.Concat(c.binding, next.binding) {
+		if slices.Contains(c.binding, key) != slices.Contains(next.binding, key) {
+			changed = append(changed, "planner."+key)
+		}
+	}
+	c.binding = next.binding
+	return changed
+}
+
+// warnOfOldLimits names the limits that stand in an old installed file and are off.
+func (k *checker) warnOfOldLimits(c *Config) {
+	idle, off := c.positions.idleKeysOfOldFile(), c.limitsAtDefault()
+	if len(idle) > 0 && len(off) > 0 {
+		k.addProblem("planner."+off[0], "these limits are off, because they stand here as an older release installed them: "+strings.Join(off, ", "),
+			"remove those that you do not want; the others bind once you remove "+strings.Join(idle, ", "))
+	}
+}

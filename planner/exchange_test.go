@@ -1,0 +1,45 @@
+package planner
+
+import (
+	"testing"
+	"time"
+)
+
+// Host a needs 18 of its 16 cores, and b 11. Each VM of a is too large for b.
+func tightSite() *world {
+	w := site("a", "b")
+	w.put("a", "x", 9, 4)
+	w.put("a", "y", 9, 4)
+	w.put("b", "p", 5.5, 4)
+	w.put("b", "q", 5.5, 4)
+	return w
+}
+
+func TestTwoVMsAreExchanged(t *testing.T) {
+	w := tightSite()
+	moves := w.playAll(30*time.Minute, nil)
+	if len(moves) != 2 || moves[0].To != "a" || moves[1].To != "b" || w.hosts["a"].findVM(moves[0].VM) == nil {
+		t.Fatalf("%d moves: %v", len(moves), moves)
+	}
+	if d := w.round("a"); d.Inputs.Risk > 0 {
+		t.Error(explain(d))
+	}
+}
+
+func TestNoExchange(t *testing.T) {
+	for name, prepare := range map[string]func(*world){
+		"that gains nothing": func(w *world) {
+			w.hosts["b"].VMs = nil
+			w.put("b", "z", 14, 4)
+		},
+		"for advice":              func(w *world) { w.findVM("x").Policy.Mode, w.findVM("y").Policy.Mode = ModeAdvise, ModeAdvise },
+		"of pinned VMs":           func(w *world) { w.findVM("p").Policy.Pin, w.findVM("q").Policy.Pin = PinHere, PinHere },
+		"without memory for both": func(w *world) { w.hosts["a"].Capacity.Memory = 10 << 10 },
+	} {
+		w := tightSite()
+		prepare(w)
+		if moves := w.playAll(10*time.Minute, nil); len(moves) > 0 {
+			t.Errorf("%s: %s", name, explain(moves[0]))
+		}
+	}
+}

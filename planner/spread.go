@@ -1,0 +1,364 @@
+package planner
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"headroom/planner/internal/risk"
+)
+
+// With StrategySpread a move may be worth its cost because it lowers the sum of both hosts'
+// HostPrice: a move for evenness. Nobody waits for it, so it has to meet more conditions than a move
+// against contention: it adds no risk, waits for a calm time, and goes only to a host that spreads too.
+// Each such move lowers the sum of all prices and gives no host a reason to move against
+// contention. So VMs do not go back and forth, whatever the strategies of the other hosts.
+
+const (
+	// evenEnough is the gap in the share of memory up to which a host does not look for a move.
+	evenEnough = 0.08
+	// roomyShare is the share of its memory up to which a host is not too full, however empty others are.
+	roomyShare = 0.2
+	// A move gains only by the gap between both hosts, on average during the move, that exceeds a
+	// tolerance: for memory in the share, for cores in the square of the share.
+	memoryTolerance = 0.04
+	coresTolerance  = 0.1
+	// sameFullness is up to which gap two hosts count as equally full.
+	sameFullness = 0.02
+	// harmlessShare of the price of a move is the risk that a move for evenness may add.
+	harmlessShare = 0.1
+	// calmFactor times its usual demand, and calmCores more, is what a calm VM needs at most.
+	calmFactor = 1.5
+	calmCores  = 0.1
+	// settledAfter is how long a VM stays where it was put, by an operator too.
+	settledAfter = time.Hour
+	// A gap must last for unevenBackoffs times Policy.RefusalBackoff, which lets a reboot of some VMs
+	// or a deployment pass. A host lets a fuller one go first, until that has not changed for
+	// patientBackoffs times it.
+	unevenBackoffs  = 10
+	patientBackoffs = 30
+	// weighedPeers is against how many of the emptiest peers each VM is weighed by gossip.
+	weighedPeers = 8
+)
+
+// evenRefused stands for the host in the back-off of a VM that no host took for evenness. Other
+// VMs are tried meanwhile.
+const evenRefused HostID = "*even"
+
+// Unevenness is what a host remembers while it is fuller than a peer.
+type Unevenness struct {
+	Since time.Time `json:"since"`
+	// Fullest is the memory that is allocated on the fullest peer, unchanged since FullestSince.
+	Fullest      MiB       `json:"fullest_mib"`
+	FullestSince time.Time `json:"fullest_since"`
+}
+
+// evenness is what a round knows of the hosts that take VMs for evenness. With the zero value no
+// VM moves for it.
+type evenness struct {
+	// emptier are the peers to which a VM may go now, the emptiest first.
+	emptier []*Peer
+	// all are the peers that have told how full they are, the one with most free memory first.
+	all []*Peer
+	// busyShare is the share of memory in use of the emptiest peer that receives a VM. A VM waits
+	// for that peer rather than go to a fuller one, from which another would have to leave again.
+	busyShare float64
+	// gap says which peer is emptier, and whyWaits why no VM leaves for it now; empty: there is no
+	// gap, and no reason to wait.
+	gap, whyWaits string
+}
+
+// IsForEvenness says whether the decision is for a move that only evenness makes worth its cost.
+func (d *Decision) IsForEvenness() bool { return d.Evaluation != nil && d.Evaluation.EvenGain > 0 }
+
+// spreadsAt says whether the host moves and takes VMs for evenness at a time.
+func (p *Policy) spreadsAt(now time.Time) bool {
+	_, quiet := p.quietUntil(now)
+	return p.Strategy == StrategySpread && !quiet
+}
+
+// useAt returns what the host tells its peers of how full it is; nil: it does not know.
+func (h *Host) useAt(now time.Time, p *Policy) *HostUse {
+	if len(h.missingData()) > 0 {
+		return nil
+	}
+	use := h.Use()
+	use.Spreads = p.spreadsAt(now) && h.WhyClosed() == ""
+	return &use
+}
+
+// findGap notes by gossip whether peers are emptier than this host, and whether VMs may leave for them.
+func (r *Round) findGap() {
+	earlier := r.State.Uneven
+	r.State.Uneven = nil
+	if r.p.Strategy != StrategySpread || r.h.Draining {
+		return
+	}
+	e, fullest := r.comparePeers()
+	if len(e.emptier) == 0 {
+		return
+	}
+	u := Unevenness{Since: r.now, Fullest: fullest.Use.Allocated, FullestSince: r.now}
+	if earlier != nil && !earlier.Since.After(r.now) {
+		u.Since = earlier.Since
+		if earlier.Fullest == u.Fullest {
+			u.FullestSince = earlier.FullestSince
+		}
+	}
+	r.State.Uneven = &u
+	e.gap = r.describeGap(e.emptier[0])
+	if e.whyWaits = r.whyEvennessWaits(&e, fullest); e.whyWaits != "" {
+		e.emptier = nil
+	}
+	r.even = e
+}
+
+// comparePeers sorts the peers by how full they are. fullest is nil if none spreads.
+func (r *Round) comparePeers() (e evenness, fullest *Peer) {
+	e.busyShare = math.Inf(1)
+	for i := range r.peers {
+		peer := &r.peers[i]
+		if peer.ID == r.h.ID || !peer.Use.isValid() || len(r.refusalsForAnyVM(peer)) > 0 {
+			continue
+		}
+		if e.all = append(e.all, peer); !peer.Use.Spreads {
+			continue
+		}
+		if fullest == nil || compareFullness(peer, fullest) > 0 {
+			fullest = peer
+		}
+		if !r.hasMoreMemoryInUse(peer.Use) && !r.hasMoreCoresInUse(peer.Use) {
+			continue
+		}
+		e.emptier = append(e.emptier, peer)
+		if peer.Incoming >= r.p.MaxIncoming {
+			e.busyShare = min(e.busyShare, peer.Use.MemoryShare())
+		}
+	}
+	if len(e.emptier) > 0 {
+		slices.SortFunc(e.emptier, compareFullness)
+		slices.SortFunc(e.all, func(a, b *Peer) int { return cmp.Compare(r.freeMemoryOf(b.Use), r.freeMemoryOf(a.Use)) })
+	}
+	return e, fullest
+}
+
+func compareFullness(a, b *Peer) int {
+	return cmp.Or(cmp.Compare(a.Use.MemoryShare(), b.Use.MemoryShare()), cmp.Compare(a.Use.CPUShare, b.Use.CPUShare), cmp.Compare(a.ID, b.ID))
+}
+
+func (s *source) hasMoreMemoryInUse(than *HostUse) bool {
+	return s.use.MemoryShare() > roomyShare && s.use.MemoryShare()-than.MemoryShare() > evenEnough
+}
+
+func (s *source) hasMoreCoresInUse(than *HostUse) bool {
+	return s.use.CPUShare*s.use.CPUShare-than.CPUShare*than.CPUShare > 2*coresTolerance
+}
+
+// freeMemoryOf assumes that a host overcommits memory as this one does.
+func (s *source) freeMemoryOf(u *HostUse) MiB {
+	return u.Usable*MiB(max(1, s.h.MemoryOvercommit)) - u.Allocated
+}
+
+// describeGap compares this host with an emptier peer, for people.
+func (r *Round) describeGap(peer *Peer) string {
+	const text = "%s has %.0f %% of its %s in use%s, %s %.0f %%"
+	if !r.hasMoreMemoryInUse(peer.Use) && r.hasMoreCoresInUse(peer.Use) {
+		return fmt.Sprintf(text, r.h.displayName(), 100*r.use.CPUShare, "cores", " on average", r.hostName(peer.ID), 100*peer.Use.CPUShare)
+	}
+	return fmt.Sprintf(text, r.h.displayName(), 100*r.use.MemoryShare(), "memory", "", r.hostName(peer.ID), 100*peer.Use.MemoryShare())
+}
+
+// whyEvennessWaits says why no VM leaves for evenness now, although there is a gap; empty: one may.
+func (r *Round) whyEvennessWaits(e *evenness, fullest *Peer) string {
+	u := r.State.Uneven
+	draining := slices.IndexFunc(r.peers, func(p Peer) bool { return p.Alive && p.Draining && (p.Use == nil || p.Use.LargestVM > 0) })
+	isOpen := func(p *Peer) bool {
+		return p.Incoming < r.p.MaxIncoming && p.Use.MemoryShare() <= e.busyShare+sameFullness
+	}
+	switch lasts := unevenBackoffs * r.p.RefusalBackoff; {
+	case r.wishes.high > 0 && r.highestPressure() <= r.wishes.high:
+		return "planner.high lets VMs leave only under pressure"
+	case r.isShortSoon():
+		return "contention comes first"
+	case draining >= 0:
+		return "the drain of " + r.hostName(r.peers[draining].ID) + " comes first"
+	case r.now.Sub(u.Since) < lasts:
+		return fmt.Sprintf("VMs move for evenness once that has lasted for %s", lasts)
+	case fullest.Use.MemoryShare() > r.use.MemoryShare()+sameFullness && r.now.Sub(u.FullestSince) < patientBackoffs*r.p.RefusalBackoff:
+		return r.hostName(fullest.ID) + " is fuller and goes first"
+	case !slices.ContainsFunc(e.emptier, isOpen):
+		return "a VM is on its way there"
+	}
+	return ""
+}
+
+// assignEvenness notes the peer at which a candidate gains most for evenness, by gossip.
+func (r *Round) assignEvenness(c *candidate) {
+	if len(r.even.emptier) == 0 || c.duty != "" || c.apart != "" || c.room != nil {
+		return
+	}
+	if _, refused := r.State.backoffFor(c.VM, evenRefused); refused || !r.isCalm(c) {
+		return
+	}
+	weighed := 0
+	for _, peer := range r.even.emptier {
+		if len(r.peerRefusals(c, peer)) > 0 {
+			continue
+		}
+		// Gossip does not tell a peer's cores.
+		gain := r.evenGain(c, peer.Use, r.h.usableCapacity().CPU)
+		if gain > c.evenGain && c.use.Memory <= r.freeMemoryOf(peer.Use) && r.whyNotEvener(c, peer.ID, peer.Use) == "" {
+			c.evenGain, c.evenTo = gain, peer.ID
+		}
+		if weighed++; weighed == weighedPeers {
+			return
+		}
+	}
+}
+
+// isCalm says whether all VMs of a candidate have settled here, and need no more than usual.
+func (s *source) isCalm(c *candidate) bool {
+	return !slices.ContainsFunc(c.vms, func(vm *VM) bool {
+		usual, now := vm.usualUse().CPU, vm.Observed.CPU.Now
+		isBusy := usual > 0 && Cores(now.Demand) > calmFactor*usual+calmCores
+		return isBusy || now.Burst || vm.Suspended || s.now.Sub(vm.History.LastMoved) < settledAfter
+	})
+}
+
+// evenGain is by how much a move lowers the HostPrice of both hosts together, beyond the tolerances.
+func (s *source) evenGain(c *candidate, there *HostUse, coresThere Cores) CoreSeconds {
+	vm, usable := c.use, s.h.usableCapacity()
+	usedHere, usedThere := Cores(s.use.CPUShare)*usable.CPU, Cores(there.CPUShare)*coresThere
+	byMemory := memoryPrice(s.use.Usable, s.use.Allocated) - memoryPrice(s.use.Usable, s.use.Allocated-vm.Memory) +
+		memoryPrice(there.Usable, there.Allocated) - memoryPrice(there.Usable, there.Allocated+vm.Memory)
+	byCores := coresPrice(usable.CPU, usedHere) - coresPrice(usable.CPU, usedHere-vm.CPU) +
+		coresPrice(coresThere, usedThere) - coresPrice(coresThere, usedThere+vm.CPU)
+	beyond := func(gain, tolerated CoreSeconds) CoreSeconds { return min(gain, max(0, gain-tolerated)) }
+	return beyond(byMemory, 2*memoryTolerance*crowdedGiB*CoreSeconds(vm.Memory/1024)) + beyond(byCores, 3*coresTolerance*crowdedCore*CoreSeconds(vm.CPU))
+}
+
+// whyNotEvener says what a host's use has against a move for evenness; empty: nothing.
+func (s *source) whyNotEvener(c *candidate, to HostID, there *HostUse) string {
+	switch {
+	case !there.isValid() || !there.Spreads:
+		return "takes no VMs for evenness"
+	case there.MemoryShare() > s.even.busyShare+sameFullness:
+		return "an emptier host is free again soon"
+	}
+	if large := s.findStrandedVM(c, to, there); large > 0 {
+		return fmt.Sprintf("has the last place for a VM of %.0f MiB", large)
+	}
+	return ""
+}
+
+// findStrandedVM returns the memory of the largest VM of some host that has a place at the
+// destination before the move, and on no other host than its own after it; 0: there is none.
+func (s *source) findStrandedVM(c *candidate, to HostID, there *HostUse) MiB {
+	before := s.freeMemoryOf(there)
+	isStranded := func(large MiB, home HostID) bool {
+		if large > before || large <= before-c.use.Memory || home != s.h.ID && large <= s.freeMemoryOf(&s.use)+c.use.Memory {
+			return false
+		}
+		i := slices.IndexFunc(s.even.all, func(p *Peer) bool { return p.ID != to && p.ID != home })
+		return i < 0 || s.freeMemoryOf(s.even.all[i].Use) < large
+	}
+	if large := s.h.largestVM(c.vms); isStranded(large, s.h.ID) {
+		return large
+	}
+	for _, peer := range s.even.all {
+		if peer.ID != to && isStranded(peer.Use.LargestVM, peer.ID) {
+			return peer.Use.LargestVM
+		}
+	}
+	return 0
+}
+
+// addEvenGain adds what a move gains for evenness to its evaluation, or says why it gains nothing.
+// dst may be nil.
+func (s *source) addEvenGain(e *Evaluation, c *candidate, dst *destination) (whyNot string) {
+	gain := c.evenGain
+	if dst != nil {
+		if why := cmp.Or(s.whyNotEvener(c, dst.Host, dst.Use), s.whyHarmful(e, c, dst)); why != "" {
+			return why
+		}
+		gain = s.evenGain(c, dst.Use, dst.Usable.CPU)
+	}
+	e.EvenGain = max(0, gain)
+	e.Gain += e.EvenGain
+	return ""
+}
+
+// whyHarmful says what a move for evenness would make worse; empty: nothing.
+func (s *source) whyHarmful(e *Evaluation, c *candidate, dst *destination) string {
+	added, share := e.Destination.With-e.Destination.Without, dst.host.Share(risk.Present, &c.demand)
+	switch {
+	case added > s.harmlessRisk():
+		return fmt.Sprintf("would get a risk of %.2f core-seconds", added)
+	case share > max(s.p.Low, s.host.Share(risk.Present, &risk.Demand{})):
+		return fmt.Sprintf("would be busier than this host, with a load of %.0f %%", 100*share)
+	case e.Cost.Resource > 0:
+		return "the copy would take cores that VMs need now"
+	case slices.ContainsFunc(e.Cost.Terms, func(t CostTerm) bool { return t.Name == preferencesTerm && t.Value > 0 }):
+		return "the move would break a preference"
+	case dst.CPUs > 0 && c.vms[0].VCPUs > dst.CPUs:
+		return "has fewer CPUs than the VM"
+	}
+	return ""
+}
+
+func (s *source) harmlessRisk() CoreSeconds { return harmlessShare * s.p.Price() }
+
+// noteBusyHosts lowers evenness.busyShare by what the offers tell and gossip does not yet.
+func (s *source) noteBusyHosts(offers []Offer) {
+	for i := range offers {
+		if o := &offers[i]; o.Use.isValid() && o.Use.Spreads && hasKind(o.Refusals, RefuseConcurrency) {
+			s.even.busyShare = min(s.even.busyShare, o.Use.MemoryShare())
+		}
+	}
+}
+
+// placementPrice is Policy.PlacementPrice of a candidate at a destination. Of an older agent only
+// the memory is known.
+func (s *source) placementPrice(c *candidate, dst *destination) CoreSeconds {
+	used := Capacity{Memory: dst.Usable.Memory - dst.MemoryFree}
+	if dst.Use.isValid() {
+		used = Capacity{CPU: Cores(dst.Use.CPUShare) * dst.Usable.CPU, Memory: dst.Use.Allocated}
+	}
+	return s.p.PlacementPrice(dst.Usable, used, c.use)
+}
+
+// describeEvenMove is the reason of a move for evenness.
+func (r *Round) describeEvenMove(names string, c *candidate, e *Evaluation) string {
+	gap := r.even.gap
+	if i := slices.IndexFunc(r.even.all, func(p *Peer) bool { return p.ID == cmp.Or(e.To, c.evenTo) }); i >= 0 {
+		gap = r.describeGap(r.even.all[i])
+	}
+	return fmt.Sprintf("%s; moving %s makes them more even", gap, names)
+}
+
+// describeFullness ends the reason of a decision to stay on a host that is too full; empty: it is not.
+func (r *Round) describeFullness() string {
+	switch {
+	case r.excess > 0:
+		return r.describeExcess() + ", but no VM can leave for a host with room; if the VMs may share memory, raise planner.memory_overcommit"
+	case r.even.gap == "":
+		return ""
+	}
+	return r.even.gap + ", but " + cmp.Or(r.even.whyWaits, "no move was found that makes them more even and is safe now")
+}
+
+// restEvenCandidates returns the back-offs after a search that moved no VM for evenness. Without
+// them a host would ask about the same VMs for ever.
+func (s *search) restEvenCandidates() (out []Backoff) {
+	for i := range s.candidates {
+		c := &s.candidates[i]
+		// A host that is busy may take it soon.
+		mayChange := func(o option) bool { return o.c == c && hasKind(o.Refusals, RefuseConcurrency) }
+		if c.evenGain > 0 && !slices.ContainsFunc(s.options, mayChange) {
+			out = append(out, Backoff{VM: c.VM, Host: evenRefused, Until: s.now.Add(2 * patientBackoffs * s.p.RefusalBackoff)})
+		}
+	}
+	return out
+}

@@ -1,0 +1,133 @@
+package planner
+
+import (
+	"fmt"
+	"slices"
+
+	"gonum.org/v1/gonum/blas/gonum"
+
+	"headroom/planner/internal/risk"
+)
+
+// HostUse says how full a host is once its migrations have ended. Digests and offers carry it.
+// Memory in huge pages is not part of it.
+type HostUse struct {
+	// Usable is the memory that VMs may have, and Allocated what VMs and reservations have of it.
+	Usable    MiB `json:"usable_mib"`
+	Allocated MiB `json:"allocated_mib"`
+	// LargestVM is the memory of its largest VM that can be migrated.
+	LargestVM MiB `json:"largest_vm_mib"`
+	// CPUShare is the mean demand of its VMs in the last week, as a share of its usable cores.
+	CPUShare float64 `json:"cpu_share"`
+	// Spreads says that it takes VMs for evenness: its strategy is StrategySpread, and it has no
+	// quiet hour.
+	Spreads bool `json:"spreads,omitempty"`
+}
+
+// MemoryShare returns the share of the usable memory that is allocated. It may exceed 1.
+func (u *HostUse) MemoryShare() float64 { return shareOf(u.Allocated, u.Usable) }
+
+// isValid says whether the figures, which may come from another host, can be those of a host.
+func (u *HostUse) isValid() bool {
+	isAmount := func(v float64) bool { return v >= 0 && v <= maxScenario }
+	return u != nil && u.Usable > 0 && isAmount(float64(u.Usable)) && isAmount(float64(u.Allocated)) &&
+		isAmount(float64(u.LargestVM)) && isAmount(u.CPUShare)
+}
+
+// Use returns how full the host is, without HostUse.Spreads.
+func (h *Host) Use() HostUse {
+	usable, used := h.usableCapacity(), Capacity{}
+	for i := range h.VMs {
+		if vm := &h.VMs[i]; !h.isArriving(vm.ID) && !slices.Contains(h.Outgoing, vm.ID) {
+			used = used.plus(vm.usualUse())
+		}
+	}
+	for _, n := range h.pendingNeeds() {
+		used = used.plus(n.usualUse())
+	}
+	return HostUse{Usable: max(0, finiteCapacity(usable).Memory), Allocated: finiteCapacity(used).Memory,
+		LargestVM: h.largestVM(nil), CPUShare: shareOf(used.CPU, usable.CPU)}
+}
+
+// largestVM returns the memory of the largest VM that can be migrated and that stays when some leave.
+func (h *Host) largestVM(leaving []*VM) (most MiB) {
+	for i := range h.VMs {
+		vm := &h.VMs[i]
+		isBound := vm.Unmovable != "" || vm.LocalDisks != "" && !vm.MovesDisks || vm.Policy.Pin != ""
+		if vm.Memory > most && vm.HugePageKiB == 0 && !isBound && !slices.Contains(leaving, vm) && !slices.Contains(h.Outgoing, vm.ID) {
+			most = vm.Memory
+		}
+	}
+	return MiB(finiteOrZero(float64(most)))
+}
+
+func (c Capacity) plus(o Capacity) Capacity {
+	return Capacity{CPU: c.CPU + o.CPU, Memory: c.Memory + o.Memory}
+}
+
+// usualUse is what the VM adds to HostUse.
+func (vm *VM) usualUse() Capacity {
+	return Capacity{CPU: usualCores(vm.Observed.CPU.Past), Memory: ordinaryMemory(vm.Memory, vm.HugePageKiB)}
+}
+
+func (n *Need) usualUse() Capacity {
+	use := Capacity{Memory: ordinaryMemory(n.Memory, n.HugePageKiB)}
+	if n.Profile != nil {
+		use.CPU = usualCores(n.Profile.demand[risk.CPU].Past)
+	}
+	return use
+}
+
+func ordinaryMemory(memory MiB, hugePageKiB int) MiB {
+	if hugePageKiB > 0 {
+		return 0
+	}
+	return memory
+}
+
+// leastPast is how many steps of its past tell what a VM usually needs: one hour.
+const leastPast = 12
+
+// usualCores is the mean of the last week. It stays the same by day and by night, so no VM follows
+// the time of day. It is 0 while too little is known.
+func usualCores(past []float32) Cores {
+	past = lastOf(past, risk.PastSteps)
+	if len(past) < leastPast {
+		return 0
+	}
+	return Cores(gonum.Implementation{}.Sasum(len(past), past, 1)) / Cores(len(past))
+}
+
+// excessGiB is the price of each GiB that a host has allocated beyond what it has, under any
+// strategy. It outweighs the copy of a large VM over a slow link.
+const excessGiB CoreSeconds = 500
+
+// excessMemory is how much more memory the VMs that stay have than the host, or than
+// MemoryOvercommit allows. The reserve lies between that and what a destination may be filled up
+// to, so a host that was just filled has no excess.
+func (h *Host) excessMemory() MiB {
+	excess := -h.Capacity.Memory * MiB(max(1, h.MemoryOvercommit))
+	for i := range h.VMs {
+		if vm := &h.VMs[i]; !slices.Contains(h.Outgoing, vm.ID) {
+			excess += ordinaryMemory(vm.Memory, vm.HugePageKiB)
+		}
+	}
+	return MiB(max(0, finiteOrZero(float64(excess))))
+}
+
+// memoryGain is what it gains that some memory leaves a host with an excess.
+func (s *source) memoryGain(leaves MiB) CoreSeconds {
+	return excessGiB * CoreSeconds(min(leaves, s.excess)/1024)
+}
+
+func (s *source) describeExcess() string {
+	return fmt.Sprintf("%s has %.0f %% of its memory in use, %.1f GiB more than it may", s.h.displayName(), 100*s.use.MemoryShare(), s.excess/1024)
+}
+
+// adviseOvercommit ends the refusal of a host whose VMs have more memory than it has for them.
+func adviseOvercommit(free MiB, hugePageKiB int) string {
+	if !(free < 0) || hugePageKiB > 0 {
+		return ""
+	}
+	return fmt.Sprintf("; its VMs have %.0f MiB too much already, and a higher planner.memory_overcommit there would let it take VMs", -free)
+}
