@@ -1,6 +1,10 @@
 package main
 
-import "math"
+import (
+	"math"
+
+	"headroom/planner/simulate"
+)
 
 // demand is what a VM needs in one second, in cores. The time is in seconds since 1970, so
 // that midnight is a multiple of day. Any second can be asked for at any time, and the same
@@ -124,4 +128,13 @@ func (d demand) mean(w window) float64 {
 		n++
 	}
 	return sum / float64(max(1, n))
+}
+
+// peak is what the agent's history keeps beside the mean of a window.
+func (d demand) peak(w window) float64 {
+	var samples []float64
+	for at := w.from; at < w.to; at++ {
+		samples = append(samples, d(at))
+	}
+	return simulate.PeakOf(samples)
 }

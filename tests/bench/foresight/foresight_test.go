@@ -109,7 +109,7 @@ func TestAgentsEndOverload(t *testing.T) {
 func TestPage(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "results")
 	earlier := measured{figures: figures{MovesPerVMDay: new(3.0)}, Overloads: strings.Fields("a b c d e f g h i"),
-		Scenarios: []scenarioResult{{"a burst", 20, policyResult{12.4, 3}, policyResult{14, 4}, policyResult{5, 21}}}}
+		Scenarios: []scenarioResult{{"a burst", 20, policyResult{12.4, 3}, policyResult{14, 4}, policyResult{13, 2}, policyResult{5, 21}}}}
 	var r results
 	if err := errors.Join(r.load(file), earlier.save(file), r.load(file)); err != nil {
 		t.Fatal(err)
@@ -122,7 +122,7 @@ func TestPage(t *testing.T) {
 		text.WriteString(s.table + "\n")
 	}
 	for _, line := range []string{"| most moves of one VM in a day | 3 |\n",
-		"| a burst | 20 | 12 / 3 | 14 / 4 | 5 / 21 |\n", "| 16 GiB | d | e | f |\n"} {
+		"| a burst | 20 | 12 / 3 | 14 / 4 | 13 / 2 | 5 / 21 |\n", "| 16 GiB | d | e | f |\n"} {
 		if !strings.Contains(text.String(), line) {
 			t.Errorf("%q is missing in\n%s", line, text.String())
 		}

@@ -31,6 +31,9 @@ type figures struct {
 	OverloadSolved    *float64 `json:"steady_overload_solved_percent"`
 	MovesPerVMDay     *float64 `json:"moves_per_vm_day_max"`
 	KnownBurstMoves   *float64 `json:"known_burst_moves"`
+	MovesDuringBurst  *float64 `json:"moves_during_known_burst"`
+	MovesPerBurst     *float64 `json:"moves_per_known_burst_max"`
+	MixedDay          *float64 `json:"mixed_day_ratio"`
 	LargeOverload     *float64 `json:"overload_64gib_25gbit_s"`
 	Forecast          *float64 `json:"forecast_ratio"`
 	CPU               *float64 `json:"cpu_percent_200vm"`

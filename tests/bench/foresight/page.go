@@ -14,8 +14,8 @@ type section struct{ title, howToRead, table string }
 // sections returns the sections for which there are results.
 func (r *results) sections() []section {
 	all := []section{
-		{"Figures", "Ratios are of the contention.", r.figureTable()},
-		{"Scenarios", "Contention in core-seconds / moves, of all trials together.", r.scenarioTable()},
+		{"Figures", "Ratios are of the contention, with the work that VMs lose by being moved.", r.figureTable()},
+		{"Scenarios", "Contention in core-seconds, with the work that VMs lose by being moved / moves, of all trials together.", r.scenarioTable()},
 		{"Steady overload", "From the beginning of the rise until the contention ends, by the memory of the VMs and the link between the hosts.",
 			r.overloadTable()},
 		{"Method", "What is simulated.", method},
@@ -29,19 +29,19 @@ func (r *results) sections() []section {
 	return out
 }
 
-const method = `- Four hosts of 16 cores. One is crowded: its VMs need three quarters of it, and what happens in a scenario is more than it has left. The others have room.
+const method = `- Four hosts of 16 cores, on which memory is never scarce. One is crowded: its VMs need three quarters of it, and what happens in a scenario is more than it has left. The others have room.
 - The job starts up to 10 minutes earlier or later each night. It is foreseen if there is no contention while it runs and all moves are over before it starts. The burst takes 45 s, and in every fourth trial two VMs share it; a known one happened once before. The overload rises within a minute and stays. In the mixed day, VMs have daily jobs, bursts, bursts together and a daily curve, and one needs more for good from noon on.
 - The agents plan every 10 s. They know 14 nights, what others gossip and answer, and their own estimate of the demand: work that is not served queues for five seconds. No migration fails.
-- A copy takes as long as the VM's memory, its dirty rate (15 MiB/s on average) and 94 % of the link allow.
+- A copy takes as long as the VM's memory, its dirty rate (15 MiB/s on average) and 94 % of the link allow. A VM loses a tenth of its work while it is copied, and all in the blackout.
 - The reactive policy is ` + "`reactive-85`" + ` of [the planner's benchmark](planner.md). It knows the true demand, and looks once a second.
 - The agent's CPU time is that of a whole agent, with simulated counters and hypervisor. Models are written when it stops, here once a day.
 `
 
 // scenarioResult is a line of the table of scenarios.
 type scenarioResult struct {
-	Name                    string
-	Trials                  int
-	Headroom, Blind, Others policyResult
+	Name                             string
+	Trials                           int
+	Headroom, Blind, Relieve, Others policyResult
 }
 
 type policyResult struct {
@@ -54,10 +54,10 @@ func (r *results) scenarioTable() string {
 		return ""
 	}
 	var b strings.Builder
-	b.WriteString("| scenario | trials | headroom | without forecasts | reactive |\n| --- | --: | --: | --: | --: |\n")
+	b.WriteString("| scenario | trials | headroom | without forecasts | with `relieve` | reactive |\n| --- | --: | --: | --: | --: | --: |\n")
 	for _, s := range r.Scenarios {
 		fmt.Fprintf(&b, "| %s | %d |", s.Name, s.Trials)
-		for _, p := range []policyResult{s.Headroom, s.Blind, s.Others} {
+		for _, p := range []policyResult{s.Headroom, s.Blind, s.Relieve, s.Others} {
 			fmt.Fprintf(&b, " %.0f / %d |", p.Contention, p.Moves)
 		}
 		b.WriteString("\n")
@@ -90,6 +90,9 @@ func (r *results) figureTable() string {
 	}{
 		{"nightly jobs foreseen, %", r.NightlyForeseen},
 		{"steady overloads solved within an hour, %", r.OverloadSolved},
+		{"a mixed day, headroom / reactive", r.MixedDay},
+		{"moves that begin while a known burst lasts", r.MovesDuringBurst},
+		{"most moves for one known burst", r.MovesPerBurst},
 		{"all scenarios, with forecasts / without", r.Forecast},
 		{"most moves of one VM in a day", r.MovesPerVMDay},
 		{"CPU of the agent with 200 VMs, % of a core", r.CPU},

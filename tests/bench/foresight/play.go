@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"headroom/planner"
 	"headroom/planner/simulate"
 	"headroom/predict"
 )
@@ -20,6 +21,7 @@ type scenario struct {
 	// for warmUp before.
 	begin, end int64
 	seed       uint64
+	bursts     []window // between begin and end, in the scenarios of one burst
 }
 
 // vmSpec is one VM of a scenario.
@@ -48,11 +50,16 @@ func learnPast(vms []vmSpec, until int64) error {
 		if vms[i].past != nil {
 			return
 		}
-		var cores []float32
+		var cores, peaks []float32
 		for at := until - pastNights*day; at < until; at += interval {
 			cores = append(cores, float32(vms[i].demand.mean(window{at, at + interval})))
+			if until-at <= planner.PastSteps*interval {
+				peaks = append(peaks, float32(vms[i].demand.peak(window{at, at + interval})))
+			}
 		}
-		vms[i].past, errs[i] = simulate.LearnPast(cores)
+		if vms[i].past, errs[i] = simulate.LearnPast(cores); errs[i] == nil {
+			vms[i].past = vms[i].past.WithPeaks(peaks)
+		}
 	})
 	return errors.Join(errs...)
 }
@@ -84,6 +91,8 @@ type outcome struct {
 	span  window
 	sums  []float64 // the contention until the beginning of each second of span, and until its end
 	moves []move
+	// moveLoss is the work that VMs lost by being moved, in core-seconds. It is not part of sums.
+	moveLoss float64
 }
 
 // move is a migration from its start until the VM runs elsewhere.
@@ -97,7 +106,7 @@ type move struct {
 func (s *scenario) play(o simulate.Options) (*outcome, error) {
 	out, first := &outcome{span: window{s.begin, s.end}, sums: []float64{0}}, s.begin-warmUp
 	o.Seed, o.NoVerdicts = s.seed, true
-	o.OnStep = func(x simulate.StepSummary) { out.sums = append(out.sums, x.Contention) }
+	o.OnStep = func(x simulate.StepSummary) { out.sums, out.moveLoss = append(out.sums, x.Contention), x.MoveLoss }
 	o.OnMove = func(m simulate.MoveSummary) {
 		out.moves = append(out.moves, move{window{first + int64(m.Start), first + int64(m.End) + 1}, m.VM, m.From, m.To, m.Reason})
 	}

@@ -68,6 +68,7 @@ func (s *scenario) addBurst(trial int, known bool) {
 	rng := rand.New(rand.NewPCG(uint64(trial), 0xb0257))
 	at, cores := s.begin+2*minute+rng.Int64N(2*minute), 6+rng.Float64()
 	burst := []window{{at, at + burstLength}}
+	s.bursts = []window{burst[0]}
 	if earlier := s.begin - 10*minute - rng.Int64N(10*minute); known {
 		burst = append(burst, window{earlier, earlier + burstLength})
 	}

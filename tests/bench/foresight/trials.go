@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"math"
 	"runtime"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
+	"headroom/planner"
 	"headroom/planner/simulate"
 )
 
@@ -25,7 +27,8 @@ var (
 )
 
 // played is a scenario after all policies have run it. blind is headroom without forecasts.
-type played struct{ headroom, blind, reactive *outcome }
+// relieve is headroom with that strategy.
+type played struct{ headroom, blind, relieve, reactive *outcome }
 
 // playAll runs scenarios under all policies, on all processors.
 func playAll(all []scenario) ([]played, error) {
@@ -34,11 +37,12 @@ func playAll(all []scenario) ([]played, error) {
 			return nil, err
 		}
 	}
-	out, errs := make([]played, len(all)), make([][3]error, len(all))
+	out, errs := make([]played, len(all)), make([][4]error, len(all))
 	forEach(len(all), func(i int) {
 		s, p, err := &all[i], &out[i], &errs[i]
 		p.headroom, err[0] = s.play(simulate.Options{Policy: "headroom"})
 		p.blind, err[1] = s.play(simulate.Options{Policy: "headroom", Without: simulate.NearForecast | simulate.FarForecast})
+		p.relieve, err[3] = s.play(simulate.Options{Policy: "headroom", Strategy: planner.StrategyRelieve})
 		p.reactive, err[2] = s.play(simulate.Options{Policy: "reactive-85"})
 	})
 	for _, of := range errs {
@@ -125,8 +129,25 @@ func playBursts(r *results) error {
 		}
 		r.addScenario(kind.name, done)
 		*kind.moves = new(float64(r.Scenarios[len(r.Scenarios)-1].Headroom.Moves))
+		if kind.known {
+			r.countBurstMoves(all, done)
+		}
 	}
 	return nil
+}
+
+// countBurstMoves counts the moves that begin while a known burst lasts, and the most of one trial.
+func (r *results) countBurstMoves(all []scenario, done []played) {
+	during, most := 0, 0
+	for i, p := range done {
+		most = max(most, len(p.headroom.moves))
+		for _, m := range p.headroom.moves {
+			if slices.ContainsFunc(all[i].bursts, func(w window) bool { return m.from >= w.from && m.from < w.to }) {
+				during++
+			}
+		}
+	}
+	r.MovesDuringBurst, r.MovesPerBurst = new(float64(during)), new(float64(most))
 }
 
 // playOverloads measures how often contention that would stay is gone within an hour.
@@ -176,6 +197,8 @@ func playDays(r *results) error {
 		return err
 	}
 	r.addScenario("a mixed day", done)
+	line := r.Scenarios[len(r.Scenarios)-1]
+	r.MixedDay = new(line.Headroom.Contention / line.Others.Contention)
 	return nil
 }
 
@@ -185,6 +208,7 @@ func (r *results) addScenario(name string, done []played) {
 	for i, p := range done {
 		line.Headroom.add(p.headroom)
 		line.Blind.add(p.blind)
+		line.Relieve.add(p.relieve)
 		line.Others.add(p.reactive)
 		if r.explain {
 			fmt.Printf("%s, trial %d:\n%swithout forecasts:\n%s", name, i+1, p.headroom.describeEvents(), p.blind.describeEvents())
@@ -204,6 +228,6 @@ func (r *results) addScenario(name string, done []played) {
 }
 
 func (t *policyResult) add(c *outcome) {
-	t.Contention += c.sumContention(c.span)
+	t.Contention += c.sumContention(c.span) + c.moveLoss
 	t.Moves += len(c.moves)
 }

@@ -21,7 +21,8 @@ import (
 // Other programs read the last line by these names.
 func TestLastLine(t *testing.T) {
 	want := []string{
-		"median_contention_ratio", "median_moves_ratio",
+		"median_contention_ratio", "median_moves_ratio", "relieve_median_contention_ratio", "relieve_worst_contention_ratio",
+
 		"contention_ratio", "untuned_contention_ratio", "worst_contention_ratio", "moves_ratio", "forecast_ratio", "hosts_saved_percent",
 		"cloudsim_energy_error_percent_max", "cloudsim_migrations_error_percent_max",
 		"hbal_residual_ratio", "hbal_moves_ratio", "hbal_time_ratio",
@@ -235,7 +236,7 @@ func TestRunHbal(t *testing.T) {
 
 // newSetResult returns a set on which balance-30 is the best rival.
 func newSetResult(own, rival float64) setResult {
-	s := setResult{Trace: "a", Label: "cores", Hosts: 10, Totals: map[string]total{ours: {own, 10}}}
+	s := setResult{Trace: "a", Label: "cores", Hosts: 10, Totals: map[string]total{ours: {own, 10}, relieving: {own / 2, 5}}}
 	for _, policy := range rivals {
 		s.Totals[policy] = total{2 * rival, 5}
 	}

@@ -27,6 +27,8 @@ import (
 type figures struct {
 	MedianContention  *float64 `json:"median_contention_ratio"` // of the sets that nothing was tuned on
 	MedianMoves       *float64 `json:"median_moves_ratio"`
+	RelieveContention *float64 `json:"relieve_median_contention_ratio"`
+	RelieveWorst      *float64 `json:"relieve_worst_contention_ratio"` // of all sets
 	Contention        *float64 `json:"contention_ratio"`
 	UntunedContention *float64 `json:"untuned_contention_ratio"`
 	WorstContention   *float64 `json:"worst_contention_ratio"`

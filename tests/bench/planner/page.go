@@ -20,7 +20,8 @@ type section struct{ title, howToRead, table string }
 // sections returns the sections for which there are results.
 func (r *results) sections() []section {
 	all := []section{
-		{"Typical figures", "Ratios are headroom / rival, so above 1 is a loss. Each is the median of the sets that nothing was tuned on, " +
+		{"Typical figures", "Ratios are headroom / rival, so above 1 is a loss. headroom has its default strategy, `spread`, " +
+			"unless `relieve` is named. Each is the median of the sets that nothing was tuned on, " +
 			"with their range. The best rival is the one with the least contention on a set.", rivalTable(r.sets)},
 		{"All sets", "Ratios are headroom / best rival. Means are geometric, and a few sets with very low ratios pull them down.", r.figureTable()},
 		{"Sets", "Contention in core-seconds / moves. The planner's constants were chosen or tried on the traces with *.", setTable(r.sets)},
@@ -64,7 +65,8 @@ func (r *results) figureTable() string {
 		value *float64
 	}{
 		{"contention, mean of all sets", r.Contention},
-		{"contention, worst set", r.WorstContention}, {"moves, mean of all sets", r.Moves},
+		{"contention, worst set", r.WorstContention}, {"contention, worst set with `relieve`", r.RelieveWorst},
+		{"moves, mean of all sets", r.Moves},
 		{"contention with forecasts / without", r.Forecast},
 		{"hosts saved at the rival's contention in clusters of ten and more, %", r.HostsSaved},
 	} {
@@ -80,16 +82,20 @@ func setTable(sets []setResult) string {
 		return ""
 	}
 	var b strings.Builder
-	b.WriteString("| trace | set | hosts | headroom | best rival | | ratio |\n| --- | --- | --: | --: | --: | --- | --: |\n")
+	b.WriteString("| trace | set | hosts | headroom | best rival | | ratio | with `relieve` | ratio |\n" +
+		"| --- | --- | --: | --: | --: | --- | --: | --: | --: |\n")
 	cell := func(t total) string { return formatThousands(t.Contention) + " / " + formatThousands(t.Moves) }
 	for i := range sets {
 		s, rival := &sets[i], sets[i].bestRival()
-		ratio := formatRatio(s.ratios(ours, rival).Contention)
-		if s.Totals[ours].Contention > s.Totals[rival].Contention {
-			ratio += ", a loss"
+		ratio := func(policy string) string {
+			text := formatRatio(s.ratios(policy, rival).Contention)
+			if s.Totals[policy].Contention > s.Totals[rival].Contention {
+				text += ", a loss"
+			}
+			return text
 		}
-		fmt.Fprintf(&b, "| %s%s | %s | %d | %s | %s | %s | %s |\n", s.Trace, map[bool]string{true: "\\*"}[s.Tuned], s.Label, s.Hosts,
-			cell(s.Totals[ours]), cell(s.Totals[rival]), rival, ratio)
+		fmt.Fprintf(&b, "| %s%s | %s | %d | %s | %s | %s | %s | %s | %s |\n", s.Trace, map[bool]string{true: "\\*"}[s.Tuned], s.Label, s.Hosts,
+			cell(s.Totals[ours]), cell(s.Totals[rival]), rival, ratio(ours), cell(s.Totals[relieving]), ratio(relieving))
 	}
 	return b.String()
 }

@@ -27,7 +27,7 @@ func TestSections(t *testing.T) {
 		text.WriteString(s.table + "\n")
 	}
 	for _, line := range []string{
-		"| a | cores | 10 | 1,234,567 / 10 | 2,469,134 / 20 | balance-30 | 0.50 |\n",
+		"| a | cores | 10 | 1,234,567 / 10 | 2,469,134 / 20 | balance-30 | 0.50 | 617,284 / 5 | 0.25 |\n",
 		"| 50, a fifth overloaded | 1,000 | 9,000 | 1,000 | 20 | 0.10 | 400 | 41 | > 60.0 | never |\n",
 		"| one round | 2.7 ms |\n", "| dvfs | 802.75 | 802.75 | 26,711 | 26,711 | 0.06 |\n", "percentile of all demand is 65 % of",
 	} {
@@ -50,7 +50,7 @@ func TestTypicalFiguresLeaveOutTunedSetsAndShowLosses(t *testing.T) {
 	sets[0].Tuned = true
 	for table, want := range map[string]string{
 		rivalTable(sets):     "set** | 0.50 (0.20 to 1.01) | 0.50 (0.50 to 0.50) | 1 of 3 |\n",
-		setTable(sets[3:]):   "| balance-30 | 1.01, a loss |\n",
+		setTable(sets[3:]):   "| balance-30 | 1.01, a loss | 501 / 5 | 0.50 |\n",
 		rivalTable(sets[:3]): "of Incus's default | 0.17 (0.10 to 0.25) | 2.00 (2.00 to 2.00) | 0 of 2 |\n",
 	} {
 		if !strings.Contains(table, want) {

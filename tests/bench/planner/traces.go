@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/planner"
 	"headroom/planner/simulate"
 )
 
@@ -26,7 +27,11 @@ func (s *set) countPlacements() int {
 	return placements
 }
 
-const ours = "headroom"
+// ours is headroom as it ships, with the strategy spread, and relieving the same with relieve.
+const (
+	ours      = "headroom"
+	relieving = "headroom with relieve"
+)
 
 var rivals = simulate.Rivals()
 
@@ -154,6 +159,7 @@ func (b *batch) addSet(s *set, out *setResult) (err error) {
 	for _, policy := range append([]string{ours}, rivals...) {
 		add(simulate.Options{Policy: policy}, func(t total) { out.Totals[policy] = t })
 	}
+	add(simulate.Options{Policy: ours, Strategy: planner.StrategyRelieve}, func(t total) { out.Totals[relieving] = t })
 	for _, v := range variants {
 		if s.tight || s.traffic || !slices.Contains(variantTraces, s.Name) {
 			break
@@ -240,9 +246,11 @@ func setTraceFigures(sets []setResult, out *figures) {
 	mean, _ := meanRatios(sets, ours, "")
 	untuned, _ := meanRatios(untunedSets(sets), ours, "")
 	out.Contention, out.Moves, out.UntunedContention = &mean.Contention, &mean.Moves, &untuned.Contention
-	if sets := untunedSets(sets); len(sets) > 0 {
+	if all, sets := sets, untunedSets(sets); len(sets) > 0 {
 		s := findStanding(sets, ours, "")
 		out.MedianContention, out.MedianMoves = &s.contention.median, &s.moves.median
+		out.RelieveContention = new(findStanding(sets, relieving, "").contention.median)
+		out.RelieveWorst = new(findStanding(all, relieving, "").contention.most)
 	}
 	if without, n := meanRatios(sets, noForecasts, ours); n > 0 {
 		out.Forecast = new(1 / without.Contention)

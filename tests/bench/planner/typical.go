@@ -70,6 +70,10 @@ func rivalTable(all []setResult) string {
 	for _, rival := range append([]string{""}, rivals...) {
 		s := findStanding(sets, ours, rival)
 		fmt.Fprintf(&b, "| %s | %v | %v | %d of %d |\n", rival+rivalNotes[rival], s.contention, s.moves, s.losses, len(sets))
+		if rival == "" {
+			s = findStanding(sets, relieving, "")
+			fmt.Fprintf(&b, "| **the same, with `relieve`** | %v | %v | %d of %d |\n", s.contention, s.moves, s.losses, len(sets))
+		}
 	}
 	return b.String()
 }
