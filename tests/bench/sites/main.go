@@ -1,0 +1,72 @@
+// Command sites plays an operator on random sites, with whole agents in virtual time, and counts the broken
+// invariants. Package headroom/tests/sites says what a site is.
+//
+//	make bench-sites
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"runtime"
+	"testing"
+
+	"golang.org/x/sync/errgroup"
+
+	"headroom/tests/bench/runner"
+)
+
+// figures is the last line.
+type figures struct {
+	maintenanceFigures
+}
+
+// main runs the benchmark as a test, because only tests can have virtual time.
+func main() {
+	testing.Init()
+	_ = flag.CommandLine.Parse(nil) // so that package testing leaves the arguments to the runner
+	testing.Main(matchAll, []testing.InternalTest{{Name: "sites", F: func(*testing.T) {
+		runBenchmark()
+		os.Exit(0) // before package testing prints a line after the figures
+	}}}, nil, nil)
+}
+
+func matchAll(_, _ string) (bool, error) { return true, nil }
+
+func runBenchmark() {
+	first := flag.Uint64("first", 1, "the first `seed`")
+	count := flag.Int("sites", 300, "`number` of sites")
+	runner.Main(runner.Benchmark[figures]{
+		Name: "sites", Title: "Random sites",
+		Summary: "Whole agents on simulated hosts in virtual time, asked only through their sockets. VMs have a steady demand.",
+		Parts:   []string{"maintenance"},
+		Measure: func(ctx context.Context, run *runner.Run) (f figures, _ error) {
+			run.MeasurePart(ctx, "maintenance", func() (err error) {
+				f.maintenanceFigures, err = measureMaintenance(ctx, run.Page, *first, *count)
+				return err
+			})
+			return f, nil
+		},
+	})
+}
+
+// playEach calls play for the numbers below n, on all cores. Each call is a test of its own.
+func playEach(ctx context.Context, n int, play func(t *testing.T, i int)) error {
+	playAll := func(t *testing.T) {
+		var calls errgroup.Group
+		calls.SetLimit(runtime.GOMAXPROCS(0))
+		for i := 0; i < n && ctx.Err() == nil; i++ {
+			calls.Go(func() error {
+				t.Run(fmt.Sprint(i), func(t *testing.T) { play(t, i) })
+				return nil
+			})
+		}
+		_ = calls.Wait() // t has the failures
+	}
+	if !testing.RunTests(matchAll, []testing.InternalTest{{Name: "site", F: playAll}}) {
+		return errors.New("a site could not be played to its end")
+	}
+	return ctx.Err()
+}

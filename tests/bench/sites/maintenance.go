@@ -1,0 +1,73 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"testing"
+
+	"headroom/tests/bench/report"
+	"headroom/tests/sites"
+)
+
+type maintenanceFigures struct {
+	Sites                 int     `json:"sites"`
+	BrokenPreviews        int     `json:"broken_previews"`
+	Contradictions        int     `json:"contradictions"`
+	RulesBroken           int     `json:"rules_broken"`
+	MissedFitsPercent     float64 `json:"missed_fits_percent"`
+	VMsNotHome            int     `json:"vms_not_home"`
+	MaintenanceMovesRatio float64 `json:"maintenance_moves_ratio"`
+	WrongReasons          int     `json:"wrong_reasons"`
+	RestlessSites         int     `json:"restless_sites"`
+}
+
+// measureMaintenance plays the scenarios of some seeds, and prints each finding.
+func measureMaintenance(ctx context.Context, page *report.Page, first uint64, count int) (maintenanceFigures, error) {
+	results := make([]sites.Result, count)
+	err := playEach(ctx, count, func(t *testing.T, i int) {
+		seed := first + uint64(i)
+		results[i] = sites.Play(t, sites.Draw(seed))
+		for _, f := range results[i].Findings {
+			fmt.Fprintf(os.Stderr, "seed %d: %s: %s\n", seed, f.Fault, f.Text)
+		}
+	})
+	var sum sites.Result
+	for _, r := range results {
+		sum.Findings = append(sum.Findings, r.Findings...)
+		sum.Previews += r.Previews
+		sum.Packable += r.Packable
+		sum.RoundMoves += r.RoundMoves
+		sum.RoundVMs += r.RoundVMs
+	}
+	if sum.Previews == 0 {
+		return maintenanceFigures{}, errors.Join(err, errors.New("no site was played"))
+	}
+	f := maintenanceFigures{
+		Sites: count, BrokenPreviews: sum.Count(sites.BrokenPreview), Contradictions: sum.Count(sites.Contradiction),
+		RulesBroken: sum.Count(sites.RuleBroken), VMsNotHome: sum.Count(sites.NotHome),
+		WrongReasons: sum.Count(sites.WrongReason), RestlessSites: sum.Count(sites.Restless),
+		MissedFitsPercent:     100 * float64(sum.Count(sites.MissedFit)) / float64(max(1, sum.Packable)),
+		MaintenanceMovesRatio: float64(sum.RoundMoves) / float64(max(1, 2*sum.RoundVMs)),
+	}
+	page.ShowSection("Maintenance", fmt.Sprintf("On each of %d sites an operator asks all hosts, takes three random steps, and then drains and "+
+		"returns each host in turn. `go test ./tests/sites -run TestSeeds -seed N` shrinks a seed that fails.", count), formatMaintenance(&f, &sum))
+	return f, err
+}
+
+func formatMaintenance(f *maintenanceFigures, sum *sites.Result) string {
+	return fmt.Sprintf(`| invariant | broken | of |
+| --- | --: | --- |
+| a preview comes true | %d | %d drains and placements |
+| answers agree, or say why not | %d | |
+| no rule is broken, and no host overfilled | %d | |
+| "no" only where an exhaustive search finds no packing | %.2f %% | %d questions that have one |
+| VMs return to where they began | %d | |
+| what stays or is silent is named, with its true reason | %d | |
+| all comes to rest | %d | %d sites |
+
+The rounds of maintenance took %d moves for the %d VMs that could leave: %.2f times two for each.
+`, f.BrokenPreviews, sum.Previews, f.Contradictions, f.RulesBroken, f.MissedFitsPercent, sum.Packable, f.VMsNotHome, f.WrongReasons,
+		f.RestlessSites, f.Sites, sum.RoundMoves, sum.RoundVMs, f.MaintenanceMovesRatio)
+}

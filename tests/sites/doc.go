@@ -1,0 +1,8 @@
+// Package sites plays whole agents on simulated hypervisors in virtual time, and asks them only through
+// their sockets. The network between them has neither delay nor loss.
+//
+// A [Scenario] is a site and what its operator does. [Draw] makes one from a seed, and [Play] judges it by
+// invariants: a preview comes true, answers agree, no rule is broken, a VM that stays is named with its true
+// reason, and all comes to rest. [Shrink] makes a scenario that fails small enough to read. Tests of single
+// situations begin at [Run].
+package sites

@@ -1,0 +1,180 @@
+package sites
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"headroom/agent/api"
+)
+
+// Fault is a kind of broken invariant.
+type Fault string
+
+// The faults.
+const (
+	BrokenPreview Fault = "broken preview" // the dry run or place said yes, nothing changed, and the deed failed
+	Contradiction Fault = "contradiction"  // two answers differ, and neither says why
+	RuleBroken    Fault = "rule broken"    // also by a host with more memory allocated than it has
+	MissedFit     Fault = "missed fit"     // an answer is no, and the exhaustive search finds a packing
+	NotHome       Fault = "not home"       // a VM has not returned
+	WrongReason   Fault = "wrong reason"   // a VM that stays, or a silent host, is not named, or with a false reason
+	Restless      Fault = "restless"       // VMs move on after all is over
+)
+
+// Finding is one broken invariant.
+type Finding struct {
+	Fault Fault
+	Text  string
+}
+
+// Result is what came of a scenario.
+type Result struct {
+	Findings []Finding
+	// Previews counts the deeds that were compared with their preview, and Packable the questions for
+	// which the exhaustive search has found a packing.
+	Previews, Packable int
+	// RoundMoves counts the moves while each host was drained and returned in turn, and RoundVMs the VMs that could leave then.
+	RoundMoves, RoundVMs int
+}
+
+// Count returns the number of findings of a kind.
+func (r *Result) Count(f Fault) (n int) {
+	for _, finding := range r.Findings {
+		if finding.Fault == f {
+			n++
+		}
+	}
+	return n
+}
+
+// judge holds a site to the invariants.
+type judge struct {
+	*Site
+	Result
+	// mayPart has the VMs of which a dry run has said that their affinity or anti-affinity would not hold.
+	mayPart map[string]bool
+}
+
+func (j *judge) report(f Fault, format string, args ...any) {
+	if finding := (Finding{f, fmt.Sprintf(format, args...)}); !slices.Contains(j.Findings, finding) {
+		j.Findings = append(j.Findings, finding)
+	}
+}
+
+// formatJSON returns an answer as the socket gave it.
+func formatJSON[T any](answer T) string {
+	text, _ := json.Marshal(answer) // it was read from JSON
+	return string(text)
+}
+
+// checkRules checks what must hold at every moment.
+func (j *judge) checkRules() {
+	bins := j.listBins()
+	for _, b := range bins {
+		if gib, _ := b.sumUse(); gib > b.GiB {
+			j.report(RuleBroken, "%s has more memory allocated than it has", b.Name)
+		}
+		for _, vm := range b.vms {
+			if why := vm.whyForbidden(b.Host); why != "" {
+				j.report(RuleBroken, "%s", why)
+			}
+			if rival := findRival(bins, vm, b); rival != "" && !j.mayPart[vm.Name] && !j.mayPart[rival] {
+				j.report(RuleBroken, "%s must run apart from %s", min(vm.Name, rival), max(vm.Name, rival))
+			}
+			if !vm.mayLeave() && !slices.ContainsFunc(b.VMs, func(own VMSpec) bool { return own.Name == vm.Name }) {
+				j.report(RuleBroken, "%s has left its host", vm.Name)
+			}
+		}
+	}
+}
+
+// checkAffinity checks what must hold once the VMs have come to rest: of a group one leaves after the other.
+func (j *judge) checkAffinity() {
+	for name, vm := range j.vms {
+		here, there := j.Where(name), j.Where(vm.With)
+		if here != "" && there != "" && here != there && !j.mayPart[name] && !j.mayPart[vm.With] {
+			j.report(RuleBroken, "%s must stay with %s", name, vm.With)
+		}
+	}
+}
+
+// The shares of the cores up to which the search fills a host. They leave room for the error of a forecast.
+const (
+	drainShare = 0.8
+	lossShare  = 0.95
+)
+
+// checkFit compares an answer with the exhaustive search.
+func (j *judge) checkFit(question string, fits bool, vms []VMSpec, bins []*bin, coreShare float64) {
+	if len(vms) == 0 || len(vms) > searchLimit || !canPack(vms, bins, coreShare) {
+		return
+	}
+	if j.Packable++; !fits {
+		j.report(MissedFit, "%s says no, and there is a packing: %s", question, j.DescribeLayout())
+	}
+}
+
+// checkDryRun checks the dry run of a host while some others are drained.
+func (j *judge) checkDryRun(h *Host, plan *api.DrainPlan, drained ...*Host) {
+	vms, fits := h.ListVMs(), true
+	for _, vm := range vms {
+		i := slices.IndexFunc(plan.Moves, func(m api.DrainMove) bool { return m.Name == vm.Name })
+		if i < 0 {
+			j.report(WrongReason, "the dry run of %s leaves out %s", h.Name, vm.Name)
+			continue
+		}
+		m := plan.Moves[i]
+		isTrue := vm.IsPinned && strings.Contains(m.Reason, "pinned") || vm.HasLocalDisk && strings.Contains(m.Reason, "disk")
+		if vm.mayLeave() {
+			fits = fits && m.To != ""
+			isTrue = (m.To == "") == (m.Reason != "") && !strings.Contains(m.Reason, "pinned")
+		}
+		if !isTrue {
+			j.report(WrongReason, "the dry run of %s says %s of %+v", h.Name, formatJSON(m), vm)
+		}
+	}
+	leaving := slices.DeleteFunc(vms, func(vm VMSpec) bool { return !vm.mayLeave() })
+	if !slices.ContainsFunc(drained, func(o *Host) bool { return len(o.ListVMs()) > 0 }) { // else their VMs come first
+		j.checkFit("the dry run of "+h.Name, fits, leaving, j.listBins(append(drained, h)...), drainShare)
+	}
+}
+
+// checkAnswers asks each host for the capacity and for its dry run.
+func (j *judge) checkAnswers() {
+	first := Ask[api.Capacity](j.Hosts[0], "GET /capacity", nil)
+	for _, h := range j.Hosts {
+		loss, plan := h.AskLoss(), h.AskDryRun("")
+		if other := findLoss(first, h.Name); other.Fits != loss.Fits {
+			j.report(Contradiction, "about the loss of %s, %s says %s, and it says itself %s", h.Name, j.Hosts[0].Name, formatJSON(other), formatJSON(loss))
+		}
+		if loss.Fits != plan.Fits {
+			j.report(Contradiction, "about %s, capacity says %s, and the dry run %s", h.Name, formatJSON(loss), formatJSON(plan.Moves))
+		}
+		j.checkDryRun(h, &plan)
+		if vms := h.ListVMs(); !slices.ContainsFunc(vms, func(vm VMSpec) bool { return !vm.mayLeave() }) {
+			j.checkFit("capacity without "+h.Name, loss.Fits, vms, j.listBins(h), lossShare)
+		}
+	}
+}
+
+// checkDrained compares a drain that has come to rest with its dry run. With isExact each VM must be where that said.
+func (j *judge) checkDrained(h *Host, plan *api.DrainPlan, isExact bool) {
+	j.Previews++
+	state := Ask[api.Drain](h, "GET /drain", nil)
+	for _, m := range plan.Moves {
+		if at := j.Where(m.Name); m.To != "" && (at == h.Name || isExact && at != m.To) {
+			j.report(BrokenPreview, "the dry run of %s sent %s to %s; it runs on %s, and the drain says %q", h.Name, m.Name, m.To, at, state.Note)
+			break
+		}
+	}
+	left := h.ListVMs()
+	if state.Done() != (len(left) == 0) {
+		j.report(Contradiction, "%s has %d VMs, and says %s", h.Name, len(left), formatJSON(state))
+	}
+	if len(left) > 0 && !slices.ContainsFunc(left, func(vm VMSpec) bool { return strings.Contains(state.Note, vm.Name) }) {
+		j.report(WrongReason, "the drain of %s names no VM that stays: %q", h.Name, state.Note)
+	}
+	j.checkAffinity()
+}

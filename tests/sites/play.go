@@ -1,0 +1,209 @@
+package sites
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/hypervisor/simulated"
+)
+
+// Play plays a scenario in virtual time, and returns what the invariants have found.
+func Play(t *testing.T, s Scenario) (result Result) {
+	Run(t, cmp.Or(s.Mode, "auto"), func(site *Site) {
+		j := &judge{Site: site, mayPart: map[string]bool{}}
+		for _, spec := range s.Hosts {
+			site.AddHost(spec)
+		}
+		time.Sleep(pollTime)
+		for _, h := range site.Hosts {
+			if h.ReservedGiB > 0 {
+				Ask[api.Reservation](h, "POST /reservations",
+					api.ReserveRequest{Name: "spare-" + h.Name, MemoryMiB: h.ReservedGiB * gib, Until: time.Now().AddDate(0, 1, 0)})
+			}
+		}
+		site.WarmUp()
+		for _, step := range s.Steps {
+			j.awaitCalm()
+			j.playStep(step)
+		}
+		if !site.AwaitRest(12*time.Minute, patience) {
+			j.report(Restless, "VMs still move %v after the last order", patience)
+		}
+		j.checkRules()
+		result = j.Result
+	})
+	return result
+}
+
+// awaitCalm waits until the site's own moves are over, so that a preview is about what the deed finds.
+func (j *judge) awaitCalm() {
+	j.AwaitRest(30*time.Second, patience)
+	j.checkRules()
+}
+
+func (j *judge) playStep(step Step) {
+	h, other := j.FindHost(step.Host), j.FindHost(step.Other)
+	switch step.Do {
+	case AskAll:
+		j.checkAnswers()
+	case Drain:
+		j.returnAfter(func() { j.playDrain(h) }, h)
+	case DrainSeries:
+		j.returnAfter(func() { j.playDrain(h); j.playDrain(other, h) }, h, other)
+	case DrainTwo:
+		j.returnAfter(func() { j.playTwoDrains(h, other) }, other, h)
+	case DrainLater:
+		j.returnAfter(func() { j.playPlannedDrain(h) }, h)
+	case DrainFailing:
+		j.returnAfter(func() { j.playFailingDrain(h) }, h)
+	case Place:
+		j.playPlace(h, step)
+	case StopAgent:
+		j.playStoppedAgent(h)
+	case DrainEach:
+		j.playRound()
+	default:
+		j.T.Fatalf("there is no action %q", step.Do)
+	}
+}
+
+// previewDrain asks for a dry run and checks it.
+func (j *judge) previewDrain(h *Host, query string, drained ...*Host) api.DrainPlan {
+	plan := h.AskDryRun(query)
+	j.checkDryRun(h, &plan, drained...)
+	return plan
+}
+
+// playDrain drains a host after its dry run, and returns how many VMs that let leave.
+func (j *judge) playDrain(h *Host, drained ...*Host) (leaving int) {
+	plan := j.previewDrain(h, "", drained...)
+	Ask[api.Drain](h, "PUT /drain", api.DrainRequest{})
+	h.awaitDrain(quietTime, j.checkRules)
+	j.checkDrained(h, &plan, true)
+	return len(slices.DeleteFunc(plan.Moves, func(m api.DrainMove) bool { return m.To == "" }))
+}
+
+// playTwoDrains orders a second drain while the first is under way. That takes a destination from the
+// first, so only the second preview must come true.
+func (j *judge) playTwoDrains(first, second *Host) {
+	j.previewDrain(first, "")
+	Ask[api.Drain](first, "PUT /drain", api.DrainRequest{})
+	time.Sleep(time.Second)
+	plan := j.previewDrain(second, "", first)
+	Ask[api.Drain](second, "PUT /drain", api.DrainRequest{})
+	first.awaitDrain(quietTime, j.checkRules)
+	second.awaitDrain(quietTime, j.checkRules)
+	j.checkDrained(second, &plan, false)
+}
+
+func (j *judge) playPlannedDrain(h *Host) {
+	plan, emptyBy := j.previewDrain(h, ""), time.Now().Add(20*time.Minute)
+	listAlarms := h.WatchAlarms()
+	Ask[api.Drain](h, "PUT /drain", api.DrainRequest{EmptyBy: &emptyBy})
+	time.Sleep(time.Until(emptyBy))
+	j.checkDrained(h, &plan, false)
+	time.Sleep(time.Minute)
+	if alarms, left := listAlarms(), len(h.ListVMs()); (len(alarms) > 0) != (left > 0) {
+		j.report(WrongReason, "after its time %s has %d VMs, and its alarms are %q", h.Name, left, alarms)
+	}
+}
+
+// playFailingDrain breaks one copy. That VM may wait for ten minutes, or go to another host.
+func (j *judge) playFailingDrain(h *Host) {
+	plan := j.previewDrain(h, "")
+	if i := slices.IndexFunc(plan.Moves, func(m api.DrainMove) bool { return m.To != "" }); i >= 0 {
+		j.World.Fail(plan.Moves[i].VM, simulated.FailCopy)
+	}
+	Ask[api.Drain](h, "PUT /drain", api.DrainRequest{})
+	h.awaitDrain(12*time.Minute, j.checkRules)
+	if plan.Fits { // else another VM may get the room
+		j.checkDrained(h, &plan, false)
+	}
+}
+
+// returnAfter plays drains, and then brings back the VMs of the hosts in turn. All must be where they began.
+func (j *judge) returnAfter(drain func(), hosts ...*Host) {
+	homes := j.listBins()
+	drain()
+	var answers []api.Return
+	for _, h := range hosts {
+		answers = append(answers, h.BringBack())
+		j.checkRules()
+	}
+	for _, b := range homes {
+		for _, vm := range b.vms {
+			if at := j.Where(vm.Name); at != b.Name && slices.Contains(hosts, b.Host) {
+				j.report(NotHome, "%s began on %s and runs on %s; the returns said %s", vm.Name, b.Name, at, formatJSON(answers))
+			}
+		}
+	}
+}
+
+// playRound drains and returns each host in turn.
+func (j *judge) playRound() {
+	before := len(j.ListMoves())
+	for _, h := range j.Hosts {
+		j.returnAfter(func() { j.RoundVMs += j.playDrain(h) }, h)
+		time.Sleep(15 * time.Second)
+	}
+	j.RoundMoves += len(j.ListMoves()) - before
+}
+
+// playPlace asks two hosts for a place, and starts the VMs where the second holds their slots.
+func (j *judge) playPlace(h *Host, step Step) {
+	vm, cpu := step.VM, ""
+	if vm.NeedsNewCPU {
+		cpu = newCPU
+	}
+	r := api.PlaceRequest{Count: step.Count, XML: fmt.Sprintf(`<domain type="kvm"><name>%s</name><vcpu>%d</vcpu><memory unit="GiB">%g</memory>`+
+		`<os><type arch="x86_64">hvm</type></os>%s</domain>`, vm.Name, vm.VCPUs, vm.GiB, cpu)}
+	if vm.Apart != "" {
+		r.Rules = []api.Rule{{Kind: "anti-affinity", Value: vm.Apart}}
+	}
+	_, errElsewhere := Try[api.Placements](j.Hosts[len(j.Hosts)-1], "POST /place", r)
+	_, errPreview := Try[api.Placements](h, "POST /place", r)
+	if (errElsewhere == nil) != (errPreview == nil) {
+		j.report(Contradiction, "to the same question for a place, two hosts say %v and %v", errElsewhere, errPreview)
+	}
+	var vms []VMSpec
+	for i := range step.Count {
+		vms = append(vms, vm)
+		vms[i].Name = fmt.Sprint(vm.Name, "-", i+1)
+	}
+	j.checkFit("place", errPreview == nil, vms, j.listBins(), drainShare)
+	if errPreview != nil {
+		return
+	}
+	j.Previews++
+	r.ReserveS = 900
+	held, err := Try[api.Placements](h, "POST /place", r)
+	if err != nil {
+		j.report(BrokenPreview, "place said yes, and holds no slot: %v", err)
+	}
+	for _, p := range held.VMs {
+		vm.Name = p.Name
+		j.FindHost(p.Best.Host).AddVM(vm)
+	}
+	j.checkRules()
+	j.WarmUp()
+}
+
+func (j *judge) playStoppedAgent(h *Host) {
+	h.StopAgent()
+	time.Sleep(time.Minute)
+	for _, other := range j.Hosts {
+		if other == h {
+			continue
+		}
+		c := Ask[api.Capacity](other, "GET /capacity", nil)
+		if c.Fits || !slices.ContainsFunc(c.Silent, func(s api.SilentHost) bool { return s.Host == h.Name }) {
+			j.report(WrongReason, "while the agent of %s is stopped, capacity says %q", h.Name, c.Summary())
+		}
+	}
+	h.StartAgent()
+	j.WarmUp()
+}

@@ -1,0 +1,93 @@
+package sites
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+)
+
+// Scenario is a site, and what its operator does.
+type Scenario struct {
+	Mode     string // of all agents; empty: auto
+	Strategy string // of their planners; empty: the default
+	Hosts    []HostSpec
+	Steps    []Step
+}
+
+// HostSpec describes a host.
+type HostSpec struct {
+	Name, Zone  string
+	Cores, GiB  float64
+	IsOld       bool    // its CPU is of the older generation
+	ReservedGiB float64 // by an operator, beside its VMs
+	VMs         []VMSpec
+}
+
+// VMSpec describes a VM with a steady demand. Its name is its ID too.
+type VMSpec struct {
+	Name       string
+	VCPUs      int
+	GiB, Cores float64
+
+	IsPinned, IsOff           bool
+	HasLocalDisk, NeedsNewCPU bool
+	With, Apart               string   // its affinity and its anti-affinity
+	OnHosts                   []string // of which it must run on one
+}
+
+// Action is something that an operator does.
+type Action string
+
+// The actions. Each that drains hosts ends with their return.
+const (
+	AskAll       Action = "ask all"       // capacity and the dry run, on all hosts
+	Drain        Action = "drain"         // Step.Host
+	DrainForced  Action = "drain forced"  // Step.Host, with --force
+	DrainTwo     Action = "drain two"     // Step.Host, and Step.Other while that is under way
+	DrainSeries  Action = "drain series"  // Step.Host, and Step.Other when that is over
+	DrainLater   Action = "drain later"   // Step.Host, with --at
+	DrainFailing Action = "drain failing" // Step.Host, while the first copy breaks
+	Place        Action = "place"         // Step.Count VMs like Step.VM, which then start
+	StopAgent    Action = "stop agent"    // of Step.Host, for some minutes
+	DrainEach    Action = "drain each"    // host in turn
+)
+
+// Step is one action with what it concerns.
+type Step struct {
+	Do          Action
+	Host, Other string
+	Count       int
+	VM          VMSpec
+}
+
+// FormatTest returns the source of a test of this package that plays the scenario.
+func (s Scenario) FormatTest(name string) string {
+	return fmt.Sprintf("func Test%s(t *testing.T) {\n\tcheckScenario(t, Scenario%s)\n}\n", name, formatValue(reflect.ValueOf(s), "\t"))
+}
+
+// formatValue returns a value as Go writes it, without its type and without fields that are zero.
+func formatValue(v reflect.Value, indent string) string {
+	var parts []string
+	switch {
+	case v.Kind() == reflect.Struct:
+		for i := range v.NumField() {
+			if f := v.Field(i); !f.IsZero() && (f.Kind() != reflect.Slice || f.Len() > 0) {
+				parts = append(parts, v.Type().Field(i).Name+": "+formatType(f.Type())+formatValue(f, indent))
+			}
+		}
+		return "{" + strings.Join(parts, ", ") + "}"
+	case v.Kind() == reflect.Slice:
+		for i := range v.Len() {
+			parts = append(parts, "\n"+indent+"\t"+formatValue(v.Index(i), indent+"\t")+",")
+		}
+		return "{" + strings.Join(parts, "") + "\n" + indent + "}"
+	}
+	return fmt.Sprintf("%#v", v.Interface())
+}
+
+func formatType(t reflect.Type) string {
+	if t.Kind() != reflect.Struct && t.Kind() != reflect.Slice {
+		return ""
+	}
+	return strings.ReplaceAll(t.String(), "sites.", "")
+}

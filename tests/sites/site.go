@@ -1,0 +1,215 @@
+package sites
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"headroom/agent"
+	"headroom/agent/api"
+	"headroom/agent/config"
+	"headroom/agent/history/historytest"
+	"headroom/agent/hypervisor/simulated"
+	"headroom/agent/platform"
+	"headroom/planner"
+)
+
+const (
+	gib = 1024 // MiB
+	// linkSpeed is that of 10 Gbit/s, in bytes/s.
+	linkSpeed = 1.1e9
+	// noProcess is above all numbers of processes, so that agents read nothing of this machine for a VM.
+	noProcess = 1<<22 + 1
+	// newCPU is the processor of a VM that needs the newer generation.
+	newCPU = `<cpu mode="custom" match="exact"><model fallback="forbid">Icelake-Server</model></cpu>`
+)
+
+// Site is hosts with their agents. Only the goroutine of the test calls its methods.
+type Site struct {
+	T     *testing.T
+	World *simulated.World
+	// Config is that of the agents that start from now on.
+	Config config.Config
+	Hosts  []*Host
+
+	vms     map[string]VMSpec // all that were started or defined
+	network network
+}
+
+// Host is a host of a Site.
+type Host struct {
+	HostSpec
+	// ReadStatus replaces the figures of the simulated host; nil: nothing does.
+	ReadStatus agent.HostReader
+
+	site    *Site
+	driver  *simulated.Driver
+	store   *historytest.Store
+	journal *historytest.Journal
+	node    *node
+	client  *http.Client
+	stop    func() // nil while no agent runs
+}
+
+// Run calls fn with an empty site, in virtual time. The agents have the default settings, but for the mode,
+// no reserves, a short warm-up, and one sample in five seconds.
+func Run(t *testing.T, mode string, fn func(*Site)) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &Site{T: t, World: simulated.NewWorld(), Config: config.Default(), vms: map[string]VMSpec{}}
+		s.World.BytesPerSecond = linkSpeed
+		c := &s.Config
+		c.Agent.Mode, c.Libvirt.URI, c.Libvirt.MigrateURI = mode, "sim", "sim://{host}"
+		c.Sampling.Interval, c.Forecast.Warmup, c.Forecast.BootTime = config.DurationOf(5*time.Second), 12, config.DurationOf(0)
+		c.Planner.ReserveMemoryMiB, c.Planner.ReserveCores, c.Planner.Bandwidth = 0, 0, linkSpeed
+		defer func() {
+			for _, h := range s.Hosts {
+				h.StopAgent()
+			}
+			time.Sleep(2 * time.Minute) // for the timers of their connections
+		}()
+		fn(s)
+	})
+}
+
+// AddHost adds a host with its VMs, and starts its agent.
+func (s *Site) AddHost(spec HostSpec) *Host {
+	h := &Host{HostSpec: spec, site: s, driver: s.World.AddHost(spec.Name, spec.Cores, spec.GiB*gib),
+		store: &historytest.Store{}, journal: &historytest.Journal{}, node: s.network.addNode(spec.Name)}
+	s.Hosts = append(s.Hosts, h)
+	for _, vm := range spec.VMs {
+		h.AddVM(vm)
+	}
+	h.StartAgent()
+	return h
+}
+
+// FindHost returns the host of a name; nil: there is none.
+func (s *Site) FindHost(name string) *Host {
+	if i := slices.IndexFunc(s.Hosts, func(h *Host) bool { return h.Name == name }); i >= 0 {
+		return s.Hosts[i]
+	}
+	return nil
+}
+
+// StartAgent starts the host's agent, with what an earlier one has stored.
+func (h *Host) StartAgent() {
+	cfg := h.site.Config
+	cfg.Mesh.Zone = h.Zone
+	socket := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
+	h.client = &http.Client{Transport: &http.Transport{DialContext: socket.dial, DisableKeepAlives: true}}
+	a, err := agent.New(agent.Options{Config: cfg, ID: planner.HostID(h.Name), Name: h.Name, Version: "test", DriverName: "simulated", Simulated: true,
+		Driver: hostDriver{h.driver, h}, Sampler: simulated.NewSampler(h.driver), Mesh: h.node, Store: h.store, Journal: h.journal,
+		Host: hostReader{h, h.ReadStatus}, Listener: socket, Logger: slog.New(slog.DiscardHandler),
+		Random: rand.New(rand.NewPCG(1, uint64(slices.Index(h.site.Hosts, h))))})
+	if err != nil {
+		h.site.T.Fatal(err)
+	}
+	h.node.join()
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := a.Run(ctx); err != nil {
+			h.site.T.Errorf("agent of %s: %v", h.Name, err)
+		}
+	})
+	h.stop = func() {
+		cancel()
+		running.Wait()
+		h.node.leave()
+	}
+}
+
+// StopAgent stops the host's agent as systemd does. The VMs run on.
+func (h *Host) StopAgent() {
+	if h.stop != nil {
+		h.stop()
+		h.stop = nil
+	}
+}
+
+// AddVM starts a VM. One that is off is only defined, and must be in the HostSpec.
+func (h *Host) AddVM(vm VMSpec) {
+	if h.site.vms[vm.Name] = vm; vm.IsOff {
+		return
+	}
+	if err := h.site.World.AddVM(h.Name, vm.newDomain(), func(time.Duration) float64 { return vm.Cores }); err != nil {
+		h.site.T.Fatal(err)
+	}
+}
+
+func (vm VMSpec) newDomain() platform.Domain {
+	d := platform.Domain{ID: vm.Name, Name: vm.Name, PID: noProcess, VCPUs: vm.VCPUs, MemoryMiB: vm.GiB * gib, MaxMemoryMiB: vm.GiB * gib, DisksLocked: true}
+	d.Metadata.Affinity, d.Metadata.AntiAffinity = strings.Fields(vm.With), strings.Fields(vm.Apart)
+	for _, name := range vm.OnHosts {
+		d.Metadata.Hosts = append(d.Metadata.Hosts, platform.HostRule{Host: name, Level: "must"})
+	}
+	if vm.IsPinned {
+		d.Metadata.Pin = planner.PinHere
+	}
+	if vm.HasLocalDisk {
+		d.LocalDisks = "disk vda is on this host alone"
+	}
+	if vm.NeedsNewCPU {
+		d.Hardware.CPU = newCPU
+	}
+	return d
+}
+
+// WarmUp waits until all VMs have forecasts.
+func (s *Site) WarmUp() { time.Sleep(4 * time.Minute) }
+
+// Where returns the host on which a VM runs; empty: on none.
+func (s *Site) Where(vm string) string { return strings.Join(s.World.Runners(vm), " ") }
+
+// ListVMs returns the VMs that run on a host, or are paused there at the end of their copy, by name.
+func (h *Host) ListVMs() (out []VMSpec) {
+	domains, err := h.driver.Domains(context.Background())
+	if err != nil {
+		h.site.T.Fatal(err)
+	}
+	for _, d := range domains {
+		if d.State.Live() && !d.Incoming {
+			out = append(out, h.site.vms[d.Name])
+		}
+	}
+	return out
+}
+
+// DescribeLayout names the VMs of all hosts.
+func (s *Site) DescribeLayout() string {
+	var out []string
+	for _, h := range s.Hosts {
+		var names []string
+		for _, vm := range h.ListVMs() {
+			names = append(names, vm.Name)
+		}
+		out = append(out, fmt.Sprint(h.Name, names))
+	}
+	return strings.Join(out, " ")
+}
+
+// ListMigrations returns the migrations that the hosts with an agent have begun, the earliest first.
+func (s *Site) ListMigrations() (all []api.Migration) {
+	for _, h := range s.Hosts {
+		if h.stop != nil {
+			all = append(all, Ask[api.List[api.Migration]](h, "GET /migrations?limit=1000", nil).Items...)
+		}
+	}
+	all = slices.DeleteFunc(all, func(m api.Migration) bool { return m.Role != "source" })
+	slices.SortFunc(all, func(a, b api.Migration) int { return a.Started.Compare(b.Started) })
+	return all
+}
+
+// ListMoves returns those of ListMigrations that have succeeded.
+func (s *Site) ListMoves() []api.Migration {
+	return slices.DeleteFunc(s.ListMigrations(), func(m api.Migration) bool { return m.Outcome != "moved" })
+}

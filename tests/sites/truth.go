@@ -1,0 +1,95 @@
+package sites
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// This file knows the rules of a site by itself, and shares no code with the planner.
+
+// bin is a host with the VMs that run there, or would.
+type bin struct {
+	*Host
+	vms []VMSpec
+}
+
+func (s *Site) listBins(without ...*Host) (out []*bin) {
+	for _, h := range s.Hosts {
+		if !slices.Contains(without, h) {
+			out = append(out, &bin{h, h.ListVMs()})
+		}
+	}
+	return out
+}
+
+func (b *bin) sumUse() (gib, cores float64) {
+	for _, vm := range b.vms {
+		gib, cores = gib+vm.GiB, cores+vm.Cores
+	}
+	return gib + b.ReservedGiB, cores
+}
+
+func (vm VMSpec) mayLeave() bool {
+	return !vm.IsPinned && !vm.HasLocalDisk
+}
+
+// whyForbidden says which rule about hosts keeps a VM from one; empty: none does.
+func (vm VMSpec) whyForbidden(h *Host) string {
+	switch {
+	case vm.NeedsNewCPU && h.IsOld:
+		return fmt.Sprintf("%s needs a newer CPU than %s has", vm.Name, h.Name)
+	case len(vm.OnHosts) > 0 && !slices.Contains(vm.OnHosts, h.Name) && !slices.Contains(vm.OnHosts, "zone:"+h.Zone):
+		return fmt.Sprintf("%s must not run on %s", vm.Name, h.Name)
+	}
+	return ""
+}
+
+// findRival returns a VM on some host whose anti-affinity keeps a VM from one of them; empty: there is none.
+func findRival(bins []*bin, vm VMSpec, at *bin) string {
+	for _, b := range bins {
+		if b != at && !(strings.HasPrefix(vm.Apart, "zones:") && b.Zone != "" && b.Zone == at.Zone) {
+			continue
+		}
+		for _, other := range b.vms {
+			if vm.Apart != "" && other.Apart == vm.Apart && other.Name != vm.Name {
+				return other.Name
+			}
+		}
+	}
+	return ""
+}
+
+// searchLimit is how many VMs the exhaustive search takes.
+const searchLimit = 8
+
+// canPack tries all ways to put VMs on hosts, with all rules and up to a share of the cores.
+func canPack(vms []VMSpec, bins []*bin, coreShare float64) bool {
+	vms = slices.SortedFunc(slices.Values(vms), func(a, b VMSpec) int { return cmp.Compare(b.GiB, a.GiB) })
+	chosen := make([]*bin, len(vms))
+	var try func(i int) bool
+	try = func(i int) bool {
+		if i == len(vms) {
+			return true
+		}
+		vm := vms[i]
+		for _, b := range bins {
+			gib, cores := b.sumUse()
+			isOK := gib+vm.GiB <= b.GiB && cores+vm.Cores <= coreShare*b.Cores && vm.whyForbidden(b.Host) == "" && findRival(bins, vm, b) == ""
+			for k, other := range vms[:i] {
+				isOK = isOK && (chosen[k] == b || vm.With != other.Name && other.With != vm.Name)
+			}
+			if !isOK {
+				continue
+			}
+			chosen[i], b.vms = b, append(b.vms, vm)
+			isPacked := try(i + 1)
+			if b.vms = b.vms[:len(b.vms)-1]; isPacked {
+				return true
+			}
+		}
+		return false
+	}
+	return try(0)
+}
