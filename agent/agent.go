@@ -81,21 +81,21 @@ type Agent struct {
 	// settings are what of the configuration holds now.
 	settings atomic.Pointer[settings]
 
-	events       *events.Stream
-	orders       *orders.Store
-	holds        *rooms.Book
-	rooms        *rooms.Service
-	totals       *records.Totals
-	decisions    *records.Decisions
-	migrations   *records.Migrations
-	offers       *records.Offers
-	cluster      *peers.Cluster
-	driver       driver.Driver
-	cannotCancel bool           // as the driver's traits say
-	images       *images.Keeper // nil: this agent copies no disks
-	far          *vms.FarForecaster
-	mirror       *influxdb.Mirror // nil: no InfluxDB gets the history
-	source       *socket.Source
+	events     *events.Stream
+	orders     *orders.Store
+	holds      *rooms.Book
+	rooms      *rooms.Service
+	totals     *records.Totals
+	decisions  *records.Decisions
+	migrations *records.Migrations
+	offers     *records.Offers
+	cluster    *peers.Cluster
+	driver     driver.Driver
+	isManaged  bool           // as the driver's traits say
+	images     *images.Keeper // nil: this agent copies no disks
+	far        *vms.FarForecaster
+	mirror     *influxdb.Mirror // nil: no InfluxDB gets the history
+	source     *socket.Source
 
 	// view is what the loop last saw, without what changes between its rounds:
 	// currentView adds that.
@@ -156,7 +156,7 @@ func New(o Options) (*Agent, error) {
 	if err := a.openDriver(); err != nil {
 		return nil, err
 	}
-	a.cannotCancel = !a.driver.Traits().CanCancel
+	a.isManaged = a.driver.Traits().IsManaged
 	a.rooms = rooms.New(a.roomOptions())
 	a.source = socket.New(a.socketOptions())
 	return a, nil
@@ -313,7 +313,7 @@ func (a *Agent) driverOptions() driver.Agent {
 	return driver.Agent{
 		ID: a.opts.ID, Config: a.config, Policy: a.policy, Logger: a.log,
 		Journal: a.opts.Journal, Cluster: a.cluster, Mesh: a.opts.Mesh, ReadStatus: a.opts.Host.Status,
-		Notify: a.handleMigrationUpdate, NoteProgress: a.migrations.SetProgress, Alarm: a.raiseAlarm,
+		Notify: a.handleMigrationUpdate, NoteProgress: a.noteProgress, Alarm: a.raiseAlarm,
 		Publish: a.events.Publish, RequestInventory: a.requestInventory,
 		NoteOthersMove: a.noteOthersMove, SendKnowledge: a.sendKnowledge, LacksPast: a.lacksPast,
 		ImportPast: past.Importer{Store: a.opts.Store, Relearn: a.far.Relearn}.Import,

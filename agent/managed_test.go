@@ -39,6 +39,9 @@ type fakeManager struct {
 	onOrder func()
 	// leftovers are what a node sees of a failed move, by its name.
 	leftovers map[string]string
+	// copy is what it tells of a copy, and cancels counts those that were cancelled.
+	copy    managed.Copy
+	cancels int
 }
 
 // fakeManagerNode is what one host sees of it.
@@ -119,7 +122,7 @@ func (n *fakeManagerNode) OrderMove(_ context.Context, o managed.Order) (task st
 
 func (n *fakeManagerNode) FollowMove(_ context.Context, o managed.Order) (p managed.Place, err error) {
 	n.m.change(func() {
-		p.Leftover = n.m.leftovers[n.name]
+		p.Leftover, p.Copy = n.m.leftovers[n.name], n.m.copy
 		if p.IsMoving = n.m.moving[o.Reference]; n.m.isAway {
 			err = errors.New("away")
 		}
@@ -129,6 +132,11 @@ func (n *fakeManagerNode) FollowMove(_ context.Context, o managed.Order) (p mana
 		p.IsLive = p.Node != ""
 	}
 	return p, err
+}
+
+func (n *fakeManagerNode) CancelMove(context.Context, managed.Order, string) error {
+	n.m.change(func() { n.m.cancels++ })
+	return nil
 }
 
 // underManager runs fn with three agents under a manager, when they know the VM web on h0.
@@ -365,24 +373,6 @@ func TestManagerThatBalancesGetsOnlyAdvice(t *testing.T) {
 		f.runFor(2 * time.Minute)
 		if d := latest(f.hosts[0].Decisions, 1); m.countOrders() > 0 || d[0].Action != string(planner.ActionAdvise) {
 			t.Errorf("%d orders, %+v", m.countOrders(), d)
-		}
-	})
-}
-
-// TestCopyThatCannotBeCancelledNeedsRoomToSpare: the VM is assumed to write 0.6 of what the link carries.
-func TestCopyThatCannotBeCancelledNeedsRoomToSpare(t *testing.T) {
-	underManager(t, "advise", func(f *fleet, m *fakeManager, web string) {
-		a := f.hosts[0].agent
-		vm, cfg := findVM(a.currentView().Host.VMs, web), *a.config()
-		cfg.Planner.Bandwidth = cfg.Planner.DirtyShare * float64(cmp.Or(vm.Resident, vm.Memory)) * (1 << 20) / 0.6
-		if err := a.Reload(cfg); err != nil {
-			t.Fatal(err)
-		}
-		if !planner.PredictCopy(vm, planner.Learned{}, "h1", a.settings.Load().policy).Converges {
-			t.Fatal("libvirt would not move it either")
-		}
-		if _, err := f.hosts[0].Migrate(f.t.Context(), "web", api.MigrateRequest{To: "h1"}); err == nil || !strings.Contains(err.Error(), "room to spare") {
-			t.Errorf("%v, %d orders", err, m.countOrders())
 		}
 	})
 }

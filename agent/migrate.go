@@ -50,11 +50,7 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 		a.requestInventory()
 		return err
 	}
-	if a.cannotCancel && !planner.PredictCopy(vm, a.view.Load().Host.Learned, to[0], a.policy()).Converges {
-		return fmt.Errorf("the copy of %s is not predicted to end with room to spare, and could not be cancelled: "+
-			"move it with the manager's own command, or correct planner.dirty_share_per_s and planner.bandwidth_bytes_per_s", vm.Name)
-	}
-	move := driver.Move{Domain: dom, To: to, Need: negotiate.Need{MemoryMiB: float64(vm.Memory)}, Operator: operator}
+	move := driver.Move{Domain: dom, To: to, Need: negotiate.Need{MemoryMiB: float64(vm.Memory)}, Operator: operator, Bytes: vm.BytesToMove()}
 	if vm.CPU.Peak.Known() {
 		move.Need.Cores = vm.CPU.Peak[2] // the 90th percentile
 	}
@@ -79,6 +75,9 @@ func (a *Agent) checkUnchanged(asked *planner.VM, dom *platform.Domain) error {
 	}
 	if now.LocalDisks != "" && !asked.MovesDisks {
 		return fmt.Errorf("%s cannot be migrated: %s", asked.Name, now.LocalDisks)
+	}
+	if dom.Job != "" && dom.Job != platform.JobMonitorCommand && a.isManaged { // libvirt refuses by itself
+		return fmt.Errorf("%s waits until this ends: %s", asked.Name, dom.Job)
 	}
 	needs := func(vm *planner.VM) []any {
 		return []any{vm.Memory, vm.HugePageKiB, vm.CPUModel, vm.MachineType, vm.Hardware,
@@ -109,7 +108,7 @@ func (a *Agent) handleMigrationUpdate(u migration.Update) {
 	if names.VM == "" {
 		names.VM = a.cluster.ProbedName(u.VM, u.Peer)
 	}
-	m := a.migrations.Update(u, names)
+	m := a.migrations.Update(a.withHostNames(u), names)
 	a.publish("migration", m.VM, fmt.Sprintf("%s: attempt %d %s -> %s: %s as %s %s", m.VMName, m.Attempt, m.From, m.To, u.State, u.Role, u.Reason))
 	a.logMigration(u, &m)
 	if u.Closed {
@@ -130,6 +129,23 @@ func (a *Agent) handleMigrationUpdate(u migration.Update) {
 	default:
 		a.log.Warn("the loop is too slow, and the planner does not learn from a migration", "vm", m.VMName)
 	}
+}
+
+// withHostNames returns an update whose refusals have the names of their hosts in place of the IDs.
+func (a *Agent) withHostNames(u migration.Update) migration.Update {
+	if u.Done != nil {
+		u.Done = new(*u.Done)
+		u.Done.Refused = slices.Clone(u.Done.Refused)
+		for i, r := range u.Done.Refused {
+			u.Done.Refused[i].Host = planner.HostID(a.cluster.HostName(r.Host))
+		}
+	}
+	return u
+}
+
+func (a *Agent) noteProgress(vm string, percent, bytesPerSecond float64) {
+	a.migrations.SetProgress(vm, percent)
+	a.migrations.SetSpeed(vm, bytesPerSecond)
 }
 
 // raiseAlarm counts and publishes what needs an operator. The caller has logged it.

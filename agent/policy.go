@@ -35,19 +35,16 @@ func (a *Agent) config() *config.Config { return &a.settings.Load().config }
 
 // policy returns the planner's policy that holds now. Do not keep it.
 func (a *Agent) policy() planner.Policy {
-	p := a.settings.Load().policy
+	s := a.settings.Load()
+	p := s.policy
+	if a.isManaged {
+		p = managedPolicy(s, a.hostInfo())
+	}
 	if a.hostInfo().AdviseOnly != "" {
 		p.Mode = planner.ModeAdvise
 	}
-	if a.cannotCancel {
-		p.AutoConverge, p.MaxDirtyRatio = false, min(p.MaxDirtyRatio, sureDirtyRatio)
-	}
 	return p
 }
-
-// sureDirtyRatio is Policy.MaxDirtyRatio for a copy that cannot be given up: it still ends if the VM
-// writes nearly twice as fast as predicted.
-const sureDirtyRatio = 0.5
 
 // Reload takes over the settings of next that can change while the agent runs, and logs
 // which others wait for a restart. If there is an error, the old settings stay. Call it

@@ -23,7 +23,7 @@ import (
 func (l *loop) publishView() {
 	list := l.vms.List()
 	l.a.view.Store(&view.View{
-		Host: l.buildHost(list), HasVMs: l.hasInventory && l.inventory.err == nil, VMs: list,
+		Host: l.buildHost(list), HasVMs: l.hasInventory && l.inventory.err == nil, VMs: list, OtherGuests: l.inventory.info.OtherGuests,
 		TotalWait: l.vms.TotalWait(), TotalUnserved: l.vms.TotalUnserved(), Measured: l.inventory.host, Planner: l.state,
 	})
 	l.a.publishedAt.Store(int64(time.Since(l.a.started)))
@@ -78,7 +78,7 @@ func markUnconfirmed(list []planner.VM, by map[planner.VMID]planner.HostID, host
 // buildHost returns this host as the planner needs it, without what addPresentState adds.
 func (l *loop) buildHost(list []vms.VM) planner.Host {
 	a, cfg, info := l.a, &l.a.config().Planner, &l.inventory.info
-	l.learned = l.learned.Forget(time.Now())
+	l.learned = a.fitToManager(l.learned.Forget(time.Now()))
 	h := planner.Host{
 		ID: a.opts.ID, Name: a.opts.Name, Learned: l.learned, Platform: info.Platform, CPUModel: info.CPUModel, MachineTypes: info.MachineTypes,
 		Capacity: planner.Capacity{CPU: planner.Cores(l.vms.CapacityCores(cfg.ReserveCores)),
@@ -223,7 +223,7 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 			Attempt: planner.Attempt(meta.Attempt), LastMoved: meta.MovedAt,
 			LastFrom: planner.HostID(meta.PreviousHost), Migrations: meta.RecentMigrations,
 		},
-		Busy: dom.Job, CPUModel: dom.CPUModel, MachineType: dom.MachineType,
+		Busy: dom.Job, CopyLimit: planner.BytesPerSecond(dom.CopyLimit), CPUModel: dom.CPUModel, MachineType: dom.MachineType,
 		HugePageKiB: dom.HugePageKiB, Networks: dom.Networks, Placement: plannerPlacement(dom),
 	}
 	if p.Busy == "" && meta.HasArrivedAt(string(a.opts.ID)) {
@@ -266,10 +266,15 @@ func (a *Agent) addRestraints(vm *planner.VM, dom *platform.Domain) {
 	if a.hostInfo().AdviseOnly != "" {
 		vm.Policy.Mode = ""
 	}
-	if dom.Held == "" {
+	if dom.AdviseOnly != "" {
+		vm.Policy.Mode = planner.ModeAdvise
+	}
+	if dom.Held+dom.AdviseOnly == "" {
 		return
 	}
-	if _, isDraining := a.orders.Draining(); !isDraining {
+	if _, isDraining := a.orders.Draining(); isDraining {
+		vm.Unmovable = cmp.Or(vm.Unmovable, dom.AdviseOnly)
+	} else {
 		vm.Busy = cmp.Or(vm.Busy, dom.Held)
 	}
 }

@@ -46,6 +46,9 @@ contents:
     file_info: {mode: 0755}
   - src: packaging/headroom.service
     dst: /usr/lib/systemd/system/headroom.service
+  - src: packaging/headroom-generator
+    dst: /usr/lib/systemd/system-generators/headroom-generator
+    file_info: {mode: 0755}
   - src: packaging/headroom.sysusers
     dst: /usr/lib/sysusers.d/headroom.conf
   - src: packaging/headroom.toml

@@ -37,12 +37,11 @@ const (
 // to bandwidth, until the rest can be sent within the target blackout. Both predictions
 // are corrected by how far off earlier ones were.
 func planCopy(vm *VM, link LinkEstimate, learned *Learned, p *Policy) copyPlan {
-	c := copyPlan{link: link, dirtyRate: vm.DirtyRate, dirtyRateAssumed: !vm.HasDirtyRate}
-	memory := vm.Resident
-	if !(memory > 0) || memory > vm.Memory {
-		memory = vm.Memory
+	if vm.CopyLimit > 0 {
+		link.Bandwidth = min(link.Bandwidth, vm.CopyLimit)
 	}
-	size := float64(memory) * mib
+	c := copyPlan{link: link, dirtyRate: vm.DirtyRate, dirtyRateAssumed: !vm.HasDirtyRate}
+	size := vm.memoryBytes()
 	if c.dirtyRateAssumed {
 		c.dirtyRate = BytesPerSecond(p.DirtyShare * size)
 	}
@@ -68,6 +67,9 @@ func planCopy(vm *VM, link LinkEstimate, learned *Learned, p *Policy) copyPlan {
 	c.time = secondsToDuration(c.bytes / bandwidth * correctionFactor(learned.CopyRatio))
 	c.blackout = secondsToDuration((rest/bandwidth + p.BlackoutBase.Seconds()) * correctionFactor(learned.BlackoutRatio))
 	c.converges = c.ratio <= p.MaxDirtyRatio && rest <= target && c.time <= p.MaxCopyTime
+	if c.dirtyRateAssumed && p.AutoConverge { // such a copy ends, and a guess must not keep the VM: only its first pass is known
+		c.converges = secondsToDuration(size/bandwidth) <= p.MaxCopyTime
+	}
 	c.checkLimits(p)
 	disks := vm.diskBytes()
 	c.bytes += disks

@@ -56,11 +56,14 @@ type PastMigration struct {
 type Learned struct {
 	// CopyRatio and BlackoutRatio are the smoothed ratios of actual to predicted time;
 	// 0 means 1.
-	CopyRatio     float64         `json:"copy_ratio,omitempty"`
-	BlackoutRatio float64         `json:"blackout_ratio,omitempty"`
-	Migrations    int             `json:"migrations"`
-	Links         []LinkEstimate  `json:"links,omitempty"`
-	Recent        []PastMigration `json:"recent,omitempty"`
+	CopyRatio     float64 `json:"copy_ratio,omitempty"`
+	BlackoutRatio float64 `json:"blackout_ratio,omitempty"`
+	// SetupTime is what a manager takes for a move before and after its copy, and SetupSamples how many moves have measured it.
+	SetupTime    time.Duration   `json:"setup_time_ns,omitempty"`
+	SetupSamples int             `json:"setup_samples,omitempty"`
+	Migrations   int             `json:"migrations"`
+	Links        []LinkEstimate  `json:"links,omitempty"`
+	Recent       []PastMigration `json:"recent,omitempty"`
 }
 
 // MigrationResult is what was measured of one migration. A failed one needs only At,
@@ -77,6 +80,9 @@ type MigrationResult struct {
 	PredictedCopyTime time.Duration  `json:"predicted_copy_time_ns"`
 	PredictedBlackout time.Duration  `json:"predicted_blackout_ns"`
 	DirtyRate         BytesPerSecond `json:"dirty_rate_bytes_per_s,omitempty"`
+	// MoveTime is the whole time of a manager's move. If the manager does not say how long it has copied, CopyTime is 0
+	// and Bytes are VM.BytesToMove.
+	MoveTime time.Duration `json:"move_time_ns,omitempty"`
 }
 
 // Note returns l with one more migration.
@@ -87,13 +93,38 @@ func (l Learned) Note(m MigrationResult) Learned {
 		return l
 	}
 	l.Migrations++
-	l.BlackoutRatio = updateRatio(l.BlackoutRatio, m.Blackout, m.PredictedBlackout)
+	l.BlackoutRatio = updateRatio(l.BlackoutRatio, m.Blackout, m.PredictedBlackout, learnRate)
+	switch rest := m.MoveTime - l.SetupTime; {
+	case m.MoveTime == 0:
+	case m.CopyTime == 0 && m.Bytes >= minTellingBytes && rest >= minTellingTime: // a long move tells of the link, a short one of the rest
+		m.CopyTime = rest
+	default:
+		l.SetupSamples++
+		setup := max(0, m.MoveTime-cmp.Or(m.CopyTime, m.PredictedCopyTime))
+		l.SetupTime += time.Duration(weightOfSample(l.SetupSamples) * float64(setup-l.SetupTime))
+	}
 	if m.Bytes >= minTellingBytes && m.CopyTime >= minTellingTime {
-		l.CopyRatio = updateRatio(l.CopyRatio, m.CopyTime, m.PredictedCopyTime)
-		l.Links = noteLink(l.Links, m.To, BytesPerSecond(float64(m.Bytes)/m.CopyTime.Seconds()), m.At)
+		l.noteCopy(&m)
 	}
 	return l
 }
+
+// noteCopy learns the speed of a link, and how many more bytes were sent than predicted. An error of the one must not
+// be corrected by the other too. So the first copy, whose speed was only assumed, tells nothing of the bytes.
+func (l *Learned) noteCopy(m *MigrationResult) {
+	samples := 0
+	for _, e := range l.Links {
+		samples += e.Samples
+	}
+	if samples > 0 {
+		atExpectedSpeed := secondsToDuration(float64(m.Bytes) / float64(l.Link(m.To, Policy{}).Bandwidth))
+		l.CopyRatio = updateRatio(l.CopyRatio, atExpectedSpeed, m.PredictedCopyTime, weightOfSample(samples))
+	}
+	l.Links = noteLink(l.Links, m.To, BytesPerSecond(float64(m.Bytes)/m.CopyTime.Seconds()), m.At)
+}
+
+// weightOfSample is the weight of the nth measurement. The first few are averaged, so that what was assumed is soon gone.
+func weightOfSample(n int) float64 { return max(learnRate, 1/float64(max(1, n))) }
 
 // Forget returns l without the migrations older than 24 h, and without the links that no copy
 // has measured for a week. Corrections go with the last of both: a wrong one may forbid the very
@@ -109,12 +140,12 @@ func (l Learned) Forget(now time.Time) Learned {
 
 // updateRatio returns the smoothed correction factor after one more measurement. The
 // prediction was made with the old factor, so the target is old * actual / predicted.
-func updateRatio(old float64, actual, predicted time.Duration) float64 {
+func updateRatio(old float64, actual, predicted time.Duration, weight float64) float64 {
 	old = correctionFactor(old)
 	if actual <= 0 || predicted <= 0 {
 		return old
 	}
-	return old + learnRate*(correctionFactor(old*float64(actual)/float64(predicted))-old)
+	return old + weight*(correctionFactor(old*float64(actual)/float64(predicted))-old)
 }
 
 // correctionFactor limits a stored factor. 0 and invalid values mean no correction.
@@ -184,6 +215,7 @@ func (l *Learned) UnmarshalJSON(b []byte) error {
 	}
 	*l = Learned(w.learnedFields)
 	l.Links = slices.DeleteFunc(l.Links, func(e LinkEstimate) bool { return !(e.Bandwidth >= minBandwidth) })
+	l.SetupTime = max(0, l.SetupTime)
 	l.Links, l.Recent = firstOf(l.Links, maxLinks), lastOf(l.Recent, maxPastMigrations)
 	return nil
 }

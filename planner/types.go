@@ -115,6 +115,8 @@ type VM struct {
 	// Measured is false while a sample is missing; Why then says which and why.
 	Measured bool   `json:"measured"`
 	Why      string `json:"why,omitempty"`
+	// CopyLimit is the VM's own limit of the speed of its copy; 0: none.
+	CopyLimit BytesPerSecond `json:"copy_limit_bytes_per_s,omitempty"`
 	// Suspended says that the VM does not run now, but may be resumed at any time.
 	Suspended bool `json:"suspended,omitempty"`
 	// Assumed is set by the planner: why it assumes the VM's demand.

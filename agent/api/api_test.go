@@ -339,7 +339,7 @@ func TestSchemasMatchTypes(t *testing.T) {
 		VM{}, VMBlockIO{}, VMWaitTail{}, VMExits{}, Forecast{}, ForecasterMember{}, VMForecast{}, FarForecast{}, History{}, HistoryPoint{},
 		Slot{}, Member{}, Offer{}, CostTerm{}, Considered{}, Decision{}, Migration{}, Event{}, MigrateRequest{}, Image{}, DeleteImageRequest{},
 		MigrateReply{}, Destinations{}, Destination{}, Obstacle{}, IncomingRequest{}, IncomingReply{},
-		Orphan{}, OverrideRequest{}, OverrideReply{}, Drain{}, DrainRequest{}, Pause{},
+		Orphan{}, OverrideRequest{}, OverrideReply{}, Drain{}, OtherGuests{}, OtherGuest{}, DrainRequest{}, Pause{},
 		PauseRequest{}, AnswerReply{}, Plan{}, PlannedMove{}, Explanation{}, DecidingFactor{}, Outcome{}, Learned{}, LearnedLink{}, Problem{},
 		Order{}, Cluster{}, ClusterHost{}, Overview{}, Contention{}, Curve{}, OverviewVM{},
 		ClusterReport{}, HostReport{}, Report{}, EarlierUse{}, MoveSum{}, ReportedMove{}}

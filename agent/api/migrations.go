@@ -49,7 +49,9 @@ type Migration struct {
 	// Resource is what runs short: cpu, memory, disk or network. Older agents name none.
 	Resource        string   `json:"resource,omitempty"`
 	ProgressPercent *float64 `json:"progress_percent"`
-	DecisionID      string   `json:"decision_id,omitempty"`
+	// SpeedBps is that of the copy: at present, and its mean once it has ended.
+	SpeedBps   *float64 `json:"speed_bytes_per_s,omitempty"`
+	DecisionID string   `json:"decision_id,omitempty"`
 	// Why is the reason of the decision, and Effect what was measured after it. Effect is
 	// null until that is known. Both are known only at the source.
 	Why    string   `json:"why,omitempty"`
@@ -206,3 +208,6 @@ func (c *Client) Override(ctx context.Context, vm string, r OverrideRequest) err
 func (c *Client) Incoming(ctx context.Context, r IncomingRequest) (IncomingReply, error) {
 	return post[IncomingReply](ctx, c, "/incoming", r)
 }
+
+// ReasonMovedBack begins the Reason of a migration that has succeeded, and that a manager has undone at once.
+const ReasonMovedBack = "it was moved back"

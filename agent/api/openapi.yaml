@@ -1049,6 +1049,7 @@ components:
         predicted_contention_at: {type: string, format: date-time, nullable: true}
         resource: {type: string, description: 'what runs short: cpu, memory, disk or network'}
         progress_percent: {type: number, nullable: true}
+        speed_bytes_per_s: {type: number, description: "of the copy: at present, and its mean once it has ended"}
         decision_id: {type: string}
         why: {type: string, description: the reason of the decision}
         effect: {nullable: true, allOf: [{$ref: '#/components/schemas/Outcome'}]}
@@ -1079,6 +1080,20 @@ components:
         note: {type: string}
         empty_by: {type: string, format: date-time, description: of a drain that is planned and has not begun}
         begins_at: {type: string, format: date-time}
+        others: {$ref: "#/components/schemas/OtherGuests"}
+    OtherGuests:
+      type: object
+      description: the guests that a drain does not move
+      properties:
+        running: {type: array, items: {$ref: "#/components/schemas/OtherGuest"}, description: the host is not empty while it has one}
+        shut_off: {type: array, items: {$ref: "#/components/schemas/OtherGuest"}}
+    OtherGuest:
+      type: object
+      required: [name, kind, advice]
+      properties:
+        name: {type: string}
+        kind: {type: string, enum: [container, unseen, shut off]}
+        advice: {type: string, description: "the platform's command that moves it, with HOST for the destination, or what else to do"}
     DrainRequest:
       type: object
       additionalProperties: false

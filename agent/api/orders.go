@@ -40,10 +40,30 @@ type Drain struct {
 	// EmptyBy and BeginsAt are the times of a drain that is planned and has not begun.
 	EmptyBy  *time.Time `json:"empty_by,omitempty"`
 	BeginsAt *time.Time `json:"begins_at,omitempty"`
+	// Others are the guests that a drain does not move; nil: there are none.
+	Others *OtherGuests `json:"others,omitempty"`
 }
 
-// Done reports whether the host is empty.
-func (d Drain) Done() bool { return d.Draining && d.Known && d.VMs+d.Outgoing+d.Arriving == 0 }
+// OtherGuests are the guests of a host that headroom does not move.
+type OtherGuests struct {
+	// Running are containers, and VMs that the agent may not see. The host is not empty while it has one.
+	Running []OtherGuest `json:"running,omitempty"`
+	// ShutOff cannot be started while the host is away.
+	ShutOff []OtherGuest `json:"shut_off,omitempty"`
+}
+
+// OtherGuest is a guest that headroom does not move.
+type OtherGuest struct {
+	Name string `json:"name"`
+	Kind string `json:"kind"` // "container", "unseen" or "shut off"
+	// Advice is the platform's command that moves it, with HOST for the destination, or what else to do.
+	Advice string `json:"advice"`
+}
+
+// Done reports whether the host is empty: no guest runs on it.
+func (d Drain) Done() bool {
+	return d.Draining && d.Known && d.VMs+d.Outgoing+d.Arriving == 0 && (d.Others == nil || len(d.Others.Running) == 0)
+}
 
 // DrainRequest orders this host to be drained.
 type DrainRequest struct {

@@ -75,7 +75,28 @@ func (r *Reader) listSwitches() (used, unused [][]string, err error) {
 }
 
 func (r *Reader) isPortOfVM(name string) bool {
-	return strings.HasPrefix(name, "vnet") || strings.HasPrefix(name, "vif") || fileExists(filepath.Join(r.sys, "class/net", name, "tun_flags"))
+	// fwpr leads to the bridge of one VM's firewall.
+	isNamedSo := slices.ContainsFunc([]string{"vnet", "vif", "fwpr"}, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+	return isNamedSo || fileExists(filepath.Join(r.sys, "class/net", name, "tun_flags"))
+}
+
+// FindStreamSpeed returns the bytes/s that one connection can reach through an interface; 0 if that is not known. It
+// uses one member of a bond.
+func (r *Reader) FindStreamSpeed(name string) float64 {
+	port := r.findPhysicalPort(name, maxStacked)
+	if port == "" {
+		return 0
+	}
+	dir := filepath.Join(r.sys, "class/net", port)
+	speed := readLink(dir, port).SpeedMb
+	members, _ := filepath.Glob(filepath.Join(dir, "lower_*")) // the pattern is valid
+	for _, path := range members {
+		member := strings.TrimPrefix(filepath.Base(path), "lower_")
+		if own := readLink(filepath.Join(r.sys, "class/net", member), member).SpeedMb; own > 0 {
+			speed = min(speed, own)
+		}
+	}
+	return float64(speed) * 1e6 / 8
 }
 
 // maxStacked is how many interfaces may lie on top of each other, such as a VLAN on a bond.
@@ -93,7 +114,8 @@ func (r *Reader) findPhysicalPort(name string, depth int) string {
 	}
 	for _, path := range lower {
 		port := r.findPhysicalPort(strings.TrimPrefix(filepath.Base(path), "lower_"), depth-1)
-		if port != "" && (len(lower) > 1 || fileExists(filepath.Join(dir, "bonding"))) {
+		isBridge := fileExists(filepath.Join(dir, "brif"))
+		if port != "" && !isBridge && (len(lower) > 1 || fileExists(filepath.Join(dir, "bonding"))) {
 			return name
 		}
 		if port != "" {

@@ -27,3 +27,26 @@ func TestUplinkIsThatOfTheVMs(t *testing.T) {
 		}
 	}
 }
+
+func TestPortsAreFoundBehindBridges(t *testing.T) {
+	open := func(files string) *Reader {
+		m := newFixture().with(fixture{"sys/class/net/eno1/device/x": "", "sys/class/net/eno1/speed": "1000\n", "sys/class/net/vmbr0/speed": "10000\n",
+			"sys/class/net/ens2/device/x": "", "sys/class/net/ens2/speed": "25000\n", "sys/class/net/bond0/speed": "50000\n"})
+		for file := range strings.FieldsSeq(files) {
+			m["sys/class/net/"+file+"/x"] = ""
+		}
+		return m.reader(t, "")
+	}
+	for want, files := range map[string]string{
+		// A VM behind a firewall, and one in a VLAN of a bridge.
+		"ens2": "vmbr0/brif/eno1 vmbr1/brif/ens2 vmbr1/brif/fwpr100p0 fwbr100i0/brif/fwln100i0 fwbr100i0/brif/tap100i0 tap100i0/tun_flags",
+		"eno1": "vmbr0/brif/eno1 vmbr0/lower_eno1 vmbr0/lower_tap100i0 lan/brif/vmbr0.10 lan/brif/tap101i0 tap101i0/tun_flags vmbr0.10/lower_vmbr0",
+	} {
+		if got, err := open(files).FindUplinks(); strings.Join(got.Names, " ") != want {
+			t.Errorf("%v, %v; want %s", got.Names, err, want)
+		}
+	}
+	if got := open("vmbr0/brif/bond0 vmbr0/lower_bond0 bond0/bonding bond0/lower_ens2 bond0/lower_ens3").FindStreamSpeed("vmbr0"); got != 25e9/8 {
+		t.Errorf("one connection over a bond reaches %v bytes/s", got)
+	}
+}

@@ -87,6 +87,10 @@ func (a *Arrival) checkClaim(c Claim) error {
 		if !hasClaim(a.Claims, c) {
 			return fmt.Errorf("its UEFI variables %q are named after another VM, and were not checked for its lease", c.Value)
 		}
+	case definition.Log:
+		if !hasClaim(a.Claims, c) {
+			return fmt.Errorf("its log %q could be that of another VM, and was not checked for its lease", c.Value)
+		}
 	}
 	return checkPermitted(c, a.SharedPaths)
 }

@@ -91,7 +91,7 @@ func (d *Libvirt) compareClaims(ctx context.Context, h *Hardware) (problems []st
 		isCompared := slices.ContainsFunc(h.Files, func(f File) bool { return f.Path == c.Value })
 		switch {
 		case err != nil:
-		case kindOf(c) == definition.Variables: // whatever else the other host says: the tunnel relies on this
+		case kindOf(c) == definition.Variables || kindOf(c) == definition.Log: // whatever else the other host says: the tunnel relies on this
 			err = d.checkUnclaimed(ctx, c, h.VM)
 		case !c.Saved && !isCompared:
 			err = d.checkPresent(ctx, c, h.VM)
@@ -264,6 +264,9 @@ func nameIfClaims(x *libvirt.Domain, c Claim) (string, error) {
 	forms := []string{">" + value + "<", "'" + value + "'"}
 	if kindOf(c) == definition.ContextID {
 		forms = []string{"<cid auto='no' address='" + value + "'", "<cid auto='yes' address='" + value + "'"}
+	}
+	if kindOf(c) == definition.Log { // libvirt's own log of a VM has the VM's name
+		forms = append(forms, "<name>"+strings.TrimSuffix(filepath.Base(value), ".log")+"</name>")
 	}
 	for _, flags := range []libvirt.DomainXMLFlags{0, libvirt.DOMAIN_XML_INACTIVE} {
 		text, err := x.GetXMLDesc(flags)

@@ -49,6 +49,9 @@ type Result struct {
 	// CopyTime is the time from the start of the copy until the VM ran at the
 	// destination.
 	CopyTime time.Duration
+	// MoveTime is the time from the order until a manager has ended the move. If it does not say how long it has
+	// copied, CopyTime is 0, and Bytes are those of the VM.
+	MoveTime time.Duration
 	// Blackout is the time from libvirt's event that the VM is paused until the
 	// destination's Ack. It includes the way of that message.
 	Blackout time.Duration

@@ -67,6 +67,10 @@ type Domain struct {
 	Cgroup string
 	// Held is what the planner waits for before it moves the VM. A drain and an operator do not.
 	Held string
+	// AdviseOnly is why headroom may advise to move the VM, and cannot do it; "": it can.
+	AdviseOnly string
+	// CopyLimit is the VM's own limit of the speed of its copy, in bytes/s; 0: none.
+	CopyLimit float64
 	// Autostart and Persistent are libvirt's flags.
 	Autostart, Persistent bool
 	// Job names the running job, such as "backup" or "snapshot"; "" for none.

@@ -10,6 +10,12 @@ type HostInfo struct {
 	// Unready why nothing can be planned. Empty: there is no such reason.
 	Maintenance, AdviseOnly, Unready string
 
+	// OtherGuests are those that are not among the VMs that run.
+	OtherGuests []OtherGuest
+	// CopySpeed is that of the port over which a manager copies VMs, and CopyLimit what it allows a copy, in
+	// bytes/s. 0: not known, and no limit.
+	CopySpeed, CopyLimit float64
+
 	UUID      string
 	CPUModel  string
 	CPU       string // what VMs with host-passthrough see, as in Hardware

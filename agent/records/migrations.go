@@ -144,6 +144,9 @@ func (m *Migration) setResult(r *migration.Result, now time.Time) {
 	if r.CopyTime > 0 {
 		m.CopyS = api.Seconds(r.CopyTime)
 	}
+	if r.CopyTime > 0 && r.Bytes > 0 {
+		m.SpeedBps = api.KnownOrNil(float64(r.Bytes) / r.CopyTime.Seconds())
+	}
 	if r.Blackout > 0 {
 		m.BlackoutMS = api.Milliseconds(r.Blackout)
 	}
@@ -208,6 +211,17 @@ func (l *Migrations) SetProgress(vm string, percent float64) {
 	for _, m := range l.list {
 		if m.VM == vm && m.Ended == nil && m.Role == string(migration.RoleSource) {
 			m.ProgressPercent = api.KnownOrNil(percent)
+		}
+	}
+}
+
+// SetSpeed notes how many bytes of a VM are copied in a second at present.
+func (l *Migrations) SetSpeed(vm string, bytesPerSecond float64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, m := range l.list {
+		if m.VM == vm && m.Ended == nil && m.Role == string(migration.RoleSource) && bytesPerSecond > 0 {
+			m.SpeedBps = api.KnownOrNil(bytesPerSecond)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package socket
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -16,9 +17,12 @@ const maxCheckedHosts = 64
 // The hosts check the same as before a migration that an operator wants.
 func (s *Source) Destinations(ctx context.Context, name string) (api.Destinations, error) {
 	host := s.opts.View().Host.WithAssumedDemand()
-	vm, ok := findPlannerVM(&host, name)
+	vm, ok := findPlannerVM(&host, s.resolveVM(name))
 	if !ok {
 		return api.Destinations{}, s.errNoVM(name)
+	}
+	if v, err := s.findVM(name); err == nil {
+		vm.Unmovable = cmp.Or(vm.Unmovable, v.Domain.AdviseOnly)
 	}
 	out := api.Destinations{VM: string(vm.ID), Name: vm.Name, Obstacles: newObstacles(vm.MigrationRefusals()), Hosts: []api.Destination{}}
 	var alive []planner.HostID

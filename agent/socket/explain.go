@@ -16,7 +16,7 @@ func (s *Source) Explain(what string) (api.Explanation, error) {
 		return s.newExplanation(&d, ""), nil
 	}
 	host := s.opts.View().Host
-	vm, isHere := findPlannerVM(&host, what)
+	vm, isHere := findPlannerVM(&host, s.resolveVM(what))
 	d, ok := s.opts.Decisions.FindAbout(what, vm.ID)
 	switch {
 	case !ok && !isHere:

@@ -1,6 +1,7 @@
 package socket
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +46,7 @@ func (s *Source) addEffects(list []api.Migration) []api.Migration {
 // requirements hold, but not the cool-down and the minimum gain.
 func (s *Source) Migrate(ctx context.Context, name string, r api.MigrateRequest) (api.MigrateReply, error) {
 	host := s.opts.View().Host.WithAssumedDemand()
-	vm, ok := findPlannerVM(&host, name)
+	vm, ok := findPlannerVM(&host, s.resolveVM(name))
 	if !ok {
 		return api.MigrateReply{}, s.errNoVM(name)
 	}
@@ -111,7 +112,7 @@ func checkMovable(vm planner.VM, dom platform.Domain) error {
 	if dom.Job == platform.JobMonitorCommand {
 		dom.Job = ""
 	}
-	why := vm.Unmovable
+	why := cmp.Or(vm.Unmovable, dom.AdviseOnly)
 	if why == "" && !vm.MovesDisks {
 		why = vm.LocalDisks
 	}
@@ -205,8 +206,5 @@ func (s *Source) findOrphan(name string) string {
 			return o.VM
 		}
 	}
-	if v, err := s.findVM(name); err == nil {
-		return v.Domain.ID
-	}
-	return name
+	return s.resolveVM(name)
 }

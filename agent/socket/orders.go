@@ -7,6 +7,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/orders"
+	"headroom/agent/platform"
 	"headroom/agent/records"
 	"headroom/agent/units"
 	"headroom/planner"
@@ -31,7 +32,7 @@ func (s *Source) Drain() api.Drain {
 	v := s.opts.View()
 	host := &v.Host
 	out := api.Drain{Draining: isDraining, Reason: order.Reason, WithDisks: order.WithDisks, Known: v.HasVMs,
-		VMs: len(host.VMs), Outgoing: len(host.Outgoing), Arriving: len(host.Leases) + len(host.Incoming)}
+		VMs: len(host.VMs), Outgoing: len(host.Outgoing), Arriving: len(host.Leases) + len(host.Incoming), Others: newOtherGuests(v.OtherGuests)}
 	if planned, ok := s.opts.Orders.PlannedDrain(); ok && s.opts.Rooms != nil {
 		begins := s.opts.Rooms.WhenDrainBegins(planned.At)
 		out.EmptyBy, out.BeginsAt, out.Reason = &planned.At, &begins, cmp.Or(out.Reason, planned.Reason)
@@ -45,6 +46,22 @@ func (s *Source) Drain() api.Drain {
 		out.Note = s.newDecision(&last[0]).Reason
 	}
 	return out
+}
+
+// newOtherGuests returns nil if there are none.
+func newOtherGuests(guests []platform.OtherGuest) *api.OtherGuests {
+	if len(guests) == 0 {
+		return nil
+	}
+	var out api.OtherGuests
+	for _, g := range guests {
+		list := &out.ShutOff
+		if g.Runs() {
+			list = &out.Running
+		}
+		*list = append(*list, api.OtherGuest{Name: g.Name, Kind: string(g.Kind), Advice: g.Advice})
+	}
+	return &out
 }
 
 // SetDrain orders this host to be drained, or takes the order back.

@@ -11,6 +11,7 @@ import (
 	"headroom/agent/history"
 	"headroom/agent/internal/past"
 	"headroom/agent/vms"
+	"headroom/planner"
 	"headroom/predict"
 )
 
@@ -28,17 +29,28 @@ func (s *Source) VMs() []api.VM {
 	return out
 }
 
-// findVM returns a VM of this host by name or UUID.
+// findVM returns a VM of this host by name, UUID or its manager's number.
 func (s *Source) findVM(name string) (*vms.VM, error) {
 	list := s.opts.View().VMs
 	i := slices.IndexFunc(list, func(v vms.VM) bool { return v.Domain.ID == name })
 	if i < 0 {
 		i = slices.IndexFunc(list, func(v vms.VM) bool { return v.Domain.Name == name })
 	}
+	if i < 0 && name != "" {
+		i = slices.IndexFunc(list, func(v vms.VM) bool { return v.Domain.Reference == name })
+	}
 	if i < 0 {
 		return nil, s.errNoVM(name)
 	}
 	return &list[i], nil
+}
+
+// resolveVM returns the UUID of what findVM finds, and else the name.
+func (s *Source) resolveVM(name string) string {
+	if v, err := s.findVM(name); err == nil {
+		return v.Domain.ID
+	}
+	return name
 }
 
 // errNoVM says that a VM is not here, and where it went if this host knows.
@@ -120,6 +132,9 @@ func (s *Source) newVM(v *vms.VM) api.VM {
 		NetRxDropsPerS: api.KnownOrNil(r.Network.RxDrops), NetTxDropsPerS: api.KnownOrNil(r.Network.TxDrops),
 		MajorFaultsPerS: api.KnownOrNil(r.MajorFaults), SwitchesPerS: api.KnownOrNil(r.Switches), RSSMiB: api.KnownOrNil(v.ResidentMiB),
 		DirtyBps: api.KnownOrNil(v.DirtyRate), Job: dom.Job, Absent: v.Absent,
+	}
+	if dom.AdviseOnly != "" {
+		out.Mode = string(planner.ModeAdvise)
 	}
 	if out.Mode == "" {
 		out.Mode = string(s.opts.Policy().Mode)

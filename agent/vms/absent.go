@@ -28,10 +28,15 @@ func (m *Monitor) absentSignals(v *trackedVM) []string {
 	if some, _ := v.Domain.HasNetworkDisks(); some {
 		add("disk", "the kernel does not count the disks that QEMU itself reaches over the network, such as RBD, iSCSI and NBD")
 	}
-	if v.GuestMemory == nil {
+	isManaged := v.Domain.Reference != ""
+	if isManaged {
+		add("memory", "only the VM's manager can ask the guest")
+		add("dirty-rate", "only the VM's manager can ask QEMU")
+	}
+	if v.GuestMemory == nil && !isManaged {
 		add("memory", "the guest reports nothing: give it a virtio balloon and a statistics period (virsh dommemstat --period 10)")
 	}
-	if math.IsNaN(v.DirtyRate) {
+	if math.IsNaN(v.DirtyRate) && !isManaged {
 		add("dirty-rate", "not measured yet: one VM at a time, each at most every 5 minutes, and not during a migration")
 	}
 	if m.features == nil {

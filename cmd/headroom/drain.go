@@ -83,7 +83,12 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 	if err != nil {
 		return err
 	}
-	return c.printResult(d, func(w *tabwriter.Writer) { writeRow(w, drainSummary(d)) })
+	return c.printResult(d, func(w *tabwriter.Writer) {
+		writeRow(w, drainSummary(d))
+		for _, line := range describeOtherGuests(d.Others) {
+			writeRow(w, line)
+		}
+	})
 }
 
 // waitUntilEmpty polls until the host is empty, and prints each change.
@@ -100,8 +105,13 @@ func (c *drainCmd) waitUntilEmpty(ctx context.Context) (api.Drain, error) {
 			return false, fmt.Errorf("%w: the drain was cancelled with `headroom undrain`", api.ErrConflict)
 		}
 		if line := drainLine(d); line != last && !d.Done() {
+			fmt.Fprintln(c.errOut, words.Printable(line))
+			if last == "" {
+				for _, guest := range describeOtherGuests(d.Others) {
+					fmt.Fprintln(c.errOut, words.Printable(guest))
+				}
+			}
 			last = line
-			fmt.Fprintln(c.errOut, line)
 		}
 		return d.Done(), nil
 	})
@@ -143,7 +153,7 @@ func drainLine(d api.Drain) string {
 	if d.Arriving > 0 {
 		text += fmt.Sprintf(", %d still arriving", d.Arriving)
 	}
-	return joinNotes(text, d.Note)
+	return joinNotes(text+nameRunningGuests(d.Others), d.Note)
 }
 
 func describePlannedDrain(d api.Drain) string {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -114,7 +115,7 @@ func (c *migrateCmd) waitUntilEnded(ctx context.Context, r api.MigrateReply, beg
 			return false, err
 		}
 		m = list[i]
-		if line := m.VMName + ": " + migrationState(m); line != last && m.Ended == nil {
+		if line := m.VMName + ": " + migrationState(m) + describeSpeed(m); line != last && m.Ended == nil {
 			last = line
 			fmt.Fprintln(c.errOut, line)
 		}
@@ -125,14 +126,23 @@ func (c *migrateCmd) waitUntilEnded(ctx context.Context, r api.MigrateReply, beg
 		return m, fmt.Errorf("%w: the migration has not ended after %s; `headroom migrations` shows it", api.ErrConflict, c.timeout)
 	case err == nil && m.Outcome != "moved":
 		return m, fmt.Errorf("%w: %s stays on this host: %s: %s", api.ErrConflict, m.VMName, m.Outcome, m.Reason)
+	case err == nil && strings.HasPrefix(m.Reason, api.ReasonMovedBack):
+		return m, fmt.Errorf("%w: %s has moved to %s, but %s", api.ErrConflict, m.VMName, m.To, m.Reason)
 	}
 	return m, err
+}
+
+func describeSpeed(m api.Migration) string {
+	if m.SpeedBps == nil {
+		return ""
+	}
+	return fmt.Sprintf(" at %.1f MiB/s", *m.SpeedBps/(1<<20))
 }
 
 func migrationSummary(m api.Migration) string {
 	text := m.VMName + " runs on " + m.To
 	if m.CopyS != nil {
-		text += fmt.Sprintf("; copied in %.1f s", *m.CopyS)
+		text += fmt.Sprintf("; copied in %.1f s", *m.CopyS) + describeSpeed(m)
 	}
 	if m.BlackoutMS != nil {
 		text += fmt.Sprintf(", blackout %.0f ms", *m.BlackoutMS)

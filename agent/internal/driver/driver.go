@@ -77,6 +77,8 @@ type Move struct {
 	Domain platform.Domain
 	To     []planner.HostID
 	Need   negotiate.Need
+	// Bytes are those of its memory and of the disks that move with it.
+	Bytes uint64
 	// Operator is who ordered it; empty: the planner.
 	Operator string
 }
@@ -84,8 +86,10 @@ type Move struct {
 // Traits say what a platform is and what it cannot do. They do not change while the agent runs.
 type Traits struct {
 	Name, Address string // for the status
-	// CanCancel says that a copy can be given up without harm.
-	CanCancel bool
+	// IsManaged says that a manager makes the copies: over a link of its choice, and with QEMU's auto-converge.
+	IsManaged bool
+	// SetupTime is what a move takes before and after its copy, until moves have measured it.
+	SetupTime time.Duration
 	// CarriesCopies says that copies go through the agent, and fail when it stops.
 	CarriesCopies bool
 	// WhyDisksStay is why no VM can take its disks along; empty: one can.
@@ -108,9 +112,9 @@ type Agent struct {
 	Mesh       Mesh // nil: the host stands alone
 	ReadStatus func() (host.Status, error)
 
-	// Notify gets each change of a move, and NoteProgress how much of a VM is copied.
+	// Notify gets each change of a move, and NoteProgress how much of a VM is copied, and how fast (0: not known).
 	Notify       func(migration.Update)
-	NoteProgress func(vm string, percent float64)
+	NoteProgress func(vm string, percent, bytesPerSecond float64)
 	Alarm        func(vm, text string)
 	Publish      func(api.Event)
 	// RequestInventory asks for a call of Domains soon.

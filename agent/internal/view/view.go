@@ -6,6 +6,7 @@ package view
 
 import (
 	"headroom/agent/host"
+	"headroom/agent/platform"
 	"headroom/agent/vms"
 	"headroom/planner"
 )
@@ -16,6 +17,8 @@ type View struct {
 	Host   planner.Host // with the leases and orders of this moment
 	HasVMs bool         // the hypervisor has listed its VMs
 	VMs    []vms.VM     // sorted by name
+	// OtherGuests are the containers, the VMs that the agent may not see, and what is shut off.
+	OtherGuests []platform.OtherGuest
 	// Of all VMs since the agent's start, in core-seconds: the run-queue wait, and the part
 	// of the demand that no core served.
 	TotalWait, TotalUnserved float64

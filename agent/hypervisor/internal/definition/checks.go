@@ -264,9 +264,18 @@ func portPath(w *inspection, source *node, file string) {
 	}
 }
 
+// portLog matches what follows the VM's name in that of a port's log, as libvirt's manual and most tools have it.
+var portLog = regexp.MustCompile(`^[-_](serial|console)[0-9]*\.log$`)
+
 // logPath lets a VM write to libvirt's folder for logs, under its own name.
 func logPath(w *inspection, n *node, file string) {
-	if folder, name := path.Split(file); folder != "/var/log/libvirt/qemu/" || !strings.HasPrefix(name, w.vmName+".") {
+	folder, name := path.Split(file)
+	switch rest, isOwn := strings.CutPrefix(name, w.vmName); {
+	case folder != "/var/log/libvirt/qemu/" || !isOwn:
+		w.claim(Output, file, n)
+	case portLog.MatchString(rest):
+		w.claim(Log, file, n)
+	case !strings.HasPrefix(rest, "."):
 		w.claim(Output, file, n)
 	}
 }

@@ -17,6 +17,7 @@ const (
 	Output        Kind = "output"         // path of a file or socket that is made
 	Device        Kind = "device"         // path of a device that any VM may use
 	Variables     Kind = "variables"      // path of UEFI variables in libvirt's folder, named after another VM
+	Log           Kind = "log"            // path of a port's log in libvirt's folder, which could be a file of another VM
 	Disk          Kind = "disk"           // path or name of a disk, which is proven by its identity
 	Secret        Kind = "secret"         // UUID of one of libvirt's secrets, or "TYPE USAGE"
 	Address       Kind = "address"        // "HOST:PORT" on which a console listens; port 0 is any

@@ -30,6 +30,7 @@ var domain = harmless("domain",
 	harmless("pm", harmless("suspend-to-mem suspend-to-disk")),
 	harmless("perf", harmless("event")),
 	harmless("keywrap", harmless("cipher")),
+	harmless("iommufd"), // it serves devices of the host, which never move
 	never("idmap", isContainer),
 	never("launchSecurity", "its memory is encrypted for this host's CPU"),
 	securityLabel, devices).checked(checkDomain)
@@ -73,7 +74,7 @@ var features = harmless("features",
 var cpuTuning = harmless("cputune",
 	harmless("shares global_period global_quota period quota emulator_period emulator_quota"),
 	harmless("iothread_period iothread_quota vcpupin emulatorpin iothreadpin vcpusched iothreadsched emulatorsched"),
-	harmless("cachetune memorytune", harmless("cache node monitor")))
+	harmless("cachetune memorytune energytune", harmless("cache node monitor")))
 
 var securityLabel = harmless("seclabel", harmless("label imagelabel baselabel")).checked(checkSecurityLabel)
 
@@ -101,7 +102,7 @@ var devices = harmless("devices",
 		harmless("active_pcr_banks", harmless("sha1 sha256 sha384 sha512")),
 		harmless("source").with("path", claims(Output)),
 		harmless("profile")).checked(checkTPM)),
-	device("memory", harmless("uuid"),
+	device("memory", harmless("uuid driver"),
 		harmless("source", harmless("pagesize nodemask alignsize pmem"), harmless("path").with(text, claims(Input))),
 		harmless("target", harmless("size node block requested current readonly address"),
 			harmless("label", harmless("size")))).checked(checkMemory),

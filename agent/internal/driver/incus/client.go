@@ -1,7 +1,8 @@
 // Package incus is the managed.Manager for Incus. It asks the local incusd through its unix socket,
 // which has all rights on the whole cluster. Begin at New, then read instance.go.
 //
-// How often it asks does not depend on the number of VMs.
+// How often it asks does not depend on the number of VMs. While nothing changes, it asks nothing that another member
+// would have to answer (list.go).
 package incus
 
 import (
@@ -36,6 +37,7 @@ func IsInstalled() bool {
 // How long the answers are kept that change more seldom than the list of VMs (rest.ListAge).
 const (
 	memberAge  = 29 * time.Second
+	spaceAge   = time.Minute
 	clusterAge = 2 * time.Minute
 )
 
@@ -44,22 +46,26 @@ type Manager struct {
 	client rest.Client
 	socket string
 	// runDir has a folder for each VM that runs, netDir one for each network interface, procDir one for each process.
-	runDir, netDir, procDir string
+	// dataDir has a link for each instance of this member.
+	runDir, netDir, procDir, dataDir string
 
 	cluster rest.Cache[cluster]
 	member  rest.Cache[member]
 	list    rest.Cache[listing]
+	calm    calm
+	// freeSpace has a *rest.Cache[float64] for each pool that was asked about.
+	freeSpace sync.Map
 	// backedUp has the references of VMs that CheckMove has found with backups, and when.
 	backedUp sync.Map
 }
 
 // New returns the manager of this host. It asks nothing yet.
 func New() *Manager {
-	m := &Manager{socket: dataDir + "/unix.socket", runDir: "/run/incus", netDir: "/sys/class/net", procDir: "/proc"}
+	m := &Manager{socket: dataDir + "/unix.socket", runDir: "/run/incus", netDir: "/sys/class/net", procDir: "/proc", dataDir: dataDir}
 	if _, err := os.Stat(m.runDir + "/unix.socket"); err == nil { // as some distributions have it
 		m.socket = m.runDir + "/unix.socket"
 	}
-	m.client = rest.Client{URL: "http://incus", Budget: rest.Budget{MoveCalls: moveCalls}, Transport: &http.Transport{
+	m.client = rest.Client{URL: "http://incus", Transport: &http.Transport{
 		// incusd accepts nobody else until a new connection has sent its first bytes. A pool may keep one
 		// that it has dialled and then not needed, and every command of incus on this host would hang.
 		DisableKeepAlives: true,
@@ -70,8 +76,10 @@ func New() *Manager {
 	return m
 }
 
-// Traits say that no move can be cancelled: after a cancelled one, the VM's next move hangs.
-func (m *Manager) Traits() driver.Traits { return driver.Traits{Name: "incus", Address: m.socket} }
+// Traits describe Incus.
+func (m *Manager) Traits() driver.Traits {
+	return driver.Traits{Name: "incus", Address: m.socket, SetupTime: 5 * time.Second}
+}
 
 // Run has nothing to do.
 func (m *Manager) Run(context.Context, driver.Agent) error { return nil }

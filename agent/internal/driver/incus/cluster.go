@@ -4,10 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
+	"headroom/agent/internal/driver/managed"
+	"headroom/agent/internal/driver/rest"
 	"headroom/agent/platform"
 	"headroom/planner"
 )
@@ -18,6 +22,8 @@ type cluster struct {
 	projects []object
 	pools    []object
 	networks []object // with the interfaces of this host
+	// copySpeed is that of the port with this member's address in the cluster, in bytes/s; 0: not known.
+	copySpeed float64
 }
 
 type server struct {
@@ -60,7 +66,7 @@ type member struct {
 }
 
 func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
-	return m.cluster.Get(ctx, m.client.StretchAge(clusterAge, 4), func(ctx context.Context) (c cluster, err error) {
+	return m.cluster.Get(ctx, clusterAge, func(ctx context.Context) (c cluster, err error) {
 		if c.server, err = getFromAPI[server](ctx, m, "/1.0"); err != nil {
 			return c, err
 		}
@@ -69,8 +75,31 @@ func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
 				return c, fmt.Errorf("list %s: %w", path, err)
 			}
 		}
+		if own, err := netip.ParseAddrPort(c.server.Config["cluster.https_address"]); err == nil {
+			c.copySpeed = managed.FindCopySpeed(netip.PrefixFrom(own.Addr(), own.Addr().BitLen()))
+		}
 		return c, nil
 	})
+}
+
+// isAtLeast reports whether the major version of Incus is that or a later one.
+func (c *cluster) isAtLeast(major int) bool {
+	text, _, _ := strings.Cut(c.server.Environment.Version, ".")
+	own, _ := strconv.Atoi(text)
+	return own >= major
+}
+
+// FreeSpace asks about this member's part of a pool.
+func (m *Manager) FreeSpace(ctx context.Context, pool string) (float64, bool) {
+	if c, _ := m.cluster.Last(); findObject(c.pools, pool).Name == "" {
+		return 0, false
+	}
+	cache, _ := m.freeSpace.LoadOrStore(pool, &rest.Cache[float64]{})
+	free, err := cache.(*rest.Cache[float64]).Get(ctx, spaceAge, func(ctx context.Context) (float64, error) {
+		r, err := getFromAPI[struct{ Space struct{ Total, Used float64 } }](ctx, m, "/1.0/storage-pools/"+url.PathEscape(pool)+"/resources")
+		return r.Space.Total - r.Space.Used, err
+	})
+	return free, err == nil
 }
 
 func (c *cluster) nodeName() string { return c.server.Environment.Name }
@@ -107,17 +136,21 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 	for _, n := range c.networks {
 		info.Networks = append(info.Networks, n.Name)
 	}
+	if info.OtherGuests, err = m.listOtherGuests(&c); err != nil {
+		return info, err
+	}
 	if !c.server.Environment.IsClustered {
 		info.AdviseOnly = "this Incus is no member of a cluster"
 		return info, nil
 	}
-	self, err := m.member.Get(ctx, m.client.StretchAge(memberAge, 1), func(ctx context.Context) (member, error) {
+	self, err := m.member.Get(ctx, memberAge, func(ctx context.Context) (member, error) {
 		return m.readMember(ctx, c.nodeName())
 	})
 	if err == nil && self.Status != online {
 		info.Maintenance = fmt.Sprintf("Incus has %s as %s", c.nodeName(), strings.ToLower(self.Status))
 		info.AdviseOnly = info.Maintenance
 	}
+	info.CopySpeed = c.copySpeed
 	if self.Config[scheduler] == "manual" {
 		info.Maintenance = cmp.Or(info.Maintenance, fmt.Sprintf("%s of %s is manual", scheduler, c.nodeName()))
 	}

@@ -3,11 +3,8 @@ package incus
 import (
 	"cmp"
 	"fmt"
-	"os"
-	"path/filepath"
-	"slices"
-	"strings"
 
+	"headroom/agent/internal/driver/managed"
 	"headroom/agent/platform"
 )
 
@@ -21,25 +18,18 @@ func (m *Manager) addNIC(dom *platform.Domain, c *cluster, in *instance, name st
 		}
 	}
 	switch kind := nic["nictype"]; {
+	case network.Type == "sriov" || network.Type == "physical" && nic["network"] != "":
+		dom.Block(fmt.Sprintf("its device %s in the network %s is a card of this host: connect it to a bridge or to an OVN network", name, network.Name))
 	case nic["network"] != "": // each member has it
 	case kind == "bridged" || kind == "macvlan":
 		dom.Networks = append(dom.Networks, nic["parent"])
 	default:
 		dom.Block(fmt.Sprintf("its device %s of nictype %.40s belongs to this host: connect it to a bridge or to an OVN network", name, kind))
 	}
-	if network.IsManaged && network.Type == "bridge" && !m.leadsOutside(network.Name) && !dom.Metadata.LeavesPrivateNetworks {
+	if network.Type == "bridge" && managed.EndsAtHost(m.netDir, network.Name) && !dom.Metadata.LeavesPrivateNetworks {
 		dom.Block(fmt.Sprintf("its network %s ends at this host, so it would lose its connections: if that does no harm, run %s",
 			network.Name, in.formatCommand("config set", keyPrefix+"private-networks=leave")))
 	}
-}
-
-// leadsOutside reports whether a bridge of Incus has a port that is no instance's: an interface of the
-// host, or a tunnel. Otherwise each member has a network of its own under that name.
-func (m *Manager) leadsOutside(bridge string) bool {
-	ports, _ := os.ReadDir(filepath.Join(m.netDir, bridge, "brif"))
-	return slices.ContainsFunc(ports, func(p os.DirEntry) bool {
-		return !strings.HasPrefix(p.Name(), "tap") && !strings.HasPrefix(p.Name(), "veth") && !strings.HasSuffix(p.Name(), "-mtu")
-	})
 }
 
 func addDisk(dom *platform.Domain, c *cluster, in *instance, name string) {
@@ -52,18 +42,19 @@ func addDisk(dom *platform.Domain, c *cluster, in *instance, name string) {
 		if findObject(c.pools, pool).Driver == "ceph" {
 			disk.Identity = platform.NetworkIdentity + pool + "/" + disk.Source
 		}
-	case pool != "" && d["path"] == "/":
+	case pool != "" && (d["path"] == "/" || isTrue(d["dependent"])):
 		size, err := parseSize(cmp.Or(d["size"], findObject(c.pools, pool).Config["volume.size"]))
 		if err != nil {
 			size = defaultDiskBytes
 		}
-		disk.Image = &platform.Image{Format: platform.FormatRaw, Size: int64(size), Allocated: int64(size)}
+		managed.AddCopiedDisk(dom, disk, pool, int64(size))
 		dom.LocalDisks = fmt.Sprintf("its disk %s is in the pool %s, which each host has for itself", name, pool)
 		if !dom.Metadata.MovesDisks {
 			dom.LocalDisks += ": to copy it with each move, run " + in.formatCommand("config set", keyPrefix+"disks=move")
 		}
+		return
 	default:
-		dom.Block(fmt.Sprintf("its disk %s is only on this host: put it into a shared pool, or run %s", name, in.formatCommand("config device remove", name)))
+		dom.Block(fmt.Sprintf("its disk %s is only on this host: a volume of a shared pool would move with it", name))
 	}
 	dom.Disks = append(dom.Disks, disk)
 }

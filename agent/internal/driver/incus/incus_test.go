@@ -69,7 +69,7 @@ func newFake(t *testing.T, all ...instance) (*Manager, *fakeDaemon) {
 		"/1.0/instances/web/backups": `[]`,
 	}}
 	m := New()
-	m.client.Transport, m.runDir, m.netDir = d, t.TempDir(), t.TempDir()
+	m.client.Transport, m.runDir, m.netDir, m.dataDir = d, t.TempDir(), t.TempDir(), t.TempDir()
 	for _, port := range []string{"lan/brif/eth1", "incusbr0/brif/tap1", "incusbr0/brif/incusbr0-mtu"} {
 		if err := os.MkdirAll(filepath.Join(m.netDir, port), 0o755); err != nil {
 			t.Fatal(err)
@@ -229,7 +229,7 @@ func TestMoveIsFollowed(t *testing.T) {
 		m, daemon := newFake(t, newWeb())
 		daemon.answers[c.path] = c.answer
 		if p, err := m.FollowMove(t.Context(), managed.Order{Reference: "shop/web", From: "hv1", To: "hv2", Task: "t"}); err != nil ||
-			!strings.HasPrefix(fmt.Sprint(p), c.want) {
+			!strings.HasPrefix(fmt.Sprintf("{%v %s %v %s %s}", p.IsMoving, p.Node, p.IsLive, p.Failure, p.Leftover), c.want) {
 			t.Errorf("%s: %v, %v", c.answer, p, err)
 		}
 	}

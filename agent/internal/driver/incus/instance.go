@@ -27,6 +27,7 @@ type instance struct {
 	Type        string `json:"type"`
 	Status      string `json:"status"`
 	Location    string `json:"location"`
+	IsEphemeral bool   `json:"ephemeral"` // Incus deletes it when it stops
 	// Own is the instance's own configuration. Config and Devices have its profiles too.
 	Own     map[string]string `json:"config"`
 	Config  map[string]string `json:"expanded_config"`
@@ -75,29 +76,13 @@ func (i *instance) domainState() platform.State {
 	return platform.NoState
 }
 
-// listing is the instances of this host, and what is being done in the cluster.
-type listing struct {
-	instances  []instance
-	operations operations
-}
-
 // Domains lists the VMs that run on this host. Containers are none: they count as the host's own load.
 func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 	c, err := m.readCluster(ctx)
 	if err != nil {
 		return nil, err
 	}
-	list, err := m.list.Get(ctx, m.client.StretchAge(rest.ListAge, 2), func(ctx context.Context) (l listing, err error) {
-		path := "/1.0/instances?recursion=1&all-projects=true"
-		if c.server.Environment.IsClustered { // so that it asks no other member
-			path += "&filter=" + url.QueryEscape("location eq "+c.nodeName())
-		}
-		if l.instances, err = getFromAPI[[]instance](ctx, m, path); err == nil {
-			l.instances = slices.DeleteFunc(l.instances, func(in instance) bool { return in.domainState() == platform.ShutOff })
-			l.operations, _ = m.readOperations(ctx) // it fails while another member dies, and CheckMove asks again
-		}
-		return l, err
-	})
+	list, err := m.list.Get(ctx, rest.ListAge, func(ctx context.Context) (listing, error) { return m.readList(ctx, &c) })
 	if err != nil {
 		return nil, err
 	}
@@ -105,13 +90,13 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 	names := map[string]string{} // by ID
 	for i := range list.instances {
 		in := &list.instances[i]
-		if !c.hasVM(in) {
+		if !c.hasVM(in) || in.domainState() == platform.ShutOff {
 			continue
 		}
 		dom := m.newDomain(&c, in, list.operations)
 		if other := names[dom.ID]; other != "" { // an imported backup keeps the UUID
 			dom.ID += "-" + dom.Name
-			dom.Block(fmt.Sprintf("it has the UUID of %s: stop it, and run %s", other, in.formatCommand("config unset", "volatile.uuid")))
+			dom.Block("it has the UUID of " + other + ": " + in.adviseRestart(in.formatCommand("config unset", "volatile.uuid"), ""))
 		}
 		names[dom.ID], out = dom.Name, append(out, dom)
 	}
@@ -126,12 +111,15 @@ func (c *cluster) hasVM(in *instance) bool {
 func idOf(in *instance) string { return in.Config["volatile.uuid"] }
 
 // ForgetDomains drops the list.
-func (m *Manager) ForgetDomains() { m.list.Forget() }
+func (m *Manager) ForgetDomains() {
+	m.calm.disturb()
+	m.list.Forget()
+}
 
 // Lookup asks for a VM of the last list.
 func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool, error) {
 	list, _ := m.list.Last()
-	i := slices.IndexFunc(list.instances, func(in instance) bool { return idOf(&in) == id })
+	i := slices.IndexFunc(list.instances, func(in instance) bool { return idOf(&in) == id && in.domainState() != platform.ShutOff })
 	if i < 0 {
 		return platform.Domain{}, false, nil
 	}
@@ -142,6 +130,9 @@ func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool,
 	}
 	if err != nil {
 		return platform.Domain{}, false, err
+	}
+	if in.Status != list.instances[i].Status {
+		m.ForgetDomains()
 	}
 	return m.newDomain(&c, &in, list.operations), true, nil
 }
@@ -167,9 +158,10 @@ func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.
 			addDisk(&dom, c, in, name)
 		case "none", "tpm":
 		default:
-			dom.Block(fmt.Sprintf("its device %s of type %s belongs to this host: %s", name, d["type"], in.formatCommand("config device remove", name)))
+			dom.Block(fmt.Sprintf("its device %s of type %s belongs to this host", name, d["type"]))
 		}
 	}
+	checkStateful(&dom, c, in) // last, so that only a VM which can then move is told to restart
 	if p := findObject(c.projects, in.Project).Config; isTrue(p["restricted"]) && p["restricted.cluster.groups"] != "" {
 		dom.Hardware.Claims = append(dom.Hardware.Claims,
 			platform.Claim{Kind: claimGroups, Value: p["restricted.cluster.groups"], Place: "project " + in.Project})
@@ -213,10 +205,6 @@ const backupsAge = 10 * time.Minute
 
 // checkLive keeps a VM here that Incus would not move live.
 func (m *Manager) checkLive(dom *platform.Domain, in *instance) {
-	if !isTrue(in.Config["migration.stateful"]) {
-		dom.Block(fmt.Sprintf("it was started without migration.stateful: run %s && %s && %s", in.formatCommand("stop", ""),
-			in.formatCommand("config set", "migration.stateful=true"), in.formatCommand("start", "")))
-	}
 	if how := in.Config["cluster.evacuate"]; how != "" && how != "auto" && how != "live-migrate" {
 		dom.Block(fmt.Sprintf("its cluster.evacuate is %.40s: if it may move live, run %s", how, in.formatCommand("config set", "cluster.evacuate=auto")))
 	}
@@ -225,6 +213,39 @@ func (m *Manager) checkLive(dom *platform.Domain, in *instance) {
 	} else if ok {
 		m.backedUp.Delete(in.domainReference())
 	}
+}
+
+// checkStateful keeps a VM here that was not started for live moves. Incus 7 notes at the start whether it was:
+// a profile may have got the key later.
+func checkStateful(dom *platform.Domain, c *cluster, in *instance) {
+	wasNoted := !c.isAtLeast(7) || in.Config["volatile.vm.boot_state"]+in.Config["volatile.vm.definition"] != ""
+	if isTrue(in.Config[stateful]) && wasNoted {
+		return
+	}
+	const why = "it was started without " + stateful
+	for _, name := range slices.Sorted(maps.Keys(in.Devices)) {
+		d := in.Devices[name]
+		isFolder := d["type"] == "disk" && d["path"] != "" && d["path"] != "/" && !c.isAtLeast(7)
+		if isFolder || slices.Contains([]string{"nvme", "virtiofs", "usb"}, d["io.bus"]) {
+			dom.Block(fmt.Sprintf("%s, which Incus does not allow with its device %s", why, name))
+		}
+	}
+	dom.Block(why + ": " + in.adviseRestart(in.formatCommand("config set", stateful+"=true"), in.formatCommand("config set", stateful+"=false")))
+}
+
+const stateful = "migration.stateful"
+
+// adviseRestart returns the advice to run a command while the instance is stopped. The instance is started again
+// whatever fails, if need be after the command undo. One that would be deleted gets no advice.
+func (i *instance) adviseRestart(command, undo string) string {
+	if i.IsEphemeral {
+		return "that cannot be changed, because Incus deletes an ephemeral instance when it stops"
+	}
+	start := i.formatCommand("start", "")
+	if undo != "" {
+		start += " || { " + undo + "; " + start + "; }"
+	}
+	return "with a restart, run " + i.formatCommand("stop", "") + "; " + command + "; " + start
 }
 
 // What Incus gives a VM that sets no limit.
@@ -236,22 +257,36 @@ const (
 func readSize(dom *platform.Domain, in *instance) {
 	cpus := cmp.Or(in.Config["limits.cpu"], "1")
 	var err error
-	if dom.VCPUs, err = strconv.Atoi(cpus); err != nil {
+	if strings.Contains(cpus, "=") {
+		dom.VCPUs = multiplyTopology(cpus)
+	} else if dom.VCPUs, err = strconv.Atoi(cpus); err != nil {
 		dom.VCPUs = countCPUs(cpus)
-		dom.Block(fmt.Sprintf("its limits.cpu %.40q pins it to CPUs of this host: give a number of CPUs, and restart it", cpus))
+		dom.Block(fmt.Sprintf("its limits.cpu %.40q pins it to CPUs of this host: %s", cpus,
+			in.adviseRestart(in.formatCommand("config set", fmt.Sprint("limits.cpu=", dom.VCPUs)), "")))
 	}
 	dom.MaxMemoryMiB = defaultMemoryMiB
 	if text := in.Config["limits.memory"]; text != "" {
 		size, err := parseSize(text)
 		if dom.MaxMemoryMiB = max(1, size/units.MiB); err != nil {
 			dom.MaxMemoryMiB = defaultMemoryMiB
-			dom.Block(fmt.Sprintf("its limits.memory %.40q is no size that holds on every host: give one such as 4GiB, and restart it", text))
+			dom.Block(fmt.Sprintf("its limits.memory %.40q is no size that holds on every host, as 4GiB would be", text))
 		}
 	}
 	dom.MemoryMiB = dom.MaxMemoryMiB
 	if isTrue(in.Config["limits.memory.hugepages"]) {
 		dom.HugePageKiB = 2048
 	}
+}
+
+// multiplyTopology counts the CPUs of a text such as "sockets=2,cores=8".
+func multiplyTopology(text string) int {
+	product := 1
+	for _, part := range splitList(text) {
+		_, value, _ := strings.Cut(part, "=")
+		n, _ := strconv.Atoi(value)
+		product *= max(1, n)
+	}
+	return product
 }
 
 // countCPUs counts those of a list such as "0-3,8".

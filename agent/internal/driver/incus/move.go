@@ -30,6 +30,10 @@ type operation struct {
 	Resources   struct {
 		Instances []string `json:"instances"`
 	} `json:"resources"`
+	// Metadata has the progress of a copy of memory, since Incus 7.
+	Metadata struct {
+		Progress struct{ Stage, Percent, Speed string }
+	} `json:"metadata"`
 }
 
 // operations are those of the cluster, by their status in lower case.
@@ -148,13 +152,26 @@ func (m *Manager) OrderMove(ctx context.Context, o managed.Order) (string, error
 
 const (
 	// waitSeconds is how long Incus is asked to wait for the end of an operation. It is below rest.Timeout.
-	waitSeconds = "15"
+	waitSeconds = "4"
 	// waitHasEnded is the error with which it then says that the operation goes on.
 	waitHasEnded = "context deadline exceeded"
-	// moveCalls are all calls of a short move, and the list of VMs after it. FollowMove cannot wait for room:
-	// the operation would be forgotten.
-	moveCalls = 12
 )
+
+// readProgress returns how far the copy of an operation is, if Incus says so.
+func (m *Manager) readProgress(ctx context.Context, task string) (c managed.Copy) {
+	op, _ := getFromAPI[operation](ctx, m, "/1.0/operations/"+url.PathEscape(task)) // the move is followed without it
+	if p := op.Metadata.Progress; p.Stage == "live_migrate_instance" {
+		percent, _ := strconv.Atoi(p.Percent)
+		speed, _ := strconv.Atoi(p.Speed)
+		c.Percent, c.Speed = float64(min(percent, 99)), float64(speed) // pages that are sent again count too
+	}
+	return c
+}
+
+// CancelMove fails: after a cancelled move, the VM's next one hangs.
+func (m *Manager) CancelMove(context.Context, managed.Order, string) error {
+	return errors.ErrUnsupported
+}
 
 // FollowMove asks where the VM is only when no operation moves it: until then Incus has it at its
 // source, and near the end as stopped.
@@ -163,7 +180,7 @@ func (m *Manager) FollowMove(ctx context.Context, o managed.Order) (place manage
 		op, err := getFromAPI[operation](ctx, m, "/1.0/operations/"+url.PathEscape(o.Task)+"/wait?timeout="+waitSeconds)
 		switch status := rest.StatusOf(err); {
 		case err == nil && (op.Status == "Running" || op.Status == "Pending"), status != 0 && err.Error() == waitHasEnded:
-			return managed.Place{IsMoving: true}, nil
+			return managed.Place{IsMoving: true, Copy: m.readProgress(ctx, o.Task)}, nil
 		case err != nil && status == 0:
 			return place, err
 		case err != nil && status != http.StatusNotFound:

@@ -101,7 +101,7 @@ func (d *Driver) managerOptions() migration.Options {
 // Traits depend on whether copies go through the tunnel.
 func (d *Driver) Traits() driver.Traits {
 	c := &d.agent.Config().Libvirt
-	t := driver.Traits{Name: d.name, Address: redact.URL(hypervisor.ResolveURI(c.URI)), CanCancel: true, CarriesCopies: c.MigrateURI == ""}
+	t := driver.Traits{Name: d.name, Address: redact.URL(hypervisor.ResolveURI(c.URI)), CarriesCopies: c.MigrateURI == ""}
 	if d.Images == nil || c.MigrateURI != "" {
 		t.WhyDisksStay = "Disks move only if libvirt.migrate_uri is empty"
 	}

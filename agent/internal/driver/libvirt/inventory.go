@@ -26,7 +26,9 @@ func (d *Driver) Lookup(ctx context.Context, id string) (platform.Domain, bool, 
 // HostInfo describes the host.
 func (d *Driver) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 	info, err := d.hv.HostInfo(ctx)
-	info.Platform = platformName
+	if info.Platform = platformName; err == nil {
+		info.OtherGuests, err = d.listOtherGuests()
+	}
 	return info, err
 }
 
@@ -83,6 +85,8 @@ type definitions struct {
 	// left its definition too; that one still has its token.
 	standby map[string]bool
 	ids     map[string]string // by name
+	// running and shutOff are names. shutOff has those of standby.
+	running, shutOff []string
 }
 
 func findDefinitions(domains []platform.Domain, self string) *definitions {
@@ -92,9 +96,12 @@ func findDefinitions(domains []platform.Domain, self string) *definitions {
 		out.ids[dom.Name] = dom.ID
 		off := dom.State == platform.ShutOff || dom.State == platform.Crashed
 		if meta := &dom.Metadata; off && dom.Persistent && !(meta.Lease != "" && meta.From == self) {
-			out.standby[dom.ID] = true
+			out.standby[dom.ID], out.shutOff = true, append(out.shutOff, dom.Name)
+		} else if dom.State.Live() {
+			out.running = append(out.running, dom.Name)
 		}
 	}
+	slices.Sort(out.shutOff)
 	return out
 }
 
@@ -118,7 +125,7 @@ func (d *Driver) updateProgress(ctx context.Context) {
 			continue
 		}
 		if percent, ok := p.Percent(); ok {
-			d.agent.NoteProgress(string(id), percent)
+			d.agent.NoteProgress(string(id), percent, 0)
 		}
 	}
 }

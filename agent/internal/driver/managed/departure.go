@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"headroom/agent/api"
 	"headroom/agent/internal/driver"
 	"headroom/agent/migration"
 	"headroom/planner"
@@ -14,8 +15,11 @@ import (
 )
 
 const (
-	// pollInterval is the time between two questions about a move.
-	pollInterval = 5 * time.Second
+	// pollInterval is the time between two questions about another's move, and followInterval about one of this host.
+	// While a copy does not converge, it is stallInterval.
+	pollInterval   = 5 * time.Second
+	followInterval = 2 * time.Second
+	stallInterval  = 500 * time.Millisecond
 	// orderPatience is how long after an order without an answer the manager may still begin the move.
 	orderPatience = 2 * time.Minute
 	// clearPatience is how long the manager may clear up after a move. Meanwhile the VM may seem not to run.
@@ -29,6 +33,12 @@ type departure struct {
 	// State is SourceReserving until the order may have been sent, and then SourceMigrating.
 	State negotiate.SourceState `json:"state"`
 	Order Order                 `json:"order"`
+
+	// These are not in the journal: nothing is learned from a move that an agent has not seen begin. expectedBytes stand
+	// in for those that a manager does not count. hasOwnLimit says that the copy tells nothing about the link.
+	isSeenWhole   bool
+	expectedBytes uint64
+	hasOwnLimit   bool
 }
 
 // Start writes the move to the journal, and carries it out in the background.
@@ -45,6 +55,7 @@ func (d *Driver) Start(_ context.Context, m driver.Move) error {
 	}
 	r.Attempt++
 	dep := departure{Attempt: r.Attempt, Host: m.To[0], State: negotiate.SourceReserving,
+		isSeenWhole: true, expectedBytes: m.Bytes, hasOwnLimit: m.Domain.CopyLimit > 0,
 		Order: Order{Reference: m.Domain.Reference, From: d.info.Load().Node, At: time.Now(), WithDisks: m.Domain.LocalDisks != ""}}
 	r.Departure = new(dep)
 	if err := d.saveRecord(vm, r); err != nil {
@@ -142,30 +153,60 @@ func (d *Driver) resumeDeparture(ctx context.Context, vm planner.VMID, dep depar
 func (d *Driver) followDeparture(ctx context.Context, vm planner.VMID, dep departure, failure string, result migration.Result) {
 	begun, wasMoving := time.Now(), time.Now()
 	hasBegun, hasAlarmed := dep.Order.Task != "", false
+	cancelled := "" // why
 	for next := time.Now(); d.isDeparting(vm, dep) && driver.Sleep(ctx, time.Until(next)); {
-		next = time.Now().Add(pollInterval)
+		next = time.Now().Add(followInterval)
 		place, err := d.manager.FollowMove(ctx, dep.Order)
-		failure = cmp.Or(place.Failure, failure)
+		failure = cmp.Or(cancelled, place.Failure, failure)
 		switch {
 		case err != nil:
 			d.log.Debug("the manager does not say how a move is", "vm", vm, "err", err)
 			wasMoving = time.Now()
 		case place.IsMoving:
 			hasBegun, wasMoving = true, time.Now()
-		case (!place.IsLive && place.Node != "" || place.Leftover != "") && time.Since(wasMoving) < clearPatience:
-		case place.Node == dep.Order.From && !hasBegun && place.Failure == "" && time.Since(begun) < orderPatience:
-		default:
-			if result.NegotiationTime > 0 { // this agent has seen all of it
-				result.CopyTime = time.Since(dep.Order.At)
+			if c := &place.Copy; c.Percent > 0 {
+				d.agent.NoteProgress(string(vm), c.Percent, c.Speed)
 			}
+			if place.Copy.Allowed > 0 && place.Copy.CanCancel && cancelled == "" {
+				next, cancelled = time.Now().Add(stallInterval), d.limitBlackout(ctx, vm, dep.Order, &place.Copy)
+			}
+		case (!place.IsLive && place.Node != "" || place.Leftover != "") && time.Since(wasMoving) < clearPatience:
+		case place.Node == dep.Order.From && !hasBegun && !place.IsBack && place.Failure == "" && time.Since(begun) < orderPatience:
+		default:
+			dep.addMeasures(&result, &place)
 			d.concludeDeparture(ctx, vm, dep, place, failure, result)
 			return
 		}
 		if limit := d.agent.Policy().MaxCopyTime; !hasAlarmed && !dep.Order.WithDisks && time.Since(dep.Order.At) > limit {
 			hasAlarmed = true
-			d.raiseAlarm(vm, fmt.Sprintf("the move to %s has not ended within %s, and headroom cannot cancel it: look at the manager's task %s",
+			d.raiseAlarm(vm, fmt.Sprintf("the move to %s has not ended within %s, and headroom does not cancel it: look at the manager's task %s",
 				dep.Order.To, limit, dep.Order.Task))
 		}
+	}
+}
+
+// limitBlackout cancels a copy whose blackout could pass the limit. It returns why, or "" if the copy goes on.
+func (d *Driver) limitBlackout(ctx context.Context, vm planner.VMID, o Order, c *Copy) string {
+	limit := d.agent.Policy().MaxBlackout
+	if max(c.Allowed, c.Next) <= limit {
+		return ""
+	}
+	if err := d.manager.CancelMove(ctx, o, c.Task); err != nil {
+		d.log.Warn("a copy that does not converge is not cancelled", "vm", vm, "err", err)
+		return ""
+	}
+	return fmt.Sprintf("the copy did not converge, and was cancelled before its blackout could pass planner.max_blackout of %s", limit)
+}
+
+// addMeasures adds to the result of a move what was measured of it.
+func (dep *departure) addMeasures(result *migration.Result, place *Place) {
+	c := &place.Copy
+	result.CopyTime, result.Blackout = c.Time, c.Blackout
+	if !dep.isSeenWhole || place.IsBack { // the time since the order is not that of the move
+		return
+	}
+	if result.MoveTime = time.Since(dep.Order.At); !dep.hasOwnLimit {
+		result.Bytes = cmp.Or(c.Bytes, dep.expectedBytes)
 	}
 }
 
@@ -184,6 +225,8 @@ func (d *Driver) concludeDeparture(ctx context.Context, vm planner.VMID, dep dep
 			"Unless somebody has stopped it, make sure that only one host has a process of it, if any, and resume or start it", dep.Order.To, place.Node))
 	case place.Node == dep.Order.To:
 		result.Outcome, reason = negotiate.OutcomeMoved, place.Failure
+	case place.IsBack:
+		result.Outcome, reason = negotiate.OutcomeMoved, api.ReasonMovedBack+" to "+place.Node+" at once, as a rule of the manager would do"
 	case place.Node == dep.Order.From:
 		result.Outcome, reason = negotiate.OutcomeAborted,
 			"the VM runs here: "+cmp.Or(failure, "the manager has lost its task, or does not say why it has ended")

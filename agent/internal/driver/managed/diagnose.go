@@ -1,10 +1,8 @@
 package managed
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"headroom/agent/platform"
 	"headroom/planner/hostname"
@@ -33,17 +31,5 @@ func Diagnose(ctx context.Context, m Manager, name string) []platform.Finding {
 		warn("name", fmt.Sprintf("the manager calls this host %s, and headroom %s: rules about it would not match", info.Node, name),
 			fmt.Sprintf("set mesh.name to %q", info.Node))
 	}
-	domains, _ := m.Domains(ctx)
-	stuck := slices.DeleteFunc(domains, func(d platform.Domain) bool { return !d.State.Live() || whyStays(&d) == "" })
-	if len(stuck) > 0 {
-		warn("VMs", fmt.Sprintf("%d cannot move, such as %s: %s", len(stuck), stuck[0].Name, whyStays(&stuck[0])), "`headroom vms` says why for each")
-	}
 	return out
-}
-
-func whyStays(d *platform.Domain) string {
-	if d.Metadata.MovesDisks {
-		return d.MigrationBlocker
-	}
-	return cmp.Or(d.MigrationBlocker, d.LocalDisks)
 }

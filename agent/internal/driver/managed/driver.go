@@ -92,7 +92,11 @@ func (d *Driver) addWork(do func(context.Context)) error {
 }
 
 // Traits are the manager's.
-func (d *Driver) Traits() driver.Traits { return d.manager.Traits() }
+func (d *Driver) Traits() driver.Traits {
+	t := d.manager.Traits()
+	t.IsManaged = true
+	return t
+}
 
 // Connected reports whether the manager answers.
 func (d *Driver) Connected() (bool, error) { return d.manager.Connected() }
@@ -122,6 +126,7 @@ func (d *Driver) Lookup(ctx context.Context, id string) (platform.Domain, bool, 
 func (d *Driver) completeDomain(dom *platform.Domain) {
 	// A host of the first release knows no platforms, and refuses a machine type that it lacks.
 	dom.MachineType = d.Traits().Name
+	claimVendor(dom, ReadProcessor())
 	r := d.records[planner.VMID(dom.ID)]
 	m := &dom.Metadata
 	m.Attempt, m.PreviousHost, m.RecentMigrations = uint64(r.Attempt), string(r.From), slices.Clone(r.Moves)
@@ -140,9 +145,6 @@ func (d *Driver) Memory(context.Context) (map[string]platform.MemoryStats, error
 // DirtyRate fails: only the manager talks to QEMU.
 func (d *Driver) DirtyRate(context.Context, string) (float64, error) { return 0, errors.ErrUnsupported }
 
-// CompareDisks finds no problem. The storage of a cluster is the manager's, and CheckMove asks about it.
-func (d *Driver) CompareDisks(context.Context, planner.Need) []string { return nil }
-
 // CompareHardware returns why a VM of another host could not run here.
 func (d *Driver) CompareHardware(_ context.Context, need planner.Need) []string {
 	switch info := d.info.Load(); {
@@ -155,7 +157,7 @@ func (d *Driver) CompareHardware(_ context.Context, need planner.Need) []string 
 	case info.Maintenance != "":
 		return []string{info.Maintenance}
 	}
-	return d.manager.Compare(&need)
+	return append(compareVendor(&need, ReadProcessor()), d.manager.Compare(&need)...)
 }
 
 // Guard is the same for all VMs.

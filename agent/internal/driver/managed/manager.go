@@ -12,7 +12,8 @@
 // agent that finds it there only follows: no move is ordered twice. And both hosts take the outcome
 // from the manager, so that neither waits for the other one's agent.
 //
-// No move is ever cancelled. That the VM never runs twice is the manager's guarantee.
+// A move is cancelled only for its blackout, and only if the manager calls that safe. That
+// the VM never runs twice is the manager's guarantee.
 package managed
 
 import (
@@ -41,6 +42,8 @@ type Manager interface {
 	// Compare returns why a VM of the same cluster could not run here. It asks nobody, and goes
 	// by the last HostInfo.
 	Compare(need *planner.Need) []string
+	// FreeSpace returns the bytes that a pool of this host has free. It reports false if it cannot tell.
+	FreeSpace(ctx context.Context, pool string) (float64, bool)
 	// CheckMove returns why the VM must not be ordered to a node at this moment.
 	CheckMove(ctx context.Context, reference, node string) error
 	// OrderMove asks once for a live move, and returns the manager's task. Unless the error wraps
@@ -48,6 +51,8 @@ type Manager interface {
 	OrderMove(ctx context.Context, o Order) (task string, err error)
 	// FollowMove says how the VM is. It may wait some seconds for the task of the order to end.
 	FollowMove(ctx context.Context, o Order) (Place, error)
+	// CancelMove ends the task of a Copy that has CanCancel.
+	CancelMove(ctx context.Context, o Order, task string) error
 
 	// Diagnose checks what the driver needs, for `headroom doctor`.
 	Diagnose(ctx context.Context) []platform.Finding
@@ -77,4 +82,22 @@ type Place struct {
 	Failure string
 	// Leftover says what a failed move has left behind, and what to do about it.
 	Leftover string
+	// IsBack says that the move has succeeded, and that the VM is at its source again.
+	IsBack bool
+	Copy   Copy
+}
+
+// Copy is what a manager tells the source about the copy of a VM. What is 0 is not known.
+type Copy struct {
+	Task string
+	// Percent and Speed (bytes/s) are those of a copy that runs.
+	Percent, Speed float64
+	// Bytes, Time and Blackout are those of a copy that has ended.
+	Bytes          uint64
+	Time, Blackout time.Duration
+	// Allowed is the blackout that the manager allows by now, if it has raised that because the copy does not converge.
+	// Next is what it is about to allow.
+	Allowed, Next time.Duration
+	// CanCancel says that the task can be ended at this moment without harm.
+	CanCancel bool
 }

@@ -13,7 +13,7 @@ import (
 	"headroom/agent/internal/driver/managed/managedtest"
 )
 
-// fakeAPI is node a, with more guests than the test leaves time to check. The first is under HA, which takes
+// fakeAPI is node a, with 100 guests. The first is under HA, which takes
 // half of a move to begin its copy.
 type fakeAPI struct {
 	lasts   time.Duration
@@ -50,7 +50,7 @@ func (f *fakeAPI) answerRequest(r *http.Request) string {
 		return fmt.Sprintf(`[{"vmid":100,"node":%q}]`, node)
 	case name == "qemu":
 		var guests []string
-		for i := range 30 {
+		for i := range 100 {
 			guests = append(guests, fmt.Sprintf(`{"vmid":%d,"pid":7}`, 100+i))
 		}
 		return "[" + strings.Join(guests, ",") + "]"
@@ -62,10 +62,7 @@ func (f *fakeAPI) answerRequest(r *http.Request) string {
 
 func TestCallsStayWithinTheirLimit(t *testing.T) {
 	managedtest.CheckCalls(t, func(t *testing.T, lasts time.Duration) managedtest.Subject {
-		m := New()
-		m.root, m.client.Transport = t.TempDir(), &fakeAPI{lasts: lasts}
-		writeFile(t, m, tokenFile, "headroom@pve!agent="+secret, 0o600)
-		writeFile(t, m, "proc/7/cmdline", "kvm", 0o600)
+		m := newNode(t, &fakeAPI{lasts: lasts})
 		return managedtest.Subject{Manager: m, Client: &m.client, From: "a", To: "b"}
 	})
 }

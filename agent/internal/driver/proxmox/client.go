@@ -1,21 +1,21 @@
 // Package proxmox is the managed.Manager for Proxmox VE. It asks the HTTP API of the local node, with
 // a token. Begin at New, then read guest.go.
 //
-// What takes a call for each VM is read in the background, slowly (details.go), so that the number of
-// calls in a minute does not depend on the number of VMs.
+// What takes a call for each VM is read in the background (details.go): at once for a VM that is new, and then
+// slowly, so that the calls of a calm minute do not depend on the number of VMs.
 package proxmox
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"maps"
 	"math"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -29,6 +29,7 @@ import (
 	"time"
 
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/driver/local"
 	"headroom/agent/internal/driver/rest"
 	"headroom/mesh/bounded"
 )
@@ -49,6 +50,7 @@ func IsInstalled() bool {
 // How long the answers are kept that change more seldom than the list of VMs (rest.ListAge).
 const (
 	clusterAge = 34 * time.Second
+	storageAge = time.Minute
 	optionsAge = 2 * time.Minute
 )
 
@@ -61,45 +63,60 @@ type Manager struct {
 	cluster  rest.Cache[cluster]
 	options  rest.Cache[options]
 	replicas rest.Cache[map[string][]string]
-	list     rest.Cache[[]guest]
+	list     rest.Cache[listing]
+	storages rest.Cache[[]storage]
 	// hasConntrack says that both nodes of the last CheckMove can move the state of a VM's firewall.
 	hasConntrack atomic.Bool
+	// certificate is the last one that pveproxy was seen to have.
+	certificate atomic.Pointer[x509.Certificate]
 
 	mu      sync.Mutex
 	details map[string]details // by Domain.ID; guarded by mu
+	locks   map[word]lock      // by vmid; guarded by mu
+	logs    map[word]taskLog   // of the copies that are followed, by vmid; guarded by mu
 }
 
 // New returns the manager of this host. It asks nothing yet.
 func New() *Manager {
-	m := &Manager{root: "/", details: map[string]details{}}
-	m.client = rest.Client{URL: address + "/api2/json", Budget: rest.Budget{MoveCalls: moveCalls}, Transport: &http.Transport{
-		// No certificate of a node has to name the loopback address, and any user could listen on the port
-		// while pveproxy is down. So the certificate must be the very one in the node's files.
-		TLSClientConfig: &tls.Config{InsecureSkipVerify: true, VerifyConnection: m.checkCertificate},
+	m := &Manager{root: "/", details: map[string]details{}, locks: map[word]lock{}, logs: map[word]taskLog{}}
+	m.client = rest.Client{URL: address + "/api2/json", Transport: &http.Transport{
+		DialTLSContext:  m.dialProxy,
 		IdleConnTimeout: 4 * time.Second, // pveproxy closes a connection after five
 	}}
 	return m
 }
 
-func (m *Manager) checkCertificate(s tls.ConnectionState) error {
-	var problem error
-	for _, name := range []string{"pveproxy-ssl.pem", "pve-ssl.pem"} {
-		text, err := bounded.ReadFile(filepath.Join(m.root, clusterDir, "local", name), bounded.MaxSecret)
-		for block, more := pem.Decode(text); block != nil; block, more = pem.Decode(more) {
-			if bytes.Equal(block.Bytes, s.PeerCertificates[0].Raw) {
-				return nil
-			}
-		}
-		problem = err
+// proxyUser is the ID of www-data, as which pveproxy runs. It is the same on every Debian.
+const proxyUser = 33
+
+// dialProxy connects to pveproxy and to nobody else. Any user could listen on the port while it is down, and the agent
+// may not read the node's certificate. So a certificate counts once the kernel has shown that pveproxy's user or root has it.
+func (m *Manager) dialProxy(ctx context.Context, network, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, rest.Timeout)
+	defer cancel()
+	conn, err := (&tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}).DialContext(ctx, network, address)
+	if err != nil {
+		return nil, &net.OpError{Op: "dial", Net: network, Err: err}
 	}
-	if problem != nil {
-		return fmt.Errorf("read the node's certificate: %w", problem)
+	shown := conn.(*tls.Conn).ConnectionState().PeerCertificates[0]
+	if shown.Equal(m.certificate.Load()) {
+		return conn, nil
 	}
-	return errors.New("the server's certificate is not the one in " + clusterDir + "/local: run systemctl restart pveproxy")
+	user, err := local.FindServerUser(filepath.Join(m.root, "proc"), conn.RemoteAddr().(*net.TCPAddr).AddrPort(), conn.LocalAddr().(*net.TCPAddr).AddrPort())
+	if err == nil && user != 0 && user != proxyUser {
+		err = fmt.Errorf("the server is not pveproxy, but a process of user %d", user)
+	}
+	if err != nil {
+		return nil, &net.OpError{Op: "dial", Net: network, Err: errors.Join(err, conn.Close())}
+	}
+	m.certificate.Store(shown)
+	return conn, nil
 }
 
-// Traits say that no move is cancelled. That of a guest under HA is a task of root, which the token may not stop.
-func (m *Manager) Traits() driver.Traits { return driver.Traits{Name: "proxmox", Address: address} }
+// Traits describe Proxmox VE.
+func (m *Manager) Traits() driver.Traits {
+	return driver.Traits{Name: "proxmox", Address: address, SetupTime: 15 * time.Second}
+}
 
 // Connected reports whether the API has answered the last time.
 func (m *Manager) Connected() (bool, error) {

@@ -1,19 +1,22 @@
 package proxmox
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"net"
-	"os"
-	"path/filepath"
+	"net/http"
+	"net/netip"
+	"net/url"
 	"regexp"
 	"slices"
-	"strings"
-	"sync"
+	"strconv"
 
+	"headroom/agent/internal/driver/managed"
+	"headroom/agent/internal/driver/rest"
 	"headroom/agent/platform"
 	"headroom/planner"
 )
@@ -26,11 +29,16 @@ type cluster struct {
 	ha         highAvailability
 	// replicas has the nodes to which the disks of a guest are replicated, by vmid.
 	replicas map[string][]string
+	// resources are the guests of all nodes, by vmid.
+	resources map[word]resource
+	// address is this node's in the cluster.
+	address netip.Addr
 }
 
 type statusEntry struct {
 	Type    string `json:"type"`
 	Name    word   `json:"name"`
+	Address string `json:"ip"`
 	Local   number `json:"local"`
 	Online  number `json:"online"`
 	Quorate number `json:"quorate"`
@@ -38,12 +46,83 @@ type statusEntry struct {
 
 // options are those of the datacenter.
 type options struct {
-	// CRS is an object, or in old versions a text.
-	CRS json.RawMessage `json:"crs"`
+	// Each of these is an object or a text, by version.
+	CRS       json.RawMessage `json:"crs"`
+	Migration json.RawMessage `json:"migration"`
+	Limits    json.RawMessage `json:"bwlimit"` // KiB/s
+	// copySpeed is that of the port over which this node copies, in bytes/s; 0: not known.
+	copySpeed float64
+}
+
+// findOption returns a value of an option.
+func findOption(option json.RawMessage, name string) string {
+	var object map[string]word
+	if json.Unmarshal(option, &object) == nil {
+		return string(object[name])
+	}
+	var text string
+	_ = json.Unmarshal(option, &text) // else it has no values
+	return findProperty(text, name)
+}
+
+// copyLimit returns the bytes/s that a copy may reach; 0: any.
+func (o options) copyLimit() float64 {
+	limit, _ := strconv.ParseUint(cmp.Or(findOption(o.Limits, "migration"), findOption(o.Limits, "default")), 10, 63)
+	return float64(limit) * 1024
+}
+
+// copyNetwork returns the network over which a node with an address copies.
+func (o options) copyNetwork(own netip.Addr) netip.Prefix {
+	if network, err := netip.ParsePrefix(findOption(o.Migration, "network")); err == nil {
+		return network
+	}
+	return netip.PrefixFrom(own, own.BitLen())
+}
+
+// resource is a VM or a container of any node. Its status is some seconds old.
+type resource struct {
+	VMID       word   `json:"vmid"`
+	Type       string `json:"type"` // "qemu" or "lxc"
+	Name       word   `json:"name"`
+	Node       word   `json:"node"`
+	Status     string `json:"status"`
+	IsTemplate number `json:"template"`
+}
+
+func (m *Manager) readResources(ctx context.Context) (map[word]resource, error) {
+	all, err := getFromAPI[[]resource](ctx, m, "/cluster/resources?type=vm")
+	out := make(map[word]resource, len(all))
+	for _, r := range all {
+		out[r.VMID] = r
+	}
+	return out, err
+}
+
+// storage is one of this node.
+type storage struct {
+	Name     word   `json:"storage"`
+	IsActive number `json:"active"`
+	Free     number `json:"avail"` // bytes
+}
+
+// FreeSpace can tell only of a storage on which the token has Datastore.Audit.
+func (m *Manager) FreeSpace(ctx context.Context, name string) (float64, bool) {
+	c, _ := m.cluster.Last()
+	all, _ := m.storages.Get(ctx, storageAge, func(ctx context.Context) ([]storage, error) {
+		all, err := getFromAPI[[]storage](ctx, m, "/nodes/"+url.PathEscape(c.node)+"/storage")
+		if rest.StatusOf(err) == http.StatusForbidden {
+			return nil, nil
+		}
+		return all, err
+	})
+	if i := slices.IndexFunc(all, func(s storage) bool { return string(s.Name) == name && s.IsActive != 0 }); i >= 0 {
+		return float64(all[i].Free), true
+	}
+	return 0, false
 }
 
 func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
-	return m.cluster.Get(ctx, m.client.StretchAge(clusterAge, 3), func(ctx context.Context) (cluster, error) {
+	return m.cluster.Get(ctx, clusterAge, func(ctx context.Context) (cluster, error) {
 		c := cluster{hasQuorum: true, online: map[string]bool{}}
 		status, err := getFromAPI[[]statusEntry](ctx, m, "/cluster/status")
 		if err != nil {
@@ -55,6 +134,7 @@ func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
 				c.name, c.hasQuorum = string(e.Name), e.Quorate != 0
 			case e.Local != 0:
 				c.node = string(e.Name)
+				c.address, _ = netip.ParseAddr(e.Address) // without it, the speed of copies is not known
 				fallthrough
 			default:
 				c.online[string(e.Name)] = e.Online != 0
@@ -63,7 +143,10 @@ func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
 		if c.node == "" {
 			return c, errors.New("the cluster's status does not name this node: see pvecm status")
 		}
-		if c.replicas, err = m.replicas.Get(ctx, m.client.StretchAge(optionsAge, 3), m.readReplicas); err != nil {
+		if c.replicas, err = m.replicas.Get(ctx, optionsAge, m.readReplicas); err != nil {
+			return c, err
+		}
+		if c.resources, err = m.readResources(ctx); err != nil {
 			return c, err
 		}
 		c.ha, err = m.readHA(ctx)
@@ -74,15 +157,17 @@ func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
 func (m *Manager) readReplicas(ctx context.Context) (map[string][]string, error) {
 	jobs, err := getFromAPI[[]struct {
 		Guest  word `json:"guest"`
+		Source word `json:"source"`
 		Target word `json:"target"`
 		Remove word `json:"remove_job"`
 	}](ctx, m, "/cluster/replication")
 	out := map[string][]string{}
 	for _, job := range jobs {
 		if job.Remove != "" { // the guest counts as replicated still
-			job.Target = ""
+			job.Source, job.Target = "", ""
 		}
-		out[string(job.Guest)] = append(out[string(job.Guest)], string(job.Target))
+		// A move swaps the two.
+		out[string(job.Guest)] = append(out[string(job.Guest)], string(job.Source), string(job.Target))
 	}
 	return out, err
 }
@@ -106,12 +191,8 @@ func (c *cluster) platformName() string {
 
 // isRebalancing reports whether HA moves guests by load.
 func (o options) isRebalancing() bool {
-	const key = "ha-auto-rebalance"
-	var settings map[string]number
-	if json.Unmarshal(o.CRS, &settings) == nil {
-		return settings[key] != 0
-	}
-	return findProperty(strings.Trim(string(o.CRS), `"`), key) == "1"
+	value := findOption(o.CRS, "ha-auto-rebalance")
+	return value == "1" || value == "true"
 }
 
 // HostInfo describes this node.
@@ -120,10 +201,15 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 	if err != nil {
 		return platform.HostInfo{}, err
 	}
-	o, err := m.options.Get(ctx, m.client.StretchAge(optionsAge, 1), func(ctx context.Context) (options, error) {
-		return getFromAPI[options](ctx, m, "/cluster/options")
+	o, err := m.options.Get(ctx, optionsAge, func(ctx context.Context) (options, error) {
+		o, err := getFromAPI[options](ctx, m, "/cluster/options")
+		o.copySpeed = managed.FindCopySpeed(o.copyNetwork(c.address))
+		return o, err
 	})
-	info := platform.HostInfo{Platform: c.platformName(), Node: c.node, CPUModel: readProcessor()}
+	info := platform.HostInfo{Platform: c.platformName(), Node: c.node, CPUModel: managed.ReadProcessor(), CopySpeed: o.copySpeed, CopyLimit: o.copyLimit()}
+	if err == nil {
+		info.OtherGuests, err = m.listOtherGuests(&c)
+	}
 	for _, name := range listInterfaces() {
 		if !guestInterface.MatchString(name) {
 			info.Networks = append(info.Networks, name)
@@ -160,20 +246,6 @@ func listInterfaces() []string {
 	return names
 }
 
-// readProcessor returns vendor, family and model. A guest with the CPU type host runs only on the same.
-var readProcessor = sync.OnceValue(func() string {
-	text, _ := os.ReadFile("/proc/cpuinfo")
-	first, _, _ := strings.Cut(string(text), "\n\n")
-	var parts []string
-	for line := range strings.Lines(first) {
-		key, value, _ := strings.Cut(line, ":")
-		if slices.Contains([]string{"vendor_id", "cpu family", "model", "CPU implementer", "CPU part"}, strings.TrimSpace(key)) {
-			parts = append(parts, strings.TrimSpace(value))
-		}
-	}
-	return strings.Join(parts, "-")
-})
-
 // claimRefusal says that the node in Place must not get the VM, and in Value why.
 const claimRefusal = "refusal"
 
@@ -205,11 +277,18 @@ func (m *Manager) Diagnose(ctx context.Context) []platform.Finding {
 	if len(domains) > 0 { // that shows whether the token may migrate
 		_, _, _ = m.Lookup(ctx, domains[0].ID)
 	}
-	running, _ := filepath.Glob(filepath.Join(m.root, "/run/qemu-server/[1-9]*[0-9].pid")) // not those of helpers, such as 100.swtpm.pid
-	if len(running) > len(domains) {
-		out = append(out, platform.Finding{Check: "token", Grade: platform.GradeWarn,
-			What: fmt.Sprintf("the token sees %d of the %d VMs that run here, and the others count as the host's own load", len(domains), len(running)),
-			Fix:  "give it VM.Audit on /vms"})
+	return append(out, m.diagnoseUnseen(&c, len(domains))...)
+}
+
+// diagnoseUnseen warns of VMs that the token may not see. One that it sees on another node is on its way.
+func (m *Manager) diagnoseUnseen(c *cluster, seen int) []platform.Finding {
+	others, _ := m.listOtherGuests(c) // HostInfo tells
+	unseen := slices.DeleteFunc(others, func(g platform.OtherGuest) bool {
+		return g.Kind != platform.GuestUnseen || c.resources[word(g.Name)].VMID != ""
+	})
+	if len(unseen) == 0 {
+		return nil
 	}
-	return out
+	return []platform.Finding{{Check: "token", Grade: platform.GradeWarn, Fix: "give it VM.Audit on /vms",
+		What: fmt.Sprintf("the token sees %d of the %d VMs that run here, and the others count as the host's own load", seen, seen+len(unseen))}}
 }

@@ -7,23 +7,25 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/driver/rest"
 	"headroom/agent/platform"
-	"headroom/planner"
+	"headroom/agent/units"
 )
 
 const (
-	// backgroundStep is the time between two steps in the background, and stepCalls what each costs. That is what
-	// the lists leave of the calls of a minute. After a step that had nothing to do comes idleStep.
+	// backgroundStep is the time between two VMs whose details are read again. That leaves room for the lists in the 30
+	// calls of a calm minute. After a step that had nothing to do comes idleStep.
 	backgroundStep = 15 * time.Second
-	stepCalls      = 2
-	idleStep       = 5 * time.Second
+	idleStep       = time.Second
 	// How long details are kept: of any VM, of one that they keep from moving, and of one that is about to move.
 	detailsAge   = time.Hour
 	blockedAge   = 3 * time.Minute
@@ -32,13 +34,16 @@ const (
 
 // details are what only a VM's configuration and Proxmox VE's check of a migration tell.
 type details struct {
-	read   time.Time // zero: not yet
-	pid    number
-	config map[string]word
-	check  precondition
+	read    time.Time // zero: not yet
+	keptFor time.Duration
+	pid     number
+	config  map[string]word
+	check   precondition
 	// problem is why they could not be read. isForbidden says that the token may not migrate the VM.
 	problem     string
 	isForbidden bool
+	// privateBridges are those of its bridges that end at this node.
+	privateBridges []string
 	// hasPast says that the VM's history needs nothing more of Proxmox VE.
 	hasPast bool
 }
@@ -55,19 +60,23 @@ type precondition struct {
 			Cause string `json:"cause"`
 		} `json:"blocking-ha-resources"`
 	} `json:"not_allowed_nodes"`
-	Allowed    []word `json:"allowed_nodes"`
-	LocalDisks []struct {
-		Volume string `json:"volid"`
-		Size   number `json:"size"`
-		IsCD   number `json:"cdrom"`
-		// Snapshots has the names of those that use the disk.
-		Snapshots map[string]number `json:"referenced_in_snapshot"`
-	} `json:"local_disks"`
+	Allowed        []word                     `json:"allowed_nodes"`
+	LocalDisks     []localDisk                `json:"local_disks"`
 	LocalResources []word                     `json:"local_resources"`
 	Mapped         map[string]json.RawMessage `json:"mapped-resource-info"`
 	Partners       []string                   `json:"dependent-ha-resources"`
 	// HasConntrack says that this node can send the state of the VM's firewall along.
 	HasConntrack number `json:"has-dbus-vmstate"`
+}
+
+type localDisk struct {
+	Volume string `json:"volid"`
+	Size   number `json:"size"`
+	IsCD   number `json:"cdrom"`
+	// MayReplicate says that a job of replication includes it, if the VM has one.
+	MayReplicate number `json:"replicate"`
+	// Snapshots has the names of those that use the disk.
+	Snapshots map[string]number `json:"referenced_in_snapshot"`
 }
 
 func (m *Manager) detailsOf(id string) details {
@@ -104,11 +113,23 @@ func (m *Manager) readDetails(ctx context.Context, node string, g *guest) error 
 	if err != nil {
 		d.problem = err.Error()
 	}
+	d.privateBridges = slices.DeleteFunc(d.listBridges(), func(b string) bool { return !managed.EndsAtHost(filepath.Join(m.root, "sys/class/net"), b) })
+	d.keptFor = d.maxAge()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	d.hasPast = m.details[g.id].hasPast
 	m.details[g.id] = d
 	return err
+}
+
+// listBridges returns those to which the VM is connected.
+func (d details) listBridges() (out []string) {
+	for _, key := range slices.Sorted(maps.Keys(d.config)) {
+		if bridge := findProperty(string(d.config[key]), "bridge"); strings.HasPrefix(key, "net") && bridge != "" && !slices.Contains(out, bridge) {
+			out = append(out, bridge)
+		}
+	}
+	return out
 }
 
 // deviceKey matches the settings that the check would find, if the token had the right to ask it.
@@ -126,9 +147,6 @@ func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) 
 		return
 	}
 	for _, key := range slices.Sorted(maps.Keys(d.config)) {
-		if bridge := findProperty(string(d.config[key]), "bridge"); strings.HasPrefix(key, "net") && bridge != "" && !slices.Contains(dom.Networks, bridge) {
-			dom.Networks = append(dom.Networks, bridge)
-		}
 		if key == "affinity" || strings.HasPrefix(key, "numa") && findProperty(string(d.config[key]), "hostnodes") != "" {
 			dom.Block(fmt.Sprintf("its setting %s binds it to CPUs or memory of this node: remove that, and restart it", key))
 		}
@@ -136,12 +154,18 @@ func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) 
 			dom.Block("it uses devices of this node: " + key)
 		}
 	}
+	if dom.Networks = d.listBridges(); len(d.privateBridges) > 0 && !dom.Metadata.LeavesPrivateNetworks {
+		dom.Block(fmt.Sprintf("its network %s ends at this node, so it would lose its connections: if that does no harm, give the VM the tag %s",
+			d.privateBridges[0], tagPrefix+"private-networks.leave"))
+	}
+	speed, _ := strconv.ParseUint(string(d.config["migrate_speed"]), 10, 32)
+	dom.CopyLimit = float64(speed) * units.MiB
 	size := d.config["hugepages"]
 	if dom.HugePageKiB = map[word]int{"2": 2 << 10, "1024": 1 << 20}[size]; size != "" && dom.HugePageKiB == 0 {
 		dom.Block(fmt.Sprintf("its setting hugepages is %s: choose one size, and restart it", size))
 	}
-	if d.isForbidden { // it is advised on, and an order would be refused
-		dom.Metadata.Mode = string(planner.ModeAdvise)
+	if d.isForbidden {
+		dom.AdviseOnly = "the token may not migrate it: give it VM.Migrate, as " + guide + " says"
 	}
 	d.check.addToDomain(dom, isReplicated)
 	for _, node := range slices.Sorted(maps.Keys(d.check.NotAllowed)) {
@@ -166,23 +190,25 @@ func (p *precondition) addToDomain(dom *platform.Domain, isReplicated bool) {
 	if slices.Sort(devices); len(devices) > 0 {
 		dom.Block("it uses devices of this node: " + strings.Join(slices.Compact(devices), ", "))
 	}
-	for _, disk := range p.LocalDisks {
+	// Their order differs from answer to answer.
+	for _, disk := range slices.SortedFunc(slices.Values(p.LocalDisks), func(a, b localDisk) int { return cmp.Compare(a.Volume, b.Volume) }) {
 		switch {
 		case disk.IsCD != 0 && cloudInitVolume.MatchString(disk.Volume): // it moves along by itself
 		case disk.IsCD != 0:
 			dom.Block(fmt.Sprintf("its CD %s is only on this node: eject it, and remove the snapshots that have it", disk.Volume))
 		case strings.HasPrefix(disk.Volume, "/") || linkedClone.MatchString(disk.Volume):
 			dom.Block(fmt.Sprintf("its disk %s is a device of this node or a linked clone: move the disk to another storage", disk.Volume))
-		case len(disk.Snapshots) > 0 && !isReplicated:
+		case isReplicated && disk.MayReplicate != 0: // the nodes that may get the VM have it, and get only its last changes
+		case len(disk.Snapshots) > 0:
 			dom.Block(fmt.Sprintf("its disk %s is only on this node and has snapshots: remove them, or replicate it", disk.Volume))
-		case disk.Size <= 0 && !isReplicated:
+		case disk.Size <= 0:
 			dom.Block(fmt.Sprintf("its disk %s is only on this node, and its size is not known: remove it if it is unused", disk.Volume))
 		default:
-			dom.Disks = append(dom.Disks, platform.Disk{Target: disk.Volume, Source: disk.Volume,
-				Image: &platform.Image{Format: platform.FormatRaw, Size: int64(disk.Size), Allocated: int64(disk.Size)}})
+			storage, _, _ := strings.Cut(disk.Volume, ":")
+			managed.AddCopiedDisk(dom, platform.Disk{Target: disk.Volume, Source: disk.Volume}, storage, int64(disk.Size))
 		}
 	}
-	if slices.SortFunc(dom.Disks, func(a, b platform.Disk) int { return cmp.Compare(a.Target, b.Target) }); len(dom.Disks) > 0 {
+	if len(dom.Disks) > 0 {
 		dom.LocalDisks = fmt.Sprintf("its disk %s is only on this node", dom.Disks[0].Source)
 		if !dom.Metadata.MovesDisks {
 			dom.LocalDisks += ": to copy it with each move, give the VM the tag " + tagPrefix + "disks.move"
@@ -201,33 +227,48 @@ func (p *precondition) describeLacks(node string) string {
 	return ""
 }
 
-// Run reads the details and the past of one VM after the other.
+// Run reads the details and the past of the VMs that are new, without a pause. Then it reads the details anew, slowly.
 func (m *Manager) Run(ctx context.Context, a driver.Agent) error {
+	var refreshed time.Time
 	for wait := idleStep; driver.Sleep(ctx, wait); {
 		c, _ := m.cluster.Last()
-		guests, err := m.list.Last()
-		if wait = idleStep; err != nil || !m.client.HasRoom(stepCalls) {
+		list, err := m.list.Last()
+		if wait = idleStep; err != nil {
 			continue
 		}
-		switch g, wantsPast := m.chooseGuest(guests); {
-		case g == nil:
+		m.watchLocks(ctx, a, c.node, list.running)
+		switch g, step := m.chooseGuest(list.running); {
+		case g == nil, step == stepRefresh && time.Since(refreshed) < backgroundStep:
 			continue
-		case wantsPast:
+		case step == stepPast:
 			err = m.importPast(ctx, a, c.node, g)
+		case step == stepRefresh:
+			refreshed = time.Now()
+			fallthrough
 		default:
 			err = m.readDetails(ctx, c.node, g)
 			a.RequestInventory()
 		}
-		if wait = backgroundStep; err != nil && ctx.Err() == nil {
+		if wait = 0; err != nil && ctx.Err() == nil {
+			wait = backgroundStep
 			a.Logger.Debug("not all is known of a VM, and it is asked for again", "err", err)
 		}
 	}
 	return nil
 }
 
+// step is what Run does for a VM.
+type step int
+
+const (
+	stepCheck step = iota
+	stepPast
+	stepRefresh
+)
+
 // chooseGuest returns the VM whose turn it is, or nil: first those that were never checked, then those without
 // a past, then that with the oldest details. It forgets the VMs that are gone.
-func (m *Manager) chooseGuest(guests []guest) (next *guest, wantsPast bool) {
+func (m *Manager) chooseGuest(guests []guest) (*guest, step) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	maps.DeleteFunc(m.details, func(id string, _ details) bool {
@@ -240,14 +281,17 @@ func (m *Manager) chooseGuest(guests []guest) (next *guest, wantsPast bool) {
 		switch {
 		case g.Lock != "": // the check would fail
 		case d.pid != g.PID:
-			return g, false
+			return g, stepCheck
 		case !d.hasPast && d.problem == "":
 			withoutPast = cmp.Or(withoutPast, g)
-		case time.Since(d.read) > d.maxAge() && (oldest == nil || d.read.Before(m.details[oldest.id].read)):
+		case time.Since(d.read) > d.keptFor && (oldest == nil || d.read.Before(m.details[oldest.id].read)):
 			oldest = g
 		}
 	}
-	return cmp.Or(withoutPast, oldest), withoutPast != nil
+	if withoutPast != nil {
+		return withoutPast, stepPast
+	}
+	return oldest, stepRefresh
 }
 
 func (d details) maxAge() time.Duration {
@@ -255,7 +299,7 @@ func (d details) maxAge() time.Duration {
 	switch d.addToDomain(&dom, &guest{PID: d.pid}, false); {
 	case d.problem != "":
 		return 2 * backgroundStep
-	case d.isForbidden || !dom.Migratable || len(dom.Hardware.Claims) > 0:
+	case d.isForbidden || !dom.Migratable || slices.ContainsFunc(dom.Hardware.Claims, func(c platform.Claim) bool { return c.Kind == claimRefusal }):
 		return blockedAge
 	}
 	return detailsAge

@@ -5,37 +5,53 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"headroom/agent/internal/driver/local"
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/driver/rest"
 	"headroom/agent/platform"
 	"headroom/agent/units"
 )
 
-// guest is a VM that runs, as its node lists it.
+// listing is the VMs of this node.
+type listing struct{ running, stopped []guest }
+
+// guest is a VM, as its node lists it.
 type guest struct {
-	VMID   word   `json:"vmid"`
-	Name   word   `json:"name"`
-	PID    number `json:"pid"`
-	CPUs   number `json:"cpus"`
-	Memory number `json:"maxmem"` // bytes
-	Lock   string `json:"lock"`
-	Tags   word   `json:"tags"`
+	VMID       word   `json:"vmid"`
+	Name       word   `json:"name"`
+	PID        number `json:"pid"`
+	CPUs       number `json:"cpus"`
+	Memory     number `json:"maxmem"` // bytes
+	Lock       string `json:"lock"`
+	Tags       word   `json:"tags"`
+	IsTemplate number `json:"template"`
 	// QMPStatus is only in the status of one guest.
 	QMPStatus string `json:"qmpstatus"`
 
 	// These are from the command line of its QEMU, which costs no call and shows no pending change.
 	id          string
 	usesHostCPU bool
+	// usesCeph says that QEMU itself reaches a disk over the network, and usesKernel that it writes to one through the kernel.
+	usesCeph, usesKernel bool
 }
+
+// These match the arguments of QEMU for disks: version 8 has -drive, and version 9 -blockdev with JSON.
+var (
+	cephDisk      = regexp.MustCompile(`\bfile=rbd:|"driver":"rbd"`)
+	kernelDisk    = regexp.MustCompile(`\bfile=/|"filename":"/`)
+	unwrittenDisk = regexp.MustCompile(`media=cdrom|readonly=on|"read-only":true`)
+)
 
 // readProcess reads the command line of a guest. It reports false if the process is gone.
 func (m *Manager) readProcess(g *guest) bool {
@@ -50,6 +66,9 @@ func (m *Manager) readProcess(g *guest) bool {
 			uuid = cmp.Or(uuid, findProperty(value, "uuid"))
 		case "-cpu":
 			g.usesHostCPU = model == "host" || model == "max"
+		case "-drive", "-blockdev":
+			g.usesCeph = g.usesCeph || cephDisk.MatchString(value)
+			g.usesKernel = g.usesKernel || kernelDisk.MatchString(value) && !unwrittenDisk.MatchString(value)
 		}
 	}
 	// A vmid is given again once its VM is removed, and a restored backup has the UUID of its original.
@@ -64,26 +83,65 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 	if err != nil {
 		return nil, err
 	}
-	guests, err := m.list.Get(ctx, m.client.StretchAge(rest.ListAge, 1), func(ctx context.Context) ([]guest, error) {
+	list, err := m.list.Get(ctx, rest.ListAge, func(ctx context.Context) (l listing, err error) {
 		all, err := getFromAPI[[]guest](ctx, m, "/nodes/"+url.PathEscape(c.node)+"/qemu")
-		var running []guest
+		slices.SortFunc(all, func(a, b guest) int { return cmp.Compare(a.VMID, b.VMID) })
 		for _, g := range all {
 			if g.PID > 0 && m.readProcess(&g) {
-				running = append(running, g)
+				l.running = append(l.running, g)
+			} else if g.IsTemplate == 0 {
+				l.stopped = append(l.stopped, g)
 			}
 		}
-		slices.SortFunc(running, func(a, b guest) int { return cmp.Compare(a.VMID, b.VMID) })
-		return running, err
+		return l, err
 	})
 	if err != nil {
 		return nil, err
 	}
+	guests := list.running
 	names, interfaces := nameGuests(guests), listInterfaces()
 	out := make([]platform.Domain, len(guests))
 	for i := range guests {
 		out[i] = m.newDomain(&c, &guests[i], names, interfaces)
 	}
 	return out, nil
+}
+
+// listOtherGuests returns the guests of this node beside the VMs that ran at the last list.
+func (m *Manager) listOtherGuests(c *cluster) (out []platform.OtherGuest, err error) {
+	list, _ := m.list.Last()
+	found, err := local.FindGuests(filepath.Join(m.root, "proc"))
+	running := map[word]bool{}
+	for _, g := range found {
+		vmid := word(g.Name)
+		running[vmid] = true
+		switch r, isKnown := c.resources[vmid]; {
+		case slices.ContainsFunc(list.running, func(listed guest) bool { return listed.VMID == vmid }):
+			continue
+		case g.Kind == platform.GuestContainer && isKnown:
+			g.Name, g.Advice = string(cmp.Or(r.Name, vmid)), fmt.Sprintf("with a restart, run pct migrate %s HOST --restart", vmid)
+		case isKnown:
+			g.Advice = "it has just started, is on its way, or is left of a failed move"
+		default:
+			g.Advice = "the token may not see it: give it VM.Audit on /vms"
+		}
+		out = append(out, g)
+	}
+	for _, g := range list.stopped {
+		if !running[g.VMID] {
+			out = append(out, newShutOff("qm", g.VMID, g.Name))
+		}
+	}
+	for _, vmid := range slices.Sorted(maps.Keys(c.resources)) {
+		if r := c.resources[vmid]; r.Type == "lxc" && string(r.Node) == c.node && r.IsTemplate == 0 && !running[vmid] {
+			out = append(out, newShutOff("pct", vmid, r.Name))
+		}
+	}
+	return out, err
+}
+
+func newShutOff(tool string, vmid, name word) platform.OtherGuest {
+	return platform.OtherGuest{Name: string(cmp.Or(name, vmid)), Kind: platform.GuestShutOff, Advice: fmt.Sprintf("%s migrate %s HOST", tool, vmid)}
 }
 
 // nameGuests returns the names by vmid. Proxmox VE lets guests share a name, and then the vmid is added.
@@ -111,7 +169,8 @@ func (m *Manager) ForgetDomains() { m.list.Forget() }
 
 // Lookup asks for the status and the details of a VM of the last list.
 func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool, error) {
-	guests, _ := m.list.Last()
+	list, _ := m.list.Last()
+	guests := list.running
 	i := slices.IndexFunc(guests, func(g guest) bool { return g.id == id })
 	if i < 0 {
 		return platform.Domain{}, false, nil
@@ -147,18 +206,38 @@ func (m *Manager) newDomain(c *cluster, g *guest, names map[string]string, inter
 		}
 	}
 	if g.usesHostCPU {
-		dom.CPUModel = cmp.Or(readProcessor(), "unknown")
+		dom.CPUModel = cmp.Or(managed.ReadProcessor(), "unknown")
 	}
 	if g.Lock != "" {
 		dom.Job = "its lock " + g.Lock
 	}
-	if g.QMPStatus != "" && g.QMPStatus != "running" {
-		dom.Job = cmp.Or(dom.Job, "its state "+g.QMPStatus)
+	if m.hasStaleLock(g) {
+		dom.Block(describeStaleLock(vmid, c.node))
+	}
+	if state := c.stateOf(g); state != "running" {
+		dom.Job = cmp.Or(dom.Job, "its state "+state)
+		if state == "paused" {
+			dom.State = platform.Paused
+		}
 	}
 	written := readTags(string(g.Tags))
 	c.applyHA(&dom, written)
 	managed.ReadRules(&dom, written)
 	m.detailsOf(g.id).addToDomain(&dom, g, c.replicas[vmid] != nil)
 	c.applyReplicas(&dom)
+	if g.usesCeph {
+		dom.Disks = append(dom.Disks, platform.Disk{Target: "ceph", Source: "Ceph", Identity: platform.NetworkIdentity + "rbd"})
+		if g.usesKernel {
+			dom.Disks = append(dom.Disks, platform.Disk{Target: "other", Source: "other storage"})
+		}
+	}
 	return dom
+}
+
+// stateOf returns what QEMU says of a VM that runs. The list of its node calls a paused one running.
+func (c *cluster) stateOf(g *guest) string {
+	if listed := c.resources[g.VMID].Status; g.QMPStatus == "" && slices.Contains([]string{"paused", "suspended", "io-error", "internal-error"}, listed) {
+		return listed
+	}
+	return cmp.Or(g.QMPStatus, "running")
 }

@@ -12,15 +12,16 @@ import (
 	"strings"
 	"time"
 
+	"headroom/agent/api"
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/driver/rest"
 	"headroom/agent/platform"
 )
 
-// CheckMove asks Proxmox VE's own check, and whether the VM runs: one that does not would move cold.
+// CheckMove reads HA anew, asks Proxmox VE's own check, and last whether the VM runs: that check lets a paused one pass.
 func (m *Manager) CheckMove(ctx context.Context, vmid, node string) error {
 	c, _ := m.cluster.Last()
-	ha, err := m.readServices(ctx)
+	ha, err := m.readHA(ctx)
 	if err != nil {
 		return err
 	}
@@ -34,6 +35,12 @@ func (m *Manager) CheckMove(ctx context.Context, vmid, node string) error {
 		return errors.New("HA has no active master, and would move the VM at some later time")
 	case isUnderHA && s.CRMState != "started":
 		return fmt.Errorf("HA has the VM in the state %s", s.State)
+	}
+	if c.ha = ha; isUnderHA {
+		if why := c.whyHAForbids(vmid, node); why != "" {
+			m.cluster.Forget()
+			return errors.New(why)
+		}
 	}
 	// Older nodes do not know this path.
 	there, _ := getFromAPI[precondition](ctx, m, "/nodes/"+url.PathEscape(node)+"/capabilities/qemu/migration")
@@ -57,7 +64,24 @@ func (m *Manager) CheckMove(ctx context.Context, vmid, node string) error {
 	case check.Allowed != nil && !slices.Contains(check.Allowed, word(node)):
 		return errors.New(cmp.Or(check.describeLacks(node), "Proxmox VE does not allow "+node))
 	}
-	return nil
+	g, err := getFromAPI[guest](ctx, m, guestPath(c.node, vmid)+"/status/current")
+	if err == nil && g.QMPStatus != "running" {
+		return fmt.Errorf("the VM waits until this ends: its state %s", g.QMPStatus)
+	}
+	return err
+}
+
+// whyHAForbids returns the rule of HA that keeps a VM from a node, or "". The check of a migration allows a node from
+// which HA would move the VM back at once.
+func (c *cluster) whyHAForbids(vmid, node string) string {
+	dom := platform.Domain{Reference: vmid, Migratable: true}
+	c.applyHA(&dom, map[string][]api.Rule{})
+	for _, claim := range dom.Hardware.Claims {
+		if claim.Place == node {
+			return claim.Value
+		}
+	}
+	return dom.MigrationBlocker
 }
 
 // firstProxyStatus begins the statuses with which pveproxy says that it got no answer itself.
@@ -66,7 +90,7 @@ const firstProxyStatus = 595
 // OrderMove returns the UPID of the task.
 func (m *Manager) OrderMove(ctx context.Context, o managed.Order) (string, error) {
 	form := url.Values{"target": {o.To}, "online": {"1"}}
-	if o.WithDisks {
+	if m.copiesDisks(o) {
 		form.Set("with-local-disks", "1")
 	}
 	if m.hasConntrack.Load() { // else a firewall may drop the VM's connections
@@ -79,10 +103,27 @@ func (m *Manager) OrderMove(ctx context.Context, o managed.Order) (string, error
 	return task, err
 }
 
+// copiesDisks reports whether a move sends disks, or their changes since the last replication.
+func (m *Manager) copiesDisks(o managed.Order) bool {
+	c, _ := m.cluster.Last()
+	return o.WithDisks || c.replicas[o.Reference] != nil
+}
+
+// CancelMove stops a task.
+func (m *Manager) CancelMove(ctx context.Context, o managed.Order, task string) error {
+	_, err := callAPI[word](ctx, m, http.MethodDelete, taskPath(o.From, task), nil)
+	return err
+}
+
+func taskPath(node, id string) string {
+	return "/nodes/" + url.PathEscape(node) + "/tasks/" + url.PathEscape(id)
+}
+
 // task is an entry in a node's list of tasks.
 type task struct {
 	ID     string `json:"upid"`
 	Type   string `json:"type"`
+	VMID   word   `json:"id"`
 	Status string `json:"status"` // RUNNING, OK, "WARNINGS: 1", or what went wrong
 	Ended  number `json:"endtime"`
 }
@@ -96,23 +137,20 @@ const (
 	haPatience = 150 * time.Second
 	// clockSlack is by how much the clocks of two nodes may differ.
 	clockSlack = 5 * time.Second
-	// moveCalls are those of two Lookups, CheckMove and OrderMove.
-	moveCalls = 8
-	// followCalls are those of FollowMove at the end of a move, the list of VMs after it, and one list meanwhile.
-	followCalls = 6
 )
 
 // FollowMove goes by the tasks of the VM at its source, and then by where the cluster has it.
 func (m *Manager) FollowMove(ctx context.Context, o managed.Order) (managed.Place, error) {
-	if err := m.client.AwaitRoom(ctx, followCalls); err != nil {
-		return managed.Place{}, err
-	}
 	query := url.Values{"vmid": {o.Reference}, "source": {"all"}, "since": {strconv.FormatInt(o.At.Add(-clockSlack).Unix(), 10)}}
 	tasks, err := getFromAPI[[]task](ctx, m, "/nodes/"+url.PathEscape(o.From)+"/tasks?"+query.Encode())
-	if c, _ := m.cluster.Last(); err != nil && (o.From == c.node || c.online[o.From]) { // a source that is dead moves nothing
+	c, _ := m.cluster.Last()
+	if err != nil && (o.From == c.node || c.online[o.From]) { // a source that is dead moves nothing
 		return managed.Place{}, err
 	}
-	place, request := readTasks(tasks, o.Task)
+	place, request, copying := readTasks(tasks, o.Task)
+	if copying != nil && o.From == c.node && o.To != "" {
+		m.addLog(ctx, o, copying, &place)
+	}
 	if place.IsMoving {
 		return place, nil
 	}
@@ -131,49 +169,60 @@ func (m *Manager) FollowMove(ctx context.Context, o managed.Order) (managed.Plac
 		}
 		place.Failure = "HA has not carried out the request: see journalctl -u pve-ha-crm on its master"
 	}
+	place.IsBack = copying != nil && place.Failure == "" && place.Node == o.From
 	return place, nil
 }
 
 // readTasks reads the tasks of a VM, newest first, down to that of the order if it is known. request is one
-// that HA has taken and not begun.
-func readTasks(tasks []task, ordered string) (place managed.Place, request *task) {
-	hasCopy := false
+// that HA has taken and not begun, and copying the last one that copies.
+func readTasks(tasks []task, ordered string) (place managed.Place, request, copying *task) {
 	for i := range tasks {
 		t := &tasks[i]
-		switch {
-		case t.Type != requestTask && t.Type != copyTask:
+		if t.Type == copyTask {
+			copying = cmp.Or(copying, t)
+		} else if t.Type != requestTask {
 			continue
+		}
+		switch {
 		case t.Status == "RUNNING":
-			return managed.Place{IsMoving: true}, nil
-		case t.Status != "OK" && !strings.HasPrefix(t.Status, "WARNINGS"):
-			place.Failure = cmp.Or(place.Failure, fmt.Sprintf("%.300s; see pvenode task log %s", t.Status, t.ID))
-		case t.Type == requestTask && !hasCopy:
+			return managed.Place{IsMoving: true}, nil, copying
+		case t.hasFailed():
+			place.Failure = cmp.Or(place.Failure, t.describeFailure(t.Status))
+		case copying == nil:
 			request = cmp.Or(request, t)
 		}
-		if hasCopy = hasCopy || t.Type == copyTask; t.ID == ordered {
+		if t.ID == ordered {
 			break
 		}
 	}
-	return place, request
+	return place, request, copying
 }
 
-// findGuest notes which node has a VM, and whether it runs there.
-func (m *Manager) findGuest(ctx context.Context, vmid string, place *managed.Place) error {
-	type resource struct {
-		VMID word `json:"vmid"`
-		Node word `json:"node"`
+func (t *task) hasFailed() bool {
+	return t.Status != "RUNNING" && t.Status != "OK" && !strings.HasPrefix(t.Status, "WARNINGS")
+}
+
+func (t *task) describeFailure(why string) string {
+	if why == "unexpected status" {
+		why = "the task was killed"
 	}
-	all, err := getFromAPI[[]resource](ctx, m, "/cluster/resources?type=vm")
-	i := slices.IndexFunc(all, func(r resource) bool { return string(r.VMID) == vmid })
-	if err != nil || i < 0 {
+	return fmt.Sprintf("%.300s; see pvenode task log '%s'", why, t.ID)
+}
+
+// findGuest notes which node has a VM, and whether it runs there. No task moves it.
+func (m *Manager) findGuest(ctx context.Context, vmid string, place *managed.Place) error {
+	all, err := m.readResources(ctx)
+	c, _ := m.cluster.Last()
+	if place.Node = string(all[word(vmid)].Node); err != nil || !c.online[place.Node] {
 		return err
 	}
-	if c, _ := m.cluster.Last(); !c.online[string(all[i].Node)] {
-		place.Node = string(all[i].Node)
-		return nil
+	g, err := getFromAPI[guest](ctx, m, guestPath(place.Node, vmid)+"/status/current")
+	// After a task that has succeeded, a VM is paused only because somebody has paused it.
+	place.IsLive = g.PID > 0 && (g.QMPStatus == "running" || g.QMPStatus == "suspended" || g.QMPStatus == "paused" && place.Failure == "")
+	if g.Lock == migrationLock && place.Failure != "" {
+		if place.Leftover = describeStaleLock(vmid, place.Node); place.Node == c.node {
+			m.noteStaleLock(word(vmid))
+		}
 	}
-	// The status in that list is some seconds old.
-	g, err := getFromAPI[guest](ctx, m, guestPath(string(all[i].Node), vmid)+"/status/current")
-	place.Node, place.IsLive = string(all[i].Node), g.PID > 0 && (g.QMPStatus == "running" || g.QMPStatus == "suspended")
 	return err
 }

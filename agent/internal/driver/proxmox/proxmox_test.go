@@ -1,13 +1,14 @@
 package proxmox
 
 import (
+	"encoding/binary"
 	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
 	"log"
 	"maps"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -19,6 +20,7 @@ import (
 
 	"headroom/agent/history"
 	"headroom/agent/internal/driver/managed"
+	"headroom/agent/internal/driver/rest"
 	"headroom/agent/internal/rules"
 	"headroom/agent/platform"
 )
@@ -112,23 +114,27 @@ func TestTokenIsReadOrRefusedWithoutItsSecret(t *testing.T) {
 	}
 }
 
-func TestTokenGoesOnlyToTheNodesCertificate(t *testing.T) {
+func TestTokenGoesOnlyToPveproxy(t *testing.T) {
 	var requests atomic.Int32
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { requests.Add(1); fmt.Fprint(w, `{"data":1}`) }))
+	m := New()
+	m.root, m.client.URL = t.TempDir(), "https://"+server.Listener.Addr().String()
+	var user atomic.Int32
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.Config.ConnState = func(c net.Conn, s http.ConnState) { // as the kernel would list it
+		if s == http.StateNew {
+			writeFile(t, m, "proc/net/tcp", fmt.Sprintf("0: %08[1]X:%04[2]X %08[1]X:%04[3]X 01 0:0 0:0 0 %[4]d 0 4711\n",
+				binary.NativeEndian.Uint32([]byte{127, 0, 0, 1}), c.LocalAddr().(*net.TCPAddr).Port, c.RemoteAddr().(*net.TCPAddr).Port, user.Load()), 0o600)
+		}
+	}
 	server.StartTLS()
 	defer server.Close()
-	m := New()
-	m.root, m.client.URL = t.TempDir(), server.URL
-	encode := func(der []byte) string {
-		return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
-	}
 	writeFile(t, m, tokenFile, "headroom@pve!agent="+secret, 0o600)
-	writeFile(t, m, clusterDir+"/local/pve-ssl.pem", encode([]byte("another")), 0o600)
-	if _, err := getFromAPI[int](t.Context(), m, "/version"); err == nil || requests.Load() > 0 {
+	user.Store(1000)
+	if _, err := getFromAPI[int](t.Context(), m, "/version"); !rest.WasNotSent(err) || !strings.Contains(err.Error(), "user 1000") || requests.Load() > 0 {
 		t.Errorf("%d requests, %v", requests.Load(), err)
 	}
-	writeFile(t, m, clusterDir+"/local/pveproxy-ssl.pem", encode(server.Certificate().Raw), 0o600)
+	user.Store(proxyUser)
 	if _, err := getFromAPI[int](t.Context(), m, "/version"); err != nil {
 		t.Error(err)
 	}
@@ -150,12 +156,12 @@ func TestRowsBecomeMeansOfFiveMinutes(t *testing.T) {
 func TestTasksAreRead(t *testing.T) {
 	request, old := task{ID: "ours", Type: requestTask, Status: "OK"}, task{ID: "old", Type: copyTask, Status: "migration aborted"}
 	for want, tasks := range map[string][]task{
-		"true false ":                            {{Type: copyTask, Status: "RUNNING"}, request},
-		"false true ":                            {{Type: "vncproxy", Status: "RUNNING"}, request, old},
-		"false false ":                           {{Type: copyTask, Status: "WARNINGS: 1"}, request, old},
-		"false false no; see pvenode task log t": {{ID: "t", Type: copyTask, Status: "no"}, request},
+		"true false ":  {{Type: copyTask, Status: "RUNNING"}, request},
+		"false true ":  {{Type: "vncproxy", Status: "RUNNING"}, request, old},
+		"false false ": {{Type: copyTask, Status: "WARNINGS: 1"}, request, old},
+		"false false no; see pvenode task log 't'": {{ID: "t", Type: copyTask, Status: "no"}, request},
 	} {
-		place, waiting := readTasks(tasks, "ours")
+		place, waiting, _ := readTasks(tasks, "ours")
 		if got := fmt.Sprint(place.IsMoving, waiting != nil, " "+place.Failure); got != want {
 			t.Errorf("%+v: %q, want %q", tasks, got, want)
 		}

@@ -1,4 +1,4 @@
-// Package rest asks a manager's HTTP API, counts the calls, and keeps the answers for a time. Begin at Client.
+// Package rest asks a manager's HTTP API, and keeps the answers for a time. Begin at Client.
 // It knows no manager, and must not import one.
 package rest
 
@@ -26,7 +26,6 @@ type Client struct {
 	Transport http.RoundTripper
 	// URL begins the address of each request.
 	URL string
-	Budget
 }
 
 // Answer is what came of a request.
@@ -50,7 +49,6 @@ func (c *Client) Call(ctx context.Context, method, path string, header http.Head
 	if idle, ok := c.Transport.(interface{ CloseIdleConnections() }); ok && request.Close {
 		idle.CloseIdleConnections()
 	}
-	c.noteCall()
 	response, err := c.Transport.RoundTrip(request)
 	if err != nil {
 		return Answer{}, err

@@ -24,6 +24,25 @@ func checkAgent(ctx context.Context, client *api.Client) Finding {
 	return newOK(check, fmt.Sprintf("runs in mode %s, %d of %d hosts alive", s.Mode, s.Mesh.Alive, s.Mesh.Members))
 }
 
+// checkVMsMove asks the agent, which alone has looked at all VMs, for those that cannot move.
+func checkVMsMove(ctx context.Context, client *api.Client) []Finding {
+	list, _ := client.VMs(ctx) // the check of the agent says why it has none
+	return warnOfStuckVMs(list)
+}
+
+func warnOfStuckVMs(list []api.VM) (out []Finding) {
+	const check, maxNamed = "VMs", 10
+	for i := range list {
+		if _, why, isStuck := strings.Cut(list[i].Busy, "cannot be moved: "); isStuck {
+			out = append(out, newWarning(check, list[i].Name+" cannot move: "+why, ""))
+		}
+	}
+	if more := len(out) - maxNamed; more > 0 {
+		out = append(out[:maxNamed], newWarning(check, fmt.Sprint(more, " more cannot move"), "`headroom vms` says why for each"))
+	}
+	return out
+}
+
 // FindRuleProblems returns the rules of this host's VMs that need a warning. An agent that cannot
 // tell them has none.
 func FindRuleProblems(ctx context.Context, client *api.Client) ([]api.CheckedRule, error) {

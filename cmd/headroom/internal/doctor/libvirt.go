@@ -14,7 +14,7 @@ import (
 // checkPlatform checks the manager of this host, or else its libvirt.
 func checkPlatform(ctx context.Context, cfg config.Config, o Options) []Finding {
 	if findings := agent.DiagnoseManager(ctx, cfg); len(findings) > 0 {
-		return findings
+		return append(findings, checkVMsMove(ctx, o.Client)...)
 	}
 	return []Finding{checkLibvirt(ctx, cfg), checkLibvirtLogs(hypervisor.DefaultLogDir), checkHook(cfg, o)}
 }

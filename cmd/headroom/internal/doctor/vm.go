@@ -18,11 +18,14 @@ func CheckDestinations(d api.Destinations) (findings []Finding, movable bool) {
 		}
 	}
 	add(d.Name, d.Obstacles)
-	accept := 0
+	accept, accepts := 0, "could take it now"
+	if len(d.Obstacles) > 0 {
+		accepts = "has room for it, once it can move"
+	}
 	for _, h := range d.Hosts {
 		if h.Accepts {
 			accept++
-			findings = append(findings, newOK(h.Host, "could take it now"))
+			findings = append(findings, newOK(h.Host, accepts))
 		}
 		add(h.Host, h.Obstacles)
 	}

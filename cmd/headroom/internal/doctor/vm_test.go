@@ -25,11 +25,19 @@ func TestDoctorOfAVM(t *testing.T) {
 			newFailure("h2", "needs memory", "move others"), newFailure("", "lacks a pool", "")}},
 		{"it has a snapshot", api.Destinations{Name: "web", Obstacles: []api.Obstacle{{Text: "has a snapshot"}}, Hosts: []api.Destination{free}},
 			false, []Finding{
-				newFailure("web", "has a snapshot", ""), newOK("h3", "could take it now")}},
+				newFailure("web", "has a snapshot", ""), newOK("h3", "has room for it, once it can move")}},
 	} {
 		got, movable := CheckDestinations(c.d)
 		if diff := cmp.Diff(c.want, got); diff != "" || movable != c.movable {
 			t.Errorf("%s: movable %t, findings (-want +got):\n%s", c.name, movable, diff)
 		}
+	}
+}
+
+func TestEachVMThatCannotMoveIsNamed(t *testing.T) {
+	got := warnOfStuckVMs([]api.VM{{Name: "a"}, {Name: "b", Busy: "its lock backup"}, {Name: "c", Busy: "cannot be moved: a CD"},
+		{Name: "d", Busy: "its pause; cannot be moved: a GPU"}})
+	if diff := cmp.Diff([]Finding{newWarning("VMs", "c cannot move: a CD", ""), newWarning("VMs", "d cannot move: a GPU", "")}, got); diff != "" {
+		t.Error(diff)
 	}
 }

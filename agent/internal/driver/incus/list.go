@@ -1,0 +1,151 @@
+package incus
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"headroom/agent/internal/driver/local"
+	"headroom/agent/platform"
+)
+
+// Incus asks all members for a list of instances, whatever its filter says. So the list is fetched only while something
+// changes on this host, as its files and sockets show. In calm, this member is asked about its instances in turn.
+
+const (
+	// settleTime is how long after a change the whole list is fetched. The files change before Incus says so.
+	settleTime = 30 * time.Second
+	// calmCalls is how many instances are asked about in place of one list.
+	calmCalls = 2
+)
+
+// listing is the instances of this host, and what is being done in the cluster.
+type listing struct {
+	instances  []instance
+	operations operations
+}
+
+// calm knows when something has last changed on this host.
+type calm struct {
+	mu      sync.Mutex
+	traces  string    // of the instances, at the last look; guarded by mu
+	changed time.Time // guarded by mu
+	turn    int       // counts the instances that were asked about; guarded by mu
+}
+
+func (c *calm) disturb() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.changed = time.Now()
+}
+
+// takeTurn returns the number of the next instance to ask about. It reports false if the whole list is needed.
+func (c *calm) takeTurn(traces string) (int, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if traces != c.traces {
+		c.traces, c.changed = traces, time.Now()
+	}
+	c.turn += calmCalls
+	return c.turn, time.Since(c.changed) > settleTime
+}
+
+// readTraces returns a text that changes when an instance of this host comes, goes, starts, stops or is configured.
+func (m *Manager) readTraces() (string, error) {
+	running, err := local.FindGuests(m.procDir)
+	var text strings.Builder
+	fmt.Fprintln(&text, running)
+	for _, kind := range []string{"virtual-machines", "containers"} {
+		links, errLinks := os.ReadDir(filepath.Join(m.dataDir, kind))
+		if !errors.Is(errLinks, fs.ErrNotExist) {
+			err = errors.Join(err, errLinks)
+		}
+		for _, link := range links {
+			fmt.Fprintln(&text, link.Name())
+			if file, err := os.Stat(filepath.Join(m.runDir, link.Name(), "qemu.pid")); err == nil {
+				fmt.Fprintln(&text, file.ModTime())
+			}
+			if file, err := os.Stat(filepath.Join(m.dataDir, kind, link.Name(), "backup.yaml")); err == nil {
+				fmt.Fprintln(&text, file.ModTime())
+			}
+		}
+	}
+	return text.String(), err
+}
+
+// readList returns the instances of this host, also those that are stopped.
+func (m *Manager) readList(ctx context.Context, c *cluster) (l listing, err error) {
+	last, errLast := m.list.Last()
+	traces, errTraces := m.readTraces()
+	others, errOthers := m.listOtherGuests(c)
+	isArriving := slices.ContainsFunc(others, func(g platform.OtherGuest) bool {
+		_, err := os.Stat(filepath.Join(m.runDir, g.Name))
+		return g.Kind == platform.GuestUnseen && err == nil
+	})
+	turn, isCalm := m.calm.takeTurn(traces)
+	if isCalm = isCalm && !isArriving && errors.Join(errLast, errTraces, errOthers) == nil; isCalm {
+		l.instances, isCalm = m.refreshSome(ctx, last.instances, turn)
+	}
+	if !isCalm {
+		path := "/1.0/instances?recursion=1&all-projects=true"
+		if c.server.Environment.IsClustered {
+			path += "&filter=" + url.QueryEscape("location eq "+c.nodeName())
+		}
+		if l.instances, err = getFromAPI[[]instance](ctx, m, path); err != nil {
+			return l, err
+		}
+	}
+	// That asks only the members that have operations. It fails while one of them dies, and CheckMove asks again.
+	l.operations, _ = m.readOperations(ctx)
+	return l, nil
+}
+
+// refreshSome asks about the instances whose turn it is. It reports false if one is not here any more.
+func (m *Manager) refreshSome(ctx context.Context, last []instance, turn int) ([]instance, bool) {
+	out := slices.Clone(last)
+	for i := range min(calmCalls, len(out)) {
+		old := &out[(turn+i)%len(out)]
+		in, err := getFromAPI[instance](ctx, m, pathOf(old.domainReference(), ""))
+		if err != nil || in.Location != old.Location {
+			return nil, false
+		}
+		*old = in
+	}
+	return out, true
+}
+
+// listOtherGuests returns the guests of this host beside the VMs that ran at the last list.
+func (m *Manager) listOtherGuests(c *cluster) (out []platform.OtherGuest, err error) {
+	list, _ := m.list.Last()
+	running := map[string]bool{}
+	for i := range list.instances {
+		in := &list.instances[i]
+		move := in.formatCommand("move", "--target HOST")
+		switch {
+		case in.Location != c.nodeName() && c.server.Environment.IsClustered:
+		case in.domainState() == platform.ShutOff:
+			out = append(out, platform.OtherGuest{Name: in.fullName(), Kind: platform.GuestShutOff, Advice: move})
+		case in.Type == "container":
+			running[in.fullName()] = true
+			out = append(out, platform.OtherGuest{Name: in.fullName(), Kind: platform.GuestContainer, Advice: in.adviseRestart(move, "")})
+		default:
+			running[in.fullName()] = c.hasVM(in) && in.domainState().Live()
+		}
+	}
+	found, err := local.FindGuests(m.procDir)
+	for _, g := range found {
+		if !running[g.Name] {
+			g.Advice = "Incus does not list it as running here: it is on its way, is left of a failed move, or belongs to another tool"
+			out = append(out, g)
+		}
+	}
+	return out, err
+}

@@ -1,0 +1,53 @@
+package libvirt
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"headroom/agent/internal/driver/local"
+	"headroom/agent/platform"
+)
+
+// listOtherGuests returns the guests of this host beside the VMs that ran at the last list.
+func (d *Driver) listOtherGuests() (out []platform.OtherGuest, err error) {
+	known := d.definitions.Load()
+	if known == nil {
+		return nil, nil
+	}
+	if d.name == platformName { // a simulated hypervisor has nothing to do with this host's processes
+		out, err = local.FindGuests("/proc")
+	}
+	return known.addOtherGuests(out), err
+}
+
+// addOtherGuests takes the listed VMs out of the guests that run, and adds those that are shut off.
+func (known *definitions) addOtherGuests(running []platform.OtherGuest) (out []platform.OtherGuest) {
+	for _, g := range running {
+		isListed := slices.ContainsFunc(known.running, func(name string) bool { return strings.HasPrefix(name, g.Name) })
+		switch {
+		case g.Kind == platform.GuestContainer:
+			g.Advice = "stop it or move it with the tool that has started it"
+		case isListed:
+			continue
+		default:
+			g.Advice = "libvirt does not show it to the agent: stop it or move it with the tool that has started it"
+		}
+		out = append(out, g)
+	}
+	for _, name := range known.shutOff {
+		out = append(out, platform.OtherGuest{Name: name, Kind: platform.GuestShutOff, Advice: fmt.Sprintf(
+			"if HOST has its disks: virsh migrate --offline --persistent --undefinesource --domain %s qemu+ssh://HOST/system", quoteForShell(name))})
+	}
+	return out
+}
+
+var plainWord = regexp.MustCompile(`^[\w.+-]+$`)
+
+func quoteForShell(word string) string {
+	if plainWord.MatchString(word) {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}

@@ -1,0 +1,26 @@
+package libvirt
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"headroom/agent/platform"
+)
+
+func TestGuestsBesideTheListedVMsAreNamed(t *testing.T) {
+	known := findDefinitions([]platform.Domain{
+		{ID: "1", Name: "a-name-of-more-than-twenty-letters", State: platform.Running},
+		{ID: "2", Name: "bob's files", State: platform.ShutOff, Persistent: true},
+		{ID: "3", Name: "left", State: platform.ShutOff, Persistent: true, Metadata: platform.Metadata{Lease: "l", From: "self"}},
+	}, "self")
+	others := known.addOtherGuests([]platform.OtherGuest{{Name: "a-name-of-more-than-", Kind: platform.GuestUnseen},
+		{Name: "hidden", Kind: platform.GuestUnseen}, {Name: "a", Kind: platform.GuestContainer}})
+	var got []string
+	for _, g := range others {
+		got = append(got, fmt.Sprint(g.Name, ": ", g.Kind))
+	}
+	if strings.Join(got, ", ") != "hidden: unseen, a: container, bob's files: shut off" || !strings.Contains(others[2].Advice, `--domain 'bob'\''s files' qemu`) {
+		t.Errorf("%q", others)
+	}
+}

@@ -1,0 +1,143 @@
+package proxmox
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"headroom/agent/internal/driver/managed"
+	"headroom/agent/units"
+)
+
+// taskLog is what the lines so far of the log of a copyTask have said.
+type taskLog struct {
+	task  string
+	lines int
+	// The times are the node's, without a zone. last is that of the last line that has one.
+	last, began, ended, raised time.Time
+
+	percent, speed    float64
+	memory, disks     float64 // bytes that were sent; those of disks only up to the last that is ready
+	blackout, allowed time.Duration
+	// isOver says that the memory is not being copied any more, for whatever reason.
+	isOver  bool
+	failure string // the first reason
+}
+
+const sizeForm = `([\d.]+ [KMGT]?i?B)`
+
+// logLines are the lines that say something, without their time.
+var logLines = []struct {
+	form *regexp.Regexp
+	note func(l *taskLog, values []string)
+}{
+	{regexp.MustCompile(`^(start migrate command|starting storage migration)`), func(l *taskLog, _ []string) { l.began = cmp.Or(l.began, l.last) }},
+	{regexp.MustCompile(`^migration active, transferred ` + sizeForm + ` of ` + sizeForm + ` VM-state, ` + sizeForm + `/s`), func(l *taskLog, v []string) {
+		l.memory, l.speed = parseSize(v[0]), parseSize(v[2])
+		l.percent = min(99, 100*l.memory/max(1, parseSize(v[1]))) // pages that are sent again count too
+	}},
+	{regexp.MustCompile(`^(?:mirror|drive)-\w+: transferred ` + sizeForm + ` of .*, ready$`), func(l *taskLog, v []string) { l.disks += parseSize(v[0]) }},
+	{regexp.MustCompile(`^auto-increased downtime to continue migration: (\d+) ms`), func(l *taskLog, v []string) {
+		l.allowed, l.raised = parseMilliseconds(v[0]), l.last
+	}},
+	{regexp.MustCompile(`^average migration speed: .* downtime (\d+) ms`), func(l *taskLog, v []string) {
+		l.blackout, l.isOver = parseMilliseconds(v[0]), true
+	}},
+	{regexp.MustCompile(`^migration completed, transferred ` + sizeForm), func(l *taskLog, v []string) { l.memory = parseSize(v[0]) }},
+	{regexp.MustCompile(`^migration status: completed`), func(l *taskLog, _ []string) { l.ended, l.isOver = l.last, true }},
+	{regexp.MustCompile(`^(?:migration status error: (?:failed - )?|ERROR: (?:migration aborted \(duration [\d:]+\): )?)(.+)`), func(l *taskLog, v []string) {
+		l.failure, l.isOver = cmp.Or(l.failure, v[0]), true
+	}},
+}
+
+func parseSize(text string) float64 {
+	size, _ := units.ParseSize(strings.ReplaceAll(text, " ", "")) // what is not understood is not known
+	return size
+}
+
+func parseMilliseconds(text string) time.Duration {
+	n, _ := strconv.ParseUint(text, 10, 32)
+	return time.Duration(n) * time.Millisecond
+}
+
+func (l *taskLog) addLine(line string) {
+	if at, err := time.Parse(time.DateTime, line[:min(len(line), len(time.DateTime))]); err == nil {
+		l.last, line = at, strings.TrimSpace(line[len(time.DateTime):])
+	}
+	for _, kind := range logLines {
+		if values := kind.form.FindStringSubmatch(line); values != nil {
+			kind.note(l, values[1:])
+		}
+	}
+}
+
+// stalledPasses is after how many passes over the memory the next raise of the blackout is near. Proxmox VE doubles it after
+// six that have not got shorter, and each takes longer than the blackout that is allowed.
+const stalledPasses = 3
+
+func (l *taskLog) describeCopy() managed.Copy {
+	c := managed.Copy{Task: l.task, Percent: l.percent, Speed: l.speed, Blackout: l.blackout}
+	if !l.began.IsZero() && l.ended.After(l.began) {
+		c.Bytes, c.Time = uint64(l.memory+l.disks), l.ended.Sub(l.began)
+	}
+	if !l.isOver {
+		if c.Allowed = l.allowed; l.last.Sub(l.raised) >= stalledPasses*l.allowed {
+			c.Next = 2 * l.allowed
+		}
+	}
+	return c
+}
+
+const (
+	// logPage is how many lines one call asks for, and maxLogPages how many calls read one log at a time.
+	logPage     = 1000
+	maxLogPages = 20
+	// maxLogs bounds the logs that are kept.
+	maxLogs = 64
+)
+
+// addLog adds to a place what the log of its task says. Only the lines that are new are fetched.
+func (m *Manager) addLog(ctx context.Context, o managed.Order, t *task, place *managed.Place) {
+	l, isCurrent := m.readLog(ctx, o.From, word(o.Reference), t.ID)
+	place.Copy = l.describeCopy()
+	// A task of HA is root's. And one that is stopped is killed after five seconds, too soon to clear disks away.
+	place.Copy.CanCancel = isCurrent && !l.isOver && t.ID == o.Task && !m.copiesDisks(o)
+	if t.hasFailed() && l.failure != "" {
+		place.Failure = t.describeFailure(l.failure)
+	}
+}
+
+// readLog reports false if it has not got to the last line.
+func (m *Manager) readLog(ctx context.Context, node string, vmid word, id string) (l taskLog, isCurrent bool) {
+	m.mu.Lock()
+	if l = m.logs[vmid]; l.task != id {
+		l = taskLog{task: id}
+	}
+	m.mu.Unlock()
+	for page := 0; page < maxLogPages && !isCurrent; page++ {
+		lines, err := getFromAPI[[]struct {
+			Text word `json:"t"`
+		}](ctx, m, fmt.Sprintf("%s/log?start=%d&limit=%d", taskPath(node, id), l.lines, logPage))
+		if err != nil { // the move is followed without it
+			break
+		}
+		for _, line := range lines {
+			if line.Text != "no content" { // stands for an empty log
+				l.addLine(string(line.Text))
+				l.lines++
+			}
+		}
+		isCurrent = len(lines) < logPage
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.logs) >= maxLogs { // one that is still needed is read anew
+		clear(m.logs)
+	}
+	m.logs[vmid] = l
+	return l, isCurrent
+}

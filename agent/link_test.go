@@ -1,0 +1,96 @@
+package agent
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/config"
+	"headroom/agent/internal/driver/managed"
+	"headroom/agent/platform"
+	"headroom/planner"
+)
+
+func TestManagerCopiesOverItsOwnLink(t *testing.T) {
+	s, err := newSettings(config.Default(), 50e9/8) // the ports of the VMs
+	if err != nil {
+		t.Fatal(err)
+	}
+	for want, info := range map[planner.BytesPerSecond]platform.HostInfo{
+		planner.DefaultPolicy().Bandwidth: {}, portShare * 125e6: {CopySpeed: 125e6}, 50 << 20: {CopySpeed: 125e6, CopyLimit: 50 << 20},
+	} {
+		if got := managedPolicy(s, &info).Bandwidth; got != want {
+			t.Errorf("%+v: %v bytes/s, want %v", info, got, want)
+		}
+	}
+	p := managedPolicy(s, &platform.HostInfo{CopySpeed: 125e6})
+	for _, gib := range []planner.MiB{3, 32, 128} {
+		if c := planner.PredictCopy(planner.VM{Memory: gib * 1024}, planner.Learned{}, "b", p); !c.Converges {
+			t.Errorf("%v GiB may not move over 1 Gbit/s: %+v", gib, c)
+		}
+	}
+}
+
+func TestOperatorIsNotRefusedForAnAssumedRate(t *testing.T) {
+	underManager(t, "advise", func(f *fleet, m *fakeManager, _ string) {
+		m.change(func() { m.info["h0"] = platform.HostInfo{CopySpeed: 1 << 16} })
+		f.runFor(10 * time.Second)
+		f.startMove(0, "h1")
+		if end := f.awaitEnd(); end.Outcome != "moved" {
+			t.Errorf("%+v", end)
+		}
+	})
+}
+
+func TestManagersMoveIsMeasured(t *testing.T) {
+	underManager(t, "advise", func(f *fleet, m *fakeManager, _ string) {
+		m.change(func() {
+			m.lasts, m.copy = 40*time.Second, managed.Copy{Percent: 40, Speed: 9e7, Bytes: 1e9, Time: 10 * time.Second, Blackout: 15 * time.Millisecond}
+		})
+		f.startMove(0, "h1")
+		f.runFor(5 * time.Second)
+		if now := latest(f.hosts[0].Migrations, 1)[0]; *now.ProgressPercent != 40 || *now.SpeedBps != 9e7 {
+			t.Errorf("%+v", now)
+		}
+		if end := f.awaitEnd(); *end.CopyS != 10 || *end.BlackoutMS != 15 || *end.SpeedBps != 1e8 {
+			t.Errorf("%+v", end)
+		}
+		f.runFor(10 * time.Second)
+		if l := f.hosts[0].agent.currentView().Host.Learned; len(l.Links) != 1 || l.Links[0].Bandwidth != 1e8 || l.SetupTime < 30*time.Second {
+			t.Errorf("%+v", l)
+		}
+	})
+}
+
+func TestCopyIsCancelledBeforeItsBlackoutIsTooLong(t *testing.T) {
+	const ms = time.Millisecond
+	for c, want := range map[managed.Copy]int{
+		{Allowed: 400 * ms, Next: 800 * ms, CanCancel: true}:  0,
+		{Allowed: 800 * ms, CanCancel: true}:                  0,
+		{Allowed: 800 * ms, Next: 1600 * ms, CanCancel: true}: 1,
+		{Allowed: 800 * ms, Next: 1600 * ms}:                  0,
+	} {
+		underManager(t, "advise", func(f *fleet, m *fakeManager, _ string) {
+			m.change(func() { m.copy, m.fails = c, true })
+			f.startMove(0, "h1")
+			if end := f.awaitEnd(); m.cancels != want || strings.Contains(end.Reason, "max_blackout") != (want > 0) {
+				t.Errorf("%+v: cancelled %d times: %s", c, m.cancels, end.Reason)
+			}
+		})
+	}
+}
+
+func TestDrainWaitsForOtherGuests(t *testing.T) {
+	underManager(t, "advise", func(f *fleet, m *fakeManager, _ string) {
+		for kind, isEmpty := range map[platform.GuestKind]bool{platform.GuestContainer: false, platform.GuestUnseen: false, platform.GuestShutOff: true} {
+			m.change(func() {
+				m.info["h1"] = platform.HostInfo{OtherGuests: []platform.OtherGuest{{Name: "dns", Kind: kind}}}
+			})
+			f.runFor(10 * time.Second)
+			if d, err := f.hosts[1].SetDrain(true, api.DrainRequest{}); err != nil || d.Done() != isEmpty || d.Others == nil {
+				t.Errorf("%s: %+v, %v", kind, d, err)
+			}
+		}
+	})
+}

@@ -1,0 +1,22 @@
+package platform
+
+// OtherGuest is a guest of a host that headroom does not move, because it is no VM that the platform lists as running.
+type OtherGuest struct {
+	Name string
+	Kind GuestKind
+	// Advice says how an operator moves it, with HOST for the destination, or what else to do.
+	Advice string
+}
+
+// GuestKind says why headroom does not move a guest.
+type GuestKind string
+
+// The kinds of other guests.
+const (
+	GuestContainer GuestKind = "container" // it runs
+	GuestUnseen    GuestKind = "unseen"    // a VM that runs, and that the platform does not show to the agent
+	GuestShutOff   GuestKind = "shut off"  // a VM or a container
+)
+
+// Runs reports whether the guest would be hit by a reboot of its host.
+func (g OtherGuest) Runs() bool { return g.Kind != GuestShutOff }

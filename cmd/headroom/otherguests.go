@@ -1,0 +1,39 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"headroom/agent/api"
+	"headroom/agent/platform"
+)
+
+// describeOtherGuests returns a line for each guest that a drain does not move, with what to do about it.
+func describeOtherGuests(others *api.OtherGuests) (lines []string) {
+	if others == nil {
+		return nil
+	}
+	for _, g := range slices.Concat(others.Running, others.ShutOff) {
+		what := map[platform.GuestKind]string{platform.GuestContainer: "is a container and runs on", platform.GuestShutOff: "is shut off and stays",
+			platform.GuestUnseen: "runs, and is not among the agent's VMs"}[platform.GuestKind(g.Kind)]
+		lines = append(lines, fmt.Sprintf("  %s %s: %s", g.Name, what, g.Advice))
+	}
+	return lines
+}
+
+// nameRunningGuests returns an addition to a line about the VMs that are left, or "".
+func nameRunningGuests(others *api.OtherGuests) string {
+	const maxNames = 5
+	if others == nil || len(others.Running) == 0 {
+		return ""
+	}
+	var names []string
+	for _, g := range others.Running[:min(maxNames, len(others.Running))] {
+		names = append(names, g.Name)
+	}
+	if more := len(others.Running) - maxNames; more > 0 {
+		names = append(names, fmt.Sprint(more, " more"))
+	}
+	return "; still running, and not moved by headroom: " + strings.Join(names, ", ")
+}
