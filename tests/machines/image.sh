@@ -2,7 +2,8 @@
 # image.sh RELEASE: build a whole Debian hypervisor in the current folder: RELEASE.raw is
 # its disk, RELEASE.vmlinuz and RELEASE.initrd start it, and qemu/ holds a QEMU that can
 # run it. Everything comes from this machine's Debian mirror. If RELEASE ends in -xen, the
-# machine is Domain-0 of RELEASE.xen. If it ends in -incus, it has Incus and no libvirt.
+# machine is Domain-0 of RELEASE.xen. If it ends in -incus, it has Incus and no libvirt, and
+# with -incus7 that is the one of the backports.
 set -euo pipefail
 release=$1
 suite=${release%-*}
@@ -39,10 +40,12 @@ packages=systemd-sysv,udev,dbus,kmod,procps,iproute2,iputils-ping,openssh-server
 packages+=,linux-image-amd64,apparmor,apparmor-utils,man-db,bash-completion
 packages+=,dnsmasq-base
 libvirt=libvirt-daemon-system,libvirt-clients
+incus=ovmf,qemu-utils,qemu-system-modules-spice,curl,jq
 case $release in
   *-xen) packages+=,$libvirt,xen-system-amd64,libvirt-daemon-driver-xen ;;
   # Without the modules for SPICE, which incus does not depend on, no VM starts.
-  *-incus) packages+=,incus,ovmf,qemu-utils,qemu-system-modules-spice,curl,jq ;;
+  *-incus) packages+=,incus,$incus ;;
+  *-incus7) packages+=,incus/$suite-backports,incus-base/$suite-backports,incus-client/$suite-backports,$incus ;;
   *) packages+=,$libvirt,qemu-system-x86,qemu-utils ;;
 esac
 
@@ -52,6 +55,7 @@ initramfs='cd "$1" && mkdir -p etc/initramfs-tools/conf.d usr/share/initramfs-to
   printf "%s\n" virtio_pci virtio_blk virtio_net ext4 >usr/share/initramfs-tools/modules.d/machines'
 
 sed "s/bookworm/$suite/g" $sources >"$release.sources"
+[[ $release != *-incus7 ]] || sed -i "s/^Suites: $suite .*/& $suite-backports/" "$release.sources"
 mmdebstrap --variant=apt --include="$packages" \
   --aptopt='APT::Install-Recommends "false"' \
   --dpkgopt='path-exclude=/usr/share/locale/*' --dpkgopt='path-exclude=/usr/share/doc/*' \
@@ -68,8 +72,8 @@ printf '/dev/vda / ext4 defaults,noatime 0 1\n' >"$root/etc/fstab"
 printf '127.0.0.1 localhost\n' >"$root/etc/hosts"
 for i in {1..8}; do printf '10.77.0.1%d hv%d\n' "$i" "$i"; done >>"$root/etc/hosts"
 chroot "$root" systemctl -q enable systemd-networkd
-if [[ $release == *-incus ]]; then
-  rm "$root/usr/libexec/incus/incus-agent" # its 15 MB would travel with every VM
+if [[ $release == *-incus* ]]; then
+  rm -f "$root/usr/libexec/incus/incus-agent" # its 15 MB would travel with every VM
   : >"$root/etc/resolv.conf"               # incusd looks for its image server at each start
 else
   # The machines reach each other's libvirtd by plain TCP, without certificates.

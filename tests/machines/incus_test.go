@@ -3,6 +3,7 @@ package machines_test
 import (
 	"context"
 	"errors"
+	"flag"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,10 +13,13 @@ import (
 	"headroom/tests/machines"
 )
 
+var incusRelease = flag.String("incus", string(machines.TrixieIncus), "the release for TestIncusOnDebian, such as "+string(machines.TrixieIncus7))
+
 // TestIncusOnDebian installs the package on a cluster of Incus, as docs/guide/incus.md says. Then a VM
 // is refused, one leaves before its job, and it is drained back while its agent is killed.
 func TestIncusOnDebian(t *testing.T) {
-	g := startMachines(t, machines.TrixieIncus, machines.TrixieIncus)
+	release := machines.Release(*incusRelease)
+	g := startMachines(t, release, release)
 	first, second := g.Machine(1), g.Machine(2)
 	if err := g.FormIncusCluster(t.Context()); err != nil {
 		t.Fatal(err)
@@ -47,6 +51,26 @@ func TestIncusOnDebian(t *testing.T) {
 	awaitLog(t, second, `"migration ended" vm=batch from=hv2 .* outcome=moved`)
 	checkCountsOn(t, "batch", first, second)
 	checkJournals(t, first, second)
+	checkCannotReadKeysOfProxmox(t, second)
+}
+
+// checkCannotReadKeysOfProxmox makes a machine look like a node of Proxmox VE, and reads its key with the user, the mounts and
+// the capabilities of the agent. The folder is mounted after the agent's start, as when pmxcfs restarts.
+func checkCannotReadKeysOfProxmox(t *testing.T, m *machines.Machine) {
+	t.Helper()
+	const mount = "mount -t tmpfs -o mode=755 pve /etc/pve && install -d -m 700 /etc/pve/priv && echo secret >/etc/pve/priv/authkey.key"
+	const read = `pid=$(systemctl show -P MainPID headroom)
+		caps=$(grep CapEff /proc/$pid/status | { read _ bits; for n in $(seq 0 40); do (( 0x$bits >> n & 1 )) && printf ,+cap_$n; done; })
+		nsenter -t $pid -m setpriv --reuid headroom --regid headroom --init-groups --inh-caps -all$caps --ambient-caps -all$caps \
+			cat /etc/pve/priv/authkey.key /proc/1/root/etc/pve/priv/authkey.key 2>&1 || true`
+	if out := run(t, m, "mkdir /etc/pve && "+mount+"\n"+read); !strings.Contains(out, "secret") {
+		t.Errorf("control: with the capabilities that libvirt needs: %s", out)
+	}
+	run(t, m, "systemctl daemon-reload && systemctl restart headroom && umount /etc/pve && "+mount)
+	if out := run(t, m, read); strings.Count(out, "Permission denied") != 2 {
+		t.Errorf("on a node: %s", out)
+	}
+	waitFor(t, m, time.Minute, "headroom status | grep Sampler: | grep -v procfs")
 }
 
 func awaitLog(t *testing.T, m *machines.Machine, pattern string) {

@@ -18,11 +18,15 @@ const (
 	BookwormXen Release = "bookworm-xen"
 	// TrixieIncus is Debian 13 with Incus 6.0, instead of libvirt.
 	TrixieIncus Release = "trixie-incus"
+	// TrixieIncus7 has Incus 7 of the backports.
+	TrixieIncus7 Release = "trixie-incus7"
 )
+
+func (r Release) hasIncus() bool { return r == TrixieIncus || r == TrixieIncus7 }
 
 // askDaemon returns a command that succeeds when libvirt or Incus answers.
 func (r Release) askDaemon() string {
-	if r == TrixieIncus {
+	if r.hasIncus() {
 		return "curl -sf --unix-socket " + incusSocket + " http://incus/1.0 >/dev/null"
 	}
 	return "virsh list >/dev/null"
@@ -30,7 +34,7 @@ func (r Release) askDaemon() string {
 
 // examineQEMU returns a command that succeeds when libvirt or Incus has found out what QEMU can do.
 func (r Release) examineQEMU() string {
-	if r == TrixieIncus { // at its start, incusd gives QEMU five seconds, and refuses all VMs if that was too short
+	if r.hasIncus() { // at its start, incusd gives QEMU five seconds, and refuses all VMs if that was too short
 		return "{ incus query /1.0 | grep -q '\"driver\": .*qemu' || { systemctl restart incus; false; }; }"
 	}
 	return "virsh domcapabilities >/dev/null"

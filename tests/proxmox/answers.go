@@ -15,7 +15,7 @@ func (c *Cluster) getStatus(r *request) (any, error) {
 	out := []object{{"type": "cluster", "id": "cluster", "name": "stand-in", "nodes": len(c.nodeNames()), "version": 3, "quorate": toNumber(c.hasQuorum)}}
 	for i, node := range c.nodeNames() {
 		out = append(out, object{"type": "node", "id": "node/" + node, "name": node,
-			"nodeid": i + 1, "level": "", "online": 1, "local": toNumber(node == r.local)})
+			"nodeid": i + 1, "level": "", "ip": fmt.Sprint("127.0.0.", i+2), "online": 1, "local": toNumber(node == r.local)})
 	}
 	return out, nil
 }
@@ -23,7 +23,7 @@ func (c *Cluster) getStatus(r *request) (any, error) {
 func (c *Cluster) getOptions(*request) (any, error) {
 	out := object{"keyboard": "en-us", "allowed-tags": []string{}}
 	if c.rebalances {
-		out["crs"] = object{"ha": "dynamic", "ha-auto-rebalance": "1"}
+		out["crs"] = object{"ha": "dynamic", "ha-auto-rebalance": 1}
 	}
 	return out, nil
 }
@@ -38,8 +38,16 @@ func (c *Cluster) listVisible() []*guest {
 
 func (c *Cluster) listResources(*request) (any, error) {
 	out := []object{}
-	for _, g := range c.listVisible() { // the status comes from statistics, which lag
-		out = append(out, object{"id": fmt.Sprint("qemu/", g.vmid), "type": "qemu", "vmid": g.vmid, "node": g.node, "status": "unknown"})
+	for _, g := range c.listVisible() {
+		o := describeGuest(g)
+		delete(o, "pid")
+		maps.Copy(o, object{"id": fmt.Sprint("qemu/", g.vmid), "type": "qemu", "node": g.node, "template": 0})
+		if out = append(out, o); g.isPaused {
+			o["status"] = "paused"
+		}
+	}
+	for vmid := range c.containers {
+		out = append(out, object{"id": fmt.Sprint("lxc/", vmid), "type": "lxc", "vmid": vmid, "name": "dns", "node": "h0", "status": "running", "template": 0})
 	}
 	return out, nil
 }
@@ -48,7 +56,7 @@ func (c *Cluster) listReplication(*request) (any, error) {
 	out := []object{}
 	for _, g := range c.listVisible() {
 		for i, node := range g.replicas {
-			out = append(out, object{"id": fmt.Sprint(g.vmid, "-", i), "type": "local", "guest": g.vmid, "jobnum": i, "target": node})
+			out = append(out, object{"id": fmt.Sprint(g.vmid, "-", i), "type": "local", "guest": g.vmid, "jobnum": i, "source": g.node, "target": node})
 		}
 	}
 	return out, nil
@@ -56,7 +64,11 @@ func (c *Cluster) listReplication(*request) (any, error) {
 
 func (c *Cluster) getHAStatus(r *request) (any, error) {
 	now := time.Now().Format(time.ANSIC)
-	out := []object{{"id": "quorum", "type": "quorum", "node": r.local, "status": "OK", "quorate": toNumber(c.hasQuorum)},
+	quorum := object{"id": "quorum", "type": "quorum", "node": r.local, "status": "OK", "quorate": toNumber(c.hasQuorum)}
+	if len(c.modes) == 0 && !slices.ContainsFunc(slices.Collect(maps.Values(c.guests)), func(g *guest) bool { return g.haState != "" }) {
+		return []object{quorum, {"id": "fencing", "type": "fencing", "node": "h0", "status": "standby (CRM watchdog standby)", "armed-state": "standby"}}, nil
+	}
+	out := []object{quorum,
 		{"id": "master", "type": "master", "node": "h0", "status": fmt.Sprintf("h0 (%s, %s)", cmp.Or(c.modes["master"], "active"), now)},
 		{"id": "fencing", "type": "fencing", "node": "h0", "status": "armed (CRM watchdog active)", "armed-state": "armed"}}
 	for _, node := range c.nodeNames() {
@@ -89,10 +101,8 @@ func (c *Cluster) listTasks(r *request) (any, error) {
 		if t.node != r.PathValue("node") || t.begun.Unix() < since || r.Form.Has("vmid") && r.FormValue("vmid") != fmt.Sprint(t.vmid) {
 			continue
 		}
-		o := object{"upid": t.upid(), "node": t.node, "type": t.kind, "id": fmt.Sprint(t.vmid), "user": t.user, "pid": t.pid, "pstart": t.pid,
-			"starttime": t.begun.Unix(), "status": cmp.Or(t.status, "RUNNING")}
-		if t.status != "" {
-			o["endtime"], ended = t.ended.Unix(), append(ended, o)
+		if o := t.describe(); t.status != "" {
+			ended = append(ended, o)
 		} else if source := r.FormValue("source"); source == "all" || source == "active" {
 			running = append(running, o)
 		}
@@ -100,8 +110,58 @@ func (c *Cluster) listTasks(r *request) (any, error) {
 	return slices.Concat([]object{}, running, ended), nil
 }
 
+func (c *Cluster) listClusterTasks(*request) (any, error) {
+	out := []object{}
+	for _, t := range slices.Backward(c.tasks) {
+		out = append(out, t.describe())
+	}
+	return out, nil
+}
+
+func (c *Cluster) findTask(r *request) (*task, error) {
+	if i := slices.IndexFunc(c.tasks, func(t *task) bool { return t.upid() == r.PathValue("upid") }); i >= 0 {
+		return c.tasks[i], nil
+	}
+	return nil, newServerError("no such task")
+}
+
+func (c *Cluster) getLog(r *request) (any, error) {
+	t, err := c.findTask(r)
+	if err != nil {
+		return nil, err
+	}
+	if len(t.log) == 0 {
+		return []object{{"n": 1, "t": "no content"}}, nil
+	}
+	start, _ := strconv.Atoi(r.FormValue("start"))
+	limit, _ := strconv.Atoi(cmp.Or(r.FormValue("limit"), "50"))
+	out := []object{}
+	for n := start; n < min(len(t.log), start+limit); n++ {
+		out = append(out, object{"n": n + 1, "t": t.log[n]})
+	}
+	return out, nil
+}
+
+func (c *Cluster) stopTask(r *request) (any, error) {
+	t, err := c.findTask(r)
+	if err == nil && t.user != tokenUser {
+		err = &refusal{http.StatusForbidden, fmt.Sprintf("Permission check failed (/nodes/%s, Sys.Modify)", t.node)}
+	}
+	if err == nil {
+		t.isStopped = true
+	}
+	return nil, err
+}
+
+func (c *Cluster) listStorages(*request) (any, error) {
+	if !slices.Contains(c.rights, "Datastore.Audit") {
+		return []object{}, nil
+	}
+	return []object{{"storage": "local-lvm", "active": 1, "enabled": 1, "shared": 0, "avail": c.freeSpace}}, nil
+}
+
 func describeGuest(g *guest) object {
-	out := object{"vmid": g.vmid, "name": g.config["name"], "status": "stopped", "cpus": 1, "maxmem": 32 << 20, "uptime": 0, "cpu": 0, "mem": 0}
+	out := object{"vmid": g.vmid, "name": g.config["name"], "status": "stopped", "cpus": 1, "maxmem": g.memoryMiB << 20, "uptime": 0, "cpu": 0, "mem": 0}
 	if g.process != nil {
 		out["status"], out["pid"] = "running", g.process.cmd.Process.Pid
 	}
@@ -175,9 +235,13 @@ func (c *Cluster) checkMigration(r *request) (any, error) {
 			allowed = append(allowed, node)
 		}
 	}
-	return object{"running": toNumber(g.process != nil), "allowed_nodes": allowed, "not_allowed_nodes": others,
+	out := object{"running": toNumber(g.process != nil), "allowed_nodes": allowed, "not_allowed_nodes": others,
 		"local_disks": append([]object{}, g.localDisks...), "local_resources": append([]string{}, g.devices...),
-		"mapped-resources": []string{}, "mapped-resource-info": object{}, "has-dbus-vmstate": 1, "dependent-ha-resources": c.listBound(g, "positive")}, nil
+		"mapped-resources": []string{}, "mapped-resource-info": object{}, "has-dbus-vmstate": 1}
+	if g.haState != "" {
+		out["dependent-ha-resources"] = c.listBound(g, "positive")
+	}
+	return out, nil
 }
 
 // listBound returns the other resources in a guest's rules of resource affinity.
@@ -208,5 +272,5 @@ func (c *Cluster) orderMigration(r *request) (any, error) {
 	case slices.Contains(g.lacksStorage, to):
 		return nil, newServerError("storage 'fast' is not available on node '%s'", to)
 	}
-	return c.startMigration(g, to, "headroom@pve!agent", r.FormValue("with-local-disks") == "1").upid(), nil
+	return c.startMigration(g, to, tokenUser, r.FormValue("with-local-disks") == "1").upid(), nil
 }

@@ -49,12 +49,23 @@ var methods = []method{
 	{"GET /cluster/ha/rules", "Sys.Audit", (*Cluster).listRules},
 	{"GET /nodes/{node}/capabilities/qemu/migration", "Sys.Audit", func(*Cluster, *request) (any, error) { return object{"has-dbus-vmstate": true}, nil }},
 	{"GET /nodes/{node}/tasks", "", (*Cluster).listTasks},
+	{"GET /cluster/tasks", "", (*Cluster).listClusterTasks},
+	{"GET /nodes/{node}/tasks/{upid}/log", "", (*Cluster).getLog},
+	{"DELETE /nodes/{node}/tasks/{upid}", "", (*Cluster).stopTask},
+	{"GET /nodes/{node}/storage", "", (*Cluster).listStorages},
 	{"GET /nodes/{node}/qemu", "", (*Cluster).listGuests},
 	{"GET /nodes/{node}/qemu/{vmid}/config", "VM.Audit", func(_ *Cluster, r *request) (any, error) { return r.guest.config, nil }},
 	{"GET /nodes/{node}/qemu/{vmid}/status/current", "VM.Audit", (*Cluster).getGuest},
 	{"GET /nodes/{node}/qemu/{vmid}/rrddata", "VM.Audit", (*Cluster).getRRD},
 	{"GET /nodes/{node}/qemu/{vmid}/migrate", "VM.Migrate", (*Cluster).checkMigration},
 	{"POST /nodes/{node}/qemu/{vmid}/migrate", "VM.Migrate", (*Cluster).orderMigration},
+}
+
+// answerTimes are those that a real node took.
+var answerTimes = map[string]time.Duration{
+	"GET /nodes/{node}/qemu/{vmid}/config":  5 * time.Millisecond,
+	"GET /nodes/{node}/qemu/{vmid}/migrate": 39 * time.Millisecond,
+	"GET /nodes/{node}/qemu/{vmid}/rrddata": 128 * time.Millisecond,
 }
 
 func (c *Cluster) newHandler(node string) http.Handler {
@@ -79,7 +90,7 @@ func (c *Cluster) serve(w http.ResponseWriter, r *request, m method) {
 			c.schemaErrors = append(c.schemaErrors, fmt.Sprintf("%s %s: %v", r.Method, r.URL, err))
 		}
 	})
-	time.Sleep(delay)
+	time.Sleep(delay + answerTimes[m.pattern])
 	status, body := http.StatusOK, []byte(nil)
 	c.change(func() {
 		if isDropped {

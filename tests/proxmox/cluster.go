@@ -1,5 +1,6 @@
 // Package proxmox is a STAND-IN for a cluster of Proxmox VE, which cannot be installed where the tests
-// run. It is not Proxmox VE, and proves only that the driver agrees with a reading of its source.
+// run. It is not Proxmox VE. Its answers and task logs have the form of those that version 9.2 gave, and what it
+// does follows a reading of the source.
 //
 // Each host of a lab is a node, with an HTTPS server on 127.0.0.1:8006 that answers the methods that
 // the driver uses. Guests are real processes of QEMU in qemu.slice/VMID.scope with taps named
@@ -8,11 +9,11 @@ package proxmox
 
 import (
 	"context"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -58,9 +59,16 @@ type state struct {
 	delay, copyTime time.Duration
 	isAway          bool // connections are dropped
 	losesOrder      bool // the next order is carried out, and its connection is dropped
-	// failure ends the next copy. With resumeFails the guest then stays paused at its destination.
-	failure     string
-	resumeFails bool
+	// failure ends the next copy, and is what its log says. With keepsLock the guest then stays locked. With resumeFails it stays
+	// paused at its destination. A copy that stalls does not converge.
+	failure                        string
+	keepsLock, resumeFails, stalls bool
+	// linkSpeed is that of the network for migrations, in bytes/s; 0: any. No answer tells it.
+	linkSpeed float64
+	// freeSpace is that of each storage, in bytes.
+	freeSpace int64
+	// containers run on the first node, by vmid.
+	containers map[int]net.Listener
 	// orders counts the requests to migrate that came with the token, and coldMoves those of a stopped guest.
 	orders, coldMoves int
 }
@@ -74,7 +82,10 @@ type call struct {
 }
 
 // token is that of the agents.
-const token = "headroom@pve!agent=0f6b1c52-7d1e-4a55-9c1b-3e2a8d40c7aa"
+const (
+	tokenUser = "headroom@pve!agent"
+	token     = tokenUser + "=0f6b1c52-7d1e-4a55-9c1b-3e2a8d40c7aa"
+)
 
 // Up starts a lab of three nodes, and returns what removes it. bin is headroom. schemaFile has the methods
 // of the real API, or is "".
@@ -127,9 +138,7 @@ func (c *Cluster) addNode(ctx context.Context, n *cluster.Node) error {
 	context.AfterFunc(c.ctx, func() { server.CloseClientConnections(); server.Close() })
 	script := filepath.Join(n.Host.Dir(), "headroom-on-node")
 	err = errors.Join(writeFile(script, fmt.Sprintf(inNode, etcOf(n), n.Program)),
-		writeFile(filepath.Join(etcOf(n), "machine-id"), n.Host.MachineID()+"\n"),
-		writeFile(filepath.Join(etcOf(n), "pve/local/pve-ssl.pem"),
-			string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))))
+		writeFile(filepath.Join(etcOf(n), "machine-id"), n.Host.MachineID()+"\n"))
 	n.Program = script
 	_, errRun := n.Host.Exec(ctx, "mkdir", "-p", "/run/qemu-server")
 	return errors.Join(err, errRun)
@@ -150,7 +159,11 @@ func (c *Cluster) Reset() error {
 	for _, g := range c.guests {
 		g.process.stop()
 	}
-	c.state = state{guests: map[int]*guest{}, modes: map[string]string{}, hasQuorum: true, version: 9, rights: []string{"Sys.Audit", "VM.Audit", "VM.Migrate"}}
+	for _, socket := range c.containers {
+		err = errors.Join(err, socket.Close())
+	}
+	c.state = state{guests: map[int]*guest{}, modes: map[string]string{}, containers: map[int]net.Listener{}, hasQuorum: true, version: 9,
+		rights: []string{"Sys.Audit", "VM.Audit", "VM.Migrate"}}
 	for _, n := range c.Agents.Nodes {
 		_ = os.Remove(n.Log()) // there is none at first
 		err = errors.Join(err, writeFile(tokenFileOf(n), token+"\n"))

@@ -18,9 +18,11 @@ type guest struct {
 	node   string
 	config object
 	isBusy bool
-	// isPaused starts it without running its CPU.
-	isPaused bool
-	process  *process // nil: it is stopped
+	// isPaused starts it without running its CPU. So does isFrozen, but the API calls that guest running: a hundred would not fit otherwise.
+	isPaused, isFrozen bool
+	// memoryMiB beyond the usual is filled, so that a copy has to send it.
+	memoryMiB int
+	process   *process // nil: it is stopped
 
 	haState string // "": it is not under HA
 	// failback and group are HA's.
@@ -38,11 +40,24 @@ type guest struct {
 type process struct {
 	cmd     *exec.Cmd
 	monitor string
-	pidFile string
 }
 
 func (c *Cluster) diskOf(isBusy bool) string {
 	return filepath.Join(c.dir, fmt.Sprintf("busy-%v.raw", isBusy))
+}
+
+const usualMemoryMiB = 32
+
+// fillingOf is the file with which the memory of large guests begins.
+func (c *Cluster) fillingOf() string { return filepath.Join(c.dir, "filling") }
+
+// addContainer lets the first node have the socket by which LXC shows that a container runs. It has no process.
+func (c *Cluster) addContainer(vmid int) error {
+	socket, err := c.Agents.Nodes[0].Host.ListenUnix(fmt.Sprintf("@/var/lib/lxc/%d/command", vmid))
+	if err == nil {
+		c.change(func() { c.containers[vmid] = socket })
+	}
+	return err
 }
 
 func (c *Cluster) consoleOf(vmid int) string {
@@ -51,8 +66,9 @@ func (c *Cluster) consoleOf(vmid int) string {
 
 // addGuest starts a VM of one CPU on the first node, after edit has changed it.
 func (c *Cluster) addGuest(vmid int, name string, edit func(*guest)) error {
-	g := &guest{vmid: vmid, node: c.nodeNames()[0], failback: 1, config: object{"name": name, "memory": "32", "cores": 1, "cpu": "qemu64",
-		"net0": "virtio=BC:24:11:00:00:01,bridge=vmbr0,firewall=1", "smbios1": fmt.Sprintf("uuid=5d1f0c3e-0000-4000-8000-%012d", vmid)}}
+	g := &guest{vmid: vmid, node: c.nodeNames()[0], failback: 1, memoryMiB: usualMemoryMiB}
+	g.config = object{"name": name, "memory": "32", "cores": 1, "cpu": "qemu64",
+		"net0": "virtio=BC:24:11:00:00:01,bridge=vmbr0,firewall=1", "smbios1": fmt.Sprintf("uuid=5d1f0c3e-0000-4000-8000-%012d", vmid)}
 	if edit != nil {
 		edit(g)
 	}
@@ -71,16 +87,21 @@ func (c *Cluster) startQEMU(g *guest, node string, more ...string) (*process, er
 		return nil, err
 	}
 	scope := filepath.Join(n.Host.MachineCgroup(), "qemu.slice", fmt.Sprint(g.vmid, ".scope"))
-	pidFile := fmt.Sprintf("/run/qemu-server/%d.pid", g.vmid)
-	p := &process{monitor: filepath.Join(c.dir, fmt.Sprint(g.vmid, node)), pidFile: n.Host.OutsidePath(pidFile)}
+	p := &process{monitor: filepath.Join(c.dir, fmt.Sprint(g.vmid, node))}
 	args := []string{"sh", "-c", `mkdir -p "$0" && echo $$ > "$0/cgroup.procs" && exec "$@"`, scope,
-		"qemu-system-x86_64", "-name", fmt.Sprint(g.config["name"], ",debug-threads=on"), "-pidfile", pidFile,
-		"-smbios", fmt.Sprint("type=1,", g.config["smbios1"]), "-cpu", fmt.Sprint(g.config["cpu"], ",+lahf_lm"), "-m", "32", "-accel", "tcg,tb-size=8",
+		"qemu-system-x86_64", "-name", fmt.Sprint(g.config["name"], ",debug-threads=on"),
+		"-qmp", fmt.Sprintf("unix:/run/qemu-server/%d.qmp,server=on,wait=off", g.vmid),
+		"-smbios", fmt.Sprint("type=1,", g.config["smbios1"]), "-cpu", fmt.Sprint(g.config["cpu"], ",+lahf_lm"),
+		"-m", fmt.Sprint(g.memoryMiB), "-accel", "tcg,tb-size=8",
 		"-nodefaults", "-display", "none", "-monitor", "unix:" + p.monitor + ",server=on,wait=off",
 		"-chardev", "file,id=console,append=on,path=" + c.consoleOf(g.vmid), "-serial", "chardev:console",
 		"-drive", "if=virtio,format=raw,readonly=on,file=" + c.diskOf(g.isBusy),
 		"-netdev", fmt.Sprintf("tap,id=net0,ifname=tap%di0,script=no,downscript=no", g.vmid), "-device", "virtio-net-pci,netdev=net0,romfile="}
-	if g.isPaused {
+	if g.memoryMiB > usualMemoryMiB {
+		args = append(args, "-machine", "memory-backend=ram",
+			"-object", fmt.Sprintf("memory-backend-file,id=ram,size=%dM,mem-path=%s,share=off,prealloc=on", g.memoryMiB, c.fillingOf()))
+	}
+	if g.isPaused || g.isFrozen {
 		args = append(args, "-S")
 	}
 	var complaint strings.Builder
@@ -121,7 +142,6 @@ func (p *process) stop() {
 	if p != nil {
 		_ = p.cmd.Process.Kill() // fails if it has ended
 		_ = p.cmd.Wait()         // says that it was killed
-		_ = os.Remove(p.pidFile) // QEMU had no time to
 	}
 }
 

@@ -200,31 +200,12 @@ func isOrdered(ctx context.Context, c *Cluster) error {
 	})
 }
 
-// CountCalls runs an agent with many guests for some time, and then lets it move one. It returns the most
-// calls in any minute before the move, from the agent's start on, and the most with the move.
-func (c *Cluster) CountCalls(ctx context.Context, guests int, lasts time.Duration) (idle, moving int, err error) {
-	err = errors.Join(c.Reset(), c.Agents.Configure("advise", settings), c.addGuest(web, "web", func(g *guest) { g.haState = "started" }))
-	for i := 1; i < guests && err == nil; i++ {
-		err = c.addGuest(web+i, fmt.Sprint("vm", i), func(g *guest) { g.isPaused = true }) // so many would not fit otherwise
-	}
-	if err = cmp.Or(err, c.Agents.Start(ctx)); err != nil {
-		return 0, 0, err
-	}
-	time.Sleep(lasts)
-	idle = c.countBusiestMinute("h0")
-	err = inOrder(expectOutput("h0", "status", fmt.Sprint(guests, " here")), moves)(ctx, c)
-	return idle, c.countBusiestMinute("h0"), err
-}
-
-func (c *Cluster) countBusiestMinute(node string) (most int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	calls := slices.DeleteFunc(slices.Clone(c.calls), func(x call) bool { return x.node != node })
-	for first, last := 0, 0; last < len(calls); last++ {
-		for calls[last].at.Sub(calls[first].at) >= time.Minute {
-			first++
+// isCancelled checks that the last task was stopped in time.
+func isCancelled(_ context.Context, c *Cluster) (err error) {
+	c.change(func() {
+		if log := strings.Join(c.tasks[len(c.tasks)-1].log, "\n"); !strings.Contains(log, "interrupted by signal") {
+			err = errors.New("the task was not stopped in time")
 		}
-		most = max(most, last-first+1)
-	}
-	return most
+	})
+	return err
 }

@@ -24,7 +24,7 @@ type parameter struct {
 
 // beyondSchema are the methods that the driver uses and that an extract of the API may lack. They take
 // no parameter.
-var beyondSchema = []string{"GET /cluster/replication", "GET /nodes/{node}/capabilities/qemu/migration"}
+var beyondSchema = []string{"GET /cluster/replication", "GET /nodes/{node}/storage", "GET /nodes/{node}/capabilities/qemu/migration"}
 
 func readSchema(file string) (schema, error) {
 	if file == "" {

@@ -14,9 +14,10 @@ func Situations() []Situation {
 const migrate = "migrate web --to h1 --wait"
 
 var (
-	moves    = expectOutput("h0", migrate, "web runs on h1")
-	hasMoved = retryStep(expectOutput("h0", "migrations", `web +h0 +h1 +source +1 +moved`))
-	starts   = inOrder(expectOutput("h0", "migrate web --to h1", "h1"), isOrdered)
+	moves     = expectOutput("h0", migrate, "web runs on h1")
+	hasMoved  = retryStep(expectOutput("h0", "migrations", `web +h0 +h1 +source +1 +moved`))
+	isStopped = changeState(func(s *state) { s.guests[web].process.stop(); s.guests[web].process = nil })
+	starts    = inOrder(expectOutput("h0", "migrate web --to h1", "h1"), isOrdered)
 )
 
 // isRefused checks that the move is refused with a reason, which `doctor` gives beforehand.
@@ -41,7 +42,7 @@ func hasNeighbour(edit func(*guest)) func(*Cluster) error {
 
 func slowCopy(s *state) { s.copyTime = 15 * time.Second }
 
-var localDisk = object{"volid": "local-lvm:vm-100-disk-0", "size": 1 << 20, "cdrom": 0, "is_unused": 0, "is_attached": 1}
+var localDisk = object{"volid": "local-lvm:vm-100-disk-0", "size": 1 << 20, "cdrom": 0, "is_unused": 0, "is_attached": 1, "replicate": 1}
 
 var moveSituations = []Situation{
 	{Name: "an operator moves a guest",
@@ -68,15 +69,26 @@ var moveSituations = []Situation{
 	{Name: "a guest that is moved back is left alone", orders: 1,
 		play: inOrder(moves, isMovedByHand("h0"), retryStep(expectOutput("h0", "doctor web", "somebody has moved it back")))},
 	{Name: "a locked guest", guest: func(g *guest) { g.config["lock"] = "backup" }, play: isRefused("its lock backup")},
-	{Name: "a guest that was just stopped", play: inOrder(changeState(func(s *state) { s.guests[web].process.stop(); s.guests[web].process = nil }),
-		expectOutput("h0", migrate, "does not list it|not found"))},
-	{Name: "a paused guest", guest: func(g *guest) { g.isPaused = true }, play: expectOutput("h0", migrate, "its state paused")},
+	{Name: "a guest that was just stopped", play: inOrder(isStopped, expectOutput("h0", migrate, "does not list it|not found"))},
+	{Name: "a paused guest", guest: func(g *guest) { g.isPaused = true },
+		play: inOrder(isRefused("its state paused"), expectOutput("h0", "vms", "web +paused"))},
+	{Name: "a guest is paused just before a drain", play: inOrder(changeState(func(s *state) { s.guests[web].isPaused = true }),
+		expectOutput("h0", "drain --wait --timeout 25s", "not empty"))},
+	{Name: "a guest is named by its vmid", play: expectOutput("h0", "doctor 100", "web .*may move")},
+	{Name: "a container keeps the node from being empty", prepare: func(c *Cluster) error { return c.addContainer(200) }, home: "h1", orders: 1,
+		play: inOrder(moves, expectOutput("h0", "drain --wait --timeout 10s", "(?s)dns is a container.*pct migrate 200 HOST --restart.*not empty"))},
+	{Name: "a guest that is shut off is named",
+		play: inOrder(isStopped, expectOutput("h0", "drain --wait", "(?s)empty.*web is shut off.*qm migrate 100 HOST.*<nil>"))},
+	{Name: "a replicated disk", play: moves, home: "h1", orders: 1, guest: func(g *guest) { g.localDisks, g.replicas = []object{localDisk}, []string{"h1"} }},
+	{Name: "a local disk does not fit", guest: hasLocal(localDisk, "headroom.disks.move"), play: isRefused("in local-lvm, which has 0.0 GiB free"),
+		cluster: func(s *state) { s.rights = append(s.rights, "Datastore.Audit") }},
 	{Name: "a local disk", guest: hasLocal(localDisk, ""), play: isRefused("give the VM the tag headroom.disks.move")},
 	{Name: "a local disk that may move", guest: hasLocal(localDisk, "prod;headroom.disks.move"), play: moves, home: "h1", orders: 1},
 	{Name: "a local disk with a snapshot", play: isRefused("has snapshots"),
 		guest: hasLocal(object{"volid": "local-lvm:vm-100-disk-0", "size": 1 << 20, "cdrom": 0, "referenced_in_snapshot": object{"old": 1}},
 			"headroom.disks.move")},
-	{Name: "a local CD", guest: hasLocal(object{"volid": "local:iso/debian.iso", "cdrom": 1}, ""), play: isRefused("eject it")},
+	{Name: "a local CD", guest: hasLocal(object{"volid": "local:iso/debian.iso", "cdrom": 1}, ""),
+		play: inOrder(isRefused("eject it"), expectOutput("h0", "doctor", "web cannot move.*eject it"))},
 	{Name: "a local drive of cloud-init",
 		guest: hasLocal(object{"volid": "local:100/vm-100-cloudinit.qcow2", "cdrom": 1}, ""), play: moves, home: "h1", orders: 1},
 	{Name: "a passed-through device", guest: func(g *guest) { g.devices = []string{"hostpci0"} }, play: isRefused("devices of this node: hostpci0")},
@@ -98,10 +110,13 @@ var ruleSituations = []Situation{
 
 var haSituations = []Situation{
 	{Name: "a guest under HA has two tasks", guest: underHA, play: moves, home: "h1", orders: 1},
-	{Name: "HA's copy fails", guest: underHA, cluster: func(s *state) { s.failure = "migration problems" }, orders: 1,
-		play: expectOutput("h0", migrate, "stays on this host.*migration problems; see pvenode task log UPID:h0:.*qmigrate")},
+	{Name: "HA's copy fails", guest: underHA, cluster: func(s *state) { s.failure = "Broken pipe" }, orders: 1,
+		play: expectOutput("h0", migrate, "stays on this host.*Broken pipe; see pvenode task log 'UPID:h0:.*qmigrate")},
 	{Name: "HA would fail back", guest: underHA, play: isRefused("HA rule best keeps it on h0"),
 		cluster: hasRule(object{"rule": "best", "type": "node-affinity", "resources": "vm:100", "nodes": "h0:2,h1:1", "strict": 0})},
+	{Name: "a rule of HA is a moment old", guest: underHA, play: inOrder(
+		changeState(hasRule(object{"rule": "best", "type": "node-affinity", "resources": "vm:100", "nodes": "h0:2,h1:1"})),
+		expectOutput("h0", migrate, "HA rule best keeps it on h0"))},
 	{Name: "HA only prefers a node", guest: func(g *guest) { g.haState, g.failback = "started", 0 }, play: moves, home: "h1", orders: 1,
 		cluster: hasRule(object{"rule": "best", "type": "node-affinity", "resources": "vm:100", "nodes": "h0", "strict": 0})},
 	{Name: "HA's strict nodes, and a tag that names more", play: isRefused("HA rule only keeps it on h0, h2"),
@@ -125,8 +140,12 @@ var haSituations = []Situation{
 var faultSituations = []Situation{
 	{Name: "no quorum", cluster: func(s *state) { s.hasQuorum = false }, isUnready: true,
 		play: inOrder(retryStep(expectOutput("h0", "status", "no quorum")), expectOutput("h0", migrate, "not possible now.*quorum"))},
-	{Name: "a task fails", cluster: func(s *state) { s.failure = "migration aborted" }, orders: 1,
-		play: expectOutput("h0", migrate, "stays on this host.*migration aborted; see pvenode task log")},
+	{Name: "a task fails", cluster: func(s *state) { s.failure = "Broken pipe" }, orders: 1,
+		play: expectOutput("h0", migrate, "stays on this host.*Broken pipe; see pvenode task log")},
+	{Name: "a task fails and leaves its lock", cluster: func(s *state) { s.failure, s.keepsLock = "Broken pipe", true }, orders: 1,
+		play: inOrder(starts, retryStep(expectOutput("h0", "events", "alarm.*qm unlock 100")), expectOutput("h0", "doctor web", "qm unlock 100 on h0"))},
+	{Name: "a copy does not converge", cluster: func(s *state) { s.stalls = true }, orders: 1,
+		play: inOrder(expectOutput("h0", migrate, "stays on this host.*cancelled before its blackout"), isCancelled)},
 	{Name: "the guest stays paused at its destination", cluster: func(s *state) { s.resumeFails = true }, home: "h1", orders: 1,
 		play: inOrder(starts, retryStep(expectOutput("h0", "migrations", "lost.*on h1 and does not run")))},
 	{Name: "the answer to the order is lost", cluster: func(s *state) { s.losesOrder = true }, play: moves, home: "h1", orders: 1},
@@ -148,9 +167,11 @@ var faultSituations = []Situation{
 var tokenSituations = []Situation{
 	{Name: "a token that only reads", mode: "auto", cluster: func(s *state) { s.rights = []string{"Sys.Audit", "VM.Audit"} },
 		play: inOrder(expectOutput("h0", "doctor", "only advises.*VM.Migrate"), retryStep(expectOutput("h0", "status", `Mode: +advise`)),
-			expectOutput("h0", migrate, `check failed \(/vms/100, VM.Migrate`))},
+			isRefused("the token may not migrate it"))},
 	{Name: "a token that sees no guest",
-		cluster: func(s *state) { s.rights = []string{"Sys.Audit"} }, play: expectOutput("h0", "doctor", "sees 0 of the 1 VMs")},
+		cluster: func(s *state) { s.rights = []string{"Sys.Audit"} },
+		play: inOrder(expectOutput("h0", "doctor", "sees 0 of the 1 VMs"),
+			expectOutput("h0", "drain --wait --timeout 3s", "not empty.*still running.*100"))},
 	{Name: "a token without rights", cluster: func(s *state) { s.rights = []string{} }, isUnready: true,
 		play: inOrder(expectOutput("h0", "doctor", `fail.*\(/, Sys.Audit\); give the token`), retryStep(expectOutput("h0", "status", "NOT connected")))},
 	{Name: "a token that is not known", cluster: func(s *state) { s.rights = nil },

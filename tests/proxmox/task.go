@@ -1,10 +1,13 @@
 package proxmox
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -15,23 +18,50 @@ type task struct {
 	vmid, pid        int
 	begun, ended     time.Time
 	status           string // "": it runs
+	log              []string
+	isStopped        bool
+	// copied is how long QEMU took for the memory.
+	copied time.Duration
 }
 
 func (t *task) upid() string {
 	return fmt.Sprintf("UPID:%s:%08X:%08X:%08X:%s:%d:%s:", t.node, t.pid, t.pid, t.begun.Unix(), t.kind, t.vmid, t.user)
 }
 
+// describe returns the entry in a list of tasks. Once a task has ended, the name of its token has a field of its own.
+func (t *task) describe() object {
+	o := object{"upid": t.upid(), "node": t.node, "type": t.kind, "id": fmt.Sprint(t.vmid), "user": t.user, "pid": t.pid, "pstart": t.pid,
+		"starttime": t.begun.Unix(), "status": cmp.Or(t.status, "RUNNING")}
+	if t.status != "" {
+		o["endtime"] = t.ended.Unix()
+		if user, name, isToken := strings.Cut(t.user, "!"); isToken {
+			o["user"], o["tokenid"] = user, name
+		}
+	}
+	return o
+}
+
+// writeLog adds a line to the log of a task. It reports whether the task was told to stop.
+func (c *Cluster) writeLog(t *task, format string, args ...any) (isStopped bool) {
+	c.change(func() {
+		t.log, isStopped = append(t.log, time.Now().Format(time.DateTime+" ")+fmt.Sprintf(format, args...)), t.isStopped
+	})
+	return isStopped
+}
+
 // haRound is how long HA takes to act on a request. The real one takes up to twenty seconds.
 const haRound = 7 * time.Second
 
-// startTask runs work in the background. The caller holds c.mu, and work does not.
-func (c *Cluster) startTask(g *guest, kind, user string, work func() error) *task {
+// startTask runs work in the background. The caller holds c.mu, and work does not. The status of a task that fails has no reason.
+func (c *Cluster) startTask(g *guest, kind, user string, work func(*task) error) *task {
 	t := &task{node: g.node, kind: kind, user: user, vmid: g.vmid, pid: 4000 + len(c.tasks), begun: time.Now()}
 	c.tasks = append(c.tasks, t)
 	c.working.Go(func() {
 		status := "OK"
-		if err := work(); err != nil {
-			status = err.Error()
+		if err := work(t); err != nil {
+			status = "migration problems"
+			c.writeLog(t, "ERROR: %v", err)
+			c.writeLog(t, "ERROR: migration finished with problems (duration 00:00:09)")
 		}
 		c.change(func() { t.status, t.ended = status, time.Now() })
 	})
@@ -41,24 +71,24 @@ func (c *Cluster) startTask(g *guest, kind, user string, work func() error) *tas
 // startMigration begins a move as the API does: for a guest under HA, it only files a request. The caller holds c.mu.
 func (c *Cluster) startMigration(g *guest, to, user string, withDisks bool) *task {
 	if g.haState == "" {
-		return c.startTask(g, "qmigrate", user, func() error { return c.migrate(g, to, withDisks) })
+		return c.startTask(g, "qmigrate", user, func(t *task) error { return c.migrate(t, g, to, withDisks) })
 	}
 	c.working.Go(func() {
 		time.Sleep(haRound)
 		c.change(func() { g.haState = "migrate" })
 		time.Sleep(haRound)
 		c.change(func() {
-			c.startTask(g, "qmigrate", "root@pam", func() error {
+			c.startTask(g, "qmigrate", "root@pam", func(t *task) error {
 				defer c.change(func() { g.haState = "started" })
-				return c.migrate(g, to, true)
+				return c.migrate(t, g, to, true)
 			})
 		})
 	})
-	return c.startTask(g, "hamigrate", user, func() error { return nil })
+	return c.startTask(g, "hamigrate", user, func(*task) error { return nil })
 }
 
 // migrate copies the guest. Its configuration moves when the copy is complete, and then it is resumed.
-func (c *Cluster) migrate(g *guest, to string, withDisks bool) error {
+func (c *Cluster) migrate(t *task, g *guest, to string, withDisks bool) error {
 	var s state
 	var old *process
 	c.change(func() {
@@ -67,29 +97,30 @@ func (c *Cluster) migrate(g *guest, to string, withDisks bool) error {
 			g.node, c.coldMoves = to, c.coldMoves+1
 		}
 	})
-	defer c.change(func() { delete(g.config, "lock") })
+	if !s.keepsLock {
+		defer c.change(func() { delete(g.config, "lock") })
+	}
 	hasDisk := slices.ContainsFunc(g.localDisks, func(d object) bool { return d["cdrom"] == 0 })
 	if old == nil {
 		return nil
 	} else if hasDisk && !withDisks {
-		return errors.New("migration aborted")
+		return errors.New("can't live migrate attached local disks without with-local-disks option")
 	}
 	socket := filepath.Join(c.dir, fmt.Sprint(g.vmid, ".migrate"))
+	c.writeLog(t, "starting VM %d on remote node '%s'", g.vmid, to)
 	next, err := c.startQEMU(g, to, "-S", "-incoming", "unix:"+socket)
 	if err != nil {
 		return err
 	}
-	if time.Sleep(s.copyTime); s.failure != "" {
-		next.stop()
-		return errors.New(s.failure)
+	switch time.Sleep(s.copyTime); {
+	case s.failure != "":
+		c.writeLog(t, "migration status error: failed - %s", s.failure)
+		err = errors.New("online migrate failure - aborting")
+	case s.stalls:
+		err = c.stall(t)
+	default:
+		err = c.copyMemory(t, old, next, socket, s.linkSpeed)
 	}
-	_, err = old.askMonitor("migrate unix:" + socket)
-	err = errors.Join(err, retryCheck(c.ctx, time.Minute, func() error {
-		if status, err := next.askMonitor("info status"); err != nil || strings.Contains(status, "inmigrate") {
-			return errors.Join(errors.New("the copy has not ended"), err)
-		}
-		return nil
-	}))
 	if err != nil {
 		next.stop()
 		return err
@@ -97,8 +128,59 @@ func (c *Cluster) migrate(g *guest, to string, withDisks bool) error {
 	c.change(func() { g.node, g.process, g.isPaused = to, next, g.isPaused || s.resumeFails })
 	defer old.stop()
 	if s.resumeFails {
-		return errors.New("migration problems")
+		return errors.New("tunnel replied 'ERR: resume failed' to command 'resume'")
 	}
-	_, err = next.askMonitor("cont")
+	if !g.isPaused && !g.isFrozen {
+		_, err = next.askMonitor("cont")
+	}
 	return err
+}
+
+// copyMemory lets QEMU copy at a speed, and writes what it says to the log.
+func (c *Cluster) copyMemory(t *task, from, to *process, socket string, speed float64) error {
+	_, errSpeed := from.askMonitor(fmt.Sprintf("migrate_set_parameter max-bandwidth %.0fB", cmp.Or(speed, 16<<30)))
+	c.writeLog(t, "start migrate command to unix:%s", socket)
+	_, err := from.askMonitor("migrate -d unix:" + socket)
+	for err = errors.Join(err, errSpeed); err == nil; {
+		time.Sleep(time.Second)
+		var status string
+		status, err = from.askMonitor("info migrate")
+		read := func(name string) float64 {
+			found := append(regexp.MustCompile(`(?m)^`+name+`: ([\d.]+)`).FindStringSubmatch(status), "", "")
+			value, _ := strconv.ParseFloat(found[1], 64) // 0 while the copy begins
+			return value
+		}
+		sent, total := read("transferred ram")/1024, read("total ram")/1024
+		switch {
+		case strings.Contains(status, "status: completed"):
+			c.change(func() { t.copied = time.Duration(read("total time")) * time.Millisecond })
+			c.writeLog(t, "average migration speed: %.1f MiB/s - downtime %.0f ms", 1000*total/max(1, read("total time")), read("downtime"))
+			c.writeLog(t, "migration completed, transferred %.1f MiB VM-state", sent)
+			c.writeLog(t, "migration status: completed")
+			return retryCheck(c.ctx, time.Minute, func() error {
+				if status, err := to.askMonitor("info status"); err != nil || strings.Contains(status, "inmigrate") {
+					return errors.Join(errors.New("the copy has not arrived"), err)
+				}
+				return nil
+			})
+		case strings.Contains(status, "status: failed"):
+			return errors.New("online migrate failure - aborting")
+		}
+		c.writeLog(t, "migration active, transferred %.1f MiB of %.1f MiB VM-state, %.1f MiB/s", sent, total, read("throughput")/8)
+	}
+	return err
+}
+
+// stall writes the log of a copy that does not converge, and copies nothing. The allowed downtime is doubled as soon as
+// Proxmox VE could do it.
+func (c *Cluster) stall(t *task) error {
+	for allowed := 400 * time.Millisecond; allowed < time.Second; allowed *= 2 {
+		c.writeLog(t, "auto-increased downtime to continue migration: %d ms", allowed.Milliseconds())
+		for end := time.Now().Add(6 * allowed); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+			if c.writeLog(t, "migration active, transferred 1.7 GiB of 32.5 MiB VM-state, 30.3 MiB/s, VM dirties lots of memory: 31.0 MiB/s") {
+				return errors.New("online migrate failure - interrupted by signal")
+			}
+		}
+	}
+	return errors.New("the stand-in would now allow a downtime of 1600 ms")
 }

@@ -23,6 +23,9 @@ type incusFigures struct {
 	DoubleOrders int `json:"double_orders"`
 	Leaked       int `json:"leaked_leases"`
 	Calls        int `json:"incus_calls_per_minute"`
+	// CallsOfOthers are those that a member gets from the other one in a calm minute.
+	CallsOfOthers int  `json:"incus_calls_of_other_members"`
+	AdviceHarmed  *int `json:"advice_harmed"`
 }
 
 // fault is a daemon that is killed during a move. systemd starts it again.
@@ -53,6 +56,9 @@ const logRequests = `sed -i 's/--group incus-admin/& --debug/' /usr/libexec/incu
 // agentRequests prints what the agent has asked of incusd.
 const agentRequests = `grep -a 'Handling API request' /var/log/incus/incus.log | grep -a username=headroom`
 
+// memberRequests prints what other members have asked of incusd, without their heartbeats.
+const memberRequests = `grep -a 'Handling API request' /var/log/incus/incus.log | grep -a protocol=cluster | grep -a 'url="*/1.0'`
+
 const countOrders = agentRequests + " | grep -a method=POST | wc -l"
 
 // pair is the two members. The guest is on from.
@@ -64,7 +70,7 @@ type pair struct {
 }
 
 func measureIncus(ctx context.Context, run *runner.Run, o *options, all *figures) (err error) {
-	g, err := machines.Up(ctx, machines.TrixieIncus, machines.TrixieIncus)
+	g, err := machines.Up(ctx, machines.Release(o.release), machines.Release(o.release))
 	if err != nil {
 		return err
 	}
@@ -83,14 +89,12 @@ func measureIncus(ctx context.Context, run *runner.Run, o *options, all *figures
 			return err
 		}
 	}
-	calls, err := machines.SumOutputs(ctx, fmt.Sprintf("n=$(%[1]s | wc -l); sleep 60; echo $(($(%[1]s | wc -l) - n))", agentRequests), p.from)
-	if all.Calls = calls; err != nil || calls == 0 {
-		return errors.Join(errors.New("the agent's calls are not counted"), err)
-	}
 	for _, step := range []func() error{
+		func() error { return p.countCalls(ctx) },
 		func() error { return p.runCommands(ctx) },
 		func() error { return p.measureContainer(ctx, run) }, // before the moves, whose copies are the host's own load too
 		func() error { return p.playSettings(ctx, run, o) },
+		func() error { return p.followAdvice(ctx, run, o) },
 		func() error { return p.moveGuests(ctx, o, slices.Concat(make([]fault, o.moves), agentFaults)) },
 		func() error { return p.moveGuests(ctx, o, incusdFaults) }, // last, because they may leave Incus unable to go on
 	} {
@@ -98,9 +102,21 @@ func measureIncus(ctx context.Context, run *runner.Run, o *options, all *figures
 			break
 		}
 	}
-	run.Page.ShowSection("Incus", fmt.Sprintf("Each line is one move of a guest with its disk, until both agents have ended it. Between moves an agent "+
-		"made %d calls a minute, with one VM; it makes none for each VM.", all.Calls), p.table)
+	run.Page.ShowSection("Incus", fmt.Sprintf("Each line is one move of a guest with its disk, until both agents have ended it. In a calm minute an agent "+
+		"with one VM made %d calls, and its member got %d from the other one.", all.Calls, all.CallsOfOthers), p.table)
 	return err
+}
+
+// countCalls counts the requests of a calm minute at the guest's member.
+func (p *pair) countCalls(ctx context.Context) error {
+	out, err := p.from.Run(ctx, fmt.Sprintf("sleep 45; n=$(%[1]s | wc -l) m=$(%[2]s | wc -l); sleep 60; "+
+		"echo $(($(%[1]s | wc -l) - n)) $(($(%[2]s | wc -l) - m)) $m",
+		agentRequests, memberRequests))
+	var earlier int // that shows that they are logged so
+	if _, errScan := fmt.Sscan(out, &p.Calls, &p.CallsOfOthers, &earlier); err != nil || errScan != nil || p.Calls == 0 || earlier == 0 {
+		return errors.Join(fmt.Errorf("the calls are not counted: %q", out), err)
+	}
+	return nil
 }
 
 // moveGuests moves the guest once for each fault.

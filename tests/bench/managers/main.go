@@ -1,9 +1,11 @@
-// Command managers measures headroom under managers. It has three parts:
+// Command managers measures headroom under managers. It has five parts:
 //
 //   - incus: the package on a real cluster of Incus, which package tests/machines runs. A guest moves
 //     to and fro, and in some moves an agent or incusd is killed
 //   - proxmox: the situations of package tests/proxmox, which is a STAND-IN for Proxmox VE
-//   - calls: how often an agent with 100 VMs asks that stand-in
+//   - calls: how often an agent with 100 VMs asks that stand-in, and how soon they may move
+//   - copies: how well it predicts copies there, over a link that is slower than it was told
+//   - replies: how the driver reads the replies of a real node
 //
 // With -doc it writes tests/bench/results/managers.md.
 package main
@@ -15,35 +17,41 @@ import (
 	"sync"
 
 	"headroom/tests/bench/runner"
+	"headroom/tests/machines"
 )
 
 type options struct {
-	deb, bin, schema string
-	moves            int
-	match            regexp.Regexp
+	deb, bin, schema, replies, release string
+	moves                              int
+	match                              regexp.Regexp
 }
 
 // figures are nil where their part has not run.
 type figures struct {
 	*incusFigures
 	*proxmoxFigures
-	// CallsPerMinute is the higher of the two managers' figures, without moves.
-	CallsPerMinute     int `json:"calls_per_minute"`
-	CallsPerMinuteMove int `json:"calls_per_minute_with_move,omitempty"`
+	// CallsPerMinute is the higher of the two managers' figures, in calm.
+	CallsPerMinute     int      `json:"calls_per_minute"`
+	CallsPerMinuteMove int      `json:"calls_per_minute_with_move,omitempty"`
+	ReadyS             float64  `json:"ready_s,omitempty"`
+	CopyTimeError      *float64 `json:"copy_time_error_percent"`
+	RepliesMisread     *int     `json:"real_replies_misread"`
 }
 
-const pageSummary = "Incus is real, on whole Debian 13 machines with emulated processors. Proxmox VE is a stand-in with real processes of QEMU: " +
-	"headroom has not run on a real node."
+const pageSummary = "Incus is real, on whole Debian 13 machines with emulated processors. Proxmox VE is a stand-in with real processes of QEMU, " +
+	"but for the replies of a real node."
 
 func main() {
 	var o options
 	flag.StringVar(&o.deb, "deb", "dist/headroom.deb", "the package")
 	flag.StringVar(&o.bin, "bin", "bin/headroom", "the program")
 	flag.StringVar(&o.schema, "schema", "", "a `file` with the methods of Proxmox VE's API; without it, proxmox_schema_errors is null")
+	flag.StringVar(&o.replies, "replies", "", "a `folder` with replies of a real node of Proxmox VE; without it, real_replies_misread is null")
+	flag.StringVar(&o.release, "release", string(machines.TrixieIncus), "of the machines with Incus; "+string(machines.TrixieIncus7)+" has Incus 7")
 	flag.IntVar(&o.moves, "moves", 10, "number of moves on Incus in which nothing fails")
 	flag.TextVar(&o.match, "match", regexp.MustCompile(""), "play only the situations and faults that match this regular expression")
 	runner.Main(runner.Benchmark[figures]{
-		Name: "managers", Title: "Managers", Summary: pageSummary, Parts: []string{"incus", "proxmox", "calls"},
+		Name: "managers", Title: "Managers", Summary: pageSummary, Parts: []string{"incus", "proxmox", "calls", "copies", "replies"},
 		Measure: func(ctx context.Context, run *runner.Run) (f figures, _ error) {
 			run.LacksSections = o.match.String() != ""
 			// The situations mostly wait, so they are played beside Incus. The hundred processes of the
@@ -57,6 +65,10 @@ func main() {
 			standIn.Wait()
 			run.MeasurePart(ctx, "proxmox", func() error { return situations.addTo(run) })
 			run.MeasurePart(ctx, "calls", func() error { return countCalls(ctx, &o, &f).addTo(run) })
+			run.MeasurePart(ctx, "copies", func() error { return timeCopies(ctx, &o, &f).addTo(run) })
+			if o.replies != "" {
+				run.MeasurePart(ctx, "replies", func() error { return readReplies(ctx, o.replies, &f).addTo(run) })
+			}
 			if f.incusFigures != nil {
 				f.CallsPerMinute = max(f.CallsPerMinute, f.Calls)
 			}
