@@ -37,6 +37,7 @@ func TestReadSeries(t *testing.T) {
 		"missing words":        {in: "0,1\n1,NA\n2,NaN\n3\n4,5\n", want: []float64{1, nan, nan, nan, 5}, step: time.Second},
 		"repeated times":       {in: "0,1\n0,9\n1,2\n2,3\n", want: []float64{1, 2, 3}, step: time.Second},
 		"a coarser grid":       {in: "0,1\n1,3\n2,5\n3,7\n", sample: 2 * time.Second, want: []float64{2, 6}, step: 2 * time.Second},
+		"a little early":       {in: "0,1\n4.999,2\n10.001,3\n15,4\n", want: []float64{1, 2, 3, 4}, step: 5 * time.Second},
 		"newest first":         {in: "5,1\n4,2\n", want: []float64{2, 1}, step: time.Second},
 		"the first VM":         {in: "time,vm,cpu\n0,a,1\n0,b,7\n1,b,8\n1,a,2\n", want: []float64{1, 2}, step: time.Second},
 		"an empty cell":        {in: "time,a,b\n0,,7\n1,2,8\n", want: []float64{nan, 2}, step: time.Second},

@@ -28,29 +28,30 @@ const importLong = `Learn the past demand of this host's VMs, so that their next
 once. Without it the agent needs days to see a daily pattern. What the agent has
 measured itself stays. An import can be repeated.
 
-` + tableHelp + ` The plainest file has a time, the name or UUID of a VM, and
-its CPU use in cores:
+` + tableHelp + `
+
+` + filesHelp + `
+
+The plainest file has a time, the name or UUID of a VM, and its CPU use in cores:
 
   2026-12-01T03:00:00Z,web1,1.75
 
 With --prometheus, the query gives one series for each VM. Its label domain, vm, name
 or id has the name, the UUID or the systemd scope of the VM. The default query suits the
-exporters for libvirt. With cAdvisor:
-
-  ` + series.CAdvisorQuery + `
+exporters for libvirt; --query also takes the names of other usual ones.
 
 Single values that cannot be are skipped and counted. VMs of other hosts are left out:
 run the command on each host.`
 
 func (c *importCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "import [FILE]",
+		Use:   "import [FILE...]",
 		Short: "Learn the past demand of this host's VMs from Prometheus or a file",
 		Long:  importLong,
 		Example: `  headroom import --prometheus http://prometheus:9090 --dry-run
   headroom import grafana.csv --timezone Europe/Berlin
   headroom import rrddata.json --vm web1`,
-		Args: rangeArgs(0, 1),
+		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 && c.source.prometheus.URL == "" {
 				return fmt.Errorf("%w: give a FILE or --prometheus URL", errUsage)
@@ -73,6 +74,12 @@ func (c *importCmd) newCommand() *cobra.Command {
 var signalWords = map[history.Signal][]string{
 	history.CPUUsed: cpuWords, history.CPUDemand: cpuWords, history.Memory: {"memory", "mem"}, history.RSS: {"rss", "mem", "memory"},
 	history.DiskRead: {"diskread"}, history.DiskWrite: {"diskwrite"}, history.NetRx: {"netin", "rx"}, history.NetTx: {"netout", "tx"},
+}
+
+// signalResources says what the values of a signal must be about. For the other signals any will do.
+var signalResources = map[history.Signal]series.Resource{
+	history.CPUUsed: series.CPU, history.CPUDemand: series.CPU, history.Memory: series.Memory, history.RSS: series.Memory,
+	history.DiskRead: series.Disk, history.DiskWrite: series.Disk, history.NetRx: series.Network, history.NetTx: series.Network,
 }
 
 func parseSignal(name string) (history.Signal, error) {
@@ -100,6 +107,7 @@ func (c *importCmd) collectValues(ctx context.Context, args []string, past *past
 		past.vms, past.isOnlyVM = past.vms[found[0]:found[0]+1], true
 	}
 	c.source.table.Words = append([]string{strings.ReplaceAll(past.signal.String(), "_", " ")}, signalWords[past.signal]...)
+	c.source.table.Resource = signalResources[past.signal]
 	c.source.table.IsVM = func(name string) bool { return len(past.findVMs(name)) > 0 }
 	notes, err := c.source.read(ctx, args, past.now, past.add)
 	if err != nil {

@@ -49,6 +49,7 @@ func startExporterPrometheus(t *testing.T, end time.Time) string {
 	counter(scope(4, "restarted", ""), 6*time.Hour, 3*time.Hour+3*time.Minute, false)
 	counter(scope(9, "restarted", ""), 3*time.Hour+2*time.Minute, 0, false)
 	counter(scope(5, "db1", ""), 6*time.Hour, 0, false) // of db_1
+	writeManagersMetrics(&text, end)
 	dir := t.TempDir()
 	create := exec.Command("promtool", "tsdb", "create-blocks-from", "openmetrics", writeInput(t, text.String()+"# EOF\n"), filepath.Join(dir, "data"))
 	if out, err := create.CombinedOutput(); err != nil {
@@ -61,6 +62,29 @@ func startExporterPrometheus(t *testing.T, end time.Time) string {
 	t.Cleanup(func() { server.Stop() })
 	waitFor(t, "Prometheus answers", func() bool { _, err := server.Query(t.Context(), "1 + vector(1)"); return err == nil })
 	return server.URL
+}
+
+// writeManagersMetrics writes an hour of what Incus and the exporter for Proxmox VE would have said of VMs that use
+// 0.3 of their two cores. The exporter asks two nodes.
+func writeManagersMetrics(text *strings.Builder, end time.Time) {
+	write := func(name string, value, perSecond float64) {
+		for ago := time.Hour; ago >= 0; ago -= time.Minute {
+			fmt.Fprintf(text, "%s %g %d\n", name, value+perSecond*(time.Hour-ago).Seconds(), end.Add(-ago).Unix())
+		}
+	}
+	text.WriteString("# TYPE incus_cpu_seconds counter\n")
+	for _, vm := range []string{`name="1",project="db"`, `name="calm",project="default"`} {
+		for mode, cores := range map[string]float64{"user": 0.1, "system": 0.05, "idle": 0.8, "iowait": 0.05} {
+			for cpu := range 2 {
+				write(fmt.Sprintf(`incus_cpu_seconds_total{cpu="%d",mode=%q,%s,type="virtual-machine"}`, cpu, mode, vm), 0, cores)
+			}
+		}
+	}
+	for metric, value := range map[string]float64{"pve_cpu_usage_ratio{": 0.15, "pve_cpu_usage_limit{": 2, `pve_guest_info{name="tree",node="pve1",`: 1} {
+		for _, asked := range []string{"pve1", "pve2"} {
+			write(fmt.Sprintf(`%sid="qemu/100",instance=%q}`, metric, asked), value, 0)
+		}
+	}
 }
 
 // startGuardedProxy puts TLS and a token in front of a server. It returns its URL and the file of its CA.
@@ -107,6 +131,9 @@ func TestImportFromRealMetrics(t *testing.T) {
 		{[]string{address, "--since", "1d", "--query", "rate(libvirt_domain_info_cpu_time_seconds_total[5m])"}, ofLibvirt},
 		{[]string{address, "--query", series.CAdvisorQuery}, ofCAdvisor},
 		{[]string{address, "--query", "rate(container_cpu_usage_seconds_total[5m])"}, ofCAdvisor},
+		{[]string{address, "--query", "cadvisor"}, ofCAdvisor},
+		{[]string{address, "--query", "incus"}, "[calm=0.30 db_1=0.30]"},
+		{[]string{address, "--query", "proxmox"}, "[tree=0.30]"},
 		{[]string{address, "--query", "vector(1)"}, "choose one with --vm-column"},
 		{[]string{address + "/graph"}, "the URL of Prometheus itself"},
 		{[]string{partial.URL}, "may be incomplete: a store is down"},

@@ -109,6 +109,7 @@ func resampleToGrid(points []dataPoint, sample time.Duration) (regularSeries, er
 	if len(points) < 2 {
 		return regularSeries{}, fmt.Errorf("a series needs values of at least 2 times, and this has %d", len(points))
 	}
+	var slack time.Duration // for values that come a little early
 	if sample == 0 {
 		gaps := make([]time.Duration, len(points)-1)
 		for i := range gaps {
@@ -118,16 +119,18 @@ func resampleToGrid(points []dataPoint, sample time.Duration) (regularSeries, er
 		if sample = gaps[len(gaps)/2]; sample > time.Second {
 			sample = sample.Round(time.Second)
 		}
+		slack = sample / 10
 	}
 	out := regularSeries{Start: points[0].at, Sample: sample}
-	last := points[len(points)-1].at.Sub(out.Start) / sample
+	first := out.Start.Add(-slack)
+	last := points[len(points)-1].at.Sub(first) / sample
 	if last >= maxSamples {
 		return regularSeries{}, fmt.Errorf("the values span more than %d samples of %v: give a longer --sample", maxSamples, sample)
 	}
 	n := last + 1
 	sums, counts := make([]float64, n), make([]int, n)
 	for _, p := range points {
-		if i := p.at.Sub(out.Start) / sample; !math.IsNaN(p.v) {
+		if i := p.at.Sub(first) / sample; !math.IsNaN(p.v) {
 			sums[i] += p.v
 			counts[i]++
 		}

@@ -37,7 +37,7 @@ func (c *siteCollector) add(v series.Value) error {
 		return nil
 	}
 	if v.Name == "" {
-		return errors.New("nothing names the VM of the values: give its column with --vm-column")
+		return errors.New("nothing names the VM of the values: give a file for each VM, or the column of VMs with --vm-column")
 	}
 	vm, t := c.facts[v.Name], c.tallies[v.Name]
 	if t == nil { // the first host is where the VM starts
@@ -78,7 +78,7 @@ func (c *siteCollector) checkUnits() (notes []string, err error) {
 	return notes, nil
 }
 
-// readSite reads the demand from the file that args name, from Prometheus or from the cluster.
+// readSite reads the demand from the files that args name, from Prometheus or from the cluster.
 func (c *simulateCmd) readSite(ctx context.Context, args []string) (*site.Site, error) {
 	hosts, err := c.readSiteHosts()
 	if err != nil {
@@ -92,10 +92,12 @@ func (c *simulateCmd) readSite(ctx context.Context, args []string) (*site.Site, 
 			hosts = own
 		}
 	} else {
-		if len(args) > 0 {
+		if len(args) == 1 {
 			name = filepath.Base(args[0])
+		} else if len(args) > 1 {
+			name = fmt.Sprintf("%d files", len(args))
 		}
-		c.source.table.Words = cpuWords
+		c.source.table.Words, c.source.table.Resource = cpuWords, series.CPU
 		notes, err = c.source.read(ctx, args, time.Now(), all.add)
 	}
 	if c.printNotes(notes); err != nil {

@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -18,9 +16,13 @@ import (
 
 // tableHelp is part of the help of each command that reads a table.
 const tableHelp = `FILE is a table with a row for each value or a column for each VM, as Grafana, Excel,
-Zabbix, InfluxDB or PowerCLI export it, or the JSON of Proxmox. "-" is standard input.
-The command says what it took each column for. Where a file may mean two things, it
-names the flag that decides.`
+Zabbix, InfluxDB, PowerCLI, sadf or esxtop export it, or the JSON of Proxmox, Prometheus
+and others. "-" is standard input. The command says what it took each column for. Where
+a file may mean two things, it names the flag that decides.`
+
+// filesHelp is part of the help of each command that reads several files.
+const filesHelp = `Several files, or a folder, are read together. A file that names no VM is taken for
+the VM that it is named after, such as web1.json.`
 
 // cpuWords are names of columns with the CPU use of VMs.
 var cpuWords = []string{"cores", "cpu", "demand"}
@@ -78,24 +80,6 @@ func parseZone(text string) (*time.Location, error) {
 	return zone, nil
 }
 
-// readTable reads the file at path, or standard input if that is "-".
-func readTable(path string, o series.Options, use func(series.Value) error) ([]string, error) {
-	var in io.Reader = os.Stdin
-	if path != "-" {
-		file, err := os.Open(path)
-		if err != nil {
-			return nil, err
-		}
-		defer file.Close()
-		in = file
-	}
-	notes, err := series.Read(in, o, use)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	return notes, nil
-}
-
 // printNotes says how the input was read. It is for people, also beside JSON.
 func (e *env) printNotes(notes []string) {
 	for _, note := range notes {
@@ -118,7 +102,8 @@ type demandSource struct {
 func (s *demandSource) addFlags(f *pflag.FlagSet) {
 	addTableFlags(f, &s.table)
 	f.StringVar(&s.prometheus.URL, "prometheus", "", "`URL` of a Prometheus server")
-	f.StringVar(&s.prometheus.Query, "query", series.LibvirtQuery, "`expression` that gives one series for each VM")
+	f.StringVar(&s.prometheus.Query, "query", series.LibvirtQuery,
+		"`expression` that gives one series for each VM, or cadvisor, incus or proxmox for their usual ones")
 	f.StringVar(&s.prometheus.TokenFile, "prometheus-token-file", "", "`file` with a bearer token for Prometheus")
 	f.StringVar(&s.prometheus.CAFile, "prometheus-ca", "", "`file` with the CA that signed Prometheus' certificate")
 	addDuration(f, &s.since, "since", defaultImport, "how far back to ask; a file is read whole")
@@ -134,14 +119,14 @@ func (s *demandSource) checkFlags(args []string) error {
 	return nil
 }
 
-// read calls use for each value of the file that args name, or else of Prometheus.
+// read calls use for each value of the files that args name, or else of Prometheus.
 func (s *demandSource) read(ctx context.Context, args []string, now time.Time, use func(series.Value) error) ([]string, error) {
 	if len(args) == 0 {
 		p := s.prometheus
 		p.Label, p.Unit = s.table.VMColumn, s.table.Unit
 		return p.Read(ctx, now, s.since, use)
 	}
-	return readTable(args[0], s.table, func(v series.Value) error {
+	return readTables(args, s.table, func(v series.Value) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

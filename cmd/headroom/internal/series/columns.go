@@ -2,9 +2,7 @@ package series
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,18 +18,16 @@ var (
 		"name", "vmid", "vm id", "hostname", "host", "server", "instance", "itemid"}
 	hostNames   = []string{"hypervisor", "vmhost", "node", "host", "hostname"}
 	vcpuNames   = []string{"vcpus", "vcpu", "maxcpu", "numcpu"}
-	memoryNames = []string{"maxmem", "memory", "memorymb", "memorygb"}
-	metricNames = []string{"metricid", "field", "metric", "key"}
+	memoryNames = []string{"maxmem", "memory", "memorymb", "memorygb", "memory capacity provisioned", "memory capacity"}
+	// metricNames are columns that say what a row measures. Several may do so together.
+	metricNames = []string{"measurement", "metricid", "field", "metric", "metric name", "metricname", "key", "counter", "mode"}
 	valueNames  = []string{"value", "value avg", "wert", "mean", "avg", "average"}
 	totalNames  = []string{"total", "sum", "grand total", "summe", "gesamt", "gesamtergebnis"}
 	// otherNames are columns of numbers that are never values.
 	otherNames = []string{"table", "result", "ns", "interval", "intervalsecs", "id", "index", "unnamed: 0", "itemid", "vmid", "start", "stop", "num"}
 	// otherTextNames are columns of text that never name VMs.
-	otherTextNames = []string{"unit", "units", "measurement", "field", "metricid",
+	otherTextNames = []string{"unit", "units",
 		"remark", "remarks", "comment", "comments", "note", "notes", "bemerkung", "kommentar"}
-	// measures are words that say what a column measures, and so name no VM.
-	measures = []string{"cpu", "cores", "demand", "usage", "used", "utilization", "util", "load", "auslastung", "mem", "memory", "ram", "rss",
-		"net", "netin", "netout", "rx", "tx", "disk", "diskread", "diskwrite", "read", "write", "value"}
 )
 
 var wordSeparators = strings.NewReplacer("_", " ", "-", " ", ".", " ", "/", " ")
@@ -40,11 +36,6 @@ var wordSeparators = strings.NewReplacer("_", " ", "-", " ", ".", " ", "/", " ")
 func normalizeHeader(header string) string {
 	name, _ := splitUnit(header)
 	return strings.Join(strings.Fields(strings.ToLower(wordSeparators.Replace(cmp.Or(name, header)))), " ")
-}
-
-func isMeasure(header string) bool {
-	words := strings.Fields(strings.ToLower(wordSeparators.Replace(header)))
-	return len(words) > 0 && !slices.ContainsFunc(words, func(w string) bool { return !slices.Contains(measures, w) })
 }
 
 // rankTimeName returns how well a header names a column of times, from 0, or none.
@@ -66,22 +57,18 @@ type layout struct {
 	vcpus, memory   int
 	memoryUnit      Unit
 	unitColumn      int
-	metric          int
+	metrics         []int
+	labels          []int // see findLabels
+	summaries       []int // columns such as "avg" beside those of the VMs
+	isColumnGiven   bool
 	wantedMetric    string
 	part            int // names one CPU of the VM, or all
 	values          []valueColumn
 	groups          *virtTop
 }
 
-// valueColumn is a column with values. series names them if no column does.
-type valueColumn struct {
-	index  int
-	series string
-	unit   Unit
-}
-
 func newLayout(h *head, o *Options) (*layout, error) {
-	l := &layout{head: h, width: len(h.header), timeOfDay: none, part: none}
+	l := &layout{head: h, width: len(h.header), timeOfDay: none, part: none, host: none, vcpus: none}
 	if h.header == nil {
 		l.width = len(h.rows[0].cells)
 	}
@@ -100,15 +87,21 @@ func newLayout(h *head, o *Options) (*layout, error) {
 	if err := l.findVM(o); err != nil {
 		return nil, err
 	}
-	l.host, l.vcpus, l.metric = l.findText(hostNames), l.findNamed(vcpuNames), l.findText(metricNames)
-	l.unitColumn = l.findText([]string{"unit", "units"})
-	l.findMemory()
-	if slices.Contains(l.keys, "entity") { // PowerCLI
-		l.part = l.findNamed([]string{"instance"})
-	} else if slices.Contains(h.header, "%idle") { // sadf
-		l.part = slices.Index(h.header, "CPU")
+	l.host, l.unitColumn = l.findText(hostNames), l.findText([]string{"unit", "units"})
+	for _, name := range metricNames {
+		if i := l.findText([]string{name}); i != none {
+			l.metrics = append(l.metrics, i)
+		}
 	}
-	return l, l.findValues(o)
+	if l.part = l.findPart(); l.findNamed(vcpuNames) != l.part {
+		l.vcpus = l.findNamed(vcpuNames)
+	}
+	l.findMemory()
+	if err := l.findValues(o); err != nil {
+		return nil, err
+	}
+	l.labels = l.findLabels()
+	return l, nil
 }
 
 // findNamed returns the column with the first of some names, unless it is that of times or VMs.
@@ -171,62 +164,6 @@ func (l *layout) listColumns(is func(column int) bool) (out []int) {
 	return out
 }
 
-func isTimeOfDay(cell string) bool {
-	s, ok := parseSpelled(cell)
-	return ok && s.year == 0
-}
-
-func (l *layout) findTime(o *Options) (err error) {
-	l.time, l.vm = none, none
-	for i, name := range l.header {
-		if rank := rankTimeName(name); rank != none && (l.time == none || rank < rankTimeName(l.header[l.time])) {
-			l.time = i
-		}
-	}
-	if o.TimeColumn != "" {
-		if l.time, err = l.findGiven("--time-column", o.TimeColumn); err != nil {
-			return err
-		}
-	}
-	dates := l.listColumns(func(i int) bool { return l.mostCellsAre(i, isDate) })
-	if l.time == none {
-		numbers := l.listColumns(func(i int) bool { return l.mostCellsAre(i, isRecentNumber) })
-		l.time = slices.Concat(dates, numbers, []int{0})[0]
-		if len(dates) == 1 && len(numbers) > 0 && l.isSameTime(dates[0], numbers[0]) {
-			l.time = numbers[0] // as Zabbix prints it; the number needs no zone
-		}
-	}
-	clocks := slices.DeleteFunc(slices.Clone(dates), func(i int) bool { return !l.mostCellsAre(i, isTimeOfDay) })
-	days := slices.DeleteFunc(dates, func(i int) bool { return l.mostCellsAre(i, func(c string) bool { return strings.Contains(c, ":") }) })
-	if len(clocks) > 0 && len(days) > 0 && (l.time == clocks[0] || l.time == days[0]) {
-		l.time, l.timeOfDay = days[0], clocks[0]
-	}
-	if hasDay := slices.Contains(l.keys, "date") || slices.Contains(l.keys, "datum"); hasDay && l.timeOfDay == none && o.TimeColumn == "" {
-		isPart := func(c string) bool { n, ok := readTimeNumber(c); return ok && n <= 24 }
-		if l.mostCellsAre(l.time, isPart) || slices.Contains(l.keys, "hour") && len(days) > 0 && l.time == days[0] {
-			return errors.New("the time of day is a number in a column of its own: write it as 03:00, or choose a column with --time-column")
-		}
-	}
-	l.isSerial = l.mostCellsAre(l.time, isSerial) &&
-		slices.ContainsFunc(l.rows, func(r row) bool { return isSerial(r.cell(l.time)) && !isWhole(r.cell(l.time)) })
-	return nil
-}
-
-// isSameTime reports whether two columns have the same time in the first row, but for a zone.
-func (l *layout) isSameTime(a, b int) bool {
-	c := newClock(&Options{DateOrder: DayFirst}, false)
-	first, errFirst := c.readTime(l.rows[0].cell(a))
-	second, errSecond := c.readTime(l.rows[0].cell(b))
-	return errFirst == nil && errSecond == nil && first.Sub(second).Abs().Hours() <= 14
-}
-
-func (l *layout) timeText(r row) string {
-	if l.timeOfDay == none {
-		return r.cell(l.time)
-	}
-	return r.cell(l.time) + " " + r.cell(l.timeOfDay)
-}
-
 // isHeader reports whether a row repeats the header, as in files that were joined.
 func (l *layout) isHeader(cells []string) bool { return slices.Equal(cells, l.header) }
 
@@ -249,7 +186,7 @@ func (l *layout) findVM(o *Options) (err error) {
 	}
 	texts := l.listColumns(func(i int) bool {
 		key := row{cells: l.keys}.cell(i)
-		return l.isText(i) && !l.isComment(i) && !slices.Contains(slices.Concat(otherNames, hostNames, otherTextNames), key)
+		return l.isText(i) && !l.isComment(i) && !slices.Contains(slices.Concat(otherNames, hostNames, otherTextNames, metricNames, partNames), key)
 	})
 	switch {
 	case l.width == 2:
@@ -296,118 +233,30 @@ func (l *layout) findMemory() {
 	}
 }
 
-// canHaveValues reports whether a column has numbers that are not known to be something else.
-func (l *layout) canHaveValues(i int) bool {
-	if slices.Contains([]int{l.time, l.timeOfDay, l.vm, l.host, l.vcpus, l.part, l.unitColumn, l.metric}, i) {
-		return false
-	}
-	isEmpty := !l.mostCellsAre(i, func(string) bool { return true })
-	if l.header == nil {
-		return !l.isText(i) && !l.mostCellsAre(i, isDate) && (!isEmpty || i < l.width-1)
-	}
-	key := l.keys[i]
-	// In a table with a column for each VM, one may be called "index". Columns that count rows come first.
-	isOther := slices.Contains(otherNames, key) && (l.vm != none || i < l.time || strings.HasPrefix(key, "interval"))
-	isTotal := slices.Contains(totalNames, key) && l.width > 3
-	return key != "" && !isOther && !isTotal && rankTimeName(l.header[i]) == none && (l.mostCellsAre(i, isNumber) || isEmpty)
+// findLabels returns the columns of text that no other use is known for. They may tell apart rows of one VM and time.
+func (l *layout) findLabels() []int {
+	return l.listColumns(func(i int) bool {
+		key := row{cells: l.keys}.cell(i)
+		isKnown := slices.Contains([]int{l.timeOfDay, l.vm, l.host, l.part}, i) || slices.Contains(l.metrics, i) ||
+			slices.Contains(otherNames, key) || slices.Contains(otherTextNames, key)
+		isValue := slices.ContainsFunc(l.values, func(c valueColumn) bool { return c.index == i })
+		return l.width <= maxKeys && !isKnown && !isValue && (l.isText(i) || slices.Contains(partNames, key) && i != l.vcpus)
+	})
 }
 
-func (l *layout) findValues(o *Options) error {
-	found := l.listColumns(l.canHaveValues)
-	if last := l.width - 1; len(found) == 0 && l.width <= 3 && last != l.time && last != l.vm {
-		found = []int{last} // its cells are refused with their line
+// checkSameQuantity refuses a later table of a file whose values are something else than those of the first.
+func (l *layout) checkSameQuantity(later *layout) error {
+	if l.groups != nil || later.groups != nil {
+		return nil
 	}
-	if o.Column != "" {
-		i, err := l.findGiven("--column", o.Column)
-		switch {
-		case err != nil && l.metric != none:
-			l.wantedMetric = o.Column
-		case err != nil:
-			return err
-		case i == l.time || i == l.vm:
-			return fmt.Errorf("--column %.60q has the times or the VMs: choose one of %s", o.Column, l.listNames(found))
-		default:
-			found = []int{i}
-		}
+	switch a, b := l.values[0].quantity, later.values[0].quantity; {
+	case a.name == b.name, a.meaning <= meansIdle && b.meaning <= meansIdle && later.values[0].unit.Kind != Plain:
+		return nil
+	case a.meaning < b.meaning, a.meaning <= meansIdle:
+		return noValuesError{fmt.Errorf("it has %.60q, and not %.60q", b.name, a.name)}
+	default:
+		return fmt.Errorf("line %d: the values were %.60q and now are %.60q: choose one with --column", later.rows[0].line, a.name, b.name)
 	}
-	if len(found) == 0 {
-		return fmt.Errorf("no column has numbers, in %s %d and below: choose one with --column", l.place, l.rows[0].line)
-	}
-	areMeasures := l.header != nil && slices.ContainsFunc(found, func(i int) bool { return isMeasure(l.keys[i]) })
-	if len(found) > 1 && (l.vm != none || l.isProxmox() || areMeasures && !o.EachColumn) {
-		wanted := l.findWanted(found, o.Words)
-		if len(wanted) != 1 {
-			return fmt.Errorf("each of %s may have the values: choose one with --column", l.listNames(found))
-		}
-		found = wanted
-	}
-	for _, i := range found {
-		l.values = append(l.values, l.newValueColumn(i, len(found) == 1))
-	}
-	return nil
-}
-
-// findWanted returns those of some columns whose names have the first word that any has.
-func (l *layout) findWanted(columns []int, words []string) []int {
-	for _, word := range slices.Concat(words, valueNames) {
-		for _, matches := range []func(key string) bool{
-			func(key string) bool { return key == word },
-			func(key string) bool {
-				return slices.Contains(strings.Fields(key), word) && !slices.Contains(valueNames, word)
-			},
-		} {
-			if found := slices.DeleteFunc(slices.Clone(columns), func(i int) bool { return !matches(row{cells: l.keys}.cell(i)) }); len(found) > 0 {
-				return found
-			}
-		}
-	}
-	return nil
-}
-
-var proxmoxUnits = map[string]Unit{"cpu": share, "mem": oneByte, "netin": Rate, "netout": Rate, "diskread": Rate, "diskwrite": Rate}
-
-func (l *layout) newValueColumn(i int, isOnly bool) valueColumn {
-	c := valueColumn{index: i}
-	if l.header != nil {
-		_, c.unit = splitUnit(l.header[i])
-		c.series = seriesName(l.header[i])
-		if unit, ok := findUnit(strings.Trim(row{cells: l.units}.cell(i), "[]()")); ok {
-			c.unit = unit
-		}
-		if l.isProxmox() && c.unit.Kind == Plain {
-			c.unit = proxmoxUnits[l.keys[i]]
-		}
-	}
-	switch {
-	case isOnly && (l.header == nil || isMeasure(l.keys[i]) || c.series == "" || slices.Contains(valueNames, l.keys[i])):
-		c.series = ""
-		if host, what, ok := strings.Cut(l.title, ": "); ok && l.header == nil && isMeasure(what) { // Zabbix
-			c.series = host
-		}
-	case c.series == "":
-		c.series = l.columnName(i)
-	}
-	return c
-}
-
-var labelPattern = regexp.MustCompile(`(\w+)(?:="([^"]*)"|[=:] ?([^,}"]+))`)
-
-// seriesName returns the VM that a header names, also as `{domain="web1"}` or "web1: CPU utilization".
-func seriesName(header string) string {
-	name, _ := splitUnit(header)
-	if i := strings.Index(name, "{"); i >= 0 {
-		labels := map[string]string{}
-		for _, m := range labelPattern.FindAllStringSubmatch(name[i:], -1) {
-			labels[m[1]] = m[2] + m[3]
-		}
-		if vm, _, ok := nameOfLabels(labels, ""); ok {
-			return vm
-		}
-	}
-	if vm, what, ok := strings.Cut(name, ": "); ok && isMeasure(what) {
-		return vm
-	}
-	return name
 }
 
 func (l *layout) columnName(i int) string {

@@ -7,13 +7,20 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"slices"
 )
 
-// headObjects is how many objects show which keys there are. Proxmox begins with up to 1440 that have
-// only a time.
-const headObjects = 5000
+const (
+	// headObjects is how many objects show which keys there are. Proxmox begins with up to 1440 that have
+	// only a time.
+	headObjects = 5000
+	// maxKeys bounds the keys of all objects, as each becomes a cell of every row.
+	maxKeys = 1000
+	// maxWrapped bounds the bytes of an object that wraps its rows, which is read whole.
+	maxWrapped = 32 << 20
+)
 
 var errNoList = errors.New(`it is JSON, but no list of objects such as [{"time":1796094000,"cpu":0.45}]`)
 
@@ -23,115 +30,212 @@ func isJSON(text *bufio.Reader) bool {
 	return len(start) > 1 && (start[0] == '[' || start[0] == '{') && bytes.IndexAny(bytes.TrimSpace(start[1:]), `{["]}`) == 0
 }
 
-// jsonList reads a list of objects as rows. The list may be the member "data" of an object.
+// object is an object of JSON whose members have not been read yet.
+type object map[string]json.RawMessage
+
+// record is a row of JSON: its cells by their keys.
+type record map[string]string
+
+// jsonList reads as rows a list of objects, objects on lines of their own, or an object that wraps its rows.
 type jsonList struct {
 	decoder *json.Decoder
 	limit   *limitedReader
+	pull    func() (record, error, bool)
+	stop    func()
 	keys    []string
-	count   int
-	ended   bool
+	count   int // of rows
 }
 
-func openJSON(text io.Reader) (rowSource, *head, error) {
-	limit := &limitedReader{text, maxLine, fmt.Errorf("it is longer than %d MiB", maxLine>>20)}
-	l := &jsonList{decoder: json.NewDecoder(limit), limit: limit}
-	if err := l.findList(); err != nil {
-		return nil, nil, err
-	}
-	var objects []map[string]json.RawMessage
-	keys := map[string]json.RawMessage{}
-	for len(objects) < headObjects && l.decoder.InputOffset() < headBytes {
-		object, err := l.readObject()
+func openJSON(text io.Reader) *jsonList {
+	l := &jsonList{limit: &limitedReader{Reader: text}}
+	l.decoder = json.NewDecoder(l.limit)
+	l.pull, l.stop = iter.Pull2(func(yield func(record, error) bool) {
+		err := l.readAll(func(r record) error {
+			if !yield(r, nil) {
+				return errStopped
+			}
+			return nil
+		})
+		if err != nil && !errors.Is(err, errStopped) {
+			yield(nil, err)
+		}
+	})
+	return l
+}
+
+var errStopped = errors.New("no more rows are wanted")
+
+func (l *jsonList) close() { l.stop() }
+
+func (l *jsonList) readHead() (*head, error) {
+	var records []record
+	keys := record{}
+	for size := 0; len(records) < headObjects && size < headBytes && len(keys) <= maxKeys; {
+		r, err := l.readRecord()
 		if errors.Is(err, io.EOF) {
 			break
 		}
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
-		objects = append(objects, object)
-		maps.Copy(keys, object)
+		records = append(records, r)
+		for key, cell := range r {
+			keys[key], size = "", size+len(key)+len(cell)
+		}
 	}
 	if len(keys) == 0 || len(keys) > maxKeys {
-		return nil, nil, errNoList
+		return nil, errNoList
 	}
 	l.keys = slices.Sorted(maps.Keys(keys))
 	h := &head{format: "a JSON list", place: "object", header: l.keys}
-	for i, object := range objects {
-		if r := l.newRow(i+1, object); countFilled(r.cells) > 0 {
+	for i, record := range records {
+		if r := l.newRow(i+1, record); countFilled(r.cells) > 0 {
 			h.rows = append(h.rows, r)
 		}
 	}
 	if len(h.rows) == 0 {
-		return nil, nil, errNoList
-	}
-	return l, h, nil
-}
-
-// maxKeys bounds the keys of all objects, as each becomes a cell of every row.
-const maxKeys = 1000
-
-func (l *jsonList) findList() error {
-	token, err := l.decoder.Token()
-	for inObject := token == json.Delim('{'); inObject && err == nil; {
-		if token, err = l.decoder.Token(); token == "data" {
-			token, err = l.decoder.Token()
-			break
-		}
-		if err == nil {
-			err = l.decoder.Decode(new(json.RawMessage))
-		}
-	}
-	if err != nil || token != json.Delim('[') {
-		return errNoList
-	}
-	return nil
-}
-
-func (l *jsonList) readObject() (object map[string]json.RawMessage, err error) {
-	if l.ended {
-		return nil, io.EOF
-	}
-	l.limit.left = maxLine
-	l.count++
-	if l.decoder.More() {
-		err = l.decoder.Decode(&object)
-	} else if _, err = l.decoder.Token(); err == nil {
-		l.ended = true
-		if token, _ := l.decoder.Token(); token == json.Delim('[') || token == json.Delim('{') {
-			return nil, errors.New("more follows the JSON list: give one list in a file")
-		}
-		return nil, io.EOF
-	}
-	var wrongType *json.UnmarshalTypeError
-	switch {
-	case errors.As(err, &wrongType):
 		return nil, errNoList
-	case errors.Is(err, io.EOF):
-		return nil, fmt.Errorf("object %d: the list has no end", l.count)
-	case err != nil:
-		return nil, fmt.Errorf("object %d: %w", l.count, err)
 	}
-	return object, nil
+	return h, nil
 }
 
-func (l *jsonList) newRow(number int, object map[string]json.RawMessage) row {
+func (l *jsonList) readRecord() (record, error) {
+	r, err, ok := l.pull()
+	if !ok {
+		return nil, io.EOF
+	}
+	l.count++
+	return r, err
+}
+
+func (l *jsonList) newRow(number int, from record) row {
 	r := row{number, make([]string, len(l.keys))}
 	for i, key := range l.keys {
-		if raw := object[key]; json.Unmarshal(raw, &r.cells[i]) != nil {
-			r.cells[i] = string(raw)
-		}
+		r.cells[i] = from[key]
 	}
 	return r
 }
 
 func (l *jsonList) next() (row, error) {
 	for {
-		object, err := l.readObject()
+		record, err := l.readRecord()
 		if err != nil {
 			return row{}, err
 		}
-		if r := l.newRow(l.count, object); countFilled(r.cells) > 0 {
+		if r := l.newRow(l.count, record); countFilled(r.cells) > 0 {
 			return r, nil
 		}
 	}
+}
+
+// allow sets how many more bytes may be read.
+func (l *jsonList) allow(size int64, tooMuch error) { l.limit.left, l.limit.tooMuch = size, tooMuch }
+
+var (
+	errLongObject = fmt.Errorf("it is longer than %d MiB", maxLine>>20)
+	errLongWrap   = fmt.Errorf("it is JSON of more than %d MiB that is no list of objects: export less time to each file", maxWrapped>>20)
+)
+
+// readAll calls use for each row of the input.
+func (l *jsonList) readAll(use func(record) error) error {
+	l.allow(maxWrapped, errLongWrap)
+	token, err := l.decoder.Token()
+	if err != nil {
+		return errNoList
+	}
+	var whole object
+	if token == json.Delim('{') {
+		if whole, err = l.readUpToList(); err != nil {
+			return err
+		}
+	}
+	switch {
+	case whole == nil:
+		err = l.readList(use)
+	case whole.isRow():
+		if err := unwrap(whole, nil, 0, use); err != nil {
+			return err
+		}
+		return l.readObjects(use)
+	default:
+		err = unwrap(whole, nil, 0, use)
+	}
+	if err != nil {
+		return err
+	}
+	for l.allow(maxLine, errLongObject); ; {
+		switch token, err := l.decoder.Token(); {
+		case token == json.Delim('[') || token == json.Delim('{'):
+			return errors.New("more follows the JSON list: give one list in a file, and several files if there is one for each VM")
+		case err != nil || token != json.Delim('}'):
+			return nil
+		}
+	}
+}
+
+// readUpToList reads the members of an object. If one is the list "data", it stops in there and returns nil, as
+// that list may be of any length.
+func (l *jsonList) readUpToList() (object, error) {
+	whole := object{}
+	for {
+		token, err := l.decoder.Token()
+		key, isKey := token.(string)
+		var member json.RawMessage
+		switch {
+		case err == nil && !isKey:
+			return whole, nil
+		case err == nil && key == "data" && whole["labels"] == nil && whole["columns"] == nil && l.isBeforeList():
+			_, err = l.decoder.Token()
+			return nil, err
+		case err == nil:
+			err = l.decoder.Decode(&member)
+		}
+		if errors.Is(err, errLongWrap) {
+			return nil, err
+		}
+		if err != nil {
+			return nil, fmt.Errorf("its JSON is damaged or cut off after byte %d: %w", l.decoder.InputOffset(), err)
+		}
+		whole[key] = member
+	}
+}
+
+// isBeforeList reports whether the value of the key that was just read is a list.
+func (l *jsonList) isBeforeList() bool {
+	var ahead [64]byte
+	n, _ := io.ReadFull(l.decoder.Buffered(), ahead[:])
+	if text, ok := l.limit.Reader.(*bufio.Reader); ok {
+		more, _ := text.Peek(len(ahead) - n)
+		n += copy(ahead[n:], more)
+	}
+	return bytes.HasPrefix(bytes.TrimLeft(ahead[:n], ": \t\r\n"), []byte("["))
+}
+
+// readList reads the rest of a list that has begun.
+func (l *jsonList) readList(use func(record) error) error {
+	if err := l.readObjects(use); err != nil {
+		return err
+	}
+	if _, err := l.decoder.Token(); err != nil {
+		return fmt.Errorf("object %d: the list has no end", l.count+1)
+	}
+	return nil
+}
+
+// readObjects reads objects as long as one follows.
+func (l *jsonList) readObjects(use func(record) error) error {
+	for l.allow(maxLine, errLongObject); l.decoder.More(); l.allow(maxLine, errLongObject) {
+		var o object
+		err := l.decoder.Decode(&o)
+		if errors.As(err, new(*json.UnmarshalTypeError)) {
+			return errNoList
+		}
+		if err != nil {
+			return fmt.Errorf("object %d: %w", l.count+1, err)
+		}
+		if err := unwrap(o, nil, 0, use); err != nil {
+			return err
+		}
+	}
+	return nil
 }

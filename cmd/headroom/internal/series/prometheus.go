@@ -1,6 +1,7 @@
 package series
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -29,7 +30,15 @@ const (
 	LibvirtQuery = "sum by (domain) (rate(libvirt_domain_info_cpu_time_seconds_total[5m]))"
 	// CAdvisorQuery takes the cgroup of each VM, and not those below it.
 	CAdvisorQuery = `sum by (id) (rate(container_cpu_usage_seconds_total{id=~".*machine-qemu.*scope"}[5m]))`
+	// IncusQuery suits the metrics of Incus, which count idle time too.
+	IncusQuery = `sum by (project, name) (rate(incus_cpu_seconds_total{type="virtual-machine",mode!~"idle|iowait|steal"}[5m]))`
+	// ProxmoxQuery suits prometheus-pve-exporter. Each node that it asks reports all VMs.
+	ProxmoxQuery = `max by (name, node) (avg_over_time(pve_cpu_usage_ratio{id=~"qemu/.*"}[5m]) * pve_cpu_usage_limit` +
+		` * on (id, instance) group_left (name, node) pve_guest_info)`
 )
+
+// namedQueries may be given by their names.
+var namedQueries = map[string]string{"libvirt": LibvirtQuery, "cadvisor": CAdvisorQuery, "incus": IncusQuery, "proxmox": ProxmoxQuery}
 
 const (
 	// queryWindow is the time of one query, and maxAnswer bounds its answer: 4,000 VMs take 80 MB.
@@ -43,7 +52,7 @@ const (
 // Prometheus says what to ask which server.
 type Prometheus struct {
 	URL       string // or only host and port
-	Query     string
+	Query     string // or the name of one: libvirt, cadvisor, incus or proxmox
 	Label     string // that names the VM; "": one of the usual
 	TokenFile string // with a bearer token
 	CAFile    string // with the certificates to trust; "": those of the system
@@ -69,7 +78,7 @@ func (p Prometheus) Read(ctx context.Context, now time.Time, back time.Duration,
 		// The value at a time is about the step before.
 		window := prom.Range{Start: from.Add(Step), End: from.Add(min(queryWindow, end.Sub(from))), Step: Step}
 		queryCtx, cancel := context.WithTimeout(ctx, queryTimeout)
-		answer, warnings, err := queryRange(queryCtx, client, p.Query, window)
+		answer, warnings, err := queryRange(queryCtx, client, cmp.Or(namedQueries[strings.ToLower(p.Query)], p.Query), window)
 		cancel()
 		if err != nil {
 			return nil, fmt.Errorf("ask Prometheus: %w%s", err, adviseOnError(err))
@@ -194,10 +203,8 @@ func (p Prometheus) readMatrix(matrix model.Matrix, addNote func(string), use fu
 		}
 		vm := byName[name]
 		if vm == nil {
-			vm = &vmSeries{values: map[model.Time]float64{}, last: Value{Name: name, Unit: p.Unit, IsScope: name != labels[label] && label != "instance"}}
-			if label != "instance" {
-				vm.last.Host = withoutPort(labels["instance"])
-			}
+			vm = &vmSeries{values: map[model.Time]float64{}, last: Value{Name: name, Unit: p.Unit, Host: hostOfLabels(labels, label)}}
+			vm.last.IsScope = name != labels[label] && strings.Contains(labels[label], "machine-qemu")
 			byName[name] = vm
 		}
 		if vm.add(s.Values); vm.overlaps > restartSteps*(vm.parts-1) {
@@ -264,8 +271,18 @@ func nameOfLabels(labels map[string]string, given string) (name, label string, o
 		name = m[1]
 	case label == "instance":
 		name = withoutPort(name)
+	case label == "name" && labels["project"] != "" && labels["project"] != "default": // as Incus names its VMs
+		name = labels["project"] + "_" + name
 	}
 	return name, label, true
+}
+
+// hostOfLabels returns the host of a VM that has the given label for its name, or "".
+func hostOfLabels(labels map[string]string, vmLabel string) string {
+	if vmLabel == "instance" {
+		return labels["node"]
+	}
+	return cmp.Or(labels["node"], withoutPort(labels["instance"]))
 }
 
 var portPattern = regexp.MustCompile(`:\d+$`)

@@ -1,10 +1,10 @@
 package series
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -45,8 +45,17 @@ type head struct {
 	rows    []row    // at least one
 }
 
-// rowSource gives the rows after the head, and then io.EOF.
-type rowSource interface{ next() (row, error) }
+// rowSource gives one table after another.
+type rowSource interface {
+	// readHead returns the beginning of the next table, or io.EOF if that has no rows.
+	readHead() (*head, error)
+	// next gives the rows after the head, and then io.EOF or errNewTable.
+	next() (row, error)
+	close()
+}
+
+// errNewTable says that another header follows.
+var errNewTable = errors.New("a new table begins")
 
 // The head has at most so many lines, and ends with the line that passes so many bytes.
 const (
@@ -54,33 +63,65 @@ const (
 	headBytes = 2 * maxLine
 )
 
-func openSource(in io.Reader) (rowSource, *head, error) {
+func openSource(in io.Reader) (rowSource, error) {
 	text, err := decodeText(in)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if isJSON(text) {
-		return openJSON(text)
+		return openJSON(text), nil
 	}
-	return openTable(text)
+	return &table{lines: newLineReader(text), separator: ','}, nil
 }
 
 // table reads rows from lines of text.
 type table struct {
 	lines     *lineReader
+	ahead     []line // were read, and come before the others
 	separator byte
+	header    []string
+	count     int // of the heads that were read
+}
+
+func (t *table) close() {}
+
+// readLine leaves out the line for Excel that names the separator, and what sadf says of restarts and comments.
+func (t *table) readLine() (l line, err error) {
+	if len(t.ahead) > 0 {
+		l, t.ahead = t.ahead[0], t.ahead[1:]
+		return l, nil
+	}
+	for {
+		l, err = t.lines.next()
+		start := strings.TrimPrefix(l.text, `"`)
+		if !strings.EqualFold(start[:min(4, len(start))], "sep=") && !strings.Contains(l.text, "LINUX-RESTART") && !strings.Contains(l.text, ";COM ") {
+			return l, err
+		}
+	}
 }
 
 func (t *table) next() (row, error) {
 	for {
-		l, err := t.lines.next()
+		l, err := t.readLine()
 		if err != nil {
 			return row{}, err
 		}
-		if cells := splitCells(l.text, t.separator); !isComment(l.text) && countFilled(cells) > 0 {
+		cells := splitCells(strings.TrimPrefix(l.text, "# "), t.separator)
+		if t.isNewHeader(l, cells) {
+			t.ahead = slices.Insert(t.ahead, 0, l)
+			return row{}, errNewTable
+		}
+		if !isComment(l.text) && countFilled(cells) > 0 {
 			return row{l.number, cells}, nil
 		}
 	}
+}
+
+// isNewHeader reports whether a line among the rows is a header other than the last. Those of sadf look like comments.
+func (t *table) isNewHeader(l line, cells []string) bool {
+	isLongNumber := func(c string) bool { return len(c) >= len("03:00:00") && len(c) < 36 && c[0] >= '0' && c[0] <= '9' }
+	return t.header != nil && !slices.ContainsFunc(cells, isLongNumber) && (!isComment(l.text) || strings.HasPrefix(l.text, "# hostname")) &&
+		namesTime(cells) && !hasTime(cells) && !slices.Equal(cells, t.header)
 }
 
 func isComment(text string) bool {
@@ -93,25 +134,80 @@ var separators = []struct {
 	name string
 }{{';', "semicolons"}, {'\t', "tabs"}, {'|', "bars"}, {',', "commas"}, {' ', "spaces"}}
 
-func openTable(text *bufio.Reader) (rowSource, *head, error) {
-	t := &table{lines: newLineReader(text), separator: ','}
-	var lines []line
+func (t *table) readHead() (*head, error) {
+	lines, err := t.readFirstLines()
+	if err != nil {
+		return nil, err
+	}
+	h := &head{place: "line"}
+	if t.count++; t.count == 1 {
+		if err := checkForm(lines); err != nil {
+			return nil, err
+		}
+		h.format = t.findSeparator(lines)
+	}
+	at, first, err := h.findHeader(lines, t.separator, t.count > 1)
+	if err != nil {
+		return nil, err
+	}
+	t.header, t.ahead = h.header, append(lines[first:], t.ahead...)
+	for len(h.rows) < len(lines)-first && len(t.ahead) > 0 {
+		r, err := t.next()
+		if errors.Is(err, io.EOF) || errors.Is(err, errNewTable) {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		h.rows = append(h.rows, r)
+	}
+	switch {
+	case len(h.rows) > 0:
+		return h, nil
+	case len(t.ahead) > 0 && at != none && t.count < maxEmptyTables:
+		return t.readHead()
+	case t.count > 1 && len(t.ahead) == 0:
+		return nil, io.EOF
+	}
+	return nil, errors.New("there is no row below the header")
+}
+
+// maxEmptyTables is among how many first tables some may have no rows.
+const maxEmptyTables = 1000
+
+func (t *table) readFirstLines() (lines []line, err error) {
 	for size := 0; len(lines) < headLines && size < headBytes; {
-		l, err := t.lines.next()
+		l, err := t.readLine()
 		if errors.Is(err, io.EOF) {
 			break
 		}
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
-		if !strings.HasPrefix(strings.ToLower(strings.Trim(l.text, `"`)), "sep=") { // for Excel; the rows show it too
-			lines, size = append(lines, l), size+len(l.text)
-		}
+		lines, size = append(lines, l), size+len(l.text)
 	}
-	if len(lines) == 0 {
-		return nil, nil, errors.New("it is empty")
+	return lines, nil
+}
+
+var sarTitle = regexp.MustCompile(`^Linux \S+ \(\S+\)\s`)
+
+// checkForm refuses what programs print for people, and names what they print for programs.
+func checkForm(lines []line) error {
+	switch {
+	case len(lines) == 0:
+		return errors.New("it is empty")
+	case sarTitle.MatchString(lines[0].text):
+		return errors.New("it is a report of sysstat for people: export it with `sadf -d -- -u`")
+	case strings.HasPrefix(lines[0].text, "┌"), strings.HasPrefix(lines[0].text, "╔"):
+		return errors.New("it is a table with drawn borders: export CSV or JSON, as with `pvesh get ... --output-format json`")
 	}
-	h, best := &head{place: "line"}, 0
+	return nil
+}
+
+// findSeparator takes the separator with which most lines have a time, and describes the table. If no line has one, it
+// returns "".
+func (t *table) findSeparator(lines []line) (format string) {
+	best := 0
 	for _, s := range separators {
 		n := 0
 		for _, l := range lines {
@@ -120,10 +216,10 @@ func openTable(text *bufio.Reader) (rowSource, *head, error) {
 			}
 		}
 		if n > best {
-			best, t.separator, h.format = n, s.char, "a table with "+s.name
+			best, t.separator, format = n, s.char, "a table with "+s.name
 		}
 	}
-	return t, h, h.findHeader(lines, t.separator)
+	return format
 }
 
 // hasTime reports whether one of several cells is a time. Any number is one in the first cell.
@@ -131,16 +227,41 @@ func hasTime(cells []string) bool {
 	return len(cells) > 1 && (isPlainNumber(cells[0]) || slices.ContainsFunc(cells, func(c string) bool { return isDate(c) || isRecentNumber(c) }))
 }
 
-// findHeader divides the first lines into title, header and rows.
-func (h *head) findHeader(lines []line, separator byte) error {
+// findHeader takes title and header from the first lines. It returns the index of the header, or none, and that of the
+// first row. A later table of a file begins with its header.
+func (h *head) findHeader(lines []line, separator byte, isLater bool) (at, first int, err error) {
 	rows := make([]row, len(lines))
 	for i, l := range lines {
-		rows[i] = row{l.number, splitCells(strings.TrimPrefix(l.text, "# "), separator)}
+		if rows[i].line = l.number; !isLater || i < 2 {
+			rows[i].cells = splitCells(strings.TrimPrefix(l.text, "# "), separator)
+		}
 	}
+	if at, first = 0, 1; !isLater {
+		at, first = h.findFirstRow(lines, rows, separator)
+	}
+	if first == none {
+		l := lines[min(1, len(lines)-1)]
+		return none, none, fmt.Errorf("no row has a time and a number, as in 2026-12-01 03:00:00,1.75; line %d is %.80q", l.number, l.text)
+	}
+	if h.skipped = first; at != none {
+		h.header, h.skipped = rows[at].cells, at
+		if first < len(rows) && isUnitRow(rows[first].cells) {
+			h.units, first = rows[first].cells, first+1
+		}
+	}
+	if h.skipped > 0 {
+		h.title = strings.Trim(lines[0].text, " \t,;\"")
+	}
+	return at, first, nil
+}
+
+// findFirstRow returns the indexes of the header and of the line below it, or of the first row. Each may be none.
+func (h *head) findFirstRow(lines []line, rows []row, separator byte) (at, first int) {
 	isData := func(i int) bool { return i < len(rows) && !isComment(lines[i].text) && hasTime(rows[i].cells) }
-	at, first := none, none
+	at, first = none, none
 	for i := 0; i < len(rows) && at == none; i++ {
 		switch cells := rows[i].cells; {
+		case separator == ' ' && strings.Contains(lines[i].text, ": ") && !isData(i): // a title, such as "web1: CPU user time"
 		case namesTime(cells) && (isData(i+1) || isData(i+2) && isUnitRow(rows[i+1].cells) || i+1 < len(rows) && h.format == ""):
 			at, first = i, i+1
 		case first == none && isData(i) && countNumbersAndDates(cells) > 1:
@@ -152,35 +273,12 @@ func (h *head) findHeader(lines []line, separator byte) error {
 	if first == none {
 		first = slices.IndexFunc(rows, func(r row) bool { return hasTime(r.cells) })
 	}
-	if first == none {
-		l := lines[min(1, len(lines)-1)]
-		return fmt.Errorf("no row has a time and a number, as in 2026-12-01 03:00:00,1.75; line %d is %.80q", l.number, l.text)
-	}
 	if at == none && first > 0 && canBeHeader(rows[first-1].cells, rows[first].cells) {
-		at = first - 1
-		if c := rows[at].cells; !isComment(lines[at].text) && isDamagedRow(c, rows[first].cells) {
-			at, first = none, at // so that it is refused with its line
+		if at = first - 1; !isComment(lines[at].text) && isDamagedRow(rows[at].cells, rows[first].cells) {
+			return none, at // so that it is refused with its line
 		}
 	}
-	above := first
-	if at != none {
-		h.header, above = rows[at].cells, at
-		if isUnitRow(rows[first].cells) {
-			h.units, first = rows[first].cells, first+1
-		}
-	}
-	if h.skipped = above; above > 0 {
-		h.title = lines[0].text
-	}
-	for i := first; i < len(rows); i++ {
-		if !isComment(lines[i].text) && countFilled(rows[i].cells) > 0 {
-			h.rows = append(h.rows, rows[i])
-		}
-	}
-	if len(h.rows) == 0 {
-		return errors.New("there is no row below the header")
-	}
-	return nil
+	return at, first
 }
 
 // maxTitleLines is how many lines above a header may look like rows, such as "From,2026-12-01,To,2026-12-02".

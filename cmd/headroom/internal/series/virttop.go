@@ -31,7 +31,8 @@ func (r *reader) readGroups(row row, at time.Time) error {
 			return err
 		}
 		cores := percent / 100 * r.readFact(row, t.cpus, Unit{})
-		if err := r.emitValue(Value{Name: row.cell(i + t.name), At: at, Number: cores, Unit: OneCore, Line: row.line, Host: row.cell(0)}); err != nil {
+		v := Value{Name: row.cell(i + t.name), At: at, Number: cores, Unit: OneCore, Line: row.line, Host: row.cell(0)}
+		if err := r.takeValue(v, row); err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,37 @@
+package series
+
+import (
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// The form of Windows' Performance Monitor, which esxtop writes too, has a column for each counter.
+var (
+	esxtopCounter  = regexp.MustCompile(`^\\\\([^\\]+)\\Group Cpu\(\d+:(.+)\)\\% Used$`)
+	windowsCounter = regexp.MustCompile(`^\\\\([^\\]+)\\Processor(?: Information)?\(_Total\)\\% Processor Time$`)
+	// esxProcess matches the groups of ESXi that are no VMs. Its programs have their process number after a dot.
+	esxProcess = regexp.MustCompile(`^(idle|system|helper|drivers|ft|vmotion|init|console|vmkapimod|.*\.\d{4,})$`)
+)
+
+func (l *layout) isPerfmon() bool {
+	return len(l.header) > 0 && strings.HasPrefix(l.header[0], "(PDH-")
+}
+
+// findCounters takes the counters that have the use of a VM's CPUs.
+func (l *layout) findCounters(o *Options) error {
+	for i, header := range l.header {
+		if m := esxtopCounter.FindStringSubmatch(header); m != nil && !esxProcess.MatchString(m[2]) {
+			l.values = append(l.values, valueColumn{index: i, series: m[2], host: m[1], unit: percentOfCore})
+		} else if m := windowsCounter.FindStringSubmatch(header); m != nil &&
+			!slices.ContainsFunc(l.values, func(c valueColumn) bool { return c.series == m[1] }) {
+			l.values = append(l.values, valueColumn{index: i, series: m[1], unit: Percent})
+		}
+	}
+	if len(l.values) == 0 || o.Resource > CPU {
+		return errors.New(`of such counters only "Group Cpu(VM)\% Used" and "Processor(_Total)\% Processor Time" are known, ` +
+			"as the use of the CPU: choose another with --column")
+	}
+	return nil
+}

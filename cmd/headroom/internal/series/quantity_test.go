@@ -1,0 +1,87 @@
+package series
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestTheUseOfTheCPUIsFound(t *testing.T) {
+	for name, text := range map[string]string{
+		"beside the size": "time,vm,cores,cpu %\n<A>,web1,2,45\n<B>,web1,2,58",
+		"beside others":   "time,vm,cpu ready,cpu limit,CPU (MHz),CPU usage (%),mem %\n<A>,web1,1,2,900,45,7\n<B>,web1,1,2,990,58,7",
+		"beside its peak": "time,vm,min cpu,max cpu,avg cpu\n<A>,web1,0.1,2,0.9\n<B>,web1,0.1,2,1.16",
+		"idle time":       "time,vm,cpu_idle_percent\n<A>,web1,55\n<B>,web1,42",
+		"among metrics":   "_time,_value,_field,_measurement,host\n<A>,7,used,mem,web1\n<A>,0.9,used,cpu,web1\n<B>,1.16,used,cpu,web1",
+		"among items":     "Time,web1: Memory utilization,web1: CPU utilization\n<A>,7,0.9\n<B>,7,1.16",
+		"beside a mean":   "Time,web1,db1,avg\n<A>,0.9,null,0.9\n<B>,1.16,null,1.16",
+		"cores added":     "time,vm,vcpu,cores\n<A>,web1,0,0.5\n<B>,web1,0,1\n<A>,web1,1,0.4\n<B>,web1,1,0.16",
+		"shares averaged": "time,host,cpu,usage_active\n<A>,web1,cpu0,90\n<A>,web1,cpu1,0\n<B>,web1,cpu0,16\n<B>,web1,cpu1,100",
+		"the sum last":    "time,host,cpu,usage_active\n<A>,web1,cpu0,1\n<A>,web1,cpu-total,45\n<B>,web1,cpu0,1\n<B>,web1,cpu-total,58",
+		"a new header":    "time,vm,cores\n<A>,web1,0.9\ncpu %,time,vm\n58,<B>,web1",
+		"sadf's sections": "web1;-1;<A>;LINUX-RESTART\t(2 CPU)\n# hostname;interval;timestamp;proc/s;cswch/s\nweb1;300;<A>;3;4\n" +
+			"# hostname;interval;timestamp;CPU;%user;%system;%idle\nweb1;300;<A>;-1;40;5;55\nweb1;300;<B>;-1;50;8;42\n" +
+			"# hostname;interval;timestamp;INTR;CPU*\nweb1;300;<A>;sum;1;2;3\n" +
+			"# hostname;interval;timestamp;MHz\nweb1;300;<A>;2600\n# hostname;interval;timestamp;kbmemfree;%memused\nweb1;300;<A>;1;2",
+		"esxtop": `"(PDH-CSV 4.0) (UTC)(0)","\\e\Group Cpu(1:idle)\% Used","\\e\Group Cpu(7:hostd.2099)\% Used","\\e\Group Cpu(9:web1)\% Used"` +
+			"\n12/20/2026 00:00:00,700,1,90\n12/20/2026 00:05:00,700,1,116",
+		"Performance Monitor": `"(PDH-CSV 4.0) (UTC)(0)","\\web1\Memory\Available MBytes","\\web1\Processor(_Total)\% Processor Time"` +
+			"\n12/20/2026 00:00:00.000,700,45\n12/20/2026 00:05:00.000,700,58",
+		"Prometheus":         `{"data":{"result":[{"values":[[<X>,"0.9"],[<Y>,"1.16"]],"metric":{"instance":"hv1:9","job":"j","domain":"web1"}}]}}`,
+		"CloudWatch":         `{"Datapoints":[{"Timestamp":"<A>","Average":45,"Maximum":99},{"Timestamp":"<B>","Average":58}],"Label":"CPUUtilization","Host":"web1"}`,
+		"CloudWatch's lists": `{"MetricDataResults":[{"Id":"m1","Label":"web1","Timestamps":["<B>","<A>"],"Values":[1.16,0.9]}],"Messages":[]}`,
+		"Zabbix":             `{"jsonrpc":"2.0","result":[{"itemid":"web1","clock":"<X>","value":"0.9","ns":"7"},{"itemid":"web1","clock":"<Y>","value":"1.16"}],"id":1}`,
+		"sadf": `{"sysstat":{"hosts":[{"nodename":"web1","number-of-cpus":2,"file-date":"2026-12-20","statistics":[` +
+			`{"timestamp":{"date":"2026-12-20","time":"00:00:00","utc":1},"cpu-load":[{"cpu":"all","user":40,"system":5,"idle":55}]},{},` +
+			`{"timestamp":{"date":"2026-12-20","time":"00-05-00","utc":1},"cpu-load":[{"cpu":"all","user":50,"system":8,"idle":42}]}],"restarts":[]}]}}`,
+		"InfluxDB 1": `{"results":[{"series":[{"name":"cpu","tags":{"host":"web1"},"columns":["time","mean"],"values":[["<A>",0.9],["<B>",1.16]]}]}]}`,
+		"Graphite":   `[{"datapoints":[[0.9,<X>],[1.16,<Y>]],"target":"web1"}]`,
+		"JSON lines": `{"time":<X>,"vm":"web1","cpu":0.9}` + "\n" + `{"time":<Y>,"vm":"web1","cpu":1.16}`,
+	} {
+		if got := readAll(fill(text), Options{Resource: CPU}); got != clean {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+}
+
+func TestOtherQuantitiesAreRefusedByName(t *testing.T) {
+	for text, says := range map[string]string{
+		"time,vm,cores\n" + strings.Repeat("<A>,web1,2\n", 20):                                   `column "cores" is always the same whole number`,
+		"time,vm,cpu count\n<A>,web1,2":                                                          `"cpu count" is a size`,
+		"time,vm,mem_used_percent\n<A>,web1,2":                                                   `"mem_used_percent" is about memory`,
+		"time,vm,cpu steal\n<A>,web1,2":                                                          "time spent waiting",
+		"time,vm,cpu idle\n<A>,web1,2":                                                           "say so with --unit",
+		"time,vm,CPU temperature\n<A>,web1,2":                                                    "another figure",
+		"Memory usage,,\nTime,web1,db1\n<A>,1,2":                                                 `"Memory usage" is about memory`,
+		"web1: Available memory\n<A> <X> 1":                                                      `"Available memory" is about memory`,
+		"web1: CPU system time\n<A> <X> 1":                                                       "a small part",
+		"time,vm,metric,value\n<A>,a,net.rx,1\n<A>,a,mem.used,1":                                 `none of the metrics "net.rx", "mem.used"`,
+		"time,vm,state,cpu\n<A>,a,user,1\n<B>,a,user,1\n<A>,a,idle,0.2":                          `column "state" is "user" there and "idle" here`,
+		`Time,"{instance=""a"",mode=""idle""}"` + "\n<A>,1":                                      "idle time, or a figure computed from it",
+		"cpu,mem\n0.5,2147483648\n0.7,2147483649":                                                "no column has times",
+		"id,cpu\n1,0.5\n2,0.7":                                                                   "no column has times",
+		"7,1\n3,2\n9,1\n4,1\n8,2":                                                                "no column has times",
+		"┌──────┬─────┐\n│ time │ cpu │":                                                         "--output-format json",
+		`{"data":{"result":[{"metric":{"vm":"a"},"value":[<X>,"1"]}]}}`:                          "one instant",
+		`{"result":[{"metric":{"__name__":"cpu_seconds_total","vm":"a"},"values":[[<X>,"1"]]}]}`: "a counter",
+	} {
+		if got := readAll(fill(text), Options{Resource: CPU}); !strings.Contains(got, says) {
+			t.Errorf("%q: %s, want %s", text, got, says)
+		}
+	}
+}
+
+func TestAFormulaWithIdleTimeIsNotTurnedAround(t *testing.T) {
+	for _, header := range []string{"100 - idle (%)", "cpu non-idle (%)"} {
+		if got := readAll(fill("time,vm,"+header+"\n<A>,web1,45\n<B>,web1,58"), Options{Resource: CPU}); got != clean {
+			t.Errorf("%s: %s", header, got)
+		}
+	}
+}
+
+func TestLabelsOfIncusNameAVMAsIncusDoes(t *testing.T) {
+	for project, want := range map[string]string{"shop": "shop_web", "default": "web"} {
+		if name, _, _ := nameOfLabels(map[string]string{"project": project, "name": "web"}, ""); name != want {
+			t.Errorf("%q, want %s", name, want)
+		}
+	}
+}

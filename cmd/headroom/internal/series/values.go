@@ -1,0 +1,344 @@
+package series
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// ErrNotRunning is wrapped by the error about statistics of a VM that was off all the time.
+var ErrNotRunning = errors.New("the VM did not run")
+
+// valueColumn is a column with values. series names them if no column does.
+type valueColumn struct {
+	index  int
+	series string
+	host   string
+	unit   Unit
+	quantity
+}
+
+// canHaveValues reports whether a column has numbers that are not known to be something else.
+func (l *layout) canHaveValues(i int) bool {
+	if slices.Contains([]int{l.time, l.timeOfDay, l.vm, l.host, l.vcpus, l.part, l.unitColumn}, i) || slices.Contains(l.metrics, i) {
+		return false
+	}
+	isEmpty := !l.mostCellsAre(i, func(string) bool { return true })
+	if l.header == nil {
+		return !l.isText(i) && !l.mostCellsAre(i, isDate) && (!isEmpty || i < l.width-1)
+	}
+	key := l.keys[i]
+	// In a table with a column for each VM, one may be called "index". Columns that count rows come first.
+	isOther := slices.Contains(otherNames, key) && (l.vm != none || i < l.time || strings.HasPrefix(key, "interval"))
+	isTotal := slices.Contains(totalNames, key) && l.width > 3
+	return key != "" && !isOther && !isTotal && rankTimeName(l.header[i]) == none && (l.mostCellsAre(i, isNumber) || isEmpty)
+}
+
+// findValues decides which columns have the values.
+func (l *layout) findValues(o *Options) error {
+	found := l.listColumns(l.canHaveValues)
+	if last := l.width - 1; len(found) == 0 && l.width <= 3 && last != l.time && last != l.vm {
+		found = []int{last} // its cells are refused with their line
+	}
+	if o.Column != "" {
+		i, err := l.findGiven("--column", o.Column)
+		switch {
+		case err != nil && len(l.metrics) > 0:
+			l.wantedMetric = o.Column
+		case err != nil:
+			return noValuesError{err}
+		case i == l.time || i == l.vm:
+			return fmt.Errorf("--column %.60q has the times or the VMs: choose one of %s", o.Column, l.listNames(found))
+		default:
+			found, l.isColumnGiven = []int{i}, true
+		}
+	}
+	switch {
+	case len(found) == 0:
+		return noValuesError{fmt.Errorf("no column has numbers, in %s %d and below: choose one with --column", l.place, l.rows[0].line)}
+	case l.isColumnGiven:
+		l.values = []valueColumn{l.newValueColumn(found[0], true, o)}
+		l.findSize(l.listColumns(func(i int) bool { return i != found[0] && l.canHaveValues(i) }))
+		return nil
+	case l.isProxmox() && o.Resource == CPU && !slices.Contains(l.keys, "cpu"):
+		return fmt.Errorf("these statistics have no values of the CPU: %w", ErrNotRunning)
+	case l.isPerfmon():
+		return l.findCounters(o)
+	case len(found) == 1 || l.vm != none || l.areMeasures(found):
+		return l.chooseMeasure(found, o)
+	}
+	return l.chooseForEachVM(found, o)
+}
+
+// areMeasures reports whether some columns are different figures about one VM, and not one figure of several VMs.
+func (l *layout) areMeasures(columns []int) bool {
+	if l.header == nil {
+		return false
+	}
+	count := 0
+	for _, i := range columns {
+		if words := splitWords(l.keys[i]); len(words) > 0 && hasOnly(words, measures) || slices.Contains(meanWords, l.keys[i]) && len(l.metrics) > 0 {
+			return true
+		}
+		if isMeasure(l.keys[i]) || isMeasure(l.header[i]) || slices.Contains(meanWords, l.keys[i]) {
+			count++
+		}
+	}
+	return l.isProxmox() || 2*count > len(columns)
+}
+
+// chooseMeasure takes the wanted one of some figures about a VM.
+func (l *layout) chooseMeasure(columns []int, o *Options) error {
+	isEach := o.EachColumn && l.vm == none && !l.isProxmox()
+	var all []valueColumn
+	for _, i := range columns {
+		all = append(all, l.newValueColumn(i, true, o))
+	}
+	if o.Resource <= CPU {
+		size := l.findSize(columns)
+		all = slices.DeleteFunc(all, func(c valueColumn) bool { return c.index == size })
+		if size != none && (len(all) == 0 || !slices.ContainsFunc(all, func(c valueColumn) bool { return c.meaning != meansOther })) {
+			return noValuesError{fmt.Errorf("%s is always the same whole number for a VM, as its size is: if it is the use of the CPU, say so with --column",
+				l.columnName(size))}
+		}
+	}
+	best, err := l.chooseColumn(all, o)
+	if !isEach || len(all) == 1 {
+		l.values = []valueColumn{best}
+		return err
+	}
+	for _, c := range all {
+		c.series = cmp.Or(l.header[c.index], l.columnName(c.index))
+		isNamesake := func(other valueColumn) bool { return other.index != c.index && l.keys[other.index] == l.keys[c.index] }
+		if !slices.ContainsFunc(all, isNamesake) { // else the unit tells them apart
+			c.series = cmp.Or(seriesName(c.series), c.series)
+		}
+		if err == nil && c.index == best.index {
+			l.values = slices.Insert(l.values, 0, c) // the first is the one that is used
+		} else {
+			l.values = append(l.values, c)
+		}
+	}
+	return nil
+}
+
+// chooseForEachVM takes the columns of a table that has one or more for each VM.
+func (l *layout) chooseForEachVM(columns []int, o *Options) (err error) {
+	var order []string
+	byVM := map[string][]valueColumn{}
+	for _, i := range columns {
+		c := l.newValueColumn(i, false, o)
+		if l.header != nil && len(columns) > 2 && slices.Contains(summaryWords, l.keys[i]) && (o.IsVM == nil || !o.IsVM(c.series)) {
+			l.summaries = append(l.summaries, i)
+			continue
+		}
+		if byVM[c.series] == nil {
+			order = append(order, c.series)
+		}
+		byVM[c.series] = append(byVM[c.series], c)
+	}
+	for _, vm := range order {
+		best, refusal := l.chooseColumn(byVM[vm], o)
+		if refusal != nil && best.meaning != meansOther {
+			return refusal
+		}
+		if err = cmp.Or(err, refusal); refusal == nil { // a VM that was restarted may have two equal columns
+			l.values = append(l.values, slices.DeleteFunc(byVM[vm], func(c valueColumn) bool { return c.name != best.name })...)
+		}
+	}
+	if len(l.values) == 0 {
+		return cmp.Or(err, errors.New("all columns are totals: choose one with --column"))
+	}
+	return nil
+}
+
+// chooseColumn returns the one of some figures about a VM that is wanted. If all are known to be something else,
+// it returns the first with the error.
+func (l *layout) chooseColumn(all []valueColumn, o *Options) (valueColumn, error) {
+	isSame := !slices.ContainsFunc(all, func(c valueColumn) bool { return c.name != all[0].name })
+	isAlone := len(all) == 1 || isSame && l.vm == none && all[0].series != ""
+	best := slices.MinFunc(all, func(a, b valueColumn) int { return cmp.Compare(a.meaning, b.meaning) })
+	switch {
+	case best.meaning == meansOther && o.Resource != AnyResource:
+		return best, best.errUnwanted(o.Resource)
+	case isAlone:
+		return best, nil
+	}
+	left := slices.Clone(all)
+	if o.Resource <= CPU && best.meaning <= meansIdle {
+		left = preferColumns(left, func(c valueColumn) bool { return c.meaning == best.meaning })
+		left = preferColumns(left, func(c valueColumn) bool { return c.unit.Kind != Hertz })
+	} else {
+		left = preferColumns(left, func(c valueColumn) bool { return c.meaning != meansOther })
+	}
+	named := l.findNamedValues(left, o.Words)
+	if len(named) > 0 {
+		left = named
+	}
+	left = preferColumns(left, func(c valueColumn) bool { return hasAny(splitWords(c.name), meanWords...) })
+	if len(left) == 1 && left[0].meaning != meansUserTime && (len(named) > 0 || best.meaning <= meansIdle) {
+		return left[0], nil
+	}
+	var columns []int
+	for _, c := range all {
+		columns = append(columns, c.index)
+	}
+	return valueColumn{}, noValuesError{fmt.Errorf("each of %s may have the values: choose one with --column", l.listNames(columns))}
+}
+
+// preferColumns returns the columns that are as wanted, or all if none is.
+func preferColumns(all []valueColumn, isWanted func(valueColumn) bool) []valueColumn {
+	if !slices.ContainsFunc(all, isWanted) {
+		return all
+	}
+	return slices.DeleteFunc(all, func(c valueColumn) bool { return !isWanted(c) })
+}
+
+// findNamedValues returns those of some columns whose names have the first word that any has.
+func (l *layout) findNamedValues(columns []valueColumn, words []string) []valueColumn {
+	for _, word := range slices.Concat(words, valueNames) {
+		for _, matches := range []func(key string) bool{
+			func(key string) bool { return key == word },
+			func(key string) bool {
+				return slices.Contains(strings.Fields(key), word) && !slices.Contains(valueNames, word)
+			},
+		} {
+			found := slices.DeleteFunc(slices.Clone(columns), func(c valueColumn) bool { return !matches(row{cells: l.keys}.cell(c.index)) })
+			if len(found) > 0 {
+				return found
+			}
+		}
+	}
+	return nil
+}
+
+// sizeNames are columns that may have the number of a VM's CPUs, or their use.
+var sizeNames = []string{"cores", "cpu cores", "cpus", "cpu", "cpu count", "num cpu", "num cpus", "ncpu", "ncpus", "number of cpus", "kerne"}
+
+// minSteadyRows is how many equal values make a lone column look like a size.
+const minSteadyRows = 12
+
+// findSize returns the one of some columns that has the number of the VM's CPUs, and notes it. That is a whole
+// number that seldom changes.
+func (l *layout) findSize(columns []int) int {
+	hasUse := func(but int) bool {
+		return slices.ContainsFunc(columns, func(i int) bool { return i != but && judgeName(l.header[i], CPU).meaning <= meansUserTime })
+	}
+	for _, i := range columns {
+		if l.header == nil || !slices.Contains(sizeNames, l.keys[i]) || strings.Contains(l.header[i], "%") {
+			continue
+		}
+		steady, isSize := l.countSteadyRows(i)
+		if isSize && (l.isColumnGiven || hasUse(i) || steady >= minSteadyRows && l.keys[i] != "cpu") {
+			if l.vcpus == none {
+				l.vcpus = i
+			}
+			return i
+		}
+	}
+	return none
+}
+
+// countSteadyRows counts the rows in which a column repeats its last value for the VM. It also reports whether
+// the column can be a size.
+func (l *layout) countSteadyRows(column int) (steady int, isSize bool) {
+	last, changes := map[string]string{}, 0
+	for _, r := range l.rows {
+		cell := r.cell(column)
+		if isMissing(cell) {
+			continue
+		}
+		if n, ok := readTimeNumber(cell); !ok || n < 1 || n != float64(int(n)) {
+			return 0, false
+		}
+		if before, ok := last[r.cell(l.vm)]; ok && before == cell {
+			steady++
+		} else if ok {
+			changes++
+		}
+		last[r.cell(l.vm)] = cell
+	}
+	return steady, len(last) > 0 && 20*changes <= steady
+}
+
+var proxmoxUnits = map[string]Unit{"cpu": share, "mem": oneByte, "netin": Rate, "netout": Rate, "diskread": Rate, "diskwrite": Rate}
+
+// newValueColumn describes a column. isOfOneVM says that the other columns are not about other VMs.
+func (l *layout) newValueColumn(i int, isOfOneVM bool, o *Options) valueColumn {
+	c, header, subject := valueColumn{index: i}, row{cells: l.header}.cell(i), ""
+	if l.header != nil {
+		c.unit = l.findColumnUnit(i)
+		c.series, subject = splitHeader(header)
+	}
+	isVM := l.vm == none && o.IsVM != nil && o.IsVM(c.series)
+	switch titleVM, title, hasVM := strings.Cut(l.title, ": "); {
+	case isOfOneVM && l.header == nil && hasVM && judgeName(title, CPU).meaning != meansNothing: // Zabbix
+		c.series, subject = titleVM, title
+	case subject != "":
+	case isOfOneVM && (l.header == nil || isMeasure(header) || isMeasure(l.keys[i]) || c.series == "" || slices.Contains(valueNames, l.keys[i])):
+		c.series, subject = "", header
+	case isOfOneVM && !isVM:
+		subject = header
+	case c.series == "":
+		c.series = l.columnName(i)
+	}
+	if c.quantity = judgeName(subject, o.Resource); c.meaning == meansNothing && isMeasure(l.title) {
+		c.quantity = judgeName(l.title, o.Resource)
+	}
+	if c.unit.Kind == Plain && (isInPercent(subject) || c.meaning == meansIdle && hasAny(l.keys, userWords...)) {
+		c.unit = Percent
+	}
+	return c
+}
+
+func (l *layout) findColumnUnit(i int) Unit {
+	if unit, ok := findUnit(strings.Trim(row{cells: l.units}.cell(i), "[]()")); ok {
+		return unit
+	}
+	_, unit := splitUnit(l.header[i])
+	if l.isProxmox() && unit.Kind == Plain {
+		return proxmoxUnits[l.keys[i]]
+	}
+	return unit
+}
+
+var labelPattern = regexp.MustCompile(`(\w+)(?:="([^"]*)"|[=:] ?([^,}"]+))`)
+
+// splitHeader returns the VM that a header names, also as `{domain="web1"}` or "web1: CPU utilization", and what
+// it says beside that about the values.
+func splitHeader(header string) (vm, subject string) {
+	name, _ := splitUnit(header)
+	if i := strings.Index(name, "{"); i >= 0 {
+		labels := map[string]string{}
+		for _, m := range labelPattern.FindAllStringSubmatch(name[i:], -1) {
+			labels[m[1]] = m[2] + m[3]
+		}
+		subject = cmp.Or(labels["__name__"], name[:i])
+		for _, label := range []string{"mode", "cpu", "vcpu"} {
+			if value := labels[label]; value != "" && !isAllCPUs(value) {
+				subject += " " + label + "=" + value
+			}
+			delete(labels, label)
+		}
+		if vm, _, ok := nameOfLabels(labels, ""); ok {
+			return vm, strings.TrimSpace(subject)
+		}
+	}
+	for _, between := range []string{": ", " - "} {
+		switch first, second, ok := strings.Cut(name, between); {
+		case ok && isMeasure(second):
+			return first, second
+		case ok && isMeasure(first):
+			return second, first
+		}
+	}
+	return name, ""
+}
+
+func seriesName(header string) string {
+	vm, _ := splitHeader(header)
+	return vm
+}
