@@ -40,11 +40,14 @@ type simulateCmd struct {
 }
 
 const simulateLong = `Replay the demand of your VMs on simulated hosts: how much CPU did they lack, what would
-headroom and an ordinary balancer have left, and how many hosts would have been enough?
+headroom and the best of its rivals have left, how even would the hosts have been, and
+how many are enough? All policies pay for their moves.
 The demand is that in FILE, in --prometheus, or in the histories of the running --cluster.
 Only the last needs an agent. The same arguments always give the same result.
 
 ` + tableHelp + `
+
+` + filesHelp + `
 
 Columns named host, vcpus and memory (GiB) are used. What is not known is assumed, and
 the answer says so. --hosts gives their number, cores, memory and the rate of migrations,
@@ -55,29 +58,41 @@ as in 6x32c,256G or 4x32c,256G,10Gbit+2x64c,1T. It may also name a JSON file suc
 With --policy or --trace, the command prints a table of policies instead.
 The policy headroom uses the forecasts and the planner of this program. The policies
 with -mmt- or -mc- in their names are those of CloudSim. The policy oracle knows the
-future demand.
+future demand. The rivals are models of other balancers:
+
+  reactive-N   relieves a host above N % (85 without a number)
+  balance-N    evens out CPU while a move closes a gap of N %
+  imbalance-N  evens out CPU and memory above an imbalance of N %, a VM at a time
+  score-N      moves a VM from the fullest to the emptiest host if they differ by N %
+  sandpiper    relieves a host that stays above 75 %
+  n-sigma      keeps the mean and three deviations of a host's demand below its cores
+
+The guide "Your own data" says which products they stand for.
 
 --trace is a folder with PlanetLab traces (files with one integer a line)
 or with Bitbrains traces (.csv files). Without --hosts the number and the limits of the
 hosts follow from the trace: the 99th percentile of the total demand takes 65 % of
-their capacity.
+their capacity. These are the rules of the planner's benchmark.
 
-UNHELPFUL counts migrations that avoided no contention in the day after them.
-PING-PONGS counts returns to the previous host within two hours. SLATAH, PDM and SLAV
-are the metrics of CloudSim for broken service levels.
+LOST is CONTENTION plus MOVE-LOSS, what the VMs lost by being moved:
+compare policies by it. A GAP is between the fullest and the emptiest host,
+on average. UNHELPFUL counts migrations that avoided no contention in the day after
+them, also those made for evenness. PING-PONGS counts returns to the previous host
+within two hours. SLATAH, PDM and SLAV are the metrics of CloudSim for broken
+service levels.
 
 Policies:
   `
 
 func (c *simulateCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "simulate [FILE]",
+		Use:   "simulate [FILE...]",
 		Short: "Simulate which VMs headroom, or another policy, would have moved",
 		Long:  simulateLong + strings.Join(simulate.Policies(), "\n  "),
 		Example: `  headroom simulate grafana.csv --hosts 6x32c,256G
   headroom simulate --cluster --since 30d --chart month.svg
   headroom simulate --trace planetlab/20110303 --policy headroom,reactive --chart compare.svg`,
-		Args: rangeArgs(0, 1),
+		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := c.checkFlags(args); err != nil {
 				return err
@@ -151,24 +166,23 @@ func (c *simulateCmd) runTrace() error {
 	if err != nil {
 		return err
 	}
-	return c.comparePolicies(s, c.trace)
+	return c.comparePolicies(s, &policyChart{title: c.trace})
 }
 
 // comparePolicies prints the results of the policies that --policy names.
-func (c *simulateCmd) comparePolicies(s simulate.Setup, title string) error {
+func (c *simulateCmd) comparePolicies(s simulate.Setup, chart *policyChart) error {
 	policies := strings.Split(c.policy, ",")
 	if c.policy == "all" {
 		policies = simulate.Policies()
 	}
-	var chart policyChart
-	results, err := c.runPolicies(s, policies, &chart)
+	results, err := c.runPolicies(s, policies, chart)
 	if err != nil {
 		return err
 	}
 	if err := c.printResults(results); err != nil || c.chart == "" {
 		return err
 	}
-	return chart.writeFile(c.chart, title)
+	return chart.writeFile(c.chart)
 }
 
 // newOptions returns the options of a run, whose progress is shown with a label.
@@ -211,13 +225,13 @@ func (c *simulateCmd) loadSetup() (simulate.Setup, error) {
 		return traces.ReadPublished(c.trace)
 	}
 	if c.hosts == "" {
-		return traces.Read(c.trace, nil, c.seed)
+		return traces.ReadToCompare(c.trace, nil, c.seed)
 	}
 	hosts, err := c.readTraceHosts()
 	if err != nil {
 		return simulate.Setup{}, err
 	}
-	return traces.Read(c.trace, hosts, c.seed)
+	return traces.ReadToCompare(c.trace, hosts, c.seed)
 }
 
 // traceMHz is the speed of a core of --hosts for a trace, whose demand is in MHz.
@@ -270,22 +284,27 @@ func runParallel(n int, do func(i int)) {
 
 var simulateColumns = []string{"policy", "contention_core_seconds", "non_cpu_contention_core_seconds",
 	"migrations", "migrated_gib", "blackout_s", "unhelpful_moves", "ping_pongs",
-	"energy_kwh", "slatah_percent", "pdm_percent", "slav_percent"}
+	"energy_kwh", "slatah_percent", "pdm_percent", "slav_percent", "move_loss_core_seconds", "cpu_gap_points", "memory_gap_points"}
 
 func simulateRow(r *simulate.Result) []string {
 	f := func(v float64, digits int) string { return strconv.FormatFloat(v, 'f', digits, 64) }
 	return []string{r.Policy, f(r.Contention, 1), f(r.NonCPUContention, 1), itoa(r.Migrations),
 		f(r.MigratedGiB, 1), f(r.BlackoutS, 1), itoa(r.UnhelpfulMoves), itoa(r.PingPongs),
-		f(r.EnergyKWh, 2), f(r.SLATAHPercent, 3), f(r.PDMPercent, 4), f(r.SLAVPercent, 5)}
+		f(r.EnergyKWh, 2), f(r.SLATAHPercent, 3), f(r.PDMPercent, 4), f(r.SLAVPercent, 5), f(r.MoveLoss, 1), f(r.CPUGap, 0), f(r.MemoryGap, 0)}
 }
 
 func simulateTable(w *tabwriter.Writer, results []simulate.Result) {
 	r := &results[0]
 	writeRow(w, fmt.Sprintf("%s: %d VMs, %d hosts, %d steps, %.0f core-seconds of demand", r.Setup, r.VMs, r.Hosts, r.Steps, r.Demand))
 	writeRow(w, "POLICY", "CONTENTION(core-s)", "DISK+NETWORK(core-s)", "MIGRATIONS", "COPIED(GiB)",
-		"BLACKOUT(s)", "UNHELPFUL", "PING-PONGS", "ENERGY(kWh)", "SLATAH(%)", "PDM(%)", "SLAV(%)")
+		"BLACKOUT(s)", "UNHELPFUL", "PING-PONGS", "ENERGY(kWh)", "SLATAH(%)", "PDM(%)", "SLAV(%)",
+		"MOVE-LOSS(core-s)", "CPU-GAP(%)", "MEMORY-GAP(%)", "LOST(core-s)")
 	for i := range results {
-		writeRow(w, simulateRow(&results[i])...)
+		writeRow(w, append(simulateRow(&results[i]), fmt.Sprintf("%.1f", results[i].Lost()))...)
+	}
+	ours := slices.IndexFunc(results, func(r simulate.Result) bool { return r.Policy == "headroom" })
+	if rival := findBestRival(results); rival != nil && ours >= 0 {
+		writeRow(w, "The best of these rivals is "+rival.Policy+". "+compareWithRival(&results[ours], rival))
 	}
 }
 

@@ -16,8 +16,10 @@ import (
 // policyChart collects what the chart of a simulation shows: contention and migrations
 // of each policy since the start of the trace.
 type policyChart struct {
+	title string
+	start time.Time // of the trace; zero if it is not known
 	names []string
-	// One series per policy, with a value per step: time in seconds, contention in
+	// One series per policy, with a value per step: time in seconds, work lost in
 	// core-seconds, number of migrations.
 	at, contention, moves [][]float64
 }
@@ -29,7 +31,7 @@ func (r *policyChart) addPolicy(policy string) func(simulate.StepSummary) {
 	r.at, r.contention, r.moves = append(r.at, nil), append(r.contention, nil), append(r.moves, nil)
 	return func(s simulate.StepSummary) {
 		r.at[k] = append(r.at[k], s.At)
-		r.contention[k] = append(r.contention[k], s.Contention)
+		r.contention[k] = append(r.contention[k], s.Contention+s.MoveLoss)
 		r.moves[k] = append(r.moves[k], float64(s.Migrations))
 	}
 }
@@ -41,12 +43,13 @@ const (
 
 // policyColors are those of all policies except headroom, which has headroomColor.
 var policyColors = []string{"#5c7cfa", "#f08c00", "#2b8a3e", "#ae3ec9", "#0c8599",
-	"#868e96", "#212529", "#94d82d", "#fcc419", "#22b8cf", "#845ef7", "#a0522d", "#495057"}
+	"#868e96", "#212529", "#94d82d", "#fcc419", "#22b8cf", "#845ef7", "#a0522d", "#495057",
+	"#1864ab", "#f783ac", "#63e6be", "#5c940d", "#d0bfff", "#ffc078", "#862e9c", "#a5d8ff", "#ced4da", "#087f5b"}
 
 const headroomColor = "#e03131"
 
 // writeFile draws both panels. The extension of name selects PNG or SVG.
-func (r *policyChart) writeFile(name, trace string) error {
+func (r *policyChart) writeFile(name string) error {
 	if len(r.at) == 0 || len(r.at[0]) == 0 {
 		return fmt.Errorf("chart %s: no step to draw", name)
 	}
@@ -59,7 +62,7 @@ func (r *policyChart) writeFile(name, trace string) error {
 		title string
 		lines [][]float64
 	}{
-		{chartName(trace) + ": contention so far, core-seconds", r.contention},
+		{chartName(r.title) + ": lost so far by contention and moves, core-seconds", r.contention},
 		{"migrations so far", r.moves},
 	} {
 		o := r.newPanel(panel.title, panel.lines)
@@ -94,8 +97,8 @@ func (r *policyChart) newPanel(title string, lines [][]float64) charts.LineChart
 	o.Legend.SeriesNames = r.names
 	o.Legend.Offset = charts.OffsetStr{Left: charts.PositionCenter, Top: "24"}
 	o.Padding = charts.NewBox(20, 12, 24, 12)
-	o.XAxis.Labels = formatHours(downsample(r.at[0], chartPoints))
-	o.XAxis.LabelCount = 9
+	o.XAxis.Labels = r.formatTimes(downsample(r.at[0], chartPoints))
+	o.XAxis.LabelCount = 6 // the outer ones are shifted inwards, and need room
 	o.YAxis = []charts.YAxisOption{{Min: charts.Ptr(0.0), Max: charts.Ptr(top), LabelCount: int(top) + 1, ValueFormatter: formatPowerOfTen}}
 	o.Symbol = charts.Symbol{Shape: charts.SymbolNone}
 	o.LineStrokeWidth = 1.6
@@ -137,6 +140,18 @@ func downsample(x []float64, n int) []float64 {
 	out := make([]float64, n)
 	for i := range out {
 		out[i] = x[(i+1)*len(x)/n-1]
+	}
+	return out
+}
+
+// formatTimes formats seconds since the start as dates, if the trace has any.
+func (r *policyChart) formatTimes(at []float64) []string {
+	if r.start.IsZero() {
+		return formatHours(at)
+	}
+	out := make([]string, len(at))
+	for i, s := range at {
+		out[i] = r.start.Add(time.Duration(s * float64(time.Second))).Format("Jan 2, 15:04")
 	}
 	return out
 }

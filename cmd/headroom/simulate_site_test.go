@@ -48,7 +48,7 @@ func TestSimulateAnswersForASite(t *testing.T) {
 	}
 	checkCommands(t, run, []commandCase{
 		{"--hosts 2x4c,64G", exitOK, "Without moves, the VMs lack 3.0 core-hours: 11 % of their demand."},
-		{"--hosts 2x16c", exitOK, "One host would have been enough"},
+		{"--hosts 2x16c", exitOK, "One host is enough, also without moves."},
 		{"--chart " + filepath.Join(t.TempDir(), "c.svg"), exitOK, "- The hosts are 2 hosts of 4 cores"},
 		{"--policy none --hosts 2x4c", exitOK, "CONTENTION(core-s)"},
 		{"--hosts 6", exitUsage, "6x32c,256G"},

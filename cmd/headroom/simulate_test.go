@@ -93,7 +93,7 @@ func TestRunsKeepTheirColours(t *testing.T) {
 	if c[0] == c[2] || c[1] != (&policyChart{names: []string{"headroom"}}).seriesColors()[0] {
 		t.Errorf("colours %v", c)
 	}
-	if err := r.writeFile(filepath.Join(t.TempDir(), "x.png"), "x"); err == nil {
+	if err := r.writeFile(filepath.Join(t.TempDir(), "x.png")); err == nil {
 		t.Error("a chart of nothing was written")
 	}
 	r = policyChart{}

@@ -48,6 +48,12 @@ func Rivals() []string {
 		"imbalance-30", "imbalance-5", "score-20", "sandpiper", "n-sigma"}
 }
 
+// IsRival reports whether a policy is one of [Rivals], or such a one with another threshold.
+func IsRival(policy string) bool {
+	kind, _, _ := strings.Cut(strings.ToLower(policy), "-")
+	return policiesWithPercent[kind] != nil || slices.Contains(Rivals(), strings.ToLower(policy))
+}
+
 // Policies returns the names that Options.Policy accepts. Those with a parameter accept
 // other values, too, as in thr-mmt-0.9, reactive-70 or imbalance-15.
 func Policies() []string {

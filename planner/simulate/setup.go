@@ -191,7 +191,11 @@ const usualDirtyShare = 0.001
 // WithRealCopies returns the setup with the migrations under which policies are compared. A copy sends all
 // memory, not only what is active, and again what the VM changes meanwhile. Copies from or to a host take turns.
 func (s Setup) WithRealCopies() Setup {
-	s.SharedLinks, s.DirtyShare, s.VMs = true, usualDirtyShare, slices.Clone(s.VMs)
+	s.SharedLinks, s.DirtyShare = true, usualDirtyShare
+	if !slices.ContainsFunc(s.VMs, func(v VM) bool { return v.Resident != nil }) {
+		return s // with the same VMs, as RunTogether needs them
+	}
+	s.VMs = slices.Clone(s.VMs)
 	for i := range s.VMs {
 		s.VMs[i].Resident = nil
 	}

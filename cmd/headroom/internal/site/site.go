@@ -45,8 +45,6 @@ const (
 	coreMIPS = 1000
 	// mibPerVCPU is the memory of a VM whose size is not known.
 	mibPerVCPU = 2048
-	// dirtyShare is the share of its memory that a VM is taken to change in a second.
-	dirtyShare = 0.02
 )
 
 // FromGrid returns a site with the series of a grid. facts has what is known of each VM.
@@ -78,6 +76,25 @@ func FromGrid(name string, grid *series.Grid, facts map[string]VM) (*Site, error
 
 // Steps returns for how many steps the site has values.
 func (s *Site) Steps() int { return len(s.VMs[0].Cores) }
+
+// VMMemoryMiB returns the memory of all VMs.
+func (s *Site) VMMemoryMiB() (sum float64) {
+	for _, vm := range s.VMs {
+		sum += vm.MemoryMiB
+	}
+	return sum
+}
+
+// HostMemoryMiB returns the memory of all hosts, or 0 if that of one is not known.
+func (s *Site) HostMemoryMiB() (sum float64) {
+	for _, h := range s.Hosts {
+		if h.MemoryMiB == 0 {
+			return 0
+		}
+		sum += h.MemoryMiB
+	}
+	return sum
+}
 
 // Warmup returns the number of first steps from which policies only learn.
 func (s *Site) Warmup() int { return min(daySteps, s.Steps()/4) }
@@ -231,7 +248,7 @@ func (s *Site) spreadVMs(hosts []simulate.Host) ([]int, error) {
 // are to be fewer, and more like the largest if there are to be more. All setups share their VMs.
 func (s *Site) Setup(count int) (simulate.Setup, error) {
 	out := simulate.Setup{Name: s.Name, VMs: s.shares, Step: series.Step.Seconds(), Steps: s.Steps(), Warmup: s.Warmup(),
-		CoreMIPS: coreMIPS, DirtyShare: dirtyShare}.Corrected()
+		CoreMIPS: coreMIPS}.Corrected().WithRealCopies()
 	for i, h := range s.chooseHosts(count) {
 		out.Hosts = append(out.Hosts, h.Simulated(i, coreMIPS))
 	}
@@ -266,10 +283,7 @@ func (s *Site) chooseHosts(count int) []Host {
 // of their demand, if all these were one large host. No policy can do with fewer. It returns 0 if a host
 // for each VM is not enough.
 func (s *Site) LeastHosts(share float64) int {
-	cores, freeMiB := 0.0, 0.0
-	for _, vm := range s.VMs {
-		freeMiB -= vm.MemoryMiB
-	}
+	cores, freeMiB := 0.0, -s.VMMemoryMiB()
 	for i, h := range s.chooseHosts(max(len(s.VMs), len(s.Hosts)+1)) {
 		cores, freeMiB = cores+h.Cores, freeMiB+cmp.Or(h.MemoryMiB, ampleMiB)
 		demand, lacked := 0.0, 0.0

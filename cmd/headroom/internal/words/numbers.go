@@ -36,6 +36,20 @@ func CoreTime(seconds float64) string {
 	return Count(int(math.Round(seconds)), "core-second")
 }
 
+// Share returns a share of 1 in percent, with two digits that count: "12 %", "0.034 %".
+func Share(share float64) string {
+	switch percent := 100 * share; {
+	case percent <= 0:
+		return "0 %"
+	case percent < 0.001:
+		return "< 0.001 %"
+	case percent < 10:
+		return fmt.Sprintf("%.2g %%", percent)
+	default:
+		return fmt.Sprintf("%.0f %%", percent)
+	}
+}
+
 // MiB returns an amount of memory for a column whose head names the unit.
 func MiB(mib float64) string { return fmt.Sprintf("%.0f", mib) }
 

@@ -1,0 +1,139 @@
+package main
+
+import (
+	"fmt"
+	"math"
+	"strings"
+	"text/tabwriter"
+
+	"headroom/cmd/headroom/internal/site"
+	"headroom/cmd/headroom/internal/words"
+	"headroom/planner/simulate"
+)
+
+const (
+	// noticeable is the least work, in core-seconds, that is worth a sentence.
+	noticeable = 1
+	// negligibleShare is the share of their demand that VMs may lack at a site with nothing to cure: 9 s of a day.
+	negligibleShare = 0.0001
+	// tieShare is by how much two policies may differ and still do equally well.
+	tieShare = 0.1
+	barWidth = 20
+)
+
+func (a *siteAnswer) write(w *tabwriter.Writer, s *site.Site) {
+	writeRow(w, fmt.Sprintf("%d VMs on %s, from %s to %s UTC. headroom learned from the %.3g hours before.", len(s.VMs), site.DescribeHosts(s.Hosts),
+		a.From.Format("2006-01-02 15:04"), a.To.Format("2006-01-02 15:04"), a.From.Sub(s.From).Hours()))
+	writeRow(w, describeMemory(s, a.Results.still()))
+	writeRow(w)
+	for _, sentence := range a.Results.describe() {
+		writeRow(w, sentence)
+	}
+	for _, each := range []contest{a.Results, a.TrialResults} {
+		if each != nil {
+			writeRow(w)
+			each.writeTable(w, s.HostMemoryMiB() > 0)
+			writeRow(w, each.describeEnough())
+		}
+	}
+	writeRow(w)
+	writeRow(w, fmt.Sprintf("Hosts are enough if the VMs lose less than %g %% of their demand. No spare host is counted.", 100*enoughShare))
+	if a.LeastHosts > 1 {
+		writeRow(w, fmt.Sprintf("No balancer could do with fewer than %d.", a.LeastHosts))
+	}
+	writeRow(w, "LOST includes what moves cost the VMs. A gap is between the fullest and the emptiest host, on average.")
+	if len(a.Assumed) > 0 {
+		writeRow(w)
+		writeRow(w, "Assumed:")
+	}
+	for _, sentence := range a.Assumed {
+		writeRow(w, "- "+sentence)
+	}
+}
+
+func describeMemory(s *site.Site, still *simulate.Result) string {
+	if s.HostMemoryMiB() == 0 {
+		return fmt.Sprintf("The VMs have %s of memory. That of the hosts is not known (--hosts), so it limits nothing.", words.Memory(s.VMMemoryMiB()))
+	}
+	return fmt.Sprintf("The VMs have %s of the hosts' %s of memory: %.0f %%, and %.0f %% on the fullest host.",
+		words.Memory(s.VMMemoryMiB()), words.Memory(s.HostMemoryMiB()), 100*s.VMMemoryMiB()/s.HostMemoryMiB(), still.FullestMemory)
+}
+
+// describe says how much there is to gain, and who gains it.
+func (c contest) describe() []string {
+	still := c.still()
+	first := fmt.Sprintf("Without moves, the VMs lack %s: %s of their demand.", words.CoreTime(still.Lost()), words.Share(still.Lost()/still.Demand))
+	switch {
+	case still.Lost() < noticeable:
+		first = "Without moves, no VM waits for a CPU. There is no contention to cure: moves can only even out the hosts."
+	case still.Lost() < negligibleShare*still.Demand:
+		first += " There is next to no contention to cure."
+	}
+	return []string{first,
+		fmt.Sprintf("The best of %d rivals, %s, %s", len(simulate.Rivals()), c.rival().Policy, describeEffect(c.rival(), still)),
+		"headroom " + describeEffect(c.ours(), still), compareWithRival(c.ours(), c.rival())}
+}
+
+func describeEffect(r, still *simulate.Result) string {
+	if r.Migrations == 0 {
+		return "would have moved nothing."
+	}
+	text := fmt.Sprintf("would have lost %s, with %s", words.CoreTime(r.Lost()), words.Count(r.Migrations, "move"))
+	switch change := 100 * (r.Lost()/still.Lost() - 1); {
+	case still.Lost() < noticeable:
+		return text + "."
+	case change > 0:
+		return text + fmt.Sprintf(": %.0f %% more than without moves.", math.Ceil(change))
+	default:
+		return text + fmt.Sprintf(": %.0f %% less.", math.Floor(math.Abs(change)))
+	}
+}
+
+// compareWithRival says who does better, and by how much if both lose something.
+func compareWithRival(ours, rival *simulate.Result) string {
+	better, worse := ours, rival
+	if rival.Lost() < ours.Lost() {
+		better, worse = rival, ours
+	}
+	switch gap := worse.Lost() - better.Lost(); {
+	case gap < noticeable || gap < tieShare*worse.Lost():
+		return fmt.Sprintf("headroom and %s do about equally well here.", rival.Policy)
+	case better.Lost() < noticeable:
+		return fmt.Sprintf("%s does better than %s here.", better.Policy, worse.Policy)
+	}
+	return fmt.Sprintf("%s does better than %s here: headroom loses %.2f times as much.", better.Policy, worse.Policy, max(0.01, ours.Lost()/rival.Lost()))
+}
+
+func (c contest) writeTable(w *tabwriter.Writer, hasMemory bool) {
+	most := max(noticeable, c.still().Lost(), c.rival().Lost(), c.ours().Lost())
+	writeRow(w, "ON "+strings.ToUpper(words.Count(c.still().Hosts, "host")), "LOST", "", "OF DEMAND", "MOVES", "CPU GAP", "MEMORY GAP")
+	for i, name := range []string{"no moves", c.rival().Policy, "headroom"} {
+		r, memoryGap := &c[i], words.Absent
+		if hasMemory {
+			memoryGap = fmt.Sprintf("%.0f %%", r.MemoryGap)
+		}
+		writeRow(w, name, words.CoreTime(r.Lost()), strings.Repeat("█", int(math.Ceil(barWidth*r.Lost()/most-0.01))),
+			words.Share(r.Lost()/max(noticeable, r.Demand)), itoa(r.Migrations), fmt.Sprintf("%.0f %%", r.CPUGap), memoryGap)
+	}
+}
+
+// describeEnough says with which of the policies the hosts are enough.
+func (c contest) describeEnough() string {
+	hosts, rival := fmt.Sprintf("%d hosts are", c.still().Hosts), c.rival().Policy
+	if c.still().Hosts == 1 {
+		hosts = "One host is"
+	}
+	switch still, theirs, ours := isEnough(c.still()), isEnough(c.rival()), isEnough(c.ours()); {
+	case still && ours:
+		return hosts + " enough, also without moves."
+	case still:
+		return hosts + " enough without moves, but not with headroom."
+	case theirs && ours:
+		return fmt.Sprintf("%s enough with headroom or %s, but not without moves.", hosts, rival)
+	case ours:
+		return hosts + " enough with headroom, but with no rival."
+	case theirs:
+		return fmt.Sprintf("%s enough with %s, but not with headroom.", hosts, rival)
+	}
+	return hosts + " not enough, with headroom or with any rival."
+}
