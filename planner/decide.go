@@ -89,7 +89,7 @@ func (r *Round) whyNoGain() string {
 	in := &r.Decision.Inputs
 	switch {
 	case !(in.Risk > in.MinGain):
-		return fmt.Sprintf("the risk is %.2f core-seconds, and a move must gain more than %.3g", in.Risk, in.MinGain)
+		return fmt.Sprintf("the risk is %.2f core-seconds, and a move must gain more than %.3g%s", in.Risk, in.MinGain, r.describeBurst())
 	case r.wishes.high > 0 && r.highestPressure() <= r.wishes.high:
 		return fmt.Sprintf("pressure is %s, the limit is %.0f %%", in.pressureText(), 100*r.wishes.high)
 	}

@@ -61,3 +61,13 @@ func (s *resourceLoads) firstContention(p float64) (out Outlook) {
 	}
 	return out
 }
+
+// describeBurst says why a host has no risk although its outlook has contention; empty: that is not so.
+func (s *source) describeBurst() string {
+	for i := 0; s.outlook.Resource != "" && i < len(s.h.VMs); i++ {
+		if vm := &s.h.VMs[i]; vm.Observed.CPU.Now.Burst {
+			return "; the forecast of contention follows a burst of " + vm.displayName() + ", which is not expected to last"
+		}
+	}
+	return ""
+}

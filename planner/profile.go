@@ -18,19 +18,14 @@ import (
 // first step of the forecast for the present, and knows no past.
 type Observed struct {
 	Now predict.Present
-	// Past has the mean of each five minutes until PastUntil, for CPU its PastLevel. The latest is last,
-	// and it is 0 where the VM was off. The planner reads the last PastSteps of them.
+	// Past has the mean of each five minutes until PastUntil, for CPU its predict.PastLevel. The latest is
+	// last, and it is 0 where the VM was off. The planner reads the last PastSteps of them.
 	Past      []float32
 	PastUntil time.Time
 }
 
 // PastSteps is the number of values of Observed.Past that count: one week.
 const PastSteps = risk.PastSteps
-
-// PastLevel returns what Observed.Past keeps of five minutes of CPU demand: half the way from their mean
-// to their peak, which is the 95th percentile of the samples. The mean alone would leave no room for
-// bursts, and the peaks of several VMs seldom meet.
-func PastLevel(mean, peak float64) float64 { return mean + max(0, peak-mean)/2 }
 
 // Observations has what was measured of each resource.
 type Observations struct{ CPU, Mem, Disk, Network Observed }

@@ -49,7 +49,10 @@ const evenRefused HostID = "*even"
 
 // Unevenness is what a host remembers while it is fuller than a peer.
 type Unevenness struct {
+	// Since is when the gap began, or when the number of Peers that take VMs last rose. So a host that
+	// returns from maintenance has time to fetch its own VMs.
 	Since time.Time `json:"since"`
+	Peers int       `json:"peers"`
 	// Fullest is the memory that is allocated on the fullest peer, unchanged since FullestSince.
 	Fullest      MiB       `json:"fullest_mib"`
 	FullestSince time.Time `json:"fullest_since"`
@@ -100,8 +103,8 @@ func (r *Round) findGap() {
 	if len(e.emptier) == 0 {
 		return
 	}
-	u := Unevenness{Since: r.now, Fullest: fullest.Use.Allocated, FullestSince: r.now}
-	if earlier != nil && !earlier.Since.After(r.now) {
+	u := Unevenness{Since: r.now, Peers: len(e.all), Fullest: fullest.Use.Allocated, FullestSince: r.now}
+	if earlier != nil && !earlier.Since.After(r.now) && earlier.Peers >= u.Peers {
 		u.Since = earlier.Since
 		if earlier.Fullest == u.Fullest {
 			u.FullestSince = earlier.FullestSince
@@ -173,7 +176,7 @@ func (r *Round) describeGap(peer *Peer) string {
 // whyEvennessWaits says why no VM leaves for evenness now, although there is a gap; empty: one may.
 func (r *Round) whyEvennessWaits(e *evenness, fullest *Peer) string {
 	u := r.State.Uneven
-	draining := slices.IndexFunc(r.peers, func(p Peer) bool { return p.Alive && p.Draining && (p.Use == nil || p.Use.LargestVM > 0) })
+	draining := slices.IndexFunc(r.peers, func(p Peer) bool { return p.Alive && p.Draining })
 	isOpen := func(p *Peer) bool {
 		return p.Incoming < r.p.MaxIncoming && p.Use.MemoryShare() <= e.busyShare+sameFullness
 	}
@@ -183,7 +186,7 @@ func (r *Round) whyEvennessWaits(e *evenness, fullest *Peer) string {
 	case r.isShortSoon():
 		return "contention comes first"
 	case draining >= 0:
-		return "the drain of " + r.hostName(r.peers[draining].ID) + " comes first"
+		return "no VM moves for evenness while " + r.hostName(r.peers[draining].ID) + " is drained"
 	case r.now.Sub(u.Since) < lasts:
 		return fmt.Sprintf("VMs move for evenness once that has lasted for %s", lasts)
 	case fullest.Use.MemoryShare() > r.use.MemoryShare()+sameFullness && r.now.Sub(u.FullestSince) < patientBackoffs*r.p.RefusalBackoff:

@@ -159,6 +159,17 @@ func TestNoMoveForEvenness(t *testing.T) {
 	}
 }
 
+// A gap that has lasted long does not send VMs at once to a host that has just returned.
+func TestReturnedHostIsLeftAloneAtFirst(t *testing.T) {
+	w := unevenSite()
+	w.hosts["hv3"].CPUModel = "older"
+	w.playAll(time.Hour, nil)
+	w.hosts["hv4"] = testHost("hv4", 16, 64<<10)
+	if early, later := w.playAll(9*time.Minute, nil), w.playAll(5*time.Minute, nil); len(early) > 0 || len(later) == 0 {
+		t.Errorf("%d moves within nine minutes, %d after them", len(early), len(later))
+	}
+}
+
 func TestOtherVMsAreTriedForEvenness(t *testing.T) {
 	w := site("a", "b")
 	for i := range 2 * weighedVMs {

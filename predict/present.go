@@ -134,7 +134,8 @@ func (t *SurgeTracker) Present() Present {
 	case t.isKnownBurst():
 		return Present{Demand: t.level, Known: true, Burst: true}
 	}
-	return Present{Demand: t.windowMean(), Known: true, Burst: t.hasSpike()}
+	// A surge that goes on is no spike, however much its samples scatter.
+	return Present{Demand: t.windowMean(), Known: true, Burst: t.current.Length < 2*presentWindow && t.hasSpike()}
 }
 
 // hasSpike says whether a few samples of the window are far above the others. A ramp has none.

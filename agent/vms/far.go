@@ -14,7 +14,6 @@ import (
 
 	"headroom/agent/history"
 	"headroom/agent/platform"
-	"headroom/planner"
 	"headroom/predict"
 )
 
@@ -72,6 +71,7 @@ type farVM struct {
 	week        *Week
 	next        time.Time // end of the last interval that was learned
 	slot        int64     // number of that interval by the clock on the wall
+	hasBegun    bool      // whether the forecasters have got an interval
 }
 
 // Run forecasts until ctx ends.
@@ -196,6 +196,9 @@ func (f *FarForecaster) learnDemand(v *farVM, id string, until time.Time) error 
 		errs = append(errs, err)
 	}
 	v.week = v.week.withIntervals(&levels, v.next, until)
+	if !v.hasBegun {
+		v.skipEmptyDays(&demand, until, f.Location)
+	}
 	for ; v.next.Before(until); v.next = v.next.Add(farInterval) {
 		slot := wallSlot(v.next, f.Location)
 		if slot <= v.slot { // summer time has ended, and this hour was there already
@@ -215,6 +218,21 @@ func (f *FarForecaster) learnDemand(v *farVM, id string, until time.Time) error 
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// skipEmptyDays lets the forecasters begin on the day of the VM's first value. Most of the time for a
+// new VM would go into the weeks before it.
+func (v *farVM) skipEmptyDays(demand *[resourceCount]map[int64]float64, until time.Time, loc *time.Location) {
+	first := until.Unix() - 1
+	for _, values := range demand {
+		for at := range values {
+			first = min(first, at)
+		}
+	}
+	for v.next.AddDate(0, 0, 1).Unix() <= first {
+		v.next = v.next.AddDate(0, 0, 1)
+	}
+	v.slot, v.hasBegun = wallSlot(v.next, loc)-1, true
 }
 
 // wallSlot returns the number of the interval that begins at a time, by the clock on the
@@ -257,7 +275,7 @@ func readDemand(h History, id string, r Resource, from, to time.Time) (demand, l
 				demand[at] = max(demand[at], v)
 				levels[at] = demand[at]
 			case !known: // what was used may be more: see cpuDemandRange
-				demand[at], levels[at] = max(0, v), planner.PastLevel(v, peaks[at])
+				demand[at], levels[at] = max(0, v), predict.PastLevel(v, peaks[at])
 			}
 		}
 	}

@@ -9,7 +9,7 @@ import (
 const weekSteps = 7 * 288
 
 // Week has a VM's mean demand in each five minutes of the last week, by Resource, for CPU its
-// planner.PastLevel. The latest is last. A Week never changes, so that other goroutines may read it.
+// predict.PastLevel. The latest is last. A Week never changes, so that other goroutines may read it.
 type Week struct {
 	Means [resourceCount][]float32
 	// isOn says that the VM ran in the latest interval.

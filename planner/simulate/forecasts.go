@@ -181,7 +181,7 @@ func intervalsUntil(t float64) int { return int(t / predict.NextDayInterval.Seco
 // addToPast ends the intervals before t, and adds the sample to the one that t is in.
 func (m *demandModel) addToPast(x, t float64) {
 	if ended := intervalsUntil(t); m.ended < ended {
-		level := planner.PastLevel(m.forPast.sum/max(1, m.forPast.count), PeakOf(m.samples))
+		level := predict.PastLevel(m.forPast.sum/max(1, m.forPast.count), PeakOf(m.samples))
 		m.past = append(m.past, slices.Repeat([]float32{float32(level)}, ended-m.ended)...)
 		m.ended, m.forPast, m.samples = ended, runningMean{}, m.samples[:0]
 	}

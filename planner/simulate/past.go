@@ -37,7 +37,7 @@ func (p *Past) WithPeaks(peaks []float32) *Past {
 	out := &Past{week: slices.Clone(p.week), forecaster: p.forecaster}
 	for back := 1; back <= min(len(peaks), len(out.week)); back++ {
 		level := &out.week[len(out.week)-back]
-		*level = float32(planner.PastLevel(float64(*level), float64(peaks[len(peaks)-back])))
+		*level = float32(predict.PastLevel(float64(*level), float64(peaks[len(peaks)-back])))
 	}
 	return out
 }
