@@ -341,7 +341,7 @@ func TestSchemasMatchTypes(t *testing.T) {
 		MigrateReply{}, Destinations{}, Destination{}, Obstacle{}, IncomingRequest{}, IncomingReply{},
 		Orphan{}, OverrideRequest{}, OverrideReply{}, Drain{}, OtherGuests{}, OtherGuest{}, DrainRequest{}, Pause{},
 		PauseRequest{}, AnswerReply{}, Plan{}, PlannedMove{}, Explanation{}, DecidingFactor{}, Outcome{}, Learned{}, LearnedLink{}, Problem{},
-		Order{}, Cluster{}, ClusterHost{}, Overview{}, Contention{}, Curve{}, OverviewVM{},
+		Order{}, Cluster{}, ClusterHost{}, Overview{}, Contention{}, Curve{}, OverviewVM{}, MemoryUse{},
 		ClusterReport{}, HostReport{}, Report{}, EarlierUse{}, MoveSum{}, ReportedMove{}}
 	types = append(types, List[VM]{}, List[Slot]{}, List[Member]{}, List[Orphan]{},
 		List[Offer]{}, List[Decision]{}, List[Migration]{}, List[Order]{}, List[Image]{})

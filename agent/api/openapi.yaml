@@ -904,6 +904,7 @@ components:
         wait_cores: {type: number}
         memory_mib: {type: number}
         memory_free_mib: {type: number}
+        memory_use: {$ref: '#/components/schemas/MemoryUse'}
         contention: {nullable: true, allOf: [{$ref: '#/components/schemas/Contention'}]}
         past: {$ref: '#/components/schemas/Curve'}
         soon: {$ref: '#/components/schemas/Curve'}
@@ -939,8 +940,17 @@ components:
         state: {type: string}
         vcpus: {type: integer}
         memory_mib: {type: number}
+        rss_mib: {type: number, description: What it occupies on the host; absent if that is not known}
         demand_cores: {type: number, nullable: true}
         peak_p90_cores: {type: number, nullable: true}
+    MemoryUse:
+      type: object
+      description: How much of a host's memory is in use once its migrations have ended, without huge pages. Older agents do not tell it.
+      required: [usable_mib, allocated_mib, overcommit]
+      properties:
+        usable_mib: {type: number, description: What VMs may have}
+        allocated_mib: {type: number, description: What VMs and reservations have}
+        overcommit: {type: number, description: How many times usable_mib may be allocated}
     Slot:
       type: object
       required: [class, vcpu, memory_mib, free, probability, until]
@@ -1573,6 +1583,7 @@ components:
         cpu_cores: {type: number}
         memory_mib: {type: number}
         memory_free_mib: {type: number}
+        memory_use: {$ref: '#/components/schemas/MemoryUse'}
         demand_cores: {type: number}
         wait_cores: {type: number}
         wait_core_seconds: {type: number}

@@ -57,6 +57,8 @@ type Overview struct {
 	WaitCores     float64 `json:"wait_cores"`
 	MemoryMiB     float64 `json:"memory_mib"`
 	MemoryFreeMiB float64 `json:"memory_free_mib"`
+	// MemoryUse is absent if the host is an older agent, or has not measured yet.
+	MemoryUse *MemoryUse `json:"memory_use,omitempty"`
 	// Contention is null if none is foreseen.
 	Contention *Contention `json:"contention"`
 	// Past is the demand of all VMs that were here, Soon the forecast of the next minutes,
@@ -102,6 +104,7 @@ type OverviewVM struct {
 	State        string   `json:"state"`
 	VCPUs        int      `json:"vcpus"`
 	MemoryMiB    float64  `json:"memory_mib"`
+	RSSMiB       *float64 `json:"rss_mib,omitempty"` // what it occupies of that
 	DemandCores  *float64 `json:"demand_cores"`
 	PeakP90Cores *float64 `json:"peak_p90_cores"` // within the next minutes
 }

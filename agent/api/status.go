@@ -123,6 +123,8 @@ type Host struct {
 	LowCores     float64 `json:"low_cores"`
 	Draining     bool    `json:"draining"`
 	PSICPUSome10 float64 `json:"psi_cpu_some_avg10_percent"`
+	// MemoryUse is absent until the host is measured.
+	MemoryUse *MemoryUse `json:"memory_use,omitempty"`
 	// ContentionProbability is the probability that the demand exceeds the capacity
 	// within the horizon.
 	ContentionProbability float64 `json:"contention_probability"`

@@ -105,6 +105,9 @@ type Memory struct {
 	HugePages []HugePages `json:"huge_pages,omitempty"`
 }
 
+// FreeForVMsMiB is AvailableMiB with what the cache of ZFS would give back.
+func (m *Memory) FreeForVMsMiB() float64 { return max(0, m.AvailableMiB+m.ZFSCacheMiB-m.ZFSKeptMiB) }
+
 // HugePagesMiB is the memory in huge pages of all sizes.
 func (m *Memory) HugePagesMiB() float64 {
 	sum := 0.0

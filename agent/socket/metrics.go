@@ -30,6 +30,9 @@ var (
 	descConnected  = newDesc("hypervisor_connected", "1 if the hypervisor answers.")
 	descCapacity   = newDesc("host_cpu_capacity_cores", "CPU capacity of the host.")
 	descDemand     = newDesc("host_cpu_demand_cores", "CPU demand of all VMs.")
+	descUsable     = newDesc("host_memory_usable_bytes", "Memory that VMs may have, without huge pages.")
+	descAllocated  = newDesc("host_memory_allocated_bytes", "Memory that VMs and reservations have of it.")
+	descFree       = newDesc("host_memory_free_bytes", "Memory that nobody occupies, or that caches give back.")
 	descWait       = newDesc("host_run_queue_wait_core_seconds_total", "Run-queue wait of all VMs since the agent started.")
 	descUnserved   = newDesc("host_contention_core_seconds_total", "CPU demand of the VMs that the host could not serve since the agent started.")
 	descVMs        = newDesc("vms", "VMs on the host.")
@@ -44,6 +47,8 @@ var (
 	descHomeless   = newDesc("vms_without_other_host",
 		"VMs of this host that would find no place on the others for a week if it were lost. Absent while that is not known.")
 	descUsed     = newDesc("vm_cpu_used_cores", "CPU that the VM uses.", "vm", "name")
+	descMemory   = newDesc("vm_memory_allocated_bytes", "The most memory that the VM may have.", "vm", "name")
+	descResident = newDesc("vm_memory_resident_bytes", "Memory that the VM occupies on the host.", "vm", "name")
 	descWaited   = newDesc("vm_run_queue_wait_cores", "CPU that the VM waits for.", "vm", "name")
 	descVMWait   = newDesc("vm_run_queue_wait_core_seconds_total", "Run-queue wait of the VM since the agent found it.", "vm", "name")
 	descPeakP50  = newDesc("vm_forecast_peak_p50_cores", "Median of the forecast peak of the VM's CPU demand.", "vm", "name")
@@ -66,6 +71,8 @@ var (
 	descInfluxWait = newDesc("influxdb_points_waiting", "Points of the history that wait for InfluxDB.")
 	descEventsLost = newDesc("events_dropped_total", "Events that were lost because a reader of the event stream was too slow.")
 )
+
+const bytesPerMiB = 1 << 20
 
 // collector makes metrics of the answers of a Source.
 type collector struct{ source *Source }
@@ -91,6 +98,11 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	gauge(descConnected, boolToFloat(s.Hypervisor.Connected))
 	gauge(descCapacity, s.Host.CPUCores)
 	gauge(descDemand, s.Host.DemandCores)
+	if use := s.Host.MemoryUse; use != nil {
+		gauge(descUsable, use.UsableMiB*bytesPerMiB)
+		gauge(descAllocated, use.AllocatedMiB*bytesPerMiB)
+		gauge(descFree, s.Host.MemoryFree*bytesPerMiB)
+	}
 	counter(descWait, s.Host.WaitSeconds)
 	counter(descUnserved, c.source.opts.View().TotalUnserved)
 	gauge(descVMs, float64(s.Host.VMs))
@@ -149,6 +161,10 @@ func (c *collector) collectCluster(gauge emitFunc) {
 
 func collectVM(v *api.VM, gauge, counter emitFunc) {
 	counter(descVMWait, v.WaitSeconds, v.ID, v.Name)
+	gauge(descMemory, v.MemoryMiB*bytesPerMiB, v.ID, v.Name)
+	if v.RSSMiB != nil {
+		gauge(descResident, *v.RSSMiB*bytesPerMiB, v.ID, v.Name)
+	}
 	if v.Measured {
 		gauge(descUsed, v.UsedCores, v.ID, v.Name)
 		gauge(descWaited, v.WaitCores, v.ID, v.Name)

@@ -44,7 +44,7 @@ func (s *Source) Overview(back time.Duration) api.Overview {
 		At: now.UTC(), Version: o.Version, Mode: string(o.Policy().Mode), Simulated: o.Simulated, NotReady: s.notReady(&v, host.Forecast),
 		Draining: v.Host.Draining, CPUCores: host.CPUCores, UsableCores: usable, HighCores: host.HighCores,
 		DemandCores: roundCores(host.DemandCores), WaitCores: roundCores(host.WaitCores), MemoryMiB: host.MemoryMiB, MemoryFreeMiB: host.MemoryFree,
-		Past: s.pastDemand(now, back), Soon: newCurve(&soon, now), Day: newCurve(&day, farStart(v.VMs)),
+		MemoryUse: host.MemoryUse, Past: s.pastDemand(now, back), Soon: newCurve(&soon, now), Day: newCurve(&day, farStart(v.VMs)),
 		Slots: s.Slots(), VMCount: len(v.VMs), VMs: listOverviewVMs(v.VMs),
 		Planned: s.newPlannedMoves(v.Planner.Plans, now), Waiting: listWaiting(decisions, now), Migrations: s.listOutgoing(),
 	}
@@ -124,6 +124,7 @@ func listOverviewVMs(list []vms.VM) []api.OverviewVM {
 	for i := range list {
 		v := &list[i]
 		vm := api.OverviewVM{ID: v.Domain.ID, Name: v.Domain.Name, State: string(v.Domain.State), VCPUs: v.Domain.VCPUs, MemoryMiB: v.Domain.MaxMemoryMiB}
+		vm.RSSMiB = api.KnownOrNil(math.Round(v.ResidentMiB))
 		if v.WhyUnmeasured == "" {
 			vm.DemandCores = roundOrNil(v.Demand)
 		}

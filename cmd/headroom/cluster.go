@@ -26,7 +26,8 @@ all others at the same time. A host that does not answer within 4 seconds is sho
 the reason.
 
 PEAK(P90) is the demand that the VMs stay below in the next minutes with a probability
-of 90 %. With --json the answer also has the VMs and the forecasts of the next day.`,
+of 90 %. MEMORY is how much of the usable memory is allocated to VMs. With --json the
+answer also has the VMs and the forecasts of the next day.`,
 		Example: "  headroom cluster\n  headroom cluster --json | jq '.hosts[] | select(.overview.contention) | .name'",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -40,11 +41,11 @@ of 90 %. With --json the answer also has the VMs and the forecasts of the next d
 }
 
 func clusterTable(w *tabwriter.Writer, c api.Cluster) {
-	writeRow(w, "HOST", "VMS", "DEMAND", "PEAK(P90)", "CORES", "CONTENTION", "FREE-SLOTS", "NOTE")
+	writeRow(w, "HOST", "VMS", "DEMAND", "PEAK(P90)", "CORES", "MEMORY", "CONTENTION", "FREE-SLOTS", "NOTE")
 	for _, h := range words.DescribeHosts(&c, time.Now()) {
 		o := h.Overview
 		if o == nil {
-			writeRow(w, h.Name, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, h.Problem)
+			writeRow(w, h.Name, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, h.Problem)
 			continue
 		}
 		contention := "none"
@@ -52,7 +53,7 @@ func clusterTable(w *tabwriter.Writer, c api.Cluster) {
 			contention = fmt.Sprintf("%s (%s, %.0f %%)", words.Time(o.Contention.At), cmp.Or(o.Contention.Resource, "cpu"), 100*o.Contention.Probability)
 		}
 		writeRow(w, h.Name, itoa(o.VMCount), words.Cores(o.DemandCores), words.OptionalCores(words.Peak(o)), words.Cores(o.UsableCores),
-			contention, words.Slots(o.Slots), words.OrAbsent(strings.Join(listHostNotes(h), "; ")))
+			words.MemoryUse(o.MemoryUse), contention, words.Slots(o.Slots), words.OrAbsent(strings.Join(listHostNotes(h), "; ")))
 	}
 	if c.Pause.Version > 0 {
 		writeRow(w)

@@ -124,12 +124,21 @@ func hostRows(w *tabwriter.Writer, h api.Host) {
 	}
 	writeRow(w, "CPU demand:", fmt.Sprintf("%s of %s cores, of which %s wait; may move VMs away above %s",
 		words.Cores(h.DemandCores), words.Cores(h.CPUCores), words.Cores(h.WaitCores), words.Cores(h.HighCores)))
-	writeRow(w, "Memory:", fmt.Sprintf("%s of %s free", words.Memory(h.MemoryFree), words.Memory(h.MemoryMiB)))
+	writeRow(w, "Memory:", memoryLine(h))
 	writeRow(w, "VMs:", fmt.Sprintf("%d here, %d leaving, %d arriving, %d leases", h.VMs, h.Outgoing, h.Incoming, h.Leases))
 	writeRow(w, "Forecast:", forecastLine(h))
 	if h.TakesNoVMs != "" {
 		writeRow(w, "Slots:", "withdrawn: "+h.TakesNoVMs)
 	}
+}
+
+func memoryLine(h api.Host) string {
+	u := h.MemoryUse
+	if u == nil {
+		return fmt.Sprintf("%s of %s free", words.Memory(h.MemoryFree), words.Memory(h.MemoryMiB))
+	}
+	return fmt.Sprintf("%s in use: VMs have %s of %s; %s are not occupied",
+		words.MemoryShare(u), words.Memory(u.AllocatedMiB), words.Memory(u.UsableMiB), words.Memory(h.MemoryFree))
 }
 
 func forecastLine(h api.Host) string {

@@ -22,8 +22,9 @@ type vmsCmd struct {
 func (c *vmsCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "vms",
-		Short: "List the VMs of this host with their CPU demand",
-		Long: `List the VMs of this host with their CPU demand. USED is the CPU time that a VM got,
+		Short: "List the VMs of this host with their memory and CPU demand",
+		Long: `List the VMs of this host with their memory and CPU demand. RESIDENT is the memory
+that a VM occupies on the host. USED is the CPU time that it got,
 WAIT the time that it was ready to run and had to wait for a CPU, both in cores. P50
 and P90 are quantiles of the forecast peak.
 
@@ -104,7 +105,7 @@ func (c *vmsCmd) listAll(ctx context.Context) error {
 	})
 }
 
-var vmColumns = []string{"NAME", "STATE", "VCPUS", "MEMORY(MiB)", "USED(cores)", "WAIT(cores)", "P50(cores)", "P90(cores)",
+var vmColumns = []string{"NAME", "STATE", "VCPUS", "MEMORY(MiB)", "RESIDENT(MiB)", "USED(cores)", "WAIT(cores)", "P50(cores)", "P90(cores)",
 	"METHOD", "MODE", "GUARD", "NOTE"}
 
 func vmsTable(w *tabwriter.Writer, vms []api.VM) {
@@ -130,6 +131,7 @@ func vmCells(v *api.VM) []string {
 	if guard == "paused" { // would read like the state of the VM
 		guard = "paused-copy"
 	}
-	return []string{strings.NewReplacer("\t", `\t`, "\n", `\n`).Replace(v.Name), v.State, itoa(v.VCPUs), words.MiB(v.MemoryMiB), used, wait,
+	return []string{strings.NewReplacer("\t", `\t`, "\n", `\n`).Replace(v.Name), v.State, itoa(v.VCPUs), words.MiB(v.MemoryMiB),
+		words.Optional(v.RSSMiB, "%.0f"), used, wait,
 		words.OptionalCores(v.PeakP50Cores), words.OptionalCores(v.PeakP90Cores), words.OrAbsent(v.Method), v.Mode, words.OrAbsent(guard), words.OrAbsent(note)}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"headroom/agent/api"
@@ -29,10 +30,11 @@ type clusterChart struct {
 type chartRow struct {
 	words.Host
 	curves
-	Y     float64 // top of the row
-	Use   string  // "2.1 of 4 cores"
-	Slots []api.Slot
-	Clip  string // the ID of what cuts off everything below the capacity line
+	Y      float64 // top of the row
+	Use    string  // "2.1 of 4 cores"
+	Memory string  // "88 % of 256 GiB"; empty: not known
+	Slots  []api.Slot
+	Clip   string // the ID of what cuts off everything below the capacity line
 }
 
 // arrow is a migration from one row to another.
@@ -80,10 +82,13 @@ func newClusterChart(l layout, hosts []words.Host, s span, now time.Time) cluste
 		if v := h.Overview; v != nil && !l.lanes {
 			row.curves = newCurves(row.plot, v.Past, s.next(v.Soon, v.Day), v.UsableCores, now)
 			row.Use = fmt.Sprintf("%s of %s cores", words.RoughCores(v.DemandCores), words.RoughCores(v.UsableCores))
+			if v.MemoryUse != nil {
+				row.Memory = words.MemoryUse(v.MemoryUse)
+			}
 			row.Slots = v.Slots[:min(3, len(v.Slots))]
 		}
 		c.Rows = append(c.Rows, row)
-		c.About += h.Name + ": " + row.Use + ", " + h.State + ". "
+		c.About += h.Name + ": " + strings.TrimSuffix(row.Use+", "+row.Memory, ", ") + ", " + h.State + ". "
 	}
 	c.addArrows(now)
 	return c

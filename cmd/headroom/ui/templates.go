@@ -10,6 +10,7 @@ import (
 // templateFuncs are the functions of the templates.
 var templateFuncs = template.FuncMap{
 	"cores": words.RoughCores, "coresOf": words.OptionalCores, "mib": words.Memory,
+	"mibOf": words.OptionalMemory, "memoryUse": words.MemoryUse,
 	"seconds": words.OptionalSeconds,
 	"capital": capitalizeSentence, "add": sumToTenth, "sub": func(a, b float64) float64 { return tenth(a - b) },
 	"times":    func(n int, v float64) float64 { return float64(n) * v },

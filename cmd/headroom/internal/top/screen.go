@@ -114,12 +114,12 @@ func (s *screen) hostLines() []line {
 	})
 	var out []line
 	for _, h := range hosts {
-		l := line{key: h.Name, host: h.Name, bad: h.Concern.IsAlarm(), cells: []string{h.Name, "", "", "", "", "", h.State}}
+		l := line{key: h.Name, host: h.Name, bad: h.Concern.IsAlarm(), cells: []string{h.Name, "", "", "", "", "", "", h.State}}
 		if v := h.Overview; v != nil {
 			peak := words.Peak(v)
 			l.cells = []string{h.Name, fmt.Sprint(v.VMCount), drawBar(v.DemandCores, peak, v.UsableCores),
 				fmt.Sprintf("%s of %s", words.RoughCores(v.DemandCores), words.RoughCores(v.UsableCores)),
-				words.OptionalCores(peak), words.Slots(v.Slots[:min(3, len(v.Slots))]), h.State}
+				words.OptionalCores(peak), words.MemoryShare(v.MemoryUse), words.Slots(v.Slots[:min(3, len(v.Slots))]), h.State}
 		}
 		out = append(out, l)
 	}
@@ -155,7 +155,8 @@ func (s *screen) vmLines() []line {
 	for i, vm := range list {
 		out[i] = line{key: vm.ID, host: vm.Host, vm: vm.Name,
 			cells: []string{vm.Name, vm.Host, drawBar(valueOf(vm.DemandCores), vm.PeakP90Cores, float64(vm.VCPUs)),
-				words.OptionalCores(vm.DemandCores), words.OptionalCores(vm.PeakP90Cores), fmt.Sprint(vm.VCPUs), words.Memory(vm.MemoryMiB), vm.State}}
+				words.OptionalCores(vm.DemandCores), words.OptionalCores(vm.PeakP90Cores), fmt.Sprint(vm.VCPUs), words.Memory(vm.MemoryMiB),
+				words.OptionalMemory(vm.RSSMiB), vm.State}}
 	}
 	return out
 }
