@@ -34,6 +34,7 @@ type figures struct {
 	MovesDuringBurst  *float64 `json:"moves_during_known_burst"`
 	MovesPerBurst     *float64 `json:"moves_per_known_burst_max"`
 	MixedDay          *float64 `json:"mixed_day_ratio"`
+	MixedDayRelieve   *float64 `json:"mixed_day_relieve_ratio"`
 	LargeOverload     *float64 `json:"overload_64gib_25gbit_s"`
 	Forecast          *float64 `json:"forecast_ratio"`
 	CPU               *float64 `json:"cpu_percent_200vm"`

@@ -30,6 +30,7 @@ func (r *results) sections() []section {
 }
 
 const method = `- Four hosts of 16 cores, on which memory is never scarce. One is crowded: its VMs need three quarters of it, and what happens in a scenario is more than it has left. The others have room.
+- The figures are those of the strategy relieve unless they name another, because spread empties the crowded host before anything happens. The most moves of one VM, and those during a burst, are of both.
 - The job starts up to 10 minutes earlier or later each night. It is foreseen if there is no contention while it runs and all moves are over before it starts. The burst takes 45 s, and in every fourth trial two VMs share it; a known one happened once before. The overload rises within a minute and stays. In the mixed day, VMs have daily jobs, bursts, bursts together and a daily curve, and one needs more for good from noon on.
 - The agents plan every 10 s. They know 14 nights, what others gossip and answer, and their own estimate of the demand: work that is not served queues for five seconds. No migration fails.
 - A copy takes as long as the VM's memory, its dirty rate (15 MiB/s on average) and 94 % of the link allow. A VM loses a tenth of its work while it is copied, and all in the blackout.
@@ -39,9 +40,9 @@ const method = `- Four hosts of 16 cores, on which memory is never scarce. One i
 
 // scenarioResult is a line of the table of scenarios.
 type scenarioResult struct {
-	Name                             string
-	Trials                           int
-	Headroom, Blind, Relieve, Others policyResult
+	Name                            string
+	Trials                          int
+	Headroom, Blind, Spread, Others policyResult
 }
 
 type policyResult struct {
@@ -54,10 +55,10 @@ func (r *results) scenarioTable() string {
 		return ""
 	}
 	var b strings.Builder
-	b.WriteString("| scenario | trials | headroom | without forecasts | with `relieve` | reactive |\n| --- | --: | --: | --: | --: | --: |\n")
+	b.WriteString("| scenario | trials | `relieve` | without forecasts | `spread` | reactive |\n| --- | --: | --: | --: | --: | --: |\n")
 	for _, s := range r.Scenarios {
 		fmt.Fprintf(&b, "| %s | %d |", s.Name, s.Trials)
-		for _, p := range []policyResult{s.Headroom, s.Blind, s.Relieve, s.Others} {
+		for _, p := range []policyResult{s.Headroom, s.Blind, s.Spread, s.Others} {
 			fmt.Fprintf(&b, " %.0f / %d |", p.Contention, p.Moves)
 		}
 		b.WriteString("\n")
@@ -90,7 +91,8 @@ func (r *results) figureTable() string {
 	}{
 		{"nightly jobs foreseen, %", r.NightlyForeseen},
 		{"steady overloads solved within an hour, %", r.OverloadSolved},
-		{"a mixed day, headroom / reactive", r.MixedDay},
+		{"a mixed day, `spread` / reactive", r.MixedDay},
+		{"a mixed day, `relieve` / reactive", r.MixedDayRelieve},
 		{"moves that begin while a known burst lasts", r.MovesDuringBurst},
 		{"most moves for one known burst", r.MovesPerBurst},
 		{"all scenarios, with forecasts / without", r.Forecast},

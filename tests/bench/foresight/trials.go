@@ -26,9 +26,9 @@ var (
 	overloadLinks  = []float64{1, 10, 25} // Gbit/s
 )
 
-// played is a scenario after all policies have run it. blind is headroom without forecasts.
-// relieve is headroom with that strategy.
-type played struct{ headroom, blind, relieve, reactive *outcome }
+// played is a scenario after all policies have run it. headroom has the strategy relieve, under which
+// a crowded host stays so until something happens. blind is the same without forecasts, and spread is what ships.
+type played struct{ headroom, blind, spread, reactive *outcome }
 
 // playAll runs scenarios under all policies, on all processors.
 func playAll(all []scenario) ([]played, error) {
@@ -40,10 +40,12 @@ func playAll(all []scenario) ([]played, error) {
 	out, errs := make([]played, len(all)), make([][4]error, len(all))
 	forEach(len(all), func(i int) {
 		s, p, err := &all[i], &out[i], &errs[i]
-		p.headroom, err[0] = s.play(simulate.Options{Policy: "headroom"})
-		p.blind, err[1] = s.play(simulate.Options{Policy: "headroom", Without: simulate.NearForecast | simulate.FarForecast})
-		p.relieve, err[3] = s.play(simulate.Options{Policy: "headroom", Strategy: planner.StrategyRelieve})
-		p.reactive, err[2] = s.play(simulate.Options{Policy: "reactive-85"})
+		relieve := simulate.Options{Policy: "headroom", Strategy: planner.StrategyRelieve}
+		p.headroom, err[0] = s.play(relieve)
+		relieve.Without = simulate.NearForecast | simulate.FarForecast
+		p.blind, err[1] = s.play(relieve)
+		p.spread, err[2] = s.play(simulate.Options{Policy: "headroom"})
+		p.reactive, err[3] = s.play(simulate.Options{Policy: "reactive-85"})
 	})
 	for _, of := range errs {
 		if err := errors.Join(of[:]...); err != nil {
@@ -136,12 +138,13 @@ func playBursts(r *results) error {
 	return nil
 }
 
-// countBurstMoves counts the moves that begin while a known burst lasts, and the most of one trial.
+// countBurstMoves counts the moves that begin while a known burst lasts, under both strategies, and the
+// most of one trial that are not for evenness.
 func (r *results) countBurstMoves(all []scenario, done []played) {
 	during, most := 0, 0
 	for i, p := range done {
 		most = max(most, len(p.headroom.moves))
-		for _, m := range p.headroom.moves {
+		for _, m := range slices.Concat(p.headroom.moves, p.spread.moves) {
 			if slices.ContainsFunc(all[i].bursts, func(w window) bool { return m.from >= w.from && m.from < w.to }) {
 				during++
 			}
@@ -198,7 +201,8 @@ func playDays(r *results) error {
 	}
 	r.addScenario("a mixed day", done)
 	line := r.Scenarios[len(r.Scenarios)-1]
-	r.MixedDay = new(line.Headroom.Contention / line.Others.Contention)
+	r.MixedDay = new(line.Spread.Contention / line.Others.Contention)
+	r.MixedDayRelieve = new(line.Headroom.Contention / line.Others.Contention)
 	return nil
 }
 
@@ -208,7 +212,7 @@ func (r *results) addScenario(name string, done []played) {
 	for i, p := range done {
 		line.Headroom.add(p.headroom)
 		line.Blind.add(p.blind)
-		line.Relieve.add(p.relieve)
+		line.Spread.add(p.spread)
 		line.Others.add(p.reactive)
 		if r.explain {
 			fmt.Printf("%s, trial %d:\n%swithout forecasts:\n%s", name, i+1, p.headroom.describeEvents(), p.blind.describeEvents())
@@ -217,7 +221,7 @@ func (r *results) addScenario(name string, done []played) {
 		if r.MovesPerVMDay != nil {
 			most = *r.MovesPerVMDay
 		}
-		r.MovesPerVMDay = new(math.Max(most, float64(p.headroom.mostMoves())))
+		r.MovesPerVMDay = new(math.Max(most, float64(max(p.headroom.mostMoves(), p.spread.mostMoves()))))
 	}
 	r.Scenarios = append(r.Scenarios, line)
 	with, without := 0.0, 0.0

@@ -215,13 +215,13 @@ func compareOnTrace(o options, t trace) ([]setResult, error) {
 }
 
 func compareOnTraces(o options, r *results) error {
-	for _, t := range allTraces {
+	for _, t := range slices.Backward(allTraces) { // first those of the typical figures
 		began := time.Now()
 		sets, err := compareOnTrace(o, t)
 		if err != nil {
 			return err
 		}
-		r.sets = append(r.sets, sets...)
+		r.sets = slices.Concat(sets, r.sets)
 		fmt.Fprintf(os.Stderr, "%s%s took %s\n", setTable(sets), t.folder, time.Since(began).Round(time.Second))
 	}
 	r.days = o.days

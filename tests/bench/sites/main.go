@@ -21,6 +21,7 @@ import (
 // figures is the last line.
 type figures struct {
 	maintenanceFigures
+	spreadFigures
 }
 
 // main runs the benchmark as a test, because only tests can have virtual time.
@@ -38,13 +39,18 @@ func matchAll(_, _ string) (bool, error) { return true, nil }
 func runBenchmark() {
 	first := flag.Uint64("first", 1, "the first `seed`")
 	count := flag.Int("sites", 300, "`number` of sites")
+	uneven := flag.Int("uneven", 60, "`number` of sites for the part spread")
 	runner.Main(runner.Benchmark[figures]{
 		Name: "sites", Title: "Random sites",
 		Summary: "Whole agents on simulated hosts in virtual time, asked only through their sockets. VMs have a steady demand.",
-		Parts:   []string{"maintenance"},
+		Parts:   []string{"maintenance", "spread"},
 		Measure: func(ctx context.Context, run *runner.Run) (f figures, _ error) {
 			run.MeasurePart(ctx, "maintenance", func() (err error) {
 				f.maintenanceFigures, err = measureMaintenance(ctx, run.Page, *first, *count)
+				return err
+			})
+			run.MeasurePart(ctx, "spread", func() (err error) {
+				f.spreadFigures, err = measureSpread(ctx, run.Page, *first, *uneven)
 				return err
 			})
 			return f, nil

@@ -1,0 +1,66 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/host"
+	"headroom/tests/lab"
+)
+
+// TestEmptyHostJoinsAndFills gives each host memory for four VMs, and two hosts three quiet ones each. When
+// the agent of the third starts, it gets one from each of them, and then nothing moves any more.
+func TestEmptyHostJoinsAndFills(t *testing.T) {
+	c := requireQuickCluster(t, nil)
+	measured, err := host.New(host.Options{}).Status() // the lab's hosts share this machine
+	if err != nil {
+		t.Fatal(err)
+	}
+	settings := map[string]string{"forecast.warmup": "5", "planner.high": "", "planner.refusal_backoff": `"1s"`,
+		"planner.reserve_memory_mib": strconv.Itoa(int(measured.Memory.CapacityMiB-measured.Memory.HugePagesMiB()) - 4*lab.DefaultMemory - 8)}
+	if err := errors.Join(c.Stop(), c.Configure("auto", settings)); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 6 {
+		createVMs(t, c, i%2, lab.VMOptions{Name: fmt.Sprint("vm", i), Demand: "constant:0.01"})
+	}
+	if err := errors.Join(c.Nodes[0].Start(t.Context()), c.Nodes[1].Start(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, time.Minute, "two hosts plan", func() bool {
+		s, err := c.Nodes[0].Client.Status(t.Context())
+		return err == nil && s.Ready && s.Mesh.Alive == 2
+	})
+	if err := c.Nodes[2].Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	listMoves := func() (moves []api.Migration) {
+		for _, n := range c.Nodes {
+			list, _ := n.Client.Migrations(t.Context(), api.Query{Limit: 10}) // an agent that fails lacks moves
+			for _, m := range list {
+				if m.Role == "source" && m.Outcome == "moved" {
+					moves = append(moves, m)
+				}
+			}
+		}
+		return moves
+	}
+	waitFor(t, 2*time.Minute, "two VMs have moved", func() bool { return len(listMoves()) >= 2 })
+	time.Sleep(12 * time.Second) // longer than a gap has to last
+	moves := listMoves()
+	if len(moves) != 2 || moves[0].From == moves[1].From {
+		t.Fatalf("want one VM from each host: %+v", moves)
+	}
+	for _, m := range moves {
+		if where, err := c.Lab.HostsRunning(m.VMName); err != nil || len(where) != 1 || m.To != "h2" || !strings.Contains(m.Why, "of its memory in use, h2") {
+			t.Errorf("%s went to %s and runs on %v (%v): %s", m.VMName, m.To, where, err, m.Why)
+		}
+	}
+	out, _ := c.Nodes[2].Headroom(t.Context(), "cluster")
+	t.Log("\n" + out)
+}
