@@ -70,14 +70,14 @@ func (r *Round) planAhead(d *Decision, c *candidate, e *Evaluation) []PlannedMov
 
 	plans, lasts := r.listMovesNeeded(c, e), time.Duration(0)
 	for i := range plans {
-		lasts += plans[i].CopyTime + settleBetweenMoves
+		lasts += plans[i].CopyTime + r.h.Learned.SetupTime + settleBetweenMoves
 	}
 	start := r.calmestStart(c, e, lasts, min(begins, timeBelow(&r.host, r.p.High))-planMargin-lasts)
 	for i := range plans {
 		m := &plans[i]
 		m.StartAt, m.ContentionAt, m.Probability = r.now.Add(start), r.now.Add(begins), outlook.Probability
 		m.Resource = outlook.Resource
-		start += m.CopyTime + settleBetweenMoves
+		start += m.CopyTime + r.h.Learned.SetupTime + settleBetweenMoves
 	}
 	if m := &plans[0]; m.StartAt.After(r.now) {
 		d.setAction(ActionPlan, "%s is to leave at %s, before contention at %s (probability %.2f): that avoids %.0f core-seconds and costs %.2f",
