@@ -34,8 +34,8 @@ started. With --wait it shows the progress and returns when the VM runs on the o
 or with exit code 5 if it stays here.
 
 Disks that only this host has keep a VM here. With --with-disks the VM takes them along. The
-destination needs a storage pool for their folder, and enough free space. The old images stay on
-this host, and no VM uses them any more: ` + "`headroom images`" + ` lists and deletes them.
+destination needs a storage pool for them, and enough free space. A manager deletes the old images.
+With libvirt they stay on this host, unused: ` + "`headroom images`" + ` lists and deletes them.
 
 The destination must be able to run the VM: memory, CPU model, storage and the
 requirements of the VM's owner are checked as always, but for affinity. The minimum

@@ -16,6 +16,7 @@ const migrate = "migrate web --to h1 --wait"
 var (
 	moves     = expectOutput("h0", migrate, "web runs on h1")
 	hasMoved  = retryStep(expectOutput("h0", "migrations", `web +h0 +h1 +source +1 +moved`))
+	isPaused  = changeState(func(s *state) { s.guests[web].isPaused = true })
 	isStopped = changeState(func(s *state) { s.guests[web].process.stop(); s.guests[web].process = nil })
 	starts    = inOrder(expectOutput("h0", "migrate web --to h1", "h1"), isOrdered)
 )
@@ -70,10 +71,8 @@ var moveSituations = []Situation{
 		play: inOrder(moves, isMovedByHand("h0"), retryStep(expectOutput("h0", "doctor web", "somebody has moved it back")))},
 	{Name: "a locked guest", guest: func(g *guest) { g.config["lock"] = "backup" }, play: isRefused("its lock backup")},
 	{Name: "a guest that was just stopped", play: inOrder(isStopped, expectOutput("h0", migrate, "does not list it|not found"))},
-	{Name: "a paused guest", guest: func(g *guest) { g.isPaused = true },
-		play: inOrder(isRefused("its state paused"), expectOutput("h0", "vms", "web +paused"))},
-	{Name: "a guest is paused just before a drain", play: inOrder(changeState(func(s *state) { s.guests[web].isPaused = true }),
-		expectOutput("h0", "drain --wait --timeout 25s", "not empty"))},
+	{Name: "a paused guest", play: inOrder(isPaused, retryStep(expectOutput("h0", "vms", "web +paused")), isRefused("its state paused"))},
+	{Name: "a guest is paused just before a drain", play: inOrder(isPaused, expectOutput("h0", "drain --wait --timeout 25s", "not empty"))},
 	{Name: "a guest is named by its vmid", play: expectOutput("h0", "doctor 100", "web .*may move")},
 	{Name: "a container keeps the node from being empty", prepare: func(c *Cluster) error { return c.addContainer(200) }, home: "h1", orders: 1,
 		play: inOrder(moves, expectOutput("h0", "drain --wait --timeout 10s", "(?s)dns is a container.*pct migrate 200 HOST --restart.*not empty"))},
