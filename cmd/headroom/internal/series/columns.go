@@ -20,7 +20,7 @@ var (
 	vcpuNames   = []string{"vcpus", "vcpu", "maxcpu", "numcpu"}
 	memoryNames = []string{"maxmem", "memory", "memorymb", "memorygb", "memory capacity provisioned", "memory capacity"}
 	// metricNames are columns that say what a row measures. Several may do so together.
-	metricNames = []string{"measurement", "metricid", "field", "metric", "metric name", "metricname", "key", "counter", "mode"}
+	metricNames = []string{"measurement", "metricid", "metric id", "field", "metric", "metric name", "metricname", "key", "counter", "mode"}
 	valueNames  = []string{"value", "value avg", "wert", "mean", "avg", "average"}
 	totalNames  = []string{"total", "sum", "grand total", "summe", "gesamt", "gesamtergebnis"}
 	// otherNames are columns of numbers that are never values.
@@ -40,6 +40,9 @@ func normalizeHeader(header string) string {
 
 // rankTimeName returns how well a header names a column of times, from 0, or none.
 func rankTimeName(header string) int {
+	if strings.HasPrefix(header, "(PDH-") { // esxtop and Performance Monitor
+		return 0
+	}
 	header, _, _ = strings.Cut(header, "(")
 	header, _, _ = strings.Cut(header, "[")
 	return slices.Index(timeNames, normalizeHeader(header))
@@ -93,6 +96,11 @@ func newLayout(h *head, o *Options) (*layout, error) {
 			l.metrics = append(l.metrics, i)
 		}
 	}
+	namesMetric := func(cell string) bool { return isMeasure(cell) && len(splitWords(cell)) > 1 }
+	l.metrics = append(l.metrics, l.listColumns(func(i int) bool {
+		return l.header != nil && i != l.vm && i != l.host && !slices.Contains(l.metrics, i) && !slices.Contains(partNames, l.keys[i]) &&
+			l.isText(i) && l.mostCellsAre(i, namesMetric)
+	})...)
 	if l.part = l.findPart(); l.findNamed(vcpuNames) != l.part {
 		l.vcpus = l.findNamed(vcpuNames)
 	}

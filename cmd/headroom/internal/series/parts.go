@@ -16,6 +16,15 @@ var partNames = []string{"cpu", "vcpu", "core", "cpu id", "vcpu id", "cpu number
 
 var partPattern = regexp.MustCompile(`(?i)^(v?cpu[-_ ]?)?\d{1,4}$`)
 
+// cpuCell returns the CPU that a cell names. Spreadsheets and pandas write 1 as 1.0.
+func cpuCell(r row, column int) string {
+	cell := r.cell(column)
+	if whole, fraction, _ := strings.Cut(strings.Replace(cell, ",", ".", 1), "."); strings.Trim(fraction, "0") == "" {
+		return whole
+	}
+	return cell
+}
+
 func isAllCPUs(cell string) bool {
 	return slices.Contains([]string{"", "-1", "all", "cpu-total", "total", "_total"}, strings.ToLower(cell))
 }
@@ -37,7 +46,7 @@ func (l *layout) findPart() int {
 func (l *layout) namesCPUs(column int) bool {
 	hasWord, hasZero := false, false
 	for _, r := range l.rows {
-		cell := r.cell(column)
+		cell := cpuCell(r, column)
 		if hasTime(r.cells) && !isAllCPUs(cell) && !partPattern.MatchString(cell) {
 			return false
 		}

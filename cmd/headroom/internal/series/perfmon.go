@@ -9,14 +9,14 @@ import (
 
 // The form of Windows' Performance Monitor, which esxtop writes too, has a column for each counter.
 var (
-	esxtopCounter  = regexp.MustCompile(`^\\\\([^\\]+)\\Group Cpu\(\d+:(.+)\)\\% Used$`)
-	windowsCounter = regexp.MustCompile(`^\\\\([^\\]+)\\Processor(?: Information)?\(_Total\)\\% Processor Time$`)
+	esxtopCounter  = regexp.MustCompile(`(?i)^\\\\([^\\]+)\\Group Cpu\(\d+:(.+)\)\\% Used$`)
+	windowsCounter = regexp.MustCompile(`(?i)^\\\\([^\\]+)\\Processor(?: Information)?\(_Total\)\\% Processor Time$`)
 	// esxProcess matches the groups of ESXi that are no VMs. Its programs have their process number after a dot.
-	esxProcess = regexp.MustCompile(`^(idle|system|helper|drivers|ft|vmotion|init|console|vmkapimod|.*\.\d{4,})$`)
+	esxProcess = regexp.MustCompile(`(?i)^(idle|system|helper|drivers|ft|vmotion|init|console|vmkapimod|.*\.\d{4,})$`)
 )
 
 func (l *layout) isPerfmon() bool {
-	return len(l.header) > 0 && strings.HasPrefix(l.header[0], "(PDH-")
+	return slices.ContainsFunc(l.header, func(h string) bool { return strings.HasPrefix(h, `\\`) })
 }
 
 // findCounters takes the counters that have the use of a VM's CPUs.

@@ -15,6 +15,7 @@ func TestTheUseOfTheCPUIsFound(t *testing.T) {
 		"among items":     "Time,web1: Memory utilization,web1: CPU utilization\n<A>,7,0.9\n<B>,7,1.16",
 		"beside a mean":   "Time,web1,db1,avg\n<A>,0.9,null,0.9\n<B>,1.16,null,1.16",
 		"cores added":     "time,vm,vcpu,cores\n<A>,web1,0,0.5\n<B>,web1,0,1\n<A>,web1,1,0.4\n<B>,web1,1,0.16",
+		"CPUs as 1.0":     "time,vm,vcpu,cores\n<A>,web1,0.0,0.5\n<B>,web1,0.0,1\n<A>,web1,1.0,0.4\n<B>,web1,1.0,0.16",
 		"shares averaged": "time,host,cpu,usage_active\n<A>,web1,cpu0,90\n<A>,web1,cpu1,0\n<B>,web1,cpu0,16\n<B>,web1,cpu1,100",
 		"the sum last":    "time,host,cpu,usage_active\n<A>,web1,cpu0,1\n<A>,web1,cpu-total,45\n<B>,web1,cpu0,1\n<B>,web1,cpu-total,58",
 		"a new header":    "time,vm,cores\n<A>,web1,0.9\ncpu %,time,vm\n58,<B>,web1",
@@ -24,6 +25,7 @@ func TestTheUseOfTheCPUIsFound(t *testing.T) {
 			"# hostname;interval;timestamp;MHz\nweb1;300;<A>;2600\n# hostname;interval;timestamp;kbmemfree;%memused\nweb1;300;<A>;1;2",
 		"esxtop": `"(PDH-CSV 4.0) (UTC)(0)","\\e\Group Cpu(1:idle)\% Used","\\e\Group Cpu(7:hostd.2099)\% Used","\\e\Group Cpu(9:web1)\% Used"` +
 			"\n12/20/2026 00:00:00,700,1,90\n12/20/2026 00:05:00,700,1,116",
+		"esxtop saved again": `\\E\GROUP CPU(9:web1)\% USED,(PDH-CSV 4.0)` + "\n%,\n90%,<A>\n116%,<B>",
 		"Performance Monitor": `"(PDH-CSV 4.0) (UTC)(0)","\\web1\Memory\Available MBytes","\\web1\Processor(_Total)\% Processor Time"` +
 			"\n12/20/2026 00:00:00.000,700,45\n12/20/2026 00:05:00.000,700,58",
 		"Prometheus":         `{"data":{"result":[{"values":[[<X>,"0.9"],[<Y>,"1.16"]],"metric":{"instance":"hv1:9","job":"j","domain":"web1"}}]}}`,
@@ -48,6 +50,7 @@ func TestOtherQuantitiesAreRefusedByName(t *testing.T) {
 		"time,vm,cores\n" + strings.Repeat("<A>,web1,2\n", 20):                                   `column "cores" is always the same whole number`,
 		"time,vm,cpu count\n<A>,web1,2":                                                          `"cpu count" is a size`,
 		"time,vm,mem_used_percent\n<A>,web1,2":                                                   `"mem_used_percent" is about memory`,
+		"time,vm,what,value\n<A>,web1,mem.usage.average,2":                                       `"mem.usage.average" is about memory`,
 		"time,vm,cpu steal\n<A>,web1,2":                                                          "time spent waiting",
 		"time,vm,cpu idle\n<A>,web1,2":                                                           "say so with --unit",
 		"time,vm,CPU temperature\n<A>,web1,2":                                                    "another figure",

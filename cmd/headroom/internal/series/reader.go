@@ -210,6 +210,8 @@ func (r *reader) readValue(row row, c valueColumn) (float64, Unit, error) {
 		return number, Unit{}, err
 	case unit == Percent && given == percentOfCore, unit.Kind == Plain && given.Kind != Plain:
 		return number, given, nil
+	case unit == Percent && c.unit == percentOfCore:
+		return number, c.unit, nil
 	case unit.Kind != Plain:
 		return number, unit, nil
 	case row.cell(r.unitColumn) != "":
@@ -239,8 +241,8 @@ func (r *reader) takeValue(v Value, row row) error {
 		return fmt.Errorf("the name %.40q... has more than %d bytes", v.Name, maxName)
 	}
 	if r.part != none {
-		if !isAllCPUs(row.cell(r.part)) {
-			return r.parts.add(v, row.cell(r.part))
+		if cpu := cpuCell(row, r.part); !isAllCPUs(cpu) {
+			return r.parts.add(v, cpu)
 		}
 		r.parts.noteTotal(v.Name)
 	}

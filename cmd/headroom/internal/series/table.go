@@ -250,7 +250,7 @@ func (h *head) findHeader(lines []line, separator byte, isLater bool) (at, first
 		}
 	}
 	if h.skipped > 0 {
-		h.title = strings.Trim(lines[0].text, " \t,;\"")
+		h.title = strings.Trim(strings.ReplaceAll(lines[0].text, "\u00a0", " "), " \t,;\"")
 	}
 	return at, first, nil
 }
@@ -261,7 +261,7 @@ func (h *head) findFirstRow(lines []line, rows []row, separator byte) (at, first
 	at, first = none, none
 	for i := 0; i < len(rows) && at == none; i++ {
 		switch cells := rows[i].cells; {
-		case separator == ' ' && strings.Contains(lines[i].text, ": ") && !isData(i): // a title, such as "web1: CPU user time"
+		case separator == ' ' && strings.Contains(lines[i].text, ":") && !isData(i): // a title, such as "web1: CPU user time"
 		case namesTime(cells) && (isData(i+1) || isData(i+2) && isUnitRow(rows[i+1].cells) || i+1 < len(rows) && h.format == ""):
 			at, first = i, i+1
 		case first == none && isData(i) && countNumbersAndDates(cells) > 1:
@@ -276,6 +276,9 @@ func (h *head) findFirstRow(lines []line, rows []row, separator byte) (at, first
 	if at == none && first > 0 && canBeHeader(rows[first-1].cells, rows[first].cells) {
 		if at = first - 1; !isComment(lines[at].text) && isDamagedRow(rows[at].cells, rows[first].cells) {
 			return none, at // so that it is refused with its line
+		}
+		if at > 0 && isUnitRow(rows[at].cells) && len(rows[at-1].cells) >= len(rows[at].cells) && countFilled(rows[at-1].cells) > 1 {
+			return at - 1, at
 		}
 	}
 	return at, first

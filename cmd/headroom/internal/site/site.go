@@ -237,7 +237,7 @@ func (s *Site) spreadVMs(hosts []simulate.Host) ([]int, error) {
 			}
 		}
 		if best < 0 {
-			return nil, ErrMemory
+			return nil, fmt.Errorf("%s with %.4g GiB finds no host: %w", vm.Name, vm.MemoryMiB/1024, ErrMemory)
 		}
 		start[i], vcpus[best], memory[best] = best, vcpus[best]+vm.VCPUs, memory[best]+vm.MemoryMiB
 	}
