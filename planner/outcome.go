@@ -31,6 +31,15 @@ type Measurement struct {
 	// same if the VM had stayed: the sum of Decision.UnservedIfStayed.
 	Unserved    CoreSeconds `json:"unserved_core_s"`
 	WithoutMove CoreSeconds `json:"without_move_core_s"`
+	// Demand is that of the VMs that stayed, and MovedDemand the sum of Decision.DemandOfVM.
+	Demand      CoreSeconds `json:"demand_core_s,omitempty"`
+	MovedDemand CoreSeconds `json:"moved_demand_core_s,omitempty"`
+	// Memory and Cores are what the host's VMs had and needed at the end.
+	Memory MiB   `json:"memory_mib,omitempty"`
+	Cores  Cores `json:"cores,omitempty"`
+	// HasLeft says that the VM was seen to be gone, and IsHere that it was on the host at the end.
+	HasLeft bool `json:"has_left,omitempty"`
+	IsHere  bool `json:"is_here,omitempty"`
 }
 
 // Outcome compares the prediction of a decision with what was measured.
@@ -42,16 +51,26 @@ type Outcome struct {
 	// contention there was if no VM moved.
 	Predicted CoreSeconds `json:"predicted_core_s"`
 	Measured  CoreSeconds `json:"measured_core_s"`
+	// Help judges a move by its own purpose, and HelpText says what that rests on. Both are empty if no VM moved.
+	Help     Help   `json:"help,omitempty"`
+	HelpText string `json:"help_text,omitempty"`
 }
 
 // toleranceShare is how far a measurement may differ from the prediction, as a share of it.
-// Differences below the least gain that is worth a move do not matter either.
 const toleranceShare = 0.5
 
 // UnservedIfStayed returns the demand that the source could not serve if the VM of the
 // decision had stayed. staying is the measured demand of the other VMs, some time after the
 // decision. That of the VM is the forecast, because it now runs elsewhere.
 func (d *Decision) UnservedIfStayed(after time.Duration, staying Cores) Cores {
+	if d.Need == nil {
+		return 0
+	}
+	return max(0, staying+d.DemandOfVM(after)-d.Inputs.Usable.CPU)
+}
+
+// DemandOfVM returns the demand that was forecast for the VM of the decision, some time after it.
+func (d *Decision) DemandOfVM(after time.Duration) Cores {
 	if d.Need == nil {
 		return 0
 	}
@@ -63,7 +82,7 @@ func (d *Decision) UnservedIfStayed(after time.Duration, staying Cores) Cores {
 	if n := len(demand.Steps); n > 0 && demand.Step > 0 {
 		expected = demand.Steps[min(int(after/demand.Step), n-1)].Mean()
 	}
-	return max(0, staying+Cores(expected)-d.Inputs.Usable.CPU)
+	return Cores(expected)
 }
 
 // EvaluateOutcome compares a decision with what was measured after it.
@@ -95,14 +114,21 @@ func EvaluateOutcome(d Decision, m Measurement) Outcome {
 	out.Text = fmt.Sprintf("%s: the move avoided %.2f core-seconds of contention in %s, "+
 		"predicted were %.2f (%.2f were measured here, %.2f would have been without the move)",
 		out.Finding, out.Measured, within, out.Predicted, m.Unserved, without)
+	out.Help, out.HelpText = d.judgeMove(&m)
+	switch e := d.Evaluation; {
+	case d.describeDuty() != "" || d.IsForEvenness(): // contention is beside the point
+		out.Text = fmt.Sprintf("%s: %s", helpWords[out.Help], out.HelpText)
+	case e != nil && e.Gain > 2*out.Predicted:
+		out.Text += fmt.Sprintf("; its gain of %.2f also counts what may come later or is less likely", e.Gain)
+	}
 	return out
 }
 
 // classifyMeasurement returns more or less if the measurement differs from the prediction.
 func (d *Decision) classifyMeasurement(predicted, measured CoreSeconds, more, less Finding) Finding {
-	slack := max(d.Inputs.MinGain, CoreSeconds(toleranceShare*math.Abs(float64(predicted))))
+	slack := max(min(d.Inputs.MinGain, leastMatter), CoreSeconds(toleranceShare*math.Abs(float64(predicted))))
 	switch {
-	case measured > predicted+slack:
+	case measured > predicted+slack && measured > d.Inputs.MinGain: // less is not worth a move
 		return more
 	case measured < predicted-slack:
 		return less

@@ -127,6 +127,10 @@ type Outcome struct {
 	Text      string  `json:"text"`
 	Predicted float64 `json:"predicted_core_seconds"`
 	Measured  float64 `json:"measured_core_seconds"`
+	// Help says whether a move did what it was for: yes, no or unknown. HelpText says what that
+	// rests on. Older agents give neither.
+	Help     string `json:"help,omitempty"`
+	HelpText string `json:"help_text,omitempty"`
 }
 
 // Learned is what the agent learned from earlier migrations: by which factors its

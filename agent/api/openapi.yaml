@@ -1360,6 +1360,8 @@ components:
         text: {type: string}
         predicted_core_seconds: {type: number}
         measured_core_seconds: {type: number}
+        help: {type: string, enum: ['yes', 'no', unknown], description: whether a move did what it was for; older agents give none}
+        help_text: {type: string, description: what that answer rests on}
     Learned:
       type: object
       required: [migrations, copy_factor, blackout_factor, links, recent_migrations, recent_failed]

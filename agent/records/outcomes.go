@@ -26,8 +26,8 @@ type pendingOutcome struct {
 	at, last time.Time // of the decision, and of the last round
 	// unserved is the demand that the host could not serve until the decision, in
 	// core-seconds.
-	unserved    float64
-	withoutMove planner.CoreSeconds
+	unserved float64
+	measured planner.Measurement // so far, but for Unserved
 }
 
 // Expect notes that the outcome of a migration is to be measured. What would have
@@ -63,27 +63,39 @@ func (o *Outcomes) Record(now time.Time, unserved float64, vms []planner.VM) {
 	var waiting []pendingOutcome
 	for _, p := range o.pending {
 		p.addRound(now, vms)
-		if now.Sub(p.at) < p.decision.Inputs.Horizon {
+		if !p.decision.IsOutcomeDue(now.Sub(p.at), p.measured.HasLeft) {
 			waiting = append(waiting, p)
 			continue
 		}
-		o.Decisions.SetOutcome(planner.EvaluateOutcome(p.decision, planner.Measurement{
-			Measured: true, Unserved: planner.CoreSeconds(unserved - p.unserved), WithoutMove: p.withoutMove,
-		}))
+		p.measured.Measured, p.measured.Unserved = true, planner.CoreSeconds(unserved-p.unserved)
+		o.Decisions.SetOutcome(planner.EvaluateOutcome(p.decision, p.measured))
 	}
 	o.pending = waiting
 }
 
-// addRound adds what the host could not have served since the last round if the VM had
-// stayed.
+// addRound adds what the VMs needed since the last round, and what the host could not have served
+// if the VM had stayed.
 func (p *pendingOutcome) addRound(now time.Time, vms []planner.VM) {
-	staying := planner.Cores(0)
+	m, staying := &p.measured, planner.Cores(0)
+	m.Memory, m.Cores, m.IsHere = 0, 0, false
 	for i := range vms {
-		if vms[i].ID != p.decision.VM {
+		if vms[i].ID == p.decision.VM {
+			m.IsHere = true
+		} else {
 			staying += vms[i].NowCPU
 		}
+		if m.Cores += vms[i].NowCPU; vms[i].HugePageKiB == 0 {
+			m.Memory += vms[i].Memory
+		}
 	}
-	p.withoutMove += planner.CoreSeconds(float64(p.decision.UnservedIfStayed(now.Sub(p.at), staying)) * now.Sub(p.last).Seconds())
+	m.HasLeft = m.HasLeft || !m.IsHere
+	after := now.Sub(p.at)
+	sinceLast := func(c planner.Cores) planner.CoreSeconds {
+		return planner.CoreSeconds(float64(c) * now.Sub(p.last).Seconds())
+	}
+	m.WithoutMove += sinceLast(p.decision.UnservedIfStayed(after, staying))
+	m.Demand += sinceLast(staying)
+	m.MovedDemand += sinceLast(p.decision.DemandOfVM(after))
 	p.last = now
 }
 

@@ -88,3 +88,24 @@ func TestOutcomesAreRecordedWhenDue(t *testing.T) {
 		t.Errorf("%d outcomes after all are due, want 2", count())
 	}
 }
+
+func TestAMoveHelpsOnlyIfItsVMStaysAway(t *testing.T) {
+	others := []planner.VM{{ID: "db", NowCPU: 1.5}}
+	for want, atEnd := range map[string][]planner.VM{
+		"yes for 1m0s the VMs that stayed waited 0.0 % of their time, instead of an estimated 20 %: 30 core-seconds less": others,
+
+		"no 1m0s later it ran on the same host as before": append([]planner.VM{{ID: "web"}}, others...),
+	} {
+		o, now := Outcomes{Decisions: mustLoadDecisions(t, &historytest.Store{})}, time.Unix(2000, 0)
+		move := newDecision(1, planner.ActionMove)
+		move.Inputs = planner.Inputs{Horizon: time.Minute, Usable: planner.Capacity{CPU: 2}}
+		move.To, move.VM, move.Need = "b", "web", &planner.Need{CPU: planner.Demand{Peak: predict.Quantiles{1, 1, 1, 1, 1}}}
+		o.Decisions.Add(move)
+		o.Expect(move, now, 0)
+		o.Record(now.Add(10*time.Second), 0, others)
+		o.Record(now.Add(time.Minute), 0, atEnd)
+		if d, _ := o.Decisions.Find(move.ID); d.Outcome == nil || string(d.Outcome.Help)+" "+d.Outcome.HelpText != want {
+			t.Errorf("%+v, want %s", d.Outcome, want)
+		}
+	}
+}

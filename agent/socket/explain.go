@@ -3,6 +3,7 @@ package socket
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"headroom/agent/api"
@@ -50,6 +51,9 @@ func (s *Source) newExplanation(r *records.Decision, vm string) api.Explanation 
 	case o != nil:
 		out.Outcome = newOutcome(o)
 		add("Outcome: %s.", o.Text)
+		if o.Help != "" && !strings.Contains(o.Text, o.HelpText) {
+			add("Did it help? %s: %s.", o.Help, o.HelpText)
+		}
 	case records.IsMeasurable(d) && time.Now().Before(due):
 		out.OutcomeDue = &due
 		add("Outcome: known at %s UTC.", due.Format(time.TimeOnly))
@@ -63,7 +67,8 @@ func newOutcome(o *planner.Outcome) *api.Outcome {
 	if o == nil {
 		return nil
 	}
-	return &api.Outcome{Finding: string(o.Finding), Text: o.Text, Predicted: float64(o.Predicted), Measured: float64(o.Measured)}
+	return &api.Outcome{Finding: string(o.Finding), Text: o.Text, Predicted: float64(o.Predicted), Measured: float64(o.Measured),
+		Help: string(o.Help), HelpText: o.HelpText}
 }
 
 func newDecidingFactor(f *planner.DecidingFactor) *api.DecidingFactor {

@@ -90,11 +90,19 @@ func (c *vmsCmd) listAll(ctx context.Context) error {
 		return err
 	}
 	hosts := c.listHostVMs(ctx, cluster)
+	running := map[string]bool{}
+	for _, h := range hosts {
+		for _, vm := range h.VMs {
+			running[vm.ID] = running[vm.ID] || vm.State == "running"
+		}
+	}
 	return c.printResult(hosts, func(w *tabwriter.Writer) {
 		writeRow(w, append([]string{"HOST"}, vmColumns...)...)
 		for _, h := range hosts {
 			for i := range h.VMs {
-				writeRow(w, append([]string{h.Host}, vmCells(&h.VMs[i])...)...)
+				if vm := &h.VMs[i]; vm.State != "paused" || !running[vm.ID] { // else it is the copy of one that migrates
+					writeRow(w, append([]string{h.Host}, vmCells(vm)...)...)
+				}
 			}
 		}
 		for _, h := range hosts {

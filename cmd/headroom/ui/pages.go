@@ -175,14 +175,9 @@ func (s *Server) showVMs(r *http.Request) (page, error) {
 		return page{}, err
 	}
 	body := vmsBody{Search: r.URL.Query().Get("search")}
-	for _, h := range c.Hosts {
-		if h.Overview == nil {
-			continue
-		}
-		for _, vm := range h.Overview.VMs {
-			if strings.Contains(vm.Name, body.Search) || strings.Contains(h.Name, body.Search) || vm.ID == body.Search {
-				body.VMs = append(body.VMs, newVMLine(h.Name, vm))
-			}
+	for _, vm := range story.ListVMs(c) {
+		if strings.Contains(vm.Name, body.Search) || strings.Contains(vm.Host, body.Search) || vm.ID == body.Search {
+			body.VMs = append(body.VMs, newVMLine(vm.Host, vm.OverviewVM))
 		}
 	}
 	slices.SortStableFunc(body.VMs, func(a, b vmLine) int { return cmp.Compare(b.Share, a.Share) })

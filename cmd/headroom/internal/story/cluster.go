@@ -30,6 +30,42 @@ func CountVMs(c *api.Cluster) (vms int, simulated bool) {
 	return vms + len(ids), simulated
 }
 
+// PlacedVM is a VM with the name of its host.
+type PlacedVM struct {
+	api.OverviewVM
+	Host string
+}
+
+// ListVMs returns the VMs that the hosts list, each once. While one moves two hosts have it, and it counts where it
+// runs. Two that both run are not hidden.
+func ListVMs(c *api.Cluster) (out []PlacedVM) {
+	places := map[string]int{} // in out
+	for _, h := range c.Hosts {
+		if h.Overview == nil {
+			continue
+		}
+		for _, vm := range h.Overview.VMs {
+			switch i, isListed := places[vm.ID]; {
+			case !isListed || vm.State == "running" && out[i].State == "running" && !isMoving(c, vm.ID):
+				places[vm.ID], out = len(out), append(out, PlacedVM{vm, h.Name})
+			case vm.State == "running":
+				out[i] = PlacedVM{vm, h.Name}
+			}
+		}
+	}
+	return out
+}
+
+// isMoving reports whether a host tells of a migration of a VM. Hosts answer at different moments, so one that has
+// just ended counts too.
+func isMoving(c *api.Cluster, id string) bool {
+	return slices.ContainsFunc(c.Hosts, func(h api.ClusterHost) bool {
+		return h.Overview != nil && slices.ContainsFunc(h.Overview.Migrations, func(m api.Migration) bool {
+			return m.VM == id && (m.Ended == nil || h.Overview.At.Sub(*m.Ended) < time.Minute)
+		})
+	})
+}
+
 // BusyPercent returns the share of its virtual CPUs that a VM needs; 0 if that is not known.
 func BusyPercent(vm *api.OverviewVM) float64 {
 	if vm.DemandCores == nil || vm.VCPUs <= 0 {

@@ -83,7 +83,11 @@ func tellContention(c *api.Cluster, h *words.Host, now time.Time) (Headline, boo
 	}
 	out := Headline{Trouble: WillBeShort(h.Name, v.Contention.Resource, v.Contention.At, now), Action: "headroom is looking for a way out.",
 		Detail: fmt.Sprintf("This is %.0f %% likely.", 100*v.Contention.Probability)}
+	if words.IsAboutToFill(v, now) {
+		out.Trouble = h.Name + " is about to run short of CPU."
+	}
 	if v.DemandCores > v.UsableCores {
+		out.Trouble = WillBeShort(h.Name, "cpu", now, now)
 		out.Detail = fmt.Sprintf("Its VMs need %.1f cores, and %s are there.", v.DemandCores, words.RoughCores(v.UsableCores))
 	}
 	d := v.Decision

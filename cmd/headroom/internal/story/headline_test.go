@@ -40,9 +40,12 @@ func TestHeadline(t *testing.T) {
 			o.Contention, o.Decision = contention, &api.Decision{ID: "1", Action: "advise", VMName: "web1", To: "hv3"}
 		}, "hv2 would run short of CPU tomorrow at 03:00. Move web1 to hv3."},
 		{"paused", func(c *api.Cluster, o *api.Overview) {
-			c.Pause.Paused = true
+			c.Pause.Paused, o.DemandCores = true, o.UsableCores+1
 			o.Contention, o.Decision = &api.Contention{At: noon, Probability: 1}, &api.Decision{ID: "1", Action: "stay"}
 		}, "hv2 is short of CPU. Nothing moves, because migrations are paused."},
+		{"below its limit yet", func(_ *api.Cluster, o *api.Overview) {
+			o.Contention = &api.Contention{At: noon, Probability: 1}
+		}, "hv2 is about to run short of CPU. headroom is looking for a way out."},
 	} {
 		cluster := storytest.NewCluster(3)
 		c.change(cluster, cluster.Hosts[1].Overview)

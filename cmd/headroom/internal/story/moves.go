@@ -2,7 +2,6 @@ package story
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -34,7 +33,7 @@ func ListMoves(c *api.Cluster, now time.Time, most int) []Move {
 		}
 		for i := range h.Overview.Migrations {
 			m := &h.Overview.Migrations[i]
-			line := Move{At: m.Started, VM: m.VMName, From: m.From, To: m.To, Why: m.Why, Effect: describeEffect(*m), Migration: m}
+			line := Move{At: m.Started, VM: m.VMName, From: m.From, To: m.To, Why: m.Why, Effect: describeEffect(*m, now), Migration: m}
 			switch {
 			case m.Cause == "operator":
 				line.Why = "an operator asked for it"
@@ -74,7 +73,7 @@ const (
 )
 
 // describeEffect says whether a migration helped.
-func describeEffect(m api.Migration) Verdict {
+func describeEffect(m api.Migration, now time.Time) Verdict {
 	switch {
 	case m.Ended == nil:
 		text := "it runs"
@@ -88,20 +87,41 @@ func describeEffect(m api.Migration) Verdict {
 		return Verdict{Plain, "moved", "as an operator asked"}
 	case m.Cause == "other":
 		return Verdict{Plain, "moved", "not by headroom"}
-	case m.Effect == nil:
+	case m.Effect == nil && now.Sub(*m.Ended) < longestMeasurement:
 		return Verdict{Plain, "moved", "whether it helped is being measured"}
+	case m.Effect == nil:
+		return Verdict{Plain, "not known", "nothing was measured"}
 	}
-	avoided, predicted := math.Max(0, m.Effect.Measured), m.Effect.Predicted
-	numbers := fmt.Sprintf("%s was spared %.0f core-seconds of waiting, %.0f were expected", m.From, avoided, predicted)
-	switch m.Effect.Finding {
-	case "as-predicted", "better":
-		return Verdict{Good, "yes", numbers}
-	case "less":
-		return Verdict{Good, "partly", numbers}
-	case "no-effect":
-		return Verdict{Bad, "no", numbers}
-	case "false-alarm":
-		return Verdict{Plain, "not needed", "the demand did not come as forecast"}
+	help, text := m.Effect.Help, m.Effect.HelpText
+	if help == "" {
+		help, text = judgeByFinding(m.From, m.Effect)
 	}
-	return Verdict{Plain, "not known", m.Effect.Text}
+	switch help {
+	case "yes":
+		return Verdict{Good, "yes", text}
+	case "no":
+		return Verdict{Bad, "no", text}
+	}
+	return Verdict{Plain, "not known", text}
+}
+
+const (
+	// longestMeasurement is after how long an outcome no longer comes: the agent has restarted meanwhile.
+	longestMeasurement = 2 * time.Hour
+	// leastSpared is the least gain, in core-seconds, that counts where nothing else is known of a move.
+	leastSpared = 10
+)
+
+// judgeByFinding judges the move of an agent that does not say whether it helped.
+func judgeByFinding(from string, o *api.Outcome) (help, text string) {
+	text = fmt.Sprintf("%s was spared %.0f core-seconds of waiting, %.0f were expected", from, max(0, o.Measured), o.Predicted)
+	switch {
+	case o.Finding == "unknown":
+		return "unknown", o.Text
+	case o.Finding == "no-effect", o.Finding == "false-alarm":
+		return "no", text
+	case o.Measured >= leastSpared:
+		return "yes", text
+	}
+	return "unknown", text
 }

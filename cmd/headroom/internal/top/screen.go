@@ -126,23 +126,9 @@ func (s *screen) hostLines() []line {
 	return out
 }
 
-// placedVM is a VM with the name of its host.
-type placedVM struct {
-	api.OverviewVM
-	Host string
-}
-
 func (s *screen) vmLines() []line {
-	var list []placedVM
-	for _, h := range s.cluster.Hosts {
-		if h.Overview == nil || s.onlyHost != "" && s.onlyHost != h.Name {
-			continue
-		}
-		for _, vm := range h.Overview.VMs {
-			list = append(list, placedVM{vm, h.Name})
-		}
-	}
-	slices.SortStableFunc(list, func(a, b placedVM) int {
+	list := slices.DeleteFunc(story.ListVMs(s.cluster), func(vm story.PlacedVM) bool { return s.onlyHost != "" && s.onlyHost != vm.Host })
+	slices.SortStableFunc(list, func(a, b story.PlacedVM) int {
 		switch s.sortBy {
 		case sortName:
 			return cmp.Compare(a.Name, b.Name)

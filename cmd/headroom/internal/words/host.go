@@ -70,11 +70,27 @@ func DescribeHosts(c *api.Cluster, now time.Time) []Host {
 	return out
 }
 
+// describeContention says when a host is full. It agrees with the host's demand, which stands beside it.
 func describeContention(v *api.Overview, now time.Time) []Note {
-	if v.Contention == nil {
+	switch c := v.Contention; {
+	case c == nil:
 		return nil
+	case v.DemandCores > v.UsableCores:
+		return []Note{{Short, "full now", ""}}
+	case !isAboutCPU(c):
+		return []Note{{Short, c.Resource + " full " + When(c.At, now), ""}}
+	case IsAboutToFill(v, now):
+		return []Note{{Short, "about to fill up", "by its forecast, which counts arriving VMs"}}
 	}
 	return []Note{{Short, "full " + When(v.Contention.At, now), ""}}
+}
+
+// isAboutCPU is also true for older agents, which name no resource.
+func isAboutCPU(c *api.Contention) bool { return c.Resource == "" || c.Resource == "cpu" }
+
+// IsAboutToFill reports whether a host is forecast to lack CPU at once, although its VMs need no more than it has yet.
+func IsAboutToFill(v *api.Overview, now time.Time) bool {
+	return v.Contention != nil && isAboutCPU(v.Contention) && v.DemandCores <= v.UsableCores && v.Contention.At.Before(now.Add(5*time.Second))
 }
 
 // describeMoves returns notes by the names of hosts. Moves that run come before those that are planned.

@@ -36,3 +36,21 @@ func TestNotesOfHosts(t *testing.T) {
 		}
 	}
 }
+
+func TestAHostIsFullNowOnlyAboveItsLimit(t *testing.T) {
+	now := storytest.Noon
+	for _, c := range []struct {
+		demand   float64
+		in       time.Duration
+		resource string
+		want     string
+	}{
+		{3.2, 0, "cpu", "about to fill up"}, {4.3, 50 * time.Second, "cpu", "full now"}, {3.2, 0, "memory", "memory full now"},
+		{3.2, 50 * time.Second, "", "full in 50 s"},
+	} {
+		v := &api.Overview{DemandCores: c.demand, UsableCores: 4, Contention: &api.Contention{At: now.Add(c.in), Resource: c.resource}}
+		if got := describeContention(v, now)[0].Text; got != c.want {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}
