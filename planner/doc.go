@@ -4,7 +4,12 @@
 // It has one objective. The risk of a host is the contention that its VMs would have together
 // over scenarios (internal/risk). A VM moves if that lowers the risk of both hosts together by
 // more than its cost. Both are in core-seconds: one second of one core that a VM needs and does
-// not get. One round goes through these steps:
+// not get. With StrategySpread a crowded host has a price too (strategy.go, spread.go).
+//
+// Demand has two models. Scenarios decide. Sums of quantiles (load.go, resources.go, far.go) give
+// digests, outlooks, and the answers to older agents.
+//
+// One round goes through these steps:
 //
 //	BeginRound       source: which VMs could gain by leaving, and which peers to probe?
 //	MakeOffer        destination: may the VM run here, and what do the VMs here need?
