@@ -259,6 +259,9 @@ func TestQEMUThatIsLeftAtTheDestinationIsFound(t *testing.T) {
 		if err != nil || strings.Contains(p.Leftover, "process 884") != c.has {
 			t.Errorf("%+v: %+v, %v", c, p, err)
 		}
+		if found, _ := m.findGuests(); (len(found) == 1) != c.isQEMU {
+			t.Errorf("%+v: the guests that run are %v", c, found)
+		}
 	}
 }
 

@@ -141,7 +141,7 @@ func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.
 	dom := platform.Domain{ID: idOf(in), Name: in.fullName(), Reference: in.domainReference(), State: in.domainState(), Persistent: true, Migratable: true,
 		Hardware: platform.Hardware{Platform: c.platformName()}, Job: busy.describeJob(in.domainReference())}
 	if dom.State.Live() {
-		dom.PID = m.readPID(in) // without it, the sampler says that there is no process
+		dom.PID = m.readPID(in.fullName()) // without it, the sampler says that there is no process
 	}
 	if dom.State == platform.Paused {
 		dom.Job = cmp.Or(dom.Job, "its pause")
@@ -172,13 +172,23 @@ func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.
 	return dom
 }
 
-func (m *Manager) pidFileOf(in *instance) string {
-	return filepath.Join(m.runDir, in.fullName(), "qemu.pid")
+func (m *Manager) pidFileOf(fullName string) string {
+	return filepath.Join(m.runDir, fullName, "qemu.pid")
+}
+
+// findProcess returns the QEMU that an instance has on this host now, or 0.
+func (m *Manager) findProcess(fullName string) int {
+	pid := m.readPID(fullName)
+	arguments, _ := os.ReadFile(filepath.Join(m.procDir, strconv.Itoa(pid), "cmdline")) // the process is gone
+	if !slices.Contains(strings.Split(string(arguments), "\x00"), m.pidFileOf(fullName)) {
+		return 0
+	}
+	return pid
 }
 
 // readPID returns the last process of an instance on this host, or 0.
-func (m *Manager) readPID(in *instance) int {
-	text, _ := os.ReadFile(m.pidFileOf(in))
+func (m *Manager) readPID(fullName string) int {
+	text, _ := os.ReadFile(m.pidFileOf(fullName))
 	pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
 	return pid
 }

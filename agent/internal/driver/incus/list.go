@@ -60,7 +60,7 @@ func (c *calm) takeTurn(traces string) (int, bool) {
 
 // readTraces returns a text that changes when an instance of this host comes, goes, starts, stops or is configured.
 func (m *Manager) readTraces() (string, error) {
-	running, err := local.FindGuests(m.procDir)
+	running, err := m.findGuests()
 	var text strings.Builder
 	fmt.Fprintln(&text, running)
 	for _, kind := range []string{"virtual-machines", "containers"} {
@@ -79,6 +79,22 @@ func (m *Manager) readTraces() (string, error) {
 		}
 	}
 	return text.String(), err
+}
+
+// findGuests returns the guests that run on this host. The sockets of Incus 7 have a number in place of the VM's name, so
+// its VMs are found by their processes.
+func (m *Manager) findGuests() ([]platform.OtherGuest, error) {
+	found, err := local.FindGuests(m.procDir)
+	found = slices.DeleteFunc(found, func(g platform.OtherGuest) bool {
+		return g.Kind == platform.GuestUnseen && strings.Trim(g.Name, "0123456789") == ""
+	})
+	folders, _ := os.ReadDir(m.runDir) // it is made when Incus starts
+	for _, folder := range folders {
+		if g := (platform.OtherGuest{Name: folder.Name(), Kind: platform.GuestUnseen}); m.findProcess(g.Name) > 0 && !slices.Contains(found, g) {
+			found = append(found, g)
+		}
+	}
+	return found, err
 }
 
 // readList returns the instances of this host, also those that are stopped.
@@ -140,7 +156,7 @@ func (m *Manager) listOtherGuests(c *cluster) (out []platform.OtherGuest, err er
 			running[in.fullName()] = c.hasVM(in) && in.domainState().Live()
 		}
 	}
-	found, err := local.FindGuests(m.procDir)
+	found, err := m.findGuests()
 	for _, g := range found {
 		if !running[g.Name] {
 			g.Advice = "Incus does not list it as running here: it is on its way, is left of a failed move, or belongs to another tool"

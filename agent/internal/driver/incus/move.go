@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -90,9 +88,8 @@ func (all operations) describeLeftover(reference string) string {
 // describeProcess says that this host has a QEMU of a VM that is on another member, or "". If the receiver's incusd
 // dies, its QEMU stays, and no operation tells of it.
 func (m *Manager) describeProcess(in *instance) string {
-	pid := m.readPID(in)
-	arguments, _ := os.ReadFile(filepath.Join(m.procDir, strconv.Itoa(pid), "cmdline")) // the process is gone
-	if !slices.Contains(strings.Split(string(arguments), "\x00"), m.pidFileOf(in)) {
+	pid := m.findProcess(in.fullName())
+	if pid == 0 {
 		return ""
 	}
 	return fmt.Sprintf("%s is on %s, and its failed move has left process %d of QEMU on this host: see \"After a failed move\" in %s",
