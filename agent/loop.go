@@ -125,7 +125,7 @@ func (l *loop) learnFromMigration(u migration.Update) {
 	now := time.Now()
 	result := planner.MigrationResult{
 		At: now, VM: u.VM, To: u.Peer, OK: u.Done.Outcome == negotiate.OutcomeMoved, Why: u.Reason,
-		Bytes: u.Done.Bytes, CopyTime: u.Done.CopyTime, MoveTime: u.Done.MoveTime, Blackout: u.Done.Blackout,
+		Bytes: u.Done.Bytes, CopyTime: u.Done.CopyTime, MoveTime: u.Done.MoveTime, VMBytes: u.Done.VMBytes, Blackout: u.Done.Blackout,
 		PredictedCopyTime: m.PredictedCopy, PredictedBlackout: m.PredictedBlackout,
 		DirtyRate: planner.BytesPerSecond(u.Done.DirtyRate),
 	}

@@ -43,7 +43,7 @@ func planCopy(vm *VM, link LinkEstimate, learned *Learned, p *Policy) copyPlan {
 	c := copyPlan{link: link, dirtyRate: vm.DirtyRate, dirtyRateAssumed: !vm.HasDirtyRate}
 	size := vm.memoryBytes()
 	if c.dirtyRateAssumed {
-		c.dirtyRate = BytesPerSecond(p.DirtyShare * size)
+		c.dirtyRate = BytesPerSecond(learned.dirtyShare(p) * size)
 	}
 	bandwidth := float64(max(minBandwidth, link.Bandwidth))
 	c.ratio = float64(max(0, c.dirtyRate)) / bandwidth

@@ -59,8 +59,11 @@ type Learned struct {
 	CopyRatio     float64 `json:"copy_ratio,omitempty"`
 	BlackoutRatio float64 `json:"blackout_ratio,omitempty"`
 	// SetupTime is what a manager takes for a move before and after its copy, and SetupSamples how many moves have measured it.
-	SetupTime    time.Duration   `json:"setup_time_ns,omitempty"`
-	SetupSamples int             `json:"setup_samples,omitempty"`
+	SetupTime    time.Duration `json:"setup_time_ns,omitempty"`
+	SetupSamples int           `json:"setup_samples,omitempty"`
+	// DirtyShare replaces Policy.DirtyShare once DirtySamples copies of a manager have measured it.
+	DirtyShare   float64         `json:"dirty_share_per_s,omitempty"`
+	DirtySamples int             `json:"dirty_samples,omitempty"`
 	Migrations   int             `json:"migrations"`
 	Links        []LinkEstimate  `json:"links,omitempty"`
 	Recent       []PastMigration `json:"recent,omitempty"`
@@ -81,8 +84,10 @@ type MigrationResult struct {
 	PredictedBlackout time.Duration  `json:"predicted_blackout_ns"`
 	DirtyRate         BytesPerSecond `json:"dirty_rate_bytes_per_s,omitempty"`
 	// MoveTime is the whole time of a manager's move. If the manager does not say how long it has copied, CopyTime is 0
-	// and Bytes are VM.BytesToMove.
+	// and Bytes are VMBytes.
 	MoveTime time.Duration `json:"move_time_ns,omitempty"`
+	// VMBytes is VM.BytesToMove, of a manager's move.
+	VMBytes uint64 `json:"vm_bytes,omitempty"`
 }
 
 // Note returns l with one more migration.
@@ -116,11 +121,16 @@ func (l *Learned) noteCopy(m *MigrationResult) {
 	for _, e := range l.Links {
 		samples += e.Samples
 	}
-	if samples > 0 {
+	speed := float64(m.Bytes) / m.CopyTime.Seconds()
+	if m.VMBytes > 0 { // no dirty rate was measured, and what was sent again shows it
+		share := max(0, 1-float64(m.VMBytes)/float64(m.Bytes)) * speed / float64(m.VMBytes)
+		l.DirtySamples++
+		l.DirtyShare += weightOfSample(l.DirtySamples) * (share - l.DirtyShare)
+	} else if samples > 0 {
 		atExpectedSpeed := secondsToDuration(float64(m.Bytes) / float64(l.Link(m.To, Policy{}).Bandwidth))
 		l.CopyRatio = updateRatio(l.CopyRatio, atExpectedSpeed, m.PredictedCopyTime, weightOfSample(samples))
 	}
-	l.Links = noteLink(l.Links, m.To, BytesPerSecond(float64(m.Bytes)/m.CopyTime.Seconds()), m.At)
+	l.Links = noteLink(l.Links, m.To, BytesPerSecond(speed), m.At)
 }
 
 // weightOfSample is the weight of the nth measurement. The first few are averaged, so that what was assumed is soon gone.
@@ -133,7 +143,7 @@ func (l Learned) Forget(now time.Time) Learned {
 	l.Recent = recentMigrations(l.Recent, now)
 	l.Links = slices.DeleteFunc(slices.Clone(l.Links), func(e LinkEstimate) bool { return now.Sub(e.LastAt) > keepLinks })
 	if len(l.Recent)+len(l.Links) == 0 {
-		l.CopyRatio, l.BlackoutRatio = 0, 0
+		l.CopyRatio, l.BlackoutRatio, l.DirtyShare, l.DirtySamples = 0, 0, 0, 0
 	}
 	return l
 }

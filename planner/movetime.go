@@ -17,3 +17,11 @@ func (vm *VM) memoryBytes() float64 {
 	}
 	return float64(vm.Resident) * mib
 }
+
+// dirtyShare is the share of its memory that a VM without a measured rate is taken to write each second.
+func (l *Learned) dirtyShare(p *Policy) float64 {
+	if l.DirtySamples > 0 {
+		return l.DirtyShare
+	}
+	return p.DirtyShare
+}

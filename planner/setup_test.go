@@ -20,7 +20,8 @@ func TestManagersMovesCorrectThePredictions(t *testing.T) {
 			if off := math.Abs(float64(PredictMoveTime(vm, l, "b", p))/float64(copying+setup) - 1); i >= 2 && off > 0.3 {
 				t.Errorf("tells: %v: move %d is predicted %.0f %% off", tells, i+1, 100*off)
 			}
-			m := MigrationResult{At: epoch, To: "b", OK: true, MoveTime: copying + setup, PredictedCopyTime: predicted.CopyTime, Bytes: vm.BytesToMove()}
+			m := MigrationResult{At: epoch, To: "b", OK: true, MoveTime: copying + setup, PredictedCopyTime: predicted.CopyTime,
+				Bytes: vm.BytesToMove(), VMBytes: vm.BytesToMove()}
 			if tells {
 				m.CopyTime = copying
 			}
@@ -37,5 +38,14 @@ func TestShortMoveTellsOfTheTimeAroundTheCopy(t *testing.T) {
 		MoveTime: 31 * time.Second, PredictedCopyTime: time.Second})
 	if l.SetupTime != 30*time.Second || len(l.Links) > 0 {
 		t.Errorf("%+v", l)
+	}
+}
+
+func TestBytesThatAreSentAgainTellOfTheDirtyRate(t *testing.T) {
+	vm := VM{Memory: 1024}
+	l := Learned{}.Note(MigrationResult{At: epoch, To: "b", OK: true, VMBytes: vm.BytesToMove(), Bytes: 1280 * mib,
+		CopyTime: 10 * time.Second, MoveTime: time.Minute})
+	if got := PredictCopy(vm, l, "b", DefaultPolicy()).CopyTime; math.Abs(l.DirtyShare-0.025) > 1e-9 || (got-10*time.Second).Abs() > time.Second/2 {
+		t.Errorf("it writes %v of its memory each second, and its next copy takes %v", l.DirtyShare, got)
 	}
 }

@@ -52,6 +52,8 @@ type Result struct {
 	// MoveTime is the time from the order until a manager has ended the move. If it does not say how long it has
 	// copied, CopyTime is 0, and Bytes are those of the VM.
 	MoveTime time.Duration
+	// VMBytes are those of the VM's memory and of the disks that a manager has moved with it.
+	VMBytes uint64
 	// Blackout is the time from libvirt's event that the VM is paused until the
 	// destination's Ack. It includes the way of that message.
 	Blackout time.Duration

@@ -206,7 +206,7 @@ func (dep *departure) addMeasures(result *migration.Result, place *Place) {
 		return
 	}
 	if result.MoveTime = time.Since(dep.Order.At); !dep.hasOwnLimit {
-		result.Bytes = cmp.Or(c.Bytes, dep.expectedBytes)
+		result.Bytes, result.VMBytes = cmp.Or(c.Bytes, dep.expectedBytes), dep.expectedBytes
 	}
 }
 
