@@ -154,6 +154,20 @@ func expectOutput(node, command, pattern string) step {
 	}
 }
 
+// hasLogged checks that the log of a node's agent matches a pattern.
+func hasLogged(node, pattern string) step {
+	return func(_ context.Context, c *Cluster) error {
+		n, err := c.Agents.Node(node)
+		if err != nil {
+			return err
+		}
+		if text, err := os.ReadFile(n.Log()); !regexp.MustCompile(pattern).Match(text) {
+			return errors.Join(fmt.Errorf("the log of %s does not say %q", node, pattern), err)
+		}
+		return nil
+	}
+}
+
 // retryStep repeats a step until it succeeds.
 func retryStep(do step) step {
 	return func(ctx context.Context, c *Cluster) error {

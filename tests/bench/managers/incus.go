@@ -89,12 +89,13 @@ func measureIncus(ctx context.Context, run *runner.Run, o *options, all *figures
 			return err
 		}
 	}
+	var errAdvice error
 	for _, step := range []func() error{
 		func() error { return p.countCalls(ctx) },
 		func() error { return p.runCommands(ctx) },
-		func() error { return p.measureContainer(ctx, run) }, // before the moves, whose copies are the host's own load too
+		func() error { return p.measureContainer(ctx, run) },                 // before the moves, whose copies are the host's own load too
+		func() error { errAdvice = p.followAdvice(ctx, run, o); return nil }, // it leaves the cluster fit for the rest
 		func() error { return p.playSettings(ctx, run, o) },
-		func() error { return p.followAdvice(ctx, run, o) },
 		func() error { return p.moveGuests(ctx, o, slices.Concat(make([]fault, o.moves), agentFaults)) },
 		func() error { return p.moveGuests(ctx, o, incusdFaults) }, // last, because they may leave Incus unable to go on
 	} {
@@ -104,7 +105,7 @@ func measureIncus(ctx context.Context, run *runner.Run, o *options, all *figures
 	}
 	run.Page.ShowSection("Incus", fmt.Sprintf("Each line is one move of a guest with its disk, until both agents have ended it. In a calm minute an agent "+
 		"with one VM made %d calls, and its member got %d from the other one.", all.Calls, all.CallsOfOthers), p.table)
-	return err
+	return errors.Join(errAdvice, err)
 }
 
 // countCalls counts the requests of a calm minute at the guest's member.
