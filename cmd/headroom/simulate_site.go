@@ -79,7 +79,7 @@ func (c *simulateCmd) runSite(ctx context.Context, args []string, hasPolicy bool
 			if err != nil {
 				return err
 			}
-			c.policy = "none," + rival + ",headroom"
+			c.policy = "none," + rival.Policy + ",headroom"
 		}
 		return c.comparePolicies(setup, &chart)
 	}
@@ -94,8 +94,8 @@ func (c *simulateCmd) runSite(ctx context.Context, args []string, hasPolicy bool
 	return chart.writeFile(c.chart)
 }
 
-// chooseRival tries all rivals, and returns the name of the best.
-func (c *simulateCmd) chooseRival(setup simulate.Setup) (string, error) {
+// chooseRival tries all rivals, and returns the result of the best.
+func (c *simulateCmd) chooseRival(setup simulate.Setup) (*simulate.Result, error) {
 	var cases []simulate.Case
 	for _, policy := range simulate.Rivals() {
 		cases = append(cases, simulate.Case{Setup: setup, Options: simulate.Options{Policy: policy, Seed: c.seed, Faults: c.faults, NoVerdicts: true}})
@@ -103,25 +103,30 @@ func (c *simulateCmd) chooseRival(setup simulate.Setup) (string, error) {
 	cases[0].Options.OnProgress = c.newProgressBar("rivals")
 	results, err := simulate.RunTogether(cases, runParallel)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	return findBestRival(results).Policy, nil
+	return findBestRival(results), nil
 }
 
 // replaySite holds a contest on the site's hosts, and one on another number of hosts. The runs share their forecasts,
 // which take most of the time.
 func (c *simulateCmd) replaySite(s *site.Site, own simulate.Setup, a *siteAnswer, chart *policyChart) error {
+	rival, err := c.chooseRival(own)
+	if err != nil {
+		return err
+	}
 	setups := []simulate.Setup{own}
-	if other, ok := c.guessEnoughHosts(s, a.LeastHosts); ok {
+	if other, ok := c.guessEnoughHosts(s, a.LeastHosts, isEnough(rival)); ok {
 		setups = append(setups, other)
 	}
 	var cases []simulate.Case
 	for i, setup := range setups {
-		rival, err := c.chooseRival(setup)
-		if err != nil {
-			return err
+		if i > 0 {
+			if rival, err = c.chooseRival(setup); err != nil {
+				return err
+			}
 		}
-		for _, policy := range []string{"none", rival, "headroom"} {
+		for _, policy := range []string{"none", rival.Policy, "headroom"} {
 			o := simulate.Options{Policy: policy, Seed: c.seed, Faults: c.faults, NoVerdicts: !c.json}
 			if c.chart != "" && i == 0 {
 				o.OnStep = chart.addPolicy(policy)
@@ -147,13 +152,17 @@ func (c *simulateCmd) replaySite(s *site.Site, own simulate.Setup, a *siteAnswer
 }
 
 // guessEnoughHosts returns the site with the fewest hosts on which a balancer, whose runs are quick, does
-// well enough. If these are the site's own, it returns one host less, provided that could be enough.
-func (c *simulateCmd) guessEnoughHosts(s *site.Site, least int) (simulate.Setup, bool) {
+// well enough. If these are the site's own, or those are known to be enough, it returns one host less, provided
+// that could be enough.
+func (c *simulateCmd) guessEnoughHosts(s *site.Site, least int, areOwnEnough bool) (simulate.Setup, bool) {
 	if least == 0 {
 		return simulate.Setup{}, false
 	}
 	count := least
 	for ; count < least+maxGuesses; count++ {
+		if areOwnEnough && count == len(s.Hosts) {
+			break
+		}
 		setup, err := s.Setup(count)
 		if err != nil {
 			continue

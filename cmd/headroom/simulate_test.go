@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"headroom/cmd/headroom/traces"
 	"headroom/planner/simulate"
 )
 
@@ -101,5 +103,25 @@ func TestRunsKeepTheirColours(t *testing.T) {
 	add(simulate.StepSummary{At: 300, Contention: 5, Migrations: 2})
 	if r.names[0] != "reactive" || r.moves[0][0] != 2 || r.contention[0][0] != 5 {
 		t.Errorf("kept %+v", r)
+	}
+}
+
+// The benchmark reads its traces by traces.ReadToCompare, and counts Result.Lost.
+func TestATraceIsCountedAsInTheBenchmark(t *testing.T) {
+	dir := smallTrace(t)
+	s, err := traces.ReadToCompare(dir, nil, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !s.SharedLinks || slices.ContainsFunc(s.Hosts, func(h simulate.Host) bool { return h.MIPS != s.Hosts[0].MIPS }) {
+		t.Errorf("copies share links: %v; hosts %+v", s.SharedLinks, s.Hosts)
+	}
+	want, err := simulate.Run(s, simulate.Options{Policy: "balance-1", Seed: 1})
+	if err != nil || want.MoveLoss == 0 {
+		t.Fatalf("%+v, %v", want, err)
+	}
+	out, _, err := runHeadroom(t, "simulate", "--trace", dir, "--policy", "balance-1")
+	if err != nil || !strings.HasSuffix(out, fmt.Sprintf(" %.1f\n", want.Lost())) {
+		t.Errorf("%s%v, want %.1f lost", out, err, want.Lost())
 	}
 }
