@@ -27,6 +27,9 @@ type candidate struct {
 	// duty is why the VM has to leave, whatever that gains; empty: it need not.
 	duty string
 	to   HostID // the only host that it may go to; empty: any
+	// step is its part of the plan of a drain, and rank its place in the order in which the VMs leave.
+	step DrainStep
+	rank int
 	// apart is why it has to go to a host that has its companion. That VM may be off, so this is
 	// no duty until such a host is found.
 	apart string
@@ -83,6 +86,9 @@ func (r *Round) rankCandidates() []candidate {
 		r.assignEvenness(c)
 		e := r.evaluate(c, nil)
 		c.Refusals = append(r.ruleRefusals(c), e.Refusals...)
+		if c.step.Why != "" && len(c.Refusals) == 0 {
+			c.Refusals = []Refusal{refuse(RefuseNoPlace, "%s", c.step.Why)}
+		}
 		if whyNoGain != "" && len(c.Refusals) == 0 && c.duty == "" && c.apart == "" && c.room == nil && c.memoryGain+c.evenGain == 0 {
 			c.Refusals = append(c.Refusals, refuse(RefuseGain, "%s", whyNoGain))
 		}
@@ -94,14 +100,17 @@ func (r *Round) rankCandidates() []candidate {
 		}
 	}
 	slices.SortFunc(all, func(a, b candidate) int { return r.compareCandidates(&a, &b) })
+	for i := 0; r.h.Draining && i < len(all); i++ {
+		all[i].rank = i
+	}
 	return all
 }
 
 // compareCandidates sorts the best first.
 func (r *Round) compareCandidates(a, b *candidate) int {
 	byRules := compareFalseFirst(len(a.Refusals) > 0, len(b.Refusals) > 0)
-	if r.h.Draining { // the largest first, because small ones still find room later
-		return cmp.Or(byRules, cmp.Compare(r.dominantShare(b), r.dominantShare(a)), cmp.Compare(a.VM, b.VM))
+	if r.h.Draining { // by the plan, or else the largest first, because small ones still find room later
+		return cmp.Or(byRules, cmp.Compare(a.rank, b.rank), cmp.Compare(r.dominantShare(b), r.dominantShare(a)), cmp.Compare(a.VM, b.VM))
 	}
 	return cmp.Or(byRules, r.comparePriority(a, b), cmp.Compare(b.best, a.best), cmp.Compare(a.memory, b.memory), cmp.Compare(a.VM, b.VM))
 }
@@ -110,6 +119,7 @@ func (r *Round) compareCandidates(a, b *candidate) int {
 // earlier, and then VMs that have to leave. So advice never keeps a host from acting. Evenness comes last.
 func (r *Round) comparePriority(a, b *candidate) int {
 	return cmp.Or(
+		cmp.Compare(a.rank, b.rank),
 		compareFalseFirst(hasKind(a.Refusals, RefuseGain), hasKind(b.Refusals, RefuseGain)),
 		compareFalseFirst(!r.mayMove(a), !r.mayMove(b)),
 		compareFalseFirst(r.modeOf(a) == ModeAdvise, r.modeOf(b) == ModeAdvise),

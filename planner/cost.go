@@ -128,9 +128,8 @@ func displacedCores(h *risk.Host, scenario int, used float64) float64 {
 // preferences count for as long as the present demand does.
 func (s *source) addDestinationCosts(cost *Cost, c *candidate, dst *destination) {
 	price := float64(s.p.Price())
-	// No scenario has a surge that never happened. So of two safe hosts the emptier one is better.
 	share := min(1, dst.host.Share(risk.Present, &c.demand))
-	cost.addTerm(groupRisk, "crowding", price*share*share, "%.0f %% of the destination will be in use", 100*share)
+	cost.addTerm(groupRisk, "crowding", float64(s.p.CrowdingPrice(share)), "%.0f %% of the destination will be in use", 100*share)
 	failed := len(s.h.Learned.failuresOf("", dst.Host))
 	cost.addTerm(groupRisk, "failures", s.p.RiskFailure*price*float64(failed), "%s to that host failed since the last success", plural(failed, "migration"))
 
@@ -141,8 +140,8 @@ func (s *source) addDestinationCosts(cost *Cost, c *candidate, dst *destination)
 	here, there := len(s.h.residentsNamed(v.Partners)), len(dst.Partners)
 	cost.addTerm(groupNetwork, "partners", float64(s.p.PartnerCores)*float64(class*(here-there))*risk.PresentSeconds,
 		"%d traffic partners here, %d there, latency class %d", here, there, class)
-	here = s.h.preferenceScore(vm.ID, vm.Name, v.PreferNear, v.PreferApart) + hostPreference(v.Hosts, s.h.ID, s.h.Name)
-	there = dst.PreferenceScore + hostPreference(v.Hosts, dst.Host, dst.Name)
+	here = s.h.preferenceScore(vm.ID, vm.Name, v.PreferNear, v.PreferApart) + hostPreference(v.Hosts, s.h.location())
+	there = dst.PreferenceScore + hostPreference(v.Hosts, dst.location())
 	cost.addTerm(groupNetwork, preferencesTerm, float64(s.p.PreferenceCores)*float64(here-there)*risk.PresentSeconds,
 		"preferences fulfilled less those broken: %d here, %d there", here, there)
 }

@@ -38,6 +38,7 @@ func BeginRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *ra
 	h.Held = slices.DeleteFunc(slices.Clone(h.Held), func(n Need) bool { return n.Tentative })
 	r := &Round{source: newSource(now, h, p), State: st.dropExpired(now), peers: peers, rng: rng}
 	r.State.Followers = slices.DeleteFunc(r.State.Followers, func(f Follower) bool { return h.indexOfVM(f.VM) < 0 })
+	r.noteDrain()
 	r.recordInputs()
 	r.decide()
 	if r.Decision.DecidingFactor == nil {
@@ -66,6 +67,10 @@ func (r *Round) decide() {
 		d.setAction(ActionStay, "%s from this host under way; the limit is %d", plural(n, "migration"), r.p.MaxOutgoing)
 		return
 	}
+	if r.h.Draining && r.h.Drain.AwaitsPlan && len(r.h.VMs) > 0 {
+		d.setAction(ActionStay, "this host is being drained, and asks the others where its VMs can go")
+		return
+	}
 	// Then whether anything could be worth a move. No move gains more than the risk.
 	d.CounterfactualContention = d.Inputs.Contention
 	d.Counterfactual = fmt.Sprintf("if no VM moves, %.2f core-seconds of contention are expected within %s",
@@ -76,7 +81,7 @@ func (r *Round) decide() {
 		return
 	}
 	// A search that found nothing, or a move for later, stands until something changes.
-	if rest := r.State.Rest; rest != nil && rest.holdsIn(r) {
+	if rest := r.State.Rest; rest != nil && !r.h.followsPlan() && rest.holdsIn(r) {
 		rest.repeatIn(d)
 		return
 	}
@@ -194,8 +199,12 @@ func (r *Round) proposeBest(all []candidate) {
 	d.Omitted = len(all) - len(d.Considered)
 	r.recordStaying(all)
 	r.stay = *d
+	weighed := weighedVMs
+	if r.h.followsPlan() { // which has weighed them
+		weighed = 1
+	}
 	for i := range all {
-		if c := &all[i]; len(c.Refusals) == 0 && len(r.candidates) < weighedVMs && r.hasFeasiblePeerAmong(c) {
+		if c := &all[i]; len(c.Refusals) == 0 && len(r.candidates) < weighed && r.hasFeasiblePeerAmong(c) {
 			r.candidates = append(r.candidates, *c)
 		}
 	}
@@ -227,13 +236,13 @@ func (r *Round) recordStaying(all []candidate) {
 		}
 		return
 	}
+	if d.Drain {
+		r.recordDrainStaying(all)
+		return
+	}
 	best := &all[0]
 	name, e := best.vms[0].displayName(), &best.Evaluation
 	switch blocked := len(best.Refusals) > 0; {
-	case d.Drain && blocked:
-		d.setAction(ActionStuck, "this host is being drained, but its VMs cannot leave (%d left); %s: %s", len(all), name, best.Refusals[0].Text)
-	case d.Drain:
-		d.setAction(ActionStuck, "this host is being drained, but no other host can take its VMs (%d left)", len(all))
 	case best.duty != "" && blocked:
 		d.setAction(ActionStuck, "%s, but it %s", best.duty, best.Refusals[0].Text)
 	case best.duty != "":

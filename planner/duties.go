@@ -33,7 +33,7 @@ type Follower struct {
 }
 
 // groupVMs returns the places of the VMs that are not migrating, in groups that must stay on one
-// host. A drain moves each alone, because it must go on where no host has room for a group.
+// host. A drain moves each alone: its plan keeps a group together where a host has room for it.
 func (r *Round) groupVMs() (groups [][]int) {
 	vms := r.h.VMs
 	done, bound := make([]bool, len(vms)), false
@@ -67,6 +67,7 @@ func mustStayWith(vm, other *VM) bool {
 func (r *Round) assignDuty(c *candidate) {
 	if r.h.Draining {
 		c.duty = beingDrained
+		r.assignStep(c)
 		return
 	}
 	for _, vm := range c.vms {
@@ -88,11 +89,20 @@ func (r *Round) assignDuty(c *candidate) {
 // whyMisplaced says which rule forbids the VM to run on this host; empty: none does.
 func (s *source) whyMisplaced(vm *VM) string {
 	// A pin to the present host holds wherever the VM is.
-	if refusals := hostRuleRefusals(unlessDefault(vm.Policy.Pin, PinHere), vm.Policy.Hosts, s.h.ID, s.h.Name); len(refusals) > 0 {
+	if refusals := hostRuleRefusals(unlessDefault(vm.Policy.Pin, PinHere), vm.Policy.Hosts, s.h.location()); len(refusals) > 0 {
 		return brokenRule + vm.displayName() + " " + refusals[len(refusals)-1].Text
+	}
+	if vm.isForcedGuest(s.h) && vm.Home.IsClosed { // its anti-affinity is suspended
+		return ""
+	}
+	if vm.ZoneRival != "" {
+		return fmt.Sprintf(brokenRule+"%s must not share a zone with %s", vm.displayName(), vm.ZoneRival)
 	}
 	for i := range s.h.VMs {
 		other := &s.h.VMs[i]
+		if other.isForcedGuest(s.h) && !vm.isForcedGuest(s.h) { // it is for that VM to leave
+			continue
+		}
 		if len(vm.Policy.AntiAffinity)+len(other.Policy.AntiAffinity) == 0 || other.ID == vm.ID || slices.Contains(s.h.Outgoing, other.ID) {
 			continue
 		}

@@ -210,7 +210,7 @@ func (c *candidate) joinsCompanion(o *Offer) bool { return c.apart != "" && o.Co
 func (s *source) offerRefusals(c *candidate, dst *destination) []Refusal {
 	var own refusalList
 	for _, vm := range c.vms {
-		own = slices.Concat(own, vm.MigrationRefusals(), hostRuleRefusals(vm.Policy.Pin, vm.Policy.Hosts, dst.Host, dst.Name))
+		own = slices.Concat(own, vm.MigrationRefusals(), hostRuleRefusals(vm.Policy.Pin, vm.Policy.Hosts, dst.location()))
 	}
 	if missing := s.h.missingData(); len(missing) > 0 && !s.h.Draining {
 		own = append(own, refuse(RefuseMissingData, "data of the source is missing: %s", missing[0]))
@@ -240,6 +240,9 @@ func (s *source) nearNeedOf(c *candidate, vm *VM) Need {
 	}
 	if c.to != "" || c.apart != "" {
 		n.Gain = math.MaxFloat32
+	}
+	if c.step.To != "" || n.Forced {
+		n.allowPlannedLoad(&s.h.Drain)
 	}
 	if c.room != nil {
 		n.MakesRoomFor = c.room.VM

@@ -15,6 +15,7 @@ import (
 type Offer struct {
 	Host HostID `json:"host"`
 	Name string `json:"name"`
+	Zone string `json:"zone,omitempty"`
 	// At is a time by the destination's clock. It is for records only.
 	At time.Time `json:"at"`
 	// Age is set by the receiver, by its own clock, before each use.
@@ -75,7 +76,7 @@ func nearNeedOf(vm *VM, src *Host) Need {
 		Networks: vm.Networks, Disks: vm.Disks, Hardware: vm.Hardware, Placement: vm.Placement,
 		Pin: vm.Policy.Pin, Affinity: vm.Policy.Affinity, AntiAffinity: vm.Policy.AntiAffinity, Partners: vm.Policy.Partners,
 		PreferNear: vm.Policy.PreferNear, PreferApart: vm.Policy.PreferApart, Hosts: vm.Policy.Hosts,
-		Drain: src.Draining,
+		Drain: src.Draining, Forced: src.Draining && src.Drain.Forced, Home: vm.homeAfterMove(src),
 	}
 	n.CPU, _ = vm.requiredCPU()
 	d := vm.demands()
@@ -99,7 +100,7 @@ func (vm *VM) requiredCPU() (Demand, bool) {
 func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 	h = h.withoutNeed(need).WithAssumedDemand()
 	o := Offer{
-		Host: h.ID, Name: h.Name, At: now, Usable: h.usableCapacity(), CoreSpeed: h.CoreSpeed,
+		Host: h.ID, Name: h.Name, Zone: h.Zone, At: now, Usable: h.usableCapacity(), CoreSpeed: h.CoreSpeed,
 		Leases: len(h.Leases), Incoming: len(h.Incoming), Partners: h.residentsNamed(need.Partners),
 		PreferenceScore: h.preferenceScore(need.VM, need.Name, need.PreferNear, need.PreferApart),
 		CPUs:            cmp.Or(h.CPUs, int(math.Ceil(finiteOrZero(float64(h.Capacity.CPU))))), Companions: h.countCompanions(&need),
@@ -157,11 +158,12 @@ func (h Host) withoutVM(vm VMID) Host {
 	return h
 }
 
-// withoutNeed returns the host without the leases and copies of that VM.
+// withoutNeed returns the host without the leases and copies of that VM, and without the room that is held for it.
 func (h Host) withoutNeed(need Need) Host {
 	same := func(n *Need) bool { return n.VM == need.VM && n.From == need.From }
 	h.Leases = slices.DeleteFunc(slices.Clone(h.Leases), func(l Lease) bool { return same(&l.Need) })
 	h.Incoming = slices.DeleteFunc(slices.Clone(h.Incoming), func(in Incoming) bool { return same(&in.Need) })
+	h.Held = slices.DeleteFunc(slices.Clone(h.Held), func(n Need) bool { return same(&n) })
 	return h.withoutVM(need.VM)
 }
 
@@ -256,9 +258,13 @@ func (h *Host) Refusals(need *Need, p Policy) []Refusal {
 	out = append(out, need.problemRefusals(RefuseDisk, need.DiskProblems)...)
 	out = append(out, need.problemRefusals(RefuseHardware, need.HardwareProblems)...)
 	out = append(out, h.numaRefusals(need)...)
-	out = append(out, hostRuleRefusals(need.Pin, need.Hosts, h.ID, h.Name)...)
-	other, arriving := h.antiAffinityConflict(need), h.Arriving()
-	out.addIf(other != "", RefuseAntiAffinity, "must not share a host with %s", other)
+	out = append(out, hostRuleRefusals(need.Pin, need.Hosts, h.location())...)
+	if !need.Forced {
+		other := h.antiAffinityConflict(need)
+		out.addIf(other != "", RefuseAntiAffinity, "must not share a host with %s", other)
+		out = append(out, need.ZoneRefusals...)
+	}
+	arriving := h.Arriving()
 	out.addIf(arriving >= p.MaxIncoming, RefuseConcurrency, "already receives VMs (%d); the limit is %d", arriving, p.MaxIncoming)
 	return out
 }

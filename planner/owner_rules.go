@@ -20,8 +20,8 @@ const (
 	HostShouldNot RuleLevel = "should-not" // a preference for other hosts
 )
 
-// HostRule says whether a VM is to run on a host, given by ID or name. Rules limit moves
-// and rank destinations. Only a requirement that does not hold causes a move.
+// HostRule says whether a VM is to run on a host, given by ID or name, or as "zone:NAME" on those
+// of a zone. Rules limit moves and rank destinations. Only a requirement that does not hold causes a move.
 type HostRule struct {
 	Host  string    `json:"host"`
 	Level RuleLevel `json:"level"`
@@ -34,30 +34,34 @@ func namesHost(word string, id HostID, name string) bool {
 }
 
 // hostRuleRefusals lists the pin and the rule of an owner that forbid a host.
-func hostRuleRefusals(pin string, rules []HostRule, id HostID, name string) (out []Refusal) {
+func hostRuleRefusals(pin string, rules []HostRule, at location) (out []Refusal) {
 	if pin == PinHere {
 		out = append(out, refuse(RefusePinned, "is pinned to its present host"))
-	} else if pin != "" && !namesHost(pin, id, name) {
+	} else if pin != "" && !namesHost(pin, at.id, at.name) {
 		out = append(out, refuse(RefusePinned, "is pinned to %s", pin))
 	}
 	var musts []string
 	for _, r := range rules {
-		if r.Level == HostMustNot && namesHost(r.Host, id, name) {
-			return append(out, refuse(RefuseAntiAffinity, "must not run on %s", cmp.Or(name, string(id))))
+		if r.Level == HostMustNot && at.isNamed(r.Host) {
+			where := "on " + cmp.Or(at.name, string(at.id))
+			if hostname.NamesZone(r.Host, at.zone) {
+				where = "in zone " + at.zone
+			}
+			return append(out, refuse(RefuseAntiAffinity, "must not run %s", where))
 		} else if r.Level == HostMust {
 			musts = append(musts, r.Host)
 		}
 	}
-	if len(musts) > 0 && !slices.ContainsFunc(musts, func(host string) bool { return namesHost(host, id, name) }) {
+	if len(musts) > 0 && !slices.ContainsFunc(musts, at.isNamed) {
 		out = append(out, refuse(RefuseAffinity, "must run on %s", strings.Join(musts, " or ")))
 	}
 	return out
 }
 
 // hostPreference is 1 on a host where the VM should run, -1 where it should not, else 0.
-func hostPreference(rules []HostRule, id HostID, name string) int {
+func hostPreference(rules []HostRule, at location) int {
 	for _, r := range rules {
-		if (r.Level == HostShould || r.Level == HostShouldNot) && namesHost(r.Host, id, name) {
+		if (r.Level == HostShould || r.Level == HostShouldNot) && at.isNamed(r.Host) {
 			return boolToInt(r.Level == HostShould) - boolToInt(r.Level == HostShouldNot)
 		}
 	}
@@ -113,7 +117,8 @@ func excludeEachOther(a, b []string, aID VMID, aName string, bID VMID, bName str
 		return true
 	}
 	return slices.ContainsFunc(a, func(g string) bool {
-		return g != groupPrefix && strings.HasPrefix(g, groupPrefix) && containsFold(b, g)
+		isGroup := g != groupPrefix && strings.HasPrefix(g, groupPrefix) || hostname.IsZoneGroup(g)
+		return isGroup && containsFold(b, g)
 	})
 }
 

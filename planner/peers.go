@@ -138,9 +138,15 @@ func (r *Round) peerRefusals(c *candidate, peer *Peer) []Refusal {
 	if c.to != "" && c.to != peer.ID {
 		out = append(out, refuse(RefuseAffinity, "must follow a VM to %s", r.hostName(c.to)))
 	}
+	if to := c.step.To; to != "" && to != peer.ID {
+		out = append(out, refuse(RefuseNoPlace, "the plan of the drain sends the VM to %s", r.hostName(to)))
+	}
 	for _, vm := range c.vms {
+		if vm.ZoneRival != "" && peer.Zone == r.h.Zone && !r.h.Draining {
+			out = append(out, refuse(RefuseAntiAffinity, "must not share a zone with %s", vm.ZoneRival))
+		}
 		out = append(out, compatibilityRefusals(vm.CPUModel, peer.CPUModel, vm.Pools, peer.Pools, vm.Networks, peer.Networks, false)...)
-		out = append(out, hostRuleRefusals(vm.Policy.Pin, vm.Policy.Hosts, peer.ID, peer.Name)...)
+		out = append(out, hostRuleRefusals(vm.Policy.Pin, vm.Policy.Hosts, peer.location())...)
 		out = append(out, r.h.Learned.restOf(vm.ID, peer.ID, r.now, r.p)...)
 		ago := max(0, r.now.Sub(vm.History.LastMoved))
 		if left := r.wishes.returnAfter - ago; left > 0 && vm.History.LastFrom == peer.ID && c.duty == "" {

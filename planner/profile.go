@@ -112,6 +112,15 @@ type Profile struct {
 	demand risk.Demand
 }
 
+// ReceivedAt returns a profile that another host has just made, with the time of this host's clock: the
+// other one may be wrong. p may be nil.
+func (p *Profile) ReceivedAt(now time.Time) *Profile {
+	if p == nil {
+		return nil
+	}
+	return &Profile{at: now, demand: p.demand}
+}
+
 // demandAt returns the scenarios that hold now.
 func (p *Profile) demandAt(now time.Time) risk.Demand {
 	d := p.demand

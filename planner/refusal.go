@@ -45,6 +45,7 @@ const (
 	RefuseGain         RefusalKind = "gain"           // the move is not worth its cost
 	RefuseRejected     RefusalKind = "rejected"       // an operator rejected the move
 	RefusePaused       RefusalKind = "paused"         // operators paused the cluster
+	RefuseNoPlace      RefusalKind = "no-place"       // the plan of the drain has no host for the VM, or another one
 )
 
 // RefusalKinds returns all kinds, in the order above.
@@ -55,7 +56,7 @@ func RefusalKinds() []RefusalKind {
 		RefuseHardware, RefusePool, RefuseDisk, RefuseNetwork, RefuseNUMA, RefusePinned,
 		RefuseAffinity, RefuseAntiAffinity, RefuseCooldown, RefuseReturn, RefuseBackoff, RefuseBusy,
 		RefuseUnmovable, RefuseNoGuard, RefuseConcurrency, RefuseDistance, RefuseNoConverge,
-		RefuseBlackout, RefuseGain, RefuseRejected, RefusePaused,
+		RefuseBlackout, RefuseGain, RefuseRejected, RefusePaused, RefuseNoPlace,
 	}
 }
 

@@ -27,7 +27,7 @@ type Slot struct {
 // HostDigest returns what a host gossips of itself, as its peers then see it.
 func HostDigest(h Host, p Policy, now time.Time) Peer {
 	h = h.WithAssumedDemand()
-	d := Peer{ID: h.ID, Name: h.Name, Alive: true, Draining: h.Draining, Free: map[string]int{}, Incoming: h.Arriving(),
+	d := Peer{ID: h.ID, Name: h.Name, Zone: h.Zone, Alive: true, Draining: h.Draining, Free: map[string]int{}, Incoming: h.Arriving(),
 		Pressure: HostPressure(h), Use: h.useAt(now, &p), CPUModel: h.CPUModel, Pools: h.Pools}
 	if !(d.Pressure < maxPressure) { // a host whose pressure is not known looks full
 		d.Pressure = maxPressure

@@ -226,7 +226,8 @@ func (s *source) isCalm(c *candidate) bool {
 	return !slices.ContainsFunc(c.vms, func(vm *VM) bool {
 		usual, now := vm.usualUse().CPU, vm.Observed.CPU.Now
 		isBusy := usual > 0 && Cores(now.Demand) > calmFactor*usual+calmCores
-		return isBusy || now.Burst || vm.Suspended || s.now.Sub(vm.History.LastMoved) < settledAfter
+		awaitsReturn := vm.Home.Host != "" && vm.Home.Host != s.h.ID && vm.Home.IsClosed
+		return isBusy || awaitsReturn || now.Burst || vm.Suspended || s.now.Sub(vm.History.LastMoved) < settledAfter
 	})
 }
 

@@ -78,7 +78,8 @@ type VMPolicy struct {
 	// a host together, and only a drain may separate them.
 	Affinity []string `json:"affinity,omitempty"`
 	// AntiAffinity names VMs (by ID or name) that never share a host with this
-	// VM. Two VMs that both list "group:LABEL" exclude each other.
+	// VM. Two VMs that both list "group:LABEL" exclude each other. With "zones:LABEL" they
+	// do not share a zone either.
 	AntiAffinity []string `json:"anti_affinity,omitempty"`
 	// PreferNear and PreferApart are the same as preferences: breaking one costs.
 	PreferNear  []string `json:"prefer_near,omitempty"`
@@ -143,6 +144,10 @@ type VM struct {
 
 	Policy  VMPolicy         `json:"policy"`
 	History MigrationHistory `json:"history"`
+	Home    Home             `json:"home,omitzero"`
+	// ZoneRival names a VM on another host of this zone because of which this one has to leave the
+	// zone; empty: there is none.
+	ZoneRival string `json:"zone_rival,omitempty"`
 	// Busy is why the VM cannot be migrated now, such as "backup job"; empty: it can.
 	Busy string `json:"busy,omitempty"`
 	// Unmovable is why the VM can never be migrated, such as "pass-through device".
@@ -269,6 +274,10 @@ type Need struct {
 	SourceNetworkLoad float64 `json:"source_network_load,omitempty"`
 	// Drain says that the move needs no gain. The destination then fills up to Policy.High.
 	Drain bool `json:"drain,omitempty"`
+	// Forced says that the VM may run beside those that its anti-affinity excludes, or theirs.
+	Forced bool `json:"forced,omitempty"`
+	// Home is the one that the VM has after this move.
+	Home Home `json:"home,omitzero"`
 	// Gain is the risk that the source would lose, less the cost of the move. The destination
 	// refuses to take on more.
 	Gain CoreSeconds `json:"gain_core_s,omitempty"`
@@ -284,6 +293,8 @@ type Need struct {
 	DiskProblems []string `json:"-"`
 	// HardwareProblems say what the VM would lack at the destination, likewise.
 	HardwareProblems []string `json:"-"`
+	// ZoneRefusals are what the other hosts of the destination's zone have against the VM, likewise.
+	ZoneRefusals []Refusal `json:"-"`
 	// CompareTimedOut says that the destination ran out of time while it looked. Its
 	// problems may be gone at the next probe.
 	CompareTimedOut bool `json:"-"`
@@ -318,6 +329,7 @@ type ClusterView struct {
 type Host struct {
 	ID       HostID   `json:"id"`
 	Name     string   `json:"name"`
+	Zone     string   `json:"zone,omitempty"`
 	Capacity Capacity `json:"capacity"`
 	// CoreSpeed compares the cores of hosts: twice as fast ones have twice the value. 0: it
 	// is not known, and a core counts as much as any other.
@@ -355,6 +367,7 @@ type Host struct {
 	HealthScore int         `json:"health_score"` // memberlist's; 0 is healthy
 	View        ClusterView `json:"view"`
 	Draining    bool        `json:"draining"`
+	Drain       DrainOrder  `json:"drain,omitzero"`
 	// ArrivalsFail is why the host takes no VM for some time: those of several hosts failed to
 	// arrive. Empty: it takes them.
 	ArrivalsFail string `json:"arrivals_fail,omitempty"`
@@ -381,6 +394,7 @@ type Host struct {
 type Peer struct {
 	ID       HostID `json:"id"`
 	Name     string `json:"name"`
+	Zone     string `json:"zone,omitempty"`
 	Alive    bool   `json:"alive"`
 	Draining bool   `json:"draining"`
 	// Free are the free slots per class in its last digest; nil: no digest.

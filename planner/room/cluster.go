@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"headroom/planner"
@@ -14,21 +13,60 @@ import (
 
 // Cluster is the hosts that have answered. Its methods do not change it.
 type Cluster struct {
-	hosts  []*host // sorted by name
-	policy planner.Policy
-	now    time.Time
-	speed  float64 // of the cores in which all CPU demand is counted
+	hosts        []*host // sorted by name
+	open, closed []*host // those that take VMs, in the order of compareHosts, and the others
+	// isExpected has the VMs that are on their way to a host, or for which one holds room in a drain.
+	isExpected map[planner.VMID]bool
+	policy     planner.Policy
+	now        time.Time
+	speed      float64 // of the cores in which all CPU demand is counted
+	compare    Comparer
 }
 
 // NewCluster returns the cluster of some sheets. CPU is counted in cores of the given speed, as
 // planner.Host.CoreSpeed.
 func NewCluster(sheets []*Sheet, coreSpeed float64, p planner.Policy, now time.Time) *Cluster {
-	c := &Cluster{policy: p, now: now, speed: coreSpeed}
+	var hosts []*host
 	for _, s := range sheets {
-		c.hosts = append(c.hosts, newHost(s, coreSpeed))
+		hosts = append(hosts, newHost(s, coreSpeed, now))
 	}
-	slices.SortFunc(c.hosts, func(a, b *host) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(hosts, func(a, b *host) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	c := &Cluster{policy: p, now: now, speed: coreSpeed}
+	c.setHosts(hosts)
 	return c
+}
+
+func (c *Cluster) setHosts(hosts []*host) {
+	c.hosts, c.open, c.closed, c.isExpected = hosts, nil, nil, map[planner.VMID]bool{}
+	for _, h := range hosts {
+		if h.Closed == "" {
+			c.open = append(c.open, h)
+		} else {
+			c.closed = append(c.closed, h)
+		}
+		for i := range h.VMs {
+			if h.VMs[i].Arrives {
+				c.isExpected[h.VMs[i].Need.VM] = true
+			}
+		}
+		for i := range h.Expected {
+			c.isExpected[h.Expected[i].Need.VM] = true
+		}
+	}
+	slices.SortStableFunc(c.open, compareHosts)
+}
+
+// compareHosts puts the lowest peak first, and hosts that are to be drained last.
+func compareHosts(a, b *host) int {
+	return cmp.Or(compareTrueFirst(a.Absence == nil, b.Absence == nil), cmp.Compare(a.peak, b.peak))
+}
+
+// findHost returns nil if the host has not answered.
+func (c *Cluster) findHost(id planner.HostID) *host {
+	if i := slices.IndexFunc(c.hosts, func(h *host) bool { return h.ID == id }); i >= 0 {
+		return c.hosts[i]
+	}
+	return nil
 }
 
 // host is a Sheet, with the VMs that a question has put there. It never changes.
@@ -39,11 +77,12 @@ type host struct {
 	load      risk.Host
 	peak      float64 // peakShare of load
 	free      map[int]planner.MiB
-	residents []*planner.Need // its VMs and slots
+	residents []*planner.Need // its VMs, its slots, and the VMs that it expects
+	weights   risk.Reweighing // for the times of its reservations
 }
 
-func newHost(s *Sheet, coreSpeed float64) *host {
-	h := &host{Sheet: s, free: s.FreeMemory, rules: &planner.Host{ID: s.ID, Name: s.Name, CoreSpeed: s.CoreSpeed, CPUs: s.CPUs,
+func newHost(s *Sheet, coreSpeed float64, now time.Time) *host {
+	h := &host{Sheet: s, free: s.FreeMemory, rules: &planner.Host{ID: s.ID, Name: s.Name, Zone: s.Zone, CoreSpeed: s.CoreSpeed, CPUs: s.CPUs,
 		Capacity: planner.Capacity{CPU: planner.Cores(s.Limits[risk.CPU]), Memory: s.Memory},
 		Platform: s.Platform, MachineTypes: s.MachineTypes, Pools: s.Pools, Networks: s.Networks, NUMANodes: s.NUMANodes}}
 	h.scale = h.rules.CoresPerCore(coreSpeed)
@@ -60,7 +99,12 @@ func newHost(s *Sheet, coreSpeed float64) *host {
 	for i := range s.Holds {
 		if o := &s.Holds[i]; o.Kind == ForNewVM {
 			h.residents = append(h.residents, &o.Need)
+		} else if o.Cores > 0 {
+			h.weights.WeighEvenly(stepsBetween(now, o.From, o.Until, risk.PastStep, risk.PastSteps))
 		}
+	}
+	for i := range s.Expected {
+		h.residents = append(h.residents, &s.Expected[i].Need)
 	}
 	return h
 }
@@ -109,17 +153,21 @@ func (h *host) describeMemory(n *planner.Need) string {
 	return fmt.Sprintf("needs %.0f MiB of %s, %.0f MiB are free", n.Memory, kind, max(0, h.free[n.HugePageKiB]))
 }
 
-// whyForbidden says which hard rule keeps a VM from this host; empty: none does.
-func (h *host) whyForbidden(n *planner.Need, p *planner.Policy) string {
+// whyUnfit says which hard rule keeps a VM from this host, whichever other VMs run there; empty: none does.
+func (h *host) whyUnfit(n *planner.Need, p *planner.Policy) string {
 	if h.Closed != "" {
 		return h.Closed
 	}
 	if refusals := h.rules.Refusals(n, *p); len(refusals) > 0 {
 		return refusals[0].Text
 	}
+	return ""
+}
+
+// findRival says which VM here must not share a host with another one; empty: none.
+func (h *host) findRival(n *planner.Need) string {
 	for _, other := range h.residents {
-		isOwnSlot := other.VM == "" && n.Name != "" && strings.EqualFold(other.Name, n.Name)
-		if len(n.AntiAffinity)+len(other.AntiAffinity) > 0 && !isOwnSlot && n.Excludes(other) {
+		if len(n.AntiAffinity)+len(other.AntiAffinity) > 0 && !isSameVM(n, other) && n.Excludes(other) {
 			return "must not share a host with " + other.Name
 		}
 	}
@@ -136,46 +184,48 @@ func (h *host) findCompanion(n *planner.Need) string {
 	return ""
 }
 
+// addedRisk returns by how much more demand raises the risk of the host.
+func (h *host) addedRisk(d *risk.Demand) float64 { return h.load.AddedReweighed(d, h.weights) }
+
 // option is a host that was weighed for a VM.
 type option struct {
 	*host
 	risk        float64 // that the VM adds
-	cost        float64 // the risk, with crowding and preferences
+	cost        float64 // the risk, with the price of a crowded host and preferences
 	preferences int     // fulfilled, less those broken
 	lacksCPUs   bool
+	breaksRule  bool // which a forced drain suspends
 }
 
-// weighHost returns what it costs to put a VM on a host, by the terms of the planner that do not concern
-// the copy. The VM may behave like any of several demands.
-func (c *Cluster) weighHost(h *host, n *planner.Need, demands ...*risk.Demand) option {
-	added, present := 0.0, 0.0
-	for _, d := range demands {
-		added += h.load.Added(d).Total / float64(len(demands))
-		present += h.load.Share(risk.Present, d) / float64(len(demands))
-	}
-	return c.addCosts(h, n, added, present)
-}
-
-// addCosts is weighHost, once it is known which risk the VM adds, and how full the host is with it now.
-func (c *Cluster) addCosts(h *host, n *planner.Need, added, present float64) option {
-	o := option{host: h, risk: added, preferences: n.PreferenceForHost(h.rules), lacksCPUs: h.CPUs > 0 && n.VCPUs > h.CPUs}
-	share := (h.peak + present) / 2
-	for _, other := range h.residents {
-		if len(n.PreferNear)+len(n.PreferApart)+len(other.PreferNear)+len(other.PreferApart) > 0 {
-			o.preferences += n.PreferenceFor(other)
+// addCosts returns what it costs to put VMs of some demand on a host, by the terms of the planner that do not
+// concern the copy. added is the risk that they add there.
+func (c *Cluster) addCosts(h *host, needs []*planner.Need, added float64, demand *risk.Demand) option {
+	o := option{host: h, risk: added}
+	use := planner.Capacity{CPU: planner.Cores(demand.At(risk.CPU, risk.Present))}
+	for _, n := range needs {
+		o.preferences += n.PreferenceForHost(h.rules)
+		o.lacksCPUs = o.lacksCPUs || h.CPUs > 0 && n.VCPUs > h.CPUs
+		for _, other := range h.residents {
+			if len(n.PreferNear)+len(n.PreferApart)+len(other.PreferNear)+len(other.PreferApart) > 0 {
+				o.preferences += n.PreferenceFor(other)
+			}
+		}
+		if n.HugePageKiB == 0 {
+			use.Memory += n.Memory
 		}
 	}
-	o.cost = o.risk + float64(c.policy.Price())*share*share - float64(o.preferences)*float64(c.policy.PreferenceCores)*risk.PresentSeconds
+	usable := planner.Capacity{CPU: planner.Cores(h.load.Limits[risk.CPU]), Memory: h.Memory}
+	used := planner.Capacity{CPU: planner.Cores(h.load.Demand.At(risk.CPU, risk.Present)), Memory: h.Memory - h.free[0]}
+	crowding := c.policy.CrowdingPrice((h.peak+h.load.Share(risk.Present, demand))/2) + c.policy.PlacementPrice(usable, used, use)
+	o.cost = o.risk + float64(crowding) - float64(o.preferences)*float64(c.policy.PreferenceCores)*risk.PresentSeconds
 	return o
 }
 
-// compareOptions puts the better host first.
+// compareOptions puts the better host first. One that is to be drained is the last choice but for a broken rule.
 func compareOptions(a, b option) int {
-	if a.lacksCPUs != b.lacksCPUs {
-		if a.lacksCPUs {
-			return 1
-		}
-		return -1
-	}
-	return cmp.Or(cmp.Compare(a.cost, b.cost), cmp.Compare(b.free[0], a.free[0]))
+	return cmp.Or(
+		compareTrueFirst(b.breaksRule, a.breaksRule),
+		compareTrueFirst(a.Absence == nil, b.Absence == nil),
+		compareTrueFirst(b.lacksCPUs, a.lacksCPUs),
+		cmp.Compare(a.cost, b.cost), cmp.Compare(b.free[0], a.free[0]))
 }

@@ -1,7 +1,11 @@
-// Package room answers questions about the room in a cluster, with the planner's scenarios, risk
+// Package room answers questions about the capacity of a cluster, with the planner's scenarios, risk
 // and rules: where a new VM should start ([Cluster.Place]), whether the VMs fit without a host
-// ([Cluster.CheckLosses]), where they would go in a drain ([Cluster.PlanDrain]), and how many more
+// ([Cluster.CheckLosses]), where they go in a drain ([Cluster.PackDrain]), and how many more
 // fit on a host ([CountSlots]).
+//
+// The first three share one check of a host (fit.go) and one packing (pack.go), so they cannot contradict
+// each other. Only the load that they allow differs: a drain fills a host up to Policy.High by the present
+// demand, a loss until it is short for 1 % of the week, and a new VM starts on the best host however busy that is.
 //
 // Each host describes itself in a [Sheet], and any host can make a [Cluster] of these. An answer
 // binds nobody. Room is promised only by the host that has it, as a [Hold].

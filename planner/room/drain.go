@@ -1,138 +1,244 @@
 package room
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"headroom/planner"
-	"headroom/planner/internal/risk"
-	"headroom/predict"
 )
+
+// DefaultAbsence is how long a drained host is taken to be away, unless the operator says so.
+const DefaultAbsence = time.Hour
+
+// DrainRequest asks what a drain of a host would do.
+type DrainRequest struct {
+	Host planner.HostID
+	// The host is away for Lasts, from BeginsIn on.
+	BeginsIn, Lasts time.Duration
+	// OrderedAt is as in Absence; zero: the drain is not ordered, and all others come first.
+	OrderedAt time.Time
+	// Forced lets the drain fill hosts to their limit and suspend anti-affinity, as far as it must.
+	Forced bool
+	// PlacesWaiting gives a place also to the VMs that wait for something.
+	PlacesWaiting bool
+	// Earlier is a plan that this one keeps to as far as it can; nil: there is none.
+	Earlier *DrainPlan
+}
+
+// newDrainRequest returns the drain that the host is in, or else one that is ordered now.
+func (h *host) newDrainRequest() DrainRequest {
+	r := DrainRequest{Host: h.ID, Lasts: DefaultAbsence}
+	if a := h.Absence; a != nil && a.BeginsIn == 0 {
+		r.OrderedAt, r.Forced, r.Lasts = a.OrderedAt, a.Forced, cmp.Or(a.EndsIn, DefaultAbsence)
+	}
+	return r
+}
 
 // DrainPlan says what a drain would do.
 type DrainPlan struct {
 	Moves []Move // in the order in which the VMs leave
-	// Now is the time that begins at once. Best is the one within a week that has least contention,
+	// Now is the time that was asked about. Best is the one within a week that has least contention,
 	// and of several the calmest.
 	Now, Best Window
+	// During names the other hosts that are drained meanwhile.
+	During []string
+
+	fill float64                         // see Cluster.findFill; a later plan keeps it, although the host gets emptier
+	to   map[planner.VMID]planner.HostID // also for the VMs of earlier drains
 }
 
-// Window is what to expect on the hosts that get VMs, while the drained one is away.
-type Window struct {
-	From time.Time
-	// Contention is what the VMs add.
-	Contention planner.CoreSeconds
-	PeakShare  float64 // of the fullest host
-}
+// CountStaying returns how many VMs have no place.
+func (p *DrainPlan) CountStaying() int { return (&Loss{Moves: p.Moves}).countHomeless() }
 
-// PlanDrain says where the VMs of a host would go, and what to expect if it is away for some time.
-// That host must have told its profiles. whyRefused has the last word on each move; empty: it may go.
-func (c *Cluster) PlanDrain(id planner.HostID, lasts time.Duration, whyRefused func(planner.VMID, planner.HostID) string) (plan DrainPlan) {
-	i := slices.IndexFunc(c.hosts, func(h *host) bool { return h.ID == id })
-	if i < 0 {
-		return plan
+// PackDrain says where the VMs of a host would go, and what to expect while it is away. That host, and those
+// that are to be drained, must have told their profiles.
+func (c *Cluster) PackDrain(r DrainRequest) DrainPlan {
+	if c.findHost(r.Host) == nil {
+		return DrainPlan{}
 	}
-	source := c.hosts[i]
-	e := c.beginEvacuation(c.listOpenHosts(), func(h *host) bool { return h == source })
-	rest := source.load
-	for _, u := range source.listUnits(false) {
-		move := Move{VM: u.needs[0].VM, Name: u.needs[0].Name, Why: u.stays}
-		if u.stays == "" {
-			// As in a drain, a host is filled up to Policy.High, or as far as the source is.
-			if to := e.findDestination(u, max(c.policy.High, rest.Share(risk.Near, &risk.Demand{})), whyRefused, &move); to != nil {
-				e.placeUnit(u, to)
-				rest = rest.Without(&u.demand)
-			}
+	return c.planDrains([]DrainRequest{r}, c.newAnswers())[0]
+}
+
+// drain is the work on one DrainRequest.
+type drain struct {
+	DrainRequest
+	source *host
+	empty  *packing
+	own    []*unit // each VM alone
+	// prior are those of the drains that were ordered before, and later those of the others.
+	prior, later []*unit
+	plan         DrainPlan
+}
+
+// planDrains answers some requests, each as if the others were not made.
+func (c *Cluster) planDrains(requests []DrainRequest, a *answers) (out []DrainPlan) {
+	drains := make([]*drain, len(requests))
+	for i, r := range requests {
+		// The drain may use its own room anew, and the VMs that its host expects will need another one.
+		isFreed := func(at *host, o Hold) bool { return o.By == r.Host || at.ID == r.Host }
+		drains[i] = c.withoutExpected(isFreed).beginDrain(r, a)
+	}
+	for i, p := range a.settlePackings(len(drains), func(i int) *packing { return drains[i].pack() }) {
+		out = append(out, drains[i].finishPlan(p))
+	}
+	return out
+}
+
+func (c *Cluster) beginDrain(r DrainRequest, a *answers) *drain {
+	d := &drain{DrainRequest: r, source: c.findHost(r.Host)}
+	d.plan.fill = c.findFill(d.source, false)
+	d.empty = c.beginPacking(a, func(h *host) bool { return h == d.source })
+	for _, h := range c.listAway(r.BeginsIn, r.BeginsIn+r.Lasts) {
+		if h == d.source {
+			continue
 		}
-		plan.Moves = append(plan.Moves, move)
+		d.plan.During = append(d.plan.During, h.Name)
+		d.empty.closeHost(h, "is to be drained meanwhile")
+		if r.OrderedAt.IsZero() || cmp.Or(h.Absence.OrderedAt.Compare(r.OrderedAt), cmp.Compare(h.ID, r.Host)) < 0 {
+			d.prior = append(d.prior, c.listLeavingUnits(h, turnBefore)...)
+		} else {
+			d.later = append(d.later, c.listLeavingUnits(h, turnAfter)...)
+		}
 	}
-	plan.Now, plan.Best = e.findWindows(lasts)
+	for i := range d.source.VMs {
+		vm := &d.source.VMs[i]
+		if isLeaving := c.isExpected[vm.Need.VM] && !vm.Arrives; isLeaving || vm.Need.Profile == nil {
+			continue
+		}
+		u := d.source.newUnit(vm)
+		if u.stays = vm.DrainStays; !r.PlacesWaiting {
+			u.stays = cmp.Or(u.stays, vm.DrainWaits)
+		}
+		d.own = append(d.own, u)
+	}
+	if r.Earlier != nil {
+		d.plan.fill = max(d.plan.fill, r.Earlier.fill)
+		for _, u := range slices.Concat(d.own, d.prior, d.later) {
+			u.planned = r.Earlier.to[u.needs[0].VM]
+		}
+	}
+	return d
+}
+
+// closeHost lets a host take no VM, if it does so far.
+func (p *packing) closeHost(h *host, why string) {
+	i := slices.Index(p.hosts, h)
+	if i < 0 {
+		return
+	}
+	sheet, closed := *h.Sheet, *h
+	sheet.Closed, closed.Sheet = why, &sheet
+	p.hosts, p.closed = slices.Delete(p.hosts, i, i+1), append(p.closed, &closed)
+}
+
+// concession is what a drain gives up so that more VMs leave.
+type concession struct {
+	fillsUp   bool // hosts are filled to their limit
+	separates bool // VMs that must stay together may go to different hosts
+	shares    bool // anti-affinity is suspended
+}
+
+// pack gives up as little as lets most VMs leave. An ordinary drain gives up affinity alone, because it is
+// repaired afterwards and endangers nothing.
+func (d *drain) pack() (best *packing) {
+	steps := []concession{{}, {separates: true}}
+	if d.Forced {
+		steps = []concession{{}, {fillsUp: true}, {fillsUp: true, separates: true}, {fillsUp: true, shares: true},
+			{fillsUp: true, separates: true, shares: true}}
+	}
+	fewest := 0
+	for _, step := range steps {
+		units := slices.Concat(d.prior, d.listUnits(step))
+		p := d.empty.pack(slices.Concat(units, d.later))
+		if len(d.later) > 0 && d.countLeftOut(p) > 0 { // it leaves their room only if that costs it nothing
+			p = d.empty.pack(units)
+		}
+		left := d.countLeftOut(p)
+		if best == nil || left < fewest {
+			best, fewest = p, left
+		}
+		if fewest == 0 {
+			break
+		}
+	}
+	return best
+}
+
+// countLeftOut counts the drain's own VMs that may leave and have no host.
+func (d *drain) countLeftOut(p *packing) (n int) {
+	for _, u := range p.units {
+		if u.from == d.source && u.stays == "" && p.to[u] == nil {
+			n += len(u.vms)
+		}
+	}
+	return n
+}
+
+// listUnits returns the drain's own VMs as they are packed with a concession.
+func (d *drain) listUnits(step concession) []*unit {
+	var leaving, staying []*unit
+	for _, alone := range d.own {
+		u := *alone
+		u.fill, u.mayShare = max(d.plan.fill, u.ownShare()), step.shares
+		if step.fillsUp {
+			u.fill = max(1, u.fill)
+		}
+		if !step.separates {
+			u.companion = d.empty.findCompanion(&u)
+		}
+		if u.stays != "" {
+			staying = append(staying, &u)
+		} else {
+			leaving = append(leaving, &u)
+		}
+	}
+	if !step.separates {
+		leaving = joinByAffinity(leaving)
+	}
+	return append(leaving, staying...)
+}
+
+func (d *drain) finishPlan(p *packing) DrainPlan {
+	plan := d.plan
+	plan.Moves, _ = p.listMoves(func(u *unit) bool { return u.from == d.source })
+	slices.SortStableFunc(plan.Moves, func(a, b Move) int { return compareTrueFirst(a.To != "", b.To != "") })
+	plan.to = map[planner.VMID]planner.HostID{}
+	for u, to := range p.to {
+		for _, n := range u.needs {
+			plan.to[n.VM] = to.ID
+		}
+	}
+	for i := range plan.Moves {
+		if m := &plan.Moves[i]; m.To != "" {
+			m.Note = d.describeConcessions(p, m)
+		}
+	}
+	plan.Now, plan.Best = p.findWindows(d.BeginsIn, d.Lasts)
 	return plan
 }
 
-// findDestination completes a move, and returns its destination; nil: there is none.
-func (e *evacuation) findDestination(u *unit, most float64, whyRefused func(planner.VMID, planner.HostID) string, move *Move) *host {
-	isFull := func(h *risk.Host, d *risk.Demand) (risk.Resource, bool) {
-		for r := range risk.Resources {
-			limit, own := h.Limits[r], max(d.At(r, risk.Present), d.At(r, risk.Near))
-			if limit > 0 && r != risk.Memory && own > 0 && own+max(h.Demand.At(r, risk.Present), h.Demand.At(r, risk.Near)) > most*limit {
-				return r, true
-			}
-		}
-		return 0, false
+// describeConcessions says what is given up for a move.
+func (d *drain) describeConcessions(p *packing, m *Move) string {
+	u := d.own[slices.IndexFunc(d.own, func(u *unit) bool { return u.needs[0].VM == m.VM })]
+	to := p.hosts[slices.IndexFunc(p.hosts, func(h *host) bool { return h.ID == m.To })]
+	var notes []string
+	others := slices.Clone(d.source.residents)
+	if companion := d.empty.findCompanion(u); companion != nil {
+		others = append(others, companion)
 	}
-	options, why := e.findOptions(u, isFull)
-	move.Why = why.text
-	if i := slices.IndexFunc(options, func(o option) bool { return o.findCompanion(u.needs[0]) != "" }); i > 0 {
-		options[0], options[i] = options[i], options[0]
-	}
-	for i, o := range options {
-		refusal := whyRefused(move.VM, o.ID)
-		if refusal == "" {
-			move.To, move.HostName, move.Why = o.ID, o.Name, ""
-			return o.host
-		}
-		if i == 0 {
-			move.Why = o.Name + ": " + refusal
+	for _, other := range others {
+		isThere := slices.ContainsFunc(to.residents, func(n *planner.Need) bool { return n.VM == other.VM })
+		if other.VM != m.VM && u.staysWith(other) && !isThere {
+			notes = append(notes, "it is separated from "+other.Name+", against their affinity")
 		}
 	}
-	return nil
-}
-
-const stepsOfFar = int(predict.NextDayStep / risk.PastStep)
-
-// comingDemand is the demand in the step-th five minutes from now: that of a week ago, or the
-// forecast if that is higher.
-func comingDemand(s *risk.Series, step int) float64 {
-	if len(s.Ahead) == 0 {
-		return 0
+	if why := p.findRival(u.needs[0], d.source, to); why != "" {
+		notes = append(notes, "suspended until it returns: it "+why)
 	}
-	v := s.Past[step]
-	if far := step / stepsOfFar; far < risk.FarSteps {
-		v = max(v, s.Ahead[risk.FirstFar+far])
+	if to.Absence != nil {
+		notes = append(notes, to.Name+" is to be drained too, at another time")
 	}
-	if step == 0 {
-		v = max(v, s.Ahead[risk.Present], s.Ahead[risk.Near])
-	}
-	return float64(v)
-}
-
-// comingLoad returns what a host lacks in that step, in cores, and how full it is.
-func comingLoad(h *risk.Host, step int) (lack, share float64) {
-	for r, limit := range h.Limits {
-		if limit > 0 {
-			own := comingDemand(&h.Demand[r], step) / limit
-			lack, share = lack+max(0, own-1)*h.Limits[risk.CPU], max(share, own)
-		}
-	}
-	return lack, share
-}
-
-// calmerBy is how much lower the peak of a later time must be, so that it is worth the wait.
-const calmerBy = 0.05
-
-func (e *evacuation) findWindows(lasts time.Duration) (now, best Window) {
-	var lacks, shares [risk.PastSteps]float64
-	for _, before := range e.Cluster.hosts {
-		after := e.changed[before.Sheet]
-		for step := 0; after != nil && step < risk.PastSteps; step++ {
-			was, _ := comingLoad(&before.load, step)
-			lack, share := comingLoad(&after.load, step)
-			lacks[step], shares[step] = lacks[step]+lack-was, max(shares[step], share)
-		}
-	}
-	_, steps := stepsBetween(e.now, e.now, e.now.Add(max(lasts, risk.PastStep)), risk.PastStep, risk.PastSteps)
-	for first := 0; first+steps <= risk.PastSteps; first++ {
-		w := Window{From: e.now.Add(time.Duration(first) * risk.PastStep), PeakShare: slices.Max(shares[first : first+steps])}
-		for _, lack := range lacks[first : first+steps] {
-			w.Contention += planner.CoreSeconds(lack * risk.PastStep.Seconds())
-		}
-		if first == 0 {
-			now, best = w, w
-		}
-		if gain := best.Contention - w.Contention; gain > e.policy.Price() || gain >= 0 && w.PeakShare < best.PeakShare-calmerBy {
-			best = w
-		}
-	}
-	return now, best
+	return strings.Join(notes, "; ")
 }

@@ -57,7 +57,7 @@ func (h *host) newExample(vm *VM) example {
 func (c *Cluster) FindVM(word string) (VM, Examples, bool) {
 	for _, h := range c.hosts {
 		for i := range h.VMs {
-			if vm := &h.VMs[i]; vm.IsNamed(word) && vm.Need.Profile != nil {
+			if vm := &h.VMs[i]; vm.IsNamed(word) && vm.Need.Profile != nil && !vm.Arrives {
 				return *vm, Examples{[]example{h.newExample(vm)}}, true
 			}
 		}

@@ -1,6 +1,7 @@
 package room
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,13 +25,15 @@ const (
 	ForHost HoldKind = "host"
 	// ForVM is the least that a VM is expected to need. So it does not count twice when the VM does.
 	ForVM HoldKind = "vm"
+	// ForDrain keeps the room of a VM that the drain of another host is going to send, until it has its lease.
+	ForDrain HoldKind = "drain"
 )
 
 // Hold is room that a host has promised.
 type Hold struct {
 	Name string   `json:"name"`
 	Kind HoldKind `json:"kind"`
-	// Need has the memory; of a slot also the rules of the new VM; of ForVM only the VM's ID and name.
+	// Need has the memory; of a slot and of ForDrain also the rules of the VM; of ForVM only the VM's ID and name.
 	Need   planner.Need   `json:"need"`
 	Cores  float64        `json:"cores"`
 	From   time.Time      `json:"from"`
@@ -45,8 +48,12 @@ const holdPrefix = "hold:"
 // nearTime is how long before its time a hold counts as present demand.
 const nearTime = 2 * time.Minute
 
-// IsOver says whether the time has passed, or the VM of a slot has started on the host.
+// IsOver says whether the time has passed, the VM of a slot has started on the host, or that of a drain has
+// its lease.
 func (o *Hold) IsOver(h *planner.Host, now time.Time) bool {
+	if o.Kind == ForDrain && h.HasOrGets(o.Need.VM) {
+		return true
+	}
 	for i := 0; o.Kind == ForNewVM && i < len(h.VMs); i++ {
 		if strings.EqualFold(h.VMs[i].Name, o.Name) {
 			return true
@@ -78,6 +85,10 @@ func (o *Hold) isNear(now time.Time) bool { return o.From.Before(now.Add(nearTim
 // asNeed returns the hold as the planner counts it.
 func (o *Hold) asNeed(now time.Time) planner.Need {
 	n := o.Need
+	if o.Kind == ForDrain { // it is not in the way of that very VM
+		n.From, n.CPU, n.Tentative = o.By, planner.ConstantDemand(o.Cores), true
+		return n
+	}
 	n.VM, n.Name, n.CPU = planner.VMID(holdPrefix+o.Name), o.Name, planner.ConstantDemand(0)
 	if o.Kind == ForNewVM { // the VM stays when the hold is over
 		n.CPU, n.Tentative = planner.ConstantDemand(o.Cores), true
@@ -157,9 +168,10 @@ func (o *Hold) WhyRefused(h planner.Host, others []Hold, p planner.Policy, now t
 		}
 		return ""
 	}
-	there := newHost(NewSheet(WithHolds(h, others, now), others, p, now), h.CoreSpeed)
+	there := newHost(NewSheet(WithHolds(h, others, now), others, p, now), h.CoreSpeed, now)
 	n := o.asNeed(now)
-	if why := there.whyForbidden(&n, &p); why != "" && (o.Kind == ForNewVM || len(h.Missing) > 0) { // a drain ends, and a reservation may come later
+	// A drain ends, and a reservation may come later.
+	if why := cmp.Or(there.whyUnfit(&n, &p), there.findRival(&n)); why != "" && (o.Kind == ForNewVM || len(h.Missing) > 0) {
 		return why
 	}
 	if !there.hasMemoryFor(&n) {

@@ -1,23 +1,12 @@
 package room
 
 import (
-	"cmp"
 	"maps"
 	"slices"
-	"sort"
 
 	"headroom/planner"
 	"headroom/planner/internal/risk"
 )
-
-// Move says where a VM would go. If To is empty, Why says why it has no place.
-type Move struct {
-	VM       planner.VMID
-	Name     string
-	To       planner.HostID
-	HostName string
-	Why      string
-}
 
 // Loss says whether the VMs of a host or a zone fit on the other hosts for a week. They fit if
 // memory and rules allow it, and no host that gets one lacks anything for more than 1 % of the time.
@@ -27,9 +16,14 @@ type Loss struct {
 	Fits  bool
 	Moves []Move
 	// Scarcest is what runs out first: a resource, "rules" or "hosts". If that is a resource, Share is
-	// how much of it the VMs need at most, of what the other hosts have together.
+	// how much of it the VMs need for 99 % of the time, of what the other hosts have together.
 	Scarcest string
 	Share    float64
+	// During names the other hosts that are drained at the time of the loss. Their VMs need room too.
+	During []string
+	// Drain has the moves of a drain of the host that is ordered now. It is nil for a zone, and in a
+	// cluster of more than 64 hosts.
+	Drain *DrainPlan
 }
 
 // Losses has the loss of each host and of each zone.
@@ -37,54 +31,131 @@ type Losses struct {
 	Hosts, Zones []Loss
 	Classes      []planner.SlotClass
 	// More is for each class of slots how many more VMs the cluster takes while any host may be
-	// lost, and MoreForZones while any zone may.
+	// lost, and MoreForZones while any zone may. VMs that are bound to their hosts do not lower them.
 	More, MoreForZones []int
 }
 
-// CheckLosses works out the loss of each host, and of each zone if hosts are in several. All hosts
-// must have told their profiles.
-func (c *Cluster) CheckLosses() (out Losses) {
-	open, zones := c.listOpenHosts(), map[string][]*host{}
-	spare, total := newSpareRoom(c, open), sumHosts(open)
-	units := map[*host][]*unit{}
-	out.Classes = c.policy.SlotClasses
-	check := func(lost []*host, isGone func(*host) bool, more *[]int) Loss {
-		var homeless []*unit
-		for _, h := range lost {
-			homeless = append(homeless, units[h]...)
+// lossCase is the loss of some hosts while others are drained.
+type lossCase struct{ lost, away []*host }
+
+func (l lossCase) isGone(h *host) bool {
+	return slices.Contains(l.lost, h) || slices.Contains(l.away, h)
+}
+
+// packLosses packs the VMs of the hosts that are gone in each case.
+func (c *Cluster) packLosses(cases []lossCase, a *answers) []*packing {
+	lostUnits, leavingUnits := map[*host][]*unit{}, map[*host][]*unit{}
+	return a.settlePackings(len(cases), func(i int) *packing {
+		var units []*unit
+		for _, h := range cases[i].lost {
+			if lostUnits[h] == nil {
+				lostUnits[h] = c.listLostUnits(h)
+			}
+			units = append(units, lostUnits[h]...)
 		}
-		sortUnits(homeless)
-		loss, e := c.restartElsewhere(homeless, open, isGone)
-		loss.findScarcest(&total, lost)
-		spare.lowerTo(more, loss.Fits, lost, e)
-		return loss
+		for _, h := range cases[i].away {
+			if leavingUnits[h] == nil {
+				leavingUnits[h] = c.listLeavingUnits(h, turnBefore)
+			}
+			if !slices.Contains(cases[i].lost, h) {
+				units = append(units, leavingUnits[h]...)
+			}
+		}
+		return c.beginPacking(a, cases[i].isGone).pack(units)
+	})
+}
+
+// newLoss returns the loss of a case by its packing.
+func (l lossCase) newLoss(p *packing) (loss Loss) {
+	loss.Moves, loss.Scarcest = p.listMoves(func(u *unit) bool { return slices.Contains(l.lost, u.from) })
+	loss.Fits = loss.Scarcest == ""
+	for _, h := range l.away {
+		if !slices.Contains(l.lost, h) {
+			loss.During = append(loss.During, h.Name)
+		}
 	}
-	for _, h := range c.hosts {
-		units[h] = h.listUnits(true)
-		loss := check([]*host{h}, func(x *host) bool { return x == h }, &out.More)
-		loss.Host, loss.Name = h.ID, h.Name
-		out.Hosts = append(out.Hosts, loss)
-		zones[h.Zone] = append(zones[h.Zone], h)
-	}
-	for _, zone := range slices.Sorted(maps.Keys(zones)) {
-		if zone != "" && len(zones) > 1 {
-			loss := check(zones[zone], func(x *host) bool { return x.Zone == zone }, &out.MoreForZones)
-			loss.Name = zone
-			out.Zones = append(out.Zones, loss)
+	return loss
+}
+
+// CheckLosses works out the loss of each host, and of each zone if hosts are in several, at the worst time of
+// the week by the drains that are under way or planned. All hosts must have told their profiles.
+func (c *Cluster) CheckLosses() Losses {
+	a := c.newAnswers()
+	out := c.withoutExpected(isAnyHold).checkLosses(a)
+	if len(c.hosts) <= smallCluster {
+		var requests []DrainRequest
+		for _, h := range c.hosts {
+			requests = append(requests, h.newDrainRequest())
+		}
+		for i, plan := range c.planDrains(requests, a) {
+			out.Hosts[i].Drain = &plan
 		}
 	}
 	return out
 }
 
-// CountHomeless returns how many VMs of a host would find no place without it. Only that host must
-// have told its profiles.
-func (c *Cluster) CountHomeless(id planner.HostID) (n int) {
+func (c *Cluster) checkLosses(a *answers) Losses {
+	var groups [][]*host // that are lost together
+	zones := map[string][]*host{}
 	for _, h := range c.hosts {
-		if h.ID != id {
-			continue
+		groups, zones[h.Zone] = append(groups, []*host{h}), append(zones[h.Zone], h)
+	}
+	for _, zone := range slices.Sorted(maps.Keys(zones)) {
+		if zone != "" && len(zones) > 1 {
+			groups = append(groups, zones[zone])
 		}
-		loss, _ := c.restartElsewhere(h.listUnits(true), c.listOpenHosts(), func(x *host) bool { return x == h })
-		n += loss.countHomeless()
+	}
+	var cases []lossCase
+	for _, away := range c.listAwaySets() {
+		for _, lost := range groups {
+			cases = append(cases, lossCase{lost, away})
+		}
+	}
+	out, losses := Losses{Classes: c.policy.SlotClasses}, make([]Loss, len(groups))
+	spare, total := newSpareRoom(c, c.open), sumHosts(c.open)
+	for i, p := range c.packLosses(cases, a) {
+		group, more := i%len(groups), &out.More
+		if group >= len(c.hosts) {
+			more = &out.MoreForZones
+		}
+		loss := cases[i].newLoss(p)
+		gone := slices.DeleteFunc(slices.Clone(cases[i].away), func(h *host) bool { return slices.Contains(cases[i].lost, h) })
+		gone = append(gone, cases[i].lost...)
+		loss.findScarcest(&total, gone)
+		spare.lowerTo(more, !slices.ContainsFunc(loss.Moves, func(m Move) bool { return m.To == "" && !m.IsBound }), gone, p)
+		if worst := &losses[group]; i < len(groups) || loss.isWorseThan(worst) {
+			*worst = loss
+		}
+	}
+	for i, lost := range groups {
+		if i < len(c.hosts) {
+			losses[i].Host, losses[i].Name = lost[0].ID, lost[0].Name
+			out.Hosts = append(out.Hosts, losses[i])
+		} else {
+			losses[i].Name = lost[0].Zone
+			out.Zones = append(out.Zones, losses[i])
+		}
+	}
+	return out
+}
+
+func (l *Loss) isWorseThan(other *Loss) bool {
+	own, others := l.countHomeless(), other.countHomeless()
+	return own > others || own == others && l.Share > other.Share
+}
+
+// CountHomeless returns how many VMs of a host would find no place without it. Only that host, and those
+// that are to be drained, must have told their profiles.
+func (c *Cluster) CountHomeless(id planner.HostID) (n int) {
+	c = c.withoutExpected(isAnyHold)
+	var cases []lossCase
+	for _, away := range c.listAwaySets() {
+		if h := c.findHost(id); h != nil {
+			cases = append(cases, lossCase{[]*host{h}, away})
+		}
+	}
+	for i, p := range c.packLosses(cases, c.newAnswers()) {
+		n = max(n, new(cases[i].newLoss(p)).countHomeless())
 	}
 	return n
 }
@@ -96,45 +167,6 @@ func (l *Loss) countHomeless() (n int) {
 		}
 	}
 	return n
-}
-
-// restartElsewhere finds hosts for VMs, by their risk. If that scatters the free memory so that some
-// find none, it tries again with the host for each VM on which least memory stays free.
-func (c *Cluster) restartElsewhere(units []*unit, open []*host, isGone func(*host) bool) (Loss, *evacuation) {
-	e := c.beginEvacuation(open, isGone)
-	loss := e.restartUnits(units, compareOptions)
-	if loss.Scarcest != risk.Memory.String() {
-		return loss, e
-	}
-	packed := c.beginEvacuation(open, isGone)
-	if other := packed.restartUnits(units, func(a, b option) int { return cmp.Compare(a.free[0], b.free[0]) }); other.countHomeless() < loss.countHomeless() {
-		return other, packed
-	}
-	return loss, e
-}
-
-func (e *evacuation) restartUnits(units []*unit, compare func(a, b option) int) Loss {
-	loss := Loss{Fits: true}
-	for _, u := range units {
-		var options []option
-		var move Move
-		why := obstacle{lacksRules, u.stays}
-		if u.stays == "" {
-			options, why = e.findOptions(u, findShortage)
-		}
-		if len(options) > 0 {
-			best := slices.MinFunc(options, compare)
-			e.placeUnit(u, best.host)
-			move.To, move.HostName = best.ID, best.Name
-		} else {
-			loss.Fits, loss.Scarcest, move.Why = false, cmp.Or(loss.Scarcest, why.lacks), why.text
-		}
-		for _, n := range u.needs {
-			move.VM, move.Name = n.VM, n.Name
-			loss.Moves = append(loss.Moves, move)
-		}
-	}
-	return loss
 }
 
 // hostSum is what some hosts have and need together. Memory is counted as it is allocated.
@@ -153,7 +185,7 @@ func sumHosts(hosts []*host) (sum hostSum) {
 		sum.needs[risk.Memory] += float64(h.Memory - h.free[0])
 	}
 	for _, r := range []risk.Resource{risk.CPU, risk.Disk, risk.Network} {
-		sum.needs[r] = peakOf(&demand[r])
+		sum.needs[r] = usualPeakOf(&demand[r])
 	}
 	return sum
 }
@@ -168,13 +200,14 @@ func (h *host) limitsWithMemory() risk.Limits {
 func (l *Loss) findScarcest(open *hostSum, lost []*host) {
 	has, needs := open.has, open.needs
 	for _, h := range lost {
-		own := sumHosts([]*host{h})
+		var own hostSum
+		if h.Closed == "" {
+			own.has = h.limitsWithMemory()
+		} else {
+			own.needs = sumHosts([]*host{h}).needs
+		}
 		for r := range has {
-			if h.Closed == "" {
-				has[r] -= own.has[r]
-			} else {
-				needs[r] += own.needs[r]
-			}
+			has[r], needs[r] = has[r]-own.has[r], needs[r]+own.needs[r]
 		}
 	}
 	for r := range risk.Resources {
@@ -184,78 +217,5 @@ func (l *Loss) findScarcest(open *hostSum, lost []*host) {
 		if share := needs[r] / has[r]; l.Fits && share > l.Share || l.Scarcest == r.String() {
 			l.Scarcest, l.Share = r.String(), share
 		}
-	}
-}
-
-// spareRoom counts how many more VMs of each class fit on hosts for a week.
-type spareRoom struct {
-	classes []planner.SlotClass
-	rows    [][]risk.Demand // for each class, the demand of one new VM, of two, and so on
-	byHost  map[*Sheet][]int
-	total   []int
-}
-
-func newSpareRoom(c *Cluster, open []*host) *spareRoom {
-	s := &spareRoom{classes: c.policy.SlotClasses, byHost: map[*Sheet][]int{}, total: make([]int, len(c.policy.SlotClasses))}
-	examples, mostFree := c.CollectExamples(), planner.MiB(0)
-	for _, h := range open {
-		mostFree = max(mostFree, h.free[0])
-	}
-	for _, class := range s.classes {
-		demands := examples.expectDemands(float64(class.VCPU))
-		row := make([]risk.Demand, countByMemory(mostFree, class))
-		for n := range row {
-			if n > 0 {
-				row[n] = sumDemands(&row[n-1])
-			}
-			addNth(&row[n], demands, n)
-		}
-		s.rows = append(s.rows, row)
-	}
-	for _, h := range open {
-		for class := range s.classes {
-			n := s.countFitting(h, class, planner.MaxSlots)
-			s.byHost[h.Sheet], s.total[class] = append(s.byHost[h.Sheet], n), s.total[class]+n
-		}
-	}
-	return s
-}
-
-func countByMemory(free planner.MiB, class planner.SlotClass) int {
-	return int(min(planner.MaxSlots, max(0, free/class.Memory+1e-9)))
-}
-
-func (s *spareRoom) countFitting(h *host, class, most int) int {
-	isShort := func(i int) bool {
-		_, short := findShortage(&h.load, &s.rows[class][i])
-		return short
-	}
-	if most = min(most, countByMemory(h.free[0], s.classes[class])); most == 0 || !isShort(most-1) {
-		return most
-	}
-	return sort.Search(most-1, isShort)
-}
-
-// lowerTo lowers the counts to the room that is left after a loss. That is how many VMs may be
-// added, wherever they start: those on the lost hosts need the same room as the others.
-func (s *spareRoom) lowerTo(counts *[]int, fits bool, lost []*host, e *evacuation) {
-	if *counts == nil {
-		*counts = slices.Clone(s.total)
-	}
-	for class, left := range s.total {
-		if !fits || (*counts)[class] == 0 {
-			(*counts)[class] = 0
-			continue
-		}
-		for _, h := range lost {
-			if h.Closed == "" {
-				left -= s.byHost[h.Sheet][class]
-			}
-		}
-		for sheet, h := range e.changed {
-			before := s.byHost[sheet][class]
-			left -= before - s.countFitting(h, class, before)
-		}
-		(*counts)[class] = min((*counts)[class], left)
 	}
 }

@@ -21,6 +21,11 @@ const (
 	// MaxHolds is how many holds a host keeps, and MaxHoldBytes how long the JSON of one may be.
 	MaxHolds     = 128
 	MaxHoldBytes = 1280
+	// MaxExpected is for how many VMs of drains a host holds room, and MaxExpectedBytes how long their JSON may
+	// be in all. MaxOtherGuests is how many containers, and how many that are shut off, a sheet names.
+	MaxExpected      = 256
+	MaxExpectedBytes = 64 << 10
+	MaxOtherGuests   = 256
 )
 
 // Query asks for a page of a Sheet.
@@ -28,6 +33,10 @@ type Query struct {
 	// Profiles asks for the demand of each VM, and ProfileOf for that of one, by its name or ID.
 	Profiles  bool   `json:"profiles,omitempty"`
 	ProfileOf string `json:"profile_of,omitempty"`
+	// Devices asks for those of each VM whose profile is told.
+	Devices bool `json:"devices,omitempty"`
+	// OfLeaving asks for all profiles if the host is drained, or is to be.
+	OfLeaving bool `json:"of_leaving,omitempty"`
 	// After continues with the VMs after this one; empty: it is the first page.
 	After planner.VMID `json:"after,omitempty"`
 }
@@ -51,8 +60,11 @@ func (s *Sheet) EncodePage(q Query) ([]byte, error) {
 		if vm.Need.VM <= q.After {
 			continue
 		}
-		if !q.Profiles && !vm.IsNamed(q.ProfileOf) {
+		if !q.Profiles && !vm.IsNamed(q.ProfileOf) && !(q.OfLeaving && s.Absence != nil) {
 			vm.Need.Profile = nil
+		}
+		if !q.Devices || vm.Need.Profile == nil {
+			vm.Devices = nil
 		}
 		var text []byte
 		text, err = json.Marshal(vm)
@@ -112,15 +124,25 @@ func (s *Sheet) checkAndTrim(hasProfiles bool) error {
 	for _, free := range s.FreeMemory {
 		ok = ok && isAmount(max(free, -free))
 	}
-	for i := range s.Holds {
-		o := &s.Holds[i]
-		o.Name, o.Reason, o.Need = cutText(o.Name), cutText(o.Reason), Outline(&o.Need)
-		ok = ok && isAmount(o.Cores) && isAmount(o.Need.Memory)
+	s.Expected = firstOf(s.Expected, MaxExpected)
+	for _, holds := range [][]Hold{s.Holds, s.Expected} {
+		for i := range holds {
+			o := &holds[i]
+			o.Name, o.Reason, o.Need = cutText(o.Name), cutText(o.Reason), Outline(&o.Need)
+			ok = ok && isAmount(o.Cores) && isAmount(o.Need.Memory)
+		}
+	}
+	for _, names := range []*[]string{&s.Containers, &s.ShutOff} {
+		*names = firstOf(*names, MaxOtherGuests)
+		for i, name := range *names {
+			(*names)[i] = cutText(name)
+		}
 	}
 	for i := range s.VMs {
 		vm := &s.VMs[i]
 		profile := vm.Need.Profile
 		vm.Need, vm.Stays = Outline(&vm.Need), cutText(vm.Stays)
+		vm.DrainStays, vm.DrainWaits = cutText(vm.DrainStays), cutText(vm.DrainWaits)
 		vm.Need.Name, vm.Need.Profile = cutText(vm.Need.Name), profile
 		ok = ok && isAmount(vm.Need.Memory) && (profile != nil || !hasProfiles || vm.Arrives)
 	}

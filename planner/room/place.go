@@ -1,6 +1,7 @@
 package room
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,6 +41,8 @@ type Placement struct {
 	Refused []Refusal
 	// Runs says that the VM runs on the first choice already, and IsHeld that its slot is held there.
 	Runs, IsHeld bool
+	// IsDefined says that the VM is shut off on a host. No other one is named then: it would be defined twice.
+	IsDefined bool
 	// Examples is how many VMs stood for it; 0: it was taken to be busy.
 	Examples int
 }
@@ -47,12 +50,48 @@ type Placement struct {
 // maxChoices is the best host with its runners-up.
 const maxChoices = 4
 
-// Place says where new VMs of one size should start. Each is placed as if those before it had started.
+// Place says where new VMs of one size should start. Each is placed as if those before it had started. They
+// leave the room that the drains of the coming week need, unless they find no other.
 func (c *Cluster) Place(needs []planner.Need, examples Examples) []Placement {
 	if len(needs) == 0 {
 		return nil
 	}
-	hosts, demands := slices.Clone(c.hosts), examples.expectDemands(float64(needs[0].VCPUs))
+	a := c.newAnswers()
+	var questions []Question
+	for i := 0; c.compare != nil && i < len(c.open); i++ {
+		questions = append(questions, Question{&VM{Need: needs[0]}, c.open[i].ID})
+	}
+	a.ask(questions)
+	empty := c.beginPacking(a, func(*host) bool { return false })
+	away := c.listAway(0, horizon)
+	if len(away) == 0 {
+		return empty.placeNewVMs(needs, examples)
+	}
+	out := c.keepRoomFor(away, a).placeNewVMs(needs, examples)
+	if !slices.ContainsFunc(out, func(p Placement) bool { return len(p.Choices) == 0 }) {
+		return out
+	}
+	out = empty.placeNewVMs(needs, examples)
+	for _, p := range out {
+		for i := 0; i < len(p.Choices) && !p.Runs && !p.IsHeld; i++ {
+			p.Choices[i].Reason += "; the drain of " + away[0].Name + " may need that room"
+		}
+	}
+	return out
+}
+
+// keepRoomFor returns all hosts, with the VMs of those that are to be drained on the others too.
+func (c *Cluster) keepRoomFor(away []*host, a *answers) *packing {
+	drained := c.packLosses([]lossCase{{away: away}}, a)[0]
+	out := c.beginPacking(a, func(*host) bool { return false })
+	for i, h := range out.hosts {
+		out.hosts[i] = cmp.Or(drained.changed[h.Sheet], h)
+	}
+	return out
+}
+
+func (p *packing) placeNewVMs(needs []planner.Need, examples Examples) []Placement {
+	demands := examples.expectDemands(float64(needs[0].VCPUs))
 	var mean risk.Demand
 	for _, d := range demands {
 		mean.Add(d, 1/float32(len(demands)))
@@ -60,20 +99,47 @@ func (c *Cluster) Place(needs []planner.Need, examples Examples) []Placement {
 	out := make([]Placement, len(needs))
 	for i := range needs {
 		n := &needs[i]
-		if p, ok := c.findPlaced(n); ok {
-			out[i] = p
+		if found, ok := p.findPlaced(n); ok {
+			out[i] = found
 			continue
 		}
-		options, refused := c.weighHosts(hosts, n, demands)
-		out[i] = Placement{Refused: refused, Examples: min(len(demands), len(examples.vms))}
+		u := &unit{vms: []*VM{{Need: *n}}, needs: []*planner.Need{n}, demand: mean}
+		u.companion = p.findCompanion(u)
+		defined := p.findDefinition(n.Name)
+		options, refused := p.weighHosts(u, defined, demands)
+		out[i] = Placement{Refused: refused, IsDefined: defined != nil, Examples: min(len(demands), len(examples.vms))}
 		for k := range firstOf(options, maxChoices) {
 			out[i].Choices = append(out[i].Choices, describeChoice(&options[k], n, &mean))
 		}
 		if len(options) > 0 {
-			hosts[slices.Index(hosts, options[0].host)] = options[0].withVMs(&mean, n)
+			p.placeUnit(u, options[0].host)
 		}
 	}
 	return out
+}
+
+// findCompanion returns a VM on one of the hosts that a unit must stay with; nil: there is none.
+func (p *packing) findCompanion(u *unit) *planner.Need {
+	for _, h := range slices.Concat(p.hosts, p.closed) {
+		if i := slices.IndexFunc(h.residents, u.staysWith); i >= 0 {
+			return h.residents[i]
+		}
+	}
+	return nil
+}
+
+// findDefinition returns the host on which a VM is shut off; nil: none has it, or several have.
+func (c *Cluster) findDefinition(name string) (found *Sheet) {
+	for _, h := range c.hosts {
+		if name == "" || !slices.ContainsFunc(h.ShutOff, func(own string) bool { return strings.EqualFold(own, name) }) {
+			continue
+		}
+		if found != nil {
+			return nil
+		}
+		found = h.Sheet
+	}
+	return found
 }
 
 // findPlaced returns the host that has the VM or its slot already, so that a question can be repeated.
@@ -82,7 +148,7 @@ func (c *Cluster) findPlaced(n *planner.Need) (Placement, bool) {
 		runs := slices.ContainsFunc(h.VMs, func(vm VM) bool { return !vm.Arrives && vm.IsNamed(n.Name) })
 		isHeld := slices.ContainsFunc(h.Holds, func(o Hold) bool {
 			return o.Kind == ForNewVM && strings.EqualFold(o.Name, n.Name) && o.Need.Memory == n.Memory && o.Need.VCPUs == n.VCPUs
-		}) && h.whyForbidden(n, &c.policy) == ""
+		}) && h.whyUnfit(n, &c.policy)+h.findRival(n) == ""
 		// Any host can claim a name, so the rules about hosts still count.
 		if !runs && !isHeld || len(h.rules.Refusals(&planner.Need{Pin: n.Pin, Hosts: n.Hosts}, c.policy)) > 0 {
 			continue
@@ -96,32 +162,31 @@ func (c *Cluster) findPlaced(n *planner.Need) (Placement, bool) {
 	return Placement{}, false
 }
 
-// weighHosts returns the hosts that can take a new VM, the best first, and why the others cannot.
-func (c *Cluster) weighHosts(hosts []*host, n *planner.Need, demands []*risk.Demand) (options []option, refused []Refusal) {
-	companion := ""
-	for i := 0; i < len(hosts) && companion == ""; i++ {
-		companion = hosts[i].findCompanion(n)
-	}
-	for _, h := range hosts {
-		why := h.whyForbidden(n, &c.policy)
+// weighHosts returns the hosts that can take a new VM, the best first, and why the others cannot. The VM may behave
+// like any of several demands. defined may be nil.
+func (p *packing) weighHosts(u *unit, defined *Sheet, demands []*risk.Demand) (options []option, refused []Refusal) {
+	for _, h := range slices.Concat(p.hosts, p.closed) {
 		switch {
-		case why != "":
-		case companion != "" && h.findCompanion(n) == "":
-			why = "must stay with " + companion
-		case !h.hasMemoryFor(n):
-			why = h.describeMemory(n)
+		case defined != nil && h.Sheet != defined:
+			refused = append(refused, Refusal{h.Name, "it is defined on " + defined.Name + ": move that definition, or start it there"})
+		case p.checkHost(u, h) != "":
+			refused = append(refused, Refusal{h.Name, p.explainHost(u, h)})
 		default:
-			options = append(options, c.weighHost(h, n, &risk.Demand{}))
-			continue
+			options = append(options, p.addCosts(h, u.needs, 0, &risk.Demand{}))
 		}
-		refused = append(refused, Refusal{h.Name, why})
 	}
-	slices.SortStableFunc(options, compareOptions)
+	slices.SortFunc(refused, func(a, b Refusal) int { return cmp.Compare(a.Host, b.Host) })
+	compare := func(a, b option) int { return cmp.Or(compareOptions(a, b), cmp.Compare(a.Name, b.Name)) }
+	slices.SortFunc(options, compare)
 	options = firstOf(options, weighedForNewVM)
-	for i := range options {
-		options[i] = c.weighHost(options[i].host, n, demands...)
+	for i, o := range options {
+		added := 0.0
+		for _, d := range demands {
+			added += o.addedRisk(d) / float64(len(demands))
+		}
+		options[i] = p.addCosts(o.host, u.needs, added, &u.demand)
 	}
-	slices.SortStableFunc(options, compareOptions)
+	slices.SortFunc(options, compare)
 	return options, refused
 }
 
@@ -136,6 +201,14 @@ func describeChoice(o *option, n *planner.Need, mean *risk.Demand) Choice {
 	if r, isShort := findShortage(&o.load, mean); isShort {
 		out.Lacks = r.String()
 		out.Reason += "; it will be short of " + out.Lacks
+	} else if after.peak > 1 {
+		out.Reason += fmt.Sprintf("; it will be short at that peak, for less than %.0f %% of the time", 100*shortShare)
+	}
+	if o.Absence != nil {
+		out.Reason += "; it is to be drained"
+	}
+	if slices.ContainsFunc(o.ShutOff, func(name string) bool { return strings.EqualFold(name, n.Name) }) {
+		out.Reason += "; the VM is defined there already"
 	}
 	if name := o.findCompanion(n); name != "" {
 		out.Reason += "; " + name + " runs there"

@@ -11,7 +11,8 @@ import (
 // NeedToReturn returns the probe for a VM that is asked back after a drain. h is its host, with assumed demand.
 func NeedToReturn(vm *planner.VM, h *planner.Host, now time.Time) planner.Need {
 	need := planner.NeedOf(*vm, *h)
-	need.Drain, need.Tentative = true, true // it needs no gain, and nobody makes room for it
+	need.Drain, need.Tentative = true, true                                // it needs no gain, and nobody makes room for it
+	need.SourceLoad, need.SourceDiskLoad, need.SourceNetworkLoad = 1, 1, 1 // its home may get as full as it was; the risk decides
 	_, demands := h.Scenarios(now)
 	for i := range h.VMs {
 		if h.VMs[i].ID == vm.ID && demands[i] != nil {
@@ -32,9 +33,15 @@ func RefuseReturn(vm *planner.VM, h *planner.Host, offer *planner.Offer, p plann
 	own := OutlineVM(vm)
 	for i := range h.VMs {
 		other := &h.VMs[i]
-		if need := OutlineVM(other); other.ID != vm.ID && other.History.LastFrom != offer.Host && own.StaysWith(&need) {
+		if need := OutlineVM(other); other.ID != vm.ID && !IsAwayFrom(other, offer.Host) && own.StaysWith(&need) {
 			out = append(out, planner.Refusal{Kind: planner.RefuseAffinity, Text: "must stay with " + other.Name})
 		}
 	}
 	return out
+}
+
+// IsAwayFrom says whether a VM belongs on a host that asks for it. An older agent does not tell the home of the
+// VMs that it sends: then the host counts that the VM last came from.
+func IsAwayFrom(vm *planner.VM, home planner.HostID) bool {
+	return vm.Home.Host == home || vm.Home.Host == "" && vm.History.LastFrom == home
 }

@@ -33,7 +33,17 @@ type Sheet struct {
 	// Demand is that of all VMs, leases and holds together.
 	Demand *planner.Profile `json:"demand,omitempty"`
 	Holds  []Hold           `json:"holds,omitempty"`
-	VMs    []VM             `json:"vms"` // sorted by ID
+	// Expected are its holds for the drains of other hosts.
+	Expected []Hold `json:"expected,omitempty"`
+	VMs      []VM   `json:"vms"` // sorted by ID
+
+	// NewSheet leaves the fields below empty, and VM.DrainStays too. They are for the agent to set.
+
+	// Absence is its own drain; nil: none is under way or planned.
+	Absence *Absence `json:"absence,omitempty"`
+	// Containers names the guests that run and that no drain moves, and ShutOff those that are only defined.
+	Containers []string `json:"containers,omitempty"`
+	ShutOff    []string `json:"shut_off,omitempty"`
 }
 
 // VM is a VM in a Sheet.
@@ -42,6 +52,13 @@ type VM struct {
 	Need planner.Need `json:"need"`
 	// Stays is why the VM cannot run on another host; empty: it can.
 	Stays string `json:"stays,omitempty"`
+	// DrainStays is why a drain would leave it where it is, and DrainWaits why it would for the moment.
+	DrainStays string `json:"drain_stays,omitempty"`
+	DrainWaits string `json:"drain_waits,omitempty"`
+	// Home is the host that it has left in a drain, or its own if it has returned; empty: none is known.
+	Home planner.HostID `json:"home,omitempty"`
+	// Devices is nil unless it was asked for.
+	Devices *Devices `json:"devices,omitempty"`
 	// Arrives says that the VM is still on another host.
 	Arrives bool `json:"arrives,omitempty"`
 	// Assumed says that its demand is not measured. Else Days is for how many whole days it is.
@@ -49,15 +66,30 @@ type VM struct {
 	Days    int  `json:"days,omitempty"`
 }
 
+// Devices is what only another host can compare with its own.
+type Devices struct {
+	CPUModel string           `json:"cpu_model,omitempty"`
+	Hardware planner.Hardware `json:"hardware,omitzero"`
+	Disks    []planner.Disk   `json:"disks,omitempty"`
+}
+
 // NewSheet describes a host, which is a result of WithHolds.
 func NewSheet(h planner.Host, holds []Hold, p planner.Policy, now time.Time) *Sheet {
 	h = h.WithAssumedDemand()
 	pending, demands := h.Scenarios(now)
-	s := &Sheet{ID: h.ID, Name: h.Name, Closed: h.WhyClosed(), Limits: pending.Limits, CoreSpeed: h.CoreSpeed, CPUs: h.CPUs,
+	s := &Sheet{ID: h.ID, Name: h.Name, Zone: h.Zone, Closed: h.WhyClosed(), Limits: pending.Limits, CoreSpeed: h.CoreSpeed, CPUs: h.CPUs,
 		Memory:     (h.Capacity.Memory - h.Reserve.Memory) * planner.MiB(max(1, h.MemoryOvercommit)),
 		FreeMemory: map[int]planner.MiB{0: h.FreeMemory(0, p)},
-		Platform:   h.Platform, MachineTypes: h.MachineTypes, Pools: h.Pools, Networks: h.Networks, NUMANodes: h.NUMANodes,
-		Holds: slices.DeleteFunc(slices.Clone(holds), func(o Hold) bool { return o.IsOver(&h, now) })}
+		Platform:   h.Platform, MachineTypes: h.MachineTypes, Pools: h.Pools, Networks: h.Networks, NUMANodes: h.NUMANodes}
+	for _, o := range holds {
+		switch {
+		case o.IsOver(&h, now):
+		case o.Kind == ForDrain:
+			s.Expected = append(s.Expected, o)
+		default:
+			s.Holds = append(s.Holds, o)
+		}
+	}
 	for _, pages := range h.HugePages {
 		s.FreeMemory[pages.SizeKiB] = h.FreeMemory(pages.SizeKiB, p)
 	}
@@ -70,10 +102,10 @@ func NewSheet(h planner.Host, holds []Hold, p planner.Policy, now time.Time) *Sh
 		}
 	}
 	for _, l := range h.Leases {
-		s.VMs = append(s.VMs, VM{Need: Outline(&l.Need), Arrives: true, Assumed: true})
+		s.VMs = append(s.VMs, describeArrival(&l.Need, now))
 	}
 	for _, in := range h.Incoming {
-		s.VMs = append(s.VMs, VM{Need: Outline(&in.Need), Arrives: true, Assumed: true})
+		s.VMs = append(s.VMs, describeArrival(&in.Need, now))
 	}
 	for i := range s.Holds {
 		if o := &s.Holds[i]; o.Kind == ForHost {
@@ -88,7 +120,7 @@ func NewSheet(h planner.Host, holds []Hold, p planner.Policy, now time.Time) *Sh
 
 func (s *Sheet) describeVM(vm *planner.VM, d risk.Demand, now time.Time) VM {
 	out := VM{Need: OutlineVM(vm), Stays: cmp.Or(vm.Unmovable, vm.LocalDisks), Assumed: vm.Assumed != "" || vm.Suspended,
-		Days: len(d[risk.CPU].Past) / daySteps}
+		Days: len(d[risk.CPU].Past) / daySteps, Home: vm.Home.Host, Devices: DevicesOf(vm)}
 	for r, limit := range s.Limits {
 		if limit == 0 && risk.Resource(r) != risk.CPU {
 			d[r] = risk.Series{}
@@ -102,6 +134,33 @@ func (s *Sheet) describeVM(vm *planner.VM, d risk.Demand, now time.Time) VM {
 	}
 	out.Need.Profile = planner.NewProfile(now, d)
 	return out
+}
+
+// describeArrival describes a VM that has a lease. A drain of this host has to move it on.
+func describeArrival(n *planner.Need, now time.Time) VM {
+	out := VM{Need: Outline(n), Arrives: true, Assumed: true, Home: n.Home.Host,
+		Devices: &Devices{CPUModel: n.CPUModel, Hardware: n.Hardware, Disks: n.Disks}}
+	out.Need.Profile = planner.NewProfile(now, n.Scenarios(now))
+	return out
+}
+
+// DevicesOf returns the devices of a VM.
+func DevicesOf(vm *planner.VM) *Devices {
+	return &Devices{CPUModel: vm.CPUModel, Hardware: vm.Hardware, Disks: vm.Disks}
+}
+
+// NeedWithDevices returns the VM's need as a host must know it to compare.
+func (vm *VM) NeedWithDevices() planner.Need {
+	n := Outline(&vm.Need)
+	if d := vm.Devices; d != nil {
+		n.CPUModel, n.Hardware, n.Disks = d.CPUModel, d.Hardware, d.Disks
+	}
+	return n
+}
+
+// NewDrainHold returns the need and the cores of the hold that a drain asks for. The VM must have a profile.
+func (vm *VM) NewDrainHold() Hold {
+	return Hold{Need: Outline(&vm.Need), Cores: soonDemand(vm.Need.Profile.Demand(), risk.CPU)}
 }
 
 // OutlineVM returns the Outline of what a VM needs.

@@ -22,7 +22,7 @@ const (
 // forecasts, and in so many days of the week as the policy's probability says. It returns nil if
 // too few examples are known for a day.
 func CountSlots(s *Sheet, examples Examples, p planner.Policy, now time.Time) []planner.Slot {
-	h := newHost(s, s.CoreSpeed)
+	h := newHost(s, s.CoreSpeed, now)
 	var out []planner.Slot
 	for _, class := range p.SlotClasses {
 		demands := examples.demandsOfSize(float64(class.VCPU), 1)

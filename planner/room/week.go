@@ -71,6 +71,19 @@ func highestOf(values []float32) (top float32) {
 
 func peakOf(s *risk.Series) float64 { return float64(max(highestOf(s.Ahead), highestOf(s.Past))) }
 
+// usualPeakOf returns the demand that is exceeded no more often than findShortage allows.
+func usualPeakOf(s *risk.Series) (peak float64) {
+	for _, values := range [][]float32{s.Ahead, s.Past} {
+		if n := len(values) - 1 - countAllowed(values); n >= 0 {
+			peak = max(peak, float64(slices.Sorted(slices.Values(values))[n]))
+		}
+	}
+	return peak
+}
+
+// countAllowed returns in how many of some scenarios a host may lack something.
+func countAllowed(scenarios []float32) int { return max(1, int(shortShare*float64(len(scenarios)))) }
+
 // peakShare returns the largest share of a limit that a host uses in any scenario.
 func peakShare(h *risk.Host) (share float64) {
 	for r, limit := range h.Limits {
@@ -94,7 +107,7 @@ func findShortage(h *risk.Host, more *risk.Demand) (r risk.Resource, isShort boo
 }
 
 func exceedsOften(there, more []float32, limit float32) bool {
-	allowed := max(1, int(shortShare*float64(len(more))))
+	allowed := countAllowed(more)
 	if len(there) == 0 {
 		there = make([]float32, len(more))
 	}

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"slices"
 	"time"
 
 	"headroom/planner/internal/risk"
@@ -30,6 +31,20 @@ func (h *Host) FreeMemory(hugePageKiB int, p Policy) MiB {
 	return h.memoryFree(hugePageKiB, p.SlotProbability)
 }
 
+// Scenarios returns the demand of a need.
+func (n *Need) Scenarios(now time.Time) risk.Demand { return n.scenarios(now) }
+
+// HasOrGets says whether a VM is on the host, or has a lease there.
+func (h *Host) HasOrGets(vm VMID) bool {
+	return h.indexOfVM(vm) >= 0 || h.isArriving(vm) || slices.ContainsFunc(h.Leases, func(l Lease) bool { return l.Need.VM == vm })
+}
+
+// CrowdingPrice is what speaks against a host of which a share is in use. No scenario has a surge that never
+// happened, so of two safe hosts the emptier one is better.
+func (p *Policy) CrowdingPrice(share float64) CoreSeconds {
+	return p.Price() * CoreSeconds(share*share)
+}
+
 // Excludes says whether two VMs must not share a host.
 func (n *Need) Excludes(o *Need) bool {
 	return excludeEachOther(n.AntiAffinity, o.AntiAffinity, n.VM, n.Name, o.VM, o.Name)
@@ -47,7 +62,7 @@ func (n *Need) PreferenceFor(o *Need) int {
 }
 
 // PreferenceForHost is 1 for a host on which the VM should run, -1 where it should not, else 0.
-func (n *Need) PreferenceForHost(h *Host) int { return hostPreference(n.Hosts, h.ID, h.Name) }
+func (n *Need) PreferenceForHost(h *Host) int { return hostPreference(n.Hosts, h.location()) }
 
 // CoresPerCore returns how many cores of a speed do the work of one core of the host.
 func (h *Host) CoresPerCore(speed float64) float64 { return coreRatio(h.CoreSpeed, speed) }

@@ -1,0 +1,30 @@
+package risk
+
+// The past stands for the coming week, and its latest steps weigh most. That is right for what was measured.
+// What is planned for the coming week, such as a reservation, should weigh by its length alone.
+
+// Reweighing says by how much more each step of the past weighs than it does by its age.
+type Reweighing []float32
+
+// WeighEvenly lets the steps of the past from first up to end weigh as the mean step does.
+func (w *Reweighing) WeighEvenly(first, end int) {
+	if *w == nil {
+		*w = make(Reweighing, PastSteps)
+	}
+	var sum float32
+	for _, weight := range pastWeights {
+		sum += weight
+	}
+	for step := first; step < end; step++ {
+		(*w)[step] = sum/PastSteps - pastWeights[step]
+	}
+}
+
+// AddedReweighed is the total of Added, with other weights for the cores' past. w may be nil.
+func (h *Host) AddedReweighed(d *Demand, w Reweighing) float64 {
+	total := h.Added(d).Total
+	if w == nil || total == 0 {
+		return total
+	}
+	return max(0, total+newHinge(h.Limits[CPU]).sumChanges(h.Demand[CPU].Past, d[CPU].Past, w, 1))
+}

@@ -1,0 +1,211 @@
+package room
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"headroom/planner"
+	"headroom/planner/internal/risk"
+)
+
+// This file has the one answer to "does this host take these VMs?". The drain, its dry run, the loss of a host
+// and a new VM all ask it. They differ only in the load that they allow: see unit.fill.
+
+// What keeps a VM from a host, besides the resources.
+const (
+	lacksHosts = "hosts"
+	lacksRules = "rules"
+)
+
+// checkHost returns what a host lacks for a unit: a resource, lacksRules or lacksHosts; empty: nothing.
+// The cheap checks come first.
+func (p *packing) checkHost(u *unit, h *host) (lacks string) {
+	switch {
+	case h.Closed != "":
+		return lacksHosts
+	case !h.hasMemoryFor(u.needs...):
+		return risk.Memory.String()
+	case p.whyForbidden(u, h) != "":
+		return lacksRules
+	}
+	if r, isFull := p.findOverload(u, h); isFull {
+		return r.String()
+	}
+	return ""
+}
+
+// explainHost says why checkHost refuses a host. A rule is named first, as no room would help against it.
+func (p *packing) explainHost(u *unit, h *host) string {
+	if why := p.whyForbidden(u, h); why != "" {
+		return why
+	}
+	if !h.hasMemoryFor(u.needs...) {
+		return h.describeMemory(&planner.Need{Memory: u.sumMemory(), HugePageKiB: u.needs[0].HugePageKiB})
+	}
+	r, _ := p.findOverload(u, h)
+	if u.fill == 0 {
+		return fmt.Sprintf("would be short of %s for more than %.0f %% of the time", r, 100*shortShare)
+	}
+	return fmt.Sprintf("would have a %s load of %.0f %%; the limit is %.0f %%", r, 100*loadWith(&h.load, &u.demand, r), 100*u.fill)
+}
+
+// whyForbidden says which hard rule keeps a unit from a host; empty: none does.
+func (p *packing) whyForbidden(u *unit, h *host) string {
+	for i, n := range u.needs {
+		why := h.whyUnfit(n, &p.policy)
+		if why == "" && !u.mayShare {
+			why = p.findRival(n, u.from, h)
+		}
+		if why == "" {
+			why = p.answers.whyRefused(u.vms[i], h.ID)
+		}
+		if why != "" && len(u.needs) > 1 {
+			return "for " + n.Name + ", " + why
+		}
+		if why != "" {
+			return why
+		}
+	}
+	if u.companion != nil && !slices.ContainsFunc(h.residents, u.staysWith) {
+		return "must stay with " + u.companion.Name
+	}
+	return ""
+}
+
+// findRival says which VM's anti-affinity keeps another from a host, or from its zone; empty: none does. A VM
+// that is in the zone already makes nothing worse by moving within it. from may be nil.
+func (p *packing) findRival(n *planner.Need, from, h *host) string {
+	if why := h.findRival(n); why != "" {
+		return why
+	}
+	groups := planner.ZoneGroups(n.AntiAffinity)
+	if len(groups) == 0 || h.Zone == "" || from != nil && from.Zone == h.Zone {
+		return ""
+	}
+	for _, mate := range slices.Concat(p.hosts, p.closed) {
+		for _, other := range mate.residents {
+			if mate.Zone == h.Zone && !isSameVM(n, other) && planner.SharesZoneGroup(other.AntiAffinity, groups) {
+				return fmt.Sprintf("must not share a zone with %s, which runs on %s", other.Name, mate.Name)
+			}
+		}
+	}
+	return ""
+}
+
+// isSameVM says whether a resident of a host is the VM of a need, or the slot that is held for it.
+func isSameVM(n, resident *planner.Need) bool {
+	if resident.VM != "" {
+		return resident.VM == n.VM
+	}
+	return n.Name != "" && strings.EqualFold(resident.Name, n.Name)
+}
+
+// plannedSlack is by how much more a host may be filled to which an earlier plan has sent the VM. Without
+// it a plan would change whenever demand wavers around the limit.
+const plannedSlack = 0.05
+
+// findOverload returns a resource of which a host would have too little with a unit.
+func (p *packing) findOverload(u *unit, h *host) (r risk.Resource, isFull bool) {
+	switch {
+	case u.from == nil: // a new VM starts on the best host, even if that is short of something
+		return 0, false
+	case p.isRoomy(u, h):
+		return 0, false
+	case u.fill == 0:
+		return findShortage(&h.load, &u.demand)
+	}
+	most := u.fill
+	if h.ID == u.planned {
+		most += plannedSlack
+	}
+	for r := range risk.Resources {
+		if r != risk.Memory && h.load.Limits[r] > 0 && soonDemand(&u.demand, r) > 0 && loadWith(&h.load, &u.demand, r) > most {
+			return r, true
+		}
+	}
+	return 0, false
+}
+
+// isRoomy says whether a host would have no risk even if it peaked together with a unit. That spares most
+// looks at the whole week.
+func (p *packing) isRoomy(u *unit, h *host) bool {
+	for r, limit := range h.load.Limits {
+		if limit > 0 && h.peak+u.peaks[r]/limit > min(risk.Begins, p.policy.High) {
+			return false
+		}
+	}
+	return true
+}
+
+// soonDemand is the higher of the present demand and the near forecast.
+func soonDemand(d *risk.Demand, r risk.Resource) float64 {
+	return max(d.At(r, risk.Present), d.At(r, risk.Near))
+}
+
+// loadWith is the share of a limit that a host would soon use with more demand.
+func loadWith(h *risk.Host, more *risk.Demand, r risk.Resource) float64 {
+	return (soonDemand(&h.Demand, r) + soonDemand(more, r)) / h.Limits[r]
+}
+
+// obstacle is why no host takes a unit.
+type obstacle struct {
+	// lacks is what stood in the way at the host that came nearest: see checkHost.
+	lacks, text string
+	// isBound says that no amount of room would help.
+	isBound bool
+}
+
+// namedRefusals is of how many hosts an obstacle gives the reason.
+const namedRefusals = 3
+
+// nearness says how far through checkHost a host has come that lacks something.
+func nearness(lacks string) int {
+	early := []string{lacksHosts, risk.Memory.String(), lacksRules}
+	if i := slices.Index(early, lacks); i >= 0 {
+		return i
+	}
+	return len(early)
+}
+
+// findObstacle says why a unit has no host, with all others in their places.
+func (p *packing) findObstacle(u *unit) obstacle {
+	if u.stays != "" {
+		return obstacle{lacksRules, u.stays, true}
+	}
+	out := obstacle{lacks: lacksHosts, isBound: len(p.hosts) > 0}
+	var allowed, forbidden []*host
+	for _, h := range p.hosts {
+		if lacks := p.checkHost(u, h); lacks != "" && nearness(lacks) > nearness(out.lacks) {
+			out.lacks = lacks
+		}
+		if len(allowed) < namedRefusals && p.whyForbidden(u, h) != "" {
+			forbidden = append(forbidden, h)
+		} else {
+			allowed, out.isBound = append(allowed, h), false
+		}
+	}
+	if out.isBound {
+		out.lacks = lacksRules
+	}
+	out.text = p.listRefusals(u, slices.Concat(allowed, forbidden, p.closed))
+	return out
+}
+
+func (p *packing) listRefusals(u *unit, hosts []*host) string {
+	if len(hosts) == 0 {
+		return "there is no other host"
+	}
+	var parts []string
+	for _, h := range firstOf(hosts, namedRefusals) {
+		why := p.explainHost(u, h)
+		if p.changed[h.Sheet] != nil && p.whyForbidden(u, h) == "" {
+			why += " with the other VMs that go there"
+		}
+		parts = append(parts, h.Name+": "+why)
+	}
+	if more := len(hosts) - len(parts); more > 0 {
+		parts = append(parts, fmt.Sprintf("the other %d refuse too", more))
+	}
+	return strings.Join(parts, "; ")
+}

@@ -1,0 +1,220 @@
+package room
+
+import (
+	"cmp"
+	"slices"
+
+	"headroom/planner"
+	"headroom/planner/internal/risk"
+)
+
+// This file has the one packing. The hardest unit chooses first, and takes the host that the planner would. If
+// some then find none, a bounded search tries other ways.
+
+const (
+	// smallCluster is up to how many hosts all are looked at for each unit. In a larger one the emptiest are,
+	// until weighedForMove have room.
+	smallCluster   = 64
+	weighedForMove = 6
+)
+
+// packing is the hosts that remain, while units are put on them.
+type packing struct {
+	*Cluster
+	answers *answers
+	hosts   []*host          // those that take VMs, in the order of compareHosts
+	closed  []*host          // those that take none, and keep theirs
+	changed map[*Sheet]*host // those that got some
+	units   []*unit          // in the order in which they chose
+	to      map[*unit]*Sheet // lacks those that have no host
+}
+
+// beginPacking returns a packing without units, of all hosts but those that are gone.
+func (c *Cluster) beginPacking(a *answers, isGone func(*host) bool) *packing {
+	return &packing{Cluster: c, answers: a, changed: map[*Sheet]*host{}, to: map[*unit]*Sheet{},
+		hosts: slices.DeleteFunc(slices.Clone(c.open), isGone), closed: slices.DeleteFunc(slices.Clone(c.closed), isGone)}
+}
+
+// restart returns a packing of the same hosts. p has no units yet.
+func (p *packing) restart() *packing {
+	out := *p
+	out.hosts, out.changed, out.to = slices.Clone(p.hosts), map[*Sheet]*host{}, map[*unit]*Sheet{}
+	return &out
+}
+
+// pack returns a packing of some units, which leaves out as few as it can. p has none yet, and stays so.
+func (p *packing) pack(units []*unit) *packing {
+	units = p.sortUnits(units)
+	best := p.packInOrder(units, compareOptions)
+	if best.countPlaceable() == 0 {
+		return best
+	}
+	if found := p.searchPacking(units); found != nil {
+		return found
+	}
+	// Not all fit. Most do where least memory stays free, but the VMs that have a plan keep their places.
+	if !slices.ContainsFunc(units, func(u *unit) bool { return u.planned != "" || u.turn != turnOwn }) {
+		if tight := p.packInOrder(units, compareTightness); tight.countLeftOut() < best.countLeftOut() {
+			return tight
+		}
+	}
+	return best
+}
+
+// sortUnits puts the hardest first: that with the fewest hosts, and of those the largest, because small ones
+// still find room later. Units that were promised their places come before all others.
+func (p *packing) sortUnits(units []*unit) []*unit {
+	choices := make(map[*unit]int, len(units))
+	for _, u := range units {
+		if len(p.hosts) <= smallCluster {
+			choices[u] = len(p.listTakers(u, smallCluster))
+		} else if n := u.needs[0]; n.Pin == "" && len(n.Hosts) == 0 && u.companion == nil {
+			choices[u] = smallCluster
+		}
+	}
+	units = slices.Clone(units)
+	slices.SortStableFunc(units, func(a, b *unit) int {
+		return cmp.Or(cmp.Compare(a.turn, b.turn), compareTrueFirst(a.planned != "", b.planned != ""),
+			cmp.Compare(choices[a], choices[b]), cmp.Compare(b.size, a.size))
+	})
+	return units
+}
+
+// listTakers returns the first hosts that take a unit.
+func (p *packing) listTakers(u *unit, most int) (out []*host) {
+	overloaded := 0
+	for i := 0; u.stays == "" && i < len(p.hosts) && len(out) < most && overloaded < smallCluster; i++ {
+		switch p.checkHost(u, p.hosts[i]) {
+		case "":
+			out = append(out, p.hosts[i])
+		case risk.CPU.String(), risk.Disk.String(), risk.Network.String(): // the next ones are no emptier
+			overloaded++
+		}
+	}
+	return out
+}
+
+// packInOrder gives each unit in turn the best host that is left.
+func (p *packing) packInOrder(units []*unit, compare func(a, b option) int) *packing {
+	out := p.restart()
+	out.units = units
+	for _, u := range units {
+		if options := out.weighTakers(u); len(options) > 0 {
+			out.placeUnit(u, slices.MinFunc(options, compare).host)
+		}
+	}
+	return out
+}
+
+// weighTakers returns the hosts among which a unit chooses.
+func (p *packing) weighTakers(u *unit) (options []option) {
+	if h := p.findWanted(u); h != nil {
+		return []option{{host: h}}
+	}
+	most := smallCluster
+	if len(p.hosts) > smallCluster {
+		most = weighedForMove
+	}
+	for _, h := range p.listTakers(u, most) {
+		added := 0.0
+		if !p.isRoomy(u, h) {
+			added = h.addedRisk(&u.demand)
+		}
+		o := p.addCosts(h, u.needs, added, &u.demand)
+		o.breaksRule = u.mayShare && slices.ContainsFunc(u.needs, func(n *planner.Need) bool { return p.findRival(n, u.from, h) != "" })
+		options = append(options, o)
+	}
+	return options
+}
+
+// findWanted returns the host of a unit's earlier plan, or else its home, if that takes it.
+func (p *packing) findWanted(u *unit) *host {
+	for _, id := range []planner.HostID{u.planned, u.home} {
+		if id == "" || u.stays != "" {
+			continue
+		}
+		i := slices.IndexFunc(p.hosts, func(h *host) bool { return h.ID == id })
+		if i >= 0 && p.checkHost(u, p.hosts[i]) == "" && (id == u.planned || p.hosts[i].Absence == nil && !u.mayShare) {
+			return p.hosts[i]
+		}
+	}
+	return nil
+}
+
+// compareTightness puts the host first on which least memory stays free.
+func compareTightness(a, b option) int {
+	return cmp.Or(compareTrueFirst(b.breaksRule, a.breaksRule), cmp.Compare(a.free[0], b.free[0]))
+}
+
+// placeUnit puts a unit on a host.
+func (p *packing) placeUnit(u *unit, h *host) {
+	after, i := h.withVMs(&u.demand, u.needs...), slices.Index(p.hosts, h)
+	for ; i+1 < len(p.hosts) && compareHosts(p.hosts[i+1], after) < 0; i++ {
+		p.hosts[i] = p.hosts[i+1]
+	}
+	p.hosts[i], p.changed[h.Sheet], p.to[u] = after, after, h.Sheet
+}
+
+// countLeftOut counts the VMs without a host.
+func (p *packing) countLeftOut() (n int) {
+	for _, u := range p.units {
+		if p.to[u] == nil {
+			n += len(u.vms)
+		}
+	}
+	return n
+}
+
+// countPlaceable counts those of them that may leave their hosts.
+func (p *packing) countPlaceable() (n int) {
+	for _, u := range p.units {
+		if p.to[u] == nil && u.stays == "" {
+			n += len(u.vms)
+		}
+	}
+	return n
+}
+
+// Move says where a VM would go. If To is empty, Why says why it has no place.
+type Move struct {
+	VM       planner.VMID
+	Name     string
+	To       planner.HostID
+	HostName string
+	Why      string
+	// IsBound says of a VM without a place that no amount of room would help: a rule or a device keeps it.
+	IsBound bool
+	// Note says which rule a drain gives up for this move; empty: none.
+	Note string
+}
+
+// listMoves returns the moves of the units that isWanted chooses, and what the first without a host lacks.
+func (p *packing) listMoves(isWanted func(*unit) bool) (moves []Move, lacks string) {
+	for _, u := range p.units {
+		if !isWanted(u) {
+			continue
+		}
+		var move Move
+		if to := p.to[u]; to != nil {
+			move.To, move.HostName = to.ID, to.Name
+		} else {
+			why := p.findObstacle(u)
+			move.Why, move.IsBound, lacks = why.text, why.isBound, cmp.Or(lacks, why.lacks)
+		}
+		for _, n := range u.needs {
+			move.VM, move.Name = n.VM, n.Name
+			moves = append(moves, move)
+		}
+	}
+	return moves, lacks
+}
+
+func compareTrueFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
+}

@@ -1,0 +1,32 @@
+package room
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"headroom/planner"
+)
+
+// PlanDrain says where the VMs of a host would go, and what to expect if it is away for some time.
+// That host must have told its profiles. whyRefused has the last word on each move; empty: it may go.
+//
+// Deprecated: use [Cluster.PackDrain] with [Cluster.WithComparer].
+func (c *Cluster) PlanDrain(id planner.HostID, lasts time.Duration, whyRefused func(planner.VMID, planner.HostID) string) (plan DrainPlan) {
+	var sheets []*Sheet
+	for _, h := range c.hosts {
+		sheet := *h.Sheet
+		sheet.VMs = slices.Clone(sheet.VMs)
+		for i := range sheet.VMs {
+			sheet.VMs[i].DrainStays = cmp.Or(sheet.VMs[i].DrainStays, sheet.VMs[i].Stays)
+		}
+		sheets = append(sheets, &sheet)
+	}
+	compare := func(questions []Question) (answers []string) {
+		for _, q := range questions {
+			answers = append(answers, whyRefused(q.VM.Need.VM, q.Host))
+		}
+		return answers
+	}
+	return NewCluster(sheets, c.speed, c.policy, c.now).WithComparer(compare).PackDrain(DrainRequest{Host: id, Lasts: lasts})
+}

@@ -1,0 +1,112 @@
+package room
+
+import (
+	"cmp"
+	"slices"
+
+	"headroom/planner"
+)
+
+// How many units a search puts on a host before it gives up. A large cluster has many more losses to
+// work out, and its first try has more hosts to choose from.
+const (
+	searchSteps      = 4000
+	largeSearchSteps = 100
+)
+
+// search looks for a packing of all units, depth first.
+type search struct {
+	*packing
+	units []*unit
+	// takers has for each unit the places in packing.hosts of those that would take it alone.
+	takers map[*unit][]int
+	steps  int // that are left
+}
+
+// searchPacking returns a packing of all units that any host would take alone; nil: it has found none. p has
+// no units yet, and stays so.
+func (p *packing) searchPacking(units []*unit) *packing {
+	s := search{packing: p.restart(), takers: map[*unit][]int{}, steps: searchSteps}
+	if len(p.hosts) > smallCluster {
+		s.steps = largeSearchSteps
+	}
+	for _, u := range units {
+		for _, h := range p.listTakers(u, smallCluster) {
+			s.takers[u] = append(s.takers[u], slices.Index(p.hosts, h))
+		}
+		if len(s.takers[u]) > 0 {
+			s.units = append(s.units, u)
+		}
+	}
+	slices.SortStableFunc(s.units, func(a, b *unit) int {
+		return cmp.Or(cmp.Compare(len(s.takers[a]), len(s.takers[b])), cmp.Compare(b.sumMemory(), a.sumMemory()))
+	})
+	if !s.placeAll(s.units) {
+		return nil
+	}
+	out := p.restart()
+	out.units = units
+	for _, u := range s.units {
+		out.placeUnit(u, out.hosts[slices.IndexFunc(out.hosts, func(h *host) bool { return h.Sheet == s.to[u] })])
+	}
+	return out
+}
+
+// placeAll puts the units on hosts, or leaves the hosts as they were.
+func (s *search) placeAll(units []*unit) bool {
+	if len(units) == 0 {
+		return true
+	}
+	if !s.hasMemoryFor(units) {
+		return false
+	}
+	u := units[0]
+	for _, i := range s.sortTakers(u) {
+		before := s.hosts[i]
+		if s.checkHost(u, before) != "" {
+			continue
+		}
+		if s.steps--; s.steps < 0 {
+			return false
+		}
+		s.hosts[i], s.to[u] = before.withVMs(&u.demand, u.needs...), before.Sheet
+		if s.placeAll(units[1:]) {
+			return true
+		}
+		s.hosts[i] = before
+	}
+	return false
+}
+
+// sortTakers returns the hosts for a unit in the order in which they are tried: that of its earlier plan, and
+// then the tightest.
+func (s *search) sortTakers(u *unit) []int {
+	return slices.SortedStableFunc(slices.Values(s.takers[u]), func(i, k int) int {
+		a, b := s.hosts[i], s.hosts[k]
+		return cmp.Or(compareTrueFirst(a.ID == u.planned, b.ID == u.planned), compareTrueFirst(a.Absence == nil, b.Absence == nil),
+			cmp.Compare(a.free[0], b.free[0]))
+	})
+}
+
+// hasMemoryFor says whether the ordinary memory that is free on all hosts could be enough for some units. What
+// is too little for the smallest does not count.
+func (s *search) hasMemoryFor(units []*unit) bool {
+	var needed, smallest planner.MiB
+	for i, u := range units {
+		var own planner.MiB
+		for _, n := range u.needs {
+			if n.HugePageKiB == 0 {
+				own += n.Memory
+			}
+		}
+		if needed += own; i == 0 || own < smallest {
+			smallest = own
+		}
+	}
+	for i := 0; i < len(s.hosts) && needed > 0; i++ {
+		if free := s.hosts[i].free[0]; free >= smallest {
+			needed -= free
+		}
+	}
+	return needed <= 1e-6
+}

@@ -1,0 +1,82 @@
+package room
+
+import (
+	"slices"
+	"sort"
+
+	"headroom/planner"
+	"headroom/planner/internal/risk"
+)
+
+// spareRoom counts how many more VMs of each class fit on hosts for a week.
+type spareRoom struct {
+	classes []planner.SlotClass
+	rows    [][]risk.Demand // for each class, the demand of one new VM, of two, and so on
+	byHost  map[*Sheet][]int
+	total   []int
+}
+
+func newSpareRoom(c *Cluster, open []*host) *spareRoom {
+	s := &spareRoom{classes: c.policy.SlotClasses, byHost: map[*Sheet][]int{}, total: make([]int, len(c.policy.SlotClasses))}
+	examples, mostFree := c.CollectExamples(), planner.MiB(0)
+	for _, h := range open {
+		mostFree = max(mostFree, h.free[0])
+	}
+	for _, class := range s.classes {
+		demands := examples.expectDemands(float64(class.VCPU))
+		row := make([]risk.Demand, countByMemory(mostFree, class))
+		for n := range row {
+			if n > 0 {
+				row[n] = sumDemands(&row[n-1])
+			}
+			addNth(&row[n], demands, n)
+		}
+		s.rows = append(s.rows, row)
+	}
+	for _, h := range open {
+		for class := range s.classes {
+			n := s.countFitting(h, class, planner.MaxSlots)
+			s.byHost[h.Sheet], s.total[class] = append(s.byHost[h.Sheet], n), s.total[class]+n
+		}
+	}
+	return s
+}
+
+func countByMemory(free planner.MiB, class planner.SlotClass) int {
+	return int(min(planner.MaxSlots, max(0, free/class.Memory+1e-9)))
+}
+
+func (s *spareRoom) countFitting(h *host, class, most int) int {
+	isShort := func(i int) bool {
+		_, short := findShortage(&h.load, &s.rows[class][i])
+		return short
+	}
+	if most = min(most, countByMemory(h.free[0], s.classes[class])); most == 0 || !isShort(most-1) {
+		return most
+	}
+	return sort.Search(most-1, isShort)
+}
+
+// lowerTo lowers the counts to the room that is left after a loss. That is how many VMs may be
+// added, wherever they start: those on the lost hosts need the same room as the others.
+func (s *spareRoom) lowerTo(counts *[]int, fits bool, lost []*host, p *packing) {
+	if *counts == nil {
+		*counts = slices.Clone(s.total)
+	}
+	for class, left := range s.total {
+		if !fits || (*counts)[class] == 0 {
+			(*counts)[class] = 0
+			continue
+		}
+		for _, h := range lost {
+			if h.Closed == "" {
+				left -= s.byHost[h.Sheet][class]
+			}
+		}
+		for sheet, h := range p.changed {
+			before := s.byHost[sheet][class]
+			left -= before - s.countFitting(h, class, before)
+		}
+		(*counts)[class] = min((*counts)[class], left)
+	}
+}

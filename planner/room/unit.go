@@ -1,0 +1,109 @@
+package room
+
+import (
+	"cmp"
+	"slices"
+
+	"headroom/planner"
+	"headroom/planner/internal/risk"
+)
+
+// unit is VMs that need another host, and go there together.
+type unit struct {
+	vms    []*VM
+	needs  []*planner.Need // those of vms
+	from   *host           // nil: it is a new VM
+	demand risk.Demand
+	peaks  risk.Limits // of demand
+	size   float64     // the larger of its shares of its host's memory and cores
+	stays  string      // why it cannot leave; empty: it can
+
+	// fill is the share of a limit up to which it may fill a host now, as in a drain. With 0 the host must
+	// have room for it during the whole week, as after a loss.
+	fill float64
+	// mayShare lets it run beside VMs that anti-affinity keeps apart from it, if it finds no other host.
+	mayShare bool
+	// companion is a VM on another host that it must stay with; nil: there is none.
+	companion *planner.Need
+	// planned is where an earlier plan has sent it. It goes there if it can, and else to its home.
+	planned, home planner.HostID
+	// turn is when it chooses. If the room is not enough for all, the earlier drain gets it.
+	turn turn
+}
+
+// turn says whether a unit is of the question at hand, or of a drain that was ordered before or after.
+type turn int
+
+const (
+	turnBefore turn = iota - 1
+	turnOwn
+	turnAfter
+)
+
+// newUnit returns the unit of one VM of the host, which must have a profile.
+func (h *host) newUnit(vm *VM) *unit {
+	u := &unit{vms: []*VM{vm}, needs: []*planner.Need{&vm.Need}, from: h, demand: h.demandOf(vm.Need.Profile), home: vm.Home}
+	u.measure()
+	return u
+}
+
+// measure works out peaks and size.
+func (u *unit) measure() {
+	for r := range u.peaks {
+		u.peaks[r] = peakOf(&u.demand[r])
+	}
+	u.size = max(float64(u.sumMemory()/max(1, u.from.Memory)), u.peaks[risk.CPU]/u.from.load.Limits[risk.CPU])
+}
+
+func (u *unit) sumMemory() (sum planner.MiB) {
+	for _, n := range u.needs {
+		sum += n.Memory
+	}
+	return sum
+}
+
+func (u *unit) staysWith(other *planner.Need) bool {
+	return slices.ContainsFunc(u.needs, func(n *planner.Need) bool {
+		return len(n.Affinity)+len(other.Affinity) > 0 && n.StaysWith(other)
+	})
+}
+
+// joinByAffinity returns the units with those joined that must stay together. It changes none of them.
+func joinByAffinity(units []*unit) (out []*unit) {
+	for _, u := range units {
+		out = slices.DeleteFunc(out, func(other *unit) bool {
+			if !slices.ContainsFunc(other.needs, u.staysWith) {
+				return false
+			}
+			u = other.joinWith(u)
+			return true
+		})
+		out = append(out, u)
+	}
+	return out
+}
+
+func (u *unit) joinWith(other *unit) *unit {
+	both := *u
+	both.vms, both.needs = slices.Concat(u.vms, other.vms), slices.Concat(u.needs, other.needs)
+	both.demand = sumDemands(&u.demand, &other.demand)
+	both.stays, both.companion = cmp.Or(u.stays, other.stays), cmp.Or(u.companion, other.companion)
+	both.fill = max(u.fill, other.fill)
+	if u.planned != other.planned { // the earlier plan has separated them
+		both.planned = ""
+	}
+	both.measure()
+	return &both
+}
+
+// listLostUnits returns all VMs of a host as they need another one after its loss.
+func (c *Cluster) listLostUnits(h *host) (out []*unit) {
+	for i := range h.VMs {
+		if vm := &h.VMs[i]; !c.isExpected[vm.Need.VM] && vm.Need.Profile != nil {
+			u := h.newUnit(vm)
+			u.stays = vm.Stays
+			out = append(out, u)
+		}
+	}
+	return joinByAffinity(out)
+}

@@ -1,0 +1,81 @@
+package room
+
+import (
+	"slices"
+	"time"
+
+	"headroom/planner"
+	"headroom/planner/internal/risk"
+	"headroom/predict"
+)
+
+// Window is what to expect on the hosts that get VMs, while the drained one is away.
+type Window struct {
+	From time.Time
+	// Contention is what the VMs add.
+	Contention planner.CoreSeconds
+	PeakShare  float64 // of the fullest host
+}
+
+const stepsOfFar = int(predict.NextDayStep / risk.PastStep)
+
+// comingDemand is the demand in the step-th five minutes from now: that of a week ago, or the
+// forecast if that is higher.
+func comingDemand(s *risk.Series, step int) float64 {
+	if len(s.Ahead) == 0 {
+		return 0
+	}
+	v := s.Past[step]
+	if far := step / stepsOfFar; far < risk.FarSteps {
+		v = max(v, s.Ahead[risk.FirstFar+far])
+	}
+	if step == 0 {
+		v = max(v, s.Ahead[risk.Present], s.Ahead[risk.Near])
+	}
+	return float64(v)
+}
+
+// comingLoad returns what a host lacks in that step, in cores, and how full it is.
+func comingLoad(h *risk.Host, step int) (lack, share float64) {
+	for r, limit := range h.Limits {
+		if limit > 0 {
+			own := comingDemand(&h.Demand[r], step) / limit
+			lack, share = lack+max(0, own-1)*h.Limits[risk.CPU], max(share, own)
+		}
+	}
+	return lack, share
+}
+
+// calmerBy is how much lower the peak of a later time must be, so that it is worth the wait.
+const calmerBy = 0.05
+
+// findWindows returns the time that begins after a delay, and the best one.
+func (p *packing) findWindows(delay, lasts time.Duration) (asked, best Window) {
+	var lacks, shares [risk.PastSteps]float64
+	for _, before := range p.Cluster.hosts {
+		after := p.changed[before.Sheet]
+		for step := 0; after != nil && step < risk.PastSteps; step++ {
+			was, _ := comingLoad(&before.load, step)
+			lack, share := comingLoad(&after.load, step)
+			lacks[step], shares[step] = lacks[step]+lack-was, max(shares[step], share)
+		}
+	}
+	_, steps := stepsBetween(p.now, p.now, p.now.Add(max(lasts, risk.PastStep)), risk.PastStep, risk.PastSteps)
+	for first := 0; first+steps <= risk.PastSteps; first++ {
+		w := Window{From: p.now.Add(time.Duration(first) * risk.PastStep), PeakShare: slices.Max(shares[first : first+steps])}
+		for _, lack := range lacks[first : first+steps] {
+			w.Contention += planner.CoreSeconds(lack * risk.PastStep.Seconds())
+		}
+		if first == 0 {
+			best = w
+		}
+		if first <= int(delay/risk.PastStep) { // beyond the week its last time stands for it
+			asked = w
+		}
+		if gain := best.Contention - w.Contention; gain > p.policy.Price() || gain >= 0 && w.PeakShare < best.PeakShare-calmerBy {
+			best = w
+		}
+	}
+	asked.From = p.now.Add(delay)
+	return asked, best
+}
