@@ -157,7 +157,9 @@ func New(o Options) (*Agent, error) {
 		return nil, err
 	}
 	a.isManaged = a.driver.Traits().IsManaged
-	a.rooms = rooms.New(a.roomOptions())
+	if a.rooms, err = rooms.New(a.roomOptions()); err != nil {
+		return nil, err
+	}
 	a.source = socket.New(a.socketOptions())
 	return a, nil
 }
@@ -301,6 +303,7 @@ func (a *Agent) clusterOptions() peers.Options {
 		CompareDisks:    func(ctx context.Context, need planner.Need) []string { return a.driver.CompareDisks(ctx, need) },
 		CompareHardware: func(ctx context.Context, need planner.Need) []string { return a.driver.CompareHardware(ctx, need) },
 		Processor:       a.processor, HasProcessorOf: a.hasProcessorOf,
+		HasLeft:        func(id planner.HostID) bool { return a.rooms.HasLeft(id) },
 		ReceiveMessage: func(from negotiate.HostID, body []byte) error { return a.driver.Receive(from, body) },
 		Read:           func(ctx context.Context, target string) api.Reply { return a.source.Read(ctx, target) },
 		Models:         a.models,

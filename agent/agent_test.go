@@ -84,7 +84,7 @@ func TestMigrationIsLoggedOnce(t *testing.T) {
 // minute, and not after ten like one that has other hardware.
 func TestSlowHostIsAskedAgainSoon(t *testing.T) {
 	inFleet(t, 2, "auto", func(f *fleet) {
-		slow := &f.hosts[1].faults.slowOnce
+		slow := &f.hosts[1].faults.isSlow
 		slow.Store(true)
 		pinned := platform.Domain{ID: "id-db", Name: "db", PID: 1, VCPUs: 1, MemoryMiB: 256, MaxMemoryMiB: 256}
 		pinned.Metadata.Pin = "h0"
@@ -92,7 +92,8 @@ func TestSlowHostIsAskedAgainSoon(t *testing.T) {
 			f.t.Fatal(err)
 		}
 		web := f.addVM(0, "web", constantDemand(0.96))
-		f.waitUntil(5*time.Minute, "the other host is asked", func() bool { return !slow.Load() }, web)
+		f.waitUntil(5*time.Minute, "the other host is asked", func() bool { return len(latest(f.hosts[1].Offers, 1)) > 0 }, web)
+		slow.Store(false)
 		f.runFor(30*time.Second, web)
 		if at := f.runnersOf(web); at != "h0" {
 			f.t.Fatalf("web runs on %s, whose hardware was not compared", at)

@@ -199,7 +199,7 @@ type faults struct {
 	host, sampler error // guarded by mu
 
 	inventories atomic.Int32 // so far: each asks for the host's status once
-	slowOnce    atomic.Bool  // the next comparison of hardware does not end in time
+	isSlow      atomic.Bool  // comparisons of hardware do not end in time
 }
 
 func (f *faults) set(host, sampler error) {
@@ -221,7 +221,7 @@ type faultyDriver struct {
 }
 
 func (d faultyDriver) CompareHardware(ctx context.Context, machine string, h platform.Hardware) []string {
-	if d.faults.slowOnce.Swap(false) {
+	if d.faults.isSlow.Load() {
 		<-ctx.Done()
 		return []string{ctx.Err().Error()}
 	}

@@ -158,6 +158,9 @@ func (a *Agent) raiseAlarm(vm, text string) {
 // more, it raises an alarm.
 func (a *Agent) endArrival(u migration.Update) {
 	arrived := u.State == string(negotiate.DestOwned)
+	if need, ok := a.cluster.NeedOfArrival(u.VM, u.Peer); ok && arrived {
+		a.rooms.NoteArrival(&need)
+	}
 	if alarm := a.cluster.NoteArrival(u.Peer, u.VM, u.Attempt, arrived); alarm != "" {
 		a.log.Error("arrivals fail", "detail", alarm)
 		a.raiseAlarm(string(u.VM), alarm)

@@ -1,18 +1,22 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/driver"
 	"headroom/agent/internal/rooms"
 	"headroom/agent/internal/rules"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
 	"headroom/agent/records"
 	"headroom/agent/vms"
+	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -23,16 +27,50 @@ func (a *Agent) roomOptions() rooms.Options {
 		Migrations: a.migrations, Audit: records.Audit{Store: a.opts.Store}, Events: a.events, Logger: a.log, Policy: a.policy,
 		Round: a.config().Planner.Round.Duration, ReadDefinition: a.readDefinition,
 		Host:        func() planner.Host { return a.addMigrationsAndOrders(a.view.Load().Host, a.driver.Snapshot()) },
-		AwaitLeases: a.driver.AwaitLeases,
+		AwaitLeases: a.driver.AwaitLeases, Journal: a.opts.Journal, Alarm: a.raiseAlarm, AsDrained: a.asDrained,
+		OtherGuests: func() []platform.OtherGuest { return a.view.Load().OtherGuests },
+		State: func() planner.State {
+			state := a.view.Load().Planner
+			state.Answers = a.orders.Answers(time.Now())
+			return state
+		},
+		CompareDefinition: func(ctx context.Context, need planner.Need) (problems, missingDisks []string) {
+			if d, ok := a.driver.(driver.DefinitionComparer); ok {
+				return d.CompareDefinition(ctx, need)
+			}
+			return nil, nil
+		},
+		WasRevoked: func(id planner.HostID) bool {
+			m, ok := a.opts.Mesh.(*mesh.Mesh)
+			return ok && m.WasRevoked(mesh.HostID(id))
+		},
 		StartMigration: func(ctx context.Context, vm planner.VM, to planner.HostID) error {
 			return a.startMigration(ctx, vm, []planner.HostID{to}, a.predictMove(&vm, to), "")
 		},
 	}
 }
 
+// asDrained returns a host with the restraints that its VMs have in a drain: see addRestraints.
+func (a *Agent) asDrained(host planner.Host) planner.Host {
+	host.VMs = slices.Clone(host.VMs)
+	list := a.view.Load().VMs
+	for k := range list {
+		dom := &list[k].Domain
+		if dom.Held+dom.AdviseOnly == "" {
+			continue
+		}
+		for i := range host.VMs {
+			if vm := &host.VMs[i]; string(vm.ID) == dom.ID {
+				vm.Unmovable, vm.Busy = cmp.Or(vm.Unmovable, dom.AdviseOnly), strings.TrimPrefix(vm.Busy, dom.Held)
+			}
+		}
+	}
+	return host
+}
+
 // addPresentState adds to a host what changes between two rounds of the loop.
 func (a *Agent) addPresentState(host planner.Host, now migration.Snapshot) planner.Host {
-	return room.WithHolds(a.addMigrationsAndOrders(host, now), a.holds.List(), time.Now())
+	return room.WithHolds(a.addMigrationsAndOrders(host, now), a.rooms.ListHolds(), time.Now())
 }
 
 // readDefinition returns a VM that does not run yet, by its XML and more rules. Both may be empty.

@@ -56,7 +56,7 @@ func (a *Agent) addMigrationsAndOrders(host planner.Host, now migration.Snapshot
 	}
 	host.Outgoing = now.Outgoing
 	host.VMs = markUnconfirmed(host.VMs, now.Unconfirmed, a.cluster.HostName)
-	return host
+	return a.rooms.Complete(host)
 }
 
 // markUnconfirmed returns the VMs with a note of those that cannot move yet, because another

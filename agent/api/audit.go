@@ -49,6 +49,7 @@ var orderNames = map[string]string{
 	"POST /vms/{vm}/migrate": "migrate", "POST /vms/{vm}/override": "override",
 	"POST /images/delete": "delete-image", "POST /vms/{vm}/rules": "change-rules",
 	"POST /place": "place", "POST /reservations": "reserve", "DELETE /reservations/{id}": "release", "POST /drain/return": "return",
+	"POST /farewell": "leave",
 }
 
 func addAuditRoutes(mux *http.ServeMux, s AuditSource) {

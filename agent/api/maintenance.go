@@ -2,26 +2,50 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
 	"time"
 )
 
+// MaintenanceSource knows all options of a drain, and lets the host leave its cluster. A RoomSource may also be
+// a MaintenanceSource.
+type MaintenanceSource interface {
+	// PreviewDrain says what an order to drain this host would do.
+	PreviewDrain(ctx context.Context, r DrainRequest) (DrainPlan, error)
+	// SayFarewell tells the other hosts that this one leaves the cluster for good.
+	SayFarewell(ctx context.Context) (Farewell, error)
+}
+
+// Farewell says which hosts have not heard that this one leaves the cluster for good. They go on to name it as silent.
+type Farewell struct {
+	Silent []SilentHost `json:"silent"`
+}
+
 // DrainPlan says what a drain of this host would do.
 type DrainPlan struct {
-	// Fits is true if all VMs can leave.
+	// Fits is true if all VMs can leave, and no other guest runs.
 	Fits  bool        `json:"fits"`
 	Moves []DrainMove `json:"moves"`
 	// TakesS is how long it takes until those that can have left.
 	TakesS float64 `json:"takes_s"`
 	// Frozen are the reasons why no VM would leave at the moment.
 	Frozen []string `json:"frozen"`
-	// Now and Best are times of ForS seconds without this host: from now on, and the best within a week.
+	// Now and Best are times of ForS seconds without this host: from the drain's beginning on, and the best within a week.
 	ForS   float64      `json:"for_s"`
 	Now    DrainWindow  `json:"now"`
 	Best   DrainWindow  `json:"best"`
 	Silent []SilentHost `json:"silent"`
+	// Forced says that this is the plan of a forced drain. Else MoreWithForce counts the VMs that only that would move.
+	Forced        bool `json:"forced,omitempty"`
+	MoreWithForce int  `json:"more_with_force,omitempty"`
+	// During names the other hosts that are drained meanwhile.
+	During []string `json:"during,omitempty"`
+	// Others are the guests that a drain does not move; nil: there are none.
+	Others *OtherGuests `json:"others,omitempty"`
+	// Notes say what the answer takes for granted.
+	Notes []string `json:"notes,omitempty"`
 }
 
 // DrainMove says where a VM would go, or why it would stay.
@@ -31,6 +55,8 @@ type DrainMove struct {
 	To     string   `json:"to,omitempty"`
 	CopyS  *float64 `json:"copy_s"`
 	Reason string   `json:"reason,omitempty"`
+	// Note says what the move costs beside its copy, such as a rule that does not hold meanwhile.
+	Note string `json:"note,omitempty"`
 }
 
 // DrainWindow is what to expect on the hosts that get the VMs.
@@ -58,7 +84,7 @@ const (
 	ReturnStays   ReturnState = "stays"
 )
 
-// ReturningVM is a VM that left in the last drain. Host is where it went.
+// ReturningVM is a VM that has left in a drain. Host is where it runs meanwhile.
 type ReturningVM struct {
 	VM     string      `json:"vm"`
 	Name   string      `json:"name"`
@@ -68,12 +94,27 @@ type ReturningVM struct {
 }
 
 func addMaintenanceRoutes(mux *http.ServeMux, s RoomSource) {
+	whole, isWhole := s.(MaintenanceSource)
+	if isWhole {
+		handle(mux, "POST /farewell", func(r *http.Request) (any, error) { return whole.SayFarewell(r.Context()) })
+	}
 	handle(mux, "GET /drain/plan", func(r *http.Request) (any, error) {
 		lasts, err := parseSeconds(r, "for_s", time.Hour)
 		if err != nil {
 			return nil, err
 		}
-		return s.PlanDrain(r.Context(), lasts, r.URL.Query().Get("with_disks") == "true")
+		q := r.URL.Query()
+		order := DrainRequest{ForS: lasts.Seconds(), WithDisks: q.Get("with_disks") == "true", Force: q.Get("force") == "true"}
+		if text := q.Get("empty_by"); text != "" {
+			order.EmptyBy = new(time.Time)
+			if *order.EmptyBy, err = time.Parse(time.RFC3339, text); err != nil {
+				return nil, fmt.Errorf("%w: empty_by %.40q: give a time such as 2027-01-31T22:00:00Z", ErrInvalid, text)
+			}
+		}
+		if !isWhole || lasts <= 0 {
+			return s.PlanDrain(r.Context(), lasts, order.WithDisks)
+		}
+		return whole.PreviewDrain(r.Context(), order)
 	})
 	handle(mux, "GET /drain/return", func(*http.Request) (any, error) { return s.Return(), nil })
 	handle(mux, "POST /drain/return", func(*http.Request) (any, error) { return s.BeginReturn() })
@@ -81,8 +122,27 @@ func addMaintenanceRoutes(mux *http.ServeMux, s RoomSource) {
 
 // PlanDrain says what a drain of the host would do, if the host is away for the time lasts.
 func (c *Client) PlanDrain(ctx context.Context, lasts time.Duration, withDisks bool) (DrainPlan, error) {
-	return askRoom[DrainPlan](ctx, c, "/drain/plan",
-		url.Values{"for_s": {strconv.FormatFloat(lasts.Seconds(), 'f', -1, 64)}, "with_disks": {strconv.FormatBool(withDisks)}})
+	return c.PreviewDrain(ctx, DrainRequest{ForS: lasts.Seconds(), WithDisks: withDisks})
+}
+
+// PreviewDrain says what an order to drain the host would do.
+func (c *Client) PreviewDrain(ctx context.Context, r DrainRequest) (DrainPlan, error) {
+	q := url.Values{"with_disks": {strconv.FormatBool(r.WithDisks)}}
+	if r.ForS != 0 {
+		q.Set("for_s", strconv.FormatFloat(r.ForS, 'f', -1, 64))
+	}
+	if r.Force {
+		q.Set("force", "true")
+	}
+	if r.EmptyBy != nil {
+		q.Set("empty_by", r.EmptyBy.Format(time.RFC3339))
+	}
+	return askRoom[DrainPlan](ctx, c, "/drain/plan", q)
+}
+
+// SayFarewell orders the host to tell the others that it leaves the cluster for good.
+func (c *Client) SayFarewell(ctx context.Context) (Farewell, error) {
+	return sendOrder[Farewell](ctx, c, http.MethodPost, "/farewell", nil)
 }
 
 // BeginReturn orders the host to ask for the VMs that left in its last drain.

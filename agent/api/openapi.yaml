@@ -284,6 +284,8 @@ paths:
       parameters:
         - {name: for_s, in: query, description: how long the host is away, schema: {type: number, maximum: 604800, default: 3600}}
         - {name: with_disks, in: query, schema: {type: boolean}}
+        - {name: force, in: query, schema: {type: boolean}}
+        - {name: empty_by, in: query, description: the time of a planned drain, schema: {type: string, format: date-time}}
       responses:
         '200':
           description: OK
@@ -293,19 +295,27 @@ paths:
   /v1/drain/return:
     get:
       operationId: returnState
-      summary: 'How far the VMs have come back that left in the last drain'
+      summary: 'How far the VMs have come back that left in a drain'
       responses:
         '200':
           description: OK
           content: {application/json: {schema: {$ref: '#/components/schemas/Return'}}}
     post:
       operationId: return
-      summary: 'Ask for the VMs that left in the last drain'
+      summary: 'Ask for the VMs that left in a drain'
       responses:
         '200':
           description: OK
           content: {application/json: {schema: {$ref: '#/components/schemas/Return'}}}
         '409': {$ref: '#/components/responses/Error'}
+  /v1/farewell:
+    post:
+      operationId: farewell
+      summary: 'Tell the other hosts that this one leaves the cluster for good'
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Farewell'}}}
   /v1/place:
     get:
       operationId: findPlace
@@ -315,6 +325,7 @@ paths:
         - {name: count, in: query, schema: {type: integer}}
         - {name: vcpus, in: query, schema: {type: integer}}
         - {name: memory_mib, in: query, schema: {type: number}}
+        - {name: all_hosts, in: query, schema: {type: boolean}}
         - {name: like, in: query, schema: {type: string}}
       responses:
         '200':
@@ -1090,6 +1101,10 @@ components:
         note: {type: string}
         empty_by: {type: string, format: date-time, description: of a drain that is planned and has not begun}
         begins_at: {type: string, format: date-time}
+        due: {type: string, format: date-time, description: when a planned drain that has begun is to have ended}
+        forced: {type: boolean}
+        for_s: {type: number}
+        warning: {type: string, description: 'why a planned drain is not expected to empty the host; only in the answer to its order'}
         others: {$ref: "#/components/schemas/OtherGuests"}
     OtherGuests:
       type: object
@@ -1112,6 +1127,13 @@ components:
         reason: {type: string}
         with_disks: {type: boolean, description: let VMs take along the disks that only this host has}
         empty_by: {type: string, format: date-time, description: the drain begins only in time for this}
+        force: {type: boolean, description: 'fill other hosts to their limit, and suspend anti-affinity until the VMs return'}
+        for_s: {type: number, maximum: 604800, description: how long the host is expected to be away}
+    Farewell:
+      type: object
+      required: [silent]
+      properties:
+        silent: {type: array, items: {$ref: '#/components/schemas/SilentHost'}, description: the hosts that have not heard it}
     SilentHost:
       type: object
       required: [host, problem]
@@ -1129,6 +1151,7 @@ components:
         like: {type: string, description: 'a running VM with the same size, networks, pools and demand'}
         xml: {type: string, description: 'the definition of the domain; the other fields overrule it'}
         rules: {type: array, items: {$ref: '#/components/schemas/Rule'}}
+        all_hosts: {type: boolean, description: refuse the question while a host is silent}
         reserve_s: {type: number, description: 'for how long the slots are held, 3600 at most; 0: none is held'}
     Placements:
       type: object
@@ -1139,6 +1162,7 @@ components:
         examples: {type: integer, description: 'how many VMs stood for a new one; 0: it was taken to keep all its virtual CPUs busy'}
         vms: {type: array, items: {$ref: '#/components/schemas/Placement'}}
         silent: {type: array, items: {$ref: '#/components/schemas/SilentHost'}}
+        notes: {type: array, items: {type: string}, description: what the answer takes for granted}
     Placement:
       type: object
       required: [name, best, runners_up, refused, held_until]
@@ -1181,7 +1205,7 @@ components:
       required: [name, kind, host, cores, memory_mib, from, until, ordered_on]
       properties:
         name: {type: string}
-        kind: {type: string, description: 'slot (for a new VM), host or vm'}
+        kind: {type: string, description: 'slot (for a new VM), host, vm, or drain (for a VM that a drain is going to send)'}
         host: {type: string}
         vm: {type: string}
         cores: {type: number}
@@ -1208,6 +1232,8 @@ components:
         more: {type: array, items: {$ref: '#/components/schemas/MoreVMs'}}
         young_vms: {type: integer, description: 'VMs that were measured for less than a week'}
         silent: {type: array, items: {$ref: '#/components/schemas/SilentHost'}}
+        other_guests: {type: integer, description: 'containers and unseen VMs, for which no place is sought'}
+        notes: {type: array, items: {type: string}, description: what the answer takes for granted}
     Loss:
       type: object
       required: [name, fits, vms, scarcest, share, homeless]
@@ -1216,8 +1242,17 @@ components:
         fits: {type: boolean}
         vms: {type: integer}
         scarcest: {type: string, description: 'what runs out first: cpu, memory, disk, network, rules or hosts'}
-        share: {type: number, nullable: true, description: 'how much of that resource the VMs need at most, of what the other hosts have together'}
+        share: {type: number, nullable: true, description: 'how much of that resource the VMs need for 99 % of the time, of what the other hosts have together'}
         homeless: {type: array, items: {$ref: '#/components/schemas/HomelessVM'}}
+        during: {type: array, items: {type: string}, description: the other hosts that are drained at the worst time of the week}
+        drain: {$ref: '#/components/schemas/DrainVerdict'}
+    DrainVerdict:
+      type: object
+      description: what a drain of the host would do now; missing for a zone, and with more than 64 hosts
+      required: [empties, staying]
+      properties:
+        empties: {type: boolean}
+        staying: {type: array, items: {$ref: '#/components/schemas/HomelessVM'}}
     HomelessVM:
       type: object
       required: [vm, name, reason]
@@ -1225,6 +1260,7 @@ components:
         vm: {type: string}
         name: {type: string}
         reason: {type: string}
+        is_bound: {type: boolean, description: no amount of room would help}
     MoreVMs:
       type: object
       required: [class, vcpu, memory_mib, without_host, without_zone]
@@ -1238,7 +1274,7 @@ components:
       type: object
       required: [fits, moves, takes_s, frozen, for_s, now, best, silent]
       properties:
-        fits: {type: boolean, description: 'all VMs can leave'}
+        fits: {type: boolean, description: 'all VMs can leave, and no other guest runs'}
         moves: {type: array, items: {$ref: '#/components/schemas/DrainMove'}}
         takes_s: {type: number}
         frozen: {type: array, items: {type: string}, description: 'why no VM would leave at the moment'}
@@ -1246,6 +1282,11 @@ components:
         now: {$ref: '#/components/schemas/DrainWindow'}
         best: {$ref: '#/components/schemas/DrainWindow'}
         silent: {type: array, items: {$ref: '#/components/schemas/SilentHost'}}
+        forced: {type: boolean}
+        more_with_force: {type: integer, description: how many VMs only a forced drain would move}
+        during: {type: array, items: {type: string}, description: the other hosts that are drained meanwhile}
+        others: {$ref: '#/components/schemas/OtherGuests'}
+        notes: {type: array, items: {type: string}, description: what the answer takes for granted}
     DrainMove:
       type: object
       required: [vm, name, copy_s]
@@ -1255,6 +1296,7 @@ components:
         to: {type: string}
         copy_s: {type: number, nullable: true}
         reason: {type: string, description: 'why it would stay'}
+        note: {type: string, description: 'what the move costs beside its copy'}
     DrainWindow:
       type: object
       required: [from, contention_core_seconds, peak_share]

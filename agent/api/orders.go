@@ -40,6 +40,13 @@ type Drain struct {
 	// EmptyBy and BeginsAt are the times of a drain that is planned and has not begun.
 	EmptyBy  *time.Time `json:"empty_by,omitempty"`
 	BeginsAt *time.Time `json:"begins_at,omitempty"`
+	// Due is when a planned drain that has begun is to have ended.
+	Due *time.Time `json:"due,omitempty"`
+	// Forced and ForS are as in the DrainRequest.
+	Forced bool    `json:"forced,omitempty"`
+	ForS   float64 `json:"for_s,omitempty"`
+	// Warning says why a planned drain is not expected to empty the host. Only the answer to its order has it.
+	Warning string `json:"warning,omitempty"`
 	// Others are the guests that a drain does not move; nil: there are none.
 	Others *OtherGuests `json:"others,omitempty"`
 }
@@ -72,6 +79,11 @@ type DrainRequest struct {
 	WithDisks bool `json:"with_disks,omitempty"`
 	// EmptyBy lets the drain begin only in time for that; null: it begins now.
 	EmptyBy *time.Time `json:"empty_by,omitempty"`
+	// Force lets the drain fill other hosts to their limit, and suspends anti-affinity until the VMs return.
+	Force bool `json:"force,omitempty"`
+	// ForS is how long the host is expected to be away. With 0 it plans for an hour, and the others do not
+	// count on its return.
+	ForS float64 `json:"for_s,omitempty"`
 }
 
 // Pause is the order to pause or resume the migrations of the whole cluster.

@@ -43,6 +43,8 @@ type PlaceRequest struct {
 	Rules     []Rule  `json:"rules,omitempty"`
 	// ReserveS is for how long the hosts hold the slots at most; 0: they hold none.
 	ReserveS float64 `json:"reserve_s,omitempty"`
+	// AllHosts refuses the question while a host is silent: that may have the VM already.
+	AllHosts bool `json:"all_hosts,omitempty"`
 }
 
 // Placements says where new VMs should start.
@@ -54,6 +56,8 @@ type Placements struct {
 	Examples int          `json:"examples"`
 	VMs      []Placement  `json:"vms"`
 	Silent   []SilentHost `json:"silent"`
+	// Notes say what the answer takes for granted, and which names of the rules stand for nothing.
+	Notes []string `json:"notes,omitempty"`
 }
 
 // Placement is the best host for one VM.
@@ -98,7 +102,7 @@ type ReserveRequest struct {
 // Reservation is room that a host holds.
 type Reservation struct {
 	Name string `json:"name"`
-	// Kind is slot (for a new VM), host or vm.
+	// Kind is slot (for a new VM), host, vm, or drain (for a VM that a drain is going to send).
 	Kind      string    `json:"kind"`
 	Host      string    `json:"host"`
 	VM        string    `json:"vm,omitempty"`
@@ -129,6 +133,17 @@ type Capacity struct {
 	// YoungVMs counts the VMs that were measured for less than a week.
 	YoungVMs int          `json:"young_vms"`
 	Silent   []SilentHost `json:"silent"`
+	// OtherGuests counts the containers, and the VMs that an agent may not see. No place is sought for them.
+	OtherGuests int `json:"other_guests,omitempty"`
+	// Notes say what the answer takes for granted.
+	Notes []string `json:"notes,omitempty"`
+}
+
+// DrainVerdict says what a drain of a host would do now. It may differ from its loss: a drain moves only what
+// can migrate, and fills the others less, by their present demand.
+type DrainVerdict struct {
+	Empties bool         `json:"empties"`
+	Staying []HomelessVM `json:"staying"`
 }
 
 // Loss is the loss of one host or zone.
@@ -137,10 +152,14 @@ type Loss struct {
 	Fits bool   `json:"fits"`
 	VMs  int    `json:"vms"`
 	// Scarcest is what runs out first: cpu, memory, disk, network, rules or hosts. Share is how much
-	// of that resource the VMs need at most, of what the other hosts have together.
+	// of that resource the VMs need for 99 % of the time, of what the other hosts have together.
 	Scarcest string       `json:"scarcest"`
 	Share    *float64     `json:"share"`
 	Homeless []HomelessVM `json:"homeless"`
+	// During names the other hosts that are drained at the worst time of the week, which this is about.
+	During []string `json:"during,omitempty"`
+	// Drain is null for a zone, and in a cluster of more than 64 hosts.
+	Drain *DrainVerdict `json:"drain,omitempty"`
 }
 
 // HomelessVM is a VM that would find no other host.
@@ -148,6 +167,8 @@ type HomelessVM struct {
 	VM     string `json:"vm"`
 	Name   string `json:"name"`
 	Reason string `json:"reason"`
+	// IsBound says that no amount of room would help. The counts of more VMs leave it out.
+	IsBound bool `json:"is_bound,omitempty"`
 }
 
 // MoreVMs says how many more VMs of a class the cluster takes while it can lose any host, or any
@@ -191,7 +212,7 @@ func answerBody[Request, Answer any](fn func(context.Context, Request) (Answer, 
 }
 
 func parsePlaceQuery(values url.Values) (r PlaceRequest, err error) {
-	r.Name, r.Like = values.Get("name"), values.Get("like")
+	r.Name, r.Like, r.AllHosts = values.Get("name"), values.Get("like"), values.Get("all_hosts") == "true"
 	for name, to := range map[string]*int{"count": &r.Count, "vcpus": &r.VCPUs} {
 		if text := values.Get(name); text != "" {
 			if *to, err = strconv.Atoi(text); err != nil {
@@ -222,7 +243,7 @@ func (c *Client) Place(ctx context.Context, r PlaceRequest) (Placements, error) 
 		return post[Placements](ctx, c, "/place", r)
 	}
 	return askRoom[Placements](ctx, c, "/place", url.Values{"name": {r.Name}, "like": {r.Like}, "count": {strconv.Itoa(r.Count)},
-		"vcpus": {strconv.Itoa(r.VCPUs)}, "memory_mib": {strconv.FormatFloat(r.MemoryMiB, 'f', -1, 64)}})
+		"vcpus": {strconv.Itoa(r.VCPUs)}, "memory_mib": {strconv.FormatFloat(r.MemoryMiB, 'f', -1, 64)}, "all_hosts": {strconv.FormatBool(r.AllHosts)}})
 }
 
 // Reserve orders the host to hold room.

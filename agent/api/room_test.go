@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-var roomTypes = []any{SilentHost{}, PlaceRequest{}, Placements{}, Placement{}, HostChoice{}, HostRefusal{}, ReserveRequest{},
+var roomTypes = []any{Farewell{}, DrainVerdict{},
+	SilentHost{}, PlaceRequest{}, Placements{}, Placement{}, HostChoice{}, HostRefusal{}, ReserveRequest{},
 	Reservation{}, Reservations{}, Capacity{}, Loss{}, HomelessVM{}, MoreVMs{}, DrainPlan{},
 	DrainMove{}, DrainWindow{}, Return{}, ReturningVM{}}
 

@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -14,6 +15,8 @@ func (r Reservation) Purpose() string {
 		return "a new VM"
 	case "vm":
 		return "VM " + r.VM
+	case "drain":
+		return "the drain of " + r.OrderedOn
 	}
 	return "the host"
 }
@@ -37,17 +40,90 @@ func (c Capacity) Summary() string {
 	return "The VMs do not fit without " + strings.Join(needed, " or ") + "."
 }
 
+// Explain says in whole sentences what the answer leaves out, and what it takes for granted.
+func (c Capacity) Explain() (sentences []string) {
+	var drained, bound []string
+	for _, l := range c.Hosts {
+		drained = append(drained, l.During...)
+		for _, vm := range l.Homeless {
+			if vm.IsBound {
+				bound = append(bound, vm.Name)
+			}
+		}
+	}
+	if slices.Sort(drained); len(drained) > 0 {
+		sentences = append(sentences, "These hosts count as gone too while they are drained: "+strings.Join(slices.Compact(drained), ", ")+".")
+	}
+	if len(bound) > 0 {
+		sentences = append(sentences, "The counts of more VMs leave out those that no room would help: "+strings.Join(bound, ", ")+".")
+	}
+	if c.OtherGuests > 0 {
+		sentences = append(sentences, fmt.Sprintf("Containers and unseen VMs, for which no place was sought: %d.", c.OtherGuests))
+	}
+	if c.YoungVMs > 0 {
+		sentences = append(sentences, fmt.Sprintf("VMs that were measured for less than a week: %d. Their peaks may be unknown.", c.YoungVMs))
+	}
+	return append(sentences, c.Notes...)
+}
+
 // DescribeScarcest says what runs out first.
 func (l Loss) DescribeScarcest() string {
 	if l.Share == nil {
 		return l.Scarcest
 	}
-	return fmt.Sprintf("%s (%.0f %% of what is left)", l.Scarcest, 100**l.Share)
+	text := fmt.Sprintf("%s (%.0f %% of what is left", l.Scarcest, 100**l.Share)
+	if l.Fits && *l.Share > 1 {
+		text += "; the hosts that get the VMs have enough"
+	}
+	return text + ")"
+}
+
+// Explain says in whole sentences which VMs would find no place, and why a drain would end differently. name is
+// how the host or the zone is called.
+func (l Loss) Explain(name string) (sentences []string) {
+	without := "Without " + name
+	if len(l.During) > 0 {
+		without += ", during the drain of " + strings.Join(l.During, " and ")
+	}
+	for _, vm := range l.Homeless {
+		sentences = append(sentences, fmt.Sprintf("%s, %s has no place: %s.", without, vm.Name, vm.Reason))
+	}
+	return append(sentences, l.ExplainDrain()...)
+}
+
+// ExplainDrain says why a drain of the host would end otherwise than its loss; nothing if both end alike.
+func (l Loss) ExplainDrain() (sentences []string) {
+	switch d, name := l.Drain, l.Name; {
+	case d == nil || d.Empties == l.Fits:
+	case d.Empties:
+		sentences = append(sentences, "A drain would still empty "+name+": it counts only the next hour, and may separate VMs with affinity.")
+	default:
+		for _, vm := range d.Staying {
+			sentences = append(sentences, fmt.Sprintf("The VMs of %s would fit after its loss, but a drain would leave %s there: %s.",
+				name, vm.Name, vm.Reason))
+		}
+	}
+	return sentences
+}
+
+// Explain says in whole sentences what else bears on the drain.
+func (p DrainPlan) Explain() (sentences []string) {
+	if len(p.During) > 0 {
+		sentences = append(sentences, "These hosts are drained at the same time, and take no VM: "+strings.Join(p.During, ", ")+".")
+	}
+	if p.MoreWithForce > 0 {
+		sentences = append(sentences, fmt.Sprintf("With --force, %d more would leave. It fills hosts to their limit, as `headroom capacity` "+
+			"does for an emergency, and suspends anti-affinity.", p.MoreWithForce))
+	}
+	for _, why := range p.Frozen {
+		sentences = append(sentences, "No VM would leave at the moment: "+why+".")
+	}
+	return append(sentences, p.Notes...)
 }
 
 // Describe says what to expect.
 func (w DrainWindow) Describe() string {
-	contention := "no more contention"
+	contention := "no added contention"
 	if w.ContentionCS >= 1 {
 		contention = fmt.Sprintf("%.0f core-seconds of contention", w.ContentionCS)
 	}

@@ -1,6 +1,7 @@
 package orders
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -31,6 +32,21 @@ type Drain struct {
 	Reason string    `json:"reason,omitempty"`
 	// WithDisks lets VMs take along the disks that only this host has.
 	WithDisks bool `json:"with_disks,omitempty"`
+	// Force lets the drain fill hosts to their limit, and suspends anti-affinity until the VMs return.
+	Force bool `json:"force,omitempty"`
+	// Lasts is how long the host is expected to be away from At on, or from Due; 0: that is not known.
+	Lasts time.Duration `json:"lasts_ns,omitempty"`
+	// OrderedAt is when the order was first given. Due is when a planned drain that has begun is to have ended.
+	OrderedAt time.Time `json:"ordered_at,omitzero"`
+	Due       time.Time `json:"due,omitzero"`
+}
+
+// EndsAt returns when the host is expected to take VMs again; zero: that is not known.
+func (d Drain) EndsAt() time.Time {
+	if d.Lasts == 0 {
+		return time.Time{}
+	}
+	return cmp.Or(d.Due, d.At).Add(d.Lasts)
 }
 
 // savedOrders is what is written to the journal.
@@ -94,14 +110,15 @@ func (s *Store) save(change func(*savedOrders)) error {
 	return nil
 }
 
-// Drain orders this host to be emptied. A second order does not begin anew.
-func (s *Store) Drain(now time.Time, reason string, withDisks bool) error {
+// BeginDrain orders this host to be emptied from d.At on. A second order changes the options, and does not
+// begin anew.
+func (s *Store) BeginDrain(d Drain) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	d.At, d.OrderedAt, d.Reason = d.At.UTC(), d.At.UTC(), cleanReason(d.Reason)
 	return s.save(func(o *savedOrders) {
-		d := Drain{At: now.UTC(), Reason: cleanReason(reason), WithDisks: withDisks}
 		if o.Drain != nil {
-			d.At = o.Drain.At
+			d.At, d.OrderedAt, d.Due = o.Drain.At, cmp.Or(o.Drain.OrderedAt, o.Drain.At), o.Drain.Due
 		}
 		o.Drain = &d
 	})

@@ -8,13 +8,12 @@ type drainTimes struct {
 	Until time.Time `json:"until"`
 }
 
-// PlanDrain orders this host to be empty by a time. It replaces an earlier such order.
-func (s *Store) PlanDrain(emptyBy time.Time, reason string, withDisks bool) error {
+// ScheduleDrain orders this host to be empty by d.At. It replaces an earlier such order.
+func (s *Store) ScheduleDrain(d Drain) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.save(func(o *savedOrders) {
-		o.Planned = &Drain{At: emptyBy.UTC(), Reason: cleanReason(reason), WithDisks: withDisks}
-	})
+	d.At, d.OrderedAt, d.Reason = d.At.UTC(), d.OrderedAt.UTC(), cleanReason(d.Reason)
+	return s.save(func(o *savedOrders) { o.Planned = &d })
 }
 
 // PlannedDrain returns the drain that has not begun yet, if there is one. Its time is when the host is to be empty.
@@ -35,6 +34,7 @@ func (s *Store) BeginPlannedDrain(now time.Time, planned Drain) (begun bool, err
 		return false, nil
 	}
 	err = s.save(func(o *savedOrders) {
+		planned.Due = planned.At
 		if planned.At = now.UTC(); o.Drain != nil {
 			planned.At = o.Drain.At
 		}

@@ -66,6 +66,8 @@ type Options struct {
 	// whether a VM needs that one. Both may be nil.
 	Processor      func() string
 	HasProcessorOf func(need *planner.Need) bool
+	// HasLeft says whether a host that is not alive has left the cluster for good; nil: none has.
+	HasLeft func(planner.HostID) bool
 	// ReceiveMessage takes a message of the migration protocol.
 	ReceiveMessage func(from negotiate.HostID, body []byte) error
 	// Models takes the learned models of VMs that come to this host.
@@ -85,6 +87,7 @@ type Cluster struct {
 	log  *slog.Logger
 
 	needs       probedNeeds
+	claims      zoneClaims
 	arrivals    arrivals
 	failures    arrivalFailures
 	digestSeq   uint32                 // of PublishDigest
@@ -117,6 +120,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	m.Handle(methodHistory, c.answerHistory)
 	m.Handle(methodPause, c.answerPause)
 	m.Handle(methodRead, c.answerRead)
+	m.Handle(methodZone, c.answerZone)
 	return c.followEvents(ctx)
 }
 
@@ -179,6 +183,7 @@ const (
 	methodHistory   = "history"   // vms.Past; no answer
 	methodPause     = "pause"     // orders.Pause -> orders.Pause
 	methodRead      = "read"      // path of a GET request -> api.Reply, packed with gzip
+	methodZone      = "zone"      // zoneQuestion -> zoneRival
 )
 
 const callTimeout = 3 * time.Second

@@ -59,7 +59,7 @@ func (c *Cluster) List() []planner.Peer {
 			continue
 		}
 		peer := planner.Peer{
-			ID: planner.HostID(m.ID), Name: m.Name, Alive: m.Status == mesh.StatusAlive, Draining: m.Tags.Draining,
+			ID: planner.HostID(m.ID), Name: m.Name, Zone: m.Tags.Zone, Alive: m.Status == mesh.StatusAlive, Draining: m.Tags.Draining,
 			RTT: m.RTT, RTTKnown: m.RTTKnown, CPUModel: c.nameProcessor(m.Tags), Pools: poolsOf(m.Tags),
 		}
 		if m.HasDigest {

@@ -40,7 +40,7 @@ func (c *Cluster) probeHost(ctx context.Context, id planner.HostID, body []byte)
 	if err != nil {
 		o.Refusals = []planner.Refusal{{Kind: planner.RefuseUnreachable, Text: err.Error()}}
 	}
-	o.Host, o.Age = id, 0 // whatever the answer says
+	o.Host, o.Age, o.Profile = id, 0, o.Profile.ReceivedAt(time.Now()) // whatever the answer says
 	return o
 }
 
@@ -53,18 +53,46 @@ func (c *Cluster) answerProbe(ctx context.Context, from mesh.HostID, body []byte
 	if need.VM == "" {
 		return nil, errors.New("the probe names no VM")
 	}
-	need.From = planner.HostID(from) // whatever the probe says
-	need.DiskProblems, need.HardwareProblems, need.CompareTimedOut = c.compareVM(ctx, need)
-	host, speed := c.opts.Host(), need.CoreSpeed
-	if c.opts.HasProcessorOf != nil && c.opts.HasProcessorOf(&need) {
-		need.CPUModel = host.CPUModel // another version of libvirt may have another name for it
+	need.From, need.Profile = planner.HostID(from), need.Profile.ReceivedAt(time.Now()) // whatever the probe says
+	if c.entersZone(&need) {
+		c.claims.add(need)
 	}
+	host, speed := c.inspectNeed(ctx, &need), need.CoreSpeed
 	need = need.OnCoresOf(host.CoreSpeed)
 	o := planner.MakeOffer(time.Now(), host, need, c.opts.Policy())
+	if len(o.Refusals) > 0 {
+		c.claims.remove(&need)
+	}
 	c.needs.addProbe(need, time.Now())
 	c.opts.Offers.AddGiven(need, o)
 	c.needs.noteAnswer(need, o, time.Now(), c.opts.Policy())
 	return json.Marshal(o.OnCoresOf(speed))
+}
+
+// inspectNeed notes in a need what only this host can find out about it. It returns the host as it is afterwards.
+func (c *Cluster) inspectNeed(ctx context.Context, need *planner.Need) planner.Host {
+	var inZone []planner.Refusal
+	var wg sync.WaitGroup
+	if c.entersZone(need) {
+		wg.Go(func() { inZone = c.checkZone(ctx, need) })
+	}
+	disks, hardware, timedOut := c.compareVM(ctx, *need)
+	wg.Wait()
+	need.DiskProblems, need.HardwareProblems, need.CompareTimedOut, need.ZoneRefusals = disks, hardware, timedOut, inZone
+	host := c.opts.Host()
+	if c.opts.HasProcessorOf != nil && c.opts.HasProcessorOf(need) {
+		need.CPUModel = host.CPUModel // another version of libvirt may have another name for it
+	}
+	return host
+}
+
+// CompareNeed returns those refusals of a probe that depend neither on this host's room, nor on its own VMs, nor on the
+// moment. Unlike a probe it leaves no trace, so any host may ask about any VM.
+func (c *Cluster) CompareNeed(ctx context.Context, need planner.Need) []planner.Refusal {
+	host := c.inspectNeed(ctx, &need)
+	host.VMs, host.Leases, host.Incoming, host.Held = nil, nil, nil, nil
+	need.Operator = true
+	return slices.DeleteFunc(host.Refusals(&need, c.opts.Policy()), func(r planner.Refusal) bool { return r.Kind == planner.RefuseConcurrency })
 }
 
 // compareVM compares the VM's disks and its hardware with those of this host. It leaves time
@@ -83,7 +111,7 @@ func (c *Cluster) compareVM(ctx context.Context, need planner.Need) (disks, hard
 // same as for an offer, with the leases given now. It returns nil for yes.
 func (c *Cluster) AnswerReserve(from negotiate.HostID, m negotiate.Message, leases []negotiate.Lease) *negotiate.Refusal {
 	need, ok := c.needs.findProbe(m.VM, from, time.Now())
-	if !ok {
+	if !ok || !c.hasClaim(&need) {
 		return &negotiate.Refusal{Kind: negotiate.RefusedIncomplete, Text: "no probe of this VM within the last minute: probe first"}
 	}
 	if r := c.arrivals.check(from, m.VM, m.Attempt, time.Now()); r != nil {

@@ -64,6 +64,12 @@ func (s *Source) Migrate(ctx context.Context, name string, r api.MigrateRequest)
 	}
 	need := planner.NeedOf(vm, host)
 	need.Drain, need.Operator = true, true // the destination may fill up to its HIGH, and a pause does not count
+	if !host.Draining {                    // where an operator puts a VM, it is at home
+		need.Home = planner.Home{}
+	}
+	if host.Draining && host.Drain.Forced {
+		need.SourceLoad, need.SourceDiskLoad, need.SourceNetworkLoad = 1, 1, 1
+	}
 	offers := s.opts.Cluster.Probe(ctx, need, candidates)
 	accepted := planner.RankOffers(vm, host, offers, s.opts.Policy())
 	if len(accepted) == 0 {

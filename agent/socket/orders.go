@@ -2,14 +2,14 @@ package socket
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/rooms"
 	"headroom/agent/orders"
-	"headroom/agent/platform"
 	"headroom/agent/records"
-	"headroom/agent/units"
 	"headroom/planner"
 )
 
@@ -32,47 +32,36 @@ func (s *Source) Drain() api.Drain {
 	v := s.opts.View()
 	host := &v.Host
 	out := api.Drain{Draining: isDraining, Reason: order.Reason, WithDisks: order.WithDisks, Known: v.HasVMs,
-		VMs: len(host.VMs), Outgoing: len(host.Outgoing), Arriving: len(host.Leases) + len(host.Incoming), Others: newOtherGuests(v.OtherGuests)}
+		VMs: len(host.VMs), Outgoing: len(host.Outgoing), Arriving: len(host.Leases) + len(host.Incoming), Others: rooms.DescribeOtherGuests(v.OtherGuests)}
 	if planned, ok := s.opts.Orders.PlannedDrain(); ok && s.opts.Rooms != nil {
 		begins := s.opts.Rooms.WhenDrainBegins(planned.At)
 		out.EmptyBy, out.BeginsAt, out.Reason = &planned.At, &begins, cmp.Or(out.Reason, planned.Reason)
+		out.Forced, out.ForS = planned.Force, planned.Lasts.Seconds()
 	}
 	if !isDraining {
 		return out
 	}
 	at := order.At.UTC()
-	out.Since = &at
+	out.Since, out.Forced, out.ForS = &at, order.Force, order.Lasts.Seconds()
+	if !order.Due.IsZero() {
+		out.Due = &order.Due
+	}
 	if last := s.opts.Decisions.Latest(); len(last) > 0 && !last[0].LastAt.Before(order.At) {
 		out.Note = s.newDecision(&last[0]).Reason
 	}
 	return out
 }
 
-// newOtherGuests returns nil if there are none.
-func newOtherGuests(guests []platform.OtherGuest) *api.OtherGuests {
-	if len(guests) == 0 {
-		return nil
-	}
-	var out api.OtherGuests
-	for _, g := range guests {
-		list := &out.ShutOff
-		if g.Runs() {
-			list = &out.Running
-		}
-		*list = append(*list, api.OtherGuest{Name: g.Name, Kind: string(g.Kind), Advice: g.Advice})
-	}
-	return &out
-}
-
 // SetDrain orders this host to be drained, or takes the order back.
 func (s *Source) SetDrain(on bool, r api.DrainRequest) (api.Drain, error) {
 	_, was := s.opts.Orders.Draining()
-	var err error
+	order, err := rooms.NewOrder(r, time.Now())
 	switch {
+	case err != nil:
 	case on && r.EmptyBy != nil:
-		return s.planDrain(r)
+		return s.planDrain(order, r)
 	case on:
-		err = s.opts.Orders.Drain(time.Now(), r.Reason, r.WithDisks)
+		err = s.opts.Orders.BeginDrain(order)
 	default:
 		err = s.opts.Orders.Undrain()
 	}
@@ -91,15 +80,31 @@ func (s *Source) SetDrain(on bool, r api.DrainRequest) (api.Drain, error) {
 }
 
 // planDrain orders this host to be empty by a time.
-func (s *Source) planDrain(r api.DrainRequest) (api.Drain, error) {
-	if in := time.Until(*r.EmptyBy); in <= 0 || in > 366*units.Day {
-		return api.Drain{}, fmt.Errorf("%w: give a time within the next year by which the host is to be empty", api.ErrInvalid)
-	}
-	if err := s.opts.Orders.PlanDrain(*r.EmptyBy, r.Reason, r.WithDisks); err != nil {
+func (s *Source) planDrain(order orders.Drain, r api.DrainRequest) (api.Drain, error) {
+	if err := s.opts.Orders.ScheduleDrain(order); err != nil {
 		return api.Drain{}, err
 	}
-	s.publish("drain", "", s.opts.Name+" is to be empty by "+r.EmptyBy.UTC().Format(time.RFC3339))
-	return s.Drain(), nil
+	out, text := s.Drain(), s.opts.Name+" is to be empty by "+order.At.UTC().Format(time.RFC3339)
+	if s.opts.Rooms != nil {
+		out.Warning = s.opts.Rooms.WarnOfOrder(r)
+	}
+	if out.Warning != "" {
+		text += "; " + out.Warning
+	}
+	s.publish("drain", "", text)
+	return out, nil
+}
+
+var _ api.MaintenanceSource = (*Source)(nil)
+
+// PreviewDrain says what an order to drain this host would do.
+func (s *Source) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.DrainPlan, error) {
+	return s.opts.Rooms.PreviewDrain(ctx, r)
+}
+
+// SayFarewell tells the other hosts that this one leaves the cluster for good.
+func (s *Source) SayFarewell(ctx context.Context) (api.Farewell, error) {
+	return s.opts.Rooms.SayFarewell(ctx)
 }
 
 // Pause returns the order to pause or resume that this host knows.

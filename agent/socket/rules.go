@@ -12,6 +12,7 @@ import (
 	"headroom/agent/internal/rules"
 	"headroom/agent/platform"
 	"headroom/mesh"
+	"headroom/planner"
 	"headroom/planner/negotiate"
 )
 
@@ -30,17 +31,17 @@ func (s *Source) Rules() []api.VMRules {
 
 // CheckRules says whether the rules of the cluster hold, or those of the VMs on one host.
 func (s *Source) CheckRules(ctx context.Context, host string) api.RuleReport {
-	own := rules.Host{ID: string(s.opts.ID), Name: s.opts.Name, VMs: s.Rules()}
+	own := rules.Host{ID: string(s.opts.ID), Name: s.opts.Name, Zone: s.opts.Config().Mesh.Zone, VMs: s.Rules()}
 	hosts, silent := []rules.Host{own}, []string{}
 	hasRules := slices.ContainsFunc(own.VMs, func(vm api.VMRules) bool { return len(vm.Rules) > 0 })
 	if hasRules || host != own.Name && host != own.ID {
 		for _, r := range s.opts.Cluster.ReadAll(ctx, api.RulesTarget) {
-			h := rules.Host{ID: string(r.Member.ID), Name: r.Member.Name}
+			h := rules.Host{ID: string(r.Member.ID), Name: r.Member.Name, Zone: r.Member.Tags.Zone}
 			list, problem := decodeReply[api.List[api.VMRules]](r)
 			switch {
 			case list != nil:
 				h.VMs = list.Items
-			case r.Member.Status == mesh.StatusLeft:
+			case r.Member.Status != mesh.StatusAlive && s.opts.Rooms != nil && s.opts.Rooms.HasLeft(planner.HostID(r.Member.ID)):
 			case r.Err == nil:
 				h.Silent, silent = true, append(silent, h.Name+": its agent is too old to tell its rules")
 			default:

@@ -16,8 +16,8 @@ import (
 const (
 	// surveyRounds is after how many planning rounds the examples and the metric are renewed.
 	surveyRounds = 30
-	// exampleHosts are drawn at random and asked for examples. surveyedHosts are asked for the metric,
-	// the emptiest by gossip. Each host does both, so neither may grow with the cluster.
+	// exampleHosts are drawn at random and asked for examples. surveyedHosts are asked for the metric, drawn
+	// from the emptier half. Each host does both, so neither what it asks nor what it is asked may grow with the cluster.
 	exampleHosts  = 8
 	surveyedHosts = 64
 	// keepFactor says how long an answer about the capacity is kept: that many times as long as it
@@ -36,12 +36,16 @@ func (s *Service) Capacity(ctx context.Context) (api.Capacity, error) {
 	if began.Before(s.capacityUntil) {
 		return s.capacity, nil
 	}
-	g, err := s.gatherSheets(context.WithoutCancel(ctx), s.listPeers(), room.Query{Profiles: true}) // others get the answer too
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), planTime) // others get the answer too
+	defer cancel()
+	g, err := s.gatherSheets(ctx, s.listPeers(), room.Query{Profiles: true, Devices: true})
 	if err != nil {
 		return api.Capacity{}, err
 	}
-	losses := s.newCluster(&g).CheckLosses()
-	out := api.Capacity{At: began.UTC(), Hosts: newLosses(losses.Hosts), Zones: newLosses(losses.Zones), More: []api.MoreVMs{}, Silent: g.silent}
+	c := s.newComparer(&g, nil)
+	losses := c.newCluster(ctx).CheckLosses()
+	out := api.Capacity{At: began.UTC(), Hosts: g.newLosses(losses.Hosts), Zones: g.newLosses(losses.Zones), More: []api.MoreVMs{},
+		Silent: g.silent, Notes: c.listNotes()}
 	out.Fits = len(g.silent) == 0 && !slices.ContainsFunc(out.Hosts, func(l api.Loss) bool { return !l.Fits })
 	for i, class := range losses.Classes[:len(losses.More)] {
 		more := api.MoreVMs{Class: class.Name, VCPU: float64(class.VCPU), MemoryMiB: float64(class.Memory), WithoutHost: losses.More[i]}
@@ -56,22 +60,35 @@ func (s *Service) Capacity(ctx context.Context) (api.Capacity, error) {
 				out.YoungVMs++
 			}
 		}
+		out.OtherGuests += len(sheet.Containers)
 	}
 	s.capacity, s.capacityUntil = out, time.Now().Add(keepFactor*time.Since(began))
 	return out, nil
 }
 
-func newLosses(losses []room.Loss) []api.Loss {
+func (g *gathered) newLosses(losses []room.Loss) []api.Loss {
 	out := make([]api.Loss, len(losses))
 	for i, l := range losses {
-		out[i] = api.Loss{Name: l.Name, Fits: l.Fits, VMs: len(l.Moves), Scarcest: l.Scarcest, Homeless: []api.HomelessVM{}}
+		out[i] = api.Loss{Name: l.Name, Fits: l.Fits, VMs: len(l.Moves), Scarcest: l.Scarcest, Homeless: listHomeless(l.Moves), During: l.During}
 		if l.Share > 0 {
 			out[i].Share = api.KnownOrNil(l.Share)
 		}
-		for _, m := range l.Moves {
-			if m.To == "" {
-				out[i].Homeless = append(out[i].Homeless, api.HomelessVM{VM: string(m.VM), Name: m.Name, Reason: m.Why})
+		if l.Drain != nil {
+			staying := listHomeless(l.Drain.Moves)
+			for _, name := range g.sheets[slices.IndexFunc(g.sheets, func(s *room.Sheet) bool { return s.ID == l.Host })].Containers {
+				staying = append(staying, api.HomelessVM{Name: name, Reason: "headroom does not move this guest", IsBound: true})
 			}
+			out[i].Drain = &api.DrainVerdict{Empties: len(staying) == 0, Staying: staying}
+		}
+	}
+	return out
+}
+
+func listHomeless(moves []room.Move) []api.HomelessVM {
+	out := []api.HomelessVM{}
+	for _, m := range moves {
+		if m.To == "" {
+			out = append(out, api.HomelessVM{VM: string(m.VM), Name: m.Name, Reason: m.Why, IsBound: m.IsBound})
 		}
 	}
 	return out
@@ -96,14 +113,23 @@ func (s *Service) surveyPeers(ctx context.Context) {
 	}
 	peers := s.listLivePeers()
 	slices.SortFunc(peers, func(a, b mesh.Member) int { return cmp.Compare(a.Digest.Pressure, b.Digest.Pressure) })
-	g, err := s.gatherSheets(ctx, peers[:min(len(peers), surveyedHosts)], room.Query{})
-	n := s.newCluster(&g).CountHomeless(s.opts.ID)
+	peers = drawPeers(peers[:min(len(peers), max(surveyedHosts, len(peers)/2))], surveyedHosts)
+	ctx, cancel := context.WithTimeout(ctx, planTime)
+	defer cancel()
+	g, err := s.gatherSheets(ctx, peers, room.Query{OfLeaving: true, Devices: true})
+	n := s.newComparer(&g, nil).newCluster(ctx).CountHomeless(s.opts.ID)
 	// A host that gave no answer may have the room.
 	if err != nil || !slices.ContainsFunc(g.sheets, s.isOwn) || n > 0 && len(g.silent) > 0 {
 		s.homeless.Store(nil)
 		return
 	}
 	s.homeless.Store(&n)
+}
+
+// drawPeers returns at most n random ones. It changes their order.
+func drawPeers(peers []mesh.Member, n int) []mesh.Member {
+	rand.Shuffle(len(peers), func(a, b int) { peers[a], peers[b] = peers[b], peers[a] })
+	return peers[:min(len(peers), n)]
 }
 
 func (s *Service) isOwn(sheet *room.Sheet) bool { return sheet.ID == s.opts.ID }
@@ -118,9 +144,7 @@ func (s *Service) findExamples(ctx context.Context, maxAge time.Duration) (room.
 	if known := s.examples.Load(); known != nil && time.Since(known.at) < maxAge && !known.IsEmpty() {
 		return known.Examples, nil
 	}
-	peers := s.listLivePeers()
-	rand.Shuffle(len(peers), func(a, b int) { peers[a], peers[b] = peers[b], peers[a] })
-	g, err := s.gatherSheets(ctx, peers[:min(len(peers), exampleHosts)], room.Query{Profiles: true})
+	g, err := s.gatherSheets(ctx, drawPeers(s.listLivePeers(), exampleHosts), room.Query{Profiles: true})
 	if err != nil {
 		return room.Examples{}, err
 	}

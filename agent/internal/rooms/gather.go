@@ -68,7 +68,10 @@ func (s *Service) describeSelf() (*room.Sheet, error) {
 		return nil, errors.New("missing data: " + h.Missing[0])
 	}
 	sheet := room.NewSheet(h, holds, s.opts.Policy(), now)
-	sheet.Zone = s.opts.Zone
+	guests := s.opts.OtherGuests()
+	sheet.Absence, sheet.Containers, sheet.ShutOff = s.describeAbsence(), nameGuests(guests, true), nameGuests(guests, false)
+	order, _ := s.findOrder()
+	s.newOwnDrain(order, nil).markVMs(sheet)
 	return sheet, nil
 }
 
@@ -84,23 +87,13 @@ func (s *Service) answerSheet(_ context.Context, _ mesh.HostID, body []byte) ([]
 	return sheet.EncodePage(q)
 }
 
-// listPeers returns the other hosts that have not left the cluster. One that was installed anew
-// counts once.
-func (s *Service) listPeers() []mesh.Member {
-	members, alive := s.opts.Cluster.Members(), map[string]bool{}
-	for _, m := range members {
-		alive[m.Name] = alive[m.Name] || m.Status == mesh.StatusAlive
-	}
-	return slices.DeleteFunc(slices.Clone(members), func(m mesh.Member) bool {
-		return planner.HostID(m.ID) == s.opts.ID || m.Status == mesh.StatusLeft || m.Status != mesh.StatusAlive && alive[m.Name]
-	})
-}
-
 // gathered is the sheets of the hosts that have answered.
 type gathered struct {
 	sheets []*room.Sheet
 	silent []api.SilentHost // sorted by name
 	speed  float64          // of this host's cores
+	// hasTooOld says that one of the silent hosts is so because it cannot tell about its room.
+	hasTooOld bool
 }
 
 // gatherSheets asks some peers and this host for their sheets.
@@ -128,17 +121,19 @@ func (s *Service) gatherSheets(ctx context.Context, peers []mesh.Member, q room.
 	for i, m := range append(slices.Clip(peers), mesh.Member{Name: s.opts.Name}) {
 		if errs[i] != nil {
 			out.silent = append(out.silent, api.SilentHost{Host: m.Name, Problem: errs[i].Error()})
+			out.hasTooOld = out.hasTooOld || errors.Is(errs[i], errTooOld)
 		} else {
 			out.sheets = append(out.sheets, sheets[i])
 		}
 	}
 	slices.SortFunc(out.silent, func(a, b api.SilentHost) int { return strings.Compare(a.Host, b.Host) })
+	s.noteAnswered(&out)
 	return out, nil
 }
 
 func (s *Service) askSheet(ctx context.Context, m *mesh.Member, q room.Query, bytes *atomic.Int64) (*room.Sheet, error) {
 	if m.Status != mesh.StatusAlive {
-		return nil, fmt.Errorf("gossip says that it has %s", m.Status)
+		return nil, explainAbsence(m)
 	}
 	sheet, err := room.ReadSheet(q, func(q room.Query) ([]byte, error) {
 		page, err := s.sendRequest(ctx, planner.HostID(m.ID), methodSheet, q)

@@ -41,12 +41,7 @@ type holdRequest struct {
 // askHold asks a host, which may be this one, for a hold.
 func (s *Service) askHold(ctx context.Context, to planner.HostID, o room.Hold) error {
 	r := holdRequest{Hold: o, BeginsIn: time.Until(o.From), EndsIn: time.Until(o.Until)}
-	var err error
-	if to == s.opts.ID {
-		_, err = s.answerHold(ctx, to, r)
-	} else {
-		_, err = callHost[room.Hold](ctx, s, to, methodHold, r)
-	}
+	_, err := callHostOrSelf(ctx, s, to, methodHold, r, s.answerHold)
 	return err
 }
 
@@ -121,7 +116,7 @@ func (s *Service) grantHold(ctx context.Context, o room.Hold) error {
 		if o.IsOver(&h, now) {
 			return refusedError{"its time is over, or a VM of that name runs here"}
 		}
-		if why := o.WhyRefused(h, others, s.opts.Policy(), now); why != "" {
+		if why := o.WhyRefused(h, slices.Concat(others, s.expected.list("")), s.opts.Policy(), now); why != "" {
 			return refusedError{why}
 		}
 		return nil
@@ -205,10 +200,7 @@ func (s *Service) answerRelease(ctx context.Context, from planner.HostID, name s
 }
 
 func (s *Service) askRelease(ctx context.Context, to planner.HostID, name string) (room.Hold, error) {
-	if to == s.opts.ID {
-		return s.answerRelease(ctx, to, name)
-	}
-	return callHost[room.Hold](ctx, s, to, methodRelease, name)
+	return callHostOrSelf(ctx, s, to, methodRelease, name, s.answerRelease)
 }
 
 // dropEnded forgets the holds that are over. The caller has its turn in granting.
@@ -231,6 +223,7 @@ func (s *Service) dropEnded() {
 // tendHolds forgets the holds that are over, and sends those of VMs that have left after them.
 func (s *Service) tendHolds(ctx context.Context) {
 	if len(s.opts.Book.List()) == 0 {
+		clear(s.unfollowed)
 		return
 	}
 	done, err := takeTurn(ctx, s.granting)
@@ -255,8 +248,11 @@ func (s *Service) tendHolds(ctx context.Context) {
 		if err == nil {
 			_, err = s.answerRelease(ctx, s.opts.ID, o.Name)
 		}
-		if err != nil {
-			s.opts.Logger.Debug("a reservation has not followed its VM yet", "name", o.Name, "to", m.To, "err", err)
+		if err != nil && time.Since(*m.Ended) > time.Minute && !s.unfollowed[o.Name].Equal(*m.Ended) { // the VM may not be listed there at once
+			s.unfollowed[o.Name] = *m.Ended
+			text := fmt.Sprintf("the reservation %s has not followed its VM to %s, and has no effect until it does: %v", o.Name, m.To, err)
+			s.opts.Logger.Warn(text)
+			s.opts.Alarm(string(o.Need.VM), text)
 		}
 	}
 }

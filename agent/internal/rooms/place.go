@@ -17,11 +17,12 @@ import (
 
 // Limits of a question for a place.
 const (
-	maxCount      = 100
-	maxVCPUs      = 8192
-	maxMemoryMiB  = 1 << 30
-	shownRefusals = 8
-	reserveTime   = 45 * time.Second // for all slots of one order
+	maxCount       = 100
+	maxVCPUs       = 8192
+	maxMemoryMiB   = 1 << 30
+	leastMemoryMiB = 16
+	shownRefusals  = 8
+	reserveTime    = 45 * time.Second // for all slots of one order
 )
 
 // placing is one question for a place.
@@ -29,6 +30,15 @@ type placing struct {
 	gathered
 	needs    []planner.Need
 	examples room.Examples
+	// problems says why a host could not start the VMs, whatever room it has.
+	problems map[planner.HostID]string
+	notes    []string
+}
+
+// placeVMs places some of the question's VMs.
+func (s *Service) placeVMs(ctx context.Context, p *placing, needs []planner.Need) []room.Placement {
+	others := s.newComparer(&p.gathered, nil) // for the VMs of planned drains
+	return others.newClusterFor(ctx, p.problems).Place(needs, p.examples)
 }
 
 // Place says where new VMs should start, and lets the hosts hold their slots if that is asked for:
@@ -49,13 +59,13 @@ func (s *Service) Place(ctx context.Context, r api.PlaceRequest) (api.Placements
 	if err != nil {
 		return api.Placements{}, err
 	}
-	out := api.Placements{VCPUs: p.needs[0].VCPUs, MemoryMiB: float64(p.needs[0].Memory), Silent: p.silent}
+	out := api.Placements{VCPUs: p.needs[0].VCPUs, MemoryMiB: float64(p.needs[0].Memory), Silent: p.silent, Notes: p.notes}
 	var found []room.Placement
 	var until []*time.Time
 	if r.ReserveS > 0 {
 		found, until, err = s.holdSlots(ctx, p, time.Duration(r.ReserveS*float64(time.Second)))
 	} else {
-		found, until = s.newCluster(&p.gathered).Place(p.needs, p.examples), make([]*time.Time, len(p.needs))
+		found, until = s.placeVMs(ctx, p, p.needs), make([]*time.Time, len(p.needs))
 	}
 	if err != nil {
 		return api.Placements{}, err
@@ -87,6 +97,8 @@ func (s *Service) readRequest(r *api.PlaceRequest) (planner.VM, error) {
 		why = fmt.Sprintf("give 1 to %d virtual CPUs, and at most %d MiB", maxVCPUs, maxMemoryMiB)
 	case r.Like == "" && (vm.VCPUs == 0 || vm.Memory == 0):
 		why = "give the VM's virtual CPUs and memory, its XML, or a VM that it is like"
+	case vm.Memory > 0 && vm.Memory < leastMemoryMiB:
+		why = fmt.Sprintf("no VM runs in %g MiB: give the memory with its unit, such as %gG", vm.Memory, vm.Memory)
 	case !(r.ReserveS >= 0 && r.ReserveS <= maxSlotTime.Seconds()):
 		why = "a slot is held for an hour at most"
 	case r.ReserveS > 0 && vm.Name == "":
@@ -101,9 +113,12 @@ func (s *Service) readRequest(r *api.PlaceRequest) (planner.VM, error) {
 
 // beginPlacing asks the hosts, and completes what the new VMs need.
 func (s *Service) beginPlacing(ctx context.Context, r *api.PlaceRequest, vm *planner.VM) (*placing, error) {
-	g, err := s.gatherSheets(ctx, s.listPeers(), room.Query{ProfileOf: r.Like})
+	g, err := s.gatherSheets(ctx, s.listPeers(), room.Query{ProfileOf: r.Like, OfLeaving: true, Devices: true})
 	if err != nil {
 		return nil, err
+	}
+	if r.AllHosts && len(g.silent) > 0 {
+		return nil, fmt.Errorf("%w: the VM may be on a host that is silent%s", api.ErrConflict, describeSilent(g.silent))
 	}
 	p, need := &placing{gathered: g}, room.OutlineVM(vm)
 	if r.Like == "" {
@@ -120,6 +135,14 @@ func (s *Service) beginPlacing(ctx context.Context, r *api.PlaceRequest, vm *pla
 		if r.XML == "" {
 			need.HugePageKiB, need.Pools, need.Networks = like.Need.HugePageKiB, like.Need.Pools, like.Need.Networks
 		}
+	}
+	if err := p.checkNames(r, &need); err != nil {
+		return nil, err
+	}
+	if r.XML != "" {
+		var notes []string
+		p.problems, notes = s.compareNewVM(ctx, &g, (&room.VM{Need: need, Devices: room.DevicesOf(vm)}).NeedWithDevices())
+		p.notes = append(p.notes, notes...)
 	}
 	for i := range r.Count {
 		if p.needs = append(p.needs, need); r.Count > 1 && need.Name != "" {
@@ -152,7 +175,7 @@ func (s *Service) holdSlots(ctx context.Context, p *placing, lasts time.Duration
 	var plan []room.Placement
 	for len(found) < len(p.needs) {
 		if len(plan) == 0 {
-			plan = s.newCluster(&p.gathered).Place(p.needs[len(found):], p.examples)
+			plan = s.placeVMs(ctx, p, p.needs[len(found):])
 		}
 		next, need := plan[0], p.needs[len(found)]
 		if len(next.Choices) == 0 || ctx.Err() != nil {

@@ -54,7 +54,7 @@ func explainRefusal(name, host string, err error) error {
 func (s *Service) newReservation(o *room.Hold, host string) api.Reservation {
 	out := api.Reservation{Name: o.Name, Kind: string(o.Kind), Host: host, Cores: o.Cores, MemoryMiB: float64(o.Need.Memory),
 		From: o.From, Until: o.Until, OrderedOn: s.opts.Cluster.HostName(o.By), Reason: o.Reason}
-	if o.Kind == room.ForVM {
+	if o.Kind == room.ForVM || o.Kind == room.ForDrain {
 		out.VM = o.Need.Name
 	}
 	return out
@@ -107,6 +107,9 @@ func (s *Service) Reservations(ctx context.Context) (api.Reservations, error) {
 	g, err := s.gatherSheets(ctx, s.listPeers(), room.Query{})
 	out := api.Reservations{Items: []api.Reservation{}, Silent: g.silent}
 	for _, sheet := range g.sheets {
+		for i := range sheet.Expected {
+			out.Items = append(out.Items, s.newReservation(&sheet.Expected[i], sheet.Name))
+		}
 		for i := range sheet.Holds {
 			o := &sheet.Holds[i]
 			r := s.newReservation(o, sheet.Name)

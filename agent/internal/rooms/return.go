@@ -57,23 +57,16 @@ func (s *Service) Return() api.Return {
 	return api.Return{Running: s.returns.state.Running, VMs: append([]api.ReturningVM{}, s.returns.state.VMs...)}
 }
 
-// BeginReturn begins to ask for the VMs that left in the last drain, unless that is under way.
+// BeginReturn begins to ask for the VMs that have left this host in a drain, unless that is under way.
 func (s *Service) BeginReturn() (api.Return, error) {
 	if _, isDraining := s.opts.Orders.Draining(); isDraining {
 		return api.Return{}, fmt.Errorf("%w: this host is being drained; end that first", api.ErrConflict)
 	}
-	var vms []api.ReturningVM
-	if from, until, ok := s.opts.Orders.LastDrain(); ok {
-		list, err := s.opts.Migrations.List(api.Query{Limit: api.MaxList, Since: from})
-		if err != nil {
-			return api.Return{}, fmt.Errorf("list the VMs that have left: %w", err)
-		}
-		for _, m := range list.Items {
-			if hasMoved(&m) && m.Started.Before(until) && !slices.ContainsFunc(vms, func(vm api.ReturningVM) bool { return vm.VM == m.VM }) {
-				vms = append(vms, api.ReturningVM{VM: m.VM, Name: m.VMName, Host: m.To, State: api.ReturnWaits})
-			}
-		}
-		slices.Reverse(vms)
+	ctx, cancel := context.WithTimeout(context.Background(), warnTime)
+	defer cancel()
+	vms, err := s.listAwayVMs(ctx)
+	if err != nil {
+		return api.Return{}, err
 	}
 	s.returns.mu.Lock()
 	if !s.returns.state.Running {
@@ -84,6 +77,49 @@ func (s *Service) BeginReturn() (api.Return, error) {
 	}
 	s.returns.mu.Unlock()
 	return s.Return(), nil
+}
+
+// listAwayVMs returns the VMs whose home is this host, wherever they run. Those that left in the last drain count
+// too, unless they are known to have another home: an older agent keeps none, and a silent one tells none.
+func (s *Service) listAwayVMs(ctx context.Context) (vms []api.ReturningVM, err error) {
+	if from, until, ok := s.opts.Orders.LastDrain(); ok {
+		list, err := s.opts.Migrations.List(api.Query{Limit: api.MaxList, Since: from})
+		if err != nil {
+			return nil, fmt.Errorf("list the VMs that have left: %w", err)
+		}
+		for _, m := range list.Items {
+			if hasMoved(&m) && m.Started.Before(until) && !slices.ContainsFunc(vms, func(vm api.ReturningVM) bool { return vm.VM == m.VM }) {
+				vms = append(vms, api.ReturningVM{VM: m.VM, Name: m.VMName, Host: m.To, State: api.ReturnWaits})
+			}
+		}
+		slices.Reverse(vms)
+	}
+	g, err := s.gatherSheets(ctx, s.listLivePeers(), room.Query{})
+	for _, sheet := range g.sheets {
+		for _, vm := range sheet.VMs {
+			i := slices.IndexFunc(vms, func(listed api.ReturningVM) bool { return listed.VM == string(vm.Need.VM) })
+			switch {
+			case vm.Arrives || vm.Home == "" || s.isOwn(sheet):
+			case vm.Home != s.opts.ID && i >= 0:
+				vms = slices.Delete(vms, i, i+1)
+			case vm.Home == s.opts.ID && i >= 0:
+				vms[i].Host = sheet.Name
+			case vm.Home == s.opts.ID && len(vms) < api.MaxList:
+				vms = append(vms, api.ReturningVM{VM: string(vm.Need.VM), Name: vm.Need.Name, Host: sheet.Name, State: api.ReturnWaits})
+			}
+		}
+	}
+	return vms, err
+}
+
+// findAgain notes the host of a VM that has moved on, and reports whether that is another one.
+func (s *Service) findAgain(ctx context.Context, vm *api.ReturningVM) bool {
+	all, _ := s.listAwayVMs(ctx) // without a list it is not found
+	i := slices.IndexFunc(all, func(other api.ReturningVM) bool { return other.VM == vm.VM && other.Host != vm.Host })
+	if i >= 0 {
+		vm.Host = all[i].Host
+	}
+	return i >= 0
 }
 
 // runReturns asks for one VM after the other when that is ordered, until ctx ends.
@@ -100,7 +136,7 @@ func (s *Service) runReturns(ctx context.Context) {
 			s.awaitReturn(ctx, &vm, &progress, func(a returnAnswer) {
 				r.mu.Lock()
 				defer r.mu.Unlock()
-				r.state.VMs[i].State, r.state.VMs[i].Reason = a.State, a.Reason
+				r.state.VMs[i].Host, r.state.VMs[i].State, r.state.VMs[i].Reason = vm.Host, a.State, a.Reason
 			})
 		}
 		r.mu.Lock()
@@ -152,6 +188,8 @@ func (s *Service) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWay
 		a, err = callHost[returnAnswer](ctx, s, from, methodReturn, id)
 	}
 	switch {
+	case errors.Is(err, errNotHere) && !isUnderWay && s.findAgain(ctx, vm):
+		return returnAnswer{api.ReturnWaits, "it has moved on"}
 	case errors.Is(err, errTooOld), errors.Is(err, errNotHere) && !isUnderWay:
 		return returnAnswer{api.ReturnStays, vm.Host + ": " + err.Error()}
 	case err != nil: // if it has moved, the next list of this host's VMs has it
@@ -162,7 +200,7 @@ func (s *Service) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWay
 	return returnAnswer{a.State, cutText(a.Reason, maxProblem)}
 }
 
-// answerReturn sends a VM back to the host that it came from, if this host's planner has nothing
+// answerReturn sends a VM back to its home, if this host's planner has nothing
 // against it. That host gets no more than it could with a good offer: mode, pause and rules all hold.
 func (s *Service) answerReturn(ctx context.Context, to planner.HostID, id planner.VMID) (returnAnswer, error) {
 	if !s.returns.sending.TryLock() {
@@ -177,6 +215,8 @@ func (s *Service) answerReturn(ctx context.Context, to planner.HostID, id planne
 	if vm == nil {
 		return returnAnswer{}, errNotHere
 	}
+	vm = new(*vm)
+	vm.MovesDisks = vm.MovesDisks || vm.Home.WithDisks
 	if a, isFinal := s.checkReturn(vm, &h, to, now); isFinal {
 		return a, nil
 	}
@@ -215,10 +255,12 @@ func (s *Service) checkReturn(vm *planner.VM, h *planner.Host, to planner.HostID
 	frozen, tried := planner.WhyFrozen(now, *h, p), s.returns.tried[vm.ID]
 	last, _ := s.opts.Migrations.LatestOutgoing(string(vm.ID))
 	switch {
-	case vm.History.LastFrom != to && vm.Busy != "":
+	case slices.ContainsFunc(h.Incoming, func(in planner.Incoming) bool { return in.Need.VM == vm.ID }):
+		return returnAnswer{api.ReturnWaits, "it is still arriving at " + h.Name}, true
+	case vm.Busy != "" && !room.IsAwayFrom(vm, to):
 		return returnAnswer{api.ReturnWaits, "waits until this ends: " + vm.Busy}, true
-	case vm.History.LastFrom != to || now.Sub(vm.History.LastMoved) > returnTime:
-		return returnAnswer{api.ReturnStays, "its last move was not one from that host within a week"}, true
+	case !room.IsAwayFrom(vm, to) || vm.Home.Host == "" && now.Sub(vm.History.LastMoved) > returnTime:
+		return returnAnswer{api.ReturnStays, "it has not left that host in a drain of the last week"}, true
 	case slices.Contains(h.Outgoing, vm.ID), tried.After(vm.History.LastMoved) && (last.Ended == nil || hasMoved(&last.Migration)):
 		return returnAnswer{State: api.ReturnMoves}, true
 	case tried.After(vm.History.LastMoved):

@@ -1,11 +1,12 @@
-// Package rooms answers for a host what package room works out: it asks the other hosts for their
-// sheets, answers their calls, keeps this host's holds on disk, and runs planned drains and the return
-// of VMs. Begin at Service. It reaches libvirt only through the functions in Options.
+// Package rooms is the agent's side of package room. It asks the other hosts for their sheets and answers their
+// calls. It keeps this host's holds, plans its drain and follows that plan, and brings its VMs back. Begin at
+// Service. It reaches the platform only through the functions in Options.
 package rooms
 
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -14,8 +15,10 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/events"
+	"headroom/agent/migration"
 	"headroom/agent/orders"
 	"headroom/agent/peers"
+	"headroom/agent/platform"
 	"headroom/agent/records"
 	"headroom/mesh"
 	"headroom/planner"
@@ -29,6 +32,7 @@ type Options struct {
 	Mesh       peers.Mesh // nil: the host stands alone
 	Cluster    *peers.Cluster
 	Book       *Book
+	Journal    migration.Journal
 	Orders     *orders.Store
 	Migrations *records.Migrations
 	Audit      records.Audit
@@ -39,6 +43,17 @@ type Options struct {
 
 	// Host returns this host as it is now, without its holds.
 	Host func() planner.Host
+	// AsDrained returns a result of Host with what the platform says of its VMs in a drain.
+	AsDrained func(planner.Host) planner.Host
+	// State returns what the planner remembers now, and OtherGuests those that no drain moves.
+	State       func() planner.State
+	OtherGuests func() []platform.OtherGuest
+	// CompareDefinition is that of driver.DefinitionComparer.
+	CompareDefinition func(context.Context, planner.Need) (problems, missingDisks []string)
+	// WasRevoked says whether the cluster's authority has revoked a host.
+	WasRevoked func(planner.HostID) bool
+	// Alarm publishes what needs an operator. The VM may be empty.
+	Alarm func(vm, text string)
 	// AwaitLeases returns when Host has each lease that was admitted before the call.
 	AwaitLeases func(context.Context) error
 	// ReadDefinition returns the VM of a domain's XML with more rules. Both may be empty.
@@ -60,6 +75,20 @@ type Service struct {
 	capacityUntil time.Time
 	grants        grantCounter // guarded by granting
 	returns       returns
+	// unfollowed has for a reservation the move of its VM after which tendHolds has raised an alarm.
+	unfollowed map[string]time.Time
+
+	roster     keptMap[planner.HostID, rosterEntry]
+	homes      keptMap[planner.VMID, keptHome]
+	zoneRivals atomic.Pointer[map[planner.VMID]string]
+	expected   expected
+
+	lastPreview atomic.Pointer[datedPlan]    // nil: no dry run was asked for
+	following   atomic.Pointer[followedPlan] // nil: the host is not drained, or only just
+	// The goroutine of tendDrain owns these: the hosts that hold room for the drain, and the last time
+	// that it has missed.
+	expecting  []planner.HostID
+	alarmedFor time.Time
 }
 
 var _ api.RoomSource = (*Service)(nil)
@@ -68,9 +97,12 @@ var _ api.RoomSource = (*Service)(nil)
 const maxAskers = 4
 
 // New returns a Service. It answers other hosts once Run is called.
-func New(o Options) *Service {
-	return &Service{opts: o, granting: make(chan struct{}, 1), reserving: make(chan struct{}, 1), checking: make(chan struct{}, 1),
-		asking: make(chan struct{}, maxAskers), returns: returns{begun: make(chan struct{}, 1), tried: map[planner.VMID]time.Time{}}}
+func New(o Options) (*Service, error) {
+	s := &Service{opts: o, granting: make(chan struct{}, 1), reserving: make(chan struct{}, 1), checking: make(chan struct{}, 1),
+		asking: make(chan struct{}, maxAskers), returns: returns{begun: make(chan struct{}, 1), tried: map[planner.VMID]time.Time{}},
+		unfollowed: map[string]time.Time{}}
+	s.zoneRivals.Store(&map[planner.VMID]string{})
+	return s, errors.Join(s.roster.open(o.Journal, "cluster/roster"), s.homes.open(o.Journal, "cluster/homes"))
 }
 
 // takeTurn waits until there is a place in a channel. The caller gives it back with done.
@@ -85,10 +117,13 @@ func takeTurn(ctx context.Context, turns chan struct{}) (done func(), err error)
 
 // The methods of calls between hosts.
 const (
-	methodSheet   = "sheet"   // room.Query -> a page of a room.Sheet
-	methodHold    = "hold"    // holdRequest -> room.Hold
-	methodRelease = "release" // the name of a hold -> room.Hold
-	methodReturn  = "return"  // planner.VMID -> returnAnswer
+	methodSheet    = "sheet"    // room.Query -> a page of a room.Sheet
+	methodHold     = "hold"     // holdRequest -> room.Hold
+	methodRelease  = "release"  // the name of a hold -> room.Hold
+	methodReturn   = "return"   // planner.VMID -> returnAnswer
+	methodCompare  = "compare"  // []compareRequest -> []compareAnswer
+	methodExpect   = "expect"   // expectRequest -> for how many VMs the room is held
+	methodFarewell = "farewell" // nothing -> nothing
 )
 
 // Run answers other hosts, and does what is due, until ctx ends.
@@ -98,14 +133,30 @@ func (s *Service) Run(ctx context.Context) error {
 		m.Handle(methodHold, newHandler(s.answerHold))
 		m.Handle(methodRelease, newHandler(s.answerRelease))
 		m.Handle(methodReturn, newHandler(s.answerReturn))
+		m.Handle(methodCompare, newHandler(s.answerCompare))
+		m.Handle(methodExpect, newHandler(s.answerExpect))
+		m.Handle(methodFarewell, newHandler(s.answerFarewell))
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() { repeatWork(ctx, time.Second, 4*time.Second, s.tendHolds) })
-	wg.Go(func() { repeatWork(ctx, time.Second, time.Second, func(context.Context) { s.beginDueDrain() }) })
+	wg.Go(func() { repeatWork(ctx, time.Second, time.Second, s.tendDrain) })
+	wg.Go(func() { repeatWork(ctx, time.Second, 4*time.Second, func(context.Context) { s.saveKept() }) })
+	if s.opts.Zone != "" {
+		wg.Go(func() { repeatWork(ctx, 2*s.opts.Round, 6*s.opts.Round, s.findZoneRivals) })
+	}
 	wg.Go(func() { repeatWork(ctx, 2*s.opts.Round, surveyRounds*s.opts.Round, s.surveyPeers) })
 	s.runReturns(ctx)
 	wg.Wait()
+	s.saveKept()
 	return nil
+}
+
+// saveKept writes the roster and the homes of the VMs.
+func (s *Service) saveKept() {
+	s.dropHomes()
+	if err := errors.Join(s.roster.save(), s.homes.save()); err != nil {
+		s.opts.Logger.Warn("the hosts of the cluster and the homes of the VMs are not saved", "err", err)
+	}
 }
 
 // repeatWork calls fn until ctx ends. The pause before each call is twice the last one, up to longest.
@@ -144,9 +195,18 @@ func callHost[Answer, Request any](ctx context.Context, s *Service, to planner.H
 	return answer, err
 }
 
+// callHostOrSelf is callHost for a host that may be this one, which answers with own.
+func callHostOrSelf[Answer, Request any](ctx context.Context, s *Service, to planner.HostID, method string, request Request,
+	own func(context.Context, planner.HostID, Request) (Answer, error)) (Answer, error) {
+	if to == s.opts.ID {
+		return own(ctx, to, request)
+	}
+	return callHost[Answer](ctx, s, to, method, request)
+}
+
 // hostWithHolds returns this host as the planner sees it, and its holds.
 func (s *Service) hostWithHolds(now time.Time) (planner.Host, []room.Hold) {
-	holds := s.opts.Book.List()
+	holds := s.ListHolds()
 	return room.WithHolds(s.opts.Host(), holds, now), holds
 }
 

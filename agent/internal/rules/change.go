@@ -134,6 +134,9 @@ func Change(m *platform.Metadata, change api.RuleChange) error {
 		if r.Value = cmp.Or(r.Value, k.implied); r.Value == "" {
 			return fmt.Errorf("%w: %s needs %s", api.ErrInvalid, r.Kind, cmp.Or(names.Choices(k.values), "a name"))
 		}
+		if why := cmp.Or(whyMisused(r), findContradiction(list, r)); why != "" {
+			return fmt.Errorf("%w: %s: %s", api.ErrInvalid, r, why)
+		}
 		list = slices.DeleteFunc(list, func(old api.Rule) bool { return old.Kind == r.Kind && (k.isSingle || hasSameValue(old, r)) })
 		list = append(list, r)
 	}
@@ -142,6 +145,32 @@ func Change(m *platform.Metadata, change api.RuleChange) error {
 		return fmt.Errorf("%w: they would not be read back as given: give at most 256 plain names of a kind, one for each rule", api.ErrInvalid)
 	}
 	return nil
+}
+
+func isGroupName(word string) bool {
+	return strings.HasPrefix(word, group) || hostname.IsZoneGroup(word)
+}
+
+// whyMisused says what is wrong with the zone that a rule names; empty: nothing.
+func whyMisused(r api.Rule) string {
+	switch isZone := strings.HasPrefix(strings.ToLower(r.Value), hostname.ZonePrefix); {
+	case hostname.IsZoneGroup(r.Value) && (r.Kind != "anti-affinity" || r.Level != must):
+		return "zones:LABEL keeps VMs in different zones, and only as an anti-affinity that must hold; a host rule names one zone as zone:NAME"
+	case isZone && r.Kind != "host":
+		return "only a host rule names a zone; to keep VMs in different zones, give each the anti-affinity zones:LABEL"
+	}
+	return ""
+}
+
+// findContradiction says which rule of a list cannot hold together with a new one; empty: none.
+func findContradiction(list []api.Rule, r api.Rule) string {
+	opposite := map[string]string{"affinity": "anti-affinity", "anti-affinity": "affinity"}[r.Kind]
+	for _, old := range list {
+		if old.Kind == opposite && hasSameValue(old, r) {
+			return fmt.Sprintf("the VM has the rule %q: remove that first", old)
+		}
+	}
+	return ""
 }
 
 func hasSameValue(a, b api.Rule) bool {
@@ -167,7 +196,7 @@ func readRule(r api.Rule) (api.Rule, kind, error) {
 		}
 	case r.Kind == "pin" && (lower == pinHere || lower == "true" || lower == "yes"):
 		r.Value = pinHere
-	case strings.HasPrefix(lower, group):
+	case isGroupName(lower):
 		r.Value = lower
 	}
 	if k.levels != nil {

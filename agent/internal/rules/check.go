@@ -13,14 +13,14 @@ import (
 
 // Host is a host with its VMs. Those of a silent host are not known.
 type Host struct {
-	ID, Name string
-	VMs      []api.VMRules
-	Silent   bool
+	ID, Name, Zone string
+	VMs            []api.VMRules
+	Silent         bool
 }
 
 // isNamed reports whether a rule's word stands for the host, as the planner takes it.
 func (h *Host) isNamed(word string) bool {
-	return strings.EqualFold(word, h.ID) || hostname.Same(word, h.Name)
+	return strings.EqualFold(word, h.ID) || hostname.Same(word, h.Name) || hostname.NamesZone(word, h.Zone)
 }
 
 // placed is a VM on its host.
@@ -46,6 +46,9 @@ func newCluster(hosts []Host) *cluster {
 	for i := range hosts {
 		h := &hosts[i]
 		c.hostNames = append(c.hostNames, h.Name)
+		if zone := hostname.ZonePrefix + h.Zone; h.Zone != "" && !slices.Contains(c.hostNames, zone) {
+			c.hostNames = append(c.hostNames, zone)
+		}
 		if h.Silent {
 			c.silent = h.Name
 		}
@@ -56,7 +59,7 @@ func newCluster(hosts []Host) *cluster {
 				c.vms[key] = append(c.vms[key], vm)
 			}
 			for _, r := range vm.Rules {
-				if r.Value = strings.ToLower(r.Value); strings.HasPrefix(r.Value, group) {
+				if r.Value = strings.ToLower(r.Value); isGroupName(r.Value) {
 					c.groups[r] = append(c.groups[r], vm)
 				}
 			}
@@ -117,10 +120,14 @@ func (c *cluster) checkHostRule(vm placed, r api.Rule) (state, note string) {
 			named = append(named, h.Name)
 		}
 	}
-	switch {
+	switch isZone := strings.HasPrefix(strings.ToLower(r.Value), hostname.ZonePrefix); {
+	case isZone && r.Kind == "pin":
+		return api.RuleUnmatched, "a pin names one host: give a host rule for a zone"
+	case isZone && len(named) == 0:
+		return api.RuleUnmatched, "no host has this mesh.zone" + c.suggest(r.Value, c.hostNames)
 	case len(named) == 0:
 		return api.RuleUnmatched, "no host has this name" + c.suggest(r.Value, c.hostNames)
-	case len(named) > 1:
+	case len(named) > 1 && !isZone:
 		return api.RuleUnmatched, "it stands for each of " + strings.Join(named, ", ") + ": give the whole name or the ID"
 	}
 	holds := !vm.host.isNamed(r.Value)
@@ -137,7 +144,10 @@ func (c *cluster) checkHostRule(vm placed, r api.Rule) (state, note string) {
 
 func (c *cluster) checkVMRule(vm placed, r api.Rule) (state, note string) {
 	word := strings.ToLower(r.Value)
-	isGroup, named := strings.HasPrefix(word, group), c.vms[word]
+	isGroup, named := isGroupName(word), c.vms[word]
+	if why := whyMisused(r); why != "" {
+		return api.RuleUnmatched, why
+	}
 	if isGroup {
 		if r.Kind == "partner" || r.Kind == "affinity" && r.Level == must {
 			return api.RuleUnmatched, "groups count for anti-affinity and preferences only: name the VMs"
@@ -156,6 +166,9 @@ func (c *cluster) checkVMRule(vm placed, r api.Rule) (state, note string) {
 			return api.RuleBroken, o.Name + " runs on " + o.host.Name + " too"
 		} else if r.Kind == "affinity" && !together {
 			return api.RuleBroken, o.Name + " runs on " + o.host.Name
+		}
+		if zone := vm.host.Zone; hostname.IsZoneGroup(word) && zone != "" && o.host.Zone == zone {
+			return api.RuleBroken, o.Name + " runs in zone " + zone + " too, on " + o.host.Name
 		}
 	}
 	return api.RuleHolds, ""

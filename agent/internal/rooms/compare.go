@@ -1,0 +1,208 @@
+package rooms
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"headroom/agent/records"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// comparedAtOnce is how many VMs one call asks a host about. It looks at them at the same time.
+const comparedAtOnce = 4
+
+// compareRequest asks a host whether it could run a VM, whatever room it has. Nothing follows from it.
+type compareRequest struct {
+	Need planner.Need `json:"need"`
+	// IsNew says that the VM does not run yet.
+	IsNew bool `json:"is_new,omitempty"`
+}
+
+type compareAnswer struct {
+	Problem string `json:"problem,omitempty"` // empty: it could
+	// MissingDisks are the sources of those disks of a new VM that the host does not have.
+	MissingDisks []string `json:"missing_disks,omitempty"`
+
+	isTooOld bool // to be asked
+}
+
+// answerCompare checks some VMs as the answer to a probe would, but for room, load and the VMs that run here.
+func (s *Service) answerCompare(ctx context.Context, _ planner.HostID, requests []compareRequest) ([]compareAnswer, error) {
+	if len(requests) > comparedAtOnce {
+		return nil, fmt.Errorf("ask about at most %d VMs at once", comparedAtOnce)
+	}
+	answers := make([]compareAnswer, len(requests))
+	var wg sync.WaitGroup
+	for i, r := range requests {
+		wg.Go(func() {
+			if !r.IsNew {
+				answers[i].Problem = records.JoinRefusals(s.opts.Cluster.CompareNeed(ctx, r.Need))
+				return
+			}
+			problems, missing := s.opts.CompareDefinition(ctx, r.Need)
+			answers[i] = compareAnswer{Problem: strings.Join(problems, "; "), MissingDisks: missing}
+		})
+	}
+	wg.Wait()
+	return answers, nil
+}
+
+// askCompare puts each request to its host. One that does not answer has that as its problem.
+func (s *Service) askCompare(ctx context.Context, hosts []planner.HostID, requests []compareRequest) []compareAnswer {
+	byHost, answers := map[planner.HostID][]int{}, make([]compareAnswer, len(requests))
+	for i, host := range hosts {
+		byHost[host] = append(byHost[host], i)
+	}
+	var calls errgroup.Group
+	calls.SetLimit(maxCalls)
+	for host, places := range byHost {
+		calls.Go(func() error {
+			for chunk := range slices.Chunk(places, comparedAtOnce) {
+				var batch []compareRequest
+				for _, i := range chunk {
+					batch = append(batch, requests[i])
+				}
+				for k, answer := range s.askHostToCompare(ctx, host, batch) {
+					answers[chunk[k]] = answer
+				}
+			}
+			return nil
+		})
+	}
+	_ = calls.Wait() // answers has what failed
+	return answers
+}
+
+func (s *Service) askHostToCompare(ctx context.Context, host planner.HostID, batch []compareRequest) []compareAnswer {
+	answers, err := callHostOrSelf(ctx, s, host, methodCompare, batch, s.answerCompare)
+	switch {
+	case errors.Is(err, errTooOld):
+		return slices.Repeat([]compareAnswer{{isTooOld: true}}, len(batch))
+	case err == nil && len(answers) != len(batch):
+		err = errors.New("its answer is malformed")
+	}
+	if err != nil {
+		return slices.Repeat([]compareAnswer{{Problem: "has not compared the VM's processor and disks: " + err.Error()}}, len(batch))
+	}
+	for i := range answers {
+		answers[i].Problem = cutText(answers[i].Problem, maxProblem)
+	}
+	return answers
+}
+
+// comparer asks the hosts about the VMs of one question to the cluster.
+type comparer struct {
+	s   *Service
+	g   *gathered
+	own *ownDrain // nil: the question is not about this host's drain
+	// unchecked has the hosts that are too old to compare, or to tell their VMs' devices.
+	unchecked map[planner.HostID]bool
+}
+
+func (s *Service) newComparer(g *gathered, own *ownDrain) *comparer {
+	return &comparer{s: s, g: g, own: own, unchecked: map[planner.HostID]bool{}}
+}
+
+// newCluster returns the cluster of the sheets, which asks its hosts until ctx ends.
+func (c *comparer) newCluster(ctx context.Context) *room.Cluster { return c.newClusterFor(ctx, nil) }
+
+// newClusterFor is newCluster with what the hosts have said of a new VM.
+func (c *comparer) newClusterFor(ctx context.Context, ofNewVM map[planner.HostID]string) *room.Cluster {
+	sources := map[planner.VMID]*room.Sheet{}
+	for _, sheet := range c.g.sheets {
+		for i := range sheet.VMs {
+			if vm := &sheet.VMs[i]; sources[vm.Need.VM] == nil || !vm.Arrives {
+				sources[vm.Need.VM] = sheet
+			}
+		}
+	}
+	return c.s.newCluster(c.g).WithComparer(func(questions []room.Question) []string {
+		answers := c.askQuestions(ctx, questions, sources)
+		for i, q := range questions {
+			if q.VM.Need.VM == "" {
+				answers[i] = ofNewVM[q.Host]
+			}
+		}
+		return answers
+	})
+}
+
+func (c *comparer) askQuestions(ctx context.Context, questions []room.Question, sources map[planner.VMID]*room.Sheet) []string {
+	out := make([]string, len(questions))
+	var places []int
+	var hosts []planner.HostID
+	var requests []compareRequest
+	for i, q := range questions {
+		from := sources[q.VM.Need.VM]
+		if out[i] = c.own.whyNotTo(q.VM.Need.VM, q.Host); out[i] != "" || from == nil {
+			continue
+		}
+		if q.VM.Devices == nil {
+			c.unchecked[from.ID] = true
+			continue
+		}
+		need := q.VM.NeedWithDevices()
+		need.From, need.Forced = from.ID, c.own != nil && c.own.order.Force
+		places, hosts, requests = append(places, i), append(hosts, q.Host), append(requests, compareRequest{Need: need})
+	}
+	for k, answer := range c.s.askCompare(ctx, hosts, requests) {
+		switch i := places[k]; {
+		case !answer.isTooOld:
+			out[i] = answer.Problem
+		case c.own.findVM(requests[k].Need.VM) != nil:
+			out[i] = c.s.probeMove(ctx, c.own, requests[k].Need.VM, hosts[k])
+		default:
+			c.unchecked[hosts[k]] = true
+		}
+	}
+	return out
+}
+
+// listNotes says what the answer takes for granted.
+func (c *comparer) listNotes() (notes []string) {
+	for _, id := range slices.Sorted(maps.Keys(c.unchecked)) {
+		notes = append(notes, "The agent of "+c.s.opts.Cluster.HostName(id)+" is too old to compare processors and disks: they are taken to fit.")
+	}
+	return notes[:min(len(notes), shownRefusals)]
+}
+
+// compareNewVM asks all hosts about a VM that does not run yet, and returns why each could not start it. A disk
+// that no host has is taken to be made with the VM.
+func (s *Service) compareNewVM(ctx context.Context, g *gathered, need planner.Need) (problems map[planner.HostID]string, notes []string) {
+	c := s.newComparer(g, nil)
+	var hosts []planner.HostID
+	for _, sheet := range g.sheets {
+		hosts = append(hosts, sheet.ID)
+	}
+	answers := s.askCompare(ctx, hosts, slices.Repeat([]compareRequest{{Need: need, IsNew: true}}, len(hosts)))
+	problems = map[planner.HostID]string{}
+	for i, answer := range answers {
+		if problems[hosts[i]] = answer.Problem; answer.isTooOld {
+			c.unchecked[hosts[i]] = true
+		}
+	}
+	for _, disk := range need.Disks {
+		lacks := func(a compareAnswer) bool { return slices.Contains(a.MissingDisks, disk.Source) }
+		if !slices.ContainsFunc(answers, lacks) {
+			continue
+		}
+		if !slices.ContainsFunc(answers, func(a compareAnswer) bool { return !lacks(a) && !a.isTooOld }) {
+			notes = append(notes, fmt.Sprintf("No host has the disk %s: make it before the VM starts.", disk.Source))
+			continue
+		}
+		for i, answer := range answers {
+			if lacks(answer) && problems[hosts[i]] == "" {
+				problems[hosts[i]] = fmt.Sprintf("does not have the disk %s (%s)", disk.Target, disk.Source)
+			}
+		}
+	}
+	return problems, append(notes, c.listNotes()...)
+}

@@ -1,0 +1,133 @@
+package rooms
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// A drained host tells each destination of its plan which VMs to expect. That holds their room for a short time,
+// so that no other move, drain or new VM takes it. Nothing of it is on the disk: the source says it again.
+
+// expectTime is how long the room is held unless the source says it again.
+const expectTime = 2 * time.Minute
+
+// expectRequest replaces all that its sender has asked a host to expect.
+type expectRequest struct {
+	Holds []room.Hold `json:"holds"` // only Need and Cores count
+	// CoreSpeed is that of the sender's cores.
+	CoreSpeed float64 `json:"core_speed,omitempty"`
+}
+
+// expected has the holds for the drains of other hosts.
+type expected struct {
+	mu     sync.Mutex
+	byHost map[planner.HostID][]room.Hold // guarded by mu
+}
+
+// list returns those that have not expired, but for those of one host.
+func (e *expected) list(but planner.HostID) (out []room.Hold) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	maps.DeleteFunc(e.byHost, func(_ planner.HostID, holds []room.Hold) bool {
+		return len(holds) == 0 || time.Now().After(holds[0].Until)
+	})
+	for _, id := range slices.Sorted(maps.Keys(e.byHost)) {
+		if id != but {
+			out = append(out, e.byHost[id]...)
+		}
+	}
+	return out
+}
+
+func (e *expected) replace(from planner.HostID, holds []room.Hold) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.byHost == nil {
+		e.byHost = map[planner.HostID][]room.Hold{}
+	}
+	e.byHost[from] = holds
+}
+
+// ListHolds returns the reservations of this host, and the room that it holds for drains. They must not be changed.
+func (s *Service) ListHolds() []room.Hold {
+	holds := s.opts.Book.List()
+	if _, isDraining := s.opts.Orders.Draining(); isDraining {
+		return holds
+	}
+	return append(slices.Clip(holds), s.expected.list("")...)
+}
+
+// answerExpect holds the room for those VMs of a drain that still have it, and returns their number. It gives
+// the sender no more than slots would: it keeps VMs from coming, and makes none leave.
+func (s *Service) answerExpect(ctx context.Context, from planner.HostID, r expectRequest) (int, error) {
+	done, err := takeTurn(ctx, s.granting)
+	if err != nil {
+		return 0, err
+	}
+	defer done()
+	now, others, h := time.Now().UTC(), s.expected.list(from), s.opts.Host()
+	h = room.WithHolds(h, slices.Concat(s.opts.Book.List(), others), now)
+	text, err := json.Marshal(others)
+	var held []room.Hold
+	for i, size := 0, len(text); err == nil && i < len(r.Holds) && i+len(others) < room.MaxExpected; i++ {
+		asked := &r.Holds[i]
+		o := room.Hold{Name: cutText(asked.Need.Name, maxName), Kind: room.ForDrain, Need: room.Outline(&asked.Need), By: from,
+			Cores: asked.Cores / h.CoresPerCore(r.CoreSpeed), From: now, Until: now.Add(expectTime)}
+		if o.Need.VM == "" || !(o.Cores >= 0 && o.Cores <= maxVCPUs && o.Need.Memory >= 0) {
+			return 0, errors.New("a VM has no ID, or figures that cannot be")
+		}
+		text, err = json.Marshal(o)
+		if size += len(text); size > room.MaxExpectedBytes {
+			break
+		}
+		if o.IsOver(&h, now) || o.Need.Memory <= h.FreeMemory(o.Need.HugePageKiB, s.opts.Policy()) {
+			held, h = append(held, o), room.WithHolds(h, []room.Hold{o}, now)
+		}
+	}
+	s.expected.replace(from, held)
+	return len(held), err
+}
+
+// holdRoomFor tells the destinations of a plan what to expect, and those of the last plan that they need not any
+// more. plan may be nil. A host that does not hold the room may still have it when the VM comes.
+func (s *Service) holdRoomFor(ctx context.Context, plan *madePlan) {
+	requests := map[planner.HostID][]room.Hold{}
+	for _, id := range s.expecting {
+		requests[id] = nil
+	}
+	s.expecting = nil
+	if plan != nil {
+		own := plan.sheets[slices.IndexFunc(plan.sheets, s.isOwn)]
+		for _, m := range plan.Moves {
+			if i := slices.IndexFunc(own.VMs, func(vm room.VM) bool { return vm.Need.VM == m.VM }); i >= 0 && m.To != "" {
+				requests[m.To] = append(requests[m.To], own.VMs[i].NewDrainHold())
+			}
+		}
+	}
+	speed := s.opts.Host().CoreSpeed
+	var calls errgroup.Group
+	calls.SetLimit(maxCalls)
+	for id, holds := range requests {
+		if len(holds) > 0 {
+			s.expecting = append(s.expecting, id)
+		}
+		calls.Go(func() error {
+			request := expectRequest{Holds: holds[:min(len(holds), room.MaxExpected)], CoreSpeed: speed}
+			if n, err := callHost[int](ctx, s, id, methodExpect, request); n < len(holds) {
+				s.opts.Logger.Debug("a host does not hold all room for this drain", "host", s.opts.Cluster.HostName(id), "held", n, "err", err)
+			}
+			return nil
+		})
+	}
+	_ = calls.Wait() // none fails
+}

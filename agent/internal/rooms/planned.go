@@ -1,0 +1,164 @@
+package rooms
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/orders"
+	"headroom/agent/platform"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// A planned drain begins so many times as long before its time as it is expected to take, and
+// drainMargin more: a copy may be slower, or fail once.
+const (
+	drainFactor = 2
+	drainMargin = 5 * time.Minute
+)
+
+// findOrder returns the drain that is under way, or else the planned one.
+func (s *Service) findOrder() (orders.Drain, bool) {
+	if order, ok := s.opts.Orders.Draining(); ok {
+		return order, true
+	}
+	return s.opts.Orders.PlannedDrain()
+}
+
+// WhenDrainBegins returns when the planned drain must begin so that this host is empty by a time.
+func (s *Service) WhenDrainBegins(emptyBy time.Time) time.Time {
+	planned, _ := s.opts.Orders.PlannedDrain()
+	planned.At = emptyBy
+	return s.findBeginning(planned)
+}
+
+// findBeginning returns when a planned drain must begin. Only the VMs count that it will move.
+func (s *Service) findBeginning(planned orders.Drain) time.Time {
+	d, p, takes := s.newOwnDrain(planned, nil), s.opts.Policy(), time.Duration(0)
+	h := d.check.Host()
+	for i := range h.VMs {
+		if lasting, _ := splitRefusals(d.check.WhyStays(&h.VMs[i])); lasting == "" {
+			takes += min(week, planner.PredictMoveTime(h.VMs[i], h.Learned, "", p)) + s.opts.Round
+		}
+	}
+	return planned.At.Add(-drainFactor*takes - drainMargin)
+}
+
+// describeAbsence returns what the other hosts need to know of this one's drain; nil: it has none.
+func (s *Service) describeAbsence() *room.Absence {
+	order, ok := s.findOrder()
+	if !ok {
+		return nil
+	}
+	a := &room.Absence{OrderedAt: order.OrderedAt, Forced: order.Force}
+	if _, isDraining := s.opts.Orders.Draining(); !isDraining {
+		a.BeginsIn = max(time.Second, time.Until(s.findBeginning(order)))
+	}
+	if ends := order.EndsAt(); !ends.IsZero() { // a host that is overdue is away for a time that nobody knows
+		a.EndsIn = max(0, time.Until(ends))
+	}
+	return a
+}
+
+// tendDrain does what is due for this host's drain. Only one goroutine calls it.
+func (s *Service) tendDrain(ctx context.Context) {
+	s.beginDueDrain()
+	s.followDrain(ctx)
+	s.watchDeadline()
+}
+
+// beginDueDrain begins the planned drain when it is time.
+func (s *Service) beginDueDrain() {
+	planned, ok := s.opts.Orders.PlannedDrain()
+	if !ok || time.Now().Before(s.findBeginning(planned)) {
+		return
+	}
+	if begun, err := s.opts.Orders.BeginPlannedDrain(time.Now(), planned); err != nil {
+		s.opts.Logger.Error("the planned drain has not begun", "err", err)
+	} else if begun {
+		s.publishEvent("drain", s.opts.Name+" is being drained, to be empty by "+planned.At.Format(time.RFC3339))
+	}
+}
+
+// watchDeadline raises an alarm, once, if a guest still runs here when the host was to be empty.
+func (s *Service) watchDeadline() {
+	order, ok := s.opts.Orders.Draining()
+	if !ok || order.Due.IsZero() || time.Now().Before(order.Due) || s.alarmedFor.Equal(order.Due) {
+		return
+	}
+	var left []string
+	for _, vm := range s.opts.Host().VMs {
+		left = append(left, vm.Name)
+	}
+	left = append(left, nameGuests(s.opts.OtherGuests(), true)...)
+	if len(left) == 0 {
+		return
+	}
+	s.alarmedFor = order.Due
+	text := fmt.Sprintf("%s was to be empty by %s, and still runs %s; `headroom drain --dry-run` says why",
+		s.opts.Name, order.Due.Format(time.RFC3339), joinFirst(left))
+	s.opts.Logger.Error("the planned drain is late", "detail", text)
+	s.opts.Alarm("", text)
+}
+
+// warnTime is how long the answer to an order waits for its dry run.
+const warnTime = 6 * time.Second
+
+// WarnOfOrder says why a drain that was just planned is not expected to empty this host; empty: it is.
+func (s *Service) WarnOfOrder(r api.DrainRequest) string {
+	ctx, cancel := context.WithTimeout(context.Background(), warnTime)
+	defer cancel()
+	plan, err := s.PreviewDrain(ctx, r)
+	if err != nil {
+		return "it is not known whether all VMs can leave: " + err.Error()
+	}
+	var staying []string
+	for _, m := range plan.Moves {
+		if m.To == "" {
+			staying = append(staying, m.Name+" ("+m.Reason+")")
+		}
+	}
+	if staying = slices.Concat(staying, nameGuests(s.opts.OtherGuests(), true)); len(staying) == 0 {
+		return ""
+	}
+	return "as things are, the host will not be empty: it would keep " + joinFirst(staying)
+}
+
+// joinFirst names the first few of a list, and counts the others.
+func joinFirst(list []string) string {
+	const named = 5
+	if len(list) > named {
+		return fmt.Sprintf("%s and %d more", strings.Join(list[:named], ", "), len(list)-named)
+	}
+	return strings.Join(list, ", ")
+}
+
+// nameGuests returns the names of the guests that run, or of those that do not.
+func nameGuests(guests []platform.OtherGuest, run bool) (names []string) {
+	for _, g := range guests {
+		if g.Runs() == run && len(names) < room.MaxOtherGuests {
+			names = append(names, cutText(g.Name, maxName))
+		}
+	}
+	return names
+}
+
+// DescribeOtherGuests returns the guests as the socket tells them; nil: there are none.
+func DescribeOtherGuests(guests []platform.OtherGuest) *api.OtherGuests {
+	if len(guests) == 0 {
+		return nil
+	}
+	var out api.OtherGuests
+	for _, g := range guests {
+		list := &out.ShutOff
+		if g.Runs() {
+			list = &out.Running
+		}
+		*list = append(*list, api.OtherGuest{Name: g.Name, Kind: string(g.Kind), Advice: g.Advice})
+	}
+	return &out
+}

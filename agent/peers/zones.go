@@ -1,0 +1,187 @@
+package peers
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"headroom/mesh"
+	"headroom/planner"
+)
+
+// A host knows only its own VMs. So before it takes one that must run in another zone than some others, it asks
+// all hosts of its zone. It first notes a claim, which they see when they ask in turn: of two such VMs that are
+// offered to one zone at the same moment, at least one is refused.
+
+const (
+	// claimTime is how long after its probe such a VM may get a lease, and keeps the others from the zone.
+	claimTime = 15 * time.Second
+	// maxZoneCalls is how many hosts of a zone are asked at a time.
+	maxZoneCalls = 32
+)
+
+// zoneQuestion asks a host for a VM of some zone groups, other than one.
+type zoneQuestion struct {
+	VM     planner.VMID `json:"vm"`
+	Groups []string     `json:"groups"`
+}
+
+// zoneRival is the answer; the zero value: there is none.
+type zoneRival struct {
+	VM   planner.VMID `json:"vm,omitempty"`
+	Name string       `json:"name,omitempty"`
+	// IsClaim says that it was only offered a place. Stays says that it cannot leave, and IsGuest that a forced
+	// drain has put it there.
+	IsClaim bool `json:"is_claim,omitempty"`
+	Stays   bool `json:"stays,omitempty"`
+	IsGuest bool `json:"is_guest,omitempty"`
+
+	host string // its name
+	err  error  // why that has not answered
+}
+
+// zoneClaims are the VMs of zone groups to which this host has just offered a place.
+type zoneClaims struct {
+	mu   sync.Mutex
+	byVM map[needKey]probedNeed // guarded by mu
+}
+
+func (z *zoneClaims) add(need planner.Need) {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	if z.byVM == nil {
+		z.byVM = map[needKey]probedNeed{}
+	}
+	addNeed(z.byVM, planner.Need{VM: need.VM, From: need.From, Name: need.Name, AntiAffinity: need.AntiAffinity}, time.Now(), claimTime, maxHostProbes)
+}
+
+func (z *zoneClaims) remove(need *planner.Need) {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	delete(z.byVM, needKey{need.VM, need.From})
+}
+
+func (z *zoneClaims) list() (out []planner.Need) {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	for p := range maps.Values(z.byVM) {
+		if time.Since(p.at) <= claimTime {
+			out = append(out, p.need)
+		}
+	}
+	return out
+}
+
+// entersZone says whether the move of a VM to this host has to be checked against the other hosts of its zone.
+func (c *Cluster) entersZone(need *planner.Need) bool {
+	if c.opts.Zone == "" || need.Forced || len(planner.ZoneGroups(need.AntiAffinity)) == 0 {
+		return false
+	}
+	return !slices.ContainsFunc(c.Members(), func(m mesh.Member) bool { return planner.HostID(m.ID) == need.From && m.Tags.Zone == c.opts.Zone })
+}
+
+// hasClaim says whether a VM may still get the lease that its probe has found possible.
+func (c *Cluster) hasClaim(need *planner.Need) bool {
+	return !c.entersZone(need) || slices.ContainsFunc(c.claims.list(), func(n planner.Need) bool { return n.VM == need.VM && n.From == need.From })
+}
+
+// checkZone returns what the other hosts of this zone have against a VM that enters it.
+func (c *Cluster) checkZone(ctx context.Context, need *planner.Need) (out []planner.Refusal) {
+	for _, r := range c.askZone(ctx, need.VM, need.AntiAffinity) {
+		refusal := planner.Refusal{Kind: planner.RefuseAntiAffinity, Text: fmt.Sprintf("must not share a zone with %s, which runs on %s", r.Name, r.host)}
+		switch {
+		case r.err != nil:
+			refusal = planner.Refusal{Kind: planner.RefuseUnhealthy,
+				Text: fmt.Sprintf("must not share a zone with some VMs, and %s of this zone does not say whether it has one: %v", r.host, r.err)}
+		case r.IsClaim:
+			refusal = planner.Refusal{Kind: planner.RefuseConcurrency, Text: fmt.Sprintf("%s may be about to enter this zone at %s", r.Name, r.host)}
+		}
+		out = append(out, refusal)
+	}
+	return out[:min(len(out), 3)]
+}
+
+// FindZoneRival names a VM on another host of this zone because of which one of this host has to leave the zone;
+// empty: there is none. Of two that may move, it is for the one with the greater ID to leave.
+func (c *Cluster) FindZoneRival(ctx context.Context, vm *planner.VM) string {
+	if c.opts.Zone == "" || len(planner.ZoneGroups(vm.Policy.AntiAffinity)) == 0 {
+		return ""
+	}
+	isGuest := vm.Home.Forced && vm.Home.Host != c.opts.ID
+	for _, r := range c.askZone(ctx, vm.ID, vm.Policy.AntiAffinity) {
+		if r.err == nil && !r.IsClaim && (isGuest || !r.IsGuest && (r.Stays || r.VM < vm.ID)) {
+			return r.Name + " on " + r.host
+		}
+	}
+	return ""
+}
+
+// askZone returns the rivals of a VM on the other hosts of this zone, and the hosts that do not answer.
+func (c *Cluster) askZone(ctx context.Context, vm planner.VMID, antiAffinity []string) []zoneRival {
+	body, err := json.Marshal(zoneQuestion{vm, planner.ZoneGroups(antiAffinity)})
+	if err != nil {
+		return []zoneRival{{host: c.opts.Name, err: err}}
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout/2)
+	defer cancel()
+	mates := slices.DeleteFunc(slices.Clone(c.Members()), func(m mesh.Member) bool {
+		id := planner.HostID(m.ID)
+		return id == c.opts.ID || m.Tags.Zone != c.opts.Zone || m.Status != mesh.StatusAlive && c.opts.HasLeft != nil && c.opts.HasLeft(id)
+	})
+	rivals := make([]zoneRival, len(mates))
+	var calls errgroup.Group
+	calls.SetLimit(maxZoneCalls)
+	for i, m := range mates {
+		calls.Go(func() error {
+			answer, err := c.call(ctx, planner.HostID(m.ID), methodZone, body)
+			if err == nil {
+				err = json.Unmarshal(answer, &rivals[i])
+			}
+			rivals[i].Name = fmt.Sprintf("%.100s", cmp.Or(rivals[i].Name, string(rivals[i].VM)))
+			rivals[i].host, rivals[i].err = m.Name, err
+			return nil
+		})
+	}
+	_ = calls.Wait() // rivals has what failed
+	return slices.DeleteFunc(rivals, func(r zoneRival) bool { return r.Name == "" && r.err == nil })
+}
+
+// answerZone names a VM of the groups that this host has, gets, or has just offered a place.
+func (c *Cluster) answerZone(_ context.Context, _ mesh.HostID, body []byte) ([]byte, error) {
+	var q zoneQuestion
+	if err := json.Unmarshal(body, &q); err != nil {
+		return nil, fmt.Errorf("decode the question: %w", err)
+	}
+	claims := c.claims.list() // first: a claim may become a lease meanwhile
+	h := c.opts.Host()
+	if len(h.Missing) > 0 {
+		return nil, fmt.Errorf("missing data: %s", h.Missing[0])
+	}
+	q.Groups = q.Groups[:min(len(q.Groups), maxHostProbes)]
+	for i := range h.VMs {
+		if vm := &h.VMs[i]; vm.ID != q.VM && planner.SharesZoneGroup(vm.Policy.AntiAffinity, q.Groups) {
+			return json.Marshal(zoneRival{VM: vm.ID, Name: vm.Name, Stays: vm.Policy.Pin != "" || len(vm.MigrationRefusals()) > 0,
+				IsGuest: vm.Home.Forced && vm.Home.Host != h.ID})
+		}
+	}
+	coming := slices.Clone(h.Held)
+	for _, l := range h.Leases {
+		coming = append(coming, l.Need)
+	}
+	for _, in := range h.Incoming {
+		coming = append(coming, in.Need)
+	}
+	for i, n := range slices.Concat(coming, claims) {
+		if n.VM != q.VM && planner.SharesZoneGroup(n.AntiAffinity, q.Groups) {
+			return json.Marshal(zoneRival{VM: n.VM, Name: n.Name, IsClaim: i >= len(coming), IsGuest: true})
+		}
+	}
+	return json.Marshal(zoneRival{})
+}
