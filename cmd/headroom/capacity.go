@@ -27,7 +27,14 @@ hosts and run there for the coming week. They fit if memory and rules allow it, 
 host that gets one lacks anything for more than 1 % of the time. The last week stands for
 the coming one, together with the forecasts and the reservations.
 
-It also says how many more VMs of each size the cluster can take while that holds.
+This is the N+1 check. The hosts compare CPU models and disks. Hosts with a drain that is
+under way or planned count as gone too. A host that does not answer is named, and fails
+--check until it has left the cluster or is revoked.
+
+DRAIN says whether a drain would empty the host now. Where that differs, a sentence says why.
+
+It also says how many more VMs of each size the cluster can take while that holds. VMs that
+no amount of room would help, such as pinned ones, do not lower these counts.
 headroom does not restart the VMs of a lost host.`,
 		Example: "  headroom capacity\n  headroom capacity --check --json",
 		Args:    exactArgs(0),
@@ -48,16 +55,17 @@ headroom does not restart the VMs of a lost host.`,
 
 func writeCapacity(w io.Writer, c *api.Capacity) {
 	writeRow(w, c.Summary()+"\n")
-	writeRow(w, "WITHOUT", "VMS", "FIT", "RUNS OUT FIRST")
+	writeRow(w, "WITHOUT", "VMS", "FIT", "DRAIN", "RUNS OUT FIRST")
 	var homeless []string
 	for i, l := range append(c.Hosts, c.Zones...) {
+		drains := ""
 		if i >= len(c.Hosts) {
 			l.Name = "zone " + l.Name
+		} else if l.Drain != nil {
+			drains = yesNo(l.Drain.Empties)
 		}
-		writeRow(w, l.Name, itoa(l.VMs), yesNo(l.Fits), words.OrAbsent(l.DescribeScarcest()))
-		for _, vm := range l.Homeless {
-			homeless = append(homeless, fmt.Sprintf("Without %s, %s has no place: %s.", l.Name, vm.Name, vm.Reason))
-		}
+		writeRow(w, l.Name, itoa(l.VMs), yesNo(l.Fits), words.OrAbsent(drains), words.OrAbsent(l.DescribeScarcest()))
+		homeless = append(homeless, l.Explain(l.Name)...)
 	}
 	if len(homeless) > 0 {
 		writeRow(w, "\n"+strings.Join(homeless, "\n"))
@@ -74,8 +82,8 @@ func writeCapacity(w io.Writer, c *api.Capacity) {
 		}
 		writeRow(w, row...)
 	}
-	if c.YoungVMs > 0 {
-		writeRow(w, fmt.Sprintf("\nVMs that were measured for less than a week: %d. Their peaks may be unknown.", c.YoungVMs))
+	if sentences := c.Explain(); len(sentences) > 0 {
+		writeRow(w, "\n"+strings.Join(sentences, "\n"))
 	}
 	writeSilent(w, c.Silent)
 }

@@ -195,7 +195,7 @@ func TestOrdersOnOneLine(t *testing.T) {
 		"migrations are allowed, resumed on hv2; " +
 			"known to 3 of 3 hosts": pauseLine(api.Pause{Version: 2, Host: "hv2", Hosts: 3, Aware: 3}),
 		"no migrations: gossip mentions a pause": pauseLine(api.Pause{Why: "gossip mentions a pause"}),
-		"2 VMs left, 1 of them leaving, 1 still arriving; " +
+		"VMs still here: 2, of them leaving: 1, still arriving: 1; " +
 			"web: pinned": drainLine(api.Drain{Known: true, VMs: 2, Outgoing: 1, Arriving: 1, Note: "web: pinned"}),
 	} {
 		if got != want {

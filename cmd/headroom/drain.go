@@ -21,6 +21,7 @@ type drainCmd struct {
 	*env
 	reason  string
 	disks   bool
+	force   bool
 	wait    bool
 	timeout time.Duration
 	dryRun  bool
@@ -28,55 +29,76 @@ type drainCmd struct {
 	at      momentValue
 }
 
-func (c *drainCmd) newCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "drain",
-		Short: "Move all VMs away from this host, for maintenance",
-		Long: `Move all VMs away from this host, for maintenance. The host accepts no VM until
+const drainLong = `Move all VMs away from this host, for maintenance. The host accepts no VM until
 ` + "`headroom undrain`" + `, even after a restart.
 
-The VMs leave one after another, whatever the mode of the agent is. A move needs no
-gain. The destinations are filled up to planner.high, or as far as this host is
-full. These VMs stay, and the output names them: pinned VMs, VMs
-with a running backup or block job, and VMs for which no host has room. VMs that
-are shut off stay too. So do VMs with disks that only this host has, unless you add
---with-disks: then they take these disks along, as with ` + "`headroom migrate --with-disks`" + `.
+The drain makes a plan for all VMs, has the other hosts hold that room, and moves the VMs
+one after another, whatever the mode of the agent is. It fills hosts up to planner.high,
+or as far as this host is full. These VMs stay, and the output names them with the reason:
+pinned VMs, VMs with a running backup or block job, and VMs for which no host has room.
+So do VMs with disks that only this host has, unless you add --with-disks.
 
-With --wait the command returns when the host is empty, or with exit code 5 after
-the time --timeout.
+With --force the drain fills hosts to their limit and suspends anti-affinity until the VMs
+return, as far as it must. It never overfills memory and lifts no check of safety.
 
-With --dry-run nothing moves: it says where each VM would go, how long that takes and
-what contention to expect. The exit code is 5 if a VM would stay. With --at the drain
-begins by itself, early enough for the host to be empty by then.`,
-		Example: "  headroom drain --dry-run --for 2h\n  headroom drain --at 'Sat 02:00'\n" +
+With --dry-run nothing moves: it shows the plan, how long it takes and what it costs. The
+exit code is 5 if the host would not be empty. With --at the drain begins by itself, early
+enough for the host to be empty by then, and raises an alarm if it is not. Other hosts count
+on this one again only after the time --for. That time does not end the drain.
+
+With --wait the command returns when the host is empty, or with exit code 5 after the time
+--timeout. Empty means that no guest runs. Containers, and VMs that the agent may not see,
+are named, and you have to move or stop them. What is shut off is named with the command
+that moves it.`
+
+func (c *drainCmd) newCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "drain", Short: "Move all VMs away from this host, for maintenance", Long: drainLong,
+		Example: "  headroom drain --dry-run --for 2h\n  headroom drain --at 'tomorrow 02:00' --for 2h\n" +
 			"  headroom drain --reason 'new disks' --wait && systemctl reboot\n  headroom undrain --return",
-		Args: exactArgs(0),
+		Args: refuseHostName,
 		RunE: c.run,
 	}
 	cmd.Flags().StringVar(&c.reason, "reason", "", "`text` that headroom status shows")
 	cmd.Flags().BoolVar(&c.disks, "with-disks", false, "let VMs take along the disks that only this host has")
+	cmd.Flags().BoolVar(&c.force, "force", false, "fill other hosts to their limit, and suspend anti-affinity until the VMs return")
 	cmd.Flags().BoolVar(&c.wait, "wait", false, "return when the host is empty")
 	addDuration(cmd.Flags(), &c.timeout, "timeout", time.Hour, "longest time to wait with --wait; the host stays drained")
 	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false, "only say what would happen")
-	addDuration(cmd.Flags(), &c.lasts, "for", time.Hour, "with --dry-run: how long the host is away; names the best time within a week")
-	cmd.Flags().Var(&c.at, "at", "when the host is to be empty, such as 22:00, 'Sat 02:00' or '2027-01-31 22:00'")
+	addDuration(cmd.Flags(), &c.lasts, "for", time.Hour, "how long the host is away; with --dry-run it names the best time within a week")
+	cmd.Flags().Var(&c.at, "at", "when the host is to be empty, such as 22:00, 'tomorrow 02:00', 'Sat 02:00' or '2027-01-31 22:00'")
 	return cmd
 }
 
+// refuseHostName is exactArgs(0) for a command to which people give the name of a host.
+func refuseHostName(cmd *cobra.Command, args []string) error {
+	if len(args) == 1 {
+		return fmt.Errorf("%w: %s takes no name: it is about the host on which it runs, so run it on %.60q", errUsage, cmd.CommandPath(), args[0])
+	}
+	return exactArgs(0)(cmd, args)
+}
+
 func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
-	r := api.DrainRequest{Reason: c.reason, WithDisks: c.disks}
-	switch hasFor := cmd.Flags().Changed("for"); {
-	case c.dryRun && (c.wait || !c.at.IsZero()):
-		return fmt.Errorf("%w: --dry-run goes with neither --wait nor --at", errUsage)
-	case c.dryRun:
-		return c.showPlan(cmd.Context(), hasFor)
-	case hasFor:
-		return fmt.Errorf("%w: --for needs --dry-run; a drain lasts until `headroom undrain`", errUsage)
-	case !c.at.IsZero():
+	r := api.DrainRequest{Reason: c.reason, WithDisks: c.disks, Force: c.force}
+	if cmd.Flags().Changed("for") {
+		r.ForS = c.lasts.Seconds()
+	}
+	if time.Until(c.at.Time).Abs() > time.Second && !c.at.IsZero() { // else it is "now"
 		r.EmptyBy = &c.at.Time
 		c.timeout += time.Until(c.at.Time)
 	}
+	switch {
+	case cmd.Flags().Changed("for") && c.lasts == 0:
+		return fmt.Errorf("%w: --for needs a time above 0", errUsage)
+	case c.dryRun && c.wait:
+		return fmt.Errorf("%w: --dry-run does not go with --wait", errUsage)
+	case c.dryRun:
+		return c.showPlan(cmd.Context(), r)
+	}
 	d, err := c.useClient().OrderDrain(cmd.Context(), r)
+	if d.Warning != "" {
+		writeRow(c.errOut, "Warning: "+d.Warning+".")
+	}
 	if err == nil && c.wait {
 		d, err = c.waitUntilEmpty(cmd.Context())
 	}
@@ -98,9 +120,11 @@ func (c *drainCmd) waitUntilEmpty(ctx context.Context) (api.Drain, error) {
 	last := ""
 	var d api.Drain
 	err := poll(ctx, func() (done bool, err error) {
-		if d, err = c.useClient().Drain(ctx); err != nil {
+		now, err := c.useClient().Drain(ctx)
+		if err != nil {
 			return false, err
 		}
+		d = now // a request that fails must not hide what is left
 		if !d.Draining && d.EmptyBy == nil {
 			return false, fmt.Errorf("%w: the drain was cancelled with `headroom undrain`", api.ErrConflict)
 		}
@@ -149,9 +173,12 @@ func drainLine(d api.Drain) string {
 	if !d.Known {
 		return joinNotes("the list of VMs is not known yet", d.Note)
 	}
-	text := fmt.Sprintf("%d VMs left, %d of them leaving", d.VMs, d.Outgoing)
+	text := fmt.Sprintf("VMs still here: %d, of them leaving: %d", d.VMs, d.Outgoing)
+	if d.Due != nil && time.Now().After(*d.Due) && !d.Done() {
+		text = "late since " + describeMoment(*d.Due) + "; " + text
+	}
 	if d.Arriving > 0 {
-		text += fmt.Sprintf(", %d still arriving", d.Arriving)
+		text += fmt.Sprintf(", still arriving: %d", d.Arriving)
 	}
 	return joinNotes(text+nameRunningGuests(d.Others), d.Note)
 }
@@ -161,7 +188,7 @@ func describePlannedDrain(d api.Drain) string {
 	if d.BeginsAt != nil && time.Until(*d.BeginsAt) > 0 {
 		begins = "at about " + d.BeginsAt.Local().Format("15:04")
 	}
-	return "this host is to be empty by " + words.OptionalTime(d.EmptyBy) + "; its drain begins " + begins
+	return "this host is to be empty by " + describeMoment(*d.EmptyBy) + "; its drain begins " + begins
 }
 
 func drainSummary(d api.Drain) string {
@@ -189,10 +216,11 @@ func (c *undrainCmd) newCommand() *cobra.Command {
 		Long: `Let this host accept VMs again after ` + "`headroom drain`" + `, and cancel a planned drain.
 A migration that is under way finishes.
 
-With --return the VMs that left are asked back, and the command waits for them. Their
-hosts decide: a VM comes if rules and room allow it and it adds no risk. If its mode is
-not auto it is only "advised": move it with ` + "`headroom migrate`" + ` on its host.`,
-		Args: exactArgs(0),
+With --return the VMs that left within the last week are asked back, also if another drain
+has moved them on, and the command waits for them. Their hosts decide: a VM comes if rules
+and room allow it and it adds no risk. If its mode is not auto it is only "advised": move
+it with ` + "`headroom migrate`" + ` on its host.`,
+		Args: refuseHostName,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d, err := c.useClient().SetDrain(cmd.Context(), false, "")
 			if err != nil {
@@ -204,6 +232,6 @@ not auto it is only "advised": move it with ` + "`headroom migrate`" + ` on its 
 			return c.printResult(d, func(w *tabwriter.Writer) { writeRow(w, drainSummary(d)) })
 		},
 	}
-	cmd.Flags().BoolVar(&c.returns, "return", false, "bring back the VMs that left in the last drain")
+	cmd.Flags().BoolVar(&c.returns, "return", false, "bring back the VMs that left in a drain")
 	return cmd
 }

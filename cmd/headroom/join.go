@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"headroom/agent/api"
 	"headroom/agent/config"
 	"headroom/agent/platform"
 	"headroom/cmd/headroom/internal/doctor"
@@ -271,6 +272,7 @@ func (c *leaveCmd) leave(ctx context.Context) error {
 	if err := replaceFile(c.config, edited); err != nil {
 		return err
 	}
+	c.sayFarewell(ctx, cfg.Agent.Socket)
 	// The agent tells the others when it stops, and needs its keys for that.
 	if err := c.restart(ctx); err != nil {
 		return err
@@ -280,6 +282,18 @@ func (c *leaveCmd) leave(ctx context.Context) error {
 	}
 	fmt.Fprintf(c.out, "This host has left cluster %s.\n", cfg.Mesh.Cluster)
 	return nil
+}
+
+// sayFarewell tells the other hosts that this one is not merely stopped.
+func (c *leaveCmd) sayFarewell(ctx context.Context, socket string) {
+	const advice = " `headroom capacity` names this host as silent there until you run `headroom revoke`."
+	farewell, err := api.NewClient(socket).SayFarewell(ctx)
+	if err != nil {
+		writeRow(c.errOut, "The other hosts were not told: "+err.Error()+"."+advice)
+	}
+	for _, h := range farewell.Silent {
+		writeRow(c.errOut, h.Host+" was not told: "+h.Problem+"."+advice)
+	}
 }
 
 // restartAgent restarts the agent's service.

@@ -13,10 +13,10 @@ import (
 )
 
 // showPlan prints what a drain would do. It fails if a VM would stay.
-func (c *drainCmd) showPlan(ctx context.Context, namesBestTime bool) error {
-	plan, err := c.useClient().PlanDrain(ctx, c.lasts, c.disks)
+func (c *drainCmd) showPlan(ctx context.Context, r api.DrainRequest) error {
+	plan, err := c.useClient().PreviewDrain(ctx, r)
 	if err == nil {
-		err = c.printResult(plan, func(w *tabwriter.Writer) { writeDrainPlan(w, &plan, namesBestTime) })
+		err = c.printResult(plan, func(w *tabwriter.Writer) { writeDrainPlan(w, &plan, r) })
 	}
 	if err == nil && !plan.Fits {
 		err = fmt.Errorf("%w: a drain would not empty this host", api.ErrConflict)
@@ -24,38 +24,52 @@ func (c *drainCmd) showPlan(ctx context.Context, namesBestTime bool) error {
 	return err
 }
 
-func writeDrainPlan(w io.Writer, p *api.DrainPlan, namesBestTime bool) {
+func writeDrainPlan(w io.Writer, p *api.DrainPlan, r api.DrainRequest) {
 	if len(p.Moves) == 0 {
 		writeRow(w, "No VM runs on this host.")
-		return
+	} else if leaving := writeDrainMoves(w, p); leaving > 0 {
+		writeDrainWindows(w, p, r)
 	}
-	writeRow(w, "VM", "TO", "COPY", "WHY IT STAYS")
-	leaving := 0
+	for _, sentence := range p.Explain() {
+		writeRow(w, sentence)
+	}
+	if lines := describeOtherGuests(p.Others); len(lines) > 0 {
+		writeRow(w, "A drain does not move these guests:")
+		writeNotes(w, lines)
+	}
+	writeSilent(w, p.Silent)
+}
+
+// writeDrainMoves returns how many VMs would leave.
+func writeDrainMoves(w io.Writer, p *api.DrainPlan) (leaving int) {
+	writeRow(w, "VM", "TO", "COPY", "WHY IT STAYS, OR WHAT IT COSTS")
 	for _, m := range p.Moves {
-		writeRow(w, m.Name, words.OrAbsent(m.To), words.OptionalSeconds(m.CopyS), words.OrAbsent(m.Reason))
+		writeRow(w, m.Name, words.OrAbsent(m.To), words.OptionalSeconds(m.CopyS), words.OrAbsent(joinNotes(m.Reason, m.Note)))
 		if m.To != "" {
 			leaving++
 		}
 	}
 	writeRow(w, fmt.Sprintf("\n%d of %d VMs would leave, in about %s.", leaving, len(p.Moves), words.Seconds(p.TakesS)))
+	return leaving
+}
+
+func writeDrainWindows(w io.Writer, p *api.DrainPlan, r api.DrainRequest) {
 	lasts := units.FormatDuration(time.Duration(p.ForS * float64(time.Second)))
-	if leaving > 0 {
+	if r.EmptyBy == nil {
 		writeRow(w, "In the next "+lasts+": "+p.Now.Describe()+".")
+	} else {
+		writeRow(w, "To be empty by "+describeMoment(*r.EmptyBy)+" and away for "+lasts+": "+p.Now.Describe()+".")
 	}
 	switch {
-	case !namesBestTime || leaving == 0:
+	case r.ForS == 0:
 	case p.Best.From.Equal(p.Now.From):
 		writeRow(w, "No time within a week is clearly better than now.")
 	default:
 		writeRow(w, "The best "+lasts+" begin at "+p.Best.From.Local().Format("2006-01-02 15:04 (Monday)")+": "+p.Best.Describe()+".")
 	}
-	for _, why := range p.Frozen {
-		writeRow(w, "No VM would leave at the moment: "+why+".")
-	}
-	writeSilent(w, p.Silent)
 }
 
-// bringBack asks for the VMs that left in the last drain, and waits until each is here or stays away.
+// bringBack asks for the VMs that left in a drain, and waits until each is here or stays away.
 func (c *undrainCmd) bringBack(ctx context.Context) error {
 	r, err := c.useClient().BeginReturn(ctx)
 	if err != nil {
@@ -81,7 +95,7 @@ func (c *undrainCmd) bringBack(ctx context.Context) error {
 	}
 	return c.printResult(r, func(w *tabwriter.Writer) {
 		if len(r.VMs) == 0 {
-			writeRow(w, "this host accepts VMs; none has left it in its last drain")
+			writeRow(w, "this host accepts VMs; none that left it in a drain is away")
 			return
 		}
 		writeRow(w, "VM", "FROM", "STATE", "WHY")

@@ -7,16 +7,15 @@ import (
 	"math"
 	"os"
 	"regexp"
-	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"headroom/agent/api"
 	"headroom/agent/names"
-	"headroom/agent/units"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -24,6 +23,7 @@ import (
 type placeCmd struct {
 	*env
 	request        api.PlaceRequest
+	memory         *memoryFlag
 	size, xml      string
 	rules          []*ruleFlag
 	reserve, quiet bool
@@ -42,7 +42,12 @@ like. Without --like it is expected to behave like the cluster's other VMs of it
 
 With --reserve the host holds the slot until a VM of that name starts there, or the time
 is over. Several VMs are called NAME-1, NAME-2 and so on, and get all their slots or none.
-If the VM runs or has a slot already, the answer is that host.
+If the VM runs, has a slot, or is defined and shut off, the answer is that host, so that
+no script defines it twice.
+
+With --xml each host also checks the VM's CPU model and disks. A host with a planned
+drain is the last choice. The VM's load refuses no host: the answer says if one would
+be short. That is why it may name a host on which ` + "`headroom slots`" + ` shows none.
 
 The rules count for this answer. To keep them, put them into the VM's XML, or use
 ` + "`headroom rules add`" + ` when it runs. The exit code is 5 if a VM finds no host.`
@@ -51,24 +56,28 @@ func (c *placeCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "place [NAME]", Short: "Say on which host a new VM should start, and hold its slot", Long: placeLong,
 		Example: "  headroom place --vcpus 4 --memory 8G\n  headroom place web --like web1 --count 3 --anti-affinity group:web\n" +
-			"  host=$(headroom place --xml db3.xml --reserve -q) &&\n    virsh -c \"qemu+ssh://$host/system\" create db3.xml",
-		Args: rangeArgs(0, 1),
+			"  host=$(headroom place --xml db3.xml --reserve --all-hosts -q) &&\n    virsh -c \"qemu+ssh://$host/system\" create db3.xml",
 		RunE: c.run,
 	}
 	f := cmd.Flags()
 	f.IntVar(&c.request.VCPUs, "vcpus", 0, "`number` of virtual CPUs")
-	f.Var((*memoryValue)(&c.request.MemoryMiB), "memory", "memory, such as 8G; a number alone is MiB")
+	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		return pflag.NormalizedName(cmp.Or(map[string]string{"cpus": "vcpus", "cores": "vcpus", "ram": "memory"}[name], name))
+	})
+	c.memory = addMemoryFlag(f, &c.request.MemoryMiB)
+	cmd.Args = c.memory.allowUnit(rangeArgs(0, 1))
 	f.StringVar(&c.size, "size", "", "`class` of slots whose size the VM has, such as medium")
-	f.StringVar(&c.xml, "xml", "", "`file` with the domain's XML, for its name, size, networks, pools and rules; - is the standard input")
+	f.StringVar(&c.xml, "xml", "", "`file` with the domain's XML, for its name, size, processor, disks, networks and rules; - is the standard input")
 	f.StringVar(&c.request.Like, "like", "", "running `VM` with the same size, networks, pools and demand")
 	f.IntVar(&c.request.Count, "count", 1, "`number` of such VMs")
 	f.BoolVar(&c.reserve, "reserve", false, "let the host hold the slot")
 	addDuration(f, &c.lasts, "for", 15*time.Minute, "how long the slot is held, an hour at most")
+	f.BoolVar(&c.request.AllHosts, "all-hosts", false, "fail unless all hosts answer: a silent one may have the VM already")
 	f.BoolVarP(&c.quiet, "quiet", "q", false, "print only the host, one line for each VM")
 	c.rules = []*ruleFlag{
 		{name: "affinity", kind: "affinity", level: "must", usage: "start with these `VMs`"},
-		{name: "anti-affinity", kind: "anti-affinity", level: "must", usage: "never share a host with these `VMs`, or with those of group:LABEL"},
-		{name: "host", kind: "host", level: "must", usage: "start on one of these `hosts`"},
+		{name: "anti-affinity", kind: "anti-affinity", level: "must", usage: "keep apart from these `VMs`, or those of group:LABEL or zones:LABEL"},
+		{name: "host", kind: "host", level: "must", usage: "start on one of these `hosts`, or in zone:NAME"},
 		{name: "not-host", kind: "host", level: "must-not", usage: "start on none of these `hosts`"},
 	}
 	for _, r := range c.rules {
@@ -78,6 +87,10 @@ func (c *placeCmd) newCommand() *cobra.Command {
 }
 
 func (c *placeCmd) run(cmd *cobra.Command, args []string) error {
+	args, err := c.memory.takeUnit(args)
+	if err != nil {
+		return err
+	}
 	if len(args) > 0 {
 		c.request.Name = args[0]
 	}
@@ -158,6 +171,7 @@ var plainHost = regexp.MustCompile(`^\w[\w.-]*$`)
 
 func (c *placeCmd) printHosts(p *api.Placements) error {
 	writeSilent(c.errOut, p.Silent)
+	writeNotes(c.errOut, p.Notes)
 	var lines string
 	for _, vm := range p.VMs {
 		if !plainHost.MatchString(vm.Best.Host) {
@@ -192,30 +206,23 @@ func writePlacements(w io.Writer, p *api.Placements) {
 			writeRow(w, "  not "+other.Host+":", other.Reason)
 		}
 	}
+	size := fmt.Sprintf("This is for %d vCPU and %s of memory.", p.VCPUs, describeSize(p.MemoryMiB))
 	if p.Examples > 0 {
-		writeRow(w, fmt.Sprintf("Its demand was taken from %d of the cluster's VMs.", p.Examples))
+		size += fmt.Sprintf(" Its demand was taken from %d of the cluster's VMs.", p.Examples)
 	}
+	writeRow(w, size)
+	writeNotes(w, p.Notes)
 	writeSilent(w, p.Silent)
+}
+
+func writeNotes(w io.Writer, notes []string) {
+	for _, note := range notes {
+		writeRow(w, note)
+	}
 }
 
 func writeSilent(w io.Writer, silent []api.SilentHost) {
 	for _, h := range silent {
 		writeRow(w, "This answer lacks "+h.Host+": "+h.Problem+".")
 	}
-}
-
-// memoryValue is a flag with an amount of memory in MiB.
-type memoryValue float64
-
-func (m *memoryValue) Type() string   { return "size" }
-func (m *memoryValue) String() string { return words.MiB(float64(*m)) }
-
-func (m *memoryValue) Set(text string) error {
-	if n, err := strconv.ParseUint(text, 10, 32); err == nil { // as for virt-install
-		*m = memoryValue(n)
-		return nil
-	}
-	bytes, err := units.ParseSize(text)
-	*m = memoryValue(bytes / units.MiB)
-	return err
 }

@@ -19,6 +19,7 @@ import (
 type reserveCmd struct {
 	*env
 	request     api.ReserveRequest
+	memory      *memoryFlag
 	from, until momentValue
 	lasts       time.Duration
 	release     bool
@@ -39,15 +40,15 @@ func (c *reserveCmd) newCommand() *cobra.Command {
 		Use: "reserve [NAME]", Short: "Hold room on this host or for a VM, or list what is held", Long: reserveLong,
 		Example: "  headroom reserve closing --vm db1 --cores 6 --from '2027-01-31 18:00' --for 12h\n" +
 			"  headroom reserve launch --cores 8 --memory 32G --until 'Fri 18:00'\n  headroom reserve\n  headroom reserve launch --release",
-		Args: rangeArgs(0, 1),
 		RunE: c.run,
 	}
 	f := cmd.Flags()
 	f.Float64Var(&c.request.Cores, "cores", 0, "`number` of cores")
-	f.Var((*memoryValue)(&c.request.MemoryMiB), "memory", "memory, such as 8G; a number alone is MiB")
+	c.memory = addMemoryFlag(f, &c.request.MemoryMiB)
+	cmd.Args = c.memory.allowUnit(rangeArgs(0, 1))
 	f.StringVar(&c.request.VM, "vm", "", "`VM` that will need the cores")
-	f.Var(&c.from, "from", "when it begins, such as 22:00, 'Sat 22:00' or '2027-01-31 22:00' (default: now)")
-	f.Var(&c.until, "until", "when it ends")
+	f.Var(&c.from, "from", "when it begins, such as 22:00, 'tomorrow 02:00', 'Sat 22:00' or '2027-01-31 22:00' (default: now)")
+	f.Var(&c.until, "until", "when it ends; 06:00, 'Mon 06:00' and +2h count from its beginning")
 	addDuration(f, &c.lasts, "for", 0, "how long it lasts, instead of --until")
 	f.StringVar(&c.request.Reason, "reason", "", "`text` that the list shows")
 	f.BoolVar(&c.release, "release", false, "end the reservation, or the slot, of that name")
@@ -57,11 +58,12 @@ func (c *reserveCmd) newCommand() *cobra.Command {
 func (c *reserveCmd) run(cmd *cobra.Command, args []string) error {
 	describes := c.request != api.ReserveRequest{} || !c.from.IsZero() || !c.until.IsZero() || c.lasts > 0
 	var r api.Reservation
-	var err error
+	args, err := c.memory.takeUnit(args)
 	switch {
+	case err != nil:
 	case len(args) == 0 && (describes || c.release):
 		return fmt.Errorf("%w: give the name of the reservation", errUsage)
-	case len(args) == 0:
+	case len(args) == 0, (args[0] == "list" || args[0] == "ls") && !describes && !c.release:
 		return c.listReservations(cmd.Context())
 	case c.release && describes:
 		return fmt.Errorf("%w: --release takes only the name", errUsage)
@@ -78,6 +80,7 @@ func (c *reserveCmd) run(cmd *cobra.Command, args []string) error {
 			writeRow(w, r.Name+" on "+r.Host+" is released")
 		} else {
 			writeReservations(w, r)
+			writeRow(w, "It holds from "+describeMoment(r.From)+" until "+describeMoment(r.Until)+".")
 		}
 	})
 }
@@ -91,7 +94,10 @@ func (c *reserveCmd) holdRoom(ctx context.Context, name string) (api.Reservation
 		return api.Reservation{}, fmt.Errorf("%w: --cores must be a number", errUsage)
 	}
 	from := cmp.Or(c.from.Time, time.Now())
-	r.Name, r.From, r.Until = name, &from, cmp.Or(c.until.Time, from.Add(c.lasts))
+	r.Name, r.From, r.Until = name, &from, from.Add(c.lasts)
+	if !c.until.IsZero() {
+		r.Until = c.until.countFrom(from)
+	}
 	if r.VM == "" {
 		return c.useClient().Reserve(ctx, r)
 	}

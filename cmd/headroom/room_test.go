@@ -102,7 +102,7 @@ func TestPlaceAndReserve(t *testing.T) {
 		{"reserve launch --release", exitOK, "launch on hv1 is released"},
 		{"reserve lunch --memory 400M --for 1h", exitOK, "lunch"},
 	})
-	c.awaitOutput(1, "capacity", "Without hv2, db1 has no place: no host has enough free memory")
+	c.awaitOutput(1, "capacity", "Without hv2, db1 has no place: hv1: needs")
 	checkCommands(t, c.on(1), []commandCase{
 		{"capacity --check", exitFailed, "The VMs do not fit without hv2"},
 		{"reserve lunch --release", exitConflict, "only that host's operators"},
@@ -156,15 +156,15 @@ func TestDrainAndReturn(t *testing.T) {
 			c.awaitOutput(0, "drain --dry-run --for 2h", "web1 hv2")
 			checkCommands(t, c.on(0), []commandCase{
 				{"reserve closing --vm web1 --cores 1 --for 1h", exitOK, "closing hv1 VM web1"},
-				{"drain --for 2h", exitUsage, "--for needs --dry-run"},
+				{"drain --for 8d", exitUsage, "at most a week"},
 				{"drain --at 2001-01-01", exitUsage, "within the next year"},
 				{"drain --at +1d", exitOK, "is to be empty by"},
 				{"status", exitOK, "Planned drain:"},
-				{"undrain --return", exitOK, "none has left"},
+				{"undrain --return", exitOK, "none that left it in a drain is away"},
 				{"drain --at +2m --wait", exitOK, "drained and empty"},
 			})
 			c.awaitOutput(1, "reserve", "NOTE closing hv2 VM web1")
-			checkCommands(t, c.on(1), []commandCase{{"drain --dry-run", exitConflict, "no other host takes VMs"}})
+			checkCommands(t, c.on(1), []commandCase{{"drain --dry-run", exitConflict, "hv1: the host is being drained"}})
 			checkCommands(t, c.on(0), []commandCase{{"undrain --return", exitOK, says}})
 		})
 	}
@@ -191,7 +191,7 @@ func TestOtherHostsGetOnlySlots(t *testing.T) {
 		{"hold", hold("x", "slot", 1, 2*time.Hour), "only a slot"}, {"hold", hold("x", "slot", -1, time.Minute), "negative"},
 		{"hold", hold("x", "slot", 8, time.Minute), "are left"}, {"hold", hold("a/b", "slot", 1, time.Minute), "slash"},
 		{"hold", hold("MINE", "slot", 1, time.Minute), "another reservation"}, {"release", `"mine"`, "only that host's operators"},
-		{"return", fmt.Sprintf("%q", web1.ID), "its last move was not"}, {"sheet", "[", "decode"},
+		{"return", fmt.Sprintf("%q", web1.ID), "it has not left that host in a drain"}, {"sheet", "[", "decode"},
 	}
 	for i := range 64 {
 		cases = append(cases, [3]string{"hold", hold(fmt.Sprint("x", i), "slot", 0.001, time.Hour), `"kind":"slot"`})
@@ -213,11 +213,53 @@ func TestParseMoment(t *testing.T) {
 	for text, want := range map[string]string{
 		"22:00": "01-05 21:00", "9:30": "01-06 08:30", "tue 12:00": "01-12 11:00", "Saturday 02:00": "01-09 01:00", "+2h": "01-05 13:00", "1d": "01-06 11:00",
 		"2027-01-31": "01-30 23:00", "2027-01-31 22:00": "01-31 21:00", "2027-01-31T22:00:00Z": "01-31 22:00", "2027-01-31t22:00+02:00": "01-31 20:00",
+		"tomorrow 02:00": "01-06 01:00", "Tomorrow at 2am": "01-06 01:00", "today 10:30 PM": "01-05 21:30", "10pm": "01-05 21:00", "12am": "01-05 23:00",
+		"now": "01-05 11:00", "in 2h": "01-05 13:00", "31.12.2027 22:00": "12-31 21:00", "noon": "01-06 11:00", "Sat, 02:00": "01-09 01:00",
+		"tomorrow": "", "13pm": "", "Sat": "", "yesterday 02:00": "", "31.12. 22:00": "", "2027-01-31 22": "", "22:60": "",
 		"": "", "22": "", "25:00": "", "s 02:00": "", "-2h": "", "01/02/2027": "", "2027-02-30": "",
 	} {
 		got, err := parseMoment(text, now)
 		if (err != nil) != (want == "") || err == nil && got.UTC().Format("01-02 15:04") != want {
 			t.Errorf("%q: got %v, %v, want %q", text, got, err, want)
+		}
+	}
+}
+
+func TestEndCountsFromTheBeginning(t *testing.T) {
+	now := time.Date(2027, 1, 9, 12, 0, 0, 0, time.UTC) // a Saturday
+	friday := time.Date(2027, 1, 15, 22, 0, 0, 0, time.UTC)
+	for text, want := range map[string]string{
+		"06:00": "01-16 06:00", "Mon 06:00": "01-18 06:00", "+2h": "01-16 00:00", "2027-01-20": "01-20 00:00", "tomorrow 06:00": "01-10 06:00",
+	} {
+		if got, err := parseMomentAfter(text, now, friday); err != nil || got.Format("01-02 15:04") != want {
+			t.Errorf("%q: got %v, %v, want %s", text, got, err, want)
+		}
+	}
+}
+
+func TestRoomCommandsReadWhatPeopleType(t *testing.T) {
+	t.Parallel()
+	c := startRoomCluster(t, "advise")
+	checkCommands(t, c.on(0), []commandCase{
+		{"place --vcpus 1 --memory 0.25 GB", exitOK, "1 vCPU and 256 MiB"},
+		{"place G --cpus 1 --memory 256", exitOK, "Start G on"},
+		{"place --memory 256MB new --cores 1", exitOK, "1 vCPU and 256 MiB"},
+		{"place --vcpus 1 --memory 8", exitUsage, "such as 8G"},
+		{"place --vcpus 1 --memory 1G --anti-affinity wbe1", exitUsage, "did you mean web1?"},
+		{"place --vcpus 1 --memory 64M --anti-affinity web9", exitOK, `there is no VM "web9"`},
+		{"place --vcpus 1 --memory 1G --not-host nowhere", exitUsage, "there is no host or zone"},
+		{"place --vcpus 1 --memory 1G --affinity web1 --anti-affinity web1", exitUsage, "remove that first"},
+		{"place --vcpus 1 --memory 1G --anti-affinity zone:a", exitUsage, "zones:LABEL"},
+		{"reserve night --cores 1 --from +3d --until 06:00", exitOK, "06:00"},
+		{"reserve list", exitOK, "night"},
+		{"drain hv2", exitUsage, "takes no name"},
+		{"rules add web1 pin here", exitOK, "pin here"},
+	})
+	c.awaitOutput(0, "drain --dry-run --at +2h", "pinned")
+	checkCommands(t, c.on(0), []commandCase{{"drain --at +2h --json", exitOK, "it would keep web1 (is pinned"}})
+	for range 2 {
+		if out, _ := c.on(0)("drain --wait --timeout 1s"); strings.Contains(out, "not known yet") {
+			t.Fatal(out)
 		}
 	}
 }

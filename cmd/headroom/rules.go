@@ -23,9 +23,10 @@ type rulesCmd struct {
 const rulesAddLong = `Add rules to a running VM of this host. They replace rules of the same kind about the
 same VM or host, and are written to the VM's libvirt metadata.
 
-  anti-affinity VM...       never share a host with these VMs, or with those of group:LABEL
+  anti-affinity VM...       never share a host with these VMs, or with those of group:LABEL;
+                            VMs that share zones:LABEL run in different zones
   affinity VM...            stay with these VMs
-  host HOST...              run only on one of these hosts; see --level
+  host HOST...              run only on one of these hosts, or in zone:NAME; see --level
   pin [HOST]                never move, or only to this host
   mode advise|approve|auto  whatever agent.mode says
   disks                     take along the disks that only this host has

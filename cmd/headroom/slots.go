@@ -3,10 +3,12 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
+	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -37,6 +39,10 @@ The sizes are configured in slots.classes.`,
 					careful := cmp.Or(s.Careful, &s.Free)
 					writeRow(w, s.Class, fmt.Sprintf("%g", s.VCPU), words.MiB(s.MemoryMiB), itoa(s.Free),
 						fmt.Sprintf("%.2f", s.Probability), words.Time(s.Until), words.OrAbsent(s.Why), itoa(*careful))
+				}
+				if slices.ContainsFunc(slots, func(s api.Slot) bool { return s.Free == 0 && s.Why != "memory" }) {
+					writeRow(w, "\nA slot promises that the host is not short at any time, with that probability. `headroom place` promises less:\n"+
+						"it names the best host that has the memory, also one without a slot, and says if that would be short.")
 				}
 			})
 		},
