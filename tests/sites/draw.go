@@ -60,7 +60,15 @@ func drawRules(r *rand.Rand, hosts []HostSpec) {
 		}
 		if len(vms) > 0 && r.IntN(4) == 0 {
 			other := pick(r, hosts...)
+			if other.Zone != "" && r.IntN(2) == 0 {
+				other.Name = "zone:" + other.Zone
+			}
 			pick(r, &vms[0], &vms[len(vms)-1]).OnHosts = []string{hosts[i].Name, other.Name}
+		}
+	}
+	for i := 0; i < 2 && hosts[i].Zone != ""; i++ { // the first two are in different zones
+		if vms := hosts[i].VMs; len(vms) > 3 {
+			vms[3].Apart = "zones:etcd"
 		}
 	}
 	members := pick(r, 0, 2, 2, 3)
@@ -73,14 +81,14 @@ func drawRules(r *rand.Rand, hosts []HostSpec) {
 
 func drawStep(r *rand.Rand, hosts []HostSpec, number int) Step {
 	order := r.Perm(len(hosts))
-	step := Step{Do: pick(r, Drain, DrainTwo, DrainSeries, DrainLater, DrainFailing, Place, StopAgent), Host: hosts[order[0]].Name}
+	step := Step{Do: pick(r, Drain, DrainForced, DrainTwo, DrainSeries, DrainLater, DrainFailing, Place, StopAgent), Host: hosts[order[0]].Name}
 	switch step.Do {
 	case DrainTwo, DrainSeries:
 		step.Other = hosts[order[1]].Name
 	case Place:
 		step.Count = pick(r, 1, 2, 3)
 		step.VM = VMSpec{Name: fmt.Sprint("new", number), VCPUs: 2, GiB: pick(r, 4., 8, 16), Cores: 0.3, NeedsNewCPU: r.IntN(3) == 0,
-			Apart: pick(r, "", "", "group:db", "group:web")}
+			Apart: pick(r, "", "", "group:db", "group:web", "zones:etcd")}
 	}
 	return step
 }

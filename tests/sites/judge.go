@@ -149,7 +149,7 @@ func (j *judge) checkAnswers() {
 		if other := findLoss(first, h.Name); other.Fits != loss.Fits {
 			j.report(Contradiction, "about the loss of %s, %s says %s, and it says itself %s", h.Name, j.Hosts[0].Name, formatJSON(other), formatJSON(loss))
 		}
-		if loss.Fits != plan.Fits {
+		if loss.Drain == nil || loss.Drain.Empties != plan.Fits || loss.Fits != plan.Fits && len(loss.ExplainDrain()) == 0 {
 			j.report(Contradiction, "about %s, capacity says %s, and the dry run %s", h.Name, formatJSON(loss), formatJSON(plan.Moves))
 		}
 		j.checkDryRun(h, &plan)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 func Play(t *testing.T, s Scenario) (result Result) {
 	Run(t, cmp.Or(s.Mode, "auto"), func(site *Site) {
 		j := &judge{Site: site, mayPart: map[string]bool{}}
+		site.Config.Planner.Strategy = cmp.Or(s.Strategy, site.Config.Planner.Strategy)
 		for _, spec := range s.Hosts {
 			site.AddHost(spec)
 		}
@@ -52,6 +54,8 @@ func (j *judge) playStep(step Step) {
 		j.checkAnswers()
 	case Drain:
 		j.returnAfter(func() { j.playDrain(h) }, h)
+	case DrainForced:
+		j.returnAfter(func() { j.playForcedDrain(h) }, h)
 	case DrainSeries:
 		j.returnAfter(func() { j.playDrain(h); j.playDrain(other, h) }, h, other)
 	case DrainTwo:
@@ -75,6 +79,9 @@ func (j *judge) playStep(step Step) {
 func (j *judge) previewDrain(h *Host, query string, drained ...*Host) api.DrainPlan {
 	plan := h.AskDryRun(query)
 	j.checkDryRun(h, &plan, drained...)
+	for _, m := range plan.Moves {
+		j.mayPart[m.Name] = j.mayPart[m.Name] || strings.Contains(m.Note, "separated") || plan.Forced && strings.Contains(m.Note, "suspended")
+	}
 	return plan
 }
 
@@ -84,7 +91,27 @@ func (j *judge) playDrain(h *Host, drained ...*Host) (leaving int) {
 	Ask[api.Drain](h, "PUT /drain", api.DrainRequest{})
 	h.awaitDrain(quietTime, j.checkRules)
 	j.checkDrained(h, &plan, true)
-	return len(slices.DeleteFunc(plan.Moves, func(m api.DrainMove) bool { return m.To == "" }))
+	return countLeaving(&plan)
+}
+
+// playForcedDrain also checks that force moves as many VMs as the ordinary dry run has said.
+func (j *judge) playForcedDrain(h *Host) {
+	ordinary, plan := j.previewDrain(h, ""), j.previewDrain(h, "force=true")
+	if more := countLeaving(&plan) - countLeaving(&ordinary); more != ordinary.MoreWithForce {
+		j.report(Contradiction, "force lets %d more VMs leave %s, and the dry run says %d", more, h.Name, ordinary.MoreWithForce)
+	}
+	Ask[api.Drain](h, "PUT /drain", api.DrainRequest{Force: true})
+	h.awaitDrain(quietTime, j.checkRules)
+	j.checkDrained(h, &plan, true)
+}
+
+func countLeaving(plan *api.DrainPlan) (n int) {
+	for _, m := range plan.Moves {
+		if m.To != "" {
+			n++
+		}
+	}
+	return n
 }
 
 // playTwoDrains orders a second drain while the first is under way. That takes a destination from the
@@ -97,13 +124,18 @@ func (j *judge) playTwoDrains(first, second *Host) {
 	Ask[api.Drain](second, "PUT /drain", api.DrainRequest{})
 	first.awaitDrain(quietTime, j.checkRules)
 	second.awaitDrain(quietTime, j.checkRules)
-	j.checkDrained(second, &plan, false)
+	if plan.Fits { // else the first may get the room of other VMs than the dry run has guessed
+		j.checkDrained(second, &plan, false)
+	}
 }
 
 func (j *judge) playPlannedDrain(h *Host) {
-	plan, emptyBy := j.previewDrain(h, ""), time.Now().Add(20*time.Minute)
+	emptyBy := time.Now().Add(20 * time.Minute)
+	plan := j.previewDrain(h, "empty_by="+emptyBy.UTC().Format(time.RFC3339))
 	listAlarms := h.WatchAlarms()
-	Ask[api.Drain](h, "PUT /drain", api.DrainRequest{EmptyBy: &emptyBy})
+	if warning := Ask[api.Drain](h, "PUT /drain", api.DrainRequest{EmptyBy: &emptyBy}).Warning; (warning == "") != plan.Fits {
+		j.report(Contradiction, "the dry run of %s says %s, and the order warns %q", h.Name, formatJSON(plan.Moves), warning)
+	}
 	time.Sleep(time.Until(emptyBy))
 	j.checkDrained(h, &plan, false)
 	time.Sleep(time.Minute)
@@ -134,6 +166,12 @@ func (j *judge) returnAfter(drain func(), hosts ...*Host) {
 		answers = append(answers, h.BringBack())
 		j.checkRules()
 	}
+	if len(hosts) > 1 && slices.ContainsFunc(answers[0].VMs, func(vm api.ReturningVM) bool { return vm.State == api.ReturnStays }) {
+		answers = append(answers, hosts[0].BringBack()) // a VM of the second may have been in its zone
+	}
+	clear(j.mayPart) // all rules hold again
+	j.checkRules()
+	j.checkAffinity()
 	for _, b := range homes {
 		for _, vm := range b.vms {
 			if at := j.Where(vm.Name); at != b.Name && slices.Contains(hosts, b.Host) {

@@ -7,7 +7,7 @@ import (
 )
 
 // maxShrinkPlays bounds the time that Shrink takes.
-const maxShrinkPlays = 300
+const maxShrinkPlays = 100
 
 // Shrink returns a scenario that still fails, with as few steps, hosts, VMs and rules as it finds.
 func Shrink(s Scenario, fails func(Scenario) bool) Scenario {

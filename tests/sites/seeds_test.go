@@ -1,0 +1,74 @@
+package sites
+
+import (
+	"flag"
+	"fmt"
+	"go/parser"
+	"go/token"
+	"testing"
+)
+
+var seed = flag.Uint64("seed", 0, "play only this seed")
+
+// TestSeeds plays random sites. `make bench-sites` plays many more.
+func TestSeeds(t *testing.T) {
+	seeds := []uint64{1, 2, 3, 4, 5, 6, 7, 8}
+	switch {
+	case *seed != 0:
+		seeds = []uint64{*seed}
+	case testing.Short():
+		seeds = nil
+		for n := uint64(1); len(seeds) < 3; n++ {
+			if len(Draw(n).Hosts) == 2+len(seeds)/2 { // small ones are quick
+				seeds = append(seeds, n)
+			}
+		}
+	}
+	for _, n := range seeds {
+		t.Run(fmt.Sprint(n), func(t *testing.T) {
+			found := Play(t, Draw(n)).Findings
+			if len(found) == 0 {
+				return
+			}
+			small := Shrink(Draw(n), func(s Scenario) bool { return new(Play(t, s)).Count(found[0].Fault) > 0 })
+			t.Errorf("%s: %s\nThis small test fails in the same way:\n\n%s", found[0].Fault, found[0].Text, small.FormatTest(fmt.Sprint("Seed", n)))
+		})
+	}
+}
+
+// checkScenario fails for each invariant that a scenario breaks.
+func checkScenario(t *testing.T, s Scenario) {
+	t.Helper()
+	for _, f := range Play(t, s).Findings {
+		t.Errorf("%s: %s", f.Fault, f.Text)
+	}
+}
+
+// TestFailingSiteIsShrunk plants a VM on a host that its rule forbids.
+func TestFailingSiteIsShrunk(t *testing.T) {
+	s := Scenario{Mode: "advise", Steps: []Step{{Do: AskAll}}, Hosts: []HostSpec{
+		{Name: "hv1", Cores: 8, GiB: 32, VMs: []VMSpec{{Name: "web", VCPUs: 1, GiB: 2, Cores: 0.1}}},
+		{Name: "hv2", Cores: 8, GiB: 32, VMs: []VMSpec{{Name: "db", VCPUs: 1, GiB: 2, Cores: 0.1, OnHosts: []string{"hv1"}}}},
+		{Name: "hv3", Cores: 8, GiB: 32},
+	}}
+	small := Shrink(s, func(s Scenario) bool { return new(Play(t, s)).Count(RuleBroken) > 0 })
+	if len(small.Steps) != 0 || len(small.Hosts) != 2 || len(small.Hosts[0].VMs)+len(small.Hosts[1].VMs) != 1 {
+		t.Errorf("it is shrunk to %+v", small)
+	}
+	if _, err := parser.ParseFile(token.NewFileSet(), "", "package sites\n"+small.FormatTest("Small"), 0); err != nil {
+		t.Errorf("%v:\n%s", err, small.FormatTest("Small"))
+	}
+}
+
+func TestStuckLayoutHasNoPacking(t *testing.T) {
+	newBins := func() []*bin {
+		return []*bin{{Host: &Host{HostSpec: HostSpec{Cores: 8, GiB: 34}}}, {Host: &Host{HostSpec: HostSpec{Cores: 8, GiB: 26}}}}
+	}
+	vms := []VMSpec{{Name: "db", GiB: 24}, {Name: "a", GiB: 16}, {Name: "b", GiB: 16}}
+	if !canPack(vms, newBins(), 1) {
+		t.Error("24 GiB fit into 26, and twice 16 into 34")
+	}
+	if vms[1].Apart, vms[2].Apart = "group:x", "group:x"; canPack(vms, newBins(), 1) {
+		t.Error("the two small VMs must be apart, and neither fits beside the large one")
+	}
+}
