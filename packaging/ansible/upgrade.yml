@@ -3,6 +3,9 @@
 #
 #   ansible-playbook -i INVENTORY packaging/ansible/upgrade.yml
 #
+# It leaves the packages of Incus as they are. A member with a newer Incus serves nothing until all have it, so the
+# next drain would find no host. Upgrade those on all members at once: their VMs run on meanwhile.
+#
 # The inventory must know the hosts by the names that `headroom members` shows.
 - name: Upgrade the hypervisors host by host
   hosts: hypervisors
@@ -14,12 +17,14 @@
     headroom_away: 30m           # how long a host is expected to be away
     headroom_max_contention: 0   # core-seconds that its VMs may add elsewhere meanwhile
     headroom_drain_timeout: 1h
+    headroom_force: false        # fill hosts to their limit and suspend anti-affinity, as two hosts may need
+    headroom_options: "{{ ['--for', headroom_away] + (['--force'] if headroom_force | bool else []) }}"
     headroom_upgrade: true
     headroom_reboot: true
   tasks:
     - name: Ask what a drain would do
       ansible.builtin.command:
-        argv: [headroom, drain, --dry-run, --json, --for, "{{ headroom_away }}"]
+        argv: "{{ ['headroom', 'drain', '--dry-run', '--json'] + headroom_options }}"
       register: dry_run
       changed_when: false
       check_mode: false
@@ -32,24 +37,46 @@
         that:
           - plan.fits
           - plan.now.contention_core_seconds <= headroom_max_contention | float
-        fail_msg: "Its VMs do not fit elsewhere. On {{ inventory_hostname }}, `headroom drain --dry-run --for {{ headroom_away }}` says why."
+        fail_msg: "Its VMs do not fit elsewhere. On {{ inventory_hostname }}, `headroom drain --dry-run {{ headroom_options | join(' ') }}` says why."
         quiet: true
 
     - name: Move the VMs away
       ansible.builtin.command:
-        argv: [headroom, drain, --wait, --reason, upgrade, --timeout, "{{ headroom_drain_timeout }}"]
+        argv: "{{ ['headroom', 'drain', '--wait', '--reason', 'upgrade', '--timeout', headroom_drain_timeout] + headroom_options }}"
 
     - name: Upgrade the packages
       when: headroom_upgrade | bool
       block:
         - name: Find the package manager
           ansible.builtin.setup: {gather_subset: ['!all', '!min', pkg_mgr]}
+        - name: Find the packages of Incus that nobody holds back
+          ansible.builtin.shell: dpkg --get-selections 'incus*' | awk '$2 == "install" { print $1 }'
+          register: incus
+          changed_when: false
+          check_mode: false
+          when: ansible_facts.pkg_mgr == 'apt'
+        - name: Hold them back
+          ansible.builtin.dpkg_selections: {name: "{{ item }}", selection: hold}
+          loop: "{{ incus.stdout_lines | default([]) }}"
         - name: Upgrade with apt
           ansible.builtin.apt: {update_cache: true, upgrade: dist}
           when: ansible_facts.pkg_mgr == 'apt'
+        - name: Upgrade with dnf
+          ansible.builtin.package: {name: '*', state: latest, exclude: 'incus*'}
+          when: ansible_facts.pkg_mgr in ['dnf', 'dnf5', 'yum']
+        - name: Look for Incus
+          ansible.builtin.stat: {path: /var/lib/incus}
+          register: incus_folder
+        - name: Stop where Incus cannot be held back
+          ansible.builtin.fail: {msg: "Upgrade this host yourself, without Incus, and set headroom_upgrade=false."}
+          when: ansible_facts.pkg_mgr not in ['apt', 'dnf', 'dnf5', 'yum'] and incus_folder.stat.exists
         - name: Upgrade with another package manager
           ansible.builtin.package: {name: '*', state: latest}
-          when: ansible_facts.pkg_mgr != 'apt'
+          when: ansible_facts.pkg_mgr not in ['apt', 'dnf', 'dnf5', 'yum']
+      always:
+        - name: Let the packages of Incus be upgraded again
+          ansible.builtin.dpkg_selections: {name: "{{ item }}", selection: install}
+          loop: "{{ incus.stdout_lines | default([]) }}"
 
     - name: Reboot
       ansible.builtin.reboot:
