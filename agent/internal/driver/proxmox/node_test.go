@@ -165,8 +165,9 @@ func TestLockThatStaysRaisesOneAlarm(t *testing.T) {
 			readFirst(t, m)
 			list, _ := m.list.Last()
 			alarms := ""
+			a := driver.Agent{Logger: slog.New(slog.DiscardHandler), Alarm: func(_, text string) { alarms += text }}
 			for range 10 {
-				m.watchLocks(t.Context(), driver.Agent{Logger: slog.New(slog.DiscardHandler), Alarm: func(_, text string) { alarms += text }}, "a", list.running)
+				m.watchLocks(t.Context(), a, "a", list.running)
 				time.Sleep(lockPatience)
 			}
 			if blocker := readFirst(t, m).MigrationBlocker; strings.Count(alarms, "qm unlock 100 on a") != want || blocker != alarms {
