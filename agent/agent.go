@@ -71,6 +71,8 @@ type Options struct {
 	Logger       *slog.Logger
 
 	open driver.Open // makes the driver in place of Driver
+	// findUplinks is set if Uplinks can be found only once a VM runs.
+	findUplinks func() (host.Uplinks, error)
 }
 
 // Agent is the agent of one host. Make it with New, and run it with Run.

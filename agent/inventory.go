@@ -3,6 +3,7 @@ package agent
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"headroom/agent/host"
@@ -18,6 +19,7 @@ type inventory struct {
 	memory  map[string]platform.MemoryStats
 	info    platform.HostInfo
 	host    host.Status
+	uplinks host.Uplinks
 	// err says why the domains are not known, and hostErr why the host's capacity is
 	// not.
 	err, hostErr error
@@ -38,8 +40,16 @@ const (
 func (a *Agent) takeInventories(ctx context.Context) error {
 	tick := time.NewTicker(inventoryInterval)
 	defer tick.Stop()
+	uplinks, find := a.opts.Uplinks, a.opts.findUplinks
 	for {
 		inv := a.readInventory(ctx)
+		if find != nil && len(inv.domains) > 0 {
+			var err error
+			if uplinks, err = find(); !errors.Is(err, host.ErrUplinksUnclear) {
+				find = nil
+			}
+		}
+		inv.uplinks = uplinks
 		select {
 		case <-a.inventories:
 		default:

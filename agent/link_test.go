@@ -1,12 +1,14 @@
 package agent
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
 
 	"headroom/agent/api"
 	"headroom/agent/config"
+	"headroom/agent/host"
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/platform"
 	"headroom/planner"
@@ -91,6 +93,24 @@ func TestDrainWaitsForOtherGuests(t *testing.T) {
 			if d, err := f.hosts[1].SetDrain(true, api.DrainRequest{}); err != nil || d.Done() != isEmpty || d.Others == nil {
 				t.Errorf("%s: %+v, %v", kind, d, err)
 			}
+		}
+	})
+}
+
+func TestUplinksAreFoundOnceAVMRuns(t *testing.T) {
+	underManager(t, "advise", func(f *fleet, _ *fakeManager, _ string) {
+		searches, running := 0, f.hosts[0].agent
+		a := &Agent{opts: running.opts, driver: running.driver, inventories: make(chan inventory, 1)}
+		a.opts.findUplinks = func() (host.Uplinks, error) {
+			if searches++; searches < 3 {
+				return host.Uplinks{}, host.ErrUplinksUnclear
+			}
+			return host.Uplinks{Names: []string{"eno1"}, BytesPerSecond: 125e6}, nil
+		}
+		ctx, cancel := context.WithTimeout(f.t.Context(), 62*time.Second)
+		defer cancel()
+		if err := a.takeInventories(ctx); err != nil || searches != 3 || (<-a.inventories).uplinks.BytesPerSecond != 125e6 {
+			t.Errorf("%d searches, %v", searches, err)
 		}
 	})
 }

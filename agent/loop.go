@@ -78,6 +78,7 @@ func (a *Agent) runLoop(ctx context.Context) error {
 func (l *loop) applyInventory(inv inventory) {
 	inv.host.CPU.Speed = max(inv.host.CPU.Speed, l.inventory.host.CPU.Speed)
 	l.inventory = inv
+	l.vms.SetUplinks(inv.uplinks.Names)
 	l.vms.SetHostStatus(inv.at, inv.host)
 	if inv.err == nil {
 		l.hasInventory = true

@@ -115,7 +115,9 @@ func openHost(opts *Options, m *meters.Meters) error {
 	opts.Host = reader
 	if opts.Config.Planner.NetworkBandwidth == 0 {
 		var errUplinks error
-		if opts.Uplinks, errUplinks = reader.FindUplinks(); errUplinks != nil {
+		if opts.Uplinks, errUplinks = reader.FindUplinks(); errors.Is(errUplinks, host.ErrUplinksUnclear) {
+			opts.findUplinks = reader.FindUplinks
+		} else if errUplinks != nil {
 			opts.Logger.Info("no limit of the VMs' network traffic is known; set planner.network_bytes_per_s", "err", errUplinks)
 		}
 	}

@@ -156,13 +156,16 @@ func (l *loop) networkLimit() planner.BytesPerSecond {
 	if !l.vms.NetworkIsLimited() {
 		return 0
 	}
-	return planner.BytesPerSecond(l.a.opts.Uplinks.BytesPerSecond)
+	return planner.BytesPerSecond(l.inventory.uplinks.BytesPerSecond)
 }
 
 // forecastResources returns the resources that limit the VMs of this host.
 func (a *Agent) forecastResources() []vms.Resource {
 	c := a.config().Planner
 	c.NetworkBandwidth = max(c.NetworkBandwidth, a.opts.Uplinks.BytesPerSecond)
+	if a.opts.findUplinks != nil { // a limit is to come
+		c.NetworkBandwidth = math.Inf(1)
+	}
 	return vms.ForecastResources(c)
 }
 

@@ -14,6 +14,9 @@ type Uplinks struct {
 	BytesPerSecond float64 // of all together, in one direction
 }
 
+// ErrUplinksUnclear says that the uplinks can be found once a VM runs.
+var ErrUplinksUnclear = errors.New("no VM shows yet which of the bridges is for VMs")
+
 // FindUplinks looks for the physical ports that carry the traffic of VMs. A bond counts as
 // physical, and all VLANs of a port are one. It returns an error if there is none, if the speed of
 // one is not known, or if no VM runs and several bridges could be theirs.
@@ -26,7 +29,7 @@ func (r *Reader) FindUplinks() (Uplinks, error) {
 	names := slices.Concat(used...)
 	if len(names) == 0 {
 		if unused = slices.CompactFunc(unused, slices.Equal); len(unused) > 1 {
-			return up, errors.New("no VM shows yet which of the bridges is for VMs")
+			return up, ErrUplinksUnclear
 		}
 		names = slices.Concat(unused...)
 	}

@@ -45,3 +45,6 @@ func (u *uplinkMeter) update(links Links, uplinks []string, seconds float64) {
 func (m *Monitor) NetworkIsLimited() bool {
 	return m.uplinks.wanted > 0 && m.uplinks.passed >= leavingShare*m.uplinks.wanted
 }
+
+// SetUplinks replaces Options.Uplinks.
+func (m *Monitor) SetUplinks(names []string) { m.opts.Uplinks = names }
