@@ -907,6 +907,7 @@ components:
         mode: {type: string}
         simulated: {type: boolean}
         not_ready: {type: array, items: {type: string}, description: 'why the host plans nothing; empty: it plans'}
+        empty_by: {type: string, format: date-time, description: the time of a drain that is planned and has not begun}
         draining: {type: boolean}
         cpu_cores: {type: number}
         usable_cores: {type: number, description: that VMs may use}

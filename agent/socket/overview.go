@@ -48,6 +48,9 @@ func (s *Source) Overview(back time.Duration) api.Overview {
 		Slots: s.Slots(), VMCount: len(v.VMs), VMs: listOverviewVMs(v.VMs),
 		Planned: s.newPlannedMoves(v.Planner.Plans, now), Waiting: listWaiting(decisions, now), Migrations: s.listOutgoing(),
 	}
+	if planned, ok := o.Orders.PlannedDrain(); ok {
+		out.EmptyBy = &planned.At
+	}
 	out.Contention = newContention(outlook, now, v.VMs)
 	if len(decisions) > 0 {
 		out.Decision = &decisions[0]

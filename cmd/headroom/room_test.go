@@ -160,6 +160,7 @@ func TestDrainAndReturn(t *testing.T) {
 				{"drain --at 2001-01-01", exitUsage, "within the next year"},
 				{"drain --at +1d", exitOK, "is to be empty by"},
 				{"status", exitOK, "Planned drain:"},
+				{"cluster", exitOK, "drain planned (to be empty by"},
 				{"undrain --return", exitOK, "none that left it in a drain is away"},
 				{"drain --at +2m --wait", exitOK, "drained and empty"},
 			})

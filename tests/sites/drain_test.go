@@ -150,6 +150,18 @@ func TestVMsReturnAfterTwoDrainsAndRestarts(t *testing.T) {
 	})
 }
 
+func TestVMReturnsThatIsStillLeaving(t *testing.T) {
+	runHosts(t, "auto", []HostSpec{newHost("hv1", newVM("a1", 32, 1)), newHost("hv2")}, func(s *Site, hv []*Host) {
+		for d := Ask[api.Drain](hv[0], "PUT /drain", api.DrainRequest{}); d.Outgoing == 0; d = Ask[api.Drain](hv[0], "GET /drain", nil) {
+			time.Sleep(time.Second)
+		}
+		r := hv[0].BringBack()
+		if time.Sleep(time.Minute); s.Where("a1") != "hv1" {
+			s.T.Errorf("hv1 was told %s; in the end: %s", formatJSON(r.VMs), s.DescribeLayout())
+		}
+	})
+}
+
 func TestPlannedDrainWarnsAndIsLate(t *testing.T) {
 	hosts := []HostSpec{newHost("hv1", newVM("gpu", 48, 1).pinned(), newVM("web", 4, 1)), newHost("hv2")}
 	runHosts(t, "auto", hosts, func(s *Site, hv []*Host) {

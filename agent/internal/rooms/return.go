@@ -88,7 +88,9 @@ func (s *Service) listAwayVMs(ctx context.Context) (vms []api.ReturningVM, err e
 			return nil, fmt.Errorf("list the VMs that have left: %w", err)
 		}
 		for _, m := range list.Items {
-			if hasMoved(&m) && m.Started.Before(until) && !slices.ContainsFunc(vms, func(vm api.ReturningVM) bool { return vm.VM == m.VM }) {
+			isUnderWay := m.Role == string(migration.RoleSource) && m.Ended == nil
+			isListed := slices.ContainsFunc(vms, func(vm api.ReturningVM) bool { return vm.VM == m.VM })
+			if (hasMoved(&m) || isUnderWay) && !m.Started.After(until) && !isListed {
 				vms = append(vms, api.ReturningVM{VM: m.VM, Name: m.VMName, Host: m.To, State: api.ReturnWaits})
 			}
 		}
@@ -99,7 +101,7 @@ func (s *Service) listAwayVMs(ctx context.Context) (vms []api.ReturningVM, err e
 		for _, vm := range sheet.VMs {
 			i := slices.IndexFunc(vms, func(listed api.ReturningVM) bool { return listed.VM == string(vm.Need.VM) })
 			switch {
-			case vm.Arrives || vm.Home == "" || s.isOwn(sheet):
+			case vm.Home == "" || s.isOwn(sheet):
 			case vm.Home != s.opts.ID && i >= 0:
 				vms = slices.Delete(vms, i, i+1)
 			case vm.Home == s.opts.ID && i >= 0:
@@ -168,6 +170,13 @@ func (s *Service) awaitReturn(ctx context.Context, vm *api.ReturningVM, progress
 	}
 }
 
+// hasJustLeft says whether the list of this host's VMs is too old to know that one has left.
+func (s *Service) hasJustLeft(vm *planner.VM) bool {
+	const listTime = 15 * time.Second
+	m, ok := s.opts.Migrations.LatestOutgoing(string(vm.ID))
+	return ok && hasMoved(&m.Migration) && time.Since(*m.Ended) < listTime && vm.History.LastMoved.Before(m.Started)
+}
+
 var errNotHere = refusedError{"it does not run there any more"}
 
 func (s *Service) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWay bool) returnAnswer {
@@ -175,6 +184,10 @@ func (s *Service) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWay
 	switch own := findVM(&h, id); {
 	case slices.ContainsFunc(h.Incoming, func(in planner.Incoming) bool { return in.Need.VM == id }):
 		return returnAnswer{State: api.ReturnMoves}
+	case slices.Contains(h.Outgoing, id):
+		return returnAnswer{State: api.ReturnMoves, Reason: "it is still leaving"}
+	case own != nil && s.hasJustLeft(own):
+		return returnAnswer{api.ReturnWaits, "it has just left"}
 	case own != nil:
 		return returnAnswer{State: api.ReturnDone}
 	case h.Draining:
@@ -212,7 +225,10 @@ func (s *Service) answerReturn(ctx context.Context, to planner.HostID, id planne
 	h, _ := s.hostWithHolds(now)
 	h = h.WithAssumedDemand()
 	vm := findVM(&h, id)
-	if vm == nil {
+	switch {
+	case vm == nil && h.HasOrGets(id), slices.ContainsFunc(h.Incoming, func(in planner.Incoming) bool { return in.Need.VM == id }):
+		return returnAnswer{api.ReturnWaits, "it is still arriving at " + h.Name}, nil
+	case vm == nil:
 		return returnAnswer{}, errNotHere
 	}
 	vm = new(*vm)
@@ -255,8 +271,6 @@ func (s *Service) checkReturn(vm *planner.VM, h *planner.Host, to planner.HostID
 	frozen, tried := planner.WhyFrozen(now, *h, p), s.returns.tried[vm.ID]
 	last, _ := s.opts.Migrations.LatestOutgoing(string(vm.ID))
 	switch {
-	case slices.ContainsFunc(h.Incoming, func(in planner.Incoming) bool { return in.Need.VM == vm.ID }):
-		return returnAnswer{api.ReturnWaits, "it is still arriving at " + h.Name}, true
 	case vm.Busy != "" && !room.IsAwayFrom(vm, to):
 		return returnAnswer{api.ReturnWaits, "waits until this ends: " + vm.Busy}, true
 	case !room.IsAwayFrom(vm, to) || vm.Home.Host == "" && now.Sub(vm.History.LastMoved) > returnTime:

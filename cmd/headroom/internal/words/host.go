@@ -124,6 +124,8 @@ func describeUnusual(v *api.Overview) (notes []Note) {
 		add("drained and empty", "")
 	case v.Draining:
 		add("draining", "")
+	case v.EmptyBy != nil:
+		add("drain planned", "to be empty by "+v.EmptyBy.Local().Format("Mon 2 Jan 15:04"))
 	}
 	for _, d := range v.Waiting {
 		add("waits for approval", "to move "+d.VMName+" to "+d.To)
