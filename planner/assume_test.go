@@ -34,14 +34,14 @@ func TestOneUnmeasuredVMStopsNobody(t *testing.T) {
 			}
 			spoil(h, &h.VMs[0])
 			peers := []Peer{{ID: "b", Alive: true, Free: map[string]int{"small": 5}}}
-			d, _ := Decide(epoch, *h, peers, State{}, p, rand.New(rand.NewPCG(1, 1)))
+			d := BeginRound(epoch, *h, peers, State{}, p, rand.New(rand.NewPCG(1, 1))).Decision
 			if d.Action != ActionMove || d.VM == "big" || len(d.Inputs.Assumed) != 1 {
 				t.Errorf("source: %s", explain(d))
 			}
 			mustMarshal(t, d)
 
 			h.Draining, h.VMs = true, h.VMs[:1]
-			if d, _ := Decide(epoch, *h, peers, State{}, p, rand.New(rand.NewPCG(1, 1))); d.Action != ActionMove {
+			if d := BeginRound(epoch, *h, peers, State{}, p, rand.New(rand.NewPCG(1, 1))).Decision; d.Action != ActionMove {
 				t.Errorf("drain: %s", explain(d))
 			}
 
@@ -93,7 +93,7 @@ func TestNobodyLeavesForAGuess(t *testing.T) {
 		h.VMs = []VM{testVM("db", 128, demandShape{level: 0.3}), testVM("web", 128, demandShape{level: 0.3})}
 		spoiledVMs[name](h, &h.VMs[0])
 		peers := []Peer{{ID: "b", Alive: true, Free: map[string]int{"small": 5}}}
-		if d, _ := Decide(epoch, *h, peers, State{}, p, rand.New(rand.NewPCG(1, 1))); d.Action != ActionStay || d.Inputs.Contention > 0 {
+		if d := BeginRound(epoch, *h, peers, State{}, p, rand.New(rand.NewPCG(1, 1))).Decision; d.Action != ActionStay || d.Inputs.Contention > 0 {
 			t.Errorf("%s: %s", name, explain(d))
 		}
 		o := MakeOffer(epoch, *h, NeedOf(testVM("guest", 128, demandShape{level: 0.1}), *testHost("x", 1, 1)), p)

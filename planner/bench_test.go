@@ -31,13 +31,13 @@ func bigRound() (Host, []Peer, Policy, State) {
 func BenchmarkDecide200VMs1000Peers(b *testing.B) {
 	h, peers, p, st := bigRound()
 	rng := rand.New(rand.NewPCG(1, 1))
-	d, _ := Decide(epoch, h, peers, st, p, rng)
+	d := BeginRound(epoch, h, peers, st, p, rng).Decision
 	if d.Action != ActionAdvise {
 		b.Fatalf("the round does not do the work: %s", explain(d))
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		Decide(epoch, h, peers, st, p, rng)
+		BeginRound(epoch, h, peers, st, p, rng)
 	}
 }
 
@@ -48,12 +48,12 @@ func BenchmarkDecideStuck(b *testing.B) {
 		peers[i].Incoming = p.MaxIncoming
 	}
 	rng := rand.New(rand.NewPCG(1, 1))
-	if d, _ := Decide(epoch, h, peers, st, p, rng); d.Action != ActionStuck {
+	if d := BeginRound(epoch, h, peers, st, p, rng).Decision; d.Action != ActionStuck {
 		b.Fatalf("the round does not do the work: %s", explain(d))
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		Decide(epoch, h, peers, st, p, rng)
+		BeginRound(epoch, h, peers, st, p, rng)
 	}
 }
 

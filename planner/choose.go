@@ -198,21 +198,6 @@ func (s *search) concludeStaying(out *Conclusion) {
 	}
 }
 
-// Conclude chooses a destination for the VM of a decision from the offers that
-// its candidates made. src is the host that the decision was made for. The
-// caller probes the candidates, with MakeOffer at each of them, and passes the
-// result to State.NoteConclusion.
-func (d Decision) Conclude(src Host, offers []Offer, p Policy) Conclusion {
-	s, c := newSourceOf(d.At, VM{ID: d.VM}, src, p)
-	if i := slices.IndexFunc(d.Considered, func(x ConsideredVM) bool { return x.VM == d.VM }); i >= 0 {
-		c.ConsideredVM, c.roomGain = d.Considered[i], d.Considered[i].Evaluation.RoomGain
-	}
-	if d.Need != nil && d.Need.Drain {
-		c.duty = d.Reason
-	}
-	return d.chooseOption(s.weighOffers(&c, offers), &p)
-}
-
 // weighOffers returns the moves of one candidate, the best first.
 func (s *source) weighOffers(c *candidate, offers []Offer) []option {
 	out := make([]option, len(offers))

@@ -47,14 +47,6 @@ func BeginRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *ra
 	return r
 }
 
-// Decide is BeginRound for a caller that probes by itself, for the one VM of the decision, and
-// then calls Decision.Conclude. Round.Finish finds better moves, because it weighs several VMs.
-func Decide(now time.Time, h Host, peers []Peer, st State, p Policy, rng *rand.Rand) (Decision, State) {
-	r := BeginRound(now, h, peers, st, p, rng)
-	r.Decision.Candidates = slices.DeleteFunc(r.Decision.Candidates, func(id HostID) bool { return !r.hasFeasiblePeerAmong(&r.candidates[0], id) })
-	return r.Decision, r.State
-}
-
 func (r *Round) decide() {
 	d := &r.Decision
 	r.findGap()

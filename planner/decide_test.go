@@ -19,7 +19,7 @@ func hostUnderPressure() (*Host, *Peer, Policy) {
 }
 
 func decide(h *Host, peer *Peer, st State, p Policy) Decision {
-	d, _ := Decide(epoch, *h, []Peer{*peer}, st, p, rand.New(rand.NewPCG(1, 1)))
+	d := BeginRound(epoch, *h, []Peer{*peer}, st, p, rand.New(rand.NewPCG(1, 1))).Decision
 	return d
 }
 

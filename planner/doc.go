@@ -19,6 +19,9 @@
 // A new cost term belongs in cost.go. What makes a move impossible or unsafe is a hard rule: in
 // eligibility.go (of the VM), offer.go (of the destination) or peers.go (of its digest).
 //
+// A drain follows a plan from package room, which asks drain.go why a VM stays. released.go has what is kept only
+// for programs that were written against a release.
+//
 // All functions are pure. Time and random numbers are arguments, and no argument
 // is changed, so the same arguments give the same decision on every host.
 //

@@ -100,7 +100,7 @@ func TestEveryDecisionIsExplained(t *testing.T) {
 		peer.Alive = rapid.Bool().Draw(t, "alive")
 		p.GainFactor = rapid.Float64Range(1, 100).Draw(t, "factor")
 		p.Mode = rapid.SampledFrom([]Mode{ModeAdvise, ModeApprove, ModeAuto}).Draw(t, "mode")
-		d, _ := Decide(epoch, *h, []Peer{*peer}, State{}, p, rand.New(rand.NewPCG(1, 1)))
+		d := BeginRound(epoch, *h, []Peer{*peer}, State{}, p, rand.New(rand.NewPCG(1, 1))).Decision
 		if d.DecidingFactor == nil || d.DecidingFactor.By == "" || d.DecidingFactor.Otherwise == "" {
 			t.Fatalf("nothing decided: %s", explain(d))
 		}

@@ -38,7 +38,7 @@ func roomGains(h *Host, p Policy) map[VMID]CoreSeconds {
 // the evaluation.
 func planAndProbe(t *testing.T, at time.Time, h, other *Host, p Policy) (Decision, HostID, Evaluation) {
 	t.Helper()
-	d, _ := Decide(at, *h, []Peer{digestOf(other, p)}, State{}, p, rand.New(rand.NewPCG(1, 1)))
+	d := BeginRound(at, *h, []Peer{digestOf(other, p)}, State{}, p, rand.New(rand.NewPCG(1, 1))).Decision
 	if d.Action != ActionMove {
 		return d, "", Evaluation{}
 	}
@@ -68,7 +68,7 @@ func TestAdviceMakesNoRoom(t *testing.T) {
 	for mode, noted := range map[Mode]int{ModeAdvise: 0, ModeApprove: 0, ModeAuto: 1} {
 		a, b, p := hostsWithoutRoom()
 		a.VMs[1].Policy.Pin, p.Mode = PinHere, mode
-		d, _ := Decide(epoch, *a, []Peer{digestOf(b, p)}, State{}, p, rand.New(rand.NewPCG(1, 1)))
+		d := BeginRound(epoch, *a, []Peer{digestOf(b, p)}, State{}, p, rand.New(rand.NewPCG(1, 1))).Decision
 		if d.VM != "db" || len(d.Candidates) != 1 {
 			t.Fatalf("%s: %s", mode, explain(d))
 		}
@@ -104,12 +104,12 @@ func TestRoomIsMadeForAVMThatFitsNowhere(t *testing.T) {
 	if text := explain(d); !strings.Contains(text, " of them because another VM gets room") {
 		t.Errorf("the text:\n%s", text)
 	}
-	proposed, _ := Decide(epoch.Add(time.Second), *b, []Peer{digestOf(a, p)}, State{}, p, rand.New(rand.NewPCG(1, 1)))
+	proposed := BeginRound(epoch.Add(time.Second), *b, []Peer{digestOf(a, p)}, State{}, p, rand.New(rand.NewPCG(1, 1))).Decision
 	if proposed.PredictedContentionDrop > 0.5 {
 		t.Errorf("%v less wait predicted of what is not of this host", proposed.PredictedContentionDrop)
 	}
 	refused := State{Backoffs: []Backoff{{VM: "idle", Host: roomRefused, Until: epoch.Add(time.Minute)}}}
-	if d, _ := Decide(epoch.Add(time.Second), *b, []Peer{digestOf(a, p)}, refused, p, rand.New(rand.NewPCG(1, 1))); d.VM != "large" {
+	if d := BeginRound(epoch.Add(time.Second), *b, []Peer{digestOf(a, p)}, refused, p, rand.New(rand.NewPCG(1, 1))).Decision; d.VM != "large" {
 		t.Errorf("no host took idle a second ago: %s", explain(d))
 	}
 	move("idle", b, a)

@@ -20,7 +20,7 @@ func TestShortlist(t *testing.T) {
 	}
 	rng := rand.New(rand.NewPCG(1, 1))
 	among := func(peers []Peer) Decision {
-		d, _ := Decide(epoch, *h, peers, State{}, p, rng)
+		d := BeginRound(epoch, *h, peers, State{}, p, rng).Decision
 		return d
 	}
 	seen := map[HostID]int{}

@@ -109,11 +109,11 @@ func TestNeverPlansOnMissingData(t *testing.T) {
 			h := testHost("a", 0.5, 2048)
 			h.VMs = []VM{testVM("web", 128, demandShape{level: 0.3}), testVM("db", 128, demandShape{level: 0.3})}
 			peers := []Peer{{ID: "b", Alive: true, Free: map[string]int{"small": 5}}}
-			if d, _ := Decide(epoch, *h, peers, State{}, p, rand.New(rand.NewPCG(1, 1))); d.Action != ActionMove {
+			if d := BeginRound(epoch, *h, peers, State{}, p, rand.New(rand.NewPCG(1, 1))).Decision; d.Action != ActionMove {
 				t.Fatalf("control: %s", explain(d))
 			}
 			spoil(h)
-			d, _ := Decide(epoch, *h, peers, State{}, p, rand.New(rand.NewPCG(1, 1)))
+			d := BeginRound(epoch, *h, peers, State{}, p, rand.New(rand.NewPCG(1, 1))).Decision
 			if d.Action != ActionFrozen || !strings.Contains(d.Reason, "missing data") {
 				t.Errorf("source: %s", explain(d))
 			}
@@ -190,7 +190,7 @@ func TestAVMThatAlwaysFailsRestsLonger(t *testing.T) {
 	tried, last, lastRest := 0, epoch, time.Duration(0)
 	for now := epoch; now.Before(epoch.Add(24 * time.Hour)); now = now.Add(10 * time.Second) {
 		h.VMs[1].Policy.Pin = PinHere
-		d, _ := Decide(now, *h, []Peer{*peer}, State{}, p, rand.New(rand.NewPCG(1, 1)))
+		d := BeginRound(now, *h, []Peer{*peer}, State{}, p, rand.New(rand.NewPCG(1, 1))).Decision
 		if d.Action == ActionFrozen {
 			t.Fatalf("one VM froze the host: %s", explain(d))
 		}
@@ -203,7 +203,7 @@ func TestAVMThatAlwaysFailsRestsLonger(t *testing.T) {
 		tried, last, lastRest = tried+1, now, now.Sub(last)
 		h.Learned = h.Learned.Note(MigrationResult{At: now, VM: "bad", To: "b", Why: "link cut"})
 		h.VMs[1].Policy.Pin = ""
-		if d, _ := Decide(now, *h, []Peer{*peer}, State{}, p, rand.New(rand.NewPCG(1, 1))); d.VM != "good" {
+		if d := BeginRound(now, *h, []Peer{*peer}, State{}, p, rand.New(rand.NewPCG(1, 1))).Decision; d.VM != "good" {
 			t.Errorf("the other VM does not leave: %s", explain(d))
 		}
 	}

@@ -235,10 +235,11 @@ func TestDecideIsDeterministic(t *testing.T) {
 		seed := rapid.Uint64().Draw(t, "seed")
 		peers := w.peers("h0")
 		before := fmt.Sprintf("%+v", *w.hosts["h0"])
-		d1, s1 := Decide(w.now, *w.hosts["h0"], peers, State{}, w.policy, rand.New(rand.NewPCG(seed, 0)))
+		first := BeginRound(w.now, *w.hosts["h0"], peers, State{}, w.policy, rand.New(rand.NewPCG(seed, 0)))
 		reversed := slices.Clone(peers)
 		slices.Reverse(reversed)
-		d2, s2 := Decide(w.now, *w.hosts["h0"], reversed, State{}, w.policy, rand.New(rand.NewPCG(seed, 0)))
+		second := BeginRound(w.now, *w.hosts["h0"], reversed, State{}, w.policy, rand.New(rand.NewPCG(seed, 0)))
+		d1, s1, d2, s2 := first.Decision, first.State, second.Decision, second.State
 		if diff := cmp.Diff(d1, d2, cmpopts.EquateNaNs(), cmp.AllowUnexported(Profile{})); diff != "" {
 			t.Fatalf("two decisions from the same arguments:\n%s", diff)
 		}

@@ -29,10 +29,10 @@ type Answer struct {
 	Until   time.Time `json:"until"`
 }
 
-// State is what Decide remembers between rounds. The zero value has seen no
+// State is what the planner remembers between rounds. The zero value has seen no
 // round. Every change returns a new value.
 type State struct {
-	// Pressure and Overload have no effect.
+	// Deprecated: Pressure and Overload have no effect, and no successor.
 	Pressure uint64 `json:"pressure"`
 	Overload uint64 `json:"overload,omitempty"`
 
@@ -107,32 +107,19 @@ func (s State) NoteRefused(now time.Time, vm VMID, refused []RefusedDestination,
 	return s
 }
 
-// NoteConclusion notes the refusals of the probed hosts if none of them can take
-// the VM. Of a planned move it notes the destination: who has no room yet may have some
-// when the move starts.
+// NoteConclusion keeps what Round.Finish has learned: refusals, plans, followers and when to search again.
 func (s State) NoteConclusion(now time.Time, c Conclusion, p Policy) State {
-	if l := c.lessons; l != nil {
-		s.Backoffs = lastOf(slices.Concat(s.Backoffs, l.backoffs), maxBackoffPairs)
-		if c.Decision.Action == ActionMove { // an earlier attempt may have had another destination
-			s.Followers = slices.DeleteFunc(slices.Clone(s.Followers), func(f Follower) bool { return f.Leader == c.Decision.VM })
-		}
-		s.Followers = slices.Concat(s.Followers, l.followers)
-		s.Plans, s.PlannedAt, s.Rest, s.AskedForRoom = l.plans, now, l.rest, l.askedForRoom
-		return s
+	l := c.lessons
+	if l == nil {
+		return s.noteReleasedConclusion(now, c, p)
 	}
-	if c.Decision.Action == ActionPlan {
-		s.Plans = slices.Clone(s.Plans)
-		for i := range s.Plans {
-			if s.Plans[i].VM == c.Decision.VM {
-				s.Plans[i].To = c.Decision.To
-			}
-		}
-		return s
+	s.Backoffs = lastOf(slices.Concat(s.Backoffs, l.backoffs), maxBackoffPairs)
+	if c.Decision.Action == ActionMove { // an earlier attempt may have had another destination
+		s.Followers = slices.DeleteFunc(slices.Clone(s.Followers), func(f Follower) bool { return f.Leader == c.Decision.VM })
 	}
-	if c.Decision.To != "" {
-		return s
-	}
-	return s.NoteRefused(now, c.Decision.VM, c.Refused, p)
+	s.Followers = slices.Concat(s.Followers, l.followers)
+	s.Plans, s.PlannedAt, s.Rest, s.AskedForRoom = l.plans, now, l.rest, l.askedForRoom
+	return s
 }
 
 func (s *State) answerFor(vm VMID) (Answer, bool) {

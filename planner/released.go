@@ -1,0 +1,55 @@
+package planner
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// This file has what only programs use that were written against a release.
+
+// Decide is BeginRound for a caller that probes by itself, for the one VM of the decision, and
+// then calls Decision.Conclude. Round.Finish finds better moves, because it weighs several VMs.
+//
+// Deprecated: use [BeginRound].
+func Decide(now time.Time, h Host, peers []Peer, st State, p Policy, rng *rand.Rand) (Decision, State) {
+	r := BeginRound(now, h, peers, st, p, rng)
+	r.Decision.Candidates = slices.DeleteFunc(r.Decision.Candidates, func(id HostID) bool { return !r.hasFeasiblePeerAmong(&r.candidates[0], id) })
+	return r.Decision, r.State
+}
+
+// Conclude chooses a destination for the VM of a decision from the offers that
+// its candidates made. src is the host that the decision was made for. The
+// caller probes the candidates, with MakeOffer at each of them, and passes the
+// result to State.NoteConclusion.
+//
+// Deprecated: use [Round.Finish].
+func (d Decision) Conclude(src Host, offers []Offer, p Policy) Conclusion {
+	s, c := newSourceOf(d.At, VM{ID: d.VM}, src, p)
+	if i := slices.IndexFunc(d.Considered, func(x ConsideredVM) bool { return x.VM == d.VM }); i >= 0 {
+		c.ConsideredVM, c.roomGain = d.Considered[i], d.Considered[i].Evaluation.RoomGain
+	}
+	if d.Need != nil && d.Need.Drain {
+		c.duty = d.Reason
+	}
+	return d.chooseOption(s.weighOffers(&c, offers), &p)
+}
+
+// noteReleasedConclusion is NoteConclusion for a result of Decision.Conclude. It notes the refusals of the probed
+// hosts if none of them can take the VM. Of a planned move it notes the destination: who has no room yet may
+// have some when the move starts.
+func (s State) noteReleasedConclusion(now time.Time, c Conclusion, p Policy) State {
+	if c.Decision.Action == ActionPlan {
+		s.Plans = slices.Clone(s.Plans)
+		for i := range s.Plans {
+			if s.Plans[i].VM == c.Decision.VM {
+				s.Plans[i].To = c.Decision.To
+			}
+		}
+		return s
+	}
+	if c.Decision.To != "" {
+		return s
+	}
+	return s.NoteRefused(now, c.Decision.VM, c.Refused, p)
+}
