@@ -50,8 +50,8 @@ type Overview struct {
 	NotReady []string `json:"not_ready"`
 	Draining bool     `json:"draining"`
 	// EmptyBy is the time of a drain that is planned and has not begun.
-	EmptyBy *time.Time `json:"empty_by,omitempty"`
-	CPUCores float64  `json:"cpu_cores"`
+	EmptyBy  *time.Time `json:"empty_by,omitempty"`
+	CPUCores float64    `json:"cpu_cores"`
 	// UsableCores are those that VMs may use. From HighCores on the host may move VMs away.
 	UsableCores   float64 `json:"usable_cores"`
 	HighCores     float64 `json:"high_cores"`

@@ -64,7 +64,8 @@ func (s *Source) Migrate(ctx context.Context, name string, r api.MigrateRequest)
 	}
 	need := planner.NeedOf(vm, host)
 	need.Drain, need.Operator = true, true // the destination may fill up to its HIGH, and a pause does not count
-	if !host.Draining {                    // where an operator puts a VM, it is at home
+	// Where an operator puts a VM, it is at home.
+	if !host.Draining && !slices.Equal(candidates, []planner.HostID{vm.Home.Host}) {
 		need.Home = planner.Home{}
 	}
 	if host.Draining && host.Drain.Forced {
