@@ -98,6 +98,18 @@ func TestHelpNamesEveryCommand(t *testing.T) {
 	}
 }
 
+func TestNewcomerFindsTheCommand(t *testing.T) {
+	help, _, _ := runHeadroom(t, "--help")
+	if !strings.Contains(help, "Every day:\n  status ") {
+		t.Errorf("the help does not begin with the commands of every day:\n%s", help)
+	}
+	for word, command := range map[string]string{"hosts": "cluster", "move": "migrate", "maintenance": "drain", "vm": "vms", "evacuate": "drain"} {
+		if _, code, err := runHeadroom(t, word); code == exitOK || !strings.Contains(err.Error(), "\t"+command+"\n") {
+			t.Errorf("%s: %v", word, err)
+		}
+	}
+}
+
 // TestHelpTexts checks what all help texts have in common: a summary on one line,
 // plain ASCII, and lines that fit on a terminal.
 func TestHelpTexts(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -69,10 +70,10 @@ func (e *env) useClient() *api.Client {
 	return e.client
 }
 
-const rootLong = `headroom moves virtual machines to another host before they have to compete
-for CPU, memory, disk or network. One agent runs on every hypervisor. It measures
-the host's VMs, forecasts their demand and live-migrates VMs to hosts that have
-room. There is no central scheduler.
+const rootLong = `headroom keeps the hosts of a cluster evenly filled, and moves virtual machines
+before they have to compete for CPU, memory, disk or network. It also drains hosts
+for maintenance, and says whether the cluster can lose one. One agent runs on every
+hypervisor. There is no central scheduler.
 
 Most commands talk to the agent of this host. Add --json to get the agent's reply
 as JSON.
@@ -109,44 +110,61 @@ func newRoot(out, errOut io.Writer) *cobra.Command {
 	return root
 }
 
+// otherWords are those that people try for a command, from other tools and from plain English. They only lead to it:
+// "maintenance" must not drain a host by itself.
+var otherWords = map[string][]string{
+	"status": {"info", "health", "state"}, "cluster": {"hosts", "host", "nodes", "node", "overview"}, "explain": {"why"},
+	"capacity": {"n+1", "ha", "failover"}, "migrate": {"move", "mv", "relocate"}, "drain": {"maintenance", "evacuate", "cordon", "empty"},
+	"undrain": {"maintenance", "restore", "uncordon"}, "doctor": {"check", "diagnose"}, "ui": {"web", "dashboard", "gui"},
+	"vms": {"list", "ls", "guests", "domains"}, "plan": {"balance", "rebalance"}, "place": {"placement", "schedule", "where"},
+	"rules": {"affinity", "anti-affinity", "pin"}, "forecast": {"history", "predict"}, "migrations": {"history", "tasks"},
+}
+
+// The help lists the commands in the order of addCommands, the common ones first.
+func init() { cobra.EnableCommandSorting = false }
+
 // addCommands adds all commands, in the groups of the help.
 func addCommands(root *cobra.Command, e *env) {
 	root.AddGroup(
+		&cobra.Group{ID: "daily", Title: "Every day:"},
 		&cobra.Group{ID: "show", Title: "Show what the agent sees and does:"},
 		&cobra.Group{ID: "control", Title: "Move VMs and control the agents:"},
 		&cobra.Group{ID: "evaluate", Title: "Evaluate on recorded data:"},
 		&cobra.Group{ID: "setup", Title: "Set up a host:"})
 	add := func(group string, cmds ...*cobra.Command) {
 		for _, c := range cmds {
-			c.GroupID = group
+			c.GroupID, c.SuggestFor = group, otherWords[c.Name()]
 			root.AddCommand(c)
 		}
 	}
-	add("show",
-		(&clusterCmd{env: e}).newCommand(),
-		(&uiCmd{env: e}).newCommand(),
-		(&topCmd{env: e}).newCommand(),
+	add("daily",
 		(&statusCmd{env: e}).newCommand(),
+		(&clusterCmd{env: e}).newCommand(),
+		(&explainCmd{env: e}).newCommand(),
+		(&capacityCmd{env: e}).newCommand(),
+		(&migrateCmd{env: e}).newCommand(),
+		(&drainCmd{env: e}).newCommand(),
+		(&undrainCmd{env: e}).newCommand(),
+		(&doctorCmd{env: e}).newCommand(),
+		(&uiCmd{env: e}).newCommand(),
+	)
+	add("show",
+		(&topCmd{env: e}).newCommand(),
 		(&vmsCmd{env: e}).newCommand(),
 		(&forecastCmd{env: e}).newCommand(),
 		(&slotsCmd{env: e}).newCommand(),
-		(&capacityCmd{env: e}).newCommand(),
 		(&membersCmd{env: e}).newCommand(),
 		(&offersCmd{env: e}).newCommand(),
 		(&decisionsCmd{env: e}).newCommand(),
 		(&planCmd{env: e}).newCommand(),
-		(&explainCmd{env: e}).newCommand(),
 		(&reportCmd{env: e}).newCommand(),
 		(&migrationsCmd{env: e}).newCommand(),
 		(&eventsCmd{env: e}).newCommand(),
 		(&auditCmd{env: e}).newCommand(),
 	)
 	add("control",
-		(&migrateCmd{env: e}).newCommand(),
 		(&answerCmd{env: e, approve: true}).newCommand(),
 		(&answerCmd{env: e}).newCommand(),
-		(&drainCmd{env: e}).newCommand(),
-		(&undrainCmd{env: e}).newCommand(),
 		(&pauseCmd{env: e}).newCommand(),
 		(&resumeCmd{env: e}).newCommand(),
 		(&placeCmd{env: e}).newCommand(),
@@ -170,7 +188,6 @@ func addCommands(root *cobra.Command, e *env) {
 		(&configCmd{env: e}).newCommand(),
 		(&certCmd{env: e}).newCommand(),
 		(&hookCmd{env: e}).newCommand(),
-		(&doctorCmd{env: e}).newCommand(),
 		(&importCmd{env: e}).newCommand(),
 		(&versionCmd{env: e}).newCommand(),
 	)
@@ -180,7 +197,7 @@ func addCommands(root *cobra.Command, e *env) {
 // noteSimulation says, before what a command prints for people, that the agent runs on
 // a simulated hypervisor.
 func (e *env) noteSimulation(cmd *cobra.Command) {
-	if e.json || (cmd.GroupID != "show" && cmd.GroupID != "control") {
+	if e.json || !slices.Contains([]string{"daily", "show", "control"}, cmd.GroupID) || cmd.Name() == "doctor" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), time.Second)

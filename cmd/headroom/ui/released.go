@@ -9,6 +9,8 @@ import (
 
 // RunTerminal shows the cluster in this terminal until the user quits or ctx ends, as `headroom top` does.
 // With readOnly it gives no orders.
+//
+// Deprecated: run `headroom top`.
 func RunTerminal(ctx context.Context, client *api.Client, readOnly bool) error {
 	return top.Run(ctx, client, readOnly)
 }
