@@ -84,7 +84,7 @@ func (s *search) askHosts(c *candidate, hosts []HostID) {
 			offers[i].Refusals = append(slices.Clip(offers[i].Refusals), refusalsOfFollower(vm, offers[i].Host, more)...)
 		}
 	}
-	s.noteBusyHosts(offers)
+	s.noteOffers(offers)
 	for i := range offers {
 		s.addOption(c, s.newDestination(&offers[i]))
 	}

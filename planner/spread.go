@@ -68,6 +68,8 @@ type evenness struct {
 	// busyShare is the share of memory in use of the emptiest peer that receives a VM. A VM waits
 	// for that peer rather than go to a fuller one, from which another would have to leave again.
 	busyShare float64
+	// probed are the peers with what their offers tell, which is newer than gossip.
+	probed []*Peer
 	// gap says which peer is emptier, and whyWaits why no VM leaves for it now; empty: there is no
 	// gap, and no reason to wait.
 	gap, whyWaits string
@@ -314,10 +316,15 @@ func (s *source) whyHarmful(e *Evaluation, c *candidate, dst *destination) strin
 
 func (s *source) harmlessRisk() CoreSeconds { return harmlessShare * s.p.Price() }
 
-// noteBusyHosts lowers evenness.busyShare by what the offers tell and gossip does not yet.
-func (s *source) noteBusyHosts(offers []Offer) {
+// noteOffers notes what the offers tell and gossip does not yet.
+func (s *source) noteOffers(offers []Offer) {
 	for i := range offers {
-		if o := &offers[i]; o.Use.isValid() && o.Use.Spreads && hasKind(o.Refusals, RefuseConcurrency) {
+		o := &offers[i]
+		if !o.Use.isValid() || !o.Use.Spreads {
+			continue
+		}
+		s.even.probed = append(s.even.probed, &Peer{ID: o.Host, Use: o.Use})
+		if hasKind(o.Refusals, RefuseConcurrency) {
 			s.even.busyShare = min(s.even.busyShare, o.Use.MemoryShare())
 		}
 	}
@@ -335,9 +342,9 @@ func (s *source) placementPrice(c *candidate, dst *destination) CoreSeconds {
 
 // describeEvenMove is the reason of a move for evenness.
 func (r *Round) describeEvenMove(names string, c *candidate, e *Evaluation) string {
-	gap := r.even.gap
-	if i := slices.IndexFunc(r.even.all, func(p *Peer) bool { return p.ID == cmp.Or(e.To, c.evenTo) }); i >= 0 {
-		gap = r.describeGap(r.even.all[i])
+	gap, peers := r.even.gap, slices.Concat(r.even.probed, r.even.all)
+	if i := slices.IndexFunc(peers, func(p *Peer) bool { return p.ID == cmp.Or(e.To, c.evenTo) }); i >= 0 {
+		gap = r.describeGap(peers[i])
 	}
 	return fmt.Sprintf("%s; moving %s makes them more even", gap, names)
 }

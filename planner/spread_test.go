@@ -268,3 +268,14 @@ func TestPlacementPriceFollowsHostPrice(t *testing.T) {
 		t.Error("a crowded host has a price under relieve")
 	}
 }
+
+func TestReasonHasTheFiguresOfTheOffer(t *testing.T) {
+	w := unevenSite()
+	w.playAll(10*time.Minute, nil)
+	gossip := w.peers("hv1")
+	w.fill("hv3", 1, 16)
+	d := BeginRound(w.now, *w.hosts["hv1"], gossip, w.states["hv1"], w.policy, w.rng).Finish(w.probe).Decision
+	if !strings.Contains(d.Reason, "hv3 25 %") {
+		t.Error(explain(d))
+	}
+}
