@@ -106,13 +106,14 @@ func TestUpgradePlaybook(t *testing.T) {
 	}
 }
 
-// writeInventory returns Ansible's inventory of the lab. Each host's Python finds that host's agent.
+// writeInventory returns Ansible's inventory of the lab. Each host's Python runs inside that host.
 func writeInventory(t *testing.T, c *cluster.Cluster) string {
 	t.Helper()
 	dir, hosts := t.TempDir(), "[hypervisors]\n"
 	for _, n := range c.Nodes {
 		python := filepath.Join(dir, n.Host.Name())
-		script := fmt.Sprintf("#!/bin/sh\nPATH=%s:$PATH HEADROOM_SOCKET=%s exec /usr/bin/python3 \"$@\"\n", filepath.Dir(n.Program), n.Socket())
+		inside := "'" + strings.Join(n.Host.Command(t.Context(), "/usr/bin/python3").Args, "' '") + "'"
+		script := fmt.Sprintf("#!/bin/sh\nPATH=%s:$PATH HEADROOM_SOCKET=%s exec %s \"$@\"\n", filepath.Dir(n.Program), n.Socket(), inside)
 		if err := os.WriteFile(python, []byte(script), 0o700); err != nil {
 			t.Fatal(err)
 		}

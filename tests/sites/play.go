@@ -166,8 +166,9 @@ func (j *judge) returnAfter(drain func(), hosts ...*Host) {
 		answers = append(answers, h.BringBack())
 		j.checkRules()
 	}
-	if len(hosts) > 1 && slices.ContainsFunc(answers[0].VMs, func(vm api.ReturningVM) bool { return vm.State == api.ReturnStays }) {
-		answers = append(answers, hosts[0].BringBack()) // a VM of the second may have been in its zone
+	isAway := func(vm api.ReturningVM) bool { return j.Where(vm.Name) != hosts[0].Name }
+	if len(hosts) > 1 && slices.ContainsFunc(answers[0].VMs, isAway) {
+		answers = append(answers, hosts[0].BringBack()) // VMs of the second may have been in their way
 	}
 	clear(j.mayPart) // all rules hold again
 	j.checkRules()
