@@ -31,6 +31,10 @@ func parseDomain(text string) (Domain, error) {
 	}
 	if x.Memory != nil {
 		d.MaxMemoryMiB = inMiB(x.Memory.Value, x.Memory.Unit)
+	} else if x.CPU != nil && x.CPU.Numa != nil { // libvirt adds the sum when the VM is defined
+		for _, c := range x.CPU.Numa.Cell {
+			d.MaxMemoryMiB += inMiB(c.Memory, c.Unit)
+		}
 	}
 	d.MemoryMiB = d.MaxMemoryMiB
 	if x.CurrentMemory != nil {
@@ -193,11 +197,11 @@ func readSource(disk *Disk, s *libvirtxml.DomainDiskSource) {
 	}
 }
 
-// inMiB converts a size with a unit of libvirt; no unit means KiB.
+// inMiB converts a size with a unit of libvirt, in any case; no unit means KiB.
 func inMiB(value uint, unit string) float64 {
-	per := map[string]float64{"b": 1, "bytes": 1, "KB": 1e3, "MB": 1e6, "GB": 1e9, "TB": 1e12,
-		"": 1 << 10, "k": 1 << 10, "KiB": 1 << 10, "M": 1 << 20, "MiB": 1 << 20, "G": 1 << 30, "GiB": 1 << 30, "T": 1 << 40, "TiB": 1 << 40}
-	return float64(value) * per[unit] / (1 << 20)
+	per := map[string]float64{"b": 1, "byte": 1, "bytes": 1, "kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12,
+		"": 1 << 10, "k": 1 << 10, "kib": 1 << 10, "m": 1 << 20, "mib": 1 << 20, "g": 1 << 30, "gib": 1 << 30, "t": 1 << 40, "tib": 1 << 40}
+	return float64(value) * per[strings.ToLower(unit)] / (1 << 20)
 }
 
 // findMetadata finds and decodes headroom's element in the metadata of a domain.

@@ -118,7 +118,7 @@ func TestMalformedMetadataKeepsTheDomainVisible(t *testing.T) {
 }
 
 func TestSizesHaveUnits(t *testing.T) {
-	for unit, want := range map[string]float64{"": 1, "KiB": 1, "MiB": 1024, "G": 1 << 20, "b": 1.0 / 1024, "KB": 1000.0 / 1024} {
+	for unit, want := range map[string]float64{"": 1, "KiB": 1, "MiB": 1024, "G": 1 << 20, "gib": 1 << 20, "K": 1, "b": 1.0 / 1024, "KB": 1000.0 / 1024} {
 		if got := inMiB(1024, unit); got != want {
 			t.Errorf("1024 %q is %g MiB, want %g", unit, got, want)
 		}
