@@ -222,9 +222,16 @@ and room allow it and it adds no risk. If its mode is not auto it is only "advis
 it with ` + "`headroom migrate`" + ` on its host.`,
 		Args: refuseHostName,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			before, err := c.useClient().Drain(cmd.Context())
+			if err != nil {
+				return err
+			}
 			d, err := c.useClient().SetDrain(cmd.Context(), false, "")
 			if err != nil {
 				return err
+			}
+			if before.EmptyBy != nil {
+				writeRow(c.errOut, "the drain that was planned for "+describeMoment(*before.EmptyBy)+" is cancelled")
 			}
 			if c.returns {
 				return c.bringBack(cmd.Context())

@@ -4,7 +4,8 @@
 #   ansible-playbook -i INVENTORY packaging/ansible/upgrade.yml
 #
 # It leaves the packages of Incus as they are. A member with a newer Incus serves nothing until all have it, so the
-# next drain would find no host. Upgrade those on all members at once: their VMs run on meanwhile.
+# next drain would find no host. Upgrade those on all members at once: their VMs run on meanwhile. If you
+# interrupt it during the upgrade, they stay held: `apt-mark showhold` lists them.
 #
 # The inventory must know the hosts by the names that `headroom members` shows.
 - name: Upgrade the hypervisors host by host
@@ -22,6 +23,21 @@
     headroom_upgrade: true
     headroom_reboot: true
   tasks:
+    - name: Ask whether this host has a drain
+      ansible.builtin.command: headroom status --json
+      register: status
+      changed_when: false
+      check_mode: false
+      failed_when: status.stdout == ''
+
+    - name: Stop at a drain that this playbook would end
+      vars:
+        drain: "{{ (status.stdout | from_json).drain }}"
+      ansible.builtin.assert:
+        that: drain.empty_by is undefined and (not drain.draining or drain.reason | default('') == 'upgrade')
+        fail_msg: "{{ inventory_hostname }} is drained, or has a planned drain. End that with `headroom undrain`, or leave the host out with --limit."
+        quiet: true
+
     - name: Ask what a drain would do
       ansible.builtin.command:
         argv: "{{ ['headroom', 'drain', '--dry-run', '--json'] + headroom_options }}"

@@ -99,6 +99,11 @@ func TestUpgradePlaybook(t *testing.T) {
 		awaitAnswer(t, c.Nodes[i], "migrations", vm, "moved")
 		checkRunsOn(t, c, vm, c.Nodes[i].Host.Name())
 	}
+	awaitAnswer(t, c.Nodes[0], "drain --at +72h", "cancels")
+	if out, err := runPlaybook(); err == nil || !strings.Contains(out, "has a planned drain") {
+		t.Errorf("with a planned drain: %v:\n%s", err, out)
+	}
+	awaitAnswer(t, c.Nodes[0], "undrain", "accepts VMs")
 	awaitAnswer(t, c.Nodes[0], "rules add web host h0", "h0")
 	awaitAnswer(t, c.Nodes[1], "capacity", "Without h0, web has no place")
 	if out, err := runPlaybook(); err == nil || !strings.Contains(out, "do not fit elsewhere") || strings.Contains(out, "Move the VMs away") {
