@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"headroom/planner/internal/risk"
 )
@@ -142,7 +143,7 @@ func (r *Round) peerRefusals(c *candidate, peer *Peer) []Refusal {
 		out = append(out, refuse(RefuseNoPlace, "the plan of the drain sends the VM to %s", r.hostName(to)))
 	}
 	for _, vm := range c.vms {
-		if vm.ZoneRival != "" && peer.Zone == r.h.Zone && !r.h.Draining {
+		if vm.ZoneRival != "" && strings.EqualFold(peer.Zone, r.h.Zone) && !r.h.Draining {
 			out = append(out, refuse(RefuseAntiAffinity, "must not share a zone with %s", vm.ZoneRival))
 		}
 		out = append(out, compatibilityRefusals(vm.CPUModel, peer.CPUModel, vm.Pools, peer.Pools, vm.Networks, peer.Networks, false)...)

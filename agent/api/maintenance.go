@@ -114,6 +114,9 @@ func addMaintenanceRoutes(mux *http.ServeMux, s RoomSource) {
 		if !isWhole || lasts <= 0 {
 			return s.PlanDrain(r.Context(), lasts, order.WithDisks)
 		}
+		if q.Get("for_s") == "" { // as in an order without an end
+			order.ForS = 0
+		}
 		return whole.PreviewDrain(r.Context(), order)
 	})
 	handle(mux, "GET /drain/return", func(*http.Request) (any, error) { return s.Return(), nil })

@@ -96,7 +96,8 @@ func (l Loss) ExplainDrain() (sentences []string) {
 	switch d, name := l.Drain, l.Name; {
 	case d == nil || d.Empties == l.Fits:
 	case d.Empties:
-		sentences = append(sentences, "A drain would still empty "+name+": it goes by the present demand, not by the whole week, and may separate VMs with affinity.")
+		sentences = append(sentences, "A drain would still empty "+name+
+			": it goes by the present demand, not by the whole week, and may separate VMs with affinity.")
 	default:
 		for _, vm := range d.Staying {
 			sentences = append(sentences, fmt.Sprintf("The VMs of %s would fit after its loss, but a drain would leave %s there: %s.",

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -84,8 +85,10 @@ func (c *Cluster) entersZone(need *planner.Need) bool {
 	if c.opts.Zone == "" || need.Forced || len(planner.ZoneGroups(need.AntiAffinity)) == 0 {
 		return false
 	}
-	return !slices.ContainsFunc(c.Members(), func(m mesh.Member) bool { return planner.HostID(m.ID) == need.From && m.Tags.Zone == c.opts.Zone })
+	return !slices.ContainsFunc(c.Members(), func(m mesh.Member) bool { return planner.HostID(m.ID) == need.From && c.sharesZone(&m) })
 }
+
+func (c *Cluster) sharesZone(m *mesh.Member) bool { return strings.EqualFold(m.Tags.Zone, c.opts.Zone) }
 
 // hasClaim says whether a VM may still get the lease that its probe has found possible.
 func (c *Cluster) hasClaim(need *planner.Need) bool {
@@ -133,7 +136,7 @@ func (c *Cluster) askZone(ctx context.Context, vm planner.VMID, antiAffinity []s
 	defer cancel()
 	mates := slices.DeleteFunc(slices.Clone(c.Members()), func(m mesh.Member) bool {
 		id := planner.HostID(m.ID)
-		return id == c.opts.ID || m.Tags.Zone != c.opts.Zone || m.Status != mesh.StatusAlive && c.opts.HasLeft != nil && c.opts.HasLeft(id)
+		return id == c.opts.ID || !c.sharesZone(&m) || m.Status != mesh.StatusAlive && c.opts.HasLeft != nil && c.opts.HasLeft(id)
 	})
 	rivals := make([]zoneRival, len(mates))
 	var calls errgroup.Group

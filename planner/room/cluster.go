@@ -150,7 +150,11 @@ func (h *host) describeMemory(n *planner.Need) string {
 	if n.HugePageKiB > 0 {
 		kind = fmt.Sprintf("memory in pages of %d KiB", n.HugePageKiB)
 	}
-	return fmt.Sprintf("needs %.0f MiB of %s, %.0f MiB are free", n.Memory, kind, max(0, h.free[n.HugePageKiB]))
+	text := fmt.Sprintf("needs %.0f MiB of %s, %.0f MiB are free", n.Memory, kind, max(0, h.free[n.HugePageKiB]))
+	if n.HugePageKiB == 0 && h.free[0] < 0 {
+		text += ": its VMs have more than planner.memory_overcommit allows"
+	}
+	return text
 }
 
 // whyUnfit says which hard rule keeps a VM from this host, whichever other VMs run there; empty: none does.

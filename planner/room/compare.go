@@ -9,6 +9,8 @@ import "headroom/planner"
 type Question struct {
 	VM   *VM
 	Host planner.HostID
+	// MayShare says that the VM's anti-affinity is suspended.
+	MayShare bool
 }
 
 // Comparer asks the hosts. For each question it returns why the host could not; empty: it could.
@@ -23,9 +25,12 @@ func (c *Cluster) WithComparer(compare Comparer) *Cluster {
 }
 
 type pair struct {
-	vm   planner.VMID // empty for a new one
-	host planner.HostID
+	vm       planner.VMID // empty for a new one
+	host     planner.HostID
+	mayShare bool
 }
+
+func (q Question) key() pair { return pair{q.VM.Need.VM, q.Host, q.MayShare} }
 
 // answers is what the hosts have said so far, for one question to the cluster.
 type answers struct {
@@ -40,8 +45,8 @@ func (c *Cluster) newAnswers() *answers {
 }
 
 // whyRefused says why a host cannot run a VM, as far as that is known.
-func (a *answers) whyRefused(vm *VM, host planner.HostID) string {
-	why, isKnown := a.known[pair{vm.Need.VM, host}]
+func (a *answers) whyRefused(q Question) string {
+	why, isKnown := a.known[q.key()]
 	if !isKnown && a.isFinal {
 		return "was not asked, as too many hosts have refused"
 	}
@@ -52,16 +57,15 @@ func (a *answers) whyRefused(vm *VM, host planner.HostID) string {
 func (a *answers) ask(questions []Question) {
 	var open []Question
 	for _, q := range questions {
-		key := pair{q.VM.Need.VM, q.Host}
-		if _, isKnown := a.known[key]; !isKnown {
-			open, a.known[key] = append(open, q), ""
+		if _, isKnown := a.known[q.key()]; !isKnown {
+			open, a.known[q.key()] = append(open, q), ""
 		}
 	}
 	if len(open) == 0 {
 		return
 	}
 	for i, why := range a.compare(open) {
-		a.known[pair{open[i].VM.Need.VM, open[i].Host}] = why
+		a.known[open[i].key()] = why
 	}
 }
 
@@ -95,7 +99,7 @@ func (a *answers) settlePackings(n int, pack func(i int) *packing) []*packing {
 func (a *answers) refusesAny(p *packing) bool {
 	for u, to := range p.to {
 		for _, vm := range u.vms {
-			if a.whyRefused(vm, to.ID) != "" {
+			if a.whyRefused(Question{vm, to.ID, u.mayShare}) != "" {
 				return true
 			}
 		}
@@ -110,10 +114,10 @@ func (p *packing) listQuestions(isWide bool) (out []Question) {
 	for _, u := range p.units {
 		for _, vm := range u.vms {
 			if to := p.to[u]; to != nil {
-				out = append(out, Question{vm, to.ID})
+				out = append(out, Question{vm, to.ID, u.mayShare})
 			}
 			for i := 0; isWide && u.stays == "" && i < min(len(p.hosts), wideHosts); i++ {
-				out = append(out, Question{vm, p.hosts[i].ID})
+				out = append(out, Question{vm, p.hosts[i].ID, u.mayShare})
 			}
 		}
 	}

@@ -58,7 +58,7 @@ func (p *packing) whyForbidden(u *unit, h *host) string {
 			why = p.findRival(n, u.from, h)
 		}
 		if why == "" {
-			why = p.answers.whyRefused(u.vms[i], h.ID)
+			why = p.answers.whyRefused(Question{u.vms[i], h.ID, u.mayShare})
 		}
 		if why != "" && len(u.needs) > 1 {
 			return "for " + n.Name + ", " + why
@@ -80,12 +80,12 @@ func (p *packing) findRival(n *planner.Need, from, h *host) string {
 		return why
 	}
 	groups := planner.ZoneGroups(n.AntiAffinity)
-	if len(groups) == 0 || h.Zone == "" || from != nil && from.Zone == h.Zone {
+	if len(groups) == 0 || h.Zone == "" || from != nil && strings.EqualFold(from.Zone, h.Zone) {
 		return ""
 	}
 	for _, mate := range slices.Concat(p.hosts, p.closed) {
 		for _, other := range mate.residents {
-			if mate.Zone == h.Zone && !isSameVM(n, other) && planner.SharesZoneGroup(other.AntiAffinity, groups) {
+			if strings.EqualFold(mate.Zone, h.Zone) && !isSameVM(n, other) && planner.SharesZoneGroup(other.AntiAffinity, groups) {
 				return fmt.Sprintf("must not share a zone with %s, which runs on %s", other.Name, mate.Name)
 			}
 		}

@@ -46,7 +46,7 @@ func (p *packing) restart() *packing {
 func (p *packing) pack(units []*unit) *packing {
 	units = p.sortUnits(units)
 	best := p.packInOrder(units, compareOptions)
-	if best.countPlaceable() == 0 {
+	if !slices.ContainsFunc(units, func(u *unit) bool { return best.to[u] == nil && len(p.listTakers(u, 1)) > 0 }) {
 		return best
 	}
 	if found := p.searchPacking(units); found != nil {
@@ -159,16 +159,6 @@ func (p *packing) placeUnit(u *unit, h *host) {
 func (p *packing) countLeftOut() (n int) {
 	for _, u := range p.units {
 		if p.to[u] == nil {
-			n += len(u.vms)
-		}
-	}
-	return n
-}
-
-// countPlaceable counts those of them that may leave their hosts.
-func (p *packing) countPlaceable() (n int) {
-	for _, u := range p.units {
-		if p.to[u] == nil && u.stays == "" {
 			n += len(u.vms)
 		}
 	}

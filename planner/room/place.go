@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"headroom/planner"
 	"headroom/planner/internal/risk"
@@ -59,7 +58,7 @@ func (c *Cluster) Place(needs []planner.Need, examples Examples) []Placement {
 	a := c.newAnswers()
 	var questions []Question
 	for i := 0; c.compare != nil && i < len(c.open); i++ {
-		questions = append(questions, Question{&VM{Need: needs[0]}, c.open[i].ID})
+		questions = append(questions, Question{VM: &VM{Need: needs[0]}, Host: c.open[i].ID})
 	}
 	a.ask(questions)
 	empty := c.beginPacking(a, func(*host) bool { return false })
@@ -105,9 +104,9 @@ func (p *packing) placeNewVMs(needs []planner.Need, examples Examples) []Placeme
 		}
 		u := &unit{vms: []*VM{{Need: *n}}, needs: []*planner.Need{n}, demand: mean}
 		u.companion = p.findCompanion(u)
-		defined := p.findDefinition(n.Name)
-		options, refused := p.weighHosts(u, defined, demands)
-		out[i] = Placement{Refused: refused, IsDefined: defined != nil, Examples: min(len(demands), len(examples.vms))}
+		tie := p.findTie(u)
+		options, refused := p.weighHosts(u, tie, demands)
+		out[i] = Placement{Refused: refused, IsDefined: tie.isDefined, Examples: min(len(demands), len(examples.vms))}
 		for k := range firstOf(options, maxChoices) {
 			out[i].Choices = append(out[i].Choices, describeChoice(&options[k], n, &mean))
 		}
@@ -128,47 +127,13 @@ func (p *packing) findCompanion(u *unit) *planner.Need {
 	return nil
 }
 
-// findDefinition returns the host on which a VM is shut off; nil: none has it, or several have.
-func (c *Cluster) findDefinition(name string) (found *Sheet) {
-	for _, h := range c.hosts {
-		if name == "" || !slices.ContainsFunc(h.ShutOff, func(own string) bool { return strings.EqualFold(own, name) }) {
-			continue
-		}
-		if found != nil {
-			return nil
-		}
-		found = h.Sheet
-	}
-	return found
-}
-
-// findPlaced returns the host that has the VM or its slot already, so that a question can be repeated.
-func (c *Cluster) findPlaced(n *planner.Need) (Placement, bool) {
-	for _, h := range c.hosts {
-		runs := slices.ContainsFunc(h.VMs, func(vm VM) bool { return !vm.Arrives && vm.IsNamed(n.Name) })
-		isHeld := slices.ContainsFunc(h.Holds, func(o Hold) bool {
-			return o.Kind == ForNewVM && strings.EqualFold(o.Name, n.Name) && o.Need.Memory == n.Memory && o.Need.VCPUs == n.VCPUs
-		}) && h.whyUnfit(n, &c.policy)+h.findRival(n) == ""
-		// Any host can claim a name, so the rules about hosts still count.
-		if !runs && !isHeld || len(h.rules.Refusals(&planner.Need{Pin: n.Pin, Hosts: n.Hosts}, c.policy)) > 0 {
-			continue
-		}
-		found := Choice{Host: h.ID, Name: h.Name, PeakShare: h.peak, MemoryLeft: h.free[n.HugePageKiB], Reason: "its slot is held there already"}
-		if runs {
-			found.Reason = "it runs there already"
-		}
-		return Placement{Choices: []Choice{found}, Runs: runs, IsHeld: !runs}, true
-	}
-	return Placement{}, false
-}
-
 // weighHosts returns the hosts that can take a new VM, the best first, and why the others cannot. The VM may behave
-// like any of several demands. defined may be nil.
-func (p *packing) weighHosts(u *unit, defined *Sheet, demands []*risk.Demand) (options []option, refused []Refusal) {
+// like any of several demands.
+func (p *packing) weighHosts(u *unit, tie tie, demands []*risk.Demand) (options []option, refused []Refusal) {
 	for _, h := range slices.Concat(p.hosts, p.closed) {
 		switch {
-		case defined != nil && h.Sheet != defined:
-			refused = append(refused, Refusal{h.Name, "it is defined on " + defined.Name + ": move that definition, or start it there"})
+		case len(tie.hosts) > 0 && !slices.Contains(tie.hosts, h.Sheet):
+			refused = append(refused, Refusal{h.Name, tie.why})
 		case p.checkHost(u, h) != "":
 			refused = append(refused, Refusal{h.Name, p.explainHost(u, h)})
 		default:
@@ -207,7 +172,7 @@ func describeChoice(o *option, n *planner.Need, mean *risk.Demand) Choice {
 	if o.Absence != nil {
 		out.Reason += "; it is to be drained"
 	}
-	if slices.ContainsFunc(o.ShutOff, func(name string) bool { return strings.EqualFold(name, n.Name) }) {
+	if o.defines(n.Name) {
 		out.Reason += "; the VM is defined there already"
 	}
 	if name := o.findCompanion(n); name != "" {

@@ -91,8 +91,8 @@ func TestPlaceKeepsRulesAndMemory(t *testing.T) {
 	if p := c.Place([]planner.Need{{Name: "DB", VCPUs: 1, Memory: 1}}, Examples{})[0]; !p.Runs || p.Choices[0].Name != "a" {
 		t.Errorf("a VM that runs: %+v", p)
 	}
-	if got := listBest(c.Place([]planner.Need{{Name: "db", VCPUs: 1, Memory: 1, Pin: "b"}}, Examples{})); got[0] != "b" {
-		t.Errorf("a host that claims the name overrules a pin: %v", got)
+	if got := listBest(c.Place([]planner.Need{{Name: "db", VCPUs: 1, Memory: 1, Pin: "b"}}, Examples{})); got[0] != "-" {
+		t.Errorf("a name that another host has gets a host, against its pin or for a second time: %v", got)
 	}
 }
 

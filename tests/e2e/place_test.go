@@ -130,7 +130,9 @@ func shutOffAndRepeat(t *testing.T, c *cluster.Cluster, owner *cluster.Node, exa
 	}
 	awaitAnswer(t, owner, "drain --dry-run", "db3 is shut off")
 	out, err := run() // virt-install refuses a name that is in use
-	t.Logf("%s, again: %v\n%s", example, err, out)
+	if t.Logf("%s, again: %v\n%s", example, err, out); err != nil && example == "Ansible" {
+		t.Error("the tasks do not start the VM again")
+	}
 	if owners := listDefiners(t, c, "db3"); len(owners) != 1 {
 		t.Fatalf("%s has defined the VM on %d hosts", example, len(owners))
 	}

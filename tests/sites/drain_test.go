@@ -233,3 +233,32 @@ func TestForceLiftsNoCheckOfSafety(t *testing.T) {
 		}
 	})
 }
+
+func TestDryRunWarnsOfWhatComesLater(t *testing.T) {
+	hosts := []HostSpec{newHost("hv1", newVM("a", 32, 1)), newHost("hv2", newVM("b", 36, 1)), newHost("hv3", newVM("c", 24, 1))}
+	runHosts(t, "advise", hosts, func(s *Site, hv []*Host) {
+		Ask[api.Drain](hv[1], "PUT /drain", api.DrainRequest{EmptyBy: new(time.Now().Add(3 * time.Hour))})
+		hv[0].askPlace(newSlotRequest("new", must("host", "hv1")))
+		p := hv[0].AskDryRun("")
+		if notes := strings.Join(p.Notes, " "); !p.Fits || !strings.Contains(notes, "planned one of hv2") || !strings.Contains(notes, "slot for new") {
+			s.T.Errorf("the dry run says %s", formatJSON(p))
+		}
+		Ask[api.Pause](hv[0], "PUT /pause", struct{}{})
+		if p := hv[0].AskDryRun(""); p.Fits {
+			s.T.Errorf("in a pause the dry run says %s", formatJSON(p))
+		}
+	})
+}
+
+func TestReturnNamesTheVMThatIsInTheWay(t *testing.T) {
+	runHosts(t, "auto", []HostSpec{newHost("hv1", newVM("a", 40, 1)), newHost("hv2", newVM("b", 40, 1)), newHost("hv3")}, func(s *Site, hv []*Host) {
+		for _, h := range hv {
+			h.Drain(api.DrainRequest{})
+			Ask[api.Drain](h, "DELETE /drain", nil)
+			time.Sleep(time.Minute)
+		}
+		if r := hv[0].BringBack(); len(r.VMs) != 1 || !strings.Contains(r.VMs[0].Reason, "brought here (b)") {
+			s.T.Errorf("with %s the return says %s", s.DescribeLayout(), formatJSON(r))
+		}
+	})
+}

@@ -150,7 +150,7 @@ func (c *comparer) askQuestions(ctx context.Context, questions []room.Question, 
 			continue
 		}
 		need := q.VM.NeedWithDevices()
-		need.From, need.Forced = from.ID, c.own != nil && c.own.order.Force
+		need.From, need.Forced = from.ID, q.MayShare
 		places, hosts, requests = append(places, i), append(hosts, q.Host), append(requests, compareRequest{Need: need})
 	}
 	for k, answer := range c.s.askCompare(ctx, hosts, requests) {

@@ -189,11 +189,41 @@ func (s *Service) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Dra
 	if r.EmptyBy == nil {
 		s.lastPreview.Store(&datedPlan{plan.DrainPlan, order})
 	}
+	out.Notes = slices.Concat(out.Notes, s.warnOfLaterDrains(ctx, plan, request), s.warnOfSlots())
 	if staying := plan.CountStaying(); staying > 0 && !order.Force {
 		order.Force = true
 		out.MoreWithForce = max(0, staying-s.packSheets(ctx, plan.gathered, order, request).CountStaying())
 	}
 	return out, nil
+}
+
+// warnOfLaterDrains says if a drain without an end takes the room of one that is planned for later.
+func (s *Service) warnOfLaterDrains(ctx context.Context, plan *madePlan, r room.DrainRequest) []string {
+	var later []string
+	for _, sheet := range plan.sheets {
+		if a := sheet.Absence; a != nil && !s.isOwn(sheet) && a.BeginsIn > r.BeginsIn+r.Lasts && a.BeginsIn < week {
+			later = append(later, sheet.Name)
+		}
+	}
+	if r.Lasts = week; len(later) == 0 || plan.drain.order.Lasts > 0 ||
+		s.packSheets(ctx, plan.gathered, plan.drain.order, r).CountStaying() <= plan.CountStaying() {
+		return nil
+	}
+	return []string{"End this drain before the planned one of " + joinFirst(later) + " begins: there is no room for both."}
+}
+
+// warnOfSlots names the VMs that callers were told to start here.
+func (s *Service) warnOfSlots() []string {
+	var slots []string
+	for _, o := range s.opts.Book.List() {
+		if o.Kind == room.ForNewVM {
+			slots = append(slots, o.Name)
+		}
+	}
+	if len(slots) == 0 {
+		return nil
+	}
+	return []string{"This host holds a slot for " + joinFirst(slots) + ". A VM that starts in it has to leave too."}
 }
 
 // datedPlan is the plan that a dry run has shown for an order.
@@ -227,6 +257,7 @@ func (s *Service) describePlan(plan *madePlan, r room.DrainRequest) api.DrainPla
 	out.Fits = out.Others == nil || len(out.Others.Running) == 0
 	if r.BeginsIn == 0 {
 		out.Frozen = append(out.Frozen, planner.WhyFrozen(time.Now(), *h, p)...)
+		out.Fits = out.Fits && (h.Paused == "" || len(plan.Moves) == 0)
 	}
 	for _, m := range plan.Moves {
 		move := api.DrainMove{VM: string(m.VM), Name: m.Name, To: m.HostName, Reason: m.Why, Note: m.Note}

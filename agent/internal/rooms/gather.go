@@ -92,6 +92,8 @@ type gathered struct {
 	sheets []*room.Sheet
 	silent []api.SilentHost // sorted by name
 	speed  float64          // of this host's cores
+	// silentInZone has one silent host of each zone, by the zone's name in lower case.
+	silentInZone map[string]string
 	// hasTooOld says that one of the silent hosts is so because it cannot tell about its room.
 	hasTooOld bool
 }
@@ -117,11 +119,14 @@ func (s *Service) gatherSheets(ctx context.Context, peers []mesh.Member, q room.
 	}
 	sheets[len(peers)], errs[len(peers)] = s.describeSelf()
 	_ = calls.Wait() // errs has what failed
-	out := gathered{silent: []api.SilentHost{}, speed: s.opts.Host().CoreSpeed}
+	out := gathered{silent: []api.SilentHost{}, speed: s.opts.Host().CoreSpeed, silentInZone: map[string]string{}}
 	for i, m := range append(slices.Clip(peers), mesh.Member{Name: s.opts.Name}) {
 		if errs[i] != nil {
 			out.silent = append(out.silent, api.SilentHost{Host: m.Name, Problem: errs[i].Error()})
 			out.hasTooOld = out.hasTooOld || errors.Is(errs[i], errTooOld)
+			if m.Tags.Zone != "" {
+				out.silentInZone[strings.ToLower(m.Tags.Zone)] = m.Name
+			}
 		} else {
 			out.sheets = append(out.sheets, sheets[i])
 		}

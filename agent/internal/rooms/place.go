@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"math/rand/v2"
 	"strings"
 	"time"
 
@@ -22,7 +22,6 @@ const (
 	maxMemoryMiB   = 1 << 30
 	leastMemoryMiB = 16
 	shownRefusals  = 8
-	reserveTime    = 45 * time.Second // for all slots of one order
 )
 
 // placing is one question for a place.
@@ -55,7 +54,22 @@ func (s *Service) Place(ctx context.Context, r api.PlaceRequest) (api.Placements
 		}
 		defer done()
 	}
-	p, err := s.beginPlacing(ctx, &r, &vm)
+	for try := 1; ; try++ {
+		out, err := s.tryPlacing(ctx, &r, &vm)
+		if !errors.Is(err, errClash) || try == clashTries {
+			return out, err
+		}
+		select { // so that the other caller is not met again
+		case <-time.After(clashPause + rand.N(4*clashPause)):
+		case <-ctx.Done():
+			return out, err
+		}
+	}
+}
+
+// tryPlacing answers a request with what the hosts say now.
+func (s *Service) tryPlacing(ctx context.Context, r *api.PlaceRequest, vm *planner.VM) (api.Placements, error) {
+	p, err := s.beginPlacing(ctx, r, vm)
 	if err != nil {
 		return api.Placements{}, err
 	}
@@ -120,7 +134,7 @@ func (s *Service) beginPlacing(ctx context.Context, r *api.PlaceRequest, vm *pla
 	if r.AllHosts && len(g.silent) > 0 {
 		return nil, fmt.Errorf("%w: the VM may be on a host that is silent%s", api.ErrConflict, describeSilent(g.silent))
 	}
-	p, need := &placing{gathered: g}, room.OutlineVM(vm)
+	p, need := &placing{gathered: g, problems: map[planner.HostID]string{}}, room.OutlineVM(vm)
 	if r.Like == "" {
 		if p.examples, err = s.findExamples(ctx, time.Minute); err != nil {
 			return nil, err
@@ -144,12 +158,22 @@ func (s *Service) beginPlacing(ctx context.Context, r *api.PlaceRequest, vm *pla
 		p.problems, notes = s.compareNewVM(ctx, &g, (&room.VM{Need: need, Devices: room.DevicesOf(vm)}).NeedWithDevices())
 		p.notes = append(p.notes, notes...)
 	}
+	p.closeSilentZones(&need)
 	for i := range r.Count {
 		if p.needs = append(p.needs, need); r.Count > 1 && need.Name != "" {
 			p.needs[i].Name = fmt.Sprintf("%s-%d", need.Name, i+1)
 		}
 	}
 	return p, nil
+}
+
+// closeSilentZones keeps a VM out of the zones in which a silent host may have its rival.
+func (p *placing) closeSilentZones(need *planner.Need) {
+	for _, sheet := range p.sheets {
+		if mate := p.silentInZone[strings.ToLower(sheet.Zone)]; mate != "" && len(planner.ZoneGroups(need.AntiAffinity)) > 0 {
+			p.problems[sheet.ID] = "must not share a zone with some VMs, and " + mate + " of this zone does not say whether it has one"
+		}
+	}
 }
 
 func (g *gathered) listVMNames() (out []string) {
@@ -159,74 +183,6 @@ func (g *gathered) listVMNames() (out []string) {
 		}
 	}
 	return out
-}
-
-// holdSlots places the VMs one after the other, and asks their hosts for the slots. A host that
-// refuses is not asked again. If a VM finds no host, the slots of the others are released.
-func (s *Service) holdSlots(ctx context.Context, p *placing, lasts time.Duration) (found []room.Placement, until []*time.Time, err error) {
-	ctx, cancel := context.WithTimeout(ctx, reserveTime)
-	defer cancel()
-	held := map[string]planner.HostID{}
-	defer func() {
-		if err != nil {
-			s.releaseSlots(ctx, held)
-		}
-	}()
-	var plan []room.Placement
-	for len(found) < len(p.needs) {
-		if len(plan) == 0 {
-			plan = s.placeVMs(ctx, p, p.needs[len(found):])
-		}
-		next, need := plan[0], p.needs[len(found)]
-		if len(next.Choices) == 0 || ctx.Err() != nil {
-			return nil, nil, errors.Join(p.explainNoRoom(len(found), next.Refused), ctx.Err())
-		}
-		ends, err := s.holdSlot(ctx, p, &next, need, lasts)
-		if err != nil {
-			plan = nil
-			continue
-		}
-		if !next.Runs && !next.IsHeld {
-			held[need.Name] = next.Choices[0].Host
-		}
-		found, until, plan = append(found, next), append(until, ends), plan[1:]
-	}
-	return found, until, nil
-}
-
-// holdSlot asks the first choice for a slot, and notes its answer in its sheet. It returns when the
-// slot ends; nil: the VM needs none.
-func (s *Service) holdSlot(ctx context.Context, p *placing, at *room.Placement, need planner.Need, lasts time.Duration) (*time.Time, error) {
-	to, now := &at.Choices[0], time.Now().UTC()
-	sheet := p.sheets[slices.IndexFunc(p.sheets, func(x *room.Sheet) bool { return x.ID == to.Host })]
-	o := room.Hold{Name: need.Name, Kind: room.ForNewVM, Need: need, Cores: to.Cores, From: now, Until: now.Add(lasts)}
-	isSame := func(x room.Hold) bool { return strings.EqualFold(x.Name, o.Name) }
-	switch {
-	case at.Runs:
-		return nil, nil
-	case at.IsHeld:
-		return &sheet.Holds[slices.IndexFunc(sheet.Holds, isSame)].Until, nil
-	}
-	err := s.askHold(ctx, to.Host, o)
-	if err == nil {
-		sheet.AddSlot(o)
-		return &o.Until, nil
-	}
-	if sheet.Closed = err.Error(); !errors.As(err, &refusedError{}) { // it may have granted it
-		s.releaseSlots(ctx, map[string]planner.HostID{o.Name: to.Host})
-	}
-	return nil, err
-}
-
-// releaseSlots gives slots back, also after ctx has ended. One that cannot be given back expires.
-func (s *Service) releaseSlots(ctx context.Context, slots map[string]planner.HostID) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
-	defer cancel()
-	for name, host := range slots {
-		if _, err := s.askRelease(ctx, host, name); err != nil {
-			s.opts.Logger.Info("a slot that is not needed may be held until it expires", "name", name, "host", s.opts.Cluster.HostName(host), "err", err)
-		}
-	}
 }
 
 func (p *placing) explainNoRoom(i int, refused []room.Refusal) error {

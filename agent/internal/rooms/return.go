@@ -210,7 +210,25 @@ func (s *Service) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWay
 	case !slices.Contains([]api.ReturnState{api.ReturnWaits, api.ReturnMoves, api.ReturnAdvised}, a.State):
 		a.State = api.ReturnStays
 	}
-	return returnAnswer{a.State, cutText(a.Reason, maxProblem)}
+	if a.Reason = cutText(a.Reason, maxProblem); a.State == api.ReturnStays {
+		a.Reason += suggestRoom(&h)
+	}
+	return a
+}
+
+// suggestRoom continues a refusal with the VMs that drains have brought here. Two VMs that have changed places may
+// each keep the other from returning.
+func suggestRoom(h *planner.Host) string {
+	var guests []string
+	for i := range h.VMs {
+		if home := h.VMs[i].Home.Host; home != "" && home != h.ID {
+			guests = append(guests, h.VMs[i].Name)
+		}
+	}
+	if len(guests) == 0 {
+		return ""
+	}
+	return "; to make room, migrate a VM that another drain has brought here (" + joinFirst(guests) + "), and ask again"
 }
 
 // answerReturn sends a VM back to its home, if this host's planner has nothing

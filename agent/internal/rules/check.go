@@ -167,7 +167,7 @@ func (c *cluster) checkVMRule(vm placed, r api.Rule) (state, note string) {
 		} else if r.Kind == "affinity" && !together {
 			return api.RuleBroken, o.Name + " runs on " + o.host.Name
 		}
-		if zone := vm.host.Zone; hostname.IsZoneGroup(word) && zone != "" && o.host.Zone == zone {
+		if zone := vm.host.Zone; hostname.IsZoneGroup(word) && zone != "" && strings.EqualFold(o.host.Zone, zone) {
 			return api.RuleBroken, o.Name + " runs in zone " + zone + " too, on " + o.host.Name
 		}
 	}
