@@ -1,6 +1,7 @@
 package room
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -44,4 +45,66 @@ func RefuseReturn(vm *planner.VM, h *planner.Host, offer *planner.Offer, p plann
 // VMs that it sends: then the host counts that the VM last came from.
 func IsAwayFrom(vm *planner.VM, home planner.HostID) bool {
 	return vm.Home.Host == home || vm.Home.Host == "" && vm.History.LastFrom == home
+}
+
+// IsForLackOfRoom says whether some refusals might all end if VMs left the host that has made them.
+func IsForLackOfRoom(refusals []planner.Refusal) bool {
+	kinds := []planner.RefusalKind{planner.RefuseMemory, planner.RefuseCPU, planner.RefuseTraffic, planner.RefuseAntiAffinity, planner.RefuseGain}
+	return !slices.ContainsFunc(refusals, func(r planner.Refusal) bool { return !slices.Contains(kinds, r.Kind) })
+}
+
+// FindVMInTheWay returns the next VM that has to leave a host so that one of its own can return from another, and
+// the hosts that it may try besides its home, the emptiest first. Only VMs count that a drain has brought there.
+// It returns nil if their leaving would not be enough.
+func (c *Cluster) FindVMInTheWay(id planner.VMID, from, home planner.HostID) (guest *VM, others []planner.HostID) {
+	source, h := c.findHost(from), c.findHost(home)
+	if source == nil || h == nil {
+		return nil, nil
+	}
+	i := slices.IndexFunc(source.VMs, func(vm VM) bool { return vm.Need.VM == id })
+	if i < 0 || h.whyUnfit(&source.VMs[i].Need, &c.policy) != "" {
+		return nil, nil
+	}
+	if guest = h.findGuestInTheWay(&source.VMs[i].Need, from); guest == nil {
+		return nil, nil
+	}
+	if n := &source.VMs[i].Need; h.hasMemoryFor(n) && !n.Excludes(&guest.Need) && guest.Home != from {
+		return guest, nil // it only adds load, and may not be the cause: it goes home or stays
+	}
+	for _, other := range c.open {
+		if other != h && other.ID != guest.Home && other.hasMemoryFor(&guest.Need) {
+			others = append(others, other.ID)
+		}
+	}
+	return guest, others
+}
+
+// findGuestInTheWay returns a rival of a VM, or else the largest guest. If memory is not short, load is: then one
+// comes first that has changed places with the VM.
+func (h *host) findGuestInTheWay(n *planner.Need, from planner.HostID) *VM {
+	var guests []*VM
+	var rival *VM
+	free := h.free[n.HugePageKiB]
+	for i := range h.VMs {
+		vm := &h.VMs[i]
+		isGuest := vm.Home != "" && vm.Home != h.ID && !vm.Arrives && vm.DrainStays == ""
+		if n.Excludes(&vm.Need) {
+			if rival = vm; !isGuest {
+				return nil
+			}
+		}
+		if isGuest && vm.Need.HugePageKiB == n.HugePageKiB {
+			guests, free = append(guests, vm), free+vm.Need.Memory
+		}
+	}
+	if free < n.Memory {
+		return nil
+	}
+	if rival != nil || len(guests) == 0 {
+		return rival
+	}
+	hasSwapped := func(vm *VM) bool { return h.hasMemoryFor(n) && vm.Home == from }
+	return slices.MinFunc(guests, func(a, b *VM) int {
+		return cmp.Or(compareTrueFirst(hasSwapped(a), hasSwapped(b)), cmp.Compare(b.Need.Memory, a.Need.Memory))
+	})
 }

@@ -250,14 +250,42 @@ func TestDryRunWarnsOfWhatComesLater(t *testing.T) {
 	})
 }
 
-func TestReturnNamesTheVMThatIsInTheWay(t *testing.T) {
-	runHosts(t, "auto", []HostSpec{newHost("hv1", newVM("a", 40, 1)), newHost("hv2", newVM("b", 40, 1)), newHost("hv3")}, func(s *Site, hv []*Host) {
-		for _, h := range hv {
-			h.Drain(api.DrainRequest{})
-			Ask[api.Drain](h, "DELETE /drain", nil)
-			time.Sleep(time.Minute)
+// drainInTurn drains each host and opens it again, and asks for no VM.
+func drainInTurn(hv []*Host) {
+	for _, h := range hv {
+		h.Drain(api.DrainRequest{})
+		Ask[api.Drain](h, "DELETE /drain", nil)
+		time.Sleep(time.Minute)
+	}
+}
+
+func TestVMsReturnThatHaveChangedPlaces(t *testing.T) {
+	for name, vms := range map[string][2]VMSpec{
+		"memory":        {newVM("a", 40, 1), newVM("b", 40, 1)},
+		"anti-affinity": {newVM("a", 8, 1).apart("group:db"), newVM("b", 8, 1).apart("group:db")},
+		"load":          {newVM("a", 8, 8), newVM("b", 8, 8)},
+	} {
+		runHosts(t, "auto", []HostSpec{newHost("hv1", vms[0]), newHost("hv2", vms[1]), newHost("hv3")}, func(s *Site, hv []*Host) {
+			before := s.DescribeLayout()
+			if drainInTurn(hv); s.Where("a") != "hv2" || s.Where("b") != "hv1" {
+				s.T.Fatalf("%s: the drains have left %s", name, s.DescribeLayout())
+			}
+			first, second := hv[0].BringBack(), hv[1].BringBack()
+			if s.DescribeLayout() != before {
+				s.T.Errorf("%s: with %s the returns say %s and %s", name, s.DescribeLayout(), formatJSON(first), formatJSON(second))
+			}
+		})
+	}
+}
+
+func TestReturnAdvisesHowToMakeRoom(t *testing.T) {
+	runHosts(t, "advise", []HostSpec{newHost("hv1", newVM("a", 40, 1)), newHost("hv2", newVM("b", 40, 1)), newHost("hv3")}, func(s *Site, hv []*Host) {
+		drainInTurn(hv)
+		r := Ask[api.Return](hv[0], "POST /drain/return", nil)
+		for ; r.Running; r = Ask[api.Return](hv[0], "GET /drain/return", nil) {
+			time.Sleep(time.Second)
 		}
-		if r := hv[0].BringBack(); len(r.VMs) != 1 || !strings.Contains(r.VMs[0].Reason, "brought here (b)") {
+		if len(r.VMs) != 1 || !strings.Contains(r.VMs[0].Reason, "headroom migrate b hv3") || s.Where("b") != "hv1" {
 			s.T.Errorf("with %s the return says %s", s.DescribeLayout(), formatJSON(r))
 		}
 	})

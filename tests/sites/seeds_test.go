@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"go/parser"
 	"go/token"
+	"slices"
 	"testing"
+	"time"
 )
 
 var seed = flag.Uint64("seed", 0, "play only this seed")
@@ -70,5 +72,23 @@ func TestStuckLayoutHasNoPacking(t *testing.T) {
 	}
 	if vms[1].Apart, vms[2].Apart = "group:x", "group:x"; canPack(vms, newBins(), 1) {
 		t.Error("the two small VMs must be apart, and neither fits beside the large one")
+	}
+}
+
+// TestVMsReturnAfterAllHostsWereDrained asks for no VM until the last drain is over. One that finds no room comes
+// when its host asks again.
+func TestVMsReturnAfterAllHostsWereDrained(t *testing.T) {
+	for _, n := range []uint64{7, 18, 23} {
+		runHosts(t, "auto", Draw(n).Hosts, func(s *Site, hv []*Host) {
+			s.AwaitRest(2*time.Minute, patience)
+			before := s.DescribeLayout()
+			drainInTurn(hv)
+			for _, h := range slices.Concat(hv, hv) {
+				h.BringBack()
+			}
+			if after := s.DescribeLayout(); after != before {
+				s.T.Errorf("seed %d began as %s and ends as %s", n, before, after)
+			}
+		})
 	}
 }

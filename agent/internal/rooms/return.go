@@ -5,14 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"headroom/agent/api"
 	"headroom/agent/migration"
-	"headroom/agent/records"
 	"headroom/planner"
 	"headroom/planner/negotiate"
 	"headroom/planner/room"
@@ -35,15 +33,11 @@ type returns struct {
 
 	mu    sync.Mutex
 	state api.Return // guarded by mu
+	// madeRoomAt is when a VM was last seen to leave for one that returns. Only runReturns uses it.
+	madeRoomAt time.Time
 
 	sending sync.Mutex
 	tried   map[planner.VMID]time.Time // when a VM was last sent back; guarded by sending
-}
-
-// returnAnswer is what the host of a VM does about the wish to have it back.
-type returnAnswer struct {
-	State  api.ReturnState `json:"state"`
-	Reason string          `json:"reason,omitempty"`
 }
 
 func hasMoved(m *api.Migration) bool {
@@ -158,7 +152,7 @@ func (s *Service) awaitReturn(ctx context.Context, vm *api.ReturningVM, progress
 		}
 		isOpen := a.State == api.ReturnWaits || a.State == api.ReturnMoves
 		if isOpen && (time.Since(*progress) > waitTime || time.Since(began) > moveTime) {
-			a, isOpen = returnAnswer{api.ReturnStays, "it has not come in time: " + cmp.Or(a.Reason, "it is still being copied")}, false
+			a, isOpen = returnAnswer{State: api.ReturnStays, Reason: "it has not come in time: " + cmp.Or(a.Reason, "it is still being copied")}, false
 		}
 		if note(a); !isOpen {
 			return
@@ -187,13 +181,13 @@ func (s *Service) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWay
 	case slices.Contains(h.Outgoing, id):
 		return returnAnswer{State: api.ReturnMoves, Reason: "it is still leaving"}
 	case own != nil && s.hasJustLeft(own):
-		return returnAnswer{api.ReturnWaits, "it has just left"}
+		return returnAnswer{State: api.ReturnWaits, Reason: "it has just left"}
 	case own != nil:
 		return returnAnswer{State: api.ReturnDone}
 	case h.Draining:
-		return returnAnswer{api.ReturnStays, "this host is being drained again"}
+		return returnAnswer{State: api.ReturnStays, Reason: "this host is being drained again"}
 	case len(h.Missing) > 0:
-		return returnAnswer{api.ReturnWaits, "missing data: " + h.Missing[0]}
+		return returnAnswer{State: api.ReturnWaits, Reason: "missing data: " + h.Missing[0]}
 	}
 	from, err := s.findPeer(vm.Host)
 	var a returnAnswer
@@ -202,109 +196,52 @@ func (s *Service) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWay
 	}
 	switch {
 	case errors.Is(err, errNotHere) && !isUnderWay && s.findAgain(ctx, vm):
-		return returnAnswer{api.ReturnWaits, "it has moved on"}
+		return returnAnswer{State: api.ReturnWaits, Reason: "it has moved on"}
 	case errors.Is(err, errTooOld), errors.Is(err, errNotHere) && !isUnderWay:
-		return returnAnswer{api.ReturnStays, vm.Host + ": " + err.Error()}
+		return returnAnswer{State: api.ReturnStays, Reason: vm.Host + ": " + err.Error()}
 	case err != nil: // if it has moved, the next list of this host's VMs has it
-		return returnAnswer{api.ReturnWaits, vm.Host + ": " + err.Error()}
+		return returnAnswer{State: api.ReturnWaits, Reason: vm.Host + ": " + err.Error()}
 	case !slices.Contains([]api.ReturnState{api.ReturnWaits, api.ReturnMoves, api.ReturnAdvised}, a.State):
 		a.State = api.ReturnStays
 	}
-	if a.Reason = cutText(a.Reason, maxProblem); a.State == api.ReturnStays {
-		a.Reason += suggestRoom(&h)
+	if a.Reason = cutText(a.Reason, maxProblem); a.State == api.ReturnStays && a.LacksRoom {
+		return s.makeRoom(ctx, id, from, a)
 	}
 	return a
 }
 
-// suggestRoom continues a refusal with the VMs that drains have brought here. Two VMs that have changed places may
-// each keep the other from returning.
-func suggestRoom(h *planner.Host) string {
-	var guests []string
-	for i := range h.VMs {
-		if home := h.VMs[i].Home.Host; home != "" && home != h.ID {
-			guests = append(guests, h.VMs[i].Name)
+// makeRoom sends a VM on that another drain has brought here, if it keeps one of this host's own from returning. Two
+// that have changed places would else wait for each other for good. It returns refused if there is no such VM.
+func (s *Service) makeRoom(ctx context.Context, id planner.VMID, from planner.HostID, refused returnAnswer) returnAnswer {
+	const (
+		asideHosts = 16
+		calmTime   = 2 * time.Minute // until this host's load is known without the VM that has left
+	)
+	if len(s.opts.Host().Outgoing) > 0 {
+		s.returns.madeRoomAt = time.Now()
+		return returnAnswer{State: api.ReturnMoves, Reason: "another VM is leaving this host first"}
+	}
+	g, err := s.gatherSheets(ctx, s.listLivePeers(), room.Query{})
+	if err != nil {
+		return refused
+	}
+	guest, hosts := s.newCluster(&g).FindVMInTheWay(id, from, s.opts.ID)
+	if guest == nil {
+		if time.Since(s.returns.madeRoomAt) < calmTime {
+			refused.State = api.ReturnWaits
 		}
+		return refused
 	}
-	if len(guests) == 0 {
-		return ""
-	}
-	return "; to make room, migrate a VM that another drain has brought here (" + joinFirst(guests) + "), and ask again"
-}
-
-// answerReturn sends a VM back to its home, if this host's planner has nothing
-// against it. That host gets no more than it could with a good offer: mode, pause and rules all hold.
-func (s *Service) answerReturn(ctx context.Context, to planner.HostID, id planner.VMID) (returnAnswer, error) {
-	if !s.returns.sending.TryLock() {
-		return returnAnswer{api.ReturnWaits, "another VM is being weighed"}, nil
-	}
-	defer s.returns.sending.Unlock()
-	now, p := time.Now(), s.opts.Policy()
-	maps.DeleteFunc(s.returns.tried, func(_ planner.VMID, at time.Time) bool { return now.Sub(at) > retryTime })
-	h, _ := s.hostWithHolds(now)
-	h = h.WithAssumedDemand()
-	vm := findVM(&h, id)
+	a, err := s.sendHome(ctx, guest.Need.VM, guest.Home, hosts[:min(len(hosts), asideHosts)])
 	switch {
-	case vm == nil && h.HasOrGets(id), slices.ContainsFunc(h.Incoming, func(in planner.Incoming) bool { return in.Need.VM == id }):
-		return returnAnswer{api.ReturnWaits, "it is still arriving at " + h.Name}, nil
-	case vm == nil:
-		return returnAnswer{}, errNotHere
+	case err != nil:
+		return returnAnswer{State: api.ReturnWaits, Reason: refused.Reason}
+	case a.State == api.ReturnAdvised:
+		a.State, a.Reason = api.ReturnStays, fmt.Sprintf("%s; run `headroom migrate %s %s` here, and ask again", refused.Reason, guest.Need.Name, a.to)
+	case a.State == api.ReturnStays:
+		a.Reason = fmt.Sprintf("%s; %s is in its way, and cannot leave: %s", refused.Reason, guest.Need.Name, a.Reason)
+	default:
+		a.Reason = guest.Need.Name + " makes room for it"
 	}
-	vm = new(*vm)
-	vm.MovesDisks = vm.MovesDisks || vm.Home.WithDisks
-	if a, isFinal := s.checkReturn(vm, &h, to, now); isFinal {
-		return a, nil
-	}
-	offers := s.opts.Cluster.Probe(ctx, room.NeedToReturn(vm, &h, now), []planner.HostID{to})
-	if len(offers) == 0 {
-		return returnAnswer{}, errors.New("the probe cannot be encoded")
-	}
-	offers[0].At = now
-	if refusals := room.RefuseReturn(vm, &h, &offers[0], p); len(refusals) > 0 {
-		a := returnAnswer{api.ReturnStays, records.JoinRefusals(refusals)}
-		if slices.ContainsFunc(refusals, isPassing) {
-			a.State = api.ReturnWaits
-		}
-		return a, nil
-	}
-	if mode := cmp.Or(vm.Policy.Mode, p.Mode); mode != planner.ModeAuto {
-		return returnAnswer{api.ReturnAdvised, fmt.Sprintf("its mode is %s, so only an operator of %s moves it", mode, s.opts.Name)}, nil
-	}
-	s.returns.tried[id] = now
-	if err := s.opts.StartMigration(ctx, *vm, to); err != nil {
-		return returnAnswer{api.ReturnStays, err.Error()}, nil
-	}
-	s.publishEvent("drain", vm.Name+" returns to "+s.opts.Cluster.HostName(to))
-	return returnAnswer{State: api.ReturnMoves}, nil
-}
-
-// isPassing says whether a refusal may be gone in a moment.
-func isPassing(r planner.Refusal) bool {
-	return slices.Contains([]planner.RefusalKind{planner.RefuseConcurrency, planner.RefuseUnreachable,
-		planner.RefuseUnhealthy, planner.RefuseMissingData, planner.RefuseBusy}, r.Kind)
-}
-
-// checkReturn returns what this host can answer without asking the other one.
-func (s *Service) checkReturn(vm *planner.VM, h *planner.Host, to planner.HostID, now time.Time) (a returnAnswer, isFinal bool) {
-	p := s.opts.Policy()
-	frozen, tried := planner.WhyFrozen(now, *h, p), s.returns.tried[vm.ID]
-	last, _ := s.opts.Migrations.LatestOutgoing(string(vm.ID))
-	switch {
-	case vm.Busy != "" && !room.IsAwayFrom(vm, to):
-		return returnAnswer{api.ReturnWaits, "waits until this ends: " + vm.Busy}, true
-	case !room.IsAwayFrom(vm, to) || vm.Home.Host == "" && now.Sub(vm.History.LastMoved) > returnTime:
-		return returnAnswer{api.ReturnStays, "it has not left that host in a drain of the last week"}, true
-	case slices.Contains(h.Outgoing, vm.ID), tried.After(vm.History.LastMoved) && (last.Ended == nil || hasMoved(&last.Migration)):
-		return returnAnswer{State: api.ReturnMoves}, true
-	case tried.After(vm.History.LastMoved):
-		return returnAnswer{api.ReturnStays, "its migration has failed: " + last.Reason}, true
-	case slices.ContainsFunc(s.opts.Orders.Answers(now), func(a planner.Answer) bool { return a.VM == vm.ID && !a.Approve }):
-		return returnAnswer{api.ReturnStays, "an operator has rejected its move"}, true
-	case h.Paused != "":
-		return returnAnswer{api.ReturnStays, h.Paused}, true
-	case len(frozen) > 0:
-		return returnAnswer{api.ReturnWaits, frozen[0]}, true
-	case len(h.Outgoing) >= p.MaxOutgoing:
-		return returnAnswer{api.ReturnWaits, "another VM is leaving " + h.Name}, true
-	}
-	return a, false
+	return a
 }
