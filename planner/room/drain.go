@@ -52,6 +52,11 @@ type DrainPlan struct {
 // CountStaying returns how many VMs have no place.
 func (p *DrainPlan) CountStaying() int { return (&Loss{Moves: p.Moves}).countHomeless() }
 
+// TakesPlaceOf says whether a VM has no place that had one in an earlier plan, which may be nil.
+func (p *DrainPlan) TakesPlaceOf(earlier *DrainPlan) bool {
+	return earlier != nil && slices.ContainsFunc(p.Moves, func(m Move) bool { return m.To == "" && earlier.to[m.VM] != "" })
+}
+
 // PackDrain says where the VMs of a host would go, and what to expect while it is away. That host, and those
 // that are to be drained, must have told their profiles.
 func (c *Cluster) PackDrain(r DrainRequest) DrainPlan {
@@ -205,6 +210,11 @@ func (d *drain) finishPlan(p *packing) DrainPlan {
 	plan.Moves, _ = p.listMoves(func(u *unit) bool { return u.from == d.source })
 	slices.SortStableFunc(plan.Moves, func(a, b Move) int { return compareTrueFirst(a.To != "", b.To != "") })
 	plan.to = map[planner.VMID]planner.HostID{}
+	for i := 0; d.Earlier != nil && i < len(d.source.VMs); i++ {
+		if id := d.source.VMs[i].Need.VM; p.isExpected[id] { // it is under way, and needs its place again if that fails
+			plan.to[id] = d.Earlier.to[id]
+		}
+	}
 	for u, to := range p.to {
 		for _, n := range u.needs {
 			plan.to[n.VM] = to.ID

@@ -8,6 +8,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/config"
+	"headroom/agent/hypervisor/simulated"
 )
 
 // newHost returns a host of 16 cores and 64 GiB.
@@ -289,4 +290,23 @@ func TestReturnAdvisesHowToMakeRoom(t *testing.T) {
 			s.T.Errorf("with %s the return says %s", s.DescribeLayout(), formatJSON(r))
 		}
 	})
+}
+
+// TestSmallVMTakesNoPlannedRoom has room for a pair or for a small VM. The pair keeps it while its first VM is still
+// listed on the host that it has left, and while that waits after a failed copy.
+func TestSmallVMTakesNoPlannedRoom(t *testing.T) {
+	for _, fails := range []bool{false, true} {
+		hosts := []HostSpec{newHost("hv1", newVM("app", 16, 1).with("db"), newVM("db", 16, 1), newVM("dns", 2, 0.2)), newHost("hv2", newVM("mail", 32, 1))}
+		runHosts(t, "auto", hosts, func(s *Site, hv []*Host) {
+			p := hv[0].AskDryRun("")
+			if fails {
+				s.World.Fail(p.Moves[0].VM, simulated.FailCopy)
+			}
+			Ask[api.Drain](hv[0], "PUT /drain", api.DrainRequest{})
+			hv[0].awaitDrain(12*time.Minute, func() {})
+			if s.Where("app") != "hv2" || s.Where("db") != "hv2" {
+				s.T.Errorf("the dry run said %s, and with a failed copy (%v) the drain leaves %s", formatJSON(p.Moves), fails, s.DescribeLayout())
+			}
+		})
+	}
 }

@@ -133,8 +133,13 @@ func (s *Service) packSheets(ctx context.Context, g gathered, order orders.Drain
 	cluster := c.newCluster(ctx)
 	plan := cluster.PackDrain(r)
 	if plan.CountStaying() > 0 && d.hasWaiting && !r.PlacesWaiting {
-		r.PlacesWaiting, r.Earlier, d.placesWaiting = true, new(plan), true
-		if patient := cluster.PackDrain(r); patient.CountStaying() < plan.CountStaying() {
+		// One that has a place keeps it while it waits: others that took it might leave too little for it.
+		keepsPlaces := plan.TakesPlaceOf(r.Earlier)
+		if r.PlacesWaiting, d.placesWaiting = true, true; !keepsPlaces {
+			r.Earlier = new(plan)
+		}
+		patient := cluster.PackDrain(r)
+		if more := plan.CountStaying() - patient.CountStaying(); more > 0 || more == 0 && keepsPlaces {
 			plan = patient
 		}
 	}

@@ -67,6 +67,7 @@ func (s *Service) describeSelf() (*room.Sheet, error) {
 	if len(h.Missing) > 0 {
 		return nil, errors.New("missing data: " + h.Missing[0])
 	}
+	h.VMs = slices.DeleteFunc(slices.Clone(h.VMs), func(vm planner.VM) bool { return s.hasJustLeft(&vm) }) // or it would need a second place
 	sheet := room.NewSheet(h, holds, s.opts.Policy(), now)
 	guests := s.opts.OtherGuests()
 	sheet.Absence, sheet.Containers, sheet.ShutOff = s.describeAbsence(), nameGuests(guests, true), nameGuests(guests, false)
