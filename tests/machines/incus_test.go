@@ -47,7 +47,8 @@ func TestIncusOnDebian(t *testing.T) {
 	waitReady(t, first, second)
 	run(t, second, "headroom drain")
 	awaitLog(t, second, `"migration started" vm=batch from=hv2`)
-	run(t, second, "sleep 2; systemctl kill -s KILL headroom")
+	// A kill before Incus has the order would abort the move.
+	run(t, second, "for n in $(seq 10); do sleep 2; incus operation list | grep -i migrating && break; done; systemctl kill -s KILL headroom")
 	awaitLog(t, second, `"migration ended" vm=batch from=hv2 .* outcome=moved`)
 	checkCountsOn(t, "batch", first, second)
 	checkJournals(t, first, second)
