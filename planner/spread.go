@@ -144,7 +144,9 @@ func (r *Round) comparePeers() (e evenness, fullest *Peer) {
 	}
 	if len(e.emptier) > 0 {
 		slices.SortFunc(e.emptier, compareFullness)
-		slices.SortFunc(e.all, func(a, b *Peer) int { return cmp.Compare(r.freeMemoryOf(b.Use), r.freeMemoryOf(a.Use)) })
+		slices.SortFunc(e.all, func(a, b *Peer) int {
+			return cmp.Or(cmp.Compare(r.freeMemoryOf(b.Use), r.freeMemoryOf(a.Use)), cmp.Compare(a.ID, b.ID))
+		})
 	}
 	return e, fullest
 }
@@ -178,7 +180,12 @@ func (r *Round) describeGap(peer *Peer) string {
 // whyEvennessWaits says why no VM leaves for evenness now, although there is a gap; empty: one may.
 func (r *Round) whyEvennessWaits(e *evenness, fullest *Peer) string {
 	u := r.State.Uneven
-	draining := slices.IndexFunc(r.peers, func(p Peer) bool { return p.Alive && p.Draining })
+	var drained HostID // the same one in any order of the peers
+	for i := range r.peers {
+		if p := &r.peers[i]; p.Alive && p.Draining {
+			drained = max(drained, p.ID)
+		}
+	}
 	isOpen := func(p *Peer) bool {
 		return p.Incoming < r.p.MaxIncoming && p.Use.MemoryShare() <= e.busyShare+sameFullness
 	}
@@ -187,8 +194,8 @@ func (r *Round) whyEvennessWaits(e *evenness, fullest *Peer) string {
 		return "planner.high lets VMs leave only under pressure"
 	case r.isShortSoon():
 		return "contention comes first"
-	case draining >= 0:
-		return "no VM moves for evenness while " + r.hostName(r.peers[draining].ID) + " is drained"
+	case drained != "":
+		return "no VM moves for evenness while " + r.hostName(drained) + " is drained"
 	case r.now.Sub(u.Since) < lasts:
 		return fmt.Sprintf("VMs move for evenness once that has lasted for %s", lasts)
 	case fullest.Use.MemoryShare() > r.use.MemoryShare()+sameFullness && r.now.Sub(u.FullestSince) < patientBackoffs*r.p.RefusalBackoff:
