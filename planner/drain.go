@@ -58,8 +58,8 @@ func (vm *VM) homeAfterMove(src *Host) Home {
 	return home
 }
 
-// isForcedGuest says whether a forced drain has put the VM on a host.
-func (vm *VM) isForcedGuest(of *Host) bool { return vm.Home.Forced && vm.Home.Host != of.ID }
+// IsForcedGuest says whether a forced drain has put the VM on a host.
+func (vm *VM) IsForcedGuest(of HostID) bool { return vm.Home.Forced && vm.Home.Host != of }
 
 // AnyLoad as Need.SourceLoad lets a destination take a VM however busy it gets.
 const AnyLoad = 1e6

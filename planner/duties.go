@@ -92,7 +92,7 @@ func (s *source) whyMisplaced(vm *VM) string {
 	if refusals := hostRuleRefusals(unlessDefault(vm.Policy.Pin, PinHere), vm.Policy.Hosts, s.h.location()); len(refusals) > 0 {
 		return brokenRule + vm.displayName() + " " + refusals[len(refusals)-1].Text
 	}
-	if vm.isForcedGuest(s.h) && vm.Home.IsClosed { // its anti-affinity is suspended
+	if vm.IsForcedGuest(s.h.ID) && vm.Home.IsClosed { // its anti-affinity is suspended
 		return ""
 	}
 	if vm.ZoneRival != "" {
@@ -100,7 +100,7 @@ func (s *source) whyMisplaced(vm *VM) string {
 	}
 	for i := range s.h.VMs {
 		other := &s.h.VMs[i]
-		if other.isForcedGuest(s.h) && !vm.isForcedGuest(s.h) { // it is for that VM to leave
+		if other.IsForcedGuest(s.h.ID) && !vm.IsForcedGuest(s.h.ID) { // it is for that VM to leave
 			continue
 		}
 		if len(vm.Policy.AntiAffinity)+len(other.Policy.AntiAffinity) == 0 || other.ID == vm.ID || slices.Contains(s.h.Outgoing, other.ID) {

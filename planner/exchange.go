@@ -52,7 +52,7 @@ func (s *search) askForExchange() HostID {
 
 // assignExchanges gives each candidate that would make the need of another host fit what that gains.
 func (r *Round) assignExchanges(all []candidate, need *Need) {
-	demand := need.scenarios(r.now)
+	demand := need.Scenarios(r.now)
 	gain := r.believeGain(need)
 	if r.host.Added(&demand).Total < gain { // it may come as it is
 		return

@@ -31,9 +31,6 @@ func (h *Host) FreeMemory(hugePageKiB int, p Policy) MiB {
 	return h.memoryFree(hugePageKiB, p.SlotProbability)
 }
 
-// Scenarios returns the demand of a need.
-func (n *Need) Scenarios(now time.Time) risk.Demand { return n.scenarios(now) }
-
 // HasOrGets says whether a VM is on the host, or has a lease there.
 func (h *Host) HasOrGets(vm VMID) bool {
 	return h.indexOfVM(vm) >= 0 || h.isArriving(vm) || slices.ContainsFunc(h.Leases, func(l Lease) bool { return l.Need.VM == vm })

@@ -101,7 +101,7 @@ func (r *Round) assignRoom(all []candidate) {
 		for _, c := range leave {
 			after, freed = after.Without(&c.demand), freed+c.memory
 		}
-		demand := need.scenarios(r.now)
+		demand := need.Scenarios(r.now)
 		gain := r.believeGain(need) - after.Added(&demand).Total
 		for _, c := range leave {
 			if part := CoreSeconds(gain * float64(c.memory/freed)); part > c.roomGain {

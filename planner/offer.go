@@ -139,7 +139,7 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 // riskRefusals refuses a VM that adds more risk here than its source gains. The source weighs the
 // same, but only the destination knows the leases that it has given since its offer.
 func riskRefusals(host *risk.Host, need *Need, now time.Time) []Refusal {
-	d := need.scenarios(now)
+	d := need.Scenarios(now)
 	added, kind := host.Added(&d), RefuseCPU
 	if added.Total == 0 || added.Total <= float64(need.Gain) {
 		return nil

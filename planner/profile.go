@@ -179,12 +179,13 @@ func (h *Host) riskHost(now time.Time, demandOf func(i int) *risk.Demand) risk.H
 		}
 	}
 	for _, n := range h.pendingNeeds() {
-		add(n.scenarios(now))
+		add(n.Scenarios(now))
 	}
 	return out
 }
 
-func (n *Need) scenarios(now time.Time) risk.Demand {
+// Scenarios returns the demand of a need.
+func (n *Need) Scenarios(now time.Time) risk.Demand {
 	return scenariosOf(now, n.Profile, n.demands(), n.Far)
 }
 

@@ -36,8 +36,7 @@ func (p *Policy) PlacementPrice(usable, used, vm Capacity) CoreSeconds {
 	if !(onFullHost > 0) {
 		return 0
 	}
-	with := Capacity{CPU: used.CPU + vm.CPU, Memory: used.Memory + vm.Memory}
-	return p.Price() * (p.HostPrice(usable, with) - p.HostPrice(usable, used)) / onFullHost
+	return p.Price() * (p.HostPrice(usable, used.plus(vm)) - p.HostPrice(usable, used)) / onFullHost
 }
 
 func memoryPrice(usable, used MiB) CoreSeconds {

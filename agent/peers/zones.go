@@ -117,7 +117,7 @@ func (c *Cluster) FindZoneRival(ctx context.Context, vm *planner.VM) string {
 	if c.opts.Zone == "" || len(planner.ZoneGroups(vm.Policy.AntiAffinity)) == 0 {
 		return ""
 	}
-	isGuest := vm.Home.Forced && vm.Home.Host != c.opts.ID
+	isGuest := vm.IsForcedGuest(c.opts.ID)
 	for _, r := range c.askZone(ctx, vm.ID, vm.Policy.AntiAffinity) {
 		if r.err == nil && !r.IsClaim && (isGuest || !r.IsGuest && (r.Stays || r.VM < vm.ID)) {
 			return r.Name + " on " + r.host
@@ -171,7 +171,7 @@ func (c *Cluster) answerZone(_ context.Context, _ mesh.HostID, body []byte) ([]b
 	for i := range h.VMs {
 		if vm := &h.VMs[i]; vm.ID != q.VM && planner.SharesZoneGroup(vm.Policy.AntiAffinity, q.Groups) {
 			return json.Marshal(zoneRival{VM: vm.ID, Name: vm.Name, Stays: vm.Policy.Pin != "" || len(vm.MigrationRefusals()) > 0,
-				IsGuest: vm.Home.Forced && vm.Home.Host != h.ID})
+				IsGuest: vm.IsForcedGuest(h.ID)})
 		}
 	}
 	coming := slices.Clone(h.Held)

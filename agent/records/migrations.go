@@ -206,22 +206,22 @@ func (l *Migrations) save(m *Migration) {
 
 // SetProgress notes how much of a VM's memory has been copied, in percent.
 func (l *Migrations) SetProgress(vm string, percent float64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, m := range l.list {
-		if m.VM == vm && m.Ended == nil && m.Role == string(migration.RoleSource) {
-			m.ProgressPercent = api.KnownOrNil(percent)
-		}
-	}
+	l.changeRunningCopy(vm, func(m *Migration) { m.ProgressPercent = api.KnownOrNil(percent) })
 }
 
 // SetSpeed notes how many bytes of a VM are copied in a second at present.
 func (l *Migrations) SetSpeed(vm string, bytesPerSecond float64) {
+	if bytesPerSecond > 0 {
+		l.changeRunningCopy(vm, func(m *Migration) { m.SpeedBps = api.KnownOrNil(bytesPerSecond) })
+	}
+}
+
+func (l *Migrations) changeRunningCopy(vm string, change func(*Migration)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, m := range l.list {
-		if m.VM == vm && m.Ended == nil && m.Role == string(migration.RoleSource) && bytesPerSecond > 0 {
-			m.SpeedBps = api.KnownOrNil(bytesPerSecond)
+		if m.VM == vm && m.Ended == nil && m.Role == string(migration.RoleSource) {
+			change(m)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/migration"
+	"headroom/agent/units"
 )
 
 // NewMetrics returns a handler that serves the answers of source as Prometheus metrics.
@@ -72,8 +73,6 @@ var (
 	descEventsLost = newDesc("events_dropped_total", "Events that were lost because a reader of the event stream was too slow.")
 )
 
-const bytesPerMiB = 1 << 20
-
 // collector makes metrics of the answers of a Source.
 type collector struct{ source *Source }
 
@@ -99,9 +98,9 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	gauge(descCapacity, s.Host.CPUCores)
 	gauge(descDemand, s.Host.DemandCores)
 	if use := s.Host.MemoryUse; use != nil {
-		gauge(descUsable, use.UsableMiB*bytesPerMiB)
-		gauge(descAllocated, use.AllocatedMiB*bytesPerMiB)
-		gauge(descFree, s.Host.MemoryFree*bytesPerMiB)
+		gauge(descUsable, use.UsableMiB*units.MiB)
+		gauge(descAllocated, use.AllocatedMiB*units.MiB)
+		gauge(descFree, s.Host.MemoryFree*units.MiB)
 	}
 	counter(descWait, s.Host.WaitSeconds)
 	counter(descUnserved, c.source.opts.View().TotalUnserved)
@@ -161,9 +160,9 @@ func (c *collector) collectCluster(gauge emitFunc) {
 
 func collectVM(v *api.VM, gauge, counter emitFunc) {
 	counter(descVMWait, v.WaitSeconds, v.ID, v.Name)
-	gauge(descMemory, v.MemoryMiB*bytesPerMiB, v.ID, v.Name)
+	gauge(descMemory, v.MemoryMiB*units.MiB, v.ID, v.Name)
 	if v.RSSMiB != nil {
-		gauge(descResident, *v.RSSMiB*bytesPerMiB, v.ID, v.Name)
+		gauge(descResident, *v.RSSMiB*units.MiB, v.ID, v.Name)
 	}
 	if v.Measured {
 		gauge(descUsed, v.UsedCores, v.ID, v.Name)

@@ -228,12 +228,5 @@ func (p *pastDemand) errNothing() error {
 // describeOthers lists some of the VMs that are not on this host.
 func (p *pastDemand) describeOthers() string { return listFew(slices.Sorted(slices.Values(p.others))) }
 
-// listFew lists the first few of some names.
-func listFew(list []string) string {
-	const few = 5
-	text := words.Printable(strings.Join(list[:min(len(list), few)], ", "))
-	if len(list) > few {
-		text += fmt.Sprintf(" and %d more", len(list)-few)
-	}
-	return text
-}
+// listFew is names.ListFew for a terminal.
+func listFew(list []string) string { return words.Printable(names.ListFew(list)) }

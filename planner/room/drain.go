@@ -50,7 +50,7 @@ type DrainPlan struct {
 }
 
 // CountStaying returns how many VMs have no place.
-func (p *DrainPlan) CountStaying() int { return (&Loss{Moves: p.Moves}).countHomeless() }
+func (p *DrainPlan) CountStaying() int { return countHomeless(p.Moves) }
 
 // TakesPlaceOf says whether a VM has no place that had one in an earlier plan, which may be nil.
 func (p *DrainPlan) TakesPlaceOf(earlier *DrainPlan) bool {

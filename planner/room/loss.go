@@ -140,7 +140,7 @@ func (c *Cluster) checkLosses(a *answers) Losses {
 }
 
 func (l *Loss) isWorseThan(other *Loss) bool {
-	own, others := l.countHomeless(), other.countHomeless()
+	own, others := countHomeless(l.Moves), countHomeless(other.Moves)
 	return own > others || own == others && l.Share > other.Share
 }
 
@@ -155,14 +155,14 @@ func (c *Cluster) CountHomeless(id planner.HostID) (n int) {
 		}
 	}
 	for i, p := range c.packLosses(cases, c.newAnswers()) {
-		n = max(n, new(cases[i].newLoss(p)).countHomeless())
+		n = max(n, countHomeless(cases[i].newLoss(p).Moves))
 	}
 	return n
 }
 
-func (l *Loss) countHomeless() (n int) {
-	for i := range l.Moves {
-		if l.Moves[i].To == "" {
+func countHomeless(moves []Move) (n int) {
+	for i := range moves {
+		if moves[i].To == "" {
 			n++
 		}
 	}

@@ -49,9 +49,8 @@ func (c *Cluster) findPlaced(n *planner.Need) (Placement, bool) {
 
 // tie is the only hosts that may be named for a new VM, and why. Without hosts any may be.
 type tie struct {
-	hosts     []*Sheet
-	why       string
-	isDefined bool
+	hosts []*Sheet
+	why   string
 }
 
 // findTie returns the hosts that have the name of a new VM, or a shut-off VM that it must stay with.
@@ -64,7 +63,7 @@ func (c *Cluster) findTie(u *unit) tie {
 		return t
 	}
 	t := c.tieTo("it is defined on %s: move that definition, or start it there", func(s *Sheet) bool { return s.defines(name) })
-	if t.isDefined = len(t.hosts) > 0; t.isDefined || u.companion != nil {
+	if len(t.hosts) > 0 || u.companion != nil {
 		return t
 	}
 	return c.tieTo("must stay with a VM that is shut off on %s", func(s *Sheet) bool { return slices.ContainsFunc(u.needs[0].Affinity, s.defines) })

@@ -40,8 +40,6 @@ type Placement struct {
 	Refused []Refusal
 	// Runs says that the VM runs on the first choice already, and IsHeld that its slot is held there.
 	Runs, IsHeld bool
-	// IsDefined says that the VM is shut off on a host. No other one is named then: it would be defined twice.
-	IsDefined bool
 	// Examples is how many VMs stood for it; 0: it was taken to be busy.
 	Examples int
 }
@@ -104,9 +102,8 @@ func (p *packing) placeNewVMs(needs []planner.Need, examples Examples) []Placeme
 		}
 		u := &unit{vms: []*VM{{Need: *n}}, needs: []*planner.Need{n}, demand: mean}
 		u.companion = p.findCompanion(u)
-		tie := p.findTie(u)
-		options, refused := p.weighHosts(u, tie, demands)
-		out[i] = Placement{Refused: refused, IsDefined: tie.isDefined, Examples: min(len(demands), len(examples.vms))}
+		options, refused := p.weighHosts(u, p.findTie(u), demands)
+		out[i] = Placement{Refused: refused, Examples: min(len(demands), len(examples.vms))}
 		for k := range firstOf(options, maxChoices) {
 			out[i].Choices = append(out[i].Choices, describeChoice(&options[k], n, &mean))
 		}

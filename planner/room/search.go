@@ -17,7 +17,6 @@ const (
 // search looks for a packing of all units, depth first.
 type search struct {
 	*packing
-	units []*unit
 	// takers has for each unit the places in packing.hosts of those that would take it alone.
 	takers map[*unit][]int
 	steps  int // that are left
@@ -30,23 +29,24 @@ func (p *packing) searchPacking(units []*unit) *packing {
 	if len(p.hosts) > smallCluster {
 		s.steps = largeSearchSteps
 	}
+	var placeable []*unit
 	for _, u := range units {
 		for _, h := range p.listTakers(u, smallCluster) {
 			s.takers[u] = append(s.takers[u], slices.Index(p.hosts, h))
 		}
 		if len(s.takers[u]) > 0 {
-			s.units = append(s.units, u)
+			placeable = append(placeable, u)
 		}
 	}
-	slices.SortStableFunc(s.units, func(a, b *unit) int {
+	slices.SortStableFunc(placeable, func(a, b *unit) int {
 		return cmp.Or(cmp.Compare(len(s.takers[a]), len(s.takers[b])), cmp.Compare(b.sumMemory(), a.sumMemory()))
 	})
-	if !s.placeAll(s.units) {
+	if !s.placeAll(placeable) {
 		return nil
 	}
 	out := p.restart()
 	out.units = units
-	for _, u := range s.units {
+	for _, u := range placeable {
 		out.placeUnit(u, out.hosts[slices.IndexFunc(out.hosts, func(h *host) bool { return h.Sheet == s.to[u] })])
 	}
 	return out

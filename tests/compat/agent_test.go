@@ -1,16 +1,13 @@
 package compat
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -22,6 +19,7 @@ import (
 	"headroom/agent/host"
 	"headroom/agent/hypervisor/simulated"
 	"headroom/planner"
+	"headroom/tests/pipes"
 )
 
 // askAgent starts an agent on the stored data, and returns what it says about the past. Sentences that
@@ -91,7 +89,7 @@ func startAgent(t *testing.T, site, name string, store *history.Store, journal *
 		id = 1
 		must(t, world.AddVM(name, vmBig, func(time.Duration) float64 { return 0.2 }))
 	}
-	socket := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
+	socket, client := pipes.Listen()
 	a, err := agent.New(agent.Options{
 		Config: cfg, ID: planner.HostID(fmt.Sprintf("%032d", id)), Name: name, Simulated: true,
 		Driver: driver, Sampler: simulated.NewSampler(driver), Host: plainHost{}, Store: store, Journal: journal,
@@ -102,7 +100,6 @@ func startAgent(t *testing.T, site, name string, store *history.Store, journal *
 	go func() { done <- a.Run(t.Context()) }()
 	t.Cleanup(func() { must(t, <-done) })
 	synctest.Wait()
-	client := http.Client{Transport: &http.Transport{DialContext: socket.dial, DisableKeepAlives: true}}
 	return func(path string, answer any) {
 		t.Helper()
 		resp, err := client.Get("http://headroom/v1" + path)
@@ -126,36 +123,3 @@ func (plainHost) Status() (host.Status, error) {
 	memory := host.Memory{TotalMiB: 65536, AvailableMiB: 65536, CapacityMiB: 65536}
 	return host.Status{CPU: host.CPU{Online: 4, Cores: 4}, Memory: memory}, nil
 }
-
-// pipeListener is a socket in memory. Virtual time stands still while a real one waits.
-type pipeListener struct {
-	conns  chan net.Conn
-	closed chan struct{}
-	once   sync.Once
-}
-
-func (l *pipeListener) dial(context.Context, string, string) (net.Conn, error) {
-	client, server := net.Pipe()
-	select {
-	case l.conns <- server:
-		return client, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (l *pipeListener) Accept() (net.Conn, error) {
-	select {
-	case c := <-l.conns:
-		return c, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (l *pipeListener) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return nil
-}
-
-func (l *pipeListener) Addr() net.Addr { return &net.UnixAddr{Name: "pipe", Net: "unix"} }

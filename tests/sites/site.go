@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -21,6 +20,7 @@ import (
 	"headroom/agent/hypervisor/simulated"
 	"headroom/agent/platform"
 	"headroom/planner"
+	"headroom/tests/pipes"
 )
 
 const (
@@ -104,8 +104,8 @@ func (s *Site) FindHost(name string) *Host {
 func (h *Host) StartAgent() {
 	cfg := h.site.Config
 	cfg.Mesh.Zone = h.Zone
-	socket := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
-	h.client = &http.Client{Transport: &http.Transport{DialContext: socket.dial, DisableKeepAlives: true}}
+	socket, client := pipes.Listen()
+	h.client = client
 	a, err := agent.New(agent.Options{Config: cfg, ID: planner.HostID(h.Name), Name: h.Name, Version: "test", DriverName: "simulated", Simulated: true,
 		Driver: hostDriver{h.driver, h}, Sampler: simulated.NewSampler(h.driver), Mesh: h.node, Store: h.store, Journal: h.journal,
 		Host: hostReader{h, h.ReadStatus}, Listener: socket, Logger: slog.New(slog.DiscardHandler),

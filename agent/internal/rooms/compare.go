@@ -9,8 +9,6 @@ import (
 	"strings"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
-
 	"headroom/agent/records"
 	"headroom/planner"
 	"headroom/planner/room"
@@ -61,23 +59,18 @@ func (s *Service) askCompare(ctx context.Context, hosts []planner.HostID, reques
 	for i, host := range hosts {
 		byHost[host] = append(byHost[host], i)
 	}
-	var calls errgroup.Group
-	calls.SetLimit(maxCalls)
-	for host, places := range byHost {
-		calls.Go(func() error {
-			for chunk := range slices.Chunk(places, comparedAtOnce) {
-				var batch []compareRequest
-				for _, i := range chunk {
-					batch = append(batch, requests[i])
-				}
-				for k, answer := range s.askHostToCompare(ctx, host, batch) {
-					answers[chunk[k]] = answer
-				}
+	await := startCalls(maps.All(byHost), func(host planner.HostID, places []int) {
+		for chunk := range slices.Chunk(places, comparedAtOnce) {
+			var batch []compareRequest
+			for _, i := range chunk {
+				batch = append(batch, requests[i])
 			}
-			return nil
-		})
-	}
-	_ = calls.Wait() // answers has what failed
+			for k, answer := range s.askHostToCompare(ctx, host, batch) {
+				answers[chunk[k]] = answer
+			}
+		}
+	})
+	await()
 	return answers
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/names"
 	"headroom/agent/orders"
 	"headroom/agent/records"
 	"headroom/mesh"
@@ -214,7 +215,7 @@ func (s *Service) warnOfLaterDrains(ctx context.Context, plan *madePlan, r room.
 		s.packSheets(ctx, plan.gathered, plan.drain.order, r).CountStaying() <= plan.CountStaying() {
 		return nil
 	}
-	return []string{"End this drain before the planned one of " + joinFirst(later) + " begins: there is no room for both."}
+	return []string{"End this drain before the planned one of " + names.ListFew(later) + " begins: there is no room for both."}
 }
 
 // warnOfSlots names the VMs that callers were told to start here.
@@ -228,7 +229,7 @@ func (s *Service) warnOfSlots() []string {
 	if len(slots) == 0 {
 		return nil
 	}
-	return []string{"This host holds a slot for " + joinFirst(slots) + ". A VM that starts in it has to leave too."}
+	return []string{"This host holds a slot for " + names.ListFew(slots) + ". A VM that starts in it has to leave too."}
 }
 
 // datedPlan is the plan that a dry run has shown for an order.

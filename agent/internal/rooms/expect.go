@@ -9,8 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -114,20 +112,17 @@ func (s *Service) holdRoomFor(ctx context.Context, plan *madePlan) {
 			}
 		}
 	}
-	speed := s.opts.Host().CoreSpeed
-	var calls errgroup.Group
-	calls.SetLimit(maxCalls)
 	for id, holds := range requests {
 		if len(holds) > 0 {
 			s.expecting = append(s.expecting, id)
 		}
-		calls.Go(func() error {
-			request := expectRequest{Holds: holds[:min(len(holds), room.MaxExpected)], CoreSpeed: speed}
-			if n, err := callHost[int](ctx, s, id, methodExpect, request); n < len(holds) {
-				s.opts.Logger.Debug("a host does not hold all room for this drain", "host", s.opts.Cluster.HostName(id), "held", n, "err", err)
-			}
-			return nil
-		})
 	}
-	_ = calls.Wait() // none fails
+	speed := s.opts.Host().CoreSpeed
+	await := startCalls(maps.All(requests), func(id planner.HostID, holds []room.Hold) {
+		request := expectRequest{Holds: holds[:min(len(holds), room.MaxExpected)], CoreSpeed: speed}
+		if n, err := callHost[int](ctx, s, id, methodExpect, request); n < len(holds) {
+			s.opts.Logger.Debug("a host does not hold all room for this drain", "host", s.opts.Cluster.HostName(id), "held", n, "err", err)
+		}
+	})
+	await()
 }

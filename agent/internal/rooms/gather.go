@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"net/http"
 	"slices"
 	"strings"
@@ -33,6 +34,19 @@ var errTooOld = errors.New("its agent is too old for this question: upgrade it")
 type refusedError struct{ text string }
 
 func (e refusedError) Error() string { return e.text }
+
+// startCalls runs call for each host, maxCalls at a time. It returns a function that waits for the last ones.
+func startCalls[K, V any](hosts iter.Seq2[K, V], call func(K, V)) (await func()) {
+	var calls errgroup.Group
+	calls.SetLimit(maxCalls)
+	for k, v := range hosts {
+		calls.Go(func() error {
+			call(k, v)
+			return nil
+		})
+	}
+	return func() { _ = calls.Wait() } // none fails
+}
 
 // sendRequest calls another host with a request as JSON.
 func (s *Service) sendRequest(ctx context.Context, to planner.HostID, method string, request any) ([]byte, error) {
@@ -110,16 +124,9 @@ func (s *Service) gatherSheets(ctx context.Context, peers []mesh.Member, q room.
 	defer cancel()
 	sheets, errs := make([]*room.Sheet, len(peers)+1), make([]error, len(peers)+1)
 	var bytes atomic.Int64
-	var calls errgroup.Group
-	calls.SetLimit(maxCalls)
-	for i := range peers {
-		calls.Go(func() error {
-			sheets[i], errs[i] = s.askSheet(ctx, &peers[i], q, &bytes)
-			return nil
-		})
-	}
+	awaitPeers := startCalls(slices.All(peers), func(i int, m mesh.Member) { sheets[i], errs[i] = s.askSheet(ctx, &m, q, &bytes) })
 	sheets[len(peers)], errs[len(peers)] = s.describeSelf()
-	_ = calls.Wait() // errs has what failed
+	awaitPeers()
 	out := gathered{silent: []api.SilentHost{}, speed: s.opts.Host().CoreSpeed, silentInZone: map[string]string{}}
 	for i, m := range append(slices.Clip(peers), mesh.Member{Name: s.opts.Name}) {
 		if errs[i] != nil {

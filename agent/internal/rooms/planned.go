@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/names"
 	"headroom/agent/orders"
 	"headroom/agent/platform"
 	"headroom/planner"
@@ -100,7 +100,7 @@ func (s *Service) watchDeadline() {
 	}
 	s.alarmedFor = order.Due
 	text := fmt.Sprintf("%s was to be empty by %s, and still runs %s; `headroom drain --dry-run` says why",
-		s.opts.Name, order.Due.Format(time.RFC3339), joinFirst(left))
+		s.opts.Name, order.Due.Format(time.RFC3339), names.ListFew(left))
 	s.opts.Logger.Error("the planned drain is late", "detail", text)
 	s.opts.Alarm("", text)
 }
@@ -125,26 +125,17 @@ func (s *Service) WarnOfOrder(r api.DrainRequest) string {
 	if staying = slices.Concat(staying, nameGuests(s.opts.OtherGuests(), true)); len(staying) == 0 {
 		return ""
 	}
-	return "as things are, the host will not be empty: it would keep " + joinFirst(staying)
-}
-
-// joinFirst names the first few of a list, and counts the others.
-func joinFirst(list []string) string {
-	const named = 5
-	if len(list) > named {
-		return fmt.Sprintf("%s and %d more", strings.Join(list[:named], ", "), len(list)-named)
-	}
-	return strings.Join(list, ", ")
+	return "as things are, the host will not be empty: it would keep " + names.ListFew(staying)
 }
 
 // nameGuests returns the names of the guests that run, or of those that do not.
-func nameGuests(guests []platform.OtherGuest, run bool) (names []string) {
+func nameGuests(guests []platform.OtherGuest, run bool) (out []string) {
 	for _, g := range guests {
-		if g.Runs() == run && len(names) < room.MaxOtherGuests {
-			names = append(names, cutText(g.Name, maxName))
+		if g.Runs() == run && len(out) < room.MaxOtherGuests {
+			out = append(out, cutText(g.Name, maxName))
 		}
 	}
-	return names
+	return out
 }
 
 // DescribeOtherGuests returns the guests as the socket tells them; nil: there are none.

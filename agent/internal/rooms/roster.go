@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"headroom/agent/api"
 	"headroom/mesh"
 	"headroom/planner"
@@ -84,15 +82,10 @@ func (s *Service) answerFarewell(_ context.Context, from planner.HostID, _ struc
 func (s *Service) SayFarewell(ctx context.Context) (api.Farewell, error) {
 	peers := s.listPeers()
 	errs := make([]error, len(peers))
-	var calls errgroup.Group
-	calls.SetLimit(maxCalls)
-	for i, m := range peers {
-		calls.Go(func() error {
-			_, errs[i] = callHost[struct{}](ctx, s, planner.HostID(m.ID), methodFarewell, struct{}{})
-			return nil
-		})
-	}
-	_ = calls.Wait() // errs has what failed
+	await := startCalls(slices.All(peers), func(i int, m mesh.Member) {
+		_, errs[i] = callHost[struct{}](ctx, s, planner.HostID(m.ID), methodFarewell, struct{}{})
+	})
+	await()
 	out := api.Farewell{Silent: []api.SilentHost{}}
 	for i, err := range errs {
 		if err != nil && !errors.Is(err, errTooOld) { // an older agent takes each stop for a farewell

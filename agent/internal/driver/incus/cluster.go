@@ -136,7 +136,8 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 	for _, n := range c.networks {
 		info.Networks = append(info.Networks, n.Name)
 	}
-	if info.OtherGuests, err = m.listOtherGuests(&c); err != nil {
+	found, err := m.findGuests()
+	if info.OtherGuests = m.listOtherGuests(&c, found); err != nil {
 		return info, err
 	}
 	if !c.server.Environment.IsClustered {

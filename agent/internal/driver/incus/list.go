@@ -59,8 +59,7 @@ func (c *calm) takeTurn(traces string) (int, bool) {
 }
 
 // readTraces returns a text that changes when an instance of this host comes, goes, starts, stops or is configured.
-func (m *Manager) readTraces() (string, error) {
-	running, err := m.findGuests()
+func (m *Manager) readTraces(running []platform.OtherGuest) (_ string, err error) {
 	var text strings.Builder
 	fmt.Fprintln(&text, running)
 	for _, kind := range []string{"virtual-machines", "containers"} {
@@ -100,14 +99,14 @@ func (m *Manager) findGuests() ([]platform.OtherGuest, error) {
 // readList returns the instances of this host, also those that are stopped.
 func (m *Manager) readList(ctx context.Context, c *cluster) (l listing, err error) {
 	last, errLast := m.list.Last()
-	traces, errTraces := m.readTraces()
-	others, errOthers := m.listOtherGuests(c)
-	isArriving := slices.ContainsFunc(others, func(g platform.OtherGuest) bool {
+	found, errFound := m.findGuests()
+	traces, errTraces := m.readTraces(found)
+	isArriving := slices.ContainsFunc(m.listOtherGuests(c, found), func(g platform.OtherGuest) bool {
 		_, err := os.Stat(filepath.Join(m.runDir, g.Name))
 		return g.Kind == platform.GuestUnseen && err == nil
 	})
 	turn, isCalm := m.calm.takeTurn(traces)
-	if isCalm = isCalm && !isArriving && errors.Join(errLast, errTraces, errOthers) == nil; isCalm {
+	if isCalm = isCalm && !isArriving && errors.Join(errLast, errFound, errTraces) == nil; isCalm {
 		l.instances, isCalm = m.refreshSome(ctx, last.instances, turn)
 	}
 	if !isCalm {
@@ -138,8 +137,9 @@ func (m *Manager) refreshSome(ctx context.Context, last []instance, turn int) ([
 	return out, true
 }
 
-// listOtherGuests returns the guests of this host beside the VMs that ran at the last list.
-func (m *Manager) listOtherGuests(c *cluster) (out []platform.OtherGuest, err error) {
+// listOtherGuests returns the guests of this host beside the VMs that ran at the last list. found is a result of
+// findGuests.
+func (m *Manager) listOtherGuests(c *cluster, found []platform.OtherGuest) (out []platform.OtherGuest) {
 	list, _ := m.list.Last()
 	running := map[string]bool{}
 	for i := range list.instances {
@@ -156,12 +156,11 @@ func (m *Manager) listOtherGuests(c *cluster) (out []platform.OtherGuest, err er
 			running[in.fullName()] = c.hasVM(in) && in.domainState().Live()
 		}
 	}
-	found, err := m.findGuests()
 	for _, g := range found {
 		if !running[g.Name] {
 			g.Advice = "Incus does not list it as running here: it is on its way, is left of a failed move, or belongs to another tool"
 			out = append(out, g)
 		}
 	}
-	return out, err
+	return out
 }
