@@ -24,7 +24,7 @@ const (
 func (a *siteAnswer) write(w *tabwriter.Writer, s *site.Site) {
 	writeRow(w, fmt.Sprintf("%d VMs on %s, from %s to %s UTC. headroom learned from the %.3g hours before.", len(s.VMs), site.DescribeHosts(s.Hosts),
 		a.From.Format("2006-01-02 15:04"), a.To.Format("2006-01-02 15:04"), a.From.Sub(s.From).Hours()))
-	writeRow(w, describeMemory(s, a.Results.still()))
+	writeRow(w, describeMemory(s, a.Results.withoutMoves()))
 	writeRow(w)
 	for _, sentence := range a.Results.describe() {
 		writeRow(w, sentence)
@@ -61,7 +61,7 @@ func describeMemory(s *site.Site, still *simulate.Result) string {
 
 // describe says how much there is to gain, and who gains it.
 func (c contest) describe() []string {
-	still := c.still()
+	still := c.withoutMoves()
 	first := fmt.Sprintf("Without moves, the VMs lack %s: %s of their demand.", words.CoreTime(still.Lost()), words.Share(still.Lost()/still.Demand))
 	switch {
 	case still.Lost() < noticeable:
@@ -70,8 +70,8 @@ func (c contest) describe() []string {
 		first += " There is next to no contention to cure."
 	}
 	return []string{first,
-		fmt.Sprintf("The best of %d rivals, %s, %s", len(simulate.Rivals()), c.rival().Policy, describeEffect(c.rival(), still)),
-		"headroom " + describeEffect(c.ours(), still), compareWithRival(c.ours(), c.rival())}
+		fmt.Sprintf("The best of %d rivals, %s, %s", len(simulate.Rivals()), c.ofBestRival().Policy, describeEffect(c.ofBestRival(), still)),
+		"headroom " + describeEffect(c.ofHeadroom(), still), compareWithRival(c.ofHeadroom(), c.ofBestRival())}
 }
 
 func describeEffect(r, still *simulate.Result) string {
@@ -105,9 +105,9 @@ func compareWithRival(ours, rival *simulate.Result) string {
 }
 
 func (c contest) writeTable(w *tabwriter.Writer, hasMemory bool) {
-	most := max(noticeable, c.still().Lost(), c.rival().Lost(), c.ours().Lost())
-	writeRow(w, "ON "+strings.ToUpper(words.Count(c.still().Hosts, "host")), "LOST", "", "OF DEMAND", "MOVES", "CPU GAP", "MEMORY GAP")
-	for i, name := range []string{"no moves", c.rival().Policy, "headroom"} {
+	most := max(noticeable, c.withoutMoves().Lost(), c.ofBestRival().Lost(), c.ofHeadroom().Lost())
+	writeRow(w, "ON "+strings.ToUpper(words.Count(c.withoutMoves().Hosts, "host")), "LOST", "", "OF DEMAND", "MOVES", "CPU GAP", "MEMORY GAP")
+	for i, name := range []string{"no moves", c.ofBestRival().Policy, "headroom"} {
 		r, memoryGap := &c[i], words.Absent
 		if hasMemory {
 			memoryGap = fmt.Sprintf("%.0f %%", r.MemoryGap)
@@ -119,11 +119,11 @@ func (c contest) writeTable(w *tabwriter.Writer, hasMemory bool) {
 
 // describeEnough says with which of the policies the hosts are enough.
 func (c contest) describeEnough() string {
-	hosts, rival := fmt.Sprintf("%d hosts are", c.still().Hosts), c.rival().Policy
-	if c.still().Hosts == 1 {
+	hosts, rival := fmt.Sprintf("%d hosts are", c.withoutMoves().Hosts), c.ofBestRival().Policy
+	if c.withoutMoves().Hosts == 1 {
 		hosts = "One host is"
 	}
-	switch still, theirs, ours := isEnough(c.still()), isEnough(c.rival()), isEnough(c.ours()); {
+	switch still, theirs, ours := isEnough(c.withoutMoves()), isEnough(c.ofBestRival()), isEnough(c.ofHeadroom()); {
 	case still && ours:
 		return hosts + " enough, also without moves."
 	case still:

@@ -40,9 +40,9 @@ type siteAnswer struct {
 // contest has the results without moves, of the best rival and of headroom, in this order.
 type contest []simulate.Result
 
-func (c contest) still() *simulate.Result { return &c[0] }
-func (c contest) rival() *simulate.Result { return &c[1] }
-func (c contest) ours() *simulate.Result  { return &c[2] }
+func (c contest) withoutMoves() *simulate.Result { return &c[0] }
+func (c contest) ofBestRival() *simulate.Result  { return &c[1] }
+func (c contest) ofHeadroom() *simulate.Result   { return &c[2] }
 
 func isEnough(r *simulate.Result) bool { return r.Lost() <= enoughShare*r.Demand }
 
@@ -141,10 +141,10 @@ func (c *simulateCmd) replaySite(s *site.Site, own simulate.Setup, a *siteAnswer
 	}
 	contests := slices.Collect(slices.Chunk(contest(results), len(results)/len(setups)))
 	if a.Results = contests[0]; len(contests) > 1 {
-		a.TrialResults, a.Trial = contests[1], contests[1].ours()
+		a.TrialResults, a.Trial = contests[1], contests[1].ofHeadroom()
 	}
 	for _, each := range contests {
-		if r := each.ours(); isEnough(r) && (a.EnoughHosts == 0 || r.Hosts < a.EnoughHosts) {
+		if r := each.ofHeadroom(); isEnough(r) && (a.EnoughHosts == 0 || r.Hosts < a.EnoughHosts) {
 			a.EnoughHosts = r.Hosts
 		}
 	}

@@ -53,8 +53,8 @@ func (a *answers) whyRefused(q Question) string {
 	return why
 }
 
-// ask puts those of some questions that have no answer yet.
-func (a *answers) ask(questions []Question) {
+// askUnanswered puts those of some questions that have no answer yet.
+func (a *answers) askUnanswered(questions []Question) {
 	var open []Question
 	for _, q := range questions {
 		if _, isKnown := a.known[q.key()]; !isKnown {
@@ -92,7 +92,7 @@ func (a *answers) settlePackings(n int, pack func(i int) *packing) []*packing {
 		if isSettled || a.isFinal {
 			return out
 		}
-		a.ask(questions)
+		a.askUnanswered(questions)
 	}
 }
 

@@ -85,7 +85,7 @@ func (c *Cluster) planDrains(requests []DrainRequest, a *answers) (out []DrainPl
 		isFreed := func(at *host, o Hold) bool { return o.By == r.Host || at.ID == r.Host }
 		drains[i] = c.withoutExpected(isFreed).beginDrain(r, a)
 	}
-	for i, p := range a.settlePackings(len(drains), func(i int) *packing { return drains[i].pack() }) {
+	for i, p := range a.settlePackings(len(drains), func(i int) *packing { return drains[i].packWithConcessions() }) {
 		out = append(out, drains[i].finishPlan(p))
 	}
 	return out
@@ -145,9 +145,9 @@ type concession struct {
 	shares    bool // anti-affinity is suspended
 }
 
-// pack gives up as little as lets most VMs leave. An ordinary drain gives up affinity alone, because it is
+// packWithConcessions gives up as little as lets most VMs leave. An ordinary drain gives up affinity alone, because it is
 // repaired afterwards and endangers nothing.
-func (d *drain) pack() (best *packing) {
+func (d *drain) packWithConcessions() (best *packing) {
 	steps := []concession{{}, {separates: true}}
 	if d.Forced {
 		steps = []concession{{}, {fillsUp: true}, {fillsUp: true, separates: true}, {fillsUp: true, shares: true},
@@ -156,9 +156,9 @@ func (d *drain) pack() (best *packing) {
 	fewest := 0
 	for _, step := range steps {
 		units := slices.Concat(d.prior, d.listUnits(step))
-		p := d.empty.pack(slices.Concat(units, d.later))
+		p := d.empty.packUnits(slices.Concat(units, d.later))
 		if len(d.later) > 0 && d.countLeftOut(p) > 0 { // it leaves their room only if that costs it nothing
-			p = d.empty.pack(units)
+			p = d.empty.packUnits(units)
 		}
 		left := d.countLeftOut(p)
 		if best == nil || left < fewest {

@@ -159,8 +159,8 @@ type obstacle struct {
 // namedRefusals is of how many hosts an obstacle gives the reason.
 const namedRefusals = 3
 
-// nearness says how far through checkHost a host has come that lacks something.
-func nearness(lacks string) int {
+// countPassedChecks says how far through checkHost a host has come that lacks something.
+func countPassedChecks(lacks string) int {
 	early := []string{lacksHosts, risk.Memory.String(), lacksRules}
 	if i := slices.Index(early, lacks); i >= 0 {
 		return i
@@ -176,7 +176,7 @@ func (p *packing) findObstacle(u *unit) obstacle {
 	out := obstacle{lacks: lacksHosts, isBound: len(p.hosts) > 0}
 	var allowed, forbidden []*host
 	for _, h := range p.hosts {
-		if lacks := p.checkHost(u, h); lacks != "" && nearness(lacks) > nearness(out.lacks) {
+		if lacks := p.checkHost(u, h); lacks != "" && countPassedChecks(lacks) > countPassedChecks(out.lacks) {
 			out.lacks = lacks
 		}
 		if len(allowed) < namedRefusals && p.whyForbidden(u, h) != "" {

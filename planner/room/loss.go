@@ -61,7 +61,7 @@ func (c *Cluster) packLosses(cases []lossCase, a *answers) []*packing {
 				units = append(units, leavingUnits[h]...)
 			}
 		}
-		return c.beginPacking(a, cases[i].isGone).pack(units)
+		return c.beginPacking(a, cases[i].isGone).packUnits(units)
 	})
 }
 

@@ -11,11 +11,11 @@ import (
 // A name stands for one VM in the cluster. This file keeps a new VM to the host that has its name already, so that
 // a question can be repeated and no script defines a VM twice.
 
-func (s *Sheet) runs(name string) bool {
+func (s *Sheet) runsVM(name string) bool {
 	return name != "" && slices.ContainsFunc(s.VMs, func(vm VM) bool { return !vm.Arrives && vm.IsNamed(name) })
 }
 
-func (s *Sheet) defines(name string) bool {
+func (s *Sheet) definesVM(name string) bool {
 	return name != "" && slices.ContainsFunc(s.ShutOff, func(own string) bool { return strings.EqualFold(own, name) })
 }
 
@@ -32,7 +32,7 @@ func (s *Sheet) findSlot(name string) *Hold {
 // findPlaced returns the host that has the VM or its slot already.
 func (c *Cluster) findPlaced(n *planner.Need) (Placement, bool) {
 	for _, h := range c.hosts {
-		runs, slot := h.runs(n.Name), h.findSlot(n.Name)
+		runs, slot := h.runsVM(n.Name), h.findSlot(n.Name)
 		isHeld := slot != nil && slot.Need.Memory == n.Memory && slot.Need.VCPUs == n.VCPUs && h.whyUnfit(n, &c.policy)+h.findRival(n) == ""
 		// Any host can claim a name, so the rules about hosts still count.
 		if !runs && !isHeld || len(h.rules.Refusals(&planner.Need{Pin: n.Pin, Hosts: n.Hosts}, c.policy)) > 0 {
@@ -56,17 +56,17 @@ type tie struct {
 // findTie returns the hosts that have the name of a new VM, or a shut-off VM that it must stay with.
 func (c *Cluster) findTie(u *unit) tie {
 	name := u.needs[0].Name
-	if t := c.tieTo("a VM of that name runs on %s: give another name", func(s *Sheet) bool { return s.runs(name) }); len(t.hosts) > 0 {
+	if t := c.tieTo("a VM of that name runs on %s: give another name", func(s *Sheet) bool { return s.runsVM(name) }); len(t.hosts) > 0 {
 		return t
 	}
 	if t := c.tieTo("its slot is held on %s: release that first", func(s *Sheet) bool { return s.findSlot(name) != nil }); len(t.hosts) > 0 {
 		return t
 	}
-	t := c.tieTo("it is defined on %s: move that definition, or start it there", func(s *Sheet) bool { return s.defines(name) })
+	t := c.tieTo("it is defined on %s: move that definition, or start it there", func(s *Sheet) bool { return s.definesVM(name) })
 	if len(t.hosts) > 0 || u.companion != nil {
 		return t
 	}
-	return c.tieTo("must stay with a VM that is shut off on %s", func(s *Sheet) bool { return slices.ContainsFunc(u.needs[0].Affinity, s.defines) })
+	return c.tieTo("must stay with a VM that is shut off on %s", func(s *Sheet) bool { return slices.ContainsFunc(u.needs[0].Affinity, s.definesVM) })
 }
 
 // tieTo returns the tie to some hosts. format gets the name of the first.
@@ -86,7 +86,7 @@ func (c *Cluster) tieTo(format string, isChosen func(*Sheet) bool) (t tie) {
 // its own slots, so two callers at once may get one name on two hosts, or two rivals in one zone.
 func (c *Cluster) FindClash(n *planner.Need, at planner.HostID) string {
 	for _, h := range c.hosts {
-		if h.ID != at && (h.runs(n.Name) || h.findSlot(n.Name) != nil) {
+		if h.ID != at && (h.runsVM(n.Name) || h.findSlot(n.Name) != nil) {
 			return h.Name + " has that name too"
 		}
 	}

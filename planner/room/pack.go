@@ -35,15 +35,15 @@ func (c *Cluster) beginPacking(a *answers, isGone func(*host) bool) *packing {
 		hosts: slices.DeleteFunc(slices.Clone(c.open), isGone), closed: slices.DeleteFunc(slices.Clone(c.closed), isGone)}
 }
 
-// restart returns a packing of the same hosts. p has no units yet.
-func (p *packing) restart() *packing {
+// cloneEmpty returns a packing of the same hosts. p has no units yet.
+func (p *packing) cloneEmpty() *packing {
 	out := *p
 	out.hosts, out.changed, out.to = slices.Clone(p.hosts), map[*Sheet]*host{}, map[*unit]*Sheet{}
 	return &out
 }
 
-// pack returns a packing of some units, which leaves out as few as it can. p has none yet, and stays so.
-func (p *packing) pack(units []*unit) *packing {
+// packUnits returns a packing of some units, which leaves out as few as it can. p has none yet, and stays so.
+func (p *packing) packUnits(units []*unit) *packing {
 	units = p.sortUnits(units)
 	best := p.packInOrder(units, compareOptions)
 	if !slices.ContainsFunc(units, func(u *unit) bool { return best.to[u] == nil && len(p.listTakers(u, 1)) > 0 }) {
@@ -96,7 +96,7 @@ func (p *packing) listTakers(u *unit, most int) (out []*host) {
 
 // packInOrder gives each unit in turn the best host that is left.
 func (p *packing) packInOrder(units []*unit, compare func(a, b option) int) *packing {
-	out := p.restart()
+	out := p.cloneEmpty()
 	out.units = units
 	for _, u := range units {
 		if options := out.weighTakers(u); len(options) > 0 {

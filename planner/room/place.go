@@ -58,7 +58,7 @@ func (c *Cluster) Place(needs []planner.Need, examples Examples) []Placement {
 	for i := 0; c.compare != nil && i < len(c.open); i++ {
 		questions = append(questions, Question{VM: &VM{Need: needs[0]}, Host: c.open[i].ID})
 	}
-	a.ask(questions)
+	a.askUnanswered(questions)
 	empty := c.beginPacking(a, func(*host) bool { return false })
 	away := c.listAway(0, horizon)
 	if len(away) == 0 {
@@ -169,7 +169,7 @@ func describeChoice(o *option, n *planner.Need, mean *risk.Demand) Choice {
 	if o.Absence != nil {
 		out.Reason += "; it is to be drained"
 	}
-	if o.defines(n.Name) {
+	if o.definesVM(n.Name) {
 		out.Reason += "; the VM is defined there already"
 	}
 	if name := o.findCompanion(n); name != "" {

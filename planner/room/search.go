@@ -25,7 +25,7 @@ type search struct {
 // searchPacking returns a packing of all units that any host would take alone; nil: it has found none. p has
 // no units yet, and stays so.
 func (p *packing) searchPacking(units []*unit) *packing {
-	s := search{packing: p.restart(), takers: map[*unit][]int{}, steps: searchSteps}
+	s := search{packing: p.cloneEmpty(), takers: map[*unit][]int{}, steps: searchSteps}
 	if len(p.hosts) > smallCluster {
 		s.steps = largeSearchSteps
 	}
@@ -44,7 +44,7 @@ func (p *packing) searchPacking(units []*unit) *packing {
 	if !s.placeAll(placeable) {
 		return nil
 	}
-	out := p.restart()
+	out := p.cloneEmpty()
 	out.units = units
 	for _, u := range placeable {
 		out.placeUnit(u, out.hosts[slices.IndexFunc(out.hosts, func(h *host) bool { return h.Sheet == s.to[u] })])

@@ -43,12 +43,12 @@ const (
 // newUnit returns the unit of one VM of the host, which must have a profile.
 func (h *host) newUnit(vm *VM) *unit {
 	u := &unit{vms: []*VM{vm}, needs: []*planner.Need{&vm.Need}, from: h, demand: h.demandOf(vm.Need.Profile), home: vm.Home}
-	u.measure()
+	u.updatePeaksAndSize()
 	return u
 }
 
-// measure works out peaks and size.
-func (u *unit) measure() {
+// updatePeaksAndSize works out peaks and size.
+func (u *unit) updatePeaksAndSize() {
 	for r := range u.peaks {
 		u.peaks[r] = peakOf(&u.demand[r])
 	}
@@ -92,7 +92,7 @@ func (u *unit) joinWith(other *unit) *unit {
 	if u.planned != other.planned { // the earlier plan has separated them
 		both.planned = ""
 	}
-	both.measure()
+	both.updatePeaksAndSize()
 	return &both
 }
 

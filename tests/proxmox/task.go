@@ -117,7 +117,7 @@ func (c *Cluster) migrate(t *task, g *guest, to string, withDisks bool) error {
 		c.writeLog(t, "migration status error: failed - %s", s.failure)
 		err = errors.New("online migrate failure - aborting")
 	case s.stalls:
-		err = c.stall(t)
+		err = c.writeStalledLog(t)
 	default:
 		err = c.copyMemory(t, old, next, socket, s.linkSpeed)
 	}
@@ -171,9 +171,9 @@ func (c *Cluster) copyMemory(t *task, from, to *process, socket string, speed fl
 	return err
 }
 
-// stall writes the log of a copy that does not converge, and copies nothing. The allowed downtime is doubled as soon as
+// writeStalledLog writes the log of a copy that does not converge, and copies nothing. The allowed downtime is doubled as soon as
 // Proxmox VE could do it.
-func (c *Cluster) stall(t *task) error {
+func (c *Cluster) writeStalledLog(t *task) error {
 	for allowed := 400 * time.Millisecond; allowed < time.Second; allowed *= 2 {
 		c.writeLog(t, "auto-increased downtime to continue migration: %d ms", allowed.Milliseconds())
 		for end := time.Now().Add(6 * allowed); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {

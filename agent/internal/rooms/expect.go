@@ -32,8 +32,8 @@ type expected struct {
 	byHost map[planner.HostID][]room.Hold // guarded by mu
 }
 
-// list returns those that have not expired, but for those of one host.
-func (e *expected) list(but planner.HostID) (out []room.Hold) {
+// listHolds returns those that have not expired, but for those of one host.
+func (e *expected) listHolds(but planner.HostID) (out []room.Hold) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	maps.DeleteFunc(e.byHost, func(_ planner.HostID, holds []room.Hold) bool {
@@ -47,7 +47,7 @@ func (e *expected) list(but planner.HostID) (out []room.Hold) {
 	return out
 }
 
-func (e *expected) replace(from planner.HostID, holds []room.Hold) {
+func (e *expected) replaceHolds(from planner.HostID, holds []room.Hold) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.byHost == nil {
@@ -62,7 +62,7 @@ func (s *Service) ListHolds() []room.Hold {
 	if _, isDraining := s.opts.Orders.Draining(); isDraining {
 		return holds
 	}
-	return append(slices.Clip(holds), s.expected.list("")...)
+	return append(slices.Clip(holds), s.expected.listHolds("")...)
 }
 
 // answerExpect holds the room for those VMs of a drain that still have it, and returns their number. It gives
@@ -73,7 +73,7 @@ func (s *Service) answerExpect(ctx context.Context, from planner.HostID, r expec
 		return 0, err
 	}
 	defer done()
-	now, others, h := time.Now().UTC(), s.expected.list(from), s.opts.Host()
+	now, others, h := time.Now().UTC(), s.expected.listHolds(from), s.opts.Host()
 	h = room.WithHolds(h, slices.Concat(s.opts.Book.List(), others), now)
 	text, err := json.Marshal(others)
 	var held []room.Hold
@@ -92,7 +92,7 @@ func (s *Service) answerExpect(ctx context.Context, from planner.HostID, r expec
 			held, h = append(held, o), room.WithHolds(h, []room.Hold{o}, now)
 		}
 	}
-	s.expected.replace(from, held)
+	s.expected.replaceHolds(from, held)
 	return len(held), err
 }
 

@@ -116,7 +116,7 @@ func (s *Service) grantHold(ctx context.Context, o room.Hold) error {
 		if o.IsOver(&h, now) {
 			return refusedError{"its time is over, or a VM of that name runs here"}
 		}
-		if why := o.WhyRefused(h, slices.Concat(others, s.expected.list("")), s.opts.Policy(), now); why != "" {
+		if why := o.WhyRefused(h, slices.Concat(others, s.expected.listHolds("")), s.opts.Policy(), now); why != "" {
 			return refusedError{why}
 		}
 		return nil

@@ -88,7 +88,7 @@ func chooseOffer(vm *planner.VM, h *planner.Host, offers []planner.Offer, p plan
 		case len(refusals) == 0:
 			return offers[i].Host, returnAnswer{}
 		case i > 0:
-		case slices.ContainsFunc(refusals, isPassing):
+		case slices.ContainsFunc(refusals, isMomentary):
 			return "", returnAnswer{State: api.ReturnWaits, Reason: records.JoinRefusals(refusals)}
 		default:
 			a = returnAnswer{State: api.ReturnStays, Reason: records.JoinRefusals(refusals), LacksRoom: room.IsForLackOfRoom(refusals)}
@@ -97,8 +97,8 @@ func chooseOffer(vm *planner.VM, h *planner.Host, offers []planner.Offer, p plan
 	return "", a
 }
 
-// isPassing says whether a refusal may be gone in a moment.
-func isPassing(r planner.Refusal) bool {
+// isMomentary says whether a refusal may be gone in a moment.
+func isMomentary(r planner.Refusal) bool {
 	return slices.Contains([]planner.RefusalKind{planner.RefuseConcurrency, planner.RefuseUnreachable,
 		planner.RefuseUnhealthy, planner.RefuseMissingData, planner.RefuseBusy}, r.Kind)
 }

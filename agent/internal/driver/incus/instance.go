@@ -112,7 +112,7 @@ func idOf(in *instance) string { return in.Config["volatile.uuid"] }
 
 // ForgetDomains drops the list.
 func (m *Manager) ForgetDomains() {
-	m.calm.disturb()
+	m.calm.noteChange()
 	m.list.Forget()
 }
 

@@ -41,7 +41,7 @@ type calm struct {
 	turn    int       // counts the instances that were asked about; guarded by mu
 }
 
-func (c *calm) disturb() {
+func (c *calm) noteChange() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.changed = time.Now()

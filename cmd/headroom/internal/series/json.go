@@ -128,8 +128,10 @@ func (l *jsonList) next() (row, error) {
 	}
 }
 
-// allow sets how many more bytes may be read.
-func (l *jsonList) allow(size int64, tooMuch error) { l.limit.left, l.limit.tooMuch = size, tooMuch }
+// limitBytes sets how many more bytes may be read.
+func (l *jsonList) limitBytes(size int64, tooMuch error) {
+	l.limit.left, l.limit.tooMuch = size, tooMuch
+}
 
 var (
 	errLongObject = fmt.Errorf("it is longer than %d MiB", maxLine>>20)
@@ -138,7 +140,7 @@ var (
 
 // readAll calls use for each row of the input.
 func (l *jsonList) readAll(use func(record) error) error {
-	l.allow(maxWrapped, errLongWrap)
+	l.limitBytes(maxWrapped, errLongWrap)
 	token, err := l.decoder.Token()
 	if err != nil {
 		return errNoList
@@ -163,7 +165,7 @@ func (l *jsonList) readAll(use func(record) error) error {
 	if err != nil {
 		return err
 	}
-	for l.allow(maxLine, errLongObject); ; {
+	for l.limitBytes(maxLine, errLongObject); ; {
 		switch token, err := l.decoder.Token(); {
 		case token == json.Delim('[') || token == json.Delim('{'):
 			return errors.New("more follows the JSON list: give one list in a file, and several files if there is one for each VM")
@@ -224,7 +226,7 @@ func (l *jsonList) readList(use func(record) error) error {
 
 // readObjects reads objects as long as one follows.
 func (l *jsonList) readObjects(use func(record) error) error {
-	for l.allow(maxLine, errLongObject); l.decoder.More(); l.allow(maxLine, errLongObject) {
+	for l.limitBytes(maxLine, errLongObject); l.decoder.More(); l.limitBytes(maxLine, errLongObject) {
 		var o object
 		err := l.decoder.Decode(&o)
 		if errors.As(err, new(*json.UnmarshalTypeError)) {

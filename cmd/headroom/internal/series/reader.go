@@ -66,10 +66,10 @@ func (r *reader) addRow(row row) error {
 	if isOpen && r.pendingBytes < maxPending {
 		return nil
 	}
-	return r.flush()
+	return r.readPending()
 }
 
-func (r *reader) flush() error {
+func (r *reader) readPending() error {
 	for _, row := range r.pending {
 		if err := r.readRow(row); err != nil {
 			return fmt.Errorf("%s %d: %w", r.place, row.line, err)

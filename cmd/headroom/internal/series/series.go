@@ -142,7 +142,7 @@ func (r *reader) readTable(source rowSource, l *layout) (more bool, err error) {
 	for {
 		row, err := source.next()
 		if errors.Is(err, io.EOF) || errors.Is(err, errNewTable) {
-			return errors.Is(err, errNewTable), r.flush()
+			return errors.Is(err, errNewTable), r.readPending()
 		}
 		if err == nil && l != nil {
 			err = r.addRow(row)

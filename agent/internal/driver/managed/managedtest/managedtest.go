@@ -47,7 +47,7 @@ func CheckCalls(t *testing.T, open func(t *testing.T, lasts time.Duration) Subje
 				time.Sleep(at)
 				took := moveVM(t, s)
 				time.Sleep(startTime)
-				calls.forget()
+				calls.forgetCalls()
 				time.Sleep(5 * time.Minute)
 				if stop(); calls.countBusiestMinute() > maxCalls || took < lasts || took > lasts+maxLate {
 					t.Errorf("a move of %v after %v: %d calls in a minute, and it has ended after %v", lasts, at, calls.countBusiestMinute(), took)
@@ -122,7 +122,7 @@ func (l *callLog) RoundTrip(r *http.Request) (*http.Response, error) {
 	return l.next.RoundTrip(r)
 }
 
-func (l *callLog) forget() {
+func (l *callLog) forgetCalls() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.sent = nil
