@@ -5,8 +5,11 @@ import (
 	"math"
 )
 
-// FlagSpreads in Digest.Flags says that the host takes VMs for evenness.
-const FlagSpreads = 1
+// The bits of Digest.Flags.
+const (
+	FlagSpreads     = 1 // the host takes VMs for evenness
+	FlagAwaitsDrain = 2 // its planned drain is near
+)
 
 // DigestUse says how full a host is. The zero value is that of a host that does not tell, such as an
 // older agent.

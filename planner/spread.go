@@ -91,6 +91,7 @@ func (h *Host) useAt(now time.Time, p *Policy) *HostUse {
 	}
 	use := h.Use()
 	use.Spreads = p.spreadsAt(now) && h.WhyClosed() == ""
+	use.AwaitsDrain = h.AwaitsDrain
 	return &use
 }
 
@@ -180,10 +181,12 @@ func (r *Round) describeGap(peer *Peer) string {
 // whyEvennessWaits says why no VM leaves for evenness now, although there is a gap; empty: one may.
 func (r *Round) whyEvennessWaits(e *evenness, fullest *Peer) string {
 	u := r.State.Uneven
-	var drained HostID // the same one in any order of the peers
+	var drained, awaited HostID // the same ones in any order of the peers
 	for i := range r.peers {
 		if p := &r.peers[i]; p.Alive && p.Draining {
 			drained = max(drained, p.ID)
+		} else if p.Alive && p.Use != nil && p.Use.AwaitsDrain {
+			awaited = max(awaited, p.ID)
 		}
 	}
 	isOpen := func(p *Peer) bool {
@@ -196,6 +199,10 @@ func (r *Round) whyEvennessWaits(e *evenness, fullest *Peer) string {
 		return "contention comes first"
 	case drained != "":
 		return "no VM moves for evenness while " + r.hostName(drained) + " is drained"
+	case r.h.AwaitsDrain:
+		return "no VM moves for evenness before the planned drain of this host"
+	case awaited != "":
+		return "no VM moves for evenness before the planned drain of " + r.hostName(awaited)
 	case r.now.Sub(u.Since) < lasts:
 		return fmt.Sprintf("VMs move for evenness once that has lasted for %s", lasts)
 	case fullest.Use.MemoryShare() > r.use.MemoryShare()+sameFullness && r.now.Sub(u.FullestSince) < patientBackoffs*r.p.RefusalBackoff:

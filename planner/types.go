@@ -368,6 +368,9 @@ type Host struct {
 	View        ClusterView `json:"view"`
 	Draining    bool        `json:"draining"`
 	Drain       DrainOrder  `json:"drain,omitzero"`
+	// AwaitsDrain says that its planned drain is near. Until that is over no VM of the cluster moves for evenness,
+	// which could take the room that the drain was promised.
+	AwaitsDrain bool `json:"awaits_drain,omitempty"`
 	// ArrivalsFail is why the host takes no VM for some time: those of several hosts failed to
 	// arrive. Empty: it takes them.
 	ArrivalsFail string `json:"arrivals_fail,omitempty"`

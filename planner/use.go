@@ -22,6 +22,8 @@ type HostUse struct {
 	// Spreads says that it takes VMs for evenness: its strategy is StrategySpread, and it has no
 	// quiet hour.
 	Spreads bool `json:"spreads,omitempty"`
+	// AwaitsDrain is Host.AwaitsDrain.
+	AwaitsDrain bool `json:"awaits_drain,omitempty"`
 }
 
 // MemoryShare returns the share of the usable memory that is allocated. It may exceed 1.
@@ -34,7 +36,7 @@ func (u *HostUse) isValid() bool {
 		isAmount(float64(u.LargestVM)) && isAmount(u.CPUShare)
 }
 
-// Use returns how full the host is, without HostUse.Spreads.
+// Use returns how full the host is, without HostUse.Spreads and AwaitsDrain.
 func (h *Host) Use() HostUse {
 	usable, used := h.usableCapacity(), Capacity{}
 	for i := range h.VMs {

@@ -33,6 +33,9 @@ func (c *Cluster) PublishDigest(host planner.Host, hasVMs bool, now time.Time) {
 		if u.Spreads {
 			d.Flags |= mesh.FlagSpreads
 		}
+		if u.AwaitsDrain {
+			d.Flags |= mesh.FlagAwaitsDrain
+		}
 	}
 	if _, err := c.opts.Mesh.PublishDigest(d); err != nil {
 		c.log.Warn("digest not published", "err", err)
@@ -83,7 +86,8 @@ func useOf(d *mesh.Digest) *planner.HostUse {
 		return nil
 	}
 	return &planner.HostUse{Usable: planner.MiB(u.Usable.MiB()), Allocated: planner.MiB(u.Allocated.MiB()),
-		LargestVM: planner.MiB(u.LargestVM.MiB()), CPUShare: float64(u.CPUShare) / 100, Spreads: d.Flags&mesh.FlagSpreads != 0}
+		LargestVM: planner.MiB(u.LargestVM.MiB()), CPUShare: float64(u.CPUShare) / 100,
+		Spreads: d.Flags&mesh.FlagSpreads != 0, AwaitsDrain: d.Flags&mesh.FlagAwaitsDrain != 0}
 }
 
 // maxPoolsTag bounds the list of storage pools in a tag, in bytes. All tags of a host

@@ -3,6 +3,7 @@ package room
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"headroom/planner"
 	"headroom/planner/internal/risk"
@@ -98,7 +99,8 @@ func (c *Cluster) checkLosses(a *answers) Losses {
 	var groups [][]*host // that are lost together
 	zones := map[string][]*host{}
 	for _, h := range c.hosts {
-		groups, zones[h.Zone] = append(groups, []*host{h}), append(zones[h.Zone], h)
+		zone := strings.ToLower(h.Zone)
+		groups, zones[zone] = append(groups, []*host{h}), append(zones[zone], h)
 	}
 	for _, zone := range slices.Sorted(maps.Keys(zones)) {
 		if zone != "" && len(zones) > 1 {

@@ -1,9 +1,11 @@
 package room
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"headroom/planner"
@@ -47,37 +49,49 @@ type page struct {
 	HasMore bool `json:"has_more,omitempty"`
 }
 
-// EncodePage returns the page that q asks for.
+// pageHead is a page without its VMs.
+type pageHead struct {
+	*Sheet
+	VMs     *struct{} `json:"vms,omitempty"` // hides those of the Sheet
+	HasMore bool      `json:"has_more"`
+}
+
+// EncodePage returns the page that q asks for. It encodes each VM once, as their profiles are most of the work.
 func (s *Sheet) EncodePage(q Query) ([]byte, error) {
-	var out page
+	var head pageHead
 	if q.After == "" {
-		out.Sheet, out.VMs = *s, nil
+		head.Sheet = s
 	}
-	head, err := json.Marshal(out)
-	size := len(head)
-	for i := 0; err == nil && i < len(s.VMs) && !out.HasMore; i++ {
-		vm := s.VMs[i]
-		if vm.Need.VM <= q.After {
+	rest, err := json.Marshal(head)
+	var vms [][]byte
+	for i, size := 0, len(rest); err == nil && i < len(s.VMs); i++ {
+		if s.VMs[i].Need.VM <= q.After {
 			continue
 		}
-		if !q.Profiles && !vm.IsNamed(q.ProfileOf) && !(q.OfLeaving && s.Absence != nil) {
-			vm.Need.Profile = nil
-		}
-		if !q.Devices || vm.Need.Profile == nil {
-			vm.Devices = nil
-		}
 		var text []byte
-		text, err = json.Marshal(vm)
-		if size += len(text) + 1; size > maxPageBytes && len(out.VMs) > 0 {
-			out.HasMore = true
-		} else {
-			out.VMs = append(out.VMs, vm)
+		text, err = json.Marshal(s.trimVM(s.VMs[i], q))
+		if size += len(text) + 1; err == nil && size > maxPageBytes && len(vms) > 0 {
+			head.HasMore = true
+			rest, err = json.Marshal(head)
+			break
 		}
+		vms = append(vms, text)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("describe the room of this host: %w", err)
 	}
-	return json.Marshal(out)
+	return slices.Concat([]byte(`{"vms":[`), bytes.Join(vms, []byte(",")), []byte("],"), rest[len("{"):]), nil
+}
+
+// trimVM returns a VM without what q does not ask for.
+func (s *Sheet) trimVM(vm VM, q Query) VM {
+	if !q.Profiles && !vm.IsNamed(q.ProfileOf) && !(q.OfLeaving && s.Absence != nil) {
+		vm.Need.Profile = nil
+	}
+	if !q.Devices || vm.Need.Profile == nil {
+		vm.Devices = nil
+	}
+	return vm
 }
 
 // IsNamed says whether a word is the name or the ID of the VM, in any case.

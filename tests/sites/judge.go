@@ -1,10 +1,12 @@
 package sites
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"headroom/agent/api"
 )
@@ -27,6 +29,8 @@ const (
 type Finding struct {
 	Fault Fault
 	Text  string
+	// Before has the last migrations until then. Agents run side by side, so a seed may not fail in the same way again.
+	Before string
 }
 
 // Result is what came of a scenario.
@@ -53,14 +57,27 @@ func (r *Result) Count(f Fault) (n int) {
 type judge struct {
 	*Site
 	Result
+	step Action // that is being played
 	// mayPart has the VMs of which a dry run has said that their affinity or anti-affinity would not hold.
 	mayPart map[string]bool
 }
 
 func (j *judge) report(f Fault, format string, args ...any) {
-	if finding := (Finding{f, fmt.Sprintf(format, args...)}); !slices.Contains(j.Findings, finding) {
-		j.Findings = append(j.Findings, finding)
+	text := fmt.Sprintf(format, args...)
+	if !slices.ContainsFunc(j.Findings, func(known Finding) bool { return known.Fault == f && known.Text == text }) {
+		j.Findings = append(j.Findings, Finding{f, text, j.describeLastMigrations()})
 	}
+}
+
+func (j *judge) describeLastMigrations() string {
+	const shown = 24
+	all := j.ListMigrations()
+	text := fmt.Sprintf("\t%s in step %q: %s\n", time.Now().Format(time.TimeOnly), j.step, j.DescribeLayout())
+	for _, m := range all[max(0, len(all)-shown):] {
+		text += fmt.Sprintf("\t%s %s from %s to %s, %s: %s\n", m.Started.Local().Format(time.TimeOnly), m.VMName, m.From, m.To,
+			cmp.Or(m.Outcome, m.Phase), cmp.Or(m.Reason, m.Why, m.Cause))
+	}
+	return text
 }
 
 // formatJSON returns an answer as the socket gave it.

@@ -49,7 +49,7 @@ func (j *judge) awaitCalm() {
 
 func (j *judge) playStep(step Step) {
 	h, other := j.FindHost(step.Host), j.FindHost(step.Other)
-	switch step.Do {
+	switch j.step = step.Do; step.Do {
 	case AskAll:
 		j.checkAnswers()
 	case Drain:

@@ -42,7 +42,7 @@ func TestSeeds(t *testing.T) {
 func checkScenario(t *testing.T, s Scenario) {
 	t.Helper()
 	for _, f := range Play(t, s).Findings {
-		t.Errorf("%s: %s", f.Fault, f.Text)
+		t.Errorf("%s: %s\n%s", f.Fault, f.Text, f.Before)
 	}
 }
 

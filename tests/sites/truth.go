@@ -61,12 +61,25 @@ func findRival(bins []*bin, vm VMSpec, at *bin) string {
 	return ""
 }
 
+// takes says whether a host has room for a VM, and no rule about the hosts is against it.
+func (b *bin) takes(vm VMSpec, all []*bin, coreShare float64) bool {
+	gib, cores := b.sumUse()
+	return gib+vm.GiB <= b.GiB && cores+vm.Cores <= coreShare*b.Cores && vm.whyForbidden(b.Host) == "" && findRival(all, vm, b) == ""
+}
+
 // searchLimit is how many VMs the exhaustive search takes.
 const searchLimit = 8
 
 // canPack tries all ways to put VMs on hosts, with all rules and up to a share of the cores.
 func canPack(vms []VMSpec, bins []*bin, coreShare float64) bool {
 	vms = slices.SortedFunc(slices.Values(vms), func(a, b VMSpec) int { return cmp.Compare(b.GiB, a.GiB) })
+	allowed := make([][]*bin, len(vms))
+	for i, vm := range vms {
+		allowed[i] = slices.DeleteFunc(slices.Clone(bins), func(b *bin) bool { return !b.takes(vm, bins, coreShare) })
+		if len(allowed[i]) == 0 {
+			return false
+		}
+	}
 	chosen := make([]*bin, len(vms))
 	var try func(i int) bool
 	try = func(i int) bool {
@@ -74,9 +87,8 @@ func canPack(vms []VMSpec, bins []*bin, coreShare float64) bool {
 			return true
 		}
 		vm := vms[i]
-		for _, b := range bins {
-			gib, cores := b.sumUse()
-			isOK := gib+vm.GiB <= b.GiB && cores+vm.Cores <= coreShare*b.Cores && vm.whyForbidden(b.Host) == "" && findRival(bins, vm, b) == ""
+		for _, b := range allowed[i] {
+			isOK := b.takes(vm, bins, coreShare)
 			for k, other := range vms[:i] {
 				isOK = isOK && (chosen[k] == b || vm.With != other.Name && other.With != vm.Name)
 			}

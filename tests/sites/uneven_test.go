@@ -3,7 +3,9 @@ package sites
 import (
 	"fmt"
 	"testing"
+	"time"
 
+	"headroom/agent/api"
 	"headroom/tests/require"
 )
 
@@ -35,5 +37,25 @@ func TestForcedGapKnowsRulesAndSizes(t *testing.T) {
 		if got := u.FindForcedGap(); got != want {
 			t.Errorf("with %d pinned VMs the gap is %v, want %v", pinned, got, want)
 		}
+	}
+}
+
+// TestPlannedDrainHoldsEvenness plans the drain of the full host, and of a third one.
+func TestPlannedDrainHoldsEvenness(t *testing.T) {
+	for _, drained := range []string{"hv1", "hv3"} {
+		Run(t, "auto", func(s *Site) {
+			s.AddHost(newHost("hv1", newVM("a", 16, 0.5), newVM("b", 16, 0.5), newVM("c", 16, 0.5)))
+			s.AddHost(newHost("hv2"))
+			s.AddHost(newHost("hv3", newVM("d", 24, 0.5)))
+			time.Sleep(time.Minute)
+			Ask[api.Drain](s.FindHost(drained), "PUT /drain", api.DrainRequest{EmptyBy: new(time.Now().Add(8 * time.Hour))})
+			if time.Sleep(20 * time.Minute); len(s.ListMoves()) > 0 {
+				s.T.Errorf("before the drain of %s the VMs have moved: %s", drained, s.DescribeLayout())
+			}
+			Ask[api.Drain](s.FindHost(drained), "DELETE /drain", nil)
+			if time.Sleep(20 * time.Minute); len(s.ListMoves()) == 0 {
+				s.T.Errorf("no VM moves after the drain of %s was called off", drained)
+			}
+		})
 	}
 }

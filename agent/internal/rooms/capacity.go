@@ -14,8 +14,10 @@ import (
 )
 
 const (
-	// surveyRounds is after how many planning rounds the examples and the metric are renewed.
+	// surveyRounds is after how many planning rounds the metric is renewed. The examples cost far more and change
+	// slowly: they are kept for half as long as the agent has run, and for exampleTime at most.
 	surveyRounds = 30
+	exampleTime  = time.Hour
 	// exampleHosts are drawn at random and asked for examples. surveyedHosts are asked for the metric, drawn
 	// from the emptier half. Each host does both, so neither what it asks nor what it is asked may grow with the cluster.
 	exampleHosts  = 8
@@ -108,7 +110,7 @@ func (s *Service) listLivePeers() []mesh.Member {
 
 // surveyPeers renews the examples and the count of CountHomeless.
 func (s *Service) surveyPeers(ctx context.Context) {
-	if _, err := s.findExamples(ctx, 0); err != nil || s.opts.Mesh == nil {
+	if _, err := s.findExamples(ctx, min(exampleTime, time.Since(s.began)/2)); err != nil || s.opts.Mesh == nil {
 		return
 	}
 	peers := s.listLivePeers()

@@ -66,6 +66,8 @@ func (s *Service) Complete(h planner.Host) planner.Host {
 	h.Zone = s.opts.Zone
 	if order, ok := s.opts.Orders.Draining(); ok {
 		h.Drain = s.describeDrain(&h, order)
+	} else if planned, ok := s.opts.Orders.PlannedDrain(); ok {
+		h.AwaitsDrain = time.Until(planned.At) < nearDrain
 	}
 	homes, rivals := s.homes.load(), *s.zoneRivals.Load()
 	if len(homes)+len(rivals) == 0 {

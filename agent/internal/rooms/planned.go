@@ -21,6 +21,9 @@ const (
 	drainMargin = 5 * time.Minute
 )
 
+// nearDrain is how long before its time a planned drain counts as near: see planner.Host.AwaitsDrain.
+const nearDrain = 24 * time.Hour
+
 // findOrder returns the drain that is under way, or else the planned one.
 func (s *Service) findOrder() (orders.Drain, bool) {
 	if order, ok := s.opts.Orders.Draining(); ok {

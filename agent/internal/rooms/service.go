@@ -64,7 +64,8 @@ type Options struct {
 
 // Service is an api.RoomSource. Make it with New. All methods may be called from any goroutine.
 type Service struct {
-	opts Options
+	opts  Options
+	began time.Time
 	// Each of these has an element while that is done, which is too costly, or not correct, to do twice at a time.
 	granting, reserving, asking, checking chan struct{}
 
@@ -98,7 +99,8 @@ const maxAskers = 4
 
 // New returns a Service. It answers other hosts once Run is called.
 func New(o Options) (*Service, error) {
-	s := &Service{opts: o, granting: make(chan struct{}, 1), reserving: make(chan struct{}, 1), checking: make(chan struct{}, 1),
+	s := &Service{opts: o, began: time.Now(),
+		granting: make(chan struct{}, 1), reserving: make(chan struct{}, 1), checking: make(chan struct{}, 1),
 		asking: make(chan struct{}, maxAskers), returns: returns{begun: make(chan struct{}, 1), tried: map[planner.VMID]time.Time{}},
 		unfollowed: map[string]time.Time{}}
 	s.zoneRivals.Store(&map[planner.VMID]string{})

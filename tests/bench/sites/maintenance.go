@@ -30,9 +30,12 @@ func measureMaintenance(ctx context.Context, page *report.Page, first uint64, co
 		seed := first + uint64(i)
 		results[i] = sites.Play(t, sites.Draw(seed))
 		for _, f := range results[i].Findings {
-			fmt.Fprintf(os.Stderr, "seed %d: %s: %s\n", seed, f.Fault, f.Text)
+			fmt.Fprintf(os.Stderr, "seed %d: %s: %s\n%s", seed, f.Fault, f.Text, f.Before)
 		}
 	})
+	if ctx.Err() != nil {
+		return maintenanceFigures{}, err // the figures of some sites would pass for those of all
+	}
 	var sum sites.Result
 	for _, r := range results {
 		sum.Findings = append(sum.Findings, r.Findings...)
