@@ -56,8 +56,8 @@ func hostIDFromCert(cert *x509.Certificate, cluster string) (HostID, error) {
 		if id, ok := strings.CutPrefix(u.Path, "/host/"); ok && id != "" {
 			return HostID(id), nil
 		}
-		if u.Path == string(operatorID) {
-			return operatorID, nil
+		if u.Path == string(authorityID) {
+			return authorityID, nil
 		}
 	}
 	return "", fmt.Errorf("%w: it names no headroom host", ErrForeignCertificate)

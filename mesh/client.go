@@ -179,20 +179,23 @@ func (m *Mesh) callPeer(ctx context.Context, to HostID, method string, body []by
 // explainCallError wraps the error of a call that got no answer in one of the package's
 // errors.
 func (m *Mesh) explainCallError(err error, addr string) error {
-	var op *net.OpError
 	switch {
 	case m.runCtx.Err() != nil:
 		return fmt.Errorf("%w: %w", ErrClosed, err)
 	case errors.Is(err, ErrForeignCertificate):
 		m.refusals.countRefusal("rpc_foreign_peer", addr, err)
 		return err
-	// This is how crypto/tls reports a TLS alert. Peers send one only if they reject
-	// the certificate.
-	case errors.As(err, &op) && op.Op == "remote error":
+	case isAlert(err):
 		cert, _ := m.identity.currentCert()
 		return fmt.Errorf("%w (valid until %s): %w", ErrCertificateRefused, cert.Leaf.NotAfter.Format(time.DateOnly), err)
 	}
 	return fmt.Errorf("%w: %w", ErrUnreachable, err)
+}
+
+// isAlert reports whether the other side has sent a TLS alert. Hosts send one only if they reject the certificate.
+func isAlert(err error) bool {
+	var op *net.OpError
+	return errors.As(err, &op) && op.Op == "remote error"
 }
 
 func readAnswer(resp *http.Response) ([]byte, error) {

@@ -15,6 +15,8 @@
 //     open, such as that of a migration.
 //   - [CreateCA], [IssueHost] and [CreateKey] make certificates and the gossip key.
 //   - [Trust] says whom the hosts trust. An [OperatorClient] changes it in a running cluster.
+//   - [IssueOperator] makes the credentials of a person. With them an [OperatorDialer] reaches
+//     what each host has set with [Mesh.HandleOperators], at the port of the RPC.
 //
 // # Gossip and RPC
 //

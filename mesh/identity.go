@@ -177,8 +177,22 @@ func (id *identity) currentCert() (*tls.Certificate, *x509.CertPool) {
 // of the host that it belongs to. If it fails, it also returns the reason under which
 // the refusal is counted.
 func verifyPeer(chain []*x509.Certificate, pool *x509.CertPool, cluster string, use x509.ExtKeyUsage, now time.Time) (HostID, string, error) {
+	if reason, err := verifyChain(chain, pool, use, now); reason == "rpc_expired" {
+		return "", reason, fmt.Errorf("%w; issue a new one with `headroom cert host`", err)
+	} else if err != nil {
+		return "", reason, err
+	}
+	id, err := hostIDFromCert(chain[0], cluster)
+	if err != nil {
+		return "", "rpc_other_cluster", err
+	}
+	return id, "", nil
+}
+
+// verifyChain is the part of verifyPeer that does not ask whose certificate it is.
+func verifyChain(chain []*x509.Certificate, pool *x509.CertPool, use x509.ExtKeyUsage, now time.Time) (string, error) {
 	if len(chain) == 0 {
-		return "", "rpc_no_certificate", fmt.Errorf("%w: none was shown", ErrForeignCertificate)
+		return "rpc_no_certificate", fmt.Errorf("%w: none was shown", ErrForeignCertificate)
 	}
 	between := x509.NewCertPool()
 	for _, c := range chain[1:] {
@@ -189,15 +203,11 @@ func verifyPeer(chain []*x509.Certificate, pool *x509.CertPool, cluster string, 
 	var invalid x509.CertificateInvalidError
 	switch {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return "", "rpc_expired", fmt.Errorf("%w: %w; issue a new one with `headroom cert host`", ErrForeignCertificate, err)
+		return "rpc_expired", fmt.Errorf("%w: %w", ErrForeignCertificate, err)
 	case err != nil:
-		return "", "rpc_foreign_ca", fmt.Errorf("%w: not signed by this cluster's CA: %w", ErrForeignCertificate, err)
+		return "rpc_foreign_ca", fmt.Errorf("%w: not signed by this cluster's CA: %w", ErrForeignCertificate, err)
 	}
-	id, err := hostIDFromCert(chain[0], cluster)
-	if err != nil {
-		return "", "rpc_other_cluster", err
-	}
-	return id, "", nil
+	return "", nil
 }
 
 // verify returns the host that a chain belongs to, if it is trusted now. Otherwise it also
@@ -218,8 +228,12 @@ func revokedError(host HostID) error {
 	return fmt.Errorf("%w: host %s was revoked", ErrForeignCertificate, host)
 }
 
-// isRevoked reports whether a chain is that of a revoked host.
+// isRevoked reports whether a chain is that of a revoked host, or of an operator who is not trusted any more.
 func (id *identity) isRevoked(chain []*x509.Certificate) bool {
+	if o, ok := id.claimedOperator(chain); ok {
+		_, err := id.verifyOperator(o, chain)
+		return err != nil
+	}
 	host, err := hostIDFromCert(chain[0], id.cluster)
 	t, _ := id.currentTrust()
 	return err == nil && t != nil && t.isRevoked(host, chain[0])
@@ -244,6 +258,9 @@ func (id *identity) serverTLS() *tls.Config {
 		c.VerifyConnection = func(s tls.ConnectionState) error {
 			if conn, ok := hello.Conn.(*trackedConn); ok {
 				id.conns.setChain(conn, s.PeerCertificates)
+			}
+			if o, ok := id.claimedOperator(s.PeerCertificates); ok {
+				return id.admitOperator(o, s.PeerCertificates, from)
 			}
 			_, err := id.verifyCaller(s.PeerCertificates, from)
 			return err

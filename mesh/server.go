@@ -46,7 +46,7 @@ type RemoteError struct {
 func (e *RemoteError) Error() string { return e.Text }
 
 // rpcServer serves HTTP/1.1 over TLS 1.3: POST /rpc/v1/<method>, and POST
-// /stream/v1/<kind>, which turns the connection into a Stream.
+// /stream/v1/<kind>, which turns the connection into a Stream. Operators have paths of their own.
 type rpcServer struct {
 	log          *slog.Logger
 	refusals     *refusalCounters
@@ -59,12 +59,13 @@ type rpcServer struct {
 	done         chan struct{} // closed when the server has stopped
 	streamLimit  chan struct{}
 	streams      sync.WaitGroup // open ones
+	operators    *operatorRequests
 
 	mu             sync.RWMutex
 	handlers       map[string]Handler       // guarded by mu
 	streamHandlers map[string]StreamHandler // guarded by mu
-	// operatorHandlers answer the operator's machine, which has no other rights.
-	operatorHandlers map[string]Handler
+	// authorityHandlers answer the machine with the CA's key, which has no other rights.
+	authorityHandlers map[string]Handler
 }
 
 func (m *Mesh) startRPC(listen func(string) (net.Listener, error)) (*rpcServer, error) {
@@ -76,8 +77,11 @@ func (m *Mesh) startRPC(listen func(string) (net.Listener, error)) (*rpcServer, 
 	s := &rpcServer{log: m.log, refusals: m.refusals, identity: m.identity, addr: l.Addr().String(), stopped: ctx, stop: stop,
 		handlerLimit: make(chan struct{}, maxConcurrent), done: make(chan struct{}), handlers: map[string]Handler{},
 		streamLimit: make(chan struct{}, maxStreams), streamHandlers: map[string]StreamHandler{}}
+	s.operators = &operatorRequests{answerDirectory: m.answerDirectory, byName: map[string]int{}}
 	s.handlers[methodTrust] = m.answerTrust
-	s.operatorHandlers = map[string]Handler{operatorState: m.answerState, operatorRequest: m.answerCertificateRequest, operatorCertificate: m.answerCertificate}
+	s.authorityHandlers = map[string]Handler{
+		authorityState: m.answerState, authorityRequest: m.answerCertificateRequest, authorityCertificate: m.answerCertificate,
+	}
 	var http1 http.Protocols
 	http1.SetHTTP1(true)
 	s.http = &http.Server{
@@ -138,6 +142,10 @@ func (m *Mesh) Handle(method string, fn Handler) {
 }
 
 func (s *rpcServer) serveRequest(w http.ResponseWriter, r *http.Request) {
+	if o, ok := s.identity.claimedOperator(r.TLS.PeerCertificates); ok {
+		s.serveOperator(w, r, o)
+		return
+	}
 	// The handshake verified the certificate, but it may have expired since.
 	from, err := s.identity.verifyCaller(r.TLS.PeerCertificates, r.RemoteAddr)
 	if err != nil {
@@ -145,15 +153,15 @@ func (s *rpcServer) serveRequest(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusForbidden, err.Error())
 		return
 	}
-	if kind, ok := strings.CutPrefix(r.URL.Path, streamPrefix); ok && from != operatorID {
+	if kind, ok := strings.CutPrefix(r.URL.Path, streamPrefix); ok && from != authorityID {
 		s.serveStream(w, r, from, kind)
 		return
 	}
 	method, ok := strings.CutPrefix(r.URL.Path, rpcPrefix)
 	s.mu.RLock()
 	fn := s.handlers[method]
-	if from == operatorID {
-		fn = s.operatorHandlers[method]
+	if from == authorityID {
+		fn = s.authorityHandlers[method]
 	}
 	s.mu.RUnlock()
 	if !ok || fn == nil || r.Method != http.MethodPost {

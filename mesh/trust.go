@@ -25,7 +25,7 @@ type Trust struct {
 	Revoked   []Revocation `json:"revoked,omitempty"`
 }
 
-// Revocation refuses the certificates that a host got until then.
+// Revocation refuses the certificates that a host got until then, or an operator: see Operator.RevocationID.
 type Revocation struct {
 	Host HostID    `json:"host"`
 	At   time.Time `json:"at"`
@@ -73,13 +73,50 @@ func (t *Trust) Certificates() ([]*x509.Certificate, error) {
 	return out, nil
 }
 
+// publishedTrust is what the CA signs. Releases that know no operators ignore Public, and pass it on.
+type publishedTrust struct {
+	Trust
+	// Public is Trust.Revoked with a signature of its own, for operators. They must not learn the gossip key.
+	Public []byte `json:"public,omitempty"`
+}
+
+// publicPart returns the Public of a signed trust, or nil.
+func publicPart(signed []byte) []byte {
+	var s signedTrust
+	var t publishedTrust
+	if json.Unmarshal(signed, &s) != nil || json.Unmarshal(s.Trust, &t) != nil {
+		return nil
+	}
+	return t.Public
+}
+
+// parseRevocations reads what publicPart returned. There are none unless the CA has signed them.
+func parseRevocations(public []byte, ca *x509.Certificate) (list []Revocation) {
+	var s signedTrust
+	if json.Unmarshal(public, &s) != nil || !isSigned(s, []*x509.Certificate{ca}) || json.Unmarshal(s.Trust, &list) != nil {
+		return nil
+	}
+	return list
+}
+
 // SignTrust signs t with the CA in dir.
 func SignTrust(dir string, t Trust) ([]byte, error) {
 	_, key, err := loadCA(dir)
 	if err != nil {
 		return nil, err
 	}
-	text, err := json.Marshal(t)
+	published := publishedTrust{Trust: t}
+	if len(t.Revoked) > 0 {
+		if published.Public, err = signJSON(key, t.Revoked); err != nil {
+			return nil, err
+		}
+	}
+	return signJSON(key, published)
+}
+
+// signJSON returns a signedTrust with the content.
+func signJSON[T publishedTrust | []Revocation](key *ecdsa.PrivateKey, content T) ([]byte, error) {
+	text, err := json.Marshal(content)
 	if err != nil {
 		return nil, fmt.Errorf("encode the cluster's trust: %w", err)
 	}

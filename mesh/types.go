@@ -141,7 +141,7 @@ type Stats struct {
 	//   - event_backlog: the queue of events from Serf was full
 	//   - rpc_no_certificate, rpc_foreign_ca, rpc_other_cluster, rpc_expired: callers with
 	//     no valid certificate
-	//   - rpc_revoked: callers whose host was revoked
+	//   - rpc_revoked: hosts and operators that were revoked
 	//   - rpc_handshake: other failed TLS handshakes
 	//   - rpc_oversized, rpc_broken, rpc_overloaded, rpc_panic: requests that got an error
 	//   - stream_refused: streams that may not be opened, or carried what they may not

@@ -290,7 +290,7 @@ func (a *Authority) Replace(ctx context.Context) ([]Host, error) {
 	if err != nil || !allAnswered(hosts) {
 		return hosts, errors.Join(err, incomplete(hosts))
 	}
-	// From here on the old CA counts no more.
+	// From here on the old CA counts no more, nor do the certificates that it gave to operators.
 	next := a.trust
 	next.Version++
 	next.CAs = [][]byte{ca.Raw}
@@ -320,6 +320,9 @@ func (a *Authority) finishReplacement() error {
 	}
 	if len(trust.CAs) != 1 || !bytes.Equal(trust.CAs[0], ca.Raw) {
 		return nil
+	}
+	if err := os.Remove(filepath.Join(a.dir, issuedFileName)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("forget the operators of the old CA: %w", err)
 	}
 	// The certificate is last: without it, the next call would not come here.
 	for _, name := range []string{mesh.CAKeyFileName, mesh.CAFileName} {

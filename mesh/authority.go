@@ -20,18 +20,18 @@ import (
 	"time"
 )
 
-// operatorID stands for the operator's machine, which has the CA's key. It is the path of the
+// authorityID stands for the machine that has the CA's key. It is the path of the
 // URI in its certificate. No host can have this ID.
-const operatorID HostID = "/operator"
+const authorityID HostID = "/operator"
 
-// The methods that only the operator's machine may call.
+// The methods that only the machine with the CA's key may call.
 const (
-	operatorState       = "state"       // signed Trust, or nothing -> HostState
-	operatorRequest     = "request"     // nothing -> certificate request, DER
-	operatorCertificate = "certificate" // certificate for the last request, PEM -> nothing
+	authorityState       = "state"       // signed Trust, or nothing -> HostState
+	authorityRequest     = "request"     // nothing -> certificate request, DER
+	authorityCertificate = "certificate" // certificate for the last request, PEM -> nothing
 )
 
-// HostState is what a host tells the operator's machine.
+// HostState is what a host tells the machine with the CA's key.
 type HostState struct {
 	ID          HostID
 	Name        string
@@ -60,13 +60,18 @@ func (m *Mesh) answerState(_ context.Context, _ HostID, body []byte) ([]byte, er
 	}
 	cert, _ := m.identity.currentCert()
 	_, trust := m.identity.currentTrust()
-	s := HostState{ID: m.cfg.ID, Name: m.cfg.Name, Certificate: cert.Certificate[0], Trust: trust}
+	s := HostState{ID: m.cfg.ID, Name: m.cfg.Name, Certificate: cert.Certificate[0], Trust: trust, Members: m.listAddresses()}
+	return json.Marshal(s)
+}
+
+// listAddresses returns the members that are alive, as many as fit into an answer.
+func (m *Mesh) listAddresses() (out []MemberAddress) {
 	for _, x := range m.serf.Members() {
-		if t := decodeTags(x.Tags); statusOf(x.Status) == StatusAlive && len(s.Members) < maxPeers/4 {
-			s.Members = append(s.Members, MemberAddress{HostID(x.Name), t.Name, t.RPCAddr})
+		if t := decodeTags(x.Tags); statusOf(x.Status) == StatusAlive && len(out) < maxPeers/4 {
+			out = append(out, MemberAddress{HostID(x.Name), t.Name, t.RPCAddr})
 		}
 	}
-	return json.Marshal(s)
+	return out
 }
 
 // answerCertificateRequest makes a new key. It counts when its certificate arrives.
@@ -121,7 +126,8 @@ func (m *Mesh) answerCertificate(_ context.Context, _ HostID, body []byte) ([]by
 	return nil, nil
 }
 
-// OperatorClient calls the hosts from the operator's machine.
+// OperatorClient calls the hosts from the machine with the CA's key, to change whom they trust. For
+// daily work there is the OperatorDialer.
 type OperatorClient struct{ conf *tls.Config }
 
 // NewOperatorClient returns a client for an hour that proves its identity with the CA in dir,
@@ -145,7 +151,7 @@ func NewOperatorClient(dir string, t Trust) (*OperatorClient, error) {
 		SerialNumber: newSerialNumber(), Subject: pkix.Name{CommonName: "operator"},
 		NotBefore: time.Now().Add(-certBackdating), NotAfter: time.Now().Add(time.Hour),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-		URIs: []*url.URL{{Scheme: "headroom", Host: cluster, Path: string(operatorID)}},
+		URIs: []*url.URL{{Scheme: "headroom", Host: cluster, Path: string(authorityID)}},
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, ca, key.Public(), caKey)
 	if err != nil {
@@ -171,7 +177,7 @@ func NewOperatorClient(dir string, t Trust) (*OperatorClient, error) {
 // State gives a host the signed Trust, if there is one, and returns the host's state.
 func (c *OperatorClient) State(ctx context.Context, addr string, signed []byte) (HostState, error) {
 	var s HostState
-	answer, chain, err := post(ctx, c.dial, addr, operatorState, signed)
+	answer, chain, err := post(ctx, c.dial, addr, authorityState, signed)
 	if err != nil {
 		return s, err
 	}
@@ -185,7 +191,7 @@ func (c *OperatorClient) State(ctx context.Context, addr string, signed []byte) 
 
 // Renew gives a host a new certificate, signed by the CA in dir, and returns it.
 func (c *OperatorClient) Renew(ctx context.Context, addr, dir string, id HostID, name string) (*x509.Certificate, error) {
-	der, chain, err := post(ctx, c.dial, addr, operatorRequest, nil)
+	der, chain, err := post(ctx, c.dial, addr, authorityRequest, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -203,14 +209,18 @@ func (c *OperatorClient) Renew(ctx context.Context, addr, dir string, id HostID,
 	if err != nil {
 		return nil, err
 	}
-	if _, _, err := post(ctx, c.dial, addr, operatorCertificate, cert); err != nil {
+	if _, _, err := post(ctx, c.dial, addr, authorityCertificate, cert); err != nil {
 		return nil, err
 	}
 	return parseCert(cert)
 }
 
-func (c *OperatorClient) dial(ctx context.Context, network, addr string) (conn *tls.Conn, err error) {
-	raw, err := (&tls.Dialer{Config: c.conf}).DialContext(ctx, network, addr)
+func (c *OperatorClient) dial(ctx context.Context, network, addr string) (*tls.Conn, error) {
+	return dialTLS(ctx, network, addr, c.conf)
+}
+
+func dialTLS(ctx context.Context, network, addr string, conf *tls.Config) (*tls.Conn, error) {
+	raw, err := (&tls.Dialer{Config: conf}).DialContext(ctx, network, addr)
 	if err != nil {
 		return nil, err
 	}

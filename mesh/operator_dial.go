@@ -1,0 +1,266 @@
+package mesh
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// surveyBatch is how many hosts are asked for their directory at once. More than one, because a
+	// revoked host does not tell of its own revocation.
+	surveyBatch = 8
+	// surveyGrace is how long the other hosts may take after the first has answered.
+	surveyGrace = 500 * time.Millisecond
+	// surveyLimit ends the search for a host that answers, and surveyLife is how long its result is used.
+	surveyLimit = 15 * time.Second
+	surveyLife  = time.Minute
+	// maxAddressesOfOne is how many addresses are tried for one host.
+	maxAddressesOfOne = 3
+)
+
+// ErrOperatorRefused says that a host does not accept an operator's certificate.
+var ErrOperatorRefused = errors.New("the operator's certificate is refused")
+
+// OperatorDialer connects an operator to the hosts of a cluster. It learns of new hosts and of
+// revoked ones from the hosts themselves. Its methods may be called concurrently.
+type OperatorDialer struct {
+	credentials Credentials
+	pool        *x509.CertPool
+
+	mu       sync.Mutex // held while hosts are asked
+	last     survey     // guarded by mu
+	surveyed time.Time  // guarded by mu
+}
+
+// survey is what some hosts have told of the cluster. Its lists do not change once it is made.
+type survey struct {
+	answered []MemberAddress // in the order of the credentials, without the revoked ones
+	members  []MemberAddress // that those take for alive; only their certificates prove it
+	revoked  Trust           // has only revocations
+}
+
+// NewOperatorDialer returns a dialer. It does not connect yet.
+func NewOperatorDialer(c Credentials) *OperatorDialer {
+	d := &OperatorDialer{credentials: c, pool: x509.NewCertPool()}
+	d.pool.AddCert(c.ca)
+	return d
+}
+
+// Hosts returns the hosts that are alive, and those of the credentials whose name none of them has.
+func (d *OperatorDialer) Hosts(ctx context.Context) ([]MemberAddress, error) {
+	s, err := d.currentSurvey(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var out []MemberAddress
+	for _, h := range s.members {
+		if !slices.ContainsFunc(out, func(x MemberAddress) bool { return x.ID == h.ID }) {
+			out = append(out, h)
+		}
+	}
+	for _, h := range d.credentials.hosts {
+		if !slices.ContainsFunc(out, func(x MemberAddress) bool { return x.ID == h.ID || x.Name == h.Name }) {
+			out = append(out, h)
+		}
+	}
+	return out, nil
+}
+
+// Dial connects to a host, given by its exact name or ID, or to any host if that is empty. The
+// connection carries HTTP to the host's OperatorHandler.
+func (d *OperatorDialer) Dial(ctx context.Context, host string) (net.Conn, error) {
+	s, err := d.currentSurvey(ctx)
+	if err != nil {
+		return nil, err
+	}
+	candidates := s.answered
+	if host != "" {
+		if candidates, err = d.findAddresses(s, host); err != nil {
+			return nil, err
+		}
+	}
+	for _, h := range candidates {
+		// What another host says of a name does not count: the authority must have said it.
+		mustShowName := host == h.Name && !slices.ContainsFunc(d.credentials.hosts, func(x MemberAddress) bool { return x.ID == h.ID && x.Name == h.Name })
+		conn, errDial := d.connect(ctx, h, &s.revoked, mustShowName)
+		if errDial == nil {
+			return operatorConn{conn, h.Name}, nil
+		}
+		if err == nil {
+			err = fmt.Errorf("%s at %s: %w", h.Name, h.RPC, errDial)
+		}
+	}
+	return nil, err
+}
+
+// findAddresses returns where a host may be: first where it was when the credentials were issued.
+func (d *OperatorDialer) findAddresses(s survey, host string) (out []MemberAddress, err error) {
+	for _, list := range [][]MemberAddress{d.credentials.hosts, s.members} {
+		var id HostID
+		for _, h := range list {
+			if h.Name != host && string(h.ID) != host {
+				continue
+			}
+			if id != "" && id != h.ID {
+				return nil, fmt.Errorf("the hosts %s and %s are both called %s: give the ID", id, h.ID, host)
+			}
+			if id = h.ID; !slices.Contains(out, h) && len(out) < maxAddressesOfOne {
+				out = append(out, h)
+			}
+		}
+	}
+	if len(out) == 0 {
+		return nil, fmt.Errorf("%.70q: %w", host, ErrNotMember)
+	}
+	return out, nil
+}
+
+// connect returns a connection on which the host has proven its ID.
+func (d *OperatorDialer) connect(ctx context.Context, h MemberAddress, revoked *Trust, mustShowName bool) (*tls.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return dialTLS(ctx, "tcp", h.RPC, &tls.Config{
+		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{d.credentials.pair},
+		InsecureSkipVerify: true, // VerifyConnection verifies the chain and the ID
+		VerifyConnection: func(s tls.ConnectionState) error {
+			id, _, err := verifyPeer(s.PeerCertificates, d.pool, d.credentials.Cluster, x509.ExtKeyUsageServerAuth, time.Now())
+			switch {
+			case err != nil:
+				return fmt.Errorf("%w; after `headroom rotate` operators need new certificates", err)
+			case id != h.ID:
+				return fmt.Errorf("%w: host %s answers at the address of host %s", ErrForeignCertificate, id, h.ID)
+			case revoked.isRevoked(id, s.PeerCertificates[0]):
+				return revokedError(id)
+			case mustShowName && s.PeerCertificates[0].Subject.CommonName != h.Name:
+				return fmt.Errorf("%w: it has another name than %s; give the host's ID, %s, or get new credentials", ErrForeignCertificate, h.Name, id)
+			}
+			return nil
+		},
+	})
+}
+
+// operatorConn says why a host ends a connection. In TLS 1.3 a client learns only from its first read
+// that its certificate was refused.
+type operatorConn struct {
+	net.Conn
+	host string
+}
+
+func (c operatorConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if isAlert(err) {
+		err = newRefusal(c.host)
+	}
+	return n, err
+}
+
+func newRefusal(host string) error {
+	return fmt.Errorf("%w by %s: it was revoked, or the agent there is of a release that knows no operators", ErrOperatorRefused, host)
+}
+
+// currentSurvey asks the hosts, unless that was done a moment ago.
+func (d *OperatorDialer) currentSurvey(ctx context.Context) (survey, error) {
+	if o := d.credentials.Operator; time.Now().After(o.Expires) {
+		return survey{}, fmt.Errorf("%w: that of %s expired on %s; get a new one with `headroom cert operator`",
+			ErrOperatorRefused, o.Name, o.Expires.Local().Format("2 January 2006 15:04"))
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if time.Since(d.surveyed) < surveyLife {
+		return d.last, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, surveyLimit)
+	defer cancel()
+	var failed error
+	for batch := range slices.Chunk(d.credentials.hosts, surveyBatch) {
+		s, err := summarize(d.askDirectories(ctx, batch), d.credentials.ca, d.last.revoked.Revoked)
+		if err == nil {
+			d.last, d.surveyed = s, time.Now()
+			return s, nil
+		}
+		if failed == nil || errors.Is(err, ErrOperatorRefused) {
+			failed = err
+		}
+	}
+	return survey{}, failed
+}
+
+// directoryAnswer is the directory of a host, or why there is none.
+type directoryAnswer struct {
+	directory
+	host MemberAddress
+	cert *x509.Certificate
+	err  error
+}
+
+// askDirectories asks the hosts at the same time.
+func (d *OperatorDialer) askDirectories(ctx context.Context, hosts []MemberAddress) []directoryAnswer {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	endSoon := sync.OnceFunc(func() { time.AfterFunc(surveyGrace, cancel) })
+	answers := make([]directoryAnswer, len(hosts))
+	var wg sync.WaitGroup
+	for i, h := range hosts {
+		wg.Go(func() {
+			a := &answers[i]
+			dial := func(ctx context.Context, _, _ string) (*tls.Conn, error) { return d.connect(ctx, h, &Trust{}, false) }
+			body, chain, err := post(ctx, dial, h.RPC, methodDirectory, nil)
+			if err == nil {
+				a.cert, err = chain[0], json.Unmarshal(body, &a.directory)
+				endSoon()
+			}
+			a.host, a.err = h, err
+		})
+	}
+	wg.Wait()
+	return answers
+}
+
+// summarize joins the answers of the hosts that are not revoked, by these answers or by the earlier revocations.
+func summarize(answers []directoryAnswer, ca *x509.Certificate, earlier []Revocation) (survey, error) {
+	s := survey{revoked: Trust{Revoked: slices.Clone(earlier)}}
+	for _, a := range answers {
+		for _, r := range parseRevocations(a.Revoked, ca) {
+			if !slices.Contains(s.revoked.Revoked, r) {
+				s.revoked.Revoked = append(s.revoked.Revoked, r)
+			}
+		}
+	}
+	var failed error
+	for _, a := range answers {
+		switch {
+		case isAlert(a.err):
+			failed = newRefusal(a.host.Name)
+		case a.err != nil && failed == nil:
+			failed = fmt.Errorf("%s at %s: %w", a.host.Name, a.host.RPC, a.err)
+		case a.err == nil && !s.revoked.isRevoked(a.host.ID, a.cert):
+			s.answered, s.members = append(s.answered, a.host), append(s.members, keepUsable(a.Members)...)
+		}
+	}
+	switch {
+	case len(s.answered) > 0:
+		return s, nil
+	case failed == nil:
+		return s, errors.New("the hosts of the credentials are revoked: get new ones with `headroom cert operator`")
+	}
+	return s, failed
+}
+
+// keepUsable drops the members whose ID or address no host can have.
+func keepUsable(members []MemberAddress) (out []MemberAddress) {
+	for _, m := range members[:min(len(members), maxPeers/4)] {
+		if _, err := netip.ParseAddrPort(m.RPC); err == nil && checkHost(m.ID) == nil {
+			out = append(out, MemberAddress{m.ID, replaceUnprintable(m.Name), m.RPC})
+		}
+	}
+	return out
+}
