@@ -210,6 +210,7 @@ func (a *Agent) Run(stop context.Context) error {
 	if a.opts.ReadOnlyListener != nil {
 		run("read-only socket", func(context.Context) error { return readOnlyServer.Serve(a.opts.ReadOnlyListener) })
 	}
+	a.serveOperators(metrics)
 	metricsServer := newMetricsServer(metrics)
 	if a.opts.MetricsListener != nil {
 		run("metrics", func(context.Context) error { return serveUntilClosed(metricsServer, a.opts.MetricsListener) })

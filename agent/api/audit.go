@@ -32,6 +32,9 @@ type Order struct {
 	Target string    `json:"target,omitempty"` // VM or decision
 	// Details are what the operator gave with the order, such as a reason.
 	Details json.RawMessage `json:"details,omitempty"`
+	// From is the address of an operator on another machine. Then User is the name in the
+	// certificate, and nothing is known of the process.
+	From string `json:"from,omitempty"`
 	// User owns the process that sent the order. LoginUser had logged in, for instance
 	// before sudo; it is empty if that is not known or the same.
 	User      string `json:"user"`
@@ -69,7 +72,7 @@ func auditOrders(next http.Handler, s AuditSource) http.Handler {
 			return
 		}
 		o := Order{At: time.Now().UTC()}
-		o.identifySender(r.Context())
+		o.identifySender(r)
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
 			writeReply(w, 0, nil, fmt.Errorf("%w: body: %w", ErrInvalid, err))
@@ -80,7 +83,11 @@ func auditOrders(next http.Handler, s AuditSource) http.Handler {
 		_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // not supported only in tests
 		answer := &auditedWriter{ResponseWriter: w, status: http.StatusOK}
 		next.ServeHTTP(answer, r)
-		name, isOrder := orderNames[strings.Replace(r.Pattern, "/"+Version, "", 1)]
+		route := strings.Replace(r.Pattern, "/"+Version, "", 1)
+		name, isOrder := orderNames[route]
+		if route == "POST /vms/{vm}/history" && o.From != "" { // all that is changed from afar is recorded, here without the values
+			name, isOrder, body = "import", true, nil
+		}
 		if !isOrder {
 			return
 		}
@@ -152,8 +159,12 @@ func withSender(ctx context.Context, conn net.Conn) context.Context {
 const noLogin = "4294967295"
 
 // identifySender fills in who sent the order.
-func (o *Order) identifySender(ctx context.Context) {
-	cred, ok := ctx.Value(senderKey{}).(*unix.Ucred)
+func (o *Order) identifySender(r *http.Request) {
+	if operator, ok := findOperator(r.Context()); ok {
+		o.User, o.From = operator.Name, r.RemoteAddr
+		return
+	}
+	cred, ok := r.Context().Value(senderKey{}).(*unix.Ucred)
 	if !ok {
 		o.User = "unknown"
 		return

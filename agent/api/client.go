@@ -22,13 +22,16 @@ const maxAnswerBytes = 32 << 20
 // ErrNoAgent means that no agent answers on the socket.
 var ErrNoAgent = errors.New("no agent answers")
 
-// Client talks to the agent of this host. Its methods return errors that wrap
+// Client talks to an agent. Its methods return errors that wrap
 // ErrNoAgent, ErrNotFound, ErrConflict or ErrInvalid where these apply. Make it with
-// NewClient.
+// NewClient, or with NewOperatorClient.
 type Client struct {
 	path   string
 	prefix string // of all paths; see On
 	http   *http.Client
+	// Only a client on another machine has these.
+	operator Operator
+	dial     DialHost
 }
 
 // NewClient returns a client of the agent at the given unix socket. It does not connect
@@ -48,7 +51,12 @@ func NewClient(path string) *Client {
 }
 
 // MayOrder reports whether this user may give the agent orders.
-func (c *Client) MayOrder() bool { return unix.Access(c.path, unix.W_OK) == nil }
+func (c *Client) MayOrder() bool {
+	if c.IsRemote() {
+		return !c.operator.ReadOnly
+	}
+	return unix.Access(c.path, unix.W_OK) == nil
+}
 
 func get[T any](ctx context.Context, c *Client, path string, q url.Values) (T, error) {
 	var out T
@@ -117,7 +125,10 @@ func (c *Client) send(ctx context.Context, method, path string, q url.Values, bo
 	if err == nil {
 		return resp, nil
 	}
+	var failed *url.Error
 	switch {
+	case c.IsRemote() && errors.As(err, &failed):
+		return nil, fmt.Errorf("%w: %w", ErrNoAgent, failed.Err)
 	case errors.Is(err, syscall.EACCES):
 		return nil, fmt.Errorf("%w on %s: permission denied; join the socket's group or use sudo", ErrNoAgent, c.path)
 	case errors.Is(err, syscall.ENOENT), errors.Is(err, syscall.ECONNREFUSED):

@@ -13,8 +13,9 @@
 // asked of other hosts (GET /v1/cluster, GET /v1/hosts) wait for these. Reader answers what
 // other hosts ask.
 //
-// Whoever can open the socket may move VMs. It has mode 0660 and belongs to one group,
-// and there is no listener on a network address.
+// Whoever can open the socket may move VMs. It has mode 0660 and belongs to one group.
+// The package has no listener on a network address: the agent passes the requests of operators
+// on other machines to Server.ServeOperator, once the mesh has verified their certificates.
 //
 // Server.Serve owns the listener and its connections. Shutdown ends them all, event
 // streams too, and waits.

@@ -159,6 +159,9 @@ func addMigrationRoutes(mux *http.ServeMux, s MigrationSource) {
 		if err != nil {
 			return nil, err
 		}
+		if operator, ok := findOperator(r.Context()); ok {
+			req.By = operator.Name
+		}
 		vm := r.PathValue("vm")
 		return OverrideReply{VM: vm, Action: req.Action}, s.Override(r.Context(), vm, req)
 	})

@@ -10,7 +10,9 @@ info:
     further fields in this version: ignore those that you do not know. Every answer that is
     not 2xx is a problem (RFC 9457); wrong methods have status 405, and requests of more than
     64 KiB 413. The socket headroom-ro.sock beside it is for everybody: it only shows, and
-    answers orders with 403.
+    answers orders with 403. Operators on other machines reach the same paths over TLS at the port
+    of the agents' requests (7947), with a certificate of `headroom cert operator`. There
+    /v1/incoming and /v1/farewell have status 403, as have all orders of a read-only operator.
   license: {name: Apache-2.0}
 servers:
   - url: http://headroom
@@ -1016,7 +1018,8 @@ components:
         order: {type: string, description: 'migrate, drain, undrain, pause, resume, approve, reject or override'}
         target: {type: string, description: VM or decision}
         details: {type: object, description: what was given with the order}
-        user: {type: string, description: 'owner of the process that gave the order, as the kernel says'}
+        from: {type: string, description: address of an operator on another machine}
+        user: {type: string, description: 'owner of the process that gave the order, as the kernel says, or the name in the certificate of that operator'}
         login_user: {type: string, description: 'who had logged in, for instance before sudo'}
         program: {type: string}
         pid: {type: integer}

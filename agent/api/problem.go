@@ -19,9 +19,10 @@ const problemType = "application/problem+json"
 
 // Errors of the server itself.
 var (
-	errMethod   = errors.New("wrong method")
-	errBusy     = errors.New("too many requests at the same time")
-	errOnlyLook = errors.New("you may only look")
+	errMethod    = errors.New("wrong method")
+	errBusy      = errors.New("too many requests at the same time")
+	errOnlyLook  = errors.New("you may only look")
+	errOnlyLocal = errors.New("possible only on the host itself")
 )
 
 func newProblem(err error) Problem {
@@ -32,7 +33,7 @@ func newProblem(err error) Problem {
 		status = http.StatusRequestEntityTooLarge
 	case errors.Is(err, errMethod):
 		status = http.StatusMethodNotAllowed
-	case errors.Is(err, errOnlyLook):
+	case errors.Is(err, errOnlyLook), errors.Is(err, errOnlyLocal):
 		status = http.StatusForbidden
 	case errors.Is(err, errBusy):
 		status = http.StatusServiceUnavailable

@@ -17,12 +17,14 @@ func handle(mux *http.ServeMux, route string, fn func(*http.Request) (any, error
 }
 
 func handleWithStatus(mux *http.ServeMux, route string, status int, fn func(*http.Request) (any, error)) {
-	method, path, _ := strings.Cut(route, " ")
-	mux.HandleFunc(method+" /"+Version+path, func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc(withVersion(route), func(w http.ResponseWriter, r *http.Request) {
 		v, err := fn(r)
 		writeReply(w, status, v, err)
 	})
 }
+
+// withVersion makes "GET /v1/path" of "GET /path".
+func withVersion(route string) string { return strings.Replace(route, " /", " /"+Version+"/", 1) }
 
 // emptyIfNil replaces a nil list by an empty one, so that JSON has [] and not null.
 func emptyIfNil[T any](items []T) []T {
