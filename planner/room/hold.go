@@ -177,12 +177,20 @@ func (o *Hold) WhyRefused(h planner.Host, others []Hold, p planner.Policy, now t
 	if !there.hasMemoryFor(&n) {
 		return there.describeMemory(&n)
 	}
-	taken := max(there.load.Demand.At(risk.CPU, risk.Present), there.load.Demand.At(risk.CPU, risk.Near))
 	if o.Kind == ForHost {
-		taken = o.mostHeldMeanwhile(others)
+		return whyTooFewCores(o.Cores, there.load.Limits[risk.CPU]-o.mostHeldMeanwhile(others))
 	}
-	if free := there.load.Limits[risk.CPU] - taken; o.Cores > free {
-		return fmt.Sprintf("needs %.2f cores, %.2f are left", o.Cores, max(0, free))
+	return there.whyNoCoresForSlot(o.Cores)
+}
+
+// whyNoCoresForSlot says why the host cannot promise so many of its own cores now; empty: it can.
+func (h *host) whyNoCoresForSlot(cores float64) string {
+	return whyTooFewCores(cores, (h.load.Limits[risk.CPU]-soonDemand(&h.load.Demand, risk.CPU))/h.scale)
+}
+
+func whyTooFewCores(needed, free float64) string {
+	if needed > free {
+		return fmt.Sprintf("needs %.2f cores, %.2f are left", needed, max(0, free))
 	}
 	return ""
 }

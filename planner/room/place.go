@@ -166,6 +166,9 @@ func describeChoice(o *option, n *planner.Need, mean *risk.Demand) Choice {
 	} else if after.peak > 1 {
 		out.Reason += fmt.Sprintf("; it will be short at that peak, for less than %.0f %% of the time", 100*shortShare)
 	}
+	if why := o.whyNoCoresForSlot(out.Cores); why != "" {
+		out.Reason += "; it would hold no slot for the VM, which " + why
+	}
 	if o.Absence != nil {
 		out.Reason += "; it is to be drained"
 	}

@@ -94,12 +94,14 @@ func TestExamplesOfTheGuide(t *testing.T) {
 	lines := regexp.MustCompile(`host=\$\(headroom place db3.*\n.*virt-install.*`).FindString(guide)
 	tasks := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(guide)[1]
 	first := c.Nodes[0]
+	// Without an example a new VM counts as busy, and no host of the lab has a whole core to promise.
+	createVMs(t, c, 0, lab.VMOptions{Name: "example", Demand: "constant:0.03"})
 	writeDefinition(t, c, "db3", "")
 	playbook := filepath.Join(first.Dir(), "place.yml")
 	if err := os.WriteFile(playbook, []byte("- hosts: h0\n  gather_facts: false\n  tasks:\n  "+strings.ReplaceAll(tasks, "\n", "\n  ")), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	awaitAnswer(t, first, "place --vcpus 1 --memory 64M --all-hosts", "Start")
+	awaitAnswer(t, first, "place --vcpus 1 --memory 64M --all-hosts", "Start", "taken from 1 of")
 	for name, newCommand := range map[string]func() *exec.Cmd{
 		"virt-install": func() *exec.Cmd { return first.Host.Command(t.Context(), "sh", "-c", lines) },
 		"Ansible": func() *exec.Cmd {
@@ -141,8 +143,8 @@ func shutOffAndRepeat(t *testing.T, c *cluster.Cluster, owner *cluster.Node, exa
 		t.Fatal(err)
 	}
 	waitFor(t, time.Minute, "the agent knows that the VM is gone", func() bool {
-		d, err := owner.Client.Drain(t.Context())
-		return err == nil && d.VMs == 0 && d.Others == nil
+		out, err := owner.Headroom(t.Context(), "drain", "--dry-run")
+		return err == nil && !strings.Contains(out, "db3")
 	})
 }
 

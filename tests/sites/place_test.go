@@ -2,6 +2,7 @@ package sites
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"headroom/agent/api"
@@ -88,6 +89,21 @@ func TestZoneOfASilentHostIsAvoided(t *testing.T) {
 		}
 		if hv[0].Drain(api.DrainRequest{Force: true}); s.Where("etcd1") != "c1" {
 			s.T.Errorf("a forced drain has given up a rule without need: %s", s.DescribeLayout())
+		}
+	})
+}
+
+// TestPlaceSaysThatNoSlotIsHeld has a host that may start a VM and cannot promise it the cores.
+func TestPlaceSaysThatNoSlotIsHeld(t *testing.T) {
+	runHosts(t, "advise", []HostSpec{newHost("hv1", newVM("a", 4, 7), newVM("b", 4, 7))}, func(s *Site, hv []*Host) {
+		r := api.PlaceRequest{Name: "new", VCPUs: 8, MemoryMiB: 4 * gib}
+		const why = "needs 7.00 cores, 2.00 are left"
+		if reason := Ask[api.Placements](hv[0], "POST /place", r).VMs[0].Best.Reason; !strings.Contains(reason, "no slot for the VM, which "+why) {
+			s.T.Errorf("place says %q", reason)
+		}
+		r.ReserveS = 900
+		if _, err := Try[api.Placements](hv[0], "POST /place", r); err == nil || !strings.Contains(err.Error(), why) {
+			s.T.Errorf("with --reserve it says %v", err)
 		}
 	})
 }
