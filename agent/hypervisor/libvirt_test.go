@@ -1,6 +1,7 @@
 package hypervisor_test
 
 import (
+	"crypto/rand"
 	"errors"
 	"path/filepath"
 	"strings"
@@ -116,8 +117,25 @@ func TestResumeOfRunningDomain(t *testing.T) {
 	}
 }
 
+// skipEarlierEvents reads the events that other tests have caused. libvirt delivers events in order, but at any later
+// time, and so also to a connection that was opened afterwards.
+func skipEarlierEvents(t *testing.T, d *hypervisor.Libvirt) {
+	t.Helper()
+	last := "last-" + rand.Text()
+	startTestVM(t, last, "")
+	await(t, "the start of "+last, 5*time.Second, func() bool {
+		for len(d.Events()) > 0 {
+			if ev := <-d.Events(); ev.Name == last && ev.Kind == hypervisor.EventStarted {
+				return true
+			}
+		}
+		return false
+	})
+}
+
 func TestDestroyEndsAndUndefinesAndTellsSo(t *testing.T) {
 	d, dom := testDriver(t)
+	skipEarlierEvents(t, d)
 	if err := d.Destroy(t.Context(), dom.ID); err != nil {
 		t.Fatal(err)
 	}
