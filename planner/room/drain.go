@@ -47,6 +47,8 @@ type DrainPlan struct {
 
 	fill float64                         // see Cluster.findFill; a later plan keeps it, although the host gets emptier
 	to   map[planner.VMID]planner.HostID // also for the VMs of earlier drains
+	// separates says that this plan, or one that it keeps to, has announced that VMs with affinity are separated.
+	separates bool
 }
 
 // CountStaying returns how many VMs have no place.
@@ -119,7 +121,7 @@ func (c *Cluster) beginDrain(r DrainRequest, a *answers) *drain {
 		d.own = append(d.own, u)
 	}
 	if r.Earlier != nil {
-		d.plan.fill = max(d.plan.fill, r.Earlier.fill)
+		d.plan.fill, d.plan.separates = max(d.plan.fill, r.Earlier.fill), r.Earlier.separates
 		for _, u := range slices.Concat(d.own, d.prior, d.later) {
 			u.planned = r.Earlier.to[u.needs[0].VM]
 		}
@@ -146,12 +148,15 @@ type concession struct {
 }
 
 // packWithConcessions gives up as little as lets most VMs leave. An ordinary drain gives up affinity alone, because it is
-// repaired afterwards and endangers nothing.
+// repaired afterwards and endangers nothing; and not even that once it has shown a plan that keeps all VMs together.
 func (d *drain) packWithConcessions() (best *packing) {
-	steps := []concession{{}, {separates: true}}
-	if d.Forced {
-		steps = []concession{{}, {fillsUp: true}, {fillsUp: true, separates: true}, {fillsUp: true, shares: true},
-			{fillsUp: true, separates: true, shares: true}}
+	steps := []concession{{}}
+	switch {
+	case d.Forced:
+		steps = append(steps, concession{fillsUp: true}, concession{fillsUp: true, separates: true},
+			concession{fillsUp: true, shares: true}, concession{fillsUp: true, separates: true, shares: true})
+	case d.Earlier == nil || d.Earlier.separates:
+		steps = append(steps, concession{separates: true})
 	}
 	fewest := 0
 	for _, step := range steps {
@@ -222,15 +227,17 @@ func (d *drain) finishPlan(p *packing) DrainPlan {
 	}
 	for i := range plan.Moves {
 		if m := &plan.Moves[i]; m.To != "" {
-			m.Note = d.describeConcessions(p, m)
+			var separates bool
+			m.Note, separates = d.describeConcessions(p, m)
+			plan.separates = plan.separates || separates
 		}
 	}
 	plan.Now, plan.Best = p.findWindows(d.BeginsIn, d.Lasts)
 	return plan
 }
 
-// describeConcessions says what is given up for a move.
-func (d *drain) describeConcessions(p *packing, m *Move) string {
+// describeConcessions says what is given up for a move, and whether affinity is.
+func (d *drain) describeConcessions(p *packing, m *Move) (text string, separates bool) {
 	u := d.own[slices.IndexFunc(d.own, func(u *unit) bool { return u.needs[0].VM == m.VM })]
 	to := p.hosts[slices.IndexFunc(p.hosts, func(h *host) bool { return h.ID == m.To })]
 	var notes []string
@@ -241,7 +248,7 @@ func (d *drain) describeConcessions(p *packing, m *Move) string {
 	for _, other := range others {
 		isThere := slices.ContainsFunc(to.residents, func(n *planner.Need) bool { return n.VM == other.VM })
 		if other.VM != m.VM && u.staysWith(other) && !isThere {
-			notes = append(notes, "it is separated from "+other.Name+", against their affinity")
+			notes, separates = append(notes, "it is separated from "+other.Name+", against their affinity"), true
 		}
 	}
 	if why := p.findRival(u.needs[0], d.source, to); why != "" {
@@ -250,5 +257,5 @@ func (d *drain) describeConcessions(p *packing, m *Move) string {
 	if to.Absence != nil {
 		notes = append(notes, to.Name+" is to be drained too, at another time")
 	}
-	return strings.Join(notes, "; ")
+	return strings.Join(notes, "; "), separates
 }

@@ -310,3 +310,25 @@ func TestSmallVMTakesNoPlannedRoom(t *testing.T) {
 		})
 	}
 }
+
+// TestDrainKeepsThePairOfItsDryRun takes the room of a pair after the dry run. The operator was not told of a separation.
+func TestDrainKeepsThePairOfItsDryRun(t *testing.T) {
+	hosts := []HostSpec{newHost("hv1", newVM("app", 16, 0.5).with("db"), newVM("db", 16, 0.5)),
+		newHost("hv2", newVM("mail", 24, 0.5)), newHost("hv3", newVM("wiki", 40, 0.5))}
+	runHosts(t, "advise", hosts, func(s *Site, hv []*Host) {
+		if p := hv[0].AskDryRun(""); !p.Fits || p.Moves[0].Note != "" {
+			s.T.Fatalf("the dry run says %s", formatJSON(p.Moves))
+		}
+		hv[1].AddVM(newVM("new", 16, 0.5))
+		s.WarmUp()
+		if d := hv[0].Drain(api.DrainRequest{}); len(s.ListMigrations()) > 0 || !strings.Contains(d.Note, "app") {
+			s.T.Fatalf("the drain says %q, and leaves %s", d.Note, s.DescribeLayout())
+		}
+		if p := hv[0].AskDryRun(""); p.Fits || p.MoreWithForce != 2 {
+			s.T.Errorf("then the dry run says %s", formatJSON(p))
+		}
+		if d := hv[0].Drain(api.DrainRequest{Force: true}); !d.Done() {
+			s.T.Errorf("the forced drain says %q", d.Note)
+		}
+	})
+}
