@@ -187,7 +187,7 @@ func (j *judge) playRound() {
 	before := len(j.ListMoves())
 	for _, h := range j.Hosts {
 		j.returnAfter(func() { j.RoundVMs += j.playDrain(h) }, h)
-		time.Sleep(15 * time.Second)
+		j.awaitCalm()
 	}
 	j.RoundMoves += len(j.ListMoves()) - before
 }

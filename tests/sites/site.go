@@ -61,7 +61,7 @@ type Host struct {
 }
 
 // Run calls fn with an empty site, in virtual time. The agents have the default settings, but for the mode,
-// no reserves, a short warm-up, and one sample in five seconds.
+// no reserves, a short warm-up, one sample in five seconds and one forecast in thirty.
 func Run(t *testing.T, mode string, fn func(*Site)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &Site{T: t, World: simulated.NewWorld(), Config: config.Default(), vms: map[string]VMSpec{}}
@@ -69,6 +69,7 @@ func Run(t *testing.T, mode string, fn func(*Site)) {
 		c := &s.Config
 		c.Agent.Mode, c.Libvirt.URI, c.Libvirt.MigrateURI = mode, "sim", "sim://{host}"
 		c.Sampling.Interval, c.Forecast.Warmup, c.Forecast.BootTime = config.DurationOf(5*time.Second), 12, config.DurationOf(0)
+		c.Forecast.Step, c.Forecast.Horizon = config.DurationOf(30*time.Second), 4 // as far ahead as by default
 		c.Planner.ReserveMemoryMiB, c.Planner.ReserveCores, c.Planner.Bandwidth = 0, 0, linkSpeed
 		defer func() {
 			for _, h := range s.Hosts {

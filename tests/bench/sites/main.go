@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"sync/atomic"
 	"testing"
 
 	"golang.org/x/sync/errgroup"
@@ -62,10 +63,14 @@ func runBenchmark() {
 func playEach(ctx context.Context, n int, play func(t *testing.T, i int)) error {
 	playAll := func(t *testing.T) {
 		var calls errgroup.Group
+		var played atomic.Int64
 		calls.SetLimit(runtime.GOMAXPROCS(0))
 		for i := 0; i < n && ctx.Err() == nil; i++ {
 			calls.Go(func() error {
 				t.Run(fmt.Sprint(i), func(t *testing.T) { play(t, i) })
+				if done := played.Add(1); done%25 == 0 {
+					fmt.Fprintf(os.Stderr, "%d of %d sites are played\n", done, n)
+				}
 				return nil
 			})
 		}
