@@ -97,6 +97,7 @@ func (l *loop) buildHost(list []vms.VM) planner.Host {
 	}
 	h.Missing = l.missingData()
 	h.Complete = len(h.Missing) == 0
+	h.VMs = slices.Grow(h.VMs, len(list))
 	for i := range list {
 		dom := &list[i].Domain
 		h.VMs = append(h.VMs, a.newPlannerVM(&list[i]))
