@@ -332,3 +332,21 @@ func TestDrainKeepsThePairOfItsDryRun(t *testing.T) {
 		}
 	})
 }
+
+// TestReturnWaitsForTheRoomOfAnotherDrain asks for a VM just when a drain has ended for which its home holds room.
+func TestReturnWaitsForTheRoomOfAnotherDrain(t *testing.T) {
+	runHosts(t, "auto", []HostSpec{newHost("hv1", newVM("a", 40, 1).on("hv1", "hv2")), newHost("hv2", newVM("b", 40, 1)), newHost("hv3")}, func(s *Site, hv []*Host) {
+		hv[1].Drain(api.DrainRequest{})
+		Ask[api.Drain](hv[1], "DELETE /drain", nil)
+		s.World.Fail("a", simulated.FailCopy) // so that it waits, and keeps its room
+		Ask[api.Drain](hv[0], "PUT /drain", api.DrainRequest{})
+		time.Sleep(2*time.Minute + time.Second/2)
+		if held := Ask[api.Reservations](hv[1], "GET /reservations", nil).Items; len(held) != 1 {
+			s.T.Fatalf("the reservations are %s", formatJSON(held))
+		}
+		Ask[api.Drain](hv[0], "DELETE /drain", nil)
+		if r := hv[1].BringBack(); s.Where("b") != "hv2" {
+			s.T.Errorf("the return says %s", formatJSON(r))
+		}
+	})
+}

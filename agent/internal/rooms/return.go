@@ -189,6 +189,7 @@ func (s *Service) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWay
 	case len(h.Missing) > 0:
 		return returnAnswer{State: api.ReturnWaits, Reason: "missing data: " + h.Missing[0]}
 	}
+	expected := s.expected.listHolds("") // before the question, since they may end just after it
 	from, err := s.findPeer(vm.Host)
 	var a returnAnswer
 	if err == nil {
@@ -205,6 +206,9 @@ func (s *Service) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWay
 		a.State = api.ReturnStays
 	}
 	if a.Reason = cutText(a.Reason, maxProblem); a.State == api.ReturnStays && a.LacksRoom {
+		if len(expected) > 0 { // that drain may be over, or its VMs come and can then be sent on
+			a.State, a.Reason = api.ReturnWaits, a.Reason+"; this host holds room for the drain of "+s.opts.Cluster.HostName(expected[0].By)
+		}
 		return s.makeRoom(ctx, id, from, a)
 	}
 	return a
