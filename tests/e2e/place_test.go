@@ -144,7 +144,7 @@ func shutOffAndRepeat(t *testing.T, c *cluster.Cluster, owner *cluster.Node, exa
 	}
 	waitFor(t, time.Minute, "the agent knows that the VM is gone", func() bool {
 		out, err := owner.Headroom(t.Context(), "drain", "--dry-run")
-		return err == nil && !strings.Contains(out, "db3")
+		return err == nil && !strings.Contains(out, "db3 is shut off") // the slot of the second run may still be held
 	})
 }
 
