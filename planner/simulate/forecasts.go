@@ -10,10 +10,13 @@ import (
 	"headroom/predict"
 )
 
-// samplesAhead is how many samples of a VM are forecast in one go. Its recorded demand does not
-// depend on where it runs, so this changes no result, but the models are too many for the
-// cache and are loaded only once. Agents see each forecast only after its sample.
+// samplesAhead is how many samples of a VM are forecast in one go, and how many steps a run plays in
+// one. Recorded demand does not depend on where a VM runs, so this changes no result, but models and
+// runs are too many for the cache and are loaded only once. Agents see each forecast only after its sample.
 const samplesAhead = 8
+
+// keptForecasts has room for the steps that the runs play, and for those that are forecast meanwhile.
+const keptForecasts = 2 * samplesAhead
 
 // demandKinds is the number of kinds of demand: CPU and the kinds of traffic.
 const demandKinds = 1 + trafficKinds
@@ -23,10 +26,9 @@ const demandKinds = 1 + trafficKinds
 // With samples of minutes they learn the recorded demand, and runs of the same VMs share them. With
 // samples of seconds each run has its own, which learn what its agents measure.
 type forecasters struct {
-	st      *simulation            // any of these runs
-	models  [][]demandModel        // of each VM, by kind of demand
-	made    [][samplesAhead]vmSeen // of each VM
-	samples int
+	st     *simulation             // any of these runs
+	models [][]demandModel         // of each VM, by kind of demand
+	made   [][keptForecasts]vmSeen // of each VM, as a ring by the step
 }
 
 // demandModel is what an agent keeps of one kind of demand of a VM.
@@ -76,7 +78,7 @@ func newForecasters(st *simulation, without Parts) (*forecasters, error) {
 	if st.traffic { // else no host has a limit
 		kinds = demandKinds
 	}
-	o := &forecasters{st: st, made: make([][samplesAhead]vmSeen, len(st.vms)), models: make([][]demandModel, len(st.vms))}
+	o := &forecasters{st: st, made: make([][keptForecasts]vmSeen, len(st.vms)), models: make([][]demandModel, len(st.vms))}
 	for v := range o.models {
 		past := [demandKinds]*Past{st.vms[v].Past}
 		for kind := range kinds {
@@ -116,25 +118,21 @@ func newDemandModel(s *Setup, past *Past, without Parts) (m demandModel, err err
 	return m, nil
 }
 
-// observeRecorded takes the recorded sample of the step that begins at t. each calls its argument
-// for every VM.
-func (o *forecasters) observeRecorded(t float64, each func(n int, do func(v int))) {
-	if s := o.st.setup; o.samples%samplesAhead == 0 {
-		each(len(o.models), func(v int) {
-			g := &o.st.vms[v]
-			for k := range samplesAhead {
-				if t := t + float64(k)*s.Step; int(t/s.Step) < s.Steps {
-					o.observeVM(v, t, o.st.cpuShareAt(g, t)*g.MIPS/s.CoreMIPS, false)
-					o.made[v][k] = o.forecastVM(v, t)
-				}
-			}
-		})
+// observeRecorded takes samplesAhead recorded samples of VM v, from the step that begins at first. It
+// may run beside the steps before these.
+func (o *forecasters) observeRecorded(v int, first float64) {
+	s, g := o.st.setup, &o.st.vms[v]
+	for k := range samplesAhead {
+		t := first + float64(k)*s.Step
+		if step := int(t / s.Step); step < s.Steps {
+			o.observeVM(v, t, o.st.cpuShareAt(g, t)*g.MIPS/s.CoreMIPS, false)
+			o.made[v][step%keptForecasts] = o.forecastVM(v, t)
+		}
 	}
-	o.samples++
 }
 
-// latestOf returns what is known of VM v after the last recorded sample.
-func (o *forecasters) latestOf(v int) vmSeen { return o.made[v][(o.samples-1)%samplesAhead] }
+// knownAfter returns what is known of VM v after the recorded sample of the step that is being played.
+func (o *forecasters) knownAfter(step, v int) vmSeen { return o.made[v][step%keptForecasts] }
 
 // observeVM takes the sample of VM v at time t. While the VM is off, it is unknown. While it is
 // disturbed by a move, the forecast of the next minutes learns nothing.

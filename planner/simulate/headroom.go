@@ -166,7 +166,7 @@ func (a *headroomPolicy) knownOf(st *simulation, v int) vmSeen {
 	if st.setup.hasShortSteps() {
 		return a.forecasters.forecastVM(v, st.now)
 	}
-	seen := a.forecasters.latestOf(v)
+	seen := a.forecasters.knownAfter(st.tick, v)
 	if m := &a.meters[v]; m.heldBack {
 		seen[0].observed.Now.Demand = m.estimate
 	}

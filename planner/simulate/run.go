@@ -3,6 +3,7 @@ package simulate
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -101,7 +102,7 @@ func RunPlacements(s Setup, starts [][]int, o Options) ([]Result, error) {
 		cases[i].Setup.Start = start
 		cases[i].Options.Seed += uint64(i)
 	}
-	return runCases(cases, o.ForEach, runSerially)
+	return runCases(cases, o.ForEach, max(1, len(cases))) // they share the functions in o
 }
 
 // Case is one run of RunTogether.
@@ -114,12 +115,13 @@ type Case struct {
 // and options. The demand is forecast once for all. forEach is as Options.ForEach, and also runs
 // the cases beside each other.
 func RunTogether(cases []Case, forEach func(n int, do func(i int))) ([]Result, error) {
-	return runCases(cases, forEach, forEach)
+	return runCases(cases, forEach, 1)
 }
 
-func runCases(cases []Case, eachVM, eachRun func(n int, do func(i int))) ([]Result, error) {
-	if eachVM == nil {
-		eachVM, eachRun = runSerially, runSerially
+// runCases plays the cases in groups of a size. The runs of a group never play at the same time.
+func runCases(cases []Case, forEach func(n int, do func(i int)), groupSize int) ([]Result, error) {
+	if forEach == nil {
+		forEach = runSerially
 	}
 	runs := make([]*run, len(cases))
 	for i, c := range cases {
@@ -138,11 +140,7 @@ func runCases(cases []Case, eachVM, eachRun func(n int, do func(i int))) ([]Resu
 	if err != nil || len(runs) == 0 {
 		return nil, err
 	}
-	playSteps(runs, func(t float64) {
-		for _, f := range shared {
-			f.observeRecorded(t, eachVM)
-		}
-	}, eachRun)
+	playSteps(slices.Collect(slices.Chunk(runs, groupSize)), slices.Collect(maps.Values(shared)), forEach)
 	out := make([]Result, len(runs))
 	for i, r := range runs {
 		out[i] = r.buildResult(r.Options)
@@ -209,20 +207,39 @@ func runSerially(n int, do func(i int)) {
 // substeps is how often demand is updated within a long step.
 const substeps = 5
 
-// playSteps plays all steps, from one step after the start to the end of the trace. The runs
-// take turns, because they share the forecasts of each step.
-func playSteps(runs []*run, observe func(t float64), eachRun func(n int, do func(i int))) {
-	s := runs[0].setup
-	first, end := 0.0, s.Step*float64(s.Steps)
+// playSteps plays all steps, from one step after the start to the end of the trace. While the groups of runs
+// play samplesAhead steps, the next ones are forecast. The forecasts are many short jobs and come last, so
+// they fill the cores that the few long runs leave.
+func playSteps(groups [][]*run, shared []*forecasters, forEach func(n int, do func(i int))) {
+	s := groups[0][0].setup
+	next, end := s.Step, s.Step*float64(s.Steps)
 	if s.CloudSimClock {
-		first = 0.1
+		next += 0.1
 	}
-	for t := first + s.Step; t < end; t += s.Step {
-		observe(t)
-		eachRun(len(runs), func(i int) { runs[i].playNextStep(t, end) })
+	var due []float64 // the beginnings of the steps that are forecast, and not played yet
+	for next < end || len(due) > 0 {
+		forEach(len(groups)+len(shared)*len(s.VMs), func(job int) {
+			if job < len(groups) {
+				playGroup(groups[job], due, end)
+			} else if job -= len(groups); next < end {
+				shared[job/len(s.VMs)].observeRecorded(job%len(s.VMs), next)
+			}
+		})
+		for due = due[:0]; len(due) < samplesAhead && next < end; next += s.Step {
+			due = append(due, next)
+		}
 	}
-	for _, r := range runs {
+	for _, r := range slices.Concat(groups...) {
 		r.endMigrations(math.Nextafter(end, 0), r.policy)
+	}
+}
+
+// playGroup plays the steps that begin at some times, each in all runs before the next.
+func playGroup(runs []*run, times []float64, end float64) {
+	for _, t := range times {
+		for _, r := range runs {
+			r.playNextStep(t, end)
+		}
 	}
 }
 
