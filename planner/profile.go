@@ -22,6 +22,8 @@ type Observed struct {
 	// last, and it is 0 where the VM was off. The planner reads the last PastSteps of them.
 	Past      []float32
 	PastUntil time.Time
+
+	summary *summary // may be nil
 }
 
 // PastSteps is the number of values of Observed.Past that count: one week.
@@ -46,7 +48,7 @@ func (vm *VM) scenarios(now time.Time) (d risk.Demand) {
 		if f := demandOf(far[r]); far[r].Ready {
 			day = &f
 		}
-		d[r].Ahead = scenariosAhead(seen.Now, near, day)
+		d[r].Ahead = seen.scenariosAhead(near, day)
 		if rise := vm.forecastOf(risk.Resource(r)).Rise; rise > 0 && seen.Now.Known && !seen.Now.Burst {
 			d[r].Ahead[risk.Near] = max(d[r].Ahead[risk.Near], toScenario(min(seen.Now.Demand+rise, near.Peak[levels-1])))
 		}
@@ -57,8 +59,8 @@ func (vm *VM) scenarios(now time.Time) (d risk.Demand) {
 
 // scenariosAhead returns risk.Series.Ahead. Without a far forecast the present goes on. Of the near
 // forecast the median counts, because its spread is wide for minutes after any spike.
-func scenariosAhead(now predict.Present, near, far *Demand) []float32 {
-	first, last := &near.Peak, &near.Peak
+func (o *Observed) scenariosAhead(near, far *Demand) []float32 {
+	now, first, last := o.Now, &near.Peak, &near.Peak
 	if n := len(near.Steps); n > 0 {
 		first, last = &near.Steps[0], &near.Steps[n-1]
 	}
@@ -67,17 +69,16 @@ func scenariosAhead(now predict.Present, near, far *Demand) []float32 {
 		present = now.Demand
 	}
 	out := make([]float32, risk.AheadSteps)
-	for i := range out {
-		out[i] = toScenario(present)
+	asPresent := out
+	if far != nil && far.Step > 0 && len(far.Steps) > 0 {
+		asPresent = out[:risk.FirstFar]
+		o.fillFarScenarios(out[risk.FirstFar:], far.Step, far.Steps)
+	}
+	for i, v := 0, toScenario(present); i < len(asPresent); i++ {
+		asPresent[i] = v
 	}
 	if !now.Burst { // else the forecast takes the burst for a new level
 		out[risk.Near] = toScenario(last[0])
-	}
-	if far != nil && far.Step > 0 && len(far.Steps) > 0 {
-		for i := range risk.FarSteps {
-			step := min(int(time.Duration(i)*predict.NextDayStep/far.Step), len(far.Steps)-1)
-			out[risk.FirstFar+i] = toScenario(far.Steps[step].Mean())
-		}
 	}
 	return out
 }
@@ -154,7 +155,7 @@ func scenariosOf(now time.Time, p *Profile, near [risk.Resources]*Demand, far *F
 	}
 	for r, day := range far.demands() {
 		if near[r] != nil {
-			d[r].Ahead = scenariosAhead(predict.Present{}, near[r], day)
+			d[r].Ahead = new(Observed).scenariosAhead(near[r], day)
 			d[r].Past = slices.Repeat(d[r].Ahead[:1], risk.PastSteps)
 		}
 	}

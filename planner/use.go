@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"gonum.org/v1/gonum/blas/gonum"
-
 	"headroom/planner/internal/risk"
 )
 
@@ -69,13 +67,13 @@ func (c Capacity) plus(o Capacity) Capacity {
 
 // usualUse is what the VM adds to HostUse.
 func (vm *VM) usualUse() Capacity {
-	return Capacity{CPU: usualCores(vm.Observed.CPU.Past), Memory: ordinaryMemory(vm.Memory, vm.HugePageKiB)}
+	return Capacity{CPU: Cores(vm.Observed.CPU.usualDemand()), Memory: ordinaryMemory(vm.Memory, vm.HugePageKiB)}
 }
 
 func (n *Need) usualUse() Capacity {
 	use := Capacity{Memory: ordinaryMemory(n.Memory, n.HugePageKiB)}
 	if n.Profile != nil {
-		use.CPU = usualCores(n.Profile.demand[risk.CPU].Past)
+		use.CPU = Cores((&Observed{Past: n.Profile.demand[risk.CPU].Past}).usualDemand())
 	}
 	return use
 }
@@ -85,19 +83,6 @@ func ordinaryMemory(memory MiB, hugePageKiB int) MiB {
 		return 0
 	}
 	return memory
-}
-
-// leastPast is how many steps of its past tell what a VM usually needs: one hour.
-const leastPast = 12
-
-// usualCores is the mean of the last week. It stays the same by day and by night, so no VM follows
-// the time of day. It is 0 while too little is known.
-func usualCores(past []float32) Cores {
-	past = lastOf(past, risk.PastSteps)
-	if len(past) < leastPast {
-		return 0
-	}
-	return Cores(gonum.Implementation{}.Sasum(len(past), past, 1)) / Cores(len(past))
 }
 
 // excessGiB is the price of each GiB that a host has allocated beyond what it has, under any

@@ -126,7 +126,11 @@ func (o *forecasters) observeRecorded(v int, first float64) {
 		t := first + float64(k)*s.Step
 		if step := int(t / s.Step); step < s.Steps {
 			o.observeVM(v, t, o.st.cpuShareAt(g, t)*g.MIPS/s.CoreMIPS, false)
-			o.made[v][step%keptForecasts] = o.forecastVM(v, t)
+			made := &o.made[v][step%keptForecasts]
+			*made = o.forecastVM(v, t)
+			for kind := range o.models[v] { // once for all runs
+				made[kind].observed.Summarise(&made[kind].far)
+			}
 		}
 	}
 }

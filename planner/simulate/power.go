@@ -17,7 +17,7 @@ var (
 // order of the operations is that of CloudSim, because equal hosts differ only by
 // rounding errors, and these decide which one gets a VM.
 func (p *Power) At(u float64) float64 {
-	u = math.Min(1, math.Max(0, u))
+	u = min(1, max(0, u))
 	tenths := u * 10
 	low, high := int(math.Floor(tenths)), int(math.Ceil(tenths))
 	// math.Mod is slow, and can be 0 only near whole tenths.

@@ -15,23 +15,33 @@ type vmState struct {
 	moving  bool
 	deleted bool // deleted by CloudSim's rule
 	// requested is the present demand in MIPS.
-	requested float64
-	history   [historyLength]float64 // shares of MIPS, newest first
-	samples   int
-	// from and to are the demand at the beginning and the end of step segment, which the
-	// last update was in.
-	segment    int
-	from, to   float64
+	requested  float64
 	trafficNow [trafficKinds]float64 // MB/s
-	// trafficEnds are from and to of each kind of traffic.
-	trafficEnds [trafficKinds][2]float64
-	// shares is the history as a share of the host's capacity, per class of capacity.
-	shares     [][historyLength]float64
-	sharesKept int
+	// cpuLine and trafficLines are the demand within step segment, which the last update was in.
+	segment      int
+	cpuLine      line
+	trafficLines [trafficKinds]line
 
 	ledger   vmLedger
 	lastFrom int
 	leftAt   float64
+
+	history [historyLength]float64 // shares of MIPS, newest first
+	samples int
+	// shares is the history as a share of the host's capacity, per class of capacity.
+	shares     [][historyLength]float64
+	sharesKept int
+}
+
+// line is a demand within a step: at its beginning, and its change in each second.
+type line struct{ from, slope float64 }
+
+func (l line) after(seconds float64) float64 { return l.from + l.slope*seconds }
+
+// lineOf returns the line of a recorded demand in a step.
+func (st *simulation) lineOf(demand []float32, step int) line {
+	from, to := stepEnds(demand, step)
+	return line{from, (to - from) / st.setup.Step}
 }
 
 // hostState is the state of one host.
@@ -155,6 +165,7 @@ func recordedOrZero(u float32) float64 {
 // updateTo updates demand, allocation, energy and ledgers to time t.
 func (st *simulation) updateTo(t float64, sample bool) {
 	step := int(t / st.setup.Step)
+	within := t - float64(step)*st.setup.Step
 	for i := range st.vms {
 		g := &st.vms[i]
 		if g.deleted {
@@ -162,16 +173,16 @@ func (st *simulation) updateTo(t float64, sample bool) {
 		}
 		if g.segment != step {
 			g.segment = step
-			g.from, g.to = stepEnds(g.Demand, step)
+			g.cpuLine = st.lineOf(g.Demand, step)
 			for f := 0; st.traffic && f < trafficKinds; f++ {
-				g.trafficEnds[f][0], g.trafficEnds[f][1] = stepEnds(g.trafficSeries(f), step)
+				g.trafficLines[f] = st.lineOf(g.trafficSeries(f), step)
 			}
 		}
-		u := st.interpolate(g.from, g.to, step, t)
+		u := g.cpuLine.after(within)
 		g.requested = u * g.MIPS
 		if st.traffic {
 			for f := range trafficKinds {
-				g.trafficNow[f] = st.interpolate(g.trafficEnds[f][0], g.trafficEnds[f][1], step, t)
+				g.trafficNow[f] = g.trafficLines[f].after(within)
 			}
 		}
 		if sample && st.historyUse == readsHostHistory {
@@ -277,7 +288,7 @@ func (st *simulation) shareCapacity(i int, t float64) {
 		h.util += got
 	}
 	nonCPU := st.hostTrafficContention(h)
-	contention += math.Max(0, total-h.capacity) + nonCPU
+	contention += max(0, total-h.capacity) + nonCPU
 	h.ledger.addEntry(t, ledgerEntry{allocated: h.util, requested: requested, active: h.util > 0, contention: contention, nonCPU: nonCPU})
 }
 
@@ -343,6 +354,9 @@ func (s *sums) addVM(h *hostState, g *vmState, in bool) {
 	s.used += request
 	s.free = max(0, s.free-request)
 	s.memory += g.Memory
+	if g.sharesKept == 0 {
+		return
+	}
 	shares := &g.shares[h.class]
 	for k := range g.sharesKept {
 		s.history[k] += shares[k]

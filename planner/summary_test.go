@@ -1,0 +1,37 @@
+package planner
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+
+	"headroom/predict"
+)
+
+func TestSummaryChangesNoFigure(t *testing.T) {
+	plain := testVM("vm", 1024, demandShape{level: 0.5, spread: 0.1})
+	plain.Far.CPU = demandShape{level: 0.2, slope: 0.05, spread: 0.1}.forecast()
+	plain.Far.CPU.Step = predict.NextDayStep
+	plain.Observed.CPU = Observed{Past: slices.Repeat([]float32{0.25, 0.5, 0.75}, 9), PastUntil: epoch}
+	if got := plain.usualUse().CPU; got != 0.5 {
+		t.Errorf("the mean of the past is %v, want 0.5", got)
+	}
+	summarised := plain
+	summarised.Observed.CPU.Summarise(&summarised.Far.CPU)
+	other := demandShape{level: 0.9}.forecast().Steps
+	for name, change := range map[string]func(*VM){
+		"as it was":        func(*VM) {},
+		"a shorter past":   func(vm *VM) { vm.Observed.CPU.Past = vm.Observed.CPU.Past[:13] },
+		"no past":          func(vm *VM) { vm.Observed.CPU.Past = nil },
+		"another forecast": func(vm *VM) { vm.Far.CPU.Steps = other },
+		"longer steps":     func(vm *VM) { vm.Far.CPU.Step *= 2 },
+		"no forecast":      func(vm *VM) { vm.Far.CPU.Ready = false },
+	} {
+		a, b := plain, summarised
+		change(&a)
+		change(&b)
+		if a.usualUse() != b.usualUse() || !reflect.DeepEqual(a.scenarios(epoch), b.scenarios(epoch)) {
+			t.Errorf("%s: the summary changes the demand", name)
+		}
+	}
+}
