@@ -69,7 +69,7 @@ func TestCopyTakesAsLongAsTheLink(t *testing.T) {
 	s.link, s.end = 1, begins+5*minute
 	s.setMemory(16)
 	s.addDemand(0, during(6, window{begins, begins + day}))
-	c, err := s.play(simulate.Options{Policy: "reactive-85"})
+	c, err := s.play(s.buildSetup(), simulate.Options{Policy: "reactive-85"})
 	if err != nil || len(c.moves) != 1 {
 		t.Fatalf("%v, want one move:\n%s", err, c.describeEvents())
 	}
@@ -96,7 +96,7 @@ func TestAgentsEndOverload(t *testing.T) {
 	s.end = overloadAt + 5*minute
 	s.setMemory(4)
 	s.addOverload()
-	c, err := s.play(simulate.Options{Policy: "headroom"})
+	c, err := s.play(s.buildSetup(), simulate.Options{Policy: "headroom"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,6 +19,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"time"
 
 	"headroom/tests/bench/runner"
 )
@@ -52,7 +53,8 @@ type results struct {
 // measured is the part of the results that -resume keeps in a file.
 type measured struct {
 	figures
-	Finished  []string // names of the parts
+	Finished  []string      // names of the parts
+	Took      time.Duration // by these
 	Scenarios []scenarioResult
 	Overloads []string // how long contention lasted, by memory and link
 }
@@ -83,15 +85,17 @@ func (r *results) measureParts(ctx context.Context, run *runner.Run) (figures, e
 	if err := r.load(r.resume); err != nil {
 		return r.figures, err
 	}
+	run.Page.AddEarlierRuns(r.Took)
 	for _, p := range benchmarkParts() {
 		if slices.Contains(r.Finished, p.name) {
 			continue
 		}
 		run.MeasurePart(ctx, p.name, func() error {
+			began := time.Now()
 			if err := p.measure(r); err != nil {
 				return err
 			}
-			r.Finished = append(r.Finished, p.name)
+			r.Finished, r.Took = append(r.Finished, p.name), r.Took+time.Since(began)
 			return r.save(r.resume)
 		})
 	}

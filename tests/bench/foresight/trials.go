@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"runtime"
+	"runtime/debug"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -32,20 +33,23 @@ type played struct{ headroom, blind, spread, reactive *outcome }
 
 // playAll runs scenarios under all policies, on all processors.
 func playAll(all []scenario) ([]played, error) {
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // only here: the agent's CPU time is measured as it ships
 	for i := range all {
 		if err := learnPast(all[i].vms, all[i].begin-warmUp); err != nil {
 			return nil, err
 		}
 	}
+	relieve := simulate.Options{Policy: "headroom", Strategy: planner.StrategyRelieve}
+	blind := relieve
+	blind.Without = simulate.NearForecast | simulate.FarForecast
 	out, errs := make([]played, len(all)), make([][4]error, len(all))
 	forEach(len(all), func(i int) {
 		s, p, err := &all[i], &out[i], &errs[i]
-		relieve := simulate.Options{Policy: "headroom", Strategy: planner.StrategyRelieve}
-		p.headroom, err[0] = s.play(relieve)
-		relieve.Without = simulate.NearForecast | simulate.FarForecast
-		p.blind, err[1] = s.play(relieve)
-		p.spread, err[2] = s.play(simulate.Options{Policy: "headroom"})
-		p.reactive, err[3] = s.play(simulate.Options{Policy: "reactive-85"})
+		setup := s.buildSetup()
+		p.headroom, err[0] = s.play(setup, relieve)
+		p.blind, err[1] = s.play(setup, blind)
+		p.spread, err[2] = s.play(setup, simulate.Options{Policy: "headroom"})
+		p.reactive, err[3] = s.play(setup, simulate.Options{Policy: "reactive-85"})
 	})
 	for _, of := range errs {
 		if err := errors.Join(of[:]...); err != nil {

@@ -16,9 +16,11 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"headroom/tests/bench/runner"
 )
@@ -54,6 +56,8 @@ type results struct {
 	days      int
 	snapshots []comparison
 	costs     []cost
+	// tookEarlier and cpuEarlier are the times of the results that -resume has found.
+	tookEarlier, cpuEarlier time.Duration
 }
 
 // cost is one line of the table of costs.
@@ -63,6 +67,8 @@ type cost struct{ what, figure string }
 type options struct {
 	traces    string
 	days      int
+	folders   []string // of the traces to compare on; empty: all
+	resume    string   // file
 	snapshots []string // for the part hbal; empty: all
 }
 
@@ -70,6 +76,16 @@ func main() {
 	var o options
 	flag.StringVar(&o.traces, "traces", os.Getenv("HEADROOM_TRACES"), "folder of the unpacked traces")
 	flag.IntVar(&o.days, "days", 31, "use at most so many days of each trace; ten take a third of the time")
+	flag.StringVar(&o.resume, "resume", "", "keep the results of each trace in this `file`, and leave out the traces that it has")
+	flag.Func("folders", "compare only on these `traces`, such as GCD_VMs,20110306", func(list string) error {
+		o.folders = strings.Split(list, ",")
+		for _, folder := range o.folders {
+			if !slices.ContainsFunc(allTraces, func(t trace) bool { return t.folder == folder }) {
+				return fmt.Errorf("%q is none of the traces", folder)
+			}
+		}
+		return nil
+	})
 	flag.Func("snapshots", "with -only hbal: use only these `snapshots`, such as even/20,hot/400", func(list string) error {
 		o.snapshots = strings.Split(list, ",")
 		return nil
@@ -95,11 +111,13 @@ func (o *options) measureParts(ctx context.Context, run *runner.Run) (figures, e
 			run.MeasurePart(ctx, p.name, func() error { return p.measure(*o, &r) })
 		}
 	}
-	r.costs = append(r.costs, cost{"this benchmark", fmt.Sprintf("%.0f min", runner.CPUTime().Minutes())})
+	r.costs = append(r.costs, cost{"this benchmark", fmt.Sprintf("%.0f min", (r.cpuEarlier + runner.CPUTime()).Minutes())})
+	run.Page.AddEarlierRuns(r.tookEarlier)
+	run.LacksSections = len(o.folders) > 0
 	for _, s := range r.sections() {
 		run.Page.ShowSection(s.title, s.howToRead, s.table)
 	}
-	if run.Doc == "" || !run.IsWhole() || len(r.sets) == 0 {
+	if run.Doc == "" || !run.IsWhole() || run.LacksSections || len(r.sets) == 0 {
 		return r.figures, nil
 	}
 	return r.figures, os.WriteFile(filepath.Join(filepath.Dir(run.Doc), chartFile), []byte(drawChart(r.sets)), 0o644)

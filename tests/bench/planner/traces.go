@@ -10,6 +10,8 @@ import (
 
 	"headroom/planner"
 	"headroom/planner/simulate"
+	"headroom/tests/bench/report"
+	"headroom/tests/bench/runner"
 )
 
 // Policies are compared on several random placements: on a single one, a slight change can change the
@@ -135,8 +137,29 @@ func (b *batch) addRuns(s simulate.Setup, o simulate.Options, runs int, keep fun
 	return nil
 }
 
+// runCases plays headroom's cases together, because they share the forecasts. Each other one runs to its
+// end alone, and so stays in the processor's cache.
+func runCases(cases []simulate.Case) ([]simulate.Result, error) {
+	results, errs := make([]simulate.Result, len(cases)), make([]error, len(cases))
+	runParallel(len(cases), func(i int) {
+		if c := &cases[i]; c.Options.Policy != ours {
+			results[i], errs[i] = simulate.Run(c.Setup, c.Options)
+		}
+	})
+	own, err := simulate.RunTogether(slices.DeleteFunc(slices.Clone(cases), func(c simulate.Case) bool { return c.Options.Policy != ours }), runParallel)
+	if err = cmp.Or(err, cmp.Or(errs...)); err != nil {
+		return nil, err
+	}
+	for i := range cases {
+		if cases[i].Options.Policy == ours {
+			results[i], own = own[0], own[1:]
+		}
+	}
+	return results, nil
+}
+
 func (b *batch) runAll() error {
-	results, err := simulate.RunTogether(b.cases, runParallel)
+	results, err := runCases(b.cases)
 	if err != nil {
 		return err
 	}
@@ -214,15 +237,46 @@ func compareOnTrace(o options, t trace) ([]setResult, error) {
 	return out, nil
 }
 
+// traceResult is what -resume keeps of a trace.
+type traceResult struct {
+	Trace     string
+	Days      int
+	Took, CPU time.Duration
+	Sets      []setResult
+}
+
+// measureTrace compares the policies on a trace, and keeps the result if there is a file for it.
+func measureTrace(o options, t trace) (traceResult, error) {
+	began, cpu := time.Now(), runner.CPUTime()
+	sets, err := compareOnTrace(o, t)
+	if err != nil {
+		return traceResult{}, fmt.Errorf("%s: %w", t.folder, err)
+	}
+	out := traceResult{Trace: t.folder, Days: o.days, Took: time.Since(began), CPU: runner.CPUTime() - cpu, Sets: sets}
+	fmt.Fprintf(os.Stderr, "%s%s took %s, and %s of CPU\n", setTable(sets), t.folder, out.Took.Round(time.Second), out.CPU.Round(time.Second))
+	if o.resume != "" {
+		err = report.AppendResult(o.resume, out)
+	}
+	return out, err
+}
+
 func compareOnTraces(o options, r *results) error {
+	earlier, err := report.ReadResults[traceResult](o.resume)
+	if err != nil {
+		return err
+	}
 	for _, t := range slices.Backward(allTraces) { // first those of the typical figures
-		began := time.Now()
-		sets, err := compareOnTrace(o, t)
-		if err != nil {
+		var x traceResult
+		if len(o.folders) > 0 && !slices.Contains(o.folders, t.folder) {
+			continue
+		}
+		if i := slices.IndexFunc(earlier, func(e traceResult) bool { return e.Trace == t.folder && e.Days == o.days }); i >= 0 {
+			x = earlier[i]
+			r.tookEarlier, r.cpuEarlier = r.tookEarlier+x.Took, r.cpuEarlier+x.CPU
+		} else if x, err = measureTrace(o, t); err != nil {
 			return err
 		}
-		r.sets = slices.Concat(sets, r.sets)
-		fmt.Fprintf(os.Stderr, "%s%s took %s\n", setTable(sets), t.folder, time.Since(began).Round(time.Second))
+		r.sets = slices.Concat(x.Sets, r.sets)
 	}
 	r.days = o.days
 	setTraceFigures(r.sets, &r.figures)

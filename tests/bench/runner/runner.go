@@ -13,6 +13,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime/pprof"
 	"slices"
 	"strings"
 	"syscall"
@@ -74,13 +75,30 @@ func Main[F any](b Benchmark[F]) {
 		flag.StringVar(&only, "only", "", "measure only these `parts`, separated by commas: "+strings.Join(b.Parts, ", "))
 	}
 	doc := flag.String("doc", "", "write the results to this Markdown `page`")
+	profile := flag.String("cpuprofile", "", "write a profile for go tool pprof to this `file`")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second Ctrl-C ends a part that does not watch ctx
-	if err := b.run(ctx, only, *doc, os.Stdout); err != nil {
+	if err := runProfiled(*profile, func() error { return b.run(ctx, only, *doc, os.Stdout) }); err != nil {
 		fmt.Fprintf(os.Stderr, "bench-%s: %v\n", b.Name, err)
 		os.Exit(1)
 	}
+}
+
+// runProfiled calls run, and writes its CPU profile if there is a file for it.
+func runProfiled(file string, run func() error) error {
+	if file == "" {
+		return run()
+	}
+	f, err := os.Create(file)
+	if err != nil {
+		return err
+	}
+	if err = pprof.StartCPUProfile(f); err == nil {
+		err = run()
+		pprof.StopCPUProfile()
+	}
+	return errors.Join(err, f.Close())
 }
 
 func (b Benchmark[F]) run(ctx context.Context, only, doc string, out io.Writer) error {
