@@ -27,6 +27,8 @@ const (
 	coresTolerance  = 0.1
 	// sameFullness is up to which gap two hosts count as equally full.
 	sameFullness = 0.02
+	// leastProgress is by how much the share of the fullest host must fall to show that it gives VMs away.
+	leastProgress = 0.005
 	// harmlessShare of the price of a move is the risk that a move for evenness may add.
 	harmlessShare = 0.1
 	// calmFactor times its usual demand, and calmCores more, is what a calm VM needs at most.
@@ -35,7 +37,7 @@ const (
 	// settledAfter is how long a VM stays where it was put, by an operator too.
 	settledAfter = time.Hour
 	// A gap must last for unevenBackoffs times Policy.RefusalBackoff, which lets a reboot of some VMs
-	// or a deployment pass. A host lets a fuller one go first, until that has not changed for
+	// or a deployment pass. A host lets a fuller one go first, until that has not got emptier for
 	// patientBackoffs times it.
 	unevenBackoffs  = 10
 	patientBackoffs = 30
@@ -53,8 +55,9 @@ type Unevenness struct {
 	// returns from maintenance has time to fetch its own VMs.
 	Since time.Time `json:"since"`
 	Peers int       `json:"peers"`
-	// Fullest is the memory that is allocated on the fullest peer, unchanged since FullestSince.
-	Fullest      MiB       `json:"fullest_mib"`
+	// Fullest is the least share of memory in use that the fullest peer has had, since FullestSince. VMs
+	// that start and stop on a peer which gives none away do not make this host wait again and again.
+	Fullest      float64   `json:"fullest_share"`
 	FullestSince time.Time `json:"fullest_since"`
 }
 
@@ -106,11 +109,11 @@ func (r *Round) findGap() {
 	if len(e.emptier) == 0 {
 		return
 	}
-	u := Unevenness{Since: r.now, Peers: len(e.all), Fullest: fullest.Use.Allocated, FullestSince: r.now}
+	u := Unevenness{Since: r.now, Peers: len(e.all), Fullest: fullest.Use.MemoryShare(), FullestSince: r.now}
 	if earlier != nil && !earlier.Since.After(r.now) && earlier.Peers >= u.Peers {
 		u.Since = earlier.Since
-		if earlier.Fullest == u.Fullest {
-			u.FullestSince = earlier.FullestSince
+		if u.Fullest > earlier.Fullest-leastProgress {
+			u.Fullest, u.FullestSince = earlier.Fullest, earlier.FullestSince
 		}
 	}
 	r.State.Uneven = &u
@@ -379,11 +382,24 @@ func (r *Round) describeFullness() string {
 func (s *search) restEvenCandidates() (out []Backoff) {
 	for i := range s.candidates {
 		c := &s.candidates[i]
-		// A host that is busy may take it soon.
-		mayChange := func(o option) bool { return o.c == c && hasKind(o.Refusals, RefuseConcurrency) }
+		// A host that is busy or silent may take it soon, and old gossip may have named the wrong one.
+		mayChange := func(o option) bool {
+			return o.c == c && (hasKind(o.Refusals, RefuseConcurrency) || o.To == c.evenTo && !s.agreesWithGossip(&o))
+		}
 		if c.evenGain > 0 && !slices.ContainsFunc(s.options, mayChange) {
 			out = append(out, Backoff{VM: c.VM, Host: evenRefused, Until: s.now.Add(2 * patientBackoffs * s.p.RefusalBackoff)})
 		}
 	}
 	return out
+}
+
+// agreesWithGossip says whether the host of an option has answered in time, and is as full as its digest said.
+func (s *search) agreesWithGossip(o *option) bool {
+	if hasKind(o.Refusals, RefuseUnreachable) || hasKind(o.Refusals, RefuseStale) {
+		return false
+	}
+	isOutdated := func(p *Peer) bool {
+		return p.ID == o.To && o.dst.Use.isValid() && math.Abs(p.Use.MemoryShare()-o.dst.Use.MemoryShare()) > sameFullness
+	}
+	return !slices.ContainsFunc(s.even.all, isOutdated)
 }
