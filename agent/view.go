@@ -87,6 +87,7 @@ func (l *loop) buildHost(list []vms.VM) planner.Host {
 		CPUs:             l.inventory.host.CPU.Threads,
 		CoreSpeed:        l.inventory.host.CPU.Speed,
 		MemoryOvercommit: cfg.MemoryOvercommit,
+		MergedMemory:     planner.MiB(l.inventory.host.Memory.MergedMiB),
 		TrafficLimits:    planner.Traffic{Disk: planner.BytesPerSecond(cfg.DiskBandwidth), Network: l.networkLimit()},
 	}
 	if m := a.opts.Mesh; m != nil {

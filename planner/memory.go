@@ -37,7 +37,12 @@ func (h *Host) memoryFree(pageKiB int, p float64) MiB {
 	case pageKiB != 0:
 		return h.HugePages[i].Memory - allocated
 	case h.overcommits():
-		return min(usable*MiB(h.MemoryOvercommit)-allocated, usable-MiB(demand.Peak().At(p)))
+		return min(usable*MiB(h.MemoryOvercommit)-allocated, limitOfMemory(usable, h.MergedMemory)-MiB(demand.Peak().At(p)))
 	}
 	return usable - allocated
+}
+
+// limitOfMemory is how much memory the VMs of a host may occupy together, if each counts the pages that KSM has merged.
+func limitOfMemory(usable, merged MiB) MiB {
+	return usable + MiB(max(0, finiteOrZero(float64(merged))))
 }

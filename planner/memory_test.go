@@ -23,3 +23,25 @@ func TestHugePagesAreCountedApart(t *testing.T) {
 		}
 	}
 }
+
+// Each host has 64 GiB, and VMs that occupy 80 together. It is KSM that lets them.
+func TestOvercommitCountsWhatKSMSaves(t *testing.T) {
+	for merged, wantsMove := range map[MiB]bool{0: false, 40 << 10: true} {
+		w := site("a", "b")
+		for _, id := range w.ids() {
+			w.fill(id, 10, 8)
+			h := w.hosts[id]
+			h.MemoryOvercommit, h.MergedMemory = 1.5, merged
+			for i := range h.VMs {
+				h.VMs[i].Mem = demandShape{level: 8 << 10}.forecast()
+			}
+		}
+		if d := w.round("a"); (d.Inputs.Risk == 0) != wantsMove {
+			t.Errorf("%v MiB merged: a risk of %v", merged, d.Inputs.Risk)
+		}
+		w.hosts["a"].Draining = true
+		if d := w.round("a"); (d.To == "b") != wantsMove {
+			t.Errorf("%v MiB merged: %s", merged, explain(d))
+		}
+	}
+}

@@ -28,6 +28,8 @@ type Offer struct {
 	// CoreSpeed is that of the cores in which Usable, CPU and Far are, as Host.CoreSpeed.
 	CoreSpeed  float64 `json:"core_speed,omitempty"`
 	MemoryFree MiB     `json:"memory_free_mib"`
+	// MergedMemory is as in Host.
+	MergedMemory MiB `json:"merged_memory_mib,omitempty"`
 	// Use is how full it is; nil: it is an older agent.
 	Use *HostUse `json:"use,omitempty"`
 	// CPU is the joint demand at the destination without the VM.
@@ -115,7 +117,7 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 		return o
 	}
 	o.MemoryFree, o.TrafficLimits = h.memoryFree(need.HugePageKiB, p.SlotProbability), h.TrafficLimits
-	o.Use = h.useAt(now, &p)
+	o.Use, o.MergedMemory = h.useAt(now, &p), h.MergedMemory
 	h = h.withoutVM(need.MakesRoomFor)
 	loads := h.resourceLoads(cmp.Or(h.forecastGrid(), need.CPU.timeGrid()))
 	d := loads.demands()

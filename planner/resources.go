@@ -16,10 +16,10 @@ type Traffic struct {
 }
 
 // newLimits returns the limits of a host. Memory has one only if VMs compete for it.
-func newLimits(usable Capacity, sharesMemory bool, t Traffic) risk.Limits {
+func newLimits(usable Capacity, merged MiB, sharesMemory bool, t Traffic) risk.Limits {
 	out := risk.Limits{float64(usable.CPU), 0, float64(t.Disk), float64(t.Network)}
 	if sharesMemory {
-		out[risk.Memory] = float64(usable.Memory)
+		out[risk.Memory] = float64(limitOfMemory(usable.Memory, merged))
 	}
 	for r, v := range out {
 		if !(v > 0) || v > maxScenario {
@@ -30,10 +30,12 @@ func newLimits(usable Capacity, sharesMemory bool, t Traffic) risk.Limits {
 }
 
 func (h *Host) limits() risk.Limits {
-	return newLimits(h.usableCapacity(), h.overcommits() || h.MemoryPressure, h.TrafficLimits)
+	return newLimits(h.usableCapacity(), h.MergedMemory, h.overcommits() || h.MemoryPressure, h.TrafficLimits)
 }
 
-func (o *Offer) limits() risk.Limits { return newLimits(o.Usable, o.Mem != nil, o.TrafficLimits) }
+func (o *Offer) limits() risk.Limits {
+	return newLimits(o.Usable, o.MergedMemory, o.Mem != nil, o.TrafficLimits)
+}
 
 func (vm *VM) forecastOf(r risk.Resource) *predict.Forecast {
 	return [risk.Resources]*predict.Forecast{&vm.CPU, &vm.Mem, &vm.Disk, &vm.Network}[r]

@@ -346,6 +346,9 @@ type Host struct {
 	// MemoryOvercommit above 1 lets allocations exceed memory by that factor, as
 	// long as the forecast demand fits; 0 and 1: no overcommit.
 	MemoryOvercommit float64 `json:"memory_overcommit,omitempty"`
+	// MergedMemory is what KSM saves. Each VM's demand for memory has its merged pages in full, so
+	// the sum of these demands may be that much more than the host has.
+	MergedMemory MiB `json:"merged_memory_mib,omitempty"`
 	// MemoryPressure says that the kernel reports a lack of memory. Then memory counts as a
 	// resource also without overcommit.
 	MemoryPressure bool `json:"memory_pressure,omitempty"`

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -35,10 +36,17 @@ func (r *Reader) readZFSCache(m *Memory) error {
 		margin = m.TotalMiB / 32 // most of what ZFS works out
 	}
 	m.ZFSCacheMiB, m.ZFSKeptMiB = size, least+margin
-	if size < least/2 { // the module is loaded, and hardly used
+	if size < least/2 && !r.hasZFSPool() { // the module is loaded, and not used
 		m.ZFSKeptMiB = size
 	}
 	return nil
+}
+
+// hasZFSPool says whether a pool is imported. Its cache is small after a boot, when VMs return to the
+// host, but it will grow and then not shrink below c_min.
+func (r *Reader) hasZFSPool() bool {
+	entries, _ := os.ReadDir(filepath.Join(r.proc, "spl/kstat/zfs")) // arcstats was just read there
+	return slices.ContainsFunc(entries, fs.DirEntry.IsDir)
 }
 
 // parseARCStats returns the values of lines such as "c_min 4 1073741824", in MiB.
@@ -54,12 +62,18 @@ func parseARCStats(text string) map[string]float64 {
 	return stats
 }
 
-// readMergedMemory returns what KSM saves, in MiB; 0 if the kernel has no KSM.
+// readMergedMemory returns what KSM saves, in MiB; 0 if the kernel has no KSM. It is 0 too while KSM is
+// stopped, as by ksmtuned: the counter then keeps pages that were changed, and those of VMs that have left.
 func (r *Reader) readMergedMemory() (float64, error) {
-	text, err := readFile(filepath.Join(r.sys, "kernel/mm/ksm/pages_sharing"))
-	if errors.Is(err, fs.ErrNotExist) {
+	folder := filepath.Join(r.sys, "kernel/mm/ksm")
+	run, err := readFile(filepath.Join(folder, "run"))
+	if errors.Is(err, fs.ErrNotExist) || err == nil && strings.TrimSpace(string(run)) != "1" {
 		return 0, nil
 	}
+	if err != nil {
+		return 0, err
+	}
+	text, err := readFile(filepath.Join(folder, "pages_sharing"))
 	if err != nil {
 		return 0, err
 	}

@@ -1,6 +1,7 @@
 package vms
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -23,18 +24,25 @@ func TestMemoryThatVMsCanHave(t *testing.T) {
 	for _, c := range []struct {
 		name, file, text string
 		available, want  int
+		// also is another file, which has a 1.
+		also string
 	}{
-		{"a warm cache", zfs, arcstats(180), 8, 236},
-		{"a cache that has shrunk", zfs, arcstats(8), 180, 236},
-		{"ZFS that is not used", zfs, arcstats(0), 188, 252},
-		{"statistics that are broken", zfs, "size 4 many\n", 8, 72},
-		{"KSM saves 30 GiB", ksm, fmt.Sprintln(30 << 30 / os.Getpagesize()), 218, 252},
+		{"a warm cache", zfs, arcstats(180), 8, 236, ""},
+		{"a cache that has shrunk", zfs, arcstats(8), 180, 236, ""},
+		{"a pool just after the boot", zfs, arcstats(1), 187, 236, "proc/spl/kstat/zfs/rpool/state"},
+		{"ZFS that is not used", zfs, arcstats(0), 188, 252, ""},
+		{"statistics that are broken", zfs, "size 4 many\n", 8, 72, ""},
+		{"KSM saves 30 GiB", ksm, fmt.Sprintln(30 << 30 / os.Getpagesize()), 218, 252, "sys/kernel/mm/ksm/run"},
+		{"KSM is stopped, and counts VMs that have left", ksm, fmt.Sprintln(30 << 30 / os.Getpagesize()), 188, 252, ""},
 	} {
 		root := t.TempDir()
-		for name, text := range map[string]string{
+		files := map[string]string{
 			"sys/devices/system/cpu/online": "0-7\n", c.file: c.text,
-			"proc/meminfo": fmt.Sprintf("MemTotal: %d kB\nMemFree: %d kB\nMemAvailable: %[2]d kB\nSwapTotal: 0 kB\nSwapFree: 0 kB\n", 256<<20, c.available<<20),
-		} {
+			"proc/meminfo":          fmt.Sprintf("MemTotal: %d kB\nMemFree: %d kB\nMemAvailable: %[2]d kB\nSwapTotal: 0 kB\nSwapFree: 0 kB\n", 256<<20, c.available<<20),
+			"sys/kernel/mm/ksm/run": "0\n",
+		}
+		files[cmp.Or(c.also, "unread")] = "1\n"
+		for name, text := range files {
 			path := filepath.Join(root, name)
 			if os.MkdirAll(filepath.Dir(path), 0o755) != nil || os.WriteFile(path, []byte(text), 0o644) != nil {
 				t.Fatal(name)
