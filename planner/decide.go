@@ -28,15 +28,32 @@ type Round struct {
 	rng        *rand.Rand
 	candidates []candidate // that may leave, the best first
 	stay       Decision    // what remains if none of them leaves
+
+	completePeers func() // nil unless the round is lean
 }
 
 // BeginRound begins a round of host h. It draws random numbers from rng alone, so the same
 // arguments give the same decision. The modes advise and approve change nothing but the action.
 func BeginRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *rand.Rand) *Round {
+	return beginRound(now, h, peers, st, p, rng, nil)
+}
+
+// BeginLeanRound decides as BeginRound does, and is for simulations, in which nobody reads why a host stays.
+// Most rounds end before any VM is weighed. Their decisions lack the figures of the near forecasts, and
+// of the peers they read neither Pressure nor the counts of Free. All other rounds first call completePeers,
+// which may set these in place.
+func BeginLeanRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *rand.Rand, completePeers func()) *Round {
+	return beginRound(now, h, peers, st, p, rng, completePeers)
+}
+
+func beginRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *rand.Rand, completePeers func()) *Round {
 	h.Learned = h.Learned.Forget(now)
 	h.UnmetNeeds = FreshUnmetNeeds(h.UnmetNeeds, now, p)
 	h.Held = slices.DeleteFunc(slices.Clone(h.Held), func(n Need) bool { return n.Tentative })
-	r := &Round{source: newSource(now, h, p), State: st.dropExpired(now), peers: peers, rng: rng}
+	r := &Round{source: newLeanSource(now, h, p), State: st.dropExpired(now), peers: peers, rng: rng, completePeers: completePeers}
+	if completePeers == nil || r.wishes.high > 0 {
+		r.addOutlook()
+	}
 	r.State.Followers = slices.DeleteFunc(r.State.Followers, func(f Follower) bool { return h.indexOfVM(f.VM) < 0 })
 	r.noteDrain()
 	r.recordInputs()
@@ -64,9 +81,7 @@ func (r *Round) decide() {
 		return
 	}
 	// Then whether anything could be worth a move. No move gains more than the risk.
-	d.CounterfactualContention = d.Inputs.Contention
-	d.Counterfactual = fmt.Sprintf("if no VM moves, %.2f core-seconds of contention are expected within %s",
-		d.Inputs.Contention, roundDuration(d.Inputs.Horizon))
+	r.recordCounterfactual()
 	if why := r.whyNoGain(); why != "" && !r.hasDuties() {
 		d.setAction(ActionStay, "%s%s", why, prefixed("; ", r.describeFullness()))
 		r.State.Plans, r.State.Rest = nil, nil
@@ -78,7 +93,21 @@ func (r *Round) decide() {
 		return
 	}
 	r.State.Plans, r.State.Rest = nil, nil
+	if r.completePeers != nil {
+		r.completePeers()
+		r.addOutlook()
+		r.recordInputs()
+		r.recordCounterfactual()
+	}
 	r.proposeBest(r.rankCandidates())
+}
+
+func (r *Round) recordCounterfactual() {
+	if d := &r.Decision; r.hasOutlook() {
+		d.CounterfactualContention = d.Inputs.Contention
+		d.Counterfactual = fmt.Sprintf("if no VM moves, %.2f core-seconds of contention are expected within %s",
+			d.Inputs.Contention, roundDuration(d.Inputs.Horizon))
+	}
 }
 
 // whyNoGain says why no VM is weighed for its gain; empty: they are.
@@ -151,7 +180,9 @@ func (r *Round) recordInputs() {
 		in.Forecast.Why = in.Missing[0]
 		return
 	}
-	in.setForecast(h, &r.loads)
+	if r.hasOutlook() {
+		in.setForecast(h, &r.loads)
+	}
 }
 
 // setForecast records what the near or the far forecasts of a host expect.

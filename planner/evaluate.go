@@ -83,10 +83,24 @@ type source struct {
 }
 
 func newSource(now time.Time, h Host, p Policy) *source {
+	s := newLeanSource(now, h, p)
+	s.addOutlook()
+	return s
+}
+
+// addOutlook sets loads and outlook.
+func (s *source) addOutlook() {
+	s.loads = s.h.resourceLoadsAfterMoves()
+	s.outlook = s.loads.firstContention(s.p.ContentionProbability)
+}
+
+func (s *source) hasOutlook() bool { return s.loads.loads[risk.CPU] != nil }
+
+// newLeanSource returns a source without an outlook. Of its loads only the grid is known.
+func newLeanSource(now time.Time, h Host, p Policy) *source {
 	h = h.WithAssumedDemand()
-	s := &source{now: now, h: &h, p: &p, wishes: p.wishes(), demands: make([]risk.Demand, len(h.VMs)), loads: h.resourceLoadsAfterMoves()}
+	s := &source{now: now, h: &h, p: &p, wishes: p.wishes(), demands: make([]risk.Demand, len(h.VMs)), loads: resourceLoads{grid: h.forecastGrid()}}
 	s.use, s.excess = h.Use(), h.excessMemory()
-	s.outlook = s.loads.firstContention(p.ContentionProbability)
 	s.host = h.riskHost(now, func(i int) *risk.Demand {
 		vm := &h.VMs[i]
 		s.demands[i] = vm.scenarios(now)

@@ -46,6 +46,9 @@ const maxPressure = 2.55
 // incoming VMs. A host that is being drained, lacks data, or has a full disk or network
 // has no free slots. Each count assumes that no slot of another class is used.
 func Slots(h Host, classes []SlotClass, p float64, now time.Time) []Slot {
+	if len(classes) == 0 {
+		return []Slot{}
+	}
 	h = h.WithAssumedDemand()
 	slots := h.countSlots(classes, p, now)
 	far, ok := h.withFarForecasts()

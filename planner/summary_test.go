@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"math/rand/v2"
 	"reflect"
 	"slices"
 	"testing"
@@ -32,6 +33,21 @@ func TestSummaryChangesNoFigure(t *testing.T) {
 		change(&b)
 		if a.usualUse() != b.usualUse() || !reflect.DeepEqual(a.scenarios(epoch), b.scenarios(epoch)) {
 			t.Errorf("%s: the summary changes the demand", name)
+		}
+	}
+}
+
+func TestLeanRoundDecidesTheSame(t *testing.T) {
+	for name, cores := range map[string]float64{"calm": 2, "short of cores": 9} {
+		w := site("a", "b")
+		w.put("a", "x", cores, 2)
+		w.put("a", "y", cores, 2)
+		completed := false
+		full := BeginRound(w.now, *w.hosts["a"], w.peers("a"), State{}, w.policy, rand.New(rand.NewPCG(1, 2)))
+		lean := BeginLeanRound(w.now, *w.hosts["a"], w.peers("a"), State{}, w.policy, rand.New(rand.NewPCG(1, 2)), func() { completed = true })
+		a, b := full.Finish(w.probe).Decision, lean.Finish(w.probe).Decision
+		if a.Action != b.Action || a.Reason != b.Reason || completed != (a.Action == ActionMove) || completed && explain(a) != explain(b) {
+			t.Errorf("%s: peers completed: %v\n%s\n%s", name, completed, explain(a), explain(b))
 		}
 	}
 }

@@ -31,14 +31,19 @@ type headroomPolicy struct {
 
 // simulatedAgent is the agent of one host.
 type simulatedAgent struct {
-	host     planner.Host
-	state    planner.State
-	dead     bool
-	planAt   float64                       // from when on a round may decide differently without a new sample, s
-	slotsAt  time.Time                     // of its last digest with new slots
-	probes   map[planner.VMID]planner.Need // that it answered since the last sample
-	attempts map[planner.VMID]planner.Decision
-	rng      *rand.Rand
+	host       planner.Host
+	state      planner.State
+	dead       bool
+	planAt     float64                       // from when on a round may decide differently without a new sample, s
+	slotsAt    time.Time                     // of its last digest with new slots
+	needsSlots bool                          // because its VMs have changed since
+	probes     map[planner.VMID]planner.Need // that it answered since the last sample
+	attempts   map[planner.VMID]planner.Decision
+	rng        *rand.Rand
+
+	// Its digest lacks the pressure of host, and the slots of slotsOf at slotsAt, until a peer reads them.
+	lacksPressure, lacksSlots bool
+	slotsOf                   planner.Host
 }
 
 // roundInterval is the time between planning rounds in s. Between two samples, an agent
@@ -215,34 +220,11 @@ func (a *headroomPolicy) refreshHost(st *simulation, i int) {
 	a.stale[i] = true
 }
 
-// renewDigests gossips the digests of hosts that changed. It is called before a digest is read,
-// because in most rounds none is.
-func (a *headroomPolicy) renewDigests(at time.Time) {
-	for i := range a.hosts {
-		lost := a.o.Faults.LostGossip > 0 && a.peers[i].ID != "" && a.rng.Float64() < a.o.Faults.LostGossip
-		x := &a.hosts[i]
-		if !a.stale[i] || lost {
-			continue
-		}
-		a.stale[i] = false
-		if at.Sub(x.slotsAt) >= slotsInterval {
-			a.peers[i], x.slotsAt = planner.HostDigest(x.host, a.policy, at), at
-		} else if p := planner.HostPressure(x.host); !math.IsNaN(p) {
-			a.peers[i].Pressure = p
-		}
-		a.peers[i].Alive, a.peers[i].Incoming = !x.dead, len(x.host.Incoming)
-	}
-}
-
-// slotsInterval is how old the slots in a digest may be, while the host keeps its VMs. They count
-// for the whole next day, so they change slowly, and take most of the time of a simulation.
-const slotsInterval = time.Hour
-
 // planRound is the round of host i at time t. It adds the move that it starts.
 func (a *headroomPolicy) planRound(t float64, i int, moves []Move) []Move {
 	x, at := &a.hosts[i], timeAt(t)
 	a.renewDigests(at)
-	round := planner.BeginRound(at, x.host, a.peers, x.state, a.policy, x.rng)
+	round := planner.BeginLeanRound(at, x.host, a.peers, x.state, a.policy, x.rng, a.completeDigests)
 	x.state, x.planAt = round.State, math.Inf(1)
 	d := round.Decision
 	if len(d.Candidates) > 0 {
@@ -318,7 +300,7 @@ func (a *headroomPolicy) migrationEnded(st *simulation, f migration) {
 	if f.end > f.start { // else it never began
 		src.host.Learned = src.host.Learned.Note(r)
 	}
-	src.slotsAt, dst.slotsAt = time.Time{}, time.Time{}
+	src.needsSlots, dst.needsSlots = true, true
 	a.refreshHost(st, f.from)
 	a.refreshHost(st, f.to)
 }
