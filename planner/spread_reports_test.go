@@ -44,8 +44,9 @@ func TestEvennessOverfillsNoHostAndPartsNoRivals(t *testing.T) {
 			}
 		}
 	}
-	if gap := w.memoryGap(); gap > 0.15 {
-		t.Errorf("a gap of %.2f stays", gap)
+	// The gap was 0.82. What stays of it keeps a place for a VM of 24 GiB at c, which has no rival.
+	if gap, free := w.memoryGap(), w.hosts["c"].memoryFree(0, 1); gap > 0.21 || free < 24<<10 {
+		t.Errorf("a gap of %.2f stays, and %.0f MiB at c", gap, free)
 	}
 }
 

@@ -38,9 +38,9 @@ func TestMemoryThatVMsCanHave(t *testing.T) {
 		root := t.TempDir()
 		files := map[string]string{
 			"sys/devices/system/cpu/online": "0-7\n", c.file: c.text,
-			"proc/meminfo":          fmt.Sprintf("MemTotal: %d kB\nMemFree: %d kB\nMemAvailable: %[2]d kB\nSwapTotal: 0 kB\nSwapFree: 0 kB\n", 256<<20, c.available<<20),
-			"sys/kernel/mm/ksm/run": "0\n",
+			"proc/meminfo": fmt.Sprintf("MemTotal: %d kB\nMemFree: %d kB\nMemAvailable: %[2]d kB\nSwapTotal: 0 kB\nSwapFree: 0 kB\n", 256<<20, c.available<<20),
 		}
+		files["sys/kernel/mm/ksm/run"] = "0\n"
 		files[cmp.Or(c.also, "unread")] = "1\n"
 		for name, text := range files {
 			path := filepath.Join(root, name)

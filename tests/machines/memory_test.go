@@ -71,7 +71,7 @@ func TestMemoryOnDebian(t *testing.T) {
 		t.Fatal(err)
 	}
 	run(t, m, "fallocate -l 1G /swap && chmod 600 /swap && mkswap -q /swap && swapon /swap")
-	waitFor(t, m, 5*time.Minute, "echo 100M > /sys/fs/cgroup/machine.slice/memory.reclaim; [ $(cat /sys/fs/cgroup/machine.slice/memory.swap.current) -gt 500000000 ]")
+	waitFor(t, m, 5*time.Minute, "cd /sys/fs/cgroup/machine.slice; echo 100M > memory.reclaim; [ $(cat memory.swap.current) -gt 500000000 ]")
 	check("swap", "a")
 	checkJournals(t, m)
 }
