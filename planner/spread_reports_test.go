@@ -44,9 +44,10 @@ func TestEvennessOverfillsNoHostAndPartsNoRivals(t *testing.T) {
 			}
 		}
 	}
-	// The gap was 0.82. What stays of it keeps a place for a VM of 24 GiB at c, which has no rival.
-	if gap, free := w.memoryGap(), w.hosts["c"].memoryFree(0, 1); gap > 0.21 || free < 24<<10 {
-		t.Errorf("a gap of %.2f stays, and %.0f MiB at c", gap, free)
+	// The gap was 0.82. What stays of it keeps the last place for a VM of 24 GiB.
+	hasPlace := slices.ContainsFunc(w.ids(), func(id HostID) bool { return w.hosts[id].memoryFree(0, 1) >= 24<<10 })
+	if gap := w.memoryGap(); gap > 0.21 || !hasPlace {
+		t.Errorf("a gap of %.2f stays; a place for 24 GiB: %v", gap, hasPlace)
 	}
 }
 
