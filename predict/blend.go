@@ -32,19 +32,27 @@ func (m *blend) Forecast(h int, dst []Quantiles) bool {
 			return false
 		}
 	}
-	for i := range dst[:h] {
-		for l := range dst[i] {
-			var sum float64
-			for j, w := range weights[l][:m.blended] {
-				if w > 0 {
-					sum += w * m.f.memberSteps[j][i][l]
-				}
+	dst = dst[:h]
+	clear(dst)
+	for j, steps := range m.f.memberSteps[:m.blended] {
+		for l := range weights {
+			if w := weights[l][j]; w > 0 {
+				addWeighted(dst, steps, l, w)
 			}
-			dst[i][l] = sum
 		}
+	}
+	for i := range dst {
 		dst[i].makeValid()
 	}
 	return true
+}
+
+// addWeighted adds the quantiles at one level of some steps to those of sum.
+func addWeighted(sum, steps []Quantiles, level int, weight float64) {
+	steps = steps[:len(sum)]
+	for i := range sum {
+		sum[i][level] += weight * steps[i][level]
+	}
 }
 
 // forecastPeak combines the present peaks of the other members.

@@ -66,7 +66,10 @@ func (m *decayingHistogram) insert(y float64) {
 }
 
 func compareAged(a, b agedValue) int {
-	return cmp.Or(cmp.Compare(a.value, b.value), cmp.Compare(a.slot, b.slot))
+	if a.value != b.value {
+		return cmp.Compare(a.value, b.value)
+	}
+	return a.slot - b.slot
 }
 
 // weightedQuantiles returns the quantiles of the values, which count less the older they are.
@@ -78,7 +81,11 @@ func (m *decayingHistogram) weightedQuantiles() Quantiles {
 		all.total += w
 	}
 	for _, v := range m.sorted {
-		all.add(v.value, m.weight[(newest-v.slot+n)%n])
+		age := newest - v.slot
+		if age < 0 {
+			age += n
+		}
+		all.add(v.value, m.weight[age])
 	}
 	return all.quantiles()
 }

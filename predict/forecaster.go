@@ -176,22 +176,25 @@ func (f *Forecaster) scoreDueForecasts() {
 	}
 	f.publishedScores.discountAll(fade)
 	for a := range f.publishedScores.lags {
+		var base, q Quantiles
+		if !f.scorecards[0].readDueForecast(a, t, &base) {
+			continue
+		}
 		y, what := f.series.stepMean(0), forSteps
 		if a == len(f.lags) {
 			y, what = f.series.recentPeak(), forPeak
 		}
-		base, ok := f.scorecards[0].dueForecast(a, t)
-		if !ok || math.IsNaN(y) {
+		if math.IsNaN(y) {
 			continue
 		}
 		naive, weight := pinballLoss(&base, y), float64(f.publishedScores.lags[a].stride)
 		for _, c := range f.scorecards {
-			if q, ok := c.dueForecast(a, t); ok {
+			if c.readDueForecast(a, t, &q) {
 				c.addLoss(pinballLoss(&q, y), naive, weight)
 				c.addLevelLosses(what, &q, &base, y, weight)
 			}
 		}
-		if q, ok := f.publishedScores.dueForecast(a, t); ok {
+		if f.publishedScores.readDueForecast(a, t, &q) {
 			f.publishedScores.addLoss(pinballLoss(&q, y), naive, weight)
 			f.updateCoverage(a, &q, y)
 		}

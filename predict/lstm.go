@@ -125,13 +125,18 @@ func (m *lstm) forwardPass(back int, unit float64) (hidden [lstmHidden]float64, 
 		copy(c.in[:], hidden[:])
 		c.in[lstmHidden] = math.Tanh((y - last) / unit / 4)
 		c.in[lstmHidden+1] = 1
+		// Each loop does one thing, so that the processor works on several gates at once.
 		for g := range c.gate {
-			v := floats.Dot(m.weights[g*lstmIn:(g+1)*lstmIn], c.in[:])
-			if g < 3*lstmHidden {
-				c.gate[g] = 1 / (1 + math.Exp(-v))
-			} else {
-				c.gate[g] = math.Tanh(v)
-			}
+			c.gate[g] = floats.Dot(m.weights[g*lstmIn:(g+1)*lstmIn], c.in[:])
+		}
+		for g := range 3 * lstmHidden {
+			c.gate[g] = math.Exp(-c.gate[g])
+		}
+		for g := range 3 * lstmHidden {
+			c.gate[g] = 1 / (1 + c.gate[g])
+		}
+		for g := 3 * lstmHidden; g < lstmGates; g++ {
+			c.gate[g] = math.Tanh(c.gate[g])
 		}
 		for j := range state {
 			state[j] = c.gate[lstmHidden+j]*state[j] + c.gate[j]*c.gate[3*lstmHidden+j]

@@ -48,17 +48,17 @@ func (w *outcomeWindow) add(v float64) {
 }
 
 // rank returns the index of the first value that is not below f. It is a binary search
-// without the checks for NaN in slices.BinarySearch.
-func (w *outcomeWindow) rank(f float32) int {
-	lo, hi := 0, len(w.sorted)
-	for lo < hi {
-		if mid := (lo + hi) / 2; w.sorted[mid] < f {
-			lo = mid + 1
-		} else {
-			hi = mid
+// without the checks for NaN in slices.BinarySearch, and without jumps: no processor can
+// predict them.
+func (w *outcomeWindow) rank(f float32) (first int) {
+	for n := len(w.sorted); n > 0; n /= 2 {
+		isBelow := 0
+		if w.sorted[first+(n-1)/2] < f {
+			isBelow = 1
 		}
+		first += isBelow * ((n + 1) / 2)
 	}
-	return lo
+	return first
 }
 
 // quantile returns the conformal quantile: the value of rank p*(n+1), interpolated, and
@@ -80,12 +80,12 @@ func (w *outcomeWindow) quantile(p float64) float64 {
 // worth.
 const priorWeight = 5
 
-// blendWithPrior mixes the quantiles of the outcomes with those that were expected. The
+// blendIntoPrior mixes the quantiles of the outcomes into those that were expected. The
 // more outcomes are known, the less the expected ones count.
-func (w *outcomeWindow) blendWithPrior(prior Quantiles, independent float64) Quantiles {
+func (w *outcomeWindow) blendIntoPrior(prior *Quantiles, independent float64) {
 	n := float64(w.len()) * independent
 	if w.len() == 0 {
-		return prior
+		return
 	}
 	if !w.cached {
 		for i, p := range Levels {
@@ -94,10 +94,9 @@ func (w *outcomeWindow) blendWithPrior(prior Quantiles, independent float64) Qua
 		w.cached = true
 	}
 	share := n / (n + priorWeight)
-	for i, q := range w.quantiles {
+	for i, q := range &w.quantiles {
 		prior[i] += share * (q - prior[i])
 	}
-	return prior
 }
 
 // runningMoments is a mean and a variance with exponential forgetting. While few values

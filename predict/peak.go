@@ -53,7 +53,8 @@ func (p *peakCalibration) peakQuantiles(steps []Quantiles, tables *peakTables) Q
 // quantilesAbove returns the distribution of the peak when the highest median is top, and
 // prior is what lies above top as long as no peaks are known.
 func (p *peakCalibration) quantilesAbove(top float64, prior Quantiles) Quantiles {
-	q := p.seen.blendWithPrior(prior, p.lag.outcomeWeight())
+	q := prior
+	p.seen.blendIntoPrior(&q, p.lag.outcomeWeight())
 	for i := range q {
 		q[i] += top
 	}
@@ -63,7 +64,9 @@ func (p *peakCalibration) quantilesAbove(top float64, prior Quantiles) Quantiles
 func highestMedian(steps []Quantiles) float64 {
 	top := 0.0
 	for i := range steps {
-		top = max(top, steps[i][0])
+		if steps[i][0] > top {
+			top = steps[i][0]
+		}
 	}
 	return top
 }
@@ -94,36 +97,30 @@ var inverseNormalQuantiles = func() (out Quantiles) {
 // Steps whose spread does not grow with the horizon count as independent. If the spread
 // grows like that of a random walk, the peak is that of about two independent steps.
 func (t *peakTables) normalPeak(steps []Quantiles, top float64) Quantiles {
-	// Take the smallest spread that any level implies. A few large errors in the tail do
-	// not say how far apart ordinary steps are, and neither does the gap between two
-	// levels of demand.
-	var sigma [maxHorizon]float64
-	for h := range steps {
-		q := &steps[h]
-		s := (q[1] - q[0]) * inverseNormalQuantiles[1]
-		for l := 2; l < len(q); l++ {
-			if wide := (q[l] - q[0]) * inverseNormalQuantiles[l]; wide < s {
-				s = wide
-			}
-		}
-		sigma[h] = s
-	}
 	n := len(steps)
-	first, last := sigma[0], sigma[n-1]
+	first, last := smallestSpread(&steps[0]), smallestSpread(&steps[n-1])
 	m := float64(n)
 	if last > 0 {
 		m = min(max(2, m*(first/last)*(first/last)), m)
 	}
 	m = min(max(m, 1), float64(len(*t)-1))
-	var out Quantiles
-	for i, z := range (*t)[int(m+0.5)] {
-		highest := math.Inf(-1)
-		for h := range steps {
-			if v := steps[h][0] + sigma[h]*z - top; v > highest {
-				highest = v
+	z, lowest := &(*t)[int(m+0.5)], math.Inf(-1)
+	out := Quantiles{lowest, lowest, lowest, lowest, lowest}
+	for h := range steps {
+		median, sigma := steps[h][0], smallestSpread(&steps[h])
+		for i := range out {
+			if v := median + sigma*z[i] - top; v > out[i] {
+				out[i] = v
 			}
 		}
-		out[i] = highest
 	}
 	return out
+}
+
+// smallestSpread returns the smallest standard deviation that any level implies. A few large
+// errors in the tail do not say how far apart ordinary steps are, and neither does the gap
+// between two levels of demand.
+func smallestSpread(q *Quantiles) float64 {
+	z := &inverseNormalQuantiles
+	return min((q[1]-q[0])*z[1], (q[2]-q[0])*z[2], (q[3]-q[0])*z[3], (q[4]-q[0])*z[4])
 }

@@ -69,7 +69,8 @@ func (p *pointForecast) writeQuantiles(dst []Quantiles) bool {
 		if h > to && a < len(p.lags)-1 {
 			a++
 			below, from = above, to
-			above, to = p.errorQuantiles(a), p.lags[a].steps
+			p.writeErrorQuantiles(a, &above)
+			to = p.lags[a].steps
 			if a == 0 {
 				below, from, median = above, to-1, above[0]
 			}
@@ -78,22 +79,25 @@ func (p *pointForecast) writeQuantiles(dst []Quantiles) bool {
 			// after it.
 			above[0] = median
 		}
-		share := min(1, float64(h-from)/float64(to-from))
-		q := &dst[h-1]
+		share := 1.0
+		if h < to {
+			share = float64(h-from) / float64(to-from)
+		}
+		q, point := &dst[h-1], p.points[min(h, len(p.points))-1]
 		for i := range q {
-			q[i] = p.points[min(h, len(p.points))-1] + below[i] + share*(above[i]-below[i])
+			q[i] = point + below[i] + share*(above[i]-below[i])
 		}
 		q.makeValid()
 	}
 	return true
 }
 
-// errorQuantiles returns the distribution of the error at scored horizon a.
-func (p *pointForecast) errorQuantiles(a int) Quantiles {
-	l := p.lags[a]
-	var prior Quantiles
-	for i, z := range normalQuantiles {
-		prior[i] = z * p.sigma[l.steps-1]
+// writeErrorQuantiles sets q to the distribution of the error at scored horizon a.
+func (p *pointForecast) writeErrorQuantiles(a int, q *Quantiles) {
+	l := &p.lags[a]
+	sigma := p.sigma[l.steps-1]
+	for i := range q {
+		q[i] = normalQuantiles[i] * sigma
 	}
-	return p.seen[a].blendWithPrior(prior, l.outcomeWeight())
+	p.seen[a].blendIntoPrior(q, l.outcomeWeight())
 }

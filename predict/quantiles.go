@@ -78,7 +78,7 @@ func numberOrNil(v float64) *float64 {
 func (q *Quantiles) makeValid() {
 	last := 0.0
 	for i, v := range q {
-		if math.IsNaN(v) || v < last {
+		if !(v >= last) { // also NaN
 			v = last
 		}
 		if v > maxDemand {
@@ -106,7 +106,9 @@ func pinballLoss(q *Quantiles, y float64) float64 {
 // raiseTo raises each quantile that is below that of r.
 func (q *Quantiles) raiseTo(r *Quantiles) {
 	for i := range q {
-		q[i] = max(q[i], r[i])
+		if r[i] > q[i] || math.IsNaN(r[i]) { // as max, which is much slower
+			q[i] = r[i]
+		}
 	}
 }
 

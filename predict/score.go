@@ -26,55 +26,55 @@ const (
 
 func newScorecard(lags []lag) *scorecard {
 	c := &scorecard{lags: append(append([]lag{}, lags...), lags[len(lags)-1])}
+	unknown := unknownQuantiles()
 	for _, l := range c.lags {
 		ring := make([][5]float32, l.ringSize())
 		for i := range ring {
-			ring[i] = toFloat32(unknownQuantiles())
+			setFloat32(&ring[i], &unknown)
 		}
 		c.rings = append(c.rings, ring)
 	}
 	return c
 }
 
-func toFloat32(q Quantiles) (out [5]float32) {
-	for i, v := range q {
-		out[i] = float32(v)
+// setFloat32 writes in place: an array that is returned goes through memory twice.
+func setFloat32(dst *[5]float32, q *Quantiles) {
+	for i := range q {
+		dst[i] = float32(q[i])
 	}
-	return out
 }
 
-func toFloat64(q [5]float32) (out Quantiles) {
-	for i, v := range q {
-		out[i] = float64(v)
-	}
-	return out
-}
-
-// dueForecast returns the forecast at lag a whose outcome is known at t.
-func (c *scorecard) dueForecast(a int, t int64) (Quantiles, bool) {
+// readDueForecast sets q to the forecast at lag a whose outcome is known at t. It returns
+// false when there is none.
+func (c *scorecard) readDueForecast(a int, t int64, q *Quantiles) bool {
 	i, ok := c.lags[a].ringSlot(t)
 	if !ok {
-		return Quantiles{}, false
+		return false
 	}
-	q := toFloat64(c.rings[a][i])
-	return q, q.Known()
+	for l, v := range &c.rings[a][i] {
+		if v != v {
+			return false
+		}
+		q[l] = float64(v)
+	}
+	return true
 }
 
 // storeForecast keeps the forecast made at t; ok is false when there is none.
 func (c *scorecard) storeForecast(t int64, steps []Quantiles, peak Quantiles, ok bool) {
+	if !ok {
+		peak = unknownQuantiles()
+	}
 	for a, l := range c.lags {
 		i, due := l.ringSlot(t)
 		if !due {
 			continue
 		}
-		q := unknownQuantiles()
-		if ok {
-			q = peak
-			if a < len(c.lags)-1 {
-				q = steps[l.steps-1]
-			}
+		q := &peak
+		if ok && a < len(c.lags)-1 {
+			q = &steps[l.steps-1]
 		}
-		c.rings[a][i] = toFloat32(q)
+		setFloat32(&c.rings[a][i], q)
 	}
 }
 

@@ -66,7 +66,13 @@ func (s *series) sampleAt(back int) float64 {
 // stepMean returns the mean of the step that ended back samples ago.
 func (s *series) stepMean(back int) float64 { return s.means[ringIndex(s.t-int64(back), len(s.means))] }
 
-func ringIndex(t int64, n int) int { return int((t%int64(n) + int64(n)) % int64(n)) }
+// ringIndex returns t modulo n, also of a negative t.
+func ringIndex(t int64, n int) int {
+	if t >= 0 && t <= math.MaxUint32 { // many processors divide 32 bits three times as fast as 64
+		return int(uint32(t) % uint32(n))
+	}
+	return int((t%int64(n) + int64(n)) % int64(n))
+}
 
 // recentSamples returns up to most samples, the oldest first.
 func (s *series) recentSamples(most int) []float64 {
@@ -82,10 +88,15 @@ func (s *series) recentSamples(most int) []float64 {
 // more than a quarter of the steps are missing.
 func (s *series) recentPeak() float64 {
 	best, n := math.Inf(-1), 0
-	for h := range s.horizon {
-		if v := s.stepMean(h * s.perStep); !math.IsNaN(v) {
-			best = max(best, v)
-			n++
+	at := ringIndex(s.t, len(s.means))
+	for range s.horizon {
+		if v := s.means[at]; !math.IsNaN(v) {
+			if n++; v > best {
+				best = v
+			}
+		}
+		if at -= s.perStep; at < 0 {
+			at += len(s.means)
 		}
 	}
 	if n == 0 || 4*n < 3*s.horizon {
@@ -97,10 +108,21 @@ func (s *series) recentPeak() float64 {
 // lag is a horizon at which forecasts are scored. Only one forecast in stride samples is
 // kept: outcomes that overlap teach little, and the rings stay small. A stride is a
 // multiple of a step.
-type lag struct{ steps, samples, stride int }
+type lag struct {
+	steps, samples, stride int
+	// last is the last answer of ringSlot, for all copies of the lag. Each member asks for
+	// the same time, and to divide anew took a tenth of a forecast's time.
+	last *slot
+}
+
+// slot is the place in a ring at time t; -1: there is none.
+type slot struct {
+	t     int64
+	index int
+}
 
 func newLag(steps, perStep int) lag {
-	l := lag{steps: steps, samples: steps * perStep, stride: perStep}
+	l := lag{steps: steps, samples: steps * perStep, stride: perStep, last: &slot{}}
 	for d := 2 * perStep; d <= l.samples/5; d += perStep {
 		if l.samples%d == 0 {
 			l.stride = d
@@ -115,10 +137,17 @@ func (l lag) ringSize() int { return l.samples / l.stride }
 // ringSlot returns the place of the forecast whose outcome is known at t. The forecast
 // made at t takes it over. ok is false when there is none.
 func (l lag) ringSlot(t int64) (i int, ok bool) {
-	if t%int64(l.stride) != 0 {
-		return 0, false
+	if l.last.t != t {
+		l.findSlot(t)
 	}
-	return int(t / int64(l.stride) % int64(l.ringSize())), true
+	return l.last.index, l.last.index >= 0
+}
+
+func (l lag) findSlot(t int64) {
+	*l.last = slot{t, -1}
+	if t%int64(l.stride) == 0 {
+		l.last.index = ringIndex(t/int64(l.stride), l.ringSize())
+	}
 }
 
 // outcomeWeight returns how many independent outcomes one outcome is worth. Its horizon

@@ -74,7 +74,7 @@ func (m *similarDay) Observe(x float64) {
 // median returns the median of the step that ends so many samples from now, or 0 while it
 // is not known.
 func (m *similarDay) median(ahead int) float64 {
-	q := m.next[(m.s.t+int64(ahead))%int64(m.season)][0]
+	q := m.next[ringIndex(m.s.t+int64(ahead), m.season)][0]
 	if math.IsNaN(q) {
 		return 0
 	}
@@ -86,7 +86,7 @@ func (m *similarDay) sampleAt(t int64) float64 {
 	if t < 1 || t > m.s.t || t <= m.s.t-int64(len(m.ring)) {
 		return math.NaN()
 	}
-	return float64(m.ring[t%int64(len(m.ring))])
+	return float64(m.ring[ringIndex(t, len(m.ring))])
 }
 
 // stepMean returns the mean of the step that ended at t, NaN when most of it is missing.
@@ -112,6 +112,9 @@ func (m *similarDay) updateStep(t int64) {
 	for back := range int64(similarSeasons) {
 		weight := fading * m.weights[(back+1)%daysOfWeek]
 		end := t - back*int64(m.season)
+		if end < 0 { // before the first sample
+			break
+		}
 		for _, v := range [...]weightedValue{{m.stepMean(end), weight},
 			{m.stepMean(end - 1), weight * neighbourWeight}, {m.stepMean(end + 1), weight * neighbourWeight}} {
 			if !math.IsNaN(v.value) {
@@ -169,7 +172,7 @@ func weightedQuantiles(values []weightedValue) Quantiles {
 
 func (m *similarDay) Forecast(h int, dst []Quantiles) bool {
 	for i := range dst[:h] {
-		dst[i] = m.next[(m.s.t+int64((i+1)*m.s.perStep))%int64(m.season)]
+		dst[i] = m.next[ringIndex(m.s.t+int64((i+1)*m.s.perStep), m.season)]
 		if !dst[i].Known() {
 			return false
 		}
