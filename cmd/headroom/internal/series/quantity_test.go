@@ -88,3 +88,19 @@ func TestLabelsOfIncusNameAVMAsIncusDoes(t *testing.T) {
 		}
 	}
 }
+
+// The Bitbrains trace gives a VM no cores before it is made, and that may be for longer than the head of a file.
+func TestTheSizeOfAVMThatIsOffIsNoUse(t *testing.T) {
+	for _, rowsOff := range []int{1, 2 * headLines} {
+		text := "time;CPU cores;CPU usage [MHZ];CPU usage [%]\n" + strings.Repeat("<A>;0;0;0\n", rowsOff) + "<B>;4;2400;30"
+		sum := 0.0
+		_, err := Read(strings.NewReader(fill(text)), Options{Resource: CPU, Words: []string{"cores"}}, func(v Value) error {
+			cores, err := v.In(OneCore, v.VCPUs)
+			sum += cores
+			return err
+		})
+		if err != nil || sum != 1.2 {
+			t.Errorf("after %d rows of a VM that is off: %v cores, %v; want 1.2", rowsOff, sum, err)
+		}
+	}
+}

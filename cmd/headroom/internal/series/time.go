@@ -43,7 +43,8 @@ func parseDigits(digits string) int {
 
 // parseSpelled takes a written time apart. It does not check that the day exists.
 func parseSpelled(text string) (s spelled, ok bool) {
-	if len(text) < 4 || len(text) > 64 {
+	isUnixTime := len(text) >= 10 && text[0] == '1' && isWhole(text) // the patterns take long to say so
+	if len(text) < 4 || len(text) > 64 || isUnixTime {
 		return s, false
 	}
 	if m := compactPattern.FindStringSubmatch(text); m != nil {

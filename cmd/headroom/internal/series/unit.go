@@ -89,7 +89,7 @@ func (v *Value) In(to Unit, vcpus float64) (float64, error) {
 		return v.Number, nil
 	case from.Kind == to.Kind:
 		return from.toBase(v.Number) / to.Scale, nil
-	case from.Kind == Share && to.Kind == Cores && vcpus > 0:
+	case from.Kind == Share && to.Kind == Cores && (vcpus > 0 || v.Number == 0): // a VM that is off may have no size
 		return from.toBase(v.Number) * vcpus / to.Scale, nil
 	case from.Kind == Share && to.Kind == Cores:
 		return 0, fmt.Errorf("the values are %s, and their number is not known: give it with --vcpus", from.Name)

@@ -243,16 +243,20 @@ func (l *layout) findSize(columns []int) int {
 }
 
 // countSteadyRows counts the rows in which a column repeats its last value for the VM. It also reports whether
-// the column can be a size.
+// the column can be a size. That of a VM that is off may be 0, as its use is, so such rows show neither.
 func (l *layout) countSteadyRows(column int) (steady int, isSize bool) {
-	last, changes := map[string]string{}, 0
+	last, changes, hasNumbers := map[string]string{}, 0, false
 	for _, r := range l.rows {
 		cell := r.cell(column)
 		if isMissing(cell) {
 			continue
 		}
-		if n, ok := readTimeNumber(cell); !ok || n < 1 || n != float64(int(n)) {
+		n, ok := readTimeNumber(cell)
+		if !ok || n != float64(int(n)) {
 			return 0, false
+		}
+		if hasNumbers = true; n == 0 {
+			continue
 		}
 		if before, ok := last[r.cell(l.vm)]; ok && before == cell {
 			steady++
@@ -261,7 +265,7 @@ func (l *layout) countSteadyRows(column int) (steady int, isSize bool) {
 		}
 		last[r.cell(l.vm)] = cell
 	}
-	return steady, len(last) > 0 && 20*changes <= steady
+	return steady, hasNumbers && 20*changes <= steady
 }
 
 var proxmoxUnits = map[string]Unit{"cpu": share, "mem": oneByte, "netin": Rate, "netout": Rate, "diskread": Rate, "diskwrite": Rate}
