@@ -31,7 +31,7 @@ type Client struct {
 	http   *http.Client
 	// Only a client on another machine has these.
 	operator Operator
-	dial     DialHost
+	dial     *DialHost // a pointer, because programs may compare clients
 }
 
 // NewClient returns a client of the agent at the given unix socket. It does not connect
