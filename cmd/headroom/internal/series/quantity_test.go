@@ -1,6 +1,7 @@
 package series
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -92,9 +93,12 @@ func TestLabelsOfIncusNameAVMAsIncusDoes(t *testing.T) {
 // The Bitbrains trace gives a VM no cores before it is made, and that may be for longer than the head of a file.
 func TestTheSizeOfAVMThatIsOffIsNoUse(t *testing.T) {
 	for _, rowsOff := range []int{1, 2 * headLines} {
-		text := "time;CPU cores;CPU usage [MHZ];CPU usage [%]\n" + strings.Repeat("<A>;0;0;0\n", rowsOff) + "<B>;4;2400;30"
+		text := "time;CPU cores;CPU usage [MHZ];CPU usage [%]\n"
+		for i := range rowsOff {
+			text += fmt.Sprintf("%d;0;0;0\n", 1797000000+300*i)
+		}
 		sum := 0.0
-		_, err := Read(strings.NewReader(fill(text)), Options{Resource: CPU, Words: []string{"cores"}}, func(v Value) error {
+		_, err := Read(strings.NewReader(text+"1797724800;4;2400;30"), Options{Resource: CPU, Words: []string{"cores"}}, func(v Value) error {
 			cores, err := v.In(OneCore, v.VCPUs)
 			sum += cores
 			return err
