@@ -47,8 +47,8 @@ type DrainPlan struct {
 
 	fill float64                         // see Cluster.findFill; a later plan keeps it, although the host gets emptier
 	to   map[planner.VMID]planner.HostID // also for the VMs of earlier drains
-	// separates says that this plan, or one that it keeps to, has announced that VMs with affinity are separated.
-	separates bool
+	// announced has the rules that this plan, or one that it keeps to, has said it gives up.
+	announced concession
 }
 
 // CountStaying returns how many VMs have no place.
@@ -121,7 +121,7 @@ func (c *Cluster) beginDrain(r DrainRequest, a *answers) *drain {
 		d.own = append(d.own, u)
 	}
 	if r.Earlier != nil {
-		d.plan.fill, d.plan.separates = max(d.plan.fill, r.Earlier.fill), r.Earlier.separates
+		d.plan.fill, d.plan.announced = max(d.plan.fill, r.Earlier.fill), r.Earlier.announced
 		for _, u := range slices.Concat(d.own, d.prior, d.later) {
 			u.planned = r.Earlier.to[u.needs[0].VM]
 		}
@@ -148,25 +148,29 @@ type concession struct {
 }
 
 // packWithConcessions gives up as little as lets most VMs leave. An ordinary drain gives up affinity alone, because it is
-// repaired afterwards and endangers nothing; and not even that once it has shown a plan that keeps all VMs together.
+// repaired afterwards and endangers nothing. A later plan gives up no rule that the earlier one kept, unless the drain is
+// forced and then places all VMs.
 func (d *drain) packWithConcessions() (best *packing) {
-	steps := []concession{{}}
-	switch {
-	case d.Forced:
-		steps = append(steps, concession{fillsUp: true}, concession{fillsUp: true, separates: true},
-			concession{fillsUp: true, shares: true}, concession{fillsUp: true, separates: true, shares: true})
-	case d.Earlier == nil || d.Earlier.separates:
-		steps = append(steps, concession{separates: true})
+	steps := []concession{{}, {separates: true}}
+	if d.Forced {
+		steps = []concession{{}, {fillsUp: true}, {fillsUp: true, separates: true}, {fillsUp: true, shares: true},
+			{fillsUp: true, separates: true, shares: true}}
 	}
 	fewest := 0
 	for _, step := range steps {
+		isSurprise := d.Earlier != nil && (step.separates && !d.plan.announced.separates || step.shares && !d.plan.announced.shares)
+		if isSurprise && !d.Forced {
+			continue
+		}
 		units := slices.Concat(d.prior, d.listUnits(step))
 		p := d.empty.packUnits(slices.Concat(units, d.later))
 		if len(d.later) > 0 && d.countLeftOut(p) > 0 { // it leaves their room only if that costs it nothing
-			p = d.empty.packUnits(units)
+			if alone := d.empty.packUnits(units); d.countLeftOut(alone) < d.countLeftOut(p) {
+				p = alone
+			}
 		}
 		left := d.countLeftOut(p)
-		if best == nil || left < fewest {
+		if best == nil || left < fewest && (!isSurprise || left == 0) {
 			best, fewest = p, left
 		}
 		if fewest == 0 {
@@ -227,17 +231,15 @@ func (d *drain) finishPlan(p *packing) DrainPlan {
 	}
 	for i := range plan.Moves {
 		if m := &plan.Moves[i]; m.To != "" {
-			var separates bool
-			m.Note, separates = d.describeConcessions(p, m)
-			plan.separates = plan.separates || separates
+			m.Note = d.describeConcessions(p, m, &plan.announced)
 		}
 	}
 	plan.Now, plan.Best = p.findWindows(d.BeginsIn, d.Lasts)
 	return plan
 }
 
-// describeConcessions says what is given up for a move, and whether affinity is.
-func (d *drain) describeConcessions(p *packing, m *Move) (text string, separates bool) {
+// describeConcessions says what is given up for a move, and adds it to what is announced.
+func (d *drain) describeConcessions(p *packing, m *Move, announced *concession) string {
 	u := d.own[slices.IndexFunc(d.own, func(u *unit) bool { return u.needs[0].VM == m.VM })]
 	to := p.hosts[slices.IndexFunc(p.hosts, func(h *host) bool { return h.ID == m.To })]
 	var notes []string
@@ -248,14 +250,14 @@ func (d *drain) describeConcessions(p *packing, m *Move) (text string, separates
 	for _, other := range others {
 		isThere := slices.ContainsFunc(to.residents, func(n *planner.Need) bool { return n.VM == other.VM })
 		if other.VM != m.VM && u.staysWith(other) && !isThere {
-			notes, separates = append(notes, "it is separated from "+other.Name+", against their affinity"), true
+			notes, announced.separates = append(notes, "it is separated from "+other.Name+", against their affinity"), true
 		}
 	}
 	if why := p.findRival(u.needs[0], d.source, to); why != "" {
-		notes = append(notes, "suspended until it returns: it "+why)
+		notes, announced.shares = append(notes, "suspended until it returns: it "+why), true
 	}
 	if to.Absence != nil {
 		notes = append(notes, to.Name+" is to be drained too, at another time")
 	}
-	return strings.Join(notes, "; "), separates
+	return strings.Join(notes, "; ")
 }

@@ -72,3 +72,20 @@ func TestReservationWeighsByItsLength(t *testing.T) {
 		t.Errorf("the choices are %+v", choices)
 	}
 }
+
+// TestDrainLeavesTheRoomOfALaterOne has a VM that finds no place in any case. The small one prefers the only host
+// for the VM of the later drain.
+func TestDrainLeavesTheRoomOfALaterOne(t *testing.T) {
+	newSized := func(name string, gib planner.MiB, cores float64) planner.VM {
+		vm := newVM(name, cores, cores)
+		vm.Memory = gib * 1024
+		return vm
+	}
+	first, later := sheetOf(hostOf("first", newSized("huge", 26, 0.1), newSized("small", 4, 0.1))), sheetOf(hostOf("later", newSized("db", 20, 0.1)))
+	first.Absence, later.Absence = &Absence{OrderedAt: now}, &Absence{OrderedAt: now.Add(time.Second)}
+	sheets := []*Sheet{first, later, sheetOf(hostOf("roomy", newSized("x", 10, 0.1))), sheetOf(hostOf("tight", newSized("y", 24, 3)))}
+	plan := NewCluster(sheets, 0, policy, now).PackDrain(DrainRequest{Host: first.ID, Lasts: time.Hour, OrderedAt: now})
+	if m := plan.Moves[0]; m.Name != "small" || m.HostName != "tight" {
+		t.Errorf("got %+v", plan.Moves)
+	}
+}
