@@ -76,6 +76,9 @@ func (s *Source) SetDrain(on bool, r api.DrainRequest) (api.Drain, error) {
 		s.opts.Logger.Info("this host "+text, "reason", r.Reason)
 		s.publish("drain", "", s.opts.Name+" "+text)
 	}
+	if s.opts.Rooms != nil {
+		s.opts.Rooms.FollowOrder()
+	}
 	return s.Drain(), nil
 }
 

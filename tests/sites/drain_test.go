@@ -102,8 +102,7 @@ func TestPlannedDrainOfAnotherHostCounts(t *testing.T) {
 func TestDrainKeepsItsRoom(t *testing.T) {
 	hosts := []HostSpec{newHost("hv1", newVM("a1", 24, 1), newVM("a2", 24, 1)), newHost("hv2", newVM("b1", 8, 1))}
 	runHosts(t, "advise", hosts, func(s *Site, hv []*Host) {
-		Ask[api.Drain](hv[0], "PUT /drain", api.DrainRequest{})
-		time.Sleep(2 * time.Second)
+		Ask[api.Drain](hv[0], "PUT /drain", api.DrainRequest{}) // the room is held when that answers
 		request := api.PlaceRequest{Name: "new", VCPUs: 2, MemoryMiB: 16 * gib, ReserveS: 900}
 		if p, err := Try[api.Placements](hv[1], "POST /place", request); err == nil {
 			s.T.Errorf("a new VM gets the room of the drain: %s", formatJSON(p.VMs))
@@ -333,9 +332,10 @@ func TestDrainKeepsThePairOfItsDryRun(t *testing.T) {
 	})
 }
 
-// TestReturnWaitsForTheRoomOfAnotherDrain asks for a VM just when a drain has ended for which its home holds room.
+// TestReturnWaitsForTheRoomOfAnotherDrain asks for a VM just before a drain ends for which its home holds room.
 func TestReturnWaitsForTheRoomOfAnotherDrain(t *testing.T) {
-	runHosts(t, "auto", []HostSpec{newHost("hv1", newVM("a", 40, 1).on("hv1", "hv2")), newHost("hv2", newVM("b", 40, 1)), newHost("hv3")}, func(s *Site, hv []*Host) {
+	hosts := []HostSpec{newHost("hv1", newVM("a", 40, 1).on("hv1", "hv2")), newHost("hv2", newVM("b", 40, 1)), newHost("hv3")}
+	runHosts(t, "auto", hosts, func(s *Site, hv []*Host) {
 		hv[1].Drain(api.DrainRequest{})
 		Ask[api.Drain](hv[1], "DELETE /drain", nil)
 		s.World.Fail("a", simulated.FailCopy) // so that it waits, and keeps its room
@@ -344,9 +344,17 @@ func TestReturnWaitsForTheRoomOfAnotherDrain(t *testing.T) {
 		if held := Ask[api.Reservations](hv[1], "GET /reservations", nil).Items; len(held) != 1 {
 			s.T.Fatalf("the reservations are %s", formatJSON(held))
 		}
+		Ask[api.Return](hv[1], "POST /drain/return", nil)
+		time.Sleep(5 * time.Second)
 		Ask[api.Drain](hv[0], "DELETE /drain", nil)
-		if r := hv[1].BringBack(); s.Where("b") != "hv2" {
-			s.T.Errorf("the return says %s", formatJSON(r))
+		if time.Sleep(2 * time.Minute); s.Where("b") != "hv2" {
+			s.T.Errorf("the return says %s", formatJSON(Ask[api.Return](hv[1], "GET /drain/return", nil)))
 		}
 	})
+}
+
+// TestForcedDrainSeparatesNoPairInVain has room for one of a pair once the small VM has left. The host would not be empty.
+func TestForcedDrainSeparatesNoPairInVain(t *testing.T) {
+	hosts := []HostSpec{newHost("hv1", newVM("app", 12, 1).with("db"), newVM("db", 16, 1), newVM("dns", 2, 0.2)), newHost("hv2", newVM("mail", 48, 1))}
+	checkScenario(t, Scenario{Mode: "auto", Strategy: "relieve", Hosts: hosts, Steps: []Step{{Do: DrainForced, Host: "hv1"}}})
 }

@@ -63,8 +63,21 @@ func (s *Service) describeSituation() string {
 	return text
 }
 
+// FollowOrder has the room for a new drain held, or that of an ended one freed, so that the operator's next question
+// finds it so. What takes more than a few seconds is left to tendDrain.
+func (s *Service) FollowOrder() {
+	ctx, cancel := context.WithTimeout(context.Background(), warnTime)
+	defer cancel()
+	s.followDrain(ctx)
+}
+
 // followDrain makes a new plan if one is needed.
 func (s *Service) followDrain(ctx context.Context) {
+	done, err := takeTurn(ctx, s.replanning)
+	if err != nil {
+		return
+	}
+	defer done()
 	order, isDraining := s.opts.Orders.Draining()
 	earlier := s.following.Load()
 	if !isDraining {
@@ -79,15 +92,18 @@ func (s *Service) followDrain(ctx context.Context) {
 	if isFresh && earlier.order == order && earlier.situation == next.situation {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, planTime)
+	planCtx, cancel := context.WithTimeout(ctx, planTime)
 	defer cancel()
-	plan, err := s.renewPlan(ctx, order, earlier)
+	plan, err := s.renewPlan(planCtx, order, earlier)
+	if ctx.Err() != nil {
+		return // hosts would count as silent that had too little time
+	}
 	if err != nil {
 		s.opts.Logger.Debug("the drain goes on without a plan", "err", err)
 	} else {
 		next.plan, next.steps = &plan.DrainPlan, plan.listSteps()
 	}
-	s.holdRoomFor(ctx, plan)
+	s.holdRoomFor(planCtx, plan)
 	s.following.Store(next)
 }
 

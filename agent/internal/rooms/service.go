@@ -67,7 +67,7 @@ type Service struct {
 	opts  Options
 	began time.Time
 	// Each of these has an element while that is done, which is too costly, or not correct, to do twice at a time.
-	granting, reserving, asking, checking chan struct{}
+	granting, reserving, asking, checking, replanning chan struct{}
 
 	examples atomic.Pointer[datedExamples]
 	homeless atomic.Pointer[int] // nil: not known
@@ -86,10 +86,8 @@ type Service struct {
 
 	lastPreview atomic.Pointer[datedPlan]    // nil: no dry run was asked for
 	following   atomic.Pointer[followedPlan] // nil: the host is not drained, or only just
-	// The goroutine of tendDrain owns these: the hosts that hold room for the drain, and the last time
-	// that it has missed.
-	expecting  []planner.HostID
-	alarmedFor time.Time
+	expecting   []planner.HostID             // those that hold room for the drain; guarded by replanning
+	alarmedFor  time.Time                    // the last time that the drain has missed; the goroutine of tendDrain owns it
 }
 
 var _ api.RoomSource = (*Service)(nil)
@@ -101,8 +99,8 @@ const maxAskers = 4
 func New(o Options) (*Service, error) {
 	s := &Service{opts: o, began: time.Now(),
 		granting: make(chan struct{}, 1), reserving: make(chan struct{}, 1), checking: make(chan struct{}, 1),
-		asking: make(chan struct{}, maxAskers), returns: returns{begun: make(chan struct{}, 1), tried: map[planner.VMID]time.Time{}},
-		unfollowed: map[string]time.Time{}}
+		replanning: make(chan struct{}, 1), asking: make(chan struct{}, maxAskers),
+		returns: returns{begun: make(chan struct{}, 1), tried: map[planner.VMID]time.Time{}}, unfollowed: map[string]time.Time{}}
 	s.zoneRivals.Store(&map[planner.VMID]string{})
 	return s, errors.Join(s.roster.open(o.Journal, "cluster/roster"), s.homes.open(o.Journal, "cluster/homes"))
 }

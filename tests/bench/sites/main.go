@@ -40,7 +40,7 @@ func matchAll(_, _ string) (bool, error) { return true, nil }
 func runBenchmark() {
 	first := flag.Uint64("first", 1, "the first `seed`")
 	count := flag.Int("sites", 300, "`number` of sites")
-	uneven := flag.Int("uneven", 60, "`number` of sites for the part spread")
+	uneven := flag.Int("uneven", 40, "`number` of sites for the part spread")
 	runner.Main(runner.Benchmark[figures]{
 		Name: "sites", Title: "Random sites",
 		Summary: "Whole agents on simulated hosts in virtual time, asked only through their sockets. VMs have a steady demand.",
