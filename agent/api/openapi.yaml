@@ -1238,6 +1238,18 @@ components:
         silent: {type: array, items: {$ref: '#/components/schemas/SilentHost'}}
         other_guests: {type: integer, description: 'containers and unseen VMs, for which no place is sought'}
         notes: {type: array, items: {type: string}, description: what the answer takes for granted}
+        surplus: {$ref: '#/components/schemas/Surplus'}
+    Surplus:
+      type: object
+      description: the hosts that could be off with one to spare; missing while a host is silent, takes no VMs or is to be drained, and with more than 64 hosts
+      required: [always, daily, host_hours, limit]
+      properties:
+        always: {type: array, items: {type: string}, description: could be off for the whole week}
+        daily: {type: array, items: {type: string}, description: could be off too for a time of each day}
+        from: {type: string, format: date-time, description: when that time next begins}
+        lasts_s: {type: number}
+        host_hours: {type: number, description: 'for how long they would be off in a week, all together'}
+        limit: {type: string, description: 'what keeps one more host on: cpu, memory, disk, network, rules or hosts; empty if the search has given up'}
     Loss:
       type: object
       required: [name, fits, vms, scarcest, share, homeless]

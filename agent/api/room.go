@@ -137,6 +137,8 @@ type Capacity struct {
 	OtherGuests int `json:"other_guests,omitempty"`
 	// Notes say what the answer takes for granted.
 	Notes []string `json:"notes,omitempty"`
+	// Surplus is null while a host is silent, takes no VMs or is to be drained, and with more than 64 hosts.
+	Surplus *Surplus `json:"surplus,omitempty"`
 }
 
 // DrainVerdict says what a drain of a host would do now. It may differ from its loss: a drain moves only what

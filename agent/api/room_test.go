@@ -9,7 +9,7 @@ import (
 
 var roomTypes = []any{Farewell{}, DrainVerdict{},
 	SilentHost{}, PlaceRequest{}, Placements{}, Placement{}, HostChoice{}, HostRefusal{}, ReserveRequest{},
-	Reservation{}, Reservations{}, Capacity{}, Loss{}, HomelessVM{}, MoreVMs{}, DrainPlan{},
+	Reservation{}, Reservations{}, Capacity{}, Surplus{}, Loss{}, HomelessVM{}, MoreVMs{}, DrainPlan{},
 	DrainMove{}, DrainWindow{}, Return{}, ReturningVM{}}
 
 var noSilent = []SilentHost{}

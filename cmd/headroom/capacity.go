@@ -15,7 +15,8 @@ import (
 // capacityCmd says whether the cluster can lose a host.
 type capacityCmd struct {
 	*env
-	check bool
+	check     bool
+	idleWatts uint
 }
 
 func (c *capacityCmd) newCommand() *cobra.Command {
@@ -35,13 +36,16 @@ DRAIN says whether a drain would empty the host now. Where that differs, a sente
 
 It also says how many more VMs of each size the cluster can take while that holds. VMs that
 no amount of room would help, such as pinned ones, do not lower these counts.
-headroom does not restart the VMs of a lost host.`,
+headroom does not restart the VMs of a lost host.
+
+Last it says which hosts could be off while the others still have one to spare. That is
+advice: headroom switches no host off.`,
 		Example: "  headroom capacity\n  headroom capacity --check --json",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			all, err := c.useClient().Capacity(cmd.Context())
 			if err == nil {
-				err = c.printResult(all, func(w *tabwriter.Writer) { writeCapacity(w, &all) })
+				err = c.printResult(all, func(w *tabwriter.Writer) { writeCapacity(w, &all, float64(c.idleWatts)) })
 			}
 			if err == nil && c.check && !all.Fits {
 				return errChecksFailed
@@ -50,10 +54,11 @@ headroom does not restart the VMs of a lost host.`,
 		},
 	}
 	cmd.Flags().BoolVar(&c.check, "check", false, "exit with 1 unless the cluster can lose any one host")
+	cmd.Flags().UintVar(&c.idleWatts, "idle-watts", 0, "the `watts` that an idle host draws, to give the saving in kWh")
 	return cmd
 }
 
-func writeCapacity(w io.Writer, c *api.Capacity) {
+func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64) {
 	writeRow(w, c.Summary()+"\n")
 	writeRow(w, "WITHOUT", "VMS", "FIT", "DRAIN", "RUNS OUT FIRST")
 	var homeless []string
@@ -81,6 +86,9 @@ func writeCapacity(w io.Writer, c *api.Capacity) {
 			row = append(row, itoa(*m.WithoutZone))
 		}
 		writeRow(w, row...)
+	}
+	if c.Surplus != nil {
+		writeRow(w, "\n"+strings.Join(c.Surplus.Explain(idleWatts), "\n"))
 	}
 	if sentences := c.Explain(); len(sentences) > 0 {
 		writeRow(w, "\n"+strings.Join(sentences, "\n"))

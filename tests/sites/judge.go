@@ -161,6 +161,7 @@ func (j *judge) checkDryRun(h *Host, plan *api.DrainPlan, drained ...*Host) {
 // checkAnswers asks each host for the capacity and for its dry run.
 func (j *judge) checkAnswers() {
 	first := Ask[api.Capacity](j.Hosts[0], "GET /capacity", nil)
+	j.checkSurplus(first.Surplus)
 	for _, h := range j.Hosts {
 		loss, plan := h.AskLoss(), h.AskDryRun("")
 		if other := findLoss(first, h.Name); other.Fits != loss.Fits {
@@ -172,6 +173,35 @@ func (j *judge) checkAnswers() {
 		j.checkDryRun(h, &plan)
 		if vms := h.ListVMs(); !slices.ContainsFunc(vms, func(vm VMSpec) bool { return !vm.mayLeave() }) {
 			j.checkFit("capacity without "+h.Name, loss.Fits, vms, j.listBins(h), lossShare)
+		}
+	}
+}
+
+// checkSurplus checks that the VMs of the hosts that could be off have places, also when one more host is lost.
+func (j *judge) checkSurplus(s *api.Surplus) {
+	if s == nil || len(s.Always) == 0 {
+		return
+	}
+	var off []*Host
+	var vms []VMSpec
+	for _, name := range s.Always {
+		h := j.FindHost(name)
+		off, vms = append(off, h), append(vms, h.ListVMs()...)
+		if h.ReservedGiB > 0 || slices.ContainsFunc(h.ListVMs(), func(vm VMSpec) bool { return !vm.mayLeave() }) {
+			j.report(Contradiction, "capacity says that %s could be off, and it cannot be emptied", name)
+		}
+	}
+	for _, lost := range j.listBins(off...) {
+		others := j.listBins(lost.Host)
+		isBound := func(vm VMSpec) bool {
+			return !vm.mayLeave() || !slices.ContainsFunc(others, func(b *bin) bool { return vm.whyForbidden(b.Host) == "" && findRival(others, vm, b) == "" })
+		}
+		if slices.ContainsFunc(lost.vms, isBound) {
+			lost.vms = nil // which others it holds back is not known here
+		}
+		all := slices.Concat(vms, lost.vms)
+		if len(all) <= searchLimit && !canPack(all, j.listBins(append(off, lost.Host)...), 1) {
+			j.report(Contradiction, "capacity says that %v could be off, and then %s cannot be lost: %s", s.Always, lost.Name, j.DescribeLayout())
 		}
 	}
 }

@@ -45,10 +45,14 @@ func (s *Service) Capacity(ctx context.Context) (api.Capacity, error) {
 		return api.Capacity{}, err
 	}
 	c := s.newComparer(&g, nil)
-	losses := c.newCluster(ctx).CheckLosses()
+	cluster := c.newCluster(ctx)
+	losses := cluster.CheckLosses()
 	out := api.Capacity{At: began.UTC(), Hosts: g.newLosses(losses.Hosts), Zones: g.newLosses(losses.Zones), More: []api.MoreVMs{},
 		Silent: g.silent, Notes: c.listNotes()}
 	out.Fits = len(g.silent) == 0 && !slices.ContainsFunc(out.Hosts, func(l api.Loss) bool { return !l.Fits })
+	if len(g.silent) == 0 {
+		out.Surplus = newSurplus(cluster.FindSurplus(&losses))
+	}
 	for i, class := range losses.Classes[:len(losses.More)] {
 		more := api.MoreVMs{Class: class.Name, VCPU: float64(class.VCPU), MemoryMiB: float64(class.Memory), WithoutHost: losses.More[i]}
 		if losses.MoreForZones != nil {
@@ -82,6 +86,19 @@ func (g *gathered) newLosses(losses []room.Loss) []api.Loss {
 			}
 			out[i].Drain = &api.DrainVerdict{Empties: len(staying) == 0, Staying: staying}
 		}
+	}
+	return out
+}
+
+// newSurplus returns nil for nil.
+func newSurplus(s *room.Surplus) *api.Surplus {
+	if s == nil {
+		return nil
+	}
+	out := &api.Surplus{Always: append([]string{}, s.Always...), Daily: append([]string{}, s.Daily...), LastsS: s.Lasts.Seconds(), Limit: s.Limit,
+		HostHours: float64(len(s.Always))*week.Hours() + float64(len(s.Daily))*7*s.Lasts.Hours()}
+	if len(s.Daily) > 0 {
+		out.From = new(s.From.UTC().Round(time.Hour))
 	}
 	return out
 }

@@ -1,0 +1,54 @@
+package api
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Surplus names the hosts that could be off, while the others still survive the loss of any one of them.
+type Surplus struct {
+	// Always could be off for the whole week. Daily could be off too, each day for LastsS seconds, next at From.
+	Always []string   `json:"always"`
+	Daily  []string   `json:"daily"`
+	From   *time.Time `json:"from,omitempty"`
+	LastsS float64    `json:"lasts_s,omitempty"`
+	// HostHours is for how long they would be off in a week, all together.
+	HostHours float64 `json:"host_hours"`
+	// Limit is what keeps one more host from being off all week, as Loss.Scarcest; empty: the search has given up.
+	Limit string `json:"limit"`
+}
+
+// Explain says in whole sentences which hosts could be off. With idleWatts above 0 it gives the energy too.
+func (s Surplus) Explain(idleWatts float64) (sentences []string) {
+	if s.HostHours == 0 {
+		return []string{"No host could be off: " + s.describeLimit() + "."}
+	}
+	if len(s.Always) > 0 {
+		sentences = append(sentences, strings.Join(s.Always, ", ")+" could be off all week, so owning fewer hosts would save as much.")
+	}
+	if len(s.Daily) > 0 && s.From != nil {
+		const clock = "15:04"
+		from := s.From.Local()
+		sentences = append(sentences, fmt.Sprintf("%s could be off each day from %s to %s.", strings.Join(s.Daily, ", "),
+			from.Format(clock), from.Add(time.Duration(s.LastsS)*time.Second).Format(clock)))
+	}
+	saved := fmt.Sprintf("%.0f host-hours", s.HostHours)
+	if idleWatts > 0 {
+		saved += fmt.Sprintf(" and %.0f kWh", s.HostHours*idleWatts/1000)
+	}
+	return append(sentences, "That would save "+saved+" a week, with a host to spare. The others stay on: "+s.describeLimit()+".",
+		"Before you switch a host off, drain it, and check that it is not needed for storage or for a quorum.")
+}
+
+func (s Surplus) describeLimit() string {
+	switch s.Limit {
+	case "":
+		return "not all hosts were tried"
+	case "hosts":
+		return "it takes two hosts to survive the loss of one"
+	case "rules":
+		return "rules, reservations or guests that cannot move need them"
+	}
+	return "after the loss of one, the rest would be short of " + s.Limit
+}

@@ -1,0 +1,200 @@
+package room
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"headroom/planner"
+	"headroom/planner/internal/risk"
+)
+
+// Surplus names the hosts that could be off, while the others still survive the loss of any one of them. The hosts
+// are tried one by one, the smallest first, so another choice may spare more.
+type Surplus struct {
+	// Always could be off for the whole week.
+	Always []string
+	// Daily could be off too, each day for the time Lasts. From is when that next begins.
+	Daily []string
+	From  time.Time
+	Lasts time.Duration
+	// Limit is what keeps one more host from being off all week: a resource, "rules" or "hosts". It is empty
+	// if the search has given up before it found that.
+	Limit string
+}
+
+const (
+	// calmSteps is the length of the day's calm time: eight hours.
+	calmSteps = daySteps / 3
+	// surplusPackings is after how many packings the search tries no further host.
+	surplusPackings = 500
+)
+
+// FindSurplus says which hosts could be off. losses is the result of CheckLosses. It returns nil if a host
+// takes no VMs or is to be drained, and in a cluster of more than 64 hosts.
+func (c *Cluster) FindSurplus(losses *Losses) *Surplus {
+	if len(c.hosts) > smallCluster || len(c.closed) > 0 || len(c.listAway(0, horizon)) > 0 {
+		return nil
+	}
+	s := surplusSearch{answers: c.newAnswers(), isBound: map[planner.VMID]bool{}}
+	for _, loss := range losses.Hosts {
+		for _, m := range loss.Moves {
+			s.isBound[m.VM] = m.IsBound
+		}
+	}
+	var out Surplus
+	var off []planner.HostID
+	off, out.Limit = s.addHosts(c, nil)
+	out.Always = c.listNames(off)
+	if slices.Contains([]string{risk.CPU.String(), risk.Disk.String(), risk.Network.String()}, out.Limit) {
+		first := c.findCalmTime()
+		more, _ := s.addHosts(c.withDailyTime(first), off)
+		if out.Daily = c.listNames(more[len(off):]); len(out.Daily) > 0 {
+			out.From, out.Lasts = c.now.Add(time.Duration(first)*risk.PastStep), calmSteps*risk.PastStep
+		}
+	}
+	return &out
+}
+
+func (c *Cluster) listNames(ids []planner.HostID) (names []string) {
+	for _, h := range c.hosts {
+		if slices.Contains(ids, h.ID) {
+			names = append(names, h.Name)
+		}
+	}
+	return names
+}
+
+type surplusSearch struct {
+	answers *answers
+	// isBound has the VMs that are lost with their host even while all hosts run.
+	isBound  map[planner.VMID]bool
+	packings int // so far
+}
+
+// addHosts returns the hosts that are off with those that could be too, and what keeps one more on.
+func (s *surplusSearch) addHosts(c *Cluster, off []planner.HostID) (_ []planner.HostID, limit string) {
+	candidates := slices.DeleteFunc(slices.Clone(c.hosts), func(h *host) bool { return slices.Contains(off, h.ID) || !h.canBeEmptied() })
+	slices.SortStableFunc(candidates, func(a, b *host) int {
+		return cmp.Or(cmp.Compare(a.Memory, b.Memory), cmp.Compare(a.load.Limits[risk.CPU], b.load.Limits[risk.CPU]), cmp.Compare(b.free[0], a.free[0]))
+	})
+	limit = lacksRules
+	for _, h := range candidates {
+		if len(c.hosts)-len(off) <= 2 {
+			break
+		}
+		if s.packings > surplusPackings {
+			return off, ""
+		}
+		more := append(slices.Clone(off), h.ID)
+		if lacks := s.findLack(c, more); lacks == "" {
+			off = more
+		} else if limit == lacksRules {
+			limit = lacks
+		}
+	}
+	if len(c.hosts)-len(off) <= 2 {
+		limit = lacksHosts
+	}
+	return off, limit
+}
+
+// canBeEmptied says whether a drain would leave no guest on the host, if the others have room, and break no promise.
+func (h *host) canBeEmptied() bool {
+	return len(h.Containers) == 0 && len(h.Holds) == 0 &&
+		!slices.ContainsFunc(h.VMs, func(vm VM) bool { return vm.Stays != "" || vm.DrainStays != "" || vm.Arrives })
+}
+
+// findLack returns what the other hosts lack to take the VMs of some, and then to lose any one more; empty: nothing.
+func (s *surplusSearch) findLack(c *Cluster, off []planner.HostID) (lacks string) {
+	gone := slices.DeleteFunc(slices.Clone(c.hosts), func(h *host) bool { return !slices.Contains(off, h.ID) })
+	packed := c.packLosses([]lossCase{{lost: gone}}, s.answers)[0]
+	s.packings++
+	if _, lacks = packed.listMoves(func(*unit) bool { return true }); lacks != "" {
+		return lacks
+	}
+	s.packings += len(packed.hosts)
+	for _, p := range s.answers.settlePackings(len(packed.hosts), func(i int) *packing { return packed.packFurtherLoss(packed.hosts[i]) }) {
+		mustFit := func(u *unit) bool {
+			return slices.ContainsFunc(u.needs, func(n *planner.Need) bool { return !s.isBound[n.VM] })
+		}
+		if _, lacks = p.listMoves(mustFit); lacks != "" {
+			return lacks
+		}
+	}
+	return ""
+}
+
+// packFurtherLoss packs the VMs of one of the packing's hosts, and those that it has put there, on the others.
+func (p *packing) packFurtherLoss(lost *host) *packing {
+	units := p.listLostUnits(lost)
+	for _, u := range p.units {
+		if p.to[u] == lost.Sheet {
+			moved := *u
+			moved.from = lost
+			units = append(units, &moved)
+		}
+	}
+	rest := p.cloneEmpty()
+	rest.hosts = slices.DeleteFunc(rest.hosts, func(h *host) bool { return h == lost })
+	return rest.packUnits(joinByAffinity(units))
+}
+
+// findCalmTime returns in how many steps those eight hours of the day begin in which the cluster's CPU peaks least.
+// They begin at a full hour.
+func (c *Cluster) findCalmTime() (first int) {
+	const hourSteps = daySteps / 24
+	var sum risk.Demand
+	for _, h := range c.hosts {
+		sum.Add(&h.load.Demand, 1)
+	}
+	var peaks [2 * daySteps]float32 // twice, for the times that go past the day's end
+	for step, v := range sum[risk.CPU].Past {
+		peaks[step%daySteps] = max(peaks[step%daySteps], v)
+	}
+	copy(peaks[daySteps:], peaks[:daySteps])
+	first = int(c.now.Truncate(time.Hour).Add(time.Hour).Sub(c.now)/risk.PastStep) % hourSteps
+	for step := first; step < daySteps; step += hourSteps {
+		if highestOf(peaks[step:step+calmSteps]) < highestOf(peaks[first:first+calmSteps]) {
+			first = step
+		}
+	}
+	return first
+}
+
+// withDailyTime returns the cluster as if each day consisted of the calm time that begins in some steps.
+func (c *Cluster) withDailyTime(first int) *Cluster {
+	sheets := make([]*Sheet, len(c.hosts))
+	for i, h := range c.hosts {
+		sheet := *h.Sheet
+		sheet.Demand, sheet.VMs = repeatDailyTime(sheet.Demand, first), slices.Clone(sheet.VMs)
+		for k := range sheet.VMs {
+			if n := &sheet.VMs[k].Need; n.Profile != nil {
+				n.Profile = repeatDailyTime(n.Profile, first)
+			}
+		}
+		sheets[i] = &sheet
+	}
+	return NewCluster(sheets, c.speed, c.policy, c.now)
+}
+
+// repeatDailyTime returns a profile with only the calm time of each day. That is repeated, so that 1 % of the
+// profile is still 1 % of the time in question.
+func repeatDailyTime(p *planner.Profile, first int) *planner.Profile {
+	d := fillWeek(*p.Demand())
+	for r, whole := range d {
+		if len(whole.Ahead) == 0 {
+			continue
+		}
+		part := constantSeries(0)
+		for step := range part.Past {
+			part.Past[step] = whole.Past[(step/daySteps*daySteps+first+step%calmSteps)%risk.PastSteps]
+		}
+		for step := first; step < first+calmSteps; step++ {
+			far := risk.FirstFar + step%daySteps/stepsOfFar
+			part.Ahead[far] = whole.Ahead[far]
+		}
+		d[r] = part
+	}
+	return planner.NewProfile(time.Time{}, d)
+}
