@@ -37,7 +37,11 @@ func (o *Observed) fillFarScenarios(out []float32, step time.Duration, far []pre
 		return
 	}
 	for i := range risk.FarSteps {
-		out[i] = toScenario(far[min(int(time.Duration(i)*predict.NextDayStep/step), len(far)-1)].Mean())
+		at := i
+		if step != predict.NextDayStep {
+			at = int(time.Duration(i) * predict.NextDayStep / step)
+		}
+		out[i] = toScenario(far[min(at, len(far)-1)].Mean())
 	}
 }
 
