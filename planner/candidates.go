@@ -73,8 +73,9 @@ func (c *candidate) gainAtSource() CoreSeconds {
 
 // rankCandidates evaluates every VM that is not migrating already, and sorts the best first.
 func (r *Round) rankCandidates() []candidate {
-	var all []candidate
-	for _, group := range r.groupVMs() {
+	groups := r.groupVMs()
+	all := make([]candidate, 0, len(groups))
+	for _, group := range groups {
 		c := r.newCandidate(group...)
 		r.assignDuty(&c)
 		all = append(all, c)

@@ -1,7 +1,6 @@
 package planner
 
 import (
-	"fmt"
 	"math"
 	"time"
 
@@ -41,9 +40,9 @@ const (
 )
 
 // addTerm adds a term, unless it costs nothing.
-func (c *Cost) addTerm(group, name string, v float64, format string, args ...any) {
+func (s *source) addTerm(c *Cost, group, name string, v float64, format string, args ...any) {
 	if v != 0 {
-		c.Terms = append(c.Terms, CostTerm{Name: name, Group: group, Value: CoreSeconds(v), Text: fmt.Sprintf(format, args...)})
+		c.Terms = append(c.Terms, CostTerm{Name: name, Group: group, Value: CoreSeconds(v), Text: s.formatText(format, args...)})
 	}
 }
 
@@ -71,6 +70,9 @@ func (c *Cost) placementBonus() CoreSeconds { return c.Network - c.sumOf(groupNe
 // maxDoublings keeps the price of a move finite.
 const maxDoublings = 30
 
+// usualTerms is the number of terms that most costs have.
+const usualTerms = 5
+
 // preferencesTerm is the name of the cost of broken preferences.
 const preferencesTerm = "preferences"
 
@@ -78,6 +80,7 @@ const preferencesTerm = "preferences"
 // may be nil.
 func (s *source) addCosts(e *Evaluation, c *candidate, dst *destination) (refusals []Refusal) {
 	cost := &e.Cost
+	cost.Terms = make([]CostTerm, 0, usualTerms)
 	var to HostID
 	if dst != nil {
 		to = dst.Host
@@ -102,18 +105,18 @@ func (s *source) addCosts(e *Evaluation, c *candidate, dst *destination) (refusa
 // addCopyCosts adds what the move of one VM costs at any destination, and its copy at this one.
 func (s *source) addCopyCosts(c *Cost, vm *VM, plan *copyPlan, dst *destination) {
 	moves := len(vm.History.recentMoves(s.now))
-	c.addTerm(groupOverhead, "price", math.Ldexp(float64(s.p.Price()), min(moves, maxDoublings)),
+	s.addTerm(c, groupOverhead, "price", math.Ldexp(float64(s.p.Price()), min(moves, maxDoublings)),
 		"the price of a move, doubled for each of %s within 24 h", plural(moves, "migration"))
 	cores, seconds := s.demands[s.h.indexOfVM(vm.ID)].At(risk.CPU, risk.Present), plan.time.Seconds()
-	c.addTerm(groupOverhead, "slowdown", plan.slowdown*cores*seconds,
+	s.addTerm(c, groupOverhead, "slowdown", plan.slowdown*cores*seconds,
 		"a VM that needs %.2f cores is %.0f %% slower for %s", cores, 100*plan.slowdown, roundDuration(plan.time))
-	c.addTerm(groupOverhead, "blackout", cores*plan.blackout.Seconds(), "a blackout of %s with a demand of %.2f cores", roundDuration(plan.blackout), cores)
-	c.addTerm(groupNetwork, "transfer", float64(s.p.LinkCores)*plan.bytes/float64(max(minBandwidth, plan.link.Bandwidth)),
+	s.addTerm(c, groupOverhead, "blackout", cores*plan.blackout.Seconds(), "a blackout of %s with a demand of %.2f cores", roundDuration(plan.blackout), cores)
+	s.addTerm(c, groupNetwork, "transfer", float64(s.p.LinkCores)*plan.bytes/float64(max(minBandwidth, plan.link.Bandwidth)),
 		"sending %.0f MiB at %.1f MiB/s (%s)", plan.bytes/mib, float64(plan.link.Bandwidth)/mib, plural(plan.link.Samples, "measurement"))
 	const displaced = "demand displaced %s by copying for %s with %.2g cores"
-	c.addTerm(groupResource, "copy", displacedCores(&s.host, risk.Present, plan.cores)*seconds, displaced, "here", roundDuration(plan.time), plan.cores)
+	s.addTerm(c, groupResource, "copy", displacedCores(&s.host, risk.Present, plan.cores)*seconds, displaced, "here", roundDuration(plan.time), plan.cores)
 	if dst != nil {
-		c.addTerm(groupResource, "copy-in", displacedCores(&dst.host, risk.Present, plan.cores)*seconds,
+		s.addTerm(c, groupResource, "copy-in", displacedCores(&dst.host, risk.Present, plan.cores)*seconds,
 			displaced, "there", roundDuration(plan.time), plan.cores)
 	}
 }
@@ -129,20 +132,20 @@ func displacedCores(h *risk.Host, scenario int, used float64) float64 {
 func (s *source) addDestinationCosts(cost *Cost, c *candidate, dst *destination) {
 	price := float64(s.p.Price())
 	share := min(1, dst.host.Share(risk.Present, &c.demand))
-	cost.addTerm(groupRisk, "crowding", float64(s.p.CrowdingPrice(share)), "%.0f %% of the destination will be in use", 100*share)
+	s.addTerm(cost, groupRisk, "crowding", float64(s.p.CrowdingPrice(share)), "%.0f %% of the destination will be in use", 100*share)
 	failed := len(s.h.Learned.failuresOf("", dst.Host))
-	cost.addTerm(groupRisk, "failures", s.p.RiskFailure*price*float64(failed), "%s to that host failed since the last success", plural(failed, "migration"))
+	s.addTerm(cost, groupRisk, "failures", s.p.RiskFailure*price*float64(failed), "%s to that host failed since the last success", plural(failed, "migration"))
 
 	vm := c.vms[0]
 	v := &vm.Policy
 	// Latency counts by class, because network coordinates cannot tell the hosts of one rack apart.
 	class := latencyClass(dst.RTT, dst.RTTKnown)
 	here, there := len(s.h.residentsNamed(v.Partners)), len(dst.Partners)
-	cost.addTerm(groupNetwork, "partners", float64(s.p.PartnerCores)*float64(class*(here-there))*risk.PresentSeconds,
+	s.addTerm(cost, groupNetwork, "partners", float64(s.p.PartnerCores)*float64(class*(here-there))*risk.PresentSeconds,
 		"%d traffic partners here, %d there, latency class %d", here, there, class)
 	here = s.h.preferenceScore(vm.ID, vm.Name, v.PreferNear, v.PreferApart) + hostPreference(v.Hosts, s.h.location())
 	there = dst.PreferenceScore + hostPreference(v.Hosts, dst.location())
-	cost.addTerm(groupNetwork, preferencesTerm, float64(s.p.PreferenceCores)*float64(here-there)*risk.PresentSeconds,
+	s.addTerm(cost, groupNetwork, preferencesTerm, float64(s.p.PreferenceCores)*float64(here-there)*risk.PresentSeconds,
 		"preferences fulfilled less those broken: %d here, %d there", here, there)
 }
 

@@ -39,7 +39,7 @@ func BeginRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *ra
 }
 
 // BeginLeanRound decides as BeginRound does, and is for simulations, in which nobody reads why a host stays.
-// Most rounds end before any VM is weighed. Their decisions lack the figures of the near forecasts, and
+// In most rounds no VM may leave. Their decisions are not fit to be shown to people, and
 // of the peers they read neither Pressure nor the counts of Free. All other rounds first call completePeers,
 // which may set these in place.
 func BeginLeanRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *rand.Rand, completePeers func()) *Round {
@@ -58,7 +58,7 @@ func beginRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *ra
 	r.noteDrain()
 	r.recordInputs()
 	r.decide()
-	if r.Decision.DecidingFactor == nil {
+	if r.Decision.DecidingFactor == nil && r.hasOutlook() {
 		r.Decision.DecidingFactor = findDecidingFactor(&r.Decision, r.p)
 	}
 	return r
@@ -83,7 +83,7 @@ func (r *Round) decide() {
 	// Then whether anything could be worth a move. No move gains more than the risk.
 	r.recordCounterfactual()
 	if why := r.whyNoGain(); why != "" && !r.hasDuties() {
-		d.setAction(ActionStay, "%s%s", why, prefixed("; ", r.describeFullness()))
+		d.Action, d.Reason = ActionStay, why+prefixed("; ", r.describeFullness())
 		r.State.Plans, r.State.Rest = nil, nil
 		return
 	}
@@ -93,13 +93,16 @@ func (r *Round) decide() {
 		return
 	}
 	r.State.Plans, r.State.Rest = nil, nil
-	if r.completePeers != nil {
+	all := r.rankCandidates()
+	mayLeave := func(c candidate) bool { return len(c.Refusals) == 0 }
+	if r.completePeers != nil && slices.ContainsFunc(all, mayLeave) {
 		r.completePeers()
 		r.addOutlook()
 		r.recordInputs()
 		r.recordCounterfactual()
+		all = r.rankCandidates()
 	}
-	r.proposeBest(r.rankCandidates())
+	r.proposeBest(all)
 }
 
 func (r *Round) recordCounterfactual() {
@@ -115,7 +118,7 @@ func (r *Round) whyNoGain() string {
 	in := &r.Decision.Inputs
 	switch {
 	case !(in.Risk > in.MinGain):
-		return fmt.Sprintf("the risk is %.2f core-seconds, and a move must gain more than %.3g%s", in.Risk, in.MinGain, r.describeBurst())
+		return r.formatText("the risk is %.2f core-seconds, and a move must gain more than %.3g%s", in.Risk, in.MinGain, r.describeBurst())
 	case r.wishes.high > 0 && r.highestPressure() <= r.wishes.high:
 		return fmt.Sprintf("pressure is %s, the limit is %.0f %%", in.pressureText(), 100*r.wishes.high)
 	}
@@ -159,7 +162,7 @@ func WhyFrozen(now time.Time, h Host, p Policy) []string {
 func (r *Round) recordInputs() {
 	h, p := r.h, r.p
 	r.Decision = Decision{
-		ID: fmt.Sprintf("%s-%d", h.ID, r.now.UnixNano()), At: r.now, Host: h.ID, Name: h.Name,
+		ID: r.formatText("%s-%d", h.ID, r.now.UnixNano()), At: r.now, Host: h.ID, Name: h.Name,
 		Action: ActionStay, Mode: p.Mode, Drain: h.Draining, ContentionAt: r.contentionAt(), Resource: r.outlook.Resource,
 	}
 	in := &r.Decision.Inputs

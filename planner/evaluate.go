@@ -2,6 +2,7 @@ package planner
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -95,6 +96,14 @@ func (s *source) addOutlook() {
 }
 
 func (s *source) hasOutlook() bool { return s.loads.loads[risk.CPU] != nil }
+
+// formatText is fmt.Sprintf, but a lean source leaves the figures out: they take long to print.
+func (s *source) formatText(format string, args ...any) string {
+	if !s.hasOutlook() {
+		return format
+	}
+	return fmt.Sprintf(format, args...)
+}
 
 // newLeanSource returns a source without an outlook. Of its loads only the grid is known.
 func newLeanSource(now time.Time, h Host, p Policy) *source {
@@ -213,7 +222,7 @@ func (s *source) requireGain(e *Evaluation, c *candidate, dst *destination) {
 	case whyNotEven != "":
 		e.Refusals = append(e.Refusals, refuse(RefuseGain, "no move for evenness: %s", whyNotEven))
 	case !(e.Gain > need): // the negation refuses a NaN too
-		e.Refusals = append(e.Refusals, refuse(RefuseGain, "gains %.2f core-seconds and needs more than %.2f", e.Gain, need))
+		e.Refusals = append(e.Refusals, Refusal{Kind: RefuseGain, Text: s.formatText("gains %.2f core-seconds and needs more than %.2f", e.Gain, need)})
 	}
 }
 

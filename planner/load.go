@@ -102,11 +102,11 @@ func (vm *VM) maxCPU() Cores {
 
 // cappedAt returns the demand with all values limited to top.
 func (d Demand) cappedAt(top float64) Demand {
-	highest := d.Peak[levels-1]
-	for _, q := range d.Steps {
-		highest = max(highest, q[levels-1])
+	fits := d.Peak[levels-1] <= top
+	for h := range d.Steps {
+		fits = fits && d.Steps[h][levels-1] <= top
 	}
-	if highest <= top {
+	if fits {
 		return d
 	}
 	return d.mapValues(func(v float64) float64 { return min(v, top) })

@@ -39,7 +39,8 @@ func (o *Observations) ofResource(r risk.Resource) *Observed {
 // scenarios returns the VM's demand in the scenarios that hold now.
 func (vm *VM) scenarios(now time.Time) (d risk.Demand) {
 	far := [risk.Resources]*predict.Forecast{&vm.Far.CPU, &vm.Far.Mem, &vm.Far.Disk, &vm.Far.Network}
-	for r, near := range vm.demands() {
+	var space [risk.Resources]Demand
+	for r, near := range vm.demandsIn(&space) {
 		if near == nil {
 			continue
 		}

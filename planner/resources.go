@@ -43,11 +43,16 @@ func (vm *VM) forecastOf(r risk.Resource) *predict.Forecast {
 
 // demands returns the VM's forecast demand for each resource; nil: not forecast. Memory in huge
 // pages is the VM's own.
-func (vm *VM) demands() (out [risk.Resources]*Demand) {
-	out[risk.CPU] = new(vm.cpuDemand())
+func (vm *VM) demands() [risk.Resources]*Demand { return vm.demandsIn(new([risk.Resources]Demand)) }
+
+// demandsIn is demands with the caller's space for them, which loops over many VMs keep on their stack.
+func (vm *VM) demandsIn(space *[risk.Resources]Demand) (out [risk.Resources]*Demand) {
+	space[risk.CPU] = vm.cpuDemand()
+	out[risk.CPU] = &space[risk.CPU]
 	for r := risk.Memory; r < risk.Resources; r++ {
 		if f := vm.forecastOf(r); f.Ready && f.Peak.Known() && (r != risk.Memory || vm.HugePageKiB == 0) {
-			out[r] = new(demandOf(f))
+			space[r] = demandOf(f)
+			out[r] = &space[r]
 		}
 	}
 	return out
@@ -115,9 +120,10 @@ func newResourceLoads(g timeGrid, limit risk.Limits) resourceLoads {
 // count, because they may be resumed at any time.
 func (h *Host) resourceLoads(g timeGrid) resourceLoads {
 	s := newResourceLoads(g, h.limits())
+	var space [risk.Resources]Demand
 	for i := range h.VMs {
 		if vm := &h.VMs[i]; !h.isArriving(vm.ID) {
-			s.addSigned(vm.demands(), 1)
+			s.addSigned(vm.demandsIn(&space), 1)
 		}
 	}
 	for _, n := range h.pendingNeeds() {

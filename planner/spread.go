@@ -176,9 +176,9 @@ func (s *source) freeMemoryOf(u *HostUse) MiB {
 func (r *Round) describeGap(peer *Peer) string {
 	const text = "%s has %.0f %% of its %s in use%s, %s %.0f %%"
 	if !r.hasMoreMemoryInUse(peer.Use) && r.hasMoreCoresInUse(peer.Use) {
-		return fmt.Sprintf(text, r.h.displayName(), 100*r.use.CPUShare, "cores", " on average", r.hostName(peer.ID), 100*peer.Use.CPUShare)
+		return r.formatText(text, r.h.displayName(), 100*r.use.CPUShare, "cores", " on average", r.hostName(peer.ID), 100*peer.Use.CPUShare)
 	}
-	return fmt.Sprintf(text, r.h.displayName(), 100*r.use.MemoryShare(), "memory", "", r.hostName(peer.ID), 100*peer.Use.MemoryShare())
+	return r.formatText(text, r.h.displayName(), 100*r.use.MemoryShare(), "memory", "", r.hostName(peer.ID), 100*peer.Use.MemoryShare())
 }
 
 // whyEvennessWaits says why no VM leaves for evenness now, although there is a gap; empty: one may.

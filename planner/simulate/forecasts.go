@@ -135,8 +135,8 @@ func (o *forecasters) observeRecorded(v int, first float64) {
 	}
 }
 
-// knownAfter returns what is known of VM v after the recorded sample of the step that is being played.
-func (o *forecasters) knownAfter(step, v int) vmSeen { return o.made[v][step%keptForecasts] }
+// knownAfter returns what is known of VM v after the recorded sample of the step that is being played. All runs read it.
+func (o *forecasters) knownAfter(step, v int) *vmSeen { return &o.made[v][step%keptForecasts] }
 
 // observeVM takes the sample of VM v at time t. While the VM is off, it is unknown. While it is
 // disturbed by a move, the forecast of the next minutes learns nothing.

@@ -27,6 +27,7 @@ type headroomPolicy struct {
 	hosts          []simulatedAgent
 	peers          []planner.Peer
 	stale          []bool // hosts that changed since their last digest
+	sorted         []int  // space for refreshHost
 }
 
 // simulatedAgent is the agent of one host.
@@ -166,29 +167,34 @@ func (a *headroomPolicy) measureVMs(st *simulation) {
 }
 
 // knownOf returns what agents know of VM v now. Shared forecasters know nothing of this run's
-// contention, so with them only the present is as it was measured.
-func (a *headroomPolicy) knownOf(st *simulation, v int) vmSeen {
+// contention, so with them only the present is as it was measured. What differs from them is put in own.
+func (a *headroomPolicy) knownOf(st *simulation, v int, own *vmSeen) *vmSeen {
 	if st.setup.hasShortSteps() {
-		return a.forecasters.forecastVM(v, st.now)
+		*own = a.forecasters.forecastVM(v, st.now)
+	} else {
+		shared, m := a.forecasters.knownAfter(st.tick, v), &a.meters[v]
+		if !m.heldBack && a.o.Without == 0 && a.forecastErrors[v] == 0 {
+			return shared
+		}
+		if *own = *shared; m.heldBack {
+			own[0].observed.Now.Demand = m.estimate
+		}
 	}
-	seen := a.forecasters.knownAfter(st.tick, v)
-	if m := &a.meters[v]; m.heldBack {
-		seen[0].observed.Now.Demand = m.estimate
+	for k := range own {
+		a.o.Without.removeFrom(&own[k])
+		if e := a.forecastErrors[v]; e != 0 {
+			scaleForecast(&own[k].near, 1+e)
+			scaleForecast(&own[k].far, 1+e)
+		}
 	}
-	return seen
+	return own
 }
 
 // updateVMs tells the planner what is known of the VMs.
 func (a *headroomPolicy) updateVMs(st *simulation) {
+	var own vmSeen
 	for v := range a.vms {
-		g, vm, seen := &st.vms[v], &a.vms[v], a.knownOf(st, v)
-		for k := range seen {
-			a.o.Without.removeFrom(&seen[k])
-			if e := a.forecastErrors[v]; e != 0 {
-				scaleForecast(&seen[k].near, 1+e)
-				scaleForecast(&seen[k].far, 1+e)
-			}
-		}
+		g, vm, seen := &st.vms[v], &a.vms[v], a.knownOf(st, v, &own)
 		vm.CPU, vm.Far.CPU, vm.Observed.CPU = seen[0].near, seen[0].far, seen[0].observed
 		if st.traffic { // else the forecasts may be those of another run
 			vm.Disk, vm.Far.Disk, vm.Observed.Disk = seen[1].near, seen[1].far, seen[1].observed
@@ -207,7 +213,9 @@ func (a *headroomPolicy) refreshHost(st *simulation, i int) {
 	h, m := &a.hosts[i].host, &st.hosts[i]
 	h.VMs = h.VMs[:0]
 	h.Reserve.Memory = 0
-	for _, v := range slices.Sorted(slices.Values(m.vms)) {
+	a.sorted = append(a.sorted[:0], m.vms...)
+	slices.Sort(a.sorted)
+	for _, v := range a.sorted {
 		switch {
 		case m.isReceiving(v):
 		case st.isOff(v, st.now): // its agent does not see it, but its memory stays reserved

@@ -24,6 +24,8 @@ type Options struct {
 	Without   Parts
 	// NoVerdicts leaves Result.UnhelpfulMoves and HarmfulMoves at 0. They take long.
 	NoVerdicts bool
+	// OnlyLosses leaves out energy, demand and the percentages of Result. The policies of CloudSim ignore it.
+	OnlyLosses bool
 	// ForEach calls do(0) .. do(n-1) in any order, also at the same time. The result does
 	// not depend on it. nil: one after the other.
 	ForEach func(n int, do func(i int))
@@ -183,6 +185,7 @@ func newRun(s *Setup, o Options) (*run, error) {
 	}
 	st := newStage(s)
 	st.noVerdicts, st.historyUse = o.NoVerdicts, findHistoryUse(o.Policy)
+	st.onlyLosses = o.OnlyLosses && st.historyUse != readsHostHistory
 	st.counts.faults, st.counts.rng = o.Faults, rand.New(rand.NewPCG(o.Seed, 0x51c0))
 	for i := range st.hosts {
 		st.hosts[i].unmanaged = st.counts.drawEvent(o.Faults.UnmanagedHosts)

@@ -158,6 +158,19 @@ func TestSameArgumentsSameResult(t *testing.T) {
 	}
 }
 
+func TestOnlyLossesCountsTheSame(t *testing.T) {
+	for _, policy := range []string{"none", "reactive", "imbalance-5", "sandpiper", "headroom", "thr-mmt-0.8"} {
+		all, err := Run(lopsided(), Options{Policy: policy})
+		if err != nil {
+			t.Fatal(err)
+		}
+		only, _ := Run(lopsided(), Options{Policy: policy, OnlyLosses: true})
+		if all.Lost() == 0 || only.Lost() != all.Lost() || only.Migrations != all.Migrations {
+			t.Errorf("%s: %v core-seconds lost in %d moves, want %v in %d", policy, only.Lost(), only.Migrations, all.Lost(), all.Migrations)
+		}
+	}
+}
+
 func TestPlacementsShareForecasts(t *testing.T) {
 	s, o := lopsided(), Options{Policy: "headroom", Seed: 5, Faults: Faults{WrongForecasts: 0.3}}
 	starts := [][]int{{0, 0, 0, 0}, {1, 1, 1, 0}, {1, 1, 1, 1}}

@@ -33,15 +33,19 @@ type vmState struct {
 	sharesKept int
 }
 
-// line is a demand within a step: at its beginning, and its change in each second.
-type line struct{ from, slope float64 }
+// line is a demand within a step: at its beginning and its end, and its change in each second.
+type line struct{ from, to, slope float64 }
 
 func (l line) after(seconds float64) float64 { return l.from + l.slope*seconds }
 
-// lineOf returns the line of a recorded demand in a step.
-func (st *simulation) lineOf(demand []float32, step int) line {
-	from, to := stepEnds(demand, step)
-	return line{from, (to - from) / st.setup.Step}
+// moveLine makes l the line of a recorded demand in a step. isNext says that it was that of the step before.
+func (st *simulation) moveLine(l *line, demand []float32, step int, isNext bool) {
+	if isNext && step+1 < len(demand) {
+		l.from, l.to = l.to, recordedOrZero(demand[step+1])
+	} else {
+		l.from, l.to = stepEnds(demand, step)
+	}
+	l.slope = (l.to - l.from) / st.setup.Step
 }
 
 // hostState is the state of one host.
@@ -85,6 +89,7 @@ type simulation struct {
 	migrations []migration
 	warming    bool // no VM moves yet, and nothing is counted
 	noVerdicts bool // as in Options
+	onlyLosses bool // as in Options
 	traffic    bool // hosts have limits for traffic
 	historyUse historyUse
 	counts     runCounts
@@ -172,10 +177,11 @@ func (st *simulation) updateTo(t float64, sample bool) {
 			continue
 		}
 		if g.segment != step {
+			isNext := step > 0 && g.segment == step-1
 			g.segment = step
-			g.cpuLine = st.lineOf(g.Demand, step)
+			st.moveLine(&g.cpuLine, g.Demand, step, isNext)
 			for f := 0; st.traffic && f < trafficKinds; f++ {
-				g.trafficLines[f] = st.lineOf(g.trafficSeries(f), step)
+				st.moveLine(&g.trafficLines[f], g.trafficSeries(f), step, isNext)
 			}
 		}
 		u := g.cpuLine.after(within)
@@ -196,7 +202,7 @@ func (st *simulation) updateTo(t float64, sample bool) {
 	for i := range st.hosts {
 		st.shareCapacity(i, t)
 		h := &st.hosts[i]
-		if dt > 0 {
+		if dt > 0 && !st.onlyLosses {
 			st.counts.energy += h.Power.energy(h.utilisation(h.before), h.utilisation(h.util), dt)
 		}
 	}
@@ -208,7 +214,7 @@ func (st *simulation) updateTo(t float64, sample bool) {
 
 // passTime advances the time to t without changing demand and allocation.
 func (st *simulation) passTime(t float64) {
-	for i := range st.hosts {
+	for i := 0; i < len(st.hosts) && !st.onlyLosses; i++ {
 		h := &st.hosts[i]
 		u := h.utilisation(h.util)
 		st.counts.energy += h.Power.energy(u, u, t-st.now)
@@ -243,7 +249,10 @@ func (h *hostState) utilisation(mips float64) float64 {
 
 // maxMIPSFor is the most that VM g can get from the host: a core per virtual CPU.
 func (h *hostState) maxMIPSFor(g *vmState) float64 {
-	return min(g.requested, float64(g.VCPUs)*h.MIPS)
+	if most := float64(g.VCPUs) * h.MIPS; g.requested > most {
+		return most
+	}
+	return g.requested
 }
 
 // shareCapacity divides the capacity of host i among its VMs. If they request more, they
@@ -251,6 +260,10 @@ func (h *hostState) maxMIPSFor(g *vmState) float64 {
 // VmSchedulerTimeSharedOverSubscription.
 func (st *simulation) shareCapacity(i int, t float64) {
 	h := &st.hosts[i]
+	if st.onlyLosses {
+		st.countContention(h, t)
+		return
+	}
 	h.before = h.util
 	if len(h.vms) == 0 && h.util == 0 && !h.ledger.last.active && h.ledger.started {
 		return
@@ -290,6 +303,23 @@ func (st *simulation) shareCapacity(i int, t float64) {
 	nonCPU := st.hostTrafficContention(h)
 	contention += max(0, total-h.capacity) + nonCPU
 	h.ledger.addEntry(t, ledgerEntry{allocated: h.util, requested: requested, active: h.util > 0, contention: contention, nonCPU: nonCPU})
+}
+
+// countContention is the part of shareCapacity that Result.Contention needs.
+func (st *simulation) countContention(h *hostState, t float64) {
+	total, contention := 0.0, 0.0
+	for _, v := range h.vms {
+		g := &st.vms[v]
+		request := h.maxMIPSFor(g)
+		if h.isReceiving(v) {
+			request *= 0.1
+		} else {
+			contention += g.requested - request
+		}
+		total += request
+	}
+	nonCPU := st.hostTrafficContention(h)
+	h.ledger.addEntry(t, ledgerEntry{contention: contention + (max(0, total-h.capacity) + nonCPU), nonCPU: nonCPU})
 }
 
 // grantMIPS returns what VM v gets now, and whether it is still arriving.

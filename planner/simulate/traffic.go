@@ -6,7 +6,7 @@ package simulate
 // trafficKinds is the number of kinds of traffic: disk and network.
 const trafficKinds = 2
 
-func (v *VM) trafficSeries(f int) []float32 { return [trafficKinds][]float32{v.Disk, v.Network}[f] }
+func (v *VM) trafficSeries(f int) []float32 { return *[trafficKinds]*[]float32{&v.Disk, &v.Network}[f] }
 
 func (h *Host) trafficLimit(f int) float64 { return [trafficKinds]float64{h.Disk, h.Network}[f] }
 

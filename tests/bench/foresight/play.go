@@ -105,7 +105,7 @@ type move struct {
 // play runs the scenario, which has this setup, under a policy.
 func (s *scenario) play(setup simulate.Setup, o simulate.Options) (*outcome, error) {
 	out, first := &outcome{span: window{s.begin, s.end}, sums: []float64{0}}, s.begin-warmUp
-	o.Seed, o.NoVerdicts = s.seed, true
+	o.Seed, o.NoVerdicts, o.OnlyLosses = s.seed, true, true
 	o.OnStep = func(x simulate.StepSummary) { out.sums, out.moveLoss = append(out.sums, x.Contention), x.MoveLoss }
 	o.OnMove = func(m simulate.MoveSummary) {
 		out.moves = append(out.moves, move{window{first + int64(m.Start), first + int64(m.End) + 1}, m.VM, m.From, m.To, m.Reason})

@@ -130,7 +130,7 @@ func (b *batch) addRuns(s simulate.Setup, o simulate.Options, runs int, keep fun
 		if err != nil {
 			return err
 		}
-		o.Seed, o.NoVerdicts = seed+1, true
+		o.Seed, o.NoVerdicts, o.OnlyLosses = seed+1, true, true
 		b.cases = append(b.cases, simulate.Case{Setup: placed, Options: o})
 	}
 	b.means = append(b.means, meanOfRuns{runs, keep})
