@@ -76,8 +76,6 @@ type farVM struct {
 
 // Run forecasts until ctx ends.
 func (f *FarForecaster) Run(ctx context.Context) error {
-	runtime.LockOSThread() // to measure the CPU time
-	defer runtime.UnlockOSThread()
 	f.vms = map[string]*farVM{}
 	timer := time.NewTimer(time.Second)
 	defer timer.Stop()
@@ -88,13 +86,16 @@ func (f *FarForecaster) Run(ctx context.Context) error {
 		case <-timer.C:
 		}
 		pause := time.Second
-		now, began := time.Now(), threadCPUTime()
+		now := time.Now()
 		if v := f.chooseVM(f.List(), now); v != nil {
+			runtime.LockOSThread() // to measure the CPU time; not for longer, as each wake-up would change threads
+			began := threadCPUTime()
 			result, err := f.forecastVM(v, now)
+			result.CPUTime = threadCPUTime() - began
+			runtime.UnlockOSThread()
 			if err != nil {
 				f.Logger.Warn("next day not forecast", "vm", v.Domain.Name, "err", err)
 			}
-			result.CPUTime = threadCPUTime() - began
 			pause = max(farPause, time.Duration(float64(result.CPUTime)*(1/FarShare-1)))
 			select {
 			case f.Results <- result:
