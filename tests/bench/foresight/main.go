@@ -21,6 +21,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/planner"
 	"headroom/tests/bench/runner"
 )
 
@@ -56,7 +57,8 @@ type measured struct {
 	Finished  []string      // names of the parts
 	Took      time.Duration // by these
 	Scenarios []scenarioResult
-	Overloads []string // how long contention lasted, by memory and link
+	DayRatios map[planner.Strategy][]float64 // of each mixed day, to the reactive policy
+	Overloads []string                       // how long contention lasted, by memory and link
 }
 
 // part is one part of the benchmark. Each can be measured alone.

@@ -120,6 +120,9 @@ func (c *outcome) sumContention(w window) float64 {
 	return until(w.to) - until(w.from)
 }
 
+// sumLost is all the work that the VMs did not get, in core-seconds.
+func (c *outcome) sumLost() float64 { return c.sumContention(c.span) + c.moveLoss }
+
 // lastContention is when the last contention ends, or the scenario begins if there is none.
 func (c *outcome) lastContention() int64 {
 	const rounding = 1e-6

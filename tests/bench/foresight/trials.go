@@ -207,6 +207,12 @@ func playDays(r *results) error {
 	line := r.Scenarios[len(r.Scenarios)-1]
 	r.MixedDay = new(line.Spread.Contention / line.Others.Contention)
 	r.MixedDayRelieve = new(line.Headroom.Contention / line.Others.Contention)
+	r.DayRatios = map[planner.Strategy][]float64{}
+	for _, p := range done {
+		for strategy, c := range map[planner.Strategy]*outcome{planner.StrategyRelieve: p.headroom, planner.StrategySpread: p.spread} {
+			r.DayRatios[strategy] = append(r.DayRatios[strategy], c.sumLost()/p.reactive.sumLost())
+		}
+	}
 	return nil
 }
 
@@ -236,6 +242,6 @@ func (r *results) addScenario(name string, done []played) {
 }
 
 func (t *policyResult) add(c *outcome) {
-	t.Contention += c.sumContention(c.span) + c.moveLoss
+	t.Contention += c.sumLost()
 	t.Moves += len(c.moves)
 }

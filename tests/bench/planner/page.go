@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"headroom/cmd/headroom/traces"
+	"headroom/tests/bench/report"
 )
 
 const pageSummary = "How much contention does headroom leave on recorded demand, beside other balancers? " +
@@ -88,7 +89,7 @@ func setTable(sets []setResult) string {
 	for i := range sets {
 		s, rival := &sets[i], sets[i].bestRival()
 		ratio := func(policy string) string {
-			text := formatRatio(s.ratios(policy, rival).Contention)
+			text := report.FormatRatio(s.ratios(policy, rival).Contention)
 			if s.Totals[policy].Contention > s.Totals[rival].Contention {
 				text += ", a loss"
 			}

@@ -302,9 +302,9 @@ func setTraceFigures(sets []setResult, out *figures) {
 	out.Contention, out.Moves, out.UntunedContention = &mean.Contention, &mean.Moves, &untuned.Contention
 	if all, sets := sets, untunedSets(sets); len(sets) > 0 {
 		s := findStanding(sets, ours, "")
-		out.MedianContention, out.MedianMoves = &s.contention.median, &s.moves.median
-		out.RelieveContention = new(findStanding(sets, relieving, "").contention.median)
-		out.RelieveWorst = new(findStanding(all, relieving, "").contention.most)
+		out.MedianContention, out.MedianMoves = &s.contention.Median, &s.moves.Median
+		out.RelieveContention = new(findStanding(sets, relieving, "").contention.Median)
+		out.RelieveWorst = new(findStanding(all, relieving, "").contention.Most)
 	}
 	if without, n := meanRatios(sets, noForecasts, ours); n > 0 {
 		out.Forecast = new(1 / without.Contention)

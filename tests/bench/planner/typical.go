@@ -5,34 +5,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"headroom/tests/bench/report"
 )
-
-// typical is the median of some ratios, with their range.
-type typical struct{ median, least, most float64 }
-
-func newTypical(ratios []float64) typical {
-	sorted, n := slices.Sorted(slices.Values(ratios)), len(ratios)
-	return typical{(sorted[(n-1)/2] + sorted[n/2]) / 2, sorted[0], sorted[n-1]}
-}
-
-func (t typical) String() string {
-	return fmt.Sprintf("%s (%s to %s)", formatRatio(t.median), formatRatio(t.least), formatRatio(t.most))
-}
-
-// formatRatio keeps two digits of a small ratio, and never rounds a loss down to 1.
-func formatRatio(ratio float64) string {
-	switch {
-	case ratio < 0.1:
-		return fmt.Sprintf("%.2g", ratio)
-	case ratio > 1:
-		return fmt.Sprintf("%.2f", max(ratio, 1.01))
-	}
-	return fmt.Sprintf("%.2f", ratio)
-}
 
 // standing is how a policy does against another over some sets.
 type standing struct {
-	contention, moves typical
+	contention, moves report.Typical
 	losses            int // sets on which the policy leaves more contention
 }
 
@@ -46,7 +25,7 @@ func findStanding(sets []setResult, policy, other string) (out standing) {
 			out.losses++
 		}
 	}
-	out.contention, out.moves = newTypical(contention), newTypical(moves)
+	out.contention, out.moves = report.NewTypical(contention), report.NewTypical(moves)
 	return out
 }
 
