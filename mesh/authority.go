@@ -243,9 +243,7 @@ func post(ctx context.Context, dial func(ctx context.Context, network, addr stri
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := r.Write(conn); err != nil {
-		return nil, nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
-	}
+	_ = r.Write(conn) // if it fails, so does the read, and that tells whether the host has refused the certificate
 	resp, err := http.ReadResponse(bufio.NewReader(conn), r)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", ErrUnreachable, err)

@@ -49,7 +49,20 @@ type Operator struct {
 }
 
 // RevocationID stands for the operator in a Revocation. No host can have it.
-func (o Operator) RevocationID() HostID { return HostID("/operator/" + o.Name) }
+func (o Operator) RevocationID() HostID { return HostID(revokedOperator + o.Name) }
+
+const revokedOperator = "/operator/"
+
+// IsOperator reports whether the revocation is that of an operator, and not of a host.
+func (r Revocation) IsOperator() bool { return strings.HasPrefix(string(r.Host), revokedOperator) }
+
+// CheckOperatorName fails if no certificate can have the name.
+func CheckOperatorName(name string) error {
+	if !operatorName.MatchString(name) {
+		return fmt.Errorf("operator's name %.70q: use up to 64 letters, digits and the signs . _ @ -", name)
+	}
+	return nil
+}
 
 // operatorFromCert returns the operator that a certificate names. It verifies nothing.
 func operatorFromCert(cert *x509.Certificate, cluster string) (Operator, bool) {
@@ -68,8 +81,8 @@ func operatorFromCert(cert *x509.Certificate, cluster string) (Operator, bool) {
 // CA in dir has signed, its key, the certificate of the CA, and the hosts. It has no secret of the
 // cluster. The certificate ends with that of the CA, if that is earlier.
 func IssueOperator(dir string, o Operator, hosts []MemberAddress) ([]byte, error) {
-	if !operatorName.MatchString(o.Name) {
-		return nil, fmt.Errorf("operator's name %.70q: use up to 64 letters, digits and the signs . _ @ -", o.Name)
+	if err := CheckOperatorName(o.Name); err != nil {
+		return nil, err
 	}
 	if time.Until(o.Expires) > MaxOperatorLifetime {
 		return nil, errors.New("an operator's certificate is valid for at most 365 days")

@@ -7,10 +7,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -18,8 +21,10 @@ const (
 	// surveyBatch is how many hosts are asked for their directory at once. More than one, because a
 	// revoked host does not tell of its own revocation.
 	surveyBatch = 8
-	// surveyGrace is how long the other hosts may take after the first has answered.
-	surveyGrace = 500 * time.Millisecond
+	// surveyGrace is how long the other hosts may take after surveyQuorum hosts have answered. One is not
+	// enough: a revoked host would only have to be the fastest.
+	surveyGrace  = 500 * time.Millisecond
+	surveyQuorum = 2
 	// surveyLimit ends the search for a host that answers, and surveyLife is how long its result is used.
 	surveyLimit = 15 * time.Second
 	surveyLife  = time.Minute
@@ -27,8 +32,13 @@ const (
 	maxAddressesOfOne = 3
 )
 
-// ErrOperatorRefused says that a host does not accept an operator's certificate.
-var ErrOperatorRefused = errors.New("the operator's certificate is refused")
+// ErrOperatorRefused says that a host does not accept an operator's certificate. It is an fs.ErrPermission.
+var ErrOperatorRefused error = operatorRefusal{}
+
+type operatorRefusal struct{}
+
+func (operatorRefusal) Error() string { return "the operator's certificate is refused" }
+func (operatorRefusal) Unwrap() error { return fs.ErrPermission }
 
 // OperatorDialer connects an operator to the hosts of a cluster. It learns of new hosts and of
 // revoked ones from the hosts themselves. Its methods may be called concurrently.
@@ -55,7 +65,8 @@ func NewOperatorDialer(c Credentials) *OperatorDialer {
 	return d
 }
 
-// Hosts returns the hosts that are alive, and those of the credentials whose name none of them has.
+// Hosts returns the hosts that are alive, and those of the credentials that are not revoked and whose name
+// none of them has, by name.
 func (d *OperatorDialer) Hosts(ctx context.Context) ([]MemberAddress, error) {
 	s, err := d.currentSurvey(ctx)
 	if err != nil {
@@ -63,15 +74,17 @@ func (d *OperatorDialer) Hosts(ctx context.Context) ([]MemberAddress, error) {
 	}
 	var out []MemberAddress
 	for _, h := range s.members {
-		if !slices.ContainsFunc(out, func(x MemberAddress) bool { return x.ID == h.ID }) {
+		if !hasID(out, h.ID) {
 			out = append(out, h)
 		}
 	}
 	for _, h := range d.credentials.hosts {
-		if !slices.ContainsFunc(out, func(x MemberAddress) bool { return x.ID == h.ID || x.Name == h.Name }) {
+		isRevoked := slices.ContainsFunc(s.revoked.Revoked, func(r Revocation) bool { return r.Host == h.ID })
+		if !isRevoked && !slices.ContainsFunc(out, func(x MemberAddress) bool { return x.ID == h.ID || x.Name == h.Name }) {
 			out = append(out, h)
 		}
 	}
+	slices.SortStableFunc(out, func(a, b MemberAddress) int { return strings.Compare(a.Name, b.Name) })
 	return out, nil
 }
 
@@ -84,13 +97,14 @@ func (d *OperatorDialer) Dial(ctx context.Context, host string) (net.Conn, error
 	}
 	candidates := s.answered
 	if host != "" {
-		if candidates, err = d.findAddresses(s, host); err != nil {
+		if candidates, err = findAddresses(d.credentials.hosts, s.members, host); err != nil {
 			return nil, err
 		}
 	}
 	for _, h := range candidates {
 		// What another host says of a name does not count: the authority must have said it.
-		mustShowName := host == h.Name && !slices.ContainsFunc(d.credentials.hosts, func(x MemberAddress) bool { return x.ID == h.ID && x.Name == h.Name })
+		mustShowName := host != "" && host != string(h.ID) &&
+			!slices.ContainsFunc(d.credentials.hosts, func(x MemberAddress) bool { return x.ID == h.ID && x.Name == h.Name })
 		conn, errDial := d.connect(ctx, h, &s.revoked, mustShowName)
 		if errDial == nil {
 			return operatorConn{conn, h.Name}, nil
@@ -103,25 +117,32 @@ func (d *OperatorDialer) Dial(ctx context.Context, host string) (net.Conn, error
 }
 
 // findAddresses returns where a host may be: first where it was when the credentials were issued.
-func (d *OperatorDialer) findAddresses(s survey, host string) (out []MemberAddress, err error) {
-	for _, list := range [][]MemberAddress{d.credentials.hosts, s.members} {
-		var id HostID
-		for _, h := range list {
-			if h.Name != host && string(h.ID) != host {
-				continue
-			}
-			if id != "" && id != h.ID {
-				return nil, fmt.Errorf("the hosts %s and %s are both called %s: give the ID", id, h.ID, host)
-			}
-			if id = h.ID; !slices.Contains(out, h) && len(out) < maxAddressesOfOne {
-				out = append(out, h)
-			}
-		}
+func findAddresses(issued, alive []MemberAddress, host string) (out []MemberAddress, err error) {
+	all := slices.Concat(issued, alive)
+	// An ID counts before a name, so that no host can get in its way by calling itself so.
+	found := slices.DeleteFunc(slices.Clone(all), func(h MemberAddress) bool { return string(h.ID) != host })
+	if len(found) == 0 {
+		found = slices.DeleteFunc(all, func(h MemberAddress) bool { return h.Name != host })
 	}
-	if len(out) == 0 {
+	if len(found) == 0 {
 		return nil, fmt.Errorf("%.70q: %w", host, ErrNotMember)
 	}
+	for _, h := range found {
+		// A name may have two IDs only if its host was installed anew: the first is gone, and the last is new.
+		first, last := found[0].ID, found[len(found)-1].ID
+		isSuccessor := h.ID == last && !hasID(issued, h.ID) && !hasID(alive, first)
+		if h.ID != first && !isSuccessor {
+			return nil, fmt.Errorf("both %s and %s have been called %s: give the ID of one", first, h.ID, host)
+		}
+		if !slices.Contains(out, h) && len(out) < maxAddressesOfOne {
+			out = append(out, h)
+		}
+	}
 	return out, nil
+}
+
+func hasID(hosts []MemberAddress, id HostID) bool {
+	return slices.ContainsFunc(hosts, func(h MemberAddress) bool { return h.ID == id })
 }
 
 // connect returns a connection on which the host has proven its ID.
@@ -178,11 +199,14 @@ func (d *OperatorDialer) currentSurvey(ctx context.Context) (survey, error) {
 	if time.Since(d.surveyed) < surveyLife {
 		return d.last, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, surveyLimit)
+	limited, cancel := context.WithTimeout(ctx, surveyLimit)
 	defer cancel()
 	var failed error
 	for batch := range slices.Chunk(d.credentials.hosts, surveyBatch) {
-		s, err := summarize(d.askDirectories(ctx, batch), d.credentials.ca, d.last.revoked.Revoked)
+		s, err := summarize(d.askDirectories(limited, batch), d.credentials.ca, d.last.revoked.Revoked)
+		if ctx.Err() != nil { // the hosts that know of a revocation may not have had their time
+			return survey{}, ctx.Err()
+		}
 		if err == nil {
 			d.last, d.surveyed = s, time.Now()
 			return s, nil
@@ -206,7 +230,7 @@ type directoryAnswer struct {
 func (d *OperatorDialer) askDirectories(ctx context.Context, hosts []MemberAddress) []directoryAnswer {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	endSoon := sync.OnceFunc(func() { time.AfterFunc(surveyGrace, cancel) })
+	var answered atomic.Int32
 	answers := make([]directoryAnswer, len(hosts))
 	var wg sync.WaitGroup
 	for i, h := range hosts {
@@ -216,7 +240,9 @@ func (d *OperatorDialer) askDirectories(ctx context.Context, hosts []MemberAddre
 			body, chain, err := post(ctx, dial, h.RPC, methodDirectory, nil)
 			if err == nil {
 				a.cert, err = chain[0], json.Unmarshal(body, &a.directory)
-				endSoon()
+				if answered.Add(1) == surveyQuorum {
+					time.AfterFunc(surveyGrace, cancel)
+				}
 			}
 			a.host, a.err = h, err
 		})

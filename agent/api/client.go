@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"net/http"
 	"net/url"
@@ -127,6 +128,8 @@ func (c *Client) send(ctx context.Context, method, path string, q url.Values, bo
 	}
 	var failed *url.Error
 	switch {
+	case c.IsRemote() && errors.As(err, &failed) && errors.Is(err, fs.ErrPermission): // an agent has refused the certificate
+		return nil, failed.Err
 	case c.IsRemote() && errors.As(err, &failed):
 		return nil, fmt.Errorf("%w: %w", ErrNoAgent, failed.Err)
 	case errors.Is(err, syscall.EACCES):

@@ -72,6 +72,9 @@ func NewOperatorClient(o Operator, dial DialHost) *Client {
 // IsRemote reports whether the client is that of NewOperatorClient. Such a client can give orders to every host.
 func (c *Client) IsRemote() bool { return c.dial != nil }
 
+// Operator returns whose client this is. The name is empty for a client of the local socket.
+func (c *Client) Operator() Operator { return c.operator }
+
 // At returns a client that connects to a host itself, given by name or ID. Unlike that of On, it can
 // give orders. The result is false for a client of the local socket.
 func (c *Client) At(host string) (*Client, bool) {

@@ -206,6 +206,9 @@ func (a *Authority) Revoke(ctx context.Context, nameOrID string) ([]Host, error)
 	if err != nil {
 		return nil, err
 	}
+	if len(hosts) == 0 {
+		return nil, errNoHosts
+	}
 	var found []Host
 	for _, h := range hosts {
 		if h.Name == nameOrID || string(h.ID) == nameOrID {
@@ -213,7 +216,8 @@ func (a *Authority) Revoke(ctx context.Context, nameOrID string) ([]Host, error)
 		}
 	}
 	if len(found) != 1 || found[0].ID == "" {
-		return nil, fmt.Errorf("%d hosts are called %q: give the ID of one, see `headroom members`", len(found), nameOrID)
+		return nil, fmt.Errorf("%d hosts are called %q: give the ID of one, see `headroom members`; "+
+			"an operator is revoked with `headroom cert operator NAME --revoke`", len(found), nameOrID)
 	}
 	next := a.trust
 	next.GossipKey = mesh.NewKey()
@@ -253,6 +257,8 @@ func (a *Authority) renew(ctx context.Context, hosts []Host, signer string, need
 	return hosts, nil
 }
 
+var errNoHosts = errors.New("no host is known: name one with --host")
+
 // ErrIncomplete says that some hosts have not got what they need yet.
 var ErrIncomplete = errors.New("some hosts did not answer")
 
@@ -262,6 +268,9 @@ func (a *Authority) Replace(ctx context.Context) ([]Host, error) {
 	hosts, err := a.SyncTrust(ctx)
 	if err != nil || !allAnswered(hosts) {
 		return hosts, errors.Join(err, incomplete(hosts))
+	}
+	if len(hosts) == 0 { // none would learn of the new CA
+		return nil, errNoHosts
 	}
 	dir := filepath.Join(a.dir, nextFolder)
 	ca, err := mesh.ReadCA(dir)
@@ -294,6 +303,7 @@ func (a *Authority) Replace(ctx context.Context) ([]Host, error) {
 	next := a.trust
 	next.Version++
 	next.CAs = [][]byte{ca.Raw}
+	next.Revoked = slices.DeleteFunc(slices.Clone(next.Revoked), mesh.Revocation.IsOperator)
 	signed, err := mesh.SignTrust(dir, next)
 	if err == nil {
 		err = a.keep(next, signed)

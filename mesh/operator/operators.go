@@ -19,7 +19,8 @@ import (
 const (
 	// issuedFileName lists the operators' certificates, beside the key of the CA.
 	issuedFileName = "operators.json"
-	maxIssued      = 4096
+	// maxIssued counts the valid certificates and the revoked operators. The revocation of all must fit into one request.
+	maxIssued      = 256
 	maxIssuedBytes = 1 << 20
 )
 
@@ -53,12 +54,13 @@ func (a *Authority) IssueOperator(ctx context.Context, o mesh.Operator) ([]byte,
 	if err != nil {
 		return nil, nil, err
 	}
-	if len(issued) >= maxIssued {
-		return nil, nil, fmt.Errorf("%d certificates of operators are valid: revoke some first", len(issued))
-	}
 	hosts, err := a.SyncTrust(ctx)
 	if err != nil {
 		return nil, nil, err
+	}
+	if n := len(issued) + a.countRevokedOperators(); n >= maxIssued {
+		return nil, nil, fmt.Errorf("%d certificates of operators are valid or were revoked within a year, and no more are possible: "+
+			"`headroom rotate` ends them all", n)
 	}
 	hosts = slices.DeleteFunc(hosts, func(h Host) bool { return h.ID == "" }) // an address at which nobody answers
 	if len(hosts) == 0 {
@@ -80,16 +82,30 @@ func (a *Authority) IssueOperator(ctx context.Context, o mesh.Operator) ([]byte,
 	return credentials, hosts, a.writeOperators(append(issued, o))
 }
 
+func (a *Authority) countRevokedOperators() (n int) {
+	for _, r := range a.trust.Revoked {
+		if r.IsOperator() && time.Since(r.At) < mesh.MaxOperatorLifetime {
+			n++
+		}
+	}
+	return n
+}
+
 // RevokeOperator makes all hosts refuse the certificates that an operator has got until now. The
-// gossip key stays, because operators do not have it.
-func (a *Authority) RevokeOperator(ctx context.Context, name string) ([]Host, error) {
+// gossip key stays, because operators do not have it. With force the name need not be in the list: a copy
+// of the folder may have issued the certificate.
+func (a *Authority) RevokeOperator(ctx context.Context, name string, force bool) ([]Host, error) {
+	if err := mesh.CheckOperatorName(name); err != nil {
+		return nil, err
+	}
 	issued, err := a.Operators()
 	if err != nil {
 		return nil, err
 	}
 	hasName := func(o mesh.Operator) bool { return o.Name == name }
-	if !slices.ContainsFunc(issued, hasName) { // a misspelt name must not look like a success
-		return nil, fmt.Errorf("%s has issued no valid certificate to %.70q: `headroom cert operator` lists them", a.dir, name)
+	if !force && !slices.ContainsFunc(issued, hasName) { // a misspelt name must not look like a success
+		return nil, fmt.Errorf("%s has issued no valid certificate to %.70q: `headroom cert operator` lists them; "+
+			"if a copy of that folder has, add --force", a.dir, name)
 	}
 	if _, err := a.SyncTrust(ctx); err != nil {
 		return nil, err

@@ -3,5 +3,8 @@
 // hypervisor. After each one, the VMs of the others run as before, the agent answers, and
 // another host can still send it VMs.
 //
+// TestOperators does the same for the door of the operators: it tries the certificates of a host, and those of
+// operators who may only read, have expired, are revoked or belong to another cluster.
+//
 // docs/guide/security.md says what such a host can do all the same.
 package hostile

@@ -266,7 +266,12 @@ func (s *site) tlsConfig() *tls.Config {
 
 // status sends a request that package mesh would not send, and returns the status.
 func (s *site) status(method, path string, body io.Reader, header http.Header) (int, error) {
-	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{TLSClientConfig: s.tlsConfig(), DisableKeepAlives: true}}
+	return s.statusAs(s.tlsConfig(), method, path, body, header)
+}
+
+// statusAs is status with another certificate.
+func (s *site) statusAs(caller *tls.Config, method, path string, body io.Reader, header http.Header) (int, error) {
+	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{TLSClientConfig: caller, DisableKeepAlives: true}}
 	r, err := http.NewRequest(method, "https://"+s.addr, body)
 	if err != nil {
 		return 0, err
