@@ -51,7 +51,7 @@ was to begin.`
 		if err != nil {
 			return err
 		}
-		return c.printResult(a, func(w *tabwriter.Writer) { writeRow(w, answerLine(a)) })
+		return c.printResult(a, func(w *tabwriter.Writer) { writeRow(w, c.nameHost(answerLine(a))) })
 	}
 	return cmd
 }

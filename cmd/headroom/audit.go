@@ -1,6 +1,10 @@
 package main
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -23,10 +27,15 @@ func (c *auditCmd) newCommand() *cobra.Command {
 refused: migrate, drain, pause, approve and the like. Each host keeps its own.
 
 USER owns the process that gave the order, and LOGIN is the user who had logged in, for
-instance before sudo. Both come from the kernel.`,
+instance before sudo. Both come from the kernel. For an operator on another machine, USER is
+the name in the certificate and FROM the address. Without --on such an operator gets the
+orders of all hosts; the command fails if one does not answer.`,
 		Example: "  headroom audit\n  headroom audit --since 720h --limit 0 --json",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if c.isRoaming() {
+				return c.listAll(cmd.Context())
+			}
 			orders, err := c.useClient().Audit(cmd.Context(), c.list.query())
 			if err != nil {
 				return err
@@ -38,10 +47,51 @@ instance before sudo. Both come from the kernel.`,
 	return cmd
 }
 
-func auditTable(w *tabwriter.Writer, orders []api.Order) {
-	writeRow(w, "TIME", "USER", "LOGIN", "PROGRAM", "ORDER", "ON", "DETAILS", "REFUSED")
-	for _, o := range orders {
-		writeRow(w, words.Time(o.At), o.User, words.OrAbsent(o.LoginUser), words.OrAbsent(o.Program),
-			o.Order, words.OrAbsent(o.Target), words.OrAbsent(string(o.Details)), words.OrAbsent(o.Error))
+// hostOrder is an order, and the host that has got it.
+type hostOrder struct {
+	Host string `json:"host"`
+	api.Order
+}
+
+// listAll prints the orders of the hosts that answer, and fails if there are others.
+func (c *auditCmd) listAll(ctx context.Context) error {
+	q := c.list.query()
+	answers, err := askEachHost(ctx, c.env, func(ctx context.Context, client *api.Client) ([]api.Order, error) { return client.Audit(ctx, q) })
+	if err != nil {
+		return err
 	}
+	orders := []hostOrder{}
+	var missing error
+	for _, a := range answers {
+		for _, o := range a.value {
+			orders = append(orders, hostOrder{a.name, o})
+		}
+		if a.err != nil {
+			missing = errors.Join(missing, fmt.Errorf("the orders of %s are not listed: %w", a.name, a.err))
+		}
+	}
+	slices.SortStableFunc(orders, func(a, b hostOrder) int { return b.At.Compare(a.At) })
+	if q.Limit > 0 {
+		orders = orders[:min(len(orders), q.Limit)]
+	}
+	return errors.Join(missing, c.printResult(orders, func(w *tabwriter.Writer) {
+		writeRow(w, append([]string{"HOST"}, auditColumns...)...)
+		for _, o := range orders {
+			writeRow(w, append([]string{o.Host}, listAuditCells(o.Order)...)...)
+		}
+	}))
+}
+
+var auditColumns = []string{"TIME", "USER", "LOGIN", "PROGRAM", "FROM", "ORDER", "ON", "DETAILS", "REFUSED"}
+
+func auditTable(w *tabwriter.Writer, orders []api.Order) {
+	writeRow(w, auditColumns...)
+	for _, o := range orders {
+		writeRow(w, listAuditCells(o)...)
+	}
+}
+
+func listAuditCells(o api.Order) []string {
+	return []string{words.Time(o.At), o.User, words.OrAbsent(o.LoginUser), words.OrAbsent(o.Program), words.OrAbsent(o.From),
+		o.Order, words.OrAbsent(o.Target), words.OrAbsent(string(o.Details)), words.OrAbsent(o.Error)}
 }

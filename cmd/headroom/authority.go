@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,11 +84,11 @@ func (c *authorityCmd) newRotateCommand() *cobra.Command {
 		Long: `Replace the certificate authority, all certificates and the gossip key, while the cluster
 works. For a while the hosts trust both authorities. All hosts must answer. If one does not,
 start it, or remove it with ` + "`headroom revoke`" + `, and run the command again: it goes on where it
-stopped.` + authorityHelp,
+stopped. Afterwards all operators need new certificates.` + authorityHelp,
 		Example: "  headroom rotate",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.run(cmd.Context(), "The certificate authority and the gossip key are new.",
+			return c.run(cmd.Context(), "The certificate authority and the gossip key are new. Operators need new certificates: `headroom cert operator`.",
 				func(ctx context.Context, a *operator.Authority) ([]operator.Host, error) {
 					return a.Replace(ctx)
 				})
@@ -104,22 +105,30 @@ type authorityHost struct {
 	Error   string     `json:"error,omitempty"`
 }
 
-// run changes something, and shows what each host answered. done is what is then true for the
-// whole cluster; if it is empty, a host that does not answer is an error.
-func (c *authorityCmd) run(ctx context.Context, done string, change func(context.Context, *operator.Authority) ([]operator.Host, error)) error {
+func (c *authorityCmd) openAuthority() (*operator.Authority, error) {
 	for _, address := range c.addresses {
 		if _, _, err := net.SplitHostPort(address); err != nil {
-			return fmt.Errorf("%w: --host %.60q: give an address and a port, such as 10.0.0.1:%d", errUsage, address, config.DefaultRPCPort)
+			return nil, fmt.Errorf("%w: --host %.60q: give an address and a port, such as 10.0.0.1:%d", errUsage, address, config.DefaultRPCPort)
 		}
 	}
 	a, err := operator.Open(c.dir)
 	if err != nil {
-		return fmt.Errorf("%w; give the folder of `headroom invite` with --dir", err)
+		return nil, fmt.Errorf("%w; give the folder of `headroom invite` with --dir", err)
 	}
 	a.Port, a.Addresses = config.DefaultRPCPort, c.addresses
+	return a, nil
+}
+
+// run changes something, and shows what each host answered. done is what is then true for the
+// whole cluster; if it is empty, a host that does not answer is an error.
+func (c *authorityCmd) run(ctx context.Context, done string, change func(context.Context, *operator.Authority) ([]operator.Host, error)) error {
+	a, err := c.openAuthority()
+	if err != nil {
+		return err
+	}
 	hosts, err := change(ctx, a)
 	if len(hosts) == 0 {
-		return errors.Join(err, errors.New("no host is known: name one with --host"))
+		return cmp.Or(err, errors.New("no host is known: name one with --host"))
 	}
 	answers, silent := []authorityHost{}, 0
 	for _, h := range hosts {

@@ -25,6 +25,7 @@ func TestAuthorityCommandsSayWhatIsMissing(t *testing.T) {
 		{[]string{"renew", "--dir", ca}, "--host"},
 		{[]string{"renew", "--dir", ca, "--host", nobody}, "port 7947"},
 		{[]string{"rotate", "--dir", ca, "--host", nobody}, "did not answer"},
+		{[]string{"rotate", "--dir", ca}, "--host"},
 		{[]string{"revoke", "hv9", "--dir", ca, "--host", nobody}, "hv9"},
 	} {
 		if _, code, err := runHeadroom(t, c.args...); code != exitFailed || err == nil || !strings.Contains(err.Error(), c.want) {

@@ -19,11 +19,12 @@ type certCmd struct{ *env }
 func (c *certCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cert",
-		Short: "Create the certificates and the gossip key of a cluster",
+		Short: "Create the certificates of operators and hosts, and the gossip key",
 		Long: `Create the certificates and the gossip key of a cluster. Hosts identify themselves
-with certificates, and they encrypt gossip with one shared key.
+with certificates, and they encrypt gossip with one shared key. People get a certificate with
+` + "`headroom cert operator`" + `, to work with all hosts from their own machine.
 
-To add a host, ` + "`headroom invite` and `headroom join`" + ` are simpler. These commands are for
+To add a host, ` + "`headroom invite` and `headroom join`" + ` are simpler. The other commands are for
 sites that distribute files with tools of their own. Run them on a machine that you trust:
 
   headroom cert ca  --dir ca --cluster prod
@@ -37,7 +38,8 @@ Host certificates are valid for one year. To renew one, replace host.pem and
 host.key. The agent reads them without a restart.`,
 		Args: exactArgs(0),
 	}
-	cmd.AddCommand(c.newCACommand(), c.newKeyCommand(), c.newHostCommand(), c.newShowCommand())
+	operator := &operatorCmd{authorityCmd: authorityCmd{env: c.env}}
+	cmd.AddCommand(c.newCACommand(), c.newKeyCommand(), c.newHostCommand(), operator.newCommand(), c.newShowCommand())
 	return cmd
 }
 
@@ -110,9 +112,13 @@ func (c *certCmd) newHostCommand() *cobra.Command {
 func (c *certCmd) newShowCommand() *cobra.Command {
 	var ca string
 	cmd := &cobra.Command{
-		Use: "show CERT", Short: "Check a host certificate and show whose it is", Args: exactArgs(1),
+		Use: "show CERT", Short: "Check a host certificate and show whose it is, or whose an operator's file is", Args: exactArgs(1),
 		Example: "  headroom cert show /etc/headroom/host.pem",
 		RunE: func(_ *cobra.Command, args []string) error {
+			if credentials, ok := findCredentials(args[0]); ok {
+				writeRow(c.out, "operator "+describeOperator(credentials))
+				return nil
+			}
 			info, err := mesh.InspectHost(ca, args[0])
 			if err != nil {
 				return err

@@ -35,7 +35,12 @@ answer also has the VMs and the forecasts of the next day.`,
 			if err != nil {
 				return err
 			}
-			return c.printResult(cluster, func(w *tabwriter.Writer) { clusterTable(w, cluster) })
+			return c.printResult(cluster, func(w *tabwriter.Writer) {
+				for i := range cluster.Hosts {
+					cluster.Hosts[i].Self = cluster.Hosts[i].Self && c.seat == nil // no host is "this host" from another machine
+				}
+				clusterTable(w, cluster)
+			})
 		},
 	}
 }

@@ -10,6 +10,9 @@ func (e *env) completeArgument(list func(*cobra.Command) ([]string, error)) cobr
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
+		if e.takeSeat(cmd) != nil || e.on != "" && e.goToNamedHost(cmd.Context(), e.on) != nil {
+			return nil, cobra.ShellCompDirectiveError
+		}
 		words, err := list(cmd)
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveError
@@ -18,10 +21,26 @@ func (e *env) completeArgument(list func(*cobra.Command) ([]string, error)) cobr
 	}
 }
 
-// vmNames lists the names of the host's VMs.
+// completeHost lets the shell complete --on.
+func (e *env) completeHost(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	if e.takeSeat(cmd) != nil || e.seat == nil {
+		return nil, cobra.ShellCompDirectiveError
+	}
+	hosts, _ := e.listHosts(cmd.Context()) // none after an error
+	return listNames(hosts), cobra.ShellCompDirectiveNoFileComp
+}
+
+// vmNames lists the names of the host's VMs, or of all if no host is chosen.
 func (e *env) vmNames(cmd *cobra.Command) ([]string, error) {
-	vms, err := e.useClient().VMs(cmd.Context())
 	var out []string
+	if e.isRoaming() {
+		cluster, err := e.useClient().Cluster(cmd.Context(), 0)
+		for _, vm := range listClusterVMs(cluster) {
+			out = append(out, vm.Name)
+		}
+		return out, err
+	}
+	vms, err := e.useClient().VMs(cmd.Context())
 	for _, vm := range vms {
 		out = append(out, vm.Name)
 	}

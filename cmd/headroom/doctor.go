@@ -2,6 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"os"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -24,7 +27,8 @@ func (c *doctorCmd) newCommand() *cobra.Command {
 		Use:   "doctor [VM]",
 		Short: "Check whether this host has what the agent needs, or where a VM could go",
 		Long: `Check whether this host has what the agent needs, and say how to fix what is missing.
-Run it as the user of the agent to check that user's rights, or as root.
+Run it as the user of the agent to check that user's rights, or as root. This works only on
+the host itself.
 
 With a VM, ask all hosts whether they could take it now, and say what stands in the way.
 Nothing is moved.
@@ -38,6 +42,9 @@ that the agent works, but without the feature that is named.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return c.checkVM(cmd.Context(), args[0])
+			}
+			if c.isOperatorsMachine(cmd) {
+				return fmt.Errorf("%w; from here, `headroom status --on HOST` and `headroom doctor VM` work", newOnlyLocalError(cmd))
 			}
 			findings := c.checkHost(cmd.Context(), c.config)
 			if err := c.printResult(findings, func(w *tabwriter.Writer) { findingsTable(w, findings) }); err != nil {
@@ -53,6 +60,13 @@ that the agent works, but without the feature that is named.`,
 	}
 	cmd.Flags().StringVar(&c.config, "config", config.DefaultPath, "configuration `file` of the agent")
 	return cmd
+}
+
+// isOperatorsMachine reports whether this machine has credentials and is no host. A host whose agent is down is checked.
+func (c *doctorCmd) isOperatorsMachine(cmd *cobra.Command) bool {
+	credentials, _ := c.chooseCredentials(cmd.Flags().Changed("socket")) // none after an error
+	_, err := os.Stat(c.config)
+	return credentials != "" && errors.Is(err, os.ErrNotExist)
 }
 
 // checkHost makes the checks of the host whose agent has the configuration file at path.

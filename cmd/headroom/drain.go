@@ -55,7 +55,8 @@ func (c *drainCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "drain", Short: "Move all VMs away from this host, for maintenance", Long: drainLong,
 		Example: "  headroom drain --dry-run --for 2h\n  headroom drain --at 'tomorrow 02:00' --for 2h\n" +
-			"  headroom drain --reason 'new disks' --wait && systemctl reboot\n  headroom undrain --return",
+			"  headroom drain --reason 'new disks' --wait && systemctl reboot\n  headroom undrain --return\n" +
+			"  headroom drain --on hv2 --wait    # from an operator's machine",
 		Args: refuseHostName,
 		RunE: c.run,
 	}
@@ -73,7 +74,8 @@ func (c *drainCmd) newCommand() *cobra.Command {
 // refuseHostName is exactArgs(0) for a command to which people give the name of a host.
 func refuseHostName(cmd *cobra.Command, args []string) error {
 	if len(args) == 1 {
-		return fmt.Errorf("%w: %s takes no name: it is about the host on which it runs, so run it on %.60q", errUsage, cmd.CommandPath(), args[0])
+		return fmt.Errorf("%w: %s takes no name: it is about the host on which it runs, so run it on %.60q, or name that with --on",
+			errUsage, cmd.CommandPath(), args[0])
 	}
 	return exactArgs(0)(cmd, args)
 }
@@ -106,7 +108,7 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 		return err
 	}
 	return c.printResult(d, func(w *tabwriter.Writer) {
-		writeRow(w, drainSummary(d))
+		writeRow(w, c.nameHost(drainSummary(d)))
 		for _, line := range describeOtherGuests(d.Others) {
 			writeRow(w, line)
 		}
@@ -236,7 +238,7 @@ it with ` + "`headroom migrate`" + ` on its host.`,
 			if c.returns {
 				return c.bringBack(cmd.Context())
 			}
-			return c.printResult(d, func(w *tabwriter.Writer) { writeRow(w, drainSummary(d)) })
+			return c.printResult(d, func(w *tabwriter.Writer) { writeRow(w, c.nameHost(drainSummary(d))) })
 		},
 	}
 	cmd.Flags().BoolVar(&c.returns, "return", false, "bring back the VMs that left in a drain")

@@ -11,6 +11,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/words"
+	"headroom/mesh"
 )
 
 // eventsCmd prints the event stream.
@@ -67,7 +68,7 @@ func (c *eventsCmd) printEvents(ctx context.Context) error {
 		switch {
 		case errors.Is(stop, errEnough), c.follow && ctx.Err() != nil:
 			return nil
-		case stop != nil || ctx.Err() != nil || next == "":
+		case stop != nil || ctx.Err() != nil || next == "" || errors.Is(err, mesh.ErrOperatorRefused):
 			return err
 		}
 		if last = next; !isWaiting {

@@ -47,6 +47,7 @@ var sweptCommands = map[string]sweptCommand{
 	"cert ca":         {args: "--dir NEW"},
 	"cert host":       {args: "--dir CA --out NEW --id 0123456789abcdef0123456789abcdef"},
 	"cert key":        {args: "--out NEW"},
+	"cert operator":   {args: "ann --dir CA --host AGENT --out NEW"},
 	"cert show":       {args: "CERT --ca CA/ca.pem"},
 	"config check":    {args: "CONFIG"},
 	"config show":     {args: "CONFIG"},
@@ -94,7 +95,8 @@ func newSweep(t *testing.T) *sweep {
 	t.Helper()
 	s := &sweep{cluster: startTwoAgents(t)}
 	t.Chdir(t.TempDir())
-	t.Setenv("PATH", t.TempDir()) // no command finds systemctl
+	t.Setenv("PATH", t.TempDir())            // no command finds systemctl
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir()) // for `cert operator --out=`
 	prometheus := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, `{"status":"success","data":{"resultType":"matrix","result":[{"metric":{"domain":"web1"},"values":[[%d,"0.5"]]}]}}`,
 			time.Now().Unix()-600)

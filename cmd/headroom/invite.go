@@ -97,6 +97,9 @@ func (c *inviteCmd) invite(ctx context.Context) error {
 	if err = inviter.Serve(ctx, l); errors.Is(err, context.Canceled) {
 		return fmt.Errorf("the invitation has ended: %w", err)
 	}
+	if err == nil && !c.json {
+		fmt.Fprintln(c.out, "\nTo work with all hosts from this machine, get a certificate: `headroom cert operator NAME`.")
+	}
 	return err
 }
 

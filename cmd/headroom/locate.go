@@ -17,8 +17,9 @@ import (
 // locatedVM is a VM and the host that it runs on.
 type locatedVM struct {
 	api.OverviewVM
-	host   string
-	isHere bool
+	host, hostID string
+	isHere       bool
+	alsoOn       []string // other hosts that say that it runs there
 }
 
 // listClusterVMs returns the VMs of all hosts that answer.
@@ -28,7 +29,7 @@ func listClusterVMs(c api.Cluster) (out []locatedVM) {
 			continue
 		}
 		for _, vm := range h.Overview.VMs {
-			out = append(out, locatedVM{vm, h.Name, h.Self})
+			out = append(out, locatedVM{OverviewVM: vm, host: h.Name, hostID: h.ID, isHere: h.Self})
 		}
 	}
 	return out
@@ -38,7 +39,7 @@ func listClusterVMs(c api.Cluster) (out []locatedVM) {
 // notFound, with a similar name if there is one.
 func (e *env) locateVM(ctx context.Context, name string, notFound error) (locatedVM, error) {
 	cluster, err := e.useClient().Cluster(ctx, 0)
-	if errors.Is(err, api.ErrNoAgent) {
+	if errors.Is(err, api.ErrNoAgent) || err != nil && e.seat != nil {
 		return locatedVM{}, err
 	} else if err != nil {
 		return locatedVM{}, notFound
@@ -46,11 +47,16 @@ func (e *env) locateVM(ctx context.Context, name string, notFound error) (locate
 	all := listClusterVMs(cluster)
 	found := names.Find(all, name, func(vm *locatedVM) (string, string) { return vm.Name, vm.ID })
 	if len(found) == 0 {
-		var known []string
+		var known, silent []string
 		for _, vm := range all {
 			known = append(known, vm.Name)
 		}
-		return locatedVM{}, fmt.Errorf("%w%s", notFound, names.Suggest(name, known))
+		for _, h := range cluster.Hosts {
+			if h.Overview == nil {
+				silent = append(silent, h.Name)
+			}
+		}
+		return locatedVM{}, fmt.Errorf("%w%s%s", notFound, describeSilentHosts(silent), names.Suggest(name, known))
 	}
 	var choices []string
 	isAmbiguous := false
@@ -61,7 +67,20 @@ func (e *env) locateVM(ctx context.Context, name string, notFound error) (locate
 	if isAmbiguous {
 		return locatedVM{}, fmt.Errorf("%w: %q may be %s: give the UUID", errUsage, name, names.Choices(choices))
 	}
-	return all[found[0]], nil
+	return chooseCopy(all, found), nil
+}
+
+// chooseCopy returns the one that runs of the copies of a VM.
+func chooseCopy(all []locatedVM, found []int) locatedVM {
+	running := slices.DeleteFunc(slices.Clone(found), func(i int) bool { return all[i].State != "running" })
+	if len(running) > 0 {
+		found = running
+	}
+	vm := all[found[0]]
+	for _, i := range found[1:] {
+		vm.alsoOn = append(vm.alsoOn, all[i].host)
+	}
+	return vm
 }
 
 // vmRequest asks the agent of a client about a VM.
@@ -69,15 +88,21 @@ type vmRequest[T any] func(client *api.Client, ctx context.Context, vm string) (
 
 // lookAtVM asks about a VM on whichever host it runs.
 func lookAtVM[T any](ctx context.Context, e *env, name string, ask vmRequest[T]) (T, error) {
-	out, err := ask(e.useClient(), ctx, name)
-	if !errors.Is(err, api.ErrNotFound) {
-		return out, err
+	if e.isRoaming() && isDecisionID(name) {
+		return orderVM(ctx, e, name, ask)
+	}
+	var out T
+	err := errNoSuchVM(name)
+	if !e.isRoaming() { // else it would be any host, which may remember a VM that has left it
+		if out, err = ask(e.useClient(), ctx, name); !errors.Is(err, api.ErrNotFound) {
+			return out, err
+		}
 	}
 	vm, err := e.locateVM(ctx, name, err)
 	if err != nil {
 		return out, err
 	}
-	if vm.isHere {
+	if vm.isHere && !e.isRoaming() {
 		return ask(e.useClient(), ctx, vm.Name)
 	}
 	fmt.Fprintf(e.errOut, "%s runs on %s.\n", words.Printable(vm.Name), words.Printable(vm.host))
@@ -85,7 +110,13 @@ func lookAtVM[T any](ctx context.Context, e *env, name string, ask vmRequest[T])
 }
 
 // orderVM gives an order about a VM of this host. For a VM of another host it says where to give it.
+// An operator on another machine who has named no host gives it to that of the VM, and stays there.
 func orderVM[T any](ctx context.Context, e *env, name string, order vmRequest[T]) (T, error) {
+	name, err := e.goToSubject(ctx, name)
+	if err != nil {
+		var none T
+		return none, err
+	}
 	out, refused := order(e.useClient(), ctx, name)
 	if !errors.Is(refused, api.ErrNotFound) || !strings.Contains(refused.Error(), fmt.Sprintf("%q", name)) {
 		return out, refused
@@ -96,6 +127,8 @@ func orderVM[T any](ctx context.Context, e *env, name string, order vmRequest[T]
 		return out, err
 	case !strings.EqualFold(vm.Name, name) && !strings.EqualFold(vm.ID, name): // web1.test may be another VM than web1
 		return out, fmt.Errorf("%w; did you mean %s on %s?", refused, vm.Name, vm.host)
+	case !vm.isHere && e.seat != nil:
+		return out, fmt.Errorf("VM %q: %w on %s: it runs on %s", vm.Name, api.ErrNotFound, e.seat.host, vm.host)
 	case !vm.isHere:
 		return out, fmt.Errorf("VM %q: %w on this host: it runs on %s; give this command there", vm.Name, api.ErrNotFound, vm.host)
 	case vm.Name == name || vm.ID == name:

@@ -5,8 +5,8 @@
 // list it in newRoot.
 //
 // A command talks to the agent of its own host, through the unix socket of
-// package agent/api. Only the commands agent, hook and doctor use the agent's
-// other packages.
+// package agent/api, or with an operator's certificate to that of any host (seat.go).
+// Only the commands agent, hook and doctor use the agent's other packages.
 package main
 
 import (

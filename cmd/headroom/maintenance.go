@@ -19,7 +19,7 @@ func (c *drainCmd) showPlan(ctx context.Context, r api.DrainRequest) error {
 		err = c.printResult(plan, func(w *tabwriter.Writer) { writeDrainPlan(w, &plan, r) })
 	}
 	if err == nil && !plan.Fits {
-		err = fmt.Errorf("%w: a drain would not empty this host", api.ErrConflict)
+		err = fmt.Errorf("%w: %s", api.ErrConflict, c.nameHost("a drain would not empty this host"))
 	}
 	return err
 }
@@ -95,7 +95,7 @@ func (c *undrainCmd) bringBack(ctx context.Context) error {
 	}
 	return c.printResult(r, func(w *tabwriter.Writer) {
 		if len(r.VMs) == 0 {
-			writeRow(w, "this host accepts VMs; none that left it in a drain is away")
+			writeRow(w, c.nameHost("this host accepts VMs; none that left it in a drain is away"))
 			return
 		}
 		writeRow(w, "VM", "FROM", "STATE", "WHY")

@@ -27,7 +27,12 @@ age of both values.`,
 			if err != nil {
 				return err
 			}
-			return c.printResult(members, func(w *tabwriter.Writer) { membersTable(w, members) })
+			return c.printResult(members, func(w *tabwriter.Writer) {
+				for i := range members {
+					members[i].Self = members[i].Self && c.seat == nil // no host is "this host" from another machine
+				}
+				membersTable(w, members)
+			})
 		},
 	}
 }

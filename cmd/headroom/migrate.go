@@ -15,6 +15,9 @@ import (
 	"headroom/cmd/headroom/internal/words"
 )
 
+// maxClockLead is how far the clock of an operator's machine may be ahead of a host's.
+const maxClockLead = time.Hour
+
 // migrateCmd moves a VM when the operator asks for it.
 type migrateCmd struct {
 	*env
@@ -46,6 +49,9 @@ gain, a cool-down and a pause of the cluster do not apply.`,
 		ValidArgsFunction: c.completeArgument(c.vmNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			begin := time.Now()
+			if c.seat != nil {
+				begin = begin.Add(-maxClockLead)
+			}
 			r, err := c.start(cmd.Context(), args)
 			if err != nil {
 				return err
@@ -62,8 +68,8 @@ gain, a cool-down and a pause of the cluster do not apply.`,
 				if r.To != "" {
 					to = r.To
 				}
-				fmt.Fprintf(w, "started to move %s to %s (attempt %d); watch it with `headroom migrations` or `headroom events --follow`\n",
-					args[0], to, r.Attempt)
+				writeRow(w, fmt.Sprintf("started to move %s to %s (attempt %d); %s", args[0], to, r.Attempt,
+					c.nameHost("watch it with `headroom migrations` or `headroom events --follow`")))
 				fmt.Fprintf(w, "the copy has %.1f GiB and takes %s\n", float64(r.Bytes)/(1<<30), describeCopyTime(r.CopyS))
 			})
 		},
@@ -117,7 +123,7 @@ func (c *migrateCmd) waitUntilEnded(ctx context.Context, r api.MigrateReply, beg
 		m = list[i]
 		if line := m.VMName + ": " + migrationState(m) + describeSpeed(m); line != last && m.Ended == nil {
 			last = line
-			fmt.Fprintln(c.errOut, line)
+			writeRow(c.errOut, line)
 		}
 		return m.Ended != nil, nil
 	})
@@ -125,7 +131,7 @@ func (c *migrateCmd) waitUntilEnded(ctx context.Context, r api.MigrateReply, beg
 	case errors.Is(err, context.DeadlineExceeded):
 		return m, fmt.Errorf("%w: the migration has not ended after %s; `headroom migrations` shows it", api.ErrConflict, c.timeout)
 	case err == nil && m.Outcome != "moved":
-		return m, fmt.Errorf("%w: %s stays on this host: %s: %s", api.ErrConflict, m.VMName, m.Outcome, m.Reason)
+		return m, fmt.Errorf("%w: %s stays on %s: %s: %s", api.ErrConflict, m.VMName, c.nameHost("this host"), m.Outcome, m.Reason)
 	case err == nil && strings.HasPrefix(m.Reason, api.ReasonMovedBack):
 		return m, fmt.Errorf("%w: %s has moved to %s, but %s", api.ErrConflict, m.VMName, m.To, m.Reason)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"text/tabwriter"
@@ -63,12 +64,13 @@ func (c *orphansCmd) newForceCommand(action, short string) *cobra.Command {
 			if c.evidence == "" {
 				return fmt.Errorf("%w: say with --evidence how you know that the VM does not run on the other host", errUsage)
 			}
-			r := api.OverrideRequest{Action: action, By: operatorName(), Evidence: c.evidence}
+			r := api.OverrideRequest{Action: action, By: cmp.Or(c.useClient().Operator().Name, operatorName()), Evidence: c.evidence}
 			if err := c.useClient().Override(cmd.Context(), args[0], r); err != nil {
 				return err
 			}
 			return c.printResult(r, func(w *tabwriter.Writer) {
-				fmt.Fprintf(w, "accepted: %s %s, requested by %s; watch it with `headroom orphans` and `headroom migrations`\n", action, args[0], r.By)
+				writeRow(w, fmt.Sprintf("accepted: %s %s, requested by %s; %s", action, args[0], r.By,
+					c.nameHost("watch it with `headroom orphans` and `headroom migrations`")))
 			})
 		},
 	}

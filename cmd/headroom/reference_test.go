@@ -19,6 +19,8 @@ const commandsHead = `# Commands
 
 This page is what ` + "`headroom COMMAND --help`" + ` prints, generated from the code. All commands also take ` + "`--json`" + `, which prints
 the whole answer for programs, and ` + "`--socket`" + `, the path of the agent's socket (or ` + "`HEADROOM_SOCKET`" + `).
+From [your own machine](../guide/operators.md) they take ` + "`--on HOST`" + `, and ` + "`--credentials`" + `, the file of your certificate
+(or ` + "`HEADROOM_CREDENTIALS`" + `).
 `
 
 // TestCommandsPage holds the page of commands to the help texts.

@@ -60,7 +60,7 @@ know, for instance because an agent was off.`,
 
 func reportTable(w *tabwriter.Writer, r *api.ClusterReport) {
 	s := ui.NewReportStory(r, reportedMoves)
-	fmt.Fprintf(w, "%s\n\n%s\n\n", s.Title, strings.Join(s.Findings, "\n"))
+	writeRow(w, s.Title+"\n\n"+strings.Join(s.Findings, "\n")+"\n")
 	if len(s.Hosts) > 0 {
 		writeRow(w, "HOST", "MODE", "LACKED(core-s)", "ADVISED", "MOVED", "SPARED(core-s)")
 		for _, h := range s.Hosts {

@@ -68,7 +68,9 @@ func (c *reserveCmd) run(cmd *cobra.Command, args []string) error {
 	case c.release && describes:
 		return fmt.Errorf("%w: --release takes only the name", errUsage)
 	case c.release:
-		r, err = c.useClient().Release(cmd.Context(), args[0])
+		if err = c.goToReservation(cmd.Context(), args[0]); err == nil {
+			r, err = c.useClient().Release(cmd.Context(), args[0])
+		}
 	default:
 		r, err = c.holdRoom(cmd.Context(), args[0])
 	}
@@ -99,6 +101,9 @@ func (c *reserveCmd) holdRoom(ctx context.Context, name string) (api.Reservation
 		r.Until = c.until.countFrom(from)
 	}
 	if r.VM == "" {
+		if err := c.requireHost(ctx, "a reservation without --vm"); err != nil {
+			return api.Reservation{}, err
+		}
 		return c.useClient().Reserve(ctx, r)
 	}
 	return orderVM(ctx, c.env, r.VM, func(client *api.Client, ctx context.Context, vm string) (api.Reservation, error) {

@@ -57,12 +57,15 @@ func exitCode(err error) int {
 type env struct {
 	out, errOut io.Writer
 	socket      string
+	credentials string
+	on          string
 	json        bool
 	client      *api.Client // of useClient
+	seat        *seat       // nil: the command asks the local socket
 }
 
-// useClient returns the client for the agent of this host. A command has one, so that it asks
-// again on the same connection.
+// useClient returns the client for the agent of this host, or for the one that chooseAgent has found. A
+// command has one, so that it asks again on the same connection.
 func (e *env) useClient() *api.Client {
 	if e.client == nil {
 		e.client = api.NewClient(e.socket)
@@ -75,8 +78,10 @@ before they have to compete for CPU, memory, disk or network. It also drains hos
 for maintenance, and says whether the cluster can lose one. One agent runs on every
 hypervisor. There is no central scheduler.
 
-Most commands talk to the agent of this host. Add --json to get the agent's reply
-as JSON.
+Most commands talk to the agent of this host. With a certificate of
+"headroom cert operator" they work from any machine: an order about a VM finds its
+host, and --on HOST names the host for the others. Add --json to get the agent's
+reply as JSON.
 
 Exit codes: 0 success, 1 failure, 2 wrong command line, 3 no agent answers,
 4 not found, 5 not possible at the moment, 130 interrupted.`
@@ -97,10 +102,18 @@ func newRoot(out, errOut io.Writer) *cobra.Command {
 		socket = config.Default().Agent.Socket
 	}
 	root.PersistentFlags().StringVar(&e.socket, "socket", socket, "`path` of the agent's unix socket; overrides the environment variable HEADROOM_SOCKET")
+	root.PersistentFlags().StringVar(&e.on, "on", "", "`host` that the command is about, for an operator on another machine")
+	root.PersistentFlags().StringVar(&e.credentials, "credentials", "",
+		"`file` of an operator (default: HEADROOM_CREDENTIALS, or ~/.config/headroom/operator.pem)")
+	_ = root.RegisterFlagCompletionFunc("on", e.completeHost) // the flag exists
 	root.PersistentFlags().BoolVar(&e.json, "json", false, "print JSON instead of text")
-	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
+	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
+		if err := e.chooseAgent(cmd, args); err != nil {
+			return err
+		}
 		e.noteSimulation(cmd)
 		e.respellVMFlag(cmd)
+		return nil
 	}
 	root.SetOut(out)
 	root.SetErr(errOut)
@@ -118,6 +131,7 @@ var otherWords = map[string][]string{
 	"undrain": {"maintenance", "restore", "uncordon"}, "doctor": {"check", "diagnose"}, "ui": {"web", "dashboard", "gui"},
 	"vms": {"list", "ls", "guests", "domains"}, "plan": {"balance", "rebalance"}, "place": {"placement", "schedule", "where"},
 	"rules": {"affinity", "anti-affinity", "pin"}, "forecast": {"history", "predict"}, "migrations": {"history", "tasks"},
+	"cert": {"login", "operator", "operators", "user", "users"},
 }
 
 // The help lists the commands in the order of addCommands, the common ones first.
@@ -203,6 +217,6 @@ func (e *env) noteSimulation(cmd *cobra.Command) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), time.Second)
 	defer cancel()
 	if s, err := e.useClient().Status(ctx); err == nil && s.Simulated {
-		fmt.Fprintf(e.errOut, "SIMULATED: the hypervisor of %s and its VMs are not real.\n", s.HostName)
+		writeRow(e.errOut, "SIMULATED: the hypervisor of "+s.HostName+" and its VMs are not real.")
 	}
 }

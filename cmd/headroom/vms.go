@@ -33,7 +33,7 @@ that its copy waits until it has stopped here. A VM without a guard is never mov
 automatically.`,
 		Args: exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if c.all {
+			if c.all || c.isRoaming() {
 				return c.listAll(cmd.Context())
 			}
 			vms, err := c.useClient().VMs(cmd.Context())
@@ -49,7 +49,7 @@ automatically.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVarP(&c.all, "all", "a", false, "list the VMs of all hosts")
+	cmd.Flags().BoolVarP(&c.all, "all", "a", false, "list the VMs of all hosts, as an operator on another machine gets them without --on")
 	return cmd
 }
 

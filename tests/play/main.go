@@ -17,6 +17,7 @@ import (
 
 	"headroom/agent/config"
 	"headroom/agent/hypervisor/simulated"
+	"headroom/mesh"
 	"headroom/tests/simcluster"
 )
 
@@ -51,7 +52,11 @@ func run(ctx context.Context) error {
 	if err := startCluster(ctx, c); err != nil {
 		return errors.Join(err, c.Close())
 	}
-	printGreeting(c.Hosts)
+	credentials, err := c.IssueOperator(mesh.Operator{Name: "you", Expires: time.Now().Add(30 * 24 * time.Hour)})
+	if err != nil {
+		return errors.Join(err, c.Close())
+	}
+	printGreeting(c.Hosts, credentials)
 	watcher := newWatcher(os.Stdout, c.Hosts)
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -93,7 +98,7 @@ func settings() config.Config {
 }
 
 // greeting has places for the names of the hosts, the number of VMs, the socket of the
-// first host and those of the others.
+// first host, those of the others, and an operator's credentials.
 const greeting = `
 Three simulated hosts are running: %s, with %d VMs.
 Their agents are real. They forecast what the VMs will need, and migrate a VM
@@ -117,15 +122,21 @@ Open a second terminal in this folder and try:
 The other hosts answer at
   %s
 
+To give orders to all hosts, as from an operator's own machine:
+
+  unset HEADROOM_SOCKET
+  export HEADROOM_CREDENTIALS=%s
+  bin/headroom drain --on hv2 --dry-run
+
 The first migration comes within a few minutes. Ctrl-C ends everything.
 
 `
 
-func printGreeting(hosts []*simcluster.Host) {
+func printGreeting(hosts []*simcluster.Host, credentials string) {
 	var names, sockets []string
 	for _, h := range hosts {
 		names = append(names, h.Name)
 		sockets = append(sockets, h.Socket)
 	}
-	fmt.Printf(greeting, strings.Join(names, ", "), vmsPerHost*len(hosts), sockets[0], strings.Join(sockets[1:], "\n  "))
+	fmt.Printf(greeting, strings.Join(names, ", "), vmsPerHost*len(hosts), sockets[0], strings.Join(sockets[1:], "\n  "), credentials)
 }

@@ -1,0 +1,187 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"headroom/mesh"
+	"headroom/mesh/durable"
+	"headroom/mesh/operator"
+)
+
+// operatorCmd issues, lists and revokes the certificates of operators.
+type operatorCmd struct {
+	authorityCmd
+	out                     string
+	lifetime                time.Duration
+	readOnly, revoke, force bool
+}
+
+const operatorLong = `Issue a certificate to an operator: a person or a program that works with all hosts from
+another machine. Without a NAME, list the valid certificates that this folder has issued.
+
+The file has the certificate, its key and the addresses of the hosts. It has no secret of the
+cluster, but whoever has it acts as NAME. Commands find it in ~/.config/headroom/operator.pem,
+or by --credentials or HEADROOM_CREDENTIALS. To renew it, issue it again with --force. The
+earlier certificate stays valid until it expires.
+
+With --revoke the hosts refuse all certificates that NAME has got until now, and end their
+connections. Orders that were given stay in force.` + authorityHelp
+
+func (c *operatorCmd) newCommand() *cobra.Command {
+	cmd := c.addFlags(&cobra.Command{
+		Use: "operator [NAME]", Short: "Issue, list or revoke the certificates of operators", Long: operatorLong,
+		Example: "  headroom cert operator ann\n  headroom cert operator bob --read-only --for 30d --out bob.pem\n" +
+			"  headroom cert operator\n  headroom cert operator bob --revoke",
+		Args: rangeArgs(0, 1),
+		RunE: c.chooseAction,
+	})
+	f := cmd.Flags()
+	f.StringVar(&c.out, "out", "", "`file` for the credentials (default: ~/.config/headroom/operator.pem)")
+	addDuration(f, &c.lifetime, "for", 90*24*time.Hour, "`time` until the certificate expires, 365d at most")
+	f.BoolVar(&c.readOnly, "read-only", false, "let the operator look, and give no orders")
+	f.BoolVar(&c.revoke, "revoke", false, "make the hosts refuse the certificates of NAME")
+	f.BoolVar(&c.force, "force", false, "replace the file; with --revoke, accept a name that is not in the list")
+	return cmd
+}
+
+func (c *operatorCmd) chooseAction(cmd *cobra.Command, args []string) error {
+	describes := c.out != "" || c.readOnly || cmd.Flags().Changed("for")
+	switch {
+	case len(args) == 0 && (describes || c.revoke || c.force):
+		return fmt.Errorf("%w: give the name of the operator", errUsage)
+	case len(args) == 0, (args[0] == "list" || args[0] == "ls") && !describes && !c.revoke:
+		return c.listOperators()
+	case c.revoke && describes:
+		return fmt.Errorf("%w: --revoke takes only the name", errUsage)
+	case c.lifetime < time.Minute || c.lifetime > mesh.MaxOperatorLifetime:
+		return fmt.Errorf("%w: --for must be from 1m to 365d", errUsage)
+	}
+	name := args[0]
+	if err := mesh.CheckOperatorName(name); err != nil {
+		return fmt.Errorf("%w: %w", errUsage, err)
+	}
+	if !c.revoke {
+		expires := time.Now().Add(c.lifetime).UTC().Truncate(time.Second)
+		return c.issueCertificate(cmd.Context(), mesh.Operator{Name: name, ReadOnly: c.readOnly, Expires: expires})
+	}
+	return c.run(cmd.Context(), "The certificates of "+name+" are revoked.", func(ctx context.Context, a *operator.Authority) ([]operator.Host, error) {
+		return a.RevokeOperator(ctx, name, c.force)
+	})
+}
+
+func (c *operatorCmd) listOperators() error {
+	a, err := c.openAuthority()
+	if err != nil {
+		return err
+	}
+	list, err := a.Operators()
+	if err != nil {
+		return err
+	}
+	return c.printResult(list, func(w *tabwriter.Writer) {
+		if len(list) == 0 {
+			writeRow(w, "No operator has a valid certificate. `headroom cert operator NAME` issues one.")
+			return
+		}
+		writeRow(w, "OPERATOR", "MAY", "UNTIL")
+		for _, o := range list {
+			writeRow(w, o.Name, describeRights(o), o.Expires.Local().Format("2006-01-02 15:04"))
+		}
+	})
+}
+
+func describeRights(o mesh.Operator) string {
+	if o.ReadOnly {
+		return "only look"
+	}
+	return "give orders"
+}
+
+// describeOperator says whose credentials these are.
+func describeOperator(c mesh.Credentials) string {
+	return fmt.Sprintf("%s may %s in cluster %s until %s", c.Operator.Name, describeRights(c.Operator), c.Cluster,
+		c.Operator.Expires.Local().Format("2006-01-02 15:04"))
+}
+
+// findCredentials reads a file if it is an operator's, whoever may read it. A pipe is left to the next reader.
+func findCredentials(path string) (mesh.Credentials, bool) {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return mesh.Credentials{}, false
+	}
+	c, _ := mesh.ReadCredentials(path) // it names the operator also if it refuses the file's mode
+	return c, c.Operator.Name != ""
+}
+
+// issuedOperator is the answer to an issue.
+type issuedOperator struct {
+	mesh.Operator
+	File string `json:"file"`
+}
+
+func (c *operatorCmd) issueCertificate(ctx context.Context, o mesh.Operator) error {
+	a, err := c.openAuthority()
+	if err != nil {
+		return err
+	}
+	path, err := c.preparePath()
+	if err != nil {
+		return err
+	}
+	content, hosts, err := a.IssueOperator(ctx, o)
+	if err != nil {
+		return err
+	}
+	if err := durable.WriteFile(path, content, durable.Options{Mode: 0o600, Exclusive: !c.force}); err != nil {
+		return err
+	}
+	credentials, err := mesh.ReadCredentials(path)
+	if err != nil {
+		return err
+	}
+	for _, h := range hosts {
+		if h.Err != nil {
+			writeRow(c.errOut, fmt.Sprintf("Warning: %s does not answer at %s: %v", h.Name, h.Address, h.Err))
+		}
+	}
+	return c.printResult(issuedOperator{credentials.Operator, path}, func(w *tabwriter.Writer) {
+		writeRow(w, "created "+path+": "+describeOperator(credentials))
+		if c.out == "" {
+			writeRow(w, "Try `headroom cluster` or `headroom ui`.")
+		} else {
+			writeRow(w, "It has a secret key. Its owner keeps it as ~/.config/headroom/operator.pem, with mode 600.")
+		}
+	})
+}
+
+// preparePath returns the file for the credentials, before any are issued in vain.
+func (c *operatorCmd) preparePath() (string, error) {
+	path := cmp.Or(c.out, findDefaultCredentials())
+	if path == "" {
+		return "", fmt.Errorf("%w: this user has no home: name a file with --out", errUsage)
+	}
+	if c.out == "" {
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			return "", fmt.Errorf("folder for the credentials: %w", err)
+		}
+	}
+	switch info, err := os.Lstat(path); {
+	case err == nil && !info.Mode().IsRegular():
+		return "", fmt.Errorf("%w: %s is no plain file: name one with --out", errUsage, path)
+	case err == nil && !c.force:
+		return "", fmt.Errorf("%s exists: name another file with --out, or replace it with --force", path)
+	}
+	probe, err := os.CreateTemp(filepath.Dir(path), ".headroom-*")
+	if err != nil {
+		return "", fmt.Errorf("write %s: %w", path, err)
+	}
+	return path, errors.Join(probe.Close(), os.Remove(probe.Name()))
+}

@@ -1,0 +1,137 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"headroom/agent/api"
+	"headroom/agent/names"
+)
+
+// goToVM sends all further requests of an operator on another machine to the host of a VM, and returns
+// the VM's name as that host spells it, or the UUID if that was written.
+func (e *env) goToVM(ctx context.Context, written string) (string, error) {
+	vm, err := e.locateVM(ctx, written, errNoSuchVM(written))
+	switch {
+	case err != nil:
+		return "", err
+	case len(vm.alsoOn) > 0:
+		return "", fmt.Errorf("%w: %s report VM %s: choose one with --on", errUsage, strings.Join(append(vm.alsoOn, vm.host), " and "), vm.Name)
+	}
+	// The host looks for what was written, so no other host can make it act on another VM.
+	for _, spelling := range []string{vm.Name, vm.ID} {
+		if strings.EqualFold(spelling, written) {
+			e.goToHost(vm.hostID, vm.host)
+			return spelling, nil
+		}
+	}
+	return "", fmt.Errorf("%w; did you mean %s on %s?", errNoSuchVM(written), vm.Name, vm.host)
+}
+
+// isDecisionID reports whether a word may be the ID of a decision, which is a time in nanoseconds.
+func isDecisionID(word string) bool {
+	const leastDigits = 16
+	return len(word) >= leastDigits && strings.Trim(word, "0123456789") == ""
+}
+
+// goToSubject is goToVM for the name of a VM or the ID of a decision. It does nothing if the command has its host.
+func (e *env) goToSubject(ctx context.Context, written string) (string, error) {
+	switch {
+	case !e.isRoaming():
+		return written, nil
+	case !isDecisionID(written):
+		return e.goToVM(ctx, written)
+	}
+	answers, err := askEachHost(ctx, e, func(ctx context.Context, c *api.Client) (api.Decision, error) { return c.Decision(ctx, written) })
+	if err != nil {
+		return "", err
+	}
+	var owners, silent []string
+	for _, a := range answers {
+		if a.err == nil {
+			owners = append(owners, a.name)
+			e.goToHost(a.id, a.name)
+		} else if !errors.Is(a.err, api.ErrNotFound) {
+			silent = append(silent, a.name)
+		}
+	}
+	return written, checkOneOwner("decision "+written, owners, silent)
+}
+
+// goToReservation sends all further requests of an operator on another machine to the host that holds a reservation.
+func (e *env) goToReservation(ctx context.Context, name string) error {
+	if !e.isRoaming() {
+		return nil
+	}
+	all, err := e.useClient().Reservations(ctx)
+	if err != nil {
+		return err
+	}
+	var owners, silent []string
+	for _, r := range all.Items {
+		if strings.EqualFold(r.Name, name) && !slices.Contains(owners, r.Host) {
+			owners = append(owners, r.Host)
+			e.goToHost(r.Host, r.Host)
+		}
+	}
+	for _, h := range all.Silent {
+		silent = append(silent, h.Host)
+	}
+	return checkOneOwner(fmt.Sprintf("reservation %.70q", name), owners, silent)
+}
+
+// checkOneOwner fails unless exactly one host has something.
+func checkOneOwner(what string, owners, silent []string) error {
+	switch {
+	case len(owners) == 0:
+		return fmt.Errorf("%s: %w in the cluster%s", what, api.ErrNotFound, describeSilentHosts(silent))
+	case len(owners) > 1:
+		return fmt.Errorf("%w: several hosts have %s: add --on with %s", errUsage, what, names.Choices(owners))
+	}
+	return nil
+}
+
+// describeSilentHosts continues a sentence about something that was not found.
+func describeSilentHosts(silent []string) string {
+	const most = 3
+	switch {
+	case len(silent) == 0:
+		return ""
+	case len(silent) > most:
+		return fmt.Sprintf(", but %d hosts did not answer", len(silent))
+	}
+	return ", but " + strings.Join(silent, " and ") + " did not answer"
+}
+
+// hostAnswer is what one host has told an operator on another machine.
+type hostAnswer[T any] struct {
+	id, name string
+	value    T
+	err      error
+}
+
+// askEachHost asks every host itself, without another one in between.
+func askEachHost[T any](ctx context.Context, e *env, ask func(context.Context, *api.Client) (T, error)) ([]hostAnswer[T], error) {
+	hosts, err := e.listHosts(ctx)
+	if err != nil {
+		return nil, err
+	}
+	answers := make([]hostAnswer[T], len(hosts))
+	var group errgroup.Group
+	group.SetLimit(maxAsked)
+	for i, h := range hosts {
+		client, _ := e.client.At(string(h.ID)) // it is an operator's client
+		group.Go(func() error {
+			value, err := ask(ctx, client)
+			answers[i] = hostAnswer[T]{string(h.ID), h.Name, value, err}
+			return nil
+		})
+	}
+	_ = group.Wait() // errors are in the list
+	return answers, ctx.Err()
+}

@@ -1,0 +1,257 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"headroom/agent/api"
+	"headroom/mesh"
+)
+
+// sitDown gives the test a home of its own, and returns where its credentials belong. They are also named in the
+// environment, so that no command falls back on an agent of this machine.
+func sitDown(t *testing.T) string {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	t.Setenv("HEADROOM_SOCKET", "")
+	t.Setenv("HEADROOM_CREDENTIALS", findDefaultCredentials())
+	return findDefaultCredentials()
+}
+
+// runFromSeat runs a command without a socket, and returns its standard output, and all else that it has said.
+func runFromSeat(t *testing.T, command string) (out, said string, code int) {
+	t.Helper()
+	var stdout, stderr bytes.Buffer
+	root := newRoot(&stdout, &stderr)
+	root.SetArgs(strings.Fields(command))
+	err := root.ExecuteContext(t.Context())
+	if err != nil {
+		stderr.WriteString(err.Error())
+	}
+	return stdout.String(), stderr.String(), exitCode(err)
+}
+
+type seatStep struct {
+	command string
+	code    int
+	says    string
+}
+
+// slowMachine is in the answers of commands whose agents had no time.
+var slowMachine = regexp.MustCompile("did not answer|no host is known|no host answers|checks failed")
+
+func playSteps(t *testing.T, steps []seatStep) {
+	t.Helper()
+	for _, s := range steps {
+		var text string
+		var code int
+		waitFor(t, "the agents have time for "+s.command, func() bool {
+			out, said, c := runFromSeat(t, s.command)
+			text, code = strings.Join(strings.Fields(out+" "+said), " "), c
+			isBusy := code == exitNoAgent || code == exitConflict || slowMachine.MatchString(text)
+			if isBusy && code != s.code {
+				t.Logf("headroom %s: %s", s.command, text)
+			}
+			return !isLate(text) && (code == s.code || !isBusy)
+		})
+		if code != s.code || !strings.Contains(text, s.says) {
+			t.Errorf("headroom %s: exit code %d, want %d and %q in: %s", s.command, code, s.code, s.says, text)
+		}
+	}
+}
+
+// TestOneSeat works with two hosts from a machine without an agent, as docs/guide/operators.md does.
+func TestOneSeat(t *testing.T) {
+	own, bob := sitDown(t), filepath.Join(t.TempDir(), "bob.pem")
+	c := startRoomCluster(t, "advise")
+	operator := "cert operator --dir " + c.AuthorityDir() + " --host " + c.Hosts[0].Address() + " "
+	playSteps(t, []seatStep{
+		{operator, exitOK, "No operator"},
+		{operator + "ann", exitOK, "created " + own + ": ann may give orders"},
+		{operator + "bob", exitFailed, "name another file with --out"},
+		{operator + "bob --for 366d", exitUsage, "365d"},
+		{operator + "b/b", exitUsage, "letters, digits"},
+		{operator + "bob --read-only --for 2d --out " + bob, exitOK, "bob may only look"},
+		{operator + "list", exitOK, "bob only look"},
+		{"cert show " + bob, exitOK, "operator bob may only look"},
+	})
+	key, away := filepath.Join(c.AuthorityDir(), mesh.CAKeyFileName), filepath.Join(t.TempDir(), "key")
+	if err := os.Rename(key, away); err != nil {
+		t.Fatal(err)
+	}
+	lookFromSeat(t, c)
+	orderFromSeat(t)
+	playSteps(t, []seatStep{
+		{"status --on hv2 --credentials " + bob, exitOK, "The certificate of bob expires on"},
+		{"drain --on hv2 --credentials " + bob, exitFailed, "the certificate of bob is read-only"},
+	})
+	checkAuditOfSeat(t)
+	if err := os.Rename(away, key); err != nil {
+		t.Fatal(err)
+	}
+	playSteps(t, []seatStep{
+		{operator + "bobb --revoke", exitFailed, "no valid certificate"},
+		{operator + "bob --revoke", exitOK, "The certificates of bob are revoked."},
+		{"cluster --credentials " + bob, exitFailed, "it was revoked"},
+		{operator + "ann --force", exitOK, "ann may give orders"},
+		{"rotate --dir " + c.AuthorityDir() + " --host " + c.Hosts[0].Address(), exitOK, "Operators need new certificates"},
+		{"cluster", exitNoAgent, "operators need new certificates"},
+		{operator, exitOK, "No operator"},
+		{operator + "ann --force", exitOK, "ann may give orders"},
+		{"status --on hv2", exitOK, "Host: hv2"},
+	})
+}
+
+func lookFromSeat(t *testing.T, c roomCluster) {
+	var decisions []api.Decision
+	waitFor(t, "hv2 has decided something", func() bool {
+		decisions, _ = c.Hosts[1].Client.Decisions(t.Context(), api.Query{Limit: 1})
+		return len(decisions) > 0
+	})
+	id := decisions[0].ID
+	playSteps(t, []seatStep{
+		{"cluster", exitOK, "hv2 1"},
+		{"vms", exitOK, "hv2 db1"},
+		{"vms --on hv2", exitOK, "NOTE db1"},
+		{"capacity", exitOK, "WITHOUT"},
+		{"place --vcpus 1 --memory 64M -q", exitOK, "hv"},
+		{"status --on HV2.example.org", exitOK, "Host: hv2"},
+		{"status --on 00000000000000000000000000000002", exitOK, "Host: hv2"},
+		{"status --on hv22", exitNotFound, "did you mean hv2?"},
+		{"status --on=", exitUsage, "needs the name"},
+		{"forecast DB1", exitOK, "db1 runs on hv2"},
+		{"forecast db2", exitNotFound, "did you mean db1?"},
+		{"doctor db1", exitOK, "hv1"},
+		{"migrations --vm db1", exitOK, "hypervisor of hv2"},
+		{"decisions " + id, exitOK, "hypervisor of hv2"},
+		{"explain " + id, exitOK, "Decision: " + id},
+		{"approve " + id, exitConflict, "does not wait for an answer"},
+		{"approve 1000000000000000000", exitNotFound, "not found in the cluster"},
+		{"__complete migrate d", exitOK, "db1"},
+		{"__complete drain --on h", exitOK, "hv1 hv2"},
+	})
+	for _, command := range []string{"status", "slots", "offers", "decisions", "plan", "migrations", "orphans", "images", "drain --dry-run"} {
+		playSteps(t, []seatStep{{command, exitUsage, "add --on with hv1 or hv2"}, {command + " --on hv2", exitOK, "hypervisor of hv2"}})
+	}
+	for _, command := range []string{"drain", "undrain", "events", "import x.csv", "images delete x", "orphans close db1", "reserve x --cores 1 --for 1h"} {
+		playSteps(t, []seatStep{{command, exitUsage, "add --on with hv1 or hv2"}})
+	}
+	for _, command := range []string{"doctor --config " + filepath.Join(t.TempDir(), "none"), "doctor --on hv2", "config check --on hv2"} {
+		playSteps(t, []seatStep{{command, exitUsage, "works only on the host itself"}})
+	}
+}
+
+func orderFromSeat(t *testing.T) {
+	playSteps(t, []seatStep{
+		{"rules add DB1 partner web1", exitOK, "db1 hv2 partner web1"},
+		{"rules clear db1 --on hv1", exitNotFound, "not found on hv1: it runs on hv2"},
+		{"reserve closing --vm db1 --cores 1 --for 1h", exitOK, "closing hv2"},
+		{"reserve closing --cores 1 --for 1h --on hv1", exitOK, "closing hv1"},
+		{"reserve closing --release", exitUsage, "several hosts have reservation"},
+		{"reserve closing --release --on hv1", exitOK, "closing on hv1 is released"},
+		{"reserve closing --release", exitOK, "closing on hv2 is released"},
+		{"migrate db1 hv1 --wait", exitOK, "db1 runs on hv1"},
+		{"drain --on hv2 --wait --reason disks", exitOK, "hv2 is drained and empty; `headroom undrain --on hv2`"},
+		{"undrain --on hv2", exitOK, "hv2 is not drained"},
+		{"pause", exitOK, "migrations are paused"},
+	})
+}
+
+func checkAuditOfSeat(t *testing.T) {
+	out, said, _ := runFromSeat(t, "audit --json --limit 0")
+	var orders []hostOrder
+	if err := json.Unmarshal([]byte(out), &orders); err != nil {
+		t.Fatalf("%v: %s", err, said)
+	}
+	for _, want := range []string{"hv2 change-rules", "hv1 reserve", "hv2 migrate", "hv2 drain"} {
+		if !slices.ContainsFunc(orders, func(o hostOrder) bool { return o.Host+" "+o.Order.Order == want && o.User == "ann" && o.From != "" }) {
+			t.Errorf("no %q of ann in %s", want, out)
+		}
+	}
+	playSteps(t, []seatStep{{"audit --limit 1", exitOK, "ann - - 127."}})
+}
+
+func TestChooseCredentials(t *testing.T) {
+	own, socket := sitDown(t), filepath.Join(t.TempDir(), "socket")
+	for _, c := range []struct{ given, want string }{
+		{"", ""},
+		{"file", own},
+		{"file agent", ""},
+		{"file agent --on", own},
+		{"file HEADROOM_SOCKET", ""},
+		{"file --socket", ""},
+		{"file agent HEADROOM_CREDENTIALS", "variable"},
+		{"HEADROOM_SOCKET HEADROOM_CREDENTIALS", ""},
+		{"HEADROOM_SOCKET HEADROOM_CREDENTIALS --credentials", "flag"},
+		{"agent --on", "usage"},
+		{"file HEADROOM_SOCKET --on", "usage"},
+		{"--socket --credentials", "usage"},
+	} {
+		ifGiven := func(word, value string) string {
+			if slices.Contains(strings.Fields(c.given), word) {
+				return value
+			}
+			return ""
+		}
+		for word, path := range map[string]string{"file": own, "agent": socket} {
+			_ = os.Remove(path) // it may not be there
+			if ifGiven(word, path) != "" {
+				if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600)); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		t.Setenv("HEADROOM_SOCKET", ifGiven("HEADROOM_SOCKET", socket))
+		t.Setenv("HEADROOM_CREDENTIALS", ifGiven("HEADROOM_CREDENTIALS", "variable"))
+		e := env{socket: socket, on: ifGiven("--on", "hv2"), credentials: ifGiven("--credentials", "flag")}
+		got, err := e.chooseCredentials(ifGiven("--socket", socket) != "")
+		if errors.Is(err, errUsage) {
+			got = "usage"
+		}
+		if got != c.want {
+			t.Errorf("with %q: %q, %v, want %q", c.given, got, err, c.want)
+		}
+	}
+}
+
+// TestCommandsOfTheMachineRefuseAnotherHost asks only the check, because some of these commands would change this machine.
+func TestCommandsOfTheMachineRefuseAnotherHost(t *testing.T) {
+	root := newRoot(io.Discard, io.Discard)
+	var check func(cmd *cobra.Command)
+	check = func(cmd *cobra.Command) {
+		if err := (&env{on: "hv2"}).chooseAgent(cmd, nil); !errors.Is(err, errUsage) || strings.Contains(err.Error(), "certificate") {
+			t.Errorf("%s --on hv2: %v", cmd.CommandPath(), err)
+		}
+		for _, sub := range cmd.Commands() {
+			check(sub)
+		}
+	}
+	sitDown(t)
+	for _, cmd := range root.Commands() {
+		if cmd.GroupID == "setup" && cmd.Name() != "import" {
+			check(cmd)
+		}
+	}
+}
+
+func TestOrderGoesToTheCopyThatRuns(t *testing.T) {
+	on := func(host, state string) locatedVM {
+		return locatedVM{OverviewVM: api.OverviewVM{State: state}, host: host}
+	}
+	all := []locatedVM{on("hv1", "paused"), on("hv2", "running"), on("hv3", "running")}
+	if vm := chooseCopy(all, []int{0, 1}); vm.host != "hv2" || len(vm.alsoOn) > 0 {
+		t.Errorf("while it migrates: %+v", vm)
+	}
+	if vm := chooseCopy(all, []int{1, 2}); len(vm.alsoOn) != 1 {
+		t.Errorf("two hosts claim it: %+v", vm)
+	}
+}
