@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/order"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -81,19 +82,11 @@ func (c *rulesCmd) newChangeCommand(use, short string, args cobra.PositionalArgs
 }
 
 // readRules reads a kind and its values.
-func (c *rulesCmd) readRules(words []string) (out []api.Rule) {
+func (c *rulesCmd) readRules(words []string) []api.Rule {
 	if len(words) == 0 {
 		return nil
 	}
-	for _, value := range strings.Split(strings.Join(words[1:], ","), ",") {
-		if value = strings.TrimSpace(value); value != "" {
-			out = append(out, api.Rule{Kind: words[0], Value: value, Level: c.level})
-		}
-	}
-	if out == nil {
-		return []api.Rule{{Kind: words[0], Level: c.level}}
-	}
-	return out
+	return order.SplitRule(api.Rule{Kind: words[0], Value: strings.Join(words[1:], ","), Level: c.level})
 }
 
 // rulesTimeout is how long the agent may take to see changed rules in the hypervisor.

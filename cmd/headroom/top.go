@@ -23,9 +23,9 @@ func (c *topCmd) newCommand() *cobra.Command {
 		Long: `Show the cluster in this terminal until you press q: what is coming, all hosts, VMs,
 migrations and decisions. It updates itself every two seconds.
 
-Keys move VMs, answer decisions, drain this host and pause the cluster. A question comes
-first. Press ? for the list of keys. Orders for a host are given on that host. With
---read-only there are none.
+Keys move VMs, answer decisions, drain a host and pause the cluster. A question comes
+first. Press ? for the list of keys. Orders for a host are given on that host, or with an
+operator's certificate for all hosts. With --read-only there are none.
 
 Colours follow the environment variable NO_COLOR.`,
 		Example: "  headroom top\n  headroom top --read-only",
@@ -38,7 +38,7 @@ Colours follow the environment variable NO_COLOR.`,
 			if _, err := client.Status(cmd.Context()); err != nil {
 				return err
 			}
-			return top.Run(cmd.Context(), client, c.readOnly)
+			return top.Run(cmd.Context(), client, c.readOnly || !client.MayOrder())
 		},
 	}
 	cmd.Flags().BoolVar(&c.readOnly, "read-only", false, "only show, and give no orders")

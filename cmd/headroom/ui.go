@@ -30,12 +30,14 @@ func (c *uiCmd) newCommand() *cobra.Command {
 		Short: "Show the cluster in a web browser",
 		Long: `Show the cluster in a web browser, until Ctrl-C: all hosts with their forecasts, what
 moves and why, and whether it helped. The page can also give orders: approve, migrate,
-drain and pause. It asks first. With --read-only it only shows.
+drain, pause, reserve and change rules. It asks first. With --read-only it only shows.
+With an operator's certificate it gives orders to every host, else only to this one.
 
 The page is only on the loopback address of this machine. The command prints a link that
-works once. Whoever opens it may do what you may do with the agent's socket.
+works once. Whoever opens it may do what you may do with the agent's socket or your
+certificate.
 
-To see it on your own machine, forward the port through ssh:
+To see it on your own machine without a certificate, forward the port through ssh:
 
   ssh -t -L 8642:127.0.0.1:8642 HOST sudo headroom ui`,
 		Example: "  headroom ui\n  headroom ui --read-only",
@@ -67,7 +69,9 @@ func (c *uiCmd) serve(ctx context.Context) error {
 	}
 	_, port, _ := net.SplitHostPort(l.Addr().String()) // the address of a listener has a port
 	fmt.Fprintf(c.out, "Open this link in a browser. It works once:\n\n  %s%s\n\n", base, path)
-	fmt.Fprintf(c.out, "Is your browser on another machine? Then run this there first:\n\n  ssh -L %s:127.0.0.1:%s %s\n\n", port, port, status.HostName)
+	if !client.IsRemote() {
+		fmt.Fprintf(c.out, "Is your browser on another machine? Then run this there first:\n\n  ssh -L %s:127.0.0.1:%s %s\n\n", port, port, status.HostName)
+	}
 	fmt.Fprintln(c.out, "Ctrl-C ends it.")
 	return serveUntil(ctx, l, server.Handler())
 }

@@ -1,8 +1,10 @@
 package ui
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
+	"net/url"
 	"time"
 
 	"headroom/agent/api"
@@ -11,69 +13,132 @@ import (
 
 // askBody is the question before an order.
 type askBody struct {
-	Question, About, Yes    string
-	What, To                string
-	TakesReason, Bad        bool
-	Hosts                   []string // to choose from; empty: there is no choice
-	Problem                 string   // why the order failed
-	Decision                *api.Decision
-	DecisionLink, OwnedHost string
+	Question string
+	Order    order.Order
+	order.Arguments
+	Hosts        []string // to choose from; empty: there is no choice
+	RuleKinds    []choice
+	RuleLevels   []choice
+	Problem      string // why the order failed
+	Decision     *api.Decision
+	DecisionLink string
+	Back         string
 }
 
-func (s *Server) showQuestion(r *http.Request) (page, error) { return s.newQuestion(r, nil) }
+// choice is an option of a form.
+type choice struct{ Value, Text string }
 
-// newQuestion returns the page that asks before an order. problem is why the order has
-// failed, if it was given already.
-func (s *Server) newQuestion(r *http.Request, problem error) (page, error) {
-	o, ok := order.ByName[order.Name(r.PathValue("action"))]
-	if !ok {
-		return page{}, fmt.Errorf("%w: there is no order %s", api.ErrNotFound, r.PathValue("action"))
+var (
+	ruleKinds = []choice{
+		{"anti-affinity", "anti-affinity: never share a host with these VMs"},
+		{"affinity", "affinity: stay with these VMs"},
+		{"host", "host: run on one of these hosts"},
+		{"pin", "pin: never move, or only to this host"},
+		{"mode", "mode: advise, approve or auto"},
+		{"disks", "disks: take local disks along"},
+		{"private-networks", "private-networks: move although connections end"},
+		{"partner", "partner: exchanges much traffic with these VMs"},
 	}
-	c, err := s.clusters.get(r.Context(), 0)
+	ruleLevels = []choice{{"", "must"}, {"should", "should"}, {"must-not", "must not (hosts only)"}, {"should-not", "should not (hosts only)"}}
+)
+
+// readArguments reads the address of a question, or its form.
+func readArguments(form url.Values) order.Arguments {
+	return order.Arguments{
+		Host: form.Get("on"), What: form.Get("what"), To: form.Get("to"), Reason: form.Get("reason"),
+		Rule: api.Rule{Kind: form.Get("kind"), Value: form.Get("value"), Level: form.Get("level")},
+		Room: order.Room{Name: form.Get("name"), Cores: form.Get("cores"), GiB: form.Get("gib"), Hours: form.Get("hours"), From: form.Get("from")},
+	}
+}
+
+// pendingOrder is an order that a request is about, with the client of its host.
+type pendingOrder struct {
+	name    order.Name
+	order   order.Order
+	args    order.Arguments
+	client  *api.Client
+	cluster *api.Cluster
+}
+
+func (s *Server) readOrder(r *http.Request, form url.Values) (p pendingOrder, err error) {
+	p = pendingOrder{name: order.Name(r.PathValue("action")), args: readArguments(form), client: s.opts.Client}
+	var ok bool
+	if p.order, ok = order.ByName[p.name]; !ok {
+		return p, fmt.Errorf("%w: there is no order %s", api.ErrNotFound, p.name)
+	}
+	if p.cluster, err = s.clusters.get(r.Context(), 0); err != nil || p.order.IsForCluster {
+		return p, err
+	}
+	reach := s.newReach(p.cluster)
+	p.args.Host = cmp.Or(p.args.Host, reach.Own)
+	p.client, err = reach.Connect(p.client, p.args.Host)
+	return p, err
+}
+
+// findNextPage returns the page that shows what an order has changed.
+func (p *pendingOrder) findNextPage() string {
+	switch p.name {
+	case order.Reserve, order.Release:
+		return "/room"
+	case order.AddRule, order.RemoveRule:
+		return vmLink(p.args.Host, p.args.What)
+	}
+	return "/"
+}
+
+func (s *Server) showQuestion(r *http.Request) (page, error) {
+	p, err := s.readOrder(r, r.URL.Query())
 	if err != nil {
 		return page{}, err
 	}
-	what, to := r.FormValue("what"), r.FormValue("to")
-	body := askBody{Question: o.Question(c.AskedBy, order.Arguments{What: what, To: to}), About: o.About, Yes: o.Yes,
-		What: what, To: to, TakesReason: o.TakesReason, Bad: o.IsRisky, OwnedHost: c.AskedBy}
+	return s.newQuestion(r, &p, nil)
+}
+
+// newQuestion returns the page that asks before an order. problem is why the order has
+// failed, if it was given already.
+func (s *Server) newQuestion(r *http.Request, p *pendingOrder, problem error) (page, error) {
+	body := askBody{Question: p.order.Question(p.args), Order: p.order, Arguments: p.args, RuleKinds: ruleKinds, RuleLevels: ruleLevels, Back: p.findNextPage()}
 	if problem != nil {
 		body.Problem = problem.Error()
 	}
-	if o.TakesHost {
-		body.Hosts = order.ListDestinations(c)
+	if p.order.TakesHost {
+		body.Hosts = order.ListDestinations(p.cluster, p.args.Host)
 	}
-	if what != "" && !o.TakesHost {
-		d, err := s.opts.Client.Decision(r.Context(), what)
+	if p.order.IsAnswer {
+		d, err := p.client.Decision(r.Context(), p.args.What)
 		if err != nil {
 			return page{}, err
 		}
-		body.Decision, body.DecisionLink = &d, decisionLink(c.AskedBy, d.ID)
+		body.Decision, body.DecisionLink = &d, decisionLink(p.args.Host, d.ID)
 	}
-	return page{name: "ask", Title: body.Question, Frame: s.newFrame(c, ""), Body: body}, nil
+	return page{name: "ask", Title: body.Question, Frame: s.newFrame(p.cluster, ""), Body: body}, nil
 }
 
-// giveOrder does what the operator has confirmed, and shows the cluster with what came of
-// it.
+// giveOrder does what the operator has confirmed, and shows what came of it.
 func (s *Server) giveOrder(w http.ResponseWriter, r *http.Request) {
-	o, ok := order.ByName[order.Name(r.PathValue("action"))]
-	if err := r.ParseForm(); err != nil || !ok {
-		s.showError(w, r, http.StatusBadRequest, fmt.Errorf("this order is not known: %s", r.PathValue("action")))
+	if err := r.ParseForm(); err != nil {
+		s.showError(w, r, http.StatusBadRequest, fmt.Errorf("the form cannot be read: %w", err))
 		return
 	}
-	form := r.PostForm
-	text, err := o.Give(r.Context(), s.opts.Client, order.Arguments{What: form.Get("what"), To: form.Get("to"), Reason: form.Get("reason")})
+	p, err := s.readOrder(r, r.PostForm)
 	if err != nil {
-		p, errPage := s.newQuestion(r, err)
+		s.showError(w, r, statusOf(err), err)
+		return
+	}
+	text, err := p.order.Give(r.Context(), p.client, p.args)
+	if err != nil {
+		question, errPage := s.newQuestion(r, &p, err)
 		if errPage != nil {
 			s.showError(w, r, statusOf(err), err)
 			return
 		}
-		s.writePage(w, statusOf(err), p)
+		s.writePage(w, statusOf(err), question)
 		return
 	}
 	s.mu.Lock()
 	s.notice = notice{text, time.Now().Add(noticeTime)}
 	s.mu.Unlock()
 	s.clusters.forget()
-	http.Redirect(w, r, "/", http.StatusSeeOther)
+	s.room.forget()
+	http.Redirect(w, r, p.findNextPage(), http.StatusSeeOther)
 }

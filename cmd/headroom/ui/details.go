@@ -22,11 +22,17 @@ type vmBody struct {
 	Chart          []vmChart
 	Quality        string // how good its forecasts are
 	Why            *api.Explanation
-	Rules          []api.CheckedRule
+	Rules          []ruleLine
 	Moves          []story.Move
 	Orders         []link
 	Span           span
 	Spans          []span
+}
+
+// ruleLine is a rule with its buttons.
+type ruleLine struct {
+	*api.CheckedRule
+	Orders []link
 }
 
 // vmChart is the demand of a VM and its forecast, below the line of its virtual CPUs.
@@ -43,7 +49,7 @@ type vmChart struct {
 
 func (s *Server) showVM(r *http.Request) (page, error) {
 	host, name := r.PathValue("host"), r.PathValue("vm")
-	client, frame, self, err := s.clientOf(r.Context(), host)
+	client, frame, err := s.clientOf(r.Context(), host)
 	if err != nil {
 		return page{}, err
 	}
@@ -80,16 +86,32 @@ func (s *Server) showVM(r *http.Request) (page, error) {
 		body.Why = &e
 	}
 	rules, _ := s.opts.Client.CheckRules(r.Context(), host) // an older agent cannot tell
-	body.Rules = slices.DeleteFunc(rules.Rules, func(rule api.CheckedRule) bool { return rule.VM != list[i].ID })
+	reach, target := s.newReach(frame.Cluster), order.Arguments{Host: host, What: name}
+	body.Rules = listRules(rules.Rules, list[i].ID, reach, target)
 	for _, m := range story.ListMoves(frame.Cluster, now, math.MaxInt) {
 		if m.Migration != nil && m.Migration.VM == list[i].ID && len(body.Moves) < 5 {
 			body.Moves = append(body.Moves, m)
 		}
 	}
-	if self && !s.opts.ReadOnly {
-		body.Orders = []link{{"Move it…", orderLink(order.Migrate, name, "")}}
-	}
+	body.Orders = slices.Concat(offerOrder(reach, "Move it…", order.Migrate, target),
+		offerOrder(reach, "Add a rule…", order.AddRule, target), offerOrder(reach, "Reserve cores…", order.Reserve, target))
 	return page{name: "vm", Title: name, Frame: frame, Body: body}, nil
+}
+
+// listRules returns the rules of the VM with a UUID.
+func listRules(all []api.CheckedRule, vm string, reach order.Reach, target order.Arguments) (out []ruleLine) {
+	for _, r := range all {
+		if r.VM != vm {
+			continue
+		}
+		line := ruleLine{CheckedRule: &r}
+		if r.Rule != nil {
+			target.Rule = *r.Rule
+			line.Orders = offerOrder(reach, "Remove…", order.RemoveRule, target)
+		}
+		out = append(out, line)
+	}
+	return out
 }
 
 // curveOf returns the median and P90 of a forecast.
@@ -180,7 +202,7 @@ type termBar struct {
 
 func (s *Server) showDecision(r *http.Request) (page, error) {
 	host := r.PathValue("host")
-	client, frame, self, err := s.clientOf(r.Context(), host)
+	client, frame, err := s.clientOf(r.Context(), host)
 	if err != nil {
 		return page{}, err
 	}
@@ -202,15 +224,15 @@ func (s *Server) showDecision(r *http.Request) (page, error) {
 	if d.GainCS != nil && d.CostCS != nil {
 		body.Gain, body.Cost = *d.GainCS, *d.CostCS
 	}
-	if self && !s.opts.ReadOnly && d.Answer == "" {
-		switch {
-		case d.ExpiresAt != nil && d.ExpiresAt.After(time.Now()):
-			body.Orders = []link{{"Approve…", orderLink(order.Approve, d.ID, "")}, {"Reject…", orderLink(order.Reject, d.ID, "")}}
-		case d.Action == "plan":
-			body.Orders = []link{{"Cancel the move…", orderLink(order.Reject, d.ID, "")}}
-		case d.Action == "advise":
-			body.Orders = []link{{"Move " + d.VMName + "…", orderLink(order.Migrate, d.VMName, d.To)}}
-		}
+	reach, target := s.newReach(frame.Cluster), order.Arguments{Host: host, What: d.ID}
+	switch {
+	case d.Answer != "":
+	case d.ExpiresAt != nil && d.ExpiresAt.After(time.Now()):
+		body.Orders = append(offerOrder(reach, "Approve…", order.Approve, target), offerOrder(reach, "Reject…", order.Reject, target)...)
+	case d.Action == "plan":
+		body.Orders = offerOrder(reach, "Cancel the move…", order.Reject, target)
+	case d.Action == "advise":
+		body.Orders = offerOrder(reach, "Move "+d.VMName+"…", order.Migrate, order.Arguments{Host: host, What: d.VMName, To: d.To})
 	}
 	return page{name: "decision", Title: body.Title, Frame: frame, Body: body}, nil
 }

@@ -3,6 +3,7 @@ package ui
 import (
 	"net/url"
 
+	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/order"
 	"headroom/cmd/headroom/internal/story"
 )
@@ -16,15 +17,17 @@ func vmLink(host, vm string) string { return hostLink(host) + "/vms/" + url.Path
 
 func decisionLink(host, id string) string { return hostLink(host) + "/decisions/" + url.PathEscape(id) }
 
-// orderLink returns the address of the question before an order. what is a VM or a
-// decision, and to a host; both may be empty.
-func orderLink(name order.Name, what, to string) string {
+func (s *Server) newReach(c *api.Cluster) order.Reach {
+	return order.NewReach(s.opts.Client, c, s.opts.ReadOnly)
+}
+
+// orderLink returns the address of the question before an order. readArguments is its inverse.
+func orderLink(name order.Name, a order.Arguments) string {
 	q := url.Values{}
-	if what != "" {
-		q.Set("what", what)
-	}
-	if to != "" {
-		q.Set("to", to)
+	for key, value := range map[string]string{"on": a.Host, "what": a.What, "to": a.To, "kind": a.Rule.Kind, "value": a.Rule.Value, "level": a.Rule.Level} {
+		if value != "" {
+			q.Set(key, value)
+		}
 	}
 	if len(q) == 0 {
 		return "/do/" + string(name)
@@ -32,14 +35,24 @@ func orderLink(name order.Name, what, to string) string {
 	return "/do/" + string(name) + "?" + q.Encode()
 }
 
-// newLinks returns the buttons of a headline. With readOnly none gives an order.
-func newLinks(choices []story.Choice, readOnly bool) (out []link) {
+// offerOrder returns the button of an order to a.Host, or none if that host is out of reach.
+func offerOrder(reach order.Reach, text string, name order.Name, a order.Arguments) []link {
+	if !reach.Has(a.Host) {
+		return nil
+	}
+	if !reach.IsRemote {
+		a.Host = "" // there is only one
+	}
+	return []link{{text, orderLink(name, a)}}
+}
+
+// newLinks returns the buttons of a headline.
+func newLinks(choices []story.Choice, reach order.Reach) (out []link) {
 	for _, c := range choices {
-		switch {
-		case c.Order == "":
+		if c.Order == "" {
 			out = append(out, link{c.Text, decisionLink(c.Host, c.What)})
-		case !readOnly:
-			out = append(out, link{c.Text, orderLink(c.Order, c.What, c.To)})
+		} else {
+			out = append(out, offerOrder(reach, c.Text, c.Order, order.Arguments{Host: c.Host, What: c.What, To: c.To})...)
 		}
 	}
 	return out

@@ -49,25 +49,25 @@ func (s *Server) showCluster(r *http.Request) (page, error) {
 	if err != nil {
 		return page{}, err
 	}
-	return page{name: "cluster", Title: "Cluster", Frame: s.newFrame(c, "cluster"), Body: newClusterBody(c, chosen, s.opts.ReadOnly, time.Now())}, nil
+	return page{name: "cluster", Title: "Cluster", Frame: s.newFrame(c, "cluster"), Body: newClusterBody(c, chosen, s.newReach(c), time.Now())}, nil
 }
 
-func newClusterBody(c *api.Cluster, chosen span, readOnly bool, now time.Time) clusterBody {
+func newClusterBody(c *api.Cluster, chosen span, reach order.Reach, now time.Time) clusterBody {
 	all := story.ListHosts(c, now)
 	shown, folded := chooseHosts(all)
 	body := clusterBody{Headline: story.NewHeadline(c, all, now), Span: chosen, Spans: []span{spanMinutes, spanDay}, Folded: folded,
 		Moves: story.ListMoves(c, now, 8), Pause: story.DescribePause(c.Pause, now)}
-	body.Links = newLinks(body.Headline.Choices, readOnly)
+	body.Links = newLinks(body.Headline.Choices, reach)
 	body.NoDay = chosen.Day && !foreseesDay(c)
 	for _, l := range []layout{wide, narrow} {
 		body.Charts = append(body.Charts, newClusterChart(l, shown, chosen, now))
 	}
 	switch {
-	case readOnly: // no orders
+	case reach == order.Reach{}: // no orders
 	case c.Pause.Paused:
-		body.Orders = []link{{"Resume migrations…", orderLink(order.Resume, "", "")}}
+		body.Orders = []link{{"Resume migrations…", orderLink(order.Resume, order.Arguments{})}}
 	default:
-		body.Orders = []link{{"Pause all migrations…", orderLink(order.Pause, "", "")}}
+		body.Orders = []link{{"Pause all migrations…", orderLink(order.Pause, order.Arguments{})}}
 	}
 	return body
 }
@@ -194,8 +194,10 @@ type hostBody struct {
 	Moves  []story.Move
 	Notes  []string
 	Orders []link
-	Span   span
-	Spans  []span
+	// IsOutOfReach says that other hosts can get orders from here, and this one cannot.
+	IsOutOfReach bool
+	Span         span
+	Spans        []span
 }
 
 func (s *Server) showHost(r *http.Request) (page, error) {
@@ -210,6 +212,11 @@ func (s *Server) showHost(r *http.Request) (page, error) {
 		return page{}, errors.Join(api.ErrNotFound, errors.New("there is no host "+name))
 	}
 	body := hostBody{Host: all[i], Span: chosen, Spans: []span{spanMinutes, spanDay}}
+	reach, target := s.newReach(c), order.Arguments{Host: all[i].Name}
+	if slices.ContainsFunc(all, func(h words.Host) bool { return h.Name == all[i].Name && h.ID != all[i].ID }) && reach.IsRemote {
+		target.Host = all[i].ID
+	}
+	body.IsOutOfReach = !s.opts.ReadOnly && !reach.Has(target.Host)
 	for _, l := range []layout{wide, narrow} {
 		body.Charts = append(body.Charts, newClusterChart(l, all[i:i+1], chosen, now))
 	}
@@ -220,13 +227,11 @@ func (s *Server) showHost(r *http.Request) (page, error) {
 			body.VMs = append(body.VMs, line)
 		}
 		body.Notes = v.NotReady
-		switch {
-		case !all[i].Self || s.opts.ReadOnly:
-		case v.Draining:
-			body.Orders = []link{{"Take VMs again…", orderLink(order.Undrain, "", "")}}
-		default:
-			body.Orders = []link{{"Move all VMs away…", orderLink(order.Drain, "", "")}}
+		body.Orders = offerOrder(reach, "Move all VMs away…", order.Drain, target)
+		if v.Draining {
+			body.Orders = offerOrder(reach, "Take VMs again…", order.Undrain, target)
 		}
+		body.Orders = append(body.Orders, offerOrder(reach, "Reserve room…", order.Reserve, target)...)
 	}
 	for _, m := range story.ListMoves(c, now, 1000) {
 		if (m.From == all[i].Name || m.To == all[i].Name) && len(body.Moves) < 10 {
@@ -236,16 +241,14 @@ func (s *Server) showHost(r *http.Request) (page, error) {
 	return page{name: "host", Title: all[i].Name, Frame: s.newFrame(c, ""), Body: body}, nil
 }
 
-// clientOf returns a client of a host, which asks through this host's agent if it is
-// another one.
-func (s *Server) clientOf(ctx context.Context, host string) (client *api.Client, frame frame, self bool, err error) {
+// clientOf returns a client that reads of a host. It asks through the agent that answers the page.
+func (s *Server) clientOf(ctx context.Context, host string) (*api.Client, frame, error) {
 	c, err := s.clusters.get(ctx, 0)
 	if err != nil {
-		return nil, frame, false, err
+		return nil, frame{}, err
 	}
-	frame = s.newFrame(c, "")
-	if host == c.AskedBy {
-		return s.opts.Client, frame, true, nil
+	if host == c.AskedBy && !s.opts.Client.IsRemote() {
+		return s.opts.Client, s.newFrame(c, ""), nil
 	}
-	return s.opts.Client.On(host), frame, false, nil
+	return s.opts.Client.On(host), s.newFrame(c, ""), nil
 }

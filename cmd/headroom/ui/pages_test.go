@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/order"
 	"headroom/cmd/headroom/internal/story/storytest"
 )
 
@@ -17,7 +18,7 @@ func TestManyHosts(t *testing.T) {
 	c.Hosts[200].Overview.Contention = &api.Contention{At: storytest.Noon.Add(time.Hour), Probability: 0.8}
 	c.Hosts[300].Overview = nil
 	c.Hosts[400].Overview.Migrations = []api.Migration{{VMName: "web1", From: "hv401", To: "hv450", Started: storytest.Noon}}
-	body := newClusterBody(c, spanDay, false, storytest.Noon)
+	body := newClusterBody(c, spanDay, order.Reach{Own: "hv1"}, storytest.Noon)
 	var shown []string
 	for _, r := range body.Charts[0].Rows {
 		shown = append(shown, r.Name)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/order"
 )
 
 // roomPageTime is how long an answer is shown again while the page refreshes itself.
@@ -17,15 +18,23 @@ const roomPageTime = 30 * time.Second
 
 // roomBody is the page about room: the answers that are always there, and those that were asked for.
 type roomBody struct {
-	Host         string
-	Capacity     api.Capacity
-	Reservations api.Reservations
-	Drain        api.Drain
-	Form         url.Values
-	Placements   *api.Placements
-	Plan         *api.DrainPlan
+	Host       string   // whose maintenance is shown; empty: none is chosen
+	Hosts      []string // to choose from; empty: there is no choice
+	Capacity   api.Capacity
+	Held       []heldRoom
+	MayOrder   bool
+	Drain      api.Drain
+	Form       url.Values
+	Placements *api.Placements
+	Plan       *api.DrainPlan
 	// PlaceProblem and PlanProblem say why a question has no answer.
 	PlaceProblem, PlanProblem string
+}
+
+// heldRoom is a reservation with its buttons.
+type heldRoom struct {
+	api.Reservation
+	Orders []link
 }
 
 // roomCache keeps the last page about room, for which all hosts were asked several times.
@@ -33,6 +42,13 @@ type roomCache struct {
 	mu   sync.Mutex // held while the agent asks the hosts
 	at   time.Time
 	body roomBody
+}
+
+// forget makes the next page ask all hosts.
+func (c *roomCache) forget() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.at = time.Time{}
 }
 
 func (s *Server) showRoom(r *http.Request) (page, error) {
@@ -44,8 +60,11 @@ func (s *Server) showRoom(r *http.Request) (page, error) {
 	kept.mu.Lock()
 	defer kept.mu.Unlock()
 	if time.Since(kept.at) > roomPageTime || form.Encode() != kept.body.Form.Encode() {
-		body := roomBody{Host: c.AskedBy, Form: form}
-		if err := body.askQuestions(r.Context(), s.opts.Client); err != nil {
+		body := roomBody{Host: c.AskedBy, Form: form, MayOrder: !s.opts.ReadOnly}
+		if s.opts.Client.IsRemote() {
+			body.Host, body.Hosts = form.Get("host"), order.ListDestinations(c, "")
+		}
+		if err := body.askQuestions(r.Context(), s.opts.Client, s.newReach(c)); err != nil {
 			return page{}, err
 		}
 		kept.at, kept.body = time.Now(), body
@@ -53,25 +72,33 @@ func (s *Server) showRoom(r *http.Request) (page, error) {
 	return page{name: "room", Title: "Room", Frame: s.newFrame(c, "room"), Body: kept.body}, nil
 }
 
-func (b *roomBody) askQuestions(ctx context.Context, client *api.Client) (err error) {
+func (b *roomBody) askQuestions(ctx context.Context, client *api.Client, reach order.Reach) (err error) {
 	if b.Capacity, err = client.Capacity(ctx); err != nil {
 		return err
 	}
-	if b.Reservations, err = client.Reservations(ctx); err != nil {
+	reservations, err := client.Reservations(ctx)
+	if err != nil {
 		return err
 	}
-	if b.Drain, err = client.Drain(ctx); err != nil {
-		return err
+	for _, r := range reservations.Items {
+		b.Held = append(b.Held, heldRoom{r, offerOrder(reach, "Release…", order.Release, order.Arguments{Host: r.Host, What: r.Name})})
 	}
 	if b.Form.Has("vcpus") {
 		if b.Placements, err = askPlace(ctx, client, b.Form); err != nil {
 			b.PlaceProblem = err.Error()
 		}
 	}
-	if b.Form.Has("hours") {
-		if b.Plan, err = askDrainPlan(ctx, client, b.Form.Get("hours")); err != nil {
-			b.PlanProblem = err.Error()
-		}
+	if b.Host == "" {
+		return nil
+	}
+	if direct, ok := client.At(b.Host); ok {
+		client = direct
+	}
+	if b.Drain, err = client.Drain(ctx); err == nil && b.Form.Has("hours") {
+		b.Plan, err = askDrainPlan(ctx, client, b.Form.Get("hours"))
+	}
+	if err != nil {
+		b.PlanProblem = err.Error()
 	}
 	return nil
 }

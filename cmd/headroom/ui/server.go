@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"html/template"
+	"io/fs"
 	"log/slog"
 	"net"
 	"net/http"
@@ -26,7 +27,7 @@ var files embed.FS
 
 // Options is what a Server is made from.
 type Options struct {
-	Client *api.Client // of the agent of this host
+	Client *api.Client // of the agent of this host, or of an operator on another machine
 	// ReadOnly leaves out everything that gives orders.
 	ReadOnly bool
 	Logger   *slog.Logger
@@ -65,6 +66,7 @@ const (
 
 // New returns a Server, and the path of the first link.
 func New(o Options) (*Server, string, error) {
+	o.ReadOnly = o.ReadOnly || o.Client != nil && o.Client.Operator().ReadOnly
 	s := &Server{opts: o, token: rand.Text(), clusters: clusterCache{client: o.Client}}
 	var err error
 	s.pages, err = parsePages()
@@ -212,6 +214,7 @@ type frame struct {
 	VMs       int
 	Simulated bool
 	ReadOnly  bool
+	Operator  string // whose certificate is used; empty: none
 	Notice    string
 	Section   string // of the navigation
 	Now       time.Time
@@ -219,6 +222,9 @@ type frame struct {
 
 func (s *Server) newFrame(c *api.Cluster, section string) frame {
 	f := frame{Cluster: c, ReadOnly: s.opts.ReadOnly, Section: section, Now: time.Now()}
+	if s.opts.Client != nil {
+		f.Operator = s.opts.Client.Operator().Name
+	}
 	if c != nil {
 		f.Hosts = len(c.Hosts)
 		f.VMs, f.Simulated = story.CountVMs(c)
@@ -250,6 +256,8 @@ func statusOf(err error) int {
 		return http.StatusBadRequest
 	case errors.Is(err, api.ErrConflict):
 		return http.StatusConflict
+	case errors.Is(err, fs.ErrPermission):
+		return http.StatusForbidden
 	case errors.Is(err, api.ErrNoAgent):
 		return http.StatusServiceUnavailable
 	}

@@ -155,6 +155,10 @@ func TestPages(t *testing.T) {
 		}
 	}
 
+	resp, err = browser.PostForm(base+"/do/drain", url.Values{"on": {"hv2"}})
+	if status, body := read(t, resp, err); status != http.StatusBadRequest || !strings.Contains(body, "given on hv2 itself") {
+		t.Errorf("an order for another host: %d %s", status, body)
+	}
 	resp, err = browser.PostForm(base+"/do/drain", url.Values{"reason": {"new disks"}})
 	if status, body := read(t, resp, err); status != http.StatusOK || !strings.Contains(body, "being emptied") {
 		t.Errorf("drain: %d %s", status, body)

@@ -1,5 +1,5 @@
 // Package order has the orders that an operator can give on the web page and in `headroom top`: the question
-// that comes first, and the call of the agent. All go to the agent of this host. Begin at ByName.
+// that comes first, and the call of the agent. Begin at ByName. Reach says which hosts can get them.
 //
 // Of the agent it must import only agent/api.
 package order
@@ -7,6 +7,7 @@ package order
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/words"
@@ -17,29 +18,38 @@ type Name string
 
 // The names of the orders.
 const (
-	Drain   Name = "drain"
-	Undrain Name = "undrain"
-	Pause   Name = "pause"
-	Resume  Name = "resume"
-	Migrate Name = "migrate"
-	Approve Name = "approve"
-	Reject  Name = "reject"
+	Drain      Name = "drain"
+	Undrain    Name = "undrain"
+	Pause      Name = "pause"
+	Resume     Name = "resume"
+	Migrate    Name = "migrate"
+	Approve    Name = "approve"
+	Reject     Name = "reject"
+	Reserve    Name = "reserve"
+	Release    Name = "release"
+	AddRule    Name = "add-rule"
+	RemoveRule Name = "remove-rule"
 )
 
 // Arguments are what an operator has chosen for an order. Each may be empty.
 type Arguments struct {
-	What   string // a VM or a decision
+	Host   string // that gets the order
+	What   string // a VM, a decision or a reservation
 	To     string // a host; empty: the agent chooses
 	Reason string
+	Room   Room
+	Rule   api.Rule
 }
 
 // Order is something that an operator can tell the agent to do.
 type Order struct {
-	Question func(host string, a Arguments) string
+	Question func(a Arguments) string
 	// About says what happens then, and Yes is the answer that gives the order.
 	About, Yes string
-	// TakesReason and TakesHost say that the operator may fill in Arguments.Reason and Arguments.To.
-	TakesReason, TakesHost bool
+	// These say that the operator may fill in Arguments.Reason, To, Room and Rule.
+	TakesReason, TakesHost, TakesRoom, TakesRule bool
+	// IsForCluster says that it does not matter which host gets the order, and IsAnswer that Arguments.What is a decision.
+	IsForCluster, IsAnswer bool
 	// IsRisky says that the answer is shown as a warning.
 	IsRisky bool
 	// Give gives the order. Its text says what came of it, and counts only if the error is nil.
@@ -49,47 +59,47 @@ type Order struct {
 // ByName has all orders. Nothing changes it.
 var ByName = map[Name]Order{
 	Drain: {
-		Question: func(host string, _ Arguments) string { return "Move all VMs away from " + host + "?" },
+		Question: func(a Arguments) string { return "Move all VMs away from " + a.Host + "?" },
 		About:    "They leave one after another, and the host accepts no others until you take the order back.",
 		Yes:      "Empty the host", TakesReason: true, IsRisky: true,
 		Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
 			d, err := c.SetDrain(ctx, true, a.Reason)
-			return "The host is being emptied: " + words.Count(d.VMs, "VM") + " to go.", err
+			return a.Host + " is being emptied: " + words.Count(d.VMs, "VM") + " to go.", err
 		},
 	},
 	Undrain: {
-		Question: func(host string, _ Arguments) string { return "Let " + host + " take VMs again?" },
+		Question: func(a Arguments) string { return "Let " + a.Host + " take VMs again?" },
 		About:    "The VMs that left do not come back by themselves.",
 		Yes:      "Take VMs again",
-		Give: func(ctx context.Context, c *api.Client, _ Arguments) (string, error) {
+		Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
 			_, err := c.SetDrain(ctx, false, "")
-			return "The host takes VMs again.", err
+			return a.Host + " takes VMs again.", err
 		},
 	},
 	Pause: {
-		Question: func(string, Arguments) string { return "Pause migrations in the whole cluster?" },
+		Question: func(Arguments) string { return "Pause migrations in the whole cluster?" },
 		About:    "No host begins a migration until you resume. Those that run now finish. Hosts can run short of CPU meanwhile.",
-		Yes:      "Pause migrations", TakesReason: true, IsRisky: true,
+		Yes:      "Pause migrations", IsForCluster: true, TakesReason: true, IsRisky: true,
 		Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
 			_, err := c.SetPause(ctx, true, a.Reason, 0)
 			return "Migrations are paused in the whole cluster.", err
 		},
 	},
 	Resume: {
-		Question: func(string, Arguments) string { return "Let the hosts migrate VMs again?" },
+		Question: func(Arguments) string { return "Let the hosts migrate VMs again?" },
 		About:    "All hosts learn it within seconds.",
-		Yes:      "Resume migrations",
+		Yes:      "Resume migrations", IsForCluster: true,
 		Give: func(ctx context.Context, c *api.Client, _ Arguments) (string, error) {
 			_, err := c.SetPause(ctx, false, "", 0)
 			return "Migrations are allowed again.", err
 		},
 	},
 	Migrate: {
-		Question: func(host string, a Arguments) string {
+		Question: func(a Arguments) string {
 			if a.To != "" {
-				return fmt.Sprintf("Move %s from %s to %s now?", a.What, host, a.To)
+				return fmt.Sprintf("Move %s from %s to %s now?", a.What, a.Host, a.To)
 			}
-			return fmt.Sprintf("Move %s away from %s now?", a.What, host)
+			return fmt.Sprintf("Move %s away from %s now?", a.What, a.Host)
 		},
 		About: "It goes on running, except for a moment at the end. The other host must have room for it.",
 		Yes:   "Move it now", TakesHost: true,
@@ -99,16 +109,56 @@ var ByName = map[Name]Order{
 		},
 	},
 	Approve: {
-		Question: func(string, Arguments) string { return "Approve this move?" },
+		Question: func(Arguments) string { return "Approve this move?" },
 		About:    "The agent checks once more that it is worth it and that a host has room. Then the VM moves.",
-		Yes:      "Approve",
-		Give:     answerDecision(true, "%s moves within seconds, if that is still worth it."),
+		Yes:      "Approve", IsAnswer: true,
+		Give: answerDecision(true, "%s moves within seconds, if that is still worth it."),
 	},
 	Reject: {
-		Question: func(string, Arguments) string { return "Reject this move?" },
+		Question: func(Arguments) string { return "Reject this move?" },
 		About:    "The VM stays where it is for a while, even if the host runs short of CPU.",
-		Yes:      "Reject", IsRisky: true,
+		Yes:      "Reject", IsAnswer: true, IsRisky: true,
 		Give: answerDecision(false, "%s stays where it is."),
+	},
+	Reserve: {
+		Question: func(a Arguments) string {
+			if a.What != "" {
+				return "Reserve cores for " + a.What + "?"
+			}
+			return "Reserve room on " + a.Host + "?"
+		},
+		About: "The planner clears the room before its time, as far as the agent's mode allows. This replaces a reservation of the same name on the host.",
+		Yes:   "Reserve", TakesRoom: true, TakesReason: true,
+		Give: reserveRoom,
+	},
+	Release: {
+		Question: func(a Arguments) string { return "Release " + a.What + " on " + a.Host + "?" },
+		About:    "Other VMs may use that room at once.",
+		Yes:      "Release", IsRisky: true,
+		Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
+			r, err := c.Release(ctx, a.What)
+			return r.Name + " on " + r.Host + " is released.", err
+		},
+	},
+	AddRule: {
+		Question: func(a Arguments) string { return "Add a rule to " + a.What + "?" },
+		About:    "It replaces a rule of the same kind about the same VM or host. A VM may move so that the rule holds.",
+		Yes:      "Add the rule", TakesRule: true,
+		Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
+			_, err := c.ChangeRules(ctx, a.What, api.RuleChange{Add: SplitRule(a.Rule)})
+			return "The rule is written. " + a.Host + " plans with it within seconds.", err
+		},
+	},
+	RemoveRule: {
+		Question: func(a Arguments) string {
+			return fmt.Sprintf("Remove the rule “%s” of %s?", strings.TrimSpace(a.Rule.String()), a.What)
+		},
+		About: "The VM may then move where the rule has not let it.",
+		Yes:   "Remove the rule", IsRisky: true,
+		Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
+			_, err := c.ChangeRules(ctx, a.What, api.RuleChange{Remove: []api.Rule{{Kind: a.Rule.Kind, Value: a.Rule.Value}}})
+			return "The rule is removed. " + a.Host + " plans without it within seconds.", err
+		},
 	},
 }
 
@@ -119,12 +169,25 @@ func answerDecision(approve bool, text string) func(context.Context, *api.Client
 	}
 }
 
-// ListDestinations returns the hosts that an operator can choose for Arguments.To.
-func ListDestinations(c *api.Cluster) (names []string) {
+// ListDestinations returns the hosts that an operator can choose for Arguments.To, for a VM of the host from.
+func ListDestinations(c *api.Cluster, from string) (names []string) {
 	for _, h := range c.Hosts {
-		if !h.Self && h.Status == "alive" {
+		if h.Name != from && h.ID != from && h.Status == "alive" {
 			names = append(names, h.Name)
 		}
 	}
 	return names
+}
+
+// SplitRule returns a rule for each of the values that r has, separated by commas.
+func SplitRule(r api.Rule) (out []api.Rule) {
+	for value := range strings.SplitSeq(r.Value, ",") {
+		if value = strings.TrimSpace(value); value != "" {
+			out = append(out, api.Rule{Kind: r.Kind, Value: value, Level: r.Level})
+		}
+	}
+	if out == nil {
+		return []api.Rule{{Kind: r.Kind, Level: r.Level}}
+	}
+	return out
 }

@@ -18,7 +18,7 @@ type Headline struct {
 	Choices []Choice
 }
 
-// Choice is what an operator can do next: give an order to this host, or read a decision of any host.
+// Choice is what an operator can do next: give an order to Host, if that is within reach, or read its decision.
 type Choice struct {
 	Text  string
 	Order order.Name // empty: read the decision What of Host
@@ -101,9 +101,7 @@ func tellContention(c *api.Cluster, h *words.Host, now time.Time) (Headline, boo
 	case d.Action == "advise":
 		out.Action = fmt.Sprintf("Move %s to %s.", d.VMName, d.To)
 		out.Detail += " headroom only advises: it is in mode advise and moves nothing by itself."
-		if h.Self {
-			out.Choices = append(out.Choices, Choice{Text: "Move " + d.VMName + "…", Order: order.Migrate, What: d.VMName, To: d.To})
-		}
+		out.Choices = append(out.Choices, Choice{Text: "Move " + d.VMName + "…", Order: order.Migrate, Host: h.Name, What: d.VMName, To: d.To})
 	case d.Action == "stuck":
 		out.Action = "No other host can help now."
 	case d.Action == "frozen":
@@ -158,11 +156,10 @@ func tellWaiting(_ *api.Cluster, h *words.Host, now time.Time) (Headline, bool) 
 	if d.ContentionAt != nil {
 		out.Trouble = WillBeShort(h.Name, d.Resource, *d.ContentionAt, now)
 	}
-	if h.Self {
-		out.Choices = append(out.Choices,
-			Choice{Text: "Approve…", Order: order.Approve, What: d.ID}, Choice{Text: "Reject…", Order: order.Reject, What: d.ID})
-	} else {
-		out.Detail = "headroom waits for your answer, on " + h.Name + "."
+	out.Choices = append(out.Choices,
+		Choice{Text: "Approve…", Order: order.Approve, Host: h.Name, What: d.ID}, Choice{Text: "Reject…", Order: order.Reject, Host: h.Name, What: d.ID})
+	if !h.Self {
+		out.Detail = h.Name + " waits for your answer."
 	}
 	return out, true
 }
@@ -178,9 +175,7 @@ func tellPlan(_ *api.Cluster, h *words.Host, now time.Time) (Headline, bool) {
 		Detail: fmt.Sprintf("Without the move a shortage is %.0f %% likely. The move takes about %s.", 100*m.Probability, words.Seconds(m.CopySeconds))}
 	if d := h.Overview.Decision; d != nil && d.VM == m.VM {
 		out.Choices = []Choice{{Text: "Why " + m.VMName + "?", Host: h.Name, What: d.ID}}
-		if h.Self {
-			out.Choices = append(out.Choices, Choice{Text: "Cancel the move…", Order: order.Reject, What: d.ID})
-		}
+		out.Choices = append(out.Choices, Choice{Text: "Cancel the move…", Order: order.Reject, Host: h.Name, What: d.ID})
 	}
 	return out, true
 }

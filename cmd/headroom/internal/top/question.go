@@ -25,7 +25,7 @@ func (s *screen) chooseQuestion(key string) (*question, string) {
 		return nil, "Press ? for the keys."
 	}
 	if s.readOnly {
-		return nil, "This is headroom top --read-only: it gives no orders."
+		return nil, "You may only look: this gives no orders."
 	}
 	if key == "p" {
 		if s.cluster.Pause.Paused {
@@ -34,17 +34,29 @@ func (s *screen) chooseQuestion(key string) (*question, string) {
 		return &question{order: order.Pause}, ""
 	}
 	l, ok := s.chosenLine()
-	if own := s.cluster.AskedBy; ok && l.host != own {
-		return nil, fmt.Sprintf("Orders for %s are given on %s. Choose a line of %s, or run headroom top there.", l.host, l.host, own)
+	if own := s.cluster.AskedBy; ok && !s.newReach().Has(l.host) {
+		return nil, fmt.Sprintf("Orders for %s are given on %s, or with an operator's certificate. Choose a line of %s.", l.host, l.host, own)
 	}
-	if i := slices.IndexFunc(s.cluster.Hosts, func(h api.ClusterHost) bool { return h.Self }); ok && i >= 0 && s.cluster.Hosts[i].Overview != nil {
-		return s.chooseOwnQuestion(key, l, s.cluster.Hosts[i].Overview)
+	i := slices.IndexFunc(s.cluster.Hosts, func(h api.ClusterHost) bool { return h.Name == l.host })
+	switch {
+	case !ok || i < 0:
+		return nil, "Choose a line first."
+	case s.cluster.Hosts[i].Overview == nil:
+		return nil, l.host + " does not answer."
 	}
-	return nil, "Choose a line first."
+	q, why := s.chooseHostQuestion(key, l, s.cluster.Hosts[i].Overview)
+	if q != nil {
+		q.args.Host = l.host
+	}
+	return q, why
 }
 
-// chooseOwnQuestion returns the question before an order to this host.
-func (s *screen) chooseOwnQuestion(key string, l line, own *api.Overview) (*question, string) {
+func (s *screen) newReach() order.Reach {
+	return order.Reach{Own: s.cluster.AskedBy, IsRemote: s.isRemote}
+}
+
+// chooseHostQuestion returns the question before an order to the host of a line.
+func (s *screen) chooseHostQuestion(key string, l line, own *api.Overview) (*question, string) {
 	switch key {
 	case "d":
 		if own.Draining {
@@ -55,14 +67,14 @@ func (s *screen) chooseOwnQuestion(key string, l line, own *api.Overview) (*ques
 		if s.list != vmList {
 			return nil, "Choose a VM first: press 2."
 		}
-		return &question{order: order.Migrate, args: order.Arguments{What: l.vm}, hosts: order.ListDestinations(s.cluster)}, ""
+		return &question{order: order.Migrate, args: order.Arguments{What: l.vm}, hosts: order.ListDestinations(s.cluster, l.host)}, ""
 	}
 	answer := map[string]order.Name{"a": order.Approve, "r": order.Reject}[key]
 	if s.list == decisionList {
 		return &question{order: answer, args: order.Arguments{What: l.decision}}, ""
 	}
 	if len(own.Waiting) == 0 {
-		return nil, "No migration waits for an answer on this host."
+		return nil, "No migration waits for an answer on " + l.host + "."
 	}
 	return &question{order: answer, args: order.Arguments{What: own.Waiting[0].ID}}, ""
 }
@@ -80,11 +92,18 @@ func (t *terminal) takeAnswer(key string) tea.Cmd {
 		t.notice = "Nothing was changed."
 		return nil
 	}
+	o, client := order.ByName[q.order], t.client
+	if !o.IsForCluster {
+		var err error
+		if client, err = t.newReach().Connect(client, q.args.Host); err != nil {
+			return func() tea.Msg { return orderMsg{err: err} }
+		}
+	}
 	t.notice = "…"
 	return func() tea.Msg {
 		ctx, cancel := context.WithTimeout(t.ctx, orderTimeout)
 		defer cancel()
-		text, err := order.ByName[q.order].Give(ctx, t.client, q.args)
+		text, err := o.Give(ctx, client, q.args)
 		return orderMsg{text, err}
 	}
 }

@@ -29,7 +29,7 @@ var helpLines = []string{
 	"s              sort by need, name or demand",
 	"m              move the chosen VM",
 	"a, r           approve or reject the migration that waits for an answer",
-	"d              move all VMs away from this host, or take that order back",
+	"d              move all VMs away from the chosen host, or take that order back",
 	"p              pause the migrations of the whole cluster, or resume them",
 	"q              quit",
 	"",
@@ -118,7 +118,7 @@ func (s *screen) renderTop() []string {
 func (s *screen) renderFoot() []string {
 	if q := s.question; q != nil {
 		o := order.ByName[q.order]
-		out := s.wrap(o.Question(s.cluster.AskedBy, q.args), alarm, 2)
+		out := s.wrap(o.Question(q.args), alarm, 2)
 		out = append(out, s.wrap(o.About, ansi.Style{}, 3)...)
 		keys := "y: " + o.Yes + "   any other key: no"
 		if len(q.hosts) > 0 {

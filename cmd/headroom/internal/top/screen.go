@@ -40,6 +40,7 @@ var sortNames = [sortCount]string{"need", "name", "demand"}
 type screen struct {
 	width, height int
 	readOnly      bool
+	isRemote      bool // an operator's certificate reaches all hosts
 	now           time.Time
 	cluster       *api.Cluster // nil before the first answer
 	problem       string       // why the agent does not answer now; empty: it does

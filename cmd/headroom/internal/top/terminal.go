@@ -22,7 +22,7 @@ const (
 // Run shows the cluster in this terminal until the user quits or ctx ends. With
 // readOnly it gives no orders.
 func Run(ctx context.Context, client *api.Client, readOnly bool) error {
-	t := &terminal{ctx: ctx, client: client, screen: screen{readOnly: readOnly, now: time.Now()}}
+	t := &terminal{ctx: ctx, client: client, screen: screen{readOnly: readOnly, isRemote: client.IsRemote(), now: time.Now()}}
 	// The program's own handler of signals ends ctx.
 	_, err := tea.NewProgram(t, tea.WithContext(ctx), tea.WithoutSignalHandler()).Run()
 	if err != nil && ctx.Err() == nil {
@@ -116,7 +116,7 @@ func (t *terminal) askDecisions() tea.Cmd {
 
 // clientOf returns a client of a host. Other hosts are asked through this host's agent.
 func (t *terminal) clientOf(host string) *api.Client {
-	if t.cluster != nil && host == t.cluster.AskedBy {
+	if t.cluster != nil && host == t.cluster.AskedBy && !t.isRemote {
 		return t.client
 	}
 	return t.client.On(host)

@@ -1,6 +1,7 @@
 package top
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -166,5 +167,25 @@ func TestTerminalOrders(t *testing.T) {
 	s := newScreen(3)
 	if typeKeys(s, "up", "d"); s.question != nil || !strings.Contains(s.notice, "given on") {
 		t.Errorf("an order for another host: %v, %q", s.question, s.notice)
+	}
+}
+
+// TestOperatorOrdersTheChosenHost: with a certificate, the order goes to the host of the line, and to no other.
+func TestOperatorOrdersTheChosenHost(t *testing.T) {
+	dialed := make(chan string, 1)
+	s := newScreen(3)
+	s.ctx, s.isRemote = t.Context(), true
+	s.client = api.NewOperatorClient(api.Operator{Name: "ann"}, func(_ context.Context, host string) (net.Conn, error) {
+		dialed <- host
+		return nil, net.ErrClosed
+	})
+	typeKeys(s, "up", "d")
+	chosen, _ := s.chosenLine()
+	if chosen.host == s.cluster.AskedBy || !strings.Contains(s.render(), "away from "+chosen.host+"?") {
+		t.Fatalf("%s is chosen:\n%s", chosen.host, s.render())
+	}
+	typeKeys(s, "y")()
+	if got := <-dialed; got != chosen.host {
+		t.Errorf("the order for %s went to %q", chosen.host, got)
 	}
 }

@@ -1,0 +1,202 @@
+package ui_test
+
+import (
+	"flag"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"headroom/agent/api"
+	"headroom/agent/config"
+	"headroom/agent/hypervisor/simulated"
+	"headroom/mesh"
+	"headroom/tests/chromium"
+	"headroom/tests/simcluster"
+)
+
+var screenshots = flag.String("screenshots", "", "folder for pictures of the operator's pages")
+
+// startApprovingCluster runs hv1, which answers the page, and hv2 with web1, whose rule makes it ask to leave.
+func startApprovingCluster(t *testing.T) *simcluster.Cluster {
+	t.Helper()
+	c := simcluster.NewForTest(t, "hv1", "hv2")
+	settings := config.Default()
+	settings.Agent.Mode = "approve"
+	settings.Forecast.Step, settings.Forecast.Warmup, settings.Forecast.BootTime = config.DurationOf(time.Second), 3, config.DurationOf(0)
+	settings.Sampling.Interval, settings.Planner.Round = config.DurationOf(100*time.Millisecond), config.DurationOf(time.Second)
+	settings.Mesh.StableAfter = config.DurationOf(0)
+	if err := c.Start(t.Context(), settings, 8, 16384); err != nil {
+		t.Fatal(err)
+	}
+	for i, name := range []string{"web1", "db1"} {
+		vm, _ := simulated.ExampleVM(1, i)
+		vm.Name, vm.MemoryMiB, vm.MaxMemoryMiB = name, 64, 64
+		if err := c.AddVM(c.Hosts[1], vm, func(time.Duration) float64 { return 0.1 }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	awaitRest(t, c, 0)
+	return c
+}
+
+// awaitRest waits until hv2 has ended so many migrations, and db1 could leave it.
+func awaitRest(t *testing.T, c *simcluster.Cluster, migrations int) {
+	t.Helper()
+	waitFor(t, "db1 could move", func() bool {
+		moves, err := c.Hosts[1].Client.Migrations(t.Context(), api.Query{})
+		if err != nil || len(moves) != migrations || migrations > 0 && moves[0].Ended == nil {
+			return false
+		}
+		d, err := c.Hosts[1].Client.Destinations(t.Context(), "db1")
+		return err == nil && len(d.Hosts) == 1 && d.Hosts[0].Accepts
+	})
+}
+
+func serveOperator(t *testing.T, c *simcluster.Cluster, o mesh.Operator) (base, link string) {
+	t.Helper()
+	path, err := c.IssueOperator(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	client, err := simcluster.ConnectOperator(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return serveClient(t, client, false)
+}
+
+// operatorTab is the page of an operator in a browser.
+type operatorTab struct {
+	t       *testing.T
+	browser *chromium.Browser
+	base    string
+}
+
+func (tab operatorTab) do(steps ...chromedp.Action[chromedp.Void]) {
+	tab.t.Helper()
+	if err := tab.browser.Do(steps...); err != nil {
+		tab.t.Fatal(err)
+	}
+}
+
+func (tab operatorTab) photograph(name string) {
+	tab.t.Helper()
+	if *screenshots == "" {
+		return
+	}
+	picture, err := chromedp.Run(tab.browser, chromedp.FullScreenshot(100))
+	if err == nil {
+		err = os.WriteFile(filepath.Join(*screenshots, name+".png"), picture, 0o600)
+	}
+	if err != nil {
+		tab.t.Fatal(err)
+	}
+}
+
+// giveOrder loads a page until it has the button of an order, clicks that, types into the fields and confirms.
+func (tab operatorTab) giveOrder(page, order string, fields map[string]string) {
+	tab.t.Helper()
+	button := `a[href^="/do/` + order + `?"]`
+	waitFor(tab.t, page+" offers "+order, func() bool {
+		tab.do(chromedp.Navigate(tab.base + page))
+		found, err := chromedp.Run(tab.browser, chromedp.Evaluate[bool]("document.querySelector('"+button+"') !== null"))
+		return err == nil && found
+	})
+	tab.photograph(order + "-page")
+	tab.do(chromedp.Click(button), chromedp.WaitVisible("form.ask"))
+	for name, text := range fields {
+		tab.do(chromedp.SendKeys(`form.ask [name="`+name+`"]`, text))
+	}
+	tab.photograph(order + "-question")
+	tab.do(chromedp.Click("form.ask button"), chromedp.WaitVisible("body:not(:has(form.ask)) footer"))
+}
+
+// TestOperatorInBrowser gives each order to another host than the one that answers the page.
+func TestOperatorInBrowser(t *testing.T) {
+	browser := startBrowser(t)
+	c := startApprovingCluster(t)
+	base, link := serveOperator(t, c, mesh.Operator{Name: "ann"})
+	tab := operatorTab{t, browser, base}
+	tab.do(chromedp.EmulateViewport(1240, 800), chromedp.Navigate(link), chromedp.WaitVisible("nav.spans"))
+
+	tab.giveOrder("/hosts/hv2", "reserve", map[string]string{"name": "launch", "cores": "1", "gib": "0.5", "hours": "2"})
+	held, err := c.Hosts[1].Client.Reservations(t.Context())
+	if err != nil || len(held.Items) != 1 || held.Items[0].Host != "hv2" || held.Items[0].MemoryMiB != 512 {
+		t.Errorf("reserved: %+v, %v", held, err)
+	}
+	tab.giveOrder("/hosts/hv2/vms/web1", "add-rule", map[string]string{"kind": "host", "value": "hv1"})
+	waitFor(t, "web1 asks to leave", func() bool {
+		cluster, err := c.Hosts[0].Client.Cluster(t.Context(), 0)
+		return err == nil && len(cluster.Hosts) == 2 && cluster.Hosts[1].Overview != nil && len(cluster.Hosts[1].Overview.Waiting) > 0
+	})
+	checkReadOnlyOperator(t, c)
+	tab.giveOrder("/room", "release", nil)
+	tab.giveOrder("/", "approve", nil)
+	awaitRest(t, c, 1)
+	tab.giveOrder("/hosts/hv1/vms/web1", "remove-rule", nil)
+	tab.giveOrder("/hosts/hv2/vms/db1", "migrate", nil)
+	tab.giveOrder("/hosts/hv2", "drain", map[string]string{"reason": "disks"})
+	tab.giveOrder("/hosts/hv2", "undrain", nil)
+
+	for i, want := range []string{"change-rules", "undrain drain migrate approve release change-rules reserve"} {
+		given, err := c.Hosts[i].Client.Audit(t.Context(), api.Query{})
+		var got []string
+		for _, o := range given {
+			if o.User == "ann" && o.Error == "" {
+				got = append(got, o.Order)
+			}
+		}
+		if err != nil || strings.Join(got, " ") != want {
+			t.Errorf("%s has got %q of ann, want %q: %v", c.Hosts[i].Name, got, want, err)
+		}
+	}
+	checkOperatorForms(t, c)
+}
+
+func openPage(t *testing.T, link string) *http.Client {
+	t.Helper()
+	browser := newBrowser(t)
+	resp, err := browser.Get(link)
+	read(t, resp, err)
+	return browser
+}
+
+// checkReadOnlyOperator looks at the pages while each of them has something to order.
+func checkReadOnlyOperator(t *testing.T, c *simcluster.Cluster) {
+	base, link := serveOperator(t, c, mesh.Operator{Name: "bob", ReadOnly: true})
+	browser := openPage(t, link)
+	for path, want := range map[string]string{
+		"/": "Shall web1 move", "/hosts/hv2": "as bob", "/hosts/hv2/vms/web1": "must run on hv1", "/room": "launch",
+		"/room?host=hv2&hours=1": "Would go to",
+	} {
+		resp, err := browser.Get(base + path)
+		if status, body := read(t, resp, err); status != http.StatusOK || strings.Contains(body, "/do/") || !strings.Contains(body, want) {
+			t.Errorf("%s offers orders, or lacks %q: %d %s", path, want, status, body)
+		}
+	}
+}
+
+// checkOperatorForms sends what no button does.
+func checkOperatorForms(t *testing.T, c *simcluster.Cluster) {
+	base, link := serveOperator(t, c, mesh.Operator{Name: "cy"})
+	browser := openPage(t, link)
+	for _, f := range []struct{ order, form, want string }{
+		{"drain", "", "needs a host"}, // and is not for the one that answers the page
+		{"drain", "on=hv9", "hv9"},
+		{"reserve", "on=hv2&name=x&cores=NaN&hours=1", "give the cores as a number"},
+		{"reserve", "on=hv2&name=x&cores=1&hours=1&from=soon", "give the beginning"},
+		{"add-rule", "on=hv1&what=web1&kind=mode&value=sometimes", `value="sometimes"`},
+	} {
+		form, _ := url.ParseQuery(f.form) // they are valid
+		resp, err := browser.PostForm(base+"/do/"+f.order, form)
+		if status, body := read(t, resp, err); status == http.StatusOK || !strings.Contains(body, f.want) {
+			t.Errorf("%s with %q: %d, and no %q in %s", f.order, f.form, status, f.want, body)
+		}
+	}
+}
