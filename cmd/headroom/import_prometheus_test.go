@@ -22,7 +22,7 @@ import (
 )
 
 // startExporterPrometheus starts a real Prometheus that has six hours of what an exporter for libvirt and
-// cAdvisor would have said. Each VM uses 0.3 cores. It returns the URL.
+// cAdvisor would have said. Each VM uses 0.3 cores, and the job "twice" scrapes some again. It returns the URL.
 func startExporterPrometheus(t *testing.T, end time.Time) string {
 	t.Helper()
 	require.Program(t, "prometheus")
@@ -39,6 +39,7 @@ func startExporterPrometheus(t *testing.T, end time.Time) string {
 	text.WriteString("# TYPE libvirt_domain_info_cpu_time_seconds counter\n")
 	counter(`libvirt_domain_info_cpu_time_seconds_total{domain="calm",job="backup"}`, 6*time.Hour, 0, false)
 	counter(`libvirt_domain_info_cpu_time_seconds_total{domain="backup",job="calm"}`, 6*time.Hour, 0, true)
+	counter(`libvirt_domain_info_cpu_time_seconds_total{domain="calm",job="twice",instance="10.0.0.1:9177"}`, 6*time.Hour, 0, false)
 	text.WriteString("# TYPE container_cpu_usage_seconds counter\n")
 	scope := func(id int, name, below string) string {
 		return fmt.Sprintf(`container_cpu_usage_seconds_total{id="/machine.slice/machine-qemu\\x2d%d\\x2d%s.scope%s"}`, id, name, below)
@@ -49,6 +50,7 @@ func startExporterPrometheus(t *testing.T, end time.Time) string {
 	counter(scope(4, "restarted", ""), 6*time.Hour, 3*time.Hour+3*time.Minute, false)
 	counter(scope(9, "restarted", ""), 3*time.Hour+2*time.Minute, 0, false)
 	counter(scope(5, "db1", ""), 6*time.Hour, 0, false) // of db_1
+	counter(strings.Replace(scope(5, "db1", ""), "{", `{job="twice",`, 1), 6*time.Hour, 0, false)
 	writeManagersMetrics(&text, end)
 	dir := t.TempDir()
 	create := exec.Command("promtool", "tsdb", "create-blocks-from", "openmetrics", writeInput(t, text.String()+"# EOF\n"), filepath.Join(dir, "data"))
@@ -73,7 +75,7 @@ func writeManagersMetrics(text *strings.Builder, end time.Time) {
 		}
 	}
 	text.WriteString("# TYPE incus_cpu_seconds counter\n")
-	for _, vm := range []string{`name="1",project="db"`, `name="calm",project="default"`} {
+	for _, vm := range []string{`name="1",project="db"`, `name="calm",project="default"`, `job="twice",name="calm",project="default"`} {
 		for mode, cores := range map[string]float64{"user": 0.1, "system": 0.05, "idle": 0.8, "iowait": 0.05} {
 			for cpu := range 2 {
 				write(fmt.Sprintf(`incus_cpu_seconds_total{cpu="%d",mode=%q,%s,type="virtual-machine"}`, cpu, mode, vm), 0, cores)
@@ -128,9 +130,10 @@ func TestImportFromRealMetrics(t *testing.T) {
 		{[]string{address}, ofLibvirt},
 		{[]string{address}, "Values of backup that cannot be and were skipped: 3"},
 		{[]string{strings.TrimPrefix(address, "http://"), "--since", "168h1m"}, ofLibvirt},
-		{[]string{address, "--since", "1d", "--query", "rate(libvirt_domain_info_cpu_time_seconds_total[5m])"}, ofLibvirt},
+		{[]string{address, "--since", "1d", "--query", `rate(libvirt_domain_info_cpu_time_seconds_total{job!="twice"}[5m])`}, ofLibvirt},
+		{[]string{address, "--query", "rate(libvirt_domain_info_cpu_time_seconds_total[5m])"}, "if it is scraped twice, take max by (domain)"},
 		{[]string{address, "--query", series.CAdvisorQuery}, ofCAdvisor},
-		{[]string{address, "--query", "rate(container_cpu_usage_seconds_total[5m])"}, ofCAdvisor},
+		{[]string{address, "--query", `rate(container_cpu_usage_seconds_total{job!="twice"}[5m])`}, ofCAdvisor},
 		{[]string{address, "--query", "cadvisor"}, ofCAdvisor},
 		{[]string{address, "--query", "incus"}, "[calm=0.30 db_1=0.30]"},
 		{[]string{address, "--query", "proxmox"}, "[tree=0.30]"},

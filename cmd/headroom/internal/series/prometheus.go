@@ -24,14 +24,16 @@ import (
 	"headroom/mesh/bounded"
 )
 
-// Queries that give the CPU use of each VM in cores.
+// Queries that give the CPU use of each VM in cores. Two jobs or two replicas of Prometheus may scrape the same
+// counter, so they add up only what differs in the exporter's own labels.
 const (
 	// LibvirtQuery suits the common exporters for libvirt.
-	LibvirtQuery = "sum by (domain) (rate(libvirt_domain_info_cpu_time_seconds_total[5m]))"
+	LibvirtQuery = "max by (domain) (rate(libvirt_domain_info_cpu_time_seconds_total[5m]))"
 	// CAdvisorQuery takes the cgroup of each VM, and not those below it.
-	CAdvisorQuery = `sum by (id) (rate(container_cpu_usage_seconds_total{id=~".*machine-qemu.*scope"}[5m]))`
+	CAdvisorQuery = `sum by (id) (max by (id, cpu) (rate(container_cpu_usage_seconds_total{id=~".*machine-qemu.*scope"}[5m])))`
 	// IncusQuery suits the metrics of Incus, which count idle time too.
-	IncusQuery = `sum by (project, name) (rate(incus_cpu_seconds_total{type="virtual-machine",mode!~"idle|iowait|steal"}[5m]))`
+	IncusQuery = `sum by (project, name) (max by (project, name, cpu, mode) ` +
+		`(rate(incus_cpu_seconds_total{type="virtual-machine",mode!~"idle|iowait|steal"}[5m])))`
 	// ProxmoxQuery suits prometheus-pve-exporter. Each node that it asks reports all VMs.
 	ProxmoxQuery = `max by (name, node) (avg_over_time(pve_cpu_usage_ratio{id=~"qemu/.*"}[5m]) * pve_cpu_usage_limit` +
 		` * on (id, instance) group_left (name, node) pve_guest_info)`
@@ -208,7 +210,8 @@ func (p Prometheus) readMatrix(matrix model.Matrix, addNote func(string), use fu
 			byName[name] = vm
 		}
 		if vm.add(s.Values); vm.overlaps > restartSteps*(vm.parts-1) {
-			return fmt.Errorf("the query gives several series for %s at a time, such as %.200s: add them up with sum by (%s)", name, s.Metric.String(), label)
+			return fmt.Errorf("the query gives several series for %s at a time, such as %.200s: add them up with sum by (%[3]s), "+
+				"or if it is scraped twice, take max by (%[3]s)", name, s.Metric.String(), label)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
