@@ -62,6 +62,7 @@ type layout struct {
 	unitColumn      int
 	metrics         []int
 	labels          []int // see findLabels
+	modes           []int // see findModes
 	summaries       []int // columns such as "avg" beside those of the VMs
 	isColumnGiven   bool
 	wantedMetric    string

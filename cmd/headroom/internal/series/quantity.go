@@ -42,6 +42,7 @@ var (
 	waitWords  = []string{"iowait", "wait", "steal", "ready", "readiness", "costop", "latency", "throttled", "pressure"}
 	shareWords = []string{"nice", "irq", "softirq", "soft", "interrupt", "privileged"}
 	userWords  = []string{"user", "usr"}
+	modeWords  = slices.Concat(waitWords, shareWords, userWords, []string{"idle", "system", "sys"})
 	meanWords  = []string{"avg", "average", "mean"}
 	otherWords = []string{"temperature", "temp", "frequency", "freq", "power", "watts", "credit", "uptime", "switches"}
 )

@@ -61,6 +61,9 @@ func TestOtherQuantitiesAreRefusedByName(t *testing.T) {
 		"time,vm,metric,value\n<A>,a,net.rx,1\n<A>,a,mem.used,1":                                 `none of the metrics "net.rx", "mem.used"`,
 		"time,vm,state,cpu\n<A>,a,user,1\n<B>,a,user,1\n<A>,a,idle,0.2":                          `column "state" is "user" there and "idle" here`,
 		`Time,"{instance=""a"",mode=""idle""}"` + "\n<A>,1":                                      "idle time, or a figure computed from it",
+		"vm,max,<X>,<Y>,1797725400\nweb1,2,0.9,1.16,2":                                           "a column for each time",
+		"# hostname;interval;timestamp;CPU;%user;%idle[...]\na;5;<A>;0;1;99;1;2;98":              "without -h",
+		"a\t5\t<A>\tall\t%user\t2.15\na\t5\t<A>\tall\t%idle\t97":                                 "`sadf -d",
 		"cpu,mem\n0.5,2147483648\n0.7,2147483649":                                                "no column has times",
 		"id,cpu\n1,0.5\n2,0.7":                                                                   "no column has times",
 		"7,1\n3,2\n9,1\n4,1\n8,2":                                                                "no column has times",
@@ -105,6 +108,15 @@ func TestTheSizeOfAVMThatIsOffIsNoUse(t *testing.T) {
 		})
 		if err != nil || sum != 1.2 {
 			t.Errorf("after %d rows of a VM that is off: %v cores, %v; want 1.2", rowsOff, sum, err)
+		}
+	}
+}
+
+func TestTheModesOfACPUAreNoVMs(t *testing.T) {
+	for _, header := range []string{"Nice._avg (%),System._avg (%),User._avg (%),Idle._avg (%)", "nice,sys,usr,idle"} {
+		text := "time," + header + "\n2026-12-19 23:55:00,0,0,0,0\n<A>,0,5,40,55\n<B>,0,8,92,0"
+		if got, want := readAll(fill(text), Options{Resource: CPU}), " 26-12-20T00:00:00 0.9;  26-12-20T00:05:00 2"; got != want {
+			t.Errorf("%s: %s, want %s", header, got, want)
 		}
 	}
 }

@@ -188,6 +188,8 @@ func (r *reader) readQuantity(row row, c valueColumn) (float64, Unit, error) {
 	}
 	if c.meaning == meansIdle {
 		switch {
+		case number == 0 && r.hasNoTimeInAnyMode(row):
+			return math.NaN(), unit, nil
 		case unit.Kind == Share:
 			number = 1/unit.Scale - number
 		case r.options.Resource == CPU:
@@ -200,6 +202,11 @@ func (r *reader) readQuantity(row row, c valueColumn) (float64, Unit, error) {
 		r.taken = c.quantity
 	}
 	return number, unit, nil
+}
+
+// hasNoTimeInAnyMode reports whether a row has 0 for all modes of the CPU, as some programs write for a gap.
+func (r *reader) hasNoTimeInAnyMode(row row) bool {
+	return len(r.modes) > 0 && !slices.ContainsFunc(r.modes, func(i int) bool { return r.readFact(row, i, Unit{}) > 0 })
 }
 
 func (r *reader) readValue(row row, c valueColumn) (float64, Unit, error) {

@@ -144,7 +144,9 @@ func (t *table) readHead() (*head, error) {
 		if err := checkForm(lines); err != nil {
 			return nil, err
 		}
-		h.format = t.findSeparator(lines)
+		if h.format = t.findSeparator(lines); len(lines) > 1 && isTurned(splitCells(lines[0].text, t.separator), splitCells(lines[1].text, t.separator)) {
+			return nil, fmt.Errorf("line %d has a column for each time: transpose the table, so that it has a row for each", lines[0].number)
+		}
 	}
 	at, first, err := h.findHeader(lines, t.separator, t.count > 1)
 	if err != nil {
@@ -189,7 +191,12 @@ func (t *table) readFirstLines() (lines []line, err error) {
 	return lines, nil
 }
 
-var sarTitle = regexp.MustCompile(`^Linux \S+ \(\S+\)\s`)
+var (
+	sarTitle = regexp.MustCompile(`^Linux \S+ \(\S+\)\s`)
+	// sadfValue is a line of sadf without -d, and sadfWideHeader that of `sadf -dh`, which names only the first CPU.
+	sadfValue      = regexp.MustCompile(`^\S+\t\d+\t[^\t]+\t(all|cpu\d+)\t%\w+\t`)
+	sadfWideHeader = regexp.MustCompile(`^# hostname;.*\[\.\.\.\]`)
+)
 
 // checkForm refuses what programs print for people, and names what they print for programs.
 func checkForm(lines []line) error {
@@ -198,10 +205,22 @@ func checkForm(lines []line) error {
 		return errors.New("it is empty")
 	case sarTitle.MatchString(lines[0].text):
 		return errors.New("it is a report of sysstat for people: export it with `sadf -d -- -u`")
+	case sadfValue.MatchString(lines[0].text):
+		return errors.New("it is a list of sadf with a line for each figure: export a table with `sadf -d -- -u`")
+	case sadfWideHeader.MatchString(lines[0].text):
+		return errors.New("its lines have more figures than its header names: export it with `sadf -d -- -u`, without -h")
 	case strings.HasPrefix(lines[0].text, "┌"), strings.HasPrefix(lines[0].text, "╔"):
 		return errors.New("it is a table with drawn borders: export CSV or JSON, as with `pvesh get ... --output-format json`")
 	}
 	return nil
+}
+
+// isTurned reports whether a header ends in times, and the row below it has none.
+func isTurned(header, below []string) bool {
+	const leastTimes = 3
+	isTime := func(c string) bool { return isDate(c) || isRecentNumber(c) }
+	return len(header) > leastTimes && len(below) == len(header) && !isTime(header[0]) && !hasTime(below) && rankTimeName(below[0]) == none &&
+		!slices.ContainsFunc(header[len(header)-leastTimes:], func(c string) bool { return !isTime(c) })
 }
 
 // findSeparator takes the separator with which most lines have a time, and describes the table. If no line has one, it

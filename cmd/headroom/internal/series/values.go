@@ -43,6 +43,7 @@ func (l *layout) findValues(o *Options) error {
 	if last := l.width - 1; len(found) == 0 && l.width <= 3 && last != l.time && last != l.vm {
 		found = []int{last} // its cells are refused with their line
 	}
+	l.modes = l.findModes(found)
 	if o.Column != "" {
 		i, err := l.findGiven("--column", o.Column)
 		switch {
@@ -87,7 +88,22 @@ func (l *layout) areMeasures(columns []int) bool {
 			count++
 		}
 	}
-	return l.isProxmox() || 2*count > len(columns)
+	return l.isProxmox() || 2*count > len(columns) || len(l.modes) > 0
+}
+
+// findModes returns the columns that divide the time of one VM's CPUs among them, as "user", "system" and "idle" do.
+func (l *layout) findModes(columns []int) (modes []int) {
+	var all []string
+	for _, i := range columns {
+		words := splitWords(row{cells: l.keys}.cell(i))
+		if hasOnly(words, measures, qualifiers) && hasAny(words, modeWords...) {
+			modes, all = append(modes, i), append(all, words...)
+		}
+	}
+	if !hasAny(all, "idle") || !hasAny(all, userWords...) {
+		return nil
+	}
+	return modes
 }
 
 // chooseMeasure takes the wanted one of some figures about a VM.
@@ -282,6 +298,8 @@ func (l *layout) newValueColumn(i int, isOfOneVM bool, o *Options) valueColumn {
 	case isOfOneVM && l.header == nil && hasVM && judgeName(title, CPU).meaning != meansNothing: // Zabbix
 		c.series, subject = titleVM, title
 	case subject != "":
+	case isOfOneVM && slices.Contains(l.modes, i):
+		c.series, subject = "", header
 	case isOfOneVM && (l.header == nil || isMeasure(header) || isMeasure(l.keys[i]) || c.series == "" || slices.Contains(valueNames, l.keys[i])):
 		c.series, subject = "", header
 	case isOfOneVM && !isVM:
