@@ -21,8 +21,8 @@ var helpWords = map[Help]string{HelpYes: "it helped", HelpNo: "it did not help",
 const (
 	// A gain matters if it is above Inputs.MinGain, and at least so many core-seconds and such a share of the VMs' demand.
 	leastMatter, leastMatterShare = 1, 0.001
-	// leastEvening is by how much a share of a host must have fallen for the host to be less full.
-	leastEvening = 0.005
+	// By so much a share of a host must have fallen for the host to be less full. That of its cores also falls by chance.
+	leastEveningOfMemory, leastEveningOfCPU = 0.005, 0.05
 	// copyPatience is how many times its predicted time a copy may take until its VM is expected to have left.
 	copyPatience = 3
 )
@@ -84,7 +84,7 @@ func (d *Decision) judgeEvening(m *Measurement) (Help, string) {
 	text := fmt.Sprintf("it was to even out the hosts; the one that it left went from %.0f %% to %.0f %% of its memory, "+
 		"and from %.0f %% to %.0f %% of its cores",
 		100*in.MemoryShare, 100*memory, 100*cpuBefore, 100*cpu)
-	if memory > in.MemoryShare-leastEvening && cpu > cpuBefore-leastEvening {
+	if memory > in.MemoryShare-leastEveningOfMemory && cpu > cpuBefore-leastEveningOfCPU {
 		return HelpNo, text
 	}
 	return HelpYes, text
@@ -92,9 +92,8 @@ func (d *Decision) judgeEvening(m *Measurement) (Help, string) {
 
 func (d *Decision) judgeRelief(m *Measurement) (Help, string) {
 	within, without := roundDuration(d.Inputs.Horizon), max(m.WithoutMove, m.Unserved)
-	matters := func(amount CoreSeconds) bool {
-		return amount > d.Inputs.MinGain && amount >= max(leastMatter, leastMatterShare*m.Demand)
-	}
+	isFelt := func(amount CoreSeconds) bool { return amount >= max(leastMatter, leastMatterShare*m.Demand) }
+	matters := func(amount CoreSeconds) bool { return amount > d.Inputs.MinGain && isFelt(amount) }
 	waited := fmt.Sprintf("for %s the VMs that stayed waited %s of their time, instead of an estimated %s",
 		within, percentText(shareOf(m.Unserved, m.Demand)), percentText(shareOf(without, m.Demand+m.MovedDemand)))
 	switch e := d.Evaluation; {
@@ -104,6 +103,9 @@ func (d *Decision) judgeRelief(m *Measurement) (Help, string) {
 		return HelpUnknown, "it was for memory, disk or network, and only waiting for CPUs is measured"
 	case matters(without):
 		return HelpNo, waited
+	case isFelt(without - m.Unserved): // the move may earn the rest later
+		return HelpUnknown, fmt.Sprintf("%s: %.1f core-seconds less, of the %.3g that a move must gain in all",
+			waited, without-m.Unserved, d.Inputs.MinGain)
 	case matters(d.PredictedContentionDrop):
 		return HelpNo, fmt.Sprintf("the demand did not come as forecast: for %s no VM would have waited much without the move", within)
 	}

@@ -25,16 +25,18 @@ func TestAMoveIsJudgedByItsPurpose(t *testing.T) {
 	}{
 		"relief": {nil, Measurement{Unserved: 3, WithoutMove: 150, Demand: 1000, MovedDemand: 250},
 			HelpYes, "0.3 % of their time, instead of an estimated 12 %"},
-		"nothing spared":  {nil, Measurement{WithoutMove: 0.14, Demand: 1000}, HelpNo, "did not come as forecast"},
-		"a drop in a sea": {nil, Measurement{Unserved: 500, WithoutMove: 520, Demand: 50_000}, HelpNo, "1.0 % of their time"},
-		"sent back":       {nil, Measurement{WithoutMove: 150, Demand: 1000, HasLeft: true, IsHere: true}, HelpNo, "same host as before"},
-		"a long copy":     {func(d *Decision) { d.Evaluation.Cost.CopyTime = time.Hour }, Measurement{IsHere: true}, HelpUnknown, "had not ended"},
-		"a precaution":    {func(d *Decision) { d.PredictedContentionDrop = 0 }, Measurement{Demand: 1000}, HelpUnknown, "precaution"},
-		"traffic":         {func(d *Decision) { d.Evaluation.NonCPUGain = 100 }, Measurement{Demand: 1000}, HelpUnknown, "only waiting for CPUs"},
-		"a drain":         {func(d *Decision) { d.Drain = true }, Measurement{}, HelpYes, "being drained"},
-		"a rule":          {func(d *Decision) { d.Reason = brokenRule + "web must" }, Measurement{}, HelpYes, "a rule"},
-		"evenness":        {evenness, Measurement{Memory: 700, Cores: 1}, HelpYes, "from 88 % to 70 % of its memory"},
-		"filled again":    {evenness, Measurement{Memory: 900, Cores: 1}, HelpNo, "from 88 % to 90 %"},
+		"nothing spared":   {nil, Measurement{WithoutMove: 0.14, Demand: 1000}, HelpNo, "did not come as forecast"},
+		"a first gain":     {nil, Measurement{WithoutMove: 8.6, Demand: 160, MovedDemand: 80}, HelpUnknown, "3.6 %: 8.6 core-seconds less, of the 10"},
+		"calmer by chance": {evenness, Measurement{Memory: 880, Cores: 0.9}, HelpNo, "from 88 % to 88 %"},
+		"a drop in a sea":  {nil, Measurement{Unserved: 500, WithoutMove: 520, Demand: 50_000}, HelpNo, "1.0 % of their time"},
+		"sent back":        {nil, Measurement{WithoutMove: 150, Demand: 1000, HasLeft: true, IsHere: true}, HelpNo, "same host as before"},
+		"a long copy":      {func(d *Decision) { d.Evaluation.Cost.CopyTime = time.Hour }, Measurement{IsHere: true}, HelpUnknown, "had not ended"},
+		"a precaution":     {func(d *Decision) { d.PredictedContentionDrop = 0 }, Measurement{Demand: 1000}, HelpUnknown, "precaution"},
+		"traffic":          {func(d *Decision) { d.Evaluation.NonCPUGain = 100 }, Measurement{Demand: 1000}, HelpUnknown, "only waiting for CPUs"},
+		"a drain":          {func(d *Decision) { d.Drain = true }, Measurement{}, HelpYes, "being drained"},
+		"a rule":           {func(d *Decision) { d.Reason = brokenRule + "web must" }, Measurement{}, HelpYes, "a rule"},
+		"evenness":         {evenness, Measurement{Memory: 700, Cores: 1}, HelpYes, "from 88 % to 70 % of its memory"},
+		"filled again":     {evenness, Measurement{Memory: 900, Cores: 1}, HelpNo, "from 88 % to 90 %"},
 	} {
 		c.m.Measured = true
 		if o := EvaluateOutcome(newMoveToJudge(c.change), c.m); o.Help != c.help || !strings.Contains(o.HelpText, c.says) {

@@ -74,14 +74,18 @@ func (o *Outcomes) Record(now time.Time, unserved float64, vms []planner.VM) {
 }
 
 // addRound adds what the VMs needed since the last round, and what the host could not have served
-// if the VM had stayed.
+// if the VM had stayed. That leaves out VMs that have moved in since: they have taken its room.
 func (p *pendingOutcome) addRound(now time.Time, vms []planner.VM) {
-	m, staying := &p.measured, planner.Cores(0)
+	m := &p.measured
+	var staying, arrived planner.Cores
 	m.Memory, m.Cores, m.IsHere = 0, 0, false
 	for i := range vms {
-		if vms[i].ID == p.decision.VM {
+		switch {
+		case vms[i].ID == p.decision.VM:
 			m.IsHere = true
-		} else {
+		case vms[i].History.LastMoved.After(p.at):
+			arrived += vms[i].NowCPU
+		default:
 			staying += vms[i].NowCPU
 		}
 		if m.Cores += vms[i].NowCPU; vms[i].HugePageKiB == 0 {
@@ -94,7 +98,7 @@ func (p *pendingOutcome) addRound(now time.Time, vms []planner.VM) {
 		return planner.CoreSeconds(float64(c) * now.Sub(p.last).Seconds())
 	}
 	m.WithoutMove += sinceLast(p.decision.UnservedIfStayed(after, staying))
-	m.Demand += sinceLast(staying)
+	m.Demand += sinceLast(staying + arrived)
 	m.MovedDemand += sinceLast(p.decision.DemandOfVM(after))
 	p.last = now
 }

@@ -95,6 +95,10 @@ func TestAMoveHelpsOnlyIfItsVMStaysAway(t *testing.T) {
 		"yes for 1m0s the VMs that stayed waited 0.0 % of their time, instead of an estimated 20 %: 30 core-seconds less": others,
 
 		"no 1m0s later it ran on the same host as before": append([]planner.VM{{ID: "web"}}, others...),
+
+		// Without the move this VM would not have come, so the room that it uses is no gain.
+		"unknown it was a precaution for later; in the first 1m0s no VM would have waited much without it": {
+			{ID: "db", NowCPU: 0.5}, {ID: "new", NowCPU: 1.4, History: planner.MigrationHistory{LastMoved: time.Unix(2005, 0)}}},
 	} {
 		o, now := Outcomes{Decisions: mustLoadDecisions(t, &historytest.Store{})}, time.Unix(2000, 0)
 		move := newDecision(1, planner.ActionMove)
@@ -102,7 +106,7 @@ func TestAMoveHelpsOnlyIfItsVMStaysAway(t *testing.T) {
 		move.To, move.VM, move.Need = "b", "web", &planner.Need{CPU: planner.Demand{Peak: predict.Quantiles{1, 1, 1, 1, 1}}}
 		o.Decisions.Add(move)
 		o.Expect(move, now, 0)
-		o.Record(now.Add(10*time.Second), 0, others)
+		o.Record(now.Add(time.Second), 0, others)
 		o.Record(now.Add(time.Minute), 0, atEnd)
 		if d, _ := o.Decisions.Find(move.ID); d.Outcome == nil || string(d.Outcome.Help)+" "+d.Outcome.HelpText != want {
 			t.Errorf("%+v, want %s", d.Outcome, want)
