@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"headroom/agent/api"
@@ -78,6 +79,9 @@ func (w *watcher) printMigration(m *api.Migration) {
 func startText(m *api.Migration) string {
 	if m.Cause == "operator" {
 		return fmt.Sprintf("%s moves from %s to %s, as you asked.", m.VMName, m.From, m.To)
+	}
+	if m.ContentionAt == nil && m.Why != "" && !strings.HasPrefix(m.Why, "moving ") { // not against contention
+		return fmt.Sprintf("%s moves %s to %s: %s.", m.From, m.VMName, m.To, m.Why)
 	}
 	when := "soon"
 	if m.ContentionAt != nil && m.ContentionAt.After(m.Started) {

@@ -26,3 +26,10 @@ func TestEachMigrationIsPrintedWhenItBeginsAndEnds(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", out.String(), strings.Join(want, "\n"))
 	}
 }
+
+func TestAMoveForEvennessIsNotCalledAShortage(t *testing.T) {
+	m := api.Migration{VMName: "web1", From: "hv1", To: "hv2", Why: "hv1 has 40 % of its memory in use, hv2 20 %"}
+	if got := startText(&m); got != "hv1 moves web1 to hv2: hv1 has 40 % of its memory in use, hv2 20 %." {
+		t.Error(got)
+	}
+}
