@@ -21,8 +21,6 @@ type Guest struct {
 	Demand    string        // script, see tests/lab/demand
 	MemoryMiB int           // default 128
 	Interval  time.Duration // between two reports; default a second
-	// Preallocated lets a guest of KVM occupy all its memory from the start.
-	Preallocated bool
 }
 
 // guestRate is the number of iterations of work per core-second. A guest is emulated twice
