@@ -34,6 +34,9 @@ func (a *siteAnswer) write(w *tabwriter.Writer, s *site.Site) {
 			writeRow(w)
 			each.writeTable(w, s.HostMemoryMiB() > 0)
 			writeRow(w, each.describeEnough())
+			if each.ofHeadroom().HasEndedEarly {
+				writeRow(w, "headroom's run was ended once that was certain. --json plays it to the end.")
+			}
 		}
 	}
 	writeRow(w)
@@ -109,6 +112,10 @@ func (c contest) writeTable(w *tabwriter.Writer, hasMemory bool) {
 	writeRow(w, "ON "+strings.ToUpper(words.Count(c.withoutMoves().Hosts, "host")), "LOST", "", "OF DEMAND", "MOVES", "CPU GAP", "MEMORY GAP")
 	for i, name := range []string{"no moves", c.ofBestRival().Policy, "headroom"} {
 		r, memoryGap := &c[i], words.Absent
+		if r.HasEndedEarly {
+			writeRow(w, name, "too much", "", "> "+words.Share(enoughShare), words.Absent, words.Absent, words.Absent)
+			continue
+		}
 		if hasMemory {
 			memoryGap = fmt.Sprintf("%.0f %%", r.MemoryGap)
 		}

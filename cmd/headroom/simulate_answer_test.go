@@ -101,6 +101,7 @@ func TestSimulateAgreesWithItsTableOfAllPolicies(t *testing.T) {
 				t.Errorf("site %d: %q must be said: %v\n%s\n%+v", seed, c.text, c.isTrue, out, all)
 			}
 		}
+		seen["ended"] = seen["ended"] || strings.Contains(out, "headroom's run was ended")
 		sentences := enoughSentence.FindAllStringSubmatch(out, -1)
 		if len(sentences) == 0 {
 			t.Errorf("site %d: nothing is said about its hosts:\n%s", seed, out)
@@ -113,7 +114,7 @@ func TestSimulateAgreesWithItsTableOfAllPolicies(t *testing.T) {
 			}
 		}
 	}
-	if !seen["calm"] || !seen["loss"] {
+	if !seen["calm"] || !seen["loss"] || !seen["ended"] {
 		t.Errorf("the sites are too much alike: %v", seen)
 	}
 }

@@ -16,6 +16,8 @@ import (
 const (
 	// enoughShare is the share of their demand that VMs may lack on hosts that are enough.
 	enoughShare = 0.001
+	// hopelessShare is well above that. A trial of another number of hosts ends when headroom has lost so much.
+	hopelessShare = 1.2 * enoughShare
 	// maxGuesses is how many numbers of hosts guessPolicy is tried with.
 	maxGuesses  = 4
 	guessPolicy = "balance-30"
@@ -130,6 +132,9 @@ func (c *simulateCmd) replaySite(s *site.Site, own simulate.Setup, a *siteAnswer
 			o := simulate.Options{Policy: policy, Seed: c.seed, Faults: c.faults, NoVerdicts: !c.json}
 			if c.chart != "" && i == 0 {
 				o.OnStep = chart.addPolicy(policy)
+			}
+			if policy == "headroom" && i > 0 && !c.json { // JSON has all its figures
+				o.MaxLost = hopelessShare * rival.Demand
 			}
 			cases = append(cases, simulate.Case{Setup: setup, Options: o})
 		}

@@ -13,6 +13,8 @@ type Result struct {
 	Hosts  int    `json:"hosts"`
 	VMs    int    `json:"vms"`
 	Steps  int    `json:"steps"`
+	// HasEndedEarly says that the figures cover only the time until Options.MaxLost was passed.
+	HasEndedEarly bool `json:"-"`
 
 	EnergyKWh   float64 `json:"energy_kwh"`
 	Migrations  int     `json:"migrations"`

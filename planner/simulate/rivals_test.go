@@ -93,3 +93,14 @@ func TestResultSaysHowEvenTheHostsWere(t *testing.T) {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
+
+func TestARunEndsOnceItHasLostTooMuch(t *testing.T) {
+	s := steadySite(1, 12, 0)
+	s.Hosts[0].PEs = 11 // it lacks one core
+	for most, want := range map[float64]bool{3000: true, 100_000: false} {
+		r, err := Run(s, Options{Policy: "none", MaxLost: most})
+		if err != nil || r.HasEndedEarly != want || r.Lost() > most != want || r.Lost() > most+s.Step {
+			t.Errorf("at most %.0f: lost %.0f, ended early: %v, %v", most, r.Lost(), r.HasEndedEarly, err)
+		}
+	}
+}

@@ -26,6 +26,8 @@ type Options struct {
 	NoVerdicts bool
 	// OnlyLosses leaves out energy, demand and the percentages of Result. The policies of CloudSim ignore it.
 	OnlyLosses bool
+	// MaxLost ends the run once Result.Lost is above it; 0: never. The planner takes longest where nothing helps.
+	MaxLost float64
 	// ForEach calls do(0) .. do(n-1) in any order, also at the same time. The result does
 	// not depend on it. nil: one after the other.
 	ForEach func(n int, do func(i int))
@@ -92,6 +94,7 @@ type run struct {
 	*simulation
 	policy policy
 	Options
+	hasEndedEarly bool // by Options.MaxLost
 }
 
 // RunPlacements replays the setup from several placements of its VMs (see Setup.Start), each
@@ -146,6 +149,7 @@ func runCases(cases []Case, forEach func(n int, do func(i int)), groupSize int) 
 	out := make([]Result, len(runs))
 	for i, r := range runs {
 		out[i] = r.buildResult(r.Options)
+		out[i].HasEndedEarly = r.hasEndedEarly
 	}
 	return out, nil
 }
@@ -198,7 +202,7 @@ func newRun(s *Setup, o Options) (*run, error) {
 			return nil, err
 		}
 	}
-	return &run{st, p, o}, nil
+	return &run{simulation: st, policy: p, Options: o}, nil
 }
 
 func runSerially(n int, do func(i int)) {
@@ -233,7 +237,9 @@ func playSteps(groups [][]*run, shared []*forecasters, forEach func(n int, do fu
 		}
 	}
 	for _, r := range slices.Concat(groups...) {
-		r.endMigrations(math.Nextafter(end, 0), r.policy)
+		if !r.hasEndedEarly {
+			r.endMigrations(math.Nextafter(end, 0), r.policy)
+		}
 	}
 }
 
@@ -241,7 +247,9 @@ func playSteps(groups [][]*run, shared []*forecasters, forEach func(n int, do fu
 func playGroup(runs []*run, times []float64, end float64) {
 	for _, t := range times {
 		for _, r := range runs {
-			r.playNextStep(t, end)
+			if !r.hasEndedEarly {
+				r.playNextStep(t, end)
+			}
 		}
 	}
 }
@@ -260,6 +268,7 @@ func (r *run) playNextStep(t, end float64) {
 		n = max(r.setup.updatesPerStep(), n)
 	}
 	r.playStep(t, n, end)
+	r.hasEndedEarly = r.MaxLost > 0 && !r.warming && r.contentionUntil(r.now)+r.counts.moveLoss/r.setup.CoreMIPS > r.MaxLost
 	if r.OnStep != nil && !r.warming {
 		r.OnStep(StepSummary{Step: r.tick - r.setup.Warmup, At: math.Min(end, t+r.setup.Step),
 			Contention: r.contentionUntil(math.Min(end, t+r.setup.Step)), MoveLoss: r.counts.moveLoss / r.setup.CoreMIPS,
