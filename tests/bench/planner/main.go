@@ -113,11 +113,10 @@ func (o *options) measureParts(ctx context.Context, run *runner.Run) (figures, e
 	}
 	r.costs = append(r.costs, cost{"this benchmark", fmt.Sprintf("%.0f min", (r.cpuEarlier + runner.CPUTime()).Minutes())})
 	run.Page.AddEarlierRuns(r.tookEarlier)
-	run.LacksSections = len(o.folders) > 0
 	for _, s := range r.sections() {
 		run.Page.ShowSection(s.title, s.howToRead, s.table)
 	}
-	if run.Doc == "" || !run.IsWhole() || run.LacksSections || len(r.sets) == 0 {
+	if run.Doc == "" || !run.IsWhole() || len(r.sets) == 0 {
 		return r.figures, nil
 	}
 	return r.figures, os.WriteFile(filepath.Join(filepath.Dir(run.Doc), chartFile), []byte(drawChart(r.sets)), 0o644)

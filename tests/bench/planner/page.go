@@ -24,10 +24,11 @@ func (r *results) sections() []section {
 		{"Typical figures", "Ratios are headroom / rival, so above 1 is a loss. headroom has its default strategy, `spread`, " +
 			"unless `relieve` is named. Each is the median of the sets that nothing was tuned on, " +
 			"with their range. The best rival is the one with the least contention on a set.", rivalTable(r.sets)},
-		{"All sets", "Ratios are headroom / best rival. Means are geometric, and a few sets with very low ratios pull them down.", r.figureTable()},
+		{"All sets", "Ratios are headroom / best rival. Means are geometric, and a few sets with very low ratios pull them down." +
+			r.describeLeftOut(), r.figureTable()},
 		{"Sets", "Contention in core-seconds / moves. The planner's constants were chosen or tried on the traces with *.", setTable(r.sets)},
 		{"What each part is worth", "Times headroom's own figures, and times the best rival's, on the sets \"cores\" of " +
-			strings.Join(variantTraces, " and ") + ". The rivals have faults only in the last row.", variantTable(r.sets)},
+			strings.Join(slices.DeleteFunc(slices.Clone(variantTraces), r.lacksTrace), " and ") + ". The rivals have faults only in the last row.", variantTable(r.sets)},
 		{"Compared with hbal", "Both plan the same snapshots of a cluster. Contention is what they expect for the next hour. " +
 			"hbal, Ganeti's balancer, was stopped after a minute of processor time (>).", hbalTable(r.snapshots)},
 		{"Cost", "CPU time on the machine above.", costTable(r.costs)},
@@ -39,6 +40,24 @@ func (r *results) sections() []section {
 			fmt.Sprintf(method, 100*traces.TargetUtilization, 100*traces.LargestTraffic, r.days, placements, morePlacements, largeCluster)})
 	}
 	return all
+}
+
+func (r *results) lacksTrace(folder string) bool {
+	return !slices.ContainsFunc(r.sets, func(s setResult) bool { return s.Trace == folder })
+}
+
+// describeLeftOut names the traces that -folders has left out; empty: none.
+func (r *results) describeLeftOut() string {
+	var lacking []string
+	for _, t := range allTraces {
+		if r.lacksTrace(t.folder) {
+			lacking = append(lacking, t.folder)
+		}
+	}
+	if len(lacking) == 0 {
+		return ""
+	}
+	return " **This run left out " + strings.Join(lacking, ", ") + "**, so the worst set of the whole benchmark may be worse."
 }
 
 const method = `- ` + "`make bench-planner TRACES=DIR`" + ` reads the traces from DIR.

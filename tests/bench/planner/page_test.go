@@ -24,12 +24,13 @@ func TestSections(t *testing.T) {
 		if !strings.HasSuffix(s.howToRead, ".") {
 			t.Errorf("%s: %q is no sentence", s.title, s.howToRead)
 		}
-		text.WriteString(s.table + "\n")
+		text.WriteString(s.howToRead + s.table + "\n")
 	}
 	for _, line := range []string{
 		"| a | cores | 10 | 1,234,567 / 10 | 2,469,134 / 20 | balance-30 | 0.50 | 617,284 / 5 | 0.25 |\n",
 		"| 50, a fifth overloaded | 1,000 | 9,000 | 1,000 | 20 | 0.10 | 400 | 41 | > 60.0 | never |\n",
-		"| one round | 2.7 ms |\n", "| dvfs | 802.75 | 802.75 | 26,711 | 26,711 | 0.06 |\n", "percentile of all demand is 65 % of",
+		"left out fastStorage-2013-8, rnd-2013-7, ", "| one round | 2.7 ms |\n",
+		"| dvfs | 802.75 | 802.75 | 26,711 | 26,711 | 0.06 |\n", "percentile of all demand is 65 % of",
 	} {
 		if !strings.Contains(text.String(), line) {
 			t.Errorf("%q is missing in\n%s", line, text.String())
