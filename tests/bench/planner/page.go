@@ -28,7 +28,8 @@ func (r *results) sections() []section {
 			r.describeLeftOut(), r.figureTable()},
 		{"Sets", "Contention in core-seconds / moves. The planner's constants were chosen or tried on the traces with *.", setTable(r.sets)},
 		{"What each part is worth", "Times headroom's own figures, and times the best rival's, on the sets \"cores\" of " +
-			strings.Join(slices.DeleteFunc(slices.Clone(variantTraces), r.lacksTrace), " and ") + ". The rivals have faults only in the last row.", variantTable(r.sets)},
+			strings.Join(slices.DeleteFunc(slices.Clone(variantTraces), r.lacksTrace), " and ") + ". " +
+			"A trace of one day is too short for the far forecast and its LSTM. The rivals have faults only in the last row.", variantTable(r.sets)},
 		{"Compared with hbal", "Both plan the same snapshots of a cluster. Contention is what they expect for the next hour. " +
 			"hbal, Ganeti's balancer, was stopped after a minute of processor time (>).", hbalTable(r.snapshots)},
 		{"Cost", "CPU time on the machine above.", costTable(r.costs)},
