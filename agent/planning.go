@@ -30,7 +30,7 @@ func (l *loop) planRound(ctx context.Context) {
 	a.cluster.PublishDigest(host, l.hasInventory, now)
 	l.outcomes.Record(now, l.vms.TotalUnserved(), host.VMs)
 	l.advice.Record(now, l.vms.TotalUnserved(), host.VMs)
-	if l.proposing {
+	if l.proposing || a.rooms.ListsVMThatHasLeft(&host) { // its demand would send a second VM away
 		return
 	}
 	round := planner.BeginRound(now, host, a.cluster.List(), l.state, a.policy(), a.opts.Random)

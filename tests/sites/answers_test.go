@@ -137,3 +137,17 @@ func TestRivalsInOneZoneAreSeparated(t *testing.T) {
 		}
 	})
 }
+
+// TestVMThatHasLeftIsNoReasonToMoveAnother has a round between the end of a move and the next list of the VMs. Each
+// size gives the copy another end.
+func TestVMThatHasLeftIsNoReasonToMoveAnother(t *testing.T) {
+	for _, size := range []float64{4, 8, 10} {
+		full := newHost("hv1", newVM("a", size, 6), newVM("b", size, 6), newVM("c", size, 6))
+		full.ListTime = 4 * time.Second
+		runHosts(t, "auto", []HostSpec{full, newHost("hv2"), newHost("hv3")}, func(s *Site, _ []*Host) {
+			if s.AwaitRest(2*time.Minute, patience); len(s.ListMoves()) != 1 {
+				s.T.Errorf("VMs of %g GiB end as %s", size, s.DescribeLayout())
+			}
+		})
+	}
+}

@@ -2,6 +2,7 @@ package sites
 
 import (
 	"context"
+	"time"
 
 	"headroom/agent"
 	"headroom/agent/host"
@@ -24,6 +25,7 @@ func (d hostDriver) CompareHardware(_ context.Context, _ string, h platform.Hard
 
 func (d hostDriver) Domains(ctx context.Context) ([]platform.Domain, error) {
 	all, err := d.Driver.Domains(ctx)
+	time.Sleep(d.host.ListTime)
 	for _, vm := range d.host.VMs {
 		if vm.IsOff {
 			dom := vm.newDomain()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+	"time"
 )
 
 // Scenario is a site, and what its operator does.
@@ -21,6 +22,7 @@ type HostSpec struct {
 	IsOld       bool    // its CPU is of the older generation
 	ReservedGiB float64 // by an operator, beside its VMs
 	VMs         []VMSpec
+	ListTime    time.Duration // that its hypervisor needs to list the VMs
 }
 
 // VMSpec describes a VM with a steady demand. Its name is its ID too.

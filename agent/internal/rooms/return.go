@@ -164,6 +164,11 @@ func (s *Service) awaitReturn(ctx context.Context, vm *api.ReturningVM, progress
 	}
 }
 
+// ListsVMThatHasLeft says whether this host has a VM only because the hypervisor has not listed them since its move.
+func (s *Service) ListsVMThatHasLeft(h *planner.Host) bool {
+	return slices.ContainsFunc(h.VMs, func(vm planner.VM) bool { return s.hasJustLeft(&vm) })
+}
+
 // hasJustLeft says whether the list of this host's VMs is too old to know that one has left.
 func (s *Service) hasJustLeft(vm *planner.VM) bool {
 	const listTime = 15 * time.Second
