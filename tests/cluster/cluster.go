@@ -124,6 +124,9 @@ func runProgram(ctx context.Context, bin string, args ...string) error {
 	return nil
 }
 
+// AuthorityDir returns the folder with the key of the cluster's CA.
+func (c *Cluster) AuthorityDir() string { return c.pki }
+
 // Dir returns the folder with the agent's configuration, log and data.
 func (n *Node) Dir() string { return n.dir }
 

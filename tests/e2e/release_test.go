@@ -3,6 +3,7 @@ package e2e
 import (
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -40,12 +41,47 @@ func playBesideRelease(t *testing.T, release, capacity string) {
 	}
 	awaitAnswer(t, newer, "capacity", capacity)
 
+	// The release takes an operator for no host, and keeps a revocation that it does not understand.
+	seat := operatorSeat{t, older, current, t.TempDir()}
+	issue := "cert operator --dir " + c.AuthorityDir() + " --host " + older.Host.Addr() + ":7947 "
+	seat.await("", issue+"ann --out "+seat.findFile("ann"), "ann may give orders")
+	seat.await("", issue+"bob --out "+seat.findFile("bob"), "bob may give orders")
+	seat.await("ann", "drain --on "+older.Host.Name(), "certificate is refused by "+older.Host.Name())
+	seat.await("ann", "forecast web", "web runs on "+older.Host.Name())
+	seat.await("", issue+"bob --revoke", "are revoked")
+
 	restartWith(t, c, older, current)
+	seat.await("bob", "status --on "+older.Host.Name(), "certificate is refused")
+	seat.await("ann", "undrain --on "+older.Host.Name(), "is not drained")
+	seat.await("ann", "audit --on "+older.Host.Name(), "ann")
 	awaitAnswer(t, older, "migrations", "web", "moved")
 	awaitAnswer(t, older, "decisions", "web")
 	waitFor(t, 30*time.Second, "the upgraded host answers", func() bool {
 		all, err := newer.Client.Capacity(t.Context())
 		return err == nil && len(all.Silent) == 0
+	})
+}
+
+// operatorSeat runs the current program in the network of a node, without the node's socket.
+type operatorSeat struct {
+	t            *testing.T
+	node         *cluster.Node
+	program, dir string
+}
+
+func (s operatorSeat) findFile(operator string) string { return filepath.Join(s.dir, operator+".pem") }
+
+// await runs a command, as an operator unless that is empty, until its output or its error has a text.
+func (s operatorSeat) await(operator, command, says string) {
+	s.t.Helper()
+	if operator != "" {
+		command += " --credentials " + s.findFile(operator)
+	}
+	var out []byte
+	defer func() { s.t.Logf("$ headroom %s\n%s", command, out) }()
+	waitFor(s.t, 90*time.Second, command+" says "+says, func() bool {
+		out, _ = s.node.Host.Command(s.t.Context(), append([]string{s.program}, strings.Fields(command)...)...).CombinedOutput() // the text tells
+		return strings.Contains(string(out), says)
 	})
 }
 
