@@ -50,5 +50,5 @@ func (s Surplus) describeLimit() string {
 	case "rules":
 		return "rules, reservations or guests that cannot move need them"
 	}
-	return "after the loss of one, the rest would be short of " + s.Limit
+	return "after the loss of one more host, the rest would be short of " + s.Limit
 }
