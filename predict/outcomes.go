@@ -28,14 +28,14 @@ func (w *outcomeWindow) add(v float64) {
 		return
 	}
 	w.cached = false
-	to := w.rank(f)
+	to := w.findRank(f)
 	if len(w.ring) < outcomeWindowSize {
 		w.ring = append(w.ring, f)
 		w.sorted = slices.Insert(w.sorted, to, f)
 		return
 	}
 	// Move what lies between the oldest value and the place of the new one.
-	from := w.rank(w.ring[w.next])
+	from := w.findRank(w.ring[w.next])
 	if from < to {
 		to--
 		copy(w.sorted[from:to], w.sorted[from+1:to+1])
@@ -47,10 +47,10 @@ func (w *outcomeWindow) add(v float64) {
 	w.next = (w.next + 1) % outcomeWindowSize
 }
 
-// rank returns the index of the first value that is not below f. It is a binary search
+// findRank returns the index of the first value that is not below f. It is a binary search
 // without the checks for NaN in slices.BinarySearch, and without jumps: no processor can
 // predict them.
-func (w *outcomeWindow) rank(f float32) (first int) {
+func (w *outcomeWindow) findRank(f float32) (first int) {
 	for n := len(w.sorted); n > 0; n /= 2 {
 		isBelow := 0
 		if w.sorted[first+(n-1)/2] < f {

@@ -36,7 +36,7 @@ type vmState struct {
 // line is a demand within a step: at its beginning and its end, and its change in each second.
 type line struct{ from, to, slope float64 }
 
-func (l line) after(seconds float64) float64 { return l.from + l.slope*seconds }
+func (l line) valueAfter(seconds float64) float64 { return l.from + l.slope*seconds }
 
 // moveLine makes l the line of a recorded demand in a step. isNext says that it was that of the step before.
 func (st *simulation) moveLine(l *line, demand []float32, step int, isNext bool) {
@@ -184,11 +184,11 @@ func (st *simulation) updateTo(t float64, sample bool) {
 				st.moveLine(&g.trafficLines[f], g.trafficSeries(f), step, isNext)
 			}
 		}
-		u := g.cpuLine.after(within)
+		u := g.cpuLine.valueAfter(within)
 		g.requested = u * g.MIPS
 		if st.traffic {
 			for f := range trafficKinds {
-				g.trafficNow[f] = g.trafficLines[f].after(within)
+				g.trafficNow[f] = g.trafficLines[f].valueAfter(within)
 			}
 		}
 		if sample && st.historyUse == readsHostHistory {
