@@ -56,7 +56,10 @@ func checkHardware(t *testing.T, d *hypervisor.Libvirt, id string) {
 		t.Fatal(err)
 	}
 	passthrough := dom.Hardware
-	passthrough.Type = "kvm" // QEMU alone does not have all features of every processor
+	// libvirt describes the processor that KVM offers, or that of QEMU's emulation on a machine without KVM.
+	if _, err := os.Stat("/dev/kvm"); err == nil {
+		passthrough.Type = "kvm"
+	}
 	if passthrough.CPU = info.CPU; info.CPU == "" {
 		t.Error("the host's CPU is not known")
 	}
