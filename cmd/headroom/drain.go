@@ -99,7 +99,7 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 	}
 	d, err := c.useClient().OrderDrain(cmd.Context(), r)
 	if d.Warning != "" {
-		writeRow(c.errOut, "Warning: "+d.Warning+".")
+		writeRow(c.errOut, "Warning: "+c.nameHost(d.Warning)+".")
 	}
 	if err == nil && c.wait {
 		d, err = c.waitUntilEmpty(cmd.Context())
@@ -131,7 +131,7 @@ func (c *drainCmd) waitUntilEmpty(ctx context.Context) (api.Drain, error) {
 			return false, fmt.Errorf("%w: the drain was cancelled with `headroom undrain`", api.ErrConflict)
 		}
 		if line := drainLine(d); line != last && !d.Done() {
-			fmt.Fprintln(c.errOut, words.Printable(line))
+			fmt.Fprintln(c.errOut, words.Printable(c.nameHost(line)))
 			if last == "" {
 				for _, guest := range describeOtherGuests(d.Others) {
 					fmt.Fprintln(c.errOut, words.Printable(guest))
@@ -142,7 +142,7 @@ func (c *drainCmd) waitUntilEmpty(ctx context.Context) (api.Drain, error) {
 		return d.Done(), nil
 	})
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("%w: the host is not empty after %s: %s", api.ErrConflict, c.timeout, drainLine(d))
+		err = fmt.Errorf("%w: the host is not empty after %s: %s", api.ErrConflict, c.timeout, c.nameHost(drainLine(d)))
 	}
 	return d, err
 }

@@ -16,7 +16,7 @@ import (
 func (c *drainCmd) showPlan(ctx context.Context, r api.DrainRequest) error {
 	plan, err := c.useClient().PreviewDrain(ctx, r)
 	if err == nil {
-		err = c.printResult(plan, func(w *tabwriter.Writer) { writeDrainPlan(w, &plan, r) })
+		err = c.printResult(plan, func(w *tabwriter.Writer) { c.writePlan(w, &plan, r) })
 	}
 	if err == nil && !plan.Fits {
 		err = fmt.Errorf("%w: %s", api.ErrConflict, c.nameHost("a drain would not empty this host"))
@@ -24,9 +24,9 @@ func (c *drainCmd) showPlan(ctx context.Context, r api.DrainRequest) error {
 	return err
 }
 
-func writeDrainPlan(w io.Writer, p *api.DrainPlan, r api.DrainRequest) {
+func (c *drainCmd) writePlan(w io.Writer, p *api.DrainPlan, r api.DrainRequest) {
 	if len(p.Moves) == 0 {
-		writeRow(w, "No VM runs on this host.")
+		writeRow(w, c.nameHost("No VM runs on this host."))
 	} else if leaving := writeDrainMoves(w, p); leaving > 0 {
 		writeDrainWindows(w, p, r)
 	}

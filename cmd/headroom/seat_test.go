@@ -162,6 +162,7 @@ func orderFromSeat(t *testing.T) {
 		{"migrate db1 hv1 --wait", exitOK, "db1 runs on hv1"},
 		{"drain --on hv2 --wait --reason disks", exitOK, "hv2 is drained and empty; `headroom undrain --on hv2`"},
 		{"undrain --on hv2", exitOK, "hv2 is not drained"},
+		{"drain --on hv2 --dry-run", exitOK, "No VM runs on hv2."},
 		{"pause", exitOK, "migrations are paused"},
 	})
 }
