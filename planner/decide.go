@@ -10,6 +10,7 @@ import (
 
 	"gonum.org/v1/gonum/floats"
 
+	"headroom/planner/internal/lists"
 	"headroom/planner/internal/risk"
 )
 
@@ -170,9 +171,9 @@ func (r *Round) recordInputs() {
 		Capacity: finiteCapacity(h.Capacity), Usable: finiteCapacity(h.usableCapacity()),
 		VMs: len(h.VMs), Leases: len(h.Leases), Incoming: len(h.Incoming), Outgoing: len(h.Outgoing), Peers: len(r.peers),
 		Missing: h.missingData(), MinGain: r.leastGain(), Risk: CoreSeconds(r.total.Total), MemoryShare: r.use.MemoryShare(),
-		Assumed:     firstOf(h.listAssumed(), p.MaxConsidered),
-		CrowdedCPUs: firstOf(h.listCrowdedCPUs(p), p.MaxConsidered),
-		BrokenRules: firstOf(r.listBrokenRules(), p.MaxConsidered),
+		Assumed:     lists.First(h.listAssumed(), p.MaxConsidered),
+		CrowdedCPUs: lists.First(h.listCrowdedCPUs(p), p.MaxConsidered),
+		BrokenRules: lists.First(r.listBrokenRules(), p.MaxConsidered),
 	}
 	for i := range h.VMs {
 		in.NowDemand += Cores(finiteOrZero(float64(h.VMs[i].NowCPU)))
@@ -200,9 +201,6 @@ func (in *Inputs) setForecast(h *Host, loads *resourceLoads) {
 	}
 }
 
-func firstOf[T any](list []T, n int) []T { return list[:min(len(list), n)] }
-func lastOf[T any](list []T, n int) []T  { return list[max(0, len(list)-n):] }
-
 // finiteCapacity replaces what JSON cannot represent by 0, so that a decision about
 // malformed data can be stored, too.
 func finiteCapacity(c Capacity) Capacity {
@@ -219,7 +217,7 @@ func finiteOrZero(v float64) float64 {
 // proposeBest proposes the best VM that may leave and for which gossip shows a peer.
 func (r *Round) proposeBest(all []candidate) {
 	d := &r.Decision
-	for _, c := range firstOf(all, r.p.MaxConsidered) {
+	for _, c := range lists.First(all, r.p.MaxConsidered) {
 		d.Considered = append(d.Considered, c.ConsideredVM)
 	}
 	d.Omitted = len(all) - len(d.Considered)

@@ -3,6 +3,7 @@ package planner
 import (
 	"slices"
 
+	"headroom/planner/internal/lists"
 	"headroom/planner/internal/risk"
 )
 
@@ -42,7 +43,7 @@ func (s *search) askForExchange() HostID {
 	}
 	wanted = slices.DeleteFunc(wanted, func(o *option) bool { return o.To != to.Host })
 	s.rng.Shuffle(len(wanted), func(i, j int) { wanted[i], wanted[j] = wanted[j], wanted[i] }) // the next round tries others
-	for _, o := range firstOf(wanted, maxExchangeAsks) {
+	for _, o := range lists.First(wanted, maxExchangeAsks) {
 		need := s.needOf(o.c, o.c.vms[0])
 		need.Tentative = false
 		s.probe(need, []HostID{to.Host})

@@ -8,6 +8,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"headroom/planner/internal/lists"
 )
 
 // LearnedVersion is the version of the JSON form of Learned.
@@ -93,7 +95,7 @@ type MigrationResult struct {
 // Note returns l with one more migration.
 func (l Learned) Note(m MigrationResult) Learned {
 	l.Recent = append(recentMigrations(l.Recent, m.At), PastMigration{At: m.At, VM: m.VM, To: m.To, OK: m.OK, Why: m.Why})
-	l.Recent, l.Links = lastOf(l.Recent, maxPastMigrations), slices.Clone(l.Links)
+	l.Recent, l.Links = lists.Last(l.Recent, maxPastMigrations), slices.Clone(l.Links)
 	if !m.OK {
 		return l
 	}
@@ -226,6 +228,6 @@ func (l *Learned) UnmarshalJSON(b []byte) error {
 	*l = Learned(w.learnedFields)
 	l.Links = slices.DeleteFunc(l.Links, func(e LinkEstimate) bool { return !(e.Bandwidth >= minBandwidth) })
 	l.SetupTime = max(0, l.SetupTime)
-	l.Links, l.Recent = firstOf(l.Links, maxLinks), lastOf(l.Recent, maxPastMigrations)
+	l.Links, l.Recent = lists.First(l.Links, maxLinks), lists.Last(l.Recent, maxPastMigrations)
 	return nil
 }

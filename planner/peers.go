@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"headroom/planner/internal/lists"
 	"headroom/planner/internal/risk"
 )
 
@@ -123,7 +124,7 @@ func (r *Round) hasFeasiblePeerAmong(c *candidate, hosts ...HostID) bool {
 func (r *Round) recordRefused(refused []RefusedDestination) {
 	r.Decision.RefusedKinds = map[RefusalKind]int{}
 	countRefusals(r.Decision.RefusedKinds, refused)
-	r.Decision.Refused = firstOf(refused, r.p.MaxRefused)
+	r.Decision.Refused = lists.First(refused, r.p.MaxRefused)
 }
 
 // peerRefusals lists the reasons against moving a candidate to a peer, by its digest and by what

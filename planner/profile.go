@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/planner/internal/lists"
 	"headroom/planner/internal/risk"
 	"headroom/predict"
 )
@@ -104,7 +105,7 @@ func pastUntil(now time.Time, past []float32, until time.Time, present float32) 
 	if lag := min(risk.PastSteps, int(now.Sub(until)/risk.PastStep)); lag > 0 {
 		past = slices.Concat(past, slices.Repeat([]float32{present}, lag))
 	}
-	return lastOf(past, risk.PastSteps)
+	return lists.Last(past, risk.PastSteps)
 }
 
 // Profile is the demand of a VM or of a host in all scenarios of the planner, as probes and

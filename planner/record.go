@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/planner/internal/lists"
 	"headroom/predict"
 )
 
@@ -177,7 +178,7 @@ func (d Decision) withAnswers(e *Evaluation, refused []RefusedDestination, p *Po
 	maps.Copy(kinds, d.RefusedKinds)
 	countRefusals(kinds, refused)
 	// The probed hosts come first: what they say is newer than gossip.
-	d.Refused, d.RefusedKinds = firstOf(slices.Concat(refused, d.Refused), p.MaxRefused), kinds
+	d.Refused, d.RefusedKinds = lists.First(slices.Concat(refused, d.Refused), p.MaxRefused), kinds
 	if d.Need != nil { // a record does not need the whole week
 		need := *d.Need
 		need.Profile, d.Need = nil, &need

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"hash/fnv"
 	"time"
+
+	"headroom/planner/internal/lists"
 )
 
 // Rest is the result of a search that is not repeated for some time, so that a host which cannot
@@ -50,7 +52,7 @@ func (r *Round) hashSituation() uint64 {
 	}
 	fmt.Fprint(h, usable, r.p.Mode, r.p.Price(), r.h.Draining, len(r.h.Leases),
 		len(r.h.Incoming), len(r.h.Held), r.State.Answers, r.Decision.Inputs.BrokenRules, r.excess > 0)
-	for _, peer := range firstOf(r.even.emptier, 1) {
+	for _, peer := range lists.First(r.even.emptier, 1) {
 		fmt.Fprint(h, peer.ID, peer.Use.Allocated, peer.Incoming)
 	}
 	for i := range r.h.VMs {

@@ -3,6 +3,8 @@ package planner
 import (
 	"slices"
 	"time"
+
+	"headroom/planner/internal/lists"
 )
 
 // maxBackoffPairs limits State.Backoffs.
@@ -103,7 +105,7 @@ func (s State) NoteRefused(now time.Time, vm VMID, refused []RefusedDestination,
 		}
 		s.Backoffs = append(s.Backoffs, Backoff{VM: vm, Host: r.Host, Until: now.Add(lasts), Why: why})
 	}
-	s.Backoffs = lastOf(s.Backoffs, maxBackoffPairs)
+	s.Backoffs = lists.Last(s.Backoffs, maxBackoffPairs)
 	return s
 }
 
@@ -113,7 +115,7 @@ func (s State) NoteConclusion(now time.Time, c Conclusion, p Policy) State {
 	if l == nil {
 		return s.noteReleasedConclusion(now, c, p)
 	}
-	s.Backoffs = lastOf(slices.Concat(s.Backoffs, l.backoffs), maxBackoffPairs)
+	s.Backoffs = lists.Last(slices.Concat(s.Backoffs, l.backoffs), maxBackoffPairs)
 	if c.Decision.Action == ActionMove { // an earlier attempt may have had another destination
 		s.Followers = slices.DeleteFunc(slices.Clone(s.Followers), func(f Follower) bool { return f.Leader == c.Decision.VM })
 	}

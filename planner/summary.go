@@ -3,6 +3,7 @@ package planner
 import (
 	"time"
 
+	"headroom/planner/internal/lists"
 	"headroom/planner/internal/risk"
 	"headroom/predict"
 )
@@ -54,7 +55,7 @@ func (o *Observed) usualDemand() float64 {
 	if s := o.summary; s != nil && isSameSlice(s.past, o.Past) {
 		return s.usual
 	}
-	past := lastOf(o.Past, risk.PastSteps)
+	past := lists.Last(o.Past, risk.PastSteps)
 	if len(past) < leastPast {
 		return 0
 	}

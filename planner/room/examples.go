@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"headroom/planner/internal/lists"
 	"headroom/planner/internal/risk"
 )
 
@@ -41,7 +42,7 @@ func (c *Cluster) CollectExamples() (out Examples) {
 			}
 		}
 		slices.SortFunc(own, func(a, b example) int { return cmp.Compare(a.order, b.order) })
-		out.vms = append(out.vms, firstOf(own, examplesOfHost)...)
+		out.vms = append(out.vms, lists.First(own, examplesOfHost)...)
 	}
 	return out
 }
@@ -78,7 +79,7 @@ func (e Examples) demandsOfSize(vcpus float64, days int) (out []*risk.Demand) {
 	slices.SortFunc(nearest, func(a, b *example) int {
 		return cmp.Or(cmp.Compare(distance(a), distance(b)), cmp.Compare(a.order, b.order))
 	})
-	for i, x := range firstOf(nearest, examplesOfSize) {
+	for i, x := range lists.First(nearest, examplesOfSize) {
 		if i >= enoughExamples && distance(x) > distance(nearest[i-1]) {
 			break
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"headroom/planner"
+	"headroom/planner/internal/lists"
 	"headroom/planner/internal/risk"
 )
 
@@ -197,7 +198,7 @@ func (p *packing) listRefusals(u *unit, hosts []*host) string {
 		return "there is no other host"
 	}
 	var parts []string
-	for _, h := range firstOf(hosts, namedRefusals) {
+	for _, h := range lists.First(hosts, namedRefusals) {
 		why := p.explainHost(u, h)
 		if p.changed[h.Sheet] != nil && p.whyForbidden(u, h) == "" {
 			why += " with the other VMs that go there"

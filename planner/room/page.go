@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"headroom/planner"
+	"headroom/planner/internal/lists"
 	"headroom/planner/internal/risk"
 )
 
@@ -138,32 +139,35 @@ func (s *Sheet) checkAndTrim(hasProfiles bool) error {
 	for _, free := range s.FreeMemory {
 		ok = ok && isAmount(max(free, -free))
 	}
-	s.Expected = firstOf(s.Expected, MaxExpected)
+	s.Expected = lists.First(s.Expected, MaxExpected)
 	for _, holds := range [][]Hold{s.Holds, s.Expected} {
 		for i := range holds {
 			o := &holds[i]
-			o.Name, o.Reason, o.Need = cutText(o.Name), cutText(o.Reason), Outline(&o.Need)
+			o.Name, o.Reason, o.Need = CutText(o.Name, maxText), CutText(o.Reason, maxText), Outline(&o.Need)
 			ok = ok && isAmount(o.Cores) && isAmount(o.Need.Memory)
 		}
 	}
 	for _, names := range []*[]string{&s.Containers, &s.ShutOff} {
-		*names = firstOf(*names, MaxOtherGuests)
+		*names = lists.First(*names, MaxOtherGuests)
 		for i, name := range *names {
-			(*names)[i] = cutText(name)
+			(*names)[i] = CutText(name, maxText)
 		}
 	}
 	for i := range s.VMs {
 		vm := &s.VMs[i]
 		profile := vm.Need.Profile
-		vm.Need, vm.Stays = Outline(&vm.Need), cutText(vm.Stays)
-		vm.DrainStays, vm.DrainWaits = cutText(vm.DrainStays), cutText(vm.DrainWaits)
-		vm.Need.Name, vm.Need.Profile = cutText(vm.Need.Name), profile
+		vm.Need, vm.Stays = Outline(&vm.Need), CutText(vm.Stays, maxText)
+		vm.DrainStays, vm.DrainWaits = CutText(vm.DrainStays, maxText), CutText(vm.DrainWaits, maxText)
+		vm.Need.Name, vm.Need.Profile = CutText(vm.Need.Name, maxText), profile
 		ok = ok && isAmount(vm.Need.Memory) && (profile != nil || !hasProfiles || vm.Arrives)
 	}
-	if s.Closed = cutText(s.Closed); !ok {
+	if s.Closed = CutText(s.Closed, maxText); !ok {
 		return errors.New("its answer has figures that cannot be")
 	}
 	return nil
 }
 
-func cutText(text string) string { return strings.ToValidUTF8(text[:min(len(text), maxText)], "") }
+// CutText returns at most so many bytes of a text that another host has sent, without a broken character.
+func CutText(text string, most int) string {
+	return strings.ToValidUTF8(text[:min(len(text), most)], "")
+}

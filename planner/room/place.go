@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"headroom/planner"
+	"headroom/planner/internal/lists"
 	"headroom/planner/internal/risk"
 )
 
@@ -104,7 +105,7 @@ func (p *packing) placeNewVMs(needs []planner.Need, examples Examples) []Placeme
 		u.companion = p.findCompanion(u)
 		options, refused := p.weighHosts(u, p.findTie(u), demands)
 		out[i] = Placement{Refused: refused, Examples: min(len(demands), len(examples.vms))}
-		for k := range firstOf(options, maxChoices) {
+		for k := range lists.First(options, maxChoices) {
 			out[i].Choices = append(out[i].Choices, describeChoice(&options[k], n, &mean))
 		}
 		if len(options) > 0 {
@@ -140,7 +141,7 @@ func (p *packing) weighHosts(u *unit, tie tie, demands []*risk.Demand) (options 
 	slices.SortFunc(refused, func(a, b Refusal) int { return cmp.Compare(a.Host, b.Host) })
 	compare := func(a, b option) int { return cmp.Or(compareOptions(a, b), cmp.Compare(a.Name, b.Name)) }
 	slices.SortFunc(options, compare)
-	options = firstOf(options, weighedForNewVM)
+	options = lists.First(options, weighedForNewVM)
 	for i, o := range options {
 		added := 0.0
 		for _, d := range demands {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"headroom/planner"
+	"headroom/planner/internal/lists"
 	"headroom/planner/internal/risk"
 )
 
@@ -177,12 +178,11 @@ const maxRules = 256
 func Outline(n *planner.Need) planner.Need {
 	return planner.Need{VM: n.VM, Name: n.Name, VCPUs: n.VCPUs, Memory: n.Memory, HugePageKiB: n.HugePageKiB,
 		Hardware:    planner.Hardware{Platform: n.Hardware.Platform},
-		MachineType: n.MachineType, Pools: firstOf(n.Pools, maxRules), Networks: firstOf(n.Networks, maxRules), Placement: n.Placement,
-		Pin: n.Pin, Hosts: firstOf(n.Hosts, maxRules), Affinity: firstOf(n.Affinity, maxRules), AntiAffinity: firstOf(n.AntiAffinity, maxRules),
-		PreferNear: firstOf(n.PreferNear, maxRules), PreferApart: firstOf(n.PreferApart, maxRules)}
+		MachineType: n.MachineType, Pools: lists.First(n.Pools, maxRules), Networks: lists.First(n.Networks, maxRules), Placement: n.Placement,
+		Pin: n.Pin, Hosts: lists.First(n.Hosts, maxRules),
+		Affinity: lists.First(n.Affinity, maxRules), AntiAffinity: lists.First(n.AntiAffinity, maxRules),
+		PreferNear: lists.First(n.PreferNear, maxRules), PreferApart: lists.First(n.PreferApart, maxRules)}
 }
-
-func firstOf[T any](list []T, n int) []T { return list[:min(len(list), n)] }
 
 // AddSlot notes a slot that the host has granted since it made the sheet.
 func (s *Sheet) AddSlot(o Hold) {

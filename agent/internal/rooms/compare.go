@@ -86,7 +86,7 @@ func (s *Service) askHostToCompare(ctx context.Context, host planner.HostID, bat
 		return slices.Repeat([]compareAnswer{{Problem: "has not compared the VM's processor and disks: " + err.Error()}}, len(batch))
 	}
 	for i := range answers {
-		answers[i].Problem = cutText(answers[i].Problem, maxProblem)
+		answers[i].Problem = room.CutText(answers[i].Problem, maxProblem)
 	}
 	return answers
 }

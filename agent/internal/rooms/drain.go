@@ -102,7 +102,7 @@ func (s *Service) probeMove(ctx context.Context, d *ownDrain, id planner.VMID, t
 		return "it could not be asked"
 	}
 	refusals := slices.DeleteFunc(offers[0].Refusals, func(r planner.Refusal) bool { return r.Kind == planner.RefuseConcurrency })
-	return cutText(records.JoinRefusals(refusals), maxProblem)
+	return room.CutText(records.JoinRefusals(refusals), maxProblem)
 }
 
 // madePlan is a plan with what it was made from.

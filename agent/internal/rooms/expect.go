@@ -79,7 +79,7 @@ func (s *Service) answerExpect(ctx context.Context, from planner.HostID, r expec
 	var held []room.Hold
 	for i, size := 0, len(text); err == nil && i < len(r.Holds) && i+len(others) < room.MaxExpected; i++ {
 		asked := &r.Holds[i]
-		o := room.Hold{Name: cutText(asked.Need.Name, maxName), Kind: room.ForDrain, Need: room.Outline(&asked.Need), By: from,
+		o := room.Hold{Name: room.CutText(asked.Need.Name, maxName), Kind: room.ForDrain, Need: room.Outline(&asked.Need), By: from,
 			Cores: asked.Cores / h.CoresPerCore(r.CoreSpeed), From: now, Until: now.Add(expectTime)}
 		if o.Need.VM == "" || !(o.Cores >= 0 && o.Cores <= maxVCPUs && o.Need.Memory >= 0) {
 			return 0, errors.New("a VM has no ID, or figures that cannot be")

@@ -63,15 +63,11 @@ func (s *Service) sendRequest(ctx context.Context, to planner.HostID, method str
 	case errors.As(err, &remote) && remote.Code == http.StatusNotFound:
 		return nil, errTooOld
 	case errors.As(err, &remote):
-		return nil, refusedError{cutText(remote.Text, maxProblem)}
+		return nil, refusedError{room.CutText(remote.Text, maxProblem)}
 	case err != nil:
 		return nil, fmt.Errorf("it does not answer: %w", err)
 	}
 	return body, nil
-}
-
-func cutText(text string, most int) string {
-	return strings.ToValidUTF8(text[:min(len(text), most)], "")
 }
 
 // describeSelf returns this host's sheet. Without all its data it has none.

@@ -8,6 +8,7 @@ import (
 
 	"headroom/mesh"
 	"headroom/planner"
+	"headroom/planner/room"
 )
 
 // This file keeps what this host knows of its VMs beyond what the platform tells: where a drain has taken them
@@ -28,7 +29,7 @@ func (s *Service) NoteArrival(need *planner.Need) {
 	if home.Since.IsZero() || home.Since.After(now) {
 		home.Since = now
 	}
-	home.Host = planner.HostID(cutText(string(home.Host), maxName))
+	home.Host = planner.HostID(room.CutText(string(home.Host), maxName))
 	s.homes.change(func(all map[planner.VMID]keptHome) {
 		if delete(all, need.VM); home.Host != "" {
 			all[need.VM] = keptHome{home, now}

@@ -135,7 +135,7 @@ func (s *Service) WarnOfOrder(r api.DrainRequest) string {
 func nameGuests(guests []platform.OtherGuest, run bool) (out []string) {
 	for _, g := range guests {
 		if g.Runs() == run && len(out) < room.MaxOtherGuests {
-			out = append(out, cutText(g.Name, maxName))
+			out = append(out, room.CutText(g.Name, maxName))
 		}
 	}
 	return out

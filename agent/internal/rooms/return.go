@@ -210,7 +210,7 @@ func (s *Service) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWay
 	case !slices.Contains([]api.ReturnState{api.ReturnWaits, api.ReturnMoves, api.ReturnAdvised}, a.State):
 		a.State = api.ReturnStays
 	}
-	if a.Reason = cutText(a.Reason, maxProblem); a.State == api.ReturnStays && a.LacksRoom {
+	if a.Reason = room.CutText(a.Reason, maxProblem); a.State == api.ReturnStays && a.LacksRoom {
 		if len(expected) > 0 { // that drain may be over, or its VMs come and can then be sent on
 			a.State, a.Reason = api.ReturnWaits, a.Reason+"; this host holds room for the drain of "+s.opts.Cluster.HostName(expected[0].By)
 		}
