@@ -102,6 +102,7 @@ func TestHostileArrival(t *testing.T) {
 		"a chosen label":          {"type='dynamic' model='apparmor'", "type='static' model='dac'"},
 		"a log file":              {"<serial type='pty'>", "<serial type='pty'><log file='/etc/cron.d/x'/>"},
 		"another VM's log":        {"qemu/web.console", "qemu/db.console"},
+		"the log of web.prod":     {"qemu/web.console", "qemu/web.prod.log"},
 		"a terminal":              {"<serial type='pty'>", "<serial type='dev'>"},
 		"a terminal, disguised":   {"<serial type='pty'><source", "<serial type='dev'><source type='pty'"},
 		"another VM's channel":    {"channel/7-web/", "channel/8-db/"},

@@ -264,8 +264,14 @@ func portPath(w *inspection, source *node, file string) {
 	}
 }
 
-// portLog matches what follows the VM's name in that of a port's log, as libvirt's manual and most tools have it.
-var portLog = regexp.MustCompile(`^[-_](serial|console)[0-9]*\.log$`)
+// These match what follows the VM's name in that of a port's log. The files of another VM are its name and an ending with a
+// dot, such as web.prod.log, web.prod.log.0 and web.prod-serial0.log for web.prod, and web.log.0 for web.
+var (
+	// ownEnding leaves no room for a longer name.
+	ownEnding = regexp.MustCompile(`^\.[A-Za-z][\w-]*$`)
+	// portLog, as libvirt's manual and most tools have it, is also libvirt's log of the one VM that has all before ".log" as its name.
+	portLog = regexp.MustCompile(`^([-_](serial|console)[0-9]*|\.[A-Za-z0-9]+)\.log$`)
+)
 
 // logPath lets a VM write to libvirt's folder for logs, under its own name.
 func logPath(w *inspection, n *node, file string) {
@@ -275,7 +281,7 @@ func logPath(w *inspection, n *node, file string) {
 		w.claim(Output, file, n)
 	case portLog.MatchString(rest):
 		w.claim(Log, file, n)
-	case !strings.HasPrefix(rest, "."):
+	case !ownEnding.MatchString(rest):
 		w.claim(Output, file, n)
 	}
 }

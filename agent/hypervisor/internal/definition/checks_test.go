@@ -16,6 +16,8 @@ func TestElementsOfLibvirt12AreKnown(t *testing.T) {
 
 func TestLogOfAPortIsClaimedByItsName(t *testing.T) {
 	for name, want := range map[string]string{"web.console": "[]", "web-serial0.log": "[log]", "web_console.log": "[log]",
+		"web.log": "[]", "web.prod.log": "[log]", "web.prod.log.0": "[output]", "web.prod.console": "[output]",
+		"web.prod-serial0.log": "[output]", "web.0": "[output]", "web.": "[output]",
 		"web-prod.log": "[output]", "db-serial0.log": "[output]", "web-serial0.log.0": "[output]", "web/../db-serial0.log": "[output]"} {
 		found, err := Inspect("<domain type='kvm'><name>web</name><devices><serial type='pty'><log file='/var/log/libvirt/qemu/" + name +
 			"'/></serial></devices></domain>")
