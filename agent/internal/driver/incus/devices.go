@@ -26,10 +26,23 @@ func (m *Manager) addNIC(dom *platform.Domain, c *cluster, in *instance, name st
 	default:
 		dom.Block(fmt.Sprintf("its device %s of nictype %.40s belongs to this host: connect it to a bridge or to an OVN network", name, kind))
 	}
-	if network.Type == "bridge" && managed.EndsAtHost(m.netDir, network.Name) && !dom.Metadata.LeavesPrivateNetworks {
+	if network.Type == "bridge" && !dom.Metadata.LeavesPrivateNetworks && managed.EndsAtHost(m.netDir, network.Name, m.listNamedPorts()...) {
 		dom.Block(fmt.Sprintf("its network %s ends at this host, so it would lose its connections: if that does no harm, run %s",
 			network.Name, in.formatCommand("config set", keyPrefix+"private-networks=leave")))
 	}
+}
+
+// listNamedPorts returns the ports of this host's instances whose names their owners have chosen.
+func (m *Manager) listNamedPorts() (out []string) {
+	list, _ := m.list.Last()
+	for i := range list.instances {
+		for _, d := range list.instances[i].Devices {
+			if name := d["host_name"]; name != "" {
+				out = append(out, name)
+			}
+		}
+	}
+	return out
 }
 
 func addDisk(dom *platform.Domain, c *cluster, in *instance, name string) {

@@ -108,7 +108,11 @@ func TestVMsOfOneUUIDAreToldApart(t *testing.T) {
 	m, _ := newFake(t, stopped, newWeb(), twin)
 	list, err := m.Domains(t.Context())
 	if err != nil || len(list) != 2 || list[0].ID != "u" || list[1].ID == "u" || !strings.Contains(list[1].MigrationBlocker, "UUID of shop_web") {
-		t.Errorf("%+v, %v", list, err)
+		t.Fatalf("%+v, %v", list, err)
+	}
+	// A VM without a UUID does not start if another one has taken its vsock meanwhile.
+	if says := list[1].MigrationBlocker; !strings.Contains(says, "config set twin volatile.uuid=$(") {
+		t.Errorf("the advice gives it no new UUID: %s", says)
 	}
 }
 

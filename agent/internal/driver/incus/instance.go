@@ -96,12 +96,15 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 		dom := m.newDomain(&c, in, list.operations)
 		if other := names[dom.ID]; other != "" { // an imported backup keeps the UUID
 			dom.ID += "-" + dom.Name
-			dom.Block("it has the UUID of " + other + ": " + in.adviseRestart(in.formatCommand("config unset", "volatile.uuid"), ""))
+			dom.Block("it has the UUID of " + other + ": " + in.adviseRestart(in.formatCommand("config set", "volatile.uuid="+newUUID), ""))
 		}
 		names[dom.ID], out = dom.Name, append(out, dom)
 	}
 	return out, nil
 }
+
+// newUUID makes one in a shell. Incus would make one too, but may fail to start the VM before it does.
+const newUUID = "$(cat /proc/sys/kernel/random/uuid)"
 
 func (c *cluster) hasVM(in *instance) bool {
 	return in.Type == "virtual-machine" && in.Config["volatile.uuid"] != "" && (in.Location == c.nodeName() || !c.server.Environment.IsClustered)
@@ -161,7 +164,7 @@ func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.
 			dom.Block(fmt.Sprintf("its device %s of type %s belongs to this host", name, d["type"]))
 		}
 	}
-	checkStateful(&dom, c, in) // last, so that only a VM which can then move is told to restart
+	m.checkRestart(&dom, c, in) // last, so that only a VM which can then move is told to restart
 	if p := findObject(c.projects, in.Project).Config; isTrue(p["restricted"]) && p["restricted.cluster.groups"] != "" {
 		dom.Hardware.Claims = append(dom.Hardware.Claims,
 			platform.Claim{Kind: claimGroups, Value: p["restricted.cluster.groups"], Place: "project " + in.Project})
@@ -179,11 +182,15 @@ func (m *Manager) pidFileOf(fullName string) string {
 // findProcess returns the QEMU that an instance has on this host now, or 0.
 func (m *Manager) findProcess(fullName string) int {
 	pid := m.readPID(fullName)
-	arguments, _ := os.ReadFile(filepath.Join(m.procDir, strconv.Itoa(pid), "cmdline")) // the process is gone
-	if !slices.Contains(strings.Split(string(arguments), "\x00"), m.pidFileOf(fullName)) {
+	if !slices.Contains(m.readArguments(pid), m.pidFileOf(fullName)) {
 		return 0
 	}
 	return pid
+}
+
+func (m *Manager) readArguments(pid int) []string {
+	text, _ := os.ReadFile(filepath.Join(m.procDir, strconv.Itoa(pid), "cmdline")) // the process is gone
+	return strings.Split(string(text), "\x00")
 }
 
 // readPID returns the last process of an instance on this host, or 0.
@@ -213,8 +220,11 @@ func (c *cluster) describeUnknown(in *instance) string {
 // backupsAge is how long a VM that was found with backups is taken to have some.
 const backupsAge = 10 * time.Minute
 
-// checkLive keeps a VM here that Incus would not move live.
+// checkLive keeps a VM here that Incus would not move live, or that would not survive it.
 func (m *Manager) checkLive(dom *platform.Domain, in *instance) {
+	if in.IsEphemeral {
+		dom.Block("it is ephemeral, so Incus would delete it when its move stops it at this host")
+	}
 	if how := in.Config["cluster.evacuate"]; how != "" && how != "auto" && how != "live-migrate" {
 		dom.Block(fmt.Sprintf("its cluster.evacuate is %.40s: if it may move live, run %s", how, in.formatCommand("config set", "cluster.evacuate=auto")))
 	}
@@ -225,22 +235,32 @@ func (m *Manager) checkLive(dom *platform.Domain, in *instance) {
 	}
 }
 
-// checkStateful keeps a VM here that was not started for live moves. Incus 7 notes at the start whether it was:
-// a profile may have got the key later.
-func checkStateful(dom *platform.Domain, c *cluster, in *instance) {
-	wasNoted := !c.isAtLeast(7) || in.Config["volatile.vm.boot_state"]+in.Config["volatile.vm.definition"] != ""
-	if isTrue(in.Config[stateful]) && wasNoted {
-		return
-	}
+// checkRestart keeps a VM here that can move only after a restart with other settings.
+func (m *Manager) checkRestart(dom *platform.Domain, c *cluster, in *instance) {
 	const why = "it was started without " + stateful
+	isStateful := m.wasStartedStateful(c, in, dom.PID)
 	for _, name := range slices.Sorted(maps.Keys(in.Devices)) {
 		d := in.Devices[name]
 		isFolder := d["type"] == "disk" && d["path"] != "" && d["path"] != "/" && !c.isAtLeast(7)
-		if isFolder || slices.Contains([]string{"nvme", "virtiofs", "usb"}, d["io.bus"]) {
+		if !isStateful && (isFolder || slices.Contains([]string{"nvme", "virtiofs", "usb"}, d["io.bus"])) {
 			dom.Block(fmt.Sprintf("%s, which Incus does not allow with its device %s", why, name))
 		}
 	}
-	dom.Block(why + ": " + in.adviseRestart(in.formatCommand("config set", stateful+"=true"), in.formatCommand("config set", stateful+"=false")))
+	if cpus := in.Config["limits.cpu"]; isCPUList(cpus) {
+		dom.Block(fmt.Sprintf("its limits.cpu %.40q pins it to CPUs of this host: %s", cpus,
+			in.adviseRestart(in.formatCommand("config set", fmt.Sprint("limits.cpu=", dom.VCPUs)), "")))
+	}
+	if !isStateful {
+		dom.Block(why + ": " + in.adviseRestart(in.formatCommand("config set", stateful+"=true"), in.formatCommand("config set", stateful+"=false")))
+	}
+}
+
+// wasStartedStateful reports whether a VM was started for live moves. Its key does not tell: a profile may have got it later.
+// Incus 7 notes it at the start. And on x86 the other VMs get a flag for their CPU with which QEMU refuses to move them.
+func (m *Manager) wasStartedStateful(c *cluster, in *instance, pid int) bool {
+	wasNoted := !c.isAtLeast(7) || in.Config["volatile.vm.boot_state"]+in.Config["volatile.vm.definition"] != ""
+	hasFlag := slices.ContainsFunc(m.readArguments(pid), func(a string) bool { return slices.Contains(splitList(a), "hv_passthrough") })
+	return isTrue(in.Config[stateful]) && wasNoted && !hasFlag
 }
 
 const stateful = "migration.stateful"
@@ -265,14 +285,13 @@ const (
 )
 
 func readSize(dom *platform.Domain, in *instance) {
-	cpus := cmp.Or(in.Config["limits.cpu"], "1")
-	var err error
-	if strings.Contains(cpus, "=") {
+	switch cpus := cmp.Or(in.Config["limits.cpu"], "1"); {
+	case strings.Contains(cpus, "="):
 		dom.VCPUs = multiplyTopology(cpus)
-	} else if dom.VCPUs, err = strconv.Atoi(cpus); err != nil {
+	case isCPUList(cpus):
 		dom.VCPUs = countCPUs(cpus)
-		dom.Block(fmt.Sprintf("its limits.cpu %.40q pins it to CPUs of this host: %s", cpus,
-			in.adviseRestart(in.formatCommand("config set", fmt.Sprint("limits.cpu=", dom.VCPUs)), "")))
+	default:
+		dom.VCPUs, _ = strconv.Atoi(cpus) // else it would be a list
 	}
 	dom.MaxMemoryMiB = defaultMemoryMiB
 	if text := in.Config["limits.memory"]; text != "" {
@@ -297,6 +316,12 @@ func multiplyTopology(text string) int {
 		product *= max(1, n)
 	}
 	return product
+}
+
+// isCPUList reports whether a value of limits.cpu names CPUs of the host, and is no number or topology.
+func isCPUList(text string) bool {
+	_, err := strconv.Atoi(text)
+	return err != nil && text != "" && !strings.Contains(text, "=")
 }
 
 // countCPUs counts those of a list such as "0-3,8".

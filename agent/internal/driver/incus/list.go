@@ -151,7 +151,8 @@ func (m *Manager) listOtherGuests(c *cluster, found []platform.OtherGuest) (out 
 			out = append(out, platform.OtherGuest{Name: in.fullName(), Kind: platform.GuestShutOff, Advice: move})
 		case in.Type == "container":
 			running[in.fullName()] = true
-			out = append(out, platform.OtherGuest{Name: in.fullName(), Kind: platform.GuestContainer, Advice: in.adviseRestart(move, "")})
+			back := in.formatCommand("move", "--target "+c.nodeName()) // the other host may lack a folder or a device that it needs to start
+			out = append(out, platform.OtherGuest{Name: in.fullName(), Kind: platform.GuestContainer, Advice: in.adviseRestart(move, back)})
 		default:
 			running[in.fullName()] = c.hasVM(in) && in.domainState().Live()
 		}

@@ -96,6 +96,11 @@ func (m *Manager) describeProcess(in *instance) string {
 		in.fullName(), in.Location, pid, guide)
 }
 
+// mayBeTheVM is added to what a move has left if the VM does not run where Incus has it. Incus stops a VM at its source
+// before it notes the new place, and may fail between the two.
+const mayBeTheVM = ". But Incus does not have the VM as running, so a QEMU at the destination may be the VM itself: " +
+	"do not end that, and do not start the VM"
+
 func describeBackups(reference string) string {
 	return "Incus moves no instance that has backups: incus query '" + pathOf(reference, "/backups") + "' lists them"
 }
@@ -203,6 +208,9 @@ func (m *Manager) FollowMove(ctx context.Context, o managed.Order) (place manage
 		if source, errSource := m.readMember(ctx, o.From); errSource == nil && source.Status == "Offline" {
 			return managed.Place{Node: o.From, Failure: o.From + " is offline"}, nil
 		}
+	}
+	if place.Leftover != "" && in.domainState() != platform.Running {
+		place.Leftover += mayBeTheVM
 	}
 	place.Node, place.IsLive = in.Location, in.domainState().Live()
 	return place, err

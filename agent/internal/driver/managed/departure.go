@@ -222,7 +222,8 @@ func (d *Driver) concludeDeparture(ctx context.Context, vm planner.VMID, dep dep
 	case !place.IsLive:
 		result.Outcome, reason = negotiate.OutcomeLost, joinReasons("the VM is on "+place.Node+" and does not run", failure)
 		d.raiseAlarm(vm, fmt.Sprintf("after its move to %s the manager has the VM on %s, where it does not run. "+
-			"Unless somebody has stopped it, make sure that only one host has a process of it, if any, and resume or start it", dep.Order.To, place.Node))
+			"Unless somebody has stopped it, look for its process on both hosts: resume it if there is one, and start it only if there is none",
+			dep.Order.To, place.Node))
 	case place.Node == dep.Order.To:
 		result.Outcome, reason = negotiate.OutcomeMoved, place.Failure
 	case place.IsBack:

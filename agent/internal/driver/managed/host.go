@@ -106,10 +106,11 @@ func isGuestPort(name string) bool {
 }
 
 // EndsAtHost reports whether a bridge of Linux has no port that leads to another host. Each host then has a network
-// of its own under that name. netDir is /sys/class/net, but in tests.
-func EndsAtHost(netDir, bridge string) bool {
+// of its own under that name. netDir is /sys/class/net, but in tests. guestPorts are those of guests whose names do not show it.
+func EndsAtHost(netDir, bridge string, guestPorts ...string) bool {
 	ports, err := os.ReadDir(netDir + "/" + bridge + "/brif")
 	return err == nil && !slices.ContainsFunc(ports, func(p os.DirEntry) bool {
-		return !isGuestPort(p.Name()) && !strings.HasPrefix(p.Name(), "dummy") && !strings.HasSuffix(p.Name(), "-mtu")
+		name := p.Name()
+		return !isGuestPort(name) && !slices.Contains(guestPorts, name) && !strings.HasPrefix(name, "dummy") && !strings.HasSuffix(name, "-mtu")
 	})
 }
