@@ -63,6 +63,8 @@ type state struct {
 	// paused at its destination. A copy that stalls does not converge.
 	failure                        string
 	keepsLock, resumeFails, stalls bool
+	// startFailure is what the destination says in place of starting its QEMU.
+	startFailure string
 	// linkSpeed is that of the network for migrations, in bytes/s; 0: any. No answer tells it.
 	linkSpeed float64
 	// freeSpace is that of each storage, in bytes.

@@ -141,6 +141,8 @@ var faultSituations = []Situation{
 		play: inOrder(retryStep(expectOutput("h0", "status", "no quorum")), expectOutput("h0", migrate, "not possible now.*quorum"))},
 	{Name: "a task fails", cluster: func(s *state) { s.failure = "Broken pipe" }, orders: 1,
 		play: expectOutput("h0", migrate, "stays on this host.*Broken pipe; see pvenode task log")},
+	{Name: "the destination cannot start the guest", cluster: func(s *state) { s.startFailure = "its volume is busy" }, orders: 1,
+		play: expectOutput("h0", migrate, `stays on this host.*\[h1\] its volume is busy; see pvenode task log`)},
 	{Name: "a task fails and leaves its lock", cluster: func(s *state) { s.failure, s.keepsLock = "Broken pipe", true }, orders: 1,
 		play: inOrder(starts, retryStep(hasLogged("h0", "alarm=.*qm unlock 100")), expectOutput("h0", "doctor web", "qm unlock 100 on h0"))},
 	{Name: "a copy does not converge", cluster: func(s *state) { s.stalls = true }, orders: 1,

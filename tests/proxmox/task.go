@@ -108,6 +108,10 @@ func (c *Cluster) migrate(t *task, g *guest, to string, withDisks bool) error {
 	}
 	socket := filepath.Join(c.dir, fmt.Sprint(g.vmid, ".migrate"))
 	c.writeLog(t, "starting VM %d on remote node '%s'", g.vmid, to)
+	if s.startFailure != "" {
+		c.writeLog(t, "[%s] %s", to, s.startFailure)
+		return errors.New("online migrate failure - remote command failed with exit code 255")
+	}
 	next, err := c.startQEMU(g, to, "-S", "-incoming", "unix:"+socket)
 	if err != nil {
 		return err

@@ -65,8 +65,8 @@ type Manager struct {
 	replicas rest.Cache[map[string][]string]
 	list     rest.Cache[listing]
 	storages rest.Cache[[]storage]
-	// hasConntrack says that both nodes of the last CheckMove can move the state of a VM's firewall.
-	hasConntrack atomic.Bool
+	// hasConntrack says for each node whether the state of a VM's firewall could move there at the last CheckMove.
+	hasConntrack sync.Map
 	// certificate is the last one that pveproxy was seen to have.
 	certificate atomic.Pointer[x509.Certificate]
 

@@ -48,7 +48,7 @@ func (m *Manager) CheckMove(ctx context.Context, vmid, node string) error {
 	if err != nil {
 		return err
 	}
-	m.hasConntrack.Store(check.HasConntrack != 0 && there.HasConntrack != 0)
+	m.hasConntrack.Store(node, check.HasConntrack != 0 && there.HasConntrack != 0)
 	dom := platform.Domain{Migratable: true}
 	check.addToDomain(&dom, c.replicas[vmid] != nil)
 	if len(check.Partners) > 0 {
@@ -93,7 +93,7 @@ func (m *Manager) OrderMove(ctx context.Context, o managed.Order) (string, error
 	if m.copiesDisks(o) {
 		form.Set("with-local-disks", "1")
 	}
-	if m.hasConntrack.Load() { // else a firewall may drop the VM's connections
+	if has, _ := m.hasConntrack.Load(o.To); has == true { // else a firewall may drop the VM's connections
 		form.Set("with-conntrack-state", "1")
 	}
 	task, err := callAPI[string](ctx, m, http.MethodPost, guestPath(o.From, o.Reference)+"/migrate", form)
@@ -206,7 +206,7 @@ func (t *task) describeFailure(why string) string {
 	if why == "unexpected status" {
 		why = "the task was killed"
 	}
-	return fmt.Sprintf("%.300s; see pvenode task log '%s'", why, t.ID)
+	return fmt.Sprintf("%.500s; see pvenode task log '%s'", why, t.ID)
 }
 
 // findGuest notes which node has a VM, and whether it runs there. No task moves it.

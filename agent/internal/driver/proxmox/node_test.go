@@ -99,6 +99,24 @@ func TestRulesOfHAAreReadBeforeAMove(t *testing.T) {
 	}
 }
 
+// During an upgrade some nodes can take the state of a firewall and some cannot, and moves to both may begin at once.
+func TestStateOfTheFirewallGoesOnlyToNodesThatTakeIt(t *testing.T) {
+	api := answers{"migrate": `{"running":1,"has-dbus-vmstate":1}`, "migration": `{}`}
+	m := newNode(t, api)
+	readFirst(t, m)
+	errOld := m.CheckMove(t.Context(), "100", "b")
+	api["migration"] = `{"has-dbus-vmstate":1}`
+	if err := cmp.Or(errOld, m.CheckMove(t.Context(), "101", "c")); err != nil {
+		t.Fatal(err)
+	}
+	for node, want := range map[string]bool{"b": false, "c": true} {
+		_, err := m.OrderMove(t.Context(), managed.Order{Reference: "100", From: "a", To: node})
+		if err != nil || strings.Contains(api["order"], "with-conntrack-state") != want {
+			t.Errorf("to %s: %q, %v", node, api["order"], err)
+		}
+	}
+}
+
 func TestReplicatedDiskIsAtItsReplicas(t *testing.T) {
 	const disk = `{"volid":"zfs:vm-100-disk-0","size":536870912000,"replicate":1}`
 	api := answers{"replication": `[{"guest":100,"target":"b"}]`, "migrate": `{"running":1,"local_disks":[` + disk + `]}`}
@@ -191,6 +209,14 @@ func TestMoveIsFollowedInItsLog(t *testing.T) {
 		{"RUNNING", "ours", []string{"start migrate command to unix:x", raised, "average migration speed: 2.1 MiB/s - downtime 186 ms",
 			"migration completed, transferred 1.5 KiB VM-state", "migration status: completed"}, " 1536 4s 186ms 0s 0s false} "},
 		{"migration aborted", "ours", []string{"ERROR: migration aborted (duration 00:00:03): no route", "ERROR: more"}, "} no route; see"},
+		{"migration problems", "ours", []string{"[b] a warning", "[b] kvm: the CPU lacks a feature", "[b] start failed: QEMU exited with code 1",
+			"ERROR: online migrate failure - remote command failed with exit code 255", "[b] more"},
+			"} [b] kvm: the CPU lacks a feature; [b] start failed: QEMU exited with code 1; see"},
+		{"migration problems", "ours", []string{"[b] a warning", "start remote tunnel", "ERROR: online migrate failure - no tunnel"},
+			"} online migrate failure - no tunnel; see"},
+		{"migration aborted", "ours", []string{"[b] a warning", "can't migrate local disk 'zfs:vm-7-disk-0': owned by other VM (owner = VM 7)",
+			"ERROR: Problem found while scanning volumes - can't migrate VM - check log"},
+			"} can't migrate local disk 'zfs:vm-7-disk-0': owned by other VM (owner = VM 7); see"},
 	} {
 		var lines []string
 		for i, text := range c.lines {

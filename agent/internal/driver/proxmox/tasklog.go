@@ -26,11 +26,13 @@ type taskLog struct {
 	// isOver says that the memory is not being copied any more, for whatever reason.
 	isOver  bool
 	failure string // the first reason
+	// destination has the last two lines of the destination. They say why its QEMU has not started, and the error does not.
+	destination [2]string
 }
 
 const sizeForm = `([\d.]+ [KMGT]?i?B)`
 
-// logLines are the lines that say something, without their time.
+// logLines are the lines that say something, without their time. Those that find a better reason come before that for any error.
 var logLines = []struct {
 	form *regexp.Regexp
 	note func(l *taskLog, values []string)
@@ -49,6 +51,11 @@ var logLines = []struct {
 	}},
 	{regexp.MustCompile(`^migration completed, transferred ` + sizeForm), func(l *taskLog, v []string) { l.memory = parseSize(v[0]) }},
 	{regexp.MustCompile(`^migration status: completed`), func(l *taskLog, _ []string) { l.ended, l.isOver = l.last, true }},
+	{regexp.MustCompile(`^(\[[\w.-]+\] .+)`), func(l *taskLog, v []string) { l.destination = [2]string{l.destination[1], v[0]} }},
+	{regexp.MustCompile(`^ERROR: .* - remote command failed`), func(l *taskLog, _ []string) {
+		l.failure = cmp.Or(l.failure, strings.TrimPrefix(strings.Join(l.destination[:], "; "), "; "))
+	}},
+	{regexp.MustCompile(`^(can't migrate local (?:disk|cdrom) .+)`), func(l *taskLog, v []string) { l.failure = cmp.Or(l.failure, v[0]) }},
 	{regexp.MustCompile(`^(?:migration status error: (?:failed - )?|ERROR: (?:migration aborted \(duration [\d:]+\): )?)(.+)`), func(l *taskLog, v []string) {
 		l.failure, l.isOver = cmp.Or(l.failure, v[0]), true
 	}},
