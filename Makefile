@@ -165,7 +165,7 @@ bench-xen: deps deb ## measure the package on two Debian hosts with Xen; takes h
 	@$(GO) run ./tests/bench/xen -doc tests/bench/results/xen.md $(ARGS)
 
 SCHEMA ?=
-bench-managers: deps build deb ## measure on a real cluster of Incus and on a stand-in for Proxmox VE (SCHEMA=FILE, REPLIES=DIR, ARGS='-only incus' for a part)
+bench-managers: deps build deb ## measure on a real cluster of Incus and on a stand-in for Proxmox VE (SCHEMA=FILE, REPLIES=DIR, ARGS='-only advice -out FILE' for a part)
 	@.ci/deps machines
 	@$(GO) run ./tests/bench/managers -schema "$(SCHEMA)" -replies "$(REPLIES)" -doc tests/bench/results/managers.md $(ARGS)
 

@@ -1,15 +1,13 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"regexp"
 	"strings"
-
-	"headroom/tests/bench/runner"
+	"time"
 )
 
 // adviceCase is a guest that headroom does not move, and gives advice about.
@@ -17,29 +15,39 @@ type adviceCase struct {
 	name string
 	// prepare makes the instance x. script follows the advice, and fails unless that has the effect that it should have.
 	prepare, script string
+	// commands must each be a part of one that was named. Together they are all that the driver has. Without any, none may be named.
+	commands []string
 }
 
-// adviceHead defines `launch OPTIONS...`, `create OPTIONS...`, `mend` and `leave KIND`.
+// adviceHead defines `launch OPTIONS...`, `create OPTIONS...`, `advice`, `follow TEXT`, `mend` and `leave KIND`.
 // The last two run each command that headroom names: to let x move,
 // and to take it from a host that is drained. The tiny guests ignore their power button, so stop pulls the plug.
 const adviceHead = `
 	incus() { if [ $1 = stop ]; then command incus "$@" --force; else command incus "$@"; fi </dev/null; }
 	launch() { incus launch --quiet tiny x --vm --target $HOSTNAME "$@"; }
 	create() { incus init --quiet tiny x --vm --target $HOSTNAME "$@"; }
-	follow() { echo "advice: $1"; [[ $1 != *"incus "* ]] || eval "incus ${1#*incus }" || true; }
+	follow() {
+		echo "advice: $1"
+		local text=${1% lists them}
+		[[ $text != *"incus "* ]] || eval "incus ${text#*incus }" 2>&1 || true
+	}
+	advice() { # once it is not $1 any more
+		local now
+		for _ in $(seq 60); do
+			now=$(headroom vms --json | jq -r '.[] | select(.name == "x" and .job + "" == "") | "x " + .busy')
+			[ -z "$now" ] || [ "$now" = "${1:-}" ] || { echo "$now"; return; }
+			sleep 3
+		done
+		echo "nothing has changed: $now" >&2; return 1
+	}
 	mend() {
-		local last=none now
-		while :; do
-			for _ in $(seq 60); do
-				now=$(headroom vms --json | jq -r '.[] | select(.name == "x" and .job + "" == "") | "x " + .busy')
-				[ -z "$now" ] || [ "$now" = "$last" ] || break
-				sleep 3
-			done
-			[ -n "$now" ] && [ "$now" != "$last" ] || { echo "nothing has changed: $now" >&2; return 1; }
+		local now=
+		for _ in $(seq 10); do
+			now=$(advice "$now")
 			follow "$now"
 			[[ $now == *"incus "* ]] || return 0
-			last=$now
 		done
+		echo "the advice has no end" >&2; return 1
 	}
 	leave() {
 		local advice
@@ -50,7 +58,10 @@ const adviceHead = `
 		done
 		echo "x is not named as $1" >&2; return 1
 	}
-	moved() { incus query /1.0/instances/x | jq -e ".location == \"$other\""; }
+	is() { incus query /1.0/instances/x | jq -e "$1"; }
+	moved() { is ".location == \"$other\""; }
+	stayed() { is ".location == \"$HOSTNAME\""; }
+	refused() { if headroom migrate x --to $other --wait 2>&1; then return 1; fi; }
 	`
 
 // bareProfile is the default one without what lets a VM move.
@@ -59,66 +70,150 @@ const bareProfile = `incus profile copy default bare
 	`
 
 const (
-	launchContainer = "incus launch --quiet busy x --no-profiles --storage local --target $HOSTNAME -c security.privileged=true"
+	launchContainer = "incus launch busy x" + containerOptions
 	notStateful     = " -c migration.stateful=false"
 	mayMove         = "mend; says 'x .*may move' doctor x; headroom status --json | jq -e '.drain.others.running == null'"
+	setStateful     = "incus stop x; incus config set x migration.stateful=true; incus start x || {"
+	moveContainer   = "incus stop x; incus move x --target hv"
 )
 
 var adviceCases = []adviceCase{
 	{"a VM as Incus makes it, with pinned CPUs and cluster.evacuate=stop",
-		bareProfile + "launch --profile bare -c limits.cpu=0-0 -c cluster.evacuate=stop", mayMove},
-	{"an ephemeral VM that is not stateful", "launch --ephemeral" + notStateful, "mend; says ephemeral doctor x"},
+		bareProfile + "launch --profile bare -c limits.cpu=0-0 -c cluster.evacuate=stop", mayMove,
+		[]string{"cluster.evacuate=auto", "private-networks=leave", "limits.cpu=1", setStateful, "disks=move"}},
+	{"a VM whose profile became stateful while it ran", `incus profile copy default late; incus profile unset late migration.stateful
+		launch --profile late; incus profile set late migration.stateful=true || true; sleep 20`, mayMove, []string{setStateful}},
+	{"a VM that gets a USB device after the advice, and cannot start with the key", "launch" + notStateful,
+		`now=$(advice); incus config device add x stick usb vendorid=ffff productid=ffff; follow "$now"; is '.config["migration.stateful"] == "false"'`,
+		[]string{setStateful}},
+	{"an ephemeral VM", "launch --ephemeral", "mend; says ephemeral doctor x; refused; stayed", nil},
 	{"a VM that is not stateful, with a second local disk", "create" + notStateful + `
 		incus storage volume create local data --type block --target $HOSTNAME size=1MiB
-		incus config device add x extra disk pool=local source=data; incus start x`, "mend; says 'disk extra' doctor x"},
+		incus config device add x extra disk pool=local source=data; incus start x`, "mend; says 'disk extra' doctor x", nil},
 	{"a VM that is not stateful, with a folder of its host",
-		"create" + notStateful + "; incus config device add x extra disk source=/srv path=/mnt; incus start x", "mend; says 'disk extra' doctor x"},
-	{"a VM that is not stateful, on NVMe", "launch -d root,io.bus=nvme" + notStateful, "mend; says 'device root' doctor x"},
-	{"a VM with the UUID of another", "create; incus config set x volatile.uuid=$(incus config get web volatile.uuid); incus start x", mayMove},
-	{"a container in a drain", launchContainer, "leave container; moved"},
-	{"an ephemeral container in a drain", launchContainer + " --ephemeral", "leave container"},
-	{"a VM that is shut off in a drain", "create", "leave 'shut off'; moved; incus start x"},
+		"create" + notStateful + "; incus config device add x extra disk source=/srv path=/mnt; incus start x", "mend; says 'disk extra' doctor x", nil},
+	{"a VM that is not stateful, on NVMe", "launch -d root,io.bus=nvme" + notStateful, "mend; says 'device root' doctor x", nil},
+	{"a VM with the UUID of another", "create; incus config set x volatile.uuid=$(incus config get web volatile.uuid); incus start x", mayMove,
+		[]string{"volatile.uuid="}},
+	{"a VM that is shut off in a drain", "create", "leave 'shut off'; moved; incus start x", []string{"incus move x"}},
+	{"a container in a drain", launchContainer, "leave container; moved", []string{moveContainer}},
+	{"a container in a drain, with a folder that the other host lacks",
+		"mkdir -p /srv/here; " + launchContainer + "; incus config device add x extra disk source=/srv/here path=/mnt", "leave container; stayed",
+		[]string{moveContainer}},
+	{"an ephemeral container in a drain", launchContainer + " --ephemeral", "leave container", nil},
+	// The agent keeps in mind for some minutes that x has backups.
+	{"a VM with a backup", `launch; incus query --wait -X POST -d '{"name": "b"}' /1.0/instances/x/backups`,
+		`says '1 of 1 host' doctor x; refused; follow "$(advice 'x ')"`, []string{"incus query"}},
+	{"a VM on a host where Incus rebalances, and the commands for a host that lacks QEMU or the group", "launch",
+		`incus config set cluster.rebalance.interval=600
+		follow "$(says 'run incus' doctor --json | grep -o -m1 'run incus[^"]*')"
+		[ -z "$(incus config get cluster.rebalance.interval)" ]
+		usermod -aG incus-admin headroom; systemctl restart headroom
+		for _ in 1 2 3 4 5; do systemctl restart incus; ! incus query /1.0 | grep -q '"driver": .*qemu' || break; done`,
+		[]string{"incus config unset cluster.rebalance.interval"}},
 }
 
-// followAdvice counts the guests that are off or gone after an administrator has done what headroom says.
-func (p *pair) followAdvice(ctx context.Context, run *runner.Run, o *options) (err error) {
+// followAdvice is the part "advice". It counts the guests that are off or gone after an administrator has done what headroom says.
+func (p *pair) followAdvice(ctx context.Context) (r result, err error) {
 	var table strings.Builder
 	table.WriteString("| guest | commands named | result | afterwards |\n| --- | --: | --- | --- |\n")
+	r.Figures = map[string]float64{}
 	for _, c := range adviceCases {
-		if !o.match.MatchString("advice: "+c.name) || ctx.Err() != nil {
+		if !p.match.MatchString("advice: "+c.name) || ctx.Err() != nil {
 			continue
 		}
-		cells, errCase := p.followCase(ctx, c)
+		begun := time.Now()
+		cells, errCase := p.followCase(ctx, c, r.Figures)
 		if errCase != nil {
 			err = errors.Join(err, fmt.Errorf("%s: %w", c.name, errCase))
 		}
-		fmt.Fprintln(os.Stderr, c.name, "|", cells, "|", errCase)
+		fmt.Fprintf(os.Stderr, "%s | %s | %.0f s | %v\n", c.name, cells, time.Since(begun).Seconds(), errCase)
 		fmt.Fprintf(&table, "| %s | %s |\n", c.name, cells)
 		// The instance may be gone.
-		_ = p.from.RunQuietly(ctx, "incus delete --force x; while [ $SECONDS -lt 60 ] && headroom vms | grep -q '^x '; do sleep 2; done")
+		_ = p.from.RunQuietly(ctx, `incus delete --force x
+			while [ $SECONDS -lt 90 ] && { headroom vms --json; headroom status --json; } | grep -q '"name": *"x"'; do sleep 2; done`)
 	}
-	run.Page.ShowSection("Advice on Incus", "Each command that headroom names for a guest is run as it is printed, but that `incus stop` gets `--force`.",
-		table.String())
-	return err
+	r.Sections = []section{{"Advice on Incus", "Each command that headroom names for a guest is run as it is printed, but that `incus stop` gets `--force`. " +
+		"Afterwards that guest and another one of its host must run.", table.String()}}
+	return r, err
 }
 
-// followCase returns the cells of its row.
-func (p *pair) followCase(ctx context.Context, c adviceCase) (string, error) {
+// followCase adds to the figures, and returns the cells of its row.
+func (p *pair) followCase(ctx context.Context, c adviceCase, figures map[string]float64) (string, error) {
 	head := "other=" + p.to.Name() + "; " + scriptHead + adviceHead
 	if err := p.from.RunQuietly(ctx, head+c.prepare); err != nil {
 		return " | NOT MADE | ", err
 	}
 	out, err := p.from.Run(ctx, head+c.script)
-	result, state := "right", "runs"
-	if fmt.Fprint(os.Stderr, out); err != nil {
-		result = "WRONG"
+	fmt.Fprint(os.Stderr, out)
+	named := namedCommand.FindAllString(out, -1)
+	verdict, state := "right", "runs"
+	if err = errors.Join(err, c.checkNamed(named)); err != nil {
+		verdict = "WRONG"
 	}
-	p.AdviceHarmed = cmp.Or(p.AdviceHarmed, new(0))
-	if _, isRunning, _ := p.from.LocateInstance(ctx, "x"); !isRunning { // it fails for one that is gone
-		state = "OFF OR GONE"
-		*p.AdviceHarmed++
+	harmed := 0.0
+	for _, name := range []string{"x", p.guest} {
+		if !p.isRunning(ctx, name) {
+			harmed, state = harmed+1, name+" IS OFF OR GONE"
+		}
 	}
-	return fmt.Sprintf("%d | %s | %s", len(namedCommand.FindAllString(out, -1)), result, state), err
+	figures["advice_harmed"] += harmed
+	figures["advice_followed"] += float64(len(named))
+	return fmt.Sprintf("%d | %s | %s", len(named), verdict, state), err
 }
 
-var namedCommand = regexp.MustCompile(`(?m)^advice: .*incus `)
+var namedCommand = regexp.MustCompile(`(?m)^advice: .*incus .*`)
+
+// checkNamed returns an error unless the advice that was followed is what the case is about.
+func (c adviceCase) checkNamed(named []string) (err error) {
+	if len(c.commands) == 0 && len(named) > 0 {
+		return fmt.Errorf("no command may be named: %q", named)
+	}
+	for _, command := range c.commands {
+		if !strings.Contains(strings.Join(named, "\n"), command) {
+			err = errors.Join(err, fmt.Errorf("no advice had %q", command))
+		}
+	}
+	return err
+}
+
+func (p *pair) isRunning(ctx context.Context, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	_, isRunning, _ := p.from.LocateInstance(ctx, name) // it fails for one that is gone
+	return isRunning
+}
+
+// readClearing returns the commands with which the guide clears the QEMU that a failed move has left.
+func readClearing(vm string) (string, error) {
+	const guide = "docs/guide/incus.md"
+	text, err := os.ReadFile(guide)
+	_, about, _ := strings.Cut(string(text), "## After a failed move")
+	commands := regexp.MustCompile(`(?m)^    sudo .*\n`).FindAllString(about, -1)
+	if len(commands) == 0 {
+		return "", errors.Join(fmt.Errorf("%s has no commands for a failed move", guide), err)
+	}
+	return strings.NewReplacer("    ", "", "sudo ", "", "NAME", vm).Replace(strings.Join(commands, "")), nil
+}
+
+// clearLeftover does what the guide says about a QEMU that is left at the destination, and says how the guest is afterwards.
+func (p *pair) clearLeftover(ctx context.Context) (string, error) {
+	script, err := readClearing(p.guest)
+	if err != nil || !p.isRunning(ctx, p.guest) { // then the guide says to keep it
+		return "not cleared", err
+	}
+	if err := p.to.RunQuietly(ctx, "set -e\n"+script); err != nil {
+		return "not cleared", err
+	}
+	soon, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	counts, err := p.from.WaitTinyCount(soon, p.guest, -1)
+	if err == nil {
+		_, err = p.from.WaitTinyCount(soon, p.guest, counts[len(counts)-1])
+	}
+	if p.figures["leftovers_cleared"]++; err != nil {
+		p.figures["leftovers_harmed"]++
+		return "cleared, and THE GUEST DOES NOT COUNT ON", nil
+	}
+	return "cleared, and the guest counts on", nil
+}

@@ -11,22 +11,8 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/tests/bench/runner"
 	"headroom/tests/machines"
 )
-
-type incusFigures struct {
-	Migrations   int `json:"incus_migrations"`
-	Faults       int `json:"incus_faults"`
-	Lost         int `json:"lost_vms"`
-	Cold         int `json:"cold_moves"`
-	DoubleOrders int `json:"double_orders"`
-	Leaked       int `json:"leaked_leases"`
-	Calls        int `json:"incus_calls_per_minute"`
-	// CallsOfOthers are those that a member gets from the other one in a calm minute.
-	CallsOfOthers int  `json:"incus_calls_of_other_members"`
-	AdviceHarmed  *int `json:"advice_harmed"`
-}
 
 // fault is a daemon that is killed during a move. systemd starts it again.
 type fault struct {
@@ -63,67 +49,93 @@ const countOrders = agentRequests + " | grep -a method=POST | wc -l"
 
 // pair is the two members. The guest is on from.
 type pair struct {
-	*incusFigures
+	*options
 	from, to *machines.Machine
 	guest    string
-	table    string
+	// These are of the part "incus".
+	table   string
+	figures map[string]float64
 }
 
-func measureIncus(ctx context.Context, run *runner.Run, o *options, all *figures) (err error) {
-	g, err := machines.Up(ctx, machines.Release(o.release), machines.Release(o.release))
-	if err != nil {
-		return err
+// incusCluster is started by the first part that needs it.
+type incusCluster struct {
+	group *machines.Group
+	pair  *pair
+	err   error // of the start
+}
+
+func (c *incusCluster) start(ctx context.Context, o *options) (*pair, error) {
+	if c.group != nil || c.err != nil {
+		return c.pair, c.err
 	}
-	defer func() { err = errors.Join(err, g.Down()) }()
-	all.incusFigures = &incusFigures{}
-	p := &pair{incusFigures: all.incusFigures, from: g.Machine(1), to: g.Machine(2), guest: "web",
-		table: "| killed | outcome | seconds | left by Incus |\n| --- | --- | --: | --- |\n"}
+	g, err := machines.Up(ctx, machines.Release(o.release), machines.Release(o.release))
+	if c.err = err; err != nil {
+		return nil, err
+	}
+	p := &pair{options: o, from: g.Machine(1), to: g.Machine(2), guest: "web"}
+	c.group, c.pair = g, p
 	for _, step := range []func(context.Context) error{
 		func(ctx context.Context) error {
 			return errors.Join(p.from.RunQuietly(ctx, logRequests), p.to.RunQuietly(ctx, logRequests))
 		},
 		g.FormIncusCluster, func(ctx context.Context) error { return g.Install(ctx, o.deb) }, g.JoinAgents,
 		func(ctx context.Context) error { return p.from.LaunchTinyGuest(ctx, p.guest, "") }, p.from.WaitReady,
+		func(ctx context.Context) error { return p.from.RunQuietly(ctx, importBusyImage) },
 	} {
-		if err := step(ctx); err != nil {
-			return err
-		}
-	}
-	var errAdvice error
-	for _, step := range []func() error{
-		func() error { return p.countCalls(ctx) },
-		func() error { return p.runCommands(ctx) },
-		func() error { return p.measureContainer(ctx, run) },                 // before the moves, whose copies are the host's own load too
-		func() error { errAdvice = p.followAdvice(ctx, run, o); return nil }, // it leaves the cluster fit for the rest
-		func() error { return p.playSettings(ctx, run, o) },
-		func() error { return p.moveGuests(ctx, o, slices.Concat(make([]fault, o.moves), agentFaults)) },
-		func() error { return p.moveGuests(ctx, o, incusdFaults) }, // last, because they may leave Incus unable to go on
-	} {
-		if err = step(); err != nil {
+		if c.err = step(ctx); c.err != nil {
 			break
 		}
 	}
-	run.Page.ShowSection("Incus", fmt.Sprintf("Each line is one move of a guest with its disk, until both agents have ended it. In a calm minute an agent "+
-		"with one VM made %d calls, and its member got %d from the other one.", all.Calls, all.CallsOfOthers), p.table)
-	return errors.Join(errAdvice, err)
+	return p, c.err
 }
 
-// countCalls counts the requests of a calm minute at the guest's member.
-func (p *pair) countCalls(ctx context.Context) error {
+func (c *incusCluster) stop() error {
+	if c.group == nil {
+		return nil
+	}
+	return c.group.Down()
+}
+
+// measureCalm is the part "calm".
+func (p *pair) measureCalm(ctx context.Context) (result, error) {
+	own, ofOthers, err := p.countCalls(ctx)
+	if err = cmp.Or(err, p.runCommands(ctx)); err != nil {
+		return result{}, err
+	}
+	container, err := p.measureContainer(ctx)
+	return result{Figures: map[string]float64{"incus_calls_per_minute": float64(own), "incus_calls_of_other_members": float64(ofOthers)},
+		Sections: []section{{"Calls to Incus", "The requests of a calm minute at a member with one VM.",
+			fmt.Sprintf("| of its agent | of the other member |\n| --: | --: |\n| %d | %d |\n", own, ofOthers)}, container}}, err
+}
+
+// measureMoves is the part "incus".
+func (p *pair) measureMoves(ctx context.Context) (result, error) {
+	p.table = "| killed | outcome | seconds | left by Incus |\n| --- | --- | --: | --- |\n"
+	p.figures = map[string]float64{"incus_migrations": 0, "incus_faults": 0, "lost_vms": 0, "cold_moves": 0, "double_orders": 0, "leaked_leases": 0}
+	played, err := p.playSettings(ctx)
+	if err == nil { // the faults of incusd come last, because they may leave Incus unable to go on
+		err = p.moveGuests(ctx, slices.Concat(make([]fault, p.moves), agentFaults, incusdFaults))
+	}
+	return result{Figures: p.figures, Sections: []section{played, {"Incus", "Each line is one move of a guest with its disk, " +
+		"until both agents have ended it. A QEMU that is left is cleared with the commands of the guide.", p.table}}}, err
+}
+
+// countCalls counts the requests of a calm minute at the guest's member: those of its agent, and those of the other member.
+func (p *pair) countCalls(ctx context.Context) (own, ofOthers int, err error) {
 	out, err := p.from.Run(ctx, fmt.Sprintf("sleep 45; n=$(%[1]s | wc -l) m=$(%[2]s | wc -l); sleep 60; "+
 		"echo $(($(%[1]s | wc -l) - n)) $(($(%[2]s | wc -l) - m)) $m",
 		agentRequests, memberRequests))
 	var earlier int // that shows that they are logged so
-	if _, errScan := fmt.Sscan(out, &p.Calls, &p.CallsOfOthers, &earlier); err != nil || errScan != nil || p.Calls == 0 || earlier == 0 {
-		return errors.Join(fmt.Errorf("the calls are not counted: %q", out), err)
+	if _, errScan := fmt.Sscan(out, &own, &ofOthers, &earlier); err != nil || errScan != nil || own == 0 || earlier == 0 {
+		return 0, 0, errors.Join(fmt.Errorf("the calls are not counted: %q", out), err)
 	}
-	return nil
+	return own, ofOthers, nil
 }
 
 // moveGuests moves the guest once for each fault.
-func (p *pair) moveGuests(ctx context.Context, o *options, faults []fault) error {
+func (p *pair) moveGuests(ctx context.Context, faults []fault) error {
 	for i, f := range faults {
-		if f.daemon != "" && !o.match.MatchString(f.String()) {
+		if f.daemon != "" && !p.match.MatchString(f.String()) {
 			continue
 		}
 		err := p.moveGuest(ctx, f)
@@ -149,22 +161,25 @@ func (p *pair) runCommands(ctx context.Context) error {
 	return nil
 }
 
-// launchBusyContainer starts a container whose only process is a shell in a loop.
-const launchBusyContainer = `mkdir -p busy/rootfs/{sbin,proc,sys,dev} && cd busy && cp --parents -L /bin/sh $(ldd /bin/sh | grep -o '/[^ ]*') rootfs &&
+// importBusyImage makes the image of a container whose only process is a shell in a loop.
+const importBusyImage = `mkdir -p busy/rootfs/{sbin,proc,sys,dev} && cd busy && cp --parents -L /bin/sh $(ldd /bin/sh | grep -o '/[^ ]*') rootfs &&
 	printf '#!/bin/sh\nwhile :; do :; done\n' >rootfs/sbin/init && chmod +x rootfs/sbin/init &&
 	printf 'architecture: x86_64\ncreation_date: 1\n' >metadata.yaml && tar cf ../busy.tar . --transform 's,^./,,' &&
-	incus image import ../busy.tar --alias busy && incus launch --quiet busy busy --no-profiles --storage local --target $HOSTNAME -c security.privileged=true`
+	incus image import ../busy.tar --alias busy`
+
+// containerOptions follow `incus launch busy NAME`.
+const containerOptions = " --quiet --no-profiles --storage local --target $HOSTNAME -c security.privileged=true"
 
 // measureContainer measures how a busy container lowers the capacity of its host.
-func (p *pair) measureContainer(ctx context.Context, run *runner.Run) error {
+func (p *pair) measureContainer(ctx context.Context) (section, error) {
 	before, err := p.from.Status(ctx)
-	if err := cmp.Or(err, p.from.RunQuietly(ctx, launchBusyContainer+" && sleep 60")); err != nil {
-		return err
+	if err := cmp.Or(err, p.from.RunQuietly(ctx, "incus launch busy busy"+containerOptions+" && sleep 60")); err != nil {
+		return section{}, err
 	}
 	after, err := p.from.Status(ctx)
-	run.Page.ShowSection("A container", "The cores that the agent counts for VMs, before a container keeps one CPU busy and a minute later. "+
-		"It averages over five minutes.", fmt.Sprintf("| before | after |\n| --: | --: |\n| %.2f | %.2f |\n", before.Host.CPUCores, after.Host.CPUCores))
-	return cmp.Or(err, p.from.RunQuietly(ctx, "incus delete --force busy"))
+	out := section{"A container", "The cores that the agent counts for VMs, before a container keeps one CPU busy and a minute later. " +
+		"It averages over five minutes.", fmt.Sprintf("| before | after |\n| --: | --: |\n| %.2f | %.2f |\n", before.Host.CPUCores, after.Host.CPUCores)}
+	return out, cmp.Or(err, p.from.RunQuietly(ctx, "incus delete --force busy"))
 }
 
 // moveGuest moves the guest once, and counts what went wrong.
@@ -189,22 +204,28 @@ func (p *pair) moveGuest(ctx context.Context, f fault) error {
 		return err
 	}
 	if p.from.WaitLeases(ctx) != nil || p.to.WaitLeases(ctx) != nil {
-		p.Leaked++
+		p.figures["leaked_leases"]++
 	}
 	seconds := time.Since(begun).Seconds()
 	orders, err := machines.SumOutputs(ctx, countOrders, p.from, p.to)
 	if orders -= ordersBefore; err != nil || orders < 1 {
 		return errors.Join(fmt.Errorf("no order is logged: %+v", ended), err)
 	}
-	p.DoubleOrders += orders - 1
+	p.figures["double_orders"] += float64(orders - 1)
 	switch {
 	case f.daemon == "" && ended.Outcome == "moved":
-		p.Migrations++
+		p.figures["incus_migrations"]++
 	case f.daemon != "" && ended.Ended.After(struck):
-		p.Faults++
+		p.figures["incus_faults"]++
 	}
 	left, err := p.findGuest(ctx, ended, before[len(before)-1])
-	line := fmt.Sprintf("| %v | %s | %.0f | %s |\n", f, ended.Outcome, seconds, p.describeLeft(ctx, left))
+	about := p.describeLeft(ctx, left)
+	if left > 0 && err == nil {
+		var cleared string
+		cleared, err = p.clearLeftover(ctx)
+		about += "; " + cleared
+	}
+	line := fmt.Sprintf("| %v | %s | %.0f | %s |\n", f, ended.Outcome, seconds, about)
 	fmt.Fprint(os.Stderr, line, ended.Reason, "\n")
 	p.table += line
 	return err
@@ -261,10 +282,10 @@ func (p *pair) findGuest(ctx context.Context, m api.Migration, before int) (left
 	}
 	switch {
 	case err != nil || !isRunning:
-		p.Lost++
+		p.figures["lost_vms"]++
 		fmt.Fprintln(os.Stderr, "the guest does not count on:", err)
 	case counts[len(counts)-1] <= before || m.Outcome == "moved" && slices.Contains(counts, 0) && counts[0] != 0:
-		p.Cold++
+		p.figures["cold_moves"]++
 	}
 	return machines.SumOutputs(ctx, "pgrep -c qemu-system || true", p.to)
 }

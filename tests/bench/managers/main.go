@@ -1,13 +1,18 @@
-// Command managers measures headroom under managers. It has five parts:
+// Command managers measures headroom under managers. Three parts run the package on a real cluster of Incus, which package
+// tests/machines makes:
 //
-//   - incus: the package on a real cluster of Incus, which package tests/machines runs. A guest moves
-//     to and fro, and in some moves an agent or incusd is killed
-//   - proxmox: the situations of package tests/proxmox, which is a STAND-IN for Proxmox VE
+//   - calm: how often an agent asks, and what a container does to its host's capacity
+//   - advice: each command that headroom names is run, and no guest may be off or gone afterwards
+//   - incus: a guest moves to and fro, and in some moves an agent or incusd is killed
+//
+// The others are about Proxmox VE:
+//
+//   - proxmox: the situations of package tests/proxmox, which is a STAND-IN for it
 //   - calls: how often an agent with 100 VMs asks that stand-in, and how soon they may move
 //   - copies: how well it predicts copies there, over a link that is slower than it was told
 //   - replies: how the driver reads the replies of a real node
 //
-// With -doc it writes tests/bench/results/managers.md.
+// With -doc it writes tests/bench/results/managers.md. With -out the parts can be run one by one.
 package main
 
 import (
@@ -15,28 +20,21 @@ import (
 	"flag"
 	"regexp"
 	"sync"
+	"time"
 
 	"headroom/tests/bench/runner"
 	"headroom/tests/machines"
 )
 
 type options struct {
-	deb, bin, schema, replies, release string
-	moves                              int
-	match                              regexp.Regexp
+	deb, bin, schema, replies, release, out string
+	moves                                   int
+	match                                   regexp.Regexp
 }
 
-// figures are nil where their part has not run.
-type figures struct {
-	*incusFigures
-	*proxmoxFigures
-	// CallsPerMinute is the higher of the two managers' figures, in calm.
-	CallsPerMinute     int      `json:"calls_per_minute"`
-	CallsPerMinuteMove int      `json:"calls_per_minute_with_move,omitempty"`
-	ReadyS             float64  `json:"ready_s,omitempty"`
-	CopyTimeError      *float64 `json:"copy_time_error_percent"`
-	RepliesMisread     *int     `json:"real_replies_misread"`
-}
+// parts are in the order in which they run. The copies of moves would count as the host's own load in calm, and a killed
+// incusd may leave Incus unable to go on.
+var parts = []string{"calm", "advice", "incus", "proxmox", "calls", "copies", "replies"}
 
 const pageSummary = "Incus is real, on whole Debian 13 machines with emulated processors. Proxmox VE is a stand-in with real processes of QEMU, " +
 	"but for the replies of a real node."
@@ -48,42 +46,57 @@ func main() {
 	flag.StringVar(&o.schema, "schema", "", "a `file` with the methods of Proxmox VE's API; without it, proxmox_schema_errors is null")
 	flag.StringVar(&o.replies, "replies", "", "a `folder` with replies of a real node of Proxmox VE; without it, real_replies_misread is null")
 	flag.StringVar(&o.release, "release", string(machines.TrixieIncus), "of the machines with Incus; "+string(machines.TrixieIncus7)+" has Incus 7")
+	flag.StringVar(&o.out, "out", "", "add each part that has ended without an error to this `file`; page and figures cover all that it has")
 	flag.IntVar(&o.moves, "moves", 10, "number of moves on Incus in which nothing fails")
-	flag.TextVar(&o.match, "match", regexp.MustCompile(""), "play only the situations and faults that match this regular expression")
-	runner.Main(runner.Benchmark[figures]{
-		Name: "managers", Title: "Managers", Summary: pageSummary, Parts: []string{"incus", "proxmox", "calls", "copies", "replies"},
-		Measure: func(ctx context.Context, run *runner.Run) (f figures, _ error) {
-			run.LacksSections = o.match.String() != ""
-			// The situations mostly wait, so they are played beside Incus. The hundred processes of the
-			// part "calls" are not: emulated members need those cores for their heartbeats.
-			var standIn sync.WaitGroup
-			var situations section
-			if run.IsChosen("proxmox") {
-				standIn.Go(func() { situations = playSituations(ctx, &o, &f) })
-			}
-			run.MeasurePart(ctx, "incus", func() error { return measureIncus(ctx, run, &o, &f) })
-			standIn.Wait()
-			run.MeasurePart(ctx, "proxmox", func() error { return situations.addTo(run) })
-			run.MeasurePart(ctx, "calls", func() error { return countCalls(ctx, &o, &f).addTo(run) })
-			run.MeasurePart(ctx, "copies", func() error { return timeCopies(ctx, &o, &f).addTo(run) })
-			if o.replies != "" {
-				run.MeasurePart(ctx, "replies", func() error { return readReplies(ctx, o.replies, &f).addTo(run) })
-			}
-			if f.incusFigures != nil {
-				f.CallsPerMinute = max(f.CallsPerMinute, f.Calls)
-			}
-			return f, nil
-		},
-	})
+	flag.TextVar(&o.match, "match", regexp.MustCompile(""), "play only the situations and faults that match this regular expression, and keep nothing")
+	runner.Main(runner.Benchmark[map[string]*float64]{Name: "managers", Title: "Managers", Summary: pageSummary, Parts: parts, KeepsResults: true,
+		Measure: o.measure})
 }
 
-// section is a part of the page, or why there is none.
-type section struct {
-	title, howToRead, table string
-	err                     error
-}
-
-func (s section) addTo(run *runner.Run) error {
-	run.Page.ShowSection(s.title, s.howToRead, s.table)
-	return s.err
+func (o *options) measure(ctx context.Context, run *runner.Run) (map[string]*float64, error) {
+	isPartial := o.match.String() != ""
+	all, err := readResults(o.out)
+	if err != nil {
+		return nil, err
+	}
+	run.Page.AddEarlierRuns(all.timeOf(func(part string) bool { return !run.IsChosen(part) }))
+	measurePart := func(part string, measure func() (result, error)) {
+		run.MeasurePart(ctx, part, func() error {
+			begun := time.Now()
+			r, err := measure()
+			r.Part, r.Seconds = part, time.Since(begun).Seconds()
+			if all[part] = r; err != nil || ctx.Err() != nil || isPartial || o.out == "" {
+				return err
+			}
+			return r.appendTo(o.out)
+		})
+	}
+	// The situations mostly wait, so they are played beside Incus. The hundred processes of the
+	// part "calls" are not: emulated members need those cores for their heartbeats.
+	situations := sync.OnceValues(func() (result, error) { return playSituations(ctx, o) })
+	var standIn sync.WaitGroup
+	if run.IsChosen("proxmox") && run.IsChosen("calm", "advice", "incus") {
+		standIn.Go(func() { _, _ = situations() }) // the part "proxmox" takes them
+	}
+	var incus incusCluster
+	for i, measure := range []func(*pair, context.Context) (result, error){(*pair).measureCalm, (*pair).followAdvice, (*pair).measureMoves} {
+		measurePart(parts[i], func() (result, error) {
+			p, err := incus.start(ctx, o)
+			if err != nil {
+				return result{}, err
+			}
+			return measure(p, ctx)
+		})
+	}
+	errDown := incus.stop()
+	standIn.Wait()
+	measurePart("proxmox", situations)
+	measurePart("calls", func() (result, error) { return countCalls(ctx, o) })
+	measurePart("copies", func() (result, error) { return timeCopies(ctx, o) })
+	if o.replies != "" {
+		measurePart("replies", func() (result, error) { return readReplies(ctx, o.replies) })
+	}
+	run.LacksSections = isPartial || !all.isWhole()
+	all.addSections(run.Page)
+	return all.mergeFigures(), errDown
 }

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"os"
 	"strings"
-
-	"headroom/tests/bench/runner"
 )
 
 // setting is something that an administrator does in Incus, and what headroom must say and do then.
@@ -61,22 +59,21 @@ var settings = []setting{
 }
 
 // playSettings stops at the first that goes wrong, because the cluster is then not as the next one expects it.
-func (p *pair) playSettings(ctx context.Context, run *runner.Run, o *options) (err error) {
+func (p *pair) playSettings(ctx context.Context) (_ section, err error) {
 	var table strings.Builder
 	table.WriteString("| situation | result |\n| --- | --- |\n")
 	for _, s := range settings {
-		if err != nil || !o.match.MatchString(s.name) {
+		if err != nil || !p.match.MatchString(s.name) {
 			continue
 		}
 		out, errRun := p.from.Run(ctx, "other="+p.to.Name()+"; "+scriptHead+s.script)
-		result := "right"
+		verdict := "right"
 		if fmt.Fprint(os.Stderr, out); errRun != nil {
-			result, err = "WRONG", fmt.Errorf("%s: %w", s.name, errRun)
+			verdict, err = "WRONG", fmt.Errorf("%s: %w", s.name, errRun)
 			fmt.Fprintln(os.Stderr, err) // the stand-in may play for a long time yet
 		}
-		fmt.Fprintf(&table, "| %s | %s |\n", s.name, result)
+		fmt.Fprintf(&table, "| %s | %s |\n", s.name, verdict)
 	}
-	run.Page.ShowSection("What is done in Incus", "A situation is right if `headroom doctor`, `migrate` and `migrations` say and do what they should.",
-		table.String())
-	return err
+	return section{"What is done in Incus", "A situation is right if `headroom doctor`, `migrate` and `migrations` say and do what they should.",
+		table.String()}, err
 }

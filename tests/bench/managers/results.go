@@ -1,0 +1,78 @@
+package main
+
+import (
+	"slices"
+	"time"
+
+	"headroom/tests/bench/report"
+)
+
+// result is what one part has measured. One that has failed has what it got until then.
+type result struct {
+	Part     string             `json:"part"`
+	Seconds  float64            `json:"seconds"`
+	Sections []section          `json:"sections"`
+	Figures  map[string]float64 `json:"figures"`
+}
+
+// section is one table of the page.
+type section struct {
+	Title     string `json:"title"`
+	HowToRead string `json:"how_to_read"`
+	Table     string `json:"table"`
+}
+
+func (r result) appendTo(file string) error { return report.AppendResult(file, r) }
+
+// results has the last result of each part.
+type results map[string]result
+
+// readResults returns the parts that a file has kept. The name "" is that of no file.
+func readResults(file string) (results, error) {
+	list, err := report.ReadResults[result](file)
+	all := results{}
+	for _, r := range list {
+		all[r.Part] = r
+	}
+	return all, err
+}
+
+func (all results) timeOf(counts func(part string) bool) (sum time.Duration) {
+	for part, r := range all {
+		if counts(part) {
+			sum += time.Duration(r.Seconds * float64(time.Second))
+		}
+	}
+	return sum
+}
+
+// isWhole reports whether no part is missing but the replies, which not everybody has.
+func (all results) isWhole() bool {
+	return !slices.ContainsFunc(parts, func(part string) bool { return all[part].Part == "" && part != "replies" })
+}
+
+func (all results) addSections(page *report.Page) {
+	for _, part := range parts {
+		for _, s := range all[part].Sections {
+			page.ShowSection(s.Title, s.HowToRead, s.Table)
+		}
+	}
+}
+
+// mergeFigures returns the figures of all parts. What was not measured is missing or nil, and never 0.
+func (all results) mergeFigures() map[string]*float64 {
+	out := map[string]*float64{"real_replies_misread": nil, "ready_s": nil, "calls_per_minute": nil, "copy_time_error_percent": nil,
+		"advice_harmed": nil, "proxmox_schema_errors": nil}
+	for _, r := range all {
+		for name, value := range r.Figures {
+			out[name] = &value
+		}
+	}
+	if standIn, incus := out["calls_per_minute"], out["incus_calls_per_minute"]; standIn != nil && incus != nil {
+		*standIn = max(*standIn, *incus)
+	}
+	if ofCommands, ofGuide := out["advice_harmed"], out["leftovers_harmed"]; ofCommands != nil && ofGuide != nil {
+		*ofCommands += *ofGuide
+	}
+	return out
+}
