@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"os/exec"
 	"path/filepath"
 	"testing"
 )
@@ -32,5 +33,13 @@ func TestGuideHasCommandsForALeftover(t *testing.T) {
 	t.Chdir("../../..")
 	if script, err := readClearing("web"); err != nil || script != "kill $(cat /run/incus/web/qemu.pid)\nsystemctl restart incus\n" {
 		t.Errorf("%q, %v", script, err)
+	}
+}
+
+func TestScriptsOfTheAdviceParse(t *testing.T) {
+	for _, c := range adviceCases {
+		if out, err := exec.Command("bash", "-n", "-c", scriptHead+adviceHead+c.prepare+"\n"+c.script).CombinedOutput(); err != nil {
+			t.Errorf("%s: %v: %s", c.name, err, out)
+		}
 	}
 }
