@@ -74,6 +74,8 @@ type cpuParts struct {
 	ofVM     map[string]*vmParts
 	hasTotal map[string]bool
 	count    int
+	// incomplete counts the times that were left out, because the value of a CPU is missing.
+	incomplete int
 }
 
 type vmParts struct {
@@ -84,7 +86,7 @@ type vmParts struct {
 type partValue struct {
 	at     int64 // ns
 	cpu    int
-	number float64
+	number float64 // NaN: missing
 }
 
 // noteTotal says that a VM's single CPUs are not needed.
@@ -100,7 +102,7 @@ func (p *cpuParts) noteTotal(vm string) {
 }
 
 func (p *cpuParts) add(v Value, cpu string) error {
-	if p.hasTotal[v.Name] || math.IsNaN(v.Number) {
+	if p.hasTotal[v.Name] {
 		return nil
 	}
 	if !partPattern.MatchString(cpu) {
@@ -108,9 +110,12 @@ func (p *cpuParts) add(v Value, cpu string) error {
 	}
 	parts := p.ofVM[v.Name]
 	if parts == nil {
+		parts = &vmParts{first: Value{Number: math.NaN()}}
+		p.ofVM[strings.Clone(v.Name)] = parts
+	}
+	if math.IsNaN(parts.first.Number) { // a missing value has no unit
 		v.Name, v.Host = strings.Clone(v.Name), strings.Clone(v.Host)
-		parts = &vmParts{first: v}
-		p.ofVM[v.Name] = parts
+		parts.first = v
 	}
 	if p.count++; p.count > maxPartValues || len(p.ofVM) > maxSeries {
 		return fmt.Errorf("there are more than %d values of single CPUs, or %d VMs: export the sum for each VM", maxPartValues, maxSeries)
@@ -120,27 +125,74 @@ func (p *cpuParts) add(v Value, cpu string) error {
 	return nil
 }
 
-// emitSums calls use for each VM and time. Cores are added, and shares of each CPU give their mean.
+const (
+	// nearTimes is at how many times before and after one a CPU must have no row, to count as unplugged then.
+	nearTimes = 3
+	// sameTime is how far apart the rows of one reading of all CPUs may be.
+	sameTime = 500 * time.Millisecond
+)
+
+// emitSums calls use for each VM and time at which all its CPUs have a value. Cores are added, and shares of each
+// CPU give their mean.
 func (p *cpuParts) emitSums(use func(Value) error) error {
 	for _, name := range slices.Sorted(maps.Keys(p.ofVM)) {
-		values := p.ofVM[name].values
-		order := func(a, b partValue) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.cpu, b.cpu)) }
-		slices.SortStableFunc(values, order)
-		values = slices.CompactFunc(values, func(a, b partValue) bool { return order(a, b) == 0 })
-		for len(values) > 0 {
-			v, cpus := p.ofVM[name].first, 0
-			v.At, v.Number = time.Unix(0, values[0].at).UTC(), 0
-			for ; cpus < len(values) && values[cpus].at == values[0].at; cpus++ {
-				v.Number += values[cpus].number
+		times, isUsed := p.ofVM[name].groupByTime(), false
+		for i, cpus := range times {
+			v := p.ofVM[name].first
+			v.At, v.Number = time.Unix(0, cpus[0].at).UTC(), 0
+			for _, c := range cpus {
+				v.Number += c.number
 			}
-			if v.Unit.Kind == Share {
-				v.Number, v.VCPUs = v.Number/float64(cpus), float64(cpus)
+			if math.IsNaN(v.Number) || lacksCPUOf(cpus, times[max(0, i-nearTimes):min(len(times), i+nearTimes+1)]) {
+				p.incomplete++
+				continue
+			}
+			if isUsed = true; v.Unit.Kind == Share {
+				v.Number, v.VCPUs = v.Number/float64(len(cpus)), float64(len(cpus))
 			}
 			if err := use(v); err != nil {
 				return err
 			}
-			values = values[cpus:]
+		}
+		if !isUsed && len(times) > 0 {
+			return fmt.Errorf("at no time do all CPUs of %.60q have a value: export their sum, or give their rows the same times", name)
 		}
 	}
 	return nil
+}
+
+// groupByTime returns the values of each reading in which a CPU has a number, sorted by CPU. It leaves out
+// the CPUs that never have one.
+func (p *vmParts) groupByTime() (times [][]partValue) {
+	isNumber, hasNumbers := func(v partValue) bool { return !math.IsNaN(v.number) }, map[int]bool{}
+	for _, v := range p.values {
+		hasNumbers[v.cpu] = hasNumbers[v.cpu] || isNumber(v)
+	}
+	values := slices.DeleteFunc(p.values, func(v partValue) bool { return !hasNumbers[v.cpu] })
+	slices.SortStableFunc(values, func(a, b partValue) int { return cmp.Compare(a.at, b.at) })
+	for len(values) > 0 {
+		n := 1
+		for n < len(values) && values[n].at-values[0].at < int64(sameTime) {
+			n++
+		}
+		cpus := values[:n]
+		slices.SortStableFunc(cpus, func(a, b partValue) int { return cmp.Compare(a.cpu, b.cpu) })
+		if cpus = slices.CompactFunc(cpus, func(a, b partValue) bool { return a.cpu == b.cpu }); slices.ContainsFunc(cpus, isNumber) {
+			times = append(times, cpus)
+		}
+		values = values[n:]
+	}
+	return times
+}
+
+// lacksCPUOf reports whether one of some times has a CPU that cpus has not.
+func lacksCPUOf(cpus []partValue, times [][]partValue) bool {
+	for _, others := range times {
+		for _, other := range others {
+			if _, ok := slices.BinarySearchFunc(cpus, other, func(a, b partValue) int { return cmp.Compare(a.cpu, b.cpu) }); !ok {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -120,3 +120,43 @@ func TestTheModesOfACPUAreNoVMs(t *testing.T) {
 		}
 	}
 }
+
+func TestAMissingValueOfOneCPUIsNotZero(t *testing.T) {
+	const whole = "<A>,web1,0,0.5\n<A>,web1,1,0.4\n<B>,web1,0,1\n<B>,web1,1,0.16\n"
+	const before, after = "2026-12-19 23:55:00", "2026-12-20 00:10:00"
+	for name, rows := range map[string]string{
+		"empty":          before + ",web1,0,\n" + before + ",web1,1,1\n" + whole,
+		"n/a":            whole + after + ",web1,0,1\n" + after + ",web1,1,n/a",
+		"no row":         whole + after + ",web1,0,1",
+		"all are empty":  whole + after + ",web1,0,\n" + after + ",web1,1,",
+		"one is offline": whole + "<A>,web1,2,\n<B>,web1,2,",
+		"read in turn":   "<A>.001,web1,0,0.5\n<A>.002,web1,1,0.4\n<B>.001,web1,0,1\n<B>.002,web1,1,0.16",
+	} {
+		if got := readAll(fill("time,vm,vcpu,cores\n"+rows), Options{Resource: CPU}); got != clean {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+	shares := "time,vm,vcpu,usage\n" + before + ",web1,0,\n" + before + ",web1,1,7%\n<A>,web1,0,90%\n<A>,web1,1,0%\n<B>,web1,0,16%\n<B>,web1,1,100%"
+	if got := readAll(fill(shares), Options{Resource: CPU}); got != clean {
+		t.Errorf("shares: %s", got)
+	}
+	notes, _ := Read(strings.NewReader(fill(shares)), Options{Resource: CPU}, func(Value) error { return nil })
+	if !strings.Contains(fmt.Sprint(notes), "one CPU of the VM has no value: 1.") {
+		t.Errorf("notes: %q", notes)
+	}
+	if got := readAll(fill("time,vm,vcpu,cores\n<A>,web1,0,1\n<B>,web1,1,1"), Options{Resource: CPU}); !strings.Contains(got, "at no time do all CPUs") {
+		t.Errorf("never together: %s", got)
+	}
+}
+
+func TestACPUThatIsPluggedInCountsFromThen(t *testing.T) {
+	text := "time,vm,vcpu,cores\n"
+	for minute := range 10 {
+		if text += fmt.Sprintf("2026-12-20 00:%02d:00,web1,0,0.5\n", minute); minute >= 5 {
+			text += fmt.Sprintf("2026-12-20 00:%02d:00,web1,1,0.5\n", minute)
+		}
+	}
+	if got := readAll(text, Options{Resource: CPU}); !strings.Contains(got, "00:01:00 0.5; web1 26-12-20T00:05:00 1;") {
+		t.Error(got)
+	}
+}

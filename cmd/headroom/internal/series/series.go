@@ -207,6 +207,9 @@ func (r *reader) describeQuantity() (notes []string) {
 	if len(r.parts.ofVM) > 0 {
 		notes = append(notes, fmt.Sprintf("The rows of single CPUs, by %s, were added up.", r.columnName(r.part)))
 	}
+	if r.parts.incomplete > 0 {
+		notes = append(notes, fmt.Sprintf("Warning: times that were left out because one CPU of the VM has no value: %d.", r.parts.incomplete))
+	}
 	return notes
 }
 
