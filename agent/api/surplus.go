@@ -28,10 +28,9 @@ func (s Surplus) Explain(idleWatts float64) (sentences []string) {
 		sentences = append(sentences, strings.Join(s.Always, ", ")+" could be off all week, so owning fewer hosts would save as much.")
 	}
 	if len(s.Daily) > 0 && s.From != nil {
-		const clock = "15:04"
 		from := s.From.Local()
 		sentences = append(sentences, fmt.Sprintf("%s could be off each day from %s to %s.", strings.Join(s.Daily, ", "),
-			from.Format(clock), from.Add(time.Duration(s.LastsS)*time.Second).Format(clock)))
+			from.Format("15:04"), from.Add(time.Duration(s.LastsS)*time.Second).Format("15:04 MST")))
 	}
 	saved := fmt.Sprintf("%.0f host-hours", s.HostHours)
 	if idleWatts > 0 {

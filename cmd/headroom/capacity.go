@@ -7,6 +7,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/words"
@@ -54,8 +55,12 @@ advice: headroom switches no host off.`,
 		},
 	}
 	cmd.Flags().BoolVar(&c.check, "check", false, "exit with 1 unless the cluster can lose any one host")
-	cmd.Flags().UintVar(&c.idleWatts, "idle-watts", 0, "the `watts` that an idle host draws, to give the saving in kWh")
+	addIdleWatts(cmd.Flags(), &c.idleWatts)
 	return cmd
+}
+
+func addIdleWatts(f *pflag.FlagSet, watts *uint) {
+	f.UintVar(watts, "idle-watts", 0, "the `watts` that an idle host draws, to give the saving in kWh")
 }
 
 func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64) {

@@ -103,6 +103,9 @@ func TestPlaceAndReserve(t *testing.T) {
 		{"reserve lunch --memory 400M --for 1h", exitOK, "lunch"},
 	})
 	c.awaitOutput(1, "capacity", "Without hv2, db1 has no place: hv1: needs")
+	c.awaitOutput(1, "report --idle-watts 100", "No host could be off: it takes two hosts")
+	c.awaitOutput(1, "report --html", "No host could be off")
+	c.awaitOutput(1, "report --json", `"limit": "hosts"`)
 	checkCommands(t, c.on(1), []commandCase{
 		{"capacity --check", exitFailed, "The VMs do not fit without hv2"},
 		{"reserve lunch --release", exitConflict, "only that host's operators"},

@@ -37,11 +37,13 @@ type simulateCmd struct {
 	cluster     bool
 	vcpus       uint16
 	vmMemoryMiB float64
+	idleWatts   uint
 }
 
 const simulateLong = `Replay the demand of your VMs on simulated hosts: how much CPU did they lack, what would
 headroom and the best of its rivals have left, how even would the hosts have been, and
-how many are enough? All policies pay for their moves.
+how many are enough? All policies pay for their moves. It also says which hosts could have
+been off in the busiest week with one to spare, by the rules of "headroom capacity".
 The demand is that in FILE, in --prometheus, or in the histories of the running --cluster.
 Only the last needs an agent. The same arguments always give the same result.
 
@@ -114,6 +116,7 @@ func (c *simulateCmd) newCommand() *cobra.Command {
 		c.vmMemoryMiB = size / units.MiB
 		return err
 	})
+	addIdleWatts(f, &c.idleWatts)
 	f.StringVar(&c.trace, "trace", "", "`folder` with the trace")
 	f.StringVar(&c.policy, "policy", "headroom", "`names` of policies, separated by commas, or all")
 	f.StringVar(&c.hosts, "hosts", "", "the `hosts`, such as 6x32c,256G, or a JSON file (default: derived from the demand)")

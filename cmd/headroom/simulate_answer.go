@@ -19,11 +19,13 @@ const (
 	// tieShare is by how much two policies may differ and still do equally well.
 	tieShare = 0.1
 	barWidth = 20
+
+	minuteFormat = "2006-01-02 15:04"
 )
 
 func (a *siteAnswer) write(w *tabwriter.Writer, s *site.Site) {
 	writeRow(w, fmt.Sprintf("%d VMs on %s, from %s to %s UTC. headroom learned from the %.3g hours before.", len(s.VMs), site.DescribeHosts(s.Hosts),
-		a.From.Format("2006-01-02 15:04"), a.To.Format("2006-01-02 15:04"), a.From.Sub(s.From).Hours()))
+		a.From.Format(minuteFormat), a.To.Format(minuteFormat), a.From.Sub(s.From).Hours()))
 	writeRow(w, describeMemory(s, a.Results.withoutMoves()))
 	writeRow(w)
 	for _, sentence := range a.Results.describe() {
@@ -45,6 +47,7 @@ func (a *siteAnswer) write(w *tabwriter.Writer, s *site.Site) {
 		writeRow(w, fmt.Sprintf("No balancer could do with fewer than %d.", a.LeastHosts))
 	}
 	writeRow(w, "LOST includes what moves cost the VMs. A gap is between the fullest and the emptiest host, on average.")
+	writeRow(w, "\n"+strings.Join(a.aboutSurplus, "\n"))
 	if len(a.Assumed) > 0 {
 		writeRow(w)
 		writeRow(w, "Assumed:")

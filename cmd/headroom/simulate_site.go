@@ -8,8 +8,10 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/series"
 	"headroom/cmd/headroom/internal/site"
+	"headroom/planner"
 	"headroom/planner/simulate"
 )
 
@@ -37,6 +39,10 @@ type siteAnswer struct {
 	// TrialResults are on another number of hosts, if one was tried. Trial is that of headroom among them.
 	TrialResults contest          `json:"trial_results"`
 	Trial        *simulate.Result `json:"trial"`
+	// Surplus is the hosts that could have been off in the busiest week. It is null if that is not known.
+	Surplus *api.Surplus `json:"surplus"`
+
+	aboutSurplus []string // sentences
 }
 
 // contest has the results without moves, of the best rival and of headroom, in this order.
@@ -90,10 +96,37 @@ func (c *simulateCmd) runSite(ctx context.Context, args []string, hasPolicy bool
 	if err := c.replaySite(s, setup, &a, &chart); err != nil {
 		return err
 	}
+	a.addSurplus(s, &setup, float64(c.idleWatts))
 	if err := c.printResult(a, func(w *tabwriter.Writer) { a.write(w, s) }); err != nil || c.chart == "" {
 		return err
 	}
 	return chart.writeFile(c.chart)
+}
+
+// addSurplus says which hosts could be off. It never leaves as few as the replay has shown to be too few.
+func (a *siteAnswer) addSurplus(s *site.Site, setup *simulate.Setup, idleWatts float64) {
+	least := a.LeastHosts
+	for _, each := range []contest{a.Results, a.TrialResults} {
+		if each != nil && !isEnough(each.ofHeadroom()) {
+			least = max(least, each.ofHeadroom().Hosts+1)
+		}
+	}
+	found, needs := s.FindSurplus(setup, least)
+	if needs != "" {
+		a.aboutSurplus = []string{"To learn which hosts could be off, give " + needs + "."}
+		return
+	}
+	a.Surplus = &api.Surplus{Always: append([]string{}, found.Always...), Daily: append([]string{}, found.Daily...),
+		LastsS: found.Lasts.Seconds(), HostHours: found.HostHours(), Limit: found.Limit}
+	if len(found.Daily) > 0 {
+		a.Surplus.From = &found.From
+	}
+	week := "the busiest week"
+	if s.Steps() <= planner.PastSteps {
+		week = "all values"
+	}
+	a.aboutSurplus = append([]string{fmt.Sprintf("With a host to spare, by %s, from %s to %s UTC:", week,
+		found.Since.Format(minuteFormat), found.Until.Format(minuteFormat))}, a.Surplus.Explain(idleWatts)...)
 }
 
 // chooseRival tries all rivals, and returns the result of the best.

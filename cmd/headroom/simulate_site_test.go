@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"path/filepath"
 	"strings"
@@ -50,6 +51,7 @@ func TestSimulateAnswersForASite(t *testing.T) {
 		{"--hosts 2x4c,64G", exitOK, "Without moves, the VMs lack 3.0 core-hours: 11 % of their demand."},
 		{"--hosts 2x16c", exitOK, "One host is enough, also without moves."},
 		{"--chart " + filepath.Join(t.TempDir(), "c.svg"), exitOK, "- The hosts are 2 hosts of 4 cores"},
+		{"--hosts 2x16c,64G --idle-watts 100", exitOK, "To learn which hosts could be off"},
 		{"--policy none --hosts 2x4c", exitOK, "CONTENTION(core-s)"},
 		{"--hosts 6", exitUsage, "6x32c,256G"},
 		{"--hosts 1x8c,4G", exitFailed, "--vm-memory"},
@@ -58,6 +60,66 @@ func TestSimulateAnswersForASite(t *testing.T) {
 		{"--wrong-forecasts NaN", exitUsage, "--wrong-forecasts"},
 		{"--cluster", exitUsage, "give one of"},
 	})
+}
+
+// writeSiteOfTwoDays writes two days of eight VMs of 8 GiB, which need some cores from 9 to 17 o'clock.
+func writeSiteOfTwoDays(t *testing.T, byDay float64) string {
+	t.Helper()
+	var text strings.Builder
+	text.WriteString("time,vm,vcpus,memory (GiB),cores\n")
+	for step := range int64(2 * 288) {
+		at, cores := series.TimeOf(5_990_400+step), 0.1
+		if at.Hour() >= 9 && at.Hour() < 17 {
+			cores = byDay
+		}
+		for vm := range 8 {
+			fmt.Fprintf(&text, "%s,vm%d,4,8,%g\n", at.Format(time.RFC3339), vm, cores)
+		}
+	}
+	return writeInput(t, text.String())
+}
+
+// surplusOf says which hosts could be off, after a replay with some results.
+func surplusOf(t *testing.T, file, hosts string, a siteAnswer) (*api.Surplus, string) {
+	t.Helper()
+	c := simulateCmd{env: &env{errOut: io.Discard}, hosts: hosts}
+	s, err := c.readSite(t.Context(), []string{file})
+	if err == nil {
+		_, err = s.Complete()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	setup, err := s.Setup(len(s.Hosts))
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.addSurplus(s, &setup, 200)
+	return a.Surplus, strings.Join(a.aboutSurplus, "\n")
+}
+
+func TestSimulateSaysWhichHostsCouldBeOff(t *testing.T) {
+	idle, busy := writeSiteOfTwoDays(t, 0.1), writeSiteOfTwoDays(t, 3)
+	tooFew := siteAnswer{TrialResults: contest{2: {Hosts: 3, Demand: 100, Contention: 10}}}
+	for _, c := range []struct {
+		file, hosts, says string
+		replay            siteAnswer
+	}{
+		{file: idle, hosts: "4x8c,32G", says: "host-0000 could be off all week, so owning fewer hosts would save as much.\nThat would save 168 host-hours and 34 kWh"},
+		{file: idle, hosts: "3x8c,24G", says: "No host could be off: after the loss of one more host, the rest would be short of memory."},
+		{file: idle, hosts: "4x8c,32G", says: "No host could be off", replay: tooFew},
+		{file: idle, hosts: "4x8c", says: "give --hosts with their memory"},
+		{file: writeCrowdedSite(t), hosts: "4x8c,32G", says: "give the values of a whole day"},
+		{file: busy, hosts: "5x8c,64G", says: "168 host-hours"},
+	} {
+		if _, text := surplusOf(t, c.file, c.hosts, c.replay); !strings.Contains(text, c.says) {
+			t.Errorf("%s: %s\nwant %s", c.hosts, text, c.says)
+		}
+	}
+	s, text := surplusOf(t, busy, "5x8c,64G", siteAnswer{})
+	if s == nil || len(s.Always) != 0 || len(s.Daily) != 3 || s.From.Hour() > 1 && s.From.Hour() < 17 || strings.Contains(text, "owning") {
+		t.Errorf("busy by day: %+v\n%s", s, text)
+	}
 }
 
 // crowdedCluster is an agent that answers for both hosts of the site of writeCrowdedSite.

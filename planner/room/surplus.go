@@ -23,6 +23,11 @@ type Surplus struct {
 	Limit string
 }
 
+// HostHours returns for how long the hosts would be off in a week, all together.
+func (s *Surplus) HostHours() float64 {
+	return 7 * (24*float64(len(s.Always)) + s.Lasts.Hours()*float64(len(s.Daily)))
+}
+
 const (
 	// calmSteps is the length of the day's calm time: eight hours.
 	calmSteps = daySteps / 3

@@ -96,7 +96,7 @@ func newSurplus(s *room.Surplus) *api.Surplus {
 		return nil
 	}
 	out := &api.Surplus{Always: append([]string{}, s.Always...), Daily: append([]string{}, s.Daily...), LastsS: s.Lasts.Seconds(), Limit: s.Limit,
-		HostHours: float64(len(s.Always))*week.Hours() + float64(len(s.Daily))*7*s.Lasts.Hours()}
+		HostHours: s.HostHours()}
 	if len(s.Daily) > 0 {
 		out.From = new(s.From.UTC().Round(time.Hour))
 	}

@@ -209,7 +209,10 @@ func newReportBody(r *api.ClusterReport) reportBody {
 
 // WriteReport writes a report as one HTML file that needs no other, for reading and for
 // printing.
-func WriteReport(w io.Writer, r *api.ClusterReport) error {
+func WriteReport(w io.Writer, r *api.ClusterReport) error { return WriteReportWithAdvice(w, r, nil) }
+
+// WriteReportWithAdvice is WriteReport with more sentences below the findings.
+func WriteReportWithAdvice(w io.Writer, r *api.ClusterReport, advice []string) error {
 	style, err := files.ReadFile("pages/style.css")
 	if err != nil {
 		return fmt.Errorf("style of the report: %w", err)
@@ -219,7 +222,7 @@ func WriteReport(w io.Writer, r *api.ClusterReport) error {
 		return fmt.Errorf("page of the report: %w", err)
 	}
 	body := newReportBody(r)
-	body.Style = template.CSS(style)
+	body.Style, body.Findings = template.CSS(style), append(body.Findings, advice...)
 	if err := t.Execute(w, body); err != nil {
 		return fmt.Errorf("write the report: %w", err)
 	}
