@@ -18,7 +18,10 @@ import (
 // for each virtual CPU; else the most that the VM can use, of disks and networks half of
 // what they carry.
 func (h Host) WithAssumedDemand() Host {
-	limits := h.limits()
+	limits, kept := h.limits(), h.findSums()
+	if kept != nil && kept.assumesNothing {
+		return h
+	}
 	var usual *usualDemand
 	for i := range h.VMs {
 		why := h.VMs[i].whyAssumed(limits)
@@ -31,6 +34,9 @@ func (h Host) WithAssumedDemand() Host {
 		vm := &h.VMs[i]
 		vm.assumeDemand(usual, limits)
 		vm.Measured, vm.Assumed = true, why
+	}
+	if kept != nil {
+		kept.assumesNothing = usual == nil
 	}
 	return h
 }

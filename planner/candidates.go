@@ -61,7 +61,10 @@ func (s *source) newCandidate(places ...int) candidate {
 	vm := c.vms[0]
 	c.VM, c.Name, c.Forecast = vm.ID, vm.Name, summariseForecast(&vm.CPU)
 	if !slices.ContainsFunc(c.vms, (*VM).causesNoMoves) { // else it is not part of the host's risk
-		c.saved = s.host.Removed(&c.demand)
+		if s.busy == nil {
+			s.busy = s.host.FindBusy()
+		}
+		c.saved = s.busy.Removed(&c.demand)
 	}
 	return c
 }

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"fmt"
 	"math"
 	"time"
 
@@ -40,10 +41,15 @@ const (
 )
 
 // addTerm adds a term, unless it costs nothing.
-func (s *source) addTerm(c *Cost, group, name string, v float64, format string, args ...any) {
-	if v != 0 {
-		c.Terms = append(c.Terms, CostTerm{Name: name, Group: group, Value: CoreSeconds(v), Text: s.formatText(format, args...)})
+func (s *source) addTerm(c *Cost, group, name string, v float64, describe func() string) {
+	if v == 0 {
+		return
 	}
+	term := CostTerm{Name: name, Group: group, Value: CoreSeconds(v)}
+	if !s.isLean {
+		term.Text = describe()
+	}
+	c.Terms = append(c.Terms, term)
 }
 
 func (c *Cost) sumOf(group string) (sum CoreSeconds) {
@@ -105,19 +111,27 @@ func (s *source) addCosts(e *Evaluation, c *candidate, dst *destination) (refusa
 // addCopyCosts adds what the move of one VM costs at any destination, and its copy at this one.
 func (s *source) addCopyCosts(c *Cost, vm *VM, plan *copyPlan, dst *destination) {
 	moves := len(vm.History.recentMoves(s.now))
-	s.addTerm(c, groupOverhead, "price", math.Ldexp(float64(s.p.Price()), min(moves, maxDoublings)),
-		"the price of a move, doubled for each of %s within 24 h", plural(moves, "migration"))
+	s.addTerm(c, groupOverhead, "price", math.Ldexp(float64(s.p.Price()), min(moves, maxDoublings)), func() string {
+		return fmt.Sprintf("the price of a move, doubled for each of %s within 24 h", plural(moves, "migration"))
+	})
 	cores, seconds := s.demands[s.h.indexOfVM(vm.ID)].At(risk.CPU, risk.Present), plan.time.Seconds()
-	s.addTerm(c, groupOverhead, "slowdown", plan.slowdown*cores*seconds,
-		"a VM that needs %.2f cores is %.0f %% slower for %s", cores, 100*plan.slowdown, roundDuration(plan.time))
-	s.addTerm(c, groupOverhead, "blackout", cores*plan.blackout.Seconds(), "a blackout of %s with a demand of %.2f cores", roundDuration(plan.blackout), cores)
-	s.addTerm(c, groupNetwork, "transfer", float64(s.p.LinkCores)*plan.bytes/float64(max(minBandwidth, plan.link.Bandwidth)),
-		"sending %.0f MiB at %.1f MiB/s (%s)", plan.bytes/mib, float64(plan.link.Bandwidth)/mib, plural(plan.link.Samples, "measurement"))
+	s.addTerm(c, groupOverhead, "slowdown", plan.slowdown*cores*seconds, func() string {
+		return fmt.Sprintf("a VM that needs %.2f cores is %.0f %% slower for %s", cores, 100*plan.slowdown, roundDuration(plan.time))
+	})
+	s.addTerm(c, groupOverhead, "blackout", cores*plan.blackout.Seconds(), func() string {
+		return fmt.Sprintf("a blackout of %s with a demand of %.2f cores", roundDuration(plan.blackout), cores)
+	})
+	s.addTerm(c, groupNetwork, "transfer", float64(s.p.LinkCores)*plan.bytes/float64(max(minBandwidth, plan.link.Bandwidth)), func() string {
+		return fmt.Sprintf("sending %.0f MiB at %.1f MiB/s (%s)", plan.bytes/mib, float64(plan.link.Bandwidth)/mib, plural(plan.link.Samples, "measurement"))
+	})
 	const displaced = "demand displaced %s by copying for %s with %.2g cores"
-	s.addTerm(c, groupResource, "copy", displacedCores(&s.host, risk.Present, plan.cores)*seconds, displaced, "here", roundDuration(plan.time), plan.cores)
+	s.addTerm(c, groupResource, "copy", displacedCores(&s.host, risk.Present, plan.cores)*seconds, func() string {
+		return fmt.Sprintf(displaced, "here", roundDuration(plan.time), plan.cores)
+	})
 	if dst != nil {
-		s.addTerm(c, groupResource, "copy-in", displacedCores(&dst.host, risk.Present, plan.cores)*seconds,
-			displaced, "there", roundDuration(plan.time), plan.cores)
+		s.addTerm(c, groupResource, "copy-in", displacedCores(&dst.host, risk.Present, plan.cores)*seconds, func() string {
+			return fmt.Sprintf(displaced, "there", roundDuration(plan.time), plan.cores)
+		})
 	}
 }
 
@@ -132,21 +146,27 @@ func displacedCores(h *risk.Host, scenario int, used float64) float64 {
 func (s *source) addDestinationCosts(cost *Cost, c *candidate, dst *destination) {
 	price := float64(s.p.Price())
 	share := min(1, dst.host.Share(risk.Present, &c.demand))
-	s.addTerm(cost, groupRisk, "crowding", float64(s.p.CrowdingPrice(share)), "%.0f %% of the destination will be in use", 100*share)
+	s.addTerm(cost, groupRisk, "crowding", float64(s.p.CrowdingPrice(share)), func() string {
+		return fmt.Sprintf("%.0f %% of the destination will be in use", 100*share)
+	})
 	failed := len(s.h.Learned.failuresOf("", dst.Host))
-	s.addTerm(cost, groupRisk, "failures", s.p.RiskFailure*price*float64(failed), "%s to that host failed since the last success", plural(failed, "migration"))
+	s.addTerm(cost, groupRisk, "failures", s.p.RiskFailure*price*float64(failed), func() string {
+		return fmt.Sprintf("%s to that host failed since the last success", plural(failed, "migration"))
+	})
 
 	vm := c.vms[0]
 	v := &vm.Policy
 	// Latency counts by class, because network coordinates cannot tell the hosts of one rack apart.
 	class := latencyClass(dst.RTT, dst.RTTKnown)
 	here, there := len(s.h.residentsNamed(v.Partners)), len(dst.Partners)
-	s.addTerm(cost, groupNetwork, "partners", float64(s.p.PartnerCores)*float64(class*(here-there))*risk.PresentSeconds,
-		"%d traffic partners here, %d there, latency class %d", here, there, class)
+	s.addTerm(cost, groupNetwork, "partners", float64(s.p.PartnerCores)*float64(class*(here-there))*risk.PresentSeconds, func() string {
+		return fmt.Sprintf("%d traffic partners here, %d there, latency class %d", here, there, class)
+	})
 	here = s.h.preferenceScore(vm.ID, vm.Name, v.PreferNear, v.PreferApart) + hostPreference(v.Hosts, s.h.location())
 	there = dst.PreferenceScore + hostPreference(v.Hosts, dst.location())
-	s.addTerm(cost, groupNetwork, preferencesTerm, float64(s.p.PreferenceCores)*float64(here-there)*risk.PresentSeconds,
-		"preferences fulfilled less those broken: %d here, %d there", here, there)
+	s.addTerm(cost, groupNetwork, preferencesTerm, float64(s.p.PreferenceCores)*float64(here-there)*risk.PresentSeconds, func() string {
+		return fmt.Sprintf("preferences fulfilled less those broken: %d here, %d there", here, there)
+	})
 }
 
 // latencyClass is 1 below 1 ms or if unknown, 2 below 5 ms, 3 above.

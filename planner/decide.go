@@ -42,7 +42,7 @@ func BeginRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *ra
 // BeginLeanRound decides as BeginRound does, and is for simulations, in which nobody reads why a host stays.
 // In most rounds no VM may leave. Their decisions are not fit to be shown to people, and
 // of the peers they read neither Pressure nor the counts of Free. All other rounds first call completePeers,
-// which may set these in place.
+// which may set these in place. In no round do the terms of costs have texts.
 func BeginLeanRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *rand.Rand, completePeers func()) *Round {
 	return beginRound(now, h, peers, st, p, rng, completePeers)
 }
@@ -52,7 +52,7 @@ func beginRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *ra
 	h.UnmetNeeds = FreshUnmetNeeds(h.UnmetNeeds, now, p)
 	h.Held = slices.DeleteFunc(slices.Clone(h.Held), func(n Need) bool { return n.Tentative })
 	r := &Round{source: newLeanSource(now, h, p), State: st.dropExpired(now), peers: peers, rng: rng, completePeers: completePeers}
-	if completePeers == nil || r.wishes.high > 0 {
+	if r.isLean = completePeers != nil; !r.isLean || r.wishes.high > 0 {
 		r.addOutlook()
 	}
 	r.State.Followers = slices.DeleteFunc(r.State.Followers, func(f Follower) bool { return h.indexOfVM(f.VM) < 0 })

@@ -73,14 +73,18 @@ type source struct {
 	demands []risk.Demand
 	host    risk.Host
 	total   risk.Risk
+	busy    *risk.Busy // of host; nil until the first candidate
 	// loads is the same sum by the near forecasts, and outlook their first contention. They
 	// tell people what to expect and when, and decide nothing but the time of a move.
 	loads   resourceLoads
 	outlook Outlook
+	shares  [risk.Resources]float64 // the meanShare of each of loads
 	// use is how full the host is, and excess the memory that it has allocated beyond what it may.
 	use    HostUse
 	excess MiB
 	even   evenness
+	// isLean says that the terms of costs get no texts.
+	isLean bool
 }
 
 func newSource(now time.Time, h Host, p Policy) *source {
@@ -93,6 +97,9 @@ func newSource(now time.Time, h Host, p Policy) *source {
 func (s *source) addOutlook() {
 	s.loads = s.h.resourceLoadsAfterMoves()
 	s.outlook = s.loads.firstContention(s.p.ContentionProbability)
+	for r := range risk.Resources {
+		s.shares[r] = s.loads.meanShare(r)
+	}
 }
 
 func (s *source) hasOutlook() bool { return s.loads.loads[risk.CPU] != nil }
@@ -108,21 +115,31 @@ func (s *source) formatText(format string, args ...any) string {
 // newLeanSource returns a source without an outlook. Of its loads only the grid is known.
 func newLeanSource(now time.Time, h Host, p Policy) *source {
 	h = h.WithAssumedDemand()
-	s := &source{now: now, h: &h, p: &p, wishes: p.wishes(), demands: make([]risk.Demand, len(h.VMs)), loads: resourceLoads{grid: h.forecastGrid()}}
+	s := &source{now: now, h: &h, p: &p, wishes: p.wishes(), demands: h.listScenarios(now), loads: resourceLoads{grid: h.forecastGrid()}}
 	s.use, s.excess = h.Use(), h.excessMemory()
-	s.host = h.riskHost(now, func(i int) *risk.Demand {
-		vm := &h.VMs[i]
-		s.demands[i] = vm.scenarios(now)
-		switch {
+	s.host = h.stayingRiskHost(now, s.demands)
+	s.total = s.host.Risk()
+	return s
+}
+
+// stayingRiskHost returns source.host. demands are those of listScenarios.
+func (h *Host) stayingRiskHost(now time.Time, demands []risk.Demand) risk.Host {
+	isWhole := h.findSums() != nil && len(h.Outgoing) == 0
+	for i := 0; isWhole && i < len(h.VMs); i++ {
+		isWhole = !h.VMs[i].causesNoMoves()
+	}
+	if isWhole {
+		return h.wholeRiskHost(now)
+	}
+	return h.riskHost(now, func(i int) *risk.Demand {
+		switch vm := &h.VMs[i]; {
 		case slices.Contains(h.Outgoing, vm.ID):
 			return nil
 		case vm.causesNoMoves(): // but it keeps its memory
-			return &risk.Demand{risk.Memory: s.demands[i][risk.Memory]}
+			return &risk.Demand{risk.Memory: demands[i][risk.Memory]}
 		}
-		return &s.demands[i]
+		return &demands[i]
 	})
-	s.total = s.host.Risk()
-	return s
 }
 
 // newSourceOf returns a source with one VM as its candidate.
@@ -253,8 +270,7 @@ func (s *source) offerRefusals(c *candidate, dst *destination) []Refusal {
 // nearNeedOf returns what a VM of a candidate requires, without what takes long to work out.
 func (s *source) nearNeedOf(c *candidate, vm *VM) Need {
 	n := nearNeedOf(vm, s.h)
-	n.SourceLoad = s.loads.meanShare(risk.CPU)
-	n.SourceDiskLoad, n.SourceNetworkLoad = s.loads.meanShare(risk.Disk), s.loads.meanShare(risk.Network)
+	n.SourceLoad, n.SourceDiskLoad, n.SourceNetworkLoad = s.shares[risk.CPU], s.shares[risk.Disk], s.shares[risk.Network]
 	// A follower was weighed with its group, and must not be left behind.
 	n.Drain = c.duty != "" && c.to == ""
 	n.Gain = c.gainAtSource() - c.Evaluation.Cost.Total
@@ -275,9 +291,9 @@ func (s *source) nearNeedOf(c *candidate, vm *VM) Need {
 
 // needOf returns the probe for a VM of a candidate. It asks no host to make room.
 func (s *source) needOf(c *candidate, vm *VM) Need {
-	n := s.nearNeedOf(c, vm)
-	n.Far, n.Tentative = vm.farDemand(), true
-	n.Profile = &Profile{at: s.now, demand: s.demands[s.h.indexOfVM(vm.ID)]}
+	n, i := s.nearNeedOf(c, vm), s.h.indexOfVM(vm.ID)
+	n.Far, n.Tentative = s.h.farDemandOf(i), true
+	n.Profile = &Profile{at: s.now, demand: s.demands[i]}
 	return n
 }
 

@@ -132,7 +132,7 @@ func roundToThreeDigits(v float64) float64 {
 	}
 	// Powers of ten above 1 are exact, so the result is the nearest short number.
 	magnitude := math.Floor(math.Log10(v)) - 2
-	scale := math.Pow(10, math.Abs(magnitude))
+	scale := math.Pow10(int(math.Abs(magnitude)))
 	if magnitude < 0 {
 		return math.Round(v*scale) / scale
 	}

@@ -196,8 +196,12 @@ func (l Learned) Link(to HostID, p Policy) LinkEstimate {
 		return l.Links[i]
 	}
 	if n := len(l.Links); n > 0 {
-		all := slices.SortedFunc(slices.Values(l.Links), func(a, b LinkEstimate) int { return cmp.Compare(a.Bandwidth, b.Bandwidth) })
-		return LinkEstimate{Peer: to, Bandwidth: all[n/2].Bandwidth}
+		all := make([]BytesPerSecond, 0, 32) // on the stack
+		for i := range l.Links {
+			all = append(all, l.Links[i].Bandwidth)
+		}
+		slices.Sort(all)
+		return LinkEstimate{Peer: to, Bandwidth: all[n/2]}
 	}
 	return LinkEstimate{Peer: to, Bandwidth: p.Bandwidth}
 }

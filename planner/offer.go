@@ -130,7 +130,7 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 		o.Far = h.farDemand()
 		return o
 	}
-	host := h.riskHost(now, func(i int) *risk.Demand { return new(h.VMs[i].scenarios(now)) })
+	host := h.wholeRiskHost(now)
 	o.Profile = &Profile{at: now, demand: host.Demand}
 	if !noGain && len(o.Refusals) == 0 {
 		o.Refusals = riskRefusals(&host, &need, now)

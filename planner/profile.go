@@ -102,10 +102,15 @@ func pastUntil(now time.Time, past []float32, until time.Time, present float32) 
 	if len(past) == 0 {
 		return nil
 	}
-	if lag := min(risk.PastSteps, int(now.Sub(until)/risk.PastStep)); lag > 0 {
+	if lag := countUnknownSteps(now, until); lag > 0 {
 		past = slices.Concat(past, slices.Repeat([]float32{present}, lag))
 	}
 	return lists.Last(past, risk.PastSteps)
+}
+
+// countUnknownSteps counts the steps of the past that have ended since a time.
+func countUnknownSteps(now, until time.Time) int {
+	return max(0, min(risk.PastSteps, int(now.Sub(until)/risk.PastStep)))
 }
 
 // Profile is the demand of a VM or of a host in all scenarios of the planner, as probes and
@@ -167,24 +172,35 @@ func scenariosOf(now time.Time, p *Profile, near [risk.Resources]*Demand, far *F
 // riskHost returns the host with the demand of its leases, of its incoming VMs, and of those of
 // its own VMs for which demandOf returns one.
 func (h *Host) riskHost(now time.Time, demandOf func(i int) *risk.Demand) risk.Host {
+	out := h.sumVMs(demandOf)
+	h.addPending(&out, now)
+	return out
+}
+
+func (h *Host) sumVMs(demandOf func(i int) *risk.Demand) risk.Host {
 	out := risk.Host{Limits: h.limits()}
-	add := func(d risk.Demand) {
-		for r, limit := range out.Limits {
-			if limit == 0 {
-				d[r] = risk.Series{}
-			}
-		}
-		out.Demand.Add(&d, 1)
-	}
 	for i := range h.VMs {
 		if d := demandOf(i); d != nil && !h.isArriving(h.VMs[i].ID) {
-			add(*d)
+			addLimited(&out, *d)
 		}
 	}
-	for _, n := range h.pendingNeeds() {
-		add(n.Scenarios(now))
-	}
 	return out
+}
+
+func (h *Host) addPending(to *risk.Host, now time.Time) {
+	for _, n := range h.pendingNeeds() {
+		addLimited(to, n.Scenarios(now))
+	}
+}
+
+// addLimited adds the demand for those resources of which a host has a limit.
+func addLimited(to *risk.Host, d risk.Demand) {
+	for r, limit := range to.Limits {
+		if limit == 0 {
+			d[r] = risk.Series{}
+		}
+	}
+	to.Demand.Add(&d, 1)
 }
 
 // Scenarios returns the demand of a need.

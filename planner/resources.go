@@ -119,15 +119,21 @@ func newResourceLoads(g timeGrid, limit risk.Limits) resourceLoads {
 // resourceLoads returns the demand of the host's VMs, leases and incoming VMs. Suspended VMs
 // count, because they may be resumed at any time.
 func (h *Host) resourceLoads(g timeGrid) resourceLoads {
+	s := h.loadsOfVMs(g)
+	for _, n := range h.pendingNeeds() {
+		s.addSigned(n.demands(), 1)
+	}
+	return s
+}
+
+// sumLoads returns the demand of the host's VMs that have arrived.
+func (h *Host) sumLoads(g timeGrid) resourceLoads {
 	s := newResourceLoads(g, h.limits())
 	var space [risk.Resources]Demand
 	for i := range h.VMs {
 		if vm := &h.VMs[i]; !h.isArriving(vm.ID) {
 			s.addSigned(vm.demandsIn(&space), 1)
 		}
-	}
-	for _, n := range h.pendingNeeds() {
-		s.addSigned(n.demands(), 1)
 	}
 	return s
 }

@@ -20,7 +20,8 @@ type summary struct {
 }
 
 // Summarise saves time where many rounds see the same past and far forecast, and changes no decision.
-// Their values must not be overwritten afterwards; the slices may be replaced.
+// Their values must not be overwritten afterwards; the slices may be replaced. What still holds of an earlier
+// summary is taken over.
 func (o *Observed) Summarise(far *predict.Forecast) {
 	s := &summary{past: o.Past, usual: o.usualDemand(), far: far.Steps, farStep: far.Step}
 	if far.Step > 0 && len(far.Steps) > 0 {

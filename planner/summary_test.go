@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+	"time"
 
 	"headroom/predict"
 )
@@ -46,8 +47,59 @@ func TestLeanRoundDecidesTheSame(t *testing.T) {
 		full := BeginRound(w.now, *w.hosts["a"], w.peers("a"), State{}, w.policy, rand.New(rand.NewPCG(1, 2)))
 		lean := BeginLeanRound(w.now, *w.hosts["a"], w.peers("a"), State{}, w.policy, rand.New(rand.NewPCG(1, 2)), func() { completed = true })
 		a, b := full.Finish(w.probe).Decision, lean.Finish(w.probe).Decision
-		if a.Action != b.Action || completed != (a.Action == ActionMove) || completed && explain(a) != explain(b) {
+		if a.Action != b.Action || completed != (a.Action == ActionMove) || completed && explain(withoutTexts(a)) != explain(withoutTexts(b)) {
 			t.Errorf("%s: peers completed: %v\n%s\n%s", name, completed, explain(a), explain(b))
+		}
+	}
+}
+
+// withoutTexts removes the texts of the terms of a decision's costs.
+func withoutTexts(d Decision) Decision {
+	terms := [][]CostTerm{d.Evaluation.Cost.Terms}
+	for i := range d.Considered {
+		terms = append(terms, d.Considered[i].Evaluation.Cost.Terms)
+	}
+	for _, list := range terms {
+		for i := range list {
+			list[i].Text = ""
+		}
+	}
+	d.DecidingFactor.TermText = ""
+	return d
+}
+
+func TestKeptSumsChangeNoFigure(t *testing.T) {
+	plain := *testHost("a", 8, 16384)
+	for i, name := range []VMID{"x", "y", "z"} {
+		vm := testVM(name, 1024, demandShape{level: float64(i) + 1.7, spread: 0.1})
+		vm.Far.CPU = demandShape{level: 0.2, slope: 0.05, spread: 0.1}.forecast()
+		vm.Observed.CPU = Observed{Past: slices.Repeat([]float32{0.25, 3.1, 0.75}, 9), PastUntil: epoch}
+		plain.VMs = append(plain.VMs, vm)
+	}
+	kept, p := plain, DefaultPolicy()
+	kept.KeepSums()
+	need := NeedOf(testVM("new", 1024, demandShape{level: 1}), *testHost("b", 8, 16384))
+	need.Profile = NewProfile(epoch, need.Scenarios(epoch))
+	other := need
+	other.VM = "other"
+	for _, after := range []time.Duration{0, time.Minute, time.Hour, 0} {
+		for name, change := range map[string]func(*Host){
+			"as it was":    func(*Host) {},
+			"a lease":      func(h *Host) { h.Leases = []Lease{{Need: other}} },
+			"a VM arrives": func(h *Host) { h.Incoming = []Incoming{{Need: NeedOf(h.VMs[0], Host{})}} },
+			"a VM leaves":  func(h *Host) { h.Outgoing = []VMID{h.VMs[1].ID} },
+			"fewer VMs":    func(h *Host) { h.VMs = h.VMs[:2] },
+			"a new limit":  func(h *Host) { h.MemoryOvercommit = 2 },
+		} {
+			describe := func(h Host) []any {
+				change(&h)
+				s := newSource(epoch.Add(after), h, p)
+				c := s.newCandidate(1)
+				return []any{MakeOffer(s.now, h, need, p), s.host, s.shares, s.needOf(&c, c.vms[0])}
+			}
+			if !reflect.DeepEqual(describe(plain), describe(kept)) {
+				t.Errorf("%s, after %v: the kept sums change a figure", name, after)
+			}
 		}
 	}
 }

@@ -393,6 +393,8 @@ type Host struct {
 
 	// Learned is what earlier migrations from this host taught.
 	Learned Learned `json:"learned"`
+
+	sums *keptSums // may be nil
 }
 
 // Peer is another host as gossip shows it. This is a hint: only a probe tells

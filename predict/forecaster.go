@@ -300,6 +300,17 @@ func (f *Forecaster) rises(r int) bool { return r >= 0 && f.memberKnown[r] && !f
 // Forecast returns the present forecast. The caller may keep it: it shares no memory with
 // the Forecaster.
 func (f *Forecaster) Forecast() Forecast {
+	out := f.ForecastWithoutMembers()
+	shares := f.memberWeights()
+	out.Members = make([]MemberStatus, len(f.members))
+	for i, m := range f.members {
+		out.Members[i] = f.memberStatus(i, m.Name(), shares[i])
+	}
+	return out
+}
+
+// ForecastWithoutMembers is Forecast without Members, which take most of its time.
+func (f *Forecaster) ForecastWithoutMembers() Forecast {
 	f.updateForecast()
 	out := Forecast{Step: f.config.Step, Peak: f.publishedPeak, Method: f.methodName(),
 		Skill: 1 - f.publishedScores.lossRatio(), Coverage: math.NaN(), PeakCoverage: math.NaN(),
@@ -321,11 +332,6 @@ func (f *Forecaster) Forecast() Forecast {
 	}
 	out.Why = f.notReadyReason()
 	out.Ready = out.Why == ""
-	shares := f.memberWeights()
-	out.Members = make([]MemberStatus, len(f.members))
-	for i, m := range f.members {
-		out.Members[i] = f.memberStatus(i, m.Name(), shares[i])
-	}
 	return out
 }
 

@@ -28,14 +28,14 @@ func (w *outcomeWindow) add(v float64) {
 		return
 	}
 	w.cached = false
-	to := w.findRank(f)
 	if len(w.ring) < outcomeWindowSize {
+		to, _ := w.findRanks(f, f)
 		w.ring = append(w.ring, f)
 		w.sorted = slices.Insert(w.sorted, to, f)
 		return
 	}
 	// Move what lies between the oldest value and the place of the new one.
-	from := w.findRank(w.ring[w.next])
+	from, to := w.findRanks(w.ring[w.next], f)
 	if from < to {
 		to--
 		copy(w.sorted[from:to], w.sorted[from+1:to+1])
@@ -47,18 +47,22 @@ func (w *outcomeWindow) add(v float64) {
 	w.next = (w.next + 1) % outcomeWindowSize
 }
 
-// findRank returns the index of the first value that is not below f. It is a binary search
-// without the checks for NaN in slices.BinarySearch, and without jumps: no processor can
-// predict them.
-func (w *outcomeWindow) findRank(f float32) (first int) {
-	for n := len(w.sorted); n > 0; n /= 2 {
-		isBelow := 0
-		if w.sorted[first+(n-1)/2] < f {
-			isBelow = 1
+// findRanks returns the index of the first value that is not below a, and the same for b. These are binary
+// searches without the checks for NaN in slices.BinarySearch, and without jumps: no processor can
+// predict them. It works on both at once.
+func (w *outcomeWindow) findRanks(a, b float32) (ofA, ofB int) {
+	for n := uint(len(w.sorted)); n > 0; n /= 2 {
+		middle, step := int((n-1)/2), int((n+1)/2)
+		belowA, belowB := 0, 0
+		if w.sorted[ofA+middle] < a {
+			belowA = 1
 		}
-		first += isBelow * ((n + 1) / 2)
+		if w.sorted[ofB+middle] < b {
+			belowB = 1
+		}
+		ofA, ofB = ofA+(-belowA&step), ofB+(-belowB&step)
 	}
-	return first
+	return ofA, ofB
 }
 
 // quantile returns the conformal quantile: the value of rank p*(n+1), interpolated, and

@@ -109,10 +109,13 @@ func (t *peakTables) normalPeak(steps []Quantiles, top float64) Quantiles {
 	for h := range steps {
 		median, sigma := steps[h][0], smallestSpread(&steps[h])
 		for i := range out {
-			if v := median + sigma*z[i] - top; v > out[i] {
+			if v := median + sigma*z[i]; v > out[i] {
 				out[i] = v
 			}
 		}
+	}
+	for i := range out {
+		out[i] -= top
 	}
 	return out
 }

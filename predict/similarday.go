@@ -1,7 +1,6 @@
 package predict
 
 import (
-	"cmp"
 	"math"
 	"slices"
 
@@ -159,7 +158,15 @@ func (m *similarDay) compareSeasons() {
 
 // weightedQuantiles sorts the values and returns their quantiles.
 func weightedQuantiles(values []weightedValue) Quantiles {
-	slices.SortFunc(values, func(a, b weightedValue) int { return cmp.Compare(a.value, b.value) })
+	slices.SortFunc(values, func(a, b weightedValue) int { // none is NaN, for which cmp.Compare checks
+		switch {
+		case a.value < b.value:
+			return -1
+		case a.value > b.value:
+			return 1
+		}
+		return 0
+	})
 	var all quantileSum
 	for _, v := range values {
 		all.total += v.weight

@@ -137,22 +137,53 @@ func (h *Host) Without(d *Demand) Host {
 func (h *Host) Risk() Risk { return (&Host{Limits: h.Limits}).Added(&h.Demand) }
 
 // Added returns how much the risk rises if the demand arrives.
-func (h *Host) Added(d *Demand) Risk { return h.changeOfRisk(d, 1) }
+func (h *Host) Added(d *Demand) Risk { return h.changeOfRisk(d, 1, nil) }
 
 // Removed returns how much the risk falls if the demand leaves.
-func (h *Host) Removed(d *Demand) Risk {
-	c := h.changeOfRisk(d, -1)
+func (h *Host) Removed(d *Demand) Risk { return h.changeOfRisk(d, -1, nil).negated() }
+
+func (c Risk) negated() Risk {
 	return Risk{Total: 0 - c.Total, Soon: 0 - c.Soon, NonCPU: 0 - c.NonCPU} // not -0, which would be printed
 }
 
-func (h *Host) changeOfRisk(d *Demand, sign float32) (out Risk) {
+// Busy is a host with the steps of its past in which it has a risk. No other step changes when a demand leaves.
+type Busy struct {
+	host  *Host
+	steps [Resources][]int32
+}
+
+// FindBusy saves time where the leaving of many demands is weighed. The host must not change afterwards.
+func (h *Host) FindBusy() *Busy {
+	b := &Busy{host: h}
+	for r, limit := range h.Limits {
+		start := newHinge(limit).start
+		for step, v := range h.Demand[r].Past {
+			if v > start {
+				b.steps[r] = append(b.steps[r], int32(step))
+			}
+		}
+	}
+	return b
+}
+
+// Removed is Host.Removed for a demand that is nowhere negative.
+func (b *Busy) Removed(d *Demand) Risk { return b.host.changeOfRisk(d, -1, b).negated() }
+
+// changeOfRisk adds sign times a demand. busy is nil unless that leaves.
+func (h *Host) changeOfRisk(d *Demand, sign float32, busy *Busy) (out Risk) {
 	for r, limit := range h.Limits {
 		there, more := &h.Demand[r], &d[r]
 		if limit <= 0 {
 			continue
 		}
 		g, cores := newHinge(limit), h.Limits[CPU]/limit
-		total := cores * (g.sumChanges(there.Ahead, more.Ahead, aheadWeights, sign) + g.sumChanges(there.Past, more.Past, pastWeights, sign))
+		var past float64
+		if busy != nil {
+			past = g.sumRemovals(there.Past, more.Past, busy.steps[r])
+		} else {
+			past = g.sumChanges(there.Past, more.Past, pastWeights, sign)
+		}
+		total := cores * (g.sumChanges(there.Ahead, more.Ahead, aheadWeights, sign) + past)
 		out.Total += total
 		out.Soon += cores * g.sumChanges(soonOf(there.Ahead), soonOf(more.Ahead), aheadWeights[:FirstFar], sign)
 		if Resource(r) != CPU {
@@ -222,10 +253,21 @@ func (g hinge) sumChanges(there, more, weights []float32, sign float32) (sum flo
 		}
 	}
 	more, weights = more[older:], weights[older:]
-	there = there[len(there)-len(more):]
+	there, weights = there[len(there)-len(more):][:len(more)], weights[:len(more)] // so the loop checks no bounds
 	for s, x := range more {
 		if before, after := there[s], there[s]+sign*x; before > g.start || after > g.start {
 			sum += float64(weights[s] * (g.contention(after) - g.contention(before)))
+		}
+	}
+	return sum
+}
+
+// sumRemovals is sumChanges for a past from which less is taken. It looks only at some steps of there.
+func (g hinge) sumRemovals(there, less []float32, steps []int32) (sum float64) {
+	for _, step := range steps {
+		if age := len(there) - int(step); age <= len(less) {
+			before := there[step]
+			sum += float64(pastWeights[PastSteps-age] * (g.contention(before-less[len(less)-age]) - g.contention(before)))
 		}
 	}
 	return sum

@@ -41,6 +41,9 @@ func TestChangesAreDifferencesOfRisks(t *testing.T) {
 		with.Demand.Add(&there, 1)
 		with.Demand.Add(&vm, 1)
 		want := with.Risk().Total - without.Risk().Total
+		if quick, plain := without.FindBusy().Removed(&vm), without.Removed(&vm); quick != plain {
+			t.Fatalf("by the busy steps alone it removes %v, and by all %v", quick, plain)
+		}
 		for _, got := range []float64{without.Added(&vm).Total, with.Removed(&vm).Total} {
 			if math.Abs(got-want) > 0.1 || got < 0 {
 				t.Fatalf("change %v, want %v", got, want)
