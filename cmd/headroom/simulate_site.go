@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
+	"sync"
 	"text/tabwriter"
 	"time"
 
@@ -18,8 +20,8 @@ import (
 const (
 	// enoughShare is the share of their demand that VMs may lack on hosts that are enough.
 	enoughShare = 0.001
-	// hopelessShare is well above that. A trial of another number of hosts ends when headroom has lost so much.
-	hopelessShare = 1.2 * enoughShare
+	// margin is by which factor a run must have lost too much before it is ended.
+	margin = 1.2
 	// maxGuesses is how many numbers of hosts guessPolicy is tried with.
 	maxGuesses  = 4
 	guessPolicy = "balance-30"
@@ -129,18 +131,31 @@ func (a *siteAnswer) addSurplus(s *site.Site, setup *simulate.Setup, idleWatts f
 		found.Since.Format(minuteFormat), found.Until.Format(minuteFormat))}, a.Surplus.Explain(idleWatts)...)
 }
 
-// chooseRival tries all rivals, and returns the result of the best.
+// chooseRival tries all rivals, and returns the losses of the best. One that has lost more than another did
+// in all the time is not played to its end.
 func (c *simulateCmd) chooseRival(setup simulate.Setup) (*simulate.Result, error) {
-	var cases []simulate.Case
-	for _, policy := range simulate.Rivals() {
-		cases = append(cases, simulate.Case{Setup: setup, Options: simulate.Options{Policy: policy, Seed: c.seed, Faults: c.faults, NoVerdicts: true}})
-	}
-	cases[0].Options.OnProgress = c.newProgressBar("rivals")
-	results, err := simulate.RunTogether(cases, runParallel)
-	if err != nil {
+	rivals, showProgress := simulate.Rivals(), c.newProgressBar("rivals")
+	results, errs := make([]simulate.Result, len(rivals)), make([]error, len(rivals))
+	var mu sync.Mutex
+	least, done := math.Inf(1), 0
+	runParallel(len(rivals), func(i int) {
+		mu.Lock()
+		o := simulate.Options{Policy: rivals[i], Seed: c.seed, Faults: c.faults, NoVerdicts: true, OnlyLosses: true, MaxLost: margin*least + noticeable}
+		mu.Unlock()
+		results[i], errs[i] = simulate.Run(setup, o)
+		mu.Lock()
+		defer mu.Unlock()
+		if !results[i].HasEndedEarly {
+			least = min(least, results[i].Lost())
+		}
+		if done++; showProgress != nil {
+			showProgress(done, len(rivals))
+		}
+	})
+	if err := cmp.Or(errs...); err != nil {
 		return nil, err
 	}
-	return findBestRival(results), nil
+	return findBestRival(slices.DeleteFunc(results, func(r simulate.Result) bool { return r.HasEndedEarly })), nil
 }
 
 // replaySite holds a contest on the site's hosts, and one on another number of hosts. The runs share their forecasts,
@@ -150,8 +165,12 @@ func (c *simulateCmd) replaySite(s *site.Site, own simulate.Setup, a *siteAnswer
 	if err != nil {
 		return err
 	}
-	setups := []simulate.Setup{own}
-	if other, ok := c.guessEnoughHosts(s, a.LeastHosts, isEnough(rival)); ok {
+	still, err := simulate.Run(own, simulate.Options{Policy: "none"})
+	if err != nil {
+		return err
+	}
+	setups, enough := []simulate.Setup{own}, enoughShare*still.Demand
+	if other, ok := c.guessEnoughHosts(s, a.LeastHosts, enough, rival.Lost() <= enough); ok {
 		setups = append(setups, other)
 	}
 	var cases []simulate.Case
@@ -167,7 +186,7 @@ func (c *simulateCmd) replaySite(s *site.Site, own simulate.Setup, a *siteAnswer
 				o.OnStep = chart.addPolicy(policy)
 			}
 			if policy == "headroom" && i > 0 && !c.json { // JSON has all its figures
-				o.MaxLost = hopelessShare * rival.Demand
+				o.MaxLost = margin * enough
 			}
 			cases = append(cases, simulate.Case{Setup: setup, Options: o})
 		}
@@ -192,7 +211,7 @@ func (c *simulateCmd) replaySite(s *site.Site, own simulate.Setup, a *siteAnswer
 // guessEnoughHosts returns the site with the fewest hosts on which a balancer, whose runs are quick, does
 // well enough. If these are the site's own, or those are known to be enough, it returns one host less, provided
 // that could be enough.
-func (c *simulateCmd) guessEnoughHosts(s *site.Site, least int, areOwnEnough bool) (simulate.Setup, bool) {
+func (c *simulateCmd) guessEnoughHosts(s *site.Site, least int, mayLose float64, areOwnEnough bool) (simulate.Setup, bool) {
 	if least == 0 {
 		return simulate.Setup{}, false
 	}
@@ -206,8 +225,8 @@ func (c *simulateCmd) guessEnoughHosts(s *site.Site, least int, areOwnEnough boo
 			continue
 		}
 		o := c.newOptions(guessPolicy, fmt.Sprintf("%d hosts", count))
-		o.NoVerdicts = true
-		if r, err := simulate.Run(setup, o); err == nil && isEnough(&r) { // the replay reports errors
+		o.NoVerdicts, o.OnlyLosses, o.MaxLost = true, true, margin*mayLose
+		if r, err := simulate.Run(setup, o); err == nil && !r.HasEndedEarly && r.Lost() <= mayLose { // the replay reports errors
 			break
 		}
 	}

@@ -10,13 +10,19 @@ import (
 	"headroom/predict"
 )
 
-// samplesAhead is how many samples of a VM are forecast in one go, and how many steps a run plays in
-// one. Recorded demand does not depend on where a VM runs, so this changes no result, but models and
-// runs are too many for the cache and are loaded only once. Agents see each forecast only after its sample.
-const samplesAhead = 8
+// The bounds of Setup.stepsAhead, and of the forecasts of all VMs that are made in one go, of some 4 kB each.
+const (
+	minStepsAhead, maxStepsAhead = 8, 64
+	maxForecastsAhead            = 6400
+)
 
-// keptForecasts has room for the steps that the runs play, and for those that are forecast meanwhile.
-const keptForecasts = 2 * samplesAhead
+// stepsAhead is how many samples of a VM are forecast in one go, and how many steps a run plays in
+// one. Recorded demand does not depend on where a VM runs, so this changes no result, but models and
+// runs are too many for the cache and are loaded only once. The more steps, the better forecasts fill
+// the cores beside a run's busy hours. Agents see each forecast only after its sample.
+func (s *Setup) stepsAhead() int {
+	return min(max(minStepsAhead, maxForecastsAhead/len(s.VMs)), maxStepsAhead)
+}
 
 // demandKinds is the number of kinds of demand: CPU and the kinds of traffic.
 const demandKinds = 1 + trafficKinds
@@ -26,9 +32,10 @@ const demandKinds = 1 + trafficKinds
 // With samples of minutes they learn the recorded demand, and runs of the same VMs share them. With
 // samples of seconds each run has its own, which learn what its agents measure.
 type forecasters struct {
-	st     *simulation             // any of these runs
-	models [][]demandModel         // of each VM, by kind of demand
-	made   [][keptForecasts]vmSeen // of each VM, as a ring by the step
+	st     *simulation     // any of these runs
+	models [][]demandModel // of each VM, by kind of demand
+	// made has for each VM a ring by the step, with the steps that the runs play and those that are forecast meanwhile.
+	made [][]vmSeen
 }
 
 // demandModel is what an agent keeps of one kind of demand of a VM.
@@ -36,6 +43,7 @@ type demandModel struct {
 	near, far *predict.Forecaster // nil if the run does without it, or if it would never be ready
 	surges    *predict.SurgeTracker
 	lastFar   predict.Forecast
+	observed  planner.Observed // the last one that was summarised
 	// past has the level of each five minutes that have ended, of which ended lie within the run.
 	past  []float32
 	ended int
@@ -78,8 +86,11 @@ func newForecasters(st *simulation, without Parts) (*forecasters, error) {
 	if st.traffic { // else no host has a limit
 		kinds = demandKinds
 	}
-	o := &forecasters{st: st, made: make([][keptForecasts]vmSeen, len(st.vms)), models: make([][]demandModel, len(st.vms))}
+	o := &forecasters{st: st, made: make([][]vmSeen, len(st.vms)), models: make([][]demandModel, len(st.vms))}
 	for v := range o.models {
+		if !st.setup.hasShortSteps() {
+			o.made[v] = make([]vmSeen, min(st.setup.Steps, 2*st.setup.stepsAhead()))
+		}
 		past := [demandKinds]*Past{st.vms[v].Past}
 		for kind := range kinds {
 			m, err := newDemandModel(st.setup, past[kind], without)
@@ -114,29 +125,30 @@ func newDemandModel(s *Setup, past *Past, without Parts) (m demandModel, err err
 	if err := m.far.UnmarshalBinary(past.forecaster); err != nil {
 		return m, err
 	}
-	m.lastFar = forecastOf(m.far)
+	m.lastFar = m.far.ForecastWithoutMembers()
 	return m, nil
 }
 
-// observeRecorded takes samplesAhead recorded samples of VM v, from the step that begins at first. It
+// observeRecorded takes stepsAhead recorded samples of VM v, from the step that begins at first. It
 // may run beside the steps before these.
 func (o *forecasters) observeRecorded(v int, first float64) {
 	s, g := o.st.setup, &o.st.vms[v]
-	for k := range samplesAhead {
+	for k := range s.stepsAhead() {
 		t := first + float64(k)*s.Step
 		if step := int(t / s.Step); step < s.Steps {
 			o.observeVM(v, t, o.st.cpuShareAt(g, t)*g.MIPS/s.CoreMIPS, false)
-			made := &o.made[v][step%keptForecasts]
+			made := o.knownAfter(step, v)
 			*made = o.forecastVM(v, t)
 			for kind := range o.models[v] { // once for all runs
 				made[kind].observed.Summarise(&made[kind].far)
+				o.models[v][kind].observed = made[kind].observed
 			}
 		}
 	}
 }
 
 // knownAfter returns what is known of VM v after the recorded sample of the step that is being played. All runs read it.
-func (o *forecasters) knownAfter(step, v int) *vmSeen { return &o.made[v][step%keptForecasts] }
+func (o *forecasters) knownAfter(step, v int) *vmSeen { return &o.made[v][step%len(o.made[v])] }
 
 // observeVM takes the sample of VM v at time t. While the VM is off, it is unknown. While it is
 // disturbed by a move, the forecast of the next minutes learns nothing.
@@ -166,10 +178,11 @@ func (o *forecasters) observeVM(v int, t, cores float64, disturbed bool) {
 func (o *forecasters) forecastVM(v int, t float64) (out vmSeen) {
 	for kind := range o.models[v] {
 		m := &o.models[v][kind]
-		out[kind] = demandSeen{far: m.lastFar,
-			observed: planner.Observed{Now: m.surges.Present(), Past: m.past, PastUntil: timeAt(t).Truncate(predict.NextDayInterval)}}
+		seen := m.observed
+		seen.Now, seen.Past, seen.PastUntil = m.surges.Present(), m.past, timeAt(t).Truncate(predict.NextDayInterval)
+		out[kind] = demandSeen{far: m.lastFar, observed: seen}
 		if m.near != nil {
-			out[kind].near = forecastOf(m.near)
+			out[kind].near = m.near.ForecastWithoutMembers()
 		} else { // Parts.removeFrom fills it
 			out[kind].near = predict.Forecast{Ready: true, Step: nearConfig(o.st.setup).Step}
 		}
@@ -207,14 +220,8 @@ func (m *demandModel) addToFar(x, t, step float64) {
 	m.far.Observe(m.forFar.sum / m.forFar.count) // NaN without a sample
 	m.forFar = runningMean{}
 	if step < predict.NextDayInterval.Seconds() || intervalsUntil(t)%int(predict.NextDayStep/predict.NextDayInterval) == 0 {
-		m.lastFar = forecastOf(m.far)
+		m.lastFar = m.far.ForecastWithoutMembers()
 	}
-}
-
-func forecastOf(f *predict.Forecaster) predict.Forecast {
-	out := f.Forecast()
-	out.Members = nil
-	return out
 }
 
 // timeAt returns the time on the agents' clocks, t seconds after the beginning of a trace.

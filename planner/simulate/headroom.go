@@ -224,6 +224,7 @@ func (a *headroomPolicy) refreshHost(st *simulation, i int) {
 			h.VMs = append(h.VMs, a.vms[v])
 		}
 	}
+	h.KeepSums()
 	a.hosts[i].planAt = 0
 	a.stale[i] = true
 }

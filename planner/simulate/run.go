@@ -215,7 +215,7 @@ func runSerially(n int, do func(i int)) {
 const substeps = 5
 
 // playSteps plays all steps, from one step after the start to the end of the trace. While the groups of runs
-// play samplesAhead steps, the next ones are forecast. The forecasts are many short jobs and come last, so
+// play stepsAhead steps, the next ones are forecast. The forecasts are many short jobs and come last, so
 // they fill the cores that the few long runs leave.
 func playSteps(groups [][]*run, shared []*forecasters, forEach func(n int, do func(i int))) {
 	s := groups[0][0].setup
@@ -232,7 +232,7 @@ func playSteps(groups [][]*run, shared []*forecasters, forEach func(n int, do fu
 				shared[job/len(s.VMs)].observeRecorded(job%len(s.VMs), next)
 			}
 		})
-		for due = due[:0]; len(due) < samplesAhead && next < end; next += s.Step {
+		for due = due[:0]; len(due) < s.stepsAhead() && next < end; next += s.Step {
 			due = append(due, next)
 		}
 	}

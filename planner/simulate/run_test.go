@@ -101,11 +101,12 @@ func TestRefusedVMsDoNotHideSmallerOnes(t *testing.T) {
 	}
 }
 
-// Whether VMs stop after a sample must not change the moves until then, wherever the
-// sample lies among those that are forecast in one go.
+// Whether VMs stop after a sample must not change the moves until then, whether the
+// sample lies at the end or at the beginning of those that are forecast in one go.
 func TestForecastsUseThePastAlone(t *testing.T) {
 	some := 0
-	for last := 60; last < 60+samplesAhead; last++ {
+	const samples = 8
+	for last := maxStepsAhead - samples/2; last < maxStepsAhead+samples/2; last++ {
 		var moved [2][]int
 		for i, after := range []float32{0.6, 0} {
 			s := lopsided()
@@ -135,8 +136,8 @@ func TestForecastsUseThePastAlone(t *testing.T) {
 			t.Errorf("last sample %d: %s", last, diff)
 		}
 	}
-	if some <= samplesAhead/2 {
-		t.Errorf("in %d runs of %d alone something moved at once: the others show nothing", some, samplesAhead)
+	if some <= samples/2 {
+		t.Errorf("in %d runs of %d alone something moved at once: the others show nothing", some, samples)
 	}
 }
 
