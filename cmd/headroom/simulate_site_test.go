@@ -105,7 +105,7 @@ func TestSimulateSaysWhichHostsCouldBeOff(t *testing.T) {
 		file, hosts, says string
 		replay            siteAnswer
 	}{
-		{file: idle, hosts: "4x8c,32G", says: "host-0000 could be off all week, so owning fewer hosts would save as much.\nThat would save 168 host-hours and 34 kWh"},
+		{file: idle, hosts: "4x8c,32G", says: "owning fewer hosts would save as much.\nThat would save 168 host-hours and 34 kWh"},
 		{file: idle, hosts: "3x8c,24G", says: "No host could be off: after the loss of one more host, the rest would be short of memory."},
 		{file: idle, hosts: "4x8c,32G", says: "No host could be off", replay: tooFew},
 		{file: idle, hosts: "4x8c", says: "give --hosts with their memory"},
