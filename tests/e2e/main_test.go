@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -103,13 +104,24 @@ func requireCluster(t testing.TB, mode string, extra map[string]string) *cluster
 	return c
 }
 
+var quickSettings = map[string]string{"forecast.warmup": "5", "mesh.stable_after": `"1s"`}
+
 // requireQuickCluster is requireCluster for tests in which operators move the VMs. Its agents only advise, and
 // are ready some seconds after a VM has booted: these tests do not depend on how good the forecasts are.
 func requireQuickCluster(t testing.TB, extra map[string]string) *cluster.Cluster {
 	t.Helper()
-	settings := map[string]string{"forecast.warmup": "5", "mesh.stable_after": `"1s"`}
+	settings := maps.Clone(quickSettings)
 	maps.Copy(settings, extra)
 	return requireCluster(t, "advise", settings)
+}
+
+// restartInModeAuto replaces the agents of a quick cluster by new ones that move VMs. They have not seen the
+// VMs boot, which after so short a warm-up would pass for their demand.
+func restartInModeAuto(t testing.TB, c *cluster.Cluster) {
+	t.Helper()
+	if err := errors.Join(c.Stop(), c.RemoveData(), c.Configure("auto", quickSettings), c.Start(t.Context())); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func destroyAll(t testing.TB, l *lab.Lab) {

@@ -18,10 +18,11 @@ import (
 // TestRoom follows docs/guide/room.md: it places a VM, asks about the loss of a host, empties one
 // and brings its VMs back, and reserves cores for which a VM must leave.
 func TestRoom(t *testing.T) {
-	c := requireCluster(t, "auto", map[string]string{"forecast.warmup": "5", "mesh.stable_after": `"1s"`})
+	c := requireQuickCluster(t, nil)
 	home, other := c.Nodes[0], c.Nodes[1]
 	createVMs(t, c, 0, lab.VMOptions{Name: "web", Demand: "constant:0.15"}, lab.VMOptions{Name: "db", Demand: "constant:0.05"})
 	createVMs(t, c, 1, lab.VMOptions{Name: "mail", Demand: "constant:0.05"})
+	restartInModeAuto(t, c)
 	waitReady(t, home.Client, other.Client, c.Nodes[2].Client)
 
 	awaitAnswer(t, other, "place --like db --anti-affinity mail", "Start the VM on h2", "or h0", "not h1: must not share a host with mail")
