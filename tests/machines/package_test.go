@@ -182,6 +182,7 @@ func TestPackageOnDebian(t *testing.T) {
 	}
 	for _, m := range g.Machines() {
 		t.Run(string(m.Release), func(t *testing.T) {
+			t.Parallel()
 			// The agent answers when apt returns, without any configuration.
 			if out := run(t, m, "headroom status"); !strings.Contains(out, "Mode:              advise") {
 				t.Errorf("headroom status says\n%s\nwant mode advise", out)
