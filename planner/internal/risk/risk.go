@@ -140,9 +140,9 @@ func (h *Host) Risk() Risk { return (&Host{Limits: h.Limits}).Added(&h.Demand) }
 func (h *Host) Added(d *Demand) Risk { return h.changeOfRisk(d, 1, nil) }
 
 // Removed returns how much the risk falls if the demand leaves.
-func (h *Host) Removed(d *Demand) Risk { return h.changeOfRisk(d, -1, nil).negated() }
+func (h *Host) Removed(d *Demand) Risk { return h.changeOfRisk(d, -1, nil).flipSigns() }
 
-func (c Risk) negated() Risk {
+func (c Risk) flipSigns() Risk {
 	return Risk{Total: 0 - c.Total, Soon: 0 - c.Soon, NonCPU: 0 - c.NonCPU} // not -0, which would be printed
 }
 
@@ -167,7 +167,7 @@ func (h *Host) FindBusy() *Busy {
 }
 
 // Removed is Host.Removed for a demand that is nowhere negative.
-func (b *Busy) Removed(d *Demand) Risk { return b.host.changeOfRisk(d, -1, b).negated() }
+func (b *Busy) Removed(d *Demand) Risk { return b.host.changeOfRisk(d, -1, b).flipSigns() }
 
 // changeOfRisk adds sign times a demand. busy is nil unless that leaves.
 func (h *Host) changeOfRisk(d *Demand, sign float32, busy *Busy) (out Risk) {

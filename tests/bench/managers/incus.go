@@ -64,7 +64,7 @@ type incusCluster struct {
 	err   error // of the start
 }
 
-func (c *incusCluster) start(ctx context.Context, o *options) (*pair, error) {
+func (c *incusCluster) startMachines(ctx context.Context, o *options) (*pair, error) {
 	if c.group != nil || c.err != nil {
 		return c.pair, c.err
 	}
@@ -89,7 +89,7 @@ func (c *incusCluster) start(ctx context.Context, o *options) (*pair, error) {
 	return p, c.err
 }
 
-func (c *incusCluster) stop() error {
+func (c *incusCluster) stopMachines() error {
 	if c.group == nil {
 		return nil
 	}

@@ -50,10 +50,10 @@ func main() {
 	flag.IntVar(&o.moves, "moves", 10, "number of moves on Incus in which nothing fails")
 	flag.TextVar(&o.match, "match", regexp.MustCompile(""), "play only the situations and faults that match this regular expression, and keep nothing")
 	runner.Main(runner.Benchmark[map[string]*float64]{Name: "managers", Title: "Managers", Summary: pageSummary, Parts: parts, KeepsResults: true,
-		Measure: o.measure})
+		Measure: o.measureParts})
 }
 
-func (o *options) measure(ctx context.Context, run *runner.Run) (map[string]*float64, error) {
+func (o *options) measureParts(ctx context.Context, run *runner.Run) (map[string]*float64, error) {
 	isPartial := o.match.String() != ""
 	all, err := readResults(o.out)
 	if err != nil {
@@ -81,14 +81,14 @@ func (o *options) measure(ctx context.Context, run *runner.Run) (map[string]*flo
 	var incus incusCluster
 	for i, measure := range []func(*pair, context.Context) (result, error){(*pair).measureCalm, (*pair).followAdvice, (*pair).measureMoves} {
 		measurePart(parts[i], func() (result, error) {
-			p, err := incus.start(ctx, o)
+			p, err := incus.startMachines(ctx, o)
 			if err != nil {
 				return result{}, err
 			}
 			return measure(p, ctx)
 		})
 	}
-	errDown := incus.stop()
+	errDown := incus.stopMachines()
 	standIn.Wait()
 	measurePart("proxmox", situations)
 	measurePart("calls", func() (result, error) { return countCalls(ctx, o) })
