@@ -30,7 +30,7 @@ func (n *Node) defaultSettings(mode, join string) map[string]string {
 		"forecast.step":      `"5s"`,
 		"forecast.horizon":   "12",
 		"forecast.warmup":    "30",
-		"forecast.boot_time": `"8s"`,
+		"forecast.boot_time": `"16s"`, // a VM of the lab boots for 12 s on a slow and busy machine
 
 		"planner.round":              `"1s"`,
 		"planner.high":               "0.90", // how far a drain fills these small hosts

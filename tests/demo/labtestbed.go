@@ -42,8 +42,7 @@ func (s *labTestbed) setUpHosts(ctx context.Context, showStep func(string)) erro
 
 func (s *labTestbed) startRun(ctx context.Context, mode string, showStep func(string)) error {
 	showStep("starting the agents in mode " + mode)
-	// On a slow machine a VM boots for longer than the cluster's 8 s, and that looks like demand.
-	if err := s.cluster.Configure(mode, map[string]string{"forecast.boot_time": `"16s"`}); err != nil {
+	if err := s.cluster.Configure(mode, nil); err != nil {
 		return err
 	}
 	if err := s.cluster.Start(ctx); err != nil {

@@ -31,8 +31,9 @@ func TestAgentsEndWhileCopying(t *testing.T) {
 		{"SIGTERM of the source", stopAfterMigration, []int{0}},
 	} {
 		t.Run(scene.name, func(t *testing.T) {
-			c := requireQuickCluster(t, slowCopy)
+			c := requireLab(t)
 			createVMs(t, c, 0, lab.VMOptions{Name: "app", Demand: "constant:0.10"})
+			startAfterBoot(t, c, "advise", slowCopy)
 			waitReady(t, c.Nodes[0].Client, c.Nodes[2].Client)
 			if _, err := c.Nodes[0].Client.Migrate(t.Context(), "app", "h2"); err != nil {
 				t.Fatal(err)

@@ -133,9 +133,10 @@ func moveWithDisks(t *testing.T, from, to *cluster.Node) api.Migration {
 // TestDisksMoveWithTheirVM moves a VM with its disk there and back. No record is lost, and no VM
 // gets an image that was left behind.
 func TestDisksMoveWithTheirVM(t *testing.T) {
-	c := requireQuickCluster(t, nil)
+	c := requireLab(t)
 	h0, h2 := c.Nodes[0], c.Nodes[2]
 	image := createVMWithLocalDisk(t, c)
+	startAfterBoot(t, c, "advise", nil)
 	end := readImage(t, h0.Host, image)[localDiskMiB<<19:]
 	waitReady(t, h0.Client, h2.Client)
 	if _, err := h0.Client.Migrate(t.Context(), "app", "h2"); err == nil || !strings.Contains(err.Error(), "--with-disks") {
@@ -233,9 +234,10 @@ func waitLeft(t *testing.T, n *cluster.Node, image string) {
 // TestFailedCopyOfDisk aborts a migration while it copies the disk. The VM goes on with its own
 // image, and nothing is left at the destination.
 func TestFailedCopyOfDisk(t *testing.T) {
-	c := requireQuickCluster(t, slowCopy)
+	c := requireLab(t)
 	h0, h2 := c.Nodes[0], c.Nodes[2]
 	image := createVMWithLocalDisk(t, c)
+	startAfterBoot(t, c, "advise", slowCopy)
 	end := readImage(t, h0.Host, image)[localDiskMiB<<19:]
 	waitReady(t, h0.Client, h2.Client)
 	if _, err := h0.Client.MigrateAs(t.Context(), "app", api.MigrateRequest{To: "h2", WithDisks: true}); err != nil {

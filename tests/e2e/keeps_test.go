@@ -18,13 +18,14 @@ import (
 func TestVMLosesNothing(t *testing.T) {
 	require.Available(t, require.Lab, lab.StorageAvailable())
 	const password = "q7/Zk2+x"
-	c := requireQuickCluster(t, nil)
+	c := requireLab(t)
 	if err := c.Lab.ShareStorage(t.Context(), c.Lab.Host(2)); err != nil {
 		t.Fatal(err)
 	}
 	from, to := c.Nodes[0], c.Nodes[1]
 	console := strings.Replace(lab.SPICEConsole, "autoport", "passwd='"+password+"' autoport", 1)
 	createVMs(t, c, 0, lab.VMOptions{Name: "backed", Demand: "constant:0.02", Change: strings.NewReplacer("</devices>", console+"</devices>")})
+	startAfterBoot(t, c, "advise", nil)
 	for _, n := range []*cluster.Node{from, to} {
 		runShell(t, n, "ip link add private up type bridge")
 		t.Cleanup(func() { runShell(t, n, "ip link del private; virsh -q undefine backed --checkpoints-metadata || true") })

@@ -16,11 +16,12 @@ import (
 // the migration, no host may open the disk for a second writer.
 func TestLockGuard(t *testing.T) {
 	require.Available(t, require.Lab, lab.StorageAvailable())
-	c := requireQuickCluster(t, map[string]string{"migration.guard": `"lock"`, "libvirt.migrate_uri": `"qemu+tcp://{host}/system"`})
+	c := requireLab(t)
 	if err := c.Lab.ShareStorage(t.Context(), c.Lab.Host(2)); err != nil {
 		t.Fatal(err)
 	}
 	createVMs(t, c, 0, lab.VMOptions{Name: "app", Demand: "constant:0.10"})
+	startAfterBoot(t, c, "advise", map[string]string{"migration.guard": `"lock"`, "libvirt.migrate_uri": `"qemu+tcp://{host}/system"`})
 	waitForGuard(t, c.Nodes[0], "none")
 	image := lab.SharedImage("app")
 	if err := c.Lab.AttachDisk(t.Context(), c.Lab.Host(0), "app", image, 16); err != nil {

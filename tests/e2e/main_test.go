@@ -75,9 +75,9 @@ func startCluster(ctx context.Context) (down func(), err error) {
 	return down, nil
 }
 
-// requireCluster returns the cluster with new agents in the given mode, or skips the test.
-// Agents and VMs are removed at the end of the test.
-func requireCluster(t testing.TB, mode string, extra map[string]string) *cluster.Cluster {
+// requireLab returns the cluster without agents, or skips the test. Agents and VMs are removed at the
+// end of the test.
+func requireLab(t testing.TB) *cluster.Cluster {
 	t.Helper()
 	require.Time(t)
 	require.Available(t, require.Lab, unavailable)
@@ -95,33 +95,45 @@ func requireCluster(t testing.TB, mode string, extra map[string]string) *cluster
 			t.Error(err)
 		}
 	})
-	if err := c.Configure(mode, extra); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
 	return c
 }
 
-var quickSettings = map[string]string{"forecast.warmup": "5", "mesh.stable_after": `"1s"`}
-
-// requireQuickCluster is requireCluster for tests in which operators move the VMs. Its agents only advise, and
-// are ready some seconds after a VM has booted: these tests do not depend on how good the forecasts are.
-func requireQuickCluster(t testing.TB, extra map[string]string) *cluster.Cluster {
+// requireCluster is requireLab with new agents in the given mode.
+func requireCluster(t testing.TB, mode string, extra map[string]string) *cluster.Cluster {
 	t.Helper()
-	settings := maps.Clone(quickSettings)
-	maps.Copy(settings, extra)
-	return requireCluster(t, "advise", settings)
+	c := requireLab(t)
+	startAgents(t, c, mode, extra)
+	return c
 }
 
-// restartInModeAuto replaces the agents of a quick cluster by new ones that move VMs. They have not seen the
-// VMs boot, which after so short a warm-up would pass for their demand.
-func restartInModeAuto(t testing.TB, c *cluster.Cluster) {
+func startAgents(t testing.TB, c *cluster.Cluster, mode string, extra map[string]string) {
 	t.Helper()
-	if err := errors.Join(c.Stop(), c.RemoveData(), c.Configure("auto", quickSettings), c.Start(t.Context())); err != nil {
+	if err := errors.Join(c.Configure(mode, extra), c.Start(t.Context())); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// makeQuickSettings returns settings with which agents are ready some seconds after their start, for tests
+// that do not depend on how good the forecasts are.
+func makeQuickSettings(extra map[string]string) map[string]string {
+	settings := map[string]string{"forecast.warmup": "5", "mesh.stable_after": `"1s"`}
+	maps.Copy(settings, extra)
+	return settings
+}
+
+// requireQuickCluster is requireCluster with quick agents that only advise.
+func requireQuickCluster(t testing.TB, extra map[string]string) *cluster.Cluster {
+	t.Helper()
+	return requireCluster(t, "advise", makeQuickSettings(extra))
+}
+
+// startAfterBoot starts quick agents when all VMs of the test have booted. However long that took, no boot
+// passes for a VM's demand, as it would with so short a warm-up.
+func startAfterBoot(t testing.TB, c *cluster.Cluster, mode string, extra map[string]string) {
+	t.Helper()
+	settings := makeQuickSettings(extra)
+	settings["forecast.boot_time"] = `"0s"`
+	startAgents(t, c, mode, settings)
 }
 
 func destroyAll(t testing.TB, l *lab.Lab) {

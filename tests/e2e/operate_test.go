@@ -24,9 +24,10 @@ const statusBudget = 50 * time.Millisecond
 // TestOperatorsMove moves a VM as an operator does, and measures how long the status takes
 // during the migration. Then it kills an agent and starts it again.
 func TestOperatorsMove(t *testing.T) {
-	c := requireQuickCluster(t, nil)
+	c := requireLab(t)
 	createVMs(t, c, 0, lab.VMOptions{Name: "app", Demand: "constant:0.10"})
 	createVMs(t, c, 1, lab.VMOptions{Name: "peer", Demand: "constant:0.10"})
+	startAfterBoot(t, c, "advise", nil)
 	waitReady(t, c.Nodes[0].Client, c.Nodes[1].Client, c.Nodes[2].Client)
 	var before, during []time.Duration
 	for range 10 {

@@ -24,12 +24,13 @@ func TestOperatorsOrders(t *testing.T) {
 	// The reserve makes the host overloaded only for the planner. The VMs do not wait, also if
 	// the machine is half as fast as it was when the lab measured it, so their demand does not
 	// change while the test runs.
-	c := requireCluster(t, "approve", map[string]string{"planner.rejection_holds": strconv.Quote(rejectionHolds.String()), "forecast.warmup": "10",
-		"planner.reserve_cores": "0.6", "planner.move_price": "3"})
+	c := requireLab(t)
 	busy, other, late := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	createVMs(t, c, 0,
 		lab.VMOptions{Name: "db", Demand: "constant:0.15"},
 		lab.VMOptions{Name: "web", Demand: "constant:0.15"})
+	startAfterBoot(t, c, "approve", map[string]string{"planner.rejection_holds": strconv.Quote(rejectionHolds.String()), "forecast.warmup": "10",
+		"planner.reserve_cores": "0.6", "planner.move_price": "3"})
 	if err := late.Kill(); err != nil {
 		t.Fatal(err)
 	}

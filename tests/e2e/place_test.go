@@ -64,12 +64,14 @@ func TestPlaceAsksTheHosts(t *testing.T) {
 
 // TestForcedDrain empties a host although each has a VM of one anti-affinity group, and brings that VM back.
 func TestForcedDrain(t *testing.T) {
-	c := requireCluster(t, "auto", map[string]string{"forecast.warmup": "5", "mesh.stable_after": `"1s"`})
+	c := requireLab(t)
 	home := c.Nodes[0]
+	for i := range c.Nodes {
+		createVMs(t, c, i, lab.VMOptions{Name: fmt.Sprint("etcd", i), Demand: "constant:0.03"})
+	}
+	startAfterBoot(t, c, "auto", nil)
 	for i, n := range c.Nodes {
-		name := fmt.Sprint("etcd", i)
-		createVMs(t, c, i, lab.VMOptions{Name: name, Demand: "constant:0.03"})
-		awaitAnswer(t, n, "rules add "+name+" anti-affinity group:etcd", "group:etcd")
+		awaitAnswer(t, n, fmt.Sprintf("rules add etcd%d anti-affinity group:etcd", i), "group:etcd")
 	}
 	waitReady(t, home.Client, c.Nodes[1].Client, c.Nodes[2].Client)
 	awaitAnswer(t, home, "capacity", "Without h0, etcd0 has no place", "must not share a host with etcd1", "must not share a host with etcd2")

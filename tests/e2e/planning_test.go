@@ -60,8 +60,9 @@ func TestMovesBeforeContention(t *testing.T) {
 // whole host for an hour each day, soon after the time of this test. Nothing that can be
 // measured now tells of it. A VM must leave before the job starts.
 func TestMovesBeforeNightlyJob(t *testing.T) {
-	c := requireCluster(t, "advise", nil)
+	c := requireLab(t)
 	createVMs(t, c, 0, lab.VMOptions{Name: "web", Demand: "constant:0.20"}, lab.VMOptions{Name: "batch", Demand: "constant:0.03"})
+	startAfterBoot(t, c, "advise", nil)
 	waitReady(t, c.Nodes[0].Client)
 	vms, err := c.Nodes[0].Client.VMs(t.Context())
 	if err != nil || len(vms) != 2 {

@@ -18,11 +18,11 @@ import (
 // TestRoom follows docs/guide/room.md: it places a VM, asks about the loss of a host, empties one
 // and brings its VMs back, and reserves cores for which a VM must leave.
 func TestRoom(t *testing.T) {
-	c := requireQuickCluster(t, nil)
+	c := requireLab(t)
 	home, other := c.Nodes[0], c.Nodes[1]
 	createVMs(t, c, 0, lab.VMOptions{Name: "web", Demand: "constant:0.15"}, lab.VMOptions{Name: "db", Demand: "constant:0.05"})
 	createVMs(t, c, 1, lab.VMOptions{Name: "mail", Demand: "constant:0.05"})
-	restartInModeAuto(t, c)
+	startAgents(t, c, "auto", makeQuickSettings(nil))
 	waitReady(t, home.Client, other.Client, c.Nodes[2].Client)
 
 	awaitAnswer(t, other, "place --like db --anti-affinity mail", "Start the VM on h2", "or h0", "not h1: must not share a host with mail")
@@ -81,9 +81,10 @@ func awaitAnswer(t *testing.T, n *cluster.Node, command string, says ...string) 
 // Each VM leaves and comes back. With a VM that cannot leave, the playbook stops before it drains.
 func TestUpgradePlaybook(t *testing.T) {
 	require.Asked(t, require.Ansible)
-	c := requireQuickCluster(t, nil)
+	c := requireLab(t)
 	createVMs(t, c, 0, lab.VMOptions{Name: "web", Demand: "constant:0.05"})
 	createVMs(t, c, 1, lab.VMOptions{Name: "db", Demand: "constant:0.05"})
+	startAfterBoot(t, c, "advise", nil)
 	waitReady(t, c.Nodes[0].Client, c.Nodes[1].Client, c.Nodes[2].Client)
 	inventory := writeInventory(t, c)
 	runPlaybook := func() (string, error) {

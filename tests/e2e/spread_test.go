@@ -16,14 +16,14 @@ import (
 // TestEmptyHostJoinsAndFills gives each host memory for four VMs, and two hosts three quiet ones each. When
 // the agent of the third starts, it gets one from each of them, and then nothing moves any more.
 func TestEmptyHostJoinsAndFills(t *testing.T) {
-	c := requireQuickCluster(t, nil)
+	c := requireLab(t)
 	measured, err := host.New(host.Options{}).Status() // the lab's hosts share this machine
 	if err != nil {
 		t.Fatal(err)
 	}
-	settings := map[string]string{"forecast.warmup": "5", "planner.high": "", "planner.refusal_backoff": `"1s"`,
+	settings := map[string]string{"forecast.warmup": "5", "forecast.boot_time": `"0s"`, "planner.high": "", "planner.refusal_backoff": `"1s"`,
 		"planner.reserve_memory_mib": strconv.Itoa(int(measured.Memory.CapacityMiB-measured.Memory.HugePagesMiB()) - 4*lab.DefaultMemory - 8)}
-	if err := errors.Join(c.Stop(), c.Configure("auto", settings)); err != nil {
+	if err := c.Configure("auto", settings); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 6 {

@@ -16,7 +16,7 @@ func TestMigrateWithoutLibvirtPorts(t *testing.T) {
 }
 
 func migrateWithoutLibvirtPorts(t *testing.T, parallel string) {
-	c := requireQuickCluster(t, map[string]string{"libvirt.migrate_uri": `""`, "migration.parallel": parallel})
+	c := requireLab(t)
 	for _, n := range c.Nodes {
 		for _, rule := range [][]string{
 			{"-p", "udp", "--dport", "7946"}, {"-p", "tcp", "--dport", "7946:7947"}, {"-m", "state", "--state", "ESTABLISHED"}, {"-i", "lo"},
@@ -26,6 +26,7 @@ func migrateWithoutLibvirtPorts(t *testing.T, parallel string) {
 		changeFirewall(t, n.Host, "-j", "REJECT")
 	}
 	createVMs(t, c, 0, lab.VMOptions{Name: "app", Demand: "constant:0.10"})
+	startAfterBoot(t, c, "advise", map[string]string{"libvirt.migrate_uri": `""`, "migration.parallel": parallel})
 	waitReady(t, c.Nodes[0].Client, c.Nodes[2].Client)
 	if _, err := c.Nodes[0].Client.Migrate(t.Context(), "app", "h2"); err != nil {
 		t.Fatal(err)
