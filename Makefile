@@ -75,7 +75,7 @@ test: deps build ## run all tests but those on whole machines; needs root
 test-machines: deps deb ## test the package on whole Debian machines with KVM; needs root
 	@.ci/deps machines
 	$(GO) run ./tests/machines/cmd/machines build bookworm trixie bookworm-xen trixie-incus
-	HEADROOM_REQUIRE=machines $(GO) test -v -timeout 45m ./tests/machines
+	HEADROOM_REQUIRE=machines $(GO) test -v -timeout 60m ./tests/machines
 
 unit: ## run all tests outside the lab, also with the race detector
 	@.ci/test unit

@@ -110,10 +110,13 @@ func logJournals(t *testing.T, g *machines.Group) {
 	}
 }
 
+// commandLimit ends a command that hangs. On a slow machine an emulated one upgrades the package for two minutes.
+const commandLimit = 6 * time.Minute
+
 // run runs a command that must succeed.
 func run(t *testing.T, m *machines.Machine, command string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
 	defer cancel()
 	out, err := m.Run(ctx, command)
 	if err != nil {
@@ -196,7 +199,7 @@ func TestPackageOnDebian(t *testing.T) {
 
 			// A reload changes the mode, and refuses a file with a mistake.
 			run(t, m, `sed -i 's/^mode = .*/mode = "auto"/' /etc/headroom/headroom.toml && systemctl reload headroom`)
-			waitFor(t, m, 10*time.Second, "headroom status | grep -q 'Mode: *auto'")
+			waitFor(t, m, time.Minute, "headroom status | grep -q 'Mode: *auto'")
 			run(t, m, `sed -i 's/^mode = .*/mode = "often"/' /etc/headroom/headroom.toml && ! systemctl reload headroom && systemctl is-active headroom`)
 			run(t, m, "headroom status | grep -q 'Mode: *auto'")
 
