@@ -99,7 +99,7 @@ type Memory struct {
 	// when VMs want the memory: its smallest cache, and a margin in which it can shrink.
 	ZFSCacheMiB float64 `json:"zfs_cache_mib,omitempty"`
 	ZFSKeptMiB  float64 `json:"zfs_kept_mib,omitempty"`
-	// MergedMiB is what KSM saves while it runs. Each process that shares a page counts it as resident.
+	// MergedMiB is what KSM saves. Each process that shares a page counts it as resident.
 	MergedMiB float64 `json:"merged_mib,omitempty"`
 	// HugePages are set aside from TotalMiB, and not part of AvailableMiB.
 	HugePages []HugePages `json:"huge_pages,omitempty"`

@@ -91,7 +91,8 @@ func parseLimit(b []byte) (limitMiB float64, ok bool, err error) {
 
 // parseMeminfo parses /proc/meminfo.
 func parseMeminfo(b []byte) (Memory, error) {
-	kib := map[string]float64{"MemTotal": math.NaN(), "MemAvailable": math.NaN(), "SwapTotal": 0, "SwapFree": 0}
+	kib := map[string]float64{"MemTotal": math.NaN(), "MemAvailable": math.NaN(), "SwapTotal": 0, "SwapFree": 0,
+		"SwapCached": 0, "Active(anon)": 0, "Inactive(anon)": 0, "AnonPages": 0, "Shmem": 0}
 	for line := range strings.Lines(string(b)) {
 		name, rest, ok := strings.Cut(line, ":")
 		if _, wanted := kib[name]; !ok || !wanted {
@@ -107,9 +108,12 @@ func parseMeminfo(b []byte) (Memory, error) {
 		}
 		kib[name] = float64(n)
 	}
+	// A page that was written to swap stays in memory until the kernel needs the room, but MemAvailable leaves it out.
+	// SwapCached also has the pages that a process has taken back, so only those count that nobody has mapped.
+	unmapped := kib["Active(anon)"] + kib["Inactive(anon)"] - kib["AnonPages"] - kib["Shmem"]
 	m := Memory{
 		TotalMiB:     kib["MemTotal"] / 1024,
-		AvailableMiB: kib["MemAvailable"] / 1024,
+		AvailableMiB: (kib["MemAvailable"] + max(0, min(kib["SwapCached"], unmapped))) / 1024,
 		SwapUsedMiB:  max(0, kib["SwapTotal"]-kib["SwapFree"]) / 1024,
 	}
 	if !(m.TotalMiB > 0) || math.IsNaN(m.AvailableMiB) {

@@ -2,7 +2,6 @@ package host
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -60,26 +59,4 @@ func parseARCStats(text string) map[string]float64 {
 		}
 	}
 	return stats
-}
-
-// readMergedMemory returns what KSM saves, in MiB; 0 if the kernel has no KSM. It is 0 too while KSM is
-// stopped, as by ksmtuned: the counter then keeps pages that were changed, and those of VMs that have left.
-func (r *Reader) readMergedMemory() (float64, error) {
-	folder := filepath.Join(r.sys, "kernel/mm/ksm")
-	run, err := readFile(filepath.Join(folder, "run"))
-	if errors.Is(err, fs.ErrNotExist) || err == nil && strings.TrimSpace(string(run)) != "1" {
-		return 0, nil
-	}
-	if err != nil {
-		return 0, err
-	}
-	text, err := readFile(filepath.Join(folder, "pages_sharing"))
-	if err != nil {
-		return 0, err
-	}
-	pages, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 40)
-	if err != nil {
-		return 0, fmt.Errorf("pages_sharing of KSM: %w", err)
-	}
-	return float64(pages) * float64(os.Getpagesize()) / (1 << 20), nil
 }
