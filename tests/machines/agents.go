@@ -154,7 +154,7 @@ func (m *Machine) ask(ctx context.Context, answer any, command string) error {
 	return json.Unmarshal([]byte(out), answer)
 }
 
-// retry calls check until it succeeds, or returns its last error after readyLimit.
+// retry calls check until it succeeds. It returns its last error after readyLimit, or once the kernel has crashed.
 func (m *Machine) retry(ctx context.Context, check func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, readyLimit)
 	defer cancel()
@@ -162,6 +162,9 @@ func (m *Machine) retry(ctx context.Context, check func() error) error {
 		err := check()
 		if err == nil {
 			return nil
+		}
+		if crash := m.findKernelPanic(); crash != "" {
+			return fmt.Errorf("the kernel of %s has crashed: %w; its console says: %s", m.Name(), err, crash)
 		}
 		select {
 		case <-ctx.Done():
