@@ -21,6 +21,8 @@ type Guest struct {
 	Demand    string        // script, see tests/lab/demand
 	MemoryMiB int           // default 128
 	Interval  time.Duration // between two reports; default a second
+	// Preallocated lets a guest of KVM occupy all its memory from the start.
+	Preallocated bool
 }
 
 // guestRate is the number of iterations of work per core-second. A guest is emulated twice
@@ -33,6 +35,14 @@ const images = "/var/lib/libvirt/images"
 // StartGuest starts a guest on the machine and returns when its script has started. All
 // machines of the group get the guest's files, so that it can move.
 func (m *Machine) StartGuest(ctx context.Context, g Guest) error {
+	if err := m.DefineGuest(ctx, g); err != nil {
+		return err
+	}
+	return m.BootGuest(ctx, g.Name)
+}
+
+// DefineGuest gives the machine a guest that is shut off.
+func (m *Machine) DefineGuest(ctx context.Context, g Guest) error {
 	if g.MemoryMiB == 0 {
 		g.MemoryMiB = 128
 	}
@@ -47,10 +57,8 @@ func (m *Machine) StartGuest(ctx context.Context, g Guest) error {
 	if err != nil {
 		return err
 	}
-	if _, err := m.RunInput(ctx, strings.NewReader(m.Release.describeGuest(g)), "virsh define /dev/stdin"); err != nil {
-		return err
-	}
-	return m.BootGuest(ctx, g.Name)
+	_, err = m.RunInput(ctx, strings.NewReader(m.Release.describeGuest(g)), "virsh define /dev/stdin")
+	return err
 }
 
 // prepareForGuests copies the files of guests to the machine, and starts their network.

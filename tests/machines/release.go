@@ -77,7 +77,7 @@ const leavesNAT = `<metadata><headroom:vm xmlns:headroom="urn:headroom:1"><polic
 const kvmGuest = `<domain type='kvm'>
   <name>%[1]s</name>
   ` + leavesNAT + `
-  <memory unit='MiB'>%[2]d</memory>
+  <memory unit='MiB'>%[2]d</memory>%[6]s
   <vcpu>1</vcpu>
   <os><type arch='x86_64' machine='pc'>hvm</type>
     <kernel>%[3]s/vmlinuz</kernel><initrd>%[3]s/initrd</initrd>
@@ -119,7 +119,11 @@ func (r Release) describeGuest(g Guest) string {
 	if r.hasXen() {
 		return fmt.Sprintf(xenGuest, g.Name, g.MemoryMiB, images, params)
 	}
-	return fmt.Sprintf(kvmGuest, g.Name, g.MemoryMiB, images, params, r.consolePath(g.Name))
+	backing := ""
+	if g.Preallocated {
+		backing = "<memoryBacking><allocation mode='immediate'/></memoryBacking>"
+	}
+	return fmt.Sprintf(kvmGuest, g.Name, g.MemoryMiB, images, params, r.consolePath(g.Name), backing)
 }
 
 // consolePath is the file with what a guest has said on a machine.
