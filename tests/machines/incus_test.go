@@ -27,18 +27,23 @@ func TestIncusOnDebian(t *testing.T) {
 	if out := run(t, first, "dpkg -l | grep -c libvirt || true"); out != "0\n" {
 		t.Errorf("packages of libvirt: %s", out)
 	}
-	run(t, first, "incus launch tiny cold --vm --target hv1 -c migration.stateful=false")
-	if err := errors.Join(g.JoinAgents(t.Context()), first.LaunchTinyGuest(t.Context(), "batch", "")); err != nil {
+	if err := g.JoinAgents(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, first, time.Minute, "headroom vms | grep batch")
 
+	// KVM may crash an emulated machine, so one guest runs at a time, and only while it is needed.
+	run(t, first, "incus launch tiny cold --vm --target hv1 -c migration.stateful=false")
+	waitFor(t, first, 3*time.Minute, "headroom vms --json | grep 'cold migration.stateful'")
 	_, err := first.Run(t.Context(), "headroom migrate cold --to hv2")
 	if err == nil || !strings.Contains(err.Error(), "incus config set cold migration.stateful=true") {
 		t.Errorf("a VM that cannot move live: %v", err)
 	}
 	run(t, first, "incus delete --force cold")
 
+	if err := first.LaunchTinyGuest(t.Context(), "batch", ""); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, first, 3*time.Minute, "headroom vms | grep batch")
 	waitReady(t, first, second)
 	checkMovesBeforeJob(t, first)
 	checkCountsOn(t, "batch", second, first)
@@ -52,6 +57,7 @@ func TestIncusOnDebian(t *testing.T) {
 	awaitLog(t, second, `"migration ended" vm=batch from=hv2 .* outcome=moved`)
 	checkCountsOn(t, "batch", first, second)
 	checkJournals(t, first, second)
+	run(t, first, "incus delete --force batch")
 	checkCannotReadKeysOfProxmox(t, second)
 }
 
