@@ -91,6 +91,8 @@ const (
 	StatusLeaving Status = "leaving"
 	StatusLeft    Status = "left"
 	StatusFailed  Status = "failed"
+	// StatusAsleep is never told by gossip. The agent sets it for a host that has said that it switches itself off.
+	StatusAsleep Status = "asleep"
 )
 
 // Member is one host of the cluster.

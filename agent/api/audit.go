@@ -29,7 +29,7 @@ type Order struct {
 	ID     string    `json:"id"`
 	At     time.Time `json:"at"`
 	Order  string    `json:"order"`            // such as migrate
-	Target string    `json:"target,omitempty"` // VM or decision
+	Target string    `json:"target,omitempty"` // VM, decision or host
 	// Details are what the operator gave with the order, such as a reason.
 	Details json.RawMessage `json:"details,omitempty"`
 	// From is the address of an operator on another machine. Then User is the name in the
@@ -52,7 +52,7 @@ var orderNames = map[string]string{
 	"POST /vms/{vm}/migrate": "migrate", "POST /vms/{vm}/override": "override",
 	"POST /images/delete": "delete-image", "POST /vms/{vm}/rules": "change-rules",
 	"POST /place": "place", "POST /reservations": "reserve", "DELETE /reservations/{id}": "release", "POST /drain/return": "return",
-	"POST /farewell": "leave",
+	"POST /farewell": "leave", "POST /power/sleep": "sleep", "POST /power/wake/{host}": "wake",
 }
 
 func addAuditRoutes(mux *http.ServeMux, s AuditSource) {
@@ -91,7 +91,7 @@ func auditOrders(next http.Handler, s AuditSource) http.Handler {
 		if !isOrder {
 			return
 		}
-		o.ID, o.Order, o.Target = strconv.FormatInt(o.At.UnixNano(), 36), name, r.PathValue("vm")+r.PathValue("id")
+		o.ID, o.Order, o.Target = strconv.FormatInt(o.At.UnixNano(), 36), name, r.PathValue("vm")+r.PathValue("id")+r.PathValue("host")
 		if json.Valid(body) {
 			o.Details = body
 		}

@@ -45,6 +45,8 @@ type Drain struct {
 	// Forced and ForS are as in the DrainRequest.
 	Forced bool    `json:"forced,omitempty"`
 	ForS   float64 `json:"for_s,omitempty"`
+	// ForSleep says that the host empties itself in order to sleep.
+	ForSleep bool `json:"for_sleep,omitempty"`
 	// Warning says why a planned drain is not expected to empty the host. Only the answer to its order has it.
 	Warning string `json:"warning,omitempty"`
 	// Others are the guests that a drain does not move; nil: there are none.

@@ -116,6 +116,9 @@ func (s *Server) Handler() http.Handler {
 	if room, ok := s.source.(RoomSource); ok {
 		addRoomRoutes(mux, room)
 	}
+	if power, ok := s.source.(PowerSource); ok {
+		addPowerRoutes(mux, power)
+	}
 	mux.HandleFunc("GET /"+Version+"/events", s.streamEvents)
 	mux.HandleFunc("GET /"+Version+"/openapi.yaml", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/yaml")

@@ -60,6 +60,7 @@ type SamplerStatus struct {
 type MeshStatus struct {
 	Members     int    `json:"members"`
 	Alive       int    `json:"alive"`
+	Asleep      int    `json:"asleep,omitempty"` // of Members
 	Stable      bool   `json:"stable"`
 	Why         string `json:"why,omitempty"`
 	HealthScore int    `json:"health_score"`

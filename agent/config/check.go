@@ -59,6 +59,7 @@ func (c *Config) Check() error {
 	k.checkProbeSize(c.Forecast, c.Planner)
 	k.checkMigration(c.Migration, c.Libvirt)
 	k.checkMesh(c.Mesh)
+	k.checkPower(c.Power)
 	k.checkListen("metrics.listen", c.Metrics.Listen)
 	k.checkEvents(c.Events)
 	k.checkSerf(c.Serf)
@@ -268,7 +269,10 @@ func (k *checker) checkPlanner(p Planner) {
 	k.checkDuration("planner.round", p.Round, time.Second, 10*time.Minute)
 	// A program that does not know these settings leaves them empty, which the planner accepts.
 	if p.Strategy != "" || k.positions.hasPlannerKey("strategy") {
-		k.checkOneOf("planner.strategy", p.Strategy, "spread", "relieve")
+		k.checkOneOf("planner.strategy", p.Strategy, "spread", "relieve", "pack")
+	}
+	if p.AwakePrice != 0 || k.positions.hasPlannerKey("awake_price") {
+		checkNumber(k, "planner.awake_price", p.AwakePrice, 0.01, 1e6)
 	}
 	if p.MovePrice != 0 || k.positions.hasPlannerKey("move_price") {
 		checkNumber(k, "planner.move_price", p.MovePrice, 0.01, 1e6)
@@ -448,6 +452,12 @@ func (k *checker) checkSerf(s Serf) {
 	}
 	if s.KeyFile != "" {
 		k.checkSecret("serf.key_file", s.KeyFile)
+	}
+}
+
+func (k *checker) checkPower(p Power) {
+	if len(p.WakeCommand) > 0 && !filepath.IsAbs(p.WakeCommand[0]) {
+		k.addProblem("power.wake_command", "does not begin with an absolute path", `give a list such as ["/usr/local/bin/wake", "{host}"]`)
 	}
 }
 

@@ -19,6 +19,7 @@ type Config struct {
 	Planner   Planner   `toml:"planner"`
 	Migration Migration `toml:"migration"`
 	Mesh      Mesh      `toml:"mesh"`
+	Power     Power     `toml:"power"`
 	Metrics   Metrics   `toml:"metrics"`
 	Events    Events    `toml:"events"`
 	Serf      Serf      `toml:"serf"`
@@ -114,6 +115,9 @@ type SlotClass struct {
 type Planner struct {
 	Strategy  string  `toml:"strategy"`
 	MovePrice float64 `toml:"move_price"`
+
+	AwakePrice     float64 `toml:"awake_price"`
+	WaivesFailover bool    `toml:"waive_n_plus_1"`
 
 	Round          Duration `toml:"round"`
 	High           float64  `toml:"high"`
@@ -222,6 +226,12 @@ func (m Mesh) RPCAddress() string {
 		return ""
 	}
 	return net.JoinHostPort(host, strconv.Itoa(DefaultRPCPort))
+}
+
+// Power is about switching this host off, and waking others.
+type Power struct {
+	MaySleep    bool     `toml:"may_sleep"`
+	WakeCommand []string `toml:"wake_command"`
 }
 
 // Metrics is about serving metrics to Prometheus.

@@ -57,6 +57,7 @@ func Default() Config {
 			TLSKeyFile:  "/etc/headroom/host.key",
 			StableAfter: DurationOf(time.Minute),
 		},
+		Power:  Power{WakeCommand: []string{}},
 		Events: Events{Handlers: []Handler{}},
 	}
 }
@@ -76,7 +77,7 @@ func defaultHistory() History {
 
 func defaultPlanner() Planner {
 	return Planner{
-		Strategy: "spread", MovePrice: 10,
+		Strategy: "spread", MovePrice: 10, AwakePrice: 15,
 		Round: DurationOf(10 * time.Second), High: 0.85, Low: 0.7, PressureRounds: 3, WindowRounds: 5,
 		ReserveMemoryMiB: 1024, MemoryOvercommit: 1,
 		GainFactor: 3, MinGain: 10, MinGainShare: 0.01, ResidualShare: 0.1, ContentionProbability: 0.5,

@@ -83,8 +83,11 @@ func (s *Source) meshStatus() api.MeshStatus {
 	var out api.MeshStatus
 	for _, m := range s.opts.Cluster.Members() {
 		out.Members++
-		if m.Status == mesh.StatusAlive {
+		switch m.Status {
+		case mesh.StatusAlive:
 			out.Alive++
+		case mesh.StatusAsleep:
+			out.Asleep++
 		}
 	}
 	out.Stable, out.Why = s.opts.Mesh.Stable()

@@ -1,0 +1,93 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// PowerSource lets this host sleep, and wakes others. A Source may also be a PowerSource.
+type PowerSource interface {
+	Power() Power
+	// OrderSleep lets this host empty itself and switch itself off. It returns when that has begun.
+	OrderSleep(ctx context.Context, r SleepRequest) (Power, error)
+	// WakeHost begins to wake a host, given by its name or ID. For this host it ends the way to sleep.
+	WakeHost(ctx context.Context, host string) (Power, error)
+}
+
+// StatusAsleep is the status of a Member or a ClusterHost that has switched itself off.
+const StatusAsleep = "asleep"
+
+// PowerState says how far a host is on its way to sleep.
+type PowerState string
+
+// The states of a host whose agent runs.
+const (
+	PowerAwake        PowerState = "awake"
+	PowerEmptying     PowerState = "emptying"      // its VMs leave
+	PowerSwitchingOff PowerState = "switching off" // the other hosts know that it sleeps
+)
+
+// Power says whether this host may sleep, and which others do.
+type Power struct {
+	State PowerState `json:"state"`
+	// MaySleep is the setting power.may_sleep.
+	MaySleep bool `json:"may_sleep"`
+	// WhyAwake says why this host does not go to sleep by itself; empty: it does, or that is not weighed yet.
+	WhyAwake string `json:"why_awake,omitempty"`
+	// IsAdvised says that it would, and that its mode leaves the order to an operator.
+	IsAdvised bool `json:"is_advised,omitempty"`
+	// Trial is nil until the host has been woken once by another.
+	Trial *PassedTrial `json:"trial"`
+	// Sleepers are sorted by name.
+	Sleepers []Sleeper `json:"sleepers"`
+}
+
+// PassedTrial is the proof that a host can be woken.
+type PassedTrial struct {
+	At time.Time `json:"at"`
+	// BootS is the time from the first attempt to wake it until its agent answered.
+	BootS float64 `json:"boot_s"`
+}
+
+// Sleeper is a host that has switched itself off.
+type Sleeper struct {
+	ID    string    `json:"id"`
+	Name  string    `json:"name"`
+	Since time.Time `json:"since"`
+	// WakesItselfAt is when its own alarm clock starts it.
+	WakesItselfAt time.Time `json:"wakes_itself_at"`
+	// WakingSince is when the others began to wake it, and Reason why; null: they do not.
+	WakingSince *time.Time `json:"waking_since"`
+	Reason      string     `json:"reason,omitempty"`
+	// Problem says that it has not come back when it should have; empty: all is well.
+	Problem string `json:"problem,omitempty"`
+	// ShutOff names guests that are defined on it, and cannot be started meanwhile.
+	ShutOff []string `json:"shut_off,omitempty"`
+}
+
+// SleepRequest orders a host to sleep, whatever that saves.
+type SleepRequest struct {
+	// IsTrial lets the others wake it at once. A host sleeps only after it has passed that.
+	IsTrial bool `json:"is_trial,omitempty"`
+}
+
+func addPowerRoutes(mux *http.ServeMux, s PowerSource) {
+	handle(mux, "GET /power", func(*http.Request) (any, error) { return s.Power(), nil })
+	handle(mux, "POST /power/sleep", answerBody(s.OrderSleep))
+	handle(mux, "POST /power/wake/{host}", func(r *http.Request) (any, error) { return s.WakeHost(r.Context(), r.PathValue("host")) })
+}
+
+// Power says whether the host may sleep, and which others do.
+func (c *Client) Power(ctx context.Context) (Power, error) { return get[Power](ctx, c, "/power", nil) }
+
+// OrderSleep orders the host to empty itself and to switch itself off.
+func (c *Client) OrderSleep(ctx context.Context, r SleepRequest) (Power, error) {
+	return post[Power](ctx, c, "/power/sleep", r)
+}
+
+// WakeHost orders the host to wake another one.
+func (c *Client) WakeHost(ctx context.Context, host string) (Power, error) {
+	return sendOrder[Power](ctx, c, http.MethodPost, "/power/wake/"+url.PathEscape(host), nil)
+}
