@@ -390,6 +390,39 @@ paths:
         '200':
           description: OK
           content: {application/json: {schema: {$ref: '#/components/schemas/Capacity'}}}
+  /v1/power:
+    get:
+      operationId: power
+      summary: 'Whether this host may sleep, and which others do'
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Power'}}}
+  /v1/power/sleep:
+    post:
+      operationId: sleep
+      summary: 'Let this host empty itself and switch itself off; the answer comes when that has begun'
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: '#/components/schemas/SleepRequest'}}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Power'}}}
+        '400': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+  /v1/power/wake/{host}:
+    post:
+      operationId: wake
+      summary: 'Begin to wake a host; for this host, end its way to sleep'
+      parameters:
+        - {name: host, in: path, required: true, description: its name or ID, schema: {type: string}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Power'}}}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
   /v1/pause:
     get:
       operationId: pauseState
@@ -841,6 +874,7 @@ components:
       properties:
         name: {type: string}
         problem: {type: string, description: why there is no report}
+        is_asleep: {type: boolean, description: the report is missing because the host sleeps}
         report: {nullable: true, allOf: [{$ref: '#/components/schemas/Report'}]}
     Report:
       type: object
@@ -896,10 +930,11 @@ components:
       properties:
         id: {type: string}
         name: {type: string}
-        status: {type: string, description: 'by gossip: alive, leaving, left or failed'}
+        status: {type: string, description: 'by gossip: alive, leaving, left or failed; or asleep, as the host has said itself'}
         self: {type: boolean}
         problem: {type: string, description: why there is no overview}
         overview: {nullable: true, allOf: [{$ref: '#/components/schemas/Overview'}]}
+        sleep: {$ref: '#/components/schemas/Sleeper'}
     Overview:
       type: object
       required: [at, version, mode, simulated, not_ready, draining, cpu_cores, usable_cores, high_cores, demand_cores, wait_cores, memory_mib, memory_free_mib, contention, past, soon, day, slots, vms, vm_count, planned, waiting, decision, migrations]
@@ -986,7 +1021,7 @@ components:
         name: {type: string}
         addr: {type: string}
         rpc_addr: {type: string}
-        status: {type: string}
+        status: {type: string, description: 'alive, leaving, left, failed or asleep; alone without a cluster'}
         self: {type: boolean}
         draining: {type: boolean}
         zone: {type: string}
@@ -1015,8 +1050,8 @@ components:
       properties:
         id: {type: string}
         at: {type: string, format: date-time}
-        order: {type: string, description: 'migrate, drain, undrain, pause, resume, approve, reject or override'}
-        target: {type: string, description: VM or decision}
+        order: {type: string, description: 'such as migrate, drain, undrain, pause, resume, approve, reject, override, sleep or wake'}
+        target: {type: string, description: 'VM, decision or host'}
         details: {type: object, description: what was given with the order}
         from: {type: string, description: address of an operator on another machine}
         user: {type: string, description: 'owner of the process that gave the order, as the kernel says, or the name in the certificate of that operator'}
@@ -1108,6 +1143,7 @@ components:
         due: {type: string, format: date-time, description: when a planned drain that has begun is to have ended}
         forced: {type: boolean}
         for_s: {type: number}
+        for_sleep: {type: boolean, description: the host empties itself in order to sleep}
         warning: {type: string, description: 'why a planned drain is not expected to empty the host; only in the answer to its order'}
         others: {$ref: "#/components/schemas/OtherGuests"}
     OtherGuests:
@@ -1133,6 +1169,40 @@ components:
         empty_by: {type: string, format: date-time, description: the drain begins only in time for this}
         force: {type: boolean, description: 'fill other hosts to their limit, and suspend anti-affinity until the VMs return'}
         for_s: {type: number, maximum: 604800, description: how long the host is expected to be away}
+    Power:
+      type: object
+      required: [state, may_sleep, trial, sleepers]
+      properties:
+        state: {type: string, description: 'awake, emptying or switching off'}
+        may_sleep: {type: boolean, description: the setting power.may_sleep}
+        why_awake: {type: string, description: 'why this host does not go to sleep by itself; missing: it does, or that is not weighed yet'}
+        is_advised: {type: boolean, description: 'it would, and its mode leaves the order to an operator'}
+        trial: {nullable: true, description: null until another host has woken it once, allOf: [{$ref: '#/components/schemas/PassedTrial'}]}
+        sleepers: {type: array, items: {$ref: '#/components/schemas/Sleeper'}, description: sorted by name}
+    PassedTrial:
+      type: object
+      required: [at, boot_s]
+      properties:
+        at: {type: string, format: date-time}
+        boot_s: {type: number, description: from the first attempt to wake it until its agent answered}
+    Sleeper:
+      type: object
+      description: a host that has switched itself off
+      required: [id, name, since, wakes_itself_at, waking_since]
+      properties:
+        id: {type: string}
+        name: {type: string}
+        since: {type: string, format: date-time}
+        wakes_itself_at: {type: string, format: date-time, description: when its own alarm clock starts it}
+        waking_since: {type: string, format: date-time, nullable: true, description: 'when the others began to wake it; null: they do not'}
+        reason: {type: string, description: why they wake it}
+        problem: {type: string, description: it has not come back when it should have}
+        shut_off: {type: array, items: {type: string}, description: 'guests that are defined on it, and cannot be started meanwhile'}
+    SleepRequest:
+      type: object
+      additionalProperties: false
+      properties:
+        is_trial: {type: boolean, description: the others wake it at once; a host sleeps only after it has passed that}
     Farewell:
       type: object
       required: [silent]
@@ -1595,6 +1665,7 @@ components:
       properties:
         members: {type: integer}
         alive: {type: integer}
+        asleep: {type: integer}
         stable: {type: boolean}
         why: {type: string}
         health_score: {type: integer}

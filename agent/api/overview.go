@@ -37,6 +37,8 @@ type ClusterHost struct {
 	Self     bool      `json:"self"`
 	Problem  string    `json:"problem,omitempty"`
 	Overview *Overview `json:"overview"`
+	// Sleep is set if Status is StatusAsleep.
+	Sleep *Sleeper `json:"sleep,omitempty"`
 }
 
 // Overview is one host in short: what its VMs need and will need, and what is done about

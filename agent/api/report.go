@@ -28,6 +28,8 @@ type HostReport struct {
 	Name    string  `json:"name"`
 	Problem string  `json:"problem,omitempty"`
 	Report  *Report `json:"report"`
+	// IsAsleep says that Report is missing because the host sleeps.
+	IsAsleep bool `json:"is_asleep,omitempty"`
 }
 
 // Report is what happened on one host since From. Contention is the VMs' demand for cores

@@ -23,20 +23,29 @@ func rangeArgs(low, high int) cobra.PositionalArgs {
 
 // refuseUnknownCommands makes a mistyped subcommand an error. cobra would print the help and succeed.
 func refuseUnknownCommands(parent *cobra.Command) {
-	var known []string
 	for _, cmd := range parent.Commands() {
-		if refuseUnknownCommands(cmd); !cmd.Hidden {
-			known = append(known, cmd.Name())
-		}
+		refuseUnknownCommands(cmd)
 	}
-	if len(known) == 0 || parent.Runnable() || !parent.HasParent() {
+	if len(listCommandNames(parent)) == 0 || parent.Runnable() || !parent.HasParent() {
 		return
 	}
 	parent.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
-	parent.Args = func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 {
-			return nil
-		}
-		return fmt.Errorf("%w: %s has no command %q%s", errUsage, cmd.CommandPath(), args[0], names.Advise(args[0], known))
+	parent.Args = refuseOtherCommand
+}
+
+// refuseOtherCommand is exactArgs(0) for a command that has commands of its own.
+func refuseOtherCommand(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
 	}
+	return fmt.Errorf("%w: %s has no command %q%s", errUsage, cmd.CommandPath(), args[0], names.Advise(args[0], listCommandNames(cmd)))
+}
+
+func listCommandNames(parent *cobra.Command) (known []string) {
+	for _, cmd := range parent.Commands() {
+		if !cmd.Hidden {
+			known = append(known, cmd.Name())
+		}
+	}
+	return known
 }

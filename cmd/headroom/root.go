@@ -131,7 +131,7 @@ var otherWords = map[string][]string{
 	"undrain": {"maintenance", "restore", "uncordon"}, "doctor": {"check", "diagnose"}, "ui": {"web", "dashboard", "gui"},
 	"vms": {"list", "ls", "guests", "domains"}, "plan": {"balance", "rebalance"}, "place": {"placement", "schedule", "where"},
 	"rules": {"affinity", "anti-affinity", "pin"}, "forecast": {"history", "predict"}, "migrations": {"history", "tasks"},
-	"cert": {"login", "operator", "operators", "user", "users"},
+	"cert": {"login", "operator", "operators", "user", "users"}, "power": {"sleep", "wake", "dpm"},
 }
 
 // The help lists the commands in the order of addCommands, the common ones first.
@@ -186,6 +186,7 @@ func addCommands(root *cobra.Command, e *env) {
 		(&orphansCmd{env: e}).newCommand(),
 		(&imagesCmd{env: e}).newCommand(),
 		(&rulesCmd{env: e}).newCommand(),
+		(&powerCmd{env: e}).newCommand(),
 	)
 	add("evaluate",
 		(&backtestCmd{env: e}).newCommand(),

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,6 +22,8 @@ import (
 // seat is the place of an operator on another machine, from where commands reach every host.
 type seat struct {
 	dialer *mesh.OperatorDialer
+	// anyHost asks whichever host answers.
+	anyHost *api.Client
 	// host is the name of the host that the command is about; empty: none is chosen, and any host answers.
 	host string
 }
@@ -43,21 +46,20 @@ const (
 
 var commandsByScope = map[scope][]string{
 	scopeCluster: {"cluster", "explain", "capacity", "migrate", "doctor", "ui", "top", "vms", "forecast", "members", "report", "audit",
-		"approve", "reject", "pause", "resume", "place", "reserve", "rules"},
+		"approve", "reject", "pause", "resume", "place", "reserve", "rules", "power wake"},
 	scopeFiles:   {"backtest", "simulate"},
-	scopeMachine: {"agent", "join", "leave", "config", "hook"},
+	scopeMachine: {"agent", "join", "leave", "config", "hook", "power off"},
 	scopeAuthority: {"invite", "revoke", "renew", "rotate", "cert", "version", "man", "help", "completion",
 		cobra.ShellCompRequestCmd},
 }
 
-// findScope returns the scope of a command, which is also that of its own commands.
+// findScope returns the scope of a command, which is also that of those of its own commands that are not listed.
 func findScope(cmd *cobra.Command) scope {
-	for cmd.HasParent() && cmd.Parent().HasParent() {
-		cmd = cmd.Parent()
-	}
-	for s, commands := range commandsByScope {
-		if slices.Contains(commands, cmd.Name()) {
-			return s
+	for ; cmd.HasParent(); cmd = cmd.Parent() {
+		for s, commands := range commandsByScope {
+			if slices.Contains(commands, strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")) {
+				return s
+			}
 		}
 	}
 	return scopeHost
@@ -161,8 +163,32 @@ func (e *env) takeSeat(cmd *cobra.Command) error {
 		writeRow(e.errOut, "The certificate of "+o.Name+" expires on "+describeMoment(o.Expires)+".")
 	}
 	e.seat = &seat{dialer: mesh.NewOperatorDialer(credentials)}
-	e.client = api.NewOperatorClient(api.Operator{Name: o.Name, ReadOnly: o.ReadOnly}, e.seat.dialer.Dial)
+	e.seat.anyHost = api.NewOperatorClient(api.Operator{Name: o.Name, ReadOnly: o.ReadOnly}, e.seat.dial)
+	e.client = e.seat.anyHost
 	return nil
+}
+
+// errAsleep is wrapped by errors about a host that has switched itself off.
+var errAsleep = errors.New("is asleep")
+
+// dial connects to a host. That it sleeps is believed only after that has failed, so no other host can keep an order from it.
+func (s *seat) dial(ctx context.Context, host string) (net.Conn, error) {
+	conn, err := s.dialer.Dial(ctx, host)
+	if err != nil && host != "" {
+		err = cmp.Or(s.checkAwake(ctx, host), err)
+	}
+	return conn, err
+}
+
+// checkAwake fails if any host says that the one with a name or ID sleeps.
+func (s *seat) checkAwake(ctx context.Context, written string) error {
+	p, _ := s.anyHost.Power(ctx) // an older agent knows no sleepers
+	found := names.Find(p.Sleepers, written, func(h *api.Sleeper) (string, string) { return h.Name, h.ID })
+	if len(found) != 1 {
+		return nil
+	}
+	name := p.Sleepers[found[0]].Name
+	return fmt.Errorf("%s %w; `headroom power wake %s` wakes it", name, errAsleep, name)
 }
 
 // isRoaming reports whether the command comes from another machine, and has no host yet.
@@ -193,6 +219,9 @@ func (e *env) goToNamedHost(ctx context.Context, written string) error {
 	found := names.Find(hosts, written, func(h *mesh.MemberAddress) (string, string) { return h.Name, string(h.ID) })
 	switch {
 	case len(found) == 0:
+		if err := e.seat.checkAwake(ctx, written); err != nil { // it has joined after the credentials were issued
+			return fmt.Errorf("%w: %w", api.ErrNoAgent, err)
+		}
 		return fmt.Errorf("host %.70q: %w%s", written, api.ErrNotFound, cmp.Or(names.Suggest(written, listNames(hosts)), ": use "+offerHosts(hosts)))
 	case len(found) > 1:
 		a, b := hosts[found[0]], hosts[found[1]]
@@ -242,5 +271,7 @@ func (e *env) nameHost(sentence string) string {
 	host := e.seat.host
 	return strings.NewReplacer("this host", host, "`headroom undrain`", "`headroom undrain --on "+host+"`",
 		"`headroom migrations`", "`headroom migrations --on "+host+"`", "`headroom orphans`", "`headroom orphans --on "+host+"`",
+		"`headroom power`", "`headroom power --on "+host+"`", "`headroom power trial`", "`headroom power trial --on "+host+"`",
+		"`headroom power sleep`", "`headroom power sleep --on "+host+"`",
 		"`headroom events --follow`", "`headroom events --follow --on "+host+"`").Replace(sentence)
 }

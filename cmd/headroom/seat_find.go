@@ -56,6 +56,8 @@ func (e *env) goToSubject(ctx context.Context, written string) (string, error) {
 		if a.err == nil {
 			owners = append(owners, a.name)
 			e.goToHost(a.id, a.name)
+		} else if errors.Is(a.err, errAsleep) {
+			silent = append(silent, a.name+" (asleep)")
 		} else if !errors.Is(a.err, api.ErrNotFound) {
 			silent = append(silent, a.name)
 		}

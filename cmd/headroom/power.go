@@ -1,0 +1,248 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
+)
+
+// powerCmd shows which hosts sleep, lets this one sleep, and wakes others.
+type powerCmd struct {
+	*env
+	wait    bool
+	timeout time.Duration
+}
+
+const powerLong = `Show whether this host may switch itself off while it is not needed, why it stays awake,
+and which hosts sleep.
+
+A host only ever switches itself off, and only if power.may_sleep is set in its own
+configuration file. It does so by itself under planner.strategy = "pack", in mode auto, once
+it has passed "headroom power trial". The other hosts wake it when they need it.`
+
+func (c *powerCmd) newCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "power", Short: "Show which hosts sleep, let this one sleep, or wake one", Long: powerLong,
+		Example: "  headroom power\n  headroom power trial\n  headroom power wake hv3",
+		Args:    refuseOtherCommand,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			p, err := c.useClient().Power(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return c.printResult(p, func(w *tabwriter.Writer) { c.powerTable(w, p) })
+		},
+	}
+	cmd.AddCommand(c.newTrialCommand(), c.newSleepCommand(), c.newWakeCommand())
+	return cmd
+}
+
+func (c *powerCmd) powerTable(w *tabwriter.Writer, p api.Power) {
+	writeRow(w, "State:", string(p.State))
+	writeRow(w, "May sleep:", yesNo(p.MaySleep)+" (power.may_sleep)")
+	switch {
+	case p.Trial != nil:
+		writeRow(w, "Trial:", "passed on "+describeMoment(p.Trial.At)+"; waking took "+words.Seconds(p.Trial.BootS))
+	case p.MaySleep:
+		writeRow(w, "Trial:", c.nameHost("not passed yet: run `headroom power trial`"))
+	}
+	if p.WhyAwake != "" {
+		writeRow(w, "Stays awake:", c.nameHost(p.WhyAwake))
+	}
+	if p.IsAdvised {
+		writeRow(w, "Advice:", c.nameHost("this host is not needed; `headroom power sleep` lets it sleep"))
+	}
+	writeRow(w)
+	if len(p.Sleepers) == 0 {
+		writeRow(w, "No host is asleep.")
+		return
+	}
+	writeRow(w, "SLEEPER", "SINCE", "WAKES-ITSELF", "NOTE")
+	for _, s := range p.Sleepers {
+		writeRow(w, s.Name, words.Time(s.Since), words.Time(s.WakesItselfAt), words.OrAbsent(describeSleeper(s)))
+	}
+}
+
+// describeSleeper says what is special about a sleeper; "" if it only sleeps.
+func describeSleeper(s api.Sleeper) string {
+	note := s.Problem
+	if s.WakingSince != nil {
+		note = joinNotes(note, joinNotes("being woken since "+words.Time(*s.WakingSince), s.Reason))
+	}
+	if len(s.ShutOff) > 0 {
+		note = joinNotes(note, "shut off there: "+strings.Join(s.ShutOff, ", "))
+	}
+	return note
+}
+
+func (c *powerCmd) newTrialCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "trial",
+		Short: "Switch this host off once, to prove that the others can wake it",
+		Long: `Prove that the other hosts can wake this one. It moves its VMs away and switches itself
+off, and the others wake it at once. It sleeps only after it has passed that.
+
+Do not touch its power button or its BMC meanwhile: the trial would seem passed, and the
+host would later sleep although nobody can wake it. Run the trial when you can reach the
+machine, in case it stays off.`,
+		Example: "  headroom power trial\n  headroom power trial --on hv3    # from an operator's machine",
+		Args:    refuseHostName,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return c.orderSleep(cmd.Context(), api.SleepRequest{IsTrial: true},
+				"The trial has begun: this host moves its VMs away and switches itself off, and the others wake it at once.",
+				"Do not touch its power button or its BMC: the trial would seem passed although nobody can wake it.",
+				"When it is back, `headroom power` shows the result. If it stays off, the others raise an alarm.")
+		},
+	}
+}
+
+func (c *powerCmd) newSleepCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "sleep",
+		Short: "Move all VMs away from this host, and switch it off until it is needed",
+		Long: `Move all VMs away from this host and switch it off, whatever that saves and whatever the
+mode of the agent is. The command returns when that has begun. It is refused if the host
+has not passed its trial, or if it has to stay on; the answer says why.
+
+The other hosts wake it when they need it. For maintenance, use "headroom drain" instead.`,
+		Example: "  headroom power sleep\n  headroom power sleep --on hv3    # from an operator's machine",
+		Args:    refuseHostName,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return c.orderSleep(cmd.Context(), api.SleepRequest{},
+				"Going to sleep: this host moves its VMs away and switches itself off. The others wake it when they need it.",
+				"Until it is off, `headroom undrain` keeps it awake.")
+		},
+	}
+}
+
+// orderSleep gives the order, and then says what follows from it.
+func (c *powerCmd) orderSleep(ctx context.Context, r api.SleepRequest, lines ...string) error {
+	p, err := c.useClient().OrderSleep(ctx, r)
+	if err != nil {
+		return err
+	}
+	return c.printResult(p, func(w *tabwriter.Writer) { writeRow(w, c.nameHost(strings.Join(lines, "\n"))) })
+}
+
+func (c *powerCmd) newWakeCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "wake HOST",
+		Short: "Wake a host that sleeps",
+		Long: `Wake a host that sleeps, by its name or ID. Any host that is awake takes the order. The
+command returns when the host is back. If it is not back in time, the exit code is 5, and
+the other hosts go on trying.
+
+On the host itself, or from an operator's machine, it also keeps a host awake that is on
+its way to sleep.`,
+		Example: "  headroom power wake hv3\n  headroom power wake hv3 --wait=false",
+		Args:    exactArgs(1),
+
+		ValidArgsFunction: c.completeArgument(c.listSleeperNames),
+		RunE:              func(cmd *cobra.Command, args []string) error { return c.wakeHost(cmd.Context(), args[0]) },
+	}
+	cmd.Flags().BoolVar(&c.wait, "wait", true, "return when the host is back; with --wait=false, when waking has begun")
+	addDuration(cmd.Flags(), &c.timeout, "timeout", time.Hour, "longest time to wait")
+	return cmd
+}
+
+func (c *powerCmd) listSleeperNames(cmd *cobra.Command) (out []string, err error) {
+	p, err := c.useClient().Power(cmd.Context())
+	for _, s := range p.Sleepers {
+		out = append(out, s.Name)
+	}
+	return out, err
+}
+
+// findSleeper returns a sleeper by its exact name or ID, or nil.
+func findSleeper(p api.Power, host string) *api.Sleeper {
+	if i := slices.IndexFunc(p.Sleepers, func(s api.Sleeper) bool { return s.Name == host || s.ID == host }); i >= 0 {
+		return &p.Sleepers[i]
+	}
+	return nil
+}
+
+func (c *powerCmd) wakeHost(ctx context.Context, written string) error {
+	if strings.TrimSpace(written) == "" { // a variable of a script is empty
+		return fmt.Errorf("%w: headroom power wake needs the name of a host", errUsage)
+	}
+	host, err := c.findHost(ctx, written)
+	if err != nil {
+		return err
+	}
+	p, err := c.useClient().Power(ctx)
+	if err != nil {
+		return err
+	}
+	sleeper := findSleeper(p, host)
+	if sleeper == nil {
+		return c.keepAwake(ctx, host, p)
+	}
+	if p, err = c.useClient().WakeHost(ctx, sleeper.ID); err != nil {
+		return err
+	}
+	text := sleeper.Name + " is being woken."
+	if c.wait {
+		writeRow(c.errOut, text)
+		if p, err = c.waitUntilAwake(ctx, sleeper); err != nil {
+			return err
+		}
+		text = sleeper.Name + " is awake."
+	}
+	return c.printResult(p, func(w *tabwriter.Writer) { writeRow(w, text) })
+}
+
+// keepAwake is wakeHost for a host that does not sleep. Only that host itself can end its way to sleep.
+func (c *powerCmd) keepAwake(ctx context.Context, host string, p api.Power) error {
+	members, err := c.useClient().Members(ctx)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(members, func(m api.Member) bool { return (m.Name == host || m.ID == host) && (m.Self || m.Status == "alive") })
+	if i < 0 {
+		return fmt.Errorf("host %.70q: %w among those that are asleep or alive; see `headroom members`", host, api.ErrNotFound)
+	}
+	m := members[i]
+	if c.seat != nil {
+		c.goToHost(host, m.Name)
+	}
+	if m.Self || c.seat != nil {
+		p, err = c.useClient().WakeHost(ctx, m.ID)
+	} else if s, errStatus := c.useClient().On(m.ID).Status(ctx); s.Drain.ForSleep {
+		err = fmt.Errorf("%w: %s is on its way to sleep: give this command there, or again when it is asleep", api.ErrConflict, m.Name)
+	} else {
+		err = errStatus
+	}
+	if err != nil {
+		return err
+	}
+	return c.printResult(p, func(w *tabwriter.Writer) { writeRow(w, m.Name+" is awake.") })
+}
+
+// waitUntilAwake polls until a sleeper is back, or should have been.
+func (c *powerCmd) waitUntilAwake(ctx context.Context, sleeper *api.Sleeper) (p api.Power, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	problem := ""
+	err = poll(ctx, func() (done bool, err error) {
+		p, err = c.useClient().Power(ctx)
+		s := findSleeper(p, sleeper.ID)
+		if s != nil {
+			problem = s.Problem
+		}
+		return s == nil || problem != "", err
+	})
+	if problem != "" || errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("%w: %s: %s", api.ErrConflict, sleeper.Name, cmp.Or(problem, "it is not back after "+c.timeout.String()))
+	}
+	return p, err
+}
