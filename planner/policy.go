@@ -33,6 +33,10 @@ type Policy struct {
 	// MovePrice says how readily VMs move: it is what any move costs, doubled for each move of
 	// the VM within 24 h. 0: DefaultMovePrice.
 	MovePrice CoreSeconds `json:"move_price_core_s,omitempty"`
+	// AwakePrice says how readily hosts sleep: it is what an awake host costs in an hour. 0: DefaultAwakePrice.
+	AwakePrice CoreSeconds `json:"awake_price_core_s,omitempty"`
+	// WaivesFailover lets hosts sleep although the others would not survive the loss of one.
+	WaivesFailover bool `json:"waives_failover,omitempty"`
 
 	// The limits of this block bind only if they are listed in Binding, or differ from those of DefaultPolicy.
 	Binding []Limit `json:"binding,omitempty"`
@@ -143,6 +147,9 @@ func DefaultPolicy() Policy {
 // DefaultMovePrice is the price of a move if Policy.MovePrice is 0.
 const DefaultMovePrice CoreSeconds = 10
 
+// DefaultAwakePrice is the price of an awake host for an hour if Policy.AwakePrice is 0.
+const DefaultAwakePrice CoreSeconds = 15
+
 // Price returns what any move costs.
 func (p *Policy) Price() CoreSeconds { return cmp.Or(p.MovePrice, DefaultMovePrice) }
 
@@ -156,7 +163,8 @@ func (p Policy) Validate() error {
 	}
 	check(p.Mode == ModeAdvise || p.Mode == ModeApprove || p.Mode == ModeAuto,
 		"mode %q: use advise, approve or auto", p.Mode)
-	check(p.Strategy == "" || p.Strategy == StrategyRelieve || p.Strategy == StrategySpread, "strategy %q: use spread or relieve", p.Strategy)
+	check(slices.Contains([]Strategy{"", StrategyRelieve, StrategySpread, StrategyPack}, p.Strategy),
+		"strategy %q: use spread, relieve or pack", p.Strategy)
 	check(p.Low > 0 && p.High <= 1, "low %v, high %v: must be above 0 and at most 1", p.Low, p.High)
 	check(p.High == defaultPolicy.High || p.Low == defaultPolicy.Low || p.High-p.Low >= MinBand-1e-9,
 		"high %v, low %v: must lie at least %v apart", p.High, p.Low, MinBand)
@@ -186,7 +194,7 @@ func (p Policy) validateNumbers() (errs []error) {
 			"target_blackout": float64(p.TargetBlackout), "max_blackout": float64(p.MaxBlackout),
 			"max_digest_age": float64(p.MaxDigestAge), "max_offer_age": float64(p.MaxOfferAge)}},
 		{"not be negative", func(v float64) bool { return v >= 0 }, map[string]float64{
-			"move_price": float64(p.MovePrice), "min_gain": float64(p.MinGain), "min_gain_share": p.MinGainShare,
+			"move_price": float64(p.MovePrice), "awake_price": float64(p.AwakePrice), "min_gain": float64(p.MinGain), "min_gain_share": p.MinGainShare,
 			"return_after": float64(p.ReturnAfter), "urgent_factor": p.UrgentFactor, "max_jitter": float64(p.MaxJitter),
 			"refusal_backoff": float64(p.RefusalBackoff), "max_rtt": float64(p.MaxRTT), "dirty_share": p.DirtyShare,
 			"blackout_base": float64(p.BlackoutBase), "migration_cores": float64(p.MigrationCores), "link_cores": float64(p.LinkCores),

@@ -42,10 +42,10 @@ func (c *Cluster) listAway(from, until time.Duration) (out []*host) {
 // maxAwaySets bounds the work for a week with many drains. The largest sets count.
 const maxAwaySets = 4
 
-// listAwaySets returns the sets of hosts that are away at the same time within the week. If no host is, the one
-// set is empty.
-func (c *Cluster) listAwaySets() (sets [][]*host) {
-	for _, h := range c.listAway(0, horizon) {
+// listAwaySets returns the sets of hosts that are away at the same time within some time from now. If no host is,
+// the one set is empty.
+func (c *Cluster) listAwaySets(within time.Duration) (sets [][]*host) {
+	for _, h := range c.listAway(0, within) {
 		sets = append(sets, c.listAway(h.Absence.BeginsIn, h.Absence.BeginsIn))
 	}
 	slices.SortStableFunc(sets, func(a, b []*host) int { return cmp.Compare(len(b), len(a)) })
@@ -101,9 +101,7 @@ func (c *Cluster) withoutExpected(isFreed func(at *host, o Hold) bool) *Cluster 
 			hosts[i] = newHost(h.Sheet.withoutExpected(isFreedHere), c.speed, c.now)
 		}
 	}
-	out := *c
-	out.setHosts(hosts)
-	return &out
+	return c.withHosts(hosts)
 }
 
 func isAnyHold(*host, Hold) bool { return true }

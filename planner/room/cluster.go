@@ -30,7 +30,7 @@ func NewCluster(sheets []*Sheet, coreSpeed float64, p planner.Policy, now time.T
 	for _, s := range sheets {
 		hosts = append(hosts, newHost(s, coreSpeed, now))
 	}
-	slices.SortFunc(hosts, func(a, b *host) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(hosts, compareNames)
 	c := &Cluster{policy: p, now: now, speed: coreSpeed}
 	c.setHosts(hosts)
 	return c
@@ -54,6 +54,10 @@ func (c *Cluster) setHosts(hosts []*host) {
 		}
 	}
 	slices.SortStableFunc(c.open, compareHosts)
+}
+
+func compareNames(a, b *host) int {
+	return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
 }
 
 // compareHosts puts the lowest peak first, and hosts that are to be drained last.

@@ -1,7 +1,8 @@
 // Package room answers questions about the capacity of a cluster, with the planner's scenarios, risk
 // and rules: where a new VM should start ([Cluster.Place]), whether the VMs fit without a host
 // ([Cluster.CheckLosses]), where they go in a drain ([Cluster.PackDrain]), and how many more
-// fit on a host ([CountSlots]). [Cluster.FindSurplus] says by the same losses which hosts could be off.
+// fit on a host ([CountSlots]). [Cluster.FindSurplus] says by the same losses which hosts could be off,
+// [Cluster.ChooseSleeper] which one goes to sleep now, and [Cluster.ChooseWake] which one is needed again.
 //
 // The first three share one check of a host (fit.go) and one packing (pack.go), so they cannot contradict
 // each other. Only the load that they allow differs: a drain fills a host up to Policy.High by the present

@@ -108,7 +108,7 @@ func (c *Cluster) checkLosses(a *answers) Losses {
 		}
 	}
 	var cases []lossCase
-	for _, away := range c.listAwaySets() {
+	for _, away := range c.listAwaySets(horizon) {
 		for _, lost := range groups {
 			cases = append(cases, lossCase{lost, away})
 		}
@@ -151,7 +151,7 @@ func (l *Loss) isWorseThan(other *Loss) bool {
 func (c *Cluster) CountHomeless(id planner.HostID) (n int) {
 	c = c.withoutExpected(isAnyHold)
 	var cases []lossCase
-	for _, away := range c.listAwaySets() {
+	for _, away := range c.listAwaySets(horizon) {
 		if h := c.findHost(id); h != nil {
 			cases = append(cases, lossCase{[]*host{h}, away})
 		}

@@ -161,6 +161,9 @@ func (s *Sheet) checkAndTrim(hasProfiles bool) error {
 		vm.Need.Name, vm.Need.Profile = CutText(vm.Need.Name, maxText), profile
 		ok = ok && isAmount(vm.Need.Memory) && (profile != nil || !hasProfiles || vm.Arrives)
 	}
+	if s.Power != nil {
+		s.Power.StaysFor = min(max(0, s.Power.StaysFor), longestStay)
+	}
 	if s.Closed = CutText(s.Closed, maxText); !ok {
 		return errors.New("its answer has figures that cannot be")
 	}

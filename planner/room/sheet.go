@@ -45,6 +45,8 @@ type Sheet struct {
 	// Containers names the guests that run and that no drain moves, and ShutOff those that are only defined.
 	Containers []string `json:"containers,omitempty"`
 	ShutOff    []string `json:"shut_off,omitempty"`
+	// Power is nil if its agent is too old to know of sleep.
+	Power *Power `json:"power,omitempty"`
 }
 
 // VM is a VM in a Sheet.

@@ -41,7 +41,8 @@ func (c *Cluster) FindSurplus(losses *Losses) *Surplus {
 	if len(c.hosts) > smallCluster || len(c.closed) > 0 || len(c.listAway(0, horizon)) > 0 {
 		return nil
 	}
-	s := surplusSearch{answers: c.newAnswers(), isBound: map[planner.VMID]bool{}}
+	s := c.newFailoverCheck()
+	s.isBound = map[planner.VMID]bool{}
 	for _, loss := range losses.Hosts {
 		for _, m := range loss.Moves {
 			s.isBound[m.VM] = m.IsBound
@@ -70,19 +71,10 @@ func (c *Cluster) listNames(ids []planner.HostID) (names []string) {
 	return names
 }
 
-type surplusSearch struct {
-	answers *answers
-	// isBound has the VMs that are lost with their host even while all hosts run.
-	isBound  map[planner.VMID]bool
-	packings int // so far
-}
-
 // addHosts returns the hosts that are off with those that could be too, and what keeps one more on.
-func (s *surplusSearch) addHosts(c *Cluster, off []planner.HostID) (_ []planner.HostID, limit string) {
+func (s *failoverCheck) addHosts(c *Cluster, off []planner.HostID) (_ []planner.HostID, limit string) {
 	candidates := slices.DeleteFunc(slices.Clone(c.hosts), func(h *host) bool { return slices.Contains(off, h.ID) || !h.canBeEmptied() })
-	slices.SortStableFunc(candidates, func(a, b *host) int {
-		return cmp.Or(cmp.Compare(a.Memory, b.Memory), cmp.Compare(a.load.Limits[risk.CPU], b.load.Limits[risk.CPU]), cmp.Compare(b.free[0], a.free[0]))
-	})
+	slices.SortStableFunc(candidates, compareSizes)
 	limit = lacksRules
 	for _, h := range candidates {
 		if len(c.hosts)-len(off) <= 2 {
@@ -104,45 +96,42 @@ func (s *surplusSearch) addHosts(c *Cluster, off []planner.HostID) (_ []planner.
 	return off, limit
 }
 
-// canBeEmptied says whether a drain would leave no guest on the host, if the others have room, and break no promise.
-func (h *host) canBeEmptied() bool {
-	return len(h.Containers) == 0 && len(h.Holds) == 0 &&
-		!slices.ContainsFunc(h.VMs, func(vm VM) bool { return vm.Stays != "" || vm.DrainStays != "" || vm.Arrives })
+// compareSizes puts the smallest host first, and of equal ones that with most free memory.
+func compareSizes(a, b *host) int {
+	return cmp.Or(cmp.Compare(a.Memory, b.Memory), cmp.Compare(a.load.Limits[risk.CPU], b.load.Limits[risk.CPU]), cmp.Compare(b.free[0], a.free[0]))
 }
 
-// findLack returns what the other hosts lack to take the VMs of some, and then to lose any one more; empty: nothing.
-func (s *surplusSearch) findLack(c *Cluster, off []planner.HostID) (lacks string) {
-	gone := slices.DeleteFunc(slices.Clone(c.hosts), func(h *host) bool { return !slices.Contains(off, h.ID) })
-	packed := c.packLosses([]lossCase{{lost: gone}}, s.answers)[0]
-	s.packings++
-	if _, lacks = packed.listMoves(func(*unit) bool { return true }); lacks != "" {
-		return lacks
+// canBeEmptied says whether a drain would leave no guest on the host, if the others have room, and break no promise.
+func (h *host) canBeEmptied() bool { return h.whyNotEmptied() == "" }
+
+// whyNotEmptied says what keeps a host from being emptied, however much room the others have; empty: nothing.
+func (h *host) whyNotEmptied() string {
+	switch {
+	case len(h.Containers) > 0:
+		return "no drain moves its container " + h.Containers[0]
+	case len(h.Holds) > 0:
+		return "it holds room for " + h.Holds[0].Name
 	}
-	s.packings += len(packed.hosts)
-	for _, p := range s.answers.settlePackings(len(packed.hosts), func(i int) *packing { return packed.packFurtherLoss(packed.hosts[i]) }) {
-		mustFit := func(u *unit) bool {
-			return slices.ContainsFunc(u.needs, func(n *planner.Need) bool { return !s.isBound[n.VM] })
+	for i := range h.VMs {
+		vm := &h.VMs[i]
+		if vm.Arrives {
+			return vm.Need.Name + " is on its way to it"
 		}
-		if _, lacks = p.listMoves(mustFit); lacks != "" {
-			return lacks
+		if why := cmp.Or(vm.DrainStays, vm.Stays); why != "" {
+			return vm.Need.Name + " cannot leave: " + why
 		}
 	}
 	return ""
 }
 
-// packFurtherLoss packs the VMs of one of the packing's hosts, and those that it has put there, on the others.
-func (p *packing) packFurtherLoss(lost *host) *packing {
-	units := p.listLostUnits(lost)
-	for _, u := range p.units {
-		if p.to[u] == lost.Sheet {
-			moved := *u
-			moved.from = lost
-			units = append(units, &moved)
-		}
+// findLack returns what the other hosts lack to take the VMs of some, and then to lose any one more; empty: nothing.
+func (s *failoverCheck) findLack(c *Cluster, off []planner.HostID) (lacks string) {
+	gone := slices.DeleteFunc(slices.Clone(c.hosts), func(h *host) bool { return !slices.Contains(off, h.ID) })
+	moves, lacks := s.packCase(c, lossCase{lost: gone}).listMoves(isAnyUnit)
+	if lacks != "" {
+		return lacks
 	}
-	rest := p.cloneEmpty()
-	rest.hosts = slices.DeleteFunc(rest.hosts, func(h *host) bool { return h == lost })
-	return rest.packUnits(joinByAffinity(units))
+	return s.findGap(c.withoutHosts(gone, moves)).lacks
 }
 
 // findCalmTime returns in how many steps those eight hours of the day begin in which the cluster's CPU peaks least.
