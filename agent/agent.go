@@ -20,6 +20,7 @@ import (
 	"headroom/agent/influxdb"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/past"
+	"headroom/agent/internal/power"
 	"headroom/agent/internal/rooms"
 	"headroom/agent/internal/view"
 	"headroom/agent/migration"
@@ -57,6 +58,7 @@ type Options struct {
 	Store   Store
 	Journal migration.Journal
 	Host    HostReader
+	Switch  PowerSwitch // nil: the host can neither sleep nor wake another
 	// Uplinks limit the VMs' network traffic if the configuration gives no limit.
 	Uplinks host.Uplinks
 	// Listener is the local socket, and ReadOnlyListener the one for users who may only
@@ -87,6 +89,8 @@ type Agent struct {
 	orders     *orders.Store
 	holds      *rooms.Book
 	rooms      *rooms.Service
+	sleepers   *power.Book
+	power      *power.Service
 	totals     *records.Totals
 	decisions  *records.Decisions
 	migrations *records.Migrations
@@ -141,12 +145,13 @@ func New(o Options) (*Agent, error) {
 	a.offers = &records.Offers{Totals: a.totals}
 	a.settings.Store(s)
 	a.view.Store(&view.View{Host: planner.Host{ID: o.ID, Name: o.Name, Missing: []string{"the agent has just started"}}})
-	var errDecisions, errMigrations, errOrders, errHolds error
+	var errDecisions, errMigrations, errOrders, errHolds, errSleepers error
 	a.decisions, errDecisions = records.LoadDecisions(o.Store)
 	a.migrations, errMigrations = records.LoadMigrations(o.Store)
 	a.orders, errOrders = orders.Open(o.Journal)
 	a.holds, errHolds = rooms.OpenBook(o.Journal)
-	if err := errors.Join(errDecisions, errMigrations, errOrders, errHolds); err != nil {
+	a.sleepers, errSleepers = power.OpenBook(o.Journal)
+	if err := errors.Join(errDecisions, errMigrations, errOrders, errHolds, errSleepers); err != nil {
 		return nil, err
 	}
 	if a.mirror, err = a.newMirror(); err != nil {
@@ -160,6 +165,9 @@ func New(o Options) (*Agent, error) {
 	}
 	a.isManaged = a.driver.Traits().IsManaged
 	if a.rooms, err = rooms.New(a.roomOptions()); err != nil {
+		return nil, err
+	}
+	if err := a.openPower(); err != nil {
 		return nil, err
 	}
 	a.source = socket.New(a.socketOptions())
@@ -200,6 +208,7 @@ func (a *Agent) Run(stop context.Context) error {
 	run("loop", a.runLoop)
 	run("cluster", a.cluster.Run)
 	run("room", a.rooms.Run)
+	run("power", a.power.Run)
 
 	metrics := socket.NewMetrics(a.source)
 	server := api.NewServer(a.source, metrics, a.log)
@@ -307,6 +316,7 @@ func (a *Agent) clusterOptions() peers.Options {
 		CompareHardware: func(ctx context.Context, need planner.Need) []string { return a.driver.CompareHardware(ctx, need) },
 		Processor:       a.processor, HasProcessorOf: a.hasProcessorOf,
 		HasLeft:        func(id planner.HostID) bool { return a.rooms.HasLeft(id) },
+		ListAsleep:     a.sleepers.ListAsleep,
 		ReceiveMessage: func(from negotiate.HostID, body []byte) error { return a.driver.Receive(from, body) },
 		Read:           func(ctx context.Context, target string) api.Reply { return a.source.Read(ctx, target) },
 		Models:         a.models,
@@ -334,6 +344,7 @@ func (a *Agent) socketOptions() socket.Options {
 		Mover: a.driver, Images: a.images, Cluster: a.cluster, Orders: a.orders, Decisions: a.decisions, Migrations: a.migrations,
 		Offers: a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store},
 		View: a.currentView, Guard: a.driver.Guard, StartMigration: a.startOperatorMigration, Relearn: a.far.Relearn, Rooms: a.rooms,
+		Power: a.power,
 	}
 }
 

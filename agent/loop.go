@@ -27,7 +27,8 @@ type loop struct {
 	learned   planner.Learned
 	outcomes  records.Outcomes
 	advice    records.AdviceMeter
-	proposing bool // the candidates of a decision are being probed
+	risk      planner.CoreSeconds // of the last round
+	proposing bool                // the candidates of a decision are being probed
 }
 
 // runLoop samples the VMs and plans until ctx ends.

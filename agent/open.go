@@ -18,6 +18,7 @@ import (
 	"headroom/agent/history"
 	"headroom/agent/host"
 	"headroom/agent/hypervisor/meters"
+	"headroom/agent/internal/power/machine"
 	"headroom/bpf"
 	"headroom/mesh"
 	"headroom/mesh/bounded"
@@ -112,7 +113,7 @@ func openHost(opts *Options, m *meters.Meters) error {
 	var err error
 	opts.ID, err = machineID()
 	reader := host.New(host.Options{MachineCgroup: opts.Config.Libvirt.MachineCgroup, DataDir: opts.Config.Agent.DataDir, Machine: m.Machine})
-	opts.Host = reader
+	opts.Host, opts.Switch = reader, &machine.Machine{Bind: opts.Config.Mesh.Bind}
 	if opts.Config.Planner.NetworkBandwidth == 0 {
 		var errUplinks error
 		if opts.Uplinks, errUplinks = reader.FindUplinks(); errors.Is(errUplinks, host.ErrUplinksUnclear) {

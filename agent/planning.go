@@ -34,6 +34,7 @@ func (l *loop) planRound(ctx context.Context) {
 		return
 	}
 	round := planner.BeginRound(now, host, a.cluster.List(), l.state, a.policy(), a.opts.Random)
+	l.risk = round.Decision.Inputs.Risk
 	if l.state = round.State; len(round.Decision.Candidates) == 0 {
 		l.recordDecision(round.Decision, now)
 		return

@@ -70,8 +70,8 @@ func policyOf(c config.Config) (planner.Policy, error) {
 	pl := c.Planner
 	p := planner.Policy{
 		Mode: planner.Mode(c.Agent.Mode), MovePrice: planner.CoreSeconds(pl.MovePrice), AutoConverge: c.Migration.AutoConverge,
-		Strategy: planner.Strategy(pl.Strategy),
-		High:     pl.High, Low: pl.Low, PressureRounds: pl.PressureRounds, WindowRounds: pl.WindowRounds,
+		Strategy: planner.Strategy(pl.Strategy), AwakePrice: planner.CoreSeconds(pl.AwakePrice), WaivesFailover: pl.WaivesFailover,
+		High: pl.High, Low: pl.Low, PressureRounds: pl.PressureRounds, WindowRounds: pl.WindowRounds,
 		OverloadRounds: planner.DefaultPolicy().OverloadRounds,
 		GainFactor:     pl.GainFactor, MinGain: planner.CoreSeconds(pl.MinGain), MinGainShare: pl.MinGainShare, ResidualShare: pl.ResidualShare,
 		ContentionProbability: pl.ContentionProbability, SlotProbability: c.Slots.Probability,

@@ -25,7 +25,7 @@ func (a *Agent) roomOptions() rooms.Options {
 	return rooms.Options{
 		ID: a.opts.ID, Name: a.opts.Name, Zone: a.config().Mesh.Zone, Mesh: a.opts.Mesh, Cluster: a.cluster, Book: a.holds, Orders: a.orders,
 		Migrations: a.migrations, Audit: records.Audit{Store: a.opts.Store}, Events: a.events, Logger: a.log, Policy: a.policy,
-		Round: a.config().Planner.Round.Duration, ReadDefinition: a.readDefinition,
+		Round: a.config().Planner.Round.Duration, ReadDefinition: a.readDefinition, Sleepers: a.newSleepers(),
 		Host:        func() planner.Host { return a.addMigrationsAndOrders(a.view.Load().Host, a.driver.Snapshot()) },
 		AwaitLeases: a.driver.AwaitLeases, Journal: a.opts.Journal, Alarm: a.raiseAlarm, AsDrained: a.asDrained,
 		OtherGuests: func() []platform.OtherGuest { return a.view.Load().OtherGuests },

@@ -24,7 +24,7 @@ func (l *loop) publishView() {
 	list := l.vms.List()
 	l.a.view.Store(&view.View{
 		Host: l.buildHost(list), HasVMs: l.hasInventory && l.inventory.err == nil, VMs: list, OtherGuests: l.inventory.info.OtherGuests,
-		TotalWait: l.vms.TotalWait(), TotalUnserved: l.vms.TotalUnserved(), Measured: l.inventory.host, Planner: l.state,
+		TotalWait: l.vms.TotalWait(), TotalUnserved: l.vms.TotalUnserved(), Measured: l.inventory.host, Planner: l.state, Risk: l.risk,
 	})
 	l.a.publishedAt.Store(int64(time.Since(l.a.started)))
 }
@@ -45,7 +45,7 @@ func (a *Agent) addMigrationsAndOrders(host planner.Host, now migration.Snapshot
 	if a.stopping.Load() {
 		host.Missing = append(slices.Clip(host.Missing), errStopping.Error())
 	}
-	host.UnmetNeeds, host.ArrivalsFail = a.cluster.UnmetNeeds(), cmp.Or(a.hostInfo().Maintenance, a.cluster.WhyArrivalsFail())
+	host.UnmetNeeds, host.ArrivalsFail = a.cluster.UnmetNeeds(), cmp.Or(a.hostInfo().Maintenance, a.power.WhyClosed(), a.cluster.WhyArrivalsFail())
 	for _, l := range now.Leases {
 		need := a.cluster.NeedOfLease(l)
 		if l.State == negotiate.DestLeased {

@@ -38,6 +38,8 @@ type HostState struct {
 	Certificate []byte // DER
 	Trust       []byte // signed; empty if the configured files count
 	Members     []MemberAddress
+	// Asleep are the hosts that have switched themselves off. They have no RPC.
+	Asleep []MemberAddress `json:",omitempty"`
 }
 
 // MemberAddress tells where to reach a member that is alive.
@@ -61,6 +63,11 @@ func (m *Mesh) answerState(_ context.Context, _ HostID, body []byte) ([]byte, er
 	cert, _ := m.identity.currentCert()
 	_, trust := m.identity.currentTrust()
 	s := HostState{ID: m.cfg.ID, Name: m.cfg.Name, Certificate: cert.Certificate[0], Trust: trust, Members: m.listAddresses()}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, sleeper := range m.listSleepers() {
+		s.Asleep = append(s.Asleep, MemberAddress{ID: sleeper.ID, Name: sleeper.Name})
+	}
 	return json.Marshal(s)
 }
 

@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/serf/serf"
@@ -85,14 +86,17 @@ func (m *Mesh) recordMemberChange(kind serf.EventType, id HostID, now time.Time)
 	default:
 		delete(m.aliveSince, id)
 	}
+	if d, ok := m.digests[id]; ok {
+		d.rejoined = true
+		m.digests[id] = d
+	}
+	if slices.ContainsFunc(m.listSleepers(), func(sleeper Member) bool { return sleeper.ID == id }) {
+		return
+	}
 	m.lastChange = now
 	m.changes = append(m.changes, memberChange{id, now})
 	for len(m.changes) > maxPeers || now.Sub(m.changes[0].at) > churnWindow {
 		m.changes = m.changes[1:]
-	}
-	if d, ok := m.digests[id]; ok {
-		d.rejoined = true
-		m.digests[id] = d
 	}
 }
 

@@ -67,6 +67,7 @@ type Mesh struct {
 	subscribers    map[int]chan Event        // nil after Close; guarded by mu
 	nextSubscriber int                       // guarded by mu
 	droppedEvents  uint64                    // guarded by mu
+	sleepers       func() []Member           // see SetSleepers; may be nil; guarded by mu
 	joinErr        error                     // why the latest join failed, or nil; guarded by mu
 }
 

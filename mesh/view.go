@@ -112,6 +112,22 @@ func (m *Mesh) Stable() (bool, string) {
 	return true, ""
 }
 
+// SetSleepers tells the mesh which hosts have switched themselves off. It is no change for Stable when they leave and
+// join, and the machine with the CA's key is told of them. list must not call the mesh.
+func (m *Mesh) SetSleepers(list func() []Member) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.sleepers = list
+}
+
+// listSleepers returns the hosts that sleep. The caller holds mu.
+func (m *Mesh) listSleepers() []Member {
+	if m.sleepers == nil {
+		return nil
+	}
+	return m.sleepers()
+}
+
 // countChangedMembers counts the members that joined, left or failed within the window.
 // The caller holds mu.
 func (m *Mesh) countChangedMembers(now time.Time, window time.Duration) int {

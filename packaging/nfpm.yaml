@@ -46,6 +46,10 @@ contents:
     file_info: {mode: 0755}
   - src: packaging/headroom.service
     dst: /usr/lib/systemd/system/headroom.service
+  - src: packaging/headroom-sleep.path
+    dst: /usr/lib/systemd/system/headroom-sleep.path
+  - src: packaging/headroom-sleep.service
+    dst: /usr/lib/systemd/system/headroom-sleep.service
   - src: packaging/headroom-generator
     dst: /usr/lib/systemd/system-generators/headroom-generator
     file_info: {mode: 0755}

@@ -24,6 +24,8 @@ type DrainOrder struct {
 	// Forced lets the VMs fill their destinations, and suspends their anti-affinity until they return.
 	Forced    bool `json:"forced,omitempty"`
 	WithDisks bool `json:"with_disks,omitempty"`
+	// ForSleep says that the host empties itself in order to sleep. It is then no home that its VMs return to.
+	ForSleep bool `json:"for_sleep,omitempty"`
 	// Steps is the plan, in the order in which the VMs leave. Without any, the largest VM goes first to the
 	// best host that takes it.
 	Steps []DrainStep `json:"steps,omitempty"`
@@ -50,7 +52,7 @@ func (vm *VM) homeAfterMove(src *Host) Home {
 	if home.Host == src.ID {
 		home = Home{}
 	}
-	if src.Draining {
+	if src.Draining && !src.Drain.ForSleep {
 		home.Host = cmp.Or(home.Host, src.ID)
 		home.Forced = home.Forced || src.Drain.Forced
 		home.WithDisks = home.WithDisks || src.Drain.WithDisks

@@ -7,20 +7,18 @@ import (
 	"encoding/json"
 	"iter"
 	"log/slog"
-	"os/exec"
 	"slices"
 	"sync"
 	"time"
 
 	"headroom/agent/api"
 	"headroom/agent/config"
+	"headroom/agent/internal/program"
 )
 
 const (
-	maxHandlers      = 8 // programs that run at a time
-	handlerTimeout   = 30 * time.Second
-	handlerGrace     = time.Second // from SIGKILL until its output is no longer waited for
-	maxHandlerStderr = 512         // bytes of a failed program's standard error that are logged
+	maxHandlers    = 8 // programs that run at a time
+	handlerTimeout = 30 * time.Second
 )
 
 // Handlers runs an operator's programs on events. A program gets the event as one line of
@@ -49,8 +47,8 @@ func (h *Handlers) dispatch(ctx context.Context, events iter.Seq[api.Event]) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for ev := range events {
-		for _, program := range h.Programs() {
-			if !slices.Contains(program.On, ev.Kind) && !slices.Contains(program.On, "*") {
+		for _, handler := range h.Programs() {
+			if !slices.Contains(handler.On, ev.Kind) && !slices.Contains(handler.On, "*") {
 				continue
 			}
 			select {
@@ -60,41 +58,38 @@ func (h *Handlers) dispatch(ctx context.Context, events iter.Seq[api.Event]) {
 			}
 			wg.Go(func() {
 				defer func() { <-places }()
-				h.runProgram(ctx, program, ev)
+				h.runProgram(ctx, handler, ev)
 			})
 		}
 	}
 }
 
 // runProgram runs one program on one event and logs its failure.
-func (h *Handlers) runProgram(ctx context.Context, program config.Handler, ev api.Event) {
-	timeout := program.Timeout.Duration
+func (h *Handlers) runProgram(ctx context.Context, handler config.Handler, ev api.Event) {
+	timeout := handler.Timeout.Duration
 	if timeout <= 0 {
 		timeout = handlerTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	stdin, env, err := h.newInput(program, ev)
+	stdin, env, err := h.newInput(handler, ev)
 	if err != nil {
 		h.Logger.Warn("event not encoded for its handler", "kind", ev.Kind, "err", err)
 		return
 	}
-	cmd := exec.CommandContext(ctx, program.Command[0], program.Command[1:]...)
+	cmd := program.Command(ctx, handler.Command)
 	cmd.Stdin = bytes.NewReader(stdin)
 	cmd.Env = append(cmd.Environ(), env...)
-	cmd.WaitDelay = handlerGrace
-	var stderr firstBytes
-	cmd.Stderr = &stderr
-	if err := runWithoutCapabilities(cmd); err != nil {
-		h.Logger.Warn("event handler failed", "command", program.Command[0], "kind", ev.Kind, "err", err, "stderr", stderr.String())
+	if stderr, err := program.Run(cmd); err != nil {
+		h.Logger.Warn("event handler failed", "command", handler.Command[0], "kind", ev.Kind, "err", err, "stderr", stderr)
 	}
 }
 
 // newInput returns the standard input and the environment of a program for an event.
-func (h *Handlers) newInput(program config.Handler, ev api.Event) (stdin []byte, env []string, err error) {
+func (h *Handlers) newInput(handler config.Handler, ev api.Event) (stdin []byte, env []string, err error) {
 	env = []string{"HEADROOM_EVENT=" + ev.Kind, "HEADROOM_HOST=" + h.Host, "HEADROOM_VM=" + ev.VM,
 		"HEADROOM_VM_NAME=" + h.findVMName(ev), "HEADROOM_EVENT_HOST=" + cmp.Or(ev.Host, h.Host)}
-	if !program.Serf {
+	if !handler.Serf {
 		stdin, err = json.Marshal(ev)
 		return append(stdin, '\n'), env, err
 	}
@@ -114,13 +109,3 @@ func (h *Handlers) findVMName(ev api.Event) string {
 	}
 	return cmp.Or(ev.VMName, ev.VM)
 }
-
-// firstBytes keeps the first maxHandlerStderr bytes that are written to it.
-type firstBytes struct{ kept []byte }
-
-func (f *firstBytes) Write(b []byte) (int, error) {
-	f.kept = append(f.kept, b[:min(len(b), maxHandlerStderr-len(f.kept))]...)
-	return len(b), nil
-}
-
-func (f *firstBytes) String() string { return string(f.kept) }

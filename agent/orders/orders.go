@@ -34,6 +34,8 @@ type Drain struct {
 	WithDisks bool `json:"with_disks,omitempty"`
 	// Force lets the drain fill hosts to their limit, and suspends anti-affinity until the VMs return.
 	Force bool `json:"force,omitempty"`
+	// ForSleep says that no operator has ordered it: the host empties itself in order to sleep.
+	ForSleep bool `json:"for_sleep,omitempty"`
 	// Lasts is how long the host is expected to be away from At on, or from Due; 0: that is not known.
 	Lasts time.Duration `json:"lasts_ns,omitempty"`
 	// OrderedAt is when the order was first given. Due is when a planned drain that has begun is to have ended.
@@ -117,7 +119,7 @@ func (s *Store) BeginDrain(d Drain) error {
 	defer s.mu.Unlock()
 	d.At, d.OrderedAt, d.Reason = d.At.UTC(), d.At.UTC(), cleanReason(d.Reason)
 	return s.save(func(o *savedOrders) {
-		if o.Drain != nil {
+		if o.Drain != nil && !o.Drain.ForSleep {
 			d.At, d.OrderedAt, d.Due = o.Drain.At, cmp.Or(o.Drain.OrderedAt, o.Drain.At), o.Drain.Due
 		}
 		o.Drain = &d
@@ -129,7 +131,7 @@ func (s *Store) Undrain() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.save(func(o *savedOrders) {
-		if o.Drain != nil {
+		if o.Drain != nil && !o.Drain.ForSleep {
 			o.Last = drainTimes{From: o.Drain.At, Until: time.Now().UTC()}
 		}
 		o.Drain, o.Planned = nil, nil

@@ -1,11 +1,13 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -68,6 +70,8 @@ type Options struct {
 	HasProcessorOf func(need *planner.Need) bool
 	// HasLeft says whether a host that is not alive has left the cluster for good; nil: none has.
 	HasLeft func(planner.HostID) bool
+	// ListAsleep returns the hosts that have switched themselves off; nil: none has.
+	ListAsleep func() []mesh.Member
 	// ReceiveMessage takes a message of the migration protocol.
 	ReceiveMessage func(from negotiate.HostID, body []byte) error
 	// Models takes the learned models of VMs that come to this host.
@@ -129,12 +133,28 @@ func (c *Cluster) Run(ctx context.Context) error {
 func (c *Cluster) Wait() { c.background.Wait() }
 
 // Members returns the hosts of the cluster as gossip shows them, this one included;
-// none if this host stands alone.
+// none if this host stands alone. A sleeper is asleep whatever gossip says, also once that has forgotten it.
 func (c *Cluster) Members() []mesh.Member {
 	if c.opts.Mesh == nil {
 		return nil
 	}
-	return c.opts.Mesh.Members()
+	members := c.opts.Mesh.Members()
+	if c.opts.ListAsleep == nil {
+		return members
+	}
+	asleep := c.opts.ListAsleep()
+	if len(asleep) == 0 {
+		return members
+	}
+	for _, m := range members {
+		if i := slices.IndexFunc(asleep, func(sleeper mesh.Member) bool { return sleeper.ID == m.ID }); i >= 0 {
+			asleep[i].Addr, asleep[i].Tags.RPCAddr = m.Addr, m.Tags.RPCAddr
+		} else {
+			asleep = append(asleep, m)
+		}
+	}
+	slices.SortFunc(asleep, func(a, b mesh.Member) int { return cmp.Compare(a.ID, b.ID) })
+	return asleep
 }
 
 // HostName returns a host's name, or its ID if the name is not known.

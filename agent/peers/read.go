@@ -30,11 +30,18 @@ func (c *Cluster) Read(ctx context.Context, host, target string) (api.Reply, err
 	if !ok {
 		return api.Reply{}, fmt.Errorf("host %q: %w; `headroom members` lists them", host, api.ErrNotFound)
 	}
+	if m.Status == mesh.StatusAsleep {
+		return api.Reply{}, fmt.Errorf("host %s: %w: %w", host, api.ErrNoPeer, explainSleep(&m))
+	}
 	reply, err := c.readHost(ctx, m.ID, target)
 	if err != nil {
 		return api.Reply{}, fmt.Errorf("host %s: %w: %w", host, api.ErrNoPeer, err)
 	}
 	return reply, nil
+}
+
+func explainSleep(m *mesh.Member) error {
+	return fmt.Errorf("it is asleep; `headroom power wake %s` wakes it", m.Name)
 }
 
 // findMember returns a host by its name or ID. A host that was installed anew has a new ID, and
@@ -70,6 +77,10 @@ func (c *Cluster) ReadAll(ctx context.Context, target string) []HostReply {
 	var wg sync.WaitGroup
 	for i := range out {
 		r := &out[i]
+		if r.Member.Status == mesh.StatusAsleep {
+			r.Err = explainSleep(&r.Member)
+			continue
+		}
 		if r.Member.Status != mesh.StatusAlive {
 			r.Err = fmt.Errorf("the host is not in the cluster now: gossip says that it has %s", r.Member.Status)
 			continue

@@ -136,7 +136,8 @@ func (c *Cluster) askZone(ctx context.Context, vm planner.VMID, antiAffinity []s
 	defer cancel()
 	mates := slices.DeleteFunc(slices.Clone(c.Members()), func(m mesh.Member) bool {
 		id := planner.HostID(m.ID)
-		return id == c.opts.ID || !c.sharesZone(&m) || m.Status != mesh.StatusAlive && c.opts.HasLeft != nil && c.opts.HasLeft(id)
+		hasLeft := m.Status != mesh.StatusAlive && c.opts.HasLeft != nil && c.opts.HasLeft(id)
+		return id == c.opts.ID || !c.sharesZone(&m) || m.Status == mesh.StatusAsleep || hasLeft
 	})
 	rivals := make([]zoneRival, len(mates))
 	var calls errgroup.Group

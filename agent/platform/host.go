@@ -9,6 +9,8 @@ type HostInfo struct {
 	// Maintenance is why the host takes no VM, AdviseOnly why the planner must move none, and
 	// Unready why nothing can be planned. Empty: there is no such reason.
 	Maintenance, AdviseOnly, Unready string
+	// WhyStaysOn is why the host must not be switched off, such as its manager's quorum; empty: there is no such reason.
+	WhyStaysOn string
 
 	// OtherGuests are those that are not among the VMs that run.
 	OtherGuests []OtherGuest

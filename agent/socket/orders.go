@@ -42,7 +42,7 @@ func (s *Source) Drain() api.Drain {
 		return out
 	}
 	at := order.At.UTC()
-	out.Since, out.Forced, out.ForS = &at, order.Force, order.Lasts.Seconds()
+	out.Since, out.Forced, out.ForS, out.ForSleep = &at, order.Force, order.Lasts.Seconds(), order.ForSleep
 	if !order.Due.IsZero() {
 		out.Due = &order.Due
 	}

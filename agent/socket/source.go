@@ -11,6 +11,7 @@ import (
 	"headroom/agent/history"
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
+	"headroom/agent/internal/power"
 	"headroom/agent/internal/rooms"
 	"headroom/agent/internal/view"
 	"headroom/agent/migration"
@@ -97,6 +98,7 @@ type Options struct {
 	Totals     *records.Totals
 	Events     *events.Stream
 	Rooms      *rooms.Service // nil: nothing is known about room but the careful slots
+	Power      *power.Service // nil: no host sleeps
 
 	// View returns what the agent knows now.
 	View func() View

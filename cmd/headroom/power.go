@@ -43,7 +43,7 @@ func (c *powerCmd) newCommand() *cobra.Command {
 			return c.printResult(p, func(w *tabwriter.Writer) { c.powerTable(w, p) })
 		},
 	}
-	cmd.AddCommand(c.newTrialCommand(), c.newSleepCommand(), c.newWakeCommand())
+	cmd.AddCommand(c.newTrialCommand(), c.newSleepCommand(), c.newWakeCommand(), newPowerOffCommand())
 	return cmd
 }
 

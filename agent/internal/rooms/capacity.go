@@ -40,7 +40,7 @@ func (s *Service) Capacity(ctx context.Context) (api.Capacity, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), planTime) // others get the answer too
 	defer cancel()
-	g, err := s.gatherSheets(ctx, s.listPeers(), room.Query{Profiles: true, Devices: true})
+	g, err := s.gatherSheets(ctx, s.ListPeers(), room.Query{Profiles: true, Devices: true})
 	if err != nil {
 		return api.Capacity{}, err
 	}
@@ -48,7 +48,7 @@ func (s *Service) Capacity(ctx context.Context) (api.Capacity, error) {
 	cluster := c.newCluster(ctx)
 	losses := cluster.CheckLosses()
 	out := api.Capacity{At: began.UTC(), Hosts: g.newLosses(losses.Hosts), Zones: g.newLosses(losses.Zones), More: []api.MoreVMs{},
-		Silent: g.silent, Notes: c.listNotes()}
+		Silent: g.silent, Notes: append(c.listNotes(), s.listSleeperNotes("when a host is lost, or the others could not lose one")...)}
 	out.Fits = len(g.silent) == 0 && !slices.ContainsFunc(out.Hosts, func(l api.Loss) bool { return !l.Fits })
 	if len(g.silent) == 0 {
 		out.Surplus = newSurplus(cluster.FindSurplus(&losses))
@@ -122,7 +122,7 @@ func (s *Service) CountHomeless() (n int, isKnown bool) {
 }
 
 func (s *Service) listLivePeers() []mesh.Member {
-	return slices.DeleteFunc(s.listPeers(), func(m mesh.Member) bool { return m.Status != mesh.StatusAlive })
+	return slices.DeleteFunc(s.ListPeers(), func(m mesh.Member) bool { return m.Status != mesh.StatusAlive })
 }
 
 // surveyPeers renews the examples and the count of CountHomeless.

@@ -77,7 +77,7 @@ func (s *Service) askCompare(ctx context.Context, hosts []planner.HostID, reques
 func (s *Service) askHostToCompare(ctx context.Context, host planner.HostID, batch []compareRequest) []compareAnswer {
 	answers, err := callHostOrSelf(ctx, s, host, methodCompare, batch, s.answerCompare)
 	switch {
-	case errors.Is(err, errTooOld):
+	case errors.Is(err, ErrTooOld):
 		return slices.Repeat([]compareAnswer{{isTooOld: true}}, len(batch))
 	case err == nil && len(answers) != len(batch):
 		err = errors.New("its answer is malformed")

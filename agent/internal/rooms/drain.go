@@ -187,7 +187,7 @@ func (s *Service) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Dra
 	}
 	defer done()
 	request := s.newPreviewRequest(order, r.EmptyBy != nil)
-	plan, err := s.makePlan(ctx, order, request, s.listPeers())
+	plan, err := s.makePlan(ctx, order, request, s.ListPeers())
 	if err != nil {
 		return api.DrainPlan{}, err
 	}
@@ -195,7 +195,8 @@ func (s *Service) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Dra
 	if r.EmptyBy == nil {
 		s.lastPreview.Store(&datedPlan{plan.DrainPlan, order})
 	}
-	out.Notes = slices.Concat(out.Notes, s.warnOfLaterDrains(ctx, plan, request), s.warnOfSlots())
+	out.Notes = slices.Concat(out.Notes, s.warnOfLaterDrains(ctx, plan, request), s.warnOfSlots(),
+		s.listSleeperNotes("if VMs lack room in this drain, or if the other hosts could then not lose one more"))
 	if staying := plan.CountStaying(); staying > 0 && !order.Force {
 		order.Force = true
 		out.MoreWithForce = max(0, staying-s.packSheets(ctx, plan.gathered, order, request).CountStaying())

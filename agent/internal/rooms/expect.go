@@ -120,7 +120,7 @@ func (s *Service) holdRoomFor(ctx context.Context, plan *madePlan) {
 	speed := s.opts.Host().CoreSpeed
 	await := startCalls(maps.All(requests), func(id planner.HostID, holds []room.Hold) {
 		request := expectRequest{Holds: holds[:min(len(holds), room.MaxExpected)], CoreSpeed: speed}
-		if n, err := callHost[int](ctx, s, id, methodExpect, request); n < len(holds) {
+		if n, err := CallHost[int](ctx, s, id, methodExpect, request); n < len(holds) {
 			s.opts.Logger.Debug("a host does not hold all room for this drain", "host", s.opts.Cluster.HostName(id), "held", n, "err", err)
 		}
 	})

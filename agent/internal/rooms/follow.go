@@ -37,7 +37,7 @@ type followedPlan struct {
 
 // describeDrain returns what the planner needs to know of the drain that is under way on a host.
 func (s *Service) describeDrain(h *planner.Host, order orders.Drain) planner.DrainOrder {
-	out := planner.DrainOrder{Forced: order.Force, WithDisks: order.WithDisks}
+	out := planner.DrainOrder{Forced: order.Force, WithDisks: order.WithDisks, ForSleep: order.ForSleep}
 	f := s.following.Load()
 	if f == nil || f.order != order {
 		out.AwaitsPlan = true
@@ -119,7 +119,7 @@ func (s *Service) renewPlan(ctx context.Context, order orders.Drain, earlier *fo
 		isNoDestination := func(m mesh.Member) bool {
 			return !slices.ContainsFunc(earlier.steps, func(s planner.DrainStep) bool { return s.To == planner.HostID(m.ID) })
 		}
-		plan, err := s.makePlan(ctx, order, r, slices.DeleteFunc(s.listPeers(), isNoDestination))
+		plan, err := s.makePlan(ctx, order, r, slices.DeleteFunc(s.ListPeers(), isNoDestination))
 		if err != nil || plan.keepsTo(earlier.steps) {
 			return plan, err
 		}
@@ -128,7 +128,7 @@ func (s *Service) renewPlan(ctx context.Context, order orders.Drain, earlier *fo
 	} else if earlier != nil {
 		r.Earlier = earlier.plan
 	}
-	return s.makePlan(ctx, order, r, s.listPeers())
+	return s.makePlan(ctx, order, r, s.ListPeers())
 }
 
 func (p *datedPlan) isFor(order orders.Drain) bool {

@@ -28,7 +28,8 @@ const (
 	maxProblem  = 400 // bytes of another host's error that are shown
 )
 
-var errTooOld = errors.New("its agent is too old for this question: upgrade it")
+// ErrTooOld says that another host does not know a method.
+var ErrTooOld = errors.New("its agent is too old for this question: upgrade it")
 
 // refusedError is another host's answer that it does not do what it was asked to.
 type refusedError struct{ text string }
@@ -61,7 +62,7 @@ func (s *Service) sendRequest(ctx context.Context, to planner.HostID, method str
 	var remote *mesh.RemoteError
 	switch {
 	case errors.As(err, &remote) && remote.Code == http.StatusNotFound:
-		return nil, errTooOld
+		return nil, ErrTooOld
 	case errors.As(err, &remote):
 		return nil, refusedError{room.CutText(remote.Text, maxProblem)}
 	case err != nil:
@@ -81,6 +82,7 @@ func (s *Service) describeSelf() (*room.Sheet, error) {
 	sheet := room.NewSheet(h, holds, s.opts.Policy(), now)
 	guests := s.opts.OtherGuests()
 	sheet.Absence, sheet.Containers, sheet.ShutOff = s.describeAbsence(), nameGuests(guests, true), nameGuests(guests, false)
+	sheet.Power = s.opts.Sleepers.Describe()
 	order, _ := s.findOrder()
 	s.newOwnDrain(order, nil).markVMs(sheet)
 	return sheet, nil
@@ -127,7 +129,7 @@ func (s *Service) gatherSheets(ctx context.Context, peers []mesh.Member, q room.
 	for i, m := range append(slices.Clip(peers), mesh.Member{Name: s.opts.Name}) {
 		if errs[i] != nil {
 			out.silent = append(out.silent, api.SilentHost{Host: m.Name, Problem: errs[i].Error()})
-			out.hasTooOld = out.hasTooOld || errors.Is(errs[i], errTooOld)
+			out.hasTooOld = out.hasTooOld || errors.Is(errs[i], ErrTooOld)
 			if m.Tags.Zone != "" {
 				out.silentInZone[strings.ToLower(m.Tags.Zone)] = m.Name
 			}

@@ -86,7 +86,7 @@ func (s *Service) tryPlacing(ctx context.Context, r *api.PlaceRequest, vm *plann
 	}
 	for i := range found {
 		if len(found[i].Choices) == 0 {
-			return api.Placements{}, p.explainNoRoom(i, found[i].Refused)
+			return api.Placements{}, s.addSleeperTo(ctx, p.explainNoRoom(i, found[i].Refused), p, p.needs, false)
 		}
 		out.VMs, out.Examples = append(out.VMs, newPlacement(p.needs[i].Name, &found[i], until[i])), max(out.Examples, found[i].Examples)
 	}
@@ -127,7 +127,7 @@ func (s *Service) readRequest(r *api.PlaceRequest) (planner.VM, error) {
 
 // beginPlacing asks the hosts, and completes what the new VMs need.
 func (s *Service) beginPlacing(ctx context.Context, r *api.PlaceRequest, vm *planner.VM) (*placing, error) {
-	g, err := s.gatherSheets(ctx, s.listPeers(), room.Query{ProfileOf: r.Like, OfLeaving: true, Devices: true})
+	g, err := s.gatherSheets(ctx, s.ListPeers(), room.Query{ProfileOf: r.Like, OfLeaving: true, Devices: true})
 	if err != nil {
 		return nil, err
 	}

@@ -79,7 +79,7 @@ func (s *Service) Release(ctx context.Context, name string) (api.Reservation, er
 
 // findHolder returns the host that has a hold.
 func (s *Service) findHolder(ctx context.Context, name string) (*room.Sheet, error) {
-	g, err := s.gatherSheets(ctx, s.listPeers(), room.Query{})
+	g, err := s.gatherSheets(ctx, s.ListPeers(), room.Query{})
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +104,7 @@ func describeSilent(silent []api.SilentHost) string {
 
 // Reservations lists the reservations of all hosts.
 func (s *Service) Reservations(ctx context.Context) (api.Reservations, error) {
-	g, err := s.gatherSheets(ctx, s.listPeers(), room.Query{})
+	g, err := s.gatherSheets(ctx, s.ListPeers(), room.Query{})
 	out := api.Reservations{Items: []api.Reservation{}, Silent: g.silent}
 	for _, sheet := range g.sheets {
 		for i := range sheet.Expected {

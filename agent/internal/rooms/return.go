@@ -198,12 +198,12 @@ func (s *Service) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWay
 	from, err := s.findPeer(vm.Host)
 	var a returnAnswer
 	if err == nil {
-		a, err = callHost[returnAnswer](ctx, s, from, methodReturn, id)
+		a, err = CallHost[returnAnswer](ctx, s, from, methodReturn, id)
 	}
 	switch {
 	case errors.Is(err, errNotHere) && !isUnderWay && s.findAgain(ctx, vm):
 		return returnAnswer{State: api.ReturnWaits, Reason: "it has moved on"}
-	case errors.Is(err, errTooOld), errors.Is(err, errNotHere) && !isUnderWay:
+	case errors.Is(err, ErrTooOld), errors.Is(err, errNotHere) && !isUnderWay:
 		return returnAnswer{State: api.ReturnStays, Reason: vm.Host + ": " + err.Error()}
 	case err != nil: // if it has moved, the next list of this host's VMs has it
 		return returnAnswer{State: api.ReturnWaits, Reason: vm.Host + ": " + err.Error()}

@@ -49,9 +49,9 @@ func (s *Service) HasLeft(id planner.HostID) bool {
 	return !s.roster.load()[id].LeftAt.IsZero() || s.opts.WasRevoked(id)
 }
 
-// listPeers returns the other hosts that have not left the cluster for good, also those that gossip has forgotten.
-// One that was installed anew counts once.
-func (s *Service) listPeers() []mesh.Member {
+// ListPeers returns the other hosts that have not left the cluster for good, also those that gossip has forgotten.
+// One that was installed anew counts once, and one that sleeps not at all.
+func (s *Service) ListPeers() []mesh.Member {
 	members, alive, listed := slices.Clone(s.opts.Cluster.Members()), map[string]bool{}, map[planner.HostID]bool{}
 	for _, m := range members {
 		alive[m.Name], listed[planner.HostID(m.ID)] = alive[m.Name] || m.Status == mesh.StatusAlive, true
@@ -63,7 +63,7 @@ func (s *Service) listPeers() []mesh.Member {
 	}
 	return slices.DeleteFunc(members, func(m mesh.Member) bool {
 		id := planner.HostID(m.ID)
-		return id == s.opts.ID || m.Status != mesh.StatusAlive && (alive[m.Name] || s.HasLeft(id))
+		return id == s.opts.ID || m.Status == mesh.StatusAsleep || m.Status != mesh.StatusAlive && (alive[m.Name] || s.HasLeft(id))
 	})
 }
 
@@ -80,15 +80,15 @@ func (s *Service) answerFarewell(_ context.Context, from planner.HostID, _ struc
 
 // SayFarewell tells the other hosts that this one leaves the cluster for good, and forgets them.
 func (s *Service) SayFarewell(ctx context.Context) (api.Farewell, error) {
-	peers := s.listPeers()
+	peers := s.ListPeers()
 	errs := make([]error, len(peers))
 	await := startCalls(slices.All(peers), func(i int, m mesh.Member) {
-		_, errs[i] = callHost[struct{}](ctx, s, planner.HostID(m.ID), methodFarewell, struct{}{})
+		_, errs[i] = CallHost[struct{}](ctx, s, planner.HostID(m.ID), methodFarewell, struct{}{})
 	})
 	await()
 	out := api.Farewell{Silent: []api.SilentHost{}}
 	for i, err := range errs {
-		if err != nil && !errors.Is(err, errTooOld) { // an older agent takes each stop for a farewell
+		if err != nil && !errors.Is(err, ErrTooOld) { // an older agent takes each stop for a farewell
 			out.Silent = append(out.Silent, api.SilentHost{Host: peers[i].Name, Problem: err.Error()})
 		}
 	}

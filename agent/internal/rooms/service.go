@@ -40,6 +40,7 @@ type Options struct {
 	Logger     *slog.Logger
 	Policy     func() planner.Policy
 	Round      time.Duration // between two planning rounds
+	Sleepers   Sleepers
 
 	// Host returns this host as it is now, without its holds.
 	Host func() planner.Host
@@ -130,21 +131,21 @@ const (
 func (s *Service) Run(ctx context.Context) error {
 	if m := s.opts.Mesh; m != nil {
 		m.Handle(methodSheet, s.answerSheet)
-		m.Handle(methodHold, newHandler(s.answerHold))
-		m.Handle(methodRelease, newHandler(s.answerRelease))
-		m.Handle(methodReturn, newHandler(s.answerReturn))
-		m.Handle(methodCompare, newHandler(s.answerCompare))
-		m.Handle(methodExpect, newHandler(s.answerExpect))
-		m.Handle(methodFarewell, newHandler(s.answerFarewell))
+		m.Handle(methodHold, NewHandler(s.answerHold))
+		m.Handle(methodRelease, NewHandler(s.answerRelease))
+		m.Handle(methodReturn, NewHandler(s.answerReturn))
+		m.Handle(methodCompare, NewHandler(s.answerCompare))
+		m.Handle(methodExpect, NewHandler(s.answerExpect))
+		m.Handle(methodFarewell, NewHandler(s.answerFarewell))
 	}
 	var wg sync.WaitGroup
-	wg.Go(func() { repeatWork(ctx, time.Second, 4*time.Second, s.tendHolds) })
-	wg.Go(func() { repeatWork(ctx, time.Second, time.Second, s.tendDrain) })
-	wg.Go(func() { repeatWork(ctx, time.Second, 4*time.Second, func(context.Context) { s.saveKept() }) })
+	wg.Go(func() { RepeatWork(ctx, time.Second, 4*time.Second, s.tendHolds) })
+	wg.Go(func() { RepeatWork(ctx, time.Second, time.Second, s.tendDrain) })
+	wg.Go(func() { RepeatWork(ctx, time.Second, 4*time.Second, func(context.Context) { s.saveKept() }) })
 	if s.opts.Zone != "" {
-		wg.Go(func() { repeatWork(ctx, 2*s.opts.Round, 6*s.opts.Round, s.findZoneRivals) })
+		wg.Go(func() { RepeatWork(ctx, 2*s.opts.Round, 6*s.opts.Round, s.findZoneRivals) })
 	}
-	wg.Go(func() { repeatWork(ctx, 2*s.opts.Round, surveyRounds*s.opts.Round, s.surveyPeers) })
+	wg.Go(func() { RepeatWork(ctx, 2*s.opts.Round, surveyRounds*s.opts.Round, s.surveyPeers) })
 	s.runReturns(ctx)
 	wg.Wait()
 	s.saveKept()
@@ -159,8 +160,8 @@ func (s *Service) saveKept() {
 	}
 }
 
-// repeatWork calls fn until ctx ends. The pause before each call is twice the last one, up to longest.
-func repeatWork(ctx context.Context, pause, longest time.Duration, fn func(context.Context)) {
+// RepeatWork calls fn until ctx ends. The pause before each call is twice the last one, up to longest.
+func RepeatWork(ctx context.Context, pause, longest time.Duration, fn func(context.Context)) {
 	for ; ; pause = min(2*pause, longest) {
 		select {
 		case <-time.After(pause):
@@ -171,8 +172,8 @@ func repeatWork(ctx context.Context, pause, longest time.Duration, fn func(conte
 	}
 }
 
-// newHandler returns a handler whose request and answer are JSON.
-func newHandler[Request, Answer any](fn func(context.Context, planner.HostID, Request) (Answer, error)) mesh.Handler {
+// NewHandler returns a handler whose request and answer are JSON.
+func NewHandler[Request, Answer any](fn func(context.Context, planner.HostID, Request) (Answer, error)) mesh.Handler {
 	return func(ctx context.Context, from mesh.HostID, body []byte) ([]byte, error) {
 		var request Request
 		if err := json.Unmarshal(body, &request); err != nil {
@@ -186,8 +187,8 @@ func newHandler[Request, Answer any](fn func(context.Context, planner.HostID, Re
 	}
 }
 
-// callHost is the other end of newHandler.
-func callHost[Answer, Request any](ctx context.Context, s *Service, to planner.HostID, method string, request Request) (answer Answer, err error) {
+// CallHost is the other end of NewHandler.
+func CallHost[Answer, Request any](ctx context.Context, s *Service, to planner.HostID, method string, request Request) (answer Answer, err error) {
 	body, err := s.sendRequest(ctx, to, method, request)
 	if err == nil {
 		err = json.Unmarshal(body, &answer)
@@ -195,13 +196,13 @@ func callHost[Answer, Request any](ctx context.Context, s *Service, to planner.H
 	return answer, err
 }
 
-// callHostOrSelf is callHost for a host that may be this one, which answers with own.
+// callHostOrSelf is CallHost for a host that may be this one, which answers with own.
 func callHostOrSelf[Answer, Request any](ctx context.Context, s *Service, to planner.HostID, method string, request Request,
 	own func(context.Context, planner.HostID, Request) (Answer, error)) (Answer, error) {
 	if to == s.opts.ID {
 		return own(ctx, to, request)
 	}
-	return callHost[Answer](ctx, s, to, method, request)
+	return CallHost[Answer](ctx, s, to, method, request)
 }
 
 // hostWithHolds returns this host as the planner sees it, and its holds.

@@ -40,7 +40,7 @@ func (s *Service) holdSlots(ctx context.Context, p *placing, lasts time.Duration
 		}
 		next, need := plan[0], p.needs[len(found)]
 		if len(next.Choices) == 0 || ctx.Err() != nil {
-			return nil, nil, errors.Join(p.explainNoRoom(len(found), next.Refused), ctx.Err())
+			return nil, nil, errors.Join(s.addSleeperTo(ctx, p.explainNoRoom(len(found), next.Refused), p, p.needs[len(found):], true), ctx.Err())
 		}
 		ends, err := s.holdSlot(ctx, p, &next, need, lasts)
 		if err != nil {

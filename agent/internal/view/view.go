@@ -25,4 +25,5 @@ type View struct {
 
 	Measured host.Status // of the host as a whole
 	Planner  planner.State
+	Risk     planner.CoreSeconds // as the last round has found it
 }

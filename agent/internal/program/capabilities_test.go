@@ -1,4 +1,4 @@
-package events
+package program
 
 import (
 	"os/exec"

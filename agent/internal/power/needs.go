@@ -1,0 +1,144 @@
+package power
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"headroom/mesh"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// This file finds out when a sleeper is needed. Each host looks at the whole cluster when something of its own changes,
+// so none depends on another.
+
+const (
+	// The cluster is looked at after checkRounds planning rounds, after riskRounds while this host has much risk, and
+	// after changeRounds at the earliest.
+	checkRounds  = 60
+	riskRounds   = 6
+	changeRounds = 2
+	// A host counts as lost when it has failed for failedTime, or its agent has been stopped for stoppedTime. That
+	// is more than an upgrade takes.
+	failedTime  = 20 * time.Second
+	stoppedTime = 3 * time.Minute
+)
+
+// tendNeeds wakes a sleeper if one is needed.
+func (s *Service) tendNeeds(ctx context.Context) {
+	w := &s.waker
+	booting, sleeping := s.opts.Book.ListSheets()
+	if len(sleeping) == 0 {
+		w.situation = ""
+		w.noteMembers(nil)
+		return
+	}
+	members := s.opts.Rooms.ListPeers()
+	if lost := w.noteMembers(members); lost != nil {
+		s.wakeAny(ctx, wakeRequest{Reason: lost.Name + " is lost", Replaces: planner.HostID(lost.ID)})
+		return
+	}
+	rounds, situation, p := checkRounds, s.describeSituation(members, len(booting)), s.opts.Policy()
+	if situation != w.situation {
+		rounds = changeRounds
+	} else if s.opts.Risk() > cmp.Or(p.AwakePrice, planner.DefaultAwakePrice) {
+		rounds = riskRounds
+	}
+	if time.Since(w.checkedAt) < time.Duration(rounds)*s.opts.Round {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, surveyTime)
+	defer cancel()
+	survey, err := s.opts.Rooms.Survey(ctx, false)
+	if w.checkedAt = time.Now(); err != nil || s.isStartingUp() {
+		return
+	}
+	// A host that is alive and silent has room that nobody knows. It gets some time, as its agent may just have started.
+	if survey.HasSilentLivePeer && w.doubtSince.IsZero() {
+		w.doubtSince = time.Now()
+	} else if !survey.HasSilentLivePeer {
+		w.doubtSince = time.Time{}
+	}
+	if survey.HasSilentLivePeer && time.Since(w.doubtSince) < stoppedTime || w.hasMissingHost(members) {
+		w.situation = ""
+		return
+	}
+	w.situation = situation
+	booting, sleeping = s.opts.Book.ListSheets()
+	if need := survey.Cluster.ChooseWake(booting, sleeping); need.Host != "" {
+		s.logWakeError(s.beginWake(ctx, wakeRequest{Host: need.Host, Reason: need.Why}, false))
+	}
+}
+
+// isStartingUp says whether this agent may not know its own VMs or its peers yet.
+func (s *Service) isStartingUp() bool {
+	if time.Since(s.started) > stoppedTime {
+		return false
+	}
+	return len(s.opts.Host().Missing) > 0 || len(s.listAwakePeers()) < len(s.opts.Rooms.ListPeers())
+}
+
+// describeSituation returns all that this host sees without asking, and that may change the need for a sleeper.
+func (s *Service) describeSituation(members []mesh.Member, booting int) string {
+	drain, _ := s.opts.Orders.Draining()
+	planned, _ := s.opts.Orders.PlannedDrain()
+	var memory planner.MiB
+	for _, vm := range s.opts.Host().VMs {
+		memory += vm.Memory
+	}
+	text := fmt.Sprint(booting, drain, planned, memory, s.opts.Policy().WaivesFailover)
+	for _, o := range s.opts.Rooms.ListHolds() {
+		if o.Kind != room.ForDrain {
+			text += fmt.Sprint(" ", o.Name, o.Cores, o.Need.Memory, o.From)
+		}
+	}
+	for _, m := range members {
+		text += fmt.Sprint(" ", m.ID, m.Status)
+	}
+	return text
+}
+
+// noteMembers notes which hosts are alive, and returns one that is lost; nil: none is. It returns each loss once. A
+// host that was drained is not lost: it has left no VMs behind.
+func (w *waker) noteMembers(members []mesh.Member) (lost *mesh.Member) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	seenAt := map[planner.HostID]time.Time{}
+	for i, m := range members {
+		at, wasSeen := w.seenAt[planner.HostID(m.ID)]
+		gone := time.Since(at)
+		switch {
+		case m.Tags.Draining:
+		case m.Status == mesh.StatusAlive:
+			seenAt[planner.HostID(m.ID)] = time.Now()
+		case !wasSeen:
+		case lost == nil && (gone > stoppedTime || gone > failedTime && m.Status == mesh.StatusFailed):
+			lost = &members[i]
+		default:
+			seenAt[planner.HostID(m.ID)] = at
+		}
+	}
+	w.seenAt = seenAt
+	return lost
+}
+
+// hasMissingHost says whether a host has just gone, and may be back before it counts as lost.
+func (w *waker) hasMissingHost(members []mesh.Member) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, m := range members {
+		if _, wasSeen := w.seenAt[planner.HostID(m.ID)]; wasSeen && m.Status != mesh.StatusAlive {
+			return true
+		}
+	}
+	return false
+}
+
+// forgetHost notes that another host has woken a sleeper in the place of a lost one.
+func (w *waker) forgetHost(id planner.HostID) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.seenAt, id)
+}

@@ -1,0 +1,248 @@
+package power
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/rooms"
+	"headroom/agent/orders"
+	"headroom/mesh"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// This file decides that this host goes to sleep. switchoff.go has the way from there.
+//
+// All hosts choose the same sleeper by the same sheets. That one claims the turn in its sheet, and only then looks at the
+// others again. So of two that chose themselves at the same moment, at least one sees the other and gives way.
+
+const (
+	// weighRounds is after how many planning rounds a host weighs anew whether it should sleep.
+	weighRounds = 90
+	// lookRounds is after how many it looks at what it knows alone.
+	lookRounds = 3
+	surveyTime = 45 * time.Second
+	// longestSleep is when the alarm clock starts a host at the latest, and trialSleep when it does in a trial.
+	longestSleep = 7 * 24 * time.Hour
+	trialSleep   = 30 * time.Minute
+	// leastValidity is for how long the certificate of a host must still be valid. It sleeps for half of that time at most.
+	leastValidity = 2 * 24 * time.Hour
+)
+
+// tendSleep does what is due on this host's way to sleep.
+func (s *Service) tendSleep(ctx context.Context) {
+	s.deciding.Lock()
+	defer s.deciding.Unlock()
+	if s.attempt != nil {
+		s.continueAttempt(ctx)
+		return
+	}
+	if time.Now().Before(s.lookAt) {
+		return
+	}
+	s.lookAt = time.Now().Add(lookRounds * s.opts.Round)
+	next := *s.status.Load()
+	defer s.status.CompareAndSwap(s.status.Load(), &next) // unless an attempt has begun
+	isAuto := s.opts.Policy().Mode == planner.ModeAuto
+	if why := s.whyNotByItself(isAuto); why != "" {
+		next, s.isUnweighed = status{state: api.PowerAwake, whyAwake: why}, true
+		return
+	}
+	if next.maySleep = isAuto && time.Now().After(s.retryAt); s.isUnweighed {
+		next.whyAwake, s.isUnweighed = "", false
+	}
+	if time.Now().Before(s.weighAt) || time.Now().Before(s.retryAt) {
+		return
+	}
+	pause := weighRounds * s.opts.Round
+	s.weighAt = time.Now().Add(pause + rand.N(pause/8))
+	plan, _ := s.chooseSleeper(ctx)
+	switch wasAdvised := next.isAdvised; {
+	case plan.Why != "":
+		next.whyAwake, next.isAdvised = plan.Why, false
+	case !isAuto:
+		next.whyAwake, next.isAdvised = fmt.Sprintf("its mode is %s: `headroom power sleep` lets it sleep", s.opts.Policy().Mode), true
+		if !wasAdvised {
+			s.publishEvent(eventSleep, s.opts.Name, s.opts.Name+" could sleep, and "+next.whyAwake)
+		}
+	default:
+		if err := s.beginAttempt(ctx, &attempt{}, s.chooseSleeper); err != nil {
+			next.whyAwake = err.Error()
+		}
+	}
+}
+
+// whyNotByItself says what this host knows against a sleep that nobody has ordered; empty: nothing.
+func (s *Service) whyNotByItself(isAuto bool) string {
+	switch {
+	case !s.opts.Config().MaySleep:
+		return whyNotAllowed
+	case s.opts.Book.load().Trial == nil:
+		return whyNoTrial
+	case s.opts.Policy().Strategy != planner.StrategyPack:
+		return `planner.strategy is not "pack"`
+	}
+	for _, vm := range s.opts.Host().VMs {
+		if mode := vm.Policy.Mode; isAuto && mode != "" && mode != planner.ModeAuto {
+			return fmt.Sprintf("%s has the mode %s, so only an operator moves it", vm.Name, mode)
+		}
+		if vm.Busy != "" {
+			return fmt.Sprintf("%s cannot move now: %s", vm.Name, vm.Busy)
+		}
+	}
+	if why := s.whyNotBegin(); why != "" {
+		return why
+	}
+	if frozen := planner.WhyFrozen(time.Now(), s.opts.Host(), s.opts.Policy()); len(frozen) > 0 {
+		return frozen[0]
+	}
+	return ""
+}
+
+const (
+	whyNotAllowed = "power.may_sleep is false in its configuration"
+	whyNoTrial    = "it has not been woken in a trial: run `headroom power trial` on it"
+)
+
+// whyNotNow says what this host knows against any sleep; empty: nothing.
+func (s *Service) whyNotNow() string {
+	order, isDraining := s.opts.Orders.Draining()
+	_, isPlanned := s.opts.Orders.PlannedDrain()
+	switch ends := s.opts.CertificateEnds(); {
+	case !s.opts.Config().MaySleep:
+		return whyNotAllowed
+	case isDraining && !order.ForSleep || isPlanned:
+		return "an operator has ordered its drain"
+	case !ends.IsZero() && time.Until(ends) < leastValidity:
+		return "its certificate ends within two days: renew it"
+	case len(s.listAwakePeers()) == 0:
+		return "no other host is awake that could wake it"
+	}
+	for _, r := range s.opts.Book.load().listSleepers() {
+		if r.Wake != nil && !r.Wake.HasFailed {
+			return r.Name + " is being woken"
+		}
+	}
+	for _, m := range s.opts.Rooms.ListPeers() {
+		if m.Status != mesh.StatusAlive {
+			return m.Name + " does not answer"
+		}
+		if m.Tags.Draining {
+			return m.Name + " is drained"
+		}
+	}
+	return cmp.Or(s.opts.Host().Paused, s.opts.WhyStaysOn())
+}
+
+// whyNotBegin is whyNotNow with a look at the processes. On the way that would find VMs that are just ending.
+func (s *Service) whyNotBegin() string {
+	if why := s.whyNotNow(); why != "" {
+		return why
+	}
+	return s.opts.Switch.WhyStaysOn(s.opts.VMPIDs())
+}
+
+// weighing returns what the cluster says about the sleep of this host.
+type weighing func(context.Context) (room.SleepPlan, *rooms.Survey)
+
+// chooseSleeper is the weighing of a sleep that nobody has ordered.
+func (s *Service) chooseSleeper(ctx context.Context) (room.SleepPlan, *rooms.Survey) {
+	return s.askCluster(ctx, func(c *room.Cluster) room.SleepPlan {
+		plan := c.ChooseSleeper()
+		if plan.Host != "" && plan.Host != s.opts.ID {
+			plan.Why = "it is the turn of " + s.opts.Cluster.HostName(plan.Host)
+		}
+		return plan
+	})
+}
+
+// newCheck returns the weighing that asks only whether a sleep is safe. A trial is over too soon to keep N+1.
+func (s *Service) newCheck(isTrial bool) weighing {
+	return func(ctx context.Context) (room.SleepPlan, *rooms.Survey) {
+		return s.askCluster(ctx, func(c *room.Cluster) room.SleepPlan { return c.CheckSleep(s.opts.ID, !isTrial) })
+	}
+}
+
+// askCluster puts a question to the sheets of all hosts. One that is silent, or about to sleep, is a reason to stay awake.
+func (s *Service) askCluster(ctx context.Context, ask func(*room.Cluster) room.SleepPlan) (room.SleepPlan, *rooms.Survey) {
+	ctx, cancel := context.WithTimeout(ctx, surveyTime)
+	defer cancel()
+	survey, err := s.opts.Rooms.Survey(ctx, true)
+	if err != nil {
+		return room.SleepPlan{Why: err.Error()}, nil
+	}
+	if len(survey.Silent) > 0 {
+		return room.SleepPlan{Why: survey.Silent[0].Host + " is silent: " + survey.Silent[0].Problem}, nil
+	}
+	for _, sheet := range survey.Sheets {
+		if sheet.ID != s.opts.ID && sheet.Power != nil && sheet.Power.IsClaiming {
+			return room.SleepPlan{Why: sheet.Name + " is about to sleep"}, nil
+		}
+	}
+	return ask(survey.Cluster), &survey
+}
+
+// beginAttempt claims the turn, and lets this host empty itself if the cluster still agrees. The claim stays until the
+// attempt ends.
+func (s *Service) beginAttempt(ctx context.Context, a *attempt, weigh weighing) error {
+	s.isClaiming.Store(true)
+	plan, _ := weigh(ctx)
+	var err error
+	if plan.Why != "" {
+		err = errors.New(plan.Why)
+	} else {
+		s.opts.Rooms.KeepToPlan(plan.Drain)
+		err = s.opts.Orders.BeginSleepDrain(orders.Drain{At: time.Now(), Reason: "it goes to sleep"})
+	}
+	if err != nil {
+		s.isClaiming.Store(false)
+		return err
+	}
+	a.progressAt, s.attempt = time.Now(), a
+	s.status.Store(&status{state: api.PowerEmptying})
+	why := fmt.Sprintf("that saves %.0f core-seconds and costs %.0f", plan.Saves, plan.Cost)
+	if a.isOrdered {
+		why = "an operator has ordered it"
+	}
+	s.publishEvent(eventSleep, s.opts.Name, s.opts.Name+" empties itself to sleep: "+why)
+	return nil
+}
+
+// OrderSleep is the order of an operator.
+func (s *Service) OrderSleep(ctx context.Context, r api.SleepRequest) (api.Power, error) {
+	s.deciding.Lock()
+	defer s.deciding.Unlock()
+	var why string
+	switch {
+	case s.opts.Mesh == nil:
+		why = s.opts.Cluster.WhyAlone()
+	case s.opts.Switch == nil:
+		why = "a simulated host cannot switch itself off"
+	case s.attempt != nil:
+		why = "it is on its way to sleep already"
+	case s.opts.Config().MaySleep && !r.IsTrial && s.opts.Book.load().Trial == nil:
+		why = whyNoTrial
+	default:
+		why = s.whyNotBegin()
+	}
+	if why == "" {
+		if err := s.beginAttempt(ctx, &attempt{isOrdered: true, isTrial: r.IsTrial}, s.newCheck(r.IsTrial)); err != nil {
+			why = err.Error()
+		}
+	}
+	if why != "" {
+		return api.Power{}, fmt.Errorf("%w: %s stays awake: %s", api.ErrConflict, s.opts.Name, why)
+	}
+	return s.Power(), nil
+}
+
+// findOwnSheet returns the sheet of this host in a survey without silent hosts.
+func (s *Service) findOwnSheet(survey *rooms.Survey) *room.Sheet {
+	return survey.Sheets[slices.IndexFunc(survey.Sheets, func(sheet *room.Sheet) bool { return sheet.ID == s.opts.ID })]
+}

@@ -1,0 +1,213 @@
+package power
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"headroom/agent/internal/rooms"
+	"headroom/mesh"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// This file keeps the book true. A sleep begins with the sleeper's own notice to each awake host, and ends with its own
+// answer to a greeting. Gossip has no say in either. Only a host that has missed the notice takes the word of others.
+
+// Limits of what a sleeper tells.
+const (
+	maxPorts   = 8
+	maxShutOff = 16
+	maxText    = 200
+	// maxSkew is how far the clock of a sleeper may differ from that of this host.
+	maxSkew = 10 * time.Minute
+	// maxWitnesses is how many hosts are asked for the sleepers that they know.
+	maxWitnesses = 16
+)
+
+// checkAndTrim checks a notice that another host has sent.
+func (n *notice) checkAndTrim(now time.Time) error {
+	switch {
+	case n.Sheet == nil:
+		return errors.New("the notice has no sheet")
+	case n.Since.After(now.Add(maxSkew)) || !n.AlarmAt.After(n.Since) || n.AlarmAt.Sub(n.Since) > longestSleep:
+		return errors.New("the times of the sleep cannot be: check the clocks of both hosts")
+	case len(n.Ports) > maxPorts:
+		return fmt.Errorf("the notice has more than %d ports", maxPorts)
+	}
+	for _, port := range n.Ports {
+		if address, err := net.ParseMAC(port); err != nil || len(address) != 6 {
+			return fmt.Errorf("%.40q is no Ethernet address", port)
+		}
+	}
+	n.BootTime, n.ShutOff = min(max(0, n.BootTime), trialBootLimit), n.ShutOff[:min(len(n.ShutOff), maxShutOff)]
+	for i, name := range n.ShutOff {
+		n.ShutOff[i] = room.CutText(name, maxText)
+	}
+	return n.Sheet.CheckEmpty()
+}
+
+// answerNotice notes that the sender switches itself off.
+func (s *Service) answerNotice(_ context.Context, from planner.HostID, n notice) (none struct{}, err error) {
+	if err := n.checkAndTrim(time.Now()); err != nil {
+		return none, err
+	}
+	r := record{notice: n, ID: from, Name: s.opts.Cluster.HostName(from)}
+	for _, m := range s.opts.Cluster.Members() {
+		if planner.HostID(m.ID) == from {
+			r.Zone = m.Tags.Zone
+		}
+	}
+	if !s.waker.mayNote(from) {
+		return none, errors.New("it has said that less than a minute ago")
+	}
+	var hasRoom bool
+	if err := s.opts.Book.change(func(k *kept) bool { hasRoom = k.putRecord(r); return hasRoom }); err != nil {
+		return none, err
+	}
+	if !hasRoom {
+		return none, fmt.Errorf("%d hosts sleep already", maxRecords)
+	}
+	s.publishEvent(eventAsleep, r.Name, r.Name+" switches itself off")
+	return none, nil
+}
+
+// greeting asks a sleeper that gossip has as alive whether it is back.
+type greeting struct {
+	Since time.Time `json:"since"` // of the sleep that is meant
+	// WokenFor is for how long the sender has tried to wake it; 0: not at all. IsLate says that it had given up.
+	WokenFor time.Duration `json:"woken_for_ns,omitempty"`
+	IsLate   bool          `json:"is_late,omitempty"`
+}
+
+// greetSleeper ends the sleep of a host if that answers so.
+func (s *Service) greetSleeper(ctx context.Context, r *record) {
+	ctx, cancel := context.WithTimeout(ctx, tickTime)
+	defer cancel()
+	g := greeting{Since: r.Since}
+	if r.Wake != nil {
+		g.WokenFor, g.IsLate = time.Since(r.Wake.Since), r.Wake.HasFailed
+	}
+	if isAwake, err := rooms.CallHost[bool](ctx, s.opts.Rooms, r.ID, methodGreet, g); isAwake && err == nil || errors.Is(err, rooms.ErrTooOld) {
+		s.endSleep(r, r.Name+" is awake")
+	}
+}
+
+func (s *Service) endSleep(r *record, text string) {
+	var isNews bool
+	if err := s.opts.Book.change(func(k *kept) bool { isNews = k.endSleep(r); return isNews }); err != nil {
+		s.opts.Logger.Error("a host still counts as asleep", "host", r.Name, "err", err)
+	} else if isNews {
+		s.publishEvent(eventAwake, r.Name, text)
+	}
+}
+
+// readyTime is how long after its start an agent that lacks data lets its host count as booting, and so as room.
+const readyTime = 3 * time.Minute
+
+// answerGreeting says whether this host is awake, and learns whether waking it has worked.
+func (s *Service) answerGreeting(_ context.Context, _ planner.HostID, g greeting) (isAwake bool, err error) {
+	if s.WhyClosed() != "" || len(s.opts.Host().Missing) > 0 && time.Since(s.started) < readyTime {
+		return false, nil
+	}
+	var news string
+	err = s.opts.Book.change(func(k *kept) bool {
+		switch last := k.Sleep; {
+		case !s.isBack || last == nil || !last.Since.Equal(g.Since) || g.WokenFor <= 0:
+			return false
+		case g.IsLate:
+			k.Trial, news = nil, "has not come back in time, and sleeps no more before a new `headroom power trial`"
+		case last.IsTrial && s.started.Before(last.AlarmAt):
+			k.Trial = &passedTrial{At: time.Now().UTC(), BootTime: min(g.WokenFor, trialBootLimit)}
+			news = fmt.Sprintf("has passed its trial: it was back after %s", k.Trial.BootTime.Round(time.Second))
+		default:
+			return false
+		}
+		k.Sleep = nil
+		return true
+	})
+	if news != "" && err == nil {
+		s.publishEvent(eventSleep, s.opts.Name, s.opts.Name+" "+news)
+	}
+	return true, err
+}
+
+// testimony is what a host knows of the sleep of others.
+type testimony struct {
+	WitnessSince time.Time `json:"witness_since"`
+	Records      []record  `json:"records"`
+}
+
+func (s *Service) answerSleepers(context.Context, planner.HostID, struct{}) (testimony, error) {
+	k := s.opts.Book.load()
+	out := testimony{WitnessSince: k.WitnessSince}
+	for _, r := range k.Records {
+		out.Records = append(out.Records, r)
+	}
+	return out, nil
+}
+
+// weighRecord returns 1 if a testimony has the same sleep going on, -1 if it contradicts it, and else 0.
+func (t *testimony) weighRecord(r *record) int {
+	i := slices.IndexFunc(t.Records, func(own record) bool { return own.ID == r.ID && !own.Since.Before(r.Since) })
+	switch {
+	case i >= 0 && t.Records[i].Since.Equal(r.Since) && !t.Records[i].IsOver:
+		return 1
+	case i >= 0, t.WitnessSince.Before(r.Since): // it would have been told
+		return -1
+	}
+	return 0
+}
+
+// compareSleepers learns of the sleeps that began while this host slept or before it joined, and of those that ended
+// unseen. It goes by the majority of those that can know.
+func (s *Service) compareSleepers(ctx context.Context) {
+	asked := s.listAwakePeers()
+	asked = asked[:min(len(asked), maxWitnesses)]
+	heard, _ := callAll[testimony](ctx, s, asked, methodSleepers, struct{}{})
+	own, _ := s.answerSleepers(ctx, "", struct{}{})
+	countVotes := func(r *record) (votes int) {
+		for i := range heard {
+			votes += heard[i].weighRecord(r)
+		}
+		return votes
+	}
+	for _, r := range s.opts.Book.load().listSleepers() {
+		// A sleeper tells one host after the other, so those of a new sleep may not all know yet.
+		if time.Since(r.Since) > maxSkew && countVotes(&r) < 0 && hasSeenEnd(heard, &r) {
+			s.endSleep(&r, r.Name+" has been awake meanwhile")
+		}
+	}
+	for _, t := range heard {
+		for _, r := range t.Records[:min(len(t.Records), maxRecords)] {
+			if !r.IsOver && r.ID != s.opts.ID && own.weighRecord(&r) == 0 && countVotes(&r) > 0 {
+				s.adoptRecord(r)
+			}
+		}
+	}
+}
+
+func hasSeenEnd(heard []testimony, r *record) bool {
+	return slices.ContainsFunc(heard, func(t testimony) bool {
+		return slices.ContainsFunc(t.Records, func(own record) bool { return own.ID == r.ID && own.IsOver && !own.Since.Before(r.Since) })
+	})
+}
+
+// adoptRecord takes over a sleep that other hosts have told of.
+func (s *Service) adoptRecord(r record) {
+	isAlive := func(m mesh.Member) bool { return planner.HostID(m.ID) == r.ID && m.Status == mesh.StatusAlive }
+	if len(r.ID) > maxText || r.checkAndTrim(time.Now()) != nil || slices.ContainsFunc(s.opts.Cluster.Members(), isAlive) || s.opts.Rooms.HasLeft(r.ID) {
+		return
+	}
+	r.Name, r.Zone = cleanText(r.Name), cleanText(r.Zone)
+	if w := r.Wake; w != nil {
+		r.Wake = &wake{Since: time.Now().UTC(), Reason: cleanText(w.Reason), HasFailed: w.HasFailed}
+	}
+	err := s.opts.Book.change(func(k *kept) bool { return k.Records[r.ID].Since.Before(r.Since) && k.putRecord(r) })
+	if err != nil {
+		s.opts.Logger.Warn("a host that sleeps does not count as asleep", "host", r.Name, "err", err)
+	}
+}

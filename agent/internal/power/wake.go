@@ -1,0 +1,228 @@
+package power
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/mesh"
+	"headroom/planner"
+)
+
+// This file wakes sleepers. The host that wants one tells all others, and each tries by its own means until the sleeper
+// answers. So all count it as room meanwhile, and it does not matter which of them can reach it.
+
+const (
+	// A sleeper is tried again after packetPause, or after commandPause if that takes a command. It may still be
+	// shutting down. Once it is overdue the pause is latePause.
+	packetPause  = 30 * time.Second
+	commandPause = 2 * time.Minute
+	latePause    = 10 * time.Minute
+	commandTime  = time.Minute
+	// A sleeper must be back after twice the time of its trial, but has leastBootLimit.
+	leastBootLimit = 10 * time.Minute
+	trialBootLimit = 20 * time.Minute
+	// noticePause is the least time between two notices of one host.
+	noticePause = time.Minute
+)
+
+// waker is what a host needs to know for waking only while its agent runs.
+type waker struct {
+	attempts sync.WaitGroup
+
+	mu      sync.Mutex
+	triedAt map[planner.HostID]time.Time // guarded by mu, as all below
+	notedAt map[planner.HostID]time.Time
+	// seenAt has when each awake host was last alive, until a sleeper was woken in its place.
+	seenAt map[planner.HostID]time.Time
+
+	// Only tendNeeds uses these.
+	situation string
+	checkedAt time.Time
+	// doubtSince is since when a host that is alive has been silent; zero: none is.
+	doubtSince time.Time
+}
+
+func newWaker() waker {
+	return waker{triedAt: map[planner.HostID]time.Time{}, notedAt: map[planner.HostID]time.Time{}, seenAt: map[planner.HostID]time.Time{}}
+}
+
+// isDue reports whether a pause has passed since the last time for a host, and then begins the next.
+func (w *waker) isDue(last map[planner.HostID]time.Time, id planner.HostID, pause time.Duration) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if time.Since(last[id]) < pause {
+		return false
+	}
+	last[id] = time.Now()
+	return true
+}
+
+func (w *waker) mayNote(id planner.HostID) bool { return w.isDue(w.notedAt, id, noticePause) }
+
+func (r *record) findBootLimit() time.Duration {
+	if r.IsTrial {
+		return trialBootLimit
+	}
+	return max(leastBootLimit, 2*r.BootTime)
+}
+
+func (r *record) describeFailure() string {
+	return fmt.Sprintf("%s has not come back within %s: switch it on by hand, and check Wake-on-LAN or power.wake_command; "+
+		"if it is gone for good, use `headroom revoke`", r.Name, r.findBootLimit().Round(time.Minute))
+}
+
+// wakeRequest asks a host to help with waking a sleeper.
+type wakeRequest struct {
+	Host   planner.HostID `json:"host"`
+	Reason string         `json:"reason"`
+	// Replaces is a lost host in whose place it is woken; empty: there is none.
+	Replaces planner.HostID `json:"replaces,omitempty"`
+}
+
+func (s *Service) answerWake(_ context.Context, _ planner.HostID, r wakeRequest) (struct{}, error) {
+	s.waker.forgetHost(r.Replaces)
+	return struct{}{}, s.noteWake(r.Host, wake{Reason: cleanText(r.Reason)}, false)
+}
+
+// noteWake lets tendSleepers wake a host. One that is being woken begins anew only with isAnew, after it has failed.
+func (s *Service) noteWake(id planner.HostID, w wake, isAnew bool) error {
+	var name string
+	w.Since = time.Now().UTC()
+	err := s.opts.Book.change(func(k *kept) bool {
+		r, isKnown := k.Records[id]
+		if !isKnown || r.IsOver || r.Wake != nil && !(isAnew && r.Wake.HasFailed) {
+			return false
+		}
+		r.Wake, name = &w, r.Name
+		return k.putRecord(r)
+	})
+	if name != "" && err == nil {
+		s.waker.mu.Lock()
+		delete(s.waker.triedAt, id)
+		s.waker.mu.Unlock()
+		s.publishEvent(eventWaking, name, name+" is being woken: "+w.Reason)
+	}
+	return err
+}
+
+// beginWake wakes a sleeper, and asks the other hosts to do so too.
+func (s *Service) beginWake(ctx context.Context, r wakeRequest, triesNext bool) error {
+	err := s.noteWake(r.Host, wake{Reason: r.Reason, TriesNext: triesNext}, true)
+	if _, errPeers := callAll[struct{}](ctx, s, s.listAwakePeers(), methodWake, r); errPeers != nil {
+		s.opts.Logger.Debug("some hosts do not help to wake a sleeper", "err", errPeers)
+	}
+	return err
+}
+
+// WakeForPlace wakes a sleeper on which a new VM would have room.
+func (s *Service) WakeForPlace(ctx context.Context, id planner.HostID) error {
+	return s.beginWake(ctx, wakeRequest{Host: id, Reason: "a new VM has no room on the awake hosts"}, true)
+}
+
+// wakeAny wakes the sleeper with most memory that is not being woken, if there is one.
+func (s *Service) wakeAny(ctx context.Context, r wakeRequest) {
+	if _, sleeping := s.opts.Book.ListSheets(); len(sleeping) > 0 {
+		r.Host = sleeping[0].ID
+		s.logWakeError(s.beginWake(ctx, r, true))
+	}
+}
+
+func (s *Service) logWakeError(err error) {
+	if err != nil {
+		s.opts.Logger.Error("a sleeper is not woken by this host", "err", err)
+	}
+}
+
+// WakeHost is the order of an operator.
+func (s *Service) WakeHost(ctx context.Context, host string) (api.Power, error) {
+	if host == s.opts.Name || host == string(s.opts.ID) {
+		err := s.cancelSleep()
+		return s.Power(), err
+	}
+	sleepers := s.opts.Book.load().listSleepers()
+	if i := slices.IndexFunc(sleepers, func(r record) bool { return r.Name == host || string(r.ID) == host }); i >= 0 {
+		err := s.beginWake(ctx, wakeRequest{Host: sleepers[i].ID, Reason: "an operator has ordered it"}, false)
+		return s.Power(), err
+	}
+	members := s.opts.Cluster.Members()
+	switch i := slices.IndexFunc(members, func(m mesh.Member) bool { return m.Name == host || string(m.ID) == host }); {
+	case i < 0:
+		return api.Power{}, fmt.Errorf("host %q: %w; `headroom members` lists them", host, api.ErrNotFound)
+	case members[i].Status != mesh.StatusAlive:
+		return api.Power{}, fmt.Errorf("%w: %s has not gone to sleep: gossip says that it has %s", api.ErrConflict, host, members[i].Status)
+	}
+	return s.Power(), nil // it is awake already
+}
+
+// tendSleepers does what is due for each sleeper.
+func (s *Service) tendSleepers(ctx context.Context) {
+	sleepers := s.opts.Book.load().listSleepers()
+	if len(sleepers) == 0 {
+		return
+	}
+	isAlive := map[planner.HostID]bool{}
+	for _, m := range s.opts.Mesh.Members() {
+		isAlive[planner.HostID(m.ID)] = m.Status == mesh.StatusAlive
+	}
+	var greetings sync.WaitGroup
+	for _, r := range sleepers {
+		if isAlive[r.ID] {
+			greetings.Go(func() { s.greetSleeper(ctx, &r) })
+		}
+	}
+	greetings.Wait()
+	for _, r := range s.opts.Book.load().listSleepers() {
+		switch {
+		case s.opts.Rooms.HasLeft(r.ID):
+			s.endSleep(&r, r.Name+" has left the cluster for good")
+		case r.Wake != nil:
+			s.continueWake(ctx, r)
+		case r.IsTrial && !isAlive[r.ID]:
+			s.logWakeError(s.noteWake(r.ID, wake{Reason: "it is on trial"}, false))
+		case time.Now().After(r.AlarmAt):
+			s.logWakeError(s.noteWake(r.ID, wake{Reason: "its alarm clock is due"}, false))
+		}
+	}
+}
+
+// continueWake tries a sleeper again when that is due, and raises an alarm once if it takes too long.
+func (s *Service) continueWake(ctx context.Context, r record) {
+	command, pause := s.opts.Config().WakeCommand, packetPause
+	switch {
+	case r.Wake.HasFailed:
+		pause = latePause
+	case len(command) > 0:
+		pause = commandPause
+	}
+	if s.waker.isDue(s.waker.triedAt, r.ID, pause) {
+		s.waker.attempts.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, commandTime)
+			defer cancel()
+			if err := s.opts.Switch.Wake(ctx, command, r.Name, r.Ports); err != nil {
+				s.opts.Logger.Warn("an attempt to wake a host has failed", "host", r.Name, "err", err)
+			}
+		})
+	}
+	// The time in which this agent did not run does not count: nobody may have tried.
+	if r.Wake.HasFailed || min(time.Since(r.Wake.Since), time.Since(s.started)) < r.findBootLimit() {
+		return
+	}
+	var isNews bool
+	s.logWakeError(s.opts.Book.change(func(k *kept) bool {
+		isNews = k.Records[r.ID].Wake == r.Wake
+		r.Wake = &wake{Since: r.Wake.Since, Reason: r.Wake.Reason, TriesNext: r.Wake.TriesNext, HasFailed: true}
+		return isNews && k.putRecord(r)
+	}))
+	if !isNews {
+		return
+	}
+	s.opts.Logger.Error("a host does not wake", "host", r.Name)
+	s.opts.Alarm(r.describeFailure())
+	if booting, _ := s.opts.Book.ListSheets(); r.Wake.TriesNext && len(booting) == 0 {
+		s.wakeAny(ctx, wakeRequest{Reason: r.Wake.Reason})
+	}
+}

@@ -1,0 +1,24 @@
+package orders
+
+import "errors"
+
+// BeginSleepDrain lets this host empty itself in order to sleep. It replaces no order of an operator's.
+func (s *Store) BeginSleepDrain(d Drain) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.saved.Drain != nil || s.saved.Planned != nil {
+		return errors.New("an operator has ordered its drain")
+	}
+	d.At, d.OrderedAt, d.ForSleep = d.At.UTC(), d.At.UTC(), true
+	return s.save(func(o *savedOrders) { o.Drain = &d })
+}
+
+// EndSleepDrain ends the drain of BeginSleepDrain, unless an operator has made it theirs.
+func (s *Store) EndSleepDrain() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.saved.Drain == nil || !s.saved.Drain.ForSleep {
+		return nil
+	}
+	return s.save(func(o *savedOrders) { o.Drain = nil })
+}

@@ -1,0 +1,81 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"strings"
+	"time"
+
+	"headroom/agent/config"
+	"headroom/agent/internal/power"
+	"headroom/agent/internal/power/machine"
+	"headroom/agent/internal/rooms"
+	"headroom/mesh"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// PowerSwitch switches the machine of an agent off, and wakes others.
+type PowerSwitch = power.Switch
+
+// PowerOff is what systemd runs as root when the agent asks for its host to be switched off. It reads the
+// configuration file itself, which the agent cannot write.
+func PowerOff(ctx context.Context, configPath string) error {
+	maySleep := func() error {
+		cfg, err := config.Load(configPath)
+		if err == nil && !cfg.Power.MaySleep {
+			return fmt.Errorf("power.may_sleep is false in %s", configPath)
+		}
+		return err
+	}
+	return new(machine.Machine).PowerOff(maySleep, func() error {
+		if out, err := exec.CommandContext(ctx, "systemctl", "poweroff", "--check-inhibitors=yes", "--no-ask-password").CombinedOutput(); err != nil {
+			return errors.New("systemctl poweroff refuses: " + strings.Join(strings.Fields(string(out)+" "+err.Error()), " "))
+		}
+		return nil
+	})
+}
+
+// openPower makes the service that lets this host sleep. The rooms must be there.
+func (a *Agent) openPower() (err error) {
+	if m, ok := a.opts.Mesh.(*mesh.Mesh); ok {
+		m.SetSleepers(a.sleepers.ListAsleep)
+	}
+	a.power, err = power.New(power.Options{
+		ID: a.opts.ID, Name: a.opts.Name, Mesh: a.opts.Mesh, Switch: a.opts.Switch, Book: a.sleepers, Cluster: a.cluster, Rooms: a.rooms,
+		Orders: a.orders, Events: a.events, Logger: a.log, Round: a.config().Planner.Round.Duration, Policy: a.policy,
+		Config:      func() config.Power { return a.config().Power },
+		Host:        func() planner.Host { return a.currentView().Host },
+		Risk:        func() planner.CoreSeconds { return a.view.Load().Risk },
+		WhyStaysOn:  a.whyStaysOn,
+		AwaitLeases: a.driver.AwaitLeases,
+		Alarm:       func(text string) { a.raiseAlarm("", text) },
+		VMPIDs: func() (pids []int) {
+			for _, vm := range a.listVMs() {
+				pids = append(pids, vm.Domain.PID)
+			}
+			return pids
+		},
+		CertificateEnds: func() time.Time { return a.opts.Mesh.Stats().CertificateExpires },
+	})
+	return err
+}
+
+// whyStaysOn says what the platform has against switching this host off; empty: nothing.
+func (a *Agent) whyStaysOn() string {
+	for _, g := range a.view.Load().OtherGuests {
+		if g.Runs() {
+			return "it runs " + g.Name + ", which headroom does not move"
+		}
+	}
+	return a.hostInfo().WhyStaysOn
+}
+
+func (a *Agent) newSleepers() rooms.Sleepers {
+	return rooms.Sleepers{
+		Describe: func() *room.Power { return a.power.DescribeForSheet() }, ListSheets: a.sleepers.ListSheets,
+		Wake: func(ctx context.Context, id planner.HostID) error { return a.power.WakeForPlace(ctx, id) },
+	}
+}

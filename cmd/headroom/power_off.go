@@ -1,0 +1,19 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"headroom/agent"
+	"headroom/agent/config"
+)
+
+// newPowerOffCommand returns what headroom-sleep.service runs as root. It does nothing unless the agent has asked.
+func newPowerOffCommand() *cobra.Command {
+	var path string
+	cmd := &cobra.Command{
+		Use: "off", Short: "Switch this host off if its agent has asked for that", Hidden: true, Args: exactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error { return agent.PowerOff(cmd.Context(), path) },
+	}
+	cmd.Flags().StringVar(&path, "config", config.DefaultPath, "configuration `file`")
+	return cmd
+}
