@@ -2,6 +2,7 @@ package sites
 
 import (
 	"context"
+	"math/rand/v2"
 	"net/http"
 	"sync"
 	"time"
@@ -17,6 +18,8 @@ const reapTime = 24 * time.Hour
 type network struct {
 	mu    sync.Mutex // guards all nodes too
 	nodes []*node
+	// loss is the share of the calls of which the request or the answer is lost.
+	loss float64
 }
 
 // node is the mesh of one host. It has no streams: simulated hypervisors copy by themselves.
@@ -24,7 +27,9 @@ type node struct {
 	agent.Mesh
 	network *network
 	name    string
+	machine *machine
 
+	isCutOff bool      // from all others
 	leftAt   time.Time // zero while its agent runs
 	handlers map[string]mesh.Handler
 	tags     mesh.Tags
@@ -32,11 +37,34 @@ type node struct {
 	digestAt time.Time
 }
 
-func (w *network) addNode(name string) *node {
+func (w *network) addNode(name string, m *machine) *node {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.nodes = append(w.nodes, &node{network: w, name: name})
+	w.nodes = append(w.nodes, &node{network: w, name: name, machine: m})
 	return w.nodes[len(w.nodes)-1]
+}
+
+func (w *network) setLoss(share float64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.loss = share
+}
+
+func (n *node) setCutOff(isCutOff bool) { n.change(func() { n.isCutOff = isCutOff }) }
+
+// reaches says whether packets get to another node. The caller holds the lock.
+func (n *node) reaches(o *node) bool { return n == o || !n.isCutOff && !o.isCutOff }
+
+// findMachine returns that of a host which packets get to; nil: there is none.
+func (n *node) findMachine(name string) (m *machine) {
+	n.change(func() {
+		for _, o := range n.network.nodes {
+			if o.name == name && n.reaches(o) {
+				m = o.machine
+			}
+		}
+	})
+	return m
 }
 
 func (n *node) change(do func()) {
@@ -69,6 +97,9 @@ func (n *node) Members() (out []mesh.Member) {
 			if !o.leftAt.IsZero() {
 				m.Status = mesh.StatusLeft
 			}
+			if !n.reaches(o) {
+				m.Status = mesh.StatusFailed
+			}
 			if o.leftAt.IsZero() || time.Since(o.leftAt) < reapTime {
 				out = append(out, m)
 			}
@@ -91,17 +122,22 @@ func (n *node) Handle(method string, fn mesh.Handler) { n.change(func() { n.hand
 
 func (n *node) Call(ctx context.Context, to mesh.HostID, method string, body []byte) ([]byte, error) {
 	var handle mesh.Handler
+	var loss float64
 	n.change(func() {
+		loss = n.network.loss
 		for _, o := range n.network.nodes {
-			if o.Self() == to {
+			if o.Self() == to && n.reaches(o) {
 				handle = o.handlers[method]
 			}
 		}
 	})
-	if handle == nil {
+	if handle == nil || rand.Float64() < loss/2 {
 		return nil, mesh.ErrUnreachable
 	}
 	answer, err := handle(ctx, n.Self(), body)
+	if rand.Float64() < loss/2 {
+		return nil, mesh.ErrUnreachable
+	}
 	if err != nil {
 		return nil, &mesh.RemoteError{Code: http.StatusInternalServerError, Text: err.Error()}
 	}

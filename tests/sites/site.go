@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -43,6 +44,10 @@ type Site struct {
 
 	vms     map[string]VMSpec // all that were started or defined
 	network network
+	// surge multiplies the demand of all VMs; 0: nothing does.
+	surge atomic.Int64
+	// beforeOff is called just before a host is switched off.
+	beforeOff func(*Host)
 }
 
 // Host is a host of a Site.
@@ -56,6 +61,7 @@ type Host struct {
 	store   *historytest.Store
 	journal *historytest.Journal
 	node    *node
+	machine *machine
 	client  *http.Client
 	stop    func() // nil while no agent runs
 }
@@ -64,7 +70,7 @@ type Host struct {
 // no reserves, a short warm-up, one sample in five seconds and one forecast in thirty.
 func Run(t *testing.T, mode string, fn func(*Site)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &Site{T: t, World: simulated.NewWorld(), Config: config.Default(), vms: map[string]VMSpec{}}
+		s := &Site{T: t, World: simulated.NewWorld(), Config: config.Default(), vms: map[string]VMSpec{}, beforeOff: func(*Host) {}}
 		s.World.BytesPerSecond = linkSpeed
 		c := &s.Config
 		c.Agent.Mode, c.Libvirt.URI, c.Libvirt.MigrateURI = mode, "sim", "sim://{host}"
@@ -84,7 +90,9 @@ func Run(t *testing.T, mode string, fn func(*Site)) {
 // AddHost adds a host with its VMs, and starts its agent.
 func (s *Site) AddHost(spec HostSpec) *Host {
 	h := &Host{HostSpec: spec, site: s, driver: s.World.AddHost(spec.Name, spec.Cores, spec.GiB*gib),
-		store: &historytest.Store{}, journal: &historytest.Journal{}, node: s.network.addNode(spec.Name)}
+		store: &historytest.Store{}, journal: &historytest.Journal{}}
+	h.machine = &machine{host: h}
+	h.node = s.network.addNode(spec.Name, h.machine)
 	s.Hosts = append(s.Hosts, h)
 	for _, vm := range spec.VMs {
 		h.AddVM(vm)
@@ -109,7 +117,7 @@ func (h *Host) StartAgent() {
 	h.client = client
 	a, err := agent.New(agent.Options{Config: cfg, ID: planner.HostID(h.Name), Name: h.Name, Version: "test", DriverName: "simulated", Simulated: true,
 		Driver: hostDriver{h.driver, h}, Sampler: simulated.NewSampler(h.driver), Mesh: h.node, Store: h.store, Journal: h.journal,
-		Host: hostReader{h, h.ReadStatus}, Listener: socket, Logger: slog.New(slog.DiscardHandler),
+		Host: hostReader{h, h.ReadStatus}, Switch: h.machine, Listener: socket, Logger: slog.New(slog.DiscardHandler),
 		Random: rand.New(rand.NewPCG(1, uint64(slices.Index(h.site.Hosts, h))))})
 	if err != nil {
 		h.site.T.Fatal(err)
@@ -142,7 +150,8 @@ func (h *Host) AddVM(vm VMSpec) {
 	if h.site.vms[vm.Name] = vm; vm.IsOff {
 		return
 	}
-	if err := h.site.World.AddVM(h.Name, vm.newDomain(), func(time.Duration) float64 { return vm.Cores }); err != nil {
+	demand := func(time.Duration) float64 { return vm.Cores * float64(max(1, h.site.surge.Load())) }
+	if err := h.site.World.AddVM(h.Name, vm.newDomain(), demand); err != nil {
 		h.site.T.Fatal(err)
 	}
 }

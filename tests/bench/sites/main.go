@@ -23,6 +23,7 @@ import (
 type figures struct {
 	maintenanceFigures
 	spreadFigures
+	sleepFigures
 }
 
 // main runs the benchmark as a test, because only tests can have virtual time.
@@ -41,10 +42,11 @@ func runBenchmark() {
 	first := flag.Uint64("first", 1, "the first `seed`")
 	count := flag.Int("sites", 300, "`number` of sites")
 	uneven := flag.Int("uneven", 40, "`number` of sites for the part spread")
+	sleepy := flag.Int("sleepy", 40, "`number` of sites for the part sleep")
 	runner.Main(runner.Benchmark[figures]{
 		Name: "sites", Title: "Random sites",
 		Summary: "Whole agents on simulated hosts in virtual time, asked only through their sockets. VMs have a steady demand.",
-		Parts:   []string{"maintenance", "spread"},
+		Parts:   []string{"maintenance", "spread", "sleep"},
 		Measure: func(ctx context.Context, run *runner.Run) (f figures, _ error) {
 			run.MeasurePart(ctx, "maintenance", func() (err error) {
 				f.maintenanceFigures, err = measureMaintenance(ctx, run.Page, *first, *count)
@@ -52,6 +54,10 @@ func runBenchmark() {
 			})
 			run.MeasurePart(ctx, "spread", func() (err error) {
 				f.spreadFigures, err = measureSpread(ctx, run.Page, *first, *uneven)
+				return err
+			})
+			run.MeasurePart(ctx, "sleep", func() (err error) {
+				f.sleepFigures, err = measureSleep(ctx, run.Page, *first, *sleepy)
 				return err
 			})
 			return f, nil

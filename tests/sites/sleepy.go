@@ -1,0 +1,255 @@
+package sites
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/hypervisor/simulated"
+)
+
+// The faults of sleep.
+const (
+	SleptWithGuests Fault = "slept with guests"
+	FailoverBroken  Fault = "N+1 broken"  // by a host that goes to sleep
+	NeverWoken      Fault = "never woken" // a sleeper was needed and could be woken, or could not and raised no alarm
+)
+
+// Mishap is something that happens to a site whose hosts sleep.
+type Mishap string
+
+// The mishaps.
+const (
+	LoseHost    Mishap = "lose host"    // its agent ends without a word
+	CutOffHost  Mishap = "cut off host" // it runs on, and neither gossip nor calls get through
+	LoseCalls   Mishap = "lose calls"   // one in five, or its answer
+	RestartAll  Mishap = "restart all"  // agents, and gossip forgets the sleepers
+	RaiseDemand Mishap = "raise demand" // beyond the cores of the awake hosts
+	AddVMs      Mishap = "add VMs"      // until no host can be lost
+	DrainHost   Mishap = "drain host"
+)
+
+// Sleepy is a site with more hosts than it needs.
+type Sleepy struct {
+	Hosts   []HostSpec
+	Mishaps []Mishap
+	// Deaf is a host that cannot be woken after its trial, and Failing are VMs whose first copy breaks.
+	Deaf    string
+	Failing []string
+}
+
+// DrawSleepy returns the site of a seed: 3 to 6 unequal hosts with 15 to 45 % of their memory in use, with rules,
+// and three mishaps.
+func DrawSleepy(seed uint64) Sleepy {
+	r := rand.New(rand.NewPCG(seed, 51))
+	var s Sleepy
+	for i := range pick(r, 3, 4, 4, 4, 5, 5, 6) {
+		h := HostSpec{Name: fmt.Sprint("hv", i+1), Cores: pick(r, 16., 24, 32), GiB: pick(r, 48., 64, 64, 96), IsOld: r.IntN(6) == 0}
+		drawVMs(r, &h, 0.15+0.3*r.Float64())
+		for k := range h.VMs {
+			if h.VMs[k].VCPUs *= 4; r.IntN(6) == 0 && !h.VMs[k].IsOff {
+				s.Failing = append(s.Failing, h.VMs[k].Name)
+			}
+		}
+		s.Hosts = append(s.Hosts, h)
+	}
+	drawRules(r, s.Hosts)
+	if r.IntN(2) == 0 {
+		s.Deaf = pick(r, s.Hosts...).Name
+	}
+	all := []Mishap{LoseHost, CutOffHost, LoseCalls, RestartAll, RaiseDemand, AddVMs, DrainHost}
+	for _, i := range r.Perm(len(all))[:3] {
+		s.Mishaps = append(s.Mishaps, all[i])
+	}
+	return s
+}
+
+// Sleeping is what came of a Sleepy.
+type Sleeping struct {
+	Result
+	// Sleeps counts the hosts that went to sleep by themselves, and Needs the times when one had to be woken.
+	// Alarms counts the sleepers that did not wake, and were reported so.
+	Sleeps, Needs, Alarms int
+}
+
+// sleepJudge holds a site to the invariants of sleep.
+type sleepJudge struct {
+	*judge
+	out  Sleeping
+	deaf *Host // may be nil
+	// lost is a host whose VMs and room do not count at the moment; nil: there is none.
+	lost *Host
+}
+
+// wakeTime is how long it may take until a sleeper that is needed runs, if another fails before it.
+const wakeTime = 35 * time.Minute
+
+// PlaySleepy plays a site in virtual time.
+func PlaySleepy(t *testing.T, s Sleepy) (out Sleeping) {
+	Run(t, "auto", func(site *Site) {
+		j := &sleepJudge{judge: &judge{Site: site, mayPart: map[string]bool{}}}
+		site.BeginPacking(s.Hosts)
+		site.beforeOff = j.checkSleep
+		if j.deaf = site.FindHost(s.Deaf); j.deaf != nil {
+			j.deaf.SetDeaf(true)
+		}
+		for _, vm := range s.Failing {
+			site.World.Fail(vm, simulated.FailCopy)
+		}
+		for _, m := range s.Mishaps {
+			j.step = Action(m)
+			site.Await(80*time.Minute, func() bool { return len(j.listOff()) > 0 })
+			site.Pass(20 * time.Minute)
+			j.playMishap(m)
+			j.checkRules()
+		}
+		j.step = "wake all"
+		j.wakeAll()
+		out = j.out
+		out.Result = j.Result
+	})
+	return out
+}
+
+// BeginPacking adds hosts that may sleep. They pass their trials, get their VMs, and then the strategy "pack".
+func (s *Site) BeginPacking(specs []HostSpec) {
+	s.Config.Power.MaySleep, s.Config.Planner.Strategy = true, "relieve"
+	for _, spec := range specs {
+		spec.VMs = nil
+		s.AddHost(spec)
+	}
+	time.Sleep(time.Minute + time.Second) // no agent has something due just when the operator acts
+	for _, h := range s.Hosts {
+		Ask[api.Power](h, "POST /power/sleep", api.SleepRequest{IsTrial: true})
+		hasPassed := func() bool { return h.stop != nil && Ask[api.Power](h, "GET /power", nil).Trial != nil }
+		if !s.Await(2*bootTime, hasPassed) {
+			s.T.Fatalf("%s has not passed its trial", h.Name)
+		}
+		s.Pass(30 * time.Second)
+	}
+	s.Config.Planner.Strategy = "pack"
+	for i, h := range s.Hosts {
+		h.StopAgent()
+		h.VMs = specs[i].VMs
+		for _, vm := range h.VMs {
+			h.AddVM(vm)
+		}
+		h.StartAgent()
+	}
+	time.Sleep(time.Second)
+}
+
+func (j *sleepJudge) listOff() []*Host {
+	return slices.DeleteFunc(slices.Clone(j.Hosts), func(h *Host) bool { return !h.IsOff() })
+}
+
+// listWakeable returns the sleepers that can be woken.
+func (j *sleepJudge) listWakeable() []*Host {
+	return slices.DeleteFunc(j.listOff(), func(h *Host) bool { return h == j.deaf })
+}
+
+// findAwake returns the running host with most VMs.
+func (j *sleepJudge) findAwake() *Host {
+	return slices.MaxFunc(j.listBins(j.listOff()...), func(a, b *bin) int { return len(a.vms) - len(b.vms) }).Host
+}
+
+// checkSleep checks a host that is being switched off.
+func (j *sleepJudge) checkSleep(h *Host) {
+	j.out.Sleeps++
+	if domains, _ := h.driver.Domains(j.T.Context()); len(domains) > 0 {
+		j.report(SleptWithGuests, "%s is switched off with %s", h.Name, domains[0].Name)
+	}
+	if j.lost != nil {
+		j.report(FailoverBroken, "%s is switched off while %s is lost", h.Name, j.lost.Name)
+	}
+	if lost := j.findFatalLoss(j.listOff()); lost != nil {
+		j.report(FailoverBroken, "without %s the VMs of %s would have no places: %s", h.Name, lost.Name, j.DescribeLayout())
+	}
+}
+
+// findFatalLoss returns a host whose VMs have no places while some are off; nil: there is none. VMs do not count that
+// no host of the whole site could take.
+func (j *sleepJudge) findFatalLoss(off []*Host) *Host {
+	for _, lost := range j.listBins(off...) {
+		others, bins := j.listBins(lost.Host), j.listBins(append(slices.Clone(off), lost.Host)...)
+		isBound := func(vm VMSpec) bool {
+			return !vm.mayLeave() || !slices.ContainsFunc(others, func(b *bin) bool { return vm.whyForbidden(b.Host) == "" && findRival(others, vm, b) == "" })
+		}
+		vms := slices.DeleteFunc(slices.Clone(lost.vms), func(vm VMSpec) bool {
+			return slices.ContainsFunc(lost.vms, func(mate VMSpec) bool {
+				return isBound(mate) && (mate.Name == vm.Name || mate.With == vm.Name || vm.With == mate.Name)
+			})
+		})
+		slices.SortFunc(vms, func(a, b VMSpec) int { return int(b.GiB - a.GiB) })
+		if sumGiB(vms) > sumFreeGiB(bins) || !canPack(vms[:min(len(vms), searchLimit)], bins, 1) {
+			return lost.Host
+		}
+	}
+	return nil
+}
+
+func sumGiB(vms []VMSpec) (sum float64) {
+	for _, vm := range vms {
+		sum += vm.GiB
+	}
+	return sum
+}
+
+func sumFreeGiB(bins []*bin) (sum float64) {
+	for _, b := range bins {
+		used, _ := b.sumUse()
+		sum += b.GiB - used
+	}
+	return sum
+}
+
+// expectWake waits for one of the sleepers that can be woken, if there is any.
+func (j *sleepJudge) expectWake(why string) {
+	sleepers := j.listWakeable()
+	if len(sleepers) == 0 {
+		j.Pass(10 * time.Minute)
+		return
+	}
+	j.out.Needs++
+	if !j.Await(wakeTime, func() bool { return slices.ContainsFunc(sleepers, func(h *Host) bool { return !h.IsOff() }) }) {
+		j.report(NeverWoken, "%s, and no sleeper is woken: %s", why, j.DescribeLayout())
+	}
+	j.Pass(5 * time.Minute)
+}
+
+// checkShownAsleep checks that each running host shows the sleepers as such, and counts none as silent.
+func (j *sleepJudge) checkShownAsleep() {
+	for _, b := range j.listBins(j.listOff()...) {
+		members := Ask[api.List[api.Member]](b.Host, "GET /members", nil).Items
+		for _, h := range j.listOff() {
+			if !slices.ContainsFunc(members, func(m api.Member) bool { return m.Name == h.Name && m.Status == api.StatusAsleep }) {
+				j.report(WrongReason, "%s does not show %s as asleep: %s", b.Name, h.Name, formatJSON(members))
+			}
+		}
+	}
+}
+
+// wakeAll lets the operator wake each sleeper. One that is deaf must be reported.
+func (j *sleepJudge) wakeAll() {
+	j.checkShownAsleep()
+	at, sleepers := j.findAwake(), j.listOff()
+	for _, h := range sleepers {
+		Ask[api.Power](at, "POST /power/wake/"+h.Name, nil)
+	}
+	j.Pass(12 * time.Minute)
+	for _, h := range sleepers {
+		isReported := func(s api.Sleeper) bool { return s.Name == h.Name && s.Problem != "" }
+		switch j.out.Needs++; {
+		case h != j.deaf && h.IsOff():
+			j.report(NeverWoken, "an operator has woken %s, and it is off", h.Name)
+		case h != j.deaf:
+		case !slices.ContainsFunc(Ask[api.Power](at, "GET /power", nil).Sleepers, isReported):
+			j.report(NeverWoken, "%s does not wake, and nobody is told", h.Name)
+		default:
+			j.out.Alarms++
+		}
+	}
+}
