@@ -62,7 +62,21 @@ func findObject(list []object, name string) object {
 type member struct {
 	Status string            `json:"status"`
 	Groups []string          `json:"groups"`
+	Roles  []string          `json:"roles"`
 	Config map[string]string `json:"config"`
+}
+
+// whyStaysOn says why the member must not sleep; empty: it may.
+func (m member) whyStaysOn() string {
+	for _, role := range m.Roles {
+		switch role {
+		case "database", "database-leader":
+			return "it has a vote in the database of Incus"
+		case "event-hub", "ovn-chassis":
+			return "it has the role " + role + " in Incus"
+		}
+	}
+	return ""
 }
 
 func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
@@ -151,7 +165,7 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 		info.Maintenance = fmt.Sprintf("Incus has %s as %s", c.nodeName(), strings.ToLower(self.Status))
 		info.AdviseOnly = info.Maintenance
 	}
-	info.CopySpeed = c.copySpeed
+	info.CopySpeed, info.WhyStaysOn = c.copySpeed, self.whyStaysOn()
 	if self.Config[scheduler] == "manual" {
 		info.Maintenance = cmp.Or(info.Maintenance, fmt.Sprintf("%s of %s is manual", scheduler, c.nodeName()))
 	}

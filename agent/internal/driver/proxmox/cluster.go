@@ -182,6 +182,26 @@ func (c *cluster) applyReplicas(dom *platform.Domain) {
 	}
 }
 
+// whyStaysOn says why this node must not sleep; empty: it may. The status tells no votes, so each node counts as one, and a
+// QDevice as none.
+func (c *cluster) whyStaysOn() string {
+	others := 0
+	for node, isOnline := range c.online {
+		if isOnline && node != c.node {
+			others++
+		}
+	}
+	if 2*(others-1) <= len(c.online) {
+		return fmt.Sprintf("the cluster of Proxmox VE could lose its quorum with one more node: %d of %d would be online without this one", others, len(c.online))
+	}
+	for _, guest := range slices.Sorted(maps.Keys(c.replicas)) {
+		if slices.Contains(c.replicas[guest], c.node) {
+			return "it keeps a replica of guest " + guest + ", which would grow old"
+		}
+	}
+	return ""
+}
+
 func (c *cluster) platformName() string {
 	if c.name == "" {
 		return "Proxmox VE node " + c.node
@@ -215,7 +235,7 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 			info.Networks = append(info.Networks, name)
 		}
 	}
-	info.Maintenance = c.ha.whyClosed(c.node)
+	info.Maintenance, info.WhyStaysOn = c.ha.whyClosed(c.node), c.whyStaysOn()
 	if !c.hasQuorum {
 		info.Unready = "the cluster of Proxmox VE has no quorum: see pvecm status"
 	}
