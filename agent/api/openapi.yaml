@@ -946,6 +946,7 @@ components:
         not_ready: {type: array, items: {type: string}, description: 'why the host plans nothing; empty: it plans'}
         empty_by: {type: string, format: date-time, description: the time of a drain that is planned and has not begun}
         draining: {type: boolean}
+        for_sleep: {type: boolean, description: it is draining in order to sleep}
         cpu_cores: {type: number}
         usable_cores: {type: number, description: that VMs may use}
         high_cores: {type: number, description: above this demand the host moves VMs away}

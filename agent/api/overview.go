@@ -41,6 +41,9 @@ type ClusterHost struct {
 	Sleep *Sleeper `json:"sleep,omitempty"`
 }
 
+// IsAsleep reports whether the host has switched itself off. Then it has no VMs, and is not silent.
+func (h *ClusterHost) IsAsleep() bool { return h.Status == StatusAsleep }
+
 // Overview is one host in short: what its VMs need and will need, and what is done about
 // it.
 type Overview struct {
@@ -51,6 +54,8 @@ type Overview struct {
 	// NotReady are the reasons why the host plans nothing; empty: it plans.
 	NotReady []string `json:"not_ready"`
 	Draining bool     `json:"draining"`
+	// ForSleep says that it is Draining in order to sleep.
+	ForSleep bool `json:"for_sleep,omitempty"`
 	// EmptyBy is the time of a drain that is planned and has not begun.
 	EmptyBy  *time.Time `json:"empty_by,omitempty"`
 	CPUCores float64    `json:"cpu_cores"`

@@ -56,6 +56,9 @@ func SerfTags(m api.Member) map[string]string {
 	if m.Draining {
 		tags["draining"] = "true"
 	}
+	if m.Status == api.StatusAsleep {
+		tags["asleep"] = "true"
+	}
 	return tags
 }
 

@@ -69,10 +69,13 @@ func newMembers(list []api.Member) []member {
 	out := make([]member, len(list))
 	for i, m := range list {
 		ip, port := events.SerfAddr(m)
-		if m.Status == "alone" { // Serf has no word for it
-			m.Status = "alive"
-		}
 		out[i] = member{Name: m.Name, Addr: ip, Port: port, Tags: events.SerfTags(m), Status: m.Status}
+		switch m.Status { // Serf has no word for these
+		case "alone":
+			out[i].Status = "alive"
+		case api.StatusAsleep: // a tag tells it apart
+			out[i].Status = "left"
+		}
 	}
 	return out
 }

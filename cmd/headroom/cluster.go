@@ -50,7 +50,11 @@ func clusterTable(w *tabwriter.Writer, c api.Cluster) {
 	for _, h := range words.DescribeHosts(&c, time.Now()) {
 		o := h.Overview
 		if o == nil {
-			writeRow(w, h.Name, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, h.Problem)
+			note := h.Problem
+			if h.IsAsleep() {
+				note = h.Notes[0].String()
+			}
+			writeRow(w, h.Name, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, note)
 			continue
 		}
 		contention := "none"

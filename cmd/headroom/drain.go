@@ -199,6 +199,8 @@ func drainSummary(d api.Drain) string {
 		return describePlannedDrain(d) + "; `headroom undrain` cancels that"
 	case !d.Draining:
 		return "this host is not drained and accepts VMs"
+	case d.ForSleep:
+		return "this host is going to sleep: " + drainLine(d) + "; `headroom undrain` keeps it awake"
 	case d.Done():
 		return "this host is drained and empty; `headroom undrain` lets it accept VMs again"
 	}

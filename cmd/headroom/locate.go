@@ -52,7 +52,10 @@ func (e *env) locateVM(ctx context.Context, name string, notFound error) (locate
 			known = append(known, vm.Name)
 		}
 		for _, h := range cluster.Hosts {
-			if h.Overview == nil {
+			if h.Sleep != nil && slices.Contains(h.Sleep.ShutOff, name) {
+				return locatedVM{}, fmt.Errorf("%w: it is shut off on %s, and %w", notFound, h.Name, newAsleepError(h.Name))
+			}
+			if h.Overview == nil && !h.IsAsleep() {
 				silent = append(silent, h.Name)
 			}
 		}

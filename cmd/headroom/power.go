@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/agent/units"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -90,7 +91,8 @@ func (c *powerCmd) newTrialCommand() *cobra.Command {
 		Use:   "trial",
 		Short: "Switch this host off once, to prove that the others can wake it",
 		Long: `Prove that the other hosts can wake this one. It moves its VMs away and switches itself
-off, and the others wake it at once. It sleeps only after it has passed that.
+off, and the others wake it at once. It sleeps only after it has passed that. If they fail,
+they raise an alarm after 20 minutes, and its own alarm clock starts it after 30.
 
 Do not touch its power button or its BMC meanwhile: the trial would seem passed, and the
 host would later sleep although nobody can wake it. Run the trial when you can reach the
@@ -242,7 +244,7 @@ func (c *powerCmd) waitUntilAwake(ctx context.Context, sleeper *api.Sleeper) (p 
 		return s == nil || problem != "", err
 	})
 	if problem != "" || errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("%w: %s: %s", api.ErrConflict, sleeper.Name, cmp.Or(problem, "it is not back after "+c.timeout.String()))
+		err = fmt.Errorf("%w: %s", api.ErrConflict, cmp.Or(problem, sleeper.Name+" is not back after "+units.FormatDuration(c.timeout)))
 	}
 	return p, err
 }

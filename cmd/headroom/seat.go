@@ -171,6 +171,10 @@ func (e *env) takeSeat(cmd *cobra.Command) error {
 // errAsleep is wrapped by errors about a host that has switched itself off.
 var errAsleep = errors.New("is asleep")
 
+func newAsleepError(host string) error {
+	return fmt.Errorf("%s %w; `headroom power wake %s` wakes it", host, errAsleep, host)
+}
+
 // dial connects to a host. That it sleeps is believed only after that has failed, so no other host can keep an order from it.
 func (s *seat) dial(ctx context.Context, host string) (net.Conn, error) {
 	conn, err := s.dialer.Dial(ctx, host)
@@ -187,8 +191,7 @@ func (s *seat) checkAwake(ctx context.Context, written string) error {
 	if len(found) != 1 {
 		return nil
 	}
-	name := p.Sleepers[found[0]].Name
-	return fmt.Errorf("%s %w; `headroom power wake %s` wakes it", name, errAsleep, name)
+	return newAsleepError(p.Sleepers[found[0]].Name)
 }
 
 // isRoaming reports whether the command comes from another machine, and has no host yet.

@@ -152,6 +152,10 @@ func (c *simulateCmd) readCluster(ctx context.Context, use func(series.Value) er
 	step := series.Step * (1 + (c.source.since-1)/historySpan)
 	for i, h := range c.listHostVMs(ctx, cluster) {
 		overview := cluster.Hosts[i].Overview
+		if h.IsAsleep { // only the host itself knows its capacity
+			notes = append(notes, fmt.Sprintf("Warning: %s is left out: %v.", h.Host, newAsleepError(h.Host)))
+			continue
+		}
 		if h.Problem != "" || overview.UsableCores <= 0 {
 			notes = append(notes, fmt.Sprintf("Warning: %s is left out: %s.", h.Host, cmp.Or(h.Problem, "its capacity is not known")))
 			continue

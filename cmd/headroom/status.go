@@ -63,7 +63,9 @@ func statusTable(w *tabwriter.Writer, s api.Status) {
 	if s.Drain.EmptyBy != nil {
 		writeRow(w, "Planned drain:", joinNotes(describePlannedDrain(s.Drain), s.Drain.Reason))
 	}
-	if s.Drain.Draining {
+	if s.Drain.ForSleep {
+		writeRow(w, "Going to sleep:", drainLine(s.Drain))
+	} else if s.Drain.Draining {
 		writeRow(w, "Drain:", joinNotes(drainLine(s.Drain), s.Drain.Reason))
 	}
 	if s.Hypervisor.Connected {
@@ -103,7 +105,7 @@ func meshRows(w *tabwriter.Writer, m api.MeshStatus) {
 		writeRow(w, "Mesh:", m.Why)
 		return
 	}
-	text := fmt.Sprintf("%d of %d hosts alive, health score %d (0 is best)", m.Alive, m.Members, m.HealthScore)
+	text := fmt.Sprintf("%s, health score %d (0 is best)", words.CountAlive(m), m.HealthScore)
 	if !m.Stable {
 		text += ", not stable yet: " + m.Why
 	}

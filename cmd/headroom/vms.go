@@ -55,9 +55,10 @@ automatically.`,
 
 // hostVMs are the VMs of one host, or why they are not known.
 type hostVMs struct {
-	Host    string   `json:"host"`
-	VMs     []api.VM `json:"vms"`
-	Problem string   `json:"problem,omitempty"`
+	Host     string   `json:"host"`
+	VMs      []api.VM `json:"vms"`
+	Problem  string   `json:"problem,omitempty"`
+	IsAsleep bool     `json:"is_asleep,omitempty"`
 }
 
 // maxAsked is how many hosts a command asks at a time.
@@ -69,7 +70,11 @@ func (e *env) listHostVMs(ctx context.Context, cluster api.Cluster) []hostVMs {
 	var group errgroup.Group
 	group.SetLimit(maxAsked)
 	for i, h := range cluster.Hosts {
-		if hosts[i] = (hostVMs{Host: h.Name, VMs: []api.VM{}, Problem: h.Problem}); h.Overview != nil {
+		hosts[i] = hostVMs{Host: h.Name, VMs: []api.VM{}, IsAsleep: h.IsAsleep()}
+		if !h.IsAsleep() {
+			hosts[i].Problem = h.Problem
+		}
+		if h.Overview != nil {
 			group.Go(func() error {
 				if list, err := client.On(h.ID).VMs(ctx); err != nil {
 					hosts[i].Problem = err.Error()
@@ -106,7 +111,9 @@ func (c *vmsCmd) listAll(ctx context.Context) error {
 			}
 		}
 		for _, h := range hosts {
-			if h.Problem != "" {
+			if h.IsAsleep {
+				writeRow(w, h.Host+" is asleep, and runs no VM.")
+			} else if h.Problem != "" {
 				writeRow(w, "Not listed: "+h.Host+": "+h.Problem)
 			}
 		}

@@ -8,6 +8,25 @@
 # interrupt it during the upgrade, they stay held: `apt-mark showhold` lists them.
 #
 # The inventory must know the hosts by the names that `headroom members` shows.
+- name: Wake the hosts that sleep
+  hosts: hypervisors
+  become: true
+  gather_facts: false
+  tasks:
+    - name: Ask which hosts sleep
+      ansible.builtin.command: headroom power --json
+      register: power
+      changed_when: false
+      check_mode: false
+      failed_when: false         # an older release lacks the command
+      ignore_unreachable: true
+
+    - name: Wake those that are to be upgraded
+      ansible.builtin.command:
+        argv: [headroom, power, wake, --, "{{ item }}"]
+      loop: "{{ (power.stdout | from_json).sleepers | map(attribute='name') | intersect(ansible_play_hosts_all) if power.rc | default(1) == 0 else [] }}"
+      any_errors_fatal: true
+
 - name: Upgrade the hypervisors host by host
   hosts: hypervisors
   become: true
@@ -34,7 +53,7 @@
       vars:
         drain: "{{ (status.stdout | from_json).drain }}"
       ansible.builtin.assert:
-        that: drain.empty_by is undefined and (not drain.draining or drain.reason | default('') == 'upgrade')
+        that: drain.empty_by is undefined and (not drain.draining or drain.for_sleep | default(false) or drain.reason | default('') == 'upgrade')
         fail_msg: "{{ inventory_hostname }} is drained, or has a planned drain. End that with `headroom undrain`, or leave the host out with --limit."
         quiet: true
 

@@ -88,7 +88,7 @@ func newClusterChart(l layout, hosts []words.Host, s span, now time.Time) cluste
 			row.Slots = v.Slots[:min(3, len(v.Slots))]
 		}
 		c.Rows = append(c.Rows, row)
-		c.About += h.Name + ": " + strings.TrimSuffix(row.Use+", "+row.Memory, ", ") + ", " + h.State + ". "
+		c.About += h.Name + ": " + strings.Join(slices.DeleteFunc([]string{row.Use, row.Memory, h.State}, func(s string) bool { return s == "" }), ", ") + ". "
 	}
 	c.addArrows(now)
 	return c

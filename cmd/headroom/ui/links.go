@@ -6,6 +6,7 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/order"
 	"headroom/cmd/headroom/internal/story"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // link is a link or button of a page.
@@ -44,6 +45,17 @@ func offerOrder(reach order.Reach, text string, name order.Name, a order.Argumen
 		a.Host = "" // there is only one
 	}
 	return []link{{text, orderLink(name, a)}}
+}
+
+// offerWaking returns the buttons that wake sleepers, which any host can do. Further ones have theirs on their own pages.
+func offerWaking(reach order.Reach, hosts []words.Host) (out []link) {
+	const most = 6
+	for _, h := range hosts {
+		if h.Sleep != nil && (h.Sleep.WakingSince == nil || h.Sleep.Problem != "") && reach != (order.Reach{}) && len(out) < most {
+			out = append(out, link{"Wake " + h.Name + "…", orderLink(order.Wake, order.Arguments{What: h.Name})})
+		}
+	}
+	return out
 }
 
 // newLinks returns the buttons of a headline.

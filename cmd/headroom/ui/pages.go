@@ -40,7 +40,9 @@ type clusterBody struct {
 	Folded   []words.Host
 	Moves    []story.Move
 	Pause    string // empty: migrations are not paused
-	NoDay    bool   // the next day is to be shown, and no host has forecast it yet
+	Sleep    string // empty: no host is asleep
+	Wake     []link
+	NoDay    bool // the next day is to be shown, and no host has forecast it yet
 	Orders   []link
 }
 
@@ -58,6 +60,7 @@ func newClusterBody(c *api.Cluster, chosen span, reach order.Reach, now time.Tim
 	body := clusterBody{Headline: story.NewHeadline(c, all, now), Span: chosen, Spans: []span{spanMinutes, spanDay}, Folded: folded,
 		Moves: story.ListMoves(c, now, 8), Pause: story.DescribePause(c.Pause, now)}
 	body.Links = newLinks(body.Headline.Choices, reach)
+	body.Sleep, body.Wake = story.DescribeSleep(all, now), offerWaking(reach, all)
 	body.NoDay = chosen.Day && !foreseesDay(c)
 	for _, l := range []layout{wide, narrow} {
 		body.Charts = append(body.Charts, newClusterChart(l, shown, chosen, now))
@@ -216,7 +219,8 @@ func (s *Server) showHost(r *http.Request) (page, error) {
 	if slices.ContainsFunc(all, func(h words.Host) bool { return h.Name == all[i].Name && h.ID != all[i].ID }) && reach.IsRemote {
 		target.Host = all[i].ID
 	}
-	body.IsOutOfReach = !s.opts.ReadOnly && !reach.Has(target.Host)
+	body.IsOutOfReach = !s.opts.ReadOnly && !reach.Has(target.Host) && !all[i].IsAsleep()
+	body.Orders = offerWaking(reach, all[i:i+1])
 	for _, l := range []layout{wide, narrow} {
 		body.Charts = append(body.Charts, newClusterChart(l, all[i:i+1], chosen, now))
 	}

@@ -42,3 +42,30 @@ func TestManyHosts(t *testing.T) {
 	}
 	t.Logf("%d bytes", out.Len())
 }
+
+// TestSleeperIsCalm: a host that sleeps is no alarm, and whoever may give orders can wake it.
+func TestSleeperIsCalm(t *testing.T) {
+	s, _, err := New(Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := storytest.NewCluster(3)
+	sleeper := storytest.PutToSleep(&c.Hosts[2])
+	check := func(reach order.Reach, says string, hasButton, hasAlarm bool) {
+		t.Helper()
+		var out strings.Builder
+		if err := s.pages["cluster"].Execute(&out, page{Frame: s.newFrame(c, "cluster"), Body: newClusterBody(c, spanDay, reach, storytest.Noon)}); err != nil {
+			t.Fatal(err)
+		}
+		has := func(text string) bool { return strings.Contains(out.String(), text) }
+		if !has(says) || has(`href="/do/wake?what=hv3"`) != hasButton || has(`class="alarm"`) != hasAlarm {
+			t.Errorf("want %q, a button: %t, an alarm: %t, in:\n%s", says, hasButton, hasAlarm, &out)
+		}
+	}
+	check(order.Reach{Own: "hv1"}, "hv3 has been asleep since 10:00.", true, false)
+	check(order.Reach{}, ">asleep since 10:00<", false, false)
+	sleeper.WakingSince, sleeper.Reason = &storytest.Noon, "hv2 is lost"
+	check(order.Reach{Own: "hv1"}, "hv3 is being woken: hv2 is lost.", false, false)
+	sleeper.Problem = "hv3 has not come back"
+	check(order.Reach{Own: "hv1"}, "hv3 has not come back.", true, true)
+}

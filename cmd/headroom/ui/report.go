@@ -45,6 +45,10 @@ func NewReportStory(r *api.ClusterReport, moves int) ReportStory {
 	contention := 0.0
 	var advised, moved api.MoveSum
 	for _, h := range r.Hosts {
+		if h.IsAsleep {
+			s.Unknown = append(s.Unknown, h.Name+" is asleep, so what happened on it before is not in this report.")
+			continue
+		}
 		if h.Report == nil {
 			s.Unknown = append(s.Unknown, fmt.Sprintf("%s did not answer, so nothing of it is in this report: %s.", h.Name, h.Problem))
 			continue

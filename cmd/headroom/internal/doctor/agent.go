@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // AgentCheck names the check of whether the agent runs and may move VMs.
@@ -21,7 +22,7 @@ func checkAgent(ctx context.Context, client *api.Client) Finding {
 	if !s.Ready {
 		return newWarning(check, "runs, but may not move VMs: "+strings.Join(s.NotReady, "; "), "")
 	}
-	return newOK(check, fmt.Sprintf("runs in mode %s, %d of %d hosts alive", s.Mode, s.Mesh.Alive, s.Mesh.Members))
+	return newOK(check, fmt.Sprintf("runs in mode %s, %s", s.Mode, words.CountAlive(s.Mesh)))
 }
 
 // checkVMsMove asks the agent, which alone has looked at all VMs, for those that cannot move.

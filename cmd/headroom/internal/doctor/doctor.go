@@ -50,6 +50,7 @@ func CheckHost(ctx context.Context, o Options) []Finding {
 	findings = append(findings, checkPlatform(ctx, cfg, o)...)
 	findings = append(findings, checkMesh(cfg), checkAgent(ctx, o.Client))
 	findings = append(findings, checkMemory(ctx, o.Client)...)
+	findings = append(findings, checkPower(ctx, o.Client, cfg)...)
 	findings = append(findings, CheckRules(ctx, o.Client, "")...)
 	return append(findings, checkPeers(ctx, o.Client, cfg)...)
 }

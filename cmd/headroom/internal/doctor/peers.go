@@ -46,7 +46,11 @@ func connectOnce(ctx context.Context, uri string, timeout time.Duration) error {
 func tryPeers(members []api.Member, libvirt config.Libvirt, connect func(uri string) error) []Finding {
 	const check = "libvirt of other hosts"
 	var peers []api.Member
+	var asleep []string
 	for _, m := range members {
+		if m.Status == api.StatusAsleep {
+			asleep = append(asleep, m.Name)
+		}
 		if !m.Self && m.Status == "alive" && len(peers) < maxCheckedPeers {
 			peers = append(peers, m)
 		}
@@ -71,6 +75,9 @@ func tryPeers(members []api.Member, libvirt config.Libvirt, connect func(uri str
 	}
 	if len(out) == 0 && len(peers) > 0 {
 		out = []Finding{newOK(check, fmt.Sprintf("%d can be reached by %s", len(peers), redact.URL(libvirt.MigrateURI)))}
+	}
+	if len(asleep) > 0 {
+		out = append(out, newOK(check, "asleep, and not checked: "+strings.Join(asleep, ", ")))
 	}
 	return out
 }

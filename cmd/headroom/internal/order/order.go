@@ -29,12 +29,13 @@ const (
 	Release    Name = "release"
 	AddRule    Name = "add-rule"
 	RemoveRule Name = "remove-rule"
+	Wake       Name = "wake"
 )
 
 // Arguments are what an operator has chosen for an order. Each may be empty.
 type Arguments struct {
 	Host   string // that gets the order
-	What   string // a VM, a decision or a reservation
+	What   string // a VM, a decision, a reservation or a sleeper
 	To     string // a host; empty: the agent chooses
 	Reason string
 	Room   Room
@@ -92,6 +93,15 @@ var ByName = map[Name]Order{
 		Give: func(ctx context.Context, c *api.Client, _ Arguments) (string, error) {
 			_, err := c.SetPause(ctx, false, "", 0)
 			return "Migrations are allowed again.", err
+		},
+	},
+	Wake: {
+		Question: func(a Arguments) string { return "Wake " + a.What + "?" },
+		About:    "It takes VMs again when it has started. If it is not needed, it may go back to sleep after an hour.",
+		Yes:      "Wake it", IsForCluster: true,
+		Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
+			_, err := c.WakeHost(ctx, a.What)
+			return a.What + " is being woken.", err
 		},
 	},
 	Migrate: {

@@ -3,6 +3,7 @@ package story
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"headroom/agent/api"
@@ -87,6 +88,23 @@ func DescribePause(p api.Pause, now time.Time) string {
 		text += ": " + p.Reason
 	}
 	return text + "."
+}
+
+// DescribeSleep returns a sentence on the hosts that are asleep, or "" if none is.
+func DescribeSleep(hosts []words.Host, now time.Time) string {
+	asleep := slices.DeleteFunc(slices.Clone(hosts), func(h words.Host) bool { return h.Sleep == nil || h.Sleep.Problem != "" })
+	if len(asleep) == 0 {
+		return ""
+	}
+	for _, h := range asleep {
+		if h.Sleep.WakingSince != nil {
+			return strings.TrimSuffix(h.Name+" is being woken: "+h.Sleep.Reason, ": ") + "."
+		}
+	}
+	if len(asleep) > 1 {
+		return words.Count(len(asleep), "host") + " are asleep. The others wake them when they are needed."
+	}
+	return asleep[0].Name + " has been asleep since " + words.Clock(asleep[0].Sleep.Since, now) + ". The others wake it when it is needed."
 }
 
 // TitleOf says in a few words what was decided.

@@ -42,6 +42,10 @@ func NewHeadline(c *api.Cluster, hosts []words.Host, now time.Time) Headline {
 			}
 		}
 	}
+	if h, ok := tellOverdue(hosts); ok {
+		return h
+	}
+	hosts = slices.DeleteFunc(slices.Clone(hosts), func(h words.Host) bool { return h.IsAsleep() })
 	quiet := 0
 	var name string
 	for _, h := range hosts {
@@ -58,6 +62,16 @@ func NewHeadline(c *api.Cluster, hosts []words.Host, now time.Time) Headline {
 		return Headline{Trouble: words.Count(quiet, "host") + " do not answer.", Action: "The others have room for their VMs."}
 	}
 	return Headline{Action: "All hosts have room for what their VMs will need.", Detail: describeCalm(hosts, now)}
+}
+
+// tellOverdue tells of a sleeper that has not come back when it should have.
+func tellOverdue(hosts []words.Host) (Headline, bool) {
+	for _, h := range hosts {
+		if h.Sleep != nil && h.Sleep.Problem != "" {
+			return Headline{Trouble: h.Name + " does not wake.", Action: "Switch it on by hand.", Detail: h.Sleep.Problem + "."}, true
+		}
+	}
+	return Headline{}, false
 }
 
 func describeCalm(hosts []words.Host, now time.Time) string {

@@ -24,6 +24,9 @@ func TestHeadline(t *testing.T) {
 		{"calm", func(*api.Cluster, *api.Overview) {}, "All hosts have room for what their VMs will need."},
 		{"a host is silent", func(c *api.Cluster, _ *api.Overview) { c.Hosts[2].Overview = nil },
 			"hv3 does not answer. The other hosts have room for their VMs."},
+		{"a host is asleep", func(c *api.Cluster, _ *api.Overview) { storytest.PutToSleep(&c.Hosts[0]) }, "All hosts have room for what their VMs will need."},
+		{"a host does not wake", func(c *api.Cluster, _ *api.Overview) { storytest.PutToSleep(&c.Hosts[2]).Problem = "late" },
+			"hv3 does not wake. Switch it on by hand."},
 		{"a planned move", func(_ *api.Cluster, o *api.Overview) {
 			o.Contention = contention
 			o.Planned = []api.PlannedMove{{VMName: "web1", To: "hv3", StartAt: at.Add(-20 * time.Minute), ContentionAt: at}}

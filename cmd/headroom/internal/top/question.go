@@ -21,7 +21,7 @@ type question struct {
 // chooseQuestion returns the question before the order that a key stands for, or says why the order
 // is not possible.
 func (s *screen) chooseQuestion(key string) (*question, string) {
-	if s.cluster == nil || !slices.Contains([]string{"p", "d", "m", "a", "r"}, key) {
+	if s.cluster == nil || !slices.Contains([]string{"p", "d", "m", "a", "r", "w"}, key) {
 		return nil, "Press ? for the keys."
 	}
 	if s.readOnly {
@@ -34,6 +34,15 @@ func (s *screen) chooseQuestion(key string) (*question, string) {
 		return &question{order: order.Pause}, ""
 	}
 	l, ok := s.chosenLine()
+	isAsleep := ok && slices.ContainsFunc(s.cluster.Hosts, func(h api.ClusterHost) bool { return h.Name == l.host && h.IsAsleep() })
+	switch {
+	case isAsleep && key == "w":
+		return &question{order: order.Wake, args: order.Arguments{What: l.host}}, ""
+	case isAsleep:
+		return nil, l.host + " is asleep. Press w to wake it."
+	case key == "w":
+		return nil, "Choose a host that is asleep."
+	}
 	if own := s.cluster.AskedBy; ok && !s.newReach().Has(l.host) {
 		return nil, fmt.Sprintf("Orders for %s are given on %s, or with an operator's certificate. Choose a line of %s.", l.host, l.host, own)
 	}

@@ -31,6 +31,7 @@ var helpLines = []string{
 	"a, r           approve or reject the migration that waits for an answer",
 	"d              move all VMs away from the chosen host, or take that order back",
 	"p              pause the migrations of the whole cluster, or resume them",
+	"w              wake the chosen host, if it is asleep",
 	"q              quit",
 	"",
 	"Orders are given after a question. In the bars, | is what the VMs need now and : what",
@@ -97,13 +98,15 @@ func (s *screen) renderTop() []string {
 		old := fmt.Sprintf("The agent has not answered since %s. What you see is old. %s", s.since.Local().Format("15:04:05"), s.problem)
 		return append(append(out, s.wrap(old, alarm, 3)...), "")
 	}
-	h := story.NewHeadline(c, story.ListHosts(c, s.now), s.now)
+	hosts := story.ListHosts(c, s.now)
+	h := story.NewHeadline(c, hosts, s.now)
 	if h.Trouble != "" {
 		out = append(out, s.wrap(h.Trouble, alarm, 2)...)
 	}
 	out = append(out, s.wrap(h.Action, bold, 2)...)
 	if s.height >= 16 {
 		out = append(out, s.wrap(h.Detail, ansi.Style{}, 2)...)
+		out = append(out, s.wrap(story.DescribeSleep(hosts, s.now), ansi.Style{}, 1)...)
 	}
 	if text := story.DescribePause(c.Pause, s.now); text != "" {
 		out = append(out, s.fit(alarm, text))

@@ -138,9 +138,11 @@ func TestTerminalOrders(t *testing.T) {
 		{[]string{"enter", "m", "tab"}, "POST /v1/vms/vm1-9/migrate"},
 		{[]string{"a"}, "POST /v1/decisions/17/approve"},
 		{[]string{"r"}, "POST /v1/decisions/17/reject"},
+		{[]string{"s", "down", "down", "down", "w"}, "POST /v1/power/wake/hv4"},
 	} {
 		ask := func(readOnly bool) *terminal {
-			s := newScreen(3)
+			s := newScreen(4)
+			storytest.PutToSleep(&s.cluster.Hosts[3])
 			s.ctx, s.client, s.readOnly = t.Context(), api.NewClient(path), readOnly
 			s.cluster.Hosts[0].Overview.Waiting = []api.Decision{{ID: "17", VMName: "web1"}}
 			typeKeys(s, c.keys...)

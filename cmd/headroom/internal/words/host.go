@@ -18,7 +18,7 @@ const (
 	Noted          // nothing is short or moves, but something is unusual
 	Moving         // a VM leaves or arrives, or is planned to
 	Short          // contention is foreseen
-	Silent         // the host does not answer
+	Silent         // the host does not answer, or does not wake
 )
 
 // IsAlarm reports whether the state is bad.
@@ -47,6 +47,8 @@ type Host struct {
 	// Concern and State are those of the first note. Without one, State says how long the host stays calm.
 	Concern Concern
 	State   string
+	// Absence says why there is no Overview.
+	Absence string
 }
 
 // DescribeHosts says of each host of a cluster what matters now, in the cluster's order.
@@ -55,9 +57,13 @@ func DescribeHosts(c *api.Cluster, now time.Time) []Host {
 	out := make([]Host, len(c.Hosts))
 	for i, host := range c.Hosts {
 		h := Host{ClusterHost: host}
-		if v := h.Overview; v == nil {
-			h.Notes = []Note{{Silent, "does not answer", h.Problem}}
-		} else {
+		switch v := h.Overview; {
+		case h.IsAsleep():
+			h.Notes = []Note{describeSleep(h.Sleep, now)}
+			h.Absence = cmp.Or(h.Notes[0].Detail, "switched off until it is needed")
+		case v == nil:
+			h.Notes, h.Absence = []Note{{Silent, "does not answer", h.Problem}}, h.Problem
+		default:
 			h.Notes = slices.Concat(describeContention(v, now), leaving[h.Name], arriving[h.Name], describeUnusual(v))
 		}
 		if len(h.Notes) == 0 {
@@ -68,6 +74,28 @@ func DescribeHosts(c *api.Cluster, now time.Time) []Host {
 		out[i] = h
 	}
 	return out
+}
+
+// describeSleep tells of a host that has switched itself off. That is no alarm unless it fails to come back.
+func describeSleep(s *api.Sleeper, now time.Time) Note {
+	switch {
+	case s == nil: // it has woken while the answer was put together
+		return Note{Noted, "asleep", ""}
+	case s.Problem != "":
+		return Note{Silent, "does not wake", "switch it on by hand"}
+	case s.WakingSince != nil:
+		return Note{Moving, "being woken", s.Reason}
+	}
+	return Note{Noted, "asleep since " + Clock(s.Since, now), ""}
+}
+
+// CountAlive says how many hosts are alive, and how many sleep.
+func CountAlive(m api.MeshStatus) string {
+	text := fmt.Sprintf("%d of %d hosts alive", m.Alive, m.Members)
+	if m.Asleep > 0 {
+		text += fmt.Sprintf(", %d asleep", m.Asleep)
+	}
+	return text
 }
 
 // describeContention says when a host is full. It agrees with the host's demand, which stands beside it.
@@ -120,6 +148,8 @@ func describeMoves(c *api.Cluster, now time.Time) (leaving, arriving map[string]
 func describeUnusual(v *api.Overview) (notes []Note) {
 	add := func(text, detail string) { notes = append(notes, Note{Noted, text, detail}) }
 	switch {
+	case v.ForSleep:
+		add("going to sleep", "")
 	case v.Draining && v.VMCount == 0:
 		add("drained and empty", "")
 	case v.Draining:

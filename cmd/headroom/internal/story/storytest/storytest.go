@@ -30,3 +30,10 @@ func NewCluster(n int) *api.Cluster {
 	}
 	return c
 }
+
+// PutToSleep lets a host sleep since two hours before Noon, and returns what the others know of that.
+func PutToSleep(h *api.ClusterHost) *api.Sleeper {
+	h.Status, h.Problem, h.Overview = api.StatusAsleep, "it is asleep", nil
+	h.Sleep = &api.Sleeper{ID: h.ID, Name: h.Name, Since: Noon.Add(-2 * time.Hour), WakesItselfAt: Noon.AddDate(0, 0, 6)}
+	return h.Sleep
+}

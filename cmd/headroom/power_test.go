@@ -1,0 +1,120 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"headroom/agent/api"
+)
+
+// wakingAgent is the agent of hv1. hv2 is on its way to sleep, hv3 sleeps and can be woken, and hv4 cannot.
+type wakingAgent struct {
+	api.Source
+	mu       sync.Mutex
+	sleepers []api.Sleeper
+	orders   []string
+}
+
+func (a *wakingAgent) SaveOrder(api.Order) {}
+
+func (a *wakingAgent) Status() api.Status {
+	return api.Status{Mesh: api.MeshStatus{Members: 4, Alive: 2, Asleep: 2}, Drain: api.Drain{Draining: true, ForSleep: true, Known: true, VMs: 2}}
+}
+
+func (a *wakingAgent) ReadHost(ctx context.Context, _, target string) (api.Reply, error) {
+	return api.NewReader(a).Read(ctx, target), nil
+}
+
+func (a *wakingAgent) Members() []api.Member {
+	return []api.Member{{ID: "1", Name: "hv1", Status: "alive", Self: true}, {ID: "2", Name: "hv2", Status: "alive"},
+		{ID: "3", Name: "hv3", Status: api.StatusAsleep}, {ID: "4", Name: "hv4", Status: api.StatusAsleep}}
+}
+
+func (a *wakingAgent) Cluster(context.Context, time.Duration) (c api.Cluster) {
+	for _, s := range a.Power().Sleepers {
+		c.Hosts = append(c.Hosts, api.ClusterHost{ID: s.ID, Name: s.Name, Status: api.StatusAsleep, Problem: "it is asleep", Sleep: &s})
+	}
+	return c
+}
+
+func (a *wakingAgent) Forecast(vm string) (api.VMForecast, error) {
+	return api.VMForecast{}, fmt.Errorf("VM %q: %w", vm, api.ErrNotFound)
+}
+
+func (a *wakingAgent) Power() api.Power {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return api.Power{State: api.PowerAwake, MaySleep: true, WhyAwake: "it serves storage", Sleepers: slices.Clone(a.sleepers)}
+}
+
+func (a *wakingAgent) OrderSleep(_ context.Context, r api.SleepRequest) (api.Power, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.orders = append(a.orders, fmt.Sprint("trial=", r.IsTrial))
+	return api.Power{}, nil
+}
+
+func (a *wakingAgent) WakeHost(_ context.Context, host string) (api.Power, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch a.orders = append(a.orders, "wake="+host); host {
+	case "3":
+		a.sleepers = a.sleepers[1:]
+	case "4":
+		a.sleepers[len(a.sleepers)-1].Problem = "hv4 has not come back"
+	}
+	return api.Power{}, nil
+}
+
+func TestPower(t *testing.T) {
+	socket := filepath.Join(t.TempDir(), "s")
+	l, err := api.Listen(socket, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := &wakingAgent{sleepers: []api.Sleeper{{ID: "3", Name: "hv3", Since: time.Now(), ShutOff: []string{"old1"}}, {ID: "4", Name: "hv4"}}}
+	server, served := api.NewServer(a, nil, slog.New(slog.DiscardHandler)), make(chan error, 1)
+	go func() { served <- server.Serve(l) }()
+	for _, s := range []seatStep{
+		{"power", exitOK, "Trial: not passed yet: run `headroom power trial` Stays awake: it serves storage"},
+		{"power --json", exitOK, `"name": "hv3"`},
+		{"status", exitOK, "Going to sleep: VMs still here: 2"},
+		{"status", exitOK, "2 of 4 hosts alive, 2 asleep"},
+		{"cluster", exitOK, "- asleep since"},
+		{"vms --all", exitOK, "hv3 is asleep, and runs no VM."},
+		{"forecast old1", exitNotFound, "it is shut off on hv3, and hv3 is asleep; `headroom power wake hv3` wakes it"},
+		{"forecast nosuch", exitNotFound, "not found"},
+		{"power trial", exitOK, "Do not touch its power button"},
+		{"power sleep", exitOK, "Going to sleep"},
+		{"power sleep hv2", exitUsage, "takes no name"},
+		{"power wak hv3", exitUsage, "did you mean wake?"},
+		{"power wake hv9x", exitNotFound, "not found"},
+		{"power wake hv1", exitOK, "hv1 is awake."},
+		{"power wake hv2", exitConflict, "hv2 is on its way to sleep"},
+		{"power wake HV3", exitOK, "hv3 is awake."},
+		{"power wake hv4 --wait=false", exitOK, "hv4 is being woken."},
+		{"power wake hv4", exitConflict, "hv4 has not come back"},
+	} {
+		out, said, code := runFromSeat(t, "--socket "+socket+" "+s.command)
+		text := strings.Join(strings.Fields(out+" "+said), " ")
+		if code != s.code || !strings.Contains(text, s.says) || strings.Contains(text, "not answer") {
+			t.Errorf("headroom %s: exit code %d, want %d and %q in: %s", s.command, code, s.code, s.says, text)
+		}
+	}
+	if err := server.Shutdown(t.Context()); err != nil {
+		t.Error(err)
+	}
+	if err := <-served; err != nil {
+		t.Error(err)
+	}
+	if got, want := strings.Join(a.orders, " "), "trial=true trial=false wake=1 wake=3 wake=4 wake=4"; got != want {
+		t.Errorf("orders: %s, want %s", got, want)
+	}
+}
