@@ -2,10 +2,7 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os/exec"
-	"strings"
 	"time"
 
 	"headroom/agent/config"
@@ -22,7 +19,7 @@ type PowerSwitch = power.Switch
 
 // PowerOff is what systemd runs as root when the agent asks for its host to be switched off. It reads the
 // configuration file itself, which the agent cannot write.
-func PowerOff(ctx context.Context, configPath string) error {
+func PowerOff(configPath string) error {
 	maySleep := func() error {
 		cfg, err := config.Load(configPath)
 		if err == nil && !cfg.Power.MaySleep {
@@ -30,12 +27,7 @@ func PowerOff(ctx context.Context, configPath string) error {
 		}
 		return err
 	}
-	return new(machine.Machine).PowerOff(maySleep, func() error {
-		if out, err := exec.CommandContext(ctx, "systemctl", "poweroff", "--check-inhibitors=yes", "--no-ask-password").CombinedOutput(); err != nil {
-			return errors.New("systemctl poweroff refuses: " + strings.Join(strings.Fields(string(out)+" "+err.Error()), " "))
-		}
-		return nil
-	})
+	return new(machine.Machine).PowerOff(maySleep, machine.ShutDown)
 }
 
 // openPower makes the service that lets this host sleep. The rooms must be there.

@@ -85,6 +85,21 @@ func TestStableNeedsQuietAndLittleChurn(t *testing.T) {
 	})
 }
 
+func TestSleeperLeavesTheClusterStable(t *testing.T) {
+	runVirtual(t, func(t *testing.T, network *testNetwork) {
+		all := network.startHosts(3)
+		network.waitFor(2*time.Minute, "stable after joining", func() bool { ok, _ := all[0].Stable(); return ok })
+		all[0].SetSleepers(func() []Member { return []Member{{ID: idOf(3)}} })
+		if err := all[2].Close(); err != nil {
+			t.Fatal(err)
+		}
+		network.waitFor(pushPull, "the sleeper is seen as left", func() bool { return findMember(t, all[0], idOf(3)).Status == StatusLeft })
+		if ok, why := all[0].Stable(); !ok {
+			t.Errorf("a host that went to sleep has frozen the planning: %s", why)
+		}
+	})
+}
+
 func TestPartitionHeals(t *testing.T) {
 	runVirtual(t, func(t *testing.T, network *testNetwork) {
 		all := network.startHosts(10)

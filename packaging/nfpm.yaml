@@ -50,6 +50,8 @@ contents:
     dst: /usr/lib/systemd/system/headroom-sleep.path
   - src: packaging/headroom-sleep.service
     dst: /usr/lib/systemd/system/headroom-sleep.service
+  - src: packaging/headroom-awake.service
+    dst: /usr/lib/systemd/system/headroom-awake.service
   - src: packaging/headroom-generator
     dst: /usr/lib/systemd/system-generators/headroom-generator
     file_info: {mode: 0755}

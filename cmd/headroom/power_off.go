@@ -12,7 +12,7 @@ func newPowerOffCommand() *cobra.Command {
 	var path string
 	cmd := &cobra.Command{
 		Use: "off", Short: "Switch this host off if its agent has asked for that", Hidden: true, Args: exactArgs(0),
-		RunE: func(cmd *cobra.Command, _ []string) error { return agent.PowerOff(cmd.Context(), path) },
+		RunE: func(*cobra.Command, []string) error { return agent.PowerOff(path) },
 	}
 	cmd.Flags().StringVar(&path, "config", config.DefaultPath, "configuration `file`")
 	return cmd

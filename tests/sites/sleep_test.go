@@ -11,10 +11,12 @@ import (
 
 	"headroom/agent/api"
 	"headroom/mesh"
+	"headroom/tests/require"
 )
 
 // runRoomy runs some equal hosts that have passed their trials, each with one idle VM of 16 GiB.
 func runRoomy(t *testing.T, mode string, hosts int, fn func(*Site)) {
+	require.Time(t)
 	t.Parallel()
 	Run(t, mode, func(s *Site) {
 		var specs []HostSpec
@@ -227,9 +229,7 @@ func TestNoHostPutsAnotherToSleep(t *testing.T) {
 }
 
 func TestSleepySite(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it plays six hours")
-	}
+	require.Time(t)
 	t.Parallel()
 	out := PlaySleepy(t, DrawSleepy(1))
 	if len(out.Findings) > 0 || out.Sleeps == 0 || out.Needs == 0 {

@@ -84,8 +84,11 @@ type wakeRequest struct {
 }
 
 func (s *Service) answerWake(_ context.Context, _ planner.HostID, r wakeRequest) (struct{}, error) {
-	s.waker.forgetHost(r.Replaces)
-	return struct{}{}, s.noteWake(r.Host, wake{Reason: cleanText(r.Reason)}, false)
+	err := s.noteWake(r.Host, wake{Reason: cleanText(r.Reason)}, false)
+	if w := s.opts.Book.load().Records[r.Host].Wake; w != nil && !w.HasFailed {
+		s.waker.forgetHost(r.Replaces)
+	}
+	return struct{}{}, err
 }
 
 // noteWake lets tendSleepers wake a host. One that is being woken begins anew only with isAnew, after it has failed.

@@ -46,7 +46,8 @@ func measureSleep(ctx context.Context, page *report.Page, first uint64, count in
 	}
 	guests, failover, never := sum.Count(sites.SleptWithGuests), sum.Count(sites.FailoverBroken), sum.Count(sites.NeverWoken)
 	others := len(sum.Findings) - guests - failover - never
-	page.ShowSection("Sleep", fmt.Sprintf(sleepMethod, count), fmt.Sprintf(sleepTable, guests, sum.Sleeps, failover, sum.Sleeps, never, sum.Needs, sum.Alarms, others))
+	page.ShowSection("Sleep", fmt.Sprintf(sleepMethod, count),
+		fmt.Sprintf(sleepTable, guests, sum.Sleeps, failover, sum.Sleeps, never, sum.Needs, sum.Alarms, others))
 	return sleepFigures{&count, &guests, &failover, &never, &others}, nil
 }
 

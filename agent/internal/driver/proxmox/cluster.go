@@ -192,7 +192,8 @@ func (c *cluster) whyStaysOn() string {
 		}
 	}
 	if 2*(others-1) <= len(c.online) {
-		return fmt.Sprintf("the cluster of Proxmox VE could lose its quorum with one more node: %d of %d would be online without this one", others, len(c.online))
+		return fmt.Sprintf("the cluster of Proxmox VE could lose its quorum with one more node: %d of %d would be online without this one",
+			others, len(c.online))
 	}
 	for _, guest := range slices.Sorted(maps.Keys(c.replicas)) {
 		if slices.Contains(c.replicas[guest], c.node) {

@@ -45,7 +45,7 @@ var duties = []duty{
 	{"has disks of DRBD", []string{"drbd_w_", "drbd_s_", "drbd_r_"}},
 	{"serves storage over iSCSI", []string{"iscsi_np", "tgtd", "iscsi-scstd"}},
 	{"serves storage over SMB", []string{"smbd", "ksmbd"}},
-	{"serves storage", []string{"nbd-server", "mfschunkserver", "beegfs-storage", "minio", "proxmox-backup-"}},
+	{"serves storage", []string{"nbd-server", "mfschunkserver", "beegfs-storage", "minio"}},
 }
 
 // WhyStaysOn names a guest or a server of storage that runs here; empty: there is none. The processes of some VMs do
@@ -65,6 +65,9 @@ func (m *Machine) WhyStaysOn(vmPIDs []int) string {
 			return fmt.Sprintf("it %s (process %d, %q)", what, pid, name)
 		}
 	}
+	if groups, _ := filepath.Glob(m.findPath("sys/fs/cgroup/lxc.payload.*")); len(groups) > 0 { // the pattern is valid
+		return fmt.Sprintf("it runs a container (%q)", filepath.Base(groups[0]))
+	}
 	if ports, _ := os.ReadDir(m.findPath("sys/kernel/config/nvmet/ports")); len(ports) > 0 {
 		return "it serves storage over NVMe"
 	}
@@ -82,10 +85,6 @@ func (m *Machine) findDuty(pid int, name string) string {
 	case "kvm": // Proxmox VE's name of QEMU, and that of a kernel thread
 		if m.readOfProcess(pid, "cmdline") != "" {
 			return duties[0].what
-		}
-	case "incusd", "lxd":
-		if strings.HasPrefix(m.readOfProcess(pid, "cmdline"), "[lxc monitor]") {
-			return duties[1].what
 		}
 	case "nfsdcld": // it comes with the package, also where nothing is served
 		return ""

@@ -33,8 +33,7 @@ func TestGuestsAndStorageKeepAHostOn(t *testing.T) {
 		{"kvm", "", ""},
 		{"qemu-system-i38", "qemu-system-i386\x00-xen-domid\x000\x00", ""},
 		{"qemu-ga", "qemu-ga\x00", ""},
-		{"incusd", "[lxc monitor] /var/lib/incus/containers c1\x00", "container"},
-		{"incusd", "incusd\x00--group\x00", ""},
+		{"lxc-start", "", "container"},
 		{"containerd-shim", "", "container"},
 		{"containerd", "", ""},
 		{"nfsd", "", "NFS"},
@@ -53,6 +52,12 @@ func TestGuestsAndStorageKeepAHostOn(t *testing.T) {
 	}
 }
 
+func TestContainerIsFoundByItsCgroup(t *testing.T) {
+	if why := newMachine(t, map[string]string{"sys/fs/cgroup/lxc.payload.c1/cgroup.procs": ""}).WhyStaysOn(nil); !strings.Contains(why, "c1") {
+		t.Errorf("it says %q", why)
+	}
+}
+
 func TestPowerOffChecksAllItself(t *testing.T) {
 	allow, forbid := func() error { return nil }, func() error { return errors.New("forbidden") }
 	for name, c := range map[string]struct {
@@ -61,14 +66,15 @@ func TestPowerOffChecksAllItself(t *testing.T) {
 		maySleep, shutDown func() error
 		want, alarm        string
 	}{
-		"asked":          {files: map[string]string{requestFile: "3600"}, alarm: "+3600"},
-		"for ever":       {files: map[string]string{requestFile: "999999999"}, alarm: "+604800"},
-		"not asked":      {want: "has not asked"},
-		"no number":      {files: map[string]string{requestFile: "-1"}, want: "no number"},
-		"not allowed":    {files: map[string]string{requestFile: "3600"}, maySleep: forbid, want: "forbidden"},
-		"inhibited":      {files: map[string]string{requestFile: "3600"}, shutDown: forbid, want: "forbidden", alarm: "0"},
-		"with a guest":   {files: map[string]string{requestFile: "3600", "proc/9/comm": "qemu-kvm"}, want: "VM", alarm: "0"},
-		"no alarm clock": {files: map[string]string{requestFile: "3600"}, prepare: func(m *Machine) error { return os.Remove(m.findPath(alarmFile)) }, want: "alarm"},
+		"asked":        {files: map[string]string{requestFile: "3600"}, alarm: "+3600"},
+		"for ever":     {files: map[string]string{requestFile: "999999999"}, alarm: "+604800"},
+		"not asked":    {want: "has not asked"},
+		"no number":    {files: map[string]string{requestFile: "-1"}, want: "no number"},
+		"not allowed":  {files: map[string]string{requestFile: "3600"}, maySleep: forbid, want: "forbidden"},
+		"inhibited":    {files: map[string]string{requestFile: "3600"}, shutDown: forbid, want: "forbidden", alarm: "0"},
+		"with a guest": {files: map[string]string{requestFile: "3600", "proc/9/comm": "qemu-kvm"}, want: "VM", alarm: "0"},
+		"no alarm clock": {files: map[string]string{requestFile: "3600"}, want: "alarm",
+			prepare: func(m *Machine) error { return os.Remove(m.findPath(alarmFile)) }},
 		"old": {files: map[string]string{requestFile: "3600"}, want: "too old",
 			prepare: func(m *Machine) error {
 				return os.Chtimes(m.findPath(requestFile), time.Time{}, time.Now().Add(-time.Hour))

@@ -8,9 +8,13 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"os/exec"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
+
+	"headroom/mesh/durable"
 )
 
 const (
@@ -32,11 +36,7 @@ const (
 func (m *Machine) SwitchOff(ctx context.Context, alarmIn time.Duration) error {
 	request, answer := m.findPath(requestFile), m.findPath(answerFile)
 	before, _ := os.Stat(answer) // nil if there is none
-	err := os.WriteFile(request+".new", []byte(strconv.Itoa(int(alarmIn.Seconds()))), 0o600)
-	if err == nil {
-		err = os.Rename(request+".new", request)
-	}
-	if err != nil {
+	if err := durable.WriteFile(request, []byte(strconv.Itoa(int(alarmIn.Seconds()))), durable.Options{Mode: 0o600}); err != nil {
 		return fmt.Errorf("ask to be switched off: %w", err)
 	}
 	defer os.Remove(request) // so that nothing follows it later
@@ -66,12 +66,7 @@ func (m *Machine) PowerOff(maySleep func() error, shutDown func() error) error {
 	if err != nil {
 		why = []byte(err.Error())
 	}
-	answer := m.findPath(answerFile)
-	errAnswer := os.WriteFile(answer+".new", why, 0o644)
-	if errAnswer == nil {
-		errAnswer = os.Rename(answer+".new", answer)
-	}
-	return errors.Join(err, errAnswer)
+	return errors.Join(err, durable.WriteFile(m.findPath(answerFile), why, durable.Options{Mode: 0o644}))
 }
 
 func (m *Machine) followRequest(maySleep func() error, shutDown func() error) error {
@@ -94,6 +89,26 @@ func (m *Machine) followRequest(maySleep func() error, shutDown func() error) er
 		return errors.Join(err, m.writeAlarm("0"))
 	}
 	return nil
+}
+
+// ShutDown has systemd switch the host off, unless a program inhibits that.
+func ShutDown() error {
+	// The check of systemctl would also refuse while a user is logged in, such as the one who has ordered this. Without
+	// logind there is no answer, and no inhibitor.
+	blocked, _ := exec.Command("busctl", "get-property", "org.freedesktop.login1", "/org/freedesktop/login1",
+		"org.freedesktop.login1.Manager", "BlockInhibited").Output()
+	if bytes.Contains(blocked, []byte("shutdown")) {
+		return errors.New("a program has inhibited the shutdown: see `systemd-inhibit --list`")
+	}
+	out, err := exec.Command("systemctl", "poweroff", "--check-inhibitors=no", "--no-ask-password").CombinedOutput()
+	if err == nil {
+		return nil
+	}
+	// The shutdown may have cut systemctl off. The state is in the output, also if that fails.
+	if state, _ := exec.Command("systemctl", "is-system-running").Output(); strings.TrimSpace(string(state)) == "stopping" {
+		return nil
+	}
+	return fmt.Errorf("systemctl poweroff refuses: %s: %w", strings.Join(strings.Fields(string(out)), " "), err)
 }
 
 // takeRequest reads and removes the request. The agent's user owns its folder, so it may be a link or a pipe.
