@@ -62,4 +62,14 @@ func (s *Source) Offers(q api.Query) (api.List[api.Offer], error) {
 	return list, err
 }
 
+// explainSleep says that the host of a name or ID sleeps, and what to do; "" if it does not.
+func (s *Source) explainSleep(host string) string {
+	for _, h := range s.Power().Sleepers {
+		if h.Name == host || h.ID == host {
+			return h.Name + " is asleep; `headroom power wake " + h.Name + "` wakes it"
+		}
+	}
+	return ""
+}
+
 func (s *Source) hostName(id planner.HostID) string { return s.opts.Cluster.HostName(id) }

@@ -31,8 +31,9 @@ func (s *Source) Destinations(ctx context.Context, name string) (api.Destination
 		case p.Alive && len(alive) < maxCheckedHosts:
 			alive = append(alive, p.ID)
 		case !p.Alive:
+			why := cmp.Or(s.explainSleep(string(p.ID)), "the host is not alive")
 			out.Hosts = append(out.Hosts, api.Destination{Host: p.Name,
-				Obstacles: newObstacles([]planner.Refusal{{Kind: planner.RefuseUnreachable, Text: "the host is not alive"}})})
+				Obstacles: newObstacles([]planner.Refusal{{Kind: planner.RefuseUnreachable, Text: why}})})
 		}
 	}
 	need := planner.NeedOf(vm, host)

@@ -44,6 +44,8 @@ var (
 	descExpires    = newDesc("certificate_expiry_timestamp_seconds", "When this host's certificate expires, in Unix time.")
 	descContention = newDesc("host_contention_probability", "Probability that the demand exceeds the capacity within the forecast horizon.")
 	descMembers    = newDesc("members", "Hosts of the cluster, by status.", "status")
+	descAsleep     = newDesc("asleep", "1 for each host that has switched itself off, and 0 for this one.", "member")
+	descOverdue    = newDesc("asleep_overdue", "1 for a host that is asleep and has not come back when it should have.", "member")
 	descSlots      = newDesc("slots_free", "Free shadow slots: how many more VMs of the class fit.", "class")
 	descHomeless   = newDesc("vms_without_other_host",
 		"VMs of this host that would find no place on the others for a week if it were lost. Absent while that is not known.")
@@ -107,7 +109,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	gauge(descVMs, float64(s.Host.VMs))
 	gauge(descRunning, float64(s.Host.Outgoing), string(migration.RoleSource))
 	gauge(descRunning, float64(s.Host.Incoming), string(migration.RoleDestination))
-	gauge(descDraining, boolToFloat(s.Drain.Draining))
+	gauge(descDraining, boolToFloat(s.Drain.Draining && !s.Drain.ForSleep))
 	gauge(descPaused, boolToFloat(s.Pause.Why != ""))
 	if m := c.source.opts.Mesh; m != nil && !m.Stats().CertificateExpires.IsZero() {
 		gauge(descExpires, float64(m.Stats().CertificateExpires.Unix()))
@@ -131,6 +133,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		counter(descRefused, float64(n), reason)
 	}
 	c.collectCluster(gauge)
+	collectSleepers(s.HostName, c.source.Power().Sleepers, gauge)
 	for _, v := range c.source.VMs() {
 		collectVM(&v, gauge, counter)
 	}
@@ -156,6 +159,19 @@ func (c *collector) collectCluster(gauge emitFunc) {
 		}
 	}
 	gauge(descOrphans, float64(len(c.source.Orphans())))
+}
+
+// collectSleepers writes the series of each name once, also if two hosts have it.
+func collectSleepers(own string, sleepers []api.Sleeper, gauge emitFunc) {
+	isOverdue := map[string]bool{}
+	for _, s := range sleepers {
+		isOverdue[s.Name] = isOverdue[s.Name] || s.Problem != ""
+	}
+	isOverdue[own] = false
+	for name := range isOverdue {
+		gauge(descAsleep, boolToFloat(name != own), name)
+		gauge(descOverdue, boolToFloat(isOverdue[name]), name)
+	}
 }
 
 func collectVM(v *api.VM, gauge, counter emitFunc) {

@@ -106,6 +106,8 @@ func (s *Source) findDestinations(to string) ([]planner.HostID, error) {
 		return nil, fmt.Errorf("%w: %s", api.ErrConflict, s.opts.Cluster.WhyAlone())
 	case len(out) == 0 && to == "":
 		return nil, fmt.Errorf("%w: no other host of the cluster is alive", api.ErrConflict)
+	case len(out) == 0 && s.explainSleep(to) != "":
+		return nil, fmt.Errorf("%w: %s", api.ErrConflict, s.explainSleep(to))
 	case len(out) == 0:
 		return nil, fmt.Errorf("host %q: %w among the live members; `headroom members` lists them", to, api.ErrNotFound)
 	}

@@ -40,9 +40,10 @@ func (s *Source) Overview(back time.Duration) api.Overview {
 	outlook := planner.HostOutlook(v.Host, o.Policy())
 	host, decisions := s.hostStatus(&v, outlook), s.newDecisions(s.opts.Decisions.Latest())
 	usable := float64(v.Host.Capacity.CPU - v.Host.Reserve.CPU)
+	drain, _ := o.Orders.Draining()
 	out := api.Overview{
 		At: now.UTC(), Version: o.Version, Mode: string(o.Policy().Mode), Simulated: o.Simulated, NotReady: s.notReady(&v, host.Forecast),
-		Draining: v.Host.Draining, CPUCores: host.CPUCores, UsableCores: usable, HighCores: host.HighCores,
+		Draining: v.Host.Draining, ForSleep: drain.ForSleep, CPUCores: host.CPUCores, UsableCores: usable, HighCores: host.HighCores,
 		DemandCores: roundCores(host.DemandCores), WaitCores: roundCores(host.WaitCores), MemoryMiB: host.MemoryMiB, MemoryFreeMiB: host.MemoryFree,
 		MemoryUse: host.MemoryUse, Past: s.pastDemand(now, back), Soon: newCurve(&soon, now), Day: newCurve(&day, farStart(v.VMs)),
 		Slots: s.Slots(), VMCount: len(v.VMs), VMs: listOverviewVMs(v.VMs),
@@ -180,16 +181,20 @@ func (s *Source) Cluster(ctx context.Context, back time.Duration) api.Cluster {
 	own := s.Overview(back)
 	out := api.Cluster{At: own.At, Name: s.opts.Config().Mesh.Cluster, AskedBy: s.opts.Name, Pause: s.Pause(),
 		Hosts: []api.ClusterHost{{ID: string(s.opts.ID), Name: s.opts.Name, Self: true, Status: "alive", Overview: &own}}}
+	sleepers := s.Power().Sleepers
 	for _, r := range s.opts.Cluster.ReadAll(ctx, api.OverviewTarget(back)) {
-		out.Hosts = append(out.Hosts, newClusterHost(r))
+		out.Hosts = append(out.Hosts, newClusterHost(r, sleepers))
 	}
 	slices.SortFunc(out.Hosts, func(a, b api.ClusterHost) int { return strings.Compare(a.Name+a.ID, b.Name+b.ID) })
 	return out
 }
 
-func newClusterHost(r peers.HostReply) api.ClusterHost {
+func newClusterHost(r peers.HostReply, sleepers []api.Sleeper) api.ClusterHost {
 	h := api.ClusterHost{ID: string(r.Member.ID), Name: r.Member.Name, Status: string(r.Member.Status)}
 	h.Overview, h.Problem = decodeReply[api.Overview](r)
+	if i := slices.IndexFunc(sleepers, func(s api.Sleeper) bool { return s.ID == h.ID }); i >= 0 && h.IsAsleep() {
+		h.Sleep = &sleepers[i]
+	}
 	return h
 }
 

@@ -162,7 +162,7 @@ func (s *Source) ClusterReport(ctx context.Context, back time.Duration) api.Clus
 	}
 	out.Hosts = append(out.Hosts, own)
 	for _, r := range s.opts.Cluster.ReadAll(ctx, api.ReportTarget(back)) {
-		h := api.HostReport{Name: r.Member.Name}
+		h := api.HostReport{Name: r.Member.Name, IsAsleep: r.Member.Status == api.StatusAsleep}
 		h.Report, h.Problem = decodeReply[api.Report](r)
 		if r.Member.Status != "left" {
 			out.Hosts = append(out.Hosts, h)

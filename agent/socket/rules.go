@@ -41,6 +41,7 @@ func (s *Source) CheckRules(ctx context.Context, host string) api.RuleReport {
 			switch {
 			case list != nil:
 				h.VMs = list.Items
+			case r.Member.Status == mesh.StatusAsleep: // it has no VMs
 			case r.Member.Status != mesh.StatusAlive && s.opts.Rooms != nil && s.opts.Rooms.HasLeft(planner.HostID(r.Member.ID)):
 			case r.Err == nil:
 				h.Silent, silent = true, append(silent, h.Name+": its agent is too old to tell its rules")

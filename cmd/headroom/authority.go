@@ -64,7 +64,7 @@ func (c *authorityCmd) newRenewCommand() *cobra.Command {
 		Short: "Renew the certificates of the hosts before they expire",
 		Long: `Renew the certificates of the hosts that expire soon, and show when each expires. The agents
 use the new ones at once, and nothing is restarted. Run it every day, from a systemd timer or
-from cron.` + authorityHelp,
+from cron. A host that sleeps is left out: it wakes by itself before its certificate ends.` + authorityHelp,
 		Example: "  headroom renew\n  headroom renew --within 8760h    # all",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -83,7 +83,7 @@ func (c *authorityCmd) newRotateCommand() *cobra.Command {
 		Short: "Replace the certificate authority and the gossip key of a cluster",
 		Long: `Replace the certificate authority, all certificates and the gossip key, while the cluster
 works. For a while the hosts trust both authorities. All hosts must answer. If one does not,
-start it, or remove it with ` + "`headroom revoke`" + `, and run the command again: it goes on where it
+start or wake it, or remove it with ` + "`headroom revoke`" + `, and run the command again: it goes on where it
 stopped. Afterwards all operators need new certificates.` + authorityHelp,
 		Example: "  headroom rotate",
 		Args:    exactArgs(0),
@@ -130,12 +130,15 @@ func (c *authorityCmd) run(ctx context.Context, done string, change func(context
 	if len(hosts) == 0 {
 		return cmp.Or(err, errors.New("no host is known: name one with --host"))
 	}
-	answers, silent := []authorityHost{}, 0
+	answers, silent, asleep := []authorityHost{}, 0, 0
 	for _, h := range hosts {
 		x := authorityHost{Name: h.Name, ID: string(h.ID), Address: h.Address}
 		if h.Err != nil {
 			x.Error = h.Err.Error()
 			silent++
+			if errors.Is(h.Err, operator.ErrAsleep) {
+				asleep++
+			}
 		} else {
 			x.Expires = &h.Expires
 		}
@@ -147,9 +150,9 @@ func (c *authorityCmd) run(ctx context.Context, done string, change func(context
 	if silent == len(hosts) {
 		return errors.New("no host answers: can this machine reach them at port 7947?")
 	}
-	if silent > 0 && done == "" {
+	if silent > asleep && done == "" { // a sleeper wakes by itself before its certificate ends
 		return fmt.Errorf("%d of %d hosts did not answer, and may have a certificate that expires: "+
-			"run this again when they are back, or remove those that are gone with `headroom revoke`", silent, len(hosts))
+			"run this again when they are back, or remove those that are gone with `headroom revoke`", silent-asleep, len(hosts))
 	}
 	if c.json {
 		return nil
@@ -157,7 +160,7 @@ func (c *authorityCmd) run(ctx context.Context, done string, change func(context
 	if done != "" {
 		fmt.Fprintln(c.out, "\n"+done)
 	}
-	if silent > 0 {
+	if silent > 0 && done != "" {
 		fmt.Fprintf(c.out, "%d of %d hosts did not answer. The other hosts tell them whom to trust when they are back.\n", silent, len(hosts))
 	}
 	return nil
@@ -170,6 +173,6 @@ func authorityTable(w *tabwriter.Writer, hosts []authorityHost) {
 		if h.Expires != nil {
 			until = h.Expires.Format(time.DateOnly)
 		}
-		writeRow(w, h.Name, h.Address, until, words.OrAbsent(h.Error))
+		writeRow(w, h.Name, words.OrAbsent(h.Address), until, words.OrAbsent(h.Error))
 	}
 }

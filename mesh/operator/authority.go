@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -22,7 +23,8 @@ import (
 const (
 	// nextFolder has the new CA while it replaces the old one.
 	nextFolder  = "next"
-	maxParallel = 32 // hosts that are called at the same time
+	maxParallel = 32  // hosts that are called at the same time
+	maxSleepers = 128 // that one host can name
 )
 
 // Authority is the cluster's certificate authority, in a folder of the operator's machine.
@@ -48,7 +50,11 @@ type Host struct {
 
 	certificate *x509.Certificate
 	trust       []byte
+	sleepers    []mesh.MemberAddress // that it knows
 }
+
+// ErrAsleep is wrapped by the Err of a Host that has switched itself off, as other hosts say.
+var ErrAsleep = errors.New("it is asleep")
 
 // Open reads the folder of a cluster, which `headroom invite` or `headroom cert ca` made.
 func Open(dir string) (*Authority, error) {
@@ -153,7 +159,35 @@ func (a *Authority) askAll(ctx context.Context, client *mesh.OperatorClient, ask
 			out = append(out, h)
 		}
 	}
-	return out, nil
+	return a.addSleepers(out), nil
+}
+
+// addSleepers marks the hosts that do not answer because they sleep, and adds those that nothing else names. Without
+// them the CA could be replaced behind their backs.
+func (a *Authority) addSleepers(hosts []Host) []Host {
+	for _, witness := range hosts {
+		for _, s := range witness.sleepers[:min(len(witness.sleepers), maxSleepers)] {
+			i := slices.IndexFunc(hosts, func(h Host) bool { return h.ID == s.ID })
+			switch {
+			case s.ID == "" || a.isRevoked(s.ID):
+			case i < 0:
+				hosts = append(hosts, Host{ID: s.ID, Name: s.Name, Err: newAsleepError(s.Name)})
+			case hosts[i].Err != nil:
+				hosts[i].Err = newAsleepError(hosts[i].Name)
+			}
+		}
+	}
+	return hosts
+}
+
+// plainName is what may stand in a command that an operator copies.
+var plainName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
+
+func newAsleepError(name string) error {
+	if !plainName.MatchString(name) {
+		name = "NAME"
+	}
+	return fmt.Errorf("%w; `headroom power wake %s` wakes it", ErrAsleep, name)
 }
 
 func (a *Authority) isRevoked(id mesh.HostID) bool {
@@ -192,7 +226,7 @@ func (a *Authority) askOnce(ctx context.Context, client *mesh.OperatorClient, as
 			}
 			if h.Err = err; err == nil {
 				h.ID, h.Name, h.trust, h.Expires = state.ID, state.Name, state.Trust, h.certificate.NotAfter
-				members[i] = state.Members
+				members[i], h.sleepers = state.Members, state.Asleep
 			}
 		})
 	}
@@ -350,7 +384,9 @@ func allAnswered(hosts []Host) bool {
 func incomplete(hosts []Host) error {
 	var names []string
 	for _, h := range hosts {
-		if h.Err != nil {
+		if errors.Is(h.Err, ErrAsleep) {
+			names = append(names, fmt.Sprintf("%s (%v)", h.Name, h.Err))
+		} else if h.Err != nil {
 			names = append(names, h.Name)
 		}
 	}

@@ -222,3 +222,20 @@ func TestReplaceWaitsForAll(t *testing.T) {
 		t.Errorf("the trust has changed: %+v, %v", trust, err)
 	}
 }
+
+// TestSleeperIsNotLockedOut: the folder does not list hv2, and gossip has never seen it. The CA stays all the same.
+func TestSleeperIsNotLockedOut(t *testing.T) {
+	c := startCluster(t, 2)
+	c.all[0].SetSleepers(func() []mesh.Member { return []mesh.Member{{ID: hostID(2), Name: "hv2"}, {ID: hostID(1), Name: "hv1"}} })
+	before := c.fingerprint()
+	hosts, err := c.open().Replace(t.Context())
+	if !errors.Is(err, operator.ErrIncomplete) || !strings.Contains(err.Error(), "`headroom power wake hv2`") || c.fingerprint() != before {
+		t.Errorf("replace the CA: %v", err)
+	}
+	if len(hosts) != 3 || hosts[1].Err != nil || !errors.Is(hosts[2].Err, operator.ErrAsleep) {
+		t.Errorf("hv1 has answered, and only hv2 sleeps: %+v", hosts)
+	}
+	if hosts, err := c.open().Revoke(t.Context(), "hv2"); err != nil || len(hosts) != 2 {
+		t.Errorf("revoke the sleeper: %+v, %v", hosts, err)
+	}
+}

@@ -34,6 +34,30 @@ tests:
             exp_annotations:
               summary: 2 VMs of hv1 would find no other host
               description: "`headroom capacity` says which, and what runs out."
+  - name: hv2 sleeps and wakes, hv3 sleeps and does not wake, and the agent of hv4 is gone
+    interval: 1m
+    input_series:
+      - {series: 'up{job="headroom",instance="10.0.0.2:7949"}', values: '1x20 0x200 1x100'}
+      - {series: 'up{job="headroom",instance="10.0.0.3:7949"}', values: '1x20 0x300'}
+      - {series: 'up{job="headroom",instance="10.0.0.4:7949"}', values: '1x20 0x300'}
+      - {series: 'headroom_info{job="headroom",instance="10.0.0.2:7949",host="hv2"}', values: '1x20 stale _x200 1x100'}
+      - {series: 'headroom_info{job="headroom",instance="10.0.0.3:7949",host="hv3"}', values: '1x20 stale'}
+      - {series: 'headroom_info{job="headroom",instance="10.0.0.4:7949",host="hv4"}', values: '1x20 stale'}
+      - {series: 'headroom_asleep{job="headroom",instance="10.0.0.1:7949",member="hv2"}', values: '_x20 1x200 stale'}
+      - {series: 'headroom_asleep{job="headroom",instance="10.0.0.1:7949",member="hv3"}', values: '_x20 1x300'}
+      - {series: 'headroom_asleep{job="headroom",instance="10.0.0.4:7949",member="hv4"}', values: '0x20 stale'}
+      - {series: 'headroom_asleep_overdue{job="headroom",instance="10.0.0.1:7949",member="hv3"}', values: '_x20 0x200 1x100'}
+      - {series: 'headroom_asleep_overdue{job="headroom",instance="10.0.0.5:7949",member="hv3"}', values: '_x20 0x200 1x100'}
+    promql_expr_test:
+      - expr: count by (alertname, instance, member) (ALERTS)
+        eval_time: 200m
+        exp_samples:
+          - {labels: '{alertname="HeadroomAgentDown",instance="10.0.0.4:7949"}', value: 1}
+      - expr: count by (alertname, instance, member) (max_over_time(ALERTS{alertstate="firing"}[300m]))
+        eval_time: 300m
+        exp_samples:
+          - {labels: '{alertname="HeadroomAgentDown",instance="10.0.0.4:7949"}', value: 1}
+          - {labels: '{alertname="HeadroomHostDoesNotWake",member="hv3"}', value: 1}
   - name: one alert after the other
     interval: 1m
     input_series:

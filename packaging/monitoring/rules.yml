@@ -5,17 +5,26 @@ groups:
   - name: headroom
     rules:
       - alert: HeadroomAgentDown
-        expr: up{job="headroom"} == 0
+        # The other agents name the hosts that sleep, for a week at most. The name of an instance is what it told last.
+        expr: |
+          up{job="headroom"} == 0 unless on (job, instance) (
+            max_over_time(headroom_info[8d:5m]) and on (job, host) label_replace(headroom_asleep == 1, "host", "$1", "member", "(.*)"))
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: No headroom agent answers on {{ $labels.instance }}
           description: No VM leaves this host or comes to it. See `systemctl status headroom` there.
+      - alert: HeadroomHostDoesNotWake
+        expr: max by (job, member) (headroom_asleep_overdue) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.member }} has switched itself off, and does not wake"
+          description: Switch it on by hand. `headroom power` on another host says more.
       - alert: HeadroomNeedsOperator
         expr: headroom_orphans > 0 or increase(headroom_alarms_total[15m]) > 0
         labels: {severity: critical}
         annotations:
-          summary: A migration on {{ $labels.instance }} needs an operator
+          summary: The agent on {{ $labels.instance }} needs an operator
           description: A VM may be stopped. `headroom orphans` and the agent's log on this host say what to do.
       - alert: HeadroomContention
         expr: rate(headroom_host_contention_core_seconds_total[5m]) > 0.05 * headroom_host_cpu_capacity_cores

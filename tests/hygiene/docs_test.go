@@ -75,7 +75,7 @@ func TestSettingsExist(t *testing.T) {
 			settings[section+"."+m[1]] = true
 		}
 	}
-	pattern := regexp.MustCompile("`((?:agent|libvirt|sampling|forecast|history|slots|planner|migration|mesh|metrics|events)\\.[a-z_]+)")
+	pattern := regexp.MustCompile("`((?:agent|libvirt|sampling|forecast|history|slots|planner|migration|mesh|metrics|events)\\.[a-z0-9_]+)")
 	for _, file := range findFiles(t, ".md") {
 		for _, m := range pattern.FindAllStringSubmatch(readFile(t, file), -1) {
 			if !settings[m[1]] {

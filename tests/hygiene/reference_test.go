@@ -44,7 +44,7 @@ Apply a change with ` + "`systemctl reload headroom`" + ` or ` + "`systemctl res
 `
 
 var (
-	settingPattern = regexp.MustCompile(`^([a-z_]+) = (.+)$`)
+	settingPattern = regexp.MustCompile(`^([a-z0-9_]+) = (.+)$`)
 	sectionPattern = regexp.MustCompile(`^\[([a-z]+)\]$`)
 )
 

@@ -79,7 +79,7 @@ func DescribeHosts(c *api.Cluster, now time.Time) []Host {
 // describeSleep tells of a host that has switched itself off. That is no alarm unless it fails to come back.
 func describeSleep(s *api.Sleeper, now time.Time) Note {
 	switch {
-	case s == nil: // it has woken while the answer was put together
+	case s == nil: // it has gone to sleep while the answer was put together
 		return Note{Noted, "asleep", ""}
 	case s.Problem != "":
 		return Note{Silent, "does not wake", "switch it on by hand"}
