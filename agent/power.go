@@ -32,12 +32,15 @@ func PowerOff(configPath string) error {
 
 // openPower makes the service that lets this host sleep. The rooms must be there.
 func (a *Agent) openPower() (err error) {
+	var joinHost func(context.Context, string)
 	if m, ok := a.opts.Mesh.(*mesh.Mesh); ok {
 		m.SetSleepers(a.sleepers.ListAsleep)
+		joinHost = m.JoinHost
 	}
 	a.power, err = power.New(power.Options{
 		ID: a.opts.ID, Name: a.opts.Name, Mesh: a.opts.Mesh, Switch: a.opts.Switch, Book: a.sleepers, Cluster: a.cluster, Rooms: a.rooms,
 		Orders: a.orders, Events: a.events, Logger: a.log, Round: a.config().Planner.Round.Duration, Policy: a.policy,
+		JoinHost:    joinHost,
 		Config:      func() config.Power { return a.config().Power },
 		Host:        func() planner.Host { return a.currentView().Host },
 		Risk:        func() planner.CoreSeconds { return a.view.Load().Risk },

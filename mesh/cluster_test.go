@@ -100,6 +100,15 @@ func TestSleeperLeavesTheClusterStable(t *testing.T) {
 	})
 }
 
+func TestHostThatKnowsNoAwakeOneIsJoined(t *testing.T) {
+	runVirtual(t, func(t *testing.T, network *testNetwork) {
+		all := append(network.startHosts(2), network.startHost(3, func(c *Config) { c.Join = []string{gossipAt(9)} }))
+		all[1].JoinHost(t.Context(), gossipAt(3))
+		network.waitFor(pushPull, "all see all", func() bool { return allSeeAlive(all, 3) })
+		network.waitFor(2*time.Minute, "it plans", func() bool { ok, _ := all[2].Stable(); return ok })
+	})
+}
+
 func TestPartitionHeals(t *testing.T) {
 	runVirtual(t, func(t *testing.T, network *testNetwork) {
 		all := network.startHosts(10)

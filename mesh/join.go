@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"strconv"
 	"strings"
 	"time"
@@ -93,6 +94,17 @@ func (m *Mesh) joinMissing(ctx context.Context, addrs []string) bool {
 	}
 	m.recordJoinResult(last)
 	return others
+}
+
+// JoinHost tries once to take a host into the gossip, unless it is alive there. addr is an IP address with a port.
+func (m *Mesh) JoinHost(ctx context.Context, addr string) {
+	alive, _ := m.aliveAddrs()
+	if _, err := netip.ParseAddrPort(addr); err != nil || alive[addr] || m.checkRunning() != nil {
+		return
+	}
+	if _, err := m.serf.Join([]string{addr}, false); err != nil && errors.Is(explainJoinError(err), ErrKeyDiffers) {
+		m.exchangeTrustAt(ctx, addr)
+	}
 }
 
 // aliveAddrs returns the gossip addresses of the live members, and whether there is

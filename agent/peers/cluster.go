@@ -148,7 +148,7 @@ func (c *Cluster) Members() []mesh.Member {
 	}
 	for _, m := range members {
 		if i := slices.IndexFunc(asleep, func(sleeper mesh.Member) bool { return sleeper.ID == m.ID }); i >= 0 {
-			asleep[i].Addr, asleep[i].Tags.RPCAddr = m.Addr, m.Tags.RPCAddr
+			asleep[i].Tags.RPCAddr = m.Tags.RPCAddr
 		} else {
 			asleep = append(asleep, m)
 		}

@@ -1,23 +1,28 @@
 package power
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"headroom/agent/orders"
+	"headroom/agent/migration"
 	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/room"
 )
 
 const (
-	journalKey = "cluster/power"
+	// ownKey has what is kept of this host. Each record has a key of its own, since a value has at most 64 KiB.
+	ownKey       = "cluster/power"
+	recordPrefix = "cluster/sleeper/"
 	// maxRecords bounds the sleepers and those that were. maxWakes is how many of its own wakes a host remembers.
 	maxRecords = 128
 	maxWakes   = 16
@@ -26,7 +31,7 @@ const (
 // Book is what a host remembers of its own sleep and of that of others. A change is on the disk before it counts.
 // All methods may be called from any goroutine.
 type Book struct {
-	journal orders.Journal
+	journal migration.Journal
 	mu      sync.Mutex // held for each change
 	now     atomic.Pointer[kept]
 }
@@ -40,7 +45,7 @@ type kept struct {
 	Trial *passedTrial `json:"trial,omitempty"`
 	Wakes []time.Time  `json:"wakes,omitempty"`
 	// Records has the latest sleep of each other host.
-	Records map[planner.HostID]record `json:"records,omitempty"`
+	Records map[planner.HostID]record `json:"-"`
 }
 
 type ownSleep struct {
@@ -75,6 +80,8 @@ type record struct {
 	ID   planner.HostID `json:"id"`
 	Name string         `json:"name"`
 	Zone string         `json:"zone,omitempty"`
+	// Addr is that of its gossip.
+	Addr string `json:"addr,omitempty"`
 	// Wake is nil unless the host is being woken. IsOver says that it has answered since; then only Since is left.
 	Wake   *wake `json:"wake,omitempty"`
 	IsOver bool  `json:"is_over,omitempty"`
@@ -89,13 +96,19 @@ type wake struct {
 }
 
 // OpenBook reads the book from before a restart.
-func OpenBook(j orders.Journal) (*Book, error) {
-	var all kept
+func OpenBook(j migration.Journal) (*Book, error) {
+	all := kept{Records: map[planner.HostID]record{}}
 	err := j.Each(func(key string, value []byte) error {
-		if key != journalKey {
+		if key == ownKey {
+			return json.Unmarshal(value, &all)
+		}
+		if !strings.HasPrefix(key, recordPrefix) {
 			return nil
 		}
-		return json.Unmarshal(value, &all)
+		var r record
+		err := json.Unmarshal(value, &r)
+		all.Records[r.ID] = r
+		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read which hosts sleep: %w", err)
@@ -116,15 +129,33 @@ func (b *Book) change(edit func(*kept) (isChanged bool)) error {
 	if maps.Copy(next.Records, b.load().Records); !edit(&next) {
 		return nil
 	}
-	text, err := json.Marshal(next)
-	if err == nil {
-		err = b.journal.Put(journalKey, text)
-	}
-	if err != nil {
+	if err := b.saveChanges(b.load(), &next); err != nil {
 		return fmt.Errorf("save which hosts sleep: %w", err)
 	}
 	b.now.Store(&next)
 	return nil
+}
+
+func (b *Book) saveChanges(before, after *kept) error {
+	errs := []error{saveIfChanged(b.journal, ownKey, before, after)}
+	for id, r := range after.Records {
+		errs = append(errs, saveIfChanged(b.journal, recordPrefix+string(id), before.Records[id], r))
+	}
+	for id := range before.Records {
+		if _, isKept := after.Records[id]; !isKept {
+			errs = append(errs, b.journal.Delete(recordPrefix+string(id)))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func saveIfChanged[T *kept | record](j migration.Journal, key string, before, after T) error {
+	was, errBefore := json.Marshal(before)
+	text, err := json.Marshal(after)
+	if err = errors.Join(err, errBefore); err != nil || bytes.Equal(was, text) {
+		return err
+	}
+	return j.Put(key, text)
 }
 
 // noteStart notes a start of the agent, and reports whether that ends a sleep.
@@ -181,7 +212,8 @@ func (k *kept) listSleepers() []record {
 func (b *Book) ListAsleep() (out []mesh.Member) {
 	for _, r := range b.load().Records {
 		if !r.IsOver {
-			out = append(out, mesh.Member{ID: mesh.HostID(r.ID), Name: r.Name, Status: mesh.StatusAsleep, Tags: mesh.Tags{Name: r.Name, Zone: r.Zone}})
+			out = append(out, mesh.Member{ID: mesh.HostID(r.ID), Name: r.Name, Addr: r.Addr, Status: mesh.StatusAsleep,
+				Tags: mesh.Tags{Name: r.Name, Zone: r.Zone}})
 		}
 	}
 	return out

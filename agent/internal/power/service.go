@@ -68,7 +68,10 @@ type Options struct {
 	CertificateEnds func() time.Time
 	// AwaitLeases returns when Host has each lease that was admitted before the call.
 	AwaitLeases func(context.Context) error
-	Alarm       func(text string)
+	// JoinHost takes a host into the gossip, by its address. It may be nil.
+	JoinHost func(ctx context.Context, addr string)
+	// Alarm raises one that counts for this host. That of a sleeper does not: all hosts would count it.
+	Alarm func(text string)
 }
 
 // Service is an api.PowerSource. Make it with New. All methods may be called from any goroutine.
@@ -201,6 +204,7 @@ const (
 	eventAsleep = "asleep"
 	eventWaking = "waking"
 	eventAwake  = "awake"
+	eventAlarm  = "alarm"
 )
 
 func (s *Service) publishEvent(kind, host, text string) {

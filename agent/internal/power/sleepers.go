@@ -1,9 +1,12 @@
 package power
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"time"
@@ -22,6 +25,9 @@ const (
 	maxPorts   = 8
 	maxShutOff = 16
 	maxText    = 200
+	// maxNoticeBytes bounds the JSON of a notice, and maxTestimonyBytes that of all in one answer.
+	maxNoticeBytes    = 24 << 10
+	maxTestimonyBytes = 240 << 10
 	// maxSkew is how far the clock of a sleeper may differ from that of this host.
 	maxSkew = 10 * time.Minute
 	// maxWitnesses is how many hosts are asked for the sleepers that they know.
@@ -47,7 +53,15 @@ func (n *notice) checkAndTrim(now time.Time) error {
 	for i, name := range n.ShutOff {
 		n.ShutOff[i] = room.CutText(name, maxText)
 	}
+	if size := measureJSON(record{notice: *n}); size > maxNoticeBytes {
+		return fmt.Errorf("the notice has %d bytes, and at most %d are kept", size, maxNoticeBytes)
+	}
 	return n.Sheet.CheckEmpty()
+}
+
+func measureJSON(r record) int {
+	text, _ := json.Marshal(r) // it was read from JSON
+	return len(text)
 }
 
 // answerNotice notes that the sender switches itself off.
@@ -58,7 +72,7 @@ func (s *Service) answerNotice(_ context.Context, from planner.HostID, n notice)
 	r := record{notice: n, ID: from, Name: s.opts.Cluster.HostName(from)}
 	for _, m := range s.opts.Cluster.Members() {
 		if planner.HostID(m.ID) == from {
-			r.Zone = m.Tags.Zone
+			r.Zone, r.Addr = m.Tags.Zone, m.Addr
 		}
 	}
 	if !s.waker.mayNote(from) {
@@ -144,8 +158,11 @@ type testimony struct {
 func (s *Service) answerSleepers(context.Context, planner.HostID, struct{}) (testimony, error) {
 	k := s.opts.Book.load()
 	out := testimony{WitnessSince: k.WitnessSince}
-	for _, r := range k.Records {
-		out.Records = append(out.Records, r)
+	size := 0
+	for _, r := range slices.SortedFunc(maps.Values(k.Records), func(a, b record) int { return cmp.Compare(measureJSON(a), measureJSON(b)) }) {
+		if size += measureJSON(r) + 1; size <= maxTestimonyBytes { // large ones crowd no others out
+			out.Records = append(out.Records, r)
+		}
 	}
 	return out, nil
 }
@@ -202,7 +219,7 @@ func (s *Service) adoptRecord(r record) {
 	if len(r.ID) > maxText || r.checkAndTrim(time.Now()) != nil || slices.ContainsFunc(s.opts.Cluster.Members(), isAlive) || s.opts.Rooms.HasLeft(r.ID) {
 		return
 	}
-	r.Name, r.Zone = cleanText(r.Name), cleanText(r.Zone)
+	r.Name, r.Zone, r.Addr = cleanText(r.Name), cleanText(r.Zone), cleanText(r.Addr)
 	if w := r.Wake; w != nil {
 		r.Wake = &wake{Since: time.Now().UTC(), Reason: cleanText(w.Reason), HasFailed: w.HasFailed}
 	}

@@ -208,6 +208,9 @@ func (s *Service) continueWake(ctx context.Context, r record) {
 			if err := s.opts.Switch.Wake(ctx, command, r.Name, r.Ports); err != nil {
 				s.opts.Logger.Warn("an attempt to wake a host has failed", "host", r.Name, "err", err)
 			}
+			if s.opts.JoinHost != nil { // all the hosts that it knows may sleep by now
+				s.opts.JoinHost(ctx, r.Addr)
+			}
 		})
 	}
 	// The time in which this agent did not run does not count: nobody may have tried.
@@ -224,7 +227,7 @@ func (s *Service) continueWake(ctx context.Context, r record) {
 		return
 	}
 	s.opts.Logger.Error("a host does not wake", "host", r.Name)
-	s.opts.Alarm(r.describeFailure())
+	s.opts.Events.Publish(api.Event{Kind: eventAlarm, Host: r.Name, Text: r.describeFailure()})
 	if booting, _ := s.opts.Book.ListSheets(); r.Wake.TriesNext && len(booting) == 0 {
 		s.wakeAny(ctx, wakeRequest{Reason: r.Wake.Reason})
 	}
