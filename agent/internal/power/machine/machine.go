@@ -6,17 +6,24 @@ package machine
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"headroom/agent/internal/program"
 )
+
+// logindTime is how long logind may take to answer.
+const logindTime = 25 * time.Second
 
 // Machine is this host.
 type Machine struct {
-	// Root is where /proc, /sys and /run are; empty: in /.
+	// Root is where /proc, /sys, /run and /usr are; empty: in /.
 	Root string
 	// Bind is the IP address and port of its gossip.
 	Bind string
@@ -36,8 +43,10 @@ type duty struct {
 	prefixes []string
 }
 
+// The kernel cuts a name to 15 bytes. libvirt calls a QEMU "qemu:NAME" if set_process_name is on.
 var duties = []duty{
-	{"runs a VM that headroom does not know", []string{"qemu-system", "qemu-kvm", "firecracker", "cloud-hyperviso", "VBoxHeadless", "crosvm"}},
+	{"runs a VM that headroom does not know", []string{"qemu-system", "qemu-kvm", "qemu:", "firecracker", "cloud-hyperviso", "crosvm",
+		"VBoxHeadless", "VirtualBoxVM", "vmware-vmx"}},
 	{"runs a container", []string{"lxc-start", "libvirt_lxc", "containerd-shim", "conmon", "systemd-nspawn"}},
 	{"serves storage over NFS", []string{"nfsd", "ganesha.nfsd"}},
 	{"is a part of Ceph", []string{"ceph-osd", "ceph-mon", "ceph-mds", "ceph-mgr", "radosgw"}},
@@ -45,11 +54,11 @@ var duties = []duty{
 	{"has disks of DRBD", []string{"drbd_w_", "drbd_s_", "drbd_r_"}},
 	{"serves storage over iSCSI", []string{"iscsi_np", "tgtd", "iscsi-scstd"}},
 	{"serves storage over SMB", []string{"smbd", "ksmbd"}},
-	{"serves storage", []string{"nbd-server", "mfschunkserver", "beegfs-storage", "minio"}},
+	{"serves storage", []string{"nbd-server", "qemu-nbd", "mfschunkserver", "beegfs-storage", "minio"}},
 }
 
-// WhyStaysOn names a guest or a server of storage that runs here; empty: there is none. The processes of some VMs do
-// not count.
+// WhyStaysOn names a guest or a server of storage that runs here, or an inhibitor; empty: there is none. The processes
+// of some VMs do not count.
 func (m *Machine) WhyStaysOn(vmPIDs []int) string {
 	entries, err := os.ReadDir(m.findPath("proc"))
 	if err != nil {
@@ -71,7 +80,22 @@ func (m *Machine) WhyStaysOn(vmPIDs []int) string {
 	if ports, _ := os.ReadDir(m.findPath("sys/kernel/config/nvmet/ports")); len(ports) > 0 {
 		return "it serves storage over NVMe"
 	}
+	if m.isInhibited() {
+		return "a program has inhibited the shutdown: see `systemd-inhibit --list`"
+	}
 	return ""
+}
+
+// isInhibited asks logind whether a program blocks the shutdown. Without logind there is no answer, and no inhibitor.
+func (m *Machine) isInhibited() bool {
+	ctx, cancel := context.WithTimeout(context.Background(), logindTime)
+	defer cancel()
+	var blocked strings.Builder
+	cmd := program.Command(ctx, []string{m.findPath("usr/bin/busctl"), "get-property", "org.freedesktop.login1",
+		"/org/freedesktop/login1", "org.freedesktop.login1.Manager", "BlockInhibited"})
+	cmd.Stdout = &blocked
+	_, err := program.Run(cmd)
+	return err == nil && strings.Contains(blocked.String(), "shutdown")
 }
 
 // readOfProcess returns nothing for a process that has ended meanwhile.

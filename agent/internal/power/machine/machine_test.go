@@ -31,6 +31,8 @@ func TestGuestsAndStorageKeepAHostOn(t *testing.T) {
 		{"qemu-system-x86", "qemu-system-x86_64\x00-m\x00", "VM"},
 		{"kvm", "/usr/bin/kvm\x00-id\x00100\x00", "VM"},
 		{"kvm", "", ""},
+		{"qemu:web1", "/usr/bin/qemu-system-x86_64\x00-name\x00guest=web1,process=qemu:web1\x00", "VM"},
+		{"qemu-nbd", "", "storage"},
 		{"qemu-system-i38", "qemu-system-i386\x00-xen-domid\x000\x00", ""},
 		{"qemu-ga", "qemu-ga\x00", ""},
 		{"lxc-start", "", "container"},
@@ -55,6 +57,21 @@ func TestGuestsAndStorageKeepAHostOn(t *testing.T) {
 func TestContainerIsFoundByItsCgroup(t *testing.T) {
 	if why := newMachine(t, map[string]string{"sys/fs/cgroup/lxc.payload.c1/cgroup.procs": ""}).WhyStaysOn(nil); !strings.Contains(why, "c1") {
 		t.Errorf("it says %q", why)
+	}
+}
+
+// TestInhibitorKeepsAHostOn: the agent must know that before it moves the VMs away.
+func TestInhibitorKeepsAHostOn(t *testing.T) {
+	for script, isKeptOn := range map[string]bool{`echo 's "shutdown:sleep"'`: true, `echo 's "idle"'`: false, "exit 1": false} {
+		m := newMachine(t, map[string]string{"usr/bin/busctl": "#!/bin/sh\n" + script + "\n", requestFile: "3600"})
+		if err := os.Chmod(m.findPath("usr/bin/busctl"), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		why, isDown := m.WhyStaysOn(nil), false
+		err := m.PowerOff(func() error { return nil }, func() error { isDown = true; return nil })
+		if strings.Contains(why, "systemd-inhibit") != isKeptOn || isDown == isKeptOn {
+			t.Errorf("%s: it says %q, and is down: %v, %v", script, why, isDown, err)
+		}
 	}
 }
 

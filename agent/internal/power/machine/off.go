@@ -91,15 +91,10 @@ func (m *Machine) followRequest(maySleep func() error, shutDown func() error) er
 	return nil
 }
 
-// ShutDown has systemd switch the host off, unless a program inhibits that.
+// ShutDown has systemd switch the host off.
 func ShutDown() error {
-	// The check of systemctl would also refuse while a user is logged in, such as the one who has ordered this. Without
-	// logind there is no answer, and no inhibitor.
-	blocked, _ := exec.Command("busctl", "get-property", "org.freedesktop.login1", "/org/freedesktop/login1",
-		"org.freedesktop.login1.Manager", "BlockInhibited").Output()
-	if bytes.Contains(blocked, []byte("shutdown")) {
-		return errors.New("a program has inhibited the shutdown: see `systemd-inhibit --list`")
-	}
+	// WhyStaysOn has looked for inhibitors. The check of systemctl would also refuse while a user is logged in, such as
+	// the one who has ordered this.
 	out, err := exec.Command("systemctl", "poweroff", "--check-inhibitors=no", "--no-ask-password").CombinedOutput()
 	if err == nil {
 		return nil
