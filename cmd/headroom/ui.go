@@ -20,8 +20,9 @@ const uiAddress = "127.0.0.1:8642"
 // uiCmd serves the web page.
 type uiCmd struct {
 	*env
-	listen   string
-	readOnly bool
+	listen    string
+	readOnly  bool
+	idleWatts uint
 }
 
 func (c *uiCmd) newCommand() *cobra.Command {
@@ -46,6 +47,7 @@ To see it on your own machine without a certificate, forward the port through ss
 	}
 	cmd.Flags().StringVar(&c.listen, "listen", uiAddress, "loopback `address` of the page; the next free port is taken if another program has it")
 	cmd.Flags().BoolVar(&c.readOnly, "read-only", false, "only show, and give no orders")
+	addIdleWatts(cmd.Flags(), &c.idleWatts)
 	return cmd
 }
 
@@ -61,6 +63,7 @@ func (c *uiCmd) serve(ctx context.Context) error {
 	}
 	base := "http://" + l.Addr().String()
 	server, path, err := ui.New(ui.Options{Client: client, ReadOnly: c.readOnly || !client.MayOrder(), Logger: slog.New(slog.NewTextHandler(c.errOut, nil)),
+		IdleWatts: float64(c.idleWatts),
 		LinkUsed: func(next string) {
 			fmt.Fprintf(c.out, "The link was used. For another browser:\n  %s%s\n", base, next)
 		}})

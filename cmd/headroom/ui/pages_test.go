@@ -69,3 +69,18 @@ func TestSleeperIsCalm(t *testing.T) {
 	sleeper.Problem = "hv3 has not come back"
 	check(order.Reach{Own: "hv1"}, "hv3 has not come back.", true, true)
 }
+
+func TestRoomPageGivesTheEnergy(t *testing.T) {
+	s, _, err := New(Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	body := roomBody{Capacity: api.Capacity{Surplus: &api.Surplus{Always: []string{"hv3"}, HostHours: 168, Limit: "memory"}}, IdleWatts: 150}
+	var out bytes.Buffer
+	if err := s.pages["room"].Execute(&out, page{Title: "Room", Frame: s.newFrame(storytest.NewCluster(3), "room"), Body: body}); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(out.String(), "168 host-hours and 25 kWh") {
+		t.Errorf("the page is\n%s", &out)
+	}
+}

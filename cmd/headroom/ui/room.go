@@ -21,6 +21,7 @@ type roomBody struct {
 	Host       string   // whose maintenance is shown; empty: none is chosen
 	Hosts      []string // to choose from; empty: there is no choice
 	Capacity   api.Capacity
+	IdleWatts  float64
 	Held       []heldRoom
 	MayOrder   bool
 	Drain      api.Drain
@@ -60,7 +61,7 @@ func (s *Server) showRoom(r *http.Request) (page, error) {
 	kept.mu.Lock()
 	defer kept.mu.Unlock()
 	if time.Since(kept.at) > roomPageTime || form.Encode() != kept.body.Form.Encode() {
-		body := roomBody{Host: c.AskedBy, Form: form, MayOrder: !s.opts.ReadOnly}
+		body := roomBody{Host: c.AskedBy, Form: form, MayOrder: !s.opts.ReadOnly, IdleWatts: s.opts.IdleWatts}
 		if s.opts.Client.IsRemote() {
 			body.Host, body.Hosts = form.Get("host"), order.ListDestinations(c, "")
 		}

@@ -30,7 +30,9 @@ type Options struct {
 	Client *api.Client // of the agent of this host, or of an operator on another machine
 	// ReadOnly leaves out everything that gives orders.
 	ReadOnly bool
-	Logger   *slog.Logger
+	// IdleWatts is what an idle host draws; 0: the page gives no kWh.
+	IdleWatts float64
+	Logger    *slog.Logger
 	// LinkUsed is called with the next link when a browser has used one.
 	LinkUsed func(path string)
 }
