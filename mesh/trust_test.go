@@ -119,6 +119,25 @@ func TestTrustSurvivesRestart(t *testing.T) {
 	})
 }
 
+// TestSleeperIsJoinedAfterARevocation wakes a host with the old gossip key, which knows only the address of the revoked one.
+func TestSleeperIsJoinedAfterARevocation(t *testing.T) {
+	runVirtual(t, func(t *testing.T, network *testNetwork) {
+		awake := network.startHost(1, nil)
+		if err := awake.adoptTrust(network.certs.signTrust(1, testKey(2), idOf(9))); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(3 * keyDelay)
+		all := []*Mesh{awake, network.startHost(2, func(c *Config) { c.Join = []string{gossipAt(9)} })}
+		for range 2 { // the first attempt brings it the key
+			awake.JoinHost(t.Context(), gossipAt(2))
+			time.Sleep(30 * time.Second)
+		}
+		if trust, _ := all[1].identity.currentTrust(); !allSeeAlive(all, 2) || trust == nil || len(trust.Revoked) != 1 {
+			t.Errorf("it sees %v, and trusts %+v", all[1].Members(), trust)
+		}
+	})
+}
+
 // TestGossipKeyChangesAtOnce: a peer that does not answer does not delay the new gossip key.
 // Hosts with different keys take each other for failed.
 func TestGossipKeyChangesAtOnce(t *testing.T) {

@@ -1321,6 +1321,7 @@ components:
         lasts_s: {type: number}
         host_hours: {type: number, description: 'for how long they would be off in a week, all together'}
         limit: {type: string, description: 'what keeps one more host on: cpu, memory, disk, network, rules or hosts; empty if the search has given up'}
+        asleep: {type: array, items: {type: string}, description: 'are off already; the other fields leave them out'}
     Loss:
       type: object
       required: [name, fits, vms, scarcest, share, homeless]

@@ -17,15 +17,21 @@ type Surplus struct {
 	HostHours float64 `json:"host_hours"`
 	// Limit is what keeps one more host from being off all week, as Loss.Scarcest; empty: the search has given up.
 	Limit string `json:"limit"`
+	// Asleep are off already. The other fields leave them out.
+	Asleep []string `json:"asleep,omitempty"`
 }
 
 // Explain says in whole sentences which hosts could be off. With idleWatts above 0 it gives the energy too.
 func (s Surplus) Explain(idleWatts float64) (sentences []string) {
+	var beside string
+	if len(s.Asleep) > 0 {
+		beside = " beside " + strings.Join(s.Asleep, ", ") + " (asleep)"
+	}
 	if s.HostHours == 0 {
-		return []string{"No host could be off: " + s.describeLimit() + "."}
+		return []string{"No host could be off" + beside + ": " + s.describeLimit() + "."}
 	}
 	if len(s.Always) > 0 {
-		sentences = append(sentences, strings.Join(s.Always, ", ")+" could be off all week, so owning fewer hosts would save as much.")
+		sentences = append(sentences, strings.Join(s.Always, ", ")+" could be off all week"+beside+", so owning fewer hosts would save as much.")
 	}
 	if len(s.Daily) > 0 && s.From != nil {
 		from := s.From.Local()
@@ -37,7 +43,8 @@ func (s Surplus) Explain(idleWatts float64) (sentences []string) {
 		saved += fmt.Sprintf(" and %.0f kWh", s.HostHours*idleWatts/1000)
 	}
 	return append(sentences, "That would save "+saved+" a week, with a host to spare. The others stay on: "+s.describeLimit()+".",
-		"Before you switch a host off, drain it, and check that it is not needed for storage or for a quorum.")
+		"Before you switch a host off, drain it, and check that it is not needed for storage or for a quorum.",
+		"Hosts can also sleep and wake by themselves: see `headroom power --help`.")
 }
 
 func (s Surplus) describeLimit() string {

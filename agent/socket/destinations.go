@@ -31,9 +31,11 @@ func (s *Source) Destinations(ctx context.Context, name string) (api.Destination
 		case p.Alive && len(alive) < maxCheckedHosts:
 			alive = append(alive, p.ID)
 		case !p.Alive:
-			why := cmp.Or(s.explainSleep(string(p.ID)), "the host is not alive")
-			out.Hosts = append(out.Hosts, api.Destination{Host: p.Name,
-				Obstacles: newObstacles([]planner.Refusal{{Kind: planner.RefuseUnreachable, Text: why}})})
+			obstacles := newObstacles([]planner.Refusal{{Kind: planner.RefuseUnreachable, Text: "the host is not alive"}})
+			if why := s.explainSleep(string(p.ID)); why != "" {
+				obstacles[0].Text, obstacles[0].Fix = why, "" // the text says what to do
+			}
+			out.Hosts = append(out.Hosts, api.Destination{Host: p.Name, Obstacles: obstacles})
 		}
 	}
 	need := planner.NeedOf(vm, host)

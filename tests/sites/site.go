@@ -55,6 +55,8 @@ type Host struct {
 	HostSpec
 	// ReadStatus replaces the figures of the simulated host; nil: nothing does.
 	ReadStatus agent.HostReader
+	// IsAlone lets the agents that start from now on be in no cluster.
+	IsAlone bool
 
 	site    *Site
 	driver  *simulated.Driver
@@ -115,14 +117,20 @@ func (h *Host) StartAgent() {
 	cfg.Mesh.Zone = h.Zone
 	socket, client := pipes.Listen()
 	h.client = client
+	var cluster agent.Mesh
+	if !h.IsAlone {
+		cluster = h.node
+	}
 	a, err := agent.New(agent.Options{Config: cfg, ID: planner.HostID(h.Name), Name: h.Name, Version: "test", DriverName: "simulated", Simulated: true,
-		Driver: hostDriver{h.driver, h}, Sampler: simulated.NewSampler(h.driver), Mesh: h.node, Store: h.store, Journal: h.journal,
+		Driver: hostDriver{h.driver, h}, Sampler: simulated.NewSampler(h.driver), Mesh: cluster, Store: h.store, Journal: h.journal,
 		Host: hostReader{h, h.ReadStatus}, Switch: h.machine, Listener: socket, Logger: slog.New(slog.DiscardHandler),
 		Random: rand.New(rand.NewPCG(1, uint64(slices.Index(h.site.Hosts, h))))})
 	if err != nil {
 		h.site.T.Fatal(err)
 	}
-	h.node.join()
+	if !h.IsAlone {
+		h.node.join()
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {

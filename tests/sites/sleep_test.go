@@ -199,6 +199,61 @@ func TestOperatorsDrainAndARestartEndTheWayToSleep(t *testing.T) {
 	})
 }
 
+func TestAnswersSayThatAHostSleeps(t *testing.T) {
+	runRoomy(t, "advise", 3, func(s *Site) {
+		s.WarmUp()
+		h := s.Hosts[0]
+		s.Hosts[2].orderSleep()
+		s.Pass(20 * time.Minute)
+		_, errRead := Try[api.Status](h, "GET /hosts/hv3/status", nil)
+		_, errMove := Try[api.MigrateReply](h, "POST /vms/vm1/migrate", api.MigrateRequest{To: "hv3"})
+		obstacle := Ask[api.Destinations](h, "GET /vms/vm1/destinations", nil).Hosts[1].Obstacles[0]
+		for _, text := range []string{fmt.Sprint(errRead), fmt.Sprint(errMove), obstacle.Text + obstacle.Fix} {
+			if !strings.Contains(text, "power wake hv3") || strings.Contains(text, "systemctl") {
+				t.Errorf("it says %q", text)
+			}
+		}
+		if advice := Ask[api.Capacity](h, "GET /capacity", nil).Surplus.Explain(0); !strings.HasPrefix(advice[0], "No host could be off beside hv3") {
+			t.Errorf("the advice is %q", advice)
+		}
+		if why := h.askPower().WhyAwake; why != "one host alone would not survive a loss" {
+			t.Errorf("it stays awake because %q", why)
+		}
+		Ask[api.VMRules](h, "POST /vms/vm1/rules", api.RuleChange{Add: []api.Rule{{Kind: "host", Value: "hv3", Level: "must"}}})
+		if r := Ask[api.RuleReport](h, "GET /cluster/rules", nil); len(r.Silent) > 0 {
+			t.Errorf("the rules are %s", formatJSON(r))
+		}
+		if !s.Await(20*time.Minute, func() bool { return !s.Hosts[2].IsOff() }) {
+			t.Error("the only host on which a VM may run is not woken")
+		}
+	})
+}
+
+// TestHostLeavesAndJoinsWhileOthersSleep also stands for a new host, whose agent runs alone from its installation on.
+func TestHostLeavesAndJoinsWhileOthersSleep(t *testing.T) {
+	runRoomy(t, "advise", 5, func(s *Site) {
+		s.WarmUp()
+		h := s.Hosts[0]
+		restart := func(isAlone bool) {
+			h.StopAgent()
+			h.IsAlone = isAlone
+			h.StartAgent()
+			s.Pass(2 * time.Minute)
+		}
+		s.Hosts[4].orderSleep()
+		if f := Ask[api.Farewell](h, "POST /farewell", nil); len(f.Silent) != 1 || f.Silent[0].Host != "hv5" {
+			t.Errorf("the farewell has not reached %s, want the sleeper", formatJSON(f.Silent))
+		}
+		if restart(true); len(h.askPower().Sleepers) > 0 || h.askPower().Trial != nil {
+			t.Errorf("alone it says %s", formatJSON(h.askPower()))
+		}
+		s.Hosts[3].orderSleep()
+		if restart(false); len(h.askPower().Sleepers) != 2 {
+			t.Errorf("in the cluster it says %s", formatJSON(h.askPower()))
+		}
+	})
+}
+
 // TestNoHostPutsAnotherToSleep lets a host that was taken over tell all that it can about a stopped one.
 func TestNoHostPutsAnotherToSleep(t *testing.T) {
 	runRoomy(t, "advise", 4, func(s *Site) {

@@ -179,6 +179,12 @@ func (b *Book) noteStart(bootID string, now time.Time) (isBack bool, err error) 
 	return isBack, err
 }
 
+// forgetCluster empties the book of a host that stands alone. Nobody tells it of a sleep meanwhile, so it is no witness,
+// and the cluster that it joins next has not woken it yet.
+func (b *Book) forgetCluster() error {
+	return b.change(func(k *kept) bool { *k = kept{Records: map[planner.HostID]record{}}; return true })
+}
+
 // putRecord adds or replaces a record, and reports whether there was room for it.
 func (k *kept) putRecord(r record) bool {
 	if _, isKnown := k.Records[r.ID]; !isKnown && len(k.Records) >= maxRecords {

@@ -29,8 +29,8 @@ import (
 type Switch interface {
 	// BootID differs after each boot.
 	BootID() string
-	// WhyStaysOn names a guest or a server of storage that runs here; empty: there is none. The processes of some
-	// VMs do not count.
+	// WhyStaysOn names a guest or a server of storage that runs here, or an inhibitor; empty: there is none. The
+	// processes of some VMs do not count.
 	WhyStaysOn(vmPIDs []int) string
 	// ListPorts returns the hardware addresses at which Wake-on-LAN may reach this host.
 	ListPorts() []string
@@ -121,6 +121,9 @@ func New(o Options) (*Service, error) {
 	}
 	if o.Switch == nil {
 		return s, nil
+	}
+	if o.Mesh == nil {
+		return s, o.Book.forgetCluster()
 	}
 	var err error
 	s.isBack, err = o.Book.noteStart(o.Switch.BootID(), s.started)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"headroom/agent/api"
@@ -158,6 +159,7 @@ func (s *Service) chooseSleeper(ctx context.Context) (room.SleepPlan, *rooms.Sur
 		if plan.Host != "" && plan.Host != s.opts.ID {
 			plan.Why = "it is the turn of " + s.opts.Cluster.HostName(plan.Host)
 		}
+		plan.Why = strings.TrimPrefix(plan.Why, s.opts.Name+" stays awake: ")
 		return plan
 	})
 }

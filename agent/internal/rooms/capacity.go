@@ -51,7 +51,7 @@ func (s *Service) Capacity(ctx context.Context) (api.Capacity, error) {
 		Silent: g.silent, Notes: append(c.listNotes(), s.listSleeperNotes("when a host is lost, or the others could not lose one")...)}
 	out.Fits = len(g.silent) == 0 && !slices.ContainsFunc(out.Hosts, func(l api.Loss) bool { return !l.Fits })
 	if len(g.silent) == 0 {
-		out.Surplus = newSurplus(cluster.FindSurplus(&losses))
+		out.Surplus = newSurplus(cluster.FindSurplus(&losses), s.listSleeperNames())
 	}
 	for i, class := range losses.Classes[:len(losses.More)] {
 		more := api.MoreVMs{Class: class.Name, VCPU: float64(class.VCPU), MemoryMiB: float64(class.Memory), WithoutHost: losses.More[i]}
@@ -91,12 +91,12 @@ func (g *gathered) newLosses(losses []room.Loss) []api.Loss {
 }
 
 // newSurplus returns nil for nil.
-func newSurplus(s *room.Surplus) *api.Surplus {
+func newSurplus(s *room.Surplus, asleep []string) *api.Surplus {
 	if s == nil {
 		return nil
 	}
 	out := &api.Surplus{Always: append([]string{}, s.Always...), Daily: append([]string{}, s.Daily...), LastsS: s.Lasts.Seconds(), Limit: s.Limit,
-		HostHours: s.HostHours()}
+		HostHours: s.HostHours(), Asleep: asleep}
 	if len(s.Daily) > 0 {
 		out.From = new(s.From.UTC().Round(time.Hour))
 	}

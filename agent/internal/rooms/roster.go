@@ -92,6 +92,9 @@ func (s *Service) SayFarewell(ctx context.Context) (api.Farewell, error) {
 			out.Silent = append(out.Silent, api.SilentHost{Host: peers[i].Name, Problem: err.Error()})
 		}
 	}
+	for _, name := range s.listSleeperNames() {
+		out.Silent = append(out.Silent, api.SilentHost{Host: name, Problem: "it is asleep"})
+	}
 	s.roster.change(func(all map[planner.HostID]rosterEntry) { clear(all) })
 	return out, nil
 }

@@ -60,18 +60,23 @@ func (s *Service) KeepToPlan(plan room.DrainPlan) {
 	s.lastPreview.Store(&datedPlan{plan, orders.Drain{OrderedAt: time.Now()}})
 }
 
-// listSleeperNotes says of an answer that it has left out the hosts that sleep, and when they are woken.
-func (s *Service) listSleeperNotes(when string) []string {
-	var asleep []string
+// listSleeperNames returns the hosts that sleep, sorted.
+func (s *Service) listSleeperNames() (asleep []string) {
 	for _, m := range s.opts.Cluster.Members() {
 		if m.Status == mesh.StatusAsleep {
 			asleep = append(asleep, m.Name)
 		}
 	}
+	slices.Sort(asleep)
+	return asleep
+}
+
+// listSleeperNotes says of an answer that it has left out the hosts that sleep, and when they are woken.
+func (s *Service) listSleeperNotes(when string) []string {
+	asleep := s.listSleeperNames()
 	if len(asleep) == 0 {
 		return nil
 	}
-	slices.Sort(asleep)
 	return []string{"Asleep, and not counted as room: " + names.ListFew(asleep) + ". A sleeper is woken " + when + "."}
 }
 
