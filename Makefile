@@ -10,7 +10,7 @@ PREFIX ?= /usr/local
 export GOFLAGS := -tags=libvirt_dlopen
 
 .PHONY: all help deps build install release deb rpm clean play demo quick test test-machines unit lint fmt tidy generate verify-generate fuzz \
-        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-harm bench-predict bench-mesh bench-foresight bench-slots bench-sites bench-ui bench-machines bench-xen bench-managers
+        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-harm bench-predict bench-mesh bench-foresight bench-slots bench-power bench-sites bench-ui bench-machines bench-xen bench-managers
 
 all: build
 
@@ -151,6 +151,9 @@ bench-foresight: ## simulate ramps, bursts and nightly jobs second by second; wr
 
 bench-slots: ## where VMs start, slots and the loss of a host on recorded traces (TRACES=DIR); writes docs/benchmarks/room.md (ARGS='-only place' for a part)
 	@$(GO) run ./tests/bench/slots -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc docs/benchmarks/room.md)
+
+bench-power: ## the host-hours that the strategy pack saves on recorded traces (TRACES=DIR); writes docs/benchmarks/power.md (ARGS='-only GCD_VMs -price 50' for a part)
+	@$(GO) run ./tests/bench/power -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc docs/benchmarks/power.md)
 
 bench-sites: ## play an operator on random sites in virtual time; writes docs/benchmarks/sites.md (ARGS='-first 23 -sites 1' for one)
 	@GOGC=400 $(GO) run ./tests/bench/sites $(if $(ARGS),$(ARGS),-doc docs/benchmarks/sites.md)

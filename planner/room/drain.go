@@ -76,11 +76,20 @@ type drain struct {
 	own    []*unit // each VM alone
 	// prior are those of the drains that were ordered before, and later those of the others.
 	prior, later []*unit
+	packed       *packing
 	plan         DrainPlan
 }
 
 // planDrains answers some requests, each as if the others were not made.
 func (c *Cluster) planDrains(requests []DrainRequest, a *answers) (out []DrainPlan) {
+	for _, d := range c.packDrains(requests, a) {
+		out = append(out, d.finishPlan())
+	}
+	return out
+}
+
+// packDrains returns the drains with the moves of their plans. These lack their windows, which take long.
+func (c *Cluster) packDrains(requests []DrainRequest, a *answers) []*drain {
 	drains := make([]*drain, len(requests))
 	for i, r := range requests {
 		// The drain may use its own room anew, and the VMs that its host expects will need another one.
@@ -88,9 +97,9 @@ func (c *Cluster) planDrains(requests []DrainRequest, a *answers) (out []DrainPl
 		drains[i] = c.withoutExpected(isFreed).beginDrain(r, a)
 	}
 	for i, p := range a.settlePackings(len(drains), func(i int) *packing { return drains[i].packWithConcessions() }) {
-		out = append(out, drains[i].finishPlan(p))
+		drains[i].packed, drains[i].plan = p, drains[i].planMoves(p)
 	}
-	return out
+	return drains
 }
 
 func (c *Cluster) beginDrain(r DrainRequest, a *answers) *drain {
@@ -214,7 +223,7 @@ func (d *drain) listUnits(step concession) []*unit {
 	return append(leaving, staying...)
 }
 
-func (d *drain) finishPlan(p *packing) DrainPlan {
+func (d *drain) planMoves(p *packing) DrainPlan {
 	plan := d.plan
 	plan.Moves, _ = p.listMoves(func(u *unit) bool { return u.from == d.source })
 	slices.SortStableFunc(plan.Moves, func(a, b Move) int { return compareTrueFirst(a.To != "", b.To != "") })
@@ -234,7 +243,12 @@ func (d *drain) finishPlan(p *packing) DrainPlan {
 			m.Note = d.describeConcessions(p, m, &plan.announced)
 		}
 	}
-	plan.Now, plan.Best = p.findWindows(d.BeginsIn, d.Lasts)
+	return plan
+}
+
+func (d *drain) finishPlan() DrainPlan {
+	plan := d.plan
+	plan.Now, plan.Best = d.packed.findWindows(d.BeginsIn, d.Lasts)
 	return plan
 }
 

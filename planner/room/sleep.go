@@ -143,7 +143,8 @@ func (s *sleepCheck) planSleep(h *host) SleepPlan {
 		return plan
 	}
 	s.packings++
-	plan.Drain = c.planDrains([]DrainRequest{{Host: h.ID, Lasts: expectedSleep}}, s.answers)[0]
+	d := c.packDrains([]DrainRequest{{Host: h.ID, Lasts: expectedSleep}}, s.answers)[0]
+	plan.Drain = d.plan
 	if plan.Why = plan.Drain.whyIncomplete(); plan.Why != "" {
 		return plan
 	}
@@ -161,6 +162,9 @@ func (s *sleepCheck) planSleep(h *host) SleepPlan {
 		if r := after.weighRelief([]*host{newHost(h.WhenEmpty(), c.speed, c.now)}, float64(plan.Saves), s.answers); r.sleeper != nil {
 			plan.Why = "its room would lower the risk of " + r.source.Name
 		}
+	}
+	if plan.Why == "" {
+		plan.Drain = d.finishPlan()
 	}
 	return plan
 }

@@ -19,6 +19,6 @@
 //
 // The package is pure: traces are values and random numbers come from a seed, so the same
 // arguments give exactly the same result. A caller can use several cores with
-// Options.ForEach. The package may import planner, predict and gonum, and nothing else of
+// Options.ForEach. The package may import planner, planner/room, predict and gonum, and nothing else of
 // this module.
 package simulate

@@ -35,6 +35,7 @@ type simulatedAgent struct {
 	host       planner.Host
 	state      planner.State
 	dead       bool
+	risk       planner.CoreSeconds           // in its last round
 	planAt     float64                       // from when on a round may decide differently without a new sample, s
 	slotsAt    time.Time                     // of its last digest with new slots
 	needsSlots bool                          // because its VMs have changed since
@@ -236,6 +237,7 @@ func (a *headroomPolicy) planRound(t float64, i int, moves []Move) []Move {
 	round := planner.BeginLeanRound(at, x.host, a.peers, x.state, a.policy, x.rng, a.completeDigests)
 	x.state, x.planAt = round.State, math.Inf(1)
 	d := round.Decision
+	x.risk = d.Inputs.Risk
 	if len(d.Candidates) > 0 {
 		x.planAt = t
 		c := round.Finish(func(need planner.Need, hosts []planner.HostID) []planner.Offer { return a.probeHosts(at, need, hosts) })

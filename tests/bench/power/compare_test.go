@@ -1,0 +1,36 @@
+package main
+
+import (
+	"math"
+	"slices"
+	"testing"
+
+	"headroom/planner/simulate"
+)
+
+func TestRivalCountsWithItsBestSettings(t *testing.T) {
+	r := setResult{Rivals: []outcome{{Hours: 0.9, Lost: 10}, {Hours: 0.7, Lost: 5000}, {Hours: 0.5, Lost: 1000}, {Hours: 1, Lost: 50}}}
+	for hours, want := range map[float64]float64{0.4: 1000, 0.5: 1000, 0.7: 100, 0.9: 10, 1: 10} {
+		if r.Ours.Hours = hours; math.Abs(r.findRivalLoss()-want) > 1e-6 {
+			t.Errorf("at %v of the hours: got %v, want %v", hours, r.findRivalLoss(), want)
+		}
+	}
+}
+
+func TestBoundKeepsAHostToSpare(t *testing.T) {
+	s := simulate.Setup{Step: 300, Steps: 4, Warmup: 1, CoreMIPS: 1000, Hosts: slices.Repeat([]simulate.Host{{PEs: 1, MIPS: 1000, Memory: 100}}, 5),
+		VMs: []simulate.VM{{MIPS: 10000, Memory: 150, Demand: []float32{1, float32(math.NaN()), 0.25, 1}}}}
+	if share, demand := findBounds(&s); math.Abs(share-(3+4+5)/15.0) > 1e-9 || demand != 12.5*300 {
+		t.Errorf("got %v of the hours, and a demand of %v", share, demand)
+	}
+}
+
+func TestFiguresLeaveOutOnlySetsWithoutASpareHost(t *testing.T) {
+	set := func(least, hours, lost float64) setResult {
+		return setResult{Hosts: 4, Days: 7, LeastHours: least, Demand: 1000, Ours: outcome{Hours: hours, Lost: lost}, Rivals: []outcome{{Hours: 1, Lost: 4}}}
+	}
+	f := sumUp([]setResult{set(0.5, 0.5, 2), set(0.5, 1, 4), set(1, 0, 100)})
+	if *f.SavingShare != 0.5 || *f.ContentionRatio != 0.75 || *f.WorstContention != 0.4 || *f.HoursSaved != 25 {
+		t.Errorf("got %v, %v, %v, %v", *f.SavingShare, *f.ContentionRatio, *f.WorstContention, *f.HoursSaved)
+	}
+}
