@@ -126,7 +126,7 @@ type Policy struct {
 // DefaultPolicy returns the defaults for production.
 func DefaultPolicy() Policy {
 	return Policy{
-		Mode: ModeAdvise, Strategy: StrategySpread, MovePrice: DefaultMovePrice,
+		Mode: ModeAdvise, Strategy: StrategySpread, MovePrice: DefaultMovePrice, AwakePrice: DefaultAwakePrice,
 		High: 0.85, Low: 0.70,
 		PressureRounds: 3, WindowRounds: 5, OverloadRounds: 14,
 		GainFactor: 3, MinGain: 10, MinGainShare: 0.01, ResidualShare: 0.1,
