@@ -50,11 +50,22 @@ func (g *Group) JoinAgents(ctx context.Context) error {
 		return err
 	}
 	return g.forEach(ctx, func(ctx context.Context, m *Machine) error {
-		if err := m.RunQuietly(ctx, "headroom join "+strings.TrimSpace(token)); err != nil {
+		if err := m.joinCluster(ctx, strings.TrimSpace(token)); err != nil {
 			return err
 		}
 		return m.WaitReady(ctx)
 	})
+}
+
+// joinCluster runs `headroom join`. An emulated machine that is busy can take longer for a handshake than the
+// command waits. Nothing has happened then, so it is run again.
+func (m *Machine) joinCluster(ctx context.Context, token string) (err error) {
+	for range 4 {
+		if err = m.RunQuietly(ctx, "headroom join "+token); err == nil || !strings.Contains(err.Error(), "answers: context deadline exceeded") {
+			break
+		}
+	}
+	return err
 }
 
 // Status returns what the machine's agent says about itself.
