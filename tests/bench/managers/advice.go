@@ -109,12 +109,28 @@ var adviceCases = []adviceCase{
 		follow "$(says 'run incus' doctor --json | grep -o -m1 'run incus[^"]*')"
 		[ -z "$(incus config get cluster.rebalance.interval)" ]
 		usermod -aG incus-admin headroom; systemctl restart headroom
-		for _ in 1 2 3 4 5; do systemctl restart incus; ! incus query /1.0 | grep -q '"driver": .*qemu' || break; done`,
+		for _ in $(seq 10); do
+			systemctl reset-failed incus; systemctl restart incus
+			if incus query /1.0 | grep '"driver": .*qemu'; then exit; fi
+		done; false`,
 		[]string{"incus config unset cluster.rebalance.interval"}},
 }
 
+// caseLimit is the longest time for a case, so that one which hangs leaves time for the others.
+const caseLimit = 10 * time.Minute
+
 // followAdvice is the part "advice". It counts the guests that are off or gone after an administrator has done what headroom says.
+//
+// KVM has crashed emulated machines on which two guests ran, so the pair's guest is paused meanwhile. It keeps its process and
+// its UUID, and a command that strikes it still shows.
 func (p *pair) followAdvice(ctx context.Context) (r result, err error) {
+	counts, err := p.from.WaitTinyCount(ctx, p.guest, 0)
+	if err == nil {
+		err = p.from.RunQuietly(ctx, "incus pause "+p.guest)
+	}
+	if err != nil {
+		return r, err
+	}
 	var table strings.Builder
 	table.WriteString("| guest | commands named | result | afterwards |\n| --- | --: | --- | --- |\n")
 	r.Figures = map[string]float64{}
@@ -133,18 +149,38 @@ func (p *pair) followAdvice(ctx context.Context) (r result, err error) {
 		_ = p.from.RunQuietly(ctx, `incus delete --force x
 			while [ $SECONDS -lt 90 ] && { headroom vms --json; headroom status --json; } | grep -q '"name": *"x"'; do sleep 2; done`)
 	}
+	if errResume := p.resumeGuest(ctx, counts[len(counts)-1]); errResume != nil {
+		r.Figures["advice_harmed"]++
+		err = errors.Join(err, errResume)
+	}
 	r.Sections = []section{{"Advice on Incus", "Each command that headroom names for a guest is run as it is printed, but that `incus stop` gets `--force`. " +
-		"Afterwards that guest and another one of its host must run.", table.String()}}
+		"Afterwards that guest must run. Another VM of its host is paused meanwhile: it must stay so, and count on at the end.", table.String()}}
 	return r, err
+}
+
+// resumeGuest ends the pause of the pair's guest, and returns an error unless that counts on.
+func (p *pair) resumeGuest(ctx context.Context, before int) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	if err := p.from.RunQuietly(ctx, "incus resume "+p.guest); err != nil {
+		return err
+	}
+	counts, err := p.from.WaitTinyCount(ctx, p.guest, before)
+	if err == nil {
+		_, err = p.from.WaitTinyCount(ctx, p.guest, counts[len(counts)-1])
+	}
+	return err
 }
 
 // followCase adds to the figures, and returns the cells of its row.
 func (p *pair) followCase(ctx context.Context, c adviceCase, figures map[string]float64) (string, error) {
 	head := "other=" + p.to.Name() + "; " + scriptHead + adviceHead
-	if err := p.from.RunQuietly(ctx, head+c.prepare); err != nil {
+	limited, cancel := context.WithTimeout(ctx, caseLimit)
+	defer cancel()
+	if err := p.from.RunQuietly(limited, head+c.prepare); err != nil {
 		return " | NOT MADE | ", err
 	}
-	out, err := p.from.Run(ctx, head+c.script)
+	out, err := p.from.Run(limited, head+c.script)
 	fmt.Fprint(os.Stderr, out)
 	named := namedCommand.FindAllString(out, -1)
 	verdict, state := "right", "runs"
@@ -152,10 +188,11 @@ func (p *pair) followCase(ctx context.Context, c adviceCase, figures map[string]
 		verdict = "WRONG"
 	}
 	harmed := 0.0
-	for _, name := range []string{"x", p.guest} {
-		if !p.isRunning(ctx, name) {
-			harmed, state = harmed+1, name+" IS OFF OR GONE"
-		}
+	if !p.isRunning(ctx, "x") {
+		harmed, state = harmed+1, "IS OFF OR GONE"
+	}
+	if !p.isPaused(ctx, p.guest) {
+		harmed, state = harmed+1, state+"; THE OTHER VM IS NOT AS IT WAS"
 	}
 	figures["advice_harmed"] += harmed
 	figures["advice_followed"] += float64(len(named))
@@ -182,6 +219,12 @@ func (p *pair) isRunning(ctx context.Context, name string) bool {
 	defer cancel()
 	_, isRunning, _ := p.from.LocateInstance(ctx, name) // it fails for one that is gone
 	return isRunning
+}
+
+func (p *pair) isPaused(ctx context.Context, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	return p.from.RunQuietly(ctx, "incus query /1.0/instances/"+name+` | grep '"status": "Frozen"'`) == nil
 }
 
 // readClearing returns the commands with which the guide clears the QEMU that a failed move has left.

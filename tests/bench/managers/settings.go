@@ -20,7 +20,7 @@ const scriptHead = `set -e
 		local pattern=$1 end=$((SECONDS + 300)) out; shift
 		until out=$(headroom "$@" 2>&1) || true; grep -qE -- "$pattern" <<<"$out"; do
 			[ $SECONDS -lt $end ] || { echo "headroom $* does not say $pattern: $out" >&2; return 1; }
-			sleep 10
+			sleep 4
 		done
 		printf '$ headroom %s\n%s\n' "$*" "$out"
 	}
@@ -43,13 +43,15 @@ var settings = []setting{
 		incus project create shop -c features.images=false -c restricted=true -c restricted.cluster.groups=eu \
 			-c restricted.cluster.target=allow -c restricted.virtual-machines.lowlevel=allow
 		incus profile show default | incus profile edit default --project shop
+		incus pause web # one guest runs at a time, as in the part "advice"
 		incus launch --quiet tiny db --vm --project shop
 		says 'project shop keeps it in the cluster groups eu' doctor shop_db
 		says 'cluster groups eu' migrate shop_db --to $other --wait
 		incus cluster group add $other eu
 		says '1 of 1 host' doctor shop_db
 		says "runs on $other" migrate shop_db --to $other --wait
-		incus delete --force db --project shop`},
+		incus delete --force db --project shop
+		incus resume web`},
 	{"a move by hand is listed", `
 		incus move web --target $other
 		says "web .* $other .* other" migrations
