@@ -19,13 +19,20 @@ type adviceCase struct {
 	commands []string
 }
 
+// haltingFirmware is a file of nothing but the instruction HLT, in a folder that Incus lets QEMU read. No case needs a guest that
+// boots, and KVM has crashed emulated machines while one did.
+const (
+	haltingFirmware = "/usr/share/qemu/halt.bin"
+	writeFirmware   = `head -c 65536 /dev/zero | tr '\0' '\364' >` + haltingFirmware
+)
+
 // adviceHead defines `launch OPTIONS...`, `create OPTIONS...`, `advice`, `follow TEXT`, `mend` and `leave KIND`.
 // The last two run each command that headroom names: to let x move,
-// and to take it from a host that is drained. The tiny guests ignore their power button, so stop pulls the plug.
+// and to take it from a host that is drained. The guests ignore their power button, so stop pulls the plug.
 const adviceHead = `
 	incus() { if [ $1 = stop ]; then command incus "$@" --force; else command incus "$@"; fi </dev/null; }
-	launch() { incus launch --quiet tiny x --vm --target $HOSTNAME "$@"; }
-	create() { incus init --quiet tiny x --vm --target $HOSTNAME "$@"; }
+	launch() { incus launch --quiet tiny x --vm --target $HOSTNAME -c raw.qemu='-bios ` + haltingFirmware + `' "$@"; }
+	create() { incus init --quiet tiny x --vm --target $HOSTNAME -c raw.qemu='-bios ` + haltingFirmware + `' "$@"; }
 	follow() {
 		echo "advice: $1"
 		local text=${1% lists them}
@@ -126,7 +133,7 @@ const caseLimit = 10 * time.Minute
 func (p *pair) followAdvice(ctx context.Context) (r result, err error) {
 	counts, err := p.from.WaitTinyCount(ctx, p.guest, 0)
 	if err == nil {
-		err = p.from.RunQuietly(ctx, "incus pause "+p.guest)
+		err = errors.Join(p.to.RunQuietly(ctx, writeFirmware), p.from.RunQuietly(ctx, writeFirmware+" && incus pause "+p.guest))
 	}
 	if err != nil {
 		return r, err
@@ -144,6 +151,9 @@ func (p *pair) followAdvice(ctx context.Context) (r result, err error) {
 			err = errors.Join(err, fmt.Errorf("%s: %w", c.name, errCase))
 		}
 		fmt.Fprintf(os.Stderr, "%s | %s | %.0f s | %v\n", c.name, cells, time.Since(begun).Seconds(), errCase)
+		if errors.Is(errCase, errMachineLost) {
+			return result{}, err // no figure: it would be of a few cases only
+		}
 		fmt.Fprintf(&table, "| %s | %s |\n", c.name, cells)
 		// The instance may be gone.
 		_ = p.from.RunQuietly(ctx, `incus delete --force x
@@ -154,7 +164,8 @@ func (p *pair) followAdvice(ctx context.Context) (r result, err error) {
 		err = errors.Join(err, errResume)
 	}
 	r.Sections = []section{{"Advice on Incus", "Each command that headroom names for a guest is run as it is printed, but that `incus stop` gets `--force`. " +
-		"Afterwards that guest must run. Another VM of its host is paused meanwhile: it must stay so, and count on at the end.", table.String()}}
+		"Afterwards Incus must have that guest as running; a VM's firmware halts at once. " +
+		"Another VM of its host is paused meanwhile: it must stay so, and count on at the end.", table.String()}}
 	return r, err
 }
 
@@ -178,7 +189,7 @@ func (p *pair) followCase(ctx context.Context, c adviceCase, figures map[string]
 	limited, cancel := context.WithTimeout(ctx, caseLimit)
 	defer cancel()
 	if err := p.from.RunQuietly(limited, head+c.prepare); err != nil {
-		return " | NOT MADE | ", err
+		return " | NOT MADE | ", errors.Join(err, p.checkMachines(ctx))
 	}
 	out, err := p.from.Run(limited, head+c.script)
 	fmt.Fprint(os.Stderr, out)
@@ -194,9 +205,22 @@ func (p *pair) followCase(ctx context.Context, c adviceCase, figures map[string]
 	if !p.isPaused(ctx, p.guest) {
 		harmed, state = harmed+1, state+"; THE OTHER VM IS NOT AS IT WAS"
 	}
+	if errLost := p.checkMachines(ctx); errLost != nil {
+		return " | NOT JUDGED | ", errors.Join(err, errLost)
+	}
 	figures["advice_harmed"] += harmed
 	figures["advice_followed"] += float64(len(named))
 	return fmt.Sprintf("%d | %s | %s", len(named), verdict, state), err
+}
+
+var errMachineLost = errors.New("a machine has crashed, which says nothing about the advice: run the part again")
+
+// checkMachines returns errMachineLost unless both machines answer.
+func (p *pair) checkMachines(ctx context.Context) error {
+	if err := errors.Join(p.from.RunQuietly(ctx, "true"), p.to.RunQuietly(ctx, "true")); err != nil {
+		return fmt.Errorf("%w: %w", errMachineLost, err)
+	}
+	return nil
 }
 
 var namedCommand = regexp.MustCompile(`(?m)^advice: .*incus .*`)
