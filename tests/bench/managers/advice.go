@@ -23,6 +23,7 @@ type adviceCase struct {
 // boots, and KVM has crashed emulated machines while one did.
 const (
 	haltingFirmware = "/usr/share/qemu/halt.bin"
+	withoutBoot     = ` -c raw.qemu='-bios ` + haltingFirmware + `'`
 	writeFirmware   = `head -c 65536 /dev/zero | tr '\0' '\364' >` + haltingFirmware
 )
 
@@ -31,8 +32,8 @@ const (
 // and to take it from a host that is drained. The guests ignore their power button, so stop pulls the plug.
 const adviceHead = `
 	incus() { if [ $1 = stop ]; then command incus "$@" --force; else command incus "$@"; fi </dev/null; }
-	launch() { incus launch --quiet tiny x --vm --target $HOSTNAME -c raw.qemu='-bios ` + haltingFirmware + `' "$@"; }
-	create() { incus init --quiet tiny x --vm --target $HOSTNAME -c raw.qemu='-bios ` + haltingFirmware + `' "$@"; }
+	launch() { incus launch --quiet tiny x --vm --target $HOSTNAME` + withoutBoot + ` "$@"; }
+	create() { incus init --quiet tiny x --vm --target $HOSTNAME` + withoutBoot + ` "$@"; }
 	follow() {
 		echo "advice: $1"
 		local text=${1% lists them}
@@ -60,6 +61,7 @@ const adviceHead = `
 		local advice
 		for _ in $(seq 60); do
 			advice=$(headroom status --json | jq -r --arg kind "$1" '(.drain.others // {})[][] | select(.name == "x" and .kind == $kind) | .advice')
+			[[ $advice != "Incus does not list"* ]] || advice= # the agent has seen its cgroup before it has asked Incus
 			[ -z "$advice" ] || { follow "${advice/HOST/$other}"; return; }
 			sleep 3
 		done
@@ -133,7 +135,7 @@ const caseLimit = 10 * time.Minute
 func (p *pair) followAdvice(ctx context.Context) (r result, err error) {
 	counts, err := p.from.WaitTinyCount(ctx, p.guest, 0)
 	if err == nil {
-		err = errors.Join(p.to.RunQuietly(ctx, writeFirmware), p.from.RunQuietly(ctx, writeFirmware+" && incus pause "+p.guest))
+		err = p.from.RunQuietly(ctx, "incus pause "+p.guest)
 	}
 	if err != nil {
 		return r, err

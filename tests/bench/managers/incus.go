@@ -78,6 +78,9 @@ func (c *incusCluster) startMachines(ctx context.Context, o *options) (*pair, er
 		func(ctx context.Context) error {
 			return errors.Join(p.from.RunQuietly(ctx, logRequests), p.to.RunQuietly(ctx, logRequests))
 		},
+		func(ctx context.Context) error {
+			return errors.Join(p.from.RunQuietly(ctx, writeFirmware), p.to.RunQuietly(ctx, writeFirmware))
+		},
 		g.FormIncusCluster, func(ctx context.Context) error { return g.Install(ctx, o.deb) }, g.JoinAgents,
 		func(ctx context.Context) error { return p.from.LaunchTinyGuest(ctx, p.guest, "") }, p.from.WaitReady,
 		func(ctx context.Context) error { return p.from.RunQuietly(ctx, importBusyImage) },

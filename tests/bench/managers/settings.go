@@ -44,7 +44,7 @@ var settings = []setting{
 			-c restricted.cluster.target=allow -c restricted.virtual-machines.lowlevel=allow
 		incus profile show default | incus profile edit default --project shop
 		incus pause web # one guest runs at a time, as in the part "advice"
-		incus launch --quiet tiny db --vm --project shop
+		incus launch --quiet tiny db --vm --project shop` + withoutBoot + `
 		says 'project shop keeps it in the cluster groups eu' doctor shop_db
 		says 'cluster groups eu' migrate shop_db --to $other --wait
 		incus cluster group add $other eu
