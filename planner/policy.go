@@ -148,7 +148,7 @@ func DefaultPolicy() Policy {
 const DefaultMovePrice CoreSeconds = 10
 
 // DefaultAwakePrice is the price of an awake host for an hour if Policy.AwakePrice is 0.
-const DefaultAwakePrice CoreSeconds = 15
+const DefaultAwakePrice CoreSeconds = 200
 
 // Price returns what any move costs.
 func (p *Policy) Price() CoreSeconds { return cmp.Or(p.MovePrice, DefaultMovePrice) }

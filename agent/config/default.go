@@ -77,7 +77,7 @@ func defaultHistory() History {
 
 func defaultPlanner() Planner {
 	return Planner{
-		Strategy: "spread", MovePrice: 10, AwakePrice: 15,
+		Strategy: "spread", MovePrice: 10, AwakePrice: 200,
 		Round: DurationOf(10 * time.Second), High: 0.85, Low: 0.7, PressureRounds: 3, WindowRounds: 5,
 		ReserveMemoryMiB: 1024, MemoryOvercommit: 1,
 		GainFactor: 3, MinGain: 10, MinGainShare: 0.01, ResidualShare: 0.1, ContentionProbability: 0.5,

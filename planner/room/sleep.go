@@ -40,7 +40,7 @@ const (
 	// cycleHours is what a stop and a boot cost, in hours of an awake host.
 	cycleHours = 0.5
 	// sleepMargin is by which share demand may grow after a host has gone to sleep, before a loss no longer fits.
-	sleepMargin = 0.1
+	sleepMargin = 0.02
 	// copySlowdown is the share of its work that a VM loses while it is copied.
 	copySlowdown = 0.1
 )
