@@ -20,22 +20,32 @@ type outcome struct {
 	Hours float64
 	// Lost is the contention with what moves have cost the VMs, in core-seconds.
 	Lost, Moves, Wakes float64
+	// MoveLoss is the part of Lost that moves have cost.
+	MoveLoss float64
 }
 
 // setResult is what was measured on one set.
 type setResult struct {
-	Trace              string
-	VMs, Hosts, Cores  int
-	GiB, Days          float64
-	LeastHours, Demand float64 // see findBounds
-	Ours               outcome
-	Rivals             []outcome
+	Trace             string
+	VMs, Hosts, Cores int
+	GiB, Days         float64
+	bounds
+	Ours   outcome
+	Rivals []outcome
 }
 
 // canSave says whether the bound allows at least a hundredth of the host-hours to be saved.
 func (r *setResult) canSave() bool { return r.LeastHours <= 0.99 }
 
 func (r *setResult) savingShare() float64 { return (1 - r.Ours.Hours) / (1 - r.LeastHours) }
+
+// canSaveByWeek is canSave for the N+1 that headroom keeps.
+func (r *setResult) canSaveByWeek() bool { return r.LeastHoursByWeek <= 0.99 }
+
+func (r *setResult) savingShareByWeek() float64 { return (1 - r.Ours.Hours) / (1 - r.LeastHoursByWeek) }
+
+// isContended says whether headroom's VMs have lost more by contention than by moves.
+func (r *setResult) isContended() bool { return r.canSave() && r.Ours.Lost > 2*r.Ours.MoveLoss }
 
 func (r *setResult) contentionPercent() float64 { return 100 * r.Ours.Lost / r.Demand }
 
@@ -112,6 +122,7 @@ func averageResults(setting string, results []simulate.Result) outcome {
 	for _, r := range results {
 		out.Hours, out.Lost = out.Hours+r.AwakeShare/n, out.Lost+r.Lost()/n
 		out.Moves, out.Wakes = out.Moves+float64(r.Migrations)/n, out.Wakes+float64(r.Wakes)/n
+		out.MoveLoss += r.MoveLoss / n
 	}
 	return out
 }
@@ -125,7 +136,7 @@ func (o *options) compareOnSets(sets []simulate.Setup) ([]setResult, error) {
 		r := &out[i]
 		*r = setResult{Trace: s.Name, VMs: len(s.VMs), Hosts: len(s.Hosts), Cores: s.Hosts[0].PEs, GiB: s.Hosts[0].Memory / 1024,
 			Days: float64(s.Steps-s.Warmup) / daySteps}
-		if r.LeastHours, r.Demand = findBounds(&s); !r.canSave() {
+		if r.bounds = findBounds(&s); !r.canSave() {
 			continue
 		}
 		placed := make([]simulate.Setup, o.placements)

@@ -10,10 +10,8 @@ import (
 	"headroom/planner/simulate"
 )
 
-// allTraces are the folders of the traces, and tunedTrace is the one on which the default price was chosen.
+// allTraces are the folders of the traces.
 var allTraces = []string{"20110306", "GCD_VMs", "20110303", "rnd-2013-7", "fastStorage-2013-8", "rnd-2013-7-150", "rnd-2013-8"}
-
-const tunedTrace = "rnd-2013-8"
 
 const (
 	daySteps = 288
@@ -71,22 +69,42 @@ func sumMemory(s *simulate.Setup) (sum float64) {
 	return sum
 }
 
-// findBounds returns the least share of the host-hours that serves all demand with one host to spare, if VMs could be
-// split and moves and boots took no time. It also returns that demand in core-seconds.
-func findBounds(s *simulate.Setup) (leastShare, demand float64) {
+// bounds are the least shares of the host-hours that keep one host to spare, if VMs could be split and moves and
+// boots took no time.
+type bounds struct {
+	// LeastHours serves the demand of each moment. LeastHoursByWeek also serves that of the week before it, but for
+	// the hundredth of a week in which it was highest: `capacity` counts N+1 so.
+	LeastHours, LeastHoursByWeek float64
+	// Demand is in core-seconds.
+	Demand float64
+}
+
+func findBounds(s *simulate.Setup) (b bounds) {
+	const weekSteps = 7 * daySteps
 	h, hosts := &s.Hosts[0], float64(len(s.Hosts))
 	byMemory := sumMemory(s) / h.Memory
-	for step := s.Warmup; step < s.Steps; step++ {
-		mips := 0.0
+	shareFor := func(mips float64) float64 {
+		return min(hosts, 1+math.Ceil(max(byMemory, mips/h.MIPS/float64(h.PEs)))) / hosts / float64(s.Steps-s.Warmup)
+	}
+	mips := make([]float64, s.Steps)
+	for step := range mips {
 		for i := range s.VMs {
 			if u := s.VMs[i].Demand[step]; u > 0 {
-				mips += float64(u) * s.VMs[i].MIPS
+				mips[step] += float64(u) * s.VMs[i].MIPS
 			}
 		}
-		leastShare += min(hosts, 1+math.Ceil(max(byMemory, mips/h.MIPS/float64(h.PEs))))
-		demand += mips / s.CoreMIPS * s.Step
+		if step < s.Warmup {
+			continue
+		}
+		usualPeak := 0.0
+		if week := mips[max(0, step-weekSteps):step]; len(week) > weekSteps/100 {
+			usualPeak = slices.Sorted(slices.Values(week))[len(week)-1-weekSteps/100]
+		}
+		b.LeastHours += shareFor(mips[step])
+		b.LeastHoursByWeek += shareFor(max(mips[step], usualPeak))
+		b.Demand += mips[step] / s.CoreMIPS * s.Step
 	}
-	return leastShare / hosts / float64(s.Steps-s.Warmup), demand
+	return b
 }
 
 // placeRandomly returns a setup with the seed's placement. It draws again if a large VM finds no room.
