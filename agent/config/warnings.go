@@ -11,8 +11,9 @@ import (
 
 // eventKinds are the kinds of events that a handler can run on. A test holds them to the guide.
 var eventKinds = []string{"alarm", "migration-started", "migration-done", "migration-failed", "approval-wanted", "paused", "resumed",
-	"drain", "answer", "override", "rules", "reservation", "incoming-refused", "decision", "migration", "domain", "member-join", "member-leave",
-	"member-failed", "member-update", "member-reap", "joined", "join-failed", "mesh-down", "image-deleted", "events-lost"}
+	"drain", "answer", "override", "rules", "reservation", "asleep", "waking", "awake", "sleep", "incoming-refused", "decision", "migration",
+	"domain", "member-join", "member-leave", "member-failed", "member-update", "member-reap", "joined", "join-failed", "mesh-down",
+	"image-deleted", "events-lost"}
 
 // minRate is the least rate in bytes per second that somebody can have meant.
 const minRate = 1e5
