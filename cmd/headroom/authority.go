@@ -83,8 +83,8 @@ func (c *authorityCmd) newRotateCommand() *cobra.Command {
 		Short: "Replace the certificate authority and the gossip key of a cluster",
 		Long: `Replace the certificate authority, all certificates and the gossip key, while the cluster
 works. For a while the hosts trust both authorities. All hosts must answer. If one does not,
-start or wake it, or remove it with ` + "`headroom revoke`" + `, and run the command again: it goes on where it
-stopped. Afterwards all operators need new certificates.` + authorityHelp,
+start or wake it, or remove it with ` + "`headroom revoke`" + `, and run the command again: it goes on
+where it stopped. Afterwards all operators need new certificates.` + authorityHelp,
 		Example: "  headroom rotate",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {

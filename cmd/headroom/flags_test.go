@@ -71,6 +71,7 @@ var sweptCommands = map[string]sweptCommand{
 	"orphans destroy": {args: "VM --evidence off", failsWith: "not found"},
 	"orphans resume":  {args: "VM --evidence off", failsWith: "not found"},
 	"place":           {args: "new --vcpus 1 --memory 64M"},
+	"power off":       {args: "--config CONFIG", failsWith: "has not asked"}, // CONFIG does not allow it, and there is no systemctl
 	"reject":          {args: "VM", failsWith: "decision"},
 	"renew":           {args: "--dir CA --host AGENT"},
 	"reserve":         {args: "launch --cores 0.01 --for 1h"},
