@@ -83,6 +83,7 @@ func (m *Mesh) recordMemberChange(kind serf.EventType, id HostID, now time.Time)
 		return
 	case serf.EventMemberJoin:
 		m.aliveSince[id] = now
+		m.noteFirstPeer(id)
 	default:
 		delete(m.aliveSince, id)
 	}

@@ -48,6 +48,7 @@ type Mesh struct {
 	tagRequests  chan tagRequest
 	keyChanged   chan struct{} // wakes keepGossipKey
 	trustChanged chan struct{} // wakes keepTrust
+	metPeer      chan struct{} // tells keepTrust that this host is no longer alone
 	keyring      *memberlist.Keyring
 	newKey       atomic.Pointer[ecdsa.PrivateKey] // waits for its certificate
 	runCtx       context.Context                  // cancelled when Close begins
@@ -106,7 +107,7 @@ func startWith(ctx context.Context, cfg Config, s networkAccess) (*Mesh, error) 
 	m := &Mesh{
 		cfg: cfg, log: cfg.Logger, started: now, refusals: newCounters(cfg.Logger), publisher: newPublisher(now),
 		events: make(chan serf.Event, eventBuffer), tagRequests: make(chan tagRequest),
-		keyChanged: make(chan struct{}, 1), trustChanged: make(chan struct{}, 1),
+		keyChanged: make(chan struct{}, 1), trustChanged: make(chan struct{}, 1), metPeer: make(chan struct{}, 1),
 		digests: map[HostID]receivedDigest{}, aliveSince: map[HostID]time.Time{}, names: map[HostID]string{},
 		subscribers: map[int]chan Event{}, lastChange: now,
 	}

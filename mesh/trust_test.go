@@ -138,6 +138,19 @@ func TestSleeperIsJoinedAfterARevocation(t *testing.T) {
 	})
 }
 
+// TestReturningHostLearnsOfARevokedOperator: that changes no gossip key, so the hosts that were down join at once.
+func TestReturningHostLearnsOfARevokedOperator(t *testing.T) {
+	runVirtual(t, func(t *testing.T, network *testNetwork) {
+		ann := Operator{Name: "ann"}.RevocationID()
+		if err := network.startHost(1, nil).adoptTrust(network.certs.signTrust(1, testKey(1), ann)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(3 * keyDelay)
+		back := []*Mesh{network.startHost(2, nil), network.startHost(3, nil)}
+		network.waitFor(2*time.Second, "both know of it", func() bool { return back[0].WasRevoked(ann) && back[1].WasRevoked(ann) })
+	})
+}
+
 // TestGossipKeyChangesAtOnce: a peer that does not answer does not delay the new gossip key.
 // Hosts with different keys take each other for failed.
 func TestGossipKeyChangesAtOnce(t *testing.T) {

@@ -31,6 +31,10 @@ const (
 	trustFanout = 16
 	// trustInterval is how often a host compares with another one what both trust.
 	trustInterval = time.Minute
+	// A host that was alone asks returnFanout others, returnDelay after it has met the first. That one alone
+	// would not do: it may have been away too.
+	returnFanout = 3
+	returnDelay  = 250 * time.Millisecond
 )
 
 // savedTrust is the content of trustFileName.
@@ -209,10 +213,28 @@ func (m *Mesh) exchangeTrustAt(ctx context.Context, gossipAddr string) {
 	}
 }
 
+// noteFirstPeer wakes keepTrust if the host that has joined is the only other one. This host may have missed
+// the revocation of an operator, which changes no gossip key. The caller holds mu.
+func (m *Mesh) noteFirstPeer(joined HostID) {
+	if joined == m.cfg.ID {
+		return
+	}
+	for id := range m.aliveSince {
+		if id != joined && id != m.cfg.ID {
+			return
+		}
+	}
+	select {
+	case m.metPeer <- struct{}{}:
+	default: // the last one has not been seen yet
+	}
+}
+
 // keepTrust spreads what this host trusts, until ctx ends. A peer that does not answer delays it.
 func (m *Mesh) keepTrust(ctx context.Context) {
 	next := time.NewTimer(rand.N(trustInterval))
 	defer next.Stop()
+	var catchUp <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
@@ -221,6 +243,10 @@ func (m *Mesh) keepTrust(ctx context.Context) {
 			return
 		case <-m.trustChanged:
 			m.exchangeWithPeers(ctx, trustFanout)
+		case <-m.metPeer:
+			catchUp = time.After(returnDelay)
+		case <-catchUp:
+			m.exchangeWithPeers(ctx, returnFanout)
 		case <-next.C:
 			next.Reset(trustInterval)
 			m.exchangeWithPeers(ctx, 1)
