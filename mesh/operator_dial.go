@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -79,8 +80,7 @@ func (d *OperatorDialer) Hosts(ctx context.Context) ([]MemberAddress, error) {
 		}
 	}
 	for _, h := range d.credentials.hosts {
-		isRevoked := slices.ContainsFunc(s.revoked.Revoked, func(r Revocation) bool { return r.Host == h.ID })
-		if !isRevoked && !slices.ContainsFunc(out, func(x MemberAddress) bool { return x.ID == h.ID || x.Name == h.Name }) {
+		if !d.WasRevoked(h.ID) && !slices.ContainsFunc(out, func(x MemberAddress) bool { return x.ID == h.ID || x.Name == h.Name }) {
 			out = append(out, h)
 		}
 	}
@@ -110,10 +110,25 @@ func (d *OperatorDialer) Dial(ctx context.Context, host string) (net.Conn, error
 			return operatorConn{conn, h.Name}, nil
 		}
 		if err == nil {
-			err = fmt.Errorf("%s at %s: %w", h.Name, h.RPC, errDial)
+			err = describeFailure(h, errDial)
 		}
 	}
-	return nil, err
+	return nil, cmp.Or(ctx.Err(), err)
+}
+
+// describeFailure says why a host cannot be asked.
+func describeFailure(h MemberAddress, err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("%s at %s: no answer in time: is the host on, and can this machine reach that port?", h.Name, h.RPC)
+	}
+	return fmt.Errorf("%s at %s: %w", h.Name, h.RPC, err)
+}
+
+// WasRevoked reports whether the hosts that were asked so far know that a host was revoked.
+func (d *OperatorDialer) WasRevoked(host HostID) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.ContainsFunc(d.last.revoked.Revoked, func(r Revocation) bool { return r.Host == host })
 }
 
 // findAddresses returns where a host may be: first where it was when the credentials were issued.
@@ -153,8 +168,10 @@ func (d *OperatorDialer) connect(ctx context.Context, h MemberAddress, revoked *
 		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{d.credentials.pair},
 		InsecureSkipVerify: true, // VerifyConnection verifies the chain and the ID
 		VerifyConnection: func(s tls.ConnectionState) error {
-			id, _, err := verifyPeer(s.PeerCertificates, d.pool, d.credentials.Cluster, x509.ExtKeyUsageServerAuth, time.Now())
+			id, reason, err := verifyPeer(s.PeerCertificates, d.pool, d.credentials.Cluster, x509.ExtKeyUsageServerAuth, time.Now())
 			switch {
+			case reason == "rpc_expired":
+				return newClockError(s.PeerCertificates[0], d.credentials.ca)
 			case err != nil:
 				return fmt.Errorf("%w; after `headroom rotate` operators need new certificates", err)
 			case id != h.ID:
@@ -167,6 +184,17 @@ func (d *OperatorDialer) connect(ctx context.Context, h MemberAddress, revoked *
 			return nil
 		},
 	})
+}
+
+// momentLayout is how errors tell the time to an operator.
+const momentLayout = "2 January 2006 15:04"
+
+// newClockError is about a host whose certificate, or that of its CA, is not valid at the time of this machine.
+func newClockError(host, ca *x509.Certificate) error {
+	from := slices.MaxFunc([]time.Time{host.NotBefore, ca.NotBefore}, time.Time.Compare)
+	until := slices.MinFunc([]time.Time{host.NotAfter, ca.NotAfter}, time.Time.Compare)
+	return fmt.Errorf("its certificate is valid from %s until %s, and the clock of this machine says %s: set the clock, or give the host a new certificate",
+		from.Local().Format(momentLayout), until.Local().Format(momentLayout), time.Now().Format(momentLayout))
 }
 
 // operatorConn says why a host ends a connection. In TLS 1.3 a client learns only from its first read
@@ -185,14 +213,14 @@ func (c operatorConn) Read(b []byte) (int, error) {
 }
 
 func newRefusal(host string) error {
-	return fmt.Errorf("%w by %s: it was revoked, or the agent there is of a release that knows no operators", ErrOperatorRefused, host)
+	return fmt.Errorf("%w by %s: it was revoked, or that host has a wrong clock or a release that knows no operators", ErrOperatorRefused, host)
 }
 
 // currentSurvey asks the hosts, unless that was done a moment ago.
 func (d *OperatorDialer) currentSurvey(ctx context.Context) (survey, error) {
 	if o := d.credentials.Operator; time.Now().After(o.Expires) {
-		return survey{}, fmt.Errorf("%w: that of %s expired on %s; get a new one with `headroom cert operator`",
-			ErrOperatorRefused, o.Name, o.Expires.Local().Format("2 January 2006 15:04"))
+		return survey{}, fmt.Errorf("%w: that of %s expired on %s; get a new one with `headroom cert operator %[2]s`",
+			ErrOperatorRefused, o.Name, o.Expires.Local().Format(momentLayout))
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -262,12 +290,14 @@ func summarize(answers []directoryAnswer, ca *x509.Certificate, earlier []Revoca
 		}
 	}
 	var failed error
+	var tried []string
 	for _, a := range answers {
+		tried = append(tried, a.host.Name)
 		switch {
 		case isAlert(a.err):
 			failed = newRefusal(a.host.Name)
 		case a.err != nil && failed == nil:
-			failed = fmt.Errorf("%s at %s: %w", a.host.Name, a.host.RPC, a.err)
+			failed = describeFailure(a.host, a.err)
 		case a.err == nil && !s.revoked.isRevoked(a.host.ID, a.cert):
 			s.answered, s.members = append(s.answered, a.host), append(s.members, keepUsable(a.Members)...)
 		}
@@ -277,6 +307,8 @@ func summarize(answers []directoryAnswer, ca *x509.Certificate, earlier []Revoca
 		return s, nil
 	case failed == nil:
 		return s, errors.New("the hosts of the credentials are revoked: get new ones with `headroom cert operator`")
+	case len(tried) > 1 && !errors.Is(failed, ErrOperatorRefused):
+		return s, fmt.Errorf("tried %s; %w", strings.Join(tried, ", "), failed)
 	}
 	return s, failed
 }

@@ -1,6 +1,8 @@
 package mesh
 
 import (
+	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"errors"
@@ -122,5 +124,50 @@ func TestOperatorCredentials(t *testing.T) {
 		if _, err := read(issued[:size], 0o600); err == nil {
 			t.Errorf("the first %d bytes are enough", size)
 		}
+	}
+}
+
+// TestOperatorIsToldOfTheClock: a host's certificate that is not valid now is no reason to ask for new credentials.
+func TestOperatorIsToldOfTheClock(t *testing.T) {
+	certs := newTestCA(t, "lab")
+	for name, issuedAt := range map[string]time.Time{"early": time.Now().Add(time.Hour), "late": time.Now().Add(-2 * hostLifetime)} {
+		dir := filepath.Join(certs.dir, name)
+		certs.issueHost(dir, "a", issuedAt)
+		pair, err := tls.LoadX509KeyPair(filepath.Join(dir, HostCertName), filepath.Join(dir, HostKeyName))
+		if err != nil {
+			t.Fatal(err)
+		}
+		l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{pair}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		go func() {
+			if conn, err := l.Accept(); err == nil {
+				_, _ = conn.Read(make([]byte, 1)) // the operator ends the handshake
+				conn.Close()
+			}
+		}()
+		issued, err := IssueOperator(filepath.Join(certs.dir, "ca"), Operator{Name: "ann", Expires: time.Now().Add(time.Hour)},
+			[]MemberAddress{{"a", "hv1", l.Addr().String()}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, err := parseCredentials(issued)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = NewOperatorDialer(c).Hosts(t.Context())
+		if text := fmt.Sprint(err); !strings.Contains(text, "clock of this machine") || strings.Contains(text, "rotate") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestSilenceOfAllHostsIsExplained(t *testing.T) {
+	late := fmt.Errorf("%w: %w", ErrUnreachable, context.DeadlineExceeded)
+	_, err := summarize([]directoryAnswer{{host: MemberAddress{"a", "hv1", "x:1"}, err: late}, {host: MemberAddress{"b", "hv2", "y:1"}, err: late}}, nil, nil)
+	if want := "tried hv1, hv2; hv1 at x:1: no answer in time: is the host on, and can this machine reach that port?"; fmt.Sprint(err) != want {
+		t.Errorf("%v, want %s", err, want)
 	}
 }
