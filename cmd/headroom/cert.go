@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -116,6 +117,9 @@ func (c *certCmd) newShowCommand() *cobra.Command {
 		Example: "  headroom cert show /etc/headroom/host.pem",
 		RunE: func(_ *cobra.Command, args []string) error {
 			if credentials, ok := findCredentials(args[0]); ok {
+				if o := credentials.Operator; time.Now().After(o.Expires) {
+					return fmt.Errorf("the certificate of %s expired on %s", o.Name, describeMoment(o.Expires))
+				}
 				writeRow(c.out, "operator "+describeOperator(credentials))
 				return nil
 			}

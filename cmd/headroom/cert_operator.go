@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -132,7 +133,11 @@ func (c *operatorCmd) issueCertificate(ctx context.Context, o mesh.Operator) err
 	if err != nil {
 		return err
 	}
-	path, err := c.preparePath()
+	path, err := c.preparePath(o.Name)
+	if err != nil {
+		return err
+	}
+	earlier, err := a.Operators()
 	if err != nil {
 		return err
 	}
@@ -146,6 +151,9 @@ func (c *operatorCmd) issueCertificate(ctx context.Context, o mesh.Operator) err
 	credentials, err := mesh.ReadCredentials(path)
 	if err != nil {
 		return err
+	}
+	if gainsOrders(o, earlier) {
+		writeRow(c.errOut, fmt.Sprintf("Warning: %s could only look so far. If that is to stay so, revoke %[1]s and issue again with --read-only.", o.Name))
 	}
 	for _, h := range hosts {
 		if h.Err != nil {
@@ -162,8 +170,14 @@ func (c *operatorCmd) issueCertificate(ctx context.Context, o mesh.Operator) err
 	})
 }
 
-// preparePath returns the file for the credentials, before any are issued in vain.
-func (c *operatorCmd) preparePath() (string, error) {
+// gainsOrders reports whether o is the first certificate that lets a read-only operator give orders.
+func gainsOrders(o mesh.Operator, earlier []mesh.Operator) bool {
+	return !o.ReadOnly && slices.ContainsFunc(earlier, func(x mesh.Operator) bool { return x.Name == o.Name }) &&
+		!slices.ContainsFunc(earlier, func(x mesh.Operator) bool { return x.Name == o.Name && !x.ReadOnly })
+}
+
+// preparePath returns the file for the credentials of an operator, before any are issued in vain.
+func (c *operatorCmd) preparePath(name string) (string, error) {
 	path := cmp.Or(c.out, findDefaultCredentials())
 	if path == "" {
 		return "", fmt.Errorf("%w: this user has no home: name a file with --out", errUsage)
@@ -171,6 +185,10 @@ func (c *operatorCmd) preparePath() (string, error) {
 	if c.out == "" {
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			return "", fmt.Errorf("folder for the credentials: %w", err)
+		}
+		// Whoever renews a colleague's certificate would from then on give orders in the colleague's name.
+		if own, ok := findCredentials(path); ok && own.Operator.Name != name {
+			return "", fmt.Errorf("%s is the file of %s: for %s, name another file with --out", path, own.Operator.Name, name)
 		}
 	}
 	switch info, err := os.Lstat(path); {

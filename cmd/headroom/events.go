@@ -73,7 +73,11 @@ func (c *eventsCmd) printEvents(ctx context.Context) error {
 		}
 		if last = next; !isWaiting {
 			isWaiting = true
-			fmt.Fprintln(c.errOut, "the agent has stopped; waiting for it")
+			if c.seat != nil { // it may as well be the network, or the end of the certificate
+				writeRow(c.errOut, c.nameHost("the connection to this host has ended; trying again"))
+			} else {
+				fmt.Fprintln(c.errOut, "the agent has stopped; waiting for it")
+			}
 		}
 		select {
 		case <-ctx.Done():

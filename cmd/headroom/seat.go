@@ -114,6 +114,8 @@ func (e *env) chooseAgent(cmd *cobra.Command, args []string) error {
 	switch {
 	case cmd.Flags().Changed("on") && strings.TrimSpace(e.on) == "": // a variable of a script is empty
 		return fmt.Errorf("%w: --on needs the name of a host", errUsage)
+	case cmd.Flags().Changed("credentials") && e.credentials == "": // the default may be that of another cluster
+		return fmt.Errorf("%w: --credentials needs the name of a file", errUsage)
 	case scope == scopeMachine && (e.on != "" || e.credentials != ""):
 		return newOnlyLocalError(cmd)
 	case scope == scopeAuthority && e.on != "":
@@ -124,7 +126,9 @@ func (e *env) chooseAgent(cmd *cobra.Command, args []string) error {
 	if err := e.takeSeat(cmd); err != nil || e.seat == nil {
 		return err
 	}
-	if e.on != "" {
+	// A sleeper cannot take the order to wake itself.
+	wakesItself := cmd.Name() == "wake" && len(args) == 1 && strings.EqualFold(args[0], e.on)
+	if e.on != "" && !wakesItself {
 		return e.goToNamedHost(ctx, e.on)
 	}
 	if scope == scopeFiles {
@@ -194,6 +198,23 @@ func (s *seat) checkAwake(ctx context.Context, written string) error {
 	return newAsleepError(p.Sleepers[found[0]].Name)
 }
 
+// listAbsent returns the members that sleep or are down, and that the credentials do not list either: they have
+// joined after the issue, or slept then.
+func (s *seat) listAbsent(ctx context.Context, known []mesh.MemberAddress) []api.Member {
+	members, _ := s.anyHost.Members(ctx) // without an answer, no more hosts are known
+	return slices.DeleteFunc(members, func(m api.Member) bool {
+		return m.Status == string(mesh.StatusAlive) || s.dialer.WasRevoked(mesh.HostID(m.ID)) ||
+			slices.ContainsFunc(known, func(h mesh.MemberAddress) bool { return string(h.ID) == m.ID || h.Name == m.Name })
+	})
+}
+
+func newAbsentError(m api.Member) error {
+	if m.Status == api.StatusAsleep {
+		return fmt.Errorf("%w: %w", api.ErrNoAgent, newAsleepError(m.Name))
+	}
+	return fmt.Errorf("%w: %s is down or has left; see `headroom members`", api.ErrNoAgent, m.Name)
+}
+
 // isRoaming reports whether the command comes from another machine, and has no host yet.
 func (e *env) isRoaming() bool { return e.seat != nil && e.seat.host == "" }
 
@@ -222,8 +243,9 @@ func (e *env) goToNamedHost(ctx context.Context, written string) error {
 	found := names.Find(hosts, written, func(h *mesh.MemberAddress) (string, string) { return h.Name, string(h.ID) })
 	switch {
 	case len(found) == 0:
-		if err := e.seat.checkAwake(ctx, written); err != nil { // it has joined after the credentials were issued
-			return fmt.Errorf("%w: %w", api.ErrNoAgent, err)
+		absent := e.seat.listAbsent(ctx, hosts)
+		if i := names.Find(absent, written, func(m *api.Member) (string, string) { return m.Name, m.ID }); len(i) == 1 {
+			return newAbsentError(absent[i[0]])
 		}
 		return fmt.Errorf("host %.70q: %w%s", written, api.ErrNotFound, cmp.Or(names.Suggest(written, listNames(hosts)), ": use "+offerHosts(hosts)))
 	case len(found) > 1:
@@ -272,6 +294,7 @@ func (e *env) nameHost(sentence string) string {
 		return sentence
 	}
 	host := e.seat.host
+	sentence = strings.ReplaceAll(sentence, "`headroom power trial` on it", "`headroom power trial`")
 	return strings.NewReplacer("this host", host, "`headroom undrain`", "`headroom undrain --on "+host+"`",
 		"`headroom migrations`", "`headroom migrations --on "+host+"`", "`headroom orphans`", "`headroom orphans --on "+host+"`",
 		"`headroom power`", "`headroom power --on "+host+"`", "`headroom power trial`", "`headroom power trial --on "+host+"`",

@@ -135,5 +135,8 @@ func askEachHost[T any](ctx context.Context, e *env, ask func(context.Context, *
 		})
 	}
 	_ = group.Wait() // errors are in the list
+	for _, m := range e.seat.listAbsent(ctx, hosts) {
+		answers = append(answers, hostAnswer[T]{id: m.ID, name: m.Name, err: newAbsentError(m)})
+	}
 	return answers, ctx.Err()
 }

@@ -11,11 +11,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
 	"headroom/mesh"
+	"headroom/tests/simcluster"
 )
 
 // sitDown gives the test a home of its own, and returns where its credentials belong. They are also named in the
@@ -83,6 +85,9 @@ func TestOneSeat(t *testing.T) {
 		{operator + "bob --read-only --for 2d --out " + bob, exitOK, "bob may only look"},
 		{operator + "list", exitOK, "bob only look"},
 		{"cert show " + bob, exitOK, "operator bob may only look"},
+		{operator + "bob --force", exitFailed, "is the file of ann"},
+		{operator + "bob --force --out " + bob + "2", exitOK, "bob could only look so far"},
+		{"pause --credentials=", exitUsage, "--credentials needs the name of a file"},
 	})
 	key, away := filepath.Join(c.AuthorityDir(), mesh.CAKeyFileName), filepath.Join(t.TempDir(), "key")
 	if err := os.Rename(key, away); err != nil {
@@ -179,6 +184,56 @@ func checkAuditOfSeat(t *testing.T) {
 		}
 	}
 	playSteps(t, []seatStep{{"audit --limit 1", exitOK, "ann - - 127."}})
+}
+
+// TestHostThatTheFileDoesNotList has joined after the issue, and is down now.
+func TestHostThatTheFileDoesNotList(t *testing.T) {
+	sitDown(t)
+	c := startRoomCluster(t, "advise")
+	path, err := c.IssueOperator(mesh.Operator{Name: "ann", Expires: time.Now().Add(30 * 24 * time.Hour)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("HEADROOM_CREDENTIALS", path)
+	hv3, err := c.StartMember(t.Context(), "hv3")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer hv3.Close()
+	awaitStatus := func(isAlive bool) {
+		for _, h := range c.Hosts {
+			waitFor(t, h.Name+" knows how hv3 is", func() bool {
+				members, _ := h.Client.Members(t.Context())
+				return slices.ContainsFunc(members, func(m api.Member) bool { return m.Name == "hv3" && (m.Status == "alive") == isAlive })
+			})
+		}
+	}
+	awaitStatus(true)
+	if err := hv3.Close(); err != nil {
+		t.Fatal(err)
+	}
+	awaitStatus(false)
+	playSteps(t, []seatStep{
+		{"audit", exitNoAgent, "the orders of hv3 are not listed"},
+		{"status --on hv3", exitNoAgent, "hv3 is down"},
+		{"approve 1000000000000000000", exitNotFound, "but hv3 did not answer"},
+		{"power wake hv3 --on hv3", exitNotFound, "among those that are asleep or alive"},
+	})
+}
+
+func TestExpiredFileIsShownSo(t *testing.T) {
+	path, err := simcluster.NewForTest(t, "hv1").IssueOperator(mesh.Operator{Name: "ann", Expires: time.Now().Add(-time.Minute)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	playSteps(t, []seatStep{{"cert show " + path, exitFailed, "the certificate of ann expired on"}})
+}
+
+func TestAdviceNamesTheHostOnce(t *testing.T) {
+	e := env{seat: &seat{host: "hv3"}}
+	if got, want := e.nameHost("run `headroom power trial` on it"), "run `headroom power trial --on hv3`"; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
 }
 
 func TestChooseCredentials(t *testing.T) {
