@@ -174,7 +174,7 @@ func (m *Machine) retry(ctx context.Context, check func() error) error {
 		if err == nil {
 			return nil
 		}
-		if crash := m.findKernelPanic(); crash != "" {
+		if crash := m.FindKernelPanic(); crash != "" {
 			return fmt.Errorf("the kernel of %s has crashed: %w; its console says: %s", m.Name(), err, crash)
 		}
 		select {

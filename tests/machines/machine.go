@@ -62,7 +62,7 @@ func (m *Machine) startQEMU(extra ...string) error {
 		"-monitor", "unix:"+runDir+"/"+name+".monitor,server=on,wait=off",
 		"-drive", "file="+runDir+"/"+name+".qcow2,if=virtio,cache=unsafe,discard=unmap",
 		"-netdev", fmt.Sprintf("tap,id=n,ifname=tap%d,script=no,downscript=no", m.number),
-		"-device", fmt.Sprintf("virtio-net-pci,netdev=n,mac=52:54:00:77:00:1%d,romfile=", m.number), "-device", "virtio-rng-pci")
+		"-device", "virtio-net-pci,netdev=n,mac="+m.hardwareAddress()+",romfile=", "-device", "virtio-rng-pci")
 	m.qemu = m.group.Command(context.Background(), append(args, extra...)...)
 	m.qemu.Stderr = os.Stderr
 	if err := m.qemu.Start(); err != nil {
@@ -108,8 +108,8 @@ func (m *Machine) consoleEnd() string {
 	return lastLines(string(b), 40)
 }
 
-// findKernelPanic returns the beginning of a panic on the machine's console; "" if there is none.
-func (m *Machine) findKernelPanic() string {
+// FindKernelPanic returns the beginning of a panic on the machine's console; "" if there is none.
+func (m *Machine) FindKernelPanic() string {
 	text, _ := os.ReadFile(m.group.outsidePath(m.Name() + ".console")) // a machine that has said nothing has not crashed
 	at := bytes.Index(text, []byte("Kernel panic - not syncing"))
 	if at < 0 {

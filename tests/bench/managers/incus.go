@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"headroom/agent/api"
@@ -55,6 +57,8 @@ type pair struct {
 	// These are of the part "incus".
 	table   string
 	figures map[string]float64
+	// replaceMachines begins anew with two other machines.
+	replaceMachines func(context.Context) error
 }
 
 // incusCluster is started by the first part that needs it.
@@ -65,15 +69,24 @@ type incusCluster struct {
 }
 
 func (c *incusCluster) startMachines(ctx context.Context, o *options) (*pair, error) {
-	if c.group != nil || c.err != nil {
-		return c.pair, c.err
+	if c.pair == nil {
+		c.pair = &pair{options: o, replaceMachines: c.replaceMachines}
+		c.err = c.replaceMachines(ctx)
 	}
-	g, err := machines.Up(ctx, machines.Release(o.release), machines.Release(o.release))
-	if c.err = err; err != nil {
-		return nil, err
+	return c.pair, c.err
+}
+
+// replaceMachines stops the pair's machines, if it has any, and gives it a new cluster with a guest.
+func (c *incusCluster) replaceMachines(ctx context.Context) error {
+	if err := c.stopMachines(); err != nil {
+		return err
 	}
-	p := &pair{options: o, from: g.Machine(1), to: g.Machine(2), guest: "web"}
-	c.group, c.pair = g, p
+	p := c.pair
+	g, err := machines.Up(ctx, machines.Release(p.release), machines.Release(p.release))
+	if err != nil {
+		return err
+	}
+	c.group, p.from, p.to, p.guest = g, g.Machine(1), g.Machine(2), "web"
 	for _, step := range []func(context.Context) error{
 		func(ctx context.Context) error {
 			return errors.Join(p.from.RunQuietly(ctx, logRequests), p.to.RunQuietly(ctx, logRequests))
@@ -81,22 +94,24 @@ func (c *incusCluster) startMachines(ctx context.Context, o *options) (*pair, er
 		func(ctx context.Context) error {
 			return errors.Join(p.from.RunQuietly(ctx, writeFirmware), p.to.RunQuietly(ctx, writeFirmware))
 		},
-		g.FormIncusCluster, func(ctx context.Context) error { return g.Install(ctx, o.deb) }, g.JoinAgents,
+		g.FormIncusCluster, func(ctx context.Context) error { return g.Install(ctx, p.deb) }, g.JoinAgents,
 		func(ctx context.Context) error { return p.from.LaunchTinyGuest(ctx, p.guest, "") }, p.from.WaitReady,
 		func(ctx context.Context) error { return p.from.RunQuietly(ctx, importBusyImage) },
 	} {
-		if c.err = step(ctx); c.err != nil {
-			break
+		if err := step(ctx); err != nil {
+			return err
 		}
 	}
-	return p, c.err
+	return nil
 }
 
 func (c *incusCluster) stopMachines() error {
 	if c.group == nil {
 		return nil
 	}
-	return c.group.Down()
+	g := c.group
+	c.group = nil
+	return g.Down()
 }
 
 // measureCalm is the part "calm".
@@ -114,7 +129,8 @@ func (p *pair) measureCalm(ctx context.Context) (result, error) {
 // measureMoves is the part "incus".
 func (p *pair) measureMoves(ctx context.Context) (result, error) {
 	p.table = "| killed | outcome | seconds | left by Incus |\n| --- | --- | --: | --- |\n"
-	p.figures = map[string]float64{"incus_migrations": 0, "incus_faults": 0, "lost_vms": 0, "cold_moves": 0, "double_orders": 0, "leaked_leases": 0}
+	p.figures = map[string]float64{"incus_migrations": 0, "incus_faults": 0, "lost_vms": 0, "cold_moves": 0, "double_orders": 0, "leaked_leases": 0,
+		"crashed_machines": 0}
 	played, err := p.playSettings(ctx)
 	if err == nil { // the faults of incusd come last, because they may leave Incus unable to go on
 		err = p.moveGuests(ctx, slices.Concat(make([]fault, p.moves), agentFaults, incusdFaults))
@@ -141,7 +157,7 @@ func (p *pair) moveGuests(ctx context.Context, faults []fault) error {
 		if f.daemon != "" && !p.match.MatchString(f.String()) {
 			continue
 		}
-		err := p.moveGuest(ctx, f)
+		err := p.moveDespiteCrashes(ctx, f)
 		if err == nil && f.daemon == "incus" && i < len(faults)-1 {
 			err = p.replaceGuest(ctx)
 		}
@@ -151,6 +167,29 @@ func (p *pair) moveGuests(ctx context.Context, faults []fault) error {
 		}
 	}
 	return nil
+}
+
+// mostCrashes is how often the machines are replaced in one run.
+const mostCrashes = 3
+
+// moveDespiteCrashes makes a move again on new machines if a kernel has panicked, as KVM on an emulated processor sometimes
+// does. That takes the guest with it whoever moves it, so the move counts as a crash and as nothing else.
+func (p *pair) moveDespiteCrashes(ctx context.Context, f fault) error {
+	for {
+		table, figures := p.table, maps.Clone(p.figures)
+		err := p.moveGuest(ctx, f)
+		crash := cmp.Or(p.from.FindKernelPanic(), p.to.FindKernelPanic())
+		if crash == "" || figures["crashed_machines"] >= mostCrashes {
+			return err
+		}
+		fmt.Fprintln(os.Stderr, crash)
+		crash, _, _ = strings.Cut(crash, "\n")
+		p.table, p.figures = table+fmt.Sprintf("| %v | none: %s | | made again on new machines |\n", f, strings.TrimSpace(crash)), figures
+		p.figures["crashed_machines"]++
+		if err := p.replaceMachines(ctx); err != nil {
+			return fmt.Errorf("replace a crashed machine: %w", err)
+		}
+	}
 }
 
 // runCommands runs the commands that must work on every platform.
