@@ -390,6 +390,7 @@ func TestRPCOverVirtualNetwork(t *testing.T) {
 		}
 		// Cut the connection. Gossip has not noticed it yet.
 		network.setPartition(splitAfter(1))
+		network.stallStreams() // the hosts may have compared whom they trust
 		begin := time.Now()
 		_, err = all[0].Call(t.Context(), idOf(3), "echo", nil)
 		if took := time.Since(begin); !errors.Is(err, ErrUnreachable) || took != callTimeout {
