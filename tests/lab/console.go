@@ -27,7 +27,7 @@ func (h *Host) OpenConsole(ctx context.Context, vm, password string) (io.Closer,
 		return nil, err
 	}
 	var conn net.Conn
-	err = runInNetNS(h.lab.netPin(h.name), func() (err error) {
+	err = RunInNetNS(h.lab.netPin(h.name), func() (err error) {
 		conn, err = net.Dial("tcp4", strings.TrimPrefix(strings.TrimSpace(display), "spice://"))
 		return err
 	})

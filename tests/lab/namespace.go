@@ -38,8 +38,8 @@ func threadNSPath(kind string) string {
 	return fmt.Sprintf("/proc/%d/task/%d/ns/%s", os.Getpid(), unix.Gettid(), kind)
 }
 
-// runInNetNS runs fn in the network namespace of the file pin.
-func runInNetNS(pin string, fn func() error) error {
+// RunInNetNS runs fn in the network namespace of the file pin.
+func RunInNetNS(pin string, fn func() error) error {
 	return runOnNewThread(func() error {
 		fd, err := unix.Open(pin, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 		if err != nil {
@@ -83,7 +83,7 @@ func (l *Lab) makeSwitch() error {
 	if err := newNetNS(pin); err != nil {
 		return err
 	}
-	return runInNetNS(pin, func() error {
+	return RunInNetNS(pin, func() error {
 		if err := errors.Join(addBridge(switchBridge), addBridge(guestSwitch)); err != nil {
 			return err
 		}
@@ -93,7 +93,7 @@ func (l *Lab) makeSwitch() error {
 
 // DialGuest connects to a port of a VM that has an address.
 func (l *Lab) DialGuest(ctx context.Context, address string) (conn net.Conn, err error) {
-	err = runInNetNS(l.netPin("switch"), func() error {
+	err = RunInNetNS(l.netPin("switch"), func() error {
 		// With an IP address, the socket is made by this goroutine, and so in the
 		// namespace of its thread.
 		var d net.Dialer
@@ -105,7 +105,7 @@ func (l *Lab) DialGuest(ctx context.Context, address string) (conn net.Conn, err
 
 // Listen listens on a TCP address inside the host, such as one of its loopback interface.
 func (h *Host) Listen(address string) (l net.Listener, err error) {
-	err = runInNetNS(h.lab.netPin(h.name), func() error {
+	err = RunInNetNS(h.lab.netPin(h.name), func() error {
 		l, err = net.Listen("tcp4", address)
 		return err
 	})
@@ -162,7 +162,7 @@ func (h *Host) makeNamespaces() error {
 	entered, leave := make(chan string), make(chan struct{})
 	result := make(chan error, 1)
 	go func() {
-		result <- runInNetNS(l.netPin(h.name), func() error {
+		result <- RunInNetNS(l.netPin(h.name), func() error {
 			if err := unix.Unshare(unix.CLONE_NEWNS | unix.CLONE_NEWUTS); err != nil {
 				return fmt.Errorf("new mount and UTS namespaces: %w", err)
 			}
@@ -200,7 +200,7 @@ func (h *Host) connectToSwitch() error {
 		return err
 	}
 	defer unix.Close(hostNS)
-	err = runInNetNS(h.lab.netPin("switch"), func() error {
+	err = RunInNetNS(h.lab.netPin("switch"), func() error {
 		for port, peer := range map[string]string{h.name: uplink, h.guestPort(): guestUplink} {
 			attrs := netlink.NewLinkAttrs()
 			attrs.Name = port
@@ -220,7 +220,7 @@ func (h *Host) connectToSwitch() error {
 	if err := h.connectPort(true); err != nil {
 		return err
 	}
-	return runInNetNS(h.lab.netPin(h.name), func() error {
+	return RunInNetNS(h.lab.netPin(h.name), func() error {
 		addr, err := netip.ParseAddr(h.addr)
 		if err != nil {
 			return err
@@ -254,7 +254,7 @@ func setBridge(name, bridge string) error {
 // connectPort connects the host's port to the switch or disconnects it. The host's link
 // stays up in both cases.
 func (h *Host) connectPort(connected bool) error {
-	return runInNetNS(h.lab.netPin("switch"), func() error {
+	return RunInNetNS(h.lab.netPin("switch"), func() error {
 		if connected {
 			return setBridge(h.name, switchBridge)
 		}

@@ -4,7 +4,7 @@ import "net"
 
 // ListenUnix listens on an abstract Unix socket, such as "@name", that only this host sees.
 func (h *Host) ListenUnix(address string) (l net.Listener, err error) {
-	err = runInNetNS(h.lab.netPin(h.name), func() error {
+	err = RunInNetNS(h.lab.netPin(h.name), func() error {
 		l, err = net.Listen("unix", address)
 		return err
 	})

@@ -7,10 +7,9 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"runtime"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"headroom/tests/lab"
 )
 
 // hardwareAddress is that of the machine's network card.
@@ -56,19 +55,9 @@ func (m *Machine) WakeOnLAN(ctx context.Context) error {
 
 // listenUDP opens a socket on the group's network.
 func (g *Group) listenUDP(address string) (conn net.PacketConn, err error) {
-	namespace, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", g.ID()))
-	if err != nil {
-		return nil, err
-	}
-	defer namespace.Close()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		runtime.LockOSThread() // without an unlock, the thread ends with the goroutine
-		if err = unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET); err == nil {
-			conn, err = net.ListenPacket("udp4", address)
-		}
-	}()
-	<-done
+	err = lab.RunInNetNS(fmt.Sprintf("/proc/%d/ns/net", g.ID()), func() error {
+		conn, err = net.ListenPacket("udp4", address)
+		return err
+	})
 	return conn, err
 }
