@@ -102,7 +102,8 @@ func buildTests(t *testing.T, pkg string) string {
 func logJournals(t *testing.T, g *machines.Group) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute) // the test's own has ended
 	defer cancel()
-	for _, command := range []string{"journalctl -q -u headroom -n 30; headroom vms", "headroom decisions --limit 3; headroom migrations"} {
+	const guestLogs = "tail -n 12 /var/log/libvirt/qemu/* | cut -c -200" // they say why a guest has ended
+	for _, command := range []string{guestLogs, "journalctl -q -u headroom -n 30; headroom vms", "headroom decisions --limit 3; headroom migrations"} {
 		for _, m := range g.Machines() {
 			out, err := m.Run(ctx, command)
 			t.Logf("%s: %v\n%s", m.Name(), err, out)

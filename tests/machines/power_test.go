@@ -70,7 +70,9 @@ func TestSleepOnDebian(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitWake(t, sleeper) // the packet is sent again every 30 seconds
-	waitFor(t, sleeper, 10*time.Minute, "headroom migrations --vm batch | grep -w moved")
+	waitFor(t, other, 10*time.Minute, "headroom migrations --vm batch | grep -w moved")
+	checkRunsOnce(t, "batch", sleeper, other)
+	time.Sleep(time.Minute) // a host that has just booted must keep it, and stay awake
 	checkRunsOnce(t, "batch", sleeper, other)
 	t.Log(run(t, other, "journalctl -q -u headroom -o cat | grep -E 'woken|is awake|switches itself'"))
 	t.Log(run(t, sleeper, "headroom power; journalctl -q -u headroom -u headroom-sleep -o cat | grep -iE 'sleep|itself|trial'"))
