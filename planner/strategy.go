@@ -26,18 +26,25 @@ func (p *Policy) HostPrice(usable, used Capacity) CoreSeconds {
 	if p.Strategy != StrategySpread {
 		return 0
 	}
-	return memoryPrice(usable.Memory, used.Memory) + coresPrice(usable.CPU, used.CPU)
+	return crowdedPrice(usable, used)
 }
 
 // PlacementPrice returns what speaks against a host for a VM that is placed anyway: the rise of
 // HostPrice, scaled so that it is the price of a move on a full host. So it orders the hosts as
 // HostPrice does, and never outweighs a risk that is worth a move. used is without the VM.
+//
+// StrategyPack has it too, although it moves no VM for evenness. The hosts that stay awake then
+// keep memory and cores free together, and only such room takes the VMs of a lost host.
 func (p *Policy) PlacementPrice(usable, used, vm Capacity) CoreSeconds {
 	onFullHost := 2*crowdedGiB*CoreSeconds(vm.Memory/1024) + 3*crowdedCore*CoreSeconds(vm.CPU)
-	if !(onFullHost > 0) {
+	if !(onFullHost > 0) || p.Strategy != StrategySpread && p.Strategy != StrategyPack {
 		return 0
 	}
-	return p.Price() * (p.HostPrice(usable, used.plus(vm)) - p.HostPrice(usable, used)) / onFullHost
+	return p.Price() * (crowdedPrice(usable, used.plus(vm)) - crowdedPrice(usable, used)) / onFullHost
+}
+
+func crowdedPrice(usable, used Capacity) CoreSeconds {
+	return memoryPrice(usable.Memory, used.Memory) + coresPrice(usable.CPU, used.CPU)
 }
 
 func memoryPrice(usable, used MiB) CoreSeconds {

@@ -90,6 +90,18 @@ func TestChooseSleeper(t *testing.T) {
 	}
 }
 
+// A host whose memory is full strands its idle cores, and after a loss nobody can use them.
+func TestSleeperFillsMemoryEvenly(t *testing.T) {
+	large := newVM("large", 1, 1)
+	large.Memory = 24 << 10
+	sheets := sheetsOf(hostOf("a", newVM("x", 0.1, 0.1)), hostOf("b", large), hostOf("c", newVM("y", 1.2, 1.2)))
+	pack := policy
+	pack.Strategy = planner.StrategyPack
+	if plan := NewCluster(sheets, 0, pack, now).CheckSleep("id-a", false); plan.Why != "" || plan.Drain.Moves[0].To != "id-c" {
+		t.Errorf("x does not go to the host with free memory: %+v", plan)
+	}
+}
+
 func TestSleepMustPayUnlessItIsOrdered(t *testing.T) {
 	cheap := policy
 	cheap.AwakePrice = 0.1
