@@ -9,7 +9,7 @@ PREFIX ?= /usr/local
 # headers of libvirt, and also runs on machines without libvirt.
 export GOFLAGS := -tags=libvirt_dlopen
 
-.PHONY: all help deps build install release deb rpm clean play demo quick test test-machines unit lint fmt tidy generate verify-generate fuzz \
+.PHONY: all help deps build install release deb rpm clean play demo quick test test-machines machine-images unit lint fmt tidy generate verify-generate fuzz \
         promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-harm bench-predict bench-mesh bench-foresight bench-slots bench-power bench-sites bench-ui bench-machines bench-xen bench-managers
 
 all: build
@@ -71,11 +71,13 @@ test: deps build ## run all tests but those on whole machines; needs root
 	$(GO) vet ./...
 	@.ci/test all
 
-# The first run on a machine builds the images, which takes some minutes.
-test-machines: deps deb ## test the package on whole Debian machines with KVM; needs root
+test-machines: deb machine-images ## test the package on whole Debian machines with KVM; needs root
+	HEADROOM_REQUIRE=machines $(GO) test -v -timeout 60m ./tests/machines
+
+# The first run on a machine takes some minutes.
+machine-images: deps
 	@.ci/deps machines
 	$(GO) run ./tests/machines/cmd/machines build bookworm trixie bookworm-xen trixie-incus
-	HEADROOM_REQUIRE=machines $(GO) test -v -timeout 60m ./tests/machines
 
 unit: ## run all tests outside the lab, also with the race detector
 	@.ci/test unit
