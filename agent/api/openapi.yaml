@@ -1194,7 +1194,7 @@ components:
         id: {type: string}
         name: {type: string}
         since: {type: string, format: date-time}
-        wakes_itself_at: {type: string, format: date-time, description: when its own alarm clock starts it}
+        wakes_itself_at: {type: string, format: date-time, description: when its own alarm clock starts it at the latest}
         waking_since: {type: string, format: date-time, nullable: true, description: 'when the others began to wake it; null: they do not'}
         reason: {type: string, description: why they wake it}
         problem: {type: string, description: it has not come back when it should have}

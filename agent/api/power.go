@@ -56,7 +56,7 @@ type Sleeper struct {
 	ID    string    `json:"id"`
 	Name  string    `json:"name"`
 	Since time.Time `json:"since"`
-	// WakesItselfAt is when its own alarm clock starts it.
+	// WakesItselfAt is when its own alarm clock starts it at the latest. A clock that knows no dates does so within a day.
 	WakesItselfAt time.Time `json:"wakes_itself_at"`
 	// WakingSince is when the others began to wake it, and Reason why; null: they do not.
 	WakingSince *time.Time `json:"waking_since"`

@@ -68,7 +68,7 @@ func (c *powerCmd) powerTable(w *tabwriter.Writer, p api.Power) {
 		writeRow(w, "No host is asleep.")
 		return
 	}
-	writeRow(w, "SLEEPER", "SINCE", "WAKES-ITSELF", "NOTE")
+	writeRow(w, "SLEEPER", "SINCE", "WAKES-ITSELF-BY", "NOTE")
 	for _, s := range p.Sleepers {
 		writeRow(w, s.Name, words.Time(s.Since), words.Time(s.WakesItselfAt), words.OrAbsent(describeSleeper(s)))
 	}

@@ -294,7 +294,6 @@ func (e *env) nameHost(sentence string) string {
 		return sentence
 	}
 	host := e.seat.host
-	sentence = strings.ReplaceAll(sentence, "`headroom power trial` on it", "`headroom power trial`")
 	return strings.NewReplacer("this host", host, "`headroom undrain`", "`headroom undrain --on "+host+"`",
 		"`headroom migrations`", "`headroom migrations --on "+host+"`", "`headroom orphans`", "`headroom orphans --on "+host+"`",
 		"`headroom power`", "`headroom power --on "+host+"`", "`headroom power trial`", "`headroom power trial --on "+host+"`",

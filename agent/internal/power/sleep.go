@@ -108,7 +108,7 @@ func (s *Service) whyNotByItself(isAuto bool) string {
 
 const (
 	whyNotAllowed = "power.may_sleep is false in its configuration"
-	whyNoTrial    = "it has not been woken in a trial: run `headroom power trial` on it"
+	whyNoTrial    = "it has not been woken in a trial: run `headroom power trial`"
 )
 
 // whyNotNow says what this host knows against any sleep; empty: nothing.
