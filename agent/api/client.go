@@ -135,7 +135,8 @@ func (c *Client) send(ctx context.Context, method, path string, q url.Values, bo
 	case errors.Is(err, syscall.EACCES):
 		return nil, fmt.Errorf("%w on %s: permission denied; join the socket's group or use sudo", ErrNoAgent, c.path)
 	case errors.Is(err, syscall.ENOENT), errors.Is(err, syscall.ECONNREFUSED):
-		return nil, fmt.Errorf("%w on %s; start it with `systemctl start headroom` or name its socket with --socket", ErrNoAgent, c.path)
+		return nil, fmt.Errorf("%w on %s; start it with `systemctl start headroom` or name its socket with --socket. "+
+			"From another machine you need an operator's certificate: see `headroom cert operator --help`", ErrNoAgent, c.path)
 	}
 	return nil, fmt.Errorf("ask the agent on %s: %w", c.path, err)
 }
