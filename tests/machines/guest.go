@@ -79,8 +79,13 @@ func (m *Machine) BootGuest(ctx context.Context, guest string) error {
 	if err != nil || last.Seq == 0 {
 		last.Seq = math.MaxUint64 // it has not run here yet
 	}
+	hangsAt := time.Now().Add(readyLimit / 2)
 	return m.retry(ctx, func() error {
-		// On emulated processors a guest sometimes dies before its kernel has said a word.
+		// On emulated processors a guest sometimes dies before its kernel has said a word. Under KVM it may also hang.
+		if !m.Release.hasXen() && time.Now().After(hangsAt) {
+			hangsAt = hangsAt.Add(readyLimit)
+			_, _ = m.Run(ctx, "virsh destroy "+guest) // it may have died as well
+		}
 		if _, err := m.Run(ctx, fmt.Sprintf("virsh list --name | grep -qx %[1]s || virsh start %[1]s", guest)); err != nil {
 			return err
 		}
