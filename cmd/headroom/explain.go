@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"text/tabwriter"
 
@@ -8,6 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/words"
+	"headroom/planner/negotiate"
 )
 
 // explainCmd explains a decision.
@@ -28,7 +30,14 @@ prediction was right.`,
 
 		ValidArgsFunction: c.completeArgument(c.vmNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			x, err := lookAtVM(cmd.Context(), c.env, args[0], (*api.Client).Explain)
+			var arrival string
+			x, err := lookAtVM(cmd.Context(), c.env, args[0], func(client *api.Client, ctx context.Context, vm string) (api.Explanation, error) {
+				x, err := client.Explain(ctx, vm)
+				if err == nil && !c.json && !isDecisionID(vm) {
+					arrival = describeArrival(ctx, client, vm)
+				}
+				return x, err
+			})
 			if err != nil {
 				return err
 			}
@@ -36,9 +45,22 @@ prediction was right.`,
 				writeLines(w, x.Text)
 				writeRow(w, "Decision: "+x.Decision.ID)
 				writeRow(w, learnedLine(x.Learned))
+				if arrival != "" {
+					writeRow(w, arrival)
+				}
 			})
 		},
 	}
+}
+
+// describeArrival says where a VM has come from, if its last migration has brought it to the host of the client. Only
+// the source knows why.
+func describeArrival(ctx context.Context, client *api.Client, vm string) string {
+	last, _ := client.Migrations(ctx, api.Query{VM: vm, Limit: 1}) // the explanation stands without it
+	if len(last) == 0 || last[0].Outcome != string(negotiate.DestOwned) {
+		return ""
+	}
+	return fmt.Sprintf("It has come from %s (%s). Ask that host why it moved.", last[0].From, words.Time(last[0].Started))
 }
 
 func writeLines(w *tabwriter.Writer, text []string) {

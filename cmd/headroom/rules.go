@@ -39,6 +39,7 @@ func (c *rulesCmd) newCommand() *cobra.Command {
 		Use:   "rules [VM]",
 		Short: "List the rules of all VMs and whether they hold, or change them",
 		Long: `List the rules of all running VMs of the cluster, or of one, as they were understood.
+The table of one VM also has the affinity and anti-affinity of others that name it.
 
 STATE is "holds", "broken" if the VMs do not run as the rule says, "unmatched" if its name
 stands for no VM or host or for several, or "not-understood". A VM with a rule that is
@@ -49,13 +50,13 @@ not understood does not move.`,
 		ValidArgsFunction: c.completeArgument(c.vmNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return c.show(cmd.Context(), "")
+				return c.show(cmd.Context(), "", "")
 			}
 			vm, err := c.locateVM(cmd.Context(), args[0], errNoSuchVM(args[0]))
 			if err != nil {
 				return err
 			}
-			return c.show(cmd.Context(), vm.ID)
+			return c.show(cmd.Context(), vm.ID, vm.Name)
 		},
 	}
 	add := c.newChangeCommand("add VM KIND [VALUE...]", "Add rules to a VM", rangeArgs(2, 258),
@@ -110,23 +111,30 @@ func (c *rulesCmd) changeRules(ctx context.Context, name string, change api.Rule
 	if err != nil {
 		return fmt.Errorf("the rules are written, but the agent has not read them back yet: %w", err)
 	}
-	return c.show(ctx, vm.VM)
+	return c.show(ctx, vm.VM, vm.Name)
 }
 
-// show prints the rules of the VM with a UUID, or of all if it is empty.
-func (c *rulesCmd) show(ctx context.Context, vm string) error {
+// bindsVM says whether a rule keeps its VM with or apart from the one with a UUID and a name.
+func bindsVM(r *api.Rule, id, name string) bool {
+	return r != nil && (r.Kind == "affinity" || r.Kind == "anti-affinity") && (strings.EqualFold(r.Value, id) || strings.EqualFold(r.Value, name))
+}
+
+// show prints the rules of the VM with a UUID, or of all if it is empty. The table also has those of other VMs that bind it.
+func (c *rulesCmd) show(ctx context.Context, vm, name string) error {
 	report, err := c.useClient().CheckRules(ctx, "")
 	if err != nil {
 		return err
 	}
-	report.Rules = slices.DeleteFunc(report.Rules, func(r api.CheckedRule) bool { return vm != "" && r.VM != vm })
+	isOthers := func(r api.CheckedRule) bool { return vm != "" && r.VM != vm }
+	rows := slices.DeleteFunc(slices.Clone(report.Rules), func(r api.CheckedRule) bool { return isOthers(r) && !bindsVM(r.Rule, vm, name) })
+	report.Rules = slices.DeleteFunc(report.Rules, isOthers)
 	return c.printResult(report, func(w *tabwriter.Writer) {
-		if len(report.Rules) == 0 {
+		if len(rows) == 0 {
 			writeRow(w, "There are no rules. `headroom rules add --help` shows how to add one.")
 		} else {
 			writeRow(w, "VM", "HOST", "RULE", "STATE", "NOTE")
 		}
-		for _, r := range report.Rules {
+		for _, r := range rows {
 			rule := words.Absent
 			if r.Rule != nil {
 				rule = r.Rule.String()

@@ -69,6 +69,7 @@ func TestRulesAreWrittenAndChecked(t *testing.T) {
 		{"rules", exitOK, `db2 hv2 - not-understood <host> has no attribute level; did you mean rule="must-not"?`},
 		{"rules add DB1 anti-affinity DB2, web1 wbe1", exitOK, "must run apart from DB2 holds"},
 		{"rules db1", exitOK, "must run apart from web1 broken web1 runs on hv1 too"},
+		{"rules web1", exitOK, "db1 hv1 must run apart from web1 broken"},
 		{"vms", exitOK, `rule "must run apart from wbe1": no running VM has this name; did you mean web1?`},
 		{"rules add db2 pin", exitNotFound, "it runs on hv2; give this command there"},
 		{"rules add db1 host hv2 --level never", exitUsage, "must, must-not, should or should-not"},

@@ -170,6 +170,10 @@ func orderFromSeat(t *testing.T) {
 		{"drain --on hv2 --dry-run", exitOK, "No VM runs on hv2."},
 		{"pause", exitOK, "migrations are paused"},
 	})
+	waitFor(t, "the new host of db1 names its former one", func() bool {
+		out, _, _ := runFromSeat(t, "explain db1")
+		return strings.Contains(out, "It has come from hv2")
+	})
 }
 
 func checkAuditOfSeat(t *testing.T) {
