@@ -41,7 +41,7 @@ func TestSleepOnDebian(t *testing.T) {
 	if err := sleeper.StartGuest(t.Context(), machines.Guest{Name: "web", Demand: "constant:0.02", MemoryMiB: 80, Interval: 5 * time.Second}); err != nil {
 		t.Fatal(err)
 	}
-	batch := machines.Guest{Name: "batch", Demand: "constant:1", MemoryMiB: 80}
+	batch := machines.Guest{Name: "batch", Demand: "constant:3", MemoryMiB: 80} // 1 leaves a fast machine half idle
 	for _, m := range g.Machines() {
 		if m != sleeper {
 			if err := m.DefineGuest(t.Context(), batch); err != nil { // that needs all machines awake
