@@ -71,7 +71,7 @@ test: deps build ## run all tests but those on whole machines; needs root
 	$(GO) vet ./...
 	@.ci/test all
 
-test-machines: deb machine-images ## test the package on whole Debian machines with KVM; needs root
+test-machines: deps deb machine-images ## test the package on whole Debian machines with KVM; needs root
 	HEADROOM_REQUIRE=machines $(GO) test -v -timeout 60m ./tests/machines
 
 # The first run on a machine takes some minutes.
