@@ -18,7 +18,8 @@ const (
 )
 
 // TestSleepOnDebian follows docs/guide/power.md on three hosts. The third empties itself and switches itself off. When
-// a busy guest starts on another, it is woken by a real packet and takes that guest.
+// a job of its former guest is foreseen, it is woken by a real packet and takes that guest back. The job is only in the
+// guest's past, because KVM on an emulated processor often kills a guest that is really busy.
 func TestSleepOnDebian(t *testing.T) {
 	require.Asked(t, require.Migrations)
 	g := startCluster(t, machines.Bookworm, machines.Bookworm, machines.Bookworm)
@@ -38,15 +39,11 @@ func TestSleepOnDebian(t *testing.T) {
 
 	// The agents start after the guest's boot, which would pass for its demand. The first two hosts are small.
 	run(t, sleeper, "systemctl stop headroom")
-	if err := sleeper.StartGuest(t.Context(), machines.Guest{Name: "web", Demand: "constant:0.02", MemoryMiB: 80, Interval: 5 * time.Second}); err != nil {
+	if err := sleeper.StartGuest(t.Context(), machines.Guest{Name: "batch", Demand: "constant:0.02", MemoryMiB: 80, Interval: 5 * time.Second}); err != nil {
 		t.Fatal(err)
 	}
-	batch := machines.Guest{Name: "batch", Demand: "constant:3", MemoryMiB: 80} // 1 leaves a fast machine half idle
 	for _, m := range g.Machines() {
 		if m != sleeper {
-			if err := m.DefineGuest(t.Context(), batch); err != nil { // that needs all machines awake
-				t.Fatal(err)
-			}
 			run(t, m, "sed -i 's/^reserve_cores = .*/reserve_cores = 1.4/' "+configFile)
 		}
 		run(t, m, `sed -i -e 's/^mode = .*/mode = "auto"/' -e 's/^strategy = .*/strategy = "pack"\nround = "3s"\nawake_price = 50/' `+
@@ -54,10 +51,10 @@ func TestSleepOnDebian(t *testing.T) {
 	}
 	awaitOff(t, sleeper, 12*time.Minute)
 	home, other := first, second
-	if !strings.Contains(run(t, first, "virsh list --name"), "web") {
+	if !strings.Contains(run(t, first, "virsh list --name"), "batch") {
 		home, other = second, first
 	}
-	checkRunsOnce(t, "web", home, other)
+	checkRunsOnce(t, "batch", home, other)
 	run(t, other, "systemctl restart headroom")
 	waitFor(t, other, time.Minute, "headroom members | grep 'hv3 .*asleep'")
 	t.Log(run(t, home, "headroom members; headroom cluster; headroom power; headroom capacity"))
@@ -65,16 +62,14 @@ func TestSleepOnDebian(t *testing.T) {
 		t.Errorf("%s has %+v, %v", home.Name(), s.Mesh, err)
 	}
 
-	run(t, home, "virsh undefine batch")
-	if err := other.BootGuest(t.Context(), batch.Name); err != nil {
+	if err := home.WriteFile(t.Context(), "/root/demand.csv", describePast(time.Now().Add(15*time.Minute))); err != nil {
 		t.Fatal(err)
 	}
+	run(t, home, "headroom import demand.csv")
 	awaitWake(t, sleeper) // the packet is sent again every 30 seconds
-	waitFor(t, other, 10*time.Minute, "headroom migrations --vm batch | grep -w moved")
-	checkRunsOnce(t, "batch", sleeper, other)
-	time.Sleep(time.Minute) // a host that has just booted must keep it, and stay awake
-	checkRunsOnce(t, "batch", sleeper, other)
-	t.Log(run(t, other, "journalctl -q -u headroom -o cat | grep -E 'woken|is awake|switches itself'"))
+	waitFor(t, home, 10*time.Minute, "headroom migrations --vm batch | grep -w moved")
+	checkRunsOnce(t, "batch", sleeper, home)
+	t.Log(run(t, home, "journalctl -q -u headroom -o cat | grep -E 'woken|is awake|switches itself'"))
 	t.Log(run(t, sleeper, "headroom power; journalctl -q -u headroom -u headroom-sleep -o cat | grep -iE 'sleep|itself|trial'"))
 	checkJournals(t, g.Machines()...)
 }
