@@ -50,13 +50,13 @@ not understood does not move.`,
 		ValidArgsFunction: c.completeArgument(c.vmNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return c.show(cmd.Context(), "", "")
+				return c.printRules(cmd.Context(), "", "")
 			}
 			vm, err := c.locateVM(cmd.Context(), args[0], errNoSuchVM(args[0]))
 			if err != nil {
 				return err
 			}
-			return c.show(cmd.Context(), vm.ID, vm.Name)
+			return c.printRules(cmd.Context(), vm.ID, vm.Name)
 		},
 	}
 	add := c.newChangeCommand("add VM KIND [VALUE...]", "Add rules to a VM", rangeArgs(2, 258),
@@ -111,7 +111,7 @@ func (c *rulesCmd) changeRules(ctx context.Context, name string, change api.Rule
 	if err != nil {
 		return fmt.Errorf("the rules are written, but the agent has not read them back yet: %w", err)
 	}
-	return c.show(ctx, vm.VM, vm.Name)
+	return c.printRules(ctx, vm.VM, vm.Name)
 }
 
 // bindsVM says whether a rule keeps its VM with or apart from the one with a UUID and a name.
@@ -119,14 +119,14 @@ func bindsVM(r *api.Rule, id, name string) bool {
 	return r != nil && (r.Kind == "affinity" || r.Kind == "anti-affinity") && (strings.EqualFold(r.Value, id) || strings.EqualFold(r.Value, name))
 }
 
-// show prints the rules of the VM with a UUID, or of all if it is empty. The table also has those of other VMs that bind it.
-func (c *rulesCmd) show(ctx context.Context, vm, name string) error {
+// printRules prints the rules of the VM with a UUID, or of all if it is empty. The table also has those of other VMs that bind it.
+func (c *rulesCmd) printRules(ctx context.Context, id, name string) error {
 	report, err := c.useClient().CheckRules(ctx, "")
 	if err != nil {
 		return err
 	}
-	isOthers := func(r api.CheckedRule) bool { return vm != "" && r.VM != vm }
-	rows := slices.DeleteFunc(slices.Clone(report.Rules), func(r api.CheckedRule) bool { return isOthers(r) && !bindsVM(r.Rule, vm, name) })
+	isOthers := func(r api.CheckedRule) bool { return id != "" && r.VM != id }
+	rows := slices.DeleteFunc(slices.Clone(report.Rules), func(r api.CheckedRule) bool { return isOthers(r) && !bindsVM(r.Rule, id, name) })
 	report.Rules = slices.DeleteFunc(report.Rules, isOthers)
 	return c.printResult(report, func(w *tabwriter.Writer) {
 		if len(rows) == 0 {
