@@ -9,7 +9,7 @@ PREFIX ?= /usr/local
 # headers of libvirt, and also runs on machines without libvirt.
 export GOFLAGS := -tags=libvirt_dlopen
 
-.PHONY: all help deps build install release deb rpm clean play demo quick test test-machines machine-images unit lint fmt tidy generate verify-generate fuzz \
+.PHONY: all help deps build install release deb rpm clean play demo quick test test-machines test-release machine-images unit lint fmt tidy generate verify-generate fuzz \
         promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-harm bench-predict bench-mesh bench-foresight bench-slots bench-power bench-sites bench-ui bench-machines bench-xen bench-managers
 
 all: build
@@ -73,6 +73,11 @@ test: deps build ## run all tests but those on whole machines; needs root
 
 test-machines: deps deb machine-images ## test the package on whole Debian machines with KVM; needs root
 	HEADROOM_REQUIRE=machines $(GO) test -v -timeout 60m ./tests/machines
+
+test-release: deps build deb machine-images ## run the tests that CI leaves out; needs root and the git history, takes hours
+	@.ci/deps release
+	HEADROOM_REQUIRE=lab,history,ansible $(GO) test -v -timeout 1h -run 'Releases|Playbook|Examples' ./tests/e2e
+	HEADROOM_REQUIRE=machines,migrations,ansible $(GO) test -v -timeout 4h ./tests/machines
 
 # The first run on a machine takes some minutes.
 machine-images: deps

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -44,23 +43,25 @@ func TestDataFolders(t *testing.T) {
 	})
 	promised.ForEach(t, siteFile, func(t *testing.T, _ string, content []byte) {
 		files := unpackZip(t, content)
-		var want, got any
-		must(t, json.Unmarshal(files[contentFile], &want))
-		must(t, json.Unmarshal(readSite(t, files), &got))
-		losses := findLosses("", want, got)
-		for _, loss := range losses[:min(len(losses), 20)] {
-			promised.ReportBroken(t, "stored data: "+loss)
-		}
+		reportLosses(t, "stored data", files[contentFile], readSite(t, files))
 	})
+}
+
+// reportLosses fails for what a release has read from its data, as JSON, and today's code does not.
+func reportLosses(t *testing.T, subject string, released, today []byte) {
+	t.Helper()
+	var want, got any
+	must(t, json.Unmarshal(released, &want))
+	must(t, json.Unmarshal(today, &got))
+	losses := findLosses("", want, got)
+	for _, loss := range losses[:min(len(losses), 20)] {
+		promised.ReportBroken(t, subject+": "+loss)
+	}
 }
 
 // readSite unpacks the files, and returns as JSON what today's code reads from them.
 func readSite(t *testing.T, files map[string][]byte) []byte {
-	site := t.TempDir()
-	for name, content := range files {
-		must(t, os.MkdirAll(filepath.Dir(filepath.Join(site, name)), 0o700))
-		must(t, os.WriteFile(filepath.Join(site, name), content, 0o600))
-	}
+	site := writeFiles(t, files)
 	var stopped time.Time
 	must(t, json.Unmarshal(files[timeFile], &stopped))
 	useCompression(t)
@@ -71,9 +72,7 @@ func readSite(t *testing.T, files map[string][]byte) []byte {
 			content[name] = readHost(t, site, name)
 		})
 	}
-	text, err := json.MarshalIndent(content, "", " ")
-	must(t, err)
-	return text
+	return encodeJSON(t, content)
 }
 
 // useCompression lets the history make its one encoder and decoder. Made in virtual time, they

@@ -3,9 +3,11 @@ package compat
 import (
 	"archive/zip"
 	"bytes"
+	"encoding/json"
 	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 )
@@ -60,4 +62,22 @@ func readFiles(t *testing.T, folder fs.FS) map[string][]byte {
 		t.Fatal("there is no file to read")
 	}
 	return files
+}
+
+// writeFiles writes files into a new temporary directory, and returns that.
+func writeFiles(t *testing.T, files map[string][]byte) string {
+	t.Helper()
+	dir := t.TempDir()
+	for name, content := range files {
+		must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700))
+		must(t, os.WriteFile(filepath.Join(dir, name), content, 0o600))
+	}
+	return dir
+}
+
+func encodeJSON[T any](t *testing.T, value T) []byte {
+	t.Helper()
+	text, err := json.MarshalIndent(value, "", " ")
+	must(t, err)
+	return append(text, '\n')
 }

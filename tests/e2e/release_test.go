@@ -16,13 +16,15 @@ import (
 // agent, whose planner sends it back, and then the host is upgraded with its data.
 func TestReleasesWorkTogether(t *testing.T) {
 	require.Asked(t, require.History)
-	for commit, capacity := range map[string]string{"5d685a2": "h0: its agent is too old", "0714727": "WITHOUT"} {
-		t.Run(commit, func(t *testing.T) { playBesideRelease(t, buildRelease(t, commit), capacity) })
+	for commit, capacity := range map[string]string{"5d685a2": "h0: its agent is too old", "0714727": "WITHOUT", "b2f7c35": "WITHOUT"} {
+		t.Run(commit, func(t *testing.T) { playBesideRelease(t, commit, capacity) })
 	}
 }
 
-// playBesideRelease plays that with one program. capacity is a part of a newer agent's answer to that command.
-func playBesideRelease(t *testing.T, release, capacity string) {
+// playBesideRelease plays that with one release. capacity is a part of a newer agent's answer to that command.
+func playBesideRelease(t *testing.T, commit, capacity string) {
+	release := buildRelease(t, commit)
+	knowsOperators := commit != "5d685a2" && commit != "0714727"
 	c := requireQuickCluster(t, nil)
 	older, newer := c.Nodes[0], c.Nodes[1]
 	// Only these two hosts take VMs.
@@ -41,13 +43,17 @@ func playBesideRelease(t *testing.T, release, capacity string) {
 	}
 	awaitAnswer(t, newer, "capacity", capacity)
 
-	// The release takes an operator for no host, and keeps a revocation that it does not understand.
+	// An early release takes an operator for no host, and keeps a revocation that it does not understand.
 	seat := operatorSeat{t, older, current, t.TempDir()}
 	issue := "cert operator --dir " + c.AuthorityDir() + " --host " + older.Host.Addr() + ":7947 "
 	seat.await("", issue+"ann --out "+seat.findFile("ann"), "ann may give orders")
 	seat.await("", issue+"bob --out "+seat.findFile("bob"), "bob may give orders")
-	seat.await("ann", "drain --on "+older.Host.Name(), "certificate is refused by "+older.Host.Name())
-	seat.await("ann", "forecast web", "web runs on "+older.Host.Name())
+	if knowsOperators {
+		seat.await("ann", "undrain --on "+older.Host.Name(), "is not drained")
+	} else {
+		seat.await("ann", "drain --on "+older.Host.Name(), "certificate is refused by "+older.Host.Name())
+		seat.await("ann", "forecast web", "web runs on "+older.Host.Name())
+	}
 	seat.await("", issue+"bob --revoke", "are revoked")
 
 	restartWith(t, c, older, current)
