@@ -19,6 +19,7 @@ import (
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/offline"
 	"headroom/agent/internal/past"
 	"headroom/agent/internal/power"
 	"headroom/agent/internal/rooms"
@@ -97,6 +98,7 @@ type Agent struct {
 	offers     *records.Offers
 	cluster    *peers.Cluster
 	driver     driver.Driver
+	offline    *offline.Service
 	isManaged  bool           // as the driver's traits say
 	images     *images.Keeper // nil: this agent copies no disks
 	far        *vms.FarForecaster
@@ -164,6 +166,7 @@ func New(o Options) (*Agent, error) {
 		return nil, err
 	}
 	a.isManaged = a.driver.Traits().IsManaged
+	a.offline = a.newOfflineService()
 	if a.rooms, err = rooms.New(a.roomOptions()); err != nil {
 		return nil, err
 	}

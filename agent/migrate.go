@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/offline"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
 	"headroom/agent/records"
@@ -39,19 +40,22 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 	if a.stopping.Load() {
 		return errStopping
 	}
-	dom, ok, err := a.driver.Lookup(ctx, string(vm.ID))
+	dom, ok, err := a.lookupGuest(ctx, &vm)
 	switch {
 	case err != nil:
 		return fmt.Errorf("look at %s before its migration: %w", vm.Name, err)
 	case !ok:
-		return fmt.Errorf("%s is not on this host any more", vm.Name)
+		return fmt.Errorf("%s is not on this host any more, or has been started or stopped", vm.Name)
 	}
 	if err := a.checkUnchanged(&vm, &dom); err != nil {
 		a.requestInventory()
 		return err
 	}
 	move := driver.Move{Domain: dom, To: to, Need: negotiate.Need{MemoryMiB: float64(vm.Memory)}, Operator: operator, Bytes: vm.BytesToMove()}
-	if vm.CPU.Peak.Known() {
+	move.Method, move.Limits = vm.Method, vm.Limits
+	if vm.Method == planner.MethodOffline {
+		move.Need = negotiate.Need{}
+	} else if vm.CPU.Peak.Known() {
 		move.Need.Cores = vm.CPU.Peak[2] // the 90th percentile
 	}
 	cause := records.CausePlanner
@@ -64,6 +68,37 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 		return fmt.Errorf("start the migration of %s: %w", vm.Name, err)
 	}
 	return nil
+}
+
+// lookupGuest returns the current state of a guest. It reports false if the guest cannot migrate by its method any more.
+func (a *Agent) lookupGuest(ctx context.Context, vm *planner.VM) (platform.Domain, bool, error) {
+	if vm.Method == planner.MethodLive {
+		return a.driver.Lookup(ctx, string(vm.ID))
+	}
+	if a.offline.Lister == nil {
+		return platform.Domain{}, false, errors.ErrUnsupported
+	}
+	guests, err := a.offline.Lister.ListOffline(ctx, string(vm.ID))
+	for _, guest := range guests {
+		if guest.ID == string(vm.ID) && driver.MethodOf(&guest) == vm.Method {
+			return guest, true, err
+		}
+	}
+	return platform.Domain{}, false, err
+}
+
+// newOfflineService connects package offline to the driver and the cluster.
+func (a *Agent) newOfflineService() *offline.Service {
+	lister, _ := a.driver.(driver.OfflineLister)
+	return &offline.Service{
+		Lister: lister,
+		Describe: func(dom *platform.Domain) planner.VM {
+			return a.newPlannerVM(&vms.VM{Domain: *dom, WhyUnmeasured: "only running VMs are measured"})
+		},
+		Host:       func() planner.Host { return a.currentView().Host },
+		SendProbes: a.cluster.Probe,
+		Start:      a.startOperatorMigration,
+	}
 }
 
 // checkUnchanged returns an error if the VM may not move any more, or needs something else of

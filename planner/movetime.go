@@ -10,8 +10,11 @@ func PredictMoveTime(vm VM, learned Learned, to HostID, p Policy) time.Duration 
 // BytesToMove returns what a copy sends of a VM that writes nothing meanwhile.
 func (vm *VM) BytesToMove() uint64 { return uint64(vm.memoryBytes() + vm.diskBytes()) }
 
-// memoryBytes returns how much of the VM's memory is in use.
+// memoryBytes returns how much of the VM's memory a migration copies: the part that is in use.
 func (vm *VM) memoryBytes() float64 {
+	if vm.Method != MethodLive {
+		return 0
+	}
 	if !(vm.Resident > 0) || vm.Resident > vm.Memory {
 		return float64(vm.Memory) * mib
 	}

@@ -16,6 +16,8 @@ type Offer struct {
 	Host HostID `json:"host"`
 	Name string `json:"name"`
 	Zone string `json:"zone,omitempty"`
+	// Method repeats Need.Method. An older agent ignores that field and leaves this one empty.
+	Method Method `json:"method,omitempty"`
 	// At is a time by the destination's clock. It is for records only.
 	At time.Time `json:"at"`
 	// Age is set by the receiver, by its own clock, before each use.
@@ -65,7 +67,9 @@ type Offer struct {
 // drain moves, requires a core for each virtual CPU.
 func NeedOf(vm VM, src Host) Need {
 	n := nearNeedOf(&vm, &src)
-	n.Far = vm.farDemand()
+	if vm.Method == MethodLive {
+		n.Far = vm.farDemand()
+	}
 	return n
 }
 
@@ -83,6 +87,10 @@ func nearNeedOf(vm *VM, src *Host) Need {
 	n.CPU, _ = vm.requiredCPU()
 	d := vm.demands()
 	n.Mem, n.Disk, n.Network = d[risk.Memory], d[risk.Disk], d[risk.Network]
+	n.Method = vm.Method
+	if n.Method != MethodLive {
+		return n.withoutLiveState()
+	}
 	return n
 }
 
@@ -103,7 +111,7 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 	h = h.withoutNeed(need).WithAssumedDemand()
 	o := Offer{
 		Host: h.ID, Name: h.Name, Zone: h.Zone, At: now, Usable: h.usableCapacity(), CoreSpeed: h.CoreSpeed,
-		Leases: len(h.Leases), Incoming: len(h.Incoming), Partners: h.residentsNamed(need.Partners),
+		Leases: len(h.Leases), Incoming: len(h.Incoming), Partners: h.residentsNamed(need.Partners), Method: need.Method,
 		PreferenceScore: h.preferenceScore(need.VM, need.Name, need.PreferNear, need.PreferApart),
 		CPUs:            cmp.Or(h.CPUs, int(math.Ceil(finiteOrZero(float64(h.Capacity.CPU))))), Companions: h.countCompanions(&need),
 	}
@@ -112,6 +120,9 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 		return o
 	}
 	o.Refusals = h.Refusals(&need, p)
+	if need.Method != MethodLive {
+		return h.completeOfflineOffer(o, &need, &p)
+	}
 	if why := whyAnyInvalid(need.demands(), need.Far); why != "" || !(need.Memory > 0) {
 		o.Refusals = append(o.Refusals, refuse(RefuseMissingData, "the probe is malformed: %s", cmp.Or(why, "no memory size")))
 		return o

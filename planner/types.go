@@ -118,6 +118,10 @@ type VM struct {
 	Why      string `json:"why,omitempty"`
 	// CopyLimit is the VM's own limit of the speed of its copy; 0: none.
 	CopyLimit BytesPerSecond `json:"copy_limit_bytes_per_s,omitempty"`
+	// Method is how the guest migrates. Host.VMs only has guests that migrate live.
+	Method Method `json:"method,omitempty"`
+	// Limits is what an operator allows for its next migration.
+	Limits CopyLimits `json:"limits,omitzero"`
 	// Suspended says that the VM does not run now, but may be resumed at any time.
 	Suspended bool `json:"suspended,omitempty"`
 	// Assumed is set by the planner: why it assumes the VM's demand.
@@ -245,6 +249,8 @@ type Need struct {
 	Mem     *Demand `json:"mem,omitempty"`
 	Disk    *Demand `json:"disk,omitempty"`
 	Network *Demand `json:"network,omitempty"`
+	// Method is how the guest migrates. With MethodOffline, Memory and CPU are 0.
+	Method Method `json:"method,omitempty"`
 	// CoreSpeed is that of the cores in which CPU and Far are, as Host.CoreSpeed.
 	CoreSpeed float64 `json:"core_speed,omitempty"`
 	// Far is the demand of the next day; nil: it is not known.

@@ -34,6 +34,8 @@ type Update struct {
 	State   string // as in the journal
 	Closed  bool   // this was the last change
 	Reason  string
+	// Cancelled is set with Closed if an operator has cancelled the migration. Neither host has failed.
+	Cancelled bool
 	// Alarm calls an operator: it says what happened and what to do. State, Closed,
 	// Reason and Done are not set with it.
 	Alarm string

@@ -25,13 +25,13 @@ func (c *Cluster) Probe(ctx context.Context, need planner.Need, candidates []pla
 	offers := make([]planner.Offer, len(candidates))
 	var wg sync.WaitGroup
 	for i, id := range candidates {
-		wg.Go(func() { offers[i] = c.probeHost(ctx, id, body) })
+		wg.Go(func() { offers[i] = c.probeHost(ctx, id, need.Method, body) })
 	}
 	wg.Wait()
 	return offers
 }
 
-func (c *Cluster) probeHost(ctx context.Context, id planner.HostID, body []byte) planner.Offer {
+func (c *Cluster) probeHost(ctx context.Context, id planner.HostID, method planner.Method, body []byte) planner.Offer {
 	o := planner.Offer{Host: id, Name: c.HostName(id)}
 	answer, err := c.call(ctx, id, methodProbe, body)
 	if err == nil {
@@ -39,6 +39,8 @@ func (c *Cluster) probeHost(ctx context.Context, id planner.HostID, body []byte)
 	}
 	if err != nil {
 		o.Refusals = []planner.Refusal{{Kind: planner.RefuseUnreachable, Text: err.Error()}}
+	} else if o.Method != method {
+		o.Refusals = []planner.Refusal{{Kind: planner.RefuseHardware, Text: "its agent only supports live migration: upgrade headroom there"}}
 	}
 	o.Host, o.Age, o.Profile = id, 0, o.Profile.ReceivedAt(time.Now()) // whatever the answer says
 	return o
@@ -54,6 +56,10 @@ func (c *Cluster) answerProbe(ctx context.Context, from mesh.HostID, body []byte
 		return nil, errors.New("the probe names no VM")
 	}
 	need.From, need.Profile = planner.HostID(from), need.Profile.ReceivedAt(time.Now()) // whatever the probe says
+	if need.Method != planner.MethodLive {                                              // its load is not checked, so its lease must not reserve any
+		need.CPU = planner.ConstantDemand(0)
+		need.Mem, need.Disk, need.Network, need.Far, need.Profile = nil, nil, nil, nil, nil
+	}
 	if c.entersZone(&need) {
 		c.claims.add(need)
 	}

@@ -77,6 +77,9 @@ type Move struct {
 	Domain platform.Domain
 	To     []planner.HostID
 	Need   negotiate.Need
+	// Method is planner.MethodLive unless the driver is an OfflineLister.
+	Method planner.Method
+	Limits planner.CopyLimits
 	// Bytes are those of its memory and of the disks that move with it.
 	Bytes uint64
 	// Operator is who ordered it; empty: the planner.

@@ -1,0 +1,32 @@
+package driver
+
+import (
+	"context"
+
+	"headroom/agent/platform"
+	"headroom/planner"
+)
+
+// OfflineLister is a Driver that can migrate guests offline or with a restart.
+type OfflineLister interface {
+	// ListOffline returns the guests of this host that cannot migrate live: shut-off VMs and containers,
+	// templates, and running containers. If nameOrID is not empty, only the guests that match it are described.
+	// It queries the platform, so it is called for an operator's command and not periodically.
+	ListOffline(ctx context.Context, nameOrID string) ([]platform.Domain, error)
+}
+
+// MethodOf returns how a guest from ListOffline migrates.
+func MethodOf(guest *platform.Domain) planner.Method {
+	if guest.State.Live() {
+		return planner.MethodRestart
+	}
+	return planner.MethodOffline
+}
+
+// Canceller is a Driver that can cancel an outgoing migration.
+type Canceller interface {
+	// Cancel asks to stop the migration of a VM on behalf of an operator, and does not wait for its end.
+	// The migration may still succeed. Otherwise its last migration.Update has Cancelled set.
+	// The error wraps migration.ErrNothingOpen, or migration.ErrNotNow if cancelling is not safe.
+	Cancel(ctx context.Context, vm planner.VMID, operator string) error
+}

@@ -1,0 +1,98 @@
+// Package offline finds destinations for the guests that cannot migrate live: shut-off VMs, templates and
+// containers. They only migrate on an operator's command. Begin at Service.
+//
+// It must not import package agent or a platform's driver.
+package offline
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"headroom/agent/internal/driver"
+	"headroom/agent/platform"
+	"headroom/planner"
+)
+
+// Service lists, places and migrates the offline guests of this host. It is safe for concurrent use.
+type Service struct {
+	// Lister is nil if the platform only migrates live.
+	Lister driver.OfflineLister
+	// Describe converts a guest for the planner.
+	Describe func(*platform.Domain) planner.VM
+	// Host returns the current state of this host.
+	Host func() planner.Host
+	// SendProbes asks hosts whether they can take a guest.
+	SendProbes func(context.Context, planner.Need, []planner.HostID) []planner.Offer
+	// Start migrates a guest to the first of the hosts that grants a lease, within a minute after Probe.
+	// It returns once the migration is in the journal.
+	Start func(ctx context.Context, guest planner.VM, to []planner.HostID) error
+}
+
+// Options modify a probe.
+type Options struct {
+	// Home is where the guest returns after this migration; zero: nowhere.
+	Home planner.Home
+	// Tentative marks a dry run.
+	Tentative bool
+}
+
+// Placement is the result of a probe.
+type Placement struct {
+	// Obstacles keep the guest on this host. If there are any, Accepted is empty.
+	Obstacles []planner.Refusal
+	// Accepted has the hosts that can take the guest, best first.
+	Accepted []planner.HostID
+	// Offers has the answer of each candidate, with its refusals.
+	Offers []planner.Offer
+}
+
+// List returns the offline guests that match nameOrID, or all of them if it is empty.
+func (s *Service) List(ctx context.Context, nameOrID string) ([]planner.VM, error) {
+	if s == nil || s.Lister == nil {
+		return nil, nil
+	}
+	domains, err := s.Lister.ListOffline(ctx, nameOrID)
+	if err != nil {
+		return nil, fmt.Errorf("list shut-off guests and containers: %w", err)
+	}
+	guests := make([]planner.VM, len(domains))
+	for i := range domains {
+		guest := s.Describe(&domains[i])
+		guest.Method = driver.MethodOf(&domains[i])
+		guest.Unmovable = cmp.Or(guest.Unmovable, domains[i].AdviseOnly)
+		guest.Busy = domains[i].Job
+		guest.Guarded = true // a guard only protects a live migration
+		guests[i] = guest
+	}
+	return guests, nil
+}
+
+// Probe asks the candidates whether they can take a guest from List. Set guest.MovesDisks to copy its local disks.
+func (s *Service) Probe(ctx context.Context, guest planner.VM, candidates []planner.HostID, o Options) Placement {
+	need := planner.NeedOf(guest, s.Host())
+	need.Drain, need.Operator = true, true
+	need.Home = o.Home
+	need.Tentative = o.Tentative
+	placement := Placement{Obstacles: guest.MigrationRefusals(), Offers: s.SendProbes(ctx, need, candidates)}
+	if len(placement.Obstacles) > 0 {
+		return placement
+	}
+	slices.SortStableFunc(placement.Offers, compareOffers)
+	for _, offer := range placement.Offers {
+		if len(offer.Refusals) == 0 {
+			placement.Accepted = append(placement.Accepted, offer.Host)
+		}
+	}
+	return placement
+}
+
+// compareOffers prefers the host that suits the guest's rules, and then the one with most memory to start it.
+func compareOffers(a, b planner.Offer) int {
+	return cmp.Or(
+		cmp.Compare(b.Companions, a.Companions),
+		cmp.Compare(b.PreferenceScore, a.PreferenceScore),
+		cmp.Compare(b.MemoryFree, a.MemoryFree),
+	)
+}
