@@ -99,6 +99,7 @@ type Agent struct {
 	cluster    *peers.Cluster
 	driver     driver.Driver
 	offline    *offline.Service
+	linkShares linkShares
 	isManaged  bool           // as the driver's traits say
 	images     *images.Keeper // nil: this agent copies no disks
 	far        *vms.FarForecaster

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"cmp"
-	"slices"
 
 	"headroom/agent/platform"
 	"headroom/planner"
@@ -20,24 +19,18 @@ func managedPolicy(s *settings, info *platform.HostInfo) planner.Policy {
 	if info.CopySpeed > 0 && p.Bandwidth == planner.DefaultPolicy().Bandwidth {
 		p.Bandwidth = planner.BytesPerSecond(portShare * info.CopySpeed)
 	}
-	if info.CopyLimit > 0 {
-		p.Bandwidth = min(p.Bandwidth, planner.BytesPerSecond(info.CopyLimit))
+	p.BandwidthLimit = planner.BytesPerSecond(info.CopyLimit)
+	if p.BandwidthLimit > 0 {
+		p.Bandwidth = min(p.Bandwidth, p.BandwidthLimit)
 	}
 	return p
 }
 
-// fitToManager returns what was learned with what the manager says: its limit of speed, which may be newer than the last
-// move, and the time that it usually takes around a copy.
+// fitToManager adds the time that the manager usually takes around a copy, until a migration has measured it.
 func (a *Agent) fitToManager(l planner.Learned) planner.Learned {
 	if !a.isManaged {
 		return l
 	}
 	l.SetupTime = cmp.Or(l.SetupTime, a.driver.Traits().SetupTime)
-	if limit := planner.BytesPerSecond(a.hostInfo().CopyLimit); limit > 0 {
-		l.Links = slices.Clone(l.Links)
-		for i := range l.Links {
-			l.Links[i].Bandwidth = min(l.Links[i].Bandwidth, limit)
-		}
-	}
 	return l
 }

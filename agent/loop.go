@@ -129,7 +129,8 @@ func (l *loop) learnFromMigration(u migration.Update) {
 		At: now, VM: u.VM, To: u.Peer, OK: u.Done.Outcome == negotiate.OutcomeMoved, Why: u.Reason,
 		Bytes: u.Done.Bytes, CopyTime: u.Done.CopyTime, MoveTime: u.Done.MoveTime, VMBytes: u.Done.VMBytes, Blackout: u.Done.Blackout,
 		PredictedCopyTime: m.PredictedCopy, PredictedBlackout: m.PredictedBlackout,
-		DirtyRate: planner.BytesPerSecond(u.Done.DirtyRate),
+		DirtyRate: planner.BytesPerSecond(u.Done.DirtyRate), LinkShare: u.Done.LinkShare,
+		Cancelled: u.Cancelled, Method: planner.Method(m.Method),
 	}
 	switch u.Done.Outcome {
 	case negotiate.OutcomeRefused:

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"time"
 
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/offline"
@@ -53,6 +54,7 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 	}
 	move := driver.Move{Domain: dom, To: to, Need: negotiate.Need{MemoryMiB: float64(vm.Memory)}, Operator: operator, Bytes: vm.BytesToMove()}
 	move.Method, move.Limits = vm.Method, vm.Limits
+	move.TimeLimit = a.chooseTimeLimit(&move)
 	if vm.Method == planner.MethodOffline {
 		move.Need = negotiate.Need{}
 	} else if vm.CPU.Peak.Known() {
@@ -68,6 +70,17 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 		return fmt.Errorf("start the migration of %s: %w", vm.Name, err)
 	}
 	return nil
+}
+
+// chooseTimeLimit returns how long a copy that makes progress may take; 0: any time. Disks take as long as they
+// are large, and an operator waits for the result. A drain is only limited if planner.max_copy_time was changed.
+func (a *Agent) chooseTimeLimit(move *driver.Move) time.Duration {
+	limit := a.policy().MaxCopyTime
+	_, isDraining := a.orders.Draining()
+	if move.Domain.LocalDisks != "" || move.Operator != "" || isDraining && limit == planner.DefaultPolicy().MaxCopyTime {
+		return 0
+	}
+	return limit
 }
 
 // lookupGuest returns the current state of a guest. It reports false if the guest cannot migrate by its method any more.
@@ -155,6 +168,7 @@ func (a *Agent) handleMigrationUpdate(u migration.Update) {
 		}
 		return
 	}
+	u = a.linkShares.track(u, time.Now())
 	if u.Done != nil {
 		a.totals.AddMigration(m)
 	}

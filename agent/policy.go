@@ -25,7 +25,8 @@ func newSettings(c config.Config, portSpeed float64) (*settings, error) {
 		p.Bandwidth = planner.BytesPerSecond(portShare * portSpeed)
 	}
 	if limit := c.Migration.Bandwidth; limit > 0 {
-		p.Bandwidth = min(p.Bandwidth, planner.BytesPerSecond(limit))
+		p.BandwidthLimit = planner.BytesPerSecond(limit)
+		p.Bandwidth = min(p.Bandwidth, p.BandwidthLimit)
 	}
 	return &settings{config: c, policy: p}, err
 }

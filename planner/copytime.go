@@ -40,6 +40,12 @@ func planCopy(vm *VM, link LinkEstimate, learned *Learned, p *Policy) copyPlan {
 	if vm.CopyLimit > 0 {
 		link.Bandwidth = min(link.Bandwidth, vm.CopyLimit)
 	}
+	if vm.Method != MethodLive {
+		c := copyPlan{link: link, converges: true, bytes: vm.diskBytes()}
+		c.time = secondsToDuration(c.bytes / float64(max(minBandwidth, link.Bandwidth)))
+		return c
+	}
+	mayThrottle := p.AutoConverge || vm.Limits.AllowThrottling
 	c := copyPlan{link: link, dirtyRate: vm.DirtyRate, dirtyRateAssumed: !vm.HasDirtyRate}
 	size := vm.memoryBytes()
 	if c.dirtyRateAssumed {
@@ -51,7 +57,7 @@ func planCopy(vm *VM, link LinkEstimate, learned *Learned, p *Policy) copyPlan {
 	if p.MigrationCores != defaultPolicy.MigrationCores || slices.Contains(p.Binding, LimitMigrationCores) {
 		c.cores = float64(p.MigrationCores / 2)
 	}
-	if throttled := min(throttledRatio, p.MaxDirtyRatio); p.AutoConverge && c.ratio > p.MaxDirtyRatio {
+	if throttled := min(throttledRatio, p.MaxDirtyRatio); mayThrottle && c.ratio > p.MaxDirtyRatio {
 		c.slowdown, c.ratio = max(guestSlowdown, 1-throttled/c.ratio), throttled
 	}
 
@@ -67,10 +73,13 @@ func planCopy(vm *VM, link LinkEstimate, learned *Learned, p *Policy) copyPlan {
 	c.time = secondsToDuration(c.bytes / bandwidth * correctionFactor(learned.CopyRatio))
 	c.blackout = secondsToDuration((rest/bandwidth + p.BlackoutBase.Seconds()) * correctionFactor(learned.BlackoutRatio))
 	c.converges = c.ratio <= p.MaxDirtyRatio && rest <= target && c.time <= p.MaxCopyTime
-	if c.dirtyRateAssumed && p.AutoConverge { // such a copy ends, and a guess must not keep the VM: only its first pass is known
+	if c.dirtyRateAssumed && mayThrottle { // such a copy ends, and a guess must not keep the VM: only its first pass is known
 		c.converges = secondsToDuration(size/bandwidth) <= p.MaxCopyTime
 	}
-	c.checkLimits(p)
+	c.checkLimits(p, secondsToDuration(size/bandwidth))
+	if vm.Limits.MaxDowntime > 0 && len(c.refusals) > 0 {
+		c.allowDowntime(vm.Limits.MaxDowntime, size, bandwidth, p)
+	}
 	disks := vm.diskBytes()
 	c.bytes += disks
 	c.time += secondsToDuration(disks / bandwidth * correctionFactor(learned.CopyRatio))
@@ -94,11 +103,33 @@ func PredictCopy(vm VM, learned Learned, to HostID, p Policy) Cost {
 	return Cost{CopyTime: plan.time, Blackout: plan.blackout, Bytes: uint64(plan.bytes), Converges: plan.converges}
 }
 
-// checkLimits refuses a copy that would not finish, or whose blackout is too long.
-func (c *copyPlan) checkLimits(p *Policy) {
+// usualPasses is how many passes a copy makes before it uses CopyLimits.MaxDowntime.
+const usualPasses = 3
+
+// allowDowntime replaces a refused plan if the copy ends with a downtime of at most limit.
+func (c *copyPlan) allowDowntime(limit time.Duration, size, bandwidth float64, p *Policy) {
+	sent, rest := 0.0, size
+	target := limit.Seconds() * bandwidth
+	for pass := 0; pass < p.MaxRounds && (pass < usualPasses || rest > target); pass++ {
+		sent += rest
+		rest *= min(1, c.ratio)
+	}
+	copyTime := secondsToDuration((sent + rest) / bandwidth)
+	if rest > target || copyTime > p.MaxCopyTime {
+		return
+	}
+	c.bytes, c.time = sent+rest, copyTime
+	c.blackout = secondsToDuration(rest/bandwidth) + p.BlackoutBase
+	c.converges, c.refusals = true, nil
+}
+
+// checkLimits refuses a copy that would not finish, or whose blackout is too long. firstPass is the time
+// in which all memory is sent once: a downtime of that length is always enough.
+func (c *copyPlan) checkLimits(p *Policy, firstPass time.Duration) {
 	switch {
 	case c.converges && c.blackout > p.MaxBlackout:
-		c.refusals = append(c.refusals, refuse(RefuseBlackout, "predicted blackout is %s; the limit is %s", roundDuration(c.blackout), p.MaxBlackout))
+		c.refusals = append(c.refusals, refuse(RefuseBlackout, "predicted blackout is %s; the limit is %s; allow more with --max-downtime",
+			roundDuration(c.blackout), p.MaxBlackout))
 	case c.converges:
 	case c.ratio > p.MaxDirtyRatio:
 		how := "measured"
@@ -106,12 +137,23 @@ func (c *copyPlan) checkLimits(p *Policy) {
 			how = "assumed"
 		}
 		c.refusals = append(c.refusals, refuse(RefuseNoConverge,
-			"pre-copy would not finish: the VM changes %.1f MiB/s (%s), %.0f %% of the bandwidth of %.1f MiB/s; the limit is %.0f %%",
-			float64(c.dirtyRate)/mib, how, 100*c.ratio, float64(c.link.Bandwidth)/mib, 100*p.MaxDirtyRatio))
+			"pre-copy would not finish: the VM changes %.1f MiB/s (%s), %.0f %% of the bandwidth of %.1f MiB/s; the limit is %.0f %%; "+
+				"migrate or drain with %s", float64(c.dirtyRate)/mib, how, 100*c.ratio, float64(c.link.Bandwidth)/mib,
+			100*p.MaxDirtyRatio, adviseLimits(firstPass, p)))
 	default:
-		c.refusals = append(c.refusals, refuse(RefuseNoConverge, "pre-copy would not finish: it would take %s; the limits are %s and %d rounds",
+		c.refusals = append(c.refusals, refuse(RefuseNoConverge,
+			"pre-copy would not finish: it would take %s; the limits are %s and %d rounds, and do not apply to `headroom migrate`",
 			roundDuration(c.time), p.MaxCopyTime, p.MaxRounds))
 	}
+}
+
+// adviseLimits names the flags with which a busy VM migrates.
+func adviseLimits(firstPass time.Duration, p *Policy) string {
+	downtime := firstPass.Truncate(time.Second) + time.Second
+	if downtime > LongestDowntime || (usualPasses+1)*downtime > p.MaxCopyTime {
+		return "--allow-throttling"
+	}
+	return "--allow-throttling or --max-downtime " + downtime.String()
 }
 
 // secondsToDuration converts without overflow.

@@ -15,7 +15,7 @@ import (
 func (l *Learned) failuresOf(vm VMID, to HostID) (out []PastMigration) {
 	for i := range l.Recent {
 		switch m := &l.Recent[i]; {
-		case vm != "" && m.VM != vm, vm == "" && m.To != to:
+		case vm != "" && m.VM != vm, vm == "" && m.To != to, m.Cancelled:
 		case m.OK:
 			out = nil
 		default:

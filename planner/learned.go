@@ -32,6 +32,10 @@ const (
 	// the search for pages that are not empty.
 	minTellingTime  = 5 * time.Second
 	minTellingBytes = 256 << 20
+	// largeCopyBytes measure a link that is too fast for minTellingTime.
+	largeCopyBytes = 4 << 30
+	// wholeLink is the least share with which a copy counts as alone. With less it resends more than was predicted.
+	wholeLink = 0.9
 )
 
 // LinkEstimate is what is known of the network path to one peer.
@@ -49,6 +53,8 @@ type PastMigration struct {
 	To  HostID    `json:"to"`
 	OK  bool      `json:"ok"`
 	Why string    `json:"why,omitempty"` // why not OK
+	// Cancelled says that an operator has stopped it. That is not a failure.
+	Cancelled bool `json:"cancelled,omitempty"`
 }
 
 // Learned is what the migrations from one host taught: how far off the predictions of
@@ -72,7 +78,7 @@ type Learned struct {
 }
 
 // MigrationResult is what was measured of one migration. A failed one needs only At,
-// VM, To and Why.
+// VM, To and Why; with Bytes and CopyTime it also measures the link.
 type MigrationResult struct {
 	At                time.Time      `json:"at"`
 	VM                VMID           `json:"vm"`
@@ -90,13 +96,25 @@ type MigrationResult struct {
 	MoveTime time.Duration `json:"move_time_ns,omitempty"`
 	// VMBytes is VM.BytesToMove, of a manager's move.
 	VMBytes uint64 `json:"vm_bytes,omitempty"`
+	// LinkShare is the mean share of the source's link that the copy had beside other copies; 0: all of it.
+	LinkShare float64 `json:"link_share,omitempty"`
+	Method    Method  `json:"method,omitempty"`
+	// Cancelled is as in PastMigration.
+	Cancelled bool `json:"cancelled,omitempty"`
 }
 
 // Note returns l with one more migration.
 func (l Learned) Note(m MigrationResult) Learned {
-	l.Recent = append(recentMigrations(l.Recent, m.At), PastMigration{At: m.At, VM: m.VM, To: m.To, OK: m.OK, Why: m.Why})
+	past := PastMigration{At: m.At, VM: m.VM, To: m.To, OK: m.OK, Why: m.Why, Cancelled: m.Cancelled}
+	l.Recent = append(recentMigrations(l.Recent, m.At), past)
 	l.Recent, l.Links = lists.Last(l.Recent, maxPastMigrations), slices.Clone(l.Links)
+	if m.Method != MethodLive { // its time depends on the disks and on the guest's shutdown
+		return l
+	}
 	if !m.OK {
+		if m.measuresLink() {
+			l.noteSpeed(&m)
+		}
 		return l
 	}
 	l.Migrations++
@@ -110,7 +128,7 @@ func (l Learned) Note(m MigrationResult) Learned {
 		setup := max(0, m.MoveTime-cmp.Or(m.CopyTime, m.PredictedCopyTime))
 		l.SetupTime += time.Duration(weightOfSample(l.SetupSamples) * float64(setup-l.SetupTime))
 	}
-	if m.Bytes >= minTellingBytes && m.CopyTime >= minTellingTime {
+	if m.measuresLink() {
 		l.noteCopy(&m)
 	}
 	return l
@@ -128,11 +146,27 @@ func (l *Learned) noteCopy(m *MigrationResult) {
 		share := max(0, 1-float64(m.VMBytes)/float64(m.Bytes)) * speed / float64(m.VMBytes)
 		l.DirtySamples++
 		l.DirtyShare += weightOfSample(l.DirtySamples) * (share - l.DirtyShare)
-	} else if samples > 0 {
+	} else if samples > 0 && cmp.Or(m.LinkShare, 1) >= wholeLink {
 		atExpectedSpeed := secondsToDuration(float64(m.Bytes) / float64(l.Link(m.To, Policy{}).Bandwidth))
 		l.CopyRatio = updateRatio(l.CopyRatio, atExpectedSpeed, m.PredictedCopyTime, weightOfSample(samples))
 	}
-	l.Links = noteLink(l.Links, m.To, BytesPerSecond(speed), m.At)
+	l.noteSpeed(m)
+}
+
+// measuresLink reports whether the copy was large enough to show the speed of its link.
+func (m *MigrationResult) measuresLink() bool {
+	return m.Bytes >= minTellingBytes && m.CopyTime >= minTellingTime || m.Bytes >= largeCopyBytes && m.CopyTime >= time.Second
+}
+
+// noteSpeed learns the speed of a link. A copy that ran beside others only gives bounds: its own speed if the
+// destination was the bottleneck, and that of all copies together if the source was. A measurement within them stands.
+func (l *Learned) noteSpeed(m *MigrationResult) {
+	own := BytesPerSecond(float64(m.Bytes) / m.CopyTime.Seconds())
+	speed := own / BytesPerSecond(cmp.Or(m.LinkShare, 1))
+	if known := l.Link(m.To, Policy{}); known.Samples > 0 {
+		speed = min(speed, max(own, known.Bandwidth))
+	}
+	l.Links = noteLink(l.Links, m.To, speed, m.At)
 }
 
 // weightOfSample is the weight of the nth measurement. The first few are averaged, so that what was assumed is soon gone.
@@ -190,8 +224,16 @@ func recentMigrations(moves []PastMigration, now time.Time) []PastMigration {
 
 // Link returns the estimate for the path to a peer: the learned one, or the median of
 // all learned ones, or what the policy assumes. An empty ID means that no destination is
-// chosen yet.
+// chosen yet. It never exceeds Policy.BandwidthLimit.
 func (l Learned) Link(to HostID, p Policy) LinkEstimate {
+	link := l.estimateLink(to, &p)
+	if p.BandwidthLimit > 0 {
+		link.Bandwidth = min(link.Bandwidth, p.BandwidthLimit)
+	}
+	return link
+}
+
+func (l *Learned) estimateLink(to HostID, p *Policy) LinkEstimate {
 	if i := slices.IndexFunc(l.Links, func(e LinkEstimate) bool { return e.Peer == to }); i >= 0 && to != "" {
 		return l.Links[i]
 	}

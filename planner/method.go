@@ -1,6 +1,9 @@
 package planner
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // Method is how a guest gets to another host.
 type Method string
@@ -21,6 +24,18 @@ type CopyLimits struct {
 	AllowThrottling bool `json:"allow_throttling,omitempty"`
 	// MaxDowntime is how long the VM may be paused while the rest of its memory is sent.
 	MaxDowntime time.Duration `json:"max_downtime_ns,omitempty"`
+}
+
+// LongestDowntime is the largest valid CopyLimits.MaxDowntime.
+const LongestDowntime = 10 * time.Minute
+
+// NewCopyLimits validates the limits of a request.
+func NewCopyLimits(allowThrottling bool, maxDowntimeMS float64) (CopyLimits, error) {
+	isInRange := maxDowntimeMS >= 1 && maxDowntimeMS <= float64(LongestDowntime.Milliseconds())
+	if maxDowntimeMS != 0 && !isInRange {
+		return CopyLimits{}, fmt.Errorf("the maximum downtime must be between 1ms and %s", LongestDowntime)
+	}
+	return CopyLimits{AllowThrottling: allowThrottling, MaxDowntime: time.Duration(maxDowntimeMS) * time.Millisecond}, nil
 }
 
 // withoutLiveState removes the requirements that only apply to a guest that keeps running.

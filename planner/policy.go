@@ -92,6 +92,8 @@ type Policy struct {
 
 	// Bandwidth is assumed for a link on which no migration was measured yet.
 	Bandwidth BytesPerSecond `json:"bandwidth_bytes_per_s"`
+	// BandwidthLimit is the speed to which an operator has limited a copy; 0: none.
+	BandwidthLimit BytesPerSecond `json:"bandwidth_limit_bytes_per_s,omitempty"`
 	// DirtyShare is the share of its memory that a VM without a measured dirty rate
 	// is assumed to change per second.
 	DirtyShare float64 `json:"dirty_share_per_s"`

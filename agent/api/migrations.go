@@ -37,6 +37,10 @@ type Migration struct {
 	Cause   string     `json:"cause"` // "planner", "operator", "peer" or "other"
 	Started time.Time  `json:"started"`
 	Ended   *time.Time `json:"ended"`
+	// Method is "offline" or "restart", or empty for a live migration. Only the source reports it.
+	Method string `json:"method,omitempty"`
+	// Cancelled is set at the source if the outcome is "aborted" because an operator has cancelled the migration.
+	Cancelled bool `json:"cancelled,omitempty"`
 	// NegotiateMS is the time from the first message to the lease.
 	NegotiateMS         *float64 `json:"negotiate_ms"`
 	CopyS               *float64 `json:"copy_s"`

@@ -1101,6 +1101,8 @@ components:
         cause: {type: string}
         started: {type: string, format: date-time}
         ended: {type: string, format: date-time, nullable: true}
+        method: {type: string, description: 'at the source: offline or restart; absent for a live migration'}
+        cancelled: {type: boolean, description: 'at the source: the outcome is aborted because an operator has cancelled it'}
         negotiate_ms: {type: number, nullable: true}
         copy_s: {type: number, nullable: true}
         blackout_ms: {type: number, nullable: true}

@@ -38,7 +38,7 @@ func (d *Libvirt) Migrate(ctx context.Context, r MigrateRequest) (_ MigrateResul
 	}
 	defer func() { putBack(err) }() // after the next one has ended
 	if r.TargetBlackout > 0 && d.dialect.tunable {
-		defer d.lengthenBlackout(ctx, r.ID, r.TargetBlackout)()
+		defer d.lengthenBlackout(ctx, r)()
 	}
 	ch := make(chan migrationEnd, 1)
 	if err := d.startMigration(r, ch); err != nil {
@@ -225,7 +225,7 @@ func (d *dialect) migrate(c *libvirt.Connect, r MigrateRequest) (time.Duration, 
 	}
 	if r.TargetBlackout > 0 {
 		// Older versions of libvirt refuse it before the migration; then their default holds.
-		_ = setBlackout(dom, blackoutInPass(1, r.TargetBlackout))
+		_ = setBlackout(dom, r.downtimeInPass(1))
 	}
 	begun := time.Now()
 	err = dom.MigrateToURI3(r.DestURI, params, d.migrateFlags(r))

@@ -1,6 +1,7 @@
 package hypervisor
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -14,8 +15,9 @@ import (
 // firstBlackout is a part of MigrateRequest.TargetBlackout.
 const firstBlackout = 1.0 / 16
 
-// lengthenBlackout lets the blackout that QEMU aims at grow up to limit. The caller must call end.
-func (d *Libvirt) lengthenBlackout(ctx context.Context, id string, limit time.Duration) (end func()) {
+// lengthenBlackout lets the blackout that QEMU aims at grow up to its limit. The caller must call end.
+func (d *Libvirt) lengthenBlackout(ctx context.Context, r MigrateRequest) (end func()) {
+	id, limit := r.ID, cmp.Or(r.MaxDowntime, r.TargetBlackout)
 	passes, forget := d.passes.waitFor(id)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	done := make(chan struct{})
@@ -25,9 +27,9 @@ func (d *Libvirt) lengthenBlackout(ctx context.Context, id string, limit time.Du
 			select {
 			case pass := <-passes:
 				_, err := callOnDomain(ctx, d, d.domainPool, id, "lengthen the blackout of", func(dom *libvirt.Domain) (struct{}, error) {
-					return struct{}{}, setBlackout(dom, blackoutInPass(pass, limit))
+					return struct{}{}, setBlackout(dom, r.downtimeInPass(pass))
 				})
-				if err == nil && blackoutInPass(pass, limit) == limit { // else the next pass tries again
+				if err == nil && r.downtimeInPass(pass) == limit { // else the next pass tries again
 					return
 				}
 			case <-ctx.Done():
@@ -47,6 +49,19 @@ func (d *Libvirt) onMigrationPass(_ *libvirt.Connect, dom *libvirt.Domain, ev *l
 	if id, err := dom.GetUUIDString(); err == nil {
 		d.passes.deliver(id, uint64(ev.Iteration))
 	}
+}
+
+// MaxDowntimePass is the first pass in which MigrateRequest.MaxDowntime applies. A quiet VM has converged
+// by then, so it is not paused for longer than usual.
+const MaxDowntimePass = 4
+
+// downtimeInPass returns the downtime that QEMU may cause in a pass.
+func (r *MigrateRequest) downtimeInPass(pass uint64) time.Duration {
+	usual := blackoutInPass(pass, r.TargetBlackout)
+	if r.MaxDowntime > 0 && (pass >= MaxDowntimePass || r.MaxDowntime < usual) {
+		return r.MaxDowntime
+	}
+	return usual
 }
 
 // blackoutInPass returns the blackout that QEMU may cause after a pass, the first of which is 1.

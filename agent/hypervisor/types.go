@@ -17,6 +17,8 @@ type MigrateRequest struct {
 	BandwidthMiBps float64
 	// TargetBlackout is the longest blackout that QEMU aims at; 0 is its default.
 	TargetBlackout time.Duration
+	// MaxDowntime caps TargetBlackout, and replaces it from pass MaxDowntimePass on; 0: TargetBlackout applies.
+	MaxDowntime time.Duration
 	// TLS encrypts the copied memory. Both hosts need certificates of QEMU.
 	TLS bool
 	// AutoConverge lets QEMU slow the VM down until the copy can end.

@@ -127,3 +127,28 @@ func TestAutoConvergeGetsItsTime(t *testing.T) {
 		t.Errorf("given up after %v, want a minute after the throttle has reached its end", now)
 	}
 }
+
+// With auto-converge, QEMU 10 counts a pass each five seconds after the first real one. Here the VM is
+// slowed down fully, 200 GiB remain, and they shrink by 1,000 MiB a second.
+func TestLargeCopyThatShrinksIsNotGivenUp(t *testing.T) {
+	const speed, written = 1100 << 20, 100 << 20
+	var now time.Duration
+	alarms := 0
+	m := New(Options{Self: "a", NoProgress: time.Minute, AutoConverge: true, Logger: discard, Since: func() time.Duration { return now },
+		Random: func() uint64 { return 1 }, Notify: func(Update) { alarms++ }, Hypervisor: nothingToAbort{}})
+	m.sources[vmID] = negotiate.Source{Phase: negotiate.PhaseMigrating, Record: negotiate.SourceRecord{VM: vmID, Attempt: 1, To: "b"}}
+	p := hypervisor.JobProgress{Active: true, Total: 512 << 30, Remaining: 200 << 30, Sent: 600 << 30, Pass: 20,
+		BytesPerSecond: speed, DirtyRate: written, Throttle: maxThrottle}
+	for ; alarms == 0 && p.Remaining > speed; now += time.Second {
+		if p.Sent, p.Remaining = p.Sent+speed, p.Remaining-speed; now%(5*time.Second) == 0 {
+			p.Pass, p.Remaining = p.Pass+1, p.Remaining+5*written
+		}
+		if err := m.checkProgress(t.Context(), vmID, p); err != nil {
+			t.Fatal(err)
+		}
+	}
+	m.wg.Wait()
+	if alarms > 0 {
+		t.Errorf("given up after %v, when 200 GiB had shrunk to %d", now, p.Remaining>>30)
+	}
+}

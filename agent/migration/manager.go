@@ -150,13 +150,14 @@ const (
 )
 
 // task is one thing for the goroutine of Run to do. One of source, destination, event,
-// override, autostart, progress and lease is set.
+// override, cancel, autostart, progress and lease is set.
 type task struct {
 	vm          negotiate.VMID
 	source      negotiate.SourceEvent
 	destination negotiate.DestinationEvent
 	event       *hypervisor.Event
 	override    *overrideRequest
+	cancel      *negotiate.Cancel
 	autostart   autostartTask
 	progress    *hypervisor.JobProgress
 	lease       *negotiate.DestRecord     // gets the VM's record

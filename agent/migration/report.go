@@ -34,7 +34,7 @@ type Update struct {
 	State   string // as in the journal
 	Closed  bool   // this was the last change
 	Reason  string
-	// Cancelled is set with Closed if an operator has cancelled the migration. Neither host has failed.
+	// Cancelled is set with Done if an operator has cancelled the migration. Neither host has failed.
 	Cancelled bool
 	// Alarm calls an operator: it says what happened and what to do. State, Closed,
 	// Reason and Done are not set with it.
@@ -56,6 +56,8 @@ type Result struct {
 	MoveTime time.Duration
 	// VMBytes are those of the VM's memory and of the disks that a manager has moved with it.
 	VMBytes uint64
+	// LinkShare is the mean share of this host's link that the copy had beside other copies. The agent sets it.
+	LinkShare float64
 	// Blackout is the time from libvirt's event that the VM is paused until the
 	// destination's Ack. It includes the way of that message.
 	Blackout time.Duration
@@ -73,19 +75,6 @@ type timeline struct {
 	began, granted, started, done, acked time.Duration // by Options.Since; 0: not yet
 	stoppedAt                            time.Duration
 	result                               hypervisor.MigrateResult
-}
-
-// copyProgress is what checkProgress remembers of a copy.
-type copyProgress struct {
-	attempt     negotiate.Attempt
-	sent        uint64
-	sentAt      time.Duration // when sent changed last
-	convergedAt time.Duration // when the copy last came nearer to its end
-	reported    bool
-
-	pass      uint64
-	passBytes uint64 // to send in this pass; after patientPasses, in the shortest one
-	notLess   int    // so many passes in a row, up to this one, had as much to send as passBytes
 }
 
 // trackMessage notes when messages were sent and received.
@@ -148,13 +137,15 @@ func (m *Manager) trackResult(vm negotiate.VMID, r hypervisor.MigrateResult) {
 }
 
 func (m *Manager) notifyDone(e negotiate.Done) {
-	delete(m.progress, e.VM)
 	u := Update{VM: e.VM, Attempt: e.Attempt, Role: RoleSource, Peer: e.To, State: string(e.Outcome),
 		Closed: true, Reason: e.Reason, Done: &Result{Outcome: e.Outcome, Refused: e.Refused}}
 	if t := m.timelines[e.VM]; t != nil && t.attempt == e.Attempt {
 		t.fillResult(u.Done, m.opts.Since())
+		m.progress[e.VM].measureAborted(u.Done, t)
 		delete(m.timelines, e.VM)
 	}
+	delete(m.progress, e.VM)
+	u.Cancelled = e.Outcome == negotiate.OutcomeAborted && m.sources[e.VM].Record.Cancelled
 	m.opts.Notify(u)
 }
 

@@ -26,6 +26,8 @@ func (m *Manager) handleTask(ctx context.Context, t task) error {
 	case t.autostart != 0:
 		m.applyAutostart(ctx, t.vm, t.autostart)
 		return nil
+	case t.cancel != nil:
+		return m.applyCancel(ctx, *t.cancel)
 	case t.override != nil:
 		return m.applyOverride(ctx, t.vm, t.override)
 	case t.destination != nil:

@@ -69,6 +69,7 @@ func LoadMigrations(s Store) (*Migrations, error) {
 // Expect notes why a migration is about to start and what the planner predicts.
 func (l *Migrations) Expect(vm planner.VM, d planner.Decision, cause string) {
 	m := Migration{Migration: api.Migration{VM: string(vm.ID), VMName: vm.Name, Cause: cause, DecisionID: ShortID(d.ID)}}
+	m.Method = string(vm.Method)
 	if e := d.Evaluation; e != nil {
 		m.PredictedCopy, m.PredictedBlackout = e.Cost.CopyTime, e.Cost.Blackout
 		m.PredictedCopyS, m.PredictedBlackoutMS = api.Seconds(m.PredictedCopy), api.Milliseconds(m.PredictedBlackout)
@@ -120,6 +121,7 @@ func (l *Migrations) Update(u migration.Update, names Names) Migration {
 		m.Ended, m.Outcome = &now, u.State
 	}
 	if u.Done != nil {
+		m.Cancelled = u.Cancelled
 		m.setResult(u.Done, now)
 	}
 	if isNew || u.Closed { // not in between: a write would prolong the blackout

@@ -56,6 +56,7 @@ type StartMigration struct {
 	Paused  bool
 	// KeepDefinition leaves the VM's definition here, without a process.
 	KeepDefinition bool
+	Tuning         Tuning
 }
 
 // AbortMigration asks libvirt to abort the migration. Its only answer is the

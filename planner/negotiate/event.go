@@ -29,6 +29,7 @@ type Start struct {
 	Need        Need          // what the VM requires
 	CopyLimit   time.Duration // the copy is aborted after so long; 0: no limit
 	Operator    string        // who ordered the migration; "" if the agent decided. GuardPlain needs an operator
+	Tuning      Tuning
 }
 
 // Received is a message and its authenticated sender.
@@ -101,6 +102,8 @@ type TimerFired struct {
 type Cancel struct {
 	VM     VMID
 	Reason string
+	// ByOperator is false if the agent gives up by itself.
+	ByOperator bool
 }
 
 // OverrideAction is a decision that an operator makes in place of a host.

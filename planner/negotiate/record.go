@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 )
 
 // RecordVersion is the version of the journal records that this package writes.
@@ -48,6 +49,14 @@ type SourceRecord struct {
 	Closed      bool   `json:"closed,omitempty"`
 	Reason      string `json:"reason,omitempty"`
 	Override    string `json:"override,omitempty"` // the operator who decided, and the evidence
+	Tuning      Tuning `json:"tuning,omitzero"`
+	Cancelled   bool   `json:"cancelled,omitempty"` // an operator has asked to stop the attempt
+}
+
+// Tuning is what an operator allows for one copy beyond the host's settings. The protocol only passes it on.
+type Tuning struct {
+	AllowThrottling bool          `json:"allow_throttling,omitempty"`
+	MaxDowntime     time.Duration `json:"max_downtime_ns,omitempty"`
 }
 
 // DestState is the durable state of a lease at the destination.

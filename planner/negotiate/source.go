@@ -109,7 +109,7 @@ func (s Source) handleStart(e Start) (Source, []Effect) {
 	s = Source{Host: s.Host, Timing: s.Timing, LastQuery: s.LastQuery, Candidates: usable, Refused: refused,
 		Need: e.Need, Record: SourceRecord{
 			Version: RecordVersion, VM: e.VM, Attempt: attempt, From: s.Host, State: SourceReserving,
-			Operator: e.Operator, CopyLimitMS: e.CopyLimit.Milliseconds(),
+			Operator: e.Operator, CopyLimitMS: e.CopyLimit.Milliseconds(), Tuning: e.Tuning,
 		}}
 	return s.reserveNext()
 }
@@ -226,7 +226,7 @@ func (s Source) handleStamped(at Moment, e Stamped) (Source, []Effect) {
 		s.Phase, s.Record.State, s.Record.Suspended = PhaseMigrating, SourceMigrating, e.Suspended
 		r := s.Record
 		effects := []Effect{PersistSource{r}, StartMigration{VM: r.VM, To: r.To, Attempt: r.Attempt,
-			Lease: r.Lease, Guard: r.Guard, Paused: r.Guard == GuardPaused, KeepDefinition: r.Standby}}
+			Lease: r.Lease, Guard: r.Guard, Paused: r.Guard == GuardPaused, KeepDefinition: r.Standby, Tuning: r.Tuning}}
 		if r.CopyLimitMS > 0 {
 			effects = append(effects, s.newTimer(TimerCopy, s.copyLimit()))
 		}
@@ -276,8 +276,10 @@ func (s Source) handleCancel(e Cancel) (Source, []Effect) {
 	}
 	switch s.Phase {
 	case PhaseReserving, PhaseStamping:
+		s.Record.Cancelled = e.ByOperator
 		return s.giveUp(e.Reason)
 	case PhaseMigrating:
+		s.Record.Cancelled = s.Record.Cancelled || e.ByOperator
 		s.Failure, s.Cancelled = e.Reason, true
 		return s, []Effect{AbortMigration{s.Record.VM}}
 	}

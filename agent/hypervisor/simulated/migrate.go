@@ -134,7 +134,7 @@ func (d *Driver) Progress(_ context.Context, id string) (hypervisor.JobProgress,
 func (m *migration) progress(now time.Time) hypervisor.JobProgress {
 	return hypervisor.JobProgress{Active: true, Kind: hypervisor.JobMigrationOut,
 		Elapsed: now.Sub(m.begun), Total: uint64(m.total), Remaining: uint64(m.remaining),
-		BytesPerSecond: m.speed, DirtyRate: m.vm.dirtyRate, Sent: uint64(m.sent)}
+		BytesPerSecond: m.speed, DirtyRate: m.dirtyRate(), Throttle: m.throttle, Sent: uint64(m.sent)}
 }
 
 // DropCopy does nothing: a simulated migration ends with its agent.

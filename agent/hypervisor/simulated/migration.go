@@ -1,6 +1,7 @@
 package simulated
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -24,6 +25,8 @@ type migration struct {
 	dirtyBytes float64 // bytes for the next one
 	sent       float64
 	speed      float64
+	passes     int       // that are complete
+	throttle   int       // percent of its CPU time that auto-converge takes from the VM
 	finishAt   time.Time // set when the VM has stopped: the last pages are across
 	blackout   time.Duration
 	ended      bool
@@ -125,7 +128,7 @@ func (w *World) copyMemory(m *migration) {
 	m.remaining -= sent
 	m.sent += sent
 	if m.state.Source == libvirtmodel.Running {
-		m.dirtyBytes = min(m.total, m.dirtyBytes+m.vm.dirtyRate*dt)
+		m.dirtyBytes = min(m.total, m.dirtyBytes+m.dirtyRate()*dt)
 	}
 	if m.fail == FailCopy && m.remaining < m.total/2 {
 		w.failMigration(m, errors.New(string(FailCopy)+" (simulated)"))
@@ -135,9 +138,13 @@ func (w *World) copyMemory(m *migration) {
 		return
 	}
 	m.remaining, m.dirtyBytes = m.dirtyBytes, 0
-	limit := m.request.TargetBlackout
-	if limit <= 0 {
-		limit = defaultDowntime
+	m.passes++
+	if m.request.AutoConverge && m.dirtyRate() > m.speed/2 {
+		m.throttle = min(max(m.throttle+10, 20), 99) // QEMU's default steps
+	}
+	limit := cmp.Or(m.request.TargetBlackout, defaultDowntime)
+	if most := m.request.MaxDowntime; most > 0 && (m.passes+1 >= hypervisor.MaxDowntimePass || most < limit) {
+		limit = most
 	}
 	if rest := time.Duration(m.remaining / m.speed * float64(time.Second)); rest <= limit {
 		m.blackout = rest + w.Switch
@@ -146,6 +153,9 @@ func (w *World) copyMemory(m *migration) {
 		w.advance(m, libvirtmodel.SwitchOver)
 	}
 }
+
+// dirtyRate is how fast the throttled VM writes to its memory, in bytes/s.
+func (m *migration) dirtyRate() float64 { return m.vm.dirtyRate * (1 - float64(m.throttle)/100) }
 
 // bandwidthOf is what a migration gets of both hosts' networks, in bytes/s; w.mu is
 // held.

@@ -80,6 +80,8 @@ type Move struct {
 	// Method is planner.MethodLive unless the driver is an OfflineLister.
 	Method planner.Method
 	Limits planner.CopyLimits
+	// TimeLimit is after how long the copy is aborted although it converges; 0: never.
+	TimeLimit time.Duration
 	// Bytes are those of its memory and of the disks that move with it.
 	Bytes uint64
 	// Operator is who ordered it; empty: the planner.

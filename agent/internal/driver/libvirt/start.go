@@ -14,10 +14,7 @@ import (
 // Start begins the hand-over.
 func (d *Driver) Start(ctx context.Context, m driver.Move) error {
 	s := negotiate.Start{VM: negotiate.VMID(m.Domain.ID), LastAttempt: negotiate.Attempt(m.Domain.Metadata.Attempt),
-		Need: m.Need, Operator: m.Operator, CopyLimit: d.agent.Policy().MaxCopyTime}
-	if m.Domain.LocalDisks != "" || m.Operator != "" {
-		s.CopyLimit = 0 // disks take as long as they are large, and an operator can wait; the copy must only make progress
-	}
+		Need: m.Need, Operator: m.Operator, CopyLimit: m.TimeLimit, Tuning: negotiate.Tuning(m.Limits)}
 	for _, id := range m.To {
 		s.Candidates = append(s.Candidates, negotiate.Candidate{Host: id, Guard: d.guardOfMigration(&m.Domain, m.Operator)})
 	}
