@@ -1,7 +1,6 @@
 package libvirt
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -37,8 +36,8 @@ func (known *definitions) addOtherGuests(running []platform.OtherGuest) (out []p
 		out = append(out, g)
 	}
 	for _, name := range known.shutOff {
-		out = append(out, platform.OtherGuest{Name: name, Kind: platform.GuestShutOff, Advice: fmt.Sprintf(
-			"if HOST has its disks: virsh migrate --offline --persistent --undefinesource --domain %s qemu+ssh://HOST/system", quoteForShell(name))})
+		advice := "headroom migrate --offline " + quoteForShell(name)
+		out = append(out, platform.OtherGuest{Name: name, Kind: platform.GuestShutOff, Advice: advice})
 	}
 	return out
 }
