@@ -39,9 +39,11 @@ func (d *Libvirt) checkDiskLock(ctx context.Context, disk *Disk) error {
 	case disk.Identity == "":
 		return errors.New("it is not on shared storage")
 	}
-	if err := storage.CheckLocksShared(disk.Source, storage.MountTable); err != nil {
-		return err
-	}
-	_, err := lookAtStorage(ctx, d, disk, func() (struct{}, error) { return struct{}{}, storage.CheckWriteLock(disk.Source) })
+	_, err := lookAtStorage(ctx, d, disk, func() (struct{}, error) {
+		if err := storage.CheckLocksShared(disk.Source, storage.MountTable); err != nil {
+			return struct{}{}, err
+		}
+		return struct{}{}, storage.CheckWriteLock(disk.Source)
+	})
 	return err
 }

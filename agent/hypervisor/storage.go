@@ -37,7 +37,7 @@ func storageOf(disk *Disk) string {
 	if disk.Pool != "" {
 		return "pool " + disk.Pool
 	}
-	m, err := storage.MountOf(disk.Source, storage.MountTable)
+	m, err := storage.MountAbove(disk.Source, storage.MountTable)
 	if err != nil || m.Mountpoint == "/" {
 		return filepath.Dir(disk.Source)
 	}

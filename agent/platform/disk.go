@@ -51,6 +51,10 @@ func (d *Domain) CopiedDisks() []Disk {
 // NetworkIdentity begins the identity of a disk that QEMU itself reaches over the network.
 const NetworkIdentity = "network:"
 
+// DeviceIdentity begins the identity of a block device that only the configuration calls shared. Equal identities
+// do not prove that two such devices are the same.
+const DeviceIdentity = "device:"
+
 // IsNetworkPool reports whether the volumes of a kind of storage pool are not files on the host.
 func IsNetworkPool(kind string) bool {
 	return kind == "rbd" || kind == "gluster" || kind == "iscsi-direct" || kind == "sheepdog"

@@ -52,14 +52,20 @@ func IsWithin(file string, folders ...string) bool {
 // Identify returns the identity of an image file or a block device.
 func (f *Finder) Identify(disk *platform.Disk) (string, error) {
 	path := disk.Source
-	if IsWithin(path, f.sharedPaths...) {
-		return PathIdentity + path, nil
-	}
 	var st unix.Stat_t
-	if err := unix.Stat(path, &st); err != nil {
+	err := unix.Stat(path, &st)
+	isDevice := err == nil && st.Mode&unix.S_IFMT == unix.S_IFBLK
+	switch isVouched := IsWithin(path, f.sharedPaths...); {
+	case isVouched && isDevice:
+		return f.identifyVouchedDevice(st.Rdev)
+	case isVouched:
+		return PathIdentity + path, nil
+	case err != nil:
 		return "", fmt.Errorf("%s: %w", path, err)
-	}
-	if st.Mode&unix.S_IFMT == unix.S_IFBLK {
+	case isDevice:
+		if volume, ok := f.FindLogicalVolume(path); ok && volume.IsLocal {
+			return "", ErrNotShared
+		}
 		return f.identifyDevice(st.Rdev)
 	}
 	id, err := f.identifyFile(path, &st)
@@ -126,10 +132,9 @@ func splitCephIdentity(identity string) (names []string, inode string) {
 
 // identifyDevice returns the identity of a block device by its number.
 func (f *Finder) identifyDevice(number uint64) (string, error) {
-	link := filepath.Join(f.sysfs, "dev/block", fmt.Sprintf("%d:%d", unix.Major(number), unix.Minor(number)))
-	dir, err := filepath.EvalSymlinks(link)
+	dir, err := f.findDevice(number)
 	if err != nil {
-		return "", fmt.Errorf("block device: %w", err)
+		return "", err
 	}
 	return f.identifyBlock(dir, 0)
 }

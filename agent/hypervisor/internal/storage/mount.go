@@ -3,6 +3,7 @@ package storage
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/moby/sys/mountinfo"
@@ -16,8 +17,21 @@ const MountTable = "/proc/self/mountinfo"
 // difference between FUSE file systems.
 var sharedFUSE = map[string]bool{"fuse.glusterfs": true, "fuse.quobyte": true}
 
-// MountOf finds the mount of a path in a table such as /proc/self/mountinfo.
+// MountOf finds the mount of a file in a table such as /proc/self/mountinfo. It follows symbolic links.
 func MountOf(path, table string) (*mountinfo.Info, error) {
+	return MountAbove(ResolveLinks(path), table)
+}
+
+// ResolveLinks returns a path without symbolic links. A path that does not exist is returned as it is.
+func ResolveLinks(path string) string {
+	if resolved, err := filepath.EvalSymlinks(path); err == nil {
+		return resolved
+	}
+	return path
+}
+
+// MountAbove is MountOf for the path as it is written. It does not touch the storage, so it cannot hang.
+func MountAbove(path, table string) (*mountinfo.Info, error) {
 	f, err := os.Open(table)
 	if err != nil {
 		return nil, err

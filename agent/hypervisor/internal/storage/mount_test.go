@@ -30,3 +30,13 @@ func TestLocksMustReachOtherHosts(t *testing.T) {
 		t.Error("no error without a mount table")
 	}
 }
+
+func TestMountIsFoundBehindSymbolicLink(t *testing.T) {
+	link := filepath.Join(t.TempDir(), "images")
+	if err := os.Symlink("/proc", link); err != nil {
+		t.Fatal(err)
+	}
+	if m, err := MountOf(filepath.Join(link, "stat"), MountTable); err != nil || m.FSType != "proc" {
+		t.Errorf("got %+v, %v; want the mount of /proc", m, err)
+	}
+}
