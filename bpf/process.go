@@ -19,6 +19,8 @@ type process struct {
 	// goneReason tells why the process will not be read again. readProblem tells why
 	// the latest sample could not read it. If both are empty, the counters are valid.
 	goneReason, readProblem string
+	// overLimit is set if the latest sample had too few records for its threads.
+	overLimit bool
 	// ioDenied is set if the tier is not allowed to read the I/O counters.
 	ioDenied bool
 	// unchanged is set if the latest sample found no change, except perhaps of the
@@ -36,6 +38,7 @@ func openProcess(pid int) *process {
 	case err == nil:
 		p.pidfd = fd
 	case errors.Is(err, unix.ENOSYS): // before Linux 5.3: startTime alone must do
+	case errors.Is(err, unix.EMFILE), errors.Is(err, unix.ENFILE): // likewise without a free descriptor
 	case errors.Is(err, unix.ESRCH):
 		p.markGone("is gone")
 	default:

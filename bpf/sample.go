@@ -58,6 +58,8 @@ type Sample struct {
 	// why.
 	Valid  bool
 	Reason string
+	// OverLimit is set if the sample is not valid because Options.MaxTargets allows too few threads.
+	OverLimit bool
 	// Absent lists the signals that this sample does not contain. Do not change the
 	// slice: samples share it.
 	Absent []Absence
@@ -91,6 +93,7 @@ const (
 	SignalFaults      Signal = "faults"       // MinorFaults, MajorFaults
 	SignalIO          Signal = "io"           // ReadBytes, WriteBytes
 	SignalRSS         Signal = "rss"          // RSS
+	SignalHelpers     Signal = "helpers"      // the share of some helper processes in all counters
 )
 
 // Absence is a signal that is not available, and the reason.

@@ -35,7 +35,7 @@ type Options struct {
 	// Tiers are the tiers to try, in this order. Empty means all, the best first.
 	Tiers []Tier
 	// MaxTargets is the largest number of targets; 0 means DefaultMaxTargets. The BPF
-	// tiers allocate 64 thread records of 128 bytes for each target. All targets share
+	// tiers allocate 80 thread records of 128 bytes for each target. All targets share
 	// them.
 	MaxTargets int
 	// ProcRoot is the directory where procfs is mounted. Empty means /proc.
@@ -76,7 +76,7 @@ type Sampler struct {
 	features  [len(allFeatures)]featureState
 
 	// absentLists contains the lists that samples use for Absent, indexed by the bits
-	// absentRoles and absentIO of the VM.
+	// absentRoles, absentIO and absentHelpers of the VM.
 	absentLists [absentAll + 1][]Absence
 	cost        costMeter
 	closed      bool
@@ -128,6 +128,10 @@ func (s *Sampler) setReader(tier Tier, r processReader) {
 		if lack&absentIO != 0 {
 			list = append(list, Absence{SignalIO, "the agent may not read /proc/PID/io of the VM: use a BPF tier, or give the agent CAP_SYS_PTRACE"})
 		}
+		if lack&absentHelpers != 0 {
+			list = append(list, Absence{SignalHelpers, fmt.Sprintf("some helper processes, such as vhost workers, are not counted: "+
+				"the VM has more than %d, or all VMs together have too many threads for sampling.max_vms", maxHelpers)})
+		}
 		s.absentLists[lack] = list
 	}
 }
@@ -136,7 +140,8 @@ func (s *Sampler) setReader(tier Tier, r processReader) {
 const (
 	absentRoles = 1 << iota
 	absentIO
-	absentAll = absentRoles | absentIO
+	absentHelpers
+	absentAll = absentRoles | absentIO | absentHelpers
 )
 
 // openReader loads a tier and samples this process to check it.
@@ -230,7 +235,11 @@ func (s *Sampler) SetTargets(targets []Target) error {
 	s.assignIndexes()
 	s.processes = s.processes[:0]
 	for _, v := range vms {
-		s.processes = append(s.processes, v.processes...)
+		s.processes = append(s.processes, v.processes[0])
+	}
+	// Helpers come last, so that the tier syscall leaves them out before any VM.
+	for _, v := range vms {
+		s.processes = append(s.processes, v.processes[1:]...)
 	}
 	s.setFeatureVMs()
 	return s.reader.setProcesses(s.processes)
@@ -300,6 +309,7 @@ func (s *Sampler) fillSample(out *Sample, v *vm, at time.Duration) {
 	*out = Sample{ID: v.target.ID, PID: v.target.PID, At: at, Since: v.since}
 	if !main.isReadable() {
 		out.Reason = main.problem()
+		out.OverLimit = main.overLimit
 		return
 	}
 	sum := v.exitedHelpers
@@ -308,6 +318,9 @@ func (s *Sampler) fillSample(out *Sample, v *vm, at time.Duration) {
 		sum.addProcess(&p.counters)
 		if p.counters.sawVCPU {
 			lack &^= absentRoles
+		}
+		if p.overLimit || v.hasExcessHelpers {
+			lack |= absentHelpers
 		}
 		if p.ioDenied {
 			lack |= absentIO

@@ -2,7 +2,6 @@ package bpf
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"time"
 
@@ -14,9 +13,9 @@ import (
 )
 
 const (
-	threadsPerTarget = 64
-	// processesPerTarget leaves room for the VMs' helper processes.
-	processesPerTarget = 2
+	threadsPerTarget = 64 + maxHelpers
+	// processesPerTarget is the most that a VM can have, so the processes always fit.
+	processesPerTarget = 1 + maxHelpers
 	// walkInterval is how often the tier iter walks over all threads of the host, in samples.
 	// Only then it sees that memory of an idle VM was reclaimed.
 	walkInterval = 16
@@ -136,9 +135,6 @@ func (b *bpfReader) mapMemory() error {
 
 func (b *bpfReader) setProcesses(processes []*process) error {
 	b.walkNeeded = true
-	if len(processes) > len(b.processes) {
-		return fmt.Errorf("%w: the VMs have %d processes, the limit is %d: raise MaxTargets", ErrTooManyTargets, len(processes), len(b.processes))
-	}
 	for i, p := range processes {
 		// Generation 0 makes the program read the process again. Another one may have
 		// used the record before.
@@ -237,13 +233,14 @@ func (b *bpfReader) toThreadReading(r *threadReading, t *kern.SamplerThread) {
 
 func (b *bpfReader) beginProcess(p *process, kp *kern.SamplerProcess) {
 	p.readProblem = ""
+	p.overLimit = kp.Generation == b.sample.Generation && kp.LostThreads > 0
 	switch {
+	case p.overLimit: // first, because a thread without a record does not count as live
+		p.readProblem = "all VMs together have too many threads: raise sampling.max_vms"
 	case kp.Generation != b.sample.Generation && p.pidfd >= 0 && !hasExited(p.pidfd):
 		p.readProblem = "the process is alive but BPF does not see it: run the agent in the host's initial PID namespace"
 	case kp.Generation != b.sample.Generation || kp.Live == 0:
 		p.markGone("is gone")
-	case kp.LostThreads > 0:
-		p.readProblem = "all VMs together have too many threads: raise MaxTargets"
 	case p.checkStartTime(kp.Start):
 		p.counters.beginSample()
 	}

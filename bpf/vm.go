@@ -25,8 +25,10 @@ type vm struct {
 	// exitedHelpers contains the counters of helper processes that have exited. Without
 	// them the VM's counters would fall.
 	exitedHelpers totals
-	seen          bool
-	since         time.Duration
+	// hasExcessHelpers is set if the cgroup has more than maxHelpers other processes.
+	hasExcessHelpers bool
+	seen             bool
+	since            time.Duration
 	// lastSample is the latest valid sample. It is used again while no process has
 	// changed.
 	lastSample Sample
@@ -71,6 +73,8 @@ func (v *vm) updateHelpers(taken map[int]bool) {
 	if v.target.CgroupPath != "" && v.processes[0].goneReason == "" {
 		pids = cgroupProcesses(v.target.CgroupPath, taken)
 	}
+	v.hasExcessHelpers = len(pids) > maxHelpers
+	pids = pids[:min(len(pids), maxHelpers)]
 	for _, pid := range pids {
 		taken[pid] = true
 	}
@@ -85,9 +89,6 @@ func (v *vm) updateHelpers(taken map[int]bool) {
 		p.close()
 	}
 	for _, pid := range pids {
-		if len(kept) > maxHelpers {
-			break
-		}
 		if p := openProcess(pid); p.goneReason == "" {
 			kept = append(kept, p)
 		}
@@ -96,7 +97,7 @@ func (v *vm) updateHelpers(taken map[int]bool) {
 }
 
 // cgroupProcesses returns the processes in and below a cgroup, without those in taken.
-// If the cgroup cannot be read, there are none.
+// It stops at one more than maxHelpers. If the cgroup cannot be read, there are none.
 func cgroupProcesses(root string, taken map[int]bool) []int {
 	var pids []int
 	dirs := 0
@@ -113,7 +114,7 @@ func cgroupProcesses(root string, taken map[int]bool) []int {
 		}
 		for field := range strings.FieldsSeq(string(text)) {
 			pid, err := strconv.Atoi(field)
-			if err == nil && pid > 0 && !taken[pid] && !slices.Contains(pids, pid) && len(pids) < maxHelpers {
+			if err == nil && pid > 0 && !taken[pid] && !slices.Contains(pids, pid) && len(pids) <= maxHelpers {
 				pids = append(pids, pid)
 			}
 		}

@@ -11,6 +11,10 @@ import (
 func (m *Monitor) absentSignals(v *trackedVM) []string {
 	out := []string{}
 	add := func(signal, reason string) { out = append(out, signal+": "+reason) }
+	if v.OverLimit && !v.sampled {
+		add("counters", v.WhyUnmeasured)
+		return out
+	}
 	if !v.sample.Valid && v.sample.Reason != "" {
 		add("counters", v.sample.Reason)
 	}
@@ -23,7 +27,7 @@ func (m *Monitor) absentSignals(v *trackedVM) []string {
 	case len(v.Domain.Taps) == 0:
 		add("network", "the VM has no tap on this host; the kernel does not count vhost-user and passed-through network cards")
 	case !v.tapsRead:
-		add("network", "the VM's tap is not in the agent's network namespace")
+		add("network", "the VM's tap is not in the agent's network namespace, or the host has more than 8,192 interfaces")
 	}
 	if some, _ := v.Domain.HasNetworkDisks(); some {
 		add("disk", "the kernel does not count the disks that QEMU itself reaches over the network, such as RBD, iSCSI and NBD")

@@ -16,6 +16,7 @@ type VM struct {
 	GuestMemory *platform.MemoryStats // as the guest reports it; nil: it does not
 	// WhyUnmeasured is "" when Rates and Demand are known.
 	WhyUnmeasured string
+	OverLimit     bool // it is not measured because sampling.max_vms is too low
 	Rates         Rates
 	Demand        float64 // cores
 	CPULimit      float64 // cores that the VM's own cgroups or the hypervisor let it use; 0: no limit
@@ -60,10 +61,11 @@ func (v *VM) FarForecast(r Resource) predict.Forecast {
 // trackedVM is a VM with what the next sample is compared to.
 type trackedVM struct {
 	VM
-	sample  bpf.Sample
-	sampled bool
-	missed  int     // samples that are missing before the last one
-	elapsed float64 // seconds between the last two samples
+	sample   bpf.Sample
+	isTarget bool // the Sampler was told to read it
+	sampled  bool
+	missed   int     // samples that are missing before the last one
+	elapsed  float64 // seconds between the last two samples
 
 	taps     bpf.LinkStats
 	tapsAt   time.Duration
@@ -107,6 +109,7 @@ func (v *trackedVM) addSample(s *bpf.Sample, intervals int) {
 	if first {
 		v.missed = 0 // samples from before the VM was found are not missing
 	}
+	v.OverLimit = s.OverLimit
 	v.ResidentMiB = math.NaN()
 	if s.Has(bpf.SignalRSS) {
 		v.ResidentMiB = float64(s.RSS) / (1 << 20)
