@@ -16,7 +16,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"path/filepath"
 	"time"
 )
 
@@ -47,11 +46,6 @@ type MemberAddress struct {
 	ID   HostID
 	Name string
 	RPC  string // ip:port
-}
-
-// renewedFiles are the files of a certificate that an operator renewed from afar.
-func renewedFiles(stateDir string) certFiles {
-	return certFiles{filepath.Join(stateDir, HostCertName), filepath.Join(stateDir, HostKeyName)}
 }
 
 func (m *Mesh) answerState(_ context.Context, _ HostID, body []byte) ([]byte, error) {
@@ -118,11 +112,8 @@ func (m *Mesh) answerCertificate(_ context.Context, _ HostID, body []byte) ([]by
 	if err != nil {
 		return nil, fmt.Errorf("encode the key: %w", err)
 	}
-	files := renewedFiles(m.cfg.StateDir)
-	if err := replaceFile(files.key, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})); err != nil {
-		return nil, err
-	}
-	if err := replaceFile(files.cert, body); err != nil {
+	keyPEM := pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})
+	if err := saveRenewedPair(renewedFiles(m.cfg.StateDir), body, keyPEM); err != nil {
 		return nil, err
 	}
 	m.log.Info("the operator has renewed this host's certificate", "until", cert.NotAfter)

@@ -27,6 +27,7 @@ type identity struct {
 	loadedTimes   fileTimes        // guarded by mu
 	rejectedTimes fileTimes        // of files that were changed but not usable; guarded by mu
 	cert          *tls.Certificate // Leaf is set; guarded by mu
+	renewedErr    error            // why the renewed certificate is not usable; guarded by mu
 	pool          *x509.CertPool   // guarded by mu
 	trust         *Trust           // nil: caFile counts; guarded by mu
 	signedTrust   []byte           // trust as the others want it; guarded by mu
@@ -79,6 +80,10 @@ func (id *identity) loadFiles() error {
 		return err
 	}
 	self, _, err := verifyPeer([]*x509.Certificate{pair.Leaf}, pool, id.cluster, x509.ExtKeyUsageServerAuth, time.Now())
+	if err != nil && id.renewedErr != nil {
+		return fmt.Errorf("%w, and %s is no longer valid: replace it and its key with `headroom cert host --id %s`",
+			id.renewedErr, id.certs[0].cert, id.self)
+	}
 	if err != nil {
 		return fmt.Errorf("this host's certificate %s: %w", id.certs[0].cert, err)
 	}
@@ -119,25 +124,31 @@ func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 }
 
 // newestPair returns the certificate that was issued last: an operator may have replaced the
-// configured one, or renewed it from afar.
+// configured one, or renewed it remotely. If the renewed one is damaged, it sets renewedErr and
+// does without it. The caller holds mu, except in newIdentity.
 func (id *identity) newestPair() (*tls.Certificate, error) {
-	var newest *tls.Certificate
-	for i, f := range id.certs {
-		if _, err := os.Stat(f.cert); i > 0 && errors.Is(err, os.ErrNotExist) {
-			continue
-		}
-		if err := checkPrivate(f.key); err != nil {
-			return nil, err
-		}
-		pair, err := loadKeyPair(f.cert, f.key)
-		if err != nil {
-			return nil, fmt.Errorf("host certificate: %w; make one with `headroom cert host`", err)
-		}
-		if newest == nil || pair.Leaf.NotBefore.After(newest.Leaf.NotBefore) {
-			newest = &pair
-		}
+	files := id.certs[0]
+	if err := checkPrivate(files.key); err != nil {
+		return nil, err
 	}
-	return newest, nil
+	configured, err := loadKeyPair(files.cert, files.key)
+	if err != nil {
+		return nil, fmt.Errorf("host certificate: %w; make one with `headroom cert host`", err)
+	}
+	if len(id.certs) == 1 {
+		return &configured, nil
+	}
+	renewed, err := loadRenewedPair(id.certs[1])
+	if errors.Is(err, errRenewedDamaged) {
+		renewed = id.cert // a running agent still has it in memory
+	} else if err != nil {
+		return nil, err
+	}
+	id.renewedErr = err
+	if renewed != nil && renewed.Leaf.NotBefore.After(configured.Leaf.NotBefore) {
+		return renewed, nil
+	}
+	return &configured, nil
 }
 
 func (id *identity) fileTimes() (t fileTimes) {

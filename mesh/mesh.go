@@ -133,6 +133,9 @@ func (m *Mesh) startServices(s networkAccess) error {
 	if m.identity, err = newIdentity(&m.cfg, m.refusals); err != nil {
 		return err
 	}
+	if err := m.identity.renewedErr; err != nil {
+		m.log.Warn("using the configured certificate", "err", err)
+	}
 	if m.keyring, err = memberlist.NewKeyring(nil, m.gossipKey()); err != nil {
 		return fmt.Errorf("gossip key: %w", err)
 	}

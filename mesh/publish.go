@@ -172,6 +172,7 @@ func (m *Mesh) Stats() Stats {
 	s.Refused, s.RefusedFrom = m.refusals.copyCounts()
 	cert, _ := m.identity.currentCert()
 	s.CertificateExpires = cert.Leaf.NotAfter
+	s.RenewedCertificateError = m.identity.describeRenewedError()
 	m.publisher.mu.Lock()
 	s.DigestsSent, s.DigestsDelayed = m.publisher.digestsSent, m.publisher.digestsDelayed
 	s.AnnouncementsSent, s.AnnouncementsRejected = m.publisher.announcementsSent, m.publisher.announcementsRejected

@@ -152,6 +152,8 @@ type Stats struct {
 	Refused map[string]uint64
 	// RefusedFrom is the latest address for each reason, if known.
 	RefusedFrom map[string]string
+	// RenewedCertificateError says why the renewed certificate in StateDir cannot be loaded, or is empty.
+	RenewedCertificateError string
 	// DigestsDelayed counts the digests that had to wait for the event budget.
 	DigestsSent, DigestsDelayed uint64
 	// AnnouncementsRejected counts the announcements that failed with ErrBusy.
