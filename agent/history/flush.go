@@ -73,8 +73,12 @@ func (s *Store) collectChanges() (entries [][]logEntry, changed []*vm, err error
 	}
 	now := s.opt.Now().Unix()
 	entries = make([][]logEntry, len(s.steps))
-	ids := make([]uint32, 0, len(s.byID))
-	for id := range s.byID {
+	ids := make([]uint32, 0, len(s.active))
+	for id, m := range s.active {
+		if m.isStored() {
+			delete(s.active, id)
+			continue
+		}
 		ids = append(ids, id)
 	}
 	slices.Sort(ids)
@@ -130,7 +134,7 @@ func (s *Store) restoreChanges(entries [][]logEntry, changed []*vm) {
 	for _, m := range changed {
 		m.savedLast = -1
 	}
-	for _, m := range s.byID {
+	for _, m := range s.active {
 		for t, heads := range m.openChunks {
 			for len(heads) > maxOpenChunksInMemory {
 				for _, c := range heads[0].cols {
@@ -262,7 +266,7 @@ func (s *Store) copySealable() []sealedChunk {
 	now := s.opt.Now().Unix()
 	all := slices.ContainsFunc(s.logs, func(refs []logRef) bool { return len(refs) > maxLogs })
 	var out []sealedChunk
-	for _, m := range s.byID {
+	for _, m := range s.active {
 		for t, heads := range m.openChunks {
 			for i, h := range heads {
 				over := (h.chunk+1)*chunkPoints*s.steps[t]+sealDelay*s.steps[0] <= now
@@ -328,7 +332,7 @@ func (s *Store) trimLogs() error {
 // logNeededFrom returns the time from which on a tier's log is needed, in Unix seconds.
 func (s *Store) logNeededFrom(tier int) int64 {
 	from := int64(math.MaxInt64)
-	for _, m := range s.byID {
+	for _, m := range s.active {
 		if h := m.openChunks[tier]; len(h) > 0 {
 			from = min(from, h[0].chunk*chunkPoints*s.steps[tier])
 		}

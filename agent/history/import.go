@@ -41,9 +41,10 @@ func (s *Store) Import(k Key, points []Point) error {
 	return nil
 }
 
-// findOrAddVM returns the VM with a name. It adds one that is not known.
+// findOrAddVM returns the VM with a name, and marks it as active. It adds one that is not known.
 func (s *Store) findOrAddVM(name string) (*vm, error) {
 	if m := s.vms[name]; m != nil {
+		s.active[m.id] = m
 		return m, nil
 	}
 	return s.addVM(name)

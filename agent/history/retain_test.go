@@ -157,3 +157,31 @@ func TestGoneVMsMakeRoom(t *testing.T) {
 		t.Errorf("%d VMs are left, want the 6 latest of at most 8", len(s.vms))
 	}
 }
+
+func TestFlushVisitsNoVMThatIsLongGone(t *testing.T) {
+	dir, c := t.TempDir(), &clock{now: epoch}
+	s := openTest(t, dir, c, nil)
+	gone, running := Key{"gone", CPUUsed}, Key{"running", CPUUsed}
+	must(t, s.Append(c.Now(), gone, 1))
+	must(t, s.Flush())
+	c.Add(11 * time.Hour) // its last chunk has ended
+	must(t, s.Append(c.Now(), running, 1))
+	must(t, s.Flush())
+	must(t, s.Flush())
+	if len(s.active) != 1 {
+		t.Errorf("a flush visits %d VMs, want 1", len(s.active))
+	}
+	must(t, s.Close())
+	s = openTest(t, dir, c, nil)
+	if len(s.active) != 1 {
+		t.Errorf("after a restart a flush visits %d VMs, want 1", len(s.active))
+	}
+
+	must(t, s.Append(c.Now(), gone, 2))
+	must(t, s.Close())
+	s = openTest(t, dir, c, nil)
+	points, err := s.Range(gone, epoch, c.Now().Add(time.Hour), 5*time.Minute)
+	if err != nil || len(points) != 2 {
+		t.Errorf("a VM that has returned has the points %v, want its old and its new one: %v", points, err)
+	}
+}

@@ -91,6 +91,22 @@ type series struct {
 	buckets []accumulator
 }
 
+// isStored reports whether all of the VM is in the database, so that a flush has nothing to do for it.
+func (v *vm) isStored() bool {
+	for _, chunks := range v.openChunks {
+		if len(chunks) > 0 {
+			return false
+		}
+	}
+	isOpen := func(a accumulator) bool { return a.open }
+	for _, ser := range v.series {
+		if ser != nil && slices.ContainsFunc(ser.buckets, isOpen) {
+			return false
+		}
+	}
+	return v.savedLast >= 0
+}
+
 // signalMask returns a bit mask of the VM's signals.
 func (v *vm) signalMask() uint32 {
 	var mask uint32

@@ -123,6 +123,7 @@ type Store struct {
 	closed   bool
 	vms      map[string]*vm
 	byID     map[uint32]*vm
+	active   map[uint32]*vm // the VMs that may have data in memory; Flush visits no others
 	nextVM   uint32
 	logs     [][]logRef // per tier, by sequence
 	sequence []uint64   // per tier, of the next log value
@@ -151,7 +152,8 @@ func Open(o Options) (*Store, error) {
 		return nil, fmt.Errorf("history: %w", err)
 	}
 	s := &Store{opt: o, db: db, log: o.Logger, vms: map[string]*vm{}, byID: map[uint32]*vm{}, nextVM: 1,
-		logs: make([][]logRef, len(o.Tiers)), sequence: make([]uint64, len(o.Tiers)), synced: o.Now()}
+		active: map[uint32]*vm{},
+		logs:   make([][]logRef, len(o.Tiers)), sequence: make([]uint64, len(o.Tiers)), synced: o.Now()}
 	s.counts.damaged.Store(damaged)
 	for _, t := range o.Tiers {
 		s.steps = append(s.steps, int64(t.Step/time.Second))
@@ -199,6 +201,7 @@ func (s *Store) addVM(name string) (*vm, error) {
 	m := &vm{id: s.nextVM, name: name, savedLast: -1, openChunks: make([][]*openChunk, len(s.steps))}
 	s.nextVM++
 	s.vms[name], s.byID[m.id] = m, m
+	s.active[m.id] = m
 	return m, nil
 }
 
@@ -229,6 +232,7 @@ func (s *Store) Forget(name string) error {
 	if m != nil {
 		delete(s.vms, name)
 		delete(s.byID, m.id)
+		delete(s.active, m.id)
 	}
 	closed := s.closed
 	s.mu.Unlock()
