@@ -49,6 +49,9 @@ func openDatabase(dir string, tune databaseOptions, log *slog.Logger) (db *datab
 	if err := checkFree(dir, min(tune.minFree, freeToOpen)); err != nil {
 		return nil, err
 	}
+	if err := verifyTables(badgerOptions(dir, tune, log)); err != nil {
+		return nil, err
+	}
 	if err := removeEmptyLogs(dir); err != nil {
 		return nil, fmt.Errorf("open %s: %w", dir, err)
 	}

@@ -20,11 +20,11 @@
 //
 // The Store prefers an agent that runs to complete data. After a crash the samples since the
 // last Flush are missing. After a power failure it may be those of [Options.SyncEvery]. A
-// damaged value is skipped and counted. A database that cannot be opened is moved aside, and
-// a new one begins.
+// damaged value is skipped and counted. Open verifies all tables. A damaged database is moved
+// aside, and a new one begins.
 //
 // The Journal prefers an error, because VMs depend on it. Put returns when the value is on
-// the disk, and damage is always reported.
+// the disk, and damage is always reported. A checkpoint file reveals commits that were lost.
 //
 // Badger writes to memory-mapped files, so that a full disk would kill the process. Both
 // therefore refuse to write with [ErrDiskFull] while too little is free, and reserve the

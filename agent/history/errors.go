@@ -18,7 +18,7 @@ var (
 	ErrLocked = errors.New("another process uses this directory")
 	// ErrClosed means that the Store or Journal was closed.
 	ErrClosed = errors.New("the store is closed")
-	// ErrCorrupt means that a stored value is damaged.
+	// ErrCorrupt means that a stored value or the journal is damaged.
 	ErrCorrupt = errors.New("stored value is corrupt")
 	// ErrTooLarge means that a name or value is too long.
 	ErrTooLarge = errors.New("larger than the store accepts")
@@ -27,6 +27,14 @@ var (
 	// ErrBadSample means that a sample's value, time or signal is not valid.
 	ErrBadSample = errors.New("sample cannot be stored")
 )
+
+// damagedJournalError is an ErrCorrupt that concerns the whole journal.
+type damagedJournalError struct{ cause error }
+
+func (e damagedJournalError) Error() string {
+	return fmt.Sprintf("the journal is damaged (%v)", e.cause)
+}
+func (e damagedJournalError) Unwrap() []error { return []error{ErrCorrupt, e.cause} }
 
 type diskFull struct{}
 

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
+	"sync"
 
 	"github.com/dgraph-io/badger/v4"
 )
@@ -15,19 +17,37 @@ const maxJournalValue = 64 << 10
 // return. All methods may be called concurrently.
 type Journal struct {
 	db *database
+
+	mu             sync.Mutex // one change at a time; guards what follows
+	checkpoint     checkpoint
+	checkpointFile *os.File
 }
 
-// OpenJournal opens or creates the journal in dir. It returns an error if the journal is
-// damaged, because the safety of VMs depends on it, and ErrLocked if another process has it
-// open.
+// journalOptions keep enough space free for the record that ends a migration.
+var journalOptions = databaseOptions{memTable: 1 << 20, sync: true, minFree: 8 << 20}
+
+// OpenJournal opens or creates the journal in dir. If the journal is damaged, the error wraps
+// ErrCorrupt and no file is changed. It wraps ErrLocked if another process has the journal open.
 func OpenJournal(dir string) (*Journal, error) {
-	// The free space is enough for the record that ends a migration.
-	tune := databaseOptions{memTable: 1 << 20, sync: true, minFree: 8 << 20}
-	db, err := openDatabase(dir, tune, slog.Default())
+	if err := verifyJournal(dir); err != nil {
+		if isDamage(err) {
+			return nil, damagedJournalError{cause: err}
+		}
+		return nil, fmt.Errorf("journal: %w", err)
+	}
+	db, err := openDatabase(dir, journalOptions, slog.Default())
 	if err != nil {
 		return nil, fmt.Errorf("journal: %w", err)
 	}
-	return &Journal{db: db}, nil
+	j := &Journal{db: db}
+	j.checkpoint, err = computeCheckpoint(db)
+	if err == nil {
+		j.checkpointFile, err = createCheckpointFile(dir, j.checkpoint)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("journal: %w", errors.Join(classifyError(err), db.close()))
+	}
+	return j, nil
 }
 
 // Put sets the value of key. The key has 1 to 512 bytes, the value at most 64 KiB. After
@@ -50,13 +70,15 @@ func (j *Journal) Delete(key string) error {
 }
 
 func (j *Journal) update(what, key string, fn func(*badger.Txn) error) error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
 	err := j.db.checkSpace()
 	if err == nil {
-		// A migration must be able to end even so: the journal only takes more room than it needs.
-		if err := j.db.compactIfDue(); err != nil {
+		// A migration must be able to end even so: the journal only takes more space than it needs.
+		if err := j.compactIfDue(); err != nil {
 			slog.Warn("the journal is not compacted", "err", err)
 		}
-		err = classifyError(j.db.Update(fn))
+		err = j.commit([]byte(key), fn)
 	}
 	if err == nil {
 		// Badger may have created a new log.
@@ -66,6 +88,47 @@ func (j *Journal) update(what, key string, fn func(*badger.Txn) error) error {
 		return fmt.Errorf("journal %s %q: %w", what, key, err)
 	}
 	return nil
+}
+
+// commit lets fn change the entry of key, and advances the checkpoint.
+func (j *Journal) commit(key []byte, fn func(*badger.Txn) error) error {
+	before, _, err := j.db.get(key)
+	if err != nil {
+		return err
+	}
+	commitErr := classifyError(j.db.Update(fn))
+	after, _, err := j.db.get(key) // a commit whose sync failed has changed the entry too
+	if err != nil {
+		return errors.Join(commitErr, err)
+	}
+	j.checkpoint.toggleEntry(key, before)
+	j.checkpoint.toggleEntry(key, after)
+	j.checkpoint.version = j.db.MaxVersion()
+	if commitErr != nil {
+		return commitErr
+	}
+	// An older checkpoint is valid too, and a second sync would add to the downtime of a migration.
+	if err := j.writeCheckpoint(); err != nil {
+		slog.Warn("the journal's checkpoint is not updated", "err", err)
+	}
+	return nil
+}
+
+func (j *Journal) writeCheckpoint() error {
+	_, err := j.checkpointFile.WriteAt(j.checkpoint.encode(), 0)
+	return err
+}
+
+// compactIfDue syncs the checkpoint before a compaction. That may drop the latest commits, if they
+// were deletions, and an older checkpoint would then indicate a loss.
+func (j *Journal) compactIfDue() error {
+	if j.db.IsClosed() || !j.db.isCompactionDue() {
+		return nil
+	}
+	if err := errors.Join(j.writeCheckpoint(), j.checkpointFile.Sync()); err != nil {
+		return err
+	}
+	return j.db.compactIfDue()
 }
 
 // Get returns the value of key; ok is false if there is none. A damaged value is an error
@@ -113,4 +176,9 @@ func (j *Journal) Each(fn func(key string, value []byte) error) error {
 
 // Close closes the journal. On a full disk it returns ErrDiskFull; then nothing is lost, but
 // the directory stays locked until the process ends.
-func (j *Journal) Close() error { return j.db.close() }
+func (j *Journal) Close() error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	_ = j.checkpointFile.Close() // an older checkpoint is valid too
+	return j.db.close()
+}

@@ -181,7 +181,8 @@ func (s *Store) oldVMs(now time.Time) []string {
 }
 
 // otherCauses are errors that a new database would have too.
-var otherCauses = []syscall.Errno{syscall.EACCES, syscall.EPERM, syscall.EROFS, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.ENOTDIR}
+var otherCauses = []syscall.Errno{syscall.EACCES, syscall.EPERM, syscall.EROFS, syscall.EMFILE, syscall.ENFILE,
+	syscall.ENOMEM, syscall.ENOTDIR, syscall.EDQUOT}
 
 // isDamage reports whether openDatabase failed because of damaged files.
 func isDamage(err error) bool {
