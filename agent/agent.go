@@ -74,6 +74,8 @@ type Options struct {
 	Logger       *slog.Logger
 
 	open driver.Open // makes the driver in place of Driver
+	// historyReplaced is set if Open has moved a damaged history aside.
+	historyReplaced bool
 	// findUplinks is set if Uplinks can be found only once a VM runs.
 	findUplinks func() (host.Uplinks, error)
 }
@@ -321,7 +323,7 @@ func (a *Agent) clusterOptions() peers.Options {
 		Processor:       a.processor, HasProcessorOf: a.hasProcessorOf,
 		HasLeft:        func(id planner.HostID) bool { return a.rooms.HasLeft(id) },
 		ListAsleep:     a.sleepers.ListAsleep,
-		ReceiveMessage: func(from negotiate.HostID, body []byte) error { return a.driver.Receive(from, body) },
+		ReceiveMessage: a.receiveMessage,
 		Read:           func(ctx context.Context, target string) api.Reply { return a.source.Read(ctx, target) },
 		Models:         a.models,
 		Relearn:        a.far.Relearn,
@@ -348,7 +350,7 @@ func (a *Agent) socketOptions() socket.Options {
 		Mover: a.driver, Images: a.images, Cluster: a.cluster, Orders: a.orders, Decisions: a.decisions, Migrations: a.migrations,
 		Offers: a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store},
 		View: a.currentView, Guard: a.driver.Guard, StartMigration: a.startOperatorMigration, Relearn: a.far.Relearn, Rooms: a.rooms,
-		Power: a.power,
+		Power: a.power, Warnings: a.listWarnings,
 	}
 }
 

@@ -150,13 +150,9 @@ func openStore(_ context.Context, o *closerStack, opts *Options) error {
 		return fmt.Errorf("open history: %w%s", err, adviseWritable(err, cfg.Agent.DataDir))
 	}
 	o.add(store.Close)
-	journal, err := history.OpenJournal(filepath.Join(cfg.Agent.DataDir, "journal"))
-	if err != nil {
-		return fmt.Errorf("open the negotiation journal: %w", err)
-	}
-	o.add(journal.Close)
-	opts.Store, opts.Journal = store, journal
-	return nil
+	opts.Store = store
+	opts.historyReplaced = store.Stats().Damaged
+	return openJournal(o, opts)
 }
 
 // adviseWritable says what to do about a folder that cannot be written to. The systemd unit makes

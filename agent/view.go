@@ -175,6 +175,9 @@ func (a *Agent) forecastResources() []vms.Resource {
 // is missing of a single VM is in planner.VM.
 func (l *loop) missingData() []string {
 	var out []string
+	if err := l.a.checkJournal(); err != nil {
+		out = append(out, err.Error())
+	}
 	if !l.hasInventory {
 		out = append(out, "the hypervisor has not listed its VMs yet")
 	}

@@ -721,6 +721,7 @@ components:
         simulated: {type: boolean}
         ready: {type: boolean}
         not_ready: {type: array, items: {type: string}}
+        warnings: {type: array, items: {$ref: '#/components/schemas/Warning'}}
         hypervisor: {$ref: '#/components/schemas/HypervisorStatus'}
         sampler: {$ref: '#/components/schemas/SamplerStatus'}
         mesh: {$ref: '#/components/schemas/MeshStatus'}
@@ -1680,6 +1681,14 @@ components:
         digest_interval_s: {type: number}
         dropped_events: {type: integer}
         queue_depth: {type: integer}
+    Warning:
+      type: object
+      description: damage, or an exceeded limit, in spite of which the agent runs
+      required: [code, text, remedy]
+      properties:
+        code: {type: string, description: 'journal_damaged, history_damaged, certificate_damaged or sampler_limit'}
+        text: {type: string}
+        remedy: {type: string}
     HistoryStatus:
       type: object
       required: [bytes, samples, bytes_per_sample, corrupt]

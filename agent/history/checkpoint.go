@@ -7,14 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
 	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
 
 	"github.com/dgraph-io/badger/v4"
-	"github.com/google/renameio/v2"
+
+	"headroom/mesh/durable"
 )
 
 const (
@@ -74,14 +74,7 @@ func readCheckpoint(dir string) (checkpoint, error) {
 // stay within one sector, so a power failure cannot tear them.
 func createCheckpointFile(dir string, c checkpoint) (*os.File, error) {
 	path := filepath.Join(dir, checkpointName)
-	if err := renameio.WriteFile(path, c.encode(), 0o600, renameio.WithTempDir(dir)); err != nil {
-		return nil, err
-	}
-	parent, err := os.Open(dir)
-	if err != nil {
-		return nil, err
-	}
-	if err := errors.Join(parent.Sync(), parent.Close()); err != nil {
+	if err := durable.WriteFile(path, c.encode(), durable.Options{Mode: 0o600}); err != nil {
 		return nil, err
 	}
 	return os.OpenFile(path, os.O_WRONLY, 0)
@@ -148,23 +141,13 @@ func copyDatabase(from, to string) error {
 	}
 	files := findFiles(from, "*.sst", "*.mem", "*.vlog", "DISCARD", badger.ManifestFilename, badger.KeyRegistryFileName)
 	for _, path := range files {
-		if err := copyFile(path, filepath.Join(to, filepath.Base(path))); err != nil {
+		content, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		if err := durable.WriteFile(filepath.Join(to, filepath.Base(path)), content, durable.Options{Mode: 0o600}); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-func copyFile(from, to string) error {
-	source, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer source.Close()
-	target, err := os.Create(to)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(target, source)
-	return errors.Join(err, target.Close())
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"headroom/tests/damage"
+	"headroom/tests/require"
 )
 
 func readJournal(t *testing.T, j *Journal) map[string]string {
@@ -39,6 +40,7 @@ func writeJournal(t *testing.T) (crashed, closed damage.Files, entries map[strin
 }
 
 func TestDamagedJournalIsCompleteOrRefusedUnchanged(t *testing.T) {
+	require.Time(t)
 	crashed, closed, want := writeJournal(t)
 	earlier := maps.Clone(closed)
 	delete(earlier, checkpointName)
@@ -117,6 +119,7 @@ func TestInterruptedCommitIsNoDamage(t *testing.T) {
 }
 
 func TestDamagedHistoryIsCompleteOrMovedAside(t *testing.T) {
+	require.Time(t)
 	dir, c := t.TempDir(), &clock{now: epoch}
 	value, random := make([]byte, 4096), rand.NewChaCha8([32]byte{})
 	var crashed damage.Files

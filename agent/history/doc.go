@@ -34,5 +34,5 @@
 // # Use
 //
 // All methods may be called concurrently. Badger's goroutines end with Close. No exported
-// declaration has a type of Badger. The package must not import other packages of headroom.
+// declaration has a type of Badger. Of headroom, the package imports only mesh/durable.
 package history

@@ -110,6 +110,8 @@ type Options struct {
 	StartMigration func(ctx context.Context, vm planner.VM, to []planner.HostID) error
 	// Relearn forecasts the next day of a VM anew, from its history.
 	Relearn func(vm string)
+	// Warnings returns those of the status; nil: there are none.
+	Warnings func() []api.Warning
 }
 
 // Source answers the requests of the local socket. Make it with New. All methods may be

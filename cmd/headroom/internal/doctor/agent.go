@@ -25,6 +25,15 @@ func checkAgent(ctx context.Context, client *api.Client) Finding {
 	return newOK(check, fmt.Sprintf("runs in mode %s, %s", s.Mode, words.CountAlive(s.Mesh)))
 }
 
+// checkWarnings passes on the damage and the exceeded limits that the agent reports.
+func checkWarnings(ctx context.Context, client *api.Client) (out []Finding) {
+	status, _ := client.Status(ctx) // the check of the agent says why it has none
+	for _, warning := range status.Warnings {
+		out = append(out, newWarning("agent's data", warning.Text, warning.Remedy))
+	}
+	return out
+}
+
 // checkVMsMove asks the agent, which alone has looked at all VMs, for those that cannot move.
 func checkVMsMove(ctx context.Context, client *api.Client) []Finding {
 	list, _ := client.VMs(ctx) // the check of the agent says why it has none
