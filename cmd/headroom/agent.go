@@ -48,6 +48,7 @@ settings need a restart. If the file has a mistake, the old settings stay.`,
 			}
 			log := newLogger(c.errOut, &level, cfg.Agent.LogFormat)
 			logWarnings(log, &cfg)
+			limitGarbage(cmd.Context())
 			a, closeAll, err := agent.Open(cmd.Context(), cfg, readVersion().Version, log)
 			if err != nil {
 				return err
