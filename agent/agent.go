@@ -19,6 +19,7 @@ import (
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/hosts"
 	"headroom/agent/internal/offline"
 	"headroom/agent/internal/past"
 	"headroom/agent/internal/power"
@@ -90,10 +91,10 @@ type Agent struct {
 
 	events     *events.Stream
 	orders     *orders.Store
-	holds      *rooms.Book
+	hosts      *hosts.Inventory
 	rooms      *rooms.Service
-	sleepers   *power.Book
 	power      *power.Service
+	handovers  handovers
 	totals     *records.Totals
 	decisions  *records.Decisions
 	migrations *records.Migrations
@@ -150,13 +151,12 @@ func New(o Options) (*Agent, error) {
 	a.offers = &records.Offers{Totals: a.totals}
 	a.settings.Store(s)
 	a.view.Store(&view.View{Host: planner.Host{ID: o.ID, Name: o.Name, Missing: []string{"the agent has just started"}}})
-	var errDecisions, errMigrations, errOrders, errHolds, errSleepers error
+	var errDecisions, errMigrations, errOrders, errHosts error
 	a.decisions, errDecisions = records.LoadDecisions(o.Store)
 	a.migrations, errMigrations = records.LoadMigrations(o.Store)
 	a.orders, errOrders = orders.Open(o.Journal)
-	a.holds, errHolds = rooms.OpenBook(o.Journal)
-	a.sleepers, errSleepers = power.OpenBook(o.Journal)
-	if err := errors.Join(errDecisions, errMigrations, errOrders, errHolds, errSleepers); err != nil {
+	a.hosts, errHosts = hosts.Open(hosts.Options{Self: o.ID, Mesh: o.Mesh, Journal: o.Journal, WasRevoked: a.wasRevoked})
+	if err := errors.Join(errDecisions, errMigrations, errOrders, errHosts); err != nil {
 		return nil, err
 	}
 	if a.mirror, err = a.newMirror(); err != nil {
@@ -170,7 +170,7 @@ func New(o Options) (*Agent, error) {
 	}
 	a.isManaged = a.driver.Traits().IsManaged
 	a.offline = a.newOfflineService()
-	if a.rooms, err = rooms.New(a.roomOptions()); err != nil {
+	if a.rooms, err = rooms.New(a.newNode()); err != nil {
 		return nil, err
 	}
 	if err := a.openPower(); err != nil {
@@ -321,8 +321,8 @@ func (a *Agent) clusterOptions() peers.Options {
 		CompareDisks:    func(ctx context.Context, need planner.Need) []string { return a.driver.CompareDisks(ctx, need) },
 		CompareHardware: func(ctx context.Context, need planner.Need) []string { return a.driver.CompareHardware(ctx, need) },
 		Processor:       a.processor, HasProcessorOf: a.hasProcessorOf,
-		HasLeft:        func(id planner.HostID) bool { return a.rooms.HasLeft(id) },
-		ListAsleep:     a.sleepers.ListAsleep,
+		HasLeft:        a.hosts.HasLeft,
+		Members:        a.hosts.Members,
 		ReceiveMessage: a.receiveMessage,
 		Read:           func(ctx context.Context, target string) api.Reply { return a.source.Read(ctx, target) },
 		Models:         a.models,

@@ -52,6 +52,7 @@ func (a *Agent) runLoop(ctx context.Context) error {
 		case inv := <-a.inventories:
 			l.applyInventory(inv)
 			l.publishView()
+			a.handovers.forgetListed(a.view.Load().Host.VMs, inv.at)
 		case <-sample.C:
 			l.vms.Sample(toStrings(a.driver.Snapshot().Outgoing))
 			l.publishView()

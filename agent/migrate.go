@@ -23,13 +23,13 @@ const operatorName = "operator on the local socket"
 
 // startOperatorMigration starts a migration that an operator wants.
 func (a *Agent) startOperatorMigration(ctx context.Context, vm planner.VM, to []planner.HostID) error {
-	return a.startMigration(ctx, vm, to, a.predictMove(&vm, to[0]), operatorName)
+	return a.startMigration(ctx, vm, to, a.predictMove(&vm, to[0], planner.CauseManual), operatorName)
 }
 
 // predictMove stands for the decision of a move that no planning round has chosen.
-func (a *Agent) predictMove(vm *planner.VM, to planner.HostID) planner.Decision {
+func (a *Agent) predictMove(vm *planner.VM, to planner.HostID, cause planner.Cause) planner.Decision {
 	forecast := planner.Evaluation{VM: vm.ID, ContentionAt: -1, Cost: planner.PredictCopy(*vm, a.view.Load().Host.Learned, to, a.policy())}
-	return planner.Decision{ContentionAt: -1, Evaluation: &forecast}
+	return planner.Decision{Cause: cause, ContentionAt: -1, Evaluation: &forecast}
 }
 
 // errStopping is the reason against new migrations while the agent stops.
@@ -172,6 +172,9 @@ func (a *Agent) handleMigrationUpdate(u migration.Update) {
 	if u.Done != nil {
 		a.totals.AddMigration(m)
 	}
+	if u.Done != nil && u.Done.Outcome == negotiate.OutcomeMoved && !u.Done.MovedBack {
+		a.handovers.add(u.VM, nil)
+	}
 	a.cluster.AnnounceMigration(u, m.Migration)
 	select {
 	case a.migrationUpdates <- u:
@@ -209,6 +212,7 @@ func (a *Agent) endArrival(u migration.Update) {
 	arrived := u.State == string(negotiate.DestOwned)
 	if need, ok := a.cluster.NeedOfArrival(u.VM, u.Peer); ok && arrived {
 		a.rooms.NoteArrival(&need)
+		a.handovers.add(u.VM, &need)
 	}
 	if alarm := a.cluster.NoteArrival(u.Peer, u.VM, u.Attempt, arrived); alarm != "" {
 		a.log.Error("arrivals fail", "detail", alarm)

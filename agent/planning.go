@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/survey"
 	"headroom/agent/records"
 	"headroom/planner"
 )
@@ -30,7 +31,7 @@ func (l *loop) planRound(ctx context.Context) {
 	a.cluster.PublishDigest(host, l.hasInventory, now)
 	l.outcomes.Record(now, l.vms.TotalUnserved(), host.VMs)
 	l.advice.Record(now, l.vms.TotalUnserved(), host.VMs)
-	if l.proposing || a.rooms.ListsVMThatHasLeft(&host) { // its demand would send a second VM away
+	if l.proposing {
 		return
 	}
 	round := planner.BeginRound(now, host, a.cluster.List(), l.state, a.policy(), a.opts.Random)
@@ -55,6 +56,9 @@ func (a *Agent) probeAndStart(ctx context.Context, round *planner.Round, src pla
 	if d := round.Decision; !driver.Sleep(ctx, d.Delay) {
 		return proposal{Conclusion: planner.Conclusion{Decision: d}, err: ctx.Err()}
 	}
+	checkCtx, cancel := context.WithTimeout(ctx, survey.CompareTime)
+	defer cancel()
+	round.CheckFailover = a.rooms.NewFailoverCheck(checkCtx, round.Decision.Candidates)
 	p := proposal{Conclusion: round.Finish(func(need planner.Need, hosts []planner.HostID) []planner.Offer {
 		return a.cluster.Probe(ctx, need, hosts)
 	})}

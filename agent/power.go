@@ -8,10 +8,8 @@ import (
 	"headroom/agent/config"
 	"headroom/agent/internal/power"
 	"headroom/agent/internal/power/machine"
-	"headroom/agent/internal/rooms"
 	"headroom/mesh"
 	"headroom/planner"
-	"headroom/planner/room"
 )
 
 // PowerSwitch switches the machine of an agent off, and wakes others.
@@ -31,14 +29,18 @@ func PowerOff(configPath string) error {
 }
 
 // openPower makes the service that lets this host sleep. The rooms must be there.
-func (a *Agent) openPower() (err error) {
+func (a *Agent) openPower() error {
+	book, err := power.OpenBook(a.opts.Journal)
+	if err != nil {
+		return err
+	}
 	var joinHost func(context.Context, string)
 	if m, ok := a.opts.Mesh.(*mesh.Mesh); ok {
-		m.SetSleepers(a.sleepers.ListAsleep)
+		m.SetSleepers(a.hosts.ListSleepingMembers)
 		joinHost = m.JoinHost
 	}
 	a.power, err = power.New(power.Options{
-		ID: a.opts.ID, Name: a.opts.Name, Mesh: a.opts.Mesh, Switch: a.opts.Switch, Book: a.sleepers, Cluster: a.cluster, Rooms: a.rooms,
+		ID: a.opts.ID, Name: a.opts.Name, Mesh: a.opts.Mesh, Switch: a.opts.Switch, Book: book, Hosts: a.hosts, Cluster: a.cluster, Rooms: a.rooms,
 		Orders: a.orders, Events: a.events, Logger: a.log, Round: a.config().Planner.Round.Duration, Policy: a.policy,
 		JoinHost:    joinHost,
 		Config:      func() config.Power { return a.config().Power },
@@ -66,11 +68,4 @@ func (a *Agent) whyStaysOn() string {
 		}
 	}
 	return a.hostInfo().WhyStaysOn
-}
-
-func (a *Agent) newSleepers() rooms.Sleepers {
-	return rooms.Sleepers{
-		Describe: func() *room.Power { return a.power.DescribeForSheet() }, ListSheets: a.sleepers.ListSheets,
-		Wake: func(ctx context.Context, id planner.HostID) error { return a.power.WakeForPlace(ctx, id) },
-	}
 }

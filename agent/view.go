@@ -55,6 +55,7 @@ func (a *Agent) addMigrationsAndOrders(host planner.Host, now migration.Snapshot
 		}
 	}
 	host.Outgoing = now.Outgoing
+	a.handovers.applyTo(&host)
 	host.VMs = markUnconfirmed(host.VMs, now.Unconfirmed, a.cluster.HostName)
 	return a.rooms.Complete(host)
 }
@@ -269,7 +270,7 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 	return p
 }
 
-// addRestraints keeps the planner from moving a VM against its platform. A drain goes on.
+// addRestraints keeps the planner from moving a VM against its platform.
 func (a *Agent) addRestraints(vm *planner.VM, dom *platform.Domain) {
 	if a.hostInfo().AdviseOnly != "" {
 		vm.Policy.Mode = ""
@@ -277,14 +278,7 @@ func (a *Agent) addRestraints(vm *planner.VM, dom *platform.Domain) {
 	if dom.AdviseOnly != "" {
 		vm.Policy.Mode = planner.ModeAdvise
 	}
-	if dom.Held+dom.AdviseOnly == "" {
-		return
-	}
-	if _, isDraining := a.orders.Draining(); isDraining {
-		vm.Unmovable = cmp.Or(vm.Unmovable, dom.AdviseOnly)
-	} else {
-		vm.Busy = cmp.Or(vm.Busy, dom.Held)
-	}
+	vm.Held, vm.AdviseOnly = dom.Held, dom.AdviseOnly
 }
 
 // observedOf returns what was measured of a VM's demand for a resource.

@@ -25,8 +25,10 @@ type candidate struct {
 	best CoreSeconds
 
 	// duty is why the VM has to leave, whatever that gains; empty: it need not.
-	duty string
-	to   HostID // the only host that it may go to; empty: any
+	duty Cause
+	// violation describes the broken rule if duty is CauseRule.
+	violation string
+	to        HostID // the only host that it may go to; empty: any
 	// step is its part of the plan of a drain, and rank its place in the order in which the VMs leave.
 	step DrainStep
 	rank int
@@ -120,15 +122,14 @@ func (r *Round) compareCandidates(a, b *candidate) int {
 }
 
 // comparePriority sorts by what comes before any gain: the less the agent has to ask, the
-// earlier, and then VMs that have to leave. So advice never keeps a host from acting. Evenness comes last.
+// earlier, so that advice never keeps a host from acting. Then the priority of the cause decides.
 func (r *Round) comparePriority(a, b *candidate) int {
 	return cmp.Or(
 		cmp.Compare(a.rank, b.rank),
 		compareFalseFirst(hasKind(a.Refusals, RefuseGain), hasKind(b.Refusals, RefuseGain)),
 		compareFalseFirst(!r.mayMove(a), !r.mayMove(b)),
 		compareFalseFirst(r.modeOf(a) == ModeAdvise, r.modeOf(b) == ModeAdvise),
-		compareFalseFirst(a.duty == "", b.duty == ""),
-		compareFalseFirst(a.Evaluation.EvenGain > 0, b.Evaluation.EvenGain > 0))
+		cmp.Compare(a.cause().Restrictions().Priority, b.cause().Restrictions().Priority))
 }
 
 func compareFalseFirst(a, b bool) int { return cmp.Compare(boolToInt(a), boolToInt(b)) }
@@ -160,7 +161,10 @@ func (r *Round) modeOf(c *candidate) Mode {
 // mayMove says whether the agent may move the candidate without asking. A follower was permitted
 // together with the VM that it follows.
 func (r *Round) mayMove(c *candidate) bool {
+	if !c.cause().Restrictions().Mode {
+		return true
+	}
 	answer, _ := r.State.answerFor(c.VM)
 	mode := r.modeOf(c)
-	return r.h.Draining || mode == ModeAuto || mode == ModeApprove && (answer.Approve || c.to != "")
+	return mode == ModeAuto || mode == ModeApprove && (answer.Approve || c.duty == CauseFollow)
 }

@@ -49,6 +49,9 @@ func (r *Round) Finish(probe Prober) Conclusion {
 			return cmp.Or(compareFalseFirst(!a.Allowed(), !b.Allowed()), r.comparePriority(a.c, b.c), compareOptions(&a, &b))
 		})
 		c := s.nextToAsk()
+		if c == nil && s.refuseBestForFailover() {
+			continue
+		}
 		if c == nil {
 			return s.conclude()
 		}
@@ -71,6 +74,24 @@ func (s *search) nextToAsk() *candidate {
 		}
 	}
 	return nil
+}
+
+// refuseBestForFailover refuses the best option if it must keep N+1 and would not. It reports whether it did.
+// The plan of a drain is checked as a whole before it begins.
+func (s *search) refuseBestForFailover() bool {
+	if len(s.options) == 0 || s.CheckFailover == nil || s.h.Draining {
+		return false
+	}
+	best := &s.options[0]
+	if !best.Allowed() || !best.cause().Restrictions().Failover {
+		return false
+	}
+	var vms []VMID
+	for _, vm := range best.c.vms {
+		vms = append(vms, vm.ID)
+	}
+	best.Refusals = s.CheckFailover(vms, best.To)
+	return !best.Allowed()
 }
 
 // askHosts probes hosts for each VM of a candidate, and replaces its options there.
@@ -135,8 +156,8 @@ func (s *search) conclude() Conclusion {
 	if found {
 		best := &s.options[0]
 		c = best.c
-		if c.joinsCompanion(best.dst.Offer) {
-			c.duty = cmp.Or(c.duty, brokenRule+c.apart)
+		if best.cause() == CauseRule && c.duty == "" {
+			c.duty, c.violation = CauseRule, c.apart
 		}
 		d.Inputs, d.Foreseen, d.ContentionAt, d.Resource = s.stay.Inputs, false, s.stay.ContentionAt, s.stay.Resource
 		learnt.plans = s.propose(&d, c, &best.Evaluation)
@@ -147,7 +168,7 @@ func (s *search) conclude() Conclusion {
 	case !found:
 		s.concludeStaying(&out)
 	case out.Decision.Action == ActionMove:
-		if out.Decision.IsForEvenness() { // it can wait for the best host
+		if out.Decision.Cause.Restrictions().Failover { // only the best host was checked
 			out.Destinations = out.Destinations[:1]
 		}
 		for _, vm := range c.vms[1:] {
@@ -175,7 +196,8 @@ func (s *search) concludeStaying(out *Conclusion) {
 	if d.Action == ActionPlan {
 		learnt.plans = s.State.Plans
 	} else if s.stay.Action == ActionStay && !d.Foreseen {
-		d.Action, d.Reason, d.VM, d.VMName, d.Need = ActionStay, s.stay.Reason, "", "", nil
+		d.Action, d.Reason = ActionStay, s.stay.Reason
+		d.VM, d.VMName, d.Cause, d.Need = "", "", "", nil
 		d.Counterfactual, d.CounterfactualContention = s.stay.Counterfactual, s.stay.CounterfactualContention
 	}
 	learnt.askedForRoom, learnt.backoffs = s.askForRoom(), s.restEvenCandidates()

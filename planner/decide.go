@@ -23,6 +23,9 @@ import (
 type Round struct {
 	Decision Decision
 	State    State
+	// CheckFailover returns why migrating some VMs to a host would cost the cluster N+1; nil: it would not. Finish
+	// calls it for the causes that must keep N+1. If it is not set, only each host's largest VM is protected.
+	CheckFailover func(vms []VMID, to HostID) []Refusal
 
 	*source
 	peers      []Peer
@@ -139,24 +142,12 @@ func (r *Round) hasDuties() bool {
 }
 
 // WhyFrozen lists the reasons why a host plans nothing now.
-func WhyFrozen(now time.Time, h Host, p Policy) []string {
-	var out []string
-	if h.Paused != "" {
-		out = append(out, h.Paused)
+func WhyFrozen(now time.Time, h Host, p Policy) (reasons []string) {
+	// Outside a drain, a pause and quiet hours apply alike to all causes that a round decides.
+	for _, refusal := range cmp.Or(h.drainCause(), CauseContention).HostRefusals(now, &h, &p) {
+		reasons = append(reasons, refusal.Text)
 	}
-	if until, quiet := p.quietUntil(now); quiet && !h.Draining {
-		out = append(out, "quiet hours: only a drain moves VMs before "+until.Format("Mon 15:04 MST"))
-	}
-	if missing := h.missingData(); len(missing) > 0 && !h.Draining {
-		out = append(out, "missing data: "+summariseMissing(missing))
-	}
-	if !h.View.Stable {
-		out = append(out, "the cluster is not stable: "+cmp.Or(h.View.Why, "no reason given"))
-	}
-	if h.HealthScore > 0 {
-		out = append(out, fmt.Sprintf("this agent answers its peers too late (health score %d, must be 0)", h.HealthScore))
-	}
-	return out
+	return reasons
 }
 
 // recordInputs begins the decision with the figures of the host.
@@ -268,9 +259,9 @@ func (r *Round) recordStaying(all []candidate) {
 	name, e := best.vms[0].displayName(), &best.Evaluation
 	switch blocked := len(best.Refusals) > 0; {
 	case best.duty != "" && blocked:
-		d.setAction(ActionStuck, "%s, but it %s", best.duty, best.Refusals[0].Text)
+		d.setAction(ActionStuck, "%s, but it %s", r.describeDuty(best), best.Refusals[0].Text)
 	case best.duty != "":
-		d.setAction(ActionStuck, "%s, but no other host can take it", best.duty)
+		d.setAction(ActionStuck, "%s, but no other host can take it", r.describeDuty(best))
 	case r.describeFullness() != "" && (r.whyNoGain() != "" || r.excess > 0 && r.host.Lack(risk.Present) == 0):
 		d.setAction(ActionStay, "%s", r.describeFullness())
 	case hasKind(best.Refusals, RefuseGain):
@@ -284,7 +275,7 @@ func (r *Round) recordStaying(all []candidate) {
 		d.setAction(ActionStuck, "%s should leave, but no other host can take it", name)
 	}
 	if d.Action == ActionStuck && len(best.Refusals) == 0 {
-		d.VM, d.VMName = best.VM, best.Name
+		d.VM, d.VMName, d.Cause = best.VM, best.Name, best.cause()
 	}
 }
 
@@ -292,6 +283,7 @@ func (r *Round) recordStaying(all []candidate) {
 func (r *Round) propose(d *Decision, c *candidate, e *Evaluation) []PlannedMove {
 	need := r.needOf(c, c.vms[0])
 	d.VM, d.VMName, d.Need = c.VM, c.Name, &need
+	d.Cause = cmp.Or(c.duty, e.causeOfGain())
 	d.Counterfactual, d.CounterfactualContention = describeStaying(d, e)
 	d.PredictedContentionDrop = predictDrop(r.loads, c.vms[0], e.Cost.CopyTime)
 	r.applyMode(d, c, e)
@@ -302,12 +294,11 @@ func (r *Round) propose(d *Decision, c *candidate, e *Evaluation) []PlannedMove 
 
 // applyMode sets the action that the mode permits, and the reason.
 func (r *Round) applyMode(d *Decision, c *candidate, e *Evaluation) {
-	vm := c.vms[0]
-	if r.h.Draining {
-		d.setAction(ActionMove, "this host is being drained, and %s leaves next", vm.displayName())
+	why := cmp.Or(r.describeDuty(c), r.describeGain(c, e))
+	if !d.Cause.Restrictions().Mode {
+		d.setAction(ActionMove, "%s", why)
 		return
 	}
-	why := cmp.Or(c.duty, r.describeGain(c, e))
 	d.Mode = r.modeOf(c)
 	switch may := r.mayMove(c); {
 	case may && d.Mode == ModeApprove:
@@ -326,12 +317,12 @@ func (r *Round) describeGain(c *candidate, e *Evaluation) string {
 	for _, vm := range c.vms[1:] {
 		names += " with " + vm.displayName()
 	}
-	switch {
-	case e.EvenGain > 0:
+	switch cause := e.causeOfGain(); {
+	case cause == CauseBalance:
 		return r.describeEvenMove(names, c, e)
-	case e.MemoryGain > e.Gain/2:
+	case cause == CauseMemory:
 		return fmt.Sprintf("%s; moving %s frees %.1f GiB", r.describeExcess(), names, c.use.Memory/1024)
-	case c.room != nil:
+	case cause == CauseMakeRoom:
 		return fmt.Sprintf("moving %s makes room for %s of %s, which avoids %.2f core-seconds of contention there, and costs %.2f",
 			names, c.room.displayName(), r.hostName(c.room.From), e.RoomGain, e.Cost.Total)
 	}

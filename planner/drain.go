@@ -26,6 +26,8 @@ type DrainOrder struct {
 	WithDisks bool `json:"with_disks,omitempty"`
 	// ForSleep says that the host empties itself in order to sleep. It is then no home that its VMs return to.
 	ForSleep bool `json:"for_sleep,omitempty"`
+	// IsAutomatic is true if no operator asked for that sleep. The migrations then have CauseSleep.
+	IsAutomatic bool `json:"is_automatic,omitempty"`
 	// Steps is the plan, in the order in which the VMs leave. Without any, the largest VM goes first to the
 	// best host that takes it.
 	Steps []DrainStep `json:"steps,omitempty"`
@@ -122,7 +124,7 @@ func (r *Round) recordDrainStaying(all []candidate) {
 		}
 		d.setAction(action, "this host is being drained (%d left), and %s waits for %s: %s", len(all), name, r.hostName(best.step.To), refusals[0].Text)
 	}
-	d.VM, d.VMName = best.VM, best.Name
+	d.VM, d.VMName, d.Cause = best.VM, best.Name, best.cause()
 }
 
 // refusalsOfHost is peerRefusals for a host that gossip may not know.
@@ -140,7 +142,8 @@ type DrainCheck struct{ round *Round }
 // NewDrainCheck returns the check of a host as if it were drained by an order, whose Steps do not count.
 func NewDrainCheck(now time.Time, h Host, order DrainOrder, peers []Peer, st State, p Policy) DrainCheck {
 	h.Learned, h.VMs = h.Learned.Forget(now), slices.Clone(h.VMs)
-	h.Draining, h.Drain = true, DrainOrder{Forced: order.Forced, WithDisks: order.WithDisks}
+	order.Steps, order.AwaitsPlan = nil, false
+	h.Draining, h.Drain = true, order
 	for i := range h.VMs {
 		h.VMs[i].MovesDisks = h.VMs[i].MovesDisks || order.WithDisks
 	}
@@ -154,17 +157,17 @@ func (k DrainCheck) Host() *Host { return k.round.h }
 
 // WhyStays lists what keeps a VM of that host from leaving, whichever destination is asked.
 func (k DrainCheck) WhyStays(vm *VM) []Refusal {
-	return append(k.round.ruleRefusals(newDrained(vm)), k.copyRefusals(vm, "")...)
+	return append(k.round.ruleRefusals(k.newCandidate(vm)), k.copyRefusals(vm, "")...)
 }
 
 // WhyNotTo lists what keeps a VM of that host from going to another one, of what that does not say itself.
 func (k DrainCheck) WhyNotTo(vm *VM, to HostID) []Refusal {
 	isByGossipOnly := func(r Refusal) bool { return r.holdsForAnyVM() || r.Kind == RefuseStale }
-	return append(slices.DeleteFunc(k.round.refusalsOfHost(newDrained(vm), to), isByGossipOnly), k.copyRefusals(vm, to)...)
+	return append(slices.DeleteFunc(k.round.refusalsOfHost(k.newCandidate(vm), to), isByGossipOnly), k.copyRefusals(vm, to)...)
 }
 
-func newDrained(vm *VM) *candidate {
-	return &candidate{ConsideredVM: ConsideredVM{VM: vm.ID}, vms: []*VM{vm}, duty: beingDrained}
+func (k DrainCheck) newCandidate(vm *VM) *candidate {
+	return &candidate{ConsideredVM: ConsideredVM{VM: vm.ID}, vms: []*VM{vm}, duty: k.round.h.drainCause()}
 }
 
 func (k DrainCheck) copyRefusals(vm *VM, to HostID) []Refusal {

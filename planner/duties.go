@@ -15,15 +15,6 @@ import (
 // back to them.
 const followTime = time.Hour
 
-// beingDrained is the duty of each VM of a host that is being drained.
-const beingDrained = "this host is being drained"
-
-// brokenRule begins the duty of a VM whose rule does not hold.
-const brokenRule = "a rule is broken: "
-
-// mustFollow stands between a follower and its destination.
-const mustFollow = " must stay with a VM that has moved to "
-
 // Follower is a VM that must stay with one that has left, and so goes to the same host.
 type Follower struct {
 	VM     VMID      `json:"vm"`
@@ -66,37 +57,53 @@ func mustStayWith(vm, other *VM) bool {
 // assignDuty notes why a candidate has to leave, and where to.
 func (r *Round) assignDuty(c *candidate) {
 	if r.h.Draining {
-		c.duty = beingDrained
+		c.duty = r.h.drainCause()
 		r.assignStep(c)
 		return
 	}
 	for _, vm := range c.vms {
 		if i := slices.IndexFunc(r.State.Followers, func(f Follower) bool { return f.VM == vm.ID }); i >= 0 {
 			if f := r.State.Followers[i]; r.h.indexOfVM(f.Leader) < 0 {
-				c.duty, c.to = vm.displayName()+mustFollow+r.hostName(f.To), f.To
+				c.duty, c.to = CauseFollow, f.To
 				return
 			}
 		}
 	}
 	for _, vm := range c.vms {
-		if c.duty = r.whyMisplaced(vm); c.duty != "" {
+		if why := r.whyMisplaced(vm); why != "" {
+			c.duty, c.violation = CauseRule, why
 			return
 		}
 	}
 	c.apart = r.whyApart(c.vms[0])
 }
 
+// describeDuty says why a candidate has to leave; empty: it need not.
+func (r *Round) describeDuty(c *candidate) string {
+	switch c.duty {
+	case CauseDrain:
+		return "this host is being drained, and " + c.vms[0].displayName() + " leaves next"
+	case CauseSleep:
+		return "this host is being emptied to power off, and " + c.vms[0].displayName() + " leaves next"
+	case CauseFollow:
+		return c.vms[0].displayName() + " must stay with a VM that has moved to " + r.hostName(c.to)
+	case CauseRule:
+		return "a rule is broken: " + c.violation
+	}
+	return ""
+}
+
 // whyMisplaced says which rule forbids the VM to run on this host; empty: none does.
 func (s *source) whyMisplaced(vm *VM) string {
 	// A pin to the present host holds wherever the VM is.
 	if refusals := hostRuleRefusals(unlessDefault(vm.Policy.Pin, PinHere), vm.Policy.Hosts, s.h.location()); len(refusals) > 0 {
-		return brokenRule + vm.displayName() + " " + refusals[len(refusals)-1].Text
+		return vm.displayName() + " " + refusals[len(refusals)-1].Text
 	}
 	if vm.IsForcedGuest(s.h.ID) && vm.Home.IsClosed { // its anti-affinity is suspended
 		return ""
 	}
 	if vm.ZoneRival != "" {
-		return fmt.Sprintf(brokenRule+"%s must not share a zone with %s", vm.displayName(), vm.ZoneRival)
+		return fmt.Sprintf("%s must not share a zone with %s", vm.displayName(), vm.ZoneRival)
 	}
 	for i := range s.h.VMs {
 		other := &s.h.VMs[i]
@@ -107,7 +114,7 @@ func (s *source) whyMisplaced(vm *VM) string {
 			continue
 		}
 		if excludeEachOther(vm.Policy.AntiAffinity, other.Policy.AntiAffinity, vm.ID, vm.Name, other.ID, other.Name) {
-			return fmt.Sprintf(brokenRule+"%s must not share a host with %s", vm.displayName(), other.displayName())
+			return fmt.Sprintf("%s must not share a host with %s", vm.displayName(), other.displayName())
 		}
 	}
 	return ""
@@ -131,7 +138,7 @@ func (s *source) listBrokenRules() (out []string) {
 			continue
 		}
 		if why := cmp.Or(s.whyMisplaced(vm), s.whyApart(vm)); why != "" {
-			out = append(out, strings.TrimPrefix(why, brokenRule))
+			out = append(out, why)
 		}
 	}
 	return out
@@ -143,7 +150,7 @@ func (h *Host) countCompanions(need *Need) (n int) {
 	for i := 0; len(need.Affinity) > 0 && i < len(h.VMs); i++ {
 		vm := &h.VMs[i]
 		comes := listContainsVM(vm.Policy.Affinity, need.VM, need.Name) && vm.ID > need.VM && !need.Drain &&
-			vm.Policy.Pin == "" && len(vm.MigrationRefusals()) == 0
+			vm.Policy.Pin == "" && vm.Held == "" && len(vm.MigrationRefusals()) == 0
 		n += boolToInt(listContainsVM(need.Affinity, vm.ID, vm.Name) && !comes && !slices.Contains(h.Outgoing, vm.ID))
 	}
 	return n

@@ -19,6 +19,9 @@ func (r *Round) ruleRefusals(c *candidate) (out []Refusal) {
 
 func (r *Round) vmRefusals(vm *VM, c *candidate) []Refusal {
 	out := vm.MigrationRefusals()
+	if vm.AdviseOnly != "" && !c.cause().Restrictions().Mode { // else its mode turns the migration into advice
+		out = append(out, refuse(RefuseUnmovable, "cannot be migrated: %s", vm.AdviseOnly))
+	}
 	if pin := vm.Policy.Pin; pin == PinHere || pin != "" && namesHost(pin, r.h.ID, r.h.Name) {
 		out = append(out, refuse(RefusePinned, "is pinned to this host"))
 	}
@@ -29,11 +32,17 @@ func (r *Round) vmRefusals(vm *VM, c *candidate) []Refusal {
 	if b, ok := r.State.backoffFor(vm.ID, ""); ok {
 		out = append(out, b.refusal(r.now))
 	}
-	if r.h.Draining || c.to != "" {
+	if vm.Assumed != "" && !r.h.Draining && c.duty != CauseFollow {
+		out = append(out, refuse(RefuseMissingData, "its demand is assumed: %s", vm.Assumed))
+	}
+	if r.h.Draining && !r.mayMove(c) { // a plan cannot wait for the operator's answer
+		out = append(out, refuse(RefuseMode, "has the mode %s, so only an operator moves it", r.modeOf(c)))
+	}
+	if !c.cause().Restrictions().Cooldown {
 		return out
 	}
-	if vm.Assumed != "" {
-		out = append(out, refuse(RefuseMissingData, "its demand is assumed: %s", vm.Assumed))
+	if vm.Held != "" {
+		out = append(out, refuse(RefuseBusy, "waits until this ends: %s", vm.Held))
 	}
 	if r.wishes.cooldown > 0 {
 		if left := CooldownLeft(vm.History, r.now, *r.p); left > 0 {

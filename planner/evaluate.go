@@ -149,9 +149,7 @@ func newSourceOf(now time.Time, vm VM, src Host, p Policy) (*source, candidate) 
 	}
 	s := newSource(now, src, p)
 	c := s.newCandidate(s.h.indexOfVM(vm.ID))
-	if src.Draining {
-		c.duty = beingDrained
-	}
+	c.duty = src.drainCause()
 	return s, c
 }
 
@@ -272,12 +270,12 @@ func (s *source) nearNeedOf(c *candidate, vm *VM) Need {
 	n := nearNeedOf(vm, s.h)
 	n.SourceLoad, n.SourceDiskLoad, n.SourceNetworkLoad = s.shares[risk.CPU], s.shares[risk.Disk], s.shares[risk.Network]
 	// A follower was weighed with its group, and must not be left behind.
-	n.Drain = c.duty != "" && c.to == ""
+	n.Drain = c.duty != "" && c.duty != CauseFollow
 	n.Gain = c.gainAtSource() - c.Evaluation.Cost.Total
 	if c.evenGain > 0 {
 		n.Gain = max(n.Gain, s.harmlessRisk())
 	}
-	if c.to != "" || c.apart != "" {
+	if c.duty == CauseFollow || c.apart != "" {
 		n.Gain = math.MaxFloat32
 	}
 	if c.step.To != "" || n.Forced {

@@ -92,7 +92,7 @@ func findDecidingFactor(d *Decision, p *Policy) *DecidingFactor {
 		if d.VM == "" {
 			f.Otherwise = "no VM is left that could leave"
 		}
-	case d.Action == ActionMove && (strings.Contains(d.Reason, brokenRule) || strings.Contains(d.Reason, mustFollow)):
+	case d.Action == ActionMove && (d.Cause == CauseRule || d.Cause == CauseFollow):
 		f.By, f.Otherwise = DecidedByRule, d.vmLabel()+" would have needed a gain without its owner's rule"
 	case d.VM == "" && len(d.Considered) == 0:
 		f.setFromRisk(d, p)

@@ -50,8 +50,7 @@ type PlannedMove struct {
 // planAhead notes in the decision to move a candidate which contention the far forecasts foresee,
 // and makes it a plan if there is time. It returns the planned moves.
 func (r *Round) planAhead(d *Decision, c *candidate, e *Evaluation) []PlannedMove {
-	if c.duty != "" || c.room != nil || e.EvenGain+e.MemoryGain > 0 ||
-		r.isShortSoon() || CoreSeconds(c.saved.Soon) > e.Cost.Total || !isShortLater(&r.host) {
+	if d.Cause != CauseContention || r.isShortSoon() || CoreSeconds(c.saved.Soon) > e.Cost.Total || !isShortLater(&r.host) {
 		return nil
 	}
 	far, ok := r.h.withFarForecasts()

@@ -2,7 +2,6 @@ package planner
 
 import (
 	"fmt"
-	"strings"
 	"time"
 )
 
@@ -29,14 +28,16 @@ const (
 
 // describeDuty says what a move achieves by the VM's leaving alone; "": it is not such a move.
 func (d *Decision) describeDuty() string {
-	switch e := d.Evaluation; {
-	case d.Drain:
+	switch d.MigrationCause() {
+	case CauseDrain:
 		return "it has left a host that is being drained"
-	case strings.Contains(d.Reason, brokenRule), strings.Contains(d.Reason, mustFollow):
+	case CauseSleep:
+		return "it has left a host that is about to power off"
+	case CauseRule, CauseFollow:
 		return "it has left a host that a rule does not allow"
-	case e != nil && e.MemoryGain > 0:
+	case CauseMemory:
 		return "it has left a host that had more memory allocated than it has"
-	case e != nil && e.RoomGain > 0:
+	case CauseMakeRoom:
 		return "it has made room for another VM"
 	}
 	return ""

@@ -34,7 +34,7 @@ func TestAMoveIsJudgedByItsPurpose(t *testing.T) {
 		"a precaution":     {func(d *Decision) { d.PredictedContentionDrop = 0 }, Measurement{Demand: 1000}, HelpUnknown, "precaution"},
 		"traffic":          {func(d *Decision) { d.Evaluation.NonCPUGain = 100 }, Measurement{Demand: 1000}, HelpUnknown, "only waiting for CPUs"},
 		"a drain":          {func(d *Decision) { d.Drain = true }, Measurement{}, HelpYes, "being drained"},
-		"a rule":           {func(d *Decision) { d.Reason = brokenRule + "web must" }, Measurement{}, HelpYes, "a rule"},
+		"a rule":           {func(d *Decision) { d.Cause = CauseRule }, Measurement{}, HelpYes, "a rule"},
 		"evenness":         {evenness, Measurement{Memory: 700, Cores: 1}, HelpYes, "from 88 % to 70 % of its memory"},
 		"filled again":     {evenness, Measurement{Memory: 900, Cores: 1}, HelpNo, "from 88 % to 90 %"},
 	} {

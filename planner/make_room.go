@@ -77,7 +77,7 @@ func (s *search) askForRoom() HostID {
 // mayAskForRoom says whether a candidate is one VM that leaves against contention. For nothing less do
 // the VMs of another host move.
 func (s *search) mayAskForRoom(c *candidate) bool {
-	return len(c.vms) == 1 && c.duty == "" && c.apart == "" && c.room == nil && c.memoryGain == 0 && c.Evaluation.EvenGain == 0 && s.mayMove(c)
+	return len(c.vms) == 1 && c.cause() == CauseContention && c.apart == "" && s.mayMove(c)
 }
 
 // assignRoom gives the candidates that make room for an unmet need their part of its gain. Hosts

@@ -87,7 +87,7 @@ type Policy struct {
 	MaxOfferAge  time.Duration `json:"max_offer_age_ns"`
 	MaxRTT       time.Duration `json:"max_rtt_ns"`
 
-	// Quiet are the times in which only a drain moves VMs.
+	// Quiet are the times in which only an operator moves VMs.
 	Quiet []QuietHours `json:"-"`
 
 	// Bandwidth is assumed for a link on which no migration was measured yet.

@@ -2,7 +2,7 @@ package planner
 
 import "time"
 
-// QuietHours is a time in which only a drain moves VMs, by the host's clock. If To is
+// QuietHours is a time in which only an operator moves VMs, by the host's clock. If To is
 // not after From, it ends on the next day.
 type QuietHours struct {
 	Days     [7]bool // on which it begins, by time.Weekday

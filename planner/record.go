@@ -124,6 +124,8 @@ type Decision struct {
 	Drain  bool      `json:"drain,omitempty"`
 	Reason string    `json:"reason"`
 	Inputs Inputs    `json:"inputs"`
+	// Cause is why VM should migrate. Earlier releases did not store it, so read it with MigrationCause.
+	Cause Cause `json:"cause,omitempty"`
 	// Foreseen says that the gain is for the next day, and not for the next minutes.
 	Foreseen bool `json:"foreseen,omitempty"`
 

@@ -46,6 +46,9 @@ const (
 	RefuseRejected     RefusalKind = "rejected"       // an operator rejected the move
 	RefusePaused       RefusalKind = "paused"         // operators paused the cluster
 	RefuseNoPlace      RefusalKind = "no-place"       // the plan of the drain has no host for the VM, or another one
+	RefuseQuietHours   RefusalKind = "quiet-hours"    // the host has quiet hours
+	RefuseMode         RefusalKind = "mode"           // the mode leaves the migration to an operator
+	RefuseFailover     RefusalKind = "failover"       // the cluster would lose N+1
 )
 
 // RefusalKinds returns all kinds, in the order above.
@@ -56,7 +59,8 @@ func RefusalKinds() []RefusalKind {
 		RefuseHardware, RefusePool, RefuseDisk, RefuseNetwork, RefuseNUMA, RefusePinned,
 		RefuseAffinity, RefuseAntiAffinity, RefuseCooldown, RefuseReturn, RefuseBackoff, RefuseBusy,
 		RefuseUnmovable, RefuseNoGuard, RefuseConcurrency, RefuseDistance, RefuseNoConverge,
-		RefuseBlackout, RefuseGain, RefuseRejected, RefusePaused, RefuseNoPlace,
+		RefuseBlackout, RefuseGain, RefuseRejected, RefusePaused, RefuseNoPlace, RefuseQuietHours,
+		RefuseMode, RefuseFailover,
 	}
 }
 

@@ -3,10 +3,11 @@ package planner
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 )
 
-// This file has what only programs use that were written against a release.
+// This file supports the programs and the records of earlier releases.
 
 // Decide is BeginRound for a caller that probes by itself, for the one VM of the decision, and
 // then calls Decision.Conclude. Round.Finish finds better moves, because it weighs several VMs.
@@ -30,7 +31,7 @@ func (d Decision) Conclude(src Host, offers []Offer, p Policy) Conclusion {
 		c.ConsideredVM, c.roomGain = d.Considered[i], d.Considered[i].Evaluation.RoomGain
 	}
 	if d.Need != nil && d.Need.Drain {
-		c.duty = d.Reason
+		c.duty = d.MigrationCause()
 	}
 	return d.chooseOption(s.weighOffers(&c, offers), &p)
 }
@@ -52,4 +53,23 @@ func (s State) noteReleasedConclusion(now time.Time, c Conclusion, p Policy) Sta
 		return s
 	}
 	return s.NoteRefused(now, c.Decision.VM, c.Refused, p)
+}
+
+// MigrationCause returns why the VM of the decision should migrate; empty: the decision is about no migration.
+// Releases up to b2f7c35 stored no Cause, so for their records it is recovered from the figures and the text.
+func (d *Decision) MigrationCause() Cause {
+	switch {
+	case d.Cause != "" || d.VM == "" && d.Evaluation == nil:
+		return d.Cause
+	case d.Drain:
+		return CauseDrain
+	case strings.Contains(d.Reason, "a rule is broken: "):
+		return CauseRule
+	case strings.Contains(d.Reason, " must stay with a VM that has moved to "):
+		return CauseFollow
+	}
+	if e, _ := d.decisiveEvaluation(); e != nil {
+		return e.causeOfGain()
+	}
+	return CauseContention
 }

@@ -57,7 +57,7 @@ func (r *Round) hashSituation() uint64 {
 	}
 	for i := range r.h.VMs {
 		vm := &r.h.VMs[i]
-		canLeave := vm.Assumed == "" && vm.Busy == "" && vm.Unmovable == "" && (vm.LocalDisks == "" || vm.MovesDisks)
+		canLeave := vm.Assumed == "" && vm.Busy == "" && vm.Held == "" && vm.Unmovable == "" && (vm.LocalDisks == "" || vm.MovesDisks)
 		h.Write([]byte(string(vm.ID) + string(vm.Policy.Mode) + vm.Policy.Pin))
 		h.Write([]byte{byte(boolToInt(canLeave)), byte(boolToInt(vm.Far.CPU.Ready)), byte(boolToInt(vm.HasDirtyRate))})
 	}

@@ -79,12 +79,14 @@ type evenness struct {
 }
 
 // IsForEvenness says whether the decision is for a move that only evenness makes worth its cost.
-func (d *Decision) IsForEvenness() bool { return d.Evaluation != nil && d.Evaluation.EvenGain > 0 }
+func (d *Decision) IsForEvenness() bool {
+	return d.Evaluation != nil && d.MigrationCause() == CauseBalance
+}
 
 // spreadsAt says whether the host moves and takes VMs for evenness at a time.
 func (p *Policy) spreadsAt(now time.Time) bool {
-	_, quiet := p.quietUntil(now)
-	return p.Strategy == StrategySpread && !quiet
+	_, isQuiet := p.quietUntil(now)
+	return p.Strategy == StrategySpread && !(isQuiet && CauseBalance.Restrictions().QuietHours)
 }
 
 // useAt returns what the host tells its peers of how full it is; nil: it does not know.

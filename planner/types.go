@@ -154,6 +154,10 @@ type VM struct {
 	ZoneRival string `json:"zone_rival,omitempty"`
 	// Busy is why the VM cannot be migrated now, such as "backup job"; empty: it can.
 	Busy string `json:"busy,omitempty"`
+	// Held is a cool-down that the platform asks for, such as after its manager has moved the VM; empty: there is none.
+	Held string `json:"held,omitempty"`
+	// AdviseOnly is why headroom may advise to migrate the VM, but cannot do it; empty: it can.
+	AdviseOnly string `json:"advise_only,omitempty"`
 	// Unmovable is why the VM can never be migrated, such as "pass-through device".
 	Unmovable string `json:"unmovable,omitempty"`
 	// LocalDisks is why the VM can move only with its disks; empty: it can move without them.

@@ -29,6 +29,8 @@ type Decision struct {
 	From   string `json:"from,omitempty"`
 	To     string `json:"to,omitempty"`
 	Reason string `json:"reason"`
+	// Purpose is empty if the decision is about no migration.
+	Purpose Purpose `json:"purpose,omitempty"`
 	// Repeats counts the further rounds with the same result. LastAt is the time of the
 	// last one.
 	Repeats      int        `json:"repeats"`
@@ -178,3 +180,7 @@ func (c *Client) Plan(ctx context.Context) (Plan, error) { return get[Plan](ctx,
 func (c *Client) Explain(ctx context.Context, what string) (Explanation, error) {
 	return get[Explanation](ctx, c, "/explain/"+url.PathEscape(what), nil)
 }
+
+// Purpose is the cause of a migration: manual, drain, sleep, return, follow, rule, memory, contention, make-room
+// or balance. Migration.Cause says who started it.
+type Purpose string

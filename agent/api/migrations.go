@@ -41,6 +41,10 @@ type Migration struct {
 	Method string `json:"method,omitempty"`
 	// Cancelled is set at the source if the outcome is "aborted" because an operator has cancelled the migration.
 	Cancelled bool `json:"cancelled,omitempty"`
+	// Purpose is known only at the source, and only if headroom started the migration.
+	Purpose Purpose `json:"purpose,omitempty"`
+	// MovedBack is true if a manager has undone the migration at once.
+	MovedBack bool `json:"moved_back,omitempty"`
 	// NegotiateMS is the time from the first message to the lease.
 	NegotiateMS         *float64 `json:"negotiate_ms"`
 	CopyS               *float64 `json:"copy_s"`

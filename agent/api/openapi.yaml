@@ -771,6 +771,7 @@ components:
         guard: {type: string, description: 'what keeps the VM from running on two hosts: paused, lock, or none; without a guard the planner does not move it'}
         guard_why: {type: string, description: why there is no guard}
         busy: {type: string}
+        blocker: {type: string, description: why the VM cannot migrate}
         last_moved: {type: string, format: date-time, nullable: true}
         last_from: {type: string}
         hot_spots: {type: array, items: {type: string}}
@@ -1076,6 +1077,7 @@ components:
         repeats: {type: integer}
         last_at: {type: string, format: date-time}
         predicted_contention_at: {type: string, format: date-time, nullable: true}
+        purpose: {type: string, description: 'the cause of the migration: manual, drain, sleep, return, follow, rule, memory, contention, make-room or balance'}
         resource: {type: string, description: 'what runs short: cpu, memory, disk or network'}
         gain_core_seconds: {type: number, nullable: true}
         cost_core_seconds: {type: number, nullable: true}
@@ -1111,6 +1113,8 @@ components:
         predicted_blackout_ms: {type: number, nullable: true}
         lead_s: {type: number, nullable: true}
         predicted_contention_at: {type: string, format: date-time, nullable: true}
+        purpose: {type: string, description: 'the cause of the migration: manual, drain, sleep, return, follow, rule, memory, contention, make-room or balance'}
+        moved_back: {type: boolean, description: the manager has undone the migration at once}
         resource: {type: string, description: 'what runs short: cpu, memory, disk or network'}
         progress_percent: {type: number, nullable: true}
         speed_bytes_per_s: {type: number, description: "of the copy: at present, and its mean once it has ended"}

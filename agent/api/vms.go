@@ -66,10 +66,12 @@ type VM struct {
 	// Guard is what keeps the VM from running on two hosts in a migration: paused, lock
 	// or none. Without a guard the planner does not move the VM, and GuardWhy says why
 	// there is none.
-	Guard     string     `json:"guard"`
-	GuardWhy  string     `json:"guard_why,omitempty"`
-	Job       string     `json:"job,omitempty"`
-	Busy      string     `json:"busy,omitempty"`
+	Guard    string `json:"guard"`
+	GuardWhy string `json:"guard_why,omitempty"`
+	Job      string `json:"job,omitempty"`
+	Busy     string `json:"busy,omitempty"`
+	// Blocker is why the VM cannot migrate; empty: it can. Busy repeats it.
+	Blocker   string     `json:"blocker,omitempty"`
 	LastMoved *time.Time `json:"last_moved"`
 	LastFrom  string     `json:"last_from,omitempty"`
 	HotSpots  []string   `json:"hot_spots"`

@@ -66,6 +66,8 @@ type Result struct {
 	Bytes          uint64
 	DirtyRate      float64 // bytes/s at the end of the copy, 0 when unknown
 	Refused        []negotiate.CandidateRefusal
+	// MovedBack is true if the VM has migrated, and a manager has moved it back at once.
+	MovedBack bool
 }
 
 // timeline measures one attempt. Nothing is decided by it.

@@ -34,8 +34,9 @@ type Drain struct {
 	WithDisks bool `json:"with_disks,omitempty"`
 	// Force lets the drain fill hosts to their limit, and suspends anti-affinity until the VMs return.
 	Force bool `json:"force,omitempty"`
-	// ForSleep says that no operator has ordered it: the host empties itself in order to sleep.
-	ForSleep bool `json:"for_sleep,omitempty"`
+	// ForSleep is true if the host is emptied in order to sleep, and IsAutomatic if no operator asked for that.
+	ForSleep    bool `json:"for_sleep,omitempty"`
+	IsAutomatic bool `json:"is_automatic,omitempty"`
 	// Lasts is how long the host is expected to be away from At on, or from Due; 0: that is not known.
 	Lasts time.Duration `json:"lasts_ns,omitempty"`
 	// OrderedAt is when the order was first given. Due is when a planned drain that has begun is to have ended.

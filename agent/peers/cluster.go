@@ -1,13 +1,11 @@
 package peers
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +13,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/events"
 	"headroom/agent/history"
+	"headroom/agent/internal/hosts"
 	"headroom/agent/orders"
 	"headroom/agent/records"
 	"headroom/agent/vms"
@@ -70,7 +69,9 @@ type Options struct {
 	HasProcessorOf func(need *planner.Need) bool
 	// HasLeft says whether a host that is not alive has left the cluster for good; nil: none has.
 	HasLeft func(planner.HostID) bool
-	// ListAsleep returns the hosts that have switched themselves off; nil: none has.
+	// Members returns the host inventory; nil: only gossip and ListAsleep count.
+	Members func() []mesh.Member
+	// ListAsleep returns the sleeping hosts; nil: there are none. It is ignored if Members is set.
 	ListAsleep func() []mesh.Member
 	// ReceiveMessage takes a message of the migration protocol.
 	ReceiveMessage func(from negotiate.HostID, body []byte) error
@@ -132,29 +133,17 @@ func (c *Cluster) Run(ctx context.Context) error {
 // may be sent after it was called.
 func (c *Cluster) Wait() { c.background.Wait() }
 
-// Members returns the hosts of the cluster as gossip shows them, this one included;
-// none if this host stands alone. A sleeper is asleep whatever gossip says, also once that has forgotten it.
+// Members returns the hosts of the cluster, this one included; none if this host stands alone.
 func (c *Cluster) Members() []mesh.Member {
-	if c.opts.Mesh == nil {
+	switch {
+	case c.opts.Mesh == nil:
 		return nil
+	case c.opts.Members != nil:
+		return c.opts.Members()
+	case c.opts.ListAsleep != nil:
+		return hosts.AddSleeping(c.opts.Mesh.Members(), c.opts.ListAsleep())
 	}
-	members := c.opts.Mesh.Members()
-	if c.opts.ListAsleep == nil {
-		return members
-	}
-	asleep := c.opts.ListAsleep()
-	if len(asleep) == 0 {
-		return members
-	}
-	for _, m := range members {
-		if i := slices.IndexFunc(asleep, func(sleeper mesh.Member) bool { return sleeper.ID == m.ID }); i >= 0 {
-			asleep[i].Tags.RPCAddr = m.Tags.RPCAddr
-		} else {
-			asleep = append(asleep, m)
-		}
-	}
-	slices.SortFunc(asleep, func(a, b mesh.Member) int { return cmp.Compare(a.ID, b.ID) })
-	return asleep
+	return c.opts.Mesh.Members()
 }
 
 // HostName returns a host's name, or its ID if the name is not known.

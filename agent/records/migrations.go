@@ -70,6 +70,7 @@ func LoadMigrations(s Store) (*Migrations, error) {
 func (l *Migrations) Expect(vm planner.VM, d planner.Decision, cause string) {
 	m := Migration{Migration: api.Migration{VM: string(vm.ID), VMName: vm.Name, Cause: cause, DecisionID: ShortID(d.ID)}}
 	m.Method = string(vm.Method)
+	m.Purpose = api.Purpose(d.MigrationCause())
 	if e := d.Evaluation; e != nil {
 		m.PredictedCopy, m.PredictedBlackout = e.Cost.CopyTime, e.Cost.Blackout
 		m.PredictedCopyS, m.PredictedBlackoutMS = api.Seconds(m.PredictedCopy), api.Milliseconds(m.PredictedBlackout)
@@ -133,6 +134,7 @@ func (l *Migrations) Update(u migration.Update, names Names) Migration {
 // setResult fills in what was measured of a migration that has ended.
 func (m *Migration) setResult(r *migration.Result, now time.Time) {
 	m.Outcome = string(r.Outcome)
+	m.MovedBack = r.MovedBack
 	m.Ended = &now
 	if r.NegotiationTime > 0 {
 		m.NegotiateMS = api.Milliseconds(r.NegotiationTime)

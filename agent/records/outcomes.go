@@ -111,7 +111,8 @@ const NotStarted = "; the migration did not start: "
 func IsMeasurable(d *planner.Decision) bool {
 	switch d.Action {
 	case planner.ActionMove:
-		return d.To != "" && !strings.Contains(d.Reason, NotStarted)
+		// A migration that did not start has ActionStuck. Only records without a Cause may say so in the text instead.
+		return d.To != "" && (d.Cause != "" || !strings.Contains(d.Reason, NotStarted))
 	case planner.ActionFrozen, planner.ActionPlan: // a planned move has an outcome once it was made
 		return false
 	}

@@ -37,6 +37,7 @@ func (s *Source) addEffects(list []api.Migration) []api.Migration {
 		}
 		if d, ok := s.opts.Decisions.Find(m.DecisionID); ok {
 			m.Why, m.Effect = d.Decision.Reason, newOutcome(d.Outcome)
+			m.Purpose = api.Purpose(d.Decision.MigrationCause())
 		}
 	}
 	return list

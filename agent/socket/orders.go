@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/rooms"
+	"headroom/agent/internal/drain"
 	"headroom/agent/orders"
 	"headroom/agent/records"
 	"headroom/planner"
@@ -32,7 +32,7 @@ func (s *Source) Drain() api.Drain {
 	v := s.opts.View()
 	host := &v.Host
 	out := api.Drain{Draining: isDraining, Reason: order.Reason, WithDisks: order.WithDisks, Known: v.HasVMs,
-		VMs: len(host.VMs), Outgoing: len(host.Outgoing), Arriving: len(host.Leases) + len(host.Incoming), Others: rooms.DescribeOtherGuests(v.OtherGuests)}
+		VMs: len(host.VMs), Outgoing: len(host.Outgoing), Arriving: len(host.Leases) + len(host.Incoming), Others: drain.DescribeOtherGuests(v.OtherGuests)}
 	if planned, ok := s.opts.Orders.PlannedDrain(); ok && s.opts.Rooms != nil {
 		begins := s.opts.Rooms.WhenDrainBegins(planned.At)
 		out.EmptyBy, out.BeginsAt, out.Reason = &planned.At, &begins, cmp.Or(out.Reason, planned.Reason)
@@ -55,7 +55,7 @@ func (s *Source) Drain() api.Drain {
 // SetDrain orders this host to be drained, or takes the order back.
 func (s *Source) SetDrain(on bool, r api.DrainRequest) (api.Drain, error) {
 	_, was := s.opts.Orders.Draining()
-	order, err := rooms.NewOrder(r, time.Now())
+	order, err := drain.NewOrder(r, time.Now())
 	switch {
 	case err != nil:
 	case on && r.EmptyBy != nil:

@@ -157,6 +157,7 @@ func (s *Source) newVM(v *vms.VM) api.VM {
 		blocker = dom.LocalDisks
 	}
 	if blocker != "" {
+		out.Blocker = blocker
 		out.Busy = strings.TrimPrefix(out.Busy+"; cannot be moved: "+blocker, "; ")
 	}
 	setFeatures(&out, v)

@@ -132,7 +132,7 @@ func (c *migrateCmd) waitUntilEnded(ctx context.Context, r api.MigrateReply, beg
 		return m, fmt.Errorf("%w: the migration has not ended after %s; `headroom migrations` shows it", api.ErrConflict, c.timeout)
 	case err == nil && m.Outcome != "moved":
 		return m, fmt.Errorf("%w: %s stays on %s: %s: %s", api.ErrConflict, m.VMName, c.nameHost("this host"), m.Outcome, m.Reason)
-	case err == nil && strings.HasPrefix(m.Reason, api.ReasonMovedBack):
+	case err == nil && (m.MovedBack || strings.HasPrefix(m.Reason, api.ReasonMovedBack)): // agents up to b2f7c35 send only the text
 		return m, fmt.Errorf("%w: %s has moved to %s, but %s", api.ErrConflict, m.VMName, m.To, m.Reason)
 	}
 	return m, err

@@ -101,13 +101,17 @@ func (c *Cluster) listDrains(within time.Duration) (cases []lossCase) {
 // describe names a case, as the subject of a sentence.
 func (l lossCase) describe() string {
 	others := slices.DeleteFunc(slices.Clone(l.away), func(h *host) bool { return slices.Contains(l.lost, h) })
-	switch {
-	case len(l.lost) == 0:
+	if len(l.lost) == 0 {
 		return "the drain of " + others[0].Name
-	case len(others) == 0:
-		return "the loss of " + l.lost[0].Name
 	}
-	return "the loss of " + l.lost[0].Name + " during the drain of " + others[0].Name
+	text := "the loss of " + l.lost[0].Name
+	if len(l.lost) > 1 {
+		text = "the loss of zone " + l.lost[0].Zone
+	}
+	if len(others) > 0 {
+		text += " during the drain of " + others[0].Name
+	}
+	return text
 }
 
 // withoutHosts returns the cluster as it is when the VMs of some hosts have moved, and those hosts are off.

@@ -95,24 +95,35 @@ func (c *Cluster) CheckLosses() Losses {
 	return out
 }
 
-func (c *Cluster) checkLosses(a *answers) Losses {
-	var groups [][]*host // that are lost together
+// listFailureDomains returns the groups of hosts that fail together: each host, and then each zone if there are several.
+func (c *Cluster) listFailureDomains() (groups [][]*host) {
 	zones := map[string][]*host{}
 	for _, h := range c.hosts {
 		zone := strings.ToLower(h.Zone)
-		groups, zones[zone] = append(groups, []*host{h}), append(zones[zone], h)
+		zones[zone] = append(zones[zone], h)
+		groups = append(groups, []*host{h})
 	}
 	for _, zone := range slices.Sorted(maps.Keys(zones)) {
 		if zone != "" && len(zones) > 1 {
 			groups = append(groups, zones[zone])
 		}
 	}
-	var cases []lossCase
+	return groups
+}
+
+// listLosses returns the loss of each failure domain during each set of drains.
+func (c *Cluster) listLosses() (cases []lossCase) {
+	groups := c.listFailureDomains()
 	for _, away := range c.listAwaySets(horizon) {
 		for _, lost := range groups {
 			cases = append(cases, lossCase{lost, away})
 		}
 	}
+	return cases
+}
+
+func (c *Cluster) checkLosses(a *answers) Losses {
+	groups, cases := c.listFailureDomains(), c.listLosses()
 	out, losses := Losses{Classes: c.policy.SlotClasses}, make([]Loss, len(groups))
 	spare, total := newSpareRoom(c, c.open), sumHosts(c.open)
 	for i, p := range c.packLosses(cases, a) {

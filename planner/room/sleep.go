@@ -29,6 +29,9 @@ type SleepPlan struct {
 	Cost, Saves planner.CoreSeconds
 	// Why says why it does not sleep; empty: it does.
 	Why string
+	// Nearest is the host that came closest if none should sleep, and WhyNearestStays its reason.
+	Nearest         planner.HostID
+	WhyNearestStays string
 }
 
 const (
@@ -82,7 +85,8 @@ func (c *Cluster) ChooseSleeper() SleepPlan {
 			return plan
 		}
 		if nearest.Why == "" || plan.Saves > nearest.Saves { // a host that was weighed tells more than one with a container
-			nearest = SleepPlan{Cost: plan.Cost, Saves: plan.Saves, Why: candidates[i].Name + " stays awake: " + plan.Why}
+			nearest = SleepPlan{Cost: plan.Cost, Saves: plan.Saves, Nearest: plan.Host, WhyNearestStays: plan.Why}
+			nearest.Why = candidates[i].Name + " stays awake: " + plan.Why
 		}
 	}
 	nearest.Why = cmp.Or(nearest.Why, "no host is allowed to sleep now")

@@ -54,6 +54,9 @@ func TestDecisionsOfEachCause(t *testing.T) {
 		reportLosses(t, "decisions", content, encodeJSON(t, decisions))
 		for cause, record := range decisions {
 			d := record.Decision
+			if got := d.MigrationCause(); string(got) != cause {
+				t.Errorf("a decision for %s is read as one for %q", cause, got)
+			}
 			succeedsByLeaving := cause != "contention" && cause != "balance"
 			if d.IsOutcomeDue(0, true) != succeedsByLeaving || d.IsForEvenness() != (cause == "balance") {
 				promised.ReportBroken(t, "the cause of a decision: "+cause)

@@ -9,7 +9,7 @@ import (
 	"time"
 	"unicode"
 
-	"headroom/agent/internal/rooms"
+	"headroom/agent/internal/hostcall"
 	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/room"
@@ -26,7 +26,7 @@ func callAll[Answer, Request any](ctx context.Context, s *Service, hosts []mesh.
 	var wg sync.WaitGroup
 	for i, m := range hosts {
 		wg.Go(func() {
-			if answers[i], errs[i] = rooms.CallHost[Answer](ctx, s.opts.Rooms, planner.HostID(m.ID), method, request); errs[i] != nil {
+			if answers[i], errs[i] = hostcall.Call[Answer](ctx, s.opts.Mesh, planner.HostID(m.ID), method, request); errs[i] != nil {
 				errs[i] = fmt.Errorf("%s: %w", m.Name, errs[i])
 			}
 		})

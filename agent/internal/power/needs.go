@@ -29,13 +29,13 @@ const (
 // tendNeeds wakes a sleeper if one is needed.
 func (s *Service) tendNeeds(ctx context.Context) {
 	w := &s.waker
-	booting, sleeping := s.opts.Book.ListSheets()
+	booting, sleeping := s.opts.Hosts.ListSleepingCapacity()
 	if len(sleeping) == 0 {
 		w.situation = ""
 		w.noteMembers(nil)
 		return
 	}
-	members := s.opts.Rooms.ListPeers()
+	members := s.opts.Hosts.ListPeers()
 	if lost := w.noteMembers(members); lost != nil {
 		s.wakeAny(ctx, wakeRequest{Reason: lost.Name + " is lost", Replaces: planner.HostID(lost.ID)})
 		return
@@ -51,22 +51,22 @@ func (s *Service) tendNeeds(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, surveyTime)
 	defer cancel()
-	survey, err := s.opts.Rooms.Survey(ctx, false)
+	survey, err := s.surveyCluster(ctx, false)
 	if w.checkedAt = time.Now(); err != nil || s.isStartingUp() {
 		return
 	}
 	// A host that is alive and silent has room that nobody knows. It gets some time, as its agent may just have started.
-	if survey.HasSilentLivePeer && w.doubtSince.IsZero() {
+	if survey.HasUnknownLiveHost && w.doubtSince.IsZero() {
 		w.doubtSince = time.Now()
-	} else if !survey.HasSilentLivePeer {
+	} else if !survey.HasUnknownLiveHost {
 		w.doubtSince = time.Time{}
 	}
-	if survey.HasSilentLivePeer && time.Since(w.doubtSince) < stoppedTime || w.hasMissingHost(members) {
+	if survey.HasUnknownLiveHost && time.Since(w.doubtSince) < stoppedTime || w.hasMissingHost(members) {
 		w.situation = ""
 		return
 	}
 	w.situation = situation
-	booting, sleeping = s.opts.Book.ListSheets()
+	booting, sleeping = s.opts.Hosts.ListSleepingCapacity()
 	if need := survey.Cluster.ChooseWake(booting, sleeping); need.Host != "" {
 		s.logWakeError(s.beginWake(ctx, wakeRequest{Host: need.Host, Reason: need.Why}, false))
 	}
@@ -77,7 +77,7 @@ func (s *Service) isStartingUp() bool {
 	if time.Since(s.started) > stoppedTime {
 		return false
 	}
-	return len(s.opts.Host().Missing) > 0 || len(s.listAwakePeers()) < len(s.opts.Rooms.ListPeers())
+	return len(s.opts.Host().Missing) > 0 || len(s.opts.Hosts.ListLivePeers()) < len(s.opts.Hosts.ListPeers())
 }
 
 // describeSituation returns all that this host sees without asking, and that may change the need for a sleeper.

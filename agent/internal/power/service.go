@@ -7,6 +7,7 @@ package power
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"strings"
@@ -17,10 +18,12 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/config"
 	"headroom/agent/events"
+	"headroom/agent/internal/hostcall"
+	"headroom/agent/internal/hosts"
+	"headroom/agent/internal/node"
 	"headroom/agent/internal/rooms"
 	"headroom/agent/orders"
 	"headroom/agent/peers"
-	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -49,6 +52,7 @@ type Options struct {
 	Switch  Switch     // nil: the host can neither sleep nor wake another
 	Book    *Book
 	Cluster *peers.Cluster
+	Hosts   *hosts.Inventory
 	Rooms   *rooms.Service
 	Orders  *orders.Store
 	Events  *events.Stream
@@ -123,7 +127,7 @@ func New(o Options) (*Service, error) {
 		return s, nil
 	}
 	if o.Mesh == nil {
-		return s, o.Book.forgetCluster()
+		return s, errors.Join(o.Book.forgetCluster(), o.Hosts.ForgetSleeps())
 	}
 	var err error
 	s.isBack, err = o.Book.noteStart(o.Switch.BootID(), s.started)
@@ -144,15 +148,15 @@ func (s *Service) Run(ctx context.Context) error {
 	if m == nil || s.opts.Switch == nil {
 		return nil
 	}
-	m.Handle(methodAsleep, rooms.NewHandler(s.answerNotice))
-	m.Handle(methodWake, rooms.NewHandler(s.answerWake))
-	m.Handle(methodGreet, rooms.NewHandler(s.answerGreeting))
-	m.Handle(methodSleepers, rooms.NewHandler(s.answerSleepers))
+	hostcall.Handle(m, methodAsleep, s.answerNotice)
+	hostcall.Handle(m, methodWake, s.answerWake)
+	hostcall.Handle(m, methodGreet, s.answerGreeting)
+	hostcall.Handle(m, methodSleepers, s.answerSleepers)
 	var wg sync.WaitGroup
 	for _, tend := range []func(context.Context){s.tendSleep, s.tendSleepers, s.tendNeeds} {
-		wg.Go(func() { rooms.RepeatWork(ctx, tickTime, tickTime, tend) })
+		wg.Go(func() { node.RepeatWork(ctx, tickTime, tickTime, tend) })
 	}
-	wg.Go(func() { rooms.RepeatWork(ctx, 2*tickTime, time.Hour, s.compareSleepers) })
+	wg.Go(func() { node.RepeatWork(ctx, 2*tickTime, time.Hour, s.compareSleepers) })
 	wg.Wait()
 	s.waker.attempts.Wait()
 	return nil
@@ -182,23 +186,18 @@ func (s *Service) Power() api.Power {
 	if t := kept.Trial; t != nil {
 		out.Trial = &api.PassedTrial{At: t.At, BootS: t.BootTime.Seconds()}
 	}
-	for _, r := range kept.listSleepers() {
+	for _, r := range s.opts.Hosts.ListSleeping() {
 		one := api.Sleeper{ID: string(r.ID), Name: r.Name, Since: r.Since, WakesItselfAt: r.AlarmAt, ShutOff: r.ShutOff}
 		if w := r.Wake; w != nil {
 			one.WakingSince, one.Reason = &w.Since, w.Reason
 			if w.HasFailed {
-				one.Problem = r.describeFailure()
+				one.Problem = describeFailure(r)
 			}
 		}
 		out.Sleepers = append(out.Sleepers, one)
 	}
 	slices.SortFunc(out.Sleepers, func(a, b api.Sleeper) int { return strings.Compare(a.Name, b.Name) })
 	return out
-}
-
-// listAwakePeers returns the other hosts that gossip has as alive, and that do not sleep.
-func (s *Service) listAwakePeers() []mesh.Member {
-	return slices.DeleteFunc(s.opts.Rooms.ListPeers(), func(m mesh.Member) bool { return m.Status != mesh.StatusAlive })
 }
 
 // The kinds of events.

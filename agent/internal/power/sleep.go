@@ -7,11 +7,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/rooms"
 	"headroom/agent/orders"
 	"headroom/mesh"
 	"headroom/planner"
@@ -89,19 +87,24 @@ func (s *Service) whyNotByItself(isAuto bool) string {
 	case s.opts.Policy().Strategy != planner.StrategyPack:
 		return `planner.strategy is not "pack"`
 	}
-	for _, vm := range s.opts.Host().VMs {
-		if mode := vm.Policy.Mode; isAuto && mode != "" && mode != planner.ModeAuto {
-			return fmt.Sprintf("%s has the mode %s, so only an operator moves it", vm.Name, mode)
-		}
-		if vm.Busy != "" {
-			return fmt.Sprintf("%s cannot move now: %s", vm.Name, vm.Busy)
-		}
-	}
-	if why := s.whyNotBegin(); why != "" {
+	if why := s.whyRestricted(isAuto); why != "" {
 		return why
 	}
-	if frozen := planner.WhyFrozen(time.Now(), s.opts.Host(), s.opts.Policy()); len(frozen) > 0 {
-		return frozen[0]
+	return s.whyNotBegin()
+}
+
+// whyRestricted says which restriction of planner.CauseSleep keeps a VM on this host now; empty: none does.
+// In other modes than auto, an operator's command would lift the restrictions of the VMs.
+func (s *Service) whyRestricted(isAuto bool) string {
+	now, h, p := time.Now(), s.opts.Host(), s.opts.Policy()
+	check := planner.NewDrainCheck(now, h, planner.DrainOrder{ForSleep: true, IsAutomatic: isAuto}, nil, planner.State{}, p)
+	for i := range h.VMs {
+		if refusals := check.WhyStays(&h.VMs[i]); len(refusals) > 0 {
+			return h.VMs[i].Name + " " + refusals[0].Text
+		}
+	}
+	if refusals := planner.CauseSleep.HostRefusals(now, &h, &p); len(refusals) > 0 {
+		return refusals[0].Text
 	}
 	return ""
 }
@@ -122,15 +125,15 @@ func (s *Service) whyNotNow() string {
 		return "an operator has ordered its drain"
 	case !ends.IsZero() && time.Until(ends) < leastValidity:
 		return "its certificate ends within two days: renew it"
-	case len(s.listAwakePeers()) == 0:
+	case len(s.opts.Hosts.ListLivePeers()) == 0:
 		return "no other host is awake that could wake it"
 	}
-	for _, r := range s.opts.Book.load().listSleepers() {
+	for _, r := range s.opts.Hosts.ListSleeping() {
 		if r.Wake != nil && !r.Wake.HasFailed {
 			return r.Name + " is being woken"
 		}
 	}
-	for _, m := range s.opts.Rooms.ListPeers() {
+	for _, m := range s.opts.Hosts.ListPeers() {
 		if m.Status != mesh.StatusAlive {
 			return m.Name + " does not answer"
 		}
@@ -150,37 +153,39 @@ func (s *Service) whyNotBegin() string {
 }
 
 // weighing returns what the cluster says about the sleep of this host.
-type weighing func(context.Context) (room.SleepPlan, *rooms.Survey)
+type weighing func(context.Context) (room.SleepPlan, *clusterSurvey)
 
 // chooseSleeper is the weighing of a sleep that nobody has ordered.
-func (s *Service) chooseSleeper(ctx context.Context) (room.SleepPlan, *rooms.Survey) {
+func (s *Service) chooseSleeper(ctx context.Context) (room.SleepPlan, *clusterSurvey) {
 	return s.askCluster(ctx, func(c *room.Cluster) room.SleepPlan {
 		plan := c.ChooseSleeper()
 		if plan.Host != "" && plan.Host != s.opts.ID {
 			plan.Why = "it is the turn of " + s.opts.Cluster.HostName(plan.Host)
 		}
-		plan.Why = strings.TrimPrefix(plan.Why, s.opts.Name+" stays awake: ")
+		if plan.Nearest == s.opts.ID {
+			plan.Why = plan.WhyNearestStays
+		}
 		return plan
 	})
 }
 
 // newCheck returns the weighing that asks only whether a sleep is safe. A trial is over too soon to keep N+1.
 func (s *Service) newCheck(isTrial bool) weighing {
-	return func(ctx context.Context) (room.SleepPlan, *rooms.Survey) {
+	return func(ctx context.Context) (room.SleepPlan, *clusterSurvey) {
 		return s.askCluster(ctx, func(c *room.Cluster) room.SleepPlan { return c.CheckSleep(s.opts.ID, !isTrial) })
 	}
 }
 
 // askCluster puts a question to the sheets of all hosts. One that is silent, or about to sleep, is a reason to stay awake.
-func (s *Service) askCluster(ctx context.Context, ask func(*room.Cluster) room.SleepPlan) (room.SleepPlan, *rooms.Survey) {
+func (s *Service) askCluster(ctx context.Context, ask func(*room.Cluster) room.SleepPlan) (room.SleepPlan, *clusterSurvey) {
 	ctx, cancel := context.WithTimeout(ctx, surveyTime)
 	defer cancel()
-	survey, err := s.opts.Rooms.Survey(ctx, true)
+	survey, err := s.surveyCluster(ctx, true)
 	if err != nil {
 		return room.SleepPlan{Why: err.Error()}, nil
 	}
-	if len(survey.Silent) > 0 {
-		return room.SleepPlan{Why: survey.Silent[0].Host + " is silent: " + survey.Silent[0].Problem}, nil
+	if len(survey.Unreachable) > 0 {
+		return room.SleepPlan{Why: survey.Unreachable[0].Host + " is silent: " + survey.Unreachable[0].Problem}, nil
 	}
 	for _, sheet := range survey.Sheets {
 		if sheet.ID != s.opts.ID && sheet.Power != nil && sheet.Power.IsClaiming {
@@ -200,7 +205,7 @@ func (s *Service) beginAttempt(ctx context.Context, a *attempt, weigh weighing) 
 		err = errors.New(plan.Why)
 	} else {
 		s.opts.Rooms.KeepToPlan(plan.Drain)
-		err = s.opts.Orders.BeginSleepDrain(orders.Drain{At: time.Now(), Reason: "it goes to sleep"})
+		err = s.opts.Orders.BeginSleepDrain(orders.Drain{At: time.Now(), Reason: "it goes to sleep", IsAutomatic: !a.isOrdered})
 	}
 	if err != nil {
 		s.isClaiming.Store(false)
@@ -245,6 +250,6 @@ func (s *Service) OrderSleep(ctx context.Context, r api.SleepRequest) (api.Power
 }
 
 // findOwnSheet returns the sheet of this host in a survey without silent hosts.
-func (s *Service) findOwnSheet(survey *rooms.Survey) *room.Sheet {
+func (s *Service) findOwnSheet(survey *clusterSurvey) *room.Sheet {
 	return survey.Sheets[slices.IndexFunc(survey.Sheets, func(sheet *room.Sheet) bool { return sheet.ID == s.opts.ID })]
 }

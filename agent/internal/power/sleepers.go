@@ -6,18 +6,18 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
 	"time"
 
-	"headroom/agent/internal/rooms"
+	"headroom/agent/internal/hostcall"
+	"headroom/agent/internal/hosts"
 	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/room"
 )
 
-// This file keeps the book true. A sleep begins with the sleeper's own notice to each awake host, and ends with its own
+// This file keeps the inventory's sleeping hosts current. A sleep begins with the sleeper's own notice to each awake host, and ends with its own
 // answer to a greeting. Gossip has no say in either. Only a host that has missed the notice takes the word of others.
 
 // Limits of what a sleeper tells.
@@ -34,8 +34,8 @@ const (
 	maxWitnesses = 16
 )
 
-// checkAndTrim checks a notice that another host has sent.
-func (n *notice) checkAndTrim(now time.Time) error {
+// checkNotice checks and trims a notice that another host has sent.
+func checkNotice(n *hosts.SleepNotice, now time.Time) error {
 	switch {
 	case n.Sheet == nil:
 		return errors.New("the notice has no sheet")
@@ -53,24 +53,24 @@ func (n *notice) checkAndTrim(now time.Time) error {
 	for i, name := range n.ShutOff {
 		n.ShutOff[i] = room.CutText(name, maxText)
 	}
-	if size := measureJSON(record{notice: *n}); size > maxNoticeBytes {
+	if size := measureJSON(hosts.Sleep{SleepNotice: *n}); size > maxNoticeBytes {
 		return fmt.Errorf("the notice has %d bytes, and at most %d are kept", size, maxNoticeBytes)
 	}
 	return n.Sheet.CheckEmpty()
 }
 
-func measureJSON(r record) int {
+func measureJSON(r hosts.Sleep) int {
 	text, _ := json.Marshal(r) // it was read from JSON
 	return len(text)
 }
 
 // answerNotice notes that the sender switches itself off.
-func (s *Service) answerNotice(_ context.Context, from planner.HostID, n notice) (none struct{}, err error) {
-	if err := n.checkAndTrim(time.Now()); err != nil {
+func (s *Service) answerNotice(_ context.Context, from planner.HostID, n hosts.SleepNotice) (none struct{}, err error) {
+	if err := checkNotice(&n, time.Now()); err != nil {
 		return none, err
 	}
-	r := record{notice: n, ID: from, Name: s.opts.Cluster.HostName(from)}
-	for _, m := range s.opts.Cluster.Members() {
+	r := hosts.Sleep{SleepNotice: n, ID: from, Name: s.opts.Cluster.HostName(from)}
+	for _, m := range s.opts.Hosts.Members() {
 		if planner.HostID(m.ID) == from {
 			r.Zone, r.Addr = m.Tags.Zone, m.Addr
 		}
@@ -78,12 +78,8 @@ func (s *Service) answerNotice(_ context.Context, from planner.HostID, n notice)
 	if !s.waker.mayNote(from) {
 		return none, errors.New("it has said that less than a minute ago")
 	}
-	var hasRoom bool
-	if err := s.opts.Book.change(func(k *kept) bool { hasRoom = k.putRecord(r); return hasRoom }); err != nil {
+	if _, err := s.opts.Hosts.ReplaceSleep(r, func(hosts.Sleep) bool { return true }); err != nil {
 		return none, err
-	}
-	if !hasRoom {
-		return none, fmt.Errorf("%d hosts sleep already", maxRecords)
 	}
 	s.publishEvent(eventAsleep, r.Name, r.Name+" switches itself off")
 	return none, nil
@@ -98,21 +94,22 @@ type greeting struct {
 }
 
 // greetSleeper ends the sleep of a host if that answers so.
-func (s *Service) greetSleeper(ctx context.Context, r *record) {
+func (s *Service) greetSleeper(ctx context.Context, r *hosts.Sleep) {
 	ctx, cancel := context.WithTimeout(ctx, tickTime)
 	defer cancel()
 	g := greeting{Since: r.Since}
 	if r.Wake != nil {
 		g.WokenFor, g.IsLate = time.Since(r.Wake.Since), r.Wake.HasFailed
 	}
-	if isAwake, err := rooms.CallHost[bool](ctx, s.opts.Rooms, r.ID, methodGreet, g); isAwake && err == nil || errors.Is(err, rooms.ErrTooOld) {
+	if isAwake, err := hostcall.Call[bool](ctx, s.opts.Mesh, r.ID, methodGreet, g); isAwake && err == nil || errors.Is(err, hostcall.ErrTooOld) {
 		s.endSleep(r, r.Name+" is awake")
 	}
 }
 
-func (s *Service) endSleep(r *record, text string) {
-	var isNews bool
-	if err := s.opts.Book.change(func(k *kept) bool { isNews = k.endSleep(r); return isNews }); err != nil {
+func (s *Service) endSleep(r *hosts.Sleep, text string) {
+	over := hosts.Sleep{SleepNotice: hosts.SleepNotice{Since: r.Since}, ID: r.ID, IsOver: true}
+	isNews, err := s.opts.Hosts.ReplaceSleep(over, func(known hosts.Sleep) bool { return !known.IsOver && known.Since.Equal(r.Since) })
+	if err != nil {
 		s.opts.Logger.Error("a host still counts as asleep", "host", r.Name, "err", err)
 	} else if isNews {
 		s.publishEvent(eventAwake, r.Name, text)
@@ -151,15 +148,17 @@ func (s *Service) answerGreeting(_ context.Context, _ planner.HostID, g greeting
 
 // testimony is what a host knows of the sleep of others.
 type testimony struct {
-	WitnessSince time.Time `json:"witness_since"`
-	Records      []record  `json:"records"`
+	WitnessSince time.Time     `json:"witness_since"`
+	Records      []hosts.Sleep `json:"records"`
 }
 
 func (s *Service) answerSleepers(context.Context, planner.HostID, struct{}) (testimony, error) {
 	k := s.opts.Book.load()
 	out := testimony{WitnessSince: k.WitnessSince}
 	size := 0
-	for _, r := range slices.SortedFunc(maps.Values(k.Records), func(a, b record) int { return cmp.Compare(measureJSON(a), measureJSON(b)) }) {
+	sleeps := s.opts.Hosts.ListSleeps()
+	slices.SortFunc(sleeps, func(a, b hosts.Sleep) int { return cmp.Compare(measureJSON(a), measureJSON(b)) })
+	for _, r := range sleeps {
 		if size += measureJSON(r) + 1; size <= maxTestimonyBytes { // large ones crowd no others out
 			out.Records = append(out.Records, r)
 		}
@@ -168,8 +167,8 @@ func (s *Service) answerSleepers(context.Context, planner.HostID, struct{}) (tes
 }
 
 // weighRecord returns 1 if a testimony has the same sleep going on, -1 if it contradicts it, and else 0.
-func (t *testimony) weighRecord(r *record) int {
-	i := slices.IndexFunc(t.Records, func(own record) bool { return own.ID == r.ID && !own.Since.Before(r.Since) })
+func (t *testimony) weighRecord(r *hosts.Sleep) int {
+	i := slices.IndexFunc(t.Records, func(own hosts.Sleep) bool { return own.ID == r.ID && !own.Since.Before(r.Since) })
 	switch {
 	case i >= 0 && t.Records[i].Since.Equal(r.Since) && !t.Records[i].IsOver:
 		return 1
@@ -182,24 +181,24 @@ func (t *testimony) weighRecord(r *record) int {
 // compareSleepers learns of the sleeps that began while this host slept or before it joined, and of those that ended
 // unseen. It goes by the majority of those that can know.
 func (s *Service) compareSleepers(ctx context.Context) {
-	asked := s.listAwakePeers()
+	asked := s.opts.Hosts.ListLivePeers()
 	asked = asked[:min(len(asked), maxWitnesses)]
 	heard, _ := callAll[testimony](ctx, s, asked, methodSleepers, struct{}{})
 	own, _ := s.answerSleepers(ctx, "", struct{}{})
-	countVotes := func(r *record) (votes int) {
+	countVotes := func(r *hosts.Sleep) (votes int) {
 		for i := range heard {
 			votes += heard[i].weighRecord(r)
 		}
 		return votes
 	}
-	for _, r := range s.opts.Book.load().listSleepers() {
+	for _, r := range s.opts.Hosts.ListSleeping() {
 		// A sleeper tells one host after the other, so those of a new sleep may not all know yet.
 		if time.Since(r.Since) > maxSkew && countVotes(&r) < 0 && hasSeenEnd(heard, &r) {
 			s.endSleep(&r, r.Name+" has been awake meanwhile")
 		}
 	}
 	for _, t := range heard {
-		for _, r := range t.Records[:min(len(t.Records), maxRecords)] {
+		for _, r := range t.Records[:min(len(t.Records), hosts.MaxSleeps)] {
 			if !r.IsOver && r.ID != s.opts.ID && own.weighRecord(&r) == 0 && countVotes(&r) > 0 {
 				s.adoptRecord(r)
 			}
@@ -207,23 +206,24 @@ func (s *Service) compareSleepers(ctx context.Context) {
 	}
 }
 
-func hasSeenEnd(heard []testimony, r *record) bool {
+func hasSeenEnd(heard []testimony, r *hosts.Sleep) bool {
 	return slices.ContainsFunc(heard, func(t testimony) bool {
-		return slices.ContainsFunc(t.Records, func(own record) bool { return own.ID == r.ID && own.IsOver && !own.Since.Before(r.Since) })
+		return slices.ContainsFunc(t.Records, func(own hosts.Sleep) bool { return own.ID == r.ID && own.IsOver && !own.Since.Before(r.Since) })
 	})
 }
 
 // adoptRecord takes over a sleep that other hosts have told of.
-func (s *Service) adoptRecord(r record) {
+func (s *Service) adoptRecord(r hosts.Sleep) {
 	isAlive := func(m mesh.Member) bool { return planner.HostID(m.ID) == r.ID && m.Status == mesh.StatusAlive }
-	if len(r.ID) > maxText || r.checkAndTrim(time.Now()) != nil || slices.ContainsFunc(s.opts.Cluster.Members(), isAlive) || s.opts.Rooms.HasLeft(r.ID) {
+	isMalformed := len(r.ID) > maxText || checkNotice(&r.SleepNotice, time.Now()) != nil
+	if isMalformed || slices.ContainsFunc(s.opts.Hosts.Members(), isAlive) || s.opts.Hosts.HasLeft(r.ID) {
 		return
 	}
 	r.Name, r.Zone, r.Addr = cleanText(r.Name), cleanText(r.Zone), cleanText(r.Addr)
 	if w := r.Wake; w != nil {
-		r.Wake = &wake{Since: time.Now().UTC(), Reason: cleanText(w.Reason), HasFailed: w.HasFailed}
+		r.Wake = &hosts.Wake{Since: time.Now().UTC(), Reason: cleanText(w.Reason), HasFailed: w.HasFailed}
 	}
-	err := s.opts.Book.change(func(k *kept) bool { return k.Records[r.ID].Since.Before(r.Since) && k.putRecord(r) })
+	_, err := s.opts.Hosts.ReplaceSleep(r, func(known hosts.Sleep) bool { return known.Since.Before(r.Since) })
 	if err != nil {
 		s.opts.Logger.Warn("a host that sleeps does not count as asleep", "host", r.Name, "err", err)
 	}

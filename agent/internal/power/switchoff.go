@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/hosts"
 	"headroom/planner"
 )
 
@@ -60,6 +61,12 @@ func (s *Service) whyGiveUp() string {
 	if p := s.opts.Policy(); !s.attempt.isOrdered && (p.Mode != planner.ModeAuto || p.Strategy != planner.StrategyPack) {
 		return "its mode or its strategy has changed"
 	}
+	h, p := s.opts.Host(), s.opts.Policy()
+	for _, r := range planner.CauseSleep.HostRefusals(time.Now(), &h, &p) {
+		if r.Kind == planner.RefuseQuietHours && !s.attempt.isOrdered && len(h.VMs) > len(h.Outgoing) {
+			return r.Text
+		}
+	}
 	return s.whyNotNow()
 }
 
@@ -96,7 +103,7 @@ func (s *Service) switchOff(ctx context.Context) {
 		return true
 	})
 	if err == nil {
-		_, err = callAll[struct{}](ctx, s, s.opts.Rooms.ListPeers(), methodAsleep, n)
+		_, err = callAll[struct{}](ctx, s, s.opts.Hosts.ListPeers(), methodAsleep, n)
 	}
 	if err != nil {
 		s.endAttempt("not all hosts know that it sleeps: " + err.Error())
@@ -111,7 +118,7 @@ func (s *Service) switchOff(ctx context.Context) {
 }
 
 // newNotice returns the notice of a sleep that begins now, without what the sheet tells.
-func (s *Service) newNotice(isTrial bool) notice {
+func (s *Service) newNotice(isTrial bool) hosts.SleepNotice {
 	lasts, ports := longestSleep, s.opts.Switch.ListPorts()
 	if ends := s.opts.CertificateEnds(); !ends.IsZero() {
 		lasts = min(lasts, time.Until(ends)/2)
@@ -120,7 +127,7 @@ func (s *Service) newNotice(isTrial bool) notice {
 		lasts = trialSleep
 	}
 	now := time.Now().UTC()
-	n := notice{Since: now, AlarmAt: now.Add(lasts), IsTrial: isTrial, Ports: ports[:min(len(ports), maxPorts)]}
+	n := hosts.SleepNotice{Since: now, AlarmAt: now.Add(lasts), IsTrial: isTrial, Ports: ports[:min(len(ports), maxPorts)]}
 	if t := s.opts.Book.load().Trial; t != nil {
 		n.BootTime = t.BootTime
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/hosts"
 	"headroom/mesh"
 	"headroom/planner"
 )
@@ -63,16 +64,16 @@ func (w *waker) isDue(last map[planner.HostID]time.Time, id planner.HostID, paus
 
 func (w *waker) mayNote(id planner.HostID) bool { return w.isDue(w.notedAt, id, noticePause) }
 
-func (r *record) findBootLimit() time.Duration {
+func findBootLimit(r hosts.Sleep) time.Duration {
 	if r.IsTrial {
 		return trialBootLimit
 	}
 	return max(leastBootLimit, 2*r.BootTime)
 }
 
-func (r *record) describeFailure() string {
+func describeFailure(r hosts.Sleep) string {
 	return fmt.Sprintf("%s has not come back within %s: switch it on by hand, and check Wake-on-LAN or power.wake_command; "+
-		"if it is gone for good, use `headroom revoke`", r.Name, r.findBootLimit().Round(time.Minute))
+		"if it is gone for good, use `headroom revoke`", r.Name, findBootLimit(r).Round(time.Minute))
 }
 
 // wakeRequest asks a host to help with waking a sleeper.
@@ -84,38 +85,43 @@ type wakeRequest struct {
 }
 
 func (s *Service) answerWake(_ context.Context, _ planner.HostID, r wakeRequest) (struct{}, error) {
-	err := s.noteWake(r.Host, wake{Reason: cleanText(r.Reason)}, false)
-	if w := s.opts.Book.load().Records[r.Host].Wake; w != nil && !w.HasFailed {
+	err := s.noteWake(r.Host, hosts.Wake{Reason: cleanText(r.Reason)}, false)
+	if w := s.opts.Hosts.FindSleep(r.Host).Wake; w != nil && !w.HasFailed {
 		s.waker.forgetHost(r.Replaces)
 	}
 	return struct{}{}, err
 }
 
 // noteWake lets tendSleepers wake a host. One that is being woken begins anew only with isAnew, after it has failed.
-func (s *Service) noteWake(id planner.HostID, w wake, isAnew bool) error {
-	var name string
+func (s *Service) noteWake(id planner.HostID, w hosts.Wake, isAnew bool) error {
+	r := s.opts.Hosts.FindSleep(id)
+	if r.ID == "" || r.IsOver || r.Wake != nil && !(isAnew && r.Wake.HasFailed) {
+		return nil
+	}
 	w.Since = time.Now().UTC()
-	err := s.opts.Book.change(func(k *kept) bool {
-		r, isKnown := k.Records[id]
-		if !isKnown || r.IsOver || r.Wake != nil && !(isAnew && r.Wake.HasFailed) {
-			return false
-		}
-		r.Wake, name = &w, r.Name
-		return k.putRecord(r)
-	})
-	if name != "" && err == nil {
+	isNew, err := s.replaceWake(r, w)
+	if isNew {
 		s.waker.mu.Lock()
 		delete(s.waker.triedAt, id)
 		s.waker.mu.Unlock()
-		s.publishEvent(eventWaking, name, name+" is being woken: "+w.Reason)
+		s.publishEvent(eventWaking, r.Name, r.Name+" is being woken: "+w.Reason)
 	}
 	return err
 }
 
+// replaceWake stores the state of a wake attempt, unless the sleep has changed since it was read.
+func (s *Service) replaceWake(read hosts.Sleep, w hosts.Wake) (isReplaced bool, err error) {
+	next := read
+	next.Wake = &w
+	return s.opts.Hosts.ReplaceSleep(next, func(known hosts.Sleep) bool {
+		return !known.IsOver && known.Since.Equal(read.Since) && known.Wake == read.Wake
+	})
+}
+
 // beginWake wakes a sleeper, and asks the other hosts to do so too.
 func (s *Service) beginWake(ctx context.Context, r wakeRequest, triesNext bool) error {
-	err := s.noteWake(r.Host, wake{Reason: r.Reason, TriesNext: triesNext}, true)
-	if _, errPeers := callAll[struct{}](ctx, s, s.listAwakePeers(), methodWake, r); errPeers != nil {
+	err := s.noteWake(r.Host, hosts.Wake{Reason: r.Reason, TriesNext: triesNext}, true)
+	if _, errPeers := callAll[struct{}](ctx, s, s.opts.Hosts.ListLivePeers(), methodWake, r); errPeers != nil {
 		s.opts.Logger.Debug("some hosts do not help to wake a sleeper", "err", errPeers)
 	}
 	return err
@@ -128,7 +134,7 @@ func (s *Service) WakeForPlace(ctx context.Context, id planner.HostID) error {
 
 // wakeAny wakes the sleeper with most memory that is not being woken, if there is one.
 func (s *Service) wakeAny(ctx context.Context, r wakeRequest) {
-	if _, sleeping := s.opts.Book.ListSheets(); len(sleeping) > 0 {
+	if _, sleeping := s.opts.Hosts.ListSleepingCapacity(); len(sleeping) > 0 {
 		r.Host = sleeping[0].ID
 		s.logWakeError(s.beginWake(ctx, r, true))
 	}
@@ -146,12 +152,12 @@ func (s *Service) WakeHost(ctx context.Context, host string) (api.Power, error) 
 		err := s.cancelSleep()
 		return s.Power(), err
 	}
-	sleepers := s.opts.Book.load().listSleepers()
-	if i := slices.IndexFunc(sleepers, func(r record) bool { return r.Name == host || string(r.ID) == host }); i >= 0 {
+	sleepers := s.opts.Hosts.ListSleeping()
+	if i := slices.IndexFunc(sleepers, func(r hosts.Sleep) bool { return r.Name == host || string(r.ID) == host }); i >= 0 {
 		err := s.beginWake(ctx, wakeRequest{Host: sleepers[i].ID, Reason: "an operator has ordered it"}, false)
 		return s.Power(), err
 	}
-	members := s.opts.Cluster.Members()
+	members := s.opts.Hosts.Members()
 	switch i := slices.IndexFunc(members, func(m mesh.Member) bool { return m.Name == host || string(m.ID) == host }); {
 	case i < 0:
 		return api.Power{}, fmt.Errorf("host %q: %w; `headroom members` lists them", host, api.ErrNotFound)
@@ -163,7 +169,7 @@ func (s *Service) WakeHost(ctx context.Context, host string) (api.Power, error) 
 
 // tendSleepers does what is due for each sleeper.
 func (s *Service) tendSleepers(ctx context.Context) {
-	sleepers := s.opts.Book.load().listSleepers()
+	sleepers := s.opts.Hosts.ListSleeping()
 	if len(sleepers) == 0 {
 		return
 	}
@@ -178,22 +184,22 @@ func (s *Service) tendSleepers(ctx context.Context) {
 		}
 	}
 	greetings.Wait()
-	for _, r := range s.opts.Book.load().listSleepers() {
+	for _, r := range s.opts.Hosts.ListSleeping() {
 		switch {
-		case s.opts.Rooms.HasLeft(r.ID):
+		case s.opts.Hosts.HasLeft(r.ID):
 			s.endSleep(&r, r.Name+" has left the cluster for good")
 		case r.Wake != nil:
 			s.continueWake(ctx, r)
 		case r.IsTrial && !isAlive[r.ID]:
-			s.logWakeError(s.noteWake(r.ID, wake{Reason: "it is on trial"}, false))
+			s.logWakeError(s.noteWake(r.ID, hosts.Wake{Reason: "it is on trial"}, false))
 		case time.Now().After(r.AlarmAt):
-			s.logWakeError(s.noteWake(r.ID, wake{Reason: "its alarm clock is due"}, false))
+			s.logWakeError(s.noteWake(r.ID, hosts.Wake{Reason: "its alarm clock is due"}, false))
 		}
 	}
 }
 
 // continueWake tries a sleeper again when that is due, and raises an alarm once if it takes too long.
-func (s *Service) continueWake(ctx context.Context, r record) {
+func (s *Service) continueWake(ctx context.Context, r hosts.Sleep) {
 	command, pause := s.opts.Config().WakeCommand, packetPause
 	switch {
 	case r.Wake.HasFailed:
@@ -214,21 +220,19 @@ func (s *Service) continueWake(ctx context.Context, r record) {
 		})
 	}
 	// The time in which this agent did not run does not count: nobody may have tried.
-	if r.Wake.HasFailed || min(time.Since(r.Wake.Since), time.Since(s.started)) < r.findBootLimit() {
+	if r.Wake.HasFailed || min(time.Since(r.Wake.Since), time.Since(s.started)) < findBootLimit(r) {
 		return
 	}
-	var isNews bool
-	s.logWakeError(s.opts.Book.change(func(k *kept) bool {
-		isNews = k.Records[r.ID].Wake == r.Wake
-		r.Wake = &wake{Since: r.Wake.Since, Reason: r.Wake.Reason, TriesNext: r.Wake.TriesNext, HasFailed: true}
-		return isNews && k.putRecord(r)
-	}))
+	failed := *r.Wake
+	failed.HasFailed = true
+	isNews, err := s.replaceWake(r, failed)
+	s.logWakeError(err)
 	if !isNews {
 		return
 	}
 	s.opts.Logger.Error("a host does not wake", "host", r.Name)
-	s.opts.Events.Publish(api.Event{Kind: eventAlarm, Host: r.Name, Text: r.describeFailure()})
-	if booting, _ := s.opts.Book.ListSheets(); r.Wake.TriesNext && len(booting) == 0 {
+	s.opts.Events.Publish(api.Event{Kind: eventAlarm, Host: r.Name, Text: describeFailure(r)})
+	if booting, _ := s.opts.Hosts.ListSleepingCapacity(); r.Wake.TriesNext && len(booting) == 0 {
 		s.wakeAny(ctx, wakeRequest{Reason: r.Wake.Reason})
 	}
 }

@@ -1,217 +1,125 @@
-// Package rooms is the agent's side of package room. It asks the other hosts for their sheets and answers their
-// calls. It keeps this host's holds, plans its drain and follows that plan, and brings its VMs back. Begin at
-// Service. It reaches the platform only through the functions in Options.
+// Package rooms assembles the services that share the cluster's capacity: surveys, reservations, placement, N+1,
+// drains and returns. Each has a package of its own. Begin at Service.
 package rooms
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/events"
-	"headroom/agent/migration"
-	"headroom/agent/orders"
-	"headroom/agent/peers"
-	"headroom/agent/platform"
-	"headroom/agent/records"
-	"headroom/mesh"
+	"headroom/agent/internal/capacity"
+	"headroom/agent/internal/drain"
+	"headroom/agent/internal/hosts"
+	"headroom/agent/internal/node"
+	"headroom/agent/internal/placement"
+	"headroom/agent/internal/reservations"
+	"headroom/agent/internal/returns"
+	"headroom/agent/internal/survey"
 	"headroom/planner"
 	"headroom/planner/room"
 )
 
-// Options is what a Service is made from.
-type Options struct {
-	ID         planner.HostID // of this host
-	Name, Zone string
-	Mesh       peers.Mesh // nil: the host stands alone
-	Cluster    *peers.Cluster
-	Book       *Book
-	Journal    migration.Journal
-	Orders     *orders.Store
-	Migrations *records.Migrations
-	Audit      records.Audit
-	Events     *events.Stream
-	Logger     *slog.Logger
-	Policy     func() planner.Policy
-	Round      time.Duration // between two planning rounds
-	Sleepers   Sleepers
-
-	// Host returns this host as it is now, without its holds.
-	Host func() planner.Host
-	// AsDrained returns a result of Host with what the platform says of its VMs in a drain.
-	AsDrained func(planner.Host) planner.Host
-	// State returns what the planner remembers now, and OtherGuests those that no drain moves.
-	State       func() planner.State
-	OtherGuests func() []platform.OtherGuest
-	// CompareDefinition is that of driver.DefinitionComparer.
-	CompareDefinition func(context.Context, planner.Need) (problems, missingDisks []string)
-	// WasRevoked says whether the cluster's authority has revoked a host.
-	WasRevoked func(planner.HostID) bool
-	// Alarm publishes what needs an operator. The VM may be empty.
-	Alarm func(vm, text string)
-	// AwaitLeases returns when Host has each lease that was admitted before the call.
-	AwaitLeases func(context.Context) error
-	// ReadDefinition returns the VM of a domain's XML with more rules. Both may be empty.
-	ReadDefinition func(xml string, rules []api.Rule) (planner.VM, error)
-	// StartMigration starts a migration as the planner does.
-	StartMigration func(ctx context.Context, vm planner.VM, to planner.HostID) error
-}
-
-// Service is an api.RoomSource. Make it with New. All methods may be called from any goroutine.
+// Service is an api.RoomSource. It is safe for concurrent use.
 type Service struct {
-	opts  Options
-	began time.Time
-	// Each of these has an element while that is done, which is too costly, or not correct, to do twice at a time.
-	granting, reserving, asking, checking, replanning chan struct{}
+	*hosts.Inventory
+	*survey.Surveyor
+	*reservations.Keeper
+	*capacity.Checker
+	*placement.Placer
+	*drain.Drainer
+	*returns.Returner
 
-	examples atomic.Pointer[datedExamples]
-	homeless atomic.Pointer[int] // nil: not known
-	// capacity is the last answer, which is given again until capacityUntil. Both are guarded by checking.
-	capacity      api.Capacity
-	capacityUntil time.Time
-	grants        grantCounter // guarded by granting
-	returns       returns
-	// unfollowed has for a reservation the move of its VM after which tendHolds has raised an alarm.
-	unfollowed map[string]time.Time
-
-	roster     keptMap[planner.HostID, rosterEntry]
-	homes      keptMap[planner.VMID, keptHome]
-	zoneRivals atomic.Pointer[map[planner.VMID]string]
-	expected   expected
-
-	lastPreview atomic.Pointer[datedPlan]    // nil: no dry run was asked for
-	following   atomic.Pointer[followedPlan] // nil: the host is not drained, or only just
-	expecting   []planner.HostID             // those that hold room for the drain; guarded by replanning
-	alarmedFor  time.Time                    // the last time that the drain has missed; the goroutine of tendDrain owns it
+	node *node.Node
+	// zoneConflicts has, for a VM of this host, another one in its zone that anti-affinity keeps apart from it.
+	zoneConflicts atomic.Pointer[map[planner.VMID]string]
 }
 
 var _ api.RoomSource = (*Service)(nil)
 
-// maxAskers is how many questions are put to all hosts at a time.
-const maxAskers = 4
-
 // New returns a Service. It answers other hosts once Run is called.
-func New(o Options) (*Service, error) {
-	s := &Service{opts: o, began: time.Now(),
-		granting: make(chan struct{}, 1), reserving: make(chan struct{}, 1), checking: make(chan struct{}, 1),
-		replanning: make(chan struct{}, 1), asking: make(chan struct{}, maxAskers),
-		returns: returns{begun: make(chan struct{}, 1), tried: map[planner.VMID]time.Time{}}, unfollowed: map[string]time.Time{}}
-	s.zoneRivals.Store(&map[planner.VMID]string{})
-	return s, errors.Join(s.roster.open(o.Journal, "cluster/roster"), s.homes.open(o.Journal, "cluster/homes"))
-}
-
-// takeTurn waits until there is a place in a channel. The caller gives it back with done.
-func takeTurn(ctx context.Context, turns chan struct{}) (done func(), err error) {
-	select {
-	case turns <- struct{}{}:
-		return func() { <-turns }, nil
-	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: too many questions about room at a time: %w", api.ErrConflict, ctx.Err())
+func New(n *node.Node) (s *Service, err error) {
+	s = &Service{node: n, Inventory: n.Hosts}
+	s.zoneConflicts.Store(&map[planner.VMID]string{})
+	s.Surveyor = survey.New(n, s.buildReport)
+	s.Checker = capacity.New(n, s.Surveyor)
+	if s.Keeper, err = reservations.Open(n, s.Surveyor); err != nil {
+		return nil, err
 	}
+	if s.Returner, err = returns.Open(n, s.Surveyor, s.Keeper); err != nil {
+		return nil, err
+	}
+	s.Placer = placement.New(n, s.Surveyor, s.Keeper, s.Checker)
+	s.Drainer = drain.New(n, s.Surveyor, s.Keeper)
+	return s, nil
 }
-
-// The methods of calls between hosts.
-const (
-	methodSheet    = "sheet"    // room.Query -> a page of a room.Sheet
-	methodHold     = "hold"     // holdRequest -> room.Hold
-	methodRelease  = "release"  // the name of a hold -> room.Hold
-	methodReturn   = "return"   // planner.VMID -> returnAnswer
-	methodCompare  = "compare"  // []compareRequest -> []compareAnswer
-	methodExpect   = "expect"   // expectRequest -> for how many VMs the room is held
-	methodFarewell = "farewell" // nothing -> nothing
-)
 
 // Run answers other hosts, and does what is due, until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
-	if m := s.opts.Mesh; m != nil {
-		m.Handle(methodSheet, s.answerSheet)
-		m.Handle(methodHold, NewHandler(s.answerHold))
-		m.Handle(methodRelease, NewHandler(s.answerRelease))
-		m.Handle(methodReturn, NewHandler(s.answerReturn))
-		m.Handle(methodCompare, NewHandler(s.answerCompare))
-		m.Handle(methodExpect, NewHandler(s.answerExpect))
-		m.Handle(methodFarewell, NewHandler(s.answerFarewell))
-	}
+	s.Inventory.Serve()
+	s.Surveyor.Serve()
+	s.Keeper.Serve()
+	s.Returner.Serve()
 	var wg sync.WaitGroup
-	wg.Go(func() { RepeatWork(ctx, time.Second, 4*time.Second, s.tendHolds) })
-	wg.Go(func() { RepeatWork(ctx, time.Second, time.Second, s.tendDrain) })
-	wg.Go(func() { RepeatWork(ctx, time.Second, 4*time.Second, func(context.Context) { s.saveKept() }) })
-	if s.opts.Zone != "" {
-		wg.Go(func() { RepeatWork(ctx, 2*s.opts.Round, 6*s.opts.Round, s.findZoneRivals) })
+	wg.Go(func() { s.Checker.Run(ctx) })
+	wg.Go(func() { s.Drainer.Run(ctx) })
+	wg.Go(func() { s.Returner.Run(ctx) })
+	if s.node.Zone != "" {
+		wg.Go(func() { node.RepeatWork(ctx, 2*s.node.Round, 6*s.node.Round, s.findZoneConflicts) })
 	}
-	wg.Go(func() { RepeatWork(ctx, 2*s.opts.Round, surveyRounds*s.opts.Round, s.surveyPeers) })
-	s.runReturns(ctx)
+	node.RepeatWork(ctx, time.Second, 4*time.Second, func(ctx context.Context) {
+		s.saveState()
+		s.Keeper.Tend(ctx)
+	})
 	wg.Wait()
-	s.saveKept()
+	s.saveState()
 	return nil
 }
 
-// saveKept writes the roster and the homes of the VMs.
-func (s *Service) saveKept() {
-	s.dropHomes()
-	if err := errors.Join(s.roster.save(), s.homes.save()); err != nil {
-		s.opts.Logger.Warn("the hosts of the cluster and the homes of the VMs are not saved", "err", err)
+func (s *Service) saveState() {
+	if err := errors.Join(s.Inventory.Save(), s.SaveHomes()); err != nil {
+		s.node.Logger.Warn("the hosts of the cluster and the homes of the VMs are not saved", "err", err)
 	}
 }
 
-// RepeatWork calls fn until ctx ends. The pause before each call is twice the last one, up to longest.
-func RepeatWork(ctx context.Context, pause, longest time.Duration, fn func(context.Context)) {
-	for ; ; pause = min(2*pause, longest) {
-		select {
-		case <-time.After(pause):
-			fn(ctx)
-		case <-ctx.Done():
-			return
+// buildReport returns this host's capacity report. Without all its data it has none.
+func (s *Service) buildReport() (*room.Sheet, error) {
+	now := time.Now()
+	h, holds := s.HostWithHolds(now)
+	if len(h.Missing) > 0 {
+		return nil, errors.New("missing data: " + h.Missing[0])
+	}
+	sheet := room.NewSheet(h, holds, s.node.Policy(), now)
+	sheet.Power = s.node.DescribePower()
+	s.Drainer.AddToReport(sheet)
+	return sheet, nil
+}
+
+// findZoneConflicts asks the other hosts of this zone about the VMs that must not share it with some others.
+func (s *Service) findZoneConflicts(ctx context.Context) {
+	conflicts := map[planner.VMID]string{}
+	h := s.node.Host()
+	for i := range h.VMs {
+		if other := s.node.Cluster.FindZoneRival(ctx, &h.VMs[i]); other != "" {
+			conflicts[h.VMs[i].ID] = other
 		}
 	}
+	s.zoneConflicts.Store(&conflicts)
 }
 
-// NewHandler returns a handler whose request and answer are JSON.
-func NewHandler[Request, Answer any](fn func(context.Context, planner.HostID, Request) (Answer, error)) mesh.Handler {
-	return func(ctx context.Context, from mesh.HostID, body []byte) ([]byte, error) {
-		var request Request
-		if err := json.Unmarshal(body, &request); err != nil {
-			return nil, fmt.Errorf("decode the request: %w", err)
+// Complete adds to this host its zone, its drain, and the homes and zone conflicts of its VMs.
+func (s *Service) Complete(h planner.Host) planner.Host {
+	h.Zone = s.node.Zone
+	h.VMs = s.AddHomes(h.VMs)
+	s.Drainer.AddToHost(&h)
+	if conflicts := *s.zoneConflicts.Load(); len(conflicts) > 0 {
+		h.VMs = slices.Clone(h.VMs) // others may read it
+		for i := range h.VMs {
+			h.VMs[i].ZoneRival = conflicts[h.VMs[i].ID]
 		}
-		answer, err := fn(ctx, planner.HostID(from), request)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(answer)
 	}
-}
-
-// CallHost is the other end of NewHandler.
-func CallHost[Answer, Request any](ctx context.Context, s *Service, to planner.HostID, method string, request Request) (answer Answer, err error) {
-	body, err := s.sendRequest(ctx, to, method, request)
-	if err == nil {
-		err = json.Unmarshal(body, &answer)
-	}
-	return answer, err
-}
-
-// callHostOrSelf is CallHost for a host that may be this one, which answers with own.
-func callHostOrSelf[Answer, Request any](ctx context.Context, s *Service, to planner.HostID, method string, request Request,
-	own func(context.Context, planner.HostID, Request) (Answer, error)) (Answer, error) {
-	if to == s.opts.ID {
-		return own(ctx, to, request)
-	}
-	return CallHost[Answer](ctx, s, to, method, request)
-}
-
-// hostWithHolds returns this host as the planner sees it, and its holds.
-func (s *Service) hostWithHolds(now time.Time) (planner.Host, []room.Hold) {
-	holds := s.ListHolds()
-	return room.WithHolds(s.opts.Host(), holds, now), holds
-}
-
-func (s *Service) publishEvent(kind, text string) {
-	s.opts.Logger.Info(text)
-	s.opts.Events.Publish(api.Event{Kind: kind, Host: s.opts.Name, Text: text})
+	return h
 }

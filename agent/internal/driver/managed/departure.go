@@ -227,6 +227,7 @@ func (d *Driver) concludeDeparture(ctx context.Context, vm planner.VMID, dep dep
 	case place.Node == dep.Order.To:
 		result.Outcome, reason = negotiate.OutcomeMoved, place.Failure
 	case place.IsBack:
+		result.MovedBack = true
 		result.Outcome, reason = negotiate.OutcomeMoved, api.ReasonMovedBack+" to "+place.Node+" at once, as a rule of the manager would do"
 	case place.Node == dep.Order.From:
 		result.Outcome, reason = negotiate.OutcomeAborted,

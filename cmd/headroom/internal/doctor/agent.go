@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -43,7 +44,8 @@ func checkVMsMove(ctx context.Context, client *api.Client) []Finding {
 func warnOfStuckVMs(list []api.VM) (out []Finding) {
 	const check, maxNamed = "VMs", 10
 	for i := range list {
-		if _, why, isStuck := strings.Cut(list[i].Busy, "cannot be moved: "); isStuck {
+		_, released, _ := strings.Cut(list[i].Busy, "cannot be moved: ") // agents up to b2f7c35 send no Blocker
+		if why := cmp.Or(list[i].Blocker, released); why != "" {
 			out = append(out, newWarning(check, list[i].Name+" cannot move: "+why, ""))
 		}
 	}

@@ -39,11 +39,16 @@ func ListMoves(c *api.Cluster, now time.Time, most int) []Move {
 				line.Why = "an operator asked for it"
 			case m.Cause == "other":
 				line.Why = "the manager or one of its users moved it"
+			case m.Purpose == "return":
+				line.Why = "it returns after a drain"
+			case m.Purpose == "make-room":
+				line.Why = "it frees capacity for a VM of an overloaded host"
+			case m.Purpose != "" && m.Purpose != "contention": // the decision's reason says it
 			case m.ContentionAt != nil && !m.ContentionAt.After(m.Started):
 				line.Why = m.From + " was short of " + nameResource(m.Resource)
 			case m.ContentionAt != nil:
 				line.Why = m.From + " would have run short of " + nameResource(m.Resource) + " at " + words.Clock(*m.ContentionAt, now)
-			case strings.HasPrefix(m.Why, "moving "): // only numbers, which the page of the decision explains
+			case m.Purpose == "contention", strings.HasPrefix(m.Why, "moving "): // agents up to b2f7c35 send no Purpose
 				line.Why = m.From + " was at risk of running short"
 			}
 			if m.DecisionID != "" && m.Why != "" {

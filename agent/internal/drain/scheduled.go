@@ -1,0 +1,131 @@
+package drain
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/names"
+	"headroom/agent/orders"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// A planned drain begins so many times as long before its time as it is expected to take, and
+// drainMargin more: a copy may be slower, or fail once.
+const (
+	drainFactor = 2
+	drainMargin = 5 * time.Minute
+)
+
+// nearDrain is how long before its time a planned drain counts as near: see planner.Host.AwaitsDrain.
+const nearDrain = 24 * time.Hour
+
+// findOrder returns the drain that is under way, or else the planned one.
+func (s *Drainer) findOrder() (orders.Drain, bool) {
+	if order, ok := s.node.Orders.Draining(); ok {
+		return order, true
+	}
+	return s.node.Orders.PlannedDrain()
+}
+
+// WhenDrainBegins returns when the planned drain must begin so that this host is empty by a time.
+func (s *Drainer) WhenDrainBegins(emptyBy time.Time) time.Time {
+	planned, _ := s.node.Orders.PlannedDrain()
+	planned.At = emptyBy
+	return s.findBeginning(planned)
+}
+
+// findBeginning returns when a planned drain must begin. Only the VMs count that it will move.
+func (s *Drainer) findBeginning(planned orders.Drain) time.Time {
+	d, p, takes := s.newOwnDrain(planned, nil), s.node.Policy(), time.Duration(0)
+	h := d.check.Host()
+	for i := range h.VMs {
+		if lasting, _ := splitRefusals(d.check.WhyStays(&h.VMs[i])); lasting == "" {
+			takes += min(week, planner.PredictMoveTime(h.VMs[i], h.Learned, "", p)) + s.node.Round
+		}
+	}
+	return planned.At.Add(-drainFactor*takes - drainMargin)
+}
+
+// describeAbsence returns what the other hosts need to know of this one's drain; nil: it has none.
+func (s *Drainer) describeAbsence() *room.Absence {
+	order, ok := s.findOrder()
+	if !ok {
+		return nil
+	}
+	a := &room.Absence{OrderedAt: order.OrderedAt, Forced: order.Force}
+	if _, isDraining := s.node.Orders.Draining(); !isDraining {
+		a.BeginsIn = max(time.Second, time.Until(s.findBeginning(order)))
+	}
+	if ends := order.EndsAt(); !ends.IsZero() { // a host that is overdue is away for a time that nobody knows
+		a.EndsIn = max(0, time.Until(ends))
+	}
+	return a
+}
+
+// tendDrain does what is due for this host's drain. Only one goroutine calls it.
+func (s *Drainer) tendDrain(ctx context.Context) {
+	s.beginDueDrain()
+	s.followDrain(ctx)
+	s.watchDeadline()
+}
+
+// beginDueDrain begins the planned drain when it is time.
+func (s *Drainer) beginDueDrain() {
+	planned, ok := s.node.Orders.PlannedDrain()
+	if !ok || time.Now().Before(s.findBeginning(planned)) {
+		return
+	}
+	if begun, err := s.node.Orders.BeginPlannedDrain(time.Now(), planned); err != nil {
+		s.node.Logger.Error("the planned drain has not begun", "err", err)
+	} else if begun {
+		s.node.PublishEvent("drain", s.node.Name+" is being drained, to be empty by "+planned.At.Format(time.RFC3339))
+	}
+}
+
+// watchDeadline raises an alarm, once, if a guest still runs here when the host was to be empty.
+func (s *Drainer) watchDeadline() {
+	order, ok := s.node.Orders.Draining()
+	if !ok || order.Due.IsZero() || time.Now().Before(order.Due) || s.alarmedFor.Equal(order.Due) {
+		return
+	}
+	var left []string
+	for _, vm := range s.node.Host().VMs {
+		left = append(left, vm.Name)
+	}
+	left = append(left, nameGuests(s.node.OtherGuests(), true)...)
+	if len(left) == 0 {
+		return
+	}
+	s.alarmedFor = order.Due
+	text := fmt.Sprintf("%s was to be empty by %s, and still runs %s; `headroom drain --dry-run` says why",
+		s.node.Name, order.Due.Format(time.RFC3339), names.ListFew(left))
+	s.node.Logger.Error("the planned drain is late", "detail", text)
+	s.node.Alarm("", text)
+}
+
+// warnTime is how long the answer to an order waits for its dry run.
+const warnTime = 6 * time.Second
+
+// WarnOfOrder says why a drain that was just planned is not expected to empty this host; empty: it is.
+func (s *Drainer) WarnOfOrder(r api.DrainRequest) string {
+	ctx, cancel := context.WithTimeout(context.Background(), warnTime)
+	defer cancel()
+	plan, err := s.PreviewDrain(ctx, r)
+	if err != nil {
+		return "it is not known whether all VMs can leave: " + err.Error()
+	}
+	var staying []string
+	for _, m := range plan.Moves {
+		if m.To == "" {
+			staying = append(staying, m.Name+" ("+m.Reason+")")
+		}
+	}
+	if staying = slices.Concat(staying, nameGuests(s.node.OtherGuests(), true)); len(staying) == 0 {
+		return ""
+	}
+	return "as things are, the host will not be empty: it would keep " + names.ListFew(staying)
+}

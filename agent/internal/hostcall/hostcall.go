@@ -1,0 +1,117 @@
+// Package hostcall sends typed JSON requests between agents. Handle registers a method, and Call invokes it.
+// It tells a refusal from a lost request and from an agent that is too old. It must not know what a request means.
+package hostcall
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"net/http"
+
+	"golang.org/x/sync/errgroup"
+
+	"headroom/mesh"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+const (
+	// MaxText is how many bytes of another host's message are shown.
+	MaxText = 400
+	// maxConcurrent limits the calls of one StartAll.
+	maxConcurrent = 128
+)
+
+// Transport is the connection to the other hosts: mesh.Mesh.
+type Transport interface {
+	Handle(method string, fn mesh.Handler)
+	Call(ctx context.Context, to mesh.HostID, method string, body []byte) ([]byte, error)
+}
+
+// ErrTooOld means that another host does not know a method.
+var ErrTooOld = errors.New("its agent is too old for this question: upgrade it")
+
+var errNoCluster = errors.New("this host stands alone: add it to a cluster with `headroom join`")
+
+// Refusal is the error of a host that has received a request and declined it.
+type Refusal string
+
+// Error returns the host's reason.
+func (r Refusal) Error() string { return string(r) }
+
+// IsRefusal reports whether a request was declined, and so certainly had no effect.
+func IsRefusal(err error) bool {
+	_, ok := errors.AsType[Refusal](err)
+	return ok
+}
+
+// Handler answers the request of a host.
+type Handler[Request, Answer any] func(ctx context.Context, from planner.HostID, r Request) (Answer, error)
+
+// Handle registers the handler of a method. It does nothing if t is nil.
+func Handle[Request, Answer any](t Transport, method string, handle Handler[Request, Answer]) {
+	if t == nil {
+		return
+	}
+	t.Handle(method, func(ctx context.Context, from mesh.HostID, body []byte) ([]byte, error) {
+		var request Request
+		if err := json.Unmarshal(body, &request); err != nil {
+			return nil, fmt.Errorf("decode the request: %w", err)
+		}
+		answer, err := handle(ctx, planner.HostID(from), request)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(answer)
+	})
+}
+
+// Call invokes a method of another host.
+func Call[Answer, Request any](ctx context.Context, t Transport, to planner.HostID, method string, request Request) (Answer, error) {
+	var answer Answer
+	body, err := CallRaw(ctx, t, to, method, request)
+	if err != nil {
+		return answer, err
+	}
+	if err := json.Unmarshal(body, &answer); err != nil {
+		return answer, fmt.Errorf("decode its answer: %w", err)
+	}
+	return answer, nil
+}
+
+// CallRaw is Call without decoding the answer.
+func CallRaw[Request any](ctx context.Context, t Transport, to planner.HostID, method string, request Request) ([]byte, error) {
+	if t == nil {
+		return nil, errNoCluster
+	}
+	body, err := json.Marshal(request)
+	if err != nil {
+		return nil, fmt.Errorf("encode the request: %w", err)
+	}
+	body, err = t.Call(ctx, mesh.HostID(to), method, body)
+	remote, isRemote := errors.AsType[*mesh.RemoteError](err)
+	switch {
+	case isRemote && remote.Code == http.StatusNotFound:
+		return nil, ErrTooOld
+	case isRemote:
+		return nil, Refusal(room.CutText(remote.Text, MaxText))
+	case err != nil:
+		return nil, fmt.Errorf("it does not answer: %w", err)
+	}
+	return body, nil
+}
+
+// StartAll runs call for each host, a limited number at a time. It returns a function that waits for the last ones.
+func StartAll[K, V any](hosts iter.Seq2[K, V], call func(K, V)) (await func()) {
+	var calls errgroup.Group
+	calls.SetLimit(maxConcurrent)
+	for k, v := range hosts {
+		calls.Go(func() error {
+			call(k, v)
+			return nil
+		})
+	}
+	return func() { _ = calls.Wait() } // none fails
+}

@@ -1,0 +1,32 @@
+package power
+
+import (
+	"context"
+
+	"headroom/agent/internal/survey"
+	"headroom/agent/orders"
+	"headroom/planner/room"
+)
+
+// clusterSurvey is what the awake hosts report.
+type clusterSurvey struct {
+	survey.Reports
+	// Cluster asks the hosts until the context of the survey ends.
+	Cluster *room.Cluster
+}
+
+// surveyCluster asks all hosts. With asSleeper this one counts as one that may sleep, whatever its mode.
+func (s *Service) surveyCluster(ctx context.Context, asSleeper bool) (clusterSurvey, error) {
+	reports, err := s.opts.Rooms.Gather(ctx, s.opts.Hosts.ListPeers(), room.Query{Profiles: true, Devices: true})
+	if err != nil {
+		return clusterSurvey{}, err
+	}
+	var source survey.Source
+	for _, sheet := range reports.Sheets {
+		if asSleeper && sheet.ID == s.opts.ID && sheet.Power != nil {
+			sheet.Power.MaySleep = true
+			source = s.opts.Rooms.NewSource(orders.Drain{ForSleep: true})
+		}
+	}
+	return clusterSurvey{Reports: reports, Cluster: s.opts.Rooms.NewComparer(&reports, source).NewCluster(ctx)}, nil
+}

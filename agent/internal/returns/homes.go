@@ -1,0 +1,84 @@
+package returns
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"headroom/agent/internal/journalmap"
+	"headroom/agent/internal/node"
+	"headroom/mesh"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// arrivalTime is how long after its arrival a VM may be missing in the list of this host's VMs.
+const arrivalTime = 5 * time.Minute
+
+// keptHome is the home of a VM of this host.
+type keptHome struct {
+	planner.Home
+	Arrived time.Time `json:"arrived"`
+}
+
+// NoteArrival notes the home of a VM that has come with a need.
+func (s *Returner) NoteArrival(need *planner.Need) {
+	now, home := time.Now().UTC(), need.Home
+	if home.Since.IsZero() || home.Since.After(now) {
+		home.Since = now
+	}
+	home.Host = planner.HostID(room.CutText(string(home.Host), node.MaxName))
+	s.homes.Edit(func(all map[planner.VMID]keptHome) {
+		if delete(all, need.VM); home.Host != "" {
+			all[need.VM] = keptHome{home, now}
+		}
+	})
+}
+
+// dropHomes forgets the homes of VMs that are gone, and those that are too old to return to.
+func (s *Returner) dropHomes() {
+	if len(s.homes.Load()) == 0 {
+		return
+	}
+	h := s.node.Host()
+	s.homes.Edit(func(all map[planner.VMID]keptHome) {
+		maps.DeleteFunc(all, func(id planner.VMID, k keptHome) bool {
+			isGone := len(h.Missing) == 0 && node.FindVM(&h, id) == nil && time.Since(k.Arrived) > arrivalTime
+			return isGone || time.Since(k.Since) > returnTime
+		})
+	})
+}
+
+// openHomes reads the homes, also from the single journal entry in which release b2f7c35 stored all of them.
+func openHomes(j journalmap.Journal) (*journalmap.Map[planner.VMID, keptHome], error) {
+	homes, err := journalmap.Open[planner.VMID, keptHome](j, "cluster/home/")
+	if err != nil {
+		return nil, err
+	}
+	return homes, journalmap.Adopt(homes, "cluster/homes", func(all, old map[planner.VMID]keptHome) { maps.Copy(all, old) })
+}
+
+// SaveHomes writes the changes to the journal.
+func (s *Returner) SaveHomes() error {
+	s.dropHomes()
+	return s.homes.Flush()
+}
+
+// AddHomes returns VMs of this host with their homes.
+func (s *Returner) AddHomes(vms []planner.VM) []planner.VM {
+	homes := s.homes.Load()
+	if len(homes) == 0 {
+		return vms
+	}
+	isOpen := map[planner.HostID]bool{}
+	for _, m := range s.node.Hosts.Members() {
+		isOpen[planner.HostID(m.ID)] = m.Status == mesh.StatusAlive && !m.Tags.Draining
+	}
+	vms = slices.Clone(vms) // others may read it
+	for i := range vms {
+		home := homes[vms[i].ID].Home
+		home.IsClosed = home.Host != "" && !isOpen[home.Host]
+		vms[i].Home = home
+	}
+	return vms
+}

@@ -1,0 +1,39 @@
+// Package returns brings VMs back to the host that they left in a drain: their home. The home asks for them
+// (request.go), and each VM's present host decides and migrates it (send.go). Begin at Returner.BeginReturn.
+package returns
+
+import (
+	"fmt"
+	"time"
+
+	"headroom/agent/internal/hostcall"
+	"headroom/agent/internal/journalmap"
+	"headroom/agent/internal/node"
+	"headroom/agent/internal/reservations"
+	"headroom/agent/internal/survey"
+	"headroom/planner"
+)
+
+const methodReturn = "return" // planner.VMID -> returnAnswer
+
+// Returner is both ends of a return. It is safe for concurrent use.
+type Returner struct {
+	node    *node.Node
+	survey  *survey.Surveyor
+	holds   *reservations.Keeper
+	homes   *journalmap.Map[planner.VMID, keptHome]
+	returns returns
+}
+
+// Open reads the homes of this host's VMs from the journal.
+func Open(n *node.Node, surveyor *survey.Surveyor, holds *reservations.Keeper) (*Returner, error) {
+	homes, err := openHomes(n.Journal)
+	if err != nil {
+		return nil, fmt.Errorf("read where VMs return after a drain: %w", err)
+	}
+	return &Returner{node: n, survey: surveyor, holds: holds, homes: homes,
+		returns: returns{begun: make(chan struct{}, 1), tried: map[planner.VMID]time.Time{}}}, nil
+}
+
+// Serve begins to answer other hosts.
+func (s *Returner) Serve() { hostcall.Handle(s.node.Mesh, methodReturn, s.answerReturn) }

@@ -1,0 +1,154 @@
+package sites
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/config"
+	"headroom/planner"
+	"headroom/tests/require"
+)
+
+// TestRestrictionsOfCommands tests the rows of the cause table that no planning round decides. In each case db
+// goes to hv1, which costs the cluster N+1: the VM large then has no other host.
+func TestRestrictionsOfCommands(t *testing.T) {
+	commands := map[planner.Cause]func(hv1, hv2 *Host){
+		planner.CauseManual: func(hv1, hv2 *Host) { hv2.sendByHand("db", hv1) },
+		planner.CauseReturn: func(hv1, _ *Host) { Ask[api.Return](hv1, "POST /drain/return", nil) },
+	}
+	for cause, command := range commands {
+		applies := cause.Restrictions()
+		for name, c := range map[string]struct {
+			holdsBack bool
+			configure func(*config.Config)
+		}{
+			"N+1":         {applies.Failover, func(*config.Config) {}},
+			"pause":       {applies.Pause, func(*config.Config) {}},
+			"mode":        {applies.Mode, func(c *config.Config) { c.Agent.Mode = "advise" }},
+			"quiet hours": {applies.QuietHours, func(c *config.Config) { c.Planner.QuietHours = []string{"00:00-24:00"} }},
+			"cool-down":   {applies.Cooldown, func(c *config.Config) { c.Planner.Cooldown = config.DurationOf(12 * time.Hour) }},
+		} {
+			t.Run(fmt.Sprint(cause, "/", name), func(t *testing.T) {
+				Run(t, "auto", func(s *Site) {
+					s.Config.Planner.Strategy = "relieve"
+					c.configure(&s.Config)
+					hv1 := s.AddHost(newHost("hv1", newVM("db", 24, 0.5)))
+					hv2 := s.AddHost(newHost("hv2", newVM("mail", 24, 0.5)))
+					s.AddHost(newHost("hv3", newVM("large", 48, 0.5)))
+					s.WarmUp()
+					hv1.Drain(api.DrainRequest{})
+					Ask[api.Drain](hv1, "DELETE /drain", nil)
+					if name == "pause" {
+						Ask[api.Pause](hv2, "PUT /pause", api.PauseRequest{})
+					}
+					command(hv1, hv2)
+					s.Pass(2 * time.Minute)
+					want := []api.Purpose{"drain", api.Purpose(cause)}
+					if c.holdsBack {
+						want = want[:1]
+					}
+					if got := listPurposes(s.ListMoves()); !slices.Equal(got, want) {
+						s.T.Errorf("migrations for %v, want %v", got, want)
+					}
+				})
+			})
+		}
+	}
+}
+
+func listPurposes(migrations []api.Migration) (purposes []api.Purpose) {
+	for i := range migrations {
+		purposes = append(purposes, migrations[i].Purpose)
+	}
+	return purposes
+}
+
+// beginAutomaticSleep returns a host that has just begun to empty itself, at 1 Gbit/s.
+func beginAutomaticSleep(s *Site) (h *Host) {
+	s.World.BytesPerSecond, s.Config.Planner.Bandwidth = 110e6, 110e6
+	var hosts []HostSpec
+	for _, name := range []string{"hv1", "hv2", "hv3"} {
+		spec := newFilledHost(name, 10, 4)
+		spec.GiB = 256
+		hosts = append(hosts, spec)
+	}
+	s.BeginPacking(hosts)
+	if !s.Await(time.Hour, func() bool {
+		for _, h = range s.Hosts {
+			if h.askPower().State == api.PowerEmptying {
+				return true
+			}
+		}
+		return false
+	}) {
+		s.T.Fatal("no host goes to sleep")
+	}
+	return h
+}
+
+// Nobody has ordered this drain, so quiet hours apply to it.
+func TestAutomaticSleepKeepsQuietHours(t *testing.T) {
+	require.Time(t)
+	Run(t, "auto", func(s *Site) {
+		quiet := time.Now().Add(22 * time.Minute)
+		s.Config.Planner.QuietHours = []string{quiet.Format("15:04") + "-" + quiet.Add(8*time.Hour).Format("15:04")}
+		beginAutomaticSleep(s)
+		s.T.Logf("the host begins %s before quiet hours", time.Until(quiet))
+		var moves []api.Migration
+		s.beforeOff = func(*Host) { moves = s.ListMigrations() }
+		if s.Pass(30 * time.Minute); moves == nil {
+			moves = s.ListMigrations()
+		}
+		late := 0
+		for _, m := range moves {
+			if m.Started.After(quiet) {
+				late++
+			}
+		}
+		if late > 0 {
+			s.T.Errorf("%d of %d migrations begin in quiet hours", late, len(moves))
+		}
+	})
+}
+
+// Nor may it move a VM that only an operator may move.
+func TestAutomaticSleepKeepsTheModeOfAVM(t *testing.T) {
+	require.Time(t)
+	Run(t, "auto", func(s *Site) {
+		h := beginAutomaticSleep(s)
+		vm := h.Name + "-9"
+		Ask[api.VMRules](h, "POST /vms/"+vm+"/rules", api.RuleChange{Add: []api.Rule{{Kind: "mode", Value: "advise"}}})
+		if s.Pass(2 * time.Minute); s.Where(vm) != h.Name {
+			s.T.Fatal("the VM left too early for this test")
+		}
+		if s.Pass(30 * time.Minute); s.Where(vm) != h.Name {
+			s.T.Errorf("%s has the mode advise, and was moved to %s", vm, s.Where(vm))
+		}
+	})
+}
+
+// No VM lacks anything and the cluster can lose any host. Load balancing must leave it so.
+func TestBalancingKeepsNPlusOne(t *testing.T) {
+	require.Time(t)
+	Run(t, "auto", func(s *Site) {
+		for i, sizes := range [][]float64{{16, 16, 16, 8, 4}, {16, 16, 8, 8, 8, 4}, {}} {
+			spec := newFilledHost(fmt.Sprint("hv", i+1), len(sizes), 0)
+			spec.GiB = 62
+			for k, size := range sizes {
+				spec.VMs[k].GiB = size
+			}
+			s.AddHost(spec)
+		}
+		h := s.Hosts[0]
+		if s.WarmUp(); !Ask[api.Capacity](h, "GET /capacity", nil).Fits {
+			s.T.Fatal("the cluster begins without N+1")
+		}
+		time.Sleep(time.Hour)
+		if c := Ask[api.Capacity](h, "GET /capacity", nil); !c.Fits {
+			s.T.Errorf("N+1 is lost after %d moves: %s: %s", len(s.ListMoves()), s.DescribeLayout(), c.Summary())
+		}
+	})
+}
