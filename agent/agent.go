@@ -132,7 +132,7 @@ type Agent struct {
 
 // New makes an agent. Nothing runs before Run.
 func New(o Options) (*Agent, error) {
-	s, err := newSettings(o.Config, o.Uplinks.BytesPerSecond)
+	s, err := newSettings(o.Config, findLinkSpeed(&o))
 	if err != nil {
 		return nil, err
 	}
@@ -350,7 +350,7 @@ func (a *Agent) socketOptions() socket.Options {
 		Mover: a.driver, Images: a.images, Cluster: a.cluster, Orders: a.orders, Decisions: a.decisions, Migrations: a.migrations,
 		Offers: a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store},
 		View: a.currentView, Guard: a.driver.Guard, StartMigration: a.startOperatorMigration, Relearn: a.far.Relearn, Rooms: a.rooms,
-		Power: a.power, Warnings: a.listWarnings,
+		Power: a.power, Offline: a.offline, DescribeVM: a.offline.Describe, Warnings: a.listWarnings,
 	}
 }
 

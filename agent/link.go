@@ -2,6 +2,7 @@ package agent
 
 import (
 	"cmp"
+	"net/netip"
 
 	"headroom/agent/platform"
 	"headroom/planner"
@@ -33,4 +34,33 @@ func (a *Agent) fitToManager(l planner.Learned) planner.Learned {
 	}
 	l.SetupTime = cmp.Or(l.SetupTime, a.driver.Traits().SetupTime)
 	return l
+}
+
+// speedReader is a HostReader that knows the speed of the host's ports.
+type speedReader interface {
+	FindNetworkSpeed(netip.Prefix) float64
+}
+
+// findLinkSpeed returns the bytes/s of the port that connects this agent to the others, which carries libvirt's
+// migrations; 0 if it is unknown.
+func findLinkSpeed(o *Options) float64 {
+	reader, ok := o.Host.(speedReader)
+	if !ok || o.Mesh == nil {
+		return 0
+	}
+	var addresses []string
+	if o.Config.Libvirt.MigrateURI == "" {
+		addresses = append(addresses, o.Config.Mesh.RPCAddress())
+	}
+	for _, member := range o.Mesh.Members() {
+		if planner.HostID(member.ID) == o.ID {
+			addresses = append(addresses, member.Addr)
+		}
+	}
+	for _, text := range addresses {
+		if address, err := netip.ParseAddrPort(text); err == nil && !address.Addr().IsUnspecified() {
+			return reader.FindNetworkSpeed(netip.PrefixFrom(address.Addr(), address.Addr().BitLen()))
+		}
+	}
+	return 0
 }

@@ -17,8 +17,8 @@ type settings struct {
 // portShare is the share of a port's speed that a copy is assumed to reach.
 const portShare = 0.9
 
-// newSettings returns the settings of a host whose ports carry some bytes/s; 0: not known. Until a
-// copy has measured a link, its speed is the configured one, or else that of the ports.
+// newSettings returns the settings of a host whose migration link carries portSpeed bytes/s; 0: not known. Until a
+// copy has measured a link, its speed is the configured one, or else that of the port.
 func newSettings(c config.Config, portSpeed float64) (*settings, error) {
 	p, err := policyOf(c)
 	if portSpeed > 0 && p.Bandwidth == planner.DefaultPolicy().Bandwidth {
@@ -53,7 +53,7 @@ func (a *Agent) policy() planner.Policy {
 func (a *Agent) Reload(next config.Config) error {
 	c := *a.config()
 	changed, waiting := c.Reload(next)
-	s, err := newSettings(c, a.opts.Uplinks.BytesPerSecond)
+	s, err := newSettings(c, findLinkSpeed(&a.opts))
 	if err != nil {
 		return err
 	}

@@ -49,7 +49,7 @@ type Order struct {
 var orderNames = map[string]string{
 	"PUT /drain": "drain", "DELETE /drain": "undrain", "PUT /pause": "pause", "DELETE /pause": "resume",
 	"POST /decisions/{id}/approve": "approve", "POST /decisions/{id}/reject": "reject",
-	"POST /vms/{vm}/migrate": "migrate", "POST /vms/{vm}/override": "override",
+	"POST /vms/{vm}/migrate": "migrate", "DELETE /vms/{vm}/migrate": "cancel-migration", "POST /vms/{vm}/override": "override",
 	"POST /images/delete": "delete-image", "POST /vms/{vm}/rules": "change-rules",
 	"POST /place": "place", "POST /reservations": "reserve", "DELETE /reservations/{id}": "release", "POST /drain/return": "return",
 	"POST /farewell": "leave", "POST /power/sleep": "sleep", "POST /power/wake/{host}": "wake",

@@ -71,6 +71,13 @@ type MigrateRequest struct {
 	To string `json:"to"`
 	// WithDisks lets the VM take along the disks that only its host has.
 	WithDisks bool `json:"with_disks,omitempty"`
+	// Offline permits the migration of a shut-off guest, and RestartContainers that of a running container.
+	// A running VM migrates live regardless.
+	Offline           bool `json:"offline,omitempty"`
+	RestartContainers bool `json:"restart_containers,omitempty"`
+	// AllowThrottling lets the hypervisor slow down a busy VM, and MaxDowntimeMS pause it for that long.
+	AllowThrottling bool    `json:"allow_throttling,omitempty"`
+	MaxDowntimeMS   float64 `json:"max_downtime_ms,omitempty"`
 }
 
 // MigrateReply names the migration that was started.
@@ -78,6 +85,8 @@ type MigrateReply struct {
 	VM      string `json:"vm"`
 	Attempt uint64 `json:"attempt"`
 	To      string `json:"to"`
+	// Method is as in Migration.
+	Method string `json:"method,omitempty"`
 	// Bytes are sent, of memory and disks, and the copy takes CopyS. Both are predicted.
 	Bytes uint64   `json:"predicted_bytes"`
 	CopyS *float64 `json:"predicted_copy_s"`
@@ -89,6 +98,8 @@ type Destinations struct {
 	Name      string        `json:"name"`
 	Obstacles []Obstacle    `json:"obstacles"`
 	Hosts     []Destination `json:"hosts"`
+	// Method is as in Migration.
+	Method string `json:"method,omitempty"`
 }
 
 // Destination is a host that was asked whether it could take a VM.
@@ -222,3 +233,9 @@ func (c *Client) Incoming(ctx context.Context, r IncomingRequest) (IncomingReply
 
 // ReasonMovedBack begins the Reason of a migration that has succeeded, and that a manager has undone at once.
 const ReasonMovedBack = "it was moved back"
+
+// The values of Migration.Method for a migration that is not live.
+const (
+	MethodOffline = "offline"
+	MethodRestart = "restart"
+)

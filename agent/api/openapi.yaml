@@ -479,6 +479,17 @@ paths:
         '400': {$ref: '#/components/responses/Error'}
         '404': {$ref: '#/components/responses/Error'}
         '409': {$ref: '#/components/responses/Error'}
+    delete:
+      operationId: cancelMigration
+      summary: Cancel the running migration of a VM, at its source
+      parameters:
+        - {$ref: '#/components/parameters/vm'}
+      responses:
+        '202':
+          description: The migration is being stopped. It still succeeds if it is already switching over
+          content: {application/json: {schema: {$ref: '#/components/schemas/Migration'}}}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
   /v1/vms/{vm}/destinations:
     get:
       operationId: destinations
@@ -948,6 +959,7 @@ components:
         not_ready: {type: array, items: {type: string}, description: 'why the host plans nothing; empty: it plans'}
         empty_by: {type: string, format: date-time, description: the time of a drain that is planned and has not begun}
         draining: {type: boolean}
+        offline_guests: {type: array, items: {type: string}, description: names of shut-off guests and containers}
         for_sleep: {type: boolean, description: it is draining in order to sleep}
         cpu_cores: {type: number}
         usable_cores: {type: number, description: that VMs may use}
@@ -1523,6 +1535,10 @@ components:
       properties:
         to: {type: string}
         with_disks: {type: boolean, description: let the VM take along the disks that only its host has}
+        offline: {type: boolean, description: permit the migration of a shut-off guest or a template}
+        restart_containers: {type: boolean, description: permit the migration of a running container with a restart}
+        allow_throttling: {type: boolean, description: let the hypervisor slow down a busy VM}
+        max_downtime_ms: {type: number, description: 'how long a busy VM may be paused, from 1 to 600000'}
     VMRulesList:
       type: object
       required: [items]
@@ -1575,6 +1591,7 @@ components:
         name: {type: string}
         obstacles: {type: array, items: {$ref: '#/components/schemas/Obstacle'}, description: What keeps the VM on its host}
         hosts: {type: array, items: {$ref: '#/components/schemas/Destination'}}
+        method: {type: string, description: 'offline or restart; absent for a live migration'}
     Destination:
       type: object
       required: [host, accepts, obstacles]
@@ -1596,6 +1613,7 @@ components:
         vm: {type: string}
         attempt: {type: integer}
         to: {type: string}
+        method: {type: string, description: 'offline or restart; absent for a live migration'}
         predicted_bytes: {type: integer, description: memory and disks that the copy sends}
         predicted_copy_s: {type: number, nullable: true}
     IncomingRequest:

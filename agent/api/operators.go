@@ -30,7 +30,7 @@ func findOperator(ctx context.Context) (Operator, bool) {
 var operatorOrders = []string{
 	"PUT /drain", "DELETE /drain", "POST /drain/return", "PUT /pause", "DELETE /pause",
 	"POST /decisions/*/approve", "POST /decisions/*/reject",
-	"POST /vms/*/migrate", "POST /vms/*/override", "POST /vms/*/rules", "POST /vms/*/history",
+	"POST /vms/*/migrate", "DELETE /vms/*/migrate", "POST /vms/*/override", "POST /vms/*/rules", "POST /vms/*/history",
 	"POST /place", "POST /reservations", "DELETE /reservations/*", "POST /images/delete",
 	"POST /power/sleep", "POST /power/wake/*",
 }

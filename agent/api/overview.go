@@ -54,6 +54,8 @@ type Overview struct {
 	// NotReady are the reasons why the host plans nothing; empty: it plans.
 	NotReady []string `json:"not_ready"`
 	Draining bool     `json:"draining"`
+	// OfflineGuests names the shut-off guests and the containers, up to a limit.
+	OfflineGuests []string `json:"offline_guests,omitempty"`
 	// ForSleep says that it is Draining in order to sleep.
 	ForSleep bool `json:"for_sleep,omitempty"`
 	// EmptyBy is the time of a drain that is planned and has not begun.

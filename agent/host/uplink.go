@@ -3,6 +3,8 @@ package host
 import (
 	"errors"
 	"fmt"
+	"net"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -83,13 +85,50 @@ func (r *Reader) isPortOfVM(name string) bool {
 	return isNamedSo || fileExists(filepath.Join(r.sys, "class/net", name, "tun_flags"))
 }
 
+// FindNetworkSpeed returns FindStreamSpeed of the interface that has this host's address in a network.
+func (r *Reader) FindNetworkSpeed(network netip.Prefix) float64 {
+	all, _ := net.Interfaces() // then no speed is known
+	for i := range all {
+		if r.isPortOfVM(all[i].Name) {
+			continue
+		}
+		addresses, _ := all[i].Addrs()
+		for _, a := range addresses {
+			if own, err := netip.ParsePrefix(a.String()); err == nil && network.Contains(own.Addr()) {
+				return r.FindStreamSpeed(all[i].Name)
+			}
+		}
+	}
+	return 0
+}
+
+// findOpenVSwitchSpeed returns the speed of the slowest physical port of Open vSwitch; 0 if there is none.
+// The kernel does not show which of them an internal port uses.
+func (r *Reader) findOpenVSwitchSpeed() (slowest float64) {
+	ports, _ := filepath.Glob(filepath.Join(r.sys, "class/net/ovs-system/lower_*")) // the pattern is valid
+	for _, path := range ports {
+		port := r.findPhysicalPort(strings.TrimPrefix(filepath.Base(path), "lower_"), maxStacked)
+		if port == "" {
+			continue
+		}
+		if speed := r.readPortSpeed(port); speed > 0 && (slowest == 0 || speed < slowest) {
+			slowest = speed
+		}
+	}
+	return slowest
+}
+
 // FindStreamSpeed returns the bytes/s that one connection can reach through an interface; 0 if that is not known. It
 // uses one member of a bond.
 func (r *Reader) FindStreamSpeed(name string) float64 {
 	port := r.findPhysicalPort(name, maxStacked)
 	if port == "" {
-		return 0
+		return r.findOpenVSwitchSpeed()
 	}
+	return r.readPortSpeed(port)
+}
+
+func (r *Reader) readPortSpeed(port string) float64 {
 	dir := filepath.Join(r.sys, "class/net", port)
 	speed := readLink(dir, port).SpeedMb
 	members, _ := filepath.Glob(filepath.Join(dir, "lower_*")) // the pattern is valid

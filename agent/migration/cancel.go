@@ -2,13 +2,15 @@ package migration
 
 import (
 	"context"
-	"fmt"
+	"errors"
 
 	"headroom/planner/negotiate"
 )
 
+var errCopyEnded = errors.New("the copy has already ended; if the migration stays open, see `headroom orphans`")
+
 // Cancel asks to stop the outgoing migration of a VM, and does not wait for its end. A migration
-// that is already switching over still succeeds. The error wraps ErrNothingOpen or ErrNotNow.
+// that is already switching over still succeeds.
 func (m *Manager) Cancel(ctx context.Context, vm negotiate.VMID, operator string) error {
 	cancel := negotiate.Cancel{VM: vm, Reason: "cancelled by " + operator, ByOperator: true}
 	return m.submitAndWait(ctx, task{vm: vm, cancel: &cancel})
@@ -19,7 +21,7 @@ func (m *Manager) applyCancel(ctx context.Context, cancel negotiate.Cancel) erro
 	case negotiate.PhaseIdle:
 		return ErrNothingOpen
 	case negotiate.PhaseDeciding, negotiate.PhaseCommitting, negotiate.PhaseAborting:
-		return fmt.Errorf("%w: the copy has already ended; if the migration stays open, see `headroom orphans`", ErrNotNow)
+		return errCopyEnded
 	}
 	return m.stepSource(ctx, cancel.VM, cancel)
 }

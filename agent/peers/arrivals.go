@@ -28,6 +28,7 @@ type arrivals struct {
 
 type hostArrivals struct {
 	open      map[planner.VMID]negotiate.Attempt // leases that have not ended
+	cancelled map[planner.VMID]bool              // open leases that an operator has cancelled
 	granted   []time.Time                        // within arrivalWindow, oldest first
 	failed    int                                // leases in a row without a VM
 	notBefore time.Time                          // of the next lease
@@ -61,7 +62,7 @@ func (a *arrivals) begin(from planner.HostID, vm planner.VMID, attempt negotiate
 	defer a.mu.Unlock()
 	h := a.byHost[from]
 	if h == nil {
-		h = &hostArrivals{open: map[planner.VMID]negotiate.Attempt{}}
+		h = &hostArrivals{open: map[planner.VMID]negotiate.Attempt{}, cancelled: map[planner.VMID]bool{}}
 		if a.byHost == nil {
 			a.byHost = map[planner.HostID]*hostArrivals{}
 		}
@@ -72,8 +73,16 @@ func (a *arrivals) begin(from planner.HostID, vm planner.VMID, attempt negotiate
 	}
 }
 
-// endLease notes how a lease ended. Further calls for the same lease change nothing, and
-// return false.
+func (a *arrivals) markCancelled(from planner.HostID, vm planner.VMID) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if h := a.byHost[from]; h != nil && h.open[vm] != 0 {
+		h.cancelled[vm] = true
+	}
+}
+
+// endLease notes how a lease ended, and reports whether that says anything about this host. A cancelled
+// migration does not, and neither does a further call for the same lease.
 func (a *arrivals) endLease(from planner.HostID, vm planner.VMID, attempt negotiate.Attempt, arrived bool, now time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -81,7 +90,9 @@ func (a *arrivals) endLease(from planner.HostID, vm planner.VMID, attempt negoti
 	if h == nil || h.open[vm] != attempt {
 		return false
 	}
+	wasCancelled := h.cancelled[vm]
 	delete(h.open, vm)
+	delete(h.cancelled, vm)
 	if arrived {
 		h.failed = 0
 		return true
@@ -90,7 +101,7 @@ func (a *arrivals) endLease(from planner.HostID, vm planner.VMID, attempt negoti
 	if n := h.failed - freeFailures; n > 0 {
 		h.notBefore = now.Add(min(maxWait, time.Minute<<min(n-1, 16)))
 	}
-	return true
+	return !wasCancelled
 }
 
 // EndArrival notes that the lease of another host's VM has ended, and whether the VM is here.

@@ -125,6 +125,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	m.Handle(methodHistory, c.answerHistory)
 	m.Handle(methodPause, c.answerPause)
 	m.Handle(methodRead, c.answerRead)
+	m.Handle(methodCancel, c.answerCancellation)
 	m.Handle(methodZone, c.answerZone)
 	return c.followEvents(ctx)
 }
@@ -192,6 +193,7 @@ const (
 	methodHistory   = "history"   // vms.Past; no answer
 	methodPause     = "pause"     // orders.Pause -> orders.Pause
 	methodRead      = "read"      // path of a GET request -> api.Reply, packed with gzip
+	methodCancel    = "cancel"    // the ID of a VM; no answer
 	methodZone      = "zone"      // zoneQuestion -> zoneRival
 )
 

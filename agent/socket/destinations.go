@@ -17,14 +17,17 @@ const maxCheckedHosts = 64
 // The hosts check the same as before a migration that an operator wants.
 func (s *Source) Destinations(ctx context.Context, name string) (api.Destinations, error) {
 	host := s.opts.View().Host.WithAssumedDemand()
-	vm, ok := findPlannerVM(&host, s.resolveVM(name))
-	if !ok {
-		return api.Destinations{}, s.errNoVM(name)
+	vm, dom, err := s.findGuest(ctx, &host, name)
+	if err != nil {
+		return api.Destinations{}, err
 	}
-	if v, err := s.findVM(name); err == nil {
-		vm.Unmovable = cmp.Or(vm.Unmovable, v.Domain.AdviseOnly)
+	if vm.Method == planner.MethodLive && s.opts.DescribeVM != nil { // an obstacle may just have been removed
+		current := s.opts.DescribeVM(&dom)
+		vm.Unmovable, vm.LocalDisks, vm.Hardware = current.Unmovable, current.LocalDisks, current.Hardware
 	}
+	vm.Unmovable = cmp.Or(vm.Unmovable, dom.AdviseOnly)
 	out := api.Destinations{VM: string(vm.ID), Name: vm.Name, Obstacles: newObstacles(vm.MigrationRefusals()), Hosts: []api.Destination{}}
+	out.Method = string(vm.Method)
 	var alive []planner.HostID
 	for _, p := range s.opts.Cluster.List() {
 		switch {

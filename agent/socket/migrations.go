@@ -1,7 +1,6 @@
 package socket
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +11,6 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
-	"headroom/agent/records"
 	"headroom/agent/vms"
 	"headroom/planner"
 	"headroom/planner/negotiate"
@@ -41,95 +39,6 @@ func (s *Source) addEffects(list []api.Migration) []api.Migration {
 		}
 	}
 	return list
-}
-
-// Migrate starts a migration that an operator wants. The destinations are probed and
-// requirements hold, but not the cool-down and the minimum gain.
-func (s *Source) Migrate(ctx context.Context, name string, r api.MigrateRequest) (api.MigrateReply, error) {
-	host := s.opts.View().Host.WithAssumedDemand()
-	vm, ok := findPlannerVM(&host, s.resolveVM(name))
-	if !ok {
-		return api.MigrateReply{}, s.errNoVM(name)
-	}
-	vm.MovesDisks = vm.MovesDisks || r.WithDisks
-	candidates, err := s.findDestinations(r.To)
-	if err != nil {
-		return api.MigrateReply{}, err
-	}
-	dom, found, err := s.opts.Driver.Lookup(ctx, string(vm.ID))
-	if err != nil || !found {
-		return api.MigrateReply{}, fmt.Errorf("VM %s: %w: the hypervisor does not list it now: %v", vm.Name, api.ErrConflict, err)
-	}
-	if err := checkMovable(vm, dom); err != nil {
-		return api.MigrateReply{}, err
-	}
-	need := planner.NeedOf(vm, host)
-	need.Drain, need.Operator = true, true // the destination may fill up to its HIGH, and a pause does not count
-	// Where an operator puts a VM, it is at home.
-	if !host.Draining && !slices.Equal(candidates, []planner.HostID{vm.Home.Host}) {
-		need.Home = planner.Home{}
-	}
-	if host.Draining && host.Drain.Forced {
-		need.SourceLoad, need.SourceDiskLoad, need.SourceNetworkLoad = 1, 1, 1
-	}
-	offers := s.opts.Cluster.Probe(ctx, need, candidates)
-	accepted := planner.RankOffers(vm, host, offers, s.opts.Policy())
-	if len(accepted) == 0 {
-		var refusals []string
-		for _, o := range offers {
-			refusals = append(refusals, s.hostName(o.Host)+": "+records.JoinRefusals(o.Refusals))
-		}
-		return api.MigrateReply{}, fmt.Errorf("VM %s: %w: no host accepts it: %s", vm.Name, api.ErrConflict, strings.Join(refusals, "; "))
-	}
-	if err := s.opts.StartMigration(ctx, vm, accepted); err != nil {
-		return api.MigrateReply{}, fmt.Errorf("%w: %w", api.ErrConflict, err)
-	}
-	m, _ := s.opts.Migrations.LatestOutgoing(string(vm.ID))
-	forecast := planner.PredictCopy(vm, host.Learned, accepted[0], s.opts.Policy())
-	return api.MigrateReply{VM: string(vm.ID), Attempt: m.Attempt, To: s.hostName(accepted[0]),
-		Bytes: forecast.Bytes, CopyS: api.Seconds(forecast.CopyTime)}, nil
-}
-
-// findDestinations returns the host of the given name or ID, or some live peers if to
-// is empty.
-func (s *Source) findDestinations(to string) ([]planner.HostID, error) {
-	var out []planner.HostID
-	for _, p := range s.opts.Cluster.List() {
-		if !p.Alive || (to != "" && p.Name != to && string(p.ID) != to) {
-			continue
-		}
-		if out = append(out, p.ID); len(out) == maxCheckedHosts {
-			break
-		}
-	}
-	switch {
-	case s.opts.Mesh == nil:
-		return nil, fmt.Errorf("%w: %s", api.ErrConflict, s.opts.Cluster.WhyAlone())
-	case len(out) == 0 && to == "":
-		return nil, fmt.Errorf("%w: no other host of the cluster is alive", api.ErrConflict)
-	case len(out) == 0 && s.explainSleep(to) != "":
-		return nil, fmt.Errorf("%w: %s", api.ErrConflict, s.explainSleep(to))
-	case len(out) == 0:
-		return nil, fmt.Errorf("host %q: %w among the live members; `headroom members` lists them", to, api.ErrNotFound)
-	}
-	return out, nil
-}
-
-// checkMovable returns an error if not even an operator can move the VM now. An arrival
-// that is not in the VM's metadata yet (vm.Busy) is no such reason: the planner needs
-// it for the cool-down, which operators may ignore.
-func checkMovable(vm planner.VM, dom platform.Domain) error {
-	if dom.Job == platform.JobMonitorCommand {
-		dom.Job = ""
-	}
-	why := cmp.Or(vm.Unmovable, dom.AdviseOnly)
-	if why == "" && !vm.MovesDisks {
-		why = vm.LocalDisks
-	}
-	if why == "" && dom.Job == "" {
-		return nil
-	}
-	return fmt.Errorf("VM %s: %w: %s", vm.Name, api.ErrConflict, strings.Trim(why+" "+dom.Job, " "))
 }
 
 // Incoming answers libvirt's hook: may this VM come to this host?

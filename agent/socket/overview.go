@@ -15,6 +15,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/history"
 	"headroom/agent/peers"
+	"headroom/agent/platform"
 	"headroom/agent/vms"
 	"headroom/planner"
 	"headroom/predict"
@@ -52,6 +53,7 @@ func (s *Source) Overview(back time.Duration) api.Overview {
 	if planned, ok := o.Orders.PlannedDrain(); ok {
 		out.EmptyBy = &planned.At
 	}
+	out.OfflineGuests = listOfflineGuests(v.OtherGuests)
 	out.Contention = newContention(outlook, now, v.VMs)
 	if len(decisions) > 0 {
 		out.Decision = &decisions[0]
@@ -227,4 +229,18 @@ func (s *Source) ReadHost(ctx context.Context, host, target string) (api.Reply, 
 		return s.Read(ctx, target), nil
 	}
 	return s.opts.Cluster.Read(ctx, host, target)
+}
+
+// maxOfflineGuests limits the names in Overview.OfflineGuests.
+const maxOfflineGuests = 1000
+
+// listOfflineGuests returns the names of the shut-off guests and containers.
+func listOfflineGuests(guests []platform.OtherGuest) []string {
+	var list []string
+	for _, guest := range guests {
+		if guest.Kind != platform.GuestUnseen && len(list) < maxOfflineGuests {
+			list = append(list, guest.Name)
+		}
+	}
+	return list
 }

@@ -11,6 +11,7 @@ import (
 	"headroom/agent/history"
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
+	"headroom/agent/internal/offline"
 	"headroom/agent/internal/power"
 	"headroom/agent/internal/rooms"
 	"headroom/agent/internal/view"
@@ -97,8 +98,9 @@ type Options struct {
 	Offers     *records.Offers
 	Totals     *records.Totals
 	Events     *events.Stream
-	Rooms      *rooms.Service // nil: nothing is known about room but the careful slots
-	Power      *power.Service // nil: no host sleeps
+	Rooms      *rooms.Service   // nil: nothing is known about room but the careful slots
+	Offline    *offline.Service // nil: only running VMs migrate
+	Power      *power.Service   // nil: no host sleeps
 
 	// View returns what the agent knows now.
 	View func() View
@@ -108,6 +110,8 @@ type Options struct {
 	// StartMigration starts a migration that an operator wants, to the first of the
 	// hosts that grants a lease.
 	StartMigration func(ctx context.Context, vm planner.VM, to []planner.HostID) error
+	// DescribeVM converts the current state of a VM for the planner; nil: the last inventory is used.
+	DescribeVM func(*platform.Domain) planner.VM
 	// Relearn forecasts the next day of a VM anew, from its history.
 	Relearn func(vm string)
 	// Warnings returns those of the status; nil: there are none.

@@ -47,6 +47,9 @@ func (e *env) locateVM(ctx context.Context, name string, notFound error) (locate
 	all := listClusterVMs(cluster)
 	found := names.Find(all, name, func(vm *locatedVM) (string, string) { return vm.Name, vm.ID })
 	if len(found) == 0 {
+		if err := findOfflineGuest(cluster, name, notFound); err != nil {
+			return locatedVM{}, err
+		}
 		var known, silent []string
 		for _, vm := range all {
 			known = append(known, vm.Name)
@@ -71,6 +74,33 @@ func (e *env) locateVM(ctx context.Context, name string, notFound error) (locate
 		return locatedVM{}, fmt.Errorf("%w: %q may be %s: give the UUID", errUsage, name, names.Choices(choices))
 	}
 	return chooseCopy(all, found), nil
+}
+
+// offlineGuestError says that a name belongs to a shut-off guest or a container, and not to a running VM.
+type offlineGuestError struct {
+	notFound       error
+	hosts, hostIDs []string
+}
+
+func (e *offlineGuestError) Error() string {
+	return fmt.Sprintf("%v; %s has a shut-off guest or a container of that name", e.notFound, strings.Join(e.hosts, ", "))
+}
+
+func (e *offlineGuestError) Unwrap() error { return e.notFound }
+
+// findOfflineGuest returns an offlineGuestError if any host has such a guest.
+func findOfflineGuest(cluster api.Cluster, name string, notFound error) error {
+	found := offlineGuestError{notFound: notFound}
+	for _, h := range cluster.Hosts {
+		if h.Overview != nil && slices.Contains(h.Overview.OfflineGuests, name) {
+			found.hosts = append(found.hosts, h.Name)
+			found.hostIDs = append(found.hostIDs, h.ID)
+		}
+	}
+	if len(found.hosts) == 0 {
+		return nil
+	}
+	return &found
 }
 
 // chooseCopy returns the one that runs of the copies of a VM.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,79 +22,141 @@ const maxClockLead = time.Hour
 // migrateCmd moves a VM when the operator asks for it.
 type migrateCmd struct {
 	*env
-	to      string
-	disks   bool
-	wait    bool
-	timeout time.Duration
+	request     api.MigrateRequest
+	maxDowntime time.Duration
+	cancel      bool
+	wait        bool
+	timeout     time.Duration
 }
+
+const migrateHelp = `Migrate a VM to another host now. Without a HOST, the agent chooses the host that suits
+the VM best. The command returns when the migration has started. With --wait it shows the
+progress and returns when the VM is on the other host, or with exit code 5 if it stays.
+
+A VM with local disks only migrates with --with-disks. The destination needs a storage pool
+with enough free space. Proxmox VE and Incus delete the old images. With libvirt they stay
+on this host, unused: ` + "`headroom images`" + ` lists and deletes them.
+
+A shut-off VM, a shut-off container or a template only migrates with --offline, and stays
+shut off. On Proxmox VE and Incus, --restart-containers shuts a running container down,
+migrates it and starts it again. A running VM always migrates live.
+
+If a VM writes to its memory faster than the network can copy it, its migration does not
+converge. --allow-throttling lets the hypervisor slow down its CPUs until it does, and
+--max-downtime lets it pause the VM for longer. Both apply to this migration only.
+
+--cancel stops a running migration and waits for the result. The VM keeps running on its
+source host. The exit code is 5 if cancelling is not safe or comes too late.
+
+The destination must be able to run the VM: memory, CPU model, storage and the VM's rules
+are checked, except for affinity. The minimum gain, a cool-down and a pause of the cluster
+do not apply.`
 
 func (c *migrateCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "migrate VM [HOST]",
-		Short: "Move a VM to another host now",
-		Long: `Move a VM to another host now. Without a HOST the agent asks the other hosts and
-chooses the one that suits the VM best. The command returns when the migration has
-started. With --wait it shows the progress and returns when the VM runs on the other host,
-or with exit code 5 if it stays here.
-
-Disks that only this host has keep a VM here. With --with-disks the VM takes them along. The
-destination needs a storage pool for them, and enough free space. A manager deletes the old images.
-With libvirt they stay on this host, unused: ` + "`headroom images`" + ` lists and deletes them.
-
-The destination must be able to run the VM: memory, CPU model, storage and the
-requirements of the VM's owner are checked as always, but for affinity. The minimum
-gain, a cool-down and a pause of the cluster do not apply.`,
-		Example: "  headroom migrate web1\n  headroom migrate web1 hv3 --wait\n  headroom migrations",
-		Args:    rangeArgs(1, 2),
+		Short: "Move a VM to another host now, or cancel its migration",
+		Long:  migrateHelp,
+		Example: `  headroom migrate web1
+  headroom migrate web1 hv3 --wait
+  headroom migrate db1 --allow-throttling --max-downtime 5s
+  headroom migrate db1 --cancel
+  headroom migrate old1 --offline --with-disks`,
+		Args: rangeArgs(1, 2),
 
 		ValidArgsFunction: c.completeArgument(c.vmNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			begin := time.Now()
-			if c.seat != nil {
-				begin = begin.Add(-maxClockLead)
+			c.request.MaxDowntimeMS = float64(c.maxDowntime) / float64(time.Millisecond)
+			if c.cancel {
+				return c.cancelMigration(cmd.Context(), args)
 			}
-			r, err := c.start(cmd.Context(), args)
-			if err != nil {
-				return err
-			}
-			if c.wait {
-				m, err := c.waitUntilEnded(cmd.Context(), r, begin)
-				if err != nil {
-					return err
-				}
-				return c.printResult(m, func(w *tabwriter.Writer) { writeRow(w, migrationSummary(m)) })
-			}
-			return c.printResult(r, func(w *tabwriter.Writer) {
-				to := "a host that the agent chooses"
-				if r.To != "" {
-					to = r.To
-				}
-				writeRow(w, fmt.Sprintf("started to move %s to %s (attempt %d); %s", args[0], to, r.Attempt,
-					c.nameHost("watch it with `headroom migrations` or `headroom events --follow`")))
-				fmt.Fprintf(w, "the copy has %.1f GiB and takes %s\n", float64(r.Bytes)/(1<<30), describeCopyTime(r.CopyS))
-			})
+			return c.runMigration(cmd.Context(), args)
 		},
 	}
-	cmd.Flags().StringVar(&c.to, "to", "", "name or ID of the destination `host`")
-	cmd.Flags().BoolVar(&c.disks, "with-disks", false, "take along the disks that only this host has")
-	cmd.Flags().BoolVar(&c.wait, "wait", false, "show the progress, and return when the migration has ended")
-	addDuration(cmd.Flags(), &c.timeout, "timeout", time.Hour, "longest time to wait with --wait; the migration goes on")
+	flags := cmd.Flags()
+	flags.StringVar(&c.request.To, "to", "", "name or ID of the destination `host`")
+	flags.BoolVar(&c.request.WithDisks, "with-disks", false, "copy the disks that only this host has")
+	flags.BoolVar(&c.request.Offline, "offline", false, "migrate the guest even if it is shut off or a template")
+	flags.BoolVar(&c.request.RestartContainers, "restart-containers", false, "migrate a running container by restarting it")
+	flags.BoolVar(&c.request.AllowThrottling, "allow-throttling", false, "slow down a busy VM until its migration converges")
+	addDuration(flags, &c.maxDowntime, "max-downtime", 0, "longest pause of a busy VM, up to 10m; 0: as configured")
+	flags.BoolVar(&c.cancel, "cancel", false, "cancel the running migration of the VM")
+	flags.BoolVar(&c.wait, "wait", false, "show the progress, and return when the migration has ended")
+	addDuration(flags, &c.timeout, "timeout", time.Hour, "longest time to wait with --wait or --cancel; the migration goes on")
 	return cmd
 }
 
+func (c *migrateCmd) runMigration(ctx context.Context, args []string) error {
+	begin := time.Now()
+	if c.seat != nil {
+		begin = begin.Add(-maxClockLead)
+	}
+	r, err := c.start(ctx, args)
+	if err != nil {
+		return err
+	}
+	if !c.wait {
+		return c.printResult(r, func(w *tabwriter.Writer) { c.writeStarted(w, args[0], r) })
+	}
+	m, err := c.waitUntilEnded(ctx, r, begin)
+	switch {
+	case err != nil:
+		return err
+	case m.Outcome == "lost":
+		return fmt.Errorf("%w: the migration of %s has failed: %s", api.ErrConflict, m.VMName, m.Reason)
+	case m.Outcome != "moved":
+		return fmt.Errorf("%w: %s stays on %s: %s: %s", api.ErrConflict, m.VMName, c.nameHost("this host"), m.Outcome, m.Reason)
+	case strings.HasPrefix(m.Reason, api.ReasonMovedBack):
+		return fmt.Errorf("%w: %s has moved to %s, but %s", api.ErrConflict, m.VMName, m.To, m.Reason)
+	}
+	return c.printResult(m, func(w *tabwriter.Writer) { writeRow(w, migrationSummary(m)) })
+}
+
+func (c *migrateCmd) writeStarted(w *tabwriter.Writer, vm string, r api.MigrateReply) {
+	writeRow(w, fmt.Sprintf("started to move %s to %s (attempt %d); %s", vm, cmp.Or(r.To, "a host that the agent chooses"),
+		r.Attempt, c.nameHost("watch it with `headroom migrations` or `headroom events --follow`")))
+	if r.Method == "" || r.Bytes > 0 {
+		fmt.Fprintf(w, "the copy has %.1f GiB and takes %s\n", float64(r.Bytes)/(1<<30), describeCopyTime(r.CopyS))
+	}
+}
+
 func (c *migrateCmd) start(ctx context.Context, args []string) (api.MigrateReply, error) {
+	request := c.request
 	if len(args) == 2 {
-		if c.to != "" {
+		if request.To != "" {
 			return api.MigrateReply{}, fmt.Errorf("%w: give HOST or --to, not both", errUsage)
 		}
-		c.to = args[1]
+		request.To = args[1]
 	}
-	to, err := c.findHost(ctx, c.to)
-	if err != nil {
+	var err error
+	if request.To, err = c.findHost(ctx, request.To); err != nil {
 		return api.MigrateReply{}, err
 	}
 	return orderVM(ctx, c.env, args[0], func(client *api.Client, ctx context.Context, vm string) (api.MigrateReply, error) {
-		return client.MigrateAs(ctx, vm, api.MigrateRequest{To: to, WithDisks: c.disks})
+		return client.MigrateAs(ctx, vm, request)
+	})
+}
+
+// cancelMigration waits for the end of the migration, because the request may come too late.
+func (c *migrateCmd) cancelMigration(ctx context.Context, args []string) error {
+	if len(args) > 1 || c.request != (api.MigrateRequest{}) {
+		return fmt.Errorf("%w: --cancel takes only the VM, without a destination or options for a new migration", errUsage)
+	}
+	m, err := orderVM(ctx, c.env, args[0], (*api.Client).CancelMigration)
+	if err != nil {
+		return err
+	}
+	m, err = c.waitUntilEnded(ctx, api.MigrateReply{VM: m.VM, Attempt: m.Attempt}, m.Started.Add(-time.Second))
+	switch {
+	case err != nil:
+		return err
+	case m.Outcome == "moved":
+		return fmt.Errorf("%w: too late to cancel: %s", api.ErrConflict, migrationSummary(m))
+	case !m.Cancelled:
+		return fmt.Errorf("%w: the migration of %s has ended as %s: %s", api.ErrConflict, m.VMName, m.Outcome, m.Reason)
+	}
+	return c.printResult(m, func(w *tabwriter.Writer) {
+		writeRow(w, fmt.Sprintf("cancelled the migration to %s; %s stays on %s", m.To, m.VMName, m.From))
 	})
 }
 
@@ -127,13 +190,8 @@ func (c *migrateCmd) waitUntilEnded(ctx context.Context, r api.MigrateReply, beg
 		}
 		return m.Ended != nil, nil
 	})
-	switch {
-	case errors.Is(err, context.DeadlineExceeded):
+	if errors.Is(err, context.DeadlineExceeded) {
 		return m, fmt.Errorf("%w: the migration has not ended after %s; `headroom migrations` shows it", api.ErrConflict, c.timeout)
-	case err == nil && m.Outcome != "moved":
-		return m, fmt.Errorf("%w: %s stays on %s: %s: %s", api.ErrConflict, m.VMName, c.nameHost("this host"), m.Outcome, m.Reason)
-	case err == nil && (m.MovedBack || strings.HasPrefix(m.Reason, api.ReasonMovedBack)): // agents up to b2f7c35 send only the text
-		return m, fmt.Errorf("%w: %s has moved to %s, but %s", api.ErrConflict, m.VMName, m.To, m.Reason)
 	}
 	return m, err
 }
@@ -147,6 +205,12 @@ func describeSpeed(m api.Migration) string {
 
 func migrationSummary(m api.Migration) string {
 	text := m.VMName + " runs on " + m.To
+	switch m.Method {
+	case api.MethodOffline:
+		return m.VMName + " is now on " + m.To + ", shut off"
+	case api.MethodRestart:
+		return m.VMName + " was restarted on " + m.To
+	}
 	if m.CopyS != nil {
 		text += fmt.Sprintf("; copied in %.1f s", *m.CopyS) + describeSpeed(m)
 	}

@@ -50,6 +50,8 @@ func migrationsTable(w *tabwriter.Writer, list []api.Migration) {
 // migrationState is how far a migration is, or how it ended.
 func migrationState(m api.Migration) string {
 	switch {
+	case m.Cancelled:
+		return "cancelled"
 	case m.Outcome != "":
 		return m.Outcome
 	case m.ProgressPercent != nil:

@@ -17,7 +17,11 @@ import (
 // the VM's name as that host spells it, or the UUID if that was written.
 func (e *env) goToVM(ctx context.Context, written string) (string, error) {
 	vm, err := e.locateVM(ctx, written, errNoSuchVM(written))
+	var guest *offlineGuestError
 	switch {
+	case errors.As(err, &guest):
+		e.goToHost(guest.hostIDs[0], guest.hosts[0])
+		return written, checkOneOwner("guest "+written, guest.hosts, nil)
 	case err != nil:
 		return "", err
 	case len(vm.alsoOn) > 0:

@@ -27,6 +27,6 @@ func MethodOf(guest *platform.Domain) planner.Method {
 type Canceller interface {
 	// Cancel asks to stop the migration of a VM on behalf of an operator, and does not wait for its end.
 	// The migration may still succeed. Otherwise its last migration.Update has Cancelled set.
-	// The error wraps migration.ErrNothingOpen, or migration.ErrNotNow if cancelling is not safe.
+	// The error is migration.ErrNothingOpen, or says why cancelling is not safe.
 	Cancel(ctx context.Context, vm planner.VMID, operator string) error
 }

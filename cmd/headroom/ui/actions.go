@@ -80,6 +80,8 @@ func (p *pendingOrder) findNextPage() string {
 	switch p.name {
 	case order.Reserve, order.Release:
 		return "/room"
+	case order.CancelMigration:
+		return "/migrations"
 	case order.AddRule, order.RemoveRule:
 		return vmLink(p.args.Host, p.args.What)
 	}

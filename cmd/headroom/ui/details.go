@@ -23,7 +23,7 @@ type vmBody struct {
 	Quality        string // how good its forecasts are
 	Why            *api.Explanation
 	Rules          []ruleLine
-	Moves          []story.Move
+	Moves          []moveLine
 	Orders         []link
 	Span           span
 	Spans          []span
@@ -88,7 +88,7 @@ func (s *Server) showVM(r *http.Request) (page, error) {
 	rules, _ := s.opts.Client.CheckRules(r.Context(), host) // an older agent cannot tell
 	reach, target := s.newReach(frame.Cluster), order.Arguments{Host: host, What: name}
 	body.Rules = listRules(rules.Rules, list[i].ID, reach, target)
-	for _, m := range story.ListMoves(frame.Cluster, now, math.MaxInt) {
+	for _, m := range listMoveLines(frame.Cluster, reach, now, math.MaxInt) {
 		if m.Migration != nil && m.Migration.VM == list[i].ID && len(body.Moves) < 5 {
 			body.Moves = append(body.Moves, m)
 		}

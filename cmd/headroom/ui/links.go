@@ -2,6 +2,7 @@ package ui
 
 import (
 	"net/url"
+	"time"
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/order"
@@ -68,4 +69,23 @@ func newLinks(choices []story.Choice, reach order.Reach) (out []link) {
 		}
 	}
 	return out
+}
+
+// moveLine is a row of a table of migrations.
+type moveLine struct {
+	story.Move
+	Orders []link
+}
+
+// listMoveLines lists the latest migrations, with a button to cancel those that are running.
+func listMoveLines(c *api.Cluster, reach order.Reach, now time.Time, most int) []moveLine {
+	var lines []moveLine
+	for _, move := range story.ListMoves(c, now, most) {
+		line := moveLine{Move: move}
+		if move.Migration != nil && move.Migration.Ended == nil {
+			line.Orders = offerOrder(reach, "Cancel…", order.CancelMigration, order.Arguments{Host: move.From, What: move.VM})
+		}
+		lines = append(lines, line)
+	}
+	return lines
 }

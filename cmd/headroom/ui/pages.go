@@ -38,7 +38,7 @@ type clusterBody struct {
 	Spans    []span
 	Charts   []clusterChart
 	Folded   []words.Host
-	Moves    []story.Move
+	Moves    []moveLine
 	Pause    string // empty: migrations are not paused
 	Sleep    string // empty: no host is asleep
 	Wake     []link
@@ -58,7 +58,7 @@ func newClusterBody(c *api.Cluster, chosen span, reach order.Reach, now time.Tim
 	all := story.ListHosts(c, now)
 	shown, folded := chooseHosts(all)
 	body := clusterBody{Headline: story.NewHeadline(c, all, now), Span: chosen, Spans: []span{spanMinutes, spanDay}, Folded: folded,
-		Moves: story.ListMoves(c, now, 8), Pause: story.DescribePause(c.Pause, now)}
+		Moves: listMoveLines(c, reach, now, 8), Pause: story.DescribePause(c.Pause, now)}
 	body.Links = newLinks(body.Headline.Choices, reach)
 	body.Sleep, body.Wake = story.DescribeSleep(all, now), offerWaking(reach, all)
 	body.NoDay = chosen.Day && !foreseesDay(c)
@@ -123,7 +123,7 @@ func foreseesDay(c *api.Cluster) bool {
 
 // migrationsBody is the page of all migrations.
 type migrationsBody struct {
-	Moves  []story.Move
+	Moves  []moveLine
 	Charts []clusterChart
 }
 
@@ -133,7 +133,7 @@ func (s *Server) showMigrations(r *http.Request) (page, error) {
 		return page{}, err
 	}
 	now := time.Now()
-	body := migrationsBody{Moves: story.ListMoves(c, now, 200)}
+	body := migrationsBody{Moves: listMoveLines(c, s.newReach(c), now, 200)}
 	if len(body.Moves) > 0 {
 		latest := body.Moves[:min(12, len(body.Moves))]
 		back := max(10*time.Minute, now.Sub(latest[len(latest)-1].At)*21/20)
@@ -146,9 +146,9 @@ func (s *Server) showMigrations(r *http.Request) (page, error) {
 }
 
 // hostsOf returns the hosts that took part in moves.
-func hostsOf(moves []story.Move, hosts []words.Host) []words.Host {
+func hostsOf(moves []moveLine, hosts []words.Host) []words.Host {
 	return slices.DeleteFunc(hosts, func(h words.Host) bool {
-		return !slices.ContainsFunc(moves, func(m story.Move) bool { return m.From == h.Name || m.To == h.Name })
+		return !slices.ContainsFunc(moves, func(m moveLine) bool { return m.From == h.Name || m.To == h.Name })
 	})
 }
 
@@ -194,7 +194,7 @@ type hostBody struct {
 	Host   words.Host
 	Charts []clusterChart
 	VMs    []vmLine
-	Moves  []story.Move
+	Moves  []moveLine
 	Notes  []string
 	Orders []link
 	// IsOutOfReach says that other hosts can get orders from here, and this one cannot.
@@ -237,7 +237,7 @@ func (s *Server) showHost(r *http.Request) (page, error) {
 		}
 		body.Orders = append(body.Orders, offerOrder(reach, "Reserve room…", order.Reserve, target)...)
 	}
-	for _, m := range story.ListMoves(c, now, 1000) {
+	for _, m := range listMoveLines(c, s.newReach(c), now, 1000) {
 		if (m.From == all[i].Name || m.To == all[i].Name) && len(body.Moves) < 10 {
 			body.Moves = append(body.Moves, m)
 		}

@@ -3,7 +3,6 @@ package managed
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"slices"
@@ -85,19 +84,7 @@ func (d *Driver) CompareDisks(ctx context.Context, need planner.Need) (problems 
 
 // FindCopySpeed returns the bytes/s of the port by which this host is in a network; 0 if that is not known.
 func FindCopySpeed(network netip.Prefix) float64 {
-	all, _ := net.Interfaces() // then no speed is known
-	for i := range all {
-		if isGuestPort(all[i].Name) {
-			continue
-		}
-		addresses, _ := all[i].Addrs()
-		for _, a := range addresses {
-			if own, err := netip.ParsePrefix(a.String()); err == nil && network.Contains(own.Addr()) {
-				return host.New(host.Options{}).FindStreamSpeed(all[i].Name)
-			}
-		}
-	}
-	return 0
+	return host.New(host.Options{}).FindNetworkSpeed(network)
 }
 
 // isGuestPort reports whether an interface belongs to one guest.

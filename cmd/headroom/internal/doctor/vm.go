@@ -17,6 +17,12 @@ func CheckDestinations(d api.Destinations) (findings []Finding, movable bool) {
 			findings = append(findings, newFailure(check, o.Text, o.Fix))
 		}
 	}
+	switch d.Method {
+	case api.MethodOffline:
+		findings = append(findings, newWarning(d.Name, "is shut off", "migrate or drain with --offline"))
+	case api.MethodRestart:
+		findings = append(findings, newWarning(d.Name, "is a running container", "migrate or drain with --restart-containers"))
+	}
 	add(d.Name, d.Obstacles)
 	accept, accepts := 0, "could take it now"
 	if len(d.Obstacles) > 0 {

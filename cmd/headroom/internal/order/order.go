@@ -18,18 +18,19 @@ type Name string
 
 // The names of the orders.
 const (
-	Drain      Name = "drain"
-	Undrain    Name = "undrain"
-	Pause      Name = "pause"
-	Resume     Name = "resume"
-	Migrate    Name = "migrate"
-	Approve    Name = "approve"
-	Reject     Name = "reject"
-	Reserve    Name = "reserve"
-	Release    Name = "release"
-	AddRule    Name = "add-rule"
-	RemoveRule Name = "remove-rule"
-	Wake       Name = "wake"
+	Drain           Name = "drain"
+	Undrain         Name = "undrain"
+	Pause           Name = "pause"
+	Resume          Name = "resume"
+	Migrate         Name = "migrate"
+	CancelMigration Name = "cancel-migration"
+	Approve         Name = "approve"
+	Reject          Name = "reject"
+	Reserve         Name = "reserve"
+	Release         Name = "release"
+	AddRule         Name = "add-rule"
+	RemoveRule      Name = "remove-rule"
+	Wake            Name = "wake"
 )
 
 // Arguments are what an operator has chosen for an order. Each may be empty.
@@ -116,6 +117,15 @@ var ByName = map[Name]Order{
 		Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
 			reply, err := c.Migrate(ctx, a.What, a.To)
 			return fmt.Sprintf("%s moves to %s.", a.What, reply.To), err
+		},
+	},
+	CancelMigration: {
+		Question: func(a Arguments) string { return "Cancel the migration of " + a.What + "?" },
+		About:    "The VM stays on its source host, and the copy is discarded. A migration that is already switching over still completes.",
+		Yes:      "Cancel the migration", IsRisky: true,
+		Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
+			m, err := c.CancelMigration(ctx, a.What)
+			return fmt.Sprintf("The migration of %s to %s is being cancelled.", m.VMName, m.To), err
 		},
 	},
 	Approve: {

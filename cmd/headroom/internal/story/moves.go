@@ -85,7 +85,12 @@ func describeEffect(m api.Migration, now time.Time) Verdict {
 		if m.ProgressPercent != nil {
 			text = fmt.Sprintf("%.0f %% of its memory is copied", *m.ProgressPercent)
 		}
+		if m.Method != "" {
+			text = "it is shut off"
+		}
 		return Verdict{Plain, "moving", text}
+	case m.Cancelled:
+		return Verdict{Plain, "cancelled", m.Reason}
 	case m.Outcome != "moved":
 		return Verdict{Bad, "did not move", m.Reason}
 	case m.Cause == "operator":

@@ -1,0 +1,28 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/url"
+)
+
+// CancelSource is a Source that can cancel migrations.
+type CancelSource interface {
+	// CancelMigration asks to stop the outgoing migration of a VM, and returns it without waiting for its end.
+	CancelMigration(ctx context.Context, vm, operator string) (Migration, error)
+}
+
+func addCancelRoute(mux *http.ServeMux, s CancelSource) {
+	handleWithStatus(mux, "DELETE /vms/{vm}/migrate", http.StatusAccepted, func(r *http.Request) (any, error) {
+		var sender Order
+		sender.identifySender(r)
+		return s.CancelMigration(r.Context(), r.PathValue("vm"), cmp.Or(sender.LoginUser, sender.User))
+	})
+}
+
+// CancelMigration asks the source host to stop the migration of a VM. A migration that is already
+// switching over still succeeds, so follow the result with Migrations.
+func (c *Client) CancelMigration(ctx context.Context, vm string) (Migration, error) {
+	return sendOrder[Migration](ctx, c, http.MethodDelete, "/vms/"+url.PathEscape(vm)+"/migrate", nil)
+}

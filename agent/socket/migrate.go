@@ -1,0 +1,160 @@
+package socket
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/offline"
+	"headroom/agent/platform"
+	"headroom/agent/records"
+	"headroom/planner"
+)
+
+// Migrate starts a migration that an operator wants. The destinations are probed and
+// requirements hold, but not the cool-down and the minimum gain.
+func (s *Source) Migrate(ctx context.Context, name string, r api.MigrateRequest) (api.MigrateReply, error) {
+	limits, err := planner.NewCopyLimits(r.AllowThrottling, r.MaxDowntimeMS)
+	if err != nil {
+		return api.MigrateReply{}, fmt.Errorf("%w: %w", api.ErrInvalid, err)
+	}
+	host := s.opts.View().Host.WithAssumedDemand()
+	vm, dom, err := s.findGuest(ctx, &host, name)
+	if err != nil {
+		return api.MigrateReply{}, err
+	}
+	if r.To == s.opts.Name || r.To == string(s.opts.ID) {
+		return api.MigrateReply{}, fmt.Errorf("%w: %s is already on %s", api.ErrConflict, vm.Name, s.opts.Name)
+	}
+	vm.MovesDisks = vm.MovesDisks || r.WithDisks
+	vm.Limits = limits
+	candidates, err := s.findDestinations(r.To)
+	if err != nil {
+		return api.MigrateReply{}, err
+	}
+	if vm.Method != planner.MethodLive {
+		return s.migrateOffline(ctx, vm, candidates, r)
+	}
+	if err := checkMovable(vm, dom); err != nil {
+		return api.MigrateReply{}, err
+	}
+	need := planner.NeedOf(vm, host)
+	need.Drain, need.Operator = true, true // the destination may fill up to its HIGH, and a pause does not count
+	// Where an operator puts a VM, it is at home.
+	if !host.Draining && !slices.Equal(candidates, []planner.HostID{vm.Home.Host}) {
+		need.Home = planner.Home{}
+	}
+	if host.Draining && host.Drain.Forced {
+		need.SourceLoad, need.SourceDiskLoad, need.SourceNetworkLoad = 1, 1, 1
+	}
+	offers := s.opts.Cluster.Probe(ctx, need, candidates)
+	return s.startMigration(ctx, vm, planner.RankOffers(vm, host, offers, s.opts.Policy()), offers)
+}
+
+// findGuest returns a running VM with its current state, or else a guest that cannot migrate live.
+func (s *Source) findGuest(ctx context.Context, host *planner.Host, name string) (planner.VM, platform.Domain, error) {
+	vm, isListed := findPlannerVM(host, s.resolveVM(name))
+	if isListed {
+		dom, found, err := s.opts.Driver.Lookup(ctx, string(vm.ID))
+		if err != nil {
+			return vm, dom, fmt.Errorf("VM %s: %w: the hypervisor does not list it now: %w", vm.Name, api.ErrConflict, err)
+		}
+		if found && dom.State != platform.ShutOff {
+			return vm, dom, nil
+		}
+	}
+	guests, err := s.opts.Offline.List(ctx, name)
+	switch {
+	case err != nil:
+		err = fmt.Errorf("%w: %w", api.ErrConflict, err)
+	case len(guests) == 1:
+		vm = guests[0]
+	case len(guests) > 1:
+		err = fmt.Errorf("%w: %d guests match %q, such as %s and %s", api.ErrInvalid, len(guests), name, guests[0].Name, guests[1].Name)
+	case isListed:
+		err = fmt.Errorf("VM %s: %w: the hypervisor does not list it now", vm.Name, api.ErrConflict)
+	default:
+		err = s.errNoVM(name)
+	}
+	return vm, platform.Domain{}, err
+}
+
+// migrateOffline migrates a shut-off guest or a container, if the request permits that.
+func (s *Source) migrateOffline(ctx context.Context, guest planner.VM, candidates []planner.HostID, r api.MigrateRequest) (api.MigrateReply, error) {
+	if guest.Method == planner.MethodOffline && !r.Offline {
+		return api.MigrateReply{}, fmt.Errorf("%w: %s is shut off; add --offline to migrate it", api.ErrConflict, guest.Name)
+	}
+	if guest.Method == planner.MethodRestart && !r.RestartContainers {
+		return api.MigrateReply{}, fmt.Errorf("%w: %s is a running container; add --restart-containers to shut it down, "+
+			"migrate it and start it again", api.ErrConflict, guest.Name)
+	}
+	home := planner.NeedOf(guest, s.opts.View().Host).Home // set during a drain, so that the guest returns
+	placement := s.opts.Offline.Probe(ctx, guest, candidates, offline.Options{Home: home})
+	if len(placement.Obstacles) > 0 {
+		return api.MigrateReply{}, fmt.Errorf("%w: %s %s", api.ErrConflict, guest.Name, placement.Obstacles[0].Text)
+	}
+	return s.startMigration(ctx, guest, placement.Accepted, placement.Offers)
+}
+
+// startMigration migrates a guest to one of the accepting hosts, or reports the refusals in the offers.
+func (s *Source) startMigration(ctx context.Context, vm planner.VM, accepted []planner.HostID, offers []planner.Offer) (api.MigrateReply, error) {
+	if len(accepted) == 0 {
+		var refusals []string
+		for _, o := range offers {
+			refusals = append(refusals, s.hostName(o.Host)+": "+records.JoinRefusals(o.Refusals))
+		}
+		return api.MigrateReply{}, fmt.Errorf("VM %s: %w: no host accepts it: %s", vm.Name, api.ErrConflict, strings.Join(refusals, "; "))
+	}
+	if err := s.opts.StartMigration(ctx, vm, accepted); err != nil {
+		return api.MigrateReply{}, fmt.Errorf("%w: %w", api.ErrConflict, err)
+	}
+	m, _ := s.opts.Migrations.LatestOutgoing(string(vm.ID))
+	forecast := planner.PredictCopy(vm, s.opts.View().Host.Learned, accepted[0], s.opts.Policy())
+	return api.MigrateReply{VM: string(vm.ID), Attempt: m.Attempt, To: s.hostName(accepted[0]), Method: string(vm.Method),
+		Bytes: forecast.Bytes, CopyS: api.Seconds(forecast.CopyTime)}, nil
+}
+
+// findDestinations returns the host of the given name or ID, or some live peers if to
+// is empty.
+func (s *Source) findDestinations(to string) ([]planner.HostID, error) {
+	var out []planner.HostID
+	for _, p := range s.opts.Cluster.List() {
+		if !p.Alive || (to != "" && p.Name != to && string(p.ID) != to) {
+			continue
+		}
+		if out = append(out, p.ID); len(out) == maxCheckedHosts {
+			break
+		}
+	}
+	switch {
+	case s.opts.Mesh == nil:
+		return nil, fmt.Errorf("%w: %s", api.ErrConflict, s.opts.Cluster.WhyAlone())
+	case len(out) == 0 && to == "":
+		return nil, fmt.Errorf("%w: no other host of the cluster is alive", api.ErrConflict)
+	case len(out) == 0 && s.explainSleep(to) != "":
+		return nil, fmt.Errorf("%w: %s", api.ErrConflict, s.explainSleep(to))
+	case len(out) == 0:
+		return nil, fmt.Errorf("host %q: %w among the live members; `headroom members` lists them", to, api.ErrNotFound)
+	}
+	return out, nil
+}
+
+// checkMovable returns an error if not even an operator can move the VM now. An arrival
+// that is not in the VM's metadata yet (vm.Busy) is no such reason: the planner needs
+// it for the cool-down, which operators may ignore.
+func checkMovable(vm planner.VM, dom platform.Domain) error {
+	if dom.Job == platform.JobMonitorCommand {
+		dom.Job = ""
+	}
+	why := cmp.Or(vm.Unmovable, dom.AdviseOnly)
+	if why == "" && !vm.MovesDisks {
+		why = vm.LocalDisks
+	}
+	if why == "" && dom.Job == "" {
+		return nil
+	}
+	return fmt.Errorf("VM %s: %w: %s", vm.Name, api.ErrConflict, strings.Trim(why+" "+dom.Job, " "))
+}
