@@ -232,6 +232,10 @@ func (m *rise) forecastPeak(dst *Quantiles) bool {
 }
 
 func (m *rise) explain(sample float64) string {
+	if m.sampleAt(0) <= m.from { // single samples are noisier than the trend
+		return fmt.Sprintf("demand rose by %.3g a second on average over %.4g s, %.1f times its usual change, and is now %.4g",
+			m.slope/sample, m.age*sample, m.score, m.sampleAt(0))
+	}
 	return fmt.Sprintf("demand rose from %.4g to %.4g in %.4g s (%.3g a second), %.1f times its usual change",
 		m.from, m.sampleAt(0), m.age*sample, m.slope/sample, m.score)
 }
