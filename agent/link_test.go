@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -111,6 +112,88 @@ func TestUplinksAreFoundOnceAVMRuns(t *testing.T) {
 		defer cancel()
 		if err := a.takeInventories(ctx); err != nil || searches != 3 || (<-a.inventories).uplinks.BytesPerSecond != 125e6 {
 			t.Errorf("%d searches, %v", searches, err)
+		}
+	})
+}
+
+func TestBusyVMMigratesWithLimits(t *testing.T) {
+	for request, want := range map[api.MigrateRequest]string{
+		{}: "aborted", {AllowThrottling: true}: "moved", {MaxDowntimeMS: 60_000}: "moved", {MaxDowntimeMS: 1}: "aborted",
+	} {
+		inFleet(t, 3, "advise", func(f *fleet) {
+			f.world.SetDirtyRate(f.addVM(0, "web", constantDemand(0.1)), 1.5*f.world.BytesPerSecond)
+			f.waitForDemand()
+			if _, err := f.hosts[0].Migrate(f.t.Context(), "web", request); err != nil {
+				f.t.Fatal(err)
+			}
+			end := f.awaitEnd()
+			if end.Outcome != want || strings.Contains(end.Reason, "--allow-throttling") != (want == "aborted") {
+				t.Errorf("%+v: %s: %s", request, end.Outcome, end.Reason)
+			}
+		})
+	}
+}
+
+// Each VM would converge alone, and neither does with half of the link.
+func TestCopiesThatShareTheLink(t *testing.T) {
+	inFleet(t, 3, "advise", func(f *fleet) {
+		speed := f.world.BytesPerSecond
+		destinations := map[string]string{"web": "h1", "db": "h2"}
+		for name := range destinations {
+			f.world.SetDirtyRate(f.addVM(0, name, constantDemand(0.1)), 0.6*speed)
+		}
+		f.waitForDemand()
+		for name, to := range destinations {
+			if _, err := f.hosts[0].Migrate(f.t.Context(), name, api.MigrateRequest{To: to}); err != nil {
+				f.t.Fatal(err)
+			}
+		}
+		f.awaitEnd()
+		f.runFor(5 * time.Second)
+		ends := latest(f.hosts[0].Migrations, 2)
+		if ends[0].Outcome == ends[1].Outcome || !strings.Contains(ends[0].Reason+ends[1].Reason, "2 copies share the link") {
+			t.Errorf("%+v", ends)
+		}
+		links := f.hosts[0].agent.currentView().Host.Learned.Links
+		for _, link := range links {
+			if share := float64(link.Bandwidth) / speed; share < 0.85 || share > 1.1 {
+				t.Errorf("learned %.2f times the speed of the link to %s", share, link.Peer)
+			}
+		}
+		if len(links) != 2 {
+			t.Errorf("learned %+v", links)
+		}
+	})
+}
+
+func TestMaxDowntimeReplacesTheLimitUnderAManager(t *testing.T) {
+	underManager(t, "advise", func(f *fleet, m *fakeManager, _ string) {
+		m.change(func() { m.copy = managed.Copy{Allowed: 1600 * time.Millisecond, CanCancel: true} })
+		_, err := f.hosts[0].Migrate(f.t.Context(), "web", api.MigrateRequest{MaxDowntimeMS: 2000})
+		if end := f.awaitEnd(); err != nil || m.cancels > 0 {
+			t.Errorf("%v, %+v", err, end)
+		}
+	})
+}
+
+// portSpeeds is a host with the speed of the port of each address.
+type portSpeeds struct {
+	HostReader
+	byAddress map[string]float64
+}
+
+func (p portSpeeds) FindNetworkSpeed(network netip.Prefix) float64 {
+	return p.byAddress[network.Addr().String()]
+}
+
+func TestAssumedSpeedIsThatOfTheMigrationLink(t *testing.T) {
+	inFleet(t, 1, "advise", func(f *fleet) {
+		o := f.hosts[0].agent.opts
+		o.Uplinks.BytesPerSecond = 50e9 / 8
+		o.Config.Libvirt.MigrateURI, o.Config.Mesh.RPCBind = "", "192.0.2.1:7947"
+		o.Host = portSpeeds{byAddress: map[string]float64{"192.0.2.1": 125e6}}
+		if got := findLinkSpeed(&o); got != 125e6 {
+			t.Errorf("%v bytes/s", got)
 		}
 	})
 }

@@ -42,6 +42,8 @@ type fakeManager struct {
 	// copy is what it tells of a copy, and cancels counts those that were cancelled.
 	copy    managed.Copy
 	cancels int
+	// guest is the one guest that does not migrate live.
+	guest fakeGuest
 }
 
 // fakeManagerNode is what one host sees of it.
@@ -109,6 +111,9 @@ func (n *fakeManagerNode) Lookup(ctx context.Context, id string) (platform.Domai
 }
 
 func (n *fakeManagerNode) OrderMove(_ context.Context, o managed.Order) (task string, err error) {
+	if o.Method != planner.MethodLive {
+		return n.orderOffline(o)
+	}
 	var onOrder func()
 	n.m.change(func() { n.m.orders, err, onOrder = append(n.m.orders, o), n.m.answer, n.m.onOrder })
 	if onOrder != nil {
@@ -121,8 +126,12 @@ func (n *fakeManagerNode) OrderMove(_ context.Context, o managed.Order) (task st
 }
 
 func (n *fakeManagerNode) FollowMove(_ context.Context, o managed.Order) (p managed.Place, err error) {
+	if o.Method != planner.MethodLive {
+		return n.followOffline(), nil
+	}
 	n.m.change(func() {
 		p.Leftover, p.Copy = n.m.leftovers[n.name], n.m.copy
+		p.WhyNoCancel = "it would hang"
 		if p.IsMoving = n.m.moving[o.Reference]; n.m.isAway {
 			err = errors.New("away")
 		}

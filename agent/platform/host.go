@@ -12,6 +12,9 @@ type HostInfo struct {
 	// WhyStaysOn is why the host must not be switched off, such as its manager's quorum; empty: there is no such reason.
 	WhyStaysOn string
 
+	// DrainAdvice is what the operator of a drain must also do on the platform; empty: nothing.
+	DrainAdvice string
+
 	// OtherGuests are those that are not among the VMs that run.
 	OtherGuests []OtherGuest
 	// CopySpeed is that of the port over which a manager copies VMs, and CopyLimit what it allows a copy, in

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"headroom/tests/machines"
+	"headroom/tests/require"
 )
 
 var incusRelease = flag.String("incus", string(machines.TrixieIncus), "the release for TestIncusOnDebian, such as "+string(machines.TrixieIncus7))
@@ -109,4 +110,54 @@ func checkCountsOn(t *testing.T, vm string, home, other *machines.Machine) {
 	if out := run(t, other, "pgrep -c qemu-system || true"); out != "0\n" {
 		t.Errorf("%s has processes of QEMU: %s", other.Name(), out)
 	}
+}
+
+// containerImage imports the image "shell". Its init notes each start and shuts down when Incus asks.
+const containerImage = `mkdir -p shell/rootfs/{sbin,dev,proc,sys,etc} && cd shell &&
+	cp --parents /bin/bash /bin/sleep $(ldd /bin/bash /bin/sleep | grep -o '/lib[^ ]*' | sort -u) rootfs &&
+	printf '#!/bin/bash\ntrap exit PWR\necho started >>/starts\nwhile :; do /bin/sleep 1; done\n' >rootfs/sbin/init &&
+	chmod +x rootfs/sbin/init && tar cf ../shell.tar rootfs -C .. metadata.yaml && incus image import ../shell.tar --alias shell`
+
+// TestOfflineMigrationOnIncus migrates a stopped VM and a running container, and kills the agent while the container is down.
+func TestOfflineMigrationOnIncus(t *testing.T) {
+	require.Asked(t, require.Migrations)
+	release := machines.Release(*incusRelease)
+	g := startMachines(t, release, release)
+	first, second := g.Machine(1), g.Machine(2)
+	if err := errors.Join(g.FormIncusCluster(t.Context()), g.JoinAgents(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	expect := func(m *machines.Machine, command, pattern string) {
+		t.Helper()
+		out := run(t, m, command+" 2>&1 || true")
+		t.Logf("%s\n%s", command, out)
+		if !regexp.MustCompile(pattern).MatchString(out) {
+			t.Errorf("the output does not match %q", pattern)
+		}
+	}
+	run(t, first, "incus profile unset default user.headroom.disks && incus init tiny cold --vm --target hv1")
+	waitReady(t, first, second)
+	expect(first, "headroom doctor cold", "--offline")
+	expect(first, "headroom migrate cold", "add --offline")
+	expect(first, "headroom migrate cold --offline", "use --with-disks")
+	expect(first, "headroom migrate cold --offline --with-disks --wait", "cold is now on hv2, shut off")
+	expect(first, "incus list cold -f csv -c sL", "STOPPED,hv2")
+
+	run(t, first, containerImage)
+	run(t, first, `incus launch shell dns --no-profiles --storage local --target hv1 -c security.privileged=true &&
+		incus config device set dns root size=64MiB`)
+	waitFor(t, first, time.Minute, "incus file pull dns/starts -")
+	expect(first, "headroom migrate dns --offline --with-disks", "add --restart-containers")
+	expect(first, "headroom migrate dns --restart-containers --with-disks --wait", "dns was restarted on hv2")
+	waitFor(t, second, time.Minute, "incus file pull dns/starts - | wc -l | grep -x 2")
+
+	run(t, second, `headroom migrate dns --restart-containers --with-disks &&
+		for n in $(seq 100); do incus list dns -f csv -c s | grep STOPPED && break; done && systemctl kill -s KILL headroom`)
+	awaitLog(t, second, `"migration ended" vm=dns from=hv2`)
+	expect(first, "incus list dns -f csv -c sL", "RUNNING")
+	waitFor(t, first, time.Minute, "incus file pull dns/starts - | wc -l | grep -x 3")
+	if err := errors.Join(first.WaitLeases(t.Context()), second.WaitLeases(t.Context())); err != nil {
+		t.Error(err)
+	}
+	expect(second, "headroom migrations", `cold +hv1 +hv2 +destination +1 +owned`)
 }

@@ -151,8 +151,12 @@ func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.
 	}
 	dom.Job = cmp.Or(dom.Job, c.describeUnknown(in))
 	readRules(&dom, in)
-	m.checkLive(&dom, in)
-	readSize(&dom, in)
+	if in.migratesLive() {
+		m.checkLive(&dom, in)
+		readSize(&dom, in)
+	} else {
+		describeOffline(&dom, in)
+	}
 	for _, name := range slices.Sorted(maps.Keys(in.Devices)) {
 		switch d := in.Devices[name]; d["type"] {
 		case "nic":
@@ -164,7 +168,9 @@ func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.
 			dom.Block(fmt.Sprintf("its device %s of type %s belongs to this host", name, d["type"]))
 		}
 	}
-	m.checkRestart(&dom, c, in) // last, so that only a VM which can then move is told to restart
+	if in.migratesLive() {
+		m.checkRestart(&dom, c, in) // last, so that only a VM which can then move is told to restart
+	}
 	if p := findObject(c.projects, in.Project).Config; isTrue(p["restricted"]) && p["restricted.cluster.groups"] != "" {
 		dom.Hardware.Claims = append(dom.Hardware.Claims,
 			platform.Claim{Kind: claimGroups, Value: p["restricted.cluster.groups"], Place: "project " + in.Project})

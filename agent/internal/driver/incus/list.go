@@ -110,17 +110,22 @@ func (m *Manager) readList(ctx context.Context, c *cluster) (l listing, err erro
 		l.instances, isCalm = m.refreshSome(ctx, last.instances, turn)
 	}
 	if !isCalm {
-		path := "/1.0/instances?recursion=1&all-projects=true"
-		if c.server.Environment.IsClustered {
-			path += "&filter=" + url.QueryEscape("location eq "+c.nodeName())
-		}
-		if l.instances, err = getFromAPI[[]instance](ctx, m, path); err != nil {
+		if l.instances, err = m.readInstances(ctx, c); err != nil {
 			return l, err
 		}
 	}
 	// That asks only the members that have operations. It fails while one of them dies, and CheckMove asks again.
 	l.operations, _ = m.readOperations(ctx)
 	return l, nil
+}
+
+// readInstances asks the cluster for all instances of this member.
+func (m *Manager) readInstances(ctx context.Context, c *cluster) ([]instance, error) {
+	path := "/1.0/instances?recursion=1&all-projects=true"
+	if c.server.Environment.IsClustered {
+		path += "&filter=" + url.QueryEscape("location eq "+c.nodeName())
+	}
+	return getFromAPI[[]instance](ctx, m, path)
 }
 
 // refreshSome asks about the instances whose turn it is. It reports false if one is not here any more.

@@ -15,6 +15,7 @@ import (
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/driver/rest"
 	"headroom/agent/platform"
+	"headroom/planner"
 )
 
 // operation is a task of Incus. It is forgotten some seconds after its end.
@@ -107,6 +108,16 @@ func describeBackups(reference string) string {
 
 // CheckMove looks at the VM last, because Incus would move one that has stopped, and that cold.
 func (m *Manager) CheckMove(ctx context.Context, reference, node string) error {
+	return m.checkOrder(ctx, managed.Order{Reference: reference, To: node})
+}
+
+// CheckOfflineMove makes the same checks for a stopped instance or a container.
+func (m *Manager) CheckOfflineMove(ctx context.Context, o managed.Order) error {
+	return m.checkOrder(ctx, o)
+}
+
+func (m *Manager) checkOrder(ctx context.Context, o managed.Order) error {
+	reference, node := o.Reference, o.To
 	target, err := m.readMember(ctx, node)
 	if err != nil {
 		return fmt.Errorf("member %.80s: %w", node, err)
@@ -132,7 +143,9 @@ func (m *Manager) CheckMove(ctx context.Context, reference, node string) error {
 	}
 	c, _ := m.cluster.Last()
 	switch dom := m.newDomain(&c, &in, busy); {
-	case !c.hasVM(&in) || dom.State != platform.Running:
+	case o.Method != planner.MethodLive && c.hasOfflineGuest(&in):
+		return managed.CheckOfflineGuest(&dom, o)
+	case o.Method != planner.MethodLive || !c.hasVM(&in) || dom.State != platform.Running:
 		return fmt.Errorf("the VM is %s on %s", strings.ToLower(in.Status), in.Location)
 	case dom.Job != "" || busy.isMoving(reference):
 		return fmt.Errorf("the VM waits until this ends: %s", cmp.Or(dom.Job, "another move"))
@@ -145,7 +158,8 @@ func (m *Manager) CheckMove(ctx context.Context, reference, node string) error {
 // OrderMove returns the ID of the operation.
 func (m *Manager) OrderMove(ctx context.Context, o managed.Order) (string, error) {
 	path := pathOf(o.Reference, "") + "&target=" + url.QueryEscape(o.To)
-	op, err := callAPI[operation](ctx, m, http.MethodPost, path, `{"migration":true,"live":true}`)
+	body := fmt.Sprintf(`{"migration":true,"live":%t}`, o.Method == planner.MethodLive)
+	op, err := callAPI[operation](ctx, m, http.MethodPost, path, body)
 	if rest.StatusOf(err) != 0 || rest.WasNotSent(err) {
 		return "", fmt.Errorf("%w by Incus: %w", managed.ErrRefused, err)
 	}
@@ -159,6 +173,15 @@ const (
 	waitHasEnded = "context deadline exceeded"
 )
 
+// awaitOperation waits some seconds for the end of an operation, and reports whether it is still open.
+func (m *Manager) awaitOperation(ctx context.Context, id string) (op operation, isOpen bool, err error) {
+	op, err = getFromAPI[operation](ctx, m, "/1.0/operations/"+url.PathEscape(id)+"/wait?timeout="+waitSeconds)
+	if rest.StatusOf(err) != 0 && err.Error() == waitHasEnded {
+		return op, true, nil
+	}
+	return op, err == nil && (op.Status == "Running" || op.Status == "Pending"), err
+}
+
 // readProgress returns how far the copy of an operation is, if Incus says so.
 func (m *Manager) readProgress(ctx context.Context, task string) (c managed.Copy) {
 	op, _ := getFromAPI[operation](ctx, m, "/1.0/operations/"+url.PathEscape(task)) // the move is followed without it
@@ -170,7 +193,9 @@ func (m *Manager) readProgress(ctx context.Context, task string) (c managed.Copy
 	return c
 }
 
-// CancelMove fails: after a cancelled move, the VM's next one hangs.
+const whyNoCancel = "Incus cannot stop a running migration safely: the next migration of the instance may hang"
+
+// CancelMove fails; see whyNoCancel.
 func (m *Manager) CancelMove(context.Context, managed.Order, string) error {
 	return errors.ErrUnsupported
 }
@@ -179,10 +204,10 @@ func (m *Manager) CancelMove(context.Context, managed.Order, string) error {
 // source, and near the end as stopped.
 func (m *Manager) FollowMove(ctx context.Context, o managed.Order) (place managed.Place, err error) {
 	if o.Task != "" {
-		op, err := getFromAPI[operation](ctx, m, "/1.0/operations/"+url.PathEscape(o.Task)+"/wait?timeout="+waitSeconds)
+		op, isOpen, err := m.awaitOperation(ctx, o.Task)
 		switch status := rest.StatusOf(err); {
-		case err == nil && (op.Status == "Running" || op.Status == "Pending"), status != 0 && err.Error() == waitHasEnded:
-			return managed.Place{IsMoving: true, Copy: m.readProgress(ctx, o.Task)}, nil
+		case isOpen:
+			return managed.Place{IsMoving: true, WhyNoCancel: whyNoCancel, Copy: m.readProgress(ctx, o.Task)}, nil
 		case err != nil && status == 0:
 			return place, err
 		case err != nil && status != http.StatusNotFound:
@@ -192,7 +217,9 @@ func (m *Manager) FollowMove(ctx context.Context, o managed.Order) (place manage
 		}
 	}
 	busy, err := m.readOperations(ctx)
-	if place.IsMoving = busy.isMoving(o.Reference); err != nil || place.IsMoving {
+	place.IsMoving = busy.isMoving(o.Reference) || o.Method == planner.MethodRestart && busy.isChangingState(o.Reference)
+	if err != nil || place.IsMoving {
+		place.WhyNoCancel = whyNoCancel
 		return place, err
 	}
 	place.Leftover = busy.describeLeftover(o.Reference)
@@ -209,7 +236,7 @@ func (m *Manager) FollowMove(ctx context.Context, o managed.Order) (place manage
 			return managed.Place{Node: o.From, Failure: o.From + " is offline"}, nil
 		}
 	}
-	if place.Leftover != "" && in.domainState() != platform.Running {
+	if place.Leftover != "" && in.domainState() != platform.Running && o.Method == planner.MethodLive {
 		place.Leftover += mayBeTheVM
 	}
 	place.Node, place.IsLive = in.Location, in.domainState().Live()

@@ -58,6 +58,7 @@ func (d *Driver) grantLease(from planner.HostID, ask *request) reply {
 	}
 	a := arrival{Lease: planner.LeaseID(fmt.Sprintf("%d-%016x", r.Attempt, rand.Uint64())), Host: from, Attempt: r.Attempt, SourceAttempt: ask.Attempt,
 		State: negotiate.DestLeased, Need: ask.Need, Moves: ask.Moves, Order: Order{Reference: ask.Reference, From: ask.Node, To: node, At: time.Now()}}
+	a.Order.Method = ask.Method
 	r.Arrival = new(a)
 	if err := d.saveRecord(ask.VM, r); err != nil {
 		return newRefusal(negotiate.RefusedIncomplete, "%v", err)
@@ -76,10 +77,31 @@ func (d *Driver) endLease(from planner.HostID, end *request) {
 	switch a := d.records[end.VM].Arrival; {
 	case a == nil || a.Host != from || a.SourceAttempt != end.Attempt:
 	case end.HasMoved:
-		_ = d.addWork(func(context.Context) { d.refreshDomains() }) // else the next regular list has the VM
+		_ = d.addWork(func(ctx context.Context) { d.confirmArrival(ctx, end.VM, a) }) // else watchArrival does it later
 	default:
 		d.closeArrival(end.VM, a.Lease, negotiate.DestReleased, "the source aborted")
 	}
+}
+
+// confirmArrival checks the source's word that a guest has arrived.
+func (d *Driver) confirmArrival(ctx context.Context, vm planner.VMID, a *arrival) {
+	if a.Order.Method == planner.MethodLive {
+		d.refreshDomains()
+	} else if place, err := d.manager.FollowMove(ctx, a.Order); err == nil && place.Node == a.Order.To {
+		d.acceptArrival(vm, a)
+	}
+}
+
+// acceptArrival ends the lease of a guest that the manager has on this node. For a running VM the next
+// inventory does that, so that its capacity is never counted as free.
+func (d *Driver) acceptArrival(vm planner.VMID, a *arrival) {
+	d.refreshDomains()
+	if a.Order.Method == planner.MethodLive {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.closeArrival(vm, a.Lease, negotiate.DestOwned, "")
 }
 
 // watchArrival keeps a lease for as long as the manager moves its VM, or does not answer. An order
@@ -93,7 +115,7 @@ func (d *Driver) watchArrival(ctx context.Context, vm planner.VMID, a arrival) {
 			continue
 		}
 		if place.Node == a.Order.To {
-			d.refreshDomains()
+			d.acceptArrival(vm, &a)
 		}
 		if idle++; place.IsMoving {
 			idle = 0

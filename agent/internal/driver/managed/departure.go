@@ -14,18 +14,6 @@ import (
 	"headroom/planner/negotiate"
 )
 
-const (
-	// pollInterval is the time between two questions about another's move, and followInterval about one of this host.
-	// While a copy does not converge, it is stallInterval.
-	pollInterval   = 5 * time.Second
-	followInterval = 2 * time.Second
-	stallInterval  = 500 * time.Millisecond
-	// orderPatience is how long after an order without an answer the manager may still begin the move.
-	orderPatience = 2 * time.Minute
-	// clearPatience is how long the manager may clear up after a move. Meanwhile the VM may seem not to run.
-	clearPatience = time.Minute
-)
-
 // departure is a move from this host that has not ended.
 type departure struct {
 	Attempt planner.Attempt `json:"attempt"`
@@ -33,6 +21,11 @@ type departure struct {
 	// State is SourceReserving until the order may have been sent, and then SourceMigrating.
 	State negotiate.SourceState `json:"state"`
 	Order Order                 `json:"order"`
+	Name  string                `json:"name,omitempty"`
+	// IsStopping says that the driver is shutting a container down, and has not sent the order yet.
+	IsStopping bool `json:"stopping,omitempty"`
+	// MaxDowntime replaces planner.max_blackout unless it is 0.
+	MaxDowntime time.Duration `json:"max_downtime_ns,omitempty"`
 
 	// These are not in the journal: nothing is learned from a move that an agent has not seen begin. expectedBytes stand
 	// in for those that a manager does not count. hasOwnLimit says that the copy tells nothing about the link.
@@ -57,12 +50,15 @@ func (d *Driver) Start(_ context.Context, m driver.Move) error {
 	dep := departure{Attempt: r.Attempt, Host: m.To[0], State: negotiate.SourceReserving,
 		isSeenWhole: true, expectedBytes: m.Bytes, hasOwnLimit: m.Domain.CopyLimit > 0,
 		Order: Order{Reference: m.Domain.Reference, From: d.info.Load().Node, At: time.Now(), WithDisks: m.Domain.LocalDisks != ""}}
+	dep.Name, dep.MaxDowntime = m.Domain.Name, m.Limits.MaxDowntime
+	dep.Order.Method = m.Method
 	r.Departure = new(dep)
 	if err := d.saveRecord(vm, r); err != nil {
 		return err
 	}
 	d.notifyDeparture(vm, dep)
 	ask := request{Kind: kindReserve, VM: vm, Attempt: dep.Attempt, Reference: dep.Order.Reference, Node: dep.Order.From, Need: m.Need, Moves: r.Moves}
+	ask.Method = m.Method
 	err := d.addWork(func(ctx context.Context) {
 		d.runDeparture(ctx, dep, ask, m.To[:min(len(m.To), negotiate.MaxCandidates)])
 	})
@@ -77,7 +73,7 @@ func (d *Driver) runDeparture(ctx context.Context, dep departure, ask request, h
 	vm, begun := ask.VM, time.Now()
 	var result migration.Result
 	for _, dep.Host = range hosts {
-		lease := d.reserveAndCheck(ctx, dep.Host, ask)
+		lease := d.reserveAndCheck(ctx, dep.Host, dep.Order, ask)
 		if ctx.Err() != nil {
 			return
 		}
@@ -97,13 +93,14 @@ func (d *Driver) runDeparture(ctx context.Context, dep departure, ask request, h
 }
 
 // reserveAndCheck returns a lease that may be used at once, or a refusal.
-func (d *Driver) reserveAndCheck(ctx context.Context, to planner.HostID, ask request) reply {
+func (d *Driver) reserveAndCheck(ctx context.Context, to planner.HostID, o Order, ask request) reply {
 	asked := time.Now()
 	lease := d.sendRequest(ctx, to, ask)
 	if lease.Refusal != nil { // a lease whose reply was lost expires
 		return lease
 	}
-	err := d.manager.CheckMove(ctx, ask.Reference, lease.Node)
+	o.To = lease.Node
+	err := d.checkOrder(ctx, o)
 	if err == nil && time.Since(asked).Milliseconds() > lease.TTLMS {
 		err = errors.New("the manager took so long to check the move that the lease may have expired")
 	}
@@ -114,28 +111,42 @@ func (d *Driver) reserveAndCheck(ctx context.Context, to planner.HostID, ask req
 	return newRefusal(negotiate.RefusedConstraint, "%v", err)
 }
 
+func (d *Driver) checkOrder(ctx context.Context, o Order) error {
+	if o.Method == planner.MethodLive {
+		return d.manager.CheckMove(ctx, o.Reference, o.To)
+	}
+	return d.manager.CheckOfflineMove(ctx, o)
+}
+
 // orderAndFollow is the one place that orders a move.
 func (d *Driver) orderAndFollow(ctx context.Context, vm planner.VMID, dep departure, result migration.Result) {
+	dep.IsStopping = d.findRestarter(dep.Order) != nil
 	if err := d.updateDeparture(vm, dep); err != nil {
 		d.endDeparture(ctx, vm, dep, err.Error(), result)
 		return
 	}
 	d.notifyDeparture(vm, dep)
-	task, err := d.manager.OrderMove(ctx, dep.Order)
-	if errors.Is(err, ErrRefused) {
-		d.endDeparture(ctx, vm, dep, err.Error(), result)
+	if err := d.stopContainer(ctx, vm, &dep); err != nil {
+		d.followDeparture(ctx, &follower{vm: vm, dep: dep, failure: err.Error()}, result)
 		return
 	}
-	failure := ""
-	if err != nil {
-		failure = "the order got no answer: " + err.Error()
-	} else {
-		dep.Order.Task = task
-		if err := d.updateDeparture(vm, dep); err != nil { // the next agent looks for the task
+	f := &follower{vm: vm, dep: dep}
+	task, err := d.manager.OrderMove(ctx, dep.Order)
+	switch {
+	case errors.Is(err, ErrRefused) && d.findRestarter(dep.Order) == nil:
+		d.endDeparture(ctx, vm, dep, err.Error(), result)
+		return
+	case errors.Is(err, ErrRefused): // the container has to be started again
+		f.failure = err.Error()
+	case err != nil:
+		f.failure, f.mayBegin = "the order got no answer: "+err.Error(), true
+	default:
+		f.dep.Order.Task = task
+		if err := d.updateDeparture(vm, f.dep); err != nil { // the next agent looks for the task
 			d.log.Warn("the manager's task is not in the journal", "vm", vm, "task", task, "err", err)
 		}
 	}
-	d.followDeparture(ctx, vm, dep, failure, result)
+	d.followDeparture(ctx, f, result)
 }
 
 // resumeDeparture goes on with what the last agent has left.
@@ -145,57 +156,9 @@ func (d *Driver) resumeDeparture(ctx context.Context, vm planner.VMID, dep depar
 		return
 	}
 	d.notifyDeparture(vm, dep)
-	d.followDeparture(ctx, vm, dep, "the agent restarted during the migration", migration.Result{})
-}
-
-// followDeparture waits until the manager has done with the VM, and ends the move by where the VM is.
-// failure is why it may not have moved, unless the manager says why.
-func (d *Driver) followDeparture(ctx context.Context, vm planner.VMID, dep departure, failure string, result migration.Result) {
-	begun, wasMoving := time.Now(), time.Now()
-	hasBegun, hasAlarmed := dep.Order.Task != "", false
-	cancelled := "" // why
-	for next := time.Now(); d.isDeparting(vm, dep) && driver.Sleep(ctx, time.Until(next)); {
-		next = time.Now().Add(followInterval)
-		place, err := d.manager.FollowMove(ctx, dep.Order)
-		failure = cmp.Or(cancelled, place.Failure, failure)
-		switch {
-		case err != nil:
-			d.log.Debug("the manager does not say how a move is", "vm", vm, "err", err)
-			wasMoving = time.Now()
-		case place.IsMoving:
-			hasBegun, wasMoving = true, time.Now()
-			if c := &place.Copy; c.Percent > 0 {
-				d.agent.NoteProgress(string(vm), c.Percent, c.Speed)
-			}
-			if place.Copy.Allowed > 0 && place.Copy.CanCancel && cancelled == "" {
-				next, cancelled = time.Now().Add(stallInterval), d.limitBlackout(ctx, vm, dep.Order, &place.Copy)
-			}
-		case (!place.IsLive && place.Node != "" || place.Leftover != "") && time.Since(wasMoving) < clearPatience:
-		case place.Node == dep.Order.From && !hasBegun && !place.IsBack && place.Failure == "" && time.Since(begun) < orderPatience:
-		default:
-			dep.addMeasures(&result, &place)
-			d.concludeDeparture(ctx, vm, dep, place, failure, result)
-			return
-		}
-		if limit := d.agent.Policy().MaxCopyTime; !hasAlarmed && !dep.Order.WithDisks && time.Since(dep.Order.At) > limit {
-			hasAlarmed = true
-			d.raiseAlarm(vm, fmt.Sprintf("the move to %s has not ended within %s, and headroom does not cancel it: look at the manager's task %s",
-				dep.Order.To, limit, dep.Order.Task))
-		}
-	}
-}
-
-// limitBlackout cancels a copy whose blackout could pass the limit. It returns why, or "" if the copy goes on.
-func (d *Driver) limitBlackout(ctx context.Context, vm planner.VMID, o Order, c *Copy) string {
-	limit := d.agent.Policy().MaxBlackout
-	if max(c.Allowed, c.Next) <= limit {
-		return ""
-	}
-	if err := d.manager.CancelMove(ctx, o, c.Task); err != nil {
-		d.log.Warn("a copy that does not converge is not cancelled", "vm", vm, "err", err)
-		return ""
-	}
-	return fmt.Sprintf("the copy did not converge, and was cancelled before its blackout could pass planner.max_blackout of %s", limit)
+	f := &follower{vm: vm, dep: dep, failure: "the agent restarted during the migration"}
+	f.mayBegin = dep.Order.Task == "" && !dep.IsStopping
+	d.followDeparture(ctx, f, migration.Result{})
 }
 
 // addMeasures adds to the result of a move what was measured of it.
@@ -219,7 +182,11 @@ func (d *Driver) concludeDeparture(ctx context.Context, vm planner.VMID, dep dep
 	switch {
 	case place.Node == "":
 		result.Outcome, reason = negotiate.OutcomeAborted, "the VM was removed"
-	case !place.IsLive:
+	case !place.IsLive && dep.Order.Method == planner.MethodRestart:
+		result.Outcome = negotiate.OutcomeLost
+		reason = joinReasons("the container is on "+place.Node+" and has not started", failure)
+		d.raiseAlarm(vm, reason+". Start it there, or migrate it with --offline")
+	case !place.IsLive && dep.Order.Method == planner.MethodLive:
 		result.Outcome, reason = negotiate.OutcomeLost, joinReasons("the VM is on "+place.Node+" and does not run", failure)
 		d.raiseAlarm(vm, fmt.Sprintf("after its move to %s the manager has the VM on %s, where it does not run. "+
 			"Unless somebody has stopped it, look for its process on both hosts: resume it if there is one, and start it only if there is none",
@@ -230,8 +197,11 @@ func (d *Driver) concludeDeparture(ctx context.Context, vm planner.VMID, dep dep
 		result.MovedBack = true
 		result.Outcome, reason = negotiate.OutcomeMoved, api.ReasonMovedBack+" to "+place.Node+" at once, as a rule of the manager would do"
 	case place.Node == dep.Order.From:
-		result.Outcome, reason = negotiate.OutcomeAborted,
-			"the VM runs here: "+cmp.Or(failure, "the manager has lost its task, or does not say why it has ended")
+		result.Outcome = negotiate.OutcomeAborted
+		reason = cmp.Or(failure, "the manager has lost its task, or does not say why it has ended")
+		if dep.Order.Method == planner.MethodLive {
+			reason = "the VM runs here: " + reason
+		}
 	default:
 		result.Outcome, reason = negotiate.OutcomeAborted, "the manager has moved the VM to "+place.Node+" instead"
 	}
@@ -260,7 +230,11 @@ func (d *Driver) closeDeparture(vm planner.VMID, dep departure, reason string, r
 	if !r.isDeparting(dep) {
 		return
 	}
-	r.Departure = nil
+	isCancelled := r.CancelledBy != "" && (result.Outcome == negotiate.OutcomeAborted || result.Outcome == negotiate.OutcomeRefused)
+	if isCancelled {
+		result.Outcome, reason = negotiate.OutcomeAborted, "cancelled by "+r.CancelledBy
+	}
+	r.Departure, r.CancelledBy = nil, ""
 	if result.Outcome == negotiate.OutcomeMoved {
 		r.SentAway = time.Now()
 		r.addMove(d.agent.ID, r.Moves, r.SentAway)
@@ -268,7 +242,7 @@ func (d *Driver) closeDeparture(vm planner.VMID, dep departure, reason string, r
 	}
 	d.noteRecord(vm, r)
 	d.agent.Notify(migration.Update{VM: vm, Attempt: dep.Attempt, Role: migration.RoleSource, Peer: dep.Host,
-		State: string(result.Outcome), Closed: true, Reason: reason, Done: &result})
+		State: string(result.Outcome), Closed: true, Cancelled: isCancelled, Reason: reason, Done: &result})
 }
 
 // updateDeparture writes a later state of an open move to the journal.
@@ -278,6 +252,9 @@ func (d *Driver) updateDeparture(vm planner.VMID, dep departure) error {
 	r := d.records[vm]
 	if !r.isDeparting(dep) {
 		return migration.ErrNothingOpen
+	}
+	if r.CancelledBy != "" {
+		return errCancelled
 	}
 	r.Departure = &dep
 	return d.saveRecord(vm, r)

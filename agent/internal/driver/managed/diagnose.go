@@ -24,7 +24,7 @@ func Diagnose(ctx context.Context, m Manager, name string) []platform.Finding {
 	if info.Maintenance != "" {
 		warn("manager", "this host takes no VM: "+info.Maintenance, "")
 	}
-	if info.AdviseOnly != "" {
+	if info.AdviseOnly != "" && info.AdviseOnly != info.Maintenance { // a drain works during maintenance
 		warn("manager", "headroom only advises: "+info.AdviseOnly, "")
 	}
 	if !hostname.Same(name, info.Node) {

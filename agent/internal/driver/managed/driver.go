@@ -106,9 +106,24 @@ func (d *Driver) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 	info, err := d.manager.HostInfo(ctx)
 	if err == nil {
 		info.MachineTypes = []string{d.Traits().Name}
+		info.OtherGuests = slices.DeleteFunc(slices.Clone(info.OtherGuests), d.isLeaving)
 		d.info.Store(&info)
 	}
 	return info, err
+}
+
+// isLeaving reports whether an unlisted process belongs to a VM that this host is migrating away.
+// The manager stops listing the VM before that process ends.
+func (d *Driver) isLeaving(guest platform.OtherGuest) bool {
+	if guest.Kind != platform.GuestUnseen {
+		return false
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.ContainsFunc(d.underWay.Load().outgoing, func(vm planner.VMID) bool {
+		dep := d.records[vm].Departure
+		return dep.Name == guest.Name || dep.Order.Reference == guest.Name
+	})
 }
 
 // Lookup returns a VM as the manager has it now.

@@ -12,7 +12,7 @@
 // agent that finds it there only follows: no move is ordered twice. And both hosts take the outcome
 // from the manager, so that neither waits for the other one's agent.
 //
-// A move is cancelled only for its blackout, and only if the manager calls that safe. That
+// A move is cancelled by an operator or for its downtime, and only if the manager calls that safe. That
 // the VM never runs twice is the manager's guarantee.
 package managed
 
@@ -34,6 +34,7 @@ type Manager interface {
 	Run(ctx context.Context, a driver.Agent) error
 
 	driver.Inventory
+	driver.OfflineLister
 	// ForgetDomains makes the next call of Domains ask the manager.
 	ForgetDomains()
 	// StoreRules replaces the rules of a VM.
@@ -46,7 +47,9 @@ type Manager interface {
 	FreeSpace(ctx context.Context, pool string) (float64, bool)
 	// CheckMove returns why the VM must not be ordered to a node at this moment.
 	CheckMove(ctx context.Context, reference, node string) error
-	// OrderMove asks once for a live move, and returns the manager's task. Unless the error wraps
+	// CheckOfflineMove is CheckMove for a guest from ListOffline.
+	CheckOfflineMove(ctx context.Context, o Order) error
+	// OrderMove asks once for a move, and returns the manager's task. Unless the error wraps
 	// ErrRefused, the move may have begun.
 	OrderMove(ctx context.Context, o Order) (task string, err error)
 	// FollowMove says how the VM is. It may wait some seconds for the task of the order to end.
@@ -58,17 +61,27 @@ type Manager interface {
 	Diagnose(ctx context.Context) []platform.Finding
 }
 
+// Restarter is a Manager that does not restart a container for its migration, so that the driver has to.
+// Both methods wait for the result. Unless their error wraps ErrRefused, that result is unknown.
+type Restarter interface {
+	// StopGuest shuts a container down cleanly, and never kills it.
+	StopGuest(ctx context.Context, reference string) error
+	// StartGuest starts a container on the node that has it.
+	StartGuest(ctx context.Context, reference string) error
+}
+
 // ErrRefused says that the manager has answered an order with no.
 var ErrRefused = errors.New("refused")
 
 // Order is a move that a manager was asked for, or may have been.
 type Order struct {
-	Reference string    `json:"reference"`
-	From      string    `json:"from"` // nodes
-	To        string    `json:"to,omitempty"`
-	At        time.Time `json:"at"` // no task of it is older
-	WithDisks bool      `json:"with_disks,omitempty"`
-	Task      string    `json:"task,omitempty"` // empty: not known
+	Reference string         `json:"reference"`
+	From      string         `json:"from"` // nodes
+	To        string         `json:"to,omitempty"`
+	At        time.Time      `json:"at"` // no task of it is older
+	WithDisks bool           `json:"with_disks,omitempty"`
+	Task      string         `json:"task,omitempty"` // empty: not known
+	Method    planner.Method `json:"method,omitempty"`
 }
 
 // Place is what a manager says about a VM.
@@ -84,7 +97,11 @@ type Place struct {
 	Leftover string
 	// IsBack says that the move has succeeded, and that the VM is at its source again.
 	IsBack bool
-	Copy   Copy
+	// WhyNoCancel says why Copy.CanCancel is false.
+	WhyNoCancel string
+	// IsEvacuation says that the source is in the manager's maintenance mode.
+	IsEvacuation bool
+	Copy         Copy
 }
 
 // Copy is what a manager tells the source about the copy of a VM. What is 0 is not known.

@@ -96,38 +96,40 @@ func (d *Driver) traceVanished(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case s := <-d.vanished:
-			if node := d.findNewNode(ctx, s); node != "" {
-				d.handOverPast(ctx, s, node)
+			if place, ok := d.findNewPlace(ctx, s); ok {
+				d.handOverPast(ctx, s, &place)
 			}
 			driver.Sleep(ctx, pollInterval) // an evacuation must not become a flood of calls
 		}
 	}
 }
 
-// findNewNode returns the other node on which a VM runs, or "".
-func (d *Driver) findNewNode(ctx context.Context, s sighting) string {
+// findNewPlace reports false unless the VM runs on another node.
+func (d *Driver) findNewPlace(ctx context.Context, s sighting) (Place, bool) {
 	here := d.info.Load().Node
 	for range traceTries {
 		place, err := d.manager.FollowMove(ctx, Order{Reference: s.reference, From: here, At: time.Now()})
 		switch {
 		case err != nil || place.IsMoving:
 		case place.IsLive && place.Node != here:
-			return place.Node
+			return place, true
 		default:
-			return ""
+			return Place{}, false
 		}
 		if !driver.Sleep(ctx, 2*pollInterval) {
 			break
 		}
 	}
-	return ""
+	return Place{}, false
 }
 
 // handOverPast records another's move, and sends what is known of the VM to its new host.
-func (d *Driver) handOverPast(ctx context.Context, s sighting, node string) {
+func (d *Driver) handOverPast(ctx context.Context, s sighting, place *Place) {
+	node := place.Node
 	d.mu.Lock()
 	r := d.records[s.vm]
 	tell := request{Kind: kindMoved, VM: s.vm, Moves: r.Moves}
+	tell.IsEvacuation = place.IsEvacuation || d.info.Load().Maintenance != ""
 	r.Attempt++
 	r.addMove(d.agent.ID, r.Moves, time.Now())
 	d.noteRecord(s.vm, r)
@@ -156,6 +158,9 @@ func (d *Driver) welcomeVM(from planner.HostID, moved *request) reply {
 	s.appeared = time.Time{}
 	d.seen[moved.VM] = s
 	r := d.records[moved.VM]
+	if moved.IsEvacuation { // nobody has chosen this host for the VM
+		r.HeldUntil = time.Time{}
+	}
 	r.addMove(from, moved.Moves, time.Now())
 	d.noteRecord(moved.VM, r)
 	d.agent.Cluster.ExpectKnowledge(from, moved.VM)

@@ -36,6 +36,9 @@ type record struct {
 	SentAway  time.Time `json:"sent_away,omitzero"`
 	HeldUntil time.Time `json:"held_until,omitzero"`
 
+	// CancelledBy is the operator who has cancelled the open Departure.
+	CancelledBy string `json:"cancelled_by,omitempty"`
+
 	Departure *departure `json:"departure,omitempty"` // nil: none is open
 	Arrival   *arrival   `json:"arrival,omitempty"`
 }

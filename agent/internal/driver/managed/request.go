@@ -42,6 +42,9 @@ type request struct {
 	Reference string         `json:"reference,omitempty"`
 	Node      string         `json:"node,omitempty"` // of the source
 	Need      negotiate.Need `json:"need,omitzero"`
+	Method    planner.Method `json:"method,omitempty"`
+	// IsEvacuation says that the sender is in maintenance, with kindMoved.
+	IsEvacuation bool `json:"evacuation,omitempty"`
 	// Moves are the VM's earlier ones, with kindReserve and kindMoved.
 	Moves []time.Time `json:"moves,omitempty"`
 	// HasMoved is the outcome, with kindEnd.
@@ -116,6 +119,7 @@ func decodeRequest(body []byte) (request, error) {
 	switch r.Kind {
 	case kindReserve:
 		ok = ok && isName(r.Reference) && isName(r.Node) && isAmount(r.Need.Cores) && isAmount(r.Need.MemoryMiB)
+		ok = ok && (r.Method == planner.MethodLive || r.Method == planner.MethodOffline || r.Method == planner.MethodRestart)
 	case kindEnd, kindMoved:
 	default:
 		ok = false

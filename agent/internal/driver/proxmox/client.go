@@ -132,6 +132,9 @@ var errToken = errors.New("no token for the API of Proxmox VE")
 func (m *Manager) readToken() (string, error) {
 	path := filepath.Join(m.root, tokenFile)
 	text, err := bounded.ReadFile(path, bounded.MaxSecret)
+	if errors.Is(err, os.ErrPermission) {
+		return "", fmt.Errorf("%w: %w; it must have the group headroom and the mode 640", errToken, err)
+	}
 	if err != nil {
 		return "", fmt.Errorf("%w: %w; make one as %s says", errToken, err, guide)
 	}
@@ -230,6 +233,25 @@ func findProperty(text, name string) string {
 	return ""
 }
 
-func guestPath(node, vmid string) string {
-	return "/nodes/" + url.PathEscape(node) + "/qemu/" + url.PathEscape(vmid)
+// containerPrefix begins the Domain.Reference of a container. That of a VM is its bare vmid.
+const containerPrefix = "ct:"
+
+func isContainer(reference string) bool { return strings.HasPrefix(reference, containerPrefix) }
+
+func vmidOf(reference string) string { return strings.TrimPrefix(reference, containerPrefix) }
+
+// serviceOf returns the ID that HA has for a guest.
+func serviceOf(reference string) string {
+	if isContainer(reference) {
+		return reference
+	}
+	return "vm:" + reference
+}
+
+func guestPath(node, reference string) string {
+	kind := "/qemu/"
+	if isContainer(reference) {
+		kind = "/lxc/"
+	}
+	return "/nodes/" + url.PathEscape(node) + kind + url.PathEscape(vmidOf(reference))
 }

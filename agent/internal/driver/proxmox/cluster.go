@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -81,12 +82,11 @@ func (o options) copyNetwork(own netip.Addr) netip.Prefix {
 
 // resource is a VM or a container of any node. Its status is some seconds old.
 type resource struct {
-	VMID       word   `json:"vmid"`
-	Type       string `json:"type"` // "qemu" or "lxc"
-	Name       word   `json:"name"`
-	Node       word   `json:"node"`
-	Status     string `json:"status"`
-	IsTemplate number `json:"template"`
+	VMID   word   `json:"vmid"`
+	Type   string `json:"type"` // "qemu" or "lxc"
+	Name   word   `json:"name"`
+	Node   word   `json:"node"`
+	Status string `json:"status"`
 }
 
 func (m *Manager) readResources(ctx context.Context) (map[word]resource, error) {
@@ -102,11 +102,18 @@ func (m *Manager) readResources(ctx context.Context) (map[word]resource, error) 
 type storage struct {
 	Name     word   `json:"storage"`
 	IsActive number `json:"active"`
+	IsShared number `json:"shared"`
 	Free     number `json:"avail"` // bytes
 }
 
-// FreeSpace can tell only of a storage on which the token has Datastore.Audit.
+// FreeSpace returns the free bytes of a storage that is active and visible.
 func (m *Manager) FreeSpace(ctx context.Context, name string) (float64, bool) {
+	s, ok := m.findStorage(ctx, name)
+	return float64(s.Free), ok && s.IsActive != 0
+}
+
+// findStorage only finds a storage on which the token has Datastore.Audit.
+func (m *Manager) findStorage(ctx context.Context, name string) (storage, bool) {
 	c, _ := m.cluster.Last()
 	all, _ := m.storages.Get(ctx, storageAge, func(ctx context.Context) ([]storage, error) {
 		all, err := getFromAPI[[]storage](ctx, m, "/nodes/"+url.PathEscape(c.node)+"/storage")
@@ -115,10 +122,10 @@ func (m *Manager) FreeSpace(ctx context.Context, name string) (float64, bool) {
 		}
 		return all, err
 	})
-	if i := slices.IndexFunc(all, func(s storage) bool { return string(s.Name) == name && s.IsActive != 0 }); i >= 0 {
-		return float64(all[i].Free), true
+	if i := slices.IndexFunc(all, func(s storage) bool { return string(s.Name) == name }); i >= 0 {
+		return all[i], true
 	}
-	return 0, false
+	return storage{}, false
 }
 
 func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
@@ -174,7 +181,7 @@ func (m *Manager) readReplicas(ctx context.Context) (map[string][]string, error)
 
 // applyReplicas holds a replicated VM to the nodes that have its disks. The check of a migration does not.
 func (c *cluster) applyReplicas(dom *platform.Domain) {
-	targets := c.replicas[dom.Reference]
+	targets := c.replicas[vmidOf(dom.Reference)]
 	for _, node := range slices.Sorted(maps.Keys(c.online)) {
 		if targets != nil && node != c.node && !slices.Contains(targets, node) {
 			refuseNode(dom, node, "its disks are replicated, but not to "+node)
@@ -237,6 +244,7 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 		}
 	}
 	info.Maintenance, info.WhyStaysOn = c.ha.whyClosed(c.node), c.whyStaysOn()
+	info.DrainAdvice = c.ha.adviseDrain(c.node)
 	if !c.hasQuorum {
 		info.Unready = "the cluster of Proxmox VE has no quorum: see pvecm status"
 	}
@@ -286,6 +294,10 @@ func (m *Manager) Compare(need *planner.Need) []string {
 func (m *Manager) Diagnose(ctx context.Context) []platform.Finding {
 	const check = "proxmox"
 	version, err := getFromAPI[struct{ Version word }](ctx, m, "/version")
+	if errors.Is(err, errToken) && errors.Is(err, os.ErrPermission) {
+		return []platform.Finding{{Check: check, Grade: platform.GradeWarn, What: "not checked: this user may not read " + tokenFile,
+			Fix: "run `headroom doctor` as root"}}
+	}
 	var domains []platform.Domain
 	if err == nil {
 		domains, err = m.Domains(ctx)
@@ -298,7 +310,28 @@ func (m *Manager) Diagnose(ctx context.Context) []platform.Finding {
 	if len(domains) > 0 { // that shows whether the token may migrate
 		_, _, _ = m.Lookup(ctx, domains[0].ID)
 	}
-	return append(out, m.diagnoseUnseen(&c, len(domains))...)
+	return slices.Concat(out, m.diagnoseUnseen(&c, len(domains)), m.diagnoseStray(ctx, &c))
+}
+
+// diagnoseStray warns of each QEMU process whose VM belongs to another node and is not being migrated.
+func (m *Manager) diagnoseStray(ctx context.Context, c *cluster) []platform.Finding {
+	others, _ := m.listOtherGuests(c) // HostInfo reports the error
+	var findings []platform.Finding
+	for _, g := range others {
+		owner := string(c.resources[word(g.Name)].Node)
+		if g.Kind != platform.GuestUnseen || owner == "" || owner == c.node {
+			continue
+		}
+		tasks, err := getFromAPI[[]task](ctx, m, "/cluster/tasks")
+		isMigrating := slices.ContainsFunc(tasks, func(t task) bool { return t.Type == copyTask && t.VMID == word(g.Name) && t.Ended == 0 })
+		if err != nil || isMigrating {
+			continue
+		}
+		findings = append(findings, platform.Finding{Check: "guests", Grade: platform.GradeWarn,
+			What: fmt.Sprintf("VM %s belongs to %s, but a failed migration has left a QEMU process of it on this node", g.Name, owner),
+			Fix:  fmt.Sprintf("if the guest responds on %s, end the process in /run/qemu-server/%s.pid on this node", owner, g.Name)})
+	}
+	return findings
 }
 
 // diagnoseUnseen warns of VMs that the token may not see. One that it sees on another node is on its way.

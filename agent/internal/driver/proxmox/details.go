@@ -42,6 +42,8 @@ type details struct {
 	// problem is why they could not be read. isForbidden says that the token may not migrate the VM.
 	problem     string
 	isForbidden bool
+	// isOutdated makes Run read them again at once.
+	isOutdated bool
 	// privateBridges are those of its bridges that end at this node.
 	privateBridges []string
 	// hasPast says that the VM's history needs nothing more of Proxmox VE.
@@ -52,14 +54,7 @@ type details struct {
 type precondition struct {
 	Running number `json:"running"`
 	// NotAllowed has the other nodes. Only those with an entry that is not empty are not allowed.
-	NotAllowed map[string]struct {
-		Storages  []word `json:"unavailable_storages"`
-		Resources []word `json:"unavailable-resources"`
-		Blocking  []struct {
-			ID    string `json:"sid"`
-			Cause string `json:"cause"`
-		} `json:"blocking-ha-resources"`
-	} `json:"not_allowed_nodes"`
+	NotAllowed     map[string]nodeProblems    `json:"not_allowed_nodes"`
 	Allowed        []word                     `json:"allowed_nodes"`
 	LocalDisks     []localDisk                `json:"local_disks"`
 	LocalResources []word                     `json:"local_resources"`
@@ -67,6 +62,16 @@ type precondition struct {
 	Partners       []string                   `json:"dependent-ha-resources"`
 	// HasConntrack says that this node can send the state of the VM's firewall along.
 	HasConntrack number `json:"has-dbus-vmstate"`
+}
+
+// nodeProblems is why a guest cannot migrate to a node.
+type nodeProblems struct {
+	Storages  []word `json:"unavailable_storages"`
+	Resources []word `json:"unavailable-resources"`
+	Blocking  []struct {
+		ID    string `json:"sid"`
+		Cause string `json:"cause"`
+	} `json:"blocking-ha-resources"`
 }
 
 type localDisk struct {
@@ -99,13 +104,31 @@ func (m *Manager) onlyReads() bool {
 	return some
 }
 
-// readDetails makes two calls.
+// readDetails fetches the details of a running VM and caches them.
 func (m *Manager) readDetails(ctx context.Context, node string, g *guest) error {
-	path := guestPath(node, string(g.VMID))
-	d := details{read: time.Now(), pid: g.PID}
+	d, err := m.fetchDetails(ctx, node, string(g.VMID))
+	d.pid = g.PID
+	d.keptFor = d.maxAge()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	old := m.details[g.id]
+	d.hasPast = old.hasPast
+	m.details[g.id] = d
+	if err == nil && old.isForbidden && !d.isForbidden { // the new privilege is likely to cover the other VMs too
+		for id, other := range m.details {
+			other.isOutdated = other.isForbidden
+			m.details[id] = other
+		}
+	}
+	return err
+}
+
+// fetchDetails makes two calls.
+func (m *Manager) fetchDetails(ctx context.Context, node, reference string) (details, error) {
+	d := details{read: time.Now()}
 	var err error
-	if d.config, err = getFromAPI[map[string]word](ctx, m, path+"/config?current=1"); err == nil {
-		d.check, err = getFromAPI[precondition](ctx, m, path+"/migrate")
+	if d.config, err = m.fetchConfig(ctx, node, reference); err == nil {
+		d.check, err = m.fetchPrecondition(ctx, node, reference)
 		if d.isForbidden = rest.StatusOf(err) == http.StatusForbidden; d.isForbidden {
 			err = nil
 		}
@@ -114,12 +137,30 @@ func (m *Manager) readDetails(ctx context.Context, node string, g *guest) error 
 		d.problem = err.Error()
 	}
 	d.privateBridges = slices.DeleteFunc(d.listBridges(), func(b string) bool { return !managed.EndsAtHost(filepath.Join(m.root, "sys/class/net"), b) })
-	d.keptFor = d.maxAge()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	d.hasPast = m.details[g.id].hasPast
-	m.details[g.id] = d
-	return err
+	return d, err
+}
+
+func (m *Manager) fetchConfig(ctx context.Context, node, reference string) (map[string]word, error) {
+	return getFromAPI[map[string]word](ctx, m, guestPath(node, reference)+"/config?current=1")
+}
+
+// fetchPrecondition asks for Proxmox VE's check of a migration. That of a container spells its keys with
+// hyphens, lists no volumes, and is missing in version 8.
+func (m *Manager) fetchPrecondition(ctx context.Context, node, reference string) (precondition, error) {
+	path := guestPath(node, reference) + "/migrate"
+	if !isContainer(reference) {
+		return getFromAPI[precondition](ctx, m, path)
+	}
+	check, err := getFromAPI[struct {
+		precondition
+		AllowedNodes    []word                  `json:"allowed-nodes"`
+		NotAllowedNodes map[string]nodeProblems `json:"not-allowed-nodes"`
+	}](ctx, m, path)
+	if rest.StatusOf(err) == http.StatusNotImplemented {
+		return precondition{}, nil
+	}
+	check.Allowed, check.NotAllowed = check.AllowedNodes, check.NotAllowedNodes
+	return check.precondition, err
 }
 
 // listBridges returns those to which the VM is connected.
@@ -187,6 +228,10 @@ func (p *precondition) addToDomain(dom *platform.Domain, isReplicated bool) {
 	for _, r := range p.LocalResources {
 		devices = append(devices, string(r))
 	}
+	isOffline := dom.State == platform.ShutOff || isContainer(dom.Reference)
+	if isOffline { // the check lists the nodes that lack a mapped device
+		devices = slices.DeleteFunc(devices, func(key string) bool { return p.Mapped[key] != nil })
+	}
 	if slices.Sort(devices); len(devices) > 0 {
 		dom.Block("it uses devices of this node: " + strings.Join(slices.Compact(devices), ", "))
 	}
@@ -199,9 +244,9 @@ func (p *precondition) addToDomain(dom *platform.Domain, isReplicated bool) {
 		case strings.HasPrefix(disk.Volume, "/") || linkedClone.MatchString(disk.Volume):
 			dom.Block(fmt.Sprintf("its disk %s is a device of this node or a linked clone: move the disk to another storage", disk.Volume))
 		case isReplicated && disk.MayReplicate != 0: // the nodes that may get the VM have it, and get only its last changes
-		case len(disk.Snapshots) > 0:
+		case len(disk.Snapshots) > 0 && !isOffline: // offline, Proxmox VE copies the snapshots or refuses to begin
 			dom.Block(fmt.Sprintf("its disk %s is only on this node and has snapshots: remove them, or replicate it", disk.Volume))
-		case disk.Size <= 0:
+		case disk.Size <= 0 && !isOffline:
 			dom.Block(fmt.Sprintf("its disk %s is only on this node, and its size is not known: remove it if it is unused", disk.Volume))
 		default:
 			storage, _, _ := strings.Cut(disk.Volume, ":")
@@ -211,7 +256,7 @@ func (p *precondition) addToDomain(dom *platform.Domain, isReplicated bool) {
 	if len(dom.Disks) > 0 {
 		dom.LocalDisks = fmt.Sprintf("its disk %s is only on this node", dom.Disks[0].Source)
 		if !dom.Metadata.MovesDisks {
-			dom.LocalDisks += ": to copy it with each move, give the VM the tag " + tagPrefix + "disks.move"
+			dom.LocalDisks += ": use --with-disks, or to copy it with each move, give the VM the tag " + tagPrefix + "disks.move"
 		}
 	}
 }
@@ -280,7 +325,7 @@ func (m *Manager) chooseGuest(guests []guest) (*guest, step) {
 		d := m.details[g.id]
 		switch {
 		case g.Lock != "": // the check would fail
-		case d.pid != g.PID:
+		case d.pid != g.PID || d.isOutdated:
 			return g, stepCheck
 		case !d.hasPast && d.problem == "":
 			withoutPast = cmp.Or(withoutPast, g)
@@ -297,9 +342,9 @@ func (m *Manager) chooseGuest(guests []guest) (*guest, step) {
 func (d details) maxAge() time.Duration {
 	dom := platform.Domain{Migratable: true}
 	switch d.addToDomain(&dom, &guest{PID: d.pid}, false); {
-	case d.problem != "":
+	case d.problem != "" || d.isForbidden:
 		return 2 * backgroundStep
-	case d.isForbidden || !dom.Migratable || slices.ContainsFunc(dom.Hardware.Claims, func(c platform.Claim) bool { return c.Kind == claimRefusal }):
+	case !dom.Migratable || slices.ContainsFunc(dom.Hardware.Claims, func(c platform.Claim) bool { return c.Kind == claimRefusal }):
 		return blockedAge
 	}
 	return detailsAge

@@ -28,14 +28,14 @@ type listing struct{ running, stopped []guest }
 
 // guest is a VM, as its node lists it.
 type guest struct {
-	VMID       word   `json:"vmid"`
-	Name       word   `json:"name"`
-	PID        number `json:"pid"`
-	CPUs       number `json:"cpus"`
-	Memory     number `json:"maxmem"` // bytes
-	Lock       string `json:"lock"`
-	Tags       word   `json:"tags"`
-	IsTemplate number `json:"template"`
+	VMID   word   `json:"vmid"`
+	Name   word   `json:"name"`
+	PID    number `json:"pid"`
+	CPUs   number `json:"cpus"`
+	Memory number `json:"maxmem"` // bytes
+	Lock   string `json:"lock"`
+	Tags   word   `json:"tags"`
+	Status string `json:"status"`
 	// QMPStatus is only in the status of one guest.
 	QMPStatus string `json:"qmpstatus"`
 
@@ -71,10 +71,15 @@ func (m *Manager) readProcess(g *guest) bool {
 			g.usesKernel = g.usesKernel || kernelDisk.MatchString(value) && !unwrittenDisk.MatchString(value)
 		}
 	}
-	// A vmid is given again once its VM is removed, and a restored backup has the UUID of its original.
-	sum := sha256.Sum256([]byte(string(g.VMID) + " " + strings.ToLower(uuid)))
-	g.id = fmt.Sprintf("%x-%x-%x-%x-%x", sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:16])
+	g.id = newDomainID(string(g.VMID), uuid)
 	return true
+}
+
+// newDomainID returns Domain.ID. A vmid is given again once its guest is removed, and a restored backup has
+// the UUID of its original, so both count.
+func newDomainID(reference, uuid string) string {
+	sum := sha256.Sum256([]byte(reference + " " + strings.ToLower(uuid)))
+	return fmt.Sprintf("%x-%x-%x-%x-%x", sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:16])
 }
 
 // Domains lists the VMs that run on this node. Containers are none: they count as the host's own load.
@@ -89,7 +94,7 @@ func (m *Manager) Domains(ctx context.Context) ([]platform.Domain, error) {
 		for _, g := range all {
 			if g.PID > 0 && m.readProcess(&g) {
 				l.running = append(l.running, g)
-			} else if g.IsTemplate == 0 {
+			} else {
 				l.stopped = append(l.stopped, g)
 			}
 		}
@@ -133,7 +138,7 @@ func (m *Manager) listOtherGuests(c *cluster) (out []platform.OtherGuest, err er
 		}
 	}
 	for _, vmid := range slices.Sorted(maps.Keys(c.resources)) {
-		if r := c.resources[vmid]; r.Type == "lxc" && string(r.Node) == c.node && r.IsTemplate == 0 && !running[vmid] {
+		if r := c.resources[vmid]; r.Type == "lxc" && string(r.Node) == c.node && !running[vmid] {
 			out = append(out, newShutOff("pct", vmid, r.Name))
 		}
 	}
@@ -225,6 +230,9 @@ func (m *Manager) newDomain(c *cluster, g *guest, names map[string]string, inter
 	managed.ReadRules(&dom, written)
 	m.detailsOf(g.id).addToDomain(&dom, g, c.replicas[vmid] != nil)
 	c.applyReplicas(&dom)
+	if m.hasStaleLock(g) {
+		dom.Job = "" // waiting would not help
+	}
 	if g.usesCeph {
 		dom.Disks = append(dom.Disks, platform.Disk{Target: "ceph", Source: "Ceph", Identity: platform.NetworkIdentity + "rbd"})
 		if g.usesKernel {

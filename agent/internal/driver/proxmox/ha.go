@@ -61,10 +61,33 @@ var closedMode = regexp.MustCompile(`\((maintenance|shutdown|restart) mode`)
 
 // whyClosed returns why HA sends nothing to a node, or "".
 func (ha *highAvailability) whyClosed(node string) string {
-	if mode := ha.closed[node]; mode != "" {
+	switch mode := ha.closed[node]; mode {
+	case "":
+		return ""
+	case "maintenance":
+		return fmt.Sprintf("%s is in HA's maintenance mode until you run `%s disable %[1]s`", node, maintenanceCommand)
+	default:
 		return node + " is in HA's " + mode + " mode"
 	}
-	return ""
+}
+
+// maintenanceCommand switches HA's maintenance mode, for which the API has no call.
+const maintenanceCommand = "ha-manager crm-command node-maintenance"
+
+// adviseDrain warns that a drain does not keep HA from moving guests to a node.
+func (ha *highAvailability) adviseDrain(node string) string {
+	if len(ha.services) == 0 || ha.closed[node] != "" {
+		return ""
+	}
+	return fmt.Sprintf("HA may still move guests to %s: before a reboot, run `%s enable %[1]s`", node, maintenanceCommand)
+}
+
+// isSettled reports whether HA has a guest in the state that it is asked to have, and that the guest really has.
+func (s *service) isSettled(isRunning bool) bool {
+	if isRunning {
+		return s.CRMState == "started" && (s.Wanted == "started" || s.Wanted == "enabled")
+	}
+	return s.CRMState == "stopped" && (s.Wanted == "stopped" || s.Wanted == "disabled")
 }
 
 func (m *Manager) readServices(ctx context.Context) (highAvailability, error) {
@@ -102,12 +125,12 @@ func (m *Manager) readHA(ctx context.Context) (highAvailability, error) {
 
 // applyHA adds to a VM what HA wants of it, as rules by their place.
 func (c *cluster) applyHA(dom *platform.Domain, written map[string][]api.Rule) {
-	id := "vm:" + dom.Reference
+	id := serviceOf(dom.Reference)
 	s, ok := c.ha.services[id]
 	if !ok {
 		return
 	}
-	if s.CRMState != "started" || s.Wanted != "started" && s.Wanted != "enabled" {
+	if !s.isSettled(dom.State != platform.ShutOff) {
 		dom.Job = cmp.Or(dom.Job, "HA's state "+cmp.Or(s.State, s.CRMState, "queued"))
 	}
 	if s.Group != "" && c.ha.lacksRules {
@@ -176,6 +199,9 @@ func (c *cluster) applyNodeAffinity(dom *platform.Domain, s *service, r *haRule)
 	for _, node := range allowed {
 		out = append(out, api.Rule{Kind: "host", Level: level, Value: node})
 	}
+	if level == "must" && slices.Equal(allowed, []string{c.node}) {
+		dom.Block(c.describeOnlyNode(dom, r, listed))
+	}
 	// A tag that names more hosts must not widen the rule.
 	for _, node := range slices.Sorted(maps.Keys(c.online)) {
 		if level == "must" && node != c.node && !slices.Contains(allowed, node) {
@@ -183,6 +209,21 @@ func (c *cluster) applyNodeAffinity(dom *platform.Domain, s *service, r *haRule)
 		}
 	}
 	return out
+}
+
+// describeOnlyNode says how a guest can leave although a node affinity rule keeps it on this node.
+func (c *cluster) describeOnlyNode(dom *platform.Domain, r *haRule, listed []string) string {
+	why := fmt.Sprintf("HA rule %s keeps it on %s", r.Name, c.node)
+	hasAlternative := r.Strict == 0 || slices.ContainsFunc(listed, func(node string) bool {
+		return node != c.node && c.online[node] && c.ha.closed[node] == ""
+	})
+	switch {
+	case !hasAlternative:
+		return why + ": add an available node to that strict rule"
+	case dom.State == platform.ShutOff:
+		return fmt.Sprintf("%s: first run `%s enable %s`", why, maintenanceCommand, c.node)
+	}
+	return fmt.Sprintf("%s: HA migrates it if you run `%s enable %s`", why, maintenanceCommand, c.node)
 }
 
 func refuseNode(dom *platform.Domain, node, why string) {

@@ -23,8 +23,13 @@ type lock struct {
 	isStale bool // no task will remove it
 }
 
-func describeStaleLock(vmid, node string) string {
-	return fmt.Sprintf("a move that has failed has left it locked: make sure that no other node has a process of it, and run qm unlock %s on %s", vmid, node)
+func describeStaleLock(reference, node string) string {
+	tool := "qm"
+	if isContainer(reference) {
+		tool = "pct"
+	}
+	return fmt.Sprintf("a move that has failed has left it locked: make sure that no other node has a process of it, "+
+		"and run %s unlock %s on %s", tool, vmidOf(reference), node)
 }
 
 func (m *Manager) hasStaleLock(g *guest) bool {

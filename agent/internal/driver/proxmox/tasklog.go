@@ -11,6 +11,7 @@ import (
 
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/units"
+	"headroom/planner"
 )
 
 // taskLog is what the lines so far of the log of a copyTask have said.
@@ -18,7 +19,7 @@ type taskLog struct {
 	task  string
 	lines int
 	// The times are the node's, without a zone. last is that of the last line that has one.
-	last, began, ended, raised time.Time
+	last, began, progressed, ended, raised time.Time
 
 	percent, speed    float64
 	memory, disks     float64 // bytes that were sent; those of disks only up to the last that is ready
@@ -39,6 +40,9 @@ var logLines = []struct {
 }{
 	{regexp.MustCompile(`^(start migrate command|starting storage migration)`), func(l *taskLog, _ []string) { l.began = cmp.Or(l.began, l.last) }},
 	{regexp.MustCompile(`^migration active, transferred ` + sizeForm + ` of ` + sizeForm + ` VM-state, ` + sizeForm + `/s`), func(l *taskLog, v []string) {
+		if parseSize(v[0]) > l.memory {
+			l.progressed = l.last
+		}
 		l.memory, l.speed = parseSize(v[0]), parseSize(v[2])
 		l.percent = min(99, 100*l.memory/max(1, parseSize(v[1]))) // pages that are sent again count too
 	}},
@@ -55,7 +59,7 @@ var logLines = []struct {
 	{regexp.MustCompile(`^ERROR: .* - remote command failed`), func(l *taskLog, _ []string) {
 		l.failure = cmp.Or(l.failure, strings.TrimPrefix(strings.Join(l.destination[:], "; "), "; "))
 	}},
-	{regexp.MustCompile(`^(can't migrate local (?:disk|cdrom) .+)`), func(l *taskLog, v []string) { l.failure = cmp.Or(l.failure, v[0]) }},
+	{regexp.MustCompile(`^(can't migrate local (?:disk|cdrom|volume) .+)`), func(l *taskLog, v []string) { l.failure = cmp.Or(l.failure, v[0]) }},
 	{regexp.MustCompile(`^(?:migration status error: (?:failed - )?|ERROR: (?:migration aborted \(duration [\d:]+\): )?)(.+)`), func(l *taskLog, v []string) {
 		l.failure, l.isOver = cmp.Or(l.failure, v[0]), true
 	}},
@@ -88,8 +92,12 @@ const stalledPasses = 3
 
 func (l *taskLog) describeCopy() managed.Copy {
 	c := managed.Copy{Task: l.task, Percent: l.percent, Speed: l.speed, Blackout: l.blackout}
-	if !l.began.IsZero() && l.ended.After(l.began) {
-		c.Bytes, c.Time = uint64(l.memory+l.disks), l.ended.Sub(l.began)
+	end := l.ended
+	if l.failure != "" { // an aborted copy has measured the link too
+		end = cmp.Or(end, l.progressed)
+	}
+	if !l.began.IsZero() && end.After(l.began) {
+		c.Bytes, c.Time = uint64(l.memory+l.disks), end.Sub(l.began)
 	}
 	if !l.isOver {
 		if c.Allowed = l.allowed; l.last.Sub(l.raised) >= stalledPasses*l.allowed {
@@ -111,11 +119,30 @@ const (
 func (m *Manager) addLog(ctx context.Context, o managed.Order, t *task, place *managed.Place) {
 	l, isCurrent := m.readLog(ctx, o.From, word(o.Reference), t.ID)
 	place.Copy = l.describeCopy()
-	// A task of HA is root's. And one that is stopped is killed after five seconds, too soon to clear disks away.
-	place.Copy.CanCancel = isCurrent && !l.isOver && t.ID == o.Task && !m.copiesDisks(o)
+	place.WhyNoCancel = m.explainNoCancel(o, &l, isCurrent)
+	place.Copy.CanCancel = place.WhyNoCancel == ""
 	if t.hasFailed() && l.failure != "" {
 		place.Failure = t.describeFailure(l.failure)
 	}
+}
+
+const whyNoCancelHA = "HA runs this migration, and the token may not stop its task"
+
+// explainNoCancel returns why a task must not be stopped now, or "" if that is safe.
+func (m *Manager) explainNoCancel(o managed.Order, l *taskLog, isCurrent bool) string {
+	switch {
+	case o.Task == "":
+		return "headroom does not know which task is its own"
+	case l.task != o.Task:
+		return whyNoCancelHA
+	case o.Method != planner.MethodLive || m.copiesDisks(o):
+		return "Proxmox VE kills a stopped task after five seconds, which may leave the guest locked or its disks half copied"
+	case l.isOver:
+		return "the copy has already ended"
+	case !isCurrent || l.memory == 0 && l.allowed == 0:
+		return "the task does not report a running copy yet; try again in a few seconds"
+	}
+	return ""
 }
 
 // readLog reports false if it has not got to the last line.

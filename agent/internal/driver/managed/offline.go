@@ -1,0 +1,66 @@
+package managed
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"headroom/agent/internal/driver"
+	"headroom/agent/platform"
+	"headroom/planner"
+)
+
+// ListOffline returns the shut-off guests, templates and containers of this node.
+func (d *Driver) ListOffline(ctx context.Context, nameOrID string) ([]platform.Domain, error) {
+	return d.manager.ListOffline(ctx, nameOrID)
+}
+
+// CheckOfflineGuest returns why an order does not fit the current state of its guest.
+func CheckOfflineGuest(guest *platform.Domain, o Order) error {
+	switch {
+	case driver.MethodOf(guest) != o.Method:
+		return fmt.Errorf("the guest is %s now", guest.State)
+	case guest.Job != "":
+		return fmt.Errorf("the guest waits until this ends: %s", guest.Job)
+	case !guest.Migratable || guest.AdviseOnly != "":
+		return errors.New(cmp.Or(guest.MigrationBlocker, guest.AdviseOnly))
+	case guest.LocalDisks != "" && !o.WithDisks: // the manager would copy them without being asked
+		return errors.New(guest.LocalDisks)
+	}
+	return nil
+}
+
+// findRestarter returns nil unless the driver has to stop and start the guest of an order itself.
+func (d *Driver) findRestarter(o Order) Restarter {
+	if restarter, ok := d.manager.(Restarter); ok && o.Method == planner.MethodRestart {
+		return restarter
+	}
+	return nil
+}
+
+// stopContainer completes a departure's IsStopping step, if it has one. The open departure in the journal
+// makes this agent or the next one start the container again, whatever fails.
+func (d *Driver) stopContainer(ctx context.Context, vm planner.VMID, dep *departure) error {
+	if !dep.IsStopping {
+		return nil
+	}
+	if err := d.findRestarter(dep.Order).StopGuest(ctx, dep.Order.Reference); err != nil {
+		err = fmt.Errorf("shut down the container: %w", err)
+		if ctx.Err() == nil {
+			d.raiseAlarm(vm, err.Error()+". Check that its services still run")
+		}
+		return err
+	}
+	dep.IsStopping = false
+	return d.updateDeparture(vm, *dep)
+}
+
+// startContainer starts a container after its migration has succeeded or failed.
+func (d *Driver) startContainer(ctx context.Context, f *follower) {
+	err := d.findRestarter(f.dep.Order).StartGuest(ctx, f.dep.Order.Reference)
+	f.hasTriedStart = err == nil || errors.Is(err, ErrRefused)
+	if err != nil {
+		f.failure = joinReasons("start the container", err.Error())
+	}
+}
