@@ -42,7 +42,16 @@ var All = append([]Fault{
 }, Basic...)
 
 // findMiddle ignores the zeros at the end of a preallocated file.
-func findMiddle(b []byte) int { return len(bytes.TrimRight(b, "\x00")) / 2 }
+func findMiddle(b []byte) int { return len(trimZeros(b)) / 2 }
+
+// trimZeros skips whole pages first, because a log ends in megabytes of zeros.
+func trimZeros(b []byte) []byte {
+	var page [4096]byte
+	for bytes.HasSuffix(b, page[:]) {
+		b = b[:len(b)-len(page)]
+	}
+	return bytes.TrimRight(b, "\x00")
+}
 
 // Files are the contents of the regular files below a directory, by relative path.
 type Files map[string][]byte
@@ -80,7 +89,7 @@ func writeSparse(path string, content []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	if err := os.WriteFile(path, bytes.TrimRight(content, "\x00"), 0o600); err != nil {
+	if err := os.WriteFile(path, trimZeros(content), 0o600); err != nil {
 		return err
 	}
 	return os.Truncate(path, int64(len(content)))
