@@ -1,0 +1,31 @@
+// Package keylock has one lock for each name, for which a caller can stop waiting.
+package keylock
+
+import (
+	"context"
+	"sync"
+)
+
+// Set is a set of locks. The zero value is ready for use.
+type Set struct {
+	held sync.Map // by key, a channel that is closed when the lock is released
+}
+
+// Lock waits until nobody holds the lock of a key, or until ctx ends.
+func (s *Set) Lock(ctx context.Context, key string) (unlock func(), err error) {
+	released := make(chan struct{})
+	for {
+		other, isHeld := s.held.LoadOrStore(key, released)
+		if !isHeld {
+			return func() {
+				s.held.Delete(key)
+				close(released)
+			}, nil
+		}
+		select {
+		case <-other.(chan struct{}):
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+}
