@@ -19,7 +19,12 @@ import (
 // can migrate VMs to each other if their hosts are in the same world.
 func OpenSimulated(ctx context.Context, cfg config.Config, id planner.HostID,
 	driver *simulated.Driver, version string, log *slog.Logger) (*Agent, func(error) error, error) {
-	return openParts(ctx, Options{Config: cfg, Version: version, Logger: log}, func(_ context.Context, _ *closerStack, opts *Options) error {
+	return OpenSimulatedWith(ctx, Options{Config: cfg, Version: version, Logger: log}, id, driver)
+}
+
+// OpenSimulatedWith is OpenSimulated with further options, such as Images.
+func OpenSimulatedWith(ctx context.Context, o Options, id planner.HostID, driver *simulated.Driver) (*Agent, func(error) error, error) {
+	return openParts(ctx, o, func(_ context.Context, _ *closerStack, opts *Options) error {
 		opts.ID = id
 		opts.setSimulated(driver)
 		return nil

@@ -265,7 +265,8 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 	p.Hardware = plannerHardware(&dom.Hardware)
 	for _, d := range dom.Disks {
 		p.Pools = appendUnique(p.Pools, d.Pool)
-		p.Disks = append(p.Disks, planner.Disk{Target: d.Target, Source: d.Source, Pool: d.Pool, Identity: d.Identity, Image: (*planner.Image)(d.Image)})
+		p.Disks = append(p.Disks, planner.Disk{Target: d.Target, Source: d.Source, Pool: d.Pool, Identity: d.Identity,
+			Image: (*planner.Image)(d.Image), File: (*planner.DiskFile)(d.File)})
 	}
 	return p
 }

@@ -204,6 +204,25 @@ type Disk struct {
 	Identity string `json:"identity"`       // equal on every host that opens the same disk
 	// Image is set if only the VM's host has the disk, which then has to move with the VM.
 	Image *Image `json:"image,omitempty"`
+	// File says how the disk gets to a destination. The planner only passes it on.
+	File *DiskFile `json:"file,omitempty"`
+}
+
+// DiskFile describes a local file or a logical volume that migrates with its VM.
+type DiskFile struct {
+	Path   string `json:"path"` // on the source, also of a volume
+	Format string `json:"format"`
+	// Backing is the path on the source of the image on which it is based; "" for none.
+	Backing       string `json:"backing,omitempty"`
+	BackingFormat string `json:"backing_format,omitempty"`
+	// Length is that of a file that is sent as it is, and Data the part of it outside of holes. Both are 0 for a
+	// disk that the VM writes to while it migrates.
+	Length int64 `json:"length,omitempty"`
+	Data   int64 `json:"data,omitempty"`
+	// IsDevice means that it is a logical volume.
+	IsDevice bool `json:"device,omitempty"`
+	// KeepsPath means that an image on shared storage is based on it, and names it by its path.
+	KeepsPath bool `json:"keeps_path,omitempty"`
 }
 
 // Image is the file of a disk that moves with its VM.

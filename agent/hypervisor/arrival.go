@@ -3,6 +3,7 @@ package hypervisor
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 
 	"headroom/agent/hypervisor/internal/definition"
 	"headroom/agent/hypervisor/internal/storage"
+	"headroom/agent/platform"
 )
 
 // Arrival is what a host has agreed to take in: a VM of another host, with at most this
@@ -144,18 +146,105 @@ func (a *Arrival) checkDomain(d *Domain) error {
 		return fmt.Errorf("keeps the VM at its host (%s)", d.MigrationBlocker)
 	}
 	for _, disk := range d.Disks {
-		same := func(known Disk) bool {
-			// The image that was made for a copy has the format of the lease.
-			return disk.Source == known.Source && disk.Pool == known.Pool &&
-				(known.Image == nil || disk.Image != nil && disk.Image.Format == known.Image.Format)
-		}
-		if disk.Source != "" && !slices.ContainsFunc(a.Disks, same) {
+		if disk.Source != "" && !a.permitsDisk(&disk) {
 			return fmt.Errorf("has another disk %s (%s)", disk.Target, disk.Source)
 		}
 	}
 	for _, network := range d.Networks {
 		if !slices.Contains(a.Networks, network) {
 			return fmt.Errorf("has another network, %s", network)
+		}
+	}
+	return nil
+}
+
+// Permit lets the VM use a disk. If that has a File, its Path is the one on this host.
+func (a *Arrival) Permit(disk Disk) {
+	known := Disk{Target: disk.Target, Source: disk.Source, Pool: disk.Pool, Identity: disk.Identity, Image: disk.Image}
+	file := disk.File
+	if file == nil {
+		known.ReadOnly = strings.HasPrefix(disk.Identity, storage.ContentIdentity)
+		a.Disks = append(a.Disks, known)
+		return
+	}
+	known.Identity, known.Format, known.ReadOnly = "", file.Format, disk.Image == nil
+	if file.Length > 0 && !file.IsDevice {
+		known.Image = nil // QEMU does not copy it
+	}
+	if disk.Pool != "" {
+		known.Source = filepath.Base(file.Path)
+		a.Disks = append(a.Disks, known)
+	}
+	known.Pool, known.Source = "", file.Path
+	a.Disks = append(a.Disks, known)
+}
+
+// permitsDisk reports whether a definition uses a disk in the way that was checked. In another format, data that
+// the source has chosen would count as a header, which can name any file.
+func (a *Arrival) permitsDisk(disk *Disk) bool {
+	return slices.ContainsFunc(a.Disks, func(known Disk) bool {
+		switch {
+		case disk.Source != known.Source, disk.Pool != known.Pool:
+			return false
+		case strings.HasPrefix(known.Identity, platform.NetworkIdentity): // no file was checked
+			return strings.HasPrefix(disk.Identity, platform.NetworkIdentity) && known.Image == nil
+		case known.Format != "" && disk.Format != known.Format:
+			return false
+		case known.ReadOnly:
+			return disk.ReadOnly && isImageFormat(disk.Format)
+		case known.Image != nil:
+			return (disk.Image != nil || disk.IsBacking) && disk.Format == known.Image.Format
+		}
+		return true
+	})
+}
+
+// withAnySize returns the arrival for a definition with which the VM does not run now.
+func (a *Arrival) withAnySize() *Arrival {
+	out := *a
+	out.MemoryMiB, out.VCPUs = math.Inf(1), math.MaxInt
+	return &out
+}
+
+// CheckStored is CheckDescription for the definition of a VM that is shut off, of a snapshot or of saved memory. It
+// takes no memory or CPU before an operator of this host starts it.
+func (a *Arrival) CheckStored(text string) error {
+	if _, err := parseDomain(text); err != nil { // CheckDescription also accepts a text without a definition
+		return err
+	}
+	return a.withAnySize().CheckDescription(text)
+}
+
+// CheckSnapshots checks the snapshots that another host sends. Reverting to one or deleting it must touch no file
+// but those of the VM.
+func (a *Arrival) CheckSnapshots(snapshots []Snapshot) error {
+	if len(snapshots) > maxSnapshots {
+		return fmt.Errorf("it has more than %d snapshots", maxSnapshots)
+	}
+	for _, s := range snapshots {
+		if err := a.checkSnapshot(s.Definition); err != nil {
+			return fmt.Errorf("snapshot %.100q: %w", s.Name, err)
+		}
+	}
+	return nil
+}
+
+func (a *Arrival) checkSnapshot(text string) error {
+	found, err := definition.InspectSnapshot(text)
+	if err != nil {
+		return err
+	}
+	for _, file := range listSnapshotFiles(&found) {
+		if !a.permitsDisk(&file) {
+			return fmt.Errorf("its file %q was not checked for the lease", file.Source)
+		}
+	}
+	if len(found.Definitions) == 0 {
+		return errors.New("it has no definition of the VM")
+	}
+	for _, stored := range found.Definitions {
+		if err := a.CheckStored(stored); err != nil {
+			return err
 		}
 	}
 	return nil

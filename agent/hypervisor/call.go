@@ -65,3 +65,23 @@ func (d *Libvirt) changeDomain(ctx context.Context, id, what string, fn func(*li
 	_, err := callOnDomain(ctx, d, d.domainPool, id, what, func(dom *libvirt.Domain) (struct{}, error) { return struct{}{}, fn(dom) })
 	return err
 }
+
+// changeDomainToEnd is changeDomain without a timeout, for a change that must not take effect after its caller has
+// given it up.
+func (d *Libvirt) changeDomainToEnd(ctx context.Context, id, what string, fn func(*libvirt.Domain) error) error {
+	err := context.Cause(ctx)
+	if err == nil {
+		_, err = calls.WithConnection(d.migratePool, func(c *libvirt.Connect) (struct{}, error) {
+			dom, err := c.LookupDomainByUUIDString(id)
+			if err != nil {
+				return struct{}{}, err
+			}
+			defer func() { _ = dom.Free() }() // fails only for a domain that is not one
+			return struct{}{}, fn(dom)
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("%s domain %s: %w", what, id, calls.ClassifyError(err))
+	}
+	return nil
+}

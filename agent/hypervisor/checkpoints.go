@@ -116,7 +116,7 @@ func (d *Libvirt) restoreCheckpoints(ctx context.Context, vm *Domain) {
 }
 
 func (d *Libvirt) defineNoted(dom *libvirt.Domain, vmName string) error {
-	text, err := dom.GetMetadata(libvirt.DOMAIN_METADATA_ELEMENT, checkpointsURI, libvirt.DOMAIN_AFFECT_LIVE)
+	text, err := dom.GetMetadata(libvirt.DOMAIN_METADATA_ELEMENT, checkpointsURI, libvirt.DOMAIN_AFFECT_CURRENT)
 	if calls.HasCode(err, libvirt.ERR_NO_DOMAIN_METADATA) {
 		return nil
 	}
@@ -159,7 +159,15 @@ func defineCheckpoint(dom *libvirt.Domain, c *checkpoint) error {
 	if err != nil {
 		return err
 	}
-	made, err := dom.CreateCheckpointXML(string(text), libvirt.DOMAIN_CHECKPOINT_CREATE_REDEFINE|libvirt.DOMAIN_CHECKPOINT_CREATE_REDEFINE_VALIDATE)
+	isActive, err := dom.IsActive()
+	if err != nil {
+		return err
+	}
+	flags := libvirt.DOMAIN_CHECKPOINT_CREATE_REDEFINE
+	if isActive { // only QEMU can tell
+		flags |= libvirt.DOMAIN_CHECKPOINT_CREATE_REDEFINE_VALIDATE
+	}
+	made, err := dom.CreateCheckpointXML(string(text), flags)
 	if err != nil {
 		return err
 	}

@@ -22,11 +22,12 @@ import (
 
 // Kinds of claims that follow from the VM's host. The others are those of its definition.
 const (
-	claimTunnel    definition.Kind = "tunnel"                // the VM comes through the tunnel
-	claimOtherHost definition.Kind = "other-host"            // UUID of its host
-	claimProcessor definition.Kind = platform.ClaimProcessor // HostInfo.Processor
-	claimLink      definition.Kind = "link"                  // one of Domain.Networks; see networks.go
-	claimOpenImage definition.Kind = platform.ClaimOpenImage // path of a disk; see vouched.go
+	claimTunnel      definition.Kind = "tunnel"                // the VM comes through the tunnel
+	claimOtherHost   definition.Kind = "other-host"            // UUID of its host
+	claimProcessor   definition.Kind = platform.ClaimProcessor // HostInfo.Processor
+	claimLink        definition.Kind = "link"                  // one of Domain.Networks; see networks.go
+	claimOpenImage   definition.Kind = platform.ClaimOpenImage // path of a disk; see vouched.go
+	claimClosedImage definition.Kind = "closed-image"          // the same, of a VM that is shut off
 )
 
 // Limits of the claims that another host sends.
@@ -116,7 +117,7 @@ func (d *Libvirt) checkPresent(ctx context.Context, c Claim, vm string) error {
 		return checkClaim(&info, c)
 	case claimLink:
 		return d.checkLink(ctx, c)
-	case claimOpenImage:
+	case claimOpenImage, claimClosedImage:
 		return d.checkOpenImage(ctx, c)
 	case definition.Emulator:
 		if _, err := exec.LookPath(c.Value); err != nil {

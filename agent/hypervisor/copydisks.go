@@ -2,58 +2,110 @@ package hypervisor
 
 import (
 	"fmt"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"libvirt.org/go/libvirt"
 )
 
-// addDisks lets libvirt copy disks too. If an image has another name at the destination, the
+// Relocation says where the destination has a file of a VM.
+type Relocation struct {
+	From, To string // paths
+	Pool     string // set if a definition names the file as a volume
+	IsDevice bool
+}
+
+// addDisks lets libvirt copy disks too. If a file has another path at the destination, the
 // VM's descriptions must say so: that of the running VM, and that for its next start.
 func addDisks(dom *libvirt.Domain, params *libvirt.DomainMigrateParameters, r *MigrateRequest) error {
-	if len(r.Disks) == 0 {
-		return nil
-	}
-	params.DisksURISet, params.DisksURI = true, r.DisksURI
-	params.MigrateDisksSet = true
-	renamed := false
+	moves := slices.Clone(r.Relocations)
 	for _, disk := range r.Disks {
+		params.DisksURISet, params.DisksURI = true, r.DisksURI
+		params.MigrateDisksSet = true
 		params.MigrateDisks = append(params.MigrateDisks, disk.Target)
-		renamed = renamed || disk.From != disk.To
+		moves = append(moves, Relocation{From: disk.From, To: disk.To})
 	}
-	if !renamed {
+	if !slices.ContainsFunc(moves, func(m Relocation) bool { return m.From != m.To || m.Pool != "" }) {
 		return nil
 	}
-	describe := func(flags libvirt.DomainXMLFlags) (string, error) {
-		text, err := dom.GetXMLDesc(flags | libvirt.DOMAIN_XML_SECURE | libvirt.DOMAIN_XML_MIGRATABLE)
-		if err != nil {
-			return "", err
+	const flags = libvirt.DOMAIN_XML_SECURE | libvirt.DOMAIN_XML_MIGRATABLE
+	live, err := dom.GetXMLDesc(flags)
+	if err != nil {
+		return err
+	}
+	saved, err := dom.GetXMLDesc(flags | libvirt.DOMAIN_XML_INACTIVE)
+	if err != nil {
+		return err
+	}
+	if err := checkDisksNamed(replaceVolumes(saved, moves), r.Disks); err != nil {
+		return err
+	}
+	if r.Incremental { // libvirt does not see that a volume exists at the destination, and refuses to create it
+		live = replaceVolumes(live, moves)
+	}
+	params.DestXMLSet, params.DestXML = true, Relocate(live, moves)
+	params.PersistXMLSet, params.PersistXML = true, Relocate(saved, moves)
+	return nil
+}
+
+// checkDisksNamed returns an error unless a definition names each disk that gets another path once.
+func checkDisksNamed(text string, disks []CopiedDisk) error {
+	for _, disk := range disks {
+		n := strings.Count(text, formatAttribute(fileSource, disk.From)) + strings.Count(text, formatAttribute(deviceSource, disk.From))
+		if n != 1 && disk.From != disk.To {
+			return fmt.Errorf("disk %s (%s) is in the VM's description %d times: if its definition was changed, restart the VM first",
+				disk.Target, disk.From, n)
 		}
-		return renameImages(text, r.Disks)
 	}
-	var err error
-	if params.DestXML, err = describe(0); err != nil {
-		return err
-	}
-	if params.PersistXML, err = describe(libvirt.DOMAIN_XML_INACTIVE); err != nil {
-		return err
-	}
-	params.DestXMLSet, params.PersistXMLSet = true, true
 	return nil
 }
 
 // escapeXML escapes a text as libvirt does.
 var escapeXML = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "'", "&apos;", `"`, "&quot;")
 
-// renameImages replaces the paths of disks in a description that libvirt has written.
-func renameImages(text string, disks []CopiedDisk) (string, error) {
+// What precedes a path in the XML that libvirt writes.
+const (
+	fileSource   = "<source file"
+	deviceSource = "<source dev"
+	memorySource = "<memory snapshot='external' file"
+)
+
+func formatAttribute(name, value string) string { return name + "='" + escapeXML.Replace(value) + "'" }
+
+func formatVolume(pool, path string) string {
+	return formatAttribute("<source pool", pool) + formatAttribute(" volume", filepath.Base(path))
+}
+
+// Relocate replaces the paths of files in the definition of a VM or a snapshot that libvirt has written.
+func Relocate(text string, moves []Relocation) string {
 	var pairs []string
-	for _, disk := range disks {
-		from, to := "<source file='"+escapeXML.Replace(disk.From)+"'", "<source file='"+escapeXML.Replace(disk.To)+"'"
-		if n := strings.Count(text, from); n != 1 {
-			return "", fmt.Errorf("disk %s (%s) is in the VM's description %d times: if its definition was changed, restart the VM first",
-				disk.Target, disk.From, n)
+	for _, m := range moves {
+		for _, name := range []string{fileSource, deviceSource, memorySource} {
+			pairs = append(pairs, formatAttribute(name, m.From), formatAttribute(name, m.To))
 		}
-		pairs = append(pairs, from, to)
+		if m.Pool != "" {
+			pairs = append(pairs, formatVolume(m.Pool, m.From), formatVolume(m.Pool, m.To))
+		}
 	}
-	return strings.NewReplacer(pairs...).Replace(text), nil
+	return strings.NewReplacer(pairs...).Replace(text)
+}
+
+// replaceVolumes names the volumes among the files by their paths on this host.
+func replaceVolumes(text string, moves []Relocation) string {
+	disks := strings.SplitAfter(text, "<disk ")
+	for _, m := range moves {
+		kind, source := "file", fileSource
+		if m.IsDevice {
+			kind, source = "block", deviceSource
+		}
+		volume := formatVolume(m.Pool, m.From)
+		for i := range disks {
+			rest, isVolume := strings.CutPrefix(disks[i], "type='volume'")
+			if isVolume && strings.Contains(rest, volume) {
+				disks[i] = formatAttribute("type", kind) + strings.Replace(rest, volume, formatAttribute(source, m.From), 1)
+			}
+		}
+	}
+	return strings.Join(disks, "")
 }

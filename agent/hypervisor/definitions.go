@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"libvirt.org/go/libvirt"
@@ -22,6 +23,7 @@ type definitions struct {
 	blocker string
 	claims  []Claim
 	saved   *Domain // nil if none is sent
+	states  []savedState
 }
 
 // inspectDefinitions checks the definitions of a VM as libvirt would send them. saved may be "".
@@ -72,10 +74,21 @@ func (all *definitions) addClaims(list []definition.Claim, isSaved bool) {
 // compareSaved keeps a VM whose saved definition has more than a lease for the running VM would
 // allow. Its disks must be identified.
 func (all *definitions) compareSaved(dom *Domain) {
+	lease := Arrival{ID: dom.ID, Name: dom.Name, MemoryMiB: dom.MaxMemoryMiB, VCPUs: dom.VCPUs, Networks: dom.Networks}
+	for _, disk := range dom.Disks {
+		lease.Permit(disk)
+	}
+	for i := range all.states {
+		state := &all.states[i]
+		for j := range state.domains {
+			if err := lease.withAnySize().checkDomain(&state.domains[j]); err != nil {
+				dom.Block(state.explain("it " + err.Error()))
+			}
+		}
+	}
 	if all.saved == nil {
 		return
 	}
-	lease := Arrival{ID: dom.ID, Name: dom.Name, MemoryMiB: dom.MaxMemoryMiB, VCPUs: dom.VCPUs, Disks: dom.Disks, Networks: dom.Networks}
 	if err := lease.checkDomain(all.saved); err != nil {
 		dom.Block(fmt.Sprintf("its saved definition %v, unlike the running VM: "+
 			"undo that change (virsh edit), or shut the VM down and start it", err))
@@ -103,7 +116,7 @@ func (c *definitionCache) keepOnly(listed []domainRef) {
 	})
 }
 
-// readDefinitions checks the definitions of a VM that runs. live is the one that it runs with.
+// readDefinitions checks the definitions and the snapshots of a VM. live is its current definition.
 func (d *Libvirt) readDefinitions(x *libvirt.Domain, dom *Domain, live string) (_ definitions, err error) {
 	saved := ""
 	if dom.Persistent && d.dialect.sendsSaved {
@@ -111,7 +124,11 @@ func (d *Libvirt) readDefinitions(x *libvirt.Domain, dom *Domain, live string) (
 			return definitions{}, err
 		}
 	}
-	entry := cachedDefinitions{digest: sha256.Sum256([]byte(live + saved))}
+	names, err := d.dialect.listSnapshotNames(x)
+	if err != nil {
+		return definitions{}, err
+	}
+	entry := cachedDefinitions{digest: sha256.Sum256([]byte(live + saved + strings.Join(names, "/")))}
 	d.definitions.mu.Lock()
 	known := d.definitions.byID[dom.ID]
 	d.definitions.mu.Unlock()
@@ -129,6 +146,9 @@ func (d *Libvirt) readDefinitions(x *libvirt.Domain, dom *Domain, live string) (
 	}
 	if entry.definitions, err = inspectDefinitions(live, saved, !d.o.Direct); err != nil {
 		entry.blocker = err.Error()
+	}
+	if err := d.inspectSnapshots(x, dom.Name, &entry.definitions); err != nil {
+		return definitions{}, err
 	}
 	d.definitions.mu.Lock()
 	defer d.definitions.mu.Unlock()

@@ -4,23 +4,26 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"libvirt.org/go/libvirt"
-	"libvirt.org/go/libvirtxml"
 
 	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/storage"
+	"headroom/agent/internal/imagefile"
+	"headroom/agent/internal/shell"
 	"headroom/agent/platform"
 )
 
 // poolCache remembers the identity of volumes for infoMaxAge.
 type poolCache struct {
 	mu      sync.Mutex
-	at      time.Time                    // guarded by mu
-	volumes map[[2]string]volumeIdentity // by pool and volume; guarded by mu
+	at      time.Time               // guarded by mu
+	volumes map[Disk]volumeIdentity // guarded by mu
 }
 
 type volumeIdentity struct {
@@ -28,45 +31,93 @@ type volumeIdentity struct {
 	err error
 }
 
-// identifyDisks sets the identity of a domain's disks. A VM with a disk that has none can
-// migrate only if the disk is copied too.
-func (d *Libvirt) identifyDisks(ctx context.Context, dom *Domain) {
-	for i := range dom.Disks {
-		disk := &dom.Disks[i]
-		if disk.Source == "" || disk.Identity != "" {
-			continue
-		}
-		id, err := d.identifyDiskCached(ctx, disk)
-		name := fmt.Sprintf("disk %s (%s)", disk.Target, disk.Source)
-		switch {
-		case errors.Is(err, errStorageHangs):
-			dom.Block(fmt.Sprintf("%s: %v", name, err))
-		case errors.Is(err, storage.ErrNotShared) && disk.Image != nil && !d.dialect.transport.Tunnelled:
-			if why := d.describeImage(ctx, disk); why != nil {
-				dom.Block(fmt.Sprintf("%s: %v, and it cannot be copied: %v", name, err, why))
-				break
+// identifyDisks sets the identity of a domain's disks, and how those without one are copied. It adds the files that
+// the definition does not list: backing files, and those of snapshots.
+func (d *Libvirt) identifyDisks(ctx context.Context, dom *Domain, all *definitions) {
+	layers := d.listAllLayers(ctx, dom, all)
+	dom.Disks = nil
+	for i := range layers {
+		l := &layers[i]
+		if l.Source != "" && l.Identity == "" {
+			if err := d.identifyLayer(ctx, dom, all, l); err != nil {
+				dom.Block(explainLayer(dom, all, l, err))
 			}
-			if dom.LocalDisks == "" {
-				dom.LocalDisks = fmt.Sprintf("%s: %v; move the VM with its disks (--with-disks), or, %s", name, err, suggestSharing(disk))
-			}
-			continue
-		case err != nil:
-			dom.Block(fmt.Sprintf("%s: %v; %s", name, err, suggestSharing(disk)))
 		}
-		disk.Identity, disk.Image = id, nil
+		if l.File == nil {
+			l.Image = nil
+		} else if l.IsBacking && layers[i-1].File == nil {
+			l.File.KeepsPath = true
+		}
+		dom.Disks = append(dom.Disks, l.Disk)
+		if l.File == nil && l.Pool != "" && l.IsBacking { // it is a volume in a snapshot, and a path in the chain
+			dom.Disks = append(dom.Disks, Disk{Target: l.Target, Source: l.path, Identity: l.Identity, ReadOnly: true})
+		}
 	}
 }
 
-// ejectCommand empties a drive in both definitions of a VM.
-const ejectCommand = "virsh change-media --eject --live --config"
-
-// suggestSharing says what to do about a disk that other hosts may not have.
-func suggestSharing(disk *Disk) string {
-	advice := "if it is the same on every host, add its folder to libvirt.shared_paths and restart the agents" + explainHidden(disk.Source)
-	if disk.ReadOnly {
-		return "if it is a CD that the VM no longer needs, eject it (" + ejectCommand + "); " + advice
+// identifyLayer returns an error if other hosts cannot open a layer, and it cannot be copied.
+func (d *Libvirt) identifyLayer(ctx context.Context, dom *Domain, all *definitions, l *layer) error {
+	asked := l.Disk
+	asked.ReadOnly = !l.isPrivate
+	id, err := d.identifyDiskCached(ctx, &asked)
+	l.Identity = id
+	hasContentID := strings.HasPrefix(id, storage.ContentIdentity)
+	isDeleted := errors.Is(err, os.ErrNotExist) && l.ReadOnly && d.FindOpenFile(dom, l.path) != l.path
+	if isLocal := errors.Is(err, storage.ErrNotShared) || hasContentID || isDeleted; !isLocal {
+		return err
 	}
-	return advice
+	switch err := d.describeCopy(ctx, dom, l); {
+	case err != nil && hasContentID && !d.sendsFiles():
+		return nil // a destination must have the same content
+	case err != nil:
+		return fmt.Errorf("%w, and it cannot be copied: %w", storage.ErrNotShared, err)
+	}
+	if dom.LocalDisks == "" && (l.isPrivate || l.File.Length > platform.SmallFileBytes) {
+		dom.LocalDisks = fmt.Sprintf("disk %s (%s): %v; move the VM with its disks (--with-disks)", l.Target, l.Source, storage.ErrNotShared)
+		if l.isMedium() {
+			dom.LocalDisks += ", or eject the CD (`" + formatEject(dom, all.saved, l) + "`)"
+		} else if !l.File.IsDevice {
+			dom.LocalDisks += ", or, " + suggestSharing
+		}
+	}
+	return nil
+}
+
+// explainLayer returns why a layer keeps its VM on this host, and what to do.
+func explainLayer(dom *Domain, all *definitions, l *layer, err error) string {
+	why := fmt.Sprintf("disk %s (%s): %v%s", l.Target, l.Source, err, explainHidden(l.path))
+	name := shell.Quote(dom.Name)
+	switch {
+	case errors.Is(err, errStorageHangs):
+		return why
+	case l.neededBy != nil:
+		return l.neededBy.explain(why)
+	case errors.Is(err, errInternalSnapshots):
+		return why + "; shut the VM down, and run `headroom migrate --offline --with-disks " + name + "`"
+	case l.isMedium():
+		return why + "; if it is a CD that the VM no longer needs, run `" + formatEject(dom, all.saved, l) + "`"
+	case errors.Is(err, os.ErrNotExist):
+		return why
+	case errors.Is(err, errOtherDevice):
+		return why + "; copy it to a volume of a storage pool, or, only if all hosts open this very device, as with DRBD, " +
+			"add its directory to libvirt.shared_paths and restart the agents"
+	}
+	return why + "; put it on shared storage, or, " + suggestSharing
+}
+
+const suggestSharing = "if all hosts mount the same file system there, add its directory to libvirt.shared_paths and restart the agents"
+
+// formatEject returns the command that empties a drive in those definitions of a VM that have a medium in it.
+func formatEject(dom, saved *Domain, l *layer) string {
+	command := "virsh change-media " + shell.Quote(dom.Name) + " " + l.Target + " --eject"
+	if dom.State.Live() {
+		command += " --force --live"
+	}
+	hasMedium := func(disk Disk) bool { return disk.Target == l.Target && disk.Source != "" }
+	if !dom.State.Live() || saved != nil && slices.ContainsFunc(saved.Disks, hasMedium) {
+		command += " --config"
+	}
+	return command
 }
 
 // CompareDisks compares the disks of a VM on another host with those of the same names on
@@ -80,12 +131,17 @@ func (d *Libvirt) CompareDisks(ctx context.Context, disks []Disk) []string {
 			continue
 		}
 		id, err := d.identifyDisk(ctx, disk)
+		if err == nil && d.sendsFiles() && strings.HasPrefix(id, storage.ContentIdentity) {
+			err = d.checkSelfContained(ctx, disk)
+		}
 		switch {
 		case err != nil:
 			out = append(out, fmt.Sprintf("disk %s (%s) is not proven to be the same here: %v%s", disk.Target, disk.Source, err, explainHidden(disk.Source)))
 		case id != disk.Identity && strings.HasPrefix(disk.Identity, storage.ContentIdentity):
-			out = append(out, fmt.Sprintf("disk %s: the file %s has another content here: copy it from the source, or eject it (%s)",
-				disk.Target, disk.Source, ejectCommand))
+			out = append(out, fmt.Sprintf("disk %s: the file %s has another content here: copy it from the source, or eject it",
+				disk.Target, disk.Source))
+		case strings.HasPrefix(disk.Identity, storage.PathIdentity) && strings.HasPrefix(id, platform.DeviceIdentity):
+			out = append(out, fmt.Sprintf("disk %s: the source gives no proof that %s is the same device: upgrade headroom there", disk.Target, disk.Source))
 		case !storage.IsSameDisk(id, disk.Identity):
 			out = append(out, fmt.Sprintf("disk %s: another disk has the name %s here (%s, at the source %s)", disk.Target, disk.Source, id, disk.Identity))
 		}
@@ -99,7 +155,7 @@ func (d *Libvirt) identifyDisk(ctx context.Context, disk *Disk) (string, error) 
 		if disk.Pool == "" {
 			return d.finder.Identify(disk)
 		}
-		identify := func(c *libvirt.Connect) (string, error) { return d.identifyVolume(c, disk) }
+		identify := func(c *libvirt.Connect) (string, error) { return d.identifyVolume(ctx, c, disk) }
 		return calls.WithConnection(d.storagePool, calls.RetryConnected(d.storagePool, identify))
 	})
 }
@@ -110,10 +166,10 @@ func (d *Libvirt) identifyDiskCached(ctx context.Context, disk *Disk) (string, e
 	if disk.Pool == "" {
 		return d.identifyDisk(ctx, disk)
 	}
-	key := [2]string{disk.Pool, disk.Source}
+	key := Disk{Pool: disk.Pool, Source: disk.Source, ReadOnly: disk.ReadOnly}
 	d.pools.mu.Lock()
 	if time.Since(d.pools.at) > infoMaxAge {
-		d.pools.at, d.pools.volumes = time.Now(), map[[2]string]volumeIdentity{}
+		d.pools.at, d.pools.volumes = time.Now(), map[Disk]volumeIdentity{}
 	}
 	v, known := d.pools.volumes[key]
 	d.pools.mu.Unlock()
@@ -127,20 +183,20 @@ func (d *Libvirt) identifyDiskCached(ctx context.Context, disk *Disk) (string, e
 	return v.id, v.err
 }
 
-func (d *Libvirt) identifyVolume(c *libvirt.Connect, disk *Disk) (string, error) {
+func (d *Libvirt) identifyVolume(ctx context.Context, c *libvirt.Connect, disk *Disk) (string, error) {
 	poolName, name := disk.Pool, disk.Source
 	pool, err := c.LookupStoragePoolByName(poolName)
 	if err != nil {
 		return "", fmt.Errorf("storage pool %s: %w", poolName, err)
 	}
 	defer func() { _ = pool.Free() }() // fails only for a pool that is not one
-	text, err := pool.GetXMLDesc(0)
+	p, err := readPool(pool)
 	if err != nil {
 		return "", fmt.Errorf("storage pool %s: %w", poolName, err)
 	}
-	var p libvirtxml.StoragePool
-	if err := p.Unmarshal(text); err != nil {
-		return "", fmt.Errorf("storage pool %s: %w", poolName, err)
+	path, err := d.findVolumePath(ctx, pool, name)
+	if err != nil {
+		return "", fmt.Errorf("volume %s of storage pool %s: %w", name, poolName, err)
 	}
 	if platform.IsNetworkPool(p.Type) && p.Source != nil {
 		parts := []string{p.Type}
@@ -152,18 +208,33 @@ func (d *Libvirt) identifyVolume(c *libvirt.Connect, disk *Disk) (string, error)
 		}
 		return strings.Join(append(parts, p.Source.Name, name), "/"), nil
 	}
-	path, err := findVolumePath(pool, name)
-	if err != nil {
-		return "", fmt.Errorf("volume %s of storage pool %s: %w", name, poolName, err)
-	}
 	return d.finder.Identify(&Disk{Source: path, Identity: disk.Identity, ReadOnly: disk.ReadOnly})
 }
 
-func findVolumePath(pool *libvirt.StoragePool, name string) (string, error) {
-	volume, err := pool.LookupStorageVolByName(name)
-	if err != nil {
-		return "", err
-	}
-	defer func() { _ = volume.Free() }() // fails only for a volume that is not one
-	return volume.GetPath()
+// checkSelfContained returns an error if a file that is known only by its content names another one. The other
+// host may have put it here.
+func (d *Libvirt) checkSelfContained(ctx context.Context, disk *Disk) error {
+	_, err := lookAtStorage(ctx, d, disk, func() (struct{}, error) {
+		path, err := d.resolvePath(ctx, disk)
+		if err != nil {
+			return struct{}{}, err
+		}
+		if storage.HasWriter(path) {
+			return struct{}{}, errors.New("a VM writes to it")
+		}
+		f, err := imagefile.Open(path)
+		if err != nil {
+			return struct{}{}, err
+		}
+		defer f.Close()
+		header, err := f.ReadQcow2()
+		if errors.Is(err, imagefile.ErrNotQcow2) {
+			return struct{}{}, nil
+		}
+		if header.Backing.Path != "" {
+			err = errors.New("it is based on another image: upgrade headroom on the source")
+		}
+		return struct{}{}, err
+	})
+	return err
 }

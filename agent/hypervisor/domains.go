@@ -33,7 +33,9 @@ func (d *Libvirt) Domains(ctx context.Context) ([]Domain, error) {
 		for i := range list {
 			id, idErr := list[i].GetUUIDString()
 			name, nameErr := list[i].GetName()
-			if idErr == nil && nameErr == nil && id != d.dialect.hostDomain && len(out) < maxDomains {
+			if id == trialUUID {
+				d.removeTrial(&list[i])
+			} else if idErr == nil && nameErr == nil && id != d.dialect.hostDomain && len(out) < maxDomains {
 				out = append(out, domainRef{id, name})
 			}
 			_ = list[i].Free() // fails only for a domain that is not one
@@ -70,7 +72,7 @@ func (d *Libvirt) Domains(ctx context.Context) ([]Domain, error) {
 
 // describeListed returns the description of a domain, or nil if it no longer exists.
 func (d *Libvirt) describeListed(ctx context.Context, x domainRef) *Domain {
-	dom, ok, err := d.describeDomain(ctx, d.listPool, x.id, reachMaxAge)
+	dom, ok, err := d.describeDomain(ctx, d.listPool, x.id, inspectRunning, reachMaxAge)
 	switch {
 	case err != nil:
 		dom = d.seen.recall(x, &d.pids)
@@ -100,15 +102,24 @@ const reasonStarting = "starting up"
 
 // Lookup describes one domain; ok is false if it is not on this host.
 func (d *Libvirt) Lookup(ctx context.Context, id string) (dom Domain, ok bool, err error) {
-	return d.describeDomain(ctx, d.domainPool, id, 0)
+	return d.describeDomain(ctx, d.domainPool, id, inspectAll, 0)
 }
 
 // LookupState describes one domain as Lookup does, but not its disks, its processes and its
 // CPU. That is faster, for a domain that waits to run on.
 func (d *Libvirt) LookupState(ctx context.Context, id string) (dom Domain, ok bool, err error) {
-	found, ok, err := d.lookupState(ctx, d.domainPool, id, false)
+	found, ok, err := d.lookupState(ctx, d.domainPool, id, inspectNone)
 	return found.Domain, ok, err
 }
+
+// inspection says of which domains the definitions are checked for a migration.
+type inspection uint8
+
+const (
+	inspectNone inspection = iota
+	inspectRunning
+	inspectAll
+)
 
 // inspectedDomain is a domain with the check of its definitions, if that was made.
 type inspectedDomain struct {
@@ -117,15 +128,15 @@ type inspectedDomain struct {
 	hasNotedCheckpoints bool
 }
 
-func (d *Libvirt) lookupState(ctx context.Context, p *calls.Pool, id string, inspect bool) (dom inspectedDomain, ok bool, err error) {
+func (d *Libvirt) lookupState(ctx context.Context, p *calls.Pool, id string, depth inspection) (dom inspectedDomain, ok bool, err error) {
 	dom, err = callOnDomain(ctx, d, p, id, "look up", func(x *libvirt.Domain) (dom inspectedDomain, err error) {
 		text, err := x.GetXMLDesc(0)
 		if err == nil {
 			dom.Domain, err = d.readDomain(x, text)
 		}
-		if err == nil && inspect && dom.State.Live() && !dom.Incoming {
+		if err == nil && !dom.Incoming && (depth == inspectAll || depth == inspectRunning && dom.State.Live()) {
 			dom.definitions, err = d.readDefinitions(x, &dom.Domain, text)
-			dom.hasNotedCheckpoints = d.dialect.complete && strings.Contains(text, checkpointsURI)
+			dom.hasNotedCheckpoints = d.dialect.complete && dom.State.Live() && strings.Contains(text, checkpointsURI)
 		}
 		return dom, err
 	})
@@ -143,8 +154,8 @@ func (d *Libvirt) lookupState(ctx context.Context, p *calls.Pool, id string, ins
 }
 
 // describeDomain finds out all about a domain. What it says of networks is at most maxAge old.
-func (d *Libvirt) describeDomain(ctx context.Context, p *calls.Pool, id string, maxAge time.Duration) (Domain, bool, error) {
-	found, ok, err := d.lookupState(ctx, p, id, true)
+func (d *Libvirt) describeDomain(ctx context.Context, p *calls.Pool, id string, depth inspection, maxAge time.Duration) (Domain, bool, error) {
+	found, ok, err := d.lookupState(ctx, p, id, depth)
 	dom := found.Domain
 	if err != nil || !ok {
 		return dom, ok, err
@@ -153,18 +164,24 @@ func (d *Libvirt) describeDomain(ctx context.Context, p *calls.Pool, id string, 
 	if found.hasNotedCheckpoints && dom.Metadata.Lease == "" && dom.Job == "" && !d.completed.isAwaited(id) {
 		d.restoreCheckpoints(ctx, &dom)
 	}
+	if dom.State.Live() && d.dialect.processes {
+		dom.PID = d.pids.FindProcess(dom.Name, dom.ID)
+	}
+	isOffline := !dom.State.Live() && depth == inspectAll
+	if isOffline {
+		d.inspectShutOff(ctx, &dom, &found.definitions)
+	}
 	found.definitions.applyTo(&dom)
-	d.identifyDisks(ctx, &dom)
+	d.identifyDisks(ctx, &dom, &found.definitions)
 	d.readFileSizes(ctx, &dom)
-	if dom.State.Live() {
+	if dom.State.Live() || isOffline {
 		found.definitions.compareSaved(&dom)
 		d.addHostClaims(ctx, &dom)
 		d.addLinkClaims(ctx, &dom, maxAge)
 		d.addImageClaims(ctx, &dom)
+	}
+	if dom.State.Live() {
 		d.checkDiskLocks(ctx, &dom)
-		if d.dialect.processes {
-			dom.PID = d.pids.FindProcess(dom.Name, dom.ID)
-		}
 	}
 	if dom.CPUModel == hostModel {
 		dom.CPUModel = "unknown" // matches no host, so that the VM stays
@@ -189,27 +206,11 @@ func (d *Libvirt) readDomain(x *libvirt.Domain, text string) (Domain, error) {
 		return dom, d.dialect.findArrival(&dom, x)
 	}
 	if d.dialect.complete {
-		if err := checkSnapshots(&dom, x); err != nil {
-			return Domain{}, err
-		}
 		if ok, err := readControl(&dom, x); !ok || err != nil {
 			return dom, err
 		}
 	}
 	return dom, readJob(&dom, x)
-}
-
-// checkSnapshots keeps a VM with snapshots where it is, because libvirt refuses to migrate it.
-func checkSnapshots(dom *Domain, x *libvirt.Domain) error {
-	n, err := x.SnapshotNum(0)
-	if calls.HasCode(err, libvirt.ERR_NO_SUPPORT) {
-		return nil
-	}
-	if n > 0 {
-		dom.Block(fmt.Sprintf("libvirt migrates no VM with snapshots, and it has %d: `virsh snapshot-list` shows them, "+
-			"and `virsh snapshot-delete` removes one", n))
-	}
-	return err
 }
 
 func readState(dom *Domain, x *libvirt.Domain) error {

@@ -1,109 +1,118 @@
 package hypervisor
 
 import (
-	"bytes"
+	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
-	"fmt"
-	"io"
-	"os"
+	"path/filepath"
 
-	"golang.org/x/sys/unix"
+	"libvirt.org/go/libvirt"
 	"libvirt.org/go/libvirtxml"
+
+	"headroom/agent/internal/imagefile"
+	"headroom/agent/platform"
 )
 
-// findImage returns what is known of the image from the description of its disk, or nil if such
+// findImage returns what is known of the image from the description of a disk that the VM writes to, or nil if such
 // a disk cannot be copied.
 func findImage(x *libvirtxml.DomainDisk) *Image {
 	s := x.Source
 	switch {
-	case s == nil || s.File == nil || s.Encryption != nil || s.Reservations != nil || s.Slices != nil || s.DataStore != nil,
+	case s == nil || s.File == nil && s.Block == nil && s.Volume == nil,
+		s.Encryption != nil || s.Reservations != nil || s.Slices != nil || s.DataStore != nil,
 		x.Device != "" && x.Device != "disk", x.ReadOnly != nil, x.Shareable != nil, x.Transient != nil, x.Mirror != nil,
-		x.Driver == nil || x.Driver.Type != FormatRaw && x.Driver.Type != FormatQcow2:
+		x.Driver == nil || !isImageFormat(x.Driver.Type):
 		return nil
 	}
 	return &Image{Format: x.Driver.Type}
 }
 
-// describeImage completes the image of a disk that only this host has. It returns why the disk
-// cannot be copied.
-func (d *Libvirt) describeImage(ctx context.Context, disk *Disk) error {
-	image, err := lookAtStorage(ctx, d, disk, func() (Image, error) { return readImage(disk.Source, disk.Image.Format) })
-	if err == nil {
-		disk.Image = &image
-	}
-	return err
+func isImageFormat(format string) bool { return format == FormatRaw || format == FormatQcow2 }
+
+// sendsFiles reports whether the agents can send files and snapshots ahead of a VM.
+func (d *Libvirt) sendsFiles() bool { return d.dialect.processes && !d.o.Direct }
+
+// Reasons why a disk cannot be copied that have a remedy of their own.
+var (
+	errInternalSnapshots = errors.New("it has internal snapshots, which a live copy would lose")
+	errOtherDevice       = errors.New("it is a block device, and not a raw logical volume at its path in a storage pool")
+)
+
+// FindOpenFile returns the path under which the agent can read a file of a VM. That is below /proc if the file has
+// been deleted since QEMU opened it, as virt-install does with its cloud-init ISO.
+func (d *Libvirt) FindOpenFile(dom *Domain, path string) string {
+	return cmp.Or(d.pids.FindDeletedFile(dom.PID, path), path)
 }
 
-// readImage reads the sizes of an image file, while a VM may use it.
-func readImage(path, format string) (Image, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
+// describeCopy sets how a layer that only this host has is copied. It returns why it cannot be.
+func (d *Libvirt) describeCopy(ctx context.Context, dom *Domain, l *layer) error {
+	switch {
+	case d.dialect.transport.Tunnelled:
+		return errors.New("this hypervisor copies no disks")
+	case l.err != nil:
+		return l.err
+	case l.ReadOnly && !d.sendsFiles():
+		return errors.New("libvirt.migrate_uri is set")
+	case l.isPrivate && l.Image == nil, !l.isPrivate && !isImageFormat(l.Format):
+		return errors.New("it is shareable or encrypted, or neither raw nor qcow2")
+	case l.backing.Path != "" && !filepath.IsAbs(l.backing.Path):
+		return errors.New("it is based on a network disk")
+	}
+	asked, isMirrored := *l, dom.State.Live() && !l.ReadOnly
+	readFrom := d.FindOpenFile(dom, l.path)
+	disk, err := lookAtStorage(ctx, d, &l.Disk, func() (Disk, error) { return d.readImage(&asked, readFrom, isMirrored) })
 	if err != nil {
-		return Image{}, err
+		return err
+	}
+	if disk.File.IsDevice && (l.Format != FormatRaw || !l.isPrivate || !d.isInLogicalPool(ctx, l.path)) {
+		return errOtherDevice
+	}
+	l.Disk = disk
+	return nil
+}
+
+func (d *Libvirt) isInLogicalPool(ctx context.Context, path string) bool {
+	found, err := askDriver(ctx, d, "find the pool of "+path, func(c *libvirt.Connect) (Pool, error) {
+		pool, found, err := openPool(c, filepath.Dir(path))
+		if err != nil {
+			return found, err
+		}
+		return found, pool.Free()
+	})
+	return err == nil && found.IsLogical
+}
+
+// readImage returns the disk of a layer with the sizes of its file, while a VM may use it.
+func (d *Libvirt) readImage(l *layer, readFrom string, isMirrored bool) (Disk, error) {
+	f, err := imagefile.Open(readFrom)
+	if err != nil {
+		return Disk{}, err
 	}
 	defer f.Close()
-	var st unix.Stat_t
-	if err := unix.Fstat(int(f.Fd()), &st); err != nil {
-		return Image{}, err
-	}
-	if st.Mode&unix.S_IFMT != unix.S_IFREG {
-		return Image{}, errors.New("it is no regular file")
-	}
-	const statBlock = 512
-	image := Image{Format: format, Size: st.Size, Allocated: st.Blocks * statBlock}
-	if format == FormatQcow2 {
-		if image.Size, err = readQcow2Size(f); err != nil {
-			return Image{}, err
+	image := Image{Format: l.Format, Size: f.Length}
+	if l.Format == FormatQcow2 {
+		header, err := f.ReadQcow2()
+		if err != nil {
+			return Disk{}, err
 		}
+		if isMirrored && header.Snapshots > 0 {
+			return Disk{}, errInternalSnapshots
+		}
+		image.Size = header.Size
 	}
 	if image.Size <= 0 {
-		return Image{}, errors.New("it is empty")
+		return Disk{}, errors.New("it is empty")
 	}
-	return image, nil
-}
-
-// qcow2Header is the begin of a qcow2 file: docs/interop/qcow2.txt of QEMU.
-type qcow2Header struct {
-	Magic                [4]byte
-	Version              uint32
-	BackingOffset        uint64
-	BackingSize          uint32
-	ClusterBits          uint32
-	Size                 uint64
-	Crypt                uint32
-	L1Size               uint32
-	L1Offset             uint64
-	RefcountOffset       uint64
-	RefcountClusters     uint32
-	Snapshots            uint32
-	SnapshotsOffset      uint64
-	IncompatibleFeatures uint64 // from version 3 on
-}
-
-// externalData is the feature of a qcow2 file whose data is in another file.
-const externalData = 1 << 2
-
-// readQcow2Size returns the size of the disk in a qcow2 file. It returns an error if a copy of
-// that disk alone would lose something.
-func readQcow2Size(r io.Reader) (int64, error) {
-	var h qcow2Header
-	if err := binary.Read(r, binary.BigEndian, &h); err != nil {
-		return 0, fmt.Errorf("read its header: %w", err)
+	disk := l.Disk
+	disk.File = &platform.DiskFile{Path: l.path, Format: l.Format, Backing: l.backing.Path, BackingFormat: l.backing.Format, IsDevice: f.IsDevice}
+	if isMirrored {
+		image.Allocated, err = d.files.MeasureData(f, l.Format)
+	} else {
+		image.Allocated, err = d.files.MeasureData(f, FormatRaw) // it is sent as it is
+		disk.File.Length, disk.File.Data = f.Length, min(f.Length, image.Allocated)
 	}
-	switch {
-	case !bytes.Equal(h.Magic[:], []byte("QFI\xfb")) || h.Version < 2:
-		return 0, errors.New("it is no qcow2 file")
-	case h.BackingOffset != 0:
-		return 0, errors.New("it is based on another image")
-	case h.Crypt != 0:
-		return 0, errors.New("it is encrypted")
-	case h.Snapshots != 0:
-		return 0, errors.New("it has snapshots, which a copy would lose: `qemu-img snapshot` lists and deletes them")
-	case h.Version > 2 && h.IncompatibleFeatures&externalData != 0:
-		return 0, errors.New("its data is in another file")
-	case h.Size > 1<<62:
-		return 0, errors.New("its header is damaged")
+	if l.isPrivate {
+		disk.Image = &image
 	}
-	return int64(h.Size), nil
+	return disk, err
 }

@@ -41,14 +41,15 @@ func TestReadImage(t *testing.T) {
 		{"raw", FormatRaw, 3 << 20, ""},
 		{"qcow2", FormatQcow2, 5 << 20, ""},
 		{"old", FormatQcow2, 5 << 20, ""},
-		{"overlay", FormatQcow2, 0, "based on another image"},
+		{"overlay", FormatQcow2, 5 << 20, ""},
 		{"split", FormatQcow2, 0, "in another file"},
 		{"snapshot", FormatQcow2, 0, "snapshots"},
 		{"raw", FormatQcow2, 0, "no qcow2 file"},
 		{"empty", FormatRaw, 0, "empty"},
-		{"", FormatRaw, 0, "no regular file"},
+		{"", FormatRaw, 0, "neither a regular file"},
 	} {
-		got, err := readImage(path(c.name), c.format)
+		disk, err := new(Libvirt).readImage(&layer{Disk: Disk{Format: c.format}, isPrivate: true}, path(c.name), true)
+		got := disk.Image
 		if c.problem == "" && (err != nil || got.Size != c.size || got.Format != c.format) {
 			t.Errorf("%s: %+v, %v; want %d bytes", c.name, got, err, c.size)
 		}
@@ -79,13 +80,12 @@ func TestDisksThatCannotBeCopied(t *testing.T) {
 
 func TestRenameImages(t *testing.T) {
 	const text = `<disk type='file'><source file='/i/a&amp;b.raw' index='1'/></disk><disk><source file='/i/c'/></disk><console><source path='/i/c'/></console>`
-	disks := []CopiedDisk{{"vda", "/i/a&b.raw", "/i/c"}, {"vdb", "/i/c", "/i/d'"}}
-	got, err := renameImages(text, disks)
+	got := Relocate(text, []Relocation{{From: "/i/a&b.raw", To: "/i/c"}, {From: "/i/c", To: "/i/d'"}})
 	const want = `<disk type='file'><source file='/i/c' index='1'/></disk><disk><source file='/i/d&apos;'/></disk><console><source path='/i/c'/></console>`
-	if err != nil || got != want {
-		t.Errorf("%s, %v", got, err)
+	if got != want {
+		t.Error(got)
 	}
-	if _, err := renameImages(text, []CopiedDisk{{"vda", "/i/other", "/i/c"}}); err == nil {
+	if err := checkDisksNamed(text, []CopiedDisk{{"vda", "/i/other", "/i/c"}}); err == nil {
 		t.Error("an image that is not there was replaced")
 	}
 }

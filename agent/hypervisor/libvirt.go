@@ -12,6 +12,8 @@ import (
 	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/qemu"
 	"headroom/agent/hypervisor/internal/storage"
+	"headroom/agent/internal/imagefile"
+	"headroom/agent/internal/keylock"
 )
 
 // DefaultLogDir is where libvirt writes QEMU's logs.
@@ -69,6 +71,9 @@ type Libvirt struct {
 	definitions                       definitionCache
 	reaches                           reachCache
 	qemuConf                          qemu.ConfCache
+	files                             imagefile.Cache
+	poolLocks                         keylock.Set
+	trial                             sync.Mutex // held while ValidateDefinition has a VM defined
 
 	mu       sync.Mutex
 	info     *HostInfo       // guarded by mu
@@ -189,6 +194,8 @@ func (d *Libvirt) onLifecycleEvent(_ *libvirt.Connect, dom *libvirt.Domain, ev *
 	out.ID, _ = dom.GetUUIDString()
 	out.Name, _ = dom.GetName()
 	switch {
+	case out.ID == trialUUID:
+		return
 	case ev.Event == libvirt.DOMAIN_EVENT_SUSPENDED && ev.Detail == int(libvirt.DOMAIN_EVENT_SUSPENDED_MIGRATED),
 		ev.Event == libvirt.DOMAIN_EVENT_STOPPED && ev.Detail == int(libvirt.DOMAIN_EVENT_STOPPED_MIGRATED),
 		ev.Event == libvirt.DOMAIN_EVENT_RESUMED && ev.Detail == int(libvirt.DOMAIN_EVENT_RESUMED_MIGRATED):

@@ -237,8 +237,8 @@ func (d *dialect) migrateFlags(r MigrateRequest) libvirt.DomainMigrateFlags {
 	for flag, on := range map[libvirt.DomainMigrateFlags]bool{
 		libvirt.MIGRATE_UNDEFINE_SOURCE: !r.KeepDefinition, libvirt.MIGRATE_LIVE: r.Live, libvirt.MIGRATE_PAUSED: r.Paused,
 		libvirt.MIGRATE_TUNNELLED: r.Tunnelled, libvirt.MIGRATE_TLS: r.TLS, libvirt.MIGRATE_AUTO_CONVERGE: r.AutoConverge && d.tunable,
-		libvirt.MIGRATE_PARALLEL: r.Parallel > 0 && d.tunable, libvirt.MIGRATE_NON_SHARED_DISK: len(r.Disks) > 0,
-		libvirt.MIGRATE_UNSAFE: r.VouchedImages,
+		libvirt.MIGRATE_PARALLEL: r.Parallel > 0 && d.tunable, libvirt.MIGRATE_NON_SHARED_DISK: len(r.Disks) > 0 && !r.Incremental,
+		libvirt.MIGRATE_UNSAFE: r.VouchedImages, libvirt.MIGRATE_NON_SHARED_INC: len(r.Disks) > 0 && r.Incremental,
 	} {
 		if on {
 			flags |= flag

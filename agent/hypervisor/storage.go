@@ -64,7 +64,7 @@ func (d *Libvirt) refreshImages(ctx context.Context, id string) {
 		if disk.ReadOnly || disk.Pool == "" && !filepath.IsAbs(disk.Source) {
 			continue
 		}
-		_, diskErr := lookAtStorage(ctx, d, disk, func() (struct{}, error) { return struct{}{}, d.refreshImage(disk) })
+		_, diskErr := lookAtStorage(ctx, d, disk, func() (struct{}, error) { return struct{}{}, d.refreshImage(ctx, disk) })
 		err = errors.Join(err, diskErr)
 	}
 	if err != nil {
@@ -72,18 +72,8 @@ func (d *Libvirt) refreshImages(ctx context.Context, id string) {
 	}
 }
 
-func (d *Libvirt) refreshImage(disk *Disk) (err error) {
-	path := disk.Source
-	if disk.Pool != "" {
-		path, err = calls.WithConnection(d.storagePool, calls.RetryConnected(d.storagePool, func(c *libvirt.Connect) (string, error) {
-			pool, err := c.LookupStoragePoolByName(disk.Pool)
-			if err != nil {
-				return "", err
-			}
-			defer func() { _ = pool.Free() }() // fails only for a pool that is not one
-			return findVolumePath(pool, disk.Source)
-		}))
-	}
+func (d *Libvirt) refreshImage(ctx context.Context, disk *Disk) error {
+	path, err := d.resolvePath(ctx, disk)
 	if err != nil || !filepath.IsAbs(path) {
 		return err
 	}

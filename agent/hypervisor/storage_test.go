@@ -119,8 +119,7 @@ func TestDeadStorageOfAKernel(t *testing.T) {
 	}
 }
 
-// TestSnapshotKeepsTheVM checks that the reason is known before libvirt refuses.
-func TestSnapshotKeepsTheVM(t *testing.T) {
+func TestSnapshotIsExportedAndDefinedAgain(t *testing.T) {
 	d, _ := testDriver(t)
 	vm := startTestVM(t, "snapped", "")
 	if dom := findByName(t, d, "snapped"); !dom.Migratable {
@@ -131,8 +130,21 @@ func TestSnapshotKeepsTheVM(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = snapshot.Free() }()
-	if dom := findByName(t, d, "snapped"); dom.Migratable || !strings.Contains(dom.MigrationBlocker, "snapshot-delete") {
-		t.Errorf("with a snapshot: migratable %t, %q", dom.Migratable, dom.MigrationBlocker)
+	dom := findByName(t, d, "snapped")
+	before, err := d.ExportDomain(t.Context(), dom.ID)
+	if err != nil || len(before.Snapshots) != 1 || !dom.Migratable {
+		t.Fatalf("exported %+v, %v; blocker %q", before, err, dom.MigrationBlocker)
+	}
+	if err := snapshot.Delete(0); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 { // an agent that was killed repeats it
+		if err := d.DefineSnapshots(t.Context(), dom.ID, before.Snapshots); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if after, err := d.ExportDomain(t.Context(), dom.ID); err != nil || len(after.Snapshots) != 1 || !after.Snapshots[0].IsCurrent {
+		t.Errorf("afterwards it has %+v, %v", after, err)
 	}
 }
 

@@ -34,6 +34,10 @@ type MigrateRequest struct {
 	// DisksURI.
 	Disks    []CopiedDisk
 	DisksURI string
+	// Incremental copies only the top image of each of the Disks. The destination has their backing files.
+	Incremental bool
+	// Relocations are the paths at the destination of all files that migrate with the VM.
+	Relocations []Relocation
 	// VouchedImages lets the VM move although libvirt takes some of its images for local ones. The
 	// destination must have proven them: see Domain.HasVouchedImages.
 	VouchedImages bool

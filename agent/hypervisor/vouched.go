@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"headroom/agent/hypervisor/internal/definition"
 	"headroom/agent/hypervisor/internal/qemu"
 	"headroom/agent/hypervisor/internal/storage"
 )
@@ -16,22 +17,31 @@ import (
 // shared, such as MooseFS or the NFS server's own folder. If the operator vouches for the folder
 // in libvirt.shared_paths, the driver tells libvirt to go on. But a folder may be there by mistake,
 // or for the kernels in it, and the VM would then go on with another disk. So the destination
-// must see that it is this very file: it has its number, and QEMU's lock is on it.
+// must see that it is this very file: it has its number, and QEMU's lock is on it. The image of a VM
+// that is shut off has no lock, but the same time of its last change.
 
 // addImageClaims adds a claim for each image that libvirt would take for a local one.
 func (d *Libvirt) addImageClaims(ctx context.Context, dom *Domain) {
 	if d.o.Direct || !d.dialect.processes {
 		return // without the tunnel, a destination that ignores the claim would take the VM
 	}
+	kind := claimOpenImage
+	if dom.State == ShutOff {
+		kind = claimClosedImage
+	}
 	for i := range dom.Disks {
 		disk := &dom.Disks[i]
-		if disk.ReadOnly || disk.Pool != "" || !strings.HasPrefix(disk.Identity, storage.PathIdentity) ||
-			storage.IsWithin(disk.Source, d.qemuConf.Read(qemu.ConfPath).SharedFileSystems...) {
+		path, isVouched := strings.CutPrefix(disk.Identity, storage.PathIdentity)
+		isJudgedByLibvirt := disk.Pool != "" || storage.IsWithin(path, d.qemuConf.Read(qemu.ConfPath).SharedFileSystems...)
+		if disk.ReadOnly || !isVouched || isJudgedByLibvirt && kind == claimOpenImage {
 			continue
 		}
 		inode, err := lookAtStorage(ctx, d, disk, func() (string, error) {
-			inode, err := readImageNumber(disk.Source)
-			if err != nil || storage.IsFileSystemShared(disk.Source, storage.MountTable) {
+			inode, err := readImageNumber(path, kind)
+			if kind == claimClosedImage {
+				return inode, err
+			}
+			if err != nil || storage.IsFileSystemShared(path, storage.MountTable) {
 				return "", nil // libvirt judges it
 			}
 			return inode, nil
@@ -39,16 +49,19 @@ func (d *Libvirt) addImageClaims(ctx context.Context, dom *Domain) {
 		if err != nil {
 			dom.Block(fmt.Sprintf("disk %s (%s): %v", disk.Target, disk.Source, err))
 		} else if inode != "" {
-			addClaim(&dom.Hardware, claimOpenImage, disk.Source, inode)
+			addClaim(&dom.Hardware, kind, path, inode)
 		}
 	}
 }
 
 // readImageNumber returns the inode number of a regular file, and "" for a device.
-func readImageNumber(path string) (string, error) {
+func readImageNumber(path string, kind definition.Kind) (string, error) {
 	var st unix.Stat_t
 	if err := unix.Stat(path, &st); err != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
 		return "", err
+	}
+	if kind == claimClosedImage {
+		return fmt.Sprintf("%d (changed at %d.%09d)", st.Ino, st.Mtim.Sec, st.Mtim.Nsec), nil
 	}
 	return strconv.FormatUint(st.Ino, 10), nil
 }
@@ -59,18 +72,18 @@ func (d *Libvirt) checkOpenImage(ctx context.Context, c Claim) error {
 		return nil // CompareDisks refuses it
 	}
 	_, err := lookAtStorage(ctx, d, &Disk{Source: c.Value}, func() (struct{}, error) {
-		inode, err := readImageNumber(c.Value)
+		inode, err := readImageNumber(c.Value, kindOf(c))
 		if err == nil && inode != c.Detail {
 			err = fmt.Errorf("it has the inode %s here, and %s at the source", inode, c.Detail)
 		}
-		if err == nil {
+		if err == nil && kindOf(c) == claimOpenImage {
 			err = storage.CheckWriteLock(c.Value)
 		}
 		return struct{}{}, err
 	})
 	if err != nil {
 		return fmt.Errorf("its disk %s is in libvirt.shared_paths, but not proven to be the file that the VM has open: %w; "+
-			"mount the same file system on both hosts, with locks", c.Value, err)
+			"mount the same file system on both hosts, with locks, or remove the directory from libvirt.shared_paths and use --with-disks", c.Value, err)
 	}
 	return nil
 }

@@ -165,15 +165,21 @@ func addDisk(d *Domain, x *libvirtxml.DomainDisk) {
 		out.Target = x.Target.Dev
 	}
 	if x.Driver != nil {
-		out.Cache = x.Driver.Cache
+		out.Cache, out.Format = x.Driver.Cache, x.Driver.Type
 	}
 	if x.Mirror != nil {
 		setJob(d, "block copy of "+out.Target)
 	}
 	readSource(&out, x.Source)
+	if out.Format == "" && out.Source != "" && out.Pool == "" { // of a volume, libvirt may probe it
+		out.Format = FormatRaw
+	}
 	d.Disks = append(d.Disks, out)
 	for b := x.BackingStore; b != nil && b.Source != nil; b = b.BackingStore {
-		image := Disk{Target: out.Target, ReadOnly: true}
+		image := Disk{Target: out.Target, ReadOnly: true, IsBacking: true}
+		if b.Format != nil {
+			image.Format = b.Format.Type
+		}
 		if readSource(&image, b.Source); image.Source != "" {
 			d.Disks = append(d.Disks, image)
 		}

@@ -20,16 +20,18 @@ func TestDomainsAreReadFromXML(t *testing.T) {
 		{"macvtap", Domain{ID: "11111111-2222-4333-8444-555555555555", Name: "edge", VCPUs: 2, MemoryMiB: 2048, MaxMemoryMiB: 4096,
 			Taps: []string{"macvtap3", "vnet7", "vnet8"}, Macvtaps: []string{"macvtap3"}, Networks: []string{"direct:eno1", "default"},
 			CPUModel: hostModel, MachineType: "pc-q35-7.2", Hardware: Hardware{Type: "kvm", Arch: "x86_64"}, Migratable: true,
-			Disks: []Disk{{Target: "vda", Source: "rbd:vms/edge", Cache: "none", Identity: "network:rbd:vms/edge"}, {Target: "sda", ReadOnly: true}},
+			Disks: []Disk{{Target: "vda", Source: "rbd:vms/edge", Cache: "none", Format: FormatRaw, Identity: "network:rbd:vms/edge"}, {Target: "sda", ReadOnly: true}},
 			Metadata: Metadata{Attempt: 3, PreviousHost: "h2", MovedAt: moved,
 				RecentMigrations: []time.Time{moved}, Mode: "approve", AntiAffinity: []string{"db"}}}},
 		{"vhostuser", Domain{ID: "21111111-2222-4333-8444-555555555555", Name: "dpdk", VCPUs: 8, MemoryMiB: 8192, MaxMemoryMiB: 8192,
 			Hardware: Hardware{Type: "kvm", Arch: "x86_64", CPU: `<cpu match="exact" mode="custom"><model>Cascadelake-Server</model></cpu>`},
 			Taps:     []string{"vnet0"}, Networks: []string{"bridge:br0"}, Migratable: true,
-			Disks: []Disk{{Target: "vda", Source: "/var/lib/libvirt/images/dpdk.qcow2", Cache: "writeback", Image: &Image{Format: FormatQcow2}}}}},
+			Disks: []Disk{{Target: "vda", Source: "/var/lib/libvirt/images/dpdk.qcow2", Cache: "writeback", Format: FormatQcow2,
+				Image: &Image{Format: FormatQcow2}}}}},
 		{"blockcopy", Domain{ID: "31111111-2222-4333-8444-555555555555", Name: "copying", VCPUs: 1, MemoryMiB: 1024, MaxMemoryMiB: 1024,
 			Migratable: true, Job: "block copy of vdb", Hardware: Hardware{Type: "kvm", Arch: "x86_64"},
-			Disks: []Disk{{Target: "vdb", Source: "copying.qcow2", Pool: "fast"}, {Target: "vdc", Source: "/dev/mapper/mpatha"}}}},
+			Disks: []Disk{{Target: "vdb", Source: "copying.qcow2", Pool: "fast", Format: FormatQcow2},
+				{Target: "vdc", Source: "/dev/mapper/mpatha", Format: FormatRaw}}}},
 	} {
 		t.Run(c.file, func(t *testing.T) {
 			b, err := os.ReadFile(filepath.Join("testdata", c.file+".xml"))
@@ -197,11 +199,21 @@ func TestBackingFilesCount(t *testing.T) {
 	}
 }
 
-// TestLocalCDMayBeEjected: the CD of cloud-init stays in the drive after the first boot, and
-// would keep the VM on its host.
-func TestLocalCDMayBeEjected(t *testing.T) {
-	cd, disk := Disk{Target: "sda", ReadOnly: true}, Disk{Target: "vda"}
-	if !strings.Contains(suggestSharing(&cd), "eject") || strings.Contains(suggestSharing(&disk), "eject") {
-		t.Errorf("CD: %s; disk: %s", suggestSharing(&cd), suggestSharing(&disk))
+// virsh refuses to eject a medium from a definition that has none, as after virt-install --cloud-init.
+func TestEjectCommandFitsTheDefinitions(t *testing.T) {
+	cd := layer{Disk: Disk{Target: "sda", Source: "/i/seed.iso", ReadOnly: true}}
+	for _, c := range []struct {
+		state State
+		saved Disk
+		flags string
+	}{
+		{Running, cd.Disk, "--force --live --config"},
+		{Running, Disk{Target: "sda"}, "--force --live"},
+		{ShutOff, cd.Disk, "--config"},
+	} {
+		got := explainLayer(&Domain{Name: "my vm", State: c.state}, &definitions{saved: &Domain{Disks: []Disk{c.saved}}}, &cd, os.ErrNotExist)
+		if want := "`virsh change-media 'my vm' sda --eject " + c.flags + "`"; !strings.HasSuffix(got, want) {
+			t.Errorf("got %q, want %s", got, want)
+		}
 	}
 }

@@ -10,7 +10,8 @@ import (
 	"headroom/planner/negotiate"
 )
 
-// CheckRoom returns why the disks of another host's VM cannot be copied to this host.
+// CheckRoom returns why the disks of another host's VM cannot be copied to this host. It serves a
+// Hypervisor that tells nothing about its pools but FreeSpace.
 func (k *Keeper) CheckRoom(ctx context.Context, vm negotiate.VMID, disks []hypervisor.Disk) []string {
 	needed := map[string]int64{}
 	var folders []string

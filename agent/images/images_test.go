@@ -139,22 +139,22 @@ func TestDeparture(t *testing.T) {
 	running := &hypervisor.Domain{State: hypervisor.Running, Disks: []hypervisor.Disk{disk("/i/web.raw")}}
 	h.domain, h.leaving = running, true
 	note()
-	h.keeper.settleAll(t.Context())
+	h.keeper.Settle(t.Context())
 	h.want("while it migrates", "/i/web.raw", "leaving")
 	h.leaving = false
-	h.keeper.settleAll(t.Context())
+	h.keeper.Settle(t.Context())
 	h.want("the VM has stayed", "/i/web.raw", "")
 
 	note()
 	h.restart()
 	h.domain = &hypervisor.Domain{State: hypervisor.ShutOff, Disks: running.Disks, Metadata: hypervisor.Metadata{Lease: "l2"}}
-	h.keeper.settleAll(t.Context())
+	h.keeper.Settle(t.Context())
 	h.want("libvirt has not removed the definition yet", "/i/web.raw", "leaving")
 	if err := h.keeper.Delete(t.Context(), "/i/web.raw"); !errors.Is(err, ErrNotLeft) {
 		t.Errorf("delete an image whose VM may be here: %v", err)
 	}
 	h.domain = nil
-	h.keeper.settleAll(t.Context())
+	h.keeper.Settle(t.Context())
 	h.want("the VM has gone", "/i/web.raw", "left")
 	if err := h.keeper.CheckLeft(t.Context(), "/i/web.raw"); err == nil || !strings.Contains(err.Error(), "web left behind") {
 		t.Errorf("another VM may use it: %v", err)
@@ -165,7 +165,7 @@ func TestDeparture(t *testing.T) {
 		t.Errorf("the VM comes back and gets %v, %v", made, err)
 	}
 	h.lease = negotiate.DestRecord{VM: "web", Attempt: 3, Lease: "l3", State: negotiate.DestOwned}
-	h.keeper.settleAll(t.Context())
+	h.keeper.Settle(t.Context())
 	h.want("the VM is back", "/i/web.migration-3.raw /i/web.raw", "left")
 	if err := h.keeper.Delete(t.Context(), "/i/web.raw"); err != nil {
 		t.Error(err)
@@ -180,7 +180,7 @@ func TestReplacedImage(t *testing.T) {
 	if err := h.keeper.NoteDeparture(t.Context(), start, "web", []hypervisor.Disk{disk("/i/web.raw")}); err != nil {
 		t.Fatal(err)
 	}
-	h.keeper.settleAll(t.Context())
+	h.keeper.Settle(t.Context())
 	h.files["/i/web.raw"] = 2
 	if err := h.keeper.CheckLeft(t.Context(), "/i/web.raw"); err != nil {
 		t.Error(err)
@@ -222,7 +222,7 @@ func TestArrival(t *testing.T) {
 		}
 		h.restart()
 		h.lease, h.domain, h.inUse = c.lease, c.domain, c.inUse
-		h.keeper.settleAll(t.Context())
+		h.keeper.Settle(t.Context())
 		h.want(c.name, c.files, c.states)
 	}
 }
@@ -237,7 +237,7 @@ func TestMakeFails(t *testing.T) {
 		t.Error("no error")
 	}
 	h.lease = negotiate.DestRecord{VM: "web", Attempt: 3, Lease: "l3", State: negotiate.DestReleased}
-	h.keeper.settleAll(t.Context())
+	h.keeper.Settle(t.Context())
 	h.want("after the failure", "/i/db.raw", "")
 }
 

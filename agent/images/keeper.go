@@ -6,10 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -57,8 +54,9 @@ type Options struct {
 // Keeper knows the images that move with their VMs. Make it with Open. All methods may be called
 // from any goroutine.
 type Keeper struct {
-	opts   Options
-	making sync.Mutex // held while images are made or deleted
+	opts     Options
+	making   sync.Mutex // held while images are made or deleted
+	settling sync.Mutex // held during Settle
 
 	mu      sync.Mutex
 	records []Record // guarded by mu
@@ -127,89 +125,11 @@ func (k *Keeper) List() []Record {
 func (k *Keeper) NoteDeparture(ctx context.Context, e negotiate.StartMigration, name string, disks []hypervisor.Disk) error {
 	r := Record{State: Leaving, VM: e.VM, Name: name, Attempt: e.Attempt, Lease: e.Lease, Peer: e.To, At: time.Now().UTC()}
 	for _, d := range disks {
-		id, err := k.opts.Hypervisor.IdentifyImage(ctx, d.Source)
+		id, err := k.opts.Hypervisor.IdentifyImage(ctx, d.Path())
 		if err != nil {
 			return err
 		}
-		r.Images = append(r.Images, Image{Target: d.Target, Path: d.Source, Size: d.Image.Size, Identity: id})
+		r.Images = append(r.Images, Image{Target: d.Target, Path: d.Path(), Size: d.Image.Size, Identity: id})
 	}
 	return k.save(r)
-}
-
-// Arrival names the migration for which images are made.
-type Arrival struct {
-	VM      negotiate.VMID
-	Name    string
-	Attempt negotiate.Attempt
-	Lease   negotiate.LeaseID
-	From    negotiate.HostID
-}
-
-// Make makes empty images for the disks of a VM that comes, and returns their paths by target.
-// An image gets the name that it has at the source, unless there is a file with that name, such
-// as one that the VM left behind.
-func (k *Keeper) Make(ctx context.Context, a Arrival, disks []hypervisor.Disk) (map[string]string, error) {
-	k.making.Lock()
-	defer k.making.Unlock()
-	if made := k.Paths(a.VM, a.Attempt, a.Lease); len(made) == len(disks) {
-		return made, nil
-	}
-	r := Record{State: Arriving, VM: a.VM, Name: a.Name, Attempt: a.Attempt, Lease: a.Lease, Peer: a.From, At: time.Now().UTC()}
-	for _, d := range disks {
-		image, err := k.makeImage(ctx, a.Attempt, &d)
-		if err == nil {
-			// An image is in the record only once it is there. So none of another VM ever is.
-			r.Images = append(r.Images, image)
-			err = k.save(r)
-		}
-		if err != nil {
-			return nil, err // Run deletes what was made
-		}
-	}
-	return k.Paths(a.VM, a.Attempt, a.Lease), nil
-}
-
-func (k *Keeper) makeImage(ctx context.Context, attempt negotiate.Attempt, d *hypervisor.Disk) (Image, error) {
-	path := d.Source
-	err := k.opts.Hypervisor.CreateImage(ctx, path, *d.Image)
-	if errors.Is(err, os.ErrExist) {
-		path = otherName(path, attempt)
-		err = k.opts.Hypervisor.CreateImage(ctx, path, *d.Image)
-	}
-	if err != nil {
-		return Image{}, err
-	}
-	id, err := k.opts.Hypervisor.IdentifyImage(ctx, path)
-	return Image{Target: d.Target, Path: path, Size: d.Image.Size, Identity: id}, err
-}
-
-// nameMark is in the names of images whose own name was taken.
-const nameMark = ".migration-"
-
-// otherName returns a name that no other migration of the VM gives.
-func otherName(path string, attempt negotiate.Attempt) string {
-	ext := filepath.Ext(path)
-	base := strings.TrimSuffix(path, ext)
-	if i := strings.LastIndex(base, nameMark); i > 0 {
-		base = base[:i]
-	}
-	return fmt.Sprintf("%s%s%d%s", base, nameMark, attempt, ext)
-}
-
-// Paths returns the images that were made for a migration, by target; nil if there are none.
-func (k *Keeper) Paths(vm negotiate.VMID, attempt negotiate.Attempt, lease negotiate.LeaseID) map[string]string {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for i := range k.records {
-		r := &k.records[i]
-		if r.State != Arriving || !r.isOf(vm, attempt, lease) {
-			continue
-		}
-		out := map[string]string{}
-		for _, image := range r.Images {
-			out[image.Target] = image.Path
-		}
-		return out
-	}
-	return nil
 }

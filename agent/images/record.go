@@ -26,6 +26,8 @@ type Image struct {
 	Size   int64  `json:"size"` // of the disk that the VM sees, in bytes
 	// Identity tells the file from any other with the same path.
 	Identity string `json:"identity"`
+	// ReadOnly means a base image or an ISO, which other VMs may share.
+	ReadOnly bool `json:"read_only,omitempty"`
 }
 
 // Record is what is kept of the images of one migration on this host.
@@ -39,6 +41,8 @@ type Record struct {
 	Peer    negotiate.HostID  `json:"peer"` // the other host
 	At      time.Time         `json:"at"`
 	Images  []Image           `json:"images"`
+	// Reused has the paths of the read-only files that an incoming VM has found here.
+	Reused []string `json:"reused,omitempty"`
 }
 
 const (

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -19,14 +20,17 @@ func (k *Keeper) Run(ctx context.Context) error {
 	for {
 		select {
 		case <-tick.C:
-			k.settleAll(ctx)
+			k.Settle(ctx)
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-func (k *Keeper) settleAll(ctx context.Context) {
+// Settle finds out now what became of the VMs that moved with their disks.
+func (k *Keeper) Settle(ctx context.Context) {
+	k.settling.Lock()
+	defer k.settling.Unlock()
 	for _, r := range k.List() {
 		var err error
 		switch r.State {
@@ -64,7 +68,9 @@ func (k *Keeper) settleDeparture(ctx context.Context, r Record) error {
 // isUsedBy reports whether a VM has one of the images.
 func (r *Record) isUsedBy(dom *hypervisor.Domain) bool {
 	return slices.ContainsFunc(r.Images, func(image Image) bool {
-		return slices.ContainsFunc(dom.Disks, func(d hypervisor.Disk) bool { return d.Source == image.Path })
+		return slices.ContainsFunc(dom.Disks, func(d hypervisor.Disk) bool {
+			return d.Path() == image.Path || d.Pool != "" && d.Source == filepath.Base(image.Path)
+		})
 	})
 }
 
@@ -92,11 +98,12 @@ func (k *Keeper) settleForgotten(ctx context.Context, r *Record) error {
 	if err != nil {
 		return err
 	}
-	if ok && r.isUsedBy(&dom) {
+	left := *r
+	left.State, left.Reused = Left, nil
+	left.Images = slices.DeleteFunc(slices.Clone(r.Images), func(image Image) bool { return image.ReadOnly })
+	if len(left.Images) == 0 || ok && left.isUsedBy(&dom) {
 		return k.forget(r)
 	}
-	left := *r
-	left.State = Left
 	return errors.Join(k.save(left), k.forget(r))
 }
 
@@ -104,13 +111,19 @@ func (k *Keeper) settleForgotten(ctx context.Context, r *Record) error {
 func (k *Keeper) deleteAll(ctx context.Context, r *Record) error {
 	k.making.Lock()
 	defer k.making.Unlock()
+	var reused []string
 	for _, now := range k.List() {
+		reused = append(reused, now.Reused...)
 		if now.key() == r.key() {
 			r = &now // Make may have added an image
 		}
 	}
-	for _, image := range r.Images {
-		if err := k.deleteImage(ctx, &image); err != nil {
+	for _, image := range slices.Backward(r.Images) { // overlays first
+		if slices.Contains(reused, image.Path) {
+			continue
+		}
+		err := k.deleteImage(ctx, &image)
+		if isShared := image.ReadOnly && errors.Is(err, hypervisor.ErrImageInUse); err != nil && !isShared {
 			return err
 		}
 	}

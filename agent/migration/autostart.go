@@ -15,7 +15,8 @@ func (m *Manager) RestoreAutostart(domains []hypervisor.Domain) {
 	for i := range domains {
 		dom := &domains[i]
 		// The definition of a VM that has moved away may be left. It must not start.
-		if dom.Metadata.Autostart && dom.State.Live() && (dom.Metadata.Lease == "" || dom.Metadata.From == string(m.opts.Self)) {
+		isHere := dom.State.Live() || m.hasMigratedOffline(dom)
+		if dom.Metadata.Autostart && isHere && (dom.Metadata.Lease == "" || dom.Metadata.From == string(m.opts.Self)) {
 			m.submit(task{vm: negotiate.VMID(dom.ID), autostart: autostartWanted})
 		}
 	}

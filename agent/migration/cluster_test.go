@@ -153,6 +153,10 @@ func (b *cluster) start(h negotiate.HostID) {
 			b.routes++
 			return Route{DestURI: "sim://" + string(e.To), Close: b.closeRoute}, b.routeErr
 		},
+		Staging: b.drivers[h],
+		MigrateOffline: func(ctx context.Context, e negotiate.StartMigration) (hypervisor.MigrateResult, error) {
+			return b.drivers[h].MigrateOffline(ctx, hypervisor.MigrateRequest{ID: string(e.VM), DestURI: "sim://" + string(e.To)})
+		},
 		Admit: func(negotiate.HostID, negotiate.Message, []negotiate.Lease) *negotiate.Refusal {
 			b.mu.Lock()
 			defer b.mu.Unlock()

@@ -165,6 +165,9 @@ func (c *copyProgress) measureAborted(r *Result, t *timeline) {
 	}
 	if c == nil || c.attempt != t.attempt {
 		r.CopyTime = 0
+		if r.Bytes > 0 { // of files, before libvirt began
+			r.CopyTime = t.done - t.started
+		}
 		return
 	}
 	r.CopyTime = c.sentAt - t.started

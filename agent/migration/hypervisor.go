@@ -1,6 +1,7 @@
 package migration
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -117,30 +118,62 @@ func (m *Manager) stampArrival(ctx context.Context, e negotiate.StampArrival) {
 	m.submit(m.queryCopy(ctx, e.VM, 0)) // confirms StampArrival
 }
 
-// startCopy lets libvirt migrate the VM. The call does not end with ctx: that would
-// abort the migration.
+// startCopy migrates the VM. The transfer of its files ends with ctx. libvirt's migration does not: that would
+// abort it.
 func (m *Manager) startCopy(ctx context.Context, e negotiate.StartMigration) {
-	ctx = context.WithoutCancel(ctx)
+	ctx, cancel := context.WithCancelCause(ctx)
+	m.cancels.Store(e.VM, func() { cancel(errAborted) })
 	taken := m.tryRun(func() {
+		defer cancel(nil)
 		m.copies.Add(1)
 		defer m.copies.Add(-1)
-		route, err := m.opts.OpenRoute(ctx, e)
-		if err != nil {
-			m.submit(task{vm: e.VM, source: negotiate.MigrationDone{VM: e.VM, Err: err.Error()}, result: new(hypervisor.MigrateResult)})
-			return
+		migrate := m.migrateLive
+		if e.Offline {
+			migrate = m.opts.MigrateOffline
 		}
-		if route.Cancel != nil {
-			m.cancels.Store(e.VM, route.Cancel)
-			defer m.cancels.Delete(e.VM)
-		}
-		r, err := m.copyVM(ctx, e, route)
+		r, err := migrate(ctx, e)
+		m.cancels.Delete(e.VM)
 		m.submit(task{vm: e.VM, source: negotiate.MigrationDone{VM: e.VM, Err: errorText(err)}, result: &r})
 	})
 	if !taken {
+		cancel(nil)
+		m.cancels.Delete(e.VM)
 		m.reportNotStarted(e.VM, "too many libvirt calls are under way on this host")
 		return
 	}
 	m.copying[e.VM] = nil
+}
+
+func (m *Manager) migrateLive(ctx context.Context, e negotiate.StartMigration) (r hypervisor.MigrateResult, err error) {
+	route, err := m.opts.OpenRoute(ctx, e)
+	if err == nil {
+		if route.Cancel != nil {
+			m.cancels.Store(e.VM, route.Cancel)
+		} else {
+			m.cancels.Delete(e.VM)
+		}
+		if err = context.Cause(ctx); !errors.Is(err, errAborted) {
+			r, err = m.copyVM(context.WithoutCancel(ctx), e, route)
+		}
+		err = route.finish(ctx, err)
+	}
+	if route.BytesSent != nil {
+		r.Bytes = route.BytesSent()
+	}
+	return r, err
+}
+
+// finish closes a route, and adds what it knows to the error of its migration.
+func (r *Route) finish(ctx context.Context, err error) error {
+	if r.Close != nil {
+		if why := r.Close(); err != nil && why != nil {
+			err = fmt.Errorf("%w (%w)", err, why)
+		}
+	}
+	if err != nil && r.Explain != nil {
+		return cmp.Or(r.Explain(ctx), err)
+	}
+	return err
 }
 
 // endCopy notes that libvirt has returned from a copy, and takes the answer to Commit that may
@@ -185,21 +218,15 @@ func (m *Manager) abortCopy(ctx context.Context, vm negotiate.VMID) {
 func (m *Manager) copyVM(ctx context.Context, e negotiate.StartMigration, route Route) (hypervisor.MigrateResult, error) {
 	end := m.watchCopy(ctx, e.VM)
 	defer end()
-	r, err := m.opts.Hypervisor.Migrate(ctx, hypervisor.MigrateRequest{
+	return m.opts.Hypervisor.Migrate(ctx, hypervisor.MigrateRequest{
 		ID: string(e.VM), DestURI: route.DestURI, DataURI: route.DataURI, Tunnelled: route.Tunnelled,
 		Live: true, Paused: e.Paused, KeepDefinition: e.KeepDefinition,
 		Disks: route.Disks, DisksURI: route.DisksURI, VouchedImages: route.VouchedImages,
+		Incremental: route.Incremental, Relocations: route.Relocations,
 		BandwidthMiBps: m.opts.BandwidthMiBs, TargetBlackout: m.opts.TargetBlackout, MaxDowntime: e.Tuning.MaxDowntime,
 		TLS: m.opts.TLS, AutoConverge: m.opts.AutoConverge || e.Tuning.AllowThrottling, Parallel: m.opts.Parallel,
 		Left: func() { m.submit(task{vm: e.VM, source: negotiate.MigrationDone{VM: e.VM}}) },
 	})
-	if route.Close == nil {
-		return r, err
-	}
-	if why := route.Close(); err != nil && why != nil {
-		err = fmt.Errorf("%w (%w)", err, why)
-	}
-	return r, err
 }
 
 // reportNotStarted answers a StartMigration that did not reach libvirt. The source sets
@@ -215,10 +242,13 @@ func (m *Manager) queryLocal(ctx context.Context, vm negotiate.VMID, query uint6
 		return task{vm: vm, source: negotiate.LocalState{VM: vm, Query: query, State: s}}
 	}
 	dom, ok, err := m.opts.Hypervisor.LookupState(ctx, string(vm))
+	_, isOffline := m.findOffline(sourceSide, vm)
 	switch {
 	case err != nil:
 		m.opts.Logger.Warn("the VM's state is not known", "vm", vm, "err", err)
 		return state(negotiate.LocalUnknown)
+	case ok && isOffline:
+		return state(negotiate.LocalRunning)
 	case !ok, !dom.State.Live() && dom.Reason == hypervisor.ReasonMigrated:
 		return state(negotiate.LocalMigrated)
 	case !dom.State.Live():
@@ -296,7 +326,7 @@ func (m *Manager) endVM(ctx context.Context, vm negotiate.VMID, standby bool) er
 
 // queryCopy asks libvirt for the state of a VM that comes in.
 func (m *Manager) queryCopy(ctx context.Context, vm negotiate.VMID, query uint64) task {
-	dom, ok, err := m.opts.Hypervisor.LookupState(ctx, string(vm))
+	dom, ok, err := m.lookupCopy(ctx, vm)
 	switch {
 	case err != nil:
 		return task{vm: vm, destination: negotiate.CopyStateUnknown{VM: vm, Query: query}}
@@ -333,7 +363,7 @@ func (m *Manager) resumeCopy(ctx context.Context, e negotiate.ResumeCopy, found 
 		m.submit(found)
 		return
 	}
-	if err := m.opts.Hypervisor.Resume(ctx, string(e.VM)); err != nil {
+	if err := m.activateCopy(ctx, e.VM); err != nil {
 		m.submit(task{vm: e.VM, destination: negotiate.ActionFailed{VM: e.VM, Err: err.Error()}})
 		return
 	}
@@ -347,7 +377,7 @@ func (m *Manager) destroyCopy(ctx context.Context, e negotiate.DestroyCopy, stan
 		m.submit(now)
 		return
 	}
-	if err := m.endVM(ctx, e.VM, standby); err != nil {
+	if err := m.removeCopy(ctx, e.VM, standby); err != nil {
 		m.submit(task{vm: e.VM, destination: negotiate.ActionFailed{VM: e.VM, Err: err.Error()}})
 		return
 	}

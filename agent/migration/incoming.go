@@ -27,11 +27,25 @@ func (m *Manager) AdmitArrival(ctx context.Context, p negotiate.PrepareCheck) er
 // FindLease returns the record of the VM's latest lease on this host; it is empty if there
 // was none.
 func (m *Manager) FindLease(ctx context.Context, vm negotiate.VMID) (negotiate.DestRecord, error) {
-	r := new(negotiate.DestRecord) // Run may write to it after ctx has ended
-	if err := m.submitAndWait(ctx, task{vm: vm, lease: r}); err != nil {
+	var entry negotiate.Entry // Run may write to it after ctx has ended
+	if err := m.submitAndWait(ctx, task{vm: vm, access: func() { entry, _ = m.destination.Entry(vm) }}); err != nil {
 		return negotiate.DestRecord{}, err
 	}
-	return *r, nil
+	return entry.Record, nil
+}
+
+// FindDeparture is FindLease for the VM's latest migration from this host.
+func (m *Manager) FindDeparture(ctx context.Context, vm negotiate.VMID) (negotiate.SourceRecord, error) {
+	var record negotiate.SourceRecord
+	if err := m.submitAndWait(ctx, task{vm: vm, access: func() { record = m.sources[vm].Record }}); err != nil {
+		return negotiate.SourceRecord{}, err
+	}
+	return record, nil
+}
+
+// RenewLease keeps a lease from expiring while files of its VM arrive.
+func (m *Manager) RenewLease(ctx context.Context, vm negotiate.VMID, lease negotiate.LeaseID) error {
+	return m.submitAndWait(ctx, task{vm: vm, access: func() { m.destination = m.destination.RenewLease(m.newMoment(), vm, lease) }})
 }
 
 // checkPrepare decides by the VM's lease, or without one by the rules for manual

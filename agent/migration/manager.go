@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headroom/agent/hypervisor"
+	"headroom/agent/internal/keylock"
 	"headroom/planner/negotiate"
 )
 
@@ -61,8 +62,13 @@ type Options struct {
 	HostName func(negotiate.HostID) string
 	// Post sends one encoded message to the Manager of another host, once.
 	Post func(ctx context.Context, to negotiate.HostID, message []byte) error
-	// OpenRoute returns how our libvirtd reaches that of the destination. It may block.
+	// OpenRoute returns how our libvirtd reaches that of the destination. It may block until ctx ends, which
+	// it does when the migration is aborted. Route.BytesSent also counts after an error.
 	OpenRoute func(ctx context.Context, e negotiate.StartMigration) (Route, error)
+	// MigrateOffline stages a VM that is shut off at the destination, and then undefines it here. Without it and
+	// Staging, no such VM migrates.
+	MigrateOffline func(ctx context.Context, e negotiate.StartMigration) (hypervisor.MigrateResult, error)
+	Staging        Staging
 	// Admit decides whether there is room for the VM of a Reserve, beside the leases
 	// of other VMs. It returns nil if there is. It is called by Run and delays it.
 	Admit func(from negotiate.HostID, m negotiate.Message, leases []negotiate.Lease) *negotiate.Refusal
@@ -99,8 +105,14 @@ type Route struct {
 	// Disks and DisksURI are too.
 	Disks    []hypervisor.CopiedDisk
 	DisksURI string
-	// VouchedImages is too.
+	// VouchedImages, Incremental and Relocations are too.
 	VouchedImages bool
+	Incremental   bool
+	Relocations   []hypervisor.Relocation
+	// BytesSent returns what has gone over the route, if it is not nil. libvirt also counts the holes of disks.
+	BytesSent func() uint64
+	// Explain returns why the destination has ended a migration, if it is not nil and that is known.
+	Explain func(ctx context.Context) error
 	// Cancel ends a migration that libvirt cannot abort; nil: it can.
 	Cancel func()
 	// Close is called when libvirt has returned, if it is not nil. It returns why the route
@@ -116,7 +128,8 @@ type Manager struct {
 	wg      sync.WaitGroup
 	copies  atomic.Int32  // copies under way, for which Run does not wait
 	cancels sync.Map      // Route.Cancel of the copies under way that have one, by VM
-	editing sync.Map      // of lockMetadata
+	editing keylock.Set   // of lockMetadata
+	offline sync.Map      // of noteMethod
 	stopped chan struct{} // closed when Run has stopped
 
 	copyQueue copyQueue
@@ -150,7 +163,7 @@ const (
 )
 
 // task is one thing for the goroutine of Run to do. One of source, destination, event,
-// override, cancel, autostart, progress and lease is set.
+// override, cancel, autostart, progress and access is set.
 type task struct {
 	vm          negotiate.VMID
 	source      negotiate.SourceEvent
@@ -160,7 +173,7 @@ type task struct {
 	cancel      *negotiate.Cancel
 	autostart   autostartTask
 	progress    *hypervisor.JobProgress
-	lease       *negotiate.DestRecord     // gets the VM's record
+	access      func()                    // uses the state that only Run may use
 	result      *hypervisor.MigrateResult // set with a MigrationDone
 	tunnel      bool                      // set with a PrepareCheck of the tunnel
 	reply       chan<- error              // gets the outcome, if not nil

@@ -24,16 +24,5 @@ func (m *Manager) EditMetadata(ctx context.Context, vm negotiate.VMID, edit func
 // lockMetadata waits until nobody else changes the metadata of a VM. libvirt can only replace it as
 // a whole, so that of two changes at a time one would be lost.
 func (m *Manager) lockMetadata(ctx context.Context, vm negotiate.VMID) (unlock func(), err error) {
-	done := make(chan struct{})
-	for {
-		other, taken := m.editing.LoadOrStore(vm, done)
-		if !taken {
-			return func() { m.editing.Delete(vm); close(done) }, nil
-		}
-		select {
-		case <-other.(chan struct{}):
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-	}
+	return m.editing.Lock(ctx, string(vm))
 }

@@ -20,12 +20,14 @@ func (m *Manager) recoverJournal(ctx context.Context) error {
 			if err != nil {
 				return fmt.Errorf("journal entry %s: %w", key, err)
 			}
+			m.noteMethod(sourceSide, r.VM, r.Attempt, r.Offline)
 			departures = append(departures, r)
 		case strings.HasPrefix(key, destinationPrefix):
 			r, err := negotiate.DecodeDestRecord(value)
 			if err != nil {
 				return fmt.Errorf("journal entry %s: %w", key, err)
 			}
+			m.noteMethod(destinationSide, r.VM, r.Attempt, r.Need.Offline)
 			arrivals = append(arrivals, r)
 		}
 		return nil

@@ -144,6 +144,9 @@ func (m *Manager) notifyDone(e negotiate.Done) {
 	if t := m.timelines[e.VM]; t != nil && t.attempt == e.Attempt {
 		t.fillResult(u.Done, m.opts.Since())
 		m.progress[e.VM].measureAborted(u.Done, t)
+		if m.sources[e.VM].Record.Offline {
+			u.Done.Blackout, u.Done.BlackoutMethod = 0, ""
+		}
 		delete(m.timelines, e.VM)
 	}
 	delete(m.progress, e.VM)

@@ -17,9 +17,8 @@ func (m *Manager) handleTask(ctx context.Context, t task) error {
 	case t.event != nil:
 		m.applyEvent(ctx, t.vm, *t.event)
 		return nil
-	case t.lease != nil:
-		e, _ := m.destination.Entry(t.vm)
-		*t.lease = e.Record
+	case t.access != nil:
+		t.access()
 		return nil
 	case t.progress != nil:
 		return m.checkProgress(ctx, t.vm, *t.progress)
@@ -61,6 +60,9 @@ func (m *Manager) stepSource(ctx context.Context, vm negotiate.VMID, ev negotiat
 	if start, ok := ev.(negotiate.Start); ok {
 		start.LastAttempt = max(start.LastAttempt, m.destination.LastAttempt(vm))
 		ev = start
+		if start.Need.Offline && (m.opts.Staging == nil || m.opts.MigrateOffline == nil) {
+			return errors.New("this hypervisor migrates no VM that is shut off")
+		}
 		if old.Busy() || m.restoring[vm] {
 			return ErrUnderWay
 		}
@@ -187,10 +189,13 @@ func (m *Manager) performEffects(ctx context.Context, s side, vm negotiate.VMID,
 	for _, e := range effects {
 		switch e := e.(type) {
 		case negotiate.PersistSource:
+			m.noteMethod(sourceSide, e.Record.VM, e.Record.Attempt, e.Record.Offline)
 			m.notifySource(e.Record)
 		case negotiate.PersistDestination:
+			m.noteMethod(destinationSide, e.Record.VM, e.Record.Attempt, e.Record.Need.Offline)
 			m.notifyDestination(e.Record)
 		case negotiate.ForgetDestination:
+			m.offline.Delete(offlineKey{destinationSide, e.VM})
 			if err := m.opts.Journal.Delete(destinationPrefix + string(e.VM)); err != nil {
 				m.opts.Logger.Warn("the record of a finished migration is not deleted", "vm", e.VM, "err", err)
 			}

@@ -46,6 +46,8 @@ type Destination struct {
 	// their paths by target. It may take a minute.
 	MakeImages func(ctx context.Context, from negotiate.HostID, vm negotiate.VMID,
 		attempt negotiate.Attempt, lease negotiate.LeaseID) (map[string]string, error)
+	// GuardSpace is asked before so many bytes go to the disks of a VM, if it is not nil. An error ends the copy.
+	GuardSpace func(vm negotiate.VMID, bytes int) error
 	// IsAwaited reports whether libvirt still waits for a VM that was coming in.
 	IsAwaited func(ctx context.Context, vm negotiate.VMID) (bool, error)
 	// DestroyRest destroys what the hypervisor keeps of a VM that did not arrive, if libvirt has
@@ -320,8 +322,14 @@ func (d *Destination) acceptData(from mesh.HostID, ask request) (func(mesh.Strea
 		defer unwatch()
 		defer qemu.Close()
 		defer context.AfterFunc(t.ctx, func() { _ = s.Close() })()
-		both := func(to io.Writer, from io.Reader) error { return copyBytes(to, from, t.touch) }
-		if err := relay(s, qemu, both, both); err != nil {
+		back := func(to io.Writer, from io.Reader) error { return copyBytes(to, from, t.touch) }
+		forth := func(to io.Writer, from io.Reader) error {
+			if forDisks && d.GuardSpace != nil {
+				to = meteredWriter{to, func(bytes int) error { return d.GuardSpace(ask.VM, bytes) }}
+			}
+			return back(to, from)
+		}
+		if err := relay(s, qemu, forth, back); err != nil {
 			d.Logger.Debug("a connection of a migration broke", "vm", ask.VM, "err", err)
 		}
 		return nil

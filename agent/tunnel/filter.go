@@ -30,6 +30,7 @@ const (
 	flagUndefineSource   = 1 << 4
 	flagPaused           = 1 << 5
 	flagCopyDisks        = 1 << 6 // VIR_MIGRATE_NON_SHARED_DISK
+	flagCopyOverlays     = 1 << 7 // VIR_MIGRATE_NON_SHARED_INC
 	flagChangeProtection = 1 << 8
 	flagUnsafe           = 1 << 9 // only the source's libvirtd acts on it
 	flagAbortOnError     = 1 << 12
@@ -221,10 +222,13 @@ func (f *filter) checkCommon(params libvirtrpc.Params, cookie []byte, flags uint
 		allowed |= flagTunnelled
 	}
 	if len(f.disks) > 0 {
-		allowed |= flagCopyDisks
+		allowed |= flagCopyDisks | flagCopyOverlays
 	}
 	if flags&^allowed != 0 {
 		return fmt.Errorf("it has the flags %#x", flags&^allowed)
+	}
+	if _, isListed := params[paramDisks]; !isListed && flags&(flagCopyDisks|flagCopyOverlays) != 0 {
+		return errors.New("it does not say which disks are copied") // libvirt would take all
 	}
 	if flags&flagPaused == 0 {
 		return errors.New("the copy would run before headroom allows it")

@@ -151,6 +151,19 @@ func copyBytes(to io.Writer, from io.Reader, touch func()) error {
 	}
 }
 
+// meteredWriter tells meter the size of each write, which it can refuse.
+type meteredWriter struct {
+	to    io.Writer
+	meter func(bytes int) error
+}
+
+func (w meteredWriter) Write(b []byte) (int, error) {
+	if err := w.meter(len(b)); err != nil {
+		return 0, err
+	}
+	return w.to.Write(b)
+}
+
 // relay runs both directions between two connections until both have ended. When one ends
 // properly, the other side learns that and may go on. After an error both are closed.
 func relay(a, b mesh.Stream, aToB, bToA func(to io.Writer, from io.Reader) error) error {

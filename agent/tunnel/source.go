@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"headroom/agent/hypervisor"
 	"headroom/mesh"
@@ -42,6 +43,7 @@ type Route struct {
 	stop      context.CancelFunc
 	listeners []*net.UnixListener
 	wg        sync.WaitGroup
+	sent      atomic.Uint64
 
 	mu     sync.Mutex
 	err    error       // why the first connection failed; guarded by mu
@@ -143,9 +145,17 @@ func (r *Route) listen(path string, ask request, limit int) error {
 func (r *Route) forwardBytes(conn *net.UnixConn, stream mesh.Stream) error {
 	defer stream.Close()
 	defer context.AfterFunc(r.ctx, func() { _, _ = stream.Close(), conn.Close() })()
-	both := func(to io.Writer, from io.Reader) error { return copyBytes(to, from, func() {}) }
-	return relay(conn, stream, both, both)
+	count := func(bytes int) error {
+		r.sent.Add(uint64(bytes))
+		return nil
+	}
+	back := func(to io.Writer, from io.Reader) error { return copyBytes(to, from, func() {}) }
+	forth := func(to io.Writer, from io.Reader) error { return back(meteredWriter{to, count}, from) }
+	return relay(conn, stream, forth, back)
 }
+
+// BytesSent returns what has gone to the destination so far. It is 0 if the memory travels in the control connection.
+func (r *Route) BytesSent() uint64 { return r.sent.Load() }
 
 func (r *Route) noteError(err error) {
 	r.mu.Lock()

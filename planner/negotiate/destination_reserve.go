@@ -51,6 +51,17 @@ func (d Destination) handleReserve(at Moment, ev Received) (Destination, []Effec
 	return d.persistEntry(e, effects...)
 }
 
+// RenewLease gives a lease that has not been used its whole time to live again, while files of its VM arrive. It
+// has no effects: the lease's timer finds the new time.
+func (d Destination) RenewLease(at Moment, vm VMID, lease LeaseID) Destination {
+	e, ok := d.Entry(vm)
+	if !ok || e.Record.Lease != lease || e.Record.State != DestLeased {
+		return d
+	}
+	e.Expires = at.Now + d.Limits.LeaseTTL
+	return d.withEntry(e)
+}
+
 // newGrant tells the source its lease and when it expires.
 func (e Entry) newGrant(left time.Duration) Send {
 	s := e.newReply(Granted)

@@ -57,6 +57,7 @@ type StartMigration struct {
 	// KeepDefinition leaves the VM's definition here, without a process.
 	KeepDefinition bool
 	Tuning         Tuning
+	Offline        bool // as in Need
 }
 
 // AbortMigration asks libvirt to abort the migration. Its only answer is the

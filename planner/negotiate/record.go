@@ -51,6 +51,9 @@ type SourceRecord struct {
 	Override    string `json:"override,omitempty"` // the operator who decided, and the evidence
 	Tuning      Tuning `json:"tuning,omitzero"`
 	Cancelled   bool   `json:"cancelled,omitempty"` // an operator has asked to stop the attempt
+	Offline     bool   `json:"offline,omitempty"`   // as in Need
+	// Unconfirmed means that the attempt was committed, and closed without the destination having taken the VM.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
 // Tuning is what an operator allows for one copy beyond the host's settings. The protocol only passes it on.

@@ -109,7 +109,7 @@ func (s Source) handleStart(e Start) (Source, []Effect) {
 	s = Source{Host: s.Host, Timing: s.Timing, LastQuery: s.LastQuery, Candidates: usable, Refused: refused,
 		Need: e.Need, Record: SourceRecord{
 			Version: RecordVersion, VM: e.VM, Attempt: attempt, From: s.Host, State: SourceReserving,
-			Operator: e.Operator, CopyLimitMS: e.CopyLimit.Milliseconds(), Tuning: e.Tuning,
+			Operator: e.Operator, CopyLimitMS: e.CopyLimit.Milliseconds(), Tuning: e.Tuning, Offline: e.Need.Offline,
 		}}
 	return s.reserveNext()
 }
@@ -226,7 +226,7 @@ func (s Source) handleStamped(at Moment, e Stamped) (Source, []Effect) {
 		s.Phase, s.Record.State, s.Record.Suspended = PhaseMigrating, SourceMigrating, e.Suspended
 		r := s.Record
 		effects := []Effect{PersistSource{r}, StartMigration{VM: r.VM, To: r.To, Attempt: r.Attempt,
-			Lease: r.Lease, Guard: r.Guard, Paused: r.Guard == GuardPaused, KeepDefinition: r.Standby, Tuning: r.Tuning}}
+			Lease: r.Lease, Guard: r.Guard, Paused: r.Guard == GuardPaused, KeepDefinition: r.Standby, Tuning: r.Tuning, Offline: r.Offline}}
 		if r.CopyLimitMS > 0 {
 			effects = append(effects, s.newTimer(TimerCopy, s.copyLimit()))
 		}

@@ -105,6 +105,8 @@ func (s Source) decide() (Source, []Effect) {
 		return s, nil
 	case (s.Local == LocalRunning || s.Local == LocalPaused) && !s.StampWithdrawn:
 		return s, []Effect{s.withdrawStamp()}
+	case s.Local == LocalRunning && s.Record.Offline:
+		return s.enterAborting("the VM stays here")
 	case s.Local == LocalRunning && s.Record.Guard != GuardPlain:
 		return s.enterAborting("the VM runs here")
 	}

@@ -5,6 +5,7 @@ import "fmt"
 // closeAttempt ends the attempt. The record stays for its attempt number.
 func (s Source) closeAttempt(o Outcome, reason string, before ...Effect) (Source, []Effect) {
 	s.Record.Closed, s.Record.Resume = true, false
+	s.Record.Unconfirmed = s.Record.State == SourceCommitted && o != OutcomeMoved
 	if reason != "" {
 		s.Record.Reason = reason
 	}

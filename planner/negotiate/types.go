@@ -41,6 +41,8 @@ type Need struct {
 	Cores     float64 `json:"cores"`      // forecast CPU demand
 	MemoryMiB float64 `json:"memory_mib"` // allocated memory
 	Class     string  `json:"class,omitempty"`
+	// Offline means that the VM is shut off. It counts as running where it is defined.
+	Offline bool `json:"offline,omitempty"`
 }
 
 // Moment is the time and the randomness of one step.

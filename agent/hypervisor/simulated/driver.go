@@ -121,7 +121,7 @@ func (d *Driver) Memory(context.Context) (map[string]hypervisor.MemoryStats, err
 	return map[string]hypervisor.MemoryStats{}, nil
 }
 
-// CompareDisks finds nothing: simulated VMs have no disks.
+// CompareDisks finds nothing: all simulated hosts have the same shared storage.
 func (s *Driver) CompareDisks(context.Context, []hypervisor.Disk) []string { return nil }
 
 // CompareHardware finds nothing: all simulated hosts are the same.

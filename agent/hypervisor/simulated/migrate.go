@@ -51,6 +51,10 @@ func (d *Driver) Migrate(ctx context.Context, r hypervisor.MigrateRequest) (hype
 	if err != nil {
 		return hypervisor.MigrateResult{}, fmt.Errorf("migrate domain %s: %w", r.ID, err)
 	}
+	return d.awaitMigration(ctx, m)
+}
+
+func (d *Driver) awaitMigration(ctx context.Context, m *migration) (hypervisor.MigrateResult, error) {
 	for {
 		waitErr := d.w.Sleep(ctx, tick)
 		d.w.mu.Lock()
@@ -65,7 +69,7 @@ func (d *Driver) Migrate(ctx context.Context, r hypervisor.MigrateRequest) (hype
 		d.w.mu.Unlock()
 		switch {
 		case ended && err != nil:
-			return hypervisor.MigrateResult{}, fmt.Errorf("migrate domain %s: %w", r.ID, err)
+			return hypervisor.MigrateResult{}, fmt.Errorf("migrate domain %s: %w", m.request.ID, err)
 		case ended:
 			return result, nil
 		case waitErr != nil: // too late to abort: wait for the end
@@ -133,7 +137,7 @@ func (d *Driver) Progress(_ context.Context, id string) (hypervisor.JobProgress,
 // progress is a migration as libvirt shows it.
 func (m *migration) progress(now time.Time) hypervisor.JobProgress {
 	return hypervisor.JobProgress{Active: true, Kind: hypervisor.JobMigrationOut,
-		Elapsed: now.Sub(m.begun), Total: uint64(m.total), Remaining: uint64(m.remaining),
+		Elapsed: now.Sub(m.begun), Total: uint64(m.total) + uint64(m.vm.sumDisks()), Remaining: uint64(m.remaining + m.diskRemaining),
 		BytesPerSecond: m.speed, DirtyRate: m.dirtyRate(), Throttle: m.throttle, Sent: uint64(m.sent)}
 }
 

@@ -13,25 +13,26 @@ import (
 
 // migration is a migration under way; its fields are guarded by the world's mu.
 type migration struct {
-	src, dst   *host
-	vm, copy   *vm
-	state      libvirtmodel.Migration
-	pauseCause string // why the VM was paused before the migration
-	request    hypervisor.MigrateRequest
-	fail       Failure
-	begun      time.Time
-	total      float64 // bytes of memory
-	remaining  float64 // bytes of this round
-	dirtyBytes float64 // bytes for the next one
-	sent       float64
-	speed      float64
-	passes     int       // that are complete
-	throttle   int       // percent of its CPU time that auto-converge takes from the VM
-	finishAt   time.Time // set when the VM has stopped: the last pages are across
-	blackout   time.Duration
-	ended      bool
-	result     hypervisor.MigrateResult
-	err        error
+	src, dst      *host
+	vm, copy      *vm
+	state         libvirtmodel.Migration
+	pauseCause    string // why the VM was paused before the migration
+	request       hypervisor.MigrateRequest
+	fail          Failure
+	begun         time.Time
+	total         float64 // bytes of memory
+	remaining     float64 // bytes of this round
+	dirtyBytes    float64 // bytes for the next one
+	sent          float64
+	diskRemaining float64 // bytes
+	speed         float64
+	passes        int       // that are complete
+	throttle      int       // percent of its CPU time that auto-converge takes from the VM
+	finishAt      time.Time // set when the VM has stopped: the last pages are across
+	blackout      time.Duration
+	ended         bool
+	result        hypervisor.MigrateResult
+	err           error
 }
 
 // defaultDowntime is QEMU's.
@@ -51,6 +52,7 @@ func (w *World) startMigration(src, dst *host, v *vm, r hypervisor.MigrateReques
 		m.fail, w.failures[r.ID] = f[0], f[1:]
 	}
 	m.copy.dom.Autostart = false // it belongs to the host and does not travel
+	m.diskRemaining = float64(v.sumDisks())
 	v.migration = m
 	w.migrations = append(w.migrations, m)
 	for _, ev := range []libvirtmodel.Event{libvirtmodel.Prepare, libvirtmodel.Admit, libvirtmodel.Appear} {
@@ -62,6 +64,9 @@ func (w *World) startMigration(src, dst *host, v *vm, r hypervisor.MigrateReques
 // advance performs an event of a migration, if it can happen now, and shows what
 // becomes of the VM on both hosts; w.mu is held.
 func (w *World) advance(m *migration, ev libvirtmodel.Event) {
+	if m.isOffline() {
+		return
+	}
 	before := m.state
 	m.state, _ = before.Next(ev)
 	if p := m.state.Source; p != before.Source {
@@ -98,7 +103,14 @@ func (h *host) showProcess(v *vm, p libvirtmodel.Process, pauseReason string) {
 
 // stepMigration carries a migration on by one tick; w.mu is held.
 func (w *World) stepMigration(m *migration) {
-	if m.state.Phase == libvirtmodel.Copying {
+	switch {
+	case m.diskRemaining > 0:
+		w.copyDisks(m)
+		return
+	case m.isOffline():
+		w.finishOffline(m)
+		return
+	case m.state.Phase == libvirtmodel.Copying:
 		w.copyMemory(m)
 		return
 	}
@@ -199,5 +211,11 @@ func (w *World) loseLibvirtd(h *host) {
 
 func (w *World) endMigration(m *migration, err error) {
 	m.ended, m.err, m.vm.migration = true, err, nil
+	if err == nil {
+		m.src.staleBytes += m.vm.sumDisks()
+	} else if m.isOffline() && m.copy.dom.Incoming {
+		m.dst.removeStaged(m.copy.dom.ID)
+		m.dst.emitEvent(hypervisor.EventOther, m.copy.dom)
+	}
 	w.migrations = slices.DeleteFunc(w.migrations, func(o *migration) bool { return o == m })
 }

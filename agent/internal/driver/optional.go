@@ -30,3 +30,21 @@ type Canceller interface {
 	// The error is migration.ErrNothingOpen, or says why cancelling is not safe.
 	Cancel(ctx context.Context, vm planner.VMID, operator string) error
 }
+
+// SpaceReporter is a Driver that knows the space in this host's storage pools.
+type SpaceReporter interface {
+	// PoolSpace returns one entry for each pool to which disks of another host's VM would be copied. The error says
+	// why they cannot be, apart from space.
+	PoolSpace(ctx context.Context, need planner.Need) ([]PoolSpace, error)
+}
+
+// PoolSpace is what one VM would take of a pool, in bytes.
+type PoolSpace struct {
+	// Key is the same for the pools of a host that share their space. Path names the pool for an operator.
+	Key, Path string
+	Needed    int64
+	// Shared is the part of Needed for read-only files, by path. VMs that have the same file need it once.
+	Shared map[string]int64
+	// Usable is the free space without the reserve, and without what other VMs with a lease will still take.
+	Usable int64
+}

@@ -50,8 +50,8 @@ var obstacles = []situation{
 	{name: "its owner lets it run only here", obstacle: "is pinned to", source: rule(` pin="here">`), adviceSource: rule(">")},
 	{name: "its owner forbids the other host", obstacle: "must not run on h1", source: rule(`><host rule="must-not">h1</host>`)},
 
-	{name: "has a snapshot", obstacle: "no VM with snapshots",
-		source:       "virsh snapshot-create-as $vm before --live --memspec file=/run/$vm.mem,snapshot=external --diskspec vda,snapshot=no",
+	{name: "a snapshot whose memory file is gone", obstacle: "before --metadata",
+		source:       "virsh snapshot-create-as $vm before --live --memspec file=/run/$vm.mem,snapshot=external --diskspec vda,snapshot=no; rm /run/$vm.mem",
 		adviceSource: "virsh snapshot-delete $vm before --metadata"},
 	{name: "a disk is being copied", obstacle: "block copy of vda",
 		source: "virsh blockcopy $vm vda --dest $images/$vm-copy.raw --format raw --transient-job", undoSource: "virsh blockjob $vm vda --abort"},

@@ -28,7 +28,7 @@ func checkDomain(w *inspection, n *node) {
 	checkOnce(w, n, "name", "uuid", "memory", "vcpu", "devices", "metadata")
 }
 
-func checkBackingStore(w *inspection, n *node) { checkOnce(w, n, "source", "backingStore") }
+func checkBackingStore(w *inspection, n *node) { checkOnce(w, n, "source", "format", "backingStore") }
 
 // checkClock: QEMU moves a guest that relies on a steady time stamp counter only if its frequency
 // is fixed. A processor that is not "migratable" has such a counter.

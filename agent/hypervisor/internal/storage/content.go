@@ -8,16 +8,18 @@ import (
 	"os"
 	"sync"
 
+	"headroom/agent/platform"
+
 	"golang.org/x/sys/unix"
 )
 
 // ContentIdentity begins the identity of a local file that the VM only reads, such as the
 // CD with the settings of cloud-init. Another host may have a file of the same content.
-const ContentIdentity = "content:"
+const ContentIdentity = platform.ContentIdentity
 
 const (
-	maxContentSize = 64 << 20 // of a file that is read for its identity
-	maxContents    = 1024     // files that a contentCache remembers
+	maxContentSize = platform.SmallFileBytes // of a file that is read for its identity
+	maxContents    = 1024                    // files that a contentCache remembers
 )
 
 // contentCache remembers the identity of files that have not changed since they were read.

@@ -17,13 +17,21 @@ const (
 
 // CheckWriteLock returns an error if nothing locks the image file against a second writer.
 // It asks the kernel without opening the file for writing.
-func CheckWriteLock(path string) error {
+func CheckWriteLock(path string) error { return checkLocked(path, QemuUnsharedWrite, VirtlockdByte) }
+
+// HasWriter reports whether a QEMU has the image file open for writing.
+func HasWriter(path string) bool {
+	const qemuWrite = 100 + 1
+	return checkLocked(path, qemuWrite) == nil
+}
+
+func checkLocked(path string, offsets ...int64) error {
 	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return fmt.Errorf("check its lock: %w", err)
 	}
 	defer f.Close()
-	for _, at := range []int64{QemuUnsharedWrite, VirtlockdByte} {
+	for _, at := range offsets {
 		lock := unix.Flock_t{Type: unix.F_WRLCK, Start: at, Len: 1}
 		if err := unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &lock); err != nil {
 			return fmt.Errorf("check its lock: %w", err)

@@ -1,12 +1,15 @@
 package libvirt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"headroom/agent/hypervisor"
-	"headroom/agent/images"
+	"headroom/agent/internal/driver/libvirt/transfer"
+	"headroom/agent/migration"
 	"headroom/agent/platform"
 	"headroom/agent/tunnel"
 	"headroom/planner"
@@ -16,32 +19,42 @@ import (
 // CompareDisks returns the problems with the disks of another host's VM: those that are not proven
 // to be the same here, and why the others cannot be copied.
 func (d *Driver) CompareDisks(ctx context.Context, need planner.Need) []string {
-	var shared, copied []platform.Disk
+	disks := disksOf(&need)
+	shared := slices.DeleteFunc(slices.Clone(disks), transfer.IsCopied)
 	var problems []string
-	for _, disk := range need.Disks {
-		own := platform.Disk{Target: disk.Target, Source: disk.Source, Pool: disk.Pool, Identity: disk.Identity, Image: (*platform.Image)(disk.Image)}
-		if disk.Image != nil {
-			copied = append(copied, own)
-			continue
-		}
-		shared = append(shared, own)
-		if d.Images != nil {
-			if err := d.Images.CheckLeft(ctx, disk.Source); err != nil {
-				problems = append(problems, fmt.Sprintf("disk %s: %v", disk.Target, err))
-			}
+	for i := 0; i < len(shared) && d.Images != nil; i++ {
+		if err := d.Images.CheckLeft(ctx, shared[i].Source); err != nil {
+			problems = append(problems, fmt.Sprintf("disk %s: %v", shared[i].Target, err))
 		}
 	}
 	problems = append(problems, d.hv.CompareDisks(ctx, shared)...)
-	switch {
-	case len(copied) == 0:
-	case d.Images == nil:
-		problems = append(problems, "its disks cannot be copied to this host")
-	case d.isStandby(need.VM):
+	switch private := listPrivate(disks); {
+	case len(shared) == len(disks):
+	case len(private) > 0 && d.isStandby(need.VM):
 		problems = append(problems, "it is defined here too, with disks that are not its own: remove that definition (virsh undefine) to copy its disks here")
+	case d.space != nil:
+		if err := d.space.Check(ctx, need.VM, disks); err != nil {
+			problems = append(problems, err.Error())
+		}
+	case d.Images != nil:
+		problems = append(problems, d.Images.CheckRoom(ctx, need.VM, private)...)
 	default:
-		problems = append(problems, d.Images.CheckRoom(ctx, need.VM, copied)...)
+		problems = append(problems, "its disks cannot be copied to this host")
 	}
 	return problems
+}
+
+func disksOf(need *planner.Need) (disks []platform.Disk) {
+	for _, disk := range need.Disks {
+		disks = append(disks, platform.Disk{Target: disk.Target, Source: disk.Source, Pool: disk.Pool, Identity: disk.Identity,
+			Image: (*platform.Image)(disk.Image), File: (*platform.DiskFile)(disk.File)})
+	}
+	return disks
+}
+
+// listPrivate returns the disks of which the VM gets its own copy.
+func listPrivate(disks []platform.Disk) []platform.Disk {
+	return (&platform.Domain{Disks: disks}).CopiedDisks()
 }
 
 // warnOfOldImages raises an alarm for each VM that somebody has started with an image that was left
@@ -57,8 +70,8 @@ func (d *Driver) warnOfOldImages(ctx context.Context, domains []platform.Domain)
 			continue
 		}
 		for _, disk := range dom.Disks {
-			err := d.Images.CheckLeft(ctx, disk.Source)
-			if err == nil {
+			err := d.Images.CheckLeft(ctx, disk.Path())
+			if err == nil || disk.IsBacking { // linked clones keep their template's image
 				continue
 			}
 			if old[dom.ID] = true; !d.usesOldImage[dom.ID] {
@@ -72,64 +85,98 @@ func (d *Driver) warnOfOldImages(ctx context.Context, domains []platform.Domain)
 	d.usesOldImage = old
 }
 
-// prepareDisks lets the destination make empty images for the disks that move with a VM.
-func (d *Driver) prepareDisks(ctx context.Context, source *tunnel.Source, e negotiate.StartMigration, dom *platform.Domain) ([]hypervisor.CopiedDisk, error) {
+// beginDeparture returns a VM as it is when its copy begins, and notes the images that it will leave behind.
+func (d *Driver) beginDeparture(ctx context.Context, e negotiate.StartMigration) (platform.Domain, error) {
+	if d.agent.Mesh == nil {
+		return platform.Domain{}, errors.New(d.agent.Cluster.WhyAlone())
+	}
+	dom, ok, err := d.hv.Lookup(ctx, string(e.VM))
+	switch disks := dom.CopiedDisks(); {
+	case err != nil || !ok:
+		return dom, fmt.Errorf("look up the VM: %w", cmp.Or(err, platform.ErrNoSuchDomain))
+	case !dom.Migratable:
+		return dom, errors.New(dom.MigrationBlocker)
+	case len(disks) == 0:
+		return dom, nil
+	case d.Images == nil || e.KeepDefinition:
+		return dom, errors.New("its disks cannot move: the destination has a definition of the VM with other disks")
+	default:
+		return dom, d.Images.NoteDeparture(ctx, e, dom.Name, disks)
+	}
+}
+
+// sendFiles brings to the destination what a running VM needs there before libvirt begins.
+func (d *Driver) sendFiles(ctx context.Context, source *tunnel.Source, e negotiate.StartMigration, dom *platform.Domain) (transfer.Result, error) {
+	if d.transfers != nil {
+		if sent, err := d.transfers.Send(ctx, e, dom); !errors.Is(err, transfer.ErrOnlyImages) {
+			return sent, err
+		}
+	}
+	var out transfer.Result
 	disks := dom.CopiedDisks()
 	if len(disks) == 0 {
-		return nil, nil
-	}
-	if d.Images == nil || e.KeepDefinition {
-		return nil, errors.New("its disks cannot move: the destination has a definition of the VM with other disks")
-	}
-	if err := d.Images.NoteDeparture(ctx, e, dom.Name, disks); err != nil {
-		return nil, err
+		return out, nil
 	}
 	made, err := source.RequestImages(ctx, e)
 	if err != nil {
-		return nil, fmt.Errorf("let the destination make images for its disks: %w", err)
+		return out, fmt.Errorf("let the destination make images for its disks: %w", err)
 	}
-	var out []hypervisor.CopiedDisk
 	for _, disk := range disks {
-		if made[disk.Target] == "" {
-			return nil, fmt.Errorf("the destination has made no image for disk %s", disk.Target)
-		}
-		out = append(out, hypervisor.CopiedDisk{Target: disk.Target, From: disk.Source, To: made[disk.Target]})
+		out.Relocations = append(out.Relocations, hypervisor.Relocation{From: disk.Source, To: made[disk.Target]})
 	}
 	return out, nil
 }
 
-// makeImages makes images for the disks that a VM brings along.
-func (d *Driver) makeImages(ctx context.Context, from negotiate.HostID, vm negotiate.VMID,
-	attempt negotiate.Attempt, lease negotiate.LeaseID) (map[string]string, error) {
-	need, ok := d.agent.Cluster.NeedOfArrival(vm, from)
-	if !ok || d.Images == nil {
-		return nil, tunnel.ErrNoLease
-	}
-	var disks []platform.Disk
-	for _, disk := range need.Disks {
-		if disk.Image != nil {
-			disks = append(disks, platform.Disk{Target: disk.Target, Source: disk.Source, Image: (*platform.Image)(disk.Image)})
+// addMirroredDisks adds the disks that QEMU copies to a route that has the Relocations.
+func addMirroredDisks(route *migration.Route, dom *platform.Domain) error {
+	for _, disk := range dom.CopiedDisks() {
+		if disk.ReadOnly {
+			continue
 		}
+		i := slices.IndexFunc(route.Relocations, func(r hypervisor.Relocation) bool { return r.From == disk.Path() && r.To != "" })
+		if i < 0 {
+			return fmt.Errorf("the destination has made no image for disk %s", disk.Target)
+		}
+		route.Disks = append(route.Disks, hypervisor.CopiedDisk{Target: disk.Target, From: disk.Path(), To: route.Relocations[i].To})
+		route.Incremental = route.Incremental || disk.File != nil && disk.File.Backing != ""
 	}
-	return d.Images.Make(ctx, images.Arrival{VM: vm, Name: need.Name, Attempt: attempt, Lease: lease, From: from}, disks)
+	return nil
 }
 
-// findArrivingDisks returns the disks that a VM may use here. Those that it brings along have the
+// makeImages makes images for the disks of a VM whose source knows no transfer.
+func (d *Driver) makeImages(ctx context.Context, from negotiate.HostID, vm negotiate.VMID,
+	attempt negotiate.Attempt, lease negotiate.LeaseID) (map[string]string, error) {
+	terms, err := d.findLeaseTerms(ctx, from, transfer.Token{VM: vm, Attempt: attempt, Lease: lease})
+	if err != nil || d.Images == nil {
+		return nil, cmp.Or(err, tunnel.ErrNoLease)
+	}
+	if d.transfers != nil {
+		if err := d.transfers.AdmitImages(ctx, &terms); err != nil {
+			return nil, err
+		}
+	}
+	return d.Images.Make(ctx, terms.ImageOwner(), listPrivate(terms.Disks))
+}
+
+// permitDisks adds the disks that a VM may use here to its arrival. Those that it brings along have the
 // images that were made for them, and no other file.
-func (d *Driver) findArrivingDisks(vm negotiate.VMID, attempt negotiate.Attempt, lease negotiate.LeaseID, disks []planner.Disk) []platform.Disk {
+func (d *Driver) permitDisks(terms *transfer.Lease) {
+	if d.transfers != nil {
+		if disks, ok := d.transfers.FindDisks(terms.Token); ok {
+			terms.Arrival.Disks = disks
+			return
+		}
+	}
 	var made map[string]string
 	if d.Images != nil {
-		made = d.Images.Paths(vm, attempt, lease)
+		made = d.Images.Paths(terms.VM, terms.Attempt, terms.Lease)
 	}
-	var out []platform.Disk
-	for _, disk := range disks {
-		own := platform.Disk{Target: disk.Target, Source: disk.Source, Pool: disk.Pool, Image: (*platform.Image)(disk.Image)}
-		if disk.Image != nil {
-			if own.Source = made[disk.Target]; own.Source == "" {
-				continue
-			}
+	for _, disk := range terms.Disks {
+		switch {
+		case !transfer.IsCopied(disk):
+			terms.Arrival.Permit(disk)
+		case disk.Image != nil && made[disk.Target] != "":
+			terms.Arrival.Permit(platform.Disk{Target: disk.Target, Source: made[disk.Target], Image: disk.Image})
 		}
-		out = append(out, own)
 	}
-	return out
 }

@@ -1,6 +1,7 @@
 // Package libvirt is the driver for hosts on which headroom itself hands a VM over. It joins the
 // packages that were released for that: hypervisor calls libvirt, migration runs the protocol, tunnel
-// carries the copy, and images keeps track of the disks that move. Begin at Open.
+// carries the copy, and images keeps track of the disks that move. Package transfer below sends
+// what libvirt does not. Begin at Open.
 package libvirt
 
 import (
@@ -16,6 +17,7 @@ import (
 	"headroom/agent/hypervisor"
 	"headroom/agent/images"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/driver/libvirt/transfer"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
 	"headroom/agent/redact"
@@ -63,6 +65,11 @@ type Driver struct {
 	tunnel *tunnel.Destination
 	// Images is nil if no disks move.
 	Images *images.Keeper
+	// space and transfers are nil if the hypervisor lacks their methods.
+	space     *transfer.Space
+	transfers *transfer.Service
+	// decided wakes settleStorage.
+	decided chan struct{}
 
 	definitions atomic.Pointer[definitions]
 	// usesOldImage has the VMs that warnOfOldImages has seen the last time.
@@ -71,14 +78,9 @@ type Driver struct {
 
 // Open returns the driver of a hypervisor.
 func Open(o Options, a driver.Agent) (*Driver, error) {
-	d := &Driver{hv: o.Hypervisor, agent: a, name: o.Name, tunnel: o.Tunnel}
+	d := &Driver{hv: o.Hypervisor, agent: a, name: o.Name, tunnel: o.Tunnel, decided: make(chan struct{}, 1)}
+	err := d.openStorage(o.Images)
 	d.Manager = migration.New(d.managerOptions())
-	if o.Images == nil {
-		return d, nil
-	}
-	var err error
-	d.Images, err = images.Open(images.Options{Hypervisor: o.Images, Journal: a.Journal, FindLease: d.FindLease, Logger: a.Logger.With("part", "images"),
-		IsLeaving: func(vm negotiate.VMID) bool { return slices.Contains(d.Snapshot().Outgoing, vm) }})
 	return d, err
 }
 
@@ -87,7 +89,8 @@ func (d *Driver) managerOptions() migration.Options {
 	return migration.Options{
 		Self: a.ID, Hypervisor: d.hv, Journal: a.Journal,
 		HostName: a.Cluster.HostName, Post: a.Cluster.SendMessage, OpenRoute: d.openRoute,
-		Admit: a.Cluster.AnswerReserve, IsStandby: d.isStandby, Notify: a.Notify,
+		Admit: a.Cluster.AnswerReserve, IsStandby: d.isStandby, Notify: d.notify,
+		MigrateOffline: d.migrateOffline, Staging: d.findStaging(),
 		Now: time.Now, Since: func() time.Duration { return time.Since(started) }, Random: rand.Uint64,
 		Limits:        negotiate.Limits{LeaseTTL: m.LeaseTTL.Duration, MaxIncoming: a.Policy().MaxIncoming},
 		BandwidthMiBs: m.Bandwidth / (1 << 20), TargetBlackout: m.TargetBlackout.Duration,
@@ -102,6 +105,9 @@ func (d *Driver) managerOptions() migration.Options {
 func (d *Driver) Traits() driver.Traits {
 	c := &d.agent.Config().Libvirt
 	t := driver.Traits{Name: d.name, Address: redact.URL(hypervisor.ResolveURI(c.URI)), CarriesCopies: c.MigrateURI == ""}
+	if copier, ok := d.hv.(selfCopier); ok && copier.CopiesDisks() {
+		return t
+	}
 	if d.Images == nil || c.MigrateURI != "" {
 		t.WhyDisksStay = "Disks move only if libvirt.migrate_uri is empty"
 	}
@@ -123,7 +129,7 @@ func (d *Driver) Run(ctx context.Context) error {
 	run("migrations", d.Manager.Run)
 	run("domain events", d.handleEvents)
 	if d.Images != nil {
-		run("disk images", d.Images.Run)
+		run("disk images", d.settleStorage)
 	}
 	return parts.Wait()
 }

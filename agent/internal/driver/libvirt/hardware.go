@@ -14,5 +14,8 @@ func (d *Driver) CompareHardware(ctx context.Context, need planner.Need) []strin
 	if d.isNameTaken(need.VM, need.Name) {
 		problems = append(problems, fmt.Sprintf("another VM has the name %s here: rename it (virsh domrename), or undefine it", need.Name))
 	}
+	if need.Method != planner.MethodLive && d.isStandby(need.VM) {
+		problems = append(problems, "it is already defined here")
+	}
 	return problems
 }

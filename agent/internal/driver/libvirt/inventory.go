@@ -69,6 +69,9 @@ func (d *Driver) handleEvents(ctx context.Context) error {
 			return nil
 		case ev := <-d.hv.Events():
 			d.HandleEvent(ev)
+			if ev.Kind == platform.EventStarted && d.transfers != nil {
+				d.transfers.NoteStart(planner.VMID(ev.ID))
+			}
 			d.agent.Publish(api.Event{Kind: "domain", VM: ev.ID, Text: ev.String()})
 			// A VM changes several times while it migrates, and must not wait while libvirt
 			// describes all domains. The end of a migration asks for an inventory.
@@ -87,15 +90,16 @@ type definitions struct {
 	ids     map[string]string // by name
 	// running and shutOff are names. shutOff has those of standby.
 	running, shutOff []string
+	hasLocalDisks    map[string]bool // by name
 }
 
 func findDefinitions(domains []platform.Domain, self string) *definitions {
-	out := &definitions{standby: map[string]bool{}, ids: map[string]string{}}
+	out := &definitions{standby: map[string]bool{}, ids: map[string]string{}, hasLocalDisks: map[string]bool{}}
 	for i := range domains {
 		dom := &domains[i]
 		out.ids[dom.Name] = dom.ID
-		off := dom.State == platform.ShutOff || dom.State == platform.Crashed
-		if meta := &dom.Metadata; off && dom.Persistent && !(meta.Lease != "" && meta.From == self) {
+		out.hasLocalDisks[dom.Name] = dom.LocalDisks != ""
+		if isShutOffHere(dom, self) {
 			out.standby[dom.ID], out.shutOff = true, append(out.shutOff, dom.Name)
 		} else if dom.State.Live() {
 			out.running = append(out.running, dom.Name)
@@ -103,6 +107,12 @@ func findDefinitions(domains []platform.Domain, self string) *definitions {
 	}
 	slices.Sort(out.shutOff)
 	return out
+}
+
+// isShutOffHere reports whether a domain is shut off, and not what a VM has left behind.
+func isShutOffHere(dom *platform.Domain, self string) bool {
+	isOff := dom.State == platform.ShutOff || dom.State == platform.Crashed
+	return isOff && dom.Persistent && !(dom.Metadata.Lease != "" && dom.Metadata.From == self)
 }
 
 // isStandby reports whether this host has a definition of a VM of another host.

@@ -1,11 +1,11 @@
 package libvirt
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"headroom/agent/internal/driver/local"
+	"headroom/agent/internal/shell"
 	"headroom/agent/platform"
 )
 
@@ -36,17 +36,11 @@ func (known *definitions) addOtherGuests(running []platform.OtherGuest) (out []p
 		out = append(out, g)
 	}
 	for _, name := range known.shutOff {
-		advice := "headroom migrate --offline " + quoteForShell(name)
+		advice := "headroom migrate --offline " + shell.Quote(name)
+		if known.hasLocalDisks[name] {
+			advice += " --with-disks"
+		}
 		out = append(out, platform.OtherGuest{Name: name, Kind: platform.GuestShutOff, Advice: advice})
 	}
 	return out
-}
-
-var plainWord = regexp.MustCompile(`^[\w.+-]+$`)
-
-func quoteForShell(word string) string {
-	if plainWord.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

@@ -7,9 +7,11 @@ import (
 
 	"headroom/agent/hypervisor"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/driver/libvirt/transfer"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
 	"headroom/agent/tunnel"
+	"headroom/planner"
 	"headroom/planner/negotiate"
 )
 
@@ -20,30 +22,32 @@ func (d *Driver) openRoute(ctx context.Context, e negotiate.StartMigration) (mig
 		address, err := d.agent.Cluster.Address(e.To)
 		return migration.Route{DestURI: d.agent.Config().Libvirt.URIOf(address)}, err
 	}
-	if d.agent.Mesh == nil {
-		return migration.Route{}, errors.New(d.agent.Cluster.WhyAlone())
-	}
-	dom, ok, err := d.hv.Lookup(ctx, string(e.VM))
-	if err == nil && !ok {
-		err = platform.ErrNoSuchDomain
-	}
+	dom, err := d.beginDeparture(ctx, e)
 	if err != nil {
-		return migration.Route{}, fmt.Errorf("look up the VM: %w", err)
+		return migration.Route{}, err
 	}
 	transport := hypervisor.TransportOf(d.agent.Config().Libvirt.URI)
 	source := tunnel.Source{OpenStream: d.agent.Mesh.OpenStream, DropCopy: d.hv.DropCopy, Folder: tunnel.DefaultFolder, Transport: transport}
-	disks, err := d.prepareDisks(ctx, &source, e, &dom)
-	if err != nil {
-		return migration.Route{}, err
+	files, err := d.sendFiles(ctx, &source, e, &dom)
+	out := migration.Route{Tunnelled: transport.Tunnelled, Relocations: files.Relocations, VouchedImages: dom.HasVouchedImages()}
+	out.BytesSent = func() uint64 { return files.Bytes }
+	if err == nil {
+		err = addMirroredDisks(&out, &dom)
 	}
-	r, err := source.Open(e, dom.Name, len(disks) > 0)
 	if err != nil {
-		return migration.Route{}, err
+		return out, err
 	}
-	out := migration.Route{DestURI: r.ControlURI, DataURI: r.DataURI, Tunnelled: transport.Tunnelled, Disks: disks, DisksURI: r.DisksURI, Close: r.Close}
-	out.VouchedImages = dom.HasVouchedImages()
+	r, err := source.Open(e, dom.Name, len(out.Disks) > 0)
+	if err != nil {
+		return out, err
+	}
+	out.DestURI, out.DataURI, out.DisksURI, out.Close = r.ControlURI, r.DataURI, r.DisksURI, r.Close
+	out.BytesSent = func() uint64 { return files.Bytes + r.BytesSent() }
+	if len(out.Disks) > 0 && d.transfers != nil {
+		out.Explain = func(ctx context.Context) error { return d.transfers.Explain(ctx, e) }
+	}
 	if transport.Tunnelled {
-		out.Cancel = r.Cancel
+		out.Cancel, out.BytesSent = r.Cancel, nil
 	}
 	return out, nil
 }
@@ -58,6 +62,10 @@ func (d *Driver) acceptTunnels(ctx context.Context) error {
 	dest.IsAwaited, dest.DestroyRest = d.isAwaited, d.hv.DestroyRest
 	if err := dest.CancelArrivals(ctx); err != nil {
 		return err
+	}
+	if d.transfers != nil {
+		dest.GuardSpace = d.transfers.GuardSpace
+		d.agent.Mesh.HandleStream(transfer.StreamKind, d.transfers.Accept)
 	}
 	d.agent.Mesh.HandleStream(tunnel.StreamKind, dest.Accept)
 	return nil
@@ -79,24 +87,39 @@ func (d *Driver) admitArrival(ctx context.Context, from negotiate.HostID, vm neg
 // findArrival returns what was agreed for a lease that another host uses now.
 func (d *Driver) findArrival(ctx context.Context, from negotiate.HostID, vm negotiate.VMID,
 	attempt negotiate.Attempt, lease negotiate.LeaseID) (hypervisor.Arrival, error) {
-	r, err := d.FindLease(ctx, vm)
+	terms, err := d.findLeaseTerms(ctx, from, transfer.Token{VM: vm, Attempt: attempt, Lease: lease})
 	if err != nil {
 		return hypervisor.Arrival{}, err
 	}
+	if terms.IsOffline {
+		return hypervisor.Arrival{}, fmt.Errorf("%w: it is for a VM that is shut off", tunnel.ErrNoLease)
+	}
+	d.permitDisks(&terms)
+	return terms.Arrival, nil
+}
+
+// findLeaseTerms is findArrival with the disks as the source has described them.
+func (d *Driver) findLeaseTerms(ctx context.Context, from negotiate.HostID, token transfer.Token) (transfer.Lease, error) {
+	r, err := d.FindLease(ctx, token.VM)
+	if err != nil {
+		return transfer.Lease{}, err
+	}
 	switch {
-	case r.Source != from || r.Attempt != attempt || r.Lease != lease || lease == "":
-		return hypervisor.Arrival{}, tunnel.ErrNoLease
+	case r.Source != from || r.Attempt != token.Attempt || r.Lease != token.Lease || token.Lease == "":
+		return transfer.Lease{}, tunnel.ErrNoLease
 	case r.State != negotiate.DestLeased && r.State != negotiate.DestIncoming:
-		return hypervisor.Arrival{}, fmt.Errorf("%w: it has ended (%s)", tunnel.ErrNoLease, r.State)
+		return transfer.Lease{}, fmt.Errorf("%w: it has ended (%s)", tunnel.ErrNoLease, r.State)
 	case r.Guard != negotiate.GuardPaused:
-		return hypervisor.Arrival{}, fmt.Errorf("%w with the guard %q: set migration.guard to \"paused\", or libvirt.migrate_uri", tunnel.ErrNoLease, r.Guard)
+		return transfer.Lease{}, fmt.Errorf("%w with the guard %q: set migration.guard to \"paused\", or libvirt.migrate_uri", tunnel.ErrNoLease, r.Guard)
 	}
-	need, ok := d.agent.Cluster.NeedOfArrival(vm, from)
+	need, ok := d.agent.Cluster.NeedOfArrival(token.VM, from)
 	if !ok {
-		return hypervisor.Arrival{}, fmt.Errorf("%w: the agent of this host was restarted after it had checked the VM", tunnel.ErrNoLease)
+		return transfer.Lease{}, fmt.Errorf("%w: the agent of this host was restarted after it had checked the VM", tunnel.ErrNoLease)
 	}
-	out := hypervisor.Arrival{ID: string(vm), Name: need.Name, MemoryMiB: float64(need.Memory), VCPUs: need.VCPUs, Networks: need.Networks,
+	if r.Need.Offline != (need.Method == planner.MethodOffline) {
+		return transfer.Lease{}, fmt.Errorf("%w: the VM was checked for another method", tunnel.ErrNoLease)
+	}
+	arrival := hypervisor.Arrival{ID: string(token.VM), Name: need.Name, MemoryMiB: float64(need.Memory), VCPUs: need.VCPUs, Networks: need.Networks,
 		SharedPaths: d.agent.Config().Libvirt.SharedPaths, Claims: driver.HardwareOf(&need).Claims}
-	out.Disks = d.findArrivingDisks(vm, attempt, lease, need.Disks)
-	return out, nil
+	return transfer.Lease{Token: token, From: from, Arrival: arrival, Disks: disksOf(&need), IsOffline: r.Need.Offline}, nil
 }

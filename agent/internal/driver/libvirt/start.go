@@ -2,12 +2,15 @@ package libvirt
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 
 	"headroom/agent/config"
 	"headroom/agent/internal/driver"
+	"headroom/agent/migration"
 	"headroom/agent/platform"
+	"headroom/planner"
 	"headroom/planner/negotiate"
 )
 
@@ -15,8 +18,15 @@ import (
 func (d *Driver) Start(ctx context.Context, m driver.Move) error {
 	s := negotiate.Start{VM: negotiate.VMID(m.Domain.ID), LastAttempt: negotiate.Attempt(m.Domain.Metadata.Attempt),
 		Need: m.Need, Operator: m.Operator, CopyLimit: m.TimeLimit, Tuning: negotiate.Tuning(m.Limits)}
+	guard := d.guardOfMigration(&m.Domain, m.Operator)
+	if m.Method == planner.MethodOffline {
+		s.Need.Offline, guard = true, negotiate.GuardPaused
+	}
 	for _, id := range m.To {
-		s.Candidates = append(s.Candidates, negotiate.Candidate{Host: id, Guard: d.guardOfMigration(&m.Domain, m.Operator)})
+		s.Candidates = append(s.Candidates, negotiate.Candidate{Host: id, Guard: guard})
+	}
+	if d.transfers != nil && d.transfers.IsPending(s.VM) { // it would leave without them
+		return fmt.Errorf("%w: its snapshots are still being restored", migration.ErrUnderWay)
 	}
 	return d.Manager.Start(ctx, s)
 }

@@ -1,0 +1,94 @@
+package hypervisor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"libvirt.org/go/libvirt"
+
+	"headroom/agent/hypervisor/internal/calls"
+)
+
+// ImageUser is a VM that needs an image.
+type ImageUser struct {
+	VMName string
+	// Writes means that the VM writes to the image, or would after a revert to one of its snapshots.
+	Writes bool
+}
+
+// FindImageUsers returns the VMs that have an image under any of its names: as a disk, as a backing file, or in a
+// snapshot or a managed save. They need not run.
+func (d *Libvirt) FindImageUsers(ctx context.Context, path string) ([]ImageUser, error) {
+	find := func(c *libvirt.Connect) (users []ImageUser, err error) {
+		image, err := os.Stat(path)
+		if errors.Is(err, os.ErrNotExist) {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		domains, err := c.ListAllDomains(0)
+		for i := range domains {
+			found, domainErr := d.findUses(ctx, &domains[i], image)
+			if !calls.HasCode(domainErr, libvirt.ERR_NO_DOMAIN) {
+				err = cmp.Or(err, domainErr)
+			}
+			users = append(users, found...)
+			_ = domains[i].Free() // fails only for a domain that is not one
+		}
+		return users, err
+	}
+	return calls.Run(ctx, d.storagePool, calls.Call[[]ImageUser]{Subject: "find the users of " + path, Timeout: imageTimeout,
+		Fn: func() ([]ImageUser, error) { return calls.WithConnection(d.storagePool, find) }})
+}
+
+func (d *Libvirt) findUses(ctx context.Context, x *libvirt.Domain, image os.FileInfo) (uses []ImageUser, err error) {
+	name, err := x.GetName()
+	if err != nil || name == trialName {
+		return nil, err
+	}
+	disks, err := d.listAllDisks(x, name)
+	if err != nil {
+		return nil, err
+	}
+	for _, l := range d.listLayers(ctx, disks, true) {
+		if errors.Is(l.err, errStorageHangs) {
+			return nil, fmt.Errorf("disk %s of %s: %w", l.Target, name, l.err)
+		}
+		if info, err := os.Stat(l.path); err == nil && os.SameFile(info, image) {
+			uses = append(uses, ImageUser{VMName: name, Writes: !l.ReadOnly})
+		}
+	}
+	return uses, nil
+}
+
+// listAllDisks returns the disks in all definitions of a VM.
+func (d *Libvirt) listAllDisks(x *libvirt.Domain, name string) (disks []Disk, err error) {
+	// A VM that runs may get other disks at its next start.
+	for _, flags := range []libvirt.DomainXMLFlags{0, libvirt.DOMAIN_XML_INACTIVE} {
+		text, err := x.GetXMLDesc(flags)
+		if err != nil {
+			return nil, err
+		}
+		dom, err := parseDomain(text)
+		if err != nil {
+			return nil, err
+		}
+		disks = append(disks, dom.Disks...)
+	}
+	snapshots, err := d.dialect.readSnapshots(x)
+	var all definitions
+	for _, s := range snapshots {
+		all.addSnapshot(name, s)
+	}
+	if save, err := readManagedSave(managedSavePath(name)); err == nil {
+		all.addState(savedState{}, []string{save.Definition})
+	}
+	for i := range all.states {
+		disks = append(disks, all.states[i].listDisks()...)
+	}
+	return disks, err
+}

@@ -1,0 +1,177 @@
+package hypervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+	"libvirt.org/go/libvirt"
+	"libvirt.org/go/libvirtxml"
+
+	"headroom/agent/hypervisor/internal/calls"
+	"headroom/agent/hypervisor/internal/storage"
+)
+
+// ErrNoPool means that no storage pool lets VMs have images in a directory.
+var ErrNoPool = errors.New("no active storage pool has this directory")
+
+// Pool is a storage pool to which disks can be copied: a directory, or a volume group.
+type Pool struct {
+	Dir string
+	// Key is the same for the pools of a host that share their space.
+	Key            string
+	Free, Capacity int64 // bytes
+	IsLogical      bool  // its volumes are block devices
+}
+
+// FindPool returns the active pool with a name, or with a directory if nameOrDir is an absolute path. The error
+// wraps ErrNoPool if there is none to which disks can be copied.
+func (d *Libvirt) FindPool(ctx context.Context, nameOrDir string) (Pool, error) {
+	find := func(c *libvirt.Connect) (Pool, error) {
+		pool, found, err := openPool(c, nameOrDir)
+		if err != nil {
+			return Pool{}, err
+		}
+		defer func() { _ = pool.Free() }() // fails only for a pool that is not one
+		if !found.IsLogical {
+			return MeasureDirectory(found.Dir)
+		}
+		if err := d.refreshPool(ctx, pool); err != nil {
+			return Pool{}, err
+		}
+		info, err := pool.GetInfo()
+		if err != nil {
+			return Pool{}, err
+		}
+		found.Key, found.Free, found.Capacity = found.Dir, int64(info.Available), int64(info.Capacity)
+		return found, nil
+	}
+	return lookAtStorage(ctx, d, &Disk{Pool: nameOrDir}, func() (Pool, error) {
+		return calls.WithConnection(d.storagePool, calls.RetryConnected(d.storagePool, find))
+	})
+}
+
+// FreeSpace returns how many bytes are free for images in a directory, and an error that wraps
+// ErrNoPool if none may be made there.
+func (d *Libvirt) FreeSpace(ctx context.Context, folder string) (int64, error) {
+	pool, err := d.FindPool(ctx, folder)
+	return pool.Free, err
+}
+
+// MeasureDirectory returns the space of a directory's file system. It does not ask libvirt, and has no timeout.
+func MeasureDirectory(dir string) (Pool, error) {
+	var st unix.Statfs_t
+	if err := unix.Statfs(dir, &st); err != nil {
+		return Pool{}, fmt.Errorf("%s: %w", dir, err)
+	}
+	mount, err := storage.MountOf(dir, storage.MountTable)
+	if err != nil {
+		return Pool{}, err
+	}
+	key := fmt.Sprintf("%d:%d", mount.Major, mount.Minor)
+	if mount.FSType == "zfs" { // the datasets of a pool share its space
+		key, _, _ = strings.Cut(mount.Source, "/")
+	}
+	blockBytes := int64(st.Bsize) //nolint:unconvert // the type differs between architectures
+	return Pool{Dir: dir, Key: key, Free: int64(st.Bavail) * blockBytes, Capacity: int64(st.Blocks) * blockBytes}, nil
+}
+
+// openPool is FindPool without the space. The caller frees the pool.
+func openPool(c *libvirt.Connect, nameOrDir string) (*libvirt.StoragePool, Pool, error) {
+	lookup := c.LookupStoragePoolByName
+	if filepath.IsAbs(nameOrDir) {
+		lookup = c.LookupStoragePoolByTargetPath
+	}
+	pool, err := lookup(nameOrDir)
+	if calls.HasCode(err, libvirt.ERR_NO_STORAGE_POOL) {
+		return nil, Pool{}, ErrNoPool
+	}
+	if err != nil {
+		return nil, Pool{}, fmt.Errorf("storage pool %s: %w", nameOrDir, err)
+	}
+	found, err := describePool(pool)
+	if err != nil {
+		return nil, Pool{}, errors.Join(err, pool.Free())
+	}
+	return pool, found, nil
+}
+
+func describePool(pool *libvirt.StoragePool) (Pool, error) {
+	x, err := readPool(pool)
+	if err != nil {
+		return Pool{}, err
+	}
+	isActive, err := pool.IsActive()
+	if err != nil {
+		return Pool{}, err
+	}
+	// libvirt would take a file in one of its own directories for the state of a VM.
+	if !isActive || !slices.Contains([]string{"dir", "fs", "netfs", "logical"}, x.Type) || x.Target == nil || isInStateDir(x.Target.Path) {
+		return Pool{}, ErrNoPool
+	}
+	return Pool{Dir: filepath.Clean(x.Target.Path), IsLogical: x.Type == "logical"}, nil
+}
+
+func readPool(pool *libvirt.StoragePool) (x libvirtxml.StoragePool, err error) {
+	text, err := pool.GetXMLDesc(0)
+	if err == nil {
+		err = x.Unmarshal(text)
+	}
+	return x, err
+}
+
+// lockPool serialises the changes of a pool: libvirt refuses to refresh it while it creates a volume.
+func (d *Libvirt) lockPool(ctx context.Context, pool *libvirt.StoragePool) (unlock func(), err error) {
+	name, err := pool.GetName()
+	if err != nil {
+		return nil, err
+	}
+	return d.poolLocks.Lock(ctx, name)
+}
+
+func (d *Libvirt) refreshPool(ctx context.Context, pool *libvirt.StoragePool) error {
+	unlock, err := d.lockPool(ctx, pool)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	return pool.Refresh(0)
+}
+
+// findVolumePath refreshes the pool if libvirt does not know the volume: another host may have created it.
+func (d *Libvirt) findVolumePath(ctx context.Context, pool *libvirt.StoragePool, name string) (string, error) {
+	volume, err := pool.LookupStorageVolByName(name)
+	if calls.HasCode(err, libvirt.ERR_NO_STORAGE_VOL) {
+		if err = d.refreshPool(ctx, pool); err == nil {
+			volume, err = pool.LookupStorageVolByName(name)
+		}
+	}
+	if calls.HasCode(err, libvirt.ERR_NO_STORAGE_VOL) {
+		return "", os.ErrNotExist
+	}
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = volume.Free() }() // fails only for a volume that is not one
+	return volume.GetPath()
+}
+
+// resolvePath returns the path of a disk's file or device. For a network disk it is not absolute.
+func (d *Libvirt) resolvePath(ctx context.Context, disk *Disk) (string, error) {
+	if disk.Pool == "" {
+		return disk.Source, nil
+	}
+	return calls.WithConnection(d.storagePool, calls.RetryConnected(d.storagePool, func(c *libvirt.Connect) (string, error) {
+		pool, err := c.LookupStoragePoolByName(disk.Pool)
+		if err != nil {
+			return "", err
+		}
+		defer func() { _ = pool.Free() }() // fails only for a pool that is not one
+		return d.findVolumePath(ctx, pool, disk.Source)
+	}))
+}

@@ -1,0 +1,177 @@
+package hypervisor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+	"libvirt.org/go/libvirt"
+	"libvirt.org/go/libvirtxml"
+
+	"headroom/agent/hypervisor/internal/calls"
+	"headroom/agent/hypervisor/internal/storage"
+	"headroom/agent/internal/imagefile"
+)
+
+// The images of VMs that come with their disks are created, written and deleted by libvirt, in its storage pools.
+// So the agent needs no right to write to any of them, and another host can make it write nowhere else.
+
+// imageTimeout is how long libvirt may take to make or delete an image. It first looks at all
+// other files of the directory.
+const imageTimeout = time.Minute
+
+// ErrImageInUse means that a VM of this host has the image.
+var ErrImageInUse = errors.New("the image is in use")
+
+// changeImagePool calls fn with the pool of an image, after libvirt has read which images it has.
+func (d *Libvirt) changeImagePool(ctx context.Context, path, what string, fn func(*libvirt.Connect, *libvirt.StoragePool) error) error {
+	_, err := calls.Run(ctx, d.storagePool, calls.Call[struct{}]{Subject: what + " " + path, Timeout: imageTimeout, Fn: func() (struct{}, error) {
+		return struct{}{}, d.useImagePool(path, func(c *libvirt.Connect, pool *libvirt.StoragePool) error {
+			unlock, err := d.lockPool(ctx, pool)
+			if err != nil {
+				return err
+			}
+			defer unlock()
+			if err := pool.Refresh(0); err != nil {
+				return err
+			}
+			return fn(c, pool)
+		})
+	}})
+	if err != nil {
+		return fmt.Errorf("%s image %s: %w", what, path, err)
+	}
+	return nil
+}
+
+func (d *Libvirt) useImagePool(path string, fn func(*libvirt.Connect, *libvirt.StoragePool) error) error {
+	if !filepath.IsAbs(path) {
+		return ErrNoPool
+	}
+	_, err := calls.WithConnection(d.storagePool, func(c *libvirt.Connect) (struct{}, error) {
+		pool, _, err := openPool(c, filepath.Dir(path))
+		if err != nil {
+			return struct{}{}, err
+		}
+		return struct{}{}, errors.Join(fn(c, pool), pool.Free())
+	})
+	return err
+}
+
+// IdentifyImage returns what tells the image with this path from any other that has or had the
+// same path.
+func (d *Libvirt) IdentifyImage(ctx context.Context, path string) (string, error) {
+	return lookAtStorage(ctx, d, &Disk{Source: path}, func() (string, error) {
+		if volume, ok := d.finder.FindLogicalVolume(path); ok {
+			return volume.UUID, nil
+		}
+		var st unix.Statx_t
+		if err := unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_INO|unix.STATX_BTIME, &st); err != nil {
+			return "", fmt.Errorf("%s: %w", path, err)
+		}
+		// File systems use the number of a deleted file again, so its time of birth counts too.
+		return fmt.Sprintf("%d:%d.%09d", st.Ino, st.Btime.Sec, st.Btime.Nsec), nil
+	})
+}
+
+// FileSizes are those of a file or a block device, in bytes.
+type FileSizes struct{ Length, Allocated int64 }
+
+// MeasureFile does not wait for dead storage.
+func (d *Libvirt) MeasureFile(ctx context.Context, path string) (FileSizes, error) {
+	return lookAtStorage(ctx, d, &Disk{Source: path}, func() (FileSizes, error) {
+		f, err := imagefile.Open(path)
+		if err != nil {
+			return FileSizes{}, err
+		}
+		return FileSizes{Length: f.Length, Allocated: f.Allocated}, f.Close()
+	})
+}
+
+// Volume describes an empty volume.
+type Volume struct {
+	Format                 string
+	Size                   int64  // of the virtual disk, in bytes
+	Backing, BackingFormat string // of an overlay
+	// IsDevice means a logical volume. It has the data of deleted volumes until WriteVolume has filled it.
+	IsDevice bool
+}
+
+// CreateImage is CreateVolume for a self-contained file.
+func (d *Libvirt) CreateImage(ctx context.Context, path string, image Image) error {
+	return d.CreateVolume(ctx, path, Volume{Format: image.Format, Size: image.Size})
+}
+
+// CreateVolume creates a volume for a file that is copied to this host. It never replaces one: then the error
+// wraps os.ErrExist.
+func (d *Libvirt) CreateVolume(ctx context.Context, path string, v Volume) error {
+	return d.changeImagePool(ctx, path, "create", func(_ *libvirt.Connect, pool *libvirt.StoragePool) error {
+		if found, err := describePool(pool); err != nil || found.IsLogical != v.IsDevice {
+			return cmp.Or(err, ErrNoPool)
+		}
+		return createVolume(pool, path, v)
+	})
+}
+
+func createVolume(pool *libvirt.StoragePool, path string, v Volume) error {
+	if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
+		return cmp.Or(err, os.ErrExist)
+	}
+	x := libvirtxml.StorageVolume{Name: filepath.Base(path), Capacity: &libvirtxml.StorageVolumeSize{Unit: "bytes", Value: uint64(v.Size)}}
+	if !v.IsDevice {
+		x.Allocation = &libvirtxml.StorageVolumeSize{Unit: "bytes"}
+		x.Target = &libvirtxml.StorageVolumeTarget{Format: &libvirtxml.StorageVolumeTargetFormat{Type: v.Format}}
+		if v.Format == FormatQcow2 {
+			x.Target.Compat = "1.1"
+		}
+		if v.Backing != "" {
+			x.BackingStore = &libvirtxml.StorageVolumeBackingStore{Path: v.Backing, Format: &libvirtxml.StorageVolumeTargetFormat{Type: v.BackingFormat}}
+		}
+	}
+	text, err := x.Marshal()
+	if err != nil {
+		return err
+	}
+	volume, err := pool.StorageVolCreateXML(text, 0)
+	if err != nil {
+		return err
+	}
+	return volume.Free()
+}
+
+// DeleteImage deletes an image, if it is there. It returns an error that wraps ErrImageInUse if
+// a VM of this host needs it, running or not.
+func (d *Libvirt) DeleteImage(ctx context.Context, path string) error {
+	users, err := d.FindImageUsers(ctx, path)
+	if err != nil {
+		return fmt.Errorf("delete image %s: %w", path, err)
+	}
+	return d.changeImagePool(ctx, path, "delete", func(_ *libvirt.Connect, pool *libvirt.StoragePool) error {
+		if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {
+			return nil
+		}
+		if storage.CheckWriteLock(path) == nil {
+			return fmt.Errorf("%w: a process has locked it", ErrImageInUse)
+		}
+		if len(users) > 0 {
+			return fmt.Errorf("%w: it is a disk of %s", ErrImageInUse, users[0].VMName)
+		}
+		return deleteVolume(pool, path)
+	})
+}
+
+func deleteVolume(pool *libvirt.StoragePool, path string) error {
+	volume, err := pool.LookupStorageVolByName(filepath.Base(path))
+	if _, statErr := os.Lstat(path); err != nil && errors.Is(statErr, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(volume.Delete(0), volume.Free())
+}

@@ -1,0 +1,130 @@
+package images
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"headroom/agent/hypervisor"
+	"headroom/planner/negotiate"
+)
+
+// Arrival names the migration for which images are made.
+type Arrival struct {
+	VM      negotiate.VMID
+	Name    string
+	Attempt negotiate.Attempt
+	Lease   negotiate.LeaseID
+	From    negotiate.HostID
+}
+
+// Make makes empty, self-contained images for the disks of a VM that comes, and returns their paths by target.
+// An image gets its original path, unless there is a file with that name, such as one that the VM left behind.
+func (k *Keeper) Make(ctx context.Context, a Arrival, disks []hypervisor.Disk) (map[string]string, error) {
+	made := k.Paths(a.VM, a.Attempt, a.Lease)
+	for _, d := range disks {
+		if made[d.Target] != "" {
+			continue
+		}
+		paths := []string{OriginalPath(d.Source), AlternativePath(d.Source, fmt.Sprint(a.Attempt))}
+		create := func(path string) error { return k.opts.Hypervisor.CreateImage(ctx, path, *d.Image) }
+		if _, err := k.Create(ctx, a, Image{Target: d.Target, Size: d.Image.Size}, paths, create); err != nil {
+			return nil, err // Settle deletes what was made
+		}
+	}
+	return k.Paths(a.VM, a.Attempt, a.Lease), nil
+}
+
+// Create calls create with one path after the other while it returns os.ErrExist. It records the new image, and
+// returns its path.
+func (k *Keeper) Create(ctx context.Context, a Arrival, image Image, paths []string, create func(path string) error) (string, error) {
+	k.making.Lock()
+	defer k.making.Unlock()
+	err := os.ErrExist
+	for i := 0; i < len(paths) && errors.Is(err, os.ErrExist); i++ {
+		image.Path = paths[i]
+		err = create(image.Path)
+	}
+	if err != nil {
+		return "", err
+	}
+	// An image is in the record only once it is there. So none of another VM ever is.
+	if image.Identity, err = k.opts.Hypervisor.IdentifyImage(context.WithoutCancel(ctx), image.Path); err != nil {
+		return "", err
+	}
+	r := k.findArrival(a)
+	r.Images = append(slices.Clone(r.Images), image)
+	return image.Path, k.save(r)
+}
+
+// Reuse notes that an incoming VM needs a read-only file that is already here. The file then stays, even if it was
+// created for another VM that does not come.
+func (k *Keeper) Reuse(ctx context.Context, a Arrival, path string) error {
+	k.making.Lock()
+	defer k.making.Unlock()
+	if _, err := k.opts.Hypervisor.IdentifyImage(ctx, path); err != nil {
+		return err
+	}
+	r := k.findArrival(a)
+	r.Reused = append(slices.Clone(r.Reused), path)
+	return k.save(r)
+}
+
+// findArrival returns the record of a migration, or a new one.
+func (k *Keeper) findArrival(a Arrival) Record {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, r := range k.records {
+		if r.State == Arriving && r.isOf(a.VM, a.Attempt, a.Lease) {
+			return r
+		}
+	}
+	return Record{State: Arriving, VM: a.VM, Name: a.Name, Attempt: a.Attempt, Lease: a.Lease, Peer: a.From, At: time.Now().UTC()}
+}
+
+// ListCreated returns the paths of the images that were created for a migration.
+func (k *Keeper) ListCreated(a Arrival) (paths []string) {
+	for _, image := range k.findArrival(a).Images {
+		paths = append(paths, image.Path)
+	}
+	return paths
+}
+
+// Paths returns the images that Make has made for a migration, by target; nil if there are none.
+func (k *Keeper) Paths(vm negotiate.VMID, attempt negotiate.Attempt, lease negotiate.LeaseID) map[string]string {
+	made := k.findArrival(Arrival{VM: vm, Attempt: attempt, Lease: lease}).Images
+	if len(made) == 0 {
+		return nil
+	}
+	out := map[string]string{}
+	for _, image := range made {
+		out[image.Target] = image.Path
+	}
+	return out
+}
+
+// IsPrivate reports whether a path is that of a disk of a VM that comes, leaves or has left.
+func (k *Keeper) IsPrivate(path string) bool {
+	return slices.ContainsFunc(k.List(), func(r Record) bool {
+		return slices.ContainsFunc(r.Images, func(image Image) bool { return image.Path == path && !image.ReadOnly })
+	})
+}
+
+// nameMarks matches what AlternativePath adds. Earlier releases added it again to a name without an extension.
+var nameMarks = regexp.MustCompile(`([^/])(?:\.migration-[0-9a-f]+)+(\.[^./]*)?$`)
+
+// OriginalPath returns the path that an image had before a migration found it taken.
+func OriginalPath(path string) string { return nameMarks.ReplaceAllString(path, "$1$2") }
+
+// AlternativePath returns the path for an image whose own is taken. The mark is a decimal or hexadecimal number.
+func AlternativePath(path, mark string) string {
+	path = OriginalPath(path)
+	ext := filepath.Ext(path)
+	return strings.TrimSuffix(path, ext) + ".migration-" + mark + ext
+}

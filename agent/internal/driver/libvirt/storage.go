@@ -1,0 +1,121 @@
+package libvirt
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"headroom/agent/hypervisor"
+	"headroom/agent/images"
+	"headroom/agent/internal/driver"
+	"headroom/agent/internal/driver/libvirt/transfer"
+	"headroom/agent/migration"
+	"headroom/planner"
+	"headroom/planner/negotiate"
+)
+
+// settleInterval is how often the files and definitions of migrations are settled, besides at the end of each.
+const settleInterval = 5 * time.Second
+
+var _ transfer.Host = (*hypervisor.Libvirt)(nil)
+
+// openStorage opens as much of the parts that move files as the hypervisor supports. The Manager does not exist yet.
+func (d *Driver) openStorage(hv images.Hypervisor) (err error) {
+	a := &d.agent
+	if pools, ok := d.hv.(transfer.Pools); ok {
+		d.space = &transfer.Space{Pools: pools, ListIncoming: d.listIncoming}
+	}
+	if hv == nil {
+		return nil
+	}
+	d.Images, err = images.Open(images.Options{Hypervisor: hv, Journal: a.Journal, IsLeaving: d.isLeaving,
+		FindLease: func(ctx context.Context, vm negotiate.VMID) (negotiate.DestRecord, error) {
+			return d.FindLease(ctx, vm)
+		},
+		Logger: a.Logger.With("part", "images")})
+	host, ok := hv.(transfer.Host)
+	if err != nil || !ok {
+		return err
+	}
+	d.space = &transfer.Space{Pools: host, ListIncoming: d.listIncoming}
+	options := transfer.Options{
+		Host: host, Migrations: d, Images: d.Images, Space: d.space, Journal: a.Journal, FindLease: d.findLeaseTerms,
+		BytesPerSecond: a.Config().Migration.Bandwidth, RescueDir: filepath.Join(a.Config().Agent.DataDir, "rescued"),
+		NoteProgress: a.NoteProgress, Alarm: a.Alarm, Logger: a.Logger.With("part", "transfer"),
+	}
+	if a.Mesh != nil {
+		options.OpenStream = a.Mesh.OpenStream
+	}
+	d.transfers, err = transfer.Open(options)
+	return err
+}
+
+// findStaging returns what keeps incoming VMs that are shut off, or nil.
+func (d *Driver) findStaging() migration.Staging {
+	if d.transfers != nil {
+		return d.transfers
+	}
+	staging, _ := d.hv.(migration.Staging)
+	return staging
+}
+
+// isLeaving reports whether libvirt may not show yet if a VM has left.
+func (d *Driver) isLeaving(vm negotiate.VMID) bool {
+	return slices.Contains(d.Snapshot().Outgoing, vm) || d.transfers != nil && d.transfers.IsPending(vm)
+}
+
+// notify passes on a change of a migration.
+func (d *Driver) notify(u migration.Update) {
+	if u.Closed || u.State == string(negotiate.SourceAborted) {
+		select {
+		case d.decided <- struct{}{}:
+		default:
+		}
+	}
+	d.agent.Notify(u)
+}
+
+// settleStorage gives definitions and images to the host that has their VM, until ctx ends.
+func (d *Driver) settleStorage(ctx context.Context) error {
+	tick := time.NewTicker(settleInterval)
+	defer tick.Stop()
+	for {
+		if d.AwaitLeases(ctx) == nil { // the Manager has read its journal, and published its last step
+			if d.transfers != nil {
+				d.transfers.SettleAll(ctx)
+			}
+			d.Images.Settle(ctx)
+		}
+		select {
+		case <-tick.C:
+		case <-d.decided:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// PoolSpace returns what the disks of another host's VM would take in this host's pools.
+func (d *Driver) PoolSpace(ctx context.Context, need planner.Need) ([]driver.PoolSpace, error) {
+	if d.space == nil {
+		return nil, nil
+	}
+	return d.space.Report(ctx, need.VM, disksOf(&need))
+}
+
+// listIncoming returns the VMs whose disks are still to be copied to this host.
+func (d *Driver) listIncoming() (all []transfer.Incoming) {
+	for _, lease := range d.Snapshot().Leases {
+		need, ok := d.agent.Cluster.NeedOfArrival(lease.VM, lease.Source)
+		if !ok || lease.Copy == negotiate.CopyPaused || lease.Copy == negotiate.CopyRunning {
+			continue
+		}
+		in := transfer.Incoming{Token: transfer.Token{VM: lease.VM, Attempt: lease.Attempt, Lease: lease.Lease}, Disks: disksOf(&need)}
+		if d.Images != nil {
+			in.Created = d.Images.ListCreated(images.Arrival{VM: lease.VM, Attempt: lease.Attempt, Lease: lease.Lease})
+		}
+		all = append(all, in)
+	}
+	return all
+}

@@ -1,0 +1,104 @@
+package migration
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"headroom/agent/hypervisor"
+	"headroom/planner/negotiate"
+)
+
+// A VM that is shut off migrates by the same protocol as one that runs. Its definition takes the part of its process:
+//
+//	in the protocol                 for a VM that is shut off
+//	it runs at the source           it is defined there
+//	the copy is complete, paused    it is staged: the destination has everything, and has not defined it
+//	libvirt has migrated it         the source has undefined it
+//	the copy is resumed, and runs   the destination has defined it
+//
+// The protocol never lets a VM run on both hosts, so this one is never defined on both.
+
+// Staging keeps the shut-off VMs that have been copied to this host, until their source decides.
+type Staging interface {
+	// FindStaged returns the token of a staged VM in its Metadata. Incoming means that it is not complete.
+	FindStaged(id string) (hypervisor.Domain, bool)
+	DefineStaged(ctx context.Context, id string) error
+	DiscardStaged(ctx context.Context, id string) error
+}
+
+type offlineKey struct {
+	side side
+	vm   negotiate.VMID
+}
+
+// noteMethod tells the goroutines that call libvirt whether the latest record of a VM is of an offline migration.
+func (m *Manager) noteMethod(s side, vm negotiate.VMID, attempt negotiate.Attempt, isOffline bool) {
+	if isOffline && m.opts.Staging != nil {
+		m.offline.Store(offlineKey{s, vm}, attempt)
+	} else {
+		m.offline.Delete(offlineKey{s, vm})
+	}
+}
+
+// findOffline returns the attempt of the VM's latest record, if that is of an offline migration.
+func (m *Manager) findOffline(s side, vm negotiate.VMID) (negotiate.Attempt, bool) {
+	value, _ := m.offline.Load(offlineKey{s, vm})
+	attempt, ok := value.(negotiate.Attempt)
+	return attempt, ok
+}
+
+// lookupCopy returns an incoming VM in the state that it has for the protocol.
+func (m *Manager) lookupCopy(ctx context.Context, vm negotiate.VMID) (hypervisor.Domain, bool, error) {
+	attempt, isOffline := m.findOffline(destinationSide, vm)
+	if !isOffline {
+		return m.opts.Hypervisor.LookupState(ctx, string(vm))
+	}
+	staged, isStaged := m.opts.Staging.FindStaged(string(vm))
+	dom, isDefined, err := m.opts.Hypervisor.LookupState(ctx, string(vm))
+	switch {
+	case err != nil:
+	case isDefined && dom.Metadata.Attempt == uint64(attempt):
+		dom.State, dom.Incoming = hypervisor.Running, false
+	case isDefined && isStaged && dom.State.Live(): // started from its managed save, which has older metadata
+		dom.State, dom.Metadata = hypervisor.Running, staged.Metadata
+	case isStaged:
+		staged.State = hypervisor.Paused
+		return staged, true, nil
+	}
+	return dom, isDefined, err
+}
+
+// activateCopy resumes an incoming VM, or defines a staged one.
+func (m *Manager) activateCopy(ctx context.Context, vm negotiate.VMID) error {
+	if _, isOffline := m.findOffline(destinationSide, vm); !isOffline {
+		return m.opts.Hypervisor.Resume(ctx, string(vm))
+	}
+	if err := m.opts.Staging.DefineStaged(ctx, string(vm)); err != nil {
+		return err
+	}
+	dom, _, err := m.opts.Hypervisor.LookupState(ctx, string(vm))
+	if err == nil && dom.Metadata.Autostart {
+		return m.restoreAutostart(ctx, vm)
+	}
+	return err
+}
+
+// removeCopy destroys an incoming VM, or discards a staged one.
+func (m *Manager) removeCopy(ctx context.Context, vm negotiate.VMID, standby bool) error {
+	if _, isOffline := m.findOffline(destinationSide, vm); isOffline {
+		return m.opts.Staging.DiscardStaged(ctx, string(vm))
+	}
+	return m.endVM(ctx, vm, standby)
+}
+
+// hasMigratedOffline reports whether the last migration of a VM, to or from this host, was offline.
+func (m *Manager) hasMigratedOffline(dom *hypervisor.Domain) bool {
+	return slices.ContainsFunc([]side{sourceSide, destinationSide}, func(s side) bool {
+		attempt, ok := m.findOffline(s, negotiate.VMID(dom.ID))
+		return ok && uint64(attempt) >= dom.Metadata.Attempt
+	})
+}
+
+// errAborted ends a transfer of files. The state machine knows who asked for that.
+var errAborted = errors.New("the transfer was aborted")
