@@ -40,6 +40,7 @@ const (
 type site struct {
 	t              *testing.T
 	cluster        *simcluster.Cluster
+	storage        *mockStorage // of the attacked host
 	victim, good   *simcluster.Host
 	evil           simcluster.Member
 	victimID, addr string                 // machine ID, and address for requests
@@ -51,6 +52,8 @@ type site struct {
 func newSite(t *testing.T) *site {
 	t.Helper()
 	c := simcluster.NewForTest(t, "hv1", "hv2")
+	storage := newMockStorage(t)
+	c.Hosts[0].Images = storage
 	settings := config.Default()
 	settings.Agent.Mode = "auto"
 	settings.Forecast.Step, settings.Forecast.Warmup, settings.Sampling.Interval = config.DurationOf(time.Second), 3, config.DurationOf(100*time.Millisecond)
@@ -58,7 +61,7 @@ func newSite(t *testing.T) *site {
 	if err := c.Start(t.Context(), settings, 8, 16384); err != nil {
 		t.Fatal(err)
 	}
-	s := &site{t: t, cluster: c, victim: c.Hosts[0], good: c.Hosts[1], answers: make(chan negotiate.Message, 1024)}
+	s := &site{t: t, cluster: c, storage: storage, victim: c.Hosts[0], good: c.Hosts[1], answers: make(chan negotiate.Message, 1024)}
 	for i, vm := range []hypervisor.Domain{{ID: dbID, Name: "db"}, {ID: webID, Name: "web"}} {
 		vm.PID, vm.VCPUs, vm.MemoryMiB, vm.MaxMemoryMiB = 1<<22+i, 1, 512, 512
 		if err := c.AddVM(c.Hosts[i], vm, func(time.Duration) float64 { return 0.2 }); err != nil {

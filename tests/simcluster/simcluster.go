@@ -22,6 +22,7 @@ import (
 	"headroom/agent/config"
 	"headroom/agent/hypervisor"
 	"headroom/agent/hypervisor/simulated"
+	"headroom/agent/images"
 	"headroom/mesh"
 	"headroom/planner"
 	"headroom/tests/ports"
@@ -47,6 +48,8 @@ type Host struct {
 	Client *api.Client
 	// Metrics is the address on which Prometheus finds the agent's metrics.
 	Metrics string
+	// Images keeps the files of incoming VMs, if it is set before Start.
+	Images images.Hypervisor
 
 	id        planner.HostID
 	ip        string // an address of the loopback; names the host in the World too
@@ -142,7 +145,8 @@ func (c *Cluster) startAgent(ctx context.Context, h *Host, cfg config.Config, dr
 	if err != nil {
 		return fmt.Errorf("log file: %w", err)
 	}
-	a, closeAll, err := agent.OpenSimulated(ctx, cfg, h.id, driver, "simulated", slog.New(slog.NewTextHandler(log, nil)))
+	options := agent.Options{Config: cfg, Version: "simulated", Logger: slog.New(slog.NewTextHandler(log, nil)), Images: h.Images}
+	a, closeAll, err := agent.OpenSimulatedWith(ctx, options, h.id, driver)
 	if err != nil {
 		return errors.Join(err, log.Close())
 	}
