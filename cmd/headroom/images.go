@@ -1,11 +1,15 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
+	"headroom/agent/api"
+	"headroom/agent/images"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -19,7 +23,7 @@ func (c *imagesCmd) newCommand() *cobra.Command {
 		Long: `List the disk images of VMs that moved with their disks. After a migration the old image
 stays on this host (state left). It is out of date from then on: no VM uses it again, not even
 the same VM when it comes back. headroom never deletes it by itself.`,
-		Example: "  headroom images\n  headroom images delete /var/lib/libvirt/images/web1.qcow2",
+		Example: "  headroom images\n  headroom images prune\n  headroom images delete /var/lib/libvirt/images/web1.qcow2",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			list, err := c.useClient().Images(cmd.Context())
@@ -45,5 +49,55 @@ the same VM when it comes back. headroom never deletes it by itself.`,
 			return c.printResult(map[string]string{"deleted": args[0]}, func(w *tabwriter.Writer) { fmt.Fprintf(w, "deleted %s\n", args[0]) })
 		},
 	})
+	cmd.AddCommand(c.newPruneCommand())
 	return cmd
+}
+
+func (c *imagesCmd) newPruneCommand() *cobra.Command {
+	var isDryRun bool
+	cmd := &cobra.Command{
+		Use:   "prune",
+		Short: "Delete all stale images that VMs have left behind on this host",
+		Long: `Delete all images in state left. A disk that returns to this host afterwards gets its original
+path again, so run this before "undrain --return". An image that a VM of this host still needs
+is kept. Base images and ISOs are never deleted.`,
+		Example: "  headroom images prune --dry-run\n  headroom images prune",
+		Args:    exactArgs(0),
+		RunE:    func(cmd *cobra.Command, _ []string) error { return c.prune(cmd.Context(), isDryRun) },
+	}
+	cmd.Flags().BoolVar(&isDryRun, "dry-run", false, "list what would be deleted")
+	return cmd
+}
+
+// prune prints the images that it has deleted, and returns the errors of the others.
+func (c *imagesCmd) prune(ctx context.Context, isDryRun bool) error {
+	client := c.useClient()
+	list, err := client.Images(ctx)
+	if err != nil {
+		return err
+	}
+	verb, remove := "deleted", client.DeleteImage
+	if isDryRun {
+		verb, remove = "would delete", func(context.Context, string) error { return nil }
+	}
+	pruned := []api.Image{}
+	var kept error
+	for _, image := range list {
+		if image.State != string(images.Left) {
+			continue
+		}
+		if err := remove(ctx, image.Path); err != nil {
+			kept = errors.Join(kept, err)
+			continue
+		}
+		pruned = append(pruned, image)
+	}
+	return errors.Join(kept, c.printResult(pruned, func(w *tabwriter.Writer) {
+		for _, image := range pruned {
+			writeRow(w, verb+" "+image.Path, fmt.Sprintf("(%s, migrated to %s)", image.VMName, image.Peer))
+		}
+		if len(pruned) == 0 && kept == nil {
+			fmt.Fprintln(w, "No stale images on this host.")
+		}
+	}))
 }
