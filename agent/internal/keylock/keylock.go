@@ -1,4 +1,7 @@
-// Package keylock has one lock for each name, for which a caller can stop waiting.
+// Package keylock has one lock for each name, for which a caller can stop waiting. Begin at Set.Lock.
+// A name takes no memory while nobody holds its lock.
+//
+// The package must import only the standard library.
 package keylock
 
 import (

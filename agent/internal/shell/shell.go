@@ -1,4 +1,7 @@
-// Package shell quotes the arguments of the commands that headroom advises.
+// Package shell quotes the arguments of the commands that headroom advises, so that an operator can paste
+// them whatever the names of VMs and files are. Begin at Quote.
+//
+// The package runs nothing, and must import only the standard library.
 package shell
 
 import (
