@@ -99,8 +99,10 @@ func explainLayer(dom *Domain, all *definitions, l *layer, err error) string {
 	case errors.Is(err, os.ErrNotExist):
 		return why
 	case errors.Is(err, errOtherDevice):
-		return why + "; copy it to a volume of a storage pool, or, only if all hosts open this very device, as with DRBD, " +
-			"add its directory to libvirt.shared_paths and restart the agents"
+		image := shell.Quote(fmt.Sprintf("/var/lib/libvirt/images/%s-%s.qcow2", dom.Name, l.Target))
+		return fmt.Sprintf("%s; while the VM runs, turn it into an image with `virsh blockcopy %s %s %s --format qcow2 --pivot --transient-job`. "+
+			"Only if all hosts open this very device, as with DRBD, add its directory to libvirt.shared_paths and restart the agents",
+			why, name, l.Target, image)
 	}
 	return why + "; put it on shared storage, or, " + suggestSharing
 }

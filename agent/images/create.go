@@ -60,7 +60,10 @@ func (k *Keeper) Create(ctx context.Context, a Arrival, image Image, paths []str
 	}
 	r := k.findArrival(a)
 	r.Images = append(slices.Clone(r.Images), image)
-	return image.Path, k.save(r)
+	if err := k.save(r); err != nil {
+		return "", err
+	}
+	return image.Path, k.forgetLeft(image.Path) // somebody may have deleted a stale copy by hand
 }
 
 // Reuse notes that an incoming VM needs a read-only file that is already here. The file then stays, even if it was

@@ -148,12 +148,21 @@ func (k *Keeper) deleteImage(ctx context.Context, image *Image) error {
 func (k *Keeper) Delete(ctx context.Context, path string) error {
 	k.making.Lock()
 	defer k.making.Unlock()
-	r, image, ok := k.findLeft(path)
+	_, image, ok := k.findLeft(path)
 	if !ok {
 		return fmt.Errorf("%s: %w", path, ErrNotLeft)
 	}
 	if err := k.deleteImage(ctx, &image); err != nil {
 		return err
+	}
+	return k.forgetLeft(path)
+}
+
+// forgetLeft takes a path off the list of images that were left behind.
+func (k *Keeper) forgetLeft(path string) error {
+	r, _, ok := k.findLeft(path)
+	if !ok {
+		return nil
 	}
 	r.Images = slices.DeleteFunc(slices.Clone(r.Images), func(other Image) bool { return other.Path == path })
 	if len(r.Images) == 0 {
