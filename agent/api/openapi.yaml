@@ -501,6 +501,8 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: '#/components/schemas/Destinations'}}}
         '404': {$ref: '#/components/responses/Error'}
+        '400': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
   /v1/vms/{vm}/rules:
     post:
       operationId: changeRules
@@ -1165,6 +1167,7 @@ components:
         for_s: {type: number}
         for_sleep: {type: boolean, description: the host empties itself in order to sleep}
         warning: {type: string, description: 'why a planned drain is not expected to empty the host; only in the answer to its order'}
+        advice: {type: string, description: what else the platform needs before the host is rebooted}
         others: {$ref: "#/components/schemas/OtherGuests"}
     OtherGuests:
       type: object

@@ -49,6 +49,8 @@ type Drain struct {
 	ForSleep bool `json:"for_sleep,omitempty"`
 	// Warning says why a planned drain is not expected to empty the host. Only the answer to its order has it.
 	Warning string `json:"warning,omitempty"`
+	// Advice is what else the platform needs before this host is rebooted.
+	Advice string `json:"advice,omitempty"`
 	// Others are the guests that a drain does not move; nil: there are none.
 	Others *OtherGuests `json:"others,omitempty"`
 }

@@ -49,4 +49,7 @@ func TestPortsAreFoundBehindBridges(t *testing.T) {
 	if got := open("vmbr0/brif/bond0 vmbr0/lower_bond0 bond0/bonding bond0/lower_ens2 bond0/lower_ens3").FindStreamSpeed("vmbr0"); got != 25e9/8 {
 		t.Errorf("one connection over a bond reaches %v bytes/s", got)
 	}
+	if got := open("mgmt ovs-system/lower_eno1 ovs-system/lower_ens2 ovs-system/lower_vnet0").FindStreamSpeed("mgmt"); got != 1e9/8 {
+		t.Errorf("an internal port of Open vSwitch reaches %v bytes/s", got)
+	}
 }

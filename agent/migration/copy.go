@@ -141,9 +141,11 @@ func (m *Manager) explainStall(r *negotiate.SourceRecord, c *copyProgress, p *hy
 	remedy := "--allow-throttling or a longer --max-downtime"
 	if m.opts.AutoConverge || r.Tuning.AllowThrottling {
 		remedy = "a longer --max-downtime"
+	} else if r.Operator == "" {
+		remedy += ", or allow migration.auto_converge and restart the agent"
 	}
 	return fmt.Sprintf("the copy does not converge and is aborted: for %s the VM has changed its memory as fast as "+
-		"the network carries it (%.0f MiB/s). Try again with %s", stalled.Round(time.Second), c.speed/(1<<20), remedy)
+		"the network carries it (%.0f MiB/s). Migrate or drain with %s", stalled.Round(time.Second), c.speed/(1<<20), remedy)
 }
 
 // listOtherCopies returns the running copies that share this host's link with the copy of a VM.

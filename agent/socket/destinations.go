@@ -18,10 +18,10 @@ const maxCheckedHosts = 64
 func (s *Source) Destinations(ctx context.Context, name string) (api.Destinations, error) {
 	host := s.opts.View().Host.WithAssumedDemand()
 	vm, dom, err := s.findGuest(ctx, &host, name)
-	if err != nil {
+	if err != nil && vm.ID == "" { // the last inventory serves while the hypervisor does not answer
 		return api.Destinations{}, err
 	}
-	if vm.Method == planner.MethodLive && s.opts.DescribeVM != nil { // an obstacle may just have been removed
+	if err == nil && vm.Method == planner.MethodLive && s.opts.DescribeVM != nil { // an obstacle may just have been removed
 		current := s.opts.DescribeVM(&dom)
 		vm.Unmovable, vm.LocalDisks, vm.Hardware = current.Unmovable, current.LocalDisks, current.Hardware
 	}

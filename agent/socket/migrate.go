@@ -55,6 +55,7 @@ func (s *Source) Migrate(ctx context.Context, name string, r api.MigrateRequest)
 }
 
 // findGuest returns a running VM with its current state, or else a guest that cannot migrate live.
+// With an error it still returns the VM of the last inventory, if there is one.
 func (s *Source) findGuest(ctx context.Context, host *planner.Host, name string) (planner.VM, platform.Domain, error) {
 	vm, isListed := findPlannerVM(host, s.resolveVM(name))
 	if isListed {

@@ -32,7 +32,8 @@ func (s *Source) Drain() api.Drain {
 	v := s.opts.View()
 	host := &v.Host
 	out := api.Drain{Draining: isDraining, Reason: order.Reason, WithDisks: order.WithDisks, Known: v.HasVMs,
-		VMs: len(host.VMs), Outgoing: len(host.Outgoing), Arriving: len(host.Leases) + len(host.Incoming), Others: drain.DescribeOtherGuests(v.OtherGuests)}
+		VMs: len(host.VMs), Outgoing: len(host.Outgoing), Arriving: len(host.Leases) + len(host.Incoming), Others: drain.DescribeOtherGuests(v.OtherGuests),
+		Advice: v.DrainAdvice}
 	if planned, ok := s.opts.Orders.PlannedDrain(); ok && s.opts.Rooms != nil {
 		begins := s.opts.Rooms.WhenDrainBegins(planned.At)
 		out.EmptyBy, out.BeginsAt, out.Reason = &planned.At, &begins, cmp.Or(out.Reason, planned.Reason)

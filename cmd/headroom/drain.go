@@ -112,6 +112,9 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 		for _, line := range describeOtherGuests(d.Others) {
 			writeRow(w, line)
 		}
+		if d.Advice != "" {
+			writeRow(w, d.Advice)
+		}
 	})
 }
 

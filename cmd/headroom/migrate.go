@@ -34,11 +34,11 @@ the VM best. The command returns when the migration has started. With --wait it 
 progress and returns when the VM is on the other host, or with exit code 5 if it stays.
 
 A VM with local disks only migrates with --with-disks. The destination needs a storage pool
-with enough free space. Proxmox VE and Incus delete the old images. With libvirt they stay
+with enough free space. A cluster manager deletes the old images. With libvirt they stay
 on this host, unused: ` + "`headroom images`" + ` lists and deletes them.
 
 A shut-off VM, a shut-off container or a template only migrates with --offline, and stays
-shut off. On Proxmox VE and Incus, --restart-containers shuts a running container down,
+shut off. Under a cluster manager, --restart-containers shuts a running container down,
 migrates it and starts it again. A running VM always migrates live.
 
 If a VM writes to its memory faster than the network can copy it, its migration does not
@@ -106,7 +106,7 @@ func (c *migrateCmd) runMigration(ctx context.Context, args []string) error {
 		return fmt.Errorf("%w: the migration of %s has failed: %s", api.ErrConflict, m.VMName, m.Reason)
 	case m.Outcome != "moved":
 		return fmt.Errorf("%w: %s stays on %s: %s: %s", api.ErrConflict, m.VMName, c.nameHost("this host"), m.Outcome, m.Reason)
-	case strings.HasPrefix(m.Reason, api.ReasonMovedBack):
+	case m.MovedBack || strings.HasPrefix(m.Reason, api.ReasonMovedBack): // agents up to b2f7c35 send only the text
 		return fmt.Errorf("%w: %s has moved to %s, but %s", api.ErrConflict, m.VMName, m.To, m.Reason)
 	}
 	return c.printResult(m, func(w *tabwriter.Writer) { writeRow(w, migrationSummary(m)) })
