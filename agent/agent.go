@@ -124,6 +124,7 @@ type Agent struct {
 	farForecasts     chan vms.FarForecasts
 	departed         chan departedVM
 
+	roundRequests     chan struct{} // asks for a decision before the next round
 	inventoryRequests chan struct{} // asks for an inventory soon
 	wg                sync.WaitGroup
 	stopping          atomic.Bool // no migration begins any more
@@ -146,6 +147,7 @@ func New(o Options) (*Agent, error) {
 		dirtyRates:        make(chan vms.DirtyRate, 1),
 		farForecasts:      make(chan vms.FarForecasts, 1),
 		departed:          make(chan departedVM, 16),
+		roundRequests:     make(chan struct{}, 1),
 		inventoryRequests: make(chan struct{}, 1),
 	}
 	a.offers = &records.Offers{Totals: a.totals}

@@ -6,11 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"headroom/agent/internal/node"
 	"headroom/planner"
 )
-
-// listingDelay is how long after a migration the platform's list of VMs may still be outdated.
-const listingDelay = 15 * time.Second
 
 // handovers has the migrations that have just succeeded. Until the next inventory, a VM that has left would
 // otherwise still need a place, and one that has arrived would take no capacity. It is safe for concurrent use.
@@ -42,7 +40,7 @@ func (h *handovers) forgetListed(listed []planner.VM, begun time.Time) {
 	maps.DeleteFunc(h.byVM, func(id planner.VMID, last handover) bool {
 		isListed := slices.ContainsFunc(listed, func(vm planner.VM) bool { return vm.ID == id })
 		isReflected := begun.After(last.ended) && isListed == (last.arrived != nil)
-		return isReflected || begun.Sub(last.ended) > listingDelay
+		return isReflected || begun.Sub(last.ended) > node.ListingDelay
 	})
 }
 

@@ -28,7 +28,8 @@ type loop struct {
 	outcomes  records.Outcomes
 	advice    records.AdviceMeter
 	risk      planner.CoreSeconds // of the last round
-	proposing bool                // the candidates of a decision are being probed
+	decidedAt time.Time
+	proposing bool // the candidates of a decision are being probed
 }
 
 // runLoop samples the VMs and plans until ctx ends.
@@ -59,10 +60,16 @@ func (a *Agent) runLoop(ctx context.Context) error {
 		case <-round.C:
 			l.planRound(ctx)
 			l.publishView()
+		case <-l.awaitRoundRequest():
+			l.continueDrain(ctx)
 		case p := <-a.proposals:
 			l.finishProposal(p)
 		case u := <-a.migrationUpdates:
 			l.learnFromMigration(u)
+			if u.Done != nil {
+				l.publishView()
+				a.wg.Go(func() { a.requestRoundWhenCurrent(ctx) })
+			}
 		case d := <-a.departed:
 			a.cluster.SendKnowledge(d.to, d.vm, l.vms.Models(string(d.vm)))
 		case m := <-a.models:
@@ -127,7 +134,7 @@ func (l *loop) learnFromMigration(u migration.Update) {
 	}
 	now := time.Now()
 	result := planner.MigrationResult{
-		At: now, VM: u.VM, To: u.Peer, OK: u.Done.Outcome == negotiate.OutcomeMoved, Why: u.Reason,
+		At: now, VM: u.VM, Name: m.VMName, To: u.Peer, OK: u.Done.Outcome == negotiate.OutcomeMoved, Why: u.Reason,
 		Bytes: u.Done.Bytes, CopyTime: u.Done.CopyTime, MoveTime: u.Done.MoveTime, VMBytes: u.Done.VMBytes, Blackout: u.Done.Blackout,
 		PredictedCopyTime: m.PredictedCopy, PredictedBlackout: m.PredictedBlackout,
 		DirtyRate: planner.BytesPerSecond(u.Done.DirtyRate), LinkShare: u.Done.LinkShare,

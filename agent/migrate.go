@@ -174,6 +174,7 @@ func (a *Agent) handleMigrationUpdate(u migration.Update) {
 	}
 	if u.Done != nil && u.Done.Outcome == negotiate.OutcomeMoved && !u.Done.MovedBack {
 		a.handovers.add(u.VM, nil)
+		a.rooms.NoteDeparture(u.VM)
 	}
 	a.cluster.AnnounceMigration(u, m.Migration)
 	select {
@@ -212,7 +213,9 @@ func (a *Agent) endArrival(u migration.Update) {
 	arrived := u.State == string(negotiate.DestOwned)
 	if need, ok := a.cluster.NeedOfArrival(u.VM, u.Peer); ok && arrived {
 		a.rooms.NoteArrival(&need)
-		a.handovers.add(u.VM, &need)
+		if need.Method == planner.MethodLive {
+			a.handovers.add(u.VM, &need)
+		}
 	}
 	if alarm := a.cluster.NoteArrival(u.Peer, u.VM, u.Attempt, arrived); alarm != "" {
 		a.log.Error("arrivals fail", "detail", alarm)

@@ -41,6 +41,12 @@ func (a *Agent) newNode() *node.Node {
 		StartMigration: func(ctx context.Context, vm planner.VM, to planner.HostID, cause planner.Cause) error {
 			return a.startMigration(ctx, vm, []planner.HostID{to}, a.predictMove(&vm, to, cause), "")
 		},
+		ListOffline: func(ctx context.Context, id planner.VMID) ([]planner.VM, error) {
+			guests, err := a.offline.List(ctx, string(id))
+			return a.rooms.AddHomes(guests), err
+		},
+		PoolSpace:     a.findPoolSpace,
+		RequestRound:  a.requestRound,
 		DescribePower: func() *room.Power { return a.power.DescribeForSheet() },
 		WakeHost:      func(ctx context.Context, id planner.HostID) error { return a.power.WakeForPlace(ctx, id) },
 	}
@@ -75,4 +81,9 @@ func (a *Agent) readDefinition(xml string, more []api.Rule) (planner.VM, error) 
 		dom.MachineType = ""
 	}
 	return a.newPlannerVM(&vms.VM{Domain: dom}), nil
+}
+
+// findPoolSpace returns what the disks of another host's VM would take here, if the platform can tell.
+func (a *Agent) findPoolSpace(ctx context.Context, need planner.Need) ([]room.PoolSpace, error) {
+	return nil, nil
 }

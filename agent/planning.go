@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"headroom/agent/internal/driver"
@@ -25,15 +26,64 @@ func (l *loop) planRound(ctx context.Context) {
 	l.vms.Forecast()
 	now := time.Now()
 	a.cluster.ComparePauses(ctx)
-	l.state.Answers = a.orders.Answers(now)
 	list := l.vms.List()
 	host := a.addPresentState(l.buildHost(list), a.driver.Snapshot())
 	a.cluster.PublishDigest(host, l.hasInventory, now)
 	l.outcomes.Record(now, l.vms.TotalUnserved(), host.VMs)
 	l.advice.Record(now, l.vms.TotalUnserved(), host.VMs)
+	if !l.proposing {
+		l.decide(ctx, host, now)
+	}
+}
+
+// busyRetry is how soon a drain asks again a destination that receives the VMs of other hosts.
+const busyRetry = time.Second
+
+// requestRound lets a drain start its next migration without waiting for the next round.
+func (a *Agent) requestRound() {
+	select {
+	case a.roundRequests <- struct{}{}:
+	default: // one is requested already
+	}
+}
+
+// requestRoundWhenCurrent calls requestRound once the driver's snapshot has all that the driver has reported.
+func (a *Agent) requestRoundWhenCurrent(ctx context.Context) {
+	if a.driver.AwaitLeases(ctx) == nil {
+		a.requestRound()
+	}
+}
+
+// awaitRoundRequest returns the channel of requestRound. A request stays pending while a decision is being probed.
+func (l *loop) awaitRoundRequest() <-chan struct{} {
 	if l.proposing {
+		return nil
+	}
+	return l.a.roundRequests
+}
+
+// continueDrain decides by the last forecasts, if this host is being drained.
+func (l *loop) continueDrain(ctx context.Context) {
+	if _, isDraining := l.a.orders.Draining(); !isDraining {
 		return
 	}
+	snapshot := l.a.driver.Snapshot()
+	if len(l.a.migrationUpdates) > 0 { // a failure must be known before its VM is chosen again
+		l.a.requestRound()
+		return
+	}
+	l.decide(ctx, l.a.addPresentState(l.buildHost(l.vms.List()), snapshot), time.Now())
+	l.publishView()
+}
+
+// decide records a decision, or begins to probe its candidates.
+func (l *loop) decide(ctx context.Context, host planner.Host, now time.Time) {
+	a := l.a
+	if !now.After(l.decidedAt) { // the time of a decision is its ID
+		now = l.decidedAt.Add(time.Nanosecond)
+	}
+	l.decidedAt = now
+	l.state.Answers = a.orders.Answers(now)
 	round := planner.BeginRound(now, host, a.cluster.List(), l.state, a.policy(), a.opts.Random)
 	l.risk = round.Decision.Inputs.Risk
 	if l.state = round.State; len(round.Decision.Candidates) == 0 {
@@ -46,6 +96,10 @@ func (l *loop) planRound(ctx context.Context) {
 		select {
 		case a.proposals <- p:
 		case <-ctx.Done():
+		}
+		isDestinationBusy := len(host.Outgoing) == 0 && p.Decision.RefusedKinds[planner.RefuseConcurrency] > 0
+		if host.Draining && (p.started || isDestinationBusy && driver.Sleep(ctx, busyRetry)) {
+			a.requestRound()
 		}
 	})
 }
@@ -70,12 +124,15 @@ func (a *Agent) probeAndStart(ctx context.Context, round *planner.Round, src pla
 		p.err = errors.New(why)
 		return p
 	}
-	for _, vm := range src.VMs {
+	for _, vm := range slices.Concat(src.VMs, src.Drain.Guests) {
 		if vm.ID == p.Decision.VM {
 			p.err = a.startMigration(ctx, vm, p.Destinations, p.Decision, "")
 		}
 	}
 	p.started = p.err == nil
+	if p.started {
+		_ = a.driver.AwaitLeases(ctx) // so that the next decision sees the migration; it only fails when the agent stops
+	}
 	return p
 }
 

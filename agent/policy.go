@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"fmt"
 
 	"headroom/agent/config"
@@ -65,6 +66,9 @@ func (a *Agent) Reload(next config.Config) error {
 	return nil
 }
 
+// drainConcurrency is how many migrations of a drain may run at once, unless the operator sets a limit.
+const drainConcurrency = 4
+
 // policyOf returns the planner's policy for a configuration. To add a planner setting,
 // add it to config.Planner and planner.Policy, and copy it here.
 func policyOf(c config.Config) (planner.Policy, error) {
@@ -78,7 +82,8 @@ func policyOf(c config.Config) (planner.Policy, error) {
 		ContentionProbability: pl.ContentionProbability, SlotProbability: c.Slots.Probability,
 
 		Cooldown: pl.Cooldown.Duration, ReturnAfter: pl.ReturnAfter.Duration, UrgentFactor: pl.UrgentFactor,
-		MaxOutgoing: pl.MaxOutgoing, MaxIncoming: pl.MaxIncoming, MaxJitter: pl.MaxJitter.Duration,
+		MaxDrainOutgoing: cmp.Or(pl.MaxOutgoing, drainConcurrency), MaxDrainIncoming: cmp.Or(pl.MaxIncoming, drainConcurrency),
+		MaxOutgoing: cmp.Or(pl.MaxOutgoing, 1), MaxIncoming: cmp.Or(pl.MaxIncoming, 1), MaxJitter: pl.MaxJitter.Duration,
 		RefusalBackoff: pl.RefusalBackoff.Duration,
 		MaxDigestAge:   pl.MaxDigestAge.Duration, MaxOfferAge: pl.MaxOfferAge.Duration, MaxRTT: pl.MaxRTT.Duration,
 

@@ -25,6 +25,8 @@ func TestDefaultPolicyIsThePlanners(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := planner.DefaultPolicy()
+	// DefaultPolicy leaves these at 0, so that MaxOutgoing and MaxIncoming bind programs that do not know them.
+	want.MaxDrainOutgoing, want.MaxDrainIncoming = 4, 4
 	got.SlotClasses, want.SlotClasses = nil, nil
 	if a, b := toJSON(t, got), toJSON(t, want); a != b {
 		t.Errorf("the default configuration gives\n%s\nplanner.DefaultPolicy returns\n%s", a, b)

@@ -301,8 +301,7 @@ func (a *Agent) addLocalDisks(vm *planner.VM, dom *platform.Domain) {
 	if why := a.driver.Traits().WhyDisksStay; why != "" {
 		vm.Unmovable = cmp.Or(vm.Unmovable, dom.LocalDisks+". "+why)
 	}
-	drain, isDraining := a.orders.Draining()
-	vm.MovesDisks = dom.Metadata.MovesDisks || isDraining && drain.WithDisks
+	vm.MovesDisks = dom.Metadata.MovesDisks
 }
 
 func plannerPlacement(dom *platform.Domain) planner.Placement {

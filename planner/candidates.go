@@ -85,6 +85,7 @@ func (r *Round) rankCandidates() []candidate {
 		r.assignDuty(&c)
 		all = append(all, c)
 	}
+	all = append(all, r.listOfflineCandidates()...)
 	r.assignRoom(all)
 	whyNoGain, empty := r.whyNoGain(), risk.Host{Limits: r.host.Limits}
 	for i := range all {

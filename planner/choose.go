@@ -195,6 +195,8 @@ func (s *search) concludeStaying(out *Conclusion) {
 	d, learnt := &out.Decision, out.lessons
 	if d.Action == ActionPlan {
 		learnt.plans = s.State.Plans
+	} else if s.h.followsPlan() && d.RefusedKinds[RefuseConcurrency] > 0 {
+		d.setAction(ActionStay, "this host is being drained, and %s waits until its destination receives fewer VMs", d.vmLabel())
 	} else if s.stay.Action == ActionStay && !d.Foreseen {
 		d.Action, d.Reason = ActionStay, s.stay.Reason
 		d.VM, d.VMName, d.Cause, d.Need = "", "", "", nil

@@ -76,8 +76,8 @@ func (r *Round) decide() {
 		d.setAction(ActionFrozen, "%s", why[0])
 		return
 	}
-	if n := len(r.h.Outgoing); n >= r.p.MaxOutgoing {
-		d.setAction(ActionStay, "%s from this host under way; the limit is %d", plural(n, "migration"), r.p.MaxOutgoing)
+	if n, limit := len(r.h.Outgoing), r.outgoingLimit(); n >= limit {
+		d.setAction(ActionStay, "%s from this host under way; the limit is %d", plural(n, "migration"), limit)
 		return
 	}
 	if r.h.Draining && r.h.Drain.AwaitsPlan && len(r.h.VMs) > 0 {
@@ -105,6 +105,10 @@ func (r *Round) decide() {
 		r.recordInputs()
 		r.recordCounterfactual()
 		all = r.rankCandidates()
+	}
+	if r.awaitsOutgoing(all) {
+		d.setAction(ActionStay, "this host is being drained; %s under way", plural(len(r.h.Outgoing), "migration"))
+		return
 	}
 	r.proposeBest(all)
 }

@@ -24,6 +24,14 @@ type DrainOrder struct {
 	// Forced lets the VMs fill their destinations, and suspends their anti-affinity until they return.
 	Forced    bool `json:"forced,omitempty"`
 	WithDisks bool `json:"with_disks,omitempty"`
+	// Offline lets shut-off guests leave, and RestartContainers running containers. Guests are those that are left of them.
+	Offline           bool `json:"offline,omitempty"`
+	RestartContainers bool `json:"restart_containers,omitempty"`
+	Guests            []VM `json:"-"`
+	// Limits apply to each live migration.
+	Limits CopyLimits `json:"limits,omitzero"`
+	// RequestedAt is the time of the operator's latest command. Failures and cancellations before it hold no VM back.
+	RequestedAt time.Time `json:"requested_at,omitzero"`
 	// ForSleep says that the host empties itself in order to sleep. It is then no home that its VMs return to.
 	ForSleep bool `json:"for_sleep,omitempty"`
 	// IsAutomatic is true if no operator asked for that sleep. The migrations then have CauseSleep.
@@ -35,15 +43,79 @@ type DrainOrder struct {
 	AwaitsPlan bool `json:"awaits_plan,omitempty"`
 }
 
+// WithDrain returns the host as it is in a drain, whose options apply to all its guests.
+func (h Host) WithDrain(order DrainOrder) Host {
+	applyOptions := func(vms []VM) []VM {
+		vms = slices.Clone(vms)
+		for i := range vms {
+			vms[i].MovesDisks = vms[i].MovesDisks || order.WithDisks
+			vms[i].Limits = order.Limits
+		}
+		return vms
+	}
+	h.Draining, h.Drain = true, order
+	h.VMs = applyOptions(h.VMs)
+	h.Drain.Guests = applyOptions(order.Guests)
+	return h
+}
+
+// findGuest returns a running VM, or a guest that the drain moves offline; nil: there is none.
+func (h *Host) findGuest(id VMID) *VM {
+	if i := h.indexOfVM(id); i >= 0 {
+		return &h.VMs[i]
+	}
+	if i := slices.IndexFunc(h.Drain.Guests, func(vm VM) bool { return vm.ID == id }); i >= 0 {
+		return &h.Drain.Guests[i]
+	}
+	return nil
+}
+
+// listOfflineCandidates returns the guests of a drain that do not migrate live. They have no demand.
+func (r *Round) listOfflineCandidates() (out []candidate) {
+	for i := range r.h.Drain.Guests {
+		guest := &r.h.Drain.Guests[i]
+		if r.h.Draining && !slices.Contains(r.h.Outgoing, guest.ID) {
+			c := candidate{ConsideredVM: ConsideredVM{VM: guest.ID, Name: guest.Name}, vms: []*VM{guest}}
+			r.assignDuty(&c)
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+// evaluateOffline is evaluate for a guest that does not migrate live. dst may be nil.
+func (s *source) evaluateOffline(guest *VM, dst *destination) Evaluation {
+	e := Evaluation{VM: guest.ID, ContentionAt: -1}
+	if dst != nil {
+		e.To, e.Refusals = dst.Host, dst.Refusals
+	}
+	e.Cost = PredictCopy(*guest, s.h.Learned, e.To, *s.p)
+	e.Cost.Total = s.p.Price()
+	e.Net = -e.Cost.Total
+	return e
+}
+
+// awaitsOutgoing reports whether a drain starts nothing before one of its migrations has ended.
+func (r *Round) awaitsOutgoing(ranked []candidate) bool {
+	if !r.h.Draining || len(r.h.Outgoing) == 0 {
+		return false
+	}
+	i := slices.IndexFunc(ranked, func(c candidate) bool { return len(c.Refusals) == 0 && r.hasFeasiblePeerAmong(&c) })
+	return i < 0 || len(r.h.Outgoing) >= r.chooseConcurrency(ranked[i].vms[0], ranked[i].step.To, r.mostOutgoing())
+}
+
 // Home is the host that a VM has left in a drain. It stays the same in further drains, so that the VM returns
 // to where it began. The zero value is a VM that is not away.
 type Home struct {
 	Host HostID `json:"host,omitempty"`
 	// Since is when the VM has left it; zero: it leaves now.
 	Since time.Time `json:"since,omitzero"`
-	// Forced and WithDisks are those of the drains that have moved it.
-	Forced    bool `json:"forced,omitempty"`
-	WithDisks bool `json:"with_disks,omitempty"`
+	// These options are those of the drains that have moved it. They apply to its return too.
+	Forced            bool       `json:"forced,omitempty"`
+	WithDisks         bool       `json:"with_disks,omitempty"`
+	Offline           bool       `json:"offline,omitempty"`
+	RestartContainers bool       `json:"restart_containers,omitempty"`
+	Limits            CopyLimits `json:"limits,omitzero"`
 	// IsClosed says that the host is still drained, or does not answer. The VM's present host sets it.
 	IsClosed bool `json:"-"`
 }
@@ -58,6 +130,9 @@ func (vm *VM) homeAfterMove(src *Host) Home {
 		home.Host = cmp.Or(home.Host, src.ID)
 		home.Forced = home.Forced || src.Drain.Forced
 		home.WithDisks = home.WithDisks || src.Drain.WithDisks
+		home.Offline = home.Offline || src.Drain.Offline
+		home.RestartContainers = home.RestartContainers || src.Drain.RestartContainers
+		home.Limits = cmp.Or(src.Drain.Limits, home.Limits)
 	}
 	return home
 }
@@ -94,13 +169,18 @@ func (r *Round) assignStep(c *candidate) {
 	c.step = steps[c.rank]
 }
 
-// noteDrain forgets the refusals from before a drain was ordered or forced: its plan has asked all hosts anew.
+// noteDrain forgets the refusals and failures from before the latest command to drain: the operator may have
+// fixed their cause.
 func (r *Round) noteDrain() {
-	st := &r.State
-	if r.h.Draining && (!st.IsDrained || st.IsForced != r.h.Drain.Forced) {
-		st.Backoffs = nil
+	st, order := &r.State, &r.h.Drain
+	if r.h.Draining {
+		isEarlier := func(m PastMigration) bool { return !m.At.After(order.RequestedAt) }
+		r.h.Learned.Recent = slices.DeleteFunc(slices.Clone(r.h.Learned.Recent), isEarlier)
+		if !st.IsDrained || st.IsForced != order.Forced || !st.DrainRequestedAt.Equal(order.RequestedAt) {
+			st.Backoffs, st.Rest = nil, nil
+		}
 	}
-	st.IsDrained, st.IsForced = r.h.Draining, r.h.Drain.Forced
+	st.IsDrained, st.IsForced, st.DrainRequestedAt = r.h.Draining, order.Forced, order.RequestedAt
 }
 
 // recordDrainStaying sets the action and the reason for the case that no VM of a drained host leaves now.
@@ -141,12 +221,9 @@ type DrainCheck struct{ round *Round }
 
 // NewDrainCheck returns the check of a host as if it were drained by an order, whose Steps do not count.
 func NewDrainCheck(now time.Time, h Host, order DrainOrder, peers []Peer, st State, p Policy) DrainCheck {
-	h.Learned, h.VMs = h.Learned.Forget(now), slices.Clone(h.VMs)
 	order.Steps, order.AwaitsPlan = nil, false
-	h.Draining, h.Drain = true, order
-	for i := range h.VMs {
-		h.VMs[i].MovesDisks = h.VMs[i].MovesDisks || order.WithDisks
-	}
+	h = h.WithDrain(order)
+	h.Learned = h.Learned.Forget(now)
 	r := &Round{source: &source{now: now, h: &h, p: &p, wishes: p.wishes()}, State: st.dropExpired(now), peers: peers}
 	r.noteDrain()
 	return DrainCheck{r}
@@ -154,6 +231,9 @@ func NewDrainCheck(now time.Time, h Host, order DrainOrder, peers []Peer, st Sta
 
 // Host returns the host as it is in that drain.
 func (k DrainCheck) Host() *Host { return k.round.h }
+
+// FindGuest returns a guest that the drain is to move; nil: there is none.
+func (k DrainCheck) FindGuest(id VMID) *VM { return k.round.h.findGuest(id) }
 
 // WhyStays lists what keeps a VM of that host from leaving, whichever destination is asked.
 func (k DrainCheck) WhyStays(vm *VM) []Refusal {

@@ -29,6 +29,7 @@ func (r *Round) vmRefusals(vm *VM, c *candidate) []Refusal {
 		out = append(out, refuse(RefuseRejected, "an operator rejected the move until %s", o.Until.UTC().Format("2006-01-02 15:04:05 MST")))
 	}
 	out = append(out, r.h.Learned.restOf(vm.ID, "", r.now, r.p)...)
+	out = append(out, r.h.Learned.cancellationOf(vm.ID)...)
 	if b, ok := r.State.backoffFor(vm.ID, ""); ok {
 		out = append(out, b.refusal(r.now))
 	}

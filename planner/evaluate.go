@@ -199,6 +199,9 @@ func (s *source) newDestination(o *Offer) *destination {
 // evaluate weighs the move of a candidate to a destination. Without one it weighs what does not
 // depend on it: the gain at the source, and the cost of the copy.
 func (s *source) evaluate(c *candidate, dst *destination) Evaluation {
+	if c.vms[0].Method != MethodLive {
+		return s.evaluateOffline(c.vms[0], dst)
+	}
 	e := Evaluation{
 		VM: c.VM, ContentionAt: s.contentionAt(), Horizon: s.h.forecastHorizon(s.loads.grid),
 		Gain: c.gainAtSource(), RoomGain: c.roomGain, MemoryGain: c.memoryGain, NonCPUGain: CoreSeconds(c.saved.NonCPU),
@@ -289,6 +292,9 @@ func (s *source) nearNeedOf(c *candidate, vm *VM) Need {
 
 // needOf returns the probe for a VM of a candidate. It asks no host to make room.
 func (s *source) needOf(c *candidate, vm *VM) Need {
+	if vm.Method != MethodLive {
+		return NeedOf(*vm, *s.h)
+	}
 	n, i := s.nearNeedOf(c, vm), s.h.indexOfVM(vm.ID)
 	n.Far, n.Tentative = s.h.farDemandOf(i), true
 	n.Profile = &Profile{at: s.now, demand: s.demands[i]}

@@ -36,7 +36,7 @@ func (l *Learned) restOf(vm VMID, to HostID, now time.Time, p *Policy) []Refusal
 	}
 	there := l.failuresOf("", to)
 	if slices.ContainsFunc(there, func(m PastMigration) bool { return m.VM != there[0].VM }) {
-		if r := restAfter(there, len(there)-1, now, p); r != nil {
+		if r := restAfter(there, max(1, countIncidents(there)-1), now, p); r != nil {
 			return r
 		}
 	}
@@ -54,6 +54,32 @@ func restAfter(failures []PastMigration, n int, now time.Time, p *Policy) []Refu
 	if left <= 0 {
 		return nil
 	}
-	return []Refusal{refuse(RefuseBackoff, "is tried again in %s, after %s: %s",
-		roundDuration(left), plural(len(failures), "failed migration"), cmp.Or(last.Why, "no reason given"))}
+	return []Refusal{refuse(RefuseBackoff, "is tried again in %s, after %s%s: %s",
+		roundDuration(left), plural(len(failures), "failed migration"), prefixed(", the last of ", last.Name), cmp.Or(last.Why, "no reason given"))}
+}
+
+// countIncidents counts failures. Concurrent migrations that fail together count once.
+func countIncidents(failures []PastMigration) (n int) {
+	const together = 5 * time.Second
+	for i := range failures {
+		if i == 0 || failures[i].At.Sub(failures[i-1].At) > together {
+			n++
+		}
+	}
+	return n
+}
+
+// cancellationOf refuses a VM whose latest migration an operator has cancelled, for as long as that is remembered.
+func (l *Learned) cancellationOf(vm VMID) []Refusal {
+	for _, m := range slices.Backward(l.Recent) {
+		if m.VM != vm {
+			continue
+		}
+		if !m.Cancelled {
+			break
+		}
+		return []Refusal{refuse(RefuseRejected,
+			"stays for 24 hours, because an operator cancelled its migration; a new `headroom migrate` or `headroom drain` moves it")}
+	}
+	return nil
 }

@@ -53,6 +53,8 @@ type PastMigration struct {
 	To  HostID    `json:"to"`
 	OK  bool      `json:"ok"`
 	Why string    `json:"why,omitempty"` // why not OK
+	// Name is that of the VM; empty in the records of earlier releases.
+	Name string `json:"name,omitempty"`
 	// Cancelled says that an operator has stopped it. That is not a failure.
 	Cancelled bool `json:"cancelled,omitempty"`
 }
@@ -99,13 +101,14 @@ type MigrationResult struct {
 	// LinkShare is the mean share of the source's link that the copy had beside other copies; 0: all of it.
 	LinkShare float64 `json:"link_share,omitempty"`
 	Method    Method  `json:"method,omitempty"`
-	// Cancelled is as in PastMigration.
-	Cancelled bool `json:"cancelled,omitempty"`
+	// Name and Cancelled are as in PastMigration.
+	Name      string `json:"name,omitempty"`
+	Cancelled bool   `json:"cancelled,omitempty"`
 }
 
 // Note returns l with one more migration.
 func (l Learned) Note(m MigrationResult) Learned {
-	past := PastMigration{At: m.At, VM: m.VM, To: m.To, OK: m.OK, Why: m.Why, Cancelled: m.Cancelled}
+	past := PastMigration{At: m.At, VM: m.VM, Name: m.Name, To: m.To, OK: m.OK, Why: m.Why, Cancelled: m.Cancelled}
 	l.Recent = append(recentMigrations(l.Recent, m.At), past)
 	l.Recent, l.Links = lists.Last(l.Recent, maxPastMigrations), slices.Clone(l.Links)
 	if m.Method != MethodLive { // its time depends on the disks and on the guest's shutdown

@@ -278,8 +278,8 @@ func (h *Host) Refusals(need *Need, p Policy) []Refusal {
 		out.addIf(other != "", RefuseAntiAffinity, "must not share a host with %s", other)
 		out = append(out, need.ZoneRefusals...)
 	}
-	arriving := h.Arriving()
-	out.addIf(arriving >= p.MaxIncoming, RefuseConcurrency, "already receives VMs (%d); the limit is %d", arriving, p.MaxIncoming)
+	arriving, limit := h.Arriving(), p.incomingLimit(need)
+	out.addIf(arriving >= limit, RefuseConcurrency, "already receives VMs (%d); the limit is %d", arriving, limit)
 	return out
 }
 

@@ -134,7 +134,7 @@ func (r *Round) peerRefusals(c *candidate, peer *Peer) []Refusal {
 	if len(out) > 0 {
 		return out
 	}
-	if peer.Incoming >= r.p.MaxIncoming {
+	if peer.Incoming >= r.p.MaxIncoming && c.step.To == "" { // gossip is too slow for a drain, which asks the host itself
 		out = append(out, refuse(RefuseConcurrency, "already receives VMs (%d); the limit is %d", peer.Incoming, r.p.MaxIncoming))
 	}
 	if c.to != "" && c.to != peer.ID {
@@ -147,7 +147,11 @@ func (r *Round) peerRefusals(c *candidate, peer *Peer) []Refusal {
 		if vm.ZoneRival != "" && strings.EqualFold(peer.Zone, r.h.Zone) && !r.h.Draining {
 			out = append(out, refuse(RefuseAntiAffinity, "must not share a zone with %s", vm.ZoneRival))
 		}
-		out = append(out, compatibilityRefusals(vm.CPUModel, peer.CPUModel, vm.Pools, peer.Pools, vm.Networks, peer.Networks, false)...)
+		cpuModel := vm.CPUModel
+		if vm.Method != MethodLive {
+			cpuModel = ""
+		}
+		out = append(out, compatibilityRefusals(cpuModel, peer.CPUModel, vm.Pools, peer.Pools, vm.Networks, peer.Networks, false)...)
 		out = append(out, hostRuleRefusals(vm.Policy.Pin, vm.Policy.Hosts, peer.location())...)
 		out = append(out, r.h.Learned.restOf(vm.ID, peer.ID, r.now, r.p)...)
 		ago := max(0, r.now.Sub(vm.History.LastMoved))

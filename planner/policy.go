@@ -78,6 +78,9 @@ type Policy struct {
 	// host. Leases count as incoming.
 	MaxOutgoing int `json:"max_outgoing"`
 	MaxIncoming int `json:"max_incoming"`
+	// MaxDrainOutgoing and MaxDrainIncoming raise these limits for a drain, which uses them where that is faster.
+	MaxDrainOutgoing int `json:"max_drain_outgoing,omitempty"`
+	MaxDrainIncoming int `json:"max_drain_incoming,omitempty"`
 	// RefusalBackoff is how long a refused pair of VM and host is not tried again. After a
 	// migration that failed it is ten times that, and longer after each further failure.
 	RefusalBackoff time.Duration `json:"refusal_backoff_ns"`

@@ -51,9 +51,10 @@ type State struct {
 	AskedForRoom HostID `json:"asked_for_room,omitempty"`
 	// Uneven is nil unless the host is fuller than a peer that spreads.
 	Uneven *Unevenness `json:"uneven,omitempty"`
-	// IsDrained and IsForced are what the last round knew of the host's drain.
-	IsDrained bool `json:"is_drained,omitempty"`
-	IsForced  bool `json:"is_forced,omitempty"`
+	// These are what the last round knew of the host's drain.
+	IsDrained        bool      `json:"is_drained,omitempty"`
+	IsForced         bool      `json:"is_forced,omitempty"`
+	DrainRequestedAt time.Time `json:"drain_requested_at,omitzero"`
 }
 
 // lessons is what Round.Finish has learned for the next rounds.

@@ -55,6 +55,8 @@ type DrainMove struct {
 	To     string   `json:"to,omitempty"`
 	CopyS  *float64 `json:"copy_s"`
 	Reason string   `json:"reason,omitempty"`
+	// Method is "offline" or "restart" for a guest that does not migrate live.
+	Method string `json:"method,omitempty"`
 	// Note says what the move costs beside its copy, such as a rule that does not hold meanwhile.
 	Note string `json:"note,omitempty"`
 }
@@ -105,6 +107,14 @@ func addMaintenanceRoutes(mux *http.ServeMux, s RoomSource) {
 		}
 		q := r.URL.Query()
 		order := DrainRequest{ForS: lasts.Seconds(), WithDisks: q.Get("with_disks") == "true", Force: q.Get("force") == "true"}
+		order.Offline = q.Get("offline") == "true"
+		order.RestartContainers = q.Get("restart_containers") == "true"
+		order.AllowThrottling = q.Get("allow_throttling") == "true"
+		if text := q.Get("max_downtime_ms"); text != "" {
+			if order.MaxDowntimeMS, err = strconv.ParseFloat(text, 64); err != nil {
+				return nil, fmt.Errorf("%w: max_downtime_ms %.40q: give a number of milliseconds", ErrInvalid, text)
+			}
+		}
 		if text := q.Get("empty_by"); text != "" {
 			order.EmptyBy = new(time.Time)
 			if *order.EmptyBy, err = time.Parse(time.RFC3339, text); err != nil {
@@ -121,6 +131,11 @@ func addMaintenanceRoutes(mux *http.ServeMux, s RoomSource) {
 	})
 	handle(mux, "GET /drain/return", func(*http.Request) (any, error) { return s.Return(), nil })
 	handle(mux, "POST /drain/return", func(*http.Request) (any, error) { return s.BeginReturn() })
+	if approver, ok := s.(returnApprover); ok {
+		handle(mux, "POST /drain/return/approve/{host}", func(r *http.Request) (any, error) {
+			return struct{}{}, approver.ApproveReturn(r.PathValue("host"))
+		})
+	}
 }
 
 // PlanDrain says what a drain of the host would do, if the host is away for the time lasts.
@@ -134,8 +149,14 @@ func (c *Client) PreviewDrain(ctx context.Context, r DrainRequest) (DrainPlan, e
 	if r.ForS != 0 {
 		q.Set("for_s", strconv.FormatFloat(r.ForS, 'f', -1, 64))
 	}
-	if r.Force {
-		q.Set("force", "true")
+	options := map[string]bool{"force": r.Force, "offline": r.Offline, "restart_containers": r.RestartContainers, "allow_throttling": r.AllowThrottling}
+	for name, isSet := range options {
+		if isSet {
+			q.Set(name, "true")
+		}
+	}
+	if r.MaxDowntimeMS != 0 {
+		q.Set("max_downtime_ms", strconv.FormatFloat(r.MaxDowntimeMS, 'f', -1, 64))
 	}
 	if r.EmptyBy != nil {
 		q.Set("empty_by", r.EmptyBy.Format(time.RFC3339))
@@ -151,6 +172,18 @@ func (c *Client) SayFarewell(ctx context.Context) (Farewell, error) {
 // BeginReturn orders the host to ask for the VMs that left in its last drain.
 func (c *Client) BeginReturn(ctx context.Context) (Return, error) {
 	return sendOrder[Return](ctx, c, http.MethodPost, "/drain/return", nil)
+}
+
+// returnApprover is a RoomSource that takes an operator's approval for the return of VMs.
+type returnApprover interface {
+	ApproveReturn(home string) error
+}
+
+// ApproveReturn lets the host send back the VMs that left another one in a drain, whatever their mode is, when
+// that host asks for them.
+func (c *Client) ApproveReturn(ctx context.Context, home string) error {
+	_, err := sendOrder[struct{}](ctx, c, http.MethodPost, "/drain/return/approve/"+url.PathEscape(home), nil)
+	return err
 }
 
 // Return says how far these VMs have come back.

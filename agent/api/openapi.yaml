@@ -287,6 +287,10 @@ paths:
         - {name: for_s, in: query, description: how long the host is away, schema: {type: number, maximum: 604800, default: 3600}}
         - {name: with_disks, in: query, schema: {type: boolean}}
         - {name: force, in: query, schema: {type: boolean}}
+        - {name: offline, in: query, schema: {type: boolean}}
+        - {name: restart_containers, in: query, schema: {type: boolean}}
+        - {name: allow_throttling, in: query, schema: {type: boolean}}
+        - {name: max_downtime_ms, in: query, schema: {type: number}}
         - {name: empty_by, in: query, description: the time of a planned drain, schema: {type: string, format: date-time}}
       responses:
         '200':
@@ -310,6 +314,17 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: '#/components/schemas/Return'}}}
         '409': {$ref: '#/components/responses/Error'}
+  /v1/drain/return/approve/{host}:
+    post:
+      operationId: approveReturn
+      summary: 'Let the VMs that left a host in a drain return when it asks, whatever their mode is'
+      parameters:
+        - {name: host, in: path, required: true, schema: {type: string}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {type: object}}}
+        '404': {$ref: '#/components/responses/Error'}
   /v1/farewell:
     post:
       operationId: farewell
@@ -1159,6 +1174,7 @@ components:
         known: {type: boolean, description: the hypervisor has listed its VMs}
         outgoing: {type: integer}
         arriving: {type: integer}
+        offline_guests: {type: integer, description: shut-off guests and containers that the drain has yet to move}
         note: {type: string}
         empty_by: {type: string, format: date-time, description: of a drain that is planned and has not begun}
         begins_at: {type: string, format: date-time}
@@ -1189,6 +1205,10 @@ components:
       properties:
         reason: {type: string}
         with_disks: {type: boolean, description: let VMs take along the disks that only this host has}
+        offline: {type: boolean, description: also move the guests that are shut off}
+        restart_containers: {type: boolean, description: 'also move running containers, each with a restart'}
+        allow_throttling: {type: boolean, description: let the hypervisor slow down the CPUs of busy VMs}
+        max_downtime_ms: {type: number, description: how long a busy VM may be paused}
         empty_by: {type: string, format: date-time, description: the drain begins only in time for this}
         force: {type: boolean, description: 'fill other hosts to their limit, and suspend anti-affinity until the VMs return'}
         for_s: {type: number, maximum: 604800, description: how long the host is expected to be away}
@@ -1406,6 +1426,7 @@ components:
         to: {type: string}
         copy_s: {type: number, nullable: true}
         reason: {type: string, description: 'why it would stay'}
+        method: {type: string, enum: [offline, restart], description: absent for a live migration}
         note: {type: string, description: 'what the move costs beside its copy'}
     DrainWindow:
       type: object

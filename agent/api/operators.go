@@ -24,11 +24,26 @@ func findOperator(ctx context.Context) (Operator, bool) {
 	return o, ok
 }
 
+// readOnlyKey marks the context of a request on the read-only socket.
+type readOnlyKey struct{}
+
+func markReadOnly(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), readOnlyKey{}, true)))
+	})
+}
+
+// IsReadOnly reports whether a request comes from a user or an operator with read-only access.
+func IsReadOnly(ctx context.Context) bool {
+	operator, _ := findOperator(ctx)
+	return operator.ReadOnly || ctx.Value(readOnlyKey{}) != nil
+}
+
 // operatorOrders are all routes with which an operator on another machine may change something. A new
 // route is closed to them until it is here. Those of libvirt's hook and of `headroom leave` stay closed:
 // they speak for the host itself.
 var operatorOrders = []string{
-	"PUT /drain", "DELETE /drain", "POST /drain/return", "PUT /pause", "DELETE /pause",
+	"PUT /drain", "DELETE /drain", "POST /drain/return", "POST /drain/return/approve/*", "PUT /pause", "DELETE /pause",
 	"POST /decisions/*/approve", "POST /decisions/*/reject",
 	"POST /vms/*/migrate", "DELETE /vms/*/migrate", "POST /vms/*/override", "POST /vms/*/rules", "POST /vms/*/history",
 	"POST /place", "POST /reservations", "DELETE /reservations/*", "POST /images/delete",

@@ -32,6 +32,8 @@ type Drain struct {
 	VMs      int `json:"vms"`
 	Outgoing int `json:"outgoing"`
 	Arriving int `json:"arriving"`
+	// OfflineGuests counts the shut-off guests and containers that the drain has yet to move.
+	OfflineGuests int `json:"offline_guests,omitempty"`
 	// Known is false until the hypervisor has listed its VMs. Before that the counts
 	// are 0.
 	Known bool `json:"known"`
@@ -71,9 +73,9 @@ type OtherGuest struct {
 	Advice string `json:"advice"`
 }
 
-// Done reports whether the host is empty: no guest runs on it.
+// Done reports whether the host is empty: no guest runs on it, and none is left that the drain is to move.
 func (d Drain) Done() bool {
-	return d.Draining && d.Known && d.VMs+d.Outgoing+d.Arriving == 0 && (d.Others == nil || len(d.Others.Running) == 0)
+	return d.Draining && d.Known && d.VMs+d.Outgoing+d.Arriving+d.OfflineGuests == 0 && (d.Others == nil || len(d.Others.Running) == 0)
 }
 
 // DrainRequest orders this host to be drained.
@@ -81,6 +83,13 @@ type DrainRequest struct {
 	Reason string `json:"reason"`
 	// WithDisks lets VMs take along the disks that only this host has.
 	WithDisks bool `json:"with_disks,omitempty"`
+	// Offline also moves the guests that are shut off.
+	Offline bool `json:"offline,omitempty"`
+	// RestartContainers also moves running containers, each with a restart.
+	RestartContainers bool `json:"restart_containers,omitempty"`
+	// AllowThrottling and MaxDowntimeMS are as in MigrateRequest.
+	AllowThrottling bool    `json:"allow_throttling,omitempty"`
+	MaxDowntimeMS   float64 `json:"max_downtime_ms,omitempty"`
 	// EmptyBy lets the drain begin only in time for that; null: it begins now.
 	EmptyBy *time.Time `json:"empty_by,omitempty"`
 	// Force lets the drain fill other hosts to their limit, and suspends anti-affinity until the VMs return.

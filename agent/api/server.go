@@ -132,7 +132,7 @@ func (s *Server) Handler() http.Handler {
 	}
 	handler := auditOrders(answerUnknown(mux), s.source)
 	if s.readOnly {
-		handler = refuseOrders(answerUnknown(mux))
+		handler = markReadOnly(refuseOrders(answerUnknown(mux)))
 	}
 	return http.MaxBytesHandler(handler, maxRequestBytes)
 }

@@ -322,8 +322,8 @@ func (k *checker) checkPacing(p Planner) {
 	k.checkDuration("planner.cooldown", p.Cooldown, time.Second, day)
 	k.checkDuration("planner.return_after", p.ReturnAfter, 0, 7*day)
 	checkNumber(k, "planner.urgent_factor", p.UrgentFactor, 0, 1000)
-	checkNumber(k, "planner.max_outgoing", p.MaxOutgoing, 1, 4) // the driver makes no more at a time
-	checkNumber(k, "planner.max_incoming", p.MaxIncoming, 1, 16)
+	checkNumber(k, "planner.max_outgoing", p.MaxOutgoing, 0, 4) // the driver makes no more at a time
+	checkNumber(k, "planner.max_incoming", p.MaxIncoming, 0, 16)
 	k.checkDuration("planner.max_jitter", p.MaxJitter, 0, 5*time.Minute)
 	k.checkDuration("planner.refusal_backoff", p.RefusalBackoff, 0, day)
 	k.checkDuration("planner.max_digest_age", p.MaxDigestAge, time.Second, time.Hour)

@@ -82,7 +82,7 @@ func defaultPlanner() Planner {
 		ReserveMemoryMiB: 1024, MemoryOvercommit: 1,
 		GainFactor: 3, MinGain: 10, MinGainShare: 0.01, ResidualShare: 0.1, ContentionProbability: 0.5,
 		Cooldown: DurationOf(30 * time.Minute), ReturnAfter: DurationOf(2 * time.Hour), UrgentFactor: 5,
-		MaxOutgoing: 1, MaxIncoming: 1, MaxJitter: DurationOf(10 * time.Second),
+		MaxJitter:      DurationOf(10 * time.Second),
 		RefusalBackoff: DurationOf(time.Minute),
 		MaxDigestAge:   DurationOf(5 * time.Minute), MaxOfferAge: DurationOf(10 * time.Second), MaxRTT: DurationOf(20 * time.Millisecond),
 		Bandwidth: 5e8, DirtyShare: 0.02, MaxDirtyRatio: 0.8, MaxRounds: 30,

@@ -34,6 +34,13 @@ type Drain struct {
 	WithDisks bool `json:"with_disks,omitempty"`
 	// Force lets the drain fill hosts to their limit, and suspends anti-affinity until the VMs return.
 	Force bool `json:"force,omitempty"`
+	// Offline moves shut-off guests too, and RestartContainers running containers.
+	Offline           bool `json:"offline,omitempty"`
+	RestartContainers bool `json:"restart_containers,omitempty"`
+	// Limits apply to each live migration.
+	Limits planner.CopyLimits `json:"limits,omitzero"`
+	// RequestedAt is the time of the operator's latest command, or when a scheduled drain began.
+	RequestedAt time.Time `json:"requested_at,omitzero"`
 	// ForSleep is true if the host is emptied in order to sleep, and IsAutomatic if no operator asked for that.
 	ForSleep    bool `json:"for_sleep,omitempty"`
 	IsAutomatic bool `json:"is_automatic,omitempty"`

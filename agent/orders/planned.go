@@ -35,6 +35,7 @@ func (s *Store) BeginPlannedDrain(now time.Time, planned Drain) (begun bool, err
 	}
 	err = s.save(func(o *savedOrders) {
 		planned.Due = planned.At
+		planned.RequestedAt = now.UTC()
 		if planned.At = now.UTC(); o.Drain != nil {
 			planned.At = o.Drain.At
 		}

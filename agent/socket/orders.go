@@ -50,6 +50,9 @@ func (s *Source) Drain() api.Drain {
 	if last := s.opts.Decisions.Latest(); len(last) > 0 && !last[0].LastAt.Before(order.At) {
 		out.Note = s.newDecision(&last[0]).Reason
 	}
+	if s.opts.Rooms != nil {
+		s.opts.Rooms.DescribeGuests(&out, host)
+	}
 	return out
 }
 
@@ -105,6 +108,9 @@ var _ api.MaintenanceSource = (*Source)(nil)
 func (s *Source) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.DrainPlan, error) {
 	return s.opts.Rooms.PreviewDrain(ctx, r)
 }
+
+// ApproveReturn lets the VMs of a host return to it whatever their mode is.
+func (s *Source) ApproveReturn(home string) error { return s.opts.Rooms.ApproveReturn(home) }
 
 // SayFarewell tells the other hosts that this one leaves the cluster for good.
 func (s *Source) SayFarewell(ctx context.Context) (api.Farewell, error) {

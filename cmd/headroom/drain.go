@@ -27,16 +27,27 @@ type drainCmd struct {
 	dryRun  bool
 	lasts   time.Duration
 	at      momentValue
+
+	offline, restartContainers bool
+	allowThrottling            bool
+	maxDowntime                time.Duration
 }
 
 const drainLong = `Move all VMs away from this host, for maintenance. The host accepts no VM until
 ` + "`headroom undrain`" + `, even after a restart.
 
-The drain makes a plan for all VMs, has the other hosts hold that room, and moves the VMs
-one after another, whatever the mode of the agent is. It fills hosts up to planner.high,
-or as far as this host is full. These VMs stay, and the output names them with the reason:
-pinned VMs, VMs with a running backup or block job, and VMs for which no host has room.
-So do VMs with disks that only this host has, unless you add --with-disks.
+The drain plans a destination for each VM, reserves that capacity, and migrates the VMs in
+any mode, up to four at once where that is faster. It fills hosts up to planner.high, or as
+far as this host is full. The output names each VM that stays, with the reason: it is
+pinned, a backup or block job runs, or no host has the capacity. Running the command again
+replaces its options, and retries failed and cancelled migrations at once.
+
+These guests only move with a flag:
+
+  VMs with local disks            --with-disks
+  shut-off guests and templates   --offline
+  running containers              --restart-containers (under a manager)
+  VMs too busy to converge        --allow-throttling or --max-downtime
 
 With --force the drain fills hosts to their limit and suspends anti-affinity until the VMs
 return, as far as it must. It never overfills memory and lifts no check of safety.
@@ -47,9 +58,8 @@ enough for the host to be empty by then, and raises an alarm if it is not. Other
 on this one again only after the time --for. That time does not end the drain.
 
 With --wait the command returns when the host is empty, or with exit code 5 after the time
---timeout. Empty means that no guest runs. Containers, and VMs that the agent may not see,
-are named, and you have to move or stop them. What is shut off is named with the command
-that moves it.`
+--timeout. Empty means that no guest runs, and with --offline that none is left. Guests that
+the drain does not move are listed with what to do about them.`
 
 func (c *drainCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -62,6 +72,10 @@ func (c *drainCmd) newCommand() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&c.reason, "reason", "", "`text` that headroom status shows")
 	cmd.Flags().BoolVar(&c.disks, "with-disks", false, "let VMs take along the disks that only this host has")
+	cmd.Flags().BoolVar(&c.offline, "offline", false, "also move the guests that are shut off")
+	cmd.Flags().BoolVar(&c.restartContainers, "restart-containers", false, "also move running containers, each with a restart")
+	cmd.Flags().BoolVar(&c.allowThrottling, "allow-throttling", false, "let the hypervisor slow down the CPUs of busy VMs until their copies end")
+	addDuration(cmd.Flags(), &c.maxDowntime, "max-downtime", 0, "how long a busy VM may be paused at the end of its copy")
 	cmd.Flags().BoolVar(&c.force, "force", false, "fill other hosts to their limit, and suspend anti-affinity until the VMs return")
 	cmd.Flags().BoolVar(&c.wait, "wait", false, "return when the host is empty")
 	addDuration(cmd.Flags(), &c.timeout, "timeout", time.Hour, "longest time to wait with --wait; the host stays drained")
@@ -81,7 +95,9 @@ func refuseHostName(cmd *cobra.Command, args []string) error {
 }
 
 func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
-	r := api.DrainRequest{Reason: c.reason, WithDisks: c.disks, Force: c.force}
+	r := api.DrainRequest{Reason: c.reason, WithDisks: c.disks, Force: c.force,
+		Offline: c.offline, RestartContainers: c.restartContainers,
+		AllowThrottling: c.allowThrottling, MaxDowntimeMS: 1000 * c.maxDowntime.Seconds()}
 	if cmd.Flags().Changed("for") {
 		r.ForS = c.lasts.Seconds()
 	}
@@ -178,7 +194,7 @@ func drainLine(d api.Drain) string {
 	if !d.Known {
 		return joinNotes("the list of VMs is not known yet", d.Note)
 	}
-	text := fmt.Sprintf("VMs still here: %d, of them leaving: %d", d.VMs, d.Outgoing)
+	text := fmt.Sprintf("VMs still here: %d, of them leaving: %d", d.VMs+d.OfflineGuests, d.Outgoing)
 	if d.Due != nil && time.Now().After(*d.Due) && !d.Done() {
 		text = "late since " + describeMoment(*d.Due) + "; " + text
 	}
@@ -224,9 +240,10 @@ func (c *undrainCmd) newCommand() *cobra.Command {
 A migration that is under way finishes.
 
 With --return the VMs that left within the last week are asked back, also if another drain
-has moved them on, and the command waits for them. Their hosts decide: a VM comes if rules
-and room allow it and it adds no risk. If its mode is not auto it is only "advised": move
-it with ` + "`headroom migrate`" + ` on its host.`,
+has moved them on, and the command waits for them. The options of the drain apply again, so
+local disks and shut-off guests return too. A VM returns if rules and capacity allow it and
+it adds no risk. With an operator certificate this works in every mode. Without one, a VM
+that is not in mode auto is listed as "advised", with the command that moves it.`,
 		Args: refuseHostName,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			before, err := c.useClient().Drain(cmd.Context())

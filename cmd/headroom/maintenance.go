@@ -69,8 +69,23 @@ func writeDrainWindows(w io.Writer, p *api.DrainPlan, r api.DrainRequest) {
 	}
 }
 
+// approveReturn tells every host that an operator wants the VMs back. Hosts take no commands from each other, so
+// in modes other than auto the request of the VMs' home is not enough. A host that is missed lists its VMs as advised.
+func (c *undrainCmd) approveReturn(ctx context.Context) error {
+	if c.seat == nil {
+		return nil
+	}
+	_, err := askEachHost(ctx, c.env, func(ctx context.Context, client *api.Client) (struct{}, error) {
+		return struct{}{}, client.ApproveReturn(ctx, c.seat.host)
+	})
+	return err
+}
+
 // bringBack asks for the VMs that left in a drain, and waits until each is here or stays away.
 func (c *undrainCmd) bringBack(ctx context.Context) error {
+	if err := c.approveReturn(ctx); err != nil {
+		return err
+	}
 	r, err := c.useClient().BeginReturn(ctx)
 	if err != nil {
 		return err

@@ -21,6 +21,7 @@ type Cluster struct {
 	now        time.Time
 	speed      float64 // of the cores in which all CPU demand is counted
 	compare    Comparer
+	space      SpaceLookup
 }
 
 // NewCluster returns the cluster of some sheets. CPU is counted in cores of the given speed, as
@@ -82,6 +83,7 @@ type host struct {
 	peak      float64 // peakShare of load
 	free      map[int]planner.MiB
 	residents []*planner.Need // its VMs, its slots, and the VMs that it expects
+	added     []*planner.Need // those of residents that the question has put there
 	weights   risk.Reweighing // for the times of its reservations
 }
 
@@ -126,6 +128,7 @@ func (h *host) demandOf(p *planner.Profile) risk.Demand {
 func (h *host) withVMs(d *risk.Demand, needs ...*planner.Need) *host {
 	out := *h
 	out.load.Demand, out.free, out.residents = sumDemands(&h.load.Demand, d), map[int]planner.MiB{}, slices.Concat(h.residents, needs)
+	out.added = slices.Concat(h.added, needs)
 	out.peak = peakShare(&out.load)
 	maps.Copy(out.free, h.free)
 	for _, n := range needs {

@@ -97,6 +97,11 @@ func (a *answers) settlePackings(n int, pack func(i int) *packing) []*packing {
 }
 
 func (a *answers) refusesAny(p *packing) bool {
+	for _, h := range p.changed {
+		if p.whyNoSpace(h) != "" {
+			return true
+		}
+	}
 	for u, to := range p.to {
 		for _, vm := range u.vms {
 			if a.whyRefused(Question{vm, to.ID, u.mayShare}) != "" {

@@ -2,6 +2,7 @@ package room
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -51,6 +52,25 @@ type DrainPlan struct {
 	announced concession
 }
 
+// DrainTerms is what a drain has announced, and keeps to after a restart of its agent.
+type DrainTerms struct {
+	// Fill is the share of their limits up to which it fills the other hosts.
+	Fill float64 `json:"fill"`
+	// Separates is true if it may break affinity rules, and Shares if it may suspend anti-affinity.
+	Separates bool `json:"separates,omitempty"`
+	Shares    bool `json:"shares,omitempty"`
+}
+
+// Terms returns what the plan has announced.
+func (p *DrainPlan) Terms() DrainTerms {
+	return DrainTerms{Fill: p.fill, Separates: p.announced.separates, Shares: p.announced.shares}
+}
+
+// AsEarlierPlan returns a value for DrainRequest.Earlier.
+func (t DrainTerms) AsEarlierPlan() *DrainPlan {
+	return &DrainPlan{fill: t.Fill, announced: concession{separates: t.Separates, shares: t.Shares}}
+}
+
 // CountStaying returns how many VMs have no place.
 func (p *DrainPlan) CountStaying() int { return countHomeless(p.Moves) }
 
@@ -71,9 +91,10 @@ func (c *Cluster) PackDrain(r DrainRequest) DrainPlan {
 // drain is the work on one DrainRequest.
 type drain struct {
 	DrainRequest
-	source *host
-	empty  *packing
-	own    []*unit // each VM alone
+	source  *host
+	empty   *packing
+	own     []*unit // each VM alone
+	offline []*unit // the guests that do not migrate live
 	// prior are those of the drains that were ordered before, and later those of the others.
 	prior, later []*unit
 	packed       *packing
@@ -96,7 +117,7 @@ func (c *Cluster) packDrains(requests []DrainRequest, a *answers) []*drain {
 		isFreed := func(at *host, o Hold) bool { return o.By == r.Host || at.ID == r.Host }
 		drains[i] = c.withoutExpected(isFreed).beginDrain(r, a)
 	}
-	for i, p := range a.settlePackings(len(drains), func(i int) *packing { return drains[i].packWithConcessions() }) {
+	for i, p := range a.settlePackings(len(drains), func(i int) *packing { return drains[i].addOfflineGuests(drains[i].packWithConcessions()) }) {
 		drains[i].packed, drains[i].plan = p, drains[i].planMoves(p)
 	}
 	return drains
@@ -127,11 +148,15 @@ func (c *Cluster) beginDrain(r DrainRequest, a *answers) *drain {
 		if u.stays = vm.DrainStays; !r.PlacesWaiting {
 			u.stays = cmp.Or(u.stays, vm.DrainWaits)
 		}
-		d.own = append(d.own, u)
+		if vm.Need.Method == planner.MethodLive {
+			d.own = append(d.own, u)
+		} else {
+			d.offline = append(d.offline, u)
+		}
 	}
 	if r.Earlier != nil {
 		d.plan.fill, d.plan.announced = max(d.plan.fill, r.Earlier.fill), r.Earlier.announced
-		for _, u := range slices.Concat(d.own, d.prior, d.later) {
+		for _, u := range slices.Concat(d.own, d.offline, d.prior, d.later) {
 			u.planned = r.Earlier.to[u.needs[0].VM]
 		}
 	}
@@ -187,6 +212,34 @@ func (d *drain) packWithConcessions() (best *packing) {
 		}
 	}
 	return best
+}
+
+// addOfflineGuests packs the guests that do not migrate live into what the running VMs have left. Each prefers
+// the host of a VM that it has an affinity with.
+func (d *drain) addOfflineGuests(live *packing) *packing {
+	if len(d.offline) == 0 {
+		return live
+	}
+	var leaving, staying []*unit
+	for _, alone := range d.offline {
+		u := *alone
+		u.fill, u.mayShare = 1, d.Forced
+		if i := slices.IndexFunc(live.hosts, func(h *host) bool { return slices.ContainsFunc(h.residents, u.staysWith) }); i >= 0 {
+			u.home = live.hosts[i].ID
+		}
+		if u.stays == "" {
+			leaving = append(leaving, &u)
+		} else {
+			staying = append(staying, &u)
+		}
+	}
+	all := live.cloneEmpty().packUnits(append(joinByAffinity(leaving), staying...))
+	all.units = slices.Concat(live.units, all.units)
+	maps.Copy(all.to, live.to)
+	for sheet, h := range live.changed {
+		all.changed[sheet] = cmp.Or(all.changed[sheet], h)
+	}
+	return all
 }
 
 // countLeftOut counts the drain's own VMs that may leave and have no host.
@@ -254,7 +307,11 @@ func (d *drain) finishPlan() DrainPlan {
 
 // describeConcessions says what is given up for a move, and adds it to what is announced.
 func (d *drain) describeConcessions(p *packing, m *Move, announced *concession) string {
-	u := d.own[slices.IndexFunc(d.own, func(u *unit) bool { return u.needs[0].VM == m.VM })]
+	i := slices.IndexFunc(d.own, func(u *unit) bool { return u.needs[0].VM == m.VM })
+	if i < 0 {
+		return ""
+	}
+	u := d.own[i]
 	to := p.hosts[slices.IndexFunc(p.hosts, func(h *host) bool { return h.ID == m.To })]
 	var notes []string
 	others := slices.Clone(d.source.residents)
@@ -263,7 +320,7 @@ func (d *drain) describeConcessions(p *packing, m *Move, announced *concession) 
 	}
 	for _, other := range others {
 		isThere := slices.ContainsFunc(to.residents, func(n *planner.Need) bool { return n.VM == other.VM })
-		if other.VM != m.VM && u.staysWith(other) && !isThere {
+		if other.VM != m.VM && other.Method == planner.MethodLive && u.staysWith(other) && !isThere {
 			notes, announced.separates = append(notes, "it is separated from "+other.Name+", against their affinity"), true
 		}
 	}

@@ -19,7 +19,7 @@ const (
 	lacksRules = "rules"
 )
 
-// checkHost returns what a host lacks for a unit: a resource, lacksRules or lacksHosts; empty: nothing.
+// checkHost returns what a host lacks for a unit: a resource, lacksSpace, lacksRules or lacksHosts; empty: nothing.
 // The cheap checks come first.
 func (p *packing) checkHost(u *unit, h *host) (lacks string) {
 	switch {
@@ -29,6 +29,8 @@ func (p *packing) checkHost(u *unit, h *host) (lacks string) {
 		return risk.Memory.String()
 	case p.whyForbidden(u, h) != "":
 		return lacksRules
+	case p.whyNoSpace(h, u.needs...) != "":
+		return lacksSpace
 	}
 	if r, isFull := p.findOverload(u, h); isFull {
 		return r.String()
@@ -43,6 +45,9 @@ func (p *packing) explainHost(u *unit, h *host) string {
 	}
 	if !h.hasMemoryFor(u.needs...) {
 		return h.describeMemory(&planner.Need{Memory: u.sumMemory(), HugePageKiB: u.needs[0].HugePageKiB})
+	}
+	if why := p.whyNoSpace(h, u.needs...); why != "" {
+		return why
 	}
 	r, _ := p.findOverload(u, h)
 	if u.fill == 0 {

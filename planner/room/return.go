@@ -26,6 +26,9 @@ func NeedToReturn(vm *planner.VM, h *planner.Host, now time.Time) planner.Need {
 // RefuseReturn lists the reasons against the return of a VM to the host that has made an offer. It
 // need not gain anything, but must not raise the risk of both hosts by more than the price of a move.
 func RefuseReturn(vm *planner.VM, h *planner.Host, offer *planner.Offer, p planner.Policy) []planner.Refusal {
+	if vm.Method != planner.MethodLive {
+		return append(vm.MigrationRefusals(), offer.Refusals...)
+	}
 	e := planner.EvaluateMigration(*vm, *h, *offer, p)
 	out := slices.DeleteFunc(e.Refusals, func(r planner.Refusal) bool { return r.Kind == planner.RefuseGain })
 	if len(out) == 0 && !(e.Gain >= -p.Price()) {

@@ -147,6 +147,14 @@ func describeArrival(n *planner.Need, now time.Time) VM {
 	return out
 }
 
+// NewOfflineVM describes a guest that does not migrate live, for the sheet from which its host plans a drain.
+func NewOfflineVM(guest *planner.VM, now time.Time) VM {
+	out := VM{Need: OutlineVM(guest), Home: guest.Home.Host, Devices: DevicesOf(guest)}
+	out.Devices.CPUModel = ""
+	out.Need.Profile = planner.NewProfile(now, risk.Demand{risk.CPU: constantSeries(0)})
+	return out
+}
+
 // DevicesOf returns the devices of a VM.
 func DevicesOf(vm *planner.VM) *Devices {
 	return &Devices{CPUModel: vm.CPUModel, Hardware: vm.Hardware, Disks: vm.Disks}
@@ -168,7 +176,8 @@ func (vm *VM) NewDrainHold() Hold {
 
 // OutlineVM returns the Outline of what a VM needs.
 func OutlineVM(vm *planner.VM) planner.Need {
-	n := planner.NeedOf(planner.VM{ID: vm.ID, Name: vm.Name, VCPUs: vm.VCPUs, Memory: vm.Memory, HugePageKiB: vm.HugePageKiB, Hardware: vm.Hardware,
+	n := planner.NeedOf(planner.VM{ID: vm.ID, Name: vm.Name, Method: vm.Method,
+		VCPUs: vm.VCPUs, Memory: vm.Memory, HugePageKiB: vm.HugePageKiB, Hardware: vm.Hardware,
 		MachineType: vm.MachineType, Pools: vm.Pools, Networks: vm.Networks, Placement: vm.Placement, Policy: vm.Policy}, planner.Host{})
 	return Outline(&n)
 }
@@ -178,7 +187,7 @@ const maxRules = 256
 
 // Outline returns the part of a need that says on which hosts a VM can start: its size, devices and rules.
 func Outline(n *planner.Need) planner.Need {
-	return planner.Need{VM: n.VM, Name: n.Name, VCPUs: n.VCPUs, Memory: n.Memory, HugePageKiB: n.HugePageKiB,
+	return planner.Need{VM: n.VM, Name: n.Name, Method: n.Method, VCPUs: n.VCPUs, Memory: n.Memory, HugePageKiB: n.HugePageKiB,
 		Hardware:    planner.Hardware{Platform: n.Hardware.Platform},
 		MachineType: n.MachineType, Pools: lists.First(n.Pools, maxRules), Networks: lists.First(n.Networks, maxRules), Placement: n.Placement,
 		Pin: n.Pin, Hosts: lists.First(n.Hosts, maxRules),

@@ -100,7 +100,7 @@ func TestPlannedDrainOfAnotherHostCounts(t *testing.T) {
 }
 
 func TestDrainKeepsItsRoom(t *testing.T) {
-	hosts := []HostSpec{newHost("hv1", newVM("a1", 24, 1), newVM("a2", 24, 1)), newHost("hv2", newVM("b1", 8, 1))}
+	hosts := []HostSpec{newFilledHost("hv1", 12, 4), newHost("hv2", newVM("b1", 8, 1))}
 	runHosts(t, "advise", hosts, func(s *Site, hv []*Host) {
 		Ask[api.Drain](hv[0], "PUT /drain", api.DrainRequest{}) // the room is held when that answers
 		request := api.PlaceRequest{Name: "new", VCPUs: 2, MemoryMiB: 16 * gib, ReserveS: 900}
@@ -171,7 +171,7 @@ func TestPlannedDrainWarnsAndIsLate(t *testing.T) {
 			s.T.Errorf("it begins %v early for one small VM, and warns %q", lead, d.Warning)
 		}
 		time.Sleep(20 * time.Minute)
-		if alarms := listAlarms(); len(alarms) != 1 || !strings.Contains(alarms[0], "still runs gpu") {
+		if alarms := listAlarms(); len(alarms) != 1 || !strings.Contains(alarms[0], "still has gpu") {
 			s.T.Errorf("the alarms are %q", alarms)
 		}
 	})

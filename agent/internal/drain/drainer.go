@@ -4,9 +4,11 @@ package drain
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"time"
 
+	"headroom/agent/internal/journalmap"
 	"headroom/agent/internal/node"
 	"headroom/agent/internal/reservations"
 	"headroom/agent/internal/survey"
@@ -17,21 +19,31 @@ import (
 
 // Drainer is safe for concurrent use.
 type Drainer struct {
-	node   *node.Node
-	survey *survey.Surveyor
-	holds  *reservations.Keeper
+	node    *node.Node
+	survey  *survey.Surveyor
+	holds   *reservations.Keeper
+	started time.Time
 
 	previewing, replanning node.Semaphore
 
-	lastPreview atomic.Pointer[datedPlan]    // nil: no dry run was asked for
-	following   atomic.Pointer[followedPlan] // nil: the host is not drained, or only just
-	expecting   []planner.HostID             // those that hold capacity for the drain; guarded by replanning
-	alarmedFor  time.Time                    // the last deadline that the drain has missed; Run owns it
+	previews previews
+	terms    *journalmap.Map[string, room.DrainTerms]
+	// scheduled has the offline guests of a scheduled drain, whose copies count towards its lead time; nil: none is listed.
+	scheduled atomic.Pointer[scheduledGuests]
+
+	following  atomic.Pointer[followedPlan] // nil: the host is not drained, or only just
+	expecting  []planner.HostID             // those that hold capacity for the drain; guarded by replanning
+	alarmedFor time.Time                    // the last deadline that the drain has missed; Run owns it
 }
 
-// New returns a Drainer.
-func New(n *node.Node, surveyor *survey.Surveyor, holds *reservations.Keeper) *Drainer {
-	return &Drainer{node: n, survey: surveyor, holds: holds, previewing: make(node.Semaphore, 1), replanning: make(node.Semaphore, 1)}
+// Open reads the terms of the drain under way from the journal.
+func Open(n *node.Node, surveyor *survey.Surveyor, holds *reservations.Keeper) (*Drainer, error) {
+	terms, err := journalmap.Open[string, room.DrainTerms](n.Journal, "drain/terms/")
+	if err != nil {
+		return nil, fmt.Errorf("read the terms of the drain: %w", err)
+	}
+	return &Drainer{node: n, survey: surveyor, holds: holds, terms: terms, started: time.Now(),
+		previewing: make(node.Semaphore, 1), replanning: make(node.Semaphore, 1)}, nil
 }
 
 // Run does what is due for this host's drain until ctx ends.
@@ -42,7 +54,7 @@ func (s *Drainer) Run(ctx context.Context) {
 // AddToHost notes in this host the drain that is under way or scheduled.
 func (s *Drainer) AddToHost(h *planner.Host) {
 	if order, ok := s.node.Orders.Draining(); ok {
-		h.Drain = s.describeDrain(h, order)
+		*h = h.WithDrain(s.describeDrain(h, order))
 	} else if scheduled, ok := s.node.Orders.PlannedDrain(); ok {
 		h.AwaitsDrain = time.Until(scheduled.At) < nearDrain
 	}
@@ -54,16 +66,14 @@ func (s *Drainer) AddToReport(sheet *room.Sheet) {
 	sheet.Absence = s.describeAbsence()
 	sheet.Containers = nameGuests(guests, true)
 	sheet.ShutOff = nameGuests(guests, false)
-	order, _ := s.findOrder()
-	s.newOwnDrain(order, nil).markVMs(sheet)
+	order, isOrdered := s.findOrder()
+	if !isOrdered {
+		order.RequestedAt = time.Now()
+	}
+	s.newOwnDrain(order, offlineGuests{}, nil).markVMs(sheet)
 }
 
 // NewSource returns what this host would have against the migrations of a drain.
 func (s *Drainer) NewSource(order orders.Drain) survey.Source {
-	return s.newOwnDrain(order, s.node.Cluster.List())
-}
-
-// newPlannerOrder returns the options of a drain as the planner needs them.
-func newPlannerOrder(order orders.Drain) planner.DrainOrder {
-	return planner.DrainOrder{Forced: order.Force, WithDisks: order.WithDisks, ForSleep: order.ForSleep, IsAutomatic: order.IsAutomatic}
+	return s.newOwnDrain(order, offlineGuests{}, s.node.Cluster.List())
 }

@@ -3,36 +3,37 @@ package drain
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"headroom/agent/internal/survey"
 	"headroom/agent/orders"
+	"headroom/agent/platform"
 	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/room"
 )
 
 // While this host is drained, one goroutine keeps its plan true and has the destinations hold its room. The
-// planner's rounds then move one VM after the other by that plan.
+// planner's rounds then start the migrations by that plan.
 
 const (
 	// A plan is checked again after replanRounds planning rounds or replanTime, whichever is less.
 	replanRounds = 3
 	replanTime   = 30 * time.Second
-	// previewTime is for how long a drain keeps to what a dry run has shown.
-	previewTime = 15 * time.Minute
+	// startTime is how long after the start of the agent a drain waits for the data that its plan needs.
+	startTime = 30 * time.Second
 )
 
 // followedPlan is what the drain under way keeps to. It never changes.
 type followedPlan struct {
 	order orders.Drain
 	// plan is nil if none could be made. The VMs then go to the hosts that take them, the largest first.
-	plan  *room.DrainPlan
-	steps []planner.DrainStep
-	// situation is a result of describeSituation from before it was made.
-	situation string
+	plan    *room.DrainPlan
+	steps   []planner.DrainStep
+	offline offlineGuests
+	// situation is that from before the plan was made.
+	situation situation
 	at        time.Time
 }
 
@@ -45,6 +46,7 @@ func (s *Drainer) describeDrain(h *planner.Host, order orders.Drain) planner.Dra
 		return out
 	}
 	out.Steps = f.steps
+	out.Guests = s.listRemaining(f.offline, h)
 	for i := 0; f.plan != nil && i < len(h.VMs); i++ {
 		id := h.VMs[i].ID
 		if !slices.ContainsFunc(f.steps, func(s planner.DrainStep) bool { return s.VM == id }) {
@@ -54,14 +56,31 @@ func (s *Drainer) describeDrain(h *planner.Host, order orders.Drain) planner.Dra
 	return out
 }
 
-// describeSituation returns all of this host that makes a new plan necessary when it changes.
-func (s *Drainer) describeSituation() string {
+// situation is all of this host that makes a new plan necessary when it changes.
+type situation struct {
+	vms, busy, outgoing []planner.VMID
+	others              []platform.OtherGuest
+	counts              situationCounts
+}
+
+type situationCounts struct{ missing, leases, pastMigrations, backoffs int }
+
+func (s *Drainer) observeSituation() situation {
 	h := s.node.Host()
-	text := fmt.Sprint(h.Outgoing, len(h.Missing), len(h.Leases), len(h.Learned.Recent), len(s.node.State().Backoffs))
+	now := situation{outgoing: slices.Sorted(slices.Values(h.Outgoing)), others: s.node.OtherGuests()}
+	now.counts = situationCounts{len(h.Missing), len(h.Leases), len(h.Learned.Recent), len(s.node.State().Backoffs)}
 	for i := range h.VMs {
-		text += fmt.Sprint(" ", h.VMs[i].ID, h.VMs[i].Busy != "")
+		now.vms = append(now.vms, h.VMs[i].ID)
+		if h.VMs[i].Busy != "" {
+			now.busy = append(now.busy, h.VMs[i].ID)
+		}
 	}
-	return text
+	return now
+}
+
+func (a situation) isEqual(b situation) bool {
+	return a.counts == b.counts && slices.Equal(a.vms, b.vms) && slices.Equal(a.busy, b.busy) &&
+		slices.Equal(a.outgoing, b.outgoing) && slices.Equal(a.others, b.others)
 }
 
 // FollowOrder has the room for a new drain held, or that of an ended one freed, so that the operator's next question
@@ -88,28 +107,40 @@ func (s *Drainer) followDrain(ctx context.Context) {
 		}
 		return
 	}
-	next := &followedPlan{order: order, situation: s.describeSituation(), at: time.Now()}
-	isFresh := earlier != nil && time.Since(earlier.at) < min(replanTime, replanRounds*s.node.Round)
-	if isFresh && earlier.order == order && earlier.situation == next.situation {
+	next := &followedPlan{order: order, situation: s.observeSituation(), at: time.Now()}
+	isSameOrder := earlier != nil && earlier.order == order
+	isFresh := isSameOrder && time.Since(earlier.at) < min(replanTime, replanRounds*s.node.Round)
+	if isFresh && earlier.situation.isEqual(next.situation) {
 		return
 	}
 	planCtx, cancel := context.WithTimeout(ctx, survey.CompareTime)
 	defer cancel()
-	plan, err := s.renewPlan(planCtx, order, earlier)
-	if ctx.Err() != nil {
-		return // hosts would count as silent that had too little time
-	}
-	if err != nil {
-		s.node.Logger.Debug("the drain goes on without a plan", "err", err)
+	if isSameOrder && earlier.offline.isCurrent(next.situation.others) {
+		next.offline = earlier.offline
 	} else {
-		next.plan, next.steps = &plan.DrainPlan, plan.listSteps()
+		next.offline = s.listOffline(planCtx, order)
+	}
+	plan, err := s.renewPlan(planCtx, order, next.offline, earlier)
+	switch {
+	case ctx.Err() != nil:
+		return // hosts would count as unreachable that had too little time
+	case isFresh && !slices.Equal(next.situation.outgoing, s.observeSituation().outgoing):
+		return // a VM that migrated meanwhile may be in two reports, or in none
+	case err == nil:
+		next.plan, next.steps, next.offline = &plan.DrainPlan, plan.listSteps(), plan.offline
+		s.saveTerms(order, plan.Terms())
+	case time.Since(s.started) < startTime:
+		return // without a plan, the drain would not keep its terms
+	case earlier == nil || earlier.plan != nil:
+		s.node.Logger.Warn("the drain continues without a plan: the largest VM goes first, to any host that takes it", "err", err)
 	}
 	s.holdRoomFor(planCtx, plan)
 	s.following.Store(next)
+	s.node.RequestRound()
 }
 
 // renewPlan makes a plan that keeps to the last one, or to a recent dry run. earlier may be nil.
-func (s *Drainer) renewPlan(ctx context.Context, order orders.Drain, earlier *followedPlan) (*madePlan, error) {
+func (s *Drainer) renewPlan(ctx context.Context, order orders.Drain, offline offlineGuests, earlier *followedPlan) (*madePlan, error) {
 	r := room.DrainRequest{Lasts: room.DefaultAbsence, OrderedAt: cmp.Or(order.OrderedAt, order.At)}
 	if ends := order.EndsAt(); ends.After(time.Now()) {
 		r.Lasts = time.Until(ends)
@@ -120,20 +151,18 @@ func (s *Drainer) renewPlan(ctx context.Context, order orders.Drain, earlier *fo
 		isNoDestination := func(m mesh.Member) bool {
 			return !slices.ContainsFunc(earlier.steps, func(s planner.DrainStep) bool { return s.To == planner.HostID(m.ID) })
 		}
-		plan, err := s.makePlan(ctx, order, r, slices.DeleteFunc(s.node.Hosts.ListPeers(), isNoDestination))
+		plan, err := s.makePlan(ctx, order, offline, r, slices.DeleteFunc(s.node.Hosts.ListPeers(), isNoDestination))
 		if err != nil || plan.keepsTo(earlier.steps) {
 			return plan, err
 		}
-	} else if shown := s.lastPreview.Load(); shown != nil && shown.isFor(order) {
-		r.Earlier = &shown.DrainPlan
-	} else if earlier != nil {
+	} else if shown := s.previews.findPlan(order); shown != nil {
+		r.Earlier = shown
+	} else if earlier != nil && earlier.plan != nil {
 		r.Earlier = earlier.plan
+	} else {
+		r.Earlier = s.findSavedTerms(order)
 	}
-	return s.makePlan(ctx, order, r, s.node.Hosts.ListPeers())
-}
-
-func (p *datedPlan) isFor(order orders.Drain) bool {
-	return time.Since(p.order.OrderedAt) < previewTime && p.order.Force == order.Force && p.order.WithDisks == order.WithDisks
+	return s.makePlan(ctx, order, offline, r, s.node.Hosts.ListPeers())
 }
 
 // keepsTo says whether each VM that may leave goes where some steps send it.
@@ -156,17 +185,13 @@ func (p *madePlan) listSteps() (steps []planner.DrainStep) {
 		}
 		steps = append(steps, step)
 	}
-	for _, vm := range p.drain.check.Host().VMs {
+	h := p.drain.check.Host()
+	for _, vm := range slices.Concat(h.VMs, h.Drain.Guests) {
 		if !slices.ContainsFunc(steps, func(s planner.DrainStep) bool { return s.VM == vm.ID }) {
 			steps = append(steps, planner.DrainStep{VM: vm.ID, Why: cmp.Or(vm.Busy, "another host has a lease for it")})
 		}
 	}
 	return steps
-}
-
-// KeepToPlan lets the drain that is ordered next follow a plan, as it does after a dry run.
-func (s *Drainer) KeepToPlan(plan room.DrainPlan) {
-	s.lastPreview.Store(&datedPlan{plan, orders.Drain{OrderedAt: time.Now()}})
 }
 
 // holdRoomFor tells the destinations of a plan what to expect, and those of the last plan that they need not any
@@ -178,9 +203,10 @@ func (s *Drainer) holdRoomFor(ctx context.Context, plan *madePlan) {
 	}
 	s.expecting = nil
 	if plan != nil {
-		own := plan.Sheets[slices.IndexFunc(plan.Sheets, s.node.IsOwn)]
+		own := plan.own
 		for _, m := range plan.Moves {
-			if i := slices.IndexFunc(own.VMs, func(vm room.VM) bool { return vm.Need.VM == m.VM }); i >= 0 && m.To != "" {
+			i := slices.IndexFunc(own.VMs, func(vm room.VM) bool { return vm.Need.VM == m.VM })
+			if i >= 0 && m.To != "" && own.VMs[i].Need.Method != planner.MethodOffline {
 				requests[m.To] = append(requests[m.To], own.VMs[i].NewDrainHold())
 			}
 		}

@@ -11,7 +11,6 @@ import (
 	"headroom/agent/internal/hostcall"
 	"headroom/agent/internal/node"
 	"headroom/agent/internal/survey"
-	"headroom/agent/names"
 	"headroom/agent/orders"
 	"headroom/agent/records"
 	"headroom/mesh"
@@ -32,15 +31,16 @@ type ownDrain struct {
 	placesWaiting, hasWaiting bool
 }
 
-func (s *Drainer) newOwnDrain(order orders.Drain, peers []planner.Peer) *ownDrain {
+func (s *Drainer) newOwnDrain(order orders.Drain, offline offlineGuests, peers []planner.Peer) *ownDrain {
 	h := s.node.Host()
 	options := newPlannerOrder(order)
+	options.Guests = s.listRemaining(offline, &h)
 	return &ownDrain{node: s.node, order: order, check: planner.NewDrainCheck(time.Now(), h, options, peers, s.node.State(), s.node.Policy())}
 }
 
 // findVM returns nil for a VM of another host.
 func (d *ownDrain) findVM(id planner.VMID) *planner.VM {
-	return node.FindVM(d.check.Host(), id)
+	return d.check.FindGuest(id)
 }
 
 // splitRefusals returns the first reason that lasts, and the first that ends by itself.
@@ -93,11 +93,14 @@ type madePlan struct {
 	room.DrainPlan
 	drain *ownDrain
 	survey.Reports
-	notes []string
+	// own is the report of this host with the guests that were packed.
+	own     *room.Sheet
+	offline offlineGuests
+	notes   []string
 }
 
 // makePlan asks some peers, and packs the VMs of this host.
-func (s *Drainer) makePlan(ctx context.Context, order orders.Drain, r room.DrainRequest, peers []mesh.Member) (*madePlan, error) {
+func (s *Drainer) makePlan(ctx context.Context, order orders.Drain, offline offlineGuests, r room.DrainRequest, peers []mesh.Member) (*madePlan, error) {
 	g, err := s.survey.Gather(ctx, peers, room.Query{OfLeaving: true, Devices: true})
 	if err != nil {
 		return nil, err
@@ -105,15 +108,40 @@ func (s *Drainer) makePlan(ctx context.Context, order orders.Drain, r room.Drain
 	if !slices.ContainsFunc(g.Sheets, s.node.IsOwn) {
 		return nil, fmt.Errorf("%w: data of this host is missing; `headroom status` says which", api.ErrConflict)
 	}
-	return s.packSheets(ctx, g, order, r), nil
+	// A guest that runs elsewhere only has a standby definition here.
+	offline.guests = slices.DeleteFunc(slices.Clone(offline.guests), func(guest planner.VM) bool { return s.runsElsewhere(&g, guest.ID) })
+	return s.packSheets(ctx, g, order, offline, r), nil
+}
+
+// runsElsewhere reports whether another host lists a VM as its own.
+func (s *Drainer) runsElsewhere(g *survey.Reports, id planner.VMID) bool {
+	return slices.ContainsFunc(g.Sheets, func(sheet *room.Sheet) bool {
+		return !s.node.IsOwn(sheet) && slices.ContainsFunc(sheet.VMs, func(vm room.VM) bool { return vm.Need.VM == id && !vm.Arrives })
+	})
+}
+
+// withGuestsToPack returns the reports with a new one of this host, which has all guests that still need a destination.
+func (s *Drainer) withGuestsToPack(g survey.Reports, d *ownDrain) (survey.Reports, *room.Sheet) {
+	i := slices.IndexFunc(g.Sheets, s.node.IsOwn)
+	own, h := *g.Sheets[i], d.check.Host()
+	own.VMs = slices.DeleteFunc(slices.Clone(own.VMs), func(vm room.VM) bool {
+		return slices.Contains(h.Outgoing, vm.Need.VM) && s.runsElsewhere(&g, vm.Need.VM)
+	})
+	for k := range h.Drain.Guests {
+		own.VMs = append(own.VMs, room.NewOfflineVM(&h.Drain.Guests[k], time.Now()))
+	}
+	d.markVMs(&own)
+	g.Sheets = slices.Clone(g.Sheets)
+	g.Sheets[i] = &own
+	return g, &own
 }
 
 // packSheets makes the plan. VMs that wait for something get their places too if that is the way to place all.
-func (s *Drainer) packSheets(ctx context.Context, g survey.Reports, order orders.Drain, r room.DrainRequest) *madePlan {
-	d := s.newOwnDrain(order, s.node.Cluster.List())
-	d.markVMs(g.Sheets[slices.IndexFunc(g.Sheets, s.node.IsOwn)])
+func (s *Drainer) packSheets(ctx context.Context, g survey.Reports, order orders.Drain, offline offlineGuests, r room.DrainRequest) *madePlan {
+	d := s.newOwnDrain(order, offline, s.node.Cluster.List())
+	packed, own := s.withGuestsToPack(g, d)
 	r.Host, r.Forced, d.placesWaiting = s.node.ID, order.Force, r.PlacesWaiting
-	c := s.survey.NewComparer(&g, d)
+	c := s.survey.NewComparer(&packed, d)
 	cluster := c.NewCluster(ctx)
 	plan := cluster.PackDrain(r)
 	if plan.CountStaying() > 0 && d.hasWaiting && !r.PlacesWaiting {
@@ -127,144 +155,7 @@ func (s *Drainer) packSheets(ctx context.Context, g survey.Reports, order orders
 			plan = patient
 		}
 	}
-	return &madePlan{DrainPlan: plan, drain: d, Reports: g, notes: c.ListNotes()}
-}
-
-// PlanDrain is PreviewDrain for a drain that begins now.
-func (s *Drainer) PlanDrain(ctx context.Context, lasts time.Duration, withDisks bool) (api.DrainPlan, error) {
-	if lasts <= 0 {
-		return api.DrainPlan{}, errAbsence
-	}
-	return s.PreviewDrain(ctx, api.DrainRequest{ForS: lasts.Seconds(), WithDisks: withDisks})
-}
-
-var errAbsence = fmt.Errorf("%w: give a time without this host of at most a week", api.ErrInvalid)
-
-// NewOrder checks the request for a drain, and returns it as it is kept.
-func NewOrder(r api.DrainRequest, now time.Time) (orders.Drain, error) {
-	order := orders.Drain{At: now, OrderedAt: now, Reason: r.Reason, WithDisks: r.WithDisks, Force: r.Force}
-	if !(r.ForS >= 0 && r.ForS <= week.Seconds()) {
-		return order, errAbsence
-	}
-	order.Lasts = time.Duration(r.ForS * float64(time.Second))
-	if r.EmptyBy == nil {
-		return order, nil
-	}
-	if order.At = *r.EmptyBy; !order.At.After(now) || order.At.After(now.AddDate(1, 0, 1)) {
-		return order, fmt.Errorf("%w: give a time within the next year by which the host is to be empty", api.ErrInvalid)
-	}
-	return order, nil
-}
-
-// PreviewDrain says what an order to drain this host would do.
-func (s *Drainer) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.DrainPlan, error) {
-	order, err := NewOrder(r, time.Now())
-	if err != nil {
-		return api.DrainPlan{}, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, survey.CompareTime)
-	defer cancel()
-	done, err := s.previewing.Acquire(ctx)
-	if err != nil {
-		return api.DrainPlan{}, err
-	}
-	defer done()
-	request := s.newPreviewRequest(order, r.EmptyBy != nil)
-	plan, err := s.makePlan(ctx, order, request, s.node.Hosts.ListPeers())
-	if err != nil {
-		return api.DrainPlan{}, err
-	}
-	out := s.describePlan(plan, request)
-	if r.EmptyBy == nil {
-		s.lastPreview.Store(&datedPlan{plan.DrainPlan, order})
-	}
-	out.Notes = slices.Concat(out.Notes, s.warnOfLaterDrains(ctx, plan, request), s.warnOfSlots(),
-		s.node.Hosts.ListSleepNotes("if VMs lack room in this drain, or if the other hosts could then not lose one more"))
-	if staying := plan.CountStaying(); staying > 0 && !order.Force {
-		order.Force = true
-		out.MoreWithForce = max(0, staying-s.packSheets(ctx, plan.Reports, order, request).CountStaying())
-	}
-	return out, nil
-}
-
-// warnOfLaterDrains says if a drain without an end takes the room of one that is planned for later.
-func (s *Drainer) warnOfLaterDrains(ctx context.Context, plan *madePlan, r room.DrainRequest) []string {
-	var later []string
-	for _, sheet := range plan.Sheets {
-		if a := sheet.Absence; a != nil && !s.node.IsOwn(sheet) && a.BeginsIn > r.BeginsIn+r.Lasts && a.BeginsIn < week {
-			later = append(later, sheet.Name)
-		}
-	}
-	if r.Lasts = week; len(later) == 0 || plan.drain.order.Lasts > 0 ||
-		s.packSheets(ctx, plan.Reports, plan.drain.order, r).CountStaying() <= plan.CountStaying() {
-		return nil
-	}
-	return []string{"End this drain before the planned one of " + names.ListFew(later) + " begins: there is no room for both."}
-}
-
-// warnOfSlots names the VMs that callers were told to start here.
-func (s *Drainer) warnOfSlots() []string {
-	var slots []string
-	for _, o := range s.holds.ListHolds() {
-		if o.Kind == room.ForNewVM {
-			slots = append(slots, o.Name)
-		}
-	}
-	if len(slots) == 0 {
-		return nil
-	}
-	return []string{"This host holds a slot for " + names.ListFew(slots) + ". A VM that starts in it has to leave too."}
-}
-
-// datedPlan is the plan that a dry run has shown for an order.
-type datedPlan struct {
-	room.DrainPlan
-	order orders.Drain
-}
-
-// newPreviewRequest returns the request that the drain itself would make.
-func (s *Drainer) newPreviewRequest(order orders.Drain, isPlanned bool) room.DrainRequest {
-	r := room.DrainRequest{Lasts: cmp.Or(order.Lasts, room.DefaultAbsence)}
-	if given, ok := s.findOrder(); ok {
-		r.OrderedAt = given.OrderedAt
-	}
-	if f := s.following.Load(); f != nil && !isPlanned {
-		r.Earlier = f.plan
-	}
-	if isPlanned { // what waits now is over by then
-		r.BeginsIn, r.PlacesWaiting = max(0, time.Until(s.findBeginning(order))), true
-		r.Lasts += time.Until(order.At) - r.BeginsIn
-	}
-	return r
-}
-
-func (s *Drainer) describePlan(plan *madePlan, r room.DrainRequest) api.DrainPlan {
-	d, p := plan.drain, s.node.Policy()
-	h := d.check.Host()
-	out := api.DrainPlan{Moves: []api.DrainMove{}, Frozen: []string{}, ForS: cmp.Or(d.order.Lasts, room.DefaultAbsence).Seconds(),
-		Now: newWindow(plan.Now), Best: newWindow(plan.Best), Silent: plan.Unreachable, Forced: d.order.Force, During: plan.During, Notes: plan.notes,
-		Others: DescribeOtherGuests(s.node.OtherGuests())}
-	out.Fits = out.Others == nil || len(out.Others.Running) == 0
-	if r.BeginsIn == 0 {
-		out.Frozen = append(out.Frozen, planner.WhyFrozen(time.Now(), *h, p)...)
-		out.Fits = out.Fits && (h.Paused == "" || len(plan.Moves) == 0)
-	}
-	for _, m := range plan.Moves {
-		move := api.DrainMove{VM: string(m.VM), Name: m.Name, To: m.HostName, Reason: m.Why, Note: m.Note}
-		if why := d.whyWaits(&m); why != "" && r.BeginsIn == 0 {
-			move.To, move.Reason, move.Note = "", why, "then it goes to "+m.HostName
-		}
-		if vm := d.findVM(m.VM); move.To != "" && vm != nil {
-			move.CopyS = api.Seconds(planner.PredictCopy(*vm, h.Learned, m.To, p).CopyTime)
-			out.TakesS += (planner.PredictMoveTime(*vm, h.Learned, m.To, p) + s.node.Round).Seconds()
-		}
-		out.Moves, out.Fits = append(out.Moves, move), out.Fits && move.To != ""
-	}
-	return out
-}
-
-func newWindow(w room.Window) api.DrainWindow {
-	return api.DrainWindow{From: w.From.UTC(), ContentionCS: float64(w.Contention), PeakShare: w.PeakShare}
+	return &madePlan{DrainPlan: plan, drain: d, Reports: g, own: own, offline: offline, notes: c.ListNotes()}
 }
 
 // Probe says why a host that is too old to compare does not take a VM; empty: it does. Room and load do not

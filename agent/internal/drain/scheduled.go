@@ -1,6 +1,7 @@
 package drain
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -35,19 +36,40 @@ func (s *Drainer) findOrder() (orders.Drain, bool) {
 func (s *Drainer) WhenDrainBegins(emptyBy time.Time) time.Time {
 	planned, _ := s.node.Orders.PlannedDrain()
 	planned.At = emptyBy
-	return s.findBeginning(planned)
+	return s.findBeginning(planned, s.loadScheduledGuests().offlineGuests)
 }
 
-// findBeginning returns when a planned drain must begin. Only the VMs count that it will move.
-func (s *Drainer) findBeginning(planned orders.Drain) time.Time {
-	d, p, takes := s.newOwnDrain(planned, nil), s.node.Policy(), time.Duration(0)
+// findBeginning returns when a scheduled drain must begin. Only the guests count that it will move.
+func (s *Drainer) findBeginning(scheduled orders.Drain, offline offlineGuests) time.Time {
+	d := s.newOwnDrain(scheduled, offline, nil)
 	h := d.check.Host()
-	for i := range h.VMs {
-		if lasting, _ := splitRefusals(d.check.WhyStays(&h.VMs[i])); lasting == "" {
-			takes += min(week, planner.PredictMoveTime(h.VMs[i], h.Learned, "", p)) + s.node.Round
+	var leaving []planner.DrainStep
+	for _, vm := range slices.Concat(h.VMs, h.Drain.Guests) {
+		if lasting, _ := splitRefusals(d.check.WhyStays(&vm)); lasting == "" {
+			leaving = append(leaving, planner.DrainStep{VM: vm.ID})
 		}
 	}
-	return planned.At.Add(-drainFactor*takes - drainMargin)
+	return scheduled.At.Add(-drainFactor*min(week, d.check.PredictDuration(leaving)) - drainMargin)
+}
+
+// scheduledGuests are the offline guests of a scheduled drain.
+type scheduledGuests struct {
+	offlineGuests
+	order orders.Drain
+}
+
+func (s *Drainer) loadScheduledGuests() scheduledGuests {
+	return *cmp.Or(s.scheduled.Load(), &scheduledGuests{})
+}
+
+// listScheduledGuests returns the offline guests of a scheduled drain. It asks the platform once an hour.
+func (s *Drainer) listScheduledGuests(ctx context.Context, order orders.Drain) offlineGuests {
+	known := s.loadScheduledGuests()
+	if known.order != order || time.Since(known.listedAt) > time.Hour {
+		known = scheduledGuests{offlineGuests: s.listOffline(ctx, order), order: order}
+		s.scheduled.Store(&known)
+	}
+	return known.offlineGuests
 }
 
 // describeAbsence returns what the other hosts need to know of this one's drain; nil: it has none.
@@ -58,7 +80,7 @@ func (s *Drainer) describeAbsence() *room.Absence {
 	}
 	a := &room.Absence{OrderedAt: order.OrderedAt, Forced: order.Force}
 	if _, isDraining := s.node.Orders.Draining(); !isDraining {
-		a.BeginsIn = max(time.Second, time.Until(s.findBeginning(order)))
+		a.BeginsIn = max(time.Second, time.Until(s.WhenDrainBegins(order.At)))
 	}
 	if ends := order.EndsAt(); !ends.IsZero() { // a host that is overdue is away for a time that nobody knows
 		a.EndsIn = max(0, time.Until(ends))
@@ -68,15 +90,15 @@ func (s *Drainer) describeAbsence() *room.Absence {
 
 // tendDrain does what is due for this host's drain. Only one goroutine calls it.
 func (s *Drainer) tendDrain(ctx context.Context) {
-	s.beginDueDrain()
+	s.beginDueDrain(ctx)
 	s.followDrain(ctx)
 	s.watchDeadline()
 }
 
 // beginDueDrain begins the planned drain when it is time.
-func (s *Drainer) beginDueDrain() {
+func (s *Drainer) beginDueDrain(ctx context.Context) {
 	planned, ok := s.node.Orders.PlannedDrain()
-	if !ok || time.Now().Before(s.findBeginning(planned)) {
+	if !ok || time.Now().Before(s.findBeginning(planned, s.listScheduledGuests(ctx, planned))) {
 		return
 	}
 	if begun, err := s.node.Orders.BeginPlannedDrain(time.Now(), planned); err != nil {
@@ -93,15 +115,18 @@ func (s *Drainer) watchDeadline() {
 		return
 	}
 	var left []string
-	for _, vm := range s.node.Host().VMs {
+	h := s.node.Host()
+	for _, vm := range slices.Concat(h.VMs, h.Drain.Guests) {
 		left = append(left, vm.Name)
 	}
-	left = append(left, nameGuests(s.node.OtherGuests(), true)...)
+	for _, guest := range cmp.Or(s.describeUnmoved(h.Drain.Guests), &api.OtherGuests{}).Running {
+		left = append(left, guest.Name)
+	}
 	if len(left) == 0 {
 		return
 	}
 	s.alarmedFor = order.Due
-	text := fmt.Sprintf("%s was to be empty by %s, and still runs %s; `headroom drain --dry-run` says why",
+	text := fmt.Sprintf("%s was to be empty by %s, and still has %s; `headroom drain --dry-run` says why",
 		s.node.Name, order.Due.Format(time.RFC3339), names.ListFew(left))
 	s.node.Logger.Error("the planned drain is late", "detail", text)
 	s.node.Alarm("", text)
@@ -124,7 +149,10 @@ func (s *Drainer) WarnOfOrder(r api.DrainRequest) string {
 			staying = append(staying, m.Name+" ("+m.Reason+")")
 		}
 	}
-	if staying = slices.Concat(staying, nameGuests(s.node.OtherGuests(), true)); len(staying) == 0 {
+	for _, guest := range cmp.Or(plan.Others, &api.OtherGuests{}).Running {
+		staying = append(staying, guest.Name)
+	}
+	if len(staying) == 0 {
 		return ""
 	}
 	return "as things are, the host will not be empty: it would keep " + names.ListFew(staying)

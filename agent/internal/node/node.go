@@ -24,6 +24,9 @@ import (
 // MaxName is the longest name of a reservation, guest or host that is exchanged, in bytes.
 const MaxName = 100
 
+// ListingDelay is how long after a migration the platform's list of guests may still be outdated.
+const ListingDelay = 15 * time.Second
+
 // Node is this host. Its fields never change, and its functions are safe for concurrent use.
 type Node struct {
 	ID         planner.HostID
@@ -46,6 +49,12 @@ type Node struct {
 	State func() planner.State
 	// OtherGuests returns the guests that cannot migrate live.
 	OtherGuests func() []platform.OtherGuest
+	// ListOffline describes one of those guests, or all of them if id is empty. It queries the platform.
+	ListOffline func(ctx context.Context, id planner.VMID) ([]planner.VM, error)
+	// PoolSpace returns what the disks of another host's VM would take here.
+	PoolSpace func(context.Context, planner.Need) ([]room.PoolSpace, error)
+	// RequestRound lets the planner continue a drain now.
+	RequestRound func()
 	// AwaitLeases returns when Host has each lease that was admitted before the call.
 	AwaitLeases func(context.Context) error
 	// ReadDefinition returns the VM of a domain's XML with more rules. Both may be empty.
@@ -66,6 +75,24 @@ type Node struct {
 func (n *Node) PublishEvent(kind, text string) {
 	n.Logger.Info(text)
 	n.Events.Publish(api.Event{Kind: kind, Host: n.Name, Text: text})
+}
+
+// HasJustLeft reports whether a guest has migrated away after, or shortly before, a list of guests was read.
+// A platform may list it for some seconds more.
+func (n *Node) HasJustLeft(id planner.VMID, listedAt time.Time) bool {
+	m, ok := n.Migrations.LatestOutgoing(string(id))
+	return ok && HasMoved(&m.Migration) && !m.MovedBack && listedAt.Sub(*m.Ended) < ListingDelay && !n.HasArrived(id)
+}
+
+// HasArrived reports whether the latest completed migration of a guest has brought it to this host.
+func (n *Node) HasArrived(id planner.VMID) bool {
+	for _, m := range n.Migrations.Latest() {
+		isArrival := m.Outcome == string(negotiate.DestOwned)
+		if m.VM == string(id) && (isArrival || HasMoved(&m)) {
+			return isArrival
+		}
+	}
+	return false
 }
 
 // IsOwn reports whether a capacity report is that of this host.

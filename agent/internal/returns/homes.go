@@ -1,12 +1,15 @@
 package returns
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"time"
 
+	"headroom/agent/api"
 	"headroom/agent/internal/journalmap"
 	"headroom/agent/internal/node"
+	"headroom/agent/platform"
 	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/room"
@@ -19,6 +22,8 @@ const arrivalTime = 5 * time.Minute
 type keptHome struct {
 	planner.Home
 	Arrived time.Time `json:"arrived"`
+	// Name is that of the guest; empty in the records of earlier releases.
+	Name string `json:"name,omitempty"`
 }
 
 // NoteArrival notes the home of a VM that has come with a need.
@@ -28,11 +33,40 @@ func (s *Returner) NoteArrival(need *planner.Need) {
 		home.Since = now
 	}
 	home.Host = planner.HostID(room.CutText(string(home.Host), node.MaxName))
+	home.Limits.MaxDowntime = min(max(0, home.Limits.MaxDowntime), planner.LongestDowntime)
 	s.homes.Edit(func(all map[planner.VMID]keptHome) {
 		if delete(all, need.VM); home.Host != "" {
-			all[need.VM] = keptHome{home, now}
+			all[need.VM] = keptHome{Home: home, Arrived: now, Name: room.CutText(need.Name, node.MaxName)}
 		}
 	})
+}
+
+// NoteDeparture forgets the home of a VM that has left. Its new host has it now.
+func (s *Returner) NoteDeparture(id planner.VMID) {
+	s.homes.Edit(func(all map[planner.VMID]keptHome) { delete(all, id) })
+}
+
+// hasOtherGuest reports whether this host has a shut-off guest or a container of some name.
+func (s *Returner) hasOtherGuest(name string) bool {
+	return slices.ContainsFunc(s.node.OtherGuests(), func(g platform.OtherGuest) bool { return room.CutText(g.Name, node.MaxName) == name })
+}
+
+// awayVM is a guest that is away from its home.
+type awayVM struct {
+	VM   planner.VMID   `json:"vm"`
+	Name string         `json:"name"`
+	Home planner.HostID `json:"home"`
+}
+
+// answerAwayGuests lists the guests with a home that are in no capacity report, because they are not running VMs.
+func (s *Returner) answerAwayGuests(context.Context, planner.HostID, struct{}) (guests []awayVM, _ error) {
+	h, homes := s.node.Host(), s.homes.Load()
+	for _, id := range slices.Sorted(maps.Keys(homes)) {
+		if home := homes[id]; node.FindVM(&h, id) == nil && s.hasOtherGuest(home.Name) && len(guests) < api.MaxList {
+			guests = append(guests, awayVM{VM: id, Name: home.Name, Home: home.Host})
+		}
+	}
+	return guests, nil
 }
 
 // dropHomes forgets the homes of VMs that are gone, and those that are too old to return to.
@@ -43,7 +77,7 @@ func (s *Returner) dropHomes() {
 	h := s.node.Host()
 	s.homes.Edit(func(all map[planner.VMID]keptHome) {
 		maps.DeleteFunc(all, func(id planner.VMID, k keptHome) bool {
-			isGone := len(h.Missing) == 0 && node.FindVM(&h, id) == nil && time.Since(k.Arrived) > arrivalTime
+			isGone := len(h.Missing) == 0 && node.FindVM(&h, id) == nil && !s.hasOtherGuest(k.Name) && time.Since(k.Arrived) > arrivalTime
 			return isGone || time.Since(k.Since) > returnTime
 		})
 	})

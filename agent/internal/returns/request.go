@@ -21,31 +21,28 @@ const (
 	// returnTime is how long after its move a VM may be asked back.
 	returnTime = 7 * 24 * time.Hour
 	// waitTime is how long the hosts may say that they cannot send a VM yet, and moveTime how long
-	// one VM may take.
+	// they may say that it is on its way while nothing arrives.
 	waitTime = 3 * time.Minute
 	moveTime = time.Hour
-	// retryTime is how long a VM whose return has failed is left alone.
-	retryTime = 10 * time.Minute
+	// listTime is how long the hosts have to say which VMs are away.
+	listTime = 6 * time.Second
 )
 
-// returns is the state of both ends: of the host that asks for its VMs, and of those that have them.
-type returns struct {
+// requests is the state of the host that asks for its VMs.
+type requests struct {
 	begun chan struct{} // has an element until Run has seen the order
 
 	mu    sync.Mutex
 	state api.Return // guarded by mu
 	// madeRoomAt is when a VM was last seen to leave for one that returns. Only Run uses it.
 	madeRoomAt time.Time
-
-	sending sync.Mutex
-	tried   map[planner.VMID]time.Time // when a VM was last sent back; guarded by sending
 }
 
 // Return says how far the VMs have come back.
 func (s *Returner) Return() api.Return {
-	s.returns.mu.Lock()
-	defer s.returns.mu.Unlock()
-	return api.Return{Running: s.returns.state.Running, VMs: append([]api.ReturningVM{}, s.returns.state.VMs...)}
+	s.requests.mu.Lock()
+	defer s.requests.mu.Unlock()
+	return api.Return{Running: s.requests.state.Running, VMs: append([]api.ReturningVM{}, s.requests.state.VMs...)}
 }
 
 // BeginReturn begins to ask for the VMs that have left this host in a drain, unless that is under way.
@@ -53,20 +50,20 @@ func (s *Returner) BeginReturn() (api.Return, error) {
 	if _, isDraining := s.node.Orders.Draining(); isDraining {
 		return api.Return{}, fmt.Errorf("%w: this host is being drained; end that first", api.ErrConflict)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 6*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), listTime)
 	defer cancel()
 	vms, err := s.listAwayVMs(ctx)
 	if err != nil {
 		return api.Return{}, err
 	}
-	s.returns.mu.Lock()
-	if !s.returns.state.Running {
-		s.returns.state = api.Return{Running: len(vms) > 0, VMs: vms}
+	s.requests.mu.Lock()
+	if !s.requests.state.Running {
+		s.requests.state = api.Return{Running: len(vms) > 0, VMs: vms}
 		if len(vms) > 0 {
-			s.returns.begun <- struct{}{}
+			s.requests.begun <- struct{}{}
 		}
 	}
-	s.returns.mu.Unlock()
+	s.requests.mu.Unlock()
 	return s.Return(), nil
 }
 
@@ -88,21 +85,37 @@ func (s *Returner) listAwayVMs(ctx context.Context) (vms []api.ReturningVM, err 
 		slices.Reverse(vms)
 	}
 	g, err := s.survey.Gather(ctx, s.node.Hosts.ListLivePeers(), room.Query{})
-	for _, sheet := range g.Sheets {
-		for _, vm := range sheet.VMs {
-			i := slices.IndexFunc(vms, func(listed api.ReturningVM) bool { return listed.VM == string(vm.Need.VM) })
-			switch {
-			case vm.Home == "" || s.node.IsOwn(sheet):
-			case vm.Home != s.node.ID && i >= 0:
+	sheets := slices.DeleteFunc(g.Sheets, s.node.IsOwn)
+	away := make([][]awayVM, len(sheets))
+	await := hostcall.StartAll(slices.All(sheets), func(i int, sheet *room.Sheet) { away[i] = s.listAwayOn(ctx, sheet) })
+	await()
+	for k, sheet := range sheets {
+		for _, vm := range away[k] {
+			i := slices.IndexFunc(vms, func(listed api.ReturningVM) bool { return listed.VM == string(vm.VM) })
+			switch isOwn := vm.Home == s.node.ID; {
+			case !isOwn && i >= 0:
 				vms = slices.Delete(vms, i, i+1)
-			case vm.Home == s.node.ID && i >= 0:
+			case isOwn && i >= 0:
 				vms[i].Host = sheet.Name
-			case vm.Home == s.node.ID && len(vms) < api.MaxList:
-				vms = append(vms, api.ReturningVM{VM: string(vm.Need.VM), Name: vm.Need.Name, Host: sheet.Name, State: api.ReturnWaits})
+			case isOwn && len(vms) < api.MaxList:
+				id, name := room.CutText(string(vm.VM), hostcall.MaxText), room.CutText(vm.Name, hostcall.MaxText)
+				vms = append(vms, api.ReturningVM{VM: id, Name: name, Host: sheet.Name, State: api.ReturnWaits})
 			}
 		}
 	}
 	return vms, err
+}
+
+// listAwayOn returns the guests of another host that have a home, the running VMs first.
+func (s *Returner) listAwayOn(ctx context.Context, sheet *room.Sheet) (away []awayVM) {
+	for _, vm := range sheet.VMs {
+		if vm.Home != "" {
+			away = append(away, awayVM{VM: vm.Need.VM, Name: vm.Need.Name, Home: vm.Home})
+		}
+	}
+	// Without an answer, the guests of the last drain are still known from this host's own records.
+	guests, _ := hostcall.Call[[]awayVM](ctx, s.node.Mesh, sheet.ID, methodAwayGuests, struct{}{})
+	return append(away, guests...)
 }
 
 // findAgain notes the host of a VM that has moved on, and reports whether that is another one.
@@ -117,7 +130,7 @@ func (s *Returner) findAgain(ctx context.Context, vm *api.ReturningVM) bool {
 
 // Run asks for one VM after the other when that is ordered, until ctx ends.
 func (s *Returner) Run(ctx context.Context) {
-	r := &s.returns
+	r := &s.requests
 	for {
 		select {
 		case <-r.begun:
@@ -147,6 +160,9 @@ func (s *Returner) awaitReturn(ctx context.Context, vm *api.ReturningVM, progres
 		if a.State == api.ReturnMoves {
 			*progress, isUnderWay = time.Now(), true
 		}
+		if a.isArriving { // disks may take hours
+			began = time.Now()
+		}
 		isOpen := a.State == api.ReturnWaits || a.State == api.ReturnMoves
 		if isOpen && (time.Since(*progress) > waitTime || time.Since(began) > moveTime) {
 			a, isOpen = returnAnswer{State: api.ReturnStays, Reason: "it has not come in time: " + cmp.Or(a.Reason, "it is still being copied")}, false
@@ -161,16 +177,18 @@ func (s *Returner) awaitReturn(ctx context.Context, vm *api.ReturningVM, progres
 	}
 }
 
-var errNotHere = hostcall.Refusal("it does not run there any more")
+// errReleasedGone is what agents up to b2f7c35 answer in place of returnAnswer.IsGone.
+const errReleasedGone = hostcall.Refusal("it does not run there any more")
 
 func (s *Returner) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWay bool) returnAnswer {
 	h, id := s.node.Host(), planner.VMID(vm.VM)
 	switch own := node.FindVM(&h, id); {
-	case slices.ContainsFunc(h.Incoming, func(in planner.Incoming) bool { return in.Need.VM == id }):
-		return returnAnswer{State: api.ReturnMoves}
+	case slices.ContainsFunc(h.Incoming, func(in planner.Incoming) bool { return in.Need.VM == id }),
+		slices.ContainsFunc(h.Leases, func(l planner.Lease) bool { return l.Need.VM == id }):
+		return returnAnswer{State: api.ReturnMoves, isArriving: true}
 	case slices.Contains(h.Outgoing, id):
 		return returnAnswer{State: api.ReturnMoves, Reason: "it is still leaving"}
-	case own != nil:
+	case own != nil, s.node.HasArrived(id) && s.hasOtherGuest(room.CutText(vm.Name, node.MaxName)):
 		return returnAnswer{State: api.ReturnDone}
 	case h.Draining:
 		return returnAnswer{State: api.ReturnStays, Reason: "this host is being drained again"}
@@ -183,12 +201,17 @@ func (s *Returner) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWa
 	if err == nil {
 		a, err = hostcall.Call[returnAnswer](ctx, s.node.Mesh, from, methodReturn, id)
 	}
+	if errors.Is(err, errReleasedGone) {
+		a, err = goneAnswer, nil
+	}
 	switch {
-	case errors.Is(err, errNotHere) && !isUnderWay && s.findAgain(ctx, vm):
+	case a.IsGone && isUnderWay: // if it has moved, the next list of this host's VMs has it
+		return returnAnswer{State: api.ReturnWaits, Reason: goneAnswer.Reason}
+	case a.IsGone && s.findAgain(ctx, vm):
 		return returnAnswer{State: api.ReturnWaits, Reason: "it has moved on"}
-	case errors.Is(err, hostcall.ErrTooOld), errors.Is(err, errNotHere) && !isUnderWay:
+	case errors.Is(err, hostcall.ErrTooOld):
 		return returnAnswer{State: api.ReturnStays, Reason: vm.Host + ": " + err.Error()}
-	case err != nil: // if it has moved, the next list of this host's VMs has it
+	case err != nil:
 		return returnAnswer{State: api.ReturnWaits, Reason: vm.Host + ": " + err.Error()}
 	case !slices.Contains([]api.ReturnState{api.ReturnWaits, api.ReturnMoves, api.ReturnAdvised}, a.State):
 		a.State = api.ReturnStays
@@ -210,7 +233,7 @@ func (s *Returner) makeRoom(ctx context.Context, id planner.VMID, from planner.H
 		calmTime   = 2 * time.Minute // until this host's load is known without the VM that has left
 	)
 	if len(s.node.Host().Outgoing) > 0 {
-		s.returns.madeRoomAt = time.Now()
+		s.requests.madeRoomAt = time.Now()
 		return returnAnswer{State: api.ReturnMoves, Reason: "another VM is leaving this host first"}
 	}
 	g, err := s.survey.Gather(ctx, s.node.Hosts.ListLivePeers(), room.Query{})
@@ -219,14 +242,14 @@ func (s *Returner) makeRoom(ctx context.Context, id planner.VMID, from planner.H
 	}
 	guest, hosts := s.survey.NewCluster(&g).FindVMInTheWay(id, from, s.node.ID)
 	if guest == nil {
-		if time.Since(s.returns.madeRoomAt) < calmTime {
+		if time.Since(s.requests.madeRoomAt) < calmTime {
 			refused.State = api.ReturnWaits
 		}
 		return refused
 	}
-	a, err := s.sendHome(ctx, guest.Need.VM, guest.Home, hosts[:min(len(hosts), asideHosts)])
+	a, err := s.sendHome(ctx, sendRequest{vm: guest.Need.VM, home: guest.Home, asker: s.node.ID, others: hosts[:min(len(hosts), asideHosts)]})
 	switch {
-	case err != nil:
+	case err != nil || a.IsGone:
 		return returnAnswer{State: api.ReturnWaits, Reason: refused.Reason}
 	case a.State == api.ReturnAdvised:
 		a.State, a.Reason = api.ReturnStays, fmt.Sprintf("%s; run `headroom migrate %s %s` here, and ask again", refused.Reason, guest.Need.Name, a.to)

@@ -14,15 +14,19 @@ import (
 	"headroom/planner"
 )
 
-const methodReturn = "return" // planner.VMID -> returnAnswer
+const (
+	methodReturn     = "return"      // planner.VMID -> returnAnswer
+	methodAwayGuests = "away-guests" // no request -> []awayVM
+)
 
 // Returner is both ends of a return. It is safe for concurrent use.
 type Returner struct {
-	node    *node.Node
-	survey  *survey.Surveyor
-	holds   *reservations.Keeper
-	homes   *journalmap.Map[planner.VMID, keptHome]
-	returns returns
+	node     *node.Node
+	survey   *survey.Surveyor
+	holds    *reservations.Keeper
+	homes    *journalmap.Map[planner.VMID, keptHome]
+	requests requests
+	sender   sender
 }
 
 // Open reads the homes of this host's VMs from the journal.
@@ -32,8 +36,12 @@ func Open(n *node.Node, surveyor *survey.Surveyor, holds *reservations.Keeper) (
 		return nil, fmt.Errorf("read where VMs return after a drain: %w", err)
 	}
 	return &Returner{node: n, survey: surveyor, holds: holds, homes: homes,
-		returns: returns{begun: make(chan struct{}, 1), tried: map[planner.VMID]time.Time{}}}, nil
+		requests: requests{begun: make(chan struct{}, 1)},
+		sender:   sender{attempts: map[planner.VMID]attempt{}, approvedAt: map[planner.HostID]time.Time{}}}, nil
 }
 
 // Serve begins to answer other hosts.
-func (s *Returner) Serve() { hostcall.Handle(s.node.Mesh, methodReturn, s.answerReturn) }
+func (s *Returner) Serve() {
+	hostcall.Handle(s.node.Mesh, methodReturn, s.answerReturn)
+	hostcall.Handle(s.node.Mesh, methodAwayGuests, s.answerAwayGuests)
+}

@@ -6,7 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"headroom/agent/api"
@@ -16,69 +19,241 @@ import (
 	"headroom/planner/room"
 )
 
-// This file has the end of a return at which the VM runs. return.go has the one that asks for it.
+const (
+	// A home may have a VM's return tried maxAttempts times, and again retryTime after the last one. So each new
+	// command retries at once, and a compromised home cannot keep a VM migrating.
+	maxAttempts = 3
+	retryTime   = 10 * time.Minute
+	// approvalTime is how long an operator's approval of a return lasts.
+	approvalTime = 24 * time.Hour
+)
 
-// returnAnswer is what the host of a VM does about the wish to have it back.
+// sender is the state of the host that has the VMs.
+type sender struct {
+	mu         sync.Mutex // held while a request is answered
+	attempts   map[planner.VMID]attempt
+	approvedAt map[planner.HostID]time.Time // by the home
+}
+
+// attempt is the latest return of a VM.
+type attempt struct {
+	at    time.Time
+	count int
+	// isReported is true once its failure has been answered. A further request belongs to a new command.
+	isReported bool
+}
+
+// returnAnswer is what the host of a VM does about the request to send it back.
 type returnAnswer struct {
 	State  api.ReturnState `json:"state"`
 	Reason string          `json:"reason,omitempty"`
-	// LacksRoom says that the VM stays only because of the VMs that run at its home.
+	// LacksRoom is true if the VM stays only because of the VMs that run at its home.
 	LacksRoom bool `json:"lacks_room,omitempty"`
+	// IsGone is true if the host does not have the VM.
+	IsGone bool `json:"is_gone,omitempty"`
 
-	to string // the host that is advised
+	to         string // the host that is advised
+	isArriving bool   // the home itself sees the VM arrive
 }
 
-// answerReturn sends a VM back to its home, if this host's planner has nothing
-// against it. That host gets no more than it could with a good offer: mode, pause and rules all hold.
-func (s *Returner) answerReturn(ctx context.Context, to planner.HostID, id planner.VMID) (returnAnswer, error) {
-	return s.sendHome(ctx, id, to, nil)
+var goneAnswer = returnAnswer{State: api.ReturnStays, Reason: "it is no longer on that host", IsGone: true}
+
+// sendRequest asks to migrate a VM to its home, or else to the first of some other hosts that takes it.
+type sendRequest struct {
+	vm     planner.VMID
+	home   planner.HostID
+	others []planner.HostID
+	// asker is the host whose VMs return: the VM's home, or this host if the VM is in their way.
+	asker planner.HostID
 }
 
-// sendHome begins to move a VM to its home, or else to the first of some other hosts that takes it.
-func (s *Returner) sendHome(ctx context.Context, id planner.VMID, home planner.HostID, others []planner.HostID) (returnAnswer, error) {
-	if !s.returns.sending.TryLock() {
-		return returnAnswer{State: api.ReturnWaits, Reason: "another VM is being weighed"}, nil
+// ApproveReturn lets the VMs that are away now return to a host whatever their mode is. Only an operator may call it.
+func (s *Returner) ApproveReturn(home string) error {
+	id := s.node.ID
+	if home != s.node.Name && home != string(id) {
+		var err error
+		if id, err = s.node.Hosts.FindLivePeer(home); err != nil {
+			return fmt.Errorf("host %.100q: %w: %w", home, api.ErrNotFound, err)
+		}
 	}
-	defer s.returns.sending.Unlock()
-	now, p := time.Now(), s.node.Policy()
-	maps.DeleteFunc(s.returns.tried, func(_ planner.VMID, at time.Time) bool { return now.Sub(at) > retryTime })
+	s.sender.mu.Lock()
+	defer s.sender.mu.Unlock()
+	s.sender.approvedAt[id] = time.Now()
+	maps.DeleteFunc(s.sender.attempts, func(_ planner.VMID, a attempt) bool { return a.isReported })
+	return nil
+}
+
+// answerReturn sends a VM back to its home. That host is not trusted: the restrictions of planner.CauseReturn
+// and all rules hold.
+func (s *Returner) answerReturn(ctx context.Context, home planner.HostID, id planner.VMID) (returnAnswer, error) {
+	return s.sendHome(ctx, sendRequest{vm: id, home: home, asker: home})
+}
+
+// sendHome starts the migration that is asked for, or says why it does not.
+func (s *Returner) sendHome(ctx context.Context, r sendRequest) (returnAnswer, error) {
+	if !s.sender.mu.TryLock() {
+		return returnAnswer{State: api.ReturnWaits, Reason: "another return is being checked"}, nil
+	}
+	defer s.sender.mu.Unlock()
+	now := time.Now()
 	h, _ := s.holds.HostWithHolds(now)
 	h = h.WithAssumedDemand()
-	vm := node.FindVM(&h, id)
-	switch {
-	case vm == nil && h.HasOrGets(id), slices.ContainsFunc(h.Incoming, func(in planner.Incoming) bool { return in.Need.VM == id }):
-		return returnAnswer{State: api.ReturnWaits, Reason: "it is still arriving at " + h.Name}, nil
-	case vm == nil:
-		return returnAnswer{}, errNotHere
+	if answer, isFinal := s.checkProgress(&h, r.vm); isFinal {
+		return answer, nil
 	}
-	vm = new(*vm)
-	vm.MovesDisks = vm.MovesDisks || vm.Home.WithDisks
-	if a, isFinal := s.checkReturn(vm, &h, home, now); isFinal {
-		return a, nil
+	vm, err := s.findReturning(ctx, &h, r.vm)
+	if err != nil || vm == nil {
+		return goneAnswer, err
 	}
-	offers := s.node.Cluster.Probe(ctx, room.NeedToReturn(vm, &h, now), append([]planner.HostID{home}, others...))
+	if answer, isFinal := s.checkReturn(vm, &h, r.home, now); isFinal {
+		return answer, nil
+	}
+	offers := s.node.Cluster.Probe(ctx, room.NeedToReturn(vm, &h, now), append([]planner.HostID{r.home}, r.others...))
 	if len(offers) == 0 {
 		return returnAnswer{}, errors.New("the probe cannot be encoded")
 	}
-	to, refused := chooseOffer(vm, &h, offers, p, now)
+	to, refused := chooseOffer(vm, &h, offers, s.node.Policy(), now)
 	if to == "" {
 		return refused, nil
 	}
 	name := s.node.Cluster.HostName(to)
-	if mode := cmp.Or(vm.Policy.Mode, p.Mode); mode != planner.ModeAuto {
-		why := fmt.Sprintf("its mode is %s, so only an operator of %s moves it", mode, s.node.Name)
+	if why := s.whyOnlyAdvised(vm, r.asker, name); why != "" {
 		return returnAnswer{State: api.ReturnAdvised, Reason: why, to: name}, nil
 	}
-	s.returns.tried[id] = now
-	if err := s.node.StartMigration(ctx, *vm, to, planner.CauseReturn); err != nil {
+	err = s.node.StartMigration(ctx, *vm, to, planner.CauseReturn)
+	s.sender.attempts[r.vm] = attempt{at: now, count: s.sender.attempts[r.vm].count + 1, isReported: err != nil}
+	if err != nil {
 		return returnAnswer{State: api.ReturnStays, Reason: err.Error()}, nil
 	}
-	if to == home {
+	if to == r.home {
 		s.node.PublishEvent("drain", vm.Name+" returns to "+name)
 	} else {
 		s.node.PublishEvent("drain", vm.Name+" moves on to "+name+", so that another VM can return")
 	}
 	return returnAnswer{State: api.ReturnMoves}, nil
+}
+
+// checkProgress answers for a VM that is migrating, or whose return has just ended.
+func (s *Returner) checkProgress(h *planner.Host, id planner.VMID) (answer returnAnswer, isFinal bool) {
+	maps.DeleteFunc(s.sender.attempts, func(vm planner.VMID, a attempt) bool {
+		m, _ := s.node.Migrations.LatestOutgoing(string(vm))
+		hasSucceeded := node.HasMoved(&m.Migration) && !m.MovedBack && !m.Started.Before(a.at)
+		isOld := time.Since(a.at) > retryTime && !slices.Contains(h.Outgoing, vm) && (m.Ended == nil || time.Since(*m.Ended) > retryTime)
+		return hasSucceeded || isOld
+	})
+	tried, wasTried := s.sender.attempts[id]
+	isOpen := wasTried && !tried.isReported
+	last, _ := s.node.Migrations.LatestOutgoing(string(id))
+	isListed := node.FindVM(h, id) != nil
+	isArriving := slices.ContainsFunc(h.Incoming, func(in planner.Incoming) bool { return in.Need.VM == id })
+	switch {
+	case isArriving, !isListed && h.HasOrGets(id):
+		return returnAnswer{State: api.ReturnWaits, Reason: "it is still arriving at " + h.Name}, true
+	case slices.Contains(h.Outgoing, id), isOpen && (last.Ended == nil || last.Started.Before(tried.at)):
+		return returnAnswer{State: api.ReturnMoves}, true
+	case isOpen:
+		tried.isReported = true
+		s.sender.attempts[id] = tried
+		return returnAnswer{State: api.ReturnStays, Reason: "its migration has failed: " + last.Reason}, true
+	case tried.count >= maxAttempts:
+		why := fmt.Sprintf("its return has failed %d times; try again in %s, or use `headroom migrate`", tried.count, retryTime)
+		return returnAnswer{State: api.ReturnStays, Reason: why}, true
+	case !isListed && s.node.HasJustLeft(id, time.Now()):
+		return returnAnswer{State: api.ReturnWaits, Reason: "it has just left " + h.Name}, true
+	case len(h.Missing) > 0: // the list of VMs may not be there yet
+		return returnAnswer{State: api.ReturnWaits, Reason: "missing data on " + h.Name + ": " + h.Missing[0]}, true
+	}
+	return answer, false
+}
+
+// findReturning returns a guest of this host with the options of the drains that have moved it; nil: there is none.
+// A running VM gets those options in h too.
+func (s *Returner) findReturning(ctx context.Context, h *planner.Host, id planner.VMID) (*planner.VM, error) {
+	h.VMs = slices.Clone(h.VMs)
+	vm := node.FindVM(h, id)
+	if _, hasHome := s.homes.Load()[id]; vm == nil && hasHome {
+		guests, err := s.node.ListOffline(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		vm = node.FindVM(&planner.Host{VMs: guests}, id)
+	}
+	if vm != nil {
+		vm.MovesDisks = vm.MovesDisks || vm.Home.WithDisks
+		vm.Limits = vm.Home.Limits
+	}
+	return vm, nil
+}
+
+// checkReturn returns what this host can answer without asking the other one.
+func (s *Returner) checkReturn(vm *planner.VM, h *planner.Host, to planner.HostID, now time.Time) (a returnAnswer, isFinal bool) {
+	p := s.node.Policy()
+	restrictions := planner.CauseReturn.HostRefusals(now, h, &p)
+	isRejected := slices.ContainsFunc(s.node.Orders.Answers(now), func(a planner.Answer) bool { return a.VM == vm.ID && !a.Approve })
+	switch {
+	case vm.Busy != "" && !room.IsAwayFrom(vm, to):
+		return returnAnswer{State: api.ReturnWaits, Reason: "waits until this ends: " + vm.Busy}, true
+	case !room.IsAwayFrom(vm, to) || vm.Home.Host == "" && now.Sub(vm.History.LastMoved) > returnTime:
+		return returnAnswer{State: api.ReturnStays, Reason: "it has not left that host in a drain of the last week"}, true
+	case vm.Method == planner.MethodOffline && !vm.Home.Offline, vm.Method == planner.MethodRestart && !vm.Home.RestartContainers:
+		why := "it has been started or shut off since the drain: " + s.adviseCommand(vm, s.node.Cluster.HostName(to))
+		return returnAnswer{State: api.ReturnStays, Reason: why}, true
+	case vm.AdviseOnly != "":
+		return returnAnswer{State: api.ReturnStays, Reason: vm.AdviseOnly}, true
+	case isRejected:
+		return returnAnswer{State: api.ReturnStays, Reason: "an operator has rejected its move"}, true
+	case len(restrictions) > 0 && isMomentary(restrictions[0]):
+		return returnAnswer{State: api.ReturnWaits, Reason: restrictions[0].Text}, true
+	case len(restrictions) > 0:
+		return returnAnswer{State: api.ReturnStays, Reason: restrictions[0].Text}, true
+	case len(h.Outgoing) >= p.MaxOutgoing:
+		return returnAnswer{State: api.ReturnWaits, Reason: "another VM is leaving " + h.Name}, true
+	}
+	return a, false
+}
+
+// whyOnlyAdvised says why a VM's return needs an operator; empty: it does not, or one has approved it.
+func (s *Returner) whyOnlyAdvised(vm *planner.VM, asker planner.HostID, to string) string {
+	mode := cmp.Or(vm.Policy.Mode, s.node.Policy().Mode)
+	approvedAt := s.sender.approvedAt[asker]
+	isApproved := time.Since(approvedAt) < approvalTime && !cmp.Or(vm.Home.Since, vm.History.LastMoved).After(approvedAt)
+	if mode == planner.ModeAuto || isApproved || !planner.CauseReturn.Restrictions().Mode {
+		return ""
+	}
+	return fmt.Sprintf("its mode is %s: use an operator certificate, or %s", mode, s.adviseCommand(vm, to))
+}
+
+// plainName matches the names that a shell passes on as they are.
+var plainName = regexp.MustCompile(`^\w[\w.+-]*$`)
+
+// adviseCommand says how an operator migrates a VM of this host.
+func (s *Returner) adviseCommand(vm *planner.VM, to string) string {
+	name := vm.Name
+	if !plainName.MatchString(name) {
+		name = string(vm.ID)
+	}
+	args := slices.Concat([]string{"headroom", "migrate"}, listMigrateFlags(vm), []string{name, to})
+	return fmt.Sprintf("run `%s` on %s", strings.Join(args, " "), s.node.Name)
+}
+
+// listMigrateFlags returns the flags of `headroom migrate` that a VM needs.
+func listMigrateFlags(vm *planner.VM) (flags []string) {
+	if vm.LocalDisks != "" {
+		flags = append(flags, "--with-disks")
+	}
+	switch vm.Method {
+	case planner.MethodOffline:
+		return append(flags, "--offline")
+	case planner.MethodRestart:
+		return append(flags, "--restart-containers")
+	}
+	if vm.Limits.AllowThrottling {
+		flags = append(flags, "--allow-throttling")
+	}
+	if vm.Limits.MaxDowntime > 0 {
+		flags = append(flags, "--max-downtime", vm.Limits.MaxDowntime.String())
+	}
+	return flags
 }
 
 // chooseOffer returns the host of the first offer against which nothing speaks, or else the answer for the first.
@@ -102,30 +277,4 @@ func chooseOffer(vm *planner.VM, h *planner.Host, offers []planner.Offer, p plan
 func isMomentary(r planner.Refusal) bool {
 	return slices.Contains([]planner.RefusalKind{planner.RefuseConcurrency, planner.RefuseUnreachable,
 		planner.RefuseUnhealthy, planner.RefuseMissingData, planner.RefuseBusy}, r.Kind)
-}
-
-// checkReturn returns what this host can answer without asking the other one.
-func (s *Returner) checkReturn(vm *planner.VM, h *planner.Host, to planner.HostID, now time.Time) (a returnAnswer, isFinal bool) {
-	p := s.node.Policy()
-	frozen, tried := planner.CauseReturn.HostRefusals(now, h, &p), s.returns.tried[vm.ID]
-	last, _ := s.node.Migrations.LatestOutgoing(string(vm.ID))
-	switch {
-	case vm.Busy != "" && !room.IsAwayFrom(vm, to):
-		return returnAnswer{State: api.ReturnWaits, Reason: "waits until this ends: " + vm.Busy}, true
-	case !room.IsAwayFrom(vm, to) || vm.Home.Host == "" && now.Sub(vm.History.LastMoved) > returnTime:
-		return returnAnswer{State: api.ReturnStays, Reason: "it has not left that host in a drain of the last week"}, true
-	case slices.Contains(h.Outgoing, vm.ID), tried.After(vm.History.LastMoved) && (last.Ended == nil || node.HasMoved(&last.Migration)):
-		return returnAnswer{State: api.ReturnMoves}, true
-	case tried.After(vm.History.LastMoved):
-		return returnAnswer{State: api.ReturnStays, Reason: "its migration has failed: " + last.Reason}, true
-	case slices.ContainsFunc(s.node.Orders.Answers(now), func(a planner.Answer) bool { return a.VM == vm.ID && !a.Approve }):
-		return returnAnswer{State: api.ReturnStays, Reason: "an operator has rejected its move"}, true
-	case h.Paused != "":
-		return returnAnswer{State: api.ReturnStays, Reason: h.Paused}, true
-	case len(frozen) > 0:
-		return returnAnswer{State: api.ReturnWaits, Reason: frozen[0].Text}, true
-	case len(h.Outgoing) >= p.MaxOutgoing:
-		return returnAnswer{State: api.ReturnWaits, Reason: "another VM is leaving " + h.Name}, true
-	}
-	return a, false
 }

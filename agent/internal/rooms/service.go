@@ -53,7 +53,9 @@ func New(n *node.Node) (s *Service, err error) {
 		return nil, err
 	}
 	s.Placer = placement.New(n, s.Surveyor, s.Keeper, s.Checker)
-	s.Drainer = drain.New(n, s.Surveyor, s.Keeper)
+	if s.Drainer, err = drain.Open(n, s.Surveyor, s.Keeper); err != nil {
+		return nil, err
+	}
 	return s, nil
 }
 

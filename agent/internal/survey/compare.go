@@ -30,6 +30,10 @@ type compareAnswer struct {
 	Problem string `json:"problem,omitempty"` // empty: it could
 	// MissingDisks are the sources of those disks of a new VM that the host does not have.
 	MissingDisks []string `json:"missing_disks,omitempty"`
+	// Space is what the VM's local disks would take there.
+	Space []room.PoolSpace `json:"space,omitempty"`
+	// Method repeats that of the need. An agent that only knows live migrations leaves it out.
+	Method planner.Method `json:"method,omitempty"`
 
 	isTooOld bool // to be asked
 }
@@ -44,7 +48,7 @@ func (s *Surveyor) answerCompare(ctx context.Context, _ planner.HostID, requests
 	for i, r := range requests {
 		wg.Go(func() {
 			if !r.IsNew {
-				answers[i].Problem = records.JoinRefusals(s.node.Cluster.CompareNeed(ctx, r.Need))
+				answers[i] = s.compareMigration(ctx, r.Need)
 				return
 			}
 			problems, missing := s.node.CompareDefinition(ctx, r.Need)
@@ -53,6 +57,18 @@ func (s *Surveyor) answerCompare(ctx context.Context, _ planner.HostID, requests
 	}
 	wg.Wait()
 	return answers, nil
+}
+
+func (s *Surveyor) compareMigration(ctx context.Context, need planner.Need) compareAnswer {
+	answer := compareAnswer{Method: need.Method, Problem: records.JoinRefusals(s.node.Cluster.CompareNeed(ctx, need))}
+	if answer.Problem != "" {
+		return answer
+	}
+	var err error
+	if answer.Space, err = s.node.PoolSpace(ctx, need); err != nil {
+		answer.Problem = "its free pool space is not known: " + err.Error()
+	}
+	return answer
 }
 
 // askCompare puts each request to its host. One that does not answer has that as its problem.
@@ -89,6 +105,9 @@ func (s *Surveyor) askHostToCompare(ctx context.Context, host planner.HostID, ba
 	}
 	for i := range answers {
 		answers[i].Problem = room.CutText(answers[i].Problem, hostcall.MaxText)
+		if answers[i].Method != batch[i].Need.Method {
+			answers[i].Problem = "its agent only migrates running VMs: upgrade it"
+		}
 	}
 	return answers
 }
@@ -108,11 +127,18 @@ type Comparer struct {
 	own Source // nil: the question is not about this host's drain
 	// unchecked has the hosts that are too old to compare, or to tell their VMs' devices.
 	unchecked map[planner.HostID]bool
+	space     map[route][]room.PoolSpace
+}
+
+// route is the migration of a VM to a host.
+type route struct {
+	vm planner.VMID
+	to planner.HostID
 }
 
 // NewComparer returns a Comparer for some reports. own may be nil.
 func (s *Surveyor) NewComparer(g *Reports, own Source) *Comparer {
-	return &Comparer{s: s, g: g, own: own, unchecked: map[planner.HostID]bool{}}
+	return &Comparer{s: s, g: g, own: own, unchecked: map[planner.HostID]bool{}, space: map[route][]room.PoolSpace{}}
 }
 
 // NewCluster returns the cluster of the sheets, which asks its hosts until ctx ends.
@@ -128,7 +154,8 @@ func (c *Comparer) NewClusterFor(ctx context.Context, ofNewVM map[planner.HostID
 			}
 		}
 	}
-	return c.s.NewCluster(c.g).WithComparer(func(questions []room.Question) []string {
+	findSpace := func(vm planner.VMID, to planner.HostID) []room.PoolSpace { return c.space[route{vm, to}] }
+	return c.s.NewCluster(c.g).WithSpace(findSpace).WithComparer(func(questions []room.Question) []string {
 		answers := c.askQuestions(ctx, questions, sources)
 		for i, q := range questions {
 			if q.VM.Need.VM == "" {
@@ -169,6 +196,9 @@ func (c *Comparer) askQuestions(ctx context.Context, questions []room.Question, 
 			c.unchecked[hosts[k]] = true
 		}
 		out[places[k]] = why
+		if len(answer.Space) > 0 {
+			c.space[route{requests[k].Need.VM, hosts[k]}] = answer.Space
+		}
 	}
 	return out
 }

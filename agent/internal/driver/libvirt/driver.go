@@ -92,7 +92,7 @@ func (d *Driver) managerOptions() migration.Options {
 		Admit: a.Cluster.AnswerReserve, IsStandby: d.isStandby, Notify: d.notify,
 		MigrateOffline: d.migrateOffline, Staging: d.findStaging(),
 		Now: time.Now, Since: func() time.Duration { return time.Since(started) }, Random: rand.Uint64,
-		Limits:        negotiate.Limits{LeaseTTL: m.LeaseTTL.Duration, MaxIncoming: a.Policy().MaxIncoming},
+		Limits:        negotiate.Limits{LeaseTTL: m.LeaseTTL.Duration, MaxIncoming: max(a.Policy().MaxIncoming, a.Policy().MaxDrainIncoming)},
 		BandwidthMiBs: m.Bandwidth / (1 << 20), TargetBlackout: m.TargetBlackout.Duration,
 		NoProgress: m.NoProgress.Duration, AutoConverge: m.AutoConverge, Parallel: d.chooseStreams(),
 		TLS:          a.Config().Libvirt.MigrateURI != "" && useMemoryTLS(m), // the agents' connection encrypts by itself

@@ -89,6 +89,8 @@ func (h *Host) open(name string) error {
 		AwaitLeases:    func(context.Context) error { return nil },
 		DescribePower:  func() *room.Power { return nil },
 		ReadDefinition: func(string, []api.Rule) (planner.VM, error) { return planner.VM{}, nil },
+		RequestRound:   func() {},
+		PoolSpace:      func(context.Context, planner.Need) ([]room.PoolSpace, error) { return nil, nil },
 		StartMigration: func(_ context.Context, vm planner.VM, _ planner.HostID, _ planner.Cause) error {
 			h.Started <- vm.ID
 			return nil

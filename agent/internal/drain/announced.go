@@ -1,0 +1,85 @@
+package drain
+
+import (
+	"strconv"
+	"sync"
+	"time"
+
+	"headroom/agent/orders"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// A drain keeps to what was announced: first to its dry run, and then to its own terms, also after a restart.
+
+// previewTime is for how long a drain keeps to what a dry run has shown.
+const previewTime = 15 * time.Minute
+
+// previews has the latest dry run for each set of options. It is safe for concurrent use.
+type previews struct {
+	mu        sync.Mutex
+	byOptions map[previewOptions]preview
+}
+
+// previewOptions are the options of a drain that change its plan.
+type previewOptions struct {
+	force, withDisks, offline, restartContainers, hasLimits, forSleep bool
+}
+
+type preview struct {
+	plan *room.DrainPlan
+	at   time.Time
+}
+
+func optionsOf(order orders.Drain) previewOptions {
+	return previewOptions{
+		force: order.Force, withDisks: order.WithDisks, offline: order.Offline, restartContainers: order.RestartContainers,
+		hasLimits: order.Limits != planner.CopyLimits{}, forSleep: order.ForSleep,
+	}
+}
+
+func (p *previews) addPlan(order orders.Drain, plan room.DrainPlan) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.byOptions == nil {
+		p.byOptions = map[previewOptions]preview{}
+	}
+	p.byOptions[optionsOf(order)] = preview{plan: &plan, at: time.Now()}
+}
+
+// findPlan returns a recent dry run with the options of a drain; nil: there is none.
+func (p *previews) findPlan(order orders.Drain) *room.DrainPlan {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if shown := p.byOptions[optionsOf(order)]; time.Since(shown.at) < previewTime {
+		return shown.plan
+	}
+	return nil
+}
+
+// KeepToPlan lets the next drain for a sleep follow a plan, as an operator's drain follows its dry run.
+func (s *Drainer) KeepToPlan(plan room.DrainPlan) {
+	s.previews.addPlan(orders.Drain{ForSleep: true}, plan)
+}
+
+// termsKey identifies a drain by the time at which it began.
+func termsKey(order orders.Drain) string { return strconv.FormatInt(order.At.UnixNano(), 10) }
+
+// saveTerms stores the terms of the drain under way, in place of any earlier drain's.
+func (s *Drainer) saveTerms(order orders.Drain, terms room.DrainTerms) {
+	err := s.terms.Commit(func(all map[string]room.DrainTerms) {
+		clear(all)
+		all[termsKey(order)] = terms
+	})
+	if err != nil {
+		s.node.Logger.Warn("after a restart of the agent, the drain may separate VMs that it now keeps together", "err", err)
+	}
+}
+
+// findSavedTerms returns the terms from before a restart as a plan; nil: there are none.
+func (s *Drainer) findSavedTerms(order orders.Drain) *room.DrainPlan {
+	if terms, ok := s.terms.Load()[termsKey(order)]; ok {
+		return terms.AsEarlierPlan()
+	}
+	return nil
+}
