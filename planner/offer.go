@@ -18,6 +18,8 @@ type Offer struct {
 	Zone string `json:"zone,omitempty"`
 	// Method repeats Need.Method. An older agent ignores that field and leaves this one empty.
 	Method Method `json:"method,omitempty"`
+	// TakesFiles means that the agent takes backing files and snapshots. An older one leaves it false.
+	TakesFiles bool `json:"takes_files,omitempty"`
 	// At is a time by the destination's clock. It is for records only.
 	At time.Time `json:"at"`
 	// Age is set by the receiver, by its own clock, before each use.

@@ -67,6 +67,7 @@ type Libvirt struct {
 	pids                              qemu.Processes
 	seen                              lastSeen
 	pools                             poolCache
+	missing                           missingVolumes
 	finder                            storage.Finder
 	definitions                       definitionCache
 	reaches                           reachCache

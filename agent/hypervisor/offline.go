@@ -58,7 +58,7 @@ func (d *Libvirt) DefineDomain(ctx context.Context, text string) error {
 		if err != nil {
 			return struct{}{}, err
 		}
-		return struct{}{}, d.defineNoted(dom, name)
+		return struct{}{}, errors.Join(d.defineNoted(dom, name), syncDefinitions(definitionDir))
 	})
 	return err
 }
@@ -77,8 +77,23 @@ func (d *Libvirt) UndefineDomain(ctx context.Context, id string) error {
 		if err := checkShutOff(dom); !calls.HasCode(err, libvirt.ERR_NO_DOMAIN) {
 			return cmp.Or(err, errors.New("somebody has defined it again"))
 		}
-		return nil
+		return syncDefinitions(definitionDir)
 	})
+}
+
+// Directories in which libvirt stores the definitions of VMs and of their snapshots.
+const (
+	definitionDir = "/etc/libvirt/qemu"
+	snapshotDir   = "/var/lib/libvirt/qemu/snapshot"
+)
+
+// syncDefinitions flushes one of these directories, as far as the agent sees it. libvirt does not, so a power failure
+// could bring back a definition that was removed, or lose a new one.
+func syncDefinitions(dir string) error {
+	if err := syncDirectory(dir); !errors.Is(err, os.ErrNotExist) && !errors.Is(err, os.ErrPermission) {
+		return err
+	}
+	return nil
 }
 
 func checkShutOff(dom *libvirt.Domain) error {

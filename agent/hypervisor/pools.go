@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 	"libvirt.org/go/libvirt"
@@ -143,12 +145,40 @@ func (d *Libvirt) refreshPool(ctx context.Context, pool *libvirt.StoragePool) er
 	return pool.Refresh(0)
 }
 
+// missingVolumes has the volumes that a refresh has not found within infoMaxAge. Otherwise a VM whose volume was
+// deleted would cause a refresh with each list of the VMs.
+type missingVolumes struct {
+	mu    sync.Mutex
+	since time.Time       // guarded by mu
+	keys  map[string]bool // guarded by mu
+}
+
+func (m *missingVolumes) has(key string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.keys[key] && time.Since(m.since) <= infoMaxAge
+}
+
+func (m *missingVolumes) add(key string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if time.Since(m.since) > infoMaxAge || len(m.keys) >= maxDomains {
+		m.since, m.keys = time.Now(), map[string]bool{}
+	}
+	m.keys[key] = true
+}
+
 // findVolumePath refreshes the pool if libvirt does not know the volume: another host may have created it.
 func (d *Libvirt) findVolumePath(ctx context.Context, pool *libvirt.StoragePool, name string) (string, error) {
 	volume, err := pool.LookupStorageVolByName(name)
-	if calls.HasCode(err, libvirt.ERR_NO_STORAGE_VOL) {
+	poolName, _ := pool.GetName() // fails only for a pool that is not one
+	key := poolName + "/" + name
+	if calls.HasCode(err, libvirt.ERR_NO_STORAGE_VOL) && !d.missing.has(key) {
 		if err = d.refreshPool(ctx, pool); err == nil {
 			volume, err = pool.LookupStorageVolByName(name)
+		}
+		if calls.HasCode(err, libvirt.ERR_NO_STORAGE_VOL) {
+			d.missing.add(key)
 		}
 	}
 	if calls.HasCode(err, libvirt.ERR_NO_STORAGE_VOL) {

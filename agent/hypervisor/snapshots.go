@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 
 	"libvirt.org/go/libvirt"
@@ -102,7 +103,8 @@ func (d *Libvirt) DefineSnapshots(ctx context.Context, id string, snapshots []Sn
 			}
 			_ = made.Free() // fails only for a snapshot that is not one
 		}
-		return nil
+		name, err := dom.GetName()
+		return errors.Join(err, syncDefinitions(filepath.Join(snapshotDir, name)))
 	})
 }
 

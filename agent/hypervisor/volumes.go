@@ -138,6 +138,9 @@ func createVolume(pool *libvirt.StoragePool, path string, v Volume) error {
 		return err
 	}
 	volume, err := pool.StorageVolCreateXML(text, 0)
+	if err != nil && v.IsDevice {
+		return fmt.Errorf("%w; if LVM has found the signature of a deleted volume, set wipe_signatures_when_zeroing_new_lvs = 0 in lvm.conf", err)
+	}
 	if err != nil {
 		return err
 	}
@@ -151,7 +154,7 @@ func (d *Libvirt) DeleteImage(ctx context.Context, path string) error {
 	if err != nil {
 		return fmt.Errorf("delete image %s: %w", path, err)
 	}
-	return d.changeImagePool(ctx, path, "delete", func(_ *libvirt.Connect, pool *libvirt.StoragePool) error {
+	return d.changeImagePool(ctx, path, "delete", func(c *libvirt.Connect, pool *libvirt.StoragePool) error {
 		if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {
 			return nil
 		}
@@ -160,6 +163,11 @@ func (d *Libvirt) DeleteImage(ctx context.Context, path string) error {
 		}
 		if len(users) > 0 {
 			return fmt.Errorf("%w: it is a disk of %s", ErrImageInUse, users[0].VMName)
+		}
+		if _, isLogical := d.finder.FindLogicalVolume(path); isLogical {
+			if err := clearSignatures(ctx, c, pool, path); err != nil {
+				return err
+			}
 		}
 		return deleteVolume(pool, path)
 	})

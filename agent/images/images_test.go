@@ -270,3 +270,37 @@ func TestCheckRoom(t *testing.T) {
 		t.Errorf("the room of a VM that comes is promised to another: %q", got)
 	}
 }
+
+func TestDiskReturnsToItsOriginalPath(t *testing.T) {
+	for renamed, original := range map[string]string{
+		"/i/web.migration-12.qcow2":      "/i/web.qcow2",
+		"/i/web.migration-4.migration-2": "/i/web",
+		AlternativePath("/i/web", "3"):   "/i/web",
+		"/i/a.migration-1/web.raw":       "/i/a.migration-1/web.raw",
+		"/i/web.migration-test.raw":      "/i/web.migration-test.raw",
+	} {
+		made, err := newHost(t).keeper.Make(t.Context(), arrival, []hypervisor.Disk{disk(renamed)})
+		if err != nil || made["vda"] != original {
+			t.Errorf("%s becomes %v, %v; want %s", renamed, made, err, original)
+		}
+	}
+}
+
+// A base image was sent for a VM that does not come, and a second VM has found it meanwhile.
+func TestReusedBaseImageSurvivesAbort(t *testing.T) {
+	for isReused, files := range map[bool]string{true: "/i/base", false: ""} {
+		h := newHost(t)
+		create := func(path string) error { return h.CreateImage(t.Context(), path, hypervisor.Image{}) }
+		path, err := h.keeper.Create(t.Context(), arrival, Image{ReadOnly: true}, []string{"/i/base"}, create)
+		if isReused {
+			err = errors.Join(err, h.keeper.Reuse(t.Context(), Arrival{VM: "db", Attempt: 1, Lease: "l4"}, path))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		h.restart()
+		h.lease = negotiate.DestRecord{VM: "web", Attempt: 3, Lease: "l3", State: negotiate.DestReleased, Aborted: true}
+		h.keeper.Settle(t.Context())
+		h.want(fmt.Sprint("reused: ", isReused), files, "")
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"headroom/agent/platform"
 	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/negotiate"
@@ -25,13 +26,13 @@ func (c *Cluster) Probe(ctx context.Context, need planner.Need, candidates []pla
 	offers := make([]planner.Offer, len(candidates))
 	var wg sync.WaitGroup
 	for i, id := range candidates {
-		wg.Go(func() { offers[i] = c.probeHost(ctx, id, need.Method, body) })
+		wg.Go(func() { offers[i] = c.probeHost(ctx, id, &need, body) })
 	}
 	wg.Wait()
 	return offers
 }
 
-func (c *Cluster) probeHost(ctx context.Context, id planner.HostID, method planner.Method, body []byte) planner.Offer {
+func (c *Cluster) probeHost(ctx context.Context, id planner.HostID, need *planner.Need, body []byte) planner.Offer {
 	o := planner.Offer{Host: id, Name: c.HostName(id)}
 	answer, err := c.call(ctx, id, methodProbe, body)
 	if err == nil {
@@ -39,8 +40,10 @@ func (c *Cluster) probeHost(ctx context.Context, id planner.HostID, method plann
 	}
 	if err != nil {
 		o.Refusals = []planner.Refusal{{Kind: planner.RefuseUnreachable, Text: err.Error()}}
-	} else if o.Method != method {
+	} else if o.Method != need.Method {
 		o.Refusals = []planner.Refusal{{Kind: planner.RefuseHardware, Text: "its agent only supports live migration: upgrade headroom there"}}
+	} else if !o.TakesFiles && slices.ContainsFunc(need.Hardware.Claims, func(c planner.Claim) bool { return c.Kind == platform.ClaimTransfer }) {
+		o.Refusals = []planner.Refusal{{Kind: planner.RefuseHardware, Text: "its agent takes no backing files, volumes or snapshots: upgrade headroom there"}}
 	}
 	o.Host, o.Age, o.Profile = id, 0, o.Profile.ReceivedAt(time.Now()) // whatever the answer says
 	return o
@@ -66,6 +69,7 @@ func (c *Cluster) answerProbe(ctx context.Context, from mesh.HostID, body []byte
 	host, speed := c.inspectNeed(ctx, &need), need.CoreSpeed
 	need = need.OnCoresOf(host.CoreSpeed)
 	o := planner.MakeOffer(time.Now(), host, need, c.opts.Policy())
+	o.TakesFiles = true
 	if len(o.Refusals) > 0 {
 		c.claims.remove(&need)
 	}

@@ -85,9 +85,12 @@ type Qcow2 struct {
 // ParseQcow2 parses the start of an image, which must include its first cluster. With an error that wraps
 // ErrUnsupported, the exported fields are valid.
 func ParseQcow2(head []byte) (Qcow2, error) {
-	var f qcow2Fields
-	if _, err := binary.Decode(head, binary.BigEndian, &f); err != nil || string(f.Magic[:]) != qcow2Magic {
+	if !bytes.HasPrefix(head, []byte(qcow2Magic)) {
 		return Qcow2{}, ErrNotQcow2
+	}
+	var f qcow2Fields
+	if _, err := binary.Decode(head, binary.BigEndian, &f); err != nil {
+		return Qcow2{}, errDamaged
 	}
 	switch {
 	case f.Version == 2:

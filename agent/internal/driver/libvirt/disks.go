@@ -5,9 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"headroom/agent/hypervisor"
+	"headroom/agent/images"
 	"headroom/agent/internal/driver/libvirt/transfer"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
@@ -23,7 +26,7 @@ func (d *Driver) CompareDisks(ctx context.Context, need planner.Need) []string {
 	shared := slices.DeleteFunc(slices.Clone(disks), transfer.IsCopied)
 	var problems []string
 	for i := 0; i < len(shared) && d.Images != nil; i++ {
-		if err := d.Images.CheckLeft(ctx, shared[i].Source); err != nil {
+		if err := d.checkSettled(ctx, &shared[i]); err != nil {
 			problems = append(problems, fmt.Sprintf("disk %s: %v", shared[i].Target, err))
 		}
 	}
@@ -42,6 +45,20 @@ func (d *Driver) CompareDisks(ctx context.Context, need planner.Need) []string {
 		problems = append(problems, "its disks cannot be copied to this host")
 	}
 	return problems
+}
+
+// checkSettled returns an error if a disk that a VM wants to find here is a stale copy, or is known by a content that
+// another migration can still change.
+func (d *Driver) checkSettled(ctx context.Context, disk *platform.Disk) error {
+	if strings.HasPrefix(disk.Identity, platform.ContentIdentity) {
+		hasName := func(image images.Image) bool { return filepath.Base(image.Path) == filepath.Base(disk.Source) }
+		for _, r := range d.Images.List() {
+			if r.State == images.Arriving && slices.ContainsFunc(r.Images, hasName) {
+				return fmt.Errorf("%s is still being copied for %s: try again", disk.Source, r.Name)
+			}
+		}
+	}
+	return d.Images.CheckLeft(ctx, disk.Source)
 }
 
 func disksOf(need *planner.Need) (disks []platform.Disk) {

@@ -131,7 +131,7 @@ func (r *receiver) createFile(ctx context.Context, f *plannedFile, wanted *conte
 	case !f.isMirrored():
 		return path, r.download(ctx, path, wanted, write)
 	case volume.IsDevice: // or the VM could read what deleted volumes have left
-		return path, write(func(func(int64, []byte) error) error { return nil })
+		return path, write(hypervisor.NoContent)
 	}
 	return path, nil
 }

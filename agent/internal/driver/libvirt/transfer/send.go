@@ -177,20 +177,12 @@ func (s *sender) checkUnchanged(ctx context.Context) error {
 	return err
 }
 
-// needsTransfer reports whether a disk takes more than an empty image, or the same content at the same path.
-func needsTransfer(disk platform.Disk) bool {
-	f := disk.File
-	if f == nil || strings.HasPrefix(disk.Identity, platform.ContentIdentity) && disk.Image == nil {
-		return needsSamples(disk)
-	}
-	return f.Length > 0 || f.Backing != "" || f.IsDevice || f.Path != disk.Source
-}
-
 // run answers the destination until it is done, and returns its paths.
 func (s *sender) run(ctx context.Context, e negotiate.StartMigration) (map[string]string, error) {
 	stream, err := s.openStream(ctx, e, opening{Token: tokenOf(e)})
 	if remote, ok := errors.AsType[*mesh.RemoteError](err); ok && remote.Code == http.StatusNotFound {
-		if !e.Offline && len(s.manifest.Snapshots) == 0 && !slices.ContainsFunc(s.dom.Disks, needsTransfer) {
+		isNeeded := slices.ContainsFunc(s.dom.Hardware.Claims, func(c platform.Claim) bool { return c.Kind == platform.ClaimTransfer })
+		if !e.Offline && !isNeeded {
 			return nil, ErrOnlyImages
 		}
 		return nil, errors.New("the destination cannot take its backing files or snapshots: upgrade headroom there")
