@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -84,6 +85,14 @@ func (a *Agent) readDefinition(xml string, more []api.Rule) (planner.VM, error) 
 }
 
 // findPoolSpace returns what the disks of another host's VM would take here, if the platform can tell.
-func (a *Agent) findPoolSpace(ctx context.Context, need planner.Need) ([]room.PoolSpace, error) {
-	return nil, nil
+func (a *Agent) findPoolSpace(ctx context.Context, need planner.Need) (pools []room.PoolSpace, err error) {
+	reporter, ok := a.driver.(driver.SpaceReporter)
+	if !ok || !slices.ContainsFunc(need.Disks, func(d planner.Disk) bool { return d.Image != nil || d.File != nil }) {
+		return nil, nil
+	}
+	reported, err := reporter.PoolSpace(ctx, need)
+	for _, pool := range reported {
+		pools = append(pools, room.PoolSpace(pool))
+	}
+	return pools, err
 }

@@ -19,6 +19,9 @@ func describeOtherGuests(others *api.OtherGuests) (lines []string) {
 			platform.GuestUnseen: "runs, and is not among the agent's VMs"}[platform.GuestKind(g.Kind)]
 		lines = append(lines, fmt.Sprintf("  %s %s: %s", g.Name, what, g.Advice))
 	}
+	if len(others.ShutOff) > 0 {
+		lines = append(lines, "  `headroom drain --offline` also moves the guests that are shut off.")
+	}
 	return lines
 }
 

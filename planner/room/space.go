@@ -14,7 +14,7 @@ type PoolSpace struct {
 	// Key is equal for the pools of a host that share their free space. Path names the pool for people.
 	Key  string `json:"key"`
 	Path string `json:"path"`
-	// Needed is for the VM's own files. Shared has the base images by path, each of which a host needs only once.
+	// Shared is the part of Needed for read-only files, by path. A host needs each of these only once.
 	Needed int64            `json:"needed"`
 	Shared map[string]int64 `json:"shared,omitempty"`
 	// Usable is the free space, less the reserve and the copies that are under way.
@@ -52,8 +52,8 @@ func (c *Cluster) whyNoSpace(h *host, more ...*planner.Need) string {
 	for _, pool := range all {
 		needed[pool.Key] += float64(pool.Needed)
 		for path, size := range pool.Shared {
-			if !isCounted[path] {
-				needed[pool.Key] += float64(size)
+			if isCounted[path] {
+				needed[pool.Key] -= float64(size)
 			}
 			isCounted[path] = true
 		}

@@ -74,7 +74,7 @@ func TestApprovalCoversOneReturnInModeAdvise(t *testing.T) {
 		for _, want := range []api.ReturnState{api.ReturnDone, api.ReturnAdvised} {
 			hv[0].Drain(api.DrainRequest{})
 			if want == api.ReturnDone {
-				Ask[struct{}](hv[1], "POST /drain/return/approve/hv1", nil)
+				hv[0].ApproveReturn()
 			}
 			if r := hv[0].BringBack(); r.VMs[0].State != want {
 				s.T.Errorf("the return says %s, want %s", formatJSON(r), want)
@@ -120,4 +120,25 @@ func TestCancelledVMStaysUntilANewCommand(t *testing.T) {
 			s.T.Errorf("the second drain says %q", d.Note)
 		}
 	})
+}
+
+// TestDrainAddsUpDisks has three disks of 16 GiB, and space for two.
+func TestDrainAddsUpDisks(t *testing.T) {
+	source, destination := newFilledHost("hv1", 3, 8), newHost("hv2")
+	source.PoolGiB, destination.PoolGiB = 60, 40
+	for i := range source.VMs {
+		source.VMs[i].HasLocalDisk = true
+		source.VMs[i].IsOff = i > 0
+	}
+	hosts := []HostSpec{source, destination}
+	runHosts(t, "advise", hosts, func(s *Site, hv []*Host) {
+		plan := hv[0].AskDryRun("with_disks=true&offline=true")
+		if countLeaving(&plan) != 2 || plan.Moves[1].Method != "offline" || !strings.Contains(plan.Moves[2].Reason, "usable space") {
+			s.T.Errorf("the dry run says %s", formatJSON(plan.Moves))
+		}
+		if d := hv[0].Drain(api.DrainRequest{WithDisks: true}); !d.Done() || len(s.ListMigrations()) != 1 {
+			s.T.Errorf("without --offline, %d VMs migrate and the drain says %s", len(s.ListMigrations()), formatJSON(d))
+		}
+	})
+	checkScenario(t, Scenario{Mode: "advise", Hosts: hosts, Steps: []Step{{Do: DrainAll, Host: "hv1"}}})
 }

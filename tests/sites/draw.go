@@ -28,7 +28,7 @@ func Draw(seed uint64) Scenario {
 	for i := range 3 {
 		s.Steps = append(s.Steps, drawStep(r, s.Hosts, i))
 	}
-	s.Steps = append(s.Steps, Step{Do: DrainEach})
+	s.Steps = append(s.Steps, drawStorage(r, s.Hosts), Step{Do: DrainEach})
 	return s
 }
 
@@ -77,6 +77,29 @@ func drawRules(r *rand.Rand, hosts []HostSpec) {
 			vms[0].Apart = "group:db"
 		}
 	}
+}
+
+// drawStorage gives each host a pool with little or much free space. On every second site, one host gets more
+// local disks and shut-off VMs, and the returned step moves those too. On the others it cancels a migration.
+func drawStorage(r *rand.Rand, hosts []HostSpec) Step {
+	chosen := &hosts[r.IntN(len(hosts))]
+	step := Step{Do: pick(r, DrainAll, DrainCancelled), Host: chosen.Name}
+	if step.Do == DrainAll {
+		for i := range 1 + r.IntN(3) {
+			name := fmt.Sprint(chosen.Name, "-off", i)
+			chosen.VMs = append(chosen.VMs, VMSpec{Name: name, VCPUs: 2, GiB: pick(r, 4., 8, 16), IsOff: true})
+		}
+		for i := range chosen.VMs {
+			chosen.VMs[i].HasLocalDisk = r.IntN(2) == 0
+		}
+	}
+	for i := range hosts {
+		hosts[i].PoolGiB = pick(r, 20., 40, 80, 300)
+		for _, vm := range hosts[i].VMs {
+			hosts[i].PoolGiB += vm.DiskGiB()
+		}
+	}
+	return step
 }
 
 func drawStep(r *rand.Rand, hosts []HostSpec, number int) Step {

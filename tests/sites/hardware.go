@@ -10,7 +10,7 @@ import (
 	"headroom/agent/platform"
 )
 
-// hostDriver adds to the simulated hypervisor the generation of its CPU, and the VMs that are shut off.
+// hostDriver adds to the simulated hypervisor the generation of its CPU, and the time that it takes to list the VMs.
 type hostDriver struct {
 	*simulated.Driver
 	host *Host
@@ -26,13 +26,6 @@ func (d hostDriver) CompareHardware(_ context.Context, _ string, h platform.Hard
 func (d hostDriver) Domains(ctx context.Context) ([]platform.Domain, error) {
 	all, err := d.Driver.Domains(ctx)
 	time.Sleep(d.host.ListTime)
-	for _, vm := range d.host.VMs {
-		if vm.IsOff {
-			dom := vm.newDomain()
-			dom.State, dom.PID, dom.Persistent = platform.ShutOff, 0, true
-			all = append(all, dom)
-		}
-	}
 	return all, err
 }
 

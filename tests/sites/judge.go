@@ -60,6 +60,8 @@ type judge struct {
 	step Action // that is being played
 	// mayPart has the VMs of which a dry run has said that their affinity or anti-affinity would not hold.
 	mayPart map[string]bool
+	// movesDisks is true while VMs with local disks may be away.
+	movesDisks bool
 }
 
 func (j *judge) report(f Fault, format string, args ...any) {
@@ -88,6 +90,9 @@ func formatJSON[T any](answer T) string {
 
 // checkRules checks what must hold at every moment.
 func (j *judge) checkRules() {
+	if j.World.CountPoolOverflows() > 0 {
+		j.report(RuleBroken, "a copy has filled a storage pool")
+	}
 	bins := j.listBins()
 	for _, b := range bins {
 		if gib, _ := b.sumUse(); gib > b.GiB {
@@ -100,7 +105,8 @@ func (j *judge) checkRules() {
 			if rival := findRival(bins, vm, b); rival != "" && !j.mayPart[vm.Name] && !j.mayPart[rival] {
 				j.report(RuleBroken, "%s must run apart from %s", min(vm.Name, rival), max(vm.Name, rival))
 			}
-			if !vm.mayLeave() && !slices.ContainsFunc(b.VMs, func(own VMSpec) bool { return own.Name == vm.Name }) {
+			isBound := vm.IsPinned || vm.HasLocalDisk && !j.movesDisks
+			if isBound && !slices.ContainsFunc(b.VMs, func(own VMSpec) bool { return own.Name == vm.Name }) {
 				j.report(RuleBroken, "%s has left its host", vm.Name)
 			}
 		}
@@ -211,7 +217,7 @@ func (j *judge) checkDrained(h *Host, plan *api.DrainPlan, isExact bool) {
 	j.Previews++
 	state := Ask[api.Drain](h, "GET /drain", nil)
 	for _, m := range plan.Moves {
-		if at := j.Where(m.Name); m.To != "" && (at == h.Name || isExact && at != m.To) {
+		if at := j.Locate(m.Name); m.To != "" && (at == h.Name || isExact && at != m.To) {
 			j.report(BrokenPreview, "the dry run of %s sent %s to %s; it runs on %s, and the drain says %q", h.Name, m.Name, m.To, at, state.Note)
 			break
 		}

@@ -68,6 +68,13 @@ func (h *Host) BringBack() api.Return {
 	return r
 }
 
+// ApproveReturn is what `undrain --return` does first with an operator certificate.
+func (h *Host) ApproveReturn() {
+	for _, other := range h.site.Hosts {
+		Ask[struct{}](other, "POST /drain/return/approve/"+h.Name, nil)
+	}
+}
+
 // sendByHand is `migrate --wait`. It tries for a minute, as the destination may still be busy.
 func (h *Host) sendByHand(vm string, to *Host) {
 	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(pollTime) {

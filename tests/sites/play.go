@@ -64,6 +64,10 @@ func (j *judge) playStep(step Step) {
 		j.returnAfter(func() { j.playPlannedDrain(h) }, h)
 	case DrainFailing:
 		j.returnAfter(func() { j.playFailingDrain(h) }, h)
+	case DrainCancelled:
+		j.returnAfter(func() { j.playCancelledDrain(h) }, h)
+	case DrainAll:
+		j.playDrainOfAll(h)
 	case Place:
 		j.playPlace(h, step)
 	case StopAgent:
@@ -79,10 +83,15 @@ func (j *judge) playStep(step Step) {
 func (j *judge) previewDrain(h *Host, query string, drained ...*Host) api.DrainPlan {
 	plan := h.AskDryRun(query)
 	j.checkDryRun(h, &plan, drained...)
+	j.noteConcessions(&plan)
+	return plan
+}
+
+// noteConcessions notes the rules that a dry run has said would not hold.
+func (j *judge) noteConcessions(plan *api.DrainPlan) {
 	for _, m := range plan.Moves {
 		j.mayPart[m.Name] = j.mayPart[m.Name] || strings.Contains(m.Note, "separated") || plan.Forced && strings.Contains(m.Note, "suspended")
 	}
-	return plan
 }
 
 // playDrain drains a host after its dry run, and returns how many VMs that let leave.

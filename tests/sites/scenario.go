@@ -21,6 +21,7 @@ type HostSpec struct {
 	Cores, GiB  float64
 	IsOld       bool    // its CPU is of the older generation
 	ReservedGiB float64 // by an operator, beside its VMs
+	PoolGiB     float64 // the size of its storage pool; 0: local disks cannot migrate
 	VMs         []VMSpec
 	ListTime    time.Duration // that its hypervisor needs to list the VMs
 }
@@ -37,21 +38,31 @@ type VMSpec struct {
 	OnHosts                   []string // of which it must run on one
 }
 
+// DiskGiB returns the size of the VM's local disk; 0: it has none.
+func (vm VMSpec) DiskGiB() float64 {
+	if !vm.HasLocalDisk {
+		return 0
+	}
+	return 2 * vm.GiB
+}
+
 // Action is something that an operator does.
 type Action string
 
 // The actions. Each that drains hosts ends with their return.
 const (
-	AskAll       Action = "ask all"       // capacity and the dry run, on all hosts
-	Drain        Action = "drain"         // Step.Host
-	DrainForced  Action = "drain forced"  // Step.Host, with --force
-	DrainTwo     Action = "drain two"     // Step.Host, and Step.Other while that is under way
-	DrainSeries  Action = "drain series"  // Step.Host, and Step.Other when that is over
-	DrainLater   Action = "drain later"   // Step.Host, with --at
-	DrainFailing Action = "drain failing" // Step.Host, while the first copy breaks
-	Place        Action = "place"         // Step.Count VMs like Step.VM, which then start
-	StopAgent    Action = "stop agent"    // of Step.Host, for some minutes
-	DrainEach    Action = "drain each"    // host in turn
+	AskAll         Action = "ask all"         // capacity and the dry run, on all hosts
+	Drain          Action = "drain"           // Step.Host
+	DrainForced    Action = "drain forced"    // Step.Host, with --force
+	DrainTwo       Action = "drain two"       // Step.Host, and Step.Other while that is under way
+	DrainSeries    Action = "drain series"    // Step.Host, and Step.Other when that is over
+	DrainLater     Action = "drain later"     // Step.Host, with --at
+	DrainFailing   Action = "drain failing"   // Step.Host, while the first copy breaks
+	DrainCancelled Action = "drain cancelled" // Step.Host; the operator cancels a migration, and later drains again
+	DrainAll       Action = "drain all"       // Step.Host, with --with-disks and --offline
+	Place          Action = "place"           // Step.Count VMs like Step.VM, which then start
+	StopAgent      Action = "stop agent"      // of Step.Host, for some minutes
+	DrainEach      Action = "drain each"      // host in turn
 )
 
 // Step is one action with what it concerns.

@@ -93,6 +93,7 @@ func Run(t *testing.T, mode string, fn func(*Site)) {
 func (s *Site) AddHost(spec HostSpec) *Host {
 	h := &Host{HostSpec: spec, site: s, driver: s.World.AddHost(spec.Name, spec.Cores, spec.GiB*gib),
 		store: &historytest.Store{}, journal: &historytest.Journal{}}
+	s.World.SetPool(spec.Name, int64(spec.PoolGiB*(1<<30)))
 	h.machine = &machine{host: h}
 	h.node = s.network.addNode(spec.Name, h.machine)
 	s.Hosts = append(s.Hosts, h)
@@ -153,9 +154,13 @@ func (h *Host) StopAgent() {
 	}
 }
 
-// AddVM starts a VM. One that is off is only defined, and must be in the HostSpec.
+// AddVM starts a VM. One that is off is only defined.
 func (h *Host) AddVM(vm VMSpec) {
-	if h.site.vms[vm.Name] = vm; vm.IsOff {
+	h.site.vms[vm.Name] = vm
+	if vm.IsOff {
+		if err := h.site.World.DefineVM(h.Name, vm.newDomain()); err != nil {
+			h.site.T.Fatal(err)
+		}
 		return
 	}
 	demand := func(time.Duration) float64 { return vm.Cores * float64(max(1, h.site.surge.Load())) }
@@ -174,7 +179,7 @@ func (vm VMSpec) newDomain() platform.Domain {
 		d.Metadata.Pin = planner.PinHere
 	}
 	if vm.HasLocalDisk {
-		d.LocalDisks = "disk vda is on this host alone"
+		simulated.AddLocalDisk(&d, int64(vm.DiskGiB()*(1<<30)))
 	}
 	if vm.NeedsNewCPU {
 		d.Hardware.CPU = newCPU
@@ -187,6 +192,9 @@ func (s *Site) WarmUp() { time.Sleep(4 * time.Minute) }
 
 // Where returns the host on which a VM runs; empty: on none.
 func (s *Site) Where(vm string) string { return strings.Join(s.World.Runners(vm), " ") }
+
+// Locate returns the hosts on which a VM runs or is defined.
+func (s *Site) Locate(vm string) string { return strings.Join(s.World.Definers(vm), " ") }
 
 // ListVMs returns the VMs that run on a host, or are paused there at the end of their copy, by name.
 func (h *Host) ListVMs() (out []VMSpec) {

@@ -9,6 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/hypervisor/simulated"
+	"headroom/agent/platform"
 )
 
 // The faults of sleep.
@@ -159,8 +160,9 @@ func (j *sleepJudge) findAwake() *Host {
 // checkSleep checks a host that is being switched off.
 func (j *sleepJudge) checkSleep(h *Host) {
 	j.out.Sleeps++
-	if domains, _ := h.driver.Domains(j.T.Context()); len(domains) > 0 {
-		j.report(SleptWithGuests, "%s is switched off with %s", h.Name, domains[0].Name)
+	isLive := func(d platform.Domain) bool { return d.State.Live() }
+	if domains, _ := h.driver.Domains(j.T.Context()); slices.ContainsFunc(domains, isLive) {
+		j.report(SleptWithGuests, "%s is switched off with a running VM: %s", h.Name, j.DescribeLayout())
 	}
 	if j.lost != nil {
 		j.report(FailoverBroken, "%s is switched off while %s is lost", h.Name, j.lost.Name)

@@ -54,7 +54,8 @@ func measureMaintenance(ctx context.Context, page *report.Page, first uint64, co
 		MissedFitsPercent:     100 * float64(sum.Count(sites.MissedFit)) / float64(max(1, sum.Packable)),
 		MaintenanceMovesRatio: float64(sum.RoundMoves) / float64(max(1, 2*sum.RoundVMs)),
 	}
-	page.ShowSection("Maintenance", fmt.Sprintf("On each of %d sites an operator asks all hosts, takes three random steps, and then drains and "+
+	page.ShowSection("Maintenance", fmt.Sprintf("On each of %d sites an operator asks all hosts, takes three random steps, "+
+		"either cancels a migration or drains a host with its local disks and shut-off VMs into pools of limited size, and then drains and "+
 		"returns each host in turn. `go test ./tests/sites -run TestSeeds -seed N` shrinks a seed that fails.", count), formatMaintenance(&f, &sum))
 	return f, err
 }
