@@ -7,6 +7,9 @@
 # next drain would find no host. Upgrade those on all members at once: their VMs run on meanwhile. If you
 # interrupt it during the upgrade, they stay held: `apt-mark showhold` lists them.
 #
+# On a node of Proxmox VE with HA guests, it enables HA's maintenance mode before the drain and disables it after
+# the reboot. HA then moves its own guests, and restarts its containers for that.
+#
 # The inventory must know the hosts by the names that `headroom members` shows.
 - name: Wake the hosts that sleep
   hosts: hypervisors
@@ -38,9 +41,15 @@
     headroom_max_contention: 0   # core-seconds that its VMs may add elsewhere meanwhile
     headroom_drain_timeout: 1h
     headroom_force: false        # fill hosts to their limit and suspend anti-affinity, as two hosts may need
-    headroom_options: "{{ ['--for', headroom_away] + (['--force'] if headroom_force | bool else []) }}"
+    headroom_drain_flags: []     # more flags of `headroom drain`, such as [--with-disks, --restart-containers]
+    headroom_options: "{{ ['--for', headroom_away] + (['--force'] if headroom_force | bool else []) + headroom_drain_flags }}"
+    headroom_ha_maintenance: true
+    headroom_ha_minutes: 30      # how long HA may take to move its guests away
     headroom_upgrade: true
     headroom_reboot: true
+    ha_node: "{{ (status.stdout | from_json).host_name.split('.')[0] }}"
+    ha_in_maintenance: "lrm {{ ha_node }} (maintenance mode"
+    uses_ha: "{{ headroom_ha_maintenance | bool and ha.stdout is search('^service ', multiline=true) }}"
   tasks:
     - name: Ask whether this host has a drain
       ansible.builtin.command: headroom status --json
@@ -57,23 +66,66 @@
         fail_msg: "{{ inventory_hostname }} is drained, or has a planned drain. End that with `headroom undrain`, or leave the host out with --limit."
         quiet: true
 
-    - name: Ask what a drain would do
-      ansible.builtin.command:
-        argv: "{{ ['headroom', 'drain', '--dry-run', '--json'] + headroom_options }}"
-      register: dry_run
+    - name: Look for the HA manager of Proxmox VE
+      ansible.builtin.shell: if command -v ha-manager >/dev/null; then ha-manager status; fi
+      register: ha
       changed_when: false
       check_mode: false
-      failed_when: dry_run.stdout == ''
 
-    - name: Stop unless the VMs fit on the other hosts
-      vars:
-        plan: "{{ dry_run.stdout | from_json }}"
+    - name: Stop at a maintenance mode that this playbook would end
       ansible.builtin.assert:
-        that:
-          - plan.fits
-          - plan.now.contention_core_seconds <= headroom_max_contention | float
-        fail_msg: "Its VMs do not fit elsewhere. On {{ inventory_hostname }}, `headroom drain --dry-run {{ headroom_options | join(' ') }}` says why."
+        that: ha_in_maintenance not in ha.stdout or (status.stdout | from_json).drain.reason | default('') == 'upgrade'
+        fail_msg: "{{ ha_node }} is in HA's maintenance mode. Disable that, or leave the host out with --limit."
         quiet: true
+      when: uses_ha | bool
+
+    - name: Prepare the drain
+      block:
+        # This comes first, because a VM that HA keeps on its preferred node would fail the dry run.
+        - name: Enable HA's maintenance mode
+          ansible.builtin.command:
+            argv: [ha-manager, crm-command, node-maintenance, enable, "{{ ha_node }}"]
+          when: uses_ha | bool
+
+        - name: Wait until HA has moved its running guests away
+          ansible.builtin.command: ha-manager status
+          register: evacuation
+          changed_when: false
+          until: >-
+            ha_in_maintenance in evacuation.stdout and
+            evacuation.stdout is not search('[(]' ~ ha_node | regex_escape ~ ', (started|starting|migrate|relocate)[)]')
+          retries: "{{ headroom_ha_minutes | int * 12 }}"
+          delay: 5
+          when: uses_ha | bool and not ansible_check_mode
+
+        - name: Wait for the agent's next list of VMs
+          ansible.builtin.wait_for: {timeout: 15}
+          when: uses_ha | bool
+
+        - name: Ask what a drain would do
+          ansible.builtin.command:
+            argv: "{{ ['headroom', 'drain', '--dry-run', '--json'] + headroom_options }}"
+          register: dry_run
+          changed_when: false
+          check_mode: false
+          failed_when: dry_run.stdout == ''
+
+        - name: Stop unless the VMs fit on the other hosts
+          vars:
+            plan: "{{ dry_run.stdout | from_json }}"
+          ansible.builtin.assert:
+            that:
+              - plan.fits
+              - plan.now.contention_core_seconds <= headroom_max_contention | float
+            fail_msg: "Its VMs do not fit elsewhere. On {{ inventory_hostname }}, `headroom drain --dry-run {{ headroom_options | join(' ') }}` says why."
+            quiet: true
+      rescue:
+        - name: Let HA move its guests back
+          ansible.builtin.command:
+            argv: [ha-manager, crm-command, node-maintenance, disable, "{{ ha_node }}"]
+          when: uses_ha | bool and ha_in_maintenance not in ha.stdout
+        - name: Stop before the drain
+          ansible.builtin.fail: {msg: "{{ ansible_failed_task.name }}: {{ ansible_failed_result.msg | default('failed') }}"}
 
     - name: Move the VMs away
       ansible.builtin.command:
@@ -124,6 +176,19 @@
       until: agent is succeeded
       retries: 60
       delay: 5
+
+    - name: End HA's maintenance mode
+      when: uses_ha | bool
+      block:
+        - name: End the drain first, or it would move away what HA brings back
+          ansible.builtin.command: headroom undrain
+        - name: Disable HA's maintenance mode
+          ansible.builtin.command:
+            argv: [ha-manager, crm-command, node-maintenance, disable, "{{ ha_node }}"]
+          register: disabled
+          until: disabled is succeeded   # the node may not have quorum yet
+          retries: 24
+          delay: 5
 
     - name: Ask the VMs back
       ansible.builtin.command: headroom undrain --return --json

@@ -46,8 +46,11 @@ func (c *Cluster) listResources(*request) (any, error) {
 			o["status"] = "paused"
 		}
 	}
-	for vmid := range c.containers {
-		out = append(out, object{"id": fmt.Sprint("lxc/", vmid), "type": "lxc", "vmid": vmid, "name": "dns", "node": "h0", "status": "running", "template": 0})
+	for vmid, g := range c.containers {
+		o := describeContainer(g)
+		delete(o, "pid")
+		maps.Copy(o, object{"id": fmt.Sprint("lxc/", vmid), "node": g.node, "template": 0})
+		out = append(out, o)
 	}
 	return out, nil
 }
@@ -78,7 +81,7 @@ func (c *Cluster) getHAStatus(r *request) (any, error) {
 	for _, g := range c.guests {
 		if sid := fmt.Sprint("vm:", g.vmid); g.haState != "" {
 			out = append(out, object{"id": "service:" + sid, "type": "service", "sid": sid, "node": g.node, "state": g.haState, "crm_state": g.haState,
-				"request_state": "started", "failback": g.failback, "status": fmt.Sprintf("%s (%s, %s)", sid, g.node, g.haState)})
+				"request_state": g.requestedState(), "failback": g.failback, "status": fmt.Sprintf("%s (%s, %s)", sid, g.node, g.haState)})
 			if g.group != "" {
 				out[len(out)-1]["group"] = g.group
 			}
@@ -157,7 +160,10 @@ func (c *Cluster) listStorages(*request) (any, error) {
 	if !slices.Contains(c.rights, "Datastore.Audit") {
 		return []object{}, nil
 	}
-	return []object{{"storage": "local-lvm", "active": 1, "enabled": 1, "shared": 0, "avail": c.freeSpace}}, nil
+	return []object{
+		{"storage": "local-lvm", "active": 1, "enabled": 1, "shared": 0, "avail": c.freeSpace},
+		{"storage": "nas", "active": 1, "enabled": 1, "shared": 1, "avail": c.freeSpace},
+	}, nil
 }
 
 func describeGuest(g *guest) object {
@@ -165,7 +171,7 @@ func describeGuest(g *guest) object {
 	if g.process != nil {
 		out["status"], out["pid"] = "running", g.process.cmd.Process.Pid
 	}
-	for _, key := range []string{"lock", "tags"} {
+	for _, key := range []string{"lock", "tags", "template"} {
 		if value, ok := g.config[key]; ok {
 			out[key] = value
 		}

@@ -59,6 +59,11 @@ var methods = []method{
 	{"GET /nodes/{node}/qemu/{vmid}/rrddata", "VM.Audit", (*Cluster).getRRD},
 	{"GET /nodes/{node}/qemu/{vmid}/migrate", "VM.Migrate", (*Cluster).checkMigration},
 	{"POST /nodes/{node}/qemu/{vmid}/migrate", "VM.Migrate", (*Cluster).orderMigration},
+	{"GET /nodes/{node}/lxc", "", (*Cluster).listContainers},
+	{"GET /nodes/{node}/lxc/{vmid}/config", "VM.Audit", func(_ *Cluster, r *request) (any, error) { return r.guest.config, nil }},
+	{"GET /nodes/{node}/lxc/{vmid}/status/current", "VM.Audit", (*Cluster).getContainer},
+	{"GET /nodes/{node}/lxc/{vmid}/migrate", "VM.Migrate", (*Cluster).checkContainerMigration},
+	{"POST /nodes/{node}/lxc/{vmid}/migrate", "VM.Migrate", (*Cluster).orderContainerMigration},
 }
 
 // answerTimes are those that a real node took.
@@ -127,8 +132,12 @@ func (c *Cluster) answer(r *request, m method) (any, error) {
 	}
 	if vmid != "" {
 		n, _ := strconv.Atoi(vmid)
-		if r.guest = c.guests[n]; r.guest == nil || r.guest.node != r.PathValue("node") {
-			return nil, newServerError("Configuration file 'nodes/%s/qemu-server/%s.conf' does not exist", r.PathValue("node"), vmid)
+		guests, directory := c.guests, "qemu-server"
+		if strings.Contains(m.pattern, "/lxc/") {
+			guests, directory = c.containers, "lxc"
+		}
+		if r.guest = guests[n]; r.guest == nil || r.guest.node != r.PathValue("node") {
+			return nil, newServerError("Configuration file 'nodes/%s/%s/%s.conf' does not exist", r.PathValue("node"), directory, vmid)
 		}
 	}
 	return m.answer(c, r)

@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -69,8 +68,8 @@ type state struct {
 	linkSpeed float64
 	// freeSpace is that of each storage, in bytes.
 	freeSpace int64
-	// containers run on the first node, by vmid.
-	containers map[int]net.Listener
+	// containers are by vmid.
+	containers map[int]*guest
 	// orders counts the requests to migrate that came with the token, and coldMoves those of a stopped guest.
 	orders, coldMoves int
 }
@@ -161,10 +160,10 @@ func (c *Cluster) Reset() error {
 	for _, g := range c.guests {
 		g.process.stop()
 	}
-	for _, socket := range c.containers {
-		err = errors.Join(err, socket.Close())
+	for _, g := range c.containers {
+		err = errors.Join(err, g.stopContainer())
 	}
-	c.state = state{guests: map[int]*guest{}, modes: map[string]string{}, containers: map[int]net.Listener{}, hasQuorum: true, version: 9,
+	c.state = state{guests: map[int]*guest{}, modes: map[string]string{}, containers: map[int]*guest{}, hasQuorum: true, version: 9,
 		rights: []string{"Sys.Audit", "VM.Audit", "VM.Migrate"}}
 	for _, n := range c.Agents.Nodes {
 		_ = os.Remove(n.Log()) // there is none at first

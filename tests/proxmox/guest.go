@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// guest is a VM. Its configuration is in the words of Proxmox VE.
+// guest is a VM or a container. Its configuration is in the words of Proxmox VE.
 type guest struct {
 	vmid   int
 	node   string
@@ -23,6 +23,8 @@ type guest struct {
 	// memoryMiB beyond the usual is filled, so that a copy has to send it.
 	memoryMiB int
 	process   *process // nil: it is stopped
+	// socket shows that a container runs. A container has no process.
+	socket net.Listener
 
 	haState string // "": it is not under HA
 	// failback and group are HA's.
@@ -50,15 +52,6 @@ const usualMemoryMiB = 32
 
 // fillingOf is the file with which the memory of large guests begins.
 func (c *Cluster) fillingOf() string { return filepath.Join(c.dir, "filling") }
-
-// addContainer lets the first node have the socket by which LXC shows that a container runs. It has no process.
-func (c *Cluster) addContainer(vmid int) error {
-	socket, err := c.Agents.Nodes[0].Host.ListenUnix(fmt.Sprintf("@/var/lib/lxc/%d/command", vmid))
-	if err == nil {
-		c.change(func() { c.containers[vmid] = socket })
-	}
-	return err
-}
 
 func (c *Cluster) consoleOf(vmid int) string {
 	return filepath.Join(c.dir, fmt.Sprint(vmid, ".console"))
@@ -152,4 +145,12 @@ func retryCheck(ctx context.Context, limit time.Duration, check func() error) er
 			return err
 		}
 	}
+}
+
+// requestedState is the state in which HA keeps the guest.
+func (g *guest) requestedState() string {
+	if g.process == nil {
+		return "stopped"
+	}
+	return "started"
 }

@@ -31,6 +31,8 @@ type Situation struct {
 	// home is where web must run in the end, and orders how many moves the agents may have asked for.
 	home   string
 	orders int
+	// coldMoves is how many of them migrate web while it is shut off.
+	coldMoves int
 }
 
 // step does something, and returns an error if the agents do not answer it as they should.
@@ -95,7 +97,7 @@ func (c *Cluster) checkEnd(ctx context.Context, s *Situation) error {
 	var end state
 	var g guest
 	c.change(func() { end, g = c.state, *c.guests[web] })
-	if home := cmp.Or(s.home, "h0"); g.node != home || end.orders != s.orders || end.coldMoves > 0 {
+	if home := cmp.Or(s.home, "h0"); g.node != home || end.orders != s.orders || end.coldMoves != s.coldMoves {
 		errs = append(errs, fmt.Errorf("web is on %s after %d orders, %d of them cold; want %s and %d", g.node, end.orders, end.coldMoves, home, s.orders))
 	}
 	if g.process != nil && !g.isPaused {

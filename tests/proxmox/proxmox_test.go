@@ -3,15 +3,23 @@ package proxmox
 import (
 	"encoding/json"
 	"errors"
+	"flag"
 	"net/http"
 	"net/http/httptest"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 
 	"headroom/tests/lab"
 	"headroom/tests/require"
+)
+
+var (
+	situations = flag.String("situations", "^(an operator moves a guest|HA would fail back|the source's agent is away .*|a container is restarted)$",
+		"regular expression for the situations to play")
+	schemaFile = flag.String("schema", "", "file with the methods of the real API")
 )
 
 // TestSituations plays a few situations. `make bench-managers` plays all.
@@ -21,7 +29,7 @@ func TestSituations(t *testing.T) {
 	if out, err := exec.Command("go", "build", "-tags=libvirt_dlopen", "-o", bin, "headroom/cmd/headroom").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	c, down, err := Up(t.Context(), bin, "")
+	c, down, err := Up(t.Context(), bin, *schemaFile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,11 +38,17 @@ func TestSituations(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	for _, name := range []string{"an operator moves a guest", "HA would fail back", "the source's agent is away until a move has ended"} {
-		all := Situations()
-		if err := c.Play(t.Context(), all[slices.IndexFunc(all, func(s Situation) bool { return s.Name == name })]); err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
+	wanted := regexp.MustCompile(*situations)
+	chosen := slices.DeleteFunc(Situations(), func(s Situation) bool { return !wanted.MatchString(s.Name) })
+	if len(chosen) == 0 {
+		t.Errorf("no situation matches %q", wanted)
+	}
+	for _, s := range chosen {
+		t.Run(s.Name, func(t *testing.T) {
+			if err := c.Play(t.Context(), s); err != nil {
+				t.Error(err)
+			}
+		})
 	}
 	if wrong := c.SchemaErrors(); len(wrong) > 0 {
 		t.Errorf("requests that the API does not know: %q", wrong)

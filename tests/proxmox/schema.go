@@ -26,6 +26,14 @@ type parameter struct {
 // no parameter.
 var beyondSchema = []string{"GET /cluster/replication", "GET /nodes/{node}/storage", "GET /nodes/{node}/capabilities/qemu/migration"}
 
+// containerMethods may be missing in an extract too. Their parameters are then checked against this list.
+var containerMethods = map[string][]string{
+	"GET /nodes/{node}/lxc/{vmid}/config":         {"current"},
+	"GET /nodes/{node}/lxc/{vmid}/status/current": {},
+	"GET /nodes/{node}/lxc/{vmid}/migrate":        {},
+	"POST /nodes/{node}/lxc/{vmid}/migrate":       {"target", "restart"},
+}
+
 func readSchema(file string) (schema, error) {
 	if file == "" {
 		return nil, nil
@@ -44,6 +52,14 @@ func readSchema(file string) (schema, error) {
 // check returns why the real API would refuse the form of a request. Without a schema it knows only the methods.
 func (s schema) check(pattern string, r *http.Request) error {
 	m, ok := s[pattern]
+	if names, isListed := containerMethods[pattern]; isListed && !ok {
+		for name := range r.Form {
+			if !slices.Contains(names, name) {
+				return fmt.Errorf("there is no parameter %s", name)
+			}
+		}
+		return nil
+	}
 	switch {
 	case pattern == "/" || !ok && s != nil && (!slices.Contains(beyondSchema, pattern) || len(r.Form) > 0):
 		return errors.New("there is no such method")

@@ -8,7 +8,7 @@ import (
 
 // Situations returns all that the stand-in plays, on three nodes.
 func Situations() []Situation {
-	return slices.Concat(moveSituations, ruleSituations, haSituations, faultSituations, tokenSituations)
+	return slices.Concat(moveSituations, offlineSituations, controlSituations, ruleSituations, haSituations, faultSituations, tokenSituations)
 }
 
 const migrate = "migrate web --to h1 --wait"
@@ -70,7 +70,7 @@ var moveSituations = []Situation{
 	{Name: "a guest that is moved back is left alone", orders: 1,
 		play: inOrder(moves, isMovedByHand("h0"), retryStep(expectOutput("h0", "doctor web", "somebody has moved it back")))},
 	{Name: "a locked guest", guest: func(g *guest) { g.config["lock"] = "backup" }, play: isRefused("its lock backup")},
-	{Name: "a guest that was just stopped", play: inOrder(isStopped, expectOutput("h0", migrate, "does not list it|not found"))},
+	{Name: "a guest that was just stopped", play: inOrder(isStopped, expectOutput("h0", migrate, "web is shut off; add --offline"))},
 	{Name: "a paused guest", play: inOrder(isPaused, retryStep(expectOutput("h0", "vms", "web +paused")), isRefused("its state paused"))},
 	{Name: "a guest is paused just before a drain", play: inOrder(isPaused, expectOutput("h0", "drain --wait --timeout 25s", "not empty"))},
 	{Name: "a guest is named by its vmid", play: expectOutput("h0", "doctor 100", "web .*may move")},
@@ -146,7 +146,7 @@ var faultSituations = []Situation{
 	{Name: "a task fails and leaves its lock", cluster: func(s *state) { s.failure, s.keepsLock = "Broken pipe", true }, orders: 1,
 		play: inOrder(starts, retryStep(hasLogged("h0", "alarm=.*qm unlock 100")), expectOutput("h0", "doctor web", "qm unlock 100 on h0"))},
 	{Name: "a copy does not converge", cluster: func(s *state) { s.stalls = true }, orders: 1,
-		play: inOrder(expectOutput("h0", migrate, "stays on this host.*cancelled before its blackout"), isCancelled)},
+		play: inOrder(expectOutput("h0", migrate, "stays on this host.*stopped before its downtime.*--max-downtime"), isCancelled)},
 	{Name: "the guest stays paused at its destination", cluster: func(s *state) { s.resumeFails = true }, home: "h1", orders: 1,
 		play: inOrder(starts, retryStep(expectOutput("h0", "migrations", "lost.*on h1 and does not run")))},
 	{Name: "the answer to the order is lost", cluster: func(s *state) { s.losesOrder = true }, play: moves, home: "h1", orders: 1},

@@ -79,7 +79,7 @@ func (c *Cluster) startMigration(g *guest, to, user string, withDisks bool) *tas
 		time.Sleep(haRound)
 		c.change(func() {
 			c.startTask(g, "qmigrate", "root@pam", func(t *task) error {
-				defer c.change(func() { g.haState = "started" })
+				defer c.change(func() { g.haState = g.requestedState() })
 				return c.migrate(t, g, to, true)
 			})
 		})
@@ -170,7 +170,10 @@ func (c *Cluster) copyMemory(t *task, from, to *process, socket string, speed fl
 		case strings.Contains(status, "status: failed"):
 			return errors.New("online migrate failure - aborting")
 		}
-		c.writeLog(t, "migration active, transferred %.1f MiB of %.1f MiB VM-state, %.1f MiB/s", sent, total, read("throughput")/8)
+		if c.writeLog(t, "migration active, transferred %.1f MiB of %.1f MiB VM-state, %.1f MiB/s", sent, total, read("throughput")/8) {
+			_, err = from.askMonitor("migrate_cancel")
+			return errors.Join(errors.New("online migrate failure - interrupted by signal"), err)
+		}
 	}
 	return err
 }

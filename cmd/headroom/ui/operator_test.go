@@ -140,11 +140,19 @@ func TestOperatorInBrowser(t *testing.T) {
 	tab.giveOrder("/", "approve", nil)
 	awaitRest(t, c, 1)
 	tab.giveOrder("/hosts/hv1/vms/web1", "remove-rule", nil)
+	db, _ := simulated.ExampleVM(1, 1)
+	c.World.SetDirtyRate(db.ID, 1e12)
+	if _, err := c.Hosts[1].Client.MigrateAs(t.Context(), "db1", api.MigrateRequest{MaxDowntimeMS: 1}); err != nil {
+		t.Fatal(err)
+	}
+	tab.giveOrder("/migrations", "cancel-migration", nil)
+	awaitRest(t, c, 2)
+	c.World.SetDirtyRate(db.ID, 0)
 	tab.giveOrder("/hosts/hv2/vms/db1", "migrate", nil)
 	tab.giveOrder("/hosts/hv2", "drain", map[string]string{"reason": "disks"})
 	tab.giveOrder("/hosts/hv2", "undrain", nil)
 
-	for i, want := range []string{"change-rules", "undrain drain migrate approve release change-rules reserve"} {
+	for i, want := range []string{"change-rules", "undrain drain migrate cancel-migration approve release change-rules reserve"} {
 		given, err := c.Hosts[i].Client.Audit(t.Context(), api.Query{})
 		var got []string
 		for _, o := range given {
