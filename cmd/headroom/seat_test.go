@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/agent/hypervisor/simulated"
 	"headroom/mesh"
 	"headroom/tests/simcluster"
 )
@@ -94,6 +95,7 @@ func TestOneSeat(t *testing.T) {
 		t.Fatal(err)
 	}
 	lookFromSeat(t, c)
+	migrateShutOffVMRemotely(t, c)
 	orderFromSeat(t)
 	playSteps(t, []seatStep{
 		{"status --on hv2 --credentials " + bob, exitOK, "The certificate of bob expires on"},
@@ -153,6 +155,23 @@ func lookFromSeat(t *testing.T, c roomCluster) {
 	for _, command := range []string{"doctor --config " + filepath.Join(t.TempDir(), "none"), "doctor --on hv2", "config check --on hv2"} {
 		playSteps(t, []seatStep{{command, exitUsage, "works only on the host itself"}})
 	}
+}
+
+// migrateShutOffVMRemotely finds the host of a VM that is in no list of running VMs.
+func migrateShutOffVMRemotely(t *testing.T, c roomCluster) {
+	vm, _ := simulated.ExampleVM(1, 7)
+	vm.Name = "old1"
+	if err := c.DefineVM(c.Hosts[1], vm); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "doctor finds old1", func() bool {
+		out, _, _ := runFromSeat(t, "doctor old1")
+		return strings.Contains(out, "--offline")
+	})
+	playSteps(t, []seatStep{
+		{"migrate old1", exitConflict, "old1 is shut off; add --offline"},
+		{"migrate old1 --offline --wait", exitOK, "old1 is now on hv1, shut off"},
+	})
 }
 
 func orderFromSeat(t *testing.T) {

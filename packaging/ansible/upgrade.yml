@@ -41,7 +41,7 @@
     headroom_max_contention: 0   # core-seconds that its VMs may add elsewhere meanwhile
     headroom_drain_timeout: 1h
     headroom_force: false        # fill hosts to their limit and suspend anti-affinity, as two hosts may need
-    headroom_drain_flags: []     # more flags of `headroom drain`, such as [--with-disks, --restart-containers]
+    headroom_drain_flags: []     # flags that `headroom drain` and `migrate` share, such as [--with-disks, --restart-containers]
     headroom_options: "{{ ['--for', headroom_away] + (['--force'] if headroom_force | bool else []) + headroom_drain_flags }}"
     headroom_ha_maintenance: true
     headroom_ha_minutes: 30      # how long HA may take to move its guests away
@@ -196,7 +196,7 @@
 
     - name: Move those back whose hosts wait for an operator
       ansible.builtin.command:
-        argv: [headroom, migrate, --wait, --to, "{{ inventory_hostname }}", --, "{{ item.vm }}"]
+        argv: "{{ ['headroom', 'migrate', '--wait', '--to', inventory_hostname] + headroom_drain_flags + ['--', item.vm] }}"
       delegate_to: "{{ item.host }}"
       loop: "{{ [] if returning is skipped else (returning.stdout | from_json).vms | selectattr('state', 'eq', 'advised') | selectattr('host', 'in', groups.hypervisors) | list }}"
       loop_control: {label: "{{ item.name }}"}

@@ -192,6 +192,11 @@ func (c *Cluster) AddVM(h *Host, vm hypervisor.Domain, demand func(time.Duration
 	return c.World.AddVM(h.ip, vm, demand)
 }
 
+// DefineVM adds a shut-off VM to a host.
+func (c *Cluster) DefineVM(h *Host, vm hypervisor.Domain) error {
+	return c.World.DefineVM(h.ip, vm)
+}
+
 // Stop ends the agents and returns their errors.
 func (c *Cluster) Stop() error {
 	if c.cancel == nil {
