@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"libvirt.org/go/libvirt"
 
 	"headroom/agent/hypervisor/internal/calls"
+	"headroom/agent/hypervisor/internal/storage"
 )
 
 // ImageUser is a VM that needs an image.
@@ -20,19 +22,16 @@ type ImageUser struct {
 }
 
 // FindImageUsers returns the VMs that have an image under any of its names: as a disk, as a backing file, or in a
-// snapshot or a managed save. They need not run.
+// snapshot or a managed save. They need not run, and the image need not exist.
 func (d *Libvirt) FindImageUsers(ctx context.Context, path string) ([]ImageUser, error) {
 	find := func(c *libvirt.Connect) (users []ImageUser, err error) {
 		image, err := os.Stat(path)
-		if errors.Is(err, os.ErrNotExist) {
-			return nil, nil
-		}
-		if err != nil {
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, err
 		}
 		domains, err := c.ListAllDomains(0)
 		for i := range domains {
-			found, domainErr := d.findUses(ctx, &domains[i], image)
+			found, domainErr := d.findUses(ctx, &domains[i], path, image)
 			if !calls.HasCode(domainErr, libvirt.ERR_NO_DOMAIN) {
 				err = cmp.Or(err, domainErr)
 			}
@@ -45,7 +44,8 @@ func (d *Libvirt) FindImageUsers(ctx context.Context, path string) ([]ImageUser,
 		Fn: func() ([]ImageUser, error) { return calls.WithConnection(d.storagePool, find) }})
 }
 
-func (d *Libvirt) findUses(ctx context.Context, x *libvirt.Domain, image os.FileInfo) (uses []ImageUser, err error) {
+// findUses is FindImageUsers for one VM. image is nil if there is no file at the path.
+func (d *Libvirt) findUses(ctx context.Context, x *libvirt.Domain, path string, image os.FileInfo) (uses []ImageUser, err error) {
 	name, err := x.GetName()
 	if err != nil || name == trialName {
 		return nil, err
@@ -55,14 +55,26 @@ func (d *Libvirt) findUses(ctx context.Context, x *libvirt.Domain, image os.File
 		return nil, err
 	}
 	for _, l := range d.listLayers(ctx, disks, true) {
-		if errors.Is(l.err, errStorageHangs) {
+		if image != nil && errors.Is(l.err, errStorageHangs) {
 			return nil, fmt.Errorf("disk %s of %s: %w", l.Target, name, l.err)
 		}
-		if info, err := os.Stat(l.path); err == nil && os.SameFile(info, image) {
+		if l.isFile(path, image) {
 			uses = append(uses, ImageUser{VMName: name, Writes: !l.ReadOnly})
 		}
 	}
 	return uses, nil
+}
+
+func (l *layer) isFile(path string, image os.FileInfo) bool {
+	if image != nil {
+		info, err := os.Stat(l.path)
+		return err == nil && os.SameFile(info, image)
+	}
+	if filepath.Base(l.Source) != filepath.Base(path) {
+		return false
+	}
+	isMissingVolume := l.path == ""
+	return isMissingVolume || storage.ResolveLinks(filepath.Dir(l.path)) == storage.ResolveLinks(filepath.Dir(path))
 }
 
 // listAllDisks returns the disks in all definitions of a VM.

@@ -2,6 +2,8 @@ package hypervisor_test
 
 import (
 	"context"
+	"crypto/sha256"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -177,5 +179,32 @@ func TestLocalCDIsComparedByContent(t *testing.T) {
 	}
 	if problems := d.CompareDisks(t.Context(), disks); len(problems) != 1 {
 		t.Errorf("no such file: %q, want one problem", problems)
+	}
+}
+
+// A compromised host can send any bytes as a raw file. Its next VM must not open them as qcow2.
+func TestFileKnownByContentNamesNoOther(t *testing.T) {
+	d, _ := testDriver(t)
+	const header = "QFI\xfb\x00\x00\x00\x02" + "\x00\x00\x00\x00\x00\x00\x00\x48" + "\x00\x00\x00\x07" + "\x00\x00\x00\x09"
+	for length, want := range map[int]string{512: "based on another image", 80: "damaged"} {
+		content := make([]byte, length)
+		copy(content, header)
+		copy(content[0x48:], "/secret")
+		disk := hypervisor.Disk{Source: filepath.Join(t.TempDir(), "planted.iso"), Identity: fmt.Sprintf("content:%x", sha256.Sum256(content))}
+		if err := os.WriteFile(disk.Source, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if problems := d.CompareDisks(t.Context(), []hypervisor.Disk{disk}); len(problems) != 1 || !strings.Contains(problems[0], want) {
+			t.Errorf("%d bytes: %q, want %q", length, problems, want)
+		}
+	}
+}
+
+func TestMissingDiskOfLocalVMKeepsItsPath(t *testing.T) {
+	d, _ := testDriver(t)
+	path := filepath.Join(t.TempDir(), "gone.raw")
+	startTestVM(t, "bereft", `<disk type='file'><source file='`+path+`'/><target dev='vda'/></disk>`)
+	if err := d.CreateVolume(t.Context(), path, hypervisor.Volume{Format: hypervisor.FormatRaw, Size: 1}); !errors.Is(err, os.ErrExist) {
+		t.Errorf("an incoming file could take its place: %v", err)
 	}
 }

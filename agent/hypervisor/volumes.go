@@ -107,9 +107,18 @@ func (d *Libvirt) CreateImage(ctx context.Context, path string, image Image) err
 	return d.CreateVolume(ctx, path, Volume{Format: image.Format, Size: image.Size})
 }
 
-// CreateVolume creates a volume for a file that is copied to this host. It never replaces one: then the error
-// wraps os.ErrExist.
+// CreateVolume creates a volume for a file that is copied to this host. It never replaces one, and never takes the
+// place of a missing file that a VM of this host would open: then the error wraps os.ErrExist.
 func (d *Libvirt) CreateVolume(ctx context.Context, path string, v Volume) error {
+	if _, err := d.fileSize(ctx, path); errors.Is(err, os.ErrNotExist) {
+		users, err := d.FindImageUsers(ctx, path)
+		if err != nil {
+			return fmt.Errorf("create image %s: %w", path, err)
+		}
+		if len(users) > 0 {
+			return fmt.Errorf("%s is the path of a disk of %s: %w", path, users[0].VMName, os.ErrExist)
+		}
+	}
 	return d.changeImagePool(ctx, path, "create", func(_ *libvirt.Connect, pool *libvirt.StoragePool) error {
 		if found, err := describePool(pool); err != nil || found.IsLogical != v.IsDevice {
 			return cmp.Or(err, ErrNoPool)

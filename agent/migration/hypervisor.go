@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/hypervisor"
+	"headroom/agent/internal/shell"
 	"headroom/planner/negotiate"
 )
 
@@ -311,7 +312,7 @@ func (m *Manager) cleanUpMoved(ctx context.Context, r negotiate.SourceRecord) {
 	}
 	if err != nil {
 		m.opts.Logger.Warn("the VM has moved away, and its old domain is still here: "+
-			"remove it with `virsh destroy` and `virsh undefine`, and do not start it", "vm", r.VM, "err", err)
+			"do not start it; `virsh destroy` it if it is active, and run `"+shell.FormatUndefine(dom.Name)+"` (on Xen without the options)", "vm", r.VM, "err", err)
 	}
 }
 

@@ -62,7 +62,7 @@ const (
 )
 
 // ErrMetadata means that headroom's metadata of a domain is not valid.
-var ErrMetadata = errors.New("malformed headroom metadata: correct it with `virsh metadata DOMAIN " + MetadataURI + "`")
+var ErrMetadata = errors.New("malformed headroom metadata: correct it with `virsh metadata DOMAIN " + MetadataURI + " --edit --key headroom --live --config`")
 
 // metadataXML is the XML form of Metadata.
 type metadataXML struct {

@@ -18,3 +18,9 @@ func Quote(word string) string {
 	}
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
+
+// FormatUndefine returns the command that removes a second definition of a VM. Plain "virsh undefine" would delete
+// the TPM state, which on shared storage is that of the running VM.
+func FormatUndefine(vmName string) string {
+	return "virsh undefine " + Quote(vmName) + " --keep-nvram --keep-tpm"
+}

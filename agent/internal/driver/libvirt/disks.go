@@ -12,6 +12,7 @@ import (
 	"headroom/agent/hypervisor"
 	"headroom/agent/images"
 	"headroom/agent/internal/driver/libvirt/transfer"
+	"headroom/agent/internal/shell"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
 	"headroom/agent/tunnel"
@@ -34,7 +35,8 @@ func (d *Driver) CompareDisks(ctx context.Context, need planner.Need) []string {
 	switch private := listPrivate(disks); {
 	case len(shared) == len(disks):
 	case len(private) > 0 && d.isStandby(need.VM):
-		problems = append(problems, "it is defined here too, with disks that are not its own: remove that definition (virsh undefine) to copy its disks here")
+		problems = append(problems, "it is defined here too, with disks that are not its own: "+
+			"to copy its disks here, run `"+shell.FormatUndefine(need.Name)+"` here")
 	case d.space != nil:
 		if err := d.space.Check(ctx, need.VM, disks); err != nil {
 			problems = append(problems, err.Error())

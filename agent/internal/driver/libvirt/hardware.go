@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/shell"
 	"headroom/planner"
 )
 
@@ -12,10 +13,10 @@ import (
 func (d *Driver) CompareHardware(ctx context.Context, need planner.Need) []string {
 	problems := d.hv.CompareHardware(ctx, need.MachineType, driver.HardwareOf(&need))
 	if d.isNameTaken(need.VM, need.Name) {
-		problems = append(problems, fmt.Sprintf("another VM has the name %s here: rename it (virsh domrename), or undefine it", need.Name))
+		problems = append(problems, fmt.Sprintf("another VM has the name %s here: rename it (virsh domrename)", need.Name))
 	}
 	if need.Method != planner.MethodLive && d.isStandby(need.VM) {
-		problems = append(problems, "it is already defined here")
+		problems = append(problems, "it is already defined here: if that definition is not needed, run `"+shell.FormatUndefine(need.Name)+"` here")
 	}
 	return problems
 }

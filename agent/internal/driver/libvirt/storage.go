@@ -82,8 +82,8 @@ func (d *Driver) settleStorage(ctx context.Context) error {
 	defer tick.Stop()
 	for {
 		if d.AwaitLeases(ctx) == nil { // the Manager has read its journal, and published its last step
-			if d.transfers != nil {
-				d.transfers.SettleAll(ctx)
+			if d.transfers != nil && d.transfers.SettleAll(ctx) {
+				d.agent.RequestInventory() // libvirt has no event for snapshots
 			}
 			d.Images.Settle(ctx)
 		}

@@ -119,7 +119,7 @@ func (r *receiver) createFile(ctx context.Context, f *plannedFile, wanted *conte
 		return r.opts.Host.CreateVolume(context.WithoutCancel(ctx), path, volume) // or it could be created and not recorded
 	})
 	if errors.Is(err, os.ErrExist) {
-		return "", fmt.Errorf("%w with other content: rename or delete it (`headroom images` lists stale copies)", err)
+		return "", fmt.Errorf("%w: rename or delete that file (`headroom images` lists stale copies)", err)
 	}
 	if err == nil && volume.IsDevice {
 		err = r.checkDeviceSize(ctx, path, volume.Size)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"headroom/agent/hypervisor"
+	"headroom/agent/internal/shell"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
 	"headroom/mesh/durable"
@@ -21,13 +22,17 @@ import (
 const maxDefineTries = 60
 
 // SettleAll defines or drops the bundles whose migrations have been decided. What fails is left for the next call.
-func (s *Service) SettleAll(ctx context.Context) {
+// It reports whether it has settled any.
+func (s *Service) SettleAll(ctx context.Context) (hasSettled bool) {
 	s.forgetArrivals(ctx)
 	for _, vm := range s.bundles.listVMs() {
-		if err := s.settle(ctx, vm); err != nil && !errors.Is(err, migration.ErrUnderWay) && ctx.Err() == nil {
+		err := s.settle(ctx, vm)
+		hasSettled = hasSettled || err == nil
+		if err != nil && !errors.Is(err, migration.ErrUnderWay) && ctx.Err() == nil {
 			s.opts.Logger.Warn("the definition or the snapshots of a VM are still in the journal; it is tried again", "vm", vm, "err", err)
 		}
 	}
+	return hasSettled
 }
 
 // IsPending reports whether definitions of a VM are in the journal.
@@ -188,7 +193,7 @@ func (s *Service) FindStaged(id string) (platform.Domain, bool) {
 func (s *Service) DefineStaged(ctx context.Context, id string) error {
 	return s.useStaged(ctx, id, func(b *bundle) error {
 		if _, isDefined, err := s.opts.Host.LookupState(ctx, id); err != nil || isDefined {
-			return cmp.Or(err, errors.New("somebody has defined a VM with its UUID here: undefine that one"))
+			return cmp.Or(err, fmt.Errorf("somebody has defined a VM with its UUID here: run `%s`", shell.FormatUndefine(id)))
 		}
 		return s.opts.Host.DefineDomain(ctx, b.Definition)
 	})
