@@ -269,6 +269,9 @@ func nameIfClaims(x *libvirt.Domain, c Claim) (string, error) {
 	if kindOf(c) == definition.Log { // libvirt's own log of a VM has the VM's name
 		forms = append(forms, "<name>"+strings.TrimSuffix(filepath.Base(value), ".log")+"</name>")
 	}
+	if owner := definition.FindVariablesOwner(value); kindOf(c) == definition.Variables && owner != "" { // it need not name the file
+		forms = append(forms, "<name>"+owner+"</name>")
+	}
 	for _, flags := range []libvirt.DomainXMLFlags{0, libvirt.DOMAIN_XML_INACTIVE} {
 		text, err := x.GetXMLDesc(flags)
 		if err != nil && !calls.HasCode(err, libvirt.ERR_NO_DOMAIN) {

@@ -46,19 +46,25 @@ type StateFile struct{ Path, Format string }
 
 // stateElements are the parts of a definition that decide where its state is.
 type stateElements struct {
-	Name  string `xml:"name"`
-	UUID  string `xml:"uuid"`
-	NVRAM []struct {
-		Path   string `xml:",chardata"`
-		Format string `xml:"format,attr"`
-		Source struct {
-			File string `xml:"file,attr"`
-		} `xml:"source"`
-	} `xml:"os>nvram"`
-	Varstore   []pathElement `xml:"os>varstore"`
+	Name string `xml:"name"`
+	UUID string `xml:"uuid"`
+	OS   struct {
+		Firmware string         `xml:"firmware,attr"`
+		Loader   *struct{}      `xml:"loader"`
+		NVRAM    []nvramElement `xml:"nvram"`
+		Varstore []pathElement  `xml:"varstore"`
+	} `xml:"os"`
 	TPMBackend []struct {
 		Source *pathElement `xml:"source"`
 	} `xml:"devices>tpm>backend"`
+}
+
+type nvramElement struct {
+	Path   string `xml:",chardata"`
+	Format string `xml:"format,attr"`
+	Source struct {
+		File string `xml:"file,attr"`
+	} `xml:"source"`
 }
 
 type pathElement struct {
@@ -71,15 +77,18 @@ var canonicalUUID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{1
 func (d *Libvirt) ListStateFiles(text string) ([]StateFile, error) {
 	var x stateElements
 	err := xml.Unmarshal([]byte(text), &x)
-	if err != nil || !canonicalUUID.MatchString(x.UUID) || x.Name == "" || strings.Contains(x.Name, "/") || len(x.NVRAM) > 1 {
+	if err != nil || !canonicalUUID.MatchString(x.UUID) || x.Name == "" || strings.Contains(x.Name, "/") || len(x.OS.NVRAM) > 1 {
 		return nil, errors.New("its definition has a malformed name, UUID or <nvram>")
 	}
 	files := []StateFile{{Path: managedSavePath(x.Name), Format: platform.FormatSave}}
-	for _, nvram := range x.NVRAM {
+	if len(x.OS.NVRAM) == 0 && (x.OS.Firmware == "efi" || x.OS.Loader != nil) {
+		x.OS.NVRAM = []nvramElement{{}} // older versions of libvirt add it only while the VM runs
+	}
+	for _, nvram := range x.OS.NVRAM {
 		path := cmp.Or(nvram.Source.File, strings.TrimSpace(nvram.Path), filepath.Join(nvramDir, x.Name+"_VARS.fd"))
 		files = append(files, StateFile{Path: path, Format: cmp.Or(nvram.Format, FormatRaw)})
 	}
-	for _, varstore := range x.Varstore {
+	for _, varstore := range x.OS.Varstore {
 		files = append(files, StateFile{Path: cmp.Or(varstore.Path, filepath.Join(varstoreDir, x.Name+".json")), Format: FormatRaw})
 	}
 	for _, backend := range x.TPMBackend {

@@ -205,7 +205,18 @@ func variablesPath(w *inspection, n *node, file string) {
 		w.claim(Output, file, n)
 	case !strings.HasPrefix(name, w.vmName+"_") && name != w.vmName+".json": // after virsh domrename
 		w.claim(Variables, file, n)
+	case cmp.Or(FindVariablesOwner(file), w.vmName) != w.vmName: // of web_2, for web
+		w.claim(Variables, file, n)
 	}
+}
+
+// FindVariablesOwner returns the name of the VM whose UEFI variables libvirt puts at a path by default, or "".
+func FindVariablesOwner(file string) string {
+	name := path.Base(file)
+	if owner, ok := strings.CutSuffix(name, "_VARS"+path.Ext(name)); ok {
+		return owner
+	}
+	return ""
 }
 
 func randomSource(w *inspection, backend *node, file string) {
