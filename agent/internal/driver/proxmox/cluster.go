@@ -82,11 +82,12 @@ func (o options) copyNetwork(own netip.Addr) netip.Prefix {
 
 // resource is a VM or a container of any node. Its status is some seconds old.
 type resource struct {
-	VMID   word   `json:"vmid"`
-	Type   string `json:"type"` // "qemu" or "lxc"
-	Name   word   `json:"name"`
-	Node   word   `json:"node"`
-	Status string `json:"status"`
+	VMID       word   `json:"vmid"`
+	Type       string `json:"type"` // "qemu" or "lxc"
+	Name       word   `json:"name"`
+	Node       word   `json:"node"`
+	Status     string `json:"status"`
+	IsTemplate number `json:"template"`
 }
 
 func (m *Manager) readResources(ctx context.Context) (map[word]resource, error) {

@@ -28,14 +28,15 @@ type listing struct{ running, stopped []guest }
 
 // guest is a VM, as its node lists it.
 type guest struct {
-	VMID   word   `json:"vmid"`
-	Name   word   `json:"name"`
-	PID    number `json:"pid"`
-	CPUs   number `json:"cpus"`
-	Memory number `json:"maxmem"` // bytes
-	Lock   string `json:"lock"`
-	Tags   word   `json:"tags"`
-	Status string `json:"status"`
+	VMID       word   `json:"vmid"`
+	Name       word   `json:"name"`
+	PID        number `json:"pid"`
+	CPUs       number `json:"cpus"`
+	Memory     number `json:"maxmem"` // bytes
+	Lock       string `json:"lock"`
+	Tags       word   `json:"tags"`
+	IsTemplate number `json:"template"`
+	Status     string `json:"status"`
 	// QMPStatus is only in the status of one guest.
 	QMPStatus string `json:"qmpstatus"`
 
@@ -134,19 +135,23 @@ func (m *Manager) listOtherGuests(c *cluster) (out []platform.OtherGuest, err er
 	}
 	for _, g := range list.stopped {
 		if !running[g.VMID] {
-			out = append(out, newShutOff("qm", g.VMID, g.Name))
+			out = append(out, newShutOff("qm", g.VMID, g.Name, g.IsTemplate != 0))
 		}
 	}
 	for _, vmid := range slices.Sorted(maps.Keys(c.resources)) {
 		if r := c.resources[vmid]; r.Type == "lxc" && string(r.Node) == c.node && !running[vmid] {
-			out = append(out, newShutOff("pct", vmid, r.Name))
+			out = append(out, newShutOff("pct", vmid, r.Name, r.IsTemplate != 0))
 		}
 	}
 	return out, err
 }
 
-func newShutOff(tool string, vmid, name word) platform.OtherGuest {
-	return platform.OtherGuest{Name: string(cmp.Or(name, vmid)), Kind: platform.GuestShutOff, Advice: fmt.Sprintf("%s migrate %s HOST", tool, vmid)}
+func newShutOff(tool string, vmid, name word, isTemplate bool) platform.OtherGuest {
+	advice := fmt.Sprintf("%s migrate %s HOST", tool, vmid)
+	if isTemplate {
+		advice = "to clone this template meanwhile, run " + advice
+	}
+	return platform.OtherGuest{Name: string(cmp.Or(name, vmid)), Kind: platform.GuestShutOff, Advice: advice}
 }
 
 // nameGuests returns the names by vmid. Proxmox VE lets guests share a name, and then the vmid is added.
