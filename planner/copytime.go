@@ -53,6 +53,9 @@ func planCopy(vm *VM, link LinkEstimate, learned *Learned, p *Policy) copyPlan {
 	}
 	bandwidth := float64(max(minBandwidth, link.Bandwidth))
 	c.ratio = float64(max(0, c.dirtyRate)) / bandwidth
+	if c.dirtyRateAssumed && vm.IsRequested {
+		c.ratio = min(c.ratio, throttledRatio, p.MaxDirtyRatio)
+	}
 	c.slowdown, c.cores = guestSlowdown, copyCoreSeconds*bandwidth/(1024*mib)
 	if p.MigrationCores != defaultPolicy.MigrationCores || slices.Contains(p.Binding, LimitMigrationCores) {
 		c.cores = float64(p.MigrationCores / 2)
@@ -73,7 +76,7 @@ func planCopy(vm *VM, link LinkEstimate, learned *Learned, p *Policy) copyPlan {
 	c.time = secondsToDuration(c.bytes / bandwidth * correctionFactor(learned.CopyRatio))
 	c.blackout = secondsToDuration((rest/bandwidth + p.BlackoutBase.Seconds()) * correctionFactor(learned.BlackoutRatio))
 	c.converges = c.ratio <= p.MaxDirtyRatio && rest <= target && c.time <= p.MaxCopyTime
-	if c.dirtyRateAssumed && mayThrottle { // such a copy ends, and a guess must not keep the VM: only its first pass is known
+	if c.dirtyRateAssumed && (mayThrottle || vm.IsRequested) { // a guess must not keep the VM: only its first pass is known
 		c.converges = secondsToDuration(size/bandwidth) <= p.MaxCopyTime
 	}
 	c.checkLimits(p, secondsToDuration(size/bandwidth))

@@ -50,6 +50,7 @@ func (h Host) WithDrain(order DrainOrder) Host {
 		for i := range vms {
 			vms[i].MovesDisks = vms[i].MovesDisks || order.WithDisks
 			vms[i].Limits = order.Limits
+			vms[i].IsRequested = !order.IsAutomatic
 		}
 		return vms
 	}

@@ -154,6 +154,9 @@ type VM struct {
 	ZoneRival string `json:"zone_rival,omitempty"`
 	// Busy is why the VM cannot be migrated now, such as "backup job"; empty: it can.
 	Busy string `json:"busy,omitempty"`
+	// IsRequested is true while an operator waits for the VM to migrate. A dirty rate that is only assumed then
+	// does not keep it: the copy is tried, and aborted if it makes no progress.
+	IsRequested bool `json:"is_requested,omitempty"`
 	// Held is a cool-down that the platform asks for, such as after its manager has moved the VM; empty: there is none.
 	Held string `json:"held,omitempty"`
 	// AdviseOnly is why headroom may advise to migrate the VM, but cannot do it; empty: it can.

@@ -181,6 +181,7 @@ func (s *Returner) findReturning(ctx context.Context, h *planner.Host, id planne
 	if vm != nil {
 		vm.MovesDisks = vm.MovesDisks || vm.Home.WithDisks
 		vm.Limits = vm.Home.Limits
+		vm.IsRequested = true
 	}
 	return vm, nil
 }

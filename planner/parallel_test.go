@@ -1,0 +1,31 @@
+package planner
+
+import "testing"
+
+func TestAssumedDirtyRateDoesNotBlockADrain(t *testing.T) {
+	for _, isMeasured := range []bool{false, true} {
+		w := site("a", "b")
+		vm := w.put("a", "db", 1, 48)
+		vm.DirtyRate, vm.HasDirtyRate = w.policy.Bandwidth, isMeasured
+		*w.hosts["a"] = w.hosts["a"].WithDrain(DrainOrder{})
+		checkMigration(t, w.round("a"), CauseDrain, !isMeasured)
+	}
+}
+
+// TestBusyVMHasTheLinkToItself starts a second migration of a drain, or waits.
+func TestBusyVMHasTheLinkToItself(t *testing.T) {
+	for _, busy := range []VMID{"", "first", "second"} {
+		w := site("a", "b")
+		w.policy.MaxDrainOutgoing = 4
+		var order DrainOrder
+		for _, id := range []VMID{"first", "second"} {
+			order.Steps = append(order.Steps, DrainStep{VM: id, To: "b"})
+			if vm := w.put("a", id, 1, 1); id == busy {
+				vm.DirtyRate = 0.4 * w.policy.Bandwidth
+			}
+		}
+		*w.hosts["a"] = w.hosts["a"].WithDrain(order)
+		w.hosts["a"].Outgoing = []VMID{"first"}
+		checkMigration(t, w.round("a"), CauseDrain, busy == "")
+	}
+}
