@@ -18,6 +18,7 @@ import (
 	"headroom/agent/host"
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
+	"headroom/agent/internal/admission"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/hosts"
 	"headroom/agent/internal/offline"
@@ -94,6 +95,7 @@ type Agent struct {
 	hosts      *hosts.Inventory
 	rooms      *rooms.Service
 	power      *power.Service
+	gate       *admission.Gate
 	handovers  handovers
 	totals     *records.Totals
 	decisions  *records.Decisions
@@ -158,7 +160,7 @@ func New(o Options) (*Agent, error) {
 	a.migrations, errMigrations = records.LoadMigrations(o.Store)
 	a.orders, errOrders = orders.Open(o.Journal)
 	a.hosts, errHosts = hosts.Open(hosts.Options{Self: o.ID, Mesh: o.Mesh, Journal: o.Journal, WasRevoked: a.wasRevoked})
-	if err := errors.Join(errDecisions, errMigrations, errOrders, errHosts); err != nil {
+	if err := errors.Join(errDecisions, errMigrations, errOrders, errHosts, a.openGate()); err != nil {
 		return nil, err
 	}
 	if a.mirror, err = a.newMirror(); err != nil {
@@ -216,6 +218,7 @@ func (a *Agent) Run(stop context.Context) error {
 	run("loop", a.runLoop)
 	run("cluster", a.cluster.Run)
 	run("room", a.rooms.Run)
+	run("admission", a.runGate)
 	run("power", a.power.Run)
 
 	metrics := socket.NewMetrics(a.source)
@@ -339,7 +342,8 @@ func (a *Agent) driverOptions() driver.Agent {
 		Journal: a.opts.Journal, Cluster: a.cluster, Mesh: a.opts.Mesh, ReadStatus: a.opts.Host.Status,
 		Notify: a.handleMigrationUpdate, NoteProgress: a.noteProgress, Alarm: a.raiseAlarm,
 		Publish: a.events.Publish, RequestInventory: a.requestInventory,
-		NoteOthersMove: a.noteOthersMove, SendKnowledge: a.sendKnowledge, LacksPast: a.lacksPast,
+		NoteMigratedAway: a.noteMigratedAway,
+		NoteOthersMove:   a.noteOthersMove, SendKnowledge: a.sendKnowledge, LacksPast: a.lacksPast,
 		ImportPast: past.Importer{Store: a.opts.Store, Relearn: a.far.Relearn}.Import,
 	}
 }
@@ -352,7 +356,7 @@ func (a *Agent) socketOptions() socket.Options {
 		Mover: a.driver, Images: a.images, Cluster: a.cluster, Orders: a.orders, Decisions: a.decisions, Migrations: a.migrations,
 		Offers: a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store},
 		View: a.currentView, Guard: a.driver.Guard, StartMigration: a.startOperatorMigration, Relearn: a.far.Relearn, Rooms: a.rooms,
-		Power: a.power, Offline: a.offline, DescribeVM: a.offline.Describe, Warnings: a.listWarnings,
+		Power: a.power, SetCordon: a.gate.SetCordon, Offline: a.offline, DescribeVM: a.offline.Describe, Warnings: a.listWarnings,
 	}
 }
 

@@ -23,7 +23,11 @@ const operatorName = "operator on the local socket"
 
 // startOperatorMigration starts a migration that an operator wants.
 func (a *Agent) startOperatorMigration(ctx context.Context, vm planner.VM, to []planner.HostID) error {
-	return a.startMigration(ctx, vm, to, a.predictMove(&vm, to[0], planner.CauseManual), operatorName)
+	err := a.startMigration(ctx, vm, to, a.predictMove(&vm, to[0], planner.CauseManual), operatorName)
+	if isReturn := to[0] == vm.Home.Host; err == nil && !isReturn {
+		a.gate.NoteManualDeparture()
+	}
+	return err
 }
 
 // predictMove stands for the decision of a move that no planning round has chosen.

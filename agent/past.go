@@ -18,6 +18,7 @@ func (a *Agent) noteOthersMove(m driver.OthersMove) {
 	a.migrations.Expect(planner.VM{ID: m.VM, Name: m.Name}, planner.Decision{}, records.CauseOther)
 	a.migrations.Update(migration.Update{VM: m.VM, Attempt: m.Attempt, Role: migration.RoleSource, State: string(negotiate.OutcomeMoved), Closed: true},
 		records.Names{Self: a.opts.Name, Peer: m.To, VM: m.Name})
+	a.gate.NoteManualDeparture()
 	a.log.Info("somebody else has moved a VM", "vm", m.Name, "to", m.To)
 	a.publish("migration", string(m.VM), fmt.Sprintf("%s: somebody else has moved it to %s", m.Name, m.To))
 }

@@ -46,7 +46,9 @@ func (a *Agent) addMigrationsAndOrders(host planner.Host, now migration.Snapshot
 	if a.stopping.Load() {
 		host.Missing = append(slices.Clip(host.Missing), errStopping.Error())
 	}
-	host.UnmetNeeds, host.ArrivalsFail = a.cluster.UnmetNeeds(), cmp.Or(a.hostInfo().Maintenance, a.power.WhyClosed(), a.cluster.WhyArrivalsFail())
+	host.UnmetNeeds = a.cluster.UnmetNeeds()
+	host.Avoided = a.gate.WhyAvoided()
+	host.ArrivalsFail = cmp.Or(a.hostInfo().Maintenance, a.gate.WhyCordoned(), a.power.WhyClosed(), a.cluster.WhyArrivalsFail())
 	for _, l := range now.Leases {
 		need := a.cluster.NeedOfLease(l)
 		if l.State == negotiate.DestLeased {

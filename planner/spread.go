@@ -95,7 +95,7 @@ func (h *Host) useAt(now time.Time, p *Policy) *HostUse {
 		return nil
 	}
 	use := h.Use()
-	use.Spreads = p.spreadsAt(now) && h.WhyClosed() == ""
+	use.Spreads = p.spreadsAt(now) && h.WhyClosed() == "" && h.Avoided == ""
 	use.AwaitsDrain = h.AwaitsDrain
 	return &use
 }

@@ -406,8 +406,10 @@ type Host struct {
 	// AwaitsDrain says that its planned drain is near. Until that is over no VM of the cluster moves for evenness,
 	// which could take the room that the drain was promised.
 	AwaitsDrain bool `json:"awaits_drain,omitempty"`
-	// ArrivalsFail is why the host takes no VM for some time: those of several hosts failed to
-	// arrive. Empty: it takes them.
+	// Avoided is why the host takes no VM for load balancing or packing, such as a recent crash; empty: it takes them.
+	Avoided string `json:"avoided,omitempty"`
+	// ArrivalsFail is why the host only takes the VMs that an operator sends: it is cordoned, or those of several
+	// hosts failed to arrive. Empty: it takes them.
 	ArrivalsFail string `json:"arrivals_fail,omitempty"`
 	// Paused is why no migration may begin; empty: they may.
 	Paused string `json:"paused,omitempty"`

@@ -52,8 +52,8 @@ var orderNames = map[string]string{
 	"POST /vms/{vm}/migrate": "migrate", "DELETE /vms/{vm}/migrate": "cancel-migration", "POST /vms/{vm}/override": "override",
 	"POST /images/delete": "delete-image", "POST /vms/{vm}/rules": "change-rules",
 	"POST /place": "place", "POST /reservations": "reserve", "DELETE /reservations/{id}": "release", "POST /drain/return": "return",
-	"POST /drain/return/approve/{host}": "approve-return",
-	"POST /farewell":                    "leave", "POST /power/sleep": "sleep", "POST /power/wake/{host}": "wake",
+	"POST /drain/return/approve/{host}": "approve-return", "PUT /cordon": "cordon", "DELETE /cordon": "uncordon",
+	"POST /farewell": "leave", "POST /power/sleep": "sleep", "POST /power/wake/{host}": "wake",
 }
 
 func addAuditRoutes(mux *http.ServeMux, s AuditSource) {

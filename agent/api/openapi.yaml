@@ -325,6 +325,25 @@ paths:
           description: OK
           content: {application/json: {schema: {type: object}}}
         '404': {$ref: '#/components/responses/Error'}
+  /v1/cordon:
+    put:
+      operationId: cordon
+      summary: 'Close this host to VMs without emptying it'
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: '#/components/schemas/CordonRequest'}}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Cordon'}}}
+        '400': {$ref: '#/components/responses/Error'}
+    delete:
+      operationId: uncordon
+      summary: 'Open this host to VMs, also after a crash, a reboot or a manual migration'
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Cordon'}}}
   /v1/farewell:
     post:
       operationId: farewell
@@ -1198,6 +1217,18 @@ components:
         name: {type: string}
         kind: {type: string, enum: [container, unseen, shut off]}
         advice: {type: string, description: "the platform's command that moves it, with HOST for the destination, or what else to do"}
+    Cordon:
+      type: object
+      required: [cordoned]
+      properties:
+        cordoned: {type: boolean}
+        reason: {type: string}
+    CordonRequest:
+      type: object
+      additionalProperties: false
+      required: [reason]
+      properties:
+        reason: {type: string}
     DrainRequest:
       type: object
       additionalProperties: false
@@ -1787,6 +1818,7 @@ components:
         contention_resource: {type: string, description: 'what runs short: cpu, memory, disk or network'}
         frozen: {type: array, items: {type: string}, description: why the host plans nothing now}
         takes_no_vms: {type: string, description: why it has withdrawn its slots}
+        avoided: {type: string, description: why it takes no VMs for load balancing or packing}
         forecast: {$ref: '#/components/schemas/Forecast'}
         assumed: {type: array, items: {type: string}}
         crowded_cpus: {type: array, items: {type: string}}

@@ -116,6 +116,9 @@ func (s *Server) Handler() http.Handler {
 	if room, ok := s.source.(RoomSource); ok {
 		addRoomRoutes(mux, room)
 	}
+	if cordons, ok := s.source.(cordonSource); ok {
+		addCordonRoutes(mux, cordons)
+	}
 	if canceller, ok := s.source.(CancelSource); ok {
 		addCancelRoute(mux, canceller)
 	}

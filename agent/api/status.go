@@ -157,7 +157,9 @@ type Host struct {
 	// has withdrawn its slots.
 	Frozen     []string `json:"frozen,omitempty"`
 	TakesNoVMs string   `json:"takes_no_vms,omitempty"`
-	Forecast   Forecast `json:"forecast"`
+	// Avoided is why it takes no VMs for load balancing or packing.
+	Avoided  string   `json:"avoided,omitempty"`
+	Forecast Forecast `json:"forecast"`
 	// Assumed lists the VMs whose demand is assumed, each with the reason.
 	Assumed []string `json:"assumed"`
 	// CrowdedCPUs lists CPUs that are too few for the VMs that are pinned to them.

@@ -200,7 +200,7 @@ func (d *Libvirt) onLifecycleEvent(_ *libvirt.Connect, dom *libvirt.Domain, ev *
 	case ev.Event == libvirt.DOMAIN_EVENT_SUSPENDED && ev.Detail == int(libvirt.DOMAIN_EVENT_SUSPENDED_MIGRATED),
 		ev.Event == libvirt.DOMAIN_EVENT_STOPPED && ev.Detail == int(libvirt.DOMAIN_EVENT_STOPPED_MIGRATED),
 		ev.Event == libvirt.DOMAIN_EVENT_RESUMED && ev.Detail == int(libvirt.DOMAIN_EVENT_RESUMED_MIGRATED):
-		out.Detail = "migrated"
+		out.Detail = ReasonMigrated
 		if out.Kind == EventSuspended {
 			d.stopped.deliver(out.ID, struct{}{})
 		}

@@ -112,6 +112,14 @@ func (s *Source) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Drai
 // ApproveReturn lets the VMs of a host return to it whatever their mode is.
 func (s *Source) ApproveReturn(home string) error { return s.opts.Rooms.ApproveReturn(home) }
 
+// SetCordon closes this host to VMs without emptying it, or opens it.
+func (s *Source) SetCordon(isOn bool, reason string) (api.Cordon, error) {
+	if s.opts.SetCordon == nil {
+		return api.Cordon{}, fmt.Errorf("%w: this agent cannot be cordoned; use `headroom drain`", api.ErrConflict)
+	}
+	return s.opts.SetCordon(isOn, reason)
+}
+
 // SayFarewell tells the other hosts that this one leaves the cluster for good.
 func (s *Source) SayFarewell(ctx context.Context) (api.Farewell, error) {
 	return s.opts.Rooms.SayFarewell(ctx)

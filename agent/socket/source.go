@@ -116,6 +116,8 @@ type Options struct {
 	Relearn func(vm string)
 	// Warnings returns those of the status; nil: there are none.
 	Warnings func() []api.Warning
+	// SetCordon closes this host to VMs, or opens it; nil: it cannot be cordoned.
+	SetCordon func(isOn bool, reason string) (api.Cordon, error)
 }
 
 // Source answers the requests of the local socket. Make it with New. All methods may be

@@ -127,8 +127,8 @@ func newRoot(out, errOut io.Writer) *cobra.Command {
 // "maintenance" must not drain a host by itself.
 var otherWords = map[string][]string{
 	"status": {"info", "health", "state"}, "cluster": {"hosts", "host", "nodes", "node", "overview"}, "explain": {"why"},
-	"capacity": {"n+1", "ha", "failover"}, "migrate": {"move", "mv", "relocate"}, "drain": {"maintenance", "evacuate", "cordon", "empty"},
-	"undrain": {"maintenance", "restore", "uncordon"}, "doctor": {"check", "diagnose"}, "ui": {"web", "dashboard", "gui"},
+	"capacity": {"n+1", "ha", "failover"}, "migrate": {"move", "mv", "relocate"}, "drain": {"maintenance", "evacuate", "empty"},
+	"undrain": {"maintenance", "restore"}, "doctor": {"check", "diagnose"}, "ui": {"web", "dashboard", "gui"},
 	"vms": {"list", "ls", "guests", "domains"}, "plan": {"balance", "rebalance"}, "place": {"placement", "schedule", "where"},
 	"rules": {"affinity", "anti-affinity", "pin"}, "forecast": {"history", "predict"}, "migrations": {"history", "tasks"},
 	"cert": {"login", "operator", "operators", "user", "users"}, "power": {"sleep", "wake", "dpm"},
@@ -159,6 +159,8 @@ func addCommands(root *cobra.Command, e *env) {
 		(&migrateCmd{env: e}).newCommand(),
 		(&drainCmd{env: e}).newCommand(),
 		(&undrainCmd{env: e}).newCommand(),
+		(&cordonCmd{env: e}).newCordonCommand(),
+		(&cordonCmd{env: e}).newUncordonCommand(),
 		(&doctorCmd{env: e}).newCommand(),
 		(&uiCmd{env: e}).newCommand(),
 	)

@@ -133,6 +133,9 @@ func hostRows(w *tabwriter.Writer, h api.Host) {
 	writeRow(w, "Memory:", memoryLine(h))
 	writeRow(w, "VMs:", fmt.Sprintf("%d here, %d leaving, %d arriving, %d leases", h.VMs, h.Outgoing, h.Incoming, h.Leases))
 	writeRow(w, "Forecast:", forecastLine(h))
+	if h.Avoided != "" {
+		writeRow(w, "Balancing:", "sends no VMs here: "+h.Avoided+", or until `headroom uncordon`")
+	}
 	if h.TakesNoVMs != "" {
 		writeRow(w, "Slots:", "withdrawn: "+h.TakesNoVMs)
 	}

@@ -31,6 +31,8 @@ type Sheet struct {
 	Pools        []string            `json:"pools,omitempty"`
 	Networks     []string            `json:"networks,omitempty"`
 	NUMANodes    []planner.NUMANode  `json:"numa_nodes,omitempty"`
+	// Avoided is as in planner.Host.
+	Avoided string `json:"avoided,omitempty"`
 	// Demand is that of all VMs, leases and holds together.
 	Demand *planner.Profile `json:"demand,omitempty"`
 	Holds  []Hold           `json:"holds,omitempty"`
@@ -84,6 +86,7 @@ func NewSheet(h planner.Host, holds []Hold, p planner.Policy, now time.Time) *Sh
 		Memory:     (h.Capacity.Memory - h.Reserve.Memory) * planner.MiB(max(1, h.MemoryOvercommit)),
 		FreeMemory: map[int]planner.MiB{0: h.FreeMemory(0, p)},
 		Platform:   h.Platform, MachineTypes: h.MachineTypes, Pools: h.Pools, Networks: h.Networks, NUMANodes: h.NUMANodes}
+	s.Avoided = h.Avoided
 	for _, o := range holds {
 		switch {
 		case o.IsOver(&h, now):

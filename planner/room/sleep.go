@@ -71,6 +71,9 @@ func (c *Cluster) ChooseSleeper() SleepPlan {
 		if h.Power.StaysFor > 0 {
 			return SleepPlan{Why: fmt.Sprintf("%s was woken lately, so no host sleeps for %s", h.Name, h.Power.StaysFor.Round(time.Second))}
 		}
+		if h.Avoided != "" { // it would receive VMs, or N+1 would rest on it
+			return SleepPlan{Why: "no host sleeps because of " + h.Name + ": " + CutText(h.Avoided, maxText)}
+		}
 		if h.Power.MaySleep {
 			candidates = append(candidates, h)
 		}

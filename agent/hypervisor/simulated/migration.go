@@ -74,6 +74,9 @@ func (w *World) advance(m *migration, ev libvirtmodel.Event) {
 		if m.state.Phase == libvirtmodel.Idle {
 			reason = m.pauseCause
 		}
+		if p == libvirtmodel.None {
+			m.vm.dom.Reason = hypervisor.ReasonMigrated
+		}
 		m.src.showProcess(m.vm, p, reason)
 	}
 	if p := m.state.Copy; p != before.Copy {

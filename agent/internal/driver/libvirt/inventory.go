@@ -69,6 +69,9 @@ func (d *Driver) handleEvents(ctx context.Context) error {
 			return nil
 		case ev := <-d.hv.Events():
 			d.HandleEvent(ev)
+			if ev.Kind == platform.EventStopped && ev.Detail == platform.ReasonMigrated && d.agent.NoteMigratedAway != nil {
+				d.agent.NoteMigratedAway(planner.VMID(ev.ID))
+			}
 			if ev.Kind == platform.EventStarted && d.transfers != nil {
 				d.transfers.NoteStart(planner.VMID(ev.ID))
 			}

@@ -1,0 +1,53 @@
+package agent
+
+import (
+	"context"
+	"time"
+
+	"headroom/agent/internal/admission"
+	"headroom/agent/internal/driver"
+	"headroom/agent/platform"
+	"headroom/planner"
+)
+
+// lateEventTime is how long after one of headroom's migrations the hypervisor may still report it.
+const lateEventTime = time.Minute
+
+func (a *Agent) openGate() (err error) {
+	bootID := ""
+	if a.opts.Switch != nil {
+		bootID = a.opts.Switch.BootID()
+	}
+	a.gate, err = admission.Open(a.opts.Journal, bootID)
+	return err
+}
+
+// runGate keeps the gate informed until ctx ends.
+func (a *Agent) runGate(ctx context.Context) error {
+	var lastErr error
+	for isLast := false; !isLast; {
+		isLast = !driver.Sleep(ctx, inventoryInterval)
+		v := a.view.Load()
+		o := admission.Observation{IsListed: v.HasVMs, Running: len(v.VMs), IsLast: isLast}
+		_, o.IsDrained = a.orders.Draining()
+		for _, guest := range v.OtherGuests {
+			if guest.Kind == platform.GuestShutOff {
+				o.ShutOff++
+			}
+		}
+		err := a.gate.Observe(o)
+		if err != nil && lastErr == nil {
+			a.log.Warn("a crash or reboot of this host may go unnoticed", "err", err)
+		}
+		lastErr = err
+	}
+	return nil
+}
+
+// noteMigratedAway handles the hypervisor's report that a VM has left, whoever has migrated it.
+func (a *Agent) noteMigratedAway(vm planner.VMID) {
+	m, ok := a.migrations.LatestOutgoing(string(vm))
+	if isOwn := ok && (m.Ended == nil || time.Since(*m.Ended) < lateEventTime); !isOwn {
+		a.gate.NoteManualDeparture()
+	}
+}

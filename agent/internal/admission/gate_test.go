@@ -1,0 +1,66 @@
+package admission
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"headroom/agent/history/historytest"
+)
+
+// boot starts an agent, which makes some observations.
+func boot(t *testing.T, journal *historytest.Journal, bootID string, observations ...Observation) *Gate {
+	t.Helper()
+	g, err := Open(journal, bootID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, o := range observations {
+		o.IsListed = true
+		if err := g.Observe(o); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return g
+}
+
+func TestWhichRebootsCount(t *testing.T) {
+	shutdown := []Observation{{Running: 3}, {ShutOff: 3, IsLast: true}}
+	for name, c := range map[string]struct {
+		before    []Observation
+		bootID    string
+		after     Observation
+		isAvoided bool
+	}{
+		"killed agent":            {[]Observation{{Running: 3}}, "1", Observation{Running: 3}, false},
+		"crash":                   {[]Observation{{Running: 3}}, "2", Observation{Running: 3}, true},
+		"reset of a drained host": {[]Observation{{IsDrained: true}}, "2", Observation{}, false},
+		"VMs are still shut off":  {shutdown, "2", Observation{Running: 1, ShutOff: 2}, true},
+		"VMs have started":        {shutdown, "2", Observation{Running: 3, ShutOff: 1}, false},
+		"VMs are elsewhere":       {shutdown, "2", Observation{}, false},
+	} {
+		journal := &historytest.Journal{}
+		boot(t, journal, "1", c.before...)
+		if why := boot(t, journal, c.bootID, c.after).WhyAvoided(); (why != "") != c.isAvoided {
+			t.Errorf("%s: %q", name, why)
+		}
+	}
+}
+
+func TestEachCrashProlongsTheWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		journal := &historytest.Journal{}
+		boot(t, journal, "first", Observation{})
+		for i, want := range []int{1, 4, 16, 64, 168} {
+			g := boot(t, journal, fmt.Sprint(i), Observation{})
+			hours := 0
+			for ; g.WhyAvoided() != ""; hours++ {
+				time.Sleep(time.Hour)
+			}
+			if hours != want {
+				t.Errorf("avoided for %d hours after crash %d, want %d", hours, i+1, want)
+			}
+		}
+	})
+}
