@@ -1,5 +1,11 @@
 package planner
 
+import (
+	"slices"
+
+	"headroom/planner/internal/risk"
+)
+
 const (
 	// sameCoreSpeed is how much the measured speeds of two equal cores may differ.
 	sameCoreSpeed = 1.15
@@ -52,4 +58,15 @@ func (f *FarDemand) withScaledCPU(r float64) *FarDemand {
 		return nil
 	}
 	return &FarDemand{CPU: f.CPU.scaledBy(r), Mem: f.Mem, Disk: f.Disk, Network: f.Network}
+}
+
+// isTooSlowFor reports whether a VM's virtual CPUs could not do the work of its peaks on the cores of an offer.
+func (s *source) isTooSlowFor(vm *VM, o *Offer) bool {
+	slowdown := coreRatio(s.h.CoreSpeed, o.OwnCoreSpeed)
+	if slowdown <= 1 {
+		return false
+	}
+	cpu := &s.demands[s.h.indexOfVM(vm.ID)][risk.CPU]
+	isTooHigh := func(cores float32) bool { return slowdown*float64(cores) > float64(vm.VCPUs) }
+	return slices.ContainsFunc(cpu.Ahead, isTooHigh) || slices.ContainsFunc(cpu.Past, isTooHigh)
 }

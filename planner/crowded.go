@@ -44,6 +44,33 @@ func (h *Host) listCrowdedCPUs(p *Policy) []string {
 	return out
 }
 
+// pinningRefusals refuses a pinned VM that would compete with other pinned VMs for its CPUs. The demand of each
+// is taken to be spread evenly over the CPUs to which it is pinned.
+func (h *Host) pinningRefusals(need *Need) []Refusal {
+	cpus := need.Placement.CPUs
+	if len(cpus) == 0 {
+		return nil
+	}
+	taken := 0.0
+	addPinned := func(pinned []int, demand Demand) {
+		if shared := len(pinned) - len(differenceOf(pinned, cpus)); shared > 0 {
+			taken += p90(demand.Peak) * float64(shared) / float64(len(pinned))
+		}
+	}
+	for i := range h.VMs {
+		if vm := &h.VMs[i]; !h.isArriving(vm.ID) {
+			addPinned(vm.Placement.CPUs, vm.cpuDemand())
+		}
+	}
+	for _, other := range h.pendingNeeds() {
+		addPinned(other.Placement.CPUs, other.CPU)
+	}
+	if taken < calmCores || taken+p90(need.CPU.Peak) <= float64(len(cpus)) {
+		return nil
+	}
+	return []Refusal{refuse(RefuseNUMA, "is pinned to CPU %s, of which other pinned VMs use %.1f cores there", formatRanges(cpus), taken)}
+}
+
 // joinSome joins names, and counts those after the first few.
 func joinSome(names []string) string {
 	const most = 4

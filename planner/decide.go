@@ -58,7 +58,7 @@ func beginRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *ra
 	if r.isLean = completePeers != nil; !r.isLean || r.wishes.high > 0 {
 		r.addOutlook()
 	}
-	r.State.Followers = slices.DeleteFunc(r.State.Followers, func(f Follower) bool { return h.indexOfVM(f.VM) < 0 })
+	r.State.Followers = slices.DeleteFunc(r.State.Followers, h.isObsolete)
 	r.noteDrain()
 	r.recordInputs()
 	r.decide()

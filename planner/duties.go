@@ -23,6 +23,13 @@ type Follower struct {
 	Until  time.Time `json:"until"`
 }
 
+// isObsolete reports whether a follower has left the host, or the migration of its leader has failed.
+func (h *Host) isObsolete(f Follower) bool {
+	decidedAt := f.Until.Add(-followTime)
+	hasFailed := func(m PastMigration) bool { return m.VM == f.Leader && !m.OK && !m.At.Before(decidedAt) }
+	return h.indexOfVM(f.VM) < 0 || slices.ContainsFunc(h.Learned.Recent, hasFailed)
+}
+
 // groupVMs returns the places of the VMs that are not migrating, in groups that must stay on one
 // host. A drain moves each alone: its plan keeps a group together where a host has room for it.
 func (r *Round) groupVMs() (groups [][]int) {

@@ -348,6 +348,8 @@ func (d Decision) ExplainVM(vm VMID, p Policy) string {
 	e := &c.Evaluation
 	text := fmt.Sprintf("%s stays: moving it would gain %.2f core-seconds and cost %.2f", cmp.Or(c.Name, string(c.VM)), e.Gain, e.Cost.Total)
 	switch {
+	case c.NotBalanced != "" && len(c.Refusals) > 0 && c.Refusals[0].Kind == RefuseGain:
+		return cmp.Or(c.Name, string(c.VM)) + " is not migrated for load balancing now: " + c.NotBalanced
 	case hasKind(c.Refusals, RefuseGain):
 		f := DecidingFactor{}
 		f.setGain(e.Gain, e.Cost.Total, &d, &p)

@@ -32,6 +32,8 @@ type Offer struct {
 	// CoreSpeed is that of the cores in which Usable, CPU and Far are, as Host.CoreSpeed.
 	CoreSpeed  float64 `json:"core_speed,omitempty"`
 	MemoryFree MiB     `json:"memory_free_mib"`
+	// OwnCoreSpeed is that of the host's own cores; 0: it is not known, or an older agent.
+	OwnCoreSpeed float64 `json:"own_core_speed,omitempty"`
 	// MergedMemory is as in Host.
 	MergedMemory MiB `json:"merged_memory_mib,omitempty"`
 	// Use is how full it is; nil: it is an older agent.
@@ -130,6 +132,7 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 		return o
 	}
 	o.MemoryFree, o.TrafficLimits = h.memoryFree(need.HugePageKiB, p.SlotProbability), h.TrafficLimits
+	o.OwnCoreSpeed = h.CoreSpeed
 	o.Use, o.MergedMemory = h.useAt(now, &p), h.MergedMemory
 	h = h.withoutVM(need.MakesRoomFor)
 	loads := h.resourceLoads(cmp.Or(h.forecastGrid(), need.CPU.timeGrid()))
@@ -139,6 +142,9 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 	// Without a gain to compare with, only a limit keeps the host from being overfilled.
 	noGain := need.Drain || need.Profile == nil
 	o.Refusals = append(o.Refusals, capacityRefusals(&o, &need, &p, noGain || p.wishes().low > 0, loads.loads[risk.CPU])...)
+	if !need.Drain {
+		o.Refusals = append(o.Refusals, h.pinningRefusals(&need)...)
+	}
 	if need.Profile == nil {
 		o.Far = h.farDemand()
 		return o

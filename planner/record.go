@@ -110,6 +110,8 @@ type ConsideredVM struct {
 	Sufficient bool      `json:"sufficient"`
 	NetPerCost float64   `json:"net_per_cost"`
 	Refusals   []Refusal `json:"refusals,omitempty"`
+	// NotBalanced is why the VM was not considered for load balancing, although another host is emptier.
+	NotBalanced string `json:"not_balanced,omitempty"`
 }
 
 // Decision is the record of one planning round. BeginRound makes it; Round.Finish adds what

@@ -223,7 +223,11 @@ func (r *Round) assignEvenness(c *candidate) {
 	if len(r.even.emptier) == 0 || c.duty != "" || c.apart != "" || c.room != nil {
 		return
 	}
-	if _, refused := r.State.backoffFor(c.VM, evenRefused); refused || !r.isCalm(c) {
+	c.NotBalanced = r.whyNotCalm(c)
+	if b, refused := r.State.backoffFor(c.VM, evenRefused); refused {
+		c.NotBalanced = cmp.Or(b.Why, "no host has taken it lately")
+	}
+	if c.NotBalanced != "" {
 		return
 	}
 	weighed := 0
@@ -242,14 +246,23 @@ func (r *Round) assignEvenness(c *candidate) {
 	}
 }
 
-// isCalm says whether all VMs of a candidate have settled here, and need no more than usual.
-func (s *source) isCalm(c *candidate) bool {
-	return !slices.ContainsFunc(c.vms, func(vm *VM) bool {
+// whyNotCalm says why a VM of a candidate has not settled here, or needs more than usual; empty: all are calm.
+func (s *source) whyNotCalm(c *candidate) string {
+	for _, vm := range c.vms {
 		usual, now := vm.usualUse().CPU, vm.Observed.CPU.Now
-		isBusy := usual > 0 && Cores(now.Demand) > calmFactor*usual+calmCores
-		awaitsReturn := vm.Home.Host != "" && vm.Home.Host != s.h.ID && vm.Home.IsClosed
-		return isBusy || awaitsReturn || now.Burst || vm.Suspended || s.now.Sub(vm.History.LastMoved) < settledAfter
-	})
+		isSlight := now.BurstSize > 0 && now.BurstSize < calmCores // such as a timer in an idle guest
+		switch {
+		case vm.Suspended:
+			return vm.displayName() + " is paused"
+		case vm.Home.Host != "" && vm.Home.Host != s.h.ID && vm.Home.IsClosed:
+			return vm.displayName() + " waits to return to its drained host"
+		case s.now.Sub(vm.History.LastMoved) < settledAfter:
+			return vm.displayName() + " has migrated within the last hour"
+		case usual > 0 && Cores(now.Demand) > calmFactor*usual+calmCores, now.Burst && !isSlight:
+			return vm.displayName() + " is busier than usual"
+		}
+	}
+	return ""
 }
 
 // evenGain is by how much a move lowers the HostPrice of both hosts together, beyond the tolerances.
@@ -329,6 +342,8 @@ func (s *source) whyHarmful(e *Evaluation, c *candidate, dst *destination) strin
 		return "the move would break a preference"
 	case dst.CPUs > 0 && c.vms[0].VCPUs > dst.CPUs:
 		return "has fewer CPUs than the VM"
+	case slices.ContainsFunc(c.vms, func(vm *VM) bool { return s.isTooSlowFor(vm, dst.Offer) }):
+		return "its cores are too slow for the peaks of the VM"
 	}
 	return ""
 }
@@ -389,10 +404,21 @@ func (s *search) restEvenCandidates() (out []Backoff) {
 			return o.c == c && (hasKind(o.Refusals, RefuseConcurrency) || o.To == c.evenTo && !s.agreesWithGossip(&o))
 		}
 		if c.evenGain > 0 && !slices.ContainsFunc(s.options, mayChange) {
-			out = append(out, Backoff{VM: c.VM, Host: evenRefused, Until: s.now.Add(2 * patientBackoffs * s.p.RefusalBackoff)})
+			out = append(out, Backoff{VM: c.VM, Host: evenRefused, Why: s.describeRefusalOf(c),
+				Until: s.now.Add(2 * patientBackoffs * s.p.RefusalBackoff)})
 		}
 	}
 	return out
+}
+
+// describeRefusalOf returns why the host refused a candidate that would have balanced the load best.
+func (s *search) describeRefusalOf(c *candidate) string {
+	for i := range s.options {
+		if o := &s.options[i]; o.c == c && o.To == c.evenTo && !o.Allowed() {
+			return s.hostName(o.To) + ": " + o.Refusals[0].Text
+		}
+	}
+	return ""
 }
 
 // agreesWithGossip says whether the host of an option has answered in time, and is as full as its digest said.

@@ -92,6 +92,7 @@ const maxBackoffFactor = 10
 // migration that failed is noted by Learned.Note.
 func (s State) NoteRefused(now time.Time, vm VMID, refused []RefusedDestination, p Policy) State {
 	s = s.dropExpired(now)
+	s.Followers = slices.DeleteFunc(s.Followers, func(f Follower) bool { return f.Leader == vm })
 	for _, r := range refused {
 		why := "refused"
 		if len(r.Refusals) > 0 {
@@ -119,8 +120,8 @@ func (s State) NoteConclusion(now time.Time, c Conclusion, p Policy) State {
 	s.Backoffs = lists.Last(slices.Concat(s.Backoffs, l.backoffs), maxBackoffPairs)
 	if c.Decision.Action == ActionMove { // an earlier attempt may have had another destination
 		s.Followers = slices.DeleteFunc(slices.Clone(s.Followers), func(f Follower) bool { return f.Leader == c.Decision.VM })
+		s.Followers = append(s.Followers, l.followers...)
 	}
-	s.Followers = slices.Concat(s.Followers, l.followers)
 	s.Plans, s.PlannedAt, s.Rest, s.AskedForRoom = l.plans, now, l.rest, l.askedForRoom
 	return s
 }

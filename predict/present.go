@@ -15,6 +15,8 @@ type Present struct {
 	// Burst says that a forecast of the next minutes is too high: the series has or has just had a
 	// spike of a few samples, or a burst of a kind that was short before. Demand is without such a burst.
 	Burst bool
+	// BurstSize is by how much that spike or burst has raised the mean of ten seconds; 0: it is not known.
+	BurstSize float64
 }
 
 // Surge is a time in which a series was far above its level.
@@ -57,7 +59,10 @@ type SurgeTracker struct {
 	current  Surge     // Length is 0 outside of a surge
 	// sinceBurst is the time since a burst has ended.
 	sinceBurst time.Duration
-	earlier    []Surge
+	// lastHeight is that of the highest recent burst, which ended sinceHighest ago.
+	lastHeight   float64
+	sinceHighest time.Duration
+	earlier      []Surge
 }
 
 // NewSurgeTracker returns a tracker for samples at an interval, which knows some earlier surges.
@@ -88,6 +93,7 @@ func (t *SurgeTracker) Observe(x float64) {
 		t.window = slices.Delete(t.window, 0, 1)
 	}
 	t.window, t.missing, t.sinceBurst = append(t.window, x), 0, min(afterBurst, t.sinceBurst+t.interval)
+	t.sinceHighest = min(afterBurst, t.sinceHighest+t.interval)
 	for i := range t.earlier {
 		t.earlier[i].Weight *= max(0.5, 1-t.interval.Seconds()/surgeMemory.Seconds())
 	}
@@ -99,6 +105,9 @@ func (t *SurgeTracker) Observe(x float64) {
 		t.endSurge()
 		t.level = now
 	case t.current.Length > 0 && above < t.current.Height/2:
+		if t.current.Height > t.lastHeight || t.sinceHighest >= afterBurst {
+			t.lastHeight, t.sinceHighest = t.current.Height, 0
+		}
 		t.sinceBurst = 0
 		t.endSurge()
 	case t.current.Length > 0 || above > surgeShare*t.level && x >= now:
@@ -126,6 +135,18 @@ func (t *SurgeTracker) endSurge() {
 
 // Present returns the present demand. It is not known until the samples cover presentWindow.
 func (t *SurgeTracker) Present() Present {
+	p := t.classifyPresent()
+	if !p.Burst {
+		return p
+	}
+	p.BurstSize = max(t.current.Height, t.windowMean()-t.windowMedian())
+	if t.sinceBurst < afterBurst {
+		p.BurstSize = max(p.BurstSize, t.lastHeight)
+	}
+	return p
+}
+
+func (t *SurgeTracker) classifyPresent() Present {
 	switch {
 	case len(t.window) < max(1, int(presentWindow/t.interval)):
 		return Present{}
@@ -139,10 +160,11 @@ func (t *SurgeTracker) Present() Present {
 }
 
 // hasSpike says whether a few samples of the window are far above the others. A ramp has none.
-func (t *SurgeTracker) hasSpike() bool {
+func (t *SurgeTracker) hasSpike() bool { return t.windowMean() > (1+spikeShare)*t.windowMedian() }
+
+func (t *SurgeTracker) windowMedian() float64 {
 	sorted := slices.Sorted(slices.Values(t.window))
-	median := (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
-	return t.windowMean() > (1+spikeShare)*median
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
 
 // isKnownBurst says whether most earlier surges that got as high and as long as the present one
