@@ -6,7 +6,7 @@ import (
 
 // Import adds points that another host kept of a series, to the coarsest tier. Where this
 // store has a point already, the one of more samples stays. It returns ErrBadSample, and
-// adds nothing, if a point is no valid sample or lies in the future.
+// adds nothing, if a point is no valid sample or lies in the future. It keeps Mean and P95.
 func (s *Store) Import(k Key, points []Point) error {
 	tier := len(s.steps) - 1
 	now := s.opt.Now()
@@ -16,7 +16,11 @@ func (s *Store) Import(k Key, points []Point) error {
 		if !k.Signal.Valid() || !ok || p.At.Unix() < 0 || p.At.After(now) {
 			return fmt.Errorf("import %v = %v at %v: %w", k, p.Mean, p.At, ErrBadSample)
 		}
-		buckets[i], values[i] = p.At.Unix()/s.steps[tier], point{mean, mean, mean, mean, 1}
+		buckets[i] = p.At.Unix() / s.steps[tier]
+		values[i] = point{mean, mean, mean, mean, 1}
+		if peak, ok := quantize(k.Signal, p.P95); ok && peak > mean {
+			values[i].max, values[i].p95 = peak, peak
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -41,3 +41,17 @@ func TestImportedPointsAreLikeOwnOnes(t *testing.T) {
 		t.Errorf("a point of the future: %v", err)
 	}
 }
+
+func TestImportKeepsPeaks(t *testing.T) {
+	c := &clock{now: epoch.Add(30 * 24 * time.Hour)}
+	dir := t.TempDir()
+	withTiers := func(o *Options) { o.Tiers = DefaultTiers() }
+	s := openTest(t, dir, c, withTiers)
+	k, at := Key{"vm1", CPUDemand}, c.Now().Add(-72*time.Hour)
+	must(t, s.Import(k, []Point{{At: at, Mean: 1.5, P95: 4}}))
+	must(t, s.Close())
+	got, err := openTest(t, dir, c, withTiers).Range(k, at, c.Now(), 5*time.Minute)
+	if err != nil || len(got) != 1 || got[0].Mean != 1.5 || got[0].P95 != 4 {
+		t.Errorf("points %+v, error %v; want a mean of 1.5 and a 95th percentile of 4", got, err)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"headroom/agent/history"
@@ -82,6 +83,9 @@ func (c *Cluster) answerHistory(_ context.Context, from mesh.HostID, body []byte
 	if err != nil {
 		return nil, err
 	}
+	// The other host's clock may be ahead.
+	now := time.Now()
+	points = slices.DeleteFunc(points, func(point history.Point) bool { return point.At.After(now) })
 	if err := c.opts.History.Import(history.Key{VM: p.VM, Signal: signal}, points); err != nil {
 		return nil, err
 	}
