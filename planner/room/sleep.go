@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"headroom/planner"
@@ -185,6 +186,32 @@ func (s *sleepCheck) whyNeeded(h *host) string {
 		return "it holds room for the drain of another host"
 	case s.keepsFailover && len(s.cluster.hosts) <= 2:
 		return "one host alone would not survive a loss"
+	case s.keepsFailover && s.cluster.countZones(nil) == 2 && s.cluster.countZones(h) == 1:
+		return "all other awake hosts are in one zone, after whose failure none could wake it"
+	}
+	return ""
+}
+
+// countZones counts the zones of the hosts, leaving out one host, which may be nil. Those without a zone count as one.
+func (c *Cluster) countZones(without *host) int {
+	zones := map[string]bool{}
+	for _, h := range c.hosts {
+		if h != without {
+			zones[strings.ToLower(h.Zone)] = true
+		}
+	}
+	return len(zones)
+}
+
+// whyZoneLossFails names a zone whose loss the cluster tolerates now, and would not after a sleep; empty: there is none.
+func (s *sleepCheck) whyZoneLossFails(after *Cluster) string {
+	for _, zone := range after.listFailureDomains()[len(after.hosts):] {
+		name := zone[0].Zone
+		whole := slices.DeleteFunc(slices.Clone(s.before.hosts), func(h *host) bool { return !strings.EqualFold(h.Zone, name) })
+		g := s.findGapIn(after, []lossCase{{lost: zone}})
+		if g.lacks != "" && s.findGapIn(s.before, []lossCase{{lost: whole}}).lacks == "" {
+			return fmt.Sprintf("without it, the loss of zone %s would leave %s no place: %s", name, g.move.Name, g.move.Why)
+		}
 	}
 	return ""
 }
@@ -234,6 +261,9 @@ func (s *sleepCheck) whyTooFew(after *Cluster) string {
 	}
 	if g := s.findGapIn(after, cases); g.lacks != "" {
 		return fmt.Sprintf("without it, %s would leave %s no place: %s", g.describe(), g.move.Name, g.move.Why)
+	}
+	if s.keepsFailover {
+		return s.whyZoneLossFails(after)
 	}
 	return ""
 }

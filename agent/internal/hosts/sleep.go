@@ -15,6 +15,9 @@ import (
 // MaxSleeps limits the hosts whose latest sleep is remembered.
 const MaxSleeps = 128
 
+// MaxShutOff is how many of its shut-off guests a sleeping host names.
+const MaxShutOff = 16
+
 // SleepNotice is what a host tells the others before it powers off.
 type SleepNotice struct {
 	// Since is by the host's own clock, and identifies this sleep.

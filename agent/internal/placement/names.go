@@ -23,6 +23,9 @@ func (p *placing) checkNames(r *api.PlaceRequest, need *planner.Need) error {
 			vms = append(vms, sheet.Holds[i].Name)
 		}
 	}
+	for _, s := range p.sleeping {
+		vms = append(vms, s.ShutOff...)
+	}
 	report := func(word, problem string, isSure bool) error {
 		if isSure && slices.ContainsFunc(r.Rules, func(rule api.Rule) bool { return strings.EqualFold(strings.TrimSpace(rule.Value), word) }) {
 			return fmt.Errorf("%w: %s", api.ErrInvalid, problem)
@@ -63,6 +66,12 @@ func (p *placing) listHostWords() (words []string) {
 	for _, sheet := range p.Sheets {
 		if words = append(words, sheet.Name, string(sheet.ID)); sheet.Zone != "" {
 			words = append(words, hostname.ZonePrefix+sheet.Zone)
+		}
+	}
+	for _, s := range p.sleeping {
+		words = append(words, s.Name, string(s.ID))
+		if s.Zone != "" {
+			words = append(words, hostname.ZonePrefix+s.Zone)
 		}
 	}
 	for _, s := range p.Unreachable {

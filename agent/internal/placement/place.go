@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/hosts"
 	"headroom/agent/internal/node"
 	"headroom/agent/internal/reservations"
 	"headroom/agent/internal/survey"
@@ -33,6 +34,7 @@ type placing struct {
 	// problems says why a host could not start the VMs, whatever room it has.
 	problems map[planner.HostID]string
 	notes    []string
+	sleeping []hosts.Sleep
 }
 
 // placeVMs places some of the question's VMs.
@@ -136,6 +138,7 @@ func (s *Placer) beginPlacing(ctx context.Context, r *api.PlaceRequest, vm *plan
 		return nil, fmt.Errorf("%w: the VM may be on a host that is silent%s", api.ErrConflict, survey.DescribeUnreachable(g.Unreachable))
 	}
 	p, need := &placing{Reports: g, problems: map[planner.HostID]string{}}, room.OutlineVM(vm)
+	p.sleeping = s.node.Hosts.ListSleeping()
 	if r.Like == "" {
 		if p.examples, err = s.capacity.FindExamples(ctx, time.Minute); err != nil {
 			return nil, err
@@ -167,7 +170,7 @@ func (s *Placer) beginPlacing(ctx context.Context, r *api.PlaceRequest, vm *plan
 			p.needs[i].Name = fmt.Sprintf("%s-%d", need.Name, i+1)
 		}
 	}
-	return p, nil
+	return p, p.checkSleeping(r.AllHosts)
 }
 
 // closeSilentZones keeps a VM out of the zones in which a silent host may have its rival.

@@ -4,7 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
+	"headroom/agent/api"
+	"headroom/agent/internal/hosts"
 	"headroom/agent/names"
 	"headroom/planner"
 	"headroom/planner/room"
@@ -53,4 +56,24 @@ func countUnplaced(all []room.Placement) (n int) {
 		}
 	}
 	return n
+}
+
+// checkSleeping refuses a second host for a VM that is defined on a sleeping one. With mustBeSure it also refuses
+// if a sleeping host may have more guests than it has named.
+func (p *placing) checkSleeping(mustBeSure bool) error {
+	for _, need := range p.needs {
+		if need.Name == "" || p.isVMOrGroup(need.Name, nil) { // it runs, so the other definition is a standby
+			continue
+		}
+		for _, s := range p.sleeping {
+			const text = "%w: %s %s defined on %s, which is asleep: run `headroom power wake %[4]s`, and ask again"
+			switch {
+			case slices.ContainsFunc(s.ShutOff, func(name string) bool { return strings.EqualFold(name, need.Name) }):
+				return fmt.Errorf(text, api.ErrConflict, need.Name, "is", s.Name)
+			case mustBeSure && len(s.ShutOff) >= hosts.MaxShutOff:
+				return fmt.Errorf(text, api.ErrConflict, need.Name, "may be", s.Name)
+			}
+		}
+	}
+	return nil
 }

@@ -22,9 +22,8 @@ import (
 
 // Limits of what a sleeper tells.
 const (
-	maxPorts   = 8
-	maxShutOff = 16
-	maxText    = 200
+	maxPorts = 8
+	maxText  = 200
 	// maxNoticeBytes bounds the JSON of a notice, and maxTestimonyBytes that of all in one answer.
 	maxNoticeBytes    = 24 << 10
 	maxTestimonyBytes = 240 << 10
@@ -49,7 +48,7 @@ func checkNotice(n *hosts.SleepNotice, now time.Time) error {
 			return fmt.Errorf("%.40q is no Ethernet address", port)
 		}
 	}
-	n.BootTime, n.ShutOff = min(max(0, n.BootTime), trialBootLimit), n.ShutOff[:min(len(n.ShutOff), maxShutOff)]
+	n.BootTime, n.ShutOff = min(max(0, n.BootTime), trialBootLimit), n.ShutOff[:min(len(n.ShutOff), hosts.MaxShutOff)]
 	for i, name := range n.ShutOff {
 		n.ShutOff[i] = room.CutText(name, maxText)
 	}

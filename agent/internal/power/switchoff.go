@@ -97,7 +97,7 @@ func (s *Service) switchOff(ctx context.Context) {
 	}
 	own := s.findOwnSheet(survey)
 	n := s.newNotice(a.isTrial)
-	n.Sheet, n.ShutOff = own.WhenEmpty(), own.ShutOff[:min(len(own.ShutOff), maxShutOff)]
+	n.Sheet, n.ShutOff = own.WhenEmpty(), own.ShutOff[:min(len(own.ShutOff), hosts.MaxShutOff)]
 	err := s.opts.Book.change(func(k *kept) bool {
 		k.Sleep = &ownSleep{Since: n.Since, AlarmAt: n.AlarmAt, BootID: s.opts.Switch.BootID(), IsTrial: a.isTrial}
 		return true

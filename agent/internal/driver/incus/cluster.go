@@ -166,6 +166,9 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 		info.AdviseOnly = info.Maintenance
 	}
 	info.CopySpeed, info.WhyStaysOn = c.copySpeed, self.whyStaysOn()
+	if threshold := c.server.Config["cluster.healing_threshold"]; threshold != "" && threshold != "0" {
+		info.WhyStaysOn = "Incus would evacuate it while it is off, because cluster.healing_threshold is set"
+	}
 	if self.Config[scheduler] == "manual" {
 		info.Maintenance = cmp.Or(info.Maintenance, fmt.Sprintf("%s of %s is manual", scheduler, c.nodeName()))
 	}

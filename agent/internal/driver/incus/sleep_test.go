@@ -2,6 +2,7 @@ package incus
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 )
 
@@ -11,5 +12,18 @@ func TestVoterStaysOn(t *testing.T) {
 		if err := json.Unmarshal([]byte(`{"status":"Online","roles":`+roles+`}`), &m); err != nil || (m.whyStaysOn() != "") != stays {
 			t.Errorf("%s: %q, %v", roles, m.whyStaysOn(), err)
 		}
+	}
+}
+
+// With healing, Incus evacuates a member that is off, and only `incus cluster restore` ends that.
+func TestMemberOfAHealingClusterStaysOn(t *testing.T) {
+	m, d := newFake(t, newWeb())
+	d.answers["/1.0"] = strings.Replace(d.answers["/1.0"], "{", `{"config":{"cluster.healing_threshold":"60"},`, 1)
+	info, err := m.HostInfo(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if info.WhyStaysOn == "" {
+		t.Error("the member may sleep, and will wake as evacuated, which takes no VM")
 	}
 }

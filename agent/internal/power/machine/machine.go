@@ -54,6 +54,7 @@ var duties = []duty{
 	{"has disks of DRBD", []string{"drbd_w_", "drbd_s_", "drbd_r_"}},
 	{"serves storage over iSCSI", []string{"iscsi_np", "tgtd", "iscsi-scstd"}},
 	{"serves storage over SMB", []string{"smbd", "ksmbd"}},
+	{"is a member of a cluster that needs a quorum", []string{"corosync", "pacemakerd", "dlm_controld", "mmfsd", "o2hb"}},
 	{"serves storage", []string{"nbd-server", "qemu-nbd", "mfschunkserver", "beegfs-storage", "minio"}},
 }
 
@@ -104,11 +105,23 @@ func (m *Machine) readOfProcess(pid int, file string) string {
 	return string(text)
 }
 
+func (m *Machine) hasProcess(name string) bool {
+	entries, _ := os.ReadDir(m.findPath("proc")) // the caller has just read it
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+		pid, err := strconv.Atoi(e.Name())
+		return err == nil && strings.TrimSpace(m.readOfProcess(pid, "comm")) == name
+	})
+}
+
 func (m *Machine) findDuty(pid int, name string) string {
 	switch name {
 	case "kvm": // Proxmox VE's name of QEMU, and that of a kernel thread
 		if m.readOfProcess(pid, "cmdline") != "" {
 			return duties[0].what
+		}
+	case "corosync", "corosync-qdevic": // under Proxmox VE the driver counts the votes
+		if m.hasProcess("pmxcfs") {
+			return ""
 		}
 	case "nfsdcld": // it comes with the package, also where nothing is served
 		return ""
