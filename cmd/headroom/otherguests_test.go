@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -9,7 +10,11 @@ import (
 
 func TestHostIsEmptyOnlyIfNoGuestRuns(t *testing.T) {
 	d := api.Drain{Draining: true, Known: true, Others: &api.OtherGuests{ShutOff: []api.OtherGuest{{Name: "files", Kind: "shut off", Advice: "move it so"}}}}
-	if lines := describeOtherGuests(d.Others); !d.Done() || len(lines) != 1 || lines[0] != "  files is shut off and stays: move it so" {
+	want := []string{
+		"  files is shut off and stays: move it so",
+		"  `headroom drain --offline` also moves the guests that are shut off.",
+	}
+	if lines := describeOtherGuests(d.Others); !d.Done() || !slices.Equal(lines, want) {
 		t.Errorf("done: %v, %q", d.Done(), lines)
 	}
 	for _, kind := range []string{"container", "unseen"} {

@@ -139,12 +139,7 @@ func init() { cobra.EnableCommandSorting = false }
 
 // addCommands adds all commands, in the groups of the help.
 func addCommands(root *cobra.Command, e *env) {
-	root.AddGroup(
-		&cobra.Group{ID: "daily", Title: "Every day:"},
-		&cobra.Group{ID: "show", Title: "Show what the agent sees and does:"},
-		&cobra.Group{ID: "control", Title: "Move VMs and control the agents:"},
-		&cobra.Group{ID: "evaluate", Title: "Evaluate on recorded data:"},
-		&cobra.Group{ID: "setup", Title: "Set up a host:"})
+	addGroups(root)
 	add := func(group string, cmds ...*cobra.Command) {
 		for _, c := range cmds {
 			c.GroupID, c.SuggestFor = group, otherWords[c.Name()]
@@ -209,6 +204,16 @@ func addCommands(root *cobra.Command, e *env) {
 		(&versionCmd{env: e}).newCommand(),
 	)
 	root.AddCommand(newManCommand())
+}
+
+// addGroups adds the headings under which the help lists the commands.
+func addGroups(root *cobra.Command) {
+	root.AddGroup(
+		&cobra.Group{ID: "daily", Title: "Every day:"},
+		&cobra.Group{ID: "show", Title: "Show what the agent sees and does:"},
+		&cobra.Group{ID: "control", Title: "Move VMs and control the agents:"},
+		&cobra.Group{ID: "evaluate", Title: "Evaluate on recorded data:"},
+		&cobra.Group{ID: "setup", Title: "Set up a host:"})
 }
 
 // noteSimulation says, before what a command prints for people, that the agent runs on

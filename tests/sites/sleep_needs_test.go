@@ -19,8 +19,7 @@ func TestSleepKeepsASecondZoneAwake(t *testing.T) {
 		s.BeginPacking(hosts)
 		s.Pass(2 * time.Hour)
 		if awake, _ := s.splitByPower(); len(awake) != 2 || awake[0].Zone == awake[1].Zone {
-			c := Ask[api.Capacity](awake[0], "GET /capacity", nil)
-			s.T.Errorf("want one awake host in %s and one in the other zone: %s; capacity says fits=%v and lists %d zones", awake[0].Zone, s.DescribeLayout(), c.Fits, len(c.Zones))
+			s.T.Errorf("want one awake host in each zone: %s", s.DescribeLayout())
 		}
 	})
 }
