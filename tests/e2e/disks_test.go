@@ -28,6 +28,22 @@ const localImages = "/var/lib/libvirt/local"
 func createVMWithLocalDisk(t *testing.T, c *cluster.Cluster) string {
 	t.Helper()
 	image := filepath.Join(localImages, "app.raw")
+	createLocalPools(t, c)
+	h0 := c.Lab.Host(0)
+	createVMs(t, c, 0, lab.VMOptions{Name: "app", Demand: "constant:0.10"})
+	if _, err := h0.Exec(t.Context(), "dd", "if=/dev/urandom", "of="+image, "bs=1M", "count=48"); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Lab.AttachDisk(t.Context(), h0, "app", image, localDiskMiB); err != nil {
+		t.Fatal(err)
+	}
+	waitForRecords(t, c, 20)
+	return image
+}
+
+// createLocalPools gives each host a storage pool for localImages.
+func createLocalPools(t *testing.T, c *cluster.Cluster) {
+	t.Helper()
 	for _, n := range c.Nodes {
 		if _, err := n.Host.Exec(t.Context(), "mkdir", "-p", localImages); err != nil {
 			t.Fatal(err)
@@ -44,16 +60,6 @@ func createVMWithLocalDisk(t *testing.T, c *cluster.Cluster) string {
 			}
 		})
 	}
-	h0 := c.Lab.Host(0)
-	createVMs(t, c, 0, lab.VMOptions{Name: "app", Demand: "constant:0.10"})
-	if _, err := h0.Exec(t.Context(), "dd", "if=/dev/urandom", "of="+image, "bs=1M", "count=48"); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Lab.AttachDisk(t.Context(), h0, "app", image, localDiskMiB); err != nil {
-		t.Fatal(err)
-	}
-	waitForRecords(t, c, 20)
-	return image
 }
 
 // waitForRecords waits until app has written more records to its disk, and returns how many there
@@ -109,25 +115,31 @@ func readImage(t *testing.T, h *lab.Host, image string) []byte {
 // moveWithDisks moves app and waits for the end of the migration.
 func moveWithDisks(t *testing.T, from, to *cluster.Node) api.Migration {
 	t.Helper()
+	reply, m := migrateApp(t, from, api.MigrateRequest{To: to.Host.Name(), WithDisks: true})
+	if reply.Bytes < localDiskMiB<<20 || reply.CopyS == nil {
+		t.Errorf("predicted %+v, want the disk to be part of it", reply)
+	}
+	return m
+}
+
+func migrateApp(t *testing.T, from *cluster.Node, request api.MigrateRequest) (api.MigrateReply, api.Migration) {
+	t.Helper()
 	var reply api.MigrateReply
 	waitFor(t, 30*time.Second, "the migration begins", func() bool {
 		var err error
-		reply, err = from.Client.MigrateAs(t.Context(), "app", api.MigrateRequest{To: to.Host.Name(), WithDisks: true})
+		reply, err = from.Client.MigrateAs(t.Context(), "app", request)
 		if err != nil {
 			t.Log(err)
 		}
 		return err == nil
 	})
-	if reply.Bytes < localDiskMiB<<20 || reply.CopyS == nil {
-		t.Errorf("predicted %+v, want the disk to be part of it", reply)
-	}
 	var m api.Migration
 	waitFor(t, 90*time.Second, "the migration ends", func() bool {
 		var ok bool
 		m, ok = latestMigration(t, from)
 		return ok && m.Attempt == reply.Attempt && m.Ended != nil
 	})
-	return m
+	return reply, m
 }
 
 // TestDisksMoveWithTheirVM moves a VM with its disk there and back. No record is lost, and no VM
