@@ -39,8 +39,8 @@ It also says how many more VMs of each size the cluster can take while that hold
 no amount of room would help, such as pinned ones, do not lower these counts.
 headroom does not restart the VMs of a lost host.
 
-Last it says which hosts could be off while the others still have one to spare. That is
-advice: headroom switches no host off.`,
+Finally, it lists the hosts that could be powered off without losing N+1. A host powers
+itself off only if power.may_sleep is set there.`,
 		Example: "  headroom capacity\n  headroom capacity --check --json",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
