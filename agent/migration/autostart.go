@@ -37,7 +37,8 @@ func (m *Manager) applyAutostart(ctx context.Context, vm negotiate.VMID, t autos
 		delete(m.restoring, vm)
 		return
 	}
-	if free, _ := m.destination.MayMove(vm); !free || m.restoring[vm] || m.sources[vm].Busy() && !m.sources[vm].StaysHere() {
+	free, _ := m.mayMove(vm, m.sources[vm].Record.Offline)
+	if !free || m.restoring[vm] || m.sources[vm].Busy() && !m.sources[vm].StaysHere() {
 		return
 	}
 	m.restoring[vm] = true

@@ -103,6 +103,9 @@ func (m *Manager) stampArrival(ctx context.Context, e negotiate.StampArrival) {
 			return false
 		}
 		meta.PreviousHost, meta.MovedAt, meta.Lease = string(e.From), now, ""
+		if meta.Autostart { // after a failure, RestoreAutostart tries again
+			meta.Autostart = m.opts.Hypervisor.SetAutostart(ctx, string(e.VM), true) != nil
+		}
 		recent := meta.RecentMigrations[:0:0]
 		for _, at := range meta.RecentMigrations {
 			if now.Sub(at) < 24*time.Hour {
@@ -312,7 +315,8 @@ func (m *Manager) cleanUpMoved(ctx context.Context, r negotiate.SourceRecord) {
 	}
 	if err != nil {
 		m.opts.Logger.Warn("the VM has moved away, and its old domain is still here: "+
-			"do not start it; `virsh destroy` it if it is active, and run `"+shell.FormatUndefine(dom.Name)+"` (on Xen without the options)", "vm", r.VM, "err", err)
+			"do not start it; `virsh destroy` it if it is active, and run `"+
+			shell.FormatUndefine(dom.Name)+"` (on Xen without the options)", "vm", r.VM, "err", err)
 	}
 }
 

@@ -92,6 +92,15 @@ func (m *Manager) removeCopy(ctx context.Context, vm negotiate.VMID, standby boo
 	return m.endVM(ctx, vm, standby)
 }
 
+// mayMove is Destination.MayMove. After a restart, that waits for the VM to run before it counts its last arrival as
+// noted, which a VM that is shut off never does.
+func (m *Manager) mayMove(vm negotiate.VMID, isOffline bool) (bool, string) {
+	if entry, _ := m.destination.Entry(vm); isOffline && entry.Copy == negotiate.CopyNone {
+		return m.destination.MayArrive(vm)
+	}
+	return m.destination.MayMove(vm)
+}
+
 // hasMigratedOffline reports whether the last migration of a VM, to or from this host, was offline.
 func (m *Manager) hasMigratedOffline(dom *hypervisor.Domain) bool {
 	return slices.ContainsFunc([]side{sourceSide, destinationSide}, func(s side) bool {

@@ -1,6 +1,7 @@
 package migration
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -132,6 +133,25 @@ func TestOfflineMigrationIsCancelled(t *testing.T) {
 			b.t.Fatal(err)
 		}
 		if host := b.awaitDefiner(); host != "a" {
+			b.t.Errorf("the VM is on %s", host)
+		}
+	})
+}
+
+// The VM once arrived live, and was shut down before its host's agent restarted.
+func TestShutOffVMLeavesAfterRestart(t *testing.T) {
+	scenario(t, []negotiate.HostID{"a", "b"}, func(b *cluster) {
+		b.kill("a")
+		b.defineShutOff()
+		record, err := negotiate.DestRecord{VM: shutOffID, Attempt: 1, Lease: "1", Source: "b",
+			Guard: negotiate.GuardPaused, State: negotiate.DestOwned}.Encode()
+		if err := errors.Join(err, b.nodes["a"].journal.Put(destinationPrefix+shutOffID, record)); err != nil {
+			b.t.Fatal(err)
+		}
+		b.start("a")
+		b.watchDefiners(time.Second)
+		b.moveShutOff("a", "b")
+		if host := b.awaitDefiner(); host != "b" {
 			b.t.Errorf("the VM is on %s", host)
 		}
 	})

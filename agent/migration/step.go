@@ -66,7 +66,7 @@ func (m *Manager) stepSource(ctx context.Context, vm negotiate.VMID, ev negotiat
 		if old.Busy() || m.restoring[vm] {
 			return ErrUnderWay
 		}
-		if ok, why := m.destination.MayMove(vm); !ok {
+		if ok, why := m.mayMove(vm, start.Need.Offline); !ok {
 			return fmt.Errorf("%w: %s", ErrUnderWay, why)
 		}
 	}

@@ -47,8 +47,9 @@ func (d Destination) handleForeignCopy(e Entry, known bool, ev CopyAppeared) (De
 	if ev.State == CopyRunning || ev.StampedBy == d.Host {
 		return d, nil // a VM of this host, which may be migrating away
 	}
-	if r := e.Record; r.State == DestOwned && r.Attempt == ev.Attempt && ev.Lease == "" {
-		e.Copy, e.ArrivalUnstamped = ev.State, false // it arrived by that attempt, and is paused
+	// A revert to a snapshot, or a start from a managed save, brings back the number of an earlier attempt.
+	if r := e.Record; r.State == DestOwned && r.Attempt >= ev.Attempt && ev.Lease == "" {
+		e.Copy, e.ArrivalUnstamped = ev.State, false // it has arrived, and is paused
 		return d.withEntry(e), nil
 	}
 	return d, []Effect{Alarm{ev.VM, fmt.Sprintf("a copy of this VM is %s here, from attempt %d, without a lease. "+
