@@ -79,6 +79,17 @@ func (d *Libvirt) IdentifyImage(ctx context.Context, path string) (string, error
 	})
 }
 
+// ReadModTime returns when a file was last written, and the zero time for a block device.
+func (d *Libvirt) ReadModTime(ctx context.Context, path string) (time.Time, error) {
+	return lookAtStorage(ctx, d, &Disk{Source: path}, func() (time.Time, error) {
+		info, err := os.Stat(path)
+		if err != nil || !info.Mode().IsRegular() {
+			return time.Time{}, err
+		}
+		return info.ModTime().UTC(), nil
+	})
+}
+
 // FileSizes are those of a file or a block device, in bytes.
 type FileSizes struct{ Length, Allocated int64 }
 

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"headroom/agent/hypervisor"
 	"headroom/planner/negotiate"
@@ -28,6 +29,8 @@ type host struct {
 	records  map[string][]byte
 	keeper   *Keeper
 	failMake string // path of an image that cannot be made
+
+	modifiedAt time.Time // of every file
 }
 
 func newHost(t *testing.T) *host {
@@ -71,6 +74,8 @@ func (h *host) IdentifyImage(_ context.Context, path string) (string, error) {
 	}
 	return fmt.Sprint(h.files[path]), nil
 }
+
+func (h *host) ReadModTime(context.Context, string) (time.Time, error) { return h.modifiedAt, nil }
 
 func (h *host) FreeSpace(_ context.Context, folder string) (int64, error) {
 	if folder != "/i" {

@@ -48,7 +48,10 @@ type Options struct {
 	IsLeaving func(negotiate.VMID) bool
 	// FindLease returns the record of the VM's latest lease on this host.
 	FindLease func(context.Context, negotiate.VMID) (negotiate.DestRecord, error)
-	Logger    *slog.Logger
+	// FindDeparture returns the record of the VM's latest migration from this host. If it is nil, every VM that is
+	// gone counts as migrated.
+	FindDeparture func(context.Context, negotiate.VMID) (negotiate.SourceRecord, error)
+	Logger        *slog.Logger
 }
 
 // Keeper knows the images that move with their VMs. Make it with Open. All methods may be called

@@ -28,6 +28,8 @@ type Image struct {
 	Identity string `json:"identity"`
 	// ReadOnly means a base image or an ISO, which other VMs may share.
 	ReadOnly bool `json:"read_only,omitempty"`
+	// ModifiedAt is the modification time of a file when it was left behind; zero if it is not known.
+	ModifiedAt time.Time `json:"modified_at,omitzero"`
 }
 
 // Record is what is kept of the images of one migration on this host.
@@ -43,6 +45,8 @@ type Record struct {
 	Images  []Image           `json:"images"`
 	// Reused has the paths of the read-only files that an incoming VM has found here.
 	Reused []string `json:"reused,omitempty"`
+	// IsUnconfirmed means that the VM has left, and that its destination has not confirmed its arrival.
+	IsUnconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
 const (

@@ -60,7 +60,17 @@ func (k *Keeper) settleDeparture(ctx context.Context, r Record) error {
 	case ok && r.isUsedBy(&dom):
 		return k.forget(&r) // the VM has stayed
 	}
-	r.State = Left
+	departure, err := k.findDeparture(ctx, &r)
+	if err != nil {
+		return err
+	}
+	if departure.State == negotiate.SourceAborted {
+		return k.forget(&r) // no other host has a copy
+	}
+	if r.Images, err = k.addModTimes(ctx, r.Images); err != nil {
+		return err
+	}
+	r.State, r.IsUnconfirmed = Left, departure.Unconfirmed
 	k.opts.Logger.Info("a VM has left its old disk images behind: `headroom images` lists them", "vm", r.Name, "images", len(r.Images))
 	return k.save(r)
 }
@@ -133,14 +143,19 @@ func (k *Keeper) deleteAll(ctx context.Context, r *Record) error {
 // deleteImage deletes an image, unless another file has its name by now. The hypervisor refuses
 // if a VM has the image.
 func (k *Keeper) deleteImage(ctx context.Context, image *Image) error {
-	id, err := k.opts.Hypervisor.IdentifyImage(ctx, image.Path)
-	if errors.Is(err, os.ErrNotExist) || err == nil && id != image.Identity {
-		return nil
-	}
-	if err != nil {
+	if isPresent, err := k.isPresent(ctx, image); err != nil || !isPresent {
 		return err
 	}
 	return k.opts.Hypervisor.DeleteImage(ctx, image.Path)
+}
+
+// isPresent reports whether the path of an image still names the recorded file.
+func (k *Keeper) isPresent(ctx context.Context, image *Image) (bool, error) {
+	id, err := k.opts.Hypervisor.IdentifyImage(ctx, image.Path)
+	if errors.Is(err, os.ErrNotExist) {
+		return false, nil
+	}
+	return id == image.Identity, err
 }
 
 // Delete deletes an image that was left behind. The error wraps ErrNotLeft if there is none with
@@ -148,9 +163,12 @@ func (k *Keeper) deleteImage(ctx context.Context, image *Image) error {
 func (k *Keeper) Delete(ctx context.Context, path string) error {
 	k.making.Lock()
 	defer k.making.Unlock()
-	_, image, ok := k.findLeft(path)
+	r, image, ok := k.findLeft(path)
 	if !ok {
 		return fmt.Errorf("%s: %w", path, ErrNotLeft)
+	}
+	if err := k.checkStale(ctx, &r, &image); err != nil {
+		return err
 	}
 	if err := k.deleteImage(ctx, &image); err != nil {
 		return err

@@ -33,6 +33,9 @@ func (d *Driver) openStorage(hv images.Hypervisor) (err error) {
 		FindLease: func(ctx context.Context, vm negotiate.VMID) (negotiate.DestRecord, error) {
 			return d.FindLease(ctx, vm)
 		},
+		FindDeparture: func(ctx context.Context, vm negotiate.VMID) (negotiate.SourceRecord, error) {
+			return d.FindDeparture(ctx, vm)
+		},
 		Logger: a.Logger.With("part", "images")})
 	host, ok := hv.(transfer.Host)
 	if err != nil || !ok {
