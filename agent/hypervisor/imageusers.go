@@ -54,7 +54,7 @@ func (d *Libvirt) findUses(ctx context.Context, x *libvirt.Domain, path string, 
 	if err != nil {
 		return nil, err
 	}
-	for _, l := range d.listLayers(ctx, disks, true) {
+	for _, l := range d.listPossibleLayers(ctx, disks) {
 		if image != nil && errors.Is(l.err, errStorageHangs) {
 			return nil, fmt.Errorf("disk %s of %s: %w", l.Target, name, l.err)
 		}
@@ -63,6 +63,45 @@ func (d *Libvirt) findUses(ctx context.Context, x *libvirt.Domain, path string, 
 		}
 	}
 	return uses, nil
+}
+
+// listPossibleLayers is listLayers with the files that libvirt cannot name now: volumes of inactive pools, and what
+// lies below an image without a declared format. A guest may have written such a header, so the result can only be a
+// reason to keep a file.
+func (d *Libvirt) listPossibleLayers(ctx context.Context, disks []Disk) (layers []layer) {
+	for _, l := range d.listLayers(ctx, disks, true) {
+		isUnread := l.Format == ""
+		if l.Pool != "" && l.path == "" && !errors.Is(l.err, errStorageHangs) {
+			l.path, l.err = d.guessVolumePath(ctx, &l.Disk)
+			isUnread = true
+		}
+		chain := []layer{l}
+		for isUnread && len(chain) < maxChain {
+			last := &chain[len(chain)-1]
+			last.Format = cmp.Or(last.Format, FormatQcow2)
+			chain = d.appendBackingFiles(ctx, chain)
+			isUnread = chain[len(chain)-1].Format == ""
+		}
+		layers = append(layers, chain...)
+	}
+	return layers
+}
+
+// guessVolumePath returns the path that a volume has by the definition of its pool, which need not be active.
+func (d *Libvirt) guessVolumePath(ctx context.Context, disk *Disk) (string, error) {
+	guess := func(c *libvirt.Connect) (string, error) {
+		pool, err := c.LookupStoragePoolByName(disk.Pool)
+		if err != nil {
+			return "", err
+		}
+		defer func() { _ = pool.Free() }() // fails only for a pool that is not one
+		x, err := readPool(pool)
+		if err != nil || x.Target == nil {
+			return "", err
+		}
+		return filepath.Join(x.Target.Path, disk.Source), nil
+	}
+	return lookAtStorage(ctx, d, disk, func() (string, error) { return calls.WithConnection(d.storagePool, guess) })
 }
 
 func (l *layer) isFile(path string, image os.FileInfo) bool {

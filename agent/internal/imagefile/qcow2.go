@@ -232,11 +232,30 @@ func (q *Qcow2) sumExpansion(table []byte) (sum int64) {
 // ResolveBacking returns the backing file of the image at a path, with an absolute path.
 func (q *Qcow2) ResolveBacking(path string) Backing {
 	backing := q.Backing
+	firstPart, _, _ := strings.Cut(backing.Path, "/")
 	switch {
 	case backing.Path == "":
 		return Backing{}
-	case !filepath.IsAbs(backing.Path) && !strings.Contains(backing.Path, ":"): // a colon means a protocol
-		backing.Path = filepath.Join(filepath.Dir(path), backing.Path)
+	case !filepath.IsAbs(backing.Path) && !strings.Contains(firstPart, ":"): // a colon there means a protocol
+		dir, _ := filepath.Split(path)
+		backing.Path = cleanPath(dir + backing.Path)
 	}
 	return backing
+}
+
+// cleanPath is filepath.Clean, except that ".." after a symbolic link leads to the parent of its target.
+func cleanPath(path string) string {
+	cleaned := filepath.Clean(path)
+	if !strings.Contains(path, "/../") {
+		return cleaned
+	}
+	dir, name := filepath.Split(path)
+	realDir, err := filepath.EvalSymlinks(dir)
+	if err != nil {
+		return path
+	}
+	if cleanedDir, err := filepath.EvalSymlinks(filepath.Dir(cleaned)); err == nil && cleanedDir == realDir {
+		return cleaned
+	}
+	return filepath.Join(realDir, name)
 }
