@@ -104,7 +104,12 @@ func explainLayer(dom *Domain, all *definitions, l *layer, err error) string {
 		return why
 	case l.neededBy != nil:
 		return l.neededBy.explain(why)
-	case errors.Is(err, errInternalSnapshots):
+	case errors.Is(err, errOtherWriter):
+		return why + "; stop that process first"
+	case errors.Is(err, errNoBackingFormat):
+		return fmt.Sprintf("%s; run `qemu-img rebase -u -f qcow2 -F qcow2 -b %s %s`, with -F raw if the backing file is raw",
+			why, shell.Quote(l.backing.Path), shell.Quote(l.path))
+	case errors.Is(err, errInternalSnapshots), errors.Is(err, errOddSize):
 		return why + "; shut the VM down, and run `headroom migrate --offline --with-disks " + name + "`"
 	case l.isMedium():
 		return why + "; if it is a CD that the VM no longer needs, run `" + formatEject(dom, all.saved, l) + "`"

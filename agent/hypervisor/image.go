@@ -9,6 +9,7 @@ import (
 	"libvirt.org/go/libvirt"
 	"libvirt.org/go/libvirtxml"
 
+	"headroom/agent/hypervisor/internal/storage"
 	"headroom/agent/internal/imagefile"
 	"headroom/agent/platform"
 )
@@ -35,6 +36,9 @@ func (d *Libvirt) sendsFiles() bool { return d.dialect.processes && !d.o.Direct 
 // Reasons why a disk cannot be copied that have a remedy of their own.
 var (
 	errInternalSnapshots = errors.New("it has internal snapshots, which a live copy would lose")
+	errOddSize           = errors.New("its size is no multiple of 1 KiB, so libvirt cannot create the image for a live copy")
+	errNoBackingFormat   = errors.New("its header does not name the format of its backing file")
+	errOtherWriter       = errors.New("another VM or a tool such as qemu-nbd has it open for writing")
 	errOtherDevice       = errors.New("it is a block device, and not a raw logical volume at its path in a storage pool")
 )
 
@@ -89,6 +93,12 @@ func (d *Libvirt) readImage(l *layer, readFrom string, isMirrored bool) (Disk, e
 		return Disk{}, err
 	}
 	defer f.Close()
+	if !isMirrored && !l.ReadOnly && storage.HasWriter(readFrom) {
+		return Disk{}, errOtherWriter
+	}
+	if l.backing.Path != "" && l.backing.Format == "" {
+		return Disk{}, errNoBackingFormat
+	}
 	image := Image{Format: l.Format, Size: f.Length}
 	if l.Format == FormatQcow2 {
 		header, err := f.ReadQcow2()
@@ -97,6 +107,9 @@ func (d *Libvirt) readImage(l *layer, readFrom string, isMirrored bool) (Disk, e
 		}
 		if isMirrored && header.Snapshots > 0 {
 			return Disk{}, errInternalSnapshots
+		}
+		if isMirrored && header.Size%1024 != 0 { // libvirt rounds up, and QEMU mirrors only to the same size
+			return Disk{}, errOddSize
 		}
 		image.Size = header.Size
 	}

@@ -1,6 +1,7 @@
 package hypervisor
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,6 +30,7 @@ func TestReadImage(t *testing.T) {
 	run("create", "-f", "qcow2", "-F", "qcow2", "-b", path("qcow2"), path("overlay"))
 	run("create", "-f", "qcow2", "-o", "data_file="+path("data"), path("split"), "5M")
 	run("create", "-f", "qcow2", path("snapshot"), "5M")
+	run("create", "-f", "qcow2", path("odd"), "1049088")
 	run("snapshot", "-c", "s1", path("snapshot"))
 	if err := os.WriteFile(path("empty"), nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -44,6 +46,7 @@ func TestReadImage(t *testing.T) {
 		{"overlay", FormatQcow2, 5 << 20, ""},
 		{"split", FormatQcow2, 0, "in another file"},
 		{"snapshot", FormatQcow2, 0, "snapshots"},
+		{"odd", FormatQcow2, 0, "no multiple of 1 KiB"},
 		{"raw", FormatQcow2, 0, "no qcow2 file"},
 		{"empty", FormatRaw, 0, "empty"},
 		{"", FormatRaw, 0, "neither a regular file"},
@@ -87,5 +90,66 @@ func TestRenameImages(t *testing.T) {
 	}
 	if err := checkDisksNamed(text, []CopiedDisk{{"vda", "/i/other", "/i/c"}}); err == nil {
 		t.Error("an image that is not there was replaced")
+	}
+}
+
+// runScript runs a script with QEMU's tools in a directory.
+func runScript(t *testing.T, dir, script string) {
+	t.Helper()
+	require.Program(t, "qemu-img")
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
+	cmd.Dir = dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v: %s", script, err, out)
+	}
+}
+
+// qemu-img before 6.1 created such overlays by default.
+func TestAdviceAddsBackingFormat(t *testing.T) {
+	dir := t.TempDir()
+	runScript(t, dir, `qemu-img create -f qcow2 base 1M
+		qemu-img create -f qcow2 -o compat=0.10 -F qcow2 -b base "my top"
+		dd if=/dev/zero of="my top" bs=1 seek=72 count=16 conv=notrunc`)
+	l := layer{Disk: Disk{Format: FormatQcow2}, path: filepath.Join(dir, "my top"), isPrivate: true}
+	describe := func() (err error) {
+		if l.backing, err = readBacking(l.path); err == nil {
+			_, err = new(Libvirt).readImage(&l, l.path, false)
+		}
+		return err
+	}
+	err := describe()
+	if !errors.Is(err, errNoBackingFormat) {
+		t.Fatalf("error %v, want %v", err, errNoBackingFormat)
+	}
+	parts := strings.Split(explainLayer(&Domain{}, &definitions{}, &l, err), "`")
+	runScript(t, dir, parts[len(parts)-2])
+	if err := describe(); err != nil {
+		t.Errorf("after the advice: %v", err)
+	}
+}
+
+// A rescue VM or qemu-nbd has the disk of a VM that is shut off. Its later writes would stay behind.
+func TestOpenImageIsNotCopiedOffline(t *testing.T) {
+	require.Program(t, "qemu-io")
+	path := filepath.Join(t.TempDir(), "disk")
+	runScript(t, filepath.Dir(path), "qemu-img create -f qcow2 disk 1M")
+	writer := exec.CommandContext(t.Context(), "qemu-io", path)
+	stdin, inErr := writer.StdinPipe()
+	stdout, outErr := writer.StdoutPipe()
+	if err := errors.Join(inErr, outErr, writer.Start()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := stdout.Read(make([]byte, 1)); err != nil { // its prompt
+		t.Fatal(err)
+	}
+	l := layer{Disk: Disk{Format: FormatQcow2}, isPrivate: true}
+	if _, err := new(Libvirt).readImage(&l, path, false); !errors.Is(err, errOtherWriter) {
+		t.Errorf("error %v, want %v", err, errOtherWriter)
+	}
+	if err := errors.Join(stdin.Close(), writer.Wait()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := new(Libvirt).readImage(&l, path, false); err != nil {
+		t.Errorf("after the writer has ended: %v", err)
 	}
 }
