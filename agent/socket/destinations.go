@@ -21,10 +21,6 @@ func (s *Source) Destinations(ctx context.Context, name string) (api.Destination
 	if err != nil && vm.ID == "" { // the last inventory serves while the hypervisor does not answer
 		return api.Destinations{}, err
 	}
-	if err == nil && vm.Method == planner.MethodLive && s.opts.DescribeVM != nil { // an obstacle may just have been removed
-		current := s.opts.DescribeVM(&dom)
-		vm.Unmovable, vm.LocalDisks, vm.Hardware = current.Unmovable, current.LocalDisks, current.Hardware
-	}
 	vm.Unmovable = cmp.Or(vm.Unmovable, dom.AdviseOnly)
 	out := api.Destinations{VM: string(vm.ID), Name: vm.Name, Obstacles: newObstacles(vm.MigrationRefusals()), Hosts: []api.Destination{}}
 	out.Method = string(vm.Method)

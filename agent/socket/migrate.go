@@ -64,7 +64,7 @@ func (s *Source) findGuest(ctx context.Context, host *planner.Host, name string)
 			return vm, dom, fmt.Errorf("VM %s: %w: the hypervisor does not list it now: %w", vm.Name, api.ErrConflict, err)
 		}
 		if found && dom.State != platform.ShutOff {
-			return vm, dom, nil
+			return s.refreshDevices(vm, &dom), dom, nil
 		}
 	}
 	guests, err := s.opts.Offline.List(ctx, name)
@@ -81,6 +81,23 @@ func (s *Source) findGuest(ctx context.Context, host *planner.Host, name string)
 		err = s.errNoVM(name)
 	}
 	return vm, platform.Domain{}, err
+}
+
+// refreshDevices updates a VM of the last inventory from its current definition. The operator may just have
+// removed an obstacle.
+func (s *Source) refreshDevices(vm planner.VM, dom *platform.Domain) planner.VM {
+	if s.opts.DescribeVM == nil {
+		return vm
+	}
+	current := s.opts.DescribeVM(dom)
+	vm.Unmovable = current.Unmovable
+	vm.LocalDisks = current.LocalDisks
+	vm.MovesDisks = current.MovesDisks
+	vm.Disks = current.Disks
+	vm.Pools = current.Pools
+	vm.Networks = current.Networks
+	vm.Hardware = current.Hardware
+	return vm
 }
 
 // migrateOffline migrates a shut-off guest or a container, if the request permits that.

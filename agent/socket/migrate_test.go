@@ -1,0 +1,37 @@
+package socket
+
+import (
+	"context"
+	"testing"
+
+	"headroom/agent/platform"
+	"headroom/agent/records"
+	"headroom/planner"
+)
+
+// runningDriver finds any VM running.
+type runningDriver struct{ Driver }
+
+func (runningDriver) Lookup(_ context.Context, id string) (platform.Domain, bool, error) {
+	return platform.Domain{ID: id, State: platform.Running}, true, nil
+}
+
+func TestRemovedObstacleCountsBeforeNextInventory(t *testing.T) {
+	listed := planner.VM{ID: "web1", NowCPU: 2, Unmovable: "it has an ISO", Disks: []planner.Disk{{Target: "sda"}}}
+	s := &Source{opts: Options{
+		Driver:     runningDriver{},
+		Migrations: &records.Migrations{},
+		View:       func() View { return View{} },
+		DescribeVM: func(*platform.Domain) planner.VM { return planner.VM{} },
+	}}
+	vm, dom, err := s.findGuest(t.Context(), &planner.Host{VMs: []planner.VM{listed}}, "web1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := checkMovable(vm, dom); err != nil {
+		t.Error(err)
+	}
+	if len(vm.Disks) != 0 || vm.NowCPU != listed.NowCPU {
+		t.Errorf("disks %v and demand %v, want the current disks and the measured demand", vm.Disks, vm.NowCPU)
+	}
+}
