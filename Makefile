@@ -10,7 +10,7 @@ PREFIX ?= /usr/local
 export GOFLAGS := -tags=libvirt_dlopen
 
 .PHONY: all help deps build install release deb rpm clean play demo quick test test-machines test-release machine-images unit lint fmt tidy generate verify-generate fuzz \
-        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-harm bench-predict bench-mesh bench-foresight bench-slots bench-power bench-sites bench-ui bench-machines bench-xen bench-managers
+        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-harm bench-drain bench-predict bench-mesh bench-foresight bench-slots bench-power bench-sites bench-ui bench-machines bench-xen bench-managers
 
 all: build
 
@@ -143,6 +143,10 @@ bench-tunnel: deps build ## measure migrations through the agents' connection, j
 # It takes half an hour. Runs with ARGS='-out bin/harm.jsonl -limit 10m' add up until all is played.
 bench-harm: deps build ## move VMs in situations of real sites, and count what goes wrong (ARGS='-match CD' for some)
 	@$(GO) run ./tests/bench/harm -bin $(BIN) -doc docs/benchmarks/harm.md $(ARGS)
+
+bench-drain: build ## migrate the VMs that common tools create, and time drains; writes docs/benchmarks/drain.md (ARGS='-only shapes -match kcli' for some)
+	@.ci/deps bench-drain
+	@$(GO) run ./tests/bench/drain -bin $(BIN) $(if $(ARGS),$(ARGS),-doc docs/benchmarks/drain.md)
 
 # The part in the lab needs root and libvirt. An empty MESH_LAB leaves it out.
 MESH_LAB ?= $(GO) run ./tests/bench/faults -bin $(BIN) -faults 20 -bare 0 -moves 5 -finish 2 -out bin/faults-short.jsonl

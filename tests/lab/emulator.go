@@ -27,6 +27,9 @@ import (
 // The lab copies that cache from host to host.
 var emulator = fmt.Sprintf("%s/qemu-lab-%x", image.Dir, hashNames(emulatorScript))
 
+// Emulator returns the emulator that a VM must name if it is not created with CreateVM.
+func Emulator() string { return emulator }
+
 const emulatorScript = `#!/bin/sh
 read -r procs < ` + machineFile + ` && echo $$ > "$procs" || exit 1
 count=$#

@@ -26,17 +26,7 @@ type figures struct {
 	sleepFigures
 }
 
-// main runs the benchmark as a test, because only tests can have virtual time.
-func main() {
-	testing.Init()
-	_ = flag.CommandLine.Parse(nil) // so that package testing leaves the arguments to the runner
-	testing.Main(matchAll, []testing.InternalTest{{Name: "sites", F: func(*testing.T) {
-		runBenchmark()
-		os.Exit(0) // before package testing prints a line after the figures
-	}}}, nil, nil)
-}
-
-func matchAll(_, _ string) (bool, error) { return true, nil }
+func main() { runner.MainAsTest(runBenchmark) }
 
 func runBenchmark() {
 	first := flag.Uint64("first", 1, "the first `seed`")
@@ -82,7 +72,7 @@ func playEach(ctx context.Context, n int, play func(t *testing.T, i int)) error 
 		}
 		_ = calls.Wait() // t has the failures
 	}
-	if !testing.RunTests(matchAll, []testing.InternalTest{{Name: "site", F: playAll}}) {
+	if !runner.RunTest("site", playAll) {
 		return errors.New("a site could not be played to its end")
 	}
 	return ctx.Err()

@@ -21,6 +21,11 @@ const DiskBytes = 1 << 20
 
 // Build writes the guest's disk as a raw image. A busy guest uses a whole CPU. It needs binutils.
 func Build(ctx context.Context, path string, isBusy bool) error {
+	return Assemble(ctx, source, path, isBusy)
+}
+
+// Assemble is Build for the source of another boot sector. isBusy defines the symbol BUSY.
+func Assemble(ctx context.Context, source, path string, isBusy bool) error {
 	assemble := exec.CommandContext(ctx, "as", "-o", path)
 	if assemble.Stdin = strings.NewReader(source); isBusy {
 		assemble.Args = append(assemble.Args, "--defsym", "BUSY=1")

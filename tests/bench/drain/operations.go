@@ -1,0 +1,101 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// listPaths prints the disks of all VMs of a host, and the files of the case.
+const listPaths = "{ for v in $(virsh list --all --name | sort); do virsh domblklist $v --inactive; done; ls $dir/$vm*; }"
+
+// maintenance is one round of it. Afterwards the source has the same files as before, and the destination no stale copy.
+var maintenance = []step{
+	awaitMeasured(source), runOn(source, listPaths+" >$work/paths"),
+	runOn(source, drainAll), expectOn(destination), checkStates,
+	runOn(source, "headroom images prune; headroom undrain --return"), expectOn(source), checkStates,
+	runOn(source, listPaths+" | diff $work/paths -"),
+	runOn(destination, `headroom images prune; fails grep -v '\.iso$' <(find $dir -name "$vm*")`),
+}
+
+var maintenanceCases = []scenario{
+	{name: "monthly", description: "twice: `drain --with-disks --offline`, `images prune`, `undrain --return`",
+		pool: localPool, shapes: []shape{plain, terraform, external, saved, windowsOff},
+		isAlone: true, settings: settings{"agent.mode": `"auto"`, "planner.strategy": `"relieve"`},
+		steps: slices.Concat(maintenance, maintenance, []step{note("five VMs returned to their original paths")})},
+	{name: "compressed", description: "a compressed image of 80 MiB with 240 MiB of data, and a pool of 220 MiB", pool: newPool("tight"),
+		shapes: []shape{{create: `create_pool; cp $work/cloud.raw $work/$vm.raw; qemu-io -f raw -c 'write -P 1 96M 160M' $work/$vm.raw
+			qemu-img convert -c -O qcow2 -o compression_type=zstd $work/$vm.raw $dir/$vm.qcow2; create_on_file`}},
+		steps: []step{runOn(destination, "create_pool; limit_pool 220"), expectRefusal(startMigration), quote("its disks need.*usable")}},
+	{name: "sum", description: "three disks of 80 MiB, and a pool of 200 MiB", pool: newPool("narrow"), isAlone: true,
+		shapes: []shape{{create: "create_pool; " + plain.create}, afterPool, afterPool},
+		steps: []step{runOn(destination, "create_pool; limit_pool 200"),
+			expectRefusal("headroom drain --with-disks --dry-run"), quote("1 of 3 VMs would leave")}},
+	{name: "device", description: "each host has its own block device under a path in `libvirt.shared_paths`",
+		pool: localPool, shapes: []shape{device},
+		isAlone: true, settings: settings{"libvirt.shared_paths": `["/var/cache/headroom-lab", "/run/vg0"]`},
+		steps: []step{runOn(destination, "truncate -s 256M $work/empty.raw; create_device $work/empty.raw"),
+			expectRefusal(migrateAll), quote("another disk has the name /run/vg0/$vm here")}},
+	{name: "directory", description: "the local pool is in `libvirt.shared_paths` because of an ISO",
+		pool: localPool, shapes: []shape{installer}, steps: []step{tryMigration},
+		isAlone: true, settings: settings{"libvirt.shared_paths": `["/var/cache/headroom-lab", "` + localPool.dir + `"]`}},
+	{name: "sparse", description: "a disk of 100 GiB with 80 MiB of data, on a link of 24 MiB/s", pool: localPool,
+		shapes: []shape{{create: plain.create + "; virsh blockresize $vm vda 100G"}},
+		steps:  []step{runOn(source, "limit_link 200mbit"), migrate, expectSpeedBelow(30)}},
+}
+
+var afterPool = shape{create: "await test -d $dir; " + plain.create}
+
+// busy dirties its memory faster than a link of 100 Mbit/s copies it.
+var busy = shape{create: "copy_image busy; create_on_file"}
+
+var cancelCopy = []step{
+	reachCopy, runOn(source, "headroom migrate $vm --cancel; "+restoreLink), expectOn(source),
+	runOn(destination, `has_no_copy() { fails ls $dir/$vm*; }; await has_no_copy`), checkStates, finishMigration,
+}
+
+// newBusyCase returns a case in which a busy VM is refused, and moves with the flag that the refusal names. It then
+// returns, and leaves in a drain with that flag.
+func newBusyCase(name, flag, value string) scenario {
+	const slowLink = "limit_link 100mbit; "
+	useFlag := func(ctx context.Context, p *play) error {
+		advised, err := p.findPrinted(flag)
+		if err != nil {
+			return err
+		}
+		advised = strings.TrimSpace(advised + " " + value)
+		return runAll(ctx, p,
+			note("`"+advised+"`"), runOn(source, "headroom migrate $vm h1 --wait "+advised), quote("copied in.*"), expectOn(destination),
+			runOn(source, restoreLink), runOn(destination, migrateWithVirsh(source)),
+			runOn(source, "virsh autostart $vm"), awaitMeasured(source),
+			runOn(source, slowLink+"headroom drain --wait --timeout 2m "+advised), expectOn(destination), note("drained"))
+	}
+	return scenario{name: name, description: "a VM that dirties memory faster than the link copies it: `migrate`, then `drain`",
+		pool: sharedPool, shapes: []shape{busy}, isAlone: true, settings: settings{"migration.no_progress": `"10s"`},
+		steps: []step{runOn(source, slowLink+"fails headroom migrate $vm h1 --wait"), expectOn(source), useFlag}}
+}
+
+var controlCases = []scenario{
+	{name: "cancel-live", description: "`migrate --cancel` while QEMU mirrors a disk", pool: localPool, shapes: []shape{plain}, steps: cancelCopy},
+	{name: "cancel-offline", description: "`migrate --cancel` while files are sent", pool: localPool, shapes: []shape{saved}, steps: cancelCopy},
+	newBusyCase("downtime", "--max-downtime", "5s"),
+	newBusyCase("throttling", "--allow-throttling", ""),
+}
+
+// expectSpeedBelow checks the speed that a migration has printed, in MiB/s.
+func expectSpeedBelow(limit float64) step {
+	return func(_ context.Context, p *play) error {
+		text, err := p.findPrinted(`copied in .* at ([\d.]+) MiB/s`)
+		if err != nil {
+			return err
+		}
+		p.addNote("reported %s MiB/s", text)
+		speed, err := strconv.ParseFloat(text, 64)
+		if err == nil && speed > limit {
+			return fmt.Errorf("%.0f MiB/s is faster than the link", speed)
+		}
+		return err
+	}
+}
