@@ -25,14 +25,20 @@ func TestDisksMoveOnDebian(t *testing.T) {
 		"virsh attach-disk web /srv/vms/web.qcow2 vda --driver qemu --subdriver qcow2 --targetbus virtio --live --config")
 
 	move(t, "web", from, to, "--with-disks")
+	checkRecords(t, to, "web")
+}
 
-	run(t, to, "virsh suspend web")
-	last, err := to.GuestReport(t.Context(), "web")
+// checkRecords fails unless the disk vda has every record that the guest has reported.
+func checkRecords(t *testing.T, m *machines.Machine, vm string) {
+	t.Helper()
+	run(t, m, "virsh suspend "+vm)
+	defer run(t, m, "virsh resume "+vm)
+	last, err := m.GuestReport(t.Context(), vm)
 	if err != nil || last.Records == 0 {
 		t.Fatalf("the VM has written no record: %+v, %v", last, err)
 	}
-	image := strings.TrimSpace(run(t, to, "virsh domblklist web | awk '$1 == \"vda\" {print $2}'"))
-	got := run(t, to, fmt.Sprintf("qemu-img convert -U -O raw %s /tmp/web.raw && head -c %d /tmp/web.raw | sha256sum", image, last.Records*wire.RecordSize))
+	image := strings.TrimSpace(run(t, m, "virsh domblklist "+vm+" | awk '$1 == \"vda\" {print $2}'"))
+	got := run(t, m, fmt.Sprintf("qemu-img convert -U -O raw %s /tmp/disk.raw && head -c %d /tmp/disk.raw | sha256sum", image, last.Records*wire.RecordSize))
 	written := sha256.New()
 	for n := range last.Records {
 		written.Write(wire.Record(n))

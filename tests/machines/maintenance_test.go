@@ -1,0 +1,109 @@
+package machines_test
+
+import (
+	"regexp"
+	"testing"
+	"time"
+
+	"headroom/tests/machines"
+	"headroom/tests/require"
+)
+
+// prepareStorage creates a directory pool and a volume group. libvirt's own directory counts as shared, because of the
+// guest's kernel. In mode auto a host sends VMs back when it is asked to.
+const prepareStorage = `set -e
+	truncate -s 200M /srv/pv
+	vgcreate vg0 $(losetup --find --show /srv/pv)
+	systemctl restart libvirtd
+	virsh 'pool-define-as vms dir --target /srv/vms; pool-start vms --build'
+	sed -i 's/^mode = .*/mode = "auto"/; s/^strategy = .*/strategy = "relieve"/' /etc/headroom/headroom.toml
+	systemctl restart headroom`
+
+// attachDisks gives web an overlay, a seed ISO and a logical volume, and old an overlay on the same base and a logical
+// volume. Only root can read the files. The guest writes its records to the first 48 MiB of vda.
+const attachDisks = `set -e; cd /srv/vms; umask 077
+	virsh 'pool-define-as vg0 logical --source-name vg0; pool-start vg0'
+	dd if=/dev/urandom of=/tmp/base.raw bs=1M seek=48 count=2
+	qemu-img convert -O qcow2 /tmp/base.raw base.qcow2
+	head -c 300k /dev/urandom >seed.iso
+	for vm in web old; do
+		qemu-img create -f qcow2 -F qcow2 -b /srv/vms/base.qcow2 $vm.qcow2
+		qemu-io -c 'write -P 7 49M 64k' $vm.qcow2
+		virsh vol-create-as vg0 $vm 8M
+		dd if=/dev/urandom of=/dev/vg0/$vm bs=1M count=2 conv=fsync
+		virsh attach-disk $vm /srv/vms/$vm.qcow2 vda --driver qemu --subdriver qcow2 --config
+		virsh attach-disk $vm /dev/vg0/$vm vdb --driver qemu --subdriver raw --cache none --config
+	done
+	virsh attach-disk web /srv/vms/seed.iso hdc --type cdrom --mode readonly --config
+	virsh autostart old`
+
+// soilVolumeGroup leaves data in the extents that the next logical volumes get. A copy must overwrite it with zeros.
+const soilVolumeGroup = "lvcreate -n junk -L 16M vg0 && dd if=/dev/urandom of=/dev/vg0/junk bs=1M count=16 conv=fsync && lvremove -y vg0/junk"
+
+// describeStorage prints the paths of all disks, and checksums of what no guest writes to.
+const describeStorage = `set -e; cd /srv/vms
+	virsh 'domblklist web --inactive; domblklist old; list --inactive --autostart --name'
+	for vm in web old; do
+		qemu-img convert -U -O raw $vm.qcow2 /tmp/disk.raw
+		tail -c 2M /tmp/disk.raw | cksum
+		dd if=/dev/vg0/$vm bs=1M iflag=direct status=none | cksum
+	done
+	cksum seed.iso`
+
+// TestMaintenanceWithLocalDisks drains a Debian 13 host with AppArmor, and brings its VMs back. A running VM and a
+// shut-off one have overlays and logical volumes, and the first has a seed ISO.
+func TestMaintenanceWithLocalDisks(t *testing.T) {
+	require.Asked(t, require.Migrations)
+	g := startCluster(t, machines.Trixie, machines.Trixie)
+	home, other := g.Machine(1), g.Machine(2)
+	createVMsWithLocalDisks(t, g)
+	want := run(t, home, describeStorage)
+	checkArrival := func(at, left *machines.Machine) {
+		t.Helper()
+		checkRunsOnce(t, "web", at, left)
+		run(t, left, "! virsh domstate old")
+		run(t, at, "grep '^libvirt-.*(enforce)' /proc/$(cat /run/libvirt/qemu/web.pid)/attr/current")
+		checkRecords(t, at, "web")
+		if got := run(t, at, describeStorage); got != want {
+			t.Errorf("%s has\n%s\nwant\n%s", at.Name(), got, want)
+		}
+		// QEMU opens all disks, under a new AppArmor profile. A second guest that runs is too much for these machines.
+		run(t, at, "virsh start old --paused && virsh destroy old")
+	}
+
+	refusal := run(t, home, "! headroom migrate old hv2 --offline --with-disks 2>&1")
+	advice := regexp.MustCompile("virsh pool-define-as vg0 [^`]*").FindString(refusal)
+	if advice == "" {
+		t.Fatalf("the refusal does not say how to define the pool: %s", refusal)
+	}
+	run(t, other, advice)
+	waitFor(t, home, 3*time.Minute, "headroom drain --with-disks --offline --dry-run")
+	t.Log(run(t, home, "headroom drain --with-disks --offline --wait --timeout 5m"))
+	checkArrival(other, home)
+
+	t.Log(run(t, home, "headroom images prune && headroom undrain --return"))
+	checkArrival(home, other)
+	run(t, home, "virsh destroy web && virsh start web")
+	checkJournals(t, home, other)
+}
+
+func createVMsWithLocalDisks(t *testing.T, g *machines.Group) {
+	t.Helper()
+	if err := g.AddPackages(t.Context(), "lvm2", "libvirt-daemon-driver-storage-logical"); err != nil {
+		t.Fatal(err)
+	}
+	home, other := g.Machine(1), g.Machine(2)
+	run(t, home, prepareStorage)
+	run(t, other, prepareStorage)
+	run(t, other, soilVolumeGroup)
+	for _, name := range []string{"web", "old"} {
+		if err := home.DefineGuest(t.Context(), machines.Guest{Name: name, Demand: "constant:0.05", MemoryMiB: 80}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	run(t, home, attachDisks)
+	if err := home.BootGuest(t.Context(), "web"); err != nil {
+		t.Fatal(err)
+	}
+	waitReady(t, home, other)
+}
