@@ -65,7 +65,7 @@ is kept. Base images and ISOs are never deleted.`,
 		Args:    exactArgs(0),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return c.prune(cmd.Context(), isDryRun) },
 	}
-	cmd.Flags().BoolVar(&isDryRun, "dry-run", false, "list what would be deleted")
+	cmd.Flags().BoolVar(&isDryRun, "dry-run", false, "list the stale images, without checking which are still needed")
 	return cmd
 }
 
@@ -78,7 +78,7 @@ func (c *imagesCmd) prune(ctx context.Context, isDryRun bool) error {
 	}
 	verb, remove := "deleted", client.DeleteImage
 	if isDryRun {
-		verb, remove = "would delete", func(context.Context, string) error { return nil }
+		verb, remove = "would try to delete", func(context.Context, string) error { return nil }
 	}
 	pruned := []api.Image{}
 	var kept error
