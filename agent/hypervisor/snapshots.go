@@ -150,6 +150,9 @@ func (all *definitions) addSnapshot(vmName string, s Snapshot) {
 		command += " --metadata"
 	}
 	state.remedy = "if you no longer need it, run `" + command + "`"
+	if len(state.files) == 0 { // libvirt deletes no internal snapshot after a disk or a CD has been changed
+		state.remedy += ", or, if libvirt refuses, `" + command + " --metadata`, which leaves its data in the image"
+	}
 	if err != nil {
 		all.blocker = cmp.Or(all.blocker, state.explain(err.Error()))
 	}

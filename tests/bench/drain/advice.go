@@ -97,7 +97,7 @@ var followEjectAdvice = []step{
 func followSnapshotAdvice(file string) []step {
 	return []step{
 		runOn(source, "rm "+file), awaitOutput(migrateAll, "virsh snapshot-delete"),
-		followAdvice(source, inBackticks("virsh snapshot-delete")), acceptChange, repeatUntilAccepted(migrateAll),
+		followAdvice(source, inBackticks("virsh snapshot-delete $vm before --metadata")), acceptChange, repeatUntilAccepted(migrateAll),
 	}
 }
 
