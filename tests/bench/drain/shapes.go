@@ -57,7 +57,8 @@ func listShapes() []scenario {
 	var list []scenario
 	add := func(storage string, p pool, s shape) {
 		list = append(list, scenario{name: storage + "-" + s.name, description: s.description,
-			pool: p, shapes: []shape{s}, steps: []step{tryMigration}})
+			pool: p, shapes: []shape{s}, steps: []step{tryMigration},
+			isAlone: s.isWindows}) // emulated UEFI takes a whole core, so a host has no capacity for two
 	}
 	for _, s := range commonShapes {
 		add("local", localPool, s)
