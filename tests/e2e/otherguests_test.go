@@ -35,11 +35,11 @@ func TestDrainNamesGuestsThatItDoesNotMove(t *testing.T) {
 	}
 	_ = container.Close()
 	out, err := h0.Headroom(t.Context(), "drain", "--wait", "--timeout", "1m")
-	advice := regexp.MustCompile(`files is shut off.*virsh (migrate .*) qemu\+ssh://HOST/system`).FindStringSubmatch(out)
+	advice := regexp.MustCompile("files is shut off.*headroom (migrate --offline files)").FindStringSubmatch(out)
 	if err != nil || advice == nil {
 		t.Fatalf("%s, %v", out, err)
 	}
-	if _, err := h0.Host.Virsh(t.Context(), append(strings.Fields(advice[1]), h1.Host.URI())...); err != nil {
+	if _, err := h0.Headroom(t.Context(), append(strings.Fields(advice[1]), "--wait")...); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := h1.Host.Virsh(t.Context(), "start", "files"); err != nil {
