@@ -54,6 +54,9 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 	}
 	if err := a.checkUnchanged(&vm, &dom); err != nil {
 		a.requestInventory()
+		if vm.Method != planner.MethodLive {
+			a.rooms.RelistOfflineGuests()
+		}
 		return err
 	}
 	move := driver.Move{Domain: dom, To: to, Need: negotiate.Need{MemoryMiB: float64(vm.Memory)}, Operator: operator, Bytes: vm.BytesToMove()}

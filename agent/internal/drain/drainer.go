@@ -30,6 +30,8 @@ type Drainer struct {
 	terms    *journalmap.Map[string, room.DrainTerms]
 	// scheduled has the offline guests of a scheduled drain, whose copies count towards its lead time; nil: none is listed.
 	scheduled atomic.Pointer[scheduledGuests]
+	// guestsChanged is set when the description of an offline guest has proved out of date.
+	guestsChanged atomic.Bool
 
 	following  atomic.Pointer[followedPlan] // nil: the host is not drained, or only just
 	expecting  []planner.HostID             // those that hold capacity for the drain; guarded by replanning

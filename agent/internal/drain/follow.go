@@ -110,12 +110,13 @@ func (s *Drainer) followDrain(ctx context.Context) {
 	next := &followedPlan{order: order, situation: s.observeSituation(), at: time.Now()}
 	isSameOrder := earlier != nil && earlier.order == order
 	isFresh := isSameOrder && time.Since(earlier.at) < min(replanTime, replanRounds*s.node.Round)
-	if isFresh && earlier.situation.isEqual(next.situation) {
+	if isFresh && earlier.situation.isEqual(next.situation) && !s.guestsChanged.Load() {
 		return
 	}
 	planCtx, cancel := context.WithTimeout(ctx, survey.CompareTime)
 	defer cancel()
-	if isSameOrder && earlier.offline.isCurrent(next.situation.others) {
+	isOutdated := s.guestsChanged.Swap(false)
+	if isSameOrder && !isOutdated && earlier.offline.isCurrent(next.situation.others) {
 		next.offline = earlier.offline
 	} else {
 		next.offline = s.listOffline(planCtx, order)

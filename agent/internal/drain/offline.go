@@ -40,6 +40,9 @@ func (s *Drainer) listOffline(ctx context.Context, order orders.Drain) offlineGu
 	return list
 }
 
+// RelistOfflineGuests makes the drain describe its offline guests again, because one of them has changed.
+func (s *Drainer) RelistOfflineGuests() { s.guestsChanged.Store(true) }
+
 // isCurrent reports whether the list can be used for a host that has some guests now.
 func (l *offlineGuests) isCurrent(present []platform.OtherGuest) bool {
 	return l.err == nil && time.Since(l.listedAt) < relistTime && !l.lacksAny(present)
