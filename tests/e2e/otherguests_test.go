@@ -39,7 +39,7 @@ func TestDrainNamesGuestsThatItDoesNotMove(t *testing.T) {
 	if err != nil || advice == nil {
 		t.Fatalf("%s, %v", out, err)
 	}
-	if _, err := h0.Headroom(t.Context(), append(strings.Fields(advice[1]), "--wait")...); err != nil {
+	if _, err := h0.Headroom(t.Context(), append(strings.Fields(advice[1]), "--to", h1.Host.Name(), "--wait")...); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := h1.Host.Virsh(t.Context(), "start", "files"); err != nil {
