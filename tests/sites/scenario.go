@@ -26,16 +26,26 @@ type HostSpec struct {
 	ListTime    time.Duration // that its hypervisor needs to list the VMs
 }
 
-// VMSpec describes a VM with a steady demand. Its name is its ID too.
+// VMSpec describes a VM. Its name is its ID too.
 type VMSpec struct {
 	Name       string
 	VCPUs      int
 	GiB, Cores float64
+	// Demand replaces Cores by a pure function of the time since the VM's start. It is read once a second.
+	Demand func(time.Duration) float64
 
 	IsPinned, IsOff           bool
 	HasLocalDisk, NeedsNewCPU bool
 	With, Apart               string   // its affinity and its anti-affinity
 	OnHosts                   []string // of which it must run on one
+}
+
+// demandAt returns the cores that the VM needs some time after its start.
+func (vm *VMSpec) demandAt(age time.Duration) float64 {
+	if vm.Demand != nil {
+		return vm.Demand(age)
+	}
+	return vm.Cores
 }
 
 // DiskGiB returns the size of the VM's local disk; 0: it has none.

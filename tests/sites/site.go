@@ -57,10 +57,13 @@ type Host struct {
 	ReadStatus agent.HostReader
 	// IsAlone lets the agents that start from now on be in no cluster.
 	IsAlone bool
+	// Store is the host's history. It outlives the agents.
+	Store *historytest.Recorder
+	// EditOptions changes the parts of the agents that start from now on; nil: nothing does.
+	EditOptions func(*agent.Options)
 
 	site    *Site
 	driver  *simulated.Driver
-	store   *historytest.Store
 	journal *historytest.Journal
 	node    *node
 	machine *machine
@@ -74,6 +77,7 @@ func Run(t *testing.T, mode string, fn func(*Site)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &Site{T: t, World: simulated.NewWorld(), Config: config.Default(), vms: map[string]VMSpec{}, beforeOff: func(*Host) {}}
 		s.World.BytesPerSecond = linkSpeed
+		s.World.DemandStep = time.Second
 		c := &s.Config
 		c.Agent.Mode, c.Libvirt.URI, c.Libvirt.MigrateURI = mode, "sim", "sim://{host}"
 		c.Sampling.Interval, c.Forecast.Warmup, c.Forecast.BootTime = config.DurationOf(5*time.Second), 12, config.DurationOf(0)
@@ -91,8 +95,15 @@ func Run(t *testing.T, mode string, fn func(*Site)) {
 
 // AddHost adds a host with its VMs, and starts its agent.
 func (s *Site) AddHost(spec HostSpec) *Host {
+	h := s.AddHostWithoutAgent(spec)
+	h.StartAgent()
+	return h
+}
+
+// AddHostWithoutAgent adds a host with its VMs. The caller prepares it, and then calls StartAgent.
+func (s *Site) AddHostWithoutAgent(spec HostSpec) *Host {
 	h := &Host{HostSpec: spec, site: s, driver: s.World.AddHost(spec.Name, spec.Cores, spec.GiB*gib),
-		store: &historytest.Store{}, journal: &historytest.Journal{}}
+		Store: &historytest.Recorder{}, journal: &historytest.Journal{}}
 	s.World.SetPool(spec.Name, int64(spec.PoolGiB*(1<<30)))
 	h.machine = &machine{host: h}
 	h.node = s.network.addNode(spec.Name, h.machine)
@@ -100,7 +111,6 @@ func (s *Site) AddHost(spec HostSpec) *Host {
 	for _, vm := range spec.VMs {
 		h.AddVM(vm)
 	}
-	h.StartAgent()
 	return h
 }
 
@@ -122,10 +132,14 @@ func (h *Host) StartAgent() {
 	if !h.IsAlone {
 		cluster = h.node
 	}
-	a, err := agent.New(agent.Options{Config: cfg, ID: planner.HostID(h.Name), Name: h.Name, Version: "test", DriverName: "simulated", Simulated: true,
-		Driver: hostDriver{h.driver, h}, Sampler: simulated.NewSampler(h.driver), Mesh: cluster, Store: h.store, Journal: h.journal,
+	options := agent.Options{Config: cfg, ID: planner.HostID(h.Name), Name: h.Name, Version: "test", DriverName: "simulated", Simulated: true,
+		Driver: hostDriver{h.driver, h}, Sampler: simulated.NewSampler(h.driver), Mesh: cluster, Store: h.Store, Journal: h.journal,
 		Host: hostReader{h, h.ReadStatus}, Switch: h.machine, Listener: socket, Logger: slog.New(slog.DiscardHandler),
-		Random: rand.New(rand.NewPCG(1, uint64(slices.Index(h.site.Hosts, h))))})
+		Random: rand.New(rand.NewPCG(1, uint64(slices.Index(h.site.Hosts, h))))}
+	if h.EditOptions != nil {
+		h.EditOptions(&options)
+	}
+	a, err := agent.New(options)
 	if err != nil {
 		h.site.T.Fatal(err)
 	}
@@ -163,7 +177,7 @@ func (h *Host) AddVM(vm VMSpec) {
 		}
 		return
 	}
-	demand := func(time.Duration) float64 { return vm.Cores * float64(max(1, h.site.surge.Load())) }
+	demand := func(age time.Duration) float64 { return vm.demandAt(age) * float64(max(1, h.site.surge.Load())) }
 	if err := h.site.World.AddVM(h.Name, vm.newDomain(), demand); err != nil {
 		h.site.T.Fatal(err)
 	}
