@@ -1,6 +1,10 @@
 package vms
 
-import "headroom/agent/host"
+import (
+	"time"
+
+	"headroom/agent/host"
+)
 
 // A CPU, or a set of them, counts as used up from idleShare on, and wholly from
 // fullShare on.
@@ -16,10 +20,37 @@ const (
 	starvedShare = 0.75
 )
 
+// A host that has no idle time cannot catch up on delayed work. It begins to count as overloaded above
+// fullShare of its CPUs and after overloadOnset, and wholly at exhaustedShare and after overloadTime.
+const (
+	exhaustedShare = 0.98
+	overloadOnset  = 5 * time.Second
+	overloadTime   = 15 * time.Second
+	// recoveryRate is how many seconds of overload one second with idle time cancels.
+	recoveryRate = 3
+)
+
+// overloadMeter tells lasting overload from a short peak.
+type overloadMeter struct {
+	fullFor time.Duration // at most overloadTime
+}
+
+// update takes the CPUs that were in use for one interval, and returns how far the host is overloaded, from 0 to 1.
+func (o *overloadMeter) update(used, capacity float64, interval time.Duration) float64 {
+	if !(capacity > 0 && used > fullShare*capacity) {
+		o.fullFor = max(0, o.fullFor-recoveryRate*interval)
+		return 0
+	}
+	o.fullFor = min(overloadTime, o.fullFor+interval)
+	lasting := linearRamp(o.fullFor.Seconds(), overloadOnset.Seconds(), overloadTime.Seconds())
+	return lasting * linearRamp(used/capacity, fullShare, exhaustedShare)
+}
+
 // hostLoad is what the state of a host says about the demand of its VMs.
 type hostLoad struct {
-	full   float64 // how far the CPUs are used up, from 0 to 1
-	slowed float64 // the share of CPU time that is lost because threads share cores
+	full       float64 // how far the CPUs are used up, from 0 to 1
+	slowed     float64 // the share of CPU time that is lost because threads share cores
+	overloaded float64 // as overloadMeter returns it
 }
 
 // newHostLoad returns the load of a host whose threads run for used seconds per second.
@@ -36,10 +67,10 @@ func newHostLoad(cpu *host.CPU, used float64) hostLoad {
 // used if nothing had held it back.
 //
 // Not every wait is demand. Work that waits for some milliseconds and is done within
-// the same interval was late, not unserved. So a wait counts in two cases: the VM's
-// virtual CPUs are always busy, so that work piles up; or the host's CPUs are used up and
-// the VM waits more than it runs. Time that is lost to another thread of the same core
-// counts as waiting.
+// the same interval was late, not unserved. So a wait counts in three cases: the VM's
+// virtual CPUs are always busy, so that work piles up; the host's CPUs are used up and
+// the VM waits more than it runs; or the host has had no idle time for a while. In the first
+// two, time that is lost to another thread of the same core counts as waiting.
 //
 // limit is what the VM's own cgroups let it use, in cores; 0: no limit. The kernel counts
 // the time in which that limit stops the VM as waiting, too, but no host could serve it.
@@ -51,6 +82,7 @@ func (r Rates) cpuDemandRange(vcpus int, limit float64, l hostLoad) (served, mos
 	served = r.Used * (1 - l.slowed)
 	starved := l.full * linearRamp(r.Waited/runnable, servedShare, starvedShare)
 	most = served + (runnable-served)*max(saturation(runnable, float64(vcpus)), starved)
+	most = max(most, served+l.overloaded*r.Waited*(1-l.slowed))
 	if limit > 0 {
 		most = max(served, min(most, limit))
 	}
