@@ -11,11 +11,17 @@ import (
 	"headroom/agent/host"
 )
 
+// maxPID is the highest process ID that Linux allows.
+const maxPID = 1 << 22
+
 // findVMCgroups returns the directories of a VM's own cgroup, which also holds its helper
 // processes (virtiofsd, swtpm, vhost threads of older kernels). There is one in each
 // hierarchy of cgroup version 1. It returns none where the platform makes no such cgroup: one
 // that is shared must not count for the VM.
 func findVMCgroups(procRoot, cgroupRoot string, pid int, name string) (dirs []string) {
+	if pid <= 0 || pid > maxPID {
+		return nil
+	}
 	text, err := os.ReadFile(filepath.Join(procRoot, strconv.Itoa(pid), "cgroup"))
 	if err != nil {
 		return nil // the process is gone, and the next sample will say so
