@@ -72,7 +72,7 @@ func (s *Source) Forecast(vm string) (api.VMForecast, error) {
 	out := api.VMForecast{VM: v.Domain.ID, Name: v.Domain.Name, CPU: newForecast(v.Forecast(vms.CPU), vms.CPU), HotSpots: describeHotSpots(v.HotSpots)}
 	out.Memory = forecastOrNil(v.Forecasts[vms.Memory], vms.Memory)
 	out.Disk, out.Network = forecastOrNil(v.Forecasts[vms.Disk], vms.Disk), forecastOrNil(v.Forecasts[vms.Network], vms.Network)
-	if far := &v.Far; !far.At.IsZero() {
+	if far := &v.Far; far.Forecasts[vms.CPU] != nil {
 		out.Far = &api.FarForecast{From: far.At.UTC(), CPU: newForecast(v.FarForecast(vms.CPU), vms.CPU),
 			Memory: forecastOrNil(far.Forecasts[vms.Memory], vms.Memory),
 			Disk:   forecastOrNil(far.Forecasts[vms.Disk], vms.Disk), Network: forecastOrNil(far.Forecasts[vms.Network], vms.Network)}

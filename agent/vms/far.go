@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math"
 	"runtime"
 	"sync"
@@ -38,7 +39,7 @@ type History interface {
 type FarForecasts struct {
 	VM string
 	At time.Time // when the first step begins
-	// Forecasts by Resource; nil: it is not forecast on this host.
+	// Forecasts by Resource; nil: it is not forecast on this host, or not yet.
 	Forecasts [resourceCount]*predict.Forecast
 	// Week ends at At; nil: nothing was read yet.
 	Week *Week
@@ -58,6 +59,7 @@ type FarForecaster struct {
 	Results   chan<- FarForecasts
 
 	vms     map[string]*farVM // by UUID
+	hasWeek map[string]bool   // VMs whose week was read since their history last changed
 	changed sync.Map          // UUIDs of VMs whose history has changed
 }
 
@@ -76,7 +78,7 @@ type farVM struct {
 
 // Run forecasts until ctx ends.
 func (f *FarForecaster) Run(ctx context.Context) error {
-	f.vms = map[string]*farVM{}
+	f.vms, f.hasWeek = map[string]*farVM{}, map[string]bool{}
 	timer := time.NewTimer(time.Second)
 	defer timer.Stop()
 	for {
@@ -87,10 +89,10 @@ func (f *FarForecaster) Run(ctx context.Context) error {
 		}
 		pause := time.Second
 		now := time.Now()
-		if v := f.chooseVM(f.List(), now); v != nil {
+		if v, work := f.chooseWork(f.List(), now); v != nil {
 			runtime.LockOSThread() // to measure the CPU time; not for longer, as each wake-up would change threads
 			began := threadCPUTime()
-			result, err := f.forecastVM(v, now)
+			result, err := work(v, now)
 			result.CPUTime = threadCPUTime() - began
 			runtime.UnlockOSThread()
 			if err != nil {
@@ -114,12 +116,40 @@ func threadCPUTime() time.Duration {
 	return time.Duration(t.Nano())
 }
 
+// chooseWork returns the next VM and what to do for it; nil: nothing is due. The weeks of all VMs are read
+// before any forecaster is trained, because the planner needs them most and they cost far less.
+func (f *FarForecaster) chooseWork(list []VM, now time.Time) (*VM, func(*VM, time.Time) (FarForecasts, error)) {
+	due := f.chooseVM(list, now)
+	for i := range list {
+		if v := &list[i]; v.Domain.State == platform.Running && !f.hasWeek[v.Domain.ID] {
+			f.hasWeek[v.Domain.ID] = true
+			return v, f.readWeek
+		}
+	}
+	return due, f.forecastVM
+}
+
+// readWeek returns the last week of a VM without forecasts.
+func (f *FarForecaster) readWeek(v *VM, now time.Time) (FarForecasts, error) {
+	until := now.Truncate(farInterval)
+	from := until.Add(-weekSteps * farInterval)
+	var levels [resourceCount]map[int64]float64
+	var errs []error
+	for _, r := range f.Resources {
+		var err error
+		_, levels[r], err = readDemand(f.History, v.Domain.ID, r, from, until)
+		errs = append(errs, err)
+	}
+	return FarForecasts{VM: v.Domain.ID, At: until, Week: Week{}.withIntervals(&levels, from, until)}, errors.Join(errs...)
+}
+
 // chooseVM returns the VM that has waited longest for an interval to be learned, or nil.
 // It forgets VMs that are gone.
 func (f *FarForecaster) chooseVM(list []VM, now time.Time) *VM {
 	for id := range f.changed.Range {
 		f.changed.Delete(id)
 		delete(f.vms, id.(string))
+		delete(f.hasWeek, id.(string))
 	}
 	var chosen *VM
 	present := map[string]bool{}
@@ -137,11 +167,8 @@ func (f *FarForecaster) chooseVM(list []VM, now time.Time) *VM {
 			chosen, oldest = v, next.Add(-1)
 		}
 	}
-	for id := range f.vms {
-		if !present[id] {
-			delete(f.vms, id)
-		}
-	}
+	maps.DeleteFunc(f.vms, func(id string, _ *farVM) bool { return !present[id] })
+	maps.DeleteFunc(f.hasWeek, func(id string, _ bool) bool { return !present[id] })
 	return chosen
 }
 

@@ -3,6 +3,7 @@ package vms
 import (
 	"log/slog"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -36,7 +37,7 @@ func newTestFarForecaster(t *testing.T) *FarForecaster {
 		t.Fatal(err)
 	}
 	return &FarForecaster{History: nightlyHistory{berlin}, Resources: []Resource{CPU}, Location: berlin,
-		Logger: slog.New(slog.DiscardHandler), vms: map[string]*farVM{}}
+		Logger: slog.New(slog.DiscardHandler), vms: map[string]*farVM{}, hasWeek: map[string]bool{}}
 }
 
 // TestFarForecastsFollowTheWallClock: a job at 03:00 is expected at 03:00, also in the
@@ -95,5 +96,23 @@ func TestFarForecasterLearnsWhatIsNew(t *testing.T) {
 	}
 	if f.chooseVM(nil, now); len(f.vms) != 0 {
 		t.Error("VMs that are gone are kept")
+	}
+}
+
+func TestAllWeeksAreReadBeforeAnyForecast(t *testing.T) {
+	f := newTestFarForecaster(t)
+	list := []VM{{Domain: platform.Domain{ID: "a", State: platform.Running}}, {Domain: platform.Domain{ID: "b", State: platform.Running}}}
+	now := time.Date(2026, 1, 20, 12, 0, 1, 0, time.UTC)
+	var weeks [][]float32
+	for i, want := range []string{"a", "b", "a"} {
+		v, work := f.chooseWork(list, now)
+		got, err := work(v, now)
+		if hasForecast := got.Forecasts[CPU] != nil; err != nil || got.VM != want || hasForecast != (i == 2) {
+			t.Fatalf("step %d: VM %s, forecast %v, %v", i, got.VM, hasForecast, err)
+		}
+		weeks = append(weeks, got.Week.Means[CPU])
+	}
+	if len(weeks[0]) < weekSteps-1 || !slices.Equal(weeks[0], weeks[2]) {
+		t.Errorf("the first week has %d steps, and differs from that of the forecast", len(weeks[0]))
 	}
 }
