@@ -215,6 +215,7 @@ func (a *Agent) Run(stop context.Context) error {
 	run("event handlers", func(ctx context.Context) error { return handlers.Run(ctx, a.events) })
 	run("dirty rates", dirtyRates.Run)
 	run("far forecasts", a.far.Run)
+	run("history backfill", a.newBackfill().Run)
 	run("loop", a.runLoop)
 	run("cluster", a.cluster.Run)
 	run("room", a.rooms.Run)

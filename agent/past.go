@@ -6,6 +6,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/history"
+	"headroom/agent/internal/backfill"
 	"headroom/agent/internal/driver"
 	"headroom/agent/migration"
 	"headroom/agent/records"
@@ -42,4 +43,11 @@ func (a *Agent) lacksPast(vm string) bool {
 	now := time.Now()
 	points, err := a.opts.Store.Range(history.Key{VM: vm, Signal: history.CPUDemand}, now.Add(-back), now.Add(-time.Hour), api.ImportStep)
 	return err == nil && len(points) == 0
+}
+
+func (a *Agent) newBackfill() *backfill.Service {
+	return backfill.New(backfill.Options{
+		Mesh: a.opts.Mesh, History: a.opts.Store, Logger: a.log,
+		ListVMs: a.listVMs, ListLivePeers: a.hosts.ListLivePeers, Relearn: a.far.Relearn,
+	})
 }
