@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -56,6 +57,7 @@ func TestRevokedHost(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer stream.Close()
+		synctest.Wait() // a stream that is closed before its handler has started never reaches it
 		isAbsent := func(a netip.Addr) bool { return a == ipOf(absent) }
 		network.setPartition(func(a, b netip.Addr) bool { return isAbsent(a) != isAbsent(b) })
 
@@ -236,4 +238,26 @@ func TestRevokedHostMayReturn(t *testing.T) {
 	if len(trust.Revoked) != 1 {
 		t.Errorf("revocations of expired certificates are kept: %v", trust.Revoked)
 	}
+}
+
+// A call that waits for an unreachable host must not delay the next revocation.
+func TestUnreachableHostDelaysNoRevocation(t *testing.T) {
+	runVirtual(t, func(t *testing.T, network *testNetwork) {
+		all := []*Mesh{network.startHost(1, nil), network.startHost(2, nil), network.startHost(3, nil)}
+		network.waitFor(time.Minute, "all see all", func() bool { return allSeeAlive(all, len(all)) })
+		all[2].Handle(methodTrust, func(ctx context.Context, _ HostID, _ []byte) ([]byte, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		})
+		for version := 1; version <= 2; version++ {
+			revoked := idOf(10 + version)
+			if err := all[0].adoptTrust(network.certs.signTrust(uint64(version), testKey(2), revoked)); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second)
+			if trust, _ := all[1].identity.currentTrust(); trust == nil || trust.Version != uint64(version) {
+				t.Fatalf("version %d has not reached the second host after a second", version)
+			}
+		}
+	})
 }

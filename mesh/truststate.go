@@ -15,6 +15,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"headroom/mesh/bounded"
 	"headroom/mesh/durable"
 )
@@ -29,6 +31,8 @@ const (
 	keyDelay = 5 * time.Second
 	// trustFanout is how many hosts are told of a change at once. Each of them does the same.
 	trustFanout = 16
+	// maxTrustExchanges limits how many rounds of calls are under way at a time.
+	maxTrustExchanges = 8
 	// trustInterval is how often a host compares with another one what both trust.
 	trustInterval = time.Minute
 	// A host that was alone asks returnFanout others, returnDelay after it has met the first. That one alone
@@ -230,27 +234,37 @@ func (m *Mesh) noteFirstPeer(joined HostID) {
 	}
 }
 
-// keepTrust spreads what this host trusts, until ctx ends. A peer that does not answer delays it.
+// keepTrust spreads what this host trusts, until ctx ends. Exchanges overlap, so that an unreachable
+// peer does not delay a revocation.
 func (m *Mesh) keepTrust(ctx context.Context) {
 	next := time.NewTimer(rand.N(trustInterval))
 	defer next.Stop()
+	var exchanges errgroup.Group
+	exchanges.SetLimit(maxTrustExchanges)
+	defer exchanges.Wait()
 	var catchUp <-chan time.Time
 	for {
+		var fanout int
 		select {
 		case <-ctx.Done():
 			return
 		case <-m.serf.ShutdownCh():
 			return
-		case <-m.trustChanged:
-			m.exchangeWithPeers(ctx, trustFanout)
 		case <-m.metPeer:
 			catchUp = time.After(returnDelay)
+			continue
+		case <-m.trustChanged:
+			fanout = trustFanout
 		case <-catchUp:
-			m.exchangeWithPeers(ctx, returnFanout)
+			fanout = returnFanout
 		case <-next.C:
 			next.Reset(trustInterval)
-			m.exchangeWithPeers(ctx, 1)
+			fanout = 1
 		}
+		exchanges.Go(func() error {
+			m.exchangeWithPeers(ctx, fanout)
+			return nil
+		})
 	}
 }
 
