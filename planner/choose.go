@@ -39,7 +39,8 @@ type search struct {
 // gain there. Another VM is probed only if it seems to be the better choice.
 func (r *Round) Finish(probe Prober) Conclusion {
 	if len(r.candidates) == 0 {
-		return Conclusion{Decision: r.Decision, lessons: &lessons{plans: r.State.Plans, rest: r.State.Rest, askedForRoom: r.State.AskedForRoom}}
+		unchanged := lessons{plans: r.State.Plans, rest: r.State.Rest, askedForRoom: r.State.AskedForRoom, unprobed: r.State.Unprobed}
+		return Conclusion{Decision: r.Decision, lessons: &unchanged}
 	}
 	s := &search{Round: r, probe: probe}
 	s.askHosts(&r.candidates[0], r.Decision.Candidates)
@@ -151,7 +152,7 @@ func (s *search) guessOthers() {
 
 // conclude completes the decision with the best option.
 func (s *search) conclude() Conclusion {
-	d, c, learnt := s.Decision, &s.candidates[0], &lessons{askedForRoom: s.State.AskedForRoom}
+	d, c, learnt := s.Decision, &s.candidates[0], &lessons{askedForRoom: s.State.AskedForRoom, unprobed: s.State.Unprobed}
 	found := len(s.options) > 0 && s.options[0].Allowed()
 	if found {
 		best := &s.options[0]
@@ -202,7 +203,12 @@ func (s *search) concludeStaying(out *Conclusion) {
 		d.VM, d.VMName, d.Cause, d.Need = "", "", "", nil
 		d.Counterfactual, d.CounterfactualContention = s.stay.Counterfactual, s.stay.CounterfactualContention
 	}
-	learnt.askedForRoom, learnt.backoffs = s.askForRoom(), s.restEvenCandidates()
+	learnt.askedForRoom = s.askForRoom()
+	learnt.unprobed = s.advanceSweep()
+	isSweeping := len(learnt.unprobed) > 0
+	if !isSweeping {
+		learnt.backoffs = s.restEvenCandidates()
+	}
 	for i := range s.candidates {
 		if c := &s.candidates[i]; c.room != nil {
 			learnt.backoffs = append(learnt.backoffs, Backoff{VM: c.VM, Host: roomRefused, Until: s.now.Add(unmetNeedBackoffs * s.p.RefusalBackoff)})
@@ -213,7 +219,7 @@ func (s *search) concludeStaying(out *Conclusion) {
 	// Hosts that were busy or silent, or that were not asked, may say yes in the next round.
 	unknown := d.Feasible > len(d.Candidates) || d.RefusedKinds[RefuseConcurrency]+d.RefusedKinds[RefuseUnreachable]+d.RefusedKinds[RefuseStale] > 0
 	switch {
-	case d.Action == ActionStuck && unknown:
+	case d.Action == ActionStuck && unknown, isSweeping:
 		learnt.rest = s.newRest(d, s.p.RefusalBackoff/4)
 	case d.Action != ActionStay || learnt.askedForRoom != s.State.AskedForRoom || d.RefusedKinds[RefuseConcurrency] > 0:
 		learnt.rest = s.newRest(d, s.p.RefusalBackoff)

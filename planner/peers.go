@@ -48,6 +48,7 @@ func (r *Round) choosePeers() {
 			d.Candidates = append(d.Candidates, wanted)
 		}
 	}
+	d.Candidates = append(d.Candidates, r.nextInSweep()...)
 }
 
 // drawRandom returns n random members of ids, in random order.

@@ -49,6 +49,8 @@ type State struct {
 	Rest *Rest `json:"rest,omitempty"`
 	// AskedForRoom is the host that was asked to make room. It is probed again.
 	AskedForRoom HostID `json:"asked_for_room,omitempty"`
+	// Unprobed are the hosts that the current sweep has not asked yet; empty: there is no sweep.
+	Unprobed []HostID `json:"unprobed,omitempty"`
 	// Uneven is nil unless the host is fuller than a peer that spreads.
 	Uneven *Unevenness `json:"uneven,omitempty"`
 	// These are what the last round knew of the host's drain.
@@ -64,11 +66,13 @@ type lessons struct {
 	followers    []Follower
 	rest         *Rest
 	askedForRoom HostID
+	unprobed     []HostID
 }
 
 // NoteStarted notes that a migration has begun. All is weighed again after it.
 func (s State) NoteStarted() State {
 	s.Rest, s.PlannedAt = nil, time.Time{}
+	s.Unprobed = nil
 	return s
 }
 
@@ -123,6 +127,7 @@ func (s State) NoteConclusion(now time.Time, c Conclusion, p Policy) State {
 		s.Followers = append(s.Followers, l.followers...)
 	}
 	s.Plans, s.PlannedAt, s.Rest, s.AskedForRoom = l.plans, now, l.rest, l.askedForRoom
+	s.Unprobed = l.unprobed
 	return s
 }
 
