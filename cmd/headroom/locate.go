@@ -79,18 +79,19 @@ func (e *env) locateVM(ctx context.Context, name string, notFound error) (locate
 // offlineGuestError says that a name belongs to a shut-off guest or a container, and not to a running VM.
 type offlineGuestError struct {
 	notFound       error
+	name           string
 	hosts, hostIDs []string
 }
 
 func (e *offlineGuestError) Error() string {
-	return fmt.Sprintf("%v; %s has a shut-off guest or a container of that name", e.notFound, strings.Join(e.hosts, ", "))
+	return fmt.Sprintf("%v; %s has a shut-off guest or a container named %s", e.notFound, strings.Join(e.hosts, ", "), e.name)
 }
 
 func (e *offlineGuestError) Unwrap() error { return e.notFound }
 
 // findOfflineGuest returns an offlineGuestError if any host has such a guest.
 func findOfflineGuest(cluster api.Cluster, name string, notFound error) error {
-	found := offlineGuestError{notFound: notFound}
+	found := offlineGuestError{notFound: notFound, name: name}
 	for _, h := range cluster.Hosts {
 		if h.Overview != nil && slices.Contains(h.Overview.OfflineGuests, name) {
 			found.hosts = append(found.hosts, h.Name)
@@ -151,7 +152,7 @@ func orderVM[T any](ctx context.Context, e *env, name string, order vmRequest[T]
 		return none, err
 	}
 	out, refused := order(e.useClient(), ctx, name)
-	if !errors.Is(refused, api.ErrNotFound) || !strings.Contains(refused.Error(), fmt.Sprintf("%q", name)) {
+	if !errors.Is(refused, api.ErrNotFound) {
 		return out, refused
 	}
 	vm, err := e.locateVM(ctx, name, refused)
