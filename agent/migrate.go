@@ -24,7 +24,8 @@ const operatorName = "operator on the local socket"
 // startOperatorMigration starts a migration that an operator wants.
 func (a *Agent) startOperatorMigration(ctx context.Context, vm planner.VM, to []planner.HostID) error {
 	err := a.startMigration(ctx, vm, to, a.predictMove(&vm, to[0], planner.CauseManual), operatorName)
-	if isReturn := to[0] == vm.Home.Host; err == nil && !isReturn {
+	isReturn := to[0] == vm.Home.Host
+	if err == nil && !isReturn && vm.Method != planner.MethodOffline {
 		a.gate.NoteManualDeparture()
 	}
 	return err
@@ -80,11 +81,13 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 }
 
 // chooseTimeLimit returns how long a copy that makes progress may take; 0: any time. Disks take as long as they
-// are large, and an operator waits for the result. A drain is only limited if planner.max_copy_time was changed.
+// are large, and an operator waits for the result. A drain is only limited if planner.max_copy_time is set.
 func (a *Agent) chooseTimeLimit(move *driver.Move) time.Duration {
-	limit := a.policy().MaxCopyTime
+	policy := a.policy()
+	limit := policy.MaxCopyTime
+	isSet := limit != planner.DefaultPolicy().MaxCopyTime || slices.Contains(policy.Binding, planner.LimitMaxCopyTime)
 	_, isDraining := a.orders.Draining()
-	if move.Domain.LocalDisks != "" || move.Operator != "" || isDraining && limit == planner.DefaultPolicy().MaxCopyTime {
+	if move.Domain.LocalDisks != "" || move.Operator != "" || isDraining && !isSet {
 		return 0
 	}
 	return limit

@@ -22,6 +22,7 @@ const (
 	LimitReturnAfter    Limit = "return_after"
 	LimitMaxJitter      Limit = "max_jitter"
 	LimitMigrationCores Limit = "migration_cores"
+	LimitMaxCopyTime    Limit = "max_copy_time"
 )
 
 // wishes are the limits that an operator has set beside the objective; 0: none.

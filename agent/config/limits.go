@@ -23,6 +23,7 @@ func (c *Config) limitsAtDefault() (keys []string) {
 		{"min_gain_core_s", p.MinGain == d.MinGain}, {"min_gain_share", p.MinGainShare == d.MinGainShare},
 		{"cooldown", p.Cooldown == d.Cooldown}, {"return_after", p.ReturnAfter == d.ReturnAfter},
 		{"max_jitter", p.MaxJitter == d.MaxJitter}, {"migration_cores", p.MigrationCores == d.MigrationCores},
+		{"max_copy_time", p.MaxCopyTime == d.MaxCopyTime},
 	} {
 		if l.isDefault && c.positions.hasPlannerKey(l.key) {
 			keys = append(keys, l.key)

@@ -16,6 +16,7 @@ func TestWrittenLimitBinds(t *testing.T) {
 	}{
 		{"nothing written", "", nil, false},
 		{"written with its default", "cooldown = \"30m\"\nhigh = 0.85\n", []string{"high", "cooldown"}, false},
+		{"the time limit of a drain", "max_copy_time = \"30m\"\n", []string{"max_copy_time"}, false},
 		{"beside one key without effect", "cooldown = \"30m\"\nurgent_factor = 5\n", []string{"cooldown"}, false},
 		{"in an old installed file", old + "cooldown = \"30m\"\n", nil, true},
 	} {
