@@ -132,6 +132,19 @@ func (h *Host) domains() (map[string]domainState, error) {
 	return out, nil
 }
 
+// ListDomains returns the numbers of all domains but Domain-0 by UUID, whichever tool has started them. It leaves
+// out those that are still being built, and those that have migrated away.
+func (h *Host) ListDomains() (map[string]int, error) {
+	all, err := h.domains()
+	numbers := map[string]int{}
+	for uuid, d := range all {
+		if !d.fresh && !d.left {
+			numbers[uuid] = int(d.id)
+		}
+	}
+	return numbers, err
+}
+
 // IsHalted reports whether Xen has paused a VM, or its guest has stopped. It returns an
 // error that wraps ErrNoSuchVM if the VM is not on this host.
 func (h *Host) IsHalted(uuid string) (bool, error) {

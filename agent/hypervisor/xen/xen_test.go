@@ -389,3 +389,10 @@ func TestDisks(t *testing.T) {
 		t.Error("the traffic of a disk that QEMU serves is missing, and nobody says so")
 	}
 }
+
+func TestListDomains(t *testing.T) {
+	got, err := newTestHost(t, newFake()).ListDomains()
+	if err != nil || len(got) != 1 || got[web] != 3 {
+		t.Errorf("domains %v, %v; want only number 3", got, err)
+	}
+}

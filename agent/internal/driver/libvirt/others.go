@@ -1,9 +1,12 @@
 package libvirt
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
+	"headroom/agent/hypervisor"
 	"headroom/agent/internal/driver/local"
 	"headroom/agent/internal/shell"
 	"headroom/agent/platform"
@@ -18,7 +21,37 @@ func (d *Driver) listOtherGuests() (out []platform.OtherGuest, err error) {
 	if d.name == platformName { // a simulated hypervisor has nothing to do with this host's processes
 		out, err = local.FindGuests("/proc")
 	}
-	return known.addOtherGuests(out), err
+	out = known.addOtherGuests(out)
+	lister, ok := d.hv.(nativeLister)
+	if !ok || err != nil {
+		return out, err
+	}
+	native, err := lister.ListNativeDomains()
+	if err != nil {
+		return nil, fmt.Errorf("list the domains of Xen: %w", err)
+	}
+	return append(out, known.findUnlisted(native)...), nil
+}
+
+// nativeLister is a hypervisor that may know more domains than libvirt does.
+type nativeLister interface {
+	ListNativeDomains() (map[string]int, error)
+}
+
+var _ nativeLister = (*hypervisor.Libvirt)(nil)
+
+// findUnlisted returns the Xen domains that libvirt does not list as running.
+func (known *definitions) findUnlisted(native map[string]int) (out []platform.OtherGuest) {
+	for _, id := range slices.Sorted(maps.Keys(native)) {
+		if !slices.ContainsFunc(known.running, func(name string) bool { return known.ids[name] == id }) {
+			out = append(out, platform.OtherGuest{
+				Name:   fmt.Sprint("Xen domain ", native[id]),
+				Kind:   platform.GuestUnseen,
+				Advice: "libvirt has not started it: stop it or migrate it with xl",
+			})
+		}
+	}
+	return out
 }
 
 // addOtherGuests takes the listed VMs out of the guests that run, and adds those that are shut off.

@@ -71,9 +71,12 @@ func (m *Machine) WhyStaysOn(vmPIDs []int) string {
 			continue
 		}
 		name := strings.TrimSpace(m.readOfProcess(pid, "comm"))
-		if what := m.findDuty(pid, name); what != "" {
+		if what := m.findDuty(pid, name); what != "" && !m.servesKnownDomain(pid, len(vmPIDs) > 0) {
 			return fmt.Sprintf("it %s (process %d, %q)", what, pid, name)
 		}
+	}
+	if device := m.findXenBackend(); device != "" && len(vmPIDs) == 0 {
+		return fmt.Sprintf("it serves a Xen domain (device %q): see `xl list`", device)
 	}
 	if groups, _ := filepath.Glob(m.findPath("sys/fs/cgroup/lxc.payload.*")); len(groups) > 0 { // the pattern is valid
 		return fmt.Sprintf("it runs a container (%q)", filepath.Base(groups[0]))
@@ -127,9 +130,7 @@ func (m *Machine) findDuty(pid int, name string) string {
 		return ""
 	}
 	for _, d := range duties {
-		hasName := slices.ContainsFunc(d.prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
-		// Under Xen a QEMU only serves a domain, also dom0. The agent knows the domains from libvirt.
-		if hasName && !strings.Contains(m.readOfProcess(pid, "cmdline"), "\x00-xen-domid\x00") {
+		if slices.ContainsFunc(d.prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
 			return d.what
 		}
 	}
