@@ -47,6 +47,7 @@ func (a *Agent) openPower() error {
 		Host:        func() planner.Host { return a.currentView().Host },
 		Risk:        func() planner.CoreSeconds { return a.view.Load().Risk },
 		WhyStaysOn:  a.whyStaysOn,
+		SpareVotes:  func() *int { return a.hostInfo().SpareVotes },
 		AwaitLeases: a.driver.AwaitLeases,
 		Alarm:       func(text string) { a.raiseAlarm("", text) },
 		VMPIDs: func() (pids []int) {

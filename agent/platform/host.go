@@ -11,6 +11,8 @@ type HostInfo struct {
 	Maintenance, AdviseOnly, Unready string
 	// WhyStaysOn is why the host must not be switched off, such as its manager's quorum; empty: there is no such reason.
 	WhyStaysOn string
+	// SpareVotes is how many more hosts can go offline before the platform loses its quorum; nil: it has none to count.
+	SpareVotes *int
 
 	// DrainAdvice is what the operator of a drain must also do on the platform; empty: nothing.
 	DrainAdvice string

@@ -47,6 +47,8 @@ type Sheet struct {
 	// Containers names the guests that run and that no drain moves, and ShutOff those that are only defined.
 	Containers []string `json:"containers,omitempty"`
 	ShutOff    []string `json:"shut_off,omitempty"`
+	// Incompatible has the VM.Fingerprint of each VM that a sleeping host cannot run.
+	Incompatible []uint64 `json:"incompatible,omitempty"`
 	// Power is nil if its agent is too old to know of sleep.
 	Power *Power `json:"power,omitempty"`
 }

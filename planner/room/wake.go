@@ -3,6 +3,7 @@ package room
 import (
 	"cmp"
 	"fmt"
+	"hash/fnv"
 	"slices"
 	"time"
 
@@ -25,12 +26,12 @@ const (
 
 // ChooseWake says which sleeper is needed beyond the cluster's hosts and those that boot: for a drain, so that any
 // host may be lost, or against a risk. The sheets are results of WhenEmpty, with their IDs. The same sheets give the
-// same answer on each host. Sleepers and hosts that boot are taken to have the processor and the disks of each VM.
+// same answer on each host. Sleeping and booting hosts are taken to suit each VM that is not in their Incompatible.
 //
 // A host with IsClaiming counts as staying: it does if it is needed, and that is faster than a boot.
 func (c *Cluster) ChooseWake(booting, sleepers []*Sheet) Wake {
 	a := c.newAnswers()
-	a.compare = c.askOnlyOwnHosts()
+	a.compare = c.askOnlyOwnHosts(slices.Concat(booting, sleepers))
 	c = c.withoutDrainOf(func(h *host) bool { return h.Power != nil && h.Power.IsClaiming })
 	c = c.withMoreHosts(c.listNewHosts(booting)...)
 	asleep := lists.First(c.listNewHosts(sleepers), smallCluster)
@@ -52,20 +53,39 @@ func (c *Cluster) ChooseWake(booting, sleepers []*Sheet) Wake {
 	return Wake{}
 }
 
-// askOnlyOwnHosts returns a Comparer for which all hosts agree that are not in the cluster.
-func (c *Cluster) askOnlyOwnHosts() Comparer {
+// Fingerprint identifies a VM together with its processor and disks. It changes when those are reconfigured.
+func (vm *VM) Fingerprint() uint64 {
+	hash := fnv.New64a()
+	need := vm.NeedWithDevices()
+	hash.Write(fmt.Appendln(nil, need.VM, need.CPUModel, need.Hardware.CPU))
+	for _, disk := range need.Disks {
+		hash.Write(fmt.Appendln(nil, disk.Source))
+	}
+	return hash.Sum64()
+}
+
+// askOnlyOwnHosts returns a Comparer that answers for the absent hosts by what they said before they slept.
+func (c *Cluster) askOnlyOwnHosts(absent []*Sheet) Comparer {
 	if c.compare == nil {
 		return nil
 	}
+	incompatible := map[planner.HostID][]uint64{}
+	for _, s := range absent {
+		if s != nil {
+			incompatible[s.ID] = s.Incompatible
+		}
+	}
 	return func(questions []Question) []string {
+		out := make([]string, len(questions))
 		var own []Question
 		var places []int
 		for i, q := range questions {
 			if c.findHost(q.Host) != nil {
 				own, places = append(own, q), append(places, i)
+			} else if slices.Contains(incompatible[q.Host], q.VM.Fingerprint()) {
+				out[i] = "lacks the VM's processor, devices or disks"
 			}
 		}
-		out := make([]string, len(questions))
 		if len(own) > 0 {
 			for i, why := range c.compare(own) {
 				out[places[i]] = why

@@ -3,6 +3,7 @@ package power
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -40,6 +41,11 @@ func (s *Service) tendNeeds(ctx context.Context) {
 		s.wakeAny(ctx, wakeRequest{Reason: lost.Name + " is lost", Replaces: planner.HostID(lost.ID)})
 		return
 	}
+	if id := s.chooseForQuorum(booting, sleeping); id != "" {
+		reason := "without it, the quorum would not survive a failure during the drain of " + s.opts.Name
+		s.logWakeError(s.beginWake(ctx, wakeRequest{Host: id, Reason: reason}, false))
+		return
+	}
 	rounds, situation, p := checkRounds, s.describeSituation(members, len(booting)), s.opts.Policy()
 	if situation != w.situation {
 		rounds = changeRounds
@@ -52,7 +58,12 @@ func (s *Service) tendNeeds(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, surveyTime)
 	defer cancel()
 	survey, err := s.surveyCluster(ctx, false)
-	if w.checkedAt = time.Now(); err != nil || s.isStartingUp() {
+	w.checkedAt = time.Now()
+	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+		s.opts.Logger.Warn("cannot check whether a sleeping host is needed", "err", err)
+	}
+	if err != nil || s.isStartingUp() {
+		w.situation = "" // try again soon
 		return
 	}
 	// A host that is alive and silent has room that nobody knows. It gets some time, as its agent may just have started.

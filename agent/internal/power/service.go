@@ -68,6 +68,8 @@ type Options struct {
 	VMPIDs func() []int
 	// WhyStaysOn says what the platform has against switching this host off; empty: nothing.
 	WhyStaysOn func() string
+	// SpareVotes returns that of platform.HostInfo.
+	SpareVotes func() *int
 	// CertificateEnds returns when that of this host does; zero: it has none.
 	CertificateEnds func() time.Time
 	// AwaitLeases returns when Host has each lease that was admitted before the call.

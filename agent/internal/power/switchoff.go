@@ -85,6 +85,10 @@ func (s *Service) switchOff(ctx context.Context) {
 		}
 		return
 	}
+	own := s.findOwnSheet(survey)
+	n := s.newNotice(a.isTrial)
+	n.Sheet, n.ShutOff = own.WhenEmpty(), own.ShutOff[:min(len(own.ShutOff), hosts.MaxShutOff)]
+	s.addIncompatible(ctx, &n, survey.Sheets)
 	s.status.Store(&status{state: api.PowerSwitchingOff})
 	errLeases := s.opts.AwaitLeases(ctx)
 	if h := s.opts.Host(); errLeases != nil || !isEmpty(&h) {
@@ -95,9 +99,6 @@ func (s *Service) switchOff(ctx context.Context) {
 		s.endAttempt(why)
 		return
 	}
-	own := s.findOwnSheet(survey)
-	n := s.newNotice(a.isTrial)
-	n.Sheet, n.ShutOff = own.WhenEmpty(), own.ShutOff[:min(len(own.ShutOff), hosts.MaxShutOff)]
 	err := s.opts.Book.change(func(k *kept) bool {
 		k.Sleep = &ownSleep{Since: n.Since, AlarmAt: n.AlarmAt, BootID: s.opts.Switch.BootID(), IsTrial: a.isTrial}
 		return true

@@ -1,0 +1,67 @@
+package sites
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"headroom/agent"
+	"headroom/agent/api"
+	"headroom/agent/platform"
+	"headroom/tests/require"
+)
+
+// Only hv1 has the CPU that db needs, so hv3 cannot help if hv1 fails.
+func TestHostIsNotWokenForAVMThatItCannotRun(t *testing.T) {
+	require.Time(t)
+	Run(t, "advise", func(s *Site) {
+		db := newVM("db", 8, 0.5)
+		db.NeedsNewCPU = true
+		hosts := []HostSpec{newHost("hv1", db), newHost("hv2"), newHost("hv3")}
+		hosts[1].IsOld, hosts[2].IsOld = true, true
+		s.BeginPacking(hosts)
+		s.WarmUp()
+		s.Hosts[2].orderSleep()
+		if s.Await(30*time.Minute, func() bool { return !s.Hosts[2].IsOff() }) {
+			s.T.Error("hv3 was woken although nothing has changed")
+		}
+	})
+}
+
+// votingDriver is a platform with a quorum.
+type votingDriver struct {
+	agent.Driver
+	spareVotes int
+}
+
+func (d votingDriver) HostInfo(ctx context.Context) (platform.HostInfo, error) {
+	info, err := d.Driver.HostInfo(ctx)
+	info.SpareVotes = &d.spareVotes
+	return info, err
+}
+
+func TestDrainWakesAHostForTheQuorum(t *testing.T) {
+	require.Time(t)
+	Run(t, "advise", func(s *Site) {
+		s.BeginPacking([]HostSpec{newHost("hv1"), newHost("hv2"), newHost("hv3"), newHost("hv4")})
+		s.WarmUp()
+		hv1, hv4 := s.Hosts[0], s.Hosts[3]
+		hv4.orderSleep()
+		isWokenWith := func(spareVotes int) bool {
+			hv1.StopAgent()
+			hv1.EditOptions = func(o *agent.Options) { o.Driver = votingDriver{o.Driver, spareVotes} }
+			hv1.StartAgent()
+			return s.Await(2*bootTime, func() bool { return !hv4.IsOff() })
+		}
+		if isWokenWith(1) || isWokenWith(2) {
+			s.T.Fatal("hv4 was woken without a drain")
+		}
+		Ask[api.Drain](hv1, "PUT /drain", api.DrainRequest{})
+		if isWokenWith(2) {
+			s.T.Fatal("hv4 was woken although the drain leaves a spare vote")
+		}
+		if !isWokenWith(1) {
+			s.T.Error("hv4 sleeps on although the drain takes the last spare vote")
+		}
+	})
+}
