@@ -42,6 +42,7 @@ type domainState struct {
 	halted bool // paused, shut down or dying: its virtual CPUs neither run nor wait
 	left   bool // it was suspended, and Xen's library has begun to destroy it
 	fresh  bool // it is paused, and has never run
+	dying  bool // it is destroyed, but Xen has not freed all its pages
 	pages  uint64
 	vcpus  int // highest number + 1
 	pool   uint32
@@ -104,6 +105,7 @@ func parseDomain(b []byte) domainState {
 		halted: flags&(dying|shutdown|paused) != 0,
 		left:   flags&shutdown != 0 && flags>>reasonShift&reasonMask == suspended && flags&(dying|paused) != 0,
 		fresh:  flags&(dying|shutdown|paused) == paused && binary.NativeEndian.Uint64(b[56:]) == 0,
+		dying:  flags&dying != 0,
 		pages:  binary.NativeEndian.Uint64(b[8:]),
 		vcpus:  int(binary.NativeEndian.Uint32(b[68:]) + 1), // ^0 if there are none
 		uuid:   fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:]),
@@ -133,12 +135,12 @@ func (h *Host) domains() (map[string]domainState, error) {
 }
 
 // ListDomains returns the numbers of all domains but Domain-0 by UUID, whichever tool has started them. It leaves
-// out those that are still being built, and those that have migrated away.
+// out those that are still being built, and those that have migrated away or are destroyed.
 func (h *Host) ListDomains() (map[string]int, error) {
 	all, err := h.domains()
 	numbers := map[string]int{}
 	for uuid, d := range all {
-		if !d.fresh && !d.left {
+		if !d.fresh && !d.left && !d.dying {
 			numbers[uuid] = int(d.id)
 		}
 	}

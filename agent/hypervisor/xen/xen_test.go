@@ -395,4 +395,9 @@ func TestListDomains(t *testing.T) {
 	if err != nil || len(got) != 1 || got[web] != 3 {
 		t.Errorf("domains %v, %v; want only number 3", got, err)
 	}
+	dying := newFake()
+	dying.flags = 1 << 0
+	if got, err := newTestHost(t, dying).ListDomains(); err != nil || len(got) > 0 {
+		t.Errorf("a destroyed domain is listed: %v, %v", got, err)
+	}
 }
