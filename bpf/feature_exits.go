@@ -20,6 +20,8 @@ type Exits struct {
 	All, Halt, IO, MMIO uint64
 	PageFaults          uint64 // guest memory accesses for which KVM had to map a page
 	HaltWait            time.Duration
+	// HaltPoll is the part of the vCPUs' CPU time in which KVM spun while the guest was idle.
+	HaltPoll time.Duration
 }
 
 // Exits returns what FeatureExits has read for one VM. It fails with ErrFeatureOff or
@@ -120,6 +122,7 @@ func (r *exitsReader) onSample() error {
 		raiseTo(&to.MMIO, c.Mmio)
 		raiseTo(&to.PageFaults, c.PageFaults)
 		to.HaltWait = max(to.HaltWait, time.Duration(c.HaltWait))
+		to.HaltPoll = max(to.HaltPoll, time.Duration(c.HaltPoll))
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ const (
 // runKVMGuest creates the VM and prints the result. Then it reads numbers, and lets the
 // VM run for that many exits.
 func runKVMGuest(in io.Reader, out io.Writer) {
-	vcpu, err := createGuest()
+	vcpu, err := createGuest([]byte{0xe6, 0x10, 0xeb, 0xfc}, func(int) error { return nil }) // out 0x10, al; jmp back
 	fmt.Fprintln(out, err)
 	if err != nil {
 		return
@@ -60,7 +60,7 @@ func ioctlValue(fd, request int, arg uintptr) (int, error) {
 	return int(n), nil
 }
 
-func createGuest() (vcpu int, err error) {
+func createGuest(code []byte, prepare func(vm int) error) (vcpu int, err error) {
 	kvm, err := unix.Open("/dev/kvm", unix.O_RDWR|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return 0, err
@@ -73,7 +73,10 @@ func createGuest() (vcpu int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	copy(mem, []byte{0xe6, 0x10, 0xeb, 0xfc}) // out 0x10, al; jmp back
+	copy(mem, code)
+	if err := prepare(vm); err != nil {
+		return 0, err
+	}
 	region := make([]byte, 32)
 	binary.LittleEndian.PutUint64(region[8:], codeAddress)
 	binary.LittleEndian.PutUint64(region[16:], 4096)

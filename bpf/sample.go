@@ -45,8 +45,8 @@ type Sample struct {
 	// the process changes the page, not when the kernel writes it.
 	ReadBytes, WriteBytes uint64
 
-	// RSS is the resident memory of the VM's process in bytes. It may be off by about
-	// 32 pages per CPU of the host, because the kernel counts it per CPU.
+	// RSS is the resident memory of the VM's process in bytes. It may be off by some batches of
+	// pages per CPU of the host, because the kernel counts it per CPU. A batch is twice the CPUs, and at least 32.
 	RSS uint64
 	// Threads is the number of live threads, including those of helper processes.
 	Threads int

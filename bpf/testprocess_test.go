@@ -40,6 +40,8 @@ func TestMain(m *testing.M) {
 		runThreadCommands(os.Stdin, os.Stdout)
 	case "vm":
 		runKVMGuest(os.Stdin, os.Stdout)
+	case "idle-vm":
+		runIdleGuest(os.Stdin, os.Stdout)
 	case "tiers":
 		reportTiers(os.Stdout)
 	}

@@ -32,6 +32,8 @@ struct file {
 struct kvm_vcpu_stat_generic {
 	u64 halt_successful_poll;
 	u64 halt_wakeup;
+	u64 halt_poll_success_ns;
+	u64 halt_poll_fail_ns;
 	u64 halt_wait_ns;
 };
 
@@ -63,6 +65,7 @@ struct exit_counts {
 	u64 all, halt, io, mmio;
 	u64 page_faults;
 	u64 halt_wait; /* ns */
+	u64 halt_poll; /* ns */
 };
 
 /* index of the VM, by tgid */
@@ -121,5 +124,6 @@ int read_vcpu_stats(struct bpf_iter__task_file *ctx)
 	e->mmio += VCPU_STAT(mmio_exits);
 	e->page_faults += VCPU_STAT(pf_fixed);
 	e->halt_wait += VCPU_STAT(generic.halt_wait_ns);
+	e->halt_poll += VCPU_STAT(generic.halt_poll_success_ns) + VCPU_STAT(generic.halt_poll_fail_ns);
 	return 0;
 }

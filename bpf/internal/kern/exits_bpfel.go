@@ -23,6 +23,7 @@ type ExitsExitCounts struct {
 	Mmio       uint64
 	PageFaults uint64
 	HaltWait   uint64
+	HaltPoll   uint64
 }
 
 // Names of all BPF objects in the ELF.
