@@ -113,9 +113,7 @@ func (l *loop) buildHost(list []vms.VM) planner.Host {
 	}
 	h.Networks = appendUnique(h.Networks, info.Networks...)
 	h.Pools = appendUnique(h.Pools, info.Pools...)
-	for _, n := range info.Nodes {
-		h.NUMANodes = append(h.NUMANodes, planner.NUMANode{ID: n.ID, Memory: planner.MiB(n.MemoryMiB), CPUs: n.CPUs})
-	}
+	h.NUMANodes = plannerNodes(info.Nodes, l.vms.FreeIsolatedCPUs())
 	h.HugePages = hugePagesForVMs(l.inventory.host.Memory.HugePages, h.VMs)
 	addMemoryPressure(&h, l.inventory.host.MemoryPressure)
 	slices.SortFunc(h.VMs, func(a, b planner.VM) int { return strings.Compare(string(a.ID), string(b.ID)) })

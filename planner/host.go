@@ -13,7 +13,7 @@ import (
 
 // usableCapacity is what VMs may use: capacity less reserve.
 func (h *Host) usableCapacity() Capacity {
-	return Capacity{CPU: h.Capacity.CPU - h.Reserve.CPU, Memory: h.Capacity.Memory - h.Reserve.Memory}
+	return Capacity{CPU: h.Capacity.CPU + h.pendingIsolatedCores() - h.Reserve.CPU, Memory: h.Capacity.Memory - h.Reserve.Memory}
 }
 
 // missingData lists what is not known of the host itself. Nothing is planned until it is

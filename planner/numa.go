@@ -11,6 +11,48 @@ type NUMANode struct {
 	ID     int   `json:"id"`
 	Memory MiB   `json:"memory_mib"`
 	CPUs   []int `json:"cpus,omitempty"` // the online ones
+	// HugePages are part of Memory.
+	HugePages []HugePages `json:"huge_pages,omitempty"`
+	// FreeIsolated are its isolated CPUs to which no VM is pinned. They are not part of the host's capacity.
+	FreeIsolated []int `json:"free_isolated,omitempty"`
+}
+
+// memoryIn returns the node's memory in pages of one size; 0 stands for ordinary ones.
+func (n *NUMANode) memoryIn(pageKiB int) MiB {
+	ordinary := n.Memory
+	for _, pages := range n.HugePages {
+		if pages.SizeKiB == pageKiB {
+			return pages.Memory
+		}
+		ordinary -= pages.Memory
+	}
+	if pageKiB > 0 {
+		return 0
+	}
+	return ordinary
+}
+
+// IsolatedCoresFor returns the capacity that the host gains with some VMs, because they are pinned to its free
+// isolated CPUs.
+func (h *Host) IsolatedCoresFor(needs ...*Need) (cores Cores) {
+	for i := range h.NUMANodes {
+		for _, cpu := range h.NUMANodes[i].FreeIsolated {
+			if slices.ContainsFunc(needs, func(n *Need) bool { return slices.Contains(n.Placement.CPUs, cpu) }) {
+				cores++
+			}
+		}
+	}
+	return cores
+}
+
+// pendingIsolatedCores is IsolatedCoresFor the VMs that the host expects.
+func (h *Host) pendingIsolatedCores() Cores {
+	for i := range h.NUMANodes {
+		if len(h.NUMANodes[i].FreeIsolated) > 0 {
+			return h.IsolatedCoresFor(h.pendingNeeds()...)
+		}
+	}
+	return 0
 }
 
 // NUMABinding is memory of a VM that must come from the given NUMA nodes. If Memory is
@@ -44,7 +86,7 @@ func (h *Host) numaRefusals(need *Need) []Refusal {
 	if len(out) > 0 {
 		return out
 	}
-	return h.bindingRefusals(need.Placement.Bindings)
+	return h.bindingRefusals(need.Placement.Bindings, need.HugePageKiB)
 }
 
 // maxNodeSets limits the sets of nodes that bindingRefusals checks.
@@ -53,13 +95,16 @@ const maxNodeSets = 256
 // bindingRefusals checks whether the nodes have enough memory for the present bindings
 // and extra together. By Hall's theorem they do if and only if no set of nodes has less
 // memory than is bound to nodes of that set alone. It is enough to check the unions of
-// overlapping bindings, and only those that extra adds to.
-func (h *Host) bindingRefusals(extra []NUMABinding) []Refusal {
+// overlapping bindings, and only those that extra adds to. Each page size is a pool of its own.
+func (h *Host) bindingRefusals(extra []NUMABinding, pageKiB int) []Refusal {
 	extra = slices.DeleteFunc(slices.Clone(extra), func(b NUMABinding) bool { return b.Memory <= 0 })
 	if len(extra) == 0 {
 		return nil
 	}
-	bound := append(h.allBindings(), extra...)
+	bound := append(h.allBindings(pageKiB), extra...)
+	if !slices.ContainsFunc(h.NUMANodes, func(n NUMANode) bool { return len(n.HugePages) > 0 }) {
+		pageKiB = 0 // an older agent reports only the size of each node
+	}
 	for _, set := range nodeSetUnions(bound) {
 		if !slices.ContainsFunc(extra, func(b NUMABinding) bool { return isSubset(b.Nodes, set) }) {
 			continue
@@ -67,7 +112,7 @@ func (h *Host) bindingRefusals(extra []NUMABinding) []Refusal {
 		var has, needed MiB
 		for _, n := range h.NUMANodes {
 			if slices.Contains(set, n.ID) {
-				has += n.Memory
+				has += n.memoryIn(pageKiB)
 			}
 		}
 		for _, b := range bound {
@@ -83,14 +128,18 @@ func (h *Host) bindingRefusals(extra []NUMABinding) []Refusal {
 	return nil
 }
 
-// allBindings are those of the host's VMs, leases and incoming VMs.
-func (h *Host) allBindings() []NUMABinding {
+// allBindings are those of the host's VMs, leases and incoming VMs with one page size.
+func (h *Host) allBindings(pageKiB int) []NUMABinding {
 	var out []NUMABinding
 	for i := range h.VMs {
-		out = append(out, h.VMs[i].Placement.Bindings...)
+		if h.VMs[i].HugePageKiB == pageKiB {
+			out = append(out, h.VMs[i].Placement.Bindings...)
+		}
 	}
 	for _, n := range h.pendingNeeds() {
-		out = append(out, n.Placement.Bindings...)
+		if n.HugePageKiB == pageKiB {
+			out = append(out, n.Placement.Bindings...)
+		}
 	}
 	return out
 }

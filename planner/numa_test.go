@@ -109,7 +109,7 @@ func TestBindIsExact(t *testing.T) {
 		for _, n := range h.NUMANodes {
 			free[n.ID] = int(n.Memory)
 		}
-		if got, want := len(h.bindingRefusals(all)) == 0, layOut(all, free); got != want {
+		if got, want := len(h.bindingRefusals(all, 0)) == 0, layOut(all, free); got != want {
 			t.Fatalf("bind takes it: %v, it can be laid out: %v", got, want)
 		}
 	})
@@ -136,4 +136,38 @@ func layOut(left []NUMABinding, free map[int]int) bool {
 		}
 	}
 	return false
+}
+
+// Node 0 has 24 of its 32 GiB in huge pages, of which a VM takes 16.
+func TestEachPageSizeOfANodeIsAPool(t *testing.T) {
+	bind := func(node int, gib MiB) Placement {
+		return Placement{Bindings: []NUMABinding{{Nodes: []int{node}, Memory: gib * 1024}}}
+	}
+	h := numaHost()
+	h.NUMANodes[0].HugePages = []HugePages{{SizeKiB: 2048, Memory: 24 << 10}}
+	h.VMs = []VM{{ID: "db", HugePageKiB: 2048, Placement: bind(0, 16)}}
+	for _, c := range []struct {
+		node, pageKiB int
+		gib           MiB
+		fits          bool
+	}{{0, 0, 8, true}, {0, 0, 9, false}, {0, 2048, 8, true}, {0, 2048, 9, false}, {1, 0, 32, true}, {1, 2048, 1, false}} {
+		got := h.numaRefusals(&Need{HugePageKiB: c.pageKiB, Placement: bind(c.node, c.gib)})
+		if (len(got) == 0) != c.fits {
+			t.Errorf("%+v: %v", c, got)
+		}
+	}
+}
+
+func TestIsolatedCPUsAreOfferedOnlyToPinnedVMs(t *testing.T) {
+	h := numaHost()
+	h.Capacity.CPU, h.NUMANodes[1].FreeIsolated = 3, []int{4, 5, 6, 7}
+	for _, pinned := range [][]int{nil, {4, 5, 6, 7}} {
+		vm := testVM("db", 1024, demandShape{level: 3.5})
+		vm.VCPUs, vm.Placement.CPUs = 4, pinned
+		need := NeedOf(vm, *testHost("source", 16, 64<<10))
+		need.Drain = true
+		if o := MakeOffer(epoch, *h, need, DefaultPolicy()); (len(o.Refusals) == 0) != (pinned != nil) {
+			t.Errorf("pinned to %v: %v", pinned, o.Refusals)
+		}
+	}
 }

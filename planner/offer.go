@@ -113,6 +113,7 @@ func (vm *VM) requiredCPU() (Demand, bool) {
 // same source is ignored, so a repeated probe gets the same answer.
 func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 	h = h.withoutNeed(need).WithAssumedDemand()
+	h.Capacity.CPU += h.IsolatedCoresFor(&need)
 	o := Offer{
 		Host: h.ID, Name: h.Name, Zone: h.Zone, At: now, Usable: h.usableCapacity(), CoreSpeed: h.CoreSpeed,
 		Leases: len(h.Leases), Incoming: len(h.Incoming), Partners: h.residentsNamed(need.Partners), Method: need.Method,

@@ -30,6 +30,8 @@ type Reader struct {
 type Status struct {
 	CPU    CPU    `json:"cpu"`
 	Memory Memory `json:"memory"`
+	// IsolatedCPUs only run what is pinned to them (isolcpus). They count in CPU.Online, but not as capacity.
+	IsolatedCPUs []int `json:"isolated_cpus,omitempty"`
 
 	// The kernel's pressure stall information; nil if absent.
 	CPUPressure    *Pressure `json:"cpu_pressure,omitempty"`
@@ -210,7 +212,7 @@ func (r *Reader) Status() (Status, error) {
 	if r.machine != nil {
 		speed := s.CPU.Speed
 		s.CPU, s.Memory, err = r.machine()
-		s.CPU.Speed = speed
+		s.CPU.Speed, s.IsolatedCPUs = speed, nil
 		return s, err
 	}
 	return s, errors.Join(cpuErr, memErr)

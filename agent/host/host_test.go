@@ -289,3 +289,13 @@ func TestHugePagesAreRead(t *testing.T) {
 		t.Errorf("%+v, %v; want %+v", s.Memory.HugePages, err, want)
 	}
 }
+
+func TestIsolatedCPUsAreNotCapacity(t *testing.T) {
+	for list, want := range map[string]int{"\n": 4, "1-3\n": 1, "0-3\n": 4} {
+		files := fixture{"sys/devices/system/cpu/online": "0-3\n", "sys/devices/system/cpu/isolated": list}
+		s, err := newFixture().with(files).read(t, "")
+		if err != nil || s.CPU.Threads != want || s.CPU.Cores > float64(want) || len(s.IsolatedCPUs) != 4-want {
+			t.Errorf("isolcpus=%q: %+v, isolated %v, %v", list, s.CPU, s.IsolatedCPUs, err)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -34,6 +35,8 @@ func (r *Reader) readCPU(s *Status, absent func(string, error)) error {
 	if len(set) > 0 && len(set) <= len(cpus) {
 		s.CPU.CPUSet, s.CPU.CPUSetAt, cpus = len(set), at, set
 	}
+	cpus, s.IsolatedCPUs, err = r.splitIsolated(cpus)
+	absent("isolated_cpus", err)
 	s.CPU.Threads = len(cpus)
 	s.CPU.Physical, err = r.countPhysicalCores(cpus)
 	absent("cpu.physical", err)
@@ -45,6 +48,27 @@ func (r *Reader) readCPU(s *Status, absent func(string, error)) error {
 		s.CPU.Cores = min(s.CPU.Cores, quota)
 	}
 	return nil
+}
+
+// splitIsolated separates the CPUs that any VM can use from the isolated ones. If a cpuset confines all VMs to
+// isolated CPUs, they share those.
+func (r *Reader) splitIsolated(cpus []int) (shared, isolated []int, err error) {
+	text, err := readFile(filepath.Join(r.sys, "devices/system/cpu/isolated"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return cpus, nil, err
+	}
+	all, err := parseCPUList(text)
+	for _, cpu := range cpus {
+		if slices.Contains(all, cpu) {
+			isolated = append(isolated, cpu)
+		} else {
+			shared = append(shared, cpu)
+		}
+	}
+	if len(shared) == 0 {
+		return cpus, nil, err
+	}
+	return shared, isolated, err
 }
 
 // countPhysicalCores returns how many cores these CPUs are threads of. If the kernel does

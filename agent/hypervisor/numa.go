@@ -123,7 +123,7 @@ func numaNodes(x *libvirtxml.CapsHost) []Node {
 	}
 	var out []Node
 	for _, c := range x.NUMA.Cells.Cells {
-		n := Node{ID: c.ID}
+		n := Node{ID: c.ID, HugePagesMiB: sumHugePages(c.PageInfo)}
 		if c.Memory != nil {
 			n.MemoryMiB = inMiB(uint(c.Memory.Size), c.Memory.Unit)
 		}
@@ -135,4 +135,19 @@ func numaNodes(x *libvirtxml.CapsHost) []Node {
 		out = append(out, n)
 	}
 	return out
+}
+
+// sumHugePages returns a node's memory in huge pages, by their size in KiB. The smallest pages are the ordinary ones.
+func sumHugePages(pages []libvirtxml.CapsHostNUMAPageInfo) (bySize map[int]float64) {
+	for _, p := range pages {
+		isHuge := slices.ContainsFunc(pages, func(other libvirtxml.CapsHostNUMAPageInfo) bool { return other.Size < p.Size })
+		if !isHuge || p.Count == 0 {
+			continue
+		}
+		if bySize == nil {
+			bySize = map[int]float64{}
+		}
+		bySize[p.Size] = float64(p.Count) * float64(p.Size) / 1024 // libvirt always reports KiB
+	}
+	return bySize
 }

@@ -72,3 +72,15 @@ func TestNodesAreReadFromCapabilities(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+func TestHugePagesOfANodeAreRead(t *testing.T) {
+	h, err := parseCapabilities(`<capabilities><host><topology><cells num='1'><cell id='0'>
+		<pages unit='KiB' size='4'>1000</pages><pages unit='KiB' size='2048'>0</pages><pages unit='KiB' size='1048576'>200</pages>
+		</cell></cells></topology></host></capabilities>`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(map[int]float64{1 << 20: 200 << 10}, h.Nodes[0].HugePagesMiB); diff != "" {
+		t.Error(diff)
+	}
+}

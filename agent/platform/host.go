@@ -46,6 +46,8 @@ type Node struct {
 	ID        int
 	MemoryMiB float64
 	CPUs      []int // online CPUs
+	// HugePagesMiB is the part of MemoryMiB in huge pages, by their size in KiB.
+	HugePagesMiB map[int]float64
 }
 
 // Finding is the result of one check of `headroom doctor`, which prints it with --json.

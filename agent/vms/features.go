@@ -88,9 +88,21 @@ func (m *Monitor) readFeatures(v *trackedVM) {
 	v.features = next
 	dt := (next.at - prev.at).Seconds()
 	v.BlockIO, v.Exits, v.WaitTail = blockIOBetween(prev.blockIO, next.blockIO, dt), exitsBetween(prev.exits, next.exits, dt), nil
+	v.subtractHaltPolling(prev.exits, next.exits, dt)
 	if t, err := m.features.WaitTail(id); err == nil {
 		v.WaitTail = &WaitTail{Waits: t.Waits, P99: t.Histogram.Quantile(0.99), Longest: t.Longest}
 	}
+}
+
+// subtractHaltPolling takes the time in which KVM spun for an idle vCPU out of the VM's CPU use. It is not demand:
+// KVM stops as soon as another task wants the CPU.
+func (v *trackedVM) subtractHaltPolling(prev, next *bpf.Exits, dt float64) {
+	v.polled = 0
+	if prev == nil || next == nil || !(dt > 0) || !(v.Rates.Used > 0) {
+		return
+	}
+	v.polled = min(v.Rates.Used, max(0, (next.HaltPoll-prev.HaltPoll).Seconds()/dt))
+	v.Rates.Used -= v.polled
 }
 
 // blockIOBetween derives rates from two readings that are dt seconds apart. It returns

@@ -73,10 +73,14 @@ type trackedVM struct {
 
 	features     featureReadings
 	whyNoBlockIO string
+	// polled is the CPU that KVM spent on halt polling in the last interval, in cores. It is not in Rates.Used.
+	polled float64
 
 	// cgroups are the VM's own, as found for cgroupPID.
 	cgroups   []string
 	cgroupPID int
+	// isolatedCPUs are those of the host to which the VM is pinned.
+	isolatedCPUs []int
 
 	// What is measured while a VM boots, leaves this host, or catches up after its
 	// arrival is not its usual demand, and no forecaster learns from it.
@@ -137,6 +141,9 @@ func (v *trackedVM) addSample(s *bpf.Sample, intervals int) {
 // updateModels trains the forecasters with the demand of the last interval. Missing samples
 // are passed on as missing, not as zero. It reports whether there was a demand to learn from.
 func (v *trackedVM) updateModels(now time.Time, l hostLoad) bool {
+	if len(v.isolatedCPUs) > 0 {
+		l = hostLoad{} // it does not compete for the shared CPUs
+	}
 	served, most := v.Rates.cpuDemandRange(v.Domain.VCPUs, v.CPULimit, l)
 	v.Demand = v.estimator.Estimate(v.Rates.Used, most)
 	v.Unserved = v.Demand - served

@@ -124,9 +124,20 @@ func (h *host) demandOf(p *planner.Profile) risk.Demand {
 	return d
 }
 
+// withIsolatedCores returns the host with the capacity of the free isolated CPUs to which more VMs are pinned.
+func (h *host) withIsolatedCores(needs []*planner.Need) *host {
+	if h.rules.IsolatedCoresFor(needs...) == 0 {
+		return h
+	}
+	gained := h.rules.IsolatedCoresFor(slices.Concat(h.added, needs)...) - h.rules.IsolatedCoresFor(h.added...)
+	out := *h
+	out.load.Limits[risk.CPU] += float64(gained) * h.scale
+	return &out
+}
+
 // withVMs returns the host with more VMs, which have a demand together.
 func (h *host) withVMs(d *risk.Demand, needs ...*planner.Need) *host {
-	out := *h
+	out := *h.withIsolatedCores(needs)
 	out.load.Demand, out.free, out.residents = sumDemands(&h.load.Demand, d), map[int]planner.MiB{}, slices.Concat(h.residents, needs)
 	out.added = slices.Concat(h.added, needs)
 	out.peak = peakShare(&out.load)

@@ -113,6 +113,7 @@ const plannedSlack = 0.05
 
 // findOverload returns a resource of which a host would have too little with a unit.
 func (p *packing) findOverload(u *unit, h *host) (r risk.Resource, isFull bool) {
+	h = h.withIsolatedCores(u.needs)
 	switch {
 	case u.from == nil: // a new VM starts on the best host, even if that is short of something
 		return 0, false

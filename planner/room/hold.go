@@ -180,7 +180,7 @@ func (o *Hold) WhyRefused(h planner.Host, others []Hold, p planner.Policy, now t
 	if o.Kind == ForHost {
 		return whyTooFewCores(o.Cores, there.load.Limits[risk.CPU]-o.mostHeldMeanwhile(others))
 	}
-	return there.whyNoCoresForSlot(o.Cores)
+	return there.withIsolatedCores([]*planner.Need{&n}).whyNoCoresForSlot(o.Cores)
 }
 
 // whyNoCoresForSlot says why the host cannot promise so many of its own cores now; empty: it can.

@@ -118,7 +118,7 @@ func (p *packing) weighTakers(u *unit) (options []option) {
 	for _, h := range p.listTakers(u, most) {
 		added := 0.0
 		if !p.isRoomy(u, h) {
-			added = h.addedRisk(&u.demand)
+			added = h.withIsolatedCores(u.needs).addedRisk(&u.demand)
 		}
 		o := p.addCosts(h, u.needs, added, &u.demand)
 		o.breaksRule = u.mayShare && slices.ContainsFunc(u.needs, func(n *planner.Need) bool { return p.findRival(n, u.from, h) != "" })
