@@ -51,3 +51,28 @@ func (a *Agent) noteMigratedAway(vm planner.VMID) {
 		a.gate.NoteManualDeparture()
 	}
 }
+
+// noteMigratedHere handles the hypervisor's report that a VM has arrived, whoever has migrated it.
+func (a *Agent) noteMigratedHere(vm planner.VMID) { a.gate.NoteArrival(vm) }
+
+// addManualArrival adds a migration to a VM's history that is not in its metadata, because another tool made it.
+func (a *Agent) addManualArrival(vm *planner.VM) {
+	if at := a.gate.FindArrival(vm.ID); at.Sub(vm.History.LastMoved) > lateEventTime {
+		vm.History.LastMoved, vm.History.LastFrom = at, ""
+	}
+}
+
+// observeMemory notes how much memory the host's own work leaves for VMs, by the last inventory.
+func (l *loop) observeMemory() {
+	inv := &l.inventory
+	isReceiving := len(l.a.driver.Snapshot().Leases) > 0
+	for i := range inv.domains {
+		isReceiving = isReceiving || inv.domains[i].Incoming
+	}
+	if isReceiving || inv.err != nil || inv.hostErr != nil {
+		l.memoryFloor.Skip()
+		return
+	}
+	reserve := float64(l.a.config().Planner.ReserveMemoryMiB)
+	l.memoryFloor.Observe(inv.at, l.vms.CapacityMemory(reserve)-reserve)
+}

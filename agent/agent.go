@@ -344,6 +344,7 @@ func (a *Agent) driverOptions() driver.Agent {
 		Notify: a.handleMigrationUpdate, NoteProgress: a.noteProgress, Alarm: a.raiseAlarm,
 		Publish: a.events.Publish, RequestInventory: a.requestInventory,
 		NoteMigratedAway: a.noteMigratedAway,
+		NoteMigratedHere: a.noteMigratedHere,
 		NoteOthersMove:   a.noteOthersMove, SendKnowledge: a.sendKnowledge, LacksPast: a.lacksPast,
 		ImportPast: past.Importer{Store: a.opts.Store, Relearn: a.far.Relearn}.Import,
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"headroom/agent/internal/admission"
 	"headroom/agent/migration"
 	"headroom/agent/records"
 	"headroom/agent/vms"
@@ -22,6 +23,7 @@ type loop struct {
 	vms          *vms.Monitor
 	inventory    inventory
 	hasInventory bool
+	memoryFloor  admission.MemoryFloor
 
 	state     planner.State
 	learned   planner.Learned
@@ -51,6 +53,7 @@ func (a *Agent) runLoop(ctx context.Context) error {
 		case <-ctx.Done():
 			return l.vms.SaveModels()
 		case inv := <-a.inventories:
+			l.noteSwap()
 			l.applyInventory(inv)
 			l.publishView()
 			a.handovers.forgetListed(a.view.Load().Host.VMs, inv.at)
@@ -64,6 +67,7 @@ func (a *Agent) runLoop(ctx context.Context) error {
 			l.continueDrain(ctx)
 		case p := <-a.proposals:
 			l.finishProposal(p)
+			l.publishView() // offers depend on the planner's state
 		case u := <-a.migrationUpdates:
 			l.learnFromMigration(u)
 			if u.Done != nil {
@@ -93,6 +97,7 @@ func (l *loop) applyInventory(inv inventory) {
 		l.hasInventory = true
 		l.vms.SetDomains(inv.domains, inv.memory)
 	}
+	l.observeMemory()
 }
 
 // noteResult notes the result of a migration, also for the time after a restart.

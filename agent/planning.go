@@ -124,6 +124,10 @@ func (a *Agent) probeAndStart(ctx context.Context, round *planner.Round, src pla
 		p.err = errors.New(why)
 		return p
 	}
+	if v := a.currentView(); v.Planner.WhyAwaitsSwap(&v.Host, p.Decision.Cause) != "" {
+		p.err = errors.New("a swap with another host has begun meanwhile")
+		return p
+	}
 	for _, vm := range slices.Concat(src.VMs, src.Drain.Guests) {
 		if vm.ID == p.Decision.VM {
 			p.err = a.startMigration(ctx, vm, p.Destinations, p.Decision, "")
@@ -168,4 +172,12 @@ func (l *loop) recordDecision(d planner.Decision, now time.Time) (isNew bool) {
 		l.outcomes.ExpectStay(d, now, l.vms.TotalUnserved())
 	}
 	return isNew
+}
+
+// noteSwap lets the planner see the first migration of a swap, which may be over before the next round.
+func (l *loop) noteSwap() {
+	if l.state.AskedForRoom != "" {
+		host := l.a.currentView().Host
+		l.state = l.state.NoteSwap(time.Now(), &host, l.a.policy())
+	}
 }

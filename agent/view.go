@@ -60,7 +60,7 @@ func (a *Agent) addMigrationsAndOrders(host planner.Host, now migration.Snapshot
 	host.Outgoing = now.Outgoing
 	a.handovers.applyTo(&host)
 	host.VMs = markUnconfirmed(host.VMs, now.Unconfirmed, a.cluster.HostName)
-	return a.rooms.Complete(host)
+	return a.rooms.Complete(a.view.Load().Planner.WithSwap(host))
 }
 
 // markUnconfirmed returns the VMs with a note of those that cannot move yet, because another
@@ -100,6 +100,7 @@ func (l *loop) buildHost(list []vms.VM) planner.Host {
 	} else {
 		h.View.Why = a.cluster.WhyAlone()
 	}
+	h.RecurringMemory = planner.MiB(l.memoryFloor.ExcessOf(float64(h.Capacity.Memory - h.Reserve.Memory)))
 	h.Missing = l.missingData()
 	h.Complete = len(h.Missing) == 0
 	h.VMs = slices.Grow(h.VMs, len(list))
@@ -241,6 +242,7 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 		// writes last.
 		p.Busy = "the note of its arrival in its metadata"
 	}
+	a.addManualArrival(&p)
 	a.addRestraints(&p, dom)
 	if len(dom.Taps) > 0 { // without taps no traffic can be measured
 		p.Network, p.Far.Network = v.Forecast(vms.Network), v.FarForecast(vms.Network)

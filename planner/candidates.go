@@ -130,7 +130,8 @@ func (r *Round) comparePriority(a, b *candidate) int {
 		compareFalseFirst(hasKind(a.Refusals, RefuseGain), hasKind(b.Refusals, RefuseGain)),
 		compareFalseFirst(!r.mayMove(a), !r.mayMove(b)),
 		compareFalseFirst(r.modeOf(a) == ModeAdvise, r.modeOf(b) == ModeAdvise),
-		cmp.Compare(a.cause().Restrictions().Priority, b.cause().Restrictions().Priority))
+		cmp.Compare(a.cause().Restrictions().Priority, b.cause().Restrictions().Priority),
+		compareFalseFirst(r.completesSwap(b), r.completesSwap(a)))
 }
 
 func compareFalseFirst(a, b bool) int { return cmp.Compare(boolToInt(a), boolToInt(b)) }

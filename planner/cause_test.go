@@ -33,6 +33,7 @@ var roundCauses = map[Cause]func(w *world){
 		need := NeedOf(*w.put("b", "starved", 2, 12), *w.hosts["b"])
 		need.Gain = 5000
 		w.hosts["a"].UnmetNeeds = []UnmetNeed{{Need: need, At: w.now}}
+		w.states["b"] = State{AskedForRoom: "a"}
 	},
 	CauseBalance: func(w *world) {
 		w.fill("a", 6, 8)

@@ -169,6 +169,7 @@ func (s *search) conclude() Conclusion {
 	case !found:
 		s.concludeStaying(&out)
 	case out.Decision.Action == ActionMove:
+		learnt.swap = s.beginSwap(c, out.Decision.To)
 		if out.Decision.Cause.Restrictions().Failover { // only the best host was checked
 			out.Destinations = out.Destinations[:1]
 		}

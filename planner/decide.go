@@ -59,6 +59,7 @@ func beginRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *ra
 		r.addOutlook()
 	}
 	r.State.Followers = slices.DeleteFunc(r.State.Followers, h.isObsolete)
+	r.State = r.State.NoteSwap(now, r.h, p)
 	r.noteDrain()
 	r.recordInputs()
 	r.decide()
@@ -84,11 +85,17 @@ func (r *Round) decide() {
 		d.setAction(ActionStay, "this host is being drained, and asks the others where its VMs can go")
 		return
 	}
+	if why := r.State.WhyAwaitsSwap(r.h, cmp.Or(r.h.drainCause(), CauseContention)); why != "" {
+		d.setAction(ActionStay, "%s", why)
+		r.State.Rest = nil
+		return
+	}
 	// Then whether anything could be worth a move. No move gains more than the risk.
 	r.recordCounterfactual()
 	if why := r.whyNoGain(); why != "" && !r.hasDuties() {
 		d.Action, d.Reason = ActionStay, why+prefixed("; ", r.describeFullness())
 		r.State.Plans, r.State.Rest = nil, nil
+		r.State.AskedForRoom = ""
 		return
 	}
 	// A search that found nothing, or a move for later, stands until something changes.

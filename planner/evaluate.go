@@ -116,7 +116,7 @@ func (s *source) formatText(format string, args ...any) string {
 func newLeanSource(now time.Time, h Host, p Policy) *source {
 	h = h.WithAssumedDemand()
 	s := &source{now: now, h: &h, p: &p, wishes: p.wishes(), demands: h.listScenarios(now), loads: resourceLoads{grid: h.forecastGrid()}}
-	s.use, s.excess = h.Use(), h.excessMemory()
+	s.use, s.excess = h.useAtPeak(), h.excessMemory()
 	s.host = h.stayingRiskHost(now, s.demands)
 	s.total = s.host.Risk()
 	return s
@@ -285,7 +285,7 @@ func (s *source) nearNeedOf(c *candidate, vm *VM) Need {
 		n.allowPlannedLoad(&s.h.Drain)
 	}
 	if c.room != nil {
-		n.MakesRoomFor = c.room.VM
+		n.MakesRoomFor, n.SwapsWith = c.room.VM, c.room.From
 	}
 	return n
 }

@@ -31,6 +31,11 @@ func (h *Host) FreeMemory(hugePageKiB int, p Policy) MiB {
 	return h.memoryFree(hugePageKiB, p.SlotProbability)
 }
 
+// FreeOvercommittedMemory returns the two amounts of ordinary memory of which FreeMemory is the lesser.
+func (h *Host) FreeOvercommittedMemory(p Policy) (unallocated, unoccupied MiB) {
+	return h.splitMemoryFree(0, p.SlotProbability)
+}
+
 // HasOrGets says whether a VM is on the host, or has a lease there.
 func (h *Host) HasOrGets(vm VMID) bool {
 	return h.indexOfVM(vm) >= 0 || h.isArriving(vm) || slices.ContainsFunc(h.Leases, func(l Lease) bool { return l.Need.VM == vm })

@@ -48,6 +48,8 @@ func (d *Decision) describeDuty() string {
 func (d *Decision) IsOutcomeDue(after time.Duration, hasLeft bool) bool {
 	isDuty := d.To != "" && d.describeDuty() != ""
 	switch {
+	case isDuty && d.MigrationCause() == CauseMakeRoom: // the other VM has to follow
+		return after >= d.Inputs.Horizon+d.longestCopy()
 	case isDuty && hasLeft:
 		return true
 	case (isDuty || d.To != "" && d.IsForEvenness()) && !hasLeft:
@@ -71,6 +73,8 @@ func (d *Decision) judgeMove(m *Measurement) (Help, string) {
 		return HelpUnknown, "its copy had not ended when the measurement did"
 	case m.IsHere:
 		return HelpNo, fmt.Sprintf("%s later it ran on the same host as before", roundDuration(d.Inputs.Horizon))
+	case d.MigrationCause() == CauseMakeRoom && !m.IsRoomUsed:
+		return HelpUnknown, "the VM for which it made room had not arrived when the measurement ended"
 	case duty != "":
 		return HelpYes, duty
 	case d.IsForEvenness():

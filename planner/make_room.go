@@ -11,7 +11,7 @@ import (
 // Often a VM that should leave its host is refused for lack of memory alone, by hosts whose memory
 // is full of idle VMs. Its host then asks one of them to make room. That one decides for itself:
 // it moves VMs away, also to the host that asked, if all moves together gain more than they cost.
-// The room is not reserved: the other host has to probe again.
+// The other host has to probe again. Only a swap reserves the room: see swap.go.
 
 const (
 	maxUnmetNeeds = 16
@@ -88,6 +88,9 @@ func (r *Round) assignRoom(all []candidate) {
 	}
 	for i := range r.h.UnmetNeeds {
 		need := &r.h.UnmetNeeds[i].Need
+		if w := r.State.Swap; w != nil && w.Second != need.VM {
+			continue
+		}
 		lacks := need.Memory - r.h.memoryFree(0, r.p.SlotProbability)
 		if r.h.indexOfVM(need.VM) >= 0 || r.h.isArriving(need.VM) || lacks > 0 && r.h.overcommits() {
 			continue

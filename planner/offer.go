@@ -112,7 +112,7 @@ func (vm *VM) requiredCPU() (Demand, bool) {
 // may be granted if and only if Refusals is empty. A lease or copy of the same VM from the
 // same source is ignored, so a repeated probe gets the same answer.
 func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
-	h = h.withoutNeed(need).WithAssumedDemand()
+	h = h.withoutNeed(need).withPromisedVM(now, &need).WithAssumedDemand()
 	h.Capacity.CPU += h.IsolatedCoresFor(&need)
 	o := Offer{
 		Host: h.ID, Name: h.Name, Zone: h.Zone, At: now, Usable: h.usableCapacity(), CoreSpeed: h.CoreSpeed,
@@ -124,7 +124,7 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 		o.Refusals = []Refusal{refuse(RefuseMissingData, "data of %s is missing: %s", h.displayName(), missing[0])}
 		return o
 	}
-	o.Refusals = h.Refusals(&need, p)
+	o.Refusals = append(h.Refusals(&need, p), h.swapRefusals(&need)...)
 	if need.Method != MethodLive {
 		return h.completeOfflineOffer(o, &need, &p)
 	}

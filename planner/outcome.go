@@ -40,6 +40,8 @@ type Measurement struct {
 	// HasLeft says that the VM was seen to be gone, and IsHere that it was on the host at the end.
 	HasLeft bool `json:"has_left,omitempty"`
 	IsHere  bool `json:"is_here,omitempty"`
+	// IsRoomUsed says that the VM for which it made room has arrived.
+	IsRoomUsed bool `json:"is_room_used,omitempty"`
 }
 
 // Outcome compares the prediction of a decision with what was measured.

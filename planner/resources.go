@@ -62,7 +62,7 @@ func (vm *VM) demandsIn(space *[risk.Resources]Demand) (out [risk.Resources]*Dem
 func (n *Need) demands() [risk.Resources]*Demand {
 	out := [risk.Resources]*Demand{&n.CPU, n.Mem, n.Disk, n.Network}
 	if n.Mem == nil && n.HugePageKiB == 0 && n.Memory > 0 {
-		out[risk.Memory] = new(ConstantDemand(float64(n.Memory)))
+		out[risk.Memory] = new(ConstantDemand(float64(n.OccupiedMemory())))
 	}
 	return out
 }

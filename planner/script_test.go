@@ -131,7 +131,7 @@ func (w *world) probe(need Need, hosts []HostID) (offers []Offer) {
 	w.probed = append(w.probed, need.VM)
 	for _, id := range hosts {
 		h := w.hosts[id]
-		o := MakeOffer(w.now, *h, need, w.policy)
+		o := MakeOffer(w.now, w.states[id].WithSwap(*h), need, w.policy)
 		offers, h.UnmetNeeds = append(offers, o), NoteUnmetNeed(h.UnmetNeeds, w.now, need, o, w.policy)
 	}
 	return offers

@@ -94,7 +94,7 @@ func (h *Host) useAt(now time.Time, p *Policy) *HostUse {
 	if len(h.missingData()) > 0 {
 		return nil
 	}
-	use := h.Use()
+	use := h.useAtPeak()
 	use.Spreads = p.spreadsAt(now) && h.WhyClosed() == "" && h.Avoided == ""
 	use.AwaitsDrain = h.AwaitsDrain
 	return &use

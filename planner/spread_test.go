@@ -38,7 +38,7 @@ func (w *world) playAll(d time.Duration, own map[HostID]Policy) (moves []Decisio
 			c := r.Finish(func(need Need, hosts []HostID) (offers []Offer) {
 				for _, to := range hosts {
 					h, p := w.hosts[to], policyOf(to)
-					o := MakeOffer(w.now, *h, need, p)
+					o := MakeOffer(w.now, w.states[to].WithSwap(*h), need, p)
 					offers, h.UnmetNeeds = append(offers, o), NoteUnmetNeed(h.UnmetNeeds, w.now, need, o, p)
 				}
 				return offers

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -57,6 +58,8 @@ type State struct {
 	IsDrained        bool      `json:"is_drained,omitempty"`
 	IsForced         bool      `json:"is_forced,omitempty"`
 	DrainRequestedAt time.Time `json:"drain_requested_at,omitzero"`
+	// Swap is nil unless one is under way.
+	Swap *Swap `json:"swap,omitempty"`
 }
 
 // lessons is what Round.Finish has learned for the next rounds.
@@ -66,12 +69,14 @@ type lessons struct {
 	followers    []Follower
 	rest         *Rest
 	askedForRoom HostID
+	swap         *Swap
 	unprobed     []HostID
 }
 
 // NoteStarted notes that a migration has begun. All is weighed again after it.
 func (s State) NoteStarted() State {
 	s.Rest, s.PlannedAt = nil, time.Time{}
+	s.AskedForRoom = ""
 	s.Unprobed = nil
 	return s
 }
@@ -97,6 +102,9 @@ const maxBackoffFactor = 10
 func (s State) NoteRefused(now time.Time, vm VMID, refused []RefusedDestination, p Policy) State {
 	s = s.dropExpired(now)
 	s.Followers = slices.DeleteFunc(s.Followers, func(f Follower) bool { return f.Leader == vm })
+	if s.Swap != nil && s.Swap.First == vm {
+		s.Swap = nil
+	}
 	for _, r := range refused {
 		why := "refused"
 		if len(r.Refusals) > 0 {
@@ -125,6 +133,7 @@ func (s State) NoteConclusion(now time.Time, c Conclusion, p Policy) State {
 	if c.Decision.Action == ActionMove { // an earlier attempt may have had another destination
 		s.Followers = slices.DeleteFunc(slices.Clone(s.Followers), func(f Follower) bool { return f.Leader == c.Decision.VM })
 		s.Followers = append(s.Followers, l.followers...)
+		s.Swap = cmp.Or(l.swap, s.Swap)
 	}
 	s.Plans, s.PlannedAt, s.Rest, s.AskedForRoom = l.plans, now, l.rest, l.askedForRoom
 	s.Unprobed = l.unprobed

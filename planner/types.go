@@ -275,6 +275,8 @@ type Need struct {
 	Mem     *Demand `json:"mem,omitempty"`
 	Disk    *Demand `json:"disk,omitempty"`
 	Network *Demand `json:"network,omitempty"`
+	// Occupied stands for Mem in a need without forecasts; 0: the VM may occupy all its memory.
+	Occupied MiB `json:"occupied_mib,omitempty"`
 	// Method is how the guest migrates. With MethodOffline, Memory and CPU are 0.
 	Method Method `json:"method,omitempty"`
 	// CoreSpeed is that of the cores in which CPU and Far are, as Host.CoreSpeed.
@@ -318,6 +320,8 @@ type Need struct {
 	// MakesRoomFor is a VM of the destination that leaves once this VM has left its
 	// source, because it then has room there.
 	MakesRoomFor VMID `json:"makes_room_for,omitempty"`
+	// SwapsWith is the host on which MakesRoomFor ran when it asked for room.
+	SwapsWith HostID `json:"swaps_with,omitempty"`
 	// Operator says that a person started the migration. A paused host accepts it.
 	Operator bool `json:"operator,omitempty"`
 	// DiskProblems say why Disks are not the same at the destination. The destination
@@ -384,6 +388,9 @@ type Host struct {
 	// MemoryPressure says that the kernel reports a lack of memory. Then memory counts as a
 	// resource also without overcommit.
 	MemoryPressure bool `json:"memory_pressure,omitempty"`
+	// RecurringMemory is the part of Capacity that the host's own work has taken within the last day. Load
+	// balancing and packing leave it free.
+	RecurringMemory MiB `json:"recurring_memory_mib,omitempty"`
 
 	VMs      []VM       `json:"vms"`
 	Leases   []Lease    `json:"leases,omitempty"`
@@ -393,6 +400,7 @@ type Host struct {
 	Held []Need `json:"held,omitempty"`
 	// UnmetNeeds are needs that this host refused lately for lack of memory alone, or for their risk alone.
 	UnmetNeeds []UnmetNeed `json:"unmet_needs,omitempty"`
+	swapTerms  *swapTerms  // see State.WithSwap; may be nil
 	// Outgoing are VMs of this host whose migration has begun.
 	Outgoing []VMID `json:"outgoing,omitempty"`
 

@@ -49,6 +49,13 @@ func (h *Host) Use() HostUse {
 		LargestVM: h.largestVM(nil), CPUShare: shareOf(used.CPU, usable.CPU)}
 }
 
+// useAtPeak returns Use while the host's own work takes most memory, so that a periodic job does not move VMs each time.
+func (h *Host) useAtPeak() HostUse {
+	use := h.Use()
+	use.Usable = max(0, use.Usable-h.RecurringMemory)
+	return use
+}
+
 // largestVM returns the memory of the largest VM that can be migrated and that stays when some leave.
 func (h *Host) largestVM(leaving []*VM) (most MiB) {
 	for i := range h.VMs {

@@ -88,6 +88,9 @@ func (p *pendingOutcome) addRound(now time.Time, vms []planner.VM) {
 		default:
 			staying += vms[i].NowCPU
 		}
+		if need := p.decision.Need; need != nil && need.MakesRoomFor == vms[i].ID {
+			m.IsRoomUsed = true
+		}
 		if m.Cores += vms[i].NowCPU; vms[i].HugePageKiB == 0 {
 			m.Memory += vms[i].Memory
 		}

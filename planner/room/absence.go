@@ -2,7 +2,6 @@ package room
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -108,12 +107,11 @@ func isAnyHold(*host, Hold) bool { return true }
 
 func (s *Sheet) withoutExpected(isFreed func(Hold) bool) *Sheet {
 	out := *s
-	out.Expected, out.FreeMemory = nil, map[int]planner.MiB{}
-	maps.Copy(out.FreeMemory, s.FreeMemory)
+	out.Expected = nil
 	cores := 0.0
 	for _, o := range s.Expected {
 		if isFreed(o) {
-			out.FreeMemory[o.Need.HugePageKiB] += o.Need.Memory
+			out.releaseMemory(&o.Need)
 			cores += o.Cores
 		} else {
 			out.Expected = append(out.Expected, o)

@@ -2,7 +2,6 @@ package room
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -80,15 +79,15 @@ type host struct {
 	rules     *planner.Host // has what the planner's hard rules look at, but for the other VMs' rules
 	scale     float64       // the cluster's cores for one of its own
 	load      risk.Host
-	peak      float64 // peakShare of load
-	free      map[int]planner.MiB
-	residents []*planner.Need // its VMs, its slots, and the VMs that it expects
-	added     []*planner.Need // those of residents that the question has put there
-	weights   risk.Reweighing // for the times of its reservations
+	peak      float64             // peakShare of load
+	free      map[int]planner.MiB // see Sheet.listUnallocated
+	residents []*planner.Need     // its VMs, its slots, and the VMs that it expects
+	added     []*planner.Need     // those of residents that the question has put there
+	weights   risk.Reweighing     // for the times of its reservations
 }
 
 func newHost(s *Sheet, coreSpeed float64, now time.Time) *host {
-	h := &host{Sheet: s, free: s.FreeMemory, rules: &planner.Host{ID: s.ID, Name: s.Name, Zone: s.Zone, CoreSpeed: s.CoreSpeed, CPUs: s.CPUs,
+	h := &host{Sheet: s, free: s.listUnallocated(), rules: &planner.Host{ID: s.ID, Name: s.Name, Zone: s.Zone, CoreSpeed: s.CoreSpeed, CPUs: s.CPUs,
 		Capacity: planner.Capacity{CPU: planner.Cores(s.Limits[risk.CPU]), Memory: s.Memory},
 		Platform: s.Platform, MachineTypes: s.MachineTypes, Pools: s.Pools, Networks: s.Networks, NUMANodes: s.NUMANodes}}
 	h.scale = h.rules.CoresPerCore(coreSpeed)
@@ -146,33 +145,6 @@ func (h *host) withVMs(d *risk.Demand, needs ...*planner.Need) *host {
 		out.free[n.HugePageKiB] -= n.Memory
 	}
 	return &out
-}
-
-func (h *host) hasMemoryFor(needs ...*planner.Need) bool {
-	for _, n := range needs {
-		left := h.free[n.HugePageKiB]
-		for _, other := range needs {
-			if other.HugePageKiB == n.HugePageKiB {
-				left -= other.Memory
-			}
-		}
-		if left < 0 && n.Memory > 0 {
-			return false
-		}
-	}
-	return true
-}
-
-func (h *host) describeMemory(n *planner.Need) string {
-	kind := "memory"
-	if n.HugePageKiB > 0 {
-		kind = fmt.Sprintf("memory in pages of %d KiB", n.HugePageKiB)
-	}
-	text := fmt.Sprintf("needs %.0f MiB of %s, %.0f MiB are free", n.Memory, kind, max(0, h.free[n.HugePageKiB]))
-	if n.HugePageKiB == 0 && h.free[0] < 0 {
-		text += ": its VMs have more than planner.memory_overcommit allows"
-	}
-	return text
 }
 
 // whyUnfit says which hard rule keeps a VM from this host, whichever other VMs run there; empty: none does.

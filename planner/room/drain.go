@@ -22,6 +22,8 @@ type DrainRequest struct {
 	OrderedAt time.Time
 	// Forced lets the drain fill hosts to their limit and suspend anti-affinity, as far as it must.
 	Forced bool
+	// IsOptional is true if no operator asked for the drain. It then sends no VM where that would do harm.
+	IsOptional bool
 	// PlacesWaiting gives a place also to the VMs that wait for something.
 	PlacesWaiting bool
 	// Earlier is a plan that this one keeps to as far as it can; nil: there is none.
@@ -145,6 +147,7 @@ func (c *Cluster) beginDrain(r DrainRequest, a *answers) *drain {
 			continue
 		}
 		u := d.source.newUnit(vm)
+		u.isOptional = r.IsOptional
 		if u.stays = vm.DrainStays; !r.PlacesWaiting {
 			u.stays = cmp.Or(u.stays, vm.DrainWaits)
 		}

@@ -2,7 +2,6 @@ package room
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -132,8 +131,7 @@ func (c *Cluster) withoutHosts(gone []*host, moves []Move) *Cluster {
 // receiveVMs returns a host with those VMs of some others that are sent to it.
 func (c *Cluster) receiveVMs(h *host, sources []*host, to map[planner.VMID]planner.HostID) *host {
 	sheet := *h.Sheet
-	sheet.VMs, sheet.FreeMemory = slices.Clip(sheet.VMs), map[int]planner.MiB{}
-	maps.Copy(sheet.FreeMemory, h.FreeMemory)
+	sheet.VMs = slices.Clip(sheet.VMs)
 	demands := []*risk.Demand{new(fillWeek(*h.Demand.Demand()))}
 	for _, from := range sources {
 		for _, vm := range from.VMs {
@@ -146,7 +144,7 @@ func (c *Cluster) receiveVMs(h *host, sources []*host, to map[planner.VMID]plann
 			}
 			vm.Need.Profile = planner.NewProfile(c.now, d)
 			sheet.VMs, demands = append(sheet.VMs, vm), append(demands, &d)
-			sheet.FreeMemory[vm.Need.HugePageKiB] -= vm.Need.Memory
+			sheet.allocateMemory(&vm.Need)
 		}
 	}
 	if len(demands) == 1 {

@@ -76,6 +76,9 @@ func (p *packing) whyForbidden(u *unit, h *host) string {
 	if u.companion != nil && !slices.ContainsFunc(h.residents, u.staysWith) {
 		return "must stay with " + u.companion.Name
 	}
+	if u.isOptional {
+		return u.whyHarmful(h)
+	}
 	return ""
 }
 

@@ -2,7 +2,6 @@ package room
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"headroom/planner"
@@ -89,8 +88,6 @@ func (c *Cluster) withArrivalsComplete() *Cluster {
 func (c *Cluster) settleHost(h *host, leaves func(planner.VMID) bool) *host {
 	sheet := *h.Sheet
 	sheet.VMs = nil
-	sheet.FreeMemory = map[int]planner.MiB{}
-	maps.Copy(sheet.FreeMemory, h.FreeMemory)
 	load := risk.Host{Limits: h.Limits, Demand: fillWeek(*h.Demand.Demand())}
 	for _, vm := range h.VMs {
 		if vm.Arrives || !leaves(vm.Need.VM) {
@@ -98,7 +95,7 @@ func (c *Cluster) settleHost(h *host, leaves func(planner.VMID) bool) *host {
 			sheet.VMs = append(sheet.VMs, vm)
 			continue
 		}
-		sheet.FreeMemory[vm.Need.HugePageKiB] += vm.Need.Memory
+		sheet.releaseMemory(&vm.Need)
 		if vm.Need.Profile != nil {
 			demand := fillWeek(*vm.Need.Profile.Demand())
 			load = load.Without(&demand)

@@ -38,7 +38,7 @@ func (c *Cluster) findPlaced(n *planner.Need) (Placement, bool) {
 		if !runs && !isHeld || len(h.rules.Refusals(&planner.Need{Pin: n.Pin, Hosts: n.Hosts}, c.policy)) > 0 {
 			continue
 		}
-		found := Choice{Host: h.ID, Name: h.Name, PeakShare: h.peak, MemoryLeft: h.free[n.HugePageKiB], Reason: "its slot is held there already"}
+		found := Choice{Host: h.ID, Name: h.Name, PeakShare: h.peak, MemoryLeft: h.memoryLeft(n.HugePageKiB), Reason: "its slot is held there already"}
 		if runs {
 			found.Reason = "it runs there already"
 		}

@@ -38,7 +38,7 @@ type Query struct {
 	ProfileOf string `json:"profile_of,omitempty"`
 	// Devices asks for those of each VM whose profile is told.
 	Devices bool `json:"devices,omitempty"`
-	// OfLeaving asks for all profiles if the host is drained, or is to be.
+	// OfLeaving asks for all profiles if the host is drained, or is to be, and else for those of VMs with pinned CPUs.
 	OfLeaving bool `json:"of_leaving,omitempty"`
 	// After continues with the VMs after this one; empty: it is the first page.
 	After planner.VMID `json:"after,omitempty"`
@@ -86,7 +86,8 @@ func (s *Sheet) EncodePage(q Query) ([]byte, error) {
 
 // trimVM returns a VM without what q does not ask for.
 func (s *Sheet) trimVM(vm VM, q Query) VM {
-	if !q.Profiles && !vm.IsNamed(q.ProfileOf) && !(q.OfLeaving && s.Absence != nil) {
+	concernsDrains := s.Absence != nil || len(vm.Need.Placement.CPUs) > 0
+	if !q.Profiles && !vm.IsNamed(q.ProfileOf) && !(q.OfLeaving && concernsDrains) {
 		vm.Need.Profile = nil
 	}
 	if !q.Devices || vm.Need.Profile == nil {
@@ -138,6 +139,9 @@ func (s *Sheet) checkAndTrim(hasProfiles bool) error {
 	}
 	for _, free := range s.FreeMemory {
 		ok = ok && isAmount(max(free, -free))
+	}
+	if o := s.Overcommit; o != nil {
+		ok = ok && isAmount(max(o.Unallocated, -o.Unallocated, o.Unoccupied, -o.Unoccupied))
 	}
 	s.Expected = lists.First(s.Expected, MaxExpected)
 	for _, holds := range [][]Hold{s.Holds, s.Expected} {

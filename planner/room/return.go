@@ -87,7 +87,7 @@ func (c *Cluster) FindVMInTheWay(id planner.VMID, from, home planner.HostID) (gu
 func (h *host) findGuestInTheWay(n *planner.Need, from planner.HostID) *VM {
 	var guests []*VM
 	var rival *VM
-	free := h.free[n.HugePageKiB]
+	free := h.memoryLeft(n.HugePageKiB)
 	for i := range h.VMs {
 		vm := &h.VMs[i]
 		isGuest := vm.Home != "" && vm.Home != h.ID && !vm.Arrives && vm.DrainStays == ""

@@ -31,8 +31,11 @@ type Sheet struct {
 	Pools        []string            `json:"pools,omitempty"`
 	Networks     []string            `json:"networks,omitempty"`
 	NUMANodes    []planner.NUMANode  `json:"numa_nodes,omitempty"`
-	// Avoided is as in planner.Host.
-	Avoided string `json:"avoided,omitempty"`
+	// Overcommit is nil unless the host overcommits memory.
+	Overcommit *Overcommit `json:"overcommit,omitempty"`
+	// RecurringMemory and Avoided are as in planner.Host.
+	RecurringMemory planner.MiB `json:"recurring_memory_mib,omitempty"`
+	Avoided         string      `json:"avoided,omitempty"`
 	// Demand is that of all VMs, leases and holds together.
 	Demand *planner.Profile `json:"demand,omitempty"`
 	Holds  []Hold           `json:"holds,omitempty"`
@@ -88,7 +91,12 @@ func NewSheet(h planner.Host, holds []Hold, p planner.Policy, now time.Time) *Sh
 		Memory:     (h.Capacity.Memory - h.Reserve.Memory) * planner.MiB(max(1, h.MemoryOvercommit)),
 		FreeMemory: map[int]planner.MiB{0: h.FreeMemory(0, p)},
 		Platform:   h.Platform, MachineTypes: h.MachineTypes, Pools: h.Pools, Networks: h.Networks, NUMANodes: h.NUMANodes}
-	s.Avoided = h.Avoided
+	s.Avoided, s.RecurringMemory = h.Avoided, h.RecurringMemory
+	if h.MemoryOvercommit > 1 {
+		unallocated, unoccupied := h.FreeOvercommittedMemory(p)
+		s.Overcommit = &Overcommit{Unallocated: unallocated, Unoccupied: unoccupied}
+	}
+	s.closeIfExhausted(&h)
 	for _, o := range holds {
 		switch {
 		case o.IsOver(&h, now):
@@ -105,6 +113,9 @@ func NewSheet(h planner.Host, holds []Hold, p planner.Policy, now time.Time) *Sh
 	for i, d := range demands {
 		if d != nil {
 			vm := s.describeVM(&h.VMs[i], *d, now)
+			if memory := &h.VMs[i].Mem; memory.Ready && memory.Peak.Known() {
+				vm.Need.Occupied = planner.MiB(memory.Peak.At(p.SlotProbability))
+			}
 			sum.Add(vm.Need.Profile.Demand(), 1)
 			s.VMs = append(s.VMs, vm)
 		}
@@ -124,6 +135,22 @@ func NewSheet(h planner.Host, holds []Hold, p planner.Policy, now time.Time) *Sh
 	slices.SortStableFunc(s.VMs, func(a, b VM) int { return cmp.Compare(a.Need.VM, b.Need.VM) })
 	s.VMs = slices.CompactFunc(s.VMs, func(a, b VM) bool { return a.Need.VM == b.Need.VM })
 	return s
+}
+
+// leastCores stands for no cores at all, since a limit of 0 means that there is no limit.
+const leastCores = 0.01
+
+// closeIfExhausted lets a host count as full whose own work and reserve leave nothing for VMs.
+func (s *Sheet) closeIfExhausted(h *planner.Host) {
+	if !h.Complete || s.Limits[risk.CPU] >= leastCores && s.Memory > 0 {
+		return
+	}
+	s.Closed = "the host's own work and its reserve take all its cores"
+	if s.Memory <= 0 {
+		s.Closed = "the host's own work and its reserve take all its memory"
+	}
+	s.Limits[risk.CPU] = max(s.Limits[risk.CPU], leastCores)
+	s.Memory = max(s.Memory, 0)
 }
 
 func (s *Sheet) describeVM(vm *planner.VM, d risk.Demand, now time.Time) VM {
@@ -193,6 +220,7 @@ const maxRules = 256
 // Outline returns the part of a need that says on which hosts a VM can start: its size, devices and rules.
 func Outline(n *planner.Need) planner.Need {
 	return planner.Need{VM: n.VM, Name: n.Name, Method: n.Method, VCPUs: n.VCPUs, Memory: n.Memory, HugePageKiB: n.HugePageKiB,
+		Occupied:    n.Occupied,
 		Hardware:    planner.Hardware{Platform: n.Hardware.Platform},
 		MachineType: n.MachineType, Pools: lists.First(n.Pools, maxRules), Networks: lists.First(n.Networks, maxRules), Placement: n.Placement,
 		Pin: n.Pin, Hosts: lists.First(n.Hosts, maxRules),
@@ -203,8 +231,6 @@ func Outline(n *planner.Need) planner.Need {
 // AddSlot notes a slot that the host has granted since it made the sheet.
 func (s *Sheet) AddSlot(o Hold) {
 	s.Holds = append(s.Holds, o)
-	if s.FreeMemory != nil {
-		s.FreeMemory[o.Need.HugePageKiB] -= o.Need.Memory
-	}
+	s.allocateMemory(&o.Need)
 	s.Demand = planner.NewProfile(o.From, sumDemands(s.Demand.Demand(), &risk.Demand{risk.CPU: constantSeries(o.Cores)}))
 }

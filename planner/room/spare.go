@@ -20,7 +20,7 @@ func newSpareRoom(c *Cluster, open []*host) *spareRoom {
 	s := &spareRoom{classes: c.policy.SlotClasses, byHost: map[*Sheet][]int{}, total: make([]int, len(c.policy.SlotClasses))}
 	examples, mostFree := c.CollectExamples(), planner.MiB(0)
 	for _, h := range open {
-		mostFree = max(mostFree, h.free[0])
+		mostFree = max(mostFree, h.memoryLeft(0))
 	}
 	for _, class := range s.classes {
 		demands := examples.expectDemands(float64(class.VCPU))
@@ -51,7 +51,7 @@ func (s *spareRoom) countFitting(h *host, class, most int) int {
 		_, short := findShortage(&h.load, &s.rows[class][i])
 		return short
 	}
-	if most = min(most, countByMemory(h.free[0], s.classes[class])); most == 0 || !isShort(most-1) {
+	if most = min(most, countByMemory(h.memoryLeft(0), s.classes[class])); most == 0 || !isShort(most-1) {
 		return most
 	}
 	return sort.Search(most-1, isShort)

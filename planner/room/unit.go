@@ -23,6 +23,8 @@ type unit struct {
 	fill float64
 	// mayShare lets it run beside VMs that anti-affinity keeps apart from it, if it finds no other host.
 	mayShare bool
+	// isOptional keeps it from the hosts on which something would get worse: see whyHarmful.
+	isOptional bool
 	// companion is a VM on another host that it must stay with; nil: there is none.
 	companion *planner.Need
 	// planned is where an earlier plan has sent it. It goes there if it can, and else to its home.

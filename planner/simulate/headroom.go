@@ -257,6 +257,7 @@ func (a *headroomPolicy) planRound(t float64, i int, moves []Move) []Move {
 	x.attempts[d.VM] = d
 	y := &a.hosts[j]
 	y.host.Incoming = append(slices.Clone(y.host.Incoming), planner.Incoming{Need: y.probes[d.VM]})
+	y.state = y.state.NoteSwap(at, &y.host, a.policy)
 	a.stale[j] = true
 	return append(moves, Move{VM: v, To: j})
 }
@@ -268,7 +269,7 @@ func (a *headroomPolicy) probeHosts(at time.Time, need planner.Need, hosts []pla
 		if y.dead {
 			continue
 		}
-		offer := planner.MakeOffer(at, y.host, need, a.policy)
+		offer := planner.MakeOffer(at, y.state.WithSwap(y.host), need, a.policy)
 		y.probes[need.VM], y.host.UnmetNeeds = need, planner.NoteUnmetNeed(y.host.UnmetNeeds, at, need, offer, a.policy)
 		if !need.Tentative {
 			y.planAt = 0

@@ -13,7 +13,7 @@ func (h *host) serveCPU(at time.Time, dt float64) {
 	var running []*vm
 	var demands []float64
 	for _, v := range h.vms {
-		d := max(0, v.demand(at.Sub(v.start)))
+		d := max(0, v.demand(at.Sub(v.start))) / h.speed
 		switch {
 		case v.dom.State == hypervisor.Running:
 			running, demands = append(running, v), append(demands, min(d, float64(v.dom.VCPUs)))

@@ -99,8 +99,8 @@ func (h *host) showProcess(v *vm, p libvirtmodel.Process, pauseReason string) {
 		v.dom.State, v.dom.Reason, v.dom.Incoming = hypervisor.Paused, pauseReason, false
 		h.emitEvent(hypervisor.EventSuspended, v.dom)
 	case libvirtmodel.Running:
+		h.emitEvent(hypervisor.EventResumed, v.dom) // while Incoming still tells an arrival
 		v.dom.State, v.dom.Reason, v.dom.Incoming = hypervisor.Running, "", false
-		h.emitEvent(hypervisor.EventResumed, v.dom)
 	}
 }
 

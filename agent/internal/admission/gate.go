@@ -4,13 +4,16 @@ package admission
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"time"
 	"unicode"
 
 	"headroom/agent/api"
 	"headroom/agent/internal/journalmap"
+	"headroom/planner"
 )
 
 const (
@@ -26,8 +29,9 @@ const (
 	// shutdownTime is how long before the agent a host's shutdown may stop its VMs.
 	shutdownTime = 15 * time.Minute
 
-	maxReason = 200 // bytes
-	stateKey  = "state"
+	maxArrivals = 1024
+	maxReason   = 200 // bytes
+	stateKey    = "state"
 )
 
 // state survives restarts.
@@ -55,6 +59,8 @@ type Gate struct {
 	stored *journalmap.Map[string, state]
 	// peakAt is when RecentVMs last ran. It is only used within edits of stored.
 	peakAt time.Time
+	// arrivals has the time at which each VM last migrated to this host.
+	arrivals *journalmap.Map[planner.VMID, time.Time]
 }
 
 // Open reads the state from the journal, and finds out by the boot ID whether the host has rebooted or crashed.
@@ -64,7 +70,11 @@ func Open(j journalmap.Journal, bootID string) (*Gate, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read whether this host takes VMs: %w", err)
 	}
-	g := &Gate{stored: stored, peakAt: time.Now()}
+	arrivals, err := journalmap.Open[planner.VMID, time.Time](j, "arrived/")
+	if err != nil {
+		return nil, fmt.Errorf("read which VMs have migrated to this host: %w", err)
+	}
+	g := &Gate{stored: stored, arrivals: arrivals, peakAt: time.Now()}
 	g.stored.Edit(editState(func(s *state) {
 		if s.BootID != "" && bootID != "" && s.BootID != bootID && !s.WasDrained {
 			s.noteReboot(time.Now().UTC())
@@ -121,8 +131,21 @@ func (g *Gate) Observe(o Observation) error {
 			s.AwaitedVMs = 0
 		}
 	}))
-	return g.stored.Flush()
+	return errors.Join(g.stored.Flush(), g.arrivals.Flush())
 }
+
+// NoteArrival notes that a VM has migrated to this host.
+func (g *Gate) NoteArrival(vm planner.VMID) {
+	g.arrivals.Edit(func(all map[planner.VMID]time.Time) {
+		maps.DeleteFunc(all, func(_ planner.VMID, at time.Time) bool { return time.Since(at) > manualTime })
+		if len(all) < maxArrivals {
+			all[vm] = time.Now().UTC()
+		}
+	})
+}
+
+// FindArrival returns the time of the VM's last NoteArrival; zero: there was none lately.
+func (g *Gate) FindArrival(vm planner.VMID) time.Time { return g.arrivals.Load()[vm] }
 
 // NoteManualDeparture notes that somebody migrates a VM away by hand.
 func (g *Gate) NoteManualDeparture() {

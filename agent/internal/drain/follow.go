@@ -130,7 +130,7 @@ func (s *Drainer) followDrain(ctx context.Context) {
 	case err == nil:
 		next.plan, next.steps, next.offline = &plan.DrainPlan, plan.listSteps(), plan.offline
 		s.saveTerms(order, plan.Terms())
-	case time.Since(s.started) < startTime:
+	case order.IsAutomatic, time.Since(s.started) < startTime:
 		return // without a plan, the drain would not keep its terms
 	case earlier == nil || earlier.plan != nil:
 		s.node.Logger.Warn("the drain continues without a plan: the largest VM goes first, to any host that takes it", "err", err)
@@ -143,6 +143,7 @@ func (s *Drainer) followDrain(ctx context.Context) {
 // renewPlan makes a plan that keeps to the last one, or to a recent dry run. earlier may be nil.
 func (s *Drainer) renewPlan(ctx context.Context, order orders.Drain, offline offlineGuests, earlier *followedPlan) (*madePlan, error) {
 	r := room.DrainRequest{Lasts: room.DefaultAbsence, OrderedAt: cmp.Or(order.OrderedAt, order.At)}
+	r.IsOptional = order.IsAutomatic
 	if ends := order.EndsAt(); ends.After(time.Now()) {
 		r.Lasts = time.Until(ends)
 	}

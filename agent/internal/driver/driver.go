@@ -128,6 +128,8 @@ type Agent struct {
 	NoteOthersMove func(OthersMove)
 	// NoteMigratedAway is for a driver that only knows that a VM has left, and not who sent it where. It may be nil.
 	NoteMigratedAway func(planner.VMID)
+	// NoteMigratedHere is the same for a VM that has arrived.
+	NoteMigratedHere func(planner.VMID)
 	// SendKnowledge sends the history and the forecasters of a VM that has left to its new host.
 	SendKnowledge func(to planner.HostID, vm planner.VMID)
 	// LacksPast reports whether the history of a VM begins within the last hour. ImportPast adds means

@@ -72,6 +72,9 @@ func (d *Driver) handleEvents(ctx context.Context) error {
 			if ev.Kind == platform.EventStopped && ev.Detail == platform.ReasonMigrated && d.agent.NoteMigratedAway != nil {
 				d.agent.NoteMigratedAway(planner.VMID(ev.ID))
 			}
+			if ev.Kind == platform.EventResumed && ev.Detail == platform.ReasonMigrated && d.agent.NoteMigratedHere != nil {
+				d.agent.NoteMigratedHere(planner.VMID(ev.ID))
+			}
 			if ev.Kind == platform.EventStarted && d.transfers != nil {
 				d.transfers.NoteStart(planner.VMID(ev.ID))
 			}
