@@ -5,4 +5,7 @@
 // invariants: a preview comes true, answers agree, no rule is broken, a VM that stays is named with its true
 // reason, and all comes to rest. [Shrink] makes a scenario that fails small enough to read. Tests of single
 // situations begin at [Run].
+//
+// [Uneven], [Sleepy] and [Messy] sites test load balancing, sleep, and incidents such as crashes. On all of
+// them, each optional migration is judged by the ground truth: see [HarmfulMove].
 package sites

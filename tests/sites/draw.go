@@ -29,6 +29,7 @@ func Draw(seed uint64) Scenario {
 		s.Steps = append(s.Steps, drawStep(r, s.Hosts, i))
 	}
 	s.Steps = append(s.Steps, drawStorage(r, s.Hosts), Step{Do: DrainEach})
+	drawNoise(r, s.Hosts)
 	return s
 }
 

@@ -1,11 +1,15 @@
 package sites
 
 import (
+	"cmp"
 	"context"
+	"slices"
+	"strings"
 	"time"
 
 	"headroom/agent"
 	"headroom/agent/host"
+	"headroom/agent/hypervisor"
 	"headroom/agent/hypervisor/simulated"
 	"headroom/agent/platform"
 )
@@ -29,6 +33,29 @@ func (d hostDriver) Domains(ctx context.Context) ([]platform.Domain, error) {
 	return all, err
 }
 
+// HostInfo adds one NUMA node, to whose CPUs VMs can be pinned.
+func (d hostDriver) HostInfo(ctx context.Context) (platform.HostInfo, error) {
+	info, err := d.Driver.HostInfo(ctx)
+	cpus := make([]int, info.CPUs)
+	for i := range cpus {
+		cpus[i] = i
+	}
+	info.Nodes = []platform.Node{{MemoryMiB: info.MemoryMiB, CPUs: cpus}}
+	return info, err
+}
+
+// Migrate notes each migration that succeeds, for the judge.
+func (d hostDriver) Migrate(ctx context.Context, r hypervisor.MigrateRequest) (hypervisor.MigrateResult, error) {
+	site := d.host.site
+	begun := departure{at: time.Now(), vm: r.ID, from: d.host.Name, to: strings.TrimPrefix(r.DestURI, "sim://"),
+		layout: site.World.Layout()}
+	result, err := d.Driver.Migrate(ctx, r)
+	if err == nil {
+		site.departures.add(begun)
+	}
+	return result, err
+}
+
 // hostReader measures a simulated host, unless another reader stands for it.
 type hostReader struct {
 	host  *Host
@@ -39,7 +66,40 @@ func (r hostReader) Status() (host.Status, error) {
 	if r.other != nil {
 		return r.other.Status()
 	}
-	cores, memory := r.host.driver.Capacity()
-	return host.Status{CPU: host.CPU{Online: int(cores), Threads: int(cores), Cores: cores},
-		Memory: host.Memory{TotalMiB: memory, AvailableMiB: memory, CapacityMiB: memory}}, nil
+	h := r.host
+	cores, memory := h.driver.Capacity()
+	memory += h.OwnGiB * gib
+	return host.Status{CPU: host.CPU{Online: int(cores), Threads: int(cores), Cores: cores, Speed: h.Speed},
+		Memory: host.Memory{TotalMiB: memory, AvailableMiB: max(0, memory-h.measureUsedMiB()), CapacityMiB: memory}}, nil
+}
+
+func (h *HostSpec) coreSpeed() float64 { return cmp.Or(h.Speed, 1) }
+
+// The hourly job of a host runs between these times of each hour.
+const jobStart, jobEnd = 10 * time.Minute, 30 * time.Minute
+
+// measureUsedMiB returns what the host and its VMs occupy, also those that still arrive. A host without work of
+// its own reports nothing as used.
+func (h *Host) measureUsedMiB() float64 {
+	if h.OwnGiB+h.JobGiB == 0 {
+		return 0
+	}
+	used := h.OwnGiB * gib
+	if at := time.Since(time.Now().Truncate(time.Hour)); at >= jobStart && at < jobEnd {
+		used += h.JobGiB * gib
+	}
+	domains, _ := h.driver.Domains(context.Background()) // while libvirtd is down, the agent plans nothing
+	for i := range domains {
+		if domains[i].State.Live() {
+			used += domains[i].MemoryMiB
+		}
+	}
+	return used
+}
+
+// hasSeenJob reports whether the agent that ran at some time had seen the host's hourly job from start to end.
+func (h *Host) hasSeenJob(at time.Time) bool {
+	lastJob := at.Add(-jobEnd).Truncate(time.Hour).Add(jobStart)
+	isLater := func(start time.Time) bool { return start.After(lastJob) && !start.After(at) }
+	return h.JobGiB > 0 && !slices.ContainsFunc(h.starts, isLater)
 }

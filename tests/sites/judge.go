@@ -41,6 +41,8 @@ type Result struct {
 	Previews, Packable int
 	// RoundMoves counts the moves while each host was drained and returned in turn, and RoundVMs the VMs that could leave then.
 	RoundMoves, RoundVMs int
+	// OptionalMoves counts the migrations for load balancing or packing that were judged.
+	OptionalMoves int
 }
 
 // Count returns the number of findings of a kind.

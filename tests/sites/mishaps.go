@@ -8,13 +8,17 @@ import (
 	"headroom/agent/api"
 )
 
-func (j *sleepJudge) playMishap(m Mishap) {
-	// A host that is just going off would be neither a witness nor a sleeper.
+// awaitSwitchedOff waits for the hosts that are just going off. They can neither be asked nor woken.
+func (j *sleepJudge) awaitSwitchedOff() {
 	j.Await(patience, func() bool {
 		return !slices.ContainsFunc(j.Hosts, func(h *Host) bool {
 			return !h.IsOff() && Ask[api.Power](h, "GET /power", nil).State == api.PowerSwitchingOff
 		})
 	})
+}
+
+func (j *sleepJudge) playMishap(m Mishap) {
+	j.awaitSwitchedOff()
 	j.checkShownAsleep()
 	h := j.findAwake()
 	switch m {

@@ -36,6 +36,7 @@ func Play(t *testing.T, s Scenario) (result Result) {
 			j.report(Restless, "VMs still move %v after the last order", patience)
 		}
 		j.checkRules()
+		j.checkMigrations()
 		result = j.Result
 	})
 	return result

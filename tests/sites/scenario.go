@@ -24,6 +24,11 @@ type HostSpec struct {
 	PoolGiB     float64 // the size of its storage pool; 0: local disks cannot migrate
 	VMs         []VMSpec
 	ListTime    time.Duration // that its hypervisor needs to list the VMs
+
+	Speed float64 // of its cores; 0: it is 1, and the agent cannot measure it
+	// OwnGiB is memory that the host has in addition to GiB, and uses itself. JobGiB is the part of GiB that a
+	// job of its own takes for 20 minutes of each hour.
+	OwnGiB, JobGiB float64
 }
 
 // VMSpec describes a VM. Its name is its ID too.
@@ -33,19 +38,15 @@ type VMSpec struct {
 	GiB, Cores float64
 	// Demand replaces Cores by a pure function of the time since the VM's start. It is read once a second.
 	Demand func(time.Duration) float64
+	// Noise is the seed by which demand varies around Cores; 0: it is steady, and has no bursts either.
+	Noise     uint64
+	HasBursts bool
+	CPUs      []int // of its host, to which its vCPUs are pinned
 
 	IsPinned, IsOff           bool
 	HasLocalDisk, NeedsNewCPU bool
 	With, Apart               string   // its affinity and its anti-affinity
 	OnHosts                   []string // of which it must run on one
-}
-
-// demandAt returns the cores that the VM needs some time after its start.
-func (vm *VMSpec) demandAt(age time.Duration) float64 {
-	if vm.Demand != nil {
-		return vm.Demand(age)
-	}
-	return vm.Cores
 }
 
 // DiskGiB returns the size of the VM's local disk; 0: it has none.

@@ -44,6 +44,9 @@ type Site struct {
 
 	vms     map[string]VMSpec // all that were started or defined
 	network network
+	// departures and bans are what migrations are judged by.
+	departures departures
+	bans       []ban
 	// surge multiplies the demand of all VMs; 0: nothing does.
 	surge atomic.Int64
 	// beforeOff is called just before a host is switched off.
@@ -68,7 +71,8 @@ type Host struct {
 	node    *node
 	machine *machine
 	client  *http.Client
-	stop    func() // nil while no agent runs
+	starts  []time.Time // of its agents
+	stop    func()      // nil while no agent runs
 }
 
 // Run calls fn with an empty site, in virtual time. The agents have the default settings, but for the mode,
@@ -105,6 +109,7 @@ func (s *Site) AddHostWithoutAgent(spec HostSpec) *Host {
 	h := &Host{HostSpec: spec, site: s, driver: s.World.AddHost(spec.Name, spec.Cores, spec.GiB*gib),
 		Store: &historytest.Recorder{}, journal: &historytest.Journal{}}
 	s.World.SetPool(spec.Name, int64(spec.PoolGiB*(1<<30)))
+	s.World.SetCoreSpeed(spec.Name, spec.coreSpeed())
 	h.machine = &machine{host: h}
 	h.node = s.network.addNode(spec.Name, h.machine)
 	s.Hosts = append(s.Hosts, h)
@@ -128,6 +133,7 @@ func (h *Host) StartAgent() {
 	cfg.Mesh.Zone = h.Zone
 	socket, client := pipes.Listen()
 	h.client = client
+	h.starts = append(h.starts, time.Now())
 	var cluster agent.Mesh
 	if !h.IsAlone {
 		cluster = h.node
@@ -189,6 +195,7 @@ func (vm VMSpec) newDomain() platform.Domain {
 	for _, name := range vm.OnHosts {
 		d.Metadata.Hosts = append(d.Metadata.Hosts, platform.HostRule{Host: name, Level: "must"})
 	}
+	d.PinnedCPUs = vm.CPUs
 	if vm.IsPinned {
 		d.Metadata.Pin = planner.PinHere
 	}

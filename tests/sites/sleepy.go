@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,8 +16,9 @@ import (
 // The faults of sleep.
 const (
 	SleptWithGuests Fault = "slept with guests"
-	FailoverBroken  Fault = "N+1 broken"  // by a host that goes to sleep
-	NeverWoken      Fault = "never woken" // a sleeper was needed and could be woken, or could not and raised no alarm
+	FailoverBroken  Fault = "N+1 broken"    // by a host that goes to sleep
+	NeverWoken      Fault = "never woken"   // a sleeper was needed and could be woken, or could not and raised no alarm
+	WokenInVain     Fault = "woken in vain" // although nothing had changed since it went to sleep
 )
 
 // Mishap is something that happens to a site whose hosts sleep.
@@ -65,6 +67,7 @@ func DrawSleepy(seed uint64) Sleepy {
 	for _, i := range r.Perm(len(all))[:3] {
 		s.Mishaps = append(s.Mishaps, all[i])
 	}
+	drawNoise(r, s.Hosts)
 	return s
 }
 
@@ -100,15 +103,20 @@ func PlaySleepy(t *testing.T, s Sleepy) (out Sleeping) {
 		for _, vm := range s.Failing {
 			site.World.Fail(vm, simulated.FailCopy)
 		}
-		for _, m := range s.Mishaps {
+		for i, m := range s.Mishaps {
 			j.step = Action(m)
 			site.Await(80*time.Minute, func() bool { return len(j.listOff()) > 0 })
+			sleepers := j.listOff()
 			site.Pass(20 * time.Minute)
+			if i == 0 && slices.ContainsFunc(sleepers, func(h *Host) bool { return !h.IsOff() }) {
+				j.report(WokenInVain, "a host is woken before the first mishap: %s", j.DescribeLayout())
+			}
 			j.playMishap(m)
 			j.checkRules()
 		}
 		j.step = "wake all"
 		j.wakeAll()
+		j.checkMigrations()
 		out = j.out
 		out.Result = j.Result
 	})
@@ -170,23 +178,43 @@ func (j *sleepJudge) checkSleep(h *Host) {
 	if lost := j.findFatalLoss(j.listOff()); lost != nil {
 		j.report(FailoverBroken, "without %s the VMs of %s would have no places: %s", h.Name, lost.Name, j.DescribeLayout())
 	}
+	j.checkZones(h)
+}
+
+// checkZones checks that the site tolerates the failure of each zone without a host, if it would with it.
+func (j *sleepJudge) checkZones(h *Host) {
+	off := j.listOff()
+	awake := j.listBins(off...)
+	withHost := append(slices.Clip(awake), &bin{Host: h})
+	for zone, lost := range j.listFailureDomains() {
+		if len(lost) > 1 && !mayTolerate(withHost, lost, off) && surelyTolerates(withHost, lost) {
+			j.report(FailoverBroken, "without %s the VMs of zone %s would have no places: %s", h.Name, zone, j.DescribeLayout())
+		}
+	}
+}
+
+// checkSleepingVMs checks that place offers no other host for a VM that is defined on a sleeping one.
+func (j *sleepJudge) checkSleepingVMs() {
+	for _, h := range j.listOff() {
+		for _, vm := range h.VMs {
+			if !vm.IsOff {
+				continue
+			}
+			request := api.PlaceRequest{Name: vm.Name, VCPUs: 1, MemoryMiB: gib}
+			answer, err := Try[api.Placements](j.findAwake(), "POST /place", request)
+			if err == nil && answer.VMs[0].Best.Host != h.Name || err != nil && !strings.Contains(err.Error(), h.Name) {
+				j.report(WrongReason, "%s is defined on %s, and place says %s, %v", vm.Name, h.Name, formatJSON(answer), err)
+			}
+		}
+	}
 }
 
 // findFatalLoss returns a host whose VMs have no places while some are off; nil: there is none. VMs do not count that
 // no host of the whole site could take.
 func (j *sleepJudge) findFatalLoss(off []*Host) *Host {
-	for _, lost := range j.listBins(off...) {
-		others, bins := j.listBins(lost.Host), j.listBins(append(slices.Clone(off), lost.Host)...)
-		isBound := func(vm VMSpec) bool {
-			return !vm.mayLeave() || !slices.ContainsFunc(others, func(b *bin) bool { return vm.whyForbidden(b.Host) == "" && findRival(others, vm, b) == "" })
-		}
-		vms := slices.DeleteFunc(slices.Clone(lost.vms), func(vm VMSpec) bool {
-			return slices.ContainsFunc(lost.vms, func(mate VMSpec) bool {
-				return isBound(mate) && (mate.Name == vm.Name || mate.With == vm.Name || vm.With == mate.Name)
-			})
-		})
-		slices.SortFunc(vms, func(a, b VMSpec) int { return int(b.GiB - a.GiB) })
-		if sumGiB(vms) > sumFreeGiB(bins) || !canPack(vms[:min(len(vms), searchLimit)], bins, 1) {
+	all := j.listBins()
+	for _, lost := range dropBins(all, off) {
+		if !mayTolerate(all, []*Host{lost.Host}, off) {
 			return lost.Host
 		}
 	}
@@ -236,12 +264,17 @@ func (j *sleepJudge) checkShownAsleep() {
 
 // wakeAll lets the operator wake each sleeper. One that is deaf must be reported.
 func (j *sleepJudge) wakeAll() {
+	j.awaitSwitchedOff()
 	j.checkShownAsleep()
+	j.checkSleepingVMs()
 	at, sleepers := j.findAwake(), j.listOff()
 	for _, h := range sleepers {
 		Ask[api.Power](at, "POST /power/wake/"+h.Name, nil)
 	}
 	j.Pass(12 * time.Minute)
+	if at.IsOff() { // it has gone to sleep meanwhile
+		at = j.findAwake()
+	}
 	for _, h := range sleepers {
 		isReported := func(s api.Sleeper) bool { return s.Name == h.Name && s.Problem != "" }
 		switch j.out.Needs++; {

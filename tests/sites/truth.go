@@ -3,6 +3,7 @@ package sites
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 )
@@ -61,10 +62,19 @@ func findRival(bins []*bin, vm VMSpec, at *bin) string {
 	return ""
 }
 
-// takes says whether a host has room for a VM, and no rule about the hosts is against it.
+// takes says whether a host has room for a VM, and no rule about the hosts is against it. A share below 1
+// asks for a safe fit, so all VMs then count with their bursts.
 func (b *bin) takes(vm VMSpec, all []*bin, coreShare float64) bool {
 	gib, cores := b.sumUse()
-	return gib+vm.GiB <= b.GiB && cores+vm.Cores <= coreShare*b.Cores && vm.whyForbidden(b.Host) == "" && findRival(all, vm, b) == ""
+	cores += vm.Cores
+	if coreShare < 1 {
+		cores = vm.peakCores()
+		for i := range b.vms {
+			cores += b.vms[i].peakCores()
+		}
+	}
+	hasRoom := gib+vm.GiB <= b.GiB && cores <= coreShare*b.Cores*b.coreSpeed()
+	return hasRoom && vm.whyForbidden(b.Host) == "" && findRival(all, vm, b) == ""
 }
 
 // searchLimit is how many VMs the exhaustive search takes.
@@ -72,6 +82,11 @@ const searchLimit = 8
 
 // canPack tries all ways to put VMs on hosts, with all rules and up to a share of the cores.
 func canPack(vms []VMSpec, bins []*bin, coreShare float64) bool {
+	return searchPacking(vms, bins, coreShare, math.MaxInt)
+}
+
+// searchPacking is canPack that gives up after some steps.
+func searchPacking(vms []VMSpec, bins []*bin, coreShare float64, steps int) bool {
 	vms = slices.SortedFunc(slices.Values(vms), func(a, b VMSpec) int { return cmp.Compare(b.GiB, a.GiB) })
 	allowed := make([][]*bin, len(vms))
 	for i, vm := range vms {
@@ -85,6 +100,9 @@ func canPack(vms []VMSpec, bins []*bin, coreShare float64) bool {
 	try = func(i int) bool {
 		if i == len(vms) {
 			return true
+		}
+		if steps--; steps < 0 {
+			return false
 		}
 		vm := vms[i]
 		for _, b := range allowed[i] {

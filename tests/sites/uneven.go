@@ -37,6 +37,7 @@ func DrawUneven(seed uint64) Uneven {
 	if u.HasRules {
 		drawRules(r, u.Hosts)
 	}
+	drawNoise(r, u.Hosts)
 	return u
 }
 
@@ -63,7 +64,7 @@ type Move struct{ VM, To string }
 
 // Spreading is what came of an uneven site.
 type Spreading struct {
-	Findings []Finding
+	Result
 	// Moves are those until the site came to rest, and RestlessMoves counts those after that.
 	Moves         []Move
 	RestlessMoves int
@@ -104,7 +105,8 @@ func PlayUneven(t *testing.T, u Uneven) (out Spreading) {
 		}
 		j.checkRules()
 		j.checkAffinity()
-		out.Findings = j.Findings
+		j.checkMigrations()
+		out.Result = j.Result
 	})
 	return out
 }

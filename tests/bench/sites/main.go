@@ -24,6 +24,8 @@ type figures struct {
 	maintenanceFigures
 	spreadFigures
 	sleepFigures
+	incidentFigures
+	harmFigures
 }
 
 func main() { runner.MainAsTest(runBenchmark) }
@@ -33,23 +35,32 @@ func runBenchmark() {
 	count := flag.Int("sites", 300, "`number` of sites")
 	uneven := flag.Int("uneven", 40, "`number` of sites for the part spread")
 	sleepy := flag.Int("sleepy", 40, "`number` of sites for the part sleep")
+	messy := flag.Int("messy", 40, "`number` of sites for the part incidents")
 	runner.Main(runner.Benchmark[figures]{
 		Name: "sites", Title: "Random sites",
-		Summary: "Whole agents on simulated hosts in virtual time, asked only through their sockets. VMs have a steady demand.",
-		Parts:   []string{"maintenance", "spread", "sleep"},
+		Summary: "Whole agents on simulated hosts in virtual time, asked only through their sockets. " +
+			"The agents store their history. Demand is synthetic: all VMs have noise, and every third one has bursts of twice its usual demand.",
+		Parts: []string{"maintenance", "spread", "sleep", "incidents"},
 		Measure: func(ctx context.Context, run *runner.Run) (f figures, _ error) {
+			var harm harmCounter
 			run.MeasurePart(ctx, "maintenance", func() (err error) {
-				f.maintenanceFigures, err = measureMaintenance(ctx, run.Page, *first, *count)
+				f.maintenanceFigures, err = measureMaintenance(ctx, run.Page, &harm, *first, *count)
 				return err
 			})
 			run.MeasurePart(ctx, "spread", func() (err error) {
-				f.spreadFigures, err = measureSpread(ctx, run.Page, *first, *uneven)
+				f.spreadFigures, err = measureSpread(ctx, run.Page, &harm, *first, *uneven)
 				return err
 			})
 			run.MeasurePart(ctx, "sleep", func() (err error) {
-				f.sleepFigures, err = measureSleep(ctx, run.Page, *first, *sleepy)
+				f.sleepFigures, err = measureSleep(ctx, run.Page, &harm, *first, *sleepy)
 				return err
 			})
+			run.MeasurePart(ctx, "incidents", func() (err error) {
+				f.incidentFigures, err = measureIncidents(ctx, run.Page, &harm, *first, *messy)
+				return err
+			})
+			f.harmFigures = harm.sum
+			f.harmFigures.show(run.Page)
 			return f, nil
 		},
 	})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"testing"
 
 	"headroom/tests/bench/report"
@@ -24,14 +23,12 @@ type maintenanceFigures struct {
 }
 
 // measureMaintenance plays the scenarios of some seeds, and prints each finding.
-func measureMaintenance(ctx context.Context, page *report.Page, first uint64, count int) (maintenanceFigures, error) {
+func measureMaintenance(ctx context.Context, page *report.Page, harm *harmCounter, first uint64, count int) (maintenanceFigures, error) {
 	results := make([]sites.Result, count)
 	err := playEach(ctx, count, func(t *testing.T, i int) {
 		seed := first + uint64(i)
 		results[i] = sites.Play(t, sites.Draw(seed))
-		for _, f := range results[i].Findings {
-			fmt.Fprintf(os.Stderr, "seed %d: %s: %s\n%s", seed, f.Fault, f.Text, f.Before)
-		}
+		harm.addSite(seed, &results[i])
 	})
 	if ctx.Err() != nil {
 		return maintenanceFigures{}, err // the figures of some sites would pass for those of all

@@ -17,21 +17,19 @@ type sleepFigures struct {
 	SleptWithGuests *int `json:"slept_with_guests"`
 	FailoverBroken  *int `json:"n_plus_1_broken"`
 	NeverWoken      *int `json:"never_woken"`
-	// SleepOtherFindings counts broken rules, and sleepers that were not shown as such.
+	// SleepOtherFindings counts broken rules, needless wakes, and sleepers that were not shown as such.
 	SleepOtherFindings *int `json:"sleep_other_findings"`
 }
 
 // measureSleep plays the sleepy sites of some seeds, and prints each of them.
-func measureSleep(ctx context.Context, page *report.Page, first uint64, count int) (sleepFigures, error) {
+func measureSleep(ctx context.Context, page *report.Page, harm *harmCounter, first uint64, count int) (sleepFigures, error) {
 	results := make([]sites.Sleeping, count)
 	err := playEach(ctx, count, func(t *testing.T, i int) {
 		seed, r := first+uint64(i), &results[i]
 		site := sites.DrawSleepy(seed)
 		*r = sites.PlaySleepy(t, site)
 		fmt.Fprintf(os.Stderr, "seed %d: %d hosts, %q: %d sleeps, %d needs, %d alarms\n", seed, len(site.Hosts), site.Mishaps, r.Sleeps, r.Needs, r.Alarms)
-		for _, f := range r.Findings {
-			fmt.Fprintf(os.Stderr, "seed %d: %s: %s\n%s", seed, f.Fault, f.Text, f.Before)
-		}
+		harm.addSite(seed, &r.Result)
 	})
 	if err != nil || count == 0 {
 		return sleepFigures{}, err
@@ -45,7 +43,7 @@ func measureSleep(ctx context.Context, page *report.Page, first uint64, count in
 		return sleepFigures{}, errors.New("no host has slept")
 	}
 	guests, failover, never := sum.Count(sites.SleptWithGuests), sum.Count(sites.FailoverBroken), sum.Count(sites.NeverWoken)
-	others := len(sum.Findings) - guests - failover - never
+	others := countOtherFindings(&sum.Result) - guests - failover - never
 	page.ShowSection("Sleep", fmt.Sprintf(sleepMethod, count),
 		fmt.Sprintf(sleepTable, guests, sum.Sleeps, failover, sum.Sleeps, never, sum.Needs, sum.Alarms, others))
 	return sleepFigures{&count, &guests, &failover, &never, &others}, nil
@@ -61,5 +59,5 @@ const sleepTable = `| invariant | broken | of |
 | a host sleeps only without guests | %d | %d sleeps |
 | the others can then lose any one host | %d | %d sleeps |
 | a sleeper that is needed runs within 35 minutes, or is reported | %d | %d needs, of which %d were reported |
-| no rule is broken, and every host shows a sleeper as asleep | %d | |
+| no rule is broken, no host is woken in vain, and all hosts know the sleeping ones and their VMs | %d | |
 `

@@ -73,13 +73,14 @@ func compareMoved(ours, theirs []sites.Progress) (ourGiB, theirGiB float64) {
 }
 
 // measureSpread plays the uneven sites of some seeds, and prints each of them.
-func measureSpread(ctx context.Context, page *report.Page, first uint64, count int) (spreadFigures, error) {
+func measureSpread(ctx context.Context, page *report.Page, harm *harmCounter, first uint64, count int) (spreadFigures, error) {
 	results, errs := make([]spreadResult, count), make([]error, count)
 	err := playEach(ctx, count, func(t *testing.T, i int) {
 		seed, r := first+uint64(i), &results[i]
 		*r, errs[i] = playSpread(ctx, t, seed)
-		fmt.Fprintf(os.Stderr, "seed %d: gap from %.0f to %.0f points in %d moves; %.0f GiB, hbal %.0f; %v\n",
-			seed, r.before, r.after, len(r.Moves), r.ours, r.hbals, r.Findings)
+		fmt.Fprintf(os.Stderr, "seed %d: gap from %.0f to %.0f points in %d moves; %.0f GiB, hbal %.0f\n",
+			seed, r.before, r.after, len(r.Moves), r.ours, r.hbals)
+		harm.addSite(seed, &r.Result)
 	})
 	if err = errors.Join(err, errors.Join(errs...)); err != nil || count == 0 {
 		return spreadFigures{}, err
@@ -91,7 +92,7 @@ func measureSpread(ctx context.Context, page *report.Page, first uint64, count i
 		before, after = append(before, r.before), append(after, r.after)
 		ours, hbals = ours+r.ours, hbals+r.hbals
 		moves, restless = moves+len(r.Moves), restless+r.RestlessMoves
-		broken += (&sites.Result{Findings: r.Findings}).Count(sites.RuleBroken)
+		broken += r.Count(sites.RuleBroken)
 	}
 	f := spreadFigures{SpreadSites: &count, SpreadGapPoints: new(percentile(after, 95)), RestlessMoves: &restless, SpreadRulesBroken: &broken}
 	if hbals > 0 {
