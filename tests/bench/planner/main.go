@@ -68,6 +68,7 @@ type options struct {
 	traces    string
 	days      int
 	folders   []string // of the traces to compare on; empty: all
+	sets      []string // for the part alone; empty: all
 	resume    string   // file
 	snapshots []string // for the part hbal; empty: all
 }
@@ -88,6 +89,10 @@ func main() {
 	})
 	flag.Func("snapshots", "with -only hbal: use only these `snapshots`, such as even/20,hot/400", func(list string) error {
 		o.snapshots = strings.Split(list, ",")
+		return nil
+	})
+	flag.Func("set", "with -only alone: use only this `set`, such as 'cores, tight'; may be repeated", func(label string) error {
+		o.sets = append(o.sets, label)
 		return nil
 	})
 	debug.SetGCPercent(400) // a round leaves much garbage and keeps little
@@ -130,7 +135,7 @@ type part struct {
 
 func benchmarkParts() []part {
 	return []part{{"round", measureRound}, {"fidelity", measureFidelity}, {"traces", compareOnTraces},
-		{"day", measureDay}, {"hbal", compareHbal}, {"growth", measureGrowth}}
+		{"day", measureDay}, {"hbal", compareHbal}, {"growth", measureGrowth}, {"alone", measureAlone}}
 }
 
 // usualParts is how many of the parts run without -only.

@@ -110,7 +110,7 @@ func setTable(sets []setResult) string {
 		s, rival := &sets[i], sets[i].bestRival()
 		ratio := func(policy string) string {
 			text := report.FormatRatio(s.ratios(policy, rival).Contention)
-			if s.Totals[policy].Contention > s.Totals[rival].Contention {
+			if s.ratios(policy, rival).Contention > 1 {
 				text += ", a loss"
 			}
 			return text

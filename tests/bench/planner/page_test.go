@@ -1,6 +1,8 @@
 package main
 
 import (
+	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -56,6 +58,19 @@ func TestTypicalFiguresLeaveOutTunedSetsAndShowLosses(t *testing.T) {
 	} {
 		if !strings.Contains(table, want) {
 			t.Errorf("%q is missing in\n%s", want, table)
+		}
+	}
+}
+
+func TestSetWithoutContentionHasFiniteFigures(t *testing.T) {
+	for _, c := range []struct{ own, rival, want float64 }{{0, 0, 1}, {5, 0, 5}, {0, 4, 0.25}} {
+		r := results{sets: []setResult{newSetResult(c.own, c.rival)}}
+		setTraceFigures(r.sets, &r.figures)
+		if _, err := json.Marshal(r.figures); err != nil || *r.MedianContention != c.want {
+			t.Errorf("%+v: ratio %v, error %v", c, *r.MedianContention, err)
+		}
+		if page := fmt.Sprint(r.sections(), drawChart(r.sets)); strings.Contains(page, "NaN") || strings.Contains(page, "+Inf") {
+			t.Errorf("%+v: %s", c, page)
 		}
 	}
 }

@@ -93,13 +93,14 @@ func (s *setResult) bestRival() string {
 	return slices.MinFunc(rivals, func(a, b string) int { return cmp.Compare(s.Totals[a].Contention, s.Totals[b].Contention) })
 }
 
-// ratios divides the totals of a policy by those of another.
+// ratios divides the totals of a policy by those of another. A total below 1 counts as 1, so a set without
+// contention is a tie.
 func (s *setResult) ratios(policy, other string) total {
 	a, b := s.Totals[policy], s.Totals[other]
 	if faulty, ok := s.FaultyRivals[policy]; ok && other != ours {
 		b = faulty
 	}
-	return total{a.Contention / b.Contention, max(1, a.Moves) / max(1, b.Moves)}
+	return total{max(1, a.Contention) / max(1, b.Contention), max(1, a.Moves) / max(1, b.Moves)}
 }
 
 // savedPercent is how many fewer hosts give headroom no more contention than the best rival has on all.
