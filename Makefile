@@ -10,7 +10,7 @@ PREFIX ?= /usr/local
 export GOFLAGS := -tags=libvirt_dlopen
 
 .PHONY: all help deps build install release deb rpm clean play demo quick test test-machines test-release machine-images unit lint fmt tidy generate verify-generate fuzz \
-        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-harm bench-drain bench-predict bench-mesh bench-foresight bench-slots bench-power bench-sites bench-ui bench-machines bench-xen bench-managers
+        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-harm bench-drain bench-predict bench-mesh bench-foresight bench-slots bench-power bench-replay bench-sites bench-ui bench-machines bench-xen bench-managers
 
 all: build
 
@@ -156,6 +156,9 @@ bench-mesh: build ## check the migration protocol in a model and in simulated cl
 TRACES ?= $(HEADROOM_TRACES)
 bench-planner: ## the planner beside other balancers on recorded traces (TRACES=DIR); writes docs/benchmarks/planner.md (ARGS='-only hbal' for a part)
 	@$(GO) run ./tests/bench/planner -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc docs/benchmarks/planner.md)
+
+bench-replay: ## whole agents on recorded traces with bursts (TRACES=DIR); writes docs/benchmarks/replay.md (ARGS='-only tuning-1 -hours 6 -explain' for a part)
+	@$(GO) run ./tests/bench/replay -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc docs/benchmarks/replay.md)
 
 bench-foresight: ## simulate ramps, bursts and nightly jobs second by second; writes docs/benchmarks/foresight.md (ARGS='-only burst -explain' for a part)
 	@$(GO) run ./tests/bench/foresight $(if $(ARGS),$(ARGS),-doc docs/benchmarks/foresight.md)

@@ -1,0 +1,63 @@
+package main
+
+import "headroom/tests/bench/report"
+
+// figures is the last line. The medians are of the contended sites. The worst ratio and the reversals include the
+// overloaded site.
+type figures struct {
+	Contention        *float64 `json:"contention_ratio"`
+	WorstContention   *float64 `json:"worst_contention_ratio"`
+	Moves             *float64 `json:"moves_ratio"`
+	Reversed          *float64 `json:"reversed_percent"`
+	AdviceChanges     *float64 `json:"advice_changes"`
+	HeldOutContention *float64 `json:"held_out_contention_ratio"`
+	HeldOutMoves      *float64 `json:"held_out_moves_ratio"`
+	OverloadedMoves   *float64 `json:"overloaded_moves"`
+}
+
+// negligibleLoss is the least loss of a day that enters a ratio, in core-seconds. A baseline may lose nothing.
+const negligibleLoss = 60
+
+func (r *result) contentionRatio() float64 {
+	return max(negligibleLoss, r.agents.Lost) / max(negligibleLoss, r.best.Lost)
+}
+
+func (r *result) movesRatio() float64 {
+	return float64(max(1, r.agents.Migrations)) / float64(max(1, r.best.Migrations))
+}
+
+func computeFigures(results []*result) (f figures) {
+	contention, moves := map[role][]float64{}, map[role][]float64{}
+	var migrations, reversed int
+	var worst float64
+	for _, r := range results {
+		switch r.role {
+		case ordinary:
+			f.AdviceChanges = new(float64(r.adviceChanges))
+			continue
+		case overloaded:
+			f.OverloadedMoves = new(float64(r.agents.Migrations))
+		}
+		contention[r.role] = append(contention[r.role], r.contentionRatio())
+		moves[r.role] = append(moves[r.role], r.movesRatio())
+		migrations += r.agents.Migrations
+		reversed += r.agents.Reversed
+		worst = max(worst, r.contentionRatio())
+	}
+	if len(contention) > 0 {
+		f.WorstContention = &worst
+		f.Reversed = new(100 * float64(reversed) / float64(max(1, migrations)))
+	}
+	f.Contention = findMedian(append(contention[tuning], contention[heldOut]...))
+	f.Moves = findMedian(append(moves[tuning], moves[heldOut]...))
+	f.HeldOutContention = findMedian(contention[heldOut])
+	f.HeldOutMoves = findMedian(moves[heldOut])
+	return f
+}
+
+func findMedian(ratios []float64) *float64 {
+	if len(ratios) == 0 {
+		return nil
+	}
+	return new(report.NewTypical(ratios).Median)
+}

@@ -1,0 +1,90 @@
+package main
+
+import (
+	"math"
+	"slices"
+	"testing"
+
+	"gonum.org/v1/gonum/floats"
+
+	"headroom/planner"
+	"headroom/planner/simulate"
+)
+
+// newCrowdedSite has three hosts of 4 cores. Two VMs need 3 cores each on the first.
+func newCrowdedSite(seconds int) *site {
+	s := &site{recipe: recipe{shape: shape{hosts: 3, burst: 1, cpuShare: 0.5, memoryShare: 0.1}}}
+	s.Start, s.CoreMIPS, s.KeepIdle = []int{0, 0}, coreMIPS, true
+	for _, id := range []string{"a", "b"} {
+		s.VMs = append(s.VMs, simulate.VM{ID: id, VCPUs: 4, MIPS: 4 * coreMIPS, Memory: gib,
+			Demand: slices.Repeat([]float32{0.75}, historySteps+daySteps+1)})
+		s.demand = append(s.demand, slices.Repeat([]float32{3}, seconds))
+	}
+	s.Hosts = s.sizeHosts(simulate.Host{Power: &simulate.Power{}}, s.VMs)
+	return s
+}
+
+func TestJudgeCountsContentionCostsAndReversals(t *testing.T) {
+	s := newCrowdedSite(10000)
+	move := func(from, to int, end float64) migration {
+		return migration{from: from, to: to, start: end - 8, end: end}
+	}
+	const cost = 3 // of 8 s of copying, and the downtime
+	for name, c := range map[string]struct {
+		migrations []migration
+		want       score
+	}{
+		"none":           {nil, score{Lost: 2 * 8200}},
+		"while settling": {[]migration{move(0, 1, 100)}, score{}},
+		"late return":    {[]migration{move(0, 1, 1900), move(1, 0, 9900)}, score{400 + 2*cost, 2, 0}},
+		"circle":         {[]migration{move(2, 0, 9000), move(0, 1, 1900), move(1, 2, 2000)}, score{2200 + 3*cost, 3, 1}},
+	} {
+		if got := s.judgeMigrations(c.migrations); got != c.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
+func TestBurstsKeepTheRecordedMean(t *testing.T) {
+	s := newCrowdedSite(0)
+	s.burst = 3
+	peak := 0.0
+	for step := range 50 {
+		cores := s.drawStep(0, step)
+		peak = max(peak, slices.Max(cores))
+		if mean := floats.Sum(cores) / stepSeconds; math.Abs(mean-3) > 0.06 {
+			t.Errorf("step %d has a mean of %.3f cores, want 3", step, mean)
+		}
+	}
+	if peak != 4 {
+		t.Errorf("bursts reach %v cores, want all 4 vCPUs", peak)
+	}
+}
+
+func TestAgentsAndBaselinesRelieveACrowdedHost(t *testing.T) {
+	s := newCrowdedSite(settleSeconds + 60)
+	done := s.runAgents(t.Context(), t, planner.ModeAuto)
+	if got := s.judgeMigrations(done.migrations); len(done.migrations) != 1 || got.Lost != 0 {
+		t.Errorf("agents: %+v after %+v", got, done.migrations)
+	}
+	if best, err := s.findBestBaseline(); err != nil || best.Lost != 0 {
+		t.Errorf("best baseline: %+v, %v", best, err)
+	}
+	advised := s.runAgents(t.Context(), t, planner.ModeAdvise)
+	if changes := advised.countAdviceChanges(); changes != 1 {
+		t.Errorf("%d changes of advice, want only the first advice", changes)
+	}
+}
+
+func TestFiguresKeepTheRolesApart(t *testing.T) {
+	newResult := func(r role, agents score) *result {
+		return &result{site: &site{recipe: recipe{role: r}}, agents: agents, adviceChanges: 2,
+			best: baseline{score: score{Lost: 1000, Migrations: 10}}}
+	}
+	f := computeFigures([]*result{newResult(tuning, score{250, 5, 0}), newResult(heldOut, score{750, 10, 1}),
+		newResult(overloaded, score{2000, 5, 1}), newResult(ordinary, score{Lost: 9000})})
+	got := []float64{*f.Contention, *f.HeldOutContention, *f.WorstContention, *f.Moves, *f.Reversed, *f.AdviceChanges}
+	if want := []float64{0.5, 0.75, 2, 0.75, 10, 2}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
