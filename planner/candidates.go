@@ -40,6 +40,8 @@ type candidate struct {
 	roomGain CoreSeconds
 	// exchangeRisk is a guess of the risk that it adds at the host with which it is exchanged.
 	exchangeRisk CoreSeconds
+	// swapsWith is the host that has sent a VM here in order to take this one; empty: none has.
+	swapsWith HostID
 	// evenTo is the peer at which it gains most for evenness, by gossip, and evenGain that gain. Empty:
 	// it does not move for evenness.
 	evenTo   HostID
@@ -83,6 +85,9 @@ func (r *Round) rankCandidates() []candidate {
 	for _, group := range groups {
 		c := r.newCandidate(group...)
 		r.assignDuty(&c)
+		if r.completesSwap(&c) {
+			c.swapsWith = r.State.AskedForRoom
+		}
 		all = append(all, c)
 	}
 	all = append(all, r.listOfflineCandidates()...)

@@ -49,6 +49,7 @@ func (r *Round) Finish(probe Prober) Conclusion {
 		slices.SortStableFunc(s.options, func(a, b option) int {
 			return cmp.Or(compareFalseFirst(!a.Allowed(), !b.Allowed()), r.comparePriority(a.c, b.c), compareOptions(&a, &b))
 		})
+		s.preferStandingAdvice()
 		c := s.nextToAsk()
 		if c == nil && s.refuseBestForFailover() {
 			continue
@@ -253,6 +254,9 @@ func (d Decision) chooseOption(options []option, p *Policy) (out Conclusion) {
 			}
 			r.Refusals = []Refusal{refuse(RefuseGain, "another host is better: net gain %.2f instead of %.2f core-seconds, load %.0f %% instead of %.0f %%",
 				best.Net, o.Net, 100*best.DestP90, 100*o.DestP90)}
+			if options[0].isStandingAdvice {
+				r.Refusals = []Refusal{refuse(RefuseGain, "could take the VM, but the earlier advice is still valid")}
+			}
 		}
 		out.Refused = append(out.Refused, r)
 	}

@@ -103,6 +103,7 @@ func (s *source) addCosts(e *Evaluation, c *candidate, dst *destination) (refusa
 	e.Waiting = CoreSeconds(s.host.Lack(risk.Present) * copying.Seconds())
 	if dst != nil {
 		s.addDestinationCosts(cost, c, dst)
+		s.addDampingCosts(e, c, dst)
 	}
 	cost.sumTerms()
 	return refusals

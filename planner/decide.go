@@ -60,6 +60,7 @@ func beginRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *ra
 	}
 	r.State.Followers = slices.DeleteFunc(r.State.Followers, h.isObsolete)
 	r.State = r.State.NoteSwap(now, r.h, p)
+	r.dropObsoleteAdvice()
 	r.noteDrain()
 	r.recordInputs()
 	r.decide()
@@ -230,7 +231,9 @@ func (r *Round) proposeBest(all []candidate) {
 		weighed = 1
 	}
 	for i := range all {
-		if c := &all[i]; len(c.Refusals) == 0 && len(r.candidates) < weighed && r.hasFeasiblePeerAmong(c) {
+		c := &all[i]
+		isWeighed := len(r.candidates) < weighed || r.isAdvised(c)
+		if len(c.Refusals) == 0 && isWeighed && r.hasFeasiblePeerAmong(c) {
 			r.candidates = append(r.candidates, *c)
 		}
 	}
@@ -246,6 +249,7 @@ func (r *Round) proposeBest(all []candidate) {
 		return
 	}
 	r.choosePeers()
+	r.probeAdvisedHost()
 	if r.wishes.jitter > 0 {
 		d.Delay = time.Duration(r.rng.Int64N(int64(r.wishes.jitter)))
 	}

@@ -240,7 +240,7 @@ func (s *source) requireGain(e *Evaluation, c *candidate, dst *destination) {
 	case whyNotEven != "":
 		e.Refusals = append(e.Refusals, refuse(RefuseGain, "no move for evenness: %s", whyNotEven))
 	case !(e.Gain > need): // the negation refuses a NaN too
-		e.Refusals = append(e.Refusals, Refusal{Kind: RefuseGain, Text: s.formatText("gains %.2f core-seconds and needs more than %.2f", e.Gain, need)})
+		e.Refusals = append(e.Refusals, s.refuseForGain(e, need))
 	}
 }
 
@@ -325,6 +325,8 @@ type option struct {
 	dst *destination
 	// worth ranks moves: the net gain, with what is no reason for or against a move.
 	worth CoreSeconds
+	// isStandingAdvice is true if it goes first only because it was advised before.
+	isStandingAdvice bool
 }
 
 func (s *source) newOption(c *candidate, dst *destination) option {

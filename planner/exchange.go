@@ -30,7 +30,7 @@ func (s *search) askForExchange() HostID {
 	for i := range s.options {
 		o := &s.options[i]
 		isOther := func(r Refusal) bool { return !r.isForRisk() && r.Kind != RefuseGain }
-		if slices.ContainsFunc(o.Refusals, isOther) || !s.mayAskForRoom(o.c) || o.dst.host.Lack(risk.Present) > 0 {
+		if slices.ContainsFunc(o.Refusals, isOther) || !s.mayAskForRoom(o) || o.dst.host.Lack(risk.Present) > 0 {
 			continue
 		}
 		wanted = append(wanted, o)
@@ -55,7 +55,7 @@ func (s *search) askForExchange() HostID {
 func (r *Round) assignExchanges(all []candidate, need *Need) {
 	demand := need.Scenarios(r.now)
 	gain := r.believeGain(need)
-	if r.host.Added(&demand).Total < gain { // it may come as it is
+	if weighArrival(&r.host, &demand) < gain { // it may come as it is
 		return
 	}
 	// What the other host has without that VM, if it is as large as this one. Only a probe tells.
@@ -72,7 +72,7 @@ func (r *Round) assignExchanges(all []candidate, need *Need) {
 			continue
 		}
 		after := r.host.Without(&c.demand)
-		part := CoreSeconds(gain - after.Added(&demand).Total - c.demand.At(risk.CPU, risk.Present)*overlap)
+		part := CoreSeconds(gain - weighArrival(&after, &demand) - c.demand.At(risk.CPU, risk.Present)*overlap)
 		added := CoreSeconds(other.Added(&c.demand).Total)
 		if part > r.p.Price() && (c.room == nil || part-added > c.roomGain-c.exchangeRisk) {
 			c.room, c.roomGain, c.exchangeRisk = need, part, added

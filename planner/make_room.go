@@ -56,7 +56,7 @@ func (s *search) askForRoom() HostID {
 	for i := range s.options {
 		o := &s.options[i]
 		other := func(r Refusal) bool { return r.Kind != RefuseMemory && r.Kind != RefuseGain }
-		if hasKind(o.Refusals, RefuseMemory) && !slices.ContainsFunc(o.Refusals, other) && s.mayAskForRoom(o.c) && (best == nil || o.Net > best.Net) {
+		if hasKind(o.Refusals, RefuseMemory) && !slices.ContainsFunc(o.Refusals, other) && s.mayAskForRoom(o) && (best == nil || o.Net > best.Net) {
 			best = o
 		}
 	}
@@ -76,7 +76,11 @@ func (s *search) askForRoom() HostID {
 
 // mayAskForRoom says whether a candidate is one VM that leaves against contention. For nothing less do
 // the VMs of another host move.
-func (s *search) mayAskForRoom(c *candidate) bool {
+func (s *search) mayAskForRoom(o *option) bool {
+	c := o.c
+	if s.isRepeat(c, o.To) { // it might not follow
+		return false
+	}
 	return len(c.vms) == 1 && c.cause() == CauseContention && c.apart == "" && s.mayMove(c)
 }
 
@@ -105,7 +109,7 @@ func (r *Round) assignRoom(all []candidate) {
 			after, freed = after.Without(&c.demand), freed+c.memory
 		}
 		demand := need.Scenarios(r.now)
-		gain := r.believeGain(need) - after.Added(&demand).Total
+		gain := r.believeGain(need) - weighArrival(&after, &demand)
 		for _, c := range leave {
 			if part := CoreSeconds(gain * float64(c.memory/freed)); part > c.roomGain {
 				c.room, c.roomGain, c.exchangeRisk = need, part, 0

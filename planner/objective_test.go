@@ -212,6 +212,7 @@ func TestOperatorsLimitsBind(t *testing.T) {
 				vm.CPU, vm.History = flat(7.9), MigrationHistory{LastMoved: epoch.Add(-time.Minute), LastFrom: "b"}
 			}
 			w.put("b", "z", 5, 4)
+			w.recordDemand(288)
 			if isSet {
 				set(&w.policy)
 			}

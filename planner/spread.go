@@ -247,17 +247,18 @@ func (r *Round) assignEvenness(c *candidate) {
 }
 
 // whyNotCalm says why a VM of a candidate has not settled here, or needs more than usual; empty: all are calm.
-func (s *source) whyNotCalm(c *candidate) string {
+func (r *Round) whyNotCalm(c *candidate) string {
 	for _, vm := range c.vms {
 		usual, now := vm.usualUse().CPU, vm.Observed.CPU.Now
 		isSlight := now.BurstSize > 0 && now.BurstSize < calmCores // such as a timer in an idle guest
 		switch {
 		case vm.Suspended:
 			return vm.displayName() + " is paused"
-		case vm.Home.Host != "" && vm.Home.Host != s.h.ID && vm.Home.IsClosed:
+		case vm.Home.Host != "" && vm.Home.Host != r.h.ID && vm.Home.IsClosed:
 			return vm.displayName() + " waits to return to its drained host"
-		case s.now.Sub(vm.History.LastMoved) < settledAfter:
+		case r.now.Sub(vm.History.LastMoved) < settledAfter:
 			return vm.displayName() + " has migrated within the last hour"
+		case r.isAdvised(c): // the operator chooses the moment
 		case usual > 0 && Cores(now.Demand) > calmFactor*usual+calmCores, now.Burst && !isSlight:
 			return vm.displayName() + " is busier than usual"
 		}
@@ -284,6 +285,8 @@ func (s *source) whyNotEvener(c *candidate, to HostID, there *HostUse) string {
 		return "takes no VMs for evenness"
 	case there.MemoryShare() > s.even.busyShare+sameFullness:
 		return "an emptier host is free again soon"
+	case s.isReversal(c, to):
+		return "the VM has migrated recently, and might return where it was"
 	}
 	if large := s.findStrandedVM(c, to, there); large > 0 {
 		return fmt.Sprintf("has the last place for a VM of %.0f MiB", large)

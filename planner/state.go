@@ -60,6 +60,9 @@ type State struct {
 	DrainRequestedAt time.Time `json:"drain_requested_at,omitzero"`
 	// Swap is nil unless one is under way.
 	Swap *Swap `json:"swap,omitempty"`
+	// AdvisedVM and AdvisedHost are the migration that was last proposed to the operator.
+	AdvisedVM   VMID   `json:"advised_vm,omitempty"`
+	AdvisedHost HostID `json:"advised_host,omitempty"`
 }
 
 // lessons is what Round.Finish has learned for the next rounds.
@@ -135,6 +138,7 @@ func (s State) NoteConclusion(now time.Time, c Conclusion, p Policy) State {
 		s.Followers = append(s.Followers, l.followers...)
 		s.Swap = cmp.Or(l.swap, s.Swap)
 	}
+	s.noteAdvice(&c.Decision)
 	s.Plans, s.PlannedAt, s.Rest, s.AskedForRoom = l.plans, now, l.rest, l.askedForRoom
 	s.Unprobed = l.unprobed
 	return s

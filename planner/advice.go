@@ -1,0 +1,56 @@
+package planner
+
+import "slices"
+
+// An operator needs time to act on advice, or to approve a migration. So a host repeats its last advice for as long
+// as that is allowed and worth its cost, even if another VM or destination is slightly better at the moment.
+
+// betterAdvice is how many times the net gain of standing advice against contention it takes to replace it.
+const betterAdvice = 4
+
+// noteAdvice keeps the advice of a decision. One that proposes nothing changes nothing, so the same advice
+// returns after an interruption.
+func (s *State) noteAdvice(d *Decision) {
+	if d.Action == ActionAdvise || d.Action == ActionApprove {
+		s.AdvisedVM, s.AdvisedHost = d.VM, d.To
+	}
+}
+
+// dropObsoleteAdvice forgets the advice about a VM that has left.
+func (r *Round) dropObsoleteAdvice() {
+	if vm := r.State.AdvisedVM; vm != "" && r.h.indexOfVM(vm) < 0 {
+		r.State.AdvisedVM, r.State.AdvisedHost = "", ""
+	}
+}
+
+func (r *Round) isAdvised(c *candidate) bool {
+	return c.VM == r.State.AdvisedVM && r.modeOf(c) != ModeAuto && !r.h.Draining
+}
+
+// probeAdvisedHost adds the destination of the standing advice to the hosts that are probed.
+func (r *Round) probeAdvisedHost() {
+	d, to := &r.Decision, r.State.AdvisedHost
+	for i := range r.candidates {
+		if c := &r.candidates[i]; r.isAdvised(c) && !slices.Contains(d.Candidates, to) && r.hasFeasiblePeerAmong(c, to) {
+			d.Candidates = append(d.Candidates, to)
+		}
+	}
+}
+
+// preferStandingAdvice puts the standing advice first among the sorted options, if it is still valid.
+func (s *search) preferStandingAdvice() {
+	i := slices.IndexFunc(s.options, func(o option) bool {
+		return o.Allowed() && o.To == s.State.AdvisedHost && s.isAdvised(o.c)
+	})
+	if i <= 0 {
+		return
+	}
+	standing, best := s.options[i], &s.options[0]
+	isLessUrgent := s.comparePriority(best.c, standing.c) < 0 || best.cause() != standing.cause()
+	isOutdone := best.cause() != CauseBalance && best.Net > betterAdvice*max(standing.Net, s.p.Price())
+	if !isLessUrgent && !isOutdone {
+		copy(s.options[1:], s.options[:i])
+		standing.isStandingAdvice = true
+		s.options[0] = standing
+	}
+}
