@@ -273,12 +273,16 @@ func (l *Migrations) copyList() []api.Migration {
 // List returns the migrations that q asks for, newest first, also those that are no longer
 // in memory.
 func (l *Migrations) List(q api.Query) (api.List[api.Migration], error) {
+	latest := l.copyList()
+	slices.SortFunc(latest, func(a, b api.Migration) int { // as in the store, also if several have started at once
+		return cmp.Or(a.Started.Compare(b.Started), cmp.Compare(a.ID, b.ID))
+	})
 	return (&lister[api.Migration]{
 		store: l.store, kind: kindMigration,
 		position: func(m *api.Migration) api.Position { return api.Position{At: m.Started, ID: m.ID} },
 		lastAt:   func(m *api.Migration) time.Time { return m.Started },
 		isAbout:  func(m *api.Migration, vm string) bool { return vm == m.VM || vm == m.VMName },
-	}).list(l.copyList(), q)
+	}).list(latest, q)
 }
 
 // Err is why the last migration was not written, or nil.
