@@ -1,6 +1,7 @@
 package sites
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"testing"
@@ -189,5 +190,30 @@ func TestDryRunComesTrueWithOvercommit(t *testing.T) {
 				s.T.Errorf("with %d MiB each, capacity, the dry run and the drain place %v VMs, want %d", occupiedMiB, got, want)
 			}
 		})
+	}
+}
+
+// hv1 needs 18 of its 16 cores and hv2 11, and each VM of hv1 is too large for hv2.
+func TestSwapIsCompleted(t *testing.T) {
+	require.Time(t)
+	busy := func(name string, cores float64) VMSpec { return VMSpec{Name: name, VCPUs: 9, GiB: 4, Cores: cores} }
+	hosts := []HostSpec{newHost("hv1", busy("a", 9), busy("b", 9)), newHost("hv2", busy("c", 5.5), busy("d", 5.5))}
+	runHosts(t, "auto", hosts, func(s *Site, _ []*Host) {
+		time.Sleep(15 * time.Minute)
+		moves := s.ListMoves()
+		if got := listPurposes(moves); !slices.Equal(got, []api.Purpose{"make-room", "contention"}) {
+			s.T.Fatalf("migrations for %v: %s", got, s.DescribeLayout())
+		}
+		if gap := moves[1].Started.Sub(*moves[0].Ended); gap > 30*time.Second || moves[1].VM == moves[0].VM {
+			s.T.Errorf("%s has followed %s after %v", moves[1].VM, moves[0].VM, gap)
+		}
+	})
+}
+
+// TestMessySeeds plays a random site with incidents. `make bench-sites` plays many more.
+func TestMessySeeds(t *testing.T) {
+	require.Time(t)
+	for _, f := range PlayMessy(t, DrawMessy(cmp.Or(*seed, 2))).Findings {
+		t.Errorf("%s: %s\n%s", f.Fault, f.Text, f.Before)
 	}
 }

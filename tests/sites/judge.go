@@ -78,8 +78,8 @@ func (j *judge) describeLastMigrations() string {
 	all := j.ListMigrations()
 	text := fmt.Sprintf("\t%s in step %q: %s\n", time.Now().Format(time.TimeOnly), j.step, j.DescribeLayout())
 	for _, m := range all[max(0, len(all)-shown):] {
-		text += fmt.Sprintf("\t%s %s from %s to %s, %s: %s\n", m.Started.Local().Format(time.TimeOnly), m.VMName, m.From, m.To,
-			cmp.Or(m.Outcome, m.Phase), cmp.Or(m.Reason, m.Why, m.Cause))
+		text += fmt.Sprintf("\t%s %s from %s to %s for %s, %s: %s\n", m.Started.Local().Format(time.TimeOnly), m.VMName, m.From, m.To,
+			m.Purpose, cmp.Or(m.Outcome, m.Phase), cmp.Or(m.Reason, m.Why, m.Cause))
 	}
 	return text
 }

@@ -71,7 +71,7 @@ func playEach(ctx context.Context, n int, play func(t *testing.T, i int)) error 
 	playAll := func(t *testing.T) {
 		var calls errgroup.Group
 		var played atomic.Int64
-		calls.SetLimit(3 * runtime.GOMAXPROCS(0)) // a site often waits for a thread to wake
+		calls.SetLimit(3*runtime.GOMAXPROCS(0) - 2) // with several threads, a site often waits for one to wake
 		for i := 0; i < n && ctx.Err() == nil; i++ {
 			calls.Go(func() error {
 				t.Run(fmt.Sprint(i), func(t *testing.T) { play(t, i) })
