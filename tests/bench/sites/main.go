@@ -40,23 +40,23 @@ func runBenchmark() {
 		Name: "sites", Title: "Random sites",
 		Summary: "Whole agents on simulated hosts in virtual time, asked only through their sockets. " +
 			"The agents store their history. Demand is synthetic: all VMs have noise, and every third one has bursts of twice its usual demand.",
-		Parts: []string{"maintenance", "spread", "sleep", "incidents"},
+		Parts: []string{"incidents", "sleep", "spread", "maintenance"}, // the longest comes last
 		Measure: func(ctx context.Context, run *runner.Run) (f figures, _ error) {
 			var harm harmCounter
-			run.MeasurePart(ctx, "maintenance", func() (err error) {
-				f.maintenanceFigures, err = measureMaintenance(ctx, run.Page, &harm, *first, *count)
-				return err
-			})
-			run.MeasurePart(ctx, "spread", func() (err error) {
-				f.spreadFigures, err = measureSpread(ctx, run.Page, &harm, *first, *uneven)
+			run.MeasurePart(ctx, "incidents", func() (err error) {
+				f.incidentFigures, err = measureIncidents(ctx, run.Page, &harm, *first, *messy)
 				return err
 			})
 			run.MeasurePart(ctx, "sleep", func() (err error) {
 				f.sleepFigures, err = measureSleep(ctx, run.Page, &harm, *first, *sleepy)
 				return err
 			})
-			run.MeasurePart(ctx, "incidents", func() (err error) {
-				f.incidentFigures, err = measureIncidents(ctx, run.Page, &harm, *first, *messy)
+			run.MeasurePart(ctx, "spread", func() (err error) {
+				f.spreadFigures, err = measureSpread(ctx, run.Page, &harm, *first, *uneven)
+				return err
+			})
+			run.MeasurePart(ctx, "maintenance", func() (err error) {
+				f.maintenanceFigures, err = measureMaintenance(ctx, run.Page, &harm, *first, *count)
 				return err
 			})
 			f.harmFigures = harm.sum
