@@ -2,12 +2,14 @@ package agent
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"headroom/agent/internal/admission"
 	"headroom/agent/internal/driver"
 	"headroom/agent/platform"
 	"headroom/planner"
+	"headroom/planner/negotiate"
 )
 
 // lateEventTime is how long after one of headroom's migrations the hypervisor may still report it.
@@ -62,17 +64,29 @@ func (a *Agent) addManualArrival(vm *planner.VM) {
 	}
 }
 
+// hasUntrackedMemory reports whether the host's memory in a new inventory may include that of a VM which is still
+// arriving, or was not in the last one.
+func (l *loop) hasUntrackedMemory(next *inventory) bool {
+	isActive := func(lease negotiate.Lease) bool { return !lease.Stranded }
+	sumLive := func(domains []platform.Domain) (own, incoming float64) {
+		for i := range domains {
+			if dom := &domains[i]; dom.Incoming {
+				incoming += dom.MaxMemoryMiB
+			} else if dom.State.Live() {
+				own += dom.MaxMemoryMiB
+			}
+		}
+		return own, incoming
+	}
+	before, _ := sumLive(l.inventory.domains)
+	now, incoming := sumLive(next.domains)
+	return now != before || incoming > 0 || slices.ContainsFunc(l.a.driver.Snapshot().Leases, isActive)
+}
+
 // observeMemory notes how much memory the host's own work leaves for VMs, by the last inventory.
 func (l *loop) observeMemory() {
-	inv := &l.inventory
-	isReceiving := len(l.a.driver.Snapshot().Leases) > 0
-	for i := range inv.domains {
-		isReceiving = isReceiving || inv.domains[i].Incoming
+	if inv := &l.inventory; inv.err == nil && inv.hostErr == nil {
+		reserve := float64(l.a.config().Planner.ReserveMemoryMiB)
+		l.memoryFloor.Observe(inv.at, l.vms.CapacityMemory(reserve)-reserve)
 	}
-	if isReceiving || inv.err != nil || inv.hostErr != nil {
-		l.memoryFloor.Skip()
-		return
-	}
-	reserve := float64(l.a.config().Planner.ReserveMemoryMiB)
-	l.memoryFloor.Observe(inv.at, l.vms.CapacityMemory(reserve)-reserve)
 }

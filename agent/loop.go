@@ -90,6 +90,7 @@ func (a *Agent) runLoop(ctx context.Context) error {
 // they were, and missingData says that they may not be planned with.
 func (l *loop) applyInventory(inv inventory) {
 	inv.host.CPU.Speed = max(inv.host.CPU.Speed, l.inventory.host.CPU.Speed)
+	l.vms.HoldOwnMemory(l.hasUntrackedMemory(&inv))
 	l.inventory = inv
 	l.vms.SetUplinks(inv.uplinks.Names)
 	l.vms.SetHostStatus(inv.at, inv.host)

@@ -107,6 +107,7 @@ func (l *loop) buildHost(list []vms.VM) planner.Host {
 	for i := range list {
 		dom := &list[i].Domain
 		h.VMs = append(h.VMs, a.newPlannerVM(&list[i]))
+		a.addManualArrival(&h.VMs[i])
 		h.Networks = appendUnique(h.Networks, dom.Networks...)
 		for _, d := range dom.Disks {
 			h.Pools = appendUnique(h.Pools, d.Pool)
@@ -242,7 +243,6 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 		// writes last.
 		p.Busy = "the note of its arrival in its metadata"
 	}
-	a.addManualArrival(&p)
 	a.addRestraints(&p, dom)
 	if len(dom.Taps) > 0 { // without taps no traffic can be measured
 		p.Network, p.Far.Network = v.Forecast(vms.Network), v.FarForecast(vms.Network)

@@ -48,8 +48,6 @@ func (d *Decision) describeDuty() string {
 func (d *Decision) IsOutcomeDue(after time.Duration, hasLeft bool) bool {
 	isDuty := d.To != "" && d.describeDuty() != ""
 	switch {
-	case isDuty && d.MigrationCause() == CauseMakeRoom: // the other VM has to follow
-		return after >= d.Inputs.Horizon+d.longestCopy()
 	case isDuty && hasLeft:
 		return true
 	case (isDuty || d.To != "" && d.IsForEvenness()) && !hasLeft:

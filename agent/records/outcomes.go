@@ -63,7 +63,8 @@ func (o *Outcomes) Record(now time.Time, unserved float64, vms []planner.VM) {
 	var waiting []pendingOutcome
 	for _, p := range o.pending {
 		p.addRound(now, vms)
-		if !p.decision.IsOutcomeDue(now.Sub(p.at), p.measured.HasLeft) {
+		awaitsOther := p.decision.Cause == planner.CauseMakeRoom && !p.measured.IsRoomUsed
+		if !p.decision.IsOutcomeDue(now.Sub(p.at), p.measured.HasLeft && !awaitsOther) {
 			waiting = append(waiting, p)
 			continue
 		}

@@ -16,10 +16,10 @@ type hostUse struct {
 
 	memory        float64 // that the host uses itself, in MiB
 	memorySeconds float64 // that were averaged, up to memoryAverage
+	isMemoryHeld  bool    // see Monitor.HoldOwnMemory
 }
 
-// memoryAverage is the time over which the host's own memory is averaged, in seconds. VMs
-// that start or end between two readings count as the host's for a moment.
+// memoryAverage is the time over which the host's own memory is averaged, in seconds.
 const memoryAverage = 60
 
 // updateMemory takes the host's memory some seconds after the last reading. vms is what VMs

@@ -6,8 +6,7 @@ import (
 )
 
 const (
-	// floorWindow is how long the host's own use of memory must last. For a minute or two, a VM that has just
-	// started or left counts as that too.
+	// floorWindow is how long the host's own use of memory must last.
 	floorWindow = 5 * time.Minute
 	// floorMemory is how long it is remembered: long enough for a nightly job.
 	floorMemory = 25 * time.Hour
@@ -41,9 +40,6 @@ func (f *MemoryFloor) Observe(now time.Time, mib float64) {
 	f.lows = append(f.lows, f.open)
 	f.open = memoryWindow{}
 }
-
-// Skip stands for a reading that tells nothing, such as one that includes the copy of an arriving VM.
-func (f *MemoryFloor) Skip() { f.open = memoryWindow{} }
 
 // ExcessOf returns by how much some memory exceeds the floor; 0 while that is not known.
 func (f *MemoryFloor) ExcessOf(mib float64) float64 {

@@ -102,11 +102,24 @@ func (s *Service) whyRestricted(isAuto bool) string {
 		if refusals := check.WhyStays(&h.VMs[i]); len(refusals) > 0 {
 			return h.VMs[i].Name + " " + refusals[0].Text
 		}
+		if isAuto && hasMovedTwiceLately(&h.VMs[i]) { // else it would be passed on by each host that goes to sleep
+			return h.VMs[i].Name + " has migrated twice within the last hour"
+		}
 	}
 	if refusals := planner.CauseSleep.HostRefusals(now, &h, &p); len(refusals) > 0 {
 		return refusals[0].Text
 	}
 	return ""
+}
+
+func hasMovedTwiceLately(vm *planner.VM) bool {
+	moves := 0
+	for _, at := range vm.History.Migrations {
+		if time.Since(at) < time.Hour {
+			moves++
+		}
+	}
+	return moves >= 2
 }
 
 const (
