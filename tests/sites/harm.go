@@ -64,6 +64,14 @@ func (s *Site) addBan(name, why string, lasts time.Duration) {
 	s.bans = append(s.bans, ban{name, why, time.Now(), time.Now().Add(lasts)})
 }
 
+func (s *Site) endBans(name string) {
+	for i := range s.bans {
+		if b := &s.bans[i]; b.name == name && b.until.After(time.Now()) {
+			b.until = time.Now()
+		}
+	}
+}
+
 // checkMigrations judges all migrations so far. Call it once, at the end.
 func (j *judge) checkMigrations() {
 	records := j.listStoredMigrations()

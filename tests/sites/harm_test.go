@@ -217,3 +217,15 @@ func TestMessySeeds(t *testing.T) {
 		t.Errorf("%s: %s\n%s", f.Fault, f.Text, f.Before)
 	}
 }
+
+func TestArrivingVMIsNotTheHostsOwnMemory(t *testing.T) {
+	full := newHost("hv2", newVM("db", 24, 0.3), newVM("mail", 6, 0.3))
+	full.OwnGiB = 2
+	runHosts(t, "auto", []HostSpec{newHost("hv1", newVM("web", 32, 0.3)), full}, func(s *Site, hv []*Host) {
+		hv[0].sendByHand("web", hv[1])
+		time.Sleep(3 * time.Minute)
+		if got := listPurposes(s.ListMoves()); !slices.Equal(got, []api.Purpose{"manual"}) {
+			s.T.Errorf("migrations for %v: %s", got, s.DescribeLayout())
+		}
+	})
+}

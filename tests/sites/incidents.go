@@ -28,8 +28,10 @@ func (h *Host) findRoomFor(vm VMSpec) *Host {
 
 func (h *Host) isDraining() bool { return Ask[api.Drain](h, "GET /drain", nil).Draining }
 
-// removeVM ends a VM, or undefines one that is shut off.
+// removeVM ends a VM, or undefines one that is shut off. Its metadata is lost, and with it the note of a manual
+// migration.
 func (h *Host) removeVM(vm VMSpec) {
+	h.site.endBans(vm.Name)
 	if err := h.driver.Destroy(h.site.T.Context(), vm.Name); err != nil {
 		h.site.T.Fatal(err)
 	}
@@ -128,9 +130,5 @@ func (h *Host) cordon(lasts time.Duration) {
 	h.site.addBan(h.Name, "is cordoned", lasts)
 	h.site.Pass(lasts)
 	Ask[api.Cordon](h, "DELETE /cordon", nil)
-	for i := range h.site.bans {
-		if b := &h.site.bans[i]; b.name == h.Name && b.until.After(time.Now()) {
-			b.until = time.Now()
-		}
-	}
+	h.site.endBans(h.Name)
 }
