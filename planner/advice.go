@@ -8,6 +8,9 @@ import "slices"
 // betterAdvice is how many times the net gain of standing advice against contention it takes to replace it.
 const betterAdvice = 4
 
+// balanceAdviceBackoffs times Policy.RefusalBackoff is how often advice for load balancing is checked again.
+const balanceAdviceBackoffs = 5
+
 // noteAdvice keeps the advice of a decision. One that proposes nothing changes nothing, so the same advice
 // returns after an interruption.
 func (s *State) noteAdvice(d *Decision) {

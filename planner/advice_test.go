@@ -50,7 +50,7 @@ func TestAdviceForBalanceOutlastsABurst(t *testing.T) {
 		t.Fatal(explain(first))
 	}
 	w.findVM(first.VM).Observed.CPU.Now = predict.Present{Known: true, Demand: 0.1, Burst: true, BurstSize: 1}
-	if d := w.roundAfter(2*time.Minute, "a"); d.VM != first.VM || d.Action != ActionAdvise {
+	if d := w.roundAfter(6*time.Minute, "a"); d.VM != first.VM || d.Action != ActionAdvise {
 		t.Errorf("advice about %s was replaced: %s", first.VM, explain(d))
 	}
 	w.policy.Mode = ModeAuto

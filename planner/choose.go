@@ -180,6 +180,8 @@ func (s *search) conclude() Conclusion {
 		}
 	case out.Decision.Action == ActionPlan:
 		learnt.rest = s.newRest(&out.Decision, min(replanInterval, learnt.plans[0].StartAt.Sub(s.now)))
+	case out.Decision.Cause == CauseBalance: // such advice may stand for weeks, and its N+1 check asks every host
+		learnt.rest = s.newRest(&out.Decision, balanceAdviceBackoffs*s.p.RefusalBackoff)
 	default: // an operator should not see another VM or host in each round
 		learnt.rest = s.newRest(&out.Decision, s.p.RefusalBackoff)
 	}

@@ -13,9 +13,9 @@ import (
 
 const (
 	// The risk that a VM adds to its destination counts with a margin. It rises from leastMargin to 100 % with
-	// the risk of that host: by 100 points for as much as its cores do in overloadSeconds.
-	leastMargin     = 0.1
-	overloadSeconds = 1200
+	// the risk that the host has already: by 100 points for as much as its cores do in overloadSeconds.
+	leastMargin     = 0.05
+	overloadSeconds = 600
 	// repeatTime is how long after a migration only contention in the history moves a VM again.
 	repeatTime = 15 * time.Minute
 	// reversalTime is the same for a return, which also costs reversalPrices times the price of a migration.
@@ -30,15 +30,16 @@ const (
 	unconfirmedTerm = "unconfirmed"
 )
 
-// riskMargin returns the margin on the risk that is added to a host, given its risk afterwards.
-func riskMargin(limits risk.Limits, after float64) float64 {
-	return min(1, leastMargin+after/max(1, overloadSeconds*limits[risk.CPU]))
+// riskMargin returns the margin on the risk that is added to a host, given its risk before.
+func riskMargin(limits risk.Limits, before float64) float64 {
+	return min(1, leastMargin+before/max(1, overloadSeconds*limits[risk.CPU]))
 }
 
-// weighArrival returns the risk that a demand adds to a host, with the margin.
-func weighArrival(h *risk.Host, demand *risk.Demand) float64 {
+// weighArrival returns the risk that a demand adds to h, with the margin. h is this host, perhaps without the VMs
+// that would make room; the margin is that of the whole host.
+func (s *source) weighArrival(h *risk.Host, demand *risk.Demand) float64 {
 	added := h.Added(demand).Total
-	return added * (1 + riskMargin(h.Limits, h.Risk().Total+added))
+	return added * (1 + riskMargin(h.Limits, s.total.Total))
 }
 
 // isReversal reports whether a migration may take a VM back to a host that it left within reversalTime. Only its
@@ -64,7 +65,7 @@ func (s *source) addDampingCosts(e *Evaluation, c *candidate, dst *destination) 
 	if c.duty != "" || c.memoryGain > 0 || c.swapsWith == dst.Host || e.Gain <= 0 {
 		return
 	}
-	margin := riskMargin(dst.host.Limits, float64(e.Destination.With))
+	margin := riskMargin(dst.host.Limits, dst.total.Total)
 	if s.isReversal(c, dst.Host) {
 		margin = 1
 		s.addTerm(&e.Cost, groupOverhead, reversalTerm, reversalPrices*float64(s.p.Price()), func() string {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"headroom/predict"
 )
 
 // setCores changes the present demand of a VM, and its forecast.
@@ -77,5 +79,23 @@ func TestVMsStayInAnOverloadedClusterUntilAHostIsAdded(t *testing.T) {
 	w.hosts["new"] = testHost("new", 16, 64<<10)
 	if w.playAll(5*time.Minute, nil); len(w.hosts["new"].VMs) < 2 {
 		t.Errorf("the new host got %d VMs", len(w.hosts["new"].VMs))
+	}
+}
+
+func TestRecurringBurstsAreRelievedByASwap(t *testing.T) {
+	w := site("a", "b")
+	w.put("a", "pinned-a", 10, 4).Policy.Pin = PinHere
+	w.put("a", "large", 7, 4)
+	w.put("b", "pinned-b", 7, 4).Policy.Pin = PinHere
+	w.put("b", "small", 4, 4)
+	w.recordDemand(PastSteps)
+	w.setCores("large", 4)
+	if moves := w.playAll(time.Minute, nil); len(moves) > 0 {
+		t.Fatalf("without bursts: %s", explain(moves[0]))
+	}
+	w.findVM("large").Observed.CPU.Now = predict.Present{Known: true, Demand: 4, Burst: true, BurstSize: 4}
+	moves := w.playAll(15*time.Minute, nil)
+	if len(moves) != 2 || w.hostOf("large").ID != "b" || w.hostOf("small").ID != "a" {
+		t.Errorf("%d migrations, and large runs on %s", len(moves), w.hostOf("large").ID)
 	}
 }

@@ -15,14 +15,30 @@ import (
 // maxExchangeAsks is about how many of its VMs a host asks at once.
 const maxExchangeAsks = 3
 
+// Known bursts are not part of the present demand, so their contention shows only in the history.
+const (
+	// recurringSeconds of its cores' work is the risk from which a host with bursts asks for an exchange.
+	recurringSeconds = 100
+	// It asks only a host with at most calmerShare of its risk, and must be rid of leastRelief of that risk.
+	calmerShare = 0.5
+	leastRelief = 0.25
+)
+
+// hasRecurringContention reports whether bursts keep overloading this host.
+func (s *source) hasRecurringContention() bool {
+	return s.total.Total-s.total.Soon > recurringSeconds*s.host.Limits[risk.CPU] &&
+		slices.ContainsFunc(s.h.VMs, func(vm VM) bool { return vm.Observed.CPU.Now.BurstSize >= calmCores })
+}
+
 // isForRisk says whether a refusal is for the risk that a VM would add.
 func (r Refusal) isForRisk() bool { return r.Kind == RefuseCPU || r.Kind == RefuseTraffic }
 
 // askForExchange asks the least busy of the probed hosts to exchange VMs, if risk alone stands against
 // their moves. It returns that host; empty: there is none. The first move makes this host busier
-// for a moment, so only contention that has begun is worth it.
+// for a moment, so only contention that has begun or keeps recurring is worth it.
 func (s *search) askForExchange() HostID {
-	if s.host.Lack(risk.Present) == 0 || s.Decision.Action == ActionPlan {
+	isShort := s.host.Lack(risk.Present) > 0
+	if !isShort && !s.hasRecurringContention() || s.Decision.Action == ActionPlan {
 		return ""
 	}
 	var wanted []*option
@@ -31,6 +47,11 @@ func (s *search) askForExchange() HostID {
 		o := &s.options[i]
 		isOther := func(r Refusal) bool { return !r.isForRisk() && r.Kind != RefuseGain }
 		if slices.ContainsFunc(o.Refusals, isOther) || !s.mayAskForRoom(o) || o.dst.host.Lack(risk.Present) > 0 {
+			continue
+		}
+		isOftenOverloaded := riskMargin(o.dst.host.Limits, o.dst.total.Total) >= 1
+		isCalmer := o.dst.total.Total-o.dst.total.Soon <= calmerShare*(s.total.Total-s.total.Soon)
+		if !isCalmer && (!isShort || isOftenOverloaded) {
 			continue
 		}
 		wanted = append(wanted, o)
@@ -46,6 +67,9 @@ func (s *search) askForExchange() HostID {
 	for _, o := range lists.First(wanted, maxExchangeAsks) {
 		need := s.needOf(o.c, o.c.vms[0])
 		need.Tentative = false
+		if !isShort {
+			need.Gain -= CoreSeconds(leastRelief * s.total.Total)
+		}
 		s.probe(need, []HostID{to.Host})
 	}
 	return to.Host
@@ -55,7 +79,7 @@ func (s *search) askForExchange() HostID {
 func (r *Round) assignExchanges(all []candidate, need *Need) {
 	demand := need.Scenarios(r.now)
 	gain := r.believeGain(need)
-	if weighArrival(&r.host, &demand) < gain { // it may come as it is
+	if r.weighArrival(&r.host, &demand) < gain { // it may come as it is
 		return
 	}
 	// What the other host has without that VM, if it is as large as this one. Only a probe tells.
@@ -72,7 +96,7 @@ func (r *Round) assignExchanges(all []candidate, need *Need) {
 			continue
 		}
 		after := r.host.Without(&c.demand)
-		part := CoreSeconds(gain - weighArrival(&after, &demand) - c.demand.At(risk.CPU, risk.Present)*overlap)
+		part := CoreSeconds(gain - r.weighArrival(&after, &demand) - c.demand.At(risk.CPU, risk.Present)*overlap)
 		added := CoreSeconds(other.Added(&c.demand).Total)
 		if part > r.p.Price() && (c.room == nil || part-added > c.roomGain-c.exchangeRisk) {
 			c.room, c.roomGain, c.exchangeRisk = need, part, added

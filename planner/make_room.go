@@ -109,7 +109,7 @@ func (r *Round) assignRoom(all []candidate) {
 			after, freed = after.Without(&c.demand), freed+c.memory
 		}
 		demand := need.Scenarios(r.now)
-		gain := r.believeGain(need) - weighArrival(&after, &demand)
+		gain := r.believeGain(need) - r.weighArrival(&after, &demand)
 		for _, c := range leave {
 			if part := CoreSeconds(gain * float64(c.memory/freed)); part > c.roomGain {
 				c.room, c.roomGain, c.exchangeRisk = need, part, 0
