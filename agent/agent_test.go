@@ -88,7 +88,8 @@ func TestSlowHostIsAskedAgainSoon(t *testing.T) {
 		slow.Store(true)
 		pinned := platform.Domain{ID: "id-db", Name: "db", PID: 1, VCPUs: 1, MemoryMiB: 256, MaxMemoryMiB: 256}
 		pinned.Metadata.Pin = "h0"
-		if err := f.world.AddVM("h0", pinned, constantDemand(0.6)); err != nil {
+		// Both VMs use up their vCPU, so their estimated demand is steady. A rise would end the wait.
+		if err := f.world.AddVM("h0", pinned, constantDemand(0.96)); err != nil {
 			f.t.Fatal(err)
 		}
 		web := f.addVM(0, "web", constantDemand(0.96))
