@@ -227,6 +227,9 @@ func (a *Agent) endArrival(u migration.Update) {
 			a.handovers.add(u.VM, &need)
 		}
 	}
+	if !arrived {
+		a.handovers.addDropped(u.VM)
+	}
 	if alarm := a.cluster.NoteArrival(u.Peer, u.VM, u.Attempt, arrived); alarm != "" {
 		a.log.Error("arrivals fail", "detail", alarm)
 		a.raiseAlarm(string(u.VM), alarm)
