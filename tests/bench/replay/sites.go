@@ -58,7 +58,7 @@ var recipes = []recipe{
 	{"tuning-2", tuning, "rnd-2013-8", 20, fourHosts},
 	{"tuning-3", tuning, "fastStorage-2013-8", 14, threeHosts},
 	{"held-out-1", heldOut, "rnd-2013-7-150", 10, fourHosts},
-	{"held-out-2", heldOut, "rnd-2013-7-150", 17, threeHosts},
+	{"held-out-2", heldOut, "rnd-2013-7-150", 14, threeHosts}, // the trace has a gap on days 15 and 16
 	{"held-out-3", heldOut, "rnd-2013-7-150", 24, fourHosts},
 	{"overloaded", overloaded, "rnd-2013-8", 12, tooSmall},
 	{"ordinary", ordinary, "rnd-2013-8", 12, mostlyIdle},
