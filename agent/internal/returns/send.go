@@ -108,6 +108,9 @@ func (s *Returner) sendHome(ctx context.Context, r sendRequest) (returnAnswer, e
 	if answer, isFinal := s.checkReturn(vm, &h, r.home, now); isFinal {
 		return answer, nil
 	}
+	if name := findArrivingCompanion(vm, &h); name != "" { // whose home is only known once it is here
+		return returnAnswer{State: api.ReturnWaits, Reason: name + ", with which it must stay, is still arriving"}, nil
+	}
 	offers := s.node.Cluster.Probe(ctx, room.NeedToReturn(vm, &h, now), append([]planner.HostID{r.home}, r.others...))
 	if len(offers) == 0 {
 		return returnAnswer{}, errors.New("the probe cannot be encoded")
@@ -131,6 +134,17 @@ func (s *Returner) sendHome(ctx context.Context, r sendRequest) (returnAnswer, e
 		s.node.PublishEvent("drain", vm.Name+" moves on to "+name+", so that another VM can return")
 	}
 	return returnAnswer{State: api.ReturnMoves}, nil
+}
+
+// findArrivingCompanion names a VM on its way to the host with which another must stay; empty: there is none.
+func findArrivingCompanion(vm *planner.VM, h *planner.Host) string {
+	own := room.OutlineVM(vm)
+	for i := range h.Incoming {
+		if other := &h.Incoming[i].Need; own.StaysWith(other) {
+			return cmp.Or(other.Name, string(other.VM))
+		}
+	}
+	return ""
 }
 
 // checkProgress answers for a VM that is migrating, or whose return has just ended.
