@@ -65,6 +65,9 @@ func (s *source) addDampingCosts(e *Evaluation, c *candidate, dst *destination) 
 	if c.duty != "" || c.memoryGain > 0 || c.swapsWith == dst.Host || e.Gain <= 0 {
 		return
 	}
+	if s.h.HasReservedGrowth { // that demand is no noise, and is not in the history before it is needed
+		return
+	}
 	margin := riskMargin(dst.host.Limits, dst.total.Total)
 	if s.isReversal(c, dst.Host) {
 		margin = 1

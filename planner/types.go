@@ -398,6 +398,8 @@ type Host struct {
 	// Held is room that operators have reserved. It counts like leases, but keeps no VM from coming in.
 	// What is Tentative makes no VM leave either.
 	Held []Need `json:"held,omitempty"`
+	// HasReservedGrowth is true if the demand of a VM includes what an operator has reserved for it.
+	HasReservedGrowth bool `json:"has_reserved_growth,omitempty"`
 	// UnmetNeeds are needs that this host refused lately for lack of memory alone, or for their risk alone.
 	UnmetNeeds []UnmetNeed `json:"unmet_needs,omitempty"`
 	swapTerms  *swapTerms  // see State.WithSwap; may be nil

@@ -74,6 +74,7 @@ func WithHolds(h planner.Host, holds []Hold, now time.Time) planner.Host {
 			if k := slices.IndexFunc(h.VMs, func(vm planner.VM) bool { return vm.ID == o.Need.VM }); k >= 0 {
 				h.VMs = slices.Clone(h.VMs)
 				o.raiseDemand(&h.VMs[k], now)
+				h.HasReservedGrowth = true
 			}
 		}
 	}
