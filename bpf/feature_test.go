@@ -173,9 +173,7 @@ func TestWaitTailCountsSingleWaits(t *testing.T) {
 func TestExitsOfARealVM(t *testing.T) {
 	s := openWithFeature(t, FeatureExits)
 	vm := startTestProcessAs(t, "vm")
-	if !vm.lines.Scan() || vm.lines.Text() != "<nil>" {
-		require.Missing(t, require.KVM, "no VM can be made here: %s", vm.lines.Text())
-	}
+	requireStartedVM(t, vm.lines)
 	setTarget(t, s, vm.pid())
 	sampleOne(t, s)
 	before, err := s.Exits("vm")

@@ -51,9 +51,7 @@ func runIdleGuest(in io.Reader, out io.Writer) {
 func TestHaltPollingOfARealVM(t *testing.T) {
 	s := openWithFeature(t, FeatureExits)
 	vm := startTestProcessAs(t, "idle-vm")
-	if !vm.lines.Scan() || vm.lines.Text() != "<nil>" {
-		require.Missing(t, require.KVM, "no VM can be made here: %s", vm.lines.Text())
-	}
+	requireStartedVM(t, vm.lines)
 	setTarget(t, s, vm.pid())
 	sampleOne(t, s)
 	began := time.Now()
@@ -65,5 +63,13 @@ func TestHaltPollingOfARealVM(t *testing.T) {
 	t.Logf("%v of %v of CPU time were halt polling", got.HaltPoll, sample.CPU())
 	if err != nil || got.HaltPoll <= 0 || got.HaltPoll > time.Since(began) {
 		t.Errorf("%+v, %v", got, err)
+	}
+}
+
+// requireStartedVM reads the line in which a test process reports whether it could create its VM.
+func requireStartedVM(t *testing.T, lines *bufio.Scanner) {
+	t.Helper()
+	if !lines.Scan() || lines.Text() != "<nil>" {
+		require.Missing(t, require.KVM, "no VM can be made here: %s", lines.Text())
 	}
 }
