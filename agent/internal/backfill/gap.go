@@ -71,8 +71,8 @@ func findGap(h vms.History, dom *platform.Domain, now time.Time) (*gap, error) {
 	return g, nil
 }
 
-// fill stores a peer's answer, and returns how many points that has added or raised.
-func (g *gap) fill(h peers.History, series []vms.Past) (added int, err error) {
+// storeAnswer stores a peer's answer, and returns how many points that has added or raised.
+func (g *gap) storeAnswer(h peers.History, series []vms.Past) (added int, err error) {
 	if len(series) > len(history.Signals()) {
 		return 0, fmt.Errorf("the answer has %d series, more than there are signals", len(series))
 	}

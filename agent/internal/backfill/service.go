@@ -153,7 +153,7 @@ func (s *Service) fetchHistory(ctx context.Context, host planner.HostID, g *gap)
 	if err != nil {
 		return err
 	}
-	added, err := g.fill(s.opts.History, series)
+	added, err := g.storeAnswer(s.opts.History, series)
 	if added > 0 {
 		s.opts.Relearn(g.VM)
 		s.opts.Logger.Info("VM history fetched", "vm", g.VM, "from", host, "points", added)

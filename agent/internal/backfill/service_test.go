@@ -52,7 +52,7 @@ func TestAnswerOnlyRaisesTheGapUpToTheSizeOfTheVM(t *testing.T) {
 	}{{2, 2, 12}, {2, 2, 0}, {0, 2, 0}, {500, 4.4, 12}} {
 		addDemand(t, peer, span{"other", all.From, all.To}, c.offered)
 		series, errRead := vms.ReadPast(peer, "other", now)
-		added, errFill := g.fill(own, series)
+		added, errFill := g.storeAnswer(own, series)
 		points, err := all.readPoints(own, history.CPUDemand)
 		if err := errors.Join(errRead, errFill, err); err != nil || added != c.added || len(points) != 24 {
 			t.Fatalf("%+v: %d points added, %d in all, %v", c, added, len(points), err)
