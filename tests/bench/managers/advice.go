@@ -257,7 +257,7 @@ func (p *pair) isPaused(ctx context.Context, name string) bool {
 func readClearing(vm string) (string, error) {
 	const guide = "docs/guide/incus.md"
 	text, err := os.ReadFile(guide)
-	_, about, _ := strings.Cut(string(text), "## After a failed move")
+	_, about, _ := strings.Cut(string(text), "## After a failed migration")
 	commands := regexp.MustCompile(`(?m)^    sudo .*\n`).FindAllString(about, -1)
 	if len(commands) == 0 {
 		return "", errors.Join(fmt.Errorf("%s has no commands for a failed move", guide), err)
