@@ -50,8 +50,12 @@ type opener = func(context.Context, *closerStack, *Options) error
 // host is an error that says how to mend it.
 func Open(ctx context.Context, cfg config.Config, version string, log *slog.Logger) (*Agent, func(error) error, error) {
 	opts := Options{Config: cfg, Version: version, Logger: log}
-	if cfg.Libvirt.URI == config.SimulatedURI {
-		return openParts(ctx, opts, openLoneSimulation)
+	isSimulated := cfg.Libvirt.URI == config.SimulatedURI
+	if err := mesh.CheckClusterKind(cfg.Mesh.Cluster, isSimulated); err != nil && cfg.Mesh.Enabled() {
+		return nil, nil, err
+	}
+	if isSimulated {
+		return openParts(ctx, opts, openSimulation)
 	}
 	return openParts(ctx, opts, openHypervisor)
 }
@@ -72,16 +76,9 @@ func openParts(ctx context.Context, opts Options, hostOpeners ...opener) (*Agent
 	return a, o.closeAll, nil
 }
 
-func openName(_ context.Context, _ *closerStack, opts *Options) error {
-	opts.Name = opts.Config.Mesh.Name
-	if opts.Name != "" {
-		return nil
-	}
-	var err error
-	if opts.Name, err = os.Hostname(); err != nil {
-		return fmt.Errorf("name of this host: %w; set mesh.name", err)
-	}
-	return nil
+func openName(_ context.Context, _ *closerStack, opts *Options) (err error) {
+	opts.Name, err = opts.Config.ReadHostName()
+	return err
 }
 
 // openHypervisor opens the driver, and what measures its VMs and this host.
@@ -110,8 +107,8 @@ func openHypervisor(ctx context.Context, o *closerStack, opts *Options) error {
 }
 
 func openHost(opts *Options, m *meters.Meters) error {
-	var err error
-	opts.ID, err = machineID()
+	id, err := opts.Config.ReadHostID()
+	opts.ID = planner.HostID(id)
 	reader := host.New(host.Options{MachineCgroup: opts.Config.Libvirt.MachineCgroup, DataDir: opts.Config.Agent.DataDir, Machine: m.Machine})
 	opts.Host, opts.Switch = reader, &machine.Machine{Bind: opts.Config.Mesh.Bind}
 	if opts.Config.Planner.NetworkBandwidth == 0 {
@@ -123,16 +120,6 @@ func openHost(opts *Options, m *meters.Meters) error {
 		}
 	}
 	return err
-}
-
-// machineID is the host's identity: stable, and not shared by cloned names.
-func machineID() (planner.HostID, error) {
-	b, err := os.ReadFile("/etc/machine-id")
-	id := strings.TrimSpace(string(b))
-	if err != nil || len(id) != 32 {
-		return "", fmt.Errorf("/etc/machine-id holds no machine id (%q, %v): run systemd-machine-id-setup", id, err)
-	}
-	return planner.HostID(id), nil
 }
 
 func openStore(_ context.Context, o *closerStack, opts *Options) error {

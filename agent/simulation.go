@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"math"
 	"path/filepath"
@@ -63,22 +62,32 @@ func (h simulatedHost) Status() (host.Status, error) {
 	return s, err
 }
 
-// openLoneSimulation creates a simulated host with a few VMs. It can have no peers, because
-// these would have to be in the same process.
-func openLoneSimulation(_ context.Context, _ *closerStack, opts *Options) error {
-	if opts.Config.Mesh.Enabled() {
-		return errors.New("a simulated hypervisor cannot join a cluster: remove mesh.bind, or run `make play` for three simulated hosts that migrate VMs")
+// openSimulation creates a simulated host with a few VMs. They exist only in this process, so they
+// cannot migrate to the other hosts of a simulated cluster.
+func openSimulation(_ context.Context, _ *closerStack, opts *Options) error {
+	const name, memoryMiB, vms = "simulated", 16384, 5
+	id, cores := "00000000000000000000000000000001", 4.0
+	isMember := opts.Config.Mesh.Enabled()
+	if isMember {
+		var err error
+		if id, err = opts.Config.ReadHostID(); err != nil {
+			return err
+		}
+		cores = 32 // enough for the VMs of a failed host
 	}
-	const name, cores, memoryMiB, vms = "simulated", 4, 16384, 5
 	world := simulated.NewWorld()
 	driver := world.AddHost(name, cores, memoryMiB)
 	for i := range vms {
 		vm, demand := simulated.ExampleVM(1, i)
+		if isMember { // UUIDs and names must be unique in the cluster
+			vm.ID = id[:8] + vm.ID[8:]
+			vm.Name += "-" + id[:4]
+		}
 		if err := world.AddVM(name, vm, demand); err != nil {
 			return err
 		}
 	}
-	opts.ID = "00000000000000000000000000000001"
+	opts.ID = planner.HostID(id)
 	opts.setSimulated(driver)
 	opts.Logger.Warn("the hypervisor and its VMs are SIMULATED: nothing real is measured or moved; " +
 		"ask with `headroom --socket " + opts.Config.Agent.Socket + " status`")

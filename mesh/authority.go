@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 )
 
@@ -30,6 +31,9 @@ const (
 	authorityCertificate = "certificate" // certificate for the last request, PEM -> nothing
 )
 
+// maxNameBytes limits the name that a host reports.
+const maxNameBytes = 64
+
 // HostState is what a host tells the machine with the CA's key.
 type HostState struct {
 	ID          HostID
@@ -39,6 +43,8 @@ type HostState struct {
 	Members     []MemberAddress
 	// Asleep are the hosts that have switched themselves off. They have no RPC.
 	Asleep []MemberAddress `json:",omitempty"`
+	// Gossip is the ip:port at which new hosts can join this one. Earlier releases do not send it.
+	Gossip string `json:",omitempty"`
 }
 
 // MemberAddress tells where to reach a member that is alive.
@@ -57,6 +63,7 @@ func (m *Mesh) answerState(_ context.Context, _ HostID, body []byte) ([]byte, er
 	cert, _ := m.identity.currentCert()
 	_, trust := m.identity.currentTrust()
 	s := HostState{ID: m.cfg.ID, Name: m.cfg.Name, Certificate: cert.Certificate[0], Trust: trust, Members: m.listAddresses()}
+	s.Gossip = formatGossipAddress(m.serf.LocalMember())
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, sleeper := range m.listSleepers() {
@@ -65,14 +72,20 @@ func (m *Mesh) answerState(_ context.Context, _ HostID, body []byte) ([]byte, er
 	return json.Marshal(s)
 }
 
-// listAddresses returns the members that are alive, as many as fit into an answer.
+// listAddresses returns the members that are alive, as many as fit into an answer. One with a migration
+// network has two entries, first that in the management network.
 func (m *Mesh) listAddresses() (out []MemberAddress) {
-	for _, x := range m.serf.Members() {
-		if t := decodeTags(x.Tags); statusOf(x.Status) == StatusAlive && len(out) < maxPeers/4 {
-			out = append(out, MemberAddress{HostID(x.Name), t.Name, t.RPCAddr})
+	for _, member := range m.listSerfMembers() {
+		if statusOf(member.Status) != StatusAlive {
+			continue
+		}
+		tags := decodeTags(member.Tags)
+		management := findManagementAddress(formatGossipAddress(member), tags.RPCAddr)
+		for _, address := range slices.Compact([]string{management, tags.RPCAddr}) {
+			out = append(out, MemberAddress{HostID(member.Name), tags.Name, address})
 		}
 	}
-	return out
+	return out[:min(len(out), maxPeers/4)]
 }
 
 // answerCertificateRequest makes a new key. It counts when its certificate arrives.
@@ -128,10 +141,19 @@ func (m *Mesh) answerCertificate(_ context.Context, _ HostID, body []byte) ([]by
 // daily work there is the OperatorDialer.
 type OperatorClient struct{ conf *tls.Config }
 
+// RecoveryCheck returns nil if a host may exchange its expired certificate for a new one.
+type RecoveryCheck func(HostID, *x509.Certificate) error
+
 // NewOperatorClient returns a client for an hour that proves its identity with the CA in dir,
 // and accepts the hosts that t trusts. It sends them gossip keys, so a revoked host must not
 // pass for another one.
 func NewOperatorClient(dir string, t Trust) (*OperatorClient, error) {
+	return NewRenewalClient(dir, t, func(HostID, *x509.Certificate) error { return errors.New("run `headroom renew`") })
+}
+
+// NewRenewalClient is NewOperatorClient, but also accepts an expired certificate that passes the check
+// and is not revoked.
+func NewRenewalClient(dir string, t Trust, checkRecovery RecoveryCheck) (*OperatorClient, error) {
 	cas, err := t.Certificates()
 	if err != nil {
 		return nil, err
@@ -163,11 +185,25 @@ func NewOperatorClient(dir string, t Trust) (*OperatorClient, error) {
 		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}},
 		InsecureSkipVerify: true, // VerifyConnection verifies the chain
 		VerifyConnection: func(s tls.ConnectionState) error {
-			host, _, err := verifyPeer(s.PeerCertificates, pool, cluster, x509.ExtKeyUsageServerAuth, time.Now())
-			if err == nil && t.isRevoked(host, s.PeerCertificates[0]) {
-				err = revokedError(host)
+			host, err := verifyIgnoringExpiry(s.PeerCertificates, pool, cluster)
+			if isUnknownCA(err) {
+				return fmt.Errorf("%w: it is from another CA. If this directory is older than the last `headroom rotate`, use the current one; "+
+					"otherwise %s", ErrForeignCertificate, adviceToRejoin)
 			}
-			return err
+			if err != nil {
+				return err
+			}
+			leaf := s.PeerCertificates[0]
+			if t.isRevoked(host, leaf) {
+				return revokedError(host)
+			}
+			if !hasExpired(leaf) {
+				return nil
+			}
+			if err := checkRecovery(host, leaf); err != nil {
+				return fmt.Errorf("its certificate expired on %s: %w", leaf.NotAfter.Format(time.DateOnly), err)
+			}
+			return nil
 		},
 	}}, nil
 }
@@ -176,6 +212,9 @@ func NewOperatorClient(dir string, t Trust) (*OperatorClient, error) {
 func (c *OperatorClient) State(ctx context.Context, addr string, signed []byte) (HostState, error) {
 	var s HostState
 	answer, chain, err := post(ctx, c.dial, addr, authorityState, signed)
+	if isAlert(err) {
+		return s, fmt.Errorf("it refuses this CA: compare the clocks of both machines (%w)", err)
+	}
 	if err != nil {
 		return s, err
 	}
@@ -183,6 +222,9 @@ func (c *OperatorClient) State(ctx context.Context, addr string, signed []byte) 
 		return s, fmt.Errorf("answer of %s: %w", addr, err)
 	}
 	// The certificate names the host, whatever it says.
+	s.Certificate = chain[0].Raw
+	s.Members = keepUsable(s.Members)
+	s.Name = replaceUnprintable(truncate(s.Name, maxNameBytes))
 	s.ID, err = hostIDFromCert(chain[0], clusterFromCert(chain[0]))
 	return s, err
 }

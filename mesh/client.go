@@ -234,7 +234,7 @@ func (m *Mesh) routeRequest(to HostID, body []byte) (addr string, err error) {
 
 // rpcAddr returns the address of a live member's RPC server.
 func (m *Mesh) rpcAddr(to HostID) (string, error) {
-	for _, s := range m.serf.Members() {
+	for _, s := range m.listSerfMembers() {
 		if HostID(s.Name) != to {
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"regexp"
 	"strconv"
+	"strings"
 )
 
 var (
@@ -21,6 +22,22 @@ func checkCluster(name string) error {
 		return fmt.Errorf("cluster name %q: use up to 63 letters, digits, dots and hyphens", name)
 	}
 	return nil
+}
+
+// simulatedSuffix ends the name of a cluster of simulated hosts. Certificates and gossip carry the name,
+// so such hosts cannot talk to real ones.
+const simulatedSuffix = ".simulated"
+
+// CheckClusterKind fails if a simulated host would be in a real cluster, or a real host in a simulated one.
+func CheckClusterKind(cluster string, isSimulatedHost bool) error {
+	switch {
+	case strings.HasSuffix(cluster, simulatedSuffix) == isSimulatedHost:
+		return nil
+	case isSimulatedHost:
+		return fmt.Errorf("a simulated host cannot join the real cluster %s: create one with `headroom invite --dir DIR --cluster test%s`, "+
+			"or run `make play` for three simulated hosts that migrate VMs", cluster, simulatedSuffix)
+	}
+	return fmt.Errorf("a real host cannot join the simulated cluster %s: use a cluster whose name does not end in %s", cluster, simulatedSuffix)
 }
 
 func checkHost(id HostID) error {

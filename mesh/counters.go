@@ -52,6 +52,13 @@ func (c *refusalCounters) countRefusal(reason, from string, detail any) {
 	c.log.Log(context.Background(), level, "refused", "reason", reason, "from", from, "count", n, "detail", detail)
 }
 
+// findLatest returns when something was last refused for the reason, to within warnInterval.
+func (c *refusalCounters) findLatest(reason string) time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.lastWarning[reason]
+}
+
 func (c *refusalCounters) copyCounts() (n map[string]uint64, from map[string]string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

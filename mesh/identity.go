@@ -23,15 +23,22 @@ type identity struct {
 	conns    connections
 
 	mu            sync.Mutex
-	checked       time.Time        // guarded by mu
-	loadedTimes   fileTimes        // guarded by mu
-	rejectedTimes fileTimes        // of files that were changed but not usable; guarded by mu
-	cert          *tls.Certificate // Leaf is set; guarded by mu
-	renewedErr    error            // why the renewed certificate is not usable; guarded by mu
-	pool          *x509.CertPool   // guarded by mu
-	trust         *Trust           // nil: caFile counts; guarded by mu
-	signedTrust   []byte           // trust as the others want it; guarded by mu
+	checked       time.Time            // guarded by mu
+	loadedTimes   fileTimes            // guarded by mu
+	rejectedTimes fileTimes            // of files that were changed but not usable; guarded by mu
+	cert          *tls.Certificate     // Leaf is set; guarded by mu
+	renewedErr    error                // why the renewed certificate is not usable; guarded by mu
+	pool          *x509.CertPool       // guarded by mu
+	trust         *Trust               // nil: caFile counts; guarded by mu
+	signedTrust   []byte               // trust as the others want it; guarded by mu
+	rejoined      map[HostID]time.Time // NotBefore of the new certificates of hosts that were once revoked; guarded by mu
 }
+
+// Remedies that several errors share.
+const (
+	adviceToRenew  = "run `headroom renew` on the machine with the CA"
+	adviceToRejoin = "let the host join again with `headroom invite` and `headroom join`"
+)
 
 // certFiles are the files of a certificate and of its key.
 type certFiles struct{ cert, key string }
@@ -80,16 +87,23 @@ func (id *identity) loadFiles() error {
 		return err
 	}
 	self, _, err := verifyPeer([]*x509.Certificate{pair.Leaf}, pool, id.cluster, x509.ExtKeyUsageServerAuth, time.Now())
+	if err != nil && id.cert == nil && id.renewedErr == nil {
+		// The agent starts with an expired certificate, so that `headroom renew` can reach it.
+		self, err = verifyIgnoringExpiry([]*x509.Certificate{pair.Leaf}, pool, id.cluster)
+	}
+	if isUnknownCA(err) && id.renewedErr == nil {
+		err = fmt.Errorf("%w; %s", err, adviceToRejoin)
+	}
 	if err != nil && id.renewedErr != nil {
-		return fmt.Errorf("%w, and %s is no longer valid: replace it and its key with `headroom cert host --id %s`",
-			id.renewedErr, id.certs[0].cert, id.self)
+		return fmt.Errorf("%w, and %s is no longer valid: %s, or replace it and its key with `headroom cert host --id %s`",
+			id.renewedErr, id.certs[0].cert, adviceToRejoin, id.self)
 	}
 	if err != nil {
 		return fmt.Errorf("this host's certificate %s: %w", id.certs[0].cert, err)
 	}
 	if self != id.self {
-		return fmt.Errorf("this host's certificate %s belongs to host %s, but this host is %s: issue one with `headroom cert host --id %s`",
-			id.certs[0].cert, self, id.self, id.self)
+		return fmt.Errorf("this host's certificate %s belongs to host %s, but this host is %s: %s, or issue one with `headroom cert host --id %s`",
+			id.certs[0].cert, self, id.self, adviceToRejoin, id.self)
 	}
 	id.cert, id.pool, id.loadedTimes = pair, pool, times
 	return nil
@@ -145,7 +159,7 @@ func (id *identity) newestPair() (*tls.Certificate, error) {
 		return nil, err
 	}
 	id.renewedErr = err
-	if renewed != nil && renewed.Leaf.NotBefore.After(configured.Leaf.NotBefore) {
+	if renewed != nil && !renewed.Leaf.NotBefore.Before(configured.Leaf.NotBefore) {
 		return renewed, nil
 	}
 	return &configured, nil
@@ -189,7 +203,10 @@ func (id *identity) currentCert() (*tls.Certificate, *x509.CertPool) {
 // the refusal is counted.
 func verifyPeer(chain []*x509.Certificate, pool *x509.CertPool, cluster string, use x509.ExtKeyUsage, now time.Time) (HostID, string, error) {
 	if reason, err := verifyChain(chain, pool, use, now); reason == "rpc_expired" {
-		return "", reason, fmt.Errorf("%w; issue a new one with `headroom cert host`", err)
+		if now.Before(chain[0].NotBefore) {
+			return "", reason, fmt.Errorf("%w; set the clock of this machine", err)
+		}
+		return "", reason, fmt.Errorf("%w; %s, or issue a new one with `headroom cert host`", err, adviceToRenew)
 	} else if err != nil {
 		return "", reason, err
 	}
@@ -198,6 +215,23 @@ func verifyPeer(chain []*x509.Certificate, pool *x509.CertPool, cluster string, 
 		return "", "rpc_other_cluster", err
 	}
 	return id, "", nil
+}
+
+// verifyIgnoringExpiry is verifyPeer for a server whose certificate may have expired.
+func verifyIgnoringExpiry(chain []*x509.Certificate, pool *x509.CertPool, cluster string) (HostID, error) {
+	at := time.Now()
+	if len(chain) > 0 && hasExpired(chain[0]) {
+		at = chain[0].NotAfter
+	}
+	host, _, err := verifyPeer(chain, pool, cluster, x509.ExtKeyUsageServerAuth, at)
+	return host, err
+}
+
+func hasExpired(cert *x509.Certificate) bool { return time.Now().After(cert.NotAfter) }
+
+func isUnknownCA(err error) bool {
+	_, isUnknown := errors.AsType[x509.UnknownAuthorityError](err)
+	return isUnknown
 }
 
 // verifyChain is the part of verifyPeer that does not ask whose certificate it is.
@@ -232,6 +266,7 @@ func (id *identity) verify(chain []*x509.Certificate, use x509.ExtKeyUsage) (Hos
 	if id.isRevoked(chain) {
 		return "", "rpc_revoked", revokedError(host)
 	}
+	id.noteRejoined(host, chain[0])
 	return host, "", nil
 }
 

@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
-	"strconv"
 	"strings"
 	"time"
 
@@ -28,7 +27,7 @@ const (
 // ends.
 func (m *Mesh) keepJoining(ctx context.Context) {
 	addrs := m.otherSeeds()
-	if len(addrs) == 0 {
+	if len(addrs) == 0 && m.cfg.SnapshotPath == "" {
 		return
 	}
 	timer := time.NewTimer(0)
@@ -43,6 +42,7 @@ func (m *Mesh) keepJoining(ctx context.Context) {
 		}
 		pause := joinCheckInterval
 		if !m.joinMissing(ctx, addrs) {
+			m.joinFormerPeers(ctx)
 			pause = joinRetryInterval
 		}
 		timer.Reset(pause + rand.N(pause/5)) // random, so that hosts that started together spread out
@@ -112,9 +112,9 @@ func (m *Mesh) JoinHost(ctx context.Context, addr string) {
 func (m *Mesh) aliveAddrs() (map[string]bool, bool) {
 	alive := map[string]bool{}
 	others := false
-	for _, s := range m.serf.Members() {
+	for _, s := range m.listSerfMembers() {
 		if s.Status == serf.StatusAlive {
-			alive[net.JoinHostPort(s.Addr.String(), strconv.Itoa(int(s.Port)))] = true
+			alive[formatGossipAddress(s)] = true
 			others = others || s.Name != string(m.cfg.ID)
 		}
 	}

@@ -57,6 +57,7 @@ type Mesh struct {
 	closeErr     error // set by closing
 	wg           sync.WaitGroup
 	serf         *serf.Serf
+	leaving      leavingMembers
 	joined       atomic.Bool // set when this host has first seen another one
 
 	mu             sync.Mutex
@@ -70,6 +71,7 @@ type Mesh struct {
 	droppedEvents  uint64                    // guarded by mu
 	sleepers       func() []Member           // see SetSleepers; may be nil; guarded by mu
 	joinErr        error                     // why the latest join failed, or nil; guarded by mu
+	rejectedAt     time.Time                 // when a former peer last had another CA, or refused this host's certificate; guarded by mu
 }
 
 // networkAccess is how the mesh reaches the network. Tests replace it.
@@ -160,6 +162,7 @@ func (m *Mesh) startSerf(tags map[string]string, transport memberlist.Transport)
 	mc.Keyring = m.keyring
 	mc.Label = m.cfg.Cluster
 	mc.Transport = transport
+	mc.DeadNodeReclaimTime = time.Millisecond // a failed host may return with another address
 	mc.TCPTimeout = gossipTCPTimeout
 	mc.LogOutput = &logSink{log: m.log, refusals: m.refusals}
 	if transport == nil {

@@ -97,9 +97,10 @@ func (d *OperatorDialer) Dial(ctx context.Context, host string) (net.Conn, error
 	}
 	candidates := s.answered
 	if host != "" {
-		if candidates, err = findAddresses(d.credentials.hosts, s.members, host); err != nil {
+		if candidates, err = findAddresses(s.dropReplaced(d.credentials.hosts), s.members, host); err != nil {
 			return nil, err
 		}
+		candidates = s.deferStaleAddress(candidates)
 	}
 	for _, h := range candidates {
 		// What another host says of a name does not count: the authority must have said it.
@@ -116,6 +117,23 @@ func (d *OperatorDialer) Dial(ctx context.Context, host string) (net.Conn, error
 	return nil, cmp.Or(ctx.Err(), err)
 }
 
+// dropReplaced returns the hosts without the revoked ones whose name another one has.
+func (s *survey) dropReplaced(hosts []MemberAddress) []MemberAddress {
+	return slices.DeleteFunc(slices.Clone(hosts), func(h MemberAddress) bool {
+		isNamesake := func(other MemberAddress) bool { return other.Name == h.Name && other.ID != h.ID }
+		return s.revoked.Refuses(h.ID, time.Time{}) && !hasID(s.members, h.ID) && slices.ContainsFunc(hosts, isNamesake)
+	})
+}
+
+// deferStaleAddress moves the former address of a renumbered host to the end, which saves a timeout.
+func (s *survey) deferStaleAddress(candidates []MemberAddress) []MemberAddress {
+	first, last := candidates[0], candidates[len(candidates)-1]
+	if first.ID != last.ID || slices.Contains(s.answered, first) || slices.Contains(s.members, first) {
+		return candidates
+	}
+	return append(candidates[1:], first)
+}
+
 // describeFailure says why a host cannot be asked.
 func describeFailure(h MemberAddress, err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -128,7 +146,7 @@ func describeFailure(h MemberAddress, err error) error {
 func (d *OperatorDialer) WasRevoked(host HostID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return slices.ContainsFunc(d.last.revoked.Revoked, func(r Revocation) bool { return r.Host == host })
+	return d.last.revoked.Refuses(host, time.Time{})
 }
 
 // findAddresses returns where a host may be: first where it was when the credentials were issued.
@@ -179,7 +197,7 @@ func (d *OperatorDialer) connect(ctx context.Context, h MemberAddress, revoked *
 			case revoked.isRevoked(id, s.PeerCertificates[0]):
 				return revokedError(id)
 			case mustShowName && s.PeerCertificates[0].Subject.CommonName != h.Name:
-				return fmt.Errorf("%w: it has another name than %s; give the host's ID, %s, or get new credentials", ErrForeignCertificate, h.Name, id)
+				return fmt.Errorf("%w: it has another name than %s; give the host's ID, %s, or run `headroom renew`", ErrForeignCertificate, h.Name, id)
 			}
 			return nil
 		},
@@ -193,7 +211,7 @@ const momentLayout = "2 January 2006 15:04"
 func newClockError(host, ca *x509.Certificate) error {
 	from := slices.MaxFunc([]time.Time{host.NotBefore, ca.NotBefore}, time.Time.Compare)
 	until := slices.MinFunc([]time.Time{host.NotAfter, ca.NotAfter}, time.Time.Compare)
-	return fmt.Errorf("its certificate is valid from %s until %s, and the clock of this machine says %s: set the clock, or give the host a new certificate",
+	return fmt.Errorf("its certificate is valid from %s until %s, and the clock of this machine says %s: set the clock, or run `headroom renew`",
 		from.Local().Format(momentLayout), until.Local().Format(momentLayout), time.Now().Format(momentLayout))
 }
 

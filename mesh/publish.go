@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/hashicorp/serf/serf"
 )
 
 const (
@@ -173,6 +175,8 @@ func (m *Mesh) Stats() Stats {
 	cert, _ := m.identity.currentCert()
 	s.CertificateExpires = cert.Leaf.NotAfter
 	s.RenewedCertificateError = m.identity.describeRenewedError()
+	s.IsLockedOut = m.isLockedOut()
+	s.HasIDConflict = m.serf.State() == serf.SerfShutdown && m.runCtx.Err() == nil
 	m.publisher.mu.Lock()
 	s.DigestsSent, s.DigestsDelayed = m.publisher.digestsSent, m.publisher.digestsDelayed
 	s.AnnouncementsSent, s.AnnouncementsRejected = m.publisher.announcementsSent, m.publisher.announcementsRejected

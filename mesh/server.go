@@ -11,8 +11,10 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/net/netutil"
@@ -21,7 +23,7 @@ import (
 const (
 	maxBody       = 256 << 10 // bytes of a request and of an answer
 	maxConcurrent = 64        // handlers that run at the same time
-	maxConns      = 512       // open connections
+	maxConns      = 512       // open connections of one listener
 	readTimeout   = 5 * time.Second
 	handleTimeout = 10 * time.Second
 	stopTimeout   = 3 * time.Second // for handlers that ignore their context
@@ -56,7 +58,7 @@ type rpcServer struct {
 	stopped      context.Context    // the handlers' context
 	stop         context.CancelFunc // cancels it
 	handlerLimit chan struct{}
-	done         chan struct{} // closed when the server has stopped
+	serving      sync.WaitGroup // the listeners
 	streamLimit  chan struct{}
 	streams      sync.WaitGroup // open ones
 	operators    *operatorRequests
@@ -69,13 +71,13 @@ type rpcServer struct {
 }
 
 func (m *Mesh) startRPC(listen func(string) (net.Listener, error)) (*rpcServer, error) {
-	l, err := listen(m.cfg.RPCBind)
+	listeners, err := m.openListeners(listen)
 	if err != nil {
-		return nil, fmt.Errorf("listen for peers: %w; set mesh.rpc_bind", err)
+		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.WithoutCancel(m.runCtx))
-	s := &rpcServer{log: m.log, refusals: m.refusals, identity: m.identity, addr: l.Addr().String(), stopped: ctx, stop: stop,
-		handlerLimit: make(chan struct{}, maxConcurrent), done: make(chan struct{}), handlers: map[string]Handler{},
+	s := &rpcServer{log: m.log, refusals: m.refusals, identity: m.identity, addr: listeners[0].Addr().String(), stopped: ctx, stop: stop,
+		handlerLimit: make(chan struct{}, maxConcurrent), handlers: map[string]Handler{},
 		streamLimit: make(chan struct{}, maxStreams), streamHandlers: map[string]StreamHandler{}}
 	s.operators = &operatorRequests{answerDirectory: m.answerDirectory, byName: map[string]int{}}
 	s.handlers[methodTrust] = m.answerTrust
@@ -91,11 +93,49 @@ func (m *Mesh) startRPC(listen func(string) (net.Listener, error)) (*rpcServer, 
 		ErrorLog:    log.New(&handshakeSink{m.log, m.refusals}, "", 0),
 		BaseContext: func(net.Listener) context.Context { return ctx },
 	}
-	go func() {
-		defer close(s.done)
-		_ = s.http.ServeTLS(trackingListener{netutil.LimitListener(l, maxConns), &m.identity.conns}, "", "") // ends with close
-	}()
+	for _, l := range listeners {
+		tracked := trackingListener{netutil.LimitListener(l, maxConns), &m.identity.conns}
+		s.serving.Go(func() { _ = s.http.ServeTLS(tracked, "", "") }) // ends with close
+	}
 	return s, nil
+}
+
+// openListeners listens at RPCBind. If that is in a migration network, it also listens in the
+// management network, where the CA and the operators are.
+func (m *Mesh) openListeners(listen func(string) (net.Listener, error)) ([]net.Listener, error) {
+	hasOneNetwork := findManagementAddress(m.cfg.Bind, m.cfg.RPCBind) == m.cfg.RPCBind
+	primary, err := listen(m.cfg.RPCBind)
+	switch {
+	case err != nil && hasOneNetwork && errors.Is(err, syscall.EADDRNOTAVAIL):
+		return nil, newStaleBindError(m.cfg.Bind)
+	case err != nil:
+		return nil, fmt.Errorf("listen for peers: %w; set mesh.rpc_bind", err)
+	case hasOneNetwork:
+		return []net.Listener{primary}, nil
+	}
+	management, err := listen(findManagementAddress(m.cfg.Bind, primary.Addr().String()))
+	switch {
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		return nil, errors.Join(newStaleBindError(m.cfg.Bind), primary.Close())
+	case err != nil:
+		m.log.Warn("operators and the CA can reach this host only at mesh.rpc_bind", "err", err)
+		return []net.Listener{primary}, nil
+	}
+	return []net.Listener{primary, management}, nil
+}
+
+func newStaleBindError(bind string) error {
+	return fmt.Errorf("mesh.bind %s is not an address of this host: correct it, or %s", bind, adviceToRejoin)
+}
+
+// findManagementAddress combines the IP address of gossip with the port of the RPC. It returns rpc if one is malformed.
+func findManagementAddress(gossip, rpc string) string {
+	gossipAddr, errGossip := netip.ParseAddrPort(gossip)
+	rpcAddr, errRPC := netip.ParseAddrPort(rpc)
+	if errGossip != nil || errRPC != nil || gossipAddr.Addr() == rpcAddr.Addr() {
+		return rpc
+	}
+	return netip.AddrPortFrom(gossipAddr.Addr(), rpcAddr.Port()).String()
 }
 
 // handshakeSink receives the log of the HTTP server. It counts failed TLS handshakes,
@@ -128,7 +168,7 @@ func (s *rpcServer) close() error {
 	if err != nil {
 		err = errors.Join(fmt.Errorf("an RPC handler did not end within %v: %w", stopTimeout, err), s.http.Close())
 	}
-	<-s.done
+	s.serving.Wait()
 	s.streams.Wait() // their connections are closed
 	return err
 }

@@ -37,12 +37,16 @@ type signedTrust struct {
 	Signature []byte `json:"signature"`
 }
 
-// Revoke adds a host to those that are refused, and drops revocations of certificates that
-// have expired since.
+// maxOldRevocations is the length of the list beyond which revocations of expired certificates are dropped.
+const maxOldRevocations = 256
+
+// Revoke adds a host to those that are refused. The revocation of a host outlasts its certificate,
+// because an expired certificate can be renewed. That of an operator does not.
 func (t *Trust) Revoke(host HostID, now time.Time) {
 	kept := []Revocation{{host, now.UTC().Truncate(time.Second)}}
 	for _, r := range t.Revoked {
-		if r.Host != host && now.Sub(r.At) < hostLifetime {
+		isNeeded := now.Sub(r.At) < hostLifetime || !r.IsOperator() && len(kept) < maxOldRevocations
+		if r.Host != host && isNeeded {
 			kept = append(kept, r)
 		}
 	}
@@ -52,8 +56,14 @@ func (t *Trust) Revoke(host HostID, now time.Time) {
 // isRevoked reports whether a certificate of the host is refused. A host that was repaired
 // may join again: it gets a new certificate.
 func (t *Trust) isRevoked(host HostID, cert *x509.Certificate) bool {
+	return t.Refuses(host, cert.NotBefore)
+}
+
+// Refuses reports whether the host's certificate with the given NotBefore is revoked. With the zero time it
+// reports whether any is.
+func (t *Trust) Refuses(host HostID, notBefore time.Time) bool {
 	for _, r := range t.Revoked {
-		if r.Host == host && !cert.NotBefore.Add(certBackdating).After(r.At) {
+		if r.Host == host && !notBefore.Add(certBackdating).After(r.At) {
 			return true
 		}
 	}

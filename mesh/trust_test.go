@@ -234,9 +234,16 @@ func TestRevokedHostMayReturn(t *testing.T) {
 	if !trust.isRevoked("b", old.Leaf) || trust.isRevoked("b", cert) || trust.isRevoked("c", old.Leaf) {
 		t.Error("want only the old certificate of the host to be refused")
 	}
+	trust.Revoke(Operator{Name: "ann"}.RevocationID(), time.Now())
 	trust.Revoke("c", time.Now().Add(2*hostLifetime))
-	if len(trust.Revoked) != 1 {
-		t.Errorf("revocations of expired certificates are kept: %v", trust.Revoked)
+	if len(trust.Revoked) != 2 || !trust.isRevoked("b", old.Leaf) {
+		t.Errorf("after two years, want the revocation of the host, but not that of the operator: %v", trust.Revoked)
+	}
+	for i := range maxOldRevocations {
+		trust.Revoke(idOf(i), time.Now().Add(4*hostLifetime))
+	}
+	if len(trust.Revoked) != maxOldRevocations {
+		t.Errorf("%d revocations are kept, want %d", len(trust.Revoked), maxOldRevocations)
 	}
 }
 

@@ -212,6 +212,11 @@ func (m *Mesh) exchangeTrustAt(ctx context.Context, gossipAddr string) {
 		answer, _, err := post(ctx, m.clients.dialTLS(m.identity.clientTLS("")), net.JoinHostPort(host, port), methodTrust, body)
 		return answer, err
 	})
+	if isAlert(err) || isUnknownCA(err) {
+		m.mu.Lock()
+		m.rejectedAt = time.Now()
+		m.mu.Unlock()
+	}
 	if err != nil {
 		m.log.Debug("cannot ask for the gossip key", "addr", gossipAddr, "err", err)
 	}
@@ -321,7 +326,7 @@ func (m *Mesh) useGossipKey(key []byte) {
 // exchangeWithPeers compares with some random members what both trust, and waits for them.
 func (m *Mesh) exchangeWithPeers(ctx context.Context, n int) {
 	var peers []HostID
-	for _, s := range m.serf.Members() {
+	for _, s := range m.listSerfMembers() {
 		if id := HostID(s.Name); id != m.cfg.ID && statusOf(s.Status) == StatusAlive {
 			peers = append(peers, id)
 		}

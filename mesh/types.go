@@ -26,7 +26,8 @@ var (
 	// ErrNoKey: there is no gossip key. The mesh does not gossip without one.
 	ErrNoKey = errors.New("gossip needs a key: make one with `headroom cert key` and copy it to every host")
 	// ErrKeyDiffers: the peer uses another gossip key.
-	ErrKeyDiffers = errors.New("gossip key differs from the peer's: copy the same key file to every host of the cluster")
+	ErrKeyDiffers = errors.New("gossip key differs from the peer's: if that lasts, " + adviceToRejoin +
+		", or copy the same key file to every host of the cluster")
 	// ErrOtherCluster: the peer closed the connection without an answer. It does so if
 	// its cluster has another name.
 	ErrOtherCluster = errors.New("the peer closes the connection: check that mesh.cluster is the same on both hosts")
@@ -170,4 +171,8 @@ type Stats struct {
 	JoinError string
 	// CertificateExpires is the end of the validity of this host's certificate.
 	CertificateExpires time.Time
+	// IsLockedOut is true if this host is alone, and other hosts of its cluster use another CA or gossip key, or have revoked it.
+	IsLockedOut bool
+	// HasIDConflict is true if gossip has stopped because another host has the same ID.
+	HasIDConflict bool
 }

@@ -29,11 +29,11 @@ type memberChange struct {
 // Members returns all hosts of the cluster, including this one, ordered by ID. Hosts
 // that failed or left stay in the list for a day.
 func (m *Mesh) Members() []Member {
-	list := m.serf.Members()
+	list := m.listSerfMembers()
 	out := make([]Member, 0, len(list))
 	now := time.Now()
 	for _, s := range list {
-		n := Member{ID: HostID(s.Name), Addr: net.JoinHostPort(s.Addr.String(), strconv.Itoa(int(s.Port))),
+		n := Member{ID: HostID(s.Name), Addr: formatGossipAddress(s),
 			Status: statusOf(s.Status), Tags: decodeTags(s.Tags)}
 		n.Name = n.Tags.Name
 		n.RTT, n.RTTKnown = m.roundTripTime(n.ID, now)
@@ -49,6 +49,10 @@ func (m *Mesh) Members() []Member {
 	}
 	slices.SortFunc(out, func(a, b Member) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	return out
+}
+
+func formatGossipAddress(s serf.Member) string {
+	return net.JoinHostPort(s.Addr.String(), strconv.Itoa(int(s.Port)))
 }
 
 func statusOf(s serf.MemberStatus) Status {
@@ -94,6 +98,9 @@ func (m *Mesh) roundTripTime(peer HostID, now time.Time) (time.Duration, bool) {
 func (m *Mesh) Stable() (bool, string) {
 	if err := m.checkRunning(); err != nil {
 		return false, err.Error()
+	}
+	if cert, _ := m.identity.currentCert(); hasExpired(cert.Leaf) {
+		return false, "this host's certificate has expired: " + adviceToRenew
 	}
 	members := m.serf.NumNodes()
 	now := time.Now()

@@ -52,6 +52,10 @@ contents:
     dst: /usr/lib/systemd/system/headroom-sleep.service
   - src: packaging/headroom-awake.service
     dst: /usr/lib/systemd/system/headroom-awake.service
+  - src: packaging/headroom-renew@.service
+    dst: /usr/lib/systemd/system/headroom-renew@.service
+  - src: packaging/headroom-renew@.timer
+    dst: /usr/lib/systemd/system/headroom-renew@.timer
   - src: packaging/headroom-generator
     dst: /usr/lib/systemd/system-generators/headroom-generator
     file_info: {mode: 0755}

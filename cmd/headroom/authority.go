@@ -20,9 +20,10 @@ import (
 // machine with the key of the cluster's certificate authority.
 type authorityCmd struct {
 	*env
-	dir       string
-	addresses []string
-	within    time.Duration
+	dir             string
+	addresses       []string
+	within          time.Duration
+	revokesUnlisted bool
 }
 
 // authorityHelp ends the help of these commands.
@@ -33,21 +34,21 @@ certificate authority. It connects to the hosts at port 7947.`
 
 func (c *authorityCmd) addFlags(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringVar(&c.dir, "dir", "headroom-ca", "`folder` with the secrets of the cluster")
-	cmd.Flags().StringSliceVar(&c.addresses, "host", nil, "`IP:PORT` of an agent, if no host has joined with an invitation")
+	cmd.Flags().StringSliceVar(&c.addresses, "host", nil, "`IP:PORT` of an agent, if the directory has the current address of none")
 	return cmd
 }
 
 func (c *authorityCmd) newRevokeCommand() *cobra.Command {
-	return c.addFlags(&cobra.Command{
+	cmd := c.addFlags(&cobra.Command{
 		Use:   "revoke HOST",
-		Short: "Shut a host out of the cluster",
-		Long: `Shut a host out of the cluster, by its name or ID. Within seconds the other hosts refuse its
-certificate, end its connections, and change the gossip key. Hosts that are down do the same
-when they start. VMs run on, also those of the revoked host. ` + "`headroom members`" + ` still lists it
-as failed for a day.
+		Short: "Revoke the certificate of a host",
+		Long: `Revoke the certificate of a host that was removed, reinstalled, stolen or compromised. Give
+its name or ID. The host may be down. If several hosts have had the name, the command lists
+their IDs and changes nothing.
 
-Use it if a host was stolen or taken over, or will not come back. A host that was installed
-anew can join again with ` + "`headroom invite`." + authorityHelp,
+Within seconds the other hosts refuse the certificate, close its connections, and change the
+gossip key. Hosts that are down do the same when they start. All VMs keep running.
+` + "`headroom members`" + ` lists the host as failed for a day. It can join again with ` + "`headroom invite`." + authorityHelp,
 		Example: "  headroom revoke hv3",
 		Args:    exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -56,6 +57,8 @@ anew can join again with ` + "`headroom invite`." + authorityHelp,
 			})
 		},
 	})
+	cmd.Flags().BoolVar(&c.revokesUnlisted, "force", false, "revoke a machine ID that the directory does not list")
+	return cmd
 }
 
 func (c *authorityCmd) newRenewCommand() *cobra.Command {
@@ -63,8 +66,11 @@ func (c *authorityCmd) newRenewCommand() *cobra.Command {
 		Use:   "renew",
 		Short: "Renew the certificates of the hosts before they expire",
 		Long: `Renew the certificates of the hosts that expire soon, and show when each expires. The agents
-use the new ones at once, and nothing is restarted. Run it every day, from a systemd timer or
-from cron. A host that sleeps is left out: it wakes by itself before its certificate ends.` + authorityHelp,
+use the new ones at once, without a restart. The package's headroom-renew@USER.timer runs
+this command every day.
+
+It also renews the expired certificate of a known host that is not revoked, and that of a
+renamed host. A sleeping host is skipped: it wakes by itself before its certificate expires.` + authorityHelp,
 		Example: "  headroom renew\n  headroom renew --within 8760h    # all",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -88,7 +94,8 @@ where it stopped. Afterwards all operators need new certificates.` + authorityHe
 		Example: "  headroom rotate",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.run(cmd.Context(), "The certificate authority and the gossip key are new. Operators need new certificates: `headroom cert operator`.",
+			return c.run(cmd.Context(), "The certificate authority and the gossip key are new. Operators need new certificates: `headroom cert operator`.\n"+
+				"Back up "+c.dir+" and the hosts' data directories again: earlier backups no longer work.",
 				func(ctx context.Context, a *operator.Authority) ([]operator.Host, error) {
 					return a.Replace(ctx)
 				})
@@ -116,6 +123,7 @@ func (c *authorityCmd) openAuthority() (*operator.Authority, error) {
 		return nil, fmt.Errorf("%w; give the folder of `headroom invite` with --dir", err)
 	}
 	a.Port, a.Addresses = config.DefaultRPCPort, c.addresses
+	a.RevokesUnlisted = c.revokesUnlisted
 	return a, nil
 }
 
@@ -148,7 +156,7 @@ func (c *authorityCmd) run(ctx context.Context, done string, change func(context
 		return err
 	}
 	if silent == len(hosts) {
-		return errors.New("no host answers: can this machine reach them at port 7947?")
+		return errors.New("no host answers: can this machine reach them at port 7947? If their addresses have changed, name one with --host")
 	}
 	if silent > asleep && done == "" { // a sleeper wakes by itself before its certificate ends
 		return fmt.Errorf("%d of %d hosts did not answer, and may have a certificate that expires: "+
@@ -167,12 +175,12 @@ func (c *authorityCmd) run(ctx context.Context, done string, change func(context
 }
 
 func authorityTable(w *tabwriter.Writer, hosts []authorityHost) {
-	writeRow(w, "HOST", "ADDRESS", "CERTIFICATE UNTIL", "PROBLEM")
+	writeRow(w, "HOST", "ID", "ADDRESS", "CERTIFICATE UNTIL", "PROBLEM")
 	for _, h := range hosts {
 		until := words.Absent
 		if h.Expires != nil {
 			until = h.Expires.Format(time.DateOnly)
 		}
-		writeRow(w, h.Name, words.OrAbsent(h.Address), until, words.OrAbsent(h.Error))
+		writeRow(w, h.Name, words.OrAbsent(h.ID), words.OrAbsent(h.Address), until, words.OrAbsent(h.Error))
 	}
 }

@@ -12,6 +12,8 @@ import (
 
 	"headroom/cmd/headroom/internal/words"
 	"headroom/mesh"
+	"headroom/mesh/bounded"
+	"headroom/mesh/invite"
 )
 
 // certCmd creates the certificates and the gossip key of a cluster.
@@ -96,6 +98,13 @@ func (c *certCmd) newHostCommand() *cobra.Command {
 			}
 			if err := mesh.IssueHost(dir, out, mesh.HostID(id), name, ips); err != nil {
 				return err
+			}
+			certificate, err := bounded.ReadFile(filepath.Join(out, mesh.HostCertName), bounded.MaxSecret)
+			if err != nil {
+				return err
+			}
+			if err := invite.RecordHost(dir, invite.HostRecord{ID: mesh.HostID(id), Name: name}, certificate); err != nil {
+				writeRow(c.errOut, "The CA directory does not list this host: "+err.Error()) // it may be on read-only media
 			}
 			fmt.Fprintf(c.out, "created %s and %s: certificate and private key of host %s, valid for one year\n",
 				filepath.Join(out, mesh.HostCertName), filepath.Join(out, mesh.HostKeyName), id)

@@ -1,9 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -51,11 +54,12 @@ func (c *joinCmd) newCommand() *cobra.Command {
 with the key of the cluster's certificate authority.
 
 The command makes a key for this host, gets its certificate, and writes the settings of
-the cluster to the configuration. Then it restarts the agent, waits until it has found
+the cluster to the configuration. Then it enables and restarts the agent, waits until it has found
 the other hosts, and says what the host still lacks. Its VMs run on.
 
-A member that joins its cluster again only gets a new certificate. The agent takes it up
-without a restart. ` + "`headroom renew`" + ` does the same for all hosts.
+Run it again to repair a member that has a new address, was cloned or revoked, or has lost
+its data directory. It keeps its other settings. A healthy member only gets a new
+certificate, without a restart.
 
 Undo it with ` + "`headroom leave`" + `.`,
 		Example: "  sudo headroom join headroom1-...",
@@ -77,15 +81,7 @@ func (c *joinCmd) join(ctx context.Context, text string) error {
 	if err != nil {
 		return err
 	}
-	renew := cfg.Mesh.Enabled()
-	if renew {
-		c.bind = cfg.Mesh.Bind
-		// An expired certificate is an error, but its authorities are known.
-		if member, err := doctor.InspectMember(cfg); !slices.Contains(member.CAs, token.CA) {
-			return errors.Join(fmt.Errorf("this host is in another cluster, %s: run `headroom leave` first", cfg.Mesh.Cluster), err)
-		}
-	}
-	host, err := c.describeHost()
+	host, err := c.describeHost(&cfg)
 	if err != nil {
 		return err
 	}
@@ -93,36 +89,78 @@ func (c *joinCmd) join(ctx context.Context, text string) error {
 	if err := checkWritable(c.config); err != nil {
 		return err
 	}
+	isMember := cfg.Mesh.Enabled()
+	if isMember {
+		if host.FormerCA, err = findFormerCA(cfg, token); err != nil {
+			return err
+		}
+	}
 	joined, err := invite.Join(ctx, token, host)
 	if err != nil {
 		return err
 	}
-	if renew {
-		return c.renewCertificate(cfg, joined)
+	if isMember {
+		if c.needsOnlyCertificate(ctx, &cfg, host, joined) {
+			return c.renewCertificate(cfg, joined)
+		}
+		joined.Settings = nil // a member keeps its own
 	}
 	if err := c.apply(document, cfg, joined); err != nil {
 		return err
 	}
+	if host.IsSimulated && c.config != config.DefaultPath { // the service is another agent
+		writeRow(c.out, "This simulated host is configured. Start it with `headroom agent --config "+c.config+"`.")
+		return nil
+	}
 	return c.startMember(ctx, len(joined.Join) > 0)
 }
 
+// findFormerCA returns the fingerprint of a member's CA, or "" if it trusts that of the token.
+func findFormerCA(cfg config.Config, token invite.Token) (string, error) {
+	member, _ := doctor.InspectMember(cfg) // the CAs are known even if the certificate is not valid
+	configured, err := mesh.CAFingerprint(cfg.Mesh.CAFile)
+	if slices.Contains(member.CAs, token.CA) || len(member.CAs) == 0 && configured == token.CA {
+		return "", nil
+	}
+	if err != nil {
+		return "", fmt.Errorf("%w; run `headroom leave` first", err)
+	}
+	return hex.EncodeToString(configured[:]), nil
+}
+
+// needsOnlyCertificate reports whether a member's agent is in its cluster, with its present name and address.
+func (c *joinCmd) needsOnlyCertificate(ctx context.Context, cfg *config.Config, host invite.NewHost, joined invite.Joined) bool {
+	status, err := c.useClient().Status(ctx)
+	if err != nil || host.FormerCA != "" || joined.Gossip.String() != cfg.Mesh.Bind {
+		return false
+	}
+	return status.HostID == string(host.ID) && status.HostName == host.Name && (status.Mesh.Alive > 1 || len(joined.Join) == 0)
+}
+
 // describeHost returns what the inviter must know of this host.
-func (c *joinCmd) describeHost() (invite.NewHost, error) {
-	id, err := os.ReadFile("/etc/machine-id")
-	if err != nil {
-		return invite.NewHost{}, fmt.Errorf("machine ID of this host: %w; run systemd-machine-id-setup", err)
+func (c *joinCmd) describeHost(cfg *config.Config) (invite.NewHost, error) {
+	id, errID := cfg.ReadHostID()
+	name, errName := cfg.ReadHostName()
+	gossip, errBind := c.chooseBind(cfg.Mesh.Bind)
+	host := invite.NewHost{ID: mesh.HostID(id), Name: name, Gossip: gossip, IsSimulated: cfg.Libvirt.URI == config.SimulatedURI}
+	return host, errors.Join(errID, errName, errBind)
+}
+
+// chooseBind returns --bind, or else the configured address if this host still has it. Otherwise it returns only a port.
+func (c *joinCmd) chooseBind(configured string) (netip.AddrPort, error) {
+	bind, err := netip.ParseAddrPort(cmp.Or(c.bind, configured))
+	switch {
+	case err == nil && isLocalAddress(bind.Addr()):
+		return bind, nil
+	case c.bind != "":
+		return bind, fmt.Errorf("%w: --bind %s: give an IP address of this host and a port, such as 10.0.0.1:%d", errUsage, c.bind, gossipPort)
 	}
-	name, err := os.Hostname()
-	if err != nil {
-		return invite.NewHost{}, fmt.Errorf("name of this host: %w", err)
-	}
-	host := invite.NewHost{ID: mesh.HostID(strings.TrimSpace(string(id))), Name: name, Gossip: netip.AddrPortFrom(netip.Addr{}, gossipPort)}
-	if c.bind != "" {
-		if host.Gossip, err = netip.ParseAddrPort(c.bind); err != nil {
-			return host, fmt.Errorf("%w: --bind %s: give an IP address and a port, such as 10.0.0.1:%d", errUsage, c.bind, gossipPort)
-		}
-	}
-	return host, nil
+	return netip.AddrPortFrom(netip.Addr{}, cmp.Or(bind.Port(), gossipPort)), nil
+}
+
+func isLocalAddress(ip netip.Addr) bool {
+	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
+	return err == nil && conn.Close() == nil
 }
 
 // renewCertificate replaces the certificate of a member. The agent takes it up by itself.
@@ -150,7 +188,7 @@ func (c *joinCmd) apply(document []byte, cfg config.Config, joined invite.Joined
 		return err
 	}
 	values["mesh.cluster"], values["mesh.bind"], values["mesh.join"] = name, joined.Gossip.String(), joined.Join
-	err = errors.Join(
+	err = errors.Join(removeFiles(mesh.StateFiles(cfg.Agent.DataDir)),
 		writeForAgent(cfg.Mesh.CAFile, joined.CA, 0o644), writeForAgent(cfg.Mesh.CertFile, joined.Cert, 0o644),
 		writeSecret(cfg.Mesh.TLSKeyFile, joined.Key), writeSecret(cfg.Mesh.KeyFile, joined.GossipKey))
 	if err == nil && len(joined.Trust) > 0 {
@@ -162,10 +200,10 @@ func (c *joinCmd) apply(document []byte, cfg config.Config, joined invite.Joined
 			err = replaceFile(c.config, document)
 		}
 	}
-	if err != nil {
+	if err != nil && !cfg.Mesh.Enabled() {
 		return errors.Join(err, removeSecrets(cfg))
 	}
-	return nil
+	return err
 }
 
 // writeTrust writes what an operator has changed since the cluster was made, as the agent
@@ -179,13 +217,21 @@ func writeTrust(cfg config.Config, signed []byte) error {
 	if err != nil {
 		return err
 	}
+	// The agent may never have run. systemd gives it the directory when it starts.
+	if err := os.MkdirAll(cfg.Agent.DataDir, 0o700); err != nil {
+		return fmt.Errorf("data directory: %w", err)
+	}
 	return writeSecret(mesh.StateFiles(cfg.Agent.DataDir)[0], b)
 }
 
 // removeSecrets removes the host's certificates, the keys and the CA's certificate.
 func removeSecrets(cfg config.Config) error {
 	m := cfg.Mesh
-	for _, path := range append(mesh.StateFiles(cfg.Agent.DataDir), m.CertFile, m.TLSKeyFile, m.KeyFile, m.CAFile) {
+	return removeFiles(append(mesh.StateFiles(cfg.Agent.DataDir), m.CertFile, m.TLSKeyFile, m.KeyFile, m.CAFile))
+}
+
+func removeFiles(paths []string) error {
+	for _, path := range paths {
 		if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("remove the host's secrets: %w", err)
 		}
@@ -297,12 +343,25 @@ func (c *leaveCmd) sayFarewell(ctx context.Context, socket string) {
 }
 
 // restartAgent restarts the agent's service.
-func restartAgent(ctx context.Context) error {
-	if _, err := os.Stat("/run/systemd/system"); err != nil {
-		return errors.New("the configuration is written, but systemd does not run here: restart the agent yourself")
+func restartAgent(ctx context.Context) error { return controlService(ctx, "restart") }
+
+// enableAgent restarts the agent's service, and makes it start at boot. RPM-based systems do not enable a new service.
+func (e *env) enableAgent(ctx context.Context) error {
+	if err := restartAgent(ctx); err != nil {
+		return err
 	}
-	if out, err := exec.CommandContext(ctx, "systemctl", "restart", "headroom.service").CombinedOutput(); err != nil {
-		return fmt.Errorf("restart the agent: %w: %s", err, strings.TrimSpace(string(out)))
+	if err := controlService(ctx, "enable"); err != nil {
+		writeRow(e.errOut, "The agent may not start at boot: "+err.Error())
+	}
+	return nil
+}
+
+func controlService(ctx context.Context, verb string) error {
+	if _, err := os.Stat("/run/systemd/system"); err != nil {
+		return fmt.Errorf("the configuration is written, but systemd does not run here: %s the agent yourself", verb)
+	}
+	if out, err := exec.CommandContext(ctx, "systemctl", verb, "headroom.service").CombinedOutput(); err != nil {
+		return fmt.Errorf("%s the agent: %w: %s", verb, err, strings.TrimSpace(string(out)))
 	}
 	return nil
 }

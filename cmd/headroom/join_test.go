@@ -3,11 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/base64"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -23,6 +19,7 @@ import (
 	"headroom/agent/config"
 	"headroom/cmd/headroom/internal/doctor"
 	"headroom/mesh"
+	"headroom/tests/certs"
 	"headroom/tests/ports"
 )
 
@@ -38,7 +35,7 @@ func newJoiningHost(t *testing.T) *joiningHost {
 	t.Helper()
 	dir := t.TempDir()
 	h := &joiningHost{file: filepath.Join(dir, "headroom.toml"), socket: filepath.Join(dir, "socket")}
-	text := "# mine\n[agent]\ndata_dir = \"DIR\"\n[mesh]\n# secrets\nkey_file = \"DIR/gossip.key\"\n" +
+	text := "# mine\n[agent]\ndata_dir = \"DIR\"\n[mesh]\nname = \"hv1\"\n# secrets\nkey_file = \"DIR/gossip.key\"\n" +
 		"ca_file = \"DIR/ca.pem\"\ncert_file = \"DIR/host.pem\"\ntls_key_file = \"DIR/host.key\"\n"
 	if err := os.WriteFile(h.file, []byte(strings.ReplaceAll(text, "DIR", dir)), 0o640); err != nil {
 		t.Fatal(err)
@@ -48,7 +45,9 @@ func newJoiningHost(t *testing.T) *joiningHost {
 		t.Fatal(err)
 	}
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, `{"host_name": "hv1", "ready": true, "mesh": {"alive": 1, "members": 1}}`)
+		defaults := config.Default()
+		id, _ := defaults.ReadHostID() // join reports the error
+		fmt.Fprintf(w, `{"host_id": %q, "host_name": "hv1", "ready": true, "mesh": {"alive": 1, "members": 1}}`, id)
 	})}
 	go server.Serve(l)
 	t.Cleanup(func() { server.Close() })
@@ -143,7 +142,9 @@ func TestJoinAndLeave(t *testing.T) {
 	if renewed, err := os.ReadFile(cfg.Mesh.CertFile); err != nil || bytes.Equal(renewed, certificate) {
 		t.Errorf("the certificate is the old one, %v", err)
 	}
-	expireCertificate(t, filepath.Join(dir, "ca"), cfg.Mesh.CertFile)
+	if err := certs.SetExpiry(filepath.Join(dir, "ca"), cfg.Mesh.CertFile, time.Now().Add(-time.Minute)); err != nil {
+		t.Fatal(err)
+	}
 	token, _ = invite("ca")
 	if err := join.join(t.Context(), token); err != nil {
 		t.Errorf("an expired certificate is not renewed: %v", err)
@@ -169,29 +170,6 @@ func TestJoinAndLeave(t *testing.T) {
 	}
 	if err := leave.leave(t.Context()); err == nil {
 		t.Error("the host can leave twice")
-	}
-}
-
-// expireCertificate replaces a host's certificate by one that has expired.
-func expireCertificate(t *testing.T, ca, path string) {
-	t.Helper()
-	authority, errCA := tls.LoadX509KeyPair(filepath.Join(ca, mesh.CAFileName), filepath.Join(ca, mesh.CAKeyFileName))
-	b, err := os.ReadFile(path)
-	if err := errors.Join(errCA, err); err != nil {
-		t.Fatal(err)
-	}
-	block, _ := pem.Decode(b)
-	cert, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cert.NotBefore, cert.NotAfter = time.Now().Add(-48*time.Hour), time.Now().Add(-24*time.Hour)
-	der, err := x509.CreateCertificate(rand.Reader, cert, authority.Leaf, cert.PublicKey, authority.PrivateKey)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600); err != nil {
-		t.Fatal(err)
 	}
 }
 

@@ -191,7 +191,7 @@ func addCommands(root *cobra.Command, e *env) {
 	)
 	add("setup",
 		(&inviteCmd{env: e}).newCommand(),
-		(&joinCmd{env: e, restart: restartAgent}).newCommand(),
+		(&joinCmd{env: e, restart: e.enableAgent}).newCommand(),
 		(&leaveCmd{env: e, restart: restartAgent}).newCommand(),
 		(&authorityCmd{env: e}).newRevokeCommand(),
 		(&authorityCmd{env: e}).newRenewCommand(),

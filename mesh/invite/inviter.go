@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -21,7 +20,7 @@ import (
 
 	"headroom/mesh"
 	"headroom/mesh/bounded"
-	"headroom/mesh/durable"
+	"headroom/mesh/internal/cadir"
 )
 
 const (
@@ -30,6 +29,8 @@ const (
 	maxPeers    = 8 // addresses that a new host gets to find the others
 	callTimeout = 10 * time.Second
 	joinPath    = "/join/v1"
+	// maxClockSkew is the time by which certificates are backdated. Beyond it, a new one is not valid everywhere.
+	maxClockSkew = 5 * time.Minute
 
 	// KeyFileName is the name of the gossip key beside the CA.
 	KeyFileName = "gossip.key"
@@ -42,6 +43,10 @@ type request struct {
 	Secret []byte     `json:"secret"`
 	CSR    []byte     `json:"csr"` // certificate request, DER
 	Host   HostRecord `json:"host"`
+	// Earlier releases send none of the following.
+	Clock       time.Time `json:"clock,omitzero"`
+	IsSimulated bool      `json:"simulated,omitempty"`
+	FormerCA    string    `json:"former_ca,omitempty"`
 }
 
 // Credentials is what a new host gets.
@@ -52,13 +57,8 @@ type Credentials struct {
 	Join      []string `json:"join"`     // addresses of some other hosts
 	Settings  []byte   `json:"settings"` // TOML, of all hosts of the cluster
 	Trust     []byte   `json:"trust"`    // signed mesh.Trust; empty if the files above count
-}
-
-// HostRecord describes a host that has joined.
-type HostRecord struct {
-	ID     mesh.HostID `json:"id"`
-	Name   string      `json:"name"`
-	Gossip string      `json:"gossip"` // address and port
+	// FormerCA confirms NewHost.FormerCA.
+	FormerCA string `json:"former_ca,omitempty"`
 }
 
 // Options is what an Inviter is made from.
@@ -175,6 +175,9 @@ func (i *Inviter) admit(req request) (Credentials, error) {
 	if _, err := netip.ParseAddrPort(req.Host.Gossip); err != nil {
 		return Credentials{}, &refusal{http.StatusBadRequest, fmt.Sprintf("%q is no address and port for gossip", req.Host.Gossip)}
 	}
+	if err := i.checkHost(req); err != nil {
+		return Credentials{}, &refusal{http.StatusConflict, err.Error()}
+	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if !i.served[req.Host.ID] && len(i.served) >= i.opts.Hosts {
@@ -185,6 +188,7 @@ func (i *Inviter) admit(req request) (Credentials, error) {
 	if err != nil {
 		return Credentials{}, err
 	}
+	answer.FormerCA = req.FormerCA
 	if i.served[req.Host.ID] {
 		return answer, nil
 	}
@@ -198,14 +202,32 @@ func (i *Inviter) admit(req request) (Credentials, error) {
 	return answer, nil
 }
 
+var errOtherCluster = errors.New("this host is in another cluster: run `headroom leave` first")
+
+// checkHost refuses a host that could not work in this cluster.
+func (i *Inviter) checkHost(req request) error {
+	if req.FormerCA != "" && !cadir.IsFormerCA(i.opts.Dir, req.FormerCA) {
+		return errOtherCluster
+	}
+	if skew := time.Since(req.Clock).Abs(); !req.Clock.IsZero() && skew > maxClockSkew {
+		return fmt.Errorf("the clocks of this host and of the inviting machine differ by %v: set the wrong one, "+
+			"for example with `timedatectl set-ntp true`, and run this command again", skew.Round(time.Second))
+	}
+	ca, err := mesh.ReadCA(i.opts.Dir)
+	if err != nil {
+		return err
+	}
+	return mesh.CheckClusterKind(mesh.ClusterOf(ca), req.IsSimulated)
+}
+
 // checkMachineID refuses a host that has the ID of another one. Hosts that were made from one image
 // may share it.
 func checkMachineID(hosts []HostRecord, host HostRecord) error {
 	for _, h := range hosts {
-		if h.ID == host.ID && h.Name != host.Name && h.Gossip != host.Gossip {
+		if h.ID == host.ID && h.Name != host.Name && h.Gossip != "" && h.Gossip != host.Gossip {
 			return &refusal{http.StatusConflict, fmt.Sprintf("%s has the machine ID of %s (%s): on %s, remove /etc/machine-id, "+
 				"run systemd-machine-id-setup and restart. If both are one host with a new name, run `headroom revoke %s` first",
-				host.Name, h.Name, h.Gossip, host.Name, h.Name)}
+				host.Name, h.Name, h.Gossip, host.Name, h.ID)}
 		}
 	}
 	return nil
@@ -220,6 +242,13 @@ func (i *Inviter) credentials(csr *x509.CertificateRequest, host HostRecord) (Cr
 	if err := checkMachineID(hosts, host); err != nil {
 		return Credentials{}, err
 	}
+	trust, signed, err := mesh.ReadTrust(i.opts.Dir)
+	if err != nil {
+		return Credentials{}, err
+	}
+	if trust.Refuses(host.ID, time.Time{}) {
+		time.Sleep(time.Second) // a revocation covers all that is issued within its second
+	}
 	cert, err := mesh.SignHost(i.opts.Dir, csr.PublicKey, host.ID, host.Name)
 	if err != nil {
 		return Credentials{}, err
@@ -232,53 +261,12 @@ func (i *Inviter) credentials(csr *x509.CertificateRequest, host HostRecord) (Cr
 	if err != nil {
 		return Credentials{}, fmt.Errorf("gossip key: %w", err)
 	}
-	_, trust, err := mesh.ReadTrust(i.opts.Dir)
-	if err != nil {
-		return Credentials{}, err
-	}
-	hosts = slices.DeleteFunc(hosts, func(h HostRecord) bool { return h.ID == host.ID })
-	answer := Credentials{Cert: cert, CA: ca, GossipKey: key, Settings: i.opts.Settings, Trust: trust, Join: []string{}}
+	hosts = slices.DeleteFunc(hosts, func(h HostRecord) bool { return h.ID == host.ID || h.Gossip == "" || h.Gossip == host.Gossip })
+	answer := Credentials{Cert: cert, CA: ca, GossipKey: key, Settings: i.opts.Settings, Trust: signed, Join: []string{}}
 	for _, h := range slices.Backward(hosts) {
-		if len(answer.Join) < maxPeers {
+		if len(answer.Join) < maxPeers && !slices.Contains(answer.Join, h.Gossip) {
 			answer.Join = append(answer.Join, h.Gossip)
 		}
 	}
-	return answer, writeHosts(i.opts.Dir, append(hosts, host))
-}
-
-// ReadHosts returns the hosts that have joined with the CA in dir, in that order.
-func ReadHosts(dir string) ([]HostRecord, error) {
-	b, err := os.ReadFile(filepath.Join(dir, hostsFileName))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("list of hosts: %w", err)
-	}
-	var hosts []HostRecord
-	if err := json.Unmarshal(b, &hosts); err != nil {
-		return nil, fmt.Errorf("list of hosts %s: %w", filepath.Join(dir, hostsFileName), err)
-	}
-	return hosts, nil
-}
-
-// RemoveHost takes a host off the list.
-func RemoveHost(dir string, id mesh.HostID) error {
-	hosts, err := ReadHosts(dir)
-	if err != nil {
-		return err
-	}
-	return writeHosts(dir, slices.DeleteFunc(hosts, func(h HostRecord) bool { return h.ID == id }))
-}
-
-func writeHosts(dir string, hosts []HostRecord) error {
-	b, err := json.MarshalIndent(hosts, "", "  ")
-	if err != nil {
-		return fmt.Errorf("list of hosts: %w", err)
-	}
-	path := filepath.Join(dir, hostsFileName)
-	if err := durable.WriteFile(path, append(b, '\n'), durable.Options{Mode: 0o600}); err != nil {
-		return fmt.Errorf("list of hosts: %w", err)
-	}
-	return nil
+	return answer, RecordHost(i.opts.Dir, host, cert)
 }

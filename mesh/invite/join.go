@@ -17,6 +17,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"time"
 
 	"headroom/mesh"
 )
@@ -27,7 +28,11 @@ type NewHost struct {
 	Name string
 	// Gossip is the address for gossip. If its address is the zero value, it becomes the one
 	// by which this host reaches the Inviter.
-	Gossip netip.AddrPort
+	Gossip      netip.AddrPort
+	IsSimulated bool
+	// FormerCA is set by a member that does not know the token's CA. It is the fingerprint of its own CA, in hexadecimal.
+	// The Inviter admits the host only if it has replaced that CA.
+	FormerCA string
 }
 
 // Joined is what a host has after Join.
@@ -63,9 +68,13 @@ func Join(ctx context.Context, t Token, host NewHost) (Joined, error) {
 		}
 		host.Gossip = netip.AddrPortFrom(local.Addr().Unmap(), host.Gossip.Port())
 	}
-	answer, err := send(ctx, conn, request{Secret: t.Secret[:], CSR: csr, Host: HostRecord{ID: host.ID, Name: host.Name, Gossip: host.Gossip.String()}})
+	answer, err := send(ctx, conn, request{Secret: t.Secret[:], CSR: csr, Host: HostRecord{ID: host.ID, Name: host.Name, Gossip: host.Gossip.String()},
+		Clock: time.Now(), IsSimulated: host.IsSimulated, FormerCA: host.FormerCA})
 	if err != nil {
 		return Joined{}, err
+	}
+	if answer.FormerCA != host.FormerCA { // an earlier release has not checked it
+		return Joined{}, errOtherCluster
 	}
 	return Joined{Credentials: answer, Key: pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: keyDER}), Gossip: host.Gossip}, nil
 }

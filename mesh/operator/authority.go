@@ -6,17 +6,16 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"headroom/mesh"
 	"headroom/mesh/durable"
+	"headroom/mesh/internal/cadir"
 	"headroom/mesh/invite"
 )
 
@@ -33,6 +32,8 @@ type Authority struct {
 	Port uint16
 	// Addresses are those of more hosts than the folder lists, ip:port.
 	Addresses []string
+	// RevokesUnlisted lets Revoke accept a machine ID that neither the directory nor any host knows.
+	RevokesUnlisted bool
 
 	dir    string
 	trust  mesh.Trust
@@ -48,9 +49,10 @@ type Host struct {
 	Expires time.Time
 	Err     error // why it did not answer, or refused
 
-	certificate *x509.Certificate
-	trust       []byte
-	sleepers    []mesh.MemberAddress // that it knows
+	certificate       *x509.Certificate
+	trust             []byte
+	gossip            string               // its address
+	members, sleepers []mesh.MemberAddress // that it knows
 }
 
 // ErrAsleep is wrapped by the Err of a Host that has switched itself off, as other hosts say.
@@ -96,72 +98,6 @@ func (a *Authority) keep(t mesh.Trust, signed []byte) error {
 	return nil
 }
 
-// SyncTrust gives all hosts what they shall trust, and returns how they answered, by name. The
-// revoked ones are not asked. If the hosts know a newer trust than this folder, it is taken
-// over.
-func (a *Authority) SyncTrust(ctx context.Context) ([]Host, error) {
-	listed, err := invite.ReadHosts(a.dir)
-	if err != nil {
-		return nil, err
-	}
-	client, err := mesh.NewOperatorClient(a.dir, a.trust)
-	if err != nil {
-		return nil, err
-	}
-	var ask []Host
-	for _, h := range listed {
-		gossip, err := netip.ParseAddrPort(h.Gossip)
-		if err != nil {
-			return nil, fmt.Errorf("list of hosts: address of %s: %w", h.Name, err)
-		}
-		ask = append(ask, Host{ID: h.ID, Name: h.Name, Address: netip.AddrPortFrom(gossip.Addr(), a.Port).String()})
-	}
-	for _, address := range a.Addresses {
-		ask = append(ask, Host{Name: address, Address: address})
-	}
-	out, err := a.askAll(ctx, client, ask)
-	slices.SortFunc(out, func(x, y Host) int { return strings.Compare(x.Name, y.Name) })
-	return out, err
-}
-
-// askAll asks the hosts, and then those that they know.
-func (a *Authority) askAll(ctx context.Context, client *mesh.OperatorClient, ask []Host) ([]Host, error) {
-	answered := map[mesh.HostID]Host{}
-	tried := map[string]bool{}
-	var silent []Host
-	for len(ask) > 0 {
-		hosts, members := a.askOnce(ctx, client, ask)
-		for _, h := range hosts {
-			tried[h.Address] = true
-			if h.Err != nil {
-				silent = append(silent, h)
-				continue
-			}
-			answered[h.ID] = h
-		}
-		ask = nil
-		for _, m := range members {
-			if _, known := answered[m.ID]; !known && !tried[m.RPC] && !a.isRevoked(m.ID) {
-				tried[m.RPC] = true
-				ask = append(ask, Host{ID: m.ID, Name: m.Name, Address: m.RPC})
-			}
-		}
-	}
-	var out []Host
-	for _, h := range answered {
-		out = append(out, h)
-		if err := a.takeOver(h.trust); err != nil {
-			return nil, err
-		}
-	}
-	for _, h := range silent {
-		if _, known := answered[h.ID]; !known {
-			out = append(out, h)
-		}
-	}
-	return a.addSleepers(out), nil
-}
-
 // addSleepers marks the hosts that do not answer because they sleep, and adds those that nothing else names. Without
 // them the CA could be replaced behind their backs.
 func (a *Authority) addSleepers(hosts []Host) []Host {
@@ -169,7 +105,7 @@ func (a *Authority) addSleepers(hosts []Host) []Host {
 		for _, s := range witness.sleepers[:min(len(witness.sleepers), maxSleepers)] {
 			i := slices.IndexFunc(hosts, func(h Host) bool { return h.ID == s.ID })
 			switch {
-			case s.ID == "" || a.isRevoked(s.ID):
+			case s.ID == "" || i < 0 && a.wasRevoked(s.ID):
 			case i < 0:
 				hosts = append(hosts, Host{ID: s.ID, Name: s.Name, Err: newAsleepError(s.Name)})
 			case hosts[i].Err != nil:
@@ -190,10 +126,6 @@ func newAsleepError(name string) error {
 	return fmt.Errorf("%w; `headroom power wake %s` wakes it", ErrAsleep, name)
 }
 
-func (a *Authority) isRevoked(id mesh.HostID) bool {
-	return slices.ContainsFunc(a.trust.Revoked, func(r mesh.Revocation) bool { return r.Host == id })
-}
-
 // takeOver keeps what another operator has made of the trust.
 func (a *Authority) takeOver(signed []byte) error {
 	if len(signed) == 0 || bytes.Equal(signed, a.signed) {
@@ -205,36 +137,12 @@ func (a *Authority) takeOver(signed []byte) error {
 	}
 	t, err := mesh.ParseTrust(signed, cas)
 	if err != nil || t.Version <= a.trust.Version {
-		return err
+		return nil // a compromised host must not block its revocation with a forged answer
 	}
 	return a.keep(t, signed)
 }
 
-// askOnce asks each host, and returns the members that they know.
-func (a *Authority) askOnce(ctx context.Context, client *mesh.OperatorClient, ask []Host) ([]Host, []mesh.MemberAddress) {
-	var wg sync.WaitGroup
-	limit := make(chan struct{}, maxParallel)
-	members := make([][]mesh.MemberAddress, len(ask))
-	for i := range ask {
-		wg.Go(func() {
-			limit <- struct{}{}
-			defer func() { <-limit }()
-			h := &ask[i]
-			state, err := client.State(ctx, h.Address, a.signed)
-			if err == nil {
-				h.certificate, err = x509.ParseCertificate(state.Certificate)
-			}
-			if h.Err = err; err == nil {
-				h.ID, h.Name, h.trust, h.Expires = state.ID, state.Name, state.Trust, h.certificate.NotAfter
-				members[i], h.sleepers = state.Members, state.Asleep
-			}
-		})
-	}
-	wg.Wait()
-	return ask, slices.Concat(members...)
-}
-
-// Revoke makes all hosts refuse one of them, and gives the others a new gossip key.
+// Revoke makes all hosts refuse one of them, and gives the others a new gossip key. The host need not answer.
 func (a *Authority) Revoke(ctx context.Context, nameOrID string) ([]Host, error) {
 	hosts, err := a.SyncTrust(ctx)
 	if err != nil {
@@ -243,38 +151,96 @@ func (a *Authority) Revoke(ctx context.Context, nameOrID string) ([]Host, error)
 	if len(hosts) == 0 {
 		return nil, errNoHosts
 	}
-	var found []Host
-	for _, h := range hosts {
-		if h.Name == nameOrID || string(h.ID) == nameOrID {
-			found = append(found, h)
-		}
-	}
-	if len(found) != 1 || found[0].ID == "" {
-		return nil, fmt.Errorf("%d hosts are called %q: give the ID of one, see `headroom members`; "+
-			"an operator is revoked with `headroom cert operator NAME --revoke`", len(found), nameOrID)
-	}
-	next := a.trust
-	next.GossipKey = mesh.NewKey()
-	next.Revoke(found[0].ID, time.Now())
-	if err := invite.RemoveHost(a.dir, found[0].ID); err != nil {
-		return nil, err
-	}
-	return a.publish(ctx, next, a.dir)
-}
-
-// Renew gives new certificates to the hosts whose own expire within the given time. It returns
-// all hosts, with the new dates.
-func (a *Authority) Renew(ctx context.Context, within time.Duration) ([]Host, error) {
-	hosts, err := a.SyncTrust(ctx)
+	id, err := a.findHost(hosts, nameOrID)
 	if err != nil {
 		return nil, err
 	}
-	return a.renew(ctx, hosts, a.dir, func(h Host) bool { return time.Until(h.Expires) < within })
+	next := a.trust
+	next.GossipKey = mesh.NewKey()
+	next.Revoke(id, time.Now())
+	return a.publish(ctx, next, a.dir)
+}
+
+var machineID = regexp.MustCompile(`^[0-9a-f]{32}$`)
+
+// findHost resolves a name or an ID. An ID takes precedence, so that no host can obstruct it with its name.
+func (a *Authority) findHost(hosts []Host, nameOrID string) (mesh.HostID, error) {
+	id := mesh.HostID(nameOrID)
+	hosts = slices.DeleteFunc(slices.Clone(hosts), func(h Host) bool { return h.ID == "" })
+	if slices.ContainsFunc(hosts, func(h Host) bool { return h.ID == id }) {
+		return id, nil
+	}
+	if machineID.MatchString(nameOrID) {
+		if a.RevokesUnlisted || a.wasRevoked(id) {
+			return id, nil
+		}
+		return "", fmt.Errorf("%s lists no host with the ID %s: if a copy of it or an earlier release issued the certificate, add --force", a.dir, id)
+	}
+	found := slices.DeleteFunc(slices.Clone(hosts), func(h Host) bool { return h.Name != nameOrID || h.Name == "" })
+	switch len(found) {
+	case 0:
+		return "", fmt.Errorf("no host is called %.70q: give a host's name or ID; "+
+			"an operator is revoked with `headroom cert operator NAME --revoke`%s", nameOrID, describeCandidates(hosts))
+	case 1:
+		return found[0].ID, nil
+	}
+	return "", fmt.Errorf("%d hosts are called %q: give the ID of one%s", len(found), nameOrID, describeCandidates(found))
+}
+
+func describeCandidates(hosts []Host) string {
+	const maxCandidates = 32
+	var lines strings.Builder
+	for _, h := range hosts[:min(len(hosts), maxCandidates)] {
+		state := "answers at " + h.Address
+		if h.Err != nil {
+			state = "does not answer"
+		}
+		fmt.Fprintf(&lines, "\n  %s  %.64q %s", h.ID, h.Name, state)
+	}
+	return lines.String()
+}
+
+// wasRevoked reports whether a host was ever revoked. It may have joined again since.
+func (a *Authority) wasRevoked(id mesh.HostID) bool { return a.trust.Refuses(id, time.Time{}) }
+
+// Renew gives new certificates to the hosts that were renamed, and to those whose own have expired or expire
+// within the given time. It returns all hosts, with the new dates.
+func (a *Authority) Renew(ctx context.Context, within time.Duration) ([]Host, error) {
+	client, err := mesh.NewRenewalClient(a.dir, a.trust, a.checkRecovery)
+	if err != nil {
+		return nil, err
+	}
+	hosts, err := a.syncWith(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	return a.renew(ctx, hosts, a.dir, func(h Host) bool { return time.Until(h.Expires) < within || wasRenamed(h, hosts) })
+}
+
+// wasRenamed reports whether a host has a new name that no other host has.
+func wasRenamed(h Host, all []Host) bool {
+	certified := h.certificate.Subject.CommonName
+	isTaken := slices.ContainsFunc(all, func(other Host) bool { return other.Name == h.Name && other.ID != h.ID })
+	return certified != "" && certified != h.Name && plainName.MatchString(h.Name) && !isTaken
+}
+
+// checkRecovery accepts only the latest key of a listed host. An older key may come from a discarded disk or a backup.
+func (a *Authority) checkRecovery(id mesh.HostID, expired *x509.Certificate) error {
+	records, err := invite.ReadHosts(a.dir)
+	if err != nil {
+		return err
+	}
+	for _, r := range records {
+		if r.ID == id && (r.KeyHash == "" || r.KeyHash == cadir.HashKey(expired)) {
+			return nil
+		}
+	}
+	return errors.New("it is not the latest one that this directory lists; let the host join again with `headroom invite` and `headroom join`")
 }
 
 // renew gives new certificates, by the CA in signer, to the hosts that need one.
 func (a *Authority) renew(ctx context.Context, hosts []Host, signer string, needs func(Host) bool) ([]Host, error) {
-	client, err := mesh.NewOperatorClient(a.dir, a.trust)
+	client, err := mesh.NewRenewalClient(a.dir, a.trust, a.checkRecovery)
 	if err != nil {
 		return nil, err
 	}
@@ -288,7 +254,7 @@ func (a *Authority) renew(ctx context.Context, hosts []Host, signer string, need
 			h.certificate, h.Expires = cert, cert.NotAfter
 		}
 	}
-	return hosts, nil
+	return hosts, a.saveHosts(hosts)
 }
 
 var errNoHosts = errors.New("no host is known: name one with --host")
@@ -339,6 +305,9 @@ func (a *Authority) Replace(ctx context.Context) ([]Host, error) {
 	next.CAs = [][]byte{ca.Raw}
 	next.Revoked = slices.DeleteFunc(slices.Clone(next.Revoked), mesh.Revocation.IsOperator)
 	signed, err := mesh.SignTrust(dir, next)
+	if err == nil {
+		err = cadir.AddFormerCA(a.dir, a.trust.CAs[0])
+	}
 	if err == nil {
 		err = a.keep(next, signed)
 	}

@@ -192,7 +192,7 @@ func TestRunningCluster(t *testing.T) {
 	t.Logf("every host refuses the revoked one after %v", time.Since(begin))
 	a := c.open()
 	a.Addresses = []string{address(n-1, rpcPort)}
-	if hosts, err = a.SyncTrust(t.Context()); err != nil || len(hosts) != 1 || !errors.Is(hosts[0].Err, mesh.ErrForeignCertificate) {
+	if hosts, err = a.SyncTrust(t.Context()); err != nil || len(hosts) != n || !errors.Is(hosts[0].Err, mesh.ErrForeignCertificate) {
 		t.Errorf("the revoked host gets the new gossip key: %d hosts, %v", len(hosts), err)
 	}
 	c.waitFor("the revoked host is out of gossip, and only it", func() bool { return c.alive(n - 1) })

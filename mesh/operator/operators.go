@@ -62,8 +62,8 @@ func (a *Authority) IssueOperator(ctx context.Context, o mesh.Operator) ([]byte,
 		return nil, nil, fmt.Errorf("%d certificates of operators are valid or were revoked within a year, and no more are possible: "+
 			"`headroom rotate` ends them all", n)
 	}
-	// These are addresses at which nobody answers, and sleepers that the folder does not list.
-	hosts = slices.DeleteFunc(hosts, func(h Host) bool { return h.ID == "" || h.Address == "" })
+	// These are addresses at which nobody answers, sleepers that the directory does not list, and replaced hosts.
+	hosts = slices.DeleteFunc(hosts, func(h Host) bool { return h.ID == "" || h.Address == "" || errors.Is(h.Err, errAddressTaken) })
 	if len(hosts) == 0 {
 		return nil, nil, errors.New("no host is known: let one join first, or name one that answers with --host")
 	}

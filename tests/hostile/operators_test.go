@@ -35,7 +35,7 @@ var orders = []struct{ method, path, body string }{
 	{"PUT", "/v1/hosts/hv2/drain", `{}`},
 }
 
-// TestOperators has one site for all its parts, in this order: the last one revokes a host.
+// TestOperators has one site for all its parts, in this order: the last ones revoke hosts.
 func TestOperators(t *testing.T) {
 	s := newSite(t)
 	for _, part := range []struct {
@@ -58,6 +58,7 @@ func TestOperators(t *testing.T) {
 	}
 	s.runPart(t, "a valid one gives orders", tryValid)
 	s.runPart(t, "a revoked host gets none", tryRevokedHost)
+	s.runPart(t, "an expired host can only be renewed", tryExpiredHosts)
 }
 
 func (s *site) runPart(t *testing.T, name string, try func(*site)) {

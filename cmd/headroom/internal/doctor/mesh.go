@@ -29,6 +29,10 @@ func checkMesh(cfg config.Config) Finding {
 		return newFailure(check, err.Error(), "copy the cluster's gossip key to "+m.KeyFile)
 	}
 	info, err := InspectMember(cfg)
+	if err != nil && !info.NotAfter.IsZero() && time.Now().After(info.NotAfter) {
+		return newFailure(check, "this host's certificate expired on "+info.NotAfter.Format(time.DateOnly),
+			"check the clock, and run `headroom renew` on the machine with the CA")
+	}
 	if err != nil {
 		return newFailure(check, err.Error(), "join the cluster again with `headroom invite` and `headroom join`")
 	}
