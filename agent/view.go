@@ -290,6 +290,7 @@ func observedOf(v *vms.VM, r vms.Resource) planner.Observed {
 	out := planner.Observed{Now: v.Present[r]}
 	if w := v.Far.Week; w != nil {
 		out.Past, out.PastUntil = w.Means[r], v.Far.At
+		out.BurstVariance = w.BurstVariances[r]
 	}
 	return out
 }

@@ -23,6 +23,8 @@ type Observed struct {
 	// last, and it is 0 where the VM was off. The planner reads the last PastSteps of them.
 	Past      []float32
 	PastUntil time.Time
+	// BurstVariance is the mean square of what Past has above the means.
+	BurstVariance float32
 
 	summary *summary // may be nil
 }
@@ -55,6 +57,7 @@ func (vm *VM) scenarios(now time.Time) (d risk.Demand) {
 			d[r].Ahead[risk.Near] = max(d[r].Ahead[risk.Near], toScenario(min(seen.Now.Demand+rise, near.Peak[levels-1])))
 		}
 		d[r].Past = pastUntil(now, seen.Past, seen.PastUntil, d[r].Ahead[risk.Present])
+		d[r].BurstVariance = toScenario(float64(seen.BurstVariance))
 	}
 	return d
 }
@@ -144,6 +147,7 @@ func (p *Profile) withScaledCPU(by, most float64) *Profile {
 		return nil
 	}
 	out := *p
+	out.demand[risk.CPU].BurstVariance = toScenario(by * by * float64(p.demand[risk.CPU].BurstVariance))
 	for _, values := range []*[]float32{&out.demand[risk.CPU].Ahead, &out.demand[risk.CPU].Past} {
 		*values = slices.Clone(*values)
 		for i, v := range *values {
@@ -224,6 +228,8 @@ type profileWire struct {
 type seriesWire struct {
 	Highest float32 `json:"highest,omitempty"`
 	Values  []byte  `json:"values,omitempty"`
+	// An older agent neither sends nor reads BurstVariance.
+	BurstVariance float32 `json:"burst_variance,omitempty"`
 }
 
 // MarshalJSON writes the profile in a compact form.
@@ -235,6 +241,7 @@ func (p *Profile) MarshalJSON() ([]byte, error) {
 		}
 		values, w := slices.Concat(s.Ahead, s.Past), &out.Series[r]
 		w.Highest = max(slices.Max(values), 1e-6)
+		w.BurstVariance = s.BurstVariance
 		for _, v := range values {
 			w.Values = binary.BigEndian.AppendUint16(w.Values, uint16(max(0, v)/w.Highest*math.MaxUint16+0.5))
 		}
@@ -262,6 +269,7 @@ func (p *Profile) UnmarshalJSON(text []byte) error {
 			values[i] = float32(binary.BigEndian.Uint16(w.Values[2*i:])) / math.MaxUint16 * w.Highest
 		}
 		p.demand[r] = risk.Series{Ahead: values[:risk.AheadSteps:risk.AheadSteps], Past: values[risk.AheadSteps:]}
+		p.demand[r].BurstVariance = toScenario(float64(w.BurstVariance))
 	}
 	return nil
 }

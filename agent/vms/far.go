@@ -133,14 +133,14 @@ func (f *FarForecaster) chooseWork(list []VM, now time.Time) (*VM, func(*VM, tim
 func (f *FarForecaster) readWeek(v *VM, now time.Time) (FarForecasts, error) {
 	until := now.Truncate(farInterval)
 	from := until.Add(-weekSteps * farInterval)
-	var levels [resourceCount]map[int64]float64
+	var demand, levels [resourceCount]map[int64]float64
 	var errs []error
 	for _, r := range f.Resources {
 		var err error
-		_, levels[r], err = readDemand(f.History, v.Domain.ID, r, from, until)
+		demand[r], levels[r], err = readDemand(f.History, v.Domain.ID, r, from, until)
 		errs = append(errs, err)
 	}
-	return FarForecasts{VM: v.Domain.ID, At: until, Week: Week{}.withIntervals(&levels, from, until)}, errors.Join(errs...)
+	return FarForecasts{VM: v.Domain.ID, At: until, Week: Week{}.withIntervals(&demand, &levels, from, until)}, errors.Join(errs...)
 }
 
 // chooseVM returns the VM that has waited longest for an interval to be learned, or nil.
@@ -223,7 +223,7 @@ func (f *FarForecaster) learnDemand(v *farVM, id string, until time.Time) error 
 		demand[r], levels[r], err = readDemand(f.History, id, r, v.next, until)
 		errs = append(errs, err)
 	}
-	v.week = v.week.withIntervals(&levels, v.next, until)
+	v.week = v.week.withIntervals(&demand, &levels, v.next, until)
 	if !v.hasBegun {
 		v.skipEmptyDays(&demand, until, f.Location)
 	}

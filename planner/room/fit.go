@@ -140,8 +140,9 @@ func (p *packing) findOverload(u *unit, h *host) (r risk.Resource, isFull bool) 
 // isRoomy says whether a host would have no risk even if it peaked together with a unit. That spares most
 // looks at the whole week.
 func (p *packing) isRoomy(u *unit, h *host) bool {
+	safe := min(h.load.SafeShare(&u.demand), p.policy.High)
 	for r, limit := range h.load.Limits {
-		if limit > 0 && h.peak+u.peaks[r]/limit > min(risk.Begins, p.policy.High) {
+		if limit > 0 && h.peak+u.peaks[r]/limit > safe {
 			return false
 		}
 	}

@@ -47,7 +47,7 @@ func (c *Cluster) weighRelief(sleepers []*host, price float64, a *answers) (best
 func (c *Cluster) listLeavers() (leavers [][]*unit, sum float64) {
 	risks := map[*host]float64{}
 	for _, h := range c.hosts {
-		if !h.isDrained() && h.peak > risk.Begins {
+		if !h.isDrained() && h.peak > h.load.SafeShare(&risk.Demand{}) {
 			risks[h] = h.load.Risk().Total
 		}
 	}

@@ -243,7 +243,7 @@ func (c *Cluster) sumAddedRisk(after *Cluster) (sum float64) {
 
 // weighRisk returns the risk of the host, in which its reservations count by their length.
 func (h *host) weighRisk() float64 {
-	if h.peak <= risk.Begins {
+	if h.peak <= h.load.SafeShare(&risk.Demand{}) {
 		return 0
 	}
 	return (&risk.Host{Limits: h.load.Limits}).AddedReweighed(&h.load.Demand, h.weights)

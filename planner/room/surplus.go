@@ -181,6 +181,7 @@ func repeatDailyTime(p *planner.Profile, first int) *planner.Profile {
 			continue
 		}
 		part := constantSeries(0)
+		part.BurstVariance = whole.BurstVariance
 		for step := range part.Past {
 			part.Past[step] = whole.Past[(step/daySteps*daySteps+first+step%calmSteps)%risk.PastSteps]
 		}

@@ -42,7 +42,7 @@ func constantSeries(v float64) risk.Series {
 
 // scaleSeries returns a copy that is multiplied, and cut at most.
 func scaleSeries(s risk.Series, by, most float64) risk.Series {
-	s = risk.Series{Ahead: slices.Clone(s.Ahead), Past: slices.Clone(s.Past)}
+	s = risk.Series{Ahead: slices.Clone(s.Ahead), Past: slices.Clone(s.Past), BurstVariance: s.BurstVariance * float32(by*by)}
 	for _, values := range [][]float32{s.Ahead, s.Past} {
 		for i, v := range values {
 			values[i] = min(v*float32(by), float32(most))

@@ -196,8 +196,10 @@ func intervalsUntil(t float64) int { return int(t / predict.NextDayInterval.Seco
 // addToPast ends the intervals before t, and adds the sample to the one that t is in.
 func (m *demandModel) addToPast(x, t float64) {
 	if ended := intervalsUntil(t); m.ended < ended {
-		level := predict.PastLevel(m.forPast.sum/max(1, m.forPast.count), PeakOf(m.samples))
+		mean := m.forPast.sum / max(1, m.forPast.count)
+		level := predict.PastLevel(mean, PeakOf(m.samples))
 		m.past = append(m.past, slices.Repeat([]float32{float32(level)}, ended-m.ended)...)
+		m.observed.BurstVariance = predict.AddBurst(m.observed.BurstVariance, mean, level, min(len(m.past), planner.PastSteps))
 		m.ended, m.forPast, m.samples = ended, runningMean{}, m.samples[:0]
 	}
 	m.forPast.addSample(x)

@@ -10,7 +10,8 @@ import (
 
 // Past is what an agent has learned of a VM's CPU demand before a run. Runs can share it.
 type Past struct {
-	week []float32
+	week          []float32
+	burstVariance float32
 	// forecaster is the state of the forecaster of the next day.
 	forecaster []byte
 }
@@ -37,7 +38,9 @@ func (p *Past) WithPeaks(peaks []float32) *Past {
 	out := &Past{week: slices.Clone(p.week), forecaster: p.forecaster}
 	for back := 1; back <= min(len(peaks), len(out.week)); back++ {
 		level := &out.week[len(out.week)-back]
-		*level = float32(predict.PastLevel(float64(*level), float64(peaks[len(peaks)-back])))
+		mean := float64(*level)
+		*level = float32(predict.PastLevel(mean, float64(peaks[len(peaks)-back])))
+		out.burstVariance = predict.AddBurst(out.burstVariance, mean, float64(*level), back)
 	}
 	return out
 }

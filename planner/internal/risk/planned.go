@@ -26,5 +26,6 @@ func (h *Host) AddedReweighed(d *Demand, w Reweighing) float64 {
 	if w == nil || total == 0 {
 		return total
 	}
-	return max(0, total+newHinge(h.Limits[CPU]).sumChanges(h.Demand[CPU].Past, d[CPU].Past, w, 1))
+	pastHinge, change := changeBursts(h.Limits[CPU], &h.Demand[CPU], &d[CPU], w, 1)
+	return max(0, total+change+pastHinge.sumChanges(h.Demand[CPU].Past, d[CPU].Past, w, 1))
 }

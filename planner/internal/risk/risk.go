@@ -78,6 +78,9 @@ type Series struct {
 	// Past has at most PastSteps values, and ends with the latest. What is older counts as 0,
 	// like the time in which a VM was off.
 	Past []float32
+	// BurstVariance is the mean square of the part of Past that stands for bursts. Only CPU has one. It adds up,
+	// because the bursts of different VMs are assumed to be independent.
+	BurstVariance float32
 }
 
 // Demand is what one VM needs, or several together. All values are finite.
@@ -88,6 +91,7 @@ func (d *Demand) Add(other *Demand, sign float32) {
 	for r := range d {
 		d[r].Ahead = addAtEnd(d[r].Ahead, other[r].Ahead, sign)
 		d[r].Past = addAtEnd(d[r].Past, other[r].Past, sign)
+		d[r].BurstVariance = max(0, d[r].BurstVariance+sign*other[r].BurstVariance)
 	}
 }
 
@@ -156,7 +160,7 @@ type Busy struct {
 func (h *Host) FindBusy() *Busy {
 	b := &Busy{host: h}
 	for r, limit := range h.Limits {
-		start := newHinge(limit).start
+		start := newPastHinge(limit, h.Demand[r].BurstVariance).start
 		for step, v := range h.Demand[r].Past {
 			if v > start {
 				b.steps[r] = append(b.steps[r], int32(step))
@@ -177,11 +181,11 @@ func (h *Host) changeOfRisk(d *Demand, sign float32, busy *Busy) (out Risk) {
 			continue
 		}
 		g, cores := newHinge(limit), h.Limits[CPU]/limit
-		var past float64
+		pastHinge, past := changeBursts(limit, there, more, pastWeights, sign)
 		if busy != nil {
-			past = g.sumRemovals(there.Past, more.Past, busy.steps[r])
+			past += pastHinge.sumRemovals(there.Past, more.Past, busy.steps[r])
 		} else {
-			past = g.sumChanges(there.Past, more.Past, pastWeights, sign)
+			past += pastHinge.sumChanges(there.Past, more.Past, pastWeights, sign)
 		}
 		total := cores * (g.sumChanges(there.Ahead, more.Ahead, aheadWeights, sign) + past)
 		out.Total += total
@@ -220,7 +224,7 @@ func (h *Host) Lack(scenario int) (cores float64) {
 // begins that far below the limit.
 const softness = 0.07
 
-// Begins is the share of a limit above which there is a risk.
+// Begins is the share of a limit above which a host without bursts has a risk.
 const Begins = 1 - softness
 
 // hinge is the contention of a load: max(0, load - limit), averaged over loads that differ by

@@ -53,13 +53,16 @@ type recipe struct {
 }
 
 // recipes are fixed: do not change one because of its result, and do not tune on those that are held out.
+// A held-out site that is studied becomes a tuning site, as held-out-1 became tuning-4. Its replacement has the same
+// trace and shape, on the first day after the latest held-out one for which a site can be drawn.
 var recipes = []recipe{
 	{"tuning-1", tuning, "rnd-2013-8", 12, threeHosts},
 	{"tuning-2", tuning, "rnd-2013-8", 20, fourHosts},
 	{"tuning-3", tuning, "fastStorage-2013-8", 14, threeHosts},
-	{"held-out-1", heldOut, "rnd-2013-7-150", 10, fourHosts},
+	{"tuning-4", tuning, "rnd-2013-7-150", 10, fourHosts},
 	{"held-out-2", heldOut, "rnd-2013-7-150", 14, threeHosts}, // the trace has a gap on days 15 and 16
 	{"held-out-3", heldOut, "rnd-2013-7-150", 24, fourHosts},
+	{"held-out-4", heldOut, "rnd-2013-7-150", 25, fourHosts},
 	{"overloaded", overloaded, "rnd-2013-8", 12, tooSmall},
 	{"ordinary", ordinary, "rnd-2013-8", 12, mostlyIdle},
 }

@@ -1,0 +1,53 @@
+package risk
+
+import "math"
+
+// A step of the past has one value for five minutes. Within it, the bursts of several VMs sometimes coincide, so a
+// host with bursts has contention well below its limit. The edge of the risk is therefore wider on such a host.
+
+const (
+	// burstWidth times the root of a host's Series.BurstVariance widens the edge, on each side of the limit.
+	burstWidth = 1.5
+	// maxSoftness bounds softness with that addition.
+	maxSoftness = 0.4
+)
+
+// findPastSoftness returns the softness of the past for a limit above 0.
+func findPastSoftness(limit float64, burstVariance float32) float64 {
+	return min(maxSoftness, softness+burstWidth*math.Sqrt(float64(max(0, burstVariance)))/limit)
+}
+
+func newPastHinge(limit float64, burstVariance float32) hinge {
+	if burstVariance <= 0 || limit <= 0 {
+		return newHinge(limit)
+	}
+	soft := findPastSoftness(limit, burstVariance)
+	return hinge{start: float32((1 - soft) * limit), width: float32(2 * soft * limit)}
+}
+
+// SafeShare returns the share of its limits up to which the host has no risk in any scenario, with more demand.
+func (h *Host) SafeShare(more *Demand) float64 {
+	variance := h.Demand[CPU].BurstVariance + more[CPU].BurstVariance
+	if variance <= 0 || h.Limits[CPU] <= 0 {
+		return Begins
+	}
+	return 1 - findPastSoftness(h.Limits[CPU], variance)
+}
+
+// changeBursts returns the hinge of the past once sign times more is added to there, and how that hinge alone changes
+// the weighted contention of there.
+func changeBursts(limit float64, there, more *Series, weights []float32, sign float32) (after hinge, change float64) {
+	before := newPastHinge(limit, there.BurstVariance)
+	after = newPastHinge(limit, there.BurstVariance+sign*more.BurstVariance)
+	if after == before {
+		return after, 0
+	}
+	weights = weights[len(weights)-len(there.Past):]
+	start := min(before.start, after.start)
+	for step, load := range there.Past {
+		if load > start {
+			change += float64(weights[step] * (after.contention(load) - before.contention(load)))
+		}
+	}
+	return after, change
+}
