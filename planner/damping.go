@@ -21,6 +21,8 @@ const (
 	// reversalTime is the same for a return, which also costs reversalPrices times the price of a migration.
 	reversalTime   = 2 * time.Hour
 	reversalPrices = 20
+	// After two migrations within restlessTime, no measured demand moves a VM a third time.
+	restlessTime = time.Hour
 )
 
 // The names of the cost terms.
@@ -49,15 +51,14 @@ func (s *source) isReversal(c *candidate, to HostID) bool {
 		if s.now.Sub(vm.History.LastMoved) >= reversalTime || vm.Home.Host == to {
 			return false
 		}
-		moves := vm.History.recentMoves(s.now)
-		return vm.History.LastFrom == to || len(moves) > 1 && s.now.Sub(moves[1]) < reversalTime
+		return vm.History.LastFrom == to || vm.History.hasMovedTwiceWithin(s.now, reversalTime)
 	})
 }
 
-// isRepeat reports whether a migration is a reversal, or follows the last one within repeatTime.
+// isRepeat reports whether a migration is a reversal, moves a restless VM, or follows the last one within repeatTime.
 func (s *source) isRepeat(c *candidate, to HostID) bool {
 	hasJustMoved := func(vm *VM) bool { return s.now.Sub(vm.History.LastMoved) < repeatTime }
-	return slices.ContainsFunc(c.vms, hasJustMoved) || s.isReversal(c, to)
+	return slices.ContainsFunc(c.vms, hasJustMoved) || s.isRestless(c) || s.isReversal(c, to)
 }
 
 // addDampingCosts adds the costs of a migration whose gain depends on fluctuating demand.
@@ -65,13 +66,11 @@ func (s *source) addDampingCosts(e *Evaluation, c *candidate, dst *destination) 
 	if c.duty != "" || c.memoryGain > 0 || c.swapsWith == dst.Host || e.Gain <= 0 {
 		return
 	}
-	if s.h.HasReservedGrowth { // that demand is no noise, and is not in the history before it is needed
-		return
-	}
 	margin := riskMargin(dst.host.Limits, dst.total.Total)
 	if s.isReversal(c, dst.Host) {
-		margin = 1
-		s.addTerm(&e.Cost, groupOverhead, reversalTerm, reversalPrices*float64(s.p.Price()), func() string {
+		share := s.findMeasuredShare(c)
+		margin = max(margin, share)
+		s.addTerm(&e.Cost, groupOverhead, reversalTerm, share*reversalPrices*float64(s.p.Price()), func() string {
 			return "within two hours the VM has left that host, or has migrated twice"
 		})
 	}
@@ -80,25 +79,74 @@ func (s *source) addDampingCosts(e *Evaluation, c *candidate, dst *destination) 
 		return fmt.Sprintf("a margin of %.0f %% on the risk that the VM adds to the destination", 100*margin)
 	})
 	if s.isRepeat(c, dst.Host) {
-		s.addTerm(&e.Cost, groupRisk, unconfirmedTerm, s.sumUnconfirmedGain(c), func() string {
-			return "the VM has migrated recently, so contention counts only once it is in the history"
-		})
+		s.addTerm(&e.Cost, groupRisk, unconfirmedTerm, s.sumUnconfirmedGain(c), func() string { return s.describeRepeat(c) })
 	}
 }
 
-// sumUnconfirmedGain returns what a candidate gains by the present, the forecasts and the claims of peers.
-// A lack of memory always counts, because it need not have a history.
-func (s *source) sumUnconfirmedGain(c *candidate) float64 {
-	var ahead risk.Demand
-	for _, r := range []risk.Resource{risk.CPU, risk.Disk, risk.Network} {
-		ahead[r].Ahead = c.demand[r].Ahead
+func (s *source) describeRepeat(c *candidate) string {
+	if s.isRestless(c) {
+		return "the VM has migrated twice within the last hour"
 	}
-	return max(0, min(c.saved.Total, s.host.Removed(&ahead).Total)) + float64(c.roomGain)
+	return "the VM has migrated recently, and does so again only for contention that has lasted"
+}
+
+// sumUnconfirmedGain returns what a candidate gains by the present, the forecasts and the claims of peers, and by the
+// history too if it is restless. Reservations and a lack of memory are facts, and need no confirmation.
+func (s *source) sumUnconfirmedGain(c *candidate) float64 {
+	noisy := c.demand
+	noisy[risk.Memory] = risk.Series{}
+	if !s.isRestless(c) {
+		for r := range noisy {
+			noisy[r] = risk.Series{Ahead: noisy[r].Ahead}
+		}
+	}
+	return max(0, min(c.saved.Total, s.findMeasuredHost().Removed(&noisy).Total)) + float64(c.roomGain)
+}
+
+// isRestless reports whether a VM of the candidate has migrated twice within restlessTime.
+func (s *source) isRestless(c *candidate) bool {
+	return slices.ContainsFunc(c.vms, func(vm *VM) bool { return vm.History.hasMovedTwiceWithin(s.now, restlessTime) })
+}
+
+func (h MigrationHistory) hasMovedTwiceWithin(now time.Time, within time.Duration) bool {
+	moves := h.recentMoves(now)
+	return len(moves) > 1 && now.Sub(moves[1]) < within
+}
+
+// findMeasuredShare returns the share of a candidate's gain at this host that does not depend on reservations.
+func (s *source) findMeasuredShare(c *candidate) float64 {
+	measured := s.findMeasuredHost()
+	if measured == &s.host || c.saved.Total <= 0 {
+		return 1
+	}
+	return min(1, measured.Removed(&c.demand).Total/c.saved.Total)
+}
+
+// findMeasuredHost returns this host without the demand that operators have reserved, for it or for its VMs.
+func (s *source) findMeasuredHost() *risk.Host {
+	if s.measured != nil {
+		return s.measured
+	}
+	s.measured = &s.host
+	hasReservations := len(s.h.Held) > 0
+	demands := slices.Clone(s.demands)
+	for i := range s.h.VMs {
+		if vm := s.h.VMs[i].Unreserved; vm != nil {
+			demands[i] = vm.scenarios(s.now)
+			hasReservations = true
+		}
+	}
+	if hasReservations {
+		h := *s.h
+		h.Held, h.sums = nil, nil
+		s.measured = new(h.stayingRiskHost(s.now, demands))
+	}
+	return s.measured
 }
 
 // refuseForGain returns the refusal of a migration that gains less than it needs. It names the damping
 // if that alone keeps the VM.
-func (s *source) refuseForGain(e *Evaluation, need CoreSeconds) Refusal {
+func (s *source) refuseForGain(e *Evaluation, c *candidate, need CoreSeconds) Refusal {
 	var margin, repeat CoreSeconds
 	for _, term := range e.Cost.Terms {
 		switch term.Name {
@@ -111,7 +159,7 @@ func (s *source) refuseForGain(e *Evaluation, need CoreSeconds) Refusal {
 	text := s.formatText("gains %.2f core-seconds and needs more than %.2f", e.Gain, need)
 	switch {
 	case e.Gain > s.requiredGain(e.Cost.Total-repeat):
-		return refuse(RefuseCooldown, "the VM has migrated recently, and does so again only for contention that has lasted")
+		return refuse(RefuseCooldown, "%s", s.describeRepeat(c))
 	case e.Gain > s.requiredGain(e.Cost.Total-margin):
 		text += ", because much of the risk would only shift to that host"
 	}

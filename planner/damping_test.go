@@ -40,6 +40,8 @@ func TestVMMigratesAgainOnlyForContentionThatHasLasted(t *testing.T) {
 		"late return":                 {"b", []time.Duration{3 * time.Hour}, 0, true},
 		"onwards at once":             {"c", []time.Duration{time.Minute}, 0, false},
 		"onwards later":               {"c", []time.Duration{time.Hour}, 0, true},
+		"third in an hour":            {"c", []time.Duration{20 * time.Minute, 50 * time.Minute}, 4, false},
+		"third after an hour":         {"c", []time.Duration{20 * time.Minute, 61 * time.Minute}, 4, true},
 		"possibly around three hosts": {"c", []time.Duration{time.Hour, 90 * time.Minute}, 0, false},
 	} {
 		w := site("a", "b")

@@ -74,6 +74,8 @@ type source struct {
 	host    risk.Host
 	total   risk.Risk
 	busy    *risk.Busy // of host; nil until the first candidate
+	// measured caches findMeasuredHost.
+	measured *risk.Host
 	// loads is the same sum by the near forecasts, and outlook their first contention. They
 	// tell people what to expect and when, and decide nothing but the time of a move.
 	loads   resourceLoads
@@ -240,7 +242,7 @@ func (s *source) requireGain(e *Evaluation, c *candidate, dst *destination) {
 	case whyNotEven != "":
 		e.Refusals = append(e.Refusals, refuse(RefuseGain, "no move for evenness: %s", whyNotEven))
 	case !(e.Gain > need): // the negation refuses a NaN too
-		e.Refusals = append(e.Refusals, s.refuseForGain(e, need))
+		e.Refusals = append(e.Refusals, s.refuseForGain(e, c, need))
 	}
 }
 

@@ -78,7 +78,7 @@ func (s *search) askForRoom() HostID {
 // the VMs of another host move.
 func (s *search) mayAskForRoom(o *option) bool {
 	c := o.c
-	if s.isRepeat(c, o.To) { // it might not follow
+	if s.isRepeat(c, o.To) && s.findMeasuredShare(c) > 0.5 { // the damping might keep it from following
 		return false
 	}
 	return len(c.vms) == 1 && c.cause() == CauseContention && c.apart == "" && s.mayMove(c)

@@ -124,6 +124,8 @@ type VM struct {
 	Limits CopyLimits `json:"limits,omitzero"`
 	// Suspended says that the VM does not run now, but may be resumed at any time.
 	Suspended bool `json:"suspended,omitempty"`
+	// Unreserved is the VM as it was before a reservation raised its demand; nil: none has.
+	Unreserved *VM `json:"-"`
 	// Assumed is set by the planner: why it assumes the VM's demand.
 	Assumed string `json:"assumed,omitempty"`
 	// CPU forecasts demand in cores, Mem in MiB, Disk and Network in bytes/s. Mem
@@ -398,8 +400,6 @@ type Host struct {
 	// Held is room that operators have reserved. It counts like leases, but keeps no VM from coming in.
 	// What is Tentative makes no VM leave either.
 	Held []Need `json:"held,omitempty"`
-	// HasReservedGrowth is true if the demand of a VM includes what an operator has reserved for it.
-	HasReservedGrowth bool `json:"has_reserved_growth,omitempty"`
 	// UnmetNeeds are needs that this host refused lately for lack of memory alone, or for their risk alone.
 	UnmetNeeds []UnmetNeed `json:"unmet_needs,omitempty"`
 	swapTerms  *swapTerms  // see State.WithSwap; may be nil

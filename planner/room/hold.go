@@ -74,7 +74,6 @@ func WithHolds(h planner.Host, holds []Hold, now time.Time) planner.Host {
 			if k := slices.IndexFunc(h.VMs, func(vm planner.VM) bool { return vm.ID == o.Need.VM }); k >= 0 {
 				h.VMs = slices.Clone(h.VMs)
 				o.raiseDemand(&h.VMs[k], now)
-				h.HasReservedGrowth = true
 			}
 		}
 	}
@@ -116,6 +115,9 @@ func (o *Hold) raiseDemand(vm *planner.VM, now time.Time) {
 	first, end := stepsBetween(now, o.From, o.Until, predict.NextDayStep, risk.FarSteps)
 	if first >= end || len(vm.CPU.Steps) == 0 {
 		return
+	}
+	if vm.Unreserved == nil {
+		vm.Unreserved = new(*vm)
 	}
 	far := &vm.Far.CPU
 	if !far.Ready { // as for the planner, the present goes on
