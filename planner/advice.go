@@ -30,16 +30,6 @@ func (r *Round) isAdvised(c *candidate) bool {
 	return c.VM == r.State.AdvisedVM && r.modeOf(c) != ModeAuto && !r.h.Draining
 }
 
-// probeAdvisedHost adds the destination of the standing advice to the hosts that are probed.
-func (r *Round) probeAdvisedHost() {
-	d, to := &r.Decision, r.State.AdvisedHost
-	for i := range r.candidates {
-		if c := &r.candidates[i]; r.isAdvised(c) && !slices.Contains(d.Candidates, to) && r.hasFeasiblePeerAmong(c, to) {
-			d.Candidates = append(d.Candidates, to)
-		}
-	}
-}
-
 // preferStandingAdvice puts the standing advice first among the sorted options, if it is still valid.
 func (s *search) preferStandingAdvice() {
 	i := slices.IndexFunc(s.options, func(o option) bool {

@@ -249,7 +249,6 @@ func (r *Round) proposeBest(all []candidate) {
 		return
 	}
 	r.choosePeers()
-	r.probeAdvisedHost()
 	if r.wishes.jitter > 0 {
 		d.Delay = time.Duration(r.rng.Int64N(int64(r.wishes.jitter)))
 	}

@@ -26,7 +26,7 @@ const (
 
 // hasRecurringContention reports whether bursts keep overloading this host.
 func (s *source) hasRecurringContention() bool {
-	return s.total.Total-s.total.Soon > recurringSeconds*s.host.Limits[risk.CPU] &&
+	return s.total.Later() > recurringSeconds*s.host.Limits[risk.CPU] &&
 		slices.ContainsFunc(s.h.VMs, func(vm VM) bool { return vm.Observed.CPU.Now.BurstSize >= calmCores })
 }
 
@@ -50,7 +50,7 @@ func (s *search) askForExchange() HostID {
 			continue
 		}
 		isOftenOverloaded := riskMargin(o.dst.host.Limits, o.dst.total.Total) >= 1
-		isCalmer := o.dst.total.Total-o.dst.total.Soon <= calmerShare*(s.total.Total-s.total.Soon)
+		isCalmer := o.dst.total.Later() <= calmerShare*s.total.Later()
 		if !isCalmer && (!isShort || isOftenOverloaded) {
 			continue
 		}

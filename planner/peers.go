@@ -37,18 +37,26 @@ func (r *Round) choosePeers() {
 			feasible, _ = r.feasiblePeers(c)
 			d.Candidates = append(d.Candidates, drawRandom(feasible, 1, r.rng)...)
 		}
-		wanted := r.State.AskedForRoom
-		if c.room != nil {
-			wanted = c.room.From
-		}
-		if c.evenTo != "" && !slices.Contains(d.Candidates, c.evenTo) {
-			d.Candidates = append(d.Candidates, c.evenTo)
-		}
-		if !slices.Contains(d.Candidates, wanted) && r.hasFeasiblePeerAmong(c, wanted) {
-			d.Candidates = append(d.Candidates, wanted)
+		for _, wanted := range r.listWantedHosts(c) {
+			if !slices.Contains(d.Candidates, wanted) && r.hasFeasiblePeerAmong(c, wanted) {
+				d.Candidates = append(d.Candidates, wanted)
+			}
 		}
 	}
 	d.Candidates = append(d.Candidates, r.nextInSweep()...)
+}
+
+// listWantedHosts returns the hosts that a candidate has a reason to go to. Some may be empty.
+func (r *Round) listWantedHosts(c *candidate) []HostID {
+	partner := r.State.AskedForRoom
+	if c.room != nil {
+		partner = c.room.From
+	}
+	wanted := []HostID{c.evenTo, partner}
+	if r.isAdvised(c) {
+		wanted = append(wanted, r.State.AdvisedHost)
+	}
+	return wanted
 }
 
 // drawRandom returns n random members of ids, in random order.

@@ -123,6 +123,9 @@ type Risk struct {
 	NonCPU float64 // the part for memory, disk and network
 }
 
+// Later returns the part of the far forecast and of the past.
+func (c Risk) Later() float64 { return c.Total - c.Soon }
+
 // Host is the demand of a host's VMs together, with its limits.
 type Host struct {
 	Limits Limits
