@@ -101,3 +101,16 @@ func TestRecurringBurstsAreRelievedByASwap(t *testing.T) {
 		t.Errorf("%d migrations, and large runs on %s", len(moves), w.hostOf("large").ID)
 	}
 }
+
+func TestBalancingResumesWhenABurstEnds(t *testing.T) {
+	w := site("a", "b")
+	w.put("a", "pinned", 1, 24).Policy.Pin = PinHere
+	w.put("a", "web", 1, 16).Observed.CPU.Now = predict.Present{Known: true, Demand: 1, Burst: true, BurstSize: 1}
+	if moves := w.playAll(12*time.Minute, nil); len(moves) > 0 {
+		t.Fatalf("during the burst: %s", explain(moves[0]))
+	}
+	w.findVM("web").Observed.CPU.Now.Burst = false
+	if moves := w.playAll(time.Minute, nil); len(moves) != 1 {
+		t.Errorf("%d migrations in the minute after the burst, want 1", len(moves))
+	}
+}

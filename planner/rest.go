@@ -17,16 +17,27 @@ type Rest struct {
 	Soon      CoreSeconds `json:"soon_core_s"`
 	Situation uint64      `json:"situation"`
 	Decision  Decision    `json:"decision"`
+	// AwaitsCalm are the VMs that were too busy for load balancing. The rest ends when one of them is calm.
+	AwaitsCalm []VMID `json:"awaits_calm,omitempty"`
 }
 
 // restRise is by how much more than the price the near risk must rise to end a rest: a share of it.
 const restRise = 0.1
 
 func (r *Round) newRest(d *Decision, lasts time.Duration) *Rest {
-	return &Rest{Until: r.now.Add(lasts), Soon: CoreSeconds(r.total.Soon), Situation: r.hashSituation(), Decision: *d}
+	rest := &Rest{Until: r.now.Add(lasts), Soon: CoreSeconds(r.total.Soon), Situation: r.hashSituation(), Decision: *d}
+	if d.Action == ActionStay {
+		rest.AwaitsCalm = r.even.awaitsCalm
+	}
+	return rest
 }
 
 func (rest *Rest) holdsIn(r *Round) bool {
+	for _, id := range rest.AwaitsCalm {
+		if i := r.h.indexOfVM(id); i >= 0 && !r.h.VMs[i].isBusierThanUsual() {
+			return false
+		}
+	}
 	soon := CoreSeconds(r.total.Soon)
 	isOver := soon <= r.p.Price() && rest.Soon > r.p.Price()
 	return r.now.Before(rest.Until) && !r.now.Before(rest.Decision.At) && !isOver &&

@@ -73,6 +73,8 @@ type evenness struct {
 	busyShare float64
 	// probed are the peers with what their offers tell, which is newer than gossip.
 	probed []*Peer
+	// awaitsCalm are the VMs that would be probed if they were not busier than usual.
+	awaitsCalm []VMID
 	// gap says which peer is emptier, and whyWaits why no VM leaves for it now; empty: there is no
 	// gap, and no reason to wait.
 	gap, whyWaits string
@@ -223,13 +225,26 @@ func (r *Round) assignEvenness(c *candidate) {
 	if len(r.even.emptier) == 0 || c.duty != "" || c.apart != "" || c.room != nil {
 		return
 	}
-	c.NotBalanced = r.whyNotCalm(c)
+	c.NotBalanced = r.whyUnsettled(c)
 	if b, refused := r.State.backoffFor(c.VM, evenRefused); refused {
 		c.NotBalanced = cmp.Or(b.Why, "no host has taken it lately")
 	}
 	if c.NotBalanced != "" {
 		return
 	}
+	r.chooseEvenPeer(c)
+	busy := slices.IndexFunc(c.vms, (*VM).isBusierThanUsual)
+	if busy < 0 || r.isAdvised(c) { // the operator chooses the moment
+		return
+	}
+	if c.evenGain > 0 && len(r.ruleRefusals(c)) == 0 && len(r.evaluate(c, nil).Refusals) == 0 {
+		r.even.awaitsCalm = append(r.even.awaitsCalm, c.vms[busy].ID)
+	}
+	c.NotBalanced = c.vms[busy].displayName() + " is busier than usual"
+	c.evenGain, c.evenTo = 0, ""
+}
+
+func (r *Round) chooseEvenPeer(c *candidate) {
 	weighed := 0
 	for _, peer := range r.even.emptier {
 		if len(r.peerRefusals(c, peer)) > 0 {
@@ -246,11 +261,15 @@ func (r *Round) assignEvenness(c *candidate) {
 	}
 }
 
-// whyNotCalm says why a VM of a candidate has not settled here, or needs more than usual; empty: all are calm.
-func (r *Round) whyNotCalm(c *candidate) string {
+func (vm *VM) isBusierThanUsual() bool {
+	usual, now := vm.usualUse().CPU, vm.Observed.CPU.Now
+	isSlight := now.BurstSize > 0 && now.BurstSize < calmCores // such as a timer in an idle guest
+	return usual > 0 && Cores(now.Demand) > calmFactor*usual+calmCores || now.Burst && !isSlight
+}
+
+// whyUnsettled says why a VM of a candidate has not settled here; empty: all have.
+func (r *Round) whyUnsettled(c *candidate) string {
 	for _, vm := range c.vms {
-		usual, now := vm.usualUse().CPU, vm.Observed.CPU.Now
-		isSlight := now.BurstSize > 0 && now.BurstSize < calmCores // such as a timer in an idle guest
 		switch {
 		case vm.Suspended:
 			return vm.displayName() + " is paused"
@@ -258,9 +277,6 @@ func (r *Round) whyNotCalm(c *candidate) string {
 			return vm.displayName() + " waits to return to its drained host"
 		case r.now.Sub(vm.History.LastMoved) < settledAfter:
 			return vm.displayName() + " has migrated within the last hour"
-		case r.isAdvised(c): // the operator chooses the moment
-		case usual > 0 && Cores(now.Demand) > calmFactor*usual+calmCores, now.Burst && !isSlight:
-			return vm.displayName() + " is busier than usual"
 		}
 	}
 	return ""
