@@ -109,6 +109,7 @@ func newDemandModel(s *Setup, past *Past, without Parts) (m demandModel, err err
 	m.surges, far.LSTM = predict.NewSurgeTracker(step, nil), without&LSTM == 0
 	if past != nil {
 		m.past = slices.Clip(past.week)
+		m.observed.BurstVariance = past.burstVariance
 	}
 	if without&NearForecast == 0 {
 		if m.near, err = predict.New(nearConfig(s)); err != nil {
