@@ -34,6 +34,8 @@ type Drain struct {
 	Arriving int `json:"arriving"`
 	// OfflineGuests counts the shut-off guests and containers that the drain has yet to move.
 	OfflineGuests int `json:"offline_guests,omitempty"`
+	// AwaitedHosts are being woken, because the quorum needs their votes while this host is offline.
+	AwaitedHosts []string `json:"awaited_hosts,omitempty"`
 	// Known is false until the hypervisor has listed its VMs. Before that the counts
 	// are 0.
 	Known bool `json:"known"`
@@ -75,7 +77,8 @@ type OtherGuest struct {
 
 // Done reports whether the host is empty: no guest runs on it, and none is left that the drain is to move.
 func (d Drain) Done() bool {
-	return d.Draining && d.Known && d.VMs+d.Outgoing+d.Arriving+d.OfflineGuests == 0 && (d.Others == nil || len(d.Others.Running) == 0)
+	isEmpty := d.VMs+d.Outgoing+d.Arriving+d.OfflineGuests == 0 && (d.Others == nil || len(d.Others.Running) == 0)
+	return d.Draining && d.Known && isEmpty && len(d.AwaitedHosts) == 0
 }
 
 // DrainRequest orders this host to be drained.

@@ -53,6 +53,9 @@ func (s *Source) Drain() api.Drain {
 	if s.opts.Rooms != nil {
 		s.opts.Rooms.DescribeGuests(&out, host)
 	}
+	if s.opts.Power != nil && !order.ForSleep {
+		out.AwaitedHosts = s.opts.Power.ListAwaitedVoters()
+	}
 	return out
 }
 

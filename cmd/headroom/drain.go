@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -201,7 +202,11 @@ func drainLine(d api.Drain) string {
 	if d.Arriving > 0 {
 		text += fmt.Sprintf(", still arriving: %d", d.Arriving)
 	}
-	return joinNotes(text+nameRunningGuests(d.Others), d.Note)
+	text += nameRunningGuests(d.Others)
+	if len(d.AwaitedHosts) > 0 {
+		text += "; waiting for " + strings.Join(d.AwaitedHosts, ", ") + " to wake, for the quorum"
+	}
+	return joinNotes(text, d.Note)
 }
 
 func describePlannedDrain(d api.Drain) string {

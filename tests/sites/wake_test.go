@@ -47,10 +47,13 @@ func TestDrainWakesAHostForTheQuorum(t *testing.T) {
 		s.WarmUp()
 		hv1, hv4 := s.Hosts[0], s.Hosts[3]
 		hv4.orderSleep()
-		isWokenWith := func(spareVotes int) bool {
+		restartWith := func(spareVotes int) {
 			hv1.StopAgent()
 			hv1.EditOptions = func(o *agent.Options) { o.Driver = votingDriver{o.Driver, spareVotes} }
 			hv1.StartAgent()
+		}
+		isWokenWith := func(spareVotes int) bool {
+			restartWith(spareVotes)
 			return s.Await(2*bootTime, func() bool { return !hv4.IsOff() })
 		}
 		if isWokenWith(1) || isWokenWith(2) {
@@ -60,8 +63,10 @@ func TestDrainWakesAHostForTheQuorum(t *testing.T) {
 		if isWokenWith(2) {
 			s.T.Fatal("hv4 was woken although the drain leaves a spare vote")
 		}
-		if !isWokenWith(1) {
-			s.T.Error("hv4 sleeps on although the drain takes the last spare vote")
+		restartWith(1)
+		isDone := func() bool { return Ask[api.Drain](hv1, "GET /drain", nil).Done() }
+		if !s.Await(3*bootTime, isDone) || hv4.IsOff() {
+			s.T.Errorf("the drain takes the last spare vote; it is done: %v, and hv4 is off: %v", isDone(), hv4.IsOff())
 		}
 	})
 }

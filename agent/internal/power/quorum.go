@@ -12,12 +12,12 @@ import (
 // and shorter than the hour for which a woken host stays awake.
 const quorumNotice = 30 * time.Minute
 
-// chooseForQuorum returns a sleeping host whose vote is needed, so that the platform's quorum survives one failure
-// while this host and the other drained ones are offline; empty: none is.
-func (s *Service) chooseForQuorum(booting, sleeping []*room.Sheet) planner.HostID {
+// listNeededVoters returns the hosts whose votes are needed, so that the platform's quorum survives one failure
+// while this host and the other drained ones are offline. Those that are booting come first.
+func (s *Service) listNeededVoters(booting, sleeping []*room.Sheet) (needed []*room.Sheet) {
 	votes := s.opts.SpareVotes()
 	if votes == nil || !s.expectsMaintenance() {
-		return ""
+		return nil
 	}
 	spare := *votes - 1
 	for _, peer := range s.opts.Hosts.ListLivePeers() {
@@ -26,16 +26,31 @@ func (s *Service) chooseForQuorum(booting, sleeping []*room.Sheet) planner.HostI
 		}
 	}
 	platform := s.opts.Host().Platform
-	hasVote := func(host *room.Sheet) bool { return host.Platform == platform }
-	for _, host := range booting {
-		if hasVote(host) {
-			spare++
+	for _, host := range slices.Concat(booting, sleeping) {
+		if host.Platform == platform && spare+len(needed) < 1 {
+			needed = append(needed, host)
 		}
 	}
-	if i := slices.IndexFunc(sleeping, hasVote); i >= 0 && spare < 1 {
-		return sleeping[i].ID
+	return needed
+}
+
+// chooseForQuorum returns a sleeping host that must be woken for its vote; empty: there is none.
+func (s *Service) chooseForQuorum(booting, sleeping []*room.Sheet) planner.HostID {
+	for _, host := range s.listNeededVoters(booting, sleeping) {
+		if slices.Contains(sleeping, host) {
+			return host.ID
+		}
 	}
 	return ""
+}
+
+// ListAwaitedVoters names the hosts that must be awake before this host's drain is complete. One that has failed
+// to wake is not among them: it has raised an alarm, and counts as down.
+func (s *Service) ListAwaitedVoters() (names []string) {
+	for _, host := range s.listNeededVoters(s.opts.Hosts.ListSleepingCapacity()) {
+		names = append(names, host.Name)
+	}
+	return names
 }
 
 // expectsMaintenance reports whether an operator's drain of this host has begun, or is due soon.
