@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/planner"
 )
 
 // Fault is a kind of broken invariant.
@@ -39,6 +40,8 @@ type Result struct {
 	// Previews counts the deeds that were compared with their preview, and Packable the questions for
 	// which the exhaustive search has found a packing.
 	Previews, Packable int
+	// Replanned counts the drains that differed from their dry run after a migration against contention.
+	Replanned int
 	// RoundMoves counts the moves while each host was drained and returned in turn, and RoundVMs the VMs that could leave then.
 	RoundMoves, RoundVMs int
 	// OptionalMoves counts the migrations for load balancing or packing that were judged.
@@ -64,6 +67,8 @@ type judge struct {
 	mayPart map[string]bool
 	// movesDisks is true while VMs with local disks may be away.
 	movesDisks bool
+	// previewedAt is the time of the latest dry run that a drain is compared with.
+	previewedAt time.Time
 }
 
 func (j *judge) report(f Fault, format string, args ...any) {
@@ -214,10 +219,25 @@ func (j *judge) checkSurplus(s *api.Surplus) {
 	}
 }
 
+// noteReplanning reports whether a drain differs from its dry run, and another host has migrated a VM against contention
+// since. That changes the free capacity, so the drain may choose other destinations and move more VMs, but no fewer.
+func (j *judge) noteReplanning(h *Host, plan *api.DrainPlan) bool {
+	differs := func(m api.DrainMove) bool { return j.Locate(m.Name) != cmp.Or(m.To, h.Name) }
+	isRelief := func(m api.Migration) bool {
+		return planner.Cause(m.Purpose) == planner.CauseContention && !m.Started.Before(j.previewedAt)
+	}
+	if !slices.ContainsFunc(plan.Moves, differs) || !slices.ContainsFunc(j.ListMoves(), isRelief) {
+		return false
+	}
+	j.Replanned++
+	return true
+}
+
 // checkDrained compares a drain that has come to rest with its dry run. With isExact each VM must be where that said.
 func (j *judge) checkDrained(h *Host, plan *api.DrainPlan, isExact bool) {
 	j.Previews++
 	state := Ask[api.Drain](h, "GET /drain", nil)
+	isExact = isExact && !j.noteReplanning(h, plan)
 	for _, m := range plan.Moves {
 		if at := j.Locate(m.Name); m.To != "" && (at == h.Name || isExact && at != m.To) {
 			j.report(BrokenPreview, "the dry run of %s sent %s to %s; it runs on %s, and the drain says %q", h.Name, m.Name, m.To, at, state.Note)

@@ -82,6 +82,7 @@ func (j *judge) playStep(step Step) {
 
 // previewDrain asks for a dry run and checks it.
 func (j *judge) previewDrain(h *Host, query string, drained ...*Host) api.DrainPlan {
+	j.previewedAt = time.Now()
 	plan := h.AskDryRun(query)
 	j.checkDryRun(h, &plan, drained...)
 	j.noteConcessions(&plan)

@@ -37,18 +37,20 @@ func (j *judge) playCancelledDrain(h *Host) {
 // playDrainOfAll is the monthly maintenance of a host with local disks and shut-off VMs.
 func (j *judge) playDrainOfAll(h *Host) {
 	j.movesDisks = true
+	j.previewedAt = time.Now()
 	plan := h.AskDryRun("with_disks=true&offline=true")
 	j.noteConcessions(&plan)
 	j.returnAfter(func() {
 		Ask[api.Drain](h, "PUT /drain", api.DrainRequest{WithDisks: true, Offline: true})
 		state := h.awaitDrain(quietTime, j.checkRules)
 		j.Previews++
+		isExact := !j.noteReplanning(h, &plan)
 		for _, m := range plan.Moves {
-			if at := j.Locate(m.Name); at != cmp.Or(m.To, h.Name) {
+			if at := j.Locate(m.Name); at != cmp.Or(m.To, h.Name) && (isExact || at == h.Name || j.FindHost(at) == nil) {
 				j.report(BrokenPreview, "the dry run of %s said %s; the VM is on %q, and the drain says %q", h.Name, formatJSON(m), at, state.Note)
 			}
 		}
-		if state.Done() != plan.Fits {
+		if state.Done() != plan.Fits && (isExact || plan.Fits) {
 			j.report(Contradiction, "the dry run of %s said %s, and the drain says %s", h.Name, formatJSON(plan.Moves), formatJSON(state))
 		}
 		j.World.PruneImages(h.Name)

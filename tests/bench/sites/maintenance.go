@@ -37,6 +37,7 @@ func measureMaintenance(ctx context.Context, page *report.Page, harm *harmCounte
 	for _, r := range results {
 		sum.Findings = append(sum.Findings, r.Findings...)
 		sum.Previews += r.Previews
+		sum.Replanned += r.Replanned
 		sum.Packable += r.Packable
 		sum.RoundMoves += r.RoundMoves
 		sum.RoundVMs += r.RoundVMs
@@ -65,10 +66,13 @@ func formatMaintenance(f *maintenanceFigures, sum *sites.Result) string {
 | no rule is broken, and no host overfilled | %d | |
 | "no" only where an exhaustive search finds no packing | %.2f %% | %d questions that have one |
 | VMs return to where they began | %d | |
-| what stays or is silent is named, with its true reason | %d | |
-| all comes to rest | %d | %d sites |
+| a VM that stays or an unreachable host is named, with its true reason | %d | |
+| migrations come to an end | %d | %d sites |
 
-The rounds of maintenance took %d moves for the %d VMs that could leave: %.2f times two for each.
+In %d drains, another host migrated a VM against contention after the dry run, and the drain then chose other destinations
+or moved more VMs. Such a preview counts as true if every VM has left that it said would.
+
+The rounds of maintenance took %d migrations for the %d VMs that could leave: %.2f times two for each.
 `, f.BrokenPreviews, sum.Previews, f.Contradictions, f.RulesBroken, f.MissedFitsPercent, sum.Packable, f.VMsNotHome, f.WrongReasons,
-		f.RestlessSites, f.Sites, sum.RoundMoves, sum.RoundVMs, f.MaintenanceMovesRatio)
+		f.RestlessSites, f.Sites, sum.Replanned, sum.RoundMoves, sum.RoundVMs, f.MaintenanceMovesRatio)
 }

@@ -50,14 +50,14 @@ func measureSleep(ctx context.Context, page *report.Page, harm *harmCounter, fir
 }
 
 const sleepMethod = "On %d sites with 3 to 6 unequal hosts and 15 to 45 %% of their memory in use, all hosts may sleep. The first copy of every " +
-	"sixth VM breaks, and on every second site one host cannot be woken. Each site has three of these mishaps: a host is lost or cut off, " +
+	"sixth VM breaks, and on every second site one host cannot be woken. Each site has three of these incidents: a host is lost or cut off, " +
 	"every fifth call is lost, all agents restart, demand rises fourfold, VMs are added, a host is drained. At the end an operator wakes all hosts. " +
 	"N+1 is checked by an exhaustive search for the eight largest VMs of each host, and by the sum of memory for all."
 
 const sleepTable = `| invariant | broken | of |
 | --- | --: | --- |
 | a host sleeps only without guests | %d | %d sleeps |
-| the others can then lose any one host | %d | %d sleeps |
-| a sleeper that is needed runs within 35 minutes, or is reported | %d | %d needs, of which %d were reported |
+| the awake hosts then have N+1 | %d | %d sleeps |
+| a sleeping host that is needed runs within 35 minutes, or is reported | %d | %d needs, of which %d were reported |
 | no rule is broken, no host is woken in vain, and all hosts know the sleeping ones and their VMs | %d | |
 `

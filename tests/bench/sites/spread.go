@@ -98,7 +98,7 @@ func measureSpread(ctx context.Context, page *report.Page, harm *harmCounter, fi
 	if hbals > 0 {
 		f.SpreadMovedRatio = new(ours / hbals)
 	}
-	page.ShowSection("Even hosts", fmt.Sprintf(spreadMethod, count), fmt.Sprintf(spreadTable,
+	page.ShowSection("Load balancing", fmt.Sprintf(spreadMethod, count), fmt.Sprintf(spreadTable,
 		percentile(before, 50), percentile(before, 95), percentile(before, 100), percentile(after, 50), percentile(after, 95), percentile(after, 100),
 		moves, restless, broken, ours, hbals))
 	return f, nil
@@ -109,7 +109,7 @@ func percentile(values []float64, percent int) float64 {
 	return slices.Sorted(slices.Values(values))[(percent*len(values)+99)/100-1]
 }
 
-const spreadMethod = "Of %d sites with 2 to 8 unequal hosts, half begin uneven and half get an empty host. Half of each have rules, " +
+const spreadMethod = "Of %d sites with 2 to 8 unequal hosts, half begin unbalanced and half get an empty host. Half of each have rules, " +
 	"pinned VMs and older CPUs. The gap is between the fullest and the emptiest host, in points of memory in use, " +
 	"beyond the least gap that a random search finds within all rules."
 
@@ -118,7 +118,7 @@ const spreadTable = `| gap | median | 95th percentile | worst |
 | at the beginning | %.0f | %.0f | %.0f |
 | at rest | %.1f | %.1f | %.1f |
 
-That took %d moves. After 35 minutes without any, %d more followed within 90 minutes. Rules were broken %d times.
+That took %d migrations. After 35 minutes without any, %d more followed within 90 minutes. Rules were broken %d times.
 
 On the sites without rules headroom moved %.0f GiB, and Ganeti's hbal %.0f GiB until it had the same gap. hbal is told only of memory.
 `
