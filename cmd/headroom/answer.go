@@ -51,16 +51,16 @@ was to begin.`
 		if err != nil {
 			return err
 		}
-		return c.printResult(a, func(w *tabwriter.Writer) { writeRow(w, c.nameHost(answerLine(a))) })
+		return c.printResult(a, func(w *tabwriter.Writer) { writeRow(w, answerLine(a, c.findTarget())) })
 	}
 	return cmd
 }
 
-func answerLine(a api.AnswerReply) string {
+func answerLine(a api.AnswerReply, host targetHost) string {
 	if a.Approved {
 		return "approved: " + a.VMName + " moves as soon as it should, if that is still worthwhile; expires at " + words.Time(a.Until)
 	}
-	return "rejected: " + a.VMName + " stays on this host until " + words.Time(a.Until)
+	return "rejected: " + a.VMName + " stays on " + host.String() + " until " + words.Time(a.Until)
 }
 
 // waitingDecisions lists the decisions that wait for an answer, for the shell's

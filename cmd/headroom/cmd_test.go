@@ -208,7 +208,7 @@ func TestOrdersOnOneLine(t *testing.T) {
 			"known to 3 of 3 hosts": pauseLine(api.Pause{Version: 2, Host: "hv2", Hosts: 3, Aware: 3}),
 		"no migrations: gossip mentions a pause": pauseLine(api.Pause{Why: "gossip mentions a pause"}),
 		"VMs still here: 2, of them leaving: 1, still arriving: 1; " +
-			"web: pinned": drainLine(api.Drain{Known: true, VMs: 2, Outgoing: 1, Arriving: 1, Note: "web: pinned"}),
+			"web: pinned": drainLine(api.Drain{Known: true, VMs: 2, Outgoing: 1, Arriving: 1, Note: "web: pinned"}, ""),
 	} {
 		if got != want {
 			t.Errorf("%q, want %q", got, want)

@@ -23,7 +23,7 @@ does not count as free capacity. Only ` + "`headroom migrate`" + ` can still sen
 		Example: "  headroom cordon --reason 'ECC errors'\n  headroom uncordon",
 		Args:    refuseHostName,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.setCordon(cmd.Context(), true, "this host is cordoned: its VMs stay, and it receives no more")
+			return c.setCordon(cmd.Context(), true, c.findTarget().String()+" is cordoned: its VMs stay, and it receives no more")
 		},
 	}
 	cmd.Flags().StringVar(&c.reason, "reason", "", "`text` that headroom status shows")
@@ -42,9 +42,9 @@ avoided after a crash, a reboot or a manual migration. A drain ends with ` + "`h
 			if err != nil {
 				return err
 			}
-			summary := "this host is not cordoned"
+			summary := c.findTarget().String() + " is not cordoned"
 			if drain.Draining {
-				summary += ", but still drained; `headroom undrain` ends that"
+				summary += ", but still drained; " + c.findTarget().quoteCommand("undrain") + " ends that"
 			}
 			return c.setCordon(cmd.Context(), false, summary)
 		},
@@ -56,5 +56,5 @@ func (c *cordonCmd) setCordon(ctx context.Context, isOn bool, summary string) er
 	if err != nil {
 		return err
 	}
-	return c.printResult(cordon, func(w *tabwriter.Writer) { writeRow(w, c.nameHost(summary)) })
+	return c.printResult(cordon, func(w *tabwriter.Writer) { writeRow(w, summary) })
 }

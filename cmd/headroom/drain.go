@@ -116,7 +116,7 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 	}
 	d, err := c.useClient().OrderDrain(cmd.Context(), r)
 	if d.Warning != "" {
-		writeRow(c.errOut, "Warning: "+c.nameHost(d.Warning)+".")
+		writeRow(c.errOut, "Warning: "+d.Warning+".")
 	}
 	if err == nil && c.wait {
 		d, err = c.waitUntilEmpty(cmd.Context())
@@ -125,7 +125,7 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 		return err
 	}
 	return c.printResult(d, func(w *tabwriter.Writer) {
-		writeRow(w, c.nameHost(drainSummary(d)))
+		writeRow(w, drainSummary(d, c.findTarget()))
 		for _, line := range describeOtherGuests(d.Others) {
 			writeRow(w, line)
 		}
@@ -150,8 +150,8 @@ func (c *drainCmd) waitUntilEmpty(ctx context.Context) (api.Drain, error) {
 		if !d.Draining && d.EmptyBy == nil {
 			return false, fmt.Errorf("%w: the drain was cancelled with `headroom undrain`", api.ErrConflict)
 		}
-		if line := drainLine(d); line != last && !d.Done() {
-			fmt.Fprintln(c.errOut, words.Printable(c.nameHost(line)))
+		if line := drainLine(d, c.findTarget()); line != last && !d.Done() {
+			fmt.Fprintln(c.errOut, words.Printable(line))
 			if last == "" {
 				for _, guest := range describeOtherGuests(d.Others) {
 					fmt.Fprintln(c.errOut, words.Printable(guest))
@@ -162,7 +162,7 @@ func (c *drainCmd) waitUntilEmpty(ctx context.Context) (api.Drain, error) {
 		return d.Done(), nil
 	})
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("%w: the host is not empty after %s: %s", api.ErrConflict, c.timeout, c.nameHost(drainLine(d)))
+		err = fmt.Errorf("%w: the host is not empty after %s: %s", api.ErrConflict, c.timeout, drainLine(d, c.findTarget()))
 	}
 	return d, err
 }
@@ -188,9 +188,9 @@ func poll(ctx context.Context, fn func() (done bool, err error)) error {
 }
 
 // drainLine is the progress of a drain on one line.
-func drainLine(d api.Drain) string {
+func drainLine(d api.Drain, host targetHost) string {
 	if !d.Draining && d.EmptyBy != nil {
-		return describePlannedDrain(d)
+		return describePlannedDrain(d, host)
 	}
 	if !d.Known {
 		return joinNotes("the list of VMs is not known yet", d.Note)
@@ -209,26 +209,26 @@ func drainLine(d api.Drain) string {
 	return joinNotes(text, d.Note)
 }
 
-func describePlannedDrain(d api.Drain) string {
+func describePlannedDrain(d api.Drain, host targetHost) string {
 	begins := "now"
 	if d.BeginsAt != nil && time.Until(*d.BeginsAt) > 0 {
 		begins = "at about " + d.BeginsAt.Local().Format("15:04")
 	}
-	return "this host is to be empty by " + describeMoment(*d.EmptyBy) + "; its drain begins " + begins
+	return host.String() + " is to be empty by " + describeMoment(*d.EmptyBy) + "; its drain begins " + begins
 }
 
-func drainSummary(d api.Drain) string {
+func drainSummary(d api.Drain, host targetHost) string {
 	switch {
 	case !d.Draining && d.EmptyBy != nil:
-		return describePlannedDrain(d) + "; `headroom undrain` cancels that"
+		return describePlannedDrain(d, host) + "; " + host.quoteCommand("undrain") + " cancels that"
 	case !d.Draining:
-		return "this host is not drained and accepts VMs"
+		return host.String() + " is not drained and accepts VMs"
 	case d.ForSleep:
-		return "this host is going to sleep: " + drainLine(d) + "; `headroom undrain` keeps it awake"
+		return host.String() + " is going to sleep: " + drainLine(d, host) + "; " + host.quoteCommand("undrain") + " keeps it awake"
 	case d.Done():
-		return "this host is drained and empty; `headroom undrain` lets it accept VMs again"
+		return host.String() + " is drained and empty; " + host.quoteCommand("undrain") + " lets it accept VMs again"
 	}
-	return "this host is being drained: " + drainLine(d)
+	return host.String() + " is being drained: " + drainLine(d, host)
 }
 
 // undrainCmd cancels a drain.
@@ -265,7 +265,7 @@ that is not in mode auto is listed as "advised", with the command that moves it.
 			if c.returns {
 				return c.bringBack(cmd.Context())
 			}
-			return c.printResult(d, func(w *tabwriter.Writer) { writeRow(w, c.nameHost(drainSummary(d))) })
+			return c.printResult(d, func(w *tabwriter.Writer) { writeRow(w, drainSummary(d, c.findTarget())) })
 		},
 	}
 	cmd.Flags().BoolVar(&c.returns, "return", false, "bring back the VMs that left in a drain")

@@ -74,7 +74,7 @@ func (c *eventsCmd) printEvents(ctx context.Context) error {
 		if last = next; !isWaiting {
 			isWaiting = true
 			if c.seat != nil { // it may as well be the network, or the end of the certificate
-				writeRow(c.errOut, c.nameHost("the connection to this host has ended; trying again"))
+				writeRow(c.errOut, "the connection to "+c.findTarget().String()+" has ended; trying again")
 			} else {
 				fmt.Fprintln(c.errOut, "the agent has stopped; waiting for it")
 			}

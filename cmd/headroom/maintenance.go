@@ -19,14 +19,14 @@ func (c *drainCmd) showPlan(ctx context.Context, r api.DrainRequest) error {
 		err = c.printResult(plan, func(w *tabwriter.Writer) { c.writePlan(w, &plan, r) })
 	}
 	if err == nil && !plan.Fits {
-		err = fmt.Errorf("%w: %s", api.ErrConflict, c.nameHost("a drain would not empty this host"))
+		err = fmt.Errorf("%w: a drain would not empty %s", api.ErrConflict, c.findTarget())
 	}
 	return err
 }
 
 func (c *drainCmd) writePlan(w io.Writer, p *api.DrainPlan, r api.DrainRequest) {
 	if len(p.Moves) == 0 {
-		writeRow(w, c.nameHost("No VM runs on this host."))
+		writeRow(w, "No VM runs on "+c.findTarget().String()+".")
 	} else if leaving := writeDrainMoves(w, p); leaving > 0 {
 		writeDrainWindows(w, p, r)
 	}
@@ -110,7 +110,7 @@ func (c *undrainCmd) bringBack(ctx context.Context) error {
 	}
 	return c.printResult(r, func(w *tabwriter.Writer) {
 		if len(r.VMs) == 0 {
-			writeRow(w, c.nameHost("this host accepts VMs; none that left it in a drain is away"))
+			writeRow(w, c.findTarget().String()+" accepts VMs; none that left it in a drain is away")
 			return
 		}
 		writeRow(w, "VM", "FROM", "STATE", "WHY")

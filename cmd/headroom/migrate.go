@@ -105,7 +105,7 @@ func (c *migrateCmd) runMigration(ctx context.Context, args []string) error {
 	case m.Outcome == "lost":
 		return fmt.Errorf("%w: the migration of %s has failed: %s", api.ErrConflict, m.VMName, m.Reason)
 	case m.Outcome != "moved":
-		return fmt.Errorf("%w: %s stays on %s: %s: %s", api.ErrConflict, m.VMName, c.nameHost("this host"), m.Outcome, m.Reason)
+		return fmt.Errorf("%w: %s stays on %s: %s: %s", api.ErrConflict, m.VMName, c.findTarget(), m.Outcome, m.Reason)
 	case m.MovedBack || strings.HasPrefix(m.Reason, api.ReasonMovedBack): // agents up to b2f7c35 send only the text
 		return fmt.Errorf("%w: %s has moved to %s, but %s", api.ErrConflict, m.VMName, m.To, m.Reason)
 	}
@@ -114,7 +114,7 @@ func (c *migrateCmd) runMigration(ctx context.Context, args []string) error {
 
 func (c *migrateCmd) writeStarted(w *tabwriter.Writer, vm string, r api.MigrateReply) {
 	writeRow(w, fmt.Sprintf("started to move %s to %s (attempt %d); %s", vm, cmp.Or(r.To, "a host that the agent chooses"),
-		r.Attempt, c.nameHost("watch it with `headroom migrations` or `headroom events --follow`")))
+		r.Attempt, "watch it with "+c.findTarget().quoteCommand("migrations")+" or "+c.findTarget().quoteCommand("events --follow")))
 	if r.Method == "" || r.Bytes > 0 {
 		fmt.Fprintf(w, "the copy has %.1f GiB and takes %s\n", float64(r.Bytes)/(1<<30), describeCopyTime(r.CopyS))
 	}

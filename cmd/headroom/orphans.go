@@ -70,7 +70,7 @@ func (c *orphansCmd) newForceCommand(action, short string) *cobra.Command {
 			}
 			return c.printResult(r, func(w *tabwriter.Writer) {
 				writeRow(w, fmt.Sprintf("accepted: %s %s, requested by %s; %s", action, args[0], r.By,
-					c.nameHost("watch it with `headroom orphans` and `headroom migrations`")))
+					"watch it with "+c.findTarget().quoteCommand("orphans")+" and "+c.findTarget().quoteCommand("migrations")))
 			})
 		},
 	}

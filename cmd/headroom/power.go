@@ -55,13 +55,13 @@ func (c *powerCmd) powerTable(w *tabwriter.Writer, p api.Power) {
 	case p.Trial != nil:
 		writeRow(w, "Trial:", "passed on "+describeMoment(p.Trial.At)+"; waking took "+words.Seconds(p.Trial.BootS))
 	case p.MaySleep:
-		writeRow(w, "Trial:", c.nameHost("not passed yet: run `headroom power trial`"))
+		writeRow(w, "Trial:", "not passed yet: run "+c.findTarget().quoteCommand("power trial"))
 	}
 	if p.WhyAwake != "" {
-		writeRow(w, "Stays awake:", c.nameHost(p.WhyAwake))
+		writeRow(w, "Stays awake:", p.WhyAwake)
 	}
 	if p.IsAdvised {
-		writeRow(w, "Advice:", c.nameHost("this host is not needed; `headroom power sleep` lets it sleep"))
+		writeRow(w, "Advice:", c.findTarget().String()+" is not needed; "+c.findTarget().quoteCommand("power sleep")+" lets it sleep")
 	}
 	writeRow(w)
 	if len(p.Sleepers) == 0 {
@@ -101,9 +101,9 @@ machine, in case it stays off.`,
 		Args:    refuseHostName,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.orderSleep(cmd.Context(), api.SleepRequest{IsTrial: true},
-				"The trial has begun: this host moves its VMs away and switches itself off, and the others wake it at once.",
+				"The trial has begun: "+c.findTarget().String()+" moves its VMs away and switches itself off, and the others wake it at once.",
 				"Do not touch its power button or its BMC: the trial would seem passed although nobody can wake it.",
-				"When it is back, `headroom power` shows the result. If it stays off, the others raise an alarm.")
+				"When it is back, "+c.findTarget().quoteCommand("power")+" shows the result. If it stays off, the others raise an alarm.")
 		},
 	}
 }
@@ -121,8 +121,8 @@ The other hosts wake it when they need it. For maintenance, use "headroom drain"
 		Args:    refuseHostName,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.orderSleep(cmd.Context(), api.SleepRequest{},
-				"Going to sleep: this host moves its VMs away and switches itself off. The others wake it when they need it.",
-				"Until it is off, `headroom undrain` keeps it awake.")
+				"Going to sleep: "+c.findTarget().String()+" moves its VMs away and switches itself off. The others wake it when they need it.",
+				"Until it is off, "+c.findTarget().quoteCommand("undrain")+" keeps it awake.")
 		},
 	}
 }
@@ -133,7 +133,7 @@ func (c *powerCmd) orderSleep(ctx context.Context, r api.SleepRequest, lines ...
 	if err != nil {
 		return err
 	}
-	return c.printResult(p, func(w *tabwriter.Writer) { writeRow(w, c.nameHost(strings.Join(lines, "\n"))) })
+	return c.printResult(p, func(w *tabwriter.Writer) { writeRow(w, strings.Join(lines, "\n")) })
 }
 
 func (c *powerCmd) newWakeCommand() *cobra.Command {

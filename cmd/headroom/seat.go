@@ -287,16 +287,3 @@ func offerHosts(hosts []mesh.MemberAddress) string {
 	}
 	return names.Choices(listNames(hosts))
 }
-
-// nameHost puts the host's name into a sentence about "this host", which is another one for an operator on another machine.
-func (e *env) nameHost(sentence string) string {
-	if e.seat == nil || e.seat.host == "" {
-		return sentence
-	}
-	host := e.seat.host
-	return strings.NewReplacer("this host", host, "`headroom undrain`", "`headroom undrain --on "+host+"`",
-		"`headroom migrations`", "`headroom migrations --on "+host+"`", "`headroom orphans`", "`headroom orphans --on "+host+"`",
-		"`headroom power`", "`headroom power --on "+host+"`", "`headroom power trial`", "`headroom power trial --on "+host+"`",
-		"`headroom power sleep`", "`headroom power sleep --on "+host+"`",
-		"`headroom events --follow`", "`headroom events --follow --on "+host+"`").Replace(sentence)
-}

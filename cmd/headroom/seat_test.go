@@ -258,7 +258,7 @@ func TestExpiredFileIsShownSo(t *testing.T) {
 
 func TestAdviceNamesTheHostOnce(t *testing.T) {
 	e := env{seat: &seat{host: "hv3"}}
-	if got, want := e.nameHost("run `headroom power trial`"), "run `headroom power trial --on hv3`"; got != want {
+	if got, want := e.findTarget().quoteCommand("power trial"), "`headroom power trial --on hv3`"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 }

@@ -65,12 +65,12 @@ func statusTable(w *tabwriter.Writer, s api.Status) {
 		writeRow(w, "Cluster:", pauseLine(s.Pause))
 	}
 	if s.Drain.EmptyBy != nil {
-		writeRow(w, "Planned drain:", joinNotes(describePlannedDrain(s.Drain), s.Drain.Reason))
+		writeRow(w, "Planned drain:", joinNotes(describePlannedDrain(s.Drain, ""), s.Drain.Reason))
 	}
 	if s.Drain.ForSleep {
-		writeRow(w, "Going to sleep:", drainLine(s.Drain))
+		writeRow(w, "Going to sleep:", drainLine(s.Drain, ""))
 	} else if s.Drain.Draining {
-		writeRow(w, "Drain:", joinNotes(drainLine(s.Drain), s.Drain.Reason))
+		writeRow(w, "Drain:", joinNotes(drainLine(s.Drain, ""), s.Drain.Reason))
 	}
 	if s.Hypervisor.Connected {
 		writeRow(w, "Hypervisor:", s.Hypervisor.Driver+" "+s.Hypervisor.URI+", connected")

@@ -1,0 +1,24 @@
+package main
+
+import "cmp"
+
+// targetHost is the host that a remote operator's command addresses; empty: the command runs on the host itself.
+type targetHost string
+
+func (e *env) findTarget() targetHost {
+	if e.seat == nil {
+		return ""
+	}
+	return targetHost(e.seat.host)
+}
+
+// String returns what a message calls the host.
+func (t targetHost) String() string { return cmp.Or(string(t), "this host") }
+
+// quoteCommand returns a command of headroom as the operator has to type it for that host.
+func (t targetHost) quoteCommand(command string) string {
+	if t != "" {
+		command += " --on " + string(t)
+	}
+	return "`headroom " + command + "`"
+}
