@@ -14,10 +14,17 @@ func hugePageSize(x *libvirtxml.DomainMemoryBacking) int {
 	if x == nil || x.MemoryHugePages == nil {
 		return 0
 	}
-	if pages := x.MemoryHugePages.Hugepages; len(pages) > 0 && pages[0].Size > 0 {
-		return int(inMiB(pages[0].Size, pages[0].Unit) * 1024)
+	pages := x.MemoryHugePages.Hugepages
+	if len(pages) == 0 || pages[0].Size == 0 {
+		return defaultHugePage()
 	}
-	return defaultHugePage()
+	for _, page := range pages {
+		// libvirt takes the system's page size to mean ordinary memory.
+		if size := int(inMiB(page.Size, page.Unit) * 1024); size > os.Getpagesize()/1024 {
+			return size
+		}
+	}
+	return 0
 }
 
 // defaultHugePage is the size of the huge pages that VMs get which ask for no size.
