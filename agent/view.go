@@ -48,7 +48,9 @@ func (a *Agent) addMigrationsAndOrders(host planner.Host, now migration.Snapshot
 	}
 	host.UnmetNeeds = a.cluster.UnmetNeeds()
 	host.Avoided = a.gate.WhyAvoided()
-	host.ArrivalsFail = cmp.Or(a.hostInfo().Maintenance, a.gate.WhyCordoned(), a.power.WhyClosed(), a.cluster.WhyArrivalsFail())
+	maintenance := a.hostInfo().Maintenance
+	host.InMaintenance = maintenance != ""
+	host.ArrivalsFail = cmp.Or(maintenance, a.gate.WhyCordoned(), a.power.WhyClosed(), a.cluster.WhyArrivalsFail())
 	for _, l := range now.Leases {
 		need := a.cluster.NeedOfLease(l)
 		if l.State == negotiate.DestLeased {

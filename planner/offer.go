@@ -272,7 +272,7 @@ func (h *Host) Refusals(need *Need, p Policy) []Refusal {
 	out.addIf(need.From == h.ID, RefuseSameHost, "%s runs here already", need.displayName())
 	out.addIf(h.Draining, RefuseDraining, "%s is being drained", h.displayName())
 	out.addIf(h.Paused != "" && !need.Operator, RefusePaused, "no migration may begin: %s", h.Paused)
-	isReported := slices.Contains(need.HardwareProblems, h.ArrivalsFail) // a manager's maintenance mode is in both
+	isReported := h.InMaintenance && len(need.HardwareProblems) > 0 // the driver refuses the VM for that too
 	out.addIf(h.ArrivalsFail != "" && !need.Operator && !isReported, RefuseUnhealthy, "%s", h.ArrivalsFail)
 	out.addIf(h.HealthScore > 0, RefuseUnhealthy, "%s answers its peers too late (health score %d, must be 0)", h.displayName(), h.HealthScore)
 	out = append(out, compatibilityRefusals(need.CPUModel, h.CPUModel, need.Pools, h.Pools, need.Networks, h.Networks, true)...)

@@ -118,13 +118,17 @@ func EvaluateOutcome(d Decision, m Measurement) Outcome {
 		out.Finding, out.Measured, within, out.Predicted, m.Unserved, without)
 	out.Help, out.HelpText = d.judgeMove(&m)
 	switch e := d.Evaluation; {
-	case d.describeDuty() != "" || d.IsForEvenness(): // contention is beside the point
+	case !d.IsJudgedByContention():
 		out.Text = fmt.Sprintf("%s: %s", helpWords[out.Help], out.HelpText)
 	case e != nil && e.Gain > 2*out.Predicted:
 		out.Text += fmt.Sprintf("; its gain of %.2f also counts what may come later or is less likely", e.Gain)
 	}
 	return out
 }
+
+// IsJudgedByContention reports whether the text of the decision's outcome is about contention. If not, it already says
+// whether the migration helped.
+func (d *Decision) IsJudgedByContention() bool { return d.describeDuty() == "" && !d.IsForEvenness() }
 
 // classifyMeasurement returns more or less if the measurement differs from the prediction.
 func (d *Decision) classifyMeasurement(predicted, measured CoreSeconds, more, less Finding) Finding {

@@ -421,6 +421,8 @@ type Host struct {
 	// ArrivalsFail is why the host only takes the VMs that an operator sends: it is cordoned, or those of several
 	// hosts failed to arrive. Empty: it takes them.
 	ArrivalsFail string `json:"arrivals_fail,omitempty"`
+	// InMaintenance is true if that reason is the maintenance mode of the host's manager.
+	InMaintenance bool `json:"in_maintenance,omitempty"`
 	// Paused is why no migration may begin; empty: they may.
 	Paused string `json:"paused,omitempty"`
 

@@ -3,7 +3,6 @@ package socket
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"headroom/agent/api"
@@ -51,7 +50,7 @@ func (s *Source) newExplanation(r *records.Decision, vm string) api.Explanation 
 	case o != nil:
 		out.Outcome = newOutcome(o)
 		add("Outcome: %s.", o.Text)
-		if o.Help != "" && !strings.Contains(o.Text, o.HelpText) {
+		if o.Help != "" && d.IsJudgedByContention() {
 			add("Did it help? %s: %s.", o.Help, o.HelpText)
 		}
 	case records.IsMeasurable(d) && time.Now().Before(due):
