@@ -19,7 +19,8 @@ func TestHostIsEmptyOnlyIfNoGuestRuns(t *testing.T) {
 	}
 	for _, kind := range []string{"container", "unseen"} {
 		d.Others.Running = []api.OtherGuest{{Name: "dns", Kind: kind}}
-		if text := drainSummary(d, ""); d.Done() || strings.Contains(text, "empty") || !strings.Contains(text, "still running, and not moved by headroom: dns") {
+		text := drainSummary(d, "")
+		if d.Done() || strings.Contains(text, "empty") || !strings.Contains(text, "still running, and not moved by headroom: dns") {
 			t.Errorf("%s: done: %v, %q", kind, d.Done(), text)
 		}
 	}
