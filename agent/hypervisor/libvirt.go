@@ -67,6 +67,7 @@ type Libvirt struct {
 	pids                              qemu.Processes
 	seen                              lastSeen
 	pools                             poolCache
+	poolList                          poolList
 	missing                           missingVolumes
 	finder                            storage.Finder
 	definitions                       definitionCache
@@ -116,6 +117,7 @@ func Open(ctx context.Context, o Options) (*Libvirt, error) {
 	d.listPool, d.domainPool = calls.NewPool(maxListCalls, fresh), calls.NewPool(maxDomainCalls, fresh)
 	d.migratePool = calls.NewPool(maxMigrateCalls, fresh)
 	d.storagePool = calls.NewPool(maxStorageCalls, fresh)
+	d.poolList.read = d.listPools
 	d.eventLink = &eventLink{d: d, err: fmt.Errorf("%w yet", ErrNotConnected)}
 	d.eventLink.connect(ctx)
 	d.wg.Go(func() { d.eventLink.keepConnected(keepCtx) })

@@ -33,29 +33,67 @@ type Pool struct {
 
 // FindPool returns the active pool with a name, or with a directory if nameOrDir is an absolute path. The error
 // wraps ErrNoPool if there is none to which disks can be copied.
+//
+// The space of a directory is current. That of a volume group can be outdated, which is safe: a logical volume gets all
+// its space when it is created, or the creation fails.
 func (d *Libvirt) FindPool(ctx context.Context, nameOrDir string) (Pool, error) {
-	find := func(c *libvirt.Connect) (Pool, error) {
-		pool, found, err := openPool(c, nameOrDir)
-		if err != nil {
-			return Pool{}, err
-		}
-		defer func() { _ = pool.Free() }() // fails only for a pool that is not one
-		if !found.IsLogical {
-			return MeasureDirectory(found.Dir)
-		}
-		if err := d.refreshPool(ctx, pool); err != nil {
-			return Pool{}, err
-		}
-		info, err := pool.GetInfo()
-		if err != nil {
-			return Pool{}, err
-		}
-		found.Key, found.Free, found.Capacity = found.Dir, int64(info.Available), int64(info.Capacity)
-		return found, nil
+	if filepath.IsAbs(nameOrDir) {
+		nameOrDir = filepath.Clean(nameOrDir)
 	}
-	return lookAtStorage(ctx, d, &Disk{Pool: nameOrDir}, func() (Pool, error) {
-		return calls.WithConnection(d.storagePool, calls.RetryConnected(d.storagePool, find))
-	})
+	pool, err := d.poolList.findPool(ctx, nameOrDir)
+	if pool.IsLogical && d.poolList.claimRefresh(pool.Dir) && d.refreshVolumeGroup(ctx, pool.Dir) {
+		pool, err = d.poolList.findPool(ctx, nameOrDir)
+	}
+	if err != nil || pool.IsLogical {
+		return pool, classifyStorageError(err)
+	}
+	return lookAtStorage(ctx, d, &Disk{Pool: nameOrDir}, func() (Pool, error) { return MeasureDirectory(pool.Dir) })
+}
+
+// refreshVolumeGroup makes libvirt notice what LVM's own commands have changed. It reports whether that succeeded
+// within refreshLimit. A slower refresh continues in the background.
+func (d *Libvirt) refreshVolumeGroup(ctx context.Context, dir string) bool {
+	refresh := func() (struct{}, error) {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), imageTimeout)
+		defer cancel()
+		return struct{}{}, d.usePool(dir, func(_ *libvirt.Connect, pool *libvirt.StoragePool) error { return d.refreshPool(ctx, pool) })
+	}
+	_, err := calls.Run(ctx, d.storagePool, calls.Call[struct{}]{Subject: "refresh " + dir, Timeout: refreshLimit, Fn: refresh})
+	return err == nil
+}
+
+// listPools returns the pools to which disks can be copied. Only volume groups have their space set.
+func (d *Libvirt) listPools(ctx context.Context) (poolIndex, error) {
+	list := func() (poolIndex, error) {
+		return calls.WithConnection(d.storagePool, calls.RetryConnected(d.storagePool, readPoolIndex))
+	}
+	return calls.Run(ctx, d.storagePool, calls.Call[poolIndex]{Subject: "list storage pools", Timeout: imageTimeout, Fn: list})
+}
+
+func readPoolIndex(c *libvirt.Connect) (poolIndex, error) {
+	pools, err := c.ListAllStoragePools(libvirt.CONNECT_LIST_STORAGE_POOLS_ACTIVE)
+	index := poolIndex{}
+	for i := range pools {
+		err = errors.Join(err, index.addPool(&pools[i]), pools[i].Free())
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list storage pools: %w", err)
+	}
+	return index, nil
+}
+
+func (index poolIndex) addPool(pool *libvirt.StoragePool) error {
+	found, err := describePool(pool)
+	if errors.Is(err, ErrNoPool) || calls.HasCode(err, libvirt.ERR_NO_STORAGE_POOL) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	name, err := pool.GetName()
+	index[name] = found
+	index[found.Dir] = found
+	return err
 }
 
 // FreeSpace returns how many bytes are free for images in a directory, and an error that wraps
@@ -83,18 +121,14 @@ func MeasureDirectory(dir string) (Pool, error) {
 	return Pool{Dir: dir, Key: key, Free: int64(st.Bavail) * blockBytes, Capacity: int64(st.Blocks) * blockBytes}, nil
 }
 
-// openPool is FindPool without the space. The caller frees the pool.
-func openPool(c *libvirt.Connect, nameOrDir string) (*libvirt.StoragePool, Pool, error) {
-	lookup := c.LookupStoragePoolByName
-	if filepath.IsAbs(nameOrDir) {
-		lookup = c.LookupStoragePoolByTargetPath
-	}
-	pool, err := lookup(nameOrDir)
+// openPool returns the pool of a directory, or ErrNoPool. The caller frees the pool.
+func openPool(c *libvirt.Connect, dir string) (*libvirt.StoragePool, Pool, error) {
+	pool, err := c.LookupStoragePoolByTargetPath(dir)
 	if calls.HasCode(err, libvirt.ERR_NO_STORAGE_POOL) {
 		return nil, Pool{}, ErrNoPool
 	}
 	if err != nil {
-		return nil, Pool{}, fmt.Errorf("storage pool %s: %w", nameOrDir, err)
+		return nil, Pool{}, fmt.Errorf("storage pool %s: %w", dir, err)
 	}
 	found, err := describePool(pool)
 	if err != nil {
@@ -116,7 +150,13 @@ func describePool(pool *libvirt.StoragePool) (Pool, error) {
 	if !isActive || !slices.Contains([]string{"dir", "fs", "netfs", "logical"}, x.Type) || x.Target == nil || isInStateDir(x.Target.Path) {
 		return Pool{}, ErrNoPool
 	}
-	return Pool{Dir: filepath.Clean(x.Target.Path), IsLogical: x.Type == "logical"}, nil
+	found := Pool{Dir: filepath.Clean(x.Target.Path), IsLogical: x.Type == "logical"}
+	if found.IsLogical && x.Available != nil && x.Capacity != nil { // libvirt reports bytes
+		found.Key = found.Dir
+		found.Free = int64(x.Available.Value)
+		found.Capacity = int64(x.Capacity.Value)
+	}
+	return found, nil
 }
 
 func readPool(pool *libvirt.StoragePool) (x libvirtxml.StoragePool, err error) {
@@ -142,6 +182,7 @@ func (d *Libvirt) refreshPool(ctx context.Context, pool *libvirt.StoragePool) er
 		return err
 	}
 	defer unlock()
+	defer d.poolList.markOutdated()
 	return pool.Refresh(0)
 }
 

@@ -25,10 +25,15 @@ var errStorageHangs = errors.New("its storage does not answer: check the mount, 
 // before the first one has returned: libvirt and VMs on other storage are not delayed.
 func lookAtStorage[T any](ctx context.Context, d *Libvirt, disk *Disk, fn func() (T, error)) (T, error) {
 	v, err := calls.Run(ctx, d.storagePool, calls.Call[T]{Subject: storageOf(disk), Timeout: d.o.Timeout, Fn: fn})
+	return v, classifyStorageError(err)
+}
+
+// classifyStorageError turns each kind of timeout into errStorageHangs.
+func classifyStorageError(err error) error {
 	if errors.Is(err, ErrTimeout) || errors.Is(err, ErrOverloaded) || errors.Is(err, context.DeadlineExceeded) {
-		return v, errStorageHangs
+		return errStorageHangs
 	}
-	return v, err
+	return err
 }
 
 // storageOf names what disks have in common that hang together: a pool or a mount. Below
@@ -44,7 +49,7 @@ func storageOf(disk *Disk) string {
 	return m.Mountpoint
 }
 
-// refreshLimit is how long a VM that waits to run on waits for the sizes of its images.
+// refreshLimit is how long a paused VM waits for the sizes of its images, and a probe for that of a volume group.
 const refreshLimit = 500 * time.Millisecond
 
 // refreshImages lets the kernel ask the file server for the sizes of a VM's images that can grow.

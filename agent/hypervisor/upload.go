@@ -20,7 +20,7 @@ func NoContent(func(int64, []byte) error) error { return nil }
 
 // WriteVolume fills a raw volume that CreateVolume has just created. The data is on disk when it returns.
 func (d *Libvirt) WriteVolume(ctx context.Context, path string, content Content) error {
-	return d.useImagePool(path, func(c *libvirt.Connect, pool *libvirt.StoragePool) error {
+	return d.usePool(filepath.Dir(path), func(c *libvirt.Connect, pool *libvirt.StoragePool) error {
 		return uploadVolume(ctx, c, pool, path, content)
 	})
 }

@@ -31,12 +31,13 @@ var ErrImageInUse = errors.New("the image is in use")
 // changeImagePool calls fn with the pool of an image, after libvirt has read which images it has.
 func (d *Libvirt) changeImagePool(ctx context.Context, path, what string, fn func(*libvirt.Connect, *libvirt.StoragePool) error) error {
 	_, err := calls.Run(ctx, d.storagePool, calls.Call[struct{}]{Subject: what + " " + path, Timeout: imageTimeout, Fn: func() (struct{}, error) {
-		return struct{}{}, d.useImagePool(path, func(c *libvirt.Connect, pool *libvirt.StoragePool) error {
+		return struct{}{}, d.usePool(filepath.Dir(path), func(c *libvirt.Connect, pool *libvirt.StoragePool) error {
 			unlock, err := d.lockPool(ctx, pool)
 			if err != nil {
 				return err
 			}
 			defer unlock()
+			defer d.poolList.markOutdated()
 			if err := pool.Refresh(0); err != nil {
 				return err
 			}
@@ -49,12 +50,12 @@ func (d *Libvirt) changeImagePool(ctx context.Context, path, what string, fn fun
 	return nil
 }
 
-func (d *Libvirt) useImagePool(path string, fn func(*libvirt.Connect, *libvirt.StoragePool) error) error {
-	if !filepath.IsAbs(path) {
+func (d *Libvirt) usePool(dir string, fn func(*libvirt.Connect, *libvirt.StoragePool) error) error {
+	if !filepath.IsAbs(dir) {
 		return ErrNoPool
 	}
 	_, err := calls.WithConnection(d.storagePool, func(c *libvirt.Connect) (struct{}, error) {
-		pool, _, err := openPool(c, filepath.Dir(path))
+		pool, _, err := openPool(c, dir)
 		if err != nil {
 			return struct{}{}, err
 		}
