@@ -359,6 +359,7 @@ func (a *Agent) socketOptions() socket.Options {
 		Offers: a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store},
 		View: a.currentView, Guard: a.driver.Guard, StartMigration: a.startOperatorMigration, Relearn: a.far.Relearn, Rooms: a.rooms,
 		Power: a.power, SetCordon: a.gate.SetCordon, Offline: a.offline, DescribeVM: a.offline.Describe, Warnings: a.listWarnings,
+		RequestInventory: a.requestInventory,
 	}
 }
 

@@ -67,3 +67,19 @@ func TestArrivalsNeedFewInventories(t *testing.T) {
 		}
 	})
 }
+
+// TestVMMigratesBeforeItIsListed: a script starts a VM, or brings it here with virsh, and migrates it in its next line.
+func TestVMMigratesBeforeItIsListed(t *testing.T) {
+	inFleet(t, 2, "advise", func(f *fleet) {
+		f.addVM(0, "db", constantDemand(0.1)) // a new VM is assumed to need as much
+		f.waitUntil(3*time.Minute, "both are ready", func() bool { return f.hosts[0].knowsDemand() && f.hosts[1].knowsDemand() })
+		for before := f.hosts[0].faults.inventories.Load(); f.hosts[0].faults.inventories.Load() == before; {
+			f.runFor(inventoryPause / 10)
+		}
+		f.addVM(0, "web", constantDemand(0.1))
+		if _, err := f.hosts[0].Migrate(f.t.Context(), "web", api.MigrateRequest{To: "h1"}); err != nil {
+			f.t.Fatal(err)
+		}
+		f.waitUntil(time.Minute, "web has moved", func() bool { return f.runnersOf("id-web") == "h1" })
+	})
+}

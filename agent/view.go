@@ -24,8 +24,8 @@ func (l *loop) publishView() {
 	list := l.vms.List()
 	l.a.view.Store(&view.View{
 		Host: l.buildHost(list), HasVMs: l.hasInventory && l.inventory.err == nil, VMs: list, OtherGuests: l.inventory.info.OtherGuests,
-		DrainAdvice: l.inventory.info.DrainAdvice,
-		TotalWait:   l.vms.TotalWait(), TotalUnserved: l.vms.TotalUnserved(), Measured: l.inventory.host, Planner: l.state, Risk: l.risk,
+		DrainAdvice: l.inventory.info.DrainAdvice, ListedAt: l.inventory.at,
+		TotalWait: l.vms.TotalWait(), TotalUnserved: l.vms.TotalUnserved(), Measured: l.inventory.host, Planner: l.state, Risk: l.risk,
 	})
 	l.a.publishedAt.Store(int64(time.Since(l.a.started)))
 }

@@ -3,11 +3,14 @@ package socket
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/driver"
 	"headroom/agent/internal/offline"
 	"headroom/agent/platform"
 	"headroom/agent/records"
@@ -54,9 +57,32 @@ func (s *Source) Migrate(ctx context.Context, name string, r api.MigrateRequest)
 	return s.startMigration(ctx, vm, planner.RankOffers(vm, host, offers, s.opts.Policy()), offers)
 }
 
-// findGuest returns a running VM with its current state, or else a guest that cannot migrate live.
-// With an error it still returns the VM of the last inventory, if there is one.
+// findGuest is findListedGuest, but also finds a VM that has started or arrived since the last inventory. It then
+// updates host.
 func (s *Source) findGuest(ctx context.Context, host *planner.Host, name string) (planner.VM, platform.Domain, error) {
+	vm, dom, err := s.findListedGuest(ctx, host, name)
+	if !errors.Is(err, api.ErrNotFound) || s.opts.RequestInventory == nil {
+		return vm, dom, err
+	}
+	s.awaitInventory(ctx)
+	*host = s.opts.View().Host.WithAssumedDemand()
+	return s.findListedGuest(ctx, host, name)
+}
+
+// awaitInventory waits up to two seconds for an inventory that begins after the call.
+func (s *Source) awaitInventory(ctx context.Context) {
+	const timeout, pollInterval = 2 * time.Second, 50 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	requestedAt := time.Now()
+	for driver.Sleep(ctx, pollInterval) && !s.opts.View().ListedAt.After(requestedAt) {
+		s.opts.RequestInventory()
+	}
+}
+
+// findListedGuest returns a running VM with its current state, or else a guest that cannot migrate live.
+// With an error it still returns the VM of the last inventory, if there is one.
+func (s *Source) findListedGuest(ctx context.Context, host *planner.Host, name string) (planner.VM, platform.Domain, error) {
 	vm, isListed := findPlannerVM(host, s.resolveVM(name))
 	if isListed {
 		dom, found, err := s.opts.Driver.Lookup(ctx, string(vm.ID))

@@ -112,6 +112,8 @@ type Options struct {
 	StartMigration func(ctx context.Context, vm planner.VM, to []planner.HostID) error
 	// DescribeVM converts the current state of a VM for the planner; nil: the last inventory is used.
 	DescribeVM func(*platform.Domain) planner.VM
+	// RequestInventory asks for a new list of the VMs; nil: the last one is used.
+	RequestInventory func()
 	// Relearn forecasts the next day of a VM anew, from its history.
 	Relearn func(vm string)
 	// Warnings returns those of the status; nil: there are none.

@@ -62,9 +62,10 @@ func (r *Runner) Measure(ctx context.Context, bare bool) (Timing, error) {
 		return t, nil
 	}
 	if t.Parts, err = r.splitBlackout(m, suspended, runs); err != nil {
-		return t, fmt.Errorf("measure the parts of the blackout: %w", err)
+		return t, fmt.Errorf("measure the parts of the downtime: %w", err)
 	}
-	return t, nil
+	// If virsh moved the VM back at once, the next waitReady could accept the agents' lists from before this migration.
+	return t, r.waitReady(ctx, m.to, m.from)
 }
 
 // migrateAndWait requests a migration from the agent, and returns when it has ended. It asks

@@ -5,6 +5,8 @@
 package view
 
 import (
+	"time"
+
 	"headroom/agent/host"
 	"headroom/agent/platform"
 	"headroom/agent/vms"
@@ -17,6 +19,8 @@ type View struct {
 	Host   planner.Host // with the leases and orders of this moment
 	HasVMs bool         // the hypervisor has listed its VMs
 	VMs    []vms.VM     // sorted by name
+	// ListedAt is when the last inventory began.
+	ListedAt time.Time
 	// OtherGuests are the containers, the VMs that the agent may not see, and what is shut off.
 	OtherGuests []platform.OtherGuest
 	// DrainAdvice is as in platform.HostInfo.
