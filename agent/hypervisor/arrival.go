@@ -110,7 +110,7 @@ func checkPermitted(c Claim, sharedPaths []string) error {
 		isPackaged := kindOf(c) == definition.Firmware && storage.IsWithin(c.Value, "/usr/share")
 		if !isPlain || !isPackaged && !storage.IsWithin(c.Value, sharedPaths...) {
 			return fmt.Errorf("it uses the file %q (%s): if every host has it and any VM may use it, "+
-				"add its folder to libvirt.shared_paths on all hosts and restart their agents", c.Value, c.Place)
+				"add its directory to libvirt.shared_paths on all hosts and restart their agents", c.Value, c.Place)
 		}
 	}
 	return nil

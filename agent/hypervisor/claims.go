@@ -167,7 +167,7 @@ func explainHidden(path string) string {
 	if !storage.IsWithin(path, "/home", "/root", "/run/user") {
 		return ""
 	}
-	return "; systemd hides that folder from the agent unless you set ProtectHome=read-only (systemctl edit headroom) and restart it"
+	return "; systemd hides that directory from the agent unless you set ProtectHome=read-only (systemctl edit headroom) and restart it"
 }
 
 var secretUsages = map[string]libvirt.SecretUsageType{

@@ -128,7 +128,7 @@ func (d *Libvirt) CompareHardware(ctx context.Context, machine string, h Hardwar
 		case len(h.Claims) == 0 && !storage.IsWithin(f.Path, "/usr/share") && !storage.IsWithin(f.Path, d.o.SharedPaths...):
 			// An agent of the first release makes no claims. The tunnel would refuse the file.
 			out = append(out, fmt.Sprintf("it was started with the file %s: "+
-				"if any VM may use it, add its folder to libvirt.shared_paths there and restart the agent", f.Path))
+				"if any VM may use it, add its directory to libvirt.shared_paths there and restart the agent", f.Path))
 		}
 	}
 	if h.TPM {

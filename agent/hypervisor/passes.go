@@ -26,7 +26,7 @@ func (d *Libvirt) lengthenBlackout(ctx context.Context, r MigrateRequest) (end f
 		for {
 			select {
 			case pass := <-passes:
-				_, err := callOnDomain(ctx, d, d.domainPool, id, "lengthen the blackout of", func(dom *libvirt.Domain) (struct{}, error) {
+				_, err := callOnDomain(ctx, d, d.domainPool, id, "raise the downtime limit of", func(dom *libvirt.Domain) (struct{}, error) {
 					return struct{}{}, setBlackout(dom, r.downtimeInPass(pass))
 				})
 				if err == nil && r.downtimeInPass(pass) == limit { // else the next pass tries again

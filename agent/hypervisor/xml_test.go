@@ -83,7 +83,7 @@ func TestDevicesOfTheHostBlockMigrations(t *testing.T) {
 	for _, c := range []struct{ device, why string }{
 		{"<hostdev mode='subsystem' type='pci'><source><address domain='0x0000' bus='0x01' slot='0x00' function='0x0'/></source></hostdev>",
 			"device of the host"},
-		{"<filesystem type='mount'><source dir='/srv'/><target dir='x'/></filesystem>", "folder of the host"},
+		{"<filesystem type='mount'><source dir='/srv'/><target dir='x'/></filesystem>", "host directory"},
 		{"<shmem name='s'><model type='ivshmem-plain'/></shmem>", "shares memory"},
 		{"<memory model='nvdimm'><source><path>/dev/pmem0</path></source><target><size unit='KiB'>524288</size></target></memory>", "persistent memory"},
 		{"<interface type='hostdev'><source><address type='pci' domain='0x0000' bus='0x01' slot='0x00' function='0x1'/></source></interface>",

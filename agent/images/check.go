@@ -29,7 +29,7 @@ func (k *Keeper) CheckRoom(ctx context.Context, vm negotiate.VMID, disks []hyper
 		const gib = 1 << 30
 		switch {
 		case errors.Is(err, hypervisor.ErrNoPool):
-			out = append(out, fmt.Sprintf("its disks need a storage pool for the folder %s here: "+
+			out = append(out, fmt.Sprintf("its disks need a storage pool for the directory %s here: "+
 				"`virsh pool-define-as NAME dir --target %s`, then pool-start and pool-autostart", folder, folder))
 		case err != nil:
 			out = append(out, fmt.Sprintf("its disks cannot be copied to %s here: %v", folder, err))

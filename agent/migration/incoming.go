@@ -86,7 +86,7 @@ func (m *Manager) checkManual(p negotiate.PrepareCheck) error {
 		return m.refuseIncoming(p.VM, "this host is still moving the VM away")
 	case known && e.Record.State == negotiate.DestReleased && p.Attempt > 0 && e.Record.Attempt >= p.Attempt:
 		return m.refuseIncoming(p.VM,
-			fmt.Sprintf("attempt %d to move it here was given up, and this may be a late rest of it. Move it with `headroom migrate`, "+
+			fmt.Sprintf("attempt %d to move it here was given up, and this may be a delayed part of it. Move it with `headroom migrate`, "+
 				"or first remove headroom's metadata with `virsh metadata VM urn:headroom:1 --remove --live --config`", p.Attempt))
 	case m.opts.RefuseManual:
 		return m.refuseIncoming(p.VM, "it has no lease, and migration.manual_migrations is \"refuse\": move it with `headroom migrate`")

@@ -71,7 +71,7 @@ func socketPath(folder, use, vmName string) (string, error) {
 // prepareFolder makes the folder of the sockets, and lets the hypervisor use it.
 func prepareFolder(folder, stateFolder string) error {
 	if err := os.MkdirAll(folder, 0o750); err != nil {
-		return fmt.Errorf("folder of the migration's sockets: %w", err)
+		return fmt.Errorf("create the directory for the migration's sockets: %w", err)
 	}
 	return letHypervisorUse(folder, 0o770, stateFolder)
 }

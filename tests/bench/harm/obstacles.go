@@ -59,7 +59,7 @@ var obstacles = []situation{
 		destination:       "virsh define $images/$vm.xml && sleep 6",
 		adviceDestination: "virsh domrename $vm $vm-old", undoDestination: "virsh undefine $vm-old || virsh undefine $vm"},
 
-	{name: "a folder of the host", obstacle: "it has a folder of the host",
+	{name: "a host directory", obstacle: "it mounts a host directory",
 		vm: device("<filesystem type='mount' accessmode='mapped'><source dir='/run'/><target dir='host'/></filesystem>")},
 	{name: "memory shared with a program of the host", obstacle: "it shares memory with another program",
 		vm: device("<shmem name='harm'><model type='ivshmem-plain'/><size unit='M'>4</size></shmem>")},

@@ -70,7 +70,7 @@ func checkDisk(w *inspection, disk *node) {
 	case "nvme", "vhostuser", "vhostvdpa":
 		w.block(name + " is a device of the host")
 	case "dir":
-		w.block(name + " is a folder of the host")
+		w.block(name + " is a host directory")
 	}
 }
 

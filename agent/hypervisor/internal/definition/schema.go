@@ -113,7 +113,7 @@ var devices = harmless("devices",
 	device("hub watchdog nvram panic"),
 	never("crypto", "QEMU cannot migrate its device for cryptography"),
 	never("hostdev", "it has a device of the host"),
-	never("filesystem", "it has a folder of the host: remove its <filesystem> (virsh edit) and restart the VM; a network share can replace it"),
+	never("filesystem", "it mounts a host directory: remove its <filesystem> (virsh edit) and restart the VM; a network share can replace it"),
 	never("shmem", "it shares memory with another program of the host"))
 
 // device returns harmless elements that also have what every device may have.

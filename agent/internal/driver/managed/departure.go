@@ -139,7 +139,7 @@ func (d *Driver) orderAndFollow(ctx context.Context, vm planner.VMID, dep depart
 	case errors.Is(err, ErrRefused): // the container has to be started again
 		f.failure = err.Error()
 	case err != nil:
-		f.failure, f.mayBegin = "the order got no answer: "+err.Error(), true
+		f.failure, f.mayBegin = "the migration request got no reply: "+err.Error(), true
 	default:
 		f.dep.Order.Task = task
 		if err := d.updateDeparture(vm, f.dep); err != nil { // the next agent looks for the task
