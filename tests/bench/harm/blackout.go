@@ -45,7 +45,7 @@ func (b *blackout) add(o blackout) {
 
 // measurements have names as situations do.
 var measurements = map[string]func(*blackout, context.Context, *cluster.Cluster) error{
-	"blackout": (*blackout).measure, "viewer": (*blackout).measureConsole,
+	"downtime": (*blackout).measure, "viewer": (*blackout).measureConsole,
 }
 
 func (b *bench) measureBlackouts(ctx context.Context) (errs error) {
@@ -103,7 +103,7 @@ func (b *blackout) measure(ctx context.Context, c *cluster.Cluster) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("measure the blackout: %w", err)
+		return fmt.Errorf("measure the downtime: %w", err)
 	}
 	return nil
 }
@@ -121,7 +121,7 @@ func (b *blackout) measureConsole(ctx context.Context, c *cluster.Cluster) (err 
 			r.Viewer = ms == &b.Asleep
 			t, err := r.Measure(ctx, false)
 			if err != nil {
-				return fmt.Errorf("measure the blackout with a console: %w", err)
+				return fmt.Errorf("measure the downtime with a console: %w", err)
 			}
 			if r.Viewer && t.TotalMS < viewerWaitMS {
 				return fmt.Errorf("libvirt has not waited for the viewer: the move took %.0f ms", t.TotalMS)

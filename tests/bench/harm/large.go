@@ -16,13 +16,22 @@ var largeVMs = []situation{
 		wantInCopy: "test $(virsh domjobinfo $vm | awk '/^Time elapsed:/ {print $3}') -gt 15000"},
 	{name: "4 GiB, and it writes half more than the link carries",
 		vm: lab.VMOptions{Memory: 4 << 10, Writes: linkMiBs * 3 / 2}, obstacle: "does not converge", byLoad: true},
-	{name: "it writes half more than the link carries, and needs auto-converge", vm: lab.VMOptions{Memory: 384, Writes: linkMiBs * 3 / 2},
-		prepare: changeSettings(map[string]string{"migration.no_progress": `"10s"`}), obstacle: "allow migration.auto_converge", byLoad: true,
-		advice: changeSettings(map[string]string{"migration.no_progress": `"10s"`, "migration.auto_converge": "true"}), undo: changeSettings(nil),
-		wantInCopy: "virsh domjobinfo $vm | grep -E 'converge throttle: +[1-9]'"},
+	{name: "it writes half more than the link carries, and needs throttling", vm: lab.VMOptions{Memory: 384, Writes: linkMiBs * 3 / 2},
+		prepare: changeSettings(map[string]string{"migration.no_progress": `"10s"`}), obstacle: "--allow-throttling", byLoad: true,
+		advice: allowThrottling, undo: changeSettings(nil), wantInCopy: isThrottled},
+	{name: "it writes half more than the link carries, with migration.auto_converge", vm: lab.VMOptions{Memory: 384, Writes: linkMiBs * 3 / 2},
+		prepare: changeSettings(map[string]string{"migration.no_progress": `"10s"`, "migration.auto_converge": "true"}),
+		undo:    changeSettings(nil), wantInCopy: isThrottled},
 	{name: "1 GiB in four streams, from a host that seems to have 32 threads and 25 Gbit/s", vm: lab.VMOptions{Memory: 1 << 10, Writes: linkMiBs / 3},
 		prepare: enlargeSource, undo: changeSettings(nil),
 		wantInCopy: `test $(ss -xH | grep -c "tunnelmigrate.dest.$vm ") = 5`}, // QEMU's main connection, and one for each stream
+}
+
+const isThrottled = "virsh domjobinfo $vm | grep -E 'converge throttle: +[1-9]'"
+
+func allowThrottling(_ context.Context, p *play) error {
+	p.request.AllowThrottling = true
+	return nil
 }
 
 // enlargeSource lifts the limit of the link, and shows the source's agent a large host.

@@ -45,7 +45,7 @@ type figures struct {
 func main() {
 	var o options
 	flag.StringVar(&o.bin, "bin", "bin/headroom", "the headroom binary")
-	flag.StringVar(&o.match, "match", "", `play only situations whose name matches this regular expression; "blackout" and "viewer" measure that`)
+	flag.StringVar(&o.match, "match", "", `play only situations whose name matches this regular expression; "downtime" and "viewer" measure that`)
 	flag.StringVar(&o.outcomes, "outcomes", "tests/bench/results/harm.md", "with -doc, write the outcome of each situation to this page")
 	flag.StringVar(&o.out, "out", "", "add the results to this file, and play only what it lacks")
 	flag.DurationVar(&o.limit, "limit", 24*time.Hour, "begin no situation after this time")
@@ -75,7 +75,7 @@ func (o *options) measureHarm(ctx context.Context, run *runner.Run) (_ figures, 
 	sum := b.results.sum()
 	b.results.showOutcomes(list)
 	run.Page.ShowSection("Sums", sumsSummary, sum.Counts.table())
-	run.Page.ShowSection("Blackout", "The time in which a moving VM runs on neither host.", sum.Blackout.table())
+	run.Page.ShowSection("Downtime", "The time in which a migrating VM runs on neither host.", sum.Blackout.table())
 	if run.LacksSections = !b.isComplete(); run.Doc != "" && !run.LacksSections && err == nil {
 		err = list.WriteFile(o.outcomes)
 	}

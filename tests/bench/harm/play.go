@@ -58,6 +58,7 @@ type play struct {
 	situation
 	id      string // the VM's name
 	uuid    string
+	request api.MigrateRequest
 	refusal string // why the VM stayed; "" if it moved
 	harm    []string
 	counts  counts
@@ -82,6 +83,7 @@ const (
 func (b *bench) play(ctx context.Context, s situation) (_ result, err error) {
 	number := int(b.vms.Add(1))
 	p := &play{bench: b, situation: s, id: fmt.Sprintf("vm%d", number), counts: counts{Situations: 1}}
+	p.request.To = "h1"
 	p.vm.Address = guestAddress(number)
 	p.vm.Name, p.vm.Demand = p.id, "constant:0.02"
 	vm, err := b.lab.CreateVM(ctx, b.lab.Host(0), p.vm)
@@ -175,7 +177,7 @@ func (p *play) exec(ctx context.Context, host int, command string) error {
 func (p *play) move(ctx context.Context) error {
 	var attempt uint64
 	faults.PollUntil(ctx, pollInterval, reasonLimit, func() bool {
-		reply, err := p.cluster.Nodes[0].Client.Migrate(ctx, p.id, "h1")
+		reply, err := p.cluster.Nodes[0].Client.MigrateAs(ctx, p.id, p.request)
 		if err != nil {
 			p.refusal = err.Error()
 			return p.obstacle != "" && strings.Contains(p.refusal, p.obstacle)
@@ -304,6 +306,12 @@ func (p *play) count() string {
 	if p.advised != "" {
 		p.counts.AdviceFollowed++
 		outcome = "stayed: " + p.advised + ". After that was done it " + outcome
+	}
+	if p.counts.NeedlessRefusals > 0 {
+		outcome += "; NEEDLESS"
+	}
+	if p.counts.UnexplainedRefusals > 0 {
+		outcome += fmt.Sprintf("; UNEXPLAINED: want a reason with %q", p.obstacle)
 	}
 	if p.isLate {
 		p.counts.LateRefusals++
