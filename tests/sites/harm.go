@@ -88,12 +88,18 @@ func (j *judge) checkMigrations() {
 		default:
 			continue
 		}
-		isOld := func(at time.Time) bool { return d.at.Sub(at) > time.Hour }
+		isOld := func(at time.Time) bool { return d.at.Sub(at) > time.Hour || j.wasRedefined(d.vm, at, d.at) }
 		unasked[d.vm] = append(slices.DeleteFunc(unasked[d.vm], isOld), d.at)
 		if len(unasked[d.vm]) > maxHourlyMoves {
 			j.report(Bounced, "%s has migrated more than %d times in an hour", d.vm, maxHourlyMoves)
 		}
 	}
+}
+
+// wasRedefined reports whether a VM was started from a new definition between two times, as after a crash of its host.
+// Its migrations are counted anew from then on: the agents neither chose that host, nor have the earlier record.
+func (s *Site) wasRedefined(vm string, from, until time.Time) bool {
+	return slices.ContainsFunc(s.definedAt[vm], func(at time.Time) bool { return at.After(from) && at.Before(until) })
 }
 
 // listStoredMigrations is ListMigrations with those of the hosts that are off.

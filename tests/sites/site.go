@@ -47,6 +47,8 @@ type Site struct {
 	// departures and bans are what migrations are judged by.
 	departures departures
 	bans       []ban
+	// definedAt has the times at which each VM was started from a new definition, which lists no earlier migrations.
+	definedAt map[string][]time.Time
 	// surge multiplies the demand of all VMs; 0: nothing does.
 	surge atomic.Int64
 	// beforeOff is called just before a host is switched off.
@@ -80,6 +82,7 @@ type Host struct {
 func Run(t *testing.T, mode string, fn func(*Site)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &Site{T: t, World: simulated.NewWorld(), Config: config.Default(), vms: map[string]VMSpec{}, beforeOff: func(*Host) {}}
+		s.definedAt = map[string][]time.Time{}
 		s.World.BytesPerSecond = linkSpeed
 		s.World.DemandStep = time.Second
 		c := &s.Config
@@ -183,6 +186,7 @@ func (h *Host) AddVM(vm VMSpec) {
 		}
 		return
 	}
+	h.site.definedAt[vm.Name] = append(h.site.definedAt[vm.Name], time.Now())
 	demand := func(age time.Duration) float64 { return vm.demandAt(age) * float64(max(1, h.site.surge.Load())) }
 	if err := h.site.World.AddVM(h.Name, vm.newDomain(), demand); err != nil {
 		h.site.T.Fatal(err)

@@ -55,7 +55,7 @@ const harmMethod = "On all sites above, each migration for load balancing or pac
 const harmTable = `| invariant | broken | of |
 | --- | --: | --- |
 | an optional migration does no harm | %d | %d migrations |
-| no VM migrates more than twice in an hour, unless an operator or a rule demands it | %d | |
+| no VM migrates more than twice in an hour, unless an operator or a rule demands it, or it was redefined meanwhile | %d | |
 `
 
 // incidentFigures are null if that part was not measured.
