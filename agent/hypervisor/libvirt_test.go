@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"libvirt.org/go/libvirt"
+
 	"headroom/agent/hypervisor"
 	"headroom/tests/require"
 )
@@ -133,6 +135,20 @@ func skipEarlierEvents(t *testing.T, d *hypervisor.Libvirt) {
 	})
 }
 
+// awaitTestDomain waits until libvirt has reset its simulated hypervisor. That happens when the last connection is
+// freed, which its event loop may do after Close has returned.
+func awaitTestDomain(t *testing.T) {
+	await(t, "the reset of the simulated hypervisor", 5*time.Second, func() bool {
+		c, err := libvirt.NewConnect("test:///default")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		n, err := c.NumOfDomains()
+		return err == nil && n == 1
+	})
+}
+
 func TestDestroyEndsAndUndefinesAndTellsSo(t *testing.T) {
 	d, dom := testDriver(t)
 	skipEarlierEvents(t, d)
@@ -163,6 +179,10 @@ func TestDestroyEndsAndUndefinesAndTellsSo(t *testing.T) {
 		}
 		return seen[hypervisor.EventStopped] && seen[hypervisor.EventUndefined]
 	})
+	if err := d.Close(); err != nil {
+		t.Fatal(err)
+	}
+	awaitTestDomain(t)
 }
 
 func TestHostIsDescribed(t *testing.T) {
