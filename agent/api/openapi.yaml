@@ -1194,7 +1194,7 @@ components:
         outgoing: {type: integer}
         arriving: {type: integer}
         offline_guests: {type: integer, description: shut-off guests and containers that the drain has yet to move}
-        awaited_hosts: {type: array, items: {type: string}, description: hosts that are being woken for the quorum; the drain is not complete until they are awake}
+        awaited_hosts: {type: string, description: comma-separated hosts that are being woken for the quorum; the drain is not complete until they are awake}
         note: {type: string}
         empty_by: {type: string, format: date-time, description: of a drain that is planned and has not begun}
         begins_at: {type: string, format: date-time}

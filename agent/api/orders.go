@@ -35,7 +35,8 @@ type Drain struct {
 	// OfflineGuests counts the shut-off guests and containers that the drain has yet to move.
 	OfflineGuests int `json:"offline_guests,omitempty"`
 	// AwaitedHosts are being woken, because the quorum needs their votes while this host is offline.
-	AwaitedHosts []string `json:"awaited_hosts,omitempty"`
+	// The names are separated by commas, so that a Drain stays comparable.
+	AwaitedHosts string `json:"awaited_hosts,omitempty"`
 	// Known is false until the hypervisor has listed its VMs. Before that the counts
 	// are 0.
 	Known bool `json:"known"`
@@ -78,7 +79,7 @@ type OtherGuest struct {
 // Done reports whether the host is empty: no guest runs on it, and none is left that the drain is to move.
 func (d Drain) Done() bool {
 	isEmpty := d.VMs+d.Outgoing+d.Arriving+d.OfflineGuests == 0 && (d.Others == nil || len(d.Others.Running) == 0)
-	return d.Draining && d.Known && isEmpty && len(d.AwaitedHosts) == 0
+	return d.Draining && d.Known && isEmpty && d.AwaitedHosts == ""
 }
 
 // DrainRequest orders this host to be drained.

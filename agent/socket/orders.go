@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"headroom/agent/api"
@@ -54,7 +55,7 @@ func (s *Source) Drain() api.Drain {
 		s.opts.Rooms.DescribeGuests(&out, host)
 	}
 	if s.opts.Power != nil && !order.ForSleep {
-		out.AwaitedHosts = s.opts.Power.ListAwaitedVoters()
+		out.AwaitedHosts = strings.Join(s.opts.Power.ListAwaitedVoters(), ", ")
 	}
 	return out
 }

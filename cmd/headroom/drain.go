@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -203,8 +202,8 @@ func drainLine(d api.Drain, host targetHost) string {
 		text += fmt.Sprintf(", still arriving: %d", d.Arriving)
 	}
 	text += nameRunningGuests(d.Others)
-	if len(d.AwaitedHosts) > 0 {
-		text += "; waiting for " + strings.Join(d.AwaitedHosts, ", ") + " to wake, for the quorum"
+	if d.AwaitedHosts != "" {
+		text += "; waiting for " + d.AwaitedHosts + " to wake, for the quorum"
 	}
 	return joinNotes(text, d.Note)
 }
