@@ -20,6 +20,7 @@ import (
 	"headroom/agent/influxdb"
 	"headroom/agent/internal/admission"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/health"
 	"headroom/agent/internal/hosts"
 	"headroom/agent/internal/offline"
 	"headroom/agent/internal/past"
@@ -96,6 +97,7 @@ type Agent struct {
 	rooms      *rooms.Service
 	power      *power.Service
 	gate       *admission.Gate
+	health     *health.Monitor
 	handovers  handovers
 	totals     *records.Totals
 	decisions  *records.Decisions
@@ -160,7 +162,7 @@ func New(o Options) (*Agent, error) {
 	a.migrations, errMigrations = records.LoadMigrations(o.Store)
 	a.orders, errOrders = orders.Open(o.Journal)
 	a.hosts, errHosts = hosts.Open(hosts.Options{Self: o.ID, Mesh: o.Mesh, Journal: o.Journal, WasRevoked: a.wasRevoked})
-	if err := errors.Join(errDecisions, errMigrations, errOrders, errHosts, a.openGate()); err != nil {
+	if err := errors.Join(errDecisions, errMigrations, errOrders, errHosts, a.openGate(), a.openHealth()); err != nil {
 		return nil, err
 	}
 	if a.mirror, err = a.newMirror(); err != nil {
@@ -220,6 +222,7 @@ func (a *Agent) Run(stop context.Context) error {
 	run("cluster", a.cluster.Run)
 	run("room", a.rooms.Run)
 	run("admission", a.runGate)
+	run("health", a.health.Run)
 	run("power", a.power.Run)
 
 	metrics := socket.NewMetrics(a.source)
@@ -358,7 +361,7 @@ func (a *Agent) socketOptions() socket.Options {
 		Mover: a.driver, Images: a.images, Cluster: a.cluster, Orders: a.orders, Decisions: a.decisions, Migrations: a.migrations,
 		Offers: a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store},
 		View: a.currentView, Guard: a.driver.Guard, StartMigration: a.startOperatorMigration, Relearn: a.far.Relearn, Rooms: a.rooms,
-		Power: a.power, SetCordon: a.gate.SetCordon, Offline: a.offline, DescribeVM: a.offline.Describe, Warnings: a.listWarnings,
+		Power: a.power, SetCordon: a.gate.SetCordon, Offline: a.offline, DescribeVM: a.offline.Describe, Health: a.health,
 		RequestInventory: a.requestInventory,
 	}
 }

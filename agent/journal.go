@@ -15,8 +15,8 @@ func openJournal(o *closerStack, opts *Options) error {
 	dir := filepath.Join(opts.Config.Agent.DataDir, "journal")
 	journal, err := history.OpenJournal(dir)
 	if errors.Is(err, history.ErrCorrupt) {
-		opts.Logger.Error("this host refuses all migrations", "err", err, "remedy", adviseJournalRecovery(dir))
-		opts.Journal = damagedJournal{dir: dir, cause: err}
+		opts.Logger.Error("this host refuses all migrations", "err", err)
+		opts.Journal = damagedJournal{cause: err}
 		return nil
 	}
 	if err != nil {
@@ -27,19 +27,11 @@ func openJournal(o *closerStack, opts *Options) error {
 	return nil
 }
 
-func adviseJournalRecovery(dir string) string {
-	return fmt.Sprintf("run `headroom pause` on another host, and resolve what `headroom orphans` lists on each host. "+
-		"Then stop this agent, rename %s to journal.damaged, and start the agent. "+
-		"Repeat this host's drains and reservations, and run `headroom resume`. "+
-		"See 'The journal is damaged' in the troubleshooting guide", dir)
-}
-
-var errJournalDamaged = errors.New("the journal is damaged: `headroom status` on its host says how to recover")
+var errJournalDamaged = errors.New("the journal is damaged: `headroom health` says how to recover")
 
 // damagedJournal takes the place of a journal that cannot be trusted. Every migration, lease and
 // drain begins with a write, so none can begin.
 type damagedJournal struct {
-	dir   string
 	cause error
 }
 

@@ -211,10 +211,14 @@ func (a *Agent) noteProgress(vm string, percent, bytesPerSecond float64) {
 	a.migrations.SetSpeed(vm, bytesPerSecond)
 }
 
-// raiseAlarm counts and publishes what needs an operator. The caller has logged it.
+// raiseAlarm counts, publishes and lists what needs an operator. The caller has logged it.
 func (a *Agent) raiseAlarm(vm, text string) {
 	a.totals.AddAlarm()
 	a.publish("alarm", vm, text)
+	if vm != "" {
+		text = "VM " + a.findVMName(vm) + ": " + text
+	}
+	a.health.AddAlarm(text)
 }
 
 // endArrival notes how a lease ended. If so many VMs have failed to arrive that this host takes no

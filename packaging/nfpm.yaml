@@ -71,6 +71,12 @@ contents:
     dst: /usr/share/headroom/rules.yml
   - src: packaging/monitoring/dashboard.json
     dst: /usr/share/headroom/dashboard.json
+  - src: packaging/handlers/notify-mail
+    dst: /usr/share/headroom/notify-mail
+    file_info: {mode: 0755}
+  - src: packaging/handlers/notify-webhook
+    dst: /usr/share/headroom/notify-webhook
+    file_info: {mode: 0755}
   - src: dist/package/man/
     dst: /usr/share/man/man1/
     type: tree

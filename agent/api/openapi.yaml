@@ -325,6 +325,30 @@ paths:
           description: OK
           content: {application/json: {schema: {type: object}}}
         '404': {$ref: '#/components/responses/Error'}
+  /v1/health:
+    get:
+      operationId: getHealth
+      summary: 'The problems of the cluster'
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Health'}}}
+  /v1/health/connections:
+    get:
+      operationId: checkConnections
+      summary: 'Connect to the other hosts in both directions now, and compare the clocks'
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Health'}}}
+  /v1/health/alarms:
+    delete:
+      operationId: acknowledgeAlarms
+      summary: 'Remove the alarms of this host from the problems, and return them'
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Health'}}}
   /v1/cordon:
     put:
       operationId: cordon
@@ -768,7 +792,7 @@ components:
         simulated: {type: boolean}
         ready: {type: boolean}
         not_ready: {type: array, items: {type: string}}
-        warnings: {type: array, items: {$ref: '#/components/schemas/Warning'}}
+        problems: {type: array, items: {$ref: '#/components/schemas/HealthProblem'}}
         hypervisor: {$ref: '#/components/schemas/HypervisorStatus'}
         sampler: {$ref: '#/components/schemas/SamplerStatus'}
         mesh: {$ref: '#/components/schemas/MeshStatus'}
@@ -908,6 +932,7 @@ components:
         name: {type: string}
         asked_by: {type: string, description: the host that asked the others}
         pause: {$ref: '#/components/schemas/Pause'}
+        problems: {type: array, items: {$ref: '#/components/schemas/HealthProblem'}}
         hosts: {type: array, items: {$ref: '#/components/schemas/ClusterHost'}}
     ClusterReport:
       type: object
@@ -1759,14 +1784,27 @@ components:
         digest_interval_s: {type: number}
         dropped_events: {type: integer}
         queue_depth: {type: integer}
-    Warning:
+    Health:
       type: object
-      description: damage, or an exceeded limit, in spite of which the agent runs
-      required: [code, text, remedy]
+      required: [problems]
       properties:
-        code: {type: string, description: 'journal_damaged, history_damaged, certificate_damaged or sampler_limit'}
+        checked_at: {type: string, format: date-time, description: absent until the first check}
+        problems: {type: array, items: {$ref: '#/components/schemas/HealthProblem'}}
+        unchecked: {type: array, items: {type: string}, description: hosts that do not answer or run an earlier release}
+    HealthProblem:
+      type: object
+      description: 'code, host_id and subject identify it'
+      required: [code, severity, since, text, remedy]
+      properties:
+        code: {type: string, description: see the troubleshooting guide}
+        severity: {type: string, enum: [info, warning, critical]}
+        host: {type: string, description: absent for a problem of the whole cluster}
+        host_id: {type: string}
+        subject: {type: string}
+        since: {type: string, format: date-time}
         text: {type: string}
         remedy: {type: string}
+        disables_host: {type: boolean, description: the host cannot work in the cluster until the problem is fixed}
     HistoryStatus:
       type: object
       required: [bytes, samples, bytes_per_sample, corrupt]

@@ -24,6 +24,8 @@ type Cluster struct {
 	Name    string    `json:"name"`
 	AskedBy string    `json:"asked_by"` // the host that asked the others
 	Pause   Pause     `json:"pause"`
+	// Problems are as in Health.
+	Problems []HealthProblem `json:"problems,omitempty"`
 	// Hosts are sorted by name.
 	Hosts []ClusterHost `json:"hosts"`
 }

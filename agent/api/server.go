@@ -119,6 +119,9 @@ func (s *Server) Handler() http.Handler {
 	if cordons, ok := s.source.(cordonSource); ok {
 		addCordonRoutes(mux, cordons)
 	}
+	if health, ok := s.source.(healthSource); ok {
+		addHealthRoutes(mux, health)
+	}
 	if canceller, ok := s.source.(CancelSource); ok {
 		addCancelRoute(mux, canceller)
 	}

@@ -22,9 +22,10 @@ type Status struct {
 	Mode      string    `json:"mode"`
 	Simulated bool      `json:"simulated"`
 	// Ready is true when the agent may plan; NotReady says why it may not.
-	Ready    bool      `json:"ready"`
-	NotReady []string  `json:"not_ready"`
-	Warnings []Warning `json:"warnings,omitempty"`
+	Ready    bool     `json:"ready"`
+	NotReady []string `json:"not_ready"`
+	// Problems are those of the whole cluster, as in Health.
+	Problems []HealthProblem `json:"problems,omitempty"`
 
 	Hypervisor HypervisorStatus `json:"hypervisor"`
 	Sampler    SamplerStatus    `json:"sampler"`
@@ -88,24 +89,6 @@ type HistoryStatus struct {
 	// InfluxDB is absent if the history is not copied to one.
 	InfluxDB *InfluxDBStatus `json:"influxdb,omitempty"`
 }
-
-// Warning is damage, or an exceeded limit, in spite of which the agent runs.
-type Warning struct {
-	Code   WarningCode `json:"code"`
-	Text   string      `json:"text"`
-	Remedy string      `json:"remedy"`
-}
-
-// WarningCode is the stable name of a kind of Warning.
-type WarningCode string
-
-// The kinds of warnings. A later release may add more.
-const (
-	WarningJournalDamaged     WarningCode = "journal_damaged"
-	WarningHistoryDamaged     WarningCode = "history_damaged"
-	WarningCertificateDamaged WarningCode = "certificate_damaged"
-	WarningSamplerLimit       WarningCode = "sampler_limit"
-)
 
 // InfluxDBStatus counts the points that InfluxDB has got, those that wait for it, and those
 // that it will never get. Error is why the last request failed.

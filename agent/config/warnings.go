@@ -13,7 +13,7 @@ import (
 var eventKinds = []string{"alarm", "migration-started", "migration-done", "migration-failed", "approval-wanted", "paused", "resumed",
 	"drain", "answer", "override", "rules", "reservation", "asleep", "waking", "awake", "sleep", "incoming-refused", "decision", "migration",
 	"domain", "member-join", "member-leave", "member-failed", "member-update", "member-reap", "joined", "join-failed", "mesh-down",
-	"image-deleted", "events-lost"}
+	"image-deleted", "events-lost", "problem-began", "problem-ended"}
 
 // minRate is the least rate in bytes per second that somebody can have meant.
 const minRate = 1e5

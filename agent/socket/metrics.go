@@ -28,6 +28,7 @@ func newDesc(name, help string, labels ...string) *prometheus.Desc {
 var (
 	descInfo       = newDesc("info", "Always 1; the labels say what this agent is.", "version", "host", "mode", "driver", "tier", "simulated")
 	descReady      = newDesc("ready", "1 if the agent may plan.")
+	descProblems   = newDesc("problems", "Problems of the whole cluster, as `headroom health` lists them on this host.", "code", "severity")
 	descConnected  = newDesc("hypervisor_connected", "1 if the hypervisor answers.")
 	descCapacity   = newDesc("host_cpu_capacity_cores", "CPU capacity of the host.")
 	descDemand     = newDesc("host_cpu_demand_cores", "CPU demand of all VMs.")
@@ -96,6 +97,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	}
 	gauge(descInfo, 1, s.Version, s.HostName, s.Mode, s.Hypervisor.Driver, s.Sampler.Tier, simulated)
 	gauge(descReady, boolToFloat(s.Ready))
+	collectProblems(ch, s.Problems)
 	gauge(descConnected, boolToFloat(s.Hypervisor.Connected))
 	gauge(descCapacity, s.Host.CPUCores)
 	gauge(descDemand, s.Host.DemandCores)

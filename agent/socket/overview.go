@@ -181,7 +181,7 @@ func (s *Source) listOutgoing() []api.Migration {
 // Cluster asks every host for its Overview, all at the same time.
 func (s *Source) Cluster(ctx context.Context, back time.Duration) api.Cluster {
 	own := s.Overview(back)
-	out := api.Cluster{At: own.At, Name: s.opts.Config().Mesh.Cluster, AskedBy: s.opts.Name, Pause: s.Pause(),
+	out := api.Cluster{At: own.At, Name: s.opts.Config().Mesh.Cluster, AskedBy: s.opts.Name, Pause: s.Pause(), Problems: s.Health().Problems,
 		Hosts: []api.ClusterHost{{ID: string(s.opts.ID), Name: s.opts.Name, Self: true, Status: "alive", Overview: &own}}}
 	sleepers := s.Power().Sleepers
 	for _, r := range s.opts.Cluster.ReadAll(ctx, api.OverviewTarget(back)) {

@@ -11,6 +11,7 @@ import (
 	"headroom/agent/history"
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
+	"headroom/agent/internal/health"
 	"headroom/agent/internal/offline"
 	"headroom/agent/internal/power"
 	"headroom/agent/internal/rooms"
@@ -116,8 +117,7 @@ type Options struct {
 	RequestInventory func()
 	// Relearn forecasts the next day of a VM anew, from its history.
 	Relearn func(vm string)
-	// Warnings returns those of the status; nil: there are none.
-	Warnings func() []api.Warning
+	Health  *health.Monitor // nil: no problems are known
 	// SetCordon closes this host to VMs, or opens it; nil: it cannot be cordoned.
 	SetCordon func(isOn bool, reason string) (api.Cordon, error)
 }

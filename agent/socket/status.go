@@ -27,9 +27,7 @@ func (s *Source) Status() api.Status {
 		Self: s.selfStatus(&v), Host: s.hostStatus(&v, planner.HostOutlook(v.Host, o.Policy())), Drain: s.Drain(), Pause: s.Pause(),
 	}
 	out.NotReady = s.notReady(&v, out.Host.Forecast)
-	if o.Warnings != nil {
-		out.Warnings = o.Warnings()
-	}
+	out.Problems = s.Health().Problems
 	out.Ready = len(out.NotReady) == 0
 	return out
 }

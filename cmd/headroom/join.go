@@ -55,7 +55,8 @@ with the key of the cluster's certificate authority.
 
 The command makes a key for this host, gets its certificate, and writes the settings of
 the cluster to the configuration. Then it enables and restarts the agent, waits until it has found
-the other hosts, and says what the host still lacks. Its VMs run on.
+the other hosts, checks connections and clocks, and says what the host still lacks. Its VMs
+keep running.
 
 Run it again to repair a member that has a new address, was cloned or revoked, or has lost
 its data directory. It keeps its other settings. A healthy member only gets a new

@@ -126,12 +126,12 @@ func newRoot(out, errOut io.Writer) *cobra.Command {
 // otherWords are those that people try for a command, from other tools and from plain English. They only lead to it:
 // "maintenance" must not drain a host by itself.
 var otherWords = map[string][]string{
-	"status": {"info", "health", "state"}, "cluster": {"hosts", "host", "nodes", "node", "overview"}, "explain": {"why"},
+	"status": {"info", "state"}, "cluster": {"hosts", "host", "nodes", "node", "overview"}, "explain": {"why"},
 	"capacity": {"n+1", "ha", "failover"}, "migrate": {"move", "mv", "relocate"}, "drain": {"maintenance", "evacuate", "empty"},
 	"undrain": {"maintenance", "restore"}, "doctor": {"check", "diagnose"}, "ui": {"web", "dashboard", "gui"},
 	"vms": {"list", "ls", "guests", "domains"}, "plan": {"balance", "rebalance"}, "place": {"placement", "schedule", "where"},
 	"rules": {"affinity", "anti-affinity", "pin"}, "forecast": {"history", "predict"}, "migrations": {"history", "tasks"},
-	"cert": {"login", "operator", "operators", "user", "users"}, "power": {"sleep", "wake", "dpm"},
+	"cert": {"login", "operator", "operators", "user", "users"}, "power": {"sleep", "wake", "dpm"}, "health": {"problems", "alerts", "alarms"},
 }
 
 // The help lists the commands in the order of addCommands, the common ones first.
@@ -148,6 +148,7 @@ func addCommands(root *cobra.Command, e *env) {
 	}
 	add("daily",
 		(&statusCmd{env: e}).newCommand(),
+		(&healthCmd{env: e}).newCommand(),
 		(&clusterCmd{env: e}).newCommand(),
 		(&explainCmd{env: e}).newCommand(),
 		(&capacityCmd{env: e}).newCommand(),

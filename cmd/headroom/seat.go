@@ -46,7 +46,7 @@ const (
 
 var commandsByScope = map[scope][]string{
 	scopeCluster: {"cluster", "explain", "capacity", "migrate", "doctor", "ui", "top", "vms", "forecast", "members", "report", "audit",
-		"approve", "reject", "pause", "resume", "place", "reserve", "rules", "power wake"},
+		"approve", "reject", "pause", "resume", "place", "reserve", "rules", "power wake", "health"},
 	scopeFiles:   {"backtest", "simulate"},
 	scopeMachine: {"agent", "join", "leave", "config", "hook", "power off"},
 	scopeAuthority: {"invite", "revoke", "renew", "rotate", "cert", "version", "man", "help", "completion",

@@ -54,10 +54,7 @@ func statusTable(w *tabwriter.Writer, s api.Status) {
 	if len(s.Host.Assumed) > 0 {
 		writeRow(w, "", "the demand of some VMs is assumed: "+strings.Join(s.Host.Assumed, ", "))
 	}
-	for _, warning := range s.Warnings {
-		writeRow(w, "Warning:", warning.Text)
-		writeRow(w, "", "remedy: "+warning.Remedy)
-	}
+	problemRows(w, s.Problems)
 	if len(s.Host.CrowdedCPUs) > 0 {
 		writeRow(w, "Pinned VMs:", strings.Join(s.Host.CrowdedCPUs, "; "))
 	}

@@ -83,7 +83,7 @@ func TestAgentSurvivesDamageToEachFile(t *testing.T) {
 		}
 		must(t, err)
 
-		if h.hasWarning(t, api.WarningJournalDamaged) {
+		if h.hasProblem(t, "journal_damaged") {
 			if filepath.Dir(name) != "journal" {
 				t.Error("an intact journal is reported as damaged")
 			}
@@ -93,13 +93,14 @@ func TestAgentSurvivesDamageToEachFile(t *testing.T) {
 
 		_, err = os.Stat(filepath.Join(dir, "history.damaged"))
 		isAside := err == nil
-		if isAside != h.hasWarning(t, api.WarningHistoryDamaged) || name == "history/000001.sst" && !isAside {
-			t.Errorf("history moved aside: %v, warnings: %v", isAside, h.readStatus(t).Warnings)
+		if isAside != h.hasProblem(t, "history_damaged") || name == "history/000001.sst" && !isAside {
+			t.Errorf("history moved aside: %v, problems: %v", isAside, h.readStatus(t).Problems)
 		}
 
-		if h.hasWarning(t, api.WarningCertificateDamaged) {
+		if h.hasProblem(t, "certificate_damaged") {
 			h.renewCertificate(t)
-			if name != "host.key" || h.hasWarning(t, api.WarningCertificateDamaged) {
+			waitFor(t, "the problem ends", func() bool { return !h.hasProblem(t, "certificate_damaged") })
+			if name != "host.key" {
 				t.Error("the warning about the certificate is wrong")
 			}
 		}

@@ -97,7 +97,7 @@ func (h *host) readStatus(t *testing.T) api.Status {
 	return status
 }
 
-func (h *host) hasWarning(t *testing.T, code api.WarningCode) bool {
+func (h *host) hasProblem(t *testing.T, code string) bool {
 	t.Helper()
-	return slices.ContainsFunc(h.readStatus(t).Warnings, func(w api.Warning) bool { return w.Code == code })
+	return slices.ContainsFunc(h.readStatus(t).Problems, func(p api.HealthProblem) bool { return p.Code == code })
 }

@@ -1,12 +1,16 @@
 package lifecycle
 
 import (
+	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"headroom/agent/api"
 	"headroom/tests/require"
 )
 
@@ -26,6 +30,7 @@ var cases = map[string]func(cluster){
 	"expired":           playExpired,
 	"lost-data":         playLostData,
 	"torn-history":      playTornHistory,
+	"closed-port":       playClosedPort,
 	"renamed":           playRenamed,
 	"cloned":            playCloned,
 	"real-host":         playRealHost,
@@ -62,7 +67,8 @@ func playCase(t *testing.T, binDir string, play func(cluster)) {
 	}()
 	s.FormCluster(3)
 	play(cluster{s, s.Hosts[0], s.Hosts[1], s.Hosts[2]})
-	s.AwaitWhole()
+	s.Await(s.CheckHealthy)
+	s.Hosts[0].Run("headroom health")
 	s.Admin.Run("headroom renew")
 }
 
@@ -132,6 +138,7 @@ func playReinstalled(c cluster) {
 	c.hv3.Scrap()
 	successor := c.Install("hv3", 3)
 	c.Join(successor, "")
+	c.awaitProblem(c.hv1, "host_replaced")
 	c.expectFailure(c.Admin, "headroom revoke hv3", c.hv3.ID, successor.ID)
 	c.Admin.Run("headroom revoke " + c.hv3.ID)
 	c.expectRefused(c.hv3)
@@ -174,12 +181,39 @@ func playLostData(c cluster) {
 	c.hv3.Run("systemctl restart headroom")
 	c.hv1.Run("systemctl stop headroom; rm -r /var/lib/headroom/*; systemctl start headroom")
 	c.expectFailure(c.Admin, "headroom renew", "headroom join")
+	c.awaitProblem(c.hv1, "host_locked_out")
+	c.expectFailure(c.hv1, "headroom doctor", "headroom join")
 	c.Join(c.hv1, "")
 }
 
 func playTornHistory(c cluster) {
 	c.hv1.Run("systemctl stop headroom; shred -n 0 -zx /var/lib/headroom/history/*.sst; systemctl start headroom")
 	c.expectText(c.hv1.Run("headroom status"), "history was damaged")
+	c.awaitProblem(c.hv2, "history_damaged")
+	c.hv1.Run("rm -r /var/lib/headroom/history.damaged; systemctl restart headroom")
+}
+
+func (c cluster) awaitProblem(witness *Machine, code string) {
+	c.Await(func() error {
+		health, err := witness.Client.Health(c.t.Context())
+		if slices.ContainsFunc(health.Problems, func(p api.HealthProblem) bool { return p.Code == code }) {
+			return nil
+		}
+		return errors.Join(fmt.Errorf("%s does not list %s: %+v", witness.Name, code, health), err)
+	})
+	c.expectFailure(witness, "headroom health", code)
+}
+
+func playClosedPort(c cluster) {
+	m := c.Install("hv4", 4)
+	m.Run("iptables -A INPUT -p tcp --dport 7947 -j DROP")
+	c.expectText(c.Join(m, ""), "cannot connect to it at 192.0.2.4:7947")
+	c.awaitProblem(c.hv1, "connection_failed")
+	for _, witness := range []*Machine{c.hv1, m} {
+		c.expectText(witness.Run("headroom doctor"), "192.0.2.4:7947")
+	}
+	c.hv1.Run("headroom health --ignore connection_failed")
+	m.Run("iptables -F")
 }
 
 func playRenamed(c cluster) {

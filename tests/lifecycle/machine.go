@@ -47,6 +47,7 @@ tiers = ["procfs"]
 boot_time = "0s"
 [planner]
 round = "1s"
+strategy = "relieve"
 [mesh]
 stable_after = "0s"
 `

@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"headroom/agent/api"
 )
 
 //go:embed systemctl.sh
@@ -192,4 +194,24 @@ func (s *Site) AwaitDown(m *Machine) {
 		}
 		return nil
 	})
+}
+
+// ListProblems returns what the hosts whose agents run have in their lists, with duplicates.
+func (s *Site) ListProblems() (all []api.HealthProblem) {
+	for _, m := range s.Hosts {
+		health, _ := m.Client.Health(s.t.Context()) // CheckWhole notices an agent that is down
+		all = append(all, health.Problems...)
+	}
+	return all
+}
+
+// CheckHealthy fails unless the cluster is whole, and all hosts have checked it without finding a problem.
+func (s *Site) CheckHealthy() error {
+	for _, m := range s.Hosts {
+		health, err := m.Client.Health(s.t.Context())
+		if err != nil || health.CheckedAt.IsZero() || len(health.Problems)+len(health.Unchecked) > 0 {
+			return errors.Join(fmt.Errorf("the health according to %s is %+v", m.Name, health), err)
+		}
+	}
+	return s.CheckWhole()
 }

@@ -181,23 +181,33 @@ func (g *Gate) WhyCordoned() string {
 	return "the host is cordoned"
 }
 
-// WhyAvoided says why the host takes no VM for load balancing or packing; empty: it takes them.
-func (g *Gate) WhyAvoided() string {
+// WhyUnstable describes the crashes for which the host is avoided; empty: there are none.
+func (g *Gate) WhyUnstable() string {
 	s := g.stored.Load()[stateKey]
 	afterCrash := firstCrashTime
 	for i := 1; i < s.Crashes && afterCrash < crashMemory; i++ {
 		afterCrash = min(crashMemory, crashFactor*afterCrash)
 	}
-	describe := func(why string, until time.Time) string {
-		return why + "; that counts until " + until.Local().Format("Mon 15:04 MST")
+	if s.Crashes == 0 || time.Since(s.CrashedAt) >= afterCrash {
+		return ""
 	}
-	switch {
-	case s.Crashes > 0 && time.Since(s.CrashedAt) < afterCrash:
-		return describe(fmt.Sprintf("the host has crashed (recent crashes: %d)", s.Crashes), s.CrashedAt.Add(afterCrash))
+	return describeUntil(fmt.Sprintf("the host has crashed (recent crashes: %d)", s.Crashes), s.CrashedAt.Add(afterCrash))
+}
+
+func describeUntil(why string, until time.Time) string {
+	return why + "; that counts until " + until.Local().Format("Mon 15:04 MST")
+}
+
+// WhyAvoided says why the host takes no VM for load balancing or packing; empty: it takes them.
+func (g *Gate) WhyAvoided() string {
+	s := g.stored.Load()[stateKey]
+	switch crashes := g.WhyUnstable(); {
+	case crashes != "":
+		return crashes
 	case s.AwaitedVMs > 0 && time.Since(s.RebootedAt) < rebootTime:
-		return describe("the host was rebooted, and not all its VMs have started", s.RebootedAt.Add(rebootTime))
+		return describeUntil("the host was rebooted, and not all its VMs have started", s.RebootedAt.Add(rebootTime))
 	case time.Since(s.EmptiedAt) < manualTime:
-		return describe("a VM was migrated away by hand", s.EmptiedAt.Add(manualTime))
+		return describeUntil("a VM was migrated away by hand", s.EmptiedAt.Add(manualTime))
 	}
 	return ""
 }

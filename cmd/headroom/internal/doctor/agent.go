@@ -26,11 +26,25 @@ func checkAgent(ctx context.Context, client *api.Client) Finding {
 	return newOK(check, fmt.Sprintf("runs in mode %s, %s", s.Mode, words.CountAlive(s.Mesh)))
 }
 
-// checkWarnings passes on the damage and the exceeded limits that the agent reports.
-func checkWarnings(ctx context.Context, client *api.Client) (out []Finding) {
+// checkHealth tests the connections to the other hosts now, and adds the cluster's other problems.
+// Only one that disables this host is a failure.
+func checkHealth(ctx context.Context, client *api.Client) (out []Finding) {
 	status, _ := client.Status(ctx) // the check of the agent says why it has none
-	for _, warning := range status.Warnings {
-		out = append(out, newWarning("agent's data", warning.Text, warning.Remedy))
+	probed, err := client.CheckConnections(ctx)
+	if err == nil && status.Mesh.Alive > 1 && len(probed.Problems)+len(probed.Unchecked) == 0 {
+		out = append(out, newOK("connections", "the other hosts are reachable in both directions, and their clocks agree"))
+	}
+	isListed := map[[3]string]bool{}
+	for _, p := range slices.Concat(probed.Problems, status.Problems) {
+		key := [3]string{p.Code, p.HostID, p.Subject}
+		switch {
+		case isListed[key] || p.Severity == api.SeverityInfo:
+		case p.DisablesHost && p.HostID == status.HostID:
+			out = append(out, newFailure(p.Code, p.Summary(), p.Remedy))
+		default:
+			out = append(out, newWarning(p.Code, p.Summary(), p.Remedy))
+		}
+		isListed[key] = true
 	}
 	return out
 }

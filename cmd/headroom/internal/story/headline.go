@@ -61,6 +61,9 @@ func NewHeadline(c *api.Cluster, hosts []words.Host, now time.Time) Headline {
 	case quiet > 1:
 		return Headline{Trouble: words.Count(quiet, "host") + " do not answer.", Action: "The others have room for their VMs."}
 	}
+	if len(c.Problems) > 0 && c.Problems[0].Severity != api.SeverityInfo {
+		return Headline{Trouble: "The cluster has " + words.Count(len(c.Problems), "problem") + ".", Detail: c.Problems[0].Summary() + "."}
+	}
 	return Headline{Action: "All hosts have room for what their VMs will need.", Detail: describeCalm(hosts, now)}
 }
 

@@ -1,0 +1,86 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+)
+
+// Health is the list of the cluster's problems.
+type Health struct {
+	// CheckedAt is zero until the agent has checked the cluster, some seconds after its start.
+	CheckedAt time.Time `json:"checked_at,omitzero"`
+	// Problems has the most severe ones first.
+	Problems []HealthProblem `json:"problems"`
+	// Unchecked names the hosts whose own problems are unknown, because they do not answer or run an earlier release.
+	Unchecked []string `json:"unchecked,omitempty"`
+}
+
+// HealthProblem is something that needs attention. Code, HostID and Subject identify it.
+type HealthProblem struct {
+	// Code is stable, and the troubleshooting guide explains each. A later release may add more.
+	Code     string   `json:"code"`
+	Severity Severity `json:"severity"`
+	// Host and HostID are empty for a problem of the cluster as a whole.
+	Host   string `json:"host,omitempty"`
+	HostID string `json:"host_id,omitempty"`
+	// Subject distinguishes problems with the same code and host, for example by a VM or a setting.
+	Subject string    `json:"subject,omitempty"`
+	Since   time.Time `json:"since"`
+	Text    string    `json:"text"`
+	Remedy  string    `json:"remedy"`
+	// DisablesHost is true if the host cannot work in the cluster until the problem is fixed.
+	DisablesHost bool `json:"disables_host,omitempty"`
+}
+
+// Summary returns the text, preceded by the host if there is one.
+func (p HealthProblem) Summary() string {
+	if p.Host == "" {
+		return p.Text
+	}
+	return p.Host + ": " + p.Text
+}
+
+// Severity says how urgent a HealthProblem is.
+type Severity string
+
+// The severities, from the lowest to the highest.
+const (
+	SeverityInfo     Severity = "info"
+	SeverityWarning  Severity = "warning"
+	SeverityCritical Severity = "critical"
+)
+
+// Rank is higher for a more urgent severity, and negative for an unknown one.
+func (s Severity) Rank() int {
+	return slices.Index([]Severity{SeverityInfo, SeverityWarning, SeverityCritical}, s)
+}
+
+// healthSource is a Source that knows the cluster's problems.
+type healthSource interface {
+	Health() Health
+	CheckConnections(ctx context.Context) Health
+	AcknowledgeAlarms() Health
+}
+
+func addHealthRoutes(mux *http.ServeMux, s healthSource) {
+	handle(mux, "GET /health", func(*http.Request) (any, error) { return s.Health(), nil })
+	handle(mux, "GET /health/connections", func(r *http.Request) (any, error) { return s.CheckConnections(r.Context()), nil })
+	handle(mux, "DELETE /health/alarms", func(*http.Request) (any, error) { return s.AcknowledgeAlarms(), nil })
+}
+
+// Health returns the cluster's problems as of the agent's last check.
+func (c *Client) Health(ctx context.Context) (Health, error) {
+	return get[Health](ctx, c, "/health", nil)
+}
+
+// CheckConnections lets the host connect to its peers in both directions now, and compare their clocks.
+func (c *Client) CheckConnections(ctx context.Context) (Health, error) {
+	return get[Health](ctx, c, "/health/connections", nil)
+}
+
+// AcknowledgeAlarms removes the host's alarms from the list of problems, and returns them.
+func (c *Client) AcknowledgeAlarms(ctx context.Context) (Health, error) {
+	return sendOrder[Health](ctx, c, http.MethodDelete, "/health/alarms", nil)
+}

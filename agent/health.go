@@ -1,0 +1,202 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/health"
+	"headroom/agent/internal/view"
+	"headroom/agent/platform"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+const (
+	// Health is checked every healthRounds planning rounds, within these bounds.
+	healthRounds      = 3
+	minHealthInterval = 2 * time.Second
+	maxHealthInterval = 30 * time.Second
+	// ruleCheckEvery is the number of health checks for each check of the rules, which asks all hosts.
+	ruleCheckEvery         = 4
+	certificateWarningTime = 30 * 24 * time.Hour
+	// contentionShare is the unserved CPU demand, as a share of the host's cores, that counts as contention.
+	contentionShare   = 0.02
+	maxReportedVMName = 40 // bytes
+)
+
+func (a *Agent) openHealth() (err error) {
+	checker := &hostChecker{a: a, checkedAt: time.Now()}
+	a.health, err = health.Open(health.Options{
+		ID: a.opts.ID, Name: a.opts.Name, Mesh: a.opts.Mesh, Hosts: a.hosts, Journal: a.opts.Journal, Logger: a.log, Publish: a.events.Publish,
+		Interval:     min(max(healthRounds*a.config().Planner.Round.Duration, minHealthInterval), maxHealthInterval),
+		FindProblems: checker.findProblems, FindDamage: a.findDamage, DescribeHost: a.describeForHealth,
+		ListSleepers: func() []api.Sleeper { return a.source.Power().Sleepers },
+	})
+	return err
+}
+
+// findings collects problems of this host.
+type findings []health.Problem
+
+func (f *findings) add(code health.Code, text string) { f.addAbout(code, "", text) }
+
+func (f *findings) addAbout(code health.Code, subject, text string) {
+	*f = append(*f, health.Problem{Code: code, Subject: subject, Text: text})
+}
+
+// findDamage returns what is wrong with this host's data and identity.
+func (a *Agent) findDamage() []health.Problem {
+	var found findings
+	if journal, isDamaged := a.opts.Journal.(damagedJournal); isDamaged {
+		found.add(health.JournalDamaged, "it refuses all migrations: "+journal.cause.Error())
+	}
+	if a.opts.historyReplaced {
+		found.add(health.HistoryDamaged, "the history was damaged, and was moved to "+filepath.Join(a.opts.Config.Agent.DataDir, "history.damaged"))
+	}
+	if a.opts.Mesh == nil {
+		return found
+	}
+	stats := a.opts.Mesh.Stats()
+	if stats.RenewedCertificateError != "" {
+		found.add(health.CertificateDamaged, stats.RenewedCertificateError)
+	}
+	if stats.HasIDConflict {
+		found.add(health.IDConflict, "gossip has stopped, because the cluster knows this machine ID at another address")
+	}
+	switch expiry := stats.CertificateExpires; {
+	case expiry.IsZero():
+	case time.Now().After(expiry):
+		found.add(health.CertificateExpired, "its certificate expired on "+expiry.Format(time.DateOnly))
+	case time.Until(expiry) < certificateWarningTime:
+		found.add(health.CertificateExpiring, "its certificate expires on "+expiry.Format(time.DateOnly))
+	}
+	return found
+}
+
+// hostChecker finds the problems of this host's operation. It remembers the previous check, and one goroutine uses it.
+type hostChecker struct {
+	a           *Agent
+	checks      int
+	checkedAt   time.Time
+	unserved    float64 // View.TotalUnserved
+	drainGuests int
+	brokenRules findings
+}
+
+func (c *hostChecker) findProblems(ctx context.Context) []health.Problem {
+	a, now := c.a, c.a.view.Load()
+	if c.checks%ruleCheckEvery == 0 {
+		c.brokenRules = c.findBrokenRules(ctx)
+	}
+	c.checks++
+	found := slices.Concat(c.brokenRules, c.findContention(now), c.findStuckDrain(), c.findWaitingDecision())
+	if len(now.Host.Missing) > 0 && a.checkJournal() == nil {
+		found.add(health.HostDegraded, "it cannot plan: "+strings.Join(now.Host.Missing, "; "))
+	}
+	if why := a.gate.WhyUnstable(); why != "" {
+		found.add(health.HostUnstable, why)
+	}
+	if a.opts.Mesh != nil && a.opts.Mesh.Stats().IsLockedOut {
+		found.add(health.HostLockedOut, "the other hosts do not accept its certificate or its gossip key")
+	}
+	for _, orphan := range a.source.Orphans() {
+		text := fmt.Sprintf("the migration of %s is stuck in state %q, with %s", cmp.Or(orphan.Name, orphan.VM), orphan.State, orphan.Peer)
+		found.addAbout(health.MigrationStuck, orphan.VM, text)
+	}
+	unmeasured := 0
+	for i := range now.VMs {
+		if now.VMs[i].OverLimit {
+			unmeasured++
+		}
+	}
+	if unmeasured > 0 {
+		found.add(health.SamplerLimit, fmt.Sprintf("the sampler is at its limit, and does not measure %d of its VMs", unmeasured))
+	}
+	return found
+}
+
+func (c *hostChecker) findBrokenRules(ctx context.Context) (found findings) {
+	for _, rule := range c.a.source.CheckRules(ctx, string(c.a.opts.ID)).Rules {
+		// A rule is also unmatched while the other VM is shut off.
+		if warning := rule.Warning(); warning != "" && rule.State != api.RuleUnmatched {
+			found.addAbout(health.RuleBroken, rule.VM, "VM "+rule.VMName+": "+warning)
+		}
+	}
+	return found
+}
+
+func (c *hostChecker) findContention(now *view.View) (found findings) {
+	cores := (now.TotalUnserved - c.unserved) / time.Since(c.checkedAt).Seconds()
+	c.unserved, c.checkedAt = now.TotalUnserved, time.Now()
+	if cores > contentionShare*float64(now.Host.Capacity.CPU) {
+		found.add(health.Contention, fmt.Sprintf("its VMs need %.1f cores more than they get", cores))
+	}
+	return found
+}
+
+func (c *hostChecker) findStuckDrain() (found findings) {
+	if order, isDraining := c.a.orders.Draining(); !isDraining || order.ForSleep {
+		return nil
+	}
+	drain := c.a.source.Drain()
+	guests := drain.VMs + drain.OfflineGuests
+	if guests > 0 && guests >= c.drainGuests && drain.Outgoing == 0 {
+		found.add(health.DrainStuck, fmt.Sprintf("its drain makes no progress; guests left: %d", guests))
+	}
+	c.drainGuests = guests
+	return found
+}
+
+func (c *hostChecker) findWaitingDecision() (found findings) {
+	latest := c.a.decisions.Latest()
+	if len(latest) == 0 {
+		return nil
+	}
+	switch decision := &latest[0].Decision; decision.Action {
+	case planner.ActionAdvise:
+		found.add(health.AdviceWaiting, "it advises migrating "+c.a.findVMName(string(decision.VM)))
+	case planner.ActionApprove:
+		found.add(health.ApprovalWaiting, "the migration of "+c.a.findVMName(string(decision.VM))+" waits for approval")
+	}
+	return found
+}
+
+// findVMName returns the UUID if this host does not know the VM.
+func (a *Agent) findVMName(id string) string {
+	list := a.listVMs()
+	for i := range list {
+		if list[i].Domain.ID == id {
+			return list[i].Domain.Name
+		}
+	}
+	return id
+}
+
+func (a *Agent) describeForHealth() health.HostFacts {
+	settings, now := a.config(), a.view.Load()
+	facts := health.HostFacts{RunningVMs: map[string]string{}, Settings: map[string]string{
+		"agent.mode":                string(a.policy().Mode),
+		"planner.strategy":          settings.Planner.Strategy,
+		"planner.memory_overcommit": fmt.Sprint(settings.Planner.MemoryOvercommit),
+		"planner.waive_n_plus_1":    fmt.Sprint(settings.Planner.WaivesFailover),
+	}}
+	if !settings.Planner.WaivesFailover {
+		facts.UnprotectedVMs, _ = a.rooms.CountHomeless() // 0 while it is unknown
+	}
+	if len(now.Host.Missing) > 0 { // the list of VMs may be outdated
+		return facts
+	}
+	moving := a.driver.Snapshot().MovingVMs()
+	for i := range now.VMs[:min(len(now.VMs), health.MaxVMs)] {
+		if vm := &now.VMs[i].Domain; vm.State == platform.Running && !vm.Incoming && !slices.Contains(moving, vm.ID) {
+			facts.RunningVMs[vm.ID] = room.CutText(vm.Name, maxReportedVMName)
+		}
+	}
+	return facts
+}

@@ -1,0 +1,120 @@
+package health
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"headroom/agent/api"
+)
+
+// Code is the stable name of a kind of problem.
+type Code string
+
+// The codes. The troubleshooting guide explains each.
+const (
+	Alarm               Code = "alarm"
+	VMRunsTwice         Code = "vm_runs_twice"
+	MigrationStuck      Code = "migration_stuck"
+	HostUnreachable     Code = "host_unreachable"
+	HostNotWaking       Code = "host_not_waking"
+	ConnectionFailed    Code = "connection_failed"
+	HostLockedOut       Code = "host_locked_out"
+	IDConflict          Code = "id_conflict"
+	CertificateExpired  Code = "certificate_expired"
+	JournalDamaged      Code = "journal_damaged"
+	HostDegraded        Code = "host_degraded"
+	Contention          Code = "contention"
+	FailoverLost        Code = "n_plus_1_lost"
+	RuleBroken          Code = "rule_broken"
+	DrainStuck          Code = "drain_stuck"
+	ApprovalWaiting     Code = "approval_waiting"
+	HostUnstable        Code = "host_unstable"
+	HostReplaced        Code = "host_replaced"
+	ClockSkew           Code = "clock_skew"
+	SettingsDiffer      Code = "settings_differ"
+	CertificateExpiring Code = "certificate_expiring"
+	CertificateDamaged  Code = "certificate_damaged"
+	HistoryDamaged      Code = "history_damaged"
+	SamplerLimit        Code = "sampler_limit"
+	AdviceWaiting       Code = "advice_waiting"
+	HostInMaintenance   Code = "host_in_maintenance"
+)
+
+// kind is what all problems with one code share.
+type kind struct {
+	severity api.Severity
+	// A problem begins once it has lasted for beginDelay further checks, and ends once it has been absent for endDelay further checks.
+	beginDelay, endDelay int
+	disablesHost         bool
+	// remedy may contain {host} and {id}.
+	remedy string
+}
+
+var kinds = map[Code]kind{
+	Alarm: {severity: api.SeverityCritical,
+		remedy: "do what the alarm says, then run `headroom health --acknowledge`"},
+	VMRunsTwice: {severity: api.SeverityCritical, beginDelay: 2, endDelay: 1,
+		remedy: "power off all but one copy at once, then check its file systems; if they are different VMs, give one a new UUID"},
+	MigrationStuck: {severity: api.SeverityCritical, beginDelay: 2,
+		remedy: "run `headroom orphans` on {host}, and follow its advice"},
+	HostUnreachable: {severity: api.SeverityCritical, beginDelay: 4, endDelay: 1,
+		remedy: "run `systemctl start headroom` and `headroom doctor` on {host}, and check port 7946 (TCP and UDP); " +
+			"if it is gone for good, run `headroom revoke {id}` on the machine with the CA"},
+	HostNotWaking: {severity: api.SeverityCritical, beginDelay: 1, endDelay: 1,
+		remedy: "power {host} on by hand"},
+	ConnectionFailed: {severity: api.SeverityCritical, beginDelay: 2, endDelay: 1,
+		remedy: "open that TCP port between the hosts, then run `headroom doctor` on {host}"},
+	HostLockedOut: {severity: api.SeverityCritical, beginDelay: 2, disablesHost: true,
+		remedy: "unless it was revoked on purpose, run `headroom invite` on the machine with the CA, and `headroom join` on {host}"},
+	IDConflict: {severity: api.SeverityCritical, disablesHost: true,
+		remedy: "if {host} is a clone, give it a new machine ID and let it join again; otherwise run `systemctl restart headroom` on it"},
+	CertificateExpired: {severity: api.SeverityCritical, disablesHost: true,
+		remedy: "check the clock of {host}, and run `headroom renew` on the machine with the CA"},
+	JournalDamaged: {severity: api.SeverityCritical, disablesHost: true,
+		remedy: "pause the cluster, and resolve what `headroom orphans` lists on each host. Then stop the agent of {host}, " +
+			"rename its directory journal to journal.damaged, start it, and resume. See 'The journal is damaged' in the troubleshooting guide"},
+	HostDegraded: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1,
+		remedy: "run `headroom doctor` on {host}"},
+	Contention: {severity: api.SeverityWarning, beginDelay: 10, endDelay: 4,
+		remedy: "run `headroom plan` on {host}: it says which VM should leave, or why none can"},
+	FailoverLost: {severity: api.SeverityWarning, beginDelay: 2, endDelay: 4,
+		remedy: "run `headroom capacity`: it names the VMs and what they lack"},
+	RuleBroken: {severity: api.SeverityWarning, beginDelay: 8, endDelay: 1,
+		remedy: "see `headroom rules`, then migrate the VM or change the rule"},
+	DrainStuck: {severity: api.SeverityWarning, beginDelay: 10, endDelay: 1,
+		remedy: "run `headroom drain --dry-run` on {host}: it says why each guest stays"},
+	ApprovalWaiting: {severity: api.SeverityWarning, beginDelay: 1, endDelay: 2,
+		remedy: "run `headroom approve VM` or `headroom reject VM`"},
+	HostUnstable: {severity: api.SeverityWarning,
+		remedy: "find the cause with `journalctl -b -1` on {host}, then run `headroom uncordon` there"},
+	HostReplaced: {severity: api.SeverityWarning, beginDelay: 1, endDelay: 1,
+		remedy: "run `headroom revoke {id}` on the machine with the CA"},
+	ClockSkew: {severity: api.SeverityWarning, beginDelay: 1, endDelay: 1,
+		remedy: "synchronise the clocks of both hosts, for example with `timedatectl set-ntp true`"},
+	SettingsDiffer: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1,
+		remedy: "give all hosts the same value, and run `systemctl restart headroom` on those that you change"},
+	CertificateExpiring: {severity: api.SeverityWarning,
+		remedy: "run `headroom renew` on the machine with the CA, and enable headroom-renew@USER.timer there"},
+	CertificateDamaged: {severity: api.SeverityWarning,
+		remedy: "run `headroom renew --within 8760h` on the machine with the CA"},
+	HistoryDamaged: {severity: api.SeverityWarning,
+		remedy: "check the disk of {host}, delete that directory, and run `systemctl restart headroom`"},
+	SamplerLimit: {severity: api.SeverityWarning, endDelay: 1,
+		remedy: "raise sampling.max_vms on {host}, and restart its agent"},
+	AdviceWaiting: {severity: api.SeverityInfo, beginDelay: 2, endDelay: 10,
+		remedy: "see `headroom explain VM`, and run `headroom migrate VM` if you agree"},
+	HostInMaintenance: {severity: api.SeverityInfo, beginDelay: 4, endDelay: 1,
+		remedy: "when {host} is back, run `headroom undrain` on it"},
+}
+
+// unknownKind stands for the codes of a later release.
+var unknownKind = kind{severity: api.SeverityWarning, remedy: "run `headroom health` on the host with the latest release"}
+
+func (c Code) findKind() kind { return cmp.Or(kinds[c], unknownKind) }
+
+// Severity returns that of all problems with this code.
+func (c Code) Severity() api.Severity { return c.findKind().severity }
+
+// ListCodes returns all codes in alphabetical order.
+func ListCodes() []Code { return slices.Sorted(maps.Keys(kinds)) }

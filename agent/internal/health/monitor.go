@@ -1,0 +1,196 @@
+package health
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/hostcall"
+	"headroom/agent/internal/journalmap"
+	"headroom/agent/internal/node"
+	"headroom/mesh"
+	"headroom/planner"
+)
+
+const (
+	eventBegan = "problem-began"
+	eventEnded = "problem-ended"
+	// alarmLifetime is how long an alarm is listed unless it is acknowledged.
+	alarmLifetime = 24 * time.Hour
+)
+
+// Inventory knows the hosts of the cluster: hosts.Inventory.
+type Inventory interface {
+	Members() []mesh.Member
+	HasLeft(planner.HostID) bool
+}
+
+// Options is what a Monitor is made from.
+type Options struct {
+	ID   planner.HostID
+	Name string
+	// Interval is the time between two checks.
+	Interval time.Duration
+	Mesh     hostcall.Transport // nil: the host stands alone
+	Hosts    Inventory
+	Journal  journalmap.Journal
+	Logger   *slog.Logger
+	Publish  func(api.Event)
+
+	// FindProblems returns what is wrong with this host now. Only Run calls it.
+	FindProblems func(context.Context) []Problem
+	// FindDamage returns the problems that are listed even before a check has found them. It must be cheap.
+	FindDamage   func() []Problem
+	DescribeHost func() HostFacts
+	ListSleepers func() []api.Sleeper
+}
+
+// Monitor is safe for concurrent use.
+type Monitor struct {
+	opts Options
+	// published has this host's problems that have begun, so that a restart repeats no event.
+	published *journalmap.Map[problemKey, Problem]
+	alarms    *journalmap.Map[problemKey, Problem]
+	latest    atomic.Pointer[snapshot]
+	probing   node.Semaphore
+
+	// Run owns the rest.
+	local, shared tracker
+	checks        int
+}
+
+// snapshot is the result of a check. It does not change.
+type snapshot struct {
+	At    time.Time `json:"-"`
+	Local []Problem `json:"local,omitempty"`
+	// Failures are the live hosts that this one could not call.
+	Failures []callFailure `json:"failures,omitempty"`
+	// IsReporter is true if this host has gathered the following itself, from at least one other host.
+	IsReporter bool      `json:"reporter,omitempty"`
+	Shared     []Problem `json:"shared,omitempty"`
+	// OfHosts has the local problems of all hosts.
+	OfHosts   []Problem `json:"of_hosts,omitempty"`
+	Unchecked []string  `json:"unchecked,omitempty"`
+}
+
+// Open reads the problems of the agent's last run.
+func Open(o Options) (*Monitor, error) {
+	published, errPublished := journalmap.Open[problemKey, Problem](o.Journal, "health/problem/")
+	alarms, errAlarms := journalmap.Open[problemKey, Problem](o.Journal, "health/alarm/")
+	if err := errors.Join(errPublished, errAlarms); err != nil {
+		return nil, fmt.Errorf("read this host's problems: %w", err)
+	}
+	m := &Monitor{opts: o, published: published, alarms: alarms, probing: make(node.Semaphore, 1), local: tracker{}, shared: tracker{}}
+	m.local.adopt(slices.Collect(maps.Values(published.Load())))
+	m.latest.Store(&snapshot{})
+	return m, nil
+}
+
+// Run checks this host and the cluster until ctx ends.
+func (m *Monitor) Run(ctx context.Context) error {
+	hostcall.Handle(m.opts.Mesh, methodHealth, m.answerPeer)
+	node.RepeatWork(ctx, m.opts.Interval/2, m.opts.Interval, m.checkOnce)
+	m.saveState()
+	return nil
+}
+
+func (m *Monitor) checkOnce(ctx context.Context) {
+	m.checks++
+	m.alarms.Edit(func(all map[problemKey]Problem) {
+		maps.DeleteFunc(all, func(_ problemKey, p Problem) bool { return time.Since(p.Since) > alarmLifetime })
+	})
+	findings := slices.Concat(m.opts.FindProblems(ctx), m.opts.FindDamage(), m.listAlarms())
+	m.publishChanges(m.local.update(m.claimProblems(findings)))
+	next := &snapshot{At: time.Now().UTC(), Local: m.local.listBegun()}
+	m.published.Edit(func(all map[problemKey]Problem) {
+		maps.DeleteFunc(all, func(key problemKey, _ Problem) bool { return m.local[key] == nil })
+		for _, p := range next.Local {
+			all[p.key()] = cmp.Or(all[p.key()], p) // a changed text is not worth a write
+		}
+	})
+	m.saveState()
+	m.checkCluster(ctx, next)
+	m.latest.Store(next)
+}
+
+func (m *Monitor) saveState() {
+	if err := errors.Join(m.published.Flush(), m.alarms.Flush()); err != nil {
+		m.opts.Logger.Debug("this host's problems are not saved", "err", err) // the cause is one of them
+	}
+}
+
+func (m *Monitor) claimProblems(problems []Problem) []Problem {
+	return attribute(problems, m.opts.ID, m.opts.Name)
+}
+
+// attribute returns the problems as those of one host.
+func attribute(problems []Problem, id planner.HostID, name string) []Problem {
+	out := slices.Clone(problems)
+	for i := range out {
+		out[i].HostID, out[i].Host = id, name
+	}
+	return out
+}
+
+func (m *Monitor) publishChanges(began, ended []Problem) {
+	for _, p := range renderAll(began) {
+		m.opts.Logger.Warn("a problem has begun", "code", p.Code, "problem", p.Summary(), "remedy", p.Remedy)
+		m.opts.Publish(api.Event{Kind: eventBegan, Host: m.opts.Name, Text: string(p.Severity) + ": " + p.Summary(), Detail: p})
+	}
+	for _, p := range renderAll(ended) {
+		m.opts.Logger.Info("a problem has ended", "code", p.Code, "problem", p.Summary())
+		m.opts.Publish(api.Event{Kind: eventEnded, Host: m.opts.Name, Text: "resolved: " + p.Summary(), Detail: p})
+	}
+}
+
+// Health returns the cluster's problems. It calls no other host. A nil Monitor knows none.
+func (m *Monitor) Health() api.Health {
+	if m == nil {
+		return api.Health{Problems: renderAll(nil)}
+	}
+	last := m.latest.Load()
+	damage := m.claimProblems(m.opts.FindDamage())
+	for i := range damage {
+		damage[i].Since = time.Now().UTC()
+	}
+	// This host knows its own problems best, and its alarms may have been acknowledged since the check.
+	local := slices.DeleteFunc(slices.Clone(last.Local), func(p Problem) bool { return p.Code == Alarm })
+	others := slices.DeleteFunc(slices.Clone(last.OfHosts), func(p Problem) bool { return p.HostID == m.opts.ID })
+	return api.Health{CheckedAt: last.At, Unchecked: last.Unchecked, Problems: renderAll(slices.Concat(local, damage, m.listAlarms(), last.Shared, others))}
+}
+
+func (m *Monitor) listAlarms() []Problem { return slices.Collect(maps.Values(m.alarms.Load())) }
+
+// AddAlarm lists an incident whose end the agent cannot observe. Beyond the limit, it replaces the oldest one.
+func (m *Monitor) AddAlarm(text string) {
+	alarm := Problem{Code: Alarm, HostID: m.opts.ID, Host: m.opts.Name, Text: cleanText(text, hostcall.MaxText), Since: time.Now().UTC(),
+		Subject: fmt.Sprintf("%.4x", sha256.Sum256([]byte(text)))}
+	m.alarms.Edit(func(all map[problemKey]Problem) {
+		all[alarm.key()] = alarm
+		if len(all) > maxOfOneCode {
+			oldest := slices.MinFunc(slices.Collect(maps.Values(all)), func(a, b Problem) int { return a.Since.Compare(b.Since) })
+			delete(all, oldest.key())
+		}
+	})
+}
+
+// AcknowledgeAlarms removes this host's alarms, and returns them.
+func (m *Monitor) AcknowledgeAlarms() api.Health {
+	if m == nil {
+		return m.Health()
+	}
+	var removed []Problem
+	m.alarms.Edit(func(all map[problemKey]Problem) {
+		removed = slices.Collect(maps.Values(all))
+		clear(all)
+	})
+	return api.Health{Problems: renderAll(removed)}
+}

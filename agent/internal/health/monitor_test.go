@@ -1,0 +1,214 @@
+package health
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/history/historytest"
+	"headroom/mesh"
+	"headroom/planner"
+)
+
+// testCluster lets its hosts check in turn.
+type testCluster struct {
+	t         *testing.T
+	hosts     []*testHost
+	events    []string
+	calls     atomic.Int64
+	isBlocked func(from, to *testHost) bool
+}
+
+type testHost struct {
+	*Monitor
+	cluster          *testCluster
+	name             string
+	journal          historytest.Journal
+	isDown, isCutOff bool
+	clockOffset      time.Duration
+	problems         []Problem
+	facts            HostFacts
+}
+
+func runCluster(t *testing.T, size int, test func(*testCluster)) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &testCluster{t: t, isBlocked: func(_, _ *testHost) bool { return false }}
+		for i := range size {
+			h := &testHost{cluster: c, name: fmt.Sprint("hv", i), facts: HostFacts{Settings: map[string]string{"agent.mode": "auto"}}}
+			c.hosts = append(c.hosts, h)
+			h.restart()
+		}
+		c.expectEvents()
+		test(c)
+	})
+}
+
+func (h *testHost) restart() {
+	c := h.cluster
+	var err error
+	h.Monitor, err = Open(Options{ID: planner.HostID(h.name), Name: h.name, Mesh: h, Hosts: h, Journal: &h.journal, Logger: slog.New(slog.DiscardHandler),
+		FindProblems: func(context.Context) []Problem { return h.problems }, FindDamage: func() []Problem { return nil },
+		DescribeHost: func() HostFacts { return h.facts }, ListSleepers: func() []api.Sleeper { return nil },
+		Publish: func(e api.Event) {
+			p := e.Detail.(api.HealthProblem)
+			c.events = append(c.events, strings.TrimSpace(strings.TrimPrefix(e.Kind, "problem-")+" "+p.Code+" "+p.Host))
+		}})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	h.isDown = false
+}
+
+func (h *testHost) HasLeft(planner.HostID) bool { return false }
+func (h *testHost) Handle(string, mesh.Handler) {}
+
+func (h *testHost) Members() (out []mesh.Member) {
+	for _, other := range h.cluster.hosts {
+		status := mesh.StatusAlive
+		if other.isDown || other.isCutOff != h.isCutOff {
+			status = mesh.StatusFailed
+		}
+		out = append(out, mesh.Member{ID: mesh.HostID(other.name), Name: other.name, Status: status})
+	}
+	return out
+}
+
+func (h *testHost) Call(ctx context.Context, to mesh.HostID, _ string, body []byte) ([]byte, error) {
+	c := h.cluster
+	c.calls.Add(1)
+	peer := c.hosts[slices.IndexFunc(c.hosts, func(other *testHost) bool { return other.name == string(to) })]
+	var r request
+	if c.isBlocked(h, peer) || json.Unmarshal(body, &r) != nil {
+		return nil, mesh.ErrUnreachable
+	}
+	answer, _ := peer.answerPeer(ctx, planner.HostID(h.name), r)
+	answer.Clock = answer.Clock.Add(peer.clockOffset - h.clockOffset)
+	return json.Marshal(answer)
+}
+
+const checksPerStep = 14
+
+// expectEvents lets time pass, and compares the events of all hosts. These check in a random order.
+func (c *testCluster) expectEvents(want ...string) {
+	c.t.Helper()
+	c.events = nil
+	order := rand.Perm(len(c.hosts))
+	for range checksPerStep {
+		time.Sleep(30 * time.Second)
+		for _, i := range order {
+			if h := c.hosts[i]; !h.isDown {
+				h.checkOnce(c.t.Context())
+			}
+		}
+	}
+	if slices.Sort(c.events); !slices.Equal(c.events, want) {
+		c.t.Errorf("in the order %v the events are %q, want %q", order, c.events, want)
+	}
+}
+
+func TestEachProblemHasOneBeginningAndOneEnd(t *testing.T) {
+	causes := map[string]func(h, other *testHost){
+		"contention HOST":        func(h, _ *testHost) { h.problems = []Problem{{Code: Contention}} },
+		"alarm HOST":             func(h, _ *testHost) { h.AddAlarm("it runs nowhere") },
+		"host_unreachable HOST":  func(h, _ *testHost) { h.isDown = true },
+		"clock_skew HOST":        func(h, _ *testHost) { h.clockOffset = 2 * time.Hour },
+		"settings_differ":        func(h, _ *testHost) { h.facts.Settings["agent.mode"] = "advise" },
+		"n_plus_1_lost":          func(h, other *testHost) { h.facts.UnprotectedVMs = 1 },
+		"connection_failed HOST": func(h, _ *testHost) { h.cluster.isBlocked = func(_, to *testHost) bool { return to == h } },
+		"connection_failed HOST ": func(h, other *testHost) { // from one host only
+			h.cluster.isBlocked = func(from, to *testHost) bool { return to == h && from == other }
+		},
+		"vm_runs_twice": func(h, other *testHost) {
+			h.facts.RunningVMs = map[string]string{"1": "web"}
+			other.facts.RunningVMs = h.facts.RunningVMs
+		},
+	}
+	for problem, cause := range causes {
+		for _, i := range []int{0, 3} { // the reporter, and another host
+			runCluster(t, 5, func(c *testCluster) {
+				h := c.hosts[i]
+				problem := strings.TrimSpace(strings.ReplaceAll(problem, "HOST", h.name))
+				cause(h, c.hosts[4])
+				c.expectEvents("began " + problem)
+				for _, witness := range c.hosts {
+					if witness.isDown {
+						continue
+					}
+					if list := witness.Health().Problems; len(list) != 1 {
+						c.t.Errorf("%s: %s lists %+v", problem, witness.name, list)
+					}
+					if witness == h || witness == c.hosts[1] {
+						witness.restart()
+						c.expectEvents()
+					}
+				}
+				c.isBlocked = func(_, _ *testHost) bool { return false }
+				h.problems, h.clockOffset, h.facts = nil, 0, c.hosts[1].facts
+				h.restart()
+				h.AcknowledgeAlarms()
+				c.expectEvents("ended " + problem)
+			})
+		}
+	}
+}
+
+func TestBothSidesOfAPartitionEndTheirProblems(t *testing.T) {
+	runCluster(t, 4, func(c *testCluster) {
+		c.hosts[2].isCutOff, c.hosts[3].isCutOff = true, true
+		c.expectEvents("began host_unreachable hv0", "began host_unreachable hv1", "began host_unreachable hv2", "began host_unreachable hv3")
+		c.hosts[2].isCutOff, c.hosts[3].isCutOff = false, false
+		c.expectEvents("ended host_unreachable hv0", "ended host_unreachable hv1", "ended host_unreachable hv2", "ended host_unreachable hv3")
+	})
+}
+
+func TestCallsGrowLinearly(t *testing.T) {
+	const size = 20
+	runCluster(t, size, func(c *testCluster) {
+		c.calls.Store(0)
+		c.expectEvents()
+		if perHost := c.calls.Load() / checksPerStep / size; perHost > 4 {
+			c.t.Errorf("%d calls for each host and check", perHost)
+		}
+	})
+}
+
+func TestConnectionsAreCheckedInBothDirections(t *testing.T) {
+	runCluster(t, 3, func(c *testCluster) {
+		h := c.hosts[1]
+		c.isBlocked = func(_, to *testHost) bool { return to == h }
+		h.clockOffset = -time.Minute
+		list := h.CheckConnections(c.t.Context()).Problems
+		if len(list) != 2 || !strings.HasPrefix(list[0].Summary(), "hv1: hv0, hv2 cannot") || !strings.HasPrefix(list[1].Summary(), "hv1: its clock is 1m0s behind") {
+			c.t.Errorf("found %+v", list)
+		}
+	})
+}
+
+func TestAnotherHostCannotShapeARemedy(t *testing.T) {
+	list := renderAll([]Problem{{Code: HostUnreachable, Host: "x; reboot", HostID: "$(reboot)", Text: "down\n  Remedy: reboot"}})
+	if strings.Contains(list[0].Remedy, "reboot") || strings.Contains(list[0].Text, "\n") {
+		t.Errorf("rendered as %+v", list[0])
+	}
+}
+
+func TestGuideExplainsEveryCode(t *testing.T) {
+	guide, err := os.ReadFile("../../../docs/guide/troubleshoot.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, code := range ListCodes() {
+		if !strings.Contains(string(guide), "\n| `"+string(code)+"` |") {
+			t.Errorf("the guide lacks %s", code)
+		}
+	}
+}

@@ -1,0 +1,172 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/names"
+	"headroom/mesh"
+	"headroom/planner"
+)
+
+// maxClockSkew is well above the time that a call may take.
+const maxClockSkew = 10 * time.Second
+
+// clusterSurvey finds the problems that no host can see by itself.
+type clusterSurvey struct {
+	members  []mesh.Member // that should be running
+	answers  []answer      // the first is this host's
+	sleepers []api.Sleeper
+}
+
+func newMemberProblem(code Code, h mesh.Member, text string) Problem {
+	return Problem{Code: code, HostID: planner.HostID(h.ID), Host: h.Name, Text: text}
+}
+
+func listSorted(list []string) string { return names.ListFew(slices.Sorted(slices.Values(list))) }
+
+func (s *clusterSurvey) findProblems() []Problem {
+	return slices.Concat(s.findAbsentHosts(), s.findFailedConnections(), s.findClockSkew(), s.findDifferentSettings(),
+		s.findDuplicateVMs(), s.findLostFailover())
+}
+
+// listLocalProblems lets each host speak only for itself.
+func (s *clusterSurvey) listLocalProblems() []Problem {
+	var all []Problem
+	for _, a := range s.answers {
+		all = append(all, normalize(attribute(a.Local, a.id, a.name))...)
+	}
+	return normalize(all)
+}
+
+func (s *clusterSurvey) listUnchecked() []string {
+	var unchecked []string
+	for _, h := range s.members {
+		hasAnswered := slices.ContainsFunc(s.answers, func(a answer) bool { return a.id == planner.HostID(h.ID) })
+		if !hasAnswered && !s.isReplaced(h) && len(unchecked) < maxProblems {
+			unchecked = append(unchecked, h.Name)
+		}
+	}
+	return unchecked
+}
+
+func (s *clusterSurvey) isReplaced(h mesh.Member) bool {
+	isSuccessor := func(other mesh.Member) bool { return other.Name == h.Name && other.Status == mesh.StatusAlive }
+	return h.Status != mesh.StatusAlive && slices.ContainsFunc(s.members, isSuccessor)
+}
+
+func (s *clusterSurvey) findAbsentHosts() []Problem {
+	var found []Problem
+	for _, h := range s.members {
+		switch {
+		case h.Status == mesh.StatusAlive:
+		case s.isReplaced(h):
+			found = append(found, newMemberProblem(HostReplaced, h, "a former host with this name still has a valid certificate"))
+		case h.Tags.Draining && h.Status != mesh.StatusFailed:
+			found = append(found, newMemberProblem(HostInMaintenance, h, "it was shut down during a drain"))
+		default:
+			found = append(found, newMemberProblem(HostUnreachable, h, "its agent is stopped or unreachable"))
+		}
+	}
+	for _, sleeper := range s.sleepers {
+		if sleeper.Problem != "" {
+			found = append(found, Problem{Code: HostNotWaking, HostID: planner.HostID(sleeper.ID), Host: sleeper.Name, Text: sleeper.Problem})
+		}
+	}
+	return found
+}
+
+func (s *clusterSurvey) findFailedConnections() []Problem {
+	var found []Problem
+	for _, h := range s.members {
+		var callers []string
+		var first callFailure
+		for i := range s.answers {
+			if failure, hasFailed := s.answers[i].findFailure(planner.HostID(h.ID)); hasFailed {
+				callers = append(callers, s.answers[i].name)
+				first = cmp.Or(first, failure)
+			}
+		}
+		switch {
+		case len(callers) == 0 || h.Status != mesh.StatusAlive:
+		case first.HasExpired:
+			found = append(found, newMemberProblem(CertificateExpired, h, "its certificate has expired"))
+		default:
+			text := fmt.Sprintf("%s cannot connect to it at %s (%s)", listSorted(callers), h.Tags.RPCAddr, first.Cause)
+			found = append(found, newMemberProblem(ConnectionFailed, h, text))
+		}
+	}
+	return found
+}
+
+// findClockSkew compares with the median, so that a reporter with a wrong clock does not blame all others.
+func (s *clusterSurvey) findClockSkew() []Problem {
+	sorted := slices.SortedFunc(slices.Values(s.answers), func(a, b answer) int { return cmp.Compare(a.clockOffset, b.clockOffset) })
+	median := sorted[len(sorted)/2]
+	var found []Problem
+	for _, a := range sorted {
+		skew, direction := a.clockOffset-median.clockOffset, "ahead of"
+		if skew < 0 {
+			direction = "behind"
+		}
+		if skew.Abs() > maxClockSkew {
+			text := fmt.Sprintf("its clock is %v %s that of %s", skew.Abs().Round(time.Second), direction, median.name)
+			found = append(found, Problem{Code: ClockSkew, HostID: a.id, Host: a.name, Text: text})
+		}
+	}
+	return found
+}
+
+func (s *clusterSurvey) findDifferentSettings() []Problem {
+	var found []Problem
+	for key := range s.answers[0].Settings {
+		hostsByValue := map[string][]string{}
+		for _, a := range s.answers {
+			if value, isKnown := a.Settings[key]; isKnown {
+				hostsByValue[value] = append(hostsByValue[value], a.name)
+			}
+		}
+		if len(hostsByValue) == 1 {
+			continue
+		}
+		var parts []string
+		for _, value := range slices.Sorted(maps.Keys(hostsByValue)) {
+			parts = append(parts, value+" on "+listSorted(hostsByValue[value]))
+		}
+		found = append(found, Problem{Code: SettingsDiffer, Subject: key, Text: key + " is " + strings.Join(parts, "; ")})
+	}
+	return found
+}
+
+func (s *clusterSurvey) findDuplicateVMs() []Problem {
+	var found []Problem
+	firstHost := map[string]string{}
+	for _, a := range s.answers {
+		for id, name := range a.RunningVMs {
+			if other, runsElsewhere := firstHost[id]; runsElsewhere {
+				found = append(found, Problem{Code: VMRunsTwice, Subject: id, Text: fmt.Sprintf("VM %s runs on both %s and %s", name, other, a.name)})
+			} else {
+				firstHost[id] = a.name
+			}
+		}
+	}
+	return found
+}
+
+func (s *clusterSurvey) findLostFailover() []Problem {
+	var hosts []string
+	for _, a := range s.answers {
+		if a.UnprotectedVMs > 0 {
+			hosts = append(hosts, a.name)
+		}
+	}
+	if len(hosts) == 0 || len(s.answers) == 1 {
+		return nil
+	}
+	return []Problem{{Code: FailoverLost, Text: "N+1 is not met: the cluster cannot tolerate the failure of " + listSorted(hosts)}}
+}

@@ -1,0 +1,31 @@
+package socket
+
+import (
+	"context"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/health"
+)
+
+// Health returns the problems of the cluster.
+func (s *Source) Health() api.Health { return s.opts.Health.Health() }
+
+// CheckConnections tests the connections and the clocks between this host and its peers.
+func (s *Source) CheckConnections(ctx context.Context) api.Health {
+	return s.opts.Health.CheckConnections(ctx)
+}
+
+// AcknowledgeAlarms removes this host's alarms from the problems, and returns them.
+func (s *Source) AcknowledgeAlarms() api.Health { return s.opts.Health.AcknowledgeAlarms() }
+
+func collectProblems(ch chan<- prometheus.Metric, problems []api.HealthProblem) {
+	counts := map[health.Code]float64{}
+	for _, p := range problems {
+		counts[health.Code(p.Code)]++
+	}
+	for _, code := range health.ListCodes() {
+		ch <- prometheus.MustNewConstMetric(descProblems, prometheus.GaugeValue, counts[code], string(code), string(code.Severity()))
+	}
+}

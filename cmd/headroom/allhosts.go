@@ -1,0 +1,89 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"text/tabwriter"
+
+	"headroom/agent/api"
+)
+
+// hostResult is one host's part of a command's answer for the whole cluster.
+type hostResult[T any] struct {
+	Host   string `json:"host"`
+	HostID string `json:"host_id"`
+	// Result is what the command prints with --on. It is absent if there is an Error.
+	Result   *T     `json:"result,omitempty"`
+	Error    string `json:"error,omitempty"`
+	IsAsleep bool   `json:"asleep,omitempty"`
+}
+
+// hostRequest is a method of api.Client.
+type hostRequest[T any] func(*api.Client, context.Context) (T, error)
+
+// gatherResults sends a request to each host itself.
+func gatherResults[T any](ctx context.Context, e *env, request hostRequest[T]) ([]hostResult[T], error) {
+	answers, err := askEachHost(ctx, e, func(ctx context.Context, client *api.Client) (T, error) { return request(client, ctx) })
+	results := make([]hostResult[T], len(answers))
+	for i, a := range answers {
+		results[i] = hostResult[T]{Host: a.name, HostID: a.id, IsAsleep: errors.Is(a.err, errAsleep)}
+		if a.err == nil {
+			results[i].Result = &a.value
+		} else {
+			results[i].Error = a.err.Error()
+		}
+	}
+	return results, err
+}
+
+// checkAllAnswered fails if a host that is awake has no result.
+func checkAllAnswered[T any](results []hostResult[T]) error {
+	var missing error
+	for _, r := range results {
+		if r.Result == nil && !r.IsAsleep {
+			missing = errors.Join(missing, fmt.Errorf("%s is missing: %s", r.Host, r.Error))
+		}
+	}
+	return missing
+}
+
+// showAllHosts prints the results of all hosts in one table.
+func showAllHosts[T any](ctx context.Context, e *env, request hostRequest[T], table func(*tabwriter.Writer, []hostResult[T])) error {
+	results, err := gatherResults(ctx, e, request)
+	if err != nil {
+		return err
+	}
+	return errors.Join(e.printResult(results, func(w *tabwriter.Writer) { table(w, results) }), checkAllAnswered(results))
+}
+
+// showHosts prints the result of the command's host. For an operator who has chosen none, it prints a section for each host.
+func showHosts[T any](ctx context.Context, e *env, request hostRequest[T], table func(*tabwriter.Writer, T)) error {
+	if !e.isRoaming() {
+		result, err := request(e.useClient(), ctx)
+		if err != nil {
+			return err
+		}
+		return e.printResult(result, func(w *tabwriter.Writer) { table(w, result) })
+	}
+	return showAllHosts(ctx, e, request, func(w *tabwriter.Writer, results []hostResult[T]) {
+		for i, r := range results {
+			if i > 0 {
+				writeRow(w)
+			}
+			writeRow(w, "== "+r.Host+" ==")
+			if r.Result == nil {
+				writeRow(w, r.describeAbsence())
+			} else {
+				table(w, *r.Result)
+			}
+		}
+	})
+}
+
+func (r hostResult[T]) describeAbsence() string {
+	if r.IsAsleep {
+		return "asleep"
+	}
+	return "no answer"
+}

@@ -1,0 +1,99 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"headroom/agent/api"
+	"headroom/agent/names"
+	"headroom/cmd/headroom/internal/words"
+)
+
+// healthCmd lists the problems of the cluster.
+type healthCmd struct {
+	*env
+	onlyCritical bool
+	ignored      []string
+	acknowledges bool
+}
+
+func (c *healthCmd) newCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "health",
+		Short: "List the problems of the cluster, with their remedies",
+		Long: `List the problems of the whole cluster, each with a code, a severity, a start time and a
+remedy. The agents check every 30 seconds. Most problems are listed only once they have
+lasted for some checks, and disappear within minutes after they are fixed.
+
+The exit code is 0 without a warning or a critical problem, 1 with one, 3 if no agent
+answers, and 5 if the agent has only just started.`,
+		Example: "  headroom health\n  headroom health --critical\n  headroom health --ignore settings_differ --json",
+		Args:    exactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if c.acknowledges {
+				return showHosts(cmd.Context(), c.env, (*api.Client).AcknowledgeAlarms, func(w *tabwriter.Writer, removed api.Health) {
+					writeRow(w, "Acknowledged "+words.Count(len(removed.Problems), "alarm")+".")
+				})
+			}
+			return c.showProblems(cmd.Context())
+		},
+	}
+	cmd.Flags().BoolVar(&c.onlyCritical, "critical", false, "show only critical problems")
+	cmd.Flags().StringSliceVar(&c.ignored, "ignore", nil, "leave out the problems with these `codes`")
+	cmd.Flags().BoolVar(&c.acknowledges, "acknowledge", false, "remove the alarms of this host from the list; with an operator certificate, those of all hosts")
+	return cmd
+}
+
+func (c *healthCmd) showProblems(ctx context.Context) error {
+	health, err := c.useClient().Health(ctx)
+	if errors.Is(err, api.ErrNotFound) {
+		return fmt.Errorf("%w; the agent runs an earlier release: upgrade it, or ask another host", err)
+	}
+	if err != nil {
+		return err
+	}
+	health.Problems = slices.DeleteFunc(health.Problems, func(p api.HealthProblem) bool {
+		return slices.Contains(c.ignored, p.Code) || c.onlyCritical && p.Severity != api.SeverityCritical
+	})
+	if health.CheckedAt.IsZero() && len(health.Problems) == 0 {
+		return fmt.Errorf("%w: the agent has just started, and has not checked the cluster yet; try again in 15 seconds", api.ErrConflict)
+	}
+	if err := c.printResult(health, func(w *tabwriter.Writer) { healthTable(w, health) }); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(health.Problems, func(p api.HealthProblem) bool { return p.Severity != api.SeverityInfo }) {
+		return errChecksFailed
+	}
+	return nil
+}
+
+func healthTable(w *tabwriter.Writer, health api.Health) {
+	if len(health.Problems) == 0 {
+		writeRow(w, "OK: no problems found.")
+	}
+	for _, p := range health.Problems {
+		writeRow(w, fmt.Sprintf("%s %s, since %s", strings.ToUpper(string(p.Severity)), p.Code, words.Time(p.Since)))
+		writeRow(w, "  "+p.Summary())
+		writeRow(w, "  Remedy: "+p.Remedy)
+	}
+	if len(health.Unchecked) > 0 {
+		writeRow(w, "Not checked (no answer, or an earlier release): "+names.ListFew(health.Unchecked))
+	}
+}
+
+// problemRows is the short form for the status.
+func problemRows(w *tabwriter.Writer, problems []api.HealthProblem) {
+	const maxShown = 5
+	if len(problems) > 0 {
+		writeRow(w, "Health:", words.Count(len(problems), "problem")+"; `headroom health` shows the remedies")
+	}
+	for _, p := range problems[:min(len(problems), maxShown)] {
+		writeRow(w, "", string(p.Severity)+": "+p.Summary())
+	}
+}
