@@ -22,6 +22,7 @@ import (
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/health"
 	"headroom/agent/internal/hosts"
+	"headroom/agent/internal/journalmap"
 	"headroom/agent/internal/offline"
 	"headroom/agent/internal/past"
 	"headroom/agent/internal/power"
@@ -90,6 +91,7 @@ type Agent struct {
 	started time.Time
 	// settings are what of the configuration holds now.
 	settings atomic.Pointer[settings]
+	mode     *journalmap.Map[string, modeOverride]
 
 	events     *events.Stream
 	orders     *orders.Store
@@ -162,7 +164,7 @@ func New(o Options) (*Agent, error) {
 	a.migrations, errMigrations = records.LoadMigrations(o.Store)
 	a.orders, errOrders = orders.Open(o.Journal)
 	a.hosts, errHosts = hosts.Open(hosts.Options{Self: o.ID, Mesh: o.Mesh, Journal: o.Journal, WasRevoked: a.wasRevoked})
-	if err := errors.Join(errDecisions, errMigrations, errOrders, errHosts, a.openGate(), a.openHealth()); err != nil {
+	if err := errors.Join(errDecisions, errMigrations, errOrders, errHosts, a.openMode(), a.openGate(), a.openHealth()); err != nil {
 		return nil, err
 	}
 	if a.mirror, err = a.newMirror(); err != nil {
@@ -361,7 +363,7 @@ func (a *Agent) socketOptions() socket.Options {
 		Mover: a.driver, Images: a.images, Cluster: a.cluster, Orders: a.orders, Decisions: a.decisions, Migrations: a.migrations,
 		Offers: a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store},
 		View: a.currentView, Guard: a.driver.Guard, StartMigration: a.startOperatorMigration, Relearn: a.far.Relearn, Rooms: a.rooms,
-		Power: a.power, SetCordon: a.gate.SetCordon, Offline: a.offline, DescribeVM: a.offline.Describe, Health: a.health,
+		Power: a.power, SetCordon: a.gate.SetCordon, Offline: a.offline, DescribeVM: a.offline.Describe, Health: a.health, SetMode: a.setMode,
 		RequestInventory: a.requestInventory,
 	}
 }

@@ -42,6 +42,9 @@ func (a *Agent) policy() planner.Policy {
 	if a.isManaged {
 		p = managedPolicy(s, a.hostInfo())
 	}
+	if override := a.findModeOverride(); override.appliesTo(&s.config.Agent) {
+		p.Mode = override.Mode
+	}
 	if a.hostInfo().AdviseOnly != "" {
 		p.Mode = planner.ModeAdvise
 	}
@@ -59,6 +62,7 @@ func (a *Agent) Reload(next config.Config) error {
 		return err
 	}
 	a.settings.Store(s)
+	a.dropOutdatedMode()
 	a.log.Info("configuration reloaded", "changed", changed)
 	if len(waiting) > 0 {
 		a.log.Warn("some changed settings need a restart of the agent; until then the old values hold", "settings", waiting)

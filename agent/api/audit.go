@@ -54,7 +54,7 @@ var orderNames = map[string]string{
 	"POST /place": "place", "POST /reservations": "reserve", "DELETE /reservations/{id}": "release", "POST /drain/return": "return",
 	"POST /drain/return/approve/{host}": "approve-return", "PUT /cordon": "cordon", "DELETE /cordon": "uncordon",
 	"POST /farewell": "leave", "POST /power/sleep": "sleep", "POST /power/wake/{host}": "wake",
-	"DELETE /health/alarms": "acknowledge",
+	"DELETE /health/alarms": "acknowledge", "PUT /mode": "mode",
 }
 
 func addAuditRoutes(mux *http.ServeMux, s AuditSource) {

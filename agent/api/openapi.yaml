@@ -349,6 +349,26 @@ paths:
         '200':
           description: OK
           content: {application/json: {schema: {$ref: '#/components/schemas/Health'}}}
+  /v1/mode:
+    get:
+      operationId: getMode
+      summary: 'The mode of this host'
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Mode'}}}
+    put:
+      operationId: setMode
+      summary: 'Override agent.mode until it is reset, or that setting changes'
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: '#/components/schemas/ModeRequest'}}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Mode'}}}
+        '400': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
   /v1/cordon:
     put:
       operationId: cordon
@@ -1243,6 +1263,19 @@ components:
         name: {type: string}
         kind: {type: string, enum: [container, unseen, shut off]}
         advice: {type: string, description: "the platform's command that moves it, with HOST for the destination, or what else to do"}
+    Mode:
+      type: object
+      required: [mode, configured, locked]
+      properties:
+        mode: {type: string, description: the mode in effect}
+        configured: {type: string, description: agent.mode}
+        locked: {type: boolean, description: agent.lock_mode}
+    ModeRequest:
+      type: object
+      additionalProperties: false
+      required: [mode]
+      properties:
+        mode: {type: string, enum: [advise, approve, auto, reset]}
     Cordon:
       type: object
       required: [cordoned]

@@ -47,7 +47,7 @@ var operatorOrders = []string{
 	"POST /decisions/*/approve", "POST /decisions/*/reject",
 	"POST /vms/*/migrate", "DELETE /vms/*/migrate", "POST /vms/*/override", "POST /vms/*/rules", "POST /vms/*/history",
 	"POST /place", "POST /reservations", "DELETE /reservations/*", "POST /images/delete",
-	"POST /power/sleep", "POST /power/wake/*", "PUT /cordon", "DELETE /cordon", "DELETE /health/alarms",
+	"POST /power/sleep", "POST /power/wake/*", "PUT /cordon", "DELETE /cordon", "DELETE /health/alarms", "PUT /mode",
 }
 
 // ServeOperator answers the request of an operator on another machine.

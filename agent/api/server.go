@@ -122,6 +122,9 @@ func (s *Server) Handler() http.Handler {
 	if health, ok := s.source.(healthSource); ok {
 		addHealthRoutes(mux, health)
 	}
+	if modes, ok := s.source.(modeSource); ok {
+		addModeRoutes(mux, modes)
+	}
 	if canceller, ok := s.source.(CancelSource); ok {
 		addCancelRoute(mux, canceller)
 	}

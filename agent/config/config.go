@@ -37,6 +37,7 @@ type Agent struct {
 	Socket      string `toml:"socket"`
 	SocketGroup string `toml:"socket_group"`
 	Mode        string `toml:"mode"`
+	LocksMode   bool   `toml:"lock_mode"`
 	Platform    string `toml:"platform"`
 	LogLevel    string `toml:"log_level"`
 	LogFormat   string `toml:"log_format"`

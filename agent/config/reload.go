@@ -9,7 +9,7 @@ import (
 // reloadable says which settings change without a restart: those of a whole section, or
 // single ones. An agent reads them anew each time, and keeps no copy.
 var reloadable = map[string]bool{
-	"agent.mode": true, "agent.log_level": true, "events": true, "power": true,
+	"agent.mode": true, "agent.lock_mode": true, "agent.log_level": true, "events": true, "power": true,
 	"planner": true,
 	// The loop's ticker, the limits of the migration protocol and the choice of what is
 	// forecast are made once.

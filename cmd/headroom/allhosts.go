@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"slices"
 	"text/tabwriter"
+	"time"
 
 	"headroom/agent/api"
 )
@@ -75,6 +78,7 @@ func showHosts[T any](ctx context.Context, e *env, request hostRequest[T], table
 			if r.Result == nil {
 				writeRow(w, r.describeAbsence())
 			} else {
+				e.goToHost(r.HostID, r.Host) // so that advised commands name the host
 				table(w, *r.Result)
 			}
 		}
@@ -86,4 +90,29 @@ func (r hostResult[T]) describeAbsence() string {
 		return "asleep"
 	}
 	return "no answer"
+}
+
+// keepNewest sorts the merged lists of several hosts, newest first, and applies a limit; 0 is none.
+func keepNewest[T any](list []T, limit int, timeOf func(T) time.Time) []T {
+	slices.SortStableFunc(list, func(a, b T) int { return timeOf(b).Compare(timeOf(a)) })
+	if limit > 0 && len(list) > limit {
+		return list[:limit]
+	}
+	return list
+}
+
+// allItems yields the items of all hosts' lists, each with the name of its host.
+func allItems[T any](results []hostResult[[]T]) iter.Seq2[string, T] {
+	return func(yield func(string, T) bool) {
+		for _, r := range results {
+			if r.Result == nil {
+				continue
+			}
+			for _, item := range *r.Result {
+				if !yield(r.Host, item) {
+					return
+				}
+			}
+		}
+	}
 }

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -70,10 +70,7 @@ func (c *auditCmd) listAll(ctx context.Context) error {
 			missing = errors.Join(missing, fmt.Errorf("the orders of %s are not listed: %w", a.name, a.err))
 		}
 	}
-	slices.SortStableFunc(orders, func(a, b hostOrder) int { return b.At.Compare(a.At) })
-	if q.Limit > 0 {
-		orders = orders[:min(len(orders), q.Limit)]
-	}
+	orders = keepNewest(orders, q.Limit, func(o hostOrder) time.Time { return o.At })
 	return errors.Join(missing, c.printResult(orders, func(w *tabwriter.Writer) {
 		writeRow(w, append([]string{"HOST"}, auditColumns...)...)
 		for _, o := range orders {

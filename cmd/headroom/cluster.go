@@ -46,7 +46,7 @@ answer also has the VMs and the forecasts of the next day.`,
 }
 
 func clusterTable(w *tabwriter.Writer, c api.Cluster) {
-	writeRow(w, "HOST", "VMS", "DEMAND", "PEAK(P90)", "CORES", "MEMORY", "CONTENTION", "FREE-SLOTS", "NOTE")
+	writeRow(w, "HOST", "VMS", "DEMAND", "PEAK(P90)", "CORES", "MEMORY", "CONTENTION", "FREE-SLOTS", "MODE", "NOTE")
 	for _, h := range words.DescribeHosts(&c, time.Now()) {
 		o := h.Overview
 		if o == nil {
@@ -54,7 +54,7 @@ func clusterTable(w *tabwriter.Writer, c api.Cluster) {
 			if h.IsAsleep() {
 				note = h.Notes[0].String()
 			}
-			writeRow(w, h.Name, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, note)
+			writeRow(w, h.Name, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, note)
 			continue
 		}
 		contention := "none"
@@ -62,7 +62,7 @@ func clusterTable(w *tabwriter.Writer, c api.Cluster) {
 			contention = fmt.Sprintf("%s (%s, %.0f %%)", words.Time(o.Contention.At), cmp.Or(o.Contention.Resource, "cpu"), 100*o.Contention.Probability)
 		}
 		writeRow(w, h.Name, itoa(o.VMCount), words.Cores(o.DemandCores), words.OptionalCores(words.Peak(o)), words.Cores(o.UsableCores),
-			words.MemoryUse(o.MemoryUse), contention, words.Slots(o.Slots), words.OrAbsent(strings.Join(listHostNotes(h), "; ")))
+			words.MemoryUse(o.MemoryUse), contention, words.Slots(o.Slots), o.Mode, words.OrAbsent(strings.Join(listHostNotes(h), "; ")))
 	}
 	if c.Pause.Version > 0 {
 		writeRow(w)

@@ -2,8 +2,11 @@ package main
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -44,6 +47,9 @@ Actions:
 				}
 				return c.printResult(d, func(w *tabwriter.Writer) { decisionTable(w, d) })
 			}
+			if c.isRoaming() {
+				return c.listAll(cmd.Context())
+			}
 			list, err := c.useClient().Decisions(cmd.Context(), c.list.query())
 			if err != nil {
 				return err
@@ -55,11 +61,42 @@ Actions:
 	return cmd
 }
 
+// hostDecision is a decision, and the host that has made it.
+type hostDecision struct {
+	Host string `json:"host"`
+	api.Decision
+}
+
+func (c *decisionsCmd) listAll(ctx context.Context) error {
+	q := c.list.query()
+	results, err := gatherResults(ctx, c.env, func(client *api.Client, ctx context.Context) ([]api.Decision, error) { return client.Decisions(ctx, q) })
+	if err != nil {
+		return err
+	}
+	list := []hostDecision{}
+	for host, decision := range allItems(results) {
+		list = append(list, hostDecision{host, decision})
+	}
+	list = keepNewest(list, q.Limit, func(d hostDecision) time.Time { return d.LastAt })
+	return errors.Join(checkAllAnswered(results), c.printResult(list, func(w *tabwriter.Writer) {
+		writeRow(w, append([]string{"HOST"}, decisionColumns...)...)
+		for _, d := range list {
+			writeRow(w, append([]string{d.Host}, listDecisionCells(d.Decision)...)...)
+		}
+	}))
+}
+
+var decisionColumns = []string{"TIME", "ID", "ACTION", "VM", "TO", "GAIN(core-s)", "COST(core-s)", "ROUNDS", "REASON"}
+
+func listDecisionCells(d api.Decision) []string {
+	return []string{words.Time(d.LastAt), d.ID, d.Action, words.OrAbsent(d.VMName), words.OrAbsent(d.To),
+		words.Optional(d.GainCS, "%.2f"), words.Optional(d.CostCS, "%.2f"), itoa(d.Repeats + 1), d.Reason}
+}
+
 func decisionsTable(w *tabwriter.Writer, list []api.Decision) {
-	writeRow(w, "TIME", "ID", "ACTION", "VM", "TO", "GAIN(core-s)", "COST(core-s)", "ROUNDS", "REASON")
+	writeRow(w, decisionColumns...)
 	for _, d := range list {
-		writeRow(w, words.Time(d.LastAt), d.ID, d.Action, words.OrAbsent(d.VMName), words.OrAbsent(d.To),
-			words.Optional(d.GainCS, "%.2f"), words.Optional(d.CostCS, "%.2f"), itoa(d.Repeats+1), d.Reason)
+		writeRow(w, listDecisionCells(d)...)
 	}
 }
 

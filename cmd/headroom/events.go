@@ -29,7 +29,8 @@ func (c *eventsCmd) newCommand() *cobra.Command {
 		Use:   "events",
 		Short: "Print events of this host and announcements of the cluster as they happen",
 		Long: `Print events of this host and announcements of the cluster as they happen. Past
-events are not printed. With --json each event is one line.
+events are not printed. With --json each event is one line. With an operator certificate
+and without --on, print the events of all hosts that are members when the command starts.
 
 If the agent stops, the command waits for it and goes on where it was. An event of the
 kind events-lost says that some are missing.`,
@@ -41,6 +42,9 @@ kind events-lost says that some are missing.`,
 				return fmt.Errorf("%w: --count must not be negative", errUsage)
 			}
 			c.follow = c.follow || c.count == 0
+			if c.isRoaming() {
+				return c.printAllHosts(cmd.Context())
+			}
 			return c.printEvents(cmd.Context())
 		},
 	}

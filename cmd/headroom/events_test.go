@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -81,5 +82,16 @@ func TestEventsSurviveARestart(t *testing.T) {
 	lines := strings.Split(string(rest), "\n")
 	if err != nil || len(lines) != 3 || !strings.Contains(lines[0], events.KindLost) || !strings.Contains(lines[1], "after the restart") {
 		t.Errorf("printed %q, %v", rest, err)
+	}
+}
+
+func TestEventOfSeveralHostsIsPrintedOnce(t *testing.T) {
+	var filter echoFilter
+	var got []bool
+	for _, witness := range []string{"hv1", "hv2", "hv1", "hv2", "hv3"} {
+		got = append(got, filter.isEcho(hostEvent{Event: api.Event{Kind: "member-join", Host: "hv4"}, witness: witness}))
+	}
+	if want := []bool{false, true, false, true, true}; !slices.Equal(got, want) {
+		t.Errorf("echoes: %v, want %v", got, want)
 	}
 }

@@ -103,11 +103,7 @@ can differ from that of the next round.`,
 		Example: "  headroom plan\n  headroom plan --json | jq .decision.considered",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			p, err := c.useClient().Plan(cmd.Context())
-			if err != nil {
-				return err
-			}
-			return c.printResult(p, func(w *tabwriter.Writer) {
+			return showHosts(cmd.Context(), c.env, (*api.Client).Plan, func(w *tabwriter.Writer, p api.Plan) {
 				plannedTable(w, p.Planned)
 				writeLines(w, p.Text)
 				writeRow(w, learnedLine(p.Learned))

@@ -2,7 +2,12 @@ package main
 
 import (
 	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -21,13 +26,16 @@ func (c *migrationsCmd) newCommand() *cobra.Command {
 		Use:   "migrations",
 		Short: "List the migrations from and to this host",
 		Long: `List the migrations from and to this host, newest first, including those that are
-under way.
+under way. With an operator certificate and without --on, list those of all hosts.
 
 COPY is how long the copy took, and BLACKOUT how long the VM ran nowhere. LEAD is how
 long before the expected contention the migration was over.`,
 		Example: "  headroom migrations\n  headroom migrations --vm web1\n  headroom migrations --since 720h --limit 0 --json",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if c.isRoaming() {
+				return c.listAll(cmd.Context())
+			}
 			list, err := c.useClient().Migrations(cmd.Context(), c.list.query())
 			if err != nil {
 				return err
@@ -37,6 +45,29 @@ long before the expected contention the migration was over.`,
 	}
 	c.list.addTo(cmd)
 	return cmd
+}
+
+// listAll lists each migration once: as its source has recorded it, or else as its destination has.
+func (c *migrationsCmd) listAll(ctx context.Context) error {
+	q := c.list.query()
+	results, err := gatherResults(ctx, c.env, func(client *api.Client, ctx context.Context) ([]api.Migration, error) {
+		return client.Migrations(ctx, q)
+	})
+	if err != nil {
+		return err
+	}
+	identify := func(m api.Migration) string { return fmt.Sprintln(m.VM, m.From, m.To, m.Attempt) }
+	hasSource := map[string]bool{}
+	list := []api.Migration{}
+	for _, m := range allItems(results) {
+		list = append(list, m)
+		if m.Role == "source" {
+			hasSource[identify(m)] = true
+		}
+	}
+	list = slices.DeleteFunc(list, func(m api.Migration) bool { return m.Role != "source" && hasSource[identify(m)] })
+	list = keepNewest(list, q.Limit, func(m api.Migration) time.Time { return m.Started })
+	return errors.Join(checkAllAnswered(results), c.printResult(list, func(w *tabwriter.Writer) { migrationsTable(w, list) }))
 }
 
 func migrationsTable(w *tabwriter.Writer, list []api.Migration) {

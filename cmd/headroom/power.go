@@ -37,11 +37,7 @@ func (c *powerCmd) newCommand() *cobra.Command {
 		Example: "  headroom power\n  headroom power trial\n  headroom power wake hv3",
 		Args:    refuseOtherCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			p, err := c.useClient().Power(cmd.Context())
-			if err != nil {
-				return err
-			}
-			return c.printResult(p, func(w *tabwriter.Writer) { c.powerTable(w, p) })
+			return showHosts(cmd.Context(), c.env, (*api.Client).Power, c.powerTable)
 		},
 	}
 	cmd.AddCommand(c.newTrialCommand(), c.newSleepCommand(), c.newWakeCommand(), newPowerOffCommand())

@@ -177,6 +177,7 @@ func addCommands(root *cobra.Command, e *env) {
 	add("control",
 		(&answerCmd{env: e, approve: true}).newCommand(),
 		(&answerCmd{env: e}).newCommand(),
+		(&modeCmd{env: e}).newCommand(),
 		(&pauseCmd{env: e}).newCommand(),
 		(&resumeCmd{env: e}).newCommand(),
 		(&placeCmd{env: e}).newCommand(),

@@ -36,6 +36,8 @@ const (
 	scopeHost scope = iota
 	// scopeCluster can begin at any host. Such a command finds the host of a VM, or calls requireHost.
 	scopeCluster
+	// scopeEachHost asks every host, unless --on, a VM or a decision selects one.
+	scopeEachHost
 	// scopeFiles asks an agent only for some of its arguments.
 	scopeFiles
 	// scopeMachine works on the files and services of the machine on which it runs.
@@ -46,9 +48,11 @@ const (
 
 var commandsByScope = map[scope][]string{
 	scopeCluster: {"cluster", "explain", "capacity", "migrate", "doctor", "ui", "top", "vms", "forecast", "members", "report", "audit",
-		"approve", "reject", "pause", "resume", "place", "reserve", "rules", "power wake", "health"},
-	scopeFiles:   {"backtest", "simulate"},
-	scopeMachine: {"agent", "join", "leave", "config", "hook", "power off"},
+		"approve", "reject", "pause", "resume", "place", "reserve", "rules", "power wake", "health", "mode"},
+	scopeEachHost: {"status", "plan", "decisions", "migrations", "events", "power"},
+	scopeHost:     {"power sleep", "power trial"},
+	scopeFiles:    {"backtest", "simulate"},
+	scopeMachine:  {"agent", "join", "leave", "config", "hook", "power off"},
 	scopeAuthority: {"invite", "revoke", "renew", "rotate", "cert", "version", "man", "help", "completion",
 		cobra.ShellCompRequestCmd},
 }
@@ -144,6 +148,9 @@ func (e *env) chooseAgent(cmd *cobra.Command, args []string) error {
 	if cmd.Name() == "decisions" && len(args) > 0 {
 		_, err := e.goToSubject(ctx, args[0])
 		return err
+	}
+	if scope == scopeEachHost {
+		return nil
 	}
 	return e.requireHost(ctx, cmd.CommandPath())
 }

@@ -146,10 +146,15 @@ func lookFromSeat(t *testing.T, c roomCluster) {
 		{"__complete migrate d", exitOK, "db1"},
 		{"__complete drain --on h", exitOK, "hv1 hv2"},
 	})
-	for _, command := range []string{"status", "slots", "offers", "decisions", "plan", "migrations", "orphans", "images", "drain --dry-run"} {
+	for command, want := range map[string]string{"status": "PLANNING hv1", "decisions": "HOST TIME", "plan": "== hv2 ==", "migrations": "STARTED",
+		"power": "== hv2 ==", "mode": "LOCKED hv1"} {
+		playSteps(t, []seatStep{{command, exitOK, want}, {command + " --on hv2", exitOK, "hypervisor of hv2"}})
+	}
+	for _, command := range []string{"slots", "offers", "orphans", "images", "drain --dry-run"} {
 		playSteps(t, []seatStep{{command, exitUsage, "add --on with hv1 or hv2"}, {command + " --on hv2", exitOK, "hypervisor of hv2"}})
 	}
-	for _, command := range []string{"drain", "undrain", "events", "import x.csv", "images delete x", "orphans close db1", "reserve x --cores 1 --for 1h"} {
+	for _, command := range []string{"drain", "undrain", "power sleep", "power trial", "import x.csv", "images delete x",
+		"orphans close db1", "reserve x --cores 1 --for 1h"} {
 		playSteps(t, []seatStep{{command, exitUsage, "add --on with hv1 or hv2"}})
 	}
 	for _, command := range []string{"doctor --config " + filepath.Join(t.TempDir(), "none"), "doctor --on hv2", "config check --on hv2"} {

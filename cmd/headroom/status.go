@@ -21,20 +21,50 @@ func (c *statusCmd) newCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the state of the agent, this host and the cluster",
-		Long: `Show the state of the agent, this host and the cluster.
+		Long: `Show the state of the agent, this host and the cluster. With an operator certificate and
+without --on, show one line for each host.
 
 The line Planning says whether the agent may move VMs, and if not, why. CPU demand is
 what the VMs would use if nothing held them back.`,
 		Example: "  headroom status\n  headroom status --json | jq .host.demand_cores",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := c.useClient().Status(cmd.Context())
-			if err != nil {
-				return err
+			if c.isRoaming() {
+				return showAllHosts(cmd.Context(), c.env, (*api.Client).Status, clusterStatusTable)
 			}
-			return c.printResult(s, func(w *tabwriter.Writer) { statusTable(w, s) })
+			return showHosts(cmd.Context(), c.env, (*api.Client).Status, statusTable)
 		},
 	}
+}
+
+func clusterStatusTable(w *tabwriter.Writer, results []hostResult[api.Status]) {
+	var problems []api.HealthProblem
+	writeRow(w, "HOST", "VERSION", "UPTIME", "MODE", "VMS", "PLANNING")
+	for _, r := range results {
+		s := r.Result
+		if s == nil {
+			writeRow(w, r.Host, words.Absent, words.Absent, words.Absent, words.Absent, r.describeAbsence())
+			continue
+		}
+		writeRow(w, r.Host, s.Version, words.Seconds(s.UptimeS), s.Mode, itoa(s.Host.VMs), describePlanning(s))
+		if len(s.Problems) > len(problems) { // a new problem takes a moment to reach all hosts
+			problems = s.Problems
+		}
+	}
+	if len(problems) > 0 {
+		writeRow(w)
+		problemRows(w, problems)
+	}
+}
+
+func describePlanning(s *api.Status) string {
+	switch {
+	case !s.Ready:
+		return "frozen: " + strings.Join(s.NotReady, "; ")
+	case len(s.Host.Frozen) > 0: // nothing is wrong, as in quiet hours
+		return "frozen: " + strings.Join(s.Host.Frozen, "; ")
+	}
+	return "ready"
 }
 
 func statusTable(w *tabwriter.Writer, s api.Status) {
@@ -43,14 +73,7 @@ func statusTable(w *tabwriter.Writer, s api.Status) {
 	writeRow(w, "Version:", s.Version)
 	writeRow(w, "Uptime:", words.Seconds(s.UptimeS))
 	writeRow(w, "Mode:", s.Mode)
-	switch {
-	case !s.Ready:
-		writeRow(w, "Planning:", "frozen: "+strings.Join(s.NotReady, "; "))
-	case len(s.Host.Frozen) > 0: // nothing is wrong, as in quiet hours
-		writeRow(w, "Planning:", "frozen: "+strings.Join(s.Host.Frozen, "; "))
-	default:
-		writeRow(w, "Planning:", "ready")
-	}
+	writeRow(w, "Planning:", describePlanning(&s))
 	if len(s.Host.Assumed) > 0 {
 		writeRow(w, "", "the demand of some VMs is assumed: "+strings.Join(s.Host.Assumed, ", "))
 	}

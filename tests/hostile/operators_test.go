@@ -28,6 +28,8 @@ import (
 var orders = []struct{ method, path, body string }{
 	{"PUT", "/v1/drain", `{}`},
 	{"DELETE", "/v1/drain", ""},
+	{"PUT", "/v1/mode", `{"mode":"advise"}`},
+	{"DELETE", "/v1/health/alarms", ""},
 	{"PUT", "/v1/pause", `{}`},
 	{"POST", "/v1/vms/db/migrate", `{"to":"hv2"}`},
 	{"POST", "/v1/vms/db/rules", `{"add":[{"kind":"pin"}]}`},

@@ -31,6 +31,7 @@ var cases = map[string]func(cluster){
 	"lost-data":         playLostData,
 	"torn-history":      playTornHistory,
 	"closed-port":       playClosedPort,
+	"mode":              playMode,
 	"renamed":           playRenamed,
 	"cloned":            playCloned,
 	"real-host":         playRealHost,
@@ -271,4 +272,27 @@ func playBackups(c cluster) {
 	c.expectFailure(c.Admin, "headroom renew --dir backup", "older than the last `headroom rotate`")
 	c.hv2.Run(restore)
 	c.Join(c.hv2, "")
+}
+
+func playMode(c cluster) {
+	c.hv2.Configure("agent", "lock_mode", "true")
+	c.hv2.Run("systemctl reload headroom")
+	c.Admin.Run("headroom cert operator ann; headroom events >events 2>&1 &")
+	c.hv3.Run("systemctl stop headroom")
+	c.expectFailure(c.Admin, "headroom mode auto", "agent.lock_mode keeps hv2", "the mode of hv3 is not set")
+	c.expectFailure(c.Admin, "headroom status", "hv3 is missing")
+	c.hv3.Run("systemctl start headroom")
+	c.expectText(c.hv1.Run("systemctl restart headroom; headroom mode; headroom audit"), "this host is auto", `{"mode":"auto"}`)
+	c.awaitProblem(c.hv2, "settings_differ")
+	c.Await(func() error {
+		_, err := c.Admin.Try("test $(grep -c 'problem-began.*agent.mode is' events) = 1")
+		return err
+	})
+	c.Admin.Run("headroom status; headroom cluster; headroom power; headroom health --acknowledge")
+	// A later change of the file wins, and the override does not return with the former value.
+	for _, mode := range []string{"approve", "advise"} {
+		c.hv1.Configure("agent", "mode", `"`+mode+`"`)
+		c.expectText(c.hv1.Run("systemctl restart headroom; headroom mode"), "this host is "+mode)
+	}
+	c.Admin.Run("headroom mode reset")
 }

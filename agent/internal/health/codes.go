@@ -93,7 +93,7 @@ var kinds = map[Code]kind{
 	ClockSkew: {severity: api.SeverityWarning, beginDelay: 1, endDelay: 1,
 		remedy: "synchronise the clocks of both hosts, for example with `timedatectl set-ntp true`"},
 	SettingsDiffer: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1,
-		remedy: "give all hosts the same value, and run `systemctl restart headroom` on those that you change"},
+		remedy: "use one value on all hosts: run `headroom mode MODE`, or edit the setting and run `systemctl restart headroom`"},
 	CertificateExpiring: {severity: api.SeverityWarning,
 		remedy: "run `headroom renew` on the machine with the CA, and enable headroom-renew@USER.timer there"},
 	CertificateDamaged: {severity: api.SeverityWarning,

@@ -151,8 +151,9 @@ func TestOperatorInBrowser(t *testing.T) {
 	tab.giveOrder("/hosts/hv2/vms/db1", "migrate", nil)
 	tab.giveOrder("/hosts/hv2", "drain", map[string]string{"reason": "disks"})
 	tab.giveOrder("/hosts/hv2", "undrain", nil)
+	tab.giveOrder("/", "mode", nil)
 
-	for i, want := range []string{"change-rules", "undrain drain migrate cancel-migration approve release change-rules reserve"} {
+	for i, want := range []string{"mode change-rules", "mode undrain drain migrate cancel-migration approve release change-rules reserve"} {
 		given, err := c.Hosts[i].Client.Audit(t.Context(), api.Query{})
 		var got []string
 		for _, o := range given {

@@ -32,6 +32,7 @@ func chooseSpan(r *http.Request, hasDay bool) span {
 
 // clusterBody is the first page.
 type clusterBody struct {
+	Mode     modeSwitch
 	Problems []api.HealthProblem
 	Headline story.Headline
 	Links    []link // of the headline
@@ -60,7 +61,7 @@ func newClusterBody(c *api.Cluster, chosen span, reach order.Reach, now time.Tim
 	shown, folded := chooseHosts(all)
 	body := clusterBody{Headline: story.NewHeadline(c, all, now), Span: chosen, Spans: []span{spanMinutes, spanDay}, Folded: folded,
 		Moves: listMoveLines(c, reach, now, 8), Pause: story.DescribePause(c.Pause, now)}
-	body.Problems = c.Problems
+	body.Problems, body.Mode = c.Problems, newModeSwitch(c, reach)
 	body.Links = newLinks(body.Headline.Choices, reach)
 	body.Sleep, body.Wake = story.DescribeSleep(all, now), offerWaking(reach, all)
 	body.NoDay = chosen.Day && !foreseesDay(c)

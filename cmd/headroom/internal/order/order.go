@@ -30,13 +30,14 @@ const (
 	Release         Name = "release"
 	AddRule         Name = "add-rule"
 	RemoveRule      Name = "remove-rule"
+	SetMode         Name = "mode"
 	Wake            Name = "wake"
 )
 
 // Arguments are what an operator has chosen for an order. Each may be empty.
 type Arguments struct {
 	Host   string // that gets the order
-	What   string // a VM, a decision, a reservation or a sleeper
+	What   string // a VM, a decision, a reservation, a sleeper or a mode
 	To     string // a host; empty: the agent chooses
 	Reason string
 	Room   Room
@@ -96,6 +97,7 @@ var ByName = map[Name]Order{
 			return "Migrations are allowed again.", err
 		},
 	},
+	SetMode: setModeOrder,
 	Wake: {
 		Question: func(a Arguments) string { return "Wake " + a.What + "?" },
 		About:    "It takes VMs again when it has started. If it is not needed, it may go back to sleep after an hour.",

@@ -1,0 +1,22 @@
+package socket
+
+import (
+	"fmt"
+
+	"headroom/agent/api"
+)
+
+// Mode returns the mode of this host.
+func (s *Source) Mode() api.Mode {
+	configured := s.opts.Config().Agent
+	return api.Mode{Mode: string(s.opts.Policy().Mode), Configured: configured.Mode, IsLocked: configured.LocksMode}
+}
+
+// SetMode overrides the configured mode of this host.
+func (s *Source) SetMode(mode string) (api.Mode, error) {
+	if s.opts.SetMode == nil {
+		return api.Mode{}, fmt.Errorf("%w: the mode of this agent cannot be set", api.ErrConflict)
+	}
+	err := s.opts.SetMode(mode)
+	return s.Mode(), err
+}

@@ -1,0 +1,83 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
+)
+
+// modeCmd shows and sets the mode of the hosts.
+type modeCmd struct{ *env }
+
+func (c *modeCmd) newCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "mode [MODE]",
+		Short: "Show or set whether the hosts advise, ask for approval, or migrate by themselves",
+		Long: `Show the mode, or set it to advise, approve or auto. With an operator certificate this
+applies to all hosts, unless --on names one. Without a certificate it applies to this host.
+
+The mode survives restarts. It overrides agent.mode until "headroom mode reset", or until
+that setting is changed. A host with agent.lock_mode refuses it.
+
+The command fails if a host refuses, is down or sleeps, and names it. The other hosts keep
+the new mode. Hosts do not pass it on, so repeat the command for those that return or join.`,
+		Example:   "  headroom mode\n  headroom mode auto\n  headroom mode advise --on hv3",
+		Args:      rangeArgs(0, 1),
+		ValidArgs: []string{"advise", "approve", "auto", api.ModeReset},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			request := (*api.Client).Mode
+			if len(args) > 0 {
+				if !slices.Contains(cmd.ValidArgs, args[0]) {
+					return fmt.Errorf("%w: mode %.20q: give advise, approve, auto or reset", errUsage, args[0])
+				}
+				request = func(client *api.Client, ctx context.Context) (api.Mode, error) { return client.SetMode(ctx, args[0]) }
+			}
+			switch {
+			case !c.isRoaming():
+				return showHosts(cmd.Context(), c.env, request, c.writeMode)
+			case len(args) == 0:
+				return showAllHosts(cmd.Context(), c.env, request, modesTable)
+			}
+			return c.setOnAllHosts(cmd.Context(), request)
+		},
+	}
+}
+
+func (c *modeCmd) setOnAllHosts(ctx context.Context, request hostRequest[api.Mode]) error {
+	results, err := gatherResults(ctx, c.env, request)
+	if err != nil {
+		return err
+	}
+	err = c.printResult(results, func(w *tabwriter.Writer) { modesTable(w, results) })
+	for _, r := range results {
+		if r.Result == nil {
+			err = errors.Join(err, fmt.Errorf("the mode of %s is not set: %s", r.Host, r.Error))
+		}
+	}
+	return err
+}
+
+func (c *modeCmd) writeMode(w *tabwriter.Writer, m api.Mode) {
+	writeRow(w, c.nameHost("The mode of this host is "+m.Mode+"; its configuration file says "+m.Configured+"."))
+	if c.seat == nil {
+		writeRow(w, "To set the mode of all hosts, use an operator certificate.")
+	}
+}
+
+func modesTable(w *tabwriter.Writer, results []hostResult[api.Mode]) {
+	writeRow(w, "HOST", "MODE", "CONFIGURED", "LOCKED")
+	for _, r := range results {
+		if m := r.Result; m != nil {
+			writeRow(w, r.Host, m.Mode, m.Configured, yesNo(m.IsLocked))
+		} else {
+			writeRow(w, r.Host, words.Absent, words.Absent, words.Absent)
+		}
+	}
+}
