@@ -67,6 +67,11 @@ contents:
     dst: /etc/headroom/headroom.toml
     type: config|noreplace
     packager: rpm
+  - src: packaging/headroom.cil
+    dst: /usr/share/selinux/packages/headroom.cil
+    packager: rpm
+  - src: packaging/firewalld.xml
+    dst: /usr/lib/firewalld/services/headroom.xml
   - src: packaging/monitoring/rules.yml
     dst: /usr/share/headroom/rules.yml
   - src: packaging/monitoring/dashboard.json

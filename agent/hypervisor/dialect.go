@@ -69,7 +69,7 @@ type Facts interface {
 }
 
 var qemuDialect = dialect{
-	transport: Transport{Scheme: "qemu", Sockets: []string{"/run/libvirt/libvirt-sock", "/run/libvirt/virtqemud-sock"},
+	transport: Transport{Scheme: "qemu", Sockets: []string{"/run/libvirt/virtqemud-sock", "/run/libvirt/libvirt-sock"},
 		StateFolder: "/var/lib/libvirt/qemu"},
 	flags:      libvirt.MIGRATE_ABORT_ON_ERROR,
 	tunable:    true,

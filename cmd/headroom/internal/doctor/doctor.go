@@ -49,6 +49,7 @@ func CheckHost(ctx context.Context, o Options) []Finding {
 	findings = append(findings, checkCapacity(cfg, m)...)
 	findings = append(findings, checkPlatform(ctx, cfg, o)...)
 	findings = append(findings, checkMesh(cfg), checkAgent(ctx, o.Client))
+	findings = append(findings, newUnitStates(ctx).checkStartsAtBoot()...)
 	findings = append(findings, checkHealth(ctx, o.Client)...)
 	findings = append(findings, checkMemory(ctx, o.Client)...)
 	findings = append(findings, checkPower(ctx, o.Client, cfg)...)

@@ -30,12 +30,13 @@ func checkLibvirt(ctx context.Context, cfg config.Config) Finding {
 		return newFailure(check, err.Error(), "install libvirt: apt install libvirt-daemon-system, or dnf install libvirt")
 	}
 	defer d.Close()
+	daemon, units := newUnitStates(ctx).findLibvirtUnits(hypervisor.TransportOf(cfg.Libvirt.URI).Scheme)
 	if ok, err := d.Connected(); !ok {
-		return newFailure(check, err.Error(), "run systemctl start libvirtd; the agent must be in the group libvirt, or root")
+		return newFailure(check, err.Error(), "run systemctl start "+units+"; the agent must be in the group libvirt, or root")
 	}
 	info, err := d.HostInfo(ctx)
 	if err != nil {
-		return newFailure(check, err.Error(), "look for errors with journalctl -u libvirtd")
+		return newFailure(check, err.Error(), "look for errors with journalctl -u "+daemon)
 	}
 	return newOK(check,
 		fmt.Sprintf("%s, libvirt %s, %s", redact.URL(hypervisor.ResolveURI(cfg.Libvirt.URI)), info.Version, info.CPUModel))

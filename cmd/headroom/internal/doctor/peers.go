@@ -91,5 +91,6 @@ func howToReach(host string, err error) string {
 	case strings.Contains(text, "certificate"):
 		return "give both hosts libvirt's certificates, see https://libvirt.org/kbase/tlscerts.html, or set libvirt.migrate_uri to another way"
 	}
-	return "on " + host + " run systemctl enable --now libvirtd-tls.socket, or the socket that libvirt.migrate_uri needs, and open its port for this host"
+	return "on " + host + " run systemctl enable --now libvirtd-tls.socket (with modular daemons, virtproxyd-tls.socket), " +
+		"or the socket that libvirt.migrate_uri needs, and open its port for this host"
 }
