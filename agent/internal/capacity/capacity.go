@@ -114,10 +114,14 @@ func listHomeless(moves []room.Move) []api.HomelessVM {
 	return out
 }
 
+// homelessCount is the result of a survey, and the number of live peers at its time.
+type homelessCount struct{ vms, peers int }
+
 // CountHomeless returns how many VMs of this host would find no place without it, as of the last survey.
+// A shortage is unknown again once a host has joined or returned.
 func (s *Checker) CountHomeless() (n int, isKnown bool) {
-	if known := s.homeless.Load(); known != nil {
-		return *known, true
+	if known := s.homeless.Load(); known != nil && (known.vms == 0 || len(s.node.Hosts.ListLivePeers()) <= known.peers) {
+		return known.vms, true
 	}
 	return 0, false
 }
@@ -128,6 +132,7 @@ func (s *Checker) surveyPeers(ctx context.Context) {
 		return
 	}
 	peers := s.node.Hosts.ListLivePeers()
+	livePeers := len(peers)
 	slices.SortFunc(peers, func(a, b mesh.Member) int { return cmp.Compare(a.Digest.Pressure, b.Digest.Pressure) })
 	peers = drawPeers(peers[:min(len(peers), max(surveyedHosts, len(peers)/2))], surveyedHosts)
 	ctx, cancel := context.WithTimeout(ctx, survey.CompareTime)
@@ -139,7 +144,7 @@ func (s *Checker) surveyPeers(ctx context.Context) {
 		s.homeless.Store(nil)
 		return
 	}
-	s.homeless.Store(&n)
+	s.homeless.Store(&homelessCount{vms: n, peers: livePeers})
 }
 
 // drawPeers returns at most n random ones. It changes their order.

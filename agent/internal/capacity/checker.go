@@ -19,7 +19,7 @@ type Checker struct {
 	began  time.Time
 
 	examples atomic.Pointer[datedExamples]
-	homeless atomic.Pointer[int] // nil: not known
+	homeless atomic.Pointer[homelessCount] // nil: not known
 
 	checking node.Semaphore
 	// capacity is the last answer, which is reused until capacityUntil. Both are guarded by checking.

@@ -188,7 +188,8 @@ func TestConnectionsAreCheckedInBothDirections(t *testing.T) {
 		c.isBlocked = func(_, to *testHost) bool { return to == h }
 		h.clockOffset = -time.Minute
 		list := h.CheckConnections(c.t.Context()).Problems
-		if len(list) != 2 || !strings.HasPrefix(list[0].Summary(), "hv1: hv0, hv2 cannot") || !strings.HasPrefix(list[1].Summary(), "hv1: its clock is 1m0s behind") {
+		if len(list) != 2 || !strings.HasPrefix(list[0].Summary(), "hv1: hv0, hv2 cannot") ||
+			!strings.HasPrefix(list[1].Summary(), "hv1: its clock is 1m0s behind") {
 			c.t.Errorf("found %+v", list)
 		}
 	})

@@ -166,7 +166,7 @@ func (inv *Inventory) Save() error {
 	inv.records.Edit(func(all map[planner.HostID]record) {
 		for id, r := range all {
 			if r.LeftAt.IsZero() && inv.opts.WasRevoked(id) && !inv.isAlive(id) {
-				r.LeftAt = time.Now().UTC()
+				r.LeftAt = time.Now().UTC().Add(-farewellTime) // if it answers, it has joined again
 				all[id] = r
 			}
 		}
