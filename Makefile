@@ -10,7 +10,7 @@ PREFIX ?= /usr/local
 export GOFLAGS := -tags=libvirt_dlopen
 
 .PHONY: all help deps build install release deb rpm clean play demo quick test test-machines test-release machine-images unit lint fmt tidy generate verify-generate fuzz \
-        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-harm bench-drain bench-predict bench-mesh bench-foresight bench-slots bench-power bench-replay bench-sites bench-ui bench-machines bench-xen bench-managers
+        promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-harm bench-drain bench-predict bench-mesh bench-foresight bench-slots bench-power bench-replay bench-lifecycle bench-sites bench-ui bench-machines bench-xen bench-managers
 
 all: build
 
@@ -185,6 +185,9 @@ SCHEMA ?=
 bench-managers: deps build deb ## measure on a real cluster of Incus and on a stand-in for Proxmox VE (SCHEMA=FILE, REPLIES=DIR, ARGS='-only advice -out FILE' for a part)
 	@.ci/deps machines
 	@$(GO) run ./tests/bench/managers -schema "$(SCHEMA)" -replies "$(REPLIES)" -doc tests/bench/results/managers.md $(ARGS)
+
+bench-lifecycle: ## random mishaps of a cluster's second year, and the agent's footprint (root); writes docs/benchmarks/lifecycle.md (ARGS='-only mishaps -first 7 -sequences 1' for a part)
+	@$(GO) run ./tests/bench/lifecycle $(if $(ARGS),$(ARGS),-doc docs/benchmarks/lifecycle.md)
 
 bench-ui: ## measure how fast a cluster can be seen, in Chromium too; writes tests/bench/results/ui.md (ARGS='-only cluster' for a part)
 	@$(GO) run ./tests/bench/ui $(if $(ARGS),$(ARGS),-doc tests/bench/results/ui.md)

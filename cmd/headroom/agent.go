@@ -10,6 +10,7 @@ import (
 
 	"headroom/agent"
 	"headroom/agent/config"
+	"headroom/internal/heap"
 )
 
 // agentCmd runs the agent.
@@ -48,7 +49,7 @@ settings need a restart. If the file has a mistake, the old settings stay.`,
 			}
 			log := newLogger(c.errOut, &level, cfg.Agent.LogFormat)
 			logWarnings(log, &cfg)
-			limitGarbage(cmd.Context())
+			heap.LimitGarbage(cmd.Context())
 			a, closeAll, err := agent.Open(cmd.Context(), cfg, readVersion().Version, log)
 			if err != nil {
 				return err

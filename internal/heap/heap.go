@@ -1,4 +1,6 @@
-package main
+// Package heap tunes the garbage collector of a process that runs an agent. The program and the benchmark of its
+// memory use both call LimitGarbage, so that they behave alike. It must import nothing else of headroom.
+package heap
 
 import (
 	"context"
@@ -16,10 +18,10 @@ const (
 	defaultGCPercent = 100
 )
 
-// limitGarbage adjusts the garbage collector after each cycle until ctx ends, unless GOGC is set.
+// LimitGarbage adjusts the garbage collector after each cycle until ctx ends, unless GOGC is set.
 // By default Go lets the heap double, which takes a host with 500 VMs to the unit's memory limit.
 // A fixed GOMEMLIMIT would make the collector run continuously on a host that outgrows it.
-func limitGarbage(ctx context.Context) {
+func LimitGarbage(ctx context.Context) {
 	if ctx.Err() != nil || os.Getenv("GOGC") != "" {
 		return
 	}
@@ -27,7 +29,7 @@ func limitGarbage(ctx context.Context) {
 	metrics.Read(live)
 	debug.SetGCPercent(chooseGCPercent(live[0].Value.Uint64()))
 	// The next cycle frees this object.
-	runtime.AddCleanup(new(*int), limitGarbage, ctx)
+	runtime.AddCleanup(new(*int), LimitGarbage, ctx)
 }
 
 func chooseGCPercent(liveBytes uint64) int {
