@@ -65,7 +65,7 @@ func (c *modeCmd) setOnAllHosts(ctx context.Context, request hostRequest[api.Mod
 }
 
 func (c *modeCmd) writeMode(w *tabwriter.Writer, m api.Mode) {
-	writeRow(w, c.nameHost("The mode of this host is "+m.Mode+"; its configuration file says "+m.Configured+"."))
+	writeRow(w, fmt.Sprintf("The mode of %s is %s; its configuration file says %s.", c.findTarget(), m.Mode, m.Configured))
 	if c.seat == nil {
 		writeRow(w, "To set the mode of all hosts, use an operator certificate.")
 	}
