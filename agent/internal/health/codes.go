@@ -78,7 +78,8 @@ var kinds = map[Code]kind{
 		remedy: "run `headroom doctor` on {host}"},
 	Contention: {severity: api.SeverityWarning, beginDelay: 10, endDelay: 4,
 		remedy: "run `headroom plan` on {host}: it says which VM should leave, or why none can"},
-	FailoverLost: {severity: api.SeverityWarning, beginDelay: 2, endDelay: 4,
+	// N+1 is calculated once in ten checks. Two results must agree, because one may catch a passing state.
+	FailoverLost: {severity: api.SeverityWarning, beginDelay: 12, endDelay: 4,
 		remedy: "run `headroom capacity`: it names the VMs and what they lack"},
 	RuleBroken: {severity: api.SeverityWarning, beginDelay: 8, endDelay: 1,
 		remedy: "see `headroom rules`, then migrate the VM or change the rule"},

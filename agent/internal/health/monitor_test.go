@@ -96,7 +96,7 @@ func (h *testHost) Call(ctx context.Context, to mesh.HostID, _ string, body []by
 	return json.Marshal(answer)
 }
 
-const checksPerStep = 14
+const checksPerStep = 16
 
 // expectEvents lets time pass, and compares the events of all hosts. These check in a random order.
 func (c *testCluster) expectEvents(want ...string) {
