@@ -35,6 +35,7 @@ type testHost struct {
 	name             string
 	journal          historytest.Journal
 	isDown, isCutOff bool
+	isNew            bool // it knows no host that is down
 	clockOffset      time.Duration
 	problems         []Problem
 	facts            HostFacts
@@ -74,6 +75,9 @@ func (h *testHost) Handle(string, mesh.Handler) {}
 
 func (h *testHost) Members() (out []mesh.Member) {
 	for _, other := range h.cluster.hosts {
+		if other.isDown && h.isNew {
+			continue
+		}
 		status := mesh.StatusAlive
 		if other.isDown || other.isCutOff != h.isCutOff {
 			status = mesh.StatusFailed
@@ -168,6 +172,13 @@ func TestBothSidesOfAPartitionEndTheirProblems(t *testing.T) {
 		c.expectEvents("began host_unreachable hv0", "began host_unreachable hv1", "began host_unreachable hv2", "began host_unreachable hv3")
 		c.hosts[2].isCutOff, c.hosts[3].isCutOff = false, false
 		c.expectEvents("ended host_unreachable hv0", "ended host_unreachable hv1", "ended host_unreachable hv2", "ended host_unreachable hv3")
+	})
+}
+
+func TestNewReporterLearnsOfAHostThatIsDown(t *testing.T) {
+	runCluster(t, 3, func(c *testCluster) {
+		c.hosts[0].isNew, c.hosts[2].isDown = true, true
+		c.expectEvents("began host_unreachable hv2")
 	})
 }
 

@@ -47,6 +47,8 @@ type report struct {
 	HostFacts
 	Clock           time.Time    `json:"clock"`
 	CallBackFailure *callFailure `json:"call_back_failure,omitempty"`
+	// Absent has the names of the hosts that this one misses. Gossip does not tell a new host about those.
+	Absent map[mesh.HostID]string `json:"absent,omitempty"`
 }
 
 type callFailure struct {
@@ -80,6 +82,7 @@ func (m *Monitor) answerPeer(ctx context.Context, from planner.HostID, r request
 	}
 	if r.WantsFacts {
 		out.HostFacts = m.opts.DescribeHost()
+		out.Absent = m.listAbsentHosts()
 	}
 	if r.WantsCallBack {
 		ctx, cancel := context.WithTimeout(ctx, callBackTimeout)
@@ -209,6 +212,7 @@ func (m *Monitor) actAsReporter(members []mesh.Member, answers []answer, next *s
 		}
 	}
 	next.IsReporter = len(answers) > 0
+	members = addAbsentHosts(members, answers)
 	own := answer{id: m.opts.ID, name: m.opts.Name, report: report{snapshot: *next, HostFacts: m.opts.DescribeHost()}}
 	survey := clusterSurvey{members: m.dropDeparted(members), answers: append([]answer{own}, answers...), sleepers: m.opts.ListSleepers()}
 	next.OfHosts, next.Unchecked = survey.listLocalProblems(), survey.listUnchecked()
@@ -223,6 +227,29 @@ func (m *Monitor) actAsReporter(members []mesh.Member, answers []answer, next *s
 
 func isolatesHost(p Problem) bool {
 	return p.Code == CertificateExpired || p.Code == HostLockedOut || p.Code == IDConflict
+}
+
+func (m *Monitor) listAbsentHosts() map[mesh.HostID]string {
+	absent := map[mesh.HostID]string{}
+	for _, h := range m.dropDeparted(m.opts.Hosts.Members()) {
+		if h.Status != mesh.StatusAlive && len(absent) < maxOfOneCode {
+			absent[h.ID] = h.Name
+		}
+	}
+	return absent
+}
+
+// addAbsentHosts returns the members, and the hosts that only the peers know and miss.
+func addAbsentHosts(members []mesh.Member, answers []answer) []mesh.Member {
+	all := slices.Clone(members)
+	for i := range answers {
+		for id, name := range answers[i].Absent {
+			if len(all) < len(members)+maxProblems && !slices.ContainsFunc(all, func(h mesh.Member) bool { return h.ID == id }) {
+				all = append(all, mesh.Member{ID: id, Name: cleanText(name, maxName), Status: mesh.StatusFailed})
+			}
+		}
+	}
+	return all
 }
 
 // dropDeparted returns the members without those that sleep, or have left for good.
