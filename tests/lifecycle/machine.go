@@ -95,7 +95,7 @@ func (m *Machine) newCommand(script string) *exec.Cmd {
 	cmd := exec.CommandContext(s.t.Context(), "nsenter", "--target", strconv.Itoa(m.init.Process.Pid),
 		"--net", "--mount", "--uts", "--pid", "--wd="+m.dir, "bash", "-ec", script)
 	cmd.Env = []string{"PATH=" + s.binDir + ":/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + m.dir}
-	cmd.WaitDelay = time.Second
+	cmd.WaitDelay = 30 * time.Second
 	return cmd
 }
 
