@@ -152,7 +152,7 @@ func TestFailedRestartIsUndoneOrReported(t *testing.T) {
 		outcome, reason string
 	}{
 		"refused":    {func(m *fakeManager) { m.answer = managed.ErrRefused }, "aborted", "refused"},
-		"unanswered": {func(m *fakeManager) { m.answer = context.DeadlineExceeded }, "aborted", "no answer"},
+		"unanswered": {func(m *fakeManager) { m.answer = context.DeadlineExceeded }, "aborted", "no reply"},
 		"copy fails": {func(m *fakeManager) { m.fails = true }, "aborted", "task"},
 		"no start":   {func(m *fakeManager) { m.guest.failsStart = true }, "lost", "no such device"},
 	} {
