@@ -23,6 +23,7 @@ import (
 	"headroom/agent/internal/health"
 	"headroom/agent/internal/hosts"
 	"headroom/agent/internal/journalmap"
+	"headroom/agent/internal/lookback"
 	"headroom/agent/internal/offline"
 	"headroom/agent/internal/past"
 	"headroom/agent/internal/power"
@@ -113,6 +114,7 @@ type Agent struct {
 	images     *images.Keeper // nil: this agent copies no disks
 	far        *vms.FarForecaster
 	mirror     *influxdb.Mirror // nil: no InfluxDB gets the history
+	lookback   *lookback.Service
 	source     *socket.Source
 
 	// view is what the loop last saw, without what changes between its rounds:
@@ -129,6 +131,7 @@ type Agent struct {
 	dirtyRates       chan vms.DirtyRate
 	farForecasts     chan vms.FarForecasts
 	departed         chan departedVM
+	appliedAdvice    chan planner.Decision
 
 	roundRequests     chan struct{} // asks for a decision before the next round
 	inventoryRequests chan struct{} // asks for an inventory soon
@@ -153,6 +156,7 @@ func New(o Options) (*Agent, error) {
 		dirtyRates:        make(chan vms.DirtyRate, 1),
 		farForecasts:      make(chan vms.FarForecasts, 1),
 		departed:          make(chan departedVM, 16),
+		appliedAdvice:     make(chan planner.Decision, 4),
 		roundRequests:     make(chan struct{}, 1),
 		inventoryRequests: make(chan struct{}, 1),
 	}
@@ -173,6 +177,9 @@ func New(o Options) (*Agent, error) {
 	a.far = &vms.FarForecaster{History: o.Store, Resources: a.forecastResources(), List: a.listVMs,
 		Location: time.Local, Logger: a.log, Results: a.farForecasts}
 	a.cluster = peers.New(a.clusterOptions())
+	if err := a.openLookback(); err != nil {
+		return nil, err
+	}
 	if err := a.openDriver(); err != nil {
 		return nil, err
 	}
@@ -220,6 +227,7 @@ func (a *Agent) Run(stop context.Context) error {
 	run("dirty rates", dirtyRates.Run)
 	run("far forecasts", a.far.Run)
 	run("history backfill", a.newBackfill().Run)
+	run("history queries", a.lookback.Run)
 	run("loop", a.runLoop)
 	run("cluster", a.cluster.Run)
 	run("room", a.rooms.Run)
@@ -337,7 +345,7 @@ func (a *Agent) clusterOptions() peers.Options {
 		ReceiveMessage: a.receiveMessage,
 		Read:           func(ctx context.Context, target string) api.Reply { return a.source.Read(ctx, target) },
 		Models:         a.models,
-		Relearn:        a.far.Relearn,
+		Relearn:        a.noteHistoryChanged,
 		History:        a.opts.Store,
 	}
 }
@@ -351,7 +359,7 @@ func (a *Agent) driverOptions() driver.Agent {
 		NoteMigratedAway: a.noteMigratedAway,
 		NoteMigratedHere: a.noteMigratedHere,
 		NoteOthersMove:   a.noteOthersMove, SendKnowledge: a.sendKnowledge, LacksPast: a.lacksPast,
-		ImportPast: past.Importer{Store: a.opts.Store, Relearn: a.far.Relearn}.Import,
+		ImportPast: past.Importer{Store: a.opts.Store, Relearn: a.noteHistoryChanged}.Import,
 	}
 }
 
@@ -361,10 +369,10 @@ func (a *Agent) socketOptions() socket.Options {
 		DriverName: a.driver.Traits().Name, DriverAddress: a.driver.Traits().Address, Simulated: a.opts.Simulated, Started: a.started, Logger: a.log,
 		Driver: a.driver, Sampler: a.opts.Sampler, Links: a.opts.Links, Mesh: a.opts.Mesh, Store: a.opts.Store, Mirror: a.mirror,
 		Mover: a.driver, Images: a.images, Cluster: a.cluster, Orders: a.orders, Decisions: a.decisions, Migrations: a.migrations,
-		Offers: a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store},
-		View: a.currentView, Guard: a.driver.Guard, StartMigration: a.startOperatorMigration, Relearn: a.far.Relearn, Rooms: a.rooms,
 		Power: a.power, SetCordon: a.gate.SetCordon, Offline: a.offline, DescribeVM: a.offline.Describe, Health: a.health, SetMode: a.setMode,
 		RequestInventory: a.requestInventory,
+		Offers:           a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store}, Lookback: a.lookback,
+		View: a.currentView, Guard: a.driver.Guard, StartMigration: a.startOperatorMigration, Relearn: a.noteHistoryChanged, Rooms: a.rooms,
 	}
 }
 

@@ -23,6 +23,9 @@ const operatorName = "operator on the local socket"
 
 // startOperatorMigration starts a migration that an operator wants.
 func (a *Agent) startOperatorMigration(ctx context.Context, vm planner.VM, to []planner.HostID) error {
+	if advice, ok := a.findStandingAdvice(&vm, to[0]); ok {
+		return a.applyAdvice(ctx, vm, to, advice)
+	}
 	err := a.startMigration(ctx, vm, to, a.predictMove(&vm, to[0], planner.CauseManual), operatorName)
 	isReturn := to[0] == vm.Home.Host
 	if err == nil && !isReturn && vm.Method != planner.MethodOffline {

@@ -39,7 +39,9 @@ type mirroredStore struct {
 }
 
 func (s mirroredStore) Append(at time.Time, k history.Key, v float64) error {
-	s.mirror.Append(at, k, v)
+	if k.VM != history.MachineKey { // InfluxDB would get it as a VM
+		s.mirror.Append(at, k, v)
+	}
 	return s.Store.Append(at, k, v)
 }
 

@@ -8,8 +8,10 @@ import (
 	"headroom/agent/history"
 	"headroom/agent/internal/backfill"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/lookback"
 	"headroom/agent/migration"
 	"headroom/agent/records"
+	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/negotiate"
 )
@@ -48,6 +50,23 @@ func (a *Agent) lacksPast(vm string) bool {
 func (a *Agent) newBackfill() *backfill.Service {
 	return backfill.New(backfill.Options{
 		Mesh: a.opts.Mesh, History: a.opts.Store, Logger: a.log,
-		ListVMs: a.listVMs, ListLivePeers: a.hosts.ListLivePeers, Relearn: a.far.Relearn,
+		ListVMs: a.listVMs, ListLivePeers: a.hosts.ListLivePeers, Relearn: a.noteHistoryChanged,
 	})
+}
+
+// noteHistoryChanged discards what was derived from a VM's history, after older data was added to it.
+func (a *Agent) noteHistoryChanged(vm string) {
+	a.far.Relearn(vm)
+	a.lookback.ForgetVM(vm)
+}
+
+func (a *Agent) openLookback() (err error) {
+	a.lookback, err = lookback.New(lookback.Options{
+		ID: a.opts.ID, Name: a.opts.Name, Mesh: a.opts.Mesh, Store: a.opts.Store, Logger: a.log,
+		Interval: a.config().Sampling.Interval.Duration, Decisions: a.decisions, Migrations: a.migrations,
+		View: a.view.Load, HostName: a.cluster.HostName,
+		ListPeers:    func() []mesh.Member { return append(a.hosts.ListPeers(), a.hosts.ListSleepingMembers()...) },
+		AdviceExpiry: func() time.Duration { return a.config().Planner.ApprovalExpires.Duration },
+	})
+	return err
 }

@@ -254,8 +254,7 @@ func (d Decision) chooseOption(options []option, p *Policy) (out Conclusion) {
 				best = &o.Evaluation
 				continue
 			}
-			r.Refusals = []Refusal{refuse(RefuseGain, "another host is better: net gain %.2f instead of %.2f core-seconds, load %.0f %% instead of %.0f %%",
-				best.Net, o.Net, 100*best.DestP90, 100*o.DestP90)}
+			r.Refusals = []Refusal{refuse(RefuseGain, "another host is better: %s", describePreference(best, &o.Evaluation))}
 			if options[0].isStandingAdvice {
 				r.Refusals = []Refusal{refuse(RefuseGain, "could take the VM, but the earlier advice is still valid")}
 			}

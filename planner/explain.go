@@ -229,8 +229,8 @@ func (d Decision) Explain(hostName func(HostID) string) []string {
 	out := []string{d.At.UTC().Format(time.TimeOnly) + " UTC: " + d.describeAction(hostName) + ".", "Reason: " + d.Reason + "."}
 	if f := d.DecidingFactor; f != nil && f.By != DecidedByFreeze { // else the reason says it all
 		line := "What decided: " + f.By
-		if f.Value != nil && f.Threshold != nil {
-			line += fmt.Sprintf(", %.3g against a limit of %.3g (%s)", *f.Value, *f.Threshold, f.Unit)
+		if f.Value != nil && f.Threshold != nil && f.By != DecidedByMode { // the mode is compared with nothing
+			line += fmt.Sprintf(", %s against a limit of %s (%s)", formatFigure(*f.Value), formatFigure(*f.Threshold), f.Unit)
 		}
 		out = append(out, line+"; "+f.Otherwise+".")
 	}
@@ -247,6 +247,14 @@ func (d Decision) Explain(hostName func(HostID) string) []string {
 		out = append(out, fmt.Sprintf("Not to %s: %s.", cmp.Or(r.Name, hostName(r.Host)), joinRefusals(r.Refusals)))
 	}
 	return out
+}
+
+// formatFigure keeps three significant digits, and never uses an exponent.
+func formatFigure(v float64) string {
+	if math.Abs(v) >= 100 || math.Abs(v) < 0.001 {
+		return fmt.Sprintf("%.0f", v)
+	}
+	return fmt.Sprintf("%.3g", v)
 }
 
 // describeAction says in one sentence what was decided.
@@ -319,7 +327,7 @@ func (d *Decision) describeMigration(hostName func(HostID) string) []string {
 	out := []string{
 		"Prediction: " + d.Counterfactual + ".",
 		fmt.Sprintf("%s; cost %.2f (resource %.2f, network %.2f, overhead %.2f, risk %.2f). "+
-			"The copy takes %s, the blackout %s. Afterwards %s has a load of %.0f %% (p90).",
+			"The copy takes %s, the downtime is %s. Afterwards %s has a load of %.0f %% (p90).",
 			gain, c.Total, c.Resource, c.Network, c.Overhead, c.Risk, roundDuration(c.CopyTime), roundDuration(c.Blackout), hostName(e.To), 100*e.DestP90),
 	}
 	if f := d.DecidingFactor; f != nil && f.Term != "" {
@@ -358,4 +366,15 @@ func (d Decision) ExplainVM(vm VMID, p Policy) string {
 		return text + "; it cannot leave: " + c.Refusals[0].Text
 	}
 	return text + "; " + d.vmLabel() + " was the better choice"
+}
+
+// describePreference says why the chosen destination ranks before another one, by a figure in which it really is better.
+func describePreference(chosen, other *Evaluation) string {
+	switch {
+	case chosen.Net-other.Net >= 0.01:
+		return fmt.Sprintf("net gain %.2f instead of %.2f core-seconds", chosen.Net, other.Net)
+	case other.DestP90-chosen.DestP90 >= 0.01:
+		return fmt.Sprintf("load %.0f %% instead of %.0f %%", 100*chosen.DestP90, 100*other.DestP90)
+	}
+	return "it ranks first by balance, affinity or the number of its CPUs"
 }

@@ -29,6 +29,8 @@ type Decision struct {
 	From   string `json:"from,omitempty"`
 	To     string `json:"to,omitempty"`
 	Reason string `json:"reason"`
+	// Summary is the decision in one sentence. Agents of earlier releases send none.
+	Summary string `json:"summary,omitempty"`
 	// Purpose is empty if the decision is about no migration.
 	Purpose Purpose `json:"purpose,omitempty"`
 	// Repeats counts the further rounds with the same result. LastAt is the time of the

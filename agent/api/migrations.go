@@ -64,6 +64,8 @@ type Migration struct {
 	// null until that is known. Both are known only at the source.
 	Why    string   `json:"why,omitempty"`
 	Effect *Outcome `json:"effect"`
+	// Summary is the reason as in Decision.Summary, without the planner's arithmetic.
+	Summary string `json:"summary,omitempty"`
 }
 
 // MigrateRequest asks for a VM to be moved. If To is empty, the agent chooses the host.

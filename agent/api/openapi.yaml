@@ -130,10 +130,67 @@ paths:
           description: OK
           content: {application/json: {schema: {$ref: '#/components/schemas/Report'}}}
         '400': {$ref: '#/components/responses/Error'}
+  /v1/history/vms:
+    get:
+      operationId: consumers
+      summary: 'What each VM of the cluster has used in a period'
+      parameters:
+        - {$ref: '#/components/parameters/from'}
+        - {$ref: '#/components/parameters/to'}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Consumers'}}}
+        '400': {$ref: '#/components/responses/Error'}
+  /v1/history/vms/{vm}:
+    get:
+      operationId: vmTimeline
+      summary: 'The history of a VM, from all hosts on which it ran'
+      parameters:
+        - {$ref: '#/components/parameters/vm'}
+        - {$ref: '#/components/parameters/from'}
+        - {$ref: '#/components/parameters/to'}
+        - {$ref: '#/components/parameters/step'}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Timeline'}}}
+        '400': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+  /v1/history/vms/{vm}/diagnosis:
+    get:
+      operationId: diagnose
+      summary: 'Why a VM was slow in a period of at most 48 hours'
+      parameters:
+        - {$ref: '#/components/parameters/vm'}
+        - {$ref: '#/components/parameters/from'}
+        - {$ref: '#/components/parameters/to'}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Diagnosis'}}}
+        '400': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+  /v1/history/hosts/{host}:
+    get:
+      operationId: hostTimeline
+      summary: 'The history of any host'
+      parameters:
+        - {name: host, in: path, required: true, description: the name or ID of the host, schema: {type: string}}
+        - {$ref: '#/components/parameters/from'}
+        - {$ref: '#/components/parameters/to'}
+        - {$ref: '#/components/parameters/step'}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Timeline'}}}
+        '400': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
   /v1/cluster/report:
     get:
       operationId: clusterReport
-      summary: 'The reports of all hosts, asked for at the same time; takes at most 4 seconds'
+      summary: 'The reports of all hosts, and their assessment; takes at most 8 seconds'
       parameters:
         - {$ref: '#/components/parameters/reported'}
       responses:
@@ -714,6 +771,9 @@ components:
   parameters:
     vm: {name: vm, in: path, required: true, description: the name or UUID of the VM, schema: {type: string}}
     past: {name: back_s, in: query, description: 'seconds of the past demand to show; 0: none', schema: {type: number, minimum: 0, maximum: 34560000, default: 0}}
+    from: {name: from, in: query, description: 'the start of the period; by default an hour before its end', schema: {type: string, format: date-time}}
+    to: {name: to, in: query, description: 'the end of the period; by default now', schema: {type: string, format: date-time}}
+    step: {name: step_s, in: query, description: 'the least length of a step, for at most 2200 steps; 0: up to 360 steps', schema: {type: number, minimum: 0, default: 0}}
     reported: {name: back_s, in: query, description: 'seconds of the past to report', schema: {type: number, minimum: 0, maximum: 34560000, default: 2592000}}
     id: {name: id, in: path, required: true, description: id of the decision, schema: {type: string}}
     limit: {name: limit, in: query, description: the highest number of items, schema: {type: integer, minimum: 1, maximum: 1000, default: 20}}
@@ -954,6 +1014,232 @@ components:
         pause: {$ref: '#/components/schemas/Pause'}
         problems: {type: array, items: {$ref: '#/components/schemas/HealthProblem'}}
         hosts: {type: array, items: {$ref: '#/components/schemas/ClusterHost'}}
+    Timeline:
+      type: object
+      description: 'Timeline is the history of a VM on all its hosts, or that of a host'
+      required: [id, name, is_host, cores, memory_mib, from, to, step_s, series, segments, migrations, missing]
+      properties:
+        id: {type: string}
+        name: {type: string}
+        is_host: {type: boolean}
+        cores: {type: number, description: 'cores and memory_mib are the latest size of the VM, or the capacity of the host'}
+        memory_mib: {type: number}
+        from: {type: string, format: date-time}
+        to: {type: string, format: date-time}
+        step_s: {type: number}
+        series: {type: array, items: {$ref: '#/components/schemas/Series'}, description: 'series has the metrics of which anything is stored'}
+        segments: {type: array, items: {$ref: '#/components/schemas/Segment'}, description: 'segments cover the time from from to to, in order'}
+        migrations: {type: array, items: {$ref: '#/components/schemas/PastMigration'}, description: 'migrations are the completed ones, oldest first'}
+        missing: {type: array, items: {$ref: '#/components/schemas/SilentHost'}, description: 'missing are the hosts whose data is not included'}
+    Series:
+      type: object
+      description: 'Series has one value for each step of a Timeline'
+      required: [metric, mean, peak]
+      properties:
+        metric: {type: string}
+        mean: {type: array, items: {type: number, nullable: true}}
+        peak: {type: array, items: {type: number, nullable: true}, description: 'peak is the highest 95th percentile that is stored within the step'}
+    Segment:
+      type: object
+      description: 'Segment is a run of steps with the same origin'
+      required: [from, to, origin]
+      properties:
+        from: {type: string, format: date-time}
+        to: {type: string, format: date-time}
+        origin: {type: string, description: 'origin is measured, imported or none'}
+        host: {type: string, description: 'host has measured most of each step'}
+    PastMigration:
+      type: object
+      description: 'PastMigration is the short record of a migration that has ended'
+      required: [vm, vm_name, from, to, started, ended, downtime_ms]
+      properties:
+        vm: {type: string}
+        vm_name: {type: string}
+        from: {type: string}
+        to: {type: string}
+        started: {type: string, format: date-time}
+        ended: {type: string, format: date-time}
+        purpose: {type: string, description: 'purpose is empty if headroom did not start the migration'}
+        failed: {type: boolean}
+        by_operator: {type: boolean}
+        downtime_ms: {type: number, nullable: true}
+        decision_id: {type: string}
+        why: {type: string, description: 'why is the reason, as in Decision.Summary'}
+    Consumers:
+      type: object
+      description: 'Consumers lists what each VM of the cluster has used in a period'
+      required: [from, to, vms, missing]
+      properties:
+        from: {type: string, format: date-time}
+        to: {type: string, format: date-time}
+        vms: {type: array, items: {$ref: '#/components/schemas/Consumer'}, description: 'VMs are sorted by name'}
+        missing: {type: array, items: {$ref: '#/components/schemas/SilentHost'}}
+    Consumer:
+      type: object
+      description: 'Consumer has the means of one VM, over the time for which it has data'
+      required: [id, name, hosts, vcpus, cpu_cores, peak_cpu_cores, wait_share, wait_core_seconds, worst_at, worst_wait_share, memory_mib, disk_bytes_per_s, network_bytes_per_s]
+      properties:
+        id: {type: string}
+        name: {type: string}
+        hosts: {type: array, items: {type: string}, description: 'hosts are those on which it ran, the latest one last'}
+        vcpus: {type: integer}
+        cpu_cores: {type: number}
+        peak_cpu_cores: {type: number}
+        wait_share: {type: number, nullable: true, description: 'wait_share is the share of its runnable time for which it waited for a CPU'}
+        wait_core_seconds: {type: number}
+        worst_at: {type: string, format: date-time, nullable: true, description: 'worst_at is the start of the step in which it waited most'}
+        worst_wait_share: {type: number}
+        memory_mib: {type: number, nullable: true, description: 'memory_mib is what the guest reports as used, or else its resident memory'}
+        disk_bytes_per_s: {type: number, nullable: true}
+        network_bytes_per_s: {type: number, nullable: true}
+    Diagnosis:
+      type: object
+      description: 'Diagnosis says why a VM was slow in a period'
+      required: [vm, name, from, to, incidents, hosts, missing]
+      properties:
+        vm: {type: string}
+        name: {type: string}
+        from: {type: string, format: date-time}
+        to: {type: string, format: date-time}
+        incidents: {type: array, items: {$ref: '#/components/schemas/Incident'}, description: 'incidents has the most relevant one first. It is empty if the data shows no cause'}
+        hosts: {type: array, items: {$ref: '#/components/schemas/DiagnosedHost'}, description: 'hosts are those that have measured the VM in the period'}
+        missing: {type: array, items: {$ref: '#/components/schemas/SilentHost'}}
+    Incident:
+      type: object
+      description: 'Incident is a time in which a VM was slowed down by one cause'
+      required: [cause, host, from, to, affected_s, wait_share, used, limit, host_cores, consumers]
+      properties:
+        cause: {type: string, description: 'cause is noisy-neighbour, host-load, overload, own-limit, migration or unexplained'}
+        resource: {type: string, description: 'resource is cpu, memory, disk or network, in cores, MiB or bytes per second. A migration has none'}
+        host: {type: string}
+        from: {type: string, format: date-time}
+        to: {type: string, format: date-time}
+        affected_s: {type: number, description: 'affected_s is how much of that time the VM was affected. The other figures are means over it'}
+        wait_share: {type: number, description: 'wait_share is the share of its runnable time for which the VM waited for a CPU'}
+        used: {type: number, description: 'used and limit are those of the VM if it was at its own limit, and else those of the host'}
+        limit: {type: number}
+        host_cores: {type: number, nullable: true, description: 'host_cores is what the host itself used; null: not measured'}
+        consumers: {type: array, items: {$ref: '#/components/schemas/Neighbour'}, description: 'consumers are the VMs that caused the incident, then the largest others'}
+        migration: {$ref: '#/components/schemas/PastMigration'}
+    Neighbour:
+      type: object
+      description: 'Neighbour compares what a VM used of a resource with what is usual for it'
+      required: [vm, name, resource, used, usual]
+      properties:
+        vm: {type: string}
+        name: {type: string}
+        resource: {type: string}
+        used: {type: number}
+        usual: {type: number, nullable: true, description: 'usual is the median of the calm time before, or else of the week; null: not known'}
+        is_new: {type: boolean, description: 'is_new is true if the VM had just started or arrived on the host'}
+        is_cause: {type: boolean}
+    DiagnosedHost:
+      type: object
+      description: 'DiagnosedHost is what one host has measured and decided in the period of a Diagnosis'
+      required: [host, measured_s, cpu_cores, wait_share, vcpus, unusual, decisions]
+      properties:
+        host: {type: string}
+        measured_s: {type: number}
+        cpu_cores: {type: number, description: 'cpu_cores and wait_share are the means of the VM'}
+        wait_share: {type: number}
+        vcpus: {type: integer}
+        unusual: {type: array, items: {$ref: '#/components/schemas/Neighbour'}, description: 'unusual lists the VMs with far more disk or network traffic than usual. That alone proves no cause'}
+        decisions: {type: array, items: {$ref: '#/components/schemas/PastDecision'}, description: 'decisions are those during the host''s incidents, oldest first'}
+        more_decisions: {type: boolean, description: 'more_decisions is true if some are not listed'}
+    PastDecision:
+      type: object
+      description: 'PastDecision is the short record of a Decision'
+      required: [id, at, summary]
+      properties:
+        id: {type: string}
+        at: {type: string, format: date-time}
+        summary: {type: string}
+    Assessment:
+      type: object
+      description: 'Assessment is the part of a ClusterReport that is computed from the history of all hosts together'
+      required: [migrations, advice, benefit, balance, waited, sized_vms, running_vms, oversized, growing, trend, missing]
+      properties:
+        migrations: {type: array, items: {$ref: '#/components/schemas/PastMigration'}, description: 'migrations are those of the period, newest first'}
+        advice: {type: array, items: {$ref: '#/components/schemas/Advice'}, description: 'advice has each VM and purpose once, standing advice first'}
+        benefit: {nullable: true, allOf: [{$ref: '#/components/schemas/Benefit'}], description: 'benefit is null if headroom has migrated no VM, or if the history of an involved host is missing'}
+        balance: {type: array, items: {$ref: '#/components/schemas/HostBalance'}}
+        waited: {type: array, items: {$ref: '#/components/schemas/Consumer'}, description: 'waited lists the VMs with a noticeable CPU wait, the one with most first'}
+        sized_vms: {type: integer, description: 'sized_vms counts the running VMs that have enough history to judge their size'}
+        running_vms: {type: integer}
+        oversized: {type: array, items: {$ref: '#/components/schemas/OversizedVM'}}
+        growing: {type: array, items: {$ref: '#/components/schemas/GrowingVM'}}
+        trend: {nullable: true, allOf: [{$ref: '#/components/schemas/MemoryTrend'}], description: 'trend is null with less than a week of history, or if a host is missing'}
+        missing: {type: array, items: {$ref: '#/components/schemas/SilentHost'}}
+    Advice:
+      type: object
+      description: 'Advice sums up the decisions that recommended migrating one VM for one purpose'
+      required: [vm, vm_name, from, to, purpose, state, first, last, decision_id, why]
+      properties:
+        vm: {type: string}
+        vm_name: {type: string}
+        from: {type: string}
+        to: {type: string}
+        purpose: {type: string}
+        state: {type: string, description: 'state is standing, applied, rejected or withdrawn'}
+        first: {type: string, format: date-time}
+        last: {type: string, format: date-time}
+        decision_id: {type: string}
+        why: {type: string}
+    Benefit:
+      type: object
+      description: 'Benefit compares the CPU contention of a period with that of the placement without headroom''s migrations. Both are estimated in the same way, from the measured demand'
+      required: [without_core_seconds, with_core_seconds, saved_core_seconds]
+      properties:
+        without_core_seconds: {type: number}
+        with_core_seconds: {type: number}
+        saved_core_seconds: {type: number, description: 'saved_core_seconds is their difference. It is negative if the migrations did harm'}
+    HostBalance:
+      type: object
+      description: 'HostBalance has the load of a host, as shares of its capacity. The figures "before" are those of the placement without headroom''s migrations, and null if there is no Benefit'
+      required: [host, memory, memory_before, peak_cpu, peak_cpu_before]
+      properties:
+        host: {type: string}
+        memory: {type: number, description: 'memory is the share that is allocated now'}
+        memory_before: {type: number, nullable: true}
+        peak_cpu: {type: number, nullable: true, description: 'peak_cpu is the 99th percentile of the demand, since the first migration if there is a Benefit'}
+        peak_cpu_before: {type: number, nullable: true}
+    OversizedVM:
+      type: object
+      description: 'OversizedVM could do with half of its vCPUs or memory, or less. A suggestion that equals the size is no change'
+      required: [vm, name, days, vcpus, peak_cpu_cores, suggested_vcpus, memory_mib, peak_memory_mib, suggested_memory_mib]
+      properties:
+        vm: {type: string}
+        name: {type: string}
+        days: {type: number}
+        vcpus: {type: integer}
+        peak_cpu_cores: {type: number}
+        suggested_vcpus: {type: integer}
+        memory_mib: {type: number}
+        peak_memory_mib: {type: number, nullable: true}
+        suggested_memory_mib: {type: number}
+    GrowingVM:
+      type: object
+      description: 'GrowingVM is a VM whose guest will use all its memory if the trend continues'
+      required: [vm, name, memory_mib, mib_per_day, full_at]
+      properties:
+        vm: {type: string}
+        name: {type: string}
+        memory_mib: {type: number}
+        mib_per_day: {type: number}
+        full_at: {type: string, format: date-time}
+    MemoryTrend:
+      type: object
+      description: 'MemoryTrend is the growth of the memory that is allocated to running VMs in the cluster'
+      required: [days, allocated_mib, capacity_mib, failover_mib, mib_per_day, horizon_days, full_at, failover_at]
+      properties:
+        days: {type: integer}
+        allocated_mib: {type: number}
+        capacity_mib: {type: number}
+        failover_mib: {type: number, description: 'failover_mib is the capacity without the largest host'}
+        mib_per_day: {type: number, description: 'mib_per_day is 0 if there is no steady growth'}
+        horizon_days: {type: integer, description: 'horizon_days is how far ahead the trend is followed. The times are null if they lie beyond it, or have passed'}
+        full_at: {type: string, format: date-time, nullable: true}
+        failover_at: {type: string, format: date-time, nullable: true}
     ClusterReport:
       type: object
       required: [at, from, name, hosts]
@@ -962,6 +1248,7 @@ components:
         from: {type: string, format: date-time}
         name: {type: string}
         hosts: {type: array, items: {$ref: '#/components/schemas/HostReport'}}
+        assessment: {$ref: '#/components/schemas/Assessment'}
     HostReport:
       type: object
       required: [name, report]
@@ -1088,6 +1375,7 @@ components:
         rss_mib: {type: number, description: What it occupies on the host; absent if that is not known}
         demand_cores: {type: number, nullable: true}
         peak_p90_cores: {type: number, nullable: true}
+        wait_cores: {type: number}
     MemoryUse:
       type: object
       description: How much of a host's memory is in use once its migrations have ended, without huge pages. Older agents do not tell it.
@@ -1180,6 +1468,7 @@ components:
         expires_at: {type: string, format: date-time, nullable: true, description: until when a decision that waits for approval may be answered}
         answer: {type: string, description: 'approved or rejected by an operator'}
         record: {}
+        summary: {type: string, description: the decision in one sentence}
     Migration:
       type: object
       required: [id, vm, vm_name, attempt, from, to, role, phase, cause, started, ended, negotiate_ms, copy_s, blackout_ms, predicted_copy_s, predicted_blackout_ms, lead_s, predicted_contention_at, progress_percent, effect]
@@ -1214,6 +1503,7 @@ components:
         decision_id: {type: string}
         why: {type: string, description: the reason of the decision}
         effect: {nullable: true, allOf: [{$ref: '#/components/schemas/Outcome'}]}
+        summary: {type: string, description: the reason as in the summary of its decision}
     Event:
       type: object
       required: [id, at, kind, text]
@@ -1569,6 +1859,7 @@ components:
         vm_name: {type: string}
         approved: {type: boolean}
         until: {type: string, format: date-time}
+        to: {type: string, description: 'if advice was applied, the destination of the migration that has started'}
     Plan:
       type: object
       required: [at, planned, decision, text, learned]

@@ -133,6 +133,8 @@ type AnswerReply struct {
 	VMName   string    `json:"vm_name"`
 	Approved bool      `json:"approved"`
 	Until    time.Time `json:"until"`
+	// To is set if advice was applied. The migration to that host has then started.
+	To string `json:"to,omitempty"`
 }
 
 const maxPause = 365 * 24 * time.Hour

@@ -119,6 +119,7 @@ type OverviewVM struct {
 	MemoryMiB    float64  `json:"memory_mib"`
 	RSSMiB       *float64 `json:"rss_mib,omitempty"` // what it occupies of that
 	DemandCores  *float64 `json:"demand_cores"`
+	WaitCores    *float64 `json:"wait_cores,omitempty"`
 	PeakP90Cores *float64 `json:"peak_p90_cores"` // within the next minutes
 }
 

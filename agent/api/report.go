@@ -20,6 +20,8 @@ type ClusterReport struct {
 	From  time.Time    `json:"from"`
 	Name  string       `json:"name"`
 	Hosts []HostReport `json:"hosts"` // sorted by name
+	// Assessment is absent if the answering agent is of an earlier release.
+	Assessment *Assessment `json:"assessment,omitempty"`
 }
 
 // HostReport is the report of one host. If it did not answer, Problem says why, and Report

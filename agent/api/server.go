@@ -116,6 +116,9 @@ func (s *Server) Handler() http.Handler {
 	if room, ok := s.source.(RoomSource); ok {
 		addRoomRoutes(mux, room)
 	}
+	if history, ok := s.source.(historySource); ok {
+		addHistoryRoutes(mux, history)
+	}
 	if cordons, ok := s.source.(cordonSource); ok {
 		addCordonRoutes(mux, cordons)
 	}

@@ -17,8 +17,14 @@ const maxRange = 300_000
 // combines points to one per step, rounded up to a multiple of the tier's own step. P95 of
 // combined points is the 95th percentile of their P95.
 func (s *Store) Range(k Key, from, to time.Time, step time.Duration) ([]Point, error) {
-	if !k.Signal.Valid() || step < 0 {
-		return nil, fmt.Errorf("range %v step %v: %w", k, step, ErrBadSample)
+	points, err := s.RangeSignals(k.VM, []Signal{k.Signal}, from, to, step)
+	return points[k.Signal], err
+}
+
+// RangeSignals is Range for several signals of one VM. It decodes each chunk only once.
+func (s *Store) RangeSignals(vm string, signals []Signal, from, to time.Time, step time.Duration) (map[Signal][]Point, error) {
+	if step < 0 || slices.ContainsFunc(signals, func(signal Signal) bool { return !signal.Valid() }) {
+		return nil, fmt.Errorf("range %s %v step %v: %w", vm, signals, step, ErrBadSample)
 	}
 	now := s.opt.Now()
 	tier := s.pickTier(now, from, step)
@@ -37,22 +43,11 @@ func (s *Store) Range(k Key, from, to time.Time, step time.Duration) ([]Point, e
 	if first >= last || to.Unix() < 0 {
 		return nil, nil
 	}
-	m, heads, err := s.openColumns(k, tier, first/chunkPoints, (last-1)/chunkPoints)
-	if err != nil || m == nil {
-		return nil, err
+	points, err := s.readPoints(vm, signals, tier, first, last)
+	for signal := range points {
+		points[signal] = coarsenPoints(points[signal], seconds, int64(s.roundStep(tier, step)/time.Second))
 	}
-	newest := max(heads.newest, m.last/seconds)
-	if last = min(last, newest+1); last <= first {
-		return nil, nil
-	}
-	if last-first > maxRange {
-		return nil, fmt.Errorf("range of %d points, at most %d: %w; ask for less time or a larger step", last-first, maxRange, ErrTooLarge)
-	}
-	points, err := s.readPoints(k.Signal, tier, m.id, first, last, heads.cols)
-	if err != nil {
-		return nil, err
-	}
-	return coarsenPoints(points, seconds, int64(s.roundStep(tier, step)/time.Second)), nil
+	return points, err
 }
 
 // RangeStep returns the time between the points that Range returns for the same arguments.
@@ -114,25 +109,50 @@ func (s *Store) openColumns(k Key, tier int, first, last int64) (*vm, unsealedCo
 }
 
 // readPoints returns the points in buckets from first to last-1, from stored and open chunks.
-func (s *Store) readPoints(sig Signal, tier int, id uint32, first, last int64, heads map[int64]*column) ([]Point, error) {
-	var out []Point
+func (s *Store) readPoints(name string, signals []Signal, tier int, first, last int64) (map[Signal][]Point, error) {
 	seconds := s.steps[tier]
+	unsealed := map[Signal]unsealedColumns{}
+	var id uint32
+	newest := int64(-1)
+	for _, signal := range signals {
+		m, open, err := s.openColumns(Key{name, signal}, tier, first/chunkPoints, (last-1)/chunkPoints)
+		if err != nil {
+			return nil, err
+		}
+		if m != nil {
+			id, unsealed[signal] = m.id, open
+			newest = max(newest, open.newest, m.last/seconds)
+		}
+	}
+	if last = min(last, newest+1); last <= first {
+		return nil, nil
+	}
+	if last-first > maxRange {
+		return nil, fmt.Errorf("range of %d points, at most %d: %w; ask for less time or a larger step", last-first, maxRange, ErrTooLarge)
+	}
+	points := map[Signal][]Point{}
 	for c := first / chunkPoints; c <= (last-1)/chunkPoints; c++ {
 		stored, err := s.readChunk(chunkKey(seconds, c, id))
 		if err != nil {
 			return nil, err
 		}
-		col := mergeColumns(stored[sig], heads[c])
-		if col == nil {
-			continue
-		}
-		for i, slot := range col.slots {
-			if b := c*chunkPoints + int64(slot); b >= first && b < last {
-				out = append(out, exportPoint(sig, time.Unix(b*seconds, 0).UTC(), col.pointAt(i)))
+		for signal, open := range unsealed {
+			col := mergeColumns(stored[signal], open.cols[c])
+			if col == nil {
+				continue
+			}
+			list := slices.Grow(points[signal], int(last-max(first, c*chunkPoints)))
+			for i, slot := range col.slots {
+				if b := c*chunkPoints + int64(slot); b >= first && b < last {
+					list = append(list, exportPoint(signal, time.Unix(b*seconds, 0).UTC(), col.pointAt(i)))
+				}
+			}
+			if len(list) > 0 {
+				points[signal] = list
 			}
 		}
 	}
-	return out, nil
+	return points, nil
 }
 
 // coarsenPoints combines points to one per step seconds, which is a multiple of native.

@@ -100,8 +100,12 @@ type Key struct {
 	Signal Signal
 }
 
-// HostKey is Key.VM for series of the host itself.
+// HostKey is Key.VM for the sums over all VMs of the host.
 const HostKey = "@host"
+
+// MachineKey is Key.VM for the machine as a whole. Its CPUUsed includes the host's own processes and stolen time,
+// and its Memory is what is allocated to running VMs.
+const MachineKey = "@machine"
 
 // Point summarizes the samples of one bucket, in the signal's unit.
 type Point struct {

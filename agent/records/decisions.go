@@ -59,6 +59,8 @@ type Decisions struct {
 	mu    sync.Mutex
 	list  []Decision // newest last; guarded by mu
 	err   error      // of the last write; guarded by mu
+
+	proposals proposalIndex
 }
 
 // LoadDecisions reads the latest decisions from before a restart.
@@ -114,6 +116,7 @@ func hasSameResult(a, b *planner.Decision) bool {
 
 // save writes a decision to the store. The caller holds l.mu.
 func (l *Decisions) save(d *Decision) {
+	l.proposals.noteDecision(d)
 	value, err := json.Marshal(d)
 	if err == nil {
 		err = l.store.PutRecord(kindDecision, d.Decision.At, d.Decision.ID, value)
@@ -223,7 +226,8 @@ func (l *Decisions) FindAnswerable(vm string) (Decision, bool) {
 	defer l.mu.Unlock()
 	for i := len(l.list) - 1; i >= 0; i-- {
 		d := &l.list[i].Decision
-		if (d.VMName == vm || string(d.VM) == vm) && (d.Action == planner.ActionApprove || d.Action == planner.ActionPlan) {
+		isAnswerable := d.Action == planner.ActionApprove || d.Action == planner.ActionPlan || d.Action == planner.ActionAdvise
+		if (d.VMName == vm || string(d.VM) == vm) && isAnswerable {
 			return l.list[i], true
 		}
 	}

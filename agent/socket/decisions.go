@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/summary"
 	"headroom/agent/records"
 	"headroom/planner"
 )
@@ -53,6 +54,7 @@ func (s *Source) newDecision(r *records.Decision) api.Decision {
 	if d.To != "" {
 		out.To = s.hostName(d.To)
 	}
+	out.Summary = summary.OfDecision(d, out.To)
 	if d.Action == planner.ActionStuck {
 		out.Reason += summarizeRefusals(d)
 	}

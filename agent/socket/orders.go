@@ -163,8 +163,12 @@ func (s *Source) SetPause(on bool, reason string, lasts time.Duration) (api.Paus
 // planned move can be answered before it is due. An approval starts nothing by itself: the
 // next round decides again, and then needs no approval.
 func (s *Source) Answer(id string, approve bool) (api.AnswerReply, error) {
-	r, ok := s.opts.Decisions.FindAnswerable(id)
+	r, ok := s.opts.Decisions.FindAnswerable(s.resolveVM(id))
 	if !ok {
+		if vm, err := s.findVM(id); err == nil {
+			return api.AnswerReply{}, fmt.Errorf("advice or planned migration for %s: %w; `headroom migrate` migrates a VM without one",
+				vm.Domain.Name, api.ErrNotFound)
+		}
 		var err error
 		if r, err = s.findDecision(id); err != nil {
 			return api.AnswerReply{}, err
@@ -179,13 +183,15 @@ func (s *Source) Answer(id string, approve bool) (api.AnswerReply, error) {
 		}
 		return s.saveAnswer(r, out, d.At.Add(hold))
 	}
-	if d.Action != planner.ActionApprove {
-		return out, fmt.Errorf("decision %s: %w: it does not wait for an answer, its action is %q%s",
-			out.Decision, api.ErrConflict, d.Action, suggestCommand(d))
+	if d.Action != planner.ActionApprove && d.Action != planner.ActionAdvise {
+		return out, fmt.Errorf("decision %s: %w: it does not wait for an answer, its action is %q", out.Decision, api.ErrConflict, d.Action)
 	}
 	if at := s.expiresAt(&r); !now.Before(at) {
 		return out, fmt.Errorf("decision %s: %w: it expired at %s; `headroom plan` shows what is needed now",
 			out.Decision, api.ErrConflict, at.Format(time.RFC3339))
+	}
+	if approve && d.Action == planner.ActionAdvise {
+		return s.applyAdvice(d, out)
 	}
 	valid := s.opts.Config().Planner.RejectionHolds.Duration
 	if approve {
@@ -210,14 +216,14 @@ func (s *Source) saveAnswer(r records.Decision, out api.AnswerReply, until time.
 	return out, nil
 }
 
-// suggestCommand says what an operator can do about a decision that needs no answer.
-func suggestCommand(d *planner.Decision) string {
-	if d.Action != planner.ActionAdvise {
-		return ""
-	}
-	name := d.VMName
-	if name == "" {
-		name = string(d.VM)
-	}
-	return "; `headroom migrate " + name + "` moves the VM now"
+// applyTimeout leaves the client of an answer time to get the reply.
+const applyTimeout = 9 * time.Second
+
+// applyAdvice starts the migration that a decision recommends.
+func (s *Source) applyAdvice(d *planner.Decision, out api.AnswerReply) (api.AnswerReply, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), applyTimeout)
+	defer cancel()
+	started, err := s.Migrate(ctx, string(d.VM), api.MigrateRequest{To: string(d.To)})
+	out.To, out.Until = started.To, time.Now().UTC()
+	return out, err
 }

@@ -133,6 +133,7 @@ func listOverviewVMs(list []vms.VM) []api.OverviewVM {
 		vm.RSSMiB = api.KnownOrNil(math.Round(v.ResidentMiB))
 		if v.WhyUnmeasured == "" {
 			vm.DemandCores = roundOrNil(v.Demand)
+			vm.WaitCores = roundOrNil(v.Rates.Waited)
 		}
 		if f := v.Forecast(vms.CPU); f.Ready && f.Peak.Known() {
 			vm.PeakP90Cores = roundOrNil(f.Peak[2])

@@ -2,13 +2,14 @@ package socket
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"headroom/agent/api"
 	"headroom/agent/history"
+	"headroom/agent/internal/lookback"
 	"headroom/agent/records"
 	"headroom/planner"
 )
@@ -39,24 +40,11 @@ func (s *Source) Report(ctx context.Context, back time.Duration) (api.Report, er
 	if err != nil {
 		return out, err
 	}
-	for q := (api.Query{Limit: api.MaxList, Since: out.From}); ; {
-		list, err := s.opts.Decisions.List(q)
-		if err != nil {
-			return out, err
-		}
-		for i := range list.Items {
-			s.addDecision(&out, &list.Items[i], failed)
-		}
-		if list.Next == "" {
-			return out, nil
-		}
-		if q.After, err = api.ParseCursor(list.Next); err != nil {
-			return out, err
-		}
-		if err := ctx.Err(); err != nil {
-			return out, fmt.Errorf("read decisions: %w", err)
-		}
+	proposals, err := s.opts.Decisions.ListProposals(ctx, out.From)
+	for i := range proposals {
+		s.addProposal(&out, &proposals[i], failed)
 	}
+	return out, err
 }
 
 // addContention adds for how long the agent measured, and the demand that was not served.
@@ -88,55 +76,42 @@ func (s *Source) addContention(r *api.Report) error {
 
 // failedMigrations returns the short IDs of the decisions whose migration failed.
 func (s *Source) failedMigrations(ctx context.Context, since time.Time) (map[string]bool, error) {
-	out := map[string]bool{}
-	for q := (api.Query{Limit: api.MaxList, Since: since}); ; {
-		list, err := s.opts.Migrations.List(q)
-		if err != nil {
-			return nil, err
-		}
-		for _, m := range list.Items {
-			if m.Role == "source" && m.Ended != nil && m.Outcome != "moved" {
-				out[m.DecisionID] = true
-			}
-		}
-		if list.Next == "" {
-			return out, nil
-		}
-		if q.After, err = api.ParseCursor(list.Next); err != nil {
-			return nil, err
-		}
-		if err := ctx.Err(); err != nil {
-			return nil, fmt.Errorf("read migrations: %w", err)
+	ended, err := lookback.ListEndedMigrations(ctx, s.opts.Migrations, api.Query{Since: since})
+	failed := map[string]bool{}
+	for _, m := range ended {
+		if m.Role == "source" && m.Outcome != "moved" {
+			failed[m.DecisionID] = true
 		}
 	}
+	return failed, err
 }
 
-// addDecision adds a decision that wanted to move a VM because of contention. A drain is an
+// addProposal adds a decision that wanted to move a VM because of contention. A drain is an
 // operator's wish.
-func (s *Source) addDecision(r *api.Report, d *records.Decision, failed map[string]bool) {
-	if d.Decision.Drain || d.Decision.To == "" {
+func (s *Source) addProposal(r *api.Report, d *records.Proposal, failed map[string]bool) {
+	if d.Drain {
 		return
 	}
-	m := api.ReportedMove{At: d.Decision.At.UTC(), DecisionID: records.ShortID(d.Decision.ID), VM: string(d.Decision.VM), VMName: d.Decision.VMName,
-		To: s.hostName(d.Decision.To), PredictedCS: api.KnownOrNil(float64(d.Decision.PredictedContentionDrop))}
+	m := api.ReportedMove{At: d.At.UTC(), DecisionID: d.ID, VM: string(d.VM), VMName: d.VMName,
+		To: s.hostName(d.To), PredictedCS: api.KnownOrNil(float64(d.Predicted))}
 	sum := &r.Moved
 	switch {
-	case d.Decision.Action == planner.ActionAdvise, d.Decision.Action == planner.ActionApprove && d.Answer != records.Approved:
+	case d.Action == planner.ActionAdvise, d.Action == planner.ActionApprove && d.Answer != records.Approved:
 		if d.Advice == nil { // not needed, had the VM left that was advised before
 			return
 		}
 		sum, m.Result = &r.Advised, "advised"
 		m.AvoidedCS = api.KnownOrNil(float64(d.Advice.Spared))
 		sum.ContentionCS += float64(d.Advice.Contention)
-	case d.Decision.Action != planner.ActionMove:
+	case d.Action != planner.ActionMove:
 		return
 	case failed[m.DecisionID]:
 		m.Result = "failed"
 		sum.Failed++
 	default:
 		m.Result = "moved"
-		if d.Outcome != nil && d.Outcome.Finding != planner.FoundUnknown {
-			m.AvoidedCS = api.KnownOrNil(max(0, float64(d.Outcome.Measured)))
+		if d.Measured != nil {
+			m.AvoidedCS = api.KnownOrNil(max(0, float64(*d.Measured)))
 		}
 	}
 	sum.Moves++
@@ -154,6 +129,10 @@ func (s *Source) addDecision(r *api.Report, d *records.Decision, failed map[stri
 func (s *Source) ClusterReport(ctx context.Context, back time.Duration) api.ClusterReport {
 	now := time.Now()
 	out := api.ClusterReport{At: now.UTC(), From: now.Add(-back).UTC(), Name: s.opts.Config().Mesh.Cluster}
+	var assessing sync.WaitGroup
+	if s.opts.Lookback != nil {
+		assessing.Go(func() { out.Assessment = s.opts.Lookback.Assess(ctx, api.Period{From: now.Add(-back), To: now}) })
+	}
 	own := api.HostReport{Name: s.opts.Name}
 	if r, err := s.Report(ctx, back); err != nil {
 		own.Problem = err.Error()
@@ -169,5 +148,6 @@ func (s *Source) ClusterReport(ctx context.Context, back time.Duration) api.Clus
 		}
 	}
 	slices.SortFunc(out.Hosts, func(a, b api.HostReport) int { return strings.Compare(a.Name, b.Name) })
+	assessing.Wait()
 	return out
 }

@@ -12,6 +12,7 @@ import (
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
 	"headroom/agent/internal/health"
+	"headroom/agent/internal/lookback"
 	"headroom/agent/internal/offline"
 	"headroom/agent/internal/power"
 	"headroom/agent/internal/rooms"
@@ -99,9 +100,10 @@ type Options struct {
 	Offers     *records.Offers
 	Totals     *records.Totals
 	Events     *events.Stream
-	Rooms      *rooms.Service   // nil: nothing is known about room but the careful slots
-	Offline    *offline.Service // nil: only running VMs migrate
-	Power      *power.Service   // nil: no host sleeps
+	Rooms      *rooms.Service    // nil: nothing is known about room but the careful slots
+	Offline    *offline.Service  // nil: only running VMs migrate
+	Lookback   *lookback.Service // nil: questions about the cluster's history are refused
+	Power      *power.Service    // nil: no host sleeps
 
 	// View returns what the agent knows now.
 	View func() View

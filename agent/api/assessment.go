@@ -1,0 +1,108 @@
+package api
+
+import "time"
+
+// Assessment is the part of a ClusterReport that is computed from the history of all hosts together.
+type Assessment struct {
+	// Migrations are those of the period, newest first.
+	Migrations []PastMigration `json:"migrations"`
+	// Advice has each VM and purpose once, standing advice first.
+	Advice []Advice `json:"advice"`
+	// Benefit is null if headroom has migrated no VM, or if the history of an involved host is missing.
+	Benefit *Benefit      `json:"benefit"`
+	Balance []HostBalance `json:"balance"`
+	// Waited lists the VMs with a noticeable CPU wait, the one with most first.
+	Waited []Consumer `json:"waited"`
+	// SizedVMs counts the running VMs that have enough history to judge their size.
+	SizedVMs   int           `json:"sized_vms"`
+	RunningVMs int           `json:"running_vms"`
+	Oversized  []OversizedVM `json:"oversized"`
+	Growing    []GrowingVM   `json:"growing"`
+	// Trend is null with less than a week of history, or if a host is missing.
+	Trend   *MemoryTrend `json:"trend"`
+	Missing []SilentHost `json:"missing"`
+}
+
+// AdviceState says what has become of advice.
+type AdviceState string
+
+// The states of Advice.
+const (
+	AdviceStanding  AdviceState = "standing"
+	AdviceApplied   AdviceState = "applied"
+	AdviceRejected  AdviceState = "rejected"
+	AdviceWithdrawn AdviceState = "withdrawn"
+)
+
+// Advice sums up the decisions that recommended migrating one VM for one purpose.
+type Advice struct {
+	VM      string  `json:"vm"`
+	VMName  string  `json:"vm_name"`
+	From    string  `json:"from"`
+	To      string  `json:"to"`
+	Purpose Purpose `json:"purpose"`
+	// State is standing, applied, rejected or withdrawn.
+	State      AdviceState `json:"state"`
+	First      time.Time   `json:"first"`
+	Last       time.Time   `json:"last"`
+	DecisionID string      `json:"decision_id"`
+	Why        string      `json:"why"`
+}
+
+// Benefit compares the CPU contention of a period with that of the placement without headroom's migrations.
+// Both are estimated in the same way, from the measured demand.
+type Benefit struct {
+	WithoutCS float64 `json:"without_core_seconds"`
+	WithCS    float64 `json:"with_core_seconds"`
+	// SavedCS is their difference. It is negative if the migrations did harm.
+	SavedCS float64 `json:"saved_core_seconds"`
+}
+
+// HostBalance has the load of a host, as shares of its capacity. The figures "before" are those of the placement
+// without headroom's migrations, and null if there is no Benefit.
+type HostBalance struct {
+	Host string `json:"host"`
+	// Memory is the share that is allocated now.
+	Memory       float64  `json:"memory"`
+	MemoryBefore *float64 `json:"memory_before"`
+	// PeakCPU is the 99th percentile of the demand, since the first migration if there is a Benefit.
+	PeakCPU       *float64 `json:"peak_cpu"`
+	PeakCPUBefore *float64 `json:"peak_cpu_before"`
+}
+
+// OversizedVM could do with half of its vCPUs or memory, or less. A suggestion that equals the size is no change.
+type OversizedVM struct {
+	VM             string   `json:"vm"`
+	Name           string   `json:"name"`
+	Days           float64  `json:"days"`
+	VCPUs          int      `json:"vcpus"`
+	PeakCores      float64  `json:"peak_cpu_cores"`
+	SuggestedVCPUs int      `json:"suggested_vcpus"`
+	MemoryMiB      float64  `json:"memory_mib"`
+	PeakMiB        *float64 `json:"peak_memory_mib"`
+	SuggestedMiB   float64  `json:"suggested_memory_mib"`
+}
+
+// GrowingVM is a VM whose guest will use all its memory if the trend continues.
+type GrowingVM struct {
+	VM        string    `json:"vm"`
+	Name      string    `json:"name"`
+	MemoryMiB float64   `json:"memory_mib"`
+	MiBPerDay float64   `json:"mib_per_day"`
+	FullAt    time.Time `json:"full_at"`
+}
+
+// MemoryTrend is the growth of the memory that is allocated to running VMs in the cluster.
+type MemoryTrend struct {
+	Days         int     `json:"days"`
+	AllocatedMiB float64 `json:"allocated_mib"`
+	CapacityMiB  float64 `json:"capacity_mib"`
+	// FailoverMiB is the capacity without the largest host.
+	FailoverMiB float64 `json:"failover_mib"`
+	// MiBPerDay is 0 if there is no steady growth.
+	MiBPerDay float64 `json:"mib_per_day"`
+	// HorizonDays is how far ahead the trend is followed. The times are null if they lie beyond it, or have passed.
+	HorizonDays int        `json:"horizon_days"`
+	FullAt      *time.Time `json:"full_at"`
+	FailoverAt  *time.Time `json:"failover_at"`
+}

@@ -1,0 +1,102 @@
+package api
+
+import "time"
+
+// MaxDiagnosis is the longest period of a Diagnosis.
+const MaxDiagnosis = 48 * time.Hour
+
+// Diagnosis says why a VM was slow in a period.
+type Diagnosis struct {
+	VM   string    `json:"vm"`
+	Name string    `json:"name"`
+	From time.Time `json:"from"`
+	To   time.Time `json:"to"`
+	// Incidents has the most relevant one first. It is empty if the data shows no cause.
+	Incidents []Incident `json:"incidents"`
+	// Hosts are those that have measured the VM in the period.
+	Hosts   []DiagnosedHost `json:"hosts"`
+	Missing []SilentHost    `json:"missing"`
+}
+
+// IncidentCause is what has slowed a VM down.
+type IncidentCause string
+
+// The causes of an Incident.
+const (
+	IncidentNeighbour   IncidentCause = "noisy-neighbour" // other VMs used more than usual
+	IncidentHostLoad    IncidentCause = "host-load"       // the host itself used the CPUs
+	IncidentOverload    IncidentCause = "overload"        // the host was full, and no other VM stands out
+	IncidentOwnLimit    IncidentCause = "own-limit"       // the VM used all that it may
+	IncidentMigration   IncidentCause = "migration"
+	IncidentUnexplained IncidentCause = "unexplained" // the VM waited although the host had idle CPUs
+)
+
+// Resource is cpu, memory, disk or network. Amounts of them are in cores, MiB and bytes per second.
+type Resource string
+
+// The resources.
+const (
+	ResourceCPU     Resource = "cpu"
+	ResourceMemory  Resource = "memory"
+	ResourceDisk    Resource = "disk"
+	ResourceNetwork Resource = "network"
+)
+
+// Incident is a time in which a VM was slowed down by one cause.
+type Incident struct {
+	// Cause is noisy-neighbour, host-load, overload, own-limit, migration or unexplained.
+	Cause IncidentCause `json:"cause"`
+	// Resource is cpu, memory, disk or network, in cores, MiB or bytes per second. A migration has none.
+	Resource Resource  `json:"resource,omitempty"`
+	Host     string    `json:"host"`
+	From     time.Time `json:"from"`
+	To       time.Time `json:"to"`
+	// AffectedS is how much of that time the VM was affected. The other figures are means over it.
+	AffectedS float64 `json:"affected_s"`
+	// WaitShare is the share of its runnable time for which the VM waited for a CPU.
+	WaitShare float64 `json:"wait_share"`
+	// Used and Limit are those of the VM if it was at its own limit, and else those of the host.
+	Used  float64 `json:"used"`
+	Limit float64 `json:"limit"`
+	// HostCores is what the host itself used; null: not measured.
+	HostCores *float64 `json:"host_cores"`
+	// Consumers are the VMs that caused the incident, then the largest others.
+	Consumers []Neighbour    `json:"consumers"`
+	Migration *PastMigration `json:"migration,omitempty"`
+}
+
+// Neighbour compares what a VM used of a resource with what is usual for it.
+type Neighbour struct {
+	VM       string   `json:"vm"`
+	Name     string   `json:"name"`
+	Resource Resource `json:"resource"`
+	Used     float64  `json:"used"`
+	// Usual is the median of the calm time before, or else of the week; null: not known.
+	Usual *float64 `json:"usual"`
+	// IsNew is true if the VM had just started or arrived on the host.
+	IsNew   bool `json:"is_new,omitempty"`
+	IsCause bool `json:"is_cause,omitempty"`
+}
+
+// DiagnosedHost is what one host has measured and decided in the period of a Diagnosis.
+type DiagnosedHost struct {
+	Host      string  `json:"host"`
+	MeasuredS float64 `json:"measured_s"`
+	// Cores and WaitShare are the means of the VM.
+	Cores     float64 `json:"cpu_cores"`
+	WaitShare float64 `json:"wait_share"`
+	VCPUs     int     `json:"vcpus"`
+	// Unusual lists the VMs with far more disk or network traffic than usual. That alone proves no cause.
+	Unusual []Neighbour `json:"unusual"`
+	// Decisions are those during the host's incidents, oldest first.
+	Decisions []PastDecision `json:"decisions"`
+	// MoreDecisions is true if some are not listed.
+	MoreDecisions bool `json:"more_decisions,omitempty"`
+}
+
+// PastDecision is the short record of a Decision.
+type PastDecision struct {
+	ID      string    `json:"id"`
+	At      time.Time `json:"at"`
+	Summary string    `json:"summary"`
+}

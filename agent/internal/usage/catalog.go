@@ -1,0 +1,167 @@
+package usage
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"headroom/agent/platform"
+	"headroom/agent/records"
+	"headroom/agent/vms"
+)
+
+const (
+	kindVM = "vm"
+	// saveInterval is how often the entry of a running VM is written. After a crash, LastSeen may be so much too early.
+	saveInterval = time.Hour
+	maxEntries   = 10_000
+	maxSizes     = 16
+)
+
+// Size is the configuration of a VM from a time on.
+type Size struct {
+	Since     time.Time `json:"since"`
+	VCPUs     int       `json:"vcpus"`
+	MemoryMiB float64   `json:"memory_mib"`
+	// CPULimit is in cores; 0: none.
+	CPULimit float64 `json:"cpu_limit,omitempty"`
+}
+
+// MaxCores returns the most CPU that the VM can use.
+func (s Size) MaxCores() float64 { return min(float64(s.VCPUs), cmp.Or(s.CPULimit, float64(s.VCPUs))) }
+
+// Entry describes a VM that runs or ran on this host.
+type Entry struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	// Reference is its number under a manager.
+	Reference string `json:"reference,omitempty"`
+	// FirstSeen is zero if the VM is older than the catalog.
+	FirstSeen time.Time `json:"first_seen,omitzero"`
+	LastSeen  time.Time `json:"last_seen"`
+	IsRunning bool      `json:"is_running,omitempty"`
+	// Sizes has the oldest one first.
+	Sizes []Size `json:"sizes"`
+
+	savedAt time.Time
+}
+
+// SizeAt returns the size at a time, or the oldest one that is known.
+func (e *Entry) SizeAt(at time.Time) (size Size) {
+	for i, s := range e.Sizes {
+		if i == 0 || !s.Since.After(at) {
+			size = s
+		}
+	}
+	return size
+}
+
+// LatestSize returns the size that the VM had last.
+func (e *Entry) LatestSize() Size { return e.SizeAt(e.LastSeen) }
+
+// MayHaveData reports whether to read the VM's history for a period. A running VM may have imported data of any time.
+func (e *Entry) MayHaveData(from, to time.Time) bool {
+	return e.IsRunning || e.FirstSeen.Before(to) && e.LastSeen.Add(saveInterval).After(from)
+}
+
+// Catalog keeps the names and sizes of VMs for as long as their history. It is safe for concurrent use.
+type Catalog struct {
+	store records.Store
+
+	mu      sync.Mutex
+	entries map[string]Entry
+}
+
+// LoadCatalog reads the entries from before a restart.
+func LoadCatalog(store records.Store) (*Catalog, error) {
+	stored, err := store.Records(kindVM, time.Time{}, "", maxEntries)
+	if err != nil {
+		return nil, fmt.Errorf("read the names of VMs: %w", err)
+	}
+	c := &Catalog{store: store, entries: map[string]Entry{}}
+	for _, record := range stored {
+		var e Entry
+		if json.Unmarshal(record.Value, &e) == nil {
+			c.entries[e.ID] = e
+		}
+	}
+	return c, nil
+}
+
+// NoteVMs takes the VMs that are on the host now.
+func (c *Catalog) NoteVMs(now time.Time, list []vms.VM) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var errs []error
+	isFirst := len(c.entries) == 0
+	isRunning := map[string]bool{}
+	for i := range list {
+		dom := &list[i].Domain
+		if dom.State != platform.Running {
+			continue
+		}
+		isRunning[dom.ID] = true
+		e, isKnown := c.entries[dom.ID]
+		if !isKnown && !isFirst {
+			e.FirstSeen = now
+		}
+		hasChanged := e.noteVM(now, &list[i])
+		c.entries[e.ID] = e
+		if hasChanged || now.Sub(e.savedAt) >= saveInterval {
+			errs = append(errs, c.saveEntry(now, e))
+		}
+	}
+	for id, e := range c.entries {
+		if e.IsRunning && !isRunning[id] {
+			e.IsRunning = false
+			errs = append(errs, c.saveEntry(now, e))
+		}
+	}
+	if len(c.entries) > maxEntries {
+		for _, e := range c.sortEntries()[maxEntries:] {
+			delete(c.entries, e.ID)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (e *Entry) noteVM(now time.Time, vm *vms.VM) (hasChanged bool) {
+	dom, last := &vm.Domain, e.LatestSize()
+	size := Size{Since: last.Since, VCPUs: dom.VCPUs, MemoryMiB: dom.MaxMemoryMiB, CPULimit: vm.CPULimit}
+	hasChanged = size != last || e.Name != dom.Name || !e.IsRunning
+	if size != last {
+		size.Since = now
+		e.Sizes = slices.Concat(e.Sizes[max(0, len(e.Sizes)+1-maxSizes):], []Size{size})
+	}
+	e.ID, e.Name, e.Reference = dom.ID, dom.Name, dom.Reference
+	e.LastSeen, e.IsRunning = now, true
+	return hasChanged
+}
+
+func (c *Catalog) saveEntry(now time.Time, e Entry) error {
+	e.savedAt = now
+	c.entries[e.ID] = e
+	value, err := json.Marshal(e)
+	if err != nil {
+		return err
+	}
+	return c.store.PutRecord(kindVM, e.LastSeen, e.ID, value)
+}
+
+// ListEntries returns all entries, the most recently seen first.
+func (c *Catalog) ListEntries() []Entry {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.sortEntries()
+}
+
+func (c *Catalog) sortEntries() []Entry {
+	return slices.SortedFunc(maps.Values(c.entries), func(a, b Entry) int {
+		return cmp.Or(b.LastSeen.Compare(a.LastSeen), cmp.Compare(a.ID, b.ID))
+	})
+}

@@ -1,0 +1,106 @@
+package usage
+
+import (
+	"time"
+
+	"headroom/agent/api"
+)
+
+// Sum is the integral of a metric over the Seconds for which it is known.
+type Sum struct {
+	Total   float64 `json:"total"`
+	Seconds float64 `json:"seconds"`
+	Peak    float64 `json:"peak"`
+}
+
+// Mean returns the mean, or nil if nothing is known.
+func (s Sum) Mean() *float64 { return api.KnownOrNil(s.Total / s.Seconds) }
+
+func (s *Sum) addSum(other Sum) {
+	s.Total += other.Total
+	s.Seconds += other.Seconds
+	s.Peak = max(s.Peak, other.Peak)
+}
+
+func (s *Sum) addStep(series api.Series, step int, seconds float64) {
+	if mean := series.Mean.At(step); IsKnown(mean) {
+		s.addSum(Sum{Total: mean * seconds, Seconds: seconds, Peak: series.Peak.At(step)})
+	}
+}
+
+// Use has the sums of what a VM has used.
+type Use struct {
+	CPU         Sum `json:"cpu,omitzero"`
+	GuestMemory Sum `json:"guest_memory,omitzero"`
+	Resident    Sum `json:"resident,omitzero"`
+	Disk        Sum `json:"disk,omitzero"`
+	Network     Sum `json:"network,omitzero"`
+}
+
+// ListSums returns pointers to all fields, always in the same order.
+func (u *Use) ListSums() [5]*Sum {
+	return [...]*Sum{&u.CPU, &u.GuestMemory, &u.Resident, &u.Disk, &u.Network}
+}
+
+// AddUse adds the use of another time.
+func (u *Use) AddUse(other Use) {
+	for i, sum := range u.ListSums() {
+		sum.addSum(*other.ListSums()[i])
+	}
+}
+
+// listUseSeries returns the series in the order of Use.ListSums.
+func (c Columns) listUseSeries() [5]api.Series {
+	return [...]api.Series{c[api.MetricCPU], c[api.MetricMemoryUsed], c[api.MetricMemoryResident],
+		c.UseOf(api.ResourceDisk), c.UseOf(api.ResourceNetwork)}
+}
+
+// WorstWait is the step with the longest noticeable CPU wait.
+type WorstWait struct {
+	At          time.Time `json:"at"`
+	CoreSeconds float64   `json:"core_seconds"`
+	Share       float64   `json:"share"`
+}
+
+// Totals sums up the history of a VM on one host.
+type Totals struct {
+	Measured Use       `json:"measured,omitzero"`
+	Imported Use       `json:"imported,omitzero"`
+	Wait     Sum       `json:"wait,omitzero"`
+	Worst    WorstWait `json:"worst,omitzero"`
+}
+
+// AddTotals adds the totals of another time.
+func (t *Totals) AddTotals(other *Totals) {
+	t.Measured.AddUse(other.Measured)
+	t.Imported.AddUse(other.Imported)
+	t.Wait.addSum(other.Wait)
+	if other.Worst.CoreSeconds > t.Worst.CoreSeconds {
+		t.Worst = other.Worst
+	}
+}
+
+// sumTable returns the totals of each run of so many steps.
+func sumTable(table Table, g Grid, run int) []Totals {
+	all := make([]Totals, (g.Len+run-1)/run)
+	measured, imported := table.Measured.listUseSeries(), table.Imported.listUseSeries()
+	used, wait := table.Measured[api.MetricCPU].Mean, table.Measured[api.MetricCPUWait]
+	for step := range g.Len {
+		t, seconds := &all[step/run], table.Seconds.At(step)
+		if !(seconds > 0) {
+			for i, sum := range t.Imported.ListSums() {
+				sum.addStep(imported[i], step, g.Step.Seconds())
+			}
+			continue
+		}
+		for i, sum := range t.Measured.ListSums() {
+			sum.addStep(measured[i], step, seconds)
+		}
+		t.Wait.addStep(wait, step, seconds)
+		waited := wait.Mean.At(step)
+		if IsNoticeableWait(used.At(step), waited) && waited*seconds > t.Worst.CoreSeconds {
+			t.Worst = WorstWait{At: g.StartOf(step), CoreSeconds: waited * seconds, Share: WaitShare(used.At(step), waited)}
+		}
+	}
+	return all
+}
