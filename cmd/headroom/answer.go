@@ -19,8 +19,8 @@ type answerCmd struct {
 func (c *answerCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reject ID|VM",
-		Short: "Reject a migration that waits for approval or is planned",
-		Long: `Reject a migration that waits for approval or is planned. ID is that of the decision.
+		Short: "Reject advice, or a migration that waits for approval or is planned",
+		Long: `Reject advice, or a migration that waits for approval or is planned. ID is that of the decision.
 With the name of a VM, it is the latest decision about that VM. Migrations wait for
 approval when the agent runs in mode approve. "headroom plan" lists the planned ones.
 
@@ -30,17 +30,19 @@ avoid. Meanwhile the agent may propose to move another VM.`,
 		Example: "  headroom decisions\n  headroom reject 1789041600000000000\n  headroom reject web1",
 	}
 	if c.approve {
-		cmd.Use, cmd.Short = "approve ID|VM", "Approve a migration that waits for approval or is planned"
-		cmd.Long = `Approve a migration that waits for approval or is planned. ID is that of the decision.
-With the name of a VM, it is the latest decision about that VM. Migrations wait for
-approval when the agent runs in mode approve. "headroom plan" lists the planned ones.
+		cmd.Use, cmd.Short = "approve ID|VM", "Apply advice, or approve a migration that waits for approval or is planned"
+		cmd.Long = `Apply advice, or approve a migration that waits for approval or is planned. Give the ID
+of a decision, or the name of a VM for the latest decision about it.
 
-The agent checks the migration again in its next planning round. It starts if it is still
+In mode advise, the advised migration starts at once if its destination still accepts the
+VM. It counts in "headroom report" with the cause of the advice.
+
+In mode approve, the next planning round checks the migration again. It starts if it is still
 worthwhile, no rule forbids it and a host accepts the VM. That host can be another
 one than the decision names. An approval that has not been used expires after the
 time planner.approval_expires. That of a planned migration expires when the contention
 was to begin.`
-		cmd.Example = "  headroom decisions\n  headroom approve 1789041600000000000"
+		cmd.Example = "  headroom approve web1\n  headroom approve 1789041600000000000"
 	}
 	cmd.Args = exactArgs(1)
 	cmd.ValidArgsFunction = c.completeArgument(c.waitingDecisions)
@@ -57,6 +59,9 @@ was to begin.`
 }
 
 func answerLine(a api.AnswerReply, host targetHost) string {
+	if a.To != "" {
+		return "advice applied: " + a.VMName + " is migrating to " + a.To
+	}
 	if a.Approved {
 		return "approved: " + a.VMName + " moves as soon as it should, if that is still worthwhile; expires at " + words.Time(a.Until)
 	}

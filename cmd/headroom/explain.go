@@ -1,66 +1,112 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/retro"
+	"headroom/cmd/headroom/internal/story"
 	"headroom/cmd/headroom/internal/words"
 	"headroom/planner/negotiate"
 )
 
-// explainCmd explains a decision.
-type explainCmd struct{ *env }
+// explainCmd explains a decision, or why a VM was slow.
+type explainCmd struct {
+	*env
+	at     pastValue
+	within time.Duration
+}
 
 func (c *explainCmd) newCommand() *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "explain VM|DECISION",
-		Short: "Explain why a VM moved or stayed",
-		Long: `Explain why a VM moved or stayed. Give a VM for the latest decision about it, or the
-ID of a decision.
+		Short: "Explain why a VM migrated or stayed, or why it was slow",
+		Long: `Explain why a VM migrated or stayed. Give a VM for the latest decision about it, or the
+ID of a decision. After a summary, the output says which value decided, what would have
+changed the decision, and why other hosts refused. Some minutes after the decision it
+also says whether the prediction was right.
 
-The output says which value decided, what would have changed the decision, and why
-other hosts refused. Some minutes after the decision it also says whether the
-prediction was right.`,
-		Example: "  headroom explain web1\n  headroom explain 1789041600000000000",
+With --at, explain why the VM was slow at that time: because of a noisy neighbour, the
+host's own load, an overloaded host, the VM's own limit or a migration. The output also
+says what headroom decided then. A day without a time covers the whole day.`,
+		Example: "  headroom explain web1\n  headroom explain web1 --at 'yesterday 14:00'\n  headroom explain 1789041600000000000",
 		Args:    exactArgs(1),
 
 		ValidArgsFunction: c.completeArgument(c.vmNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var arrival string
-			x, err := lookAtVM(cmd.Context(), c.env, args[0], func(client *api.Client, ctx context.Context, vm string) (api.Explanation, error) {
-				x, err := client.Explain(ctx, vm)
-				if err == nil && !c.json && !isDecisionID(vm) {
-					arrival = describeArrival(ctx, client, vm)
-				}
-				return x, err
-			})
-			if err != nil {
-				return err
+			if cmd.Flags().Changed("at") || cmd.Flags().Changed("within") {
+				return c.explainSlowness(cmd.Context(), args[0])
 			}
-			return c.printResult(x, func(w *tabwriter.Writer) {
-				writeLines(w, x.Text)
-				writeRow(w, "Decision: "+x.Decision.ID)
-				writeRow(w, learnedLine(x.Learned))
-				if arrival != "" {
-					writeRow(w, arrival)
-				}
-			})
+			return c.explainDecision(cmd.Context(), args[0])
 		},
 	}
+	cmd.Flags().Var(&c.at, "at", "explain why the VM was slow at this `time`, such as 'yesterday 14:00', 2h or now")
+	addDuration(cmd.Flags(), &c.within, "within", 15*time.Minute, "examine this `time` before and after --at, at most 24h")
+	return cmd
 }
 
-// describeArrival says where a VM has come from, if its last migration has brought it to the host of the client. Only
-// the source knows why.
-func describeArrival(ctx context.Context, client *api.Client, vm string) string {
-	last, _ := client.Migrations(ctx, api.Query{VM: vm, Limit: 1}) // the explanation stands without it
+func (c *explainCmd) explainSlowness(ctx context.Context, vm string) error {
+	at := cmp.Or(c.at.Time, time.Now())
+	period := api.Period{From: at.Add(-c.within), To: at.Add(c.within)}
+	if c.at.isDay {
+		period = api.Period{From: at, To: at.AddDate(0, 0, 1)}
+	}
+	d, err := c.useClient().Diagnose(ctx, vm, period)
+	if err != nil {
+		return err
+	}
+	return c.printResult(d, func(w *tabwriter.Writer) {
+		text := retro.DescribeDiagnosis(&d)
+		writeLines(w, text.Findings)
+		writeLines(w, text.Notes)
+		writeTables(w, text.Tables...)
+	})
+}
+
+func (c *explainCmd) explainDecision(ctx context.Context, what string) error {
+	var arrival string
+	x, err := lookAtVM(ctx, c.env, what, func(client *api.Client, ctx context.Context, vm string) (api.Explanation, error) {
+		x, err := client.Explain(ctx, vm)
+		if err == nil && !c.json && !isDecisionID(vm) {
+			arrival = describeArrival(ctx, client, c.useClient(), vm)
+		}
+		return x, err
+	})
+	if err != nil {
+		return err
+	}
+	return c.printResult(x, func(w *tabwriter.Writer) {
+		if arrival != "" {
+			writeRow(w, arrival)
+		}
+		writeLines(w, story.ListReasons(&x.Decision, x.Text))
+		writeRow(w, "Decision: "+x.Decision.ID)
+		writeRow(w, learnedLine(x.Learned))
+	})
+}
+
+// describeArrival says when and why a VM has migrated to its host, if it has. Only the source knows why, and is asked through relay.
+func describeArrival(ctx context.Context, host, relay *api.Client, vm string) string {
+	last, _ := host.Migrations(ctx, api.Query{VM: vm, Limit: 1}) // the explanation stands without it
 	if len(last) == 0 || last[0].Outcome != string(negotiate.DestOwned) {
 		return ""
 	}
-	return fmt.Sprintf("It has come from %s (%s). Ask that host why it moved.", last[0].From, words.Time(last[0].Started))
+	m := &last[0]
+	text := fmt.Sprintf("%s migrated from %s to %s at %s", m.VMName, m.From, m.To, words.Time(m.Started))
+	atSource, _ := relay.On(m.From).Migrations(ctx, api.Query{VM: m.VM, Limit: 1})
+	switch {
+	case len(atSource) == 0 || atSource[0].Attempt != m.Attempt || atSource[0].Purpose == "":
+		return text + "."
+	case atSource[0].Summary == "":
+		return text + ": " + retro.NamePurpose(atSource[0].Purpose) + "."
+	}
+	return fmt.Sprintf("%s: %s (decision %s).", text, atSource[0].Summary, atSource[0].DecisionID)
 }
 
 func writeLines(w *tabwriter.Writer, text []string) {
@@ -74,7 +120,7 @@ func learnedLine(l api.Learned) string {
 	if l.Migrations == 0 {
 		return "Learned: nothing yet, because no migration from this host has succeeded."
 	}
-	text := fmt.Sprintf("Learned from %d migrations: predicted copy times are multiplied by %.2f, predicted blackouts by %.2f",
+	text := fmt.Sprintf("Learned from %d migrations: predicted copy times are multiplied by %.2f, predicted downtimes by %.2f",
 		l.Migrations, l.CopyFactor, l.BlackoutFactor)
 	for i, e := range l.Links {
 		if i == 3 {
@@ -104,6 +150,7 @@ can differ from that of the next round.`,
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return showHosts(cmd.Context(), c.env, (*api.Client).Plan, func(w *tabwriter.Writer, p api.Plan) {
+				writeLines(w, story.ListReasons(&p.Decision, nil))
 				plannedTable(w, p.Planned)
 				writeLines(w, p.Text)
 				writeRow(w, learnedLine(p.Learned))

@@ -48,14 +48,9 @@ func parseMoment(written string, now time.Time) (time.Time, error) {
 
 // parseMomentAfter is parseMoment, where the next time and a duration count from base.
 func parseMomentAfter(written string, now, base time.Time) (time.Time, error) {
-	text := strings.ToUpper(strings.Join(strings.Fields(strings.ReplaceAll(written, ",", " ")), " "))
-	for _, layout := range []string{"2006-01-02 15:04:05Z07:00", "2006-01-02 15:04Z07:00", time.DateTime} {
-		if t, err := time.ParseInLocation(layout, strings.Replace(text, "T", " ", 1), now.Location()); err == nil {
-			return t, nil
-		}
-	}
-	if text == "NOW" {
-		return now, nil
+	text := normalizeMoment(written)
+	if t, ok := parseTimestamp(text, now); ok {
+		return t, nil
 	}
 	length := strings.TrimPrefix(strings.TrimPrefix(strings.TrimSpace(written), "+"), "in ")
 	if d, err := units.ParseDuration(length); err == nil && d > 0 {
@@ -68,6 +63,20 @@ func parseMomentAfter(written string, now, base time.Time) (time.Time, error) {
 		}
 	}
 	return time.Time{}, fmt.Errorf(`%.40q is not a time: give one such as "22:00", "tomorrow 02:00", "Sat 22:00", "2027-01-31 22:00" or "+2h"`, written)
+}
+
+func normalizeMoment(written string) string {
+	return strings.ToUpper(strings.Join(strings.Fields(strings.ReplaceAll(written, ",", " ")), " "))
+}
+
+// parseTimestamp reads "NOW", or a date and time with seconds or an offset.
+func parseTimestamp(text string, now time.Time) (time.Time, bool) {
+	for _, layout := range []string{"2006-01-02 15:04:05Z07:00", "2006-01-02 15:04Z07:00", time.DateTime} {
+		if t, err := time.ParseInLocation(layout, strings.Replace(text, "T", " ", 1), now.Location()); err == nil {
+			return t, true
+		}
+	}
+	return now, text == "NOW"
 }
 
 // momentPattern finds a day and a time of day, each of which may be missing. Dates with slashes are left out, as

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"headroom/cmd/headroom/internal/retro"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -53,4 +54,31 @@ func joinNotes(a, b string) string {
 		return a + b
 	}
 	return a + "; " + b
+}
+
+// cellEscapes keep a name within its cell.
+var cellEscapes = strings.NewReplacer("\t", `\t`, "\n", `\n`)
+
+// writeTables writes the tables that have rows, each after an empty line.
+func writeTables(w io.Writer, tables ...retro.Table) {
+	for _, t := range tables {
+		if len(t.Rows) == 0 {
+			continue
+		}
+		writeRow(w)
+		if t.Title != "" {
+			writeRow(w, t.Title+":")
+		}
+		writeRow(w, strings.ToUpper(strings.Join(t.Head, "\t")))
+		for _, row := range t.Rows {
+			var cells []string
+			for _, cell := range row.Cells {
+				cells = append(cells, cellEscapes.Replace(cell))
+			}
+			writeRow(w, cells...)
+		}
+		if t.Note != "" {
+			writeRow(w, t.Note)
+		}
+	}
 }

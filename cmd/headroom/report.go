@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -10,7 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/units"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/retro"
 	"headroom/cmd/headroom/ui"
 )
 
@@ -29,19 +28,20 @@ type reportAnswer struct {
 	Surplus *api.Surplus `json:"surplus"`
 }
 
-const reportedMoves = 20 // that the text lists
+// reportRows is the length of each list in the text.
+const reportRows = 10
 
 func (c *reportCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "report",
-		Short: "Say what headroom moved, or would have moved, and what that spared the VMs",
-		Long: `Say what headroom moved in the whole cluster, and whether the VMs then waited less for
-CPU, as predicted. Of hosts in mode advise, say what it would have moved, what the VMs
-then lacked, and how much of it the moves would have spared them.
+		Short: "Report what headroom migrated or advised, its benefit, oversized VMs and trends",
+		Long: `Report on the whole cluster: migrations and advice by cause, the CPU wait that they saved
+or would have saved, the balance of the hosts, the VMs that waited most, oversized VMs,
+and when memory or N+1 runs out at the present trend.
 
-All figures are measured. The agent compares the demand of the VMs with the cores of the
-host, with and without the VM that should have left. The report also says what it cannot
-know, for instance because an agent was off.
+The benefit is an estimate. It compares the period with a placement in which each VM
+stayed where it was at the start, or where an operator put it. Sizes and trends need
+7 days of history. The report lists its assumptions, and the hosts that are missing.
 
 It adds which hosts could be off in the coming week, as "headroom capacity" does.`,
 		Example: "  headroom report --since 7d\n  headroom report --html > report.html",
@@ -81,7 +81,7 @@ func adviseOnSurplus(c *api.Capacity, err error, idleWatts float64) []string {
 	case err != nil:
 		return []string{fmt.Sprintf("%s: %v.", unknown, err)}
 	case c.Surplus == nil:
-		return []string{unknown + " while a host is silent, takes no VMs or is to be drained, or with more than 64 hosts."}
+		return []string{unknown + " while a host is unreachable, takes no VMs or is to be drained, or with more than 64 hosts."}
 	case c.Surplus.HostHours == 0:
 		return c.Surplus.Explain(idleWatts)
 	}
@@ -89,25 +89,12 @@ func adviseOnSurplus(c *api.Capacity, err error, idleWatts float64) []string {
 }
 
 func reportTable(w *tabwriter.Writer, r *api.ClusterReport, advice []string) {
-	s := ui.NewReportStory(r, reportedMoves)
-	writeRow(w, s.Title+"\n\n"+strings.Join(s.Findings, "\n")+"\n\n"+strings.Join(advice, "\n")+"\n")
-	if len(s.Hosts) > 0 {
-		writeRow(w, "HOST", "MODE", "LACKED(core-s)", "ADVISED", "MOVED", "SPARED(core-s)")
-		for _, h := range s.Hosts {
-			writeRow(w, h.Name, h.Mode, fmt.Sprintf("%.0f", h.ContentionCS), itoa(h.Advised.Moves), itoa(h.Moved.Moves),
-				fmt.Sprintf("%.0f", h.Advised.AvoidedCS+h.Moved.AvoidedCS))
-		}
-		writeRow(w)
-	}
-	if len(s.Moves) > 0 {
-		writeRow(w, "TIME", "VM", "FROM", "TO", "RESULT")
-		for _, m := range s.Moves {
-			writeRow(w, words.Time(m.At), m.VMName, m.From, m.To, m.Text)
-		}
-		writeRow(w)
-	}
-	writeRow(w, "What this report cannot know:")
-	for _, text := range s.Unknown {
+	report := retro.NewReport(r, reportRows)
+	writeRow(w, report.Title+"\n")
+	writeLines(w, append(report.Findings, advice...))
+	writeTables(w, report.Tables...)
+	writeRow(w, "\nAssumptions and limits:")
+	for _, text := range report.Limits {
 		writeRow(w, "  "+text)
 	}
 }

@@ -130,7 +130,7 @@ var otherWords = map[string][]string{
 	"capacity": {"n+1", "ha", "failover"}, "migrate": {"move", "mv", "relocate"}, "drain": {"maintenance", "evacuate", "empty"},
 	"undrain": {"maintenance", "restore"}, "doctor": {"check", "diagnose"}, "ui": {"web", "dashboard", "gui"},
 	"vms": {"list", "ls", "guests", "domains"}, "plan": {"balance", "rebalance"}, "place": {"placement", "schedule", "where"},
-	"rules": {"affinity", "anti-affinity", "pin"}, "forecast": {"history", "predict"}, "migrations": {"history", "tasks"},
+	"rules": {"affinity", "anti-affinity", "pin"}, "forecast": {"predict"}, "migrations": {"tasks"}, "history": {"stats", "usage", "graph"},
 	"cert": {"login", "operator", "operators", "user", "users"}, "power": {"sleep", "wake", "dpm"}, "health": {"problems", "alerts", "alarms"},
 }
 
@@ -151,6 +151,7 @@ func addCommands(root *cobra.Command, e *env) {
 		(&healthCmd{env: e}).newCommand(),
 		(&clusterCmd{env: e}).newCommand(),
 		(&explainCmd{env: e}).newCommand(),
+		(&historyCmd{env: e}).newCommand(),
 		(&capacityCmd{env: e}).newCommand(),
 		(&migrateCmd{env: e}).newCommand(),
 		(&drainCmd{env: e}).newCommand(),

@@ -48,7 +48,7 @@ const (
 
 var commandsByScope = map[scope][]string{
 	scopeCluster: {"cluster", "explain", "capacity", "migrate", "doctor", "ui", "top", "vms", "forecast", "members", "report", "audit",
-		"approve", "reject", "pause", "resume", "place", "reserve", "rules", "power wake", "health", "mode"},
+		"history", "approve", "reject", "pause", "resume", "place", "reserve", "rules", "power wake", "health", "mode"},
 	scopeEachHost: {"status", "plan", "decisions", "migrations", "events", "power"},
 	scopeHost:     {"power sleep", "power trial"},
 	scopeFiles:    {"backtest", "simulate"},

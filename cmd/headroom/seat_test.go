@@ -200,7 +200,7 @@ func orderFromSeat(t *testing.T) {
 	})
 	waitFor(t, "the new host of db1 names its former one", func() bool {
 		out, _, _ := runFromSeat(t, "explain db1")
-		return strings.Contains(out, "It has come from hv2")
+		return strings.Contains(out, " migrated from hv2 to ")
 	})
 }
 

@@ -166,7 +166,7 @@ func memoryLine(h api.Host) string {
 	if u == nil {
 		return fmt.Sprintf("%s of %s free", words.Memory(h.MemoryFree), words.Memory(h.MemoryMiB))
 	}
-	return fmt.Sprintf("%s in use: VMs have %s of %s; %s are not occupied",
+	return fmt.Sprintf("%s allocated to VMs (%s of %s usable); the kernel reports %s available",
 		words.MemoryShare(u), words.Memory(u.AllocatedMiB), words.Memory(u.UsableMiB), words.Memory(h.MemoryFree))
 }
 

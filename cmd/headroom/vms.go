@@ -146,7 +146,7 @@ func vmCells(v *api.VM) []string {
 	if guard == "paused" { // would read like the state of the VM
 		guard = "paused-copy"
 	}
-	return []string{strings.NewReplacer("\t", `\t`, "\n", `\n`).Replace(v.Name), v.State, itoa(v.VCPUs), words.MiB(v.MemoryMiB),
+	return []string{cellEscapes.Replace(v.Name), v.State, itoa(v.VCPUs), words.MiB(v.MemoryMiB),
 		words.Optional(v.RSSMiB, "%.0f"), used, wait,
 		words.OptionalCores(v.PeakP50Cores), words.OptionalCores(v.PeakP90Cores), words.OrAbsent(v.Method), v.Mode, words.OrAbsent(guard), words.OrAbsent(note)}
 }

@@ -23,6 +23,7 @@ type askBody struct {
 	Decision     *api.Decision
 	DecisionLink string
 	Back         string
+	Preview      *drainPreview
 }
 
 // choice is an option of a form.
@@ -105,6 +106,9 @@ func (s *Server) newQuestion(r *http.Request, p *pendingOrder, problem error) (p
 	}
 	if p.order.TakesHost {
 		body.Hosts = order.ListDestinations(p.cluster, p.args.Host)
+	}
+	if p.name == order.Drain {
+		body.Preview = previewDrain(r.Context(), p.client)
 	}
 	if p.order.IsAnswer {
 		d, err := p.client.Decision(r.Context(), p.args.What)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/units"
 )
 
 // plot maps times and cores to the coordinates of a picture.
@@ -157,7 +158,7 @@ type tick struct {
 
 // tickSteps are the distances that ticks can have.
 var tickSteps = []time.Duration{time.Minute, 2 * time.Minute, 5 * time.Minute, 15 * time.Minute, 30 * time.Minute,
-	time.Hour, 3 * time.Hour, 6 * time.Hour, 12 * time.Hour, 24 * time.Hour, 7 * 24 * time.Hour}
+	time.Hour, 3 * time.Hour, 6 * time.Hour, 12 * time.Hour, units.Day, 2 * units.Day, 7 * units.Day, 14 * units.Day, 56 * units.Day}
 
 // ticks returns the times on the axis, at most n and some.
 func (p *plot) ticks(n int) []tick {
@@ -173,7 +174,7 @@ func (p *plot) ticks(n int) []tick {
 	var out []tick
 	for t := p.From.Add(offset).Truncate(step).Add(step - offset); t.Before(p.To); t = t.Add(step) {
 		label := t.Local().Format("15:04")
-		if step >= 24*time.Hour {
+		if step >= units.Day || step >= 3*time.Hour && label == "00:00" {
 			label = t.Local().Format("Jan 2")
 		}
 		if x := p.x(t); x > p.Left+16 && x < p.Right-16 { // the label must fit

@@ -66,7 +66,11 @@ func (s *Server) showVM(r *http.Request) (page, error) {
 		return page{}, err
 	}
 	chosen := chooseSpan(r, f.Far != nil && f.Far.CPU.Ready)
-	history, err := client.History(r.Context(), name, chosen.Back, chosen.Back/120)
+	step := chosen.Back / 120
+	if chosen.Day {
+		step = api.ImportStep // imports and the history from earlier hosts exist only at this resolution
+	}
+	history, err := client.History(r.Context(), name, chosen.Back, step)
 	if err != nil {
 		return page{}, err
 	}
@@ -89,7 +93,7 @@ func (s *Server) showVM(r *http.Request) (page, error) {
 	reach, target := s.newReach(frame.Cluster), order.Arguments{Host: host, What: name}
 	body.Rules = listRules(rules.Rules, list[i].ID, reach, target)
 	for _, m := range listMoveLines(frame.Cluster, reach, now, math.MaxInt) {
-		if m.Migration != nil && m.Migration.VM == list[i].ID && len(body.Moves) < 5 {
+		if m.Migration != nil && m.Migration.VM == list[i].ID {
 			body.Moves = append(body.Moves, m)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/order"
+	"headroom/cmd/headroom/internal/retro"
 	"headroom/cmd/headroom/internal/story"
 	"headroom/cmd/headroom/internal/words"
 )
@@ -124,37 +126,6 @@ func foreseesDay(c *api.Cluster) bool {
 	return slices.ContainsFunc(c.Hosts, func(h api.ClusterHost) bool { return h.Overview != nil && len(h.Overview.Day.Cores) > 0 })
 }
 
-// migrationsBody is the page of all migrations.
-type migrationsBody struct {
-	Moves  []moveLine
-	Charts []clusterChart
-}
-
-func (s *Server) showMigrations(r *http.Request) (page, error) {
-	c, _, err := s.clusterFor(r)
-	if err != nil {
-		return page{}, err
-	}
-	now := time.Now()
-	body := migrationsBody{Moves: listMoveLines(c, s.newReach(c), now, 200)}
-	if len(body.Moves) > 0 {
-		latest := body.Moves[:min(12, len(body.Moves))]
-		back := max(10*time.Minute, now.Sub(latest[len(latest)-1].At)*21/20)
-		ahead := max(back/20, latest[0].At.Sub(now)*21/20)
-		for _, l := range []layout{wideLanes, narrowLanes} {
-			body.Charts = append(body.Charts, newClusterChart(l, hostsOf(latest, story.ListHosts(c, now)), span{Back: back, Ahead: ahead}, now))
-		}
-	}
-	return page{name: "migrations", Title: "Migrations", Frame: s.newFrame(c, "migrations"), Body: body}, nil
-}
-
-// hostsOf returns the hosts that took part in moves.
-func hostsOf(moves []moveLine, hosts []words.Host) []words.Host {
-	return slices.DeleteFunc(hosts, func(h words.Host) bool {
-		return !slices.ContainsFunc(moves, func(m moveLine) bool { return m.From == h.Name || m.To == h.Name })
-	})
-}
-
 // vmLine is a VM in a list.
 type vmLine struct {
 	api.OverviewVM
@@ -168,27 +139,65 @@ func newVMLine(host string, vm api.OverviewVM) vmLine {
 
 // vmsBody is the page of all VMs.
 type vmsBody struct {
-	Search string
-	VMs    []vmLine
-	Found  int
+	Search  string
+	VMs     []vmLine
+	Found   int
+	Sorts   []tab
+	Pager   pager
+	Missing []string
 }
 
-const mostVMs = 200 // on one page
+// vmOrders compare two VMs for each of vmSortKeys.
+var (
+	vmSortKeys = []string{"busy", "cpu", "wait", "memory", "name"}
+	vmOrders   = map[string]func(a, b vmLine) int{
+		"busy":   func(a, b vmLine) int { return cmp.Compare(b.Share, a.Share) },
+		"cpu":    func(a, b vmLine) int { return compareKnown(b.DemandCores, a.DemandCores) },
+		"wait":   func(a, b vmLine) int { return compareKnown(b.WaitCores, a.WaitCores) },
+		"memory": func(a, b vmLine) int { return cmp.Compare(b.MemoryMiB, a.MemoryMiB) },
+		"name":   func(a, b vmLine) int { return cmp.Compare(a.Name, b.Name) },
+	}
+)
+
+// compareKnown treats an unknown value as the smallest.
+func compareKnown(a, b *float64) int {
+	unknown := -1.0
+	return cmp.Compare(*cmp.Or(a, &unknown), *cmp.Or(b, &unknown))
+}
+
+// describeUnlisted names the hosts whose VMs are not all in their overview.
+func describeUnlisted(c *api.Cluster) []string {
+	var missing []api.SilentHost
+	for _, h := range c.Hosts {
+		if v := h.Overview; v != nil && v.VMCount > len(v.VMs) {
+			h.Problem = fmt.Sprintf("only the busiest %d of its %d VMs are listed here", len(v.VMs), v.VMCount)
+		}
+		if h.Problem != "" && !h.IsAsleep() {
+			missing = append(missing, api.SilentHost{Host: h.Name, Problem: h.Problem})
+		}
+	}
+	return retro.DescribeMissing(missing)
+}
 
 func (s *Server) showVMs(r *http.Request) (page, error) {
 	c, err := s.clusters.get(r.Context(), 0)
 	if err != nil {
 		return page{}, err
 	}
-	body := vmsBody{Search: r.URL.Query().Get("search")}
+	query := r.URL.Query()
+	key := query.Get("sort")
+	if vmOrders[key] == nil {
+		key = vmSortKeys[0]
+	}
+	body := vmsBody{Search: query.Get("search"), Sorts: listSortTabs(query, vmSortKeys, key), Missing: describeUnlisted(c)}
 	for _, vm := range story.ListVMs(c) {
 		if strings.Contains(vm.Name, body.Search) || strings.Contains(vm.Host, body.Search) || vm.ID == body.Search {
 			body.VMs = append(body.VMs, newVMLine(vm.Host, vm.OverviewVM))
 		}
 	}
-	slices.SortStableFunc(body.VMs, func(a, b vmLine) int { return cmp.Compare(b.Share, a.Share) })
+	slices.SortStableFunc(body.VMs, vmOrders[key])
 	body.Found = len(body.VMs)
-	body.VMs = body.VMs[:min(mostVMs, body.Found)]
+	body.VMs, body.Pager = cutPage(body.VMs, query)
 	return page{name: "vms", Title: "VMs", Frame: s.newFrame(c, "vms"), Body: body}, nil
 }
 

@@ -32,19 +32,17 @@ func TestReportStory(t *testing.T) {
 	s := NewReportStory(testReport(), 10)
 	got := strings.Join(append(s.Findings, s.Unknown...), "\n")
 	for _, want := range []string{
-		"The VMs did not get 85 core-minutes of CPU that they needed.",
-		"headroom would have moved a VM 3 times. While it advised that, the VMs did not get 67 core-minutes. " +
-			"The moves would have spared them 60 core-minutes of it (90 %).",
-		"headroom moved a VM once. That spared the VMs 45 core-seconds of waiting for CPU; 50 core-seconds were predicted.",
-		"1 migration failed.",
-		"its present VMs used up to 7.8 cores together",
-		"It has 8. They were close to that, or above, for 5 hours.",
+		"VMs waited for at least 85 core-minutes of CPU",
+		"would have saved an estimated 60 core-minutes",
+		"headroom made 1 migration, and advised 3.",
+		"peaked at 7.8 of its 8 cores",
+		"nearly full or overloaded for 5 hours.",
 		"hv2 is short of network bandwidth.",
-		"hv3 did not answer, so nothing of it is in this report: it did not answer in time.",
-		"hv1 has measured only since 22 February 2026",
-		"The agent of hv1 was off for 24 hours.",
-		"The effect of 1 move was not measured.",
-		"A move that was only advised did not happen.",
+		"Data of hv3 is missing: it did not answer in time.",
+		"hv1 has measured only since 2026-02-22",
+		"The agent of hv1 was not running for 24 hours.",
+		"The answering agent is of an earlier release.",
+		"The benefit of advice assumes",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is not in\n%s", want, got)
@@ -52,7 +50,7 @@ func TestReportStory(t *testing.T) {
 	}
 	calm := NewReportStory(&api.ClusterReport{At: storytest.Noon, From: storytest.Noon.Add(-time.Hour),
 		Hosts: []api.HostReport{{Name: "hv1", Report: &api.Report{}}}}, 10)
-	if text := strings.Join(append(calm.Findings, calm.Unknown...), "\n"); !strings.Contains(text, "no reason to move") ||
+	if text := strings.Join(append(calm.Findings, calm.Unknown...), "\n"); !strings.Contains(text, "Nothing was measured") ||
 		!strings.Contains(text, "hv1 has no measurements") {
 		t.Errorf("nothing happened:\n%s", text)
 	}
@@ -61,10 +59,12 @@ func TestReportStory(t *testing.T) {
 // TestReportPage: the page is one file that loads nothing, and names cannot change it.
 func TestReportPage(t *testing.T) {
 	var out bytes.Buffer
-	if err := WriteReport(&out, testReport()); err != nil {
+	report := testReport()
+	report.Assessment = &api.Assessment{Advice: []api.Advice{{VM: "id", VMName: "web<1>"}}}
+	if err := WriteReport(&out, report); err != nil {
 		t.Fatal(err)
 	}
-	for _, bad := range []string{"src=", "<link", "<script", "url(", "@import", "web<1>"} {
+	for _, bad := range []string{"src=", "href=", "<link", "<script", "url(", "@import", "web<1>"} {
 		if strings.Contains(out.String(), bad) {
 			t.Errorf("the page has %q", bad)
 		}

@@ -80,8 +80,9 @@ func linkPath(token string) string { return "/open/" + token }
 
 func parsePages() (map[string]*template.Template, error) {
 	out := map[string]*template.Template{}
-	for _, name := range []string{"cluster", "host", "vms", "vm", "decision", "migrations", "report", "room", "ask", "error"} {
-		t, err := template.New("layout.html").Funcs(templateFuncs).ParseFS(files, "pages/layout.html", "pages/charts.html", "pages/"+name+".html")
+	for _, name := range []string{"cluster", "host", "vms", "vm", "decision", "migrations", "report", "room", "ask", "error", "history", "consumers"} {
+		t, err := template.New("layout.html").Funcs(templateFuncs).
+			ParseFS(files, "pages/layout.html", "pages/charts.html", "pages/tables.html", "pages/"+name+".html")
 		if err != nil {
 			return nil, fmt.Errorf("page %s: %w", name, err)
 		}
@@ -100,6 +101,10 @@ func (s *Server) Handler() http.Handler {
 	show("/vms", s.showVMs)
 	show("/migrations", s.showMigrations)
 	show("/report", s.showReport)
+	show("/history", s.showConsumers)
+	show("/history/vms/{vm}", s.showVMHistory)
+	show("/history/vms/{vm}/why", s.showDiagnosis)
+	show("/history/hosts/{host}", s.showHostHistory)
 	show("/room", s.showRoom)
 	show("/hosts/{host}", s.showHost)
 	show("/hosts/{host}/vms/{vm}", s.showVM)

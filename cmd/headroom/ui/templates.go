@@ -2,6 +2,7 @@ package ui
 
 import (
 	"html/template"
+	"regexp"
 	"strings"
 
 	"headroom/cmd/headroom/internal/words"
@@ -13,8 +14,8 @@ var templateFuncs = template.FuncMap{
 	"mibOf": words.OptionalMemory, "memoryUse": words.MemoryUse,
 	"seconds": words.OptionalSeconds,
 	"capital": capitalizeSentence, "add": sumToTenth, "sub": func(a, b float64) float64 { return tenth(a - b) },
-	"times":    func(n int, v float64) float64 { return float64(n) * v },
-	"percent":  percentOf,
+	"times":   func(n int, v float64) float64 { return float64(n) * v },
+	"rowLink": rowLink, "vmHistoryLink": vmHistoryLink, "hostHistoryLink": hostHistoryLink, "withCode": markCode,
 	"hostLink": hostLink, "decisionLink": decisionLink,
 	"millis": func(v *float64) string {
 		if v == nil {
@@ -40,4 +41,12 @@ func capitalizeSentence(s string) string {
 		}
 	}
 	return s
+}
+
+// commandPattern matches a command that a sentence quotes.
+var commandPattern = regexp.MustCompile("`(headroom [^`]*)`")
+
+// markCode escapes a sentence, and shows the commands in it as code.
+func markCode(sentence string) template.HTML {
+	return template.HTML(commandPattern.ReplaceAllString(template.HTMLEscapeString(sentence), "<code>$1</code>"))
 }

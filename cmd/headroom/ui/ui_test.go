@@ -125,17 +125,20 @@ func TestPages(t *testing.T) {
 		t.Fatal(err)
 	}
 	for path, wants := range map[string][]string{
-		"/":                     {"hv1", "hv2", "of 8 cores", "room for", "Pause all migrations"},
-		"/?span=day":            {"hv1", "now"},
-		"/vms?search=web":       {"web1", "1 found"},
-		"/migrations":           {"Nothing has moved yet"},
-		"/report":               {"no reason to move", "What this report cannot know"},
-		"/hosts/hv1":            {"Move all VMs away", "db1"},
-		"/hosts/hv2":            {"Orders for hv2 are given on hv2", "wiki1"},
-		"/hosts/hv1/vms/web1":   {"2 virtual CPUs", "Move it", "What was decided last"},
-		"/hosts/hv2/vms/wiki1":  {"2 virtual CPUs", "on <a href=\"/hosts/hv2\""},
-		"/do/drain":             {"Move all VMs away from hv1?"},
-		"/do/migrate?what=web1": {"Move web1 away from hv1 now?", "<option>hv2"},
+		"/":                           {"hv1", "hv2", "of 8 cores", "room for", "Pause all migrations"},
+		"/?span=day":                  {"hv1", "now"},
+		"/vms?search=web":             {"web1", "1 found"},
+		"/migrations":                 {"no migrations to show"},
+		"/report":                     {"too short for a conclusion", "Assumptions and limits"},
+		"/history?sort=wait":          {"web1", "wiki1", "CPU wait"},
+		"/history/hosts/hv2?last=1h":  {"History of hv2", "(no data)", "host=hv2"},
+		"/history/vms/wiki1?last=90d": {"History of wiki1", "CPU wait (cores)", "/why?from="},
+		"/hosts/hv1":                  {"Move all VMs away", "db1"},
+		"/hosts/hv2":                  {"Orders for hv2 are given on hv2", "wiki1"},
+		"/hosts/hv1/vms/web1":         {"2 virtual CPUs", "Move it", "What was decided last"},
+		"/hosts/hv2/vms/wiki1":        {"2 virtual CPUs", "on <a href=\"/hosts/hv2\""},
+		"/do/drain":                   {"Move all VMs away from hv1?", "of 4 VMs would leave", "cache1"},
+		"/do/migrate?what=web1":       {"Move web1 away from hv1 now?", "<option>hv2"},
 		"/hosts/hv2/decisions/" + list.Hosts[1].Overview.Decision.ID: {"hv2 decided this"},
 	} {
 		status, body := get(path)
@@ -148,7 +151,8 @@ func TestPages(t *testing.T) {
 			t.Errorf("%s has an unsafe or unknown value:\n%s", path, body)
 		}
 	}
-	for path, want := range map[string]int{"/nosuch": 404, "/hosts/nosuch": 404,
+	for path, want := range map[string]int{"/nosuch": 404, "/hosts/nosuch": 404, "/history/vms/nosuch": 404,
+		"/history?sort=size": 400, "/history?from=monday": 400, "/history?last=2000d": 400, "/history/vms/web1/why?last=7d": 400,
 		"/hosts/hv1/vms/nosuch": 404, "/do/nosuch": 404, "/hosts/hv1/decisions/1": 404} {
 		if status, _ := get(path); status != want {
 			t.Errorf("%s: %d, want %d", path, status, want)

@@ -63,7 +63,7 @@ type Order struct {
 var ByName = map[Name]Order{
 	Drain: {
 		Question: func(a Arguments) string { return "Move all VMs away from " + a.Host + "?" },
-		About:    "They leave one after another, and the host accepts no others until you take the order back.",
+		About:    "The host accepts no VMs until you end the drain.",
 		Yes:      "Empty the host", TakesReason: true, IsRisky: true,
 		Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
 			d, err := c.SetDrain(ctx, true, a.Reason)

@@ -126,3 +126,11 @@ func TitleOf(d *api.Decision) string {
 	}
 	return "All VMs stay"
 }
+
+// ListReasons puts the summary of a decision before the planner's figures. Agents of earlier releases send none.
+func ListReasons(d *api.Decision, figures []string) []string {
+	if d.Summary == "" {
+		return figures
+	}
+	return append([]string{d.Summary, ""}, figures...)
+}

@@ -35,6 +35,8 @@ func ListMoves(c *api.Cluster, now time.Time, most int) []Move {
 			m := &h.Overview.Migrations[i]
 			line := Move{At: m.Started, VM: m.VMName, From: m.From, To: m.To, Why: m.Why, Effect: describeEffect(*m, now), Migration: m}
 			switch {
+			case m.Summary != "":
+				line.Why = m.Summary
 			case m.Cause == "operator":
 				line.Why = "an operator asked for it"
 			case m.Cause == "other":
@@ -93,7 +95,7 @@ func describeEffect(m api.Migration, now time.Time) Verdict {
 		return Verdict{Plain, "cancelled", m.Reason}
 	case m.Outcome != "moved":
 		return Verdict{Bad, "did not move", m.Reason}
-	case m.Cause == "operator":
+	case m.Cause == "operator" && m.DecisionID == "": // else the operator has applied advice
 		return Verdict{Plain, "moved", "as an operator asked"}
 	case m.Cause == "other":
 		return Verdict{Plain, "moved", "not by headroom"}

@@ -8,6 +8,7 @@ import (
 	tea "charm.land/bubbletea/v2"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/story"
 )
 
 const (
@@ -130,7 +131,7 @@ func (t *terminal) askExplanation(host, what, title string) tea.Cmd {
 		if err != nil {
 			return textMsg{title, []string{err.Error()}}
 		}
-		return textMsg{title, e.Text}
+		return textMsg{title, story.ListReasons(&e.Decision, e.Text)}
 	}
 }
 

@@ -82,3 +82,25 @@ func Count(n int, noun string) string {
 
 // formatTenths leaves out a decimal that is 0.
 func formatTenths(v float64) string { return strings.TrimSuffix(fmt.Sprintf("%.1f", v), ".0") }
+
+// Percent returns a share of 1 in whole percent.
+func Percent(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }
+
+// Rate returns bytes per second with a decimal unit: "850 kB/s", "1.2 GB/s".
+func Rate(bytesPerSecond float64) string {
+	value, unit := bytesPerSecond/1000, "kB/s"
+	for _, larger := range []string{"MB/s", "GB/s"} {
+		if value >= 999.5 {
+			value, unit = value/1000, larger
+		}
+	}
+	return RoughCores(value) + " " + unit
+}
+
+// IfKnown formats a number that may not be known.
+func IfKnown(v *float64, format func(float64) string) string {
+	if v == nil {
+		return Absent
+	}
+	return format(*v)
+}

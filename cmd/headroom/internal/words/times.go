@@ -79,3 +79,27 @@ func When(t, now time.Time) string {
 func sameDay(a, b time.Time) bool {
 	return a.Local().Format(time.DateOnly) == b.Local().Format(time.DateOnly)
 }
+
+// RoughDuration returns a length of time for a sentence: "40 seconds", "25 minutes", "3 days".
+func RoughDuration(seconds float64) string {
+	switch {
+	case seconds < 60:
+		return Count(int(seconds+0.5), "second")
+	case seconds < 90*60:
+		return Count(int(seconds/60+0.5), "minute")
+	case seconds < 48*3600:
+		return Count(int(seconds/3600+0.5), "hour")
+	}
+	return Count(int(seconds/(24*3600)+0.5), "day")
+}
+
+// Minute returns the local date and time, as the flags --at and --since accept it.
+func Minute(t time.Time) string { return t.Local().Format("2006-01-02 15:04") }
+
+// Period returns a time range with its zone. It does not repeat the date.
+func Period(from, to time.Time) string {
+	if sameDay(from, to) {
+		return Minute(from) + " to " + to.Local().Format("15:04 MST")
+	}
+	return Minute(from) + " to " + Minute(to) + to.Local().Format(" MST")
+}

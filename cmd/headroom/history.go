@@ -1,0 +1,168 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"headroom/agent/api"
+	"headroom/agent/names"
+	"headroom/agent/units"
+	"headroom/cmd/headroom/internal/retro"
+	"headroom/cmd/headroom/internal/words"
+)
+
+// historyRows is about how many steps a table has unless --step is given.
+const historyRows = 30
+
+// historyCmd shows the history of a VM or a host, or lists all VMs by their consumption.
+type historyCmd struct {
+	*env
+	since, until pastValue
+	step         time.Duration
+	host, sort   string
+	csv          bool
+}
+
+func (c *historyCmd) newCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "history [VM|HOST]",
+		Short: "Show the CPU, CPU wait, memory, disk and network use of a VM or host over time",
+		Long: `Show the CPU, CPU wait, memory, disk and network use of a VM or host over time.
+Without a name, list the means of all VMs in the cluster.
+
+A VM's history is gathered from all hosts on which it ran, and includes imported data.
+It is kept for 90 days by default, also after the VM is gone. CPU wait is the time for
+which a VM was ready to run and had no CPU, known elsewhere as CPU ready or steal time.
+
+Each line has the means of one step, and the peak of the CPU wait. --csv and --json have
+finer steps, and the peaks of all values.`,
+		Example: `  headroom history web1 --since 7d
+  headroom history hv1 --since 'yesterday 13:00' --until 'yesterday 15:00'
+  headroom history --sort wait
+  headroom history web1 --since 30d --step 1h --csv > web1.csv`,
+		Args:              rangeArgs(0, 1),
+		ValidArgsFunction: c.completeArgument(c.vmNames),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			isList := len(args) == 0 && c.host == ""
+			switch {
+			case c.csv && c.json:
+				return fmt.Errorf("%w: choose --csv or --json", errUsage)
+			case len(args) == 1 && (c.host != "" || args[0] == ""):
+				return fmt.Errorf("%w: give the name of one VM or one host", errUsage)
+			case isList && c.step != 0:
+				return fmt.Errorf("%w: --step needs the name of a VM or host", errUsage)
+			case isList:
+				return c.listConsumers(cmd.Context())
+			case cmd.Flags().Changed("sort"):
+				return fmt.Errorf("%w: --sort applies to the list of all VMs: leave out the name", errUsage)
+			}
+			return c.showTimeline(cmd.Context(), args)
+		},
+	}
+	f := cmd.Flags()
+	f.Var(&c.since, "since", "start at this `time`, such as 7d or 'yesterday 13:00' (default: 24 hours before the end)")
+	f.Var(&c.until, "until", "end at this `time` (default: now)")
+	addDuration(f, &c.step, "step", 0, "show one line for this `time`, rounded up to a stored resolution (default: by the period)")
+	f.StringVar(&c.host, "host", "", "show this `host`, even if a VM has the same name")
+	f.StringVar(&c.sort, "sort", retro.SortKeys[0], "sort the list by `key`: "+names.Choices(retro.SortKeys))
+	f.BoolVar(&c.csv, "csv", false, "print CSV for a spreadsheet")
+	return cmd
+}
+
+func (c *historyCmd) choosePeriod() api.Period {
+	p := api.Period{To: cmp.Or(c.until.Time, time.Now()), Step: c.step}
+	p.From = cmp.Or(c.since.Time, p.To.Add(-units.Day))
+	if p.Step == 0 && !c.csv && !c.json {
+		p.Step = max(0, min(p.To.Sub(p.From), time.Since(p.From))/historyRows)
+	}
+	return p
+}
+
+func (c *historyCmd) listConsumers(ctx context.Context) error {
+	list, err := c.useClient().Consumers(ctx, c.choosePeriod())
+	if err != nil {
+		return err
+	}
+	if c.on != "" {
+		list.VMs = slices.DeleteFunc(list.VMs, func(vm api.Consumer) bool { return !slices.Contains(vm.Hosts, c.seat.host) })
+	}
+	if err := retro.SortConsumers(list.VMs, c.sort); err != nil {
+		return err
+	}
+	if c.csv {
+		return c.printCSV(listConsumerRecords(list.VMs), list.Missing)
+	}
+	return c.printResult(list, func(w *tabwriter.Writer) {
+		writeRow(w, "Means of "+words.Count(len(list.VMs), "VM")+", "+words.Period(list.From, list.To))
+		writeTables(w, retro.TabulateConsumers(list.VMs))
+		writeLines(w, retro.DescribeMissing(list.Missing))
+	})
+}
+
+func (c *historyCmd) readTimeline(ctx context.Context, args []string) (api.Timeline, error) {
+	client, period := c.useClient(), c.choosePeriod()
+	if c.host != "" {
+		return client.HostTimeline(ctx, c.host, period)
+	}
+	t, vmErr := client.VMTimeline(ctx, args[0], period)
+	if !errors.Is(vmErr, api.ErrNotFound) {
+		return t, vmErr
+	}
+	t, err := client.HostTimeline(ctx, args[0], period)
+	if errors.Is(err, api.ErrNotFound) {
+		return t, vmErr
+	}
+	return t, err
+}
+
+func (c *historyCmd) showTimeline(ctx context.Context, args []string) error {
+	t, err := c.readTimeline(ctx, args)
+	if err != nil {
+		return err
+	}
+	if c.csv {
+		return c.printCSV(listTimelineRecords(&t), t.Missing)
+	}
+	return c.printResult(t, func(w *tabwriter.Writer) {
+		writeRow(w, fmt.Sprintf("%s (%g cores, %s), %s, in steps of %s\n", t.Name, t.Cores, words.Memory(t.MemoryMiB),
+			words.Period(t.From, t.To), words.Seconds(t.StepS)))
+		writeTimeline(w, &t)
+		writeTables(w, retro.TabulateMigrations(t.Migrations))
+		writeLines(w, retro.DescribeMissing(t.Missing))
+	})
+}
+
+func writeTimeline(w *tabwriter.Writer, t *api.Timeline) {
+	if len(t.Series) == 0 {
+		writeRow(w, "No data is stored for this period.")
+		return
+	}
+	head := []string{"TIME", "HOST"}
+	for _, s := range t.Series {
+		head = append(head, retro.StyleOf(s.Metric).Column)
+		if s.Metric == api.MetricCPUWait {
+			head = append(head, "PEAK-WAIT")
+		}
+	}
+	writeRow(w, head...)
+	for i, step := range retro.ListSteps(t) {
+		cells := []string{words.Minute(step.From), retro.NameOrigin(step)}
+		if t.StepS < time.Minute.Seconds() {
+			cells[0] = step.From.Local().Format(time.DateTime)
+		}
+		for _, s := range t.Series {
+			cells = append(cells, words.IfKnown(api.KnownOrNil(s.Mean.At(i)), retro.StyleOf(s.Metric).Format))
+			if s.Metric == api.MetricCPUWait {
+				cells = append(cells, words.OptionalCores(api.KnownOrNil(s.Peak.At(i))))
+			}
+		}
+		writeRow(w, cells...)
+	}
+}

@@ -1,0 +1,171 @@
+package retro
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
+)
+
+// Diagnosis is an api.Diagnosis in words.
+type Diagnosis struct {
+	// Findings has the answer first. It is never empty.
+	Findings []string
+	Tables   []Table
+	Notes    []string
+}
+
+// DescribeDiagnosis says why a VM was slow, or that the data shows no cause.
+func DescribeDiagnosis(d *api.Diagnosis) (out Diagnosis) {
+	for n := range d.Incidents {
+		i := &d.Incidents[n]
+		verdict, evidence := describeIncident(d.Name, i)
+		if n > 0 {
+			out.Findings = append(out.Findings, "Also: "+verdict+" "+evidence)
+		} else {
+			out.Findings = append(out.Findings, verdict, evidence)
+		}
+		if len(i.Consumers) > 0 && len(out.Tables) == 0 {
+			out.Tables = append(out.Tables, tabulateNeighbours("Largest consumers on "+i.Host, i.Consumers))
+		}
+	}
+	if len(d.Incidents) == 0 {
+		out.Findings = describeNoCause(d)
+	}
+	measured := 0.0
+	for n := range d.Hosts {
+		h := &d.Hosts[n]
+		measured += h.MeasuredS
+		if len(h.Unusual) > 0 {
+			t := tabulateNeighbours("Unusual disk or network traffic on "+h.Host, h.Unusual)
+			t.Note = "Latency is not stored, so this alone proves no cause."
+			out.Tables = append(out.Tables, t)
+		}
+		out.addDecisions(h, d.Incidents)
+	}
+	if all := d.To.Sub(d.From).Seconds(); measured > 0 && measured < 0.8*all {
+		out.Notes = append(out.Notes, fmt.Sprintf("%s was measured for only %s of %s.", d.Name, words.RoughDuration(measured), words.RoughDuration(all)))
+	}
+	out.Notes = append(out.Notes, DescribeMissing(d.Missing)...)
+	return out
+}
+
+func describeNoCause(d *api.Diagnosis) []string {
+	period := words.Period(d.From, d.To)
+	if len(d.Hosts) == 0 {
+		return []string{fmt.Sprintf("There are no measurements of %s from %s.", d.Name, period),
+			"The VM or its host's agent was not running, or that history is not available. Imported data has no CPU wait."}
+	}
+	findings := []string{fmt.Sprintf("The data shows no cause for %s being slow from %s.", d.Name, period)}
+	for _, h := range d.Hosts {
+		findings = append(findings, fmt.Sprintf("On %s it used %s cores, and waited for a CPU %s of the time.",
+			h.Host, words.Cores(h.Cores), words.Percent(h.WaitShare)))
+	}
+	return append(findings, "headroom does not see storage or network latency, or a single busy thread in the guest. Look there next.")
+}
+
+// describeIncident returns the cause in one sentence, and the figures that show it.
+func describeIncident(vm string, i *api.Incident) (verdict, evidence string) {
+	if i.Migration != nil {
+		return describeMigrationIncident(vm, i.Migration)
+	}
+	when := "From " + words.Period(i.From, i.To)
+	if i.AffectedS < 0.8*i.To.Sub(i.From).Seconds() {
+		when += ", for " + words.RoughDuration(i.AffectedS) + " in all"
+	}
+	used := formatAmount(i.Resource, i.Used) + " of " + formatAmount(i.Resource, i.Limit)
+	if i.Cause == api.IncidentOwnLimit {
+		return fmt.Sprintf("%s was at its own %s limit.", vm, nameResource(i.Resource)),
+			fmt.Sprintf("%s, it used %s. A migration would not help: enlarge the VM, or raise its limit.", when, used)
+	}
+	evidence = fmt.Sprintf("%s, the load on %s was %s", when, i.Host, used)
+	switch i.Resource {
+	case api.ResourceCPU:
+		evidence += fmt.Sprintf(", and %s waited for a CPU %s of the time", vm, words.Percent(i.WaitShare))
+	case api.ResourceMemory:
+		evidence += fmt.Sprintf(", and memory of %s was read back from disk", vm)
+	}
+	verdict = fmt.Sprintf("%s waited for %s on %s", vm, nameResource(i.Resource), i.Host)
+	switch i.Cause {
+	case api.IncidentNeighbour:
+		return verdict + " because of a noisy neighbour: " + describeCulprits(i) + ".", evidence + "."
+	case api.IncidentHostLoad:
+		return fmt.Sprintf("%s because the host itself used %s cores.", verdict, words.IfKnown(i.HostCores, words.RoughCores)),
+			evidence + ". Look for backups, storage daemons or containers there, and for steal time if the host is itself a VM."
+	case api.IncidentOverload:
+		return verdict + " because the host was overloaded.", evidence + ". No single neighbour stands out from its usual load."
+	}
+	return verdict + ", and the data does not show why.", evidence + ". Check its CPU pinning, and processes on the same CPUs."
+}
+
+func describeMigrationIncident(vm string, m *api.PastMigration) (verdict, evidence string) {
+	evidence = fmt.Sprintf("The migration began at %s and took %s", words.Minute(m.Started), words.Seconds(m.Ended.Sub(m.Started).Seconds()))
+	if m.DowntimeMS != nil {
+		evidence += ", with " + words.Seconds(*m.DowntimeMS/1000) + " of downtime"
+	}
+	return fmt.Sprintf("%s was being migrated from %s to %s.", vm, m.From, m.To), evidence + ". Cause: " + describeMigrationCause(m) + "."
+}
+
+func describeCulprits(i *api.Incident) string {
+	var culprits []string
+	for _, n := range i.Consumers {
+		used := formatAmount(n.Resource, n.Used)
+		switch {
+		case !n.IsCause:
+		case n.IsNew || n.Usual == nil:
+			culprits = append(culprits, fmt.Sprintf("%s was new on the host and used %s", n.Name, used))
+		default:
+			culprits = append(culprits, fmt.Sprintf("%s used %s instead of its usual %s", n.Name, used, formatAmount(n.Resource, *n.Usual)))
+		}
+	}
+	return strings.Join(culprits, ", and ")
+}
+
+func tabulateNeighbours(title string, list []api.Neighbour) Table {
+	t := Table{Title: title, Head: []string{"VM", "Resource", "Used", "Usual"}}
+	for _, n := range list {
+		format := func(amount float64) string { return formatAmount(n.Resource, amount) }
+		t.addRow(n.VM, n.Name, nameResource(n.Resource), format(n.Used), words.IfKnown(n.Usual, format))
+	}
+	return t
+}
+
+func (d *Diagnosis) addDecisions(h *api.DiagnosedHost, incidents []api.Incident) {
+	t := Table{Title: "What headroom decided on " + h.Host, Head: []string{"Since", "ID", "Decision"}}
+	for _, decision := range h.Decisions {
+		t.addRow("", words.Minute(decision.At), decision.ID, decision.Summary)
+	}
+	if h.MoreDecisions {
+		t.Note = "`headroom decisions` lists further ones."
+	}
+	wasContended := slices.ContainsFunc(incidents, func(i api.Incident) bool {
+		return i.Host == h.Host && i.Cause != api.IncidentOwnLimit && i.Cause != api.IncidentMigration
+	})
+	if len(t.Rows) > 0 {
+		d.Tables = append(d.Tables, t)
+	} else if wasContended {
+		d.Notes = append(d.Notes, h.Host+" has no record of a decision at that time.")
+	}
+}
+
+func nameResource(r api.Resource) string {
+	switch r {
+	case api.ResourceCPU:
+		return "CPU"
+	case api.ResourceDisk, api.ResourceNetwork:
+		return string(r) + " bandwidth"
+	}
+	return string(r)
+}
+
+func formatAmount(r api.Resource, amount float64) string {
+	switch r {
+	case api.ResourceCPU:
+		return fmt.Sprintf("%.1f cores", amount)
+	case api.ResourceMemory:
+		return words.Memory(amount)
+	}
+	return words.Rate(amount)
+}

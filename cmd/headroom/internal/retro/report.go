@@ -1,0 +1,241 @@
+package retro
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/story"
+	"headroom/cmd/headroom/internal/words"
+)
+
+const (
+	// negligibleWait is the CPU wait that is not worth a claim, in core-seconds.
+	negligibleWait = 60
+	// shortestVerdict is how long a cluster must have been measured to say that there is nothing to gain.
+	shortestVerdict = 12 * time.Hour
+)
+
+// Report is an api.ClusterReport in words.
+type Report struct {
+	Title string
+	// Findings has the main one first.
+	Findings []string
+	Tables   []Table
+	// Limits are the assumptions, and what is missing.
+	Limits []string
+}
+
+// totals are the sums over the hosts that answered.
+type totals struct {
+	longestMeasuredS float64
+	contention       float64
+	avoidable        float64 // by following the advice
+	moved, advised   int
+	isIncomplete     bool
+}
+
+func sumHosts(hosts []api.HostReport) (t totals) {
+	for _, h := range hosts {
+		if h.Report == nil {
+			t.isIncomplete = true
+			continue
+		}
+		t.longestMeasuredS = max(t.longestMeasuredS, h.Report.MeasuredS)
+		t.contention += h.Report.ContentionCS
+		t.avoidable += h.Report.Advised.AvoidedCS
+		t.moved += h.Report.Moved.Moves - h.Report.Moved.Failed
+		t.advised += h.Report.Advised.Moves
+	}
+	return t
+}
+
+// NewReport describes a report. Each list of VMs has at most so many rows.
+func NewReport(r *api.ClusterReport, rows int) Report {
+	out := Report{Title: fmt.Sprintf("Cluster %s, %s", r.Name, words.Period(r.From, r.At))}
+	a, sums := cmp.Or(r.Assessment, &api.Assessment{}), sumHosts(r.Hosts)
+	out.addBenefit(a, sums)
+	if r.Assessment == nil {
+		out.addFinding("headroom made %s, and advised %d.", words.Count(sums.moved, "migration"), sums.advised)
+		out.addLimit("The answering agent is of an earlier release. Upgrade it to see causes, benefit, sizes and trends.")
+	} else {
+		out.addActivity(a)
+		out.addCapacity(a)
+	}
+	for _, h := range r.Hosts {
+		out.addHost(&h, a)
+	}
+	out.Limits = append(out.Limits, DescribeMissing(a.Missing)...)
+	out.addLimit("Only CPU wait is counted, and not waiting for memory, disk or network.")
+	out.Tables = []Table{tabulateHosts(r.Hosts, a)}
+	for _, t := range []Table{tabulateAdvice(a.Advice), TabulateMigrations(a.Migrations), tabulateWaits(a.Waited),
+		tabulateOversized(a.Oversized), tabulateGrowing(a.Growing)} {
+		if t.limitRows(rows); len(t.Rows) > 0 {
+			out.Tables = append(out.Tables, t)
+		}
+	}
+	return out
+}
+
+func (r *Report) addFinding(format string, args ...any) {
+	r.Findings = append(r.Findings, fmt.Sprintf(format, args...))
+}
+
+func (r *Report) addLimit(format string, args ...any) {
+	r.Limits = append(r.Limits, fmt.Sprintf(format, args...))
+}
+
+func (r *Report) addBenefit(a *api.Assessment, sums totals) {
+	saved := cmp.Or(a.Benefit, &api.Benefit{}).SavedCS
+	// A difference between two large estimates must stand out from their error.
+	isClear := a.Benefit != nil && max(saved, -saved) >= max(negligibleWait, 0.02*a.Benefit.WithoutCS)
+	switch {
+	case isClear && saved > 0:
+		r.addFinding("headroom's migrations saved an estimated %s of CPU wait.", words.CoreTime(saved))
+	case isClear:
+		r.addFinding("headroom's migrations added an estimated %s of CPU wait.", words.CoreTime(-saved))
+	}
+	if sums.avoidable >= negligibleWait {
+		r.addFinding("Following headroom's advice at once would have saved an estimated %s of CPU wait.", words.CoreTime(sums.avoidable))
+		r.addLimit("The benefit of advice assumes that the destination would have served the VM in full, as it had offered.")
+	}
+	r.addContention(sums, !isClear && (a.Benefit != nil || sums.moved == 0))
+	switch {
+	case a.Benefit != nil:
+		if !isClear && sums.contention >= negligibleWait {
+			r.addFinding("The migrations have made no measurable difference to that so far.")
+		}
+		r.addLimit("The benefit assumes that without headroom each VM would have had the same demand, and would have stayed where it was " +
+			"at the start of the period or where an operator put it. It uses today's host sizes, and omits the cost of the copies.")
+	case sums.moved > 0:
+		r.addLimit("The benefit is not estimated, because that needs the history of every host that took part in a migration.")
+	}
+}
+
+// addContention says what was measured. hadNoEffect is true if that is known not to be the merit of migrations.
+func (r *Report) addContention(sums totals, hadNoEffect bool) {
+	measured, noHost := words.RoughDuration(sums.longestMeasuredS), "No host"
+	if sums.isIncomplete {
+		noHost = "No host that answered"
+	}
+	switch {
+	case sums.longestMeasuredS <= 0:
+		r.addFinding("Nothing was measured in this period.")
+	case sums.contention >= negligibleWait:
+		r.addFinding("In %s, VMs waited for at least %s of CPU that their hosts could not provide.", measured, words.CoreTime(sums.contention))
+	case !hadNoEffect:
+		r.addFinding("%s was short of CPU in %s.", noHost, measured)
+	case sums.longestMeasuredS < 0.95*shortestVerdict.Seconds():
+		r.addFinding("%s was short of CPU in %s, which is too short for a conclusion.", noHost, measured)
+	default:
+		r.addFinding("%s was short of CPU in %s, so migrations had no CPU wait to save.", noHost, measured)
+	}
+}
+
+func (r *Report) addActivity(a *api.Assessment) {
+	done, standing, failed := map[string]int{}, map[string]int{}, 0
+	for _, m := range a.Migrations {
+		if m.Failed {
+			failed++
+		} else {
+			done[NamePurpose(m.Purpose)]++
+		}
+	}
+	for _, advice := range a.Advice {
+		if advice.State == api.AdviceStanding {
+			standing[NamePurpose(advice.Purpose)]++
+		}
+	}
+	if len(done) > 0 {
+		r.addFinding("Migrations by cause: %s.", listCounts(done))
+	}
+	if failed > 0 {
+		r.addFinding("Migrations that failed or were cancelled: %d.", failed)
+	}
+	if len(standing) > 0 {
+		r.addFinding("Standing advice by cause: %s. Apply it with `headroom approve VM`.", listCounts(standing))
+	}
+	if len(a.Migrations)+len(a.Advice) == 0 {
+		r.addFinding("No migration was made or advised.")
+	}
+}
+
+func listCounts(counts map[string]int) string {
+	var parts []string
+	for _, cause := range slices.Sorted(maps.Keys(counts)) {
+		parts = append(parts, fmt.Sprintf("%s %d", cause, counts[cause]))
+	}
+	return strings.Join(parts, ", ")
+}
+
+func (r *Report) addCapacity(a *api.Assessment) {
+	vcpus, memory := 0, 0.0
+	for _, o := range a.Oversized {
+		vcpus += o.VCPUs - o.SuggestedVCPUs
+		memory += o.MemoryMiB - o.SuggestedMiB
+	}
+	if len(a.Oversized) > 0 {
+		r.addFinding("Resizing %s would free %s and %s.", words.Count(len(a.Oversized), "oversized VM"), words.Count(vcpus, "vCPU"), words.Memory(memory))
+	}
+	if a.SizedVMs < a.RunningVMs {
+		r.addLimit("The size of %s is not judged: that takes 7 days of history within the period.", words.Count(a.RunningVMs-a.SizedVMs, "VM"))
+	}
+	t := a.Trend
+	if t == nil {
+		r.addLimit("A memory trend takes 7 days of history from every host.")
+		return
+	}
+	allocated := fmt.Sprintf("Allocated memory is %s of %s", words.Memory(t.AllocatedMiB), words.Memory(t.CapacityMiB))
+	if t.MiBPerDay == 0 {
+		r.addFinding("%s, and has shown no steady growth in %d days.", allocated, t.Days)
+		return
+	}
+	r.addFinding("%s, and grows by %s a week. At that rate, N+1 %s, and memory %s.", allocated, words.Memory(7*t.MiBPerDay),
+		describeEnd(t, t.FailoverMiB, t.FailoverAt), describeEnd(t, t.CapacityMiB, t.FullAt))
+	r.addLimit("The trend is a straight line through %d days. Its N+1 compares only sums of memory; `headroom capacity` checks each VM.", t.Days)
+}
+
+func describeEnd(t *api.MemoryTrend, limit float64, at *time.Time) string {
+	switch {
+	case t.AllocatedMiB >= limit:
+		return "is exhausted already"
+	case at == nil:
+		return fmt.Sprintf("lasts for more than %d days", t.HorizonDays)
+	}
+	return "runs out around " + at.Local().Format(time.DateOnly)
+}
+
+func (r *Report) addHost(h *api.HostReport, a *api.Assessment) {
+	own := h.Report
+	if own == nil {
+		if !slices.ContainsFunc(a.Missing, func(m api.SilentHost) bool { return m.Host == h.Name }) {
+			r.Limits = append(r.Limits, DescribeMissing([]api.SilentHost{{Host: h.Name, Problem: h.Problem}})...)
+		}
+		return
+	}
+	if c := own.Foreseen; c != nil {
+		r.Findings = append(r.Findings, story.WillBeShort(h.Name, c.Resource, c.At, own.At))
+	}
+	if e := own.Earlier; e != nil {
+		full := "never close to full"
+		if e.FullS > 0 {
+			full = "nearly full or overloaded for " + words.RoughDuration(e.FullS)
+		}
+		r.addFinding("By their imported history since %s, the present VMs of %s peaked at %s of its %s cores (%s), and it was %s.",
+			e.From.Local().Format(time.DateOnly), h.Name, words.RoughCores(e.PeakCores), words.RoughCores(e.UsableCores), words.Minute(e.PeakAt), full)
+	}
+	if own.MeasuredFrom == nil {
+		r.addLimit("%s has no measurements of this period.", h.Name)
+		return
+	}
+	if own.MeasuredFrom.Sub(own.From) > own.At.Sub(own.From)/20 {
+		r.addLimit("%s has measured only since %s.", h.Name, words.Minute(*own.MeasuredFrom))
+	}
+	if all := own.At.Sub(*own.MeasuredFrom).Seconds(); own.MeasuredS < 0.98*all {
+		r.addLimit("The agent of %s was not running for %s.", h.Name, words.RoughDuration(all-own.MeasuredS))
+	}
+}

@@ -1,0 +1,91 @@
+package retro
+
+import (
+	"time"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
+)
+
+// MetricStyle says how a metric is shown.
+type MetricStyle struct {
+	// Chart is the title of the chart that it shares with other metrics, and Label its name there.
+	Chart, Label string
+	Column       string
+	Format       func(float64) string
+}
+
+// The charts that have a limit.
+const (
+	ChartCPU    = "CPU (cores)"
+	ChartMemory = "Memory"
+)
+
+var metricStyles = map[api.Metric]MetricStyle{
+	api.MetricCPU:             {ChartCPU, "used", "CPU(cores)", words.Cores},
+	api.MetricHostCPU:         {ChartCPU, "used by the host itself", "HOST-CPU(cores)", words.Cores},
+	api.MetricCPUWait:         {"CPU wait (cores)", "waiting for a CPU", "WAIT(cores)", words.Cores},
+	api.MetricMemoryUsed:      {ChartMemory, "used by the guest", "GUEST-MEMORY", words.Memory},
+	api.MetricMemoryResident:  {ChartMemory, "resident", "RESIDENT", words.Memory},
+	api.MetricMemoryAllocated: {ChartMemory, "allocated", "ALLOCATED", words.Memory},
+	api.MetricDiskRead:        {"Disk", "read", "DISK-READ", words.Rate},
+	api.MetricDiskWrite:       {"Disk", "written", "DISK-WRITE", words.Rate},
+	api.MetricNetRx:           {"Network", "received", "NET-RX", words.Rate},
+	api.MetricNetTx:           {"Network", "sent", "NET-TX", words.Rate},
+}
+
+// StyleOf returns the style of a metric, also of one that a later release has added.
+func StyleOf(m api.Metric) MetricStyle {
+	if style, ok := metricStyles[m]; ok {
+		return style
+	}
+	return MetricStyle{string(m), string(m), string(m), words.Cores}
+}
+
+// maxSteps limits the rows of a timeline whose step is implausible.
+const maxSteps = 10_000
+
+// ListSteps returns a segment for each step of a timeline.
+func ListSteps(t *api.Timeline) (steps []api.Segment) {
+	length := time.Duration(t.StepS * float64(time.Second))
+	for _, s := range t.Segments {
+		for at := s.From; at.Before(s.To) && len(steps) < maxSteps; at = at.Add(length) {
+			steps = append(steps, api.Segment{From: at, To: at.Add(length), Origin: s.Origin, Host: s.Host})
+		}
+	}
+	return steps
+}
+
+// NameOrigin returns the host that has measured a segment, or else what its data is.
+func NameOrigin(s api.Segment) string {
+	switch s.Origin {
+	case api.OriginMeasured:
+		return s.Host
+	case api.OriginImported:
+		return "(imported)"
+	}
+	return "(no data)"
+}
+
+// TabulateMigrations lists migrations in the given order.
+func TabulateMigrations(migrations []api.PastMigration) Table {
+	t := Table{Title: "Migrations", Head: []string{"VM", "Time", "From", "To", "Cause"}}
+	for _, m := range migrations {
+		t.addRow(m.VM, m.VMName, words.Minute(m.Started), m.From, m.To, describeMigrationCause(&m))
+	}
+	return t
+}
+
+func describeMigrationCause(m *api.PastMigration) string {
+	cause := NamePurpose(m.Purpose)
+	if m.ByOperator && m.DecisionID != "" {
+		cause += " (advice applied)"
+	}
+	if m.Failed {
+		cause += " (not completed)"
+	}
+	if m.Why != "" {
+		cause += ": " + m.Why
+	}
+	return cause
+}

@@ -1,0 +1,150 @@
+package ui
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/retro"
+)
+
+func vmHistoryLink(vm string) string { return "/history/vms/" + url.PathEscape(vm) }
+
+func hostHistoryLink(host string) string { return "/history/hosts/" + url.PathEscape(host) }
+
+func diagnosisLink(vm string, from, to time.Time) string {
+	return vmHistoryLink(vm) + "/why" + encodePeriod(from, to)
+}
+
+// rowLink returns where the first cell of a row leads; empty: nowhere.
+func rowLink(row retro.Row) string {
+	const within = 15 * time.Minute
+	switch {
+	case row.VM == "":
+		return ""
+	case !row.At.IsZero():
+		return diagnosisLink(row.VM, row.At.Add(-within), row.At.Add(within))
+	case !row.Period.From.IsZero():
+		return vmHistoryLink(row.VM) + encodePeriod(row.Period.From, row.Period.To)
+	}
+	return vmHistoryLink(row.VM) + "?last=30d"
+}
+
+// linkToPeriod lets the rows of tables lead to the period that they are about.
+func linkToPeriod(p api.Period, tables ...retro.Table) {
+	for _, t := range tables {
+		for i := range t.Rows {
+			t.Rows[i].Period = p
+		}
+	}
+}
+
+// historyBody is the page of a timeline.
+type historyBody struct {
+	Name       string
+	IsHost     bool
+	Picker     periodPicker
+	Diagnosis  *retro.Diagnosis
+	Charts     timelineCharts
+	Migrations retro.Table
+	Missing    []string
+}
+
+func newHistoryBody(t *api.Timeline, picker periodPicker) historyBody {
+	return historyBody{Name: t.Name, IsHost: t.IsHost, Picker: picker, Charts: drawTimeline(t),
+		Migrations: retro.TabulateMigrations(t.Migrations), Missing: retro.DescribeMissing(t.Missing)}
+}
+
+// frameHistory puts the frame around a page of the section History.
+func (s *Server) frameHistory(r *http.Request, p page) (page, error) {
+	c, err := s.clusters.get(r.Context(), 0)
+	p.Frame = s.newFrame(c, "history")
+	return p, err
+}
+
+func (s *Server) showVMHistory(r *http.Request) (page, error) {
+	return s.showTimeline(r, r.PathValue("vm"), s.opts.Client.VMTimeline)
+}
+
+func (s *Server) showHostHistory(r *http.Request) (page, error) {
+	return s.showTimeline(r, r.PathValue("host"), s.opts.Client.HostTimeline)
+}
+
+func (s *Server) showTimeline(r *http.Request, name string, read func(context.Context, string, api.Period) (api.Timeline, error)) (page, error) {
+	period, err := readPeriod(r.URL.Query())
+	if err != nil {
+		return page{}, err
+	}
+	t, err := read(r.Context(), name, period)
+	if err != nil {
+		return page{}, err
+	}
+	body := newHistoryBody(&t, newPeriodPicker(r.URL.EscapedPath(), r.URL.Query(), period))
+	return s.frameHistory(r, page{name: "history", Title: "History of " + t.Name, Body: body})
+}
+
+// showDiagnosis explains a period, above the charts of the time around it.
+func (s *Server) showDiagnosis(r *http.Request) (page, error) {
+	period, err := readPeriod(r.URL.Query())
+	if err != nil {
+		return page{}, err
+	}
+	d, err := s.opts.Client.Diagnose(r.Context(), r.PathValue("vm"), period)
+	if err != nil {
+		return page{}, err
+	}
+	margin := 2 * d.To.Sub(d.From)
+	around := api.Period{From: d.From.Add(-margin), To: d.To.Add(margin)}
+	t, err := s.opts.Client.VMTimeline(r.Context(), d.VM, around)
+	if err != nil {
+		return page{}, err
+	}
+	around.To = t.To
+	body := newHistoryBody(&t, newPeriodPicker(vmHistoryLink(d.VM), r.URL.Query(), around))
+	body.Diagnosis = new(retro.DescribeDiagnosis(&d))
+	body.Charts.Selected = new(body.Charts.newBand(d.From, d.To, "examined"))
+	linkToPeriod(around, body.Diagnosis.Tables...)
+	return s.frameHistory(r, page{name: "history", Title: "Why was " + t.Name + " slow?", Body: body})
+}
+
+// consumersBody is the page that lists what the VMs have used.
+type consumersBody struct {
+	Host    string // empty: of all hosts
+	Hosts   []api.ClusterHost
+	Picker  periodPicker
+	Sorts   []tab
+	Table   retro.Table
+	Pager   pager
+	Missing []string
+}
+
+func (s *Server) showConsumers(r *http.Request) (page, error) {
+	query := r.URL.Query()
+	period, err := readPeriod(query)
+	if err != nil {
+		return page{}, err
+	}
+	list, err := s.opts.Client.Consumers(r.Context(), period)
+	if err != nil {
+		return page{}, err
+	}
+	key := cmp.Or(query.Get("sort"), retro.SortKeys[0])
+	if err := retro.SortConsumers(list.VMs, key); err != nil {
+		return page{}, err
+	}
+	body := &consumersBody{Host: query.Get("host"), Picker: newPeriodPicker("/history", query, period),
+		Sorts: listSortTabs(query, retro.SortKeys, key), Missing: retro.DescribeMissing(list.Missing)}
+	vms := slices.DeleteFunc(list.VMs, func(c api.Consumer) bool { return body.Host != "" && !slices.Contains(c.Hosts, body.Host) })
+	vms, body.Pager = cutPage(vms, query)
+	body.Table = retro.TabulateConsumers(vms)
+	linkToPeriod(period, body.Table)
+	p, err := s.frameHistory(r, page{name: "consumers", Title: "History", Body: body})
+	if err == nil {
+		body.Hosts = p.Frame.Cluster.Hosts
+	}
+	return p, err
+}

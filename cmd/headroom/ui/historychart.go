@@ -1,0 +1,167 @@
+package ui
+
+import (
+	"fmt"
+	"math"
+	"net/url"
+	"strings"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/retro"
+	"headroom/cmd/headroom/internal/words"
+)
+
+const (
+	// A chart stretches to the width of the window. Its paths have these coordinates, and all else is in percent.
+	timelineWidth, timelineHeight = 1000, 100
+	// clickColumns is into how many links a chart is divided.
+	clickColumns = 48
+	// minLabelWidth is the width in percent from which a band has room for its text.
+	minLabelWidth = 12
+)
+
+// timelineCharts are charts with a common time axis.
+type timelineCharts struct {
+	axis       plot
+	Ticks      []tick
+	Charts     []timelineChart
+	Segments   []band
+	Migrations []band
+	Columns    []band
+	Selected   *band
+}
+
+// band is a time range, in percent of the chart's width.
+type band struct {
+	X, Width   float64
+	Text, Link string
+	Origin     api.Origin
+}
+
+// HasLabel reports whether the band is wide enough for its text.
+func (b band) HasLabel() bool { return b.Width >= minLabelWidth }
+
+type timelineChart struct {
+	Title string
+	Top   string // the value at the upper edge
+	Lines []timelineLine
+}
+
+type timelineLine struct {
+	Legend     string
+	Mean, Peak string // paths
+}
+
+func drawTimeline(t *api.Timeline) timelineCharts {
+	c := timelineCharts{axis: plot{From: t.From, To: t.To, Right: timelineWidth, Bottom: timelineHeight}}
+	for _, mark := range c.axis.ticks(7) {
+		if x := tenth(100 * mark.X / timelineWidth); x > 4 && x < 96 { // the label must fit on a phone
+			c.Ticks = append(c.Ticks, tick{x, mark.Label})
+		}
+	}
+	for rest := t.Series; len(rest) > 0; {
+		n := 1
+		for n < len(rest) && retro.StyleOf(rest[n].Metric).Chart == retro.StyleOf(rest[0].Metric).Chart {
+			n++
+		}
+		c.Charts = append(c.Charts, drawSeries(t, rest[:n]))
+		rest = rest[n:]
+	}
+	for _, s := range t.Segments {
+		b := c.newBand(s.From, s.To, retro.NameOrigin(s))
+		b.Origin = s.Origin
+		c.Segments = append(c.Segments, b)
+	}
+	for _, m := range t.Migrations {
+		c.Migrations = append(c.Migrations, c.newBand(m.Ended, m.Ended, ""))
+	}
+	c.addColumns(t)
+	return c
+}
+
+func (c *timelineCharts) newBand(from, to time.Time, text string) band {
+	toPercent := func(x float64) float64 { return math.Round(1e4*x/timelineWidth) / 100 }
+	return band{X: toPercent(c.axis.x(from)), Width: toPercent(c.axis.x(to) - c.axis.x(from)), Text: text}
+}
+
+// addColumns links each time to its diagnosis, or for a host to its consumers. The links overlap, since a click is not exact.
+func (c *timelineCharts) addColumns(t *api.Timeline) {
+	width := t.To.Sub(t.From) / clickColumns
+	within := min(max(width, 5*time.Minute), api.MaxDiagnosis/2)
+	for i := range clickColumns {
+		from := t.From.Add(time.Duration(i) * width)
+		middle := from.Add(width / 2)
+		column := c.newBand(from, from.Add(width), words.Minute(middle))
+		column.Link = diagnosisLink(t.ID, middle.Add(-within), middle.Add(within))
+		if t.IsHost {
+			column.Link = "/history" + encodePeriod(middle.Add(-within), middle.Add(within)) + "&host=" + url.QueryEscape(t.Name)
+		}
+		c.Columns = append(c.Columns, column)
+	}
+}
+
+// drawSeries draws metrics of one unit. The scale reaches at least the limit, so that noise does not look like a problem.
+func drawSeries(t *api.Timeline, series []api.Series) timelineChart {
+	style := retro.StyleOf(series[0].Metric)
+	top := 1e6 // bytes per second
+	switch {
+	case style.Chart == retro.ChartCPU:
+		top = t.Cores
+	case style.Chart == retro.ChartMemory:
+		top = t.MemoryMiB
+	case series[0].Metric == api.MetricCPUWait:
+		top = t.Cores / 10
+	}
+	for _, s := range series {
+		_, peak := summarizeValues(s.Peak)
+		top = max(top, peak, 0.01)
+	}
+	chart := timelineChart{Title: style.Chart, Top: style.Format(top)}
+	for _, s := range series {
+		mean, _ := summarizeValues(s.Mean)
+		_, peak := summarizeValues(s.Peak)
+		legend := fmt.Sprintf("%s: mean %s, peak %s", retro.StyleOf(s.Metric).Label, style.Format(mean), style.Format(peak))
+		chart.Lines = append(chart.Lines, timelineLine{Legend: legend, Mean: drawSteps(s.Mean, top, false), Peak: drawSteps(s.Peak, top, true)})
+	}
+	return chart
+}
+
+func summarizeValues(values api.Values) (mean, highest float64) {
+	count := 0.0
+	for _, v := range values {
+		if !math.IsNaN(v) {
+			count++
+			mean += (v - mean) / count
+			highest = max(highest, v)
+		}
+	}
+	return mean, highest
+}
+
+// drawSteps returns a path that is level within each step, and interrupted at gaps. So a single value is visible too.
+func drawSteps(values api.Values, top float64, isArea bool) string {
+	var path strings.Builder
+	xOf := func(step int) float64 { return tenth(timelineWidth * float64(step) / float64(len(values))) }
+	yOf := func(step int) float64 { return math.Round(timelineHeight * (1 - values.At(step)/top)) }
+	for step := range values {
+		y, isFirst := yOf(step), math.IsNaN(yOf(step-1))
+		switch {
+		case math.IsNaN(y):
+			continue
+		case isFirst && isArea:
+			fmt.Fprintf(&path, "M%g %dV%g", xOf(step), timelineHeight, y)
+		case isFirst:
+			fmt.Fprintf(&path, "M%g %g", xOf(step), y)
+		case y != yOf(step-1):
+			fmt.Fprintf(&path, "H%gV%g", xOf(step), y)
+		}
+		if math.IsNaN(yOf(step + 1)) {
+			fmt.Fprintf(&path, "H%g", xOf(step+1))
+			if isArea {
+				fmt.Fprintf(&path, "V%dZ", timelineHeight)
+			}
+		}
+	}
+	return path.String()
+}

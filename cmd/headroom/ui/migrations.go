@@ -1,0 +1,112 @@
+package ui
+
+import (
+	"context"
+	"math"
+	"net/http"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/retro"
+	"headroom/cmd/headroom/internal/story"
+	"headroom/cmd/headroom/internal/words"
+)
+
+const (
+	// migrationsPerHost are read for one page.
+	migrationsPerHost = 60
+	// overviewMigrations is how many migrations an overview has at least, if it does not have all.
+	overviewMigrations = 8
+	maxAskedHosts      = 16
+)
+
+// migrationsBody is the page of all migrations.
+type migrationsBody struct {
+	Moves   []moveLine
+	Charts  []clusterChart
+	Older   string // the link to the next page
+	Missing []string
+}
+
+func (s *Server) showMigrations(r *http.Request) (page, error) {
+	c, _, err := s.clusterFor(r)
+	if err != nil {
+		return page{}, err
+	}
+	var before time.Time
+	if text := r.URL.Query().Get("before"); text != "" {
+		if before, err = parseQueryTime(text); err != nil {
+			return page{}, err
+		}
+	}
+	now := time.Now()
+	c, completeFrom, missing := s.readMigrations(r.Context(), c, before)
+	body := migrationsBody{Moves: listMoveLines(c, s.newReach(c), now, math.MaxInt), Missing: retro.DescribeMissing(missing)}
+	if len(body.Moves) > pageRows && body.Moves[pageRows-1].At.After(completeFrom) {
+		completeFrom = body.Moves[pageRows-1].At
+	}
+	if !completeFrom.IsZero() {
+		body.Moves = slices.DeleteFunc(body.Moves, func(m moveLine) bool { return m.At.Before(completeFrom) })
+		body.Older = "?before=" + completeFrom.UTC().Format(time.RFC3339Nano)
+	}
+	if len(body.Moves) > 0 && before.IsZero() {
+		latest := body.Moves[:min(12, len(body.Moves))]
+		back := max(10*time.Minute, now.Sub(latest[len(latest)-1].At)*21/20)
+		ahead := max(back/20, latest[0].At.Sub(now)*21/20)
+		for _, l := range []layout{wideLanes, narrowLanes} {
+			body.Charts = append(body.Charts, newClusterChart(l, hostsOf(latest, story.ListHosts(c, now)), span{Back: back, Ahead: ahead}, now))
+		}
+	}
+	return page{name: "migrations", Title: "Migrations", Frame: s.newFrame(c, "migrations"), Body: body}, nil
+}
+
+// readMigrations returns a copy of the cluster whose overviews have a page of the migrations before a time.
+// Together they are complete from the returned time on, which is zero if there are no older ones.
+func (s *Server) readMigrations(ctx context.Context, c *api.Cluster, before time.Time) (_ *api.Cluster, completeFrom time.Time, missing []api.SilentHost) {
+	c = new(*c)
+	c.Hosts = slices.Clone(c.Hosts)
+	oldest := make([]time.Time, len(c.Hosts))
+	var asking errgroup.Group
+	asking.SetLimit(maxAskedHosts)
+	for i := range c.Hosts {
+		h := &c.Hosts[i]
+		if h.Overview == nil || before.IsZero() && len(h.Overview.Migrations) < overviewMigrations {
+			continue
+		}
+		h.Overview = new(*h.Overview)
+		if !before.IsZero() {
+			h.Overview.Planned = nil
+		}
+		asking.Go(func() error {
+			list, err := s.opts.Client.On(h.ID).Migrations(ctx, api.Query{Limit: migrationsPerHost, After: api.Position{At: before}})
+			if err != nil {
+				h.Problem = err.Error()
+			}
+			if len(list) == migrationsPerHost {
+				oldest[i] = list[len(list)-1].Started
+			}
+			h.Overview.Migrations = slices.DeleteFunc(list, func(m api.Migration) bool { return m.Role != "source" })
+			return nil
+		})
+	}
+	_ = asking.Wait() // the errors are in the hosts
+	for i, h := range c.Hosts {
+		if oldest[i].After(completeFrom) {
+			completeFrom = oldest[i]
+		}
+		if h.Problem != "" {
+			missing = append(missing, api.SilentHost{Host: h.Name, Problem: h.Problem})
+		}
+	}
+	return c, completeFrom, missing
+}
+
+// hostsOf returns the hosts that took part in moves.
+func hostsOf(moves []moveLine, hosts []words.Host) []words.Host {
+	return slices.DeleteFunc(hosts, func(h words.Host) bool {
+		return !slices.ContainsFunc(moves, func(m moveLine) bool { return m.From == h.Name || m.To == h.Name })
+	})
+}
