@@ -1,7 +1,7 @@
 // Command play runs three simulated hosts until Ctrl-C, for people who want to try headroom
-// without root and libvirt. The agents are real. The demand of the VMs keeps changing, so
-// that the agents migrate one every few minutes. play prints commands to try, and a line for
-// each migration.
+// without root and libvirt. The agents are real. They start with two weeks of simulated history, in which a sale
+// overloaded one host yesterday. The same sale begins again, and the planner has to avoid the overload.
+// play prints commands to try, and a line for each migration.
 package main
 
 import (
@@ -11,21 +11,14 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 	"time"
 
 	"headroom/agent/config"
-	"headroom/agent/hypervisor/simulated"
+	"headroom/agent/history"
+	"headroom/agent/units"
 	"headroom/mesh"
 	"headroom/tests/simcluster"
-)
-
-const (
-	hostCores  = 4
-	hostMiB    = 16384
-	vmsPerHost = 4
-	seed       = 610 // of the VMs' demand
 )
 
 func main() {
@@ -49,14 +42,11 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := startCluster(ctx, c); err != nil {
-		return errors.Join(err, c.Close())
-	}
-	credentials, err := c.IssueOperator(mesh.Operator{Name: "you", Expires: time.Now().Add(30 * 24 * time.Hour)})
+	credentials, err := startCluster(ctx, c)
 	if err != nil {
 		return errors.Join(err, c.Close())
 	}
-	printGreeting(c.Hosts, credentials)
+	fmt.Printf(greeting, len(guests), credentials)
 	watcher := newWatcher(os.Stdout, c.Hosts)
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -71,72 +61,59 @@ func run(ctx context.Context) error {
 	return c.Close()
 }
 
-func startCluster(ctx context.Context, c *simcluster.Cluster) error {
-	if err := c.Start(ctx, settings(), hostCores, hostMiB); err != nil {
-		return err
+// startCluster returns the file with an operator's credentials.
+func startCluster(ctx context.Context, c *simcluster.Cluster) (string, error) {
+	for i, h := range c.Hosts {
+		h.FillHistory = func(store *history.Store) error { return fillHistory(store, i) }
 	}
-	for i := range vmsPerHost * len(c.Hosts) {
-		vm, demand := simulated.ExampleVM(seed, i)
-		if err := c.AddVM(c.Hosts[i%len(c.Hosts)], vm, demand); err != nil {
-			return err
+	c.LinkSpeed = linkSpeed
+	if err := c.Start(ctx, newSettings(), hostCores, hostMiB); err != nil {
+		return "", err
+	}
+	start := time.Now()
+	for i, g := range guests {
+		demand := func(age time.Duration) float64 { return findDemand(i, start.Add(age), start) }
+		if err := c.AddVM(c.Hosts[g.host], newDomain(i), demand); err != nil {
+			return "", err
 		}
 	}
-	return nil
+	return c.IssueOperator(mesh.Operator{Name: "you", Expires: start.Add(30 * units.Day)})
 }
 
-// settings returns the default configuration with shorter times, so that more happens.
-func settings() config.Config {
+// newSettings returns the default configuration in mode auto, with shorter times so that the planner starts sooner.
+func newSettings() config.Config {
 	c := config.Default()
 	c.Agent.Mode = "auto"
-	c.Forecast.Step, c.Forecast.Warmup, c.Forecast.BootTime = config.DurationOf(5*time.Second), 30, config.DurationOf(0)
-	p := &c.Planner
-	p.Round = config.DurationOf(2 * time.Second)
-	p.RefusalBackoff = config.DurationOf(10 * time.Second)
-	p.Bandwidth = 200e6
-	c.Mesh.StableAfter = config.DurationOf(3 * time.Second)
+	c.Forecast.Step, c.Forecast.Horizon = config.DurationOf(5*time.Second), 18
+	c.Forecast.Warmup, c.Forecast.BootTime = 25, config.DurationOf(0)
+	c.Planner.Round, c.Planner.MaxJitter = config.DurationOf(2*time.Second), config.DurationOf(time.Second)
+	c.Planner.Bandwidth = linkSpeed
+	c.Mesh.StableAfter = config.DurationOf(10 * time.Second) // a new cluster waits three times as long
 	return c
 }
 
-// greeting has places for the names of the hosts, the number of VMs, the socket of the
-// first host, those of the others, and an operator's credentials.
+// greeting has places for the number of VMs, and for an operator's credentials.
 const greeting = `
-Three simulated hosts are running: %s, with %d VMs.
-Their agents are real. They forecast what the VMs will need, and migrate a VM
-before its host runs short. Nothing else on this machine is touched.
+Three simulated hosts are running, with %d VMs and two weeks of simulated history.
+Their agents are real. Nothing else on this machine is touched.
 
-Open a second terminal in this folder and try:
+Yesterday at 14:00, a sale overloaded hv1 and slowed down the database db1.
+The same traffic is rising again now, and this time headroom is in mode auto.
 
-  export HEADROOM_SOCKET=%s
+Watch below, and try these commands in a second terminal in this directory:
 
-  bin/headroom ui               see all of it in your browser
-  bin/headroom top              the same in this terminal
-  bin/headroom cluster          the same in a table, once
-  bin/headroom status           is this host well, and what does it expect?
-  bin/headroom vms              its VMs, and what they are forecast to need
-  bin/headroom forecast web1    the forecast of one VM
-  bin/headroom plan             what the agent would do now, and why
-  bin/headroom explain web1     why this VM moved or stayed
-  bin/headroom migrations       what moved lately
-  bin/headroom migrate web1     move this VM now, if another host has room for it
-
-The other hosts answer at
-  %s
-
-To give orders to all hosts, as from an operator's own machine:
-
-  unset HEADROOM_SOCKET
   export HEADROOM_CREDENTIALS=%s
-  bin/headroom drain --on hv2 --dry-run
 
-The first migration comes within a few minutes. Ctrl-C ends everything.
+  bin/headroom ui                                  # see the cluster in your browser
+  bin/headroom cluster                             # the load and forecast of each host
+  bin/headroom explain db1 --at 'yesterday 14:00'  # why was db1 slow?
+  bin/headroom history db1 --since 2d              # its CPU, wait, memory, disk and network
+  bin/headroom history --since 7d --sort wait      # which VMs waited most?
+  bin/headroom explain web1                        # why did this VM migrate or stay?
+  bin/headroom report --since 14d                  # benefit, oversized VMs and trends
+  bin/headroom capacity                            # can the cluster lose a host?
+  bin/headroom drain --on hv2 --dry-run            # the plan for maintenance
+
+The planner starts in about 30 seconds. Ctrl-C ends everything.
 
 `
-
-func printGreeting(hosts []*simcluster.Host, credentials string) {
-	var names, sockets []string
-	for _, h := range hosts {
-		names = append(names, h.Name)
-		sockets = append(sockets, h.Socket)
-	}
-	fmt.Printf(greeting, strings.Join(names, ", "), vmsPerHost*len(hosts), sockets[0], strings.Join(sockets[1:], "\n  "), credentials)
-}

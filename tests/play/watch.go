@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"headroom/agent/api"
@@ -64,7 +63,8 @@ func (w *watcher) printMigration(m *api.Migration) {
 		state = "ended"
 	}
 	before := w.printed[id]
-	if before == state {
+	awaitsDecision := m.DecisionID != "" && m.Summary == "" && m.Ended == nil // it is recorded a moment later
+	if before == state || awaitsDecision {
 		return
 	}
 	w.printed[id] = state
@@ -77,17 +77,11 @@ func (w *watcher) printMigration(m *api.Migration) {
 }
 
 func startText(m *api.Migration) string {
-	if m.Cause == "operator" {
-		return fmt.Sprintf("%s moves from %s to %s, as you asked.", m.VMName, m.From, m.To)
+	text := fmt.Sprintf("%s migrates from %s to %s", m.VMName, m.From, m.To)
+	if m.Summary == "" {
+		return fmt.Sprintf("%s (%s).", text, m.Purpose)
 	}
-	if m.ContentionAt == nil && m.Why != "" && !strings.HasPrefix(m.Why, "moving ") { // not against contention
-		return fmt.Sprintf("%s moves %s to %s: %s.", m.From, m.VMName, m.To, m.Why)
-	}
-	when := "soon"
-	if m.ContentionAt != nil && m.ContentionAt.After(m.Started) {
-		when = fmt.Sprintf("in %.0f s", m.ContentionAt.Sub(m.Started).Seconds())
-	}
-	return fmt.Sprintf("%s is forecast to run short of CPU %s. It moves %s to %s.", m.From, when, m.VMName, m.To)
+	return text + ", because " + m.Summary + "."
 }
 
 func endText(m *api.Migration) string {
@@ -96,7 +90,7 @@ func endText(m *api.Migration) string {
 	}
 	text := fmt.Sprintf("%s runs on %s now.", m.VMName, m.To)
 	if m.CopyS != nil && m.BlackoutMS != nil {
-		text += fmt.Sprintf(" The copy took %.0f s, and the VM stood still for %.0f ms of it.", *m.CopyS, *m.BlackoutMS)
+		text += fmt.Sprintf(" The copy took %.0f s, with %.0f ms of downtime.", *m.CopyS, *m.BlackoutMS)
 	}
 	return text
 }

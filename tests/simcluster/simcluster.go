@@ -8,6 +8,7 @@
 package simcluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 	"headroom/agent"
 	"headroom/agent/api"
 	"headroom/agent/config"
+	"headroom/agent/history"
 	"headroom/agent/hypervisor"
 	"headroom/agent/hypervisor/simulated"
 	"headroom/agent/images"
@@ -32,6 +34,8 @@ import (
 type Cluster struct {
 	Hosts []*Host
 	World *simulated.World // of the last Start
+	// LinkSpeed is that of the next Start, in bytes per second; 0: the default of a World.
+	LinkSpeed float64
 
 	dir    string
 	cancel context.CancelFunc // nil while no agent runs
@@ -50,6 +54,8 @@ type Host struct {
 	Metrics string
 	// Images keeps the files of incoming VMs, if it is set before Start.
 	Images images.Hypervisor
+	// FillHistory writes the history that the agent starts with, if it is set before Start.
+	FillHistory func(*history.Store) error
 
 	id        planner.HostID
 	ip        string // an address of the loopback; names the host in the World too
@@ -102,11 +108,14 @@ func (c *Cluster) newHost(i int, name string) (*Host, error) {
 // in the settings. The agents do not have the data of an earlier Start.
 func (c *Cluster) Start(ctx context.Context, settings config.Config, cores, memoryMiB float64) error {
 	c.World = simulated.NewWorld()
+	c.World.BytesPerSecond = cmp.Or(c.LinkSpeed, c.World.BytesPerSecond)
 	ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	for _, h := range c.Hosts {
-		if err := os.RemoveAll(filepath.Join(h.dir, "data")); err != nil {
+		if err := h.resetData(); err != nil {
 			return errors.Join(err, c.Stop())
 		}
+	}
+	for _, h := range c.Hosts {
 		_, cfg := c.Configure(h, settings)
 		if err := c.startAgent(ctx, h, cfg, c.World.AddHost(h.ip, cores, memoryMiB)); err != nil {
 			return errors.Join(fmt.Errorf("agent of %s: %w", h.Name, err), c.Stop())
