@@ -26,6 +26,8 @@ type activity struct {
 	// decisions has the stored decisions of each host, the oldest first.
 	decisions [][]planner.Decision
 	began     time.Time
+	// reportedBenefit is what the report claims to have saved, in core-seconds.
+	reportedBenefit float64
 }
 
 // runAgents replays the site through whole agents in virtual time.
@@ -43,6 +45,7 @@ func (s *site) runAgents(ctx context.Context, t *testing.T, mode planner.Mode) (
 		for int(time.Since(a.began).Seconds()) < s.countSeconds() && ctx.Err() == nil {
 			time.Sleep(time.Minute)
 		}
+		a.reportedBenefit = askBenefit(cluster.Hosts[0])
 		a.migrations = s.listMigrations(cluster, a.began)
 		for _, host := range cluster.Hosts {
 			a.decisions = append(a.decisions, readDecisions(cluster.T, host))

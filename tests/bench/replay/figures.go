@@ -13,6 +13,7 @@ type figures struct {
 	HeldOutContention *float64 `json:"held_out_contention_ratio"`
 	HeldOutMoves      *float64 `json:"held_out_moves_ratio"`
 	OverloadedMoves   *float64 `json:"overloaded_moves"`
+	answerFigures
 }
 
 // negligibleLoss is the least loss of a day that enters a ratio, in core-seconds. A baseline may lose nothing.

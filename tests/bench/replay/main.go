@@ -39,6 +39,7 @@ type result struct {
 	agents                   score
 	best                     baseline
 	adviceChanges, decisions int
+	reportedBenefit          float64
 }
 
 func main() { runner.MainAsTest(runBenchmark) }
@@ -49,7 +50,7 @@ func runBenchmark() {
 	flag.IntVar(&o.hours, "hours", 24, "replay only the first `hours` of each day")
 	flag.BoolVar(&o.explain, "explain", false, "print the agents' decisions")
 	debug.SetGCPercent(400) // a round leaves much garbage and keeps little
-	var parts []string
+	parts := []string{incidentsPart}
 	for _, r := range recipes {
 		parts = append(parts, r.name)
 	}
@@ -85,6 +86,8 @@ func (o *options) measureSites(ctx context.Context, run *runner.Run) (figures, e
 	}
 	f := computeFigures(results)
 	showSections(run.Page, results, f)
+	f.judgeReports(run.Page, results)
+	run.MeasurePart(ctx, incidentsPart, func() error { return o.measureIncidents(ctx, run.Page, &f.answerFigures) })
 	return f, nil
 }
 
@@ -121,6 +124,7 @@ func (o *options) measureSite(ctx context.Context, t *testing.T, r *result) {
 	}
 	done := r.runAgents(ctx, t, mode)
 	r.agents = r.judgeMigrations(done.migrations)
+	r.reportedBenefit = done.reportedBenefit
 	r.adviceChanges = done.countAdviceChanges()
 	r.decisions = len(slices.Concat(done.decisions...))
 	if o.explain {
