@@ -103,7 +103,9 @@ const commandParts = "headroom/cmd/headroom/internal/"
 // onlyImports lists folders that may import only some packages of this module.
 var onlyImports = map[string][]string{
 	// They show what any program can read from the socket.
-	"cmd/headroom/ui":             {"headroom/agent/api", commandParts + "words", commandParts + "story", commandParts + "order", commandParts + "top"},
+	"cmd/headroom/ui": {"headroom/agent/api", commandParts + "words", commandParts + "story", commandParts + "order", commandParts + "top",
+		"headroom/agent/units", commandParts + "retro"},
+	"cmd/headroom/internal/retro": {"headroom/agent/api", commandParts + "words", commandParts + "story"},
 	"cmd/headroom/internal/top":   {"headroom/agent/api", commandParts + "words", commandParts + "story", commandParts + "order"},
 	"cmd/headroom/internal/story": {"headroom/agent/api", commandParts + "words", commandParts + "order"},
 	"cmd/headroom/internal/order": {"headroom/agent/api", commandParts + "words"},
