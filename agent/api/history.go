@@ -66,7 +66,7 @@ type Timeline struct {
 type Series struct {
 	Metric Metric `json:"metric"`
 	Mean   Values `json:"mean"`
-	// Peak is the highest 95th percentile that is stored within the step.
+	// Peak is the highest 95th percentile that is stored within the step; of used memory, the maximum.
 	Peak Values `json:"peak"`
 }
 

@@ -1038,7 +1038,7 @@ components:
       properties:
         metric: {type: string}
         mean: {type: array, items: {type: number, nullable: true}}
-        peak: {type: array, items: {type: number, nullable: true}, description: 'peak is the highest 95th percentile that is stored within the step'}
+        peak: {type: array, items: {type: number, nullable: true}, description: 'peak is the highest 95th percentile that is stored within the step; of used memory, the maximum'}
     Segment:
       type: object
       description: 'Segment is a run of steps with the same origin'
@@ -1201,7 +1201,7 @@ components:
         host: {type: string}
         memory: {type: number, description: 'memory is the share that is allocated now'}
         memory_before: {type: number, nullable: true}
-        peak_cpu: {type: number, nullable: true, description: 'peak_cpu is the 99th percentile of the demand, since the first migration if there is a Benefit'}
+        peak_cpu: {type: number, nullable: true, description: 'peak_cpu is the highest mean demand of a step (5 minutes for up to 31 days), since the first migration if there is a Benefit'}
         peak_cpu_before: {type: number, nullable: true}
     OversizedVM:
       type: object

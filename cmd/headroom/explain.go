@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -94,6 +95,10 @@ func (c *explainCmd) explainDecision(ctx context.Context, what string) error {
 // describeArrival says when and why a VM has migrated to its host, if it has. Only the source knows why, and is asked through relay.
 func describeArrival(ctx context.Context, host, relay *api.Client, vm string) string {
 	last, _ := host.Migrations(ctx, api.Query{VM: vm, Limit: 1}) // the explanation stands without it
+	if len(last) > 0 && last[0].Ended == nil {
+		text := fmt.Sprintf("%s is migrating from %s to %s: %s", last[0].VMName, last[0].From, last[0].To, last[0].Summary)
+		return strings.TrimSuffix(text, ": ") + "."
+	}
 	if len(last) == 0 || last[0].Outcome != string(negotiate.DestOwned) {
 		return ""
 	}

@@ -128,6 +128,9 @@ func (c *historyCmd) showTimeline(ctx context.Context, args []string) error {
 		return err
 	}
 	if c.csv {
+		if c.step != 0 && c.step.Seconds() != t.StepS {
+			writeRow(c.errOut, "The step is "+words.Seconds(t.StepS)+", the closest one available.")
+		}
 		return c.printCSV(listTimelineRecords(&t), t.Missing)
 	}
 	return c.printResult(t, func(w *tabwriter.Writer) {

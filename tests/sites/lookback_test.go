@@ -3,6 +3,7 @@ package sites
 import (
 	"cmp"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -68,6 +69,24 @@ func TestNoisyNeighbourIsNamedAndAppliedAdviceCounts(t *testing.T) {
 		}
 		if truth := (2*6.3 + 7 - 16) * 1800; math.Abs(a.Benefit.SavedCS/truth-1) > 0.1 {
 			s.T.Errorf("benefit %+v, want about %.0f core-seconds", a.Benefit, truth)
+		}
+	})
+}
+
+func TestSizingRespectsAPeakBeforeTheReportedPeriod(t *testing.T) {
+	Run(t, "advise", func(s *Site) {
+		h := s.AddHost(newHost("hv1", newVM("idle", 4, 0.1)))
+		time.Sleep(time.Minute)
+		importCPU := func(daysAgo, steps int, cores float64) (oversized int) {
+			past := api.ImportedHistory{Signal: "cpu_used", From: time.Now().AddDate(0, 0, -daysAgo), Means: slices.Repeat([]*float64{&cores}, steps)}
+			Ask[api.ImportReply](h, "POST /vms/idle/history", past)
+			return len(Ask[api.ClusterReport](h, "GET /cluster/report", nil).Assessment.Oversized)
+		}
+		if importCPU(8, 8*288, 0.1) != 1 {
+			s.T.Error("a VM that was idle for eight days is not oversized")
+		}
+		if importCPU(40, 1, 7) != 0 {
+			s.T.Error("its peak of 40 days ago is ignored")
 		}
 	})
 }

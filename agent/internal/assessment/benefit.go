@@ -190,5 +190,5 @@ func (h *Host) findPeakShare(load Load, first int) *float64 {
 			measured = append(measured, max(0, load.Mean.At(step)))
 		}
 	}
-	return api.KnownOrNil(usage.Quantile(measured, 0.99) / h.Cores)
+	return api.KnownOrNil(usage.Quantile(measured, 1) / h.Cores)
 }

@@ -80,10 +80,10 @@ func FindMemoryTrend(hosts []Host, now time.Time) *api.MemoryTrend {
 		largest = max(largest, h.MemoryMiB*h.Overcommit)
 	}
 	t := fitTrend(daily[firstDay:])
-	if t.days < minDays {
+	if t.days <= minDays { // its first and last day are incomplete
 		return nil
 	}
-	out.Days, out.MiBPerDay, out.HorizonDays = t.days, t.perDay, t.horizonDays()
+	out.Days, out.MiBPerDay, out.HorizonDays = t.days-1, t.perDay, t.horizonDays()
 	out.FailoverMiB = out.CapacityMiB - largest
 	out.FullAt = t.findCrossing(now, out.AllocatedMiB, out.CapacityMiB)
 	out.FailoverAt = t.findCrossing(now, out.AllocatedMiB, out.FailoverMiB)

@@ -33,6 +33,7 @@ type VM struct {
 	// use has the most complete record of each metric: what all hosts measured, or what one has with its imports.
 	// Imports cannot be added up, since several hosts have copies of them.
 	use         usage.Use
+	earlier     usage.Use // only its peaks are meaningful
 	dailyMemory api.Values
 }
 
@@ -69,6 +70,7 @@ func (vm *VM) addAccount(host string, a *usage.Account) {
 		vm.hosts = append(vm.hosts, host)
 	}
 	vm.totals.AddTotals(&a.Totals)
+	vm.earlier.AddUse(a.Earlier)
 	withImports := a.Totals.Measured
 	withImports.AddUse(a.Totals.Imported)
 	vm.keepMoreComplete(withImports)
@@ -156,7 +158,7 @@ func (vm *VM) suggestSize(growth trend) api.OversizedVM {
 	size := vm.LatestSize()
 	o := api.OversizedVM{
 		VM: vm.ID, Name: vm.Name, Days: math.Round(vm.use.CPU.Seconds / units.Day.Seconds()),
-		VCPUs: size.VCPUs, PeakCores: vm.use.CPU.Peak, SuggestedVCPUs: size.VCPUs,
+		VCPUs: size.VCPUs, PeakCores: max(vm.use.CPU.Peak, vm.earlier.CPU.Peak), SuggestedVCPUs: size.VCPUs,
 		MemoryMiB: size.MemoryMiB, SuggestedMiB: size.MemoryMiB,
 	}
 	// A VM that waited would have used more. One vCPU is too few for most guests.
@@ -165,7 +167,7 @@ func (vm *VM) suggestSize(growth trend) api.OversizedVM {
 		o.SuggestedVCPUs = vcpus
 	}
 	if hasEnoughHistory(vm.use.GuestMemory) {
-		o.PeakMiB = &vm.use.GuestMemory.Peak
+		o.PeakMiB = new(max(vm.use.GuestMemory.Peak, vm.earlier.GuestMemory.Peak))
 		expected := *o.PeakMiB + growth.perDay*float64(growth.horizonDays())
 		if memory := max(minMemory, gib*math.Ceil(sizeMargin*expected/gib)); memory <= size.MemoryMiB/2 {
 			o.SuggestedMiB = memory

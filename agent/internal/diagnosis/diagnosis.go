@@ -114,7 +114,7 @@ func (c *Case) newIncident(cause api.IncidentCause, resource api.Resource, steps
 
 // splitEpisodes cuts steps at long pauses, because each episode may have another cause. It keeps the longest ones.
 func (c *Case) splitEpisodes(steps stepSet) (episodes []stepSet) {
-	const maxPause, maxEpisodes = 15 * time.Minute, 5
+	const maxPause, maxEpisodes, minSeconds = 15 * time.Minute, 5, 10
 	start := 0
 	for i := 1; i <= len(steps); i++ {
 		if i == len(steps) || time.Duration(steps[i]-steps[i-1])*c.Grid.Step > maxPause {
@@ -122,6 +122,7 @@ func (c *Case) splitEpisodes(steps stepSet) (episodes []stepSet) {
 			start = i
 		}
 	}
+	episodes = slices.DeleteFunc(episodes, func(e stepSet) bool { return c.sumSeconds(e) < minSeconds })
 	slices.SortStableFunc(episodes, func(a, b stepSet) int { return cmp.Compare(len(b), len(a)) })
 	return episodes[:min(len(episodes), maxEpisodes)]
 }

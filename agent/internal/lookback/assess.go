@@ -29,7 +29,7 @@ func (s *Service) Assess(ctx context.Context, p api.Period) *api.Assessment {
 	var loads []hostAnswer[assessment.Host]
 	var withoutVMs, withoutLoad []api.SilentHost
 	var gathering sync.WaitGroup
-	gathering.Go(func() { vms, withoutVMs = s.gatherVMs(ctx, p) })
+	gathering.Go(func() { vms, withoutVMs = s.gatherVMs(ctx, request{Grid: newFineGrid(p, 0), ForSizing: true}) })
 	gathering.Go(func() { loads, withoutLoad = loadMethod.askAll(ctx, s, request{Grid: g}) })
 	a := s.gatherActivity(ctx, newFineGrid(p, 0))
 	displaced, withoutDisplaced := s.gatherDisplaced(ctx, g, assessment.FindStays(a.Migrations, g.End()))

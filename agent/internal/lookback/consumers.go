@@ -33,6 +33,9 @@ func (s *Service) answerAccounts(ctx context.Context, r request) (list accountLi
 			list.Omitted++
 		default:
 			account, err := s.ledger.ReadAccount(e, from, to)
+			if err == nil && r.ForSizing && e.IsRunning {
+				err = s.ledger.AddEarlierDays(&account, to.Add(-warmPeriod), to)
+			}
 			if err != nil {
 				return list, err
 			}
@@ -47,8 +50,8 @@ func newFineGrid(p api.Period, minStep time.Duration) usage.Grid {
 	return usage.NewGrid(p.From, p.To, max(minStep, p.To.Sub(p.From)/(usage.MaxSteps-2)))
 }
 
-func (s *Service) gatherVMs(ctx context.Context, p api.Period) ([]*assessment.VM, []api.SilentHost) {
-	answers, missing := accountsMethod.askAll(ctx, s, request{Grid: newFineGrid(p, 0)})
+func (s *Service) gatherVMs(ctx context.Context, r request) ([]*assessment.VM, []api.SilentHost) {
+	answers, missing := accountsMethod.askAll(ctx, s, r)
 	byHost := map[string][]usage.Account{}
 	for _, a := range answers {
 		byHost[a.host] = append(byHost[a.host], a.answer.Accounts[:min(len(a.answer.Accounts), maxAccounts)]...)
@@ -59,6 +62,6 @@ func (s *Service) gatherVMs(ctx context.Context, p api.Period) ([]*assessment.VM
 
 // Consumers returns what each VM of the cluster has used.
 func (s *Service) Consumers(ctx context.Context, p api.Period) api.Consumers {
-	vms, missing := s.gatherVMs(ctx, p)
+	vms, missing := s.gatherVMs(ctx, request{Grid: newFineGrid(p, 0)})
 	return api.Consumers{From: p.From.UTC(), To: p.To.UTC(), VMs: assessment.ListConsumers(vms), Missing: missing}
 }

@@ -143,6 +143,8 @@ type request struct {
 	// VM is a UUID, or for findMethod what the user wrote. Empty means the host itself.
 	VM    string            `json:"vm,omitempty"`
 	Stays []assessment.Stay `json:"stays,omitempty"`
+	// ForSizing asks for the peaks of all stored days, too.
+	ForSizing bool `json:"for_sizing,omitempty"`
 }
 
 // method is a question that each host answers from its own history.

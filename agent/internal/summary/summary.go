@@ -65,9 +65,9 @@ func describeContention(d *planner.Decision) string {
 	need := formatPercent(in.Pressure) + " of its " + nameResource(in)
 	switch {
 	case d.ContentionAt < 0 && in.Pressure < 1:
-		return fmt.Sprintf("%s would be overloaded if its VMs peaked together as their history suggests (it needs up to %s now)", host, need)
+		return fmt.Sprintf("%s would be overloaded if its VMs peaked together as their history suggests (its forecast is up to %s)", host, need)
 	case d.ContentionAt <= 0:
-		return fmt.Sprintf("the VMs on %s need up to %s", host, need)
+		return fmt.Sprintf("the VMs on %s are expected to need up to %s within %s", host, need, formatDuration(in.Horizon))
 	}
 	return fmt.Sprintf("%s is forecast to be overloaded in %s, at up to %s", host, formatDuration(d.ContentionAt), need)
 }

@@ -23,6 +23,8 @@ const (
 type Account struct {
 	Entry  Entry  `json:"entry"`
 	Totals Totals `json:"totals"`
+	// Earlier also has the days before the period, if they were asked for. Their peaks count for the VM's size.
+	Earlier Use `json:"earlier,omitzero"`
 	// DailyMemory has the guest's mean memory use on each complete day, in MiB. The days are the same on all hosts.
 	DailyMemory api.Values `json:"daily_memory,omitempty"`
 }
@@ -69,6 +71,16 @@ func (l *Ledger) ReadAccount(e Entry, from, to time.Time) (Account, error) {
 		account.Totals.AddTotals(&sumTable(table, g, g.Len)[0])
 	}
 	return account, l.addDays(&account, days)
+}
+
+// AddEarlierDays sets Account.Earlier to the complete days between two times.
+func (l *Ledger) AddEarlierDays(account *Account, from, to time.Time) error {
+	earlier := Account{Entry: account.Entry}
+	err := l.addDays(&earlier, NewGrid(from.Add(units.Day-1), to.Add(-settleTime).Truncate(units.Day), units.Day))
+	all := earlier.Totals.Measured
+	all.AddUse(earlier.Totals.Imported)
+	account.Earlier = Use{CPU: all.CPU, GuestMemory: all.GuestMemory}
+	return err
 }
 
 func (l *Ledger) addDays(account *Account, days Grid) error {

@@ -124,7 +124,7 @@ func (r Reader) readTable(id string, marker history.Signal, g Grid, step time.Du
 	table := Table{Seconds: s.sumSeconds(), Measured: Columns{}, Imported: Columns{}}
 	for _, metric := range metrics {
 		for _, signal := range signalsOf[metric] {
-			measured, imported := s.resamplePoints(points[signal])
+			measured, imported := s.resamplePoints(signal, points[signal])
 			table.Measured.FillGaps(metric, measured)
 			table.Imported.FillGaps(metric, imported)
 		}

@@ -50,7 +50,8 @@ func (s *resampler) sumSeconds() api.Values {
 	return sums
 }
 
-func (s *resampler) resamplePoints(points []history.Point) (measured, imported api.Series) {
+// resamplePoints takes the maximum as the peak of a guest's memory, since even a short spike must fit.
+func (s *resampler) resamplePoints(signal history.Signal, points []history.Point) (measured, imported api.Series) {
 	ofMeasured, ofImported := Averager{Grid: s.grid}, Averager{Grid: s.grid}
 	marker := 0
 	for i := range points {
@@ -62,8 +63,12 @@ func (s *resampler) resamplePoints(points []history.Point) (measured, imported a
 		if marker < len(s.markers) && s.markers[marker].At.Equal(p.At) {
 			averager, weight = &ofMeasured, s.seconds[marker]
 		}
+		peak := p.P95
+		if signal == history.Memory {
+			peak = p.Max
+		}
 		for step, end := s.findSteps(p); step < end; step++ {
-			averager.AddValue(step, p.Mean, p.P95, weight)
+			averager.AddValue(step, p.Mean, peak, weight)
 		}
 	}
 	return ofMeasured.Series, ofImported.Series

@@ -22,6 +22,9 @@ func DescribeDiagnosis(d *api.Diagnosis) (out Diagnosis) {
 	for n := range d.Incidents {
 		i := &d.Incidents[n]
 		verdict, evidence := describeIncident(d.Name, i)
+		if i.Migration == nil && (!i.From.After(d.From) || !i.To.Before(d.To)) {
+			evidence += " This may extend beyond the period examined."
+		}
 		if n > 0 {
 			out.Findings = append(out.Findings, "Also: "+verdict+" "+evidence)
 		} else {
@@ -60,7 +63,7 @@ func describeNoCause(d *api.Diagnosis) []string {
 	}
 	findings := []string{fmt.Sprintf("The data shows no cause for %s being slow from %s.", d.Name, period)}
 	for _, h := range d.Hosts {
-		findings = append(findings, fmt.Sprintf("On %s it used %s cores, and waited for a CPU %s of the time.",
+		findings = append(findings, fmt.Sprintf("On %s it used %s cores, and waited for a CPU %s of the time that it wanted to run.",
 			h.Host, words.Cores(h.Cores), words.Percent(h.WaitShare)))
 	}
 	return append(findings, "headroom does not see storage or network latency, or a single busy thread in the guest. Look there next.")
@@ -83,7 +86,7 @@ func describeIncident(vm string, i *api.Incident) (verdict, evidence string) {
 	evidence = fmt.Sprintf("%s, the load on %s was %s", when, i.Host, used)
 	switch i.Resource {
 	case api.ResourceCPU:
-		evidence += fmt.Sprintf(", and %s waited for a CPU %s of the time", vm, words.Percent(i.WaitShare))
+		evidence += fmt.Sprintf(", and %s waited for a CPU %s of the time that it wanted to run", vm, words.Percent(i.WaitShare))
 	case api.ResourceMemory:
 		evidence += fmt.Sprintf(", and memory of %s was read back from disk", vm)
 	}
@@ -163,6 +166,9 @@ func nameResource(r api.Resource) string {
 func formatAmount(r api.Resource, amount float64) string {
 	switch r {
 	case api.ResourceCPU:
+		if amount < 1 {
+			return words.Cores(amount) + " cores"
+		}
 		return fmt.Sprintf("%.1f cores", amount)
 	case api.ResourceMemory:
 		return words.Memory(amount)

@@ -58,7 +58,7 @@ func sumHosts(hosts []api.HostReport) (t totals) {
 func NewReport(r *api.ClusterReport, rows int) Report {
 	out := Report{Title: fmt.Sprintf("Cluster %s, %s", r.Name, words.Period(r.From, r.At))}
 	a, sums := cmp.Or(r.Assessment, &api.Assessment{}), sumHosts(r.Hosts)
-	out.addBenefit(a, sums)
+	out.addBenefit(a, sums, r.At)
 	if r.Assessment == nil {
 		out.addFinding("headroom made %s, and advised %d.", words.Count(sums.moved, "migration"), sums.advised)
 		out.addLimit("The answering agent is of an earlier release. Upgrade it to see causes, benefit, sizes and trends.")
@@ -89,7 +89,7 @@ func (r *Report) addLimit(format string, args ...any) {
 	r.Limits = append(r.Limits, fmt.Sprintf(format, args...))
 }
 
-func (r *Report) addBenefit(a *api.Assessment, sums totals) {
+func (r *Report) addBenefit(a *api.Assessment, sums totals, now time.Time) {
 	saved := cmp.Or(a.Benefit, &api.Benefit{}).SavedCS
 	// A difference between two large estimates must stand out from their error.
 	isClear := a.Benefit != nil && max(saved, -saved) >= max(negligibleWait, 0.02*a.Benefit.WithoutCS)
@@ -103,10 +103,13 @@ func (r *Report) addBenefit(a *api.Assessment, sums totals) {
 		r.addFinding("Following headroom's advice at once would have saved an estimated %s of CPU wait.", words.CoreTime(sums.avoidable))
 		r.addLimit("The benefit of advice assumes that the destination would have served the VM in full, as it had offered.")
 	}
-	r.addContention(sums, !isClear && (a.Benefit != nil || sums.moved == 0))
+	isEarly := a.Benefit != nil && len(a.Migrations) > 0 && now.Sub(a.Migrations[len(a.Migrations)-1].Ended) < time.Hour
+	r.addContention(sums, !isClear && !isEarly && (a.Benefit != nil || sums.moved == 0))
 	switch {
 	case a.Benefit != nil:
-		if !isClear && sums.contention >= negligibleWait {
+		if !isClear && isEarly {
+			r.addFinding("It is too early to estimate the benefit of the migrations.")
+		} else if !isClear && sums.contention >= negligibleWait {
 			r.addFinding("The migrations have made no measurable difference to that so far.")
 		}
 		r.addLimit("The benefit assumes that without headroom each VM would have had the same demand, and would have stayed where it was " +
@@ -179,7 +182,14 @@ func (r *Report) addCapacity(a *api.Assessment) {
 		memory += o.MemoryMiB - o.SuggestedMiB
 	}
 	if len(a.Oversized) > 0 {
-		r.addFinding("Resizing %s would free %s and %s.", words.Count(len(a.Oversized), "oversized VM"), words.Count(vcpus, "vCPU"), words.Memory(memory))
+		var freed []string
+		if vcpus > 0 {
+			freed = append(freed, words.Count(vcpus, "vCPU"))
+		}
+		if memory > 0 {
+			freed = append(freed, words.Memory(memory))
+		}
+		r.addFinding("Resizing %s would free %s.", words.Count(len(a.Oversized), "oversized VM"), strings.Join(freed, " and "))
 	}
 	if a.SizedVMs < a.RunningVMs {
 		r.addLimit("The size of %s is not judged: that takes 7 days of history within the period.", words.Count(a.RunningVMs-a.SizedVMs, "VM"))
@@ -221,11 +231,11 @@ func (r *Report) addHost(h *api.HostReport, a *api.Assessment) {
 		r.Findings = append(r.Findings, story.WillBeShort(h.Name, c.Resource, c.At, own.At))
 	}
 	if e := own.Earlier; e != nil {
-		full := "never close to full"
+		full := "" // some VMs may have no imported history, so a low sum proves nothing
 		if e.FullS > 0 {
-			full = "nearly full or overloaded for " + words.RoughDuration(e.FullS)
+			full = " That left it nearly full or overloaded for " + words.RoughDuration(e.FullS) + "."
 		}
-		r.addFinding("By their imported history since %s, the present VMs of %s peaked at %s of its %s cores (%s), and it was %s.",
+		r.addFinding("Since %s, those VMs of %s that have imported history peaked at %s of its %s cores (%s).%s",
 			e.From.Local().Format(time.DateOnly), h.Name, words.RoughCores(e.PeakCores), words.RoughCores(e.UsableCores), words.Minute(e.PeakAt), full)
 	}
 	if own.MeasuredFrom == nil {

@@ -11,8 +11,9 @@ import (
 
 func tabulateHosts(hosts []api.HostReport, a *api.Assessment) Table {
 	t := Table{Title: "Hosts", Head: []string{"Host", "Mode", "Memory allocated", "Peak CPU", "CPU not provided"}}
+	t.Note = "Peak CPU is the busiest 5 minutes, or a longer step in a report of more than 31 days."
 	if a.Benefit != nil {
-		t.Note = "Each pair is the load without and with headroom's migrations, since the first of them."
+		t.Note += " Each pair is the load without and with headroom's migrations, since the first of them."
 	}
 	for _, h := range hosts {
 		if h.Report == nil {
@@ -58,7 +59,7 @@ func tabulateWaits(list []api.Consumer) Table {
 
 func tabulateOversized(list []api.OversizedVM) Table {
 	t := Table{Title: "Oversized VMs", Head: []string{"VM", "Size", "Peak use", "Suggested size", "History"},
-		Note: "The suggestion is the peak plus 30 %. It does not cover rarer peaks, or the guest's page cache."}
+		Note: "The suggestion is the peak of up to 90 days plus 30 %. It does not cover rarer peaks, or the guest's page cache."}
 	describeSize := func(vcpus int, memory float64) string {
 		return words.Count(vcpus, "vCPU") + ", " + words.Memory(memory)
 	}

@@ -98,6 +98,9 @@ func Minute(t time.Time) string { return t.Local().Format("2006-01-02 15:04") }
 
 // Period returns a time range with its zone. It does not repeat the date.
 func Period(from, to time.Time) string {
+	if zone := from.Local().Format(" MST"); zone != to.Local().Format(" MST") {
+		return Minute(from) + zone + " to " + Minute(to) + to.Local().Format(" MST")
+	}
 	if sameDay(from, to) {
 		return Minute(from) + " to " + to.Local().Format("15:04 MST")
 	}
