@@ -42,7 +42,7 @@ type sweptCommand struct {
 // swept with the arguments of their usage line.
 var sweptCommands = map[string]sweptCommand{
 	"agent":           {args: "--config CONFIG", isEndless: true},
-	"approve":         {args: "VM", failsWith: "decision"},
+	"approve":         {args: "VM", failsWith: "advice or planned migration"},
 	"backtest":        {args: "FILE", calculates: true},
 	"cert ca":         {args: "--dir NEW"},
 	"cert host":       {args: "--dir CA --out NEW --id 0123456789abcdef0123456789abcdef"},
@@ -56,6 +56,7 @@ var sweptCommands = map[string]sweptCommand{
 	"events":          {isEndless: true},
 	"explain":         {args: "VM"},
 	"forecast":        {args: "VM"},
+	"history":         {args: "VM"},
 	"hook install":    {args: "--dir NEW --config CONFIG"},
 	"hook remove":     {args: "--dir NEW --config CONFIG"},
 	"hook status":     {args: "--dir NEW --config CONFIG"},
@@ -63,7 +64,7 @@ var sweptCommands = map[string]sweptCommand{
 	"images delete":   {args: "FILE", failsWith: "not found"},
 	"import":          {args: "FILE"},
 	"invite":          {args: "--dir NEW --address ADDRESS", isEndless: true},
-	"join":            {args: "TOKEN --config CONFIG --bind ADDRESS", failsWith: "restart the agent"},
+	"join":            {args: "TOKEN --config CONFIG --bind ADDRESS"},
 	"leave":           {args: "--config CONFIG", failsWith: "in no cluster"},
 	"man":             {args: "."},
 	"migrate":         {args: "VM HOST --wait --timeout 1ms", isEndless: true, movesVMs: true},
@@ -72,7 +73,7 @@ var sweptCommands = map[string]sweptCommand{
 	"orphans resume":  {args: "VM --evidence off", failsWith: "not found"},
 	"place":           {args: "new --vcpus 1 --memory 64M"},
 	"power off":       {args: "--config CONFIG", failsWith: "has not asked"}, // CONFIG does not allow it, and there is no systemctl
-	"reject":          {args: "VM", failsWith: "decision"},
+	"reject":          {args: "VM", failsWith: "advice or planned migration"},
 	"renew":           {args: "--dir CA --host AGENT"},
 	"reserve":         {args: "launch --cores 0.01 --for 1h"},
 	"revoke":          {args: "hv9 --dir CA --host AGENT", failsWith: "hv9"},
@@ -116,7 +117,7 @@ func newSweep(t *testing.T) *sweep {
 	if err != nil {
 		t.Fatal(err)
 	}
-	token, _ := startInvitation(t, "--dir", "inviting", "--address", freePort(t), "--hosts", "1000")
+	token, _ := startInvitation(t, "--dir", "inviting", "--address", freePort(t), "--hosts", "1000", "--cluster", "test.simulated")
 	s.words = map[string]string{"VM": "web1", "HOST": "hv2", "FILE": writeInput(t, table), "TOKEN": token, "URL": prometheus.URL,
 		"ADDRESS": freePort(t), "AGENT": members[0].RPCAddr, "CERT": filepath.Join(hv1.DataDir(), "..", "host.pem"),
 		"CA": filepath.Join(filepath.Dir(hv1.Socket), "pki")}
