@@ -19,6 +19,8 @@ type figures struct {
 	PageMillis       *float64 `json:"page_data_visible_ms"`
 	PageBytes        *float64 `json:"page_bytes"`
 	ManyVMsMillis    *float64 `json:"page_10000_vms_ms"`
+	ReportSeconds    *float64 `json:"report_month_s"`
+	HistoryMillis    *float64 `json:"history_90d_ms"`
 	PagesTested      *float64 `json:"pages_tested"`
 	BrowserErrors    *float64 `json:"browser_errors"`
 	PromtoolErrors   *float64 `json:"promtool_errors"`
@@ -28,7 +30,7 @@ type figures struct {
 func main() {
 	runner.Main(runner.Benchmark[figures]{
 		Name: "ui", Title: "Looking at a cluster", Summary: "How fast can people see a cluster, from any host?",
-		Parts: []string{"cluster", "pages", "manyvms", "monitoring"}, Measure: measure,
+		Parts: []string{"cluster", "pages", "manyvms", "history", "monitoring"}, Measure: measure,
 	})
 }
 
@@ -36,6 +38,7 @@ func measure(ctx context.Context, run *runner.Run) (f figures, err error) {
 	run.MeasurePart(ctx, "cluster", func() error { return measureCluster(ctx, &f) })
 	run.MeasurePart(ctx, "pages", func() error { return measurePages(ctx, &f) })
 	run.MeasurePart(ctx, "manyvms", func() error { return measureManyVMs(ctx, &f) })
+	run.MeasurePart(ctx, "history", func() error { return measureHistory(ctx, &f) })
 	run.MeasurePart(ctx, "monitoring", func() error { return measureMonitoring(ctx, &f) })
 	run.Page.ShowSection("Figures", "A figure without a value was not measured.", f.table())
 	run.Page.AddSection("Method", "What is measured.", method)
@@ -47,6 +50,8 @@ const method = `- The 1,000 hosts are simulated, and their connections are real:
 - The bytes are those of the largest page with its style, script and icon. Nothing is compressed.
 - The page with 10,000 VMs is that of all VMs, on 100 hosts.
 - All pages are opened at the width of a desktop and of a phone, also after the agent has died. A browser error is a script that fails, something that the content policy forbids, or a page that is wider than its window.
+- The report and the history come from three agents in one process, with 100 VMs each and 90 days of all signals on disk.
+  They have no old decisions or migrations. It is the median of five requests, 45 s after their start.
 - promtool checks the metrics of three simulated hosts. 18,000 points go to a real InfluxDB, which is down for a while in the middle.
 `
 
@@ -61,6 +66,8 @@ func (f *figures) table() string {
 		{"first page visible, in ms", f.PageMillis},
 		{"largest page, in bytes", f.PageBytes},
 		{"page of 10,000 VMs visible, in ms", f.ManyVMsMillis},
+		{"report of 30 days, in s", f.ReportSeconds},
+		{"history of a VM for 90 days, in ms", f.HistoryMillis},
 		{"pages opened", f.PagesTested},
 		{"browser errors", f.BrowserErrors},
 		{"metrics that promtool rejects", f.PromtoolErrors},

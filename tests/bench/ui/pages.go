@@ -115,6 +115,7 @@ func measurePages(ctx context.Context, f *figures) (err error) {
 		return err
 	}
 	pages := []string{"/", "/?span=day", "/?span=minutes", "/vms", "/vms?search=web",
+		"/history", "/history/hosts/hv1", "/history/vms/" + vm, "/history/vms/" + vm + "/why?last=1h",
 		"/migrations", "/report", "/hosts/hv1", "/hosts/hv2", "/hosts/hv1/vms/" + vm,
 		"/hosts/hv1/decisions/" + decision, "/do/drain", "/do/undrain", "/do/pause", "/do/resume",
 		"/do/migrate?what=" + vm, "/do/approve?what=" + decision, "/do/reject?what=" + decision}

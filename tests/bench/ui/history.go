@@ -1,0 +1,111 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/config"
+	"headroom/agent/history"
+	"headroom/agent/hypervisor/simulated"
+	"headroom/agent/units"
+	"headroom/tests/simcluster"
+)
+
+const (
+	historyVMs  = 100 // on each of three hosts
+	historyTime = 90 * units.Day
+	reportTime  = 30 * units.Day
+	// warmUpTime lets the agents read ahead after their start.
+	warmUpTime = 45 * time.Second
+)
+
+// measureHistory times the report of a month and a timeline of 90 days.
+func measureHistory(ctx context.Context, f *figures) (err error) {
+	c, err := simcluster.New("hv1", "hv2", "hv3")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.Close()) }()
+	for i, h := range c.Hosts {
+		h.FillHistory = func(store *history.Store) error { return fillHistory(store, i) }
+	}
+	if err := c.Start(ctx, config.Default(), 256, 512*1024); err != nil {
+		return err
+	}
+	for i := range historyVMs * len(c.Hosts) {
+		vm, _ := simulated.ExampleVM(1, i)
+		if err := c.AddVM(c.Hosts[i/historyVMs], vm, func(time.Duration) float64 { return 0.5 }); err != nil {
+			return err
+		}
+	}
+	time.Sleep(warmUpTime)
+	client := c.Hosts[1].Client
+	month, errMonth := timeRequests(func() error {
+		r, err := client.ClusterReport(ctx, reportTime)
+		if err == nil && (len(r.Assessment.Missing) > 0 || r.Assessment.SizedVMs != historyVMs*len(c.Hosts)) {
+			return fmt.Errorf("the report covers only %d VMs: %v", r.Assessment.SizedVMs, r.Assessment.Missing)
+		}
+		return err
+	})
+	timeline, errTimeline := timeRequests(func() error {
+		t, err := client.VMTimeline(ctx, "web1", api.Period{From: time.Now().Add(-historyTime), To: time.Now()})
+		if err == nil && (len(t.Missing) > 0 || len(t.Series) < 8) {
+			return fmt.Errorf("the timeline has only %d series: %v", len(t.Series), t.Missing)
+		}
+		return err
+	})
+	if err := errors.Join(errMonth, errTimeline); err != nil {
+		return err
+	}
+	f.ReportSeconds, f.HistoryMillis = new(month.Seconds()), new(1000*timeline.Seconds())
+	return nil
+}
+
+// timeRequests returns the median time of a request.
+func timeRequests(request func() error) (time.Duration, error) {
+	var times []time.Duration
+	for range attempts {
+		began := time.Now()
+		if err := request(); err != nil {
+			return 0, err
+		}
+		times = append(times, time.Since(began))
+	}
+	fmt.Fprintln(os.Stderr, times)
+	slices.Sort(times)
+	return times[attempts/2], nil
+}
+
+// fillHistory stores random values of all signals, which compress badly, for a host and its VMs.
+func fillHistory(store *history.Store, host int) error {
+	ids := []string{history.HostKey, history.MachineKey}
+	for i := range historyVMs {
+		vm, _ := simulated.ExampleVM(1, host*historyVMs+i)
+		ids = append(ids, vm.ID)
+	}
+	scales := map[string]float64{"cores": 0.5, "MiB": 500, "bytes/s": 1e6, "1/s": 10}
+	series := map[history.Signal][]history.Point{}
+	for at := time.Now().Add(-historyTime); time.Since(at) > 0; at = at.Add(api.ImportStep) {
+		for _, signal := range history.Signals() {
+			mean := scales[signal.Unit()] * rand.Float64()
+			series[signal] = append(series[signal], history.Point{At: at, Mean: mean, P95: mean * (1 + rand.Float64())})
+		}
+	}
+	for _, id := range ids {
+		for signal, points := range series {
+			if err := store.Import(history.Key{VM: id, Signal: signal}, points); err != nil {
+				return err
+			}
+		}
+		if err := store.Flush(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
