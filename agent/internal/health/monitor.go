@@ -89,7 +89,7 @@ func Open(o Options) (*Monitor, error) {
 		return nil, fmt.Errorf("read this host's problems: %w", err)
 	}
 	m := &Monitor{opts: o, published: published, alarms: alarms, probing: make(node.Semaphore, 1), local: tracker{}, shared: tracker{}}
-	m.local.adopt(slices.Collect(maps.Values(published.Load())))
+	m.local.adoptProblems(slices.Collect(maps.Values(published.Load())))
 	m.latest.Store(&snapshot{})
 	return m, nil
 }
@@ -108,12 +108,12 @@ func (m *Monitor) checkOnce(ctx context.Context) {
 		maps.DeleteFunc(all, func(_ problemKey, p Problem) bool { return time.Since(p.Since) > alarmLifetime })
 	})
 	findings := slices.Concat(m.opts.FindProblems(ctx), m.opts.FindDamage(), m.listAlarms())
-	m.publishChanges(m.local.update(m.claimProblems(findings)))
+	m.publishChanges(m.local.applyFindings(m.claimProblems(findings)))
 	next := &snapshot{At: time.Now().UTC(), Local: m.local.listBegun()}
 	m.published.Edit(func(all map[problemKey]Problem) {
 		maps.DeleteFunc(all, func(key problemKey, _ Problem) bool { return m.local[key] == nil })
 		for _, p := range next.Local {
-			all[p.key()] = cmp.Or(all[p.key()], p) // a changed text is not worth a write
+			all[p.trackingKey()] = cmp.Or(all[p.trackingKey()], p) // a changed text is not worth a write
 		}
 	})
 	m.saveState()
@@ -128,11 +128,11 @@ func (m *Monitor) saveState() {
 }
 
 func (m *Monitor) claimProblems(problems []Problem) []Problem {
-	return attribute(problems, m.opts.ID, m.opts.Name)
+	return attributeToHost(problems, m.opts.ID, m.opts.Name)
 }
 
-// attribute returns the problems as those of one host.
-func attribute(problems []Problem, id planner.HostID, name string) []Problem {
+// attributeToHost returns the problems as those of one host.
+func attributeToHost(problems []Problem, id planner.HostID, name string) []Problem {
 	out := slices.Clone(problems)
 	for i := range out {
 		out[i].HostID, out[i].Host = id, name
@@ -174,10 +174,10 @@ func (m *Monitor) AddAlarm(text string) {
 	alarm := Problem{Code: Alarm, HostID: m.opts.ID, Host: m.opts.Name, Text: cleanText(text, hostcall.MaxText), Since: time.Now().UTC(),
 		Subject: fmt.Sprintf("%.4x", sha256.Sum256([]byte(text)))}
 	m.alarms.Edit(func(all map[problemKey]Problem) {
-		all[alarm.key()] = alarm
+		all[alarm.trackingKey()] = alarm
 		if len(all) > maxOfOneCode {
 			oldest := slices.MinFunc(slices.Collect(maps.Values(all)), func(a, b Problem) int { return a.Since.Compare(b.Since) })
-			delete(all, oldest.key())
+			delete(all, oldest.trackingKey())
 		}
 	})
 }

@@ -192,13 +192,13 @@ func (m *Monitor) checkCluster(ctx context.Context, next *snapshot) {
 }
 
 func (m *Monitor) followReporter(reporter *answer, next *snapshot) {
-	next.Shared, next.OfHosts = normalize(reporter.Shared), normalize(reporter.OfHosts)
+	next.Shared, next.OfHosts = normalizeProblems(reporter.Shared), normalizeProblems(reporter.OfHosts)
 	for _, name := range reporter.Unchecked[:min(len(reporter.Unchecked), maxProblems)] {
 		next.Unchecked = append(next.Unchecked, cleanText(name, maxName))
 	}
 	// After a partition, this host ends what only its side has published.
 	for _, p := range next.Shared {
-		delete(m.shared, p.key())
+		delete(m.shared, p.trackingKey())
 	}
 	m.publishChanges(nil, m.shared.listBegun())
 	clear(m.shared)
@@ -206,9 +206,9 @@ func (m *Monitor) followReporter(reporter *answer, next *snapshot) {
 
 func (m *Monitor) actAsReporter(members []mesh.Member, answers []answer, next *snapshot) {
 	if last := m.latest.Load(); !last.IsReporter {
-		m.shared.adopt(last.Shared)
+		m.shared.adoptProblems(last.Shared)
 		for i := range answers {
-			m.shared.adopt(normalize(answers[i].Shared))
+			m.shared.adoptProblems(normalizeProblems(answers[i].Shared))
 		}
 	}
 	next.IsReporter = len(answers) > 0
@@ -221,7 +221,7 @@ func (m *Monitor) actAsReporter(members []mesh.Member, answers []answer, next *s
 		clear(m.shared)
 		return
 	}
-	m.publishChanges(m.shared.update(survey.findProblems()))
+	m.publishChanges(m.shared.applyFindings(survey.findProblems()))
 	next.Shared = m.shared.listBegun()
 }
 

@@ -34,14 +34,14 @@ type Problem struct {
 
 type problemKey string
 
-func (p Problem) key() problemKey {
+func (p Problem) trackingKey() problemKey {
 	return problemKey(string(p.Code) + "/" + string(p.HostID) + "/" + p.Subject)
 }
 
 // plainWord is what may stand in a command that an administrator copies.
 var plainWord = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
-func (p Problem) render() api.HealthProblem {
+func (p Problem) renderForAPI() api.HealthProblem {
 	kind := p.Code.findKind()
 	host := cmp.Or(plainWord.FindString(p.Host), "the host")
 	id := cmp.Or(plainWord.FindString(string(p.HostID)), "ID")
@@ -51,20 +51,20 @@ func (p Problem) render() api.HealthProblem {
 
 func renderAll(problems []Problem) []api.HealthProblem {
 	out := []api.HealthProblem{}
-	for _, p := range normalize(problems) {
-		out = append(out, p.render())
+	for _, p := range normalizeProblems(problems) {
+		out = append(out, p.renderForAPI())
 	}
 	return out
 }
 
-// normalize returns the problems by severity, without duplicates, within the limits, and with printable texts.
-func normalize(problems []Problem) []Problem {
+// normalizeProblems returns the problems by severity, without duplicates, within the limits, and with printable texts.
+func normalizeProblems(problems []Problem) []Problem {
 	sorted := slices.SortedStableFunc(slices.Values(problems), func(a, b Problem) int {
-		return cmp.Or(b.Code.Severity().Rank()-a.Code.Severity().Rank(), cmp.Compare(a.key(), b.key()))
+		return cmp.Or(b.Code.Severity().Rank()-a.Code.Severity().Rank(), cmp.Compare(a.trackingKey(), b.trackingKey()))
 	})
 	var out []Problem
 	counts := map[Code]int{}
-	for _, p := range slices.CompactFunc(sorted, func(a, b Problem) bool { return a.key() == b.key() }) {
+	for _, p := range slices.CompactFunc(sorted, func(a, b Problem) bool { return a.trackingKey() == b.trackingKey() }) {
 		counts[p.Code]++
 		if counts[p.Code] <= maxOfOneCode && len(out) < maxProblems {
 			out = append(out, Problem{Code: cleanText(p.Code, maxName), HostID: cleanText(p.HostID, maxName), Host: cleanText(p.Host, maxName),
@@ -93,26 +93,26 @@ type trackedProblem struct {
 	present, absent int
 }
 
-// adopt adds problems whose beginning was published already.
-func (t tracker) adopt(problems []Problem) {
+// adoptProblems adds problems whose beginning was published already.
+func (t tracker) adoptProblems(problems []Problem) {
 	for _, p := range problems {
-		if known := t[p.key()]; known == nil || !known.hasBegun {
-			t[p.key()] = &trackedProblem{Problem: p, hasBegun: true}
+		if known := t[p.trackingKey()]; known == nil || !known.hasBegun {
+			t[p.trackingKey()] = &trackedProblem{Problem: p, hasBegun: true}
 		}
 	}
 }
 
-// update takes the findings of one check.
-func (t tracker) update(findings []Problem) (began, ended []Problem) {
+// applyFindings takes the findings of one check.
+func (t tracker) applyFindings(findings []Problem) (began, ended []Problem) {
 	for _, known := range t {
 		known.absent++
 	}
-	for _, p := range normalize(findings) {
-		known := t[p.key()]
+	for _, p := range normalizeProblems(findings) {
+		known := t[p.trackingKey()]
 		if known == nil {
 			p.Since = cmp.Or(p.Since, time.Now().UTC())
 			known = &trackedProblem{Problem: p}
-			t[p.key()] = known
+			t[p.trackingKey()] = known
 		}
 		known.Host, known.Text, known.absent = p.Host, p.Text, 0
 		known.present++
@@ -140,5 +140,5 @@ func (t tracker) listBegun() []Problem {
 			out = append(out, known.Problem)
 		}
 	}
-	return normalize(out)
+	return normalizeProblems(out)
 }

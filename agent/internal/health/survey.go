@@ -39,9 +39,9 @@ func (s *clusterSurvey) findProblems() []Problem {
 func (s *clusterSurvey) listLocalProblems() []Problem {
 	var all []Problem
 	for _, a := range s.answers {
-		all = append(all, normalize(attribute(a.Local, a.id, a.name))...)
+		all = append(all, normalizeProblems(attributeToHost(a.Local, a.id, a.name))...)
 	}
-	return normalize(all)
+	return normalizeProblems(all)
 }
 
 func (s *clusterSurvey) listUnchecked() []string {
