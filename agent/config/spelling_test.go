@@ -75,7 +75,7 @@ func TestWhatIsProbablyNotMeantIsAWarning(t *testing.T) {
 }
 
 func TestEventKindsAreThoseOfTheGuide(t *testing.T) {
-	guide, err := os.ReadFile("../../docs/guide/operate.md")
+	guide, err := os.ReadFile("../../docs/reference/events.md")
 	if err != nil {
 		t.Fatal(err)
 	}

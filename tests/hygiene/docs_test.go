@@ -100,7 +100,6 @@ func withoutFences(text string) string { return fencePattern.ReplaceAllString(te
 // TestTroubleshootingQuotesTheProgram looks for each message of the guide in the
 // source: a message that was reworded cannot be found in the guide any more.
 func TestTroubleshootingQuotesTheProgram(t *testing.T) {
-	const page = "docs/guide/troubleshoot.md"
 	var source strings.Builder
 	for _, file := range findFiles(t, ".go") {
 		if !strings.HasSuffix(file, "_test.go") {
@@ -108,6 +107,12 @@ func TestTroubleshootingQuotesTheProgram(t *testing.T) {
 		}
 	}
 	printed := strings.ReplaceAll(source.String(), `\"`, `"`)
+	checkQuotedMessages(t, "docs/guide/troubleshoot.md", printed)
+	checkQuotedMessages(t, "docs/reference/messages.md", printed)
+}
+
+func checkQuotedMessages(t *testing.T, page, printed string) {
+	t.Helper()
 	quoted := 0
 	for _, line := range strings.Split(readFile(t, page), "\n") {
 		message, ok := strings.CutPrefix(line, "| `")

@@ -29,7 +29,7 @@ max_blackout = "1m"
 stable_after = "5s"
 `
 
-// JoinAgents makes one cluster of the agents on all machines, as docs/guide/install.md
+// JoinAgents makes one cluster of the agents on all machines, as docs/guide/tutorial.md
 // describes it, and returns when each of them may move VMs.
 func (g *Group) JoinAgents(ctx context.Context) error {
 	// The first machine stands for the operator's own.
