@@ -7,7 +7,7 @@ section: admin
 priority: optional
 maintainer: headroom maintainers
 description: |
-  move VMs to other hypervisors before they contend
+  predictive load balancing for KVM and Xen virtual machines
   headroom is an agent on every hypervisor. It samples its VMs with eBPF,
   forecasts their demand, and migrates a VM to another host before the host
   is overloaded. The hosts negotiate with each other; there is no central
