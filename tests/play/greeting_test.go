@@ -45,7 +45,7 @@ func TestGreetingsCommandsWorkAfterTheOverloadIsAvoided(t *testing.T) {
 	}
 	t.Setenv("HEADROOM_SOCKET", "")
 	t.Setenv("HEADROOM_CREDENTIALS", credentials)
-	awaitMigration(t, c.Hosts[0])
+	awaitMigration(t, c)
 	commands := regexp.MustCompile(`bin/headroom (.*?) +#`).FindAllStringSubmatch(greeting, -1)
 	if len(commands) != len(wantedOutput) {
 		t.Fatalf("the greeting has %d commands, and the test %d", len(commands), len(wantedOutput))
@@ -59,15 +59,24 @@ func TestGreetingsCommandsWorkAfterTheOverloadIsAvoided(t *testing.T) {
 	}
 }
 
-func awaitMigration(t *testing.T, h *simcluster.Host) {
+// awaitMigration waits until a VM has left the first host, and its destination has recorded the arrival too.
+func awaitMigration(t *testing.T, c *simcluster.Cluster) {
 	t.Helper()
 	for deadline := time.Now().Add(5 * time.Minute); time.Now().Before(deadline); time.Sleep(time.Second) {
-		list, _ := h.Client.Migrations(t.Context(), api.Query{}) // asked again after an error
-		if slices.ContainsFunc(list, func(m api.Migration) bool { return m.Outcome == "moved" && m.Purpose == "contention" }) {
+		list, _ := c.Hosts[0].Client.Migrations(t.Context(), api.Query{}) // asked again after an error
+		i := slices.IndexFunc(list, func(m api.Migration) bool { return m.Outcome == "moved" && m.Purpose == "contention" })
+		if i >= 0 && hasArrived(t.Context(), c, list[i].VM) {
 			return
 		}
 	}
 	t.Fatal("no VM has left the host that is about to be overloaded")
+}
+
+func hasArrived(ctx context.Context, c *simcluster.Cluster, id string) bool {
+	return slices.ContainsFunc(c.Hosts[1:], func(h *simcluster.Host) bool {
+		vms, _ := h.Client.VMs(ctx) // asked again after an error
+		return slices.ContainsFunc(vms, func(vm api.VM) bool { return vm.ID == id && vm.LastMoved != nil && vm.Measured })
+	})
 }
 
 // runCommand returns the output of a command line. It stops the web UI once that has printed its link.
