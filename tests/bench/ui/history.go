@@ -25,15 +25,17 @@ const (
 	warmUpTime = 45 * time.Second
 )
 
+var historyHosts = []string{"hv1", "hv2", "hv3"}
+
 // measureHistory times the report of a month and a timeline of 90 days.
 func measureHistory(ctx context.Context, f *figures) (err error) {
-	c, err := simcluster.New("hv1", "hv2", "hv3")
+	c, err := simcluster.New(historyHosts...)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
 	for i, h := range c.Hosts {
-		h.FillHistory = func(store *history.Store) error { return fillHistory(store, i) }
+		h.FillHistory = func(store *history.Store) error { return errors.Join(fillHistory(store, i), fillRecords(store, i)) }
 	}
 	if err := c.Start(ctx, config.Default(), 256, 512*1024); err != nil {
 		return err
@@ -48,10 +50,14 @@ func measureHistory(ctx context.Context, f *figures) (err error) {
 	client := c.Hosts[1].Client
 	month, errMonth := timeRequests(func() error {
 		r, err := client.ClusterReport(ctx, reportTime)
-		if err == nil && (len(r.Assessment.Missing) > 0 || r.Assessment.SizedVMs != historyVMs*len(c.Hosts)) {
-			return fmt.Errorf("the report covers only %d VMs: %v", r.Assessment.SizedVMs, r.Assessment.Missing)
+		if err != nil {
+			return err
 		}
-		return err
+		a, vms := r.Assessment, historyVMs*len(c.Hosts)
+		if len(a.Missing) > 0 || a.SizedVMs != vms || len(a.Migrations) != vms {
+			return fmt.Errorf("the report covers only %d VMs and %d migrations: %v", a.SizedVMs, len(a.Migrations), a.Missing)
+		}
+		return nil
 	})
 	timeline, errTimeline := timeRequests(func() error {
 		t, err := client.VMTimeline(ctx, "web1", api.Period{From: time.Now().Add(-historyTime), To: time.Now()})

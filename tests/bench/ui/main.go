@@ -29,7 +29,7 @@ type figures struct {
 
 func main() {
 	runner.Main(runner.Benchmark[figures]{
-		Name: "ui", Title: "Looking at a cluster", Summary: "How fast can people see a cluster, from any host?",
+		Name: "ui", Title: "Queries and the web UI", Summary: "How fast does any host answer for the whole cluster?",
 		Parts: []string{"cluster", "pages", "manyvms", "history", "monitoring"}, Measure: measure,
 	})
 }
@@ -51,7 +51,8 @@ const method = `- The 1,000 hosts are simulated, and their connections are real:
 - The page with 10,000 VMs is that of all VMs, on 100 hosts.
 - All pages are opened at the width of a desktop and of a phone, also after the agent has died. A browser error is a script that fails, something that the content policy forbids, or a page that is wider than its window.
 - The report and the history come from three agents in one process, with 100 VMs each and 90 days of all signals on disk.
-  They have no old decisions or migrations. It is the median of five requests, 45 s after their start.
+  Each has 3,000 synthetic decisions of the last month, in which every VM migrated once.
+  It is the median of five requests, 45 s after their start.
 - promtool checks the metrics of three simulated hosts. 18,000 points go to a real InfluxDB, which is down for a while in the middle.
 `
 
