@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,8 +18,12 @@ type baseline struct {
 	score
 }
 
-// findBestBaseline returns the balancer that loses least, of those that aim at CPU contention.
-func (s *site) findBestBaseline() (best baseline, _ error) {
+func findBestBaseline(all []baseline) baseline {
+	return slices.MinFunc(all, func(a, b baseline) int { return cmp.Compare(a.Lost, b.Lost) })
+}
+
+// scoreBaselines returns the balancers that aim at CPU contention, in the same order for every site.
+func (s *site) scoreBaselines() (all []baseline, _ error) {
 	for _, interval := range baselineIntervals {
 		setup := s.sampleEvery(interval)
 		for _, policy := range simulate.Rivals() {
@@ -28,14 +33,12 @@ func (s *site) findBestBaseline() (best baseline, _ error) {
 			name := fmt.Sprintf("%s every %d s", policy, interval)
 			migrations, err := simulatePolicy(setup, policy)
 			if err != nil {
-				return best, fmt.Errorf("%s: %w", name, err)
+				return nil, fmt.Errorf("%s: %w", name, err)
 			}
-			if result := s.judgeMigrations(migrations); best.Name == "" || result.Lost < best.Lost {
-				best = baseline{name, result}
-			}
+			all = append(all, baseline{name, s.judgeMigrations(migrations)})
 		}
 	}
-	return best, nil
+	return all, nil
 }
 
 // sampleEvery returns the replay as a balancer sees it: each step has the mean demand of the interval before it.

@@ -37,6 +37,7 @@ type options struct {
 type result struct {
 	*site
 	agents                   score
+	baselines                []baseline
 	best                     baseline
 	adviceChanges, decisions int
 	reportedBenefit          float64
@@ -118,9 +119,10 @@ func (o *options) measureSite(ctx context.Context, t *testing.T, r *result) {
 	if r.role != ordinary {
 		mode = planner.ModeAuto
 		var err error
-		if r.best, err = r.findBestBaseline(); err != nil {
+		if r.baselines, err = r.scoreBaselines(); err != nil {
 			t.Fatal(err)
 		}
+		r.best = findBestBaseline(r.baselines)
 	}
 	done := r.runAgents(ctx, t, mode)
 	r.agents = r.judgeMigrations(done.migrations)

@@ -67,8 +67,8 @@ func TestAgentsAndBaselinesRelieveACrowdedHost(t *testing.T) {
 	if got := s.judgeMigrations(done.migrations); len(done.migrations) != 1 || got.Lost != 0 {
 		t.Errorf("agents: %+v after %+v", got, done.migrations)
 	}
-	if best, err := s.findBestBaseline(); err != nil || best.Lost != 0 {
-		t.Errorf("best baseline: %+v, %v", best, err)
+	if all, err := s.scoreBaselines(); err != nil || findBestBaseline(all).Lost != 0 {
+		t.Errorf("baselines: %+v, %v", all, err)
 	}
 	advised := s.runAgents(t.Context(), t, planner.ModeAdvise)
 	if changes := advised.countAdviceChanges(); changes != 1 {
