@@ -195,8 +195,9 @@ func (c *Case) findSwapping() []api.Incident {
 // findBusierDirection returns the load of the host's network, whose limit applies to each direction.
 func (c *Case) findBusierDirection() api.Values {
 	load := c.Grid.NewValues()
+	received, sent := c.Host.Measured[api.MetricNetRx].Mean, c.Host.Measured[api.MetricNetTx].Mean
 	for step := range load {
-		load[step] = max(c.Host.Measured[api.MetricNetRx].Mean.At(step), c.Host.Measured[api.MetricNetTx].Mean.At(step))
+		load[step] = max(usage.OrZero(received.At(step)), usage.OrZero(sent.At(step)))
 	}
 	return load
 }
