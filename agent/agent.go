@@ -284,12 +284,12 @@ func (a *Agent) finishMigrations(ctx context.Context) {
 			return
 		}
 		if !waits {
-			a.log.Info("the agent stops when the migrations under way have ended", "migrations", n, "limit", stopPatience)
+			a.log.Info("waiting for running migrations before the agent stops", "migrations", n, "limit", stopPatience)
 		}
 		select {
 		case <-time.After(100 * time.Millisecond):
 		case <-ctx.Done():
-			a.log.Warn("migrations are given up, because the agent stops; their VMs run on", "migrations", n)
+			a.log.Warn("aborting migrations because the agent is stopping; their VMs keep running", "migrations", n)
 			return
 		}
 	}

@@ -1,13 +1,12 @@
-// Package agent is the agent of one host. It makes the parts of the program, connects
+// Package agent is the agent of one host. It creates the parts of the program, connects
 // them, and plans.
 //
 //	vms -> planner -> peers -> driver
 //
-// In each planning round the agent forecasts the demand of its VMs (package vms), lets
-// package planner decide, probes other hosts (package peers), and hands the VM to
-// the driver of its platform (platforms.go). What operators order (orders), what was decided (records) and what
-// happens (events) have packages too, and package socket answers requests about all of
-// them.
+// In each planning round the agent forecasts the demand of its VMs (package vms), lets package planner decide,
+// probes other hosts (package peers), and hands the VM to the driver of its platform (platforms.go). Operators'
+// commands (orders), decisions (records) and events have packages too, and package socket answers requests
+// about all of them.
 //
 // Agent.Run starts all goroutines and waits for them. Three of them decide something,
 // each with state of its own:
@@ -16,12 +15,11 @@
 //   - the driver runs migrations, and is the only one that changes a VM's run state
 //   - the inventory (inventory.go) lists the hypervisor's domains
 //
-// The loop never waits for the hypervisor or another host. It publishes what it sees as
-// a value that does not change (view.go), and from that probes and requests are
-// answered. Everything else reaches the loop by channels.
+// The loop never waits for the hypervisor or another host. It publishes an immutable snapshot (view.go), from
+// which probes and requests are answered. Everything else reaches the loop by channels.
 //
 // A host plans nothing while data are missing, and its status says which. If the agent
-// dies, VMs and running migrations go on.
+// dies, VMs and running migrations continue.
 //
 // Only the program and tests may import this package.
 package agent

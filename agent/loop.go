@@ -111,7 +111,7 @@ func (l *loop) noteResult(r planner.MigrationResult) {
 		err = l.a.opts.Store.PutBlob(learnedBlob, b)
 	}
 	if err != nil {
-		l.a.log.Warn("what the migration taught is not saved", "err", err)
+		l.a.log.Warn("cannot save the migration statistics", "err", err)
 	}
 }
 
@@ -121,7 +121,7 @@ func (l *loop) loadLearned() error {
 		return err
 	}
 	if err := json.Unmarshal(b, &l.learned); err != nil {
-		l.a.log.Warn("what earlier migrations taught is not readable, learning anew", "err", err)
+		l.a.log.Warn("cannot read the saved migration statistics; starting without them", "err", err)
 		l.learned = planner.Learned{}
 	}
 	return nil

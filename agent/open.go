@@ -155,7 +155,7 @@ func openMesh(ctx context.Context, o *closerStack, opts *Options) error {
 	m := opts.Config.Mesh
 	if !m.Enabled() {
 		if !opts.Simulated {
-			opts.Logger.Warn("this host stands alone: it observes and advises, and moves nothing; `headroom join` adds it to a cluster")
+			opts.Logger.Warn("this host is standalone: it observes and advises, and moves nothing; `headroom join` adds it to a cluster")
 		}
 		return nil
 	}

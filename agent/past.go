@@ -22,8 +22,8 @@ func (a *Agent) noteOthersMove(m driver.OthersMove) {
 	a.migrations.Update(migration.Update{VM: m.VM, Attempt: m.Attempt, Role: migration.RoleSource, State: string(negotiate.OutcomeMoved), Closed: true},
 		records.Names{Self: a.opts.Name, Peer: m.To, VM: m.Name})
 	a.gate.NoteManualDeparture()
-	a.log.Info("somebody else has moved a VM", "vm", m.Name, "to", m.To)
-	a.publish("migration", string(m.VM), fmt.Sprintf("%s: somebody else has moved it to %s", m.Name, m.To))
+	a.log.Info("a VM was migrated outside headroom", "vm", m.Name, "to", m.To)
+	a.publish("migration", string(m.VM), fmt.Sprintf("%s: migrated outside headroom to %s", m.Name, m.To))
 }
 
 // departedVM is a VM whose new host waits for what is known of it.
@@ -36,7 +36,7 @@ func (a *Agent) sendKnowledge(to planner.HostID, vm planner.VMID) {
 	select {
 	case a.departed <- departedVM{vm, to}:
 	default:
-		a.log.Warn("the loop is too slow, and the new host of a VM learns it anew", "vm", vm)
+		a.log.Warn("the loop is too slow to send a VM's forecast model; its new host will train a new one", "vm", vm)
 	}
 }
 

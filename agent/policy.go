@@ -65,7 +65,7 @@ func (a *Agent) Reload(next config.Config) error {
 	a.dropOutdatedMode()
 	a.log.Info("configuration reloaded", "changed", changed)
 	if len(waiting) > 0 {
-		a.log.Warn("some changed settings need a restart of the agent; until then the old values hold", "settings", waiting)
+		a.log.Warn("some changed settings need a restart of the agent; until then the old values apply", "settings", waiting)
 	}
 	return nil
 }

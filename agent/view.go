@@ -75,7 +75,7 @@ func markUnconfirmed(list []planner.VM, by map[planner.VMID]planner.HostID, host
 	for i := range list {
 		if to, ok := by[list[i].ID]; ok && list[i].Busy == "" {
 			list[i].Busy = fmt.Sprintf("%s has to confirm that it dropped the copy of a failed migration; "+
-				"if it is gone for good, use `headroom orphans`", hostName(to))
+				"if it is gone permanently, use `headroom orphans`", hostName(to))
 		}
 	}
 	return list
@@ -243,7 +243,7 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 	if p.Busy == "" && meta.HasArrivedAt(string(a.opts.ID)) {
 		// The price of its next move follows from the time in the metadata, which the migration
 		// writes last.
-		p.Busy = "the note of its arrival in its metadata"
+		p.Busy = "the recording of its arrival in its metadata"
 	}
 	a.addRestraints(&p, dom)
 	if len(dom.Taps) > 0 { // without taps no traffic can be measured

@@ -33,7 +33,7 @@ func TestArrivalIsNotedFirst(t *testing.T) {
 		busy string
 	}{
 		{"never moved", platform.Metadata{}, "", ""},
-		{"arrived", platform.Metadata{Attempt: 1, Lease: "1-a", From: "a", To: "b"}, "", "the note of its arrival in its metadata"},
+		{"arrived", platform.Metadata{Attempt: 1, Lease: "1-a", From: "a", To: "b"}, "", "the recording of its arrival in its metadata"},
 		{"arrived and busy", platform.Metadata{Attempt: 1, Lease: "1-a", From: "a", To: "b"}, "backup", "backup"},
 		{"arrived and noted", platform.Metadata{Attempt: 1, From: "a", To: "b", PreviousHost: "a"}, "", ""},
 		{"stamped to leave", platform.Metadata{Attempt: 2, Lease: "2-b", From: "b", To: "c"}, "", ""},

@@ -85,7 +85,7 @@ func CreateCA(dir, cluster string) error {
 		return fmt.Errorf("make CA certificate: %w", err)
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("folder for the CA: %w", err)
+		return fmt.Errorf("directory for the CA: %w", err)
 	}
 	return writeCertAndKey(filepath.Join(dir, CAFileName), filepath.Join(dir, CAKeyFileName), der, key)
 }
@@ -107,7 +107,7 @@ func issueHost(dir, out string, id HostID, name string, ips []net.IP, now time.T
 		return err
 	}
 	if err := os.MkdirAll(out, 0o700); err != nil {
-		return fmt.Errorf("folder for the certificate: %w", err)
+		return fmt.Errorf("directory for the certificate: %w", err)
 	}
 	return writeCertAndKey(filepath.Join(out, HostCertName), filepath.Join(out, HostKeyName), der, key)
 }

@@ -17,7 +17,7 @@ const gossipKeyLength = 32
 // CreateKey writes a new gossip key to path, as base64 of 32 bytes.
 func CreateKey(path string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return fmt.Errorf("folder for the key: %w", err)
+		return fmt.Errorf("directory for the key: %w", err)
 	}
 	return writeNewFile(path, encodeKey(NewKey()), 0o600)
 }

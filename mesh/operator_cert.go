@@ -59,7 +59,7 @@ func (r Revocation) IsOperator() bool { return strings.HasPrefix(string(r.Host),
 // CheckOperatorName fails if no certificate can have the name.
 func CheckOperatorName(name string) error {
 	if !operatorName.MatchString(name) {
-		return fmt.Errorf("operator's name %.70q: use up to 64 letters, digits and the signs . _ @ -", name)
+		return fmt.Errorf("operator's name %.70q: use up to 64 letters, digits and the characters . _ @ -", name)
 	}
 	return nil
 }
@@ -142,7 +142,7 @@ func ReadCredentials(path string) (Credentials, error) {
 	}
 	c, err := parseCredentials(b)
 	if err != nil {
-		return Credentials{}, fmt.Errorf("%s is no file of `headroom cert operator`: %w", path, err)
+		return Credentials{}, fmt.Errorf("%s is not a file from `headroom cert operator`: %w", path, err)
 	}
 	return c, checkPrivate(path)
 }

@@ -231,7 +231,7 @@ func (c operatorConn) Read(b []byte) (int, error) {
 }
 
 func newRefusal(host string) error {
-	return fmt.Errorf("%w by %s: it was revoked, or that host has a wrong clock or a release that knows no operators", ErrOperatorRefused, host)
+	return fmt.Errorf("%w by %s: it was revoked, or that host has a wrong clock or a release without operator certificates", ErrOperatorRefused, host)
 }
 
 // currentSurvey asks the hosts, unless that was done a moment ago.

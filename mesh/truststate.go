@@ -153,7 +153,7 @@ func (m *Mesh) adoptTrust(signed []byte) error {
 	}
 	t, _ := m.identity.currentTrust()
 	closed := m.identity.conns.closeRevoked(m.identity.isRevoked)
-	m.log.Info("the operator has changed whom this host trusts",
+	m.log.Info("the operator has changed this host's trust settings",
 		"version", t.Version, "cas", len(t.CAs), "revoked", len(t.Revoked), "closed_connections", closed)
 	if m.cfg.StateDir != "" {
 		// It counts even if the disk is full. After a restart this host asks the others.
@@ -162,7 +162,7 @@ func (m *Mesh) adoptTrust(signed []byte) error {
 			err = replaceFile(filepath.Join(m.cfg.StateDir, trustFileName), b)
 		}
 		if err != nil {
-			m.log.Error("cannot keep whom this host trusts", "err", err)
+			m.log.Error("cannot save this host's trust settings", "err", err)
 		}
 	}
 	for _, changed := range []chan struct{}{m.keyChanged, m.trustChanged} {
@@ -337,7 +337,7 @@ func (m *Mesh) exchangeWithPeers(ctx context.Context, n int) {
 		wg.Go(func() {
 			err := m.exchangeTrust(func(body []byte) ([]byte, error) { return m.callPeer(ctx, id, methodTrust, body) })
 			if err != nil {
-				m.log.Debug("cannot compare whom the hosts trust", "host", id, "err", err)
+				m.log.Debug("cannot compare the hosts' trust settings", "host", id, "err", err)
 			}
 		})
 	}

@@ -84,7 +84,7 @@ func (c Cause) HostRefusals(now time.Time, h *Host, p *Policy) []Refusal {
 		out = append(out, refuse(RefuseUnhealthy, "the cluster is not stable: %s", cmp.Or(h.View.Why, "no reason given")))
 	}
 	if h.HealthScore > 0 {
-		out = append(out, refuse(RefuseUnhealthy, "this agent answers its peers too late (health score %d, must be 0)", h.HealthScore))
+		out = append(out, refuse(RefuseUnhealthy, "this agent responds to its peers too slowly (health score %d, must be 0)", h.HealthScore))
 	}
 	return out
 }

@@ -117,10 +117,10 @@ func (s *search) askHosts(c *candidate, hosts []HostID) {
 func refusalsOfFollower(vm *VM, host HostID, offers []Offer) (out []Refusal) {
 	i := slices.IndexFunc(offers, func(o Offer) bool { return o.Host == host })
 	if i < 0 {
-		return []Refusal{refuse(RefuseUnreachable, "did not answer for %s, which must go along", vm.displayName())}
+		return []Refusal{refuse(RefuseUnreachable, "did not answer for %s, which must migrate with it", vm.displayName())}
 	}
 	for _, r := range offers[i].Refusals {
-		out = append(out, refuse(r.Kind, "for %s, which must go along: %s", vm.displayName(), r.Text))
+		out = append(out, refuse(r.Kind, "for %s, which must migrate with it: %s", vm.displayName(), r.Text))
 	}
 	return out
 }
@@ -216,7 +216,7 @@ func (s *search) concludeStaying(out *Conclusion) {
 	for i := range s.candidates {
 		if c := &s.candidates[i]; c.room != nil {
 			learnt.backoffs = append(learnt.backoffs, Backoff{VM: c.VM, Host: roomRefused, Until: s.now.Add(unmetNeedBackoffs * s.p.RefusalBackoff)})
-			d.Reason += "; no host takes " + c.vms[0].displayName() + ", which was to make room for " + c.room.displayName()
+			d.Reason += "; no host takes " + c.vms[0].displayName() + ", which would have freed capacity for " + c.room.displayName()
 			return // the next round tries another VM
 		}
 	}

@@ -131,7 +131,7 @@ func (c *copyPlan) allowDowntime(limit time.Duration, size, bandwidth float64, p
 func (c *copyPlan) checkLimits(p *Policy, firstPass time.Duration) {
 	switch {
 	case c.converges && c.blackout > p.MaxBlackout:
-		c.refusals = append(c.refusals, refuse(RefuseBlackout, "predicted blackout is %s; the limit is %s; allow more with --max-downtime",
+		c.refusals = append(c.refusals, refuse(RefuseBlackout, "predicted downtime is %s; the limit is %s; allow more with --max-downtime",
 			roundDuration(c.blackout), p.MaxBlackout))
 	case c.converges:
 	case c.ratio > p.MaxDirtyRatio:

@@ -113,14 +113,14 @@ func (s *source) addCosts(e *Evaluation, c *candidate, dst *destination) (refusa
 func (s *source) addCopyCosts(c *Cost, vm *VM, plan *copyPlan, dst *destination) {
 	moves := len(vm.History.recentMoves(s.now))
 	s.addTerm(c, groupOverhead, "price", math.Ldexp(float64(s.p.Price()), min(moves, maxDoublings)), func() string {
-		return fmt.Sprintf("the price of a move, doubled for each of %s within 24 h", plural(moves, "migration"))
+		return fmt.Sprintf("the base cost of a migration, doubled for each of %s within 24 h", plural(moves, "migration"))
 	})
 	cores, seconds := s.demands[s.h.indexOfVM(vm.ID)].At(risk.CPU, risk.Present), plan.time.Seconds()
 	s.addTerm(c, groupOverhead, "slowdown", plan.slowdown*cores*seconds, func() string {
 		return fmt.Sprintf("a VM that needs %.2f cores is %.0f %% slower for %s", cores, 100*plan.slowdown, roundDuration(plan.time))
 	})
 	s.addTerm(c, groupOverhead, "blackout", cores*plan.blackout.Seconds(), func() string {
-		return fmt.Sprintf("a blackout of %s with a demand of %.2f cores", roundDuration(plan.blackout), cores)
+		return fmt.Sprintf("a downtime of %s with a demand of %.2f cores", roundDuration(plan.blackout), cores)
 	})
 	s.addTerm(c, groupNetwork, "transfer", float64(s.p.LinkCores)*plan.bytes/float64(max(minBandwidth, plan.link.Bandwidth)), func() string {
 		return fmt.Sprintf("sending %.0f MiB at %.1f MiB/s (%s)", plan.bytes/mib, float64(plan.link.Bandwidth)/mib, plural(plan.link.Samples, "measurement"))
@@ -166,7 +166,7 @@ func (s *source) addDestinationCosts(cost *Cost, c *candidate, dst *destination)
 	here = s.h.preferenceScore(vm.ID, vm.Name, v.PreferNear, v.PreferApart) + hostPreference(v.Hosts, s.h.location())
 	there = dst.PreferenceScore + hostPreference(v.Hosts, dst.location())
 	s.addTerm(cost, groupNetwork, preferencesTerm, float64(s.p.PreferenceCores)*float64(here-there)*risk.PresentSeconds, func() string {
-		return fmt.Sprintf("preferences fulfilled less those broken: %d here, %d there", here, there)
+		return fmt.Sprintf("preferences met minus those violated: %d here, %d there", here, there)
 	})
 }
 

@@ -87,7 +87,7 @@ func (s *source) describeRepeat(c *candidate) string {
 	if s.isRestless(c) {
 		return "the VM has migrated twice within the last hour"
 	}
-	return "the VM has migrated recently, and does so again only for contention that has lasted"
+	return "the VM has migrated recently, and does so again only for sustained contention"
 }
 
 // sumUnconfirmedGain returns what a candidate gains by the present, the forecasts and the claims of peers, and by the

@@ -134,7 +134,7 @@ func (r *Round) whyNoGain() string {
 	in := &r.Decision.Inputs
 	switch {
 	case !(in.Risk > in.MinGain):
-		return r.formatText("the risk is %.2f core-seconds, and a move must gain more than %.3g%s", in.Risk, in.MinGain, r.describeBurst())
+		return r.formatText("the risk is %.2f core-seconds, and a migration must gain more than %.3g%s", in.Risk, in.MinGain, r.describeBurst())
 	case r.wishes.high > 0 && r.highestPressure() <= r.wishes.high:
 		return fmt.Sprintf("pressure is %s, the limit is %.0f %%", in.pressureText(), 100*r.wishes.high)
 	}
@@ -279,10 +279,11 @@ func (r *Round) recordStaying(all []candidate) {
 	case r.describeFullness() != "" && (r.whyNoGain() != "" || r.excess > 0 && r.host.Lack(risk.Present) == 0):
 		d.setAction(ActionStay, "%s", r.describeFullness())
 	case hasKind(best.Refusals, RefuseGain):
-		d.setAction(ActionStay, "no move is worth its cost: the best VM, %s, would gain %.2f core-seconds and needs %.2f",
+		d.setAction(ActionStay, "no migration is worth its cost: the best VM, %s, would gain %.2f core-seconds and needs %.2f",
 			name, e.Gain, r.requiredGain(e.Cost.Total))
 	case !r.isShortSoon():
-		d.setAction(ActionStay, "no contention is near, and no move was found that lowers the risk of %.2f core-seconds by more than it costs", d.Inputs.Risk)
+		d.setAction(ActionStay, "no contention is imminent, "+
+			"and no migration was found that lowers the risk of %.2f core-seconds by more than it costs", d.Inputs.Risk)
 	case blocked:
 		d.setAction(ActionStuck, "contention is expected, but no VM can leave; the best one, %s: %s", name, best.Refusals[0].Text)
 	default:
@@ -337,7 +338,7 @@ func (r *Round) describeGain(c *candidate, e *Evaluation) string {
 	case cause == CauseMemory:
 		return fmt.Sprintf("%s; moving %s frees %.1f GiB", r.describeExcess(), names, c.use.Memory/1024)
 	case cause == CauseMakeRoom:
-		return fmt.Sprintf("moving %s makes room for %s of %s, which avoids %.2f core-seconds of contention there, and costs %.2f",
+		return fmt.Sprintf("moving %s frees capacity for %s of %s, which avoids %.2f core-seconds of contention there, and costs %.2f",
 			names, c.room.displayName(), r.hostName(c.room.From), e.RoomGain, e.Cost.Total)
 	}
 	why := fmt.Sprintf("moving %s avoids %.2f of %.2f core-seconds of contention and costs %.2f", names, e.Gain, e.Source.Without, e.Cost.Total)

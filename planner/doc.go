@@ -1,5 +1,5 @@
-// Package planner decides for one host how many VMs it can still promise room
-// for, which of its VMs should leave before contention, and where to.
+// Package planner decides for one host how many VMs it can still accept, which of its VMs should leave before
+// contention, and where to.
 //
 // It has one objective. The risk of a host is the contention that its VMs would have together
 // over scenarios (internal/risk). A VM moves if that lowers the risk of both hosts together by
@@ -13,10 +13,10 @@
 //
 //	BeginRound       source: which VMs could gain by leaving, and which peers to probe?
 //	MakeOffer        destination: may the VM run here, and what do the VMs here need?
-//	Round.Finish     source: which VM and which host gain most, and is it worth the move?
+//	Round.Finish     source: which VM and which host gain most, and is it worth the cost?
 //	EvaluateOutcome  source, some minutes later: was the prediction right?
 //
-// A new cost term belongs in cost.go. What makes a move impossible or unsafe is a hard rule: in
+// A new cost term belongs in cost.go. What makes a migration impossible or unsafe is a hard rule: in
 // eligibility.go (of the VM), offer.go (of the destination) or peers.go (of its digest).
 //
 // A drain follows a plan from package room, which asks drain.go why a VM stays. released.go has what is kept only

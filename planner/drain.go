@@ -197,7 +197,7 @@ func (r *Round) recordDrainStaying(all []candidate) {
 	default:
 		refusals := r.refusalsOfHost(best, best.step.To)
 		if len(refusals) == 0 {
-			refusals = []Refusal{refuse(RefuseNoPlace, "it is asked now")}
+			refusals = []Refusal{refuse(RefuseNoPlace, "its answer is pending")}
 		}
 		action := ActionStuck
 		if refusals[0].Kind == RefuseConcurrency {

@@ -26,7 +26,7 @@ func (r *Round) vmRefusals(vm *VM, c *candidate) []Refusal {
 		out = append(out, refuse(RefusePinned, "is pinned to this host"))
 	}
 	if o, ok := r.State.answerFor(vm.ID); ok && !o.Approve {
-		out = append(out, refuse(RefuseRejected, "an operator rejected the move until %s", o.Until.UTC().Format("2006-01-02 15:04:05 MST")))
+		out = append(out, refuse(RefuseRejected, "an operator rejected the migration until %s", o.Until.UTC().Format("2006-01-02 15:04:05 MST")))
 	}
 	out = append(out, r.h.Learned.restOf(vm.ID, "", r.now, r.p)...)
 	out = append(out, r.h.Learned.cancellationOf(vm.ID)...)
@@ -47,7 +47,7 @@ func (r *Round) vmRefusals(vm *VM, c *candidate) []Refusal {
 	}
 	if r.wishes.cooldown > 0 {
 		if left := CooldownLeft(vm.History, r.now, *r.p); left > 0 {
-			out = append(out, refuse(RefuseCooldown, "cools down for another %s after %s in 24 h",
+			out = append(out, refuse(RefuseCooldown, "is in cool-down for another %s after %s in 24 h",
 				roundDuration(left), plural(len(vm.History.recentMoves(r.now)), "migration")))
 		}
 	}

@@ -189,7 +189,7 @@ type destination struct {
 func (s *source) newDestination(o *Offer) *destination {
 	d := &destination{Offer: o, whyInvalid: o.whyInvalid()}
 	if hasKind(o.Refusals, RefuseMissingData) {
-		d.whyInvalid = "it has no figures"
+		d.whyInvalid = "it contains no data"
 	}
 	if d.whyInvalid == "" {
 		d.host = o.riskHost(s.now)
@@ -240,7 +240,7 @@ func (s *source) requireGain(e *Evaluation, c *candidate, dst *destination) {
 	}
 	switch {
 	case whyNotEven != "":
-		e.Refusals = append(e.Refusals, refuse(RefuseGain, "no move for evenness: %s", whyNotEven))
+		e.Refusals = append(e.Refusals, refuse(RefuseGain, "no migration for load balancing: %s", whyNotEven))
 	case !(e.Gain > need): // the negation refuses a NaN too
 		e.Refusals = append(e.Refusals, s.refuseForGain(e, c, need))
 	}

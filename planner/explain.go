@@ -83,7 +83,7 @@ func findDecidingFactor(d *Decision, p *Policy) *DecidingFactor {
 	in := &d.Inputs
 	switch {
 	case d.Action == ActionFrozen:
-		f.By, f.Otherwise = DecidedByFreeze, "the host would have planned without this: "+d.Reason
+		f.By, f.Otherwise = DecidedByFreeze, "the host would have planned migrations, but: "+d.Reason
 	case in.Outgoing >= p.MaxOutgoing && d.VM == "" && len(d.Considered) == 0:
 		f.By, f.Otherwise = DecidedByMigrations, "the host would have planned if fewer migrations were under way"
 		f.setComparison(float64(in.Outgoing), float64(p.MaxOutgoing), "migrations")
@@ -93,7 +93,7 @@ func findDecidingFactor(d *Decision, p *Policy) *DecidingFactor {
 			f.Otherwise = "no VM is left that could leave"
 		}
 	case d.Action == ActionMove && (d.Cause == CauseRule || d.Cause == CauseFollow):
-		f.By, f.Otherwise = DecidedByRule, d.vmLabel()+" would have needed a gain without its owner's rule"
+		f.By, f.Otherwise = DecidedByRule, d.vmLabel()+" would have needed a sufficient gain, had no placement rule required the migration"
 	case d.VM == "" && len(d.Considered) == 0:
 		f.setFromRisk(d, p)
 	default:
@@ -137,7 +137,7 @@ func (f *DecidingFactor) setFromEvaluation(d *Decision, p *Policy) {
 		f.setGain(e.Gain, e.Cost.Total, d, p)
 		f.Otherwise = fmt.Sprintf("%s would have stayed if the gain had been %s", label, f.describeRatio())
 		if e.EvenGain > 0 {
-			f.By, f.Otherwise = DecidedByEvenness, label+` would have stayed on hosts that are more even, or with planner.strategy = "relieve"`
+			f.By, f.Otherwise = DecidedByEvenness, label+` would have stayed if the hosts were better balanced, or with planner.strategy = "relieve"`
 		}
 		if d.Action == ActionAdvise || d.Action == ActionApprove {
 			f.By = DecidedByMode
@@ -148,7 +148,7 @@ func (f *DecidingFactor) setFromEvaluation(d *Decision, p *Policy) {
 		f.Otherwise = fmt.Sprintf("%s would have moved if the gain had been %s", label, f.describeRatio())
 	case len(refusals) > 0:
 		f.By = string(refusals[0].Kind)
-		f.Otherwise = fmt.Sprintf("%s might have moved without this: %s", label, refusals[0].Text)
+		f.Otherwise = fmt.Sprintf("%s might have moved, but: %s", label, refusals[0].Text)
 	default:
 		f.setFromRefusals(d, p, label)
 	}
@@ -228,7 +228,7 @@ func (d Decision) Explain(hostName func(HostID) string) []string {
 	}
 	out := []string{d.At.UTC().Format(time.TimeOnly) + " UTC: " + d.describeAction(hostName) + ".", "Reason: " + d.Reason + "."}
 	if f := d.DecidingFactor; f != nil && f.By != DecidedByFreeze { // else the reason says it all
-		line := "What decided: " + f.By
+		line := "Deciding factor: " + f.By
 		if f.Value != nil && f.Threshold != nil && f.By != DecidedByMode { // the mode is compared with nothing
 			line += fmt.Sprintf(", %s against a limit of %s (%s)", formatFigure(*f.Value), formatFigure(*f.Threshold), f.Unit)
 		}
@@ -307,22 +307,22 @@ func (d *Decision) describeHost() string {
 		line += fmt.Sprintf(". Risk over all scenarios: %.2f core-seconds", in.Risk)
 	}
 	return line + prefixed(". Some rules are broken: ", strings.Join(in.BrokenRules, "; ")) +
-		prefixed(". Some VMs fight for CPUs: ", strings.Join(in.CrowdedCPUs, "; ")) +
+		prefixed(". Some VMs compete for CPUs: ", strings.Join(in.CrowdedCPUs, "; ")) +
 		prefixed(". The demand of some VMs is assumed: ", strings.Join(in.Assumed, ", ")) + "."
 }
 
 // describeMigration gives the figures of the move to the chosen host.
 func (d *Decision) describeMigration(hostName func(HostID) string) []string {
 	e, c := d.Evaluation, &d.Evaluation.Cost
-	gain := fmt.Sprintf("Move: gain %.2f core-seconds", e.Gain)
+	gain := fmt.Sprintf("Migration: gain %.2f core-seconds", e.Gain)
 	if e.RoomGain > 0 {
-		gain += fmt.Sprintf(", %.2f of them because another VM gets room", e.RoomGain)
+		gain += fmt.Sprintf(", %.2f of them for freeing capacity for another VM", e.RoomGain)
 	}
 	if e.MemoryGain > 0 {
-		gain += fmt.Sprintf(", %.2f of them for memory that this host lacks", e.MemoryGain)
+		gain += fmt.Sprintf(", %.2f of them for relieving this host's memory shortage", e.MemoryGain)
 	}
 	if e.EvenGain > 0 {
-		gain += fmt.Sprintf(", %.2f of them for evenness", e.EvenGain)
+		gain += fmt.Sprintf(", %.2f of them for load balancing", e.EvenGain)
 	}
 	out := []string{
 		"Prediction: " + d.Counterfactual + ".",

@@ -79,7 +79,7 @@ func (r *Round) planAhead(d *Decision, c *candidate, e *Evaluation) []PlannedMov
 		start += m.CopyTime + r.h.Learned.SetupTime + settleBetweenMoves
 	}
 	if m := &plans[0]; m.StartAt.After(r.now) {
-		d.setAction(ActionPlan, "%s is to leave at %s, before contention at %s (probability %.2f): that avoids %.0f core-seconds and costs %.2f",
+		d.setAction(ActionPlan, "%s is scheduled to leave at %s, before contention at %s (probability %.2f): that avoids %.0f core-seconds and costs %.2f",
 			c.vms[0].displayName(), m.StartAt.Format("15:04"), m.ContentionAt.Format("15:04 MST"), m.Probability, m.Gain, m.Cost)
 	}
 	return plans

@@ -38,7 +38,7 @@ func (d *Decision) describeDuty() string {
 	case CauseMemory:
 		return "it has left a host that had more memory allocated than it has"
 	case CauseMakeRoom:
-		return "it has made room for another VM"
+		return "it has freed capacity for another VM"
 	}
 	return ""
 }
@@ -72,7 +72,7 @@ func (d *Decision) judgeMove(m *Measurement) (Help, string) {
 	case m.IsHere:
 		return HelpNo, fmt.Sprintf("%s later it ran on the same host as before", roundDuration(d.Inputs.Horizon))
 	case d.MigrationCause() == CauseMakeRoom && !m.IsRoomUsed:
-		return HelpUnknown, "the VM for which it made room had not arrived when the measurement ended"
+		return HelpUnknown, "the VM for which it freed capacity had not arrived when the measurement ended"
 	case duty != "":
 		return HelpYes, duty
 	case d.IsForEvenness():
@@ -84,7 +84,7 @@ func (d *Decision) judgeMove(m *Measurement) (Help, string) {
 func (d *Decision) judgeEvening(m *Measurement) (Help, string) {
 	in := &d.Inputs
 	memory, cpuBefore, cpu := shareOf(m.Memory, in.Usable.Memory), shareOf(in.NowDemand, in.Usable.CPU), shareOf(m.Cores, in.Usable.CPU)
-	text := fmt.Sprintf("it was to even out the hosts; the one that it left went from %.0f %% to %.0f %% of its memory, "+
+	text := fmt.Sprintf("it was for load balancing; the source host went from %.0f %% to %.0f %% of its memory, "+
 		"and from %.0f %% to %.0f %% of its cores",
 		100*in.MemoryShare, 100*memory, 100*cpuBefore, 100*cpu)
 	if memory > in.MemoryShare-leastEveningOfMemory && cpu > cpuBefore-leastEveningOfCPU {
@@ -103,14 +103,14 @@ func (d *Decision) judgeRelief(m *Measurement) (Help, string) {
 	case matters(without - m.Unserved):
 		return HelpYes, fmt.Sprintf("%s: %.0f core-seconds less", waited, without-m.Unserved)
 	case e != nil && 2*e.NonCPUGain > e.Gain:
-		return HelpUnknown, "it was for memory, disk or network, and only waiting for CPUs is measured"
+		return HelpUnknown, "it was for memory, disk or network, and only CPU wait is measured"
 	case matters(without):
 		return HelpNo, waited
 	case isFelt(without - m.Unserved): // the move may earn the rest later
-		return HelpUnknown, fmt.Sprintf("%s: %.1f core-seconds less, of the %.3g that a move must gain in all",
+		return HelpUnknown, fmt.Sprintf("%s: %.1f core-seconds less, of the %.3g that a migration must gain in total",
 			waited, without-m.Unserved, d.Inputs.MinGain)
 	case matters(d.PredictedContentionDrop):
-		return HelpNo, fmt.Sprintf("the demand did not come as forecast: for %s no VM would have waited much without the move", within)
+		return HelpNo, fmt.Sprintf("the forecast demand did not occur: for %s no VM would have waited much without the migration", within)
 	}
 	return HelpUnknown, fmt.Sprintf("it was a precaution for later; in the first %s no VM would have waited much without it", within)
 }

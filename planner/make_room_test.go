@@ -95,13 +95,13 @@ func TestRoomIsMadeForAVMThatFitsNowhere(t *testing.T) {
 		t.Fatalf("to %q, unmet needs %+v: %s", to, b.UnmetNeeds, explain(d))
 	}
 	d, to, e := planAndProbe(t, epoch.Add(time.Second), b, a, p)
-	if to != "a" || d.VM != "idle" || !strings.Contains(d.Reason, "makes room for db of a") {
+	if to != "a" || d.VM != "idle" || !strings.Contains(d.Reason, "frees capacity for db of a") {
 		t.Fatalf("to %q: %s", to, explain(d))
 	}
 	if e.RoomGain != b.UnmetNeeds[0].Need.Gain || d.PredictedContentionDrop > 0.5 {
 		t.Errorf("worth %v of %v, %v less wait predicted here", e.RoomGain, b.UnmetNeeds[0].Need.Gain, d.PredictedContentionDrop)
 	}
-	if text := explain(d); !strings.Contains(text, " of them because another VM gets room") {
+	if text := explain(d); !strings.Contains(text, " of them for freeing capacity for another VM") {
 		t.Errorf("the text:\n%s", text)
 	}
 	proposed := BeginRound(epoch.Add(time.Second), *b, []Peer{digestOf(a, p)}, State{}, p, rand.New(rand.NewPCG(1, 1))).Decision

@@ -169,7 +169,7 @@ func riskRefusals(host *risk.Host, need *Need, now time.Time) []Refusal {
 	if added.NonCPU > added.Total/2 {
 		kind = RefuseTraffic
 	}
-	return []Refusal{refuse(kind, "would get a risk of %.2f core-seconds, and the move gains %.2f at the source", added.Total, need.Gain)}
+	return []Refusal{refuse(kind, "would get a risk of %.2f core-seconds, and the migration gains %.2f at the source", added.Total, need.Gain)}
 }
 
 // withoutVM returns the host without one of its VMs.
@@ -274,7 +274,7 @@ func (h *Host) Refusals(need *Need, p Policy) []Refusal {
 	out.addIf(h.Paused != "" && !need.Operator, RefusePaused, "no migration may begin: %s", h.Paused)
 	isReported := h.InMaintenance && len(need.HardwareProblems) > 0 // the driver refuses the VM for that too
 	out.addIf(h.ArrivalsFail != "" && !need.Operator && !isReported, RefuseUnhealthy, "%s", h.ArrivalsFail)
-	out.addIf(h.HealthScore > 0, RefuseUnhealthy, "%s answers its peers too late (health score %d, must be 0)", h.displayName(), h.HealthScore)
+	out.addIf(h.HealthScore > 0, RefuseUnhealthy, "%s responds to its peers too slowly (health score %d, must be 0)", h.displayName(), h.HealthScore)
 	out = append(out, compatibilityRefusals(need.CPUModel, h.CPUModel, need.Pools, h.Pools, need.Networks, h.Networks, true)...)
 	out.addIf(need.MachineType != "" && !slices.Contains(h.MachineTypes, need.MachineType),
 		RefuseMachineType, "needs machine type %s, which the host's QEMU does not have", need.MachineType)
@@ -288,7 +288,7 @@ func (h *Host) Refusals(need *Need, p Policy) []Refusal {
 		out = append(out, need.ZoneRefusals...)
 	}
 	arriving, limit := h.Arriving(), p.incomingLimit(need)
-	out.addIf(arriving >= limit, RefuseConcurrency, "already receives VMs (%d); the limit is %d", arriving, limit)
+	out.addIf(arriving >= limit, RefuseConcurrency, "is already receiving VMs (%d); the limit is %d", arriving, limit)
 	return out
 }
 

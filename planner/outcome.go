@@ -99,7 +99,7 @@ func EvaluateOutcome(d Decision, m Measurement) Outcome {
 		out.Predicted = d.Inputs.Contention - d.Inputs.NonCPUContention // only demand for cores is measured
 		out.Measured = m.Unserved
 		out.Finding = d.classifyMeasurement(out.Predicted, out.Measured, FoundMissed, FoundFalseAlarm)
-		out.Text = fmt.Sprintf("%s: no VM moved, and %.2f core-seconds of contention were measured in %s, expected were %.2f",
+		out.Text = fmt.Sprintf("%s: no VM moved, and %.2f core-seconds of contention were measured in %s (expected: %.2f)",
 			out.Finding, out.Measured, within, out.Predicted)
 		return out
 	}
@@ -113,8 +113,8 @@ func EvaluateOutcome(d Decision, m Measurement) Outcome {
 		few = FoundNoEffect
 	}
 	out.Finding = d.classifyMeasurement(out.Predicted, out.Measured, FoundBetter, few)
-	out.Text = fmt.Sprintf("%s: the move avoided %.2f core-seconds of contention in %s, "+
-		"predicted were %.2f (%.2f were measured here, %.2f would have been without the move)",
+	out.Text = fmt.Sprintf("%s: the migration avoided %.2f core-seconds of contention in %s (predicted: %.2f; "+
+		"measured here: %.2f; estimated without the migration: %.2f)",
 		out.Finding, out.Measured, within, out.Predicted, m.Unserved, without)
 	out.Help, out.HelpText = d.judgeMove(&m)
 	switch e := d.Evaluation; {

@@ -89,7 +89,7 @@ func (r *Round) feasiblePeers(c *candidate) ([]HostID, []RefusedDestination) {
 		}
 	}
 	best, rest := r.mostPromising(ok, c)
-	others := []Refusal{refuse(RefuseSlots, "%d other hosts show more room", len(best))}
+	others := []Refusal{refuse(RefuseSlots, "%d other hosts report more free capacity", len(best))}
 	for _, peer := range rest {
 		refused = append(refused, RefusedDestination{Host: peer.ID, Name: peer.Name, Refusals: others})
 	}
@@ -144,7 +144,7 @@ func (r *Round) peerRefusals(c *candidate, peer *Peer) []Refusal {
 		return out
 	}
 	if peer.Incoming >= r.p.MaxIncoming && c.step.To == "" { // gossip is too slow for a drain, which asks the host itself
-		out = append(out, refuse(RefuseConcurrency, "already receives VMs (%d); the limit is %d", peer.Incoming, r.p.MaxIncoming))
+		out = append(out, refuse(RefuseConcurrency, "is already receiving VMs (%d); the limit is %d", peer.Incoming, r.p.MaxIncoming))
 	}
 	if c.to != "" && c.to != peer.ID {
 		out = append(out, refuse(RefuseAffinity, "must follow a VM to %s", r.hostName(c.to)))
@@ -168,7 +168,7 @@ func (r *Round) peerRefusals(c *candidate, peer *Peer) []Refusal {
 			out = append(out, refuse(RefuseReturn, "the VM left that host %s ago and may return in %s", roundDuration(ago), roundDuration(left)))
 		}
 		if peer.ID == r.State.AskedForRoom && vm.History.LastFrom == peer.ID && ago < maxBackoffFactor*r.p.RefusalBackoff && c.duty == "" {
-			out = append(out, refuse(RefuseReturn, "the VM has just left that host to make room there"))
+			out = append(out, refuse(RefuseReturn, "the VM has just left that host to free capacity there"))
 		}
 		if b, ok := r.State.backoffFor(vm.ID, peer.ID); ok && b.Host != "" {
 			out = append(out, b.refusal(r.now))

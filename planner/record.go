@@ -194,7 +194,7 @@ func (d Decision) withAnswers(e *Evaluation, refused []RefusedDestination, p *Po
 		d.To, d.Evaluation = e.To, &chosen
 		d.Counterfactual, d.CounterfactualContention = describeStaying(&d, e)
 	case d.Action == ActionPlan:
-		d.Reason += "; no probed host has room for it yet"
+		d.Reason += "; no probed host has capacity for it yet"
 	default:
 		d.setAction(ActionStuck, "%s should leave, but no probed host can take it", d.vmLabel())
 		d.PredictedContentionDrop = 0
@@ -215,12 +215,12 @@ func countRefusals(kinds map[RefusalKind]int, refused []RefusedDestination) {
 // describeStaying says what is expected if the VM stays, compared with the move.
 func describeStaying(d *Decision, e *Evaluation) (string, CoreSeconds) {
 	if d.Drain {
-		return fmt.Sprintf("without the move, %s stays on a host that is being drained", d.vmLabel()), e.Source.Without
+		return fmt.Sprintf("without the migration, %s stays on a host that is being drained", d.vmLabel()), e.Source.Without
 	}
 	if e.EvenGain > 0 {
-		return fmt.Sprintf("without the move, the hosts stay uneven; it adds a risk of %.2f core-seconds at the destination",
+		return fmt.Sprintf("without the migration, the hosts stay unbalanced; it adds a risk of %.2f core-seconds at the destination",
 			e.Destination.With-e.Destination.Without), e.Source.Without
 	}
-	return fmt.Sprintf("without the move, the risk here is %.2f core-seconds; with it, %.2f here and %.2f more at the destination",
+	return fmt.Sprintf("without the migration, the risk here is %.2f core-seconds; with it, %.2f here and %.2f more at the destination",
 		e.Source.Without, e.Source.With, e.Destination.With-e.Destination.Without), e.Source.Without
 }

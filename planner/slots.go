@@ -120,7 +120,7 @@ func (h *Host) WhyClosed() string {
 	case h.ArrivalsFail != "":
 		return h.ArrivalsFail
 	case h.HealthScore > 0:
-		return "the agent answers its peers too late"
+		return "the agent responds to its peers too slowly"
 	}
 	if missing := h.missingData(); len(missing) > 0 {
 		return "missing data: " + missing[0]

@@ -203,19 +203,19 @@ func (r *Round) whyEvennessWaits(e *evenness, fullest *Peer) string {
 	case r.wishes.high > 0 && r.highestPressure() <= r.wishes.high:
 		return "planner.high lets VMs leave only under pressure"
 	case r.isShortSoon():
-		return "contention comes first"
+		return "relieving contention has priority"
 	case drained != "":
-		return "no VM moves for evenness while " + r.hostName(drained) + " is drained"
+		return "load balancing is suspended while " + r.hostName(drained) + " is drained"
 	case r.h.AwaitsDrain:
-		return "no VM moves for evenness before the planned drain of this host"
+		return "load balancing is suspended until the planned drain of this host"
 	case awaited != "":
-		return "no VM moves for evenness before the planned drain of " + r.hostName(awaited)
+		return "load balancing is suspended until the planned drain of " + r.hostName(awaited)
 	case r.now.Sub(u.Since) < lasts:
-		return fmt.Sprintf("VMs move for evenness once that has lasted for %s", lasts)
+		return fmt.Sprintf("load balancing starts once the imbalance has lasted for %s", lasts)
 	case fullest.Use.MemoryShare() > r.use.MemoryShare()+sameFullness && r.now.Sub(u.FullestSince) < patientBackoffs*r.p.RefusalBackoff:
 		return r.hostName(fullest.ID) + " is fuller and goes first"
 	case !slices.ContainsFunc(e.emptier, isOpen):
-		return "a VM is on its way there"
+		return "a VM is migrating there"
 	}
 	return ""
 }
@@ -227,7 +227,7 @@ func (r *Round) assignEvenness(c *candidate) {
 	}
 	c.NotBalanced = r.whyUnsettled(c)
 	if b, refused := r.State.backoffFor(c.VM, evenRefused); refused {
-		c.NotBalanced = cmp.Or(b.Why, "no host has taken it lately")
+		c.NotBalanced = cmp.Or(b.Why, "no host has accepted it recently")
 	}
 	if c.NotBalanced != "" {
 		return
@@ -298,14 +298,14 @@ func (s *source) evenGain(c *candidate, there *HostUse, coresThere Cores) CoreSe
 func (s *source) whyNotEvener(c *candidate, to HostID, there *HostUse) string {
 	switch {
 	case !there.isValid() || !there.Spreads:
-		return "takes no VMs for evenness"
+		return "takes no VMs for load balancing"
 	case there.MemoryShare() > s.even.busyShare+sameFullness:
-		return "an emptier host is free again soon"
+		return "a less loaded host will be available soon"
 	case s.isReversal(c, to):
 		return "the VM has migrated recently, and might return where it was"
 	}
 	if large := s.findStrandedVM(c, to, there); large > 0 {
-		return fmt.Sprintf("has the last place for a VM of %.0f MiB", large)
+		return fmt.Sprintf("has the last failover capacity for a VM of %.0f MiB", large)
 	}
 	return ""
 }
@@ -358,7 +358,7 @@ func (s *source) whyHarmful(e *Evaluation, c *candidate, dst *destination) strin
 	case e.Cost.Resource > 0:
 		return "the copy would take cores that VMs need now"
 	case slices.ContainsFunc(e.Cost.Terms, func(t CostTerm) bool { return t.Name == preferencesTerm && t.Value > 0 }):
-		return "the move would break a preference"
+		return "the migration would violate a preference"
 	case dst.CPUs > 0 && c.vms[0].VCPUs > dst.CPUs:
 		return "has fewer CPUs than the VM"
 	case slices.ContainsFunc(c.vms, func(vm *VM) bool { return s.isTooSlowFor(vm, dst.Offer) }):
@@ -399,18 +399,18 @@ func (r *Round) describeEvenMove(names string, c *candidate, e *Evaluation) stri
 	if i := slices.IndexFunc(peers, func(p *Peer) bool { return p.ID == cmp.Or(e.To, c.evenTo) }); i >= 0 {
 		gap = r.describeGap(peers[i])
 	}
-	return fmt.Sprintf("%s; moving %s makes them more even", gap, names)
+	return fmt.Sprintf("%s; moving %s improves the balance", gap, names)
 }
 
 // describeFullness ends the reason of a decision to stay on a host that is too full; empty: it is not.
 func (r *Round) describeFullness() string {
 	switch {
 	case r.excess > 0:
-		return r.describeExcess() + ", but no VM can leave for a host with room; if the VMs may share memory, raise planner.memory_overcommit"
+		return r.describeExcess() + ", but no VM can leave for a host with free capacity; if the VMs may share memory, raise planner.memory_overcommit"
 	case r.even.gap == "":
 		return ""
 	}
-	return r.even.gap + ", but " + cmp.Or(r.even.whyWaits, "no move was found that makes them more even and is safe now")
+	return r.even.gap + ", but " + cmp.Or(r.even.whyWaits, "no safe migration was found that improves the balance")
 }
 
 // restEvenCandidates returns the back-offs after a search that moved no VM for evenness. Without

@@ -237,7 +237,7 @@ func TestHostThatLacksMemoryIsRelievedAtOnce(t *testing.T) {
 		w.policy.Strategy = strategy
 		w.fill("a", 10, 8)
 		moves := w.playAll(5*time.Minute, nil)
-		if len(moves) != 2 || !strings.Contains(moves[0].Reason, "a has 125 % of its memory in use, 16.0 GiB more than it may") {
+		if len(moves) != 2 || !strings.Contains(moves[0].Reason, "a has 125 % of its memory in use, 16.0 GiB above its limit") {
 			t.Errorf("%s: %d moves: %v", strategy, len(moves), moves)
 		}
 	}

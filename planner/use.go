@@ -115,7 +115,7 @@ func (s *source) memoryGain(leaves MiB) CoreSeconds {
 }
 
 func (s *source) describeExcess() string {
-	return fmt.Sprintf("%s has %.0f %% of its memory in use, %.1f GiB more than it may", s.h.displayName(), 100*s.use.MemoryShare(), s.excess/1024)
+	return fmt.Sprintf("%s has %.0f %% of its memory in use, %.1f GiB above its limit", s.h.displayName(), 100*s.use.MemoryShare(), s.excess/1024)
 }
 
 // adviseOvercommit ends the refusal of a host whose VMs have more memory than it has for them.
@@ -123,5 +123,5 @@ func adviseOvercommit(free MiB, hugePageKiB int) string {
 	if !(free < 0) || hugePageKiB > 0 {
 		return ""
 	}
-	return fmt.Sprintf("; its VMs have %.0f MiB too much already, and a higher planner.memory_overcommit there would let it take VMs", -free)
+	return fmt.Sprintf("; its VMs already exceed the limit by %.0f MiB, and a higher planner.memory_overcommit there would let it take VMs", -free)
 }

@@ -11,7 +11,7 @@
 // climbs, without waiting for losses. And conformal calibration keeps the quantiles at the
 // coverage that they promise.
 //
-// Where forecasts reach over a whole season, it is the pattern that tells what comes. There
+// Where forecasts reach over a whole season, the seasonal pattern dominates. There
 // the members are naive, decaying histogram, similar days and the LSTM, and neither
 // correction applies.
 //

@@ -369,7 +369,7 @@ func (f *Forecaster) memberStatus(i int, name string, share float64) MemberStatu
 	}
 	switch {
 	case c.off && st.Ratio < 1:
-		st.Why = fmt.Sprintf("lost to naive, and is not clearly better yet: its trailing loss is %.3g times naive's", st.Ratio)
+		st.Why = fmt.Sprintf("was less accurate than naive, and is not clearly better yet: its trailing loss is %.3g times naive's", st.Ratio)
 	case c.off:
 		st.Why = fmt.Sprintf("loses to naive at every level: its trailing loss is %.3g times naive's", st.Ratio)
 	case !f.memberKnown[i]:

@@ -327,7 +327,7 @@ func (m *decayingHistogram) serializeState(c *codec.Codec) {
 		m.insert(y)
 	}
 	if next > 0 && n < len(m.weight) {
-		c.Fail("a ring that is not full has been round")
+		c.Fail("a ring that is not full has wrapped around")
 		return
 	}
 	m.next = next

@@ -52,7 +52,7 @@ func TestReadOnlySocket(t *testing.T) {
 	if s, err := c.Status(t.Context()); err != nil || s.HostName != "alpha" {
 		t.Errorf("status %+v, %v", s, err)
 	}
-	if _, err := c.SetDrain(t.Context(), true, ""); err == nil || !strings.Contains(err.Error(), "you may only look") {
+	if _, err := c.SetDrain(t.Context(), true, ""); err == nil || !strings.Contains(err.Error(), "you have read-only access") {
 		t.Errorf("an order is answered with %v", err)
 	}
 	if info, err := os.Stat(ReadOnlyPath(path)); err != nil || info.Mode().Perm() != 0o666 {

@@ -5,13 +5,11 @@
 // decisions.go, migrations.go, orders.go and events.go. Each has the interface that the
 // agent implements, the types on the wire, the routes, and the methods of Client. To
 // add the data behind a new command, add these four to one file, and the same to
-// openapi.yaml, which describes the interface for other languages. A test holds the
-// server against it.
+// openapi.yaml, which describes the interface for other languages. A test checks the server against it.
 //
-// Requests are answered from memory, so `headroom status` answers while a migration runs
-// and while libvirtd is down. Old decisions and migrations are read from disk. Only a planning round on trial (GET /v1/plan) and what is
-// asked of other hosts (GET /v1/cluster, GET /v1/hosts) wait for these. Reader answers what
-// other hosts ask.
+// Requests are answered from memory, so `headroom status` answers while a migration runs and while libvirtd is down. Old decisions and
+// migrations are read from disk. Only a dry run of a planning round (GET /v1/plan) and what is asked of other hosts (GET /v1/cluster,
+// GET /v1/hosts) wait for these. Reader answers what other hosts ask.
 //
 // Whoever can open the socket may move VMs. It has mode 0660 and belongs to one group.
 // The package has no listener on a network address: the agent passes the requests of operators

@@ -54,7 +54,7 @@ func ParseCursor(cursor string) (Position, error) {
 	at, id, found := strings.Cut(cursor, "_")
 	ns, err := strconv.ParseInt(at, 10, 64)
 	if !found || err != nil || ns < 0 {
-		return Position{}, fmt.Errorf("%w: cursor %q: give the value of next in the answer before", ErrInvalid, cursor)
+		return Position{}, fmt.Errorf("%w: cursor %q: give the value of next in the previous response", ErrInvalid, cursor)
 	}
 	return Position{At: time.Unix(0, ns).UTC(), ID: id}, nil
 }

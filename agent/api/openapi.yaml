@@ -5,14 +5,14 @@ info:
   description: >
     The local socket of one agent: HTTP and JSON on a unix socket
     (/run/headroom/headroom.sock, mode 0660, group headroom). Times are RFC 3339
-    in UTC; units stand in the names (cores, mib, bytes_per_s, core_seconds, s,
+    in UTC; units are part of the names (cores, mib, bytes_per_s, core_seconds, s,
     ms). A value that is not known is null or absent, never zero. Answers may get
     further fields in this version: ignore those that you do not know. Every answer that is
     not 2xx is a problem (RFC 9457); wrong methods have status 405, and requests of more than
-    64 KiB 413. The socket headroom-ro.sock beside it is for everybody: it only shows, and
-    answers orders with 403. Operators on other machines reach the same paths over TLS at the port
-    of the agents' requests (7947), with a certificate of `headroom cert operator`. There
-    /v1/incoming and /v1/farewell have status 403, as have all orders of a read-only operator.
+    64 KiB 413. The socket headroom-ro.sock beside it is open to all users: it is read-only, and
+    answers changes with 403. Operators on other machines reach the same paths over TLS at the port
+    of the agents' requests (7947), with a certificate from `headroom cert operator`. There
+    /v1/incoming and /v1/farewell have status 403, as have all changes by a read-only operator.
   license: {name: Apache-2.0}
 servers:
   - url: http://headroom
@@ -20,7 +20,7 @@ paths:
   /v1/status:
     get:
       operationId: status
-      summary: 'The agent: what it is, whether it may plan, what it costs'
+      summary: 'The agent: its identity, planning state and overhead'
       responses:
         '200':
           description: OK
@@ -55,11 +55,11 @@ paths:
   /v1/vms/{vm}/history:
     get:
       operationId: history
-      summary: 'The CPU demand of one VM in the past: CPU time used and run-queue wait'
+      summary: 'The CPU demand history of one VM: CPU time used and run-queue wait'
       parameters:
         - {$ref: '#/components/parameters/vm'}
         - {name: back_s, in: query, description: seconds before now, schema: {type: number, minimum: 0, maximum: 34560000, default: 3600}}
-        - {name: step_s, in: query, description: 'each point is a mean over so many seconds; 0: as short as the history has', schema: {type: number, minimum: 0, default: 0}}
+        - {name: step_s, in: query, description: 'each point is a mean over this many seconds; 0: the finest stored resolution', schema: {type: number, minimum: 0, default: 0}}
       responses:
         '200':
           description: OK
@@ -68,8 +68,8 @@ paths:
         '404': {$ref: '#/components/responses/Error'}
     post:
       operationId: importHistory
-      summary: 'Add what another program measured of a VM in the past, so that its next day can be forecast'
-      description: What the agent has measured itself stays. A request may have 64 KiB.
+      summary: 'Import the history of a VM from another program, so that its next day can be forecast'
+      description: Measurements of the agent itself are kept. A request is limited to 64 KiB.
       parameters:
         - {$ref: '#/components/parameters/vm'}
       requestBody:
@@ -100,7 +100,7 @@ paths:
   /v1/overview:
     get:
       operationId: overview
-      summary: 'This host in short: demand, forecasts, slots, VMs, plans and migrations'
+      summary: 'Overview of this host: demand, forecasts, slots, VMs, plans and migrations'
       parameters:
         - {$ref: '#/components/parameters/past'}
       responses:
@@ -111,7 +111,7 @@ paths:
   /v1/cluster:
     get:
       operationId: cluster
-      summary: 'The overviews of all hosts, asked for at the same time; takes at most 4 seconds'
+      summary: 'The overviews of all hosts, queried in parallel; takes at most 4 seconds'
       parameters:
         - {$ref: '#/components/parameters/past'}
       responses:
@@ -122,7 +122,7 @@ paths:
   /v1/report:
     get:
       operationId: report
-      summary: 'What headroom moved from this host, or would have moved, and what that spared the VMs'
+      summary: 'What headroom moved from this host, or would have moved, and the CPU wait that this saved'
       parameters:
         - {$ref: '#/components/parameters/reported'}
       responses:
@@ -231,7 +231,7 @@ paths:
   /v1/audit:
     get:
       operationId: audit
-      summary: 'The orders that operators gave on this host, newest first'
+      summary: 'The audit log of commands that operators ran on this host, newest first'
       parameters:
         - {$ref: '#/components/parameters/limit'}
         - {$ref: '#/components/parameters/cursor'}
@@ -275,26 +275,26 @@ paths:
         - {$ref: '#/components/parameters/id'}
       responses:
         '200':
-          description: The approval counts until the time given
+          description: The approval is valid until the time given
           content: {application/json: {schema: {$ref: '#/components/schemas/AnswerReply'}}}
         '404': {$ref: '#/components/responses/Error'}
         '409': {$ref: '#/components/responses/Error'}
   /v1/decisions/{id}/reject:
     post:
       operationId: reject
-      summary: 'Reject a decision that waits for approval or plans a move; its VM stays until the time given. The id can also be the name of the VM'
+      summary: 'Reject a decision that waits for approval or plans a migration; its VM stays until the time given. The id can also be the name of the VM'
       parameters:
         - {$ref: '#/components/parameters/id'}
       responses:
         '200':
-          description: The rejection counts until the time given
+          description: The rejection is valid until the time given
           content: {application/json: {schema: {$ref: '#/components/schemas/AnswerReply'}}}
         '404': {$ref: '#/components/responses/Error'}
         '409': {$ref: '#/components/responses/Error'}
   /v1/plan:
     get:
       operationId: plan
-      summary: 'What the agent would do now, and the moves that it plans for later; it probes other hosts and starts nothing'
+      summary: 'What the agent would do now, and the migrations that it plans for later; it probes other hosts and starts nothing'
       responses:
         '200':
           description: OK
@@ -313,20 +313,20 @@ paths:
   /v1/drain:
     get:
       operationId: drainState
-      summary: 'Whether this host is being drained, and how far that is'
+      summary: 'Whether this host is being drained, and the progress'
       responses:
         '200':
           description: OK
           content: {application/json: {schema: {$ref: '#/components/schemas/Drain'}}}
     put:
       operationId: drain
-      summary: 'Drain this host: move its VMs away and accept none, until the order is taken back'
+      summary: 'Drain this host: move its VMs away and accept none, until the drain is ended'
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: '#/components/schemas/DrainRequest'}}}
       responses:
         '200':
-          description: The order is on disk
+          description: The request is saved
           content: {application/json: {schema: {$ref: '#/components/schemas/Drain'}}}
         '400': {$ref: '#/components/responses/Error'}
     delete:
@@ -341,7 +341,7 @@ paths:
       operationId: planDrain
       summary: 'What a drain of this host would do, and the best time for it'
       parameters:
-        - {name: for_s, in: query, description: how long the host is away, schema: {type: number, maximum: 604800, default: 3600}}
+        - {name: for_s, in: query, description: the duration of the maintenance, schema: {type: number, maximum: 604800, default: 3600}}
         - {name: with_disks, in: query, schema: {type: boolean}}
         - {name: force, in: query, schema: {type: boolean}}
         - {name: offline, in: query, schema: {type: boolean}}
@@ -358,14 +358,14 @@ paths:
   /v1/drain/return:
     get:
       operationId: returnState
-      summary: 'How far the VMs have come back that left in a drain'
+      summary: 'Progress of the return of VMs after a drain'
       responses:
         '200':
           description: OK
           content: {application/json: {schema: {$ref: '#/components/schemas/Return'}}}
     post:
       operationId: return
-      summary: 'Ask for the VMs that left in a drain'
+      summary: 'Bring back the VMs that left in a drain'
       responses:
         '200':
           description: OK
@@ -429,7 +429,7 @@ paths:
   /v1/cordon:
     put:
       operationId: cordon
-      summary: 'Close this host to VMs without emptying it'
+      summary: 'Cordon this host: stop sending VMs to it without emptying it'
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: '#/components/schemas/CordonRequest'}}}
@@ -440,7 +440,7 @@ paths:
         '400': {$ref: '#/components/responses/Error'}
     delete:
       operationId: uncordon
-      summary: 'Open this host to VMs, also after a crash, a reboot or a manual migration'
+      summary: 'Let this host accept VMs again, also after a crash, a reboot or a manual migration'
       responses:
         '200':
           description: OK
@@ -448,7 +448,7 @@ paths:
   /v1/farewell:
     post:
       operationId: farewell
-      summary: 'Tell the other hosts that this one leaves the cluster for good'
+      summary: 'Tell the other hosts that this one leaves the cluster permanently'
       responses:
         '200':
           description: OK
@@ -494,7 +494,7 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/Reservations'}}}
     post:
       operationId: reserve
-      summary: 'Hold room on this host, or for one of its VMs'
+      summary: 'Reserve capacity on this host, or for one of its VMs'
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: '#/components/schemas/ReserveRequest'}}}
@@ -508,7 +508,7 @@ paths:
   /v1/reservations/{id}:
     delete:
       operationId: release
-      summary: 'End a reservation of this host, or a slot that was ordered here'
+      summary: 'End a reservation of this host, or a slot that was requested here'
       parameters:
         - {name: id, in: path, required: true, description: its name, schema: {type: string}}
       responses:
@@ -520,7 +520,7 @@ paths:
   /v1/capacity:
     get:
       operationId: capacity
-      summary: 'Whether the VMs fit for a week without each host and each zone'
+      summary: 'N+1 check: whether the cluster can tolerate the failure of each host and zone for a week'
       responses:
         '200':
           description: OK
@@ -536,7 +536,7 @@ paths:
   /v1/power/sleep:
     post:
       operationId: sleep
-      summary: 'Let this host empty itself and switch itself off; the answer comes when that has begun'
+      summary: 'Drain this host and power it off; returns once the drain has started'
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: '#/components/schemas/SleepRequest'}}}
@@ -549,7 +549,7 @@ paths:
   /v1/power/wake/{host}:
     post:
       operationId: wake
-      summary: 'Begin to wake a host; for this host, end its way to sleep'
+      summary: 'Begin to wake a host; for this host, cancel its preparation for sleep'
       parameters:
         - {name: host, in: path, required: true, description: its name or ID, schema: {type: string}}
       responses:
@@ -561,7 +561,7 @@ paths:
   /v1/pause:
     get:
       operationId: pauseState
-      summary: 'The latest order to pause or resume migrations'
+      summary: 'The latest command to pause or resume migrations'
       responses:
         '200':
           description: OK
@@ -574,7 +574,7 @@ paths:
         content: {application/json: {schema: {$ref: '#/components/schemas/PauseRequest'}}}
       responses:
         '200':
-          description: The order is on disk, and the other hosts will follow
+          description: The request is saved, and the other hosts will follow
           content: {application/json: {schema: {$ref: '#/components/schemas/Pause'}}}
         '400': {$ref: '#/components/responses/Error'}
     delete:
@@ -582,7 +582,7 @@ paths:
       summary: 'Resume migrations in the whole cluster'
       responses:
         '200':
-          description: The order is on disk, and the other hosts will follow
+          description: The request is saved, and the other hosts will follow
           content: {application/json: {schema: {$ref: '#/components/schemas/Pause'}}}
   /v1/migrations:
     get:
@@ -628,7 +628,7 @@ paths:
   /v1/vms/{vm}/destinations:
     get:
       operationId: destinations
-      summary: 'Where a VM could go now, and what stands in the way'
+      summary: 'Where a VM could go now, and any obstacles'
       parameters:
         - {$ref: '#/components/parameters/vm'}
       responses:
@@ -740,7 +740,7 @@ paths:
       summary: 'Events from now on, as server-sent events'
       description: >
         Each event has `id:`, `event:` with its kind and `data:` with one Event in JSON.
-        After a break, name the last id that you got, and the stream goes on there. The
+        After a disconnect, pass the last id that you received to resume the stream. The
         agent keeps the latest 1024 events. If some were lost, or the agent was restarted,
         the next event has the kind events-lost.
       parameters:
@@ -770,14 +770,14 @@ paths:
 components:
   parameters:
     vm: {name: vm, in: path, required: true, description: the name or UUID of the VM, schema: {type: string}}
-    past: {name: back_s, in: query, description: 'seconds of the past demand to show; 0: none', schema: {type: number, minimum: 0, maximum: 34560000, default: 0}}
+    past: {name: back_s, in: query, description: 'seconds of demand history to show; 0: none', schema: {type: number, minimum: 0, maximum: 34560000, default: 0}}
     from: {name: from, in: query, description: 'the start of the period; by default an hour before its end', schema: {type: string, format: date-time}}
     to: {name: to, in: query, description: 'the end of the period; by default now', schema: {type: string, format: date-time}}
-    step: {name: step_s, in: query, description: 'the least length of a step, for at most 2200 steps; 0: up to 360 steps', schema: {type: number, minimum: 0, default: 0}}
-    reported: {name: back_s, in: query, description: 'seconds of the past to report', schema: {type: number, minimum: 0, maximum: 34560000, default: 2592000}}
+    step: {name: step_s, in: query, description: 'the minimum length of a step, for at most 2200 steps; 0: up to 360 steps', schema: {type: number, minimum: 0, default: 0}}
+    reported: {name: back_s, in: query, description: 'seconds of history to report', schema: {type: number, minimum: 0, maximum: 34560000, default: 2592000}}
     id: {name: id, in: path, required: true, description: id of the decision, schema: {type: string}}
-    limit: {name: limit, in: query, description: the highest number of items, schema: {type: integer, minimum: 1, maximum: 1000, default: 20}}
-    cursor: {name: cursor, in: query, description: 'continues a list: the value of next in the answer before', schema: {type: string}}
+    limit: {name: limit, in: query, description: the maximum number of items, schema: {type: integer, minimum: 1, maximum: 1000, default: 20}}
+    cursor: {name: cursor, in: query, description: 'continues a list: the value of next in the previous response', schema: {type: string}}
     since: {name: since, in: query, description: no items from before this time, schema: {type: string, format: date-time}}
     ofVM: {name: vm, in: query, description: only items of this VM (name or UUID), schema: {type: string}}
   responses:
@@ -906,7 +906,7 @@ components:
         major_faults_per_s: {type: number, nullable: true}
         switches_per_s: {type: number, nullable: true}
         memory_available_mib: {type: number, nullable: true, description: what the guest has}
-        memory_used_mib: {type: number, nullable: true, description: 'what the guest uses, caches apart'}
+        memory_used_mib: {type: number, nullable: true, description: 'what the guest uses, excluding caches'}
         memory_unused_mib: {type: number, nullable: true, description: what the guest does not use at all}
         rss_mib: {type: number, nullable: true}
         dirty_bytes_per_s: {type: number, nullable: true, description: 'measured at most every 5 minutes, and never during a migration'}
@@ -1130,7 +1130,7 @@ components:
         name: {type: string}
         resource: {type: string}
         used: {type: number}
-        usual: {type: number, nullable: true, description: 'usual is the median of the calm time before, or else of the week; null: not known'}
+        usual: {type: number, nullable: true, description: 'usual is the median of the preceding time without contention, or else of the week; null: not known'}
         is_new: {type: boolean, description: 'is_new is true if the VM had just started or arrived on the host'}
         is_cause: {type: boolean}
     DiagnosedHost:
@@ -1275,7 +1275,7 @@ components:
         moves: {type: array, items: {$ref: '#/components/schemas/ReportedMove'}, description: 'the latest, newest first'}
     EarlierUse:
       type: object
-      description: 'The CPU that the present VMs of a host used together before its agent measured, such as by an imported past'
+      description: 'The CPU that the present VMs of a host used together before its agent measured, for example from imported history'
       required: [from, peak_at, peak_cores, usable_cores, full_s]
       properties:
         from: {type: string, format: date-time}
@@ -1289,10 +1289,10 @@ components:
       properties:
         moves: {type: integer}
         failed: {type: integer}
-        measured: {type: integer, description: how many moves the other figures are about}
+        measured: {type: integer, description: the number of migrations that the other figures cover}
         predicted_core_seconds: {type: number}
         avoided_core_seconds: {type: number}
-        contention_core_seconds: {type: number, description: that there was while moves were advised}
+        contention_core_seconds: {type: number, description: contention while migrations were advised}
     ReportedMove:
       type: object
       required: [at, result, decision_id, vm, vm_name, to, predicted_core_seconds, avoided_core_seconds]
@@ -1372,17 +1372,17 @@ components:
         state: {type: string}
         vcpus: {type: integer}
         memory_mib: {type: number}
-        rss_mib: {type: number, description: What it occupies on the host; absent if that is not known}
+        rss_mib: {type: number, description: Resident memory on the host; absent if that is not known}
         demand_cores: {type: number, nullable: true}
         peak_p90_cores: {type: number, nullable: true}
         wait_cores: {type: number}
     MemoryUse:
       type: object
-      description: How much of a host's memory is in use once its migrations have ended, without huge pages. Older agents do not tell it.
+      description: How much of a host's memory is in use once its migrations have ended, without huge pages. Older agents do not report it.
       required: [usable_mib, allocated_mib, overcommit]
       properties:
-        usable_mib: {type: number, description: What VMs may have}
-        allocated_mib: {type: number, description: What VMs and reservations have}
+        usable_mib: {type: number, description: Memory usable by VMs}
+        allocated_mib: {type: number, description: Memory allocated to VMs and reservations}
         overcommit: {type: number, description: How many times usable_mib may be allocated}
     Slot:
       type: object
@@ -1436,13 +1436,13 @@ components:
         at: {type: string, format: date-time}
         order: {type: string, description: 'such as migrate, drain, undrain, pause, resume, approve, reject, override, sleep or wake'}
         target: {type: string, description: 'VM, decision or host'}
-        details: {type: object, description: what was given with the order}
+        details: {type: object, description: the arguments of the command}
         from: {type: string, description: address of an operator on another machine}
-        user: {type: string, description: 'owner of the process that gave the order, as the kernel says, or the name in the certificate of that operator'}
+        user: {type: string, description: 'owner of the process that sent the command, as the kernel says, or the name in the certificate of that operator'}
         login_user: {type: string, description: 'who had logged in, for instance before sudo'}
         program: {type: string}
         pid: {type: integer}
-        error: {type: string, description: why the order was refused}
+        error: {type: string, description: why the command was refused}
     Decision:
       type: object
       required: [id, at, action, reason, repeats, last_at, predicted_contention_at, gain_core_seconds, cost_core_seconds, considered, expires_at]
@@ -1523,7 +1523,7 @@ components:
         draining: {type: boolean}
         since: {type: string, format: date-time, nullable: true}
         reason: {type: string}
-        with_disks: {type: boolean, description: VMs take along the disks that only this host has}
+        with_disks: {type: boolean, description: VMs migrate with their local disks}
         vms: {type: integer}
         known: {type: boolean, description: the hypervisor has listed its VMs}
         outgoing: {type: integer}
@@ -1537,7 +1537,7 @@ components:
         forced: {type: boolean}
         for_s: {type: number}
         for_sleep: {type: boolean, description: the host empties itself in order to sleep}
-        warning: {type: string, description: 'why a planned drain is not expected to empty the host; only in the answer to its order'}
+        warning: {type: string, description: 'why a planned drain is not expected to empty the host; only in the response to the drain request'}
         advice: {type: string, description: what else the platform needs before the host is rebooted}
         others: {$ref: "#/components/schemas/OtherGuests"}
     OtherGuests:
@@ -1584,22 +1584,22 @@ components:
       required: [reason]
       properties:
         reason: {type: string}
-        with_disks: {type: boolean, description: let VMs take along the disks that only this host has}
+        with_disks: {type: boolean, description: also migrate VMs with their local disks}
         offline: {type: boolean, description: also move the guests that are shut off}
         restart_containers: {type: boolean, description: 'also move running containers, each with a restart'}
         allow_throttling: {type: boolean, description: let the hypervisor slow down the CPUs of busy VMs}
         max_downtime_ms: {type: number, description: how long a busy VM may be paused}
-        empty_by: {type: string, format: date-time, description: the drain begins only in time for this}
+        empty_by: {type: string, format: date-time, description: schedule the drain so that the host is empty by this time}
         force: {type: boolean, description: 'fill other hosts to their limit, and suspend anti-affinity until the VMs return'}
-        for_s: {type: number, maximum: 604800, description: how long the host is expected to be away}
+        for_s: {type: number, maximum: 604800, description: the expected duration of the maintenance}
     Power:
       type: object
       required: [state, may_sleep, trial, sleepers]
       properties:
         state: {type: string, description: 'awake, emptying or switching off'}
         may_sleep: {type: boolean, description: the setting power.may_sleep}
-        why_awake: {type: string, description: 'why this host does not go to sleep by itself; missing: it does, or that is not weighed yet'}
-        is_advised: {type: boolean, description: 'it would, and its mode leaves the order to an operator'}
+        why_awake: {type: string, description: 'why this host does not go to sleep by itself; missing: it does, or that has not been evaluated yet'}
+        is_advised: {type: boolean, description: 'the host could sleep, but its mode requires a command from an operator'}
         trial: {nullable: true, description: null until another host has woken it once, allOf: [{$ref: '#/components/schemas/PassedTrial'}]}
         sleepers: {type: array, items: {$ref: '#/components/schemas/Sleeper'}, description: sorted by name}
     PassedTrial:
@@ -1610,13 +1610,13 @@ components:
         boot_s: {type: number, description: from the first attempt to wake it until its agent answered}
     Sleeper:
       type: object
-      description: a host that has switched itself off
+      description: a host that has powered itself off
       required: [id, name, since, wakes_itself_at, waking_since]
       properties:
         id: {type: string}
         name: {type: string}
         since: {type: string, format: date-time}
-        wakes_itself_at: {type: string, format: date-time, description: when its own alarm clock starts it at the latest}
+        wakes_itself_at: {type: string, format: date-time, description: when its RTC alarm starts it at the latest}
         waking_since: {type: string, format: date-time, nullable: true, description: 'when the others began to wake it; null: they do not'}
         reason: {type: string, description: why they wake it}
         problem: {type: string, description: it has not come back when it should have}
@@ -1625,12 +1625,12 @@ components:
       type: object
       additionalProperties: false
       properties:
-        is_trial: {type: boolean, description: the others wake it at once; a host sleeps only after it has passed that}
+        is_trial: {type: boolean, description: run the wake test in which the others wake it at once; a host sleeps only after it has passed that}
     Farewell:
       type: object
       required: [silent]
       properties:
-        silent: {type: array, items: {$ref: '#/components/schemas/SilentHost'}, description: the hosts that have not heard it}
+        silent: {type: array, items: {$ref: '#/components/schemas/SilentHost'}, description: the hosts that could not be notified}
     SilentHost:
       type: object
       required: [host, problem]
@@ -1648,7 +1648,7 @@ components:
         like: {type: string, description: 'a running VM with the same size, networks, pools and demand'}
         xml: {type: string, description: 'the definition of the domain; the other fields overrule it'}
         rules: {type: array, items: {$ref: '#/components/schemas/Rule'}}
-        all_hosts: {type: boolean, description: refuse the question while a host is silent}
+        all_hosts: {type: boolean, description: refuse the request while a host is unreachable}
         reserve_s: {type: number, description: 'for how long the slots are held, 3600 at most; 0: none is held'}
     Placements:
       type: object
@@ -1656,10 +1656,10 @@ components:
       properties:
         vcpus: {type: integer}
         memory_mib: {type: number}
-        examples: {type: integer, description: 'how many VMs stood for a new one; 0: it was taken to keep all its virtual CPUs busy'}
+        examples: {type: integer, description: 'the number of VMs from which the demand was estimated; 0: the VM is assumed to keep all its virtual CPUs busy'}
         vms: {type: array, items: {$ref: '#/components/schemas/Placement'}}
         silent: {type: array, items: {$ref: '#/components/schemas/SilentHost'}}
-        notes: {type: array, items: {type: string}, description: what the answer takes for granted}
+        notes: {type: array, items: {type: string}, description: the assumptions behind the result}
     Placement:
       type: object
       required: [name, best, runners_up, refused, held_until]
@@ -1691,7 +1691,7 @@ components:
       required: [name, until]
       properties:
         name: {type: string}
-        vm: {type: string, description: 'a VM of this host that will need the cores in all; without it the host keeps them free'}
+        vm: {type: string, description: 'a VM of this host that will need this total of cores; without it the host keeps them free'}
         cores: {type: number}
         memory_mib: {type: number}
         from: {type: string, format: date-time, nullable: true}
@@ -1723,18 +1723,18 @@ components:
       required: [at, fits, hosts, zones, more, young_vms, silent]
       properties:
         at: {type: string, format: date-time}
-        fits: {type: boolean, description: 'the VMs fit without any one host, and no host is silent'}
+        fits: {type: boolean, description: 'the cluster can tolerate the failure of any single host, and all hosts are reachable'}
         hosts: {type: array, items: {$ref: '#/components/schemas/Loss'}}
         zones: {type: array, items: {$ref: '#/components/schemas/Loss'}}
         more: {type: array, items: {$ref: '#/components/schemas/MoreVMs'}}
         young_vms: {type: integer, description: 'VMs that were measured for less than a week'}
         silent: {type: array, items: {$ref: '#/components/schemas/SilentHost'}}
-        other_guests: {type: integer, description: 'containers and unseen VMs, for which no place is sought'}
-        notes: {type: array, items: {type: string}, description: what the answer takes for granted}
+        other_guests: {type: integer, description: 'containers and unmanaged VMs, which the check does not cover'}
+        notes: {type: array, items: {type: string}, description: the assumptions behind the result}
         surplus: {$ref: '#/components/schemas/Surplus'}
     Surplus:
       type: object
-      description: the hosts that could be off with one to spare; missing while a host is silent, takes no VMs or is to be drained, and with more than 64 hosts
+      description: the hosts that could be powered off while keeping N+1; missing while a host is unreachable, takes no VMs or is to be drained, and with more than 64 hosts
       required: [always, daily, host_hours, limit]
       properties:
         always: {type: array, items: {type: string}, description: could be off for the whole week}
@@ -1770,7 +1770,7 @@ components:
         vm: {type: string}
         name: {type: string}
         reason: {type: string}
-        is_bound: {type: boolean, description: no amount of room would help}
+        is_bound: {type: boolean, description: the VM cannot fail over regardless of capacity}
     MoreVMs:
       type: object
       required: [class, vcpu, memory_mib, without_host, without_zone]
@@ -1778,7 +1778,7 @@ components:
         class: {type: string}
         vcpu: {type: number}
         memory_mib: {type: number}
-        without_host: {type: integer, description: 'how many more fit while any host may be lost'}
+        without_host: {type: integer, description: 'how many more fit without losing N+1'}
         without_zone: {type: integer, nullable: true, description: 'the same for any zone; null without zones'}
     DrainPlan:
       type: object
@@ -1796,7 +1796,7 @@ components:
         more_with_force: {type: integer, description: how many VMs only a forced drain would move}
         during: {type: array, items: {type: string}, description: the other hosts that are drained meanwhile}
         others: {$ref: '#/components/schemas/OtherGuests'}
-        notes: {type: array, items: {type: string}, description: what the answer takes for granted}
+        notes: {type: array, items: {type: string}, description: the assumptions behind the result}
     DrainMove:
       type: object
       required: [vm, name, copy_s]
@@ -1807,7 +1807,7 @@ components:
         copy_s: {type: number, nullable: true}
         reason: {type: string, description: 'why it would stay'}
         method: {type: string, enum: [offline, restart], description: absent for a live migration}
-        note: {type: string, description: 'what the move costs beside its copy'}
+        note: {type: string, description: 'side effects of the migration'}
     DrainWindow:
       type: object
       required: [from, contention_core_seconds, peak_share]
@@ -1841,7 +1841,7 @@ components:
         since: {type: string, format: date-time, nullable: true}
         until: {type: string, format: date-time, nullable: true, description: 'null: until an operator resumes'}
         hosts: {type: integer, description: hosts that are alive}
-        aware: {type: integer, description: how many of them have this order}
+        aware: {type: integer, description: how many of them have received this command}
         why: {type: string, description: why no migration may begin on this host now}
     PauseRequest:
       type: object
@@ -1865,7 +1865,7 @@ components:
       required: [at, planned, decision, text, learned]
       properties:
         at: {type: string, format: date-time}
-        planned: {type: array, items: {$ref: '#/components/schemas/PlannedMove'}, description: 'moves that start later, the next one first'}
+        planned: {type: array, items: {$ref: '#/components/schemas/PlannedMove'}, description: 'migrations that start later, the next one first'}
         decision: {$ref: '#/components/schemas/Decision'}
         text: {type: array, items: {type: string}}
         learned: {$ref: '#/components/schemas/Learned'}
@@ -1875,9 +1875,9 @@ components:
       properties:
         vm: {type: string, description: UUID}
         vm_name: {type: string}
-        to: {type: string, description: 'a host that has room; another one can be chosen when the move starts'}
+        to: {type: string, description: 'a host that has capacity; another one can be chosen when the migration starts'}
         start_at: {type: string, format: date-time}
-        contention_at: {type: string, format: date-time, description: when contention would begin without the move}
+        contention_at: {type: string, format: date-time, description: when contention would begin without the migration}
         resource: {type: string, description: 'what runs short: cpu, memory, disk or network'}
         probability: {type: number, description: that demand exceeds capacity then}
         gain_core_seconds: {type: number}
@@ -1914,8 +1914,8 @@ components:
         text: {type: string}
         predicted_core_seconds: {type: number}
         measured_core_seconds: {type: number}
-        help: {type: string, enum: ['yes', 'no', unknown], description: whether a move did what it was for; older agents give none}
-        help_text: {type: string, description: what that answer rests on}
+        help: {type: string, enum: ['yes', 'no', unknown], description: whether the migration achieved its purpose; older agents give none}
+        help_text: {type: string, description: the evidence for that result}
     Learned:
       type: object
       required: [migrations, copy_factor, blackout_factor, links, recent_migrations, recent_failed]
@@ -1939,7 +1939,7 @@ components:
       required: [to]
       properties:
         to: {type: string}
-        with_disks: {type: boolean, description: let the VM take along the disks that only its host has}
+        with_disks: {type: boolean, description: also copy the local disks of the VM}
         offline: {type: boolean, description: permit the migration of a shut-off guest or a template}
         restart_containers: {type: boolean, description: permit the migration of a running container with a restart}
         allow_throttling: {type: boolean, description: let the hypervisor slow down a busy VM}
@@ -2141,7 +2141,7 @@ components:
         influxdb: {$ref: '#/components/schemas/InfluxDBStatus'}
     InfluxDBStatus:
       type: object
-      description: points of the history that InfluxDB has got, that wait for it, and that it will never get
+      description: points of the history that were written to InfluxDB, are queued, or were lost
       required: [written, waiting, lost]
       properties:
         written: {type: integer}

@@ -20,8 +20,8 @@ const problemType = "application/problem+json"
 // Errors of the server itself.
 var (
 	errMethod    = errors.New("wrong method")
-	errBusy      = errors.New("too many requests at the same time")
-	errOnlyLook  = errors.New("you may only look")
+	errBusy      = errors.New("too many concurrent requests")
+	errOnlyLook  = errors.New("you have read-only access")
 	errOnlyLocal = errors.New("possible only on the host itself")
 )
 
@@ -80,7 +80,7 @@ func refuseOrders(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		writeReply(w, 0, nil, fmt.Errorf("%w: to give orders, join the group of the agent's socket, or use sudo", errOnlyLook))
+		writeReply(w, 0, nil, fmt.Errorf("%w: to make changes, join the group of the agent's socket, or use sudo", errOnlyLook))
 	})
 }
 

@@ -31,13 +31,13 @@ func (c Capacity) Summary() string {
 	}
 	switch {
 	case len(c.Silent) > 0:
-		return fmt.Sprintf("It is not known whether the cluster can lose a host: only %d of %d hosts have answered.", len(c.Hosts), len(c.Hosts)+len(c.Silent))
+		return fmt.Sprintf("N+1 unknown: only %d of %d hosts have answered.", len(c.Hosts), len(c.Hosts)+len(c.Silent))
 	case len(needed) == 0:
-		return "The VMs fit without any one host."
+		return "N+1 OK: the cluster can tolerate the failure of any single host."
 	case len(needed) > 3:
-		return fmt.Sprintf("The VMs do not fit if one of %d hosts is lost.", len(needed))
+		return fmt.Sprintf("N+1 not met: there are %d hosts whose failure the cluster cannot tolerate.", len(needed))
 	}
-	return "The VMs do not fit without " + strings.Join(needed, " or ") + "."
+	return "N+1 not met: the cluster cannot tolerate the failure of " + strings.Join(needed, " or ") + "."
 }
 
 // Explain says in whole sentences what the answer leaves out, and what it takes for granted.
@@ -52,13 +52,14 @@ func (c Capacity) Explain() (sentences []string) {
 		}
 	}
 	if slices.Sort(drained); len(drained) > 0 {
-		sentences = append(sentences, "These hosts count as gone too while they are drained: "+strings.Join(slices.Compact(drained), ", ")+".")
+		sentences = append(sentences, "These hosts count as unavailable while they are drained: "+strings.Join(slices.Compact(drained), ", ")+".")
 	}
 	if len(bound) > 0 {
-		sentences = append(sentences, "The counts of more VMs leave out those that no room would help: "+strings.Join(bound, ", ")+".")
+		sentences = append(sentences, "The counts of additional VMs ignore these VMs, "+
+			"which cannot fail over regardless of capacity: "+strings.Join(bound, ", ")+".")
 	}
 	if c.OtherGuests > 0 {
-		sentences = append(sentences, fmt.Sprintf("Containers and unseen VMs, for which no place was sought: %d.", c.OtherGuests))
+		sentences = append(sentences, fmt.Sprintf("Containers and unmanaged VMs, which this check does not cover: %d.", c.OtherGuests))
 	}
 	if c.YoungVMs > 0 {
 		sentences = append(sentences, fmt.Sprintf("VMs that were measured for less than a week: %d. Their peaks may be unknown.", c.YoungVMs))
@@ -71,9 +72,9 @@ func (l Loss) DescribeScarcest() string {
 	if l.Share == nil {
 		return l.Scarcest
 	}
-	text := fmt.Sprintf("%s (%.0f %% of what is left", l.Scarcest, 100**l.Share)
+	text := fmt.Sprintf("%s (%.0f %% of the remaining capacity", l.Scarcest, 100**l.Share)
 	if l.Fits && *l.Share > 1 {
-		text += "; the hosts that get the VMs have enough"
+		text += "; the destination hosts have enough"
 	}
 	return text + ")"
 }
@@ -86,7 +87,7 @@ func (l Loss) Explain(name string) (sentences []string) {
 		without += ", during the drain of " + strings.Join(l.During, " and ")
 	}
 	for _, vm := range l.Homeless {
-		sentences = append(sentences, fmt.Sprintf("%s, %s has no place: %s.", without, vm.Name, vm.Reason))
+		sentences = append(sentences, fmt.Sprintf("%s, %s fits on no host: %s.", without, vm.Name, vm.Reason))
 	}
 	return append(sentences, l.ExplainDrain()...)
 }
@@ -97,10 +98,10 @@ func (l Loss) ExplainDrain() (sentences []string) {
 	case d == nil || d.Empties == l.Fits:
 	case d.Empties:
 		sentences = append(sentences, "A drain would still empty "+name+
-			": it goes by the present demand, not by the whole week, and may separate VMs with affinity.")
+			": it uses the current demand instead of the whole week's, and may separate VMs with affinity.")
 	default:
 		for _, vm := range d.Staying {
-			sentences = append(sentences, fmt.Sprintf("The VMs of %s would fit after its loss, but a drain would leave %s there: %s.",
+			sentences = append(sentences, fmt.Sprintf("The VMs of %s would fit after its failure, but a drain would leave %s there: %s.",
 				name, vm.Name, vm.Reason))
 		}
 	}

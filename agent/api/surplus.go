@@ -25,26 +25,26 @@ type Surplus struct {
 func (s Surplus) Explain(idleWatts float64) (sentences []string) {
 	var beside string
 	if len(s.Asleep) > 0 {
-		beside = " beside " + strings.Join(s.Asleep, ", ") + " (asleep)"
+		beside = " in addition to " + strings.Join(s.Asleep, ", ") + " (asleep)"
 	}
 	if s.HostHours == 0 {
-		return []string{"No host could be off" + beside + ": " + s.describeLimit() + "."}
+		return []string{"No host could be powered off" + beside + ": " + s.describeLimit() + "."}
 	}
 	if len(s.Always) > 0 {
-		sentences = append(sentences, strings.Join(s.Always, ", ")+" could be off all week"+beside+", so owning fewer hosts would save as much.")
+		sentences = append(sentences, strings.Join(s.Always, ", ")+" could be powered off all week"+beside+", so owning fewer hosts would save as much.")
 	}
 	if len(s.Daily) > 0 && s.From != nil {
 		from := s.From.Local()
-		sentences = append(sentences, fmt.Sprintf("%s could be off each day from %s to %s.", strings.Join(s.Daily, ", "),
+		sentences = append(sentences, fmt.Sprintf("%s could be powered off each day from %s to %s.", strings.Join(s.Daily, ", "),
 			from.Format("15:04"), from.Add(time.Duration(s.LastsS)*time.Second).Format("15:04 MST")))
 	}
 	saved := fmt.Sprintf("%.0f host-hours", s.HostHours)
 	if idleWatts > 0 {
 		saved += fmt.Sprintf(" and %.0f kWh", s.HostHours*idleWatts/1000)
 	}
-	return append(sentences, "That would save "+saved+" a week, with a host to spare. The others stay on: "+s.describeLimit()+".",
-		"Before you switch a host off, drain it, and check that it is not needed for storage or for a quorum.",
-		"Hosts can also sleep and wake by themselves: see `headroom power --help`.")
+	return append(sentences, "That would save "+saved+" a week, while keeping N+1. The others stay on: "+s.describeLimit()+".",
+		"Before you power a host off, drain it, and check that it is not needed for storage or for a quorum.",
+		"Hosts can also sleep and wake automatically: see `headroom power --help`.")
 }
 
 func (s Surplus) describeLimit() string {
@@ -52,9 +52,9 @@ func (s Surplus) describeLimit() string {
 	case "":
 		return "not all hosts were tried"
 	case "hosts":
-		return "it takes two hosts to survive the loss of one"
+		return "N+1 requires at least two hosts"
 	case "rules":
 		return "rules, reservations or guests that cannot move need them"
 	}
-	return "after the loss of one more host, the rest would be short of " + s.Limit
+	return "after the failure of one more host, the rest would be short of " + s.Limit
 }

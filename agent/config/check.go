@@ -144,7 +144,7 @@ func (k *checker) checkLibvirt(l Libvirt) {
 	for i, path := range l.SharedPaths {
 		if !filepath.IsAbs(path) {
 			k.addProblem(fmt.Sprintf("libvirt.shared_paths[%d]", i),
-				fmt.Sprintf("%q is not an absolute path", path), "give the folder as the paths of disks begin")
+				fmt.Sprintf("%q is not an absolute path", path), "give the directory as it appears in the paths of the disks")
 		}
 	}
 	if l.MachineCgroup == "" || strings.HasPrefix(l.MachineCgroup, "/sys/") || slices.Contains(strings.Split(l.MachineCgroup, "/"), "..") {
@@ -161,7 +161,7 @@ func (k *checker) checkSampling(s Sampling, f Forecast) {
 	for i, t := range s.Tiers {
 		k.checkOneOf(fmt.Sprintf("sampling.tiers[%d]", i), t, "syscall", "iter", "procfs")
 		if slices.Contains(s.Tiers[:i], t) {
-			k.addProblem(fmt.Sprintf("sampling.tiers[%d]", i), fmt.Sprintf("%q is there twice", t), "give each one once")
+			k.addProblem(fmt.Sprintf("sampling.tiers[%d]", i), fmt.Sprintf("%q is listed twice", t), "give each one once")
 		}
 	}
 	checkNumber(k, "sampling.max_vms", s.MaxVMs, 1, 4096)
@@ -256,7 +256,7 @@ func (k *checker) checkSlots(s Slots) {
 		key := fmt.Sprintf("slots.classes[%d]", i)
 		k.checkName(key+".name", c.Name, 16)
 		if seen[c.Name] {
-			k.addProblem(key+".name", fmt.Sprintf("%q is there twice", c.Name), "give each class its own name")
+			k.addProblem(key+".name", fmt.Sprintf("%q is listed twice", c.Name), "give each class its own name")
 		}
 		seen[c.Name] = true
 		checkNumber(k, key+".vcpu", c.VCPU, 0.01, 1024)

@@ -172,7 +172,7 @@ func TestEachMistakeIsReportedWithItsLineAndAdvice(t *testing.T) {
 		{"unknown section", "[weather]\nrain = 1",
 			[]string{"f:1: weather: unknown key; remove it"}},
 		{"wrong type", "[agent]\ndata_dir = 3",
-			[]string{"f:2: agent.data_dir: the value has the wrong type or form; give a text in quotes"}},
+			[]string{"f:2: agent.data_dir: the value has the wrong type or form; give a string in quotes"}},
 		{"number without a unit", "[sampling]\ninterval = 5",
 			[]string{`f:2: sampling.interval: the value has the wrong type or form; give a duration in quotes such as "250ms", "30s", "2h" or "90d"`}},
 		{"bad duration", "[sampling]\n\ninterval = \"5 parsecs\"",
@@ -218,7 +218,7 @@ func TestEachMistakeIsReportedWithItsLineAndAdvice(t *testing.T) {
 			_, err := Parse("f", []byte(tt.doc))
 			got := messages(err)
 			// The row "five classes" repeats a name, which is not its point.
-			got = slices.DeleteFunc(got, func(m string) bool { return strings.Contains(m, "is there twice") })
+			got = slices.DeleteFunc(got, func(m string) bool { return strings.Contains(m, "is listed twice") })
 			if len(got) != len(tt.want) {
 				t.Fatalf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(tt.want, "\n"))
 			}

@@ -70,7 +70,8 @@ func (c *Config) reloadBindingLimits(next *Config) (changed []string) {
 func (k *checker) warnOfOldLimits(c *Config) {
 	idle, off := c.positions.idleKeysOfOldFile(), c.limitsAtDefault()
 	if len(idle) > 0 && len(off) > 0 {
-		k.addProblem("planner."+off[0], "these limits are off, because they stand here as an older release installed them: "+strings.Join(off, ", "),
-			"remove those that you do not want; the others bind once you remove "+strings.Join(idle, ", "))
+		k.addProblem("planner."+off[0], "these limits are disabled, "+
+			"because they are unchanged from the file that an older release installed: "+strings.Join(off, ", "),
+			"remove those that you do not want; the others take effect once you remove "+strings.Join(idle, ", "))
 	}
 }

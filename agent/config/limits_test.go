@@ -25,7 +25,7 @@ func TestWrittenLimitBinds(t *testing.T) {
 			t.Fatal(err)
 		}
 		warnings := fmt.Sprint(cfg.Warnings())
-		if !slices.Equal(cfg.BindingLimits(), c.binding) || strings.Contains(warnings, "these limits are off") != c.warns {
+		if !slices.Equal(cfg.BindingLimits(), c.binding) || strings.Contains(warnings, "these limits are disabled") != c.warns {
 			t.Errorf("%s: %v bind, want %v; warnings: %s", c.name, cfg.BindingLimits(), c.binding, warnings)
 		}
 		running := Default()

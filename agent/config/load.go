@@ -179,13 +179,13 @@ func describeType(key string) string {
 	case isSizeKey(key):
 		return `a whole number of MiB, or a size in quotes such as "4G"`
 	case t.Kind() == reflect.String:
-		return "a text in quotes"
+		return "a string in quotes"
 	case t.Kind() == reflect.Int:
 		return "a whole number"
 	case t.Kind() == reflect.Float64:
 		return "a number"
 	case t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.String:
-		return `a list of texts such as ["one", "two"]`
+		return `a list of strings such as ["one", "two"]`
 	case t.Kind() == reflect.Slice:
 		return "a list of tables, as in the example file"
 	default:

@@ -44,7 +44,7 @@ func ParseQuietHours(text string) (QuietPeriod, error) {
 		return bad("times not understood")
 	}
 	if q.From == q.To {
-		return bad("they begin when they end")
+		return bad("the start and the end are equal")
 	}
 	return q, nil
 }

@@ -62,10 +62,10 @@ func TestOldKeysKeepTheirMeaning(t *testing.T) {
 
 func TestWhatIsProbablyNotMeantIsAWarning(t *testing.T) {
 	for doc, says := range map[string]string{
-		"[planner]\nnetwork_bytes_per_s = 1000":                                    `f:2: planner.network_bytes_per_s: 1000 bytes per second is next to nothing`,
+		"[planner]\nnetwork_bytes_per_s = 1000":                                    `f:2: planner.network_bytes_per_s: 1000 bytes per second is implausibly low`,
 		`events.handlers = [{ on = ["migration_failed"], command = ["/bin/sh"] }]`: "did you mean migration-failed?",
 		`events.handlers = [{ on = ["*"], command = ["/bin/notify ops"] }]`:        `give ["/bin/notify", "ops"]`,
-		`events.handlers = [{ on = ["alarm"], command = ["/etc"] }]`:               "/etc is no program",
+		`events.handlers = [{ on = ["alarm"], command = ["/etc"] }]`:               "/etc is not executable",
 	} {
 		c, err := Parse("f", []byte(doc))
 		if got := errors.Join(c.Warnings()...); err != nil || got == nil || !strings.Contains(got.Error(), says) {

@@ -41,7 +41,7 @@ func (c *Config) Warnings() []error {
 // warnOfNoEffect names the settings that an operator has changed and that the planner does not read.
 func (k *checker) warnOfNoEffect(p Planner) {
 	d := defaultPlanner()
-	const bursts, price = "the planner tells bursts by each VM's own past", "planner.move_price says how readily VMs move"
+	const bursts, price = "the planner detects bursts from each VM's history", "planner.move_price says how readily VMs move"
 	for _, s := range []struct {
 		key     string
 		changed bool
@@ -49,8 +49,8 @@ func (k *checker) warnOfNoEffect(p Planner) {
 	}{
 		{"pressure_rounds", p.PressureRounds != d.PressureRounds, bursts},
 		{"window_rounds", p.WindowRounds != d.WindowRounds, bursts},
-		{"residual_share", p.ResidualShare != d.ResidualShare, "the move with the greatest gain is made"},
-		{"urgent_factor", p.UrgentFactor != d.UrgentFactor, "each move within a day doubles planner.move_price"},
+		{"residual_share", p.ResidualShare != d.ResidualShare, "the migration with the greatest gain is chosen"},
+		{"urgent_factor", p.UrgentFactor != d.UrgentFactor, "each migration within a day doubles planner.move_price"},
 		{"risk_spread", p.RiskSpread != d.RiskSpread, price},
 		{"risk_age", p.RiskAge != d.RiskAge, price},
 		{"risk_unknown", p.RiskUnknown != d.RiskUnknown, price},
@@ -63,7 +63,7 @@ func (k *checker) warnOfNoEffect(p Planner) {
 
 func (k *checker) warnOfRate(key string, rate float64) {
 	if rate > 0 && rate < minRate {
-		k.addProblem(key, fmt.Sprintf("%g bytes per second is next to nothing", rate),
+		k.addProblem(key, fmt.Sprintf("%g bytes per second is implausibly low", rate),
 			fmt.Sprintf(`give a unit, such as "%gMB/s" or "%gMbit"`, rate, rate))
 	}
 }
@@ -81,10 +81,10 @@ func (k *checker) warnOfHandler(key string, h Handler) {
 	switch info, err := os.Stat(program); {
 	case err != nil && strings.Contains(program, " "):
 		k.addProblem(key+".command", fmt.Sprintf("there is no program %q", program),
-			`no shell splits it: give ["`+strings.Join(strings.Fields(program), `", "`)+`"]`)
+			`the command is not run by a shell: give ["`+strings.Join(strings.Fields(program), `", "`)+`"]`)
 	case err != nil:
 		k.addProblem(key+".command", err.Error(), "install the program, or correct the path")
 	case !info.Mode().IsRegular() || info.Mode().Perm()&0o111 == 0:
-		k.addProblem(key+".command", program+" is no program", "give a file that may be executed")
+		k.addProblem(key+".command", program+" is not executable", "give an executable file")
 	}
 }

@@ -1,4 +1,4 @@
-// Package events tells others what happens on this host and in its cluster.
+// Package events publishes the events of this host and its cluster.
 //
 // Every part of the agent publishes to one Stream. The local socket reads it for its
 // clients, and Handlers runs the operator's programs on events. A reader that does not keep

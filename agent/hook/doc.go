@@ -1,6 +1,6 @@
 // Package hook is headroom's hook for libvirt's QEMU driver. libvirt runs it for every
 // operation on every VM of the host. It can refuse only one, an incoming migration
-// ("migrate begin"). The VM then runs on at its source. Installer installs it, and Check
+// ("migrate begin"). The VM then keeps running at its source. Installer installs it, and Check
 // decides.
 //
 // The hook asks the local agent whether it granted the VM a lease. If the agent does not

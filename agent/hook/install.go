@@ -77,7 +77,7 @@ func (p Installer) Install() (changed, first bool, err error) {
 		return false, false, nil
 	}
 	if err := os.MkdirAll(filepath.Dir(s.Path), 0o755); err != nil {
-		return false, false, fmt.Errorf("folder of the hook: %w", err)
+		return false, false, fmt.Errorf("directory of the hook: %w", err)
 	}
 	if err := replaceFile(s.Path, p.hookScript()); err != nil {
 		return false, false, fmt.Errorf("write the hook: %w", err)

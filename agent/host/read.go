@@ -117,7 +117,7 @@ func (r *Reader) readHugePages() ([]HugePages, error) {
 	for _, dir := range dirs {
 		var size int
 		if _, err := fmt.Sscanf(filepath.Base(dir), "hugepages-%dkB", &size); err != nil {
-			return nil, fmt.Errorf("%s is no size of huge pages: %w", dir, err)
+			return nil, fmt.Errorf("%s is not a huge page size: %w", dir, err)
 		}
 		var pages [3]float64
 		for i, name := range []string{"nr_hugepages", "free_hugepages", "resv_hugepages"} {

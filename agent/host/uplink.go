@@ -17,7 +17,7 @@ type Uplinks struct {
 }
 
 // ErrUplinksUnclear says that the uplinks can be found once a VM runs.
-var ErrUplinksUnclear = errors.New("no VM shows yet which of the bridges is for VMs")
+var ErrUplinksUnclear = errors.New("the VM bridge is unknown until a VM uses one")
 
 // FindUplinks looks for the physical ports that carry the traffic of VMs. A bond counts as
 // physical, and all VLANs of a port are one. It returns an error if there is none, if the speed of

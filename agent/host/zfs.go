@@ -28,7 +28,7 @@ func (r *Reader) readZFSCache(m *Memory) error {
 	size, hasSize := stats["size"]
 	least, hasLeast := stats["c_min"]
 	if !hasSize || !hasLeast || size > m.TotalMiB {
-		return errors.New("the statistics of ZFS have no size and c_min that can be those of its cache")
+		return errors.New("the ZFS statistics have no valid size and c_min for the ARC")
 	}
 	margin, hasMargin := stats["arc_sys_free"]
 	if !hasMargin {

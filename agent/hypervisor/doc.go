@@ -7,7 +7,7 @@
 // A call to libvirt blocks while the domain or its daemon hangs. So each call has a
 // goroutine and a connection of its own, and a timeout (internal/calls). A call that timed
 // out may still take effect. Until it returns, no second call of that kind starts on the same
-// domain: one hanging domain cannot use up all connections. Looks at disks have limits of their
+// domain: one hanging domain cannot use up all connections. Disk checks have limits of their
 // own (storage.go), because the kernel may never return from dead storage.
 //
 // # Lost connections
@@ -32,6 +32,6 @@
 // libvirt's event loop runs until the process ends; libvirt cannot stop it. Each driver
 // has one goroutine that keeps the connection, until Close, and one for each call.
 //
-// No exported declaration has a type of libvirt. Its words for a VM are those of package
+// No exported declaration has a type of libvirt. Its types for a VM are those of package
 // platform. It must not import the planner.
 package hypervisor

@@ -1,15 +1,15 @@
 // Package images keeps track of the disk images that move with their VMs.
 //
-// A VM whose disks only its host has can take them along. Then there are two images of each
+// A VM with local disks can migrate with them. Then there are two images of each
 // disk, and only one may ever be used again:
 //
-//   - Make makes the empty ones at the destination. If the VM does not come, Run deletes them.
+//   - Make creates the empty ones at the destination. If the VM does not come, Run deletes them.
 //   - NoteDeparture notes those at the source. When the VM has left, they are left behind: no VM
-//     gets them, and only Delete, an operator's order, removes them.
+//     gets them, and only Delete, an operator's command, removes them.
 //
-// The Keeper writes every record to the journal before the images are used. What became of a VM
-// it asks the hypervisor and the migration manager, so that nothing depends on a message that a
-// crash may have swallowed.
+// The Keeper writes every record to the journal before the images are used. It asks the
+// hypervisor and the migration manager where a VM ended up, so that nothing depends on a message
+// that a crash may have lost.
 //
 // The package must not import the mesh, the planner's policies or libvirt.
 package images

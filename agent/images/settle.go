@@ -40,7 +40,7 @@ func (k *Keeper) Settle(ctx context.Context) {
 			err = k.settleDeparture(ctx, r)
 		}
 		if err != nil && ctx.Err() == nil {
-			k.opts.Logger.Warn("it is not settled yet whose disk images these are; it is tried again", "vm", r.Name, "state", r.State, "err", err)
+			k.opts.Logger.Warn("the owner of these disk images is not known yet; will retry", "vm", r.Name, "state", r.State, "err", err)
 		}
 	}
 }

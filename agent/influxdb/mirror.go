@@ -144,7 +144,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 		}
 	}
 	s := m.Status()
-	m.opts.Logger.Warn("the agent stops, and InfluxDB does not get all points", "lost", s.Waiting, "err", s.Err)
+	m.opts.Logger.Warn("the agent is stopping before all points were written to InfluxDB", "lost", s.Waiting, "err", s.Err)
 	return nil
 }
 
@@ -158,7 +158,7 @@ func (m *Mirror) sendQueue(ctx context.Context) {
 			continue
 		}
 		if backoff == minBackoff && ctx.Err() == nil {
-			m.opts.Logger.Warn("InfluxDB does not take the history; trying again", "err", err)
+			m.opts.Logger.Warn("cannot write the history to InfluxDB; will retry", "err", err)
 		}
 		select {
 		case <-ctx.Done():

@@ -46,7 +46,7 @@ func (m *Manager) applyAutostart(ctx context.Context, vm negotiate.VMID, t autos
 	started := m.tryRun(func() {
 		defer m.wg.Done()
 		if err := m.restoreAutostart(ctx, vm); err != nil {
-			m.opts.Logger.Warn("the VM does not start with its host yet; it is tried again", "vm", vm, "err", err)
+			m.opts.Logger.Warn("cannot enable autostart for the VM; will retry", "vm", vm, "err", err)
 		}
 		m.submit(task{vm: vm, autostart: autostartRestored})
 	})

@@ -273,7 +273,7 @@ func (m *Manager) queryLocal(ctx context.Context, vm negotiate.VMID, query uint6
 
 func (m *Manager) resumeLocal(ctx context.Context, e negotiate.ResumeLocal) {
 	if err := m.opts.Hypervisor.Resume(ctx, string(e.VM)); err != nil {
-		m.opts.Logger.Warn("the paused VM cannot be resumed; it is tried again", "vm", e.VM, "err", err)
+		m.opts.Logger.Warn("the paused VM cannot be resumed; will retry", "vm", e.VM, "err", err)
 	}
 	m.submit(m.queryLocal(ctx, e.VM, e.Query))
 }
@@ -286,7 +286,7 @@ func (m *Manager) destroyLocal(ctx context.Context, e negotiate.DestroyLocal, st
 		return
 	}
 	if err := m.endVM(ctx, e.VM, standby); err != nil {
-		m.opts.Logger.Warn("the paused VM cannot be destroyed in favour of its copy; it is tried again", "vm", e.VM, "err", err)
+		m.opts.Logger.Warn("the paused VM cannot be destroyed in favour of its copy; will retry", "vm", e.VM, "err", err)
 	}
 	m.submit(m.queryLocal(ctx, e.VM, e.Query))
 }

@@ -91,7 +91,7 @@ func (m *Manager) checkManual(p negotiate.PrepareCheck) error {
 	case m.opts.RefuseManual:
 		return m.refuseIncoming(p.VM, "it has no lease, and migration.manual_migrations is \"refuse\": move it with `headroom migrate`")
 	}
-	m.opts.Logger.Info("a manual migration comes in", "vm", p.VM)
+	m.opts.Logger.Info("incoming manual migration", "vm", p.VM)
 	return nil
 }
 

@@ -148,8 +148,8 @@ func (m *Manager) listOpen() []OpenMigration {
 var sourceAdvice = map[negotiate.Phase]string{
 	negotiate.PhaseDeciding: "it asks the destination for the state of the copy. " +
 		"If the copy surely does not run, `resume` keeps the VM here; if the copy is to be the VM, `destroy` removes the VM here",
-	negotiate.PhaseCommitting: "the VM has moved, and the destination has not confirmed it. " +
-		"If that host is gone for good, `close` ends the migration; `resume` takes the VM back if it is still paused here",
+	negotiate.PhaseCommitting: "the VM has moved, and the destination has not confirmed it. If that host is gone permanently, " +
+		"`close` ends the migration; `resume` takes the VM back if it is still paused here",
 	negotiate.PhaseAborting: "the VM stays here, and the destination has not confirmed that it dropped the copy. " +
-		"If that host is gone for good, `close` ends the migration",
+		"If that host is gone permanently, `close` ends the migration",
 }

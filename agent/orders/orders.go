@@ -98,7 +98,7 @@ func Open(j Journal) (*Store, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read operators' orders: %w", err)
+		return nil, fmt.Errorf("read operators' commands: %w", err)
 	}
 	return s, nil
 }
@@ -114,7 +114,7 @@ func (s *Store) save(change func(*savedOrders)) error {
 		err = s.journal.Put(journalKey, b)
 	}
 	if err != nil {
-		return fmt.Errorf("save the order: %w", err)
+		return fmt.Errorf("save the command: %w", err)
 	}
 	s.saved = next
 	return nil

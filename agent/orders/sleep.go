@@ -7,7 +7,7 @@ func (s *Store) BeginSleepDrain(d Drain) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.saved.Drain != nil || s.saved.Planned != nil {
-		return errors.New("an operator has ordered its drain")
+		return errors.New("an operator has requested its drain")
 	}
 	d.At, d.OrderedAt, d.ForSleep = d.At.UTC(), d.At.UTC(), true
 	return s.save(func(o *savedOrders) { o.Drain = &d })

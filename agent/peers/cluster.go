@@ -181,7 +181,7 @@ func (c *Cluster) WhyAlone() string {
 	if c.opts.Simulated {
 		return "this simulated host has no peers: run `make play` for three that migrate VMs"
 	}
-	return "this host stands alone: add it to a cluster with `headroom join`"
+	return "this host is standalone: add it to a cluster with `headroom join`"
 }
 
 // The methods of calls between hosts. Their bodies are JSON. Run registers what answers

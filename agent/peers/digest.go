@@ -137,7 +137,7 @@ func (c *Cluster) updateTags(h planner.Host) {
 	c.background.Go(func() {
 		defer func() { <-c.sendingTags }()
 		if err := c.opts.Mesh.SetTags(tags); err != nil {
-			c.log.Warn("tags not sent: peers do not know this host's CPU model, pools, zone and orders", "err", err)
+			c.log.Warn("tags not sent: peers do not know this host's CPU model, pools, zone, and drain or pause state", "err", err)
 		}
 	})
 }

@@ -1,10 +1,9 @@
-// Package peers is everything that this host says to the other hosts of its cluster and
-// hears from them.
+// Package peers handles this host's communication with the other hosts of its cluster.
 //
 // Hosts talk in two ways. Gossip carries hints: digests (free slots and pressure), tags
 // (facts that change slowly) and announcements. Calls between two hosts, authenticated by
-// certificates, carry all that counts: probes and offers, the migration protocol,
-// learned models, and orders to pause or resume. Gossip chooses whom to call; it never
+// certificates, carry everything authoritative: probes and offers, the migration protocol,
+// learned models, and commands to pause or resume. Gossip chooses whom to call; it never
 // authorises anything.
 //
 // The agent calls Probe, List, PublishDigest and AnswerReserve; Run follows the

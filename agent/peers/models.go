@@ -30,7 +30,7 @@ func (c *Cluster) SendKnowledge(to planner.HostID, vm planner.VMID, models []vms
 			errs = append(errs, c.sendJSON(to, methodHistory, p))
 		}
 		if err := errors.Join(errs...); err != nil {
-			c.log.Info("not all that was learned of a VM was sent, and the destination learns it anew", "vm", vm, "err", err)
+			c.log.Info("a VM's forecast models were not sent completely; the destination will train new ones", "vm", vm, "err", err)
 		}
 	})
 }

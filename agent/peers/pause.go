@@ -69,7 +69,7 @@ func (c *Cluster) handlePauseHint(ctx context.Context, host planner.HostID, vers
 	c.background.Go(func() {
 		defer func() { <-c.exchangingPause }()
 		if err := c.exchangePause(ctx, host); err != nil {
-			c.log.Warn("a peer's order to pause or resume is not known yet", "peer", c.HostName(host), "err", err)
+			c.log.Warn("a peer's pause or resume command is not known yet", "peer", c.HostName(host), "err", err)
 		}
 	})
 }
@@ -78,7 +78,7 @@ func (c *Cluster) handlePauseHint(ctx context.Context, host planner.HostID, vers
 func (c *Cluster) exchangePause(ctx context.Context, host planner.HostID) error {
 	body, err := json.Marshal(c.opts.Orders.Pause())
 	if err != nil {
-		return fmt.Errorf("encode order: %w", err)
+		return fmt.Errorf("encode pause state: %w", err)
 	}
 	answer, err := c.call(ctx, host, methodPause, body)
 	if err != nil {
@@ -100,7 +100,7 @@ func (c *Cluster) answerPause(_ context.Context, _ mesh.HostID, body []byte) ([]
 func (c *Cluster) mergePause(body []byte) (orders.Pause, error) {
 	var p orders.Pause
 	if err := json.Unmarshal(body, &p); err != nil {
-		return p, fmt.Errorf("decode order: %w", err)
+		return p, fmt.Errorf("decode pause state: %w", err)
 	}
 	current, changed, err := c.opts.Orders.MergePause(time.Now(), p)
 	if changed {

@@ -161,7 +161,7 @@ func (c *Cluster) askZone(ctx context.Context, vm planner.VMID, antiAffinity []s
 func (c *Cluster) answerZone(_ context.Context, _ mesh.HostID, body []byte) ([]byte, error) {
 	var q zoneQuestion
 	if err := json.Unmarshal(body, &q); err != nil {
-		return nil, fmt.Errorf("decode the question: %w", err)
+		return nil, fmt.Errorf("decode the request: %w", err)
 	}
 	claims := c.claims.list() // first: a claim may become a lease meanwhile
 	h := c.opts.Host()

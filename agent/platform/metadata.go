@@ -290,7 +290,7 @@ func (m *Metadata) decodeStamp(text string) (err error) {
 		}
 	}
 	if len(x.Past) > maxListed {
-		return fmt.Errorf("%w: %d past moves, at most %d are read", ErrMetadata, len(x.Past), maxListed)
+		return fmt.Errorf("%w: %d past migrations, at most %d are read", ErrMetadata, len(x.Past), maxListed)
 	}
 	for _, p := range x.Past {
 		at, err := parseTime(p.At)

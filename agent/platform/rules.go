@@ -67,7 +67,7 @@ func (r *ruleReader) refuse(format string, args ...any) {
 
 func (r *ruleReader) refuseText(e *element) {
 	if text := e.content(); text != "" {
-		r.refuse("the text %.40q in <%s> is no rule: remove it, or make it a comment", text, e.name)
+		r.refuse("the text %.40q in <%s> is not a rule: remove it, or make it a comment", text, e.name)
 	}
 }
 

@@ -50,7 +50,7 @@ func TestUnknownRulesAreRefusedByName(t *testing.T) {
 		inPolicy(`<anti-affinity>group:</anti-affinity>`):            "without a label",
 		inPolicy(`<partner level="must">a</partner>`):                "no attribute level",
 		inPolicy(`<pin>here</pin>`):                                  `write <policy pin="here">`,
-		inPolicy(`pin here`):                                         "is no rule",
+		inPolicy(`pin here`):                                         "is not a rule",
 		inVM(`<anti-affinity>db2</anti-affinity>`):                   "outside of <policy>",
 		inVM(`<Policy pin="here"/>`):                                 "did you mean policy?",
 		inVM(`<policy disks="yes"/>`):                                "use move",

@@ -33,9 +33,9 @@ func NewTotals() *Totals {
 			"Answers to hosts that asked whether this one could take a VM: accepted, or the first reason against it.", "answer"),
 		copyTime: newHistogram("migration_copy_seconds", "Time from the start of a copy until the VM ran at its new host.",
 			1, 3, 10, 30, 100, 300, 1000, 3000),
-		blackout: newHistogram("migration_blackout_seconds", "Time in which a migrating VM ran nowhere.", 0.05, 0.1, 0.2, 0.3, 0.5, 1, 2, 5, 10, 30),
+		blackout: newHistogram("migration_blackout_seconds", "Downtime of migrated VMs.", 0.05, 0.1, 0.2, 0.3, 0.5, 1, 2, 5, 10, 30),
 		forecastError: newHistogram("forecast_error_cores",
-			"Difference between the forecast median of a VM's peak CPU demand and the peak that came.", 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30),
+			"Difference between the forecast median of a VM's peak CPU demand and the measured peak.", 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30),
 	}
 	t.offers.WithLabelValues(accepted)
 	for _, o := range []negotiate.Outcome{negotiate.OutcomeMoved, negotiate.OutcomeRefused,

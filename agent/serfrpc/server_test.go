@@ -122,7 +122,7 @@ func TestSerfClientCannotWrite(t *testing.T) {
 		"respond": c.Respond(1, nil), "query": c.Query(&client.QueryParam{Name: "q"}), "join": errJoin, "install-key": errInstall,
 		"list-keys": errList, "get-coordinate": errCoordinate, "leave": c.Leave(),
 	} {
-		if err == nil || !strings.Contains(err.Error(), "only reads") {
+		if err == nil || !strings.Contains(err.Error(), "is read-only") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -159,7 +159,7 @@ func TestStockSerf(t *testing.T) {
 	if out := run("members", "-format=json", "-status=failed"); !strings.Contains(out, `"name": "hv2"`) || strings.Contains(out, "hv1") {
 		t.Errorf("members: %s", out)
 	}
-	if out := run("event", "migration-done"); !strings.Contains(out, "only reads") {
+	if out := run("event", "migration-done"); !strings.Contains(out, "is read-only") {
 		t.Errorf("event: %s", out)
 	}
 	monitor := exec.CommandContext(t.Context(), "serf", "monitor", "-rpc-addr="+addr, "-rpc-auth=secret")

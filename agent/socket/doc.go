@@ -1,7 +1,7 @@
 // Package socket answers the requests of the local socket, and Prometheus.
 //
 // Source implements api.Source: it puts what the other parts of the agent know into the
-// types of agent/api, and passes operators' orders on to them. It has no state of its
+// types of agent/api, and passes operators' commands on to them. It has no state of its
 // own and starts no goroutine, and no read waits for the hypervisor or another host,
 // except Plan, Cluster and ReadHost.
 //

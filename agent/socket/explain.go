@@ -20,7 +20,7 @@ func (s *Source) Explain(what string) (api.Explanation, error) {
 	d, ok := s.opts.Decisions.FindAbout(what, vm.ID)
 	switch {
 	case !ok && !isHere:
-		return api.Explanation{}, fmt.Errorf("%q: %w: it is neither a decision of this host nor a VM that one was about", what, api.ErrNotFound)
+		return api.Explanation{}, fmt.Errorf("%q: %w: it matches neither a decision of this host nor the VM of one", what, api.ErrNotFound)
 	case !ok:
 		return api.Explanation{}, fmt.Errorf("VM %s: %w: there was no planning round yet", what, api.ErrNotFound)
 	}

@@ -10,7 +10,7 @@ import (
 // TestOperatorsNeedNotWaitForTheNote of a VM's arrival, as the planner must. Both wait
 // for a job.
 func TestOperatorsNeedNotWaitForTheNote(t *testing.T) {
-	vm := planner.VM{Busy: "the note of its arrival in its metadata"}
+	vm := planner.VM{Busy: "the recording of its arrival in its metadata"}
 	if err := checkMovable(vm, platform.Domain{}); err != nil {
 		t.Errorf("an operator must wait: %v", err)
 	}

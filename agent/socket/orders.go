@@ -17,9 +17,9 @@ import (
 // SaveOrder keeps an order that an operator gave.
 func (s *Source) SaveOrder(o api.Order) {
 	if err := s.opts.Audit.Add(o); err != nil {
-		s.opts.Logger.Error("an order is not in the audit log", "order", o.Order, "user", o.User, "err", err)
+		s.opts.Logger.Error("cannot write a command to the audit log", "order", o.Order, "user", o.User, "err", err)
 	}
-	s.opts.Logger.Info("an operator gave an order", "order", o.Order, "on", o.Target, "user", o.User, "login_user", o.LoginUser, "refused", o.Error)
+	s.opts.Logger.Info("an operator ran a command", "order", o.Order, "on", o.Target, "user", o.User, "login_user", o.LoginUser, "refused", o.Error)
 }
 
 // Audit returns the orders that operators gave on this host.
@@ -95,7 +95,7 @@ func (s *Source) planDrain(order orders.Drain, r api.DrainRequest) (api.Drain, e
 	if err := s.opts.Orders.ScheduleDrain(order); err != nil {
 		return api.Drain{}, err
 	}
-	out, text := s.Drain(), s.opts.Name+" is to be empty by "+order.At.UTC().Format(time.RFC3339)
+	out, text := s.Drain(), s.opts.Name+" is scheduled to be empty by "+order.At.UTC().Format(time.RFC3339)
 	if s.opts.Rooms != nil {
 		out.Warning = s.opts.Rooms.WarnOfOrder(r)
 	}

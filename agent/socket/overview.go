@@ -113,7 +113,7 @@ func (s *Source) pastDemand(now time.Time, back time.Duration) api.Curve {
 	}
 	points, err := s.opts.Store.Range(history.Key{VM: history.HostKey, Signal: history.CPUDemand}, from, now, step)
 	if err != nil {
-		s.opts.Logger.Warn("the host's past demand is not readable", "err", err)
+		s.opts.Logger.Warn("cannot read the host's demand history", "err", err)
 	}
 	c.Cores = make([]*float64, min(int(now.Sub(from)/step)+1, 2*overviewPoints))
 	for _, p := range points {

@@ -9,7 +9,7 @@ import (
 
 var _ api.PowerSource = (*Source)(nil)
 
-var errNoPower = fmt.Errorf("%w: this agent knows nothing of sleep", api.ErrConflict)
+var errNoPower = fmt.Errorf("%w: this agent does not support sleep", api.ErrConflict)
 
 // Power says whether this host may sleep, and which others do.
 func (s *Source) Power() api.Power {

@@ -31,7 +31,7 @@ func readEarlierUse(store Store, h *planner.Host, fullShare float64, r *api.Repo
 		demand, errDemand := read(history.CPUDemand)
 		used, errUsed := read(history.CPUUsed) // what `headroom import` writes
 		if err := errors.Join(errDemand, errUsed); err != nil {
-			return nil, fmt.Errorf("read the past of %s: %w", h.VMs[i].Name, err)
+			return nil, fmt.Errorf("read the history of %s: %w", h.VMs[i].Name, err)
 		}
 		for _, p := range addUnwaited(nil, demand, used) {
 			cores[p.At.Unix()] += p.Cores

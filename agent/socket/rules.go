@@ -44,7 +44,7 @@ func (s *Source) CheckRules(ctx context.Context, host string) api.RuleReport {
 			case r.Member.Status == mesh.StatusAsleep: // it has no VMs
 			case r.Member.Status != mesh.StatusAlive && s.opts.Rooms != nil && s.opts.Rooms.HasLeft(planner.HostID(r.Member.ID)):
 			case r.Err == nil:
-				h.Silent, silent = true, append(silent, h.Name+": its agent is too old to tell its rules")
+				h.Silent, silent = true, append(silent, h.Name+": its agent is too old to report its rules")
 			default:
 				h.Silent, silent = true, append(silent, h.Name+": "+problem)
 			}

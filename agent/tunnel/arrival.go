@@ -61,7 +61,7 @@ func (d *Destination) CancelArrivals(ctx context.Context) error {
 }
 
 func (d *Destination) warnOfRest(err error) {
-	d.Logger.Warn("the rest of a VM that did not come may be left: restart libvirtd and then headroom, which disturbs no other VM", "err", err)
+	d.Logger.Warn("a failed incoming migration may have left a domain behind: restart libvirtd and then headroom, which does not affect other VMs", "err", err)
 }
 
 // cancelNoted cancels the arrival of a note, unless libvirt has forgotten it.

@@ -136,7 +136,7 @@ func (f *filter) check(m libvirtrpc.Message) error {
 	case libvirtrpc.ProcFinish:
 		err = f.checkFinish(m.Args)
 	default:
-		err = errors.New("it is no part of a migration")
+		err = errors.New("it is not part of a migration")
 	}
 	if err != nil {
 		return fmt.Errorf("%w: libvirt's call %d: %w", errRefused, m.Procedure, err)
@@ -161,13 +161,13 @@ func (f *filter) checkPrepare(m libvirtrpc.Message) error {
 	}
 	tunnelled := m.Procedure == libvirtrpc.ProcPrepareTunnel
 	if tunnelled != (f.dataURI == "") {
-		return errors.New("the hypervisor of this host sends the memory another way: do both hosts run the same?")
+		return errors.New("the hypervisor of this host sends the memory another way: do both hosts run the same hypervisor?")
 	}
 	if err := f.checkCommon(p.Params, p.Cookie, p.Flags); err != nil {
 		return err
 	}
 	if !tunnelled && p.Params[paramURI] != f.dataURI {
-		return fmt.Errorf("the memory shall come to %v, not to %s", p.Params[paramURI], f.dataURI)
+		return fmt.Errorf("the memory is addressed to %v, not to %s", p.Params[paramURI], f.dataURI)
 	}
 	if _, ok := p.Params[paramDescription].(string); !ok {
 		return errors.New("it does not describe the VM")

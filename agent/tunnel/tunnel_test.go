@@ -572,8 +572,8 @@ func TestForeignCalls(t *testing.T) {
 		call []byte
 		want string
 	}{
-		"destroy a VM":          {call(12, "db"), "no part of a migration"},
-		"older prepare":         {call(211), "no part of a migration"},
+		"destroy a VM":          {call(12, "db"), "not part of a migration"},
+		"older prepare":         {call(211), "not part of a migration"},
 		"memory of Xen's kind":  {call(libvirtrpc.ProcPrepareTunnel, 1, paramDescription, 7, description, cookie, flags), "run the same"},
 		"another libvirtd":      {call(libvirtrpc.ProcOpen, 1, "qemu+ssh://other/system", 0), "qemu+ssh"},
 		"memory over TCP":       {prepare("tcp:0.0.0.0:49152", description, cookie, flags), "tcp:"},

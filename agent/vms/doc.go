@@ -4,8 +4,8 @@
 //
 // A Monitor reads the counters of all VMs at a fixed interval (Sample), derives what
 // each VM used and waited for (Rates), and from that its demand: what it would have
-// used if nothing had held it back. The demand trains one forecaster for each VM and
-// Resource. A FarForecaster forecasts the next day from the kept history. List returns what is known of the VMs as values that never change.
+// used without contention. The demand trains one forecaster for each VM and
+// Resource. A FarForecaster forecasts the next day from the kept history. List returns what is known of the VMs as immutable values.
 //
 // To add a signal, read it in Sample (counters: rates.go, optional eBPF features:
 // features.go), give VM a field for it, and say in absent.go why it can be absent.

@@ -90,7 +90,7 @@ func (m *Monitor) loadModel(vm string, r Resource) (saved Model, ok bool) {
 		err = json.Unmarshal(b, &saved)
 	}
 	if err != nil {
-		m.log.Info("saved model not readable, learning anew", "vm", vm, "resource", r, "err", err)
+		m.log.Info("saved model not readable, training a new one", "vm", vm, "resource", r, "err", err)
 	}
 	return saved, ok && err == nil
 }
@@ -108,7 +108,7 @@ func (m *Monitor) useModel(v *trackedVM, saved Model, now time.Time) {
 		err = model.UnmarshalBinary(saved.State)
 	}
 	if err != nil {
-		m.log.Info("model not usable, learning anew", "vm", v.Domain.Name, "resource", saved.Resource, "err", err)
+		m.log.Info("model not usable, training a new one", "vm", v.Domain.Name, "resource", saved.Resource, "err", err)
 		return
 	}
 	c := model.Config()

@@ -129,7 +129,7 @@ func (v *trackedVM) addSample(s *bpf.Sample, intervals int) {
 	case first:
 		v.Rates, v.WhyUnmeasured = unknownRates(), "only one sample yet"
 	case !comparable && !s.Has(bpf.SignalWait):
-		v.Rates, v.WhyUnmeasured = r, "the run-queue wait is not known, and without it the demand is not"
+		v.Rates, v.WhyUnmeasured = r, "the run-queue wait is not known, so the demand cannot be calculated"
 	case !comparable:
 		v.Rates, v.WhyUnmeasured = unknownRates(), "the VM has a new process"
 	default:

@@ -26,11 +26,11 @@ func (c *agentCmd) newCommand() *cobra.Command {
 		Long: `Run the agent until it receives SIGTERM or SIGINT. The systemd unit headroom.service runs
 this command. The log goes to standard error.
 
-Before it stops, the agent waits up to two minutes for the migrations that are under way.
-Then it gives them up, and their VMs run on where they are.
+Before it stops, the agent waits up to two minutes for running migrations.
+Then it aborts them, and their VMs keep running on the source host.
 
 On SIGHUP the agent reads the configuration file again. The log says which changed
-settings need a restart. If the file has a mistake, the old settings stay.`,
+settings need a restart. If the file has an error, the old settings remain in effect.`,
 		Args: exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := config.Load(c.config)

@@ -19,29 +19,28 @@ type answerCmd struct {
 func (c *answerCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reject ID|VM",
-		Short: "Reject advice, or a migration that waits for approval or is planned",
-		Long: `Reject advice, or a migration that waits for approval or is planned. ID is that of the decision.
-With the name of a VM, it is the latest decision about that VM. Migrations wait for
-approval when the agent runs in mode approve. "headroom plan" lists the planned ones.
+		Short: "Reject advice, or a pending or planned migration",
+		Long: `Reject advice, or a migration that waits for approval or is planned. Give the ID of a
+decision, or the name of a VM for the latest decision about it. Migrations wait for approval
+when the agent runs in mode approve. "headroom plan" lists the planned ones.
 
-The VM stays on this host for the time planner.rejection_holds, even if the host is
-drained. That time begins now, or with the contention that a planned migration was to
-avoid. Meanwhile the agent may propose to move another VM.`,
+The VM stays on this host for planner.rejection_holds, even if the host is drained. That
+period starts now or, for a planned migration, at the forecast start of the contention.
+Meanwhile the agent may propose to move another VM.`,
 		Example: "  headroom decisions\n  headroom reject 1789041600000000000\n  headroom reject web1",
 	}
 	if c.approve {
-		cmd.Use, cmd.Short = "approve ID|VM", "Apply advice, or approve a migration that waits for approval or is planned"
+		cmd.Use, cmd.Short = "approve ID|VM", "Apply advice, or approve a pending or planned migration"
 		cmd.Long = `Apply advice, or approve a migration that waits for approval or is planned. Give the ID
 of a decision, or the name of a VM for the latest decision about it.
 
 In mode advise, the advised migration starts at once if its destination still accepts the
 VM. It counts in "headroom report" with the cause of the advice.
 
-In mode approve, the next planning round checks the migration again. It starts if it is still
-worthwhile, no rule forbids it and a host accepts the VM. That host can be another
-one than the decision names. An approval that has not been used expires after the
-time planner.approval_expires. That of a planned migration expires when the contention
-was to begin.`
+In mode approve, the next planning round checks the migration again. It starts if it is
+still worthwhile, no rule forbids it and a host accepts the VM. That host may differ from
+the one in the decision. An unused approval expires after planner.approval_expires. For a
+planned migration, it expires at the forecast start of the contention.`
 		cmd.Example = "  headroom approve web1\n  headroom approve 1789041600000000000"
 	}
 	cmd.Args = exactArgs(1)
@@ -63,7 +62,7 @@ func answerLine(a api.AnswerReply, host targetHost) string {
 		return "advice applied: " + a.VMName + " is migrating to " + a.To
 	}
 	if a.Approved {
-		return "approved: " + a.VMName + " moves as soon as it should, if that is still worthwhile; expires at " + words.Time(a.Until)
+		return "approved: " + a.VMName + " will migrate when due, if that is still worthwhile; expires at " + words.Time(a.Until)
 	}
 	return "rejected: " + a.VMName + " stays on " + host.String() + " until " + words.Time(a.Until)
 }

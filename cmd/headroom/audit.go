@@ -22,14 +22,14 @@ type auditCmd struct {
 func (c *auditCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "audit",
-		Short: "List the orders that operators gave on this host",
-		Long: `List the orders that operators gave on this host, newest first, also those that were
-refused: migrate, drain, pause, approve and the like. Each host keeps its own.
+		Short: "Show the audit log of operators' commands on this host",
+		Long: `List the commands that operators ran on this host, such as migrate, drain, pause and
+approve, newest first. Refused commands are included. Each host keeps its own audit log.
 
-USER owns the process that gave the order, and LOGIN is the user who had logged in, for
+USER owns the process that sent the command, and LOGIN is the user who had logged in, for
 instance before sudo. Both come from the kernel. For an operator on another machine, USER is
 the name in the certificate and FROM the address. Without --on such an operator gets the
-orders of all hosts; the command fails if one does not answer.`,
+logs of all hosts; the command fails if one does not answer.`,
 		Example: "  headroom audit\n  headroom audit --since 720h --limit 0 --json",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -67,7 +67,7 @@ func (c *auditCmd) listAll(ctx context.Context) error {
 			orders = append(orders, hostOrder{a.name, o})
 		}
 		if a.err != nil {
-			missing = errors.Join(missing, fmt.Errorf("the orders of %s are not listed: %w", a.name, a.err))
+			missing = errors.Join(missing, fmt.Errorf("the audit log of %s is missing: %w", a.name, a.err))
 		}
 	}
 	orders = keepNewest(orders, q.Limit, func(o hostOrder) time.Time { return o.At })
@@ -79,7 +79,7 @@ func (c *auditCmd) listAll(ctx context.Context) error {
 	}))
 }
 
-var auditColumns = []string{"TIME", "USER", "LOGIN", "PROGRAM", "FROM", "ORDER", "ON", "DETAILS", "REFUSED"}
+var auditColumns = []string{"TIME", "USER", "LOGIN", "PROGRAM", "FROM", "COMMAND", "ON", "DETAILS", "REFUSED"}
 
 func auditTable(w *tabwriter.Writer, orders []api.Order) {
 	writeRow(w, auditColumns...)

@@ -33,8 +33,8 @@ Run it where ` + "`headroom invite`" + ` runs: on the machine with the key of th
 certificate authority. It connects to the hosts at port 7947.`
 
 func (c *authorityCmd) addFlags(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().StringVar(&c.dir, "dir", "headroom-ca", "`folder` with the secrets of the cluster")
-	cmd.Flags().StringSliceVar(&c.addresses, "host", nil, "`IP:PORT` of an agent, if the directory has the current address of none")
+	cmd.Flags().StringVar(&c.dir, "dir", "headroom-ca", "CA `directory` with the cluster's secrets")
+	cmd.Flags().StringSliceVar(&c.addresses, "host", nil, "`IP:PORT` of an agent, if all addresses in the CA directory are outdated")
 	return cmd
 }
 
@@ -88,9 +88,9 @@ func (c *authorityCmd) newRotateCommand() *cobra.Command {
 		Use:   "rotate",
 		Short: "Replace the certificate authority and the gossip key of a cluster",
 		Long: `Replace the certificate authority, all certificates and the gossip key, while the cluster
-works. For a while the hosts trust both authorities. All hosts must answer. If one does not,
-start or wake it, or remove it with ` + "`headroom revoke`" + `, and run the command again: it goes on
-where it stopped. Afterwards all operators need new certificates.` + authorityHelp,
+keeps running. For a while the hosts trust both authorities. All hosts must answer. If one
+does not, start or wake it, or remove it with ` + "`headroom revoke`" + `, and run the command again:
+it continues where it stopped. Afterwards all operators need new certificates.` + authorityHelp,
 		Example: "  headroom rotate",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -120,7 +120,7 @@ func (c *authorityCmd) openAuthority() (*operator.Authority, error) {
 	}
 	a, err := operator.Open(c.dir)
 	if err != nil {
-		return nil, fmt.Errorf("%w; give the folder of `headroom invite` with --dir", err)
+		return nil, fmt.Errorf("%w; give the directory of `headroom invite` with --dir", err)
 	}
 	a.Port, a.Addresses = config.DefaultRPCPort, c.addresses
 	a.RevokesUnlisted = c.revokesUnlisted
@@ -169,7 +169,7 @@ func (c *authorityCmd) run(ctx context.Context, done string, change func(context
 		fmt.Fprintln(c.out, "\n"+done)
 	}
 	if silent > 0 && done != "" {
-		fmt.Fprintf(c.out, "%d of %d hosts did not answer. The other hosts tell them whom to trust when they are back.\n", silent, len(hosts))
+		fmt.Fprintf(c.out, "%d of %d hosts did not answer. The other hosts will update their trust settings when they are back.\n", silent, len(hosts))
 	}
 	return nil
 }

@@ -23,21 +23,22 @@ type capacityCmd struct {
 func (c *capacityCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "capacity",
-		Short: "Say whether the VMs still fit without a host or a zone",
-		Long: `Say for the loss of each host, and of each zone, whether its VMs could start on the other
-hosts and run there for the coming week. They fit if memory and rules allow it, and no
-host that gets one lacks anything for more than 1 % of the time. The last week stands for
-the coming one, together with the forecasts and the reservations.
+		Short: "Check N+1: whether the cluster can tolerate the failure of a host or zone",
+		Long: `Check N+1 failover capacity: if any single host or zone failed, could its VMs start on the
+other hosts and run there for the coming week? They fit if memory and placement rules allow
+it, and no destination is overloaded for more than 1 % of the time. Demand is estimated from
+last week's history, the forecasts and the reservations.
 
-This is the N+1 check. The hosts compare CPU models and disks. Hosts with a drain that is
-under way or planned count as gone too. A host that does not answer is named, and fails
---check until it has left the cluster or is revoked.
+The check includes CPU models and disks. Hosts with a running or planned drain count as
+unavailable. An unreachable host is listed, and fails --check until it has left the cluster
+or is revoked.
 
-DRAIN says whether a drain would empty the host now. Where that differs, a sentence says why.
+DRAIN shows whether a drain would empty the host now. If it differs from FIT, the reason
+follows the table.
 
-It also says how many more VMs of each size the cluster can take while that holds. VMs that
-no amount of room would help, such as pinned ones, do not lower these counts.
-headroom does not restart the VMs of a lost host.
+The second table shows how many more VMs of each size fit without losing N+1. VMs that
+cannot fail over regardless of capacity, such as pinned ones, do not lower these counts.
+headroom does not restart the VMs of a failed host.
 
 Finally, it lists the hosts that could be powered off without losing N+1. A host powers
 itself off only if power.may_sleep is set there.`,
@@ -54,7 +55,7 @@ itself off only if power.may_sleep is set there.`,
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&c.check, "check", false, "exit with 1 unless the cluster can lose any one host")
+	cmd.Flags().BoolVar(&c.check, "check", false, "exit with 1 unless the cluster can tolerate the failure of any single host")
 	addIdleWatts(cmd.Flags(), &c.idleWatts)
 	return cmd
 }
@@ -65,7 +66,7 @@ func addIdleWatts(f *pflag.FlagSet, watts *uint) {
 
 func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64) {
 	writeRow(w, c.Summary()+"\n")
-	writeRow(w, "WITHOUT", "VMS", "FIT", "DRAIN", "RUNS OUT FIRST")
+	writeRow(w, "WITHOUT", "VMS", "FIT", "DRAIN", "LIMITING RESOURCE")
 	var homeless []string
 	for i, l := range append(c.Hosts, c.Zones...) {
 		drains := ""
@@ -80,9 +81,9 @@ func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64) {
 	if len(homeless) > 0 {
 		writeRow(w, "\n"+strings.Join(homeless, "\n"))
 	}
-	head := []string{"\nCLASS", "VCPUS", "MEMORY(MiB)", "MORE, WITH A HOST TO SPARE"}
+	head := []string{"\nCLASS", "VCPUS", "MEMORY(MiB)", "MORE VMS WITH N+1"}
 	if len(c.Zones) > 0 {
-		head = append(head, "WITH A ZONE TO SPARE")
+		head = append(head, "WITH ZONE FAILOVER")
 	}
 	writeRow(w, head...)
 	for _, m := range c.More {

@@ -60,7 +60,7 @@ func (c *certCmd) newCACommand() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", ".", "`folder` for ca.pem and ca.key")
+	cmd.Flags().StringVar(&dir, "dir", ".", "`directory` for ca.pem and ca.key")
 	cmd.Flags().StringVar(&cluster, "cluster", "headroom", "`name` of the cluster, as in mesh.cluster")
 	return cmd
 }
@@ -111,8 +111,8 @@ func (c *certCmd) newHostCommand() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", ".", "`folder` with ca.pem and ca.key")
-	cmd.Flags().StringVar(&out, "out", ".", "`folder` for host.pem and host.key")
+	cmd.Flags().StringVar(&dir, "dir", ".", "`directory` with ca.pem and ca.key")
+	cmd.Flags().StringVar(&out, "out", ".", "`directory` for host.pem and host.key")
 	cmd.Flags().StringVar(&id, "id", "", "`ID` of the host, from its /etc/machine-id (default: that of this machine)")
 	cmd.Flags().StringVar(&name, "name", "", "`name` of the host, for information only")
 	cmd.Flags().IPSliceVar(&ips, "ip", nil, "`addresses` of the host, for information only")
@@ -122,7 +122,7 @@ func (c *certCmd) newHostCommand() *cobra.Command {
 func (c *certCmd) newShowCommand() *cobra.Command {
 	var ca string
 	cmd := &cobra.Command{
-		Use: "show CERT", Short: "Check a host certificate and show whose it is, or whose an operator's file is", Args: exactArgs(1),
+		Use: "show CERT", Short: "Verify a host or operator certificate, and show its owner", Args: exactArgs(1),
 		Example: "  headroom cert show /etc/headroom/host.pem",
 		RunE: func(_ *cobra.Command, args []string) error {
 			if credentials, ok := findCredentials(args[0]); ok {

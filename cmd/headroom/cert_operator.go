@@ -27,15 +27,15 @@ type operatorCmd struct {
 }
 
 const operatorLong = `Issue a certificate to an operator: a person or a program that works with all hosts from
-another machine. Without a NAME, list the valid certificates that this folder has issued.
+another machine. Without a NAME, list the valid certificates issued from this CA directory.
 
-The file has the certificate, its key and the addresses of the hosts. It has no secret of the
-cluster, but whoever has it acts as NAME. Commands find it in ~/.config/headroom/operator.pem,
-or by --credentials or HEADROOM_CREDENTIALS. To renew it, issue it again with --force. The
-earlier certificate stays valid until it expires.
+The file contains the certificate, its key and the addresses of the hosts. It contains no
+cluster secret, but anyone who holds it can act as NAME. Commands find it in
+~/.config/headroom/operator.pem, or by --credentials or HEADROOM_CREDENTIALS. To renew it,
+issue it again with --force. The earlier certificate stays valid until it expires.
 
-With --revoke the hosts refuse all certificates that NAME has got until now, and end their
-connections. Orders that were given stay in force.` + authorityHelp
+With --revoke the hosts refuse all certificates issued to NAME so far, and close their
+connections. Earlier commands remain in effect.` + authorityHelp
 
 func (c *operatorCmd) newCommand() *cobra.Command {
 	cmd := c.addFlags(&cobra.Command{
@@ -48,7 +48,7 @@ func (c *operatorCmd) newCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&c.out, "out", "", "`file` for the credentials (default: ~/.config/headroom/operator.pem)")
 	addDuration(f, &c.lifetime, "for", 90*24*time.Hour, "`time` until the certificate expires, 365d at most")
-	f.BoolVar(&c.readOnly, "read-only", false, "let the operator look, and give no orders")
+	f.BoolVar(&c.readOnly, "read-only", false, "grant read-only access")
 	f.BoolVar(&c.revoke, "revoke", false, "make the hosts refuse the certificates of NAME")
 	f.BoolVar(&c.force, "force", false, "replace the file; with --revoke, accept a name that is not in the list")
 	return cmd
@@ -93,7 +93,7 @@ func (c *operatorCmd) listOperators() error {
 			writeRow(w, "No operator has a valid certificate. `headroom cert operator NAME` issues one.")
 			return
 		}
-		writeRow(w, "OPERATOR", "MAY", "UNTIL")
+		writeRow(w, "OPERATOR", "ACCESS", "UNTIL")
 		for _, o := range list {
 			writeRow(w, o.Name, describeRights(o), o.Expires.Local().Format("2006-01-02 15:04"))
 		}
@@ -102,14 +102,14 @@ func (c *operatorCmd) listOperators() error {
 
 func describeRights(o mesh.Operator) string {
 	if o.ReadOnly {
-		return "only look"
+		return "read-only"
 	}
-	return "give orders"
+	return "read-write"
 }
 
 // describeOperator says whose credentials these are.
 func describeOperator(c mesh.Credentials) string {
-	return fmt.Sprintf("%s may %s in cluster %s until %s", c.Operator.Name, describeRights(c.Operator), c.Cluster,
+	return fmt.Sprintf("%s has %s access to cluster %s until %s", c.Operator.Name, describeRights(c.Operator), c.Cluster,
 		c.Operator.Expires.Local().Format("2006-01-02 15:04"))
 }
 
@@ -153,7 +153,8 @@ func (c *operatorCmd) issueCertificate(ctx context.Context, o mesh.Operator) err
 		return err
 	}
 	if gainsOrders(o, earlier) {
-		writeRow(c.errOut, fmt.Sprintf("Warning: %s could only look so far. If that is to stay so, revoke %[1]s and issue again with --read-only.", o.Name))
+		writeRow(c.errOut, fmt.Sprintf("Warning: %s had read-only access until now. To keep it that way, "+
+			"revoke %[1]s and issue again with --read-only.", o.Name))
 	}
 	for _, h := range hosts {
 		if h.Err != nil {
@@ -165,7 +166,7 @@ func (c *operatorCmd) issueCertificate(ctx context.Context, o mesh.Operator) err
 		if c.out == "" {
 			writeRow(w, "Try `headroom cluster` or `headroom ui`.")
 		} else {
-			writeRow(w, "It has a secret key. Its owner keeps it as ~/.config/headroom/operator.pem, with mode 600.")
+			writeRow(w, "The file contains a private key. Its owner should store it as ~/.config/headroom/operator.pem, with mode 600.")
 		}
 	})
 }
@@ -180,11 +181,11 @@ func gainsOrders(o mesh.Operator, earlier []mesh.Operator) bool {
 func (c *operatorCmd) preparePath(name string) (string, error) {
 	path := cmp.Or(c.out, findDefaultCredentials())
 	if path == "" {
-		return "", fmt.Errorf("%w: this user has no home: name a file with --out", errUsage)
+		return "", fmt.Errorf("%w: this user has no home directory: name a file with --out", errUsage)
 	}
 	if c.out == "" {
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-			return "", fmt.Errorf("folder for the credentials: %w", err)
+			return "", fmt.Errorf("directory for the credentials: %w", err)
 		}
 		// Whoever renews a colleague's certificate would from then on give orders in the colleague's name.
 		if own, ok := findCredentials(path); ok && own.Operator.Name != name {
@@ -193,7 +194,7 @@ func (c *operatorCmd) preparePath(name string) (string, error) {
 	}
 	switch info, err := os.Lstat(path); {
 	case err == nil && !info.Mode().IsRegular():
-		return "", fmt.Errorf("%w: %s is no plain file: name one with --out", errUsage, path)
+		return "", fmt.Errorf("%w: %s is not a regular file: name one with --out", errUsage, path)
 	case err == nil && !c.force:
 		return "", fmt.Errorf("%s exists: name another file with --out, or replace it with --force", path)
 	}

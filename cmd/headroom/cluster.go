@@ -20,14 +20,14 @@ func (c *clusterCmd) newCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "cluster",
 		Short: "Show every host: demand, forecast, free slots and migrations",
-		Long: `Show every host of the cluster: what its VMs need, whether contention is foreseen, how
-many more VMs of each size it could take, and what moves. The agent of this host asks
-all others at the same time. A host that does not answer within 4 seconds is shown with
-the reason.
+		Long: `Show every host of the cluster: the demand of its VMs, whether contention is forecast, how
+many more VMs of each size it could take, and its migrations. The agent of this host queries
+all others in parallel. A host that does not answer within 4 seconds is shown with the
+reason.
 
-PEAK(P90) is the demand that the VMs stay below in the next minutes with a probability
-of 90 %. MEMORY is how much of the usable memory is allocated to VMs. With --json the
-answer also has the VMs and the forecasts of the next day.`,
+PEAK(P90) is the 90th percentile of the forecast peak demand in the next minutes. MEMORY is
+how much of the usable memory is allocated to VMs. With --json the output also includes the
+VMs and the forecasts of the next day.`,
 		Example: "  headroom cluster\n  headroom cluster --json | jq '.hosts[] | select(.overview.contention) | .name'",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {

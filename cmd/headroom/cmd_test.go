@@ -100,7 +100,7 @@ func TestHelpNamesEveryCommand(t *testing.T) {
 
 func TestNewcomerFindsTheCommand(t *testing.T) {
 	help, _, _ := runHeadroom(t, "--help")
-	if !strings.Contains(help, "Every day:\n  status ") {
+	if !strings.Contains(help, "Common commands:\n  status ") {
 		t.Errorf("the help does not begin with the commands of every day:\n%s", help)
 	}
 	for word, command := range map[string]string{"hosts": "cluster", "move": "migrate", "maintenance": "drain", "vm": "vms", "evacuate": "drain"} {
@@ -207,7 +207,7 @@ func TestOrdersOnOneLine(t *testing.T) {
 		"migrations are allowed, resumed on hv2; " +
 			"known to 3 of 3 hosts": pauseLine(api.Pause{Version: 2, Host: "hv2", Hosts: 3, Aware: 3}),
 		"no migrations: gossip mentions a pause": pauseLine(api.Pause{Why: "gossip mentions a pause"}),
-		"VMs still here: 2, of them leaving: 1, still arriving: 1; " +
+		"VMs still here: 2, migrating: 1, still arriving: 1; " +
 			"web: pinned": drainLine(api.Drain{Known: true, VMs: 2, Outgoing: 1, Arriving: 1, Note: "web: pinned"}, ""),
 	} {
 		if got != want {

@@ -26,8 +26,8 @@ func (c *configCmd) newCommand() *cobra.Command {
 	check.Long = `Check a configuration file and list every problem with its line. Without FILE the
 command checks ` + config.DefaultPath + `.
 
-A warning is about a setting that is valid and probably not meant. The agent starts in
-spite of it.`
+A warning marks a setting that is valid but probably unintended. It does not stop the agent
+from starting.`
 	check.Flags().BoolVar(&c.strict, "strict", false, "fail on warnings too")
 	cmd.AddCommand(check, c.newSubcommand("show", "Print all settings as they are read from a file, with the defaults", c.show))
 	return cmd

@@ -29,11 +29,11 @@ planning round whether a VM should move. Rounds with the same result are one lin
 
 Actions:
   stay           no VM has to move
-  plan           a VM is to move later, before contention that is foreseen
+  plan           a VM is to move later, before forecast contention
   move           a VM moves
   advise         a VM should move, but the agent runs in mode advise
   wait-approval  a VM should move and waits for ` + "`headroom approve`" + `
-  stuck          a VM should move, but no host has room for it
+  stuck          a VM should move, but no host has capacity for it
   frozen         the agent may not move VMs; the reason says why`,
 		Example: `  headroom decisions
   headroom decisions --vm web1 --since 24h

@@ -25,12 +25,12 @@ type doctorCmd struct {
 func (c *doctorCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "doctor [VM]",
-		Short: "Check whether this host has what the agent needs, or where a VM could go",
-		Long: `Check whether this host has what the agent needs, and say how to fix what is missing.
-Run it as the user of the agent to check that user's rights, or as root. This works only on
+		Short: "Check this host's prerequisites, or where a VM could migrate",
+		Long: `Check whether this host has what the agent needs, and say how to fix what is missing. Run it
+as the user of the agent to check that user's permissions, or as root. This works only on
 the host itself.
 
-With a VM, ask all hosts whether they could take it now, and say what stands in the way.
+With a VM, ask all hosts whether they could take it now, and list any obstacles.
 Nothing is moved.
 
 The command fails if the agent cannot work, or if no host can take the VM. A warning means

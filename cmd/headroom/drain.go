@@ -37,10 +37,10 @@ const drainLong = `Move all VMs away from this host, for maintenance. The host a
 ` + "`headroom undrain`" + `, even after a restart.
 
 The drain plans a destination for each VM, reserves that capacity, and migrates the VMs in
-any mode, up to four at once where that is faster. It fills hosts up to planner.high, or as
-far as this host is full. The output names each VM that stays, with the reason: it is
-pinned, a backup or block job runs, or no host has the capacity. Running the command again
-replaces its options, and retries failed and cancelled migrations at once.
+any mode, up to four at once where that is faster. It fills hosts up to planner.high, or up
+to this host's load if that is higher. The output names each VM that stays, with the reason:
+it is pinned, a backup or block job runs, or no host has the capacity. Running the command
+again replaces its options, and retries failed and cancelled migrations at once.
 
 These guests only move with a flag:
 
@@ -50,16 +50,16 @@ These guests only move with a flag:
   VMs too busy to converge        --allow-throttling or --max-downtime
 
 With --force the drain fills hosts to their limit and suspends anti-affinity until the VMs
-return, as far as it must. It never overfills memory and lifts no check of safety.
+return, where necessary. It never exceeds a memory limit or skips a safety check.
 
 With --dry-run nothing moves: it shows the plan, how long it takes and what it costs. The
-exit code is 5 if the host would not be empty. With --at the drain begins by itself, early
-enough for the host to be empty by then, and raises an alarm if it is not. Other hosts count
-on this one again only after the time --for. That time does not end the drain.
+exit code is 5 if the host would not be empty. With --at the drain starts automatically,
+early enough for the host to be empty by then, and raises an alarm if it is not. Other hosts
+treat it as unavailable for the duration of --for, but the drain lasts until you end it.
 
-With --wait the command returns when the host is empty, or with exit code 5 after the time
---timeout. Empty means that no guest runs, and with --offline that none is left. Guests that
-the drain does not move are listed with what to do about them.`
+With --wait the command returns when the host is empty, or with exit code 5 after --timeout.
+Empty means that no guest runs, and with --offline that none is left. Guests that the drain
+does not move are listed with what to do about them.`
 
 func (c *drainCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -71,24 +71,24 @@ func (c *drainCmd) newCommand() *cobra.Command {
 		RunE: c.run,
 	}
 	cmd.Flags().StringVar(&c.reason, "reason", "", "`text` that headroom status shows")
-	cmd.Flags().BoolVar(&c.disks, "with-disks", false, "let VMs take along the disks that only this host has")
+	cmd.Flags().BoolVar(&c.disks, "with-disks", false, "also migrate VMs with local disks, and copy the disks")
 	cmd.Flags().BoolVar(&c.offline, "offline", false, "also move the guests that are shut off")
 	cmd.Flags().BoolVar(&c.restartContainers, "restart-containers", false, "also move running containers, each with a restart")
-	cmd.Flags().BoolVar(&c.allowThrottling, "allow-throttling", false, "let the hypervisor slow down the CPUs of busy VMs until their copies end")
-	addDuration(cmd.Flags(), &c.maxDowntime, "max-downtime", 0, "how long a busy VM may be paused at the end of its copy")
+	cmd.Flags().BoolVar(&c.allowThrottling, "allow-throttling", false, "let the hypervisor throttle the CPUs of busy VMs until their migrations converge")
+	addDuration(cmd.Flags(), &c.maxDowntime, "max-downtime", 0, "maximum downtime of a busy VM")
 	cmd.Flags().BoolVar(&c.force, "force", false, "fill other hosts to their limit, and suspend anti-affinity until the VMs return")
 	cmd.Flags().BoolVar(&c.wait, "wait", false, "return when the host is empty")
-	addDuration(cmd.Flags(), &c.timeout, "timeout", time.Hour, "longest time to wait with --wait; the host stays drained")
-	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false, "only say what would happen")
-	addDuration(cmd.Flags(), &c.lasts, "for", time.Hour, "how long the host is away; with --dry-run it names the best time within a week")
-	cmd.Flags().Var(&c.at, "at", "when the host is to be empty, such as 22:00, 'tomorrow 02:00', 'Sat 02:00' or '2027-01-31 22:00'")
+	addDuration(cmd.Flags(), &c.timeout, "timeout", time.Hour, "maximum time to wait with --wait; the host stays drained")
+	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false, "show the plan without migrating anything")
+	addDuration(cmd.Flags(), &c.lasts, "for", time.Hour, "expected duration of the maintenance; --dry-run also suggests the best time within a week")
+	cmd.Flags().Var(&c.at, "at", "time by which the host must be empty, such as 22:00, 'tomorrow 02:00', 'Sat 02:00' or '2027-01-31 22:00'")
 	return cmd
 }
 
 // refuseHostName is exactArgs(0) for a command to which people give the name of a host.
 func refuseHostName(cmd *cobra.Command, args []string) error {
 	if len(args) == 1 {
-		return fmt.Errorf("%w: %s takes no name: it is about the host on which it runs, so run it on %.60q, or name that with --on",
+		return fmt.Errorf("%w: %s takes no name: it applies to the local host, so run it on %.60q, or select the host with --on",
 			errUsage, cmd.CommandPath(), args[0])
 	}
 	return exactArgs(0)(cmd, args)
@@ -107,9 +107,9 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 	}
 	switch {
 	case cmd.Flags().Changed("for") && c.lasts == 0:
-		return fmt.Errorf("%w: --for needs a time above 0", errUsage)
+		return fmt.Errorf("%w: --for needs a positive duration", errUsage)
 	case c.dryRun && c.wait:
-		return fmt.Errorf("%w: --dry-run does not go with --wait", errUsage)
+		return fmt.Errorf("%w: --dry-run cannot be combined with --wait", errUsage)
 	case c.dryRun:
 		return c.showPlan(cmd.Context(), r)
 	}
@@ -194,7 +194,7 @@ func drainLine(d api.Drain, host targetHost) string {
 	if !d.Known {
 		return joinNotes("the list of VMs is not known yet", d.Note)
 	}
-	text := fmt.Sprintf("VMs still here: %d, of them leaving: %d", d.VMs+d.OfflineGuests, d.Outgoing)
+	text := fmt.Sprintf("VMs still here: %d, migrating: %d", d.VMs+d.OfflineGuests, d.Outgoing)
 	if d.Due != nil && time.Now().After(*d.Due) && !d.Done() {
 		text = "late since " + describeMoment(*d.Due) + "; " + text
 	}
@@ -213,7 +213,7 @@ func describePlannedDrain(d api.Drain, host targetHost) string {
 	if d.BeginsAt != nil && time.Until(*d.BeginsAt) > 0 {
 		begins = "at about " + d.BeginsAt.Local().Format("15:04")
 	}
-	return host.String() + " is to be empty by " + describeMoment(*d.EmptyBy) + "; its drain begins " + begins
+	return host.String() + " is scheduled to be empty by " + describeMoment(*d.EmptyBy) + "; its drain begins " + begins
 }
 
 func drainSummary(d api.Drain, host targetHost) string {
@@ -241,10 +241,10 @@ func (c *undrainCmd) newCommand() *cobra.Command {
 		Use:   "undrain",
 		Short: "Let this host accept VMs again",
 		Long: `Let this host accept VMs again after ` + "`headroom drain`" + `, and cancel a planned drain.
-A migration that is under way finishes.
+Running migrations complete.
 
-With --return the VMs that left within the last week are asked back, also if another drain
-has moved them on, and the command waits for them. The options of the drain apply again, so
+With --return the VMs that left within the last week migrate back, even if another drain has
+moved them again, and the command waits for them. The options of the drain apply again, so
 local disks and shut-off guests return too. A VM returns if rules and capacity allow it and
 it adds no risk. With an operator certificate this works in every mode. Without one, a VM
 that is not in mode auto is listed as "advised", with the command that moves it.`,

@@ -32,7 +32,7 @@ func (c *eventsCmd) newCommand() *cobra.Command {
 events are not printed. With --json each event is one line. With an operator certificate
 and without --on, print the events of all hosts that are members when the command starts.
 
-If the agent stops, the command waits for it and goes on where it was. An event of the
+If the agent stops, the command waits for it and resumes where it left off. An event of the
 kind events-lost says that some are missing.`,
 		Example: `  headroom events --follow
   headroom events --follow --json | jq -r 'select(.kind == "migration-done") | .text'`,

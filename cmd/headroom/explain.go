@@ -29,7 +29,7 @@ func (c *explainCmd) newCommand() *cobra.Command {
 		Use:   "explain VM|DECISION",
 		Short: "Explain why a VM migrated or stayed, or why it was slow",
 		Long: `Explain why a VM migrated or stayed. Give a VM for the latest decision about it, or the
-ID of a decision. After a summary, the output says which value decided, what would have
+ID of a decision. After a summary, the output shows the deciding factor, what would have
 changed the decision, and why other hosts refused. Some minutes after the decision it
 also says whether the prediction was right.
 
@@ -144,13 +144,12 @@ func (c *planCmd) newCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "plan",
 		Short: "Show the planned migrations, and what the agent would do now",
-		Long: `Show the migrations that are planned before contention of the next day, and what the
-agent would do now, without doing it. "headroom reject VM" cancels a planned migration.
+		Long: `Show the migrations that are planned to avoid contention within the next day, and what the
+agent would do now. "headroom reject VM" cancels a planned migration.
 
-The agent decides as in its next
-planning round, and asks some peers whether they could take a VM. It starts
-no migration and records no decision. The peers are chosen at random, so the result
-can differ from that of the next round.`,
+This is a dry run of a planning round: the agent asks some peers whether they could take a
+VM, but starts no migration and records no decision. The peers are chosen at random, so the
+result can differ from that of the next round.`,
 		Example: "  headroom plan\n  headroom plan --json | jq .decision.considered",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {

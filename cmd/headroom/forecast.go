@@ -26,10 +26,10 @@ day. P90 is the value that the demand stays below with a probability of 90 %. Th
 is the highest step. The next day is shown by the hour, and by the quarter of an hour
 where the demand is expected to change.
 
-Below each forecast are its methods. The loss is the recent mean error of a method on
-this VM. The forecast blends the methods, and those with a small loss weigh more. One
-that is worse than the method naive, which expects the present demand to continue, is
-off. Skill compares the forecast with naive: 0 is as good, 1 is perfect.`,
+Below each forecast are its methods. The loss is the recent mean error of a method on this
+VM. The forecast blends the methods, and those with a small loss weigh more. A method is
+disabled while it is worse than the baseline "naive", which assumes that the current demand
+continues. Skill compares the forecast with naive: 0 is as good, 1 is perfect.`,
 		Example: "  headroom forecast web1",
 		Args:    exactArgs(1),
 
@@ -58,7 +58,7 @@ func forecastTable(w *tabwriter.Writer, f api.VMForecast) {
 	stepRows(w, f.CPU, "AHEAD", steps)
 	writeRow(w)
 	if f.Far == nil {
-		writeRow(w, "Next day:", "no forecast yet: the agent reads the history of one VM after the other")
+		writeRow(w, "Next day:", "no forecast yet: the agent is still loading the history of its VMs")
 		return
 	}
 	writeRow(w, "Next day:", describeForecast(f.Far.CPU))

@@ -59,7 +59,7 @@ install changes nothing and prints what to add to it.`,
 
 func (c *hookCmd) newSubcommand(use, short string, fn func() error) *cobra.Command {
 	cmd := &cobra.Command{Use: use, Short: short, Args: exactArgs(0), RunE: func(*cobra.Command, []string) error { return fn() }}
-	cmd.Flags().StringVar(&c.dir, "dir", hook.DefaultDir, "`folder` of libvirt's hooks")
+	cmd.Flags().StringVar(&c.dir, "dir", hook.DefaultDir, "`directory` of libvirt's hooks")
 	cmd.Flags().StringVar(&c.config, "config", config.DefaultPath, "configuration `file` of the agent")
 	return cmd
 }

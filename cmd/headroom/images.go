@@ -19,7 +19,7 @@ type imagesCmd struct{ *env }
 func (c *imagesCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "images",
-		Short: "List old disk images of VMs that moved with their disks, and delete them",
+		Short: "List or delete the stale disk images left by storage migrations",
 		Long: `List the disk images of VMs that moved with their disks. After a migration the old image
 stays on this host (state left). It is out of date from then on: no VM uses it again, not even
 the same VM when it comes back. headroom never deletes it by itself.`,

@@ -36,14 +36,14 @@ const invitePort = 7948
 func (c *inviteCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "invite",
-		Short: "Bring new hosts into a cluster, from a machine that you trust",
-		Long: `Bring new hosts into a cluster. The command prints a token and waits. On each new host
+		Short: "Add new hosts to a cluster, from a trusted machine",
+		Long: `Add new hosts to a cluster. The command prints a token and waits. On each new host
 run ` + "`headroom join TOKEN`" + ` meanwhile. The host gets a certificate, the gossip key and the
 settings of the cluster.
 
-Run it on a machine that you trust and that is not a hypervisor. The folder --dir has the
+Run it on a machine that you trust and that is not a hypervisor. The directory --dir holds the
 key of the cluster's certificate authority. Whoever has it can add hosts, and it never
-leaves this machine. The first call creates it. Keep a copy.
+leaves this machine. The first call creates it. Keep a backup.
 
 New hosts must reach this machine at port ` + strconv.Itoa(invitePort) + `, TCP, until they have joined.`,
 		Example: "  headroom invite --cluster prod\n  headroom invite --hosts 20 --for 8h --settings common.toml",
@@ -51,7 +51,7 @@ New hosts must reach this machine at port ` + strconv.Itoa(invitePort) + `, TCP,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return c.invite(cmd.Context()) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&c.dir, "dir", "headroom-ca", "`folder` with the secrets of the cluster")
+	f.StringVar(&c.dir, "dir", "headroom-ca", "CA `directory` with the cluster's secrets")
 	f.StringVar(&c.cluster, "cluster", config.Default().Mesh.Cluster, "`name` of a new cluster")
 	f.IntVar(&c.hosts, "hosts", 1, "`number` of hosts that may join")
 	addDuration(f, &c.lifetime, "for", time.Hour, "`time` until the token expires")
@@ -126,7 +126,7 @@ func (c *inviteCmd) listen(address netip.AddrPort) (net.Listener, error) {
 		if !errors.Is(err, syscall.EADDRNOTAVAIL) {
 			return l, err
 		}
-		fmt.Fprintf(c.errOut, "%s is no address of this machine: listening on all of them.\n", address.Addr())
+		fmt.Fprintf(c.errOut, "%s is not an address of this machine: listening on all of them.\n", address.Addr())
 	}
 	return net.Listen("tcp", net.JoinHostPort("", strconv.Itoa(int(address.Port()))))
 }
@@ -157,7 +157,7 @@ func (c *inviteCmd) ensureCA() error {
 	if c.json {
 		out = c.errOut
 	}
-	fmt.Fprintf(out, "Created the secrets of cluster %s in %s. Keep that folder, and keep it secret.\n\n", c.cluster, c.dir)
+	fmt.Fprintf(out, "Created the secrets of cluster %s in %s. Back up that directory, and keep it secret.\n\n", c.cluster, c.dir)
 	return nil
 }
 

@@ -292,7 +292,7 @@ func (c *leaveCmd) newCommand() *cobra.Command {
 		Use:   "leave",
 		Short: "Take this host out of its cluster",
 		Long: `Take this host out of its cluster. The command removes the host's certificate and keys,
-and restarts the agent. The VMs stay and run on; to move them away first, use
+and restarts the agent. The VMs keep running here; to move them away first, use
 ` + "`headroom drain --wait`" + `.
 
 The certificate is removed, but copies of it remain valid until it expires. To refuse them too,
@@ -333,13 +333,13 @@ func (c *leaveCmd) leave(ctx context.Context) error {
 
 // sayFarewell tells the other hosts that this one is not merely stopped.
 func (c *leaveCmd) sayFarewell(ctx context.Context, socket string) {
-	const advice = " `headroom capacity` names this host as silent there until you run `headroom revoke`."
+	const advice = " `headroom capacity` lists this host as unreachable there until you run `headroom revoke`."
 	farewell, err := api.NewClient(socket).SayFarewell(ctx)
 	if err != nil {
-		writeRow(c.errOut, "The other hosts were not told: "+err.Error()+"."+advice)
+		writeRow(c.errOut, "The other hosts were not notified: "+err.Error()+"."+advice)
 	}
 	for _, h := range farewell.Silent {
-		writeRow(c.errOut, h.Host+" was not told: "+h.Problem+"."+advice)
+		writeRow(c.errOut, h.Host+" was not notified: "+h.Problem+"."+advice)
 	}
 }
 

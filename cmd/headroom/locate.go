@@ -164,7 +164,7 @@ func orderVM[T any](ctx context.Context, e *env, name string, order vmRequest[T]
 	case !vm.isHere && e.seat != nil:
 		return out, fmt.Errorf("VM %q: %w on %s: it runs on %s", vm.Name, api.ErrNotFound, e.seat.host, vm.host)
 	case !vm.isHere:
-		return out, fmt.Errorf("VM %q: %w on this host: it runs on %s; give this command there", vm.Name, api.ErrNotFound, vm.host)
+		return out, fmt.Errorf("VM %q: %w on this host: it runs on %s; run this command there", vm.Name, api.ErrNotFound, vm.host)
 	case vm.Name == name || vm.ID == name:
 		return out, refused
 	}
@@ -219,7 +219,7 @@ func (e *env) findHost(ctx context.Context, written string) (string, error) {
 	case len(found) == 1:
 		return found[0], nil
 	case len(found) > 1:
-		return "", fmt.Errorf("%w: %q may be %s: give the whole name", errUsage, written, names.Choices(found))
+		return "", fmt.Errorf("%w: %q may be %s: give the full name", errUsage, written, names.Choices(found))
 	case names.Nearest(written, known) != "":
 		return "", fmt.Errorf("host %q: %w%s", written, api.ErrNotFound, names.Suggest(written, known))
 	}

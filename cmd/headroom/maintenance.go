@@ -42,7 +42,7 @@ func (c *drainCmd) writePlan(w io.Writer, p *api.DrainPlan, r api.DrainRequest) 
 
 // writeDrainMoves returns how many VMs would leave.
 func writeDrainMoves(w io.Writer, p *api.DrainPlan) (leaving int) {
-	writeRow(w, "VM", "TO", "COPY", "WHY IT STAYS, OR WHAT IT COSTS")
+	writeRow(w, "VM", "TO", "COPY", "NOTE")
 	for _, m := range p.Moves {
 		writeRow(w, m.Name, words.OrAbsent(m.To), words.OptionalSeconds(m.CopyS), words.OrAbsent(joinNotes(m.Reason, m.Note)))
 		if m.To != "" {
@@ -56,9 +56,9 @@ func writeDrainMoves(w io.Writer, p *api.DrainPlan) (leaving int) {
 func writeDrainWindows(w io.Writer, p *api.DrainPlan, r api.DrainRequest) {
 	lasts := units.FormatDuration(time.Duration(p.ForS * float64(time.Second)))
 	if r.EmptyBy == nil {
-		writeRow(w, "In the next "+lasts+": "+p.Now.Describe()+".")
+		writeRow(w, "During the next "+lasts+": "+p.Now.Describe()+".")
 	} else {
-		writeRow(w, "To be empty by "+describeMoment(*r.EmptyBy)+" and away for "+lasts+": "+p.Now.Describe()+".")
+		writeRow(w, "To be empty by "+describeMoment(*r.EmptyBy)+" and unavailable for "+lasts+": "+p.Now.Describe()+".")
 	}
 	switch {
 	case r.ForS == 0:
@@ -110,7 +110,7 @@ func (c *undrainCmd) bringBack(ctx context.Context) error {
 	}
 	return c.printResult(r, func(w *tabwriter.Writer) {
 		if len(r.VMs) == 0 {
-			writeRow(w, c.findTarget().String()+" accepts VMs; none that left it in a drain is away")
+			writeRow(w, c.findTarget().String()+" accepts VMs; no VMs are waiting to return from a drain")
 			return
 		}
 		writeRow(w, "VM", "FROM", "STATE", "WHY")

@@ -11,7 +11,7 @@ import (
 func newManCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    "man DIR",
-		Short:  "Write a manual page for each command to a folder",
+		Short:  "Write a manual page for each command to a directory",
 		Hidden: true,
 		Args:   exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

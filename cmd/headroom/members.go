@@ -20,7 +20,7 @@ func (c *membersCmd) newCommand() *cobra.Command {
 
 PRESSURE is the forecast peak of a host's demand (P90) as a share of its capacity.
 FREE-SLOTS says how many more VMs of each size the host could take. DIGEST-AGE is the
-age of both values. A host that is asleep has switched itself off; see "headroom power".`,
+age of both values. A sleeping host has powered itself off; see "headroom power".`,
 		Args: exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			members, err := c.useClient().Members(cmd.Context())

@@ -79,10 +79,10 @@ func (c *migrateCmd) newCommand() *cobra.Command {
 	flags.BoolVar(&c.request.Offline, "offline", false, "migrate the guest even if it is shut off or a template")
 	flags.BoolVar(&c.request.RestartContainers, "restart-containers", false, "migrate a running container by restarting it")
 	flags.BoolVar(&c.request.AllowThrottling, "allow-throttling", false, "slow down a busy VM until its migration converges")
-	addDuration(flags, &c.maxDowntime, "max-downtime", 0, "longest pause of a busy VM, up to 10m; 0: as configured")
+	addDuration(flags, &c.maxDowntime, "max-downtime", 0, "maximum downtime of a busy VM, up to 10m; 0: as configured")
 	flags.BoolVar(&c.cancel, "cancel", false, "cancel the running migration of the VM")
 	flags.BoolVar(&c.wait, "wait", false, "show the progress, and return when the migration has ended")
-	addDuration(flags, &c.timeout, "timeout", time.Hour, "longest time to wait with --wait or --cancel; the migration goes on")
+	addDuration(flags, &c.timeout, "timeout", time.Hour, "maximum time to wait with --wait or --cancel; the migration continues")
 	return cmd
 }
 
@@ -116,7 +116,7 @@ func (c *migrateCmd) writeStarted(w *tabwriter.Writer, vm string, r api.MigrateR
 	writeRow(w, fmt.Sprintf("started to move %s to %s (attempt %d); %s", vm, cmp.Or(r.To, "a host that the agent chooses"),
 		r.Attempt, "watch it with "+c.findTarget().quoteCommand("migrations")+" or "+c.findTarget().quoteCommand("events --follow")))
 	if r.Method == "" || r.Bytes > 0 {
-		fmt.Fprintf(w, "the copy has %.1f GiB and takes %s\n", float64(r.Bytes)/(1<<30), describeCopyTime(r.CopyS))
+		fmt.Fprintf(w, "copying %.1f GiB will take %s\n", float64(r.Bytes)/(1<<30), describeCopyTime(r.CopyS))
 	}
 }
 
@@ -215,7 +215,7 @@ func migrationSummary(m api.Migration) string {
 		text += fmt.Sprintf("; copied in %.1f s", *m.CopyS) + describeSpeed(m)
 	}
 	if m.BlackoutMS != nil {
-		text += fmt.Sprintf(", blackout %.0f ms", *m.BlackoutMS)
+		text += fmt.Sprintf(", downtime %.0f ms", *m.BlackoutMS)
 	}
 	return text
 }

@@ -25,11 +25,11 @@ func (c *migrationsCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "migrations",
 		Short: "List the migrations from and to this host",
-		Long: `List the migrations from and to this host, newest first, including those that are
-under way. With an operator certificate and without --on, list those of all hosts.
+		Long: `List the migrations from and to this host, newest first, including running ones. With an
+operator certificate and without --on, list those of all hosts.
 
-COPY is how long the copy took, and BLACKOUT how long the VM ran nowhere. LEAD is how
-long before the expected contention the migration was over.`,
+COPY is how long the copy took, and DOWNTIME how long the VM was paused. LEAD is how
+long before the expected contention the migration completed.`,
 		Example: "  headroom migrations\n  headroom migrations --vm web1\n  headroom migrations --since 720h --limit 0 --json",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -71,7 +71,7 @@ func (c *migrationsCmd) listAll(ctx context.Context) error {
 }
 
 func migrationsTable(w *tabwriter.Writer, list []api.Migration) {
-	writeRow(w, "STARTED", "VM", "FROM", "TO", "ROLE", "ATTEMPT", "STATE", "COPY(s)", "BLACKOUT(ms)", "LEAD(s)", "CAUSE", "REASON")
+	writeRow(w, "STARTED", "VM", "FROM", "TO", "ROLE", "ATTEMPT", "STATE", "COPY(s)", "DOWNTIME(ms)", "LEAD(s)", "CAUSE", "REASON")
 	for _, m := range list {
 		writeRow(w, words.Time(m.Started), cmp.Or(m.VMName, m.VM), m.From, m.To, m.Role, itoa(int(m.Attempt)), migrationState(m),
 			words.Optional(m.CopyS, "%.2f"), words.Optional(m.BlackoutMS, "%.0f"), words.Optional(m.LeadS, "%.1f"), m.Cause, words.OrAbsent(m.Reason))

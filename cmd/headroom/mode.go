@@ -19,7 +19,7 @@ type modeCmd struct{ *env }
 func (c *modeCmd) newCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "mode [MODE]",
-		Short: "Show or set whether the hosts advise, ask for approval, or migrate by themselves",
+		Short: "Show or set whether the hosts advise, ask for approval, or migrate automatically",
 		Long: `Show the mode, or set it to advise, approve or auto. With an operator certificate this
 applies to all hosts, unless --on names one. Without a certificate it applies to this host.
 

@@ -17,7 +17,7 @@ type offersCmd struct {
 func (c *offersCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "offers",
-		Short: "List the latest offers, given and received",
+		Short: "List recent offers to accept a VM, sent and received",
 		Long: `List the latest offers, given and received. An offer is a host's answer to the question
 whether it could take a VM. It is not binding.`,
 		Example: "  headroom offers --vm web1",

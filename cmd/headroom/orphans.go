@@ -33,7 +33,7 @@ migration yourself:
   headroom orphans resume VM   run the VM on this host
   headroom orphans destroy VM  remove the copy on this host; a running VM is never
                                destroyed
-  headroom orphans close VM    stop waiting for a host that is gone for good
+  headroom orphans close VM    stop waiting for a host that is gone permanently
 
 The text of --evidence says how you know. It goes to the journal and the log together
 with your name, but nothing checks it. If the VM still runs on the other host, resume
@@ -51,7 +51,7 @@ makes it run twice, which damages its disks.`,
 	cmd.AddCommand(
 		c.newForceCommand("resume", "Run the VM on this host"),
 		c.newForceCommand("destroy", "Remove the copy on this host, which does not run"),
-		c.newForceCommand("close", "Stop waiting for a host that is gone for good"))
+		c.newForceCommand("close", "Stop waiting for a host that is gone permanently"))
 	return cmd
 }
 

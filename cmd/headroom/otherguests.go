@@ -15,8 +15,8 @@ func describeOtherGuests(others *api.OtherGuests) (lines []string) {
 		return nil
 	}
 	for _, g := range slices.Concat(others.Running, others.ShutOff) {
-		what := map[platform.GuestKind]string{platform.GuestContainer: "is a container and runs on", platform.GuestShutOff: "is shut off and stays",
-			platform.GuestUnseen: "runs, and is not among the agent's VMs"}[platform.GuestKind(g.Kind)]
+		what := map[platform.GuestKind]string{platform.GuestContainer: "is a container and keeps running", platform.GuestShutOff: "is shut off and stays",
+			platform.GuestUnseen: "is running, but is not managed by the agent"}[platform.GuestKind(g.Kind)]
 		lines = append(lines, fmt.Sprintf("  %s %s: %s", g.Name, what, g.Advice))
 	}
 	if len(others.ShutOff) > 0 {

@@ -30,12 +30,12 @@ func (c *pauseCmd) newCommand() *cobra.Command {
 		Use:   "pause",
 		Short: "Pause migrations in the whole cluster",
 		Long: `Pause migrations in the whole cluster until ` + "`headroom resume`" + `. No agent starts a
-migration, not even for a drain. Migrations that are under way finish, and
+migration, not even for a drain. Running migrations complete, and
 ` + "`headroom migrate`" + ` still works. The agents keep measuring, forecasting and recording
 decisions.
 
-Every agent saves the order. An agent that was down learns it from its peers. If
-pause and resume are given on several hosts, the latest one counts.`,
+Every agent stores the pause. An agent that was down learns it from its peers. If
+pause and resume are run on several hosts, the latest command wins.`,
 		Example: "  headroom pause --reason 'core switch is replaced' --for 2h\n  headroom resume",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -56,7 +56,8 @@ pause and resume are given on several hosts, the latest one counts.`,
 }
 
 func addWaitFlag(cmd *cobra.Command, wait *bool) {
-	cmd.Flags().BoolVar(wait, "wait", false, "return when every live host knows the order, or with exit code 5 after "+units.FormatDuration(awareTimeout))
+	cmd.Flags().BoolVar(wait, "wait", false, "return when every live host has received the command, "+
+		"or with exit code 5 after "+units.FormatDuration(awareTimeout))
 }
 
 // resumeCmd cancels a pause.
@@ -95,7 +96,7 @@ func (e *env) printPause(ctx context.Context, p api.Pause, wait bool) error {
 			return p.Version >= mine && p.Aware == p.Hosts, err
 		})
 		if errors.Is(err, context.DeadlineExceeded) {
-			return fmt.Errorf("%w: only %d of %d hosts know the order after %s", api.ErrConflict, p.Aware, p.Hosts, awareTimeout)
+			return fmt.Errorf("%w: only %d of %d hosts have received the command after %s", api.ErrConflict, p.Aware, p.Hosts, awareTimeout)
 		}
 		if err != nil {
 			return err

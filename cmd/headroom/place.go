@@ -36,25 +36,26 @@ type ruleFlag struct {
 	values                   []string
 }
 
-const placeLong = `Name the host on which a new VM adds least risk, with the reason and the runners-up. All
-hosts are asked. Describe the VM by its size, by its XML, or by a running VM that it is
-like. Without --like it is expected to behave like the cluster's other VMs of its size.
+const placeLong = `Recommend the host on which a new VM adds the least risk of contention, with the reason and
+the alternatives. All hosts are queried. Describe the VM by its size, its XML, or a similar
+running VM. Without --like it is expected to behave like the cluster's other VMs of its
+size.
 
-With --reserve the host holds the slot until a VM of that name starts there, or the time
-is over. Several VMs are called NAME-1, NAME-2 and so on, and get all their slots or none.
-If the VM runs, has a slot, or is defined and shut off, the answer is that host, so that
-no script defines it twice.
+With --reserve the host holds the slot until a VM of that name starts there, or the
+reservation expires. Several VMs are named NAME-1, NAME-2 and so on, and get all their slots
+or none. If the VM is already running, reserved or defined on a host, the result is that
+host, so that a script cannot define it twice.
 
-With --xml each host also checks the VM's CPU model and disks. A host with a planned
-drain is the last choice. The VM's load refuses no host: the answer says if one would
-be short. That is why it may name a host on which ` + "`headroom slots`" + ` shows none.
+With --xml each host also checks the VM's CPU model and disks. A host with a planned drain
+is the last choice. Load alone never excludes a host, but the output warns of an overload.
+So it may recommend a host on which ` + "`headroom slots`" + ` shows no free slot.
 
-The rules count for this answer. To keep them, put them into the VM's XML, or use
-` + "`headroom rules add`" + ` when it runs. The exit code is 5 if a VM finds no host.`
+Rules given as flags apply to this placement only. To keep them, put them into the VM's XML,
+or use ` + "`headroom rules add`" + ` once it runs. The exit code is 5 if a VM cannot be placed.`
 
 func (c *placeCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "place [NAME]", Short: "Say on which host a new VM should start, and hold its slot", Long: placeLong,
+		Use: "place [NAME]", Short: "Recommend a host for a new VM, and optionally reserve capacity there", Long: placeLong,
 		Example: "  headroom place --vcpus 4 --memory 8G\n  headroom place web --like web1 --count 3 --anti-affinity group:web\n" +
 			"  host=$(headroom place --xml db3.xml --reserve --all-hosts -q) &&\n    virsh -c \"qemu+ssh://$host/system\" create db3.xml",
 		RunE: c.run,
@@ -66,13 +67,13 @@ func (c *placeCmd) newCommand() *cobra.Command {
 	})
 	c.memory = addMemoryFlag(f, &c.request.MemoryMiB)
 	cmd.Args = c.memory.allowUnit(rangeArgs(0, 1))
-	f.StringVar(&c.size, "size", "", "`class` of slots whose size the VM has, such as medium")
+	f.StringVar(&c.size, "size", "", "size `class` of the VM, such as medium")
 	f.StringVar(&c.xml, "xml", "", "`file` with the domain's XML, for its name, size, processor, disks, networks and rules; - is the standard input")
 	f.StringVar(&c.request.Like, "like", "", "running `VM` with the same size, networks, pools and demand")
 	f.IntVar(&c.request.Count, "count", 1, "`number` of such VMs")
-	f.BoolVar(&c.reserve, "reserve", false, "let the host hold the slot")
+	f.BoolVar(&c.reserve, "reserve", false, "reserve the slot on the chosen host")
 	addDuration(f, &c.lasts, "for", 15*time.Minute, "how long the slot is held, an hour at most")
-	f.BoolVar(&c.request.AllHosts, "all-hosts", false, "fail unless all hosts answer: a silent one may have the VM already")
+	f.BoolVar(&c.request.AllHosts, "all-hosts", false, "fail unless all hosts answer: an unreachable one may have the VM already")
 	f.BoolVarP(&c.quiet, "quiet", "q", false, "print only the host, one line for each VM")
 	c.rules = []*ruleFlag{
 		{name: "affinity", kind: "affinity", level: "must", usage: "start with these `VMs`"},
@@ -113,7 +114,7 @@ func (c *placeCmd) completeRequest(cmd *cobra.Command) (err error) {
 	case r.Count < 1:
 		return fmt.Errorf("%w: --count must be 1 or more", errUsage)
 	case cmd.Flags().Changed("for") && (!c.reserve || c.lasts == 0):
-		return fmt.Errorf("%w: --for needs --reserve, and a time above 0", errUsage)
+		return fmt.Errorf("%w: --for needs --reserve, and a positive duration", errUsage)
 	case c.reserve:
 		r.ReserveS = c.lasts.Seconds()
 	}
@@ -208,7 +209,7 @@ func writePlacements(w io.Writer, p *api.Placements) {
 	}
 	size := fmt.Sprintf("This is for %d vCPU and %s of memory.", p.VCPUs, describeSize(p.MemoryMiB))
 	if p.Examples > 0 {
-		size += fmt.Sprintf(" Its demand was taken from %d of the cluster's VMs.", p.Examples)
+		size += fmt.Sprintf(" Its demand was estimated from %d of the cluster's VMs.", p.Examples)
 	}
 	writeRow(w, size)
 	writeNotes(w, p.Notes)
@@ -223,6 +224,6 @@ func writeNotes(w io.Writer, notes []string) {
 
 func writeSilent(w io.Writer, silent []api.SilentHost) {
 	for _, h := range silent {
-		writeRow(w, "This answer lacks "+h.Host+": "+h.Problem+".")
+		writeRow(w, "No data from "+h.Host+": "+h.Problem+".")
 	}
 }

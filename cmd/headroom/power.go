@@ -24,16 +24,17 @@ type powerCmd struct {
 	timeout time.Duration
 }
 
-const powerLong = `Show whether this host may switch itself off while it is not needed, why it stays awake,
+const powerLong = `Show whether this host may power itself off while it is not needed, why it stays awake,
 and which hosts sleep.
 
-A host only ever switches itself off, and only if power.may_sleep is set in its own
-configuration file. It does so by itself under planner.strategy = "pack", in mode auto, once
-it has passed "headroom power trial". The other hosts wake it when they need it.`
+A host only ever powers itself off, and only if power.may_sleep is set in its own
+configuration file. It does so automatically under planner.strategy = "pack", in mode auto,
+once it has passed the wake test ("headroom power trial"). The other hosts wake it when they
+need it.`
 
 func (c *powerCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "power", Short: "Show which hosts sleep, let this one sleep, or wake one", Long: powerLong,
+		Use: "power", Short: "Show sleeping hosts, put this host to sleep, or wake one", Long: powerLong,
 		Example: "  headroom power\n  headroom power trial\n  headroom power wake hv3",
 		Args:    refuseOtherCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -49,15 +50,15 @@ func (c *powerCmd) powerTable(w *tabwriter.Writer, p api.Power) {
 	writeRow(w, "May sleep:", yesNo(p.MaySleep)+" (power.may_sleep)")
 	switch {
 	case p.Trial != nil:
-		writeRow(w, "Trial:", "passed on "+describeMoment(p.Trial.At)+"; waking took "+words.Seconds(p.Trial.BootS))
+		writeRow(w, "Wake test:", "passed on "+describeMoment(p.Trial.At)+"; waking took "+words.Seconds(p.Trial.BootS))
 	case p.MaySleep:
-		writeRow(w, "Trial:", "not passed yet: run "+c.findTarget().quoteCommand("power trial"))
+		writeRow(w, "Wake test:", "not passed yet: run "+c.findTarget().quoteCommand("power trial"))
 	}
 	if p.WhyAwake != "" {
 		writeRow(w, "Stays awake:", p.WhyAwake)
 	}
 	if p.IsAdvised {
-		writeRow(w, "Advice:", c.findTarget().String()+" is not needed; "+c.findTarget().quoteCommand("power sleep")+" lets it sleep")
+		writeRow(w, "Advice:", c.findTarget().String()+" is not needed; "+c.findTarget().quoteCommand("power sleep")+" puts it to sleep")
 	}
 	writeRow(w)
 	if len(p.Sleepers) == 0 {
@@ -85,20 +86,21 @@ func describeSleeper(s api.Sleeper) string {
 func (c *powerCmd) newTrialCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "trial",
-		Short: "Switch this host off once, to prove that the others can wake it",
-		Long: `Prove that the other hosts can wake this one. It moves its VMs away and switches itself
-off, and the others wake it at once. It sleeps only after it has passed that. If they fail,
-they raise an alarm after 20 minutes, and its own alarm clock starts it after 30.
+		Short: "Run the wake test: power this host off, and let the others wake it",
+		Long: `Test that the other hosts can wake this one. It migrates its VMs away and powers itself off,
+and the others wake it immediately. A host only sleeps after it has passed this test. If
+waking fails, the others raise an alarm after 20 minutes, and its RTC alarm starts it after
+30.
 
-Do not touch its power button or its BMC meanwhile: the trial would seem passed, and the
-host would later sleep although nobody can wake it. Run the trial when you can reach the
-machine, in case it stays off.`,
+Do not use its power button or its BMC during the test: it would appear to pass, and the
+host would later sleep although no other host can wake it. Run the test when you have access
+to the machine, in case it stays off.`,
 		Example: "  headroom power trial\n  headroom power trial --on hv3    # from an operator's machine",
 		Args:    refuseHostName,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.orderSleep(cmd.Context(), api.SleepRequest{IsTrial: true},
-				"The trial has begun: "+c.findTarget().String()+" moves its VMs away and switches itself off, and the others wake it at once.",
-				"Do not touch its power button or its BMC: the trial would seem passed although nobody can wake it.",
+				"The wake test has started: "+c.findTarget().String()+" moves its VMs away and powers itself off, and the others wake it at once.",
+				"Do not touch its power button or its BMC: the test would appear to pass even if no other host can wake it.",
 				"When it is back, "+c.findTarget().quoteCommand("power")+" shows the result. If it stays off, the others raise an alarm.")
 		},
 	}
@@ -107,17 +109,17 @@ machine, in case it stays off.`,
 func (c *powerCmd) newSleepCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "sleep",
-		Short: "Move all VMs away from this host, and switch it off until it is needed",
-		Long: `Move all VMs away from this host and switch it off, whatever that saves and whatever the
-mode of the agent is. The command returns when that has begun. It is refused if the host
-has not passed its trial, or if it has to stay on; the answer says why.
+		Short: "Move all VMs away from this host, and power it off until it is needed",
+		Long: `Move all VMs away from this host and power it off, regardless of the saving and of the
+agent's mode. The command returns when that has begun. It is refused if the host has not
+passed the wake test, or if it has to stay on; the output says why.
 
 The other hosts wake it when they need it. For maintenance, use "headroom drain" instead.`,
 		Example: "  headroom power sleep\n  headroom power sleep --on hv3    # from an operator's machine",
 		Args:    refuseHostName,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.orderSleep(cmd.Context(), api.SleepRequest{},
-				"Going to sleep: "+c.findTarget().String()+" moves its VMs away and switches itself off. The others wake it when they need it.",
+				"Going to sleep: "+c.findTarget().String()+" moves its VMs away and powers itself off. The others wake it when they need it.",
 				"Until it is off, "+c.findTarget().quoteCommand("undrain")+" keeps it awake.")
 		},
 	}
@@ -135,13 +137,13 @@ func (c *powerCmd) orderSleep(ctx context.Context, r api.SleepRequest, lines ...
 func (c *powerCmd) newWakeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "wake HOST",
-		Short: "Wake a host that sleeps",
-		Long: `Wake a host that sleeps, by its name or ID. Any host that is awake takes the order. The
+		Short: "Wake a sleeping host",
+		Long: `Wake a sleeping host by its name or ID. You can run this on any host that is awake. The
 command returns when the host is back. If it is not back in time, the exit code is 5, and
-the other hosts go on trying.
+the other hosts keep trying.
 
-On the host itself, or from an operator's machine, it also keeps a host awake that is on
-its way to sleep.`,
+On the host itself, or from an operator's machine, it also keeps a host awake that is
+preparing to sleep.`,
 		Example: "  headroom power wake hv3\n  headroom power wake hv3 --wait=false",
 		Args:    exactArgs(1),
 
@@ -149,7 +151,7 @@ its way to sleep.`,
 		RunE:              func(cmd *cobra.Command, args []string) error { return c.wakeHost(cmd.Context(), args[0]) },
 	}
 	cmd.Flags().BoolVar(&c.wait, "wait", true, "return when the host is back; with --wait=false, when waking has begun")
-	addDuration(cmd.Flags(), &c.timeout, "timeout", time.Hour, "longest time to wait")
+	addDuration(cmd.Flags(), &c.timeout, "timeout", time.Hour, "maximum time to wait")
 	return cmd
 }
 
@@ -216,7 +218,7 @@ func (c *powerCmd) keepAwake(ctx context.Context, host string, p api.Power) erro
 	if m.Self || c.seat != nil {
 		p, err = c.useClient().WakeHost(ctx, m.ID)
 	} else if s, errStatus := c.useClient().On(m.ID).Status(ctx); s.Drain.ForSleep {
-		err = fmt.Errorf("%w: %s is on its way to sleep: give this command there, or again when it is asleep", api.ErrConflict, m.Name)
+		err = fmt.Errorf("%w: %s is preparing to sleep: run this command there, or again when it is asleep", api.ErrConflict, m.Name)
 	} else {
 		err = errStatus
 	}

@@ -11,7 +11,7 @@ import (
 func newPowerOffCommand() *cobra.Command {
 	var path string
 	cmd := &cobra.Command{
-		Use: "off", Short: "Switch this host off if its agent has asked for that", Hidden: true, Args: exactArgs(0),
+		Use: "off", Short: "Power this host off if its agent has requested it", Hidden: true, Args: exactArgs(0),
 		RunE: func(*cobra.Command, []string) error { return agent.PowerOff(path) },
 	}
 	cmd.Flags().StringVar(&path, "config", config.DefaultPath, "configuration `file`")

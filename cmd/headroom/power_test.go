@@ -14,7 +14,7 @@ import (
 	"headroom/agent/api"
 )
 
-// wakingAgent is the agent of hv1. hv2 is on its way to sleep, hv3 sleeps and can be woken, and hv4 cannot.
+// wakingAgent is the agent of hv1. hv2 is preparing to sleep, hv3 sleeps and can be woken, and hv4 cannot.
 type wakingAgent struct {
 	api.Source
 	mu       sync.Mutex
@@ -83,7 +83,7 @@ func TestPower(t *testing.T) {
 	server, served := api.NewServer(a, nil, slog.New(slog.DiscardHandler)), make(chan error, 1)
 	go func() { served <- server.Serve(l) }()
 	for _, s := range []seatStep{
-		{"power", exitOK, "Trial: not passed yet: run `headroom power trial` Stays awake: it serves storage"},
+		{"power", exitOK, "Wake test: not passed yet: run `headroom power trial` Stays awake: it serves storage"},
 		{"power --json", exitOK, `"name": "hv3"`},
 		{"status", exitOK, "Going to sleep: VMs still here: 2"},
 		{"status", exitOK, "2 of 4 hosts alive, 2 asleep"},
@@ -97,14 +97,14 @@ func TestPower(t *testing.T) {
 		{"power wak hv3", exitUsage, "did you mean wake?"},
 		{"power wake hv9x", exitNotFound, "not found"},
 		{"power wake hv1", exitOK, "hv1 is awake."},
-		{"power wake hv2", exitConflict, "hv2 is on its way to sleep"},
+		{"power wake hv2", exitConflict, "hv2 is preparing to sleep"},
 		{"power wake HV3", exitOK, "hv3 is awake."},
 		{"power wake hv4 --wait=false", exitOK, "hv4 is being woken."},
 		{"power wake hv4", exitConflict, "hv4 has not come back"},
 	} {
 		out, said, code := runFromSeat(t, "--socket "+socket+" "+s.command)
 		text := strings.Join(strings.Fields(out+" "+said), " ")
-		if code != s.code || !strings.Contains(text, s.says) || strings.Contains(text, "not answer") {
+		if code != s.code || !strings.Contains(text, s.says) || strings.Contains(text, "not answer") || strings.Contains(text, "unreachable") {
 			t.Errorf("headroom %s: exit code %d, want %d and %q in: %s", s.command, code, s.code, s.says, text)
 		}
 	}

@@ -43,7 +43,7 @@ The benefit is an estimate. It compares the period with a placement in which eac
 stayed where it was at the start, or where an operator put it. Sizes and trends need
 7 days of history. The report lists its assumptions, and the hosts that are missing.
 
-It adds which hosts could be off in the coming week, as "headroom capacity" does.`,
+It adds which hosts could be powered off in the coming week, as "headroom capacity" does.`,
 		Example: "  headroom report --since 7d\n  headroom report --html > report.html",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -76,12 +76,12 @@ It adds which hosts could be off in the coming week, as "headroom capacity" does
 
 // adviseOnSurplus says which hosts could be off, or why that is not known. err is that of asking for the capacity.
 func adviseOnSurplus(c *api.Capacity, err error, idleWatts float64) []string {
-	const unknown = "Which hosts could be off is not known"
+	const unknown = "Power saving cannot be estimated"
 	switch {
 	case err != nil:
 		return []string{fmt.Sprintf("%s: %v.", unknown, err)}
 	case c.Surplus == nil:
-		return []string{unknown + " while a host is unreachable, takes no VMs or is to be drained, or with more than 64 hosts."}
+		return []string{unknown + " while a host is unreachable, takes no VMs or has a planned drain, or with more than 64 hosts."}
 	case c.Surplus.HostHours == 0:
 		return c.Surplus.Explain(idleWatts)
 	}

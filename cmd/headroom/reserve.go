@@ -25,19 +25,19 @@ type reserveCmd struct {
 	release     bool
 }
 
-const reserveLong = `Hold room for growth that you know of. Without a name, list the reservations of all hosts.
+const reserveLong = `Reserve capacity for expected growth. Without a name, list the reservations of all hosts.
 
-Without --vm this host keeps cores and memory free beside its VMs. The memory is set aside
-at once. With --vm, --cores is what that VM of this host will need in all, and the
-reservation follows it when headroom moves it.
+Without --vm this host keeps cores and memory free in addition to what its VMs need. The
+memory is set aside at once. With --vm, --cores is the total that this local VM will need,
+and the reservation follows it when headroom moves it.
 
-The planner counts the cores as demand, and clears the room before their time, as far as
-the agent's mode allows. A reservation survives restarts, ends within a year, and replaces
-one of the same name on this host.`
+The planner counts the cores as demand, and frees the capacity before the reservation
+starts, as far as the agent's mode allows. A reservation survives restarts, ends within a
+year, and replaces one of the same name on this host.`
 
 func (c *reserveCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "reserve [NAME]", Short: "Hold room on this host or for a VM, or list what is held", Long: reserveLong,
+		Use: "reserve [NAME]", Short: "Reserve capacity on this host or for a VM, or list the reservations", Long: reserveLong,
 		Example: "  headroom reserve closing --vm db1 --cores 6 --from '2027-01-31 18:00' --for 12h\n" +
 			"  headroom reserve launch --cores 8 --memory 32G --until 'Fri 18:00'\n  headroom reserve\n  headroom reserve launch --release",
 		RunE: c.run,
@@ -82,7 +82,7 @@ func (c *reserveCmd) run(cmd *cobra.Command, args []string) error {
 			writeRow(w, r.Name+" on "+r.Host+" is released")
 		} else {
 			writeReservations(w, r)
-			writeRow(w, "It holds from "+describeMoment(r.From)+" until "+describeMoment(r.Until)+".")
+			writeRow(w, "It is valid from "+describeMoment(r.From)+" until "+describeMoment(r.Until)+".")
 		}
 	})
 }
@@ -90,7 +90,7 @@ func (c *reserveCmd) run(cmd *cobra.Command, args []string) error {
 func (c *reserveCmd) holdRoom(ctx context.Context, name string) (api.Reservation, error) {
 	r := c.request
 	if c.until.IsZero() == (c.lasts == 0) {
-		return api.Reservation{}, fmt.Errorf("%w: a reservation always ends: give either --until or --for", errUsage)
+		return api.Reservation{}, fmt.Errorf("%w: a reservation needs an end: give either --until or --for", errUsage)
 	}
 	if math.IsNaN(r.Cores) || math.IsInf(r.Cores, 0) {
 		return api.Reservation{}, fmt.Errorf("%w: --cores must be a number", errUsage)

@@ -54,7 +54,7 @@ func (c roomCluster) addVM(host, id int, name string) {
 
 // isLate says whether an answer comes from a machine that is too busy for its agents.
 func isLate(answer string) bool {
-	return strings.Contains(answer, "too late") || strings.Contains(answer, "does not answer") || strings.Contains(answer, "gossip says")
+	return strings.Contains(answer, "too slowly") || strings.Contains(answer, "does not answer") || strings.Contains(answer, "gossip says")
 }
 
 // on returns a function that runs a command on a host.
@@ -90,11 +90,11 @@ func TestPlaceAndReserve(t *testing.T) {
 		{"place --size small", exitConflict, "hv1: needs 1024 MiB of memory, 448 MiB are free"},
 		{"place --vcpus 1", exitUsage, "virtual CPUs and memory"},
 		{"place --like db1 --reserve", exitUsage, "give the VM's name"},
-		{"place many --vcpus 1 --memory 300M --count 3 --reserve", exitConflict, "only 2 of the 3 VMs find a host"},
+		{"place many --vcpus 1 --memory 300M --count 3 --reserve", exitConflict, "only 2 of the 3 VMs can be placed"},
 		{"reserve", exitOK, "Nothing is reserved"},
 		{"place --reserve --xml " + xml, exitOK, "Start new on hv2"},
 		{"place --reserve --xml " + xml, exitOK, "its slot is held there already"},
-		{"reserve launch --cores 2", exitUsage, "always ends"},
+		{"reserve launch --cores 2", exitUsage, "needs an end"},
 		{"reserve launch --memory 1G --for 1h", exitConflict, "448 MiB are free"},
 		{"reserve closing --vm web1 --cores 3 --for 1h", exitConflict, "than it has virtual CPUs"},
 		{"reserve closing --vm db1 --cores 1 --for 1h", exitNotFound, "it runs on hv2"},
@@ -102,12 +102,12 @@ func TestPlaceAndReserve(t *testing.T) {
 		{"reserve launch --release", exitOK, "launch on hv1 is released"},
 		{"reserve lunch --memory 400M --for 1h", exitOK, "lunch"},
 	})
-	c.awaitOutput(1, "capacity", "Without hv2, db1 has no place: hv1: needs")
-	c.awaitOutput(1, "report --idle-watts 100", "No host could be off: it takes two hosts")
-	c.awaitOutput(1, "report --html", "No host could be off")
+	c.awaitOutput(1, "capacity", "Without hv2, db1 fits on no host: hv1: needs")
+	c.awaitOutput(1, "report --idle-watts 100", "No host could be powered off: N+1 requires at least two hosts")
+	c.awaitOutput(1, "report --html", "No host could be powered off")
 	c.awaitOutput(1, "report --json", `"limit": "hosts"`)
 	checkCommands(t, c.on(1), []commandCase{
-		{"capacity --check", exitFailed, "The VMs do not fit without hv2"},
+		{"capacity --check", exitFailed, "N+1 not met: the cluster cannot tolerate the failure of hv2"},
 		{"reserve lunch --release", exitConflict, "only that host's operators"},
 		{"reserve", exitOK, "new hv2 a new VM"},
 		{"audit", exitOK, "host hv1"},
@@ -161,10 +161,10 @@ func TestDrainAndReturn(t *testing.T) {
 				{"reserve closing --vm web1 --cores 1 --for 1h", exitOK, "closing hv1 VM web1"},
 				{"drain --for 8d", exitUsage, "at most a week"},
 				{"drain --at 2001-01-01", exitUsage, "within the next year"},
-				{"drain --at +1d", exitOK, "is to be empty by"},
+				{"drain --at +1d", exitOK, "is scheduled to be empty by"},
 				{"status", exitOK, "Planned drain:"},
 				{"cluster", exitOK, "drain planned (to be empty by"},
-				{"undrain --return", exitOK, "none that left it in a drain is away"},
+				{"undrain --return", exitOK, "no VMs are waiting to return from a drain"},
 				{"drain --at +2m --wait", exitOK, "drained and empty"},
 			})
 			c.awaitOutput(1, "reserve", "NOTE closing hv2 VM web1")
@@ -184,15 +184,15 @@ func TestOtherHostsGetOnlySlots(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer other.Close()
-	c.awaitOutput(0, "capacity", "This answer lacks hv3: its agent is too old")
-	checkCommands(t, c.on(0), []commandCase{{"capacity --check", exitFailed, "It is not known"}, {"reserve mine --cores 1 --for 1h", exitOK, "mine"}})
+	c.awaitOutput(0, "capacity", "No data from hv3: its agent is too old")
+	checkCommands(t, c.on(0), []commandCase{{"capacity --check", exitFailed, "N+1 unknown"}, {"reserve mine --cores 1 --for 1h", exitOK, "mine"}})
 	web1, _ := simulated.ExampleVM(1, 0)
 	hold := func(name, kind string, cores float64, lasts time.Duration) string {
 		return fmt.Sprintf(`{"hold":{"name":%q,"kind":%q,"cores":%g,"need":{"vm":%q}},"ends_in_ns":%d}`, name, kind, cores, web1.ID, lasts)
 	}
 	cases := [][3]string{
-		{"hold", hold("x", "host", 1, time.Minute), "only a slot"}, {"hold", hold("x", "vm", 1, time.Minute), "only a slot"},
-		{"hold", hold("x", "slot", 1, 2*time.Hour), "only a slot"}, {"hold", hold("x", "slot", -1, time.Minute), "negative"},
+		{"hold", hold("x", "host", 1, time.Minute), "only reserve a slot"}, {"hold", hold("x", "vm", 1, time.Minute), "only reserve a slot"},
+		{"hold", hold("x", "slot", 1, 2*time.Hour), "only reserve a slot"}, {"hold", hold("x", "slot", -1, time.Minute), "negative"},
 		{"hold", hold("x", "slot", 8, time.Minute), "are left"}, {"hold", hold("a/b", "slot", 1, time.Minute), "slash"},
 		{"hold", hold("MINE", "slot", 1, time.Minute), "another reservation"}, {"release", `"mine"`, "only that host's operators"},
 		{"return", fmt.Sprintf("%q", web1.ID), "it has not left that host in a drain"}, {"sheet", "[", "decode"},

@@ -73,15 +73,14 @@ func (e *env) useClient() *api.Client {
 	return e.client
 }
 
-const rootLong = `headroom keeps the hosts of a cluster evenly filled, and moves virtual machines
-before they have to compete for CPU, memory, disk or network. It also drains hosts
-for maintenance, and says whether the cluster can lose one. One agent runs on every
+const rootLong = `headroom is a load balancer for virtual machines. It balances the hosts of a cluster, and
+live-migrates VMs before they have to compete for CPU, memory, disk or network. It also
+drains hosts for maintenance, and checks N+1 failover capacity. One agent runs on every
 hypervisor. There is no central scheduler.
 
-Most commands talk to the agent of this host. With a certificate of
-"headroom cert operator" they work from any machine: an order about a VM finds its
-host, and --on HOST names the host for the others. Add --json to get the agent's
-reply as JSON.
+Most commands talk to the agent of this host. With a certificate from
+"headroom cert operator" they work from any machine: commands for a VM find its host
+automatically, and the others take --on HOST. Add --json to get the agent's reply as JSON.
 
 Exit codes: 0 success, 1 failure, 2 wrong command line, 3 no agent answers,
 4 not found, 5 not possible at the moment, 130 interrupted.`
@@ -90,7 +89,7 @@ func newRoot(out, errOut io.Writer) *cobra.Command {
 	e := &env{out: out, errOut: errOut}
 	root := &cobra.Command{
 		Use:           "headroom",
-		Short:         "Move VMs to another host before they compete for resources",
+		Short:         "Balance VMs across hosts before they compete for resources",
 		Long:          rootLong,
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -102,9 +101,9 @@ func newRoot(out, errOut io.Writer) *cobra.Command {
 		socket = config.Default().Agent.Socket
 	}
 	root.PersistentFlags().StringVar(&e.socket, "socket", socket, "`path` of the agent's unix socket; overrides the environment variable HEADROOM_SOCKET")
-	root.PersistentFlags().StringVar(&e.on, "on", "", "`host` that the command is about, for an operator on another machine")
+	root.PersistentFlags().StringVar(&e.on, "on", "", "target `host` of the command; requires an operator certificate")
 	root.PersistentFlags().StringVar(&e.credentials, "credentials", "",
-		"`file` of an operator (default: HEADROOM_CREDENTIALS, or ~/.config/headroom/operator.pem)")
+		"operator certificate `file` (default: HEADROOM_CREDENTIALS, or ~/.config/headroom/operator.pem)")
 	_ = root.RegisterFlagCompletionFunc("on", e.completeHost) // the flag exists
 	root.PersistentFlags().BoolVar(&e.json, "json", false, "print JSON instead of text")
 	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
@@ -212,7 +211,7 @@ func addCommands(root *cobra.Command, e *env) {
 // addGroups adds the headings under which the help lists the commands.
 func addGroups(root *cobra.Command) {
 	root.AddGroup(
-		&cobra.Group{ID: "daily", Title: "Every day:"},
+		&cobra.Group{ID: "daily", Title: "Common commands:"},
 		&cobra.Group{ID: "show", Title: "Show what the agent sees and does:"},
 		&cobra.Group{ID: "control", Title: "Move VMs and control the agents:"},
 		&cobra.Group{ID: "evaluate", Title: "Evaluate on recorded data:"},

@@ -29,20 +29,20 @@ same VM or host, and are written to the VM's libvirt metadata.
   affinity VM...            stay with these VMs
   host HOST...              run only on one of these hosts, or in zone:NAME; see --level
   pin [HOST]                never move, or only to this host
-  mode advise|approve|auto  whatever agent.mode says
-  disks                     take along the disks that only this host has
-  private-networks          move although connections through a network of this host end
-  partner VM...             exchanges much traffic with these VMs`
+  mode advise|approve|auto  override agent.mode for this VM
+  disks                     copy local disks when migrating
+  private-networks          migrate even if connections on a host-only network break
+  partner VM...             has heavy network traffic with these VMs`
 
 func (c *rulesCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rules [VM]",
-		Short: "List the rules of all VMs and whether they hold, or change them",
-		Long: `List the rules of all running VMs of the cluster, or of one, as they were understood.
+		Short: "List, check or change the placement rules of VMs",
+		Long: `List the rules of all running VMs of the cluster, or of one, as the agent parsed them.
 The table of one VM also has the affinity and anti-affinity of others that name it.
 
-STATE is "holds", "broken" if the VMs do not run as the rule says, "unmatched" if its name
-stands for no VM or host or for several, or "not-understood". A VM with a rule that is
+STATE is "holds", "broken" if the placement violates the rule, "unmatched" if its name
+matches no VM or host, or more than one, or "not-understood". A VM with a rule that is
 not understood does not move.`,
 		Example: "  headroom rules\n  headroom rules add db1 anti-affinity db2\n  headroom rules remove db1 anti-affinity",
 		Args:    rangeArgs(0, 1),
@@ -67,7 +67,7 @@ not understood does not move.`,
 	cmd.AddCommand(add,
 		c.newChangeCommand("remove VM KIND [VALUE...]", "Remove rules of a VM; without a value all of that kind", rangeArgs(2, 258),
 			func(rules []api.Rule) api.RuleChange { return api.RuleChange{Remove: rules} }),
-		c.newChangeCommand("clear VM", "Remove all rules of a VM, also those that are not understood", exactArgs(1),
+		c.newChangeCommand("clear VM", "Remove all rules of a VM, including those that are not understood", exactArgs(1),
 			func([]api.Rule) api.RuleChange { return api.RuleChange{Clear: true} }))
 	return cmd
 }

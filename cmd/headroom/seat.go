@@ -86,11 +86,11 @@ func findDefaultCredentials() string {
 func (e *env) chooseCredentials(hasSocketFlag bool) (string, error) {
 	switch {
 	case hasSocketFlag && (e.credentials != "" || e.on != ""):
-		return "", fmt.Errorf("%w: --socket does not go with --on or --credentials", errUsage)
+		return "", fmt.Errorf("%w: --socket cannot be combined with --on or --credentials", errUsage)
 	case e.credentials != "":
 		return e.credentials, nil
 	case os.Getenv("HEADROOM_SOCKET") != "" && e.on != "":
-		return "", fmt.Errorf("%w: --on does not go with HEADROOM_SOCKET: unset that, or give --credentials", errUsage)
+		return "", fmt.Errorf("%w: --on cannot be combined with HEADROOM_SOCKET: unset that, or give --credentials", errUsage)
 	case os.Getenv("HEADROOM_SOCKET") != "" || hasSocketFlag:
 		return "", nil
 	case os.Getenv("HEADROOM_CREDENTIALS") != "":
@@ -123,7 +123,7 @@ func (e *env) chooseAgent(cmd *cobra.Command, args []string) error {
 	case scope == scopeMachine && (e.on != "" || e.credentials != ""):
 		return newOnlyLocalError(cmd)
 	case scope == scopeAuthority && e.on != "":
-		return fmt.Errorf("%w: %s is not about one host, so it takes no --on", errUsage, cmd.CommandPath())
+		return fmt.Errorf("%w: %s does not apply to a single host, so it takes no --on", errUsage, cmd.CommandPath())
 	case scope == scopeMachine || scope == scopeAuthority:
 		return nil
 	}
@@ -257,7 +257,7 @@ func (e *env) goToNamedHost(ctx context.Context, written string) error {
 		return fmt.Errorf("host %.70q: %w%s", written, api.ErrNotFound, cmp.Or(names.Suggest(written, listNames(hosts)), ": use "+offerHosts(hosts)))
 	case len(found) > 1:
 		a, b := hosts[found[0]], hosts[found[1]]
-		return fmt.Errorf("%w: %.70q may be %s (%s) or %s (%s): give the whole name, or the ID", errUsage, written, a.Name, a.ID, b.Name, b.ID)
+		return fmt.Errorf("%w: %.70q may be %s (%s) or %s (%s): give the full name, or the ID", errUsage, written, a.Name, a.ID, b.Name, b.ID)
 	}
 	if h := hosts[found[0]]; strings.EqualFold(string(h.ID), strings.TrimSpace(written)) {
 		e.goToHost(string(h.ID), cmp.Or(h.Name, string(h.ID)))
@@ -276,7 +276,7 @@ func (e *env) requireHost(ctx context.Context, what string) error {
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("%w: %s is about one host: add --on with %s", errUsage, what, offerHosts(hosts))
+	return fmt.Errorf("%w: %s applies to a single host: add --on with %s", errUsage, what, offerHosts(hosts))
 }
 
 func listNames(hosts []mesh.MemberAddress) (out []string) {
@@ -290,7 +290,7 @@ func listNames(hosts []mesh.MemberAddress) (out []string) {
 func offerHosts(hosts []mesh.MemberAddress) string {
 	const most = 8
 	if len(hosts) > most {
-		return "a name of `headroom cluster`"
+		return "a name from `headroom cluster`"
 	}
 	return names.Choices(listNames(hosts))
 }

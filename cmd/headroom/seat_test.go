@@ -79,15 +79,15 @@ func TestOneSeat(t *testing.T) {
 	operator := "cert operator --dir " + c.AuthorityDir() + " --host " + c.Hosts[0].Address() + " "
 	playSteps(t, []seatStep{
 		{operator, exitOK, "No operator"},
-		{operator + "ann", exitOK, "created " + own + ": ann may give orders"},
+		{operator + "ann", exitOK, "created " + own + ": ann has read-write access"},
 		{operator + "bob", exitFailed, "name another file with --out"},
 		{operator + "bob --for 366d", exitUsage, "365d"},
 		{operator + "b/b", exitUsage, "letters, digits"},
-		{operator + "bob --read-only --for 2d --out " + bob, exitOK, "bob may only look"},
-		{operator + "list", exitOK, "bob only look"},
-		{"cert show " + bob, exitOK, "operator bob may only look"},
+		{operator + "bob --read-only --for 2d --out " + bob, exitOK, "bob has read-only access"},
+		{operator + "list", exitOK, "bob read-only"},
+		{"cert show " + bob, exitOK, "operator bob has read-only access"},
 		{operator + "bob --force", exitFailed, "is the file of ann"},
-		{operator + "bob --force --out " + bob + "2", exitOK, "bob could only look so far"},
+		{operator + "bob --force --out " + bob + "2", exitOK, "bob had read-only access until now"},
 		{"pause --credentials=", exitUsage, "--credentials needs the name of a file"},
 	})
 	key, away := filepath.Join(c.AuthorityDir(), mesh.CAKeyFileName), filepath.Join(t.TempDir(), "key")
@@ -109,11 +109,11 @@ func TestOneSeat(t *testing.T) {
 		{operator + "bobb --revoke", exitFailed, "no valid certificate"},
 		{operator + "bob --revoke", exitOK, "The certificates of bob are revoked."},
 		{"cluster --credentials " + bob, exitFailed, "it was revoked"},
-		{operator + "ann --force", exitOK, "ann may give orders"},
+		{operator + "ann --force", exitOK, "ann has read-write access"},
 		{"rotate --dir " + c.AuthorityDir() + " --host " + c.Hosts[0].Address(), exitOK, "Operators need new certificates"},
 		{"cluster", exitNoAgent, "operators need new certificates"},
 		{operator, exitOK, "No operator"},
-		{operator + "ann --force", exitOK, "ann may give orders"},
+		{operator + "ann --force", exitOK, "ann has read-write access"},
 		{"status --on hv2", exitOK, "Host: hv2"},
 	})
 }
@@ -246,7 +246,7 @@ func TestHostThatTheFileDoesNotList(t *testing.T) {
 	}
 	awaitStatus(false)
 	playSteps(t, []seatStep{
-		{"audit", exitNoAgent, "the orders of hv3 are not listed"},
+		{"audit", exitNoAgent, "the audit log of hv3 is missing"},
 		{"status --on hv3", exitNoAgent, "hv3 is down"},
 		{"approve 1000000000000000000", exitNotFound, "but hv3 did not answer"},
 		{"power wake hv3 --on hv3", exitNotFound, "among those that are asleep or alive"},

@@ -106,8 +106,8 @@ func TestSimulateSaysWhichHostsCouldBeOff(t *testing.T) {
 		replay            siteAnswer
 	}{
 		{file: idle, hosts: "4x8c,32G", says: "owning fewer hosts would save as much.\nThat would save 168 host-hours and 34 kWh"},
-		{file: idle, hosts: "3x8c,24G", says: "No host could be off: after the loss of one more host, the rest would be short of memory."},
-		{file: idle, hosts: "4x8c,32G", says: "No host could be off", replay: tooFew},
+		{file: idle, hosts: "3x8c,24G", says: "No host could be powered off: after the failure of one more host, the rest would be short of memory."},
+		{file: idle, hosts: "4x8c,32G", says: "No host could be powered off", replay: tooFew},
 		{file: idle, hosts: "4x8c", says: "give --hosts with their memory"},
 		{file: writeCrowdedSite(t), hosts: "4x8c,32G", says: "give the values of a whole day"},
 		{file: busy, hosts: "5x8c,64G", says: "168 host-hours"},

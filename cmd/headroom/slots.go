@@ -24,7 +24,7 @@ growth of the present VMs is taken into account. The number holds until the give
 with the given probability. Nothing is allocated for a slot.
 
 FREE is for VMs that behave like the cluster's other VMs of that size, once some have been
-measured for a day. CAREFUL is for VMs that keep all their virtual CPUs busy.
+measured for a day. WORST-CASE is for VMs that keep all their virtual CPUs busy.
 
 The sizes are configured in slots.classes.`,
 		Args: exactArgs(0),
@@ -34,15 +34,15 @@ The sizes are configured in slots.classes.`,
 				return err
 			}
 			return c.printResult(slots, func(w *tabwriter.Writer) {
-				writeRow(w, "CLASS", "VCPUS", "MEMORY(MiB)", "FREE", "PROBABILITY", "UNTIL", "LIMITED-BY", "CAREFUL")
+				writeRow(w, "CLASS", "VCPUS", "MEMORY(MiB)", "FREE", "PROBABILITY", "UNTIL", "LIMITED-BY", "WORST-CASE")
 				for _, s := range slots {
 					careful := cmp.Or(s.Careful, &s.Free)
 					writeRow(w, s.Class, fmt.Sprintf("%g", s.VCPU), words.MiB(s.MemoryMiB), itoa(s.Free),
 						fmt.Sprintf("%.2f", s.Probability), words.Time(s.Until), words.OrAbsent(s.Why), itoa(*careful))
 				}
 				if slices.ContainsFunc(slots, func(s api.Slot) bool { return s.Free == 0 && s.Why != "memory" }) {
-					writeRow(w, "\nA slot promises that the host is not short at any time, with that probability. `headroom place` promises less:\n"+
-						"it names the best host that has the memory, also one without a slot, and says if that would be short.")
+					writeRow(w, "\nA free slot means that, with that probability, one more VM never overloads the host. `headroom place` is less "+
+						"strict:\nit recommends the best host with enough memory, even without a free slot, and warns if it would be overloaded.")
 				}
 			})
 		},

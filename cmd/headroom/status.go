@@ -25,7 +25,7 @@ func (c *statusCmd) newCommand() *cobra.Command {
 without --on, show one line for each host.
 
 The line Planning says whether the agent may move VMs, and if not, why. CPU demand is
-what the VMs would use if nothing held them back.`,
+what the VMs would use without contention.`,
 		Example: "  headroom status\n  headroom status --json | jq .host.demand_cores",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -104,12 +104,12 @@ func statusTable(w *tabwriter.Writer, s api.Status) {
 		writeRow(w, "", "error: "+s.History.Error)
 	}
 	if m := s.History.InfluxDB; m != nil {
-		writeRow(w, "InfluxDB:", fmt.Sprintf("%d points written, %d wait, %d lost", m.Written, m.Waiting, m.Lost))
+		writeRow(w, "InfluxDB:", fmt.Sprintf("%d points written, %d queued, %d lost", m.Written, m.Waiting, m.Lost))
 		if m.Error != "" {
 			writeRow(w, "", "error: "+m.Error)
 		}
 	}
-	writeRow(w, "Agent's own use:", fmt.Sprintf("%.2f %% of one CPU, %.0f MiB, %d goroutines", s.Self.CPUPercent, s.Self.RSSMiB, s.Self.Goroutines))
+	writeRow(w, "Agent overhead:", fmt.Sprintf("%.2f %% of one CPU, %.0f MiB, %d goroutines", s.Self.CPUPercent, s.Self.RSSMiB, s.Self.Goroutines))
 	writeRow(w, "Next day:", fmt.Sprintf("forecast for %d of %d VMs, with %.2f %% of one CPU", s.Self.FarForecasts, s.Host.VMs, s.Self.FarCPUPercent))
 	hostRows(w, s.Host)
 }
@@ -148,7 +148,7 @@ func hostRows(w *tabwriter.Writer, h api.Host) {
 		writeRow(w, "CPU demand:", "not measured yet")
 		return
 	}
-	writeRow(w, "CPU demand:", fmt.Sprintf("%s of %s cores, of which %s wait; may move VMs away above %s",
+	writeRow(w, "CPU demand:", fmt.Sprintf("%s of %s cores, including %s of CPU wait; may move VMs away above %s",
 		words.Cores(h.DemandCores), words.Cores(h.CPUCores), words.Cores(h.WaitCores), words.Cores(h.HighCores)))
 	writeRow(w, "Memory:", memoryLine(h))
 	writeRow(w, "VMs:", fmt.Sprintf("%d here, %d leaving, %d arriving, %d leases", h.VMs, h.Outgoing, h.Incoming, h.Leases))

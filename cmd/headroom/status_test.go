@@ -20,9 +20,9 @@ func TestStatusOfNewAgent(t *testing.T) {
 		return out.String()
 	}
 	s := api.Status{Sampler: api.SamplerStatus{Tier: "iter", FailedTiers: []string{"syscall: not permitted"}},
-		Mesh: api.MeshStatus{Why: "this host stands alone"}}
+		Mesh: api.MeshStatus{Why: "this host is standalone"}}
 	got := format(s)
-	for _, want := range []string{"Mesh: this host stands alone\n", "CPU demand: not measured yet\n", "tier iter", "not available: syscall: not permitted\n"} {
+	for _, want := range []string{"Mesh: this host is standalone\n", "CPU demand: not measured yet\n", "tier iter", "not available: syscall: not permitted\n"} {
 		if !strings.Contains(strings.Join(strings.Fields(got), " ")+"\n", strings.TrimSpace(want)) {
 			t.Errorf("the status lacks %q:\n%s", want, got)
 		}

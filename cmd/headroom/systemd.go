@@ -63,7 +63,7 @@ func (s *service) run(ctx context.Context, limit time.Duration) {
 		case <-s.hangups:
 			s.notify(reloadingState())
 			if err := s.reload(); err != nil {
-				s.log.Error("configuration not reloaded, the old settings stay", "err", err)
+				s.log.Error("configuration not reloaded, the old settings remain in effect", "err", err)
 			}
 			s.notify(daemon.SdNotifyReady)
 		case <-ctx.Done():

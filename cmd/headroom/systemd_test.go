@@ -73,8 +73,8 @@ func TestReloadOnSIGHUP(t *testing.T) {
 	}
 	expect("READY=1")
 	for _, c := range []struct{ settings, logged string }{
-		{"agent.mode = \"auto\"\nslots.probability = 0.9\n", "need a restart of the agent; until then the old values hold\" settings=[slots.probability]"},
-		{"agent.mode = \"often\"\n", "configuration not reloaded, the old settings stay"},
+		{"agent.mode = \"auto\"\nslots.probability = 0.9\n", "need a restart of the agent; until then the old values apply\" settings=[slots.probability]"},
+		{"agent.mode = \"often\"\n", "configuration not reloaded, the old settings remain in effect"},
 	} {
 		write(c.settings)
 		if err := syscall.Kill(os.Getpid(), syscall.SIGHUP); err != nil {

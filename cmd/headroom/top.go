@@ -19,13 +19,13 @@ type topCmd struct {
 func (c *topCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "top",
-		Short: "Show the cluster in this terminal, and update it",
-		Long: `Show the cluster in this terminal until you press q: what is coming, all hosts, VMs,
-migrations and decisions. It updates itself every two seconds.
+		Short: "Show a live view of the cluster in this terminal",
+		Long: `Show the cluster in this terminal until you press q: forecasts, hosts, VMs,
+migrations and decisions. It refreshes every two seconds.
 
-Keys move VMs, answer decisions, drain a host and pause the cluster. A question comes
-first. Press ? for the list of keys. Orders for a host are given on that host, or with an
-operator's certificate for all hosts. With --read-only there are none.
+You can migrate VMs, approve or reject migrations, drain a host and pause the cluster. Each
+action asks for confirmation. Press ? for the list of keys. Actions on other hosts require
+an operator certificate. --read-only disables all actions.
 
 Colours follow the environment variable NO_COLOR.`,
 		Example: "  headroom top\n  headroom top --read-only",
@@ -41,6 +41,6 @@ Colours follow the environment variable NO_COLOR.`,
 			return top.Run(cmd.Context(), client, c.readOnly || !client.MayOrder())
 		},
 	}
-	cmd.Flags().BoolVar(&c.readOnly, "read-only", false, "only show, and give no orders")
+	cmd.Flags().BoolVar(&c.readOnly, "read-only", false, "disable all actions that make changes")
 	return cmd
 }

@@ -29,13 +29,13 @@ func (c *uiCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ui",
 		Short: "Show the cluster in a web browser",
-		Long: `Show the cluster in a web browser, until Ctrl-C: all hosts with their forecasts, what
-moves and why, and whether it helped. The page can also give orders: approve, migrate,
-drain, pause, reserve and change rules. It asks first. With --read-only it only shows.
-With an operator's certificate it gives orders to every host, else only to this one.
+		Long: `Serve the web UI until Ctrl-C. It shows all hosts with their forecasts, and each migration
+with its reason and effect. You can also approve, migrate, drain, pause, reserve and change
+rules. Each action asks for confirmation, and --read-only disables them all. Actions on
+other hosts require an operator certificate.
 
-The page is only on the loopback address of this machine. The command prints a link that
-works once. Whoever opens it may do what you may do with the agent's socket or your
+The web UI listens only on the loopback address of this machine. The command prints a link that
+works once. Whoever opens it gets the access that you have through the agent's socket or your
 certificate.
 
 To see it on your own machine without a certificate, forward the port through ssh:
@@ -45,8 +45,8 @@ To see it on your own machine without a certificate, forward the port through ss
 		Args:    exactArgs(0),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return c.serve(cmd.Context()) },
 	}
-	cmd.Flags().StringVar(&c.listen, "listen", uiAddress, "loopback `address` of the page; the next free port is taken if another program has it")
-	cmd.Flags().BoolVar(&c.readOnly, "read-only", false, "only show, and give no orders")
+	cmd.Flags().StringVar(&c.listen, "listen", uiAddress, "loopback `address` of the web UI; if the port is in use, the next free one is taken")
+	cmd.Flags().BoolVar(&c.readOnly, "read-only", false, "disable all actions that make changes")
 	addIdleWatts(cmd.Flags(), &c.idleWatts)
 	return cmd
 }
@@ -75,7 +75,7 @@ func (c *uiCmd) serve(ctx context.Context) error {
 	if !client.IsRemote() {
 		fmt.Fprintf(c.out, "Is your browser on another machine? Then run this there first:\n\n  ssh -L %s:127.0.0.1:%s %s\n\n", port, port, status.HostName)
 	}
-	fmt.Fprintln(c.out, "Ctrl-C ends it.")
+	fmt.Fprintln(c.out, "Press Ctrl-C to stop.")
 	return serveUntil(ctx, l, server.Handler())
 }
 
@@ -87,7 +87,7 @@ func listenOnLoopback(address string) (net.Listener, error) {
 		return nil, fmt.Errorf("%w: --listen %s: give an address with a port, such as %s", errUsage, address, uiAddress)
 	}
 	if ip := net.ParseIP(host); host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-		return nil, fmt.Errorf("%w: --listen %s: the page is not encrypted, so it must stay on 127.0.0.1; use ssh -L from another machine", errUsage, address)
+		return nil, fmt.Errorf("%w: --listen %s: the web UI is not encrypted, so it must stay on 127.0.0.1; use ssh -L from another machine", errUsage, address)
 	}
 	l, err := net.Listen("tcp", address)
 	if err != nil {
@@ -111,7 +111,7 @@ func serveUntil(ctx context.Context, l net.Listener, h http.Handler) error {
 	})
 	defer stop()
 	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-		return fmt.Errorf("serve the page: %w", err)
+		return fmt.Errorf("serve the web UI: %w", err)
 	}
 	return nil
 }

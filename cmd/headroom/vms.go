@@ -49,7 +49,7 @@ automatically.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVarP(&c.all, "all", "a", false, "list the VMs of all hosts, as an operator on another machine gets them without --on")
+	cmd.Flags().BoolVarP(&c.all, "all", "a", false, "list the VMs of all hosts (the default with an operator certificate and without --on)")
 	return cmd
 }
 

@@ -1,4 +1,4 @@
-// Package bounded reads whole files that have a limit of size. A path that a person gives may be that
+// Package bounded reads whole files up to a size limit. A path that a person gives may be that
 // of a disk image, or of a device that never ends. The package imports nothing of headroom.
 package bounded
 

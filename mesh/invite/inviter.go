@@ -173,7 +173,7 @@ func (i *Inviter) admit(req request) (Credentials, error) {
 		return Credentials{}, &refusal{http.StatusBadRequest, "the certificate request is not valid"}
 	}
 	if _, err := netip.ParseAddrPort(req.Host.Gossip); err != nil {
-		return Credentials{}, &refusal{http.StatusBadRequest, fmt.Sprintf("%q is no address and port for gossip", req.Host.Gossip)}
+		return Credentials{}, &refusal{http.StatusBadRequest, fmt.Sprintf("%q is not a valid address and port for gossip", req.Host.Gossip)}
 	}
 	if err := i.checkHost(req); err != nil {
 		return Credentials{}, &refusal{http.StatusConflict, err.Error()}

@@ -50,14 +50,14 @@ func ParseToken(text string) (Token, error) {
 	}
 	b, err := base64.RawURLEncoding.DecodeString(code)
 	if err != nil || len(b) < len(t.CA)+len(t.Secret) {
-		return t, fmt.Errorf("%w: a part is missing; copy the whole word", ErrToken)
+		return t, fmt.Errorf("%w: a part is missing; copy the whole token", ErrToken)
 	}
 	b = b[copy(t.CA[:], b):]
 	b = b[copy(t.Secret[:], b):]
 	for len(b) > 0 {
 		n := int(b[0])
 		if len(b) < 1+n || len(t.Addresses) == maxAddresses {
-			return Token{}, fmt.Errorf("%w: a part is missing; copy the whole word", ErrToken)
+			return Token{}, fmt.Errorf("%w: a part is missing; copy the whole token", ErrToken)
 		}
 		var a netip.AddrPort
 		if err := a.UnmarshalBinary(b[1 : 1+n]); err != nil || !a.IsValid() {

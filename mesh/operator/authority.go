@@ -276,7 +276,7 @@ func (a *Authority) Replace(ctx context.Context) ([]Host, error) {
 	ca, err := mesh.ReadCA(dir)
 	if errors.Is(err, os.ErrNotExist) {
 		if err := os.RemoveAll(dir); err != nil {
-			return nil, fmt.Errorf("folder of the new CA: %w", err)
+			return nil, fmt.Errorf("directory of the new CA: %w", err)
 		}
 		if err := mesh.CreateCA(dir, a.trust.Cluster); err != nil {
 			return nil, err

@@ -106,7 +106,7 @@ func (a *Authority) RevokeOperator(ctx context.Context, name string, force bool)
 	hasName := func(o mesh.Operator) bool { return o.Name == name }
 	if !force && !slices.ContainsFunc(issued, hasName) { // a misspelt name must not look like a success
 		return nil, fmt.Errorf("%s has issued no valid certificate to %.70q: `headroom cert operator` lists them; "+
-			"if a copy of that folder has, add --force", a.dir, name)
+			"if a copy of that directory has, add --force", a.dir, name)
 	}
 	if _, err := a.SyncTrust(ctx); err != nil {
 		return nil, err

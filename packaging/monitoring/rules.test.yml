@@ -32,7 +32,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: info, job: headroom, instance: hv1}
             exp_annotations:
-              summary: 2 VMs of hv1 would find no other host
+              summary: 2 VMs of hv1 could not fail over to another host
               description: "`headroom capacity` says which, and what runs out."
   - name: hv2 sleeps and wakes, hv3 sleeps and does not wake, and the agent of hv4 is gone
     interval: 1m

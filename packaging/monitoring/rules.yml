@@ -18,8 +18,8 @@ groups:
         expr: max by (job, member) (headroom_asleep_overdue) == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.member }} has switched itself off, and does not wake"
-          description: Switch it on by hand. `headroom power` on another host says more.
+          summary: "{{ $labels.member }} is asleep and failed to wake"
+          description: Power it on manually. `headroom power` on another host says more.
       - alert: HeadroomNeedsOperator
         expr: headroom_orphans > 0 or increase(headroom_alarms_total[15m]) > 0
         labels: {severity: critical}
@@ -66,7 +66,7 @@ groups:
         for: 1h
         labels: {severity: info}
         annotations:
-          summary: "{{ $value }} VMs of {{ $labels.instance }} would find no other host"
+          summary: "{{ $value }} VMs of {{ $labels.instance }} could not fail over to another host"
           description: "`headroom capacity` says which, and what runs out."
       - alert: HeadroomForecastsTooLow
         expr: |
@@ -76,7 +76,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: VMs need more CPU than forecast, more often than they should
-          description: One peak in 20 should be above the 95th percentile of its forecast. A lower planner.high leaves more room.
+          description: One peak in 20 should be above the 95th percentile of its forecast. A lower planner.high leaves more spare capacity.
       - alert: HeadroomInfluxDBLosesPoints
         expr: increase(headroom_influxdb_points_total{result="lost"}[15m]) > 0
         labels: {severity: warning}

@@ -175,7 +175,7 @@ func (d Destination) handleTimer(at Moment, t TimerFired) (Destination, []Effect
 		e.Stranded = true
 		return d.withEntry(e), []Effect{Alarm{t.VM, fmt.Sprintf(
 			"the VM is paused: its copy here is complete, and waits for %s to commit or abort the migration. "+
-				"Check that host and its agent. If it is gone for good, decide with `headroom orphans`", r.Source)}}
+				"Check that host and its agent. If it is gone permanently, decide with `headroom orphans`", r.Source)}}
 	case t.Kind == TimerRetry && (r.State == DestCommitted || r.State == DestAborting):
 		return d.askAgain(e)
 	case t.Kind == TimerRetry && r.State == DestOwned && e.ArrivalUnstamped:

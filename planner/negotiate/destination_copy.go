@@ -83,7 +83,7 @@ func (d Destination) handleLateCopy(e Entry) (Destination, []Effect) {
 		return d.withEntry(e), []Effect{e.newDestroyCopy()}
 	}
 	e.Record.State, e.Record.Reason = DestIncoming, "the copy came after the lease had expired"
-	return d.persistEntry(e, Alarm{r.VM, "the VM came in after its lease had expired. The migration goes on; check the hook with `headroom doctor`"})
+	return d.persistEntry(e, Alarm{r.VM, "the VM came in after its lease had expired. The migration continues; check the hook with `headroom doctor`"})
 }
 
 // handleCopyGone handles that there is no copy: one that was seen has gone, or libvirt
@@ -125,7 +125,7 @@ func (d Destination) handleStatus(ev Received) (Destination, []Effect) {
 		}
 	}
 	if len(d.StatusRequests) >= d.Limits.MaxStatusRequests {
-		return d, []Effect{Note{m.VM, "too many questions wait for libvirt: this one is ignored"}}
+		return d, []Effect{Note{m.VM, "too many requests are waiting for libvirt: this one is ignored"}}
 	}
 	d.LastQuery++
 	d.StatusRequests = append(append([]StatusRequest(nil), d.StatusRequests...), q)

@@ -306,7 +306,7 @@ func (s Source) handlePersistFailed(e PersistFailed) (Source, []Effect) {
 
 // journalAlarm is the alarm of a host that cannot write its journal.
 func journalAlarm(e PersistFailed) Alarm {
-	return Alarm{e.VM, "the journal cannot be written, and no migration goes on without it. Check the disk of the agent's data directory: " + e.Err}
+	return Alarm{e.VM, "the journal cannot be written, and no migration can continue without it. Check the disk of the agent's data directory: " + e.Err}
 }
 
 func (s Source) newSend(kind Kind) Send {

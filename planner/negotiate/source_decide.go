@@ -45,8 +45,8 @@ func (s Source) repeatQueries(at Moment) (Source, []Effect) {
 	effects = append(effects, s.newTimer(TimerAsk, max(s.Timing.PollInterval, s.Timing.resendDelay(s.Tries, at.Random))))
 	if s.Tries == undecidedAlarmTries {
 		effects = append(effects, Alarm{s.Record.VM, fmt.Sprintf(
-			"the migration to %s has failed, and it is not known yet on which host the VM is: it may be paused until libvirt here and the agent there answer. "+
-				"If %s is gone for good, decide with `headroom orphans`", s.Record.To, s.Record.To)})
+			"the migration to %s has failed, and it is not known yet on which host the VM is: it may be paused until libvirt here and "+
+				"the agent there answer. If %s is gone permanently, decide with `headroom orphans`", s.Record.To, s.Record.To)})
 	}
 	return s, effects
 }

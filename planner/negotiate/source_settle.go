@@ -36,7 +36,7 @@ func (s Source) resendDecision(at Moment) (Source, []Effect) {
 	if s.Tries == unconfirmedAlarmTries && s.StaysHere() {
 		effects = append(effects,
 			Alarm{s.Record.VM, fmt.Sprintf("the VM stays here and works, but it cannot be moved before %s confirms that it has dropped the copy. "+
-				"If that host is gone for good, close the migration with `headroom orphans`", s.Record.To)})
+				"If that host is gone permanently, close the migration with `headroom orphans`", s.Record.To)})
 	}
 	if s.Record.Resume || s.Contested || (s.Phase == PhaseCommitting && !s.isGoneHere()) {
 		var look []Effect

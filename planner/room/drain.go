@@ -134,7 +134,7 @@ func (c *Cluster) beginDrain(r DrainRequest, a *answers) *drain {
 			continue
 		}
 		d.plan.During = append(d.plan.During, h.Name)
-		d.empty.closeHost(h, "is to be drained meanwhile")
+		d.empty.closeHost(h, "has a planned drain in that period")
 		if r.OrderedAt.IsZero() || cmp.Or(h.Absence.OrderedAt.Compare(r.OrderedAt), cmp.Compare(h.ID, r.Host)) < 0 {
 			d.prior = append(d.prior, c.listLeavingUnits(h, turnBefore)...)
 		} else {
@@ -331,7 +331,7 @@ func (d *drain) describeConcessions(p *packing, m *Move, announced *concession) 
 		notes, announced.shares = append(notes, "suspended until it returns: it "+why), true
 	}
 	if to.Absence != nil {
-		notes = append(notes, to.Name+" is to be drained too, at another time")
+		notes = append(notes, to.Name+" also has a planned drain, at another time")
 	}
 	return strings.Join(notes, "; ")
 }

@@ -43,9 +43,9 @@ func (s *Sheet) WhenEmpty() *Sheet {
 func (s *Sheet) CheckEmpty() error {
 	switch {
 	case s == nil:
-		return errors.New("it does not describe its room")
+		return errors.New("it sent no capacity report")
 	case len(s.VMs)+len(s.Holds)+len(s.Expected)+len(s.Containers)+len(s.ShutOff) > 0 || s.Absence != nil || s.Closed != "":
-		return errors.New("its room is not that of an empty host")
+		return errors.New("its capacity report is not that of an empty host")
 	}
 	if err := new(*s).checkAndTrim(false); err != nil {
 		return err
@@ -61,13 +61,13 @@ func (s *Sheet) CheckEmpty() error {
 		ok = ok && peakOf(&series) == 0
 	}
 	if !ok {
-		return errors.New("its room has figures that cannot be")
+		return errors.New("its capacity report has invalid values")
 	}
 	if slices.ContainsFunc(slices.Concat(s.MachineTypes, s.Pools, s.Networks, []string{s.Platform}), func(name string) bool { return len(name) > maxText }) {
-		return fmt.Errorf("its room has a name of more than %d bytes", maxText)
+		return fmt.Errorf("its capacity report has a name of more than %d bytes", maxText)
 	}
 	if text, err := json.Marshal(s); err != nil || len(text) > maxEmptyBytes {
-		return fmt.Errorf("the description of its room is longer than %d KiB", maxEmptyBytes>>10)
+		return fmt.Errorf("its capacity report is larger than %d KiB", maxEmptyBytes>>10)
 	}
 	return nil
 }

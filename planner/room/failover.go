@@ -103,9 +103,9 @@ func (l lossCase) describe() string {
 	if len(l.lost) == 0 {
 		return "the drain of " + others[0].Name
 	}
-	text := "the loss of " + l.lost[0].Name
+	text := "the failure of " + l.lost[0].Name
 	if len(l.lost) > 1 {
-		text = "the loss of zone " + l.lost[0].Zone
+		text = "the failure of zone " + l.lost[0].Zone
 	}
 	if len(others) > 0 {
 		text += " during the drain of " + others[0].Name

@@ -17,7 +17,7 @@ func (u *unit) whyHarmful(h *host) string {
 		return CutText(h.Avoided, maxText)
 	}
 	if h.RecurringMemory > 0 && h.memoryLeft(0, u.needs...) < h.RecurringMemory {
-		return fmt.Sprintf("needs %.0f MiB of its free memory for its own work at times", h.RecurringMemory)
+		return fmt.Sprintf("needs %.0f MiB of its free memory for peaks of its own processes", h.RecurringMemory)
 	}
 	slowdown := u.from.rules.CoresPerCore(h.CoreSpeed)
 	for _, n := range u.needs {

@@ -21,7 +21,7 @@ func TestOptionalDrainDoesNoHarm(t *testing.T) {
 		"fast enough cores": {func(a, b *planner.Host) { a.CoreSpeed, b.CoreSpeed = 1.5, 1 }, ""},
 		"busy pinned CPUs":  {func(a, b *planner.Host) { pin(a, 0, 1, 2); pin(b, 1, 2) }, "other pinned VMs"},
 		"other pinned CPUs": {func(a, b *planner.Host) { pin(a, 0, 1, 2); pin(b, 3, 4) }, ""},
-		"a large job":       {func(_, b *planner.Host) { b.RecurringMemory = 26 << 10 }, "its own work"},
+		"a large job":       {func(_, b *planner.Host) { b.RecurringMemory = 26 << 10 }, "its own processes"},
 		"a small job":       {func(_, b *planner.Host) { b.RecurringMemory = 20 << 10 }, ""},
 	} {
 		a, b := hostOf("a", newVM("web", 0.2, 2.2)), hostOf("b", newVM("db", 1, 1))

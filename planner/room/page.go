@@ -79,7 +79,7 @@ func (s *Sheet) EncodePage(q Query) ([]byte, error) {
 		vms = append(vms, text)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("describe the room of this host: %w", err)
+		return nil, fmt.Errorf("encode this host's capacity report: %w", err)
 	}
 	return slices.Concat([]byte(`{"vms":[`), bytes.Join(vms, []byte(",")), []byte("],"), rest[len("{"):]), nil
 }
@@ -169,7 +169,7 @@ func (s *Sheet) checkAndTrim(hasProfiles bool) error {
 		s.Power.StaysFor = min(max(0, s.Power.StaysFor), longestStay)
 	}
 	if s.Closed = CutText(s.Closed, maxText); !ok {
-		return errors.New("its answer has figures that cannot be")
+		return errors.New("its answer has invalid values")
 	}
 	return nil
 }

@@ -72,7 +72,7 @@ func (c *Cluster) Place(needs []planner.Need, examples Examples) []Placement {
 	out = empty.placeNewVMs(needs, examples)
 	for _, p := range out {
 		for i := 0; i < len(p.Choices) && !p.Runs && !p.IsHeld; i++ {
-			p.Choices[i].Reason += "; the drain of " + away[0].Name + " may need that room"
+			p.Choices[i].Reason += "; the drain of " + away[0].Name + " may need that capacity"
 		}
 	}
 	return out
@@ -160,18 +160,18 @@ func describeChoice(o *option, n *planner.Need, mean *risk.Demand) Choice {
 	if len(week) > 0 {
 		out.Cores = float64(week[len(week)*95/100]) / o.scale
 	}
-	out.Reason = fmt.Sprintf("adds a risk of %.0f core-seconds; the host peaks at %.0f %% and keeps %.0f MiB", o.risk, 100*after.peak, out.MemoryLeft)
+	out.Reason = fmt.Sprintf("adds a risk of %.0f core-seconds; the host peaks at %.0f %% and keeps %.0f MiB free", o.risk, 100*after.peak, out.MemoryLeft)
 	if r, isShort := findShortage(&o.load, mean); isShort {
 		out.Lacks = r.String()
 		out.Reason += "; it will be short of " + out.Lacks
 	} else if after.peak > 1 {
-		out.Reason += fmt.Sprintf("; it will be short at that peak, for less than %.0f %% of the time", 100*shortShare)
+		out.Reason += fmt.Sprintf("; it will be overloaded at that peak, for less than %.0f %% of the time", 100*shortShare)
 	}
 	if why := o.whyNoCoresForSlot(out.Cores); why != "" {
 		out.Reason += "; it would hold no slot for the VM, which " + why
 	}
 	if o.Absence != nil {
-		out.Reason += "; it is to be drained"
+		out.Reason += "; it has a planned drain"
 	}
 	if o.definesVM(n.Name) {
 		out.Reason += "; the VM is defined there already"

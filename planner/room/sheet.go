@@ -145,9 +145,9 @@ func (s *Sheet) closeIfExhausted(h *planner.Host) {
 	if !h.Complete || s.Limits[risk.CPU] >= leastCores && s.Memory > 0 {
 		return
 	}
-	s.Closed = "the host's own work and its reserve take all its cores"
+	s.Closed = "the host's own processes and its reserve take all its cores"
 	if s.Memory <= 0 {
-		s.Closed = "the host's own work and its reserve take all its memory"
+		s.Closed = "the host's own processes and its reserve take all its memory"
 	}
 	s.Limits[risk.CPU] = max(s.Limits[risk.CPU], leastCores)
 	s.Memory = max(s.Memory, 0)

@@ -70,7 +70,7 @@ func (c *Cluster) ChooseSleeper() SleepPlan {
 	var candidates []*host
 	for _, h := range c.hosts {
 		if h.Power.StaysFor > 0 {
-			return SleepPlan{Why: fmt.Sprintf("%s was woken lately, so no host sleeps for %s", h.Name, h.Power.StaysFor.Round(time.Second))}
+			return SleepPlan{Why: fmt.Sprintf("%s was woken recently, so no host sleeps for %s", h.Name, h.Power.StaysFor.Round(time.Second))}
 		}
 		if h.Avoided != "" { // it would receive VMs, or N+1 would rest on it
 			return SleepPlan{Why: "no host sleeps because of " + h.Name + ": " + CutText(h.Avoided, maxText)}
@@ -127,9 +127,9 @@ func (c *Cluster) whyNoneSleeps(asker planner.HostID) string {
 		case h.Closed != "":
 			return h.Name + " takes no VMs: " + h.Closed
 		case h.Power == nil && (asker == "" || h.ID != asker):
-			return "the agent of " + h.Name + " is too old to know of sleep: upgrade it"
+			return "the agent of " + h.Name + " is too old to support sleep: upgrade it"
 		case slices.ContainsFunc(h.VMs, func(vm VM) bool { return vm.Need.Profile == nil && !vm.Arrives }):
-			return h.Name + " has not told the demand of its VMs"
+			return h.Name + " has not reported the demand of its VMs"
 		}
 	}
 	return ""
@@ -163,12 +163,12 @@ func (s *sleepCheck) planSleep(h *host) SleepPlan {
 	}
 	plan.Cost, plan.Saves = planner.CoreSeconds(cost), planner.CoreSeconds(c.priceHours(riskHours-onceShare*cycleHours))
 	if s.mustPay && !(plan.Cost < plan.Saves) {
-		plan.Why = fmt.Sprintf("the risk and the moves would cost %.0f core-seconds, and its sleep saves %.0f", plan.Cost, plan.Saves)
+		plan.Why = fmt.Sprintf("the risk and the migrations would cost %.0f core-seconds, and its sleep saves %.0f", plan.Cost, plan.Saves)
 		return plan
 	}
 	if plan.Why = s.whyTooFew(after); plan.Why == "" && s.mustPay {
 		if r := after.weighRelief([]*host{newHost(h.WhenEmpty(), c.speed, c.now)}, float64(plan.Saves), s.answers); r.sleeper != nil {
-			plan.Why = "its room would lower the risk of " + r.source.Name
+			plan.Why = "its capacity would lower the risk of " + r.source.Name
 		}
 	}
 	if plan.Why == "" {
@@ -181,11 +181,11 @@ func (s *sleepCheck) planSleep(h *host) SleepPlan {
 func (s *sleepCheck) whyNeeded(h *host) string {
 	switch {
 	case h.Absence != nil:
-		return "a drain of it is planned"
+		return "it has a planned drain"
 	case len(h.Expected) > 0:
-		return "it holds room for the drain of another host"
+		return "it has reserved capacity for the drain of another host"
 	case s.keepsFailover && len(s.cluster.hosts) <= 2:
-		return "one host alone would not survive a loss"
+		return "a single host cannot provide N+1"
 	case s.keepsFailover && s.cluster.countZones(nil) == 2 && s.cluster.countZones(h) == 1:
 		return "all other awake hosts are in one zone, after whose failure none could wake it"
 	}
@@ -210,7 +210,7 @@ func (s *sleepCheck) whyZoneLossFails(after *Cluster) string {
 		whole := slices.DeleteFunc(slices.Clone(s.before.hosts), func(h *host) bool { return !strings.EqualFold(h.Zone, name) })
 		g := s.findGapIn(after, []lossCase{{lost: zone}})
 		if g.lacks != "" && s.findGapIn(s.before, []lossCase{{lost: whole}}).lacks == "" {
-			return fmt.Sprintf("without it, the loss of zone %s would leave %s no place: %s", name, g.move.Name, g.move.Why)
+			return fmt.Sprintf("without it, the failure of zone %s would leave no host for %s: %s", name, g.move.Name, g.move.Why)
 		}
 	}
 	return ""
@@ -220,7 +220,7 @@ func (s *sleepCheck) whyZoneLossFails(after *Cluster) string {
 func (p *DrainPlan) whyIncomplete() string {
 	for _, m := range p.Moves {
 		if m.To == "" {
-			return m.Name + " has no other place: " + m.Why
+			return m.Name + " fits on no other host: " + m.Why
 		}
 	}
 	if p.announced != (concession{}) {
@@ -260,7 +260,7 @@ func (s *sleepCheck) whyTooFew(after *Cluster) string {
 		cases = append(cases, after.listHostLosses()...)
 	}
 	if g := s.findGapIn(after, cases); g.lacks != "" {
-		return fmt.Sprintf("without it, %s would leave %s no place: %s", g.describe(), g.move.Name, g.move.Why)
+		return fmt.Sprintf("without it, %s would leave no host for %s: %s", g.describe(), g.move.Name, g.move.Why)
 	}
 	if s.keepsFailover {
 		return s.whyZoneLossFails(after)

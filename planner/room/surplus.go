@@ -110,12 +110,12 @@ func (h *host) whyNotEmptied() string {
 	case len(h.Containers) > 0:
 		return "no drain moves its container " + h.Containers[0]
 	case len(h.Holds) > 0:
-		return "it holds room for " + h.Holds[0].Name
+		return "it has reserved capacity for " + h.Holds[0].Name
 	}
 	for i := range h.VMs {
 		vm := &h.VMs[i]
 		if vm.Arrives {
-			return vm.Need.Name + " is on its way to it"
+			return vm.Need.Name + " is migrating to it"
 		}
 		if why := cmp.Or(vm.DrainStays, vm.Stays); why != "" {
 			return vm.Need.Name + " cannot leave: " + why

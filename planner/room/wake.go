@@ -127,7 +127,7 @@ func (c *Cluster) chooseForGaps(cases []lossCase, sleepers []*host, a *answers) 
 			left := p.countLeftOut()
 			if left < homeless[i] && p.changed[sleepers[k].Sheet] != nil {
 				placed += homeless[i] - left
-				why = cmp.Or(why, fmt.Sprintf("without it, %s leaves no place for %d of the VMs", gaps[i].describe(), homeless[i]))
+				why = cmp.Or(why, fmt.Sprintf("without it, %s leaves no host for %d of the VMs", gaps[i].describe(), homeless[i]))
 			}
 			isMended = isMended && left == 0
 		}

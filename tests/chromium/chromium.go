@@ -1,4 +1,4 @@
-// Package chromium starts a browser without a window, for tests of the web page. It needs
+// Package chromium starts a headless browser, for tests of the web UI. It needs
 // Debian's package chromium.
 //
 // Start returns a Browser, which is also a context for the functions of chromedp. Browser.Do

@@ -2,10 +2,10 @@
 // against one keep working, and what it stored opens whole. docs/reference/compatibility.md says
 // what that covers.
 //
-// The folder testdata has a folder for each release, with what it offered and what it wrote. The
+// testdata has a directory for each release, with what it offered and what it wrote. The
 // tests fail if something of that is gone or means something else. Additions need no change here.
-// At a release, `make promises RELEASE=NAME` adds its folder. None is ever changed or removed.
+// At a release, `make promises RELEASE=NAME` adds its directory. None is ever changed or removed.
 //
-// The commands and flags are checked in cmd/headroom, because no package can import a program. A move
-// under a manager is checked in agent, because the drivers are internal to it.
+// The commands and flags are checked in cmd/headroom, because no package can import a program. A
+// migration under a manager is checked in agent, because the drivers are internal to it.
 package compat

@@ -87,7 +87,7 @@ func writeTable(out io.Writer, without, with runResult, simulated bool) error {
 	row("run-queue wait, as the agents measure", n(without.contention, "core-s"), n(with.contention, "core-s"))
 	row("migrations", fmt.Sprint(without.migrations), fmt.Sprintf("%d (%s)", with.migrations, with.moved))
 	row("copy time", "-", n(with.copyS, "s"))
-	row("blackout", "-", fmt.Sprintf("%.0f ms", with.blackoutMS))
+	row("downtime", "-", fmt.Sprintf("%.0f ms", with.blackoutMS))
 	lead := "-"
 	if with.leadS != nil {
 		lead = n(*with.leadS, "s")

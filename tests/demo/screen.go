@@ -136,7 +136,7 @@ func migrationLine(m api.Migration) string {
 		text = fmt.Sprintf("move %s: %s -> %s  %s", m.VMName, m.From, m.To, m.Outcome)
 	}
 	if m.LeadS != nil && m.CopyS != nil && m.BlackoutMS != nil {
-		text += fmt.Sprintf("  copy %.1f s, blackout %.0f ms, %.1f s before the expected contention", *m.CopyS, *m.BlackoutMS, *m.LeadS)
+		text += fmt.Sprintf("  copy %.1f s, downtime %.0f ms, %.1f s before the expected contention", *m.CopyS, *m.BlackoutMS, *m.LeadS)
 		return goodStyle.Render(text)
 	}
 	return warnStyle.Render(text)

@@ -63,7 +63,7 @@ func stopAfterMigration(n *cluster.Node) error {
 		return err
 	}
 	log, err := os.ReadFile(n.Log())
-	if err == nil && !strings.Contains(string(log), "moved as source") && !strings.Contains(string(log), "agent stops when the migrations") {
+	if err == nil && !strings.Contains(string(log), "moved as source") && !strings.Contains(string(log), "waiting for running migrations") {
 		err = errors.New("the agent did not wait for the migration")
 	}
 	return err

@@ -74,7 +74,7 @@ func TestForcedDrain(t *testing.T) {
 		awaitAnswer(t, n, fmt.Sprintf("rules add etcd%d anti-affinity group:etcd", i), "group:etcd")
 	}
 	waitReady(t, home.Client, c.Nodes[1].Client, c.Nodes[2].Client)
-	awaitAnswer(t, home, "capacity", "Without h0, etcd0 has no place", "must not share a host with etcd1", "must not share a host with etcd2")
+	awaitAnswer(t, home, "capacity", "Without h0, etcd0 fits on no host", "must not share a host with etcd1", "must not share a host with etcd2")
 	awaitAnswer(t, home, "drain --dry-run --force", "suspended until it returns", "1 of 1 VMs would leave")
 	awaitAnswer(t, home, "drain --force --wait --timeout 80s", "drained and empty")
 	awaitAnswer(t, home, "undrain --return", "returned")
@@ -103,7 +103,7 @@ func TestExamplesOfTheGuide(t *testing.T) {
 	if err := os.WriteFile(playbook, []byte("- hosts: h0\n  gather_facts: false\n  tasks:\n  "+strings.ReplaceAll(tasks, "\n", "\n  ")), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	awaitAnswer(t, first, "place --vcpus 1 --memory 64M --all-hosts", "Start", "taken from 1 of")
+	awaitAnswer(t, first, "place --vcpus 1 --memory 64M --all-hosts", "Start", "estimated from 1 of")
 	for name, newCommand := range map[string]func() *exec.Cmd{
 		"virt-install": func() *exec.Cmd { return first.Host.Command(t.Context(), "sh", "-c", lines) },
 		"Ansible": func() *exec.Cmd {

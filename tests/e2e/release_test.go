@@ -46,8 +46,8 @@ func playBesideRelease(t *testing.T, commit, capacity string) {
 	// An early release takes an operator for no host, and keeps a revocation that it does not understand.
 	seat := operatorSeat{t, older, current, t.TempDir()}
 	issue := "cert operator --dir " + c.AuthorityDir() + " --host " + older.Host.Addr() + ":7947 "
-	seat.await("", issue+"ann --out "+seat.findFile("ann"), "ann may give orders")
-	seat.await("", issue+"bob --out "+seat.findFile("bob"), "bob may give orders")
+	seat.await("", issue+"ann --out "+seat.findFile("ann"), "ann has read-write access")
+	seat.await("", issue+"bob --out "+seat.findFile("bob"), "bob has read-write access")
 	if knowsOperators {
 		seat.await("ann", "undrain --on "+older.Host.Name(), "is not drained")
 	} else {

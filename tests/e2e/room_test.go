@@ -30,11 +30,11 @@ func TestRoom(t *testing.T) {
 	awaitAnswer(t, home, "reserve", "wiki h2 a new VM")
 	createVMs(t, c, 2, lab.VMOptions{Name: "wiki", Demand: "constant:0.03"})
 	awaitAnswer(t, home, "reserve", "Nothing is reserved")
-	awaitAnswer(t, home, "slots", "CAREFUL", "small")
+	awaitAnswer(t, home, "slots", "WORST-CASE", "small")
 
 	awaitAnswer(t, home, "capacity --check", "h0 2 yes", "h1 1 yes", "h2 1 yes")
 	awaitAnswer(t, other, "rules add mail host h1", "h1")
-	awaitAnswer(t, home, "capacity", "h1 1 no", "Without h1, mail has no place")
+	awaitAnswer(t, home, "capacity", "h1 1 no", "Without h1, mail fits on no host")
 
 	awaitAnswer(t, home, "drain --dry-run --for 2h", "2 of 2 VMs would leave")
 	awaitAnswer(t, home, "drain --at +2m --wait --timeout 90s", "drained and empty")
@@ -107,7 +107,7 @@ func TestUpgradePlaybook(t *testing.T) {
 	}
 	awaitAnswer(t, c.Nodes[0], "undrain", "accepts VMs")
 	awaitAnswer(t, c.Nodes[0], "rules add web host h0", "h0")
-	awaitAnswer(t, c.Nodes[1], "capacity", "Without h0, web has no place")
+	awaitAnswer(t, c.Nodes[1], "capacity", "Without h0, web fits on no host")
 	if out, err := runPlaybook(); err == nil || !strings.Contains(out, "do not fit elsewhere") || strings.Contains(out, "Move the VMs away") {
 		t.Errorf("with a VM that cannot leave: %v:\n%s", err, out)
 	}

@@ -1,9 +1,9 @@
-// Package hostile lets a host that was taken over do its worst. It has a valid certificate and
+// Package hostile simulates a compromised host. It has a valid certificate and
 // the gossip key, and tries each attempt of a table against a real agent on a simulated
 // hypervisor. After each one, the VMs of the others run as before, the agent answers, and
 // another host can still send it VMs.
 //
-// TestOperators does the same for the door of the operators: it tries the certificates of a host, and those of
+// TestOperators does the same for operators' remote access: it tries the certificates of a host, and those of
 // operators who may only read, have expired, are revoked or belong to another cluster.
 //
 // docs/guide/security.md says what such a host can do all the same.

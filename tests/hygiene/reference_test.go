@@ -36,7 +36,7 @@ const settingsHead = `# Settings
 
 This page is generated from ` + "`packaging/headroom.toml`" + `, the annotated example that is installed as
 ` + "`/etc/headroom/headroom.toml`" + `. A file needs only the settings that it changes. Unknown settings are
-errors. Durations are texts such as ` + "`\"250ms\"`, `\"30s\"`, `\"2h\"` or `\"90d\"`" + `.
+errors. Durations are strings such as ` + "`\"250ms\"`, `\"30s\"`, `\"2h\"` or `\"90d\"`" + `.
 [Configure](../guide/configure.md) says which ones matter most.
 
 Apply a change with ` + "`systemctl reload headroom`" + ` or ` + "`systemctl restart headroom`" + `, as the column

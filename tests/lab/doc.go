@@ -14,7 +14,7 @@
 // All state of a lab is stored under its name:
 //
 //	/run/headroom-lab/NAME       state, and mounts that keep the namespaces alive
-//	/var/lib/headroom-lab/NAME   data folders of the hosts
+//	/var/lib/headroom-lab/NAME   data directories of the hosts
 //	cgroup headroom-lab/NAME     all processes
 //
 // A lab therefore exists without a process that owns it, and Down can remove it after

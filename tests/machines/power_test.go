@@ -69,8 +69,8 @@ func TestSleepOnDebian(t *testing.T) {
 	awaitWake(t, sleeper) // the packet is sent again every 30 seconds
 	waitFor(t, home, 10*time.Minute, "headroom migrations --vm batch | grep -w moved")
 	checkRunsOnce(t, "batch", sleeper, home)
-	t.Log(run(t, home, "journalctl -q -u headroom -o cat | grep -E 'woken|is awake|switches itself'"))
-	t.Log(run(t, sleeper, "headroom power; journalctl -q -u headroom -u headroom-sleep -o cat | grep -iE 'sleep|itself|trial'"))
+	t.Log(run(t, home, "journalctl -q -u headroom -o cat | grep -E 'woken|is awake|is powering off'"))
+	t.Log(run(t, sleeper, "headroom power; journalctl -q -u headroom -u headroom-sleep -o cat | grep -iE 'sleep|power|wake test'"))
 	checkJournals(t, g.Machines()...)
 }
 

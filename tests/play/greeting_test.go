@@ -28,7 +28,7 @@ var wantedOutput = map[string]string{
 	"history --since 7d --sort wait":     "Means of 15 VMs",
 	"explain web1":                       "Decision: ",
 	"report --since 14d":                 "Resizing 1 oversized VM",
-	"capacity":                           "RUNS OUT FIRST",
+	"capacity":                           "LIMITING RESOURCE",
 	"drain --on hv2 --dry-run":           "VMs would leave",
 }
 

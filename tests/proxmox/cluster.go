@@ -1,4 +1,4 @@
-// Package proxmox is a STAND-IN for a cluster of Proxmox VE, which cannot be installed where the tests
+// Package proxmox is a MOCK of a cluster of Proxmox VE, which cannot be installed where the tests
 // run. It is not Proxmox VE. Its answers and task logs have the form of those that version 9.2 gave, and what it
 // does follows a reading of the source.
 //

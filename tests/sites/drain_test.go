@@ -187,7 +187,7 @@ func TestDryRunKnowsTheLimitOfTheBlackout(t *testing.T) {
 		s.WarmUp()
 		p := hv1.AskDryRun("force=true")
 		d := hv1.Drain(api.DrainRequest{Force: true})
-		if p.Fits || !strings.Contains(p.Moves[0].Reason, "blackout") || !strings.Contains(d.Note, p.Moves[0].Reason) {
+		if p.Fits || !strings.Contains(p.Moves[0].Reason, "downtime") || !strings.Contains(d.Note, p.Moves[0].Reason) {
 			s.T.Errorf("the dry run says %s, and the drain %q", formatJSON(p.Moves), d.Note)
 		}
 	})

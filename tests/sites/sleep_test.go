@@ -213,10 +213,11 @@ func TestAnswersSayThatAHostSleeps(t *testing.T) {
 				t.Errorf("it says %q", text)
 			}
 		}
-		if advice := Ask[api.Capacity](h, "GET /capacity", nil).Surplus.Explain(0); !strings.HasPrefix(advice[0], "No host could be off beside hv3") {
+		advice := Ask[api.Capacity](h, "GET /capacity", nil).Surplus.Explain(0)
+		if !strings.HasPrefix(advice[0], "No host could be powered off in addition to hv3") {
 			t.Errorf("the advice is %q", advice)
 		}
-		if why := h.askPower().WhyAwake; why != "one host alone would not survive a loss" {
+		if why := h.askPower().WhyAwake; why != "a single host cannot provide N+1" {
 			t.Errorf("it stays awake because %q", why)
 		}
 		Ask[api.VMRules](h, "POST /vms/vm1/rules", api.RuleChange{Add: []api.Rule{{Kind: "host", Value: "hv3", Level: "must"}}})

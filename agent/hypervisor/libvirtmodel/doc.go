@@ -19,7 +19,7 @@
 // destination has it, and ends the process also after a restart of its own. It may wait seconds
 // for the viewer of a console, and for the kernel to free the memory, and returns only then, at End.
 //
-// The two hosts fail apart from each other:
+// The two hosts fail independently:
 //
 //	event                 effect
 //	DestinationLost       The job ends. The source resumes a VM that it has stopped,

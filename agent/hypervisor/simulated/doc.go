@@ -8,7 +8,6 @@
 // NewSampler reads the VMs' CPU counters, and ExampleVM returns VMs whose demand keeps
 // changing.
 //
-// The package starts no goroutine: the world moves on whenever somebody looks at
-// it. It imports the types of agent/hypervisor and bpf. The real driver must not
-// import it.
+// The package starts no goroutine: the world advances whenever it is queried. It imports
+// the types of agent/hypervisor and bpf. The real driver must not import it.
 package simulated

@@ -1,4 +1,4 @@
-// Package xen measures a host on which Xen runs: its VMs, which are no processes of this
+// Package xen measures a host on which Xen runs: its VMs, which are not processes of this
 // kernel, and its CPUs and memory, of which this kernel sees only a part. The agent runs in
 // Domain-0, the VM that manages the host.
 //
@@ -8,10 +8,10 @@
 //
 // # How waiting is measured
 //
-// Xen counts exactly how long each virtual CPU ran, but tells nobody how long it waited for
-// a physical one. So the Sampler looks at all virtual CPUs about fifty times a second, or
+// Xen counts exactly how long each virtual CPU ran, but does not report how long it waited for
+// a physical one. So the Sampler polls all virtual CPUs about fifty times a second, or
 // five times if none has waited lately. One that neither runs nor has blocked is waiting. The
-// share of such looks, applied to the time in which it did not run, is its run-queue wait.
+// share of such polls, applied to the time in which it did not run, is its run-queue wait.
 //
 // # Versions
 //

@@ -195,7 +195,7 @@ func (g *Gate) WhyUnstable() string {
 }
 
 func describeUntil(why string, until time.Time) string {
-	return why + "; that counts until " + until.Local().Format("Mon 15:04 MST")
+	return why + "; this applies until " + until.Local().Format("Mon 15:04 MST")
 }
 
 // WhyAvoided says why the host takes no VM for load balancing or packing; empty: it takes them.

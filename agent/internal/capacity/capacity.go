@@ -49,7 +49,7 @@ func (s *Checker) Capacity(ctx context.Context) (api.Capacity, error) {
 	cluster := c.NewCluster(ctx)
 	losses := cluster.CheckLosses()
 	out := api.Capacity{At: began.UTC(), Hosts: newLosses(&g, losses.Hosts), Zones: newLosses(&g, losses.Zones), More: []api.MoreVMs{},
-		Silent: g.Unreachable, Notes: append(c.ListNotes(), s.node.Hosts.ListSleepNotes("when a host is lost, or the others could not lose one")...)}
+		Silent: g.Unreachable, Notes: append(c.ListNotes(), s.node.Hosts.ListSleepNotes("when a host fails, or to restore N+1")...)}
 	out.Fits = len(g.Unreachable) == 0 && !slices.ContainsFunc(out.Hosts, func(l api.Loss) bool { return !l.Fits })
 	if len(g.Unreachable) == 0 {
 		out.Surplus = newSurplus(cluster.FindSurplus(&losses), s.node.Hosts.ListSleepingNames())

@@ -42,7 +42,7 @@ type Drainer struct {
 func Open(n *node.Node, surveyor *survey.Surveyor, holds *reservations.Keeper) (*Drainer, error) {
 	terms, err := journalmap.Open[string, room.DrainTerms](n.Journal, "drain/terms/")
 	if err != nil {
-		return nil, fmt.Errorf("read the terms of the drain: %w", err)
+		return nil, fmt.Errorf("read the options of the drain: %w", err)
 	}
 	return &Drainer{node: n, survey: surveyor, holds: holds, terms: terms, started: time.Now(),
 		previewing: make(node.Semaphore, 1), replanning: make(node.Semaphore, 1)}, nil

@@ -9,7 +9,7 @@ import (
 	"headroom/planner"
 )
 
-var errAbsence = fmt.Errorf("%w: give a time without this host of at most a week", api.ErrInvalid)
+var errAbsence = fmt.Errorf("%w: give a maintenance duration of at most a week", api.ErrInvalid)
 
 // NewOrder checks the request for a drain, and returns it as it is kept.
 func NewOrder(r api.DrainRequest, now time.Time) (orders.Drain, error) {

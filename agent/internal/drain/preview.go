@@ -51,7 +51,7 @@ func (s *Drainer) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Dra
 		s.previews.addPlan(order, plan.DrainPlan)
 	}
 	out.Notes = slices.Concat(out.Notes, s.warnOfLaterDrains(ctx, plan, request), s.warnOfSlots(),
-		s.node.Hosts.ListSleepNotes("if VMs lack room in this drain, or if the other hosts could then not lose one more"))
+		s.node.Hosts.ListSleepNotes("if this drain needs its capacity, or to keep N+1"))
 	if staying := plan.CountStaying(); staying > 0 && !order.Force {
 		order.Force = true
 		out.MoreWithForce = max(0, staying-s.packSheets(ctx, plan.Reports, order, plan.offline, request).CountStaying())
@@ -71,7 +71,7 @@ func (s *Drainer) warnOfLaterDrains(ctx context.Context, plan *madePlan, r room.
 		s.packSheets(ctx, plan.Reports, plan.drain.order, plan.offline, r).CountStaying() <= plan.CountStaying() {
 		return nil
 	}
-	return []string{"End this drain before the planned one of " + names.ListFew(later) + " begins: there is no room for both."}
+	return []string{"End this drain before the planned one of " + names.ListFew(later) + " begins: there is not enough capacity for both."}
 }
 
 // warnOfSlots names the VMs that callers were told to start here.

@@ -126,7 +126,7 @@ func (s *Drainer) watchDeadline() {
 		return
 	}
 	s.alarmedFor = order.Due
-	text := fmt.Sprintf("%s was to be empty by %s, and still has %s; `headroom drain --dry-run` says why",
+	text := fmt.Sprintf("%s was scheduled to be empty by %s, and still has %s; `headroom drain --dry-run` says why",
 		s.node.Name, order.Due.Format(time.RFC3339), names.ListFew(left))
 	s.node.Logger.Error("the planned drain is late", "detail", text)
 	s.node.Alarm("", text)
@@ -155,5 +155,5 @@ func (s *Drainer) WarnOfOrder(r api.DrainRequest) string {
 	if len(staying) == 0 {
 		return ""
 	}
-	return "as things are, the host will not be empty: it would keep " + names.ListFew(staying)
+	return "the host is not expected to become empty: it would keep " + names.ListFew(staying)
 }

@@ -1,7 +1,7 @@
 // Package driver says what the agent needs of a platform: its VMs with their processes and rules, a
-// verdict on a destination, and a move that can be followed. Begin at Driver.
+// verdict on a destination, and a migration that can be tracked. Begin at Driver.
 //
-// Each folder below has one driver, or what some of them share. Only agent/platforms.go may import them.
+// Each subdirectory has one driver, or what some of them share. Only agent/platforms.go may import them.
 package driver
 
 import (

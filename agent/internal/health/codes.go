@@ -60,7 +60,7 @@ var kinds = map[Code]kind{
 		remedy: "run `headroom orphans` on {host}, and follow its advice"},
 	HostUnreachable: {severity: api.SeverityCritical, beginDelay: 4, endDelay: 1,
 		remedy: "run `systemctl start headroom` and `headroom doctor` on {host}, and check port 7946 (TCP and UDP); " +
-			"if it is gone for good, run `headroom revoke {id}` on the machine with the CA"},
+			"if it is gone permanently, run `headroom revoke {id}` on the machine with the CA"},
 	HostNotWaking: {severity: api.SeverityCritical, beginDelay: 1, endDelay: 1,
 		remedy: "power {host} on by hand"},
 	ConnectionFailed: {severity: api.SeverityCritical, beginDelay: 2, endDelay: 1,
@@ -104,7 +104,7 @@ var kinds = map[Code]kind{
 	SamplerLimit: {severity: api.SeverityWarning, endDelay: 1,
 		remedy: "raise sampling.max_vms on {host}, and restart its agent"},
 	AdviceWaiting: {severity: api.SeverityInfo, beginDelay: 2, endDelay: 10,
-		remedy: "see `headroom explain VM`, and run `headroom migrate VM` if you agree"},
+		remedy: "see `headroom explain VM`, and run `headroom approve VM` if you agree"},
 	HostInMaintenance: {severity: api.SeverityInfo, beginDelay: 4, endDelay: 1,
 		remedy: "when {host} is back, run `headroom undrain` on it"},
 }

@@ -31,9 +31,9 @@ type Transport interface {
 }
 
 // ErrTooOld means that another host does not know a method.
-var ErrTooOld = errors.New("its agent is too old for this question: upgrade it")
+var ErrTooOld = errors.New("its agent is too old for this request: upgrade it")
 
-var errNoCluster = errors.New("this host stands alone: add it to a cluster with `headroom join`")
+var errNoCluster = errors.New("this host is standalone: add it to a cluster with `headroom join`")
 
 // Refusal is the error of a host that has received a request and declined it.
 type Refusal string

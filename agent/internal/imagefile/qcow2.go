@@ -61,7 +61,7 @@ const (
 
 var (
 	// ErrNotQcow2 means that a file does not begin like a qcow2 image.
-	ErrNotQcow2 = errors.New("it is no qcow2 file")
+	ErrNotQcow2 = errors.New("it is not a qcow2 file")
 	// ErrUnsupported means that an image has a feature with which it cannot be copied safely.
 	ErrUnsupported = errors.New("headroom does not copy such images")
 

@@ -113,7 +113,7 @@ func (s *Placer) readRequest(r *api.PlaceRequest) (planner.VM, error) {
 	case !(vm.VCPUs >= 0 && vm.VCPUs <= reservations.MaxVCPUs && vm.Memory >= 0 && vm.Memory <= reservations.MaxMemoryMiB):
 		why = fmt.Sprintf("give 1 to %d virtual CPUs, and at most %d MiB", reservations.MaxVCPUs, reservations.MaxMemoryMiB)
 	case r.Like == "" && (vm.VCPUs == 0 || vm.Memory == 0):
-		why = "give the VM's virtual CPUs and memory, its XML, or a VM that it is like"
+		why = "give the VM's virtual CPUs and memory, its XML, or a similar VM"
 	case vm.Memory > 0 && vm.Memory < leastMemoryMiB:
 		why = fmt.Sprintf("no VM runs in %g MiB: give the memory with its unit, such as %gG", vm.Memory, vm.Memory)
 	case !(r.ReserveS >= 0 && r.ReserveS <= reservations.MaxSlotTime.Seconds()):
@@ -135,7 +135,7 @@ func (s *Placer) beginPlacing(ctx context.Context, r *api.PlaceRequest, vm *plan
 		return nil, err
 	}
 	if r.AllHosts && len(g.Unreachable) > 0 {
-		return nil, fmt.Errorf("%w: the VM may be on a host that is silent%s", api.ErrConflict, survey.DescribeUnreachable(g.Unreachable))
+		return nil, fmt.Errorf("%w: the VM may be on an unreachable host%s", api.ErrConflict, survey.DescribeUnreachable(g.Unreachable))
 	}
 	p, need := &placing{Reports: g, problems: map[planner.HostID]string{}}, room.OutlineVM(vm)
 	p.sleeping = s.node.Hosts.ListSleeping()
@@ -185,7 +185,7 @@ func (p *placing) closeSilentZones(need *planner.Need) {
 func (p *placing) explainNoRoom(i int, refused []room.Refusal) error {
 	text := "no host takes " + cmp.Or(p.needs[i].Name, "the VM")
 	if len(p.needs) > 1 {
-		text = fmt.Sprintf("only %d of the %d VMs find a host", i, len(p.needs))
+		text = fmt.Sprintf("only %d of the %d VMs can be placed", i, len(p.needs))
 	}
 	for _, r := range refused[:min(len(refused), shownRefusals)] {
 		text += "; " + r.Host + ": " + r.Text

@@ -40,13 +40,13 @@ func (s *Placer) addSleeperTo(ctx context.Context, refusal error, p *placing, ne
 			continue
 		}
 		if err := s.node.WakeHost(ctx, sheet.ID); err != nil {
-			return fmt.Errorf("%w; %s has the room, and is not woken: %w", refusal, sheet.Name, err)
+			return fmt.Errorf("%w; %s has the capacity, but cannot be woken: %w", refusal, sheet.Name, err)
 		}
 	}
 	if isOrder {
-		return fmt.Errorf("%w; there is room on %s, which is being woken: ask again in some minutes", refusal, names.ListFew(hosts))
+		return fmt.Errorf("%w; there is capacity on %s, which is being woken: try again in a few minutes", refusal, names.ListFew(hosts))
 	}
-	return fmt.Errorf("%w; there is room on %s, which is asleep: add --reserve, or run `headroom power wake %s`", refusal, names.ListFew(hosts), hosts[0])
+	return fmt.Errorf("%w; there is capacity on %s, which is asleep: add --reserve, or run `headroom power wake %s`", refusal, names.ListFew(hosts), hosts[0])
 }
 
 func countUnplaced(all []room.Placement) (n int) {

@@ -38,7 +38,7 @@ func (s *Service) tendNeeds(ctx context.Context) {
 	}
 	members := s.opts.Hosts.ListPeers()
 	if lost := w.noteMembers(members); lost != nil {
-		s.wakeAny(ctx, wakeRequest{Reason: lost.Name + " is lost", Replaces: planner.HostID(lost.ID)})
+		s.wakeAny(ctx, wakeRequest{Reason: lost.Name + " is down", Replaces: planner.HostID(lost.ID)})
 		return
 	}
 	if id := s.chooseForQuorum(booting, sleeping); id != "" {

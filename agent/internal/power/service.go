@@ -1,8 +1,8 @@
 // Package power lets this host sleep, and wakes others. The rules are those of package room. Begin at Service:
-// sleep.go has the way of this host, wake.go what it does for the others, and book.go what it remembers.
+// sleep.go puts this host to sleep, wake.go wakes the others, and book.go stores the state.
 //
-// A host only ever switches itself off, and only it can say that it sleeps. All that another host can ask for is
-// that a sleeper is woken.
+// A host only ever powers itself off, and only it can say that it sleeps. Other hosts can only request that a
+// sleeping host is woken.
 package power
 
 import (
@@ -176,7 +176,7 @@ func (s *Service) DescribeForSheet() *room.Power {
 // WhyClosed says why this host takes no VM, even if an operator ends its drain; empty: there is no such reason.
 func (s *Service) WhyClosed() string {
 	if s.status.Load().state == api.PowerSwitchingOff {
-		return "the host is switching itself off"
+		return "the host is powering itself off"
 	}
 	return ""
 }

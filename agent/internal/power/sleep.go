@@ -66,7 +66,7 @@ func (s *Service) tendSleep(ctx context.Context) {
 	case plan.Why != "":
 		next.whyAwake, next.isAdvised = plan.Why, false
 	case !isAuto:
-		next.whyAwake, next.isAdvised = fmt.Sprintf("its mode is %s: `headroom power sleep` lets it sleep", s.opts.Policy().Mode), true
+		next.whyAwake, next.isAdvised = fmt.Sprintf("its mode is %s: `headroom power sleep` puts it to sleep", s.opts.Policy().Mode), true
 		if !wasAdvised {
 			s.publishEvent(eventSleep, s.opts.Name, s.opts.Name+" could sleep, and "+next.whyAwake)
 		}
@@ -124,7 +124,7 @@ func hasMovedTwiceLately(vm *planner.VM) bool {
 
 const (
 	whyNotAllowed = "power.may_sleep is false in its configuration"
-	whyNoTrial    = "it has not been woken in a trial: run `headroom power trial`"
+	whyNoTrial    = "it has not passed the wake test: run `headroom power trial`"
 )
 
 // whyNotNow says what this host knows against any sleep; empty: nothing.
@@ -135,9 +135,9 @@ func (s *Service) whyNotNow() string {
 	case !s.opts.Config().MaySleep:
 		return whyNotAllowed
 	case isDraining && !order.ForSleep || isPlanned:
-		return "an operator has ordered its drain"
+		return "an operator has requested its drain"
 	case !ends.IsZero() && time.Until(ends) < leastValidity:
-		return "its certificate ends within two days: renew it"
+		return "its certificate expires within two days: renew it"
 	case len(s.opts.Hosts.ListLivePeers()) == 0:
 		return "no other host is awake that could wake it"
 	}
@@ -173,7 +173,7 @@ func (s *Service) chooseSleeper(ctx context.Context) (room.SleepPlan, *clusterSu
 	return s.askCluster(ctx, func(c *room.Cluster) room.SleepPlan {
 		plan := c.ChooseSleeper()
 		if plan.Host != "" && plan.Host != s.opts.ID {
-			plan.Why = "it is the turn of " + s.opts.Cluster.HostName(plan.Host)
+			plan.Why = "the next host to sleep is " + s.opts.Cluster.HostName(plan.Host)
 		}
 		if plan.Nearest == s.opts.ID {
 			plan.Why = plan.WhyNearestStays
@@ -198,7 +198,7 @@ func (s *Service) askCluster(ctx context.Context, ask func(*room.Cluster) room.S
 		return room.SleepPlan{Why: err.Error()}, nil
 	}
 	if len(survey.Unreachable) > 0 {
-		return room.SleepPlan{Why: survey.Unreachable[0].Host + " is silent: " + survey.Unreachable[0].Problem}, nil
+		return room.SleepPlan{Why: survey.Unreachable[0].Host + " is unreachable: " + survey.Unreachable[0].Problem}, nil
 	}
 	for _, sheet := range survey.Sheets {
 		if sheet.ID != s.opts.ID && sheet.Power != nil && sheet.Power.IsClaiming {
@@ -218,7 +218,7 @@ func (s *Service) beginAttempt(ctx context.Context, a *attempt, weigh weighing) 
 		err = errors.New(plan.Why)
 	} else {
 		s.opts.Rooms.KeepToPlan(plan.Drain)
-		err = s.opts.Orders.BeginSleepDrain(orders.Drain{At: time.Now(), Reason: "it goes to sleep", IsAutomatic: !a.isOrdered})
+		err = s.opts.Orders.BeginSleepDrain(orders.Drain{At: time.Now(), Reason: "it is going to sleep", IsAutomatic: !a.isOrdered})
 	}
 	if err != nil {
 		s.isClaiming.Store(false)
@@ -228,9 +228,9 @@ func (s *Service) beginAttempt(ctx context.Context, a *attempt, weigh weighing) 
 	s.status.Store(&status{state: api.PowerEmptying})
 	why := fmt.Sprintf("that saves %.0f core-seconds and costs %.0f", plan.Saves, plan.Cost)
 	if a.isOrdered {
-		why = "an operator has ordered it"
+		why = "an operator requested it"
 	}
-	s.publishEvent(eventSleep, s.opts.Name, s.opts.Name+" empties itself to sleep: "+why)
+	s.publishEvent(eventSleep, s.opts.Name, s.opts.Name+" is being drained to sleep: "+why)
 	return nil
 }
 
@@ -243,9 +243,9 @@ func (s *Service) OrderSleep(ctx context.Context, r api.SleepRequest) (api.Power
 	case s.opts.Mesh == nil:
 		why = s.opts.Cluster.WhyAlone()
 	case s.opts.Switch == nil:
-		why = "a simulated host cannot switch itself off"
+		why = "a simulated host cannot power itself off"
 	case s.attempt != nil:
-		why = "it is on its way to sleep already"
+		why = "it is already preparing to sleep"
 	case s.opts.Config().MaySleep && !r.IsTrial && s.opts.Book.load().Trial == nil:
 		why = whyNoTrial
 	default:

@@ -37,15 +37,15 @@ const (
 func checkNotice(n *hosts.SleepNotice, now time.Time) error {
 	switch {
 	case n.Sheet == nil:
-		return errors.New("the notice has no sheet")
+		return errors.New("the notice has no capacity report")
 	case n.Since.After(now.Add(maxSkew)) || !n.AlarmAt.After(n.Since) || n.AlarmAt.Sub(n.Since) > longestSleep:
-		return errors.New("the times of the sleep cannot be: check the clocks of both hosts")
+		return errors.New("the sleep times are invalid: check the clocks of both hosts")
 	case len(n.Ports) > maxPorts:
 		return fmt.Errorf("the notice has more than %d ports", maxPorts)
 	}
 	for _, port := range n.Ports {
 		if address, err := net.ParseMAC(port); err != nil || len(address) != 6 {
-			return fmt.Errorf("%.40q is no Ethernet address", port)
+			return fmt.Errorf("%.40q is not an Ethernet address", port)
 		}
 	}
 	n.BootTime, n.ShutOff = min(max(0, n.BootTime), trialBootLimit), n.ShutOff[:min(len(n.ShutOff), hosts.MaxShutOff)]
@@ -75,12 +75,12 @@ func (s *Service) answerNotice(_ context.Context, from planner.HostID, n hosts.S
 		}
 	}
 	if !s.waker.mayNote(from) {
-		return none, errors.New("it has said that less than a minute ago")
+		return none, errors.New("its last notice was less than a minute ago")
 	}
 	if _, err := s.opts.Hosts.ReplaceSleep(r, func(hosts.Sleep) bool { return true }); err != nil {
 		return none, err
 	}
-	s.publishEvent(eventAsleep, r.Name, r.Name+" switches itself off")
+	s.publishEvent(eventAsleep, r.Name, r.Name+" is powering off")
 	return none, nil
 }
 
@@ -109,7 +109,7 @@ func (s *Service) endSleep(r *hosts.Sleep, text string) {
 	over := hosts.Sleep{SleepNotice: hosts.SleepNotice{Since: r.Since}, ID: r.ID, IsOver: true}
 	isNews, err := s.opts.Hosts.ReplaceSleep(over, func(known hosts.Sleep) bool { return !known.IsOver && known.Since.Equal(r.Since) })
 	if err != nil {
-		s.opts.Logger.Error("a host still counts as asleep", "host", r.Name, "err", err)
+		s.opts.Logger.Error("cannot record that a host is awake", "host", r.Name, "err", err)
 	} else if isNews {
 		s.publishEvent(eventAwake, r.Name, text)
 	}
@@ -129,10 +129,10 @@ func (s *Service) answerGreeting(_ context.Context, _ planner.HostID, g greeting
 		case !s.isBack || last == nil || !last.Since.Equal(g.Since) || g.WokenFor <= 0:
 			return false
 		case g.IsLate:
-			k.Trial, news = nil, "has not come back in time, and sleeps no more before a new `headroom power trial`"
+			k.Trial, news = nil, "has not come back in time, and will not sleep again until it passes `headroom power trial`"
 		case last.IsTrial && s.started.Before(last.AlarmAt):
 			k.Trial = &passedTrial{At: time.Now().UTC(), BootTime: min(g.WokenFor, trialBootLimit)}
-			news = fmt.Sprintf("has passed its trial: it was back after %s", k.Trial.BootTime.Round(time.Second))
+			news = fmt.Sprintf("has passed the wake test: it was back after %s", k.Trial.BootTime.Round(time.Second))
 		default:
 			return false
 		}
@@ -224,6 +224,6 @@ func (s *Service) adoptRecord(r hosts.Sleep) {
 	}
 	_, err := s.opts.Hosts.ReplaceSleep(r, func(known hosts.Sleep) bool { return known.Since.Before(r.Since) })
 	if err != nil {
-		s.opts.Logger.Warn("a host that sleeps does not count as asleep", "host", r.Name, "err", err)
+		s.opts.Logger.Warn("cannot record that a host is asleep", "host", r.Name, "err", err)
 	}
 }

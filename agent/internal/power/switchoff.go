@@ -36,7 +36,7 @@ func (s *Service) continueAttempt(ctx context.Context) {
 	a, h := s.attempt, s.opts.Host()
 	if !a.offAt.IsZero() {
 		if time.Since(a.offAt) > stopTime {
-			s.failAttempt(fmt.Sprintf("it still runs %s after it was to be switched off", stopTime))
+			s.failAttempt(fmt.Sprintf("it still runs %s after it should have powered off", stopTime))
 		}
 		return
 	}
@@ -110,7 +110,7 @@ func (s *Service) switchOff(ctx context.Context) {
 		s.endAttempt("not all hosts know that it sleeps: " + err.Error())
 		return
 	}
-	s.publishEvent(eventAsleep, s.opts.Name, s.opts.Name+" switches itself off")
+	s.publishEvent(eventAsleep, s.opts.Name, s.opts.Name+" is powering off")
 	if err := s.opts.Switch.SwitchOff(ctx, time.Until(n.AlarmAt)); err != nil && ctx.Err() == nil {
 		s.failAttempt(err.Error())
 		return
@@ -137,7 +137,7 @@ func (s *Service) newNotice(isTrial bool) hosts.SleepNotice {
 
 // failAttempt is endAttempt for a fault that needs an operator.
 func (s *Service) failAttempt(why string) {
-	s.opts.Alarm(s.opts.Name + " is not switched off: " + why)
+	s.opts.Alarm(s.opts.Name + " did not power off: " + why)
 	s.endAttempt(why)
 }
 
@@ -152,7 +152,7 @@ func (s *Service) endAttempt(why string) {
 	}
 	s.attempt, s.retryAt = nil, time.Now().Add(min(longestRetry, firstRetry<<min(s.failures, 8)))
 	s.failures, s.isUnweighed = s.failures+1, false
-	s.status.Store(&status{state: api.PowerAwake, whyAwake: "it has given up going to sleep: " + why})
+	s.status.Store(&status{state: api.PowerAwake, whyAwake: "its sleep was aborted: " + why})
 	s.isClaiming.Store(false)
 	s.publishEvent(eventSleep, s.opts.Name, s.opts.Name+" stays awake: "+why)
 }
@@ -160,12 +160,12 @@ func (s *Service) endAttempt(why string) {
 // cancelSleep is an operator's order to stay awake.
 func (s *Service) cancelSleep() error {
 	if s.WhyClosed() != "" {
-		return fmt.Errorf("%w: %s is switching itself off; wake it from another host", api.ErrConflict, s.opts.Name)
+		return fmt.Errorf("%w: %s is powering off; wake it from another host", api.ErrConflict, s.opts.Name)
 	}
 	s.deciding.Lock()
 	defer s.deciding.Unlock()
 	if s.attempt != nil && s.attempt.offAt.IsZero() {
-		s.endAttempt("an operator has ordered that")
+		s.endAttempt("an operator requested it")
 	}
 	return nil
 }

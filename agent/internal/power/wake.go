@@ -72,8 +72,8 @@ func findBootLimit(r hosts.Sleep) time.Duration {
 }
 
 func describeFailure(r hosts.Sleep) string {
-	return fmt.Sprintf("%s has not come back within %s: switch it on by hand, and check Wake-on-LAN or power.wake_command; "+
-		"if it is gone for good, use `headroom revoke`", r.Name, findBootLimit(r).Round(time.Minute))
+	return fmt.Sprintf("%s has not come back within %s: power it on manually, and check Wake-on-LAN or power.wake_command; "+
+		"if it is gone permanently, use `headroom revoke`", r.Name, findBootLimit(r).Round(time.Minute))
 }
 
 // wakeRequest asks a host to help with waking a sleeper.
@@ -122,14 +122,14 @@ func (s *Service) replaceWake(read hosts.Sleep, w hosts.Wake) (isReplaced bool, 
 func (s *Service) beginWake(ctx context.Context, r wakeRequest, triesNext bool) error {
 	err := s.noteWake(r.Host, hosts.Wake{Reason: r.Reason, TriesNext: triesNext}, true)
 	if _, errPeers := callAll[struct{}](ctx, s, s.opts.Hosts.ListLivePeers(), methodWake, r); errPeers != nil {
-		s.opts.Logger.Debug("some hosts do not help to wake a sleeper", "err", errPeers)
+		s.opts.Logger.Debug("some hosts did not accept the request to wake a sleeping host", "err", errPeers)
 	}
 	return err
 }
 
 // WakeForPlace wakes a sleeper on which a new VM would have room.
 func (s *Service) WakeForPlace(ctx context.Context, id planner.HostID) error {
-	return s.beginWake(ctx, wakeRequest{Host: id, Reason: "a new VM has no room on the awake hosts"}, true)
+	return s.beginWake(ctx, wakeRequest{Host: id, Reason: "a new VM does not fit on the hosts that are awake"}, true)
 }
 
 // wakeAny wakes the sleeper with most memory that is not being woken, if there is one.
@@ -142,7 +142,7 @@ func (s *Service) wakeAny(ctx context.Context, r wakeRequest) {
 
 func (s *Service) logWakeError(err error) {
 	if err != nil {
-		s.opts.Logger.Error("a sleeper is not woken by this host", "err", err)
+		s.opts.Logger.Error("this host cannot wake a sleeping host", "err", err)
 	}
 }
 
@@ -154,7 +154,7 @@ func (s *Service) WakeHost(ctx context.Context, host string) (api.Power, error) 
 	}
 	sleepers := s.opts.Hosts.ListSleeping()
 	if i := slices.IndexFunc(sleepers, func(r hosts.Sleep) bool { return r.Name == host || string(r.ID) == host }); i >= 0 {
-		err := s.beginWake(ctx, wakeRequest{Host: sleepers[i].ID, Reason: "an operator has ordered it"}, false)
+		err := s.beginWake(ctx, wakeRequest{Host: sleepers[i].ID, Reason: "an operator requested it"}, false)
 		return s.Power(), err
 	}
 	members := s.opts.Hosts.Members()
@@ -187,13 +187,13 @@ func (s *Service) tendSleepers(ctx context.Context) {
 	for _, r := range s.opts.Hosts.ListSleeping() {
 		switch {
 		case s.opts.Hosts.HasLeft(r.ID):
-			s.endSleep(&r, r.Name+" has left the cluster for good")
+			s.endSleep(&r, r.Name+" has left the cluster permanently")
 		case r.Wake != nil:
 			s.continueWake(ctx, r)
 		case r.IsTrial && !isAlive[r.ID]:
-			s.logWakeError(s.noteWake(r.ID, hosts.Wake{Reason: "it is on trial"}, false))
+			s.logWakeError(s.noteWake(r.ID, hosts.Wake{Reason: "its wake test is running"}, false))
 		case time.Now().After(r.AlarmAt):
-			s.logWakeError(s.noteWake(r.ID, hosts.Wake{Reason: "its alarm clock is due"}, false))
+			s.logWakeError(s.noteWake(r.ID, hosts.Wake{Reason: "its RTC alarm is due"}, false))
 		}
 	}
 }
@@ -230,7 +230,7 @@ func (s *Service) continueWake(ctx context.Context, r hosts.Sleep) {
 	if !isNews {
 		return
 	}
-	s.opts.Logger.Error("a host does not wake", "host", r.Name)
+	s.opts.Logger.Error("a host failed to wake", "host", r.Name)
 	s.opts.Events.Publish(api.Event{Kind: eventAlarm, Host: r.Name, Text: describeFailure(r)})
 	if booting, _ := s.opts.Hosts.ListSleepingCapacity(); r.Wake.TriesNext && len(booting) == 0 {
 		s.wakeAny(ctx, wakeRequest{Reason: r.Wake.Reason})

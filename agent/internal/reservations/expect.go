@@ -84,7 +84,7 @@ func (s *Keeper) answerExpect(ctx context.Context, from planner.HostID, r expect
 		o := room.Hold{Name: room.CutText(asked.Need.Name, node.MaxName), Kind: room.ForDrain, Need: room.Outline(&asked.Need), By: from,
 			Cores: asked.Cores / h.CoresPerCore(r.CoreSpeed), From: now, Until: now.Add(expectTime)}
 		if o.Need.VM == "" || !(o.Cores >= 0 && o.Cores <= MaxVCPUs && o.Need.Memory >= 0) {
-			return 0, errors.New("a VM has no ID, or figures that cannot be")
+			return 0, errors.New("a VM has no ID, or invalid values")
 		}
 		text, err = json.Marshal(o)
 		if size += len(text); size > room.MaxExpectedBytes {
@@ -105,7 +105,7 @@ func (s *Keeper) AskToExpect(ctx context.Context, requests map[planner.HostID][]
 	await := hostcall.StartAll(maps.All(requests), func(id planner.HostID, holds []room.Hold) {
 		request := expectRequest{Holds: holds[:min(len(holds), room.MaxExpected)], CoreSpeed: speed}
 		if n, err := hostcall.Call[int](ctx, s.node.Mesh, id, methodExpect, request); n < len(holds) {
-			s.node.Logger.Debug("a host does not hold all room for this drain", "host", s.node.Cluster.HostName(id), "held", n, "err", err)
+			s.node.Logger.Debug("a host has not reserved all the capacity for this drain", "host", s.node.Cluster.HostName(id), "held", n, "err", err)
 		}
 	})
 	await()

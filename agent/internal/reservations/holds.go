@@ -60,7 +60,7 @@ func (s *Keeper) answerHold(ctx context.Context, from planner.HostID, r holdRequ
 	case o.Kind == room.ForVM && sent >= 0:
 		o.Need, o.From = planner.Need{VM: vms[sent].ID, Name: vms[sent].Name}, now.Add(max(0, r.BeginsIn))
 	default:
-		return o, hostcall.Refusal("another host may hold only a slot for an hour, or room for a VM that it has just sent")
+		return o, hostcall.Refusal("another host may only reserve a slot for an hour, or capacity for a VM that it has just sent")
 	}
 	if err := checkHold(&o, now); err != nil {
 		return o, err
@@ -115,7 +115,7 @@ func (s *Keeper) grantHold(ctx context.Context, o room.Hold) error {
 		}
 		h, now := s.node.Host(), time.Now()
 		if o.IsOver(&h, now) {
-			return hostcall.Refusal("its time is over, or a VM of that name runs here")
+			return hostcall.Refusal("it has expired, or a VM of that name runs here")
 		}
 		if why := o.WhyRefused(h, slices.Concat(others, s.expected.listHolds("")), s.node.Policy(), now); why != "" {
 			return hostcall.Refusal(why)
@@ -177,7 +177,7 @@ func (s *Keeper) auditPeer(order string, from planner.HostID, o *room.Hold) {
 		err = s.node.Audit.Add(entry)
 	}
 	if err != nil {
-		s.node.Logger.Error("an order is not in the audit log", "order", order, "user", entry.User, "err", err)
+		s.node.Logger.Error("cannot write a command to the audit log", "order", order, "user", entry.User, "err", err)
 	}
 }
 
@@ -215,7 +215,7 @@ func (s *Keeper) dropEnded() {
 			continue
 		}
 		if err := s.book.remove(o.Name); err != nil {
-			s.node.Logger.Warn("a reservation that is over is still on the disk", "name", o.Name, "err", err)
+			s.node.Logger.Warn("cannot delete an expired reservation", "name", o.Name, "err", err)
 		} else if now.Before(o.Until) {
 			s.node.PublishEvent("reservation", o.Name+" has started in its slot")
 		} else {

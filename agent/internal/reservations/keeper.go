@@ -1,4 +1,4 @@
-// Package reservations keeps the capacity that this host has promised: to operators, to new VMs, and to the
+// Package reservations tracks the capacity that this host has reserved for operators, new VMs, and the
 // drains of other hosts. Begin at Keeper.
 package reservations
 

@@ -165,7 +165,7 @@ func (s *Returner) awaitReturn(ctx context.Context, vm *api.ReturningVM, progres
 		}
 		isOpen := a.State == api.ReturnWaits || a.State == api.ReturnMoves
 		if isOpen && (time.Since(*progress) > waitTime || time.Since(began) > moveTime) {
-			a, isOpen = returnAnswer{State: api.ReturnStays, Reason: "it has not come in time: " + cmp.Or(a.Reason, "it is still being copied")}, false
+			a, isOpen = returnAnswer{State: api.ReturnStays, Reason: "it has not arrived in time: " + cmp.Or(a.Reason, "it is still being copied")}, false
 		}
 		if note(a); !isOpen {
 			return
@@ -208,7 +208,7 @@ func (s *Returner) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWa
 	case a.IsGone && isUnderWay: // if it has moved, the next list of this host's VMs has it
 		return returnAnswer{State: api.ReturnWaits, Reason: goneAnswer.Reason}
 	case a.IsGone && s.findAgain(ctx, vm):
-		return returnAnswer{State: api.ReturnWaits, Reason: "it has moved on"}
+		return returnAnswer{State: api.ReturnWaits, Reason: "it has migrated to another host"}
 	case errors.Is(err, hostcall.ErrTooOld):
 		return returnAnswer{State: api.ReturnStays, Reason: vm.Host + ": " + err.Error()}
 	case err != nil:
@@ -218,7 +218,7 @@ func (s *Returner) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWa
 	}
 	if a.Reason = room.CutText(a.Reason, hostcall.MaxText); a.State == api.ReturnStays && a.LacksRoom {
 		if len(expected) > 0 { // that drain may be over, or its VMs come and can then be sent on
-			a.State, a.Reason = api.ReturnWaits, a.Reason+"; this host holds room for the drain of "+s.node.Cluster.HostName(expected[0].By)
+			a.State, a.Reason = api.ReturnWaits, a.Reason+"; this host has reserved capacity for the drain of "+s.node.Cluster.HostName(expected[0].By)
 		}
 		return s.makeRoom(ctx, id, from, a)
 	}
@@ -256,7 +256,7 @@ func (s *Returner) makeRoom(ctx context.Context, id planner.VMID, from planner.H
 	case a.State == api.ReturnStays:
 		a.Reason = fmt.Sprintf("%s; %s is in its way, and cannot leave: %s", refused.Reason, guest.Need.Name, a.Reason)
 	default:
-		a.Reason = guest.Need.Name + " makes room for it"
+		a.Reason = guest.Need.Name + " is leaving to free capacity for it"
 	}
 	return a
 }

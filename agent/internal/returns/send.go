@@ -216,7 +216,7 @@ func (s *Returner) checkReturn(vm *planner.VM, h *planner.Host, to planner.HostI
 	case vm.AdviseOnly != "":
 		return returnAnswer{State: api.ReturnStays, Reason: vm.AdviseOnly}, true
 	case isRejected:
-		return returnAnswer{State: api.ReturnStays, Reason: "an operator has rejected its move"}, true
+		return returnAnswer{State: api.ReturnStays, Reason: "an operator has rejected its migration"}, true
 	case len(restrictions) > 0 && isMomentary(restrictions[0]):
 		return returnAnswer{State: api.ReturnWaits, Reason: restrictions[0].Text}, true
 	case len(restrictions) > 0:

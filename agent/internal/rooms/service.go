@@ -83,7 +83,7 @@ func (s *Service) Run(ctx context.Context) error {
 
 func (s *Service) saveState() {
 	if err := errors.Join(s.Inventory.Save(), s.SaveHomes()); err != nil {
-		s.node.Logger.Warn("the hosts of the cluster and the homes of the VMs are not saved", "err", err)
+		s.node.Logger.Warn("cannot save the host inventory and the VMs' original hosts", "err", err)
 	}
 }
 

@@ -128,7 +128,7 @@ func (c *cluster) checkHostRule(vm placed, r api.Rule) (state, note string) {
 	case len(named) == 0:
 		return api.RuleUnmatched, "no host has this name" + c.suggest(r.Value, c.hostNames)
 	case len(named) > 1 && !isZone:
-		return api.RuleUnmatched, "it stands for each of " + strings.Join(named, ", ") + ": give the whole name or the ID"
+		return api.RuleUnmatched, "it matches each of " + strings.Join(named, ", ") + ": give the full name or the ID"
 	}
 	holds := !vm.host.isNamed(r.Value)
 	if r.Level != mustNot && r.Level != shouldNot { // one of several such hosts is enough
@@ -159,7 +159,7 @@ func (c *cluster) checkVMRule(vm placed, r api.Rule) (state, note string) {
 	case len(others) == 0:
 		return api.RuleUnmatched, c.whyNoVM(r.Value, isGroup, len(named) > 0)
 	case !isGroup && slices.ContainsFunc(others, func(o placed) bool { return o.VM != others[0].VM }):
-		return api.RuleUnmatched, fmt.Sprintf("it stands for each of %d VMs: give the UUID of one", len(others))
+		return api.RuleUnmatched, fmt.Sprintf("it matches %d VMs: give the UUID of one", len(others))
 	}
 	for _, o := range others {
 		if together := o.host == vm.host; r.Kind == "anti-affinity" && together {
@@ -177,7 +177,7 @@ func (c *cluster) checkVMRule(vm placed, r api.Rule) (state, note string) {
 func (c *cluster) whyNoVM(word string, isGroup, isSelf bool) string {
 	unless := ""
 	if c.silent != "" {
-		unless = ", unless on a host that did not tell, such as " + c.silent
+		unless = ", unless on a host that did not answer, such as " + c.silent
 	}
 	switch {
 	case isGroup:

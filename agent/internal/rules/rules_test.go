@@ -25,7 +25,7 @@ func TestCheck(t *testing.T) {
 		"anti-affinity ID-WEB must":    "broken web runs on hv1 too",
 		"anti-affinity bd2 must":       "unmatched no running VM has this name; did you mean db2?",
 		"anti-affinity db1 must":       "unmatched it names the VM itself",
-		"anti-affinity twin must":      "unmatched it stands for each of 2 VMs",
+		"anti-affinity twin must":      "unmatched it matches 2 VMs",
 		"anti-affinity group:G must":   "broken web runs on hv1 too",
 		"anti-affinity group:h must":   "unmatched no other running VM",
 		"affinity group:g must":        "unmatched groups count",

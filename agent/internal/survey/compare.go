@@ -206,7 +206,7 @@ func (c *Comparer) askQuestions(ctx context.Context, questions []room.Question, 
 // ListNotes says what the answer takes for granted.
 func (c *Comparer) ListNotes() (notes []string) {
 	for _, id := range slices.Sorted(maps.Keys(c.unchecked)) {
-		notes = append(notes, "The agent of "+c.s.node.Cluster.HostName(id)+" is too old to compare processors and disks: they are taken to fit.")
+		notes = append(notes, "The agent of "+c.s.node.Cluster.HostName(id)+" is too old to compare processors and disks: they are assumed to be compatible.")
 	}
 	return notes[:min(len(notes), maxNotes)]
 }
@@ -232,7 +232,7 @@ func (s *Surveyor) CompareNewVM(ctx context.Context, g *Reports, need planner.Ne
 			continue
 		}
 		if !slices.ContainsFunc(answers, func(a compareAnswer) bool { return !lacks(a) && !a.isTooOld }) {
-			notes = append(notes, fmt.Sprintf("No host has the disk %s: make it before the VM starts.", disk.Source))
+			notes = append(notes, fmt.Sprintf("No host has the disk %s: create it before the VM starts.", disk.Source))
 			continue
 		}
 		for i, answer := range answers {

@@ -111,7 +111,7 @@ func explainAbsence(m *mesh.Member) error {
 	if m.Status == mesh.StatusFailed {
 		what = "gossip says that it has failed"
 	}
-	return fmt.Errorf("%s, and its VMs may run on; if it is gone for good, use `headroom revoke`", what)
+	return fmt.Errorf("%s, and its VMs may still be running; if it is gone permanently, use `headroom revoke`", what)
 }
 
 // DescribeUnreachable continues a sentence with the first host that is missing.

@@ -165,7 +165,7 @@ func (d *decoder) params() Params {
 			list, _ := p[name].([]string)
 			text, isText := d.value().(string)
 			if !isText {
-				d.fail("a value of %q is no text", name)
+				d.fail("a value of %q is not a string", name)
 			}
 			p[name] = append(list, text)
 			continue

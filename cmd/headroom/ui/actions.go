@@ -36,9 +36,9 @@ var (
 		{"host", "host: run on one of these hosts"},
 		{"pin", "pin: never move, or only to this host"},
 		{"mode", "mode: advise, approve or auto"},
-		{"disks", "disks: take local disks along"},
-		{"private-networks", "private-networks: move although connections end"},
-		{"partner", "partner: exchanges much traffic with these VMs"},
+		{"disks", "disks: copy local disks when migrating"},
+		{"private-networks", "private-networks: migrate even if connections break"},
+		{"partner", "partner: has heavy network traffic with these VMs"},
 	}
 	ruleLevels = []choice{{"", "must"}, {"should", "should"}, {"must-not", "must not (hosts only)"}, {"should-not", "should not (hosts only)"}}
 )
@@ -65,7 +65,7 @@ func (s *Server) readOrder(r *http.Request, form url.Values) (p pendingOrder, er
 	p = pendingOrder{name: order.Name(r.PathValue("action")), args: readArguments(form), client: s.opts.Client}
 	var ok bool
 	if p.order, ok = order.ByName[p.name]; !ok {
-		return p, fmt.Errorf("%w: there is no order %s", api.ErrNotFound, p.name)
+		return p, fmt.Errorf("%w: there is no action %s", api.ErrNotFound, p.name)
 	}
 	if p.cluster, err = s.clusters.get(r.Context(), 0); err != nil || p.order.IsForCluster {
 		return p, err

@@ -174,14 +174,14 @@ func describeQuality(f api.Forecast) string {
 	}
 	var parts []string
 	if f.Coverage != nil {
-		parts = append(parts, fmt.Sprintf("The demand stayed below what was forecast with 95 %% probability in %.0f %% of the cases.", 100**f.Coverage))
+		parts = append(parts, fmt.Sprintf("The demand stayed below the forecast's 95th percentile in %.0f %% of the cases.", 100**f.Coverage))
 	}
 	if f.Skill != nil {
 		switch {
 		case *f.Skill > 0.02:
-			parts = append(parts, fmt.Sprintf("The errors are %.0f %% smaller than if one expects that the present demand goes on.", 100**f.Skill))
+			parts = append(parts, fmt.Sprintf("The forecast error is %.0f %% smaller than with the assumption of constant demand.", 100**f.Skill))
 		default:
-			parts = append(parts, "The forecasts are about as good as the guess that the present demand goes on.")
+			parts = append(parts, "The forecasts are about as accurate as the assumption of constant demand.")
 		}
 	}
 	return strings.Join(parts, " ")
@@ -234,7 +234,7 @@ func (s *Server) showDecision(r *http.Request) (page, error) {
 	case d.ExpiresAt != nil && d.ExpiresAt.After(time.Now()):
 		body.Orders = append(offerOrder(reach, "Approve…", order.Approve, target), offerOrder(reach, "Reject…", order.Reject, target)...)
 	case d.Action == "plan":
-		body.Orders = offerOrder(reach, "Cancel the move…", order.Reject, target)
+		body.Orders = offerOrder(reach, "Cancel the migration…", order.Reject, target)
 	case d.Action == "advise":
 		body.Orders = offerOrder(reach, "Move "+d.VMName+"…", order.Migrate, order.Arguments{Host: host, What: d.VMName, To: d.To})
 	}

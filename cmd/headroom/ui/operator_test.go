@@ -181,7 +181,7 @@ func checkReadOnlyOperator(t *testing.T, c *simcluster.Cluster) {
 	base, link := serveOperator(t, c, mesh.Operator{Name: "bob", ReadOnly: true})
 	browser := openPage(t, link)
 	for path, want := range map[string]string{
-		"/": "Shall web1 move", "/hosts/hv2": "as bob", "/hosts/hv2/vms/web1": "must run on hv1", "/room": "launch",
+		"/": "Should web1 move", "/hosts/hv2": "as bob", "/hosts/hv2/vms/web1": "must run on hv1", "/room": "launch",
 		"/room?host=hv2&hours=1": "Would go to",
 	} {
 		resp, err := browser.Get(base + path)

@@ -247,7 +247,7 @@ func (s *Server) showHost(r *http.Request) (page, error) {
 		if v.Draining {
 			body.Orders = offerOrder(reach, "Take VMs again…", order.Undrain, target)
 		}
-		body.Orders = append(body.Orders, offerOrder(reach, "Reserve room…", order.Reserve, target)...)
+		body.Orders = append(body.Orders, offerOrder(reach, "Reserve capacity…", order.Reserve, target)...)
 	}
 	for _, m := range listMoveLines(c, s.newReach(c), now, 1000) {
 		if (m.From == all[i].Name || m.To == all[i].Name) && len(body.Moves) < 10 {

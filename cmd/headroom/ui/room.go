@@ -70,7 +70,7 @@ func (s *Server) showRoom(r *http.Request) (page, error) {
 		}
 		kept.at, kept.body = time.Now(), body
 	}
-	return page{name: "room", Title: "Room", Frame: s.newFrame(c, "room"), Body: kept.body}, nil
+	return page{name: "room", Title: "Capacity", Frame: s.newFrame(c, "room"), Body: kept.body}, nil
 }
 
 func (b *roomBody) askQuestions(ctx context.Context, client *api.Client, reach order.Reach) (err error) {

@@ -19,7 +19,7 @@ func TestRoomPage(t *testing.T) {
 	resp, err := browser.Get(link)
 	read(t, resp, err)
 	for query, wanted := range map[string][]string{
-		"vcpus=1&gib=1&hours=2": {"Runs out first", "&lt;b&gt;launch", "Start it on", "Would go to"},
+		"vcpus=1&gib=1&hours=2": {"Limiting resource", "&lt;b&gt;launch", "Start it on", "Would go to"},
 		"vcpus=1&gib=999":       {"no host takes the VM"},
 		"vcpus=x&hours=-1":      {"as numbers", "a week at most"},
 	} {

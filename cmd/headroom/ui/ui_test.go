@@ -125,7 +125,7 @@ func TestPages(t *testing.T) {
 		t.Fatal(err)
 	}
 	for path, wants := range map[string][]string{
-		"/":                           {"hv1", "hv2", "of 8 cores", "room for", "Pause all migrations"},
+		"/":                           {"hv1", "hv2", "of 8 cores", "free VM slots", "Pause all migrations"},
 		"/?span=day":                  {"hv1", "now"},
 		"/vms?search=web":             {"web1", "1 found"},
 		"/migrations":                 {"no migrations to show"},
@@ -134,8 +134,8 @@ func TestPages(t *testing.T) {
 		"/history/hosts/hv2?last=1h":  {"History of hv2", "(no data)", "host=hv2"},
 		"/history/vms/wiki1?last=90d": {"History of wiki1", "CPU wait (cores)", "/why?from="},
 		"/hosts/hv1":                  {"Move all VMs away", "db1"},
-		"/hosts/hv2":                  {"Orders for hv2 are given on hv2", "wiki1"},
-		"/hosts/hv1/vms/web1":         {"2 virtual CPUs", "Move it", "What was decided last"},
+		"/hosts/hv2":                  {"To make changes on hv2, log in there", "wiki1"},
+		"/hosts/hv1/vms/web1":         {"2 virtual CPUs", "Move it", "Latest decision"},
 		"/hosts/hv2/vms/wiki1":        {"2 virtual CPUs", "on <a href=\"/hosts/hv2\""},
 		"/do/drain":                   {"Move all VMs away from hv1?", "of 4 VMs would leave", "cache1"},
 		"/do/migrate?what=web1":       {"Move web1 away from hv1 now?", "<option>hv2"},
@@ -160,11 +160,11 @@ func TestPages(t *testing.T) {
 	}
 
 	resp, err = browser.PostForm(base+"/do/drain", url.Values{"on": {"hv2"}})
-	if status, body := read(t, resp, err); status != http.StatusBadRequest || !strings.Contains(body, "given on hv2 itself") {
+	if status, body := read(t, resp, err); status != http.StatusBadRequest || !strings.Contains(body, "log in to hv2") {
 		t.Errorf("an order for another host: %d %s", status, body)
 	}
 	resp, err = browser.PostForm(base+"/do/drain", url.Values{"reason": {"new disks"}})
-	if status, body := read(t, resp, err); status != http.StatusOK || !strings.Contains(body, "being emptied") {
+	if status, body := read(t, resp, err); status != http.StatusOK || !strings.Contains(body, "being drained") {
 		t.Errorf("drain: %d %s", status, body)
 	}
 	if d, err := c.Hosts[0].Client.Drain(t.Context()); err != nil || !d.Draining || d.Reason != "new disks" {

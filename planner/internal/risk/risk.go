@@ -1,9 +1,9 @@
 // Package risk has the planner's one objective. The risk of a host is the contention that its
 // VMs would have together, summed over scenarios: the present, the near forecast, each step of
-// the far forecast, and each five minutes of their common past.
+// the far forecast, and each five minutes of their history, which captures correlated peaks.
 //
 // A scenario is one number for each VM and resource. So the demand of a host is the sum of its
-// VMs', and what a move does to both hosts can be worked out from three such sums.
+// VMs', and what a migration does to both hosts can be worked out from three such sums.
 //
 // The package is pure, and imports nothing of this module.
 package risk

@@ -1,4 +1,4 @@
-// Command foresight measures whether the agent meets contention before it begins, and
+// Command foresight measures whether the agent prevents contention before it begins, and
 // leaves VMs alone when moving them is of no use.
 //
 // `make bench-foresight` runs it. Nothing real is measured or moved: package simulate plays

@@ -4,7 +4,7 @@
 // in mid-migration, and the VM may do either, unharmed.
 //
 // The situations are in moves.go, obstacles.go, networks.go, definitions.go, large.go and
-// breakdowns.go, play.go plays one of them, and blackout.go measures how long a VM stands still.
+// breakdowns.go, play.go plays one of them, and blackout.go measures the downtime.
 // The last line of the output is one JSON object. With -doc the command also writes
 // docs/benchmarks/harm.md. With -out and -limit it runs in parts.
 package main

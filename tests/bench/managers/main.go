@@ -3,12 +3,12 @@
 //
 //   - calm: how often an agent asks, and what a container does to its host's capacity
 //   - advice: each command that headroom names is run, and no guest may be off or gone afterwards
-//   - incus: a guest moves to and fro, and in some moves an agent or incusd is killed
+//   - incus: a guest moves to and fro, and in some migrations an agent or incusd is killed
 //
 // The others are about Proxmox VE:
 //
-//   - proxmox: the situations of package tests/proxmox, which is a STAND-IN for it
-//   - calls: how often an agent with 100 VMs asks that stand-in, and how soon they may move
+//   - proxmox: the situations of package tests/proxmox, which is a MOCK of it
+//   - calls: how often an agent with 100 VMs asks that mock, and how soon they may move
 //   - copies: how well it predicts copies there, over a link that is slower than it was told
 //   - replies: how the driver reads the replies of a real node
 //

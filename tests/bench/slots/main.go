@@ -1,6 +1,6 @@
-// Command slots measures the answers about room: where VMs of recorded traces start, whether slots
-// and the verdicts of `headroom capacity` hold in the time after, whether killed agents overbook
-// their hosts, and how long the answers take in a large cluster. Its last line is JSON.
+// Command slots measures the answers about capacity: where VMs of recorded traces start, whether
+// slots and the verdicts of `headroom capacity` hold in the time after, whether killed agents
+// overbook their hosts, and how long the answers take in a large cluster. Its last line is JSON.
 package main
 
 import (

@@ -1,6 +1,6 @@
-// Command tunnel measures the door between hosts: how fast VMs are copied through the
-// agents' connection, beside QEMU's own, how long it takes to let a host in and to shut one
-// out, and what a hostile host achieves. It has four parts:
+// Command tunnel measures the connection between hosts: how fast VMs are copied through the
+// agents' connection, beside QEMU's own, how long it takes to add a host and to revoke one,
+// and what a hostile host achieves. It has four parts:
 //
 //   - copy: QEMU sends the memory of a paused VM to another QEMU, in four ways
 //   - cluster: hosts join with an invitation, and one is revoked

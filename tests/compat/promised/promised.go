@@ -1,6 +1,6 @@
 // Package promised compares what the code offers today with what each release offered. A release has
-// a folder in tests/compat/testdata, which never changes. A list in it has one promise a line. With the
-// flag -release NAME the tests first write the folder of a new release.
+// a directory in tests/compat/testdata, which never changes. A list in it has one promise a line. With the
+// flag -release NAME the tests first write the directory of a new release.
 package promised
 
 import (

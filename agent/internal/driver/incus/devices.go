@@ -63,7 +63,7 @@ func addDisk(dom *platform.Domain, c *cluster, in *instance, name string) {
 		managed.AddCopiedDisk(dom, disk, pool, int64(size))
 		dom.LocalDisks = fmt.Sprintf("its disk %s is in the pool %s, which each host has for itself", name, pool)
 		if !dom.Metadata.MovesDisks {
-			dom.LocalDisks += ": use --with-disks, or to copy it with each move, run " + in.formatCommand("config set", keyPrefix+"disks=move")
+			dom.LocalDisks += ": use --with-disks, or to copy it with each migration, run " + in.formatCommand("config set", keyPrefix+"disks=move")
 		}
 		return
 	default:

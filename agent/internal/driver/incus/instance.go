@@ -229,7 +229,7 @@ const backupsAge = 10 * time.Minute
 // checkLive keeps a VM here that Incus would not move live, or that would not survive it.
 func (m *Manager) checkLive(dom *platform.Domain, in *instance) {
 	if in.IsEphemeral {
-		dom.Block("it is ephemeral, so Incus would delete it when its move stops it at this host")
+		dom.Block("it is ephemeral, so Incus would delete it when its migration stops it at this host")
 	}
 	if how := in.Config["cluster.evacuate"]; how != "" && how != "auto" && how != "live-migrate" {
 		dom.Block(fmt.Sprintf("its cluster.evacuate is %.40s: if it may move live, run %s", how, in.formatCommand("config set", "cluster.evacuate=auto")))

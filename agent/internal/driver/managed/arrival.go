@@ -111,7 +111,7 @@ func (d *Driver) watchArrival(ctx context.Context, vm planner.VMID, a arrival) {
 	for idle := 0; driver.Sleep(ctx, wait) && d.hasLease(vm, a.Lease); wait = leasePoll {
 		place, err := d.manager.FollowMove(ctx, a.Order)
 		if err != nil {
-			d.log.Debug("the manager does not say how a move is", "vm", vm, "err", err)
+			d.log.Debug("cannot get the migration's status from the manager", "vm", vm, "err", err)
 			continue
 		}
 		if place.Node == a.Order.To {
@@ -157,7 +157,7 @@ func (d *Driver) closeArrival(vm planner.VMID, lease planner.LeaseID, state nego
 	d.notifyArrival(vm, &a, reason)
 }
 
-// findLeftover raises an alarm if a move that has failed has left something here, which the source may not see.
+// findLeftover raises an alarm if a failed migration has left something here, which the source may not see.
 func (d *Driver) findLeftover(ctx context.Context, vm planner.VMID, a *arrival) {
 	for try := 0; try < leftoverTries && driver.Sleep(ctx, clearPatience); try++ {
 		place, err := d.manager.FollowMove(ctx, a.Order)

@@ -102,7 +102,7 @@ func (d *Driver) reserveAndCheck(ctx context.Context, to planner.HostID, o Order
 	o.To = lease.Node
 	err := d.checkOrder(ctx, o)
 	if err == nil && time.Since(asked).Milliseconds() > lease.TTLMS {
-		err = errors.New("the manager took so long to check the move that the lease may have expired")
+		err = errors.New("the manager took so long to check the migration that the lease may have expired")
 	}
 	if err == nil {
 		return lease
@@ -188,7 +188,7 @@ func (d *Driver) concludeDeparture(ctx context.Context, vm planner.VMID, dep dep
 		d.raiseAlarm(vm, reason+". Start it there, or migrate it with --offline")
 	case !place.IsLive && dep.Order.Method == planner.MethodLive:
 		result.Outcome, reason = negotiate.OutcomeLost, joinReasons("the VM is on "+place.Node+" and does not run", failure)
-		d.raiseAlarm(vm, fmt.Sprintf("after its move to %s the manager has the VM on %s, where it does not run. "+
+		d.raiseAlarm(vm, fmt.Sprintf("after its migration to %s the manager has the VM on %s, where it does not run. "+
 			"Unless somebody has stopped it, look for its process on both hosts: resume it if there is one, and start it only if there is none",
 			dep.Order.To, place.Node))
 	case place.Node == dep.Order.To:

@@ -55,7 +55,7 @@ func (d *Driver) followDeparture(ctx context.Context, f *follower, result migrat
 		isUntouched := place.Node == order.From && !place.IsBack && place.Failure == ""
 		switch {
 		case err != nil:
-			d.log.Debug("the manager does not say how a move is", "vm", f.vm, "err", err)
+			d.log.Debug("cannot get the migration's status from the manager", "vm", f.vm, "err", err)
 			wasMoving = time.Now()
 		case place.IsMoving:
 			f.mayBegin, wasMoving = false, time.Now()
@@ -71,7 +71,7 @@ func (d *Driver) followDeparture(ctx context.Context, f *follower, result migrat
 		}
 		if limit := d.agent.Policy().MaxCopyTime; !f.hasAlarmed && !order.WithDisks && time.Since(order.At) > limit {
 			f.hasAlarmed = true
-			d.raiseAlarm(f.vm, fmt.Sprintf("the move to %s has not ended within %s, and headroom does not cancel it: "+
+			d.raiseAlarm(f.vm, fmt.Sprintf("the migration to %s has not ended within %s, and headroom does not cancel it: "+
 				"look at the manager's task %s", order.To, limit, order.Task))
 		}
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // closeAdvice is shown for a move that has not ended in the time that it should take.
-const closeAdvice = "the manager has not ended this move, or does not answer: look at its tasks. " +
+const closeAdvice = "the manager has not ended this migration, or does not answer: look at its tasks. " +
 	"`close` stops waiting, and changes nothing about the VM"
 
 // underWay is what Snapshot is made from. It does not change after it was published.

@@ -1,8 +1,8 @@
 // Package proxmox is the managed.Manager for Proxmox VE. It asks the HTTP API of the local node, with
 // a token. Begin at New, then read guest.go.
 //
-// What takes a call for each VM is read in the background (details.go): at once for a VM that is new, and then
-// slowly, so that the calls of a calm minute do not depend on the number of VMs.
+// Data that needs one call per VM is read in the background (details.go): at once for a VM that is new, and then
+// slowly, so that the idle request rate does not depend on the number of VMs.
 package proxmox
 
 import (

@@ -256,7 +256,7 @@ func (p *precondition) addToDomain(dom *platform.Domain, isReplicated bool) {
 	if len(dom.Disks) > 0 {
 		dom.LocalDisks = fmt.Sprintf("its disk %s is only on this node", dom.Disks[0].Source)
 		if !dom.Metadata.MovesDisks {
-			dom.LocalDisks += ": use --with-disks, or to copy it with each move, give the VM the tag " + tagPrefix + "disks.move"
+			dom.LocalDisks += ": use --with-disks, or to copy it with each migration, give the VM the tag " + tagPrefix + "disks.move"
 		}
 	}
 }

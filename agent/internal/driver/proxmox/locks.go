@@ -28,7 +28,7 @@ func describeStaleLock(reference, node string) string {
 	if isContainer(reference) {
 		tool = "pct"
 	}
-	return fmt.Sprintf("a move that has failed has left it locked: make sure that no other node has a process of it, "+
+	return fmt.Sprintf("a failed migration has left it locked: make sure that no other node has a process of it, "+
 		"and run %s unlock %s on %s", tool, vmidOf(reference), node)
 }
 

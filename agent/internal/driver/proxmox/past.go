@@ -42,7 +42,7 @@ func (m *Manager) importPast(ctx context.Context, a driver.Agent, node string, g
 			maps.Copy(past, averageRows(slices.DeleteFunc(rows, func(r row) bool { return float64(r.Time) < created }), time.Now()))
 		}
 		if err := a.ImportPast(g.id, past.toPoints()); err != nil {
-			a.Logger.Warn("the past that Proxmox VE has kept of a VM is not imported", "vm", g.Name, "err", err)
+			a.Logger.Warn("the history that Proxmox VE has kept of a VM is not imported", "vm", g.Name, "err", err)
 		}
 	}
 	m.mu.Lock()

@@ -1,4 +1,4 @@
-// Package rest asks a manager's HTTP API, and keeps the answers for a time. Begin at Client.
+// Package rest calls a manager's HTTP API, and caches the responses. Begin at Client.
 // It knows no manager, and must not import one.
 package rest
 

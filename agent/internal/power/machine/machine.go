@@ -1,7 +1,8 @@
 // Package machine is the power.Switch of a real host.
 //
-// The agent has no right to switch its host off. It writes a request into its folder in /run, which makes systemd run
-// [Machine.PowerOff] as root. That trusts the request only for the time of the alarm clock, and checks all else itself.
+// The agent has no permission to power its host off. It writes a request into its directory in /run, which makes
+// systemd run [Machine.PowerOff] as root. That trusts the request only for the time of the RTC alarm, and checks all
+// else itself.
 package machine
 
 import (

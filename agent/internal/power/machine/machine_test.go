@@ -97,7 +97,7 @@ func TestPowerOffChecksAllItself(t *testing.T) {
 				return os.Chtimes(m.findPath(requestFile), time.Time{}, time.Now().Add(-time.Hour))
 			}},
 		"link": {prepare: func(m *Machine) error { return os.Symlink(m.findPath("proc/1/comm"), m.findPath(requestFile)) }, want: "read the request"},
-		"pipe": {prepare: func(m *Machine) error { return syscall.Mkfifo(m.findPath(requestFile), 0o600) }, want: "no file"},
+		"pipe": {prepare: func(m *Machine) error { return syscall.Mkfifo(m.findPath(requestFile), 0o600) }, want: "not a regular file"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m, isDown := newMachine(t, c.files), false

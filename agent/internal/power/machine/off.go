@@ -37,7 +37,7 @@ func (m *Machine) SwitchOff(ctx context.Context, alarmIn time.Duration) error {
 	request, answer := m.findPath(requestFile), m.findPath(answerFile)
 	before, _ := os.Stat(answer) // nil if there is none
 	if err := durable.WriteFile(request, []byte(strconv.Itoa(int(alarmIn.Seconds()))), durable.Options{Mode: 0o600}); err != nil {
-		return fmt.Errorf("ask to be switched off: %w", err)
+		return fmt.Errorf("request power-off: %w", err)
 	}
 	defer os.Remove(request) // so that nothing follows it later
 	for deadline := time.After(answerTime); ; {
@@ -51,7 +51,7 @@ func (m *Machine) SwitchOff(ctx context.Context, alarmIn time.Duration) error {
 		select {
 		case <-time.After(200 * time.Millisecond):
 		case <-deadline:
-			return errors.New("systemd has not followed the request: see `systemctl status headroom-sleep.path headroom-sleep.service`")
+			return errors.New("systemd has not acted on the request: see `systemctl status headroom-sleep.path headroom-sleep.service`")
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -78,7 +78,7 @@ func (m *Machine) followRequest(maySleep func() error, shutDown func() error) er
 		return err
 	}
 	if err := m.setAlarm(alarmIn); err != nil {
-		return fmt.Errorf("its alarm clock cannot be set, so nothing might ever start it: %w", err)
+		return fmt.Errorf("its RTC alarm cannot be set, so it might never start again: %w", err)
 	}
 	if why := m.WhyStaysOn(nil); why != "" {
 		err = errors.New(why)
@@ -119,7 +119,7 @@ func (m *Machine) takeRequest() (alarmIn time.Duration, err error) {
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil || !info.Mode().IsRegular() || time.Since(info.ModTime()) > answerTime {
-		return 0, errors.New("the request is too old, or no file")
+		return 0, errors.New("the request is too old, or not a regular file")
 	}
 	text, err := io.ReadAll(io.LimitReader(f, 16))
 	seconds, errNumber := strconv.ParseUint(string(bytes.TrimSpace(text)), 10, 31)

@@ -81,7 +81,7 @@ func (m *Machine) Wake(ctx context.Context, command []string, name string, ports
 		return m.sendMagicPackets(ports)
 	}
 	if !hostName.MatchString(name) {
-		return fmt.Errorf("%q is no name for power.wake_command: use letters, digits, dots and hyphens in its mesh.name", name)
+		return fmt.Errorf("%q is not a valid name for power.wake_command: use letters, digits, dots and hyphens in its mesh.name", name)
 	}
 	words := slices.Clone(command)
 	for i := 1; i < len(words); i++ {
@@ -96,7 +96,7 @@ func (m *Machine) Wake(ctx context.Context, command []string, name string, ports
 // sendMagicPackets sends one for each port to all hosts in the network of gossip.
 func (m *Machine) sendMagicPackets(ports []string) error {
 	if len(ports) == 0 {
-		return errors.New("it has no network card below its mesh.bind: set power.wake_command")
+		return errors.New("it has no physical network card for its mesh.bind address: set power.wake_command")
 	}
 	name, network, err := m.findInterface()
 	if err != nil {

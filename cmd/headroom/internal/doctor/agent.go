@@ -93,7 +93,7 @@ func CheckRules(ctx context.Context, client *api.Client, vm string) (out []Findi
 		}
 	}
 	if out == nil && vm == "" {
-		return []Finding{newOK(check, "those of this host's VMs are understood and hold")}
+		return []Finding{newOK(check, "all rules of this host's VMs are valid and satisfied")}
 	}
 	return out
 }

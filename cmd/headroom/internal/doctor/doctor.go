@@ -1,5 +1,5 @@
 // Package doctor has the checks of `headroom doctor`: whether this host has what the agent needs, and where a
-// VM could go. Begin at CheckHost. A check changes nothing, and says how to mend what it finds.
+// VM could go. Begin at CheckHost. A check changes nothing, and says how to fix what it finds.
 //
 // The package prints nothing: the command does.
 package doctor

@@ -19,7 +19,7 @@ func checkMesh(cfg config.Config) Finding {
 	m := cfg.Mesh
 	if !m.Enabled() {
 		return newWarning(check, "this host is not part of a cluster",
-			"run `headroom join` with a token of `headroom invite`; without other hosts no VM can move")
+			"run `headroom join` with a token from `headroom invite`; without other hosts no VM can move")
 	}
 	key, err := mesh.LoadKey(m.KeyFile)
 	if errors.Is(err, fs.ErrPermission) {

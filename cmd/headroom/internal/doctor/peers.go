@@ -89,7 +89,7 @@ func howToReach(host string, err error) string {
 	case strings.Contains(text, "private key") || strings.Contains(text, "permission denied"):
 		return "run headroom doctor as root: libvirt reads its key as root in a migration"
 	case strings.Contains(text, "certificate"):
-		return "give both hosts libvirt's certificates, see https://libvirt.org/kbase/tlscerts.html, or set libvirt.migrate_uri to another way"
+		return "give both hosts libvirt's certificates, see https://libvirt.org/kbase/tlscerts.html, or set libvirt.migrate_uri to another transport"
 	}
 	return "on " + host + " run systemctl enable --now libvirtd-tls.socket (with modular daemons, virtproxyd-tls.socket), " +
 		"or the socket that libvirt.migrate_uri needs, and open its port for this host"

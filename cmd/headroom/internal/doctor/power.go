@@ -21,15 +21,15 @@ func checkPower(ctx context.Context, client *api.Client, cfg config.Config) []Fi
 func judgePower(p api.Power, strategy string) (out []Finding) {
 	const check = "power"
 	if p.MaySleep && p.Trial == nil {
-		out = append(out, newWarning(check, "this host may sleep, and does not before the others have woken it once",
+		out = append(out, newWarning(check, "this host may sleep, but has not passed the wake test yet",
 			"run `headroom power trial` while you can reach the machine"))
 	}
 	if p.MaySleep && strategy != "pack" {
-		out = append(out, newWarning(check, fmt.Sprintf("power.may_sleep is set, but under the strategy %q this host never sleeps by itself", strategy),
+		out = append(out, newWarning(check, fmt.Sprintf("power.may_sleep is set, but under the strategy %q this host never sleeps automatically", strategy),
 			`set planner.strategy = "pack" on all hosts, or let it sleep with `+"`headroom power sleep`"))
 	}
 	if p.MaySleep && out == nil {
-		out = append(out, newOK(check, "this host may sleep; waking it took "+words.Seconds(p.Trial.BootS)+" in its trial"))
+		out = append(out, newOK(check, "this host may sleep; waking it took "+words.Seconds(p.Trial.BootS)+" in its wake test"))
 	}
 	for _, s := range p.Sleepers {
 		if s.Problem != "" {

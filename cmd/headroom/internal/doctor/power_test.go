@@ -17,8 +17,8 @@ func TestJudgePower(t *testing.T) {
 	}{
 		{api.Power{Sleepers: []api.Sleeper{{Name: "hv3"}}}, "spread", "", 0},
 		{api.Power{MaySleep: true}, "pack", "run `headroom power trial`", 1},
-		{api.Power{MaySleep: true, Trial: passed}, "spread", "never sleeps by itself", 1},
-		{api.Power{MaySleep: true}, "relieve", "never sleeps by itself", 2},
+		{api.Power{MaySleep: true, Trial: passed}, "spread", "never sleeps automatically", 1},
+		{api.Power{MaySleep: true}, "relieve", "never sleeps automatically", 2},
 		{api.Power{MaySleep: true, Trial: passed}, "pack", "ok this host may sleep; waking it took 90 s", 1},
 		{api.Power{Sleepers: []api.Sleeper{{Name: "hv3", Problem: "hv3 has not come back"}}}, "pack", "hv3 has not come back", 1},
 	} {

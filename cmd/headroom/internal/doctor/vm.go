@@ -26,7 +26,7 @@ func CheckDestinations(d api.Destinations) (findings []Finding, movable bool) {
 	add(d.Name, d.Obstacles)
 	accept, accepts := 0, "could take it now"
 	if len(d.Obstacles) > 0 {
-		accepts = "has room for it, once it can move"
+		accepts = "has capacity for it, once it can migrate"
 	}
 	for _, h := range d.Hosts {
 		if h.Accepts {

@@ -25,7 +25,7 @@ func TestDoctorOfAVM(t *testing.T) {
 			newFailure("h2", "needs memory", "move others"), newFailure("", "lacks a pool", "")}},
 		{"it has a snapshot", api.Destinations{Name: "web", Obstacles: []api.Obstacle{{Text: "has a snapshot"}}, Hosts: []api.Destination{free}},
 			false, []Finding{
-				newFailure("web", "has a snapshot", ""), newOK("h3", "has room for it, once it can move")}},
+				newFailure("web", "has a snapshot", ""), newOK("h3", "has capacity for it, once it can migrate")}},
 	} {
 		got, movable := CheckDestinations(c.d)
 		if diff := cmp.Diff(c.want, got); diff != "" || movable != c.movable {

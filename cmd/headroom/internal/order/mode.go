@@ -12,8 +12,8 @@ import (
 
 var setModeOrder = Order{
 	Question: func(a Arguments) string { return "Set all hosts to mode " + a.What + "?" },
-	About: "In mode advise the hosts only recommend migrations, in approve they wait for your approval, and in auto they migrate by themselves. " +
-		"The mode survives restarts.",
+	About: "In mode advise the hosts only recommend migrations, in approve they wait for your approval, " +
+		"and in auto they migrate automatically. The mode survives restarts.",
 	Yes: "Set the mode", IsForCluster: true, IsRisky: true,
 	Give: setModeOfAllHosts,
 }

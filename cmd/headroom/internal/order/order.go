@@ -1,5 +1,5 @@
-// Package order has the orders that an operator can give on the web page and in `headroom top`: the question
-// that comes first, and the call of the agent. Begin at ByName. Reach says which hosts can get them.
+// Package order defines the actions that an operator can take in the web UI and in `headroom top`: the
+// confirmation prompt, and the request to the agent. Begin at ByName. Reach says which hosts can get them.
 //
 // Of the agent it must import only agent/api.
 package order
@@ -64,15 +64,15 @@ var ByName = map[Name]Order{
 	Drain: {
 		Question: func(a Arguments) string { return "Move all VMs away from " + a.Host + "?" },
 		About:    "The host accepts no VMs until you end the drain.",
-		Yes:      "Empty the host", TakesReason: true, IsRisky: true,
+		Yes:      "Drain the host", TakesReason: true, IsRisky: true,
 		Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
 			d, err := c.SetDrain(ctx, true, a.Reason)
-			return a.Host + " is being emptied: " + words.Count(d.VMs, "VM") + " to go.", err
+			return a.Host + " is being drained: " + words.Count(d.VMs, "VM") + " to go.", err
 		},
 	},
 	Undrain: {
 		Question: func(a Arguments) string { return "Let " + a.Host + " take VMs again?" },
-		About:    "The VMs that left do not come back by themselves.",
+		About:    "The VMs that left do not return automatically.",
 		Yes:      "Take VMs again",
 		Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
 			_, err := c.SetDrain(ctx, false, "")
@@ -81,7 +81,7 @@ var ByName = map[Name]Order{
 	},
 	Pause: {
 		Question: func(Arguments) string { return "Pause migrations in the whole cluster?" },
-		About:    "No host begins a migration until you resume. Those that run now finish. Hosts can run short of CPU meanwhile.",
+		About:    "No host starts a migration until you resume. Running migrations complete. Hosts can become overloaded in the meantime.",
 		Yes:      "Pause migrations", IsForCluster: true, TakesReason: true, IsRisky: true,
 		Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
 			_, err := c.SetPause(ctx, true, a.Reason, 0)
@@ -90,7 +90,7 @@ var ByName = map[Name]Order{
 	},
 	Resume: {
 		Question: func(Arguments) string { return "Let the hosts migrate VMs again?" },
-		About:    "All hosts learn it within seconds.",
+		About:    "This takes effect on all hosts within seconds.",
 		Yes:      "Resume migrations", IsForCluster: true,
 		Give: func(ctx context.Context, c *api.Client, _ Arguments) (string, error) {
 			_, err := c.SetPause(ctx, false, "", 0)
@@ -114,11 +114,11 @@ var ByName = map[Name]Order{
 			}
 			return fmt.Sprintf("Move %s away from %s now?", a.What, a.Host)
 		},
-		About: "It goes on running, except for a moment at the end. The other host must have room for it.",
+		About: "The VM keeps running, apart from a brief downtime at the end. The destination must have capacity for it.",
 		Yes:   "Move it now", TakesHost: true,
 		Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
 			reply, err := c.Migrate(ctx, a.What, a.To)
-			return fmt.Sprintf("%s moves to %s.", a.What, reply.To), err
+			return fmt.Sprintf("%s is migrating to %s.", a.What, reply.To), err
 		},
 	},
 	CancelMigration: {
@@ -131,13 +131,13 @@ var ByName = map[Name]Order{
 		},
 	},
 	Approve: {
-		Question: func(Arguments) string { return "Approve this move?" },
-		About:    "The agent checks once more that it is worth it and that a host has room. Then the VM moves.",
+		Question: func(Arguments) string { return "Approve this migration?" },
+		About:    "The agent checks again that the migration is worthwhile and that a host has capacity, then starts it.",
 		Yes:      "Approve", IsAnswer: true,
-		Give: answerDecision(true, "%s moves within seconds, if that is still worth it."),
+		Give: answerDecision(true, "%s will migrate within seconds, if that is still worthwhile."),
 	},
 	Reject: {
-		Question: func(Arguments) string { return "Reject this move?" },
+		Question: func(Arguments) string { return "Reject this migration?" },
 		About:    "The VM stays where it is for a while, even if the host runs short of CPU.",
 		Yes:      "Reject", IsAnswer: true, IsRisky: true,
 		Give: answerDecision(false, "%s stays where it is."),
@@ -147,15 +147,16 @@ var ByName = map[Name]Order{
 			if a.What != "" {
 				return "Reserve cores for " + a.What + "?"
 			}
-			return "Reserve room on " + a.Host + "?"
+			return "Reserve capacity on " + a.Host + "?"
 		},
-		About: "The planner clears the room before its time, as far as the agent's mode allows. This replaces a reservation of the same name on the host.",
-		Yes:   "Reserve", TakesRoom: true, TakesReason: true,
+		About: "The planner frees the capacity before the reservation starts, as far as the agent's mode allows. " +
+			"This replaces a reservation of the same name on the host.",
+		Yes: "Reserve", TakesRoom: true, TakesReason: true,
 		Give: reserveRoom,
 	},
 	Release: {
 		Question: func(a Arguments) string { return "Release " + a.What + " on " + a.Host + "?" },
-		About:    "Other VMs may use that room at once.",
+		About:    "Other VMs can use that capacity immediately.",
 		Yes:      "Release", IsRisky: true,
 		Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
 			r, err := c.Release(ctx, a.What)
@@ -164,22 +165,22 @@ var ByName = map[Name]Order{
 	},
 	AddRule: {
 		Question: func(a Arguments) string { return "Add a rule to " + a.What + "?" },
-		About:    "It replaces a rule of the same kind about the same VM or host. A VM may move so that the rule holds.",
+		About:    "It replaces a rule of the same kind about the same VM or host. A VM may migrate to satisfy the rule.",
 		Yes:      "Add the rule", TakesRule: true,
 		Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
 			_, err := c.ChangeRules(ctx, a.What, api.RuleChange{Add: SplitRule(a.Rule)})
-			return "The rule is written. " + a.Host + " plans with it within seconds.", err
+			return "The rule is written. " + a.Host + " applies it within seconds.", err
 		},
 	},
 	RemoveRule: {
 		Question: func(a Arguments) string {
 			return fmt.Sprintf("Remove the rule “%s” of %s?", strings.TrimSpace(a.Rule.String()), a.What)
 		},
-		About: "The VM may then move where the rule has not let it.",
+		About: "The VM may then migrate to hosts that the rule excluded.",
 		Yes:   "Remove the rule", IsRisky: true,
 		Give: func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
 			_, err := c.ChangeRules(ctx, a.What, api.RuleChange{Remove: []api.Rule{{Kind: a.Rule.Kind, Value: a.Rule.Value}}})
-			return "The rule is removed. " + a.Host + " plans without it within seconds.", err
+			return "The rule is removed. " + a.Host + " stops applying it within seconds.", err
 		},
 	},
 }

@@ -31,9 +31,9 @@ func (r Reach) Has(host string) bool { return host != "" && (r.IsRemote || host 
 func (r Reach) Connect(client *api.Client, host string) (*api.Client, error) {
 	switch {
 	case host == "":
-		return nil, fmt.Errorf("%w: this order needs a host", api.ErrInvalid)
+		return nil, fmt.Errorf("%w: this action needs a host", api.ErrInvalid)
 	case !r.Has(host):
-		return nil, fmt.Errorf("%w: orders for %s are given on %s itself, or with an operator's certificate", api.ErrInvalid, host, host)
+		return nil, fmt.Errorf("%w: to make changes on %s, log in to %s or use an operator certificate", api.ErrInvalid, host, host)
 	}
 	if direct, ok := client.At(host); ok {
 		return direct, nil

@@ -45,5 +45,5 @@ func reserveRoom(ctx context.Context, c *api.Client, a Arguments) (string, error
 	}
 	r.MemoryMiB, r.Until = 1024*gib, from.Add(time.Duration(hours*float64(time.Hour)))
 	held, err := c.Reserve(ctx, r)
-	return fmt.Sprintf("%s holds room for %s until %s.", held.Host, held.Name, held.Until.Local().Format("Mon 2 Jan 15:04")), err
+	return fmt.Sprintf("%s has reserved capacity for %s until %s.", held.Host, held.Name, held.Until.Local().Format("Mon 2 Jan 15:04")), err
 }

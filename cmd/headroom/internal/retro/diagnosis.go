@@ -76,7 +76,7 @@ func describeIncident(vm string, i *api.Incident) (verdict, evidence string) {
 	}
 	when := "From " + words.Period(i.From, i.To)
 	if i.AffectedS < 0.8*i.To.Sub(i.From).Seconds() {
-		when += ", for " + words.RoughDuration(i.AffectedS) + " in all"
+		when += ", for " + words.RoughDuration(i.AffectedS) + " in total"
 	}
 	used := formatAmount(i.Resource, i.Used) + " of " + formatAmount(i.Resource, i.Limit)
 	if i.Cause == api.IncidentOwnLimit {

@@ -116,7 +116,7 @@ func TitleOf(d *api.Decision) string {
 	case "advise":
 		return "Advice: move " + move
 	case "wait-approval":
-		return "Shall " + d.VMName + " move to " + d.To + "?"
+		return "Should " + d.VMName + " move to " + d.To + "?"
 	case "plan":
 		return "Plan: move " + d.VMName + " later"
 	case "stuck":

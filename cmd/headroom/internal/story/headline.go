@@ -56,22 +56,22 @@ func NewHeadline(c *api.Cluster, hosts []words.Host, now time.Time) Headline {
 	}
 	switch {
 	case quiet == 1:
-		return Headline{Trouble: name + " does not answer.", Action: "The other hosts have room for their VMs.",
-			Detail: "Nothing is known of its VMs. Other hosts never start them by themselves."}
+		return Headline{Trouble: name + " is unreachable.", Action: "The other hosts have enough capacity for their VMs.",
+			Detail: "The state of its VMs is unknown. headroom does not restart them on other hosts."}
 	case quiet > 1:
-		return Headline{Trouble: words.Count(quiet, "host") + " do not answer.", Action: "The others have room for their VMs."}
+		return Headline{Trouble: words.Count(quiet, "host") + " are unreachable.", Action: "The others have enough capacity for their VMs."}
 	}
 	if len(c.Problems) > 0 && c.Problems[0].Severity != api.SeverityInfo {
 		return Headline{Trouble: "The cluster has " + words.Count(len(c.Problems), "problem") + ".", Detail: c.Problems[0].Summary() + "."}
 	}
-	return Headline{Action: "All hosts have room for what their VMs will need.", Detail: describeCalm(hosts, now)}
+	return Headline{Action: "All hosts have enough capacity for the forecast demand.", Detail: describeCalm(hosts, now)}
 }
 
 // tellOverdue tells of a sleeper that has not come back when it should have.
 func tellOverdue(hosts []words.Host) (Headline, bool) {
 	for _, h := range hosts {
 		if h.Sleep != nil && h.Sleep.Problem != "" {
-			return Headline{Trouble: h.Name + " does not wake.", Action: "Switch it on by hand.", Detail: h.Sleep.Problem + "."}, true
+			return Headline{Trouble: h.Name + " failed to wake.", Action: "Power it on manually.", Detail: h.Sleep.Problem + "."}, true
 		}
 	}
 	return Headline{}, false
@@ -81,15 +81,15 @@ func describeCalm(hosts []words.Host, now time.Time) string {
 	for _, h := range hosts {
 		switch {
 		case len(h.Overview.NotReady) > 0:
-			return h.Name + " plans nothing now: " + h.Overview.NotReady[0] + "."
+			return h.Name + " is not planning migrations: " + h.Overview.NotReady[0] + "."
 		case words.MayBeShort(h.Overview):
-			return "Only if its VMs need more than expected, " + h.Name + " runs short."
+			return "If its VMs need more than expected, " + h.Name + " may become overloaded."
 		}
 	}
 	if len(hosts) == 0 {
 		return ""
 	}
-	return "The forecasts see no shortage " + words.CalmUntil(hosts[0].Overview, now) + ". If they see one, headroom moves a VM before it comes."
+	return "No overload is forecast " + words.CalmUntil(hosts[0].Overview, now) + ". If that changes, headroom plans a migration in advance."
 }
 
 // tellContention tells of a host for which nothing is done yet.
@@ -98,14 +98,14 @@ func tellContention(c *api.Cluster, h *words.Host, now time.Time) (Headline, boo
 	if v.Contention == nil || len(v.Planned)+len(v.Waiting) > 0 || slices.ContainsFunc(v.Migrations, func(m api.Migration) bool { return m.Ended == nil }) {
 		return Headline{}, false
 	}
-	out := Headline{Trouble: WillBeShort(h.Name, v.Contention.Resource, v.Contention.At, now), Action: "headroom is looking for a way out.",
+	out := Headline{Trouble: WillBeShort(h.Name, v.Contention.Resource, v.Contention.At, now), Action: "headroom is looking for a VM to migrate.",
 		Detail: fmt.Sprintf("This is %.0f %% likely.", 100*v.Contention.Probability)}
 	if words.IsAboutToFill(v, now) {
 		out.Trouble = h.Name + " is about to run short of CPU."
 	}
 	if v.DemandCores > v.UsableCores {
 		out.Trouble = WillBeShort(h.Name, "cpu", now, now)
-		out.Detail = fmt.Sprintf("Its VMs need %.1f cores, and %s are there.", v.DemandCores, words.RoughCores(v.UsableCores))
+		out.Detail = fmt.Sprintf("Its VMs need %.1f cores, and %s are available.", v.DemandCores, words.RoughCores(v.UsableCores))
 	}
 	d := v.Decision
 	if d == nil {
@@ -117,14 +117,14 @@ func tellContention(c *api.Cluster, h *words.Host, now time.Time) (Headline, boo
 		out.Action = "Nothing moves, because migrations are paused."
 	case d.Action == "advise":
 		out.Action = fmt.Sprintf("Move %s to %s.", d.VMName, d.To)
-		out.Detail += " headroom only advises: it is in mode advise and moves nothing by itself."
+		out.Detail += " headroom only advises: in mode advise it migrates nothing automatically."
 		out.Choices = append(out.Choices, Choice{Text: "Move " + d.VMName + "…", Order: order.Migrate, Host: h.Name, What: d.VMName, To: d.To})
 	case d.Action == "stuck":
-		out.Action = "No other host can help now."
+		out.Action = "No other host can take a VM now."
 	case d.Action == "frozen":
-		out.Action = "headroom plans nothing on this host now."
+		out.Action = "Planning is suspended on this host."
 	case d.Action == "stay":
-		out.Action = "No move is worth its cost yet."
+		out.Action = "No migration is worth its cost yet."
 	}
 	return out, true
 }
@@ -135,7 +135,7 @@ func tellStuck(_ *api.Cluster, h *words.Host, _ time.Time) (Headline, bool) {
 	if d == nil || d.Action != "stuck" {
 		return Headline{}, false
 	}
-	return Headline{Trouble: "A VM should leave " + h.Name + ".", Action: "No other host can help now.", Detail: "The reason: " + d.Reason + ".",
+	return Headline{Trouble: "A VM should leave " + h.Name + ".", Action: "No other host can take a VM now.", Detail: "Reason: " + d.Reason + ".",
 		Choices: []Choice{{Text: "Why?", Host: h.Name, What: d.ID}}}, true
 }
 
@@ -145,13 +145,13 @@ func tellMigration(_ *api.Cluster, h *words.Host, now time.Time) (Headline, bool
 		if m.Ended != nil {
 			continue
 		}
-		out := Headline{Action: fmt.Sprintf("%s moves from %s to %s now.", m.VMName, m.From, m.To)}
+		out := Headline{Action: fmt.Sprintf("%s is migrating from %s to %s.", m.VMName, m.From, m.To)}
 		if m.ContentionAt != nil {
 			out.Trouble = WillBeShort(m.From, m.Resource, *m.ContentionAt, now)
 		}
 		if m.PredictedCopyS != nil && m.PredictedBlackoutMS != nil {
 			still := *m.PredictedBlackoutMS / 1000
-			out.Detail = fmt.Sprintf("The move takes about %s, and %s stands still for %s of it.",
+			out.Detail = fmt.Sprintf("The migration takes about %s, and %s will have %s of downtime.",
 				words.Seconds(*m.PredictedCopyS), m.VMName, words.Seconds(still))
 		}
 		if m.DecisionID != "" {
@@ -168,7 +168,7 @@ func tellWaiting(_ *api.Cluster, h *words.Host, now time.Time) (Headline, bool) 
 		return Headline{}, false
 	}
 	d := h.Overview.Waiting[0]
-	out := Headline{Action: fmt.Sprintf("Shall %s move to %s?", d.VMName, d.To), Detail: "headroom waits for your answer.",
+	out := Headline{Action: fmt.Sprintf("Should %s move to %s?", d.VMName, d.To), Detail: "headroom is waiting for your approval.",
 		Choices: []Choice{{Text: "Why " + d.VMName + "?", Host: h.Name, What: d.ID}}}
 	if d.ContentionAt != nil {
 		out.Trouble = WillBeShort(h.Name, d.Resource, *d.ContentionAt, now)
@@ -176,7 +176,7 @@ func tellWaiting(_ *api.Cluster, h *words.Host, now time.Time) (Headline, bool) 
 	out.Choices = append(out.Choices,
 		Choice{Text: "Approve…", Order: order.Approve, Host: h.Name, What: d.ID}, Choice{Text: "Reject…", Order: order.Reject, Host: h.Name, What: d.ID})
 	if !h.Self {
-		out.Detail = h.Name + " waits for your answer."
+		out.Detail = h.Name + " is waiting for your approval."
 	}
 	return out, true
 }
@@ -188,11 +188,12 @@ func tellPlan(_ *api.Cluster, h *words.Host, now time.Time) (Headline, bool) {
 	}
 	m := h.Overview.Planned[0]
 	out := Headline{Trouble: WillBeShort(h.Name, m.Resource, m.ContentionAt, now),
-		Action: fmt.Sprintf("%s moves to %s %s, while it is calm.", m.VMName, m.To, words.When(m.StartAt, now)),
-		Detail: fmt.Sprintf("Without the move a shortage is %.0f %% likely. The move takes about %s.", 100*m.Probability, words.Seconds(m.CopySeconds))}
+		Action: fmt.Sprintf("%s will migrate to %s %s, before the load rises.", m.VMName, m.To, words.When(m.StartAt, now)),
+		Detail: fmt.Sprintf("Without the migration, an overload is %.0f %% likely. "+
+			"The migration takes about %s.", 100*m.Probability, words.Seconds(m.CopySeconds))}
 	if d := h.Overview.Decision; d != nil && d.VM == m.VM {
 		out.Choices = []Choice{{Text: "Why " + m.VMName + "?", Host: h.Name, What: d.ID}}
-		out.Choices = append(out.Choices, Choice{Text: "Cancel the move…", Order: order.Reject, Host: h.Name, What: d.ID})
+		out.Choices = append(out.Choices, Choice{Text: "Cancel the migration…", Order: order.Reject, Host: h.Name, What: d.ID})
 	}
 	return out, true
 }

@@ -21,24 +21,25 @@ func TestHeadline(t *testing.T) {
 		change func(c *api.Cluster, hv2 *api.Overview)
 		want   string
 	}{
-		{"calm", func(*api.Cluster, *api.Overview) {}, "All hosts have room for what their VMs will need."},
+		{"calm", func(*api.Cluster, *api.Overview) {}, "All hosts have enough capacity for the forecast demand."},
 		{"a host is silent", func(c *api.Cluster, _ *api.Overview) { c.Hosts[2].Overview = nil },
-			"hv3 does not answer. The other hosts have room for their VMs."},
-		{"a host is asleep", func(c *api.Cluster, _ *api.Overview) { storytest.PutToSleep(&c.Hosts[0]) }, "All hosts have room for what their VMs will need."},
+			"hv3 is unreachable. The other hosts have enough capacity for their VMs."},
+		{"a host is asleep", func(c *api.Cluster, _ *api.Overview) { storytest.PutToSleep(&c.Hosts[0]) },
+			"All hosts have enough capacity for the forecast demand."},
 		{"a host does not wake", func(c *api.Cluster, _ *api.Overview) { storytest.PutToSleep(&c.Hosts[2]).Problem = "late" },
-			"hv3 does not wake. Switch it on by hand."},
+			"hv3 failed to wake. Power it on manually."},
 		{"a planned move", func(_ *api.Cluster, o *api.Overview) {
 			o.Contention = contention
 			o.Planned = []api.PlannedMove{{VMName: "web1", To: "hv3", StartAt: at.Add(-20 * time.Minute), ContentionAt: at}}
-		}, "hv2 would run short of CPU tomorrow at 03:00. web1 moves to hv3 tomorrow at 02:40, while it is calm."},
+		}, "hv2 would run short of CPU tomorrow at 03:00. web1 will migrate to hv3 tomorrow at 02:40, before the load rises."},
 		{"a running move", func(_ *api.Cluster, o *api.Overview) {
 			soon := noon.Add(40 * time.Second)
 			o.Migrations = []api.Migration{{VMName: "web1", From: "hv2", To: "hv3", Started: noon, ContentionAt: &soon}}
-		}, "hv2 would run short of CPU in 40 s. web1 moves from hv2 to hv3 now."},
+		}, "hv2 would run short of CPU in 40 s. web1 is migrating from hv2 to hv3."},
 		{"mode approve", func(_ *api.Cluster, o *api.Overview) {
 			o.Contention = contention
 			o.Waiting = []api.Decision{{ID: "1", VMName: "web1", To: "hv3", ContentionAt: &at}}
-		}, "hv2 would run short of CPU tomorrow at 03:00. Shall web1 move to hv3?"},
+		}, "hv2 would run short of CPU tomorrow at 03:00. Should web1 move to hv3?"},
 		{"mode advise", func(_ *api.Cluster, o *api.Overview) {
 			o.Contention, o.Decision = contention, &api.Decision{ID: "1", Action: "advise", VMName: "web1", To: "hv3"}
 		}, "hv2 would run short of CPU tomorrow at 03:00. Move web1 to hv3."},
@@ -48,7 +49,7 @@ func TestHeadline(t *testing.T) {
 		}, "hv2 is short of CPU. Nothing moves, because migrations are paused."},
 		{"below its limit yet", func(_ *api.Cluster, o *api.Overview) {
 			o.Contention = &api.Contention{At: noon, Probability: 1}
-		}, "hv2 is about to run short of CPU. headroom is looking for a way out."},
+		}, "hv2 is about to run short of CPU. headroom is looking for a VM to migrate."},
 	} {
 		cluster := storytest.NewCluster(3)
 		c.change(cluster, cluster.Hosts[1].Overview)

@@ -38,7 +38,7 @@ func ListMoves(c *api.Cluster, now time.Time, most int) []Move {
 			case m.Summary != "":
 				line.Why = m.Summary
 			case m.Cause == "operator":
-				line.Why = "an operator asked for it"
+				line.Why = "an operator requested it"
 			case m.Cause == "other":
 				line.Why = "the manager or one of its users moved it"
 			case m.Purpose == "return":
@@ -51,7 +51,7 @@ func ListMoves(c *api.Cluster, now time.Time, most int) []Move {
 			case m.ContentionAt != nil:
 				line.Why = m.From + " would have run short of " + nameResource(m.Resource) + " at " + words.Clock(*m.ContentionAt, now)
 			case m.Purpose == "contention", strings.HasPrefix(m.Why, "moving "): // agents up to b2f7c35 send no Purpose
-				line.Why = m.From + " was at risk of running short"
+				line.Why = m.From + " was at risk of overload"
 			}
 			if m.DecisionID != "" && m.Why != "" {
 				line.Decision, line.DecidedBy = m.DecisionID, h.Name
@@ -83,7 +83,7 @@ const (
 func describeEffect(m api.Migration, now time.Time) Verdict {
 	switch {
 	case m.Ended == nil:
-		text := "it runs"
+		text := "in progress"
 		if m.ProgressPercent != nil {
 			text = fmt.Sprintf("%.0f %% of its memory is copied", *m.ProgressPercent)
 		}
@@ -96,11 +96,11 @@ func describeEffect(m api.Migration, now time.Time) Verdict {
 	case m.Outcome != "moved":
 		return Verdict{Bad, "did not move", m.Reason}
 	case m.Cause == "operator" && m.DecisionID == "": // else the operator has applied advice
-		return Verdict{Plain, "moved", "as an operator asked"}
+		return Verdict{Plain, "moved", "at an operator's request"}
 	case m.Cause == "other":
 		return Verdict{Plain, "moved", "not by headroom"}
 	case m.Effect == nil && now.Sub(*m.Ended) < longestMeasurement:
-		return Verdict{Plain, "moved", "whether it helped is being measured"}
+		return Verdict{Plain, "moved", "the effect is still being measured"}
 	case m.Effect == nil:
 		return Verdict{Plain, "not known", "nothing was measured"}
 	}
@@ -126,7 +126,7 @@ const (
 
 // judgeByFinding judges the move of an agent that does not say whether it helped.
 func judgeByFinding(from string, o *api.Outcome) (help, text string) {
-	text = fmt.Sprintf("%s was spared %.0f core-seconds of waiting, %.0f were expected", from, max(0, o.Measured), o.Predicted)
+	text = fmt.Sprintf("%s saved %.0f core-seconds of CPU wait; %.0f were predicted", from, max(0, o.Measured), o.Predicted)
 	switch {
 	case o.Finding == "unknown":
 		return "unknown", o.Text

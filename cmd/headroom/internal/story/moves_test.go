@@ -24,7 +24,7 @@ func TestOnlyAGainThatMattersIsAYes(t *testing.T) {
 		{nil, 24 * time.Hour, "{plain not known"},
 		// Older agents give no answer of their own.
 		{&api.Outcome{Finding: "as-predicted", Measured: 0.14, Predicted: 9.03}, 0, "{plain not known"},
-		{&api.Outcome{Finding: "as-predicted", Measured: 80, Predicted: 90}, 0, "{good yes hv1 was spared 80"},
+		{&api.Outcome{Finding: "as-predicted", Measured: 80, Predicted: 90}, 0, "{good yes hv1 saved 80"},
 		{&api.Outcome{Finding: "no-effect", Predicted: 90}, 0, "{bad no"},
 	} {
 		m := api.Migration{From: "hv1", Ended: &ended, Outcome: "moved", Effect: c.effect}

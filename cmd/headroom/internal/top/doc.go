@@ -1,7 +1,8 @@
-// Package top is `headroom top`: it shows the cluster in a terminal, and gives orders. Begin at Run.
+// Package top is `headroom top`: it shows the cluster in a terminal, and runs operators' actions. Begin
+// at Run.
 //
-// screen.go lists what is shown, render.go draws that, question.go asks before an order, and terminal.go
-// joins them with the keyboard and the agent. The sentences are those of the web page (package story).
+// screen.go lists what is shown, render.go draws that, question.go asks for confirmation, and terminal.go
+// joins them with the keyboard and the agent. The sentences are those of the web UI (package story).
 //
 // Of the agent it must import only agent/api.
 package top

@@ -25,7 +25,7 @@ func (s *screen) chooseQuestion(key string) (*question, string) {
 		return nil, "Press ? for the keys."
 	}
 	if s.readOnly {
-		return nil, "You may only look: this gives no orders."
+		return nil, "Read-only access: actions are disabled."
 	}
 	if key == "p" {
 		if s.cluster.Pause.Paused {
@@ -44,14 +44,14 @@ func (s *screen) chooseQuestion(key string) (*question, string) {
 		return nil, "Choose a host that is asleep."
 	}
 	if own := s.cluster.AskedBy; ok && !s.newReach().Has(l.host) {
-		return nil, fmt.Sprintf("Orders for %s are given on %s, or with an operator's certificate. Choose a line of %s.", l.host, l.host, own)
+		return nil, fmt.Sprintf("To make changes on %s, log in to %s or use an operator certificate. Choose a line of %s.", l.host, l.host, own)
 	}
 	i := slices.IndexFunc(s.cluster.Hosts, func(h api.ClusterHost) bool { return h.Name == l.host })
 	switch {
 	case !ok || i < 0:
 		return nil, "Choose a line first."
 	case s.cluster.Hosts[i].Overview == nil:
-		return nil, l.host + " does not answer."
+		return nil, l.host + " is unreachable."
 	}
 	q, why := s.chooseHostQuestion(key, l, s.cluster.Hosts[i].Overview)
 	if q != nil {
@@ -83,7 +83,7 @@ func (s *screen) chooseHostQuestion(key string, l line, own *api.Overview) (*que
 		return &question{order: answer, args: order.Arguments{What: l.decision}}, ""
 	}
 	if len(own.Waiting) == 0 {
-		return nil, "No migration waits for an answer on " + l.host + "."
+		return nil, "No migration is waiting for approval on " + l.host + "."
 	}
 	return &question{order: answer, args: order.Arguments{What: own.Waiting[0].ID}}, ""
 }

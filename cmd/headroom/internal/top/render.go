@@ -28,14 +28,14 @@ var helpLines = []string{
 	"1 2 3 4, tab   hosts, VMs, migrations, decisions of the chosen host",
 	"s              sort by need, name or demand",
 	"m              move the chosen VM",
-	"a, r           approve or reject the migration that waits for an answer",
-	"d              move all VMs away from the chosen host, or take that order back",
+	"a, r           approve or reject the pending migration",
+	"d              drain the chosen host, or end its drain",
 	"p              pause the migrations of the whole cluster, or resume them",
 	"w              wake the chosen host, if it is asleep",
 	"q              quit",
 	"",
-	"Orders are given after a question. In the bars, | is what the VMs need now and : what",
-	"they are forecast to need at most in the next minutes (with a probability of 90 %).",
+	"Each action asks for confirmation. In the bars, | is the current demand and : is the",
+	"forecast peak for the next minutes (90th percentile).",
 }
 
 // column is a column of a list.
@@ -95,7 +95,7 @@ func (s *screen) renderTop() []string {
 		words.Count(len(c.Hosts), "host"), words.Count(vms, "VM"))
 	out := []string{s.fit(bold, title)}
 	if s.problem != "" {
-		old := fmt.Sprintf("The agent has not answered since %s. What you see is old. %s", s.since.Local().Format("15:04:05"), s.problem)
+		old := fmt.Sprintf("The agent has not answered since %s. This data is stale. %s", s.since.Local().Format("15:04:05"), s.problem)
 		return append(append(out, s.wrap(old, alarm, 3)...), "")
 	}
 	hosts := story.ListHosts(c, s.now)
@@ -149,7 +149,7 @@ func (s *screen) renderText(room int) []string {
 	s.scroll = min(s.scroll, max(0, len(lines)-room+2))
 	end := min(len(lines), s.scroll+max(0, room-2))
 	out := append([]string{s.fit(bold, s.title)}, lines[s.scroll:end]...)
-	return append(out, s.fit(faint, "up, down: read on   any other key: back"))
+	return append(out, s.fit(faint, "up, down: scroll   any other key: back"))
 }
 
 // renderList draws a list with its heads, at most room lines of it.

@@ -208,7 +208,7 @@ func (t *terminal) openChosenLine() tea.Cmd {
 		return nil
 	case moveList:
 		if l.decision == "" {
-			t.notice = "An operator asked for this migration."
+			t.notice = "An operator requested this migration."
 			return nil
 		}
 		return t.askExplanation(l.host, l.decision, "Why "+l.vm+"?")

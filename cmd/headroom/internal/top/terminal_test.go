@@ -167,7 +167,7 @@ func TestTerminalOrders(t *testing.T) {
 		}
 	}
 	s := newScreen(3)
-	if typeKeys(s, "up", "d"); s.question != nil || !strings.Contains(s.notice, "given on") {
+	if typeKeys(s, "up", "d"); s.question != nil || !strings.Contains(s.notice, "To make changes on") {
 		t.Errorf("an order for another host: %v, %q", s.question, s.notice)
 	}
 }

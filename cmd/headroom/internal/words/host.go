@@ -60,14 +60,14 @@ func DescribeHosts(c *api.Cluster, now time.Time) []Host {
 		switch v := h.Overview; {
 		case h.IsAsleep():
 			h.Notes = []Note{describeSleep(h.Sleep, now)}
-			h.Absence = cmp.Or(h.Notes[0].Detail, "switched off until it is needed")
+			h.Absence = cmp.Or(h.Notes[0].Detail, "powered off until it is needed")
 		case v == nil:
-			h.Notes, h.Absence = []Note{{Silent, "does not answer", h.Problem}}, h.Problem
+			h.Notes, h.Absence = []Note{{Silent, "unreachable", h.Problem}}, h.Problem
 		default:
 			h.Notes = slices.Concat(describeContention(v, now), leaving[h.Name], arriving[h.Name], describeUnusual(v))
 		}
 		if len(h.Notes) == 0 {
-			h.State = "calm " + CalmUntil(h.Overview, now)
+			h.State = "OK " + CalmUntil(h.Overview, now)
 		} else {
 			h.Concern, h.State = h.Notes[0].Concern, h.Notes[0].Text
 		}
@@ -82,7 +82,7 @@ func describeSleep(s *api.Sleeper, now time.Time) Note {
 	case s == nil: // it has gone to sleep while the answer was put together
 		return Note{Noted, "asleep", ""}
 	case s.Problem != "":
-		return Note{Silent, "does not wake", "switch it on by hand"}
+		return Note{Silent, "failed to wake", "power it on manually"}
 	case s.WakingSince != nil:
 		return Note{Moving, "being woken", s.Reason}
 	}
@@ -104,11 +104,11 @@ func describeContention(v *api.Overview, now time.Time) []Note {
 	case c == nil:
 		return nil
 	case v.DemandCores > v.UsableCores:
-		return []Note{{Short, "full now", ""}}
+		return []Note{{Short, "overloaded", ""}}
 	case !isAboutCPU(c):
 		return []Note{{Short, c.Resource + " full " + When(c.At, now), ""}}
 	case IsAboutToFill(v, now):
-		return []Note{{Short, "about to fill up", "by its forecast, which counts arriving VMs"}}
+		return []Note{{Short, "overload imminent", "according to its forecast, including incoming VMs"}}
 	}
 	return []Note{{Short, "full " + When(v.Contention.At, now), ""}}
 }
@@ -125,8 +125,8 @@ func IsAboutToFill(v *api.Overview, now time.Time) bool {
 func describeMoves(c *api.Cluster, now time.Time) (leaving, arriving map[string][]Note) {
 	leaving, arriving = map[string][]Note{}, map[string][]Note{}
 	add := func(vm, from, to, when string) {
-		leaving[from] = append(leaving[from], Note{Moving, "gives " + vm + " away " + when, "to " + cmp.Or(to, "another host")})
-		arriving[to] = append(arriving[to], Note{Moving, "takes " + vm + " " + when, "from " + from})
+		leaving[from] = append(leaving[from], Note{Moving, "sends " + vm + " " + when, "to " + cmp.Or(to, "another host")})
+		arriving[to] = append(arriving[to], Note{Moving, "receives " + vm + " " + when, "from " + from})
 	}
 	answered := slices.DeleteFunc(slices.Clone(c.Hosts), func(h api.ClusterHost) bool { return h.Overview == nil })
 	for _, h := range answered {
@@ -161,13 +161,13 @@ func describeUnusual(v *api.Overview) (notes []Note) {
 		add("waits for approval", "to move "+d.VMName+" to "+d.To)
 	}
 	if v.Decision != nil && v.Decision.Action == "stuck" {
-		add("finds no host for a VM", "")
+		add("no destination for a VM", "")
 	}
 	if len(v.NotReady) > 0 {
-		add("plans nothing now", v.NotReady[0])
+		add("planning suspended", v.NotReady[0])
 	}
 	if v.Contention == nil && MayBeShort(v) {
-		add("may run short soon", "")
+		add("overload possible", "")
 	}
 	return notes
 }

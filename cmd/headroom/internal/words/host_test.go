@@ -25,11 +25,11 @@ func TestNotesOfHosts(t *testing.T) {
 		concern      Concern
 		state, notes string
 	}{
-		{Short, "full at 13:00", "[full at 13:00 gives web away now (to hv2) gives db away at 12:30 (to hv2)]"},
-		{Moving, "takes web now", "[takes web now (from hv1) takes db at 12:30 (from hv1)]"},
-		{Noted, "draining", "[draining waits for approval (to move mail to hv1) plans nothing now (no samples)]"},
-		{Silent, "does not answer", "[does not answer (timed out)]"},
-		{Calm, "calm until Thu 12:00", "[]"},
+		{Short, "full at 13:00", "[full at 13:00 sends web now (to hv2) sends db at 12:30 (to hv2)]"},
+		{Moving, "receives web now", "[receives web now (from hv1) receives db at 12:30 (from hv1)]"},
+		{Noted, "draining", "[draining waits for approval (to move mail to hv1) planning suspended (no samples)]"},
+		{Silent, "unreachable", "[unreachable (timed out)]"},
+		{Calm, "OK until Thu 12:00", "[]"},
 	} {
 		if h := hosts[i]; h.Concern != want.concern || h.State != want.state || fmt.Sprint(h.Notes) != want.notes {
 			t.Errorf("%s: %d, %q, %v; want %+v", h.Name, h.Concern, h.State, h.Notes, want)
@@ -45,7 +45,7 @@ func TestAHostIsFullNowOnlyAboveItsLimit(t *testing.T) {
 		resource string
 		want     string
 	}{
-		{3.2, 0, "cpu", "about to fill up"}, {4.3, 50 * time.Second, "cpu", "full now"}, {3.2, 0, "memory", "memory full now"},
+		{3.2, 0, "cpu", "overload imminent"}, {4.3, 50 * time.Second, "cpu", "overloaded"}, {3.2, 0, "memory", "memory full now"},
 		{3.2, 50 * time.Second, "", "full in 50 s"},
 	} {
 		v := &api.Overview{DemandCores: c.demand, UsableCores: 4, Contention: &api.Contention{At: now.Add(c.in), Resource: c.resource}}

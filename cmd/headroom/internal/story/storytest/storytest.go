@@ -1,4 +1,4 @@
-// Package storytest has the cluster from which the tests of the story, of the web page and of `headroom top`
+// Package storytest has the cluster from which the tests of package story, of the web UI and of `headroom top`
 // start. Only tests may import it.
 package storytest
 

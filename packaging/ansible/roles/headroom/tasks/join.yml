@@ -2,7 +2,7 @@
 - name: Join
   when: not ansible_check_mode
   block:
-    - name: Make a private folder for the invitation
+    - name: Make a private directory for the invitation
       ansible.builtin.tempfile:
         state: directory
         prefix: headroom-

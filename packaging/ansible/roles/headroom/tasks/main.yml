@@ -1,7 +1,7 @@
 - name: Check the variables
   ansible.builtin.assert:
     that: headroom_ca_dir is abs
-    fail_msg: Set headroom_ca_dir to the absolute path of the folder for the cluster's secrets.
+    fail_msg: Set headroom_ca_dir to the absolute path of the directory for the cluster's secrets.
     quiet: true
   run_once: true
 
