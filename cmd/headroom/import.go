@@ -12,7 +12,6 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/history"
 	"headroom/agent/names"
-	"headroom/cmd/headroom/internal/series"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -56,7 +55,7 @@ func (c *importCmd) newCommand() *cobra.Command {
 			if len(args) == 0 && c.source.prometheus.URL == "" {
 				return fmt.Errorf("%w: give a FILE or --prometheus URL", errUsage)
 			}
-			if err := c.source.checkFlags(args); err != nil {
+			if err := c.source.checkFlags(args, maxImport); err != nil {
 				return err
 			}
 			return c.run(cmd.Context(), args)
@@ -68,18 +67,6 @@ func (c *importCmd) newCommand() *cobra.Command {
 	f.StringVar(&c.vm, "vm", "", "import only this `VM`; if there is a single series, it is that VM's")
 	f.BoolVar(&c.dryRun, "dry-run", false, "only show what would be imported")
 	return cmd
-}
-
-// signalWords are the names of columns that have a signal.
-var signalWords = map[history.Signal][]string{
-	history.CPUUsed: cpuWords, history.CPUDemand: cpuWords, history.Memory: {"memory", "mem"}, history.RSS: {"rss", "mem", "memory"},
-	history.DiskRead: {"diskread"}, history.DiskWrite: {"diskwrite"}, history.NetRx: {"netin", "rx"}, history.NetTx: {"netout", "tx"},
-}
-
-// signalResources says what the values of a signal must be about. For the other signals any will do.
-var signalResources = map[history.Signal]series.Resource{
-	history.CPUUsed: series.CPU, history.CPUDemand: series.CPU, history.Memory: series.Memory, history.RSS: series.Memory,
-	history.DiskRead: series.Disk, history.DiskWrite: series.Disk, history.NetRx: series.Network, history.NetTx: series.Network,
 }
 
 func parseSignal(name string) (history.Signal, error) {
@@ -106,8 +93,7 @@ func (c *importCmd) collectValues(ctx context.Context, args []string, past *past
 		}
 		past.vms, past.isOnlyVM = past.vms[found[0]:found[0]+1], true
 	}
-	c.source.table.Words = append([]string{strings.ReplaceAll(past.signal.String(), "_", " ")}, signalWords[past.signal]...)
-	c.source.table.Resource = signalResources[past.signal]
+	selectSignal(&c.source.table, past.signal)
 	c.source.table.IsVM = func(name string) bool { return len(past.findVMs(name)) > 0 }
 	notes, err := c.source.read(ctx, args, past.now, past.add)
 	if err != nil {

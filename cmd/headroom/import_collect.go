@@ -37,6 +37,7 @@ type pastDemand struct {
 	// isOnlyVM says that the user has named the one VM in vms, so that a single series of any name is its.
 	isOnlyVM bool
 
+	units   series.UnitCheck
 	grid    series.Grid
 	byName  map[string]*pastSeries // as the input has it; nil: no VM of this host
 	found   []*pastSeries
@@ -139,6 +140,9 @@ func (p *pastDemand) add(v series.Value) error {
 	if limit, _ := p.limitOf(s.vm); !s.admitValue(v, number, limit) {
 		return nil
 	}
+	if signalResources[p.signal] == series.CPU {
+		p.units.Add(v, float64(s.vm.VCPUs))
+	}
 	return p.grid.Add(s.key(), v.At, number)
 }
 
@@ -192,7 +196,11 @@ func (p *pastDemand) list() (out []importedVM, notes []string, err error) {
 	if p.tooOld > 0 {
 		notes = append(notes, fmt.Sprintf("Values that are older than %.0f days and were left out: %d.", maxImport.Hours()/24, p.tooOld))
 	}
-	return out, notes, nil
+	unitNotes, err := p.units.Result()
+	if err != nil {
+		return nil, nil, err
+	}
+	return out, append(notes, unitNotes...), nil
 }
 
 func (p *pastDemand) newImportedVM(s *pastSeries) importedVM {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"headroom/agent/history"
 	"headroom/cmd/headroom/internal/series"
 )
 
@@ -38,6 +39,7 @@ type seriesPicker struct {
 }
 
 func (p *seriesPicker) add(v series.Value) error {
+	v.Name = cmp.Or(v.Name, p.vm)
 	if !p.seen[v.Name] {
 		if p.seen == nil {
 			p.seen, p.chosen = map[string]bool{}, cmp.Or(p.vm, v.Name)
@@ -78,7 +80,9 @@ func chooseUnit(u series.Unit, vcpus float64) series.Unit {
 // readSeries reads one series of a file. If several values have the same time, the first one counts. The
 // distance of the result is sample, or the median distance of the values if sample is 0.
 func (p *seriesPicker) readSeries(path string, o series.Options, sample time.Duration) (regularSeries, []string, error) {
-	o.Words, o.EachColumn = cpuWords, true
+	selectSignal(&o, history.CPUUsed)
+	o.AcceptsOther = true
+	o.Series = p.vm
 	notes, err := readTable(path, o, p.add)
 	if err != nil {
 		return regularSeries{}, nil, err
@@ -94,6 +98,8 @@ func (p *seriesPicker) readSeries(path string, o series.Options, sample time.Dur
 	}
 	if p.unit.Kind != series.Plain {
 		notes = append(notes, "Errors are in "+p.unit.Name+".")
+	} else {
+		notes = append(notes, "The values have no unit, so errors are on the scale of the file.")
 	}
 	slices.SortStableFunc(p.points, func(a, b dataPoint) int { return a.at.Compare(b.at) })
 	out, err := resampleToGrid(slices.CompactFunc(p.points, func(a, b dataPoint) bool { return a.at.Equal(b.at) }), sample)

@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/units"
+	"headroom/cmd/headroom/internal/site"
 	"headroom/cmd/headroom/traces"
 	"headroom/planner/simulate"
 )
@@ -161,7 +162,10 @@ func (c *simulateCmd) checkFlags(args []string) error {
 	if !(f.WrongForecasts >= 0 && f.WrongForecasts <= 100) {
 		return fmt.Errorf("%w: --wrong-forecasts %g: give 0 to 100, such as 0.3 for 30 %%", errUsage, f.WrongForecasts)
 	}
-	return c.source.checkFlags(args)
+	if c.cluster {
+		return c.source.checkFlags(args, maxImport)
+	}
+	return c.source.checkFlags(args, site.MaxDuration)
 }
 
 func (c *simulateCmd) runTrace() error {
@@ -169,11 +173,11 @@ func (c *simulateCmd) runTrace() error {
 	if err != nil {
 		return err
 	}
-	return c.comparePolicies(s, &policyChart{title: c.trace})
+	return c.comparePolicies(s, &policyChart{title: c.trace}, "")
 }
 
 // comparePolicies prints the results of the policies that --policy names.
-func (c *simulateCmd) comparePolicies(s simulate.Setup, chart *policyChart) error {
+func (c *simulateCmd) comparePolicies(s simulate.Setup, chart *policyChart, caveat string) error {
 	policies := strings.Split(c.policy, ",")
 	if c.policy == "all" {
 		policies = simulate.Policies()
@@ -182,7 +186,7 @@ func (c *simulateCmd) comparePolicies(s simulate.Setup, chart *policyChart) erro
 	if err != nil {
 		return err
 	}
-	if err := c.printResults(results); err != nil || c.chart == "" {
+	if err := c.printResults(results, caveat); err != nil || c.chart == "" {
 		return err
 	}
 	return chart.writeFile(c.chart)
@@ -213,14 +217,14 @@ func (c *simulateCmd) runPolicies(s simulate.Setup, policies []string, chart *po
 
 // printResults prints the results as text, JSON or CSV. In JSON a single result is an
 // object and several are a list.
-func (c *simulateCmd) printResults(results []simulate.Result) error {
+func (c *simulateCmd) printResults(results []simulate.Result, caveat string) error {
 	switch {
 	case c.json && len(results) == 1:
 		return writeJSON(c.out, results[0])
 	case c.csv:
 		return c.writeCSV(results)
 	}
-	return c.printResult(results, func(w *tabwriter.Writer) { simulateTable(w, results) })
+	return c.printResult(results, func(w *tabwriter.Writer) { simulateTable(w, results, caveat) })
 }
 
 func (c *simulateCmd) loadSetup() (simulate.Setup, error) {
@@ -296,7 +300,7 @@ func simulateRow(r *simulate.Result) []string {
 		f(r.EnergyKWh, 2), f(r.SLATAHPercent, 3), f(r.PDMPercent, 4), f(r.SLAVPercent, 5), f(r.MoveLoss, 1), f(r.CPUGap, 0), f(r.MemoryGap, 0)}
 }
 
-func simulateTable(w *tabwriter.Writer, results []simulate.Result) {
+func simulateTable(w *tabwriter.Writer, results []simulate.Result, caveat string) {
 	r := &results[0]
 	writeRow(w, fmt.Sprintf("%s: %d VMs, %d hosts, %d steps, %.0f core-seconds of demand", r.Setup, r.VMs, r.Hosts, r.Steps, r.Demand))
 	writeRow(w, "POLICY", "CONTENTION(core-s)", "DISK+NETWORK(core-s)", "MIGRATIONS", "COPIED(GiB)",
@@ -307,7 +311,7 @@ func simulateTable(w *tabwriter.Writer, results []simulate.Result) {
 	}
 	ours := slices.IndexFunc(results, func(r simulate.Result) bool { return r.Policy == "headroom" })
 	if rival := findBestRival(results); rival != nil && ours >= 0 {
-		writeRow(w, "The best of these rivals is "+rival.Policy+". "+compareWithRival(&results[ours], rival))
+		writeRow(w, "The best of these rivals is "+rival.Policy+". "+addCaveat(compareWithRival(&results[ours], rival), caveat))
 	}
 }
 

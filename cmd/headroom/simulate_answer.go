@@ -26,16 +26,17 @@ const (
 func (a *siteAnswer) write(w *tabwriter.Writer, s *site.Site) {
 	writeRow(w, fmt.Sprintf("%d VMs on %s, from %s to %s UTC. headroom learned from the %.3g hours before.", len(s.VMs), site.DescribeHosts(s.Hosts),
 		a.From.Format(minuteFormat), a.To.Format(minuteFormat), a.From.Sub(s.From).Hours()))
-	writeRow(w, describeMemory(s, a.Results.withoutMoves()))
+	caveat := s.MemoryCaveat()
+	writeRow(w, addCaveat(describeMemory(s, a.Results.withoutMoves()), caveat))
 	writeRow(w)
-	for _, sentence := range a.Results.describe() {
+	for _, sentence := range a.Results.describe(caveat) {
 		writeRow(w, sentence)
 	}
 	for _, each := range []contest{a.Results, a.TrialResults} {
 		if each != nil {
 			writeRow(w)
 			each.writeTable(w, s.HostMemoryMiB() > 0)
-			writeRow(w, each.describeEnough())
+			writeRow(w, addCaveat(each.describeEnough(), caveat))
 			if each.ofHeadroom().HasEndedEarly {
 				writeRow(w, "headroom's run was ended once that was certain. --json plays it to the end.")
 			}
@@ -44,7 +45,7 @@ func (a *siteAnswer) write(w *tabwriter.Writer, s *site.Site) {
 	writeRow(w)
 	writeRow(w, fmt.Sprintf("Hosts are enough if the VMs lose less than %g %% of their demand. No spare host is counted.", 100*enoughShare))
 	if a.LeastHosts > 1 {
-		writeRow(w, fmt.Sprintf("No balancer could do with fewer than %d.", a.LeastHosts))
+		writeRow(w, fmt.Sprintf("No balancer could do with fewer than %d%s.", a.LeastHosts, caveat))
 	}
 	writeRow(w, "LOST includes what moves cost the VMs. A gap is between the fullest and the emptiest host, on average.")
 	writeRow(w, "\n"+strings.Join(a.aboutSurplus, "\n"))
@@ -57,16 +58,24 @@ func (a *siteAnswer) write(w *tabwriter.Writer, s *site.Site) {
 	}
 }
 
+// addCaveat appends a clause to the first sentence of a verdict.
+func addCaveat(verdict, caveat string) string {
+	if first, rest, ok := strings.Cut(verdict, ". "); ok {
+		return first + caveat + ". " + rest
+	}
+	return strings.TrimSuffix(verdict, ".") + caveat + "."
+}
+
 func describeMemory(s *site.Site, still *simulate.Result) string {
 	if s.HostMemoryMiB() == 0 {
-		return fmt.Sprintf("The VMs have %s of memory. That of the hosts is not known (--hosts), so it limits nothing.", words.Memory(s.VMMemoryMiB()))
+		return fmt.Sprintf("The VMs have %s of memory and fit on any host.", words.Memory(s.VMMemoryMiB()))
 	}
 	return fmt.Sprintf("The VMs have %s of the hosts' %s of memory: %.0f %%, and %.0f %% on the fullest host.",
 		words.Memory(s.VMMemoryMiB()), words.Memory(s.HostMemoryMiB()), 100*s.VMMemoryMiB()/s.HostMemoryMiB(), still.FullestMemory)
 }
 
 // describe says how much there is to gain, and who gains it.
-func (c contest) describe() []string {
+func (c contest) describe(caveat string) []string {
 	still := c.withoutMoves()
 	first := fmt.Sprintf("Without moves, the VMs lack %s: %s of their demand.", words.CoreTime(still.Lost()), words.Share(still.Lost()/still.Demand))
 	switch {
@@ -77,7 +86,7 @@ func (c contest) describe() []string {
 	}
 	return []string{first,
 		fmt.Sprintf("The best of %d rivals, %s, %s", len(simulate.Rivals()), c.ofBestRival().Policy, describeEffect(c.ofBestRival(), still)),
-		"headroom " + describeEffect(c.ofHeadroom(), still), compareWithRival(c.ofHeadroom(), c.ofBestRival())}
+		"headroom " + describeEffect(c.ofHeadroom(), still), addCaveat(compareWithRival(c.ofHeadroom(), c.ofBestRival()), caveat)}
 }
 
 func describeEffect(r, still *simulate.Result) string {

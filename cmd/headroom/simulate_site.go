@@ -91,7 +91,7 @@ func (c *simulateCmd) runSite(ctx context.Context, args []string, hasPolicy bool
 			}
 			c.policy = "none," + rival.Policy + ",headroom"
 		}
-		return c.comparePolicies(setup, &chart)
+		return c.comparePolicies(setup, &chart, s.MemoryCaveat())
 	}
 	a := siteAnswer{From: s.From.Add(time.Duration(s.Warmup()) * series.Step), To: s.From.Add(time.Duration(s.Steps()) * series.Step),
 		Assumed: append([]string{}, assumed...), LeastHosts: s.LeastHosts(enoughShare)}
@@ -127,8 +127,14 @@ func (a *siteAnswer) addSurplus(s *site.Site, setup *simulate.Setup, idleWatts f
 	if s.Steps() <= planner.PastSteps {
 		week = "all values"
 	}
+	sentences := a.Surplus.Explain(idleWatts)
+	// The verdicts come first: one for each non-empty list of hosts, and one for the total.
+	verdicts := min(1, len(found.Always)) + min(1, len(found.Daily)) + 1
+	for i := range min(verdicts, len(sentences)) {
+		sentences[i] = addCaveat(sentences[i], s.MemoryCaveat())
+	}
 	a.aboutSurplus = append([]string{fmt.Sprintf("With a host to spare, by %s, from %s to %s UTC:", week,
-		found.Since.Format(minuteFormat), found.Until.Format(minuteFormat))}, a.Surplus.Explain(idleWatts)...)
+		found.Since.Format(minuteFormat), found.Until.Format(minuteFormat))}, sentences...)
 }
 
 // chooseRival tries all rivals, and returns the losses of the best. One that has lost more than another did

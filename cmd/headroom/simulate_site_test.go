@@ -49,7 +49,7 @@ func TestSimulateAnswersForASite(t *testing.T) {
 	}
 	checkCommands(t, run, []commandCase{
 		{"--hosts 2x4c,64G", exitOK, "Without moves, the VMs lack 3.0 core-hours: 11 % of their demand."},
-		{"--hosts 2x16c", exitOK, "One host is enough, also without moves."},
+		{"--hosts 2x16c", exitOK, "One host is enough, also without moves, assuming 2 GiB of memory per vCPU and unlimited host memory."},
 		{"--chart " + filepath.Join(t.TempDir(), "c.svg"), exitOK, "- The hosts are 2 hosts of 4 cores"},
 		{"--hosts 2x16c,64G --idle-watts 100", exitOK, "To learn which hosts could be off"},
 		{"--policy none --hosts 2x4c", exitOK, "CONTENTION(core-s)"},

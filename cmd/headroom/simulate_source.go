@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/history"
 	"headroom/agent/units"
 	"headroom/cmd/headroom/internal/series"
 	"headroom/cmd/headroom/internal/site"
@@ -29,7 +30,7 @@ type siteCollector struct {
 	grid             series.Grid
 	facts            map[string]site.VM
 	tallies          map[string]*tally
-	hasUnit          bool
+	units            series.UnitCheck
 }
 
 func (c *siteCollector) add(v series.Value) error {
@@ -41,22 +42,32 @@ func (c *siteCollector) add(v series.Value) error {
 	}
 	vm, t := c.facts[v.Name], c.tallies[v.Name]
 	if t == nil { // the first host is where the VM starts
-		vm, t = site.VM{Host: strings.Clone(v.Host), VCPUs: c.vcpus, MemoryMiB: c.memoryMiB}, &tally{}
+		vm, t = site.VM{Host: strings.Clone(v.Host)}, &tally{}
 		c.facts[v.Name], c.tallies[v.Name] = vm, t
 	}
 	if v.VCPUs > 0 || v.MemoryMiB > 0 {
 		vm.VCPUs, vm.MemoryMiB = max(vm.VCPUs, min(v.VCPUs, maxVMCores)), max(vm.MemoryMiB, v.MemoryMiB)
 		c.facts[v.Name] = vm
 	}
-	cores, err := v.In(series.OneCore, cmp.Or(v.VCPUs, vm.VCPUs))
+	vcpus := cmp.Or(vm.VCPUs, c.vcpus)
+	cores, err := v.In(series.OneCore, cmp.Or(v.VCPUs, vcpus))
 	if err != nil {
 		return err
 	}
-	c.hasUnit = c.hasUnit || v.Unit.Kind != series.Plain
-	if !t.admitValue(v, cores, 1.1*cmp.Or(vm.VCPUs, maxVMCores)+0.1) {
+	if !t.admitValue(v, cores, 1.1*cmp.Or(vcpus, maxVMCores)+0.1) {
 		return nil
 	}
+	c.units.Add(v, vcpus)
 	return c.grid.Add(v.Name, v.At, cores)
+}
+
+// applyDefaultSizes uses --vcpus and --vm-memory for the VMs whose size the input does not state.
+func (c *siteCollector) applyDefaultSizes() {
+	for name, vm := range c.facts {
+		vm.VCPUs = cmp.Or(vm.VCPUs, c.vcpus)
+		vm.MemoryMiB = cmp.Or(vm.MemoryMiB, c.memoryMiB)
+		c.facts[name] = vm
+	}
 }
 
 // checkUnits refuses values in a wrong unit. It returns sentences about the values.
@@ -69,8 +80,9 @@ func (c *siteCollector) checkUnits() (notes []string, err error) {
 		}
 		skipped, example = skipped+t.impossible, cmp.Or(example, t.example)
 	}
-	if !c.hasUnit {
-		notes = append(notes, "The values have no unit, and were taken as cores; --unit decides.")
+	notes, err = c.units.Result()
+	if err != nil {
+		return nil, err
 	}
 	if skipped > 0 {
 		notes = append(notes, fmt.Sprintf("Values that cannot be and were skipped: %d, such as %s.", skipped, example))
@@ -97,16 +109,19 @@ func (c *simulateCmd) readSite(ctx context.Context, args []string) (*site.Site, 
 		} else if len(args) > 1 {
 			name = fmt.Sprintf("%d files", len(args))
 		}
-		c.source.table.Words, c.source.table.Resource = cpuWords, series.CPU
+		selectSignal(&c.source.table, history.CPUUsed)
+		c.source.table.NeedsMemory = c.vmMemoryMiB == 0 && slices.ContainsFunc(hosts, func(h site.Host) bool { return h.MemoryMiB > 0 })
 		notes, err = c.source.read(ctx, args, time.Now(), all.add)
 	}
-	if c.printNotes(notes); err != nil {
+	c.printNotes(notes)
+	if err != nil {
 		return nil, err
 	}
 	if notes, err = all.checkUnits(); err != nil {
 		return nil, err
 	}
 	c.printNotes(notes)
+	all.applyDefaultSizes()
 	s, err := site.FromGrid(name, &all.grid, all.facts)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"headroom/agent/history"
 	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/series"
 	"headroom/cmd/headroom/internal/words"
@@ -26,6 +27,24 @@ the VM that it is named after, such as web1.json.`
 
 // cpuWords are names of columns with the CPU use of VMs.
 var cpuWords = []string{"cores", "cpu", "demand"}
+
+// signalWords are the names of columns that have a signal.
+var signalWords = map[history.Signal][]string{
+	history.CPUUsed: cpuWords, history.CPUDemand: cpuWords, history.Memory: {"memory", "mem"}, history.RSS: {"rss", "mem", "memory"},
+	history.DiskRead: {"diskread"}, history.DiskWrite: {"diskwrite"}, history.NetRx: {"netin", "rx"}, history.NetTx: {"netout", "tx"},
+}
+
+// signalResources says what the values of a signal must be about. For the other signals any will do.
+var signalResources = map[history.Signal]series.Resource{
+	history.CPUUsed: series.CPU, history.CPUDemand: series.CPU, history.Memory: series.Memory, history.RSS: series.Memory,
+	history.DiskRead: series.Disk, history.DiskWrite: series.Disk, history.NetRx: series.Network, history.NetTx: series.Network,
+}
+
+// selectSignal makes the reader look for a signal. All commands use it, so that they choose the same columns.
+func selectSignal(o *series.Options, signal history.Signal) {
+	o.Words = append([]string{strings.ReplaceAll(signal.String(), "_", " ")}, signalWords[signal]...)
+	o.Resource = signalResources[signal]
+}
 
 // addTableFlags adds the flags that decide what a file cannot say.
 func addTableFlags(f *pflag.FlagSet, o *series.Options) {
@@ -109,12 +128,12 @@ func (s *demandSource) addFlags(f *pflag.FlagSet) {
 	addDuration(f, &s.since, "since", defaultImport, "how far back to ask; a file is read whole")
 }
 
-func (s *demandSource) checkFlags(args []string) error {
+func (s *demandSource) checkFlags(args []string, maxSince time.Duration) error {
 	switch {
 	case len(args) > 0 && s.prometheus.URL != "":
 		return fmt.Errorf("%w: give a FILE or --prometheus URL, not both", errUsage)
-	case s.since <= 0 || s.since > maxImport:
-		return fmt.Errorf("%w: --since: give a time of up to %.0f days, such as 21d", errUsage, maxImport.Hours()/24)
+	case s.since <= 0 || s.since > maxSince:
+		return fmt.Errorf("%w: --since: give a time of up to %.0f days, such as 21d", errUsage, maxSince.Hours()/24)
 	}
 	return nil
 }

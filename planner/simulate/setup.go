@@ -84,7 +84,7 @@ func (s *Setup) updatesPerStep() int {
 const (
 	maxHosts = 20_000
 	maxVMs   = 100_000
-	maxSteps = 100_000
+	maxSteps = 400 * 288 // 400 days in steps of five minutes
 )
 
 func (s *Setup) validate() error {

@@ -12,13 +12,12 @@ import (
 
 // The names by which columns are known, as normalizeHeader returns them. Earlier ones count first.
 var (
-	timeNames = []string{"time", "timestamp", "time stamp", "datetime", "date time", "clock", "date", "ts", "epoch", "unix time",
+	timeNames = []string{"time", "timestamp", "time stamp", "datetime", "date time", "date & time", "clock", "date", "ts", "epoch", "unix time",
 		"zeit", "zeitstempel", "zeitpunkt", "datum", "uhrzeit", "heure", "fecha"}
 	vmNames = []string{"vm", "vm name", "vmname", "domain", "domain name", "entity", "guest", "virtual machine", "series", "uuid",
-		"name", "vmid", "vm id", "hostname", "host", "server", "instance", "itemid"}
-	hostNames   = []string{"hypervisor", "vmhost", "node", "host", "hostname"}
-	vcpuNames   = []string{"vcpus", "vcpu", "maxcpu", "numcpu"}
-	memoryNames = []string{"maxmem", "memory", "memorymb", "memorygb", "memory capacity provisioned", "memory capacity"}
+		"name", "vmid", "vm id", "hostname", "host name", "host", "server", "instance", "itemid"}
+	hostNames = []string{"hypervisor", "vmhost", "vm host", "esxi host", "esx host", "esxi", "node", "host", "hostname", "host name"}
+	vcpuNames = []string{"vcpus", "vcpu", "maxcpu", "numcpu"}
 	// metricNames are columns that say what a row measures. Several may do so together.
 	metricNames = []string{"measurement", "metricid", "metric id", "field", "metric", "metric name", "metricname", "key", "counter", "mode"}
 	valueNames  = []string{"value", "value avg", "wert", "mean", "avg", "average"}
@@ -61,6 +60,7 @@ type layout struct {
 	memoryUnit      Unit
 	unitColumn      int
 	metrics         []int
+	constants       []int // see checkConstants
 	labels          []int // see findLabels
 	modes           []int // see findModes
 	summaries       []int // columns such as "avg" beside those of the VMs
@@ -72,7 +72,7 @@ type layout struct {
 }
 
 func newLayout(h *head, o *Options) (*layout, error) {
-	l := &layout{head: h, width: len(h.header), timeOfDay: none, part: none, host: none, vcpus: none}
+	l := &layout{head: h, width: len(h.header), timeOfDay: none, part: none, host: none, vcpus: none, memory: none}
 	if h.header == nil {
 		l.width = len(h.rows[0].cells)
 	}
@@ -100,12 +100,14 @@ func newLayout(h *head, o *Options) (*layout, error) {
 	namesMetric := func(cell string) bool { return isMeasure(cell) && len(splitWords(cell)) > 1 }
 	l.metrics = append(l.metrics, l.listColumns(func(i int) bool {
 		return l.header != nil && i != l.vm && i != l.host && !slices.Contains(l.metrics, i) && !slices.Contains(partNames, l.keys[i]) &&
-			l.isText(i) && l.mostCellsAre(i, namesMetric)
+			l.isText(i) && (l.mostCellsAre(i, namesMetric) || i == l.findZabbixItem())
 	})...)
 	if l.part = l.findPart(); l.findNamed(vcpuNames) != l.part {
 		l.vcpus = l.findNamed(vcpuNames)
 	}
-	l.findMemory()
+	if err := l.findMemory(o); err != nil {
+		return nil, err
+	}
 	if err := l.findValues(o); err != nil {
 		return nil, err
 	}
@@ -180,66 +182,12 @@ func (l *layout) isText(column int) bool {
 	return column != l.time && !l.mostCellsAre(column, isNumber) && l.mostCellsAre(column, func(c string) bool { return !isDate(c) })
 }
 
-func (l *layout) findVM(o *Options) (err error) {
-	if o.VMColumn != "" {
-		l.vm, err = l.findGiven("--vm-column", o.VMColumn)
-		return err
-	}
-	for _, name := range vmNames {
-		// A VM may be called "server", and have a column of its own.
-		mayBeNumber := strings.HasPrefix(name, "vm") || name == "itemid" || name == "domain" || name == "entity"
-		if i := l.findNamed([]string{name}); i != none && (l.isText(i) || mayBeNumber && l.mostCellsAre(i, isWhole) && l.width > 2) {
-			l.vm = i
-			return nil
-		}
-	}
-	texts := l.listColumns(func(i int) bool {
-		key := row{cells: l.keys}.cell(i)
-		return l.isText(i) && !l.isComment(i) && !slices.Contains(slices.Concat(otherNames, hostNames, otherTextNames, metricNames, partNames), key)
-	})
-	switch {
-	case l.width == 2:
-	case l.width == 3 && l.time == 0 && o.IsVM != nil && l.mostCellsAre(1, isWhole) && !o.IsVM(row{cells: l.header}.cell(1)) &&
-		slices.ContainsFunc(l.rows, func(r row) bool { return o.IsVM(r.cell(1)) }):
-		l.vm = 1
-	case len(texts) == 0, o.EachColumn && texts[0] > 1 && !l.hasRepeatedTimes():
-	case len(texts) == 1, l.width == 3:
-		l.vm = texts[0]
-	default:
-		return fmt.Errorf("each of %s may name the VMs: choose one with --vm-column", l.listNames(texts))
-	}
-	return nil
-}
+func (l *layout) headerOf(column int) string { return row{cells: l.header}.cell(column) }
 
-// isComment reports whether a column of text is empty in some rows, which one of VMs is not.
-func (l *layout) isComment(column int) bool {
-	return slices.ContainsFunc(l.rows, func(r row) bool { return r.cell(column) == "" && hasTime(r.cells) })
-}
-
-func (l *layout) hasRepeatedTimes() bool {
-	seen := map[string]bool{}
-	for _, r := range l.rows {
-		seen[l.timeText(r)] = true
-	}
-	return len(seen) < len(l.rows)*3/4
-}
+func (l *layout) headerWords(column int) []string { return splitWords(l.headerOf(column)) }
 
 func (l *layout) isProxmox() bool {
 	return slices.Contains(l.keys, "maxcpu") && slices.Contains(l.keys, "maxmem")
-}
-
-// findMemory finds the column with the size of the VM, if its unit is known.
-func (l *layout) findMemory() {
-	if l.memory = l.findNamed(memoryNames); l.memory == none {
-		return
-	}
-	_, l.memoryUnit = splitUnit(l.header[l.memory])
-	if unit, ok := map[string]string{"maxmem": "B", "memorymb": "MiB", "memorygb": "GiB"}[l.keys[l.memory]]; ok {
-		l.memoryUnit, _ = findUnit(unit)
-	}
-	if l.memoryUnit.Kind != Bytes {
-		l.memory = none
-	}
 }
 
 // findLabels returns the columns of text that no other use is known for. They may tell apart rows of one VM and time.
@@ -269,18 +217,20 @@ func (l *layout) checkSameQuantity(later *layout) error {
 }
 
 func (l *layout) columnName(i int) string {
-	if name := (row{cells: l.header}).cell(i); name != "" {
+	if name := l.headerOf(i); name != "" {
 		return fmt.Sprintf("column %.60q", name)
 	}
 	return "column " + strconv.Itoa(i+1)
 }
 
-func (l *layout) listNames(columns []int) string {
+func (l *layout) listNames(columns []int) string { return "the columns " + l.quoteHeaders(columns) }
+
+func (l *layout) quoteHeaders(columns []int) string {
 	var words []string
 	for _, i := range columns {
-		words = append(words, cmp.Or(row{cells: l.header}.cell(i), strconv.Itoa(i+1)))
+		words = append(words, cmp.Or(l.headerOf(i), strconv.Itoa(i+1)))
 	}
-	return "the columns " + listSome(words)
+	return listSome(words)
 }
 
 func (l *layout) describeColumns(unit Unit) string {
@@ -294,7 +244,7 @@ func (l *layout) describeColumns(unit Unit) string {
 	for _, c := range []struct {
 		what   string
 		column int
-	}{{"VMs", l.vm}, {"hosts", l.host}, {"virtual CPUs", l.vcpus}, {"memory", l.memory}} {
+	}{{"VMs", l.vm}, {"hosts", l.host}, {"virtual CPUs", l.vcpus}, {"memory size in " + l.memoryUnit.Name, l.memory}} {
 		if c.column != none {
 			parts = append(parts, c.what+" from "+l.columnName(c.column))
 		}
@@ -311,4 +261,40 @@ func (l *layout) describeColumns(unit Unit) string {
 		values += ", in " + unit.Name
 	}
 	return strings.Join(append(parts, values), ", ")
+}
+
+// listIgnoredColumns returns the columns that do not contribute to the result, except empty ones without a header.
+func (l *layout) listIgnoredColumns() []int {
+	isUsed := map[int]bool{l.time: true, l.timeOfDay: true}
+	if t := l.groups; t != nil {
+		for _, i := range []int{0, t.cpus, t.first + t.name, t.first + t.usage} {
+			isUsed[i] = true
+		}
+	}
+	for _, i := range slices.Concat([]int{l.vm, l.host, l.vcpus, l.memory, l.unitColumn, l.part}, l.metrics, l.summaries) {
+		isUsed[i] = true
+	}
+	for _, c := range l.values {
+		isUsed[c.index] = true
+	}
+	return l.listColumns(func(i int) bool { return !isUsed[i] && (l.headerOf(i) != "" || l.rows[0].cell(i) != "") })
+}
+
+// metricOf returns the name of the metric in a row.
+func (l *layout) metricOf(r row) string {
+	names := make([]string, len(l.metrics))
+	for k, i := range l.metrics {
+		names[k] = r.cell(i)
+		if l.keys[i] == "mode" {
+			names[k] = "mode=" + names[k]
+		}
+	}
+	return strings.Join(names, " ")
+}
+
+// hasOnlyOtherMetrics reports whether all of the first rows name a metric that is not about a resource.
+func (l *layout) hasOnlyOtherMetrics(wanted Resource) bool {
+	return len(l.metrics) > 0 && !slices.ContainsFunc(l.rows, func(r row) bool {
+		return hasTime(r.cells) && !l.isHeader(r.cells) && judgeName(l.metricOf(r), wanted).meaning != meansOther
+	})
 }

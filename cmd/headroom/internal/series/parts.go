@@ -59,11 +59,7 @@ func (l *layout) namesCPUs(column int) bool {
 }
 
 func (l *layout) repeatsTimesOfVMs() bool {
-	seen := map[[2]string]bool{}
-	for _, r := range l.rows {
-		seen[[2]string{r.cell(l.vm), l.timeText(r)}] = true
-	}
-	return len(seen) <= len(l.rows)*3/4
+	return l.countDistinct(func(r row) string { return r.cell(l.vm) + " " + l.timeText(r) }) <= len(l.rows)*3/4
 }
 
 // maxPartValues bounds the values of single CPUs, which wait for the end of the input. Each takes 24 bytes.

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // The form of Windows' Performance Monitor, which esxtop writes too, has a column for each counter.
@@ -34,4 +35,16 @@ func (l *layout) findCounters(o *Options) error {
 			"as the use of the CPU: choose another with --column")
 	}
 	return nil
+}
+
+// perfmonBias matches the time column's header, which ends in the minutes that UTC is ahead of local time.
+var perfmonBias = regexp.MustCompile(`(?i)^\(PDH-.*\((-?\d{1,3})\)$`)
+
+// parsePerfmonZone returns the zone in a header such as "(PDH-CSV 4.0) (Tokyo Standard Time)(-540)", or nil.
+func parsePerfmonZone(header string) *time.Location {
+	m := perfmonBias.FindStringSubmatch(header)
+	if m == nil {
+		return nil
+	}
+	return newOffsetZone(-60 * parseDigits(m[1]))
 }

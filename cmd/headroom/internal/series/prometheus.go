@@ -69,6 +69,10 @@ func (p Prometheus) Read(ctx context.Context, now time.Time, back time.Duration,
 		return nil, err
 	}
 	defer transport.CloseIdleConnections()
+	p.Query = cmp.Or(namedQueries[strings.ToLower(p.Query)], p.Query)
+	if slices.Contains(slices.Collect(maps.Values(namedQueries)), p.Query) {
+		p.Unit = cmp.Or(p.Unit, OneCore)
+	}
 	var notes []string
 	addNote := func(note string) {
 		if len(notes) < 20 && !slices.Contains(notes, note) {
@@ -80,7 +84,7 @@ func (p Prometheus) Read(ctx context.Context, now time.Time, back time.Duration,
 		// The value at a time is about the step before.
 		window := prom.Range{Start: from.Add(Step), End: from.Add(min(queryWindow, end.Sub(from))), Step: Step}
 		queryCtx, cancel := context.WithTimeout(ctx, queryTimeout)
-		answer, warnings, err := queryRange(queryCtx, client, cmp.Or(namedQueries[strings.ToLower(p.Query)], p.Query), window)
+		answer, warnings, err := queryRange(queryCtx, client, p.Query, window)
 		cancel()
 		if err != nil {
 			return nil, fmt.Errorf("ask Prometheus: %w%s", err, adviseOnError(err))

@@ -36,7 +36,8 @@ var (
 	measures = []string{"cpu", "cores", "demand", "usage", "used", "utilization", "utilisation", "util", "load", "auslastung",
 		"mem", "memory", "ram", "rss", "net", "network", "netin", "netout", "rx", "tx", "disk", "diskread", "diskwrite", "read", "write", "value"}
 	qualifiers = slices.Concat(sizeWords, waitWords, shareWords, userWords, meanWords, []string{"idle", "system", "sys", "time", "active",
-		"busy", "free", "available", "percent", "percentage", "pct", "total", "max", "maximum", "min", "minimum", "in", "out"})
+		"busy", "free", "available", "percent", "percentage", "pct", "total", "max", "maximum", "min", "minimum", "in", "out",
+		"perc", "bytes", "packets", "sec", "kb", "mb", "gb", "mhz"})
 
 	sizeWords  = []string{"capacity", "provisioned", "allocated", "limit", "count", "number", "num", "reservation", "quota", "cpus", "sockets"}
 	waitWords  = []string{"iowait", "wait", "steal", "ready", "readiness", "costop", "latency", "throttled", "pressure"}
@@ -56,7 +57,11 @@ var (
 
 // splitWords returns the words of a name in lower case, also those of "CPUUtilization".
 func splitWords(name string) []string {
-	return wordRuns.FindAllString(strings.ToLower(camelCase.ReplaceAllString(name, "$1$3 $2$4")), -1)
+	words := wordRuns.FindAllString(strings.ToLower(camelCase.ReplaceAllString(name, "$1$3 $2$4")), -1)
+	if i := slices.Index(words, "idl"); i >= 0 {
+		words[i] = "idle"
+	}
+	return words
 }
 
 func hasAny(words []string, wanted ...string) bool {
@@ -91,21 +96,34 @@ type quantity struct {
 	name    string
 	meaning meaning
 	what    string // for meansOther: what it is instead
+	// isRelative is true if the name suggests a percentage or a fraction.
+	isRelative bool
+}
+
+// newQuantity describes the values of a column or metric by its name.
+func newQuantity(name string, wanted Resource) quantity {
+	q := judgeName(name, wanted)
+	q.isRelative = relativeName.MatchString(name)
+	return q
 }
 
 // judgeName says what a name means to somebody who wants a resource, or the CPU if any will do.
 func judgeName(name string, wanted Resource) quantity {
 	words := splitWords(name)
-	if wanted = max(wanted, CPU); !hasAny(words, resources[wanted].words...) {
+	if hasAny(words, slices.Concat(resources[Memory].words, resources[Disk].words, resources[Network].words)...) {
+		words = slices.DeleteFunc(words, func(w string) bool { return w == "demand" }) // implies the CPU only on its own
+	}
+	wanted = max(wanted, CPU)
+	if !hasAny(words, resources[wanted].words...) {
 		for _, other := range resources {
 			if hasAny(words, other.words...) {
-				return quantity{name, meansOther, "about " + other.name}
+				return quantity{name: name, meaning: meansOther, what: "about " + other.name}
 			}
 		}
 	}
 	if wanted == CPU {
 		if m, what := judgeCPUName(name, words); m != meansNothing {
-			return quantity{name, m, what}
+			return quantity{name: name, meaning: m, what: what}
 		}
 	}
 	if hasAny(words, resources[wanted].words...) {

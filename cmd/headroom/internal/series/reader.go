@@ -102,7 +102,7 @@ func (r *reader) readRow(row row) error {
 	if r.groups != nil {
 		return r.readGroups(row, at)
 	}
-	if err := r.checkWidth(row); err != nil {
+	if err := cmp.Or(r.checkWidth(row), r.checkConstants(row)); err != nil {
 		return err
 	}
 	metric, isWanted, err := r.judgeRow(row)
@@ -118,6 +118,7 @@ func (r *reader) readRow(row row) error {
 		if metric.meaning != meansNothing && (c.meaning == meansNothing || c.meaning == meansWanted) {
 			c.quantity = metric
 		}
+		v.isRelative = c.isRelative
 		if v.Number, v.Unit, err = r.readQuantity(row, c); err != nil {
 			return fmt.Errorf("%w, in %s", err, r.columnName(c.index))
 		}
@@ -150,15 +151,9 @@ func (r *reader) judgeRow(row row) (metric quantity, isWanted bool, err error) {
 	if len(r.metrics) == 0 {
 		return quantity{meaning: meansNothing}, true, nil
 	}
-	var names []string
-	for _, i := range r.metrics {
-		isWanted = isWanted || strings.EqualFold(row.cell(i), r.wantedMetric)
-		if names = append(names, row.cell(i)); r.keys[i] == "mode" {
-			names[len(names)-1] = "mode=" + row.cell(i)
-		}
-	}
-	if name := strings.Join(names, " "); name != r.lastMetric.name || len(r.metricsSeen) == 0 {
-		r.lastMetric = judgeName(strings.Clone(name), r.options.Resource)
+	isWanted = slices.ContainsFunc(r.metrics, func(i int) bool { return strings.EqualFold(row.cell(i), r.wantedMetric) })
+	if name := r.metricOf(row); name != r.lastMetric.name || len(r.metricsSeen) == 0 {
+		r.lastMetric = newQuantity(strings.Clone(name), r.options.Resource)
 		if len(r.metricsSeen) < 20 && !slices.Contains(r.metricsSeen, r.lastMetric) {
 			r.metricsSeen = append(r.metricsSeen, r.lastMetric)
 		}
@@ -192,7 +187,7 @@ func (r *reader) readQuantity(row row, c valueColumn) (float64, Unit, error) {
 			return math.NaN(), unit, nil
 		case unit.Kind == Share:
 			number = 1/unit.Scale - number
-		case r.options.Resource == CPU:
+		case r.options.Resource == CPU && !r.options.AcceptsOther:
 			return 0, unit, fmt.Errorf("%.60q is idle time: if it is in percent, say so with --unit, and the rest is taken", c.name)
 		default:
 			c.meaning = meansNothing
@@ -237,7 +232,7 @@ func (r *reader) readFact(row row, column int, unit Unit) float64 {
 		return 0
 	}
 	if own.Kind != Plain {
-		unit = own
+		unit = own.asMemoryUnit()
 	}
 	return unit.toBase(number)
 }

@@ -42,11 +42,17 @@ type Options struct {
 	Resource Resource
 	// Words are names of a column with the wanted values, in lower case.
 	Words []string
-	// EachColumn makes a series of each column of numbers, whatever it measures, if no column names VMs.
-	EachColumn bool
-	// IsVM tells numbers that name VMs from values; it may be nil.
+	// AcceptsOther accepts any other quantity if the input has no values for Resource.
+	AcceptsOther bool
+	// Series is the name of the wanted series. It selects a column if the columns are metrics of a single VM.
+	Series string
+	// NeedsMemory rejects a memory size column whose unit is unknown, instead of ignoring it.
+	NeedsMemory bool
+	// IsVM reports whether a VM with this name exists. It may be nil.
 	IsVM func(name string) bool
 }
+
+func (o *Options) isKnownVM(name string) bool { return o.IsVM != nil && o.IsVM(name) }
 
 // Value is one value of a series.
 type Value struct {
@@ -56,7 +62,8 @@ type Value struct {
 	Unit   Unit
 	Line   int // 0 if it is not from a file
 	// IsScope says that Name is that of a systemd scope: see ScopeName.
-	IsScope bool
+	IsScope    bool
+	isRelative bool // see quantity
 
 	// What the input says about the VM; zero if nothing.
 	Host      string
@@ -100,7 +107,7 @@ func (r *reader) readTables(source rowSource) (first *layout, leftOut []string, 
 		if err != nil {
 			return nil, nil, err
 		}
-		l, err := newLayout(h, r.options)
+		l, err := r.chooseLayout(h, first == nil)
 		if err == nil && first != nil {
 			err = first.checkSameQuantity(l)
 		}
@@ -111,10 +118,8 @@ func (r *reader) readTables(source rowSource) (first *layout, leftOut []string, 
 		case err != nil:
 			return nil, nil, err
 		case first == nil:
-			first, r.clock = l, newClock(r.options, l.isSerial)
-			if l.isPerfmon() {
-				r.clock.order = cmp.Or(r.clock.order, MonthFirst)
-			}
+			first = l
+			r.clock = l.newTableClock(r.options)
 		}
 		if more, err = r.readTable(source, l); err != nil {
 			return nil, nil, err
@@ -127,6 +132,23 @@ func (r *reader) readTables(source rowSource) (first *layout, leftOut []string, 
 		leftOut = []string{fmt.Sprintf("Warning: tables with other columns that were left out: %d, the first at line %d.", others, firstOther)}
 	}
 	return first, leftOut, nil
+}
+
+// chooseLayout returns the layout of a table. Before any values are read, it may fall back to AnyResource.
+func (r *reader) chooseLayout(h *head, isFirst bool) (*layout, error) {
+	l, err := newLayout(h, r.options)
+	if !isFirst || !r.options.AcceptsOther {
+		return l, err
+	}
+	if errors.As(err, new(noValuesError)) || err == nil && l.hasOnlyOtherMetrics(r.options.Resource) {
+		relaxed := *r.options
+		relaxed.Resource = AnyResource
+		l, err = newLayout(h, &relaxed)
+		if err == nil {
+			r.options = &relaxed
+		}
+	}
+	return l, err
 }
 
 // readTable reads the rows of a table, or passes over them if there is no layout. It reports whether another follows.
@@ -171,6 +193,7 @@ func (r *reader) errNoValues() error {
 
 func (r *reader) describe() []string {
 	notes := append([]string{"Read " + r.format + ": " + r.describeColumns(r.unit) + "."}, r.describeQuantity()...)
+	notes = append(notes, r.describeIgnored()...)
 	if r.numbers.decimal == DecimalComma {
 		notes = append(notes, "Numbers have a decimal comma.")
 	}
@@ -190,6 +213,23 @@ func (r *reader) describe() []string {
 	return notes
 }
 
+// describeIgnored lists the columns and metrics that were not used.
+func (r *reader) describeIgnored() (notes []string) {
+	if columns := r.listIgnoredColumns(); len(columns) > 0 {
+		notes = append(notes, "Ignored columns: "+r.quoteHeaders(columns)+".")
+	}
+	var metrics []string
+	for _, m := range r.metricsSeen {
+		if m.name != r.takenMetric {
+			metrics = append(metrics, m.name)
+		}
+	}
+	if len(metrics) > 0 {
+		notes = append(notes, "Ignored metrics include "+listSome(metrics)+".")
+	}
+	return notes
+}
+
 // describeQuantity says what the values were taken for, where the columns do not show it.
 func (r *reader) describeQuantity() (notes []string) {
 	if r.takenMetric != "" {
@@ -198,6 +238,8 @@ func (r *reader) describeQuantity() (notes []string) {
 	switch q := r.taken; {
 	case q.meaning == meansIdle:
 		notes = append(notes, fmt.Sprintf("%.80q is idle time, so the rest up to 100 %% was taken.", q.name))
+	case q.meaning == meansOther && r.options.AcceptsOther:
+		notes = append(notes, fmt.Sprintf("Warning: %.80q is %s, not CPU usage.", q.name, q.what))
 	case r.options.Resource == AnyResource:
 	case q.meaning == meansUserTime:
 		notes = append(notes, fmt.Sprintf("Warning: %.80q leaves out the time of the kernel. Idle time would give all.", q.name))
@@ -215,7 +257,7 @@ func (r *reader) describeQuantity() (notes []string) {
 
 // listSome quotes the first few words of a list.
 func listSome(words []string) string {
-	const most = 8
+	const most = 16
 	var quoted []string
 	for _, w := range words[:min(len(words), most)] {
 		quoted = append(quoted, fmt.Sprintf("%.60q", w))

@@ -89,7 +89,7 @@ func TestWhatIsAmbiguousNamesItsFlag(t *testing.T) {
 		{"23:55:00,1\n00:00:00,2", "--date", Options{Date: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}, " 26-01-01T23:55:00 1;  26-01-02T00:00:00 2"},
 		{"# hostname;timestamp;CPU;%user;%system\nweb1;<A>;-1;45;5\nweb1;<A>;0;9;1", "--column", Options{Column: "%user"}, "web1 26-12-20T00:00:00 0.9"},
 		{"_time,_value,_field,vm\n<A>,1,cpu,a\n<A>,7,mem,a", "several metrics", Options{Column: "cpu"}, "a 26-12-20T00:00:00 1"},
-		{"time,a,b,cpu\n<A>,x,y,1\n<A>,x,z,2", "--vm-column", Options{VMColumn: "b"}, "y 26-12-20T00:00:00 1; z 26-12-20T00:00:00 2"},
+		{"time,a,b,cpu\n<A>,w,y,1\n<A>,x,z,2", "--vm-column", Options{VMColumn: "b"}, "y 26-12-20T00:00:00 1; z 26-12-20T00:00:00 2"},
 		{"2026-10-25 02:55,1\n2026-10-25 02:00,2", "02:55:00 1", Options{Zone: berlin}, " 26-10-25T00:55:00 1;  26-10-25T01:00:00 2"},
 	} {
 		if got := readAll(fill(c.text), Options{}); !strings.Contains(got, c.says) {

@@ -36,13 +36,14 @@ func (r row) size() int {
 
 // head is the beginning of the input, from which its layout is learned.
 type head struct {
-	format  string   // for people
-	place   string   // what a row is called in messages
-	title   string   // the first line, if it is above the table
-	skipped int      // lines above the table
-	header  []string // nil: there is none
-	units   []string // a row below the header; nil: there is none
-	rows    []row    // at least one
+	format   string   // for people
+	place    string   // what a row is called in messages
+	title    string   // the first line, if it is above the table
+	preamble []row    // the lines above the table
+	skipped  int      // lines above the table
+	header   []string // nil: there is none
+	units    []string // a row below the header; nil: there is none
+	rows     []row    // at least one
 }
 
 // rowSource gives one table after another.
@@ -144,7 +145,11 @@ func (t *table) readHead() (*head, error) {
 		if err := checkForm(lines); err != nil {
 			return nil, err
 		}
-		if h.format = t.findSeparator(lines); len(lines) > 1 && isTurned(splitCells(lines[0].text, t.separator), splitCells(lines[1].text, t.separator)) {
+		h.format = t.findSeparator(lines)
+		if rvToolsHeader.MatchString(lines[0].text) && !namesTime(splitCells(lines[0].text, t.separator)) {
+			return nil, errInventory
+		}
+		if len(lines) > 1 && isTurned(splitCells(lines[0].text, t.separator), splitCells(lines[1].text, t.separator)) {
 			return nil, fmt.Errorf("line %d has a column for each time: transpose the table, so that it has a row for each", lines[0].number)
 		}
 	}
@@ -269,6 +274,7 @@ func (h *head) findHeader(lines []line, separator byte, isLater bool) (at, first
 		}
 	}
 	if h.skipped > 0 {
+		h.preamble = rows[:h.skipped]
 		h.title = strings.Trim(strings.ReplaceAll(lines[0].text, "\u00a0", " "), " \t,;\"")
 	}
 	return at, first, nil

@@ -20,8 +20,9 @@ var (
 	// clockPattern finds the time of day with its zone in a text.
 	clockPattern = regexp.MustCompile(`(?i)(?:^|[\sT_,]+)(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)?[\s\x{a0}\x{202f}]*([ap]\.?m\b\.?)?\s*` +
 		`(?:(?:UTC|GMT)?([-+]\d\d?):?(\d\d)?(?: [A-Z]{3,5}\b)?|(Z|(?-i:[A-Z]{1,3}[CT]))\b)?`)
-	compactPattern = regexp.MustCompile(`^(20\d\d)(\d\d)(\d\d)(?:[T_ ]?(\d\d)(\d\d)(\d\d)?(Z|[-+]\d+)?)?$`)
-	datePattern    = regexp.MustCompile(`^(?:\pL{2,9}\.?,? )??(\d{1,4}|\pL{3,9})([-./ ]) *(\d\d?|\pL{3,9})[-./, ]+(\d{1,4})\.?$`)
+	compactPattern  = regexp.MustCompile(`^(20\d\d)(\d\d)(\d\d)(?:[T_ ]?(\d\d)(\d\d)(\d\d)?(Z|[-+]\d+)?)?$`)
+	datePattern     = regexp.MustCompile(`^(?:\pL{2,9}\.?,? )??(\d{1,4}|\pL{3,9})([-./ ]) *(\d\d?|\pL{3,9})[-./, ]+(\d{1,4})\.?$`)
+	yearlessPattern = regexp.MustCompile(`^(\d\d)[-/](\d\d)$`)
 	// months has the beginnings of the months' names in English and German.
 	months = []string{"jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep",
 		"oct", "nov", "dec", "", "", "mär", "", "mai", "", "", "", "", "okt", "", "dez"}
@@ -29,7 +30,7 @@ var (
 
 // spelled is a date and a time of day, taken apart.
 type spelled struct {
-	year, month, day int  // 0: there is only a time of day
+	year, month, day int  // 0 if not given
 	isOpen           bool // day and month may be swapped, as in 01/02/2026
 	clock            time.Duration
 	zone             *time.Location // nil: none is given as an offset
@@ -57,6 +58,10 @@ func parseSpelled(text string) (s spelled, ok bool) {
 		}
 		if date = strings.Join(strings.Fields(text[:at[0]]+" "+text[at[1]:]), " "); date == "" {
 			return s, true
+		}
+		if m := yearlessPattern.FindStringSubmatch(date); m != nil {
+			s.day, s.month, s.isOpen = parseDigits(m[1]), parseDigits(m[2]), true
+			return s, s.day > 0 && s.month > 0
 		}
 	}
 	m := datePattern.FindStringSubmatch(date)
@@ -168,7 +173,10 @@ type clock struct {
 	zone     *time.Location
 	order    string // "" until a flag or a date has shown it
 	isSerial bool
-	day      time.Time // of rows with only a time of day
+	day      time.Time // completes timestamps that lack the date or the year
+
+	hasHeaderZone  bool   // zone comes from the file's header
+	headerZoneName string // an ambiguous abbreviation in the header, such as CST
 
 	lastText            string
 	last                time.Time
@@ -256,6 +264,12 @@ func (c *clock) readSpelled(text string, s spelled) (time.Time, error) {
 			s.day, s.month = s.month, s.day
 		}
 	}
+	if c.headerZoneName != "" {
+		return time.Time{}, fmt.Errorf("the time zone %s in the header is ambiguous: use --timezone with a name such as Europe/Berlin", c.headerZoneName)
+	}
+	if s.year == 0 && s.month > 0 && !c.day.IsZero() {
+		s.year = c.inferYear(s)
+	}
 	day := time.Date(s.year, time.Month(s.month), s.day, 0, 0, 0, 0, time.UTC)
 	switch {
 	case s.year == 0 && c.day.IsZero():
@@ -285,6 +299,19 @@ func (c *clock) readSpelled(text string, s spelled) (time.Time, error) {
 	return time.Time{}, fmt.Errorf("%s in %q stands for several zones: give one with --timezone, such as Europe/Berlin", s.zoneName, text)
 }
 
+// inferYear returns the year that puts a date closest to that of the previous row.
+func (c *clock) inferYear(s spelled) int {
+	const halfYear = 6 // months
+	year := c.day.Year()
+	if months := s.month - int(c.day.Month()); months < -halfYear {
+		year++
+	} else if months > halfYear {
+		year--
+	}
+	c.day = time.Date(year, time.Month(s.month), s.day, 0, 0, 0, 0, time.UTC)
+	return year
+}
+
 // localTime returns when the clocks of the zone showed wall. Of the two such times at the end of
 // summer time it takes that which is nearer to the row before.
 func (c *clock) localTime(wall time.Time) time.Time {
@@ -306,7 +333,9 @@ func (c *clock) describe() (notes []string) {
 	if c.usedOrder {
 		notes = append(notes, map[string]string{DayFirst: "Dates begin with the day.", MonthFirst: "Dates begin with the month."}[c.order])
 	}
-	if c.usedZone {
+	if c.usedZone && c.hasHeaderZone {
+		notes = append(notes, fmt.Sprintf("Timestamps are in %s, as the header states; use --timezone to override.", c.zone))
+	} else if c.usedZone {
 		notes = append(notes, fmt.Sprintf("Times without a zone were taken as %s; --timezone decides.", c.zone))
 	}
 	return notes

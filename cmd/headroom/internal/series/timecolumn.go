@@ -41,7 +41,7 @@ func (l *layout) findTime(o *Options) (err error) {
 
 // hasUnixTimes tells Unix times from other large numbers, such as the bytes of a VM's memory.
 func (l *layout) hasUnixTimes(column int) bool {
-	name := row{cells: l.header}.cell(column)
+	name := l.headerOf(column)
 	if !l.mostCellsAre(column, isRecentNumber) {
 		return false
 	}
@@ -51,7 +51,7 @@ func (l *layout) hasUnixTimes(column int) bool {
 // countsTime reports whether the numbers of a column go on as time does: one way, and unless its name says that it is
 // time, mostly by the same amount.
 func (l *layout) countsTime(column int) bool {
-	name := row{cells: l.header}.cell(column)
+	name := l.headerOf(column)
 	isNamed := rankTimeName(name) != none || slices.Contains([]string{"t", "s", "sec", "seconds", "elapsed"}, normalizeHeader(name))
 	if isMeasure(name) && !isNamed || slices.Contains([]string{"id", "index", "num", "no", "nr", "row", "#", "unnamed: 0"}, normalizeHeader(name)) {
 		return false
@@ -97,7 +97,7 @@ func (l *layout) findTimeOfDay(dates []int, o *Options) error {
 
 func isTimeOfDay(cell string) bool {
 	s, ok := parseSpelled(cell)
-	return ok && s.year == 0
+	return ok && s.month == 0
 }
 
 // isSameTime reports whether two columns have the same time in the first row, but for a zone.

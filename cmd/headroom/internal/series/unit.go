@@ -43,7 +43,7 @@ var (
 
 var namedUnits = map[string]Unit{
 	"cores": OneCore, "core": OneCore, "millicores": millicores, "percent-of-core": percentOfCore,
-	"%": Percent, "percent": Percent, "percentage": Percent, "pct": Percent, "prozent": Percent, "share": share, "ratio": share,
+	"%": Percent, "percent": Percent, "percentage": Percent, "pct": Percent, "perc": Percent, "prozent": Percent, "share": share, "ratio": share,
 	"hz": {"Hz", Hertz, 1}, "mhz": {"MHz", Hertz, 1e6}, "ghz": {"GHz", Hertz, 1e9},
 }
 

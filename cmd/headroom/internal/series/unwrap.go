@@ -15,10 +15,10 @@ const maxDepth = 8
 
 // rowKeys are the members that programs have their rows in, in lower case. Earlier ones count first.
 var rowKeys = []string{"cpu-load", "cpu-load-all", "statistics", "sysstat", "hosts", "data", "result", "results", "series", "timeseries",
-	"datapoints", "metricdataresults", "values", "value", "points", "rows", "records", "items"}
+	"datapoints", "metricdataresults", "values", "value", "points", "rows", "records", "items", "stat-list", "stat"}
 
 // factKeys are the keys under which wrappers say something about their rows, with the columns that they become.
-var factKeys = map[string]string{"nodename": "hostname", "number-of-cpus": "vcpus", "target": "series"}
+var factKeys = map[string]string{"nodename": "hostname", "number-of-cpus": "vcpus", "target": "series", "resourceId": "resourceId"}
 
 func (o object) isRow() bool {
 	for key, member := range o {
@@ -49,7 +49,7 @@ func unwrap(o object, around record, depth int, use func(record) error) error {
 	key := o.findRows()
 	facts := record{}
 	maps.Copy(facts, around)
-	if key == "" && o["Timestamps"] == nil {
+	if key == "" && !o.hasParallelLists() {
 		if len(o) == 0 { // sadf has one where the machine restarted
 			return nil
 		}
@@ -112,7 +112,7 @@ func (o object) findRows() string {
 		}
 	}
 	switch {
-	case o["Timestamps"] != nil, o.isRow():
+	case o.hasParallelLists(), o.isRow():
 		return ""
 	case best == "" && len(lists) == 1:
 		return lists[0]
@@ -162,9 +162,9 @@ func isFactName(name string) bool {
 	return name == "unit" || slices.Contains(slices.Concat(vmNames, hostNames, vcpuNames, metricNames), name)
 }
 
-// addInnerFacts takes the parts of sadf's timestamp, InfluxDB's tags and the name of Azure's metric.
+// addInnerFacts flattens sadf's timestamp, InfluxDB's tags, Zabbix's host, and the metric names of Azure and Aria.
 func (r record) addInnerFacts(o object) {
-	for _, key := range []string{"timestamp", "tags", "name"} {
+	for _, key := range []string{"timestamp", "tags", "name", "statKey", "host"} {
 		var inner object
 		if !isNested(o[key]) || json.Unmarshal(o[key], &inner) != nil {
 			continue
@@ -172,7 +172,9 @@ func (r record) addInnerFacts(o object) {
 		delete(r, key)
 		for name, member := range inner {
 			switch {
-			case key == "name" && name == "value":
+			case key == "host" && (name == "host" || name == "name" && inner["host"] == nil):
+				r["host"] = readCell(member)
+			case key == "name" && name == "value", key == "statKey" && name == "key":
 				r["metric"] = readCell(member)
 			case key == "timestamp" && name == "time": // old versions write 03-00-00
 				r[name] = strings.ReplaceAll(readCell(member), "-", ":")
@@ -222,11 +224,30 @@ func unwrapCells(cells []json.RawMessage, columns []string, facts record, use fu
 	return use(r)
 }
 
-// unwrapPairsOfLists makes rows of the times and the values that CloudWatch lists apart.
+// findParallelLists returns the keys under which CloudWatch and Aria Operations list timestamps and values, or "".
+func (o object) findParallelLists() (timesKey, valuesKey string) {
+	switch {
+	case o["Timestamps"] != nil:
+		return "Timestamps", "Values"
+	case isList(o["timestamps"]) && o["data"] != nil:
+		return "timestamps", "data"
+	case isList(o["timestamps"]):
+		return "timestamps", "values"
+	}
+	return "", ""
+}
+
+func (o object) hasParallelLists() bool {
+	timesKey, _ := o.findParallelLists()
+	return timesKey != ""
+}
+
+// unwrapPairsOfLists turns parallel lists of timestamps and values into rows.
 func unwrapPairsOfLists(o object, facts record, use func(record) error) error {
+	timesKey, valuesKey := o.findParallelLists()
 	var times, values []json.RawMessage
-	if json.Unmarshal(o["Timestamps"], &times) != nil || json.Unmarshal(o["Values"], &values) != nil || len(times) != len(values) {
-		return fmt.Errorf(`its JSON has %d "Timestamps" and %d "Values"`, len(times), len(values))
+	if json.Unmarshal(o[timesKey], &times) != nil || json.Unmarshal(o[valuesKey], &values) != nil || len(times) != len(values) {
+		return fmt.Errorf("the JSON has %d entries in %q but %d in %q", len(times), timesKey, len(values), valuesKey)
 	}
 	for i := range times {
 		if err := unwrapCells([]json.RawMessage{times[i], values[i]}, []string{"time", "value"}, facts, use); err != nil {

@@ -57,21 +57,34 @@ func (l *layout) findValues(o *Options) error {
 			found, l.isColumnGiven = []int{i}, true
 		}
 	}
+	chart := l.findVCenterUsage()
+	isSeriesAHeader := o.Series != "" && slices.Contains(l.header, o.Series)
 	switch {
 	case len(found) == 0:
 		return noValuesError{fmt.Errorf("no column has numbers, in %s %d and below: choose one with --column", l.place, l.rows[0].line)}
 	case l.isColumnGiven:
-		l.values = []valueColumn{l.newValueColumn(found[0], true, o)}
-		l.findSize(l.listColumns(func(i int) bool { return i != found[0] && l.canHaveValues(i) }))
+		l.selectColumn(found[0], o)
 		return nil
 	case l.isProxmox() && o.Resource == CPU && !slices.Contains(l.keys, "cpu"):
 		return fmt.Errorf("these statistics have no values of the CPU: %w", ErrNotRunning)
 	case l.isPerfmon():
 		return l.findCounters(o)
+	case l.isDstat() && o.Resource == CPU:
+		return l.findDstatIdle()
+	case o.Resource == CPU && l.vm == none && len(chart) > 0 && !isSeriesAHeader:
+		l.values = chart
+		return nil
 	case len(found) == 1 || l.vm != none || l.areMeasures(found):
 		return l.chooseMeasure(found, o)
 	}
 	return l.chooseForEachVM(found, o)
+}
+
+// selectColumn uses the column that the user chose.
+func (l *layout) selectColumn(column int, o *Options) {
+	l.isColumnGiven = true
+	l.values = []valueColumn{l.newValueColumn(column, true, o)}
+	l.findSize(l.listColumns(func(i int) bool { return i != column && l.canHaveValues(i) }))
 }
 
 // areMeasures reports whether some columns are different figures about one VM, and not one figure of several VMs.
@@ -108,7 +121,11 @@ func (l *layout) findModes(columns []int) (modes []int) {
 
 // chooseMeasure takes the wanted one of some figures about a VM.
 func (l *layout) chooseMeasure(columns []int, o *Options) error {
-	isEach := o.EachColumn && l.vm == none && !l.isProxmox()
+	if i, err := l.findGiven("--vm", o.Series); o.Series != "" && l.vm == none && err == nil && slices.Contains(columns, i) {
+		l.selectColumn(i, o)
+		l.values[0].series = o.Series
+		return nil
+	}
 	var all []valueColumn
 	for _, i := range columns {
 		all = append(all, l.newValueColumn(i, true, o))
@@ -122,23 +139,8 @@ func (l *layout) chooseMeasure(columns []int, o *Options) error {
 		}
 	}
 	best, err := l.chooseColumn(all, o)
-	if !isEach || len(all) == 1 {
-		l.values = []valueColumn{best}
-		return err
-	}
-	for _, c := range all {
-		c.series = cmp.Or(l.header[c.index], l.columnName(c.index))
-		isNamesake := func(other valueColumn) bool { return other.index != c.index && l.keys[other.index] == l.keys[c.index] }
-		if !slices.ContainsFunc(all, isNamesake) { // else the unit tells them apart
-			c.series = cmp.Or(seriesName(c.series), c.series)
-		}
-		if err == nil && c.index == best.index {
-			l.values = slices.Insert(l.values, 0, c) // the first is the one that is used
-		} else {
-			l.values = append(l.values, c)
-		}
-	}
-	return nil
+	l.values = []valueColumn{best}
+	return err
 }
 
 // chooseForEachVM takes the columns of a table that has one or more for each VM.
@@ -147,7 +149,7 @@ func (l *layout) chooseForEachVM(columns []int, o *Options) (err error) {
 	byVM := map[string][]valueColumn{}
 	for _, i := range columns {
 		c := l.newValueColumn(i, false, o)
-		if l.header != nil && len(columns) > 2 && slices.Contains(summaryWords, l.keys[i]) && (o.IsVM == nil || !o.IsVM(c.series)) {
+		if l.header != nil && len(columns) > 2 && slices.Contains(summaryWords, l.keys[i]) && !o.isKnownVM(c.series) {
 			l.summaries = append(l.summaries, i)
 			continue
 		}
@@ -185,16 +187,17 @@ func (l *layout) chooseColumn(all []valueColumn, o *Options) (valueColumn, error
 	}
 	left := slices.Clone(all)
 	if o.Resource <= CPU && best.meaning <= meansIdle {
-		left = preferColumns(left, func(c valueColumn) bool { return c.meaning == best.meaning })
-		left = preferColumns(left, func(c valueColumn) bool { return c.unit.Kind != Hertz })
+		left = preferMatching(left, func(c valueColumn) bool { return c.meaning == best.meaning })
+		left = preferMatching(left, func(c valueColumn) bool { return !hasAny(splitWords(c.name), "host", "node", "cluster") })
+		left = preferMatching(left, func(c valueColumn) bool { return c.unit.Kind != Hertz })
 	} else {
-		left = preferColumns(left, func(c valueColumn) bool { return c.meaning != meansOther })
+		left = preferMatching(left, func(c valueColumn) bool { return c.meaning != meansOther })
 	}
 	named := l.findNamedValues(left, o.Words)
 	if len(named) > 0 {
 		left = named
 	}
-	left = preferColumns(left, func(c valueColumn) bool { return hasAny(splitWords(c.name), meanWords...) })
+	left = preferMatching(left, func(c valueColumn) bool { return hasAny(splitWords(c.name), meanWords...) })
 	if len(left) == 1 && left[0].meaning != meansUserTime && (len(named) > 0 || best.meaning <= meansIdle) {
 		return left[0], nil
 	}
@@ -205,12 +208,12 @@ func (l *layout) chooseColumn(all []valueColumn, o *Options) (valueColumn, error
 	return valueColumn{}, noValuesError{fmt.Errorf("each of %s may have the values: choose one with --column", l.listNames(columns))}
 }
 
-// preferColumns returns the columns that are as wanted, or all if none is.
-func preferColumns(all []valueColumn, isWanted func(valueColumn) bool) []valueColumn {
+// preferMatching returns the elements that match, or all if none does.
+func preferMatching[T any](all []T, isWanted func(T) bool) []T {
 	if !slices.ContainsFunc(all, isWanted) {
 		return all
 	}
-	return slices.DeleteFunc(all, func(c valueColumn) bool { return !isWanted(c) })
+	return slices.DeleteFunc(all, func(c T) bool { return !isWanted(c) })
 }
 
 // findNamedValues returns those of some columns whose names have the first word that any has.
@@ -232,7 +235,8 @@ func (l *layout) findNamedValues(columns []valueColumn, words []string) []valueC
 }
 
 // sizeNames are columns that may have the number of a VM's CPUs, or their use.
-var sizeNames = []string{"cores", "cpu cores", "cpus", "cpu", "cpu count", "num cpu", "num cpus", "ncpu", "ncpus", "number of cpus", "kerne"}
+var sizeNames = []string{"cores", "cpu cores", "cpus", "cpu", "cpu count", "num cpu", "num cpus", "ncpu", "ncpus", "number of cpus", "kerne",
+	"vcpu count", "num vcpus", "core count", "num cores"}
 
 // minSteadyRows is how many equal values make a lone column look like a size.
 const minSteadyRows = 12
@@ -244,7 +248,7 @@ func (l *layout) findSize(columns []int) int {
 		return slices.ContainsFunc(columns, func(i int) bool { return i != but && judgeName(l.header[i], CPU).meaning <= meansUserTime })
 	}
 	for _, i := range columns {
-		if l.header == nil || !slices.Contains(sizeNames, l.keys[i]) || strings.Contains(l.header[i], "%") {
+		if !l.hasCPUCountHeader(i) || !l.hasOnlyIntegers(i) {
 			continue
 		}
 		steady, isSize := l.countSteadyRows(i)
@@ -258,20 +262,32 @@ func (l *layout) findSize(columns []int) int {
 	return none
 }
 
-// countSteadyRows counts the rows in which a column repeats its last value for the VM. It also reports whether
-// the column can be a size. That of a VM that is off may be 0, as its use is, so such rows show neither.
-func (l *layout) countSteadyRows(column int) (steady int, isSize bool) {
-	last, changes, hasNumbers := map[string]string{}, 0, false
+// hasCPUCountHeader reports whether a header could name the number of vCPUs. "max_cpu" is a peak if a mean accompanies it.
+func (l *layout) hasCPUCountHeader(column int) bool {
+	if _, unit := splitUnit(l.headerOf(column)); l.header == nil || unit.Kind == Share {
+		return false
+	}
+	if l.keys[column] == "max cpu" {
+		return !slices.ContainsFunc(l.header, func(h string) bool { return hasAny(splitWords(h), meanWords...) })
+	}
+	return slices.Contains(sizeNames, l.keys[column]) || slices.Contains(sizeNames, strings.Join(l.headerWords(column), " "))
+}
+
+func (l *layout) hasOnlyIntegers(column int) bool {
+	return l.mostCellsAre(column, isNumber) && !slices.ContainsFunc(l.rows, func(r row) bool {
+		n, ok := readTimeNumber(r.cell(column))
+		return (!ok || n != float64(int(n))) && !isMissing(r.cell(column)) && hasTime(r.cells)
+	})
+}
+
+// countSteadyRows counts the rows in which a column repeats its previous value for the VM, and reports whether changes
+// are as rare as for a size. Zeros do not count, because both size and usage may be 0 while a VM is off.
+func (l *layout) countSteadyRows(column int) (steady int, isStable bool) {
+	last := map[string]string{}
+	changes := 0
 	for _, r := range l.rows {
 		cell := r.cell(column)
-		if isMissing(cell) {
-			continue
-		}
-		n, ok := readTimeNumber(cell)
-		if !ok || n != float64(int(n)) {
-			return 0, false
-		}
-		if hasNumbers = true; n == 0 {
+		if n, ok := readTimeNumber(cell); isMissing(cell) || ok && n == 0 {
 			continue
 		}
 		if before, ok := last[r.cell(l.vm)]; ok && before == cell {
@@ -281,22 +297,26 @@ func (l *layout) countSteadyRows(column int) (steady int, isSize bool) {
 		}
 		last[r.cell(l.vm)] = cell
 	}
-	return steady, hasNumbers && 20*changes <= steady
+	return steady, 20*changes <= steady
 }
 
 var proxmoxUnits = map[string]Unit{"cpu": share, "mem": oneByte, "netin": Rate, "netout": Rate, "diskread": Rate, "diskwrite": Rate}
 
 // newValueColumn describes a column. isOfOneVM says that the other columns are not about other VMs.
 func (l *layout) newValueColumn(i int, isOfOneVM bool, o *Options) valueColumn {
-	c, header, subject := valueColumn{index: i}, row{cells: l.header}.cell(i), ""
+	c, header, subject := valueColumn{index: i}, l.headerOf(i), ""
 	if l.header != nil {
 		c.unit = l.findColumnUnit(i)
 		c.series, subject = splitHeader(header)
 	}
-	isVM := l.vm == none && o.IsVM != nil && o.IsVM(c.series)
+	isVM := l.vm == none && o.isKnownVM(c.series)
+	aria := ariaTitle.FindStringSubmatch(l.title)
 	switch titleVM, title, hasVM := strings.Cut(l.title, ": "); {
 	case isOfOneVM && l.header == nil && hasVM && judgeName(title, CPU).meaning != meansNothing: // Zabbix
 		c.series, subject = titleVM, title
+	case aria != nil && strings.EqualFold(header, "value"):
+		c.series = aria[1]
+		subject, c.unit = splitUnit(aria[2])
 	case subject != "":
 	case isOfOneVM && slices.Contains(l.modes, i):
 		c.series, subject = "", header
@@ -307,8 +327,8 @@ func (l *layout) newValueColumn(i int, isOfOneVM bool, o *Options) valueColumn {
 	case c.series == "":
 		c.series = l.columnName(i)
 	}
-	if c.quantity = judgeName(subject, o.Resource); c.meaning == meansNothing && isMeasure(l.title) {
-		c.quantity = judgeName(l.title, o.Resource)
+	if c.quantity = newQuantity(subject, o.Resource); c.meaning == meansNothing && isMeasure(l.title) {
+		c.quantity = newQuantity(l.title, o.Resource)
 	}
 	if c.unit.Kind == Plain && (isInPercent(subject) || c.meaning == meansIdle && hasAny(l.keys, userWords...)) {
 		c.unit = Percent

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"headroom/agent/names"
@@ -31,16 +32,20 @@ type Site struct {
 	Hosts []Host
 
 	// IsPlaced says, after Complete, that the VMs start on the hosts that they really run on.
-	IsPlaced bool
-	shares   []simulate.VM
-	total    []float64 // cores of all VMs in each step
+	IsPlaced   bool
+	unsizedVMs int // the number of VMs whose memory size is assumed
+	shares     []simulate.VM
+	total      []float64 // cores of all VMs in each step
 }
+
+// MaxDuration is the longest period that can be simulated.
+const MaxDuration = 400 * 24 * time.Hour
 
 const (
 	daySteps = int(24 * time.Hour / series.Step)
 	minSteps = 24
 	// maxSteps is the limit of a simulation, and maxValues bounds the steps of all VMs together.
-	maxSteps, maxValues = 100_000, 30_000_000
+	maxSteps, maxValues = int64(MaxDuration / series.Step), 30_000_000
 	// coreMIPS is the speed of every core. Demand is in cores, so it cancels out.
 	coreMIPS = 1000
 	// mibPerVCPU is the memory of a VM whose size is not known.
@@ -63,7 +68,7 @@ func FromGrid(name string, grid *series.Grid, facts map[string]VM) (*Site, error
 			time.Duration(steps)*series.Step, minSteps*series.Step)
 	case steps > maxSteps || steps*int64(len(list)) > maxValues:
 		return nil, fmt.Errorf("%d VMs from %s to %s are too many: give at most %d days, and %d for all VMs together", len(list),
-			series.TimeOf(first).Format(time.DateOnly), series.TimeOf(end).Format(time.DateOnly), maxSteps/daySteps, maxValues/daySteps)
+			series.TimeOf(first).Format(time.DateOnly), series.TimeOf(end).Format(time.DateOnly), int(maxSteps)/daySteps, maxValues/daySteps)
 	}
 	s := &Site{Name: name, From: series.TimeOf(first)}
 	for _, name := range list {
@@ -137,15 +142,17 @@ func peakOf(cores []float64) (peak float64) {
 // Complete assumes what is not known. It returns a sentence for each assumption.
 func (s *Site) Complete() (assumed []string, err error) {
 	s.total = make([]float64, s.Steps())
-	distance, noVCPUs, noMemory := 1, 0, 0
+	distance, noVCPUs := 1, 0
 	for i := range s.VMs {
 		vm := &s.VMs[i]
 		distance = max(distance, holdValues(vm.Cores))
 		if vm.VCPUs == 0 {
 			vm.VCPUs, noVCPUs = max(1, peakOf(vm.Cores)), noVCPUs+1
 		}
-		if vm.VCPUs = math.Ceil(vm.VCPUs); vm.MemoryMiB == 0 {
-			vm.MemoryMiB, noMemory = mibPerVCPU*vm.VCPUs, noMemory+1
+		vm.VCPUs = math.Ceil(vm.VCPUs)
+		if vm.MemoryMiB == 0 {
+			vm.MemoryMiB = mibPerVCPU * vm.VCPUs
+			s.unsizedVMs++
 		}
 		shares := make([]float32, len(vm.Cores))
 		for k, c := range vm.Cores {
@@ -162,8 +169,8 @@ func (s *Site) Complete() (assumed []string, err error) {
 	if noVCPUs > 0 {
 		assumed = append(assumed, fmt.Sprintf("%d VMs have as many virtual CPUs as they used at most (--vcpus).", noVCPUs))
 	}
-	if noMemory > 0 {
-		assumed = append(assumed, fmt.Sprintf("%d VMs have %d GiB for each virtual CPU (--vm-memory).", noMemory, mibPerVCPU>>10))
+	if s.unsizedVMs > 0 {
+		assumed = append(assumed, fmt.Sprintf("%d VMs have %d GiB for each virtual CPU (--vm-memory).", s.unsizedVMs, mibPerVCPU>>10))
 	}
 	if s.Hosts == nil {
 		s.Hosts = s.assumeHosts()
@@ -174,6 +181,26 @@ func (s *Site) Complete() (assumed []string, err error) {
 		assumed = append(assumed, "The VMs start spread evenly by their virtual CPUs, as it is not known where they ran.")
 	}
 	return assumed, s.checkSizes()
+}
+
+// MemoryCaveat returns a clause that states the assumed memory sizes, for the end of each verdict.
+// It is empty if all sizes are known. Call Complete first.
+func (s *Site) MemoryCaveat() string {
+	var parts []string
+	if s.unsizedVMs > 0 {
+		part := fmt.Sprintf("%d GiB of memory per vCPU", mibPerVCPU>>10)
+		if s.unsizedVMs < len(s.VMs) {
+			part += fmt.Sprintf(" for %d of %d VMs", s.unsizedVMs, len(s.VMs))
+		}
+		parts = append(parts, part)
+	}
+	if s.HostMemoryMiB() == 0 {
+		parts = append(parts, "unlimited host memory")
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return ", assuming " + strings.Join(parts, " and ")
 }
 
 func (s *Site) checkSizes() error {
@@ -237,7 +264,7 @@ func (s *Site) spreadVMs(hosts []simulate.Host) ([]int, error) {
 			}
 		}
 		if best < 0 {
-			return nil, fmt.Errorf("%s with %.4g GiB finds no host: %w", vm.Name, vm.MemoryMiB/1024, ErrMemory)
+			return nil, fmt.Errorf("%s with %.4g GiB fits on no host%s: %w", vm.Name, vm.MemoryMiB/1024, s.MemoryCaveat(), ErrMemory)
 		}
 		start[i], vcpus[best], memory[best] = best, vcpus[best]+vm.VCPUs, memory[best]+vm.MemoryMiB
 	}
