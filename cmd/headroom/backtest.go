@@ -31,21 +31,20 @@ type backtestCmd struct {
 	lstm                         bool
 }
 
-const backtestLong = `Measure how good the forecasts would have been on recorded data. The data is a
-file of times and values, or the CPU demand of a VM that the agent has recorded.
-The command replays the data, makes a forecast at each sample from the samples before
-it, and compares the forecast with the samples after it.
+const backtestLong = `Measure forecast accuracy on a file, or on the CPU demand that the agent has recorded
+for a VM. At each sample, the command forecasts from the earlier samples and compares
+the forecast with the later ones.
 
 ` + tableHelp + `
 
-For MASE, RMSE and PINBALL, smaller is better. MASE is the mean error relative to that
-of a forecast that repeats the last value, one step ahead. BELOW-P95 is the share of
-values at or below the forecast P95; 0.95 is right.`
+Lower is better for MASE, RMSE and PINBALL. MASE is the mean error relative to a naive
+one-step forecast, which repeats the last value. BELOW-P95 is the fraction of values at
+or below the forecast P95, ideally 0.95.`
 
 func (c *backtestCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backtest FILE|VM",
-		Short: "Measure how good the forecasts are on recorded data",
+		Short: "Measure forecast accuracy on recorded data",
 		Long:  backtestLong,
 		Example: `  headroom backtest demand.csv --season 24h --chart demand.svg
   headroom backtest web1 --window 6h --step 10s`,
@@ -57,13 +56,13 @@ func (c *backtestCmd) newCommand() *cobra.Command {
 	f := cmd.Flags()
 	addTableFlags(f, &c.table)
 	f.StringVar(&c.picker.vm, "vm", "", "`name` of the series in the file (default: the first)")
-	f.Float64Var(&c.picker.vcpus, "vcpus", 0, "`number` of virtual CPUs, to turn percent into cores")
+	f.Float64Var(&c.picker.vcpus, "vcpus", 0, "`number` of vCPUs, to convert percentages to cores")
 	f.StringVar(&c.chart, "chart", "", "write a chart of demand and forecast to this .svg or .png `file`")
 	addDuration(f, &c.sample, "sample", 0, "time between two samples (default: as in the data)")
 	addDuration(f, &c.step, "step", 0, "length of one forecast step (default: one sample)")
 	f.IntVar(&c.horizon, "horizon", 12, "number of steps to forecast")
 	addDuration(f, &c.season, "season", 0, "length of a season, such as 24h (default: no season)")
-	f.Float64Var(&c.train, "train", 0.5, "share of the data that is only used for learning, between 0 and 1")
+	f.Float64Var(&c.train, "train", 0.5, "fraction of the data used only for training, between 0 and 1")
 	f.IntVar(&c.every, "every", 1, "measure the forecast at every `N`th sample")
 	addDuration(f, &c.window, "window", 24*time.Hour, "how much of a VM's recorded demand to read")
 	f.BoolVar(&c.lstm, "lstm", false, "include the LSTM network")
@@ -109,7 +108,7 @@ func (c *backtestCmd) run(ctx context.Context, source string) error {
 	track := newBacktestChart(data, conf)
 	scores, err := predict.Backtest(conf, data.X, from, c.every, track.addForecast)
 	if errors.Is(err, predict.ErrShortSeries) {
-		return fmt.Errorf("%w; give more data, or a smaller --horizon", err)
+		return fmt.Errorf("%w; use more data or a smaller --horizon", err)
 	}
 	if err != nil {
 		return err

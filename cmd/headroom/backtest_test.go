@@ -166,7 +166,7 @@ func TestBacktestRefuses(t *testing.T) {
 	}{
 		{[]string{"/no/such/file.csv"}, exitFailed, "/no/such/file.csv"},
 		{[]string{writeInput(t, "time,cpu\n100,\n110,\n120,\n")}, exitFailed, "all 3 values of the series are missing"},
-		{[]string{writeInput(t, "time,cpu\n100,1\n110,2\n120,3\n")}, exitFailed, "give more data, or a smaller --horizon"},
+		{[]string{writeInput(t, "time,cpu\n100,1\n110,2\n120,3\n")}, exitFailed, "use more data or a smaller --horizon"},
 		{[]string{"web1"}, exitNoAgent, "no file web1"},
 		{[]string{file, "--sample", "-5m"}, exitUsage, "negative"},
 		{[]string{file, "--timezone", "Mars"}, exitUsage, "Europe/Berlin"},

@@ -23,29 +23,30 @@ type importCmd struct {
 	dryRun     bool
 }
 
-const importLong = `Learn the past demand of this host's VMs, so that their next day can be forecast at
-once. Without it the agent needs days to see a daily pattern. What the agent has
-measured itself stays. An import can be repeated.
+const importLong = `Import usage history for this host's VMs, so that day-ahead forecasts are available
+immediately. Otherwise the agent needs several days to detect daily patterns. The
+agent's own measurements are never overwritten, and an import is safe to repeat.
 
 ` + tableHelp + `
 
 ` + filesHelp + `
 
-The plainest file has a time, the name or UUID of a VM, and its CPU use in cores:
+The simplest file has a timestamp, a VM name or UUID, and the CPU usage in cores:
 
+  time,vm,cores
   2026-12-01T03:00:00Z,web1,1.75
 
-With --prometheus, the query gives one series for each VM. Its label domain, vm, name
-or id has the name, the UUID or the systemd scope of the VM. The default query suits the
-exporters for libvirt; --query also takes the names of other usual ones.
+With --prometheus, the query must return one series per VM, with the VM's name, UUID or
+systemd scope in the label domain, vm, name or id. The default query works with the
+common libvirt exporters; see --query for other presets.
 
-Single values that cannot be are skipped and counted. VMs of other hosts are left out:
-run the command on each host.`
+Isolated out-of-range values are skipped and counted. VMs on other hosts are ignored,
+so run the command on each host.`
 
 func (c *importCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import [FILE...]",
-		Short: "Learn the past demand of this host's VMs from Prometheus or a file",
+		Short: "Import usage history for this host's VMs from Prometheus or a file",
 		Long:  importLong,
 		Example: `  headroom import --prometheus http://prometheus:9090 --dry-run
   headroom import grafana.csv --timezone Europe/Berlin
@@ -53,7 +54,7 @@ func (c *importCmd) newCommand() *cobra.Command {
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 && c.source.prometheus.URL == "" {
-				return fmt.Errorf("%w: give a FILE or --prometheus URL", errUsage)
+				return fmt.Errorf("%w: specify FILE or --prometheus URL", errUsage)
 			}
 			if err := c.source.checkFlags(args, maxImport); err != nil {
 				return err
@@ -63,8 +64,8 @@ func (c *importCmd) newCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	c.source.addFlags(f)
-	f.StringVar(&c.signal, "signal", "cpu_used", "`name` of what the values are, such as rss in MiB or net_rx in bytes per second")
-	f.StringVar(&c.vm, "vm", "", "import only this `VM`; if there is a single series, it is that VM's")
+	f.StringVar(&c.signal, "signal", "cpu_used", "`name` of the signal to import, such as rss in MiB or net_rx in bytes per second")
+	f.StringVar(&c.vm, "vm", "", "import only this `VM`; a single series is assigned to it regardless of its name")
 	f.BoolVar(&c.dryRun, "dry-run", false, "only show what would be imported")
 	return cmd
 }
@@ -79,7 +80,7 @@ func parseSignal(name string) (history.Signal, error) {
 		for _, s := range history.Signals() {
 			known = append(known, s.String())
 		}
-		return 0, fmt.Errorf("%w: --signal %.40q is not known%s", errUsage, name, names.Advise(name, known))
+		return 0, fmt.Errorf("%w: --signal %.40q is unknown%s", errUsage, name, names.Advise(name, known))
 	}
 	return signal, nil
 }
@@ -138,7 +139,7 @@ func (c *importCmd) run(ctx context.Context, args []string) error {
 			writeRow(w, v.Name, words.Time(v.From), words.Time(v.To), fmt.Sprintf("%.1f", days), fmt.Sprintf("%.2f", v.Mean))
 		}
 		if len(past.others) > 0 {
-			writeRow(w, "Left out: "+past.describeOthers())
+			writeRow(w, "Skipped series: "+past.describeOthers())
 		}
 		if c.dryRun {
 			writeRow(w, "Nothing has been imported yet: run this again without --dry-run.")

@@ -17,7 +17,7 @@ import (
 )
 
 // importedVM is what is imported of one VM. Values counts the steps of five minutes, and Skipped the
-// values that cannot be.
+// out-of-range values.
 type importedVM struct {
 	VM      string    `json:"vm"`
 	Name    string    `json:"name"`
@@ -80,11 +80,11 @@ func (p *pastDemand) findSeries(v series.Value) (*pastSeries, error) {
 	}
 	switch {
 	case len(found) > 1:
-		return nil, fmt.Errorf("%q may be the VM %s or %s: name it by its UUID", v.Name, p.vms[found[0]].Name, p.vms[found[1]].Name)
+		return nil, fmt.Errorf("%q matches both %s and %s: identify the VM by its UUID", v.Name, p.vms[found[0]].Name, p.vms[found[1]].Name)
 	case len(found) == 0 && p.isOnlyVM && len(p.found) < 2:
 		found = []int{0}
 	case len(found) == 0 && v.Name == "":
-		return nil, errors.New("nothing names the VM of the values: give it with --vm, or its column with --vm-column")
+		return nil, errors.New("the input does not identify the VM: name it with --vm, or choose a column with --vm-column")
 	case len(found) == 0:
 		p.others = append(p.others, v.Name)
 		return nil, nil
@@ -105,11 +105,11 @@ var signalUnits = map[string]series.Unit{"cores": series.OneCore, "MiB": series.
 func (p *pastDemand) limitOf(vm *api.VM) (limit float64, why string) {
 	switch unit := p.signal.Unit(); {
 	case unit == "cores":
-		return 1.1*float64(vm.VCPUs) + 0.1, fmt.Sprintf("it has %d virtual CPUs", vm.VCPUs)
+		return 1.1*float64(vm.VCPUs) + 0.1, fmt.Sprintf("the VM has %d vCPUs", vm.VCPUs)
 	case unit == "MiB" && vm.MemoryMiB > 0:
-		return 2*vm.MemoryMiB + 1024, fmt.Sprintf("it has %.0f MiB", vm.MemoryMiB)
+		return 2*vm.MemoryMiB + 1024, fmt.Sprintf("the VM has %.0f MiB", vm.MemoryMiB)
 	}
-	return 1e12, "no VM has such"
+	return 1e12, "that is implausible for any VM"
 }
 
 // add adds a value. It leaves out what is too old or cannot be, and other VMs.
@@ -126,7 +126,7 @@ func (p *pastDemand) add(v series.Value) error {
 	case s == nil || math.IsNaN(v.Number):
 		return nil
 	case v.At.After(p.now):
-		return fmt.Errorf("%s is in the future: if the file has local times, give --timezone", v.At.Format(time.RFC3339))
+		return fmt.Errorf("%s is in the future: if the file uses local time, set --timezone", v.At.Format(time.RFC3339))
 	case v.At.Before(p.now.Add(-maxImport)):
 		if p.tooOld++; v.At.After(p.lastOld) {
 			p.lastOld = v.At
@@ -154,7 +154,8 @@ func (p *pastDemand) chooseSeries(vm *api.VM) (*pastSeries, error) {
 	case len(all) == 0:
 		return nil, nil
 	case i < 0 && len(all) > 1:
-		return nil, fmt.Errorf("%q and %q may both be %s: give a file with one of them, or choose one with --column", all[0].name, all[1].name, vm.Name)
+		return nil, fmt.Errorf("no series is named %[3]s, and both %[1]q and %[2]q could belong to it: rename one, or choose one with --column",
+			all[0].name, all[1].name, vm.Name)
 	}
 	chosen := all[max(i, 0)]
 	for _, s := range all {
@@ -178,14 +179,14 @@ func (p *pastDemand) list() (out []importedVM, notes []string, err error) {
 		}
 		_, why := p.limitOf(vm)
 		if s.hasWrongUnit() {
-			return nil, nil, fmt.Errorf("%d of %d values of %s cannot be %s, such as %s: %s. Say what they are with --unit",
+			return nil, nil, fmt.Errorf("%d of %d values for %s are out of range as %s, such as %s: %s; set the unit with --unit",
 				s.impossible, s.all, vm.Name, p.signal.Unit(), s.example, why)
 		}
 		if s.impossible > 0 {
-			notes = append(notes, fmt.Sprintf("Values of %s that cannot be and were skipped: %d, such as %s; %s.", vm.Name, s.impossible, s.example, why))
+			notes = append(notes, fmt.Sprintf("Out-of-range values for %s skipped: %d, such as %s; %s.", vm.Name, s.impossible, s.example, why))
 		}
 		if !s.isSure && s.name != "" {
-			notes = append(notes, fmt.Sprintf("%q was taken for %s.", s.name, vm.Name))
+			notes = append(notes, fmt.Sprintf("%q was matched to %s.", s.name, vm.Name))
 		}
 		out = append(out, p.newImportedVM(s))
 	}
@@ -194,7 +195,7 @@ func (p *pastDemand) list() (out []importedVM, notes []string, err error) {
 		return nil, nil, p.errNothing()
 	}
 	if p.tooOld > 0 {
-		notes = append(notes, fmt.Sprintf("Values that are older than %.0f days and were left out: %d.", maxImport.Hours()/24, p.tooOld))
+		notes = append(notes, fmt.Sprintf("Values older than %.0f days skipped: %d.", maxImport.Hours()/24, p.tooOld))
 	}
 	unitNotes, err := p.units.Result()
 	if err != nil {
@@ -221,16 +222,16 @@ func (p *pastDemand) newImportedVM(s *pastSeries) importedVM {
 func (p *pastDemand) errNothing() error {
 	switch {
 	case p.tooOld > 0:
-		return fmt.Errorf("the history keeps %.0f days, and the latest value of this host's VMs is of %s",
+		return fmt.Errorf("the history keeps %.0f days, but the newest value for this host's VMs is from %s",
 			maxImport.Hours()/24, p.lastOld.Format(time.DateOnly))
 	case len(p.found) > 0:
-		return errors.New("all values of this host's VMs are missing")
+		return errors.New("all values for this host's VMs are missing")
 	case len(p.others) == 1:
-		return fmt.Errorf("no value is about a VM of this host, but all about %s: if that is one, name it with --vm", p.describeOthers())
+		return fmt.Errorf("no series matches a VM on this host; found only %s: assign it to a VM with --vm", p.describeOthers())
 	case len(p.others) > 1:
-		return fmt.Errorf("no value is about a VM of this host, but about %s", p.describeOthers())
+		return fmt.Errorf("no series matches a VM on this host; found %s", p.describeOthers())
 	}
-	return errors.New("no value is about a VM of this host: the query gives none")
+	return errors.New("no series matches a VM on this host: the query returned nothing")
 }
 
 // describeOthers lists some of the VMs that are not on this host.

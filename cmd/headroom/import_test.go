@@ -130,18 +130,18 @@ func TestImportReadsOrRefuses(t *testing.T) {
 	vms := []api.VM{{ID: "id-web", Name: "web", VCPUs: 2, MemoryMiB: 1024}, {ID: "id-101", Name: "101", VCPUs: 1}}
 	times := strings.NewReplacer("T0,", "2026-12-01T00:00:00Z,", "T1,", "2026-12-01T00:05:00Z,")
 	for _, c := range []struct{ text, flags, want string }{
-		{"T0,web,1\nT1,web", "", "line 2: it has 2 cells"},
+		{"T0,web,1\nT1,web", "", "line 2: the row has 2 cells"},
 		{"time,vm,cores\n2027-01-01T00:00:00Z,web,1", "", "line 2: 2027-01-01T00:00:00Z is in the future"},
 		{"2026-12-17 12:30,web,1", "--timezone +01:00", "[web=1.00]"},
-		{"T0,web,85", "", "such as 85 in line 1: it has 2 virtual CPUs. Say what they are with --unit"},
+		{"T0,web,85", "", "such as 85 in line 1: the VM has 2 vCPUs; set the unit with --unit"},
 		{"T0,web,85", "--signal cpu_demand", "--unit"},
 		{"T0,web,85", "--unit percent", "[web=1.70]"},
 		{"T0,web,85%", "--unit percent-of-core", "[web=0.85]"},
 		{"time,vm,cpu_percent\nT0,web,1", "--signal cpu", "[web=0.02]"},
 		{"T0,web,1", "--signal cpu_use", "did you mean cpu_used?"},
-		{"T0,web,858993459", "--signal rss", "it has 1024 MiB"},
+		{"T0,web,858993459", "--signal rss", "the VM has 1024 MiB"},
 		{"T0,web,858993459", "--signal rss --unit bytes", "[web=819.20]"},
-		{"T0,web,5 MiB", "", "cannot be turned into cores"},
+		{"T0,web,5 MiB", "", "cannot be converted to cores"},
 		{"T0,web,-1", "", "such as -1 in line 1"},
 		{"T0,web,1\nT1,web,2.4", "", "skipped: 1, such as 2.4 in line 2"},
 		{"T0,web,much", "", `line 1: "much" is not a number`},
@@ -149,11 +149,11 @@ func TestImportReadsOrRefuses(t *testing.T) {
 		{"T0,web,1\n2026-13-01T00:00:00Z,web,1", "", `line 2: "2026-13-01T00:00:00Z" is not a time`},
 		{"T0,web,1\nT0,id-web,NaN\nT1,WEB ,2", "", "[web=1.50]"},
 		{"T0,101,1", "", "[101=1.00]"},
-		{"T0,web.example.com,1", "", `"web.example.com" was taken for web`},
+		{"T0,web.example.com,1", "", `"web.example.com" was matched to web`},
 		{"T0,web.test,2\nT0,web,1", "", "[web=1.00]"},
-		{"T0,web.test,2\nT0,web.prod,1", "", "may both be web"},
-		{"2026-08-22T00:00:00Z,web,1", "", "keeps 90 days, and the latest value of this host's VMs is of 2026-08-22"},
-		{"time,cpu\nT0,1", "", "give it with --vm"},
+		{"T0,web.test,2\nT0,web.prod,1", "", "no series is named web"},
+		{"2026-08-22T00:00:00Z,web,1", "", "keeps 90 days, but the newest value for this host's VMs is from 2026-08-22"},
+		{"time,cpu\nT0,1", "", "name it with --vm"},
 		{"itemid,clock,value\n42237,1796094000,1", "--vm WEB", "[web=1.00]"},
 		{"time,a,b,web\nT0,2,2,1", "--vm web", "[web=1.00]"},
 		{`[{"time":1796094000,"cpu":0.5,"maxcpu":1,"mem":1048576,"maxmem":2e9}]`, "--vm web", "[web=0.50]"},
@@ -209,7 +209,7 @@ func TestImportFromPrometheus(t *testing.T) {
 	}
 	for query, want := range map[string]string{
 		"rate(":   "parse error",
-		"nothing": "no value is about a VM of this host",
+		"nothing": "no series matches a VM on this host",
 		`label_replace(rate(libvirt_domain_info_cpu_time_seconds_total[5m]), "cpu", "1", "", "") or rate(libvirt_domain_info_cpu_time_seconds_total[5m])`: "several series for " + vm,
 	} {
 		if _, err := run("--query", query); err == nil || !strings.Contains(err.Error(), want) {

@@ -53,7 +53,7 @@ func (p *seriesPicker) add(v series.Value) error {
 		return nil
 	}
 	if len(p.points) == maxSamples {
-		return fmt.Errorf("the series has more than %d values: export less time, or longer steps", maxSamples)
+		return fmt.Errorf("the series has more than %d values: export a shorter period or a lower resolution", maxSamples)
 	}
 	vcpus := cmp.Or(p.vcpus, v.VCPUs)
 	if p.unit.Kind == series.Plain {
@@ -88,13 +88,13 @@ func (p *seriesPicker) readSeries(path string, o series.Options, sample time.Dur
 		return regularSeries{}, nil, err
 	}
 	if len(p.points) == 0 {
-		return regularSeries{}, notes, fmt.Errorf("%s: --vm %q: the series are %s", path, p.vm, cmp.Or(listFew(p.names), "without names"))
+		return regularSeries{}, notes, fmt.Errorf("%s: --vm %q: the series are %s", path, p.vm, cmp.Or(listFew(p.names), "unnamed"))
 	}
 	if !slices.ContainsFunc(p.points, func(point dataPoint) bool { return !math.IsNaN(point.v) }) {
 		return regularSeries{}, notes, fmt.Errorf("%s: all %d values of the series are missing: choose another with --column or --vm", path, len(p.points))
 	}
 	if len(p.names) > 1 {
-		notes = append(notes, fmt.Sprintf("Of %d series, that of %s is used; --vm chooses another.", len(p.names), p.chosen))
+		notes = append(notes, fmt.Sprintf("Found %d series and used %s; choose another with --vm.", len(p.names), p.chosen))
 	}
 	if p.unit.Kind != series.Plain {
 		notes = append(notes, "Errors are in "+p.unit.Name+".")
@@ -113,7 +113,7 @@ func (p *seriesPicker) readSeries(path string, o series.Options, sample time.Dur
 // distance if sample is 0.
 func resampleToGrid(points []dataPoint, sample time.Duration) (regularSeries, error) {
 	if len(points) < 2 {
-		return regularSeries{}, fmt.Errorf("a series needs values of at least 2 times, and this has %d", len(points))
+		return regularSeries{}, fmt.Errorf("a series needs at least 2 timestamps, but this one has %d", len(points))
 	}
 	var slack time.Duration // for values that come a little early
 	if sample == 0 {
@@ -131,7 +131,7 @@ func resampleToGrid(points []dataPoint, sample time.Duration) (regularSeries, er
 	first := out.Start.Add(-slack)
 	last := points[len(points)-1].at.Sub(first) / sample
 	if last >= maxSamples {
-		return regularSeries{}, fmt.Errorf("the values span more than %d samples of %v: give a longer --sample", maxSamples, sample)
+		return regularSeries{}, fmt.Errorf("the values span more than %d samples of %v: use a longer --sample", maxSamples, sample)
 	}
 	n := last + 1
 	sums, counts := make([]float64, n), make([]int, n)

@@ -41,48 +41,46 @@ type simulateCmd struct {
 	idleWatts   uint
 }
 
-const simulateLong = `Replay the demand of your VMs on simulated hosts: how much CPU did they lack, what would
-headroom and the best of its rivals have left, how even would the hosts have been, and
-how many are enough? All policies pay for their moves. It also says which hosts could have
-been off in the busiest week with one to spare, by the rules of "headroom capacity".
-The demand is that in FILE, in --prometheus, or in the histories of the running --cluster.
-Only the last needs an agent. The same arguments always give the same result.
+const simulateLong = `Replay your VMs' CPU demand on simulated hosts. The result compares CPU contention and
+load balance without migrations, with headroom and with the best baseline policy,
+including the cost of migrations. It also shows how many hosts you need, and which could
+be powered off while keeping N+1 capacity, by the rules of "headroom capacity".
+The demand comes from FILE, --prometheus or --cluster. Only --cluster needs a running
+agent. The same input always gives the same result.
 
 ` + tableHelp + `
 
 ` + filesHelp + `
 
-Columns named host, vcpus and memory (GiB) are used. What is not known is assumed, and
-the answer says so. --hosts gives their number, cores, memory and the rate of migrations,
-as in 6x32c,256G or 4x32c,256G,10Gbit+2x64c,1T. It may also name a JSON file such as
+Columns such as host, vcpus and memory (GiB) are used if present. The result lists all
+assumptions. --hosts sets the number of hosts, their cores, memory and migration
+bandwidth, as in 6x32c,256G or 4x32c,256G,10Gbit+2x64c,1T. It also accepts a JSON file:
 
   [{"name":"hv","count":6,"cores":32,"mhz":2600,"memory_mib":262144}]
 
-With --policy or --trace, the command prints a table of policies instead.
-The policy headroom uses the forecasts and the planner of this program. The policies
-with -mmt- or -mc- in their names are those of CloudSim. The policy oracle knows the
-future demand. The rivals are models of other balancers:
+With --policy or --trace, the command prints one row per policy instead. The policy
+headroom uses the real forecaster and planner, and oracle knows the future demand.
+Policies with -mmt- or -mc- in their names come from CloudSim. The baselines model
+other load balancers:
 
-  reactive-N   relieves a host above N % (85 without a number)
-  balance-N    evens out CPU while a move closes a gap of N %
-  imbalance-N  evens out CPU and memory above an imbalance of N %, a VM at a time
-  score-N      moves a VM from the fullest to the emptiest host if they differ by N %
-  sandpiper    relieves a host that stays above 75 %
-  n-sigma      keeps the mean and three deviations of a host's demand below its cores
+  reactive-N   migrates VMs off a host above N % CPU load (default 85)
+  balance-N    balances CPU load as long as a migration closes a gap of N %
+  imbalance-N  balances CPU and memory above an imbalance of N %, one VM at a time
+  score-N      migrates a VM from the most to the least loaded host if they differ by N %
+  sandpiper    migrates VMs off a host that stays above 75 %
+  n-sigma      keeps a host's mean demand plus three standard deviations below capacity
 
-The guide "Your own data" says which products they stand for.
+The guide "Your own data" lists the products that they represent.
 
---trace is a folder with PlanetLab traces (files with one integer a line)
-or with Bitbrains traces (.csv files). Without --hosts the number and the limits of the
-hosts follow from the trace: the 99th percentile of the total demand takes 65 % of
-their capacity. These are the rules of the planner's benchmark.
+--trace is a directory of PlanetLab traces (one integer per line) or Bitbrains traces
+(.csv files). Without --hosts, the hosts are sized so that the 99th percentile of total
+demand is 65 % of their capacity, as in the planner benchmark.
 
-LOST is CONTENTION plus MOVE-LOSS, what the VMs lost by being moved:
-compare policies by it. A GAP is between the fullest and the emptiest host,
-on average. UNHELPFUL counts migrations that avoided no contention in the day after
-them, also those made for evenness. PING-PONGS counts returns to the previous host
-within two hours. SLATAH, PDM and SLAV are the metrics of CloudSim for broken
-service levels.
+Compare policies by LOST, the sum of CONTENTION and MIGRATION-LOSS (migration overhead).
+GAP is the mean difference between the most and least loaded host. UNHELPFUL counts
+migrations that avoided no contention in the following day, including those made for
+load balancing. PING-PONGS counts returns to the previous host within two hours.
+SLATAH, PDM and SLAV are CloudSim's metrics for SLA violations.
 
 Policies:
   `
@@ -90,7 +88,7 @@ Policies:
 func (c *simulateCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "simulate [FILE...]",
-		Short: "Simulate which VMs headroom, or another policy, would have moved",
+		Short: "Simulate load balancing on recorded VM demand",
 		Long:  simulateLong + strings.Join(simulate.Policies(), "\n  "),
 		Example: `  headroom simulate grafana.csv --hosts 6x32c,256G
   headroom simulate --cluster --since 30d --chart month.svg
@@ -110,18 +108,18 @@ func (c *simulateCmd) newCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	c.source.addFlags(f)
-	f.BoolVar(&c.cluster, "cluster", false, "replay what the agents of the cluster have recorded, on its hosts")
-	f.Uint16Var(&c.vcpus, "vcpus", 0, "`number` of virtual CPUs of each VM for which the input has none")
-	f.Func("vm-memory", "memory of each VM for which the input has none, a `size` such as 4G", func(text string) error {
+	f.BoolVar(&c.cluster, "cluster", false, "replay the cluster's recorded history on its own hosts")
+	f.Uint16Var(&c.vcpus, "vcpus", 0, "`number` of vCPUs for VMs that have none in the input")
+	f.Func("vm-memory", "memory `size` for VMs that have none in the input, such as 4G", func(text string) error {
 		size, err := units.ParseSize(text)
 		c.vmMemoryMiB = size / units.MiB
 		return err
 	})
 	addIdleWatts(f, &c.idleWatts)
-	f.StringVar(&c.trace, "trace", "", "`folder` with the trace")
+	f.StringVar(&c.trace, "trace", "", "`directory` with the trace")
 	f.StringVar(&c.policy, "policy", "headroom", "`names` of policies, separated by commas, or all")
 	f.StringVar(&c.hosts, "hosts", "", "the `hosts`, such as 6x32c,256G, or a JSON file (default: derived from the demand)")
-	f.Uint64Var(&c.seed, "seed", 1, "seed of the random numbers")
+	f.Uint64Var(&c.seed, "seed", 1, "random seed")
 	f.StringVar(&c.chart, "chart", "", "write a chart of contention and migrations over time to this .svg or .png `file`")
 	f.BoolVar(&c.csv, "csv", false, "print CSV instead of text")
 	f.BoolVar(&c.published, "published", false,
@@ -143,7 +141,7 @@ func (c *simulateCmd) checkFlags(args []string) error {
 		}
 	}
 	if sources != 1 {
-		return fmt.Errorf("%w: give one of FILE, --prometheus URL, --cluster and --trace DIR", errUsage)
+		return fmt.Errorf("%w: specify one of FILE, --prometheus URL, --cluster and --trace DIR", errUsage)
 	}
 	if c.published && c.trace == "" {
 		return fmt.Errorf("%w: --published needs --trace", errUsage)
@@ -156,11 +154,11 @@ func (c *simulateCmd) checkFlags(args []string) error {
 		"fail-migrations": f.FailedMigrations, "slow-migrations": f.SlowMigrations}
 	for _, flag := range slices.Sorted(maps.Keys(shares)) {
 		if share := shares[flag]; !(share >= 0 && share <= 1) {
-			return fmt.Errorf("%w: --%s %g: give a share from 0 to 1, such as 0.1 for 10 %%", errUsage, flag, share)
+			return fmt.Errorf("%w: --%s %g: use a fraction from 0 to 1, such as 0.1 for 10 %%", errUsage, flag, share)
 		}
 	}
 	if !(f.WrongForecasts >= 0 && f.WrongForecasts <= 100) {
-		return fmt.Errorf("%w: --wrong-forecasts %g: give 0 to 100, such as 0.3 for 30 %%", errUsage, f.WrongForecasts)
+		return fmt.Errorf("%w: --wrong-forecasts %g: use 0 to 100, such as 0.3 for 30 %%", errUsage, f.WrongForecasts)
 	}
 	if c.cluster {
 		return c.source.checkFlags(args, maxImport)
@@ -304,14 +302,14 @@ func simulateTable(w *tabwriter.Writer, results []simulate.Result, caveat string
 	r := &results[0]
 	writeRow(w, fmt.Sprintf("%s: %d VMs, %d hosts, %d steps, %.0f core-seconds of demand", r.Setup, r.VMs, r.Hosts, r.Steps, r.Demand))
 	writeRow(w, "POLICY", "CONTENTION(core-s)", "DISK+NETWORK(core-s)", "MIGRATIONS", "COPIED(GiB)",
-		"BLACKOUT(s)", "UNHELPFUL", "PING-PONGS", "ENERGY(kWh)", "SLATAH(%)", "PDM(%)", "SLAV(%)",
-		"MOVE-LOSS(core-s)", "CPU-GAP(%)", "MEMORY-GAP(%)", "LOST(core-s)")
+		"DOWNTIME(s)", "UNHELPFUL", "PING-PONGS", "ENERGY(kWh)", "SLATAH(%)", "PDM(%)", "SLAV(%)",
+		"MIGRATION-LOSS(core-s)", "CPU-GAP(%)", "MEMORY-GAP(%)", "LOST(core-s)")
 	for i := range results {
 		writeRow(w, append(simulateRow(&results[i]), fmt.Sprintf("%.1f", results[i].Lost()))...)
 	}
 	ours := slices.IndexFunc(results, func(r simulate.Result) bool { return r.Policy == "headroom" })
 	if rival := findBestRival(results); rival != nil && ours >= 0 {
-		writeRow(w, "The best of these rivals is "+rival.Policy+". "+addCaveat(compareWithRival(&results[ours], rival), caveat))
+		writeRow(w, "The best of these baselines is "+rival.Policy+". "+addCaveat(compareWithRival(&results[ours], rival), caveat))
 	}
 }
 

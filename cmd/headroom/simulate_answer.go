@@ -14,7 +14,7 @@ import (
 const (
 	// noticeable is the least work, in core-seconds, that is worth a sentence.
 	noticeable = 1
-	// negligibleShare is the share of their demand that VMs may lack at a site with nothing to cure: 9 s of a day.
+	// negligibleShare is the share of their demand that VMs may lack at a site with nothing to resolve: 9 s of a day.
 	negligibleShare = 0.0001
 	// tieShare is by how much two policies may differ and still do equally well.
 	tieShare = 0.1
@@ -24,7 +24,7 @@ const (
 )
 
 func (a *siteAnswer) write(w *tabwriter.Writer, s *site.Site) {
-	writeRow(w, fmt.Sprintf("%d VMs on %s, from %s to %s UTC. headroom learned from the %.3g hours before.", len(s.VMs), site.DescribeHosts(s.Hosts),
+	writeRow(w, fmt.Sprintf("%d VMs on %s, from %s to %s UTC. The preceding %.3g hours were used for training.", len(s.VMs), site.DescribeHosts(s.Hosts),
 		a.From.Format(minuteFormat), a.To.Format(minuteFormat), a.From.Sub(s.From).Hours()))
 	caveat := s.MemoryCaveat()
 	writeRow(w, addCaveat(describeMemory(s, a.Results.withoutMoves()), caveat))
@@ -38,20 +38,20 @@ func (a *siteAnswer) write(w *tabwriter.Writer, s *site.Site) {
 			each.writeTable(w, s.HostMemoryMiB() > 0)
 			writeRow(w, addCaveat(each.describeEnough(), caveat))
 			if each.ofHeadroom().HasEndedEarly {
-				writeRow(w, "headroom's run was ended once that was certain. --json plays it to the end.")
+				writeRow(w, "headroom's run was stopped once that was certain. Use --json to run it to the end.")
 			}
 		}
 	}
 	writeRow(w)
-	writeRow(w, fmt.Sprintf("Hosts are enough if the VMs lose less than %g %% of their demand. No spare host is counted.", 100*enoughShare))
+	writeRow(w, fmt.Sprintf("Hosts are enough if the VMs lose less than %g %% of their CPU demand. This does not include a spare host.", 100*enoughShare))
 	if a.LeastHosts > 1 {
-		writeRow(w, fmt.Sprintf("No balancer could do with fewer than %d%s.", a.LeastHosts, caveat))
+		writeRow(w, fmt.Sprintf("Any balancer needs at least %d hosts%s.", a.LeastHosts, caveat))
 	}
-	writeRow(w, "LOST includes what moves cost the VMs. A gap is between the fullest and the emptiest host, on average.")
+	writeRow(w, "LOST is CPU wait plus migration overhead. GAP is the mean difference between the most and least loaded host.")
 	writeRow(w, "\n"+strings.Join(a.aboutSurplus, "\n"))
 	if len(a.Assumed) > 0 {
 		writeRow(w)
-		writeRow(w, "Assumed:")
+		writeRow(w, "Assumptions:")
 	}
 	for _, sentence := range a.Assumed {
 		writeRow(w, "- "+sentence)
@@ -77,28 +77,29 @@ func describeMemory(s *site.Site, still *simulate.Result) string {
 // describe says how much there is to gain, and who gains it.
 func (c contest) describe(caveat string) []string {
 	still := c.withoutMoves()
-	first := fmt.Sprintf("Without moves, the VMs lack %s: %s of their demand.", words.CoreTime(still.Lost()), words.Share(still.Lost()/still.Demand))
+	first := fmt.Sprintf("Without migrations, the VMs wait %s for CPU: %s of their demand.",
+		words.CoreTime(still.Lost()), words.Share(still.Lost()/still.Demand))
 	switch {
 	case still.Lost() < noticeable:
-		first = "Without moves, no VM waits for a CPU. There is no contention to cure: moves can only even out the hosts."
+		first = "Without migrations, no VM waits for a CPU. There is no contention to resolve: migrations can only balance the load."
 	case still.Lost() < negligibleShare*still.Demand:
-		first += " There is next to no contention to cure."
+		first += " There is almost no contention to resolve."
 	}
 	return []string{first,
-		fmt.Sprintf("The best of %d rivals, %s, %s", len(simulate.Rivals()), c.ofBestRival().Policy, describeEffect(c.ofBestRival(), still)),
+		fmt.Sprintf("The best of %d baselines, %s, %s", len(simulate.Rivals()), c.ofBestRival().Policy, describeEffect(c.ofBestRival(), still)),
 		"headroom " + describeEffect(c.ofHeadroom(), still), addCaveat(compareWithRival(c.ofHeadroom(), c.ofBestRival()), caveat)}
 }
 
 func describeEffect(r, still *simulate.Result) string {
 	if r.Migrations == 0 {
-		return "would have moved nothing."
+		return "would not have migrated any VM."
 	}
-	text := fmt.Sprintf("would have lost %s, with %s", words.CoreTime(r.Lost()), words.Count(r.Migrations, "move"))
+	text := fmt.Sprintf("would have lost %s, with %s", words.CoreTime(r.Lost()), words.Count(r.Migrations, "migration"))
 	switch change := 100 * (r.Lost()/still.Lost() - 1); {
 	case still.Lost() < noticeable:
 		return text + "."
 	case change > 0:
-		return text + fmt.Sprintf(": %.0f %% more than without moves.", math.Ceil(change))
+		return text + fmt.Sprintf(": %.0f %% more than without migrations.", math.Ceil(change))
 	default:
 		return text + fmt.Sprintf(": %.0f %% less.", math.Floor(math.Abs(change)))
 	}
@@ -121,8 +122,8 @@ func compareWithRival(ours, rival *simulate.Result) string {
 
 func (c contest) writeTable(w *tabwriter.Writer, hasMemory bool) {
 	most := max(noticeable, c.withoutMoves().Lost(), c.ofBestRival().Lost(), c.ofHeadroom().Lost())
-	writeRow(w, "ON "+strings.ToUpper(words.Count(c.withoutMoves().Hosts, "host")), "LOST", "", "OF DEMAND", "MOVES", "CPU GAP", "MEMORY GAP")
-	for i, name := range []string{"no moves", c.ofBestRival().Policy, "headroom"} {
+	writeRow(w, "ON "+strings.ToUpper(words.Count(c.withoutMoves().Hosts, "host")), "LOST", "", "OF DEMAND", "MIGRATIONS", "CPU GAP", "MEMORY GAP")
+	for i, name := range []string{"no migrations", c.ofBestRival().Policy, "headroom"} {
 		r, memoryGap := &c[i], words.Absent
 		if r.HasEndedEarly {
 			writeRow(w, name, "too much", "", "> "+words.Share(enoughShare), words.Absent, words.Absent, words.Absent)
@@ -144,15 +145,15 @@ func (c contest) describeEnough() string {
 	}
 	switch still, theirs, ours := isEnough(c.withoutMoves()), isEnough(c.ofBestRival()), isEnough(c.ofHeadroom()); {
 	case still && ours:
-		return hosts + " enough, also without moves."
+		return hosts + " enough, even without migrations."
 	case still:
-		return hosts + " enough without moves, but not with headroom."
+		return hosts + " enough without migrations, but not with headroom."
 	case theirs && ours:
-		return fmt.Sprintf("%s enough with headroom or %s, but not without moves.", hosts, rival)
+		return fmt.Sprintf("%s enough with headroom or %s, but not without migrations.", hosts, rival)
 	case ours:
-		return hosts + " enough with headroom, but with no rival."
+		return hosts + " enough with headroom, but not with any baseline."
 	case theirs:
 		return fmt.Sprintf("%s enough with %s, but not with headroom.", hosts, rival)
 	}
-	return hosts + " not enough, with headroom or with any rival."
+	return hosts + " not enough, with headroom or with any baseline."
 }

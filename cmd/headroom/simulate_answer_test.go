@@ -69,8 +69,8 @@ func checkEnough(t *testing.T, says string, all allPolicies) {
 	if strings.HasPrefix(says, "not") {
 		yes = ""
 	}
-	still := strings.Contains(yes, "without moves")
-	if ours := strings.Contains(yes, "headroom") || strings.Contains(yes, "also"); still != isEnough(&all.still) || ours != isEnough(&all.ours) ||
+	still := strings.Contains(yes, "without migrations")
+	if ours := strings.Contains(yes, "headroom") || strings.Contains(yes, "even"); still != isEnough(&all.still) || ours != isEnough(&all.ours) ||
 		!still && strings.Contains(yes, all.best.Policy) != isEnough(&all.best) {
 		t.Errorf("%q, but the table has %+v", says, all)
 	}
@@ -92,9 +92,9 @@ func TestSimulateAgreesWithItsTableOfAllPolicies(t *testing.T) {
 			kind, text string
 			isTrue     bool
 		}{
-			{"", "rivals, " + all.best.Policy + ", would", true},
+			{"", "baselines, " + all.best.Policy + ", would", true},
 			{"", "headroom would have lost " + words.CoreTime(ours), all.ours.Migrations > 0},
-			{"calm", "no contention to cure", all.still.Contention < max(1, 0.0001*all.still.Demand)},
+			{"calm", "no contention to resolve", all.still.Contention < max(1, 0.0001*all.still.Demand)},
 			{"loss", "does better than headroom", best <= 0.9*ours && best <= ours-1},
 			{"", "headroom does better", ours <= 0.9*best && ours <= best-1},
 		} {
@@ -102,7 +102,7 @@ func TestSimulateAgreesWithItsTableOfAllPolicies(t *testing.T) {
 				t.Errorf("site %d: %q must be said: %v\n%s\n%+v", seed, c.text, c.isTrue, out, all)
 			}
 		}
-		seen["ended"] = seen["ended"] || strings.Contains(out, "headroom's run was ended")
+		seen["ended"] = seen["ended"] || strings.Contains(out, "headroom's run was stopped")
 		sentences := enoughSentence.FindAllStringSubmatch(out, -1)
 		if len(sentences) == 0 {
 			t.Errorf("site %d: nothing is said about its hosts:\n%s", seed, out)

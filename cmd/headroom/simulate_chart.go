@@ -62,7 +62,7 @@ func (r *policyChart) writeFile(name string) error {
 		title string
 		lines [][]float64
 	}{
-		{chartName(r.title) + ": lost so far by contention and moves, core-seconds", r.contention},
+		{chartName(r.title) + ": CPU time lost to contention and migrations, core-seconds", r.contention},
 		{"migrations so far", r.moves},
 	} {
 		o := r.newPanel(panel.title, panel.lines)

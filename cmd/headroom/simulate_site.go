@@ -47,7 +47,7 @@ type siteAnswer struct {
 	aboutSurplus []string // sentences
 }
 
-// contest has the results without moves, of the best rival and of headroom, in this order.
+// contest has the results without migrations, of the best rival and of headroom, in this order.
 type contest []simulate.Result
 
 func (c contest) withoutMoves() *simulate.Result { return &c[0] }
@@ -115,7 +115,7 @@ func (a *siteAnswer) addSurplus(s *site.Site, setup *simulate.Setup, idleWatts f
 	}
 	found, needs := s.FindSurplus(setup, least)
 	if needs != "" {
-		a.aboutSurplus = []string{"To learn which hosts could be off, give " + needs + "."}
+		a.aboutSurplus = []string{"To find out which hosts could be powered off, provide " + needs + "."}
 		return
 	}
 	a.Surplus = &api.Surplus{Always: append([]string{}, found.Always...), Daily: append([]string{}, found.Daily...),
@@ -125,7 +125,7 @@ func (a *siteAnswer) addSurplus(s *site.Site, setup *simulate.Setup, idleWatts f
 	}
 	week := "the busiest week"
 	if s.Steps() <= planner.PastSteps {
-		week = "all values"
+		week = "all data"
 	}
 	sentences := a.Surplus.Explain(idleWatts)
 	// The verdicts come first: one for each non-empty list of hosts, and one for the total.
@@ -133,14 +133,14 @@ func (a *siteAnswer) addSurplus(s *site.Site, setup *simulate.Setup, idleWatts f
 	for i := range min(verdicts, len(sentences)) {
 		sentences[i] = addCaveat(sentences[i], s.MemoryCaveat())
 	}
-	a.aboutSurplus = append([]string{fmt.Sprintf("With a host to spare, by %s, from %s to %s UTC:", week,
+	a.aboutSurplus = append([]string{fmt.Sprintf("Keeping N+1 capacity, based on %s, from %s to %s UTC:", week,
 		found.Since.Format(minuteFormat), found.Until.Format(minuteFormat))}, sentences...)
 }
 
 // chooseRival tries all rivals, and returns the losses of the best. One that has lost more than another did
 // in all the time is not played to its end.
 func (c *simulateCmd) chooseRival(setup simulate.Setup) (*simulate.Result, error) {
-	rivals, showProgress := simulate.Rivals(), c.newProgressBar("rivals")
+	rivals, showProgress := simulate.Rivals(), c.newProgressBar("baselines")
 	results, errs := make([]simulate.Result, len(rivals)), make([]error, len(rivals))
 	var mu sync.Mutex
 	least, done := math.Inf(1), 0

@@ -38,7 +38,7 @@ func TestSimulateAnswersForASite(t *testing.T) {
 	// hv1 lacks half a core for the six hours after the warm-up.
 	still, ours := a.Results[0], a.Results[2]
 	if want := 0.5 * 6 * 3600; still.Contention < 0.95*want || still.Contention > 1.05*want || still.Migrations != 0 {
-		t.Errorf("without moves: %+v", still)
+		t.Errorf("without migrations: %+v", still)
 	}
 	if ours.Contention > still.Contention/5 || ours.Migrations == 0 || a.LeastHosts != 2 || a.EnoughHosts != 2 {
 		t.Errorf("with headroom: %+v; at least %d hosts", ours, a.LeastHosts)
@@ -48,17 +48,17 @@ func TestSimulateAnswersForASite(t *testing.T) {
 		return fmt.Sprint(out, err), code
 	}
 	checkCommands(t, run, []commandCase{
-		{"--hosts 2x4c,64G", exitOK, "Without moves, the VMs lack 3.0 core-hours: 11 % of their demand."},
-		{"--hosts 2x16c", exitOK, "One host is enough, also without moves, assuming 2 GiB of memory per vCPU and unlimited host memory."},
-		{"--chart " + filepath.Join(t.TempDir(), "c.svg"), exitOK, "- The hosts are 2 hosts of 4 cores"},
-		{"--hosts 2x16c,64G --idle-watts 100", exitOK, "To learn which hosts could be off"},
+		{"--hosts 2x4c,64G", exitOK, "Without migrations, the VMs wait 3.0 core-hours for CPU: 11 % of their demand."},
+		{"--hosts 2x16c", exitOK, "One host is enough, even without migrations, assuming 2 GiB of memory per vCPU and unlimited host memory."},
+		{"--chart " + filepath.Join(t.TempDir(), "c.svg"), exitOK, "- The cluster has 2 hosts of 4 cores"},
+		{"--hosts 2x16c,64G --idle-watts 100", exitOK, "To find out which hosts could be powered off"},
 		{"--policy none --hosts 2x4c", exitOK, "CONTENTION(core-s)"},
 		{"--hosts 6", exitUsage, "6x32c,256G"},
 		{"--hosts 1x8c,4G", exitFailed, "--vm-memory"},
 		{"--hosts 9x1c", exitFailed, "no host has more than 1"},
 		{"--fail-migrations 10", exitUsage, "such as 0.1"},
 		{"--wrong-forecasts NaN", exitUsage, "--wrong-forecasts"},
-		{"--cluster", exitUsage, "give one of"},
+		{"--cluster", exitUsage, "specify one of"},
 	})
 }
 
@@ -108,8 +108,8 @@ func TestSimulateSaysWhichHostsCouldBeOff(t *testing.T) {
 		{file: idle, hosts: "4x8c,32G", says: "owning fewer hosts would save as much.\nThat would save 168 host-hours and 34 kWh"},
 		{file: idle, hosts: "3x8c,24G", says: "No host could be powered off: after the failure of one more host, the rest would be short of memory."},
 		{file: idle, hosts: "4x8c,32G", says: "No host could be powered off", replay: tooFew},
-		{file: idle, hosts: "4x8c", says: "give --hosts with their memory"},
-		{file: writeCrowdedSite(t), hosts: "4x8c,32G", says: "give the values of a whole day"},
+		{file: idle, hosts: "4x8c", says: "provide --hosts with their memory"},
+		{file: writeCrowdedSite(t), hosts: "4x8c,32G", says: "provide at least one day of data"},
 		{file: busy, hosts: "5x8c,64G", says: "168 host-hours"},
 	} {
 		if _, text := surplusOf(t, c.file, c.hosts, c.replay); !strings.Contains(text, c.says) {
@@ -157,7 +157,7 @@ func TestSimulateReplaysTheCluster(t *testing.T) {
 	go func() { done <- server.Serve(l) }()
 	out, _, err := runHeadroom(t, "--socket", path, "simulate", "--cluster")
 	if err != nil || !strings.Contains(out, "4 VMs on 2 hosts of 4 cores") ||
-		!strings.Contains(out, "lack 3.0 core-hours") || strings.Contains(out, "Assumed") {
+		!strings.Contains(out, "wait 3.0 core-hours") || strings.Contains(out, "Assumptions") {
 		t.Errorf("%v\n%s", err, out)
 	}
 	if err := server.Shutdown(t.Context()); err != nil || <-done != nil {

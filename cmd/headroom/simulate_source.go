@@ -38,7 +38,7 @@ func (c *siteCollector) add(v series.Value) error {
 		return nil
 	}
 	if v.Name == "" {
-		return errors.New("nothing names the VM of the values: give a file for each VM, or the column of VMs with --vm-column")
+		return errors.New("the input does not identify the VM: use one file per VM, or choose a column with --vm-column")
 	}
 	vm, t := c.facts[v.Name], c.tallies[v.Name]
 	if t == nil { // the first host is where the VM starts
@@ -76,7 +76,8 @@ func (c *siteCollector) checkUnits() (notes []string, err error) {
 	for _, name := range slices.Sorted(maps.Keys(c.tallies)) {
 		t := c.tallies[name]
 		if t.hasWrongUnit() {
-			return nil, fmt.Errorf("%d of %d values of %s cannot be cores, such as %s: say what they are with --unit", t.impossible, t.all, name, t.example)
+			return nil, fmt.Errorf("%d of %d values for %s are out of range as cores, such as %s: set the unit with --unit",
+				t.impossible, t.all, name, t.example)
 		}
 		skipped, example = skipped+t.impossible, cmp.Or(example, t.example)
 	}
@@ -85,7 +86,7 @@ func (c *siteCollector) checkUnits() (notes []string, err error) {
 		return nil, err
 	}
 	if skipped > 0 {
-		notes = append(notes, fmt.Sprintf("Values that cannot be and were skipped: %d, such as %s.", skipped, example))
+		notes = append(notes, fmt.Sprintf("Out-of-range values skipped: %d, such as %s.", skipped, example))
 	}
 	return notes, nil
 }
@@ -168,11 +169,11 @@ func (c *simulateCmd) readCluster(ctx context.Context, use func(series.Value) er
 	for i, h := range c.listHostVMs(ctx, cluster) {
 		overview := cluster.Hosts[i].Overview
 		if h.IsAsleep { // only the host itself knows its capacity
-			notes = append(notes, fmt.Sprintf("Warning: %s is left out: %v.", h.Host, newAsleepError(h.Host)))
+			notes = append(notes, fmt.Sprintf("Warning: %s is excluded: %v.", h.Host, newAsleepError(h.Host)))
 			continue
 		}
 		if h.Problem != "" || overview.UsableCores <= 0 {
-			notes = append(notes, fmt.Sprintf("Warning: %s is left out: %s.", h.Host, cmp.Or(h.Problem, "its capacity is not known")))
+			notes = append(notes, fmt.Sprintf("Warning: %s is excluded: %s.", h.Host, cmp.Or(h.Problem, "its capacity is unknown")))
 			continue
 		}
 		hosts = append(hosts, site.Host{Name: h.Host, Cores: overview.UsableCores, MemoryMiB: overview.MemoryMiB})

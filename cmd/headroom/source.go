@@ -16,14 +16,14 @@ import (
 )
 
 // tableHelp is part of the help of each command that reads a table.
-const tableHelp = `FILE is a table with a row for each value or a column for each VM, as Grafana, Excel,
-Zabbix, InfluxDB, PowerCLI, sadf or esxtop export it, or the JSON of Proxmox, Prometheus
-and others. "-" is standard input. The command says what it took each column for. Where
-a file may mean two things, it names the flag that decides.`
+const tableHelp = `FILE is a table with one row per sample or one column per VM, as exported by Grafana,
+Excel, Zabbix, InfluxDB, vCenter, sadf or dstat, or JSON from Proxmox VE, Prometheus
+and others. "-" reads standard input. The command first prints which columns it used
+and ignored. If the file is ambiguous, it stops and names the flag to set.`
 
 // filesHelp is part of the help of each command that reads several files.
-const filesHelp = `Several files, or a folder, are read together. A file that names no VM is taken for
-the VM that it is named after, such as web1.json.`
+const filesHelp = `You can pass several files or a directory. If a file does not identify its VM, the
+file name is used, such as web1 for web1.json.`
 
 // cpuWords are names of columns with the CPU use of VMs.
 var cpuWords = []string{"cores", "cpu", "demand"}
@@ -46,22 +46,22 @@ func selectSignal(o *series.Options, signal history.Signal) {
 	o.Resource = signalResources[signal]
 }
 
-// addTableFlags adds the flags that decide what a file cannot say.
+// addTableFlags adds the flags that resolve ambiguities in a file.
 func addTableFlags(f *pflag.FlagSet, o *series.Options) {
-	f.StringVar(&o.Column, "column", "", "`name` or number of the column with the values, or name of a metric")
-	f.StringVar(&o.TimeColumn, "time-column", "", "`name` or number of the column with the times")
-	f.StringVar(&o.VMColumn, "vm-column", "", "`name` or number of the column, or name of the label, with the VMs")
+	f.StringVar(&o.Column, "column", "", "`name` or number of the value column, or name of a metric")
+	f.StringVar(&o.TimeColumn, "time-column", "", "`name` or number of the timestamp column")
+	f.StringVar(&o.VMColumn, "vm-column", "", "`name` or number of the VM column, or name of the VM label")
 	f.Func("unit", "`unit` of values that have none: "+series.UnitsHelp, func(text string) (err error) {
 		o.Unit, err = series.ParseUnit(text)
 		return err
 	})
-	f.Func("timezone", "`zone` of times that have none, such as Europe/Berlin, +01:00 or local (default UTC)", func(text string) (err error) {
+	f.Func("timezone", "time `zone` of timestamps that have none, such as Europe/Berlin, +01:00 or local (default UTC)", func(text string) (err error) {
 		o.Zone, err = parseZone(text)
 		return err
 	})
-	f.Func("date", "`day` of the first row if rows have only a time of day, such as 2026-12-01", func(text string) (err error) {
+	f.Func("date", "`day` of the first row if timestamps lack the date or year, such as 2026-12-01", func(text string) (err error) {
 		if o.Date, err = time.Parse(time.DateOnly, text); err != nil {
-			return fmt.Errorf("write it as %s", time.Now().Format(time.DateOnly))
+			return fmt.Errorf("use the format %s", time.Now().Format(time.DateOnly))
 		}
 		return nil
 	})
@@ -94,7 +94,7 @@ func parseZone(text string) (*time.Location, error) {
 	}
 	zone, err := time.LoadLocation(text)
 	if err != nil {
-		return nil, fmt.Errorf("%w: give one such as Europe/Berlin, +01:00 or local", err)
+		return nil, fmt.Errorf("%w: use a zone such as Europe/Berlin, +01:00 or local", err)
 	}
 	return zone, nil
 }
@@ -122,18 +122,18 @@ func (s *demandSource) addFlags(f *pflag.FlagSet) {
 	addTableFlags(f, &s.table)
 	f.StringVar(&s.prometheus.URL, "prometheus", "", "`URL` of a Prometheus server")
 	f.StringVar(&s.prometheus.Query, "query", series.LibvirtQuery,
-		"`expression` that gives one series for each VM, or cadvisor, incus or proxmox for their usual ones")
+		"`expression` that returns one series per VM, or a preset: libvirt, cadvisor, incus or proxmox")
 	f.StringVar(&s.prometheus.TokenFile, "prometheus-token-file", "", "`file` with a bearer token for Prometheus")
 	f.StringVar(&s.prometheus.CAFile, "prometheus-ca", "", "`file` with the CA that signed Prometheus' certificate")
-	addDuration(f, &s.since, "since", defaultImport, "how far back to ask; a file is read whole")
+	addDuration(f, &s.since, "since", defaultImport, "how far back to query; files are always read in full")
 }
 
 func (s *demandSource) checkFlags(args []string, maxSince time.Duration) error {
 	switch {
 	case len(args) > 0 && s.prometheus.URL != "":
-		return fmt.Errorf("%w: give a FILE or --prometheus URL, not both", errUsage)
+		return fmt.Errorf("%w: specify FILE or --prometheus URL, not both", errUsage)
 	case s.since <= 0 || s.since > maxSince:
-		return fmt.Errorf("%w: --since: give a time of up to %.0f days, such as 21d", errUsage, maxSince.Hours()/24)
+		return fmt.Errorf("%w: --since must be a duration of up to %.0f days, such as 21d", errUsage, maxSince.Hours()/24)
 	}
 	return nil
 }
@@ -153,13 +153,13 @@ func (s *demandSource) read(ctx context.Context, args []string, now time.Time, u
 	})
 }
 
-// tally counts the values of a VM that cannot be.
+// tally counts the out-of-range values of a VM.
 type tally struct {
 	all, impossible, farOff int
 	example                 string
 }
 
-// admitValue counts a value, and reports whether it can be: from 0 to the limit.
+// admitValue counts a value, and reports whether it is between 0 and limit.
 func (t *tally) admitValue(v series.Value, number, limit float64) bool {
 	if t.all++; number >= 0 && number <= limit {
 		return true
@@ -176,7 +176,7 @@ func (t *tally) admitValue(v series.Value, number, limit float64) bool {
 	return false
 }
 
-// hasWrongUnit reports whether too many values cannot be for them to be single mistakes.
+// hasWrongUnit reports whether too many values are out of range to be isolated errors.
 func (t *tally) hasWrongUnit() bool {
 	return 2*t.impossible > t.all || t.farOff > 2 && 20*t.farOff > t.all
 }

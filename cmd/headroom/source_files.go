@@ -15,7 +15,7 @@ import (
 // maxFiles bounds the files of one command, and maxNotes the sentences about them.
 const maxFiles, maxNotes = 20_000, 20
 
-// listFiles returns the files that paths name. A folder stands for the files in it that are not hidden.
+// listFiles returns the files that paths name. A directory stands for the files in it that are not hidden.
 func listFiles(paths []string) (files []string, err error) {
 	for _, path := range paths {
 		if info, err := os.Stat(path); err != nil || !info.IsDir() {
@@ -28,19 +28,19 @@ func listFiles(paths []string) (files []string, err error) {
 		}
 		entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return e.IsDir() || strings.HasPrefix(e.Name(), ".") })
 		if len(entries) == 0 {
-			return nil, fmt.Errorf("the folder %s has no files; those in folders below it are not read", path)
+			return nil, fmt.Errorf("the directory %s has no files; subdirectories are not read", path)
 		}
 		for _, e := range entries {
 			files = append(files, filepath.Join(path, e.Name()))
 		}
 	}
 	if len(files) > maxFiles {
-		return nil, fmt.Errorf("%d files are too many: give at most %d", len(files), maxFiles)
+		return nil, fmt.Errorf("too many files (%d): the limit is %d", len(files), maxFiles)
 	}
 	return files, nil
 }
 
-// nameOfFile returns the name of a file without its folder and its kind: web1 for stats/web1.json.gz.
+// nameOfFile returns the name of a file without its directory and its kind: web1 for stats/web1.json.gz.
 func nameOfFile(path string) string {
 	name := strings.TrimSuffix(filepath.Base(path), ".gz")
 	if kind := strings.ToLower(filepath.Ext(name)); slices.Contains([]string{".csv", ".tsv", ".txt", ".json", ".jsonl", ".log", ".dat"}, kind) {
@@ -49,7 +49,7 @@ func nameOfFile(path string) string {
 	return name
 }
 
-// readTables reads files and folders. Unless one file is named alone, values that name no VM are those of the VM
+// readTables reads files and directories. Unless one file is named alone, values that name no VM are those of the VM
 // that their file is named after.
 func readTables(paths []string, o series.Options, use func(series.Value) error) (notes []string, err error) {
 	files, err := listFiles(paths)
@@ -80,7 +80,7 @@ func readTables(paths []string, o series.Options, use func(series.Value) error) 
 		notes = append(notes, "VMs are named after their files.")
 	}
 	if len(stopped) > 0 {
-		notes = append(notes, "VMs that did not run and were left out: "+listFew(stopped)+".")
+		notes = append(notes, "Skipped VMs that were not running: "+listFew(stopped)+".")
 	}
 	return notes, nil
 }
@@ -96,7 +96,7 @@ func addNewNotes(notes, own []string, file string) []string {
 		case len(notes) < maxNotes:
 			notes = append(notes, note)
 		case len(notes) == maxNotes:
-			notes = append(notes, "There are more notes. To see those of a file, give it alone.")
+			notes = append(notes, "Further notes were omitted. Run the command on a single file to see all of its notes.")
 		}
 	}
 	return notes

@@ -23,26 +23,26 @@ func TestExportsAreImportedAsWhatTheyAre(t *testing.T) {
 	for command, wants := range map[string][]string{
 		"clean.csv":                           {cleanAll},
 		"size-one-vm.csv --vm web1":           {cleanWeb, `values from column "CPU usage [%]"`},
-		"size-many-vms.csv":                   {cleanAll, `virtual CPUs from column "cores"`},
+		"size-many-vms.csv":                   {cleanAll, `vCPUs from column "cores"`},
 		"influx-idle.csv":                     {cleanAll, `"cpu usage_idle" is idle time`},
 		"influx-idle.csv --unit percent":      {cleanAll},
-		"powercli-memory.csv":                 {`"mem.usage.average" is about memory`},
-		"clean.csv --signal net_rx":           {`"cores" is about CPU`},
-		"per-vcpu.csv":                        {cleanAll, `by column "vcpu", were added up`},
+		"powercli-memory.csv":                 {`"mem.usage.average" is a memory metric`},
+		"clean.csv --signal net_rx":           {`"cores" is a CPU metric`},
+		"per-vcpu.csv":                        {cleanAll, `by column "vcpu", were summed`},
 		"influx-two-tables.csv":               {cleanAll},
 		"sadf-restart.csv":                    {cleanWeb, `"%idle" is idle time`},
-		"sadf-restart.csv --column %user":     {cleanWeb, "leaves out the time of the kernel"},
+		"sadf-restart.csv --column %user":     {cleanWeb, "excludes system time"},
 		"sar.txt --date 2026-12-20 --vm web1": {"`sadf -d"},
-		"zabbix-user-time.txt --unit percent": {cleanWeb, "leaves out the time of the kernel"},
+		"zabbix-user-time.txt --unit percent": {cleanWeb, "excludes system time"},
 		"prometheus-reply.json":               {cleanAll},
 		"cloudwatch.json --vm web1":           {cleanWeb, `The metric is "CPUUtilization"`},
 		"esxtop.csv":                          {cleanAll, "percent of one core"},
-		"proxmox-stopped.json --vm web1":      {"no values of the CPU: the VM did not run"},
+		"proxmox-stopped.json --vm web1":      {"no CPU usage: the VM was not running"},
 		"proxmox":                             {cleanAll, "named after their files"},
 		"proxmox --vm web1":                   {cleanWeb},
-		"no-time.csv":                         {"no column has times"},
+		"no-time.csv":                         {"no timestamp column"},
 
-		"proxmox/web1.json " + exports + "proxmox-stopped.json": {cleanWeb, "did not run and were left out: proxmox-stopped"},
+		"proxmox/web1.json " + exports + "proxmox-stopped.json": {cleanWeb, "were not running: proxmox-stopped"},
 	} {
 		got := collectImport(t, vms, now, strings.Fields(exports+command)...)
 		for _, want := range wants {
@@ -57,7 +57,7 @@ func TestBacktestTakesTheUseOfAllCPUs(t *testing.T) {
 	for file, want := range map[string]string{
 		"influx-per-cpu.csv": "[0.72 0.816 0.906 ", // 12 % of one CPU and 60 % of the other
 		"size-one-vm.csv":    "[1.2 1.36 1.51 ",
-		"no-time.csv":        "no column has times",
+		"no-time.csv":        "no timestamp column",
 	} {
 		got, notes, err := new(seriesPicker).readSeries(exports+file, demandSource{}.table, 0)
 		if text := fmt.Sprintf("%.4g %v %v", got.X, notes, err); !strings.Contains(text, want) {
@@ -77,8 +77,8 @@ func TestSimulateReadsAFileForEachVM(t *testing.T) {
 	}
 	checkCommands(t, run, []commandCase{
 		{exports + "proxmox/db1.json " + exports + "proxmox/web1.json", exitOK, "2 VMs on 2 hosts"},
-		{exports + "proxmox", exitOK, "There is no contention to cure"},
-		{exports + "proxmox/db1.json", exitFailed, "give a file for each VM"},
+		{exports + "proxmox", exitOK, "There is no contention to resolve"},
+		{exports + "proxmox/db1.json", exitFailed, "use one file per VM"},
 		{t.TempDir(), exitFailed, "has no files"},
 		{withStranger, exitFailed, "notes.txt: no row has a time"},
 		{exports + "two-hosts.csv --hosts 2x4c,64G", exitOK, "2 hosts are enough with"},

@@ -53,7 +53,7 @@ func oneValueADay(i int) string {
 	return fmt.Sprintf("%s,vm%d,1\n", time.Date(2020, 1, 1+i/1000, 0, 0, 0, 0, time.UTC).Format(time.RFC3339), i%1000)
 }
 
-// program is headroom, with a folder to work in and the socket of an agent.
+// program is headroom, with a directory to work in and the socket of an agent.
 type program struct{ path, dir, socket string }
 
 func buildProgram(t *testing.T) program {
@@ -94,7 +94,7 @@ func (p program) runCapped(t *testing.T, capMiB int, command string, input strea
 	return string(out), cmd.ProcessState.ExitCode()
 }
 
-// writeFile writes a file below the program's folder. Zeros that take no room fill it up to size.
+// writeFile writes a file below the program's directory. Zeros that take no room fill it up to size.
 func (p program) writeFile(t *testing.T, name, text string, size int64) {
 	t.Helper()
 	path := filepath.Join(p.dir, name)
@@ -144,7 +144,7 @@ func TestTooMuchInputIsRefused(t *testing.T) {
 		{"import disk.img", nil, smallCapMiB, "line 1 is longer than 4 MiB"},
 		{"import -", repeatAfter("x", "x"), smallCapMiB, "line 1 is longer than 4 MiB"},
 		{"import -", repeatAfter("time,cpu\n1,\"", "1,2\n"), smallCapMiB, "line 2: a quote is not closed"},
-		{"import -", repeatAfter(`[{"time":"`, "x"), smallCapMiB, "object 1: it is longer than 4 MiB"},
+		{"import -", repeatAfter(`[{"time":"`, "x"), smallCapMiB, "object 1: the object is longer than 4 MiB"},
 		{"import -", manySeries, smallCapMiB, "more than 50000 series"},
 		{"import --prometheus " + prometheus.URL, nil, largeCapMiB, "more than 256 MiB"},
 		{"import --prometheus " + prometheus.URL + " --prometheus-ca " + endless, nil, smallCapMiB, "is larger than"},
@@ -154,7 +154,7 @@ func TestTooMuchInputIsRefused(t *testing.T) {
 		{"simulate " + endless, nil, smallCapMiB, "line 1 is longer than 4 MiB"},
 		{"simulate -", oneValueADay, largeCapMiB, "more than 150000 days"},
 		{"simulate - --hosts " + endless, nil, smallCapMiB, "is larger than"},
-		{"simulate - --hosts hosts.json", nil, smallCapMiB, "give cores"},
+		{"simulate - --hosts hosts.json", nil, smallCapMiB, "are required"},
 		{"simulate --trace large", nil, smallCapMiB, "is larger than"},
 		{"simulate --trace many", nil, smallCapMiB, "more than 30000000 values"},
 		{"simulate --trace long", nil, largeCapMiB, "more than 30000000 values"},

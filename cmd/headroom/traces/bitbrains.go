@@ -37,7 +37,7 @@ const (
 type sample struct{ at, cores, mhz, used, memory, inUse, disk, network float64 }
 
 // readBitbrains reads the files of all VMs. The time of a trace starts with its first
-// sample, separately for each subfolder, because each holds another month.
+// sample, separately for each subdirectory, because each holds another month.
 func readBitbrains(dir string, names []string) (simulate.Setup, error) {
 	s := simulate.Setup{Name: filepath.Base(dir), Step: bitbrainsStep, CoreMIPS: 3067, DirtyShare: dirtyShare}
 	begin := map[string]float64{}
@@ -54,10 +54,10 @@ func readBitbrains(dir string, names []string) (simulate.Setup, error) {
 		if err := checkValues(dir, values); err != nil {
 			return s, err
 		}
-		folder := filepath.Dir(name)
+		directory := filepath.Dir(name)
 		for _, x := range all[i] { // the lines may be in any order
-			if first, ok := begin[folder]; !ok || x.at < first {
-				begin[folder] = x.at
+			if first, ok := begin[directory]; !ok || x.at < first {
+				begin[directory] = x.at
 			}
 		}
 	}

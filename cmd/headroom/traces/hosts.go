@@ -53,19 +53,19 @@ func parseHosts(text []byte) ([]simulate.Host, error) {
 		return nil, fmt.Errorf("want a JSON list of hosts: %w", err)
 	}
 	if d.More() {
-		return nil, fmt.Errorf("more follows after byte %d: give all hosts in one list", d.InputOffset())
+		return nil, fmt.Errorf("unexpected data after byte %d: put all hosts in one list", d.InputOffset())
 	}
 	var out []simulate.Host
 	for _, l := range lines {
 		if l.Count < 0 || l.Bandwidth < 0 || l.Disk < 0 || l.Network < 0 {
-			return nil, fmt.Errorf("host %.40q: give no negative number", l.Name)
+			return nil, fmt.Errorf("host %.40q: numbers must not be negative", l.Name)
 		}
 		n := max(1, l.Count)
 		if n > maxHosts-len(out) {
 			return nil, fmt.Errorf("more than %d hosts", maxHosts)
 		}
 		if l.PEs < 1 || !(l.MIPS > 0) || !(l.Memory > 0) {
-			return nil, fmt.Errorf("host %.40q: give cores, mhz and memory_mib", l.Name)
+			return nil, fmt.Errorf("host %.40q: cores, mhz and memory_mib are required", l.Name)
 		}
 		power := l.Power
 		for i := range n {

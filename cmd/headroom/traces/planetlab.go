@@ -37,7 +37,7 @@ func readPlanetLab(dir string, names []string) (simulate.Setup, error) {
 	steps := len(slices.MinFunc(demand, func(a, b []float32) int { return len(a) - len(b) }))
 	for i := range demand {
 		if len(demand[i]) >= steps+hourSteps {
-			return simulate.Setup{}, fmt.Errorf("read trace %s: it has %d values, and another file %d: give files of the same time",
+			return simulate.Setup{}, fmt.Errorf("read trace %s: the file has %d values, but another has %d: all files must cover the same period",
 				names[i], len(demand[i]), steps)
 		}
 		demand[i] = demand[i][:steps] // a recording may have ended a moment later
@@ -54,7 +54,7 @@ func parsePercents(text string) (out []float32, err error) {
 	for line := range strings.Lines(text) {
 		number++
 		if n := countWords(line); hasMemory && n != 0 && n != 2 {
-			return nil, fmt.Errorf("line %d: %d columns, and 2 in the first line: %w", number, n, ErrNoTrace)
+			return nil, fmt.Errorf("line %d: %d columns, but the first line has 2: %w", number, n, ErrNoTrace)
 		}
 		for word := range strings.FieldsSeq(line) {
 			share, ok := parseShare(word, hasMemory)

@@ -45,15 +45,15 @@ const (
 
 func checkValues(dir string, values int) error {
 	if values > maxValues {
-		return fmt.Errorf("read trace %s: it has more than %d values: give fewer VMs or a shorter time", dir, maxValues)
+		return fmt.Errorf("read trace %s: more than %d values: use fewer VMs or a shorter period", dir, maxValues)
 	}
 	return nil
 }
 
-// ErrNoTrace is wrapped by errors about a folder or file that is not a trace.
+// ErrNoTrace is wrapped by errors about a directory or file that is not a trace.
 var ErrNoTrace = errors.New("not a known trace: want PlanetLab (files of integers) or Bitbrains (.csv files)")
 
-// Read reads the trace in the folder dir. If hosts is nil, it derives the hosts from
+// Read reads the trace in the directory dir. If hosts is nil, it derives the hosts from
 // the trace. The seed determines on which host each VM starts.
 func Read(dir string, hosts []simulate.Host, seed uint64) (simulate.Setup, error) {
 	return ReadSome(dir, func(string) bool { return true }, hosts, seed)
@@ -67,7 +67,7 @@ func ReadSome(dir string, keep func(file string) bool, hosts []simulate.Host, se
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return !keep(name) })
 	if len(names) == 0 {
-		return simulate.Setup{}, fmt.Errorf("read trace %s: no file of the wanted VMs: %w", dir, ErrNoTrace)
+		return simulate.Setup{}, fmt.Errorf("read trace %s: no file matches the selected VMs: %w", dir, ErrNoTrace)
 	}
 	var s simulate.Setup
 	if strings.HasSuffix(names[0], ".csv") {

@@ -85,7 +85,7 @@ func TestRefusals(t *testing.T) {
 		}
 	}
 	if _, err := Read(t.TempDir(), nil, 1); !errors.Is(err, ErrNoTrace) {
-		t.Errorf("an empty folder: %v", err)
+		t.Errorf("an empty directory: %v", err)
 	}
 	if _, err := parseHosts([]byte(`[{"name":"a","count":1000000}]`)); err == nil {
 		t.Error("a million hosts were accepted")

@@ -20,7 +20,7 @@ func TestAWeekIsReadWhole(t *testing.T) {
 		t.Errorf("%d steps, %v", s.Steps, err)
 	}
 	write("c", daySteps)
-	if _, err := Read(dir, nil, 1); err == nil || !strings.Contains(err.Error(), "2016 values, and another file 288") {
+	if _, err := Read(dir, nil, 1); err == nil || !strings.Contains(err.Error(), "2016 values, but another has 288") {
 		t.Errorf("a day among weeks: %v", err)
 	}
 }

@@ -77,7 +77,7 @@ func newLayout(h *head, o *Options) (*layout, error) {
 		l.width = len(h.rows[0].cells)
 	}
 	if l.width > maxSeries {
-		return nil, fmt.Errorf("it has more than %d columns", maxSeries)
+		return nil, fmt.Errorf("the table has more than %d columns", maxSeries)
 	}
 	for _, name := range h.header {
 		l.keys = append(l.keys, normalizeHeader(name))
@@ -148,9 +148,9 @@ func (l *layout) findGiven(flag, given string) (int, error) {
 		return n - 1, nil
 	}
 	if l.header == nil {
-		return none, fmt.Errorf("%s %.60q: %s %d is no header: give the column's number, from 1 to %d", flag, given, l.place, l.rows[0].line, l.width)
+		return none, fmt.Errorf("%s %.60q: %s %d is not a header: use a column number from 1 to %d", flag, given, l.place, l.rows[0].line, l.width)
 	}
-	return none, fmt.Errorf("%s %.60q: there is no such column, only %s%s", flag, given, listSome(l.header), names.Suggest(given, l.header))
+	return none, fmt.Errorf("%s %.60q: no such column; the columns are %s%s", flag, given, listSome(l.header), names.Suggest(given, l.header))
 }
 
 // mostCellsAre reports whether at least half of the first cells of a column are as wanted. Missing ones do not count.
@@ -210,9 +210,9 @@ func (l *layout) checkSameQuantity(later *layout) error {
 	case a.name == b.name, a.meaning <= meansIdle && b.meaning <= meansIdle && later.values[0].unit.Kind != Plain:
 		return nil
 	case a.meaning < b.meaning, a.meaning <= meansIdle:
-		return noValuesError{fmt.Errorf("it has %.60q, and not %.60q", b.name, a.name)}
+		return noValuesError{fmt.Errorf("the table contains %.60q instead of %.60q", b.name, a.name)}
 	default:
-		return fmt.Errorf("line %d: the values were %.60q and now are %.60q: choose one with --column", later.rows[0].line, a.name, b.name)
+		return fmt.Errorf("line %d: the value column changes from %.60q to %.60q: choose one with --column", later.rows[0].line, a.name, b.name)
 	}
 }
 
@@ -234,17 +234,17 @@ func (l *layout) quoteHeaders(columns []int) string {
 }
 
 func (l *layout) describeColumns(unit Unit) string {
-	parts := []string{"times from " + l.columnName(l.time)}
+	parts := []string{"timestamps from " + l.columnName(l.time)}
 	if l.timeOfDay != none {
 		parts[0] += " and " + l.columnName(l.timeOfDay)
 	}
 	if l.groups != nil {
-		return parts[0] + `, and for each "Domain name" its "%CPU" of the "Physical CPUs"`
+		return parts[0] + `, VMs from "Domain name", values from "%CPU" as a percentage of "Physical CPUs"`
 	}
 	for _, c := range []struct {
 		what   string
 		column int
-	}{{"VMs", l.vm}, {"hosts", l.host}, {"virtual CPUs", l.vcpus}, {"memory size in " + l.memoryUnit.Name, l.memory}} {
+	}{{"VMs", l.vm}, {"hosts", l.host}, {"vCPUs", l.vcpus}, {"memory size in " + l.memoryUnit.Name, l.memory}} {
 		if c.column != none {
 			parts = append(parts, c.what+" from "+l.columnName(c.column))
 		}

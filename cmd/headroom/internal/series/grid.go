@@ -41,7 +41,7 @@ func (g *Grid) Add(name string, at time.Time, value float64) error {
 	day := g.series[name][step/daySteps]
 	if day == nil {
 		if g.days++; g.days > maxDays {
-			return fmt.Errorf("all VMs together have values of more than %d days: give fewer VMs or less time", maxDays)
+			return fmt.Errorf("the input has more than %d days of data, summed over all VMs: use fewer VMs or a shorter period", maxDays)
 		}
 		if g.series == nil {
 			g.series = map[string]map[int64]*gridDay{}

@@ -22,7 +22,7 @@ const (
 	maxWrapped = 32 << 20
 )
 
-var errNoList = errors.New(`it is JSON, but no list of objects such as [{"time":1796094000,"cpu":0.45}]`)
+var errNoList = errors.New(`the JSON is not a list of objects such as [{"time":1796094000,"cpu":0.45}]`)
 
 func isJSON(text *bufio.Reader) bool {
 	start, _ := text.Peek(512)
@@ -134,8 +134,8 @@ func (l *jsonList) limitBytes(size int64, tooMuch error) {
 }
 
 var (
-	errLongObject = fmt.Errorf("it is longer than %d MiB", maxLine>>20)
-	errLongWrap   = fmt.Errorf("it is JSON of more than %d MiB that is no list of objects: export less time to each file", maxWrapped>>20)
+	errLongObject = fmt.Errorf("the object is longer than %d MiB", maxLine>>20)
+	errLongWrap   = fmt.Errorf("JSON that is not a list of objects is limited to %d MiB: export a shorter period per file", maxWrapped>>20)
 )
 
 // readAll calls use for each row of the input.
@@ -168,7 +168,7 @@ func (l *jsonList) readAll(use func(record) error) error {
 	for l.limitBytes(maxLine, errLongObject); ; {
 		switch token, err := l.decoder.Token(); {
 		case token == json.Delim('[') || token == json.Delim('{'):
-			return errors.New("more follows the JSON list: give one list in a file, and several files if there is one for each VM")
+			return errors.New("unexpected data after the JSON list: use one list per file")
 		case err != nil || token != json.Delim('}'):
 			return nil
 		}
@@ -196,7 +196,7 @@ func (l *jsonList) readUpToList() (object, error) {
 			return nil, err
 		}
 		if err != nil {
-			return nil, fmt.Errorf("its JSON is damaged or cut off after byte %d: %w", l.decoder.InputOffset(), err)
+			return nil, fmt.Errorf("the JSON is invalid or truncated after byte %d: %w", l.decoder.InputOffset(), err)
 		}
 		whole[key] = member
 	}
@@ -219,7 +219,7 @@ func (l *jsonList) readList(use func(record) error) error {
 		return err
 	}
 	if _, err := l.decoder.Token(); err != nil {
-		return fmt.Errorf("object %d: the list has no end", l.count+1)
+		return fmt.Errorf("object %d: the list is not terminated", l.count+1)
 	}
 	return nil
 }

@@ -40,12 +40,12 @@ func TestEndlessInputIsRefused(t *testing.T) {
 		}
 	}
 	for says, next := range map[string]func(int) string{
-		"line 1 is longer than 4 MiB":       endless("x", "x"),
-		"line 2 is longer than 4 MiB":       endless("time,cpu\n", "1,"),
-		"line 2: a quote is not closed":     endless("time,cpu\n1,\"", "1,2\n"),
-		"object 1: it is longer than 4 MiB": endless(`[{"time":"`, "x"),
-		"no list of objects":                endless(`{"other":"`, "x"),
-		"more than 50000 series":            func(i int) string { return fmt.Sprintf("2026-12-20T00:00:00Z,vm%d,1\n", i) },
+		"line 1 is longer than 4 MiB":               endless("x", "x"),
+		"line 2 is longer than 4 MiB":               endless("time,cpu\n", "1,"),
+		"line 2: a quote is not closed":             endless("time,cpu\n1,\"", "1,2\n"),
+		"object 1: the object is longer than 4 MiB": endless(`[{"time":"`, "x"),
+		"not a list of objects":                     endless(`{"other":"`, "x"),
+		"more than 50000 series":                    func(i int) string { return fmt.Sprintf("2026-12-20T00:00:00Z,vm%d,1\n", i) },
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)

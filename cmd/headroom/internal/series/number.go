@@ -156,5 +156,5 @@ func (s *numberStyle) read(cell string) (float64, Unit, error) {
 	case s.decimal == DecimalPoint, !strings.Contains(w.digits, ","):
 		return point, w.unit, nil
 	}
-	return 0, Unit{}, fmt.Errorf("%q may be %g or %g: give --decimal comma or --decimal point", cell, comma, point)
+	return 0, Unit{}, fmt.Errorf("%q could mean %g or %g: use --decimal comma or --decimal point", cell, comma, point)
 }

@@ -114,7 +114,7 @@ func (p *cpuParts) add(v Value, cpu string) error {
 		parts.first = v
 	}
 	if p.count++; p.count > maxPartValues || len(p.ofVM) > maxSeries {
-		return fmt.Errorf("there are more than %d values of single CPUs, or %d VMs: export the sum for each VM", maxPartValues, maxSeries)
+		return fmt.Errorf("there are more than %d per-CPU values or %d VMs: export the sum for each VM", maxPartValues, maxSeries)
 	}
 	number := parseDigits(strings.TrimLeft(strings.ToLower(cpu), "vcpu-_ "))
 	parts.values = append(parts.values, partValue{v.At.UnixNano(), number, v.Unit.toBase(v.Number) / parts.first.Unit.toBase(1)})
@@ -151,7 +151,7 @@ func (p *cpuParts) emitSums(use func(Value) error) error {
 			}
 		}
 		if !isUsed && len(times) > 0 {
-			return fmt.Errorf("at no time do all CPUs of %.60q have a value: export their sum, or give their rows the same times", name)
+			return fmt.Errorf("no timestamp has values for all CPUs of %.60q: export their sum, or align their timestamps", name)
 		}
 	}
 	return nil

@@ -31,8 +31,8 @@ func (l *layout) findCounters(o *Options) error {
 		}
 	}
 	if len(l.values) == 0 || o.Resource > CPU {
-		return errors.New(`of such counters only "Group Cpu(VM)\% Used" and "Processor(_Total)\% Processor Time" are known, ` +
-			"as the use of the CPU: choose another with --column")
+		return errors.New(`only the counters "Group Cpu(VM)\% Used" and "Processor(_Total)\% Processor Time" are recognised ` +
+			"as CPU usage: choose another with --column")
 	}
 	return nil
 }

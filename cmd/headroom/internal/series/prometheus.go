@@ -87,10 +87,10 @@ func (p Prometheus) Read(ctx context.Context, now time.Time, back time.Duration,
 		answer, warnings, err := queryRange(queryCtx, client, p.Query, window)
 		cancel()
 		if err != nil {
-			return nil, fmt.Errorf("ask Prometheus: %w%s", err, adviseOnError(err))
+			return nil, fmt.Errorf("query Prometheus: %w%s", err, adviseOnError(err))
 		}
 		for _, w := range warnings {
-			addNote(fmt.Sprintf("Warning of Prometheus, whose answer may be incomplete: %.300s", w))
+			addNote(fmt.Sprintf("Warning: the response from Prometheus may be incomplete: %.300s", w))
 		}
 		if err := p.readMatrix(answer, addNote, use); err != nil {
 			return nil, err
@@ -103,7 +103,7 @@ func queryRange(ctx context.Context, client prom.API, query string, window prom.
 	answer, warnings, _, err := client.QueryRange(ctx, query, window)
 	matrix, ok := answer.(model.Matrix)
 	if err == nil && !ok {
-		err = errors.New("its answer is no list of series")
+		err = errors.New("the response is not a range vector")
 	}
 	return matrix, warnings, err
 }
@@ -113,12 +113,12 @@ func adviseOnError(err error) string {
 	var refused *prom.Error
 	switch {
 	case errors.As(err, &unknownCA):
-		return "; give its CA with --prometheus-ca"
+		return "; specify its CA with --prometheus-ca"
 	case !errors.As(err, &refused):
 	case strings.HasSuffix(refused.Msg, ": 401"), strings.HasSuffix(refused.Msg, ": 403"):
-		return "; give a token with --prometheus-token-file, or USER:PASSWORD@ in the URL"
+		return "; specify a token with --prometheus-token-file, or USER:PASSWORD@ in the URL"
 	case strings.HasSuffix(refused.Msg, ": 404"), refused.Type == prom.ErrBadResponse:
-		return "; give the URL of Prometheus itself, without /graph or /api"
+		return "; use the base URL of Prometheus, without /graph or /api"
 	}
 	return ""
 }
@@ -133,7 +133,7 @@ func (p Prometheus) connect() (prom.API, *http.Transport, error) {
 	}
 	u, err := url.Parse(address)
 	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" { // it may have a password in it
-		return nil, nil, errors.New("--prometheus is no URL: give one such as http://prometheus:9090")
+		return nil, nil, errors.New("--prometheus must be a URL such as http://prometheus:9090")
 	}
 	base := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: 10 * time.Second}
 	t := &transport{next: base, origin: u.Scheme + "://" + u.Host}
@@ -144,7 +144,7 @@ func (p Prometheus) connect() (prom.API, *http.Transport, error) {
 		}
 		base.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
 		if !base.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, nil, fmt.Errorf("--prometheus-ca: %s has no certificate in PEM form", p.CAFile)
+			return nil, nil, fmt.Errorf("--prometheus-ca: %s contains no PEM certificate", p.CAFile)
 		}
 	}
 	if p.TokenFile != "" {
@@ -154,7 +154,7 @@ func (p Prometheus) connect() (prom.API, *http.Transport, error) {
 		}
 		t.token = strings.TrimPrefix(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")), "Bearer ")
 		if t.token == "" || strings.ContainsFunc(t.token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-			return nil, nil, fmt.Errorf("--prometheus-token-file: %s must have the token and nothing else in it", p.TokenFile)
+			return nil, nil, fmt.Errorf("--prometheus-token-file: %s must contain only the token", p.TokenFile)
 		}
 	}
 	client, err := promapi.NewClient(promapi.Config{Address: u.String(), RoundTripper: t})
@@ -180,7 +180,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		resp.Body = struct {
 			io.Reader
 			io.Closer
-		}{&limitedReader{resp.Body, maxAnswer, fmt.Errorf("its answer has more than %d MiB: ask for fewer series", maxAnswer>>20)}, resp.Body}
+		}{&limitedReader{resp.Body, maxAnswer, fmt.Errorf("the response has more than %d MiB: query fewer series", maxAnswer>>20)}, resp.Body}
 	}
 	return resp, err
 }
@@ -201,7 +201,7 @@ func (p Prometheus) readMatrix(matrix model.Matrix, addNote func(string), use fu
 		}
 		name, label, ok := nameOfLabels(labels, p.Label)
 		if !ok {
-			return fmt.Errorf("no label of %.200s is known to name a VM: choose one with --vm-column", s.Metric.String())
+			return fmt.Errorf("no label of %.200s is recognised as a VM name: choose one with --vm-column", s.Metric.String())
 		}
 		addNote(fmt.Sprintf("Read from Prometheus: VMs from label %q.", label))
 		if name == "" {
@@ -214,8 +214,8 @@ func (p Prometheus) readMatrix(matrix model.Matrix, addNote func(string), use fu
 			byName[name] = vm
 		}
 		if vm.add(s.Values); vm.overlaps > restartSteps*(vm.parts-1) {
-			return fmt.Errorf("the query gives several series for %s at a time, such as %.200s: add them up with sum by (%[3]s), "+
-				"or if it is scraped twice, take max by (%[3]s)", name, s.Metric.String(), label)
+			return fmt.Errorf("the query returns several series for %s, such as %.200s: aggregate them with sum by (%[3]s), "+
+				"or if it is scraped twice, use max by (%[3]s)", name, s.Metric.String(), label)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
@@ -223,7 +223,7 @@ func (p Prometheus) readMatrix(matrix model.Matrix, addNote func(string), use fu
 		for _, at := range slices.Sorted(maps.Keys(vm.values)) {
 			v := vm.last
 			if v.At, v.Number = at.Time().Add(-Step).UTC(), vm.values[at]; v.At.Unix() < 0 {
-				return fmt.Errorf("the answer of Prometheus has the time %v", at)
+				return fmt.Errorf("the response from Prometheus has the invalid timestamp %v", at)
 			}
 			if err := use(v); err != nil {
 				return err

@@ -26,8 +26,8 @@ var resources = [...]struct {
 }{
 	CPU:     {"CPU", []string{"cpu", "cpus", "vcpu", "cores", "demand", "processor", "prozessor"}},
 	Memory:  {"memory", []string{"mem", "memory", "ram", "rss", "swap", "memused", "memfree", "maxmem", "speicher", "arbeitsspeicher"}},
-	Disk:    {"disks", []string{"disk", "diskio", "diskread", "diskwrite", "maxdisk", "datastore", "iops", "filesystem", "vfs", "block"}},
-	Network: {"the network", []string{"net", "network", "netin", "netout", "rx", "tx", "traffic", "packets", "interface"}},
+	Disk:    {"disk", []string{"disk", "diskio", "diskread", "diskwrite", "maxdisk", "datastore", "iops", "filesystem", "vfs", "block"}},
+	Network: {"network", []string{"net", "network", "netin", "netout", "rx", "tx", "traffic", "packets", "interface"}},
 }
 
 // Words in the names of columns and metrics.
@@ -85,8 +85,8 @@ type meaning int
 
 const (
 	meansWanted   meaning = iota
-	meansIdle             // the rest is the use of the CPU
-	meansUserTime         // the use of the CPU without that of the kernel
+	meansIdle             // the rest is CPU usage
+	meansUserTime         // CPU usage without that of the kernel
 	meansNothing          // the name does not say
 	meansOther
 )
@@ -117,7 +117,7 @@ func judgeName(name string, wanted Resource) quantity {
 	if !hasAny(words, resources[wanted].words...) {
 		for _, other := range resources {
 			if hasAny(words, other.words...) {
-				return quantity{name: name, meaning: meansOther, what: "about " + other.name}
+				return quantity{name: name, meaning: meansOther, what: "a " + other.name + " metric"}
 			}
 		}
 	}
@@ -139,9 +139,9 @@ func judgeCPUName(name string, words []string) (m meaning, what string) {
 	switch {
 	case len(words) == 0 || formula.MatchString(name):
 	case hasAny(words, "seconds") && hasAny(words, "total"):
-		return meansOther, "a counter, whose rate() is needed"
+		return meansOther, "a counter without rate()"
 	case hasAny(words, "idle") && strings.Contains(name, "="): // a label stays through any formula
-		return meansOther, "idle time, or a figure computed from it"
+		return meansOther, "idle time, or derived from it"
 	case hasAny(words, "idle"):
 		return meansIdle, ""
 	case hasAny(words, sizeWords...):
@@ -149,12 +149,12 @@ func judgeCPUName(name string, words []string) (m meaning, what string) {
 	case hasAny(words, waitWords...):
 		return meansOther, "time spent waiting"
 	case hasAny(words, otherWords...):
-		return meansOther, "another figure"
+		return meansOther, "an unrelated metric"
 	case hasAny(words, userWords...) && isKernel:
 	case hasAny(words, userWords...):
 		return meansUserTime, ""
 	case hasAny(words, shareWords...), isKernel:
-		return meansOther, "a small part of the CPU's time"
+		return meansOther, "a minor component of CPU time"
 	}
 	return meansNothing, ""
 }
@@ -162,13 +162,14 @@ func judgeCPUName(name string, words []string) (m meaning, what string) {
 // describeWanted returns what a user asks for with a resource.
 func (r Resource) describeWanted() string {
 	if r <= CPU {
-		return "the use of the CPU"
+		return "CPU usage"
 	}
-	return "a figure about " + resources[r].name
+	return "a " + resources[r].name + " metric"
 }
 
 func (q quantity) errUnwanted(wanted Resource) error {
-	return noValuesError{fmt.Errorf("%.80q is %s, and %s is needed: export that, or insist with --column", q.name, q.what, wanted.describeWanted())}
+	return noValuesError{fmt.Errorf("%.80q is %s, but %s is required: export that instead, or force a choice with --column",
+		q.name, q.what, wanted.describeWanted())}
 }
 
 // noValuesError says that a table has no column that is known to have the wanted values.

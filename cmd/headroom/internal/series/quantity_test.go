@@ -48,27 +48,27 @@ func TestTheUseOfTheCPUIsFound(t *testing.T) {
 
 func TestOtherQuantitiesAreRefusedByName(t *testing.T) {
 	for text, says := range map[string]string{
-		"time,vm,cores\n" + strings.Repeat("<A>,web1,2\n", 20):                                   `column "cores" is always the same whole number`,
+		"time,vm,cores\n" + strings.Repeat("<A>,web1,2\n", 20):                                   `column "cores" is a constant integer`,
 		"time,vm,cpu count\n<A>,web1,2":                                                          `"cpu count" is a size`,
-		"time,vm,mem_used_percent\n<A>,web1,2":                                                   `"mem_used_percent" is about memory`,
-		"time,vm,what,value\n<A>,web1,mem.usage.average,2":                                       `"mem.usage.average" is about memory`,
+		"time,vm,mem_used_percent\n<A>,web1,2":                                                   `"mem_used_percent" is a memory metric`,
+		"time,vm,what,value\n<A>,web1,mem.usage.average,2":                                       `"mem.usage.average" is a memory metric`,
 		"time,vm,cpu steal\n<A>,web1,2":                                                          "time spent waiting",
-		"time,vm,cpu idle\n<A>,web1,2":                                                           "say so with --unit",
-		"time,vm,CPU temperature\n<A>,web1,2":                                                    "another figure",
-		"Memory usage,,\nTime,web1,db1\n<A>,1,2":                                                 `"Memory usage" is about memory`,
-		"web1: Available memory\n<A> <X> 1":                                                      `"Available memory" is about memory`,
-		"web1: CPU system time\n<A> <X> 1":                                                       "a small part",
+		"time,vm,cpu idle\n<A>,web1,2":                                                           "use --unit percent",
+		"time,vm,CPU temperature\n<A>,web1,2":                                                    "an unrelated metric",
+		"Memory usage,,\nTime,web1,db1\n<A>,1,2":                                                 `"Memory usage" is a memory metric`,
+		"web1: Available memory\n<A> <X> 1":                                                      `"Available memory" is a memory metric`,
+		"web1: CPU system time\n<A> <X> 1":                                                       "a minor component",
 		"time,vm,metric,value\n<A>,a,net.rx,1\n<A>,a,mem.used,1":                                 `none of the metrics "net.rx", "mem.used"`,
 		"time,vm,state,cpu\n<A>,a,user,1\n<B>,a,user,1\n<A>,a,idle,0.2":                          `column "state" is "user" there and "idle" here`,
-		`Time,"{instance=""a"",mode=""idle""}"` + "\n<A>,1":                                      "idle time, or a figure computed from it",
-		"vm,max,<X>,<Y>,1797725400\nweb1,2,0.9,1.16,2":                                           "a column for each time",
+		`Time,"{instance=""a"",mode=""idle""}"` + "\n<A>,1":                                      "idle time, or derived from it",
+		"vm,max,<X>,<Y>,1797725400\nweb1,2,0.9,1.16,2":                                           "one column per timestamp",
 		"# hostname;interval;timestamp;CPU;%user;%idle[...]\na;5;<A>;0;1;99;1;2;98":              "without -h",
 		"a\t5\t<A>\tall\t%user\t2.15\na\t5\t<A>\tall\t%idle\t97":                                 "`sadf -d",
-		"cpu,mem\n0.5,2147483648\n0.7,2147483649":                                                "no column has times",
-		"id,cpu\n1,0.5\n2,0.7":                                                                   "no column has times",
-		"7,1\n3,2\n9,1\n4,1\n8,2":                                                                "no column has times",
+		"cpu,mem\n0.5,2147483648\n0.7,2147483649":                                                "no timestamp column",
+		"id,cpu\n1,0.5\n2,0.7":                                                                   "no timestamp column",
+		"7,1\n3,2\n9,1\n4,1\n8,2":                                                                "no timestamp column",
 		"┌──────┬─────┐\n│ time │ cpu │":                                                         "--output-format json",
-		`{"data":{"result":[{"metric":{"vm":"a"},"value":[<X>,"1"]}]}}`:                          "one instant",
+		`{"data":{"result":[{"metric":{"vm":"a"},"value":[<X>,"1"]}]}}`:                          "instant query",
 		`{"result":[{"metric":{"__name__":"cpu_seconds_total","vm":"a"},"values":[[<X>,"1"]]}]}`: "a counter",
 	} {
 		if got := readAll(fill(text), Options{Resource: CPU}); !strings.Contains(got, says) {
@@ -141,10 +141,11 @@ func TestAMissingValueOfOneCPUIsNotZero(t *testing.T) {
 		t.Errorf("shares: %s", got)
 	}
 	notes, _ := Read(strings.NewReader(fill(shares)), Options{Resource: CPU}, func(Value) error { return nil })
-	if !strings.Contains(fmt.Sprint(notes), "one CPU of the VM has no value: 1.") {
+	if !strings.Contains(fmt.Sprint(notes), "one of the VM's CPUs has no value: 1.") {
 		t.Errorf("notes: %q", notes)
 	}
-	if got := readAll(fill("time,vm,vcpu,cores\n<A>,web1,0,1\n<B>,web1,1,1"), Options{Resource: CPU}); !strings.Contains(got, "at no time do all CPUs") {
+	got := readAll(fill("time,vm,vcpu,cores\n<A>,web1,0,1\n<B>,web1,1,1"), Options{Resource: CPU})
+	if !strings.Contains(got, "no timestamp has values for all CPUs") {
 		t.Errorf("never together: %s", got)
 	}
 }

@@ -126,7 +126,7 @@ func (r *reader) readRow(row row) error {
 			if math.IsNaN(v.Number) {
 				continue
 			}
-			return fmt.Errorf("%s names no VM", r.columnName(r.vm))
+			return fmt.Errorf("the VM name is missing in %s", r.columnName(r.vm))
 		}
 		if err := r.takeValue(v, row); err != nil {
 			return err
@@ -138,10 +138,10 @@ func (r *reader) readRow(row row) error {
 func (r *reader) checkWidth(row row) error {
 	n := len(row.cells)
 	if n > r.width && countFilled(row.cells[r.width:]) > 0 {
-		return fmt.Errorf("it has %d cells, and the table %d columns: put quotes around cells with the separator in them", n, r.width)
+		return fmt.Errorf("the row has %d cells, but the table has %d columns: quote cells that contain the separator", n, r.width)
 	}
 	if r.vm != none && (n <= r.vm || n <= r.values[0].index) {
-		return fmt.Errorf("it has %d cells, and the table %d columns", n, r.width)
+		return fmt.Errorf("the row has %d cells, but the table has %d columns", n, r.width)
 	}
 	return nil
 }
@@ -188,7 +188,7 @@ func (r *reader) readQuantity(row row, c valueColumn) (float64, Unit, error) {
 		case unit.Kind == Share:
 			number = 1/unit.Scale - number
 		case r.options.Resource == CPU && !r.options.AcceptsOther:
-			return 0, unit, fmt.Errorf("%.60q is idle time: if it is in percent, say so with --unit, and the rest is taken", c.name)
+			return 0, unit, fmt.Errorf("%.60q is idle time: use --unit percent or --unit share to convert it to usage", c.name)
 		default:
 			c.meaning = meansNothing
 		}
@@ -218,7 +218,7 @@ func (r *reader) readValue(row row, c valueColumn) (float64, Unit, error) {
 		return number, unit, nil
 	case row.cell(r.unitColumn) != "":
 		if unit, err = ParseUnit(row.cell(r.unitColumn)); err != nil {
-			return 0, unit, fmt.Errorf("%w; --unit decides", err)
+			return 0, unit, fmt.Errorf("%w; use --unit to override", err)
 		}
 		return number, unit, nil
 	}
@@ -259,7 +259,7 @@ func (r *reader) emitValue(v Value, labels []string) error {
 	s := r.series[v.Name]
 	if s == nil {
 		if len(r.series) == maxSeries {
-			return fmt.Errorf("there are more than %d series: is the column of VMs right? --vm-column decides", maxSeries)
+			return fmt.Errorf("there are more than %d series: if the wrong column was used for VM names, choose one with --vm-column", maxSeries)
 		}
 		s = &seenSeries{name: strings.Clone(v.Name)}
 		r.series[s.name] = s
@@ -281,8 +281,8 @@ func (r *reader) emitValue(v Value, labels []string) error {
 func (r *reader) checkRepeat(first, second seenValue) error {
 	for k := 0; k < len(second.labels) && len(first.labels) == len(second.labels); k++ {
 		if first.labels[k] != second.labels[k] {
-			return fmt.Errorf("%s %d has the same VM and time, and %s is %.40q there and %.40q here: export one value for each VM and time, "+
-				"or name the VMs with --vm-column", r.place, first.line, r.columnName(r.labels[k]), first.labels[k], second.labels[k])
+			return fmt.Errorf("%s %d has the same VM and timestamp, but %s is %.40q there and %.40q here: export one value per VM and timestamp, "+
+				"or choose the VM column with --vm-column", r.place, first.line, r.columnName(r.labels[k]), first.labels[k], second.labels[k])
 		}
 	}
 	r.repeated++

@@ -1,10 +1,10 @@
-// Package series reads the time series that other programs export, for the commands import, backtest
-// and simulate. [Read] reads a table or JSON, [Prometheus.Read] asks a server, and a [Grid] averages
-// what they find.
+// Package series reads time series exported by monitoring tools, for the commands import, backtest and
+// simulate. [Read] parses a table or JSON, [Prometheus.Read] queries a server, [UnitCheck] validates
+// unitless CPU values, and [Grid] averages values over fixed intervals.
 //
-// An ordinary form gives the same values as the clean one. What may mean two things is refused with
-// its place and the flag that decides it. Input is read as a stream, so memory does not grow with it.
-// The package knows nothing of the agent.
+// The layout of a file is inferred from its header and first rows. Ambiguous input is rejected with an
+// error that names the position and the flag to set. Input is streamed, so memory use is bounded.
+// The package does not depend on a running agent.
 package series
 
 import (
@@ -27,7 +27,7 @@ const (
 	maxPending = 64 << 20
 )
 
-// Options decide what a file cannot say. Each field but the last four is a flag.
+// Options resolve ambiguities in the input. The first group of fields corresponds to command-line flags.
 type Options struct {
 	Column     string         // name or number of the column with the values, or name of a metric
 	TimeColumn string         // name or number
@@ -129,7 +129,7 @@ func (r *reader) readTables(source rowSource) (first *layout, leftOut []string, 
 		return nil, nil, refusal
 	}
 	if others > 0 {
-		leftOut = []string{fmt.Sprintf("Warning: tables with other columns that were left out: %d, the first at line %d.", others, firstOther)}
+		leftOut = []string{fmt.Sprintf("Warning: tables ignored because their columns differ: %d, starting at line %d.", others, firstOther)}
 	}
 	return first, leftOut, nil
 }
@@ -186,29 +186,30 @@ func (r *reader) errNoValues() error {
 	case r.takenMetric == "" && len(metrics) == 1:
 		return r.metricsSeen[0].errUnwanted(r.options.Resource)
 	case r.takenMetric == "" && len(metrics) > 1:
-		return fmt.Errorf("none of the metrics %s is %s: export that, or insist with --column", listSome(metrics), r.options.Resource.describeWanted())
+		return fmt.Errorf("none of the metrics %s is %s: export that instead, or force a choice with --column",
+			listSome(metrics), r.options.Resource.describeWanted())
 	}
-	return errors.New("no row has a value of a whole VM")
+	return errors.New("no row contains a value for a whole VM")
 }
 
 func (r *reader) describe() []string {
 	notes := append([]string{"Read " + r.format + ": " + r.describeColumns(r.unit) + "."}, r.describeQuantity()...)
 	notes = append(notes, r.describeIgnored()...)
 	if r.numbers.decimal == DecimalComma {
-		notes = append(notes, "Numbers have a decimal comma.")
+		notes = append(notes, "Numbers use a decimal comma.")
 	}
 	notes = append(notes, r.clock.describe()...)
 	if r.skipped > 0 {
-		notes = append(notes, fmt.Sprintf("Lines above the table that were left out: %d.", r.skipped))
+		notes = append(notes, fmt.Sprintf("Lines skipped above the table: %d.", r.skipped))
 	}
 	if r.summary > 0 {
-		notes = append(notes, fmt.Sprintf("Rows with totals that were left out: %d.", r.summary))
+		notes = append(notes, fmt.Sprintf("Summary rows skipped: %d.", r.summary))
 	}
 	if len(r.summaries) > 0 {
-		notes = append(notes, "Left out as totals: "+r.listNames(r.summaries)+".")
+		notes = append(notes, "Ignored summary columns: "+r.quoteHeaders(r.summaries)+".")
 	}
 	if r.repeated > 0 {
-		notes = append(notes, fmt.Sprintf("Warning: values that repeat the VM and time of another value: at least %d.", r.repeated))
+		notes = append(notes, fmt.Sprintf("Warning: conflicting values for the same VM and timestamp: at least %d.", r.repeated))
 	}
 	return notes
 }
@@ -237,20 +238,20 @@ func (r *reader) describeQuantity() (notes []string) {
 	}
 	switch q := r.taken; {
 	case q.meaning == meansIdle:
-		notes = append(notes, fmt.Sprintf("%.80q is idle time, so the rest up to 100 %% was taken.", q.name))
+		notes = append(notes, fmt.Sprintf("%.80q is idle time, so usage was calculated as 100 %% minus its value.", q.name))
 	case q.meaning == meansOther && r.options.AcceptsOther:
 		notes = append(notes, fmt.Sprintf("Warning: %.80q is %s, not CPU usage.", q.name, q.what))
 	case r.options.Resource == AnyResource:
 	case q.meaning == meansUserTime:
-		notes = append(notes, fmt.Sprintf("Warning: %.80q leaves out the time of the kernel. Idle time would give all.", q.name))
+		notes = append(notes, fmt.Sprintf("Warning: %.80q excludes system time. Export idle time to get the total usage.", q.name))
 	case q.meaning == meansOther:
-		notes = append(notes, fmt.Sprintf("Warning: %.80q seems to be %s, and was taken as %s.", q.name, q.what, r.options.Resource.describeWanted()))
+		notes = append(notes, fmt.Sprintf("Warning: %.80q appears to be %s, but was read as %s.", q.name, q.what, r.options.Resource.describeWanted()))
 	}
 	if len(r.parts.ofVM) > 0 {
-		notes = append(notes, fmt.Sprintf("The rows of single CPUs, by %s, were added up.", r.columnName(r.part)))
+		notes = append(notes, fmt.Sprintf("Per-CPU rows, identified by %s, were summed.", r.columnName(r.part)))
 	}
 	if r.parts.incomplete > 0 {
-		notes = append(notes, fmt.Sprintf("Warning: times that were left out because one CPU of the VM has no value: %d.", r.parts.incomplete))
+		notes = append(notes, fmt.Sprintf("Warning: samples skipped because one of the VM's CPUs has no value: %d.", r.parts.incomplete))
 	}
 	return notes
 }

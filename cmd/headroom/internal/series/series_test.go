@@ -82,7 +82,7 @@ func TestWhatIsAmbiguousNamesItsFlag(t *testing.T) {
 		decided    Options
 		want       string
 	}{
-		{"01/02/2026 03:00,1", `line 1: "01/02/2026 03:00" may begin with the day or with the month: give --date-order`,
+		{"01/02/2026 03:00,1", `line 1: "01/02/2026 03:00" could be day-first or month-first: use --date-order`,
 			Options{DateOrder: MonthFirst}, " 26-01-02T03:00:00 1"},
 		{"<A>;1,234", "--decimal", Options{Decimal: DecimalComma}, " 26-12-20T00:00:00 1.234"},
 		{"<A> CET,1", "--timezone", Options{Zone: berlin}, " 26-12-19T23:00:00 1"},
@@ -125,18 +125,18 @@ func TestMistakesAreRefusedWithTheirPlace(t *testing.T) {
 		"Date,Hour,a\n2026-12-20,1,1":            "time of day",
 		"time,cpu\n":                             "no row has a time",
 		"time,cpu\n<A>,inf\n<B>,1":               `line 2: "inf" is not a number`,
-		"time,cpu\n<A>,0,9\n<B>,1,16":            "line 2: it has 3 cells",
+		"time,cpu\n<A>,0,9\n<B>,1,16":            "line 2: the row has 3 cells",
 		"time,cpu\n<A>,1.2.3":                    "line 2",
 		"time,cpu\n2026-02-30 00:00,1\n<B>,1":    "line 2",
 		"time,cpu\nyesterday,1\n<B>,1":           "line 2",
 		"yesterday,1\n<B>,1":                     "line 1",
 		"time,cpu\n1.79772E+12,1":                "has rounded the time",
 		"time,a,b\n<A>,1,x\n<B>,1,2\n<B>,1,2":    `line 2: "x" is not a number, in column "b"`,
-		"time,vm,cpu\n<A>,a,1\n<B>,,1":           "names no VM",
+		"time,vm,cpu\n<A>,a,1\n<B>,,1":           "the VM name is missing",
 		"01/13/2026,1\n13/01/2026,1":             "line 2",
 		`[{"time":<X>,"cpu":1},{"time":<Y>,"cp`:  "object 2",
 		`[{"time":<X>,"cpu":1}][{"time":<Y>}]`:   "one list",
-		`{"status":"success","data":{"a":[]}}`:   "no list of objects",
+		`{"status":"success","data":{"a":[]}}`:   "not a list of objects",
 		"time,cpu\n<A>,1\n<B>,\"1\n<B>,1\n<B>,1": "line 3: a quote is not closed",
 	} {
 		if got := readAll(fill(text), Options{}); !strings.Contains(got, says) {

@@ -133,7 +133,7 @@ func isComment(text string) bool {
 var separators = []struct {
 	char byte
 	name string
-}{{';', "semicolons"}, {'\t', "tabs"}, {'|', "bars"}, {',', "commas"}, {' ', "spaces"}}
+}{{';', "semicolons"}, {'\t', "tabs"}, {'|', "pipes"}, {',', "commas"}, {' ', "spaces"}}
 
 func (t *table) readHead() (*head, error) {
 	lines, err := t.readFirstLines()
@@ -150,7 +150,7 @@ func (t *table) readHead() (*head, error) {
 			return nil, errInventory
 		}
 		if len(lines) > 1 && isTurned(splitCells(lines[0].text, t.separator), splitCells(lines[1].text, t.separator)) {
-			return nil, fmt.Errorf("line %d has a column for each time: transpose the table, so that it has a row for each", lines[0].number)
+			return nil, fmt.Errorf("line %d has one column per timestamp: transpose the table", lines[0].number)
 		}
 	}
 	at, first, err := h.findHeader(lines, t.separator, t.count > 1)
@@ -207,15 +207,15 @@ var (
 func checkForm(lines []line) error {
 	switch {
 	case len(lines) == 0:
-		return errors.New("it is empty")
+		return errors.New("the input is empty")
 	case sarTitle.MatchString(lines[0].text):
-		return errors.New("it is a report of sysstat for people: export it with `sadf -d -- -u`")
+		return errors.New("sar's text report is not supported: export a table with `sadf -d -- -u`")
 	case sadfValue.MatchString(lines[0].text):
-		return errors.New("it is a list of sadf with a line for each figure: export a table with `sadf -d -- -u`")
+		return errors.New("sadf's default format is not supported: export a table with `sadf -d -- -u`")
 	case sadfWideHeader.MatchString(lines[0].text):
-		return errors.New("its lines have more figures than its header names: export it with `sadf -d -- -u`, without -h")
+		return errors.New("the rows have more columns than the header: export a table with `sadf -d -- -u`, without -h")
 	case strings.HasPrefix(lines[0].text, "┌"), strings.HasPrefix(lines[0].text, "╔"):
-		return errors.New("it is a table with drawn borders: export CSV or JSON, as with `pvesh get ... --output-format json`")
+		return errors.New("tables with drawn borders are not supported: export CSV or JSON, as with `pvesh get ... --output-format json`")
 	}
 	return nil
 }
@@ -240,7 +240,7 @@ func (t *table) findSeparator(lines []line) (format string) {
 			}
 		}
 		if n > best {
-			best, t.separator, format = n, s.char, "a table with "+s.name
+			best, t.separator, format = n, s.char, "a table separated by "+s.name
 		}
 	}
 	return format
@@ -265,7 +265,7 @@ func (h *head) findHeader(lines []line, separator byte, isLater bool) (at, first
 	}
 	if first == none {
 		l := lines[min(1, len(lines)-1)]
-		return none, none, fmt.Errorf("no row has a time and a number, as in 2026-12-01 03:00:00,1.75; line %d is %.80q", l.number, l.text)
+		return none, none, fmt.Errorf("no row has a timestamp and a number, as in 2026-12-01 03:00:00,1.75; line %d is %.80q", l.number, l.text)
 	}
 	if h.skipped = first; at != none {
 		h.header, h.skipped = rows[at].cells, at

@@ -22,7 +22,7 @@ func decodeText(in io.Reader) (*bufio.Reader, error) {
 	if start, _ := r.Peek(2); string(start) == "\x1f\x8b" {
 		unpacked, err := gzip.NewReader(r)
 		if err != nil {
-			return nil, fmt.Errorf("unpack it: %w", err)
+			return nil, fmt.Errorf("decompress: %w", err)
 		}
 		r = bufio.NewReader(unpacked)
 	}
@@ -30,13 +30,13 @@ func decodeText(in io.Reader) (*bufio.Reader, error) {
 	fallback := encoding.Nop
 	switch s := string(start); {
 	case s == "PK\x03\x04", s == "\xd0\xcf\x11\xe0":
-		return nil, errors.New("it is a workbook or an archive: save the sheet as CSV")
+		return nil, errors.New("workbooks and archives are not supported: save the sheet as CSV")
 	case len(s) == 4 && s[0] != 0 && s[1] == 0 && s[3] == 0:
 		fallback = unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
 	case len(s) == 4 && s[1] != 0 && s[0] == 0 && s[2] == 0:
 		fallback = unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
 	}
-	limited := &limitedReader{r, maxInput, fmt.Errorf("it has more than %d GiB: export less time, or longer steps", maxInput>>30)}
+	limited := &limitedReader{r, maxInput, fmt.Errorf("the input exceeds %d GiB: export a shorter period or a lower resolution", maxInput>>30)}
 	return bufio.NewReader(transform.NewReader(limited, unicode.BOMOverride(fallback.NewDecoder()))), nil
 }
 

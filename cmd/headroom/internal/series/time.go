@@ -223,7 +223,7 @@ func (c *clock) readTime(text string) (at time.Time, err error) {
 		}
 	}
 	if err == nil && (at.Year() < 1970 || at.Year() > 2261) {
-		err = fmt.Errorf("%.40q is not a time from 1970 to 2261", text)
+		err = fmt.Errorf("%.40q is outside the years 1970 to 2261", text)
 	}
 	if err != nil {
 		return time.Time{}, err
@@ -233,7 +233,7 @@ func (c *clock) readTime(text string) (at time.Time, err error) {
 }
 
 func errNoTime(text string) error {
-	return fmt.Errorf("%.40q is not a time: write it as 2026-12-01 03:00:00, or choose another column with --time-column", text)
+	return fmt.Errorf("%.40q is not a timestamp: use the format 2026-12-01 03:00:00, or choose another column with --time-column", text)
 }
 
 func (c *clock) readNumber(text string) (time.Time, error) {
@@ -258,7 +258,7 @@ func (c *clock) readNumber(text string) (time.Time, error) {
 func (c *clock) readSpelled(text string, s spelled) (time.Time, error) {
 	if s.isOpen {
 		if c.order == "" && s.day != s.month {
-			return time.Time{}, fmt.Errorf("%q may begin with the day or with the month: give --date-order dmy or --date-order mdy", text)
+			return time.Time{}, fmt.Errorf("%q could be day-first or month-first: use --date-order dmy or --date-order mdy", text)
 		}
 		if c.usedOrder = c.order != ""; c.order == MonthFirst {
 			s.day, s.month = s.month, s.day
@@ -273,7 +273,7 @@ func (c *clock) readSpelled(text string, s spelled) (time.Time, error) {
 	day := time.Date(s.year, time.Month(s.month), s.day, 0, 0, 0, 0, time.UTC)
 	switch {
 	case s.year == 0 && c.day.IsZero():
-		return time.Time{}, fmt.Errorf("%q has no date: give that of the first row with --date", text)
+		return time.Time{}, fmt.Errorf("%q lacks a full date: set the date of the first row with --date", text)
 	case s.year == 0:
 		if s.clock < c.lastClock-12*time.Hour { // past midnight
 			c.day = c.day.AddDate(0, 0, 1)
@@ -296,7 +296,7 @@ func (c *clock) readSpelled(text string, s spelled) (time.Time, error) {
 			return wall.Add(-time.Duration(offset) * time.Second), nil
 		}
 	}
-	return time.Time{}, fmt.Errorf("%s in %q stands for several zones: give one with --timezone, such as Europe/Berlin", s.zoneName, text)
+	return time.Time{}, fmt.Errorf("the time zone %s in %q is ambiguous: use --timezone with a name such as Europe/Berlin", s.zoneName, text)
 }
 
 // inferYear returns the year that puts a date closest to that of the previous row.
@@ -328,15 +328,15 @@ func (c *clock) localTime(wall time.Time) time.Time {
 
 func (c *clock) describe() (notes []string) {
 	if c.isSerial {
-		notes = append(notes, "Times are the day numbers of a spreadsheet.")
+		notes = append(notes, "Timestamps are spreadsheet serial dates.")
 	}
 	if c.usedOrder {
-		notes = append(notes, map[string]string{DayFirst: "Dates begin with the day.", MonthFirst: "Dates begin with the month."}[c.order])
+		notes = append(notes, map[string]string{DayFirst: "Dates were read as day-first.", MonthFirst: "Dates were read as month-first."}[c.order])
 	}
 	if c.usedZone && c.hasHeaderZone {
 		notes = append(notes, fmt.Sprintf("Timestamps are in %s, as the header states; use --timezone to override.", c.zone))
 	} else if c.usedZone {
-		notes = append(notes, fmt.Sprintf("Times without a zone were taken as %s; --timezone decides.", c.zone))
+		notes = append(notes, fmt.Sprintf("Timestamps without a time zone were read as %s; use --timezone to override.", c.zone))
 	}
 	return notes
 }

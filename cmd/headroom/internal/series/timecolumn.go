@@ -33,7 +33,7 @@ func (l *layout) findTime(o *Options) (err error) {
 	l.isSerial = l.mostCellsAre(l.time, isSerial) &&
 		slices.ContainsFunc(l.rows, func(r row) bool { return isSerial(r.cell(l.time)) && !isWhole(r.cell(l.time)) })
 	if o.TimeColumn == "" && !l.isSerial && l.mostCellsAre(l.time, isNumber) && !l.hasUnixTimes(l.time) && !l.countsTime(l.time) {
-		return fmt.Errorf("no column has times, in %s %d and below: export them too. If a column counts seconds, name it with --time-column",
+		return fmt.Errorf("no timestamp column found from %s %d onwards: export one, or select a column of elapsed seconds with --time-column",
 			l.place, l.rows[0].line)
 	}
 	return nil
@@ -89,7 +89,7 @@ func (l *layout) findTimeOfDay(dates []int, o *Options) error {
 	if hasDay := slices.Contains(l.keys, "date") || slices.Contains(l.keys, "datum"); hasDay && l.timeOfDay == none && o.TimeColumn == "" {
 		isPart := func(c string) bool { n, ok := readTimeNumber(c); return ok && n <= 24 }
 		if l.mostCellsAre(l.time, isPart) || slices.Contains(l.keys, "hour") && len(days) > 0 && l.time == days[0] {
-			return errors.New("the time of day is a number in a column of its own: write it as 03:00, or choose a column with --time-column")
+			return errors.New("the time of day is a number in a separate column: format it as 03:00, or choose a column with --time-column")
 		}
 	}
 	return nil

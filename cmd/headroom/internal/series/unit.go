@@ -31,11 +31,11 @@ type Unit struct {
 // Some units.
 var (
 	OneCore = Unit{"cores", Cores, 1}
-	Percent = Unit{"percent of the virtual CPUs", Share, 0.01}
+	Percent = Unit{"percent of the vCPUs", Share, 0.01}
 	MiB     = Unit{"MiB", Bytes, units.MiB}
 	Rate    = Unit{"bytes/s", BytesPerSecond, 1}
 
-	share         = Unit{"shares of the virtual CPUs", Share, 1}
+	share         = Unit{"fractions of the vCPUs", Share, 1}
 	percentOfCore = Unit{"percent of one core", Cores, 0.01}
 	millicores    = Unit{"millicores", Cores, 0.001}
 	oneByte       = Unit{"bytes", Bytes, 1}
@@ -48,14 +48,14 @@ var namedUnits = map[string]Unit{
 }
 
 // UnitsHelp lists the units for a flag.
-const UnitsHelp = "cores, percent or share (of the virtual CPUs), percent-of-core, bytes, MiB, Mbit/s, ..."
+const UnitsHelp = "cores, percent or share (of the vCPUs), percent-of-core, bytes, MiB, Mbit/s, ..."
 
 // ParseUnit reads the name of a unit.
 func ParseUnit(text string) (Unit, error) {
 	if u, ok := findUnit(strings.TrimSpace(text)); ok {
 		return u, nil
 	}
-	return Unit{}, fmt.Errorf("%.40q is not a unit: give %s", text, UnitsHelp)
+	return Unit{}, fmt.Errorf("%.40q is not a unit: use %s", text, UnitsHelp)
 }
 
 func findUnit(text string) (Unit, bool) {
@@ -92,13 +92,13 @@ func (v *Value) In(to Unit, vcpus float64) (float64, error) {
 	case from.Kind == Share && to.Kind == Cores && (vcpus > 0 || v.Number == 0): // a VM that is off may have no size
 		return from.toBase(v.Number) * vcpus / to.Scale, nil
 	case from.Kind == Share && to.Kind == Cores:
-		return 0, fmt.Errorf("the values are %s, and their number is not known: give it with --vcpus", from.Name)
+		return 0, fmt.Errorf("the values are in %s, but the vCPU count is unknown: set it with --vcpus", from.Name)
 	case from.Kind == Hertz && to.Kind == Cores:
-		return 0, fmt.Errorf("the values are %s, and the speed of a core is not known: export percent, such as cpu.usage.average", from.Name)
+		return 0, fmt.Errorf("the values are in %s, but the clock speed is unknown: export a percentage, such as cpu.usage.average", from.Name)
 	case to.Kind == Plain:
-		return 0, fmt.Errorf("the values are %s, and plain numbers are needed: choose another column with --column", from.Name)
+		return 0, fmt.Errorf("the values are in %s, but unitless numbers are required: choose another column with --column", from.Name)
 	}
-	return 0, fmt.Errorf("the values are %s, which cannot be turned into %s: choose another column with --column", v.Unit.Name, to.Name)
+	return 0, fmt.Errorf("the values are in %s, which cannot be converted to %s: choose another column with --column", v.Unit.Name, to.Name)
 }
 
 // splitUnit takes the unit off the name of a column, as in "web1 (%)", "mem [MiB]", "cpu_percent" and

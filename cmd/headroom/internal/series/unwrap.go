@@ -88,7 +88,7 @@ func unwrap(o object, around record, depth int, use func(record) error) error {
 		case json.Unmarshal(item, &inner) == nil:
 			err = unwrap(inner, facts, depth+1, use)
 		case o["metric"] != nil:
-			err = errors.New("it is Prometheus's answer for one instant: ask /api/v1/query_range, or give --prometheus")
+			err = errors.New("this is the result of a Prometheus instant query: use /api/v1/query_range or --prometheus")
 		default:
 			err = errNoList
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 // ErrNotRunning is wrapped by the error about statistics of a VM that was off all the time.
-var ErrNotRunning = errors.New("the VM did not run")
+var ErrNotRunning = errors.New("the VM was not running")
 
 // valueColumn is a column with values. series names them if no column does.
 type valueColumn struct {
@@ -52,7 +52,7 @@ func (l *layout) findValues(o *Options) error {
 		case err != nil:
 			return noValuesError{err}
 		case i == l.time || i == l.vm:
-			return fmt.Errorf("--column %.60q has the times or the VMs: choose one of %s", o.Column, l.listNames(found))
+			return fmt.Errorf("--column %.60q contains the timestamps or VM names: choose one of %s", o.Column, l.listNames(found))
 		default:
 			found, l.isColumnGiven = []int{i}, true
 		}
@@ -61,12 +61,12 @@ func (l *layout) findValues(o *Options) error {
 	isSeriesAHeader := o.Series != "" && slices.Contains(l.header, o.Series)
 	switch {
 	case len(found) == 0:
-		return noValuesError{fmt.Errorf("no column has numbers, in %s %d and below: choose one with --column", l.place, l.rows[0].line)}
+		return noValuesError{fmt.Errorf("no numeric column found from %s %d onwards: choose one with --column", l.place, l.rows[0].line)}
 	case l.isColumnGiven:
 		l.selectColumn(found[0], o)
 		return nil
 	case l.isProxmox() && o.Resource == CPU && !slices.Contains(l.keys, "cpu"):
-		return fmt.Errorf("these statistics have no values of the CPU: %w", ErrNotRunning)
+		return fmt.Errorf("the statistics contain no CPU usage: %w", ErrNotRunning)
 	case l.isPerfmon():
 		return l.findCounters(o)
 	case l.isDstat() && o.Resource == CPU:
@@ -134,7 +134,7 @@ func (l *layout) chooseMeasure(columns []int, o *Options) error {
 		size := l.findSize(columns)
 		all = slices.DeleteFunc(all, func(c valueColumn) bool { return c.index == size })
 		if size != none && (len(all) == 0 || !slices.ContainsFunc(all, func(c valueColumn) bool { return c.meaning != meansOther })) {
-			return noValuesError{fmt.Errorf("%s is always the same whole number for a VM, as its size is: if it is the use of the CPU, say so with --column",
+			return noValuesError{fmt.Errorf("%s is a constant integer for each VM, like a vCPU count: if it is CPU usage, select it with --column",
 				l.columnName(size))}
 		}
 	}
@@ -205,7 +205,7 @@ func (l *layout) chooseColumn(all []valueColumn, o *Options) (valueColumn, error
 	for _, c := range all {
 		columns = append(columns, c.index)
 	}
-	return valueColumn{}, noValuesError{fmt.Errorf("each of %s may have the values: choose one with --column", l.listNames(columns))}
+	return valueColumn{}, noValuesError{fmt.Errorf("any of %s could contain the values: choose one with --column", l.listNames(columns))}
 }
 
 // preferMatching returns the elements that match, or all if none does.

@@ -51,12 +51,12 @@ func ParseHosts(text string) (out []Host, err error) {
 		parts := strings.Split(group, ",")
 		m := groupPattern.FindStringSubmatch(strings.TrimSpace(parts[0]))
 		if m == nil {
-			return nil, fmt.Errorf("%.40q: give the hosts as 6x32c,256G", group)
+			return nil, fmt.Errorf("%.40q: use the format 6x32c,256G", group)
 		}
 		count, _ := strconv.Atoi(m[1]) // too many digits give the largest number
 		cores, _ := strconv.Atoi(m[2])
 		if count < 1 || count > maxHosts-len(out) || cores < 1 || cores > 4096 {
-			return nil, fmt.Errorf("%.40q: give 1 to %d hosts with 1 to 4096 cores", group, maxHosts)
+			return nil, fmt.Errorf("%.40q: specify 1 to %d hosts with 1 to 4096 cores", group, maxHosts)
 		}
 		h := Host{Cores: float64(cores)}
 		for _, part := range parts[1:] {
@@ -65,7 +65,7 @@ func ParseHosts(text string) (out []Host, err error) {
 			} else if rate, err := units.ParseRate(part); err == nil && h.Rate == 0 && rate >= 1e5 {
 				h.Rate = rate
 			} else {
-				return nil, fmt.Errorf("%.40q: after the cores give the memory, such as 256G, and a rate, such as 10Gbit", part)
+				return nil, fmt.Errorf("%.40q: expected a memory size, such as 256G, or a bandwidth, such as 10Gbit", part)
 			}
 		}
 		out = append(out, slices.Repeat([]Host{h}, count)...)
@@ -80,7 +80,7 @@ func DescribeHosts(hosts []Host) string {
 		cores += h.Cores
 	}
 	if slices.ContainsFunc(hosts, func(h Host) bool { return h.Cores != hosts[0].Cores }) {
-		return fmt.Sprintf("%d hosts with %.5g cores in all", len(hosts), cores)
+		return fmt.Sprintf("%d hosts with %.5g cores in total", len(hosts), cores)
 	}
 	return fmt.Sprintf("%d hosts of %.4g cores", len(hosts), hosts[0].Cores)
 }

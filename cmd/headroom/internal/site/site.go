@@ -1,6 +1,6 @@
-// Package site turns what is known of a real site into a simulation: the recorded demand of its VMs, and
-// as much as is known of their sizes, their hosts and where they run. Begin at [Site.Complete], which
-// assumes the rest and says so. It does no I/O.
+// Package site builds a simulation from the recorded demand of VMs and, where known, their sizes, hosts
+// and placement. [Site.Complete] fills in missing information and reports each assumption.
+// The package performs no I/O.
 package site
 
 import (
@@ -62,12 +62,12 @@ func FromGrid(name string, grid *series.Grid, facts map[string]VM) (*Site, error
 	}
 	switch steps := end - first; {
 	case len(list) < 2:
-		return nil, fmt.Errorf("a simulation needs the values of several VMs, and there are those of %d", len(list))
+		return nil, fmt.Errorf("a simulation needs at least 2 VMs, but the input has %d", len(list))
 	case steps < minSteps:
-		return nil, fmt.Errorf("the values cover %v: a simulation needs at least %v, and tells most with weeks",
+		return nil, fmt.Errorf("the values cover %v: a simulation needs at least %v, and preferably several weeks",
 			time.Duration(steps)*series.Step, minSteps*series.Step)
 	case steps > maxSteps || steps*int64(len(list)) > maxValues:
-		return nil, fmt.Errorf("%d VMs from %s to %s are too many: give at most %d days, and %d for all VMs together", len(list),
+		return nil, fmt.Errorf("%d VMs from %s to %s exceed the limit of %d days, or %d days summed over all VMs", len(list),
 			series.TimeOf(first).Format(time.DateOnly), series.TimeOf(end).Format(time.DateOnly), int(maxSteps)/daySteps, maxValues/daySteps)
 	}
 	s := &Site{Name: name, From: series.TimeOf(first)}
@@ -163,22 +163,22 @@ func (s *Site) Complete() (assumed []string, err error) {
 		s.shares = append(s.shares, simulate.VM{ID: vm.Name, VCPUs: int(vm.VCPUs), MIPS: vm.VCPUs * coreMIPS, Memory: vm.MemoryMiB, Demand: shares})
 	}
 	if distance > 1 {
-		assumed = append(assumed, fmt.Sprintf("Values are up to %.0f minutes apart, and each lasts until the next. Shorter peaks are not seen.",
+		assumed = append(assumed, fmt.Sprintf("Samples are up to %.0f minutes apart. Demand is held constant between them, which hides shorter peaks.",
 			float64(distance)*series.Step.Minutes()))
 	}
 	if noVCPUs > 0 {
-		assumed = append(assumed, fmt.Sprintf("%d VMs have as many virtual CPUs as they used at most (--vcpus).", noVCPUs))
+		assumed = append(assumed, fmt.Sprintf("%d VMs have as many vCPUs as their peak usage (--vcpus).", noVCPUs))
 	}
 	if s.unsizedVMs > 0 {
-		assumed = append(assumed, fmt.Sprintf("%d VMs have %d GiB for each virtual CPU (--vm-memory).", s.unsizedVMs, mibPerVCPU>>10))
+		assumed = append(assumed, fmt.Sprintf("%d VMs have %d GiB of memory per vCPU (--vm-memory).", s.unsizedVMs, mibPerVCPU>>10))
 	}
 	if s.Hosts == nil {
 		s.Hosts = s.assumeHosts()
-		assumed = append(assumed, fmt.Sprintf("The hosts are %s, so that the busiest hours fill them to at most %.0f %% (--hosts).",
+		assumed = append(assumed, fmt.Sprintf("The cluster has %s, sized for a peak load of at most %.0f %% (--hosts).",
 			DescribeHosts(s.Hosts), 100*assumedUse))
 	}
 	if s.IsPlaced = s.findPlacement() != nil; !s.IsPlaced {
-		assumed = append(assumed, "The VMs start spread evenly by their virtual CPUs, as it is not known where they ran.")
+		assumed = append(assumed, "The VMs are initially distributed by vCPU count, because their placement is unknown.")
 	}
 	return assumed, s.checkSizes()
 }
@@ -207,7 +207,7 @@ func (s *Site) checkSizes() error {
 	largest := slices.MaxFunc(s.Hosts, func(a, b Host) int { return cmp.Compare(a.Cores, b.Cores) })
 	for _, vm := range s.VMs {
 		if peak := peakOf(vm.Cores); peak > 1.1*largest.Cores {
-			return fmt.Errorf("%s used %.4g cores, and no host has more than %.4g: if the values are no cores, give --unit", vm.Name, peak, largest.Cores)
+			return fmt.Errorf("%s used %.4g cores, but no host has more than %.4g: if the values are not in cores, set --unit", vm.Name, peak, largest.Cores)
 		}
 	}
 	return nil
@@ -246,7 +246,7 @@ func (s *Site) findPlacement() []int {
 }
 
 // ErrMemory means that the VMs do not fit into the memory of the hosts.
-var ErrMemory = errors.New("the VMs do not fit into the hosts' memory: give --hosts with more, or a smaller --vm-memory")
+var ErrMemory = errors.New("not enough host memory: increase it in --hosts, or check --vm-memory")
 
 // spreadVMs puts each VM, the largest first, on the host with the fewest virtual CPUs for each core.
 func (s *Site) spreadVMs(hosts []simulate.Host) ([]int, error) {

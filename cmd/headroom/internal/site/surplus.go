@@ -25,7 +25,7 @@ func (s *Site) FindSurplus(setup *simulate.Setup, least int) (out Surplus, needs
 	case s.HostMemoryMiB() == 0:
 		return out, "--hosts with their memory"
 	case s.Steps() < daySteps:
-		return out, "the values of a whole day"
+		return out, "at least one day of data"
 	}
 	first, end := s.findBusiestWeek()
 	out.Since, out.Until = s.From.Add(time.Duration(first)*series.Step), s.From.Add(time.Duration(end)*series.Step)
