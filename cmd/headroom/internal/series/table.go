@@ -197,7 +197,8 @@ func (t *table) readFirstLines() (lines []line, err error) {
 }
 
 var (
-	sarTitle = regexp.MustCompile(`^Linux \S+ \(\S+\)\s`)
+	jsonStart = regexp.MustCompile(`^\[?\{\s*("\w+"\s*:|$)`)
+	sarTitle  = regexp.MustCompile(`^Linux \S+ \(\S+\)\s`)
 	// sadfValue is a line of sadf without -d, and sadfWideHeader that of `sadf -dh`, which names only the first CPU.
 	sadfValue      = regexp.MustCompile(`^\S+\t\d+\t[^\t]+\t(all|cpu\d+)\t%\w+\t`)
 	sadfWideHeader = regexp.MustCompile(`^# hostname;.*\[\.\.\.\]`)
@@ -208,6 +209,8 @@ func checkForm(lines []line) error {
 	switch {
 	case len(lines) == 0:
 		return errors.New("the input is empty")
+	case len(lines) > 1 && jsonStart.MatchString(lines[1].text):
+		return fmt.Errorf("line %d is not part of the JSON that follows: remove it", lines[0].number)
 	case sarTitle.MatchString(lines[0].text):
 		return errors.New("sar's text report is not supported: export a table with `sadf -d -- -u`")
 	case sadfValue.MatchString(lines[0].text):

@@ -35,12 +35,12 @@ func isNested(member json.RawMessage) bool {
 
 func isList(member json.RawMessage) bool { return bytes.HasPrefix(member, []byte("[")) }
 
-// readCell returns a string without its quotes, and anything else as it stands.
+// readCell returns a string without quotes and surrounding spaces, and any other value verbatim.
 func readCell(member json.RawMessage) (cell string) {
 	if json.Unmarshal(member, &cell) != nil {
 		return string(member)
 	}
-	return cell
+	return strings.TrimSpace(cell)
 }
 
 // unwrap calls use for each row in an object, or for the object if it is one. A row also gets the facts of the

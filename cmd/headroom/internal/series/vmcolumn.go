@@ -79,10 +79,13 @@ func (l *layout) canIdentifyVMs(column int, o *Options) bool {
 		return l.hasMachineHeader(column) && hasAny(l.headerWords(column), "id") && l.mostCellsAre(column, isWhole) && !l.isConstant(column)
 	}
 	key := row{cells: l.keys}.cell(column)
+	if l.hasMachineHeader(column) {
+		return true
+	}
 	if l.isComment(column) || slices.Contains(slices.Concat(otherNames, hostNames, otherTextNames, metricNames, partNames), key) {
 		return false
 	}
-	return l.hasMachineHeader(column) || l.containsKnownVM(column, o) || !l.isState(column)
+	return l.containsKnownVM(column, o) || !l.isState(column)
 }
 
 // hasMachineHeader reports whether a column has a header such as "Machine", "resName" or "instance_id".
