@@ -299,6 +299,10 @@ func TestManagedMoveWaitsForAnOperatorIfTheManagerIsAway(t *testing.T) {
 		if orphans := f.hosts[0].Orphans(); len(orphans) != 1 || !strings.Contains(orphans[0].Advice, "close") {
 			t.Fatalf("orphans: %+v", orphans)
 		}
+		problems := f.hosts[0].agent.health.Health().Problems
+		if !slices.ContainsFunc(problems, func(p api.HealthProblem) bool { return p.Code == "migration_stuck" }) {
+			t.Errorf("health lists %+v", problems)
+		}
 		for action, works := range map[string]bool{"destroy": false, "close": true} {
 			if err := f.hosts[0].Override(f.t.Context(), web, api.OverrideRequest{Action: action, By: "me", Evidence: "seen"}); (err == nil) != works {
 				t.Errorf("%s: %v", action, err)

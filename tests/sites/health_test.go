@@ -36,6 +36,7 @@ func TestHealthFollowsTheTruth(t *testing.T) {
 		"n_plus_1_lost":    addVMs(VMSpec{Name: "large", VCPUs: 1, Cores: 0.1, GiB: 48}),
 		"rule_broken":      addVMs(VMSpec{Name: "stray", VCPUs: 1, Cores: 0.1, GiB: 1, OnHosts: []string{"hv1"}}),
 		"vm_runs_twice":    addVMs(resident),
+		"sampler_limit":    addVMs(VMSpec{Name: "a", VCPUs: 1, GiB: 1}, VMSpec{Name: "b", VCPUs: 1, GiB: 1}, VMSpec{Name: "c", VCPUs: 1, GiB: 1}),
 		"drain_stuck": func(h *Host) func() {
 			h.AddVM(VMSpec{Name: "pinned", VCPUs: 1, Cores: 0.1, GiB: 1, IsPinned: true})
 			Ask[api.Drain](h, "PUT /drain", api.DrainRequest{})
@@ -60,6 +61,7 @@ func TestHealthFollowsTheTruth(t *testing.T) {
 		t.Run(code, func(t *testing.T) {
 			Run(t, mode, func(s *Site) {
 				s.Config.Planner.Strategy = "relieve"
+				s.Config.Sampling.MaxVMs = 2
 				hv1 := s.AddHost(HostSpec{Name: "hv1", Cores: 32, GiB: 32, VMs: []VMSpec{resident}})
 				hv2 := s.AddHost(HostSpec{Name: "hv2", Cores: 8, GiB: 64})
 				if s.Await(6*time.Minute, func() bool { return len(hv1.listProblemCodes()) > 0 }) {

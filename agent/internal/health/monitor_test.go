@@ -25,6 +25,7 @@ type testCluster struct {
 	t         *testing.T
 	hosts     []*testHost
 	events    []string
+	sleepers  []api.Sleeper
 	calls     atomic.Int64
 	isBlocked func(from, to *testHost) bool
 }
@@ -59,7 +60,7 @@ func (h *testHost) restart() {
 	var err error
 	h.Monitor, err = Open(Options{ID: planner.HostID(h.name), Name: h.name, Mesh: h, Hosts: h, Journal: &h.journal, Logger: slog.New(slog.DiscardHandler),
 		FindProblems: func(context.Context) []Problem { return h.problems }, FindDamage: func() []Problem { return nil },
-		DescribeHost: func() HostFacts { return h.facts }, ListSleepers: func() []api.Sleeper { return nil },
+		DescribeHost: func() HostFacts { return h.facts }, ListSleepers: func() []api.Sleeper { return c.sleepers },
 		Publish: func(e api.Event) {
 			p := e.Detail.(api.HealthProblem)
 			c.events = append(c.events, strings.TrimSpace(strings.TrimPrefix(e.Kind, "problem-")+" "+p.Code+" "+p.Host))
@@ -179,6 +180,17 @@ func TestNewReporterLearnsOfAHostThatIsDown(t *testing.T) {
 	runCluster(t, 3, func(c *testCluster) {
 		c.hosts[0].isNew, c.hosts[2].isDown = true, true
 		c.expectEvents("began host_unreachable hv2")
+	})
+}
+
+func TestSleepingHostIsAProblemOnlyIfItDoesNotWake(t *testing.T) {
+	runCluster(t, 3, func(c *testCluster) {
+		c.sleepers = []api.Sleeper{{ID: "hv9", Name: "hv9"}}
+		c.expectEvents()
+		c.sleepers[0].Problem = "it has not woken"
+		c.expectEvents("began host_not_waking hv9")
+		c.sleepers = nil
+		c.expectEvents("ended host_not_waking hv9")
 	})
 }
 
