@@ -79,7 +79,7 @@ func measureFootprint(ctx context.Context, vms int) (*footprint, error) {
 	return &used, nil
 }
 
-func must(t *testing.T, err error) {
+func failOnError(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,18 +91,18 @@ func runLargeHost(s *sites.Site, vms int) footprint {
 	h := s.AddHostWithoutAgent(sites.HostSpec{Name: "hv1", Cores: float64(vms + 12), GiB: float64(3*vms + 64)})
 	options := history.Options{Dir: s.T.TempDir(), Logger: slog.New(slog.DiscardHandler)}
 	store, err := history.Open(options)
-	must(s.T, err)
+	failOnError(s.T, err)
 	for i := range vms {
 		name := fmt.Sprint("vm", i)
 		domain := platform.Domain{ID: name, Name: name, PID: 1 << 23, VCPUs: 2, MemoryMiB: 2048, MaxMemoryMiB: 2048, Taps: []string{"tap-" + name}}
-		must(s.T, s.World.AddVM(h.Name, domain, func(time.Duration) float64 { return 0.2 }))
-		must(s.T, importPast(store, name))
+		failOnError(s.T, s.World.AddVM(h.Name, domain, func(time.Duration) float64 { return 0.2 }))
+		failOnError(s.T, importPast(store, name))
 	}
-	must(s.T, store.Close())
+	failOnError(s.T, store.Close())
 	debug.FreeOSMemory()
-	must(s.T, os.WriteFile("/proc/self/clear_refs", []byte("5"), 0)) // resets the peak RSS
+	failOnError(s.T, os.WriteFile("/proc/self/clear_refs", []byte("5"), 0)) // resets the peak RSS
 	store, err = history.Open(options)
-	must(s.T, err)
+	failOnError(s.T, err)
 	defer store.Close()
 	h.EditOptions = func(o *agent.Options) {
 		counters := &noisyCounters{Sampler: o.Sampler}
@@ -133,10 +133,10 @@ func importPast(store *history.Store, vm string) error {
 
 func readOwnCounter(t *testing.T, file, field string) (value float64) {
 	text, err := os.ReadFile("/proc/self/" + file)
-	must(t, err)
+	failOnError(t, err)
 	_, rest, _ := strings.Cut(string(text), "\n"+field+":")
 	_, err = fmt.Sscan(rest, &value)
-	must(t, err)
+	failOnError(t, err)
 	return value
 }
 

@@ -33,7 +33,7 @@ type tally struct {
 	FalseAlarms    int `json:"false_alarms"`
 }
 
-func (t tally) plus(o tally) tally {
+func (t tally) addTally(o tally) tally {
 	return tally{t.Mishaps + o.Mishaps, t.Panics + o.Panics, t.Unreported + o.Unreported,
 		t.RemediesFailed + o.RemediesFailed, t.WronglyTrusted + o.WronglyTrusted, t.FalseAlarms + o.FalseAlarms}
 }
@@ -52,13 +52,13 @@ type figures struct {
 
 func main() {
 	runner.MainAsTest(func() {
-		runner.Main(runner.Benchmark[figures]{Name: "lifecycle", Title: "A cluster's second year", Parts: []string{"mishaps", "footprint"}, Measure: measure,
+		runner.Main(runner.Benchmark[figures]{Name: "lifecycle", Title: "A cluster's second year", Parts: []string{"mishaps", "footprint"}, Measure: measureParts,
 			Summary: "Does a cluster report what goes wrong with its hosts, and do the printed remedies work? The program, its files and its network " +
 				"connections are real. The hosts are namespaces, their hypervisors are simulated, and systemd is a mock."})
 	})
 }
 
-func measure(ctx context.Context, run *runner.Run) (f figures, err error) {
+func measureParts(ctx context.Context, run *runner.Run) (f figures, err error) {
 	if *footprintVMs > 0 {
 		f.Footprint, err = measureFootprint(ctx, *footprintVMs)
 		return f, err
@@ -100,10 +100,10 @@ func (f *figures) playSequences(ctx context.Context, run *runner.Run) error {
 	for _, m := range mishaps {
 		var sum tally
 		for _, p := range players {
-			sum = sum.plus(p.results[m.name])
+			sum = sum.addTally(p.results[m.name])
 		}
 		table += sum.formatRow(m.name)
-		f.tally = f.plus(sum)
+		f.tally = f.addTally(sum)
 	}
 	run.Page.ShowSection("Mishaps", fmt.Sprintf(mishapsText, f.Sequences, mishapsPerSequence), table+f.formatRow("all"))
 	return nil

@@ -102,7 +102,7 @@ func (p *player) playMishap(m mishap) {
 		p.current.RemediesFailed = 1 - p.current.Unreported
 	}
 	p.judgeLogs()
-	p.results[m.name] = p.results[m.name].plus(p.current)
+	p.results[m.name] = p.results[m.name].addTally(p.current)
 }
 
 func (p *player) judgeTrust() {
