@@ -132,7 +132,7 @@ func (f *FarForecaster) chooseWork(list []VM, now time.Time) (*VM, func(*VM, tim
 // readWeek returns the last week of a VM without forecasts.
 func (f *FarForecaster) readWeek(v *VM, now time.Time) (FarForecasts, error) {
 	until := now.Truncate(farInterval)
-	from := until.Add(-weekSteps * farInterval)
+	from := until.Add(-(weekSteps + 1) * farInterval) // one more shows whether the VM ran before the week
 	var demand, levels [resourceCount]map[int64]float64
 	var errs []error
 	for _, r := range f.Resources {

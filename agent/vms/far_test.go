@@ -112,7 +112,7 @@ func TestAllWeeksAreReadBeforeAnyForecast(t *testing.T) {
 		}
 		weeks = append(weeks, got.Week.Means[CPU])
 	}
-	if len(weeks[0]) < weekSteps-1 || !slices.Equal(weeks[0], weeks[2]) {
+	if len(weeks[0]) != weekSteps || !slices.Equal(weeks[0], weeks[2]) {
 		t.Errorf("the first week has %d steps, and differs from that of the forecast", len(weeks[0]))
 	}
 }

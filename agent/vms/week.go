@@ -26,6 +26,7 @@ type Week struct {
 func (w Week) withIntervals(demand, levels *[resourceCount]map[int64]float64, from, until time.Time) *Week {
 	if oldest := until.Add(-weekSteps * farInterval); from.Before(oldest) {
 		from = oldest
+		_, w.isOn = demand[CPU][oldest.Add(-farInterval).Unix()]
 	}
 	for r := range w.Means {
 		w.Means[r] = slices.Clone(w.Means[r])
