@@ -206,14 +206,17 @@ func (db *database) checkSpace() error {
 	return checkFree(db.dir, need)
 }
 
-// close closes the database, which writes memory-mapped files. If there is no space for
-// them, it only syncs the logs, which the next start reads, and the database stays open
-// until the process ends.
+// close closes the database, which writes memory-mapped files. If they cannot be written, Badger
+// would retry forever. Then it only syncs the logs, which the next start reads, and the database
+// stays open until the process ends.
 func (db *database) close() error {
 	db.compacting.Lock()
 	defer db.compacting.Unlock()
 	if err := checkFree(db.dir, 3*db.options.memTable); errors.Is(err, ErrDiskFull) {
 		return errors.Join(fmt.Errorf("close %s: the next start reads its logs: %w", db.dir, err), classifyError(db.Sync()))
+	}
+	if err := unix.Faccessat(unix.AT_FDCWD, db.dir, unix.W_OK, unix.AT_EACCESS); err != nil { // deleted, or read-only
+		return errors.Join(fmt.Errorf("close %s: %w", db.dir, err), classifyError(db.Sync()))
 	}
 	return classifyError(db.DB.Close())
 }

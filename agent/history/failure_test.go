@@ -400,3 +400,14 @@ func TestKillLosesNothingThatWasFlushed(t *testing.T) {
 		}
 	}
 }
+
+func TestCloseReturnsAfterTheDirectoryWasDeleted(t *testing.T) {
+	dir := t.TempDir()
+	s, err := Open(Options{Dir: dir, Logger: discardLog()})
+	must(t, err)
+	must(t, s.PutBlob("unflushed", []byte("x")))
+	must(t, os.RemoveAll(dir))
+	if err := s.Close(); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("close: %v", err)
+	}
+}
