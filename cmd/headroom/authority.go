@@ -159,8 +159,8 @@ func (c *authorityCmd) run(ctx context.Context, done string, change func(context
 		return errors.New("no host answers: can this machine reach them at port 7947? If their addresses have changed, name one with --host")
 	}
 	if silent > asleep && done == "" { // a sleeper wakes by itself before its certificate ends
-		return fmt.Errorf("%d of %d hosts did not answer, and may have a certificate that expires: "+
-			"run this again when they are back, or remove those that are gone with `headroom revoke`", silent-asleep, len(hosts))
+		return fmt.Errorf("%d of %d hosts did not answer or reported an error, and may have a certificate that expires: "+
+			"fix the listed problems and run this again, or remove hosts that are gone with `headroom revoke`", silent-asleep, len(hosts))
 	}
 	if c.json {
 		return nil

@@ -45,7 +45,7 @@ func CheckHost(ctx context.Context, o Options) []Finding {
 	cfg, findings := checkConfig(o.ConfigPath)
 	m, sampler := checkSampler(cfg)
 	defer m.Close()
-	findings = append(findings, checkMachineID(), sampler, checkNetwork(cfg))
+	findings = append(findings, checkMachineID(), checkDiskSpace(cfg), sampler, checkNetwork(cfg))
 	findings = append(findings, checkCapacity(cfg, m)...)
 	findings = append(findings, checkPlatform(ctx, cfg, o)...)
 	findings = append(findings, checkMesh(cfg), checkAgent(ctx, o.Client))

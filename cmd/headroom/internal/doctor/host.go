@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 
+	"golang.org/x/sys/unix"
+
 	"headroom/agent/config"
 	"headroom/agent/host"
 	"headroom/agent/hypervisor/meters"
@@ -20,6 +22,27 @@ func checkMachineID() Finding {
 		return newFailure(check, "/etc/machine-id contains no machine ID", "run systemd-machine-id-setup; every host needs an ID of its own")
 	}
 	return newOK(check, string(b[:32]))
+}
+
+// checkDiskSpace does not ask the agent, which cannot start on a full disk.
+func checkDiskSpace(cfg config.Config) Finding {
+	const check = "disk space"
+	dir := cfg.Agent.DataDir
+	var stat unix.Statfs_t
+	err := unix.Statfs(dir, &stat)
+	if errors.Is(err, os.ErrNotExist) {
+		return newOK(check, dir+" does not exist yet")
+	}
+	if err != nil {
+		return newWarning(check, dir+": "+err.Error(), "run this command as root, and check agent.data_dir")
+	}
+	freeMiB := (int64(stat.Bavail) * stat.Bsize) >> 20
+	what := fmt.Sprintf("%d MiB free in %s", freeMiB, dir)
+	if freeMiB < int64(cfg.History.MinFree) {
+		return newFailure(check, fmt.Sprintf("%s, but history.min_free_mib is %d", what, cfg.History.MinFree),
+			"free space on that file system, but delete nothing in this directory")
+	}
+	return newOK(check, what)
 }
 
 // checkSampler opens the sampler as the agent does. The meters are for other checks; nil if
