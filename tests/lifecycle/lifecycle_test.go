@@ -35,6 +35,7 @@ var cases = map[string]func(cluster){
 	"renamed":           playRenamed,
 	"cloned":            playCloned,
 	"real-host":         playRealHost,
+	"unlisted":          playUnlisted,
 	"backups":           playBackups,
 }
 
@@ -233,6 +234,10 @@ func playCloned(c cluster) {
 	clone.CopyFrom(c.hv3)
 	out, _ := c.TryJoin(clone, "")
 	c.expectText(out, "hv4 has the machine ID of hv3")
+	clone.Configure("mesh", "bind", `"192.0.2.4:7946"`)
+	clone.Run("systemctl start headroom")
+	c.awaitProblem(clone, "id_conflict")
+	clone.Run("systemctl stop headroom; rm -r /var/lib/headroom")
 	clone.RenewMachineID()
 	c.expectFailure(clone, "systemctl start headroom", "headroom join")
 	c.Join(clone, "")
@@ -272,6 +277,20 @@ func playBackups(c cluster) {
 	c.expectFailure(c.Admin, "headroom renew --dir backup", "older than the last `headroom rotate`")
 	c.hv2.Run(restore)
 	c.Join(c.hv2, "")
+}
+
+// playUnlisted revokes a host whose certificate a copy of the CA directory has issued.
+func playUnlisted(c cluster) {
+	c.Admin.Run("cp -a headroom-ca backup")
+	const id = "0123456789abcdef0123456789abcdef"
+	stray := c.Install("hv4", 4)
+	c.Admin.Run("headroom cert host --id " + id + " --dir backup --out " + stray.dir + "/etc/headroom")
+	if !c.hv1.Accepts(stray) {
+		c.t.Fatalf("hv1 refuses the certificate before it is revoked")
+	}
+	c.expectFailure(c.Admin, "headroom revoke "+id, "--force")
+	c.Admin.Run("headroom revoke --force " + id)
+	c.expectRefused(stray)
 }
 
 func playMode(c cluster) {

@@ -2,6 +2,7 @@ package sites
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -78,4 +79,23 @@ func TestHealthFollowsTheTruth(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestApprovingTheNamedVMEndsWaitingAdvice(t *testing.T) {
+	Run(t, "advise", func(s *Site) {
+		hv1 := s.AddHost(newHost("hv1", newVM("a", 4, 6), newVM("b", 4, 6), newVM("c", 4, 6)))
+		hv2 := s.AddHost(newHost("hv2"))
+		s.AddHost(newHost("hv3")) // for N+1
+		time.Sleep(s.Config.Planner.ApprovalExpires.Duration + 10*time.Minute) // advice that stands must not expire
+		problems := Ask[api.Health](hv2, "GET /health", nil).Problems
+		i := slices.IndexFunc(problems, func(p api.HealthProblem) bool { return p.Code == "advice_waiting" })
+		if i < 0 {
+			s.T.Fatalf("only %+v are listed", problems)
+		}
+		_, vm, _ := strings.Cut(problems[i].Summary(), "migrating ")
+		Ask[api.AnswerReply](hv1, "POST /decisions/"+vm+"/approve", nil)
+		if !s.Await(10*time.Minute, func() bool { return len(hv2.listProblemCodes()) == 0 }) {
+			s.T.Errorf("%v remain", hv2.listProblemCodes())
+		}
+	})
 }
