@@ -85,7 +85,7 @@ func TestApprovingTheNamedVMEndsWaitingAdvice(t *testing.T) {
 	Run(t, "advise", func(s *Site) {
 		hv1 := s.AddHost(newHost("hv1", newVM("a", 4, 6), newVM("b", 4, 6), newVM("c", 4, 6)))
 		hv2 := s.AddHost(newHost("hv2"))
-		s.AddHost(newHost("hv3")) // for N+1
+		s.AddHost(newHost("hv3"))                                              // for N+1
 		time.Sleep(s.Config.Planner.ApprovalExpires.Duration + 10*time.Minute) // advice that stands must not expire
 		problems := Ask[api.Health](hv2, "GET /health", nil).Problems
 		i := slices.IndexFunc(problems, func(p api.HealthProblem) bool { return p.Code == "advice_waiting" })
