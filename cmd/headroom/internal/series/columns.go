@@ -190,10 +190,13 @@ func (l *layout) isProxmox() bool {
 	return slices.Contains(l.keys, "maxcpu") && slices.Contains(l.keys, "maxmem")
 }
 
-// findLabels returns the columns of text that no other use is known for. They may tell apart rows of one VM and time.
+// findLabels returns the unused columns with text or VM IDs. They may tell apart rows of one VM and time.
 func (l *layout) findLabels() []int {
 	return l.listColumns(func(i int) bool {
 		key := row{cells: l.keys}.cell(i)
+		if i != l.vm && (key == "vmid" || key == "vm id") {
+			return true
+		}
 		isKnown := slices.Contains([]int{l.timeOfDay, l.vm, l.host, l.part}, i) || slices.Contains(l.metrics, i) ||
 			slices.Contains(otherNames, key) || slices.Contains(otherTextNames, key)
 		isValue := slices.ContainsFunc(l.values, func(c valueColumn) bool { return c.index == i })

@@ -19,6 +19,7 @@ func TestMemorySizeIsFoundByTheWordsOfItsHeader(t *testing.T) {
 		{"max_mem", "1073741824", "1073741824", 1},
 		{"maxmem (GB)", "4", "4", 4},
 		{"Memory (GB),Memory size (GB)", "1,8", "1,8", 8},
+		{"Defined Memory", "512 MB", "512 MB", 0.5},
 		{"RAM", "32", "32", 0},
 		{"RAM (%)", "32", "32", 0},
 		{"RAM (GB)", "3.1", "3.7", 0},
@@ -37,6 +38,27 @@ func TestMemorySizeIsFoundByTheWordsOfItsHeader(t *testing.T) {
 	}
 }
 
+func TestThousandsSeparatorInMemorySizeIsNotGuessed(t *testing.T) {
+	for _, c := range []struct{ size, laterCPU, decimal, want string }{
+		{"16.384", "2", "", "--decimal"},
+		{"16,384", "2", "", "--decimal"},
+		{"16.384", "2", DecimalComma, "[16384 16384]"},
+		{"16.384", "0,5", "", "[16384 16384]"},
+		{"16,384", "0.5", "", "[16384 16384]"},
+		{"1.125 GB", "2", "", "[1152 1152]"},
+	} {
+		text := fill(fmt.Sprintf("time;vm;cpu;RAM (MB)\n<A>;a;1;%s\n<B>;a;%s;%[1]s", c.size, c.laterCPU))
+		var sizes []float64
+		_, err := Read(strings.NewReader(text), Options{Resource: CPU, NeedsMemory: true, Decimal: c.decimal}, func(v Value) error {
+			sizes = append(sizes, v.MemoryMiB)
+			return nil
+		})
+		if got := fmt.Sprint(sizes, err); !strings.Contains(got, c.want) {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
+
 func TestLayoutIsInferredOrRejected(t *testing.T) {
 	const dstat = "Dstat 0.7.2 CSV output\nCmdline:,dstat,Date:,31 Dec 2026 23:55:00 %s\nsystem,total cpu usage,\ntime,usr,idl\n" +
 		"31-12 23:55:00,9,50\n01-01 00:00:00,9,75"
@@ -47,6 +69,8 @@ func TestLayoutIsInferredOrRejected(t *testing.T) {
 		{`[{"time":<X>,"vm":" web1 ","cpu":"0.9 "},{"time":<Y>,"vm":"web1","cpu":1.16}]`, clean},
 		{"// usage\n" + `{"timestamps":[<X>,<Y>,1],"data":[1,2,3]}`, "line 1 is not part of the JSON"},
 		{"time,cpu,Machine\n<A>,0.5,a\n<B>,0.6,", "the VM name is missing"},
+		{"time,cpu\n<A>.628 MSK,1", "--timezone"},
+		{"time,vmid,name,cpu\n<A>,100,web,0.5\n<A>,101,web,0.6", `column "vmid" is "100" there and "101" here`},
 		{"time,cpu\n20-12 00:00:00,1", "--date"},
 		{"VM,Powerstate,Template,PowerOn,CPUs,Memory\nweb1,poweredOn,False,<A>,2,4096", "RVTools inventory"},
 		{"time,a,b,cpu\n" + strings.Repeat("<A>,x,y,0.5\n", headLines) + "<B>,x,z,0.5", `column "b" changes`},

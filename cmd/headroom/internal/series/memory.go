@@ -15,7 +15,7 @@ var (
 	// Any other header for the memory size has one of memoryWords, and otherwise only memorySizeWords and a unit.
 	memoryWords     = []string{"mem", "memory", "ram", "vram", "maxmem", "memsize", "memtotal", "arbeitsspeicher"}
 	memorySizeWords = []string{"max", "maximum", "total", "size", "capacity", "provisioned", "configured", "allocated", "assigned",
-		"installed", "vm", "guest", "in"}
+		"installed", "defined", "vm", "guest", "in"}
 	impliedMemoryUnits = map[string]string{"maxmem": "B", "memorymb": "MiB", "memorygb": "GiB"}
 )
 
@@ -94,6 +94,26 @@ func (l *layout) findMemoryUnit(column int) Unit {
 		implied = oneByte
 	}
 	return cmp.Or(l.findColumnUnit(column), inHeader, inCells, implied).asMemoryUnit()
+}
+
+// readMemoryMiB returns the memory size in a row, or 0 if it is unknown. Sizes in MiB or a smaller unit are usually
+// integers, so "16.384" is not assumed to have a decimal point, as other numbers are.
+func (r *reader) readMemoryMiB(row row) (float64, error) {
+	if r.memory == none {
+		return 0, nil
+	}
+	cell := row.cell(r.memory)
+	size, _ := splitNumber(cell)
+	mayBeGrouped := cmp.Or(size.unit, r.memoryUnit).Scale <= units.MiB || strings.Contains(cell, ",")
+	isAmbiguous := r.numbers.decimal == "" && mayBeGrouped && new(numberStyle).learn(cell)
+	switch {
+	case !isAmbiguous:
+		return r.readFact(row, r.memory, r.memoryUnit) / units.MiB, nil
+	case r.options.NeedsMemory:
+		return 0, fmt.Errorf("%q in %s may have a thousands separator: use --decimal comma if 1.024 means 1024, or --decimal point if 1,024 does",
+			cell, r.columnName(r.memory))
+	}
+	return 0, nil
 }
 
 // asMemoryUnit returns GiB for GB, and so on: hypervisors state memory sizes in binary units under either name.

@@ -29,6 +29,7 @@ type reader struct {
 	taken       quantity // what the values are
 	summary     int      // rows such as "Total"
 	repeated    int      // values for a time that had another one
+	repeatedAt  int      // the line of the first of them
 	unit        Unit     // of the first value
 }
 
@@ -59,6 +60,9 @@ func (r *reader) addRow(row row) error {
 	}
 	for i := 0; i < len(r.values) && r.numbers.decimal == ""; i++ {
 		r.needs.decimal = r.numbers.learn(row.cell(r.values[i].index)) || r.needs.decimal
+	}
+	if r.memory != none && r.numbers.decimal == "" {
+		r.needs.decimal = r.numbers.learn(row.cell(r.memory)) || r.needs.decimal
 	}
 	r.pending = append(r.pending, row)
 	r.pendingBytes += row.size()
@@ -110,7 +114,9 @@ func (r *reader) readRow(row row) error {
 		return err
 	}
 	v := Value{At: at, Line: row.line, VCPUs: r.readFact(row, r.vcpus, Unit{})}
-	v.MemoryMiB = r.readFact(row, r.memory, r.memoryUnit) / (1 << 20)
+	if v.MemoryMiB, err = r.readMemoryMiB(row); err != nil {
+		return err
+	}
 	for _, c := range r.values {
 		if v.Name, v.Host = c.series, cmp.Or(row.cell(r.host), c.host); r.vm != none {
 			v.Name = row.cell(r.vm)
@@ -286,5 +292,6 @@ func (r *reader) checkRepeat(first, second seenValue) error {
 		}
 	}
 	r.repeated++
+	r.repeatedAt = cmp.Or(r.repeatedAt, second.line)
 	return nil
 }

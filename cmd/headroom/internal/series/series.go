@@ -46,7 +46,7 @@ type Options struct {
 	AcceptsOther bool
 	// Series is the name of the wanted series. It selects a column if the columns are metrics of a single VM.
 	Series string
-	// NeedsMemory rejects a memory size column whose unit is unknown, instead of ignoring it.
+	// NeedsMemory rejects a memory size column whose unit or decimal separator is unknown, instead of ignoring it.
 	NeedsMemory bool
 	// IsVM reports whether a VM with this name exists. It may be nil.
 	IsVM func(name string) bool
@@ -209,7 +209,8 @@ func (r *reader) describe() []string {
 		notes = append(notes, "Ignored summary columns: "+r.quoteHeaders(r.summaries)+".")
 	}
 	if r.repeated > 0 {
-		notes = append(notes, fmt.Sprintf("Warning: conflicting values for the same VM and timestamp: at least %d.", r.repeated))
+		notes = append(notes, fmt.Sprintf("Warning: conflicting values for the same VM and timestamp: at least %d, starting at %s %d. "+
+			"VMs with the same name count as one VM, so make their names unique.", r.repeated, r.place, r.repeatedAt))
 	}
 	return notes
 }

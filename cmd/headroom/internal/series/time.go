@@ -19,7 +19,7 @@ const (
 var (
 	// clockPattern finds the time of day with its zone in a text.
 	clockPattern = regexp.MustCompile(`(?i)(?:^|[\sT_,]+)(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)?[\s\x{a0}\x{202f}]*([ap]\.?m\b\.?)?\s*` +
-		`(?:(?:UTC|GMT)?([-+]\d\d?):?(\d\d)?(?: [A-Z]{3,5}\b)?|(Z|(?-i:[A-Z]{1,3}[CT]))\b)?`)
+		`(?:(?:UTC|GMT)?([-+]\d\d?):?(\d\d)?(?: [A-Z]{3,5}\b)?|(Z|(?-i:[A-Z]{1,3}[CT]|MSK|WIB|WITA))\b)?`)
 	compactPattern  = regexp.MustCompile(`^(20\d\d)(\d\d)(\d\d)(?:[T_ ]?(\d\d)(\d\d)(\d\d)?(Z|[-+]\d+)?)?$`)
 	datePattern     = regexp.MustCompile(`^(?:\pL{2,9}\.?,? )??(\d{1,4}|\pL{3,9})([-./ ]) *(\d\d?|\pL{3,9})[-./, ]+(\d{1,4})\.?$`)
 	yearlessPattern = regexp.MustCompile(`^(\d\d)[-/](\d\d)$`)
