@@ -114,7 +114,7 @@ generate: ## compile the eBPF programs; needs clang 14
 verify-generate: generate ## check that the committed eBPF objects match their sources
 	@git diff --exit-code -- bpf tests/bench || { echo "the eBPF objects differ from their sources: run make generate with clang 14 and commit the result"; exit 1; }
 
-promises: ## at a release: add what the code offers and writes now to the promises that tests/compat holds (RELEASE=NAME)
+promises: ## at a release: record the current interfaces and data formats in tests/compat (RELEASE=NAME)
 	@test -n "$(RELEASE)" || { echo "name the release: make promises RELEASE=v1.2.3"; exit 1; }
 	$(GO) test -count 1 ./tests/compat -release $(RELEASE)
 	$(GO) test -count 1 ./agent ./cmd/headroom -run TestReleased -release $(RELEASE)
@@ -182,7 +182,7 @@ bench-xen: deps deb ## measure the package on two Debian hosts with Xen; takes h
 	@$(GO) run ./tests/bench/xen -doc tests/bench/results/xen.md $(ARGS)
 
 SCHEMA ?=
-bench-managers: deps build deb ## measure on a real cluster of Incus and on a stand-in for Proxmox VE (SCHEMA=FILE, REPLIES=DIR, ARGS='-only advice -out FILE' for a part)
+bench-managers: deps build deb ## measure on a real cluster of Incus and on a mock of Proxmox VE (SCHEMA=FILE, REPLIES=DIR, ARGS='-only advice -out FILE' for a part)
 	@.ci/deps machines
 	@$(GO) run ./tests/bench/managers -schema "$(SCHEMA)" -replies "$(REPLIES)" -doc tests/bench/results/managers.md $(ARGS)
 

@@ -201,4 +201,4 @@
       loop: "{{ [] if returning is skipped else (returning.stdout | from_json).vms | selectattr('state', 'eq', 'advised') | selectattr('host', 'in', groups.hypervisors) | list }}"
       loop_control: {label: "{{ item.name }}"}
       register: moved
-      failed_when: moved.rc not in [0, 5]   # 5: those before it have taken the room
+      failed_when: moved.rc not in [0, 5]   # 5: earlier VMs have used up the capacity

@@ -20,14 +20,14 @@ type Past struct {
 func LearnPast(cores []float32) (*Past, error) {
 	f, err := predict.New(predict.NextDay())
 	if err != nil {
-		return nil, fmt.Errorf("learn the past: %w", err)
+		return nil, fmt.Errorf("train on the history: %w", err)
 	}
 	for _, x := range cores {
 		f.Observe(float64(x))
 	}
 	state, err := f.MarshalBinary()
 	if err != nil {
-		return nil, fmt.Errorf("learn the past: %w", err)
+		return nil, fmt.Errorf("train on the history: %w", err)
 	}
 	return &Past{week: slices.Clone(cores[max(0, len(cores)-planner.PastSteps):]), forecaster: state}, nil
 }

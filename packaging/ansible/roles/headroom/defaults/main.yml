@@ -1,6 +1,6 @@
 # All paths are on the machine that runs Ansible.
 
-# The folder with the secrets of the cluster. It has no default, so that no second cluster is made by
+# The directory with the secrets of the cluster. It has no default, so that no second cluster is made by
 # accident. The first run creates it. Keep it, and keep it secret.
 headroom_ca_dir: ""
 
