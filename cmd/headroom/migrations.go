@@ -74,8 +74,16 @@ func migrationsTable(w *tabwriter.Writer, list []api.Migration) {
 	writeRow(w, "STARTED", "VM", "FROM", "TO", "ROLE", "ATTEMPT", "STATE", "COPY(s)", "DOWNTIME(ms)", "LEAD(s)", "CAUSE", "REASON")
 	for _, m := range list {
 		writeRow(w, words.Time(m.Started), cmp.Or(m.VMName, m.VM), m.From, m.To, m.Role, itoa(int(m.Attempt)), migrationState(m),
-			words.Optional(m.CopyS, "%.2f"), words.Optional(m.BlackoutMS, "%.0f"), words.Optional(m.LeadS, "%.1f"), m.Cause, words.OrAbsent(m.Reason))
+			words.Optional(m.CopyS, "%.2f"), words.Optional(m.BlackoutMS, "%.0f"), words.Optional(m.LeadS, "%.1f"), describeCause(m), words.OrAbsent(m.Reason))
 	}
+}
+
+// describeCause says who started a migration, and for what if the record has that.
+func describeCause(m api.Migration) string {
+	if m.Purpose == "" {
+		return m.Cause
+	}
+	return m.Cause + "/" + string(m.Purpose)
 }
 
 // migrationState is how far a migration is, or how it ended.

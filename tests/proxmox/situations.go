@@ -52,7 +52,7 @@ var moveSituations = []Situation{
 	{Name: "the planner ends contention", mode: "auto", home: "h1", orders: 1,
 		guest:   func(g *guest) { g.isBusy, g.config["tags"] = true, "headroom.host.must-not.h2" },
 		prepare: hasNeighbour(func(g *guest) { g.isBusy, g.config["tags"] = true, "headroom.pin" }), isUnready: true,
-		play: inOrder(hasMoved, expectOutput("h0", "migrations", "planner"), expectOutput("h0", "explain web", "(?s)web.*<nil>"))},
+		play: inOrder(hasMoved, expectOutput("h0", "migrations", "planner/contention"), expectOutput("h0", "explain web", "(?s)web.*<nil>"))},
 	{Name: "a drain", guest: withTags("headroom.host.h0;headroom.host.h2"), home: "h2", orders: 1,
 		play: inOrder(expectOutput("h0", "drain --dry-run", "web.*h2"), expectOutput("h0", "drain --wait --timeout 2m", "<nil>"))},
 	{Name: "room is counted",
