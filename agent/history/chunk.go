@@ -168,8 +168,9 @@ func appendRuns(b []byte, slots []uint8) []byte {
 	return append(binary.AppendUvarint(b, count), runs...)
 }
 
-// decodeColumns is the inverse of appendColumns. Unknown signals are an error.
-func decodeColumns(b []byte) (*columns, error) {
+// decodeColumns is the inverse of appendColumns. Unknown signals are an error. If any signals are named, the columns
+// of the others are skipped.
+func decodeColumns(b []byte, only ...Signal) (*columns, error) {
 	r := &payloadReader{b: b}
 	out := &columns{}
 	used := r.readUvarint(uint64(numSignals))
@@ -179,7 +180,12 @@ func decodeColumns(b []byte) (*columns, error) {
 		if r.err == nil && (!s.Valid() || int(s) <= before) {
 			r.setError("signal %d is not known or out of order", s)
 		}
-		c := r.readColumn()
+		var c *column
+		if len(only) == 0 || slices.Contains(only, s) {
+			c = r.readColumn()
+		} else {
+			r.skipColumn()
+		}
 		if r.err != nil {
 			return nil, r.err
 		}
@@ -266,6 +272,20 @@ func (r *payloadReader) readColumn() *column {
 	return c
 }
 
+func (r *payloadReader) skipColumn() {
+	const numbersOfSpread = 4
+	perPoint := 1 + numbersOfSpread*int(r.readByte())
+	left := perPoint * len(r.readRuns())
+	for i, b := range r.b {
+		left -= int(^b >> 7) // only the last byte of a varint has no high bit
+		if left == 0 {
+			r.b = r.b[i+1:]
+			return
+		}
+	}
+	r.setError("it ends early")
+}
+
 func (r *payloadReader) readSpreads(c *column) {
 	c.spreads = make([]spread, len(c.slots))
 	for i := range c.spreads {
@@ -300,6 +320,7 @@ func (r *payloadReader) readRuns() []uint8 {
 		if r.err != nil {
 			return nil
 		}
+		slots = slices.Grow(slots, int(length))
 		for range length {
 			slots = append(slots, uint8(at))
 			at++
@@ -315,10 +336,10 @@ const maxChunk = numSignals * (chunkPoints*5*10 + 400)
 func encodeChunk(cols *columns) []byte { return encodeFrame(frameChunk, appendColumns(nil, cols)) }
 
 // decodeChunk is the inverse of encodeChunk. Every error wraps ErrCorrupt.
-func decodeChunk(b []byte) (*columns, error) {
+func decodeChunk(b []byte, only ...Signal) (*columns, error) {
 	payload, err := decodeFrame(frameChunk, b, maxChunk)
 	if err != nil {
 		return nil, err
 	}
-	return decodeColumns(payload)
+	return decodeColumns(payload, only...)
 }

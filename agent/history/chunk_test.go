@@ -48,6 +48,11 @@ func TestChunkIsReadAsWritten(t *testing.T) {
 		if diff := cmp.Diff(want, got, compareUnexported); diff != "" {
 			t.Fatal(diff)
 		}
+		signal := rapid.SampledFrom(Signals()).Draw(t, "only")
+		one, err := decodeChunk(encodeChunk(want), signal)
+		if err != nil || !cmp.Equal(want[signal], one[signal], compareUnexported) {
+			t.Fatalf("%s alone differs: %v", signal, err)
+		}
 	})
 }
 

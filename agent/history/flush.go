@@ -289,15 +289,15 @@ func (s *Store) copySealable() []sealedChunk {
 	return out
 }
 
-// readChunk reads a stored chunk. It is empty if there is none, or if it is damaged.
-func (s *Store) readChunk(key []byte) (*columns, error) {
+// readChunk reads a stored chunk, or only some of its signals. It is empty if there is none, or if it is damaged.
+func (s *Store) readChunk(key []byte, only ...Signal) (*columns, error) {
 	value, ok, err := s.db.get(key)
 	if err != nil && errors.Is(err, ErrClosed) {
 		return nil, err
 	}
 	if err == nil && ok {
 		var cols *columns
-		if cols, err = decodeChunk(value); err == nil {
+		if cols, err = decodeChunk(value, only...); err == nil {
 			return cols, nil
 		}
 	}

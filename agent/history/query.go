@@ -132,7 +132,7 @@ func (s *Store) readPoints(name string, signals []Signal, tier int, first, last 
 	}
 	points := map[Signal][]Point{}
 	for c := first / chunkPoints; c <= (last-1)/chunkPoints; c++ {
-		stored, err := s.readChunk(chunkKey(seconds, c, id))
+		stored, err := s.readChunk(chunkKey(seconds, c, id), signals...)
 		if err != nil {
 			return nil, err
 		}
