@@ -52,7 +52,8 @@ type figures struct {
 
 func main() {
 	runner.MainAsTest(func() {
-		runner.Main(runner.Benchmark[figures]{Name: "lifecycle", Title: "A cluster's second year", Parts: []string{"mishaps", "footprint"}, Measure: measureParts,
+		runner.Main(runner.Benchmark[figures]{Name: "lifecycle", Title: "A cluster's second year", Parts: []string{"mishaps", "footprint"},
+			Measure: measureParts,
 			Summary: "Does a cluster report what goes wrong with its hosts, and do the printed remedies work? The program, its files and its network " +
 				"connections are real. The hosts are namespaces, their hypervisors are simulated, and systemd is a mock."})
 	})
