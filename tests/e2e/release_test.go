@@ -13,7 +13,8 @@ import (
 )
 
 // TestReleasesWorkTogether runs each release on one host. Its planner sends a VM to a newer
-// agent, whose planner sends it back, and then the host is upgraded with its data.
+// agent, whose planner sends it back, and then the host is upgraded with its data. With the latest release,
+// each host also gets its VM back after a drain.
 func TestReleasesWorkTogether(t *testing.T) {
 	require.Asked(t, require.History)
 	for commit, capacity := range map[string]string{"5d685a2": "h0: its agent is too old", "0714727": "WITHOUT", "b2f7c35": "WITHOUT"} {
@@ -25,7 +26,7 @@ func TestReleasesWorkTogether(t *testing.T) {
 func playBesideRelease(t *testing.T, commit, capacity string) {
 	release := buildRelease(t, commit)
 	knowsOperators := commit != "5d685a2" && commit != "0714727"
-	c := requireQuickCluster(t, nil)
+	c := requireCluster(t, "auto", makeQuickSettings(nil))
 	older, newer := c.Nodes[0], c.Nodes[1]
 	// Only these two hosts take VMs.
 	awaitAnswer(t, c.Nodes[2], "drain", "drained")
@@ -40,6 +41,10 @@ func playBesideRelease(t *testing.T, commit, capacity string) {
 		awaitAnswer(t, from, "drain --wait --timeout 80s", "drained and empty")
 		checkRunsOn(t, c, "web", to.Host.Name())
 		awaitAnswer(t, from, "undrain", "not drained")
+	}
+	if commit == "b2f7c35" {
+		checkDrainAndReturn(t, c, older, newer)
+		checkDrainAndReturn(t, c, newer, older)
 	}
 	awaitAnswer(t, newer, "capacity", capacity)
 
@@ -66,6 +71,16 @@ func playBesideRelease(t *testing.T, commit, capacity string) {
 		all, err := newer.Client.Capacity(t.Context())
 		return err == nil && len(all.Silent) == 0
 	})
+}
+
+// checkDrainAndReturn ends with a manual migration, which makes the other host the VM's home.
+func checkDrainAndReturn(t *testing.T, c *cluster.Cluster, home, other *cluster.Node) {
+	t.Helper()
+	awaitAnswer(t, home, "drain --wait --timeout 80s", "drained and empty")
+	awaitAnswer(t, home, "undrain --return", "returned")
+	checkRunsOn(t, c, "web", home.Host.Name())
+	awaitAnswer(t, home, "migrate web "+other.Host.Name())
+	awaitAnswer(t, other, "vms", "web running")
 }
 
 // operatorSeat runs the current program in the network of a node, without the node's socket.
@@ -109,7 +124,7 @@ func restartWith(t *testing.T, c *cluster.Cluster, n *cluster.Node, program stri
 		t.Fatal(err)
 	}
 	n.Program = program
-	if err := c.Configure("advise", map[string]string{"forecast.warmup": "5", "planner.move_price": ""}); err != nil {
+	if err := c.Configure("auto", map[string]string{"forecast.warmup": "5", "planner.move_price": ""}); err != nil {
 		t.Fatal(err)
 	}
 	if err := n.Start(t.Context()); err != nil {
