@@ -259,6 +259,10 @@ func mergeColumns(stored, fresh *column) *column {
 	return stored
 }
 
+func (s *Store) hasChunkEnded(tier int, chunk, now int64) bool {
+	return (chunk+1)*chunkPoints*s.steps[tier]+sealDelay*s.steps[0] <= now
+}
+
 // copySealable copies the open chunks that have ended, or that are too many.
 func (s *Store) copySealable() []sealedChunk {
 	s.mu.Lock()
@@ -269,12 +273,10 @@ func (s *Store) copySealable() []sealedChunk {
 	for _, m := range s.active {
 		for t, heads := range m.openChunks {
 			for i, h := range heads {
-				over := (h.chunk+1)*chunkPoints*s.steps[t]+sealDelay*s.steps[0] <= now
-				if !(over || all || len(heads)-i > maxOpenChunks) || !h.isLogged() {
+				isDue := s.hasChunkEnded(t, h.chunk, now) || len(heads)-i > maxOpenChunks
+				isUrgent := all || h.bypassesLog
+				if !h.isLogged() || !isUrgent && (!isDue || len(out) >= maxSealedPerFlush) {
 					continue
-				}
-				if len(out) == maxSealedPerFlush && !all {
-					return out
 				}
 				w := sealedChunk{vm: m, tier: t, source: h, changes: h.changes}
 				for sig, c := range h.cols {

@@ -37,10 +37,16 @@ func (s *Store) Import(k Key, points []Point) error {
 	m.savedLast = -1
 	oldest := now.Add(-s.opt.Tiers[tier].Keep)
 	for i, p := range points {
-		if p.At.After(oldest) {
-			m.put(tier, k.Signal, buckets[i], values[i], true)
-			m.last = max(m.last, p.At.Unix())
+		if !p.At.After(oldest) {
+			continue
 		}
+		chunk := buckets[i] / chunkPoints
+		hasEnded := s.hasChunkEnded(tier, chunk, now.Unix())
+		m.put(tier, k.Signal, buckets[i], values[i], !hasEnded)
+		if hasEnded {
+			m.openChunk(tier, chunk).bypassesLog = true
+		}
+		m.last = max(m.last, p.At.Unix())
 	}
 	return nil
 }

@@ -37,6 +37,9 @@ func TestImportedPointsAreLikeOwnOnes(t *testing.T) {
 	must(t, s.Close())
 	s = openTest(t, dir, c, func(o *Options) { o.Tiers = DefaultTiers() })
 	check("after a restart")
+	if open := s.vms[k.VM].openChunks[len(s.steps)-1]; len(open) > 2 {
+		t.Errorf("the restart has loaded %d imported chunks into memory", len(open))
+	}
 	if err := s.Import(k, []Point{{At: c.Now().Add(time.Hour), Mean: 1}}); !errors.Is(err, ErrBadSample) {
 		t.Errorf("a point of the future: %v", err)
 	}

@@ -55,6 +55,10 @@ func rank95(n int) int { return (95*n+99)/100 - 1 }
 
 // openChunk is a chunk in memory that still gets points.
 type openChunk struct {
+	// bypassesLog is set if points were imported after the chunk's end. The next flush writes the chunk itself,
+	// because a restart would load weeks of logged points into memory.
+	bypassesLog bool
+
 	chunk    int64
 	cols     columns
 	unlogged [numSignals][2]uint64 // slots that the log does not have yet
