@@ -84,8 +84,18 @@ func adviseOnSurplus(c *api.Capacity, err error, idleWatts float64) []string {
 		return []string{unknown + " while a host is unreachable, takes no VMs or has a planned drain, or with more than 64 hosts."}
 	case c.Surplus.HostHours == 0:
 		return c.Surplus.Explain(idleWatts)
+	case isMostlyYoung(c):
+		return []string{unknown + " until most VMs have a week of history."}
 	}
 	return append(c.Surplus.Explain(idleWatts), c.Explain()...)
+}
+
+func isMostlyYoung(c *api.Capacity) bool {
+	vms := 0
+	for _, host := range c.Hosts {
+		vms += host.VMs
+	}
+	return 2*c.YoungVMs > vms
 }
 
 func reportTable(w *tabwriter.Writer, r *api.ClusterReport, advice []string) {
