@@ -21,8 +21,8 @@ const (
 	historyVMs  = 100 // on each of three hosts
 	historyTime = 90 * units.Day
 	reportTime  = 30 * units.Day
-	// warmUpTime lets the agents read ahead after their start.
-	warmUpTime = 45 * time.Second
+	// maxWarmUp is how long the agents may read ahead after their start.
+	maxWarmUp = 3 * time.Minute
 )
 
 var historyHosts = []string{"hv1", "hv2", "hv3"}
@@ -46,19 +46,11 @@ func measureHistory(ctx context.Context, f *figures) (err error) {
 			return err
 		}
 	}
-	time.Sleep(warmUpTime)
 	client := c.Hosts[1].Client
-	month, errMonth := timeRequests(func() error {
-		r, err := client.ClusterReport(ctx, reportTime)
-		if err != nil {
-			return err
-		}
-		a, vms := r.Assessment, historyVMs*len(c.Hosts)
-		if len(a.Missing) > 0 || a.SizedVMs != vms || len(a.Migrations) != vms {
-			return fmt.Errorf("the report covers only %d VMs and %d migrations: %v", a.SizedVMs, len(a.Migrations), a.Missing)
-		}
-		return nil
-	})
+	if f.FirstReportSeconds, err = awaitFirstReport(ctx, client); err != nil {
+		return err
+	}
+	month, errMonth := timeRequests(func() error { return requestReport(ctx, client) })
 	timeline, errTimeline := timeRequests(func() error {
 		t, err := client.VMTimeline(ctx, "web1", api.Period{From: time.Now().Add(-historyTime), To: time.Now()})
 		if err == nil && (len(t.Missing) > 0 || len(t.Series) < 8) {
@@ -70,6 +62,28 @@ func measureHistory(ctx context.Context, f *figures) (err error) {
 		return err
 	}
 	f.ReportSeconds, f.HistoryMillis = new(month.Seconds()), new(1000*timeline.Seconds())
+	return nil
+}
+
+// awaitFirstReport returns after how many seconds the report is complete.
+func awaitFirstReport(ctx context.Context, client *api.Client) (*float64, error) {
+	fmt.Fprintln(os.Stderr, "the history is stored, and the agents run")
+	for began := time.Now(); ; time.Sleep(5 * time.Second) {
+		if err := requestReport(ctx, client); err == nil || ctx.Err() != nil || time.Since(began) > maxWarmUp {
+			return new(time.Since(began).Seconds()), err
+		}
+	}
+}
+
+func requestReport(ctx context.Context, client *api.Client) error {
+	r, err := client.ClusterReport(ctx, reportTime)
+	if err != nil {
+		return err
+	}
+	a, vms := r.Assessment, historyVMs*len(historyHosts)
+	if len(a.Missing) > 0 || a.SizedVMs != vms || len(a.Migrations) != vms {
+		return fmt.Errorf("the report covers only %d VMs and %d migrations: %v", a.SizedVMs, len(a.Migrations), a.Missing)
+	}
 	return nil
 }
 

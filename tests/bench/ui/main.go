@@ -15,16 +15,17 @@ import (
 
 // figures is what the command prints. A figure that was not measured is null.
 type figures struct {
-	ClusterSeconds   *float64 `json:"cluster_1000_hosts_s"`
-	PageMillis       *float64 `json:"page_data_visible_ms"`
-	PageBytes        *float64 `json:"page_bytes"`
-	ManyVMsMillis    *float64 `json:"page_10000_vms_ms"`
-	ReportSeconds    *float64 `json:"report_month_s"`
-	HistoryMillis    *float64 `json:"history_90d_ms"`
-	PagesTested      *float64 `json:"pages_tested"`
-	BrowserErrors    *float64 `json:"browser_errors"`
-	PromtoolErrors   *float64 `json:"promtool_errors"`
-	InfluxPointsLost *float64 `json:"influx_points_lost"`
+	ClusterSeconds     *float64 `json:"cluster_1000_hosts_s"`
+	PageMillis         *float64 `json:"page_data_visible_ms"`
+	PageBytes          *float64 `json:"page_bytes"`
+	ManyVMsMillis      *float64 `json:"page_10000_vms_ms"`
+	ReportSeconds      *float64 `json:"report_month_s"`
+	FirstReportSeconds *float64 `json:"first_report_s"`
+	HistoryMillis      *float64 `json:"history_90d_ms"`
+	PagesTested        *float64 `json:"pages_tested"`
+	BrowserErrors      *float64 `json:"browser_errors"`
+	PromtoolErrors     *float64 `json:"promtool_errors"`
+	InfluxPointsLost   *float64 `json:"influx_points_lost"`
 }
 
 func main() {
@@ -52,7 +53,7 @@ const method = `- The 1,000 hosts are simulated, and their connections are real:
 - All pages are opened at the width of a desktop and of a phone, also after the agent has died. A browser error is a script that fails, something that the content policy forbids, or a page that is wider than its window.
 - The report and the history come from three agents in one process, with 100 VMs each and 90 days of all signals on disk.
   Each has 3,000 synthetic decisions of the last month, in which every VM migrated once.
-  It is the median of five requests, 45 s after their start.
+  Agents cache daily totals after their start. The times are medians of five requests after the first complete report.
 - promtool checks the metrics of three simulated hosts. 18,000 points go to a real InfluxDB, which is down for a while in the middle.
 `
 
@@ -68,6 +69,7 @@ func (f *figures) table() string {
 		{"largest page, in bytes", f.PageBytes},
 		{"page of 10,000 VMs visible, in ms", f.ManyVMsMillis},
 		{"report of 30 days, in s", f.ReportSeconds},
+		{"first complete report after the agents' start, in s", f.FirstReportSeconds},
 		{"history of a VM for 90 days, in ms", f.HistoryMillis},
 		{"pages opened", f.PagesTested},
 		{"browser errors", f.BrowserErrors},
