@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"math/bits"
 	"slices"
 )
 
@@ -276,35 +277,58 @@ func (r *payloadReader) skipColumn() {
 	const numbersOfSpread = 4
 	perPoint := 1 + numbersOfSpread*int(r.readByte())
 	left := perPoint * len(r.readRuns())
-	for i, b := range r.b {
-		left -= int(^b >> 7) // only the last byte of a varint has no high bit
+	// Only the last byte of a varint has no high bit.
+	const highBits = 0x8080808080808080
+	rest := r.b
+	for left > 8 && len(rest) >= 8 {
+		left -= bits.OnesCount64(^binary.LittleEndian.Uint64(rest) & highBits)
+		rest = rest[8:]
+	}
+	for i, b := range rest {
+		left -= int(^b >> 7)
 		if left == 0 {
-			r.b = r.b[i+1:]
+			r.b = rest[i+1:]
 			return
 		}
 	}
 	r.setError("it ends early")
 }
 
-func (r *payloadReader) readSpreads(c *column) {
-	c.spreads = make([]spread, len(c.slots))
-	for i := range c.spreads {
-		c.spreads[i].n = uint32(r.readUvarint(math.MaxUint32))
-		if r.err == nil && c.spreads[i].n == 0 {
-			r.setError("a point of no samples")
+// readUvarints fills a slice. It is much faster than readUvarint for each number.
+func (r *payloadReader) readUvarints(numbers []uint64, limit uint64) {
+	rest := r.b
+	for i := range numbers {
+		v, n := binary.Uvarint(rest)
+		if n <= 0 || v > limit {
+			r.setError("a number is missing or above %d", limit)
+			return
 		}
+		numbers[i] = v
+		rest = rest[n:]
 	}
-	for i := range c.spreads {
-		c.spreads[i].min = r.addDifference(c.mean[i], -int64(r.readUvarint(2*maxValue)))
-	}
-	for i := range c.spreads {
-		c.spreads[i].max = r.addDifference(c.mean[i], int64(r.readUvarint(2*maxValue)))
-	}
-	for i := range c.spreads {
-		w := &c.spreads[i]
-		if w.p95 = r.addDifference(w.max, -int64(r.readUvarint(2*maxValue))); r.err == nil && w.p95 < w.min {
+	r.b = rest
+}
+
+func (r *payloadReader) readSpreads(c *column) {
+	var samples, belowMean, aboveMean, belowMax [chunkPoints]uint64
+	n := len(c.slots)
+	r.readUvarints(samples[:n], math.MaxUint32)
+	r.readUvarints(belowMean[:n], 2*maxValue)
+	r.readUvarints(aboveMean[:n], 2*maxValue)
+	r.readUvarints(belowMax[:n], 2*maxValue)
+	c.spreads = make([]spread, n)
+	for i, mean := range c.mean {
+		highest := mean + int64(aboveMean[i])
+		w := spread{min: mean - int64(belowMean[i]), max: highest, p95: highest - int64(belowMax[i]), n: uint32(samples[i])}
+		switch {
+		case w.n == 0:
+			r.setError("a point of no samples")
+		case w.min < -maxValue || w.max > maxValue:
+			r.setError("value out of range")
+		case w.p95 < w.min:
 			r.setError("p95 below the minimum")
 		}
+		c.spreads[i] = w
 	}
 }
 

@@ -19,7 +19,7 @@ const (
 // signalsOf has the signals of each metric. A later one fills the gaps of an earlier one.
 var signalsOf = map[api.Metric][]history.Signal{
 	api.MetricCPU:            {history.CPUUsed, history.CPUDemand},
-	MetricDemand:             {history.CPUDemand, history.CPUUsed},
+	MetricDemand:             {history.CPUDemand},
 	api.MetricCPUWait:        {history.CPUWait},
 	api.MetricMemoryUsed:     {history.Memory},
 	api.MetricMemoryResident: {history.RSS},

@@ -32,6 +32,10 @@ func newResampler(g Grid, step, interval time.Duration, markers []history.Point)
 // findSteps is Grid.StepsWithin for a point, without the cost of time arithmetic.
 func (s *resampler) findSteps(p *history.Point) (first, end int) {
 	offset := p.At.Unix() - s.grid.From.Unix()
+	const coarse = int64(CoarseStep / time.Second)
+	if s.step == CoarseStep && s.grid.Step == CoarseStep { // the case of long periods; a constant divides much faster
+		return max(0, int(offset/coarse)), min(s.grid.Len, int((offset+2*coarse-1)/coarse))
+	}
 	gridStep, pointStep := int64(s.grid.Step/time.Second), int64(s.step/time.Second)
 	return max(0, int(offset/gridStep)), min(s.grid.Len, int((offset+pointStep+gridStep-1)/gridStep))
 }
