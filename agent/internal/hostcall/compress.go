@@ -2,10 +2,11 @@ package hostcall
 
 import (
 	"bytes"
-	"compress/gzip"
 	"context"
 	"fmt"
 	"io"
+
+	"github.com/klauspost/compress/gzip"
 
 	"headroom/mesh"
 )

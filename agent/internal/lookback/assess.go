@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 
+	"golang.org/x/sync/errgroup"
+
 	"headroom/agent/api"
 	"headroom/agent/internal/assessment"
 	"headroom/agent/internal/hostcall"
@@ -140,27 +142,43 @@ func (s *Service) answerLoad(_ context.Context, r request) (assessment.Host, err
 	return h, nil
 }
 
+// stayReaders is how many VMs one request reads at a time. Their demand is most of what a report reads.
+const stayReaders = 4
+
 func (s *Service) answerDisplaced(ctx context.Context, r request) (assessment.Displaced, error) {
 	out := assessment.Displaced{Load: assessment.NewLoad(r.Grid)}
-	host, err := s.reader.ReadHost(r.Grid)
+	hostSeconds, err := s.reader.ReadHostSeconds(r.Grid)
 	if err != nil {
 		return out, err
 	}
-	for _, stay := range r.Stays {
+	var mu sync.Mutex // guards out.Load
+	addStay := func(stay assessment.Stay) error {
 		first, end := r.Grid.StepsWithin(stay.From, stay.To)
 		g := usage.Grid{From: r.Grid.StartOf(first), Step: r.Grid.Step, Len: max(0, end-first)}
 		table, err := s.reader.ReadVM(stay.VM, g, usage.MetricDemand)
-		if err = cmp.Or(err, ctx.Err()); err != nil {
-			return out, err
+		if err != nil {
+			return err
 		}
+		mu.Lock()
+		defer mu.Unlock()
 		demand := table.Measured[usage.MetricDemand]
 		for step, seconds := range table.Seconds {
-			share := min(1, seconds/host.Seconds.At(first+step))
+			share := min(1, seconds/hostSeconds.At(first+step))
 			out.Load.AddDemand(first+step, demand.Mean.At(step), demand.Peak.At(step), share)
 		}
+		return nil
+	}
+	var readers errgroup.Group
+	readers.SetLimit(stayReaders)
+	for _, stay := range r.Stays {
+		if ctx.Err() != nil {
+			break
+		}
+		readers.Go(func() error { return addStay(stay) })
 		if vm := node.FindVM(&s.opts.View().Host, planner.VMID(stay.VM)); vm != nil && !stay.To.Before(r.Grid.End()) {
 			out.MemoryMiB += float64(vm.Memory)
 		}
 	}
-	return out, nil
+	err = readers.Wait()
+	return out, cmp.Or(err, ctx.Err())
 }

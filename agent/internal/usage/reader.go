@@ -85,6 +85,12 @@ func (r Reader) ReadVM(id string, g Grid, metrics ...api.Metric) (Table, error) 
 	return table, err
 }
 
+// ReadHostSeconds returns how long this host has measured in each step.
+func (r Reader) ReadHostSeconds(g Grid) (api.Values, error) {
+	table, err := r.readTable(history.HostKey, history.CPUDemand, g, min(g.Step, CoarseStep), nil)
+	return table.Seconds, err
+}
+
 // ReadHost returns the history of this host. It always has the allocated memory, and with api.MetricCPU the host's own CPU use.
 func (r Reader) ReadHost(g Grid, metrics ...api.Metric) (Table, error) {
 	step := min(g.Step, CoarseStep)
