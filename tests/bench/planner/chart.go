@@ -27,8 +27,8 @@ func drawChart(sets []setResult) string {
 		fmt.Fprintf(&b, `<path d="M%.0f %dv%dM%d %.0fh%d" stroke="#ddd"/>`, x(v), chartTop, chartHigh, chartLeft, y(v), chartWidth)
 		fmt.Fprintf(&b, `<text x="%.0f" y="356" text-anchor="middle">%g</text><text x="54" y="%.0f" text-anchor="end">%g</text>`+"\n", x(v), v, y(v)+4, v)
 	}
-	b.WriteString(`<text x="340" y="380" text-anchor="middle">moves, times those of the best rival</text>` + "\n")
-	b.WriteString(`<text transform="translate(14 180) rotate(-90)" text-anchor="middle">contention, times that of the best rival</text>` + "\n")
+	b.WriteString(`<text x="340" y="380" text-anchor="middle">migrations, relative to the best baseline</text>` + "\n")
+	b.WriteString(`<text transform="translate(14 180) rotate(-90)" text-anchor="middle">contention, relative to the best baseline</text>` + "\n")
 	for _, policy := range append([]string{ours}, rivals...) {
 		mean, _ := meanRatios(sets, policy, "")
 		fmt.Fprintf(&b, `<circle fill="%s" cx="%.0f" cy="%.0f" r="4"><title>%s</title></circle>`+"\n",

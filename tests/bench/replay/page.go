@@ -19,9 +19,9 @@ const method = `- Bursts last 5 to 60 s, two minutes apart on average, and are i
   day's demand is 75 or 80 % of all cores; at the ordinary site 30 %. At the overloaded site the median is 110 %.
 - Each site uses the first seed whose random placement loses 0.5 % of the demand without migrations. The ordinary one
   uses the first whose hosts differ by 15 points in memory. No balancer's result enters that choice.
-- The held-out sites are three days of one trace, so they share VMs. Nothing was tuned on these days, but on eight
-  other days of that trace, among them tuning-4, which was held out until its losses were studied.
-  The overloaded and the ordinary site were used for tuning.
+- The held-out sites are three days of one trace, so they share VMs. Nothing was tuned on them, but tuning-4 is
+  another day of that trace. It was held out until its losses were studied; held-out-4 replaces it, on the day after
+  the latest held-out one. The overloaded and the ordinary site were used for tuning.
 - Agents start with a week of history. A VM that lacks CPU waits with all its vCPUs, so they have to estimate its
   demand. The baselines see the true mean demand of their last interval.
 - The best baseline is the one of 24 that loses least on a site: five thresholds and three central balancers of
