@@ -30,7 +30,9 @@ func RefuseReturn(vm *planner.VM, h *planner.Host, offer *planner.Offer, p plann
 		return append(vm.MigrationRefusals(), offer.Refusals...)
 	}
 	e := planner.EvaluateMigration(*vm, *h, *offer, p)
-	out := slices.DeleteFunc(e.Refusals, func(r planner.Refusal) bool { return r.Kind == planner.RefuseGain })
+	out := slices.DeleteFunc(e.Refusals, func(r planner.Refusal) bool {
+		return r.Kind == planner.RefuseGain || r.Kind == planner.RefuseCooldown && !planner.CauseReturn.Restrictions().Cooldown
+	})
 	if len(out) == 0 && !(e.Gain >= -p.Price()) {
 		out = append(out, planner.Refusal{Kind: planner.RefuseGain, Text: fmt.Sprintf("its return would add a risk of %.0f core-seconds", -e.Gain)})
 	}

@@ -225,6 +225,19 @@ func TestReturnMustAddNoRisk(t *testing.T) {
 	}
 }
 
+func TestReturnIsNotDamped(t *testing.T) {
+	h := hostOf("b", newVM("vm", 1, 4), newVM("other", 1, 5))
+	vm := &h.VMs[0]
+	vm.History.Migrations = []time.Time{now.Add(-time.Minute), now.Add(-2 * time.Minute)}
+	offer := planner.MakeOffer(now, hostOf("a"), NeedToReturn(vm, &h, now), policy)
+	if e := planner.EvaluateMigration(*vm, h, offer, policy); e.Allowed() || e.Refusals[0].Kind != planner.RefuseCooldown {
+		t.Fatalf("a migration against contention is not damped: %v", e.Refusals)
+	}
+	if got := RefuseReturn(vm, &h, &offer, policy); len(got) > 0 {
+		t.Errorf("the return is refused: %v", got)
+	}
+}
+
 func TestLargeSheetComesInPages(t *testing.T) {
 	h := hostOf("a")
 	for i := range 100 {
