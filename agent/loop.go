@@ -160,9 +160,13 @@ func (l *loop) learnFromMigration(u migration.Update) {
 func refusingHosts(r *migration.Result) []planner.RefusedDestination {
 	var out []planner.RefusedDestination
 	for _, c := range r.Refused {
+		kind := planner.RefuseBackoff
+		if c.Refusal.Kind == negotiate.RefusedBusy {
+			kind = planner.RefuseConcurrency
+		}
 		out = append(out, planner.RefusedDestination{Host: c.Host,
 			RetryAfter: time.Duration(c.Refusal.RetryAfterMS) * time.Millisecond,
-			Refusals:   []planner.Refusal{{Kind: planner.RefuseBackoff, Text: fmt.Sprintf("%s: %s", c.Refusal.Kind, c.Refusal.Text)}}})
+			Refusals:   []planner.Refusal{{Kind: kind, Text: fmt.Sprintf("%s: %s", c.Refusal.Kind, c.Refusal.Text)}}})
 	}
 	return out
 }

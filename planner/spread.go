@@ -247,6 +247,9 @@ func (r *Round) assignEvenness(c *candidate) {
 func (r *Round) chooseEvenPeer(c *candidate) {
 	weighed := 0
 	for _, peer := range r.even.emptier {
+		if b, _ := r.State.backoffFor(c.VM, peer.ID); b.WasBusy { // from a fuller peer it would have to migrate again
+			return
+		}
 		if len(r.peerRefusals(c, peer)) > 0 {
 			continue
 		}

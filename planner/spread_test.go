@@ -279,3 +279,20 @@ func TestReasonHasTheFiguresOfTheOffer(t *testing.T) {
 		t.Error(explain(d))
 	}
 }
+
+func TestVMWaitsForTheEmptiestHostAfterLosingARace(t *testing.T) {
+	for kind, wantsMove := range map[RefusalKind]bool{RefuseConcurrency: false, RefuseBackoff: true} {
+		w := site("a", "b", "c")
+		w.fill("a", 12, 4)
+		w.fill("b", 4, 4)
+		w.round("a")
+		w.now = w.now.Add(11 * time.Minute)
+		refused := []RefusedDestination{{Host: "c", Refusals: []Refusal{{Kind: kind}}}}
+		for _, vm := range w.hosts["a"].VMs {
+			w.states["a"] = w.states["a"].NoteRefused(w.now, vm.ID, refused, w.policy)
+		}
+		if d := w.round("a"); (d.Action == ActionMove) != wantsMove {
+			t.Errorf("after the refusal %s: %s", kind, explain(d))
+		}
+	}
+}

@@ -18,6 +18,8 @@ type Backoff struct {
 	Host  HostID    `json:"host,omitempty"`
 	Until time.Time `json:"until"`
 	Why   string    `json:"why"`
+	// WasBusy is true if the host refused only because it was receiving another VM.
+	WasBusy bool `json:"was_busy,omitempty"`
 }
 
 func (b *Backoff) refusal(now time.Time) Refusal {
@@ -120,7 +122,8 @@ func (s State) NoteRefused(now time.Time, vm VMID, refused []RefusedDestination,
 		case slices.ContainsFunc(r.Refusals, Refusal.isLasting):
 			lasts *= maxBackoffFactor
 		}
-		s.Backoffs = append(s.Backoffs, Backoff{VM: vm, Host: r.Host, Until: now.Add(lasts), Why: why})
+		wasBusy := len(r.Refusals) == 1 && r.Refusals[0].Kind == RefuseConcurrency
+		s.Backoffs = append(s.Backoffs, Backoff{VM: vm, Host: r.Host, Until: now.Add(lasts), Why: why, WasBusy: wasBusy})
 	}
 	s.Backoffs = lists.Last(s.Backoffs, maxBackoffPairs)
 	return s
