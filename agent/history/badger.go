@@ -239,7 +239,15 @@ func (db *database) diskUsage() int64 {
 
 // get returns a copy of the value for key; ok is false if there is none.
 func (db *database) get(key []byte) (value []byte, ok bool, err error) {
-	err = db.View(func(txn *badger.Txn) error {
+	err = db.viewValue(key, func(stored []byte) {
+		value, ok = slices.Clone(stored), true
+	})
+	return value, ok, err
+}
+
+// viewValue calls read with the value for key, if there is one. The value is valid only during the call.
+func (db *database) viewValue(key []byte, read func(value []byte)) error {
+	err := db.View(func(txn *badger.Txn) error {
 		item, err := txn.Get(key)
 		if errors.Is(err, badger.ErrKeyNotFound) {
 			return nil
@@ -247,11 +255,12 @@ func (db *database) get(key []byte) (value []byte, ok bool, err error) {
 		if err != nil {
 			return err
 		}
-		ok = true
-		value, err = item.ValueCopy(nil)
-		return err
+		return item.Value(func(value []byte) error {
+			read(value)
+			return nil
+		})
 	})
-	return value, ok, classifyError(err)
+	return classifyError(err)
 }
 
 // badgerLog passes Badger's messages to slog. Badger's level info is debug here, because it

@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/bits"
 	"slices"
+	"sync"
 )
 
 // chunkPoints is the number of buckets in a chunk, in every tier. Chunk n has the buckets
@@ -256,7 +257,7 @@ func (r *payloadReader) readColumn() *column {
 	if shape > 1 {
 		r.setError("shape %d", shape)
 	}
-	c := &column{slots: r.readRuns()}
+	c := &column{slots: r.appendSlots(nil)}
 	n := len(c.slots)
 	if r.err == nil && n == 0 {
 		r.setError("a column without points")
@@ -276,7 +277,8 @@ func (r *payloadReader) readColumn() *column {
 func (r *payloadReader) skipColumn() {
 	const numbersOfSpread = 4
 	perPoint := 1 + numbersOfSpread*int(r.readByte())
-	left := perPoint * len(r.readRuns())
+	var slots [chunkPoints]uint8
+	left := perPoint * len(r.appendSlots(slots[:0]))
 	// Only the last byte of a varint has no high bit.
 	const highBits = 0x8080808080808080
 	rest := r.b
@@ -332,8 +334,8 @@ func (r *payloadReader) readSpreads(c *column) {
 	}
 }
 
-func (r *payloadReader) readRuns() []uint8 {
-	var slots []uint8
+// appendSlots reads the runs of slots that have a point.
+func (r *payloadReader) appendSlots(slots []uint8) []uint8 {
 	at := uint64(0)
 	for range r.readUvarint(chunkPoints) {
 		at += r.readUvarint(chunkPoints)
@@ -359,9 +361,14 @@ const maxChunk = numSignals * (chunkPoints*5*10 + 400)
 // encodeChunk encodes one chunk of a VM.
 func encodeChunk(cols *columns) []byte { return encodeFrame(frameChunk, appendColumns(nil, cols)) }
 
+// chunkBuffers hold decompressed chunks, of which a report reads thousands.
+var chunkBuffers = sync.Pool{New: func() any { return new([maxChunk]byte) }}
+
 // decodeChunk is the inverse of encodeChunk. Every error wraps ErrCorrupt.
 func decodeChunk(b []byte, only ...Signal) (*columns, error) {
-	payload, err := decodeFrame(frameChunk, b, maxChunk)
+	buffer := chunkBuffers.Get().(*[maxChunk]byte)
+	defer chunkBuffers.Put(buffer)
+	payload, err := decodeFrameInto(buffer[:], frameChunk, b, maxChunk)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -293,20 +294,19 @@ func (s *Store) copySealable() []sealedChunk {
 
 // readChunk reads a stored chunk, or only some of its signals. It is empty if there is none, or if it is damaged.
 func (s *Store) readChunk(key []byte, only ...Signal) (*columns, error) {
-	value, ok, err := s.db.get(key)
-	if err != nil && errors.Is(err, ErrClosed) {
+	cols := &columns{}
+	var errDecode error
+	err := s.db.viewValue(key, func(value []byte) {
+		cols, errDecode = decodeChunk(value, only...)
+	})
+	if errors.Is(err, ErrClosed) {
 		return nil, err
 	}
-	if err == nil && ok {
-		var cols *columns
-		if cols, err = decodeChunk(value, only...); err == nil {
-			return cols, nil
-		}
-	}
-	if err != nil {
+	if err := cmp.Or(err, errDecode); err != nil {
 		s.skipCorrupt(key, err)
+		return &columns{}, nil
 	}
-	return &columns{}, nil
+	return cols, nil
 }
 
 // trimLogs deletes log values whose points are all in stored chunks. In the finest tier it

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
@@ -71,6 +72,11 @@ func encodeFrame(t frameType, payload []byte) []byte {
 // decodeFrame returns the payload of a frame, which has at most limit bytes. Every error
 // wraps ErrCorrupt.
 func decodeFrame(t frameType, b []byte, limit int) ([]byte, error) {
+	return decodeFrameInto(nil, t, b, limit)
+}
+
+// decodeFrameInto is decodeFrame with a buffer, which it uses if the payload is compressed and fits.
+func decodeFrameInto(buffer []byte, t frameType, b []byte, limit int) ([]byte, error) {
 	if len(b) < 3+1+4 {
 		return nil, fmt.Errorf("%w: %d bytes are too few for a frame", ErrCorrupt, len(b))
 	}
@@ -89,7 +95,8 @@ func decodeFrame(t frameType, b []byte, limit int) ([]byte, error) {
 	}
 	body := b[3+n:]
 	if b[2]&flagZstd != 0 {
-		out, err := decoder().DecodeAll(body, make([]byte, 0, length))
+		buffer = slices.Grow(buffer[:0], int(length))
+		out, err := decoder().DecodeAll(body, buffer)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %v", ErrCorrupt, err)
 		}

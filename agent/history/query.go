@@ -17,14 +17,19 @@ const maxRange = 300_000
 // combines points to one per step, rounded up to a multiple of the tier's own step. P95 of
 // combined points is the 95th percentile of their P95.
 func (s *Store) Range(k Key, from, to time.Time, step time.Duration) ([]Point, error) {
-	points, err := s.RangeSignals(k.VM, []Signal{k.Signal}, from, to, step)
+	points := map[Signal][]Point{}
+	err := s.RangeSignals(points, k.VM, []Signal{k.Signal}, from, to, step)
 	return points[k.Signal], err
 }
 
 // RangeSignals is Range for several signals of one VM. It decodes each chunk only once.
-func (s *Store) RangeSignals(vm string, signals []Signal, from, to time.Time, step time.Duration) (map[Signal][]Point, error) {
+// It replaces the contents of points, and reuses their memory.
+func (s *Store) RangeSignals(points map[Signal][]Point, vm string, signals []Signal, from, to time.Time, step time.Duration) error {
+	for signal := range points {
+		points[signal] = points[signal][:0]
+	}
 	if step < 0 || slices.ContainsFunc(signals, func(signal Signal) bool { return !signal.Valid() }) {
-		return nil, fmt.Errorf("range %s %v step %v: %w", vm, signals, step, ErrBadSample)
+		return fmt.Errorf("range %s %v step %v: %w", vm, signals, step, ErrBadSample)
 	}
 	now := s.opt.Now()
 	tier := s.pickTier(now, from, step)
@@ -41,13 +46,16 @@ func (s *Store) RangeSignals(vm string, signals []Signal, from, to time.Time, st
 		first++
 	}
 	if first >= last || to.Unix() < 0 {
-		return nil, nil
+		return nil
 	}
-	points, err := s.readPoints(vm, signals, tier, first, last)
+	if err := s.appendPoints(points, vm, signals, tier, first, last); err != nil {
+		clear(points)
+		return err
+	}
 	for signal := range points {
 		points[signal] = coarsenPoints(points[signal], seconds, int64(s.roundStep(tier, step)/time.Second))
 	}
-	return points, err
+	return nil
 }
 
 // RangeStep returns the time between the points that Range returns for the same arguments.
@@ -108,8 +116,8 @@ func (s *Store) openColumns(k Key, tier int, first, last int64) (*vm, unsealedCo
 	return &vm{id: m.id, last: m.last}, u, nil
 }
 
-// readPoints returns the points in buckets from first to last-1, from stored and open chunks.
-func (s *Store) readPoints(name string, signals []Signal, tier int, first, last int64) (map[Signal][]Point, error) {
+// appendPoints appends the points in buckets from first to last-1, from stored and open chunks.
+func (s *Store) appendPoints(points map[Signal][]Point, name string, signals []Signal, tier int, first, last int64) error {
 	seconds := s.steps[tier]
 	unsealed := map[Signal]unsealedColumns{}
 	var id uint32
@@ -117,7 +125,7 @@ func (s *Store) readPoints(name string, signals []Signal, tier int, first, last 
 	for _, signal := range signals {
 		m, open, err := s.openColumns(Key{name, signal}, tier, first/chunkPoints, (last-1)/chunkPoints)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if m != nil {
 			id, unsealed[signal] = m.id, open
@@ -125,16 +133,15 @@ func (s *Store) readPoints(name string, signals []Signal, tier int, first, last 
 		}
 	}
 	if last = min(last, newest+1); last <= first {
-		return nil, nil
+		return nil
 	}
 	if last-first > maxRange {
-		return nil, fmt.Errorf("range of %d points, at most %d: %w; ask for less time or a larger step", last-first, maxRange, ErrTooLarge)
+		return fmt.Errorf("range of %d points, at most %d: %w; ask for less time or a larger step", last-first, maxRange, ErrTooLarge)
 	}
-	points := map[Signal][]Point{}
 	for c := first / chunkPoints; c <= (last-1)/chunkPoints; c++ {
 		stored, err := s.readChunk(chunkKey(seconds, c, id), signals...)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		for signal, open := range unsealed {
 			col := mergeColumns(stored[signal], open.cols[c])
@@ -152,7 +159,7 @@ func (s *Store) readPoints(name string, signals []Signal, tier int, first, last 
 			}
 		}
 	}
-	return points, nil
+	return nil
 }
 
 // coarsenPoints combines points to one per step seconds, which is a multiple of native.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"headroom/agent/api"
@@ -42,8 +43,15 @@ type Store interface {
 
 // batchStore is a Store that reads several signals faster together.
 type batchStore interface {
-	RangeSignals(vm string, signals []history.Signal, from, to time.Time, step time.Duration) (map[history.Signal][]history.Point, error)
+	RangeSignals(points pointsBySignal, vm string, signals []history.Signal, from, to time.Time, step time.Duration) error
 }
+
+var _ batchStore = (*history.Store)(nil)
+
+type pointsBySignal = map[history.Signal][]history.Point
+
+// pointBuffers hold stored points until they are resampled. A month of one signal takes half a MiB.
+var pointBuffers = sync.Pool{New: func() any { return pointsBySignal{} }}
 
 // Columns has the series of which anything is known.
 type Columns map[api.Metric]api.Series
@@ -122,8 +130,9 @@ func (r Reader) readTable(id string, marker history.Signal, g Grid, step time.Du
 	}
 	step = r.Store.RangeStep(g.From.Add(-2*step), step)
 	from, to := g.From.Truncate(step).Add(-step), g.End().Add(step) // the outer points show whether the edges are complete
-	points, err := r.readSignals(id, slices.Collect(maps.Keys(signals)), from, to, step)
-	if err != nil {
+	points := pointBuffers.Get().(pointsBySignal)
+	defer pointBuffers.Put(points)
+	if err := r.readSignals(points, id, slices.Collect(maps.Keys(signals)), from, to, step); err != nil {
 		return Table{}, fmt.Errorf("read the history of %s: %w", id, err)
 	}
 	s := newResampler(g, step, r.Interval, points[marker])
@@ -138,18 +147,18 @@ func (r Reader) readTable(id string, marker history.Signal, g Grid, step time.Du
 	return table, nil
 }
 
-func (r Reader) readSignals(id string, signals []history.Signal, from, to time.Time, step time.Duration) (map[history.Signal][]history.Point, error) {
+func (r Reader) readSignals(points pointsBySignal, id string, signals []history.Signal, from, to time.Time, step time.Duration) error {
 	if batch, ok := r.Store.(batchStore); ok {
-		return batch.RangeSignals(id, signals, from, to, step)
+		return batch.RangeSignals(points, id, signals, from, to, step)
 	}
-	points := map[history.Signal][]history.Point{}
 	for _, signal := range signals {
-		var err error
-		if points[signal], err = r.Store.Range(history.Key{VM: id, Signal: signal}, from, to, step); err != nil {
-			return nil, err
+		stored, err := r.Store.Range(history.Key{VM: id, Signal: signal}, from, to, step)
+		if err != nil {
+			return err
 		}
+		points[signal] = append(points[signal][:0], stored...)
 	}
-	return points, nil
+	return nil
 }
 
 // FillGaps sets the unknown values of a metric from another series, which it may keep.

@@ -1,0 +1,36 @@
+package history
+
+import (
+	"testing"
+	"time"
+)
+
+func TestRangeSignalsKeepsNothingOfAnEarlierQuery(t *testing.T) {
+	s := openTest(t, t.TempDir(), &clock{now: epoch}, nil)
+	at := epoch.Add(-48 * time.Hour)
+	stored := map[Key]float64{{"web", NetRx}: 1, {"web", NetTx}: 2, {"db", NetRx}: 3}
+	for key, mean := range stored {
+		if err := s.Import(key, []Point{{At: at, Mean: mean}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := s.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	signals := []Signal{NetRx, NetTx}
+	points := map[Signal][]Point{}
+	for _, vm := range []string{"web", "db", "unknown", "web"} {
+		if err := s.RangeSignals(points, vm, signals, at.Add(-time.Hour), epoch, 0); err != nil {
+			t.Fatal(err)
+		}
+		for _, signal := range signals {
+			sum := 0.0
+			for _, p := range points[signal] {
+				sum += p.Mean
+			}
+			if want := stored[Key{vm, signal}]; sum != want {
+				t.Errorf("%v of %s has the points %v, want a sum of %v", signal, vm, points[signal], want)
+			}
+		}
+	}
+}
