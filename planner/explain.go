@@ -230,7 +230,7 @@ func (d Decision) Explain(hostName func(HostID) string) []string {
 	if f := d.DecidingFactor; f != nil && f.By != DecidedByFreeze { // else the reason says it all
 		line := "Deciding factor: " + f.By
 		if f.Value != nil && f.Threshold != nil && f.By != DecidedByMode { // the mode is compared with nothing
-			line += fmt.Sprintf(", %s against a limit of %s (%s)", formatFigure(*f.Value), formatFigure(*f.Threshold), f.Unit)
+			line += fmt.Sprintf(" of %s %s (threshold: %s)", formatFigure(*f.Value), f.Unit, formatFigure(*f.Threshold))
 		}
 		out = append(out, line+"; "+f.Otherwise+".")
 	}

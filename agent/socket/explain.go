@@ -55,7 +55,7 @@ func (s *Source) newExplanation(r *records.Decision, vm string) api.Explanation 
 		}
 	case records.IsMeasurable(d) && time.Now().Before(due):
 		out.OutcomeDue = &due
-		add("Outcome: known at %s UTC.", due.Format(time.TimeOnly))
+		add("Outcome: will be measured at %s UTC.", due.Format(time.TimeOnly))
 	default:
 		add("Outcome: not measured.")
 	}

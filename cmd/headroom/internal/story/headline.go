@@ -150,9 +150,9 @@ func tellMigration(_ *api.Cluster, h *words.Host, now time.Time) (Headline, bool
 			out.Trouble = WillBeShort(m.From, m.Resource, *m.ContentionAt, now)
 		}
 		if m.PredictedCopyS != nil && m.PredictedBlackoutMS != nil {
-			still := *m.PredictedBlackoutMS / 1000
-			out.Detail = fmt.Sprintf("The migration takes about %s, and %s will have %s of downtime.",
-				words.Seconds(*m.PredictedCopyS), m.VMName, words.Seconds(still))
+			downtime := *m.PredictedBlackoutMS / 1000
+			out.Detail = fmt.Sprintf("The migration is expected to take %s, with about %s of downtime.",
+				words.Seconds(*m.PredictedCopyS), words.Seconds(downtime))
 		}
 		if m.DecisionID != "" {
 			out.Choices = []Choice{{Text: "Why " + m.VMName + "?", Host: h.Name, What: m.DecisionID}}
