@@ -191,7 +191,20 @@ func reserveFile(path string) error {
 	if errors.Is(err, unix.EOPNOTSUPP) {
 		return nil // the file system cannot reserve blocks
 	}
-	return classifyError(err)
+	if err != nil {
+		return classifyError(err)
+	}
+	cacheInSmallPages(f, st.Size)
+	return nil
+}
+
+// cacheInSmallPages fills the page cache for a new memory-mapped log. Readahead would do that with large folios,
+// and each sync would then write a whole folio of up to 2 MiB for a few new bytes.
+func cacheInSmallPages(f *os.File, size int64) {
+	const window = 128 << 10 // the kernel may ignore the rest of a longer range
+	for offset := int64(0); offset < size; offset += window {
+		_ = unix.Fadvise(int(f.Fd()), offset, window, unix.FADV_WILLNEED) // only an optimisation
+	}
 }
 
 // checkSpace returns ErrDiskFull if too little is free for a write. It includes the space
