@@ -12,9 +12,9 @@ import (
 
 const (
 	// maxGarbage is how far the heap may grow between two collections, in bytes.
-	maxGarbage = 80 << 20
+	maxGarbage = 48 << 20
 	// minGCPercent bounds the collector's CPU time for very large heaps.
-	minGCPercent     = 20
+	minGCPercent     = 12
 	defaultGCPercent = 100
 )
 
