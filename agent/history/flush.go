@@ -86,8 +86,8 @@ func (s *Store) collectChanges() (entries [][]logEntry, changed []*vm, err error
 	for _, id := range ids {
 		m := s.byID[id]
 		m.closeIdle(s.steps, now)
-		for sig := CPUUsed; sig.Valid(); sig++ {
-			m.snapshotFinest(sig)
+		for signal := range Signal(numSignals) {
+			m.snapshotFinest(signal)
 		}
 		// Only the deletion of old VMs needs the time, so an hour more or less is fine.
 		if m.savedLast < 0 || m.last-m.savedLast >= 3600 {

@@ -34,3 +34,24 @@ func TestRangeSignalsKeepsNothingOfAnEarlierQuery(t *testing.T) {
 		}
 	}
 }
+
+func TestRestartKeepsTheCurrentBucketsOfEverySignal(t *testing.T) {
+	const samples = 25
+	start := epoch.Truncate(time.Hour)
+	dir, c := t.TempDir(), &clock{now: start}
+	s := openTest(t, dir, c, nil)
+	for range samples {
+		c.Add(time.Second)
+		for _, signal := range Signals() {
+			must(t, s.Append(c.Now(), Key{"web", signal}, 1))
+		}
+	}
+	must(t, s.Close())
+	s = openTest(t, dir, c, nil)
+	for _, signal := range Signals() {
+		points, err := s.Range(Key{"web", signal}, start, start.Add(time.Hour), 5*time.Minute)
+		if err != nil || len(points) != 1 || points[0].N != samples {
+			t.Errorf("%v: %+v, %v; want one point of %d samples", signal, points, err, samples)
+		}
+	}
+}

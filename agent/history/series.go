@@ -239,7 +239,7 @@ func (v *vm) snapshotCoarse(steps []int64, s Signal) {
 // rebuildBuckets restores the current buckets from the points of the finest tier in the log.
 // The last of these points becomes the current bucket, because its time may not have passed.
 func (v *vm) rebuildBuckets(steps []int64) {
-	for s := CPUUsed; s.Valid(); s++ {
+	for _, s := range Signals() {
 		var buckets []int64
 		var points []point
 		for _, h := range v.openChunks[0] {

@@ -43,7 +43,8 @@ func TestDataFolders(t *testing.T) {
 	})
 	promised.ForEach(t, siteFile, func(t *testing.T, _ string, content []byte) {
 		files := unpackZip(t, content)
-		reportLosses(t, "stored data", files[contentFile], readSite(t, files))
+		released := addDroppedBuckets(t, files[contentFile])
+		reportLosses(t, "stored data", released, readSite(t, files))
 	})
 }
 
