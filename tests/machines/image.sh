@@ -3,7 +3,7 @@
 # its disk, RELEASE.vmlinuz and RELEASE.initrd start it, and qemu/ holds a QEMU that can
 # run it. Everything comes from this machine's Debian mirror. If RELEASE ends in -xen, the
 # machine is Domain-0 of RELEASE.xen. If it ends in -incus, it has Incus and no libvirt, and
-# with -incus7 that is the one of the backports.
+# with -incus7 that is the one of the backports. With -selinux it has SELinux instead of AppArmor.
 set -euo pipefail
 release=$1
 suite=${release%-*}
@@ -46,6 +46,7 @@ case $release in
   # Without the modules for SPICE, which incus does not depend on, no VM starts.
   *-incus) packages+=,incus,$incus ;;
   *-incus7) packages+=,incus/$suite-backports,incus-base/$suite-backports,incus-client/$suite-backports,$incus ;;
+  *-selinux) packages+=,$libvirt,qemu-system-x86,qemu-utils,selinux-policy-default,policycoreutils,auditd ;;
   *) packages+=,$libvirt,qemu-system-x86,qemu-utils ;;
 esac
 
@@ -98,6 +99,10 @@ ip link set dev "$vif" master "$(xenstore-read "$XENBUS_PATH/bridge")" up
 exec xenstore-write "$XENBUS_PATH/hotplug-status" connected
 EOF
   zcat "$root"/boot/xen-*.gz >"$release.xen"
+fi
+if [[ $release == *-selinux ]]; then
+  # Labelling at the first boot would take many minutes under emulation.
+  unshare --root="$root" --mount-proc setfiles -m -F -e /proc /etc/selinux/default/contexts/files/file_contexts /
 fi
 cp "$root"/boot/vmlinuz-* "$release.vmlinuz"
 cp "$root"/boot/initrd.img-* "$release.initrd"

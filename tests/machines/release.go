@@ -16,6 +16,8 @@ const (
 	Trixie   Release = "trixie"   // Debian 13, kernel 6.12, libvirt 11.3
 	// BookwormXen is Debian 12 with Xen 4.17 and libvirt 9.0, instead of KVM.
 	BookwormXen Release = "bookworm-xen"
+	// BookwormSELinux is Debian 12 with SELinux instead of AppArmor. It boots in permissive mode.
+	BookwormSELinux Release = "bookworm-selinux"
 	// TrixieIncus is Debian 13 with Incus 6.0, instead of libvirt.
 	TrixieIncus Release = "trixie-incus"
 	// TrixieIncus7 has Incus 7 of the backports.
@@ -64,6 +66,9 @@ func (r Release) chooseQEMU(linux string) []string {
 		return []string{"qemu-system-x86_64", "-machine", "q35,usb=off,vmport=off", "-cpu", xenCPU,
 			"-kernel", files + ".xen", "-append", xenParameters,
 			"-initrd", files + ".vmlinuz console=hvc0 " + linux + "," + files + ".initrd"}
+	}
+	if r == BookwormSELinux {
+		linux += " security=selinux"
 	}
 	share := filepath.Join(Dir, "qemu/usr/share")
 	return []string{filepath.Join(Dir, "qemu/usr/bin/qemu-system-x86_64"), "-L", filepath.Join(share, "qemu"), "-L", filepath.Join(share, "seabios"),

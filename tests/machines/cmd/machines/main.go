@@ -18,7 +18,7 @@ import (
 )
 
 const usage = `usage:
-  machines up RELEASE...          start hv1, hv2, ... (bookworm, trixie, bookworm-xen, trixie-incus[7]) until Ctrl-C
+  machines up RELEASE...          start hv1, hv2, ... (bookworm, trixie, bookworm-xen, bookworm-selinux, trixie-incus[7]) until Ctrl-C
   machines build RELEASE...       only build the images that are missing
   machines run MACHINE COMMAND    run a shell command on a machine; standard input goes there too.
                                   If several groups run: GROUP/MACHINE`
