@@ -47,7 +47,7 @@ func TestReadImage(t *testing.T) {
 		{"split", FormatQcow2, 0, "in another file"},
 		{"snapshot", FormatQcow2, 0, "snapshots"},
 		{"odd", FormatQcow2, 0, "no multiple of 1 KiB"},
-		{"raw", FormatQcow2, 0, "no qcow2 file"},
+		{"raw", FormatQcow2, 0, "not a qcow2 file"},
 		{"empty", FormatRaw, 0, "empty"},
 		{"", FormatRaw, 0, "neither a regular file"},
 	} {
