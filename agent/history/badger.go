@@ -199,7 +199,7 @@ func reserveFile(path string) error {
 }
 
 // cacheInSmallPages fills the page cache for a new memory-mapped log. Readahead would do that with large folios,
-// and each sync would then write a whole folio of up to 2 MiB for a few new bytes.
+// and each sync would then write a whole folio of up to 2 MiB for a few new bytes. The effect ends if the kernel reclaims the pages.
 func cacheInSmallPages(f *os.File, size int64) {
 	const window = 128 << 10 // the kernel may ignore the rest of a longer range
 	for offset := int64(0); offset < size; offset += window {
