@@ -10,19 +10,13 @@ func TestRangeSignalsKeepsNothingOfAnEarlierQuery(t *testing.T) {
 	at := epoch.Add(-48 * time.Hour)
 	stored := map[Key]float64{{"web", NetRx}: 1, {"web", NetTx}: 2, {"db", NetRx}: 3}
 	for key, mean := range stored {
-		if err := s.Import(key, []Point{{At: at, Mean: mean}}); err != nil {
-			t.Fatal(err)
-		}
+		must(t, s.Import(key, []Point{{At: at, Mean: mean}}))
 	}
-	if err := s.Flush(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, s.Flush())
 	signals := []Signal{NetRx, NetTx}
 	points := map[Signal][]Point{}
 	for _, vm := range []string{"web", "db", "unknown", "web"} {
-		if err := s.RangeSignals(points, vm, signals, at.Add(-time.Hour), epoch, 0); err != nil {
-			t.Fatal(err)
-		}
+		must(t, s.RangeSignals(points, vm, signals, at.Add(-time.Hour), epoch, 0))
 		for _, signal := range signals {
 			sum := 0.0
 			for _, p := range points[signal] {
