@@ -97,7 +97,7 @@ func WriteBlackoutTable(w io.Writer, timings []Timing) {
 	if len(list) == 0 {
 		return
 	}
-	fmt.Fprintf(w, "\n| part of the blackout with guard paused, median of %d | ms |\n| --- | --- |\n", len(list))
+	fmt.Fprintf(w, "\n| part of the downtime with guard paused, median of %d | ms |\n| --- | --- |\n", len(list))
 	for _, p := range []struct {
 		name   string
 		figure func(Blackout) float64

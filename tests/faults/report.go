@@ -125,7 +125,7 @@ func (s Summary) Figures() map[string]float64 {
 
 // WriteTable writes a Markdown table with one line for each fault and phase.
 func WriteTable(w io.Writer, trials []Result) {
-	fmt.Fprintln(w, "| with | fault | phase | trials | moved | stayed | killed by the fault | ran twice | lost | leaked leases | settled after, worst |")
+	fmt.Fprintln(w, "| with | fault | phase | runs | migrated | stayed | killed by the fault | ran twice | lost | leaked leases | settled after, worst |")
 	fmt.Fprintln(w, "| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |")
 	for _, bare := range []bool{false, true} {
 		for _, f := range append(Faults(), FinishFaults(bare)...) {

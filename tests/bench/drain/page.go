@@ -26,7 +26,7 @@ const adviceSummary = "The command is taken from headroom's output and run as pr
 	"Where headroom names only a virsh subcommand, the case adds the arguments. " +
 	"[Testing](../contributing/testing.md#advised-commands) lists the other advice."
 
-const maintenanceSummary = "Local disks through a drain and back, and storage that is not what it seems. " +
+const maintenanceSummary = "Local disks through a drain and back, and storage whose size or sharing is easy to misjudge. " +
 	"The case `monthly` runs in mode `auto` with strategy `relieve`."
 
 const controlSummary = "The link is limited to 100 Mbit/s. A cancelled copy must leave no file on the destination. " +
@@ -56,7 +56,7 @@ func (f *figures) formatTable() string {
 | --- | --- | --: |
 | shapes_moved | of %d ordinary VMs, those that migrate with one command | %d |
 | data_lost | VMs that failed a check, in %d cases | %d |
-| cases_failed | cases in which a step did not do what it should | %d |
+| cases_failed | cases in which a step had an unexpected result | %d |
 | virsh_ratio | duration of a drain / that of a virsh loop | %.2f |
 | link_ratio | duration of a simulated drain / its bytes at link speed, at worst | %.2f |
 | estimate_error_percent | error of the dry run's duration in those drains, at worst | %.1f |

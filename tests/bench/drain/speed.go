@@ -64,8 +64,8 @@ func timeStep(seconds *[]float64, timed step) step {
 
 // measureLinks drains a simulated host at three link speeds, and sets the figures of the worst.
 func measureLinks(page *report.Page, f *figures) error {
-	table := "| Gbit/s | link needs (s) | drain (s) | ratio | dry run (s) | its error (%) | most migrations at once |\n" +
-		"| --: | --: | --: | --: | --: | --: | --: |\n"
+	table := "| Gbit/s | time at link speed (s) | drain (s) | ratio | dry run (s) | its error (%) | most migrations at once |\n| --: | --: | --: " +
+		"| --: | --: | --: | --: |\n"
 	var worstRatio, worstError float64
 	for _, gbit := range []float64{1, 10, 25} {
 		var got sites.DrainSpeed

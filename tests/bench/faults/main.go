@@ -82,11 +82,11 @@ func (o *options) measureFaults(ctx context.Context, run *runner.Run) (map[strin
 		faults.WriteTable(&table, trials)
 	}
 	for _, s := range []struct{ title, howToRead, table string }{
-		{"Time of a migration", "Medians of undisturbed migrations of the same VM; the blackout is the time in which the VM runs on neither host.",
+		{"Time of a migration", "Medians of undisturbed migrations of the same VM; downtime is the time in which the VM runs on neither host.",
 			timesTable(sum, len(timings)/2)},
-		{"Parts of the blackout", "What happens between the VM's last instruction at the source and its first at the destination, in this order.",
+		{"Breakdown of the downtime", "What happens between the VM's last instruction at the source and its first at the destination, in this order.",
 			blackout.String()},
-		{"Faults during a migration", "Each line counts migrations that were broken at that phase and then repaired; " +
+		{"Faults during a migration", "Each row counts migrations in which the fault was injected at that phase and then repaired; " +
 			"no VM may run twice or be lost, and no lease may leak.", table.String()},
 	} {
 		if s.table == "" {
@@ -98,15 +98,15 @@ func (o *options) measureFaults(ctx context.Context, run *runner.Run) (map[strin
 }
 
 const pageSummary = "What happens to a VM if processes, hosts or the network fail during its migration, and how long an undisturbed migration takes. " +
-	"Two real libvirt hosts on one machine move an emulated guest, with headroom and with `virsh migrate` alone."
+	"An emulated guest migrates between two real libvirt hosts on one machine, with headroom and with `virsh migrate` alone."
 
 // timesTable returns the median times of n migrations of each kind, or "" if n is 0.
 func timesTable(s faults.Summary, n int) string {
 	if n == 0 {
 		return ""
 	}
-	return fmt.Sprintf("| median of %d migrations | value |\n| --- | --: |\n| total time, headroom / virsh | %.2f |\n| blackout with headroom, ms | %.0f |\n"+
-		"| blackout with virsh, ms | %.0f |\n| negotiation between the hosts, ms | %.0f |\n",
+	return fmt.Sprintf("| median of %d migrations | value |\n| --- | --: |\n| total time, headroom / virsh | %.2f |\n"+
+		"| downtime with headroom, ms | %.0f |\n| downtime with virsh, ms | %.0f |\n| negotiation between the hosts, ms | %.0f |\n",
 		n, s.MigrateTimeRatio, s.PausedBlackoutMS, s.PlainBlackoutMS, s.NegotiateMS)
 }
 

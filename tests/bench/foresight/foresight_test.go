@@ -121,7 +121,7 @@ func TestPage(t *testing.T) {
 		}
 		text.WriteString(s.table + "\n")
 	}
-	for _, line := range []string{"| most moves of one VM in a day | 3 |\n",
+	for _, line := range []string{"| most migrations of one VM in a day | 3 |\n",
 		"| a burst | 20 | 12 / 3, a loss | 14 / 4, a loss | 13 / 2, a loss | 5 / 21 |\n", "| 16 GiB | d | e | f |\n"} {
 		if !strings.Contains(text.String(), line) {
 			t.Errorf("%q is missing in\n%s", line, text.String())

@@ -78,7 +78,7 @@ func main() {
 		names = append(names, p.name)
 	}
 	var r results
-	flag.BoolVar(&r.explain, "explain", false, "print every move with its reason")
+	flag.BoolVar(&r.explain, "explain", false, "print every migration with its reason")
 	flag.StringVar(&r.resume, "resume", "", "keep what is measured in this `file`, and leave out the parts that it has")
 	runner.Main(runner.Benchmark[figures]{Name: "foresight", Title: "Foresight", Summary: pageSummary, Parts: names, Measure: r.measureParts})
 }

@@ -9,8 +9,8 @@ import (
 	"headroom/tests/bench/report"
 )
 
-const pageSummary = "Does headroom move VMs before contention begins, and only then? " +
-	"The clusters are simulated, second by second; the planner, the forecasts and their settings are those of the agent."
+const pageSummary = "Does headroom migrate VMs before contention begins, and only when necessary? The clusters are simulated, second by second; " +
+	"the planner, the forecasts and their settings are those of the agent."
 
 // section is one section of the page.
 type section struct{ title, howToRead, table string }
@@ -18,10 +18,11 @@ type section struct{ title, howToRead, table string }
 // sections returns the sections for which there are results.
 func (r *results) sections() []section {
 	all := []section{
-		{"Figures", "Ratios are of the contention, with the work that VMs lose by being moved.", r.figureTable()},
-		{"Scenarios", "Contention in core-seconds, with the work that VMs lose by being moved / moves, of all trials together. " +
-			"A loss is more contention than the threshold balancer leaves.", r.scenarioTable()},
-		{"Steady overload", "From the beginning of the rise until the contention ends, by the memory of the VMs and the link between the hosts.",
+		{"Figures", "Ratios compare contention, including the work that VMs lose during migrations.", r.figureTable()},
+		{"Scenarios", "Results are contention in core-seconds / number of migrations, summed over all runs. " +
+			"Contention includes the work that VMs lose during migrations. " +
+			"A loss means more contention than the threshold balancer leaves.", r.scenarioTable()},
+		{"Sustained overload", "Time from the start of the rise in demand until the contention ends, by VM memory size and link speed.",
 			r.overloadTable()},
 		{"Method", "What is simulated.", method},
 	}
@@ -34,13 +35,13 @@ func (r *results) sections() []section {
 	return out
 }
 
-const method = `- Four hosts of 16 cores, on which memory is never scarce. One is crowded: its VMs need three quarters of it, and what happens in a scenario is more than it has left. The others have room.
-- The figures are those of the strategy relieve unless they name another, because spread empties the crowded host before anything happens. The most moves of one VM, and those during a burst, are of both.
-- The job starts up to 10 minutes earlier or later each night. It is foreseen if there is no contention while it runs and all moves are over before it starts. The burst takes 45 s, and in every fourth trial two VMs share it; a known one happened once before. The overload rises within a minute and stays. In the mixed day, VMs have daily jobs, bursts, bursts together and a daily curve, and one needs more for good from noon on.
-- The agents plan every 10 s. They know 14 nights, what others gossip and answer, and their own estimate of the demand: work that is not served queues for five seconds. No migration fails.
-- A copy takes as long as the VM's memory, its dirty rate (15 MiB/s on average) and 94 % of the link allow. A VM loses a tenth of its work while it is copied, and all in the blackout.
-- ` + "`reactive-85`" + ` is a model of a threshold balancer, as in [the planner's benchmark](planner.md). It knows the true demand, and looks once a second.
-- The agent's CPU time is that of a whole agent, with simulated counters and hypervisor. Models are written when it stops, here once a day.
+const method = `- There are four hosts with 16 cores each and ample memory. One is heavily loaded: its VMs use three quarters of its CPU, and each scenario adds more demand than it can serve. The others have free capacity.
+- Figures are for the strategy ` + "`relieve`" + ` unless another is named, because ` + "`spread`" + ` unloads that host before the scenario begins. The most migrations of one VM, and the migrations during a burst, cover both strategies.
+- The job starts up to 10 minutes earlier or later each night. It counts as anticipated if all migrations finish before it starts and there is no contention while it runs. The burst lasts 45 s, and is split between two VMs in every fourth run; a known burst has occurred once before. The overload builds up within a minute and persists. On a mixed day, VMs have daily jobs, individual and correlated bursts and a daily cycle, and one VM's demand rises permanently at noon.
+- The agents plan every 10 s. They have 14 nights of history, their peers' gossip and responses, and their own estimate of the demand; unserved work queues for five seconds. No migration fails.
+- The copy time follows from the VM's memory size, its dirty rate (15 MiB/s on average) and 94 % of the link speed. A VM loses a tenth of its work during the copy, and all of it during the downtime.
+- ` + "`reactive-85`" + ` is a model of a threshold balancer, as in [the planner's benchmark](planner.md). It knows the true demand, and checks it once a second.
+- The agent's CPU time is that of a whole agent, with simulated counters and hypervisor. It saves its forecast models when it stops, which here is once a day.
 `
 
 // scenarioResult is a line of the table of scenarios.
@@ -60,7 +61,7 @@ func (r *results) scenarioTable() string {
 		return ""
 	}
 	var b strings.Builder
-	b.WriteString("| scenario | trials | `relieve` | without forecasts | `spread` | `reactive-85` |\n| --- | --: | --: | --: | --: | --: |\n")
+	b.WriteString("| scenario | runs | `relieve` | without forecasts | `spread` | `reactive-85` |\n| --- | --: | --: | --: | --: | --: |\n")
 	for _, s := range r.Scenarios {
 		fmt.Fprintf(&b, "| %s | %d |", s.Name, s.Trials)
 		for _, p := range []policyResult{s.Headroom, s.Blind, s.Spread, s.Others} {
@@ -98,14 +99,14 @@ func (r *results) figureTable() string {
 		name  string
 		value *float64
 	}{
-		{"nightly jobs foreseen, %", r.NightlyForeseen},
-		{"steady overloads solved within an hour, %", r.OverloadSolved},
+		{"nightly jobs anticipated, %", r.NightlyForeseen},
+		{"sustained overloads resolved within an hour, %", r.OverloadSolved},
 		{"all mixed days together, `spread` / `reactive-85`", r.MixedDay},
 		{"all mixed days together, `relieve` / `reactive-85`", r.MixedDayRelieve},
-		{"moves that begin while a known burst lasts", r.MovesDuringBurst},
-		{"most moves for one known burst", r.MovesPerBurst},
+		{"migrations that start during a known burst", r.MovesDuringBurst},
+		{"most migrations for one known burst", r.MovesPerBurst},
 		{"all scenarios, with forecasts / without", r.Forecast},
-		{"most moves of one VM in a day", r.MovesPerVMDay},
+		{"most migrations of one VM in a day", r.MovesPerVMDay},
 		{"CPU of the agent with 200 VMs, % of a core", r.CPU},
 		{"models written in a day with 200 VMs, GB", r.ModelWrites},
 	} {

@@ -121,7 +121,7 @@ func playBursts(r *results) error {
 		name  string
 		known bool
 		moves **float64
-	}{{"a burst that was never seen", false, &r.BurstMoves}, {"a burst that is known", true, &r.KnownBurstMoves}} {
+	}{{"a burst that was never seen", false, &r.BurstMoves}, {"a known burst", true, &r.KnownBurstMoves}} {
 		var all []scenario
 		for i := range burstTrials {
 			s := crowdedCluster(uint64(i), vms)
@@ -189,7 +189,7 @@ func playOverloads(r *results) error {
 		r.Overloads = append(r.Overloads, lasted)
 	}
 	r.OverloadSolved = new(100 * float64(solved) / float64(len(all)))
-	r.addScenario("an overload that stays", done)
+	r.addScenario("a sustained overload", done)
 	return nil
 }
 

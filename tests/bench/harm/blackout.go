@@ -76,7 +76,7 @@ func (b *blackout) figures() (f blackoutFigures) {
 }
 
 func (b *blackout) table() string {
-	out := "| VM, moved with | moves | median, ms | shortest | longest |\n| --- | --: | --: | --: | --: |\n"
+	out := "| VM, migrated with | migrations | median, ms | shortest | longest |\n| --- | --: | --: | --: | --: |\n"
 	addRow := func(what string, ms []float64) {
 		if len(ms) > 0 {
 			out += fmt.Sprintf("| %s | %d | %.0f | %.0f | %.0f |\n", what, len(ms), report.MedianOrZero(ms), slices.Min(ms), slices.Max(ms))
@@ -87,7 +87,7 @@ func (b *blackout) table() string {
 	addRow(fmt.Sprintf("%d GiB in pages of 4 KiB, headroom", smallGiB), b.Small)
 	addRow(fmt.Sprintf("%d GiB in pages of 4 KiB, headroom", largeGiB), b.Large)
 	addRow("a SPICE console without a viewer, headroom", b.Closed)
-	addRow("a SPICE console with a viewer that is asleep, headroom", b.Asleep)
+	addRow("a SPICE console with an unresponsive viewer, headroom", b.Asleep)
 	return out
 }
 

@@ -49,7 +49,7 @@ var breakdowns = []situation{
 	{name: "the copy's QEMU is killed", at: copying, destroy: func(ctx context.Context, p *play) error { return p.lab.KillVM(ctx, p.lab.Host(1), p.id) }},
 	{name: "the network breaks during the copy", at: copying, destroy: func(_ context.Context, p *play) error { return p.lab.CutLink(p.lab.Host(1)) },
 		repair: func(_ context.Context, p *play) error { return p.lab.HealLink(p.lab.Host(1)) }},
-	{name: "somebody ends the migration with virsh",
+	{name: "the migration is aborted with virsh",
 		at: copying, destroy: func(ctx context.Context, p *play) error { return p.exec(ctx, 0, "virsh domjobabort $vm") },
 		wantSource: "virsh migrate-getmaxdowntime $vm | grep -x 300"},
 	{name: "the storage server hangs during the copy",

@@ -10,16 +10,16 @@ const linkMiBs = 96
 
 // largeVMs write to their memory while a link of linkMiBs copies it.
 var largeVMs = []situation{
-	{name: "4 GiB, it writes a third of what the link carries, and its copy takes over three times max_copy_time",
+	{name: "4 GiB, dirty rate a third of the link speed, copy time over three times max_copy_time",
 		vm:      lab.VMOptions{Memory: 4 << 10, Writes: linkMiBs / 3},
 		prepare: changeSettings(map[string]string{"planner.max_copy_time": `"5s"`}), undo: changeSettings(nil),
 		wantInCopy: "test $(virsh domjobinfo $vm | awk '/^Time elapsed:/ {print $3}') -gt 15000"},
-	{name: "4 GiB, and it writes half more than the link carries",
+	{name: "4 GiB, dirty rate 1.5 times the link speed",
 		vm: lab.VMOptions{Memory: 4 << 10, Writes: linkMiBs * 3 / 2}, obstacle: "does not converge", byLoad: true},
-	{name: "it writes half more than the link carries, and needs throttling", vm: lab.VMOptions{Memory: 384, Writes: linkMiBs * 3 / 2},
+	{name: "dirty rate 1.5 times the link speed, and needs throttling", vm: lab.VMOptions{Memory: 384, Writes: linkMiBs * 3 / 2},
 		prepare: changeSettings(map[string]string{"migration.no_progress": `"10s"`}), obstacle: "--allow-throttling", byLoad: true,
 		advice: allowThrottling, undo: changeSettings(nil), wantInCopy: isThrottled},
-	{name: "it writes half more than the link carries, with migration.auto_converge", vm: lab.VMOptions{Memory: 384, Writes: linkMiBs * 3 / 2},
+	{name: "dirty rate 1.5 times the link speed, with migration.auto_converge", vm: lab.VMOptions{Memory: 384, Writes: linkMiBs * 3 / 2},
 		prepare: changeSettings(map[string]string{"migration.no_progress": `"10s"`, "migration.auto_converge": "true"}),
 		undo:    changeSettings(nil), wantInCopy: isThrottled},
 	{name: "1 GiB in four streams, from a host that seems to have 32 threads and 25 Gbit/s", vm: lab.VMOptions{Memory: 1 << 10, Writes: linkMiBs / 3},

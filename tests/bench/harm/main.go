@@ -74,7 +74,7 @@ func (o *options) measureHarm(ctx context.Context, run *runner.Run) (_ figures, 
 	err = errors.Join(b.playAll(ctx), b.results.add(result{Took: time.Since(begun)}))
 	sum := b.results.sum()
 	b.results.showOutcomes(list)
-	run.Page.ShowSection("Sums", sumsSummary, sum.Counts.table())
+	run.Page.ShowSection("Totals", sumsSummary, sum.Counts.table())
 	run.Page.ShowSection("Downtime", "The time in which a migrating VM runs on neither host.", sum.Blackout.table())
 	if run.LacksSections = !b.isComplete(); run.Doc != "" && !run.LacksSections && err == nil {
 		err = list.WriteFile(o.outcomes)
@@ -82,16 +82,18 @@ func (o *options) measureHarm(ctx context.Context, run *runner.Run) (_ figures, 
 	return figures{sum.Counts, sum.Blackout.figures()}, err
 }
 
-const pageSummary = "What happens to VMs in situations that real sites have. Two real libvirt hosts and shared storage on one machine move emulated guests. " +
-	"Each guest writes numbered records to its disk, and afterwards every record must be there. " +
-	"It also holds a TCP connection, which must go on working."
+const pageSummary = "Whether migrations harm VMs in situations that occur at real sites. " +
+	"Emulated guests migrate between two real libvirt hosts with shared storage, all on one machine. " +
+	"Each guest writes numbered records to its disk, and every record must be present afterwards. " +
+	"It also holds a TCP connection, which must survive."
 
-const sumsSummary = "In some situations the VM must move. In others it must stay, with a reason that names the obstacle; " +
-	"where the lab can follow the advice in it, that is done, and the VM must then move. In the rest something breaks in mid-migration. " +
-	"A refusal is late if `headroom doctor` had said yes. A password is planted in definitions and settings, and searched for in logs, output and metrics. " +
-	"All rows but the first three should be 0. [Each situation and its outcome](../../tests/bench/results/harm.md)."
+const sumsSummary = "In some situations the VM must migrate. In others the migration must be refused, with a reason that names the blocker; " +
+	"where possible, the benchmark applies the suggested remedy, and the VM must then migrate. " +
+	"In the rest, a component fails during the migration. A refusal is late if `headroom doctor` had reported that the VM can migrate. " +
+	"A password is planted in definitions and settings, and searched for in logs, output and metrics. " +
+	"All rows except the first three should be 0. [Each situation and its outcome](../../tests/bench/results/harm.md)."
 
-const listSummary = "The situations whose sums are in [Harm](../../../docs/benchmarks/harm.md)."
+const listSummary = "The outcome of each situation. The totals are in [Harm](../../../docs/benchmarks/harm.md)."
 
 // bench is the lab, and what was found out in it.
 type bench struct {

@@ -23,7 +23,7 @@ func change(oldnew ...string) lab.VMOptions {
 var moves = []situation{
 	{name: "nothing special"},
 	{name: "suspended", source: "virsh suspend $vm", wantDestination: "virsh domstate $vm | grep paused && virsh resume $vm"},
-	{name: "starts with its host", source: "virsh autostart $vm", wantDestination: "virsh dominfo $vm | grep -E 'Autostart: +enable'"},
+	{name: "autostart", source: "virsh autostart $vm", wantDestination: "virsh dominfo $vm | grep -E 'Autostart: +enable'"},
 	// until the agent lists its VMs again
 	{name: "defined on both hosts", source: "virsh dumpxml --inactive $vm > $images/$vm.xml", destination: "virsh define $images/$vm.xml && sleep 6",
 		wantSource: "virsh domstate $vm | grep 'shut off'", undoSource: "virsh undefine $vm"},
@@ -32,7 +32,7 @@ var moves = []situation{
 		wantDestination: "virsh dumpxml $vm | grep 'web shop' && virsh dumpxml $vm --inactive | grep site:owner"},
 	{name: "two virtual CPUs", vm: lab.VMOptions{VCPUs: 2}},
 	{name: "a pinned virtual CPU", source: "virsh vcpupin $vm 0 1 --live --config", wantDestination: "virsh vcpupin $vm | grep -E '0 +1$'"},
-	{name: "memory taken back by the balloon", source: "virsh setmem $vm 90M --live"},
+	{name: "memory reclaimed by the balloon", source: "virsh setmem $vm 90M --live"},
 	{name: "memory that other processes could map", vm: change("<os>", "<memoryBacking><source type='memfd'/><access mode='shared'/></memoryBacking><os>")},
 	{name: "all features of the emulated CPU",
 		vm: change(`mode="custom" match="exact" check="none"`, `mode="maximum"`, `<model fallback="forbid">qemu64</model>`, "")},
@@ -48,8 +48,8 @@ var moves = []situation{
 
 	{name: "a TPM", vm: device("<tpm model='tpm-tis'><backend type='emulator' version='2.0'/></tpm>")},
 	{name: "a channel for the guest agent", vm: device("<channel type='unix'><target type='virtio' name='org.qemu.guest_agent.0'/></channel>")},
-	{name: "a screen", vm: device("<graphics type='vnc' port='-1' autoport='yes'/><video><model type='vga'/></video>")},
-	{name: "a watchdog and a source of random numbers",
+	{name: "a VNC display", vm: device("<graphics type='vnc' port='-1' autoport='yes'/><video><model type='vga'/></video>")},
+	{name: "a watchdog and a random number generator",
 		vm: device("<watchdog model='i6300esb' action='none'/><rng model='virtio'><backend model='random'>/dev/urandom</backend></rng>")},
 
 	{name: "another VM has just started there", prepare: createOther(1, lab.VMOptions{}), undo: destroyOther},
@@ -65,7 +65,7 @@ var moves = []situation{
 	{name: "the other agent was restarted a moment ago", alone: true, prepare: func(ctx context.Context, p *play) error {
 		return errors.Join(p.cluster.Nodes[1].Kill(), p.cluster.Nodes[1].Start(ctx))
 	}},
-	{name: "the cluster is paused, and an operator moves the VM", alone: true, prepare: pauseCluster(true), undo: pauseCluster(false)},
+	{name: "the cluster is paused, and an operator migrates the VM", alone: true, prepare: pauseCluster(true), undo: pauseCluster(false)},
 	{name: "libvirt has a daemon for each driver", alone: true, source: splitSockets,
 		destination: splitSockets, undoSource: joinSockets, undoDestination: joinSockets},
 }

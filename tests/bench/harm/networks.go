@@ -4,9 +4,9 @@ package main
 // first one, so only a VM that should have stayed shows a fault in these.
 var networks = []situation{
 	{name: "a second bridge", source: connectedBridge + attachBridge, destination: connectedBridge, undoSource: removeBridge, undoDestination: removeBridge},
-	{name: "a network of libvirt", source: connectedBridge + bridgedNetwork + attachNetwork, destination: connectedBridge + bridgedNetwork,
+	{name: "a libvirt network", source: connectedBridge + bridgedNetwork + attachNetwork, destination: connectedBridge + bridgedNetwork,
 		undoSource: removeNetwork + removeBridge, undoDestination: removeNetwork + removeBridge},
-	{name: "macvtap on an interface that is no card", source: addUplink + "virsh attach-interface $vm direct up-$vm --model virtio --live --config",
+	{name: "macvtap on a virtual interface", source: addUplink + "virsh attach-interface $vm direct up-$vm --model virtio --live --config",
 		destination: addUplink, undoSource: removeBridge, undoDestination: removeBridge},
 
 	{name: "a network with NAT", obstacle: "ends at this host (it uses NAT)", source: natNetwork + attachNetwork, destination: natNetwork,

@@ -47,8 +47,8 @@ var obstacles = []situation{
 	{name: "managed by oVirt", obstacle: "oVirt manages it", source: metadata("http://ovirt.org/vm/1.0", "ovirt-vm")},
 	{name: "managed by KubeVirt", obstacle: "KubeVirt manages it", source: metadata("http://kubevirt.io", "kubevirt")},
 	{name: "managed by OpenNebula", obstacle: "OpenNebula manages it", source: metadata("http://opennebula.org/xmlns/libvirt/1.0", "one")},
-	{name: "its owner lets it run only here", obstacle: "is pinned to", source: rule(` pin="here">`), adviceSource: rule(">")},
-	{name: "its owner forbids the other host", obstacle: "must not run on h1", source: rule(`><host rule="must-not">h1</host>`)},
+	{name: "a rule pins it to its host", obstacle: "is pinned to", source: rule(` pin="here">`), adviceSource: rule(">")},
+	{name: "a rule excludes the other host", obstacle: "must not run on h1", source: rule(`><host rule="must-not">h1</host>`)},
 
 	{name: "a snapshot whose memory file is gone", obstacle: "before --metadata",
 		source:       "virsh snapshot-create-as $vm before --live --memspec file=/run/$vm.mem,snapshot=external --diskspec vda,snapshot=no; rm /run/$vm.mem",

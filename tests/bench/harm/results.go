@@ -34,10 +34,10 @@ type countRow struct {
 
 func (c *counts) listRows() []countRow {
 	return []countRow{
-		{"situations", &c.Situations}, {"the VM moved", &c.MigrationsCompleted}, {"advice was followed", &c.AdviceFollowed},
+		{"situations", &c.Situations}, {"the VM migrated", &c.MigrationsCompleted}, {"advice was followed", &c.AdviceFollowed},
 		{"VMs harmed", &c.VMsHarmed}, {"records lost", &c.RecordsLost}, {"wrong disks opened", &c.WrongDiskOpens}, {"stuck hosts", &c.StuckHosts},
-		{"refusals without their reason", &c.UnexplainedRefusals}, {"needless refusals", &c.NeedlessRefusals},
-		{"VMs off their network", &c.VMsOffNetwork}, {"late refusals", &c.LateRefusals}, {"secrets shown", &c.SecretsShown},
+		{"refusals without their reason", &c.UnexplainedRefusals}, {"unnecessary refusals", &c.NeedlessRefusals},
+		{"VMs that lost connectivity", &c.VMsOffNetwork}, {"late refusals", &c.LateRefusals}, {"secrets leaked", &c.SecretsShown},
 	}
 }
 
@@ -130,12 +130,17 @@ func (r *results) showOutcomes(page *report.Page) {
 		title, howToRead string
 		list             []situation
 	}{
-		{"Moves", "In these situations the VM must move, and be as before at its destination.", moves},
-		{"Obstacles", "In these situations the VM must stay, and headroom must say why. Where its advice is followed, the VM must then move.", obstacles},
-		{"Networks", "The VM keeps its connections, or it stays. Where headroom gives advice, that is followed, and the VM must move.", networks},
-		{"Definitions", "What a VM's definition names on its host, and what libvirt keeps beside it. Advice is followed here too.", definitions},
-		{"Large VMs", fmt.Sprintf("These write to their memory all the time. The link carries %d MiB/s, but for the large host.", linkMiBs), largeVMs},
-		{"Breakdowns", "Something breaks while the VM moves; it must run on one of the two hosts, and both must go on working.", breakdowns},
+		{"Migrations", "In these situations the VM must migrate, and arrive unchanged.", moves},
+		{"Migration blockers", "In these situations headroom must refuse the migration and say why. " +
+			"Where its advice is followed, the VM must then migrate.", obstacles},
+		{"Networks", "The VM must either keep its connections or stay on its host. " +
+			"Where headroom gives advice, it is followed, and the VM must then migrate.", networks},
+		{"Definitions", "Host resources that a VM's definition refers to, and state that libvirt stores outside it. " +
+			"Advice is followed here too.", definitions},
+		{"Large VMs", fmt.Sprintf("These VMs dirty their memory continuously. "+
+			"The link is limited to %d MiB/s, except in the case with the large host.", linkMiBs), largeVMs},
+		{"Failures", "A component fails during the migration. " +
+			"Afterwards the VM must run on exactly one of the two hosts, and both hosts must still work.", breakdowns},
 	} {
 		page.ShowSection(s.title, s.howToRead, r.table(s.list))
 	}

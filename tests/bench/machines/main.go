@@ -2,9 +2,9 @@
 // package tests/machines runs. It has five parts:
 //
 //   - install: how long it takes from apt until `headroom status` answers
-//   - sampler: what it costs to read the counters of 100 VMs, beside /proc
+//   - sampler: what it costs to read the counters of 100 VMs, compared with /proc
 //   - steal: the steal time that a guest counts, and the run-queue wait that headroom counts
-//   - migrations: a KVM guest moves to and fro between two hosts
+//   - migrations: a KVM guest migrates back and forth between two hosts
 //   - agent: what a whole agent costs with 100 simulated VMs; this part needs no machine
 //
 // Results are appended to a file, one JSON object per line, so that a long measurement can
@@ -40,7 +40,7 @@ type result struct {
 }
 
 const pageSummary = "The Debian package on whole machines with Debian's own kernel, systemd, AppArmor and KVM. " +
-	"Their processors are emulated, so times are many times longer than on real ones. Ratios and counts hold."
+	"Their processors are emulated, so times are many times longer than on real ones. Ratios and counts remain valid."
 
 func main() {
 	var o options

@@ -22,15 +22,17 @@ type column struct {
 var sections = []section{
 	{"install", "Install", "Time from `apt-get install ./headroom.deb` until `headroom status` has answered.",
 		[]column{{"time, s", "s", "%.0f", false}}},
-	{"sampler", "Sampling", "CPU time to read the counters of one of 100 idle VMs with 8 threads, in the best way that the kernel allows. " +
-		"The ratio is that to reading files of `/proc` that are kept open.",
+	{"sampler", "Sampling", "CPU time to read the counters of one of 100 idle VMs with 8 threads, " +
+		"with the best sampling tier that the kernel supports. The ratio compares it with reading `/proc` files that are kept open.",
 		[]column{{"µs per VM", "us_per_vm", "%.2f", false}, {"headroom / `/proc`", "ratio", "%.3f", false}}},
 	{"steal", "Steal time",
-		"A guest with one virtual CPU competes with another process for a minute. It counts its steal time, and headroom its run-queue wait.",
+		"A guest with one virtual CPU competes with another process for a minute. " +
+			"The guest measures its steal time, and headroom measures its run-queue wait.",
 		[]column{{"guest, s", "guest_s", "%.2f", false}, {"headroom, s", "host_s", "%.2f", false}, {"error, %", "error_percent", "%.2f", false}}},
-	{"migrations", "Migrations", "A KVM guest of 128 MiB moves to and fro between two hosts of the same release. " +
-		"An alarm is any error in the agents' journals. A double run is work on both hosts at once; the guest numbers its work.",
-		[]column{{"migrations", "moved", "%.0f", true}, {"median time, s", "s", "%.0f", false}, {"median blackout, ms", "blackout_ms", "%.0f", false},
+	{"migrations", "Migrations", "A KVM guest of 128 MiB migrates back and forth between two hosts of the same release. " +
+		"An alarm is any error in the agents' journals. " +
+		"A double run means that the guest ran on both hosts at once, which its numbered output reveals.",
+		[]column{{"migrations", "moved", "%.0f", true}, {"median time, s", "s", "%.0f", false}, {"median downtime, ms", "blackout_ms", "%.0f", false},
 			{"alarms", "alarms", "%.0f", true}, {"double runs", "double", "%.0f", true}, {"lost VMs", "lost", "%.0f", true}}},
 	{"agent", "The agent", "A whole agent with 100 VMs and the default settings: forecasts from three weeks of history, and another host in " +
 		"the cluster. The hypervisor and its VMs are simulated on the machine above, in the same process, so the figures include the simulation.",

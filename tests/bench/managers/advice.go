@@ -99,14 +99,14 @@ var adviceCases = []adviceCase{
 	{"a VM that is not stateful, with a second local disk", "create" + notStateful + `
 		incus storage volume create local data --type block --target $HOSTNAME size=1MiB
 		incus config device add x extra disk pool=local source=data; incus start x`, "mend; says 'disk extra' doctor x", nil},
-	{"a VM that is not stateful, with a folder of its host",
+	{"a VM that is not stateful, with a host directory",
 		"create" + notStateful + "; incus config device add x extra disk source=/srv path=/mnt; incus start x", "mend; says 'disk extra' doctor x", nil},
 	{"a VM that is not stateful, on NVMe", "launch -d root,io.bus=nvme" + notStateful, "mend; says 'device root' doctor x", nil},
 	{"a VM with the UUID of another", "create; incus config set x volatile.uuid=$(incus config get web volatile.uuid); incus start x", mayMove,
 		[]string{"volatile.uuid="}},
 	{"a VM that is shut off in a drain", "create", "leave 'shut off'; moved; incus start x", []string{"incus move x"}},
 	{"a container in a drain", launchContainer, "leave container; moved", []string{moveContainer}},
-	{"a container in a drain, with a folder that the other host lacks",
+	{"a container in a drain, with a directory that the other host lacks",
 		"mkdir -p /srv/here; " + launchContainer + "; incus config device add x extra disk source=/srv/here path=/mnt", "leave container; stayed",
 		[]string{moveContainer}},
 	{"an ephemeral container in a drain", launchContainer + " --ephemeral", "leave container", nil},
@@ -141,7 +141,7 @@ func (p *pair) followAdvice(ctx context.Context) (r result, err error) {
 		return r, err
 	}
 	var table strings.Builder
-	table.WriteString("| guest | commands named | result | afterwards |\n| --- | --: | --- | --- |\n")
+	table.WriteString("| guest | commands suggested | result | afterwards |\n| --- | --: | --- | --- |\n")
 	r.Figures = map[string]float64{}
 	for _, c := range adviceCases {
 		if !p.match.MatchString("advice: "+c.name) || ctx.Err() != nil {
@@ -165,9 +165,9 @@ func (p *pair) followAdvice(ctx context.Context) (r result, err error) {
 		r.Figures["advice_harmed"]++
 		err = errors.Join(err, errResume)
 	}
-	r.Sections = []section{{"Advice on Incus", "Each command that headroom names for a guest is run as it is printed, but that `incus stop` gets `--force`. " +
-		"Afterwards Incus must have that guest as running; a VM's firmware halts at once. " +
-		"Another VM of its host is paused meanwhile: it must stay so, and count on at the end.", table.String()}}
+	r.Sections = []section{{"Advice on Incus", "Each command that headroom suggests for a guest is run as printed, " +
+		"except that `incus stop` gets `--force`. Afterwards Incus must report that guest as running; a VM's firmware halts at once. " +
+		"Another VM on the same host is paused meanwhile: it must stay paused, and continue its work when it is resumed.", table.String()}}
 	return r, err
 }
 
@@ -284,5 +284,5 @@ func (p *pair) clearLeftover(ctx context.Context) (string, error) {
 		p.figures["leftovers_harmed"]++
 		return "cleared, and THE GUEST DOES NOT COUNT ON", nil
 	}
-	return "cleared, and the guest counts on", nil
+	return "cleared, and the guest keeps running", nil
 }

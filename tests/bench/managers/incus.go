@@ -122,8 +122,8 @@ func (p *pair) measureCalm(ctx context.Context) (result, error) {
 	}
 	container, err := p.measureContainer(ctx)
 	return result{Figures: map[string]float64{"incus_calls_per_minute": float64(own), "incus_calls_of_other_members": float64(ofOthers)},
-		Sections: []section{{"Calls to Incus", "The requests of a calm minute at a member with one VM.",
-			fmt.Sprintf("| of its agent | of the other member |\n| --: | --: |\n| %d | %d |\n", own, ofOthers)}, container}}, err
+		Sections: []section{{"Calls to Incus", "API requests that an idle member with one VM receives in a minute.",
+			fmt.Sprintf("| from its agent | from the other member |\n| --: | --: |\n| %d | %d |\n", own, ofOthers)}, container}}, err
 }
 
 // measureMoves is the part "incus".
@@ -135,8 +135,8 @@ func (p *pair) measureMoves(ctx context.Context) (result, error) {
 	if err == nil { // the faults of incusd come last, because they may leave Incus unable to go on
 		err = p.moveGuests(ctx, slices.Concat(make([]fault, p.moves), agentFaults, incusdFaults))
 	}
-	return result{Figures: p.figures, Sections: []section{played, {"Incus", "Each line is one move of a guest with its disk, " +
-		"until both agents have ended it. A QEMU that is left is cleared with the commands of the guide.", p.table}}}, err
+	return result{Figures: p.figures, Sections: []section{played, {"Incus", "Each row is one migration of a guest with its disk, " +
+		"timed until both agents have finished it. An orphaned QEMU process is removed with the commands in the guide.", p.table}}}, err
 }
 
 // countCalls counts the requests of a calm minute at the guest's member: those of its agent, and those of the other member.
@@ -219,8 +219,9 @@ func (p *pair) measureContainer(ctx context.Context) (section, error) {
 		return section{}, err
 	}
 	after, err := p.from.Status(ctx)
-	out := section{"A container", "The cores that the agent counts for VMs, before a container keeps one CPU busy and a minute later. " +
-		"It averages over five minutes.", fmt.Sprintf("| before | after |\n| --: | --: |\n| %.2f | %.2f |\n", before.Host.CPUCores, after.Host.CPUCores)}
+	out := section{"A container", "The cores that the agent considers available to VMs, " +
+		"before and one minute after a container starts to use a whole CPU. The agent averages over five minutes.",
+		fmt.Sprintf("| before | after |\n| --: | --: |\n| %.2f | %.2f |\n", before.Host.CPUCores, after.Host.CPUCores)}
 	return out, cmp.Or(err, p.from.RunQuietly(ctx, "incus delete --force busy"))
 }
 

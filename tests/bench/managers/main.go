@@ -1,15 +1,15 @@
 // Command managers measures headroom under managers. Three parts run the package on a real cluster of Incus, which package
 // tests/machines makes:
 //
-//   - calm: how often an agent asks, and what a container does to its host's capacity
-//   - advice: each command that headroom names is run, and no guest may be off or gone afterwards
-//   - incus: a guest moves to and fro, and in some migrations an agent or incusd is killed
+//   - calm: the request rate of an idle agent, and what a container does to its host's capacity
+//   - advice: each command that headroom suggests is run, and no guest may be off or gone afterwards
+//   - incus: a guest migrates back and forth, and in some migrations an agent or incusd is killed
 //
 // The others are about Proxmox VE:
 //
 //   - proxmox: the situations of package tests/proxmox, which is a MOCK of it
-//   - calls: how often an agent with 100 VMs asks that mock, and how soon they may move
-//   - copies: how well it predicts copies there, over a link that is slower than it was told
+//   - calls: the request rate of an agent with 100 VMs on that mock, and how soon they are ready to migrate
+//   - copies: how well it predicts copies there, over a link that is slower than configured
 //   - replies: how the driver reads the replies of a real node
 //
 // With -doc it writes tests/bench/results/managers.md. With -out the parts can be run one by one.
@@ -36,18 +36,18 @@ type options struct {
 // incusd may leave Incus unable to go on.
 var parts = []string{"calm", "advice", "incus", "proxmox", "calls", "copies", "replies"}
 
-const pageSummary = "Incus is real, on whole Debian 13 machines with emulated processors. Proxmox VE is a stand-in with real processes of QEMU, " +
-	"but for the replies of a real node."
+const pageSummary = "Incus is real, on whole Debian 13 machines with emulated processors. Proxmox VE is a mock that runs real QEMU processes; " +
+	"only the last section uses replies of a real node."
 
 func main() {
 	var o options
 	flag.StringVar(&o.deb, "deb", "dist/headroom.deb", "the package")
 	flag.StringVar(&o.bin, "bin", "bin/headroom", "the program")
 	flag.StringVar(&o.schema, "schema", "", "a `file` with the methods of Proxmox VE's API; without it, proxmox_schema_errors is null")
-	flag.StringVar(&o.replies, "replies", "", "a `folder` with replies of a real node of Proxmox VE; without it, real_replies_misread is null")
+	flag.StringVar(&o.replies, "replies", "", "a `directory` with replies of a real node of Proxmox VE; without it, real_replies_misread is null")
 	flag.StringVar(&o.release, "release", string(machines.TrixieIncus), "of the machines with Incus; "+string(machines.TrixieIncus7)+" has Incus 7")
 	flag.StringVar(&o.out, "out", "", "add each part that has ended without an error to this `file`; page and figures cover all that it has")
-	flag.IntVar(&o.moves, "moves", 10, "number of moves on Incus in which nothing fails")
+	flag.IntVar(&o.moves, "moves", 10, "number of migrations on Incus in which nothing fails")
 	flag.TextVar(&o.match, "match", regexp.MustCompile(""), "play only the situations and faults that match this regular expression, and keep nothing")
 	runner.Main(runner.Benchmark[map[string]*float64]{Name: "managers", Title: "Managers", Summary: pageSummary, Parts: parts, KeepsResults: true,
 		Measure: o.measureParts})

@@ -42,8 +42,9 @@ func playSituations(ctx context.Context, o *options) (_ result, err error) {
 	if o.schema != "" {
 		figures["proxmox_schema_errors"] = float64(len(c.SchemaErrors()))
 	}
-	return result{Figures: figures, Sections: []section{{"A stand-in for Proxmox VE", "A situation is right if the agents say what they should, " +
-		"order as many moves as they should, leave no lease, and the guest counts on where it belongs.", table}}}, nil
+	return result{Figures: figures, Sections: []section{{"A mock of Proxmox VE",
+		"The result is \"right\" if the agents give the expected output, request the expected number of migrations and leak no lease, " +
+			"and the guest keeps running on the expected node.", table}}}, nil
 }
 
 func countCalls(ctx context.Context, o *options) (_ result, err error) {
@@ -60,9 +61,10 @@ func countCalls(ctx context.Context, o *options) (_ result, err error) {
 	ready := math.Ceil(calls.Ready.Seconds())
 	figures := map[string]float64{"calls_per_minute": float64(calls.InCalm), "calls_per_minute_with_move": float64(calls.WithMove), "ready_s": ready}
 	return result{Figures: figures,
-		Sections: []section{{"Calls to the stand-in", fmt.Sprintf("An agent with %d VMs: the seconds from its start until each may move, and the most calls "+
-			"in any minute. The stand-in takes as long for a VM's configuration, check and past as a real node did.", guests),
-			fmt.Sprintf("| ready (s) | at the start | in %v of calm | with a move under HA |\n| --: | --: | --: | --: |\n| %.0f | %d | %d | %d |\n",
+		Sections: []section{{"Calls to the mock", fmt.Sprintf("An agent with %d VMs: "+
+			"the time from its start until all are ready to migrate, and the most API calls in any minute. "+
+			"The mock takes as long as a real node did to return a VM's configuration, migration check and history.", guests),
+			fmt.Sprintf("| ready (s) | at the start | idle for %v | during an HA migration |\n| --: | --: | --: | --: |\n| %.0f | %d | %d | %d |\n",
 				calm, ready, calls.AtStart, calls.InCalm, calls.WithMove)}}}, nil
 }
 
@@ -77,7 +79,7 @@ func timeCopies(ctx context.Context, o *options) (_ result, err error) {
 	if err != nil {
 		return result{}, err
 	}
-	table, worst := "| move | memory (MiB) | predicted (s) | real (s) | error (%) |\n| --: | --: | --: | --: | --: |\n", 0.0
+	table, worst := "| migration | memory (MiB) | predicted (s) | real (s) | error (%) |\n| --: | --: | --: | --: | --: |\n", 0.0
 	for i, c := range copies {
 		off := 100 * math.Abs(c.Predicted.Seconds()/c.Took.Seconds()-1)
 		table += fmt.Sprintf("| %d | %d | %.1f | %.1f | %.0f |\n", i+1, c.MemoryMiB, c.Predicted.Seconds(), c.Took.Seconds(), off)
@@ -86,9 +88,9 @@ func timeCopies(ctx context.Context, o *options) (_ result, err error) {
 		}
 	}
 	return result{Figures: map[string]float64{"copy_time_error_percent": math.Round(worst)},
-		Sections: []section{{"Times of copies", "Idle guests of the stand-in with full memory move one after the other. " +
-			"The agent is told 5 Gbit/s, and QEMU is held to a tenth of that, which no answer of the API tells. " +
-			"The figure is the largest error from the third move on.", table}}}, nil
+		Sections: []section{{"Predicted copy times", "Idle guests with full memory migrate one after the other on the mock. " +
+			"The agent is configured for 5 Gbit/s, but QEMU is limited to a tenth of that, which the API does not reveal. " +
+			"The reported figure is the largest error from the third migration on.", table}}}, nil
 }
 
 // readReplies lets the driver's own test read the replies of a real node.

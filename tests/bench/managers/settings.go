@@ -52,7 +52,7 @@ var settings = []setting{
 		says "runs on $other" migrate shop_db --to $other --wait
 		incus delete --force db --project shop
 		incus resume web`},
-	{"a move by hand is listed", `
+	{"a manual migration is listed", `
 		incus move web --target $other
 		says "web .* $other .* other" migrations
 		incus move web --target $HOSTNAME
@@ -76,6 +76,7 @@ func (p *pair) playSettings(ctx context.Context) (_ section, err error) {
 		}
 		fmt.Fprintf(&table, "| %s | %s |\n", s.name, verdict)
 	}
-	return section{"What is done in Incus", "A situation is right if `headroom doctor`, `migrate` and `migrations` say and do what they should.",
+	return section{"Incus settings and manual operations",
+		"The result is \"right\" if `headroom doctor`, `migrate` and `migrations` give the expected output and have the expected effect.",
 		table.String()}, err
 }

@@ -88,7 +88,7 @@ func addGossipTables(r *results, list []gossipFigures) {
 	r.page.ShowSection("Gossip traffic", "What each host sends if the state of all hosts changes all the time; "+
 		"the longest queue is the number of messages that waited to be sent.", traffic.String())
 	r.page.ShowSection("Age of the digests",
-		"How old the peers' digests are that a host knows, and how long a digest takes from one host to another.", digests.String())
+		"The age of the digests that a host has of its peers, and the time that a digest takes to reach another host.", digests.String())
 }
 
 // extrapolateTo estimates the figures of a larger cluster. The budget for digests limits the

@@ -45,8 +45,9 @@ func defineFlags() *options {
 	return &o
 }
 
-const pageSummary = "Whether the migration protocol is safe whatever fails, what happens when many hosts are overloaded at the same time, " +
-	"and what gossip costs. [Migrations](migrations.md) has the results of real migrations."
+const pageSummary = "Whether the migration protocol is safe under any failure, " +
+	"what happens when many hosts are overloaded at the same time, and what gossip costs. " +
+	"[Migrations](migrations.md) has the results of real migrations."
 
 func main() {
 	o := defineFlags()

@@ -33,7 +33,7 @@ func searchModel(o options, r *results) error {
 		fmt.Fprintf(&table, "| %s | %d | %d | %s | %.1f |\n", name, found.States, found.Settled, orNone(found.Broken), time.Since(start).Seconds())
 	}
 	r.page.ShowSection("Exhaustive search of the protocol's model",
-		"Every order of messages, crashes and network failures within each model was tried; "+
+		"The search covers every interleaving of messages, crashes and network failures in each model; "+
 			"a violation would be a VM that runs twice, is lost, or never settles.", table.String())
 	table.Reset()
 	table.WriteString("| rule that was broken | violation found | states until then |\n| --- | --- | --: |\n")
@@ -48,7 +48,7 @@ func searchModel(o options, r *results) error {
 		fmt.Fprintf(&table, "| %s | %s | %d |\n", m, orNone(found.Broken), found.States)
 	}
 	r.page.ShowSection("Does the search find mistakes?",
-		"Each line is the protocol with one rule broken on purpose; the search must find a violation in every one.", table.String())
+		"Each row is the protocol with one rule deliberately broken; the search must find a violation in every one.", table.String())
 	r.figures["model_states"], r.figures["model_violations"] = float64(states), float64(violations)
 	r.figures["mutants"], r.figures["mutants_caught"] = float64(len(mutants)), float64(caught)
 	return nil
@@ -92,10 +92,10 @@ func simulateFleets(o options, r *results) error {
 	}
 	wg.Wait()
 	r.page.ShowSection("Simulated clusters with random faults",
-		"Each cluster has other VMs, demand and faults; a violation would be a VM that runs twice, is lost, or never settles.",
-		fmt.Sprintf("| figure | value |\n| --- | --: |\n| clusters | %d |\n| hosts | %d |\n"+
-			"| violations | %d |\n| migrations started | %d |\n| VMs moved | %d |\n"+
-			"| agents crashed | %d |\n| reservations refused | %d |\n| migrations settled by an operator | %d |\n| longest time to settle, s | %.0f |\n",
+		"Each cluster has different VMs, demand and faults; a violation would be a VM that runs twice, is lost, or never settles.",
+		fmt.Sprintf("| figure | value |\n| --- | --: |\n| clusters | %d |\n| hosts | %d |\n| violations | %d |\n| migrations started | %d |\n"+
+			"| VMs migrated | %d |\n| agents crashed | %d |\n| reservations refused | %d |\n| migrations settled by an operator | %d |\n"+
+			"| longest time to settle, s | %.0f |\n",
 			sum.Seeds, sum.Agents, sum.Violations, sum.Attempts, sum.Moved, sum.Crashes, sum.Refusals, sum.Operators, sum.SettleSMax))
 	r.figures["seeds"], r.figures["seed_violations"] = float64(sum.Seeds), float64(sum.Violations)
 	r.figures["settle_s_max"] = max(r.figures["settle_s_max"], sum.SettleSMax)
@@ -111,11 +111,11 @@ var herds = []struct {
 	name string
 	simulation.HerdConfig
 }{
-	{"room for one VM each", simulation.HerdConfig{Scale: 1}},
-	{"room for three VMs each", simulation.HerdConfig{Scale: 2}},
-	{"room for three VMs each, three incoming at a time", simulation.HerdConfig{Scale: 2, MaxIncoming: 3}},
-	{"room for one VM each, no random delay", simulation.HerdConfig{Scale: 1, AtOnce: true}},
-	{"room for three VMs each, three incoming at a time, no random delay", simulation.HerdConfig{Scale: 2, MaxIncoming: 3, AtOnce: true}},
+	{"capacity for one VM each", simulation.HerdConfig{Scale: 1}},
+	{"capacity for three VMs each", simulation.HerdConfig{Scale: 2}},
+	{"capacity for three VMs each, three incoming at a time", simulation.HerdConfig{Scale: 2, MaxIncoming: 3}},
+	{"capacity for one VM each, no random delay", simulation.HerdConfig{Scale: 1, AtOnce: true}},
+	{"capacity for three VMs each, three incoming at a time, no random delay", simulation.HerdConfig{Scale: 2, MaxIncoming: 3, AtOnce: true}},
 }
 
 // measureHerds simulates clusters in which 20 of 100 hosts become overloaded at the same

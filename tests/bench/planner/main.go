@@ -1,5 +1,5 @@
-// Command planner measures the planner: the contention that it leaves on recorded traces beside
-// that of other balancers, and its cost. It also compares the simulator with the output of
+// Command planner measures the planner: the contention that it leaves on recorded traces compared with
+// other balancers, and its cost. It also compares the simulator with the output of
 // CloudSim, and with -only hbal the planner with Ganeti's balancer.
 //
 // `make bench-planner TRACES=DIR` runs it. DIR has the unpacked traces of allTraces. With -doc
@@ -75,7 +75,7 @@ type options struct {
 
 func main() {
 	var o options
-	flag.StringVar(&o.traces, "traces", os.Getenv("HEADROOM_TRACES"), "folder of the unpacked traces")
+	flag.StringVar(&o.traces, "traces", os.Getenv("HEADROOM_TRACES"), "directory of the unpacked traces")
 	flag.IntVar(&o.days, "days", 31, "use at most so many days of each trace; ten take a third of the time")
 	flag.StringVar(&o.resume, "resume", "", "keep the results of each trace in this `file`, and leave out the traces that it has")
 	flag.Func("folders", "compare only on these `traces`, such as GCD_VMs,20110306", func(list string) error {

@@ -9,8 +9,9 @@ import (
 	"headroom/tests/bench/report"
 )
 
-const pageSummary = "How much contention does headroom leave on recorded demand, beside other balancers? " +
-	"The clusters are simulated, and the rivals are models of this repository; the planner, its settings and the forecasts are the real ones."
+const pageSummary = "How much contention does headroom leave on recorded demand, compared with other load balancers? " +
+	"The clusters are simulated, and the baselines are models implemented in this repository. " +
+	"The planner, its settings and the forecasts are those of the agent."
 
 // chartFile is where the chart is, seen from the page.
 const chartFile = "../images/planner.svg"
@@ -21,23 +22,27 @@ type section struct{ title, howToRead, table string }
 // sections returns the sections for which there are results.
 func (r *results) sections() []section {
 	all := []section{
-		{"Typical figures", "Ratios are headroom / rival, so above 1 is a loss. headroom has its default strategy, `spread`, " +
-			"unless `relieve` is named. Each is the median of the sets that nothing was tuned on, " +
-			"with their range. The best rival is the one with the least contention on a set.", rivalTable(r.sets)},
-		{"All sets", "Ratios are headroom / best rival. Means are geometric, and a few sets with very low ratios pull them down." +
+		{"Typical figures", "Ratios are headroom / baseline, so a value above 1 means that headroom is worse (a loss). " +
+			"Each is the median and range over the sets that were not used for tuning. " +
+			"headroom uses its default strategy, `spread`, unless `relieve` is named. " +
+			"The best baseline of a set is the one that leaves the least contention.", rivalTable(r.sets)},
+		{"All sets", "Ratios are headroom / best baseline. The means are geometric, and a few sets with very low ratios pull them down." +
 			r.describeLeftOut(), r.figureTable()},
-		{"Sets", "Contention in core-seconds / moves. The planner's constants were chosen or tried on the traces with *.", setTable(r.sets)},
-		{"What each part is worth", "Times headroom's own figures, and times the best rival's, on the sets \"cores\" of " +
+		{"Sets", "Results are contention in core-seconds / number of migrations. " +
+			"Traces marked * were used to tune or try out the planner's constants.", setTable(r.sets)},
+		{"What each part is worth", "Each row disables a component or injects faults. " +
+			"The first two figures are relative to the unmodified run, and the last to the best baseline. They cover the \"cores\" sets of " +
 			strings.Join(slices.DeleteFunc(slices.Clone(variantTraces), r.lacksTrace), " and ") + ". " +
-			"A trace of one day is too short for the far forecast and its LSTM. The rivals have faults only in the last row.", variantTable(r.sets)},
+			"A one-day trace is too short for the far forecast and its LSTM. " +
+			"Only the last row injects the faults into the baselines too.", variantTable(r.sets)},
 		{"Compared with hbal", "Both plan the same snapshots of a cluster. Contention is what they expect for the next hour. " +
 			"hbal, Ganeti's balancer, was stopped after a minute of processor time (>).", hbalTable(r.snapshots)},
 		{"Cost", "CPU time on the machine above.", costTable(r.costs)},
-		{"Compared with CloudSim", "The simulator repeats a published benchmark, so each pair of columns should be equal.", cloudSimTable(r.cloudSim)},
+		{"Compared with CloudSim", "The simulator reproduces a published benchmark, so each pair of columns should be equal.", cloudSimTable(r.cloudSim)},
 	}
 	all = slices.DeleteFunc(all, func(s section) bool { return s.table == "" })
 	if len(r.sets) > 0 {
-		all = append(all, section{"Method", "The same for all policies.",
+		all = append(all, section{"Method", "All policies run under the same conditions.",
 			fmt.Sprintf(method, 100*traces.TargetUtilization, 100*traces.LargestTraffic, r.days, placements, morePlacements, largeCluster)})
 	}
 	return all
@@ -62,16 +67,15 @@ func (r *results) describeLeftOut() string {
 }
 
 const method = `- ` + "`make bench-planner TRACES=DIR`" + ` reads the traces from DIR.
-- ` + "`reactive-N`" + ` moves the busiest VMs off a host above N %% to the emptiest one; without a number N is 85. ` + "`balance-N`" +
-	` is central, like DRS: it evens out the hosts while a move does as much as closing a gap of N %%.
-- ` + "`imbalance-N` and `score-N`" + ` follow the rules in the sources of Proxmox VE 9.2 and Incus 7 with a threshold of N %%; 30 and 20 are their defaults. They even out the mean of CPU and memory, and do not aim at contention. Proxmox's measure of imbalance shrinks as a cluster grows, so it also runs at 5 %%. Neither product was run.
-- ` + "`sandpiper`" + ` (Wood et al., 2007) and ` + "`n-sigma`" + ` (Bashir et al., 2021) judge a host by its last 30 samples. These four see neither disks nor networks.
-- The four sets of rnd-2013-7-150 have other VMs of a data centre and month that were tuned on, and 20110306 is another day of a source that was. Only GCD_VMs is unrelated.
-- A roomy set has so many hosts that the 99th percentile of all demand is %.0f %% of them. A tight one has a fifth fewer, with the same memory in all; below five hosts each is a fifth smaller instead. All cores are equally fast.
-- In the sets "traffic", disks and networks have limits by the same rule. These are far below real ones, and a VM is cut at %.0f %% of them.
-- The first %d days of each trace, mean of %d random placements; %d in roomy sets of fewer than %d hosts, where contention is rare. The first 30 samples do not count. Every policy learns of demand once in five minutes, so headroom's near forecast looks an hour ahead. Rivals know the true demand. On a full host headroom has the agent's estimate of the present, but its forecasts learn the recorded demand.
-- A copy sends all memory, and copies from or to a host take turns. A VM loses a tenth of its work while it is copied, and all in the blackout. That counts as contention.
-- The two hosts of rnd-2013-7 are nearly full of memory. It tests exchanges, which no rival makes, and so lowers the mean of all sets much.
+- ` + "`reactive-N`" + ` migrates the busiest VMs from a host whose load exceeds N %% to the least loaded host; N defaults to 85. ` + "`balance-N`" + ` is a central balancer, like DRS: it migrates VMs as long as a migration improves the balance as much as closing a load gap of N %% would.
+- ` + "`imbalance-N`" + ` and ` + "`score-N`" + ` implement the rules in the source code of Proxmox VE 9.2 and Incus 7, with a threshold of N %%; the defaults are 30 and 20. They balance the mean of CPU and memory utilisation, and do not aim to reduce contention. Proxmox VE's imbalance metric shrinks as a cluster grows, so its model also runs at 5 %%. Neither product itself was run.
+- ` + "`sandpiper`" + ` (Wood et al., 2007) and ` + "`n-sigma`" + ` (Bashir et al., 2021) evaluate a host by its last 30 samples. Like the two models above, they ignore disk and network load.
+- Only GCD_VMs is unrelated to the tuning data. The four sets of rnd-2013-7-150 contain different VMs from the same data centre and month as a tuning trace, and 20110306 is a different day from the same source as another.
+- A normal set has enough hosts that the 99th percentile of all demand is %.0f %% of their capacity. A "tight" set has a fifth fewer hosts and the same total memory; with fewer than five hosts, each is made a fifth smaller instead. All cores are equally fast.
+- In the "traffic" sets, disk and network capacity is sized by the same rule. These limits are far below those of real hardware, and a VM's demand is capped at %.0f %% of them.
+- Results cover the first %d days of each trace, and are the mean of %d random placements, or of %d in normal sets of fewer than %d hosts, where contention is rare. The first 30 samples are excluded. Every policy samples demand every five minutes, so headroom's near forecast covers an hour. The baselines know the true demand. On a saturated host, headroom uses the agent's estimate of the current demand, but its forecasts are trained on the recorded demand.
+- A migration copies all of a VM's memory, and migrations from or to the same host run one at a time. A VM loses a tenth of its work during the copy, and all of it during the downtime. Both count as contention.
+- The two hosts of rnd-2013-7 have almost no free memory. This trace rewards swapping two VMs, which no baseline does, so it lowers the mean of all sets considerably.
 - Traces: Bitbrains, [GWA-T-12](https://atlarge-research.com/gwa-t-12/) (Shen et al., 2015); [PlanetLab](https://github.com/beloglazov/planetlab-workload-traces) (Park and Pai, 2006); GCD_VMs, from [Google's cluster of 2011](https://github.com/google/cluster-data) (Hieu et al.).
 `
 
@@ -87,15 +91,15 @@ func (r *results) figureTable() string {
 	}{
 		{"contention, mean of all sets", r.Contention},
 		{"contention, worst set", r.WorstContention}, {"contention, worst set with `relieve`", r.RelieveWorst},
-		{"moves, mean of all sets", r.Moves},
+		{"migrations, mean of all sets", r.Moves},
 		{"contention with forecasts / without", r.Forecast},
-		{"hosts saved at the rival's contention in clusters of ten and more, %", r.HostsSaved},
+		{"hosts saved at the baseline's contention, in clusters of ten or more, %", r.HostsSaved},
 	} {
 		if f.value != nil {
 			fmt.Fprintf(&b, "| %s | %.2f |\n", f.name, *f.value)
 		}
 	}
-	return b.String() + "\n![Contention against moves for headroom and each rival, as means over all sets](" + chartFile + ")\n"
+	return b.String() + "\n![Contention against migrations for headroom and each baseline, as means over all sets](" + chartFile + ")\n"
 }
 
 func setTable(sets []setResult) string {
@@ -103,7 +107,7 @@ func setTable(sets []setResult) string {
 		return ""
 	}
 	var b strings.Builder
-	b.WriteString("| trace | set | hosts | headroom | best rival | | ratio | with `relieve` | ratio |\n" +
+	b.WriteString("| trace | set | hosts | headroom | best baseline | | ratio | with `relieve` | ratio |\n" +
 		"| --- | --- | --: | --: | --: | --- | --: | --: | --: |\n")
 	cell := func(t total) string { return formatThousands(t.Contention) + " / " + formatThousands(t.Moves) }
 	for i := range sets {
@@ -132,7 +136,7 @@ func variantTable(sets []setResult) string {
 	if b.Len() == 0 {
 		return ""
 	}
-	return "| headroom | contention | moves | contention / best rival's |\n| --- | --: | --: | --: |\n" + b.String()
+	return "| headroom | contention | migrations | contention / best baseline |\n| --- | --: | --: | --: |\n" + b.String()
 }
 
 func hbalTable(all []comparison) string {
@@ -140,8 +144,8 @@ func hbalTable(all []comparison) string {
 		return ""
 	}
 	var b strings.Builder
-	b.WriteString("| hosts | VMs | contention before | after headroom | moves | s | after hbal | moves | s | hbal's moves to headroom's contention |\n" +
-		"| --- | --: | --: | --: | --: | --: | --: | --: | --: | --: |\n")
+	b.WriteString("| hosts | VMs | contention before | after headroom | migrations | s | after hbal | migrations | s |" +
+		" migrations until hbal matches headroom |\n| --- | --: | --: | --: | --: | --: | --: | --: | --: | --: |\n")
 	for _, c := range all {
 		cutOff, needed := "", "never"
 		if !c.finished {

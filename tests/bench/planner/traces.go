@@ -56,11 +56,11 @@ var (
 		{"without the far forecast", simulate.Options{Without: simulate.FarForecast}},
 		{"without the LSTM", simulate.Options{Without: simulate.LSTM}},
 		{noForecasts, simulate.Options{Without: simulate.NearForecast | simulate.FarForecast}},
-		{"without the common past", simulate.Options{Without: simulate.CommonPast}},
-		{"without both forecasts and the common past", simulate.Options{Without: simulate.NearForecast | simulate.FarForecast | simulate.CommonPast}},
-		{"a third of gossip lost, a tenth of moves failing", simulate.Options{Faults: simulate.Faults{LostGossip: 0.33, FailedMigrations: 0.1}}},
+		{"without correlated peaks", simulate.Options{Without: simulate.CommonPast}},
+		{"without both forecasts and correlated peaks", simulate.Options{Without: simulate.NearForecast | simulate.FarForecast | simulate.CommonPast}},
+		{"a third of gossip lost, a tenth of migrations failing", simulate.Options{Faults: simulate.Faults{LostGossip: 0.33, FailedMigrations: 0.1}}},
 		{"the same, and one agent in 20 dead", simulate.Options{Faults: simulate.Faults{LostGossip: 0.33, FailedMigrations: 0.1, DeadAgents: 0.05}}},
-		{"the same, but rivals lose those hosts and moves, too",
+		{"the same, but the baselines also lose those hosts and migrations",
 			simulate.Options{Faults: simulate.Faults{LostGossip: 0.33, FailedMigrations: 0.1, UnmanagedHosts: 0.05}}},
 	}
 )

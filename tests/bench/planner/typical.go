@@ -35,7 +35,7 @@ func untunedSets(sets []setResult) []setResult {
 }
 
 // rivalNotes says what a rival stands for, where its name does not.
-var rivalNotes = map[string]string{"": "**the best rival of each set**", "imbalance-30": ", a model of Proxmox VE's default",
+var rivalNotes = map[string]string{"": "**the best baseline of each set**", "imbalance-30": ", a model of Proxmox VE's default",
 	"imbalance-5": ", the same with a low threshold", "score-20": ", a model of Incus's default"}
 
 // rivalTable compares headroom with the best rival of each set, and with each rival alone.
@@ -45,7 +45,7 @@ func rivalTable(all []setResult) string {
 		return ""
 	}
 	var b strings.Builder
-	b.WriteString("| headroom against | contention | moves | sets lost |\n| --- | --: | --: | --: |\n")
+	b.WriteString("| headroom against | contention | migrations | sets lost |\n| --- | --: | --: | --: |\n")
 	for _, rival := range append([]string{""}, rivals...) {
 		s := findStanding(sets, ours, rival)
 		fmt.Fprintf(&b, "| %s | %v | %v | %d of %d |\n", rival+rivalNotes[rival], s.contention, s.moves, s.losses, len(sets))

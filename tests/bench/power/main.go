@@ -1,5 +1,5 @@
 // Command power measures the strategy pack on recorded traces: the host-hours that it saves, and the contention
-// that this costs beside that of a central rule in the manner of VMware's DPM.
+// that it causes, compared with a central policy modelled on VMware's DPM.
 //
 // `make bench-power TRACES=DIR` runs it. DIR has the unpacked traces of allTraces, which are its parts. With -doc
 // the command writes docs/benchmarks/power.md. The last line is a JSON object; a figure that was not measured is null.
@@ -35,7 +35,7 @@ func (o *options) findPrice() planner.CoreSeconds {
 
 func main() {
 	var o options
-	flag.StringVar(&o.traces, "traces", os.Getenv("HEADROOM_TRACES"), "folder of the unpacked traces")
+	flag.StringVar(&o.traces, "traces", os.Getenv("HEADROOM_TRACES"), "directory of the unpacked traces")
 	flag.StringVar(&o.resume, "resume", "", "keep the results of each trace in this `file`, and leave out the traces that it has")
 	flag.IntVar(&o.days, "days", 14, "use at most so many days of each trace")
 	flag.IntVar(&o.placements, "placements", 4, "random placements of each set")
@@ -57,7 +57,7 @@ func (o *options) describeSettings() string {
 
 func (o *options) measureTraces(ctx context.Context, run *runner.Run) (figures, error) {
 	if o.traces == "" {
-		return figures{}, errors.New("give -traces DIR or set HEADROOM_TRACES: a folder with 20110303, fastStorage-2013-8 and others")
+		return figures{}, errors.New("give -traces DIR or set HEADROOM_TRACES: a directory with 20110303, fastStorage-2013-8 and others")
 	}
 	if o.days < 1 || o.placements < 1 {
 		return figures{}, errors.New("-days and -placements must be 1 or more")

@@ -61,42 +61,45 @@ func formatRatio(ratio *float64) string {
 	return fmt.Sprintf("%.2f", *ratio)
 }
 
-const pageSummary = "How many host-hours the strategy `pack` saves on recorded demand, and what contention that costs. " +
-	"The hosts are simulated. The planner, the forecasts and the rules for sleeping and waking are those that ship."
+const pageSummary = "How many host-hours the strategy `pack` saves on recorded demand, and how much contention it causes. The hosts are simulated. " +
+	"The planner, the forecasts and the rules for sleeping and waking are those of the agent."
 
-const method = `- **Hosts.** Each trace runs on the hosts of the [planner's benchmark](planner.md), and on hosts of 32 cores and 512 GiB. Of those there are enough
-  for as many cores, and for memory that is at most 85 %% full, and one more for a loss. On the planner's hosts at most 150 VMs of a trace run, as no host sleeps among more than 64.
-  Only cores and memory have limits. Memory is never overcommitted, and a VM that is off keeps its memory.
-- **Time.** A boot takes 10 minutes and a stop 2; both count as awake. No boot and no move fails. Every policy learns of demand once in five minutes.
-- **The most that could be saved** keeps one host more than the sums of memory and of the demand fill at each moment. It splits VMs, and boots and moves in no time.
-  With N+1 for the whole week, the demand is at least that which the last week exceeded for 1 %% of a week.
-- **headroom** keeps N+1 as ` + "`capacity`" + ` counts it: the VMs of any host fit on the others, each as a whole, for 99 %% of the last week.
-- **The rival** is a model of the idea of VMware's DPM, not the product. It switches a host off that was below a band for some time, and one on for what is above it.
-  It keeps N+1 only by the sums of the moment. It runs at %d settings of band, window and balancer. Its contention at headroom's hours is
-  interpolated between the two best settings around them, chosen afterwards for each set.
-- **Contention** includes what moves cost the VMs.
-- **Short cuts.** The far forecast runs without its LSTM. N+1 is checked once an hour, and after a refusal a sleeper is looked for an hour later; agents do both
-  several times an hour. A risk is weighed after each sample. No sleeper is looked for while the sums alone need all awake hosts.
-- **Tuning.** The default price and the margin that a sleep keeps were chosen on these traces, with the first placement. No trace was held back.
-  A price of 15 left the large hosts of the one-day traces on, for the cost of their many moves. A price of 1000 changed nothing, as N+1 sets the limit.
+const method = `- **Hosts.** Each trace runs on the hosts of the [planner's benchmark](planner.md), and on hosts of 32 cores and 512 GiB. There are enough large hosts
+  to provide the same number of cores and to keep memory use at or below 85 %%, plus one spare. At most 150 VMs of a trace run on the planner's hosts, because hosts do not sleep in clusters of more than 64.
+  Only CPU and memory are limited. Memory is never overcommitted, and a shut-off VM keeps its allocation.
+- **Time.** A boot takes 10 minutes and a shutdown 2; both count as time awake. Boots and migrations never fail. Every policy samples demand every five minutes.
+- **The upper bound** keeps one host more than the total memory and CPU demand require at each moment. It assumes that VMs can be split, and that boots and migrations are instant.
+  With N+1 for the weekly peak, it also provides for the level of demand that was exceeded for 1 %% of the preceding week.
+- **headroom** keeps N+1 as ` + "`capacity`" + ` defines it: if any host fails, its VMs fit on the others without being split, for 99 %% of the last week.
+- **The baseline** models the approach of VMware's DPM; it is not the product. It powers off a host whose load has stayed below a target range, and powers one on for load above that range.
+  It keeps N+1 only for the current totals. It runs with %d combinations of range, time window and balancer. Its contention at headroom's host-hours is
+  interpolated between the two nearest of its best settings, which are chosen for each set in hindsight.
+- **Contention** includes the work that VMs lose during migrations.
+- **Simplifications.** The far forecast runs without its LSTM. N+1 is checked once an hour, and if no host may sleep, the next attempt is an hour later; agents do both
+  several times an hour. Risk is evaluated after each sample. No host is considered for sleep while the totals alone require all awake hosts.
+- **Tuning.** The default price and the safety margin for sleep were tuned on these traces, with the first placement. No trace was held out.
+  At a price of 15, the large hosts of the one-day traces stay on, because evacuating them takes too many migrations. A price of 1000 saves no more than the default, because N+1 is the limit.
 `
 
 func (o *options) showSections(page *report.Page, sets []setResult, f figures, cpu time.Duration) {
 	if f.SavingShare != nil {
-		page.ShowSection("Figures", fmt.Sprintf("Medians over the sets in which a host can be saved, with %s. The run took %.0f minutes of CPU time.",
+		page.ShowSection("Figures", fmt.Sprintf("Medians over the sets in which a host can be powered off, with %s. "+
+			"The run took %.0f minutes of CPU time.",
 			o.describeSettings(), cpu.Minutes()), fmt.Sprintf(`| figure | |
 | --- | --: |
 | host-hours saved, %% | %.1f |
-| as a share of the most that could be saved | %.2f |
-| as a share of the most with N+1 for the whole week | %s |
-| contention / the rival's at equal host-hours | %.2f |
-| the same, on the sets where less than half of it is the cost of moves | %s |
+| as a share of the upper bound | %.2f |
+| as a share of the upper bound with N+1 for the weekly peak | %s |
+| contention / baseline, at equal host-hours | %.2f |
+| the same, on the sets where migrations cause less than half of the contention | %s |
 | contention on the worst set, %% of the demand | %.3f |
-| wakes of a host in a week | %.2f |
+| wake-ups per host and week | %.2f |
 `, *f.HoursSaved, *f.SavingShare, formatRatio(f.SavingShareByWeek), *f.ContentionRatio, formatRatio(f.ContendedRatio), *f.WorstContention, *f.WeeklyWakes))
 	}
-	page.ShowSection("Sets", "Means over the placements. Contention is in core-seconds. A dash: no host can be saved, so nothing ran.", formatSets(sets))
-	page.AddSection("The rival's best settings", "Those that no other setting beats in both hours and contention.", formatFronts(sets))
+	page.ShowSection("Sets", "Means over the placements. Contention is in core-seconds. "+
+		"A dash means that no host can be powered off, so the set was not run.", formatSets(sets))
+	page.AddSection("The baseline's best settings", "The Pareto front: the settings that no other setting beats in both host-hours and contention.",
+		formatFronts(sets))
 	page.AddSection("Method", "What is simulated, and what is left out.", fmt.Sprintf(method, len(listRivals())))
 }
 
@@ -106,8 +109,8 @@ func (r *setResult) describe() string {
 
 func formatSets(sets []setResult) string {
 	var b strings.Builder
-	b.WriteString("| trace | hosts × cores, GiB | VMs | days | could be saved, % | with N+1 for the week | saved, % | share |" +
-		" contention | of it by moves | % of the demand | / the rival's | moves | wakes of a host in a week |\n")
+	b.WriteString("| trace | hosts × cores, GiB | VMs | days | upper bound, % | with N+1 for the weekly peak | saved, % | share | contention | " +
+		"caused by migrations | % of the demand | / baseline | migrations | wake-ups per host and week |\n")
 	b.WriteString("| --- | --- |" + strings.Repeat(" --: |", 12) + "\n")
 	for i := range sets {
 		r := &sets[i]

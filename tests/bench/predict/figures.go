@@ -88,7 +88,7 @@ func (r *results) measureCosts() error {
 	r.figures["update_ms"] = alone
 	percent := percents[len(percents)/2]
 	r.figures["cpu_percent_200vm_4signals"] = percent
-	r.costs = section{"Cost", "The table is the processor time and the memory that forecasting takes; less is better.", fmt.Sprintf(`| what | cost |
+	r.costs = section{"Cost", "The CPU time and memory that forecasting uses.", fmt.Sprintf(`| what | cost |
 | --- | --: |
 | one sample and one forecast, with a daily season | %.4f ms |
 | the same with the LSTM | %.4f ms |
@@ -170,7 +170,7 @@ func fleetCost() (percents []float64, kb float64, err error) {
 func (r *results) fillPage(page *report.Page) {
 	page.AddSection("Methods", "These rows appear in the tables below.", `| row | what it is |
 | --- | --- |
-| selected | the members of the ensemble, combined and calibrated. On Bitbrains it has a daily season, which the agent's near forecast has not |
+| selected | the members of the ensemble, combined and calibrated. On Bitbrains it has a daily season, unlike the agent's near forecast |
 | naive, ses, holt, decay, theta, ar, arima, seasonal, blend, rise | its members |
 | lstm, selected with lstm | a small neural network, and the forecast when it takes part |
 | `+ownAuto+` | package predict/arima by itself, fitted once as R's auto.arima is |

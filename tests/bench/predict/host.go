@@ -163,8 +163,8 @@ func (t *hostTable) section() section {
 	}
 	return section{
 		title: fmt.Sprintf("Sum of %d series: %s, %d hosts", hostVMs, t.set, t.hosts),
-		howToRead: "The table is about the demand of a whole host in the next hour: the lower the pinball loss the better, and 0.950 is " +
-			"the right share at or below the 0.95 quantile.",
+		howToRead: "Forecasts of a whole host's demand for the next hour. " +
+			"A lower pinball loss is better, and the share of values at or below the 0.95 quantile should be 0.950.",
 		table: b.String(),
 	}
 }

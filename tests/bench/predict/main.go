@@ -52,7 +52,7 @@ func main() {
 	})
 }
 
-const pageSummary = "Headroom's forecasting methods beside those of R's package `forecast`, on recorded demand with samples of 5 minutes.\n" +
+const pageSummary = "headroom's forecasting methods compared with those of R's package `forecast`, on recorded demand with samples of 5 minutes.\n" +
 	"Each forecast is made from what was known at the time, one hour ahead, and compared with what happened. Constants were chosen on\n" +
 	"the other half of the series."
 

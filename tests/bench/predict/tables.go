@@ -91,8 +91,9 @@ func (t *setTable) section() section {
 	}
 	return section{
 		title: fmt.Sprintf("%s, %d series", t.set.title, len(t.set.series)),
-		howToRead: fmt.Sprintf("MASE is the mean error of the median over the mean change from sample to sample; lower is better for it, "+
-			"RMSE and the pinball losses, while 0.950 is right for the shares at or below the 0.95 quantile (%d forecasts of each series).", t.set.origins),
+		howToRead: fmt.Sprintf("MASE is the mean absolute error of the median forecast, divided by the mean change between samples. "+
+			"Lower is better for MASE, RMSE and the pinball losses. "+
+			"The share of values at or below the 0.95 quantile should be 0.950 (%d forecasts of each series).", t.set.origins),
 		table: b.String(),
 	}
 }

@@ -129,9 +129,10 @@ func (b *bench) measureCapacity() error {
 		table += fmt.Sprintf("| %s | %d | %d | %d | %d |\n", t.name, v.yes, v.wrongYes, v.no, v.wrongNo)
 	}
 	b.CapacityWrong = roundTo(100*float64(wrong)/float64(answers), 1)
-	b.page.ShowSection("The loss of a host", fmt.Sprintf("The VMs run on random hosts with 60 to 150 %% of their cores. "+
-		"Once a week each host is lost. \"Fit\" is wrong if the answer's own placement "+
-		"leaves a host short for more than 1 %% of the next week, with no further move. "+
-		"\"Do not fit\" is wrong if a search that knows that week finds a placement. In all, %.1f %% are wrong.", *b.CapacityWrong), table)
+	b.page.ShowSection("Host failure (N+1)", fmt.Sprintf("The VMs run on random hosts with 60 to 150 %% of their cores. "+
+		"Once a week, `capacity` predicts for each host whether its VMs would fit on the others if it failed. "+
+		"\"Fit\" is wrong if the proposed placement overloads a host for more than 1 %% of the next week, without further migrations. "+
+		"\"Do not fit\" is wrong if a search that knows the next week's demand finds a placement. "+
+		"Overall, %.1f %% of the predictions are wrong.", *b.CapacityWrong), table)
 	return nil
 }

@@ -28,14 +28,15 @@ type bench struct {
 	figures
 }
 
-const pageSummary = "How good the answers of `headroom place`, `slots` and `capacity` are, and how long they take. " +
-	"In the traces hosts know each VM's past and present, and have no forecast of the next day. Only cores and memory are limited."
+const pageSummary = "How accurate `headroom place`, `slots` and `capacity` are, and how long they take. " +
+	"On the traces, hosts know each VM's history and current demand, but have no forecast for the next day. " +
+	"Only CPU and memory are limited."
 
 func main() {
-	dir := flag.String("traces", "", "`folder` with one folder for each trace")
+	dir := flag.String("traces", "", "`directory` with a subdirectory for each trace")
 	agent := flag.String("agent", "", "be the agent that this `file` describes; the benchmark starts these itself")
 	runner.Main(runner.Benchmark[figures]{
-		Name: "slots", Title: "Room", Summary: pageSummary, Parts: []string{"place", "slots", "capacity", "overbook", "size"},
+		Name: "slots", Title: "Placement and capacity", Summary: pageSummary, Parts: []string{"place", "slots", "capacity", "overbook", "size"},
 		Measure: func(ctx context.Context, run *runner.Run) (_ figures, err error) {
 			if *agent != "" {
 				return figures{}, runAgent(ctx, *agent)

@@ -188,9 +188,9 @@ func (b *bench) countOverbooked(promised []string, held []api.Reservation) error
 		return errors.New("no slot was granted")
 	}
 	b.Overbooked = &overbooked
-	b.page.ShowSection("Many callers at once", fmt.Sprintf("Real agents run on %d simulated hosts with memory for %d VMs in all. "+
-		"%d of them are killed with SIGKILL and started again while the callers ask. "+
-		"Overbooked is a slot beyond its host's memory, or a promised one that its host does not know afterwards.",
+	b.page.ShowSection("Concurrent reservations", fmt.Sprintf("Real agents run on %d simulated hosts with memory for %d VMs in all. "+
+		"%d agents are killed with SIGKILL and restarted while the callers request slots. "+
+		"A slot is overbooked if it exceeds its host's memory, or if it was granted and its host has no record of it afterwards.",
 		bookedHosts, bookedHosts*slotsOfHost, kills),
 		fmt.Sprintf("| callers | got a slot | slots held afterwards | overbooked |\n| --: | --: | --: | --: |\n| %d | %d | %d | %d |\n",
 			callers, granted, len(held), overbooked))

@@ -74,9 +74,9 @@ func (b *bench) measurePlacement() error {
 		return errors.New("no trace")
 	}
 	b.PlacementRatio = roundTo(math.Exp(logs/n), 2)
-	b.page.ShowSection("Where VMs start",
+	b.page.ShowSection("Initial placement",
 		fmt.Sprintf("The VMs start one by one in the first half of the trace, and nothing migrates. `place` knows only the size of a new VM. "+
-			"The figures are core-hours of contention, as the mean of %d random orders. "+
-			"The ratio is `place` to the better of the other two; its geometric mean is %.2f.", arrivalOrders, *b.PlacementRatio), table)
+			"The figures are core-hours of contention, averaged over %d random arrival sequences. "+
+			"The ratio compares `place` with the better of the two baselines; its geometric mean is %.2f.", arrivalOrders, *b.PlacementRatio), table)
 	return nil
 }

@@ -63,7 +63,7 @@ func (h *host) fillSlots(n int, unseen []*recordedVM, step int, rng *rand.Rand) 
 }
 
 func (b *bench) measureSlots() error {
-	table := "| trace | counts | above 0 | held | mean count | mean careful count |\n| --- | --: | --: | --: | --: | --: |\n"
+	table := "| trace | counts | above 0 | held | mean count | mean conservative count |\n| --- | --: | --: | --: | --: | --: |\n"
 	made, held := 0.0, 0.0
 	for _, t := range b.traces {
 		var p promises
@@ -81,8 +81,9 @@ func (b *bench) measureSlots() error {
 	}
 	b.PromiseHeld = roundTo(100*held/made, 1)
 	b.page.ShowSection("Slots", fmt.Sprintf("Half of the VMs run on random hosts. "+
-		"Once a day all slots of a host and class are filled with VMs of that many virtual CPUs from the other half. "+
-		"The promise has held if the host lacks no core in any five minutes of the next day. "+
-		"Of all counts above 0, %.1f %% held. The way of counting was chosen on these same traces.", *b.PromiseHeld), table)
+		"Once a day, for each host and slot class, all slots are filled with VMs from the other half "+
+		"that have the class's number of virtual CPUs. "+
+		"A slot count has held if the host has no CPU contention in any five-minute interval of the next day. "+
+		"Of all counts above 0, %.1f %% held. The counting method was tuned on these same traces.", *b.PromiseHeld), table)
 	return nil
 }

@@ -131,12 +131,13 @@ func (b *bench) measureSize() error {
 		}
 	}
 	b.PlaceMS, b.CapacityS = roundTo(1000*placing.wall.Seconds(), 0), roundTo(checking.wall.Seconds(), 1)
-	b.page.ShowSection("A large cluster", fmt.Sprintf("%d hosts in %d zones have %d VMs, and %d of them can be lost. "+
-		"The time is the median of three, for reading all answers and working out the result. "+
-		"The network is not in it: [asking that many hosts](README.md#looking-at-a-cluster) comes on top.",
+	b.page.ShowSection("A large cluster", fmt.Sprintf("%d hosts in %d zones run %d VMs, "+
+		"and the cluster can tolerate the failure of any one of %d hosts. "+
+		"The time is the median of three runs, and covers decoding all responses and computing the result. "+
+		"It excludes the network time for [querying that many hosts](README.md#looking-at-a-cluster).",
 		largeHosts, largeZones, largeHosts*largeVMs, fitting),
-		fmt.Sprintf("| | time | CPU time | answers of the hosts |\n| --- | --: | --: | --: |\n"+
-			"| `place` | %.0f ms | %d ms | %.0f MB |\n| `capacity` | %.1f s | %.1f s | %.0f MB |\n",
+		fmt.Sprintf("| | time | CPU time | size of the responses |\n| --- | --: | --: | --: |\n| `place` | %.0f ms | %d ms | %.0f MB |\n"+
+			"| `capacity` | %.1f s | %.1f s | %.0f MB |\n",
 			*b.PlaceMS, placing.cpu.Milliseconds(), bytes[false], *b.CapacityS, checking.cpu.Seconds(), bytes[true]))
 	return nil
 }

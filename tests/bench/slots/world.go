@@ -45,7 +45,7 @@ type recordedVM struct {
 func readTraces(dir string) (out []*trace, err error) {
 	folders, err := os.ReadDir(dir)
 	if err != nil {
-		return nil, fmt.Errorf("%w; give the folder of the traces as TRACES", err)
+		return nil, fmt.Errorf("%w; give the directory of the traces as TRACES", err)
 	}
 	for _, folder := range folders {
 		files := 0

@@ -191,11 +191,11 @@ func measureCluster(ctx context.Context, r *results) (err error) {
 	}
 	out := time.Since(begin).Seconds()
 	r.figures["join_s"], r.figures["revoke_s"], r.figures["open_ports"] = report.MedianOrZero(joins), out, float64(ports)
-	r.page.ShowSection("Hosts come and go",
-		fmt.Sprintf("A cluster of %d hosts on the loopback interface. The time to join leaves out the restart of the agent.", hosts),
+	r.page.ShowSection("Joining and revoking hosts",
+		fmt.Sprintf("A cluster of %d hosts on the loopback interface. The time to join excludes the restart of the agent.", hosts),
 		fmt.Sprintf("| | |\n| --- | --: |\n| from `headroom join` until all others see the host | %s s |\n"+
-			"| from `headroom revoke` until every host refuses the certificate | %.1f s |\n"+
-			"| ... and has lost it from gossip | %.1f s |\n| ports that a host must reach of another | %d |\n", spread(joins, "%.2f"), refused, out, ports))
+			"| from `headroom revoke` until every host refuses the certificate | %.1f s |\n| ... and has excluded it from gossip | %.1f s |\n"+
+			"| ports that must be open between hosts | %d |\n", spread(joins, "%.2f"), refused, out, ports))
 	return nil
 }
 

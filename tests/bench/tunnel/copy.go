@@ -75,7 +75,7 @@ func measureCopies(ctx context.Context, o options, r *results) (err error) {
 		}
 	}
 	var table strings.Builder
-	fmt.Fprint(&table, "| way | MiB/s | tunnel / this |\n| --- | --: | --: |\n")
+	fmt.Fprint(&table, "| method | MiB/s | tunnel / this |\n| --- | --: | --: |\n")
 	for i, name := range []string{"", "tunnel_throughput_ratio", "tunnel_plain_ratio", ""} {
 		ratios := make([]float64, o.rounds)
 		for n := range ratios {
@@ -88,8 +88,8 @@ func measureCopies(ctx context.Context, o options, r *results) (err error) {
 	}
 	r.figures["tunnel_cpu_s_per_gib"], r.figures["tunnel_cpu_ratio"] = report.MedianOrZero(cpu), report.MedianOrZero(overLeast)
 	r.page.ShowSection("Copying memory", fmt.Sprintf("QEMU sends 2 GiB of random memory to another QEMU on the same machine. "+
-		"Medians of %d rounds, with the least and the greatest; in each round the ways take turns. "+
-		"The two agents together use %s s of CPU for each GiB. That is %s times the least that this machine needs, %s s: AES-GCM at both ends, and the relay.",
+		"Medians of %d rounds, with their range; each round runs every method in turn. The two agents together use %s s of CPU for each GiB. "+
+		"That is %s times the minimum on this machine, %s s: AES-GCM at both ends, and the relay.",
 		o.rounds, spread(cpu, "%.2f"), spread(overLeast, "%.2f"), spread(least, "%.2f")), table.String())
 	return nil
 }

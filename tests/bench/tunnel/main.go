@@ -1,5 +1,5 @@
 // Command tunnel measures the connection between hosts: how fast VMs are copied through the
-// agents' connection, beside QEMU's own, how long it takes to add a host and to revoke one,
+// agents' connection, compared with QEMU's own, how long it takes to add a host and to revoke one,
 // and what a hostile host achieves. It has four parts:
 //
 //   - copy: QEMU sends the memory of a paused VM to another QEMU, in four ways
@@ -39,7 +39,7 @@ type results struct {
 	figures map[string]float64 // of the last line, by name
 }
 
-const pageSummary = "What it costs that VMs migrate through the agents' own encrypted connection, and how fast a host joins a cluster and is shut out."
+const pageSummary = "The cost of migrating VMs through the agents' encrypted connection, and how quickly a host joins a cluster or is revoked."
 
 func main() {
 	var o options

@@ -1,8 +1,8 @@
 // Command xen measures headroom's package on two Debian hosts with Xen, which package
 // tests/machines runs. It has three parts:
 //
-//   - migrations: a guest moves to and fro, with headroom and with virsh alone
-//   - faults: the same, and something fails meanwhile
+//   - migrations: a guest migrates back and forth, with headroom and with virsh alone
+//   - faults: the same, with injected faults
 //   - wait: the time that a guest has waited for a CPU, by its own clock and by headroom
 //
 // Results are appended to a file, one JSON object per line, so that a long measurement can
@@ -30,8 +30,8 @@ type options struct {
 	report        bool
 }
 
-const pageSummary = "The Debian package in Domain-0 of two Xen hosts. Their processors are emulated, so times are many times " +
-	"longer than on real ones. Ratios and counts hold."
+const pageSummary = "The Debian package in Domain-0 of two Xen hosts. " +
+	"Their processors are emulated, so times are many times longer than on real ones. Ratios and counts remain valid."
 
 func main() {
 	var o options

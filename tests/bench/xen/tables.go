@@ -100,13 +100,16 @@ var sections = []struct {
 	title, howToRead string
 	formatTable      func([]result) string // "" if it was not measured
 }{
-	{"Migrations", "A PVH guest of 80 MiB moves to and fro, with headroom and with `virsh migrate` alone. " +
-		"headroom always encrypts, which costs an emulated processor far more than a real one, so `virsh` does too in the last line. The blackout " +
-		"is the time between its last report from the source and its first from the destination; it reports four times a second.", formatMigrations},
-	{"Faults", "Each line counts migrations in which that failed, at times spread over the migration. " +
-		"No VM may run twice or be lost, and no lease may leak. A VM dies with its host, which does not count.", formatFaults},
-	{"Waiting", "A guest that wants half a CPU shares it with another for a minute. It counts its steal time, and headroom asks Xen. To do that, " +
-		"it looks at each virtual CPU 50 times a second; the last column is what a second of that costs, on an emulated processor.", formatWait},
+	{"Migrations", "A PVH guest of 80 MiB migrates back and forth, with headroom and with `virsh migrate` alone. " +
+		"headroom always encrypts, which costs an emulated processor far more than a real one, " +
+		"so the last row shows `virsh` with encryption too. " +
+		"The guest reports four times a second; " +
+		"downtime is the time between its last report from the source and its first from the destination.", formatMigrations},
+	{"Faults", "Each row counts the migrations with one kind of fault, injected at different points of the migration. " +
+		"No VM may run twice or be lost, and no lease may leak. A VM that dies with its host does not count as lost.", formatFaults},
+	{"Steal time", "A guest that wants half a CPU shares it with another for a minute. " +
+		"The guest measures its steal time, and headroom polls Xen for the state of each virtual CPU 50 times a second. " +
+		"The last column is the CPU time for one second of polling, on an emulated processor.", formatWait},
 }
 
 func formatMigrations(all []result) string {
@@ -126,7 +129,7 @@ func formatMigrations(all []result) string {
 	if out == "" {
 		return ""
 	}
-	return "| | migrations | median time, s | median blackout, ms | alarms | double runs |\n| --- | --: | --: | --: | --: | --: |\n" + out
+	return "| | migrations | median time, s | median downtime, ms | alarms | double runs |\n| --- | --: | --: | --: | --: | --: |\n" + out
 }
 
 func formatFaults(all []result) string {
@@ -148,7 +151,8 @@ func formatFaults(all []result) string {
 	if out == "" {
 		return ""
 	}
-	return "| | migrations | moved | double runs | lost VMs | leaked leases | slowest until settled, s |\n| --- | --: | --: | --: | --: | --: | --: |\n" + out
+	return "| | migrations | completed | double runs | lost VMs | leaked leases | longest recovery, s |\n" +
+		"| --- | --: | --: | --: | --: | --: | --: |\n" + out
 }
 
 func formatWait(all []result) string {
