@@ -52,7 +52,7 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 	dom, ok, err := a.lookupGuest(ctx, &vm)
 	switch {
 	case err != nil:
-		return fmt.Errorf("look at %s before its migration: %w", vm.Name, err)
+		return fmt.Errorf("inspect %s before its migration: %w", vm.Name, err)
 	case !ok:
 		return fmt.Errorf("%s is not on this host any more, or has been started or stopped", vm.Name)
 	}

@@ -68,7 +68,7 @@ func (a *Arrival) CheckDescription(text string) error {
 // findBlocker returns why a definition keeps its VM at its host, or "".
 func findBlocker(found *definition.Findings, throughTunnel bool) string {
 	if found.Blocker == "" && found.NeedsTrust != "" && throughTunnel {
-		return found.NeedsTrust + ", and no host lets another one ask for that: " +
+		return found.NeedsTrust + ", and other hosts do not accept that: " +
 			"remove it (virsh edit) and restart the VM, or set libvirt.migrate_uri"
 	}
 	return found.Blocker

@@ -202,7 +202,7 @@ func (d *Libvirt) checkDefined(ctx context.Context, c Claim) error {
 	command := map[definition.Kind]string{
 		definition.Secret: "secret-define, secret-set-value", definition.Filter: "nwfilter-define", definition.Network: "net-define",
 	}[kindOf(c)]
-	return fmt.Errorf("it needs libvirt's %s %q (%s): define it here as at its host (virsh %s)", c.Kind, c.Value, c.Place, command)
+	return fmt.Errorf("it needs libvirt's %s %q (%s): define it here as on the source host (virsh %s)", c.Kind, c.Value, c.Place, command)
 }
 
 // checkAddress asks the kernel whether QEMU could listen on an address. The socket never listens,

@@ -75,7 +75,7 @@ func (d *Libvirt) UndefineDomain(ctx context.Context, id string) error {
 			return err
 		}
 		if err := checkShutOff(dom); !calls.HasCode(err, libvirt.ERR_NO_DOMAIN) {
-			return cmp.Or(err, errors.New("somebody has defined it again"))
+			return cmp.Or(err, errors.New("it was defined again outside headroom"))
 		}
 		return syncDefinitions(definitionDir)
 	})
@@ -99,7 +99,7 @@ func syncDefinitions(dir string) error {
 func checkShutOff(dom *libvirt.Domain) error {
 	isActive, err := dom.IsActive()
 	if isActive {
-		return errors.New("somebody has started it")
+		return errors.New("it was started outside headroom")
 	}
 	return err
 }

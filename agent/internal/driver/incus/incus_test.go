@@ -146,8 +146,8 @@ func TestWhatKeepsAVMHereIsSaidWithItsMend(t *testing.T) {
 func TestVMWaitsUntilItsProjectAndNetworkAreKnown(t *testing.T) {
 	const known, ownNetworks = `[{"name":"shop"}]`, `[{"name":"shop","config":{"features.networks":"true"}}]`
 	for _, c := range []struct{ projects, network, job string }{
-		{`[]`, "lan", "the first look at its project"},
-		{known, "new", "the first look at its network new"},
+		{`[]`, "lan", "the initial check of its project"},
+		{known, "new", "the initial check of its network new"},
 		{known, "lan", ""},
 		{ownNetworks, "ovn0", ""},
 	} {

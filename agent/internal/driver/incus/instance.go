@@ -210,14 +210,14 @@ func (m *Manager) readPID(fullName string) int {
 func (c *cluster) describeUnknown(in *instance) string {
 	project := findObject(c.projects, in.Project)
 	if project.Name == "" {
-		return "the first look at its project"
+		return "the initial check of its project"
 	}
 	if in.Project != defaultProject && isTrue(project.Config["features.networks"]) { // those are of OVN, and not listed
 		return ""
 	}
 	for _, name := range slices.Sorted(maps.Keys(in.Devices)) {
 		if network := in.Devices[name]["network"]; network != "" && findObject(c.networks, network).Name == "" {
-			return "the first look at its network " + network
+			return "the initial check of its network " + network
 		}
 	}
 	return ""

@@ -81,7 +81,7 @@ func (d *Driver) noteAppeared(vm planner.VMID, name string) sighting {
 	if now.Sub(r.SentAway) < day {
 		r.SentAway, r.HeldUntil = time.Time{}, now.Add(holdTime)
 		d.noteRecord(vm, r)
-		d.log.Info("somebody has moved a VM back, and it is left here", "vm", name, "until", r.HeldUntil)
+		d.log.Info("a VM was migrated back outside headroom; the planner leaves it here", "vm", name, "until", r.HeldUntil)
 	}
 	if d.seen == nil { // the agent has just started
 		return sighting{vm: vm}

@@ -70,7 +70,7 @@ func (s *Service) Send(ctx context.Context, e negotiate.StartMigration, dom *pla
 		return Result{}, err
 	}
 	if e.Offline != (out.manifest.Definition != "") {
-		return Result{}, errors.New("somebody has started the VM, or shut it down")
+		return Result{}, errors.New("the VM was started or shut down in the meantime")
 	}
 	b := bundle{Token: tokenOf(e), Name: dom.Name, Export: out.manifest.Export}
 	if b.isEmpty() && len(out.offered) == 0 && len(dom.CopiedDisks()) == 0 {
@@ -120,7 +120,7 @@ func (s *Service) NoteStart(vm negotiate.VMID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if cancel := s.sending[vm]; cancel != nil {
-		cancel(errors.New("somebody has started the VM while its files were copied"))
+		cancel(errors.New("the VM was started while its files were being copied"))
 	}
 }
 

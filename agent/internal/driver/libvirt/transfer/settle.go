@@ -193,7 +193,7 @@ func (s *Service) FindStaged(id string) (platform.Domain, bool) {
 func (s *Service) DefineStaged(ctx context.Context, id string) error {
 	return s.useStaged(ctx, id, func(b *bundle) error {
 		if _, isDefined, err := s.opts.Host.LookupState(ctx, id); err != nil || isDefined {
-			return cmp.Or(err, fmt.Errorf("somebody has defined a VM with its UUID here: run `%s`", shell.FormatUndefine(id)))
+			return cmp.Or(err, fmt.Errorf("a VM with its UUID was defined here in the meantime: run `%s`", shell.FormatUndefine(id)))
 		}
 		return s.opts.Host.DefineDomain(ctx, b.Definition)
 	})
