@@ -246,8 +246,9 @@ Running migrations complete.
 With --return the VMs that left within the last week migrate back, even if another drain has
 moved them again, and the command waits for them. The options of the drain apply again, so
 local disks and shut-off guests return too. A VM returns if rules and capacity allow it and
-it adds no risk. With an operator certificate this works in every mode. Without one, a VM
-that is not in mode auto is listed as "advised", with the command that moves it.`,
+the added risk of contention does not exceed planner.move_price. With an operator certificate
+this works in every mode. Without one, a VM that is not in mode auto is listed as "advised",
+with the command that moves it.`,
 		Args: refuseHostName,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			before, err := c.useClient().Drain(cmd.Context())
