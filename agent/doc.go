@@ -8,12 +8,15 @@
 // commands (orders), decisions (records) and events have packages too, and package socket answers requests
 // about all of them.
 //
-// Agent.Run starts all goroutines and waits for them. Three of them decide something,
-// each with state of its own:
+// Agent.Run starts all goroutines and waits for them. The following ones make decisions,
+// and each owns its state:
 //
 //   - the loop (loop.go, planning.go) samples the VMs and plans
 //   - the driver runs migrations, and is the only one that changes a VM's run state
 //   - the inventory (inventory.go) lists the hypervisor's domains
+//   - the drain (internal/drain) plans how this host is emptied
+//   - the return (internal/returns) brings VMs back after a drain
+//   - sleep and wake (internal/power) power this host off, and wake others
 //
 // The loop never waits for the hypervisor or another host. It publishes an immutable snapshot (view.go), from
 // which probes and requests are answered. Everything else reaches the loop by channels.

@@ -1,17 +1,17 @@
 // Package api is the agent's local socket: HTTP and JSON over a unix socket, for the
 // command line and for an operator's own tools.
 //
-// There is one file for each group of requests: status.go, vms.go, cluster.go, overview.go,
-// decisions.go, migrations.go, orders.go and events.go. Each has the interface that the
-// agent implements, the types on the wire, the routes, and the methods of Client. To
-// add the data behind a new command, add these four to one file, and the same to
+// There is one file for each group of requests, such as status.go, vms.go and migrations.go. Each has
+// the interface that the agent implements, the types on the wire, the routes, and the methods of Client.
+// To add the data behind a new command, add these four to one file, and the same to
 // openapi.yaml, which describes the interface for other languages. A test checks the server against it.
 //
 // Requests are answered from memory, so `headroom status` answers while a migration runs and while libvirtd is down. Old decisions and
-// migrations are read from disk. Only a dry run of a planning round (GET /v1/plan) and what is asked of other hosts (GET /v1/cluster,
-// GET /v1/hosts) wait for these. Reader answers what other hosts ask.
+// migrations are read from disk. A dry run of a planning round (GET /v1/plan) and cluster-wide queries, such as GET /v1/cluster,
+// wait for other hosts. Reader answers what other hosts ask.
 //
-// Whoever can open the socket may move VMs. It has mode 0660 and belongs to one group.
+// Whoever can open the socket may migrate VMs. It has mode 0660 and belongs to one group. A second socket
+// gives every local user read-only access.
 // The package has no listener on a network address: the agent passes the requests of operators
 // on other machines to Server.ServeOperator, once the mesh has verified their certificates.
 //

@@ -4,8 +4,8 @@
 // decides.
 //
 // The hook asks the local agent whether it granted the VM a lease. If the agent does not
-// answer, a VM with a lease is refused. A VM without one was migrated by somebody else, for
-// instance with virsh. By default it may come in even then, because an emergency must not
+// answer, a VM with a lease is refused. A VM without one is being migrated manually, for
+// instance with virsh. By default it is accepted even then, because an emergency must not
 // need headroom.
 //
 // Every other operation is allowed at once, even if the agent is dead or the program is

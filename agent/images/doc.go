@@ -3,8 +3,8 @@
 // A VM with local disks can migrate with them. Then there are two images of each
 // disk, and only one may ever be used again:
 //
-//   - Make creates the empty ones at the destination. If the VM does not come, Run deletes them.
-//   - NoteDeparture notes those at the source. When the VM has left, they are left behind: no VM
+//   - Make creates the empty ones at the destination. If the VM does not arrive, Run deletes them.
+//   - NoteDeparture records those at the source. When the VM has left, they are stale copies: no VM
 //     gets them, and only Delete, an operator's command, removes them.
 //
 // The Keeper writes every record to the journal before the images are used. It asks the

@@ -8,9 +8,9 @@
 //   - Start begins to move a VM away.
 //   - Receive takes the messages of other hosts, and Options.Post sends them.
 //   - HandleEvent takes libvirt's events.
-//   - CheckIncoming answers libvirt's hook: may this VM come in?
+//   - CheckIncoming answers libvirt's hook: may this VM migrate to this host?
 //   - Override carries out an operator's decision about a migration that cannot end.
-//   - Snapshot shows what is under way, and Options.Notify tells of each change.
+//   - Snapshot shows what is under way, and Options.Notify reports each change.
 //
 // The Manager is the only part of the agent that changes a VM's run state, and the only
 // writer of the migration journal. One goroutine, that of Run, owns all states and
@@ -25,7 +25,7 @@
 // finishes that without the agent, and the next agent finds it in the journal.
 //
 // Where to look: manager.go has the API and the loop, step.go the steps, hypervisor.go
-// what is done in libvirt, copy.go the watch over a copy, recover.go the restart,
+// what is done in libvirt, copy.go the monitoring of a copy, recover.go the restart,
 // autostart.go what is restored after a migration, offline.go how a shut-off VM migrates.
 //
 // The package must not import the mesh or the history store. They come in as functions

@@ -3,7 +3,7 @@
 // Source implements api.Source: it puts what the other parts of the agent know into the
 // types of agent/api, and passes operators' commands on to them. It has no state of its
 // own and starts no goroutine, and no read waits for the hypervisor or another host,
-// except Plan, Cluster and ReadHost.
+// except dry runs and cluster-wide queries such as Plan, Cluster and ReadHost.
 //
 // There is one file for each group of requests, named after the interfaces that
 // api.Source is made of. To add the data behind a new command, add its type and method

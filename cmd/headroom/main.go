@@ -6,7 +6,8 @@
 //
 // A command talks to the agent of its own host, through the unix socket of
 // package agent/api, or with an operator's certificate to that of any host (seat.go).
-// Only the commands agent, hook and doctor use the agent's other packages.
+// Commands that work without a running agent, such as join, config, hook and doctor, also use
+// the agent's other packages.
 package main
 
 import (

@@ -99,7 +99,7 @@
 //
 // The states are in source*.go and destination*.go, events, effects and messages in files
 // of their names. testdata has whole migrations, step by step. tests/model has the protocol
-// as a table and searches all orders of events for a mistake.
+// as a table and searches all interleavings of events for a mistake.
 //
 // The package must not import anything of headroom but package planner, for its IDs.
 package negotiate

@@ -1,6 +1,6 @@
 // Package room answers questions about the capacity of a cluster, with the planner's scenarios, risk
 // and rules: where a new VM should start ([Cluster.Place]), whether the cluster tolerates a host failure
-// ([Cluster.CheckLosses]), where they go in a drain ([Cluster.PackDrain]), and how many more
+// ([Cluster.CheckLosses]), where a host's VMs go in a drain ([Cluster.PackDrain]), and how many more
 // fit on a host ([CountSlots]). [Cluster.FindSurplus] uses that check to find hosts that could be powered off,
 // [Cluster.ChooseSleeper] which one goes to sleep now, and [Cluster.ChooseWake] which one is needed again.
 //

@@ -3,7 +3,7 @@
 // Everything in it can fail.
 //
 // A World lists the actions that are possible now, and performs one of them. Two kinds
-// of tests use it. Explore visits every order of actions within the limits of a Config.
+// of tests use it. Explore visits every interleaving of actions within the limits of a Config.
 // The simulator in planner/negotiate takes random walks through larger worlds. There is
 // no time: a timer that is set may fire at any moment.
 //

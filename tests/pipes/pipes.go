@@ -1,4 +1,4 @@
-// Package pipes is a socket in memory, for agents that run in virtual time: that stands still while a real
+// Package pipes is a socket in memory, for agents that run in virtual time, which does not advance while a real
 // socket waits. Begin at Listen.
 package pipes
 

@@ -1,5 +1,5 @@
 // Package admission decides whether this host takes VMs. A cordoned host takes none. One that has crashed, was
-// rebooted under its VMs or is being emptied by hand takes none for load balancing or packing. Begin at Gate.
+// rebooted under its VMs or is being emptied manually takes none for load balancing or packing. Begin at Gate.
 package admission
 
 import (

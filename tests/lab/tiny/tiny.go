@@ -1,5 +1,5 @@
 // Package tiny builds a guest of one boot sector, which counts seconds on its serial port. It boots at
-// once and has nearly no memory to copy. Its count goes on after a live migration, and begins anew
+// once and has nearly no memory to copy. Its count continues after a live migration, and starts from zero
 // after a restart. Begin at Build.
 package tiny
 
