@@ -179,8 +179,8 @@ func (p *pastDemand) list() (out []importedVM, notes []string, err error) {
 		}
 		_, why := p.limitOf(vm)
 		if s.hasWrongUnit() {
-			return nil, nil, fmt.Errorf("%d of %d values for %s are out of range as %s, such as %s: %s; set the unit with --unit",
-				s.impossible, s.all, vm.Name, p.signal.Unit(), s.example, why)
+			return nil, nil, fmt.Errorf("%d of %d values for %s are out of range as %s, such as %s: %s; %s",
+				s.impossible, s.all, vm.Name, p.signal.Unit(), s.example, why, s.adviseUnit())
 		}
 		if s.impossible > 0 {
 			notes = append(notes, fmt.Sprintf("Out-of-range values for %s skipped: %d, such as %s; %s.", vm.Name, s.impossible, s.example, why))

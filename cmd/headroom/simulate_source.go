@@ -76,8 +76,8 @@ func (c *siteCollector) checkUnits() (notes []string, err error) {
 	for _, name := range slices.Sorted(maps.Keys(c.tallies)) {
 		t := c.tallies[name]
 		if t.hasWrongUnit() {
-			return nil, fmt.Errorf("%d of %d values for %s are out of range as cores, such as %s: set the unit with --unit",
-				t.impossible, t.all, name, t.example)
+			return nil, fmt.Errorf("%d of %d values for %s are out of range as cores, such as %s: %s",
+				t.impossible, t.all, name, t.example, t.adviseUnit())
 		}
 		skipped, example = skipped+t.impossible, cmp.Or(example, t.example)
 	}

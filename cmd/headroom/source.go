@@ -153,10 +153,14 @@ func (s *demandSource) read(ctx context.Context, args []string, now time.Time, u
 	})
 }
 
+// maxPercent is the highest plausible usage of a VM's vCPUs. QEMU's own threads add to the guest's 100 %.
+const maxPercent = 110
+
 // tally counts the out-of-range values of a VM.
 type tally struct {
 	all, impossible, farOff int
 	example                 string
+	exceedsAllVCPUs         bool // a percentage is above maxPercent
 }
 
 // admitValue counts a value, and reports whether it is between 0 and limit.
@@ -164,7 +168,11 @@ func (t *tally) admitValue(v series.Value, number, limit float64) bool {
 	if t.all++; number >= 0 && number <= limit {
 		return true
 	}
-	if t.impossible++; number > 3*limit {
+	t.impossible++
+	// Resizing a VM can put its old values in cores out of range, but not its percentages.
+	exceedsAllVCPUs := v.Unit == series.Percent && v.Number > maxPercent
+	t.exceedsAllVCPUs = t.exceedsAllVCPUs || exceedsAllVCPUs
+	if exceedsAllVCPUs || number > 3*limit {
 		t.farOff++
 	}
 	if t.example == "" {
@@ -179,4 +187,12 @@ func (t *tally) admitValue(v series.Value, number, limit float64) bool {
 // hasWrongUnit reports whether too many values are out of range to be isolated errors.
 func (t *tally) hasWrongUnit() bool {
 	return 2*t.impossible > t.all || t.farOff > 2 && 20*t.farOff > t.all
+}
+
+// adviseUnit returns the remedy for values in the wrong unit.
+func (t *tally) adviseUnit() string {
+	if t.exceedsAllVCPUs {
+		return "use --unit percent-of-core if 100 % means one core, or divide the values by 100 if they are hundredths of a percent"
+	}
+	return "set the unit with --unit"
 }

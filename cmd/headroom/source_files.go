@@ -61,12 +61,20 @@ func readTables(paths []string, o series.Options, use func(series.Value) error) 
 	}
 	var stopped []string
 	isNamedAfterFile := false
+	periods := map[string][]series.Period{} // for each VM, one per file
 	for _, file := range files {
 		name := nameOfFile(file)
+		isInFile := map[string]bool{}
 		own, err := readTable(file, o, func(v series.Value) error {
 			if v.Name == "" {
 				v.Name, isNamedAfterFile = name, true
 			}
+			if !isInFile[v.Name] {
+				isInFile[v.Name] = true
+				periods[v.Name] = append(periods[v.Name], series.Period{})
+			}
+			ofVM := periods[v.Name]
+			ofVM[len(ofVM)-1].Add(v.At)
 			return use(v)
 		})
 		if errors.Is(err, series.ErrNotRunning) {
@@ -82,7 +90,25 @@ func readTables(paths []string, o series.Options, use func(series.Value) error) 
 	if len(stopped) > 0 {
 		notes = append(notes, "Skipped VMs that were not running: "+listFew(stopped)+".")
 	}
+	if vms := listOverlapping(periods); len(vms) > 0 {
+		notes = append(notes, "Warning: several files cover the same period for "+listFew(vms)+". "+
+			"VMs with the same name count as one VM, so make their names unique.")
+	}
 	return notes, nil
+}
+
+// listOverlapping returns the sorted names of the VMs that have overlapping periods.
+func listOverlapping(periods map[string][]series.Period) (vms []string) {
+	for vm, ofVM := range periods {
+		for i, period := range ofVM {
+			if slices.ContainsFunc(ofVM[:i], period.Overlaps) {
+				vms = append(vms, vm)
+				break
+			}
+		}
+	}
+	slices.Sort(vms)
+	return vms
 }
 
 // addNewNotes adds those notes of a file that no other had. A warning names the file.

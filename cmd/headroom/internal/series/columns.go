@@ -56,6 +56,7 @@ type layout struct {
 	time, timeOfDay int // if a table has date and time apart, time is the date
 	isSerial        bool
 	vm, host        int
+	identity        int // see findIdentityColumn
 	vcpus, memory   int
 	memoryUnit      Unit
 	unitColumn      int
@@ -72,7 +73,7 @@ type layout struct {
 }
 
 func newLayout(h *head, o *Options) (*layout, error) {
-	l := &layout{head: h, width: len(h.header), timeOfDay: none, part: none, host: none, vcpus: none, memory: none}
+	l := &layout{head: h, width: len(h.header), timeOfDay: none, identity: none, part: none, host: none, vcpus: none, memory: none}
 	if h.header == nil {
 		l.width = len(h.rows[0].cells)
 	}
@@ -102,8 +103,9 @@ func newLayout(h *head, o *Options) (*layout, error) {
 		return l.header != nil && i != l.vm && i != l.host && !slices.Contains(l.metrics, i) && !slices.Contains(partNames, l.keys[i]) &&
 			l.isText(i) && (l.mostCellsAre(i, namesMetric) || i == l.findZabbixItem())
 	})...)
-	if l.part = l.findPart(); l.findNamed(vcpuNames) != l.part {
-		l.vcpus = l.findNamed(vcpuNames)
+	l.part = l.findPart()
+	if i := l.findNamed(vcpuNames); i != none && i != l.part && !l.isCPUUsage(i) {
+		l.vcpus = i
 	}
 	if err := l.findMemory(o); err != nil {
 		return nil, err
@@ -112,6 +114,7 @@ func newLayout(h *head, o *Options) (*layout, error) {
 		return nil, err
 	}
 	l.labels = l.findLabels()
+	l.identity = l.findIdentityColumn(o)
 	return l, nil
 }
 

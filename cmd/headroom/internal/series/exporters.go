@@ -86,8 +86,9 @@ func (l *layout) newTableClock(o *Options) clock {
 	if l.isPerfmon() {
 		c.order = cmp.Or(c.order, MonthFirst)
 	}
-	if zone := parsePerfmonZone(l.headerOf(l.time)); zone != nil && o.Zone == nil {
-		c.zone, c.hasHeaderZone = zone, true
+	if o.Zone == nil {
+		c.useHeaderZone(l.headerOf(l.time))
+		c.useHeaderZone(l.headerOf(l.timeOfDay))
 	}
 	if start, ok := parseSpelled(l.findInPreamble("Date:")); ok && l.isDstat() {
 		c.order = cmp.Or(c.order, DayFirst)
@@ -103,6 +104,30 @@ func (l *layout) newTableClock(o *Options) clock {
 		}
 	}
 	return c
+}
+
+// headerZone matches the zone in a header such as "Time (UTC+09:00)" or "Time [CET]".
+var headerZone = regexp.MustCompile(`[(\[]((?:UTC|GMT)?[-+]\d[\d:]*|[A-Z]{3,4})[)\]]$`)
+
+// useHeaderZone applies the time zone that the header of a time column states, if any.
+func (c *clock) useHeaderZone(header string) {
+	if zone := parsePerfmonZone(header); zone != nil {
+		c.zone, c.hasHeaderZone = zone, true
+		return
+	}
+	m := headerZone.FindStringSubmatch(header)
+	if m == nil {
+		return
+	}
+	midnight, ok := parseSpelled("00:00 " + m[1])
+	if !ok {
+		return
+	}
+	c.headerZoneName = midnight.zoneName
+	if midnight.zone != nil {
+		_, offset := time.Time{}.In(midnight.zone).Zone()
+		c.zone, c.hasHeaderZone = newOffsetZone(offset), true
+	}
 }
 
 // newOffsetZone returns a fixed zone with a name such as "UTC+09:00".

@@ -103,7 +103,7 @@ type quantity struct {
 // newQuantity describes the values of a column or metric by its name.
 func newQuantity(name string, wanted Resource) quantity {
 	q := judgeName(name, wanted)
-	q.isRelative = relativeName.MatchString(name)
+	q.isRelative = isRelativeName(name)
 	return q
 }
 

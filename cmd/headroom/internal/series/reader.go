@@ -37,6 +37,8 @@ type reader struct {
 type seenSeries struct {
 	name   string // a copy, so that the row is not kept
 	values []seenValue
+
+	firstIdentity, otherIdentity identity // see checkIdentity
 }
 
 const keptValues = 8
@@ -258,7 +260,10 @@ func (r *reader) takeValue(v Value, row row) error {
 	for _, i := range r.labels {
 		labels = append(labels, strings.Clone(row.cell(i)))
 	}
-	return r.emitValue(v, labels)
+	if err := r.emitValue(v, labels); err != nil {
+		return err
+	}
+	return r.checkIdentity(v, row)
 }
 
 func (r *reader) emitValue(v Value, labels []string) error {

@@ -208,6 +208,10 @@ func (r *reader) describe() []string {
 	if len(r.summaries) > 0 {
 		notes = append(notes, "Ignored summary columns: "+r.quoteHeaders(r.summaries)+".")
 	}
+	if r.options.NeedsMemory && r.memory != none && !r.isStable(r.memory) {
+		notes = append(notes, fmt.Sprintf("Warning: %s changes often, so it may be memory usage. Each VM's peak was used as its memory size.",
+			r.columnName(r.memory)))
+	}
 	if r.repeated > 0 {
 		notes = append(notes, fmt.Sprintf("Warning: conflicting values for the same VM and timestamp: at least %d, starting at %s %d. "+
 			"VMs with the same name count as one VM, so make their names unique.", r.repeated, r.place, r.repeatedAt))

@@ -177,6 +177,7 @@ type clock struct {
 
 	hasHeaderZone  bool   // zone comes from the file's header
 	headerZoneName string // an ambiguous abbreviation in the header, such as CST
+	offsetName     string // the abbreviation in the rows that the offset in --timezone stands for
 
 	lastText            string
 	last                time.Time
@@ -264,7 +265,7 @@ func (c *clock) readSpelled(text string, s spelled) (time.Time, error) {
 			s.day, s.month = s.month, s.day
 		}
 	}
-	if c.headerZoneName != "" {
+	if c.headerZoneName != "" && s.zone == nil {
 		return time.Time{}, fmt.Errorf("the time zone %s in the header is ambiguous: use --timezone with a name such as Europe/Berlin", c.headerZoneName)
 	}
 	if s.year == 0 && s.month > 0 && !c.day.IsZero() {
@@ -296,7 +297,21 @@ func (c *clock) readSpelled(text string, s spelled) (time.Time, error) {
 			return wall.Add(-time.Duration(offset) * time.Second), nil
 		}
 	}
-	return time.Time{}, fmt.Errorf("the time zone %s in %q is ambiguous: use --timezone with a name such as Europe/Berlin", s.zoneName, text)
+	// An offset can stand for one abbreviation. sadf needs this, because it writes CET in summer too.
+	if c.hasGivenOffset() && (c.offsetName == "" || c.offsetName == s.zoneName) {
+		c.offsetName = s.zoneName
+		return at, nil
+	}
+	return time.Time{}, fmt.Errorf("the time zone %s in %q is ambiguous: use --timezone with a zone that uses this abbreviation on this date, "+
+		"such as Europe/Berlin, or with an offset such as +02:00 if it applies to the whole file", s.zoneName, text)
+}
+
+// offsetZoneName matches the name of a zone that is only an offset from UTC.
+var offsetZoneName = regexp.MustCompile(`^(UTC)?[-+]\d`)
+
+// hasGivenOffset reports whether --timezone is an offset from UTC.
+func (c *clock) hasGivenOffset() bool {
+	return !c.hasHeaderZone && offsetZoneName.MatchString(c.zone.String())
 }
 
 // inferYear returns the year that puts a date closest to that of the previous row.

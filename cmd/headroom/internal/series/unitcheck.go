@@ -3,6 +3,7 @@ package series
 import (
 	"fmt"
 	"regexp"
+	"strings"
 )
 
 // maxPlausibleCores is the largest unitless value that is read as cores for a VM of unknown size.
@@ -10,6 +11,13 @@ const maxPlausibleCores = 16
 
 // relativeName matches the metrics that monitoring tools report relative to the VM's size.
 var relativeName = regexp.MustCompile(`(?i)utili[sz]ation|cpu.?util|auslastung|^cpu[.|]usage[._]average$|^usage for `)
+
+// isRelativeName reports whether a name suggests a percentage or a fraction. A product, such as a ratio times the
+// vCPU count, may be in cores.
+func isRelativeName(name string) bool {
+	hasUnit := strings.Contains(name, "%") || hasAny(splitWords(name), "percent", "percentage", "pct", "perc", "prozent", "ratio")
+	return relativeName.MatchString(name) || hasUnit && !strings.Contains(name, "*")
+}
 
 // UnitCheck decides whether CPU values without a unit can be read as cores. The zero value is ready to use.
 type UnitCheck struct {

@@ -273,6 +273,20 @@ func (l *layout) hasCPUCountHeader(column int) bool {
 	return slices.Contains(sizeNames, l.keys[column]) || slices.Contains(sizeNames, strings.Join(l.headerWords(column), " "))
 }
 
+// isCPUUsage reports whether a column that is named like a vCPU count contains usage instead: its values are
+// percentages, or it is a peak that changes in most rows.
+func (l *layout) isCPUUsage(column int) bool {
+	isPercentage := func(cell string) bool { return strings.HasSuffix(cell, "%") }
+	if l.findColumnUnit(column).Kind == Share || l.mostCellsAre(column, isPercentage) {
+		return true
+	}
+	if l.keys[column] != "maxcpu" || l.isProxmox() {
+		return false
+	}
+	steady, isStable := l.countSteadyRows(column)
+	return !isStable && 2*steady < len(l.rows)
+}
+
 func (l *layout) hasOnlyIntegers(column int) bool {
 	return l.mostCellsAre(column, isNumber) && !slices.ContainsFunc(l.rows, func(r row) bool {
 		n, ok := readTimeNumber(r.cell(column))
