@@ -29,15 +29,7 @@ func TestAnsibleRole(t *testing.T) {
 	if out, err := exec.Command("go", "build", "-o", program, "headroom/cmd/headroom").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	g, err := machines.Up(t.Context(), machines.Bookworm, machines.Bookworm)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := g.Down(); err != nil {
-			t.Error(err)
-		}
-	})
+	g := bootMachines(t.Context(), t, machines.Bookworm, machines.Bookworm)
 	inventory := filepath.Join(dir, "inventory")
 	hosts := fmt.Sprintf("[hypervisors]\nhv1 ansible_host=%s\nhv2 ansible_host=%s\n", g.Machine(1).Address(), g.Machine(2).Address())
 	if err := os.WriteFile(inventory, []byte(hosts), 0o600); err != nil {

@@ -108,16 +108,6 @@ func (m *Machine) consoleEnd() string {
 	return lastLines(string(b), 40)
 }
 
-// FindKernelPanic returns the beginning of a panic on the machine's console; "" if there is none.
-func (m *Machine) FindKernelPanic() string {
-	text, _ := os.ReadFile(m.group.outsidePath(m.Name() + ".console")) // a machine that has said nothing has not crashed
-	at := bytes.Index(text, []byte("Kernel panic - not syncing"))
-	if at < 0 {
-		return ""
-	}
-	return string(text[at:min(len(text), at+1000)])
-}
-
 // sshArgs are the arguments of ssh before the command. The first call opens a connection
 // that the others share: a new one takes a second under emulation.
 func (m *Machine) sshArgs() []string {

@@ -21,6 +21,7 @@ func requireMachines(t *testing.T) {
 	t.Helper()
 	require.Asked(t, require.Machines)
 	require.Available(t, require.Machines, machines.Available())
+	recordOutcome(t)
 }
 
 // coalesceTimers lets the kernel wake the agent once for several timers. Wake-ups are so slow in an
@@ -42,16 +43,10 @@ func startMachines(t *testing.T, releases ...machines.Release) *machines.Group {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 25*time.Minute) // the first time it builds the images
 	defer cancel()
-	g, err := machines.Up(ctx, releases...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	g := bootMachines(ctx, t, releases...)
 	t.Cleanup(func() {
 		if t.Failed() {
 			logJournals(t, g)
-		}
-		if err := g.Down(); err != nil {
-			t.Error(err)
 		}
 	})
 	for _, m := range g.Machines() {

@@ -19,15 +19,7 @@ var samplerTests = map[machines.Release]string{
 func TestSamplerOnDebian(t *testing.T) {
 	requireMachines(t)
 	program := buildTests(t, "headroom/bpf")
-	g, err := machines.Up(t.Context(), machines.Bookworm, machines.Trixie)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := g.Down(); err != nil {
-			t.Error(err)
-		}
-	})
+	g := bootMachines(t.Context(), t, machines.Bookworm, machines.Trixie)
 	for _, m := range g.Machines() {
 		t.Run(string(m.Release), func(t *testing.T) {
 			t.Parallel()
