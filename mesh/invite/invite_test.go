@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -140,6 +141,19 @@ func TestRefusedInvitations(t *testing.T) {
 	}
 	if _, err := invite.Join(t.Context(), token, host(2)); err != nil {
 		t.Errorf("after the refusals: %v", err)
+	}
+}
+
+func TestHostWithWrongClockIsRefused(t *testing.T) {
+	token, _ := startInviter(t, newCluster(t), invite.Options{Hosts: 1})
+	synctest.Test(t, func(t *testing.T) { // here the year is 2000
+		_, err := invite.Join(t.Context(), token, host(1))
+		if err == nil || !strings.Contains(err.Error(), "timedatectl set-ntp true") {
+			t.Errorf("a host with a wrong clock: %v; want the remedy", err)
+		}
+	})
+	if _, err := invite.Join(t.Context(), token, host(1)); err != nil {
+		t.Errorf("with the clock set: %v", err)
 	}
 }
 
