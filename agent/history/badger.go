@@ -179,7 +179,7 @@ func reserveFile(path string) error {
 	if err := unix.Stat(path, &st); err != nil {
 		return fmt.Errorf("stat %s: %w", path, err)
 	}
-	if st.Size == 0 || st.Blocks*512 >= st.Size {
+	if !hasHoles(&st) {
 		return nil
 	}
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
@@ -194,9 +194,16 @@ func reserveFile(path string) error {
 	if err != nil {
 		return classifyError(err)
 	}
-	cacheInSmallPages(f, st.Size)
+	if err := unix.Fstat(int(f.Fd()), &st); err != nil {
+		return fmt.Errorf("stat %s: %w", path, err)
+	}
+	if !hasHoles(&st) { // ZFS accepts the call and reserves nothing, so there it is repeated at every flush
+		cacheInSmallPages(f, st.Size)
+	}
 	return nil
 }
+
+func hasHoles(st *unix.Stat_t) bool { return st.Blocks*512 < st.Size }
 
 // cacheInSmallPages fills the page cache for a new memory-mapped log. Readahead would do that with large folios,
 // and each sync would then write a whole folio of up to 2 MiB for a few new bytes. The effect ends if the kernel reclaims the pages.
