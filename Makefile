@@ -79,10 +79,10 @@ test-release: deps build deb machine-images ## run the tests that CI leaves out;
 	HEADROOM_REQUIRE=lab,history,ansible $(GO) test -v -timeout 1h -run 'Releases|Playbook|Examples' -p 1 ./tests/e2e ./tests/proxmox
 	HEADROOM_REQUIRE=machines,migrations,ansible $(GO) test -v -timeout 4h ./tests/machines
 
-# The first run on a machine takes some minutes.
+# The groups are those of the tests that CI runs. The first run on a machine takes some minutes.
 machine-images: deps
 	@.ci/deps machines
-	$(GO) run ./tests/machines/cmd/machines build bookworm trixie bookworm-xen trixie-incus
+	$(GO) run ./tests/machines/cmd/machines build trixie-incus,trixie-incus bookworm,trixie bookworm,bookworm bookworm-xen,bookworm-xen
 
 unit: ## run all tests outside the lab, also with the race detector
 	@.ci/test unit

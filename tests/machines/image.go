@@ -50,9 +50,22 @@ func lockCache() (*os.File, error) {
 	return lock, nil
 }
 
-// BuildImages builds the images of the releases that have none, all at the same time: most of a
-// build uses one core. Up does so too, for the releases that it starts.
-func BuildImages(ctx context.Context, releases ...Release) error {
+// Prepare does in advance the slow work of the first Up for each list of releases.
+func Prepare(ctx context.Context, groups ...[]Release) error {
+	if err := buildImages(ctx, slices.Concat(groups...)...); err != nil {
+		return err
+	}
+	for _, releases := range groups {
+		if err := saveMachines(ctx, releases); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// buildImages builds the images of the releases that have none, all at the same time: most of a
+// build uses one core.
+func buildImages(ctx context.Context, releases ...Release) error {
 	if err := Available(); err != nil {
 		return err
 	}
@@ -72,12 +85,9 @@ func BuildImages(ctx context.Context, releases ...Release) error {
 	return builds.Wait()
 }
 
-// prepare builds and saves the machines that are missing. Concurrent callers wait for
+// saveMachines boots and saves the machines of a group that are missing. Concurrent callers wait for
 // each other.
-func prepare(ctx context.Context, releases []Release) error {
-	if err := BuildImages(ctx, releases...); err != nil {
-		return err
-	}
+func saveMachines(ctx context.Context, releases []Release) error {
 	lock, err := lockCache()
 	if err != nil {
 		return err

@@ -52,7 +52,7 @@ func Up(ctx context.Context, releases ...Release) (*Group, error) {
 	if len(releases) == 0 || len(releases) > MaxMachines {
 		return nil, fmt.Errorf("%d machines: want 1 to %d", len(releases), MaxMachines)
 	}
-	if err := prepare(ctx, releases); err != nil {
+	if err := Prepare(ctx, releases); err != nil {
 		return nil, err
 	}
 	g, err := newGroup()

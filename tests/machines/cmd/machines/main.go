@@ -19,7 +19,7 @@ import (
 
 const usage = `usage:
   machines up RELEASE...          start hv1, hv2, ... (bookworm, trixie, bookworm-xen, bookworm-selinux, trixie-incus[7]) until Ctrl-C
-  machines build RELEASE...       only build the images that are missing
+  machines build GROUP...         build and boot what is missing for each GROUP of releases, such as bookworm,trixie
   machines run MACHINE COMMAND    run a shell command on a machine; standard input goes there too.
                                   If several groups run: GROUP/MACHINE`
 
@@ -37,7 +37,7 @@ func run(ctx context.Context, args []string) error {
 	case len(args) > 1 && args[0] == "up":
 		return up(ctx, toReleases(args[1:]))
 	case len(args) > 1 && args[0] == "build":
-		return machines.BuildImages(ctx, toReleases(args[1:])...)
+		return build(ctx, args[1:])
 	case len(args) > 2 && args[0] == "run":
 		return machines.Enter(args[1], strings.Join(args[2:], " "))
 	}
@@ -50,6 +50,14 @@ func toReleases(names []string) []machines.Release {
 		releases = append(releases, machines.Release(n))
 	}
 	return releases
+}
+
+func build(ctx context.Context, lists []string) error {
+	var groups [][]machines.Release
+	for _, list := range lists {
+		groups = append(groups, toReleases(strings.Split(list, ",")))
+	}
+	return machines.Prepare(ctx, groups...)
 }
 
 func up(ctx context.Context, releases []machines.Release) error {
