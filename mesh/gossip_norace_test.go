@@ -5,13 +5,10 @@ package mesh
 import (
 	"testing"
 	"time"
-
-	"headroom/tests/require"
 )
 
 // This takes a minute of real time, and far longer with the race detector. TestDigestBudget does the
 // same with 30 hosts.
 func TestDigestBudgetOf200Hosts(t *testing.T) {
-	require.Time(t)
 	checkDigestBudget(t, 200, 2*time.Minute)
 }

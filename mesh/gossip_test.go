@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"headroom/tests/require"
 )
 
 // pushPull is the time after which hosts have synchronised over TCP. By then, an event
@@ -67,6 +69,7 @@ func TestMalformedGossip(t *testing.T) {
 func TestDigestBudget(t *testing.T) { checkDigestBudget(t, 30, 90*time.Second) }
 
 func checkDigestBudget(t *testing.T, n int, lasting time.Duration) {
+	require.Time(t)
 	runVirtual(t, func(t *testing.T, network *testNetwork) {
 		begin := time.Now()
 		all := network.startHosts(n)
@@ -146,6 +149,7 @@ func TestDigestExpires(t *testing.T) {
 // digest in 4000. Only two such losses in a row make a digest expire, which happens in
 // one of 50,000 runs.
 func TestDigestOutlivesItsInterval(t *testing.T) {
+	require.Time(t)
 	const n = 30
 	runVirtual(t, func(t *testing.T, network *testNetwork) {
 		all := network.startHosts(n)

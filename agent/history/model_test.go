@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"headroom/tests/require"
 )
 
 // sample is an appended sample.
@@ -63,6 +65,7 @@ func modelPoints(samples []sample, step int64) []Point {
 // TestStoreAgreesWithAModelAcrossCrashesAndRestarts appends random samples, with crashes and
 // restarts at random times. Every flushed sample must be in every tier.
 func TestStoreAgreesWithAModelAcrossCrashesAndRestarts(t *testing.T) {
+	require.Time(t)
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprintf("seed%d", seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))

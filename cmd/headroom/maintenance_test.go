@@ -1,9 +1,14 @@
 package main
 
-import "testing"
+import (
+	"testing"
+
+	"headroom/tests/require"
+)
 
 // In mode advise, no host sends a VM back at the request of another host. An operator's certificate is enough.
 func TestOperatorCordonsDrainsAndReturns(t *testing.T) {
+	require.Time(t)
 	sitDown(t)
 	c := startRoomCluster(t, "advise")
 	playSteps(t, []seatStep{

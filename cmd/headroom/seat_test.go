@@ -18,6 +18,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/hypervisor/simulated"
 	"headroom/mesh"
+	"headroom/tests/require"
 	"headroom/tests/simcluster"
 )
 
@@ -220,6 +221,7 @@ func checkAuditOfSeat(t *testing.T) {
 
 // TestHostThatTheFileDoesNotList has joined after the issue, and is down now.
 func TestHostThatTheFileDoesNotList(t *testing.T) {
+	require.Time(t)
 	sitDown(t)
 	c := startRoomCluster(t, "advise")
 	path, err := c.IssueOperator(mesh.Operator{Name: "ann", Expires: time.Now().Add(30 * 24 * time.Hour)})

@@ -26,6 +26,7 @@ const (
 )
 
 func TestAlertRules(t *testing.T) {
+	require.Time(t)
 	t.Parallel()
 	require.Program(t, "promtool")
 	for _, args := range [][]string{{"check", "rules", rulesFile}, {"test", "rules", ruleTests}} {
@@ -39,6 +40,7 @@ func TestAlertRules(t *testing.T) {
 // must accept the metrics, and every query of the dashboard must give data. Alert rules are
 // quiet while all is well, so every series that they name must exist instead.
 func TestQueries(t *testing.T) {
+	require.Time(t)
 	t.Parallel()
 	require.Program(t, "prometheus")
 	var copied atomic.Int64

@@ -7,10 +7,12 @@ import (
 
 	"headroom/agent/config"
 	"headroom/agent/hypervisor/simulated"
+	"headroom/tests/require"
 )
 
 // These are the hosts, VMs and settings of `make play`. Each VM is busy or idle at random for three minutes.
 func TestRestlessVMsDoNotBounce(t *testing.T) {
+	require.Time(t)
 	Run(t, "auto", func(s *Site) {
 		c, defaults := &s.Config, config.Default()
 		c.Sampling, c.Forecast.Horizon = defaults.Sampling, defaults.Forecast.Horizon

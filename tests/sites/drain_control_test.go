@@ -9,9 +9,11 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/config"
 	"headroom/agent/hypervisor/simulated"
+	"headroom/tests/require"
 )
 
 func TestDrainKeepsTheLinkBusy(t *testing.T) {
+	require.Time(t)
 	for name, c := range map[string]struct {
 		gbit       float64
 		configure  func(*config.Config)

@@ -9,6 +9,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/config"
 	"headroom/agent/hypervisor/simulated"
+	"headroom/tests/require"
 )
 
 // newHost returns a host of 16 cores and 64 GiB.
@@ -41,6 +42,7 @@ func runHosts(t *testing.T, mode string, hosts []HostSpec, fn func(s *Site, hv [
 // TestTightDrains has sites on which one greedy pass fails. All answers must be yes, and the drain must end as
 // its dry run has said.
 func TestTightDrains(t *testing.T) {
+	require.Time(t)
 	for name, hosts := range map[string][]HostSpec{
 		"the small VM prefers the only host of the large one": {
 			newHost("hv1", newVM("db", 32, 0.5), newVM("web", 8, 0.5)), newHost("hv2", newVM("mail", 28, 0.5)), newHost("hv3", newVM("wiki", 44, 2))},

@@ -16,6 +16,7 @@ import (
 // startBrowser starts Chromium.
 func startBrowser(t *testing.T) *chromium.Browser {
 	t.Helper()
+	require.Time(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	t.Cleanup(cancel)
 	b, stop, err := chromium.Start(ctx)
