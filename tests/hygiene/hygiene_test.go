@@ -15,6 +15,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/tools/go/packages"
+
+	"headroom/tests/require"
 )
 
 const module = "headroom"
@@ -35,6 +37,7 @@ var fset = token.NewFileSet()
 
 func loadPackages(t *testing.T) []*packages.Package {
 	t.Helper()
+	require.Time(t)
 	pkgs, err := loadOnce()
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"headroom/tests/model"
+	"headroom/tests/require"
 )
 
 var (
@@ -26,6 +27,7 @@ func TestMain(m *testing.M) {
 // TestSeeds runs many fleets. A failing seed is printed, and -seed N replays it
 // with its trace.
 func TestSeeds(t *testing.T) {
+	require.Time(t)
 	if *seedFlag != 0 {
 		r := Run(Config{Seed: *seedFlag, Trace: t.Logf})
 		t.Logf("%+v", r)
@@ -35,9 +37,6 @@ func TestSeeds(t *testing.T) {
 		return
 	}
 	seeds := *seedsFlag
-	if testing.Short() {
-		seeds /= 10
-	}
 	const shards = 2
 	results := make([]Summary, shards)
 	t.Run("all", func(t *testing.T) {
