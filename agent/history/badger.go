@@ -197,7 +197,7 @@ func reserveFile(path string) error {
 	if err := unix.Fstat(int(f.Fd()), &st); err != nil {
 		return fmt.Errorf("stat %s: %w", path, err)
 	}
-	if !hasHoles(&st) { // ZFS accepts the call and reserves nothing, so there it is repeated at every flush
+	if !hasHoles(&st) { // a file system may accept fallocate and reserve nothing; then every flush gets here
 		cacheInSmallPages(f, st.Size)
 	}
 	return nil

@@ -37,7 +37,7 @@ func run(ctx context.Context, args []string) error {
 	case len(args) > 1 && args[0] == "up":
 		return up(ctx, toReleases(args[1:]))
 	case len(args) > 1 && args[0] == "build":
-		return build(ctx, args[1:])
+		return prepareGroups(ctx, args[1:])
 	case len(args) > 2 && args[0] == "run":
 		return machines.Enter(args[1], strings.Join(args[2:], " "))
 	}
@@ -52,7 +52,7 @@ func toReleases(names []string) []machines.Release {
 	return releases
 }
 
-func build(ctx context.Context, lists []string) error {
+func prepareGroups(ctx context.Context, lists []string) error {
 	var groups [][]machines.Release
 	for _, list := range lists {
 		groups = append(groups, toReleases(strings.Split(list, ",")))
