@@ -37,11 +37,24 @@ type reader struct {
 type seenSeries struct {
 	name   string // a copy, so that the row is not kept
 	values []seenValue
+	// recent are the times of the last two values.
+	recent [2]time.Time
 
 	firstIdentity, otherIdentity identity // see checkIdentity
 }
 
 const keptValues = 8
+
+// chooseTime returns the time of a value. An ambiguous local time that the series has just had is the second occurrence.
+// The clock cannot tell that from the previous row if samples are 30 minutes or more apart.
+func (s *seenSeries) chooseTime(v Value) time.Time {
+	at := v.At
+	if !v.alternativeAt.IsZero() && slices.ContainsFunc(s.recent[:], at.Equal) {
+		at = v.alternativeAt
+	}
+	s.recent = [2]time.Time{s.recent[1], at}
+	return at
+}
 
 type seenValue struct {
 	at     time.Time
@@ -115,7 +128,7 @@ func (r *reader) readRow(row row) error {
 	if !isWanted {
 		return err
 	}
-	v := Value{At: at, Line: row.line, VCPUs: r.readFact(row, r.vcpus, Unit{})}
+	v := Value{At: at, alternativeAt: r.clock.alternative, Line: row.line, VCPUs: r.readFact(row, r.vcpus, Unit{})}
 	if v.MemoryMiB, err = r.readMemoryMiB(row); err != nil {
 		return err
 	}
@@ -275,6 +288,7 @@ func (r *reader) emitValue(v Value, labels []string) error {
 		s = &seenSeries{name: strings.Clone(v.Name)}
 		r.series[s.name] = s
 	}
+	v.At = s.chooseTime(v)
 	seen := seenValue{v.At, v.Number, v.Line, labels}
 	if i := slices.IndexFunc(s.values, func(o seenValue) bool { return o.at.Equal(v.At) && math.Abs(o.number-v.Number) > 0 }); i >= 0 {
 		if err := r.checkRepeat(s.values[i], seen); err != nil {

@@ -64,6 +64,8 @@ type Value struct {
 	// IsScope says that Name is that of a systemd scope: see ScopeName.
 	IsScope    bool
 	isRelative bool // see quantity
+	// alternativeAt is the other reading of a local time in the hour that repeats when daylight saving time ends.
+	alternativeAt time.Time
 
 	// What the input says about the VM; zero if nothing.
 	Host      string

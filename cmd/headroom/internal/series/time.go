@@ -181,6 +181,7 @@ type clock struct {
 
 	lastText            string
 	last                time.Time
+	alternative         time.Time // the other reading of last, if its hour occurs twice
 	lastClock           time.Duration
 	usedZone, usedOrder bool
 }
@@ -216,6 +217,7 @@ func (c *clock) readTime(text string) (at time.Time, err error) {
 	if text == c.lastText && text != "" {
 		return c.last, nil
 	}
+	c.alternative = time.Time{}
 	if at, err = time.Parse(time.RFC3339Nano, text); err != nil {
 		if s, ok := parseSpelled(text); ok {
 			at, err = c.readSpelled(text, s)
@@ -292,6 +294,7 @@ func (c *clock) readSpelled(text string, s spelled) (time.Time, error) {
 	if s.zoneName == "" {
 		return at, nil
 	}
+	c.alternative = time.Time{}
 	for _, shift := range []time.Duration{0, -time.Hour, time.Hour} {
 		if name, offset := at.Add(shift).In(c.zone).Zone(); name == s.zoneName {
 			return wall.Add(-time.Duration(offset) * time.Second), nil
@@ -327,16 +330,22 @@ func (c *clock) inferYear(s spelled) int {
 	return year
 }
 
-// localTime returns when the clocks of the zone showed wall. Of the two such times at the end of
-// summer time it takes that which is nearer to the row before.
+// localTime returns when the clocks of the zone showed wall. When daylight saving time ends, there are two such
+// times: it returns the one that is nearer to the previous row, and keeps the other in alternative.
 func (c *clock) localTime(wall time.Time) time.Time {
 	c.usedZone = true
 	at := time.Date(wall.Year(), wall.Month(), wall.Day(), wall.Hour(), wall.Minute(), wall.Second(), wall.Nanosecond(), c.zone)
 	for _, shift := range []time.Duration{-time.Hour, time.Hour} {
-		if other := at.Add(shift); other.Hour() == at.Hour() &&
-			(other.Sub(c.last).Abs() < at.Sub(c.last).Abs() || c.last.IsZero() && shift < 0) {
-			return other
+		other := at.Add(shift)
+		if other.Hour() != at.Hour() {
+			continue
 		}
+		isNearer := other.Sub(c.last).Abs() < at.Sub(c.last).Abs()
+		if isNearer || c.last.IsZero() && shift < 0 {
+			at, other = other, at
+		}
+		c.alternative = other.UTC()
+		break
 	}
 	return at
 }
