@@ -1,11 +1,14 @@
 package machines
 
 import (
+	"context"
 	"os"
+	"regexp"
 	"strings"
+	"time"
 )
 
-// KVM on an emulated processor sometimes crashes the kernel of its machine. The console then has a stack trace and a panic.
+// On an emulated processor, a hypervisor sometimes crashes: its kernel panics, or it loses a guest.
 
 const (
 	panicMessage = "Kernel panic - not syncing"
@@ -28,12 +31,17 @@ func (m *Machine) FindKernelPanic() string {
 	return text[at:min(len(text), at+1000)]
 }
 
-// FindUnrelatedCrash returns the end of the console of a machine whose kernel has panicked outside of all eBPF
-// programs; "" if there is none.
+// FindUnrelatedCrash returns the evidence that the kernel of a machine has panicked outside of all eBPF programs,
+// or that QEMU, KVM or Xen has crashed a guest; "" if there is none.
 func (g *Group) FindUnrelatedCrash() string {
 	for _, m := range g.machines {
 		if console := m.readConsole(); isUnrelatedCrash(console) {
 			return m.Name() + ": " + lastLines(console, 80)
+		}
+	}
+	for _, m := range g.machines {
+		if crashes := findGuestCrashes(m.readHypervisorLogs()); crashes != "" {
+			return m.Name() + ": " + crashes
 		}
 	}
 	return ""
@@ -41,4 +49,29 @@ func (g *Group) FindUnrelatedCrash() string {
 
 func isUnrelatedCrash(console string) bool {
 	return strings.Contains(console, panicMessage) && !strings.Contains(console, bpfFrame)
+}
+
+// logFatalSignals makes the kernel log each process that crashes. By default it omits failed assertions.
+const logFatalSignals = "echo 1 >/proc/sys/kernel/print-fatal-signals"
+
+// guestCrash matches the log lines that tell of a crashed guest. None appears if a guest is shut down, destroyed or
+// migrated, or if its migration is aborted.
+var guestCrash = regexp.MustCompile(`(?m)^.*(` + strings.Join([]string{
+	`qemu-system\S*: .* unexpected fatal signal`,    // the kernel: QEMU has crashed
+	`KVM internal error|KVM: entry failed`,          // QEMU: KVM cannot continue the guest
+	`Triple fault`,                                  // Xen: the emulator has given the guest wrong registers
+	`Failed migration on .*Monitor is disconnected`, // Incus: QEMU has exited in the middle of a migration
+}, "|") + `).*$`)
+
+func findGuestCrashes(logs string) string {
+	const maxLines = 5
+	return strings.Join(guestCrash.FindAllString(logs, maxLines), "\n")
+}
+
+func (m *Machine) readHypervisorLogs() string {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	// Each kind of machine has only some of these logs, and one that does not answer has no evidence.
+	logs, _ := m.Run(ctx, "dmesg; xl dmesg; cat /var/log/libvirt/qemu/*.log /var/log/incus/incus.log /var/log/incus/*/qemu.log")
+	return logs
 }

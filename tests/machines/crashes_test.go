@@ -15,3 +15,25 @@ func TestCrashInAnEBPFProgramIsRelated(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyCrashesOfGuestsAreFound(t *testing.T) {
+	for line, isCrash := range map[string]bool{
+		"[ 1269.116661] qemu-system-x86_64: qemu-system-x86: potentially unexpected fatal signal 11.": true,
+		"KVM: entry failed, hardware error 0xffffffff":                                                true,
+		"(XEN) d3v0 Triple fault - invoking HVM shutdown action 1":                                    true,
+		`msg="Failed migration on target" err="Failed restoring checkpoint: Monitor is disconnected"`: true,
+		"[ 1269.116661] headroom: headroom: potentially unexpected fatal signal 6.":                   false,
+		"qemu-system-x86_64: terminating on signal 15 from pid 512 (/usr/sbin/libvirtd)":              false,
+		"qemu-system-x86_64: load of migration failed: Input/output error":                            false,
+		"shutting down, reason=crashed":                                                               false,
+		`msg="Failed migration on source" err="Instance has backups"`:                                 false,
+	} {
+		want := ""
+		if isCrash {
+			want = line
+		}
+		if got := findGuestCrashes("before\n" + line + "\nafter\n"); got != want {
+			t.Errorf("%q: found %q", line, got)
+		}
+	}
+}

@@ -55,7 +55,9 @@ func TestIncusOnDebian(t *testing.T) {
 	awaitLog(t, second, `"migration started" vm=batch from=hv2`)
 	// A kill before Incus has the order would abort the move.
 	run(t, second, "for n in $(seq 10); do sleep 2; incus operation list | grep -i migrating && break; done; systemctl kill -s KILL headroom")
-	awaitLog(t, second, `"migration ended" vm=batch from=hv2 .* outcome=moved`)
+	draining, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	awaitDeparture(draining, t, second)
 	checkCountsOn(t, "batch", first, second)
 	checkJournals(t, first, second)
 	run(t, first, "incus delete --force batch")

@@ -45,7 +45,7 @@ func (m *Machine) start(ctx context.Context) error {
 		return err
 	}
 	// The clock of a saved machine stands where it was saved.
-	return m.waitReady(ctx, fmt.Sprintf("date -s @%d >/dev/null", time.Now().Unix()))
+	return m.waitReady(ctx, fmt.Sprintf("date -s @%d >/dev/null && %s", time.Now().Unix(), logFatalSignals))
 }
 
 // kernelParameters are the same on all machines. An emulated processor that waits for its turn

@@ -20,7 +20,7 @@ type outcome int
 const (
 	passed outcome = iota
 	failed
-	// crashed is a failure on machines of which one has had a kernel panic that headroom cannot have caused.
+	// crashed is a failure on machines whose hypervisor has crashed; see FindUnrelatedCrash.
 	crashed
 )
 
@@ -54,11 +54,11 @@ func (l *outcomeLog) planSecondRun() (skip string, ok bool) {
 	return "^(" + strings.Join(done, "|") + ")$", true
 }
 
-// TestMain repeats, once and on new machines, the tests whose emulated kernel has crashed. They must then pass.
+// TestMain repeats, once and on new machines, the tests whose emulated hypervisor has crashed. They must then pass.
 func TestMain(m *testing.M) {
 	code := m.Run()
 	if skip, ok := outcomes.planSecondRun(); ok {
-		fmt.Println("an emulated kernel has crashed: running all tests again except", skip)
+		fmt.Println("an emulated hypervisor has crashed: running all tests again except", skip)
 		if chosen := flag.Lookup("test.skip").Value.String(); chosen != "" {
 			skip += "|" + chosen
 		}
@@ -89,15 +89,21 @@ func bootMachines(ctx context.Context, t *testing.T, releases ...machines.Releas
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if console := g.FindUnrelatedCrash(); console != "" && t.Failed() {
-			t.Log("the kernel has crashed on", console)
-			outcomes.add(t.Name(), crashed)
+		if t.Failed() {
+			recordCrash(t, g)
 		}
 		if err := g.Down(); err != nil {
 			t.Error(err)
 		}
 	})
 	return g
+}
+
+func recordCrash(t *testing.T, g *machines.Group) {
+	if evidence := g.FindUnrelatedCrash(); evidence != "" {
+		t.Log("the hypervisor has crashed on", evidence)
+		outcomes.add(t.Name(), crashed)
+	}
 }
 
 func TestOnlyCrashesAreRepeated(t *testing.T) {

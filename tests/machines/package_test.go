@@ -97,7 +97,7 @@ func buildTests(t *testing.T, pkg string) string {
 func logJournals(t *testing.T, g *machines.Group) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute) // the test's own has ended
 	defer cancel()
-	const guestLogs = "tail -n 12 /var/log/libvirt/qemu/* | cut -c -200" // they say why a guest has ended
+	const guestLogs = "tail -n 12 /var/log/libvirt/qemu/* /var/log/incus/*/qemu.log | cut -c -200" // they say why a guest has ended
 	for _, command := range []string{guestLogs, "journalctl -q -u headroom -n 30; headroom vms", "headroom decisions --limit 3; headroom migrations"} {
 		for _, m := range g.Machines() {
 			out, err := m.Run(ctx, command)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"headroom/agent/api"
 	"headroom/tests/machines"
 )
 
@@ -48,18 +49,25 @@ func checkMovesBeforeJob(t *testing.T, home *machines.Machine) {
 	run(t, home, `sed -i 's/^mode = .*/mode = "auto"/' /etc/headroom/headroom.toml && systemctl reload headroom`)
 	beforeJob, cancel := context.WithDeadline(t.Context(), job)
 	defer cancel()
-	if err := home.WaitLog(beforeJob, regexp.MustCompile(`"migration ended" vm=batch .* outcome=moved`)); err != nil {
-		t.Fatal(err)
-	}
-	list, err := home.Migrations(t.Context())
-	if err != nil || len(list) == 0 || list[0].Outcome != "moved" {
-		t.Fatalf("no VM has left: %+v, %v", list, err)
-	}
-	moved := list[0]
+	moved := awaitDeparture(beforeJob, t, home)
 	t.Logf("batch moved in %v, %v before the job", moved.Ended.Sub(moved.Started), job.Sub(*moved.Ended).Round(time.Second))
 	if moved.Cause != "planner" || !isForeseen(moved.ContentionAt) {
 		t.Errorf("%+v is not because of the job at %v", moved, job)
 	}
+}
+
+// awaitDeparture waits until the guest batch has migrated away from a host. It fails at once if the guest is lost.
+func awaitDeparture(ctx context.Context, t *testing.T, from *machines.Machine) api.Migration {
+	t.Helper()
+	ended := regexp.MustCompile(`"migration ended" vm=batch from=` + from.Name() + ` .* outcome=(moved|lost)`)
+	if err := from.WaitLog(ctx, ended); err != nil {
+		t.Fatal(err)
+	}
+	list, err := from.Migrations(t.Context())
+	if err != nil || len(list) == 0 || list[0].Outcome != "moved" {
+		t.Fatalf("no VM has left: %+v, %v", list, err)
+	}
+	return list[0]
 }
 
 // describePast returns the demand of the last two weeks in the format of `headroom import`. The
