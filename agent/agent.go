@@ -378,5 +378,9 @@ func (a *Agent) socketOptions() socket.Options {
 
 // publish publishes an event of this host.
 func (a *Agent) publish(kind, vm, text string) {
-	a.events.Publish(api.Event{Kind: kind, Host: a.opts.Name, VM: vm, Text: text})
+	ev := api.Event{Kind: kind, Host: a.opts.Name, VM: vm, Text: text}
+	if vm != "" {
+		ev.VMName = a.recallVMName(vm)
+	}
+	a.events.Publish(ev)
 }

@@ -167,17 +167,6 @@ func (c *hostChecker) findWaitingDecision() (found findings) {
 	return found
 }
 
-// findVMName returns the UUID if this host does not know the VM.
-func (a *Agent) findVMName(id string) string {
-	list := a.listVMs()
-	for i := range list {
-		if list[i].Domain.ID == id {
-			return list[i].Domain.Name
-		}
-	}
-	return id
-}
-
 func (a *Agent) describeForHealth() health.HostFacts {
 	settings, now := a.config(), a.view.Load()
 	facts := health.HostFacts{RunningVMs: map[string]string{}, Settings: map[string]string{

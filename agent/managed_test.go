@@ -39,6 +39,8 @@ type fakeManager struct {
 	onOrder func()
 	// leftovers are what a node sees of a failed move, by its name.
 	leftovers map[string]string
+	// stoppedOn is the node that has a VM which does not run; empty: such a VM was removed.
+	stoppedOn string
 	// copy is what it tells of a copy, and cancels counts those that were cancelled.
 	copy    managed.Copy
 	cancels int
@@ -139,6 +141,7 @@ func (n *fakeManagerNode) FollowMove(_ context.Context, o managed.Order) (p mana
 	if !p.IsMoving {
 		p.Node = n.m.f.runnersOf(o.Reference)
 		p.IsLive = p.Node != ""
+		n.m.change(func() { p.Node = cmp.Or(p.Node, n.m.stoppedOn) })
 	}
 	return p, err
 }
@@ -246,6 +249,35 @@ func TestManagedMoveEndsAsTheManagerSays(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAlarmNamesAVMThatNoLongerRuns(t *testing.T) {
+	underManager(t, "advise", func(f *fleet, m *fakeManager, web string) {
+		m.change(func() { m.fails, m.lasts, m.stoppedOn = true, 2*time.Minute, "h0" })
+		_, before, _ := f.hosts[0].agent.events.EventsAfter("")
+		f.startMove(0, "h1")
+		f.runFor(5 * time.Second)
+		if err := f.hosts[0].driver.Destroy(t.Context(), web); err != nil {
+			t.Fatal(err)
+		}
+		if end := f.awaitEnd(); end.Outcome != "lost" {
+			t.Fatalf("the migration has ended as %+v", end)
+		}
+
+		events, _, _ := f.hosts[0].agent.events.EventsAfter(before)
+		if !slices.ContainsFunc(events, func(e api.Event) bool { return e.Kind == "alarm" }) {
+			t.Errorf("no alarm is among the events %+v", events)
+		}
+		for _, e := range events {
+			if e.VM == web && e.VMName != "web" {
+				t.Errorf("the event %+v lacks the VM's name", e)
+			}
+		}
+		f.runFor(time.Minute)
+		if problems := fmt.Sprint(f.hosts[0].Health()); !strings.Contains(problems, "VM web: ") {
+			t.Errorf("no problem names the VM: %s", problems)
+		}
+	})
 }
 
 func TestManagedDestinationTellsOfWhatAFailedMoveHasLeft(t *testing.T) {

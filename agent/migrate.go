@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -252,6 +253,22 @@ func (a *Agent) logMigration(u migration.Update, m *records.Migration) {
 	case u.State == string(negotiate.SourceMigrating):
 		a.log.Info("migration started", append(about, "cause", m.Cause)...)
 	}
+}
+
+// findVMName returns the UUID if this host does not know the VM.
+func (a *Agent) findVMName(id string) string { return cmp.Or(a.recallVMName(id), id) }
+
+// recallVMName is like vmName, but also knows a VM that has left or was lost in a recent migration.
+func (a *Agent) recallVMName(id string) string {
+	if name := a.vmName(id); name != "" {
+		return name
+	}
+	for _, m := range a.migrations.Latest() {
+		if m.VM == id && m.VMName != "" {
+			return m.VMName
+		}
+	}
+	return ""
 }
 
 // vmName returns the name of a VM of this host, or "".
