@@ -31,7 +31,7 @@ everything else.
 
 If headroom moves the VM, the hook refuses it unless this host's agent has granted a
 lease. libvirt then cancels the migration, and the VM keeps running on its host. If
-somebody moves the VM with virsh, the hook allows it, even when the agent is down. Set
+you migrate the VM with virsh, the hook allows it, even when the agent is down. Set
 migration.manual_migrations to "refuse" to forbid such migrations.
 
 Other hooks stay in place. libvirt before 6.5 supports one hook only. If there is one,

@@ -63,7 +63,7 @@ func (s Source) handleLocalWhileCommitting(e LocalState) (Source, []Effect) {
 		return s, nil
 	}
 	return s, []Effect{Alarm{s.Record.VM, fmt.Sprintf("the VM was moved to %s, which has not confirmed it, but it is %s here. "+
-		"Somebody has started it here: find out where it belongs, and destroy the other one", s.Record.To, e.State)}}
+		"It was started here: find out where it belongs, and destroy the other one", s.Record.To, e.State)}}
 }
 
 // handleLocalWhileAborting continues after ResumeLocal, or after the destination has

@@ -68,7 +68,7 @@ var moveSituations = []Situation{
 			retryStep(expectOutput("h0", "migrations", `web +h0 +h2 +source +1 +moved .* other`)),
 			retryStep(expectOutput("h2", "status", "forecast for 1 of 1 VMs")))},
 	{Name: "a guest that is moved back is left alone", orders: 1,
-		play: inOrder(moves, isMovedByHand("h0"), retryStep(expectOutput("h0", "doctor web", "somebody has moved it back")))},
+		play: inOrder(moves, isMovedByHand("h0"), retryStep(expectOutput("h0", "doctor web", "it was moved back")))},
 	{Name: "a locked guest", guest: func(g *guest) { g.config["lock"] = "backup" }, play: isRefused("its lock backup")},
 	{Name: "a guest that was just stopped", play: inOrder(isStopped, expectOutput("h0", migrate, "web is shut off; add --offline"))},
 	{Name: "a paused guest", play: inOrder(isPaused, retryStep(expectOutput("h0", "vms", "web +paused")), isRefused("its state paused"))},

@@ -188,8 +188,8 @@ func (d *Driver) concludeDeparture(ctx context.Context, vm planner.VMID, dep dep
 		d.raiseAlarm(vm, reason+". Start it there, or migrate it with --offline")
 	case !place.IsLive && dep.Order.Method == planner.MethodLive:
 		result.Outcome, reason = negotiate.OutcomeLost, joinReasons("the VM is on "+place.Node+" and does not run", failure)
-		d.raiseAlarm(vm, fmt.Sprintf("after its migration to %s the manager has the VM on %s, where it does not run. "+
-			"Unless somebody has stopped it, look for its process on both hosts: resume it if there is one, and start it only if there is none",
+		d.raiseAlarm(vm, fmt.Sprintf("after its migration to %s, the VM is assigned to %s but does not run there. "+
+			"Unless it was stopped on purpose, look for its process on both hosts: resume it if there is one, and start it only if there is none",
 			dep.Order.To, place.Node))
 	case place.Node == dep.Order.To:
 		result.Outcome, reason = negotiate.OutcomeMoved, place.Failure

@@ -149,7 +149,7 @@ func (d *Driver) completeDomain(dom *platform.Domain) {
 		m.MovedAt = r.Moves[n-1]
 	}
 	if time.Now().Before(r.HeldUntil) {
-		dom.Held = fmt.Sprintf("a waiting period until %s: headroom had moved it away, and somebody has moved it back",
+		dom.Held = fmt.Sprintf("a waiting period until %s: it was moved back after headroom had migrated it",
 			r.HeldUntil.UTC().Format("2006-01-02 15:04 MST"))
 	}
 }
