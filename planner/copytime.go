@@ -150,9 +150,14 @@ func (c *copyPlan) checkLimits(p *Policy, firstPass time.Duration) {
 	}
 }
 
+// downtimeMargin keeps an advised downtime valid if the link is measured to be slower, or the VM uses more memory,
+// by the time that the operator follows the advice.
+const downtimeMargin = 1.25
+
 // adviseLimits names the flags with which a busy VM migrates.
 func adviseLimits(firstPass time.Duration, p *Policy) string {
-	downtime := firstPass.Truncate(time.Second) + time.Second
+	withMargin := secondsToDuration(downtimeMargin * firstPass.Seconds())
+	downtime := withMargin.Truncate(time.Second) + time.Second
 	if downtime > LongestDowntime || (usualPasses+1)*downtime > p.MaxCopyTime {
 		return "--allow-throttling"
 	}

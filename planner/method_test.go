@@ -33,7 +33,7 @@ func TestAdvisedLimitsLetABusyVMMigrate(t *testing.T) {
 	p, link := DefaultPolicy(), LinkEstimate{Bandwidth: 15 * mib}
 	vm := VM{Memory: 128, DirtyRate: 24 * mib, HasDirtyRate: true}
 	refusals := planCopy(&vm, link, &Learned{}, &p).refusals
-	if len(refusals) != 1 || !strings.HasSuffix(refusals[0].Text, "--allow-throttling or --max-downtime 9s") {
+	if len(refusals) != 1 || !strings.HasSuffix(refusals[0].Text, "--allow-throttling or --max-downtime 11s") {
 		t.Fatal(refusals)
 	}
 	for limits, want := range map[CopyLimits]bool{
@@ -43,6 +43,11 @@ func TestAdvisedLimitsLetABusyVMMigrate(t *testing.T) {
 		if plan := planCopy(&vm, link, &Learned{}, &p); (len(plan.refusals) == 0) != want {
 			t.Errorf("%+v: %+v", limits, plan)
 		}
+	}
+	vm.Limits.MaxDowntime = 11 * time.Second
+	link.Bandwidth *= 0.8
+	if plan := planCopy(&vm, link, &Learned{}, &p); len(plan.refusals) > 0 {
+		t.Errorf("the advised downtime does not hold after the link was measured again: %v", plan.refusals)
 	}
 }
 
