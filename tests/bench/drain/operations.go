@@ -80,7 +80,7 @@ func newBusyCase(name, flag, value string) scenario {
 var controlCases = []scenario{
 	{name: "cancel-live", description: "`migrate --cancel` while QEMU mirrors a disk", pool: localPool, shapes: []shape{plain}, steps: cancelCopy},
 	{name: "cancel-offline", description: "`migrate --cancel` while files are sent", pool: localPool, shapes: []shape{saved}, steps: cancelCopy},
-	newBusyCase("downtime", "--max-downtime", "5s"),
+	newBusyCase("downtime", "--max-downtime", "8s"), // all of the guest's memory takes almost 6 s on this link
 	newBusyCase("throttling", "--allow-throttling", ""),
 }
 
