@@ -263,12 +263,7 @@ func (a *Agent) recallVMName(id string) string {
 	if name := a.vmName(id); name != "" {
 		return name
 	}
-	for _, m := range a.migrations.Latest() {
-		if m.VM == id && m.VMName != "" {
-			return m.VMName
-		}
-	}
-	return ""
+	return a.migrations.FindVMName(id)
 }
 
 // vmName returns the name of a VM of this host, or "".

@@ -192,6 +192,13 @@ func (l *Migrations) findMigration(vm string, attempt uint64, role string) *Migr
 	return nil
 }
 
+// FindVMName returns the name that a VM had in its latest migration in memory, or "".
+func (l *Migrations) FindVMName(vm string) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.earlierName(vm)
+}
+
 // earlierName returns how a VM was called in an earlier migration, or "". A VM that was lost
 // with its host is not among those that run. The caller holds l.mu.
 func (l *Migrations) earlierName(vm string) string {
