@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -32,12 +33,15 @@ func (m *Machine) FindKernelPanic() string {
 }
 
 // FindUnrelatedCrash returns the evidence that the kernel of a machine has panicked outside of all eBPF programs,
-// or that QEMU, KVM or Xen has crashed a guest; "" if there is none.
+// or that QEMU, KVM or Xen has crashed a guest; "" if there is none. After a panic in an eBPF program, a lost guest is no evidence.
 func (g *Group) FindUnrelatedCrash() string {
 	for _, m := range g.machines {
 		if console := m.readConsole(); isUnrelatedCrash(console) {
 			return m.Name() + ": " + lastLines(console, 80)
 		}
+	}
+	if slices.ContainsFunc(g.machines, func(m *Machine) bool { return m.FindKernelPanic() != "" }) {
+		return ""
 	}
 	for _, m := range g.machines {
 		if crashes := findGuestCrashes(m.readHypervisorLogs()); crashes != "" {
