@@ -117,7 +117,7 @@ verify-generate: generate ## check that the committed eBPF objects match their s
 promises: ## at a release: record the current interfaces and data formats in tests/compat (RELEASE=NAME)
 	@test -n "$(RELEASE)" || { echo "name the release: make promises RELEASE=v1.2.3"; exit 1; }
 	$(GO) test -count 1 ./tests/compat -release $(RELEASE)
-	$(GO) test -count 1 ./agent ./cmd/headroom -run TestReleased -release $(RELEASE)
+	$(GO) test -count 1 $$(git grep -l '^func TestReleased' '*compat_test.go' | xargs dirname | sed 's|^|./|') -run TestReleased -release $(RELEASE)
 
 reference: ## calculate the reference values of package predict with R; git diff shows changes
 	@.ci/deps bench-predict

@@ -6,6 +6,6 @@
 // tests fail if something of that is gone or means something else. Additions need no change here.
 // At a release, `make promises RELEASE=NAME` adds its directory. None is ever changed or removed.
 //
-// The commands and flags are checked in cmd/headroom, because no package can import a program. A
-// migration under a manager is checked in agent, because the drivers are internal to it.
+// The commands and flags are checked in cmd/headroom, because no package can import a program. What
+// internal or unexported code stores is checked beside that code, in a file compat_test.go.
 package compat

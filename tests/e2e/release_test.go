@@ -13,11 +13,12 @@ import (
 )
 
 // TestReleasesWorkTogether runs each release on one host. Its planner sends a VM to a newer
-// agent, whose planner sends it back, and then the host is upgraded with its data. With the latest release,
+// agent, whose planner sends it back, and then the host is upgraded with its data. From b2f7c35 on,
 // each host also gets its VM back after a drain.
 func TestReleasesWorkTogether(t *testing.T) {
 	require.Asked(t, require.History)
-	for commit, capacity := range map[string]string{"5d685a2": "h0: its agent is too old", "0714727": "WITHOUT", "b2f7c35": "WITHOUT"} {
+	releases := map[string]string{"5d685a2": "h0: its agent is too old", "0714727": "WITHOUT", "b2f7c35": "WITHOUT", "635c42b7": "WITHOUT"}
+	for commit, capacity := range releases {
 		t.Run(commit, func(t *testing.T) { playBesideRelease(t, commit, capacity) })
 	}
 }
@@ -42,7 +43,7 @@ func playBesideRelease(t *testing.T, commit, capacity string) {
 		checkRunsOn(t, c, "web", to.Host.Name())
 		awaitAnswer(t, from, "undrain", "not drained")
 	}
-	if commit == "b2f7c35" {
+	if commit == "b2f7c35" || commit == "635c42b7" {
 		checkDrainAndReturn(t, c, older, newer)
 		checkDrainAndReturn(t, c, newer, older)
 	}
