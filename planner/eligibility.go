@@ -30,6 +30,9 @@ func (r *Round) vmRefusals(vm *VM, c *candidate) []Refusal {
 	}
 	out = append(out, r.h.Learned.restOf(vm.ID, "", r.now, r.p)...)
 	out = append(out, r.h.Learned.cancellationOf(vm.ID)...)
+	if vm.Method == MethodRestart {
+		out = append(out, r.h.Learned.RestartRefusals(vm.ID, r.h.Drain.RequestedAt)...)
+	}
 	if b, ok := r.State.backoffFor(vm.ID, ""); ok {
 		out = append(out, b.refusal(r.now))
 	}

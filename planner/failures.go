@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"headroom/planner/internal/lists"
 )
 
 // A source does not know why a migration failed, but the pattern tells. One failure counts against
@@ -80,6 +82,29 @@ func (l *Learned) cancellationOf(vm VMID) []Refusal {
 		}
 		return []Refusal{refuse(RefuseRejected,
 			"stays for 24 hours, because an operator cancelled its migration; a new `headroom migrate` or `headroom drain` moves it")}
+	}
+	return nil
+}
+
+// noteRestart remembers a migration that may have stopped its guest in vain, until that guest has migrated.
+func (l *Learned) noteRestart(m PastMigration, method Method) {
+	if !m.OK && method != MethodRestart {
+		return
+	}
+	l.FailedRestarts = slices.DeleteFunc(slices.Clone(l.FailedRestarts), func(old PastMigration) bool { return old.VM == m.VM })
+	if !m.OK {
+		l.FailedRestarts = lists.Last(append(l.FailedRestarts, m), maxPastMigrations)
+	}
+}
+
+// RestartRefusals refuses a guest whose migration with a restart has failed since an operator's command.
+// Each attempt is an outage, so one command causes at most one.
+func (l *Learned) RestartRefusals(vm VMID, commandAt time.Time) []Refusal {
+	for _, m := range l.FailedRestarts {
+		if m.VM == vm && m.At.After(commandAt) {
+			return []Refusal{refuse(RefuseRejected, "is not restarted again until a new `headroom migrate` or `headroom drain`, "+
+				"because its migration failed: %s", cmp.Or(m.Why, "no reason given"))}
+		}
 	}
 	return nil
 }

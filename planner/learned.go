@@ -77,6 +77,8 @@ type Learned struct {
 	Migrations   int             `json:"migrations"`
 	Links        []LinkEstimate  `json:"links,omitempty"`
 	Recent       []PastMigration `json:"recent,omitempty"`
+	// FailedRestarts has the latest failed migration with MethodRestart of up to 256 guests. They do not expire.
+	FailedRestarts []PastMigration `json:"failed_restarts,omitempty"`
 }
 
 // MigrationResult is what was measured of one migration. A failed one needs only At,
@@ -111,6 +113,7 @@ func (l Learned) Note(m MigrationResult) Learned {
 	past := PastMigration{At: m.At, VM: m.VM, Name: m.Name, To: m.To, OK: m.OK, Why: m.Why, Cancelled: m.Cancelled}
 	l.Recent = append(recentMigrations(l.Recent, m.At), past)
 	l.Recent, l.Links = lists.Last(l.Recent, maxPastMigrations), slices.Clone(l.Links)
+	l.noteRestart(past, m.Method)
 	if m.Method != MethodLive { // its time depends on the disks and on the guest's shutdown
 		return l
 	}

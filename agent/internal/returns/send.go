@@ -213,6 +213,9 @@ func (s *Returner) checkReturn(vm *planner.VM, h *planner.Host, to planner.HostI
 	case vm.Method == planner.MethodOffline && !vm.Home.Offline, vm.Method == planner.MethodRestart && !vm.Home.RestartContainers:
 		why := "it has been started or shut off since the drain: " + s.adviseCommand(vm, s.node.Cluster.HostName(to))
 		return returnAnswer{State: api.ReturnStays, Reason: why}, true
+	case vm.Method == planner.MethodRestart && h.Learned.RestartRefusals(vm.ID, vm.Home.Since) != nil:
+		why := "its last restart has failed, and is not repeated: " + s.adviseCommand(vm, s.node.Cluster.HostName(to))
+		return returnAnswer{State: api.ReturnStays, Reason: why}, true
 	case vm.AdviseOnly != "":
 		return returnAnswer{State: api.ReturnStays, Reason: vm.AdviseOnly}, true
 	case isRejected:
