@@ -81,6 +81,14 @@ func (a *Agent) requestInventory() {
 	}
 }
 
+// requestUncachedInventory asks for an inventory that rests on the platform's current list of guests.
+func (a *Agent) requestUncachedInventory() {
+	if lister, ok := a.driver.(driver.CachingLister); ok {
+		lister.ForgetDomains()
+	}
+	a.requestInventory()
+}
+
 func (a *Agent) readInventory(ctx context.Context) inventory {
 	inv := inventory{at: time.Now()}
 	inv.host, inv.hostErr = a.opts.Host.Status()

@@ -45,7 +45,8 @@ type fakeManager struct {
 	copy    managed.Copy
 	cancels int
 	// guest is the one guest that does not migrate live.
-	guest fakeGuest
+	guest   fakeGuest
+	storage fakeStorage
 }
 
 // fakeManagerNode is what one host sees of it.
@@ -100,6 +101,7 @@ func (n *fakeManagerNode) Domains(ctx context.Context) ([]platform.Domain, error
 	all = slices.DeleteFunc(all, func(d platform.Domain) bool { return d.Incoming || d.State == platform.ShutOff })
 	for i := range all {
 		all[i].Reference, all[i].Hardware.Platform, all[i].CPUModel, all[i].Networks = all[i].ID, info.Platform, "", nil
+		n.addLocalDisk(&all[i])
 	}
 	return all, err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/netip"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 	"headroom/agent/hypervisor/internal/definition"
 	"headroom/agent/hypervisor/internal/qemu"
 	"headroom/agent/hypervisor/internal/storage"
+	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 )
 
@@ -25,7 +27,7 @@ const (
 	claimTunnel      definition.Kind = "tunnel"                // the VM comes through the tunnel
 	claimOtherHost   definition.Kind = "other-host"            // UUID of its host
 	claimProcessor   definition.Kind = platform.ClaimProcessor // HostInfo.Processor
-	claimLink        definition.Kind = "link"                  // one of Domain.Networks; see networks.go
+	claimLink        definition.Kind = safety.KindNetwork      // one of Domain.Networks; see networks.go
 	claimOpenImage   definition.Kind = platform.ClaimOpenImage // path of a disk; see vouched.go
 	claimClosedImage definition.Kind = "closed-image"          // the same, of a VM that is shut off
 )
@@ -153,13 +155,10 @@ func checkClaim(h *HostInfo, c Claim) error {
 
 func (d *Libvirt) checkExists(ctx context.Context, path, place string) error {
 	_, err := d.fileSize(ctx, path)
-	if err == nil {
-		return nil
+	if err == nil || errors.Is(err, errStorageHangs) {
+		return safety.CheckFile(path, place, err)
 	}
-	if errors.Is(err, errStorageHangs) {
-		return fmt.Errorf("it uses %s (%s): %w", path, place, err)
-	}
-	return fmt.Errorf("it uses %s (%s), which this host does not have: create it here%s", path, place, explainHidden(path))
+	return fmt.Errorf("%w%s", safety.CheckFile(path, place, fs.ErrNotExist), explainHidden(path))
 }
 
 // explainHidden returns an addition to an error about a file that the agent's service hides.

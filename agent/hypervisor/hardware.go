@@ -13,6 +13,7 @@ import (
 
 	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/storage"
+	"headroom/agent/internal/safety"
 )
 
 // Limits of a Hardware. libvirt describes a processor in some kilobytes.
@@ -147,8 +148,7 @@ func (d *Libvirt) CompareHardware(ctx context.Context, machine string, h Hardwar
 	case err == nil:
 	case calls.HasCode(err, libvirt.ERR_NO_SUPPORT, libvirt.ERR_OPERATION_UNSUPPORTED, libvirt.ERR_CONFIG_UNSUPPORTED): // Xen, and old versions of QEMU
 	case calls.HasCode(err, libvirt.ERR_CPU_INCOMPATIBLE) && errors.As(err, &e):
-		out = append(out, fmt.Sprintf("the processor lacks features that the guest uses: %s. "+
-			"Give the VM a CPU model that all hosts have, and start it again", e.Message))
+		out = append(out, safety.NewFeatureError(e.Message).Error())
 	default:
 		out = append(out, fmt.Sprintf("it is not known whether the processor has what the guest uses: %v", err))
 	}

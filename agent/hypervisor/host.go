@@ -60,7 +60,7 @@ func readHostInfo(c *libvirt.Connect) (HostInfo, error) {
 		h.Version = fmt.Sprintf("%d.%d.%d", v/1000000, v/1000%1000, v%1000)
 	}
 	links, err := readLinks()
-	h.Networks = links.names()
+	h.Networks = listLinkNames(links)
 	return h, err
 }
 

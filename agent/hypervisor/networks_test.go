@@ -10,6 +10,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 	"libvirt.org/go/libvirtxml"
+
+	"headroom/agent/internal/safety"
 )
 
 const linkWorks = unix.IFF_UP | unix.IFF_LOWER_UP
@@ -19,8 +21,8 @@ func portOfBr0(name string, flags uint32, mac ...byte) netlink.LinkAttrs {
 }
 
 // br0With returns a host with a bridge that has VMs, and these ports.
-func br0With(ports ...netlink.Link) hostLinks {
-	return append(hostLinks{
+func br0With(ports ...netlink.Link) safety.Links {
+	return append(safety.Links{
 		&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "br0", Index: 1, RawFlags: linkWorks}},
 		&netlink.Tuntap{LinkAttrs: portOfBr0("vnet0", linkWorks, 0xfe)},
 		&netlink.Device{LinkAttrs: portOfBr0("vif1.0", linkWorks, 0xfe)},
@@ -39,9 +41,9 @@ func TestBridgesAreCompared(t *testing.T) {
 	dead := &netlink.Device{LinkAttrs: portOfBr0("eno2", unix.IFF_UP)}
 	down := br0With(card)
 	down[0].Attrs().RawFlags = 0
-	claim := Claim{Value: "bridge:br0", Detail: strings.Join(br0With(vlan(20)).reachOfBridge("br0").tags, tagSeparator)}
+	claim := Claim{Value: "bridge:br0", Detail: strings.Join(br0With(vlan(20)).ReachOfBridge("br0").Tags, ", ")}
 	for name, c := range map[string]struct {
-		host    hostLinks
+		host    safety.Links
 		refusal string
 	}{
 		"the same":                  {br0With(vlan(20)), ""},
@@ -55,16 +57,16 @@ func TestBridgesAreCompared(t *testing.T) {
 		"down":                      {down, "bridge br0 is down"},
 		"gone":                      {nil, "no bridge br0"},
 	} {
-		err := c.host.reachOfBridge("br0").checkClaim(claim)
+		err := safety.CheckNetwork(claim, c.host.ReachOfBridge("br0"), nil)
 		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
 			t.Errorf("%s: %v, want %q", name, err, c.refusal)
 		}
 	}
-	claim.Detail = privateLink
-	if err := br0With().reachOfBridge("br0").checkClaim(claim); err != nil {
+	claim.Detail = "private"
+	if err := safety.CheckNetwork(claim, br0With().ReachOfBridge("br0"), nil); err != nil {
 		t.Errorf("a VM that may leave its private network: %v", err)
 	}
-	if down.reachOfBridge("br0").checkClaim(claim) == nil {
+	if safety.CheckNetwork(claim, down.ReachOfBridge("br0"), nil) == nil {
 		t.Error("a VM that may leave its private network comes to a bridge that is down")
 	}
 }
@@ -82,8 +84,8 @@ func TestPrivateNetworks(t *testing.T) {
 		if err := x.Unmarshal("<network>" + within + "</network>"); err != nil {
 			t.Fatal(err)
 		}
-		for i, host := range []hostLinks{br0With(), br0With(vlan(20))} {
-			if r := host.reachOfNetwork(&x); (r.private != "") != want[i] || i == 1 && r.down != "" {
+		for i, host := range []safety.Links{br0With(), br0With(vlan(20))} {
+			if r := reachOfNetwork(host, &x); (r.Private != "") != want[i] || i == 1 && r.Down != "" {
 				t.Errorf("%s, with %d uplinks: %+v", within, i, r)
 			}
 		}
@@ -91,8 +93,14 @@ func TestPrivateNetworks(t *testing.T) {
 }
 
 func TestNetworksAreListed(t *testing.T) {
-	got := br0With(vlan(20), &netlink.Bond{LinkAttrs: netlink.LinkAttrs{Name: "bond0"}}).names()
+	got := listLinkNames(br0With(vlan(20), &netlink.Bond{LinkAttrs: netlink.LinkAttrs{Name: "bond0"}}))
 	if want := []string{"bridge:br0", "direct:br0", "direct:eno1.20", "direct:bond0"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
+}
+
+// ReplaceLinks gives the host other network interfaces until the test ends.
+func ReplaceLinks(t *testing.T, read func() (safety.Links, error)) {
+	readLinks = read
+	t.Cleanup(func() { readLinks = safety.ReadLinks })
 }

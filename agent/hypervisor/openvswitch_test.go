@@ -50,10 +50,10 @@ func TestOpenVSwitchBridgesAreListed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r := links.reachOfBridge(name); r.private != "" || r.down != "" {
+	if r := links.ReachOfBridge(name); r.Private != "" || r.Down != "" {
 		t.Errorf("its ports are not known, and it is judged: %+v", r)
 	}
-	if list := links.names(); !slices.Contains(list, "bridge:"+name) || slices.Contains(list, "bridge:lo") {
+	if list := listLinkNames(links); !slices.Contains(list, "bridge:"+name) || slices.Contains(list, "bridge:lo") {
 		t.Errorf("listed %q, want bridge:%s", list, name)
 	}
 }

@@ -160,11 +160,17 @@ func refusalKind(k planner.RefusalKind) negotiate.RefusalKind {
 // ProbedName returns the name of a VM that a peer has probed for within the last
 // minute, or "".
 func (c *Cluster) ProbedName(vm planner.VMID, from planner.HostID) string {
+	need, _ := c.ProbedNeed(vm, from)
+	return need.Name
+}
+
+// ProbedNeed returns the need of a VM that a peer has probed for within the last minute.
+func (c *Cluster) ProbedNeed(vm planner.VMID, from planner.HostID) (planner.Need, bool) {
 	need, ok := c.needs.findProbe(vm, from, time.Now())
 	if !ok {
-		return ""
+		return planner.Need{}, false
 	}
-	return need.Name
+	return need, true
 }
 
 // UnmetNeeds returns the needs that this host lately refused only for lack of memory.

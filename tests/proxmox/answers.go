@@ -156,16 +156,6 @@ func (c *Cluster) stopTask(r *request) (any, error) {
 	return nil, err
 }
 
-func (c *Cluster) listStorages(*request) (any, error) {
-	if !slices.Contains(c.rights, "Datastore.Audit") {
-		return []object{}, nil
-	}
-	return []object{
-		{"storage": "local-lvm", "active": 1, "enabled": 1, "shared": 0, "avail": c.freeSpace},
-		{"storage": "nas", "active": 1, "enabled": 1, "shared": 1, "avail": c.freeSpace},
-	}, nil
-}
-
 func describeGuest(g *guest) object {
 	out := object{"vmid": g.vmid, "name": g.config["name"], "status": "stopped", "cpus": 1, "maxmem": g.memoryMiB << 20, "uptime": 0, "cpu": 0, "mem": 0}
 	if g.process != nil {

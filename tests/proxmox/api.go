@@ -52,6 +52,7 @@ var methods = []method{
 	{"GET /cluster/tasks", "", (*Cluster).listClusterTasks},
 	{"GET /nodes/{node}/tasks/{upid}/log", "", (*Cluster).getLog},
 	{"DELETE /nodes/{node}/tasks/{upid}", "", (*Cluster).stopTask},
+	{"GET /storage", "", (*Cluster).listStorageConfig},
 	{"GET /nodes/{node}/storage", "", (*Cluster).listStorages},
 	{"GET /nodes/{node}/qemu", "", (*Cluster).listGuests},
 	{"GET /nodes/{node}/qemu/{vmid}/config", "VM.Audit", func(_ *Cluster, r *request) (any, error) { return r.guest.config, nil }},

@@ -24,10 +24,11 @@ type parameter struct {
 
 // beyondSchema are the methods that the driver uses and that an extract of the API may lack. They take
 // no parameter.
-var beyondSchema = []string{"GET /cluster/replication", "GET /nodes/{node}/storage", "GET /nodes/{node}/capabilities/qemu/migration"}
+var beyondSchema = []string{"GET /cluster/replication", "GET /storage", "GET /nodes/{node}/capabilities/qemu/migration"}
 
-// containerMethods may be missing in an extract too. Their parameters are then checked against this list.
-var containerMethods = map[string][]string{
+// knownParameters has methods that may be missing in an extract too. Their parameters are then checked against this list.
+var knownParameters = map[string][]string{
+	"GET /nodes/{node}/storage":                   {"storage"},
 	"GET /nodes/{node}/lxc/{vmid}/config":         {"current"},
 	"GET /nodes/{node}/lxc/{vmid}/status/current": {},
 	"GET /nodes/{node}/lxc/{vmid}/migrate":        {},
@@ -52,7 +53,7 @@ func readSchema(file string) (schema, error) {
 // check returns why the real API would refuse the form of a request. Without a schema it knows only the methods.
 func (s schema) check(pattern string, r *http.Request) error {
 	m, ok := s[pattern]
-	if names, isListed := containerMethods[pattern]; isListed && !ok {
+	if names, isListed := knownParameters[pattern]; isListed && !ok {
 		for name := range r.Form {
 			if !slices.Contains(names, name) {
 				return fmt.Errorf("there is no parameter %s", name)

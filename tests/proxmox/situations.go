@@ -8,7 +8,7 @@ import (
 
 // Situations returns all that the stand-in plays, on three nodes.
 func Situations() []Situation {
-	return slices.Concat(moveSituations, offlineSituations, controlSituations, ruleSituations, haSituations, faultSituations, tokenSituations)
+	return slices.Concat(moveSituations, offlineSituations, controlSituations, ruleSituations, haSituations, faultSituations, tokenSituations, safetySituations)
 }
 
 const migrate = "migrate web --to h1 --wait"
@@ -79,7 +79,7 @@ var moveSituations = []Situation{
 	{Name: "a guest that is shut off is named",
 		play: inOrder(isStopped, expectOutput("h0", "drain --wait", "(?s)empty.*web is shut off.*qm migrate 100 HOST.*<nil>"))},
 	{Name: "a replicated disk", play: moves, home: "h1", orders: 1, guest: func(g *guest) { g.localDisks, g.replicas = []object{localDisk}, []string{"h1"} }},
-	{Name: "a local disk does not fit", guest: hasLocal(localDisk, "headroom.disks.move"), play: isRefused("in local-lvm, which has 0.0 GiB free"),
+	{Name: "a local disk does not fit", guest: hasLocal(localDisk, "headroom.disks.move"), play: isRefused("in local-lvm, where 0 MiB are usable"),
 		cluster: func(s *state) { s.rights = append(s.rights, "Datastore.Audit") }},
 	{Name: "a local disk", guest: hasLocal(localDisk, ""), play: isRefused("give the VM the tag headroom.disks.move")},
 	{Name: "a local disk that may move", guest: hasLocal(localDisk, "prod;headroom.disks.move"), play: moves, home: "h1", orders: 1},

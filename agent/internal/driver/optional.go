@@ -31,6 +31,12 @@ type Canceller interface {
 	Cancel(ctx context.Context, vm planner.VMID, operator string) error
 }
 
+// CachingLister is a Driver that answers an inventory from a cache.
+type CachingLister interface {
+	// ForgetDomains makes the next calls of Domains and HostInfo ask the platform for its guests. It does not wait.
+	ForgetDomains()
+}
+
 // SpaceReporter is a Driver that knows the space in this host's storage pools.
 type SpaceReporter interface {
 	// PoolSpace returns one entry for each pool to which disks of another host's VM would be copied. The error says

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"headroom/agent/internal/driver/managed"
+	"headroom/agent/internal/safety/safetytest"
 )
 
 // Incus refuses migration.stateful=true, or the start after it, with these devices. And it deletes an ephemeral VM that stops.
@@ -104,9 +105,7 @@ func TestPortOfAGuestIsNoWayOutWhateverItsName(t *testing.T) {
 	container.Name, container.Type = "dns", "container"
 	container.Devices["eth0"] = device{"type": "nic", "network": "incusbr0", "host_name": "dns-lan"}
 	m, _ := newFake(t, in, container)
-	if err := os.Mkdir(m.netDir+"/incusbr0/brif/dns-lan", 0o755); err != nil {
-		t.Fatal(err)
-	}
+	m.host.ReadLinks = safetytest.Host{Links: safetytest.NewBridge("incusbr0", 1, safetytest.NewPort("dns-lan"))}.ReadLinks
 	if says := readFirst(t, m).MigrationBlocker; !strings.Contains(says, "ends at this host") {
 		t.Errorf("it stays for %q", says)
 	}

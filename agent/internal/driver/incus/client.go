@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/driver/rest"
 )
 
@@ -37,7 +38,6 @@ func IsInstalled() bool {
 // How long the answers are kept that change more seldom than the list of VMs (rest.ListAge).
 const (
 	memberAge  = 29 * time.Second
-	spaceAge   = time.Minute
 	clusterAge = 2 * time.Minute
 )
 
@@ -45,23 +45,24 @@ const (
 type Manager struct {
 	client rest.Client
 	socket string
-	// runDir has a folder for each VM that runs, netDir one for each network interface, procDir one for each process.
+	// runDir has a folder for each VM that runs, procDir one for each process.
 	// dataDir has a link for each instance of this member.
-	runDir, netDir, procDir, dataDir string
+	runDir, procDir, dataDir string
+	host                     *managed.Host
 
 	cluster rest.Cache[cluster]
 	member  rest.Cache[member]
 	list    rest.Cache[listing]
 	calm    calm
-	// freeSpace has a *rest.Cache[float64] for each pool that was asked about.
-	freeSpace sync.Map
+	// parents has a *rest.Cache[string] for each network that has a parent.
+	parents sync.Map
 	// backedUp has the references of VMs that CheckMove has found with backups, and when.
 	backedUp sync.Map
 }
 
 // New returns the manager of this host. It asks nothing yet.
 func New() *Manager {
-	m := &Manager{socket: dataDir + "/unix.socket", runDir: "/run/incus", netDir: "/sys/class/net", procDir: "/proc", dataDir: dataDir}
+	m := &Manager{socket: dataDir + "/unix.socket", runDir: "/run/incus", host: managed.NewHost(), procDir: "/proc", dataDir: dataDir}
 	if _, err := os.Stat(m.runDir + "/unix.socket"); err == nil { // as some distributions have it
 		m.socket = m.runDir + "/unix.socket"
 	}

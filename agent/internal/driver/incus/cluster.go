@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"headroom/agent/internal/driver/managed"
-	"headroom/agent/internal/driver/rest"
+	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 	"headroom/planner"
 )
@@ -49,6 +49,10 @@ type object struct {
 	Driver    string            `json:"driver"` // of a pool
 	Type      string            `json:"type"`   // of a network
 	IsManaged bool              `json:"managed"`
+
+	// parent is this member's interface for a network, unless parentErr is set.
+	parent    string
+	parentErr error
 }
 
 func findObject(list []object, name string) object {
@@ -89,6 +93,11 @@ func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
 				return c, fmt.Errorf("list %s: %w", path, err)
 			}
 		}
+		for i := range c.networks {
+			if network := &c.networks[i]; network.hasParent() {
+				network.parent, network.parentErr = m.readParent(ctx, &c, network.Name, parentAge)
+			}
+		}
 		if own, err := netip.ParseAddrPort(c.server.Config["cluster.https_address"]); err == nil {
 			c.copySpeed = managed.FindCopySpeed(netip.PrefixFrom(own.Addr(), own.Addr().BitLen()))
 		}
@@ -103,17 +112,16 @@ func (c *cluster) isAtLeast(major int) bool {
 	return own >= major
 }
 
-// FreeSpace asks about this member's part of a pool.
-func (m *Manager) FreeSpace(ctx context.Context, pool string) (float64, bool) {
-	if c, _ := m.cluster.Last(); findObject(c.pools, pool).Name == "" {
-		return 0, false
+// MeasurePool asks about this member's part of a pool.
+func (m *Manager) MeasurePool(ctx context.Context, name string) (safety.Pool, error) {
+	c, _ := m.cluster.Last()
+	pool := findObject(c.pools, name)
+	if pool.Name == "" {
+		return safety.Pool{}, fmt.Errorf("this member has not listed the pool: if it is new, try again in %s", clusterAge)
 	}
-	cache, _ := m.freeSpace.LoadOrStore(pool, &rest.Cache[float64]{})
-	free, err := cache.(*rest.Cache[float64]).Get(ctx, spaceAge, func(ctx context.Context) (float64, error) {
-		r, err := getFromAPI[struct{ Space struct{ Total, Used float64 } }](ctx, m, "/1.0/storage-pools/"+url.PathEscape(pool)+"/resources")
-		return r.Space.Total - r.Space.Used, err
-	})
-	return free, err == nil
+	usage, err := getFromAPI[struct{ Space struct{ Total, Used int64 } }](ctx, m, "/1.0/storage-pools/"+url.PathEscape(name)+"/resources")
+	isThick := pool.Driver == "lvm" && !isTrue(cmp.Or(pool.Config["lvm.use_thinpool"], "true"))
+	return safety.Pool{Free: usage.Space.Total - usage.Space.Used, Capacity: usage.Space.Total, IsThick: isThick}, err
 }
 
 func (c *cluster) nodeName() string { return c.server.Environment.Name }

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"headroom/agent/internal/driver/managed"
+	"headroom/agent/internal/safety/safetytest"
 	"headroom/agent/platform"
 	"headroom/planner"
 )
@@ -69,12 +70,11 @@ func newFake(t *testing.T, all ...instance) (*Manager, *fakeDaemon) {
 		"/1.0/instances/web/backups": `[]`,
 	}}
 	m := New()
-	m.client.Transport, m.runDir, m.netDir, m.dataDir = d, t.TempDir(), t.TempDir(), t.TempDir()
-	for _, port := range []string{"lan/brif/eth1", "incusbr0/brif/tap1", "incusbr0/brif/incusbr0-mtu"} {
-		if err := os.MkdirAll(filepath.Join(m.netDir, port), 0o755); err != nil {
-			t.Fatal(err)
-		}
-	}
+	m.client.Transport, m.runDir, m.dataDir = d, t.TempDir(), t.TempDir()
+	m.host.ReadLinks = safetytest.Host{Links: slices.Concat(
+		safetytest.NewBridge("lan", 1, safetytest.NewPort("eth1")),
+		safetytest.NewBridge("incusbr0", 2, safetytest.NewPort("tap1"), safetytest.NewDummy("incusbr0-mtu")),
+	)}.ReadLinks
 	return m, d
 }
 
@@ -195,7 +195,10 @@ func TestMemberTakesWhatItsStateAndGroupsAllow(t *testing.T) {
 		m, daemon := newFake(t, newWeb())
 		daemon.answers["/1.0/cluster/members/hv1"] = member
 		info, err := m.HostInfo(t.Context())
-		need := planner.Need{Hardware: planner.Hardware{Claims: []planner.Claim{planner.Claim(readFirst(t, m).Hardware.Claims[0])}}}
+		var need planner.Need
+		for _, claim := range readFirst(t, m).Hardware.Claims {
+			need.Hardware.Claims = append(need.Hardware.Claims, planner.Claim(claim))
+		}
 		if got := info.Maintenance + strings.Join(m.Compare(&need), ""); err != nil || !strings.Contains(got, says) || says == "" && got != "" {
 			t.Errorf("%s: %q, %v", member, got, err)
 		}

@@ -168,7 +168,9 @@ func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.
 			dom.Block(fmt.Sprintf("its device %s of type %s belongs to this host", name, d["type"]))
 		}
 	}
+	m.inspectSettings(&dom, in)
 	if in.migratesLive() {
+		m.claimCPU(&dom)
 		m.checkRestart(&dom, c, in) // last, so that only a VM which can then move is told to restart
 	}
 	if p := findObject(c.projects, in.Project).Config; isTrue(p["restricted"]) && p["restricted.cluster.groups"] != "" {
@@ -212,7 +214,7 @@ func (c *cluster) describeUnknown(in *instance) string {
 	if project.Name == "" {
 		return "the initial check of its project"
 	}
-	if in.Project != defaultProject && isTrue(project.Config["features.networks"]) { // those are of OVN, and not listed
+	if c.hasOwnNetworks(in.Project) {
 		return ""
 	}
 	for _, name := range slices.Sorted(maps.Keys(in.Devices)) {

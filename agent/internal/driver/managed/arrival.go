@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/safety"
 	"headroom/agent/migration"
 	"headroom/planner"
 	"headroom/planner/negotiate"
@@ -35,10 +36,16 @@ type arrival struct {
 	Need  negotiate.Need      `json:"need"`
 	Moves []time.Time         `json:"moves,omitempty"`
 	Order Order               `json:"order"`
+	// Space is reserved for as long as the lease lasts.
+	Space safety.SpaceNeed `json:"space,omitempty"`
 }
 
-// grantLease answers kindReserve. The caller holds d.mu.
-func (d *Driver) grantLease(from planner.HostID, ask *request) reply {
+func (a *arrival) holder(vm planner.VMID) safety.Holder {
+	return safety.Holder{VM: vm, Source: a.Host, Attempt: a.SourceAttempt}
+}
+
+// grantLease decides on a lease after checkArrival. The caller holds d.mu.
+func (d *Driver) grantLease(from planner.HostID, ask *request, checked *admission) reply {
 	r, ttl, node := d.records[ask.VM], d.agent.Config().Migration.LeaseTTL.Duration, d.info.Load().Node
 	switch a := r.Arrival; {
 	case a != nil && a.Host == from && a.SourceAttempt == ask.Attempt:
@@ -47,6 +54,8 @@ func (d *Driver) grantLease(from planner.HostID, ask *request) reply {
 		return newRefusal(negotiate.RefusedBusy, "attempt %d to move the VM here has not ended (%s)", a.Attempt, a.State)
 	case r.Departure != nil:
 		return newRefusal(negotiate.RefusedBusy, "this host is still moving the VM away")
+	case len(checked.Problems) > 0:
+		return newRefusal(negotiate.RefusedConstraint, "%s", checked.Problems[0])
 	}
 	r.Attempt++
 	if ask.Attempt < math.MaxUint32 { // so that no host can use the numbers up
@@ -59,6 +68,7 @@ func (d *Driver) grantLease(from planner.HostID, ask *request) reply {
 	a := arrival{Lease: planner.LeaseID(fmt.Sprintf("%d-%016x", r.Attempt, rand.Uint64())), Host: from, Attempt: r.Attempt, SourceAttempt: ask.Attempt,
 		State: negotiate.DestLeased, Need: ask.Need, Moves: ask.Moves, Order: Order{Reference: ask.Reference, From: ask.Node, To: node, At: time.Now()}}
 	a.Order.Method = ask.Method
+	a.Space = checked.space
 	r.Arrival = new(a)
 	if err := d.saveRecord(ask.VM, r); err != nil {
 		return newRefusal(negotiate.RefusedIncomplete, "%v", err)
@@ -108,6 +118,7 @@ func (d *Driver) acceptArrival(vm planner.VMID, a *arrival) {
 // that was sent at the last moment may take a while to show, so one answer does not end the lease.
 func (d *Driver) watchArrival(ctx context.Context, vm planner.VMID, a arrival) {
 	wait := d.agent.Config().Migration.LeaseTTL.Duration
+	hasWarned := false
 	for idle := 0; driver.Sleep(ctx, wait) && d.hasLease(vm, a.Lease); wait = leasePoll {
 		place, err := d.manager.FollowMove(ctx, a.Order)
 		if err != nil {
@@ -119,6 +130,7 @@ func (d *Driver) watchArrival(ctx context.Context, vm planner.VMID, a arrival) {
 		}
 		if idle++; place.IsMoving {
 			idle = 0
+			hasWarned = hasWarned || d.warnOfFullPool(ctx, vm, a.Space)
 		}
 		d.mu.Lock()
 		switch r := d.records[vm]; {
@@ -147,6 +159,7 @@ func (d *Driver) closeArrival(vm planner.VMID, lease planner.LeaseID, state nego
 	}
 	a := *r.Arrival
 	a.State, r.Arrival = state, nil
+	d.ledger.Release(a.holder(vm))
 	if state == negotiate.DestOwned {
 		r.SentAway, r.HeldUntil = time.Time{}, time.Time{}
 		r.addMove(a.Host, a.Moves, time.Now())

@@ -26,6 +26,8 @@ type departure struct {
 	IsStopping bool `json:"stopping,omitempty"`
 	// MaxDowntime replaces planner.max_blackout unless it is 0.
 	MaxDowntime time.Duration `json:"max_downtime_ns,omitempty"`
+	// Warning says which safety checks the destination has left out.
+	Warning string `json:"warning,omitempty"`
 
 	// These are not in the journal: nothing is learned from a move that an agent has not seen begin. expectedBytes stand
 	// in for those that a manager does not count. hasOwnLimit says that the copy tells nothing about the link.
@@ -59,6 +61,7 @@ func (d *Driver) Start(_ context.Context, m driver.Move) error {
 	d.notifyDeparture(vm, dep)
 	ask := request{Kind: kindReserve, VM: vm, Attempt: dep.Attempt, Reference: dep.Order.Reference, Node: dep.Order.From, Need: m.Need, Moves: r.Moves}
 	ask.Method = m.Method
+	ask.HasSafetyChecks = true
 	err := d.addWork(func(ctx context.Context) {
 		d.runDeparture(ctx, dep, ask, m.To[:min(len(m.To), negotiate.MaxCandidates)])
 	})
@@ -82,6 +85,8 @@ func (d *Driver) runDeparture(ctx context.Context, dep departure, ask request, h
 			continue
 		}
 		dep.State, dep.Order.To, dep.Order.At = negotiate.SourceMigrating, lease.Node, time.Now()
+		dep.Warning = lease.describeUnchecked()
+		d.logWarning(vm, dep.Warning)
 		result.NegotiationTime, result.Outcome = time.Since(begun), negotiate.OutcomeAborted
 		d.orderAndFollow(ctx, vm, dep, result)
 		return
@@ -192,7 +197,7 @@ func (d *Driver) concludeDeparture(ctx context.Context, vm planner.VMID, dep dep
 			"Unless it was stopped on purpose, look for its process on both hosts: resume it if there is one, and start it only if there is none",
 			dep.Order.To, place.Node))
 	case place.Node == dep.Order.To:
-		result.Outcome, reason = negotiate.OutcomeMoved, place.Failure
+		result.Outcome, reason = negotiate.OutcomeMoved, cmp.Or(place.Failure, dep.Warning)
 	case place.IsBack:
 		result.MovedBack = true
 		result.Outcome, reason = negotiate.OutcomeMoved, api.ReasonMovedBack+" to "+place.Node+" at once, as a rule of the manager would do"

@@ -14,6 +14,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/safety"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
 	"headroom/planner"
@@ -28,6 +29,7 @@ type Driver struct {
 	manager Manager
 	agent   driver.Agent
 	log     *slog.Logger
+	ledger  *safety.Ledger
 
 	// work takes what Run is to do on a goroutine of its own.
 	work     chan func(context.Context)
@@ -47,6 +49,7 @@ const maxWaiting = 256
 func Open(m Manager, a driver.Agent) (*Driver, error) {
 	d := &Driver{manager: m, agent: a, log: a.Logger.With("part", "migration"),
 		work: make(chan func(context.Context), maxWaiting), vanished: make(chan sighting, maxWaiting)}
+	d.ledger = safety.NewLedger(m.MeasurePool)
 	d.info.Store(&platform.HostInfo{})
 	var err error
 	if d.records, err = loadRecords(a.Journal); err != nil {
@@ -58,6 +61,7 @@ func Open(m Manager, a driver.Agent) (*Driver, error) {
 			err = errors.Join(err, d.addWork(func(ctx context.Context) { d.resumeDeparture(ctx, vm, *r.Departure) }))
 		}
 		if r.Arrival != nil {
+			d.ledger.Hold(r.Arrival.holder(vm), r.Arrival.Space)
 			err = errors.Join(err, d.addWork(func(ctx context.Context) { d.watchArrival(ctx, vm, *r.Arrival) }))
 		}
 	}
@@ -141,7 +145,7 @@ func (d *Driver) Lookup(ctx context.Context, id string) (platform.Domain, bool, 
 func (d *Driver) completeDomain(dom *platform.Domain) {
 	// A host of the first release knows no platforms, and refuses a machine type that it lacks.
 	dom.MachineType = d.Traits().Name
-	claimVendor(dom, ReadProcessor())
+	d.manager.Processor().ClaimVendor(dom)
 	r := d.records[planner.VMID(dom.ID)]
 	m := &dom.Metadata
 	m.Attempt, m.PreviousHost, m.RecentMigrations = uint64(r.Attempt), string(r.From), slices.Clone(r.Moves)
@@ -161,7 +165,7 @@ func (d *Driver) Memory(context.Context) (map[string]platform.MemoryStats, error
 func (d *Driver) DirtyRate(context.Context, string) (float64, error) { return 0, errors.ErrUnsupported }
 
 // CompareHardware returns why a VM of another host could not run here.
-func (d *Driver) CompareHardware(_ context.Context, need planner.Need) []string {
+func (d *Driver) CompareHardware(ctx context.Context, need planner.Need) []string {
 	switch info := d.info.Load(); {
 	case info.Platform == "":
 		return []string{"the manager of this host has not answered yet"}
@@ -172,7 +176,8 @@ func (d *Driver) CompareHardware(_ context.Context, need planner.Need) []string 
 	case info.Maintenance != "":
 		return []string{info.Maintenance}
 	}
-	return append(compareVendor(&need, ReadProcessor()), d.manager.Compare(&need)...)
+	verdict := safety.Check(ctx, driver.HardwareOf(&need).Claims, d.manager)
+	return append(verdict.Problems, d.manager.Compare(&need)...)
 }
 
 // Guard is the same for all VMs.
@@ -207,6 +212,9 @@ func (d *Driver) EditMetadata(ctx context.Context, vm planner.VMID, edit func(*p
 	defer d.refreshDomains()
 	return d.manager.StoreRules(ctx, &dom, &changed)
 }
+
+// ForgetDomains drops what is cached of the manager's guests.
+func (d *Driver) ForgetDomains() { d.manager.ForgetDomains() }
 
 // refreshDomains lets the agent see a change soon.
 func (d *Driver) refreshDomains() {

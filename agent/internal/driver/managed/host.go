@@ -2,102 +2,114 @@ package managed
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net/netip"
 	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
-	"strconv"
-	"strings"
-	"sync"
+	"time"
 
 	"headroom/agent/host"
-	"headroom/agent/platform"
-	"headroom/planner"
+	"headroom/agent/internal/driver/rest"
+	"headroom/agent/internal/safety"
 )
 
-// Kinds of claims that the VMs of all managers have.
+// Host reads the facts of this host that no manager's API reports. Make it with NewHost.
+type Host struct {
+	CPU       safety.Processor
+	ReadLinks func() (safety.Links, error)
+	// Root is "/", except in tests.
+	Root string
+
+	links rest.Cache[safety.Links]
+	// pendingStats bounds the calls that hang on unresponsive storage.
+	pendingStats chan struct{}
+}
+
 const (
-	claimVendorKind = "cpu-vendor" // of the processor on which it runs
-	claimSpaceKind  = "space"      // bytes in the pool that Place names
+	// linksAge lets the guests of one inventory or plan share one list of the interfaces.
+	linksAge        = time.Second
+	statTimeout     = time.Second
+	maxPendingStats = 8
 )
 
-// ReadProcessor returns vendor, family and model of this host's processor, with hyphens between them.
-var ReadProcessor = sync.OnceValue(func() string {
-	text, _ := os.ReadFile("/proc/cpuinfo")
-	first, _, _ := strings.Cut(string(text), "\n\n")
-	var parts []string
-	for line := range strings.Lines(first) {
-		key, value, _ := strings.Cut(line, ":")
-		if slices.Contains([]string{"vendor_id", "cpu family", "model", "CPU implementer", "CPU part"}, strings.TrimSpace(key)) {
-			parts = append(parts, strings.TrimSpace(value))
-		}
-	}
-	return strings.Join(parts, "-")
-})
+// NewHost returns the host on which the agent runs.
+func NewHost() *Host {
+	return &Host{CPU: safety.ReadProcessor(), ReadLinks: safety.ReadLinks, Root: "/", pendingStats: make(chan struct{}, maxPendingStats)}
+}
 
-// claimVendor holds a VM to the vendor of a processor. Whatever its type of CPU, it may crash on that of another one.
-func claimVendor(dom *platform.Domain, processor string) {
-	if vendor, _, _ := strings.Cut(processor, "-"); vendor != "" {
-		dom.Hardware.Claims = append(slices.Clip(dom.Hardware.Claims), platform.Claim{Kind: claimVendorKind, Value: vendor})
+// guestPort matches the interfaces that managers create for one guest.
+var guestPort = regexp.MustCompile(`^(tap|veth|fwbr|fwpr|fwln)`)
+
+// ListLinks returns the network interfaces without those of guests. namedPorts are the guests' ports with custom names.
+func (h *Host) ListLinks(namedPorts ...string) (safety.Links, error) {
+	links, err := h.links.Get(context.Background(), linksAge, func(context.Context) (safety.Links, error) { return h.ReadLinks() })
+	return links.WithoutPorts(func(name string) bool { return guestPort.MatchString(name) || slices.Contains(namedPorts, name) }), err
+}
+
+var errStorageHangs = errors.New("its storage does not answer")
+
+// statFile abandons a call that hangs, because the kernel cannot cancel it.
+func (h *Host) statFile(ctx context.Context, path string) (fs.FileInfo, error) {
+	ctx, cancel := context.WithTimeout(ctx, statTimeout)
+	defer cancel()
+	select {
+	case h.pendingStats <- struct{}{}:
+	case <-ctx.Done():
+		return nil, errStorageHangs
+	}
+	var info fs.FileInfo
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		info, err = os.Stat(filepath.Join(h.Root, path))
+		<-h.pendingStats
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return info, err
+	case <-ctx.Done():
+		return nil, errStorageHangs
 	}
 }
 
-func compareVendor(need *planner.Need, processor string) []string {
-	vendor, _, _ := strings.Cut(processor, "-")
-	for _, claim := range need.Hardware.Claims {
-		if claim.Kind == claimVendorKind && claim.Value != vendor {
-			return []string{fmt.Sprintf("it runs on a processor of %.40s, and this host has one of %s: "+
-				"a VM may crash after a live move between vendors", claim.Value, vendor)}
-		}
+// FindFile is safety.Destination.FindFile for an absolute path.
+func (h *Host) FindFile(ctx context.Context, path string) error {
+	_, err := h.statFile(ctx, path)
+	if errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf("%w: give the user headroom access to its directory", safety.ErrUnchecked)
 	}
-	return nil
+	return err
 }
 
-// AddCopiedDisk gives a VM a disk that moves with it, into the pool of the same name.
-func AddCopiedDisk(dom *platform.Domain, disk platform.Disk, pool string, size int64) {
-	disk.Image = &platform.Image{Format: platform.FormatRaw, Size: size, Allocated: size}
-	dom.Disks = append(dom.Disks, disk)
-	dom.Hardware.Claims = append(dom.Hardware.Claims, platform.Claim{Kind: claimSpaceKind, Place: pool, Value: strconv.FormatInt(size, 10)})
-}
+var (
+	absolutePath = regexp.MustCompile(`(?:^|[\s=:,"'])(/[^\s=:,"'\\]+)`)
+	// runtimePath matches the places of files that the kernel provides, or that a guest creates when it starts.
+	runtimePath = regexp.MustCompile(`^/(proc|sys|dev|run|tmp|var/run|var/log)(/|$)`)
+)
 
-// maxPools bounds the pools that the manager is asked about for one VM of another host.
-const maxPools = 8
-
-// CompareDisks returns the pools that have no room for the disks that move with a VM. All else about the storage
-// of a cluster is the manager's, and CheckMove asks about it.
-func (d *Driver) CompareDisks(ctx context.Context, need planner.Need) (problems []string) {
-	var pools []string
-	needed := map[string]float64{}
-	for _, claim := range need.Hardware.Claims {
-		if size, err := strconv.ParseUint(claim.Value, 10, 63); claim.Kind == claimSpaceKind && err == nil {
-			pools, needed[claim.Place] = append(pools, claim.Place), needed[claim.Place]+float64(size)
+// ListNamedFiles returns the files and directories of this host that the value of a safety.Raw setting names.
+func (h *Host) ListNamedFiles(value string) []string {
+	var paths []string
+	for _, match := range absolutePath.FindAllStringSubmatch(value, -1) {
+		path := match[1]
+		if runtimePath.MatchString(path) {
+			continue
+		}
+		info, err := h.statFile(context.Background(), path)
+		isFile := err == nil && (info.Mode().IsRegular() || info.IsDir())
+		if isFile || errors.Is(err, fs.ErrPermission) || errors.Is(err, errStorageHangs) {
+			paths = append(paths, path)
 		}
 	}
-	pools = slices.Compact(slices.Sorted(slices.Values(pools)))
-	for _, pool := range pools[:min(len(pools), maxPools)] {
-		if free, isKnown := d.manager.FreeSpace(ctx, pool); isKnown && free < needed[pool] {
-			problems = append(problems, fmt.Sprintf("its disks need %.1f GiB in %.80s, which has %.1f GiB free here", needed[pool]/(1<<30), pool, free/(1<<30)))
-		}
-	}
-	return problems
+	return paths
 }
 
 // FindCopySpeed returns the bytes/s of the port by which this host is in a network; 0 if that is not known.
 func FindCopySpeed(network netip.Prefix) float64 {
 	return host.New(host.Options{}).FindNetworkSpeed(network)
-}
-
-// isGuestPort reports whether an interface belongs to one guest.
-func isGuestPort(name string) bool {
-	return slices.ContainsFunc([]string{"tap", "veth", "fwbr", "fwpr", "fwln"}, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
-}
-
-// EndsAtHost reports whether a bridge of Linux has no port that leads to another host. Each host then has a network
-// of its own under that name. netDir is /sys/class/net, but in tests. guestPorts are those of guests whose names do not show it.
-func EndsAtHost(netDir, bridge string, guestPorts ...string) bool {
-	ports, err := os.ReadDir(netDir + "/" + bridge + "/brif")
-	return err == nil && !slices.ContainsFunc(ports, func(p os.DirEntry) bool {
-		name := p.Name()
-		return !isGuestPort(name) && !slices.Contains(guestPorts, name) && !strings.HasPrefix(name, "dummy") && !strings.HasSuffix(name, "-mtu")
-	})
 }

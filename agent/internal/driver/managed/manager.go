@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 	"headroom/planner"
 )
@@ -35,16 +36,16 @@ type Manager interface {
 
 	driver.Inventory
 	driver.OfflineLister
-	// ForgetDomains makes the next call of Domains ask the manager.
-	ForgetDomains()
+	driver.CachingLister
 	// StoreRules replaces the rules of a VM.
 	StoreRules(ctx context.Context, dom *platform.Domain, m *platform.Metadata) error
 
 	// Compare returns why a VM of the same cluster could not run here. It asks nobody, and goes
 	// by the last HostInfo.
 	Compare(need *planner.Need) []string
-	// FreeSpace returns the bytes that a pool of this host has free. It reports false if it cannot tell.
-	FreeSpace(ctx context.Context, pool string) (float64, bool)
+	safety.Destination
+	// MeasurePool asks for the current space of a pool of this host.
+	MeasurePool(ctx context.Context, name string) (safety.Pool, error)
 	// CheckMove returns why the VM must not be ordered to a node at this moment.
 	CheckMove(ctx context.Context, reference, node string) error
 	// CheckOfflineMove is CheckMove for a guest from ListOffline.

@@ -43,6 +43,8 @@ type request struct {
 	Node      string         `json:"node,omitempty"` // of the source
 	Need      negotiate.Need `json:"need,omitzero"`
 	Method    planner.Method `json:"method,omitempty"`
+	// HasSafetyChecks is false if the sender is too old to claim CPU flags, networks and files.
+	HasSafetyChecks bool `json:"safety_checks,omitempty"`
 	// IsEvacuation says that the sender is in maintenance, with kindMoved.
 	IsEvacuation bool `json:"evacuation,omitempty"`
 	// Moves are the VM's earlier ones, with kindReserve and kindMoved.
@@ -56,6 +58,10 @@ type reply struct {
 	// Of a lease: the node to which the VM is to be ordered, and for how long that may be done.
 	Node  string `json:"node,omitempty"`
 	TTLMS int64  `json:"ttl_ms,omitempty"`
+	// HasSafetyChecks is false if the destination is too old to check those claims and to reserve space.
+	HasSafetyChecks bool `json:"safety_checks,omitempty"`
+	// Warnings name the checks for which the destination lacks a privilege.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 func newRefusal(kind negotiate.RefusalKind, format string, args ...any) reply {
@@ -85,18 +91,19 @@ func (d *Driver) sendRequest(ctx context.Context, to planner.HostID, r request) 
 	}
 }
 
-// answerRequest never waits for the manager.
-func (d *Driver) answerRequest(_ context.Context, from mesh.HostID, body []byte) ([]byte, error) {
+// answerRequest only waits for the manager to grant a lease.
+func (d *Driver) answerRequest(ctx context.Context, from mesh.HostID, body []byte) ([]byte, error) {
 	r, err := decodeRequest(body)
 	if err != nil {
 		return nil, err
+	}
+	if r.Kind == kindReserve {
+		return d.answerReserve(ctx, planner.HostID(from), &r)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var out reply
 	switch host := planner.HostID(from); r.Kind {
-	case kindReserve:
-		out = d.grantLease(host, &r)
 	case kindEnd:
 		d.endLease(host, &r)
 	case kindMoved:

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -56,5 +57,15 @@ func TestOnlyMovesOfTheLastDayAreKept(t *testing.T) {
 	}
 	if r.addMove("b", slices.Repeat([]time.Time{now}, 2*maxMoves), now); len(r.Moves) != maxMoves {
 		t.Errorf("%d moves", len(r.Moves))
+	}
+}
+
+func TestLeaseOfAnOlderPeerComesWithAWarning(t *testing.T) {
+	for text, want := range map[string]bool{`{"node":"n2","ttl_ms":9}`: true, `{"node":"n2","safety_checks":true}`: false} {
+		var lease reply
+		err := json.Unmarshal([]byte(text), &lease)
+		if warning := lease.describeUnchecked(); err != nil || strings.Contains(warning, "upgrade headroom") != want {
+			t.Errorf("%s: %q, %v", text, warning, err)
+		}
 	}
 }

@@ -30,6 +30,7 @@ import (
 
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/driver/local"
+	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/driver/rest"
 	"headroom/mesh/bounded"
 )
@@ -59,12 +60,14 @@ type Manager struct {
 	client rest.Client
 	// root is "/", but in tests.
 	root string
+	host *managed.Host
 
-	cluster  rest.Cache[cluster]
-	options  rest.Cache[options]
-	replicas rest.Cache[map[string][]string]
-	list     rest.Cache[listing]
-	storages rest.Cache[[]storage]
+	cluster       rest.Cache[cluster]
+	options       rest.Cache[options]
+	replicas      rest.Cache[map[string][]string]
+	list          rest.Cache[listing]
+	storages      rest.Cache[[]storage]
+	storageConfig rest.Cache[[]storage]
 	// hasConntrack says for each node whether the state of a VM's firewall could move there at the last CheckMove.
 	hasConntrack sync.Map
 	// certificate is the last one that pveproxy was seen to have.
@@ -78,7 +81,7 @@ type Manager struct {
 
 // New returns the manager of this host. It asks nothing yet.
 func New() *Manager {
-	m := &Manager{root: "/", details: map[string]details{}, locks: map[word]lock{}, logs: map[word]taskLog{}}
+	m := &Manager{root: "/", host: managed.NewHost(), details: map[string]details{}, locks: map[word]lock{}, logs: map[word]taskLog{}}
 	m.client = rest.Client{URL: address + "/api2/json", Transport: &http.Transport{
 		DialTLSContext:  m.dialProxy,
 		IdleConnTimeout: 4 * time.Second, // pveproxy closes a connection after five

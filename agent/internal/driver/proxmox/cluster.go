@@ -8,16 +8,13 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"net/http"
 	"net/netip"
-	"net/url"
 	"os"
 	"regexp"
 	"slices"
 	"strconv"
 
 	"headroom/agent/internal/driver/managed"
-	"headroom/agent/internal/driver/rest"
 	"headroom/agent/platform"
 	"headroom/planner"
 )
@@ -97,36 +94,6 @@ func (m *Manager) readResources(ctx context.Context) (map[word]resource, error) 
 		out[r.VMID] = r
 	}
 	return out, err
-}
-
-// storage is one of this node.
-type storage struct {
-	Name     word   `json:"storage"`
-	IsActive number `json:"active"`
-	IsShared number `json:"shared"`
-	Free     number `json:"avail"` // bytes
-}
-
-// FreeSpace returns the free bytes of a storage that is active and visible.
-func (m *Manager) FreeSpace(ctx context.Context, name string) (float64, bool) {
-	s, ok := m.findStorage(ctx, name)
-	return float64(s.Free), ok && s.IsActive != 0
-}
-
-// findStorage only finds a storage on which the token has Datastore.Audit.
-func (m *Manager) findStorage(ctx context.Context, name string) (storage, bool) {
-	c, _ := m.cluster.Last()
-	all, _ := m.storages.Get(ctx, storageAge, func(ctx context.Context) ([]storage, error) {
-		all, err := getFromAPI[[]storage](ctx, m, "/nodes/"+url.PathEscape(c.node)+"/storage")
-		if rest.StatusOf(err) == http.StatusForbidden {
-			return nil, nil
-		}
-		return all, err
-	})
-	if i := slices.IndexFunc(all, func(s storage) bool { return string(s.Name) == name }); i >= 0 {
-		return all[i], true
-	}
-	return storage{}, false
 }
 
 func (m *Manager) readCluster(ctx context.Context) (cluster, error) {
@@ -239,7 +206,7 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 		o.copySpeed = managed.FindCopySpeed(o.copyNetwork(c.address))
 		return o, err
 	})
-	info := platform.HostInfo{Platform: c.platformName(), Node: c.node, CPUModel: managed.ReadProcessor(), CopySpeed: o.copySpeed, CopyLimit: o.copyLimit()}
+	info := platform.HostInfo{Platform: c.platformName(), Node: c.node, CPUModel: m.host.CPU.Model, CopySpeed: o.copySpeed, CopyLimit: o.copyLimit()}
 	if err == nil {
 		info.OtherGuests, err = m.listOtherGuests(&c)
 	}
@@ -317,7 +284,7 @@ func (m *Manager) Diagnose(ctx context.Context) []platform.Finding {
 	if len(domains) > 0 { // that shows whether the token may migrate
 		_, _, _ = m.Lookup(ctx, domains[0].ID)
 	}
-	return slices.Concat(out, m.diagnoseUnseen(&c, len(domains)), m.diagnoseStray(ctx, &c))
+	return slices.Concat(out, m.diagnoseUnseen(&c, len(domains)), m.diagnoseStray(ctx, &c), m.diagnoseStorage(ctx))
 }
 
 // diagnoseStray warns of each QEMU process whose VM belongs to another node and is not being migrated.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -44,8 +43,7 @@ type details struct {
 	isForbidden bool
 	// isOutdated makes Run read them again at once.
 	isOutdated bool
-	// privateBridges are those of its bridges that end at this node.
-	privateBridges []string
+	hostUse    hostUse
 	// hasPast says that the VM's history needs nothing more of Proxmox VE.
 	hasPast bool
 }
@@ -136,7 +134,7 @@ func (m *Manager) fetchDetails(ctx context.Context, node, reference string) (det
 	if err != nil {
 		d.problem = err.Error()
 	}
-	d.privateBridges = slices.DeleteFunc(d.listBridges(), func(b string) bool { return !managed.EndsAtHost(filepath.Join(m.root, "sys/class/net"), b) })
+	d.hostUse = m.inspectSettings(reference, &d)
 	return d, err
 }
 
@@ -195,10 +193,8 @@ func (d details) addToDomain(dom *platform.Domain, g *guest, isReplicated bool) 
 			dom.Block("it uses devices of this node: " + key)
 		}
 	}
-	if dom.Networks = d.listBridges(); len(d.privateBridges) > 0 && !dom.Metadata.LeavesPrivateNetworks {
-		dom.Block(fmt.Sprintf("its network %s ends at this node, so it would lose its connections: if that does no harm, give the VM the tag %s",
-			d.privateBridges[0], tagPrefix+"private-networks.leave"))
-	}
+	dom.Networks = d.listBridges()
+	d.hostUse.addToDomain(dom)
 	speed, _ := strconv.ParseUint(string(d.config["migrate_speed"]), 10, 32)
 	dom.CopyLimit = float64(speed) * units.MiB
 	size := d.config["hugepages"]

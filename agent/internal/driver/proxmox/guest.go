@@ -19,6 +19,7 @@ import (
 	"headroom/agent/internal/driver/local"
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/driver/rest"
+	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 	"headroom/agent/units"
 )
@@ -41,8 +42,8 @@ type guest struct {
 	QMPStatus string `json:"qmpstatus"`
 
 	// These are from the command line of its QEMU, which costs no call and shows no pending change.
-	id          string
-	usesHostCPU bool
+	id        string
+	cpuOption string
 	// usesCeph says that QEMU itself reaches a disk over the network, and usesKernel that it writes to one through the kernel.
 	usesCeph, usesKernel bool
 }
@@ -62,11 +63,11 @@ func (m *Manager) readProcess(g *guest) bool {
 	}
 	args, uuid := strings.Split(string(text), "\x00"), ""
 	for i, value := range args[1:] {
-		switch model, _, _ := strings.Cut(value, ","); args[i] {
+		switch args[i] {
 		case "-smbios":
 			uuid = cmp.Or(uuid, findProperty(value, "uuid"))
 		case "-cpu":
-			g.usesHostCPU = model == "host" || model == "max"
+			g.cpuOption = value
 		case "-drive", "-blockdev":
 			g.usesCeph = g.usesCeph || cephDisk.MatchString(value)
 			g.usesKernel = g.usesKernel || kernelDisk.MatchString(value) && !unwrittenDisk.MatchString(value)
@@ -174,8 +175,11 @@ func nameGuests(guests []guest) map[string]string {
 	return names
 }
 
-// ForgetDomains drops the list.
-func (m *Manager) ForgetDomains() { m.list.Forget() }
+// ForgetDomains drops the list of VMs, and the cluster's resources with the containers.
+func (m *Manager) ForgetDomains() {
+	m.list.Forget()
+	m.cluster.Forget()
+}
 
 // Lookup asks for the status and the details of a VM of the last list.
 func (m *Manager) Lookup(ctx context.Context, id string) (platform.Domain, bool, error) {
@@ -215,8 +219,9 @@ func (m *Manager) newDomain(c *cluster, g *guest, names map[string]string, inter
 			dom.Taps = append(dom.Taps, name)
 		}
 	}
-	if g.usesHostCPU {
-		dom.CPUModel = cmp.Or(managed.ReadProcessor(), "unknown")
+	m.host.CPU.ClaimFlags(&dom, g.cpuOption)
+	if safety.PassesHostCPU(g.cpuOption) {
+		dom.CPUModel = cmp.Or(m.host.CPU.Model, "unknown")
 	}
 	if g.Lock != "" {
 		dom.Job = "its lock " + g.Lock

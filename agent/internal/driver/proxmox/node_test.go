@@ -15,6 +15,7 @@ import (
 
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/driver/managed"
+	"headroom/agent/internal/safety/safetytest"
 	"headroom/agent/platform"
 )
 
@@ -44,6 +45,8 @@ func (a answers) RoundTrip(r *http.Request) (*http.Response, error) {
 func newNode(t *testing.T, api http.RoundTripper, arguments ...string) *Manager {
 	m := New()
 	m.root, m.client.Transport = t.TempDir(), api
+	m.host.Root = m.root
+	m.host.ReadLinks = safetytest.Host{}.ReadLinks
 	writeFile(t, m, tokenFile, "headroom@pve!agent="+secret, 0o600)
 	writeFile(t, m, "proc/7/cmdline", strings.Join(append([]string{"kvm"}, arguments...), "\x00"), 0o600)
 	writeFile(t, m, "proc/net/unix", "", 0o600)
@@ -78,7 +81,7 @@ func TestVMStaysInANetworkThatEndsAtItsNode(t *testing.T) {
 		moves      bool
 	}{{"fwpr100p0", "", false}, {"tap100i0", "headroom.private-networks.leave", true}, {"vxlan_lan", "", true}, {"vmbr0.10", "", true}} {
 		m := newNode(t, answers{"config": `{"net0":"virtio=BC:24:11:00:00:01,bridge=lan"}`, "qemu": `[{"vmid":100,"pid":7,"tags":"` + c.tags + `"}]`})
-		writeFile(t, m, "sys/class/net/lan/brif/"+c.port, "", 0o600)
+		m.host.ReadLinks = safetytest.Host{Links: safetytest.NewBridge("lan", 1, safetytest.NewPort(c.port))}.ReadLinks
 		if dom := readFirst(t, m); dom.Migratable != c.moves {
 			t.Errorf("%+v: %q", c, dom.MigrationBlocker)
 		}

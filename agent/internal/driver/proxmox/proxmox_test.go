@@ -22,6 +22,7 @@ import (
 	"headroom/agent/internal/driver/managed"
 	"headroom/agent/internal/driver/rest"
 	"headroom/agent/internal/rules"
+	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 )
 
@@ -88,7 +89,7 @@ func TestIdentityNeedsVMIDAndUUID(t *testing.T) {
 	}
 	first, moved := read("100", "-smbios", "type=1,uuid=a", "-cpu", "kvm64,enforce"),
 		read("100", "-smbios", "type=1,uuid=A", "-cpu", "host,+x", "-incoming", "x")
-	if first.id != moved.id || len(first.id) != 36 || first.usesHostCPU || !moved.usesHostCPU {
+	if first.id != moved.id || len(first.id) != 36 || safety.PassesHostCPU(first.cpuOption) || !safety.PassesHostCPU(moved.cpuOption) {
 		t.Errorf("%+v and %+v", first, moved)
 	}
 	if first.id == read("101", "-smbios", "type=1,uuid=a").id || first.id == read("100", "-smbios", "type=1,uuid=b").id {

@@ -109,8 +109,8 @@ func readRows(t *testing.T, text []byte) string {
 }
 
 func readSpace(t *testing.T, text []byte) string {
-	free, isKnown := newNode(t, reply(text)).FreeSpace(t.Context(), "local")
-	return fmt.Sprintf("%.0f %v", free, isKnown)
+	pool, err := newNode(t, reply(text)).MeasurePool(t.Context(), "local")
+	return fmt.Sprintf("%d %v", pool.Free, err == nil)
 }
 
 func readCancel(t *testing.T, text []byte) string {

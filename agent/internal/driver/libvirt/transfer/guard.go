@@ -2,11 +2,13 @@ package transfer
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
 
 	"headroom/agent/hypervisor"
+	"headroom/agent/internal/safety"
 )
 
 const (
@@ -49,8 +51,8 @@ func (g *spaceGuard) checkUsable(bytes int64) error {
 		if err != nil {
 			return err
 		}
-		if usable := pool.Free - reserveOf(&pool); bytes > usable {
-			return newSpaceError(dir, bytes, usable)
+		if err := checkPoolFit(dir, bytes, spaceOf(&pool).Usable(0)); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -64,15 +66,15 @@ func (g *spaceGuard) consume(bytes int) error {
 	if g.budget > 0 && time.Since(g.checkedAt) < guardInterval {
 		return nil
 	}
-	budget := int64(maxReserve)
+	budget := int64(math.MaxInt64)
 	for _, dir := range g.dirs {
 		pool, err := g.measure(dir)
 		if err != nil {
 			return err
 		}
-		spare := pool.Free - reserveOf(&pool)/2
+		spare := spaceOf(&pool).Spare()
 		if spare < int64(bytes) {
-			return fmt.Errorf("the copy was aborted because only %s are free in %s: free space there and try again", formatBytes(pool.Free), dir)
+			return fmt.Errorf("the copy was aborted because only %s are free in %s: free space there and try again", safety.FormatBytes(pool.Free), dir)
 		}
 		budget = min(budget, spare/guardParts)
 	}

@@ -9,22 +9,13 @@ import (
 	"headroom/agent/hypervisor"
 	"headroom/agent/images"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 	"headroom/planner/negotiate"
 )
 
-// A copy leaves this much of a pool to the VMs that already run there.
-const (
-	reservePercent = 5
-	minReserve     = 48 << 20
-	maxReserve     = 32 << 30
-)
-
-func reserveOf(pool *hypervisor.Pool) int64 {
-	if pool.IsLogical {
-		return 0 // its volumes do not grow
-	}
-	return min(max(pool.Capacity/100*reservePercent, minReserve), maxReserve)
+func spaceOf(pool *hypervisor.Pool) safety.Pool {
+	return safety.Pool{Free: pool.Free, Capacity: pool.Capacity, IsThick: pool.IsLogical}
 }
 
 // Incoming is a VM that has a lease on this host, and whose disks are not complete.
@@ -83,23 +74,18 @@ func (s *Space) admit(ctx context.Context, token Token, p *plan) error {
 
 func checkFit(pools []driver.PoolSpace) error {
 	for _, pool := range pools {
-		if pool.Needed > pool.Usable {
-			return newSpaceError(pool.Path, pool.Needed, pool.Usable)
+		if err := checkPoolFit(pool.Path, pool.Needed, pool.Usable); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-func newSpaceError(dir string, needed, usable int64) error {
-	return fmt.Errorf("its disks need %s in %s, where %s are usable after the reserve and other migrations: "+
-		"free space there (`headroom images` lists stale copies)", formatBytes(needed), dir, formatBytes(max(0, usable)))
-}
-
-func formatBytes(n int64) string {
-	if n < 1<<30 {
-		return fmt.Sprintf("%.0f MiB", float64(n)/(1<<20))
+func checkPoolFit(dir string, needed, usable int64) error {
+	if err := safety.CheckFit(dir, needed, usable); err != nil {
+		return fmt.Errorf("%w (`headroom images` lists stale copies)", err)
 	}
-	return fmt.Sprintf("%.1f GiB", float64(n)/(1<<30))
+	return nil
 }
 
 func (s *Space) measure(ctx context.Context, vm negotiate.VMID, p *plan, others []Incoming) ([]driver.PoolSpace, error) {
@@ -120,7 +106,7 @@ func (s *Space) measure(ctx context.Context, vm negotiate.VMID, p *plan, others 
 		i := slices.IndexFunc(pools, func(pool driver.PoolSpace) bool { return pool.Key == f.pool.Key })
 		if i < 0 {
 			i = len(pools)
-			usable := max(0, f.pool.Free-reserveOf(&f.pool)-promised.bytes[f.pool.Key])
+			usable := spaceOf(&f.pool).Usable(promised.bytes[f.pool.Key])
 			pools = append(pools, driver.PoolSpace{Key: f.pool.Key, Path: f.pool.Dir, Usable: usable, Shared: map[string]int64{}})
 		}
 		if f.isReadOnly() {

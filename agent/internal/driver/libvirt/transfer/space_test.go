@@ -3,9 +3,12 @@ package transfer
 import (
 	"context"
 	"os"
+	"slices"
 	"testing"
 
 	"headroom/agent/hypervisor"
+	"headroom/agent/internal/safety"
+	"headroom/agent/internal/safety/safetytest"
 	"headroom/agent/platform"
 	"headroom/planner/negotiate"
 )
@@ -83,6 +86,33 @@ func TestGuardsEndConcurrentCopiesInTime(t *testing.T) {
 		pool.Free -= chunk
 	}
 	if pool.Free < 2*gib || pool.Free > 3*gib {
-		t.Errorf("%s are left, want half of the reserve of 5 GiB", formatBytes(pool.Free))
+		t.Errorf("%s are left, want half of the reserve of 5 GiB", safety.FormatBytes(pool.Free))
 	}
+}
+
+// onePool has one pool, or cannot measure it.
+type onePool struct {
+	mockPools
+	space *safety.Pool
+}
+
+func (p onePool) FindPool(_ context.Context, dir string) (hypervisor.Pool, error) {
+	if p.space == nil {
+		return hypervisor.Pool{}, context.DeadlineExceeded
+	}
+	return hypervisor.Pool{Dir: dir, Free: p.space.Free, Capacity: p.space.Capacity, IsLogical: p.space.IsThick}, nil
+}
+
+func TestSafetyConformance(t *testing.T) {
+	safetytest.CheckSpace(t, func(t *testing.T, pool *safety.Pool) safetytest.Admit {
+		var leases []Incoming
+		space := Space{Pools: onePool{space: pool}, ListIncoming: func() []Incoming { return slices.Clone(leases) }}
+		return func(vm negotiate.VMID, size int64) bool {
+			file := &platform.DiskFile{Path: "/dev/data/" + string(vm), Format: "raw", IsDevice: pool != nil && pool.IsThick}
+			disks := []platform.Disk{{Source: file.Path, File: file, Image: &platform.Image{Format: "raw", Size: size}}}
+			leases = append(leases, Incoming{Token: Token{VM: vm}, Disks: disks})
+			p, err := makePlan(t.Context(), space.Pools, disks)
+			return err == nil && space.admit(t.Context(), Token{VM: vm}, &p) == nil
+		}
+	})
 }

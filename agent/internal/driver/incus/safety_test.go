@@ -1,0 +1,115 @@
+package incus
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"headroom/agent/internal/driver/managed/managedtest"
+	"headroom/agent/internal/safety"
+	"headroom/agent/internal/safety/safetytest"
+)
+
+func decideCase(t *testing.T, c safetytest.Case, nic device) []string {
+	in := newWeb()
+	in.Devices["eth0"] = nic
+	if c.UsesFile {
+		in.Config["raw.qemu"] = "-fw_cfg name=opt/config,file=/web.ign"
+	}
+	if c.HasUnknownSetting {
+		in.Config["security.accelerator"] = "true"
+	}
+	if c.LeavesPrivateNetworks {
+		in.Config["user.headroom.private-networks"] = "leave"
+	}
+	open := func(h safetytest.Host) *Manager {
+		m, d := newFake(t, in)
+		d.answers["/1.0/projects"] = `[{"name":"shop"}]`
+		addPhysicalNetwork(d, safetytest.Bridge)
+		startProcess(t, m, c.CPUOption)
+		m.host.CPU, m.host.ReadLinks, m.host.Root = h.CPU, h.ReadLinks, t.TempDir()
+		if h.HasFile {
+			if err := os.WriteFile(m.host.Root+"/web.ign", nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return m
+	}
+	return managedtest.Decide(t, open(c.Source), open(c.Destination))
+}
+
+func addPhysicalNetwork(d *fakeDaemon, parent string) {
+	d.answers["/1.0/networks"] = `[{"name":"uplink","type":"physical","managed":true},{"name":"br0","type":"bridge"}]`
+	d.answers["/1.0/networks/uplink"] = `{"config":{"parent":"` + parent + `"}}`
+}
+
+func TestSafetyConformance(t *testing.T) {
+	for name, nic := range map[string]device{
+		"bridged":  {"type": "nic", "nictype": "bridged", "parent": "br0"},
+		"managed":  {"type": "nic", "network": "br0"},
+		"physical": {"type": "nic", "network": "uplink"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			decide := func(t *testing.T, c safetytest.Case) []string { return decideCase(t, c, nic) }
+			safetytest.CheckGuests(t, decide)
+			safetytest.CheckCPUs(t, decide)
+		})
+	}
+	safetytest.CheckSpace(t, func(t *testing.T, pool *safety.Pool) safetytest.Admit {
+		m, d := newFake(t, newWeb())
+		if pool != nil {
+			d.answers["/1.0/storage-pools"] = fmt.Sprintf(`[{"name":"local","driver":"lvm","config":{"lvm.use_thinpool":"%t"}}]`, !pool.IsThick)
+			d.answers["/1.0/storage-pools/local/resources"] = fmt.Sprintf(`{"space":{"total":%d,"used":%d}}`, pool.Capacity, pool.Capacity-pool.Free)
+		}
+		return managedtest.AdmitTo(t, m, "local")
+	})
+}
+
+func TestPhysicalNetworkOnACardKeepsTheVM(t *testing.T) {
+	in := newWeb()
+	in.Devices["eth0"] = device{"type": "nic", "network": "uplink"}
+	m, d := newFake(t, in)
+	addPhysicalNetwork(d, "eth1")
+	if says := readFirst(t, m).MigrationBlocker; !strings.Contains(says, "a card of this host") {
+		t.Errorf("it stays for %q", says)
+	}
+	if !slices.Contains(d.calls, "GET /1.0/networks/uplink?target=hv1") {
+		t.Errorf("the member's own parent was not read: %q", d.calls)
+	}
+}
+
+// The VM has the profile of tests/machines, and the keys that Incus adds.
+func TestOrdinaryVMMigrates(t *testing.T) {
+	in := newWeb()
+	maps.Copy(in.Config, map[string]string{
+		"security.csm": "true", "security.secureboot": "false", "raw.qemu.conf": `[device "qemu_gpu"]`,
+		"user.headroom.disks": "move", "user.headroom.private-networks": "leave",
+		"image.os": "Debian", "volatile.cloud-init.instance-id": "1", "volatile.vsock_id": "7",
+	})
+	in.Devices["root"] = device{"type": "disk", "path": "/", "pool": "local", "size": "1MiB"}
+	in.Devices["eth0"] = device{"type": "nic", "network": "incusbr0", "name": "eth0", "user.note": "a"}
+	m, d := newFake(t, in)
+	d.answers["/1.0/projects"] = `[{"name":"shop"}]`
+	if problems := managedtest.Decide(t, m, m); len(problems) > 0 {
+		t.Error(problems)
+	}
+}
+
+func TestHostBoundSettingsKeepTheVM(t *testing.T) {
+	for want, change := range map[string]func(*instance){
+		"security.sev binds":     func(in *instance) { in.Config["security.sev"] = "true" },
+		"limits.cpu.nodes binds": func(in *instance) { in.Config["limits.cpu.nodes"] = "1" },
+		"option acceleration":    func(in *instance) { in.Devices["eth0"]["acceleration"] = "vdpa" },
+		"offload of device root": func(in *instance) { in.Devices["root"]["offload"] = "true" },
+	} {
+		in := newWeb()
+		change(&in)
+		m, _ := newFake(t, in)
+		if says := readFirst(t, m).MigrationBlocker; !strings.Contains(says, want) {
+			t.Errorf("it stays for %q, want %q", says, want)
+		}
+	}
+}

@@ -1,0 +1,103 @@
+package incus
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"headroom/agent/internal/safety"
+	"headroom/agent/platform"
+)
+
+// instanceSettings classifies the configuration of an instance in Incus 6 and 7.
+var instanceSettings = safety.NewSchema(map[safety.Class]string{
+	safety.Portable: `
+		boot.* cloud-init.* environment.* image.* oci.* smbios11.* snapshots.* systemd.* user.* volatile.*
+		agent.nic_config linux.kernel_modules linux.sysctl.* migration.incremental.*
+		limits.cpu.allowance limits.cpu.priority limits.disk.priority limits.hugepages.* limits.kernel.*
+		limits.memory.enforce limits.memory.hotplug limits.memory.oom_priority limits.memory.swap
+		limits.memory.swap.priority limits.network.priority limits.processes
+		nvidia.driver.capabilities nvidia.require.* raw.apparmor raw.idmap raw.seccomp
+		security.agent.metrics security.bpffs.* security.csm security.guestapi security.guestapi.images
+		security.idmap.* security.iommu security.nesting security.privileged security.protection.*
+		security.secureboot security.selinux.* security.sev.* security.syscalls.*`,
+	safety.Inspected: `
+		cluster.evacuate limits.cpu limits.cpu.nodes limits.memory limits.memory.hugepages migration.stateful
+		nvidia.runtime security.sev`,
+	safety.Raw: `raw.lxc raw.qemu raw.qemu.conf raw.qemu.qmp.* raw.qemu.scriptlet`,
+})
+
+// deviceSettings classifies the options of the device types that can migrate.
+var deviceSettings = map[string]safety.Schema{
+	"disk": safety.NewSchema(map[safety.Class]string{
+		safety.Portable: `
+			attached boot.priority ceph.* initial.* io.cache limits.* propagation raw.mount.options readonly
+			recursive required shift size.state wwn`,
+		safety.Inspected: `dependent io.bus path pool size source type`,
+	}),
+	"nic": safety.NewSchema(map[safety.Class]string{
+		safety.Portable: `
+			attached boot.priority connected gvrp host_name hwaddr ipv4.* ipv6.* limits.* mode mtu name nested
+			queue.tx.length security.* vlan vlan.tagged`,
+		safety.Inspected: `acceleration io.bus network nictype parent type`,
+	}),
+	"tpm": safety.NewSchema(map[safety.Class]string{safety.Portable: `path pathrm type`}),
+}
+
+// inspectSettings blocks an instance whose settings are unknown or bind it to this host, and claims the files that they name.
+func (m *Manager) inspectSettings(dom *platform.Domain, in *instance) {
+	for _, key := range slices.Sorted(maps.Keys(in.Config)) {
+		switch class := instanceSettings.Classify(key); {
+		case class == safety.Unknown:
+			safety.BlockUnknown(dom, key)
+		case class == safety.Raw:
+			for _, path := range m.host.ListNamedFiles(in.Config[key]) {
+				safety.ClaimFile(dom, path, key)
+			}
+		case in.bindsToHost(key):
+			dom.Block(fmt.Sprintf("its setting %s binds it to hardware of this host: remove the setting if it is not needed", key))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(in.Devices)) {
+		options := in.Devices[name]
+		schema, hasSchema := deviceSettings[options["type"]]
+		for _, key := range slices.Sorted(maps.Keys(options)) {
+			if hasSchema && schema.Classify(key) == safety.Unknown && !strings.HasPrefix(key, "user.") {
+				safety.BlockUnknown(dom, key+" of device "+name)
+			}
+		}
+	}
+}
+
+func (i *instance) bindsToHost(key string) bool {
+	value := i.Config[key]
+	switch key {
+	case "limits.cpu.nodes": // every host has node 0
+		return value != "" && value != "0" && value != "balanced"
+	case "nvidia.runtime":
+		return isTrue(value) && i.Type == "container"
+	case "security.sev":
+		return isTrue(value) && i.migratesLive()
+	}
+	return false
+}
+
+// claimCPU records the CPU flags with which a VM was started. Incus chooses those that all members had at that time.
+func (m *Manager) claimCPU(dom *platform.Domain) {
+	arguments := m.readArguments(dom.PID)
+	option := ""
+	for i, value := range arguments[1:] {
+		if arguments[i] == "-cpu" { // the last one counts
+			option = value
+		}
+	}
+	m.host.CPU.ClaimFlags(dom, option)
+}
+
+// Processor returns the CPU of this member.
+func (m *Manager) Processor() safety.Processor { return m.host.CPU }
+
+// FindFile looks for a path on this member.
+func (m *Manager) FindFile(ctx context.Context, path string) error { return m.host.FindFile(ctx, path) }

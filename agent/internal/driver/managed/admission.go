@@ -1,0 +1,98 @@
+package managed
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"headroom/agent/internal/driver"
+	"headroom/agent/internal/safety"
+	"headroom/planner"
+)
+
+// maxWarning bounds the warnings of a destination, in characters.
+const maxWarning = 600
+
+// admissionTimeout ends the checks before the source has given up repeating its request.
+const admissionTimeout = callTries * callTimeout
+
+// admission is the result of the checks that precede a lease.
+type admission struct {
+	safety.Verdict
+	space safety.SpaceNeed
+}
+
+// answerReserve lets the checks outlast the request. If the manager is slow, the source's next try finds the lease.
+func (d *Driver) answerReserve(ctx context.Context, from planner.HostID, ask *request) ([]byte, error) {
+	decided := make(chan reply, 1)
+	if err := d.addWork(func(ctx context.Context) { decided <- d.admitGuest(ctx, from, ask) }); err != nil {
+		return nil, err
+	}
+	select {
+	case lease := <-decided:
+		return json.Marshal(lease)
+	case <-ctx.Done():
+		return nil, fmt.Errorf("wait for the manager: %w", ctx.Err())
+	}
+}
+
+// admitGuest repeats the checks of the probe on current facts, and reserves pool space with the lease.
+func (d *Driver) admitGuest(ctx context.Context, from planner.HostID, ask *request) reply {
+	holder := safety.Holder{VM: ask.VM, Source: from, Attempt: ask.Attempt}
+	checked := d.checkArrival(ctx, holder) // without d.mu, because it waits for the manager
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	lease := d.grantLease(from, ask, &checked)
+	if lease.Refusal != nil {
+		d.ledger.Release(holder)
+		return lease
+	}
+	d.ledger.Hold(holder, d.records[ask.VM].Arrival.Space) // a repeated request gets the space of the first
+	lease.HasSafetyChecks = true
+	lease.Warnings = checked.Warnings
+	if !ask.HasSafetyChecks {
+		lease.Warnings = append(lease.Warnings, describeOlderPeer(ask.Node))
+	}
+	d.logWarning(ask.VM, strings.Join(lease.Warnings, "; "))
+	return lease
+}
+
+func (d *Driver) checkArrival(ctx context.Context, holder safety.Holder) admission {
+	ctx, cancel := context.WithTimeout(ctx, admissionTimeout)
+	defer cancel()
+	need, _ := d.agent.Cluster.ProbedNeed(holder.VM, holder.Source) // grantLease refuses a guest without a probe
+	claims := driver.HardwareOf(&need).Claims
+	space, err := safety.SumSpace(claims)
+	checked := admission{Verdict: safety.Check(ctx, claims, d.manager), space: space}
+	checked.Add(err)
+	if len(checked.Problems) > 0 {
+		return checked
+	}
+	reservation := d.ledger.Reserve(ctx, holder, space)
+	checked.Problems = reservation.Problems
+	checked.Warnings = append(checked.Warnings, reservation.Warnings...)
+	return checked
+}
+
+// describeUnchecked says which checks the destination has left out for a lease; empty: none.
+func (r *reply) describeUnchecked() string {
+	switch {
+	case !r.HasSafetyChecks:
+		return describeOlderPeer(r.Node)
+	case len(r.Warnings) > 0:
+		return fmt.Sprintf("on %.80s, %.*s", r.Node, maxWarning, strings.Join(r.Warnings, "; "))
+	}
+	return ""
+}
+
+func describeOlderPeer(node string) string {
+	return fmt.Sprintf("the agent on %.80s does not compare CPU flags, networks or host files, "+
+		"and reserves no pool space: upgrade headroom there", node)
+}
+
+func (d *Driver) logWarning(vm planner.VMID, warning string) {
+	if warning != "" {
+		d.log.Warn("a guest migrates without some safety checks", "vm", vm, "reason", warning)
+	}
+}

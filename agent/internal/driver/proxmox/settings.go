@@ -1,0 +1,111 @@
+package proxmox
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"headroom/agent/internal/safety"
+	"headroom/agent/platform"
+)
+
+// vmSettings classifies the configuration of a VM in Proxmox VE 8 and 9. Proxmox VE's own precondition check covers
+// the inspected disks and devices.
+var vmSettings = safety.NewSchema(map[safety.Class]string{
+	safety.Portable: `
+		acpi agent allow-ksm arch audio0 autostart balloon bios boot bootdisk cipassword citype ciupgrade ciuser
+		cloudinit cores cpulimit cpuunits description digest freeze hotplug ipconfig# keephugepages keyboard kvm
+		localtime machine memory meta migrate_downtime name nameserver numa onboot ostype parent protection reboot
+		running-nets-host-mtu runningcpu runningmachine scsihw searchdomain shares smbios1 smp snaptime sockets
+		spice_enhancements sshkeys startdate startup tablet tdf template vcpus vmgenid vmstatestorage watchdog`,
+	safety.Inspected: `
+		affinity cicustom cpu hookscript hugepages lock migrate_speed net# numa# rng0 tags
+		cdrom efidisk0 ide# sata# scsi# tpmstate0 unused# virtio# vmstate
+		amd-sev hostpci# intel-tdx ivshmem parallel# serial# usb# vga virtiofs#`,
+	safety.Raw: `args`,
+})
+
+var containerSettings = safety.NewSchema(map[safety.Class]string{
+	safety.Portable: `
+		arch cmode console cores cpulimit cpuunits debug description digest entrypoint env features hostname memory
+		nameserver onboot ostype parent protection searchdomain snaptime startup swap template timezone tty unprivileged`,
+	safety.Inspected: `dev# hookscript lock mp# net# rootfs tags unused#`,
+	safety.Raw:       `lxc`,
+})
+
+// hostUse is what the settings of a guest use of its node.
+type hostUse struct {
+	unknown []string            // keys
+	files   map[string][]string // volume IDs or paths, by key
+	// bridges says where each of the guest's bridges leads, unless bridgesErr is set.
+	bridges    map[string]safety.Reach
+	bridgesErr error
+}
+
+const hardwareRNG = "/dev/hwrng"
+
+func (m *Manager) inspectSettings(reference string, d *details) hostUse {
+	schema := vmSettings
+	if isContainer(reference) {
+		schema = containerSettings
+	}
+	use := hostUse{files: map[string][]string{}, bridges: map[string]safety.Reach{}}
+	for _, key := range slices.Sorted(maps.Keys(d.config)) {
+		value := string(d.config[key])
+		switch class := schema.Classify(key); {
+		case class == safety.Unknown:
+			use.unknown = append(use.unknown, key)
+		case class == safety.Raw:
+			use.files[key] = m.host.ListNamedFiles(value)
+		case key == "hookscript":
+			use.files[key] = []string{value}
+		case key == "cicustom":
+			use.files[key] = listPropertyValues(value)
+		case key == "rng0" && strings.Contains(value, hardwareRNG):
+			use.files[key] = []string{hardwareRNG}
+		}
+	}
+	for _, bridge := range d.listBridges() {
+		links, err := m.host.ListLinks()
+		use.bridges[bridge] = links.ReachOfBridge(bridge)
+		use.bridgesErr = cmp.Or(use.bridgesErr, err)
+	}
+	return use
+}
+
+// listPropertyValues returns the values of a text such as "user=…,network=…".
+func listPropertyValues(text string) []string {
+	var values []string
+	for property := range strings.SplitSeq(text, ",") {
+		if _, value, _ := strings.Cut(property, "="); value != "" {
+			values = append(values, value)
+		}
+	}
+	return values
+}
+
+func (u *hostUse) addToDomain(dom *platform.Domain) {
+	for _, key := range u.unknown {
+		safety.BlockUnknown(dom, key)
+	}
+	for _, key := range slices.Sorted(maps.Keys(u.files)) {
+		for _, name := range u.files[key] {
+			safety.ClaimFile(dom, name, key)
+		}
+	}
+	const howToAllow = "if that does no harm, give the VM the tag " + tagPrefix + "private-networks.leave"
+	for _, bridge := range slices.Sorted(maps.Keys(u.bridges)) {
+		safety.ClaimNetwork(dom, bridge, u.bridges[bridge], u.bridgesErr, howToAllow)
+	}
+}
+
+// Processor returns the CPU of this node.
+func (m *Manager) Processor() safety.Processor { return m.host.CPU }
+
+// FindNetwork says where a bridge of this node leads.
+func (m *Manager) FindNetwork(_ context.Context, bridge string) (safety.Reach, error) {
+	links, err := m.host.ListLinks()
+	return links.ReachOfBridge(bridge), err
+}

@@ -1,0 +1,72 @@
+package proxmox
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"time"
+)
+
+func usesSnippet(g *guest) { g.config["cicustom"] = "user=local:snippets/web.yaml" }
+
+func addSnippetOnLastNode(c *Cluster) error {
+	return writeFile(filepath.Join(c.Agents.Nodes[2].Host.Dir(), localPath, "snippets/web.yaml"), "")
+}
+
+// hasLargeDisk gives a guest a disk of which h1 can store one, and keeps it away from h2.
+func hasLargeDisk(g *guest) {
+	disk := object{"volid": fmt.Sprintf("local-lvm:vm-%d-disk-0", g.vmid), "size": 600 << 20, "cdrom": 0}
+	hasLocal(disk, "headroom.host.must-not.h2")(g)
+}
+
+// expectEmpty asks once whether the drain of h0 is complete.
+func expectEmpty(want bool) step {
+	return func(ctx context.Context, c *Cluster) error {
+		drain, err := c.Agents.Nodes[0].Client.Drain(ctx)
+		if err == nil && drain.Done() != want {
+			return fmt.Errorf("the drain is %+v, want it complete: %t", drain, want)
+		}
+		return err
+	}
+}
+
+// safetySituations are about what Proxmox VE does not check itself.
+var safetySituations = []Situation{
+	{
+		Name: "only one node has the snippet", guest: usesSnippet, cluster: seesStorage, prepare: addSnippetOnLastNode,
+		home: "h2", orders: 1,
+		play: inOrder(
+			isRefused("local:snippets/web.yaml .cicustom., which this host does not have"),
+			expectOutput("h0", "drain --wait --timeout 1m", "<nil>"),
+		),
+	},
+	{Name: "the token cannot check a snippet", guest: usesSnippet, home: "h1", orders: 1, play: inOrder(
+		expectOutput("h0", "doctor", "storage +warn"),
+		moves,
+		expectOutput("h0", "migrations", "not checked: give the token Datastore.Audit"),
+	)},
+	{
+		Name: "a thin pool has space for one of two disks", guest: hasLargeDisk, cluster: seesStorage, prepare: hasNeighbour(hasLargeDisk),
+		home: "h1", orders: 1,
+		play: inOrder(
+			changeState(func(s *state) { s.freeSpace, s.copyTime = 1<<30, 5*time.Second }),
+			expectOutput("h0", "drain --with-disks --dry-run", "922 MiB of usable space, and 1200 MiB are needed"),
+			expectOutput("h0", "migrate web h1 --with-disks", "h1"),
+			isOrdered,
+			expectOutput("h0", "drain --with-disks --wait --timeout 15s", "(?s)322 MiB are usable.*not empty"),
+		),
+	},
+	{Name: "a drained node is only empty while the API says so", home: "h1", orders: 1, play: inOrder(
+		moves,
+		expectOutput("h0", "drain --wait --timeout 1m", "drained and empty"),
+		changeState(func(s *state) { s.isAway = true }),
+		expectEmpty(false),
+		changeState(func(s *state) { s.isAway = false }),
+		retryStep(expectEmpty(true)),
+	)},
+	{Name: "a drain does not repeat a failed restart", prepare: hasContainer, cluster: seesStorage, orders: 1, play: inOrder(
+		isStopped,
+		changeState(func(s *state) { s.failure = "the volume cannot be exported" }),
+		expectOutput("h0", "drain --restart-containers --wait --timeout 25s", "not restarted again.*cannot be exported"),
+	)},
+}
