@@ -111,6 +111,16 @@ func verifyTable(path string) (uint64, error) {
 	if !matchesChecksum(rawIndex, checksum) {
 		return 0, errChecksum
 	}
+	return verifyBlocks(blocks, rawIndex)
+}
+
+// verifyBlocks checks the blocks that an index lists. FlatBuffers has no verifier for Go, and panics on a malformed index.
+func verifyBlocks(blocks, rawIndex []byte) (version uint64, err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("malformed index: %v", cause)
+		}
+	}()
 	index := fb.GetRootAsTableIndex(rawIndex, 0)
 	var block fb.BlockOffset
 	for i := range index.OffsetsLength() {

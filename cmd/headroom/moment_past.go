@@ -35,7 +35,7 @@ func parsePast(written string, now time.Time) (pastValue, error) {
 	if t, ok := parseTimestamp(text, now); ok {
 		return pastValue{Time: t}, nil
 	}
-	if m := momentPattern.FindStringSubmatch(text); m != nil && text != "" {
+	if m := momentPattern.FindStringSubmatch(text); m != nil && m[1]+m[2] != "" {
 		day := m[1]
 		clock, isClock := parseClock(m[2])
 		// The last such time is the first one after a week ago, or after a day ago.

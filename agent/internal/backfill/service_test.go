@@ -17,7 +17,7 @@ import (
 
 var web = platform.Domain{ID: "web", State: platform.Running, VCPUs: 4}
 
-func openStore(t *testing.T) *history.Store {
+func openStore(t testing.TB) *history.Store {
 	store, err := history.Open(history.Options{Dir: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)

@@ -42,5 +42,9 @@ func (c Compressed) Call(ctx context.Context, to mesh.HostID, method string, bod
 	if err != nil {
 		return nil, fmt.Errorf("decompress its answer: %w", err)
 	}
-	return io.ReadAll(io.LimitReader(reader, maxDecompressed))
+	answer, err := io.ReadAll(io.LimitReader(reader, maxDecompressed+1))
+	if len(answer) > maxDecompressed {
+		return nil, fmt.Errorf("its answer is larger than %d MiB", maxDecompressed>>20)
+	}
+	return answer, err
 }

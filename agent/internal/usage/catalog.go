@@ -86,7 +86,7 @@ func LoadCatalog(store records.Store) (*Catalog, error) {
 	c := &Catalog{store: store, entries: map[string]Entry{}}
 	for _, record := range stored {
 		var e Entry
-		if json.Unmarshal(record.Value, &e) == nil {
+		if json.Unmarshal(record.Value, &e) == nil && e.ID == record.ID {
 			c.entries[e.ID] = e
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -19,6 +20,8 @@ import (
 const (
 	bundlePrefix  = "bundle/"
 	bundleVersion = 1
+	// maxBundle bounds a bundle after decompression. Its definitions have to fit into one frame.
+	maxBundle = 8 * maxFrame
 )
 
 // bundle has the definitions of a migrating VM for as long as libvirt has them on neither host. A host has at most
@@ -66,12 +69,12 @@ func openBundles(journal images.Journal) (*bundleStore, error) {
 }
 
 func decodeBundle(value []byte) (b bundle, err error) {
-	decoder, err := zstd.NewReader(bytes.NewReader(value), zstd.WithDecoderConcurrency(1))
+	decoder, err := zstd.NewReader(bytes.NewReader(value), zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxBundle))
 	if err != nil {
 		return b, err
 	}
 	defer decoder.Close()
-	if err := json.NewDecoder(decoder).Decode(&b); err != nil {
+	if err := json.NewDecoder(io.LimitReader(decoder, maxBundle)).Decode(&b); err != nil {
 		return b, err
 	}
 	if b.Version != bundleVersion {
@@ -85,6 +88,9 @@ func (s *bundleStore) save(b bundle) error {
 	text, err := json.Marshal(b)
 	if err != nil {
 		return err
+	}
+	if len(text) > maxBundle {
+		return fmt.Errorf("the VM's definition and its %d snapshots are too large: delete some snapshots", len(b.Snapshots))
 	}
 	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20))
 	if err != nil {

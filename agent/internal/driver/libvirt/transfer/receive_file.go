@@ -205,7 +205,7 @@ func (r *receiver) readBlocks(wanted *content, visit imagefile.BlockFunc) error 
 		if err != nil || header.Kind == frameEnd {
 			return err
 		}
-		if header.Offset < end || int64(len(block)) != min(imagefile.BlockBytes, wanted.length-header.Offset) {
+		if header.Offset < end || len(block) == 0 || int64(len(block)) != min(imagefile.BlockBytes, wanted.length-header.Offset) {
 			return fmt.Errorf("the block at offset %d is out of order, or outside of the file", header.Offset)
 		}
 		if err := visit(header.Offset, block); err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -157,5 +158,8 @@ func readMessage[M message](c *conn) (m M, err error) {
 	decoder := json.NewDecoder(bytes.NewReader(payload))
 	decoder.DisallowUnknownFields()
 	err = decoder.Decode(&m)
+	if err == nil && decoder.InputOffset() != int64(len(payload)) {
+		err = errors.New("unexpected data after the message")
+	}
 	return m, err
 }
