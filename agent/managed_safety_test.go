@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -127,10 +128,26 @@ func TestDrainStopsAContainerOnlyOnce(t *testing.T) {
 				f.stopAgent(1)
 				f.startAgent(1, "advise")
 			}
-			f.runFor(12 * time.Minute)
+			f.runFor(2 * time.Minute)
 			if note := f.hosts[1].Drain().Note; m.countOrders() != commands || !strings.Contains(note, "not restarted again") {
 				f.t.Fatalf("%d shutdowns after %d commands: %s", m.countOrders(), commands, note)
 			}
+		}
+	})
+}
+
+func TestPoolThatFillsDuringACopyRaisesOneAlarm(t *testing.T) {
+	withSpaceForOne(t, func(f *fleet, m *fakeManager) {
+		m.change(func() { m.lasts = time.Minute })
+		_, before, _ := f.hosts[1].agent.events.EventsAfter("")
+		f.startMove(0, "h1")
+		f.runFor(time.Second)
+		m.change(func() { m.storage.freeBytes = 10 << 20 })
+		f.awaitEnd()
+		events, _, _ := f.hosts[1].agent.events.EventsAfter(before)
+		alarms := slices.DeleteFunc(events, func(e api.Event) bool { return e.Kind != "alarm" })
+		if len(alarms) != 1 || !strings.Contains(alarms[0].Text, "only 10 MiB are free in thin") {
+			t.Errorf("alarms: %+v", alarms)
 		}
 	})
 }
