@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/agent/api"
 	"headroom/agent/internal/admission"
 	"headroom/agent/internal/driver"
 	"headroom/agent/platform"
@@ -22,6 +23,17 @@ func (a *Agent) openGate() (err error) {
 	}
 	a.gate, err = admission.Open(a.opts.Journal, bootID)
 	return err
+}
+
+// findAdmission returns whether this host is drained or cordoned, and the operator's reason.
+func (a *Agent) findAdmission() (api.Admission, string) {
+	if drain, isDraining := a.orders.Draining(); isDraining {
+		return api.AdmissionDraining, drain.Reason
+	}
+	if cordon := a.gate.Cordon(); cordon.Cordoned {
+		return api.AdmissionCordoned, cordon.Reason
+	}
+	return api.AdmissionOpen, ""
 }
 
 // runGate keeps the gate informed until ctx ends.

@@ -167,7 +167,8 @@ func New(o Options) (*Agent, error) {
 	a.decisions, errDecisions = records.LoadDecisions(o.Store)
 	a.migrations, errMigrations = records.LoadMigrations(o.Store)
 	a.orders, errOrders = orders.Open(o.Journal)
-	a.hosts, errHosts = hosts.Open(hosts.Options{Self: o.ID, Mesh: o.Mesh, Journal: o.Journal, WasRevoked: a.wasRevoked})
+	a.hosts, errHosts = hosts.Open(hosts.Options{Self: o.ID, Name: o.Name, Zone: o.Config.Mesh.Zone, Mesh: o.Mesh, Journal: o.Journal,
+		WasRevoked: a.wasRevoked, OwnAdmission: a.findAdmission})
 	if err := errors.Join(errDecisions, errMigrations, errOrders, errHosts, a.openMode(), a.openGate(), a.openHealth()); err != nil {
 		return nil, err
 	}
@@ -340,8 +341,7 @@ func (a *Agent) clusterOptions() peers.Options {
 		CompareDisks:    func(ctx context.Context, need planner.Need) []string { return a.driver.CompareDisks(ctx, need) },
 		CompareHardware: func(ctx context.Context, need planner.Need) []string { return a.driver.CompareHardware(ctx, need) },
 		Processor:       a.processor, HasProcessorOf: a.hasProcessorOf,
-		HasLeft:        a.hosts.HasLeft,
-		Members:        a.hosts.Members,
+		Hosts:          a.hosts,
 		ReceiveMessage: a.receiveMessage,
 		Read:           func(ctx context.Context, target string) api.Reply { return a.source.Read(ctx, target) },
 		Models:         a.models,

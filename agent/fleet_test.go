@@ -19,6 +19,7 @@ import (
 	"headroom/agent/platform"
 	"headroom/agent/socket"
 	"headroom/bpf"
+	"headroom/internal/meshtest"
 	"headroom/planner"
 	"headroom/planner/negotiate"
 )
@@ -28,7 +29,8 @@ import (
 type fleet struct {
 	t       *testing.T
 	world   *simulated.World
-	mesh    *fakeCluster
+	network meshtest.Network
+	nodes   []*meshtest.Node
 	hosts   []*testHost
 	manager *fakeManager // of the agents that start from now on; nil: they have none
 }
@@ -59,7 +61,7 @@ func (h *testHost) knowsDemand() bool {
 func inFleet(t *testing.T, n int, mode string, fn func(f *fleet)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		f := &fleet{t: t, world: simulated.NewWorld(), mesh: &fakeCluster{}}
+		f := &fleet{t: t, world: simulated.NewWorld()}
 		defer func() { // even if the test has failed: synctest waits for all goroutines
 			for i := range f.hosts {
 				f.stopAgent(i)
@@ -78,7 +80,7 @@ func (f *fleet) addHosts(n int, mode string) {
 		name := fmt.Sprintf("h%d", i)
 		m := &testHost{name: name, driver: f.world.AddHost(name, 1, 4096), store: &historytest.Store{}, journal: &historytest.Journal{}, faults: &faults{}}
 		f.hosts = append(f.hosts, m)
-		f.mesh.nodes = append(f.mesh.nodes, &fakeNode{cluster: f.mesh, name: name, handlers: map[string]handler{}})
+		f.nodes = append(f.nodes, f.network.Add(name))
 	}
 	for i := range f.hosts {
 		f.startAgent(i, mode)
@@ -120,7 +122,7 @@ func (f *fleet) startAgent(i int, mode string) {
 	m := f.hosts[i]
 	o := Options{
 		Config: newFleetConfig(mode), ID: planner.HostID(m.name), Name: m.name, Version: "test", DriverName: "simulated", Simulated: true,
-		Driver: faultyDriver{m.driver, m.faults}, Sampler: faultySampler{simulated.NewSampler(m.driver), m.faults}, Mesh: f.mesh.nodes[i], Store: m.store,
+		Driver: faultyDriver{m.driver, m.faults}, Sampler: faultySampler{simulated.NewSampler(m.driver), m.faults}, Mesh: f.nodes[i], Store: m.store,
 		Journal: m.journal, Host: faultyHost{m.driver, m.faults},
 		Random: rand.New(rand.NewPCG(1, uint64(i))), Logger: slog.New(slog.NewTextHandler(&m.log, nil)),
 	}
@@ -140,7 +142,7 @@ func (f *fleet) startAgent(i int, mode string) {
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	m.Source, m.agent, m.cancel, m.done = a.source, a, cancel, make(chan error, 1)
-	f.mesh.up(i, true)
+	f.nodes[i].Join()
 	go func() { m.done <- a.Run(ctx) }()
 }
 
@@ -151,7 +153,7 @@ func (f *fleet) stopAgent(i int) {
 	if m.cancel == nil {
 		return
 	}
-	f.mesh.up(i, false)
+	f.nodes[i].Fail()
 	m.cancel()
 	m.cancel = nil
 	if err := <-m.done; err != nil {

@@ -47,7 +47,7 @@ func TestClusterFromAnyHost(t *testing.T) {
 			t.Errorf("the past of the source: %+v", p)
 		}
 
-		f.mesh.up(2, false)
+		f.nodes[2].Fail()
 		down := f.hosts[0].Cluster(f.t.Context(), 0).Hosts[2]
 		if down.Overview != nil || !strings.Contains(down.Problem, "failed") {
 			t.Errorf("a host that is down: %+v", down)

@@ -11,7 +11,6 @@ import (
 	"headroom/agent/internal/lookback"
 	"headroom/agent/migration"
 	"headroom/agent/records"
-	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/negotiate"
 )
@@ -65,7 +64,7 @@ func (a *Agent) openLookback() (err error) {
 		ID: a.opts.ID, Name: a.opts.Name, Mesh: a.opts.Mesh, Store: a.opts.Store, Logger: a.log,
 		Interval: a.config().Sampling.Interval.Duration, Decisions: a.decisions, Migrations: a.migrations,
 		View: a.view.Load, HostName: a.cluster.HostName,
-		ListPeers:    func() []mesh.Member { return append(a.hosts.ListPeers(), a.hosts.ListSleepingMembers()...) },
+		ListHosts:    a.hosts.List,
 		AdviceExpiry: func() time.Duration { return a.config().Planner.ApprovalExpires.Duration },
 	})
 	return err

@@ -35,7 +35,7 @@ func TestReportOfAdvice(t *testing.T) {
 		if quiet := c.Hosts[1].Report; quiet.MeasuredFrom != nil || len(quiet.Moves) != 0 {
 			t.Errorf("the other host: %+v", quiet)
 		}
-		f.mesh.up(1, false)
+		f.nodes[1].Fail()
 		if down := f.hosts[0].ClusterReport(f.t.Context(), 0).Hosts[1]; down.Report != nil || !strings.Contains(down.Problem, "failed") {
 			t.Errorf("a host that is down: %+v", down)
 		}

@@ -33,8 +33,14 @@ func (t Tags) encode() (map[string]string, error) {
 	if size > maxTags {
 		return nil, fmt.Errorf("name, addresses, CPU model, pools and zone take %d bytes, at most %d fit: shorten mesh.name or mesh.zone", size, maxTags)
 	}
-	if t.Processor != "" && size+len("pr")+len(t.Processor)+4 <= maxTags { // peers can do without it
-		m["pr"] = t.Processor
+	if t.Cordoned { // maxTags leaves space for it, so a cordon never makes the tags too large
+		m["c"] = "1"
+	}
+	for _, optional := range [][2]string{{"pr", t.Processor}, {"why", t.ClosedReason}} {
+		key, value := optional[0], optional[1]
+		if grown := size + len(key) + len(value) + 4; value != "" && grown <= maxTags {
+			m[key], size = value, grown
+		}
 	}
 	return m, nil
 }
@@ -49,7 +55,8 @@ func decodeTags(m map[string]string) Tags {
 	order, paused := decodePause(m["o"])
 	return Tags{PauseVersion: order, Paused: paused, Version: version, Name: replaceUnprintable(m["n"]), RPCAddr: replaceUnprintable(m["rpc"]),
 		CertFingerprint: replaceUnprintable(m["fp"]), CPUModel: replaceUnprintable(m["cpu"]), Pools: replaceUnprintable(m["p"]),
-		Processor: replaceUnprintable(m["pr"]), Zone: replaceUnprintable(m["z"]), Draining: m["drain"] == "1"}
+		Processor: replaceUnprintable(m["pr"]), Zone: replaceUnprintable(m["z"]), Draining: m["drain"] == "1",
+		Cordoned: m["c"] == "1", ClosedReason: replaceUnprintable(m["why"])}
 }
 
 // encodePause returns the letter p (paused) or r (resumed) and the order's version.

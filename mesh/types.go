@@ -74,6 +74,8 @@ type Tags struct {
 	Pools           string // storage pools and networks, or a hash of them
 	Zone            string
 	Draining        bool
+	Cordoned        bool
+	ClosedReason    string // for the drain or the cordon; left out if it does not fit
 	// PauseVersion and Paused are the newest order to pause or resume migrations that
 	// the host knows. Version 0 means none.
 	PauseVersion uint64

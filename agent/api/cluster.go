@@ -14,13 +14,15 @@ type ClusterSource interface {
 	Offers(q Query) (List[Offer], error)
 }
 
-// Member is one host of the cluster as gossip shows it.
+// Member is one host of the cluster. Status is its gossip status, which cannot tell a stopped agent from
+// a departed host: use HostState.
 type Member struct {
 	ID         string         `json:"id"`
 	Name       string         `json:"name"`
 	Addr       string         `json:"addr"`
 	RPCAddr    string         `json:"rpc_addr"`
 	Status     string         `json:"status"`
+	State      HostState      `json:"state,omitzero"`
 	Self       bool           `json:"self"`
 	Draining   bool           `json:"draining"`
 	Zone       string         `json:"zone,omitempty"`

@@ -42,6 +42,9 @@ func (p HealthProblem) Summary() string {
 	return p.Host + ": " + p.Text
 }
 
+// NeedsAttention reports whether the problem is a warning or critical.
+func (p HealthProblem) NeedsAttention() bool { return p.Severity != SeverityInfo }
+
 // Severity says how urgent a HealthProblem is.
 type Severity string
 

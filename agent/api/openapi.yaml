@@ -881,6 +881,7 @@ components:
         host: {$ref: '#/components/schemas/Host'}
         drain: {$ref: '#/components/schemas/Drain'}
         pause: {$ref: '#/components/schemas/Pause'}
+        state: {$ref: '#/components/schemas/HostState'}
     VM:
       type: object
       required: [id, name, state, vcpus, memory_mib, measured, used_cores, wait_cores, wait_core_seconds, disk_read_bytes_per_s, disk_write_bytes_per_s, net_rx_bytes_per_s, net_tx_bytes_per_s, net_rx_packets_per_s, net_tx_packets_per_s, net_rx_drops_per_s, net_tx_drops_per_s, major_faults_per_s, switches_per_s, memory_available_mib, memory_used_mib, memory_unused_mib, rss_mib, dirty_bytes_per_s, block_io, wait_tail, kvm, absent, peak_p50_cores, peak_p90_cores, method, mode, guard, last_moved, hot_spots]
@@ -1316,6 +1317,7 @@ components:
         problem: {type: string, description: why there is no overview}
         overview: {nullable: true, allOf: [{$ref: '#/components/schemas/Overview'}]}
         sleep: {$ref: '#/components/schemas/Sleeper'}
+        state: {$ref: '#/components/schemas/HostState'}
     Overview:
       type: object
       required: [at, version, mode, simulated, not_ready, draining, cpu_cores, usable_cores, high_cores, demand_cores, wait_cores, memory_mib, memory_free_mib, contention, past, soon, day, slots, vms, vm_count, planned, waiting, decision, migrations]
@@ -1348,6 +1350,7 @@ components:
         waiting: {type: array, items: {$ref: '#/components/schemas/Decision'}, description: decisions that wait for an operator}
         decision: {nullable: true, allOf: [{$ref: '#/components/schemas/Decision'}]}
         migrations: {type: array, items: {$ref: '#/components/schemas/Migration'}, description: 'from this host: those that run, and the latest that have ended'}
+        state: {$ref: '#/components/schemas/HostState'}
     Contention:
       type: object
       required: [at, probability]
@@ -1397,6 +1400,13 @@ components:
         careful: {type: integer, description: the count for VMs that keep all their virtual CPUs busy}
         measured: {type: boolean, description: free is for VMs that behave like those of the cluster; else it is the careful count}
         why: {type: string}
+    HostState:
+      type: object
+      required: [presence, admission]
+      properties:
+        presence: {type: string, description: 'alive, unreachable, maintenance, asleep, waking, departed or replaced'}
+        admission: {type: string, description: 'open, cordoned or draining'}
+        reason: {type: string, description: for the cordon or the drain}
     Member:
       type: object
       required: [id, name, addr, rpc_addr, status, self, draining, free_slots, pressure, incoming, digest_age_s, rtt_ms]
@@ -1414,6 +1424,7 @@ components:
         incoming: {type: integer}
         digest_age_s: {type: number, nullable: true}
         rtt_ms: {type: number, nullable: true}
+        state: {$ref: '#/components/schemas/HostState'}
     Offer:
       type: object
       required: [at, direction, peer, vm, accepts, free_cores, free_memory_mib, gain_core_seconds, cost_core_seconds]
@@ -1637,6 +1648,7 @@ components:
       properties:
         host: {type: string}
         problem: {type: string}
+        reason: {type: string, description: 'asleep, maintenance, unreachable, timed_out, too_old or refused'}
     PlaceRequest:
       type: object
       additionalProperties: false
@@ -2108,6 +2120,7 @@ components:
         digest_interval_s: {type: number}
         dropped_events: {type: integer}
         queue_depth: {type: integer}
+        in_maintenance: {type: integer}
     Health:
       type: object
       required: [problems]

@@ -36,6 +36,7 @@ type ClusterHost struct {
 	ID       string    `json:"id"`
 	Name     string    `json:"name"`
 	Status   string    `json:"status"` // by gossip, as in Member
+	State    HostState `json:"state,omitzero"`
 	Self     bool      `json:"self"`
 	Problem  string    `json:"problem,omitempty"`
 	Overview *Overview `json:"overview"`
@@ -44,7 +45,7 @@ type ClusterHost struct {
 }
 
 // IsAsleep reports whether the host has switched itself off. Then it has no VMs, and is not silent.
-func (h *ClusterHost) IsAsleep() bool { return h.Status == StatusAsleep }
+func (h *ClusterHost) IsAsleep() bool { return h.HostState().IsAsleep() }
 
 // Overview is one host in short: what its VMs need and will need, and what is done about
 // it.
@@ -56,6 +57,8 @@ type Overview struct {
 	// NotReady are the reasons why the host plans nothing; empty: it plans.
 	NotReady []string `json:"not_ready"`
 	Draining bool     `json:"draining"`
+	// State is absent if the agent is of an earlier release.
+	State HostState `json:"state,omitzero"`
 	// OfflineGuests names the shut-off guests and the containers, up to a limit.
 	OfflineGuests []string `json:"offline_guests,omitempty"`
 	// ForSleep says that it is Draining in order to sleep.

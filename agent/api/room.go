@@ -28,6 +28,8 @@ type RoomSource interface {
 type SilentHost struct {
 	Host    string `json:"host"`
 	Problem string `json:"problem"`
+	// Reason is absent if only some of its data is missing, or the agent is of an earlier release.
+	Reason MissingReason `json:"reason,omitempty"`
 }
 
 // PlaceRequest asks where new VMs should start. XML or Like describe them, and what else is given

@@ -35,6 +35,8 @@ type Status struct {
 	Host       Host             `json:"host"`
 	Drain      Drain            `json:"drain"`
 	Pause      Pause            `json:"pause"`
+	// State is absent if the agent is of an earlier release.
+	State HostState `json:"state,omitzero"`
 }
 
 // HypervisorStatus says whether libvirt answers.
@@ -60,12 +62,13 @@ type SamplerStatus struct {
 
 // MeshStatus is the state of the connection to the cluster.
 type MeshStatus struct {
-	Members     int    `json:"members"`
-	Alive       int    `json:"alive"`
-	Asleep      int    `json:"asleep,omitempty"` // of Members
-	Stable      bool   `json:"stable"`
-	Why         string `json:"why,omitempty"`
-	HealthScore int    `json:"health_score"`
+	Members       int    `json:"members"`
+	Alive         int    `json:"alive"`
+	Asleep        int    `json:"asleep,omitempty"`         // of Members
+	InMaintenance int    `json:"in_maintenance,omitempty"` // of Members
+	Stable        bool   `json:"stable"`
+	Why           string `json:"why,omitempty"`
+	HealthScore   int    `json:"health_score"`
 	// Refused counts the messages and connections that were refused, by reason.
 	Refused map[string]uint64 `json:"refused"`
 	// DigestsDelayed counts the digests that had to wait for the gossip budget.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"maps"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -12,21 +13,9 @@ import (
 	"headroom/agent/events"
 	"headroom/agent/history/historytest"
 	"headroom/agent/orders"
+	"headroom/internal/meshtest"
 	"headroom/mesh"
 )
-
-// answeringMesh has one peer, which answers every call with its order to pause.
-type answeringMesh struct {
-	fakeMesh
-	order orders.Pause
-	calls []string
-}
-
-func (m *answeringMesh) Call(_ context.Context, to mesh.HostID, method string, _ []byte) ([]byte, error) {
-	time.Sleep(time.Millisecond) // the answer never comes before the test goes on
-	m.calls = append(m.calls, string(to)+" "+method)
-	return json.Marshal(m.order)
-}
 
 // TestAnnouncementsOfPeers: a migration is published. A pause counts at once,
 // and is published when the peer has confirmed it.
@@ -38,9 +27,12 @@ func TestAnnouncementsOfPeers(t *testing.T) {
 		}
 		stream := events.NewStream()
 		_, begin, _ := stream.EventsAfter("")
-		m := &answeringMesh{fakeMesh: fakeMesh{members: []mesh.Member{{ID: "a"}, {ID: "b", Name: "beta"}}},
-			order: orders.Pause{Version: 1, Paused: true, Host: "b", Reason: "works"}}
-		c := New(Options{ID: "a", Mesh: m, Orders: store, Events: stream, Logger: slog.New(slog.DiscardHandler)})
+		var network meshtest.Network
+		network.AddWithID("b", "beta").Handle(methodPause, func(context.Context, mesh.HostID, []byte) ([]byte, error) {
+			time.Sleep(time.Millisecond) // the answer never comes before the test goes on
+			return json.Marshal(orders.Pause{Version: 1, Paused: true, Host: "b", Reason: "works"})
+		})
+		c := New(Options{ID: "a", Mesh: network.Add("a"), Orders: store, Events: stream, Logger: slog.New(slog.DiscardHandler)})
 		receive := func(a mesh.Announcement) {
 			a.Host = "b"
 			c.handleEvent(t.Context(), mesh.Event{At: time.Now(), Kind: mesh.EventAnnouncement, Host: "b", Announcement: &a})
@@ -53,8 +45,8 @@ func TestAnnouncementsOfPeers(t *testing.T) {
 			t.Errorf("after the hint: %d events, want 3; paused because %q", len(published), c.WhyPaused())
 		}
 		c.Wait()
-		if !slices.Equal(m.calls, []string{"b pause"}) || store.Pause().Reason != "works" {
-			t.Errorf("calls %q, order %+v", m.calls, store.Pause())
+		if calls := network.TakeCalls(); !maps.Equal(calls, map[string]int{methodPause: 1}) || store.Pause().Reason != "works" {
+			t.Errorf("calls %v, order %+v", calls, store.Pause())
 		}
 		var kinds []string
 		published, _, _ := stream.EventsAfter(begin)

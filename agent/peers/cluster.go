@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,9 +68,11 @@ type Options struct {
 	// whether a VM needs that one. Both may be nil.
 	Processor      func() string
 	HasProcessorOf func(need *planner.Need) bool
+	// Hosts is the host inventory. Without it, the states of the hosts follow from HasLeft, Members and ListAsleep.
+	Hosts *hosts.Inventory
 	// HasLeft says whether a host that is not alive has left the cluster for good; nil: none has.
 	HasLeft func(planner.HostID) bool
-	// Members returns the host inventory; nil: only gossip and ListAsleep count.
+	// Members returns all hosts; nil: only gossip and ListAsleep count.
 	Members func() []mesh.Member
 	// ListAsleep returns the sleeping hosts; nil: there are none. It is ignored if Members is set.
 	ListAsleep func() []mesh.Member
@@ -131,14 +134,30 @@ func (c *Cluster) Run(ctx context.Context) error {
 }
 
 // Wait returns when all messages that were sent in the background have ended. Nothing
-// may be sent after it was called.
-func (c *Cluster) Wait() { c.background.Wait() }
+// may be sent after it was called. It gossips a drain or cordon that has changed since the last PublishDigest,
+// because the peers tell maintenance from a failure by that.
+func (c *Cluster) Wait() {
+	c.background.Wait()
+	if c.opts.Mesh == nil {
+		return
+	}
+	last := cmp.Or(c.sentTags, mesh.Tags{Zone: c.opts.Zone})
+	if tags := c.addAdmission(last); tags != last {
+		c.sendTags(tags)
+	}
+}
 
 // Members returns the hosts of the cluster, this one included; none if this host stands alone.
 func (c *Cluster) Members() []mesh.Member {
 	switch {
 	case c.opts.Mesh == nil:
 		return nil
+	case c.opts.Hosts != nil:
+		var members []mesh.Member
+		for _, h := range c.opts.Hosts.List() {
+			members = append(members, h.Gossip)
+		}
+		return members
 	case c.opts.Members != nil:
 		return c.opts.Members()
 	case c.opts.ListAsleep != nil:
@@ -147,17 +166,27 @@ func (c *Cluster) Members() []mesh.Member {
 	return c.opts.Mesh.Members()
 }
 
+// ListHosts returns the hosts of the cluster with their states, this one included.
+func (c *Cluster) ListHosts() []hosts.Host {
+	if c.opts.Hosts != nil {
+		return c.opts.Hosts.List()
+	}
+	if c.opts.Mesh == nil {
+		return nil
+	}
+	self := c.opts.ID
+	if self == "" {
+		self = planner.HostID(c.opts.Mesh.Self())
+	}
+	return hosts.Classify(c.Members(), self, func(id planner.HostID) bool { return c.opts.HasLeft != nil && c.opts.HasLeft(id) })
+}
+
 // HostName returns a host's name, or its ID if the name is not known.
 func (c *Cluster) HostName(id planner.HostID) string {
 	if id == c.opts.ID {
 		return c.opts.Name
 	}
-	for _, m := range c.Members() {
-		if planner.HostID(m.ID) == id && m.Name != "" {
-			return m.Name
-		}
-	}
-	return string(id)
+	return cmp.Or(hosts.Select(c.ListHosts(), id)[0].Name, string(id))
 }
 
 // Address returns the network address of a host, without a port.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"headroom/agent/internal/hosts"
 	"headroom/mesh"
 	"headroom/planner"
 )
@@ -51,18 +52,16 @@ func pressureByte(share float64) uint8 {
 	return uint8(min(255, max(0, math.Round(100*share))))
 }
 
-// List returns the other hosts as gossip shows them.
+// List returns the other hosts that belong to the cluster, with their digests.
 func (c *Cluster) List() []planner.Peer {
 	p := c.opts.Policy()
-	members := c.Members()
-	maxAge := mesh.DigestLifetime(p.MaxDigestAge, len(members))
+	all := c.ListHosts()
+	maxAge := mesh.DigestLifetime(p.MaxDigestAge, len(all))
 	var out []planner.Peer
-	for _, m := range members {
-		if m.ID == c.opts.Mesh.Self() {
-			continue
-		}
+	for _, h := range hosts.FilterPeers(all, hosts.Host.IsMember) {
+		m := &h.Gossip
 		peer := planner.Peer{
-			ID: planner.HostID(m.ID), Name: m.Name, Zone: m.Tags.Zone, Alive: m.Status == mesh.StatusAlive, Draining: m.Tags.Draining,
+			ID: h.ID, Name: h.Name, Zone: h.Zone, Alive: h.CanAnswer(), Draining: h.IsDraining(),
 			RTT: m.RTT, RTTKnown: m.RTTKnown, CPUModel: c.nameProcessor(m.Tags), Pools: poolsOf(m.Tags),
 		}
 		if m.HasDigest {
@@ -119,7 +118,7 @@ func poolsOf(t mesh.Tags) []string {
 // happens in the background, once at a time; the next round sends what has changed
 // since.
 func (c *Cluster) updateTags(h planner.Host) {
-	tags := hostTags(h, c.opts.Zone)
+	tags := c.addAdmission(hostTags(h, c.opts.Zone))
 	tags.Processor = c.ownProcessor()
 	name := h.CPUModel
 	c.ownCPUModel.Store(&name)
@@ -136,8 +135,19 @@ func (c *Cluster) updateTags(h planner.Host) {
 	c.sentTags = tags
 	c.background.Go(func() {
 		defer func() { <-c.sendingTags }()
-		if err := c.opts.Mesh.SetTags(tags); err != nil {
-			c.log.Warn("tags not sent: peers do not know this host's CPU model, pools, zone, and drain or pause state", "err", err)
-		}
+		c.sendTags(tags)
 	})
+}
+
+func (c *Cluster) addAdmission(tags mesh.Tags) mesh.Tags {
+	if c.opts.Hosts == nil {
+		return tags
+	}
+	return hosts.WithAdmission(tags, c.opts.Hosts.Self().HostState)
+}
+
+func (c *Cluster) sendTags(tags mesh.Tags) {
+	if err := c.opts.Mesh.SetTags(tags); err != nil {
+		c.log.Warn("tags not sent: peers do not know this host's CPU model, pools, zone, and drain or pause state", "err", err)
+	}
 }

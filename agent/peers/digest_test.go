@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"headroom/internal/meshtest"
 	"headroom/mesh"
 	"headroom/planner"
 )
@@ -37,15 +38,6 @@ func TestPoolsTravelInATag(t *testing.T) {
 	}
 }
 
-// fakeMesh is a cluster as gossip shows it. Its first member is this host.
-type fakeMesh struct {
-	Mesh
-	members []mesh.Member
-}
-
-func (m fakeMesh) Self() mesh.HostID      { return m.members[0].ID }
-func (m fakeMesh) Members() []mesh.Member { return m.members }
-
 // TestDigestsLiveLongerInLargeClusters: a digest is valid for as long as its sender
 // says, and at most for max_digest_age. In a large cluster hosts may send less often
 // than that, and their digests are then valid for several of their intervals.
@@ -61,12 +53,13 @@ func TestDigestsLiveLongerInLargeClusters(t *testing.T) {
 		{1000, mesh.DigestLifetime(configured, 1000), mesh.DigestLifetime(configured, 1000)},
 		{1000, time.Hour, mesh.DigestLifetime(configured, 1000)},
 	} {
-		var all fakeMesh
-		for i := range c.hosts {
-			all.members = append(all.members, mesh.Member{ID: mesh.HostID(fmt.Sprint(i)), Status: mesh.StatusAlive, HasDigest: true,
-				DigestAge: time.Second, Digest: mesh.Digest{ValidFor: c.sent}})
+		var network meshtest.Network
+		for i := range c.hosts - 1 {
+			if _, err := network.Add(fmt.Sprint(i)).PublishDigest(mesh.Digest{ValidFor: c.sent}); err != nil {
+				t.Fatal(err)
+			}
 		}
-		list := New(Options{Mesh: all, Policy: func() planner.Policy { return planner.Policy{MaxDigestAge: configured} }}).List()
+		list := New(Options{Mesh: network.Add("self"), Policy: func() planner.Policy { return planner.Policy{MaxDigestAge: configured} }}).List()
 		if len(list) != c.hosts-1 {
 			t.Fatalf("%d hosts have %d peers", c.hosts, len(list))
 		}

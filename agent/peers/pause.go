@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/hosts"
 	"headroom/agent/orders"
 	"headroom/mesh"
 	"headroom/planner"
@@ -48,9 +49,9 @@ func (c *Cluster) publishPause(p orders.Pause) {
 // ComparePauses looks in the tags of the other hosts for an order that this host does
 // not have, because it was down or cut off when the order was given.
 func (c *Cluster) ComparePauses(ctx context.Context) {
-	for _, m := range c.Members() {
-		if m.Status == mesh.StatusAlive && m.Tags.PauseVersion > 0 {
-			c.handlePauseHint(ctx, planner.HostID(m.ID), m.Tags.PauseVersion, m.Tags.Paused)
+	for _, h := range hosts.Filter(c.ListHosts(), hosts.Host.CanAnswer) {
+		if h.Gossip.Tags.PauseVersion > 0 {
+			c.handlePauseHint(ctx, h.ID, h.Gossip.Tags.PauseVersion, h.Gossip.Tags.Paused)
 		}
 	}
 }
@@ -113,12 +114,9 @@ func (c *Cluster) mergePause(body []byte) (orders.Pause, error) {
 // pause or resume that is at least as new as this host's.
 func (c *Cluster) CountInformed() (alive, informed int) {
 	own := c.opts.Orders.Pause().Version
-	for _, m := range c.Members() {
-		if m.Status != mesh.StatusAlive {
-			continue
-		}
+	for _, h := range hosts.Filter(c.ListHosts(), hosts.Host.CanAnswer) {
 		alive++
-		if m.Tags.PauseVersion >= own || planner.HostID(m.ID) == c.opts.ID {
+		if h.Gossip.Tags.PauseVersion >= own || h.IsSelf {
 			informed++
 		}
 	}

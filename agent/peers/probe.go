@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"headroom/agent/internal/hosts"
 	"headroom/agent/platform"
 	"headroom/mesh"
 	"headroom/planner"
@@ -23,29 +25,32 @@ func (c *Cluster) Probe(ctx context.Context, need planner.Need, candidates []pla
 		c.log.Error("probe not encoded", "vm", need.Name, "err", err)
 		return nil
 	}
-	offers := make([]planner.Offer, len(candidates))
-	var wg sync.WaitGroup
-	for i, id := range candidates {
-		wg.Go(func() { offers[i] = c.probeHost(ctx, id, &need, body) })
+	probe := func(ctx context.Context, h hosts.Host) (offer planner.Offer, err error) {
+		answer, err := c.call(ctx, h.ID, methodProbe, body)
+		if err == nil {
+			err = json.Unmarshal(answer, &offer)
+		}
+		return offer, err
 	}
-	wg.Wait()
+	offers := make([]planner.Offer, len(candidates))
+	for i, reply := range hosts.AskAll(ctx, hosts.Select(c.ListHosts(), candidates...), callTimeout, probe) {
+		offers[i] = readOffer(reply, &need)
+	}
 	return offers
 }
 
-func (c *Cluster) probeHost(ctx context.Context, id planner.HostID, need *planner.Need, body []byte) planner.Offer {
-	o := planner.Offer{Host: id, Name: c.HostName(id)}
-	answer, err := c.call(ctx, id, methodProbe, body)
-	if err == nil {
-		err = json.Unmarshal(answer, &o)
-	}
-	if err != nil {
-		o.Refusals = []planner.Refusal{{Kind: planner.RefuseUnreachable, Text: err.Error()}}
+// readOffer turns a missing answer, or one from an agent that lacks a feature, into a refusal.
+func readOffer(reply hosts.Reply[planner.Offer], need *planner.Need) planner.Offer {
+	o := reply.Answer
+	o.Name = cmp.Or(o.Name, reply.Host.Name)
+	if reply.Missing != nil {
+		o.Refusals = []planner.Refusal{{Kind: planner.RefuseUnreachable, Text: reply.Missing.Error()}}
 	} else if o.Method != need.Method {
 		o.Refusals = []planner.Refusal{{Kind: planner.RefuseHardware, Text: "its agent only supports live migration: upgrade headroom there"}}
 	} else if !o.TakesFiles && slices.ContainsFunc(need.Hardware.Claims, func(c planner.Claim) bool { return c.Kind == platform.ClaimTransfer }) {
 		o.Refusals = []planner.Refusal{{Kind: planner.RefuseHardware, Text: "its agent takes no backing files, volumes or snapshots: upgrade headroom there"}}
 	}
-	o.Host, o.Age, o.Profile = id, 0, o.Profile.ReceivedAt(time.Now()) // whatever the answer says
+	o.Host, o.Age, o.Profile = reply.Host.ID, 0, o.Profile.ReceivedAt(time.Now()) // whatever the answer says
 	return o
 }
 

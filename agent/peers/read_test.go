@@ -12,29 +12,10 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/mesh"
+	"headroom/internal/meshtest"
 )
 
-// manyHosts is a Mesh with n other hosts. call answers their calls.
-type manyHosts struct {
-	Mesh
-	n    int
-	call func(ctx context.Context, to mesh.HostID, body []byte) ([]byte, error)
-}
-
-func (m *manyHosts) Members() []mesh.Member {
-	out := []mesh.Member{{ID: "self", Name: "self", Status: mesh.StatusAlive}}
-	for i := range m.n {
-		out = append(out, mesh.Member{ID: mesh.HostID(fmt.Sprint(i)), Name: fmt.Sprintf("hv%d", i), Status: mesh.StatusAlive})
-	}
-	return out
-}
-
-func (m *manyHosts) Call(ctx context.Context, to mesh.HostID, _ string, body []byte) ([]byte, error) {
-	return m.call(ctx, to, body)
-}
-
-func newReader(m *manyHosts) *Cluster {
+func newReader(m Mesh) *Cluster {
 	answer, _ := json.Marshal(exampleOverview())
 	return New(Options{ID: "self", Mesh: m, Logger: slog.New(slog.DiscardHandler),
 		Read: func(context.Context, string) api.Reply { return api.Reply{Status: http.StatusOK, Body: answer} }})
@@ -64,15 +45,18 @@ func exampleOverview() api.Overview {
 // TestReadAllIsInTime: hosts that never answer neither hold up the others nor the answer.
 func TestReadAllIsInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := &manyHosts{n: 500}
-		c := newReader(m)
-		m.call = func(ctx context.Context, to mesh.HostID, body []byte) ([]byte, error) {
-			if strings.HasSuffix(string(to), "7") { // one in ten
+		var network meshtest.Network
+		c := newReader(network.Add("self"))
+		for i := range 500 {
+			network.Add(fmt.Sprint("hv", i)).Handle(methodRead, c.answerRead)
+		}
+		network.Intercept(func(ctx context.Context, call meshtest.Call, deliver func() ([]byte, error)) ([]byte, error) {
+			if strings.HasSuffix(string(call.To), "7") { // one in ten
 				<-ctx.Done()
 				return nil, ctx.Err()
 			}
-			return c.answerRead(ctx, "self", body)
-		}
+			return deliver()
+		})
 		begun := time.Now()
 		answered := 0
 		for _, r := range c.ReadAll(t.Context(), "/overview") {

@@ -11,8 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"headroom/agent/internal/hosts"
 	"headroom/mesh"
 	"headroom/planner"
 )
@@ -21,12 +20,8 @@ import (
 // all hosts of its zone. It first notes a claim, which they see when they ask in turn: of two such VMs that are
 // offered to one zone at the same moment, at least one is refused.
 
-const (
-	// claimTime is how long after its probe such a VM may get a lease, and keeps the others from the zone.
-	claimTime = 15 * time.Second
-	// maxZoneCalls is how many hosts of a zone are asked at a time.
-	maxZoneCalls = 32
-)
+// claimTime is how long after its probe such a VM may get a lease, and keeps the others from the zone.
+const claimTime = 15 * time.Second
 
 // zoneQuestion asks a host for a VM of some zone groups, other than one.
 type zoneQuestion struct {
@@ -85,10 +80,10 @@ func (c *Cluster) entersZone(need *planner.Need) bool {
 	if c.opts.Zone == "" || need.Forced || len(planner.ZoneGroups(need.AntiAffinity)) == 0 {
 		return false
 	}
-	return !slices.ContainsFunc(c.Members(), func(m mesh.Member) bool { return planner.HostID(m.ID) == need.From && c.sharesZone(&m) })
+	return !c.sharesZone(hosts.Select(c.ListHosts(), need.From)[0])
 }
 
-func (c *Cluster) sharesZone(m *mesh.Member) bool { return strings.EqualFold(m.Tags.Zone, c.opts.Zone) }
+func (c *Cluster) sharesZone(h hosts.Host) bool { return strings.EqualFold(h.Zone, c.opts.Zone) }
 
 // hasClaim says whether a VM may still get the lease that its probe has found possible.
 func (c *Cluster) hasClaim(need *planner.Need) bool {
@@ -128,33 +123,18 @@ func (c *Cluster) FindZoneRival(ctx context.Context, vm *planner.VM) string {
 
 // askZone returns the rivals of a VM on the other hosts of this zone, and the hosts that do not answer.
 func (c *Cluster) askZone(ctx context.Context, vm planner.VMID, antiAffinity []string) []zoneRival {
-	body, err := json.Marshal(zoneQuestion{vm, planner.ZoneGroups(antiAffinity)})
-	if err != nil {
-		return []zoneRival{{host: c.opts.Name, err: err}}
+	inZone := hosts.FilterPeers(c.ListHosts(), func(h hosts.Host) bool { return h.MayRunVMs() && c.sharesZone(h) })
+	question := zoneQuestion{vm, planner.ZoneGroups(antiAffinity)}
+	var rivals []zoneRival
+	for _, r := range hosts.CallAll[zoneRival](ctx, c.opts.Mesh, inZone, callTimeout/2, methodZone, question) {
+		rival := r.Answer
+		rival.Name = fmt.Sprintf("%.100s", cmp.Or(rival.Name, string(rival.VM)))
+		rival.host, rival.err = r.Host.Name, r.Err()
+		if rival.Name != "" || rival.err != nil {
+			rivals = append(rivals, rival)
+		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout/2)
-	defer cancel()
-	mates := slices.DeleteFunc(slices.Clone(c.Members()), func(m mesh.Member) bool {
-		id := planner.HostID(m.ID)
-		hasLeft := m.Status != mesh.StatusAlive && c.opts.HasLeft != nil && c.opts.HasLeft(id)
-		return id == c.opts.ID || !c.sharesZone(&m) || m.Status == mesh.StatusAsleep || hasLeft
-	})
-	rivals := make([]zoneRival, len(mates))
-	var calls errgroup.Group
-	calls.SetLimit(maxZoneCalls)
-	for i, m := range mates {
-		calls.Go(func() error {
-			answer, err := c.call(ctx, planner.HostID(m.ID), methodZone, body)
-			if err == nil {
-				err = json.Unmarshal(answer, &rivals[i])
-			}
-			rivals[i].Name = fmt.Sprintf("%.100s", cmp.Or(rivals[i].Name, string(rivals[i].VM)))
-			rivals[i].host, rivals[i].err = m.Name, err
-			return nil
-		})
-	}
-	_ = calls.Wait() // rivals has what failed
-	return slices.DeleteFunc(rivals, func(r zoneRival) bool { return r.Name == "" && r.err == nil })
+	return rivals
 }
 
 // answerZone names a VM of the groups that this host has, gets, or has just offered a place.

@@ -12,12 +12,13 @@ import (
 // Members returns the hosts of the cluster, sorted by name.
 func (s *Source) Members() []api.Member {
 	if s.opts.Mesh == nil {
-		return []api.Member{{ID: string(s.opts.ID), Name: s.opts.Name, Self: true, Status: "alone", Free: map[string]int{}}}
+		return []api.Member{{ID: string(s.opts.ID), Name: s.opts.Name, Self: true, Status: "alone", State: s.ownState(), Free: map[string]int{}}}
 	}
 	var out []api.Member
-	for _, m := range s.opts.Cluster.Members() {
-		member := api.Member{ID: string(m.ID), Name: m.Name, Addr: m.Addr, RPCAddr: m.Tags.RPCAddr, Status: string(m.Status),
-			Self: planner.HostID(m.ID) == s.opts.ID, Draining: m.Tags.Draining, Zone: m.Tags.Zone, Free: map[string]int{}}
+	for _, h := range s.opts.Cluster.ListHosts() {
+		m := &h.Gossip
+		member := api.Member{ID: string(h.ID), Name: h.Name, Addr: m.Addr, RPCAddr: m.Tags.RPCAddr, Status: h.GossipStatus(), State: h.HostState,
+			Self: h.IsSelf, Draining: h.IsDraining(), Zone: h.Zone, Free: map[string]int{}}
 		if m.HasDigest {
 			for i, class := range s.opts.Policy().SlotClasses {
 				member.Free[class.Name] = int(m.Digest.Free[i])
@@ -73,3 +74,11 @@ func (s *Source) explainSleep(host string) string {
 }
 
 func (s *Source) hostName(id planner.HostID) string { return s.opts.Cluster.HostName(id) }
+
+// ownState returns the zero value without an inventory, so that clients infer the state.
+func (s *Source) ownState() api.HostState {
+	if s.opts.Rooms == nil {
+		return api.HostState{}
+	}
+	return s.opts.Rooms.Self().HostState
+}

@@ -45,6 +45,7 @@ var (
 	descExpires    = newDesc("certificate_expiry_timestamp_seconds", "When this host's certificate expires, in Unix time.")
 	descContention = newDesc("host_contention_probability", "Probability that the demand exceeds the capacity within the forecast horizon.")
 	descMembers    = newDesc("members", "Hosts of the cluster, by status.", "status")
+	descAbsent     = newDesc("absent", "1 for each host that this agent knows not to be alive, and 0 for this one.", "member")
 	descAsleep     = newDesc("asleep", "1 for each host that has powered itself off, and 0 for this one.", "member")
 	descOverdue    = newDesc("asleep_overdue", "1 for a sleeping host that failed to wake in time.", "member")
 	descSlots      = newDesc("slots_free", "Free shadow slots: how many more VMs of the class fit.", "class")
@@ -149,6 +150,7 @@ func (c *collector) collectCluster(gauge emitFunc) {
 	for _, m := range c.source.Members() {
 		members[m.Status]++
 	}
+	collectAbsent(c.source.opts.Name, c.source.Members(), gauge)
 	for status, n := range members {
 		gauge(descMembers, n, status)
 	}
@@ -161,6 +163,20 @@ func (c *collector) collectCluster(gauge emitFunc) {
 		}
 	}
 	gauge(descOrphans, float64(len(c.source.Orphans())))
+}
+
+// collectAbsent writes the series of each name once. A name is not absent while a live host has it.
+func collectAbsent(own string, members []api.Member, gauge emitFunc) {
+	isAlive := map[string]bool{own: true}
+	for _, m := range members {
+		isAlive[m.Name] = isAlive[m.Name] || m.HostState().CanAnswer()
+	}
+	gauge(descAbsent, 0, own)
+	for name := range isAlive {
+		if !isAlive[name] {
+			gauge(descAbsent, 1, name)
+		}
+	}
 }
 
 // collectSleepers writes the series of each name once, also if two hosts have it.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math"
 	"net/http"
@@ -53,6 +52,7 @@ func (s *Source) Overview(back time.Duration) api.Overview {
 	if planned, ok := o.Orders.PlannedDrain(); ok {
 		out.EmptyBy = &planned.At
 	}
+	out.State = s.ownState()
 	out.OfflineGuests = listOfflineGuests(v.OtherGuests)
 	out.Contention = newContention(outlook, now, v.VMs)
 	if len(decisions) > 0 {
@@ -183,7 +183,7 @@ func (s *Source) listOutgoing() []api.Migration {
 func (s *Source) Cluster(ctx context.Context, back time.Duration) api.Cluster {
 	own := s.Overview(back)
 	out := api.Cluster{At: own.At, Name: s.opts.Config().Mesh.Cluster, AskedBy: s.opts.Name, Pause: s.Pause(), Problems: s.Health().Problems,
-		Hosts: []api.ClusterHost{{ID: string(s.opts.ID), Name: s.opts.Name, Self: true, Status: "alive", Overview: &own}}}
+		Hosts: []api.ClusterHost{{ID: string(s.opts.ID), Name: s.opts.Name, Self: true, Status: "alive", State: own.State, Overview: &own}}}
 	sleepers := s.Power().Sleepers
 	for _, r := range s.opts.Cluster.ReadAll(ctx, api.OverviewTarget(back)) {
 		out.Hosts = append(out.Hosts, newClusterHost(r, sleepers))
@@ -193,8 +193,11 @@ func (s *Source) Cluster(ctx context.Context, back time.Duration) api.Cluster {
 }
 
 func newClusterHost(r peers.HostReply, sleepers []api.Sleeper) api.ClusterHost {
-	h := api.ClusterHost{ID: string(r.Member.ID), Name: r.Member.Name, Status: string(r.Member.Status)}
+	h := api.ClusterHost{ID: string(r.Host.ID), Name: r.Host.Name, Status: r.Host.GossipStatus(), State: r.Host.HostState}
 	h.Overview, h.Problem = decodeReply[api.Overview](r)
+	if h.Overview != nil && h.Overview.State.CanAnswer() { // its own answer is up to a round ahead of gossip
+		h.State = h.Overview.State
+	}
 	if i := slices.IndexFunc(sleepers, func(s api.Sleeper) bool { return s.ID == h.ID }); i >= 0 && h.IsAsleep() {
 		h.Sleep = &sleepers[i]
 	}
@@ -210,10 +213,7 @@ func decodeReply[T any](r peers.HostReply) (answer *T, problem string) {
 	if err == nil {
 		err = json.Unmarshal(r.Reply.Body, &answer)
 	}
-	switch {
-	case errors.Is(err, context.DeadlineExceeded):
-		return nil, "it did not answer in time"
-	case err != nil:
+	if err != nil {
 		return nil, err.Error()
 	}
 	return answer, ""

@@ -141,11 +141,9 @@ func (s *Source) ClusterReport(ctx context.Context, back time.Duration) api.Clus
 	}
 	out.Hosts = append(out.Hosts, own)
 	for _, r := range s.opts.Cluster.ReadAll(ctx, api.ReportTarget(back)) {
-		h := api.HostReport{Name: r.Member.Name, IsAsleep: r.Member.Status == api.StatusAsleep}
+		h := api.HostReport{Name: r.Host.Name, IsAsleep: r.Host.IsAsleep()}
 		h.Report, h.Problem = decodeReply[api.Report](r)
-		if r.Member.Status != "left" {
-			out.Hosts = append(out.Hosts, h)
-		}
+		out.Hosts = append(out.Hosts, h)
 	}
 	slices.SortFunc(out.Hosts, func(a, b api.HostReport) int { return strings.Compare(a.Name, b.Name) })
 	assessing.Wait()

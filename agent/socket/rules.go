@@ -11,8 +11,6 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/internal/rules"
 	"headroom/agent/platform"
-	"headroom/mesh"
-	"headroom/planner"
 	"headroom/planner/negotiate"
 )
 
@@ -36,13 +34,12 @@ func (s *Source) CheckRules(ctx context.Context, host string) api.RuleReport {
 	hasRules := slices.ContainsFunc(own.VMs, func(vm api.VMRules) bool { return len(vm.Rules) > 0 })
 	if hasRules || host != own.Name && host != own.ID {
 		for _, r := range s.opts.Cluster.ReadAll(ctx, api.RulesTarget) {
-			h := rules.Host{ID: string(r.Member.ID), Name: r.Member.Name, Zone: r.Member.Tags.Zone}
+			h := rules.Host{ID: string(r.Host.ID), Name: r.Host.Name, Zone: r.Host.Zone}
 			list, problem := decodeReply[api.List[api.VMRules]](r)
 			switch {
 			case list != nil:
 				h.VMs = list.Items
-			case r.Member.Status == mesh.StatusAsleep: // it has no VMs
-			case r.Member.Status != mesh.StatusAlive && s.opts.Rooms != nil && s.opts.Rooms.HasLeft(planner.HostID(r.Member.ID)):
+			case !r.Host.MayRunVMs():
 			case r.Err == nil:
 				h.Silent, silent = true, append(silent, h.Name+": its agent is too old to report its rules")
 			default:

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/hosts"
 	"headroom/agent/redact"
 	"headroom/agent/vms"
 	"headroom/bpf"
-	"headroom/mesh"
 	"headroom/planner"
 )
 
@@ -27,6 +27,7 @@ func (s *Source) Status() api.Status {
 		Self: s.selfStatus(&v), Host: s.hostStatus(&v, planner.HostOutlook(v.Host, o.Policy())), Drain: s.Drain(), Pause: s.Pause(),
 	}
 	out.NotReady = s.notReady(&v, out.Host.Forecast)
+	out.State = s.ownState()
 	out.Problems = s.Health().Problems
 	out.Ready = len(out.NotReady) == 0
 	return out
@@ -82,12 +83,14 @@ func (s *Source) meshStatus() api.MeshStatus {
 		return api.MeshStatus{Refused: map[string]uint64{}, Why: s.opts.Cluster.WhyAlone()}
 	}
 	var out api.MeshStatus
-	for _, m := range s.opts.Cluster.Members() {
+	for _, h := range hosts.Filter(s.opts.Cluster.ListHosts(), hosts.Host.IsMember) {
 		out.Members++
-		switch m.Status {
-		case mesh.StatusAlive:
+		switch {
+		case h.CanAnswer():
 			out.Alive++
-		case mesh.StatusAsleep:
+		case h.Presence == api.PresenceMaintenance:
+			out.InMaintenance++
+		case h.IsAsleep():
 			out.Asleep++
 		}
 	}

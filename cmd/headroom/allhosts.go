@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/allhosts"
+	"headroom/cmd/headroom/internal/words"
 )
 
 // hostResult is one host's part of a command's answer for the whole cluster.
@@ -17,24 +19,47 @@ type hostResult[T any] struct {
 	Host   string `json:"host"`
 	HostID string `json:"host_id"`
 	// Result is what the command prints with --on. It is absent if there is an Error.
-	Result   *T     `json:"result,omitempty"`
-	Error    string `json:"error,omitempty"`
-	IsAsleep bool   `json:"asleep,omitempty"`
+	Result   *T            `json:"result,omitempty"`
+	Error    string        `json:"error,omitempty"`
+	IsAsleep bool          `json:"asleep,omitempty"`
+	State    api.HostState `json:"state,omitzero"`
 }
 
 // hostRequest is a method of api.Client.
 type hostRequest[T any] func(*api.Client, context.Context) (T, error)
+
+// askEachHost asks every host itself, without another one in between.
+func askEachHost[T any](ctx context.Context, e *env, request allhosts.Request[T]) ([]allhosts.Reply[T], error) {
+	addresses, err := e.listHosts(ctx)
+	if err != nil {
+		return nil, err
+	}
+	members := e.seat.listMembers(ctx)
+	states := map[string]api.HostState{}
+	for _, m := range members {
+		states[m.ID] = m.HostState()
+	}
+	var targets []allhosts.Host
+	for _, h := range addresses {
+		targets = append(targets, allhosts.Host{ID: string(h.ID), Name: h.Name, State: states[string(h.ID)]})
+	}
+	replies := allhosts.AskDirectly(ctx, e.client, targets, request)
+	for _, h := range e.seat.listAbsent(members, addresses) {
+		replies = append(replies, allhosts.Reply[T]{Host: h, Err: newAbsentError(h)})
+	}
+	return replies, ctx.Err()
+}
 
 // gatherResults sends a request to each host itself.
 func gatherResults[T any](ctx context.Context, e *env, request hostRequest[T]) ([]hostResult[T], error) {
 	answers, err := askEachHost(ctx, e, func(ctx context.Context, client *api.Client) (T, error) { return request(client, ctx) })
 	results := make([]hostResult[T], len(answers))
 	for i, a := range answers {
-		results[i] = hostResult[T]{Host: a.name, HostID: a.id, IsAsleep: errors.Is(a.err, errAsleep)}
-		if a.err == nil {
-			results[i].Result = &a.value
+		results[i] = hostResult[T]{Host: a.Name, HostID: a.ID, State: a.State, IsAsleep: errors.Is(a.Err, errAsleep)}
+		if a.Err == nil {
+			results[i].Result = &a.Value
 		} else {
-			results[i].Error = a.err.Error()
+			results[i].Error = a.Err.Error()
 		}
 	}
 	return results, err
@@ -86,7 +111,10 @@ func showHosts[T any](ctx context.Context, e *env, request hostRequest[T], table
 }
 
 func (r hostResult[T]) describeAbsence() string {
-	if r.IsAsleep {
+	switch {
+	case r.State.Presence != "" && !r.State.CanAnswer():
+		return words.DescribeState(r.State).String()
+	case r.IsAsleep:
 		return "asleep"
 	}
 	return "no answer"

@@ -63,11 +63,11 @@ func (c *auditCmd) listAll(ctx context.Context) error {
 	orders := []hostOrder{}
 	var missing error
 	for _, a := range answers {
-		for _, o := range a.value {
-			orders = append(orders, hostOrder{a.name, o})
+		for _, o := range a.Value {
+			orders = append(orders, hostOrder{a.Name, o})
 		}
-		if a.err != nil {
-			missing = errors.Join(missing, fmt.Errorf("the audit log of %s is missing: %w", a.name, a.err))
+		if a.Err != nil {
+			missing = errors.Join(missing, fmt.Errorf("the audit log of %s is missing: %w", a.Name, a.Err))
 		}
 	}
 	orders = keepNewest(orders, q.Limit, func(o hostOrder) time.Time { return o.At })

@@ -51,7 +51,7 @@ func clusterTable(w *tabwriter.Writer, c api.Cluster) {
 		o := h.Overview
 		if o == nil {
 			note := h.Problem
-			if h.IsAsleep() {
+			if h.IsAsleep() || !h.Concern.IsAlarm() {
 				note = h.Notes[0].String()
 			}
 			writeRow(w, h.Name, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, note)

@@ -32,7 +32,7 @@ func (c *eventsCmd) printAllHosts(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, absent := range c.seat.listAbsent(ctx, hosts) {
+	for _, absent := range c.seat.listAbsent(c.seat.listMembers(ctx), hosts) {
 		hosts = append(hosts, mesh.MemberAddress{ID: mesh.HostID(absent.ID), Name: absent.Name})
 	}
 	streams, streamsCtx := errgroup.WithContext(ctx)

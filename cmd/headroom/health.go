@@ -67,7 +67,7 @@ func (c *healthCmd) showProblems(ctx context.Context) error {
 	if err := c.printResult(health, func(w *tabwriter.Writer) { healthTable(w, health) }); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(health.Problems, func(p api.HealthProblem) bool { return p.Severity != api.SeverityInfo }) {
+	if slices.ContainsFunc(health.Problems, api.HealthProblem.NeedsAttention) {
 		return errChecksFailed
 	}
 	return nil

@@ -16,11 +16,15 @@ func (c *membersCmd) newCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "members",
 		Short: "List the hosts of the cluster",
-		Long: `List the hosts of the cluster, as this host knows them from gossip.
+		Long: `List the hosts of the cluster as this host knows them, without asking the others.
+
+STATE is alive, cordoned, draining, in maintenance, unreachable, asleep, being woken,
+departed or replaced. GOSSIP is the status in Serf, where "left" only means that the agent
+has stopped cleanly.
 
 PRESSURE is the forecast peak of a host's demand (P90) as a share of its capacity.
-FREE-SLOTS says how many more VMs of each size the host could take. DIGEST-AGE is the
-age of both values. A sleeping host has powered itself off; see "headroom power".`,
+MIN-SLOTS says how many more VMs of each size the host could take if they used all their
+vCPUs; "headroom cluster" counts typical VMs. DIGEST-AGE is the age of both values.`,
 		Args: exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			members, err := c.useClient().Members(cmd.Context())
@@ -38,16 +42,15 @@ age of both values. A sleeping host has powered itself off; see "headroom power"
 }
 
 func membersTable(w *tabwriter.Writer, members []api.Member) {
-	writeRow(w, "NAME", "ADDRESS", "STATUS", "PRESSURE", "FREE-SLOTS", "INCOMING", "DIGEST-AGE(s)", "RTT(ms)", "NOTE")
+	writeRow(w, "NAME", "ADDRESS", "STATE", "GOSSIP", "PRESSURE", "MIN-SLOTS", "INCOMING", "DIGEST-AGE(s)", "RTT(ms)", "NOTE")
 	for _, m := range members {
 		note := ""
 		if m.Self {
 			note = "this host"
 		}
-		if m.Draining {
-			note = joinNotes(note, "draining")
-		}
-		writeRow(w, m.Name, m.Addr, m.Status, words.Optional(m.Pressure, "%.2f"), words.FreeSlots(m.Free), itoa(m.Incoming),
+		state := words.DescribeState(m.HostState())
+		note = joinNotes(note, state.Detail)
+		writeRow(w, m.Name, m.Addr, state.Text, m.Status, words.Optional(m.Pressure, "%.2f"), words.FreeSlots(m.Free), itoa(m.Incoming),
 			words.Optional(m.DigestAgeS, "%.0f"), words.Optional(m.RTTMS, "%.2f"), words.OrAbsent(note))
 	}
 }

@@ -80,8 +80,10 @@ func adviseOnSurplus(c *api.Capacity, err error, idleWatts float64) []string {
 	switch {
 	case err != nil:
 		return []string{fmt.Sprintf("%s: %v.", unknown, err)}
+	case len(c.Silent) > 0:
+		return []string{unknown + " without the data of " + c.Silent[0].Host + "."}
 	case c.Surplus == nil:
-		return []string{unknown + " while a host is unreachable, takes no VMs or has a planned drain, or with more than 64 hosts."}
+		return []string{unknown + " while a host takes no VMs or has a planned drain, or with more than 64 hosts."}
 	case c.Surplus.HostHours == 0:
 		return c.Surplus.Explain(idleWatts)
 	case isMostlyYoung(c):

@@ -54,7 +54,8 @@ func (c roomCluster) addVM(host, id int, name string) {
 
 // isLate says whether an answer comes from a machine that is too busy for its agents.
 func isLate(answer string) bool {
-	return strings.Contains(answer, "too slowly") || strings.Contains(answer, "does not answer") || strings.Contains(answer, "gossip says")
+	return strings.Contains(answer, "too slowly") || strings.Contains(answer, "does not answer") ||
+		strings.Contains(answer, "did not answer in time") || strings.Contains(answer, "gossip says")
 }
 
 // on returns a function that runs a command on a host.

@@ -85,8 +85,9 @@ automatically, and the others take --on HOST. Add --json to get the agent's repl
 Exit codes: 0 success, 1 failure, 2 wrong command line, 3 no agent answers,
 4 not found, 5 not possible at the moment, 130 interrupted.`
 
-func newRoot(out, errOut io.Writer) *cobra.Command {
-	e := &env{out: out, errOut: errOut}
+func newRoot(out, errOut io.Writer) *cobra.Command { return newRootFor(&env{out: out, errOut: errOut}) }
+
+func newRootFor(e *env) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "headroom",
 		Short:         "Balance VMs across hosts before they compete for resources",
@@ -114,8 +115,8 @@ func newRoot(out, errOut io.Writer) *cobra.Command {
 		e.respellVMFlag(cmd)
 		return nil
 	}
-	root.SetOut(out)
-	root.SetErr(errOut)
+	root.SetOut(e.out)
+	root.SetErr(e.errOut)
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return fmt.Errorf("%w: %w", errUsage, err) })
 	addCommands(root, e)
 	refuseUnknownCommands(root)

@@ -16,6 +16,8 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/names"
+	"headroom/cmd/headroom/internal/allhosts"
+	"headroom/cmd/headroom/internal/words"
 	"headroom/mesh"
 )
 
@@ -207,19 +209,23 @@ func (s *seat) checkAwake(ctx context.Context, written string) error {
 
 // listAbsent returns the members that sleep or are down, and that the credentials do not list either: they have
 // joined after the issue, or slept then.
-func (s *seat) listAbsent(ctx context.Context, known []mesh.MemberAddress) []api.Member {
-	members, _ := s.anyHost.Members(ctx) // without an answer, no more hosts are known
-	return slices.DeleteFunc(members, func(m api.Member) bool {
-		return m.Status == string(mesh.StatusAlive) || s.dialer.WasRevoked(mesh.HostID(m.ID)) ||
+func (s *seat) listAbsent(members []api.Member, known []mesh.MemberAddress) []allhosts.Host {
+	return slices.DeleteFunc(allhosts.FromMembers(members), func(m allhosts.Host) bool {
+		return m.State.CanAnswer() || s.dialer.WasRevoked(mesh.HostID(m.ID)) ||
 			slices.ContainsFunc(known, func(h mesh.MemberAddress) bool { return string(h.ID) == m.ID || h.Name == m.Name })
 	})
 }
 
-func newAbsentError(m api.Member) error {
-	if m.Status == api.StatusAsleep {
+func (s *seat) listMembers(ctx context.Context) []api.Member {
+	members, _ := s.anyHost.Members(ctx) // without an answer, no more hosts are known
+	return members
+}
+
+func newAbsentError(m allhosts.Host) error {
+	if m.State.IsAsleep() {
 		return fmt.Errorf("%w: %w", api.ErrNoAgent, newAsleepError(m.Name))
 	}
-	return fmt.Errorf("%w: %s is down or has left; see `headroom members`", api.ErrNoAgent, m.Name)
+	return fmt.Errorf("%w: %s is down (%s); see `headroom members`", api.ErrNoAgent, m.Name, words.DescribeState(m.State).Text)
 }
 
 // isRoaming reports whether the command comes from another machine, and has no host yet.
@@ -250,8 +256,8 @@ func (e *env) goToNamedHost(ctx context.Context, written string) error {
 	found := names.Find(hosts, written, func(h *mesh.MemberAddress) (string, string) { return h.Name, string(h.ID) })
 	switch {
 	case len(found) == 0:
-		absent := e.seat.listAbsent(ctx, hosts)
-		if i := names.Find(absent, written, func(m *api.Member) (string, string) { return m.Name, m.ID }); len(i) == 1 {
+		absent := e.seat.listAbsent(e.seat.listMembers(ctx), hosts)
+		if i := names.Find(absent, written, func(m *allhosts.Host) (string, string) { return m.Name, m.ID }); len(i) == 1 {
 			return newAbsentError(absent[i[0]])
 		}
 		return fmt.Errorf("host %.70q: %w%s", written, api.ErrNotFound, cmp.Or(names.Suggest(written, listNames(hosts)), ": use "+offerHosts(hosts)))

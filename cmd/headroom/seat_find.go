@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sync/errgroup"
-
 	"headroom/agent/api"
 	"headroom/agent/names"
 )
@@ -57,13 +55,13 @@ func (e *env) goToSubject(ctx context.Context, written string) (string, error) {
 	}
 	var owners, silent []string
 	for _, a := range answers {
-		if a.err == nil {
-			owners = append(owners, a.name)
-			e.goToHost(a.id, a.name)
-		} else if errors.Is(a.err, errAsleep) {
-			silent = append(silent, a.name+" (asleep)")
-		} else if !errors.Is(a.err, api.ErrNotFound) {
-			silent = append(silent, a.name)
+		if a.Err == nil {
+			owners = append(owners, a.Name)
+			e.goToHost(a.ID, a.Name)
+		} else if errors.Is(a.Err, errAsleep) {
+			silent = append(silent, a.Name+" (asleep)")
+		} else if !errors.Is(a.Err, api.ErrNotFound) {
+			silent = append(silent, a.Name)
 		}
 	}
 	return written, checkOneOwner("decision "+written, owners, silent)
@@ -112,35 +110,4 @@ func describeSilentHosts(silent []string) string {
 		return fmt.Sprintf(", but %d hosts did not answer", len(silent))
 	}
 	return ", but " + strings.Join(silent, " and ") + " did not answer"
-}
-
-// hostAnswer is what one host has told an operator on another machine.
-type hostAnswer[T any] struct {
-	id, name string
-	value    T
-	err      error
-}
-
-// askEachHost asks every host itself, without another one in between.
-func askEachHost[T any](ctx context.Context, e *env, ask func(context.Context, *api.Client) (T, error)) ([]hostAnswer[T], error) {
-	hosts, err := e.listHosts(ctx)
-	if err != nil {
-		return nil, err
-	}
-	answers := make([]hostAnswer[T], len(hosts))
-	var group errgroup.Group
-	group.SetLimit(maxAsked)
-	for i, h := range hosts {
-		client, _ := e.client.At(string(h.ID)) // it is an operator's client
-		group.Go(func() error {
-			value, err := ask(ctx, client)
-			answers[i] = hostAnswer[T]{string(h.ID), h.Name, value, err}
-			return nil
-		})
-	}
-	_ = group.Wait() // errors are in the list
-	for _, m := range e.seat.listAbsent(ctx, hosts) {
-		answers = append(answers, hostAnswer[T]{id: m.ID, name: m.Name, err: newAbsentError(m)})
-	}
-	return answers, ctx.Err()
 }

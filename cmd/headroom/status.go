@@ -39,14 +39,18 @@ what the VMs would use without contention.`,
 
 func clusterStatusTable(w *tabwriter.Writer, results []hostResult[api.Status]) {
 	var problems []api.HealthProblem
-	writeRow(w, "HOST", "VERSION", "UPTIME", "MODE", "VMS", "PLANNING")
+	writeRow(w, "HOST", "STATE", "VERSION", "UPTIME", "MODE", "VMS", "PLANNING")
 	for _, r := range results {
 		s := r.Result
 		if s == nil {
-			writeRow(w, r.Host, words.Absent, words.Absent, words.Absent, words.Absent, r.describeAbsence())
+			writeRow(w, r.Host, r.describeAbsence(), words.Absent, words.Absent, words.Absent, words.Absent, words.Absent)
 			continue
 		}
-		writeRow(w, r.Host, s.Version, words.Seconds(s.UptimeS), s.Mode, itoa(s.Host.VMs), describePlanning(s))
+		state := words.DescribeState(cmp.Or(s.State, r.State)).String()
+		if s.Drain.EmptyBy != nil && !s.Drain.Draining {
+			state = joinNotes(state, "drain planned")
+		}
+		writeRow(w, r.Host, state, s.Version, words.Seconds(s.UptimeS), s.Mode, itoa(s.Host.VMs), describePlanning(s))
 		if len(s.Problems) > len(problems) { // a new problem takes a moment to reach all hosts
 			problems = s.Problems
 		}

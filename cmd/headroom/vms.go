@@ -6,9 +6,9 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/allhosts"
 	"headroom/cmd/headroom/internal/doctor"
 	"headroom/cmd/headroom/internal/words"
 )
@@ -61,31 +61,16 @@ type hostVMs struct {
 	IsAsleep bool     `json:"is_asleep,omitempty"`
 }
 
-// maxAsked is how many hosts a command asks at a time.
-const maxAsked = 8
-
 // listHostVMs asks each host that has answered for its overview.
 func (e *env) listHostVMs(ctx context.Context, cluster api.Cluster) []hostVMs {
-	hosts, client := make([]hostVMs, len(cluster.Hosts)), e.useClient()
-	var group errgroup.Group
-	group.SetLimit(maxAsked)
-	for i, h := range cluster.Hosts {
-		hosts[i] = hostVMs{Host: h.Name, VMs: []api.VM{}, IsAsleep: h.IsAsleep()}
-		if !h.IsAsleep() {
-			hosts[i].Problem = h.Problem
-		}
-		if h.Overview != nil {
-			group.Go(func() error {
-				if list, err := client.On(h.ID).VMs(ctx); err != nil {
-					hosts[i].Problem = err.Error()
-				} else {
-					hosts[i].VMs = list
-				}
-				return nil
-			})
+	listVMs := func(ctx context.Context, host *api.Client) ([]api.VM, error) { return host.VMs(ctx) }
+	hosts := make([]hostVMs, len(cluster.Hosts))
+	for i, r := range allhosts.AskThroughAgent(ctx, e.useClient(), cluster.Hosts, listVMs) {
+		hosts[i] = hostVMs{Host: r.Name, VMs: append([]api.VM{}, r.Value...), IsAsleep: r.State.IsAsleep()}
+		if r.Err != nil && r.State.MayRunVMs() {
+			hosts[i].Problem = r.Err.Error()
 		}
 	}
-	_ = group.Wait() // errors are in the list
 	return hosts
 }
 

@@ -107,12 +107,13 @@ const commandParts = "headroom/cmd/headroom/internal/"
 var onlyImports = map[string][]string{
 	// They show what any program can read from the socket.
 	"cmd/headroom/ui": {"headroom/agent/api", commandParts + "words", commandParts + "story", commandParts + "order", commandParts + "top",
-		"headroom/agent/units", commandParts + "retro"},
-	"cmd/headroom/internal/retro": {"headroom/agent/api", commandParts + "words", commandParts + "story"},
-	"cmd/headroom/internal/top":   {"headroom/agent/api", commandParts + "words", commandParts + "story", commandParts + "order"},
-	"cmd/headroom/internal/story": {"headroom/agent/api", commandParts + "words", commandParts + "order"},
-	"cmd/headroom/internal/order": {"headroom/agent/api", commandParts + "words"},
-	"cmd/headroom/internal/words": {"headroom/agent/api", "headroom/agent/units"},
+		"headroom/agent/units", commandParts + "retro", commandParts + "allhosts"},
+	"cmd/headroom/internal/retro":    {"headroom/agent/api", commandParts + "words", commandParts + "story"},
+	"cmd/headroom/internal/top":      {"headroom/agent/api", commandParts + "words", commandParts + "story", commandParts + "order"},
+	"cmd/headroom/internal/story":    {"headroom/agent/api", commandParts + "words", commandParts + "order"},
+	"cmd/headroom/internal/order":    {"headroom/agent/api", commandParts + "words", commandParts + "allhosts"},
+	"cmd/headroom/internal/allhosts": {"headroom/agent/api"},
+	"cmd/headroom/internal/words":    {"headroom/agent/api", "headroom/agent/units"},
 }
 
 // bannedInPure lists the standard packages that the pure folders predict and planner must

@@ -39,7 +39,7 @@ func (h *Host) removeVM(vm VMSpec) {
 
 // crash lets the host fail without warning, and boot again. Its VMs restart on other hosts if they can, and else on it.
 func (h *Host) crash() {
-	h.node.setCutOff(true)
+	h.node.SetCutOff(true)
 	journal := h.ReadJournal() // without what the agent writes when it stops
 	h.StopAgent()
 	for _, vm := range h.ListVMs() {
@@ -57,7 +57,7 @@ func (h *Host) crash() {
 	for _, vm := range left {
 		h.AddVM(vm)
 	}
-	h.node.setCutOff(false)
+	h.node.SetCutOff(false)
 	h.RestartWithJournal(journal)
 }
 

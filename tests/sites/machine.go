@@ -42,8 +42,9 @@ func (m *machine) SwitchOff(_ context.Context, alarmIn time.Duration) error {
 }
 
 func (m *machine) Wake(_ context.Context, _ []string, name string, _ []string) error {
-	other := m.host.node.findMachine(name)
-	if other == nil {
+	found, _ := m.host.site.machines.Load(name)
+	other, isKnown := found.(*machine)
+	if !isKnown || !m.host.node.Reaches(other.host.node) {
 		return nil
 	}
 	other.change(func() {

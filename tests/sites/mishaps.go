@@ -25,9 +25,9 @@ func (j *sleepJudge) playMishap(m Mishap) {
 	case LoseHost, CutOffHost:
 		j.playLoss(h, m == LoseHost)
 	case LoseCalls:
-		j.network.setLoss(0.2)
+		j.network.SetLoss(0.2)
 		j.Pass(90 * time.Minute)
-		j.network.setLoss(0)
+		j.network.SetLoss(0)
 		j.Pass(5 * time.Minute)
 	case RestartAll:
 		j.restartAll()
@@ -43,12 +43,12 @@ func (j *sleepJudge) playMishap(m Mishap) {
 }
 
 func (j *sleepJudge) playLoss(h *Host, stops bool) {
-	h.node.setCutOff(true)
+	h.node.SetCutOff(true)
 	if j.lost = h; stops {
 		h.StopAgent()
 	}
 	j.expectWake(h.Name + " is lost")
-	h.node.setCutOff(false)
+	h.node.SetCutOff(false)
 	if j.lost = nil; stops {
 		h.StartAgent()
 	}

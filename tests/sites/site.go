@@ -20,6 +20,7 @@ import (
 	"headroom/agent/history/historytest"
 	"headroom/agent/hypervisor/simulated"
 	"headroom/agent/platform"
+	"headroom/internal/meshtest"
 	"headroom/planner"
 	"headroom/tests/pipes"
 )
@@ -43,7 +44,9 @@ type Site struct {
 	Hosts  []*Host
 
 	vms     map[string]VMSpec // all that were started or defined
-	network network
+	network meshtest.Network
+	// machines has the *machine of each host, by name. Agents read it.
+	machines sync.Map
 	// departures and bans are what migrations are judged by.
 	departures departures
 	bans       []ban
@@ -70,7 +73,7 @@ type Host struct {
 	site    *Site
 	driver  *simulated.Driver
 	journal *historytest.Journal
-	node    *node
+	node    *meshtest.Node
 	machine *machine
 	client  *http.Client
 	starts  []time.Time // of its agents
@@ -114,7 +117,8 @@ func (s *Site) AddHostWithoutAgent(spec HostSpec) *Host {
 	s.World.SetPool(spec.Name, int64(spec.PoolGiB*(1<<30)))
 	s.World.SetCoreSpeed(spec.Name, spec.coreSpeed())
 	h.machine = &machine{host: h}
-	h.node = s.network.addNode(spec.Name, h.machine)
+	h.node = s.network.Add(spec.Name)
+	s.machines.Store(spec.Name, h.machine)
 	s.Hosts = append(s.Hosts, h)
 	for _, vm := range spec.VMs {
 		h.AddVM(vm)
@@ -141,7 +145,7 @@ func (h *Host) StartAgent() {
 	if !h.IsAlone {
 		cluster = h.node
 	}
-	options := agent.Options{Config: cfg, ID: planner.HostID(h.Name), Name: h.Name, Version: "test", DriverName: "simulated", Simulated: true,
+	options := agent.Options{Config: cfg, ID: planner.HostID(h.node.Self()), Name: h.Name, Version: "test", DriverName: "simulated", Simulated: true,
 		Driver: hostDriver{h.driver, h}, Sampler: simulated.NewSampler(h.driver), Mesh: cluster, Store: h.Store, Journal: h.journal,
 		Host: hostReader{h, h.ReadStatus}, Switch: h.machine, Listener: socket, Logger: slog.New(slog.DiscardHandler),
 		Random: rand.New(rand.NewPCG(1, uint64(slices.Index(h.site.Hosts, h))))}
@@ -153,7 +157,7 @@ func (h *Host) StartAgent() {
 		h.site.T.Fatal(err)
 	}
 	if !h.IsAlone {
-		h.node.join()
+		h.node.Join()
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -165,7 +169,7 @@ func (h *Host) StartAgent() {
 	h.stop = func() {
 		cancel()
 		running.Wait()
-		h.node.leave()
+		h.node.Leave()
 	}
 }
 
@@ -175,6 +179,23 @@ func (h *Host) StopAgent() {
 		h.stop()
 		h.stop = nil
 	}
+}
+
+// ForgetInGossip lets gossip forget a host whose agent is stopped, as it does after a day.
+func (h *Host) ForgetInGossip() { h.node.Reap() }
+
+// KillAgent stops the host's agent so that gossip reports a failure.
+func (h *Host) KillAgent() {
+	h.StopAgent()
+	h.node.Fail()
+}
+
+// Reinstall restarts the host's agent with a new ID and an empty journal.
+func (h *Host) Reinstall() {
+	h.StopAgent()
+	h.journal = &historytest.Journal{}
+	h.node = h.site.network.AddWithID(h.node.Self()+"-new", h.Name)
+	h.StartAgent()
 }
 
 // AddVM starts a VM. One that is off is only defined.

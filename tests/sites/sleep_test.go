@@ -122,7 +122,7 @@ func TestNextSleeperIsWokenAndKnowsTheOther(t *testing.T) {
 		deaf.SetDeaf(true)
 		s.Pass(time.Minute)
 		listAlarms := last.WatchAlarms()
-		lost.node.setCutOff(true)
+		lost.node.SetCutOff(true)
 		if s.Pass(20 * time.Minute); next.IsOff() {
 			t.Fatalf("hv4 says %s", formatJSON(last.askPower()))
 		}

@@ -3,9 +3,12 @@ package sites
 import (
 	"bufio"
 	"bytes"
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"sync"
@@ -46,6 +49,19 @@ func Ask[T any](h *Host, route string, body any) T {
 		h.site.T.Fatalf("%s on %s: %v", route, h.Name, err)
 	}
 	return out
+}
+
+// NewOperatorClient returns the client of an operator who is connected to this host, and can reach all others.
+func (h *Host) NewOperatorClient() *api.Client {
+	return api.NewOperatorClient(api.Operator{Name: "operator"}, func(ctx context.Context, nameOrID string) (net.Conn, error) {
+		for _, to := range h.site.Hosts {
+			isMeant := to.Name == cmp.Or(nameOrID, h.Name) || string(to.node.Self()) == nameOrID
+			if isMeant && to.stop != nil {
+				return to.client.Transport.(*http.Transport).DialContext(ctx, "", "")
+			}
+		}
+		return nil, errors.New("connection refused")
+	})
 }
 
 // WatchAlarms listens to the events of a host. The function that it returns ends that, and returns the texts

@@ -170,6 +170,12 @@ func (g *Gate) SetCordon(isOn bool, reason string) (api.Cordon, error) {
 	return api.Cordon{Cordoned: isOn, Reason: reason}, nil
 }
 
+// Cordon returns whether the host is cordoned.
+func (g *Gate) Cordon() api.Cordon {
+	s := g.stored.Load()[stateKey]
+	return api.Cordon{Cordoned: !s.CordonedAt.IsZero(), Reason: s.CordonReason}
+}
+
 // WhyCordoned says why the host takes no VM; empty: it is not cordoned.
 func (g *Gate) WhyCordoned() string {
 	switch s := g.stored.Load()[stateKey]; {

@@ -16,11 +16,11 @@ import (
 	"time"
 
 	"headroom/agent/internal/hostcall"
+	"headroom/agent/internal/hosts"
 	"headroom/agent/internal/node"
 	"headroom/agent/peers"
 	"headroom/agent/platform"
 	"headroom/agent/vms"
-	"headroom/mesh"
 	"headroom/planner"
 )
 
@@ -43,7 +43,7 @@ type Options struct {
 	Logger  *slog.Logger
 
 	ListVMs       func() []vms.VM
-	ListLivePeers func() []mesh.Member
+	ListLivePeers func() []hosts.Host
 	// Relearn is called when the history of a VM has changed.
 	Relearn func(vm string)
 }
@@ -76,7 +76,7 @@ func (s *Service) runRound(ctx context.Context) {
 	}
 	asked := 0
 	for _, peer := range s.opts.ListLivePeers() {
-		host := planner.HostID(peer.ID)
+		host := peer.ID
 		due := slices.DeleteFunc(slices.Clone(open), func(g *gap) bool { return g.tries[host] >= maxTries })
 		if len(due) == 0 {
 			continue

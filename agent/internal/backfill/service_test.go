@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"headroom/agent/history"
+	"headroom/agent/internal/hosts"
 	"headroom/agent/platform"
 	"headroom/agent/vms"
 	"headroom/mesh"
+	"headroom/planner"
 )
 
 var web = platform.Domain{ID: "web", State: platform.Running, VCPUs: 4}
@@ -80,16 +82,16 @@ func (m *countingMesh) Call(context.Context, mesh.HostID, string, []byte) ([]byt
 }
 
 func TestRequestsAreLimited(t *testing.T) {
-	members := make([]mesh.Member, 40)
+	members := make([]hosts.Host, 40)
 	for i := range members {
-		members[i].ID = mesh.HostID(fmt.Sprint(i))
+		members[i].ID = planner.HostID(fmt.Sprint(i))
 	}
 	store := openStore(t)
 	countCalls := func(err error, rounds int) int {
 		m := &countingMesh{err: err}
 		s := New(Options{Mesh: m, History: store, Logger: slog.New(slog.DiscardHandler),
 			ListVMs:       func() []vms.VM { return []vms.VM{{Domain: web}} },
-			ListLivePeers: func() []mesh.Member { return members }})
+			ListLivePeers: func() []hosts.Host { return members }})
 		for range rounds {
 			s.runRound(t.Context())
 		}

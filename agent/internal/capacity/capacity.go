@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/hosts"
 	"headroom/agent/internal/survey"
-	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -133,7 +133,7 @@ func (s *Checker) surveyPeers(ctx context.Context) {
 	}
 	peers := s.node.Hosts.ListLivePeers()
 	livePeers := len(peers)
-	slices.SortFunc(peers, func(a, b mesh.Member) int { return cmp.Compare(a.Digest.Pressure, b.Digest.Pressure) })
+	slices.SortFunc(peers, func(a, b hosts.Host) int { return cmp.Compare(a.Gossip.Digest.Pressure, b.Gossip.Digest.Pressure) })
 	peers = drawPeers(peers[:min(len(peers), max(surveyedHosts, len(peers)/2))], surveyedHosts)
 	ctx, cancel := context.WithTimeout(ctx, survey.CompareTime)
 	defer cancel()
@@ -148,7 +148,7 @@ func (s *Checker) surveyPeers(ctx context.Context) {
 }
 
 // drawPeers returns at most n random ones. It changes their order.
-func drawPeers(peers []mesh.Member, n int) []mesh.Member {
+func drawPeers(peers []hosts.Host, n int) []hosts.Host {
 	rand.Shuffle(len(peers), func(a, b int) { peers[a], peers[b] = peers[b], peers[a] })
 	return peers[:min(len(peers), n)]
 }

@@ -13,7 +13,7 @@ func TestUnreachableHostIsNoCapacity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hv := roomstest.Start(t, []planner.VM{roomstest.NewVM("db", 40)}, []planner.VM{roomstest.NewVM("mail", 40)}, nil)
 		for _, isDown := range []bool{false, true} {
-			hv[2].IsDown.Store(isDown)
+			hv[2].Mesh.SetCutOff(isDown)
 			answer, err := hv[0].Capacity(t.Context())
 			if err != nil || answer.Hosts[0].Fits == isDown {
 				t.Errorf("hv3 is down: %t; answer %+v, error %v", isDown, answer, err)

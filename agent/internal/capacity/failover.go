@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sync"
 
+	"headroom/agent/internal/hosts"
 	"headroom/agent/internal/survey"
-	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -38,10 +38,10 @@ func (s *Checker) NewFailoverCheck(ctx context.Context, destinations []planner.H
 }
 
 // listFailoverPeers returns all live peers, or in a large cluster the destinations and a random sample of the others.
-func (s *Checker) listFailoverPeers(destinations []planner.HostID) []mesh.Member {
-	var required, others []mesh.Member
+func (s *Checker) listFailoverPeers(destinations []planner.HostID) []hosts.Host {
+	var required, others []hosts.Host
 	for _, m := range s.node.Hosts.ListLivePeers() {
-		if slices.Contains(destinations, planner.HostID(m.ID)) {
+		if slices.Contains(destinations, m.ID) {
 			required = append(required, m)
 		} else {
 			others = append(others, m)

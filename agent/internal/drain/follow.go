@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"headroom/agent/internal/hosts"
 	"headroom/agent/internal/survey"
 	"headroom/agent/orders"
 	"headroom/agent/platform"
-	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -150,8 +150,8 @@ func (s *Drainer) renewPlan(ctx context.Context, order orders.Drain, offline off
 	if earlier != nil && earlier.order == order && earlier.plan != nil {
 		// While the plan holds, only its destinations need to be asked.
 		r.Earlier = earlier.plan
-		isNoDestination := func(m mesh.Member) bool {
-			return !slices.ContainsFunc(earlier.steps, func(s planner.DrainStep) bool { return s.To == planner.HostID(m.ID) })
+		isNoDestination := func(m hosts.Host) bool {
+			return !slices.ContainsFunc(earlier.steps, func(s planner.DrainStep) bool { return s.To == m.ID })
 		}
 		plan, err := s.makePlan(ctx, order, offline, r, slices.DeleteFunc(s.node.Hosts.ListPeers(), isNoDestination))
 		if err != nil || plan.keepsTo(earlier.steps) {

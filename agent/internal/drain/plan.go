@@ -9,11 +9,11 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/hostcall"
+	"headroom/agent/internal/hosts"
 	"headroom/agent/internal/node"
 	"headroom/agent/internal/survey"
 	"headroom/agent/orders"
 	"headroom/agent/records"
-	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -100,7 +100,7 @@ type madePlan struct {
 }
 
 // makePlan asks some peers, and packs the VMs of this host.
-func (s *Drainer) makePlan(ctx context.Context, order orders.Drain, offline offlineGuests, r room.DrainRequest, peers []mesh.Member) (*madePlan, error) {
+func (s *Drainer) makePlan(ctx context.Context, order orders.Drain, offline offlineGuests, r room.DrainRequest, peers []hosts.Host) (*madePlan, error) {
 	g, err := s.survey.Gather(ctx, peers, room.Query{OfLeaving: true, Devices: true})
 	if err != nil {
 		return nil, err

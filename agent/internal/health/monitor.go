@@ -14,9 +14,9 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/hostcall"
+	"headroom/agent/internal/hosts"
 	"headroom/agent/internal/journalmap"
 	"headroom/agent/internal/node"
-	"headroom/mesh"
 	"headroom/planner"
 )
 
@@ -27,12 +27,6 @@ const (
 	alarmLifetime = 24 * time.Hour
 )
 
-// Inventory knows the hosts of the cluster: hosts.Inventory.
-type Inventory interface {
-	Members() []mesh.Member
-	HasLeft(planner.HostID) bool
-}
-
 // Options is what a Monitor is made from.
 type Options struct {
 	ID   planner.HostID
@@ -40,7 +34,7 @@ type Options struct {
 	// Interval is the time between two checks.
 	Interval time.Duration
 	Mesh     hostcall.Transport // nil: the host stands alone
-	Hosts    Inventory
+	Hosts    *hosts.Inventory
 	Journal  journalmap.Journal
 	Logger   *slog.Logger
 	Publish  func(api.Event)
@@ -64,7 +58,9 @@ type Monitor struct {
 
 	// Run owns the rest.
 	local, shared tracker
-	checks        int
+	// absent follows this agent's inventory. It publishes no events: the reporter does.
+	absent tracker
+	checks int
 }
 
 // snapshot is the result of a check. It does not change.
@@ -79,6 +75,9 @@ type snapshot struct {
 	// OfHosts has the local problems of all hosts.
 	OfHosts   []Problem `json:"of_hosts,omitempty"`
 	Unchecked []string  `json:"unchecked,omitempty"`
+
+	// reconciled is Shared as this agent lists it: see reconcileAbsences.
+	reconciled []Problem
 }
 
 // Open reads the problems of the agent's last run.
@@ -88,7 +87,8 @@ func Open(o Options) (*Monitor, error) {
 	if err := errors.Join(errPublished, errAlarms); err != nil {
 		return nil, fmt.Errorf("read this host's problems: %w", err)
 	}
-	m := &Monitor{opts: o, published: published, alarms: alarms, probing: make(node.Semaphore, 1), local: tracker{}, shared: tracker{}}
+	m := &Monitor{opts: o, published: published, alarms: alarms, probing: make(node.Semaphore, 1),
+		local: tracker{}, shared: tracker{}, absent: tracker{}}
 	m.local.adoptProblems(slices.Collect(maps.Values(published.Load())))
 	m.latest.Store(&snapshot{})
 	return m, nil
@@ -118,6 +118,7 @@ func (m *Monitor) checkOnce(ctx context.Context) {
 	})
 	m.saveState()
 	m.checkCluster(ctx, next)
+	next.reconciled = m.reconcileAbsences(next)
 	m.latest.Store(next)
 }
 
@@ -164,14 +165,15 @@ func (m *Monitor) Health() api.Health {
 	// This host knows its own problems best, and its alarms may have been acknowledged since the check.
 	local := slices.DeleteFunc(slices.Clone(last.Local), func(p Problem) bool { return p.Code == Alarm })
 	others := slices.DeleteFunc(slices.Clone(last.OfHosts), func(p Problem) bool { return p.HostID == m.opts.ID })
-	return api.Health{CheckedAt: last.At, Unchecked: last.Unchecked, Problems: renderAll(slices.Concat(local, damage, m.listAlarms(), last.Shared, others))}
+	problems := slices.Concat(local, damage, m.listAlarms(), last.reconciled, others)
+	return api.Health{CheckedAt: last.At, Unchecked: last.Unchecked, Problems: renderAll(problems)}
 }
 
 func (m *Monitor) listAlarms() []Problem { return slices.Collect(maps.Values(m.alarms.Load())) }
 
 // AddAlarm lists an incident whose end the agent cannot observe. Beyond the limit, it replaces the oldest one.
 func (m *Monitor) AddAlarm(text string) {
-	alarm := Problem{Code: Alarm, HostID: m.opts.ID, Host: m.opts.Name, Text: cleanText(text, hostcall.MaxText), Since: time.Now().UTC(),
+	alarm := Problem{Code: Alarm, HostID: m.opts.ID, Host: m.opts.Name, Text: hostcall.CleanText(text, hostcall.MaxText), Since: time.Now().UTC(),
 		Subject: fmt.Sprintf("%.4x", sha256.Sum256([]byte(text)))}
 	m.alarms.Edit(func(all map[problemKey]Problem) {
 		all[alarm.trackingKey()] = alarm

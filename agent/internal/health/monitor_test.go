@@ -2,20 +2,21 @@ package health
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"headroom/agent/api"
 	"headroom/agent/history/historytest"
+	"headroom/agent/internal/hostcall"
+	"headroom/agent/internal/hosts"
+	"headroom/internal/meshtest"
 	"headroom/mesh"
 	"headroom/planner"
 )
@@ -26,39 +27,54 @@ type testCluster struct {
 	hosts     []*testHost
 	events    []string
 	sleepers  []api.Sleeper
-	calls     atomic.Int64
+	network   meshtest.Network
 	isBlocked func(from, to *testHost) bool
 }
 
 type testHost struct {
 	*Monitor
-	cluster          *testCluster
-	name             string
-	journal          historytest.Journal
-	isDown, isCutOff bool
-	isNew            bool // it knows no host that is down
-	clockOffset      time.Duration
-	problems         []Problem
-	facts            HostFacts
+	cluster     *testCluster
+	name        string
+	journal     historytest.Journal
+	node        *meshtest.Node
+	isDown      bool
+	clockOffset time.Duration
+	problems    []Problem
+	facts       HostFacts
 }
 
 func runCluster(t *testing.T, size int, test func(*testCluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &testCluster{t: t, isBlocked: func(_, _ *testHost) bool { return false }}
+		c.network.Intercept(c.interceptCall)
 		for i := range size {
-			h := &testHost{cluster: c, name: fmt.Sprint("hv", i), facts: HostFacts{Settings: map[string]string{"agent.mode": "auto"}}}
-			c.hosts = append(c.hosts, h)
-			h.restart()
+			c.addHost(fmt.Sprint("hv", i))
 		}
 		c.expectEvents()
 		test(c)
 	})
 }
 
+func (c *testCluster) addHost(name string) *testHost {
+	h := &testHost{cluster: c, name: name, node: c.network.Add(name), facts: HostFacts{Settings: map[string]string{"agent.mode": "auto"}}}
+	c.hosts = append(c.hosts, h)
+	h.restart()
+	return h
+}
+
+func (h *testHost) crash() {
+	h.isDown = true
+	h.node.Fail()
+}
+
 func (h *testHost) restart() {
 	c := h.cluster
-	var err error
-	h.Monitor, err = Open(Options{ID: planner.HostID(h.name), Name: h.name, Mesh: h, Hosts: h, Journal: &h.journal, Logger: slog.New(slog.DiscardHandler),
+	inventory, err := hosts.Open(hosts.Options{Self: planner.HostID(h.name), Name: h.name, Mesh: h.node, Journal: &h.journal})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	h.Monitor, err = Open(Options{ID: planner.HostID(h.name), Name: h.name, Mesh: h.node, Hosts: inventory, Journal: &h.journal,
+		Logger:       slog.New(slog.DiscardHandler),
 		FindProblems: func(context.Context) []Problem { return h.problems }, FindDamage: func() []Problem { return nil },
 		DescribeHost: func() HostFacts { return h.facts }, ListSleepers: func() []api.Sleeper { return c.sleepers },
 		Publish: func(e api.Event) {
@@ -69,36 +85,23 @@ func (h *testHost) restart() {
 		c.t.Fatal(err)
 	}
 	h.isDown = false
+	h.node.Join()
+	hostcall.Handle(h.node, methodHealth, func(ctx context.Context, from planner.HostID, r request) (report, error) {
+		answer, err := h.answerPeer(ctx, from, r)
+		answer.Clock = answer.Clock.Add(h.clockOffset - c.findHost(mesh.HostID(from)).clockOffset)
+		return answer, err
+	})
 }
 
-func (h *testHost) HasLeft(planner.HostID) bool { return false }
-func (h *testHost) Handle(string, mesh.Handler) {}
-
-func (h *testHost) Members() (out []mesh.Member) {
-	for _, other := range h.cluster.hosts {
-		if other.isDown && h.isNew {
-			continue
-		}
-		status := mesh.StatusAlive
-		if other.isDown || other.isCutOff != h.isCutOff {
-			status = mesh.StatusFailed
-		}
-		out = append(out, mesh.Member{ID: mesh.HostID(other.name), Name: other.name, Status: status})
-	}
-	return out
+func (c *testCluster) findHost(id mesh.HostID) *testHost {
+	return c.hosts[slices.IndexFunc(c.hosts, func(h *testHost) bool { return h.node.Self() == id })]
 }
 
-func (h *testHost) Call(ctx context.Context, to mesh.HostID, _ string, body []byte) ([]byte, error) {
-	c := h.cluster
-	c.calls.Add(1)
-	peer := c.hosts[slices.IndexFunc(c.hosts, func(other *testHost) bool { return other.name == string(to) })]
-	var r request
-	if c.isBlocked(h, peer) || json.Unmarshal(body, &r) != nil {
+func (c *testCluster) interceptCall(_ context.Context, call meshtest.Call, deliver func() ([]byte, error)) ([]byte, error) {
+	if c.isBlocked(c.findHost(call.From), c.findHost(call.To)) {
 		return nil, mesh.ErrUnreachable
 	}
-	answer, _ := peer.answerPeer(ctx, planner.HostID(h.name), r)
-	answer.Clock = answer.Clock.Add(peer.clockOffset - h.clockOffset)
-	return json.Marshal(answer)
+	return deliver()
 }
 
 const checksPerStep = 16
@@ -125,7 +128,7 @@ func TestEachProblemHasOneBeginningAndOneEnd(t *testing.T) {
 	causes := map[string]func(h, other *testHost){
 		"contention HOST":        func(h, _ *testHost) { h.problems = []Problem{{Code: Contention}} },
 		"alarm HOST":             func(h, _ *testHost) { h.AddAlarm("it runs nowhere") },
-		"host_unreachable HOST":  func(h, _ *testHost) { h.isDown = true },
+		"host_unreachable HOST":  func(h, _ *testHost) { h.crash() },
 		"clock_skew HOST":        func(h, _ *testHost) { h.clockOffset = 2 * time.Hour },
 		"settings_differ":        func(h, _ *testHost) { h.facts.Settings["agent.mode"] = "advise" },
 		"n_plus_1_lost":          func(h, other *testHost) { h.facts.UnprotectedVMs = 1 },
@@ -169,16 +172,20 @@ func TestEachProblemHasOneBeginningAndOneEnd(t *testing.T) {
 
 func TestBothSidesOfAPartitionEndTheirProblems(t *testing.T) {
 	runCluster(t, 4, func(c *testCluster) {
-		c.hosts[2].isCutOff, c.hosts[3].isCutOff = true, true
+		c.hosts[2].node.SetPartition("b")
+		c.hosts[3].node.SetPartition("b")
 		c.expectEvents("began host_unreachable hv0", "began host_unreachable hv1", "began host_unreachable hv2", "began host_unreachable hv3")
-		c.hosts[2].isCutOff, c.hosts[3].isCutOff = false, false
+		c.hosts[2].node.SetPartition("")
+		c.hosts[3].node.SetPartition("")
 		c.expectEvents("ended host_unreachable hv0", "ended host_unreachable hv1", "ended host_unreachable hv2", "ended host_unreachable hv3")
 	})
 }
 
 func TestNewReporterLearnsOfAHostThatIsDown(t *testing.T) {
 	runCluster(t, 3, func(c *testCluster) {
-		c.hosts[0].isNew, c.hosts[2].isDown = true, true
+		c.hosts[2].crash()
+		time.Sleep(time.Second)
+		c.addHost("a") // the lowest ID
 		c.expectEvents("began host_unreachable hv2")
 	})
 }
@@ -197,9 +204,9 @@ func TestSleepingHostIsAProblemOnlyIfItDoesNotWake(t *testing.T) {
 func TestCallsGrowLinearly(t *testing.T) {
 	const size = 20
 	runCluster(t, size, func(c *testCluster) {
-		c.calls.Store(0)
+		c.network.TakeCalls()
 		c.expectEvents()
-		if perHost := c.calls.Load() / checksPerStep / size; perHost > 4 {
+		if perHost := c.network.TakeCalls()[methodHealth] / checksPerStep / size; perHost > 4 {
 			c.t.Errorf("%d calls for each host and check", perHost)
 		}
 	})

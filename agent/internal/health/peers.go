@@ -11,6 +11,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/hostcall"
+	"headroom/agent/internal/hosts"
 	"headroom/mesh"
 	"headroom/planner"
 )
@@ -23,6 +24,8 @@ const (
 	maxProbed     = 32
 	// MaxVMs limits HostFacts.RunningVMs.
 	MaxVMs = 1024
+	// askTimeout is longer than the timeout of a connection, whose error names the cause.
+	askTimeout = 30 * time.Second
 	// callBackTimeout is shorter than the call that asks for it.
 	callBackTimeout = 2 * time.Second
 )
@@ -47,8 +50,9 @@ type report struct {
 	HostFacts
 	Clock           time.Time    `json:"clock"`
 	CallBackFailure *callFailure `json:"call_back_failure,omitempty"`
-	// Absent has the names of the hosts that this one misses. Gossip does not tell a new host about those.
-	Absent map[mesh.HostID]string `json:"absent,omitempty"`
+	// Absences are the hosts that this one misses. AbsentNames has the same for the agents of release 635c42b7.
+	Absences    []hosts.Absence           `json:"absences,omitempty"`
+	AbsentNames map[planner.HostID]string `json:"absent,omitempty"`
 }
 
 type callFailure struct {
@@ -82,7 +86,9 @@ func (m *Monitor) answerPeer(ctx context.Context, from planner.HostID, r request
 	}
 	if r.WantsFacts {
 		out.HostFacts = m.opts.DescribeHost()
-		out.Absent = m.listAbsentHosts()
+	}
+	if r.WantsFacts || out.IsReporter {
+		m.addAbsences(&out)
 	}
 	if r.WantsCallBack {
 		ctx, cancel := context.WithTimeout(ctx, callBackTimeout)
@@ -114,42 +120,33 @@ func (m *Monitor) classifyFailure(to planner.HostID, err error) *callFailure {
 }
 
 // askPeers returns the answers in the order of the peers.
-func (m *Monitor) askPeers(ctx context.Context, peers []mesh.Member, r request) (answers []answer, failures []callFailure) {
-	all, errs := make([]answer, len(peers)), make([]error, len(peers))
-	await := hostcall.StartAll(slices.All(peers), func(i int, peer mesh.Member) {
-		a := &all[i]
-		a.id, a.name = planner.HostID(peer.ID), peer.Name
-		a.report, errs[i] = hostcall.Call[report](ctx, m.opts.Mesh, a.id, methodHealth, r)
-		a.clockOffset = time.Until(a.Clock)
+func (m *Monitor) askPeers(ctx context.Context, peers []hosts.Host, r request) (answers []answer, failures []callFailure) {
+	replies := hosts.AskAll(ctx, peers, askTimeout, func(ctx context.Context, peer hosts.Host) (answer, error) {
+		received, err := hostcall.Call[report](ctx, m.opts.Mesh, peer.ID, methodHealth, r)
+		return answer{report: received, id: peer.ID, name: peer.Name, clockOffset: time.Until(received.Clock)}, err
 	})
-	await()
-	for i, err := range errs {
-		if err == nil {
-			answers = append(answers, all[i])
-		} else if failure := m.classifyFailure(all[i].id, err); failure != nil && len(failures) < maxFailures {
+	for _, reply := range replies {
+		if failure := m.classifyFailure(reply.Host.ID, reply.Err()); failure != nil && len(failures) < maxFailures {
 			failures = append(failures, *failure)
 		}
 	}
-	return answers, failures
+	return replies.ListAnswers(), failures
 }
 
 // listLivePeers returns them in the order of their IDs.
-func (m *Monitor) listLivePeers(members []mesh.Member) []mesh.Member {
-	peers := slices.DeleteFunc(slices.Clone(members), func(h mesh.Member) bool {
-		return h.Status != mesh.StatusAlive || planner.HostID(h.ID) == m.opts.ID
-	})
-	slices.SortFunc(peers, func(a, b mesh.Member) int { return cmp.Compare(a.ID, b.ID) })
+func (m *Monitor) listLivePeers() []hosts.Host {
+	peers := m.opts.Hosts.ListLivePeers()
+	slices.SortFunc(peers, func(a, b hosts.Host) int { return cmp.Compare(a.ID, b.ID) })
 	return peers
 }
 
 // chooseFewPeers returns the likely reporters, the peers that failed last time, and one more in turn. So each
 // connection is tested, and only the reporter's calls grow with the cluster.
-func (m *Monitor) chooseFewPeers(peers []mesh.Member) []mesh.Member {
-	var chosen []mesh.Member
+func (m *Monitor) chooseFewPeers(peers []hosts.Host) []hosts.Host {
+	var chosen []hosts.Host
 	for i, peer := range peers {
-		id := planner.HostID(peer.ID)
-		_, hasFailed := m.latest.Load().findFailure(id)
-		if hasFailed || i < maxCandidates && id < m.opts.ID || i == m.checks%len(peers) {
+		_, hasFailed := m.latest.Load().findFailure(peer.ID)
+		if hasFailed || i < maxCandidates && peer.ID < m.opts.ID || i == m.checks%len(peers) {
 			chosen = append(chosen, peer)
 		}
 	}
@@ -173,8 +170,7 @@ func (m *Monitor) findReporter(answers []answer) *answer {
 
 // checkCluster completes a snapshot that has the local problems.
 func (m *Monitor) checkCluster(ctx context.Context, next *snapshot) {
-	members := m.opts.Hosts.Members()
-	peers := m.listLivePeers(members)
+	peers := m.listLivePeers()
 	var answers []answer
 	if last := m.latest.Load(); !last.IsReporter && !last.At.IsZero() {
 		answers, next.Failures = m.askPeers(ctx, m.chooseFewPeers(peers), request{})
@@ -187,15 +183,14 @@ func (m *Monitor) checkCluster(ctx context.Context, next *snapshot) {
 	} else if reporter := m.findReporter(answers); reporter != nil {
 		m.followReporter(reporter, next)
 	} else {
-		m.actAsReporter(members, answers, next)
+		m.actAsReporter(answers, next)
 	}
 }
 
 func (m *Monitor) followReporter(reporter *answer, next *snapshot) {
+	m.learnAbsences(*reporter)
 	next.Shared, next.OfHosts = normalizeProblems(reporter.Shared), normalizeProblems(reporter.OfHosts)
-	for _, name := range reporter.Unchecked[:min(len(reporter.Unchecked), maxProblems)] {
-		next.Unchecked = append(next.Unchecked, cleanText(name, maxName))
-	}
+	next.Unchecked = m.reconcileUnchecked(reporter.Unchecked)
 	// After a partition, this host ends what only its side has published.
 	for _, p := range next.Shared {
 		delete(m.shared, p.trackingKey())
@@ -204,7 +199,7 @@ func (m *Monitor) followReporter(reporter *answer, next *snapshot) {
 	clear(m.shared)
 }
 
-func (m *Monitor) actAsReporter(members []mesh.Member, answers []answer, next *snapshot) {
+func (m *Monitor) actAsReporter(answers []answer, next *snapshot) {
 	if last := m.latest.Load(); !last.IsReporter {
 		m.shared.adoptProblems(last.Shared)
 		for i := range answers {
@@ -212,9 +207,9 @@ func (m *Monitor) actAsReporter(members []mesh.Member, answers []answer, next *s
 		}
 	}
 	next.IsReporter = len(answers) > 0
-	members = addAbsentHosts(members, answers)
+	m.learnAbsences(answers...)
 	own := answer{id: m.opts.ID, name: m.opts.Name, report: report{snapshot: *next, HostFacts: m.opts.DescribeHost()}}
-	survey := clusterSurvey{members: m.dropDeparted(members), answers: append([]answer{own}, answers...), sleepers: m.opts.ListSleepers()}
+	survey := clusterSurvey{members: m.opts.Hosts.List(), answers: append([]answer{own}, answers...), sleepers: m.opts.ListSleepers()}
 	next.OfHosts, next.Unchecked = survey.listLocalProblems(), survey.listUnchecked()
 	if slices.ContainsFunc(next.Local, isolatesHost) { // all other hosts would seem to be at fault
 		next.Failures = nil
@@ -229,36 +224,6 @@ func isolatesHost(p Problem) bool {
 	return p.Code == CertificateExpired || p.Code == HostLockedOut || p.Code == IDConflict
 }
 
-func (m *Monitor) listAbsentHosts() map[mesh.HostID]string {
-	absent := map[mesh.HostID]string{}
-	for _, h := range m.dropDeparted(m.opts.Hosts.Members()) {
-		if h.Status != mesh.StatusAlive && len(absent) < maxOfOneCode {
-			absent[h.ID] = h.Name
-		}
-	}
-	return absent
-}
-
-// addAbsentHosts returns the members, and the hosts that only the peers know and miss.
-func addAbsentHosts(members []mesh.Member, answers []answer) []mesh.Member {
-	all := slices.Clone(members)
-	for i := range answers {
-		for id, name := range answers[i].Absent {
-			if len(all) < len(members)+maxProblems && !slices.ContainsFunc(all, func(h mesh.Member) bool { return h.ID == id }) {
-				all = append(all, mesh.Member{ID: id, Name: cleanText(name, maxName), Status: mesh.StatusFailed})
-			}
-		}
-	}
-	return all
-}
-
-// dropDeparted returns the members without those that sleep, or have left for good.
-func (m *Monitor) dropDeparted(members []mesh.Member) []mesh.Member {
-	return slices.DeleteFunc(slices.Clone(members), func(h mesh.Member) bool {
-		return h.Status == mesh.StatusAsleep || h.Status != mesh.StatusAlive && m.opts.Hosts.HasLeft(planner.HostID(h.ID))
-	})
-}
-
 // CheckConnections calls the live peers now, lets them call back, and compares the clocks.
 func (m *Monitor) CheckConnections(ctx context.Context) api.Health {
 	if m == nil {
@@ -269,8 +234,7 @@ func (m *Monitor) CheckConnections(ctx context.Context) api.Health {
 		return api.Health{Problems: renderAll(nil)}
 	}
 	defer release()
-	members := m.opts.Hosts.Members()
-	peers := m.listLivePeers(members)
+	peers := m.listLivePeers()
 	answers, failures := m.askPeers(ctx, peers[:min(len(peers), maxProbed)], request{WantsCallBack: true})
 	for i := range answers {
 		a := &answers[i]
@@ -281,7 +245,7 @@ func (m *Monitor) CheckConnections(ctx context.Context) api.Health {
 	}
 	own := answer{id: m.opts.ID, name: m.opts.Name}
 	own.Failures = failures
-	survey := clusterSurvey{members: m.dropDeparted(members), answers: append([]answer{own}, answers...)}
+	survey := clusterSurvey{members: m.opts.Hosts.List(), answers: append([]answer{own}, answers...)}
 	problems := slices.Concat(survey.findFailedConnections(), survey.findClockSkew())
 	now := time.Now().UTC()
 	for i := range problems {

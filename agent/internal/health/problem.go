@@ -6,12 +6,10 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"headroom/agent/api"
 	"headroom/agent/internal/hostcall"
 	"headroom/planner"
-	"headroom/planner/room"
 )
 
 const (
@@ -67,21 +65,15 @@ func normalizeProblems(problems []Problem) []Problem {
 	for _, p := range slices.CompactFunc(sorted, func(a, b Problem) bool { return a.trackingKey() == b.trackingKey() }) {
 		counts[p.Code]++
 		if counts[p.Code] <= maxOfOneCode && len(out) < maxProblems {
-			out = append(out, Problem{Code: cleanText(p.Code, maxName), HostID: cleanText(p.HostID, maxName), Host: cleanText(p.Host, maxName),
-				Subject: cleanText(p.Subject, maxName), Text: cleanText(p.Text, hostcall.MaxText), Since: p.Since})
+			out = append(out, Problem{Code: cleanName(p.Code), HostID: cleanName(p.HostID), Host: cleanName(p.Host),
+				Subject: cleanName(p.Subject), Text: hostcall.CleanText(p.Text, hostcall.MaxText), Since: p.Since})
 		}
 	}
 	return out
 }
 
-func cleanText[T ~string](text T, limit int) T {
-	return T(strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return ' '
-	}, room.CutText(string(text), limit)))
-}
+// cleanName makes a name or an ID from another host fit to be shown.
+func cleanName[T ~string](name T) T { return hostcall.CleanText(name, maxName) }
 
 // tracker turns the findings of successive checks into problems that begin and end.
 type tracker map[problemKey]*trackedProblem

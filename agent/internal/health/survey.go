@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/hosts"
 	"headroom/agent/names"
-	"headroom/mesh"
 	"headroom/planner"
 )
 
@@ -19,19 +19,19 @@ const maxClockSkew = 10 * time.Second
 
 // clusterSurvey finds the problems that no host can see by itself.
 type clusterSurvey struct {
-	members  []mesh.Member // that should be running
-	answers  []answer      // the first is this host's
+	members  []hosts.Host
+	answers  []answer // the first is this host's
 	sleepers []api.Sleeper
 }
 
-func newMemberProblem(code Code, h mesh.Member, text string) Problem {
-	return Problem{Code: code, HostID: planner.HostID(h.ID), Host: h.Name, Text: text}
+func newMemberProblem(code Code, h hosts.Host, text string) Problem {
+	return Problem{Code: code, HostID: h.ID, Host: h.Name, Text: text}
 }
 
 func listSorted(list []string) string { return names.ListFew(slices.Sorted(slices.Values(list))) }
 
 func (s *clusterSurvey) findProblems() []Problem {
-	return slices.Concat(s.findAbsentHosts(), s.findFailedConnections(), s.findClockSkew(), s.findDifferentSettings(),
+	return slices.Concat(findAbsentHosts(s.members), s.findFailedWakes(), s.findFailedConnections(), s.findClockSkew(), s.findDifferentSettings(),
 		s.findDuplicateVMs(), s.findLostFailover())
 }
 
@@ -47,32 +47,16 @@ func (s *clusterSurvey) listLocalProblems() []Problem {
 func (s *clusterSurvey) listUnchecked() []string {
 	var unchecked []string
 	for _, h := range s.members {
-		hasAnswered := slices.ContainsFunc(s.answers, func(a answer) bool { return a.id == planner.HostID(h.ID) })
-		if !hasAnswered && !s.isReplaced(h) && len(unchecked) < maxProblems {
+		hasAnswered := slices.ContainsFunc(s.answers, func(a answer) bool { return a.id == h.ID })
+		if !hasAnswered && h.MayRunVMs() && len(unchecked) < maxProblems {
 			unchecked = append(unchecked, h.Name)
 		}
 	}
 	return unchecked
 }
 
-func (s *clusterSurvey) isReplaced(h mesh.Member) bool {
-	isSuccessor := func(other mesh.Member) bool { return other.Name == h.Name && other.Status == mesh.StatusAlive }
-	return h.Status != mesh.StatusAlive && slices.ContainsFunc(s.members, isSuccessor)
-}
-
-func (s *clusterSurvey) findAbsentHosts() []Problem {
+func (s *clusterSurvey) findFailedWakes() []Problem {
 	var found []Problem
-	for _, h := range s.members {
-		switch {
-		case h.Status == mesh.StatusAlive:
-		case s.isReplaced(h):
-			found = append(found, newMemberProblem(HostReplaced, h, "a former host with this name still has a valid certificate"))
-		case h.Tags.Draining && h.Status != mesh.StatusFailed:
-			found = append(found, newMemberProblem(HostInMaintenance, h, "it was shut down during a drain"))
-		default:
-			found = append(found, newMemberProblem(HostUnreachable, h, "its agent is stopped or unreachable"))
-		}
-	}
 	for _, sleeper := range s.sleepers {
 		if sleeper.Problem != "" {
 			found = append(found, Problem{Code: HostNotWaking, HostID: planner.HostID(sleeper.ID), Host: sleeper.Name, Text: sleeper.Problem})
@@ -87,17 +71,17 @@ func (s *clusterSurvey) findFailedConnections() []Problem {
 		var callers []string
 		var first callFailure
 		for i := range s.answers {
-			if failure, hasFailed := s.answers[i].findFailure(planner.HostID(h.ID)); hasFailed {
+			if failure, hasFailed := s.answers[i].findFailure(h.ID); hasFailed {
 				callers = append(callers, s.answers[i].name)
 				first = cmp.Or(first, failure)
 			}
 		}
 		switch {
-		case len(callers) == 0 || h.Status != mesh.StatusAlive:
+		case len(callers) == 0 || !h.CanAnswer():
 		case first.HasExpired:
 			found = append(found, newMemberProblem(CertificateExpired, h, "its certificate has expired"))
 		default:
-			text := fmt.Sprintf("%s cannot connect to it at %s (%s)", listSorted(callers), h.Tags.RPCAddr, first.Cause)
+			text := fmt.Sprintf("%s cannot connect to it at %s (%s)", listSorted(callers), h.Gossip.Tags.RPCAddr, first.Cause)
 			found = append(found, newMemberProblem(ConnectionFailed, h, text))
 		}
 	}

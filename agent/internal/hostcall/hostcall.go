@@ -7,22 +7,17 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"iter"
 	"net/http"
-
-	"golang.org/x/sync/errgroup"
+	"strings"
+	"unicode"
 
 	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/room"
 )
 
-const (
-	// MaxText is how many bytes of another host's message are shown.
-	MaxText = 400
-	// maxConcurrent limits the calls of one StartAll.
-	maxConcurrent = 128
-)
+// MaxText is how many bytes of another host's message are shown.
+const MaxText = 400
 
 // Transport is the connection to the other hosts: mesh.Mesh.
 type Transport interface {
@@ -32,6 +27,9 @@ type Transport interface {
 
 // ErrTooOld means that another host does not know a method.
 var ErrTooOld = errors.New("its agent is too old for this request: upgrade it")
+
+// ErrNoAnswer means that the request or its answer was lost. The request may have had an effect.
+var ErrNoAnswer = errors.New("it does not answer")
 
 var errNoCluster = errors.New("this host is standalone: add it to a cluster with `headroom join`")
 
@@ -98,20 +96,17 @@ func CallRaw[Request any](ctx context.Context, t Transport, to planner.HostID, m
 	case isRemote:
 		return nil, Refusal(room.CutText(remote.Text, MaxText))
 	case err != nil:
-		return nil, fmt.Errorf("it does not answer: %w", err)
+		return nil, fmt.Errorf("%w: %w", ErrNoAnswer, err)
 	}
 	return body, nil
 }
 
-// StartAll runs call for each host, a limited number at a time. It returns a function that waits for the last ones.
-func StartAll[K, V any](hosts iter.Seq2[K, V], call func(K, V)) (await func()) {
-	var calls errgroup.Group
-	calls.SetLimit(maxConcurrent)
-	for k, v := range hosts {
-		calls.Go(func() error {
-			call(k, v)
-			return nil
-		})
-	}
-	return func() { _ = calls.Wait() } // none fails
+// CleanText makes another host's text printable, and cuts it to a limit in bytes.
+func CleanText[T ~string](text T, limit int) T {
+	return T(strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return ' '
+	}, room.CutText(string(text), limit)))
 }

@@ -2,17 +2,18 @@ package hosts
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
 	"headroom/agent/api"
 	"headroom/agent/internal/hostcall"
-	"headroom/mesh"
 	"headroom/planner"
 )
 
-const methodFarewell = "farewell" // no request, no answer
+const (
+	methodFarewell  = "farewell" // no request, no answer
+	farewellTimeout = 8 * time.Second
+)
 
 // Serve begins to answer other hosts.
 func (inv *Inventory) Serve() { hostcall.Handle(inv.opts.Mesh, methodFarewell, inv.answerFarewell) }
@@ -30,21 +31,10 @@ func (inv *Inventory) answerFarewell(_ context.Context, from planner.HostID, _ s
 
 // SayFarewell tells the other hosts that this one leaves the cluster for good, and forgets them.
 func (inv *Inventory) SayFarewell(ctx context.Context) (api.Farewell, error) {
-	peers := inv.ListPeers()
-	errs := make([]error, len(peers))
-	await := hostcall.StartAll(slices.All(peers), func(i int, m mesh.Member) {
-		_, errs[i] = hostcall.Call[struct{}](ctx, inv.opts.Mesh, planner.HostID(m.ID), methodFarewell, struct{}{})
-	})
-	await()
-	out := api.Farewell{Silent: []api.SilentHost{}}
-	for i, err := range errs {
-		if err != nil && !errors.Is(err, hostcall.ErrTooOld) { // an older agent takes each stop for a farewell
-			out.Silent = append(out.Silent, api.SilentHost{Host: peers[i].Name, Problem: err.Error()})
-		}
-	}
-	for _, name := range inv.ListSleepingNames() {
-		out.Silent = append(out.Silent, api.SilentHost{Host: name, Problem: "it is asleep"})
-	}
+	peers := FilterPeers(inv.List(), Host.IsMember)
+	missing := CallAll[struct{}](ctx, inv.opts.Mesh, peers, farewellTimeout, methodFarewell, struct{}{}).ListMissing()
+	// An older agent takes each stop for a farewell.
+	missing = slices.DeleteFunc(missing, func(h api.SilentHost) bool { return h.Reason == api.MissingTooOld })
 	inv.records.Edit(func(all map[planner.HostID]record) { clear(all) })
-	return out, nil
+	return api.Farewell{Silent: missing}, nil
 }

@@ -1,5 +1,5 @@
-// Package hosts is the inventory of the cluster's hosts: the live ones, the unreachable ones and the sleeping ones.
-// Begin at Inventory.
+// Package hosts knows the state of each host of the cluster, and sends requests to many of them. Begin at
+// Inventory.List and AskAll.
 //
 // Gossip cannot tell a stopped agent from a host that has left, and forgets both after a day. But the VMs of
 // the first keep running. So a host that has ever answered stays in the inventory until it leaves, is revoked,
@@ -12,8 +12,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
+	"headroom/agent/api"
 	"headroom/agent/internal/hostcall"
 	"headroom/agent/internal/journalmap"
 	"headroom/mesh"
@@ -35,6 +37,8 @@ type record struct {
 	Zone string `json:"zone,omitempty"`
 	// LeftAt is when the host left the cluster for good; zero: it has not.
 	LeftAt time.Time `json:"left_at,omitzero"`
+	// Outage is its current absence, if this agent has observed it.
+	Outage Outage `json:"outage,omitzero"`
 	// Sleep is its latest sleep, which may be over; nil: it has never slept.
 	Sleep *Sleep `json:"sleep,omitempty"`
 }
@@ -49,17 +53,21 @@ type Mesh interface {
 
 // Options is what an Inventory is made from.
 type Options struct {
-	Self    planner.HostID
-	Mesh    Mesh // nil: the host stands alone
-	Journal journalmap.Journal
-	// WasRevoked reports whether the cluster's CA has revoked a host.
+	Self       planner.HostID
+	Name, Zone string
+	Mesh       Mesh // nil: the host stands alone
+	Journal    journalmap.Journal
+	// WasRevoked reports whether the cluster's CA has revoked a host; nil: it has revoked none.
 	WasRevoked func(planner.HostID) bool
+	// OwnAdmission returns the admission of this host, and the reason for it; nil: it is open.
+	OwnAdmission func() (api.Admission, string)
 }
 
 // Inventory combines gossip with what this host remembers. It is safe for concurrent use.
 type Inventory struct {
-	opts    Options
-	records *journalmap.Map[planner.HostID, record]
+	opts     Options
+	records  *journalmap.Map[planner.HostID, record]
+	reported atomic.Pointer[absences]
 }
 
 // Open reads the inventory from the journal.
@@ -71,7 +79,12 @@ func Open(o Options) (*Inventory, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the host inventory: %w", err)
 	}
-	return &Inventory{opts: o, records: records}, nil
+	if o.WasRevoked == nil {
+		o.WasRevoked = func(planner.HostID) bool { return false }
+	}
+	inv := &Inventory{opts: o, records: records}
+	inv.reported.Store(&absences{})
+	return inv, nil
 }
 
 // adoptReleasedRecords converts the separate lists of remembered and sleeping hosts of release b2f7c35.
@@ -83,57 +96,59 @@ func adoptReleasedRecords(records *journalmap.Map[planner.HostID, record]) error
 	return journalmap.Adopt(records, "cluster/sleeper/", func(all map[planner.HostID]record, s Sleep) { setSleep(all, s.ID, &s) })
 }
 
-// Members returns all hosts, this one included; none if it stands alone. A sleeping host is asleep whatever
-// gossip says, and one that gossip has forgotten has mesh.StatusLeft.
-func (inv *Inventory) Members() []mesh.Member {
+// Self returns this host, without what gossip says about it.
+func (inv *Inventory) Self() Host {
+	state := api.HostState{Presence: api.PresenceAlive, Admission: api.AdmissionOpen}
+	if inv.opts.OwnAdmission != nil {
+		state.Admission, state.Reason = inv.opts.OwnAdmission()
+	}
+	return Host{ID: inv.opts.Self, Name: inv.opts.Name, Zone: inv.opts.Zone, IsSelf: true, HostState: state}
+}
+
+// List returns all hosts, this one included. Departed hosts are listed until gossip forgets them.
+func (inv *Inventory) List() []Host { return inv.listWith(*inv.reported.Load()) }
+
+func (inv *Inventory) listWith(reported absences) []Host {
+	if inv.opts.Mesh == nil {
+		return []Host{inv.Self()}
+	}
+	members := inv.listGossip()
+	members = append(slices.Clip(members), inv.listForgotten(members, reported)...)
+	all := Classify(members, inv.opts.Self, inv.HasLeft)
+	for i := range all {
+		h := &all[i]
+		if h.IsSelf {
+			h.HostState = inv.Self().HostState
+		} else if h.IsAsleep() && inv.FindSleep(h.ID).isWaking() {
+			h.Presence = api.PresenceWaking
+		}
+	}
+	return all
+}
+
+// listGossip returns the members by gossip. A sleeping host is asleep whatever gossip says.
+func (inv *Inventory) listGossip() []mesh.Member {
 	if inv.opts.Mesh == nil {
 		return nil
 	}
-	members := AddSleeping(inv.opts.Mesh.Members(), inv.ListSleepingMembers())
-	isListed := make(map[mesh.HostID]bool, len(members))
-	for i := range members {
-		isListed[members[i].ID] = true
-	}
-	var forgotten []mesh.Member
-	for id, r := range inv.records.Load() {
-		if r.Name != "" && !isListed[mesh.HostID(id)] && !inv.HasLeft(id) {
-			tags := mesh.Tags{Name: r.Name, Zone: r.Zone}
-			forgotten = append(forgotten, mesh.Member{ID: mesh.HostID(id), Name: r.Name, Status: mesh.StatusLeft, Tags: tags})
-		}
-	}
-	slices.SortFunc(forgotten, compareIDs)
-	return append(slices.Clip(members), forgotten...)
+	return AddSleeping(inv.opts.Mesh.Members(), inv.ListSleepingMembers())
 }
+
+// Select returns one host for each ID. An unknown host is unreachable.
+func (inv *Inventory) Select(ids ...planner.HostID) []Host { return Select(inv.List(), ids...) }
 
 func compareIDs(a, b mesh.Member) int { return cmp.Compare(a.ID, b.ID) }
 
-// ListPeers returns the other hosts that may run VMs: the live and the unreachable ones. A reinstalled host counts once.
-func (inv *Inventory) ListPeers() []mesh.Member {
-	members := slices.Clone(inv.Members())
-	isNameAlive := map[string]bool{}
-	for _, m := range members {
-		if m.Status == mesh.StatusAlive {
-			isNameAlive[m.Name] = true
-		}
-	}
-	return slices.DeleteFunc(members, func(m mesh.Member) bool {
-		id := planner.HostID(m.ID)
-		isGone := m.Status != mesh.StatusAlive && (isNameAlive[m.Name] || inv.HasLeft(id))
-		return id == inv.opts.Self || m.Status == mesh.StatusAsleep || isGone
-	})
-}
+// ListPeers returns the other hosts that may run VMs, whether or not they can answer.
+func (inv *Inventory) ListPeers() []Host { return FilterPeers(inv.List(), Host.MayRunVMs) }
 
 // ListLivePeers returns the other hosts that are awake and alive.
-func (inv *Inventory) ListLivePeers() []mesh.Member {
-	return slices.DeleteFunc(inv.ListPeers(), func(m mesh.Member) bool { return m.Status != mesh.StatusAlive })
-}
+func (inv *Inventory) ListLivePeers() []Host { return FilterPeers(inv.List(), Host.CanAnswer) }
 
 // FindLivePeer returns the ID of a live host, given by name or ID.
 func (inv *Inventory) FindLivePeer(name string) (planner.HostID, error) {
-	for _, m := range inv.ListLivePeers() {
-		if m.Name == name || string(m.ID) == name {
-			return planner.HostID(m.ID), nil
-		}
+	if h, ok := Find(inv.ListLivePeers(), name); ok {
+		return h.ID, nil
 	}
 	return "", errors.New("it is not a live member of the cluster")
 }
@@ -164,6 +179,7 @@ func (inv *Inventory) Remember(reports []*room.Sheet) {
 // Save writes the changes to the journal. It records revocations too, because the CA forgets them after a year.
 func (inv *Inventory) Save() error {
 	inv.records.Edit(func(all map[planner.HostID]record) {
+		inv.recordOutages(all)
 		for id, r := range all {
 			if r.LeftAt.IsZero() && inv.opts.WasRevoked(id) && !inv.isAlive(id) {
 				r.LeftAt = time.Now().UTC().Add(-farewellTime) // if it answers, it has joined again

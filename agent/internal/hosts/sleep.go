@@ -46,6 +46,8 @@ type Sleep struct {
 	IsOver bool `json:"is_over,omitempty"`
 }
 
+func (s Sleep) isWaking() bool { return s.Wake != nil && !s.Wake.HasFailed }
+
 // Wake is an attempt to wake a host.
 type Wake struct {
 	Since  time.Time `json:"since"`
@@ -135,6 +137,14 @@ func (inv *Inventory) ListSleepingMembers() (members []mesh.Member) {
 		members = append(members, mesh.Member{ID: mesh.HostID(s.ID), Name: s.Name, Addr: s.Addr, Status: mesh.StatusAsleep, Tags: tags})
 	}
 	return members
+}
+
+// ListSleepersInGossip returns the sleeping hosts that gossip lists as alive, in that state, so that they can be
+// asked whether they are back.
+func (inv *Inventory) ListSleepersInGossip() []Host {
+	records := inv.records.Load()
+	byGossip := Classify(inv.opts.Mesh.Members(), inv.opts.Self, inv.HasLeft)
+	return Filter(byGossip, func(h Host) bool { return h.CanAnswer() && records[h.ID].isAsleep() })
 }
 
 // ListSleepingNames returns the names of the sleeping hosts, sorted.

@@ -11,7 +11,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/assessment"
-	"headroom/agent/internal/hostcall"
+	"headroom/agent/internal/hosts"
 	"headroom/agent/internal/node"
 	"headroom/agent/internal/usage"
 	"headroom/agent/platform"
@@ -90,28 +90,38 @@ func (s *Service) gatherActivity(ctx context.Context, g usage.Grid) *api.Assessm
 	return a
 }
 
+// displacedDemand has the demand of the VMs of each displacement.
+type displacedDemand = map[assessment.Displacement]assessment.Displaced
+
 // gatherDisplaced asks the hosts of displaced VMs for their demand.
 func (s *Service) gatherDisplaced(ctx context.Context, g usage.Grid, stays map[assessment.Displacement][]assessment.Stay) (
-	displaced map[assessment.Displacement]assessment.Displaced, missing []api.SilentHost) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	displaced = map[assessment.Displacement]assessment.Displaced{}
-	var mu sync.Mutex
-	await := hostcall.StartAll(maps.All(stays), func(hosts assessment.Displacement, list []assessment.Stay) {
-		var answer assessment.Displaced
-		host, err := s.findHost(hosts.Actual)
-		if err == nil {
-			answer, err = displacedMethod.askHost(ctx, s, host, request{Grid: g, Stays: list})
+	displaced displacedDemand, missing []api.SilentHost) {
+	displaced = displacedDemand{}
+	byHost := map[planner.HostID][]assessment.Displacement{}
+	for d := range stays {
+		displaced[d] = assessment.Displaced{}
+		if h, err := s.findHost(d.Actual); err != nil {
+			missing = append(missing, api.SilentHost{Host: d.Actual, Problem: err.Error()})
+		} else {
+			byHost[h.ID] = append(byHost[h.ID], d)
 		}
-		mu.Lock()
-		defer mu.Unlock()
-		displaced[hosts] = answer
-		if err != nil {
-			missing = append(missing, api.SilentHost{Host: hosts.Actual, Problem: err.Error()})
+	}
+	targets := hosts.Select(s.listHosts(), slices.Collect(maps.Keys(byHost))...)
+	replies := hosts.AskAll(ctx, targets, callTimeout, func(ctx context.Context, h hosts.Host) (displacedDemand, error) {
+		part := displacedDemand{}
+		for _, d := range byHost[h.ID] {
+			answer, err := displacedMethod.callHost(ctx, s, h, request{Grid: g, Stays: stays[d]})
+			if err != nil {
+				return nil, err
+			}
+			part[d] = answer
 		}
+		return part, nil
 	})
-	await()
-	return displaced, missing
+	for _, part := range replies.ListAnswers() {
+		maps.Copy(displaced, part)
+	}
+	return displaced, append(missing, replies.ListMissing()...)
 }
 
 func (s *Service) answerLoad(_ context.Context, r request) (assessment.Host, error) {

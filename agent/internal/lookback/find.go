@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/hosts"
 	"headroom/agent/internal/usage"
 	"headroom/agent/names"
-	"headroom/mesh"
 )
 
 // maxMatches limits the VMs of one name that a host returns.
@@ -89,14 +89,14 @@ func (s *Service) findVM(ctx context.Context, written string, g usage.Grid) (usa
 	return usage.Entry{}, fmt.Errorf("%w%s", err, names.Suggest(written, similar))
 }
 
-func (s *Service) findHost(written string) (mesh.Member, error) {
-	hosts := s.listHosts()
-	found := names.Find(hosts, written, func(m *mesh.Member) (string, string) { return m.Name, string(m.ID) })
+func (s *Service) findHost(written string) (hosts.Host, error) {
+	members := s.listHosts()
+	found := names.Find(members, written, func(m *hosts.Host) (string, string) { return m.Name, string(m.ID) })
 	switch len(found) {
 	case 0:
-		return mesh.Member{}, fmt.Errorf("host %.100q: %w; `headroom members` lists the hosts", written, api.ErrNotFound)
+		return hosts.Host{}, fmt.Errorf("host %.100q: %w; `headroom members` lists the hosts", written, api.ErrNotFound)
 	case 1:
-		return hosts[found[0]], nil
+		return members[found[0]], nil
 	}
-	return mesh.Member{}, fmt.Errorf("%w: %d hosts match %q: give an ID from `headroom members`", api.ErrInvalid, len(found), written)
+	return hosts.Host{}, fmt.Errorf("%w: %d hosts match %q: give an ID from `headroom members`", api.ErrInvalid, len(found), written)
 }

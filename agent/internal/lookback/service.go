@@ -7,7 +7,6 @@ package lookback
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -18,12 +17,12 @@ import (
 	"headroom/agent/internal/assessment"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/hostcall"
+	"headroom/agent/internal/hosts"
 	"headroom/agent/internal/node"
 	"headroom/agent/internal/usage"
 	"headroom/agent/internal/view"
 	"headroom/agent/records"
 	"headroom/agent/units"
-	"headroom/mesh"
 	"headroom/planner"
 )
 
@@ -52,10 +51,9 @@ type Options struct {
 	Migrations *records.Migrations
 	Logger     *slog.Logger
 
-	View     func() *view.View
-	HostName func(planner.HostID) string
-	// ListPeers returns all other hosts, also the unreachable and the sleeping ones.
-	ListPeers func() []mesh.Member
+	View      func() *view.View
+	HostName  func(planner.HostID) string
+	ListHosts func() []hosts.Host
 	// AdviceExpiry returns for how long advice stands after it was last given.
 	AdviceExpiry func() time.Duration
 }
@@ -130,11 +128,11 @@ func (s *Service) warmCaches(ctx context.Context) {
 	}
 }
 
-// listHosts returns all hosts, sorted by name.
-func (s *Service) listHosts() []mesh.Member {
-	hosts := append(s.opts.ListPeers(), mesh.Member{ID: mesh.HostID(s.opts.ID), Name: s.opts.Name, Status: mesh.StatusAlive})
-	slices.SortFunc(hosts, func(a, b mesh.Member) int { return cmp.Compare(a.Name, b.Name) })
-	return hosts
+// listHosts returns the members of the cluster, sorted by name.
+func (s *Service) listHosts() []hosts.Host {
+	members := hosts.Filter(s.opts.ListHosts(), hosts.Host.IsMember)
+	slices.SortFunc(members, func(a, b hosts.Host) int { return cmp.Compare(a.Name, b.Name) })
+	return members
 }
 
 // request is that of all methods. Each uses only some of its fields.
@@ -171,23 +169,15 @@ func (m method[Answer]) answerLocally(ctx context.Context, s *Service, r request
 	return m.answer(s, ctx, r)
 }
 
-func (m method[Answer]) askHost(ctx context.Context, s *Service, host mesh.Member, r request) (answer Answer, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	switch id := planner.HostID(host.ID); {
-	case id == s.opts.ID:
-		answer, err = m.answerLocally(ctx, s, r)
-	case host.Status == mesh.StatusAsleep:
-		err = errors.New("it is asleep")
-	case host.Status != mesh.StatusAlive:
-		err = errors.New("it is unreachable")
-	default:
-		answer, err = hostcall.Call[Answer](ctx, s.opts.Mesh, id, m.name, r)
+func (m method[Answer]) callHost(ctx context.Context, s *Service, h hosts.Host, r request) (Answer, error) {
+	if h.IsSelf {
+		return m.answerLocally(ctx, s, r)
 	}
-	if errors.Is(err, context.DeadlineExceeded) {
-		err = errors.New("it did not answer in time; try again")
-	}
-	return answer, err
+	return hostcall.Call[Answer](ctx, s.opts.Mesh, h.ID, m.name, r)
+}
+
+func (m method[Answer]) askHosts(ctx context.Context, s *Service, r request, targets ...hosts.Host) hosts.Replies[Answer] {
+	return hosts.AskAll(ctx, targets, callTimeout, func(ctx context.Context, h hosts.Host) (Answer, error) { return m.callHost(ctx, s, h, r) })
 }
 
 // hostAnswer is the answer of the host with a name.
@@ -198,21 +188,13 @@ type hostAnswer[Answer any] struct {
 
 // askAll asks all hosts at once. Both results are sorted by name.
 func (m method[Answer]) askAll(ctx context.Context, s *Service, r request) (answered []hostAnswer[Answer], missing []api.SilentHost) {
-	hosts := s.listHosts()
-	answers, errs := make([]Answer, len(hosts)), make([]error, len(hosts))
-	await := hostcall.StartAll(slices.All(hosts), func(i int, host mesh.Member) {
-		answers[i], errs[i] = m.askHost(ctx, s, host, r)
-	})
-	await()
-	missing = []api.SilentHost{}
-	for i, host := range hosts {
-		if errs[i] != nil {
-			missing = append(missing, api.SilentHost{Host: host.Name, Problem: errs[i].Error()})
-		} else {
-			answered = append(answered, hostAnswer[Answer]{host.Name, answers[i]})
+	replies := m.askHosts(ctx, s, r, s.listHosts()...)
+	for _, reply := range replies {
+		if reply.Missing == nil {
+			answered = append(answered, hostAnswer[Answer]{reply.Host.Name, reply.Answer})
 		}
 	}
-	return answered, missing
+	return answered, replies.ListMissing()
 }
 
 // addOmitted notes that a host has cut a list at its limit.

@@ -82,10 +82,11 @@ func (s *Service) HostTimeline(ctx context.Context, name string, p api.Period) (
 	if err != nil {
 		return api.Timeline{}, err
 	}
-	part, err := seriesMethod.askHost(ctx, s, host, request{Grid: g})
-	if err != nil {
+	reply := seriesMethod.askHosts(ctx, s, request{Grid: g}, host)[0]
+	if err := reply.Err(); err != nil {
 		return api.Timeline{}, fmt.Errorf("%w: only %s has its history, and %w", api.ErrConflict, host.Name, err)
 	}
+	part := reply.Answer
 	t := mergeTimeline(g, []hostAnswer[hostSeries]{{host.Name, part}}, []api.SilentHost{})
 	t.ID, t.Name, t.IsHost = string(host.ID), host.Name, true
 	t.Cores, t.MemoryMiB = part.Cores, part.MemoryMiB

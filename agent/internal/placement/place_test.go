@@ -26,7 +26,7 @@ func TestSlotsAreReservedForAllVMsOrNone(t *testing.T) {
 func TestAllHostsRequiresEachHostToAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hv := roomstest.Start(t, nil, nil)
-		hv[1].IsDown.Store(true)
+		hv[1].Mesh.SetCutOff(true)
 		for _, allHosts := range []bool{false, true} {
 			_, err := hv[0].Place(t.Context(), api.PlaceRequest{Name: "db", VCPUs: 1, MemoryMiB: 1024, AllHosts: allHosts})
 			if (err != nil) != allHosts {

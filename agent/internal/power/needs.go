@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"headroom/mesh"
+	"headroom/agent/internal/hosts"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -38,7 +38,7 @@ func (s *Service) tendNeeds(ctx context.Context) {
 	}
 	members := s.opts.Hosts.ListPeers()
 	if lost := w.noteMembers(members); lost != nil {
-		s.wakeAny(ctx, wakeRequest{Reason: lost.Name + " is down", Replaces: planner.HostID(lost.ID)})
+		s.wakeAny(ctx, wakeRequest{Reason: lost.Name + " is down", Replaces: lost.ID})
 		return
 	}
 	if id := s.chooseForQuorum(booting, sleeping); id != "" {
@@ -92,7 +92,7 @@ func (s *Service) isStartingUp() bool {
 }
 
 // describeSituation returns all that this host sees without asking, and that may change the need for a sleeper.
-func (s *Service) describeSituation(members []mesh.Member, booting int) string {
+func (s *Service) describeSituation(members []hosts.Host, booting int) string {
 	drain, _ := s.opts.Orders.Draining()
 	planned, _ := s.opts.Orders.PlannedDrain()
 	var memory planner.MiB
@@ -106,29 +106,29 @@ func (s *Service) describeSituation(members []mesh.Member, booting int) string {
 		}
 	}
 	for _, m := range members {
-		text += fmt.Sprint(" ", m.ID, m.Status)
+		text += fmt.Sprint(" ", m.ID, m.Presence)
 	}
 	return text
 }
 
 // noteMembers notes which hosts are alive, and returns one that is lost; nil: none is. It returns each loss once. A
 // host that was drained is not lost: it has left no VMs behind.
-func (w *waker) noteMembers(members []mesh.Member) (lost *mesh.Member) {
+func (w *waker) noteMembers(members []hosts.Host) (lost *hosts.Host) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	seenAt := map[planner.HostID]time.Time{}
 	for i, m := range members {
-		at, wasSeen := w.seenAt[planner.HostID(m.ID)]
+		at, wasSeen := w.seenAt[m.ID]
 		gone := time.Since(at)
 		switch {
-		case m.Tags.Draining:
-		case m.Status == mesh.StatusAlive:
-			seenAt[planner.HostID(m.ID)] = time.Now()
+		case m.IsDraining():
+		case m.CanAnswer():
+			seenAt[m.ID] = time.Now()
 		case !wasSeen:
-		case lost == nil && (gone > stoppedTime || gone > failedTime && m.Status == mesh.StatusFailed):
+		case lost == nil && (gone > stoppedTime || gone > failedTime && m.HasFailed):
 			lost = &members[i]
 		default:
-			seenAt[planner.HostID(m.ID)] = at
+			seenAt[m.ID] = at
 		}
 	}
 	w.seenAt = seenAt
@@ -136,11 +136,11 @@ func (w *waker) noteMembers(members []mesh.Member) (lost *mesh.Member) {
 }
 
 // hasMissingHost says whether a host has just gone, and may be back before it counts as lost.
-func (w *waker) hasMissingHost(members []mesh.Member) bool {
+func (w *waker) hasMissingHost(members []hosts.Host) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, m := range members {
-		if _, wasSeen := w.seenAt[planner.HostID(m.ID)]; wasSeen && m.Status != mesh.StatusAlive {
+		if _, wasSeen := w.seenAt[m.ID]; wasSeen && !m.CanAnswer() {
 			return true
 		}
 	}

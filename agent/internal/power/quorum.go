@@ -21,7 +21,7 @@ func (s *Service) listNeededVoters(booting, sleeping []*room.Sheet) (needed []*r
 	}
 	spare := *votes - 1
 	for _, peer := range s.opts.Hosts.ListLivePeers() {
-		if peer.Tags.Draining {
+		if peer.IsDraining() {
 			spare--
 		}
 	}

@@ -11,7 +11,6 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/orders"
-	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -147,10 +146,10 @@ func (s *Service) whyNotNow() string {
 		}
 	}
 	for _, m := range s.opts.Hosts.ListPeers() {
-		if m.Status != mesh.StatusAlive {
+		if !m.CanAnswer() {
 			return m.Name + " does not answer"
 		}
-		if m.Tags.Draining {
+		if m.IsDraining() {
 			return m.Name + " is drained"
 		}
 	}

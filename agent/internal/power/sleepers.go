@@ -12,7 +12,6 @@ import (
 
 	"headroom/agent/internal/hostcall"
 	"headroom/agent/internal/hosts"
-	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -68,12 +67,8 @@ func (s *Service) answerNotice(_ context.Context, from planner.HostID, n hosts.S
 	if err := checkNotice(&n, time.Now()); err != nil {
 		return none, err
 	}
-	r := hosts.Sleep{SleepNotice: n, ID: from, Name: s.opts.Cluster.HostName(from)}
-	for _, m := range s.opts.Hosts.Members() {
-		if planner.HostID(m.ID) == from {
-			r.Zone, r.Addr = m.Tags.Zone, m.Addr
-		}
-	}
+	sender := s.opts.Hosts.Select(from)[0]
+	r := hosts.Sleep{SleepNotice: n, ID: from, Name: s.opts.Cluster.HostName(from), Zone: sender.Zone, Addr: sender.Gossip.Addr}
 	if !s.waker.mayNote(from) {
 		return none, errors.New("its last notice was less than a minute ago")
 	}
@@ -93,16 +88,17 @@ type greeting struct {
 }
 
 // greetSleeper ends the sleep of a host if that answers so.
-func (s *Service) greetSleeper(ctx context.Context, r *hosts.Sleep) {
-	ctx, cancel := context.WithTimeout(ctx, tickTime)
-	defer cancel()
+func (s *Service) greetSleeper(ctx context.Context, h hosts.Host) (isAwake bool, err error) {
+	r := s.opts.Hosts.FindSleep(h.ID)
 	g := greeting{Since: r.Since}
 	if r.Wake != nil {
 		g.WokenFor, g.IsLate = time.Since(r.Wake.Since), r.Wake.HasFailed
 	}
-	if isAwake, err := hostcall.Call[bool](ctx, s.opts.Mesh, r.ID, methodGreet, g); isAwake && err == nil || errors.Is(err, hostcall.ErrTooOld) {
-		s.endSleep(r, r.Name+" is awake")
+	isAwake, err = hostcall.Call[bool](ctx, s.opts.Mesh, h.ID, methodGreet, g)
+	if isAwake && err == nil || errors.Is(err, hostcall.ErrTooOld) {
+		s.endSleep(&r, r.Name+" is awake")
 	}
+	return isAwake, err
 }
 
 func (s *Service) endSleep(r *hosts.Sleep, text string) {
@@ -182,7 +178,7 @@ func (t *testimony) weighRecord(r *hosts.Sleep) int {
 func (s *Service) compareSleepers(ctx context.Context) {
 	asked := s.opts.Hosts.ListLivePeers()
 	asked = asked[:min(len(asked), maxWitnesses)]
-	heard, _ := callAll[testimony](ctx, s, asked, methodSleepers, struct{}{})
+	heard := hosts.CallAll[testimony](ctx, s.opts.Mesh, asked, hosts.DefaultTimeout, methodSleepers, struct{}{}).ListAnswers()
 	own, _ := s.answerSleepers(ctx, "", struct{}{})
 	countVotes := func(r *hosts.Sleep) (votes int) {
 		for i := range heard {
@@ -213,9 +209,8 @@ func hasSeenEnd(heard []testimony, r *hosts.Sleep) bool {
 
 // adoptRecord takes over a sleep that other hosts have told of.
 func (s *Service) adoptRecord(r hosts.Sleep) {
-	isAlive := func(m mesh.Member) bool { return planner.HostID(m.ID) == r.ID && m.Status == mesh.StatusAlive }
 	isMalformed := len(r.ID) > maxText || checkNotice(&r.SleepNotice, time.Now()) != nil
-	if isMalformed || slices.ContainsFunc(s.opts.Hosts.Members(), isAlive) || s.opts.Hosts.HasLeft(r.ID) {
+	if isMalformed || s.opts.Hosts.Select(r.ID)[0].CanAnswer() || s.opts.Hosts.HasLeft(r.ID) {
 		return
 	}
 	r.Name, r.Zone, r.Addr = cleanText(r.Name), cleanText(r.Zone), cleanText(r.Addr)
@@ -227,3 +222,5 @@ func (s *Service) adoptRecord(r hosts.Sleep) {
 		s.opts.Logger.Warn("cannot record that a host is asleep", "host", r.Name, "err", err)
 	}
 }
+
+func cleanText(text string) string { return hostcall.CleanText(text, maxText) }

@@ -104,7 +104,7 @@ func (s *Service) switchOff(ctx context.Context) {
 		return true
 	})
 	if err == nil {
-		_, err = callAll[struct{}](ctx, s, s.opts.Hosts.ListPeers(), methodAsleep, n)
+		err = hosts.CallAll[struct{}](ctx, s.opts.Mesh, s.opts.Hosts.ListPeers(), hosts.DefaultTimeout, methodAsleep, n).RequireAll()
 	}
 	if err != nil {
 		s.endAttempt("not all hosts know that it sleeps: " + err.Error())

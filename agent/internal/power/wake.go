@@ -9,7 +9,6 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/hosts"
-	"headroom/mesh"
 	"headroom/planner"
 )
 
@@ -121,7 +120,8 @@ func (s *Service) replaceWake(read hosts.Sleep, w hosts.Wake) (isReplaced bool, 
 // beginWake wakes a sleeper, and asks the other hosts to do so too.
 func (s *Service) beginWake(ctx context.Context, r wakeRequest, triesNext bool) error {
 	err := s.noteWake(r.Host, hosts.Wake{Reason: r.Reason, TriesNext: triesNext}, true)
-	if _, errPeers := callAll[struct{}](ctx, s, s.opts.Hosts.ListLivePeers(), methodWake, r); errPeers != nil {
+	replies := hosts.CallAll[struct{}](ctx, s.opts.Mesh, s.opts.Hosts.ListLivePeers(), hosts.DefaultTimeout, methodWake, r)
+	if errPeers := replies.RequireAll(); errPeers != nil {
 		s.opts.Logger.Debug("some hosts did not accept the request to wake a sleeping host", "err", errPeers)
 	}
 	return err
@@ -157,33 +157,24 @@ func (s *Service) WakeHost(ctx context.Context, host string) (api.Power, error) 
 		err := s.beginWake(ctx, wakeRequest{Host: sleepers[i].ID, Reason: "an operator requested it"}, false)
 		return s.Power(), err
 	}
-	members := s.opts.Hosts.Members()
-	switch i := slices.IndexFunc(members, func(m mesh.Member) bool { return m.Name == host || string(m.ID) == host }); {
-	case i < 0:
+	switch h, isKnown := hosts.Find(s.opts.Hosts.List(), host); {
+	case !isKnown:
 		return api.Power{}, fmt.Errorf("host %q: %w; `headroom members` lists them", host, api.ErrNotFound)
-	case members[i].Status != mesh.StatusAlive:
-		return api.Power{}, fmt.Errorf("%w: %s has not gone to sleep: gossip says that it has %s", api.ErrConflict, host, members[i].Status)
+	case !h.CanAnswer():
+		return api.Power{}, fmt.Errorf("%w: %s has not gone to sleep: %w", api.ErrConflict, host, hosts.ExplainAbsence(h))
 	}
 	return s.Power(), nil // it is awake already
 }
 
 // tendSleepers does what is due for each sleeper.
 func (s *Service) tendSleepers(ctx context.Context) {
-	sleepers := s.opts.Hosts.ListSleeping()
-	if len(sleepers) == 0 {
+	if len(s.opts.Hosts.ListSleeping()) == 0 {
 		return
 	}
 	isAlive := map[planner.HostID]bool{}
-	for _, m := range s.opts.Mesh.Members() {
-		isAlive[planner.HostID(m.ID)] = m.Status == mesh.StatusAlive
+	for _, r := range hosts.AskAll(ctx, s.opts.Hosts.ListSleepersInGossip(), tickTime, s.greetSleeper) {
+		isAlive[r.Host.ID] = true
 	}
-	var greetings sync.WaitGroup
-	for _, r := range sleepers {
-		if isAlive[r.ID] {
-			greetings.Go(func() { s.greetSleeper(ctx, &r) })
-		}
-	}
-	greetings.Wait()
 	for _, r := range s.opts.Hosts.ListSleeping() {
 		switch {
 		case s.opts.Hosts.HasLeft(r.ID):

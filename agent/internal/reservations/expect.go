@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headroom/agent/internal/hostcall"
+	"headroom/agent/internal/hosts"
 	"headroom/agent/internal/node"
 	"headroom/planner"
 	"headroom/planner/room"
@@ -102,11 +103,15 @@ func (s *Keeper) answerExpect(ctx context.Context, from planner.HostID, r expect
 // host holds. A host that declines may still have the capacity when the VM comes.
 func (s *Keeper) AskToExpect(ctx context.Context, requests map[planner.HostID][]room.Hold) {
 	speed := s.node.Host().CoreSpeed
-	await := hostcall.StartAll(maps.All(requests), func(id planner.HostID, holds []room.Hold) {
+	ask := func(ctx context.Context, h hosts.Host) (held int, err error) {
+		holds := requests[h.ID]
 		request := expectRequest{Holds: holds[:min(len(holds), room.MaxExpected)], CoreSpeed: speed}
-		if n, err := hostcall.Call[int](ctx, s.node.Mesh, id, methodExpect, request); n < len(holds) {
-			s.node.Logger.Debug("a host has not reserved all the capacity for this drain", "host", s.node.Cluster.HostName(id), "held", n, "err", err)
+		return hostcall.Call[int](ctx, s.node.Mesh, h.ID, methodExpect, request)
+	}
+	destinations := s.node.Hosts.Select(slices.Collect(maps.Keys(requests))...)
+	for _, r := range hosts.AskAll(ctx, destinations, hosts.DefaultTimeout, ask) {
+		if r.Answer < len(requests[r.Host.ID]) {
+			s.node.Logger.Debug("a host has not reserved all the capacity for this drain", "host", r.Host.Name, "held", r.Answer, "err", r.Err())
 		}
-	})
-	await()
+	}
 }

@@ -10,7 +10,6 @@ import (
 	"headroom/agent/internal/journalmap"
 	"headroom/agent/internal/node"
 	"headroom/agent/platform"
-	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -105,8 +104,8 @@ func (s *Returner) AddHomes(vms []planner.VM) []planner.VM {
 		return vms
 	}
 	isOpen := map[planner.HostID]bool{}
-	for _, m := range s.node.Hosts.Members() {
-		isOpen[planner.HostID(m.ID)] = m.Status == mesh.StatusAlive && !m.Tags.Draining
+	for _, h := range s.node.Hosts.List() {
+		isOpen[h.ID] = h.CanAnswer() && !h.IsDraining()
 	}
 	vms = slices.Clone(vms) // others may read it
 	for i := range vms {

@@ -11,6 +11,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/hostcall"
+	"headroom/agent/internal/hosts"
 	"headroom/agent/internal/node"
 	"headroom/agent/migration"
 	"headroom/planner"
@@ -86,9 +87,7 @@ func (s *Returner) listAwayVMs(ctx context.Context) (vms []api.ReturningVM, err 
 	}
 	g, err := s.survey.Gather(ctx, s.node.Hosts.ListLivePeers(), room.Query{})
 	sheets := slices.DeleteFunc(g.Sheets, s.node.IsOwn)
-	away := make([][]awayVM, len(sheets))
-	await := hostcall.StartAll(slices.All(sheets), func(i int, sheet *room.Sheet) { away[i] = s.listAwayOn(ctx, sheet) })
-	await()
+	away := s.listAwayOn(ctx, sheets)
 	for k, sheet := range sheets {
 		for _, vm := range away[k] {
 			i := slices.IndexFunc(vms, func(listed api.ReturningVM) bool { return listed.VM == string(vm.VM) })
@@ -106,16 +105,23 @@ func (s *Returner) listAwayVMs(ctx context.Context) (vms []api.ReturningVM, err 
 	return vms, err
 }
 
-// listAwayOn returns the guests of another host that have a home, the running VMs first.
-func (s *Returner) listAwayOn(ctx context.Context, sheet *room.Sheet) (away []awayVM) {
-	for _, vm := range sheet.VMs {
-		if vm.Home != "" {
-			away = append(away, awayVM{VM: vm.Need.VM, Name: vm.Need.Name, Home: vm.Home})
+// listAwayOn returns for each report the guests of its host that have a home, the running VMs first.
+func (s *Returner) listAwayOn(ctx context.Context, sheets []*room.Sheet) [][]awayVM {
+	away := make([][]awayVM, len(sheets))
+	ids := make([]planner.HostID, len(sheets))
+	for i, sheet := range sheets {
+		ids[i] = sheet.ID
+		for _, vm := range sheet.VMs {
+			if vm.Home != "" {
+				away[i] = append(away[i], awayVM{VM: vm.Need.VM, Name: vm.Need.Name, Home: vm.Home})
+			}
 		}
 	}
 	// Without an answer, the guests of the last drain are still known from this host's own records.
-	guests, _ := hostcall.Call[[]awayVM](ctx, s.node.Mesh, sheet.ID, methodAwayGuests, struct{}{})
-	return append(away, guests...)
+	for i, r := range hosts.CallAll[[]awayVM](ctx, s.node.Mesh, s.node.Hosts.Select(ids...), hosts.DefaultTimeout, methodAwayGuests, struct{}{}) {
+		away[i] = append(away[i], r.Answer...)
+	}
+	return away
 }
 
 // findAgain notes the host of a VM that has moved on, and reports whether that is another one.

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"headroom/agent/internal/hostcall"
+	"headroom/agent/internal/hosts"
 	"headroom/agent/internal/node"
 	"headroom/agent/records"
 	"headroom/planner"
@@ -72,24 +73,37 @@ func (s *Surveyor) compareMigration(ctx context.Context, need planner.Need) comp
 }
 
 // askCompare puts each request to its host. One that does not answer has that as its problem.
-func (s *Surveyor) askCompare(ctx context.Context, hosts []planner.HostID, requests []compareRequest) []compareAnswer {
-	byHost, answers := map[planner.HostID][]int{}, make([]compareAnswer, len(requests))
-	for i, host := range hosts {
-		byHost[host] = append(byHost[host], i)
+func (s *Surveyor) askCompare(ctx context.Context, targets []planner.HostID, requests []compareRequest) []compareAnswer {
+	pending := map[planner.HostID][]int{} // indexes of requests
+	for i, id := range targets {
+		pending[id] = append(pending[id], i)
 	}
-	await := hostcall.StartAll(maps.All(byHost), func(host planner.HostID, places []int) {
-		for chunk := range slices.Chunk(places, comparedAtOnce) {
+	answers := make([]compareAnswer, len(requests))
+	ask := func(ctx context.Context, h hosts.Host) (struct{}, error) {
+		for chunk := range slices.Chunk(pending[h.ID], comparedAtOnce) {
 			var batch []compareRequest
 			for _, i := range chunk {
 				batch = append(batch, requests[i])
 			}
-			for k, answer := range s.askHostToCompare(ctx, host, batch) {
+			for k, answer := range s.askHostToCompare(ctx, h.ID, batch) {
 				answers[chunk[k]] = answer
 			}
 		}
-	})
-	await()
+		return struct{}{}, nil
+	}
+	for _, r := range hosts.AskAll(ctx, s.node.Hosts.Select(slices.Collect(maps.Keys(pending))...), CompareTime, ask) {
+		if r.Missing == nil {
+			continue
+		}
+		for _, i := range pending[r.Host.ID] {
+			answers[i] = newFailedComparison(r.Missing)
+		}
+	}
 	return answers
+}
+
+func newFailedComparison(err error) compareAnswer {
+	return compareAnswer{Problem: "has not compared the VM's processor and disks: " + err.Error()}
 }
 
 func (s *Surveyor) askHostToCompare(ctx context.Context, host planner.HostID, batch []compareRequest) []compareAnswer {
@@ -101,7 +115,7 @@ func (s *Surveyor) askHostToCompare(ctx context.Context, host planner.HostID, ba
 		err = errors.New("its answer is malformed")
 	}
 	if err != nil {
-		return slices.Repeat([]compareAnswer{{Problem: "has not compared the VM's processor and disks: " + err.Error()}}, len(batch))
+		return slices.Repeat([]compareAnswer{newFailedComparison(err)}, len(batch))
 	}
 	for i := range answers {
 		answers[i].Problem = room.CutText(answers[i].Problem, hostcall.MaxText)
@@ -169,7 +183,7 @@ func (c *Comparer) NewClusterFor(ctx context.Context, ofNewVM map[planner.HostID
 func (c *Comparer) askQuestions(ctx context.Context, questions []room.Question, sources map[planner.VMID]*room.Sheet) []string {
 	out := make([]string, len(questions))
 	var places []int
-	var hosts []planner.HostID
+	var targets []planner.HostID
 	var requests []compareRequest
 	for i, q := range questions {
 		from := sources[q.VM.Need.VM]
@@ -185,19 +199,19 @@ func (c *Comparer) askQuestions(ctx context.Context, questions []room.Question, 
 		}
 		need := q.VM.NeedWithDevices()
 		need.From, need.Forced = from.ID, q.MayShare
-		places, hosts, requests = append(places, i), append(hosts, q.Host), append(requests, compareRequest{Need: need})
+		places, targets, requests = append(places, i), append(targets, q.Host), append(requests, compareRequest{Need: need})
 	}
-	for k, answer := range c.s.askCompare(ctx, hosts, requests) {
+	for k, answer := range c.s.askCompare(ctx, targets, requests) {
 		why, isChecked := answer.Problem, !answer.isTooOld
 		if !isChecked && c.own != nil {
-			why, isChecked = c.own.Probe(ctx, requests[k].Need.VM, hosts[k])
+			why, isChecked = c.own.Probe(ctx, requests[k].Need.VM, targets[k])
 		}
 		if !isChecked {
-			c.unchecked[hosts[k]] = true
+			c.unchecked[targets[k]] = true
 		}
 		out[places[k]] = why
 		if len(answer.Space) > 0 {
-			c.space[route{requests[k].Need.VM, hosts[k]}] = answer.Space
+			c.space[route{requests[k].Need.VM, targets[k]}] = answer.Space
 		}
 	}
 	return out
@@ -215,15 +229,15 @@ func (c *Comparer) ListNotes() (notes []string) {
 // that no host has is taken to be made with the VM.
 func (s *Surveyor) CompareNewVM(ctx context.Context, g *Reports, need planner.Need) (problems map[planner.HostID]string, notes []string) {
 	c := s.NewComparer(g, nil)
-	var hosts []planner.HostID
+	var targets []planner.HostID
 	for _, sheet := range g.Sheets {
-		hosts = append(hosts, sheet.ID)
+		targets = append(targets, sheet.ID)
 	}
-	answers := s.askCompare(ctx, hosts, slices.Repeat([]compareRequest{{Need: need, IsNew: true}}, len(hosts)))
+	answers := s.askCompare(ctx, targets, slices.Repeat([]compareRequest{{Need: need, IsNew: true}}, len(targets)))
 	problems = map[planner.HostID]string{}
 	for i, answer := range answers {
-		if problems[hosts[i]] = answer.Problem; answer.isTooOld {
-			c.unchecked[hosts[i]] = true
+		if problems[targets[i]] = answer.Problem; answer.isTooOld {
+			c.unchecked[targets[i]] = true
 		}
 	}
 	for _, disk := range need.Disks {
@@ -236,8 +250,8 @@ func (s *Surveyor) CompareNewVM(ctx context.Context, g *Reports, need planner.Ne
 			continue
 		}
 		for i, answer := range answers {
-			if lacks(answer) && problems[hosts[i]] == "" {
-				problems[hosts[i]] = fmt.Sprintf("does not have the disk %s (%s)", disk.Target, disk.Source)
+			if lacks(answer) && problems[targets[i]] == "" {
+				problems[targets[i]] = fmt.Sprintf("does not have the disk %s (%s)", disk.Target, disk.Source)
 			}
 		}
 	}

@@ -3,7 +3,6 @@ package survey
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,8 +11,8 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/hostcall"
+	"headroom/agent/internal/hosts"
 	"headroom/mesh"
-	"headroom/planner"
 	"headroom/planner/room"
 )
 
@@ -50,44 +49,37 @@ type Reports struct {
 }
 
 // Gather asks some peers and this host for their sheets.
-func (s *Surveyor) Gather(ctx context.Context, peers []mesh.Member, q room.Query) (Reports, error) {
+func (s *Surveyor) Gather(ctx context.Context, peers []hosts.Host, q room.Query) (Reports, error) {
 	done, err := s.asking.Acquire(ctx)
 	if err != nil {
 		return Reports{}, err
 	}
 	defer done()
-	ctx, cancel := context.WithTimeout(ctx, gatherTime)
-	defer cancel()
-	sheets, errs := make([]*room.Sheet, len(peers)+1), make([]error, len(peers)+1)
 	var bytes atomic.Int64
-	awaitPeers := hostcall.StartAll(slices.All(peers), func(i int, m mesh.Member) { sheets[i], errs[i] = s.askSheet(ctx, &m, q, &bytes) })
-	sheets[len(peers)], errs[len(peers)] = s.DescribeSelf()
-	awaitPeers()
-	out := Reports{Unreachable: []api.SilentHost{}, speed: s.node.Host().CoreSpeed, UnreachableInZone: map[string]string{}}
-	for i, m := range append(slices.Clip(peers), mesh.Member{Name: s.node.Name}) {
-		if errs[i] != nil {
-			out.Unreachable = append(out.Unreachable, api.SilentHost{Host: m.Name, Problem: errs[i].Error()})
-			isTooOld := errors.Is(errs[i], hostcall.ErrTooOld)
-			out.HasTooOld = out.HasTooOld || isTooOld
-			out.HasUnknownLiveHost = out.HasUnknownLiveHost || m.Status == mesh.StatusAlive && !isTooOld
-			if m.Tags.Zone != "" {
-				out.UnreachableInZone[strings.ToLower(m.Tags.Zone)] = m.Name
-			}
-		} else {
-			out.Sheets = append(out.Sheets, sheets[i])
+	ask := func(ctx context.Context, h hosts.Host) (*room.Sheet, error) { return s.askSheet(ctx, h, q, &bytes) }
+	replies := hosts.AskAll(ctx, append(slices.Clip(peers), s.node.Hosts.Self()), gatherTime, ask)
+	out := Reports{Sheets: replies.ListAnswers(), Unreachable: replies.ListMissing(), UnreachableInZone: map[string]string{}, speed: s.node.Host().CoreSpeed}
+	for _, r := range replies {
+		if r.Missing == nil || r.Host.IsSelf {
+			continue
+		}
+		isTooOld := r.Missing.Reason == api.MissingTooOld
+		out.HasTooOld = out.HasTooOld || isTooOld
+		out.HasUnknownLiveHost = out.HasUnknownLiveHost || r.Host.CanAnswer() && !isTooOld
+		if r.Host.Zone != "" {
+			out.UnreachableInZone[strings.ToLower(r.Host.Zone)] = r.Host.Name
 		}
 	}
-	slices.SortFunc(out.Unreachable, func(a, b api.SilentHost) int { return strings.Compare(a.Host, b.Host) })
 	s.node.Hosts.Remember(out.Sheets)
 	return out, nil
 }
 
-func (s *Surveyor) askSheet(ctx context.Context, m *mesh.Member, q room.Query, bytes *atomic.Int64) (*room.Sheet, error) {
-	if m.Status != mesh.StatusAlive {
-		return nil, explainAbsence(m)
+func (s *Surveyor) askSheet(ctx context.Context, h hosts.Host, q room.Query, bytes *atomic.Int64) (*room.Sheet, error) {
+	if h.IsSelf {
+		return s.DescribeSelf()
 	}
 	sheet, err := room.ReadSheet(q, func(q room.Query) ([]byte, error) {
-		page, err := hostcall.CallRaw(ctx, s.node.Mesh, planner.HostID(m.ID), methodSheet, q)
+		page, err := hostcall.CallRaw(ctx, s.node.Mesh, h.ID, methodSheet, q)
 		if bytes.Add(int64(len(page))) > gatherBytes {
 			return nil, fmt.Errorf("the answers of all hosts together have more than %d MiB", gatherBytes>>20)
 		}
@@ -96,22 +88,13 @@ func (s *Surveyor) askSheet(ctx context.Context, m *mesh.Member, q room.Query, b
 	if err != nil {
 		return nil, err
 	}
-	sheet.ID, sheet.Name, sheet.Zone = planner.HostID(m.ID), m.Name, m.Tags.Zone
+	sheet.ID, sheet.Name, sheet.Zone = h.ID, h.Name, h.Zone
 	return sheet, nil
 }
 
 // NewCluster returns the cluster of some reports. It takes each host to have the processor and the disks of each VM.
 func (s *Surveyor) NewCluster(g *Reports) *room.Cluster {
 	return room.NewCluster(g.Sheets, g.speed, s.node.Policy(), time.Now())
-}
-
-// explainAbsence says why a host that is not alive is not asked.
-func explainAbsence(m *mesh.Member) error {
-	what := "its agent is stopped"
-	if m.Status == mesh.StatusFailed {
-		what = "gossip says that it has failed"
-	}
-	return fmt.Errorf("%s, and its VMs may still be running; if it is gone permanently, use `headroom revoke`", what)
 }
 
 // DescribeUnreachable continues a sentence with the first host that is missing.

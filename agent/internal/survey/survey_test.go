@@ -13,8 +13,8 @@ import (
 func TestGatherNamesEachHostWithoutAReport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hv := roomstest.Start(t, nil, []planner.VM{roomstest.NewVM("web", 4)}, nil, nil)
-		hv[2].IsDown.Store(true)
-		hv[3].Forget("sheet")
+		hv[2].Mesh.SetCutOff(true)
+		hv[3].Mesh.RemoveHandler("sheet")
 		reports, err := hv[0].Gather(t.Context(), hv[0].ListPeers(), room.Query{})
 		if err != nil || len(reports.Sheets) != 2 || len(reports.Sheets[0].VMs) != 1 {
 			t.Fatalf("reports %+v, error %v; want those of hv2 and hv1", reports, err)
@@ -28,7 +28,7 @@ func TestGatherNamesEachHostWithoutAReport(t *testing.T) {
 func TestHostThatCannotCompareGetsANote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hv := roomstest.Start(t, []planner.VM{roomstest.NewVM("web", 4)}, nil)
-		hv[1].Forget("compare")
+		hv[1].Mesh.RemoveHandler("compare")
 		reports, err := hv[0].Gather(t.Context(), hv[0].ListPeers(), room.Query{Profiles: true, Devices: true})
 		if err != nil {
 			t.Fatal(err)

@@ -7,11 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/allhosts"
 	"headroom/cmd/headroom/internal/retro"
-	"headroom/cmd/headroom/internal/story"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -20,7 +18,6 @@ const (
 	migrationsPerHost = 60
 	// overviewMigrations is how many migrations an overview has at least, if it does not have all.
 	overviewMigrations = 8
-	maxAskedHosts      = 16
 )
 
 // migrationsBody is the page of all migrations.
@@ -57,7 +54,7 @@ func (s *Server) showMigrations(r *http.Request) (page, error) {
 		back := max(10*time.Minute, now.Sub(latest[len(latest)-1].At)*21/20)
 		ahead := max(back/20, latest[0].At.Sub(now)*21/20)
 		for _, l := range []layout{wideLanes, narrowLanes} {
-			body.Charts = append(body.Charts, newClusterChart(l, hostsOf(latest, story.ListHosts(c, now)), span{Back: back, Ahead: ahead}, now))
+			body.Charts = append(body.Charts, newClusterChart(l, hostsOf(latest, words.DescribeHosts(c, now)), span{Back: back, Ahead: ahead}, now))
 		}
 	}
 	return page{name: "migrations", Title: "Migrations", Frame: s.newFrame(c, "migrations"), Body: body}, nil
@@ -68,35 +65,27 @@ func (s *Server) showMigrations(r *http.Request) (page, error) {
 func (s *Server) readMigrations(ctx context.Context, c *api.Cluster, before time.Time) (_ *api.Cluster, completeFrom time.Time, missing []api.SilentHost) {
 	c = new(*c)
 	c.Hosts = slices.Clone(c.Hosts)
-	oldest := make([]time.Time, len(c.Hosts))
-	var asking errgroup.Group
-	asking.SetLimit(maxAskedHosts)
-	for i := range c.Hosts {
-		h := &c.Hosts[i]
-		if h.Overview == nil || before.IsZero() && len(h.Overview.Migrations) < overviewMigrations {
-			continue
-		}
+	withMore := slices.DeleteFunc(slices.Clone(c.Hosts), func(h api.ClusterHost) bool {
+		return h.Overview == nil || before.IsZero() && len(h.Overview.Migrations) < overviewMigrations
+	})
+	listMigrations := func(ctx context.Context, host *api.Client) ([]api.Migration, error) {
+		return host.Migrations(ctx, api.Query{Limit: migrationsPerHost, After: api.Position{At: before}})
+	}
+	for _, r := range allhosts.AskThroughAgent(ctx, s.opts.Client, withMore, listMigrations) {
+		h := &c.Hosts[slices.IndexFunc(c.Hosts, func(h api.ClusterHost) bool { return h.ID == r.ID })]
 		h.Overview = new(*h.Overview)
 		if !before.IsZero() {
 			h.Overview.Planned = nil
 		}
-		asking.Go(func() error {
-			list, err := s.opts.Client.On(h.ID).Migrations(ctx, api.Query{Limit: migrationsPerHost, After: api.Position{At: before}})
-			if err != nil {
-				h.Problem = err.Error()
-			}
-			if len(list) == migrationsPerHost {
-				oldest[i] = list[len(list)-1].Started
-			}
-			h.Overview.Migrations = slices.DeleteFunc(list, func(m api.Migration) bool { return m.Role != "source" })
-			return nil
-		})
-	}
-	_ = asking.Wait() // the errors are in the hosts
-	for i, h := range c.Hosts {
-		if oldest[i].After(completeFrom) {
-			completeFrom = oldest[i]
+		if r.Err != nil {
+			h.Problem = r.Err.Error()
 		}
+		if n := len(r.Value); n == migrationsPerHost && r.Value[n-1].Started.After(completeFrom) {
+			completeFrom = r.Value[n-1].Started
+		}
+		h.Overview.Migrations = slices.DeleteFunc(r.Value, func(m api.Migration) bool { return m.Role != "source" })
+	}
+	for _, h := range c.Hosts {
 		if h.Problem != "" {
 			missing = append(missing, api.SilentHost{Host: h.Name, Problem: h.Problem})
 		}

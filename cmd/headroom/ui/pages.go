@@ -45,6 +45,7 @@ type clusterBody struct {
 	Moves    []moveLine
 	Pause    string // empty: migrations are not paused
 	Sleep    string // empty: no host is asleep
+	Closed   string // empty: no host is cordoned or drained
 	Wake     []link
 	NoDay    bool // the next day is to be shown, and no host has forecast it yet
 	Orders   []link
@@ -59,13 +60,14 @@ func (s *Server) showCluster(r *http.Request) (page, error) {
 }
 
 func newClusterBody(c *api.Cluster, chosen span, reach order.Reach, now time.Time) clusterBody {
-	all := story.ListHosts(c, now)
+	all := words.DescribeHosts(c, now)
 	shown, folded := chooseHosts(all)
 	body := clusterBody{Headline: story.NewHeadline(c, all, now), Span: chosen, Spans: []span{spanMinutes, spanDay}, Folded: folded,
 		Moves: listMoveLines(c, reach, now, 8), Pause: story.DescribePause(c.Pause, now)}
 	body.Problems, body.Mode = c.Problems, newModeSwitch(c, reach)
 	body.Links = newLinks(body.Headline.Choices, reach)
 	body.Sleep, body.Wake = story.DescribeSleep(all, now), offerWaking(reach, all)
+	body.Closed = story.DescribeClosed(all)
 	body.NoDay = chosen.Day && !foreseesDay(c)
 	for _, l := range []layout{wide, narrow} {
 		body.Charts = append(body.Charts, newClusterChart(l, shown, chosen, now))
@@ -204,6 +206,7 @@ func (s *Server) showVMs(r *http.Request) (page, error) {
 // hostBody is the page of one host.
 type hostBody struct {
 	Host   words.Host
+	Closed string // empty: it is neither cordoned nor drained
 	Charts []clusterChart
 	VMs    []vmLine
 	Moves  []moveLine
@@ -221,12 +224,12 @@ func (s *Server) showHost(r *http.Request) (page, error) {
 		return page{}, err
 	}
 	now, name := time.Now(), r.PathValue("host")
-	all := story.ListHosts(c, now)
+	all := words.DescribeHosts(c, now)
 	i := slices.IndexFunc(all, func(h words.Host) bool { return h.Name == name || h.ID == name })
 	if i < 0 {
 		return page{}, errors.Join(api.ErrNotFound, errors.New("there is no host "+name))
 	}
-	body := hostBody{Host: all[i], Span: chosen, Spans: []span{spanMinutes, spanDay}}
+	body := hostBody{Host: all[i], Closed: story.DescribeClosed(all[i : i+1]), Span: chosen, Spans: []span{spanMinutes, spanDay}}
 	reach, target := s.newReach(c), order.Arguments{Host: all[i].Name}
 	if slices.ContainsFunc(all, func(h words.Host) bool { return h.Name == all[i].Name && h.ID != all[i].ID }) && reach.IsRemote {
 		target.Host = all[i].ID

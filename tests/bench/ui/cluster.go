@@ -21,6 +21,7 @@ import (
 	"headroom/agent/peers"
 	"headroom/agent/records"
 	"headroom/agent/socket"
+	"headroom/internal/meshtest"
 	"headroom/mesh"
 	"headroom/planner"
 )
@@ -35,19 +36,12 @@ const (
 // hosts is a cluster whose hosts answer over TLS connections of their own. It is the
 // peers.Mesh of the host that is asked.
 type hosts struct {
-	peers.Mesh
+	*meshtest.Node
 	config    *tls.Config
 	client    *http.Client
 	addresses map[mesh.HostID]string
-	members   []mesh.Member
 	answer    func(ctx context.Context, from mesh.HostID, body []byte) ([]byte, error)
 }
-
-func (h *hosts) Self() mesh.HostID      { return askedHost }
-func (h *hosts) Members() []mesh.Member { return h.members }
-
-// Subscribe is called by peers.Cluster.Run.
-func (h *hosts) Subscribe(int) (<-chan mesh.Event, func()) { return nil, func() {} }
 
 // Handle keeps what answers other hosts that read.
 func (h *hosts) Handle(method string, fn func(context.Context, mesh.HostID, []byte) ([]byte, error)) {
@@ -76,7 +70,8 @@ func measureCluster(ctx context.Context, f *figures) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	h := &hosts{addresses: map[mesh.HostID]string{}, members: []mesh.Member{{ID: askedHost, Name: askedHost, Status: mesh.StatusAlive}}}
+	var network meshtest.Network
+	h := &hosts{Node: network.Add(askedHost), addresses: map[mesh.HostID]string{}}
 	if h.config, err = newCertificates(dir); err != nil {
 		return err
 	}
@@ -98,8 +93,8 @@ func measureCluster(ctx context.Context, f *figures) error {
 		if err != nil {
 			return err
 		}
-		m := mesh.Member{ID: mesh.HostID(fmt.Sprint(i)), Name: fmt.Sprintf("hv%d", i), Status: mesh.StatusAlive}
-		h.members, h.addresses[m.ID] = append(h.members, m), l.Addr().String()
+		peer := network.Add(fmt.Sprint("hv", i))
+		h.addresses[peer.Self()] = l.Addr().String()
 		go func() { _ = server.Serve(l) }() // until server.Close
 	}
 	client, stop, err := serve(dir, source)

@@ -7,9 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,6 +22,7 @@ import (
 	"headroom/agent/peers"
 	"headroom/agent/platform"
 	"headroom/agent/records"
+	"headroom/internal/meshtest"
 	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/room"
@@ -34,14 +33,11 @@ import (
 type Host struct {
 	*rooms.Service
 	Node *node.Node
-	// IsDown makes it unreachable.
-	IsDown atomic.Bool
+	Mesh *meshtest.Node
 	// Started receives each VM whose migration it starts.
 	Started chan planner.VMID
 
-	vms      []planner.VM
-	all      *[]*Host
-	handlers sync.Map
+	vms []planner.VM
 }
 
 // NewVM returns an idle VM.
@@ -54,9 +50,11 @@ func NewVM(name string, gib planner.MiB) planner.VM {
 // Start runs a host for each list of VMs, named hv1, hv2 and so on. Call it inside synctest.Test.
 func Start(t *testing.T, vmsByHost ...[]planner.VM) []*Host {
 	var all []*Host
+	var network meshtest.Network
 	for i, vms := range vmsByHost {
-		h := &Host{vms: vms, all: &all, Started: make(chan planner.VMID, 64)}
-		if err := h.open(fmt.Sprint("hv", i+1)); err != nil {
+		name := fmt.Sprint("hv", i+1)
+		h := &Host{vms: vms, Mesh: network.Add(name), Started: make(chan planner.VMID, 64)}
+		if err := h.open(name); err != nil {
 			t.Fatal(err)
 		}
 		all = append(all, h)
@@ -81,7 +79,7 @@ func (h *Host) open(name string) error {
 	policy := planner.DefaultPolicy()
 	policy.Mode = planner.ModeAuto
 	n := &node.Node{
-		ID: planner.HostID(name), Name: name, Mesh: mockMesh{host: h}, Journal: &historytest.Journal{}, Host: h.describe,
+		ID: planner.HostID(name), Name: name, Mesh: h.Mesh, Journal: &historytest.Journal{}, Host: h.describe,
 		Audit: records.Audit{Store: store}, Events: events.NewStream(), Logger: slog.New(slog.DiscardHandler), Round: 10 * time.Second,
 		Policy:         func() planner.Policy { return policy },
 		State:          func() planner.State { return planner.State{} },
@@ -97,14 +95,15 @@ func (h *Host) open(name string) error {
 		},
 	}
 	h.Node = n
-	var errs [4]error
+	var errs [5]error
 	n.Orders, errs[0] = orders.Open(n.Journal)
 	n.Migrations, errs[1] = records.LoadMigrations(store)
-	n.Hosts, errs[2] = hosts.Open(hosts.Options{Self: n.ID, Mesh: n.Mesh, Journal: n.Journal, WasRevoked: func(planner.HostID) bool { return false }})
+	n.Hosts, errs[2] = hosts.Open(hosts.Options{Self: n.ID, Name: name, Mesh: n.Mesh, Journal: n.Journal})
 	fits := func(context.Context, planner.Need) []string { return nil }
-	n.Cluster = peers.New(peers.Options{ID: n.ID, Name: name, Mesh: n.Mesh, Policy: n.Policy, Logger: n.Logger, Host: n.Host,
+	n.Cluster = peers.New(peers.Options{ID: n.ID, Name: name, Mesh: n.Mesh, Hosts: n.Hosts, Policy: n.Policy, Logger: n.Logger, Host: n.Host,
 		Events: n.Events, Orders: n.Orders, Offers: &records.Offers{Totals: records.NewTotals()}, CompareDisks: fits, CompareHardware: fits})
 	h.Service, errs[3] = rooms.New(n)
+	_, errs[4] = h.Mesh.PublishDigest(mesh.Digest{})
 	return errors.Join(errs[:]...)
 }
 
@@ -113,45 +112,3 @@ func (h *Host) describe() planner.Host {
 	return h.Complete(planner.Host{ID: h.Node.ID, Name: h.Node.Name, Capacity: planner.Capacity{CPU: 16, Memory: 64 << 10},
 		VMs: h.vms, Draining: isDraining, Complete: true, View: planner.ClusterView{Stable: true}})
 }
-
-// mockMesh connects a host to the others.
-type mockMesh struct {
-	peers.Mesh
-	host *Host
-}
-
-func (m mockMesh) Self() mesh.HostID                         { return mesh.HostID(m.host.Node.ID) }
-func (m mockMesh) Handle(method string, fn mesh.Handler)     { m.host.handlers.Store(method, fn) }
-func (m mockMesh) Subscribe(int) (<-chan mesh.Event, func()) { return nil, func() {} }
-
-func (m mockMesh) Members() (members []mesh.Member) {
-	for _, h := range *m.host.all {
-		member := mesh.Member{ID: mesh.HostID(h.Node.ID), Name: h.Node.Name, Status: mesh.StatusAlive, HasDigest: true}
-		if h.IsDown.Load() {
-			member.Status = mesh.StatusFailed
-		}
-		members = append(members, member)
-	}
-	return members
-}
-
-func (m mockMesh) Call(ctx context.Context, to mesh.HostID, method string, body []byte) ([]byte, error) {
-	for _, h := range *m.host.all {
-		if mesh.HostID(h.Node.ID) != to || h.IsDown.Load() {
-			continue
-		}
-		handler, ok := h.handlers.Load(method)
-		if !ok {
-			return nil, &mesh.RemoteError{Code: http.StatusNotFound}
-		}
-		answer, err := handler.(mesh.Handler)(ctx, m.Self(), body)
-		if err != nil {
-			return nil, &mesh.RemoteError{Code: http.StatusInternalServerError, Text: err.Error()}
-		}
-		return answer, nil
-	}
-	return nil, mesh.ErrUnreachable
-}
-
-// Forget makes the host behave like an older agent, which does not know a method.
-func (h *Host) Forget(method string) { h.handlers.Delete(method) }

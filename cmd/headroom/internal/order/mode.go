@@ -5,9 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"golang.org/x/sync/errgroup"
-
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/allhosts"
 )
 
 var setModeOrder = Order{
@@ -20,7 +19,6 @@ var setModeOrder = Order{
 
 // setModeOfAllHosts connects to each host itself. Its error names the hosts that were missed.
 func setModeOfAllHosts(ctx context.Context, c *api.Client, a Arguments) (string, error) {
-	const maxParallel = 32
 	if !c.IsRemote() {
 		return "", fmt.Errorf("%w: setting the mode of all hosts requires an operator certificate", api.ErrInvalid)
 	}
@@ -28,18 +26,12 @@ func setModeOfAllHosts(ctx context.Context, c *api.Client, a Arguments) (string,
 	if err != nil {
 		return "", err
 	}
-	missed := make([]error, len(members))
-	var calls errgroup.Group
-	calls.SetLimit(maxParallel)
-	for i, member := range members {
-		direct, _ := c.At(member.ID) // it is an operator's client
-		calls.Go(func() error {
-			if _, err := direct.SetMode(ctx, a.What); err != nil {
-				missed[i] = fmt.Errorf("the mode of %s is not set: %w", member.Name, err)
-			}
-			return nil
-		})
+	setMode := func(ctx context.Context, host *api.Client) (api.Mode, error) { return host.SetMode(ctx, a.What) }
+	var missed []error
+	for _, r := range allhosts.AskDirectly(ctx, c, allhosts.FromMembers(members), setMode) {
+		if r.Err != nil {
+			missed = append(missed, fmt.Errorf("the mode of %s is not set: %w", r.Name, r.Err))
+		}
 	}
-	_ = calls.Wait() // each host has its own error
 	return "All hosts are in mode " + a.What + ".", errors.Join(missed...)
 }

@@ -10,11 +10,6 @@ import (
 	"headroom/cmd/headroom/internal/words"
 )
 
-// ListHosts returns the hosts to show: all but those that have left.
-func ListHosts(c *api.Cluster, now time.Time) []words.Host {
-	return slices.DeleteFunc(words.DescribeHosts(c, now), func(h words.Host) bool { return h.Status == "left" })
-}
-
 // CountVMs returns how many VMs a cluster has, and whether they are simulated.
 func CountVMs(c *api.Cluster) (vms int, simulated bool) {
 	ids := map[string]bool{}
@@ -105,6 +100,25 @@ func DescribeSleep(hosts []words.Host, now time.Time) string {
 		return words.Count(len(asleep), "host") + " are asleep. The others wake them when they are needed."
 	}
 	return asleep[0].Name + " has been asleep since " + words.Clock(asleep[0].Sleep.Since, now) + ". The others wake it when it is needed."
+}
+
+// DescribeClosed returns a sentence on the hosts that an operator has cordoned or drained, or "" if there is none.
+func DescribeClosed(hosts []words.Host) string {
+	const maxNamed = 5
+	var clauses []string
+	for _, h := range hosts {
+		isForSleep := h.IsAsleep() || h.Overview != nil && h.Overview.ForSleep
+		if note := words.DescribeState(h.HostState()); note.Concern == words.Noted && !isForSleep {
+			clauses = append(clauses, h.Name+" is "+note.String())
+		}
+	}
+	switch {
+	case len(clauses) == 0:
+		return ""
+	case len(clauses) > maxNamed:
+		return words.Count(len(clauses), "host") + " are cordoned or drained."
+	}
+	return strings.Join(clauses, "; ") + "."
 }
 
 // TitleOf says in a few words what was decided.

@@ -3,6 +3,7 @@ package story
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"headroom/agent/api"
@@ -30,51 +31,77 @@ type Choice struct {
 // teller returns a headline about a host that has answered, if it has something to tell.
 type teller func(*api.Cluster, *words.Host, time.Time) (Headline, bool)
 
-// NewHeadline tells the most important thing of the cluster.
+// NewHeadline tells the most important thing of the cluster. What is a problem is decided by the agents' health
+// check: a critical one always comes first, and a warning unless a migration is forecast or running.
 func NewHeadline(c *api.Cluster, hosts []words.Host, now time.Time) Headline {
+	problems := ListAlerts(c)
+	activity, isActive := tellActivity(c, hosts, now)
+	switch {
+	case isActive && len(problems) > 0 && problems[0].Severity == api.SeverityCritical:
+		activity.Action = strings.TrimSpace(activity.Trouble + " " + activity.Action)
+		activity.Trouble = problems[0].Summary() + "."
+		return activity
+	case isActive:
+		return activity
+	case len(problems) > 0:
+		return Headline{Trouble: problems[0].Summary() + ".", Detail: "Remedy: " + problems[0].Remedy + "."}
+	}
+	return tellCalm(hosts, now)
+}
+
+// ListAlerts returns the problems that need attention, the most severe first.
+func ListAlerts(c *api.Cluster) []api.HealthProblem {
+	return slices.DeleteFunc(slices.Clone(c.Problems), func(p api.HealthProblem) bool { return !p.NeedsAttention() })
+}
+
+// DescribeAlerts names all problems that need attention in one line, or returns "".
+func DescribeAlerts(c *api.Cluster) string {
+	var codes []string
+	for _, p := range ListAlerts(c) {
+		codes = append(codes, p.Code)
+	}
+	if len(codes) == 0 {
+		return ""
+	}
+	count := words.Count(len(codes), "problem")
+	return count + " in `headroom health`: " + strings.Join(slices.Compact(codes), ", ")
+}
+
+// tellActivity tells what the planners foresee or do.
+func tellActivity(c *api.Cluster, hosts []words.Host, now time.Time) (Headline, bool) {
 	for _, tell := range []teller{tellContention, tellMigration, tellWaiting, tellStuck, tellPlan} {
 		for i := range hosts {
 			if hosts[i].Overview == nil {
 				continue
 			}
 			if h, ok := tell(c, &hosts[i], now); ok {
-				return h
+				return h, true
 			}
 		}
 	}
-	if h, ok := tellOverdue(hosts); ok {
-		return h
-	}
-	hosts = slices.DeleteFunc(slices.Clone(hosts), func(h words.Host) bool { return h.IsAsleep() })
-	quiet := 0
-	var name string
+	return Headline{}, false
+}
+
+// tellCalm speaks only for the hosts that have answered, and gives the state of those that should have.
+func tellCalm(hosts []words.Host, now time.Time) Headline {
+	var answered, missing []words.Host
 	for _, h := range hosts {
-		if h.Overview == nil {
-			quiet++
-			name = h.Name
+		if h.Overview != nil {
+			answered = append(answered, h)
+		} else if h.Concern.IsAlarm() {
+			missing = append(missing, h)
 		}
 	}
 	switch {
-	case quiet == 1:
-		return Headline{Trouble: name + " is unreachable.", Action: "The other hosts have enough capacity for their VMs.",
+	case len(missing) > 1:
+		return Headline{Trouble: words.Count(len(missing), "host") + " are unreachable.", Action: "The others have enough capacity for their VMs."}
+	case len(missing) == 1 && missing[0].Sleep != nil:
+		return Headline{Trouble: missing[0].Name + " failed to wake.", Action: "Power it on manually.", Detail: missing[0].Sleep.Problem + "."}
+	case len(missing) == 1:
+		return Headline{Trouble: missing[0].Name + " is unreachable.", Action: "The other hosts have enough capacity for their VMs.",
 			Detail: "The state of its VMs is unknown. headroom does not restart them on other hosts."}
-	case quiet > 1:
-		return Headline{Trouble: words.Count(quiet, "host") + " are unreachable.", Action: "The others have enough capacity for their VMs."}
 	}
-	if len(c.Problems) > 0 && c.Problems[0].Severity != api.SeverityInfo {
-		return Headline{Trouble: "The cluster has " + words.Count(len(c.Problems), "problem") + ".", Detail: c.Problems[0].Summary() + "."}
-	}
-	return Headline{Action: "All hosts have enough capacity for the forecast demand.", Detail: describeCalm(hosts, now)}
-}
-
-// tellOverdue tells of a sleeper that has not come back when it should have.
-func tellOverdue(hosts []words.Host) (Headline, bool) {
-	for _, h := range hosts {
-		if h.Sleep != nil && h.Sleep.Problem != "" {
-			return Headline{Trouble: h.Name + " failed to wake.", Action: "Power it on manually.", Detail: h.Sleep.Problem + "."}, true
-		}
-	}
-	return Headline{}, false
+	return Headline{Action: "All hosts have enough capacity for the forecast demand.", Detail: describeCalm(answered, now)}
 }
 
 func describeCalm(hosts []words.Host, now time.Time) string {
@@ -86,10 +113,12 @@ func describeCalm(hosts []words.Host, now time.Time) string {
 			return "If its VMs need more than expected, " + h.Name + " may become overloaded."
 		}
 	}
+	hosts = slices.DeleteFunc(slices.Clone(hosts), func(h words.Host) bool { return h.Overview.VMCount == 0 }) // they forecast nothing
 	if len(hosts) == 0 {
 		return ""
 	}
-	return "No overload is forecast " + words.CalmUntil(hosts[0].Overview, now) + ". If that changes, headroom plans a migration in advance."
+	shortest := slices.MinFunc(hosts, func(a, b words.Host) int { return words.ForecastEnd(a.Overview).Compare(words.ForecastEnd(b.Overview)) })
+	return "No overload is forecast " + words.CalmUntil(shortest.Overview, now) + ". If that changes, headroom plans a migration in advance."
 }
 
 // tellContention tells of a host for which nothing is done yet.

@@ -7,6 +7,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/story/storytest"
+	"headroom/cmd/headroom/internal/words"
 )
 
 var noon = storytest.Noon
@@ -28,6 +29,16 @@ func TestHeadline(t *testing.T) {
 			"All hosts have enough capacity for the forecast demand."},
 		{"a host does not wake", func(c *api.Cluster, _ *api.Overview) { storytest.PutToSleep(&c.Hosts[2]).Problem = "late" },
 			"hv3 failed to wake. Power it on manually."},
+		{"a host is in maintenance", func(c *api.Cluster, _ *api.Overview) {
+			c.Hosts[2].Overview, c.Hosts[2].State.Presence = nil, api.PresenceMaintenance
+		}, "All hosts have enough capacity for the forecast demand."},
+		{"a warning", func(c *api.Cluster, _ *api.Overview) {
+			c.Problems = []api.HealthProblem{{Severity: api.SeverityWarning, Text: "N+1 is not met"}}
+		}, "N+1 is not met."},
+		{"a critical problem during a migration", func(c *api.Cluster, o *api.Overview) {
+			c.Problems = []api.HealthProblem{{Severity: api.SeverityCritical, Text: "VM db runs twice"}}
+			o.Migrations = []api.Migration{{VMName: "web1", From: "hv2", To: "hv3"}}
+		}, "VM db runs twice. web1 is migrating from hv2 to hv3."},
 		{"a planned move", func(_ *api.Cluster, o *api.Overview) {
 			o.Contention = contention
 			o.Planned = []api.PlannedMove{{VMName: "web1", To: "hv3", StartAt: at.Add(-20 * time.Minute), ContentionAt: at}}
@@ -53,9 +64,17 @@ func TestHeadline(t *testing.T) {
 	} {
 		cluster := storytest.NewCluster(3)
 		c.change(cluster, cluster.Hosts[1].Overview)
-		h := NewHeadline(cluster, ListHosts(cluster, noon), noon)
+		h := NewHeadline(cluster, words.DescribeHosts(cluster, noon), noon)
 		if got := strings.TrimSpace(h.Trouble + " " + h.Action); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
+	}
+}
+
+func TestCalmLastsAsLongAsTheShortestForecast(t *testing.T) {
+	cluster := storytest.NewCluster(3)
+	cluster.Hosts[1].Overview.Day = api.Curve{}
+	if h := NewHeadline(cluster, words.DescribeHosts(cluster, noon), noon); !strings.Contains(h.Detail, "for the next 120 s") {
+		t.Errorf("the detail is %q", h.Detail)
 	}
 }

@@ -98,7 +98,7 @@ func (s *screen) renderTop() []string {
 		old := fmt.Sprintf("The agent has not answered since %s. This data is stale. %s", s.since.Local().Format("15:04:05"), s.problem)
 		return append(append(out, s.wrap(old, alarm, 3)...), "")
 	}
-	hosts := story.ListHosts(c, s.now)
+	hosts := words.DescribeHosts(c, s.now)
 	h := story.NewHeadline(c, hosts, s.now)
 	if h.Trouble != "" {
 		out = append(out, s.wrap(h.Trouble, alarm, 2)...)
@@ -107,6 +107,10 @@ func (s *screen) renderTop() []string {
 	if s.height >= 16 {
 		out = append(out, s.wrap(h.Detail, ansi.Style{}, 2)...)
 		out = append(out, s.wrap(story.DescribeSleep(hosts, s.now), ansi.Style{}, 1)...)
+		out = append(out, s.wrap(story.DescribeClosed(hosts), ansi.Style{}, 1)...)
+	}
+	if text := story.DescribeAlerts(c); text != "" {
+		out = append(out, s.fit(alarm, text))
 	}
 	if text := story.DescribePause(c.Pause, s.now); text != "" {
 		out = append(out, s.fit(alarm, text))

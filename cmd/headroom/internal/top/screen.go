@@ -103,7 +103,7 @@ func (s *screen) lines() []line {
 }
 
 func (s *screen) hostLines() []line {
-	hosts := story.ListHosts(s.cluster, s.now)
+	hosts := words.DescribeHosts(s.cluster, s.now)
 	slices.SortStableFunc(hosts, func(a, b words.Host) int {
 		switch {
 		case s.sortBy == sortName:

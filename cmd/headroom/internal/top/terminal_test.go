@@ -191,3 +191,20 @@ func TestOperatorOrdersTheChosenHost(t *testing.T) {
 		t.Errorf("the order for %s went to %q", chosen.host, got)
 	}
 }
+
+func TestProblemsAndCordonsAreVisibleDuringAMigration(t *testing.T) {
+	s := newScreen(3)
+	c := *s.cluster
+	c.Hosts[2].State = api.HostState{Presence: api.PresenceAlive, Admission: api.AdmissionCordoned, Reason: "ECC errors"}
+	c.Problems = []api.HealthProblem{
+		{Code: "vm_runs_twice", Severity: api.SeverityCritical, Text: "VM db runs on both hv1 and hv3"},
+		{Code: "clock_skew", Severity: api.SeverityWarning},
+	}
+	s.Update(clusterMsg{cluster: c, at: noon})
+	text := ansi.Strip(s.render())
+	for _, want := range []string{"runs on both", "clock_skew", "hv3 is cordoned (ECC errors)"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("the screen lacks %q:\n%s", want, text)
+		}
+	}
+}

@@ -61,10 +61,12 @@ func DescribeHosts(c *api.Cluster, now time.Time) []Host {
 		case h.IsAsleep():
 			h.Notes = []Note{describeSleep(h.Sleep, now)}
 			h.Absence = cmp.Or(h.Notes[0].Detail, "powered off until it is needed")
+		case v == nil && !h.HostState().CanAnswer():
+			h.Notes, h.Absence = []Note{DescribeState(h.HostState())}, h.Problem
 		case v == nil:
 			h.Notes, h.Absence = []Note{{Silent, "unreachable", h.Problem}}, h.Problem
 		default:
-			h.Notes = slices.Concat(describeContention(v, now), leaving[h.Name], arriving[h.Name], describeUnusual(v))
+			h.Notes = slices.Concat(describeContention(v, now), leaving[h.Name], arriving[h.Name], describeUnusual(v, h.HostState()))
 		}
 		if len(h.Notes) == 0 {
 			h.State = "OK " + CalmUntil(h.Overview, now)
@@ -89,11 +91,14 @@ func describeSleep(s *api.Sleeper, now time.Time) Note {
 	return Note{Noted, "asleep since " + Clock(s.Since, now), ""}
 }
 
-// CountAlive says how many hosts are alive, and how many sleep.
+// CountAlive says how many hosts are alive, and how many are deliberately off.
 func CountAlive(m api.MeshStatus) string {
 	text := fmt.Sprintf("%d of %d hosts alive", m.Alive, m.Members)
 	if m.Asleep > 0 {
 		text += fmt.Sprintf(", %d asleep", m.Asleep)
+	}
+	if m.InMaintenance > 0 {
+		text += fmt.Sprintf(", %d in maintenance", m.InMaintenance)
 	}
 	return text
 }
@@ -145,16 +150,17 @@ func describeMoves(c *api.Cluster, now time.Time) (leaving, arriving map[string]
 }
 
 // describeUnusual returns the notes of the concern Noted.
-func describeUnusual(v *api.Overview) (notes []Note) {
+func describeUnusual(v *api.Overview, state api.HostState) (notes []Note) {
 	add := func(text, detail string) { notes = append(notes, Note{Noted, text, detail}) }
 	switch {
 	case v.ForSleep:
 		add("going to sleep", "")
-	case v.Draining && v.VMCount == 0:
-		add("drained and empty", "")
-	case v.Draining:
-		add("draining", "")
-	case v.EmptyBy != nil:
+	case state.IsDraining() && v.VMCount == 0:
+		add("drained and empty", state.Reason)
+	case state.Admission != api.AdmissionOpen:
+		add(string(state.Admission), state.Reason)
+	}
+	if v.EmptyBy != nil && !state.IsDraining() {
 		add("drain planned", "to be empty by "+v.EmptyBy.Local().Format("Mon 2 Jan 15:04"))
 	}
 	for _, d := range v.Waiting {
@@ -178,19 +184,26 @@ func MayBeShort(v *api.Overview) bool {
 	return slices.ContainsFunc(slices.Concat(v.Soon.P90, v.Day.P90), func(cores *float64) bool { return cores != nil && *cores > v.UsableCores })
 }
 
+// ForecastEnd returns the end of the host's longest forecast, or zero if it has none.
+func ForecastEnd(v *api.Overview) time.Time {
+	for _, c := range []api.Curve{v.Day, v.Soon} {
+		if len(c.Cores) > 0 {
+			return c.From.Add(time.Duration(float64(len(c.Cores)) * c.StepS * float64(time.Second)))
+		}
+	}
+	return time.Time{}
+}
+
 // CalmUntil says how far the host's forecasts look.
 func CalmUntil(v *api.Overview, now time.Time) string {
-	for _, c := range []api.Curve{v.Day, v.Soon} {
-		if len(c.Cores) == 0 {
-			continue
-		}
-		end := c.From.Add(time.Duration(float64(len(c.Cores)) * c.StepS * float64(time.Second)))
-		if d := end.Sub(now); d < 10*time.Minute {
-			return fmt.Sprintf("for the next %.0f s", d.Round(10*time.Second).Seconds())
-		}
-		return "until " + Clock(end, now)
+	end := ForecastEnd(v)
+	if end.IsZero() {
+		return "now"
 	}
-	return "now"
+	if d := end.Sub(now); d < 10*time.Minute {
+		return fmt.Sprintf("for the next %.0f s", d.Round(10*time.Second).Seconds())
+	}
+	return "until " + Clock(end, now)
 }
 
 // Peak returns the highest demand that a host's VMs are forecast to have in the next minutes (P90), or nil.

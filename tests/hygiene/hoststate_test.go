@@ -1,0 +1,44 @@
+package hygiene
+
+import (
+	"go/types"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// gossipFields cannot tell a stopped agent from a host that is in maintenance or has departed.
+var gossipFields = []string{"headroom/mesh.Member.Status", "headroom/mesh.Tags.Draining", "headroom/mesh.Tags.Cordoned",
+	"headroom/agent/api.Member.Status", "headroom/agent/api.ClusterHost.Status"}
+
+// gossipReaders are the inventory, the mocks, and the code that only passes the status on.
+var gossipReaders = []string{"mesh", "agent/internal/hosts", "agent/api/hoststate.go",
+	"tests", "internal/meshtest", "cmd/headroom/internal/story/storytest",
+	"agent/serfrpc", "agent/socket/metrics.go", "cmd/headroom/members.go"}
+
+func TestOnlyTheInventoryInterpretsGossip(t *testing.T) {
+	for _, p := range loadPackages(t) {
+		for expression, selection := range p.TypesInfo.Selections {
+			position := fset.Position(expression.Pos())
+			file := folderOf(p) + "/" + filepath.Base(position.Filename)
+			field := strings.TrimPrefix(findOwner(selection).String(), "*") + "." + expression.Sel.Name
+			mayRead := slices.ContainsFunc(gossipReaders, func(place string) bool { return isWithin(file, place) })
+			if slices.Contains(gossipFields, field) && !mayRead {
+				t.Errorf("%s:%d uses %s: use the host's api.HostState", file, position.Line, field)
+			}
+		}
+	}
+}
+
+// findOwner returns the type that declares a selected field, which may be an embedded one.
+func findOwner(selection *types.Selection) types.Type {
+	owner, path := selection.Recv(), selection.Index()
+	for _, i := range path[:len(path)-1] {
+		if pointer, ok := owner.Underlying().(*types.Pointer); ok {
+			owner = pointer.Elem()
+		}
+		owner = owner.Underlying().(*types.Struct).Field(i).Type()
+	}
+	return owner
+}
