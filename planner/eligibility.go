@@ -25,7 +25,7 @@ func (r *Round) vmRefusals(vm *VM, c *candidate) []Refusal {
 	if pin := vm.Policy.Pin; pin == PinHere || pin != "" && namesHost(pin, r.h.ID, r.h.Name) {
 		out = append(out, refuse(RefusePinned, "is pinned to this host"))
 	}
-	if o, ok := r.State.answerFor(vm.ID); ok && !o.Approve {
+	if o, ok := r.State.answerFor(vm.ID); ok && !o.Approve && c.cause() != CauseDrain { // an operator's drain overrides a rejection
 		out = append(out, refuse(RefuseRejected, "an operator rejected the migration until %s", o.Until.UTC().Format("2006-01-02 15:04:05 MST")))
 	}
 	out = append(out, r.h.Learned.restOf(vm.ID, "", r.now, r.p)...)

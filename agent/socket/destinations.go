@@ -7,11 +7,9 @@ import (
 	"strings"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/hosts"
 	"headroom/planner"
 )
-
-// maxCheckedHosts is how many hosts are asked whether they take a VM that an operator moves.
-const maxCheckedHosts = 64
 
 // Destinations says where a VM could go now, and what stands in the way. It starts nothing.
 // The hosts check the same as before a migration that an operator wants.
@@ -25,17 +23,16 @@ func (s *Source) Destinations(ctx context.Context, name string) (api.Destination
 	out := api.Destinations{VM: string(vm.ID), Name: vm.Name, Obstacles: newObstacles(vm.MigrationRefusals()), Hosts: []api.Destination{}}
 	out.Method = string(vm.Method)
 	var alive []planner.HostID
-	for _, p := range s.opts.Cluster.List() {
-		switch {
-		case p.Alive && len(alive) < maxCheckedHosts:
-			alive = append(alive, p.ID)
-		case !p.Alive:
-			obstacles := newObstacles([]planner.Refusal{{Kind: planner.RefuseUnreachable, Text: "the host is not alive"}})
-			if why := s.explainSleep(string(p.ID)); why != "" {
-				obstacles[0].Text, obstacles[0].Fix = why, "" // the text says what to do
-			}
-			out.Hosts = append(out.Hosts, api.Destination{Host: p.Name, Obstacles: obstacles})
+	for _, h := range hosts.FilterPeers(s.opts.Cluster.ListHosts(), hosts.Host.IsMember) {
+		if h.CanAnswer() {
+			alive = append(alive, h.ID)
+			continue
 		}
+		obstacle := api.Obstacle{Kind: string(planner.RefuseUnreachable), Text: hosts.ExplainAbsence(h).Error()}
+		if h.Presence == api.PresenceUnreachable {
+			obstacle.Fix = fixes[planner.RefuseUnreachable]
+		}
+		out.Hosts = append(out.Hosts, api.Destination{Host: h.Name, Obstacles: []api.Obstacle{obstacle}})
 	}
 	need := planner.NeedOf(vm, host)
 	need.Drain, need.Operator, need.Tentative = true, true, true

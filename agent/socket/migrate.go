@@ -146,9 +146,13 @@ func (s *Source) migrateOffline(ctx context.Context, guest planner.VM, candidate
 // startMigration migrates a guest to one of the accepting hosts, or reports the refusals in the offers.
 func (s *Source) startMigration(ctx context.Context, vm planner.VM, accepted []planner.HostID, offers []planner.Offer) (api.MigrateReply, error) {
 	if len(accepted) == 0 {
+		const maxNamed = 16
 		var refusals []string
-		for _, o := range offers {
+		for _, o := range offers[:min(len(offers), maxNamed)] {
 			refusals = append(refusals, s.hostName(o.Host)+": "+records.JoinRefusals(o.Refusals))
+		}
+		if len(offers) > maxNamed {
+			refusals = append(refusals, fmt.Sprintf("`headroom doctor VM` lists the other %d hosts", len(offers)-maxNamed))
 		}
 		return api.MigrateReply{}, fmt.Errorf("VM %s: %w: no host accepts it: %s", vm.Name, api.ErrConflict, strings.Join(refusals, "; "))
 	}
@@ -161,7 +165,7 @@ func (s *Source) startMigration(ctx context.Context, vm planner.VM, accepted []p
 		Bytes: forecast.Bytes, CopyS: api.Seconds(forecast.CopyTime)}, nil
 }
 
-// findDestinations returns the host of the given name or ID, or some live peers if to
+// findDestinations returns the host of the given name or ID, or all live peers if to
 // is empty.
 func (s *Source) findDestinations(to string) ([]planner.HostID, error) {
 	var out []planner.HostID
@@ -169,9 +173,7 @@ func (s *Source) findDestinations(to string) ([]planner.HostID, error) {
 		if !p.Alive || (to != "" && p.Name != to && string(p.ID) != to) {
 			continue
 		}
-		if out = append(out, p.ID); len(out) == maxCheckedHosts {
-			break
-		}
+		out = append(out, p.ID)
 	}
 	switch {
 	case s.opts.Mesh == nil:

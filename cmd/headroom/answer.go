@@ -24,7 +24,7 @@ func (c *answerCmd) newCommand() *cobra.Command {
 decision, or the name of a VM for the latest decision about it. Migrations wait for approval
 when the agent runs in mode approve. "headroom plan" lists the planned ones.
 
-The VM stays on this host for planner.rejection_holds, even if the host is drained. That
+The VM stays on this host for planner.rejection_holds, unless you drain the host. That
 period starts now or, for a planned migration, at the forecast start of the contention.
 Meanwhile the agent may propose to move another VM.`,
 		Example: "  headroom decisions\n  headroom reject 1789041600000000000\n  headroom reject web1",

@@ -1,6 +1,10 @@
 package room
 
-import "headroom/planner"
+import (
+	"slices"
+
+	"headroom/planner"
+)
 
 // Whether a host has the processor and the disks of a VM, only that host can say. So a packing first takes
 // each host to have them, and then asks those that it has chosen.
@@ -36,12 +40,14 @@ func (q Question) key() pair { return pair{q.VM.Need.VM, q.Host, q.MayShare} }
 type answers struct {
 	compare Comparer
 	known   map[pair]string
+	// wasRefused has the VMs that any host has refused.
+	wasRefused map[planner.VMID]bool
 	// isFinal says that no more is asked. A host then takes only the VMs that it has said yes to.
 	isFinal bool
 }
 
 func (c *Cluster) newAnswers() *answers {
-	return &answers{compare: c.compare, known: map[pair]string{}}
+	return &answers{compare: c.compare, known: map[pair]string{}, wasRefused: map[planner.VMID]bool{}}
 }
 
 // whyRefused says why a host cannot run a VM, as far as that is known.
@@ -51,6 +57,14 @@ func (a *answers) whyRefused(q Question) string {
 		return "was not asked, as too many hosts have refused"
 	}
 	return why
+}
+
+// isUnasked reports whether the search has ended without a host's answer about any VM of a unit.
+func (a *answers) isUnasked(u *unit, h *host) bool {
+	return a.isFinal && !slices.ContainsFunc(u.vms, func(vm *VM) bool {
+		_, isKnown := a.known[Question{vm, h.ID, u.mayShare}.key()]
+		return isKnown
+	})
 }
 
 // askUnanswered puts those of some questions that have no answer yet.
@@ -66,6 +80,9 @@ func (a *answers) askUnanswered(questions []Question) {
 	}
 	for i, why := range a.compare(open) {
 		a.known[open[i].key()] = why
+		if why != "" {
+			a.wasRefused[open[i].VM.Need.VM] = true
+		}
 	}
 }
 
@@ -86,7 +103,7 @@ func (a *answers) settlePackings(n int, pack func(i int) *packing) []*packing {
 			}
 			out[i], isSettled = pack(i), false
 			if a.compare != nil {
-				questions = append(questions, out[i].listQuestions(round > 0)...)
+				questions = append(questions, out[i].listQuestions(round)...)
 			}
 		}
 		if isSettled || a.isFinal {
@@ -113,18 +130,33 @@ func (a *answers) refusesAny(p *packing) bool {
 }
 
 // listQuestions returns those about the moves of a packing. Where a host has refused one before, others may as
-// well: with isWide it asks more hosts about each VM, so that the next try is the last.
-func (p *packing) listQuestions(isWide bool) (out []Question) {
-	const wideHosts = 16
+// well: after the first round it asks more hosts about each VM, so that the next try is the last.
+func (p *packing) listQuestions(round int) (out []Question) {
 	for _, u := range p.units {
 		for _, vm := range u.vms {
 			if to := p.to[u]; to != nil {
 				out = append(out, Question{vm, to.ID, u.mayShare})
 			}
-			for i := 0; isWide && u.stays == "" && i < min(len(p.hosts), wideHosts); i++ {
-				out = append(out, Question{vm, p.hosts[i].ID, u.mayShare})
+			for _, h := range p.hosts[:p.countHostsToAsk(u, vm, round)] {
+				out = append(out, Question{vm, h.ID, u.mayShare})
 			}
 		}
 	}
 	return out
+}
+
+// countHostsToAsk returns how many of the best hosts are asked about a VM in a round. For a refused VM that has
+// no confirmed destination it grows, and covers 4,096 hosts before the last round.
+func (p *packing) countHostsToAsk(u *unit, vm *VM, round int) int {
+	const firstHosts = 16
+	if round == 0 || u.stays != "" {
+		return 0
+	}
+	count := firstHosts
+	if to := p.to[u]; to != nil && p.answers.wasRefused[vm.Need.VM] {
+		if _, isConfirmed := p.answers.known[Question{vm, to.ID, u.mayShare}.key()]; !isConfirmed {
+			count <<= 2 * (round - 1)
+		}
+	}
+	return min(count, len(p.hosts))
 }

@@ -215,7 +215,10 @@ func (p *packing) listRefusals(u *unit, hosts []*host) string {
 		}
 		parts = append(parts, h.Name+": "+why)
 	}
-	if more := len(hosts) - len(parts); more > 0 {
+	others := hosts[len(parts):]
+	if slices.ContainsFunc(others, func(h *host) bool { return h.Closed == "" && p.answers.isUnasked(u, h) }) {
+		parts = append(parts, fmt.Sprintf("not all of the other %d were asked", len(others)))
+	} else if more := len(others); more > 0 {
 		parts = append(parts, fmt.Sprintf("the other %d refuse too", more))
 	}
 	return strings.Join(parts, "; ")

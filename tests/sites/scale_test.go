@@ -1,0 +1,85 @@
+package sites
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/tests/require"
+)
+
+// newQuietHost returns a host of 32 cores and 128 GiB with equal, quiet VMs.
+func newQuietHost(number, vms int, gibEach float64) HostSpec {
+	h := HostSpec{Name: fmt.Sprintf("hv%02d", number), Cores: 32, GiB: 128}
+	for i := range vms {
+		h.VMs = append(h.VMs, VMSpec{Name: fmt.Sprintf("vm%02d-%d", number, i), VCPUs: 2, GiB: gibEach, Cores: 0.2})
+	}
+	return h
+}
+
+func TestSearchesReachTheOnlyCompatibleHost(t *testing.T) {
+	require.Time(t)
+	const count = 66
+	Run(t, "advise", func(s *Site) {
+		source := s.AddHost(newQuietHost(1, 0, 0))
+		for _, name := range []string{"migrated", "drained"} {
+			source.AddVM(VMSpec{Name: name, VCPUs: 2, GiB: 4, Cores: 0.2, NeedsNewCPU: true})
+		}
+		s.WarmUp()
+		for i := 2; i < count; i++ {
+			old := newQuietHost(i, 0, 0)
+			old.IsOld = true
+			s.AddHost(old)
+		}
+		compatible := s.AddHost(newQuietHost(count, 1, 32)) // the fullest, and the last by name
+		time.Sleep(11 * time.Second)
+		if plan := source.AskDryRun(""); !plan.Fits {
+			s.T.Errorf("the dry run says %s", formatJSON(plan.Moves))
+		}
+		if loss := source.AskLoss(); !loss.Fits {
+			s.T.Errorf("capacity says %s", formatJSON(loss))
+		}
+		if listed := Ask[api.Destinations](source, "GET /vms/migrated/destinations", nil).Hosts; len(listed) != count-1 {
+			s.T.Errorf("%d of %d peers are listed", len(listed), count-1)
+		}
+		Ask[api.MigrateReply](source, "POST /vms/migrated/migrate", api.MigrateRequest{})
+		if source.Drain(api.DrainRequest{}); s.Where("drained") != compatible.Name {
+			s.T.Errorf("the drain leaves the VM on %s", s.Where("drained"))
+		}
+	})
+}
+
+// awaitAdvice overloads a new host beside two empty ones, and returns it with the VM that it advises migrating.
+func (s *Site) awaitAdvice() (source *Host, vm string) {
+	source = s.AddHost(newHost("hv1", newVM("a", 4, 6), newVM("b", 4, 6), newVM("c", 4, 6)))
+	s.AddHost(newHost("hv2"))
+	s.AddHost(newHost("hv3"))
+	isAdvised := func() bool {
+		for _, p := range Ask[api.Health](source, "GET /health", nil).Problems {
+			if p.Code == "advice_waiting" {
+				_, vm, _ = strings.Cut(p.Text, "migrating ")
+			}
+		}
+		return vm != ""
+	}
+	if !s.Await(20*time.Minute, isAdvised) {
+		s.T.Fatal("nothing is advised")
+	}
+	return source, vm
+}
+
+func TestRejectedAdviceBlocksNoDrain(t *testing.T) {
+	Run(t, "advise", func(s *Site) {
+		source, vm := s.awaitAdvice()
+		Ask[api.AnswerReply](source, "POST /decisions/"+vm+"/reject", nil)
+		time.Sleep(time.Minute)
+		if plan := source.AskDryRun(""); !plan.Fits {
+			s.T.Errorf("the dry run says %s", formatJSON(plan.Moves))
+		}
+		if drain := source.Drain(api.DrainRequest{}); !drain.Done() {
+			s.T.Errorf("the drain is stuck: %s", s.DescribeLayout())
+		}
+	})
+}
