@@ -176,7 +176,8 @@ func (a *Agent) describeForHealth() health.HostFacts {
 		"planner.waive_n_plus_1":    fmt.Sprint(settings.Planner.WaivesFailover),
 	}}
 	if !settings.Planner.WaivesFailover {
-		facts.UnprotectedVMs, _ = a.rooms.CountHomeless() // 0 while it is unknown
+		count, _ := a.rooms.CountUnprotected() // 0 while it is unknown
+		facts.UnprotectedVMs = count.Short + count.Tied
 	}
 	if len(now.Host.Missing) > 0 { // the list of VMs may be outdated
 		return facts

@@ -43,6 +43,9 @@ const (
 	patientBackoffs = 30
 	// weighedPeers is against how many of the emptiest peers each VM is weighed by gossip.
 	weighedPeers = 8
+	// Of many equally full hosts, leastSenders go first, or one for each emptier peer. Each of them checks N+1
+	// for the whole cluster.
+	leastSenders = 8
 )
 
 // evenRefused stands for the host in the back-off of a VM that no host took for evenness. Other
@@ -214,10 +217,23 @@ func (r *Round) whyEvennessWaits(e *evenness, fullest *Peer) string {
 		return fmt.Sprintf("load balancing starts once the imbalance has lasted for %s", lasts)
 	case fullest.Use.MemoryShare() > r.use.MemoryShare()+sameFullness && r.now.Sub(u.FullestSince) < patientBackoffs*r.p.RefusalBackoff:
 		return r.hostName(fullest.ID) + " is fuller and goes first"
+	case r.countPeersAhead(e) >= max(leastSenders, len(e.emptier)) && r.now.Sub(u.FullestSince) < patientBackoffs*r.p.RefusalBackoff:
+		return "other hosts are as full and go first"
 	case !slices.ContainsFunc(e.emptier, isOpen):
 		return "a VM is migrating there"
 	}
 	return ""
+}
+
+// countPeersAhead counts the peers with lower IDs that are as full as this host, in memory and in cores.
+func (r *Round) countPeersAhead(e *evenness) (count int) {
+	for _, p := range e.all {
+		isAsFull := p.Use.MemoryShare() >= r.use.MemoryShare()-sameFullness && !r.hasMoreCoresInUse(p.Use)
+		if p.Use.Spreads && isAsFull && p.ID < r.h.ID {
+			count++
+		}
+	}
+	return count
 }
 
 // assignEvenness notes the peer at which a candidate gains most for evenness, by gossip.

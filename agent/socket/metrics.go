@@ -158,8 +158,8 @@ func (c *collector) collectCluster(gauge emitFunc) {
 		gauge(descSlots, float64(s.Free), s.Class)
 	}
 	if rooms := c.source.opts.Rooms; rooms != nil {
-		if n, isKnown := rooms.CountHomeless(); isKnown {
-			gauge(descHomeless, float64(n))
+		if count, isKnown := rooms.CountUnprotected(); isKnown {
+			gauge(descHomeless, float64(count.Short+count.Tied))
 		}
 	}
 	gauge(descOrphans, float64(len(c.source.Orphans())))

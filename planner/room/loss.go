@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"headroom/planner"
+	"headroom/planner/hostname"
 	"headroom/planner/internal/risk"
 )
 
@@ -160,17 +161,51 @@ func (l *Loss) isWorseThan(other *Loss) bool {
 // CountHomeless returns how many VMs of a host would find no place without it. Only that host, and those
 // that are to be drained, must have told their profiles.
 func (c *Cluster) CountHomeless(id planner.HostID) (n int) {
+	short, tied := c.CountUnprotected(id)
+	return short + tied
+}
+
+// CountUnprotected splits CountHomeless into the VMs that lack a suitable host, and those that their own rules or
+// devices tie to this one.
+func (c *Cluster) CountUnprotected(id planner.HostID) (short, tied int) {
 	c = c.withoutExpected(isAnyHold)
+	lost := c.findHost(id)
+	if lost == nil {
+		return 0, 0
+	}
 	var cases []lossCase
 	for _, away := range c.listAwaySets(horizon) {
-		if h := c.findHost(id); h != nil {
-			cases = append(cases, lossCase{[]*host{h}, away})
+		cases = append(cases, lossCase{[]*host{lost}, away})
+	}
+	for _, p := range c.packLosses(cases, c.newAnswers()) {
+		shortInCase, tiedInCase := 0, 0
+		for _, u := range p.units {
+			switch {
+			case u.from != lost || p.to[u] != nil:
+			case u.stays != "" || slices.ContainsFunc(u.needs, lost.isOnlyHostOf):
+				tiedInCase += len(u.vms)
+			default:
+				shortInCase += len(u.vms)
+			}
+		}
+		short, tied = max(short, shortInCase), max(tied, tiedInCase)
+	}
+	return short, tied
+}
+
+// isOnlyHostOf reports whether the pin or the mandatory host rules of one of its VMs allow no other host.
+func (h *host) isOnlyHostOf(n *planner.Need) bool {
+	isOther := func(word string) bool { return !strings.EqualFold(word, string(h.ID)) && !hostname.Same(word, h.Name) }
+	if n.Pin != "" {
+		return n.Pin == planner.PinHere || !isOther(n.Pin)
+	}
+	var allowed []string
+	for _, rule := range n.Hosts {
+		if rule.Level == planner.HostMust {
+			allowed = append(allowed, rule.Host)
 		}
 	}
-	for i, p := range c.packLosses(cases, c.newAnswers()) {
-		n = max(n, countHomeless(cases[i].newLoss(p).Moves))
-	}
-	return n
+	return len(allowed) > 0 && !slices.ContainsFunc(allowed, isOther)
 }
 
 func countHomeless(moves []Move) (n int) {

@@ -2,6 +2,7 @@ package sites
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -80,6 +81,34 @@ func TestRejectedAdviceBlocksNoDrain(t *testing.T) {
 		}
 		if drain := source.Drain(api.DrainRequest{}); !drain.Done() {
 			s.T.Errorf("the drain is stuck: %s", s.DescribeLayout())
+		}
+	})
+}
+
+func TestBalancingContinuesWhileOneLibvirtdIsStopped(t *testing.T) {
+	require.Time(t)
+	Run(t, "auto", func(s *Site) {
+		for i, vms := range []int{5, 0, 1, 1} {
+			s.AddHost(newQuietHost(i+1, vms, 16))
+		}
+		s.WarmUp()
+		s.World.SetDown("hv04", true)
+		if !s.Await(30*time.Minute, func() bool { return len(s.Hosts[1].ListVMs()) > 0 }) {
+			s.T.Errorf("nothing migrates: %s", Ask[api.List[api.Decision]](s.Hosts[0], "GET /decisions", nil).Items[0].Reason)
+		}
+	})
+}
+
+func TestEquallyFullHostsTakeTurns(t *testing.T) {
+	require.Time(t)
+	Run(t, "advise", func(s *Site) {
+		for i := range 10 {
+			s.AddHost(newQuietHost(i+1, 2, 24))
+		}
+		empty := s.AddHost(newQuietHost(11, 0, 0))
+		time.Sleep(15 * time.Minute)
+		if codes := empty.listProblemCodes(); !slices.Equal(codes, slices.Repeat([]string{"advice_waiting"}, 8)) {
+			s.T.Errorf("the problems are %v, want the advice of eight hosts", codes)
 		}
 	})
 }

@@ -1,7 +1,6 @@
 package capacity
 
 import (
-	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
@@ -19,10 +18,8 @@ const (
 	// slowly: they are kept for half as long as the agent has run, and for exampleTime at most.
 	surveyRounds = 30
 	exampleTime  = time.Hour
-	// exampleHosts are drawn at random and asked for examples. surveyedHosts are asked for the metric, drawn
-	// from the emptier half. Each host does both, so neither what it asks nor what it is asked may grow with the cluster.
-	exampleHosts  = 8
-	surveyedHosts = 64
+	// exampleHosts are drawn at random and asked for examples.
+	exampleHosts = 8
 	// keepFactor says how long an answer about the capacity is kept: that many times as long as it
 	// took. So users who may only look cannot keep the cluster busy.
 	keepFactor = 4
@@ -112,39 +109,6 @@ func listHomeless(moves []room.Move) []api.HomelessVM {
 		}
 	}
 	return out
-}
-
-// homelessCount is the result of a survey, and the number of live peers at its time.
-type homelessCount struct{ vms, peers int }
-
-// CountHomeless returns how many VMs of this host would find no place without it, as of the last survey.
-// A shortage is unknown again once a host has joined or returned.
-func (s *Checker) CountHomeless() (n int, isKnown bool) {
-	if known := s.homeless.Load(); known != nil && (known.vms == 0 || len(s.node.Hosts.ListLivePeers()) <= known.peers) {
-		return known.vms, true
-	}
-	return 0, false
-}
-
-// surveyPeers renews the examples and the count of CountHomeless.
-func (s *Checker) surveyPeers(ctx context.Context) {
-	if _, err := s.FindExamples(ctx, min(exampleTime, time.Since(s.began)/2)); err != nil || s.node.Mesh == nil {
-		return
-	}
-	peers := s.node.Hosts.ListLivePeers()
-	livePeers := len(peers)
-	slices.SortFunc(peers, func(a, b hosts.Host) int { return cmp.Compare(a.Gossip.Digest.Pressure, b.Gossip.Digest.Pressure) })
-	peers = drawPeers(peers[:min(len(peers), max(surveyedHosts, len(peers)/2))], surveyedHosts)
-	ctx, cancel := context.WithTimeout(ctx, survey.CompareTime)
-	defer cancel()
-	g, err := s.survey.Gather(ctx, peers, room.Query{OfLeaving: true, Devices: true})
-	n := s.survey.NewComparer(&g, nil).NewCluster(ctx).CountHomeless(s.node.ID)
-	// A host that gave no answer may have the room.
-	if err != nil || !slices.ContainsFunc(g.Sheets, s.node.IsOwn) || n > 0 && len(g.Unreachable) > 0 {
-		s.homeless.Store(nil)
-		return
-	}
-	s.homeless.Store(&homelessCount{vms: n, peers: livePeers})
 }
 
 // drawPeers returns at most n random ones. It changes their order.

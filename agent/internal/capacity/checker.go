@@ -19,7 +19,9 @@ type Checker struct {
 	began  time.Time
 
 	examples atomic.Pointer[datedExamples]
-	homeless atomic.Pointer[homelessCount] // nil: not known
+	ownLoss  atomic.Pointer[ownLoss] // nil: not known
+	verdicts verdictCache
+	missing  missingReports
 
 	checking node.Semaphore
 	// capacity is the last answer, which is reused until capacityUntil. Both are guarded by checking.
@@ -32,7 +34,7 @@ func New(n *node.Node, surveyor *survey.Surveyor) *Checker {
 	return &Checker{node: n, survey: surveyor, began: time.Now(), checking: make(node.Semaphore, 1)}
 }
 
-// Run keeps the results of CountHomeless and CountSlots current until ctx ends.
+// Run keeps the results of CountUnprotected and CountSlots current until ctx ends.
 func (s *Checker) Run(ctx context.Context) {
 	node.RepeatWork(ctx, 2*s.node.Round, surveyRounds*s.node.Round, s.surveyPeers)
 }

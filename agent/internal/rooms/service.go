@@ -44,7 +44,7 @@ var _ api.RoomSource = (*Service)(nil)
 func New(n *node.Node) (s *Service, err error) {
 	s = &Service{node: n, Inventory: n.Hosts}
 	s.zoneConflicts.Store(&map[planner.VMID]string{})
-	s.Surveyor = survey.New(n, s.buildReport)
+	s.Surveyor = survey.New(n, s.buildReport, s.buildDegradedReport)
 	s.Checker = capacity.New(n, s.Surveyor)
 	if s.Keeper, err = reservations.Open(n, s.Surveyor); err != nil {
 		return nil, err
@@ -97,6 +97,19 @@ func (s *Service) buildReport() (*room.Sheet, error) {
 	sheet := room.NewSheet(h, holds, s.node.Policy(), now)
 	sheet.Power = s.node.DescribePower()
 	s.Drainer.AddToReport(sheet)
+	return sheet, nil
+}
+
+// buildDegradedReport is buildReport, but a host that lacks data reports its last known VMs, and is closed to others.
+func (s *Service) buildDegradedReport() (*room.Sheet, error) {
+	now := time.Now()
+	h, holds := s.HostWithHolds(now)
+	if len(h.Missing) == 0 || len(h.VMs) == 0 { // it may never have listed its VMs
+		return s.buildReport()
+	}
+	sheet := room.NewSheet(h, holds, s.node.Policy(), now)
+	s.Drainer.AddToReport(sheet)
+	sheet.Closed = "missing data: " + h.Missing[0]
 	return sheet, nil
 }
 

@@ -22,16 +22,26 @@ const (
 	gatherBytes = 256 << 20
 )
 
+type sheetRequest struct {
+	room.Query
+	// AcceptsDegraded is ignored by agents of earlier releases.
+	AcceptsDegraded bool `json:"accepts_degraded,omitempty"`
+}
+
 func (s *Surveyor) answerSheet(_ context.Context, _ mesh.HostID, body []byte) ([]byte, error) {
-	var q room.Query
+	var q sheetRequest
 	if err := json.Unmarshal(body, &q); err != nil {
 		return nil, fmt.Errorf("decode the request: %w", err)
 	}
-	sheet, err := s.DescribeSelf()
+	describe := s.DescribeSelf
+	if q.AcceptsDegraded {
+		describe = s.describeDegraded
+	}
+	sheet, err := describe()
 	if err != nil {
 		return nil, err
 	}
-	return sheet.EncodePage(q)
+	return sheet.EncodePage(q.Query)
 }
 
 // Reports has the capacity reports of the hosts that have answered.
@@ -50,6 +60,15 @@ type Reports struct {
 
 // Gather asks some peers and this host for their sheets.
 func (s *Surveyor) Gather(ctx context.Context, peers []hosts.Host, q room.Query) (Reports, error) {
+	return s.gatherReports(ctx, peers, sheetRequest{Query: q})
+}
+
+// GatherWithDegraded is Gather, but a peer that lacks data reports its last known VMs and takes no others.
+func (s *Surveyor) GatherWithDegraded(ctx context.Context, peers []hosts.Host, q room.Query) (Reports, error) {
+	return s.gatherReports(ctx, peers, sheetRequest{Query: q, AcceptsDegraded: true})
+}
+
+func (s *Surveyor) gatherReports(ctx context.Context, peers []hosts.Host, q sheetRequest) (Reports, error) {
 	done, err := s.asking.Acquire(ctx)
 	if err != nil {
 		return Reports{}, err
@@ -74,12 +93,13 @@ func (s *Surveyor) Gather(ctx context.Context, peers []hosts.Host, q room.Query)
 	return out, nil
 }
 
-func (s *Surveyor) askSheet(ctx context.Context, h hosts.Host, q room.Query, bytes *atomic.Int64) (*room.Sheet, error) {
+func (s *Surveyor) askSheet(ctx context.Context, h hosts.Host, request sheetRequest, bytes *atomic.Int64) (*room.Sheet, error) {
 	if h.IsSelf {
 		return s.DescribeSelf()
 	}
-	sheet, err := room.ReadSheet(q, func(q room.Query) ([]byte, error) {
-		page, err := hostcall.CallRaw(ctx, s.node.Mesh, h.ID, methodSheet, q)
+	sheet, err := room.ReadSheet(request.Query, func(q room.Query) ([]byte, error) {
+		request.Query = q
+		page, err := hostcall.CallRaw(ctx, s.node.Mesh, h.ID, methodSheet, request)
 		if bytes.Add(int64(len(page))) > gatherBytes {
 			return nil, fmt.Errorf("the answers of all hosts together have more than %d MiB", gatherBytes>>20)
 		}

@@ -14,7 +14,7 @@ import (
 const CompareTime = 40 * time.Second
 
 const (
-	methodSheet   = "sheet"   // room.Query -> a page of a room.Sheet
+	methodSheet   = "sheet"   // sheetRequest -> a page of a room.Sheet
 	methodCompare = "compare" // []compareRequest -> []compareAnswer
 
 	maxSurveys = 4 // at a time
@@ -26,13 +26,15 @@ type Surveyor struct {
 	// DescribeSelf returns this host's report, or an error while it lacks data.
 	DescribeSelf func() (*room.Sheet, error)
 
-	node   *node.Node
-	asking node.Semaphore
+	// describeDegraded also has a report while this host lacks data: its last known VMs, and no capacity.
+	describeDegraded func() (*room.Sheet, error)
+	node             *node.Node
+	asking           node.Semaphore
 }
 
 // New returns a Surveyor.
-func New(n *node.Node, describeSelf func() (*room.Sheet, error)) *Surveyor {
-	return &Surveyor{node: n, DescribeSelf: describeSelf, asking: make(node.Semaphore, maxSurveys)}
+func New(n *node.Node, describeSelf, describeDegraded func() (*room.Sheet, error)) *Surveyor {
+	return &Surveyor{node: n, DescribeSelf: describeSelf, describeDegraded: describeDegraded, asking: make(node.Semaphore, maxSurveys)}
 }
 
 // Serve begins to answer other hosts.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,8 +33,11 @@ import (
 // Host is a mock host with 16 cores and 64 GiB.
 type Host struct {
 	*rooms.Service
-	Node *node.Node
-	Mesh *meshtest.Node
+	Node    *node.Node
+	Mesh    *meshtest.Node
+	Network *meshtest.Network
+	// IsDegraded makes it lack data, as while its hypervisor is down.
+	IsDegraded atomic.Bool
 	// Started receives each VM whose migration it starts.
 	Started chan planner.VMID
 
@@ -53,7 +57,7 @@ func Start(t *testing.T, vmsByHost ...[]planner.VM) []*Host {
 	var network meshtest.Network
 	for i, vms := range vmsByHost {
 		name := fmt.Sprint("hv", i+1)
-		h := &Host{vms: vms, Mesh: network.Add(name), Started: make(chan planner.VMID, 64)}
+		h := &Host{vms: vms, Mesh: network.Add(name), Network: &network, Started: make(chan planner.VMID, 64)}
 		if err := h.open(name); err != nil {
 			t.Fatal(err)
 		}
@@ -109,6 +113,10 @@ func (h *Host) open(name string) error {
 
 func (h *Host) describe() planner.Host {
 	_, isDraining := h.Node.Orders.Draining()
+	var missing []string
+	if h.IsDegraded.Load() {
+		missing = []string{"the hypervisor does not answer"}
+	}
 	return h.Complete(planner.Host{ID: h.Node.ID, Name: h.Node.Name, Capacity: planner.Capacity{CPU: 16, Memory: 64 << 10},
-		VMs: h.vms, Draining: isDraining, Complete: true, View: planner.ClusterView{Stable: true}})
+		VMs: h.vms, Draining: isDraining, Complete: true, Missing: missing, View: planner.ClusterView{Stable: true}})
 }
