@@ -11,6 +11,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/health"
+	"headroom/agent/internal/node"
 	"headroom/agent/internal/view"
 	"headroom/agent/platform"
 	"headroom/planner"
@@ -87,6 +88,7 @@ type hostChecker struct {
 	unserved    float64 // View.TotalUnserved
 	drainGuests int
 	brokenRules findings
+	proposedVM  planner.VMID // of the latest advice or request for approval
 }
 
 func (c *hostChecker) findProblems(ctx context.Context) []health.Problem {
@@ -95,7 +97,7 @@ func (c *hostChecker) findProblems(ctx context.Context) []health.Problem {
 		c.brokenRules = c.findBrokenRules(ctx)
 	}
 	c.checks++
-	found := slices.Concat(c.brokenRules, c.findContention(now), c.findStuckDrain(), c.findWaitingDecision())
+	found := slices.Concat(c.brokenRules, c.findContention(now), c.findStuckDrain(), c.findWaitingDecision(now), c.findTiedVMs())
 	if len(now.Host.Missing) > 0 && a.checkJournal() == nil {
 		found.add(health.HostDegraded, "it cannot plan: "+strings.Join(now.Host.Missing, "; "))
 	}
@@ -153,16 +155,29 @@ func (c *hostChecker) findStuckDrain() (found findings) {
 	return found
 }
 
-func (c *hostChecker) findWaitingDecision() (found findings) {
+func (c *hostChecker) findTiedVMs() (found findings) {
+	count, _ := c.a.rooms.CountUnprotected() // 0 while it is unknown
+	if count.Tied > 0 && !c.a.config().Planner.WaivesFailover {
+		found.add(health.VMTiedToHost, fmt.Sprintf("%d of its VMs cannot fail over because of a pin, a host rule, or local disks or devices", count.Tied))
+	}
+	return found
+}
+
+func (c *hostChecker) findWaitingDecision(now *view.View) (found findings) {
 	latest := c.a.decisions.Latest()
 	if len(latest) == 0 {
 		return nil
 	}
 	switch decision := &latest[0].Decision; decision.Action {
 	case planner.ActionAdvise:
+		c.proposedVM = decision.VM
 		found.add(health.AdviceWaiting, "it advises migrating "+c.a.findVMName(string(decision.VM)))
 	case planner.ActionApprove:
+		c.proposedVM = decision.VM
 		found.add(health.ApprovalWaiting, "the migration of "+c.a.findVMName(string(decision.VM))+" waits for approval")
+	}
+	if c.proposedVM != "" && now.HasVMs && node.FindVM(&now.Host, c.proposedVM) == nil {
+		return findings{{Code: health.AdviceWaiting, IsResolved: true}, {Code: health.ApprovalWaiting, IsResolved: true}}
 	}
 	return found
 }
@@ -177,7 +192,7 @@ func (a *Agent) describeForHealth() health.HostFacts {
 	}}
 	if !settings.Planner.WaivesFailover {
 		count, _ := a.rooms.CountUnprotected() // 0 while it is unknown
-		facts.UnprotectedVMs = count.Short + count.Tied
+		facts.UnprotectedVMs = count.Short
 	}
 	if len(now.Host.Missing) > 0 { // the list of VMs may be outdated
 		return facts

@@ -334,7 +334,7 @@ func checkAnswer(t *testing.T, router routers.Router, c *Client, path string, wa
 // optional fields, which an answer may leave out, are seen only here.
 func TestSchemasMatchTypes(t *testing.T) {
 	doc := loadDoc(t)
-	types := []any{Status{}, HypervisorStatus{}, SamplerStatus{}, MeshStatus{}, HistoryStatus{}, Health{}, HealthProblem{}, HostState{},
+	types := []any{Status{}, HypervisorStatus{}, SamplerStatus{}, MeshStatus{}, HistoryStatus{}, Health{}, HealthProblem{}, HostState{}, Silence{},
 		InfluxDBStatus{}, ImportedHistory{}, ImportReply{}, SelfStatus{}, Host{},
 		VM{}, VMBlockIO{}, VMWaitTail{}, VMExits{}, Forecast{}, ForecasterMember{}, VMForecast{}, FarForecast{}, History{}, HistoryPoint{},
 		Slot{}, Member{}, Offer{}, CostTerm{}, Considered{}, Decision{}, Migration{}, Event{}, MigrateRequest{}, Image{}, DeleteImageRequest{},

@@ -55,6 +55,7 @@ var orderNames = map[string]string{
 	"POST /drain/return/approve/{host}": "approve-return", "PUT /cordon": "cordon", "DELETE /cordon": "uncordon",
 	"POST /farewell": "leave", "POST /power/sleep": "sleep", "POST /power/wake/{host}": "wake",
 	"DELETE /health/alarms": "acknowledge", "PUT /mode": "mode",
+	"POST /health/silences": "silence", "POST /health/silences/delete": "unsilence",
 }
 
 func addAuditRoutes(mux *http.ServeMux, s AuditSource) {

@@ -15,6 +15,8 @@ type Health struct {
 	Problems []HealthProblem `json:"problems"`
 	// Unchecked names the hosts whose own problems are unknown, because they do not answer or run an earlier release.
 	Unchecked []string `json:"unchecked,omitempty"`
+	// Silences are those in effect on the answering host.
+	Silences []Silence `json:"silences,omitempty"`
 }
 
 // HealthProblem is something that needs attention. Code, HostID and Subject identify it.
@@ -32,6 +34,10 @@ type HealthProblem struct {
 	Remedy  string    `json:"remedy"`
 	// DisablesHost is true if the host cannot work in the cluster until the problem is fixed.
 	DisablesHost bool `json:"disables_host,omitempty"`
+	// ClearSince is set if the problem is no longer found, and is only listed in case it returns.
+	ClearSince time.Time `json:"clear_since,omitzero"`
+	// Silence is the one that covers the problem, if any.
+	Silence *Silence `json:"silence,omitempty"`
 }
 
 // Summary returns the text, preceded by the host if there is one.
@@ -42,8 +48,8 @@ func (p HealthProblem) Summary() string {
 	return p.Host + ": " + p.Text
 }
 
-// NeedsAttention reports whether the problem is a warning or critical.
-func (p HealthProblem) NeedsAttention() bool { return p.Severity != SeverityInfo }
+// NeedsAttention reports whether the problem is a warning or critical, and is not silenced.
+func (p HealthProblem) NeedsAttention() bool { return p.Severity != SeverityInfo && p.Silence == nil }
 
 // Severity says how urgent a HealthProblem is.
 type Severity string

@@ -10,3 +10,6 @@ func (f *fakeSource) Health() Health {
 }
 func (f *fakeSource) CheckConnections(context.Context) Health { return f.Health() }
 func (f *fakeSource) AcknowledgeAlarms() Health               { return f.Health() }
+
+func (f *fakeSource) AddSilence(Silence) (Health, error)    { return f.Health(), nil }
+func (f *fakeSource) RemoveSilence(Silence) (Health, error) { return f.Health(), nil }

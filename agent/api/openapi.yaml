@@ -406,6 +406,32 @@ paths:
         '200':
           description: OK
           content: {application/json: {schema: {$ref: '#/components/schemas/Health'}}}
+  /v1/health/silences:
+    post:
+      operationId: addSilence
+      summary: 'Add or replace a silence on this host'
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: '#/components/schemas/Silence'}}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Health'}}}
+        '400': {$ref: '#/components/responses/Error'}
+        '409': {$ref: '#/components/responses/Error'}
+  /v1/health/silences/delete:
+    post:
+      operationId: removeSilence
+      summary: 'Remove a silence from this host'
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: '#/components/schemas/Silence'}}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/Health'}}}
+        '400': {$ref: '#/components/responses/Error'}
+        '404': {$ref: '#/components/responses/Error'}
   /v1/mode:
     get:
       operationId: getMode
@@ -2128,6 +2154,7 @@ components:
         checked_at: {type: string, format: date-time, description: absent until the first check}
         problems: {type: array, items: {$ref: '#/components/schemas/HealthProblem'}}
         unchecked: {type: array, items: {type: string}, description: hosts that do not answer or run an earlier release}
+        silences: {type: array, items: {$ref: '#/components/schemas/Silence'}}
     HealthProblem:
       type: object
       description: 'code, host_id and subject identify it'
@@ -2142,6 +2169,18 @@ components:
         text: {type: string}
         remedy: {type: string}
         disables_host: {type: boolean, description: the host cannot work in the cluster until the problem is fixed}
+        clear_since: {type: string, format: date-time, description: 'it is no longer found, and is only listed in case it returns'}
+        silence: {$ref: '#/components/schemas/Silence'}
+    Silence:
+      type: object
+      description: 'code, host and subject identify it; adding one also requires reason and until'
+      required: [code]
+      properties:
+        code: {type: string}
+        host: {type: string, description: 'a name or an ID; absent for all hosts'}
+        subject: {type: string, description: absent for all subjects}
+        reason: {type: string}
+        until: {type: string, format: date-time}
     HistoryStatus:
       type: object
       required: [bytes, samples, bytes_per_sample, corrupt]

@@ -20,10 +20,28 @@ func (s *Source) CheckConnections(ctx context.Context) api.Health {
 // AcknowledgeAlarms removes this host's alarms from the problems, and returns them.
 func (s *Source) AcknowledgeAlarms() api.Health { return s.opts.Health.AcknowledgeAlarms() }
 
+// AddSilence adds or replaces a silence on this host.
+func (s *Source) AddSilence(silence api.Silence) (api.Health, error) {
+	if err := s.opts.Health.AddSilence(silence); err != nil {
+		return api.Health{}, err
+	}
+	return s.Health(), nil
+}
+
+// RemoveSilence removes a silence from this host.
+func (s *Source) RemoveSilence(silence api.Silence) (api.Health, error) {
+	if err := s.opts.Health.RemoveSilence(silence); err != nil {
+		return api.Health{}, err
+	}
+	return s.Health(), nil
+}
+
 func collectProblems(ch chan<- prometheus.Metric, problems []api.HealthProblem) {
 	counts := map[health.Code]float64{}
 	for _, p := range problems {
-		counts[health.Code(p.Code)]++
+		if p.Silence == nil {
+			counts[health.Code(p.Code)]++
+		}
 	}
 	for _, code := range health.ListCodes() {
 		ch <- prometheus.MustNewConstMetric(descProblems, prometheus.GaugeValue, counts[code], string(code), string(code.Severity()))

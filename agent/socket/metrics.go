@@ -28,7 +28,7 @@ func newDesc(name, help string, labels ...string) *prometheus.Desc {
 var (
 	descInfo       = newDesc("info", "Always 1; the labels describe this agent.", "version", "host", "mode", "driver", "tier", "simulated")
 	descReady      = newDesc("ready", "1 if the agent may plan.")
-	descProblems   = newDesc("problems", "Problems of the whole cluster, as `headroom health` lists them on this host.", "code", "severity")
+	descProblems   = newDesc("problems", "Problems of the whole cluster, as `headroom health` lists them on this host, unless silenced.", "code", "severity")
 	descConnected  = newDesc("hypervisor_connected", "1 if the hypervisor answers.")
 	descCapacity   = newDesc("host_cpu_capacity_cores", "CPU capacity of the host.")
 	descDemand     = newDesc("host_cpu_demand_cores", "CPU demand of all VMs.")

@@ -21,6 +21,7 @@ type healthCmd struct {
 	onlyCritical bool
 	ignored      []string
 	acknowledges bool
+	silence      silenceFlags
 }
 
 func (c *healthCmd) newCommand() *cobra.Command {
@@ -29,13 +30,22 @@ func (c *healthCmd) newCommand() *cobra.Command {
 		Short: "List the problems of the cluster, with their remedies",
 		Long: `List the problems of the whole cluster, each with a code, a severity, a start time and a
 remedy. The agents check every 30 seconds. Most problems are listed only once they have
-lasted for some checks, and disappear within minutes after they are fixed.
+lasted for some checks, and disappear within minutes after they are fixed. One that
+keeps returning stays listed for up to an hour.
+
+A silenced problem stays listed, but sends no notification, fires no alert and does not
+affect the exit code. With an operator certificate, --silence and --unsilence go to every
+host. Hosts do not pass them on, so repeat the command for those that return or join.
 
 The exit code is 0 without a warning or a critical problem, 1 with one, 3 if no agent
 answers, and 5 if the agent has only just started.`,
-		Example: "  headroom health\n  headroom health --critical\n  headroom health --ignore settings_differ --json",
-		Args:    exactArgs(0),
+		Example: "  headroom health\n  headroom health --critical\n  headroom health --ignore settings_differ --json\n" +
+			"  headroom health --silence contention --host hv3 --for 7d --reason 'new host ordered'",
+		Args: exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if c.silence.isGiven(cmd) {
+				return c.changeSilence(cmd.Context())
+			}
 			if c.acknowledges {
 				return showHosts(cmd.Context(), c.env, (*api.Client).AcknowledgeAlarms, func(w *tabwriter.Writer, removed api.Health) {
 					writeRow(w, "Acknowledged "+words.Count(len(removed.Problems), "alarm")+".")
@@ -47,6 +57,7 @@ answers, and 5 if the agent has only just started.`,
 	cmd.Flags().BoolVar(&c.onlyCritical, "critical", false, "show only critical problems")
 	cmd.Flags().StringSliceVar(&c.ignored, "ignore", nil, "leave out the problems with these `codes`")
 	cmd.Flags().BoolVar(&c.acknowledges, "acknowledge", false, "remove the alarms of this host from the list; with an operator certificate, those of all hosts")
+	c.silence.addTo(cmd)
 	return cmd
 }
 
@@ -76,11 +87,18 @@ func (c *healthCmd) showProblems(ctx context.Context) error {
 func healthTable(w *tabwriter.Writer, health api.Health) {
 	if len(health.Problems) == 0 {
 		writeRow(w, "OK: no problems found.")
+		writeRow(w, "A new problem is listed after some minutes. `headroom capacity` checks N+1 now.")
 	}
 	for _, p := range health.Problems {
 		writeRow(w, fmt.Sprintf("%s %s, since %s", strings.ToUpper(string(p.Severity)), p.Code, words.Time(p.Since)))
-		writeRow(w, "  "+p.Summary())
+		writeRow(w, "  "+words.DescribeProblem(p))
+		if p.Subject != "" {
+			writeRow(w, "  Subject: "+p.Subject)
+		}
 		writeRow(w, "  Remedy: "+p.Remedy)
+	}
+	for _, s := range health.Silences {
+		writeRow(w, "Silenced: "+s.Scope()+", "+words.DescribeSilence(s))
 	}
 	if len(health.Unchecked) > 0 {
 		writeRow(w, "Not checked (no answer, or an earlier release): "+names.ListFew(health.Unchecked))
@@ -94,6 +112,6 @@ func problemRows(w *tabwriter.Writer, problems []api.HealthProblem) {
 		writeRow(w, "Health:", words.Count(len(problems), "problem")+"; `headroom health` shows the remedies")
 	}
 	for _, p := range problems[:min(len(problems), maxShown)] {
-		writeRow(w, "", string(p.Severity)+": "+p.Summary())
+		writeRow(w, "", string(p.Severity)+": "+words.DescribeProblem(p))
 	}
 }

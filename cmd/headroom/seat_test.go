@@ -249,6 +249,9 @@ func TestHostThatTheFileDoesNotList(t *testing.T) {
 	awaitStatus(false)
 	playSteps(t, []seatStep{
 		{"audit", exitNoAgent, "the audit log of hv3 is missing"},
+		{"health --silence alarm --for 1h --reason known", exitNoAgent, "the silences of hv3 are unchanged"},
+		{"audit --on hv2", exitOK, "silence"},
+		{"health --unsilence alarm --on hv2", exitOK, "Only hv2"},
 		{"status --on hv3", exitNoAgent, "hv3 is down"},
 		{"approve 1000000000000000000", exitNotFound, "but hv3 did not answer"},
 		{"power wake hv3 --on hv3", exitNotFound, "among those that are asleep or alive"},

@@ -99,3 +99,15 @@ func TestApprovingTheNamedVMEndsWaitingAdvice(t *testing.T) {
 		}
 	})
 }
+
+func TestAdviceEndsWhenItsVMHasMigrated(t *testing.T) {
+	Run(t, "advise", func(s *Site) {
+		s.Config.Planner.Strategy = "relieve"
+		source, vm := s.awaitAdvice()
+		Ask[api.AnswerReply](source, "POST /decisions/"+vm+"/approve", nil)
+		time.Sleep(90 * time.Second)
+		if slices.Contains(source.listProblemCodes(), "advice_waiting") {
+			s.T.Errorf("%s runs on %s, and is still advised", vm, s.Where(vm))
+		}
+	})
+}

@@ -38,6 +38,7 @@ const (
 	HistoryDamaged      Code = "history_damaged"
 	SamplerLimit        Code = "sampler_limit"
 	AdviceWaiting       Code = "advice_waiting"
+	VMTiedToHost        Code = "vm_tied_to_host"
 	HostInMaintenance   Code = "host_in_maintenance"
 )
 
@@ -46,7 +47,11 @@ type kind struct {
 	severity api.Severity
 	// A problem begins once it has lasted for beginDelay further checks, and ends once it has been absent for endDelay further checks.
 	beginDelay, endDelay int
-	disablesHost         bool
+	// window is the number of checks, at most 63, within which the findings count towards beginDelay; 0: they must be consecutive.
+	window int
+	// mayRecur says that a problem which returns soon after its end is then kept open across such gaps.
+	mayRecur     bool
+	disablesHost bool
 	// remedy may contain {host} and {id}.
 	remedy string
 }
@@ -58,7 +63,7 @@ var kinds = map[Code]kind{
 		remedy: "power off all but one copy at once, then check its file systems; if they are different VMs, give one a new UUID"},
 	MigrationStuck: {severity: api.SeverityCritical, beginDelay: 2,
 		remedy: "run `headroom orphans` on {host}, and follow its advice"},
-	HostUnreachable: {severity: api.SeverityCritical, beginDelay: 4, endDelay: 1,
+	HostUnreachable: {severity: api.SeverityCritical, beginDelay: 4, endDelay: 1, window: 10,
 		remedy: "run `systemctl start headroom` and `headroom doctor` on {host}, and check port 7946 (TCP and UDP); " +
 			"if it is gone permanently, run `headroom revoke {id}` on the machine with the CA"},
 	HostNotWaking: {severity: api.SeverityCritical, beginDelay: 1, endDelay: 1,
@@ -75,12 +80,12 @@ var kinds = map[Code]kind{
 	JournalDamaged: {severity: api.SeverityCritical, disablesHost: true,
 		remedy: "pause the cluster, and resolve what `headroom orphans` lists on each host. Then stop the agent of {host}, " +
 			"rename its directory journal to journal.damaged, start it, and resume. See 'The journal is damaged' in the troubleshooting guide"},
-	HostDegraded: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1,
+	HostDegraded: {severity: api.SeverityWarning, beginDelay: 4, endDelay: 1, window: 20, mayRecur: true,
 		remedy: "run `headroom doctor` on {host}"},
-	Contention: {severity: api.SeverityWarning, beginDelay: 10, endDelay: 4,
+	Contention: {severity: api.SeverityWarning, beginDelay: 10, endDelay: 15, window: 60, mayRecur: true,
 		remedy: "run `headroom plan` on {host}: it says which VM should leave, or why none can"},
 	// N+1 is calculated once in ten checks. Two results must agree, because one may catch a passing state.
-	FailoverLost: {severity: api.SeverityWarning, beginDelay: 12, endDelay: 4,
+	FailoverLost: {severity: api.SeverityWarning, beginDelay: 12, endDelay: 4, mayRecur: true,
 		remedy: "run `headroom capacity`: it names the VMs and what they lack"},
 	RuleBroken: {severity: api.SeverityWarning, beginDelay: 8, endDelay: 1,
 		remedy: "see `headroom rules`, then migrate the VM or change the rule"},
@@ -106,6 +111,8 @@ var kinds = map[Code]kind{
 		remedy: "raise sampling.max_vms on {host}, and restart its agent"},
 	AdviceWaiting: {severity: api.SeverityInfo, beginDelay: 2, endDelay: 10,
 		remedy: "see `headroom explain VM`, and run `headroom approve VM` if you agree"},
+	VMTiedToHost: {severity: api.SeverityInfo, beginDelay: 12, endDelay: 1,
+		remedy: "none if that is intended; `headroom capacity` names the VMs"},
 	HostInMaintenance: {severity: api.SeverityInfo, beginDelay: 4, endDelay: 1,
 		remedy: "when {host} is back, run `headroom undrain` on it"},
 }

@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -53,6 +52,7 @@ type Monitor struct {
 	// published has this host's problems that have begun, so that a restart repeats no event.
 	published *journalmap.Map[problemKey, Problem]
 	alarms    *journalmap.Map[problemKey, Problem]
+	silences  *journalmap.Map[silenceKey, api.Silence]
 	latest    atomic.Pointer[snapshot]
 	probing   node.Semaphore
 
@@ -84,10 +84,11 @@ type snapshot struct {
 func Open(o Options) (*Monitor, error) {
 	published, errPublished := journalmap.Open[problemKey, Problem](o.Journal, "health/problem/")
 	alarms, errAlarms := journalmap.Open[problemKey, Problem](o.Journal, "health/alarm/")
-	if err := errors.Join(errPublished, errAlarms); err != nil {
+	silences, errSilences := journalmap.Open[silenceKey, api.Silence](o.Journal, "health/silence/")
+	if err := errors.Join(errPublished, errAlarms, errSilences); err != nil {
 		return nil, fmt.Errorf("read this host's problems: %w", err)
 	}
-	m := &Monitor{opts: o, published: published, alarms: alarms, probing: make(node.Semaphore, 1),
+	m := &Monitor{opts: o, published: published, alarms: alarms, silences: silences, probing: make(node.Semaphore, 1),
 		local: tracker{}, shared: tracker{}, absent: tracker{}}
 	m.local.adoptProblems(slices.Collect(maps.Values(published.Load())))
 	m.latest.Store(&snapshot{})
@@ -108,12 +109,14 @@ func (m *Monitor) checkOnce(ctx context.Context) {
 		maps.DeleteFunc(all, func(_ problemKey, p Problem) bool { return time.Since(p.Since) > alarmLifetime })
 	})
 	findings := slices.Concat(m.opts.FindProblems(ctx), m.opts.FindDamage(), m.listAlarms())
-	m.publishChanges(m.local.applyFindings(m.claimProblems(findings)))
+	m.trackFindings(m.local, m.claimProblems(findings))
 	next := &snapshot{At: time.Now().UTC(), Local: m.local.listBegun()}
 	m.published.Edit(func(all map[problemKey]Problem) {
-		maps.DeleteFunc(all, func(key problemKey, _ Problem) bool { return m.local[key] == nil })
+		maps.DeleteFunc(all, func(key problemKey, _ Problem) bool { return !m.local.hasBegun(key) })
 		for _, p := range next.Local {
-			all[p.trackingKey()] = cmp.Or(all[p.trackingKey()], p) // a changed text is not worth a write
+			if saved, isSaved := all[p.trackingKey()]; !isSaved || saved.IsUnannounced != p.IsUnannounced { // a changed text is not worth a write
+				all[p.trackingKey()] = p
+			}
 		}
 	})
 	m.saveState()
@@ -141,7 +144,14 @@ func attributeToHost(problems []Problem, id planner.HostID, name string) []Probl
 	return out
 }
 
+func (m *Monitor) trackFindings(t tracker, findings []Problem) {
+	ended := t.applyFindings(findings)
+	m.publishChanges(t.takeUnannounced(m.isSilenced), ended)
+}
+
+// publishChanges publishes an end exactly if the beginning was published.
 func (m *Monitor) publishChanges(began, ended []Problem) {
+	ended = slices.DeleteFunc(ended, func(p Problem) bool { return p.IsUnannounced })
 	for _, p := range renderAll(began) {
 		m.opts.Logger.Warn("a problem has begun", "code", p.Code, "problem", p.Summary(), "remedy", p.Remedy)
 		m.opts.Publish(api.Event{Kind: eventBegan, Host: m.opts.Name, Text: string(p.Severity) + ": " + p.Summary(), Detail: p})
@@ -166,7 +176,11 @@ func (m *Monitor) Health() api.Health {
 	local := slices.DeleteFunc(slices.Clone(last.Local), func(p Problem) bool { return p.Code == Alarm })
 	others := slices.DeleteFunc(slices.Clone(last.OfHosts), func(p Problem) bool { return p.HostID == m.opts.ID })
 	problems := slices.Concat(local, damage, m.listAlarms(), last.reconciled, others)
-	return api.Health{CheckedAt: last.At, Unchecked: last.Unchecked, Problems: renderAll(problems)}
+	out := api.Health{CheckedAt: last.At, Unchecked: last.Unchecked, Problems: renderAll(problems), Silences: m.listSilences()}
+	for i, p := range out.Problems {
+		out.Problems[i].Silence = findSilence(out.Silences, p)
+	}
+	return out
 }
 
 func (m *Monitor) listAlarms() []Problem { return slices.Collect(maps.Values(m.alarms.Load())) }

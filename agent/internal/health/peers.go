@@ -36,7 +36,7 @@ type HostFacts struct {
 	Settings map[string]string `json:"settings,omitempty"`
 	// RunningVMs has the names, by UUID, of the VMs that run and are not migrating.
 	RunningVMs map[string]string `json:"running_vms,omitempty"`
-	// UnprotectedVMs counts those that would fit on no other host.
+	// UnprotectedVMs counts those that would fit on no other host, although nothing ties them to this one.
 	UnprotectedVMs int `json:"unprotected_vms,omitempty"`
 }
 
@@ -216,7 +216,7 @@ func (m *Monitor) actAsReporter(answers []answer, next *snapshot) {
 		clear(m.shared)
 		return
 	}
-	m.publishChanges(m.shared.applyFindings(survey.findProblems()))
+	m.trackFindings(m.shared, survey.findProblems())
 	next.Shared = m.shared.listBegun()
 }
 

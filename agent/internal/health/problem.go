@@ -28,6 +28,12 @@ type Problem struct {
 	Subject string         `json:"subject,omitempty"`
 	Text    string         `json:"text"`
 	Since   time.Time      `json:"since"`
+	// ClearSince is set while a problem that has not ended yet is no longer found.
+	ClearSince time.Time `json:"clear_since,omitzero"`
+	// IsUnannounced is true while a silence holds back the event of its beginning.
+	IsUnannounced bool `json:"unannounced,omitempty"`
+	// IsResolved marks a finding that ends the problem without the usual delay.
+	IsResolved bool `json:"-"`
 }
 
 type problemKey string
@@ -44,7 +50,8 @@ func (p Problem) renderForAPI() api.HealthProblem {
 	host := cmp.Or(plainWord.FindString(p.Host), "the host")
 	id := cmp.Or(plainWord.FindString(string(p.HostID)), "ID")
 	return api.HealthProblem{Code: string(p.Code), Severity: kind.severity, Host: p.Host, HostID: string(p.HostID), Subject: p.Subject,
-		Since: p.Since, Text: p.Text, Remedy: strings.NewReplacer("{host}", host, "{id}", id).Replace(kind.remedy), DisablesHost: kind.disablesHost}
+		Since: p.Since, ClearSince: p.ClearSince, Text: p.Text,
+		Remedy: strings.NewReplacer("{host}", host, "{id}", id).Replace(kind.remedy), DisablesHost: kind.disablesHost}
 }
 
 func renderAll(problems []Problem) []api.HealthProblem {
@@ -66,7 +73,8 @@ func normalizeProblems(problems []Problem) []Problem {
 		counts[p.Code]++
 		if counts[p.Code] <= maxOfOneCode && len(out) < maxProblems {
 			out = append(out, Problem{Code: cleanName(p.Code), HostID: cleanName(p.HostID), Host: cleanName(p.Host),
-				Subject: cleanName(p.Subject), Text: hostcall.CleanText(p.Text, hostcall.MaxText), Since: p.Since})
+				Subject: cleanName(p.Subject), Text: hostcall.CleanText(p.Text, hostcall.MaxText),
+				Since: p.Since, ClearSince: p.ClearSince, IsUnannounced: p.IsUnannounced})
 		}
 	}
 	return out
@@ -74,63 +82,3 @@ func normalizeProblems(problems []Problem) []Problem {
 
 // cleanName makes a name or an ID from another host fit to be shown.
 func cleanName[T ~string](name T) T { return hostcall.CleanText(name, maxName) }
-
-// tracker turns the findings of successive checks into problems that begin and end.
-type tracker map[problemKey]*trackedProblem
-
-type trackedProblem struct {
-	Problem
-	hasBegun bool
-	// present counts the checks that have found it, and absent those since the last one that did.
-	present, absent int
-}
-
-// adoptProblems adds problems whose beginning was published already.
-func (t tracker) adoptProblems(problems []Problem) {
-	for _, p := range problems {
-		if known := t[p.trackingKey()]; known == nil || !known.hasBegun {
-			t[p.trackingKey()] = &trackedProblem{Problem: p, hasBegun: true}
-		}
-	}
-}
-
-// applyFindings takes the findings of one check.
-func (t tracker) applyFindings(findings []Problem) (began, ended []Problem) {
-	for _, known := range t {
-		known.absent++
-	}
-	for _, p := range normalizeProblems(findings) {
-		known := t[p.trackingKey()]
-		if known == nil {
-			p.Since = cmp.Or(p.Since, time.Now().UTC())
-			known = &trackedProblem{Problem: p}
-			t[p.trackingKey()] = known
-		}
-		known.Host, known.Text, known.absent = p.Host, p.Text, 0
-		known.present++
-		if !known.hasBegun && known.present > p.Code.findKind().beginDelay {
-			known.hasBegun = true
-			began = append(began, known.Problem)
-		}
-	}
-	for key, known := range t {
-		switch {
-		case known.absent > 0 && !known.hasBegun:
-			delete(t, key)
-		case known.absent > known.Code.findKind().endDelay:
-			delete(t, key)
-			ended = append(ended, known.Problem)
-		}
-	}
-	return began, ended
-}
-
-func (t tracker) listBegun() []Problem {
-	var out []Problem
-	for _, known := range t {
-		if known.hasBegun {
-			out = append(out, known.Problem)
-		}
-	}
-	return normalizeProblems(out)
-}

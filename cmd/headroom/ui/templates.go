@@ -13,6 +13,7 @@ var templateFuncs = template.FuncMap{
 	"cores": words.RoughCores, "coresOf": words.OptionalCores, "mib": words.Memory,
 	"mibOf": words.OptionalMemory, "memoryUse": words.MemoryUse,
 	"seconds": words.OptionalSeconds,
+	"problem": words.DescribeProblem,
 	"capital": capitalizeSentence, "add": sumToTenth, "sub": func(a, b float64) float64 { return tenth(a - b) },
 	"times":   func(n int, v float64) float64 { return float64(n) * v },
 	"rowLink": rowLink, "vmHistoryLink": vmHistoryLink, "hostHistoryLink": hostHistoryLink, "withCode": markCode,

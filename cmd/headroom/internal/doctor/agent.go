@@ -38,7 +38,7 @@ func checkHealth(ctx context.Context, client *api.Client) (out []Finding) {
 	for _, p := range slices.Concat(probed.Problems, status.Problems) {
 		key := [3]string{p.Code, p.HostID, p.Subject}
 		switch {
-		case isListed[key] || p.Severity == api.SeverityInfo:
+		case isListed[key] || !p.NeedsAttention() && !p.DisablesHost:
 		case p.DisablesHost && p.HostID == status.HostID:
 			out = append(out, newFailure(p.Code, p.Summary(), p.Remedy))
 		default:

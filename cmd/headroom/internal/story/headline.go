@@ -39,12 +39,12 @@ func NewHeadline(c *api.Cluster, hosts []words.Host, now time.Time) Headline {
 	switch {
 	case isActive && len(problems) > 0 && problems[0].Severity == api.SeverityCritical:
 		activity.Action = strings.TrimSpace(activity.Trouble + " " + activity.Action)
-		activity.Trouble = problems[0].Summary() + "."
+		activity.Trouble = words.DescribeProblem(problems[0]) + "."
 		return activity
 	case isActive:
 		return activity
 	case len(problems) > 0:
-		return Headline{Trouble: problems[0].Summary() + ".", Detail: "Remedy: " + problems[0].Remedy + "."}
+		return Headline{Trouble: words.DescribeProblem(problems[0]) + ".", Detail: "Remedy: " + problems[0].Remedy + "."}
 	}
 	return tellCalm(hosts, now)
 }

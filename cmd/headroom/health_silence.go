@@ -1,0 +1,123 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/allhosts"
+	"headroom/cmd/headroom/internal/words"
+)
+
+// silenceFlags are the flags of `headroom health` that add or remove a silence.
+type silenceFlags struct {
+	add, remove           string // codes
+	host, subject, reason string
+	lasts                 time.Duration
+}
+
+func (f *silenceFlags) addTo(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.add, "silence", "", "silence the problems with this `code`; requires --for and --reason")
+	flags.StringVar(&f.remove, "unsilence", "", "remove the silence with this `code`, and the same --host and --subject")
+	flags.StringVar(&f.host, "host", "", "limit the silence to the problems of this `host`")
+	flags.StringVar(&f.subject, "subject", "", "limit the silence to the problems with this `subject`")
+	flags.StringVar(&f.reason, "reason", "", "`text` that explains the silence")
+	addDuration(flags, &f.lasts, "for", 0, "the silence expires after this `time`, at most 365d")
+}
+
+func (f *silenceFlags) isGiven(cmd *cobra.Command) bool {
+	return slices.ContainsFunc([]string{"silence", "unsilence", "host", "subject", "reason", "for"}, cmd.Flags().Changed)
+}
+
+// readSilence returns the silence that the flags describe.
+func (c *healthCmd) readSilence(ctx context.Context) (api.Silence, error) {
+	f := &c.silence
+	switch {
+	case (f.add == "") == (f.remove == "") || c.acknowledges:
+		return api.Silence{}, fmt.Errorf("%w: give either --silence CODE or --unsilence CODE, without --acknowledge", errUsage)
+	case f.add != "" && (f.lasts <= 0 || f.reason == ""):
+		return api.Silence{}, fmt.Errorf("%w: --silence requires --for and --reason", errUsage)
+	}
+	silence := api.Silence{Code: cmp.Or(f.add, f.remove), Host: f.host, Subject: f.subject}
+	if f.remove != "" { // its host may have left
+		return silence, nil
+	}
+	silence.Reason, silence.Until = f.reason, time.Now().Add(f.lasts)
+	var err error
+	silence.Host, err = c.findHost(ctx, f.host)
+	return silence, err
+}
+
+func (c *healthCmd) changeSilence(ctx context.Context) error {
+	silence, err := c.readSilence(ctx)
+	if err != nil {
+		return err
+	}
+	change := (*api.Client).AddSilence
+	if c.silence.remove != "" {
+		change = (*api.Client).RemoveSilence
+	}
+	request := func(ctx context.Context, client *api.Client) (api.Health, error) { return change(client, ctx, silence) }
+	if c.isRoaming() {
+		return c.changeSilenceOnAllHosts(ctx, silence, request)
+	}
+	health, err := request(ctx, c.useClient())
+	if err != nil {
+		return err
+	}
+	return c.printResult(health, func(w *tabwriter.Writer) {
+		writeRow(w, c.describeChange(silence, health))
+		writeRow(w, "Only "+string(c.findTarget())+" knows this. To tell all hosts, use an operator certificate without --on.")
+	})
+}
+
+// changeSilenceOnAllHosts names the hosts that it has missed. It can be repeated for them.
+func (c *healthCmd) changeSilenceOnAllHosts(ctx context.Context, silence api.Silence, request allhosts.Request[api.Health]) error {
+	replies, err := askEachHost(ctx, c.env, request)
+	if err != nil {
+		return err
+	}
+	var changed []api.Health
+	var missed, notFound error
+	for _, r := range replies {
+		switch {
+		case r.Err == nil:
+			changed = append(changed, r.Value)
+		case !errors.Is(r.Err, api.ErrNotFound):
+			missed = errors.Join(missed, fmt.Errorf("the silences of %s are unchanged: %w", r.Name, r.Err))
+		case c.silence.add != "":
+			missed = errors.Join(missed, fmt.Errorf("the agent of %s is too old for silences: upgrade it", r.Name))
+		default:
+			notFound = r.Err
+		}
+	}
+	if len(changed) == 0 {
+		return cmp.Or(missed, notFound)
+	}
+	return errors.Join(missed, c.printResult(changed[0], func(w *tabwriter.Writer) {
+		writeRow(w, c.describeChange(silence, changed[0]))
+		writeRow(w, fmt.Sprintf("Changed on %d of %d hosts.", len(changed), len(replies)))
+	}))
+}
+
+// describeChange counts the covered problems, so that a wrong host or subject is noticed.
+func (c *healthCmd) describeChange(silence api.Silence, after api.Health) string {
+	if c.silence.remove != "" {
+		return "Removed the silence of " + silence.Scope() + "."
+	}
+	covered := 0
+	for _, p := range after.Problems {
+		if silence.Covers(p) {
+			covered++
+		}
+	}
+	return fmt.Sprintf("Silenced %s %s. It covers %s.", silence.Scope(), words.DescribeSilence(silence), words.Count(covered, "current problem"))
+}

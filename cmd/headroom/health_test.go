@@ -1,0 +1,38 @@
+package main
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"headroom/tests/require"
+	"headroom/tests/sites"
+)
+
+func TestPinsAndSilencesLeaveOnlyRealWarnings(t *testing.T) {
+	require.Time(t)
+	sites.Run(t, "advise", func(s *sites.Site) {
+		s.Config.Planner.Strategy = "relieve"
+		hv1 := s.AddHost(sites.HostSpec{Name: "hv1", Cores: 16, GiB: 128, VMs: []sites.VMSpec{
+			{Name: "mail", VCPUs: 1, GiB: 1, IsPinned: true}, {Name: "licence", VCPUs: 1, GiB: 1, OnHosts: []string{"hv1"}}}})
+		s.AddHost(sites.HostSpec{Name: "hv2", Cores: 16, GiB: 32})
+		expect := func(command string, wantCode int, wantText string) {
+			s.T.Helper()
+			if text, code := runOnSite(s, hv1, strings.Fields(command)...); code != wantCode || !strings.Contains(text, wantText) {
+				s.T.Errorf("%s: exit code %d, want %d with %q:\n%s", command, code, wantCode, wantText, text)
+			}
+		}
+		s.Pass(8 * time.Minute)
+		expect("health", exitOK, "2 of its VMs cannot fail over")
+
+		hv1.AddVM(sites.VMSpec{Name: "large", VCPUs: 1, GiB: 64})
+		s.Pass(12 * time.Minute)
+		expect("health", exitFailed, "WARNING n_plus_1_lost")
+		expect("health --silence n_plus_1_lost", exitUsage, "--reason")
+		expect("health --silence n_plus_1_lost --for 7d --reason ordered", exitOK, "covers 1 current problem")
+		expect("health", exitOK, "(silenced until")
+		expect("audit", exitOK, "ordered")
+		expect("health --unsilence n_plus_1_lost", exitOK, "Removed")
+		expect("health", exitFailed, "n_plus_1_lost")
+	})
+}
