@@ -953,6 +953,7 @@ components:
         last_moved: {type: string, format: date-time, nullable: true}
         last_from: {type: string}
         hot_spots: {type: array, items: {type: string}}
+        pin: {type: string, description: 'the host to which a rule pins the VM, or here'}
     VMBlockIO:
       type: object
       nullable: true

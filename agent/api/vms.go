@@ -68,8 +68,10 @@ type VM struct {
 	// there is none.
 	Guard    string `json:"guard"`
 	GuardWhy string `json:"guard_why,omitempty"`
-	Job      string `json:"job,omitempty"`
-	Busy     string `json:"busy,omitempty"`
+	// Pin is the host to which a rule pins the VM, or "here".
+	Pin  string `json:"pin,omitempty"`
+	Job  string `json:"job,omitempty"`
+	Busy string `json:"busy,omitempty"`
 	// Blocker is why the VM cannot migrate; empty: it can. Busy repeats it.
 	Blocker   string     `json:"blocker,omitempty"`
 	LastMoved *time.Time `json:"last_moved"`

@@ -28,6 +28,9 @@ func (s *Source) Explain(what string) (api.Explanation, error) {
 	if text := d.Decision.ExplainVM(vm.ID, s.opts.Policy()); isHere && text != "" {
 		out.Text = slices.Insert(out.Text, 0, "About "+vm.Name+": "+text+".")
 	}
+	if isHere && vm.Policy.Pin != "" {
+		out.Text = slices.Insert(out.Text, 0, "Rule: "+vm.Name+" is pinned ("+vm.Policy.Pin+"); see `headroom rules`.")
+	}
 	return out, nil
 }
 

@@ -131,7 +131,7 @@ func (s *Source) newVM(v *vms.VM) api.VM {
 		NetRxPps: api.KnownOrNil(r.Network.RxPackets), NetTxPps: api.KnownOrNil(r.Network.TxPackets),
 		NetRxDropsPerS: api.KnownOrNil(r.Network.RxDrops), NetTxDropsPerS: api.KnownOrNil(r.Network.TxDrops),
 		MajorFaultsPerS: api.KnownOrNil(r.MajorFaults), SwitchesPerS: api.KnownOrNil(r.Switches), RSSMiB: api.KnownOrNil(v.ResidentMiB),
-		DirtyBps: api.KnownOrNil(v.DirtyRate), Job: dom.Job, Absent: v.Absent,
+		DirtyBps: api.KnownOrNil(v.DirtyRate), Job: dom.Job, Absent: v.Absent, Pin: dom.Metadata.Pin,
 	}
 	if dom.AdviseOnly != "" {
 		out.Mode = string(planner.ModeAdvise)

@@ -24,6 +24,9 @@ func TestPinsAndSilencesLeaveOnlyRealWarnings(t *testing.T) {
 		}
 		s.Pass(8 * time.Minute)
 		expect("health", exitOK, "2 of its VMs cannot fail over")
+		expect("vms", exitOK, "pinned: here")
+		expect("explain mail", exitOK, "mail is pinned")
+		expect("doctor mail", exitFailed, "no other host could take it")
 
 		hv1.AddVM(sites.VMSpec{Name: "large", VCPUs: 1, GiB: 64})
 		s.Pass(12 * time.Minute)

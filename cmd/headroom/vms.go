@@ -120,6 +120,9 @@ func vmCells(v *api.VM) []string {
 	if !v.Measured {
 		used, wait, note = words.Absent, words.Absent, v.Why
 	}
+	if v.Pin != "" {
+		note = joinNotes(note, "pinned: "+v.Pin)
+	}
 	if v.GuardWhy != "" {
 		note = joinNotes(note, "no guard: "+v.GuardWhy)
 	}

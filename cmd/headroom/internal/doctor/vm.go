@@ -37,6 +37,9 @@ func CheckDestinations(d api.Destinations) (findings []Finding, movable bool) {
 	}
 	if len(d.Obstacles) == 0 {
 		what := newOK(d.Name, fmt.Sprintf("may move; %d of %d hosts could take it", accept, len(d.Hosts)))
+		if accept == 0 {
+			what = newFailure(d.Name, "no other host could take it now", "")
+		}
 		findings = append([]Finding{what}, findings...)
 	}
 	return findings, len(d.Obstacles) == 0 && accept > 0

@@ -21,7 +21,7 @@ func TestDoctorOfAVM(t *testing.T) {
 			newOK("web", "may move; 1 of 2 hosts could take it"), newFailure("h2", "needs memory", "move others"),
 			newFailure("", "lacks a pool", ""), newOK("h3", "could take it now")}},
 		{"no host is free", api.Destinations{Name: "web", Hosts: []api.Destination{full}}, false, []Finding{
-			newOK("web", "may move; 0 of 1 hosts could take it"),
+			newFailure("web", "no other host could take it now", ""),
 			newFailure("h2", "needs memory", "move others"), newFailure("", "lacks a pool", "")}},
 		{"it has a snapshot", api.Destinations{Name: "web", Obstacles: []api.Obstacle{{Text: "has a snapshot"}}, Hosts: []api.Destination{free}},
 			false, []Finding{

@@ -204,7 +204,7 @@ func (r *Report) addCapacity(a *api.Assessment) {
 		r.addFinding("%s, and has shown no steady growth in %d days.", allocated, t.Days)
 		return
 	}
-	r.addFinding("%s, and grows by %s a week. At that rate, N+1 %s, and memory %s.", allocated, words.Memory(7*t.MiBPerDay),
+	r.addFinding("%s, and grows by %s a week. At that rate, the memory reserve for N+1 %s, and all memory %s.", allocated, words.Memory(7*t.MiBPerDay),
 		describeEnd(t, t.FailoverMiB, t.FailoverAt), describeEnd(t, t.CapacityMiB, t.FullAt))
 	r.addLimit("The trend is a straight line through %d days. Its N+1 compares only sums of memory; `headroom capacity` checks each VM.", t.Days)
 }
@@ -228,7 +228,7 @@ func (r *Report) addHost(h *api.HostReport, a *api.Assessment) {
 		return
 	}
 	if c := own.Foreseen; c != nil {
-		r.Findings = append(r.Findings, story.WillBeShort(h.Name, c.Resource, c.At, own.At))
+		r.Findings = append(r.Findings, "According to its current forecast, "+story.WillBeShort(h.Name, c.Resource, c.At, own.At))
 	}
 	if e := own.Earlier; e != nil {
 		full := "" // some VMs may have no imported history, so a low sum proves nothing
