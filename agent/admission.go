@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/admission"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/thishost/admission"
 	"headroom/agent/platform"
 	"headroom/planner"
 	"headroom/planner/negotiate"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"headroom/agent/internal/summary"
+	"headroom/agent/internal/support/decisiontext"
 	"headroom/agent/records"
 	"headroom/planner"
 )
@@ -25,7 +25,7 @@ func (a *Agent) applyAdvice(ctx context.Context, vm planner.VM, to []planner.Hos
 	d.At = time.Now()
 	d.ID = fmt.Sprintf("%s-%d", d.Host, d.At.UnixNano())
 	d.Action, d.DecidingFactor = planner.ActionMove, nil
-	d.Reason = "an operator applied the advice: " + summary.OfCause(&d)
+	d.Reason = "an operator applied the advice: " + decisiontext.OfCause(&d)
 	if err := a.startMigration(ctx, vm, to, d, operatorName); err != nil {
 		return err
 	}

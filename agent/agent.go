@@ -18,17 +18,17 @@ import (
 	"headroom/agent/host"
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
-	"headroom/agent/internal/admission"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/health"
-	"headroom/agent/internal/hosts"
-	"headroom/agent/internal/journalmap"
-	"headroom/agent/internal/lookback"
-	"headroom/agent/internal/offline"
-	"headroom/agent/internal/past"
+	"headroom/agent/internal/history/importer"
+	"headroom/agent/internal/history/queries"
+	"headroom/agent/internal/maintenance/offline"
+	"headroom/agent/internal/maintenance/services"
 	"headroom/agent/internal/power"
-	"headroom/agent/internal/rooms"
-	"headroom/agent/internal/view"
+	"headroom/agent/internal/support/journalmap"
+	"headroom/agent/internal/thishost/admission"
+	"headroom/agent/internal/thishost/view"
 	"headroom/agent/migration"
 	"headroom/agent/orders"
 	"headroom/agent/peers"
@@ -97,7 +97,7 @@ type Agent struct {
 	events     *events.Stream
 	orders     *orders.Store
 	hosts      *hosts.Inventory
-	rooms      *rooms.Service
+	rooms      *services.Service
 	power      *power.Service
 	gate       *admission.Gate
 	health     *health.Monitor
@@ -114,7 +114,7 @@ type Agent struct {
 	images     *images.Keeper // nil: this agent copies no disks
 	far        *vms.FarForecaster
 	mirror     *influxdb.Mirror // nil: no InfluxDB gets the history
-	lookback   *lookback.Service
+	lookback   *queries.Service
 	source     *socket.Source
 
 	// view is what the loop last saw, without what changes between its rounds:
@@ -186,7 +186,7 @@ func New(o Options) (*Agent, error) {
 	}
 	a.isManaged = a.driver.Traits().IsManaged
 	a.offline = a.newOfflineService()
-	if a.rooms, err = rooms.New(a.newNode()); err != nil {
+	if a.rooms, err = services.New(a.newNode()); err != nil {
 		return nil, err
 	}
 	if err := a.openPower(); err != nil {
@@ -359,7 +359,7 @@ func (a *Agent) driverOptions() driver.Agent {
 		NoteMigratedAway: a.noteMigratedAway,
 		NoteMigratedHere: a.noteMigratedHere,
 		NoteOthersMove:   a.noteOthersMove, SendKnowledge: a.sendKnowledge, LacksPast: a.lacksPast,
-		ImportPast: past.Importer{Store: a.opts.Store, Relearn: a.noteHistoryChanged}.Import,
+		ImportPast: importer.Importer{Store: a.opts.Store, Relearn: a.noteHistoryChanged}.Import,
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"headroom/agent/internal/node"
+	"headroom/agent/internal/thishost/node"
 	"headroom/planner"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/health"
-	"headroom/agent/internal/node"
-	"headroom/agent/internal/view"
+	"headroom/agent/internal/thishost/node"
+	"headroom/agent/internal/thishost/view"
 	"headroom/agent/platform"
 	"headroom/planner"
 	"headroom/planner/room"

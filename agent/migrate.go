@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"headroom/agent/internal/driver"
-	"headroom/agent/internal/offline"
+	"headroom/agent/internal/maintenance/offline"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
 	"headroom/agent/records"

@@ -6,7 +6,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/config"
-	"headroom/agent/internal/journalmap"
+	"headroom/agent/internal/support/journalmap"
 	"headroom/planner"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/driver"
-	"headroom/agent/internal/node"
 	"headroom/agent/internal/rules"
+	"headroom/agent/internal/thishost/node"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
 	"headroom/agent/records"

@@ -6,9 +6,9 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/history"
-	"headroom/agent/internal/backfill"
 	"headroom/agent/internal/driver"
-	"headroom/agent/internal/lookback"
+	"headroom/agent/internal/history/backfill"
+	"headroom/agent/internal/history/queries"
 	"headroom/agent/migration"
 	"headroom/agent/records"
 	"headroom/planner"
@@ -60,7 +60,7 @@ func (a *Agent) noteHistoryChanged(vm string) {
 }
 
 func (a *Agent) openLookback() (err error) {
-	a.lookback, err = lookback.New(lookback.Options{
+	a.lookback, err = queries.New(queries.Options{
 		ID: a.opts.ID, Name: a.opts.Name, Mesh: a.opts.Mesh, Store: a.opts.Store, Logger: a.log,
 		Interval: a.config().Sampling.Interval.Duration, Decisions: a.decisions, Migrations: a.migrations,
 		View: a.view.Load, HostName: a.cluster.HostName,

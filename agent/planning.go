@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"headroom/agent/internal/capacity/survey"
 	"headroom/agent/internal/driver"
-	"headroom/agent/internal/survey"
 	"headroom/agent/records"
 	"headroom/planner"
 )

@@ -10,7 +10,7 @@ import (
 
 	"headroom/agent/host"
 	"headroom/agent/internal/driver"
-	"headroom/agent/internal/view"
+	"headroom/agent/internal/thishost/view"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
 	"headroom/agent/vms"

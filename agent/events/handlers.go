@@ -13,7 +13,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/config"
-	"headroom/agent/internal/program"
+	"headroom/agent/internal/support/program"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 
 	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/storage"
-	"headroom/agent/internal/imagefile"
-	"headroom/agent/internal/shell"
+	"headroom/agent/internal/support/imagefile"
+	"headroom/agent/internal/support/shell"
 	"headroom/agent/platform"
 )
 

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"headroom/agent/internal/imagefile"
+	"headroom/agent/internal/support/imagefile"
 )
 
 // maxChain limits the images of one disk, as libvirt does.

@@ -12,8 +12,8 @@ import (
 	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/qemu"
 	"headroom/agent/hypervisor/internal/storage"
-	"headroom/agent/internal/imagefile"
-	"headroom/agent/internal/keylock"
+	"headroom/agent/internal/support/imagefile"
+	"headroom/agent/internal/support/keylock"
 )
 
 // DefaultLogDir is where libvirt writes QEMU's logs.

@@ -12,7 +12,7 @@ import (
 
 	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/definition"
-	"headroom/agent/internal/shell"
+	"headroom/agent/internal/support/shell"
 	"headroom/agent/platform"
 )
 

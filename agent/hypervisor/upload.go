@@ -9,7 +9,7 @@ import (
 
 	"libvirt.org/go/libvirt"
 
-	"headroom/agent/internal/imagefile"
+	"headroom/agent/internal/support/imagefile"
 )
 
 // Content produces a file by calling write with ascending offsets. What it skips reads as zeros.

@@ -15,7 +15,7 @@ import (
 
 	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/storage"
-	"headroom/agent/internal/imagefile"
+	"headroom/agent/internal/support/imagefile"
 )
 
 // The images of VMs that come with their disks are created, written and deleted by libvirt, in its storage pools.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/hypervisor"
-	"headroom/agent/internal/shell"
+	"headroom/agent/internal/support/shell"
 	"headroom/planner/negotiate"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"headroom/agent/hypervisor"
-	"headroom/agent/internal/keylock"
+	"headroom/agent/internal/support/keylock"
 	"headroom/planner/negotiate"
 )
 

@@ -14,7 +14,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/events"
 	"headroom/agent/history"
-	"headroom/agent/internal/hosts"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/orders"
 	"headroom/agent/records"
 	"headroom/agent/vms"

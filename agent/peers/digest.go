@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"headroom/agent/internal/hosts"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/mesh"
 	"headroom/planner"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/hosts"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/orders"
 	"headroom/mesh"
 	"headroom/planner"

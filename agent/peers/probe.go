@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"headroom/agent/internal/hosts"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/platform"
 	"headroom/mesh"
 	"headroom/planner"

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"headroom/agent/internal/hosts"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/mesh"
 	"headroom/planner"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/summary"
+	"headroom/agent/internal/support/decisiontext"
 	"headroom/agent/records"
 	"headroom/planner"
 )
@@ -54,7 +54,7 @@ func (s *Source) newDecision(r *records.Decision) api.Decision {
 	if d.To != "" {
 		out.To = s.hostName(d.To)
 	}
-	out.Summary = summary.OfDecision(d, out.To)
+	out.Summary = decisiontext.OfDecision(d, out.To)
 	if d.Action == planner.ActionStuck {
 		out.Reason += summarizeRefusals(d)
 	}

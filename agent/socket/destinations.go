@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/hosts"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/planner"
 )
 

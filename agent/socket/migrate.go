@@ -11,7 +11,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/driver"
-	"headroom/agent/internal/offline"
+	"headroom/agent/internal/maintenance/offline"
 	"headroom/agent/platform"
 	"headroom/agent/records"
 	"headroom/planner"

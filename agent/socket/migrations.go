@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/summary"
+	"headroom/agent/internal/support/decisiontext"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
 	"headroom/agent/vms"
@@ -36,7 +36,7 @@ func (s *Source) addEffects(list []api.Migration) []api.Migration {
 		}
 		if d, ok := s.opts.Decisions.Find(m.DecisionID); ok {
 			m.Why, m.Effect = d.Decision.Reason, newOutcome(d.Outcome)
-			m.Summary = summary.OfCause(&d.Decision)
+			m.Summary = decisiontext.OfCause(&d.Decision)
 			m.Purpose = api.Purpose(d.Decision.MigrationCause())
 		}
 	}

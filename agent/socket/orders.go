@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/drain"
+	"headroom/agent/internal/maintenance/drain"
 	"headroom/agent/orders"
 	"headroom/agent/records"
 	"headroom/planner"

@@ -9,7 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/history"
-	"headroom/agent/internal/lookback"
+	"headroom/agent/internal/history/queries"
 	"headroom/agent/records"
 	"headroom/planner"
 )
@@ -76,7 +76,7 @@ func (s *Source) addContention(r *api.Report) error {
 
 // failedMigrations returns the short IDs of the decisions whose migration failed.
 func (s *Source) failedMigrations(ctx context.Context, since time.Time) (map[string]bool, error) {
-	ended, err := lookback.ListEndedMigrations(ctx, s.opts.Migrations, api.Query{Since: since})
+	ended, err := queries.ListEndedMigrations(ctx, s.opts.Migrations, api.Query{Since: since})
 	failed := map[string]bool{}
 	for _, m := range ended {
 		if m.Role == "source" && m.Outcome != "moved" {

@@ -12,11 +12,11 @@ import (
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
 	"headroom/agent/internal/health"
-	"headroom/agent/internal/lookback"
-	"headroom/agent/internal/offline"
+	"headroom/agent/internal/history/queries"
+	"headroom/agent/internal/maintenance/offline"
+	"headroom/agent/internal/maintenance/services"
 	"headroom/agent/internal/power"
-	"headroom/agent/internal/rooms"
-	"headroom/agent/internal/view"
+	"headroom/agent/internal/thishost/view"
 	"headroom/agent/migration"
 	"headroom/agent/orders"
 	"headroom/agent/peers"
@@ -100,9 +100,9 @@ type Options struct {
 	Offers     *records.Offers
 	Totals     *records.Totals
 	Events     *events.Stream
-	Rooms      *rooms.Service    // nil: nothing is known about room but the careful slots
+	Rooms      *services.Service // nil: nothing is known about room but the careful slots
 	Offline    *offline.Service  // nil: only running VMs migrate
-	Lookback   *lookback.Service // nil: questions about the cluster's history are refused
+	Lookback   *queries.Service  // nil: questions about the cluster's history are refused
 	Power      *power.Service    // nil: no host sleeps
 
 	// View returns what the agent knows now.

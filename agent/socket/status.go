@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/hosts"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/redact"
 	"headroom/agent/vms"
 	"headroom/bpf"

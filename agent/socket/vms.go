@@ -9,7 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/history"
-	"headroom/agent/internal/past"
+	"headroom/agent/internal/history/importer"
 	"headroom/agent/vms"
 	"headroom/planner"
 	"headroom/predict"
@@ -220,7 +220,7 @@ func (s *Source) ImportHistory(vm string, imported api.ImportedHistory) (api.Imp
 			points = append(points, history.Point{At: imported.From.Add(time.Duration(i) * api.ImportStep), Mean: *mean})
 		}
 	}
-	err = past.Importer{Store: s.opts.Store, Relearn: s.opts.Relearn}.Import(v.Domain.ID, map[history.Signal][]history.Point{signal: points})
+	err = importer.Importer{Store: s.opts.Store, Relearn: s.opts.Relearn}.Import(v.Domain.ID, map[history.Signal][]history.Point{signal: points})
 	if errors.Is(err, history.ErrBadSample) {
 		err = fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}

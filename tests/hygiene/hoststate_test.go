@@ -13,7 +13,7 @@ var gossipFields = []string{"headroom/mesh.Member.Status", "headroom/mesh.Tags.D
 	"headroom/agent/api.Member.Status", "headroom/agent/api.ClusterHost.Status"}
 
 // gossipReaders are the inventory, the mocks, and the code that only passes the status on.
-var gossipReaders = []string{"mesh", "agent/internal/hosts", "agent/api/hoststate.go",
+var gossipReaders = []string{"mesh", "agent/internal/cluster/hosts", "agent/api/hoststate.go",
 	"tests", "internal/meshtest", "cmd/headroom/internal/story/storytest",
 	"agent/serfrpc", "agent/socket/metrics.go", "cmd/headroom/members.go"}
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/hosts"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/planner"
 )
 

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/hostcall"
-	"headroom/agent/internal/hosts"
-	"headroom/agent/internal/journalmap"
-	"headroom/agent/internal/node"
+	"headroom/agent/internal/cluster/hostcall"
+	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/support/journalmap"
+	"headroom/agent/internal/support/work"
 	"headroom/planner"
 )
 
@@ -54,7 +54,7 @@ type Monitor struct {
 	alarms    *journalmap.Map[problemKey, Problem]
 	silences  *journalmap.Map[silenceKey, api.Silence]
 	latest    atomic.Pointer[snapshot]
-	probing   node.Semaphore
+	probing   work.Semaphore
 
 	// Run owns the rest.
 	local, shared tracker
@@ -88,7 +88,7 @@ func Open(o Options) (*Monitor, error) {
 	if err := errors.Join(errPublished, errAlarms, errSilences); err != nil {
 		return nil, fmt.Errorf("read this host's problems: %w", err)
 	}
-	m := &Monitor{opts: o, published: published, alarms: alarms, silences: silences, probing: make(node.Semaphore, 1),
+	m := &Monitor{opts: o, published: published, alarms: alarms, silences: silences, probing: make(work.Semaphore, 1),
 		local: tracker{}, shared: tracker{}, absent: tracker{}}
 	m.local.adoptProblems(slices.Collect(maps.Values(published.Load())))
 	m.latest.Store(&snapshot{})
@@ -98,7 +98,7 @@ func Open(o Options) (*Monitor, error) {
 // Run checks this host and the cluster until ctx ends.
 func (m *Monitor) Run(ctx context.Context) error {
 	hostcall.Handle(m.opts.Mesh, methodHealth, m.answerPeer)
-	node.RepeatWork(ctx, m.opts.Interval/2, m.opts.Interval, m.checkOnce)
+	work.Repeat(ctx, m.opts.Interval/2, m.opts.Interval, m.checkOnce)
 	m.saveState()
 	return nil
 }

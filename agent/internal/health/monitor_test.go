@@ -14,8 +14,8 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/history/historytest"
-	"headroom/agent/internal/hostcall"
-	"headroom/agent/internal/hosts"
+	"headroom/agent/internal/cluster/hostcall"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/internal/meshtest"
 	"headroom/mesh"
 	"headroom/planner"

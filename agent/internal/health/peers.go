@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/hostcall"
-	"headroom/agent/internal/hosts"
+	"headroom/agent/internal/cluster/hostcall"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/mesh"
 	"headroom/planner"
 )

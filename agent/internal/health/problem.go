@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/hostcall"
+	"headroom/agent/internal/cluster/hostcall"
 	"headroom/planner"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/hostcall"
+	"headroom/agent/internal/cluster/hostcall"
 )
 
 // Each agent has its own silences, which only an operator sets. They never pass between hosts.

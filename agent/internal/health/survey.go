@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/hosts"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/names"
 	"headroom/planner"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"headroom/agent/internal/hosts"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/planner"
 	"headroom/planner/room"
 )

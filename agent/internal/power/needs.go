@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"headroom/agent/internal/hosts"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/planner"
 	"headroom/planner/room"
 )

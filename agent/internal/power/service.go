@@ -18,10 +18,10 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/config"
 	"headroom/agent/events"
-	"headroom/agent/internal/hostcall"
-	"headroom/agent/internal/hosts"
-	"headroom/agent/internal/node"
-	"headroom/agent/internal/rooms"
+	"headroom/agent/internal/cluster/hostcall"
+	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/maintenance/services"
+	"headroom/agent/internal/support/work"
 	"headroom/agent/orders"
 	"headroom/agent/peers"
 	"headroom/planner"
@@ -53,7 +53,7 @@ type Options struct {
 	Book    *Book
 	Cluster *peers.Cluster
 	Hosts   *hosts.Inventory
-	Rooms   *rooms.Service
+	Rooms   *services.Service
 	Orders  *orders.Store
 	Events  *events.Stream
 	Logger  *slog.Logger
@@ -156,9 +156,9 @@ func (s *Service) Run(ctx context.Context) error {
 	hostcall.Handle(m, methodSleepers, s.answerSleepers)
 	var wg sync.WaitGroup
 	for _, tend := range []func(context.Context){s.tendSleep, s.tendSleepers, s.tendNeeds} {
-		wg.Go(func() { node.RepeatWork(ctx, tickTime, tickTime, tend) })
+		wg.Go(func() { work.Repeat(ctx, tickTime, tickTime, tend) })
 	}
-	wg.Go(func() { node.RepeatWork(ctx, 2*tickTime, time.Hour, s.compareSleepers) })
+	wg.Go(func() { work.Repeat(ctx, 2*tickTime, time.Hour, s.compareSleepers) })
 	wg.Wait()
 	s.waker.attempts.Wait()
 	return nil

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"headroom/agent/internal/hostcall"
-	"headroom/agent/internal/hosts"
+	"headroom/agent/internal/cluster/hostcall"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/planner"
 	"headroom/planner/room"
 )

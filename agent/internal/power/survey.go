@@ -3,7 +3,7 @@ package power
 import (
 	"context"
 
-	"headroom/agent/internal/survey"
+	"headroom/agent/internal/capacity/survey"
 	"headroom/agent/orders"
 	"headroom/planner/room"
 )

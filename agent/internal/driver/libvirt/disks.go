@@ -12,7 +12,7 @@ import (
 	"headroom/agent/hypervisor"
 	"headroom/agent/images"
 	"headroom/agent/internal/driver/libvirt/transfer"
-	"headroom/agent/internal/shell"
+	"headroom/agent/internal/support/shell"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
 	"headroom/agent/tunnel"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"headroom/agent/internal/driver"
-	"headroom/agent/internal/shell"
+	"headroom/agent/internal/support/shell"
 	"headroom/planner"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"headroom/agent/hypervisor"
 	"headroom/agent/internal/driver/local"
-	"headroom/agent/internal/shell"
+	"headroom/agent/internal/support/shell"
 	"headroom/agent/platform"
 )
 

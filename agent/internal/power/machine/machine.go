@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"headroom/agent/internal/program"
+	"headroom/agent/internal/support/program"
 )
 
 // logindTime is how long logind may take to answer.

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"headroom/agent/internal/program"
+	"headroom/agent/internal/support/program"
 )
 
 // discardPort is where Wake-on-LAN packets are sent by custom. A network card looks only at their content.

@@ -12,7 +12,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"headroom/agent/history/historytest"
-	"headroom/agent/internal/imagefile"
+	"headroom/agent/internal/support/imagefile"
 	"headroom/agent/platform"
 	"headroom/agent/tunnel"
 	"headroom/mesh"

@@ -12,7 +12,7 @@ import (
 
 	"headroom/agent/hypervisor"
 	"headroom/agent/images"
-	"headroom/agent/internal/shell"
+	"headroom/agent/internal/support/shell"
 	"headroom/agent/platform"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"headroom/agent/hypervisor"
-	"headroom/agent/internal/imagefile"
+	"headroom/agent/internal/support/imagefile"
 	"headroom/agent/platform"
 	"headroom/planner/negotiate"
 )

@@ -13,7 +13,7 @@ import (
 
 	"headroom/agent/hypervisor"
 	"headroom/agent/images"
-	"headroom/agent/internal/imagefile"
+	"headroom/agent/internal/support/imagefile"
 	"headroom/agent/platform"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"headroom/agent/hypervisor"
 	"headroom/agent/internal/driver"
-	"headroom/agent/internal/imagefile"
+	"headroom/agent/internal/support/imagefile"
 	"headroom/agent/platform"
 	"headroom/mesh"
 	"headroom/planner/negotiate"

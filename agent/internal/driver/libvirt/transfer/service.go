@@ -7,8 +7,8 @@ import (
 
 	"headroom/agent/hypervisor"
 	"headroom/agent/images"
-	"headroom/agent/internal/imagefile"
-	"headroom/agent/internal/keylock"
+	"headroom/agent/internal/support/imagefile"
+	"headroom/agent/internal/support/keylock"
 	"headroom/agent/platform"
 	"headroom/mesh"
 	"headroom/planner/negotiate"

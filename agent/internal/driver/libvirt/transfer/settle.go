@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"headroom/agent/hypervisor"
-	"headroom/agent/internal/shell"
+	"headroom/agent/internal/support/shell"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
 	"headroom/mesh/durable"

@@ -14,7 +14,7 @@ import (
 
 	"headroom/agent/hypervisor"
 	"headroom/agent/internal/driver"
-	"headroom/agent/internal/imagefile"
+	"headroom/agent/internal/support/imagefile"
 	"headroom/mesh"
 )
 

@@ -1,0 +1,147 @@
+package failover
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/capacity/survey"
+	"headroom/agent/internal/cluster/hosts"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+const (
+	// surveyRounds is after how many planning rounds the metric is renewed. The examples cost far more and change
+	// slowly: they are kept for half as long as the agent has run, and for exampleTime at most.
+	surveyRounds = 30
+	exampleTime  = time.Hour
+	// exampleHosts are drawn at random and asked for examples.
+	exampleHosts = 8
+	// keepFactor says how long an answer about the capacity is kept: that many times as long as it
+	// took. So users who may only look cannot keep the cluster busy.
+	keepFactor = 4
+)
+
+// Capacity says whether the cluster's VMs fit without one of its hosts or zones.
+func (s *Checker) Capacity(ctx context.Context) (api.Capacity, error) {
+	done, err := s.checking.Acquire(ctx)
+	if err != nil {
+		return api.Capacity{}, err
+	}
+	defer done()
+	began := time.Now()
+	if began.Before(s.capacityUntil) {
+		return s.capacity, nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), survey.CompareTime) // others get the answer too
+	defer cancel()
+	g, err := s.survey.Gather(ctx, s.node.Hosts.ListPeers(), room.Query{Profiles: true, Devices: true})
+	if err != nil {
+		return api.Capacity{}, err
+	}
+	c := s.survey.NewComparer(&g, nil)
+	cluster := c.NewCluster(ctx)
+	losses := cluster.CheckLosses()
+	out := api.Capacity{At: began.UTC(), Hosts: newLosses(&g, losses.Hosts), Zones: newLosses(&g, losses.Zones), More: []api.MoreVMs{},
+		Silent: g.Unreachable, Notes: append(c.ListNotes(), s.node.Hosts.ListSleepNotes("when a host fails, or to restore N+1")...)}
+	out.Fits = len(g.Unreachable) == 0 && !slices.ContainsFunc(out.Hosts, func(l api.Loss) bool { return !l.Fits })
+	if len(g.Unreachable) == 0 {
+		out.Surplus = newSurplus(cluster.FindSurplus(&losses), s.node.Hosts.ListSleepingNames())
+	}
+	for i, class := range losses.Classes[:len(losses.More)] {
+		more := api.MoreVMs{Class: class.Name, VCPU: float64(class.VCPU), MemoryMiB: float64(class.Memory), WithoutHost: losses.More[i]}
+		if losses.MoreForZones != nil {
+			more.WithoutZone = &losses.MoreForZones[i]
+		}
+		out.More = append(out.More, more)
+	}
+	for _, sheet := range g.Sheets {
+		for i := range sheet.VMs {
+			if vm := &sheet.VMs[i]; vm.Days < 7 && !vm.Arrives {
+				out.YoungVMs++
+			}
+		}
+		out.OtherGuests += len(sheet.Containers)
+	}
+	s.capacity, s.capacityUntil = out, time.Now().Add(keepFactor*time.Since(began))
+	return out, nil
+}
+
+func newLosses(g *survey.Reports, losses []room.Loss) []api.Loss {
+	out := make([]api.Loss, len(losses))
+	for i, l := range losses {
+		out[i] = api.Loss{Name: l.Name, Fits: l.Fits, VMs: len(l.Moves), Scarcest: l.Scarcest, Homeless: listHomeless(l.Moves), During: l.During}
+		if l.Share > 0 {
+			out[i].Share = api.KnownOrNil(l.Share)
+		}
+		if l.Drain != nil {
+			staying := listHomeless(l.Drain.Moves)
+			for _, name := range g.Sheets[slices.IndexFunc(g.Sheets, func(s *room.Sheet) bool { return s.ID == l.Host })].Containers {
+				staying = append(staying, api.HomelessVM{Name: name, Reason: "headroom does not move this guest", IsBound: true})
+			}
+			out[i].Drain = &api.DrainVerdict{Empties: len(staying) == 0, Staying: staying}
+		}
+	}
+	return out
+}
+
+// newSurplus returns nil for nil.
+func newSurplus(s *room.Surplus, asleep []string) *api.Surplus {
+	if s == nil {
+		return nil
+	}
+	out := &api.Surplus{Always: append([]string{}, s.Always...), Daily: append([]string{}, s.Daily...), LastsS: s.Lasts.Seconds(), Limit: s.Limit,
+		HostHours: s.HostHours(), Asleep: asleep}
+	if len(s.Daily) > 0 {
+		out.From = new(s.From.UTC().Round(time.Hour))
+	}
+	return out
+}
+
+func listHomeless(moves []room.Move) []api.HomelessVM {
+	out := []api.HomelessVM{}
+	for _, m := range moves {
+		if m.To == "" {
+			out = append(out, api.HomelessVM{VM: string(m.VM), Name: m.Name, Reason: m.Why, IsBound: m.IsBound})
+		}
+	}
+	return out
+}
+
+// drawPeers returns at most n random ones. It changes their order.
+func drawPeers(peers []hosts.Host, n int) []hosts.Host {
+	rand.Shuffle(len(peers), func(a, b int) { peers[a], peers[b] = peers[b], peers[a] })
+	return peers[:min(len(peers), n)]
+}
+
+type datedExamples struct {
+	room.Examples
+	at time.Time
+}
+
+// FindExamples returns VMs of this host and of some others, as they were at most so long ago.
+func (s *Checker) FindExamples(ctx context.Context, maxAge time.Duration) (room.Examples, error) {
+	if known := s.examples.Load(); known != nil && time.Since(known.at) < maxAge && !known.IsEmpty() {
+		return known.Examples, nil
+	}
+	g, err := s.survey.Gather(ctx, drawPeers(s.node.Hosts.ListLivePeers(), exampleHosts), room.Query{Profiles: true})
+	if err != nil {
+		return room.Examples{}, err
+	}
+	found := s.survey.NewCluster(&g).CollectExamples()
+	s.examples.Store(&datedExamples{found, time.Now()})
+	return found, nil
+}
+
+// CountSlots returns this host's slots by what the cluster's VMs really use; nil: that is not known.
+func (s *Checker) CountSlots(p planner.Policy) []planner.Slot {
+	known := s.examples.Load()
+	sheet, err := s.survey.DescribeSelf()
+	if known == nil || err != nil {
+		return nil
+	}
+	return room.CountSlots(sheet, known.Examples, p, time.Now())
+}

@@ -1,0 +1,100 @@
+package failover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/capacity/survey"
+	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/thishost/node"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// NewFailoverCheck returns planner.Round.CheckFailover for a round that probes some destinations. The hosts are
+// only asked if it is called.
+func (s *Checker) NewFailoverCheck(ctx context.Context, destinations []planner.HostID) func([]planner.VMID, planner.HostID) []planner.Refusal {
+	prepare := sync.OnceValues(func() (*room.MoveCheck, error) { return s.prepareMoveCheck(ctx, destinations) })
+	return func(vms []planner.VMID, to planner.HostID) []planner.Refusal {
+		key := verdictKey{vms: fmt.Sprint(vms), to: to, layout: s.readLayout()}
+		why, isKnown := s.verdicts.find(key)
+		// Only a refusal or advice may rest on an earlier check.
+		mayReuse := isKnown && len(s.node.Hosts.ListLivePeers()) > smallCluster && (why != "" || s.isOnlyAdvised(vms))
+		if !mayReuse {
+			check, err := prepare()
+			if err != nil {
+				return []planner.Refusal{{Kind: planner.RefuseUnreachable, Text: "N+1 cannot be checked: " + err.Error()}}
+			}
+			why = check.WhyBreaksFailover(vms, s.node.ID, to)
+			s.verdicts.add(key, why)
+		}
+		if why != "" {
+			return []planner.Refusal{{Kind: planner.RefuseFailover, Text: why}}
+		}
+		return nil
+	}
+}
+
+// isOnlyAdvised reports whether the planner starts no migration of some VMs that move together.
+func (s *Checker) isOnlyAdvised(vms []planner.VMID) bool {
+	host := s.node.Host()
+	return slices.ContainsFunc(vms, func(id planner.VMID) bool {
+		vm := node.FindVM(&host, id)
+		return vm != nil && cmp.Or(vm.Policy.Mode, s.node.Policy().Mode) == planner.ModeAdvise
+	})
+}
+
+func (s *Checker) prepareMoveCheck(ctx context.Context, destinations []planner.HostID) (*room.MoveCheck, error) {
+	reports, err := s.survey.GatherWithDegraded(ctx, s.listFailoverPeers(destinations), room.Query{Profiles: true, Devices: true})
+	if err != nil {
+		return nil, err
+	}
+	if awaited := s.missing.listAwaited(reports.Unreachable); len(awaited) > 0 {
+		return nil, errors.New("a capacity report is missing" + survey.DescribeUnreachable(awaited))
+	}
+	return s.survey.NewComparer(&reports, nil).NewCluster(ctx).NewMoveCheck(), nil
+}
+
+// reportPatience is how long optional migrations wait for the report of a live host, whose agent may just have
+// started. After that it is left out, like a host whose agent is stopped.
+const reportPatience = 3 * time.Minute
+
+// missingReports tracks the live hosts that have sent no report in successive checks. It is safe for concurrent use.
+type missingReports struct {
+	mu    sync.Mutex
+	since map[string]time.Time // by the host's name
+}
+
+// listAwaited notes the missing hosts of a check, and returns those that are still worth waiting for.
+func (m *missingReports) listAwaited(missing []api.SilentHost) (awaited []api.SilentHost) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	since := map[string]time.Time{}
+	for _, h := range missing {
+		since[h.Host] = cmp.Or(m.since[h.Host], time.Now())
+		if h.Reason != api.MissingTooOld && time.Since(since[h.Host]) < reportPatience {
+			awaited = append(awaited, h)
+		}
+	}
+	m.since = since
+	return awaited
+}
+
+// listFailoverPeers returns all live peers, or in a large cluster the destinations and a random sample of the others.
+func (s *Checker) listFailoverPeers(destinations []planner.HostID) []hosts.Host {
+	var required, others []hosts.Host
+	for _, m := range s.node.Hosts.ListLivePeers() {
+		if slices.Contains(destinations, m.ID) {
+			required = append(required, m)
+		} else {
+			others = append(others, m)
+		}
+	}
+	return append(required, drawPeers(others, max(0, surveyedHosts-1-len(required)))...)
+}

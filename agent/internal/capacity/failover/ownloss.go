@@ -1,0 +1,112 @@
+package failover
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"headroom/agent/internal/capacity/survey"
+	"headroom/agent/internal/cluster/hosts"
+	"headroom/mesh"
+	"headroom/planner/room"
+)
+
+// Each host simulates its own failure periodically, so its requests must not grow with the cluster. VMs that fit on
+// a few peers fit on all of them. A large cluster is therefore only surveyed if a sample disagrees with the last result.
+
+const (
+	// With up to smallCluster peers, nothing is sampled or cached.
+	smallCluster = 12
+	sampledHosts = 8
+	// surveyedHosts are asked before all are.
+	surveyedHosts = 64
+	// surveyLifetime limits how long a change goes unnoticed that neither a sample nor gossip shows.
+	surveyLifetime = time.Hour
+)
+
+// Unprotected counts the VMs of this host that could not fail over.
+type Unprotected struct {
+	// Short are those that lack a suitable host. Tied are bound to this one by their own rules or devices.
+	Short, Tied int
+}
+
+// ownLoss is the result of a survey, and the cluster at its time.
+type ownLoss struct {
+	Unprotected
+	at     time.Time
+	peers  int
+	layout layout
+}
+
+// CountUnprotected returns the result of the last survey. A shortage is unknown again once a host has joined or returned.
+func (s *Checker) CountUnprotected() (count Unprotected, isKnown bool) {
+	last := s.ownLoss.Load()
+	if last == nil {
+		return Unprotected{}, false
+	}
+	if last.Short > 0 && len(s.node.Hosts.ListLivePeers()) > last.peers {
+		return Unprotected{Tied: last.Tied}, false
+	}
+	return last.Unprotected, true
+}
+
+// surveyPeers renews the examples and the result of CountUnprotected.
+func (s *Checker) surveyPeers(ctx context.Context) {
+	if _, err := s.FindExamples(ctx, min(exampleTime, time.Since(s.began)/2)); err != nil || s.node.Mesh == nil {
+		return
+	}
+	peers := s.node.Hosts.ListLivePeers()
+	if len(peers) > smallCluster && s.confirmLastSurvey(ctx, peers) {
+		return
+	}
+	next := ownLoss{at: time.Now(), peers: len(peers), layout: s.readLayout()}
+	count, isKnown := s.simulateOwnLoss(ctx, samplePeers(peers, surveyedHosts))
+	if count.Short > 0 && len(peers) > surveyedHosts {
+		count, isKnown = s.simulateOwnLoss(ctx, peers)
+	}
+	if !isKnown {
+		s.ownLoss.Store(nil)
+		return
+	}
+	next.Unprotected = count
+	s.ownLoss.Store(&next)
+}
+
+// confirmLastSurvey reports whether the last result still holds, by a sample of the peers and by gossip.
+func (s *Checker) confirmLastSurvey(ctx context.Context, peers []hosts.Host) bool {
+	last := s.ownLoss.Load()
+	if last == nil || last.peers != len(peers) || time.Since(last.at) >= surveyLifetime {
+		return false
+	}
+	sample, isKnown := s.simulateOwnLoss(ctx, samplePeers(peers, sampledHosts))
+	switch {
+	case !isKnown || sample.Tied != last.Tied:
+		return false
+	case last.Short == 0:
+		return sample.Short == 0
+	}
+	return sample.Short >= last.Short && last.layout == s.readLayout()
+}
+
+// simulateOwnLoss packs this host's VMs onto some peers.
+func (s *Checker) simulateOwnLoss(ctx context.Context, peers []hosts.Host) (count Unprotected, isKnown bool) {
+	ctx, cancel := context.WithTimeout(ctx, survey.CompareTime)
+	defer cancel()
+	reports, err := s.survey.Gather(ctx, peers, room.Query{OfLeaving: true, Devices: true})
+	if err != nil || !slices.ContainsFunc(reports.Sheets, s.node.IsOwn) {
+		return Unprotected{}, false
+	}
+	count.Short, count.Tied = s.survey.NewComparer(&reports, nil).NewCluster(ctx).CountUnprotected(s.node.ID)
+	return count, count.Short == 0 || len(reports.Unreachable) == 0 // a missing host may have the capacity
+}
+
+// samplePeers draws n peers from the less loaded half. It adds those that are being drained or soon will be,
+// because their VMs compete for the same capacity.
+func samplePeers(peers []hosts.Host, n int) []hosts.Host {
+	isLeaving := func(h hosts.Host) bool { return h.IsDraining() || h.Gossip.Digest.Flags&mesh.FlagAwaitsDrain != 0 }
+	staying := slices.DeleteFunc(slices.Clone(peers), isLeaving)
+	slices.SortFunc(staying, func(a, b hosts.Host) int { return cmp.Compare(a.Gossip.Digest.Pressure, b.Gossip.Digest.Pressure) })
+	lessLoaded := staying[:min(len(staying), max(n, len(staying)/2))]
+	return append(hosts.Filter(peers, isLeaving), drawPeers(lessLoaded, n)...)
+}

@@ -1,0 +1,79 @@
+package placement
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/names"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// addSleeperTo adds to the refusal of a place that a sleeper has the room. An order to hold slots wakes that host.
+func (s *Placer) addSleeperTo(ctx context.Context, refusal error, p *placing, needs []planner.Need, isOrder bool) error {
+	booting, sleeping := s.node.Hosts.ListSleepingCapacity()
+	if len(booting)+len(sleeping) == 0 {
+		return refusal
+	}
+	with := *p
+	with.Sheets = slices.Clone(p.Sheets)
+	var needed []*room.Sheet
+	left := countUnplaced(s.placeVMs(ctx, p, needs))
+	for _, sheet := range slices.Concat(booting, sleeping) {
+		with.Sheets = append(with.Sheets, sheet)
+		if now := countUnplaced(s.placeVMs(ctx, &with, needs)); now < left {
+			needed, left = append(needed, sheet), now
+		} else {
+			with.Sheets = with.Sheets[:len(with.Sheets)-1]
+		}
+	}
+	if left > 0 || len(needed) == 0 {
+		return refusal
+	}
+	var hosts []string
+	for _, sheet := range needed {
+		if hosts = append(hosts, sheet.Name); !isOrder {
+			continue
+		}
+		if err := s.node.WakeHost(ctx, sheet.ID); err != nil {
+			return fmt.Errorf("%w; %s has the capacity, but cannot be woken: %w", refusal, sheet.Name, err)
+		}
+	}
+	if isOrder {
+		return fmt.Errorf("%w; there is capacity on %s, which is being woken: try again in a few minutes", refusal, names.ListFew(hosts))
+	}
+	return fmt.Errorf("%w; there is capacity on %s, which is asleep: add --reserve, or run `headroom power wake %s`", refusal, names.ListFew(hosts), hosts[0])
+}
+
+func countUnplaced(all []room.Placement) (n int) {
+	for i := range all {
+		if len(all[i].Choices) == 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// checkSleeping refuses a second host for a VM that is defined on a sleeping one. With mustBeSure it also refuses
+// if a sleeping host may have more guests than it has named.
+func (p *placing) checkSleeping(mustBeSure bool) error {
+	for _, need := range p.needs {
+		if need.Name == "" || p.isVMOrGroup(need.Name, nil) { // it runs, so the other definition is a standby
+			continue
+		}
+		for _, s := range p.sleeping {
+			const text = "%w: %s %s defined on %s, which is asleep: run `headroom power wake %[4]s`, and ask again"
+			switch {
+			case slices.ContainsFunc(s.ShutOff, func(name string) bool { return strings.EqualFold(name, need.Name) }):
+				return fmt.Errorf(text, api.ErrConflict, need.Name, "is", s.Name)
+			case mustBeSure && len(s.ShutOff) >= hosts.MaxShutOff:
+				return fmt.Errorf(text, api.ErrConflict, need.Name, "may be", s.Name)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,262 @@
+package reservations
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/cluster/hostcall"
+	"headroom/agent/internal/thishost/node"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// Limits of holds. Those of slots bind other hosts, which need no operator of this one.
+const (
+	maxReason   = 200 // bytes
+	MaxSlotTime = time.Hour
+	maxHoldTime = 366 * 24 * time.Hour // from now until its end
+	// Slots and what VMs have brought along leave a quarter of the book to this host's operators.
+	maxOfPeers    = room.MaxHolds * 3 / 4
+	maxOfOnePeer  = room.MaxHolds / 2
+	grantsPerHour = 600 // for one peer
+	// carryTime is how long after a migration its source may pass on the reservations of the VM.
+	carryTime = time.Hour
+)
+
+// holdRequest asks another host for a hold. Its times count from now, because clocks may differ.
+type holdRequest struct {
+	Hold     room.Hold     `json:"hold"`
+	BeginsIn time.Duration `json:"begins_in_ns"`
+	EndsIn   time.Duration `json:"ends_in_ns"`
+}
+
+// AskHold asks a host, which may be this one, for a hold.
+func (s *Keeper) AskHold(ctx context.Context, to planner.HostID, o room.Hold) error {
+	r := holdRequest{Hold: o, BeginsIn: time.Until(o.From), EndsIn: time.Until(o.Until)}
+	_, err := node.CallAny(ctx, s.node, to, methodHold, r, s.answerHold)
+	return err
+}
+
+// answerHold holds a slot for another host, or takes over the reservation of a VM that has just come
+// from there. Nothing else may be asked: it would make VMs leave.
+func (s *Keeper) answerHold(ctx context.Context, from planner.HostID, r holdRequest) (room.Hold, error) {
+	now, asked := time.Now().UTC(), &r.Hold
+	o := room.Hold{Name: asked.Name, Kind: asked.Kind, Cores: asked.Cores, Reason: asked.Reason, By: from, From: now, Until: now.Add(r.EndsIn)}
+	vms := s.node.Host().VMs
+	sent := slices.IndexFunc(vms, func(vm planner.VM) bool {
+		return vm.ID == asked.Need.VM && vm.History.LastFrom == from && now.Sub(vm.History.LastMoved) < carryTime
+	})
+	switch {
+	case o.Kind == room.ForNewVM && r.EndsIn <= MaxSlotTime:
+		o.Need = room.Outline(&asked.Need)
+		o.Need.VM, o.Need.Name = "", o.Name
+	case o.Kind == room.ForVM && sent >= 0:
+		o.Need, o.From = planner.Need{VM: vms[sent].ID, Name: vms[sent].Name}, now.Add(max(0, r.BeginsIn))
+	default:
+		return o, hostcall.Refusal("another host may only reserve a slot for an hour, or capacity for a VM that it has just sent")
+	}
+	if err := checkHold(&o, now); err != nil {
+		return o, err
+	}
+	err := s.grantHold(ctx, o)
+	if err == nil && from != s.node.ID {
+		s.auditPeer("reserve", from, &o)
+	}
+	return o, err
+}
+
+// checkHold checks the figures of a hold.
+func checkHold(o *room.Hold, now time.Time) error {
+	var why string
+	switch {
+	case !IsPlainName(o.Name):
+		why = fmt.Sprintf("give it a name of 1 to %d bytes without a slash or control characters", node.MaxName)
+	case len(o.Reason) > maxReason || strings.ContainsFunc(o.Reason, unicode.IsControl):
+		why = fmt.Sprintf("give a reason of one line and at most %d bytes", maxReason)
+	case !(o.Cores >= 0 && o.Cores <= MaxVCPUs && o.Need.Memory >= 0 && o.Need.Memory <= MaxMemoryMiB && o.Cores+float64(o.Need.Memory) > 0):
+		why = "give it cores or memory, and no negative amount"
+	case !o.Until.After(now) || !o.Until.After(o.From):
+		why = "its end must be in the future, and after its beginning"
+	case o.Until.Sub(now) > maxHoldTime:
+		why = "it must end within a year"
+	default:
+		return nil
+	}
+	return fmt.Errorf("%w: reservation %.40q: %s", api.ErrInvalid, o.Name, why)
+}
+
+// IsPlainName reports whether a reservation may have a name.
+func IsPlainName(name string) bool {
+	isForbidden := func(r rune) bool { return r == '/' || !unicode.IsPrint(r) }
+	return strings.Trim(name, ". ") != "" && len(name) <= node.MaxName && !strings.ContainsFunc(name, isForbidden)
+}
+
+// grantHold keeps a hold if this host has the room. It is on disk when this returns.
+func (s *Keeper) grantHold(ctx context.Context, o room.Hold) error {
+	done, err := s.granting.Acquire(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	s.dropEnded()
+	if why := s.whyBookIsClosed(&o); why != "" {
+		return hostcall.Refusal(why)
+	}
+	err = s.book.add(o, func(others []room.Hold) error {
+		if err := s.node.AwaitLeases(ctx); err != nil {
+			return err
+		}
+		h, now := s.node.Host(), time.Now()
+		if o.IsOver(&h, now) {
+			return hostcall.Refusal("it has expired, or a VM of that name runs here")
+		}
+		if why := o.WhyRefused(h, slices.Concat(others, s.expected.listHolds("")), s.node.Policy(), now); why != "" {
+			return hostcall.Refusal(why)
+		}
+		return nil
+	})
+	if err == nil {
+		text := fmt.Sprintf("%s is held until %s: %.2f cores and %.0f MiB", o.Name, o.Until.Format(time.RFC3339), o.Cores, o.Need.Memory)
+		s.node.PublishEvent("reservation", text)
+	}
+	return err
+}
+
+// whyBookIsClosed says which limit stands against one more hold; empty: none.
+func (s *Keeper) whyBookIsClosed(o *room.Hold) string {
+	others, ofPeers, ofAsker := s.book.listOthers(o.Name), 0, 0
+	for i := range others {
+		if others[i].By != s.node.ID || others[i].Kind == room.ForNewVM {
+			ofPeers++
+		}
+		if others[i].By == o.By {
+			ofAsker++
+		}
+	}
+	isPeer := o.By != s.node.ID
+	old, exists := s.book.find(o.Name)
+	switch {
+	case exists && (old.Kind != o.Kind || isPeer && old.By != o.By):
+		return "another reservation has that name"
+	case len(others) >= room.MaxHolds, (isPeer || o.Kind == room.ForNewVM) && ofPeers >= maxOfPeers, isPeer && ofAsker >= maxOfOnePeer:
+		return fmt.Sprintf("the host has too many reservations: %d", len(others))
+	case isPeer && !s.grants.admitRequest(o.By, time.Now()):
+		return fmt.Sprintf("one host may ask for %d reservations an hour", grantsPerHour)
+	}
+	return ""
+}
+
+// grantCounter counts how often each peer has asked within the present hour.
+type grantCounter struct {
+	since  time.Time
+	counts map[planner.HostID]int
+}
+
+// admitRequest counts a request, and says whether it is within the limit.
+func (c *grantCounter) admitRequest(from planner.HostID, now time.Time) bool {
+	if now.Sub(c.since) > time.Hour {
+		c.since, c.counts = now, map[planner.HostID]int{}
+	}
+	c.counts[from]++
+	return c.counts[from] <= grantsPerHour
+}
+
+// auditPeer notes in the audit log what another host has ordered.
+func (s *Keeper) auditPeer(order string, from planner.HostID, o *room.Hold) {
+	entry := api.Order{At: time.Now().UTC(), Order: order, Target: o.Name, User: "host " + s.node.Cluster.HostName(from)}
+	entry.ID = strconv.FormatInt(entry.At.UnixNano(), 36)
+	var err error
+	if entry.Details, err = json.Marshal(api.ReserveRequest{Name: o.Name, Cores: o.Cores, MemoryMiB: float64(o.Need.Memory), Until: o.Until}); err == nil {
+		err = s.node.Audit.Add(entry)
+	}
+	if err != nil {
+		s.node.Logger.Error("cannot write a command to the audit log", "order", order, "user", entry.User, "err", err)
+	}
+}
+
+// answerRelease ends a hold that the asking host has ordered. This host may end any.
+func (s *Keeper) answerRelease(ctx context.Context, from planner.HostID, name string) (room.Hold, error) {
+	done, err := s.granting.Acquire(ctx)
+	if err != nil {
+		return room.Hold{}, err
+	}
+	defer done()
+	o, ok := s.book.find(name)
+	if !ok || from != s.node.ID && (o.By != from || o.Kind != room.ForNewVM) {
+		return room.Hold{}, hostcall.Refusal("only that host's operators can release it")
+	}
+	if err := s.book.remove(name); err != nil {
+		return o, err
+	}
+	s.node.PublishEvent("reservation", o.Name+" is released")
+	if from != s.node.ID {
+		s.auditPeer("release", from, &o)
+	}
+	return o, nil
+}
+
+// AskRelease asks a host, which may be this one, to end a hold.
+func (s *Keeper) AskRelease(ctx context.Context, to planner.HostID, name string) (room.Hold, error) {
+	return node.CallAny(ctx, s.node, to, methodRelease, name, s.answerRelease)
+}
+
+// dropEnded forgets the holds that are over. The caller has its turn in granting.
+func (s *Keeper) dropEnded() {
+	h, now := s.node.Host(), time.Now()
+	for _, o := range s.book.List() {
+		if !o.IsOver(&h, now) {
+			continue
+		}
+		if err := s.book.remove(o.Name); err != nil {
+			s.node.Logger.Warn("cannot delete an expired reservation", "name", o.Name, "err", err)
+		} else if now.Before(o.Until) {
+			s.node.PublishEvent("reservation", o.Name+" has started in its slot")
+		} else {
+			s.node.PublishEvent("reservation", o.Name+" has expired")
+		}
+	}
+}
+
+// Tend forgets the holds that are over, and sends those of VMs that have left after them.
+func (s *Keeper) Tend(ctx context.Context) {
+	if len(s.book.List()) == 0 {
+		clear(s.unfollowed)
+		return
+	}
+	done, err := s.granting.Acquire(ctx)
+	if err != nil {
+		return
+	}
+	s.dropEnded()
+	done()
+	h := s.node.Host()
+	for _, o := range s.book.List() {
+		if o.Kind != room.ForVM || len(h.Missing) > 0 || node.FindVM(&h, o.Need.VM) != nil {
+			continue
+		}
+		m, ok := s.node.Migrations.LatestOutgoing(string(o.Need.VM))
+		if !ok || !node.HasMoved(&m.Migration) || time.Since(*m.Ended) > carryTime {
+			continue
+		}
+		to, err := s.node.Hosts.FindLivePeer(m.To)
+		if err == nil {
+			err = s.AskHold(ctx, to, o)
+		}
+		if err == nil {
+			_, err = s.answerRelease(ctx, s.node.ID, o.Name)
+		}
+		if err != nil && time.Since(*m.Ended) > time.Minute && !s.unfollowed[o.Name].Equal(*m.Ended) { // the VM may not be listed there at once
+			s.unfollowed[o.Name] = *m.Ended
+			text := fmt.Sprintf("the reservation %s has not followed its VM to %s, and has no effect until it does: %v", o.Name, m.To, err)
+			s.node.Logger.Warn(text)
+			s.node.Alarm(string(o.Need.VM), text)
+		}
+	}
+}

@@ -1,0 +1,117 @@
+package reservations
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/capacity/survey"
+	"headroom/agent/internal/cluster/hostcall"
+	"headroom/agent/names"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// Reserve holds room on this host, or for one of its VMs.
+func (s *Keeper) Reserve(ctx context.Context, r api.ReserveRequest) (api.Reservation, error) {
+	now := time.Now().UTC()
+	o := room.Hold{Name: r.Name, Kind: room.ForHost, Need: planner.Need{Memory: planner.MiB(r.MemoryMiB)}, Cores: r.Cores,
+		From: now, Until: r.Until.UTC(), By: s.node.ID, Reason: r.Reason}
+	if r.From != nil {
+		o.From = r.From.UTC()
+	}
+	if err := checkHold(&o, now); err != nil {
+		return api.Reservation{}, err
+	}
+	if r.VM != "" {
+		if r.MemoryMiB > 0 {
+			return api.Reservation{},
+				fmt.Errorf("%w: all memory of a VM is counted wherever it runs: reserve only cores for it, or memory on a host", api.ErrInvalid)
+		}
+		vms := s.node.Host().VMs
+		i := slices.IndexFunc(vms, func(vm planner.VM) bool { return vm.Name == r.VM || string(vm.ID) == r.VM })
+		if i < 0 {
+			return api.Reservation{}, fmt.Errorf("VM %q: %w on this host", r.VM, api.ErrNotFound)
+		}
+		o.Kind, o.Need = room.ForVM, planner.Need{VM: vms[i].ID, Name: vms[i].Name}
+	}
+	if err := s.grantHold(ctx, o); err != nil {
+		return api.Reservation{}, explainRefusal(o.Name, s.node.Name, err)
+	}
+	return s.newReservation(&o, s.node.Name), nil
+}
+
+func explainRefusal(name, host string, err error) error {
+	if hostcall.IsRefusal(err) {
+		err = fmt.Errorf("%w: %w", api.ErrConflict, err)
+	}
+	return fmt.Errorf("reservation %q on %s: %w", name, host, err)
+}
+
+func (s *Keeper) newReservation(o *room.Hold, host string) api.Reservation {
+	out := api.Reservation{Name: o.Name, Kind: string(o.Kind), Host: host, Cores: o.Cores, MemoryMiB: float64(o.Need.Memory),
+		From: o.From, Until: o.Until, OrderedOn: s.node.Cluster.HostName(o.By), Reason: o.Reason}
+	if o.Kind == room.ForVM || o.Kind == room.ForDrain {
+		out.VM = o.Need.Name
+	}
+	return out
+}
+
+// Release ends a reservation of this host, or a slot that was ordered here.
+func (s *Keeper) Release(ctx context.Context, name string) (api.Reservation, error) {
+	id, host := s.node.ID, s.node.Name
+	if _, isHere := s.book.find(name); !isHere {
+		sheet, err := s.findHolder(ctx, name)
+		if err != nil {
+			return api.Reservation{}, err
+		}
+		id, host = sheet.ID, sheet.Name
+	}
+	o, err := s.AskRelease(ctx, id, name)
+	if err != nil {
+		return api.Reservation{}, explainRefusal(name, host, err)
+	}
+	return s.newReservation(&o, host), nil
+}
+
+// findHolder returns the host that has a hold.
+func (s *Keeper) findHolder(ctx context.Context, name string) (*room.Sheet, error) {
+	g, err := s.survey.Gather(ctx, s.node.Hosts.ListPeers(), room.Query{})
+	if err != nil {
+		return nil, err
+	}
+	var known []string
+	for _, sheet := range g.Sheets {
+		for i := range sheet.Holds {
+			if known = append(known, sheet.Holds[i].Name); strings.EqualFold(sheet.Holds[i].Name, name) {
+				return sheet, nil
+			}
+		}
+	}
+	return nil, fmt.Errorf("reservation %q: %w%s%s", name, api.ErrNotFound, survey.DescribeUnreachable(g.Unreachable), names.Suggest(name, known))
+}
+
+// Reservations lists the reservations of all hosts.
+func (s *Keeper) Reservations(ctx context.Context) (api.Reservations, error) {
+	g, err := s.survey.Gather(ctx, s.node.Hosts.ListPeers(), room.Query{})
+	out := api.Reservations{Items: []api.Reservation{}, Silent: g.Unreachable}
+	for _, sheet := range g.Sheets {
+		for i := range sheet.Expected {
+			out.Items = append(out.Items, s.newReservation(&sheet.Expected[i], sheet.Name))
+		}
+		for i := range sheet.Holds {
+			o := &sheet.Holds[i]
+			r := s.newReservation(o, sheet.Name)
+			if o.Kind == room.ForVM && !slices.ContainsFunc(sheet.VMs, func(vm room.VM) bool { return vm.Need.VM == o.Need.VM }) {
+				r.Problem = "the VM does not run on this host"
+			}
+			out.Items = append(out.Items, r)
+		}
+	}
+	slices.SortFunc(out.Items, func(a, b api.Reservation) int { return cmp.Or(a.From.Compare(b.From), cmp.Compare(a.Name, b.Name)) })
+	return out, err
+}

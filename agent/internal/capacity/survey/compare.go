@@ -1,0 +1,259 @@
+package survey
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"headroom/agent/internal/cluster/hostcall"
+	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/thishost/node"
+	"headroom/agent/records"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// comparedAtOnce is how many VMs one call asks a host about. It looks at them at the same time.
+const comparedAtOnce = 4
+
+// compareRequest asks a host whether it could run a VM, whatever room it has. Nothing follows from it.
+type compareRequest struct {
+	Need planner.Need `json:"need"`
+	// IsNew says that the VM does not run yet.
+	IsNew bool `json:"is_new,omitempty"`
+}
+
+type compareAnswer struct {
+	Problem string `json:"problem,omitempty"` // empty: it could
+	// MissingDisks are the sources of those disks of a new VM that the host does not have.
+	MissingDisks []string `json:"missing_disks,omitempty"`
+	// Space is what the VM's local disks would take there.
+	Space []room.PoolSpace `json:"space,omitempty"`
+	// Method repeats that of the need. An agent that only knows live migrations leaves it out.
+	Method planner.Method `json:"method,omitempty"`
+
+	isTooOld bool // to be asked
+}
+
+// answerCompare checks some VMs as the answer to a probe would, but for room, load and the VMs that run here.
+func (s *Surveyor) answerCompare(ctx context.Context, _ planner.HostID, requests []compareRequest) ([]compareAnswer, error) {
+	if len(requests) > comparedAtOnce {
+		return nil, fmt.Errorf("ask about at most %d VMs at once", comparedAtOnce)
+	}
+	answers := make([]compareAnswer, len(requests))
+	var wg sync.WaitGroup
+	for i, r := range requests {
+		wg.Go(func() {
+			if !r.IsNew {
+				answers[i] = s.compareMigration(ctx, r.Need)
+				return
+			}
+			problems, missing := s.node.CompareDefinition(ctx, r.Need)
+			answers[i] = compareAnswer{Problem: strings.Join(problems, "; "), MissingDisks: missing}
+		})
+	}
+	wg.Wait()
+	return answers, nil
+}
+
+func (s *Surveyor) compareMigration(ctx context.Context, need planner.Need) compareAnswer {
+	answer := compareAnswer{Method: need.Method, Problem: records.JoinRefusals(s.node.Cluster.CompareNeed(ctx, need))}
+	if answer.Problem != "" {
+		return answer
+	}
+	var err error
+	if answer.Space, err = s.node.PoolSpace(ctx, need); err != nil {
+		answer.Problem = "its free pool space is not known: " + err.Error()
+	}
+	return answer
+}
+
+// askCompare puts each request to its host. One that does not answer has that as its problem.
+func (s *Surveyor) askCompare(ctx context.Context, targets []planner.HostID, requests []compareRequest) []compareAnswer {
+	pending := map[planner.HostID][]int{} // indexes of requests
+	for i, id := range targets {
+		pending[id] = append(pending[id], i)
+	}
+	answers := make([]compareAnswer, len(requests))
+	ask := func(ctx context.Context, h hosts.Host) (struct{}, error) {
+		for chunk := range slices.Chunk(pending[h.ID], comparedAtOnce) {
+			var batch []compareRequest
+			for _, i := range chunk {
+				batch = append(batch, requests[i])
+			}
+			for k, answer := range s.askHostToCompare(ctx, h.ID, batch) {
+				answers[chunk[k]] = answer
+			}
+		}
+		return struct{}{}, nil
+	}
+	for _, r := range hosts.AskAll(ctx, s.node.Hosts.Select(slices.Collect(maps.Keys(pending))...), CompareTime, ask) {
+		if r.Missing == nil {
+			continue
+		}
+		for _, i := range pending[r.Host.ID] {
+			answers[i] = newFailedComparison(r.Missing)
+		}
+	}
+	return answers
+}
+
+func newFailedComparison(err error) compareAnswer {
+	return compareAnswer{Problem: "has not compared the VM's processor and disks: " + err.Error()}
+}
+
+func (s *Surveyor) askHostToCompare(ctx context.Context, host planner.HostID, batch []compareRequest) []compareAnswer {
+	answers, err := node.CallAny(ctx, s.node, host, methodCompare, batch, s.answerCompare)
+	switch {
+	case errors.Is(err, hostcall.ErrTooOld):
+		return slices.Repeat([]compareAnswer{{isTooOld: true}}, len(batch))
+	case err == nil && len(answers) != len(batch):
+		err = errors.New("its answer is malformed")
+	}
+	if err != nil {
+		return slices.Repeat([]compareAnswer{newFailedComparison(err)}, len(batch))
+	}
+	for i := range answers {
+		answers[i].Problem = room.CutText(answers[i].Problem, hostcall.MaxText)
+		if answers[i].Method != batch[i].Need.Method {
+			answers[i].Problem = "its agent only migrates running VMs: upgrade it"
+		}
+	}
+	return answers
+}
+
+// Source is what this host knows about the migrations of its own VMs.
+type Source interface {
+	// WhyNotTo says what this host has against a migration; empty: nothing, or the VM is not its own.
+	WhyNotTo(vm planner.VMID, to planner.HostID) string
+	// Probe says why a host that is too old to compare refuses a VM. isOwn is false for a VM of another host.
+	Probe(ctx context.Context, vm planner.VMID, to planner.HostID) (why string, isOwn bool)
+}
+
+// Comparer asks the hosts about the VMs of one question to the cluster.
+type Comparer struct {
+	s   *Surveyor
+	g   *Reports
+	own Source // nil: the question is not about this host's drain
+	// unchecked has the hosts that are too old to compare, or to tell their VMs' devices.
+	unchecked map[planner.HostID]bool
+	space     map[route][]room.PoolSpace
+}
+
+// route is the migration of a VM to a host.
+type route struct {
+	vm planner.VMID
+	to planner.HostID
+}
+
+// NewComparer returns a Comparer for some reports. own may be nil.
+func (s *Surveyor) NewComparer(g *Reports, own Source) *Comparer {
+	return &Comparer{s: s, g: g, own: own, unchecked: map[planner.HostID]bool{}, space: map[route][]room.PoolSpace{}}
+}
+
+// NewCluster returns the cluster of the sheets, which asks its hosts until ctx ends.
+func (c *Comparer) NewCluster(ctx context.Context) *room.Cluster { return c.NewClusterFor(ctx, nil) }
+
+// NewClusterFor is NewCluster with what the hosts have said of a new VM.
+func (c *Comparer) NewClusterFor(ctx context.Context, ofNewVM map[planner.HostID]string) *room.Cluster {
+	sources := map[planner.VMID]*room.Sheet{}
+	for _, sheet := range c.g.Sheets {
+		for i := range sheet.VMs {
+			if vm := &sheet.VMs[i]; sources[vm.Need.VM] == nil || !vm.Arrives {
+				sources[vm.Need.VM] = sheet
+			}
+		}
+	}
+	findSpace := func(vm planner.VMID, to planner.HostID) []room.PoolSpace { return c.space[route{vm, to}] }
+	return c.s.NewCluster(c.g).WithSpace(findSpace).WithComparer(func(questions []room.Question) []string {
+		answers := c.askQuestions(ctx, questions, sources)
+		for i, q := range questions {
+			if q.VM.Need.VM == "" {
+				answers[i] = ofNewVM[q.Host]
+			}
+		}
+		return answers
+	})
+}
+
+func (c *Comparer) askQuestions(ctx context.Context, questions []room.Question, sources map[planner.VMID]*room.Sheet) []string {
+	out := make([]string, len(questions))
+	var places []int
+	var targets []planner.HostID
+	var requests []compareRequest
+	for i, q := range questions {
+		from := sources[q.VM.Need.VM]
+		if c.own != nil {
+			out[i] = c.own.WhyNotTo(q.VM.Need.VM, q.Host)
+		}
+		if out[i] != "" || from == nil {
+			continue
+		}
+		if q.VM.Devices == nil {
+			c.unchecked[from.ID] = true
+			continue
+		}
+		need := q.VM.NeedWithDevices()
+		need.From, need.Forced = from.ID, q.MayShare
+		places, targets, requests = append(places, i), append(targets, q.Host), append(requests, compareRequest{Need: need})
+	}
+	for k, answer := range c.s.askCompare(ctx, targets, requests) {
+		why, isChecked := answer.Problem, !answer.isTooOld
+		if !isChecked && c.own != nil {
+			why, isChecked = c.own.Probe(ctx, requests[k].Need.VM, targets[k])
+		}
+		if !isChecked {
+			c.unchecked[targets[k]] = true
+		}
+		out[places[k]] = why
+		if len(answer.Space) > 0 {
+			c.space[route{requests[k].Need.VM, targets[k]}] = answer.Space
+		}
+	}
+	return out
+}
+
+// ListNotes says what the answer takes for granted.
+func (c *Comparer) ListNotes() (notes []string) {
+	for _, id := range slices.Sorted(maps.Keys(c.unchecked)) {
+		notes = append(notes, "The agent of "+c.s.node.Cluster.HostName(id)+" is too old to compare processors and disks: they are assumed to be compatible.")
+	}
+	return notes[:min(len(notes), maxNotes)]
+}
+
+// CompareNewVM asks all hosts about a VM that does not run yet, and returns why each could not start it. A disk
+// that no host has is taken to be made with the VM.
+func (s *Surveyor) CompareNewVM(ctx context.Context, g *Reports, need planner.Need) (problems map[planner.HostID]string, notes []string) {
+	c := s.NewComparer(g, nil)
+	var targets []planner.HostID
+	for _, sheet := range g.Sheets {
+		targets = append(targets, sheet.ID)
+	}
+	answers := s.askCompare(ctx, targets, slices.Repeat([]compareRequest{{Need: need, IsNew: true}}, len(targets)))
+	problems = map[planner.HostID]string{}
+	for i, answer := range answers {
+		if problems[targets[i]] = answer.Problem; answer.isTooOld {
+			c.unchecked[targets[i]] = true
+		}
+	}
+	for _, disk := range need.Disks {
+		lacks := func(a compareAnswer) bool { return slices.Contains(a.MissingDisks, disk.Source) }
+		if !slices.ContainsFunc(answers, lacks) {
+			continue
+		}
+		if !slices.ContainsFunc(answers, func(a compareAnswer) bool { return !lacks(a) && !a.isTooOld }) {
+			notes = append(notes, fmt.Sprintf("No host has the disk %s: create it before the VM starts.", disk.Source))
+			continue
+		}
+		for i, answer := range answers {
+			if lacks(answer) && problems[targets[i]] == "" {
+				problems[targets[i]] = fmt.Sprintf("does not have the disk %s (%s)", disk.Target, disk.Source)
+			}
+		}
+	}
+	return problems, append(notes, c.ListNotes()...)
+}

@@ -1,0 +1,126 @@
+package survey
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/cluster/hostcall"
+	"headroom/agent/internal/cluster/hosts"
+	"headroom/mesh"
+	"headroom/planner/room"
+)
+
+const (
+	// gatherTime and gatherBytes are what all hosts together may take for their sheets.
+	gatherTime  = 8 * time.Second
+	gatherBytes = 256 << 20
+)
+
+type sheetRequest struct {
+	room.Query
+	// AcceptsDegraded is ignored by agents of earlier releases.
+	AcceptsDegraded bool `json:"accepts_degraded,omitempty"`
+}
+
+func (s *Surveyor) answerSheet(_ context.Context, _ mesh.HostID, body []byte) ([]byte, error) {
+	var q sheetRequest
+	if err := json.Unmarshal(body, &q); err != nil {
+		return nil, fmt.Errorf("decode the request: %w", err)
+	}
+	describe := s.DescribeSelf
+	if q.AcceptsDegraded {
+		describe = s.describeDegraded
+	}
+	sheet, err := describe()
+	if err != nil {
+		return nil, err
+	}
+	return sheet.EncodePage(q.Query)
+}
+
+// Reports has the capacity reports of the hosts that have answered.
+type Reports struct {
+	Sheets      []*room.Sheet
+	Unreachable []api.SilentHost // sorted by name
+	// UnreachableInZone has one unreachable host of each zone, by the zone's name in lower case.
+	UnreachableInZone map[string]string
+	// HasTooOld is true if a host is among the unreachable ones because its agent cannot report its capacity.
+	HasTooOld bool
+	// HasUnknownLiveHost is true if a host that is alive and could report its capacity has not.
+	HasUnknownLiveHost bool
+
+	speed float64 // of this host's cores
+}
+
+// Gather asks some peers and this host for their sheets.
+func (s *Surveyor) Gather(ctx context.Context, peers []hosts.Host, q room.Query) (Reports, error) {
+	return s.gatherReports(ctx, peers, sheetRequest{Query: q})
+}
+
+// GatherWithDegraded is Gather, but a peer that lacks data reports its last known VMs and takes no others.
+func (s *Surveyor) GatherWithDegraded(ctx context.Context, peers []hosts.Host, q room.Query) (Reports, error) {
+	return s.gatherReports(ctx, peers, sheetRequest{Query: q, AcceptsDegraded: true})
+}
+
+func (s *Surveyor) gatherReports(ctx context.Context, peers []hosts.Host, q sheetRequest) (Reports, error) {
+	done, err := s.asking.Acquire(ctx)
+	if err != nil {
+		return Reports{}, err
+	}
+	defer done()
+	var bytes atomic.Int64
+	ask := func(ctx context.Context, h hosts.Host) (*room.Sheet, error) { return s.askSheet(ctx, h, q, &bytes) }
+	replies := hosts.AskAll(ctx, append(slices.Clip(peers), s.node.Hosts.Self()), gatherTime, ask)
+	out := Reports{Sheets: replies.ListAnswers(), Unreachable: replies.ListMissing(), UnreachableInZone: map[string]string{}, speed: s.node.Host().CoreSpeed}
+	for _, r := range replies {
+		if r.Missing == nil || r.Host.IsSelf {
+			continue
+		}
+		isTooOld := r.Missing.Reason == api.MissingTooOld
+		out.HasTooOld = out.HasTooOld || isTooOld
+		out.HasUnknownLiveHost = out.HasUnknownLiveHost || r.Host.CanAnswer() && !isTooOld
+		if r.Host.Zone != "" {
+			out.UnreachableInZone[strings.ToLower(r.Host.Zone)] = r.Host.Name
+		}
+	}
+	s.node.Hosts.Remember(out.Sheets)
+	return out, nil
+}
+
+func (s *Surveyor) askSheet(ctx context.Context, h hosts.Host, request sheetRequest, bytes *atomic.Int64) (*room.Sheet, error) {
+	if h.IsSelf {
+		return s.DescribeSelf()
+	}
+	sheet, err := room.ReadSheet(request.Query, func(q room.Query) ([]byte, error) {
+		request.Query = q
+		page, err := hostcall.CallRaw(ctx, s.node.Mesh, h.ID, methodSheet, request)
+		if bytes.Add(int64(len(page))) > gatherBytes {
+			return nil, fmt.Errorf("the answers of all hosts together have more than %d MiB", gatherBytes>>20)
+		}
+		return page, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	sheet.ID, sheet.Name, sheet.Zone = h.ID, h.Name, h.Zone
+	return sheet, nil
+}
+
+// NewCluster returns the cluster of some reports. It takes each host to have the processor and the disks of each VM.
+func (s *Surveyor) NewCluster(g *Reports) *room.Cluster {
+	return room.NewCluster(g.Sheets, g.speed, s.node.Policy(), time.Now())
+}
+
+// DescribeUnreachable continues a sentence with the first host that is missing.
+func DescribeUnreachable(silent []api.SilentHost) string {
+	if len(silent) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; hosts that gave no answer: %d, such as %s (%s)", len(silent), silent[0].Host, silent[0].Problem)
+}

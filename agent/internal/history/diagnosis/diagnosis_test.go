@@ -1,0 +1,75 @@
+package diagnosis
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/history/usage"
+)
+
+const testSteps = 24
+
+type levels map[api.Metric]float64
+
+func newSteadyTable(values levels) usage.Table {
+	table := usage.Table{Seconds: slices.Repeat(api.Values{usage.CoarseStep.Seconds()}, testSteps), Measured: usage.Columns{}}
+	for metric, value := range values {
+		series := slices.Repeat(api.Values{value}, testSteps)
+		table.Measured[metric] = api.Series{Mean: series, Peak: series}
+	}
+	return table
+}
+
+// newCase returns a host with a victim and one neighbour. Both usually have the same levels.
+func newCase(victim, neighbour, usual levels) *Case {
+	c := &Case{
+		Grid:         usage.Grid{From: time.Unix(0, 0), Step: usage.CoarseStep, Len: testSteps},
+		Limits:       map[api.Resource]float64{api.ResourceCPU: 8, api.ResourceMemory: 8192, api.ResourceDisk: 100e6, api.ResourceNetwork: 100e6},
+		ReadBaseline: func(string) usage.Table { return newSteadyTable(usual) },
+	}
+	sums := levels{}
+	addGuest := func(id string, values levels) {
+		entry := usage.Entry{ID: id, Name: id, Sizes: []usage.Size{{VCPUs: 2, MemoryMiB: 2048}}}
+		c.Guests = append(c.Guests, Guest{Entry: entry, Table: newSteadyTable(values)})
+		for metric, value := range values {
+			sums[metric] += value
+		}
+	}
+	addGuest("victim", victim)
+	addGuest("neighbour", neighbour)
+	c.Victim = c.Guests[0]
+	c.Host = newSteadyTable(sums)
+	return c
+}
+
+func TestIncidentsOfMemoryDiskAndNetwork(t *testing.T) {
+	const read, write, rx, tx = api.MetricDiskRead, api.MetricDiskWrite, api.MetricNetRx, api.MetricNetTx
+	const noisy = api.IncidentNeighbour
+	const resident, used, faults = api.MetricMemoryResident, api.MetricMemoryUsed, usage.MetricMajorFaults
+	for name, c := range map[string]struct {
+		victim, neighbour, usual levels
+		cause                    api.IncidentCause // empty: no incident
+		resource                 api.Resource
+	}{
+		"a backup fills the disk":     {levels{read: 5e6}, levels{write: 90e6}, levels{read: 5e6}, noisy, api.ResourceDisk},
+		"the disk is always full":     {levels{read: 48e6}, levels{read: 48e6}, levels{read: 48e6}, api.IncidentOverload, api.ResourceDisk},
+		"the victim uses no disk":     {levels{read: 0}, levels{write: 99e6}, levels{read: 5e6}, "", ""},
+		"an upload fills the link":    {levels{tx: 5e6}, levels{tx: 90e6}, levels{tx: 5e6}, noisy, api.ResourceNetwork},
+		"the link is full duplex":     {levels{rx: 60e6}, levels{tx: 60e6}, levels{tx: 5e6}, "", ""},
+		"the host swaps":              {levels{resident: 900, faults: 80}, levels{resident: 7000}, levels{resident: 1000}, noisy, api.ResourceMemory},
+		"the guest is out of memory":  {levels{used: 2000}, nil, levels{used: 900}, api.IncidentOwnLimit, api.ResourceMemory},
+		"the guest always looks full": {levels{used: 2000}, nil, levels{used: 2000}, "", ""},
+	} {
+		incidents := newCase(c.victim, c.neighbour, c.usual).FindIncidents()
+		var got api.Incident
+		if len(incidents) > 0 {
+			got = incidents[0]
+		}
+		isBlamed := slices.ContainsFunc(got.Consumers, func(n api.Neighbour) bool { return n.IsCause && n.Name == "neighbour" })
+		if len(incidents) > 1 || got.Cause != c.cause || got.Resource != c.resource || isBlamed != (c.cause == noisy) {
+			t.Errorf("%s: %+v", name, incidents)
+		}
+	}
+}

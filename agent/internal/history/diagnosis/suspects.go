@@ -1,0 +1,160 @@
+package diagnosis
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/history"
+	"headroom/agent/internal/history/usage"
+)
+
+const (
+	// A VM is unusual above unusualFactor times its ceiling, which is a quantile of its usual use.
+	unusualFactor   = 1.25
+	ceilingQuantile = 0.85
+	// A cause accounts for minIncreaseShare of the host's increase, and for minLimitShare of its capacity.
+	minIncreaseShare = 0.3
+	minLimitShare    = 0.05
+	// An incident shorter than burstTime is compared with the usual peaks, and not with the usual means.
+	burstTime = 5 * time.Minute
+	// minBaseline is the least number of steps that say what is usual.
+	minBaseline = 3
+	// calmSteps is the most of them that are taken from just before an incident.
+	calmSteps = 12
+	// arrivalSteps is for how many steps of the baseline a VM counts as new.
+	arrivalSteps = 12
+	// maxSuspects of the largest consumers are compared with their week, and maxConsumers are listed.
+	maxSuspects  = 20
+	maxConsumers = 5
+	// Traffic is worth mentioning from heavyTraffic bytes per second and trafficFactor times the ceiling.
+	heavyTraffic  = 20e6
+	trafficFactor = 3
+)
+
+// suspect is a VM's use during an incident.
+type suspect struct {
+	api.Neighbour
+	guest *Guest
+	// increase is the use above the usual one. ceiling is NaN if the VM has no history.
+	increase, ceiling float64
+}
+
+// listSuspects returns the largest consumers of a resource, the largest first.
+func (c *Case) listSuspects(resource api.Resource, steps stepSet) (suspects []suspect) {
+	for i := range c.Guests {
+		guest := &c.Guests[i]
+		if used := c.meanOver(steps, guest.Table.Measured.UseOf(resource).Mean); used > 0 {
+			neighbour := api.Neighbour{VM: guest.Entry.ID, Name: guest.Entry.Name, Resource: resource, Used: used}
+			suspects = append(suspects, suspect{Neighbour: neighbour, guest: guest})
+		}
+	}
+	slices.SortStableFunc(suspects, func(a, b suspect) int { return cmp.Compare(b.Used, a.Used) })
+	suspects = suspects[:min(len(suspects), maxSuspects)]
+	for i := range suspects {
+		c.compareWithUsual(&suspects[i], steps)
+	}
+	return suspects
+}
+
+func (c *Case) compareWithUsual(s *suspect, steps stepSet) {
+	baseline := c.ReadBaseline(s.VM)
+	usual := c.selectCalmUse(s, baseline, steps[0])
+	if countKnown(usual.Mean) < minBaseline {
+		usual = baseline.Known().UseOf(s.Resource)
+	}
+	median := usage.Quantile(usual.Mean, 0.5)
+	s.Usual = api.KnownOrNil(median)
+	if s.IsNew = c.isNewOnHost(s.guest, baseline, steps[0]); s.IsNew {
+		s.increase = s.Used
+		return
+	}
+	s.increase = usage.OrZero(max(0, s.Used-median))
+	s.ceiling = usage.Quantile(usual.Mean, ceilingQuantile)
+	if c.sumSeconds(steps) < burstTime.Seconds() {
+		s.ceiling = usage.Quantile(usual.Peak, ceilingQuantile)
+	}
+}
+
+// selectCalmUse returns a VM's CPU use in the last steps before an incident in which the victim did not wait.
+// A VM that was just as busy then is not what has changed. Other resources have no such measure of calm.
+func (c *Case) selectCalmUse(s *suspect, baseline usage.Table, onset int) (calm api.Series) {
+	if s.Resource != api.ResourceCPU {
+		return calm
+	}
+	addSteps := func(victim, vm usage.Columns, end int) {
+		used, waited, own := victim[api.MetricCPU].Mean, victim[api.MetricCPUWait].Mean, vm[api.MetricCPU]
+		for step := end - 1; step >= 0 && len(calm.Mean) < calmSteps; step-- {
+			if usage.IsKnown(waited.At(step)) && !usage.IsNoticeableWait(used.At(step), waited.At(step)) {
+				calm.Mean = append(calm.Mean, own.Mean.At(step))
+				calm.Peak = append(calm.Peak, own.Peak.At(step))
+			}
+		}
+	}
+	// The step before the onset may have a part of the incident already.
+	addSteps(c.Victim.Table.Measured, s.guest.Table.Measured, onset-1)
+	addSteps(c.ReadBaseline(c.Victim.Entry.ID).Measured, baseline.Measured, len(baseline.Seconds)-1)
+	return calm
+}
+
+// isNewOnHost reports whether the host was measuring an hour before a step, and the VM was not there.
+func (c *Case) isNewOnHost(guest *Guest, baseline usage.Table, step int) bool {
+	back := arrivalSteps*usage.CoarseStep - time.Duration(step)*c.Grid.Step // before the period
+	host, vm, earlier := c.Host.Seconds, guest.Table.Seconds, int(-back/c.Grid.Step)
+	if back > 0 {
+		host, vm = c.ReadBaseline(history.HostKey).Seconds, baseline.Seconds
+		earlier = len(host) - 1 - int(back/usage.CoarseStep)
+	}
+	return host.At(earlier) > 0 && !(vm.At(earlier) > 0)
+}
+
+func countKnown(values api.Values) int {
+	return len(slices.DeleteFunc(slices.Clone(values), math.IsNaN))
+}
+
+// blameSuspects sets the cause and the consumers of an incident on a full host. It returns the increase of the VMs
+// that it names.
+func (c *Case) blameSuspects(incident *api.Incident, suspects []suspect, hostIncrease float64) (blamed float64) {
+	total := hostIncrease
+	for _, s := range suspects {
+		total += s.increase
+	}
+	incident.Cause = api.IncidentOverload
+	for i := range suspects {
+		s := &suspects[i]
+		isLarge := s.increase >= max(minIncreaseShare*total, minLimitShare*incident.Limit)
+		if s.VM != c.Victim.Entry.ID && isLarge && s.Used > unusualFactor*s.ceiling {
+			s.IsCause = true
+			incident.Cause = api.IncidentNeighbour
+			blamed += s.increase
+		}
+	}
+	incident.Consumers = listConsumers(suspects)
+	return blamed
+}
+
+func listConsumers(suspects []suspect) []api.Neighbour {
+	consumers := []api.Neighbour{}
+	for _, wantsCauses := range []bool{true, false} {
+		for _, s := range suspects {
+			if s.IsCause == wantsCauses && len(consumers) < maxConsumers {
+				consumers = append(consumers, s.Neighbour)
+			}
+		}
+	}
+	return consumers
+}
+
+func (c *Case) findUnusualTraffic(steps stepSet) []api.Neighbour {
+	var unusual []suspect
+	for _, resource := range []api.Resource{api.ResourceDisk, api.ResourceNetwork} {
+		for _, s := range c.listSuspects(resource, steps) {
+			if s.Used >= heavyTraffic && s.Used > trafficFactor*s.ceiling {
+				unusual = append(unusual, s)
+			}
+		}
+	}
+	return listConsumers(unusual)
+}

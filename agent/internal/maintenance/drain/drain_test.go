@@ -1,0 +1,35 @@
+package drain_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"headroom/agent/internal/maintenance/services/servicestest"
+	"headroom/agent/orders"
+	"headroom/planner"
+)
+
+func TestDestinationHoldsCapacityUntilTheDrainEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hv := servicestest.Start(t, []planner.VM{servicestest.NewVM("web", 8), servicestest.NewVM("large", 48)}, []planner.VM{servicestest.NewVM("db", 40)})
+		if err := hv[0].Node.Orders.BeginDrain(orders.Drain{At: time.Now()}); err != nil {
+			t.Fatal(err)
+		}
+		hv[0].FollowOrder()
+		steps := hv[0].Node.Host().Drain.Steps
+		if len(steps) != 2 || steps[0] != (planner.DrainStep{VM: "web", To: "hv2"}) || steps[1].Why == "" {
+			t.Errorf("steps %+v, want web to go to hv2 and large to stay", steps)
+		}
+		if holds := hv[1].ListExpected(); len(holds) != 1 {
+			t.Errorf("hv2 holds %+v, want capacity for web", holds)
+		}
+		if err := hv[0].Node.Orders.Undrain(); err != nil {
+			t.Fatal(err)
+		}
+		hv[0].FollowOrder()
+		if holds := hv[1].ListExpected(); len(holds) > 0 {
+			t.Errorf("hv2 still holds %+v", holds)
+		}
+	})
+}

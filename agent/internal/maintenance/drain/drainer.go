@@ -1,0 +1,82 @@
+// Package drain plans how this host is emptied, shows that plan as a dry run, and keeps it current while the
+// planner's rounds carry it out. Begin at Drainer.
+package drain
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"headroom/agent/internal/capacity/reservations"
+	"headroom/agent/internal/capacity/survey"
+	"headroom/agent/internal/support/journalmap"
+	"headroom/agent/internal/support/work"
+	"headroom/agent/internal/thishost/node"
+	"headroom/agent/orders"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// Drainer is safe for concurrent use.
+type Drainer struct {
+	node    *node.Node
+	survey  *survey.Surveyor
+	holds   *reservations.Keeper
+	started time.Time
+
+	previewing, replanning work.Semaphore
+
+	previews previews
+	terms    *journalmap.Map[string, room.DrainTerms]
+	// scheduled has the offline guests of a scheduled drain, whose copies count towards its lead time; nil: none is listed.
+	scheduled atomic.Pointer[scheduledGuests]
+	// guestsChanged is set when the description of an offline guest has proved out of date.
+	guestsChanged atomic.Bool
+
+	following  atomic.Pointer[followedPlan] // nil: the host is not drained, or only just
+	expecting  []planner.HostID             // those that hold capacity for the drain; guarded by replanning
+	alarmedFor time.Time                    // the last deadline that the drain has missed; Run owns it
+}
+
+// Open reads the terms of the drain under way from the journal.
+func Open(n *node.Node, surveyor *survey.Surveyor, holds *reservations.Keeper) (*Drainer, error) {
+	terms, err := journalmap.Open[string, room.DrainTerms](n.Journal, "drain/terms/")
+	if err != nil {
+		return nil, fmt.Errorf("read the options of the drain: %w", err)
+	}
+	return &Drainer{node: n, survey: surveyor, holds: holds, terms: terms, started: time.Now(),
+		previewing: make(work.Semaphore, 1), replanning: make(work.Semaphore, 1)}, nil
+}
+
+// Run does what is due for this host's drain until ctx ends.
+func (s *Drainer) Run(ctx context.Context) {
+	work.Repeat(ctx, time.Second, time.Second, s.tendDrain)
+}
+
+// AddToHost notes in this host the drain that is under way or scheduled.
+func (s *Drainer) AddToHost(h *planner.Host) {
+	if order, ok := s.node.Orders.Draining(); ok {
+		*h = h.WithDrain(s.describeDrain(h, order))
+	} else if scheduled, ok := s.node.Orders.PlannedDrain(); ok {
+		h.AwaitsDrain = time.Until(scheduled.At) < nearDrain
+	}
+}
+
+// AddToReport notes in this host's capacity report its drain, and the guests that a drain would leave.
+func (s *Drainer) AddToReport(sheet *room.Sheet) {
+	guests := s.node.OtherGuests()
+	sheet.Absence = s.describeAbsence()
+	sheet.Containers = nameGuests(guests, true)
+	sheet.ShutOff = nameGuests(guests, false)
+	order, isOrdered := s.findOrder()
+	if !isOrdered {
+		order.RequestedAt = time.Now()
+	}
+	s.newOwnDrain(order, offlineGuests{}, nil).markVMs(sheet)
+}
+
+// NewSource returns what this host would have against the migrations of a drain.
+func (s *Drainer) NewSource(order orders.Drain) survey.Source {
+	return s.newOwnDrain(order, offlineGuests{}, s.node.Cluster.List())
+}

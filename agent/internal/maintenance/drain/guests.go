@@ -1,0 +1,34 @@
+package drain
+
+import (
+	"headroom/agent/api"
+	"headroom/agent/internal/thishost/node"
+	"headroom/agent/platform"
+	"headroom/planner/room"
+)
+
+// nameGuests returns the names of the guests that run, or of those that do not.
+func nameGuests(guests []platform.OtherGuest, run bool) (out []string) {
+	for _, g := range guests {
+		if g.Runs() == run && len(out) < room.MaxOtherGuests {
+			out = append(out, room.CutText(g.Name, node.MaxName))
+		}
+	}
+	return out
+}
+
+// DescribeOtherGuests returns the guests as the socket tells them; nil: there are none.
+func DescribeOtherGuests(guests []platform.OtherGuest) *api.OtherGuests {
+	if len(guests) == 0 {
+		return nil
+	}
+	var out api.OtherGuests
+	for _, g := range guests {
+		list := &out.ShutOff
+		if g.Runs() {
+			list = &out.Running
+		}
+		*list = append(*list, api.OtherGuest{Name: g.Name, Kind: string(g.Kind), Advice: g.Advice})
+	}
+	return &out
+}

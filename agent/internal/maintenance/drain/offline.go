@@ -1,0 +1,93 @@
+package drain
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/thishost/node"
+	"headroom/agent/orders"
+	"headroom/agent/platform"
+	"headroom/planner"
+)
+
+// relistTime is how long a drain relies on its list of offline guests while no new one appears.
+const relistTime = 2 * time.Minute
+
+// offlineGuests are the shut-off guests and containers that a drain is to move. The value never changes.
+type offlineGuests struct {
+	guests []planner.VM
+	// seen are all guests besides the running VMs that the host had at listedAt.
+	seen     []platform.OtherGuest
+	listedAt time.Time
+	// err is why the platform has not described them.
+	err error
+}
+
+func movesOfflineGuests(order orders.Drain) bool { return order.Offline || order.RestartContainers }
+
+// listOffline asks the platform for the guests that a drain's options add to it.
+func (s *Drainer) listOffline(ctx context.Context, order orders.Drain) offlineGuests {
+	if !movesOfflineGuests(order) {
+		return offlineGuests{}
+	}
+	list := offlineGuests{seen: s.node.OtherGuests(), listedAt: time.Now()}
+	list.guests, list.err = s.node.ListOffline(ctx, "")
+	list.guests = slices.DeleteFunc(list.guests, func(guest planner.VM) bool {
+		return guest.Method == planner.MethodOffline && !order.Offline || guest.Method == planner.MethodRestart && !order.RestartContainers
+	})
+	return list
+}
+
+// RelistOfflineGuests makes the drain describe its offline guests again, because one of them has changed.
+func (s *Drainer) RelistOfflineGuests() { s.guestsChanged.Store(true) }
+
+// isCurrent reports whether the list can be used for a host that has some guests now.
+func (l *offlineGuests) isCurrent(present []platform.OtherGuest) bool {
+	return l.err == nil && time.Since(l.listedAt) < relistTime && !l.lacksAny(present)
+}
+
+// lacksAny reports whether a guest has appeared, started or stopped since the list was made.
+func (l *offlineGuests) lacksAny(present []platform.OtherGuest) bool {
+	return slices.ContainsFunc(present, func(g platform.OtherGuest) bool { return !slices.Contains(l.seen, g) })
+}
+
+// listRemaining returns the guests of a list that have neither left nor been started since.
+func (s *Drainer) listRemaining(list offlineGuests, h *planner.Host) []planner.VM {
+	return slices.DeleteFunc(slices.Clone(list.guests), func(guest planner.VM) bool {
+		return node.FindVM(h, guest.ID) != nil || s.node.HasJustLeft(guest.ID, list.listedAt)
+	})
+}
+
+// DescribeGuests completes the state of a drain with the guests that do not migrate live.
+func (s *Drainer) DescribeGuests(state *api.Drain, h *planner.Host) {
+	order, isDraining := s.node.Orders.Draining()
+	if !isDraining || !movesOfflineGuests(order) {
+		return
+	}
+	state.OfflineGuests = len(h.Drain.Guests)
+	state.Others = s.describeUnmoved(h.Drain.Guests)
+	f := s.following.Load()
+	switch {
+	case f == nil || f.order != order || h.Drain.AwaitsPlan:
+		state.Known = false
+	case f.offline.err != nil:
+		state.Known, state.Note = false, f.offline.err.Error()
+	case f.offline.lacksAny(s.node.OtherGuests()):
+		state.Known = false
+	}
+}
+
+// describeUnmoved returns the host's other guests without those that the drain moves; nil: there are none.
+func (s *Drainer) describeUnmoved(moved []planner.VM) *api.OtherGuests {
+	return DescribeOtherGuests(slices.DeleteFunc(slices.Clone(s.node.OtherGuests()), func(g platform.OtherGuest) bool {
+		return slices.ContainsFunc(moved, func(guest planner.VM) bool { return guest.Name == g.Name })
+	}))
+}
+
+// offlineNotes say in a dry run what happens to a guest that does not migrate live.
+var offlineNotes = map[planner.Method]string{
+	planner.MethodOffline: "it is shut off, and migrates offline",
+	planner.MethodRestart: "the container is shut down, and restarted on its new host",
+}

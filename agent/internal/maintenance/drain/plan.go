@@ -1,0 +1,177 @@
+package drain
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/capacity/survey"
+	"headroom/agent/internal/cluster/hostcall"
+	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/thishost/node"
+	"headroom/agent/orders"
+	"headroom/agent/records"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// This file makes the plan of this host's drain. The dry run shows it, and follow.go carries it out.
+
+const week = 7 * 24 * time.Hour
+
+// ownDrain is a drain of this host, ordered or not, with what the planner says of it.
+type ownDrain struct {
+	node  *node.Node
+	order orders.Drain
+	check planner.DrainCheck
+	// placesWaiting lets no reason count that ends by itself. hasWaiting says that one has counted.
+	placesWaiting, hasWaiting bool
+}
+
+func (s *Drainer) newOwnDrain(order orders.Drain, offline offlineGuests, peers []planner.Peer) *ownDrain {
+	h := s.node.Host()
+	options := newPlannerOrder(order)
+	options.Guests = s.listRemaining(offline, &h)
+	return &ownDrain{node: s.node, order: order, check: planner.NewDrainCheck(time.Now(), h, options, peers, s.node.State(), s.node.Policy())}
+}
+
+// findVM returns nil for a VM of another host.
+func (d *ownDrain) findVM(id planner.VMID) *planner.VM {
+	return d.check.FindGuest(id)
+}
+
+// splitRefusals returns the first reason that lasts, and the first that ends by itself.
+func splitRefusals(refusals []planner.Refusal) (lasting, passing string) {
+	for _, r := range refusals {
+		if r.IsPassing() {
+			passing = cmp.Or(passing, r.Text)
+		} else {
+			lasting = cmp.Or(lasting, r.Text)
+		}
+	}
+	return lasting, passing
+}
+
+// markVMs notes in this host's sheet which VMs the drain would leave where they are.
+func (d *ownDrain) markVMs(sheet *room.Sheet) {
+	for i := range sheet.VMs {
+		if vm := d.findVM(sheet.VMs[i].Need.VM); vm != nil && !sheet.VMs[i].Arrives {
+			sheet.VMs[i].DrainStays, sheet.VMs[i].DrainWaits = splitRefusals(d.check.WhyStays(vm))
+			d.hasWaiting = d.hasWaiting || sheet.VMs[i].DrainWaits != ""
+		}
+	}
+}
+
+// WhyNotTo says what this host itself has against a move of one of its VMs; empty: nothing.
+func (d *ownDrain) WhyNotTo(id planner.VMID, to planner.HostID) string {
+	vm := d.findVM(id)
+	if vm == nil {
+		return ""
+	}
+	lasting, passing := splitRefusals(d.check.WhyNotTo(vm, to))
+	if d.hasWaiting = d.hasWaiting || passing != ""; d.placesWaiting {
+		return lasting
+	}
+	return cmp.Or(lasting, passing)
+}
+
+// whyWaits says why a VM does not go to its place at the moment; empty: it does.
+func (d *ownDrain) whyWaits(m *room.Move) string {
+	vm := d.findVM(m.VM)
+	if vm == nil || m.To == "" {
+		return ""
+	}
+	_, passing := splitRefusals(slices.Concat(d.check.WhyStays(vm), d.check.WhyNotTo(vm, m.To)))
+	return passing
+}
+
+// madePlan is a plan with what it was made from.
+type madePlan struct {
+	room.DrainPlan
+	drain *ownDrain
+	survey.Reports
+	// own is the report of this host with the guests that were packed.
+	own     *room.Sheet
+	offline offlineGuests
+	notes   []string
+}
+
+// makePlan asks some peers, and packs the VMs of this host.
+func (s *Drainer) makePlan(ctx context.Context, order orders.Drain, offline offlineGuests, r room.DrainRequest, peers []hosts.Host) (*madePlan, error) {
+	g, err := s.survey.Gather(ctx, peers, room.Query{OfLeaving: true, Devices: true})
+	if err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(g.Sheets, s.node.IsOwn) {
+		return nil, fmt.Errorf("%w: data of this host is missing; `headroom status` says which", api.ErrConflict)
+	}
+	// A guest that runs elsewhere only has a standby definition here.
+	offline.guests = slices.DeleteFunc(slices.Clone(offline.guests), func(guest planner.VM) bool { return s.runsElsewhere(&g, guest.ID) })
+	return s.packSheets(ctx, g, order, offline, r), nil
+}
+
+// runsElsewhere reports whether another host lists a VM as its own.
+func (s *Drainer) runsElsewhere(g *survey.Reports, id planner.VMID) bool {
+	return slices.ContainsFunc(g.Sheets, func(sheet *room.Sheet) bool {
+		return !s.node.IsOwn(sheet) && slices.ContainsFunc(sheet.VMs, func(vm room.VM) bool { return vm.Need.VM == id && !vm.Arrives })
+	})
+}
+
+// withGuestsToPack returns the reports with a new one of this host, which has all guests that still need a destination.
+func (s *Drainer) withGuestsToPack(g survey.Reports, d *ownDrain) (survey.Reports, *room.Sheet) {
+	i := slices.IndexFunc(g.Sheets, s.node.IsOwn)
+	own, h := *g.Sheets[i], d.check.Host()
+	own.VMs = slices.DeleteFunc(slices.Clone(own.VMs), func(vm room.VM) bool {
+		return slices.Contains(h.Outgoing, vm.Need.VM) && s.runsElsewhere(&g, vm.Need.VM)
+	})
+	for k := range h.Drain.Guests {
+		own.VMs = append(own.VMs, room.NewOfflineVM(&h.Drain.Guests[k], time.Now()))
+	}
+	d.markVMs(&own)
+	g.Sheets = slices.Clone(g.Sheets)
+	g.Sheets[i] = &own
+	return g, &own
+}
+
+// packSheets makes the plan. VMs that wait for something get their places too if that is the way to place all.
+func (s *Drainer) packSheets(ctx context.Context, g survey.Reports, order orders.Drain, offline offlineGuests, r room.DrainRequest) *madePlan {
+	d := s.newOwnDrain(order, offline, s.node.Cluster.List())
+	packed, own := s.withGuestsToPack(g, d)
+	r.Host, r.Forced, d.placesWaiting = s.node.ID, order.Force, r.PlacesWaiting
+	c := s.survey.NewComparer(&packed, d)
+	cluster := c.NewCluster(ctx)
+	plan := cluster.PackDrain(r)
+	if plan.CountStaying() > 0 && d.hasWaiting && !r.PlacesWaiting {
+		// One that has a place keeps it while it waits: others that took it might leave too little for it.
+		keepsPlaces := plan.TakesPlaceOf(r.Earlier)
+		if r.PlacesWaiting, d.placesWaiting = true, true; !keepsPlaces {
+			r.Earlier = new(plan)
+		}
+		patient := cluster.PackDrain(r)
+		if more := plan.CountStaying() - patient.CountStaying(); more > 0 || more == 0 && keepsPlaces {
+			plan = patient
+		}
+	}
+	return &madePlan{DrainPlan: plan, drain: d, Reports: g, own: own, offline: offline, notes: c.ListNotes()}
+}
+
+// Probe says why a host that is too old to compare does not take a VM; empty: it does. Room and load do not
+// count: the plan has weighed them.
+func (d *ownDrain) Probe(ctx context.Context, id planner.VMID, to planner.HostID) (why string, isOwn bool) {
+	vm := d.findVM(id)
+	if vm == nil {
+		return "", false
+	}
+	need := planner.NeedOf(*vm, *d.check.Host())
+	need.Operator, need.Tentative = true, true
+	need.SourceLoad, need.SourceDiskLoad, need.SourceNetworkLoad = planner.AnyLoad, planner.AnyLoad, planner.AnyLoad
+	offers := d.node.Cluster.Probe(ctx, need, []planner.HostID{to})
+	if len(offers) == 0 {
+		return "it could not be asked", true
+	}
+	refusals := slices.DeleteFunc(offers[0].Refusals, func(r planner.Refusal) bool { return r.Kind == planner.RefuseConcurrency })
+	return room.CutText(records.JoinRefusals(refusals), hostcall.MaxText), true
+}

@@ -1,0 +1,171 @@
+package drain
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/capacity/survey"
+	"headroom/agent/names"
+	"headroom/agent/orders"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// PlanDrain is PreviewDrain for a drain that begins now.
+func (s *Drainer) PlanDrain(ctx context.Context, lasts time.Duration, withDisks bool) (api.DrainPlan, error) {
+	if lasts <= 0 {
+		return api.DrainPlan{}, errAbsence
+	}
+	return s.PreviewDrain(ctx, api.DrainRequest{ForS: lasts.Seconds(), WithDisks: withDisks})
+}
+
+// PreviewDrain says what an order to drain this host would do.
+func (s *Drainer) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.DrainPlan, error) {
+	order, err := NewOrder(r, time.Now())
+	if err != nil {
+		return api.DrainPlan{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, survey.CompareTime)
+	defer cancel()
+	done, err := s.previewing.Acquire(ctx)
+	if err != nil {
+		return api.DrainPlan{}, err
+	}
+	defer done()
+	offline := s.listOffline(ctx, order)
+	if offline.err != nil {
+		return api.DrainPlan{}, fmt.Errorf("%w: %w", api.ErrConflict, offline.err)
+	}
+	request := s.newPreviewRequest(order, offline, r.EmptyBy != nil)
+	plan, err := s.makePlan(ctx, order, offline, request, s.node.Hosts.ListPeers())
+	if err != nil {
+		return api.DrainPlan{}, err
+	}
+	out := s.describePlan(plan, request)
+	if r.EmptyBy == nil && !api.IsReadOnly(ctx) {
+		s.previews.addPlan(order, plan.DrainPlan)
+	}
+	out.Notes = slices.Concat(out.Notes, s.warnOfLaterDrains(ctx, plan, request), s.warnOfSlots(),
+		s.node.Hosts.ListSleepNotes("if this drain needs its capacity, or to keep N+1"))
+	if staying := plan.CountStaying(); staying > 0 && !order.Force {
+		order.Force = true
+		out.MoreWithForce = max(0, staying-s.packSheets(ctx, plan.Reports, order, plan.offline, request).CountStaying())
+	}
+	return out, nil
+}
+
+// warnOfLaterDrains says if a drain without an end takes the room of one that is planned for later.
+func (s *Drainer) warnOfLaterDrains(ctx context.Context, plan *madePlan, r room.DrainRequest) []string {
+	var later []string
+	for _, sheet := range plan.Sheets {
+		if a := sheet.Absence; a != nil && !s.node.IsOwn(sheet) && a.BeginsIn > r.BeginsIn+r.Lasts && a.BeginsIn < week {
+			later = append(later, sheet.Name)
+		}
+	}
+	if r.Lasts = week; len(later) == 0 || plan.drain.order.Lasts > 0 ||
+		s.packSheets(ctx, plan.Reports, plan.drain.order, plan.offline, r).CountStaying() <= plan.CountStaying() {
+		return nil
+	}
+	return []string{"End this drain before the planned one of " + names.ListFew(later) + " begins: there is not enough capacity for both."}
+}
+
+// warnOfSlots names the VMs that callers were told to start here.
+func (s *Drainer) warnOfSlots() []string {
+	var slots []string
+	for _, o := range s.holds.ListHolds() {
+		if o.Kind == room.ForNewVM {
+			slots = append(slots, o.Name)
+		}
+	}
+	if len(slots) == 0 {
+		return nil
+	}
+	return []string{"This host holds a slot for " + names.ListFew(slots) + ". A VM that starts in it has to leave too."}
+}
+
+// newPreviewRequest returns the request that the drain itself would make.
+func (s *Drainer) newPreviewRequest(order orders.Drain, offline offlineGuests, isPlanned bool) room.DrainRequest {
+	r := room.DrainRequest{Lasts: cmp.Or(order.Lasts, room.DefaultAbsence)}
+	if given, ok := s.findOrder(); ok {
+		r.OrderedAt = given.OrderedAt
+	}
+	if f := s.following.Load(); f != nil && !isPlanned {
+		r.Earlier = f.plan
+	}
+	if isPlanned { // what waits now is over by then
+		r.BeginsIn, r.PlacesWaiting = max(0, time.Until(s.findBeginning(order, offline))), true
+		r.Lasts += time.Until(order.At) - r.BeginsIn
+	}
+	return r
+}
+
+func (s *Drainer) describePlan(plan *madePlan, r room.DrainRequest) api.DrainPlan {
+	d, p := plan.drain, s.node.Policy()
+	h := d.check.Host()
+	out := api.DrainPlan{Moves: []api.DrainMove{}, Frozen: []string{}, ForS: cmp.Or(d.order.Lasts, room.DefaultAbsence).Seconds(),
+		Now: newWindow(plan.Now), Best: newWindow(plan.Best), Silent: plan.Unreachable, Forced: d.order.Force, During: plan.During, Notes: plan.notes,
+		Others: s.describeUnmoved(h.Drain.Guests)}
+	out.Fits = out.Others == nil || len(out.Others.Running) == 0
+	if r.BeginsIn == 0 {
+		out.Frozen = append(out.Frozen, planner.WhyFrozen(time.Now(), *h, p)...)
+		out.Fits = out.Fits && (h.Paused == "" || len(plan.Moves) == 0)
+	}
+	var leaving []planner.DrainStep
+	recent := s.node.Host().Learned.Recent
+	for _, m := range plan.Moves {
+		move := api.DrainMove{VM: string(m.VM), Name: m.Name, To: m.HostName, Reason: m.Why, Note: m.Note}
+		if why := d.whyWaits(&m); why != "" && r.BeginsIn == 0 {
+			move.To, move.Reason, move.Note = "", why, "then it goes to "+m.HostName
+		}
+		if vm := d.findVM(m.VM); move.To != "" && vm != nil {
+			move.CopyS = api.Seconds(planner.PredictCopy(*vm, h.Learned, m.To, p).CopyTime)
+			move.Method = string(vm.Method)
+			move.Note = joinNotes(move.Note, offlineNotes[vm.Method], describeLimits(vm, h, m.To, p), describeRetry(recent, vm.ID))
+			leaving = append(leaving, planner.DrainStep{VM: m.VM, To: m.To})
+		}
+		out.Moves, out.Fits = append(out.Moves, move), out.Fits && move.To != ""
+	}
+	out.TakesS = d.check.PredictDuration(leaving).Seconds()
+	return out
+}
+
+// describeLimits says what a busy VM pays for its migration; empty: it converges without the drain's limits.
+func describeLimits(vm *planner.VM, h *planner.Host, to planner.HostID, p planner.Policy) string {
+	unlimited := *vm
+	unlimited.Limits = planner.CopyLimits{}
+	switch {
+	case vm.Limits == unlimited.Limits || planner.PredictCopy(unlimited, h.Learned, to, p).Converges:
+		return ""
+	case vm.Limits.AllowThrottling:
+		return "its CPUs are throttled until the copy ends"
+	}
+	downtime := planner.PredictCopy(*vm, h.Learned, to, p).Blackout
+	return "its downtime is about " + downtime.Round(100*time.Millisecond).String()
+}
+
+// describeRetry names the outcome of a VM's latest migration if that did not succeed.
+func describeRetry(recent []planner.PastMigration, id planner.VMID) string {
+	for _, m := range slices.Backward(recent) {
+		switch {
+		case m.VM != id:
+		case m.OK:
+			return ""
+		default:
+			return "a new drain tries again; the last attempt ended with: " + m.Why
+		}
+	}
+	return ""
+}
+
+func joinNotes(notes ...string) string {
+	return strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), "; ")
+}
+
+func newWindow(w room.Window) api.DrainWindow {
+	return api.DrainWindow{From: w.From.UTC(), ContentionCS: float64(w.Contention), PeakShare: w.PeakShare}
+}

@@ -1,0 +1,268 @@
+package returns
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/cluster/hostcall"
+	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/thishost/node"
+	"headroom/agent/migration"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+const (
+	// returnTime is how long after its move a VM may be asked back.
+	returnTime = 7 * 24 * time.Hour
+	// waitTime is how long the hosts may say that they cannot send a VM yet, and moveTime how long
+	// they may say that it is on its way while nothing arrives.
+	waitTime = 3 * time.Minute
+	moveTime = time.Hour
+	// listTime is how long the hosts have to say which VMs are away.
+	listTime = 6 * time.Second
+)
+
+// requests is the state of the host that asks for its VMs.
+type requests struct {
+	begun chan struct{} // has an element until Run has seen the order
+
+	mu    sync.Mutex
+	state api.Return // guarded by mu
+	// madeRoomAt is when a VM was last seen to leave for one that returns. Only Run uses it.
+	madeRoomAt time.Time
+}
+
+// Return says how far the VMs have come back.
+func (s *Returner) Return() api.Return {
+	s.requests.mu.Lock()
+	defer s.requests.mu.Unlock()
+	return api.Return{Running: s.requests.state.Running, VMs: append([]api.ReturningVM{}, s.requests.state.VMs...)}
+}
+
+// BeginReturn begins to ask for the VMs that have left this host in a drain, unless that is under way.
+func (s *Returner) BeginReturn() (api.Return, error) {
+	if _, isDraining := s.node.Orders.Draining(); isDraining {
+		return api.Return{}, fmt.Errorf("%w: this host is being drained; end that first", api.ErrConflict)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), listTime)
+	defer cancel()
+	vms, err := s.listAwayVMs(ctx)
+	if err != nil {
+		return api.Return{}, err
+	}
+	s.requests.mu.Lock()
+	if !s.requests.state.Running {
+		s.requests.state = api.Return{Running: len(vms) > 0, VMs: vms}
+		if len(vms) > 0 {
+			s.requests.begun <- struct{}{}
+		}
+	}
+	s.requests.mu.Unlock()
+	return s.Return(), nil
+}
+
+// listAwayVMs returns the VMs whose home is this host, wherever they run. Those that left in the last drain count
+// too, unless they are known to have another home: an older agent keeps none, and a silent one tells none.
+func (s *Returner) listAwayVMs(ctx context.Context) (vms []api.ReturningVM, err error) {
+	if from, until, ok := s.node.Orders.LastDrain(); ok {
+		list, err := s.node.Migrations.List(api.Query{Limit: api.MaxList, Since: from})
+		if err != nil {
+			return nil, fmt.Errorf("list the VMs that have left: %w", err)
+		}
+		for _, m := range list.Items {
+			isUnderWay := m.Role == string(migration.RoleSource) && m.Ended == nil
+			isListed := slices.ContainsFunc(vms, func(vm api.ReturningVM) bool { return vm.VM == m.VM })
+			if (node.HasMoved(&m) || isUnderWay) && !m.Started.After(until) && !isListed {
+				vms = append(vms, api.ReturningVM{VM: m.VM, Name: m.VMName, Host: m.To, State: api.ReturnWaits})
+			}
+		}
+		slices.Reverse(vms)
+	}
+	g, err := s.survey.Gather(ctx, s.node.Hosts.ListLivePeers(), room.Query{})
+	sheets := slices.DeleteFunc(g.Sheets, s.node.IsOwn)
+	away := s.listAwayOn(ctx, sheets)
+	for k, sheet := range sheets {
+		for _, vm := range away[k] {
+			i := slices.IndexFunc(vms, func(listed api.ReturningVM) bool { return listed.VM == string(vm.VM) })
+			switch isOwn := vm.Home == s.node.ID; {
+			case !isOwn && i >= 0:
+				vms = slices.Delete(vms, i, i+1)
+			case isOwn && i >= 0:
+				vms[i].Host = sheet.Name
+			case isOwn && len(vms) < api.MaxList:
+				id, name := room.CutText(string(vm.VM), hostcall.MaxText), room.CutText(vm.Name, hostcall.MaxText)
+				vms = append(vms, api.ReturningVM{VM: id, Name: name, Host: sheet.Name, State: api.ReturnWaits})
+			}
+		}
+	}
+	return vms, err
+}
+
+// listAwayOn returns for each report the guests of its host that have a home, the running VMs first.
+func (s *Returner) listAwayOn(ctx context.Context, sheets []*room.Sheet) [][]awayVM {
+	away := make([][]awayVM, len(sheets))
+	ids := make([]planner.HostID, len(sheets))
+	for i, sheet := range sheets {
+		ids[i] = sheet.ID
+		for _, vm := range sheet.VMs {
+			if vm.Home != "" {
+				away[i] = append(away[i], awayVM{VM: vm.Need.VM, Name: vm.Need.Name, Home: vm.Home})
+			}
+		}
+	}
+	// Without an answer, the guests of the last drain are still known from this host's own records.
+	for i, r := range hosts.CallAll[[]awayVM](ctx, s.node.Mesh, s.node.Hosts.Select(ids...), hosts.DefaultTimeout, methodAwayGuests, struct{}{}) {
+		away[i] = append(away[i], r.Answer...)
+	}
+	return away
+}
+
+// findAgain notes the host of a VM that has moved on, and reports whether that is another one.
+func (s *Returner) findAgain(ctx context.Context, vm *api.ReturningVM) bool {
+	all, _ := s.listAwayVMs(ctx) // without a list it is not found
+	i := slices.IndexFunc(all, func(other api.ReturningVM) bool { return other.VM == vm.VM && other.Host != vm.Host })
+	if i >= 0 {
+		vm.Host = all[i].Host
+	}
+	return i >= 0
+}
+
+// Run asks for one VM after the other when that is ordered, until ctx ends.
+func (s *Returner) Run(ctx context.Context) {
+	r := &s.requests
+	for {
+		select {
+		case <-r.begun:
+		case <-ctx.Done():
+			return
+		}
+		progress := time.Now()
+		for i, vm := range s.Return().VMs {
+			s.awaitReturn(ctx, &vm, &progress, func(a returnAnswer) {
+				r.mu.Lock()
+				defer r.mu.Unlock()
+				r.state.VMs[i].Host, r.state.VMs[i].State, r.state.VMs[i].Reason = vm.Host, a.State, a.Reason
+			})
+		}
+		r.mu.Lock()
+		r.state.Running = false
+		r.mu.Unlock()
+	}
+}
+
+// awaitReturn asks for a VM until it is here or stays away, and notes each answer. progress is when any
+// VM was last seen to move.
+func (s *Returner) awaitReturn(ctx context.Context, vm *api.ReturningVM, progress *time.Time, note func(returnAnswer)) {
+	began := time.Now()
+	for isUnderWay := false; ctx.Err() == nil; {
+		a := s.askReturn(ctx, vm, isUnderWay)
+		if a.State == api.ReturnMoves {
+			*progress, isUnderWay = time.Now(), true
+		}
+		if a.isArriving { // disks may take hours
+			began = time.Now()
+		}
+		isOpen := a.State == api.ReturnWaits || a.State == api.ReturnMoves
+		if isOpen && (time.Since(*progress) > waitTime || time.Since(began) > moveTime) {
+			a, isOpen = returnAnswer{State: api.ReturnStays, Reason: "it has not arrived in time: " + cmp.Or(a.Reason, "it is still being copied")}, false
+		}
+		if note(a); !isOpen {
+			return
+		}
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// errReleasedGone is what agents up to b2f7c35 answer in place of returnAnswer.IsGone.
+const errReleasedGone = hostcall.Refusal("it does not run there any more")
+
+func (s *Returner) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWay bool) returnAnswer {
+	h, id := s.node.Host(), planner.VMID(vm.VM)
+	switch own := node.FindVM(&h, id); {
+	case slices.ContainsFunc(h.Incoming, func(in planner.Incoming) bool { return in.Need.VM == id }),
+		slices.ContainsFunc(h.Leases, func(l planner.Lease) bool { return l.Need.VM == id }):
+		return returnAnswer{State: api.ReturnMoves, isArriving: true}
+	case slices.Contains(h.Outgoing, id):
+		return returnAnswer{State: api.ReturnMoves, Reason: "it is still leaving"}
+	case own != nil, s.node.HasArrived(id) && s.hasOtherGuest(room.CutText(vm.Name, node.MaxName)):
+		return returnAnswer{State: api.ReturnDone}
+	case h.Draining:
+		return returnAnswer{State: api.ReturnStays, Reason: "this host is being drained again"}
+	case len(h.Missing) > 0:
+		return returnAnswer{State: api.ReturnWaits, Reason: "missing data: " + h.Missing[0]}
+	}
+	expected := s.holds.ListExpected() // before the question, since they may end just after it
+	from, err := s.node.Hosts.FindLivePeer(vm.Host)
+	var a returnAnswer
+	if err == nil {
+		a, err = hostcall.Call[returnAnswer](ctx, s.node.Mesh, from, methodReturn, id)
+	}
+	if errors.Is(err, errReleasedGone) {
+		a, err = goneAnswer, nil
+	}
+	switch {
+	case a.IsGone && isUnderWay: // if it has moved, the next list of this host's VMs has it
+		return returnAnswer{State: api.ReturnWaits, Reason: goneAnswer.Reason}
+	case a.IsGone && s.findAgain(ctx, vm):
+		return returnAnswer{State: api.ReturnWaits, Reason: "it has migrated to another host"}
+	case errors.Is(err, hostcall.ErrTooOld):
+		return returnAnswer{State: api.ReturnStays, Reason: vm.Host + ": " + err.Error()}
+	case err != nil:
+		return returnAnswer{State: api.ReturnWaits, Reason: vm.Host + ": " + err.Error()}
+	case !slices.Contains([]api.ReturnState{api.ReturnWaits, api.ReturnMoves, api.ReturnAdvised}, a.State):
+		a.State = api.ReturnStays
+	}
+	if a.Reason = room.CutText(a.Reason, hostcall.MaxText); a.State == api.ReturnStays && a.LacksRoom {
+		if len(expected) > 0 { // that drain may be over, or its VMs come and can then be sent on
+			a.State, a.Reason = api.ReturnWaits, a.Reason+"; this host has reserved capacity for the drain of "+s.node.Cluster.HostName(expected[0].By)
+		}
+		return s.makeRoom(ctx, id, from, a)
+	}
+	return a
+}
+
+// makeRoom sends a VM on that another drain has brought here, if it keeps one of this host's own from returning. Two
+// that have changed places would else wait for each other for good. It returns refused if there is no such VM.
+func (s *Returner) makeRoom(ctx context.Context, id planner.VMID, from planner.HostID, refused returnAnswer) returnAnswer {
+	const (
+		asideHosts = 16
+		calmTime   = 2 * time.Minute // until this host's load is known without the VM that has left
+	)
+	if len(s.node.Host().Outgoing) > 0 {
+		s.requests.madeRoomAt = time.Now()
+		return returnAnswer{State: api.ReturnMoves, Reason: "another VM is leaving this host first"}
+	}
+	g, err := s.survey.Gather(ctx, s.node.Hosts.ListLivePeers(), room.Query{})
+	if err != nil {
+		return refused
+	}
+	guest, hosts := s.survey.NewCluster(&g).FindVMInTheWay(id, from, s.node.ID)
+	if guest == nil {
+		if time.Since(s.requests.madeRoomAt) < calmTime {
+			refused.State = api.ReturnWaits
+		}
+		return refused
+	}
+	a, err := s.sendHome(ctx, sendRequest{vm: guest.Need.VM, home: guest.Home, asker: s.node.ID, others: hosts[:min(len(hosts), asideHosts)]})
+	switch {
+	case err != nil || a.IsGone:
+		return returnAnswer{State: api.ReturnWaits, Reason: refused.Reason}
+	case a.State == api.ReturnAdvised:
+		a.State, a.Reason = api.ReturnStays, fmt.Sprintf("%s; run `headroom migrate %s %s` here, and ask again", refused.Reason, guest.Need.Name, a.to)
+	case a.State == api.ReturnStays:
+		a.Reason = fmt.Sprintf("%s; %s is in its way, and cannot leave: %s", refused.Reason, guest.Need.Name, a.Reason)
+	default:
+		a.Reason = guest.Need.Name + " is leaving to free capacity for it"
+	}
+	return a
+}

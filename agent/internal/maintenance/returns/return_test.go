@@ -1,0 +1,25 @@
+package returns_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"headroom/agent/internal/maintenance/services/servicestest"
+	"headroom/planner"
+)
+
+func TestOnlyVMsOfTheAskingHostReturn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hv := servicestest.Start(t, nil, []planner.VM{servicestest.NewVM("own", 4), servicestest.NewVM("guest", 4), servicestest.NewVM("other", 4)}, nil)
+		hv[1].NoteArrival(&planner.Need{VM: "guest", Home: planner.Home{Host: "hv1"}})
+		hv[1].NoteArrival(&planner.Need{VM: "other", Home: planner.Home{Host: "hv3"}})
+		if _, err := hv[0].BeginReturn(); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		if len(hv[1].Started) != 1 || <-hv[1].Started != "guest" {
+			t.Errorf("want one migration, of guest: %+v", hv[0].Return())
+		}
+	})
+}

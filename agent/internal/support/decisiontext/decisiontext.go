@@ -1,0 +1,129 @@
+// Package decisiontext puts a decision of the planner into one sentence, in percent, GiB and minutes.
+// Every command and page uses it, so a migration has the same figures everywhere. It must do no I/O.
+package decisiontext
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"time"
+
+	"headroom/planner"
+)
+
+// OfDecision returns what was decided, and why. to is the name of the destination.
+func OfDecision(d *planner.Decision, to string) string {
+	host := nameHost(d)
+	switch d.Action {
+	case planner.ActionMove:
+		return fmt.Sprintf("Migrate %s, because %s.", describeMigration(d, to), OfCause(d))
+	case planner.ActionPlan:
+		return fmt.Sprintf("Planned: migrate %s, because %s.", describeMigration(d, to), OfCause(d))
+	case planner.ActionAdvise:
+		return fmt.Sprintf("Advice, not applied in mode advise: migrate %s, because %s.", describeMigration(d, to), OfCause(d))
+	case planner.ActionApprove:
+		return fmt.Sprintf("Waiting for approval: migrate %s, because %s.", describeMigration(d, to), OfCause(d))
+	case planner.ActionFrozen:
+		return fmt.Sprintf("%s plans no migrations: %s.", host, d.Reason)
+	case planner.ActionStuck:
+		return fmt.Sprintf("No migration is possible while %s: %s.", describeLoad(d), d.Reason)
+	}
+	switch {
+	case d.Drain || d.Inputs.Outgoing > 0:
+		return fmt.Sprintf("No new migration from %s: %s.", host, d.Reason)
+	case d.Inputs.Pressure >= 1:
+		return fmt.Sprintf("No migration would gain more than it costs, although %s.", describeLoad(d))
+	}
+	return fmt.Sprintf("No migration: %s.", describeLoad(d))
+}
+
+// OfCause returns why the VM of a decision should migrate, as a clause.
+func OfCause(d *planner.Decision) string {
+	host, in := nameHost(d), &d.Inputs
+	switch d.MigrationCause() {
+	case planner.CauseDrain:
+		return host + " is being drained"
+	case planner.CauseSleep:
+		return host + " is about to power off"
+	case planner.CauseFollow:
+		return "another VM of its affinity group has migrated"
+	case planner.CauseRule:
+		return "a placement rule is violated on " + host
+	case planner.CauseMemory:
+		return fmt.Sprintf("%s has allocated %s of its memory", host, formatPercent(in.MemoryShare))
+	case planner.CauseMakeRoom:
+		return "that frees capacity for a VM of an overloaded host"
+	case planner.CauseBalance:
+		return fmt.Sprintf("%s is fuller than the destination, with %s of its memory allocated and %s of its CPU in use",
+			host, formatPercent(in.MemoryShare), formatPercent(findCPUShare(in)))
+	}
+	return describeContention(d)
+}
+
+func describeContention(d *planner.Decision) string {
+	host, in := nameHost(d), &d.Inputs
+	need := formatPercent(in.Pressure) + " of its " + nameResource(in)
+	switch {
+	case d.ContentionAt < 0 && in.Pressure < 1:
+		return fmt.Sprintf("%s would be overloaded if its VMs peaked together as their history suggests (its forecast is up to %s)", host, need)
+	case d.ContentionAt <= 0:
+		return fmt.Sprintf("the VMs on %s are expected to need up to %s within %s", host, need, formatDuration(in.Horizon))
+	}
+	return fmt.Sprintf("%s is forecast to be overloaded in %s, at up to %s", host, formatDuration(d.ContentionAt), need)
+}
+
+func describeLoad(d *planner.Decision) string {
+	host, in := nameHost(d), &d.Inputs
+	if in.VMs == 0 {
+		return host + " runs no VMs"
+	}
+	load := fmt.Sprintf("%s has %s of its memory allocated and %s of its CPU in use",
+		host, formatPercent(in.MemoryShare), formatPercent(findCPUShare(in)))
+	if !in.Forecast.Ready {
+		return load
+	}
+	return fmt.Sprintf("%s, and expects up to %s of its %s within %s", load, formatPercent(in.Pressure), nameResource(in), formatDuration(in.Horizon))
+}
+
+func describeMigration(d *planner.Decision, to string) string {
+	text := cmp.Or(d.VMName, string(d.VM))
+	if d.Need != nil && d.Need.Memory > 0 && d.Evaluation != nil {
+		gib := math.Round(float64(d.Need.Memory)/1024*100) / 100
+		text += fmt.Sprintf(" (%g GiB, about %s)", gib, formatDuration(d.Evaluation.Cost.CopyTime))
+	}
+	if d.To == "" {
+		return text
+	}
+	return text + " to " + to
+}
+
+func nameHost(d *planner.Decision) string { return cmp.Or(d.Name, string(d.Host)) }
+
+func nameResource(in *planner.Inputs) string {
+	switch in.ScarcestResource {
+	case "":
+		return "CPU"
+	case "disk", "network":
+		return in.ScarcestResource + " bandwidth"
+	}
+	return in.ScarcestResource
+}
+
+func findCPUShare(in *planner.Inputs) float64 {
+	if in.Usable.CPU <= 0 {
+		return 0
+	}
+	return float64(in.NowDemand / in.Usable.CPU)
+}
+
+func formatPercent(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }
+
+func formatDuration(d time.Duration) string {
+	switch {
+	case d < 90*time.Second:
+		return fmt.Sprintf("%.0f s", max(1, d.Seconds()))
+	case d < 2*time.Hour:
+		return fmt.Sprintf("%.0f minutes", d.Minutes())
+	}
+	return fmt.Sprintf("%.0f hours", d.Hours())
+}
