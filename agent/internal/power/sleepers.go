@@ -95,7 +95,9 @@ func (s *Service) greetSleeper(ctx context.Context, h hosts.Host) (isAwake bool,
 		g.WokenFor, g.IsLate = time.Since(r.Wake.Since), r.Wake.HasFailed
 	}
 	isAwake, err = hostcall.Call[bool](ctx, s.opts.Mesh, h.ID, methodGreet, g)
-	if isAwake && err == nil || errors.Is(err, hostcall.ErrTooOld) {
+	// An agent that is still starting does not know the method either, but it has not published a digest yet.
+	isPlanning := h.Gossip.HasDigest && h.Gossip.DigestAge < s.opts.Round
+	if isAwake && err == nil || isPlanning && errors.Is(err, hostcall.ErrTooOld) {
 		s.endSleep(&r, r.Name+" is awake")
 	}
 	return isAwake, err
