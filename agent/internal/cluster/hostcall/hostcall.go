@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"unicode"
@@ -75,6 +76,10 @@ func Call[Answer, Request any](ctx context.Context, t Transport, to planner.Host
 	}
 	if err := json.Unmarshal(body, &answer); err != nil {
 		return answer, fmt.Errorf("decode its answer: %w", err)
+	}
+	// Go decodes times that it cannot encode. One of them would fail every response that includes this answer.
+	if err := json.NewEncoder(io.Discard).Encode(answer); err != nil {
+		return answer, fmt.Errorf("its answer is malformed: %w", err)
 	}
 	return answer, nil
 }

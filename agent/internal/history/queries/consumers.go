@@ -19,6 +19,16 @@ type accountList struct {
 	Omitted  int             `json:"omitted"`
 }
 
+// Validate implements validator.
+func (l accountList) Validate() error {
+	for i := range l.Accounts {
+		if err := assessment.ValidateAccount(&l.Accounts[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (s *Service) answerAccounts(ctx context.Context, r request) (list accountList, err error) {
 	from, to := r.Grid.From, r.Grid.End()
 	if now := time.Now(); to.After(now) { // a day that has not ended must not be cached

@@ -173,8 +173,15 @@ func (m method[Answer]) callHost(ctx context.Context, s *Service, h hosts.Host, 
 	if h.IsSelf {
 		return m.answerLocally(ctx, s, r)
 	}
-	return hostcall.Call[Answer](ctx, s.opts.Mesh, h.ID, m.name, r)
+	answer, err := hostcall.Call[Answer](ctx, s.opts.Mesh, h.ID, m.name, r)
+	if checked, ok := any(answer).(validator); ok && err == nil {
+		err = checked.Validate()
+	}
+	return answer, err
 }
+
+// validator is an answer whose figures are used in calculations, which they must not make overflow.
+type validator interface{ Validate() error }
 
 func (m method[Answer]) askHosts(ctx context.Context, s *Service, r request, targets ...hosts.Host) hosts.Replies[Answer] {
 	return hosts.AskAll(ctx, targets, callTimeout, func(ctx context.Context, h hosts.Host) (Answer, error) { return m.callHost(ctx, s, h, r) })
