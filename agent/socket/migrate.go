@@ -74,6 +74,7 @@ func (s *Source) awaitInventory(ctx context.Context) {
 	const timeout, pollInterval = 2 * time.Second, 50 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	s.opts.RequestInventory() // first, so that no later inventory comes from a driver's cache
 	requestedAt := time.Now()
 	for driver.Sleep(ctx, pollInterval) && !s.opts.View().ListedAt.After(requestedAt) {
 		s.opts.RequestInventory()
