@@ -13,6 +13,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"headroom/agent/hypervisor/internal/calls"
+	"headroom/agent/hypervisor/internal/qemu"
 	"headroom/agent/hypervisor/internal/storage"
 	"headroom/agent/internal/support/imagefile"
 	"headroom/agent/internal/support/shell"
@@ -69,13 +70,10 @@ func needsTransfer(disk Disk) bool {
 
 // identifyLayer returns an error if other hosts cannot open a layer, and it cannot be copied.
 func (d *Libvirt) identifyLayer(ctx context.Context, dom *Domain, all *definitions, l *layer) error {
-	asked := l.Disk
-	asked.ReadOnly = !l.isPrivate
-	id, err := d.identifyDiskCached(ctx, &asked)
+	id, err := d.identifyOpenFile(ctx, l)
 	l.Identity = id
 	hasContentID := strings.HasPrefix(id, storage.ContentIdentity)
-	isDeleted := errors.Is(err, os.ErrNotExist) && l.ReadOnly && d.FindOpenFile(dom, l.path) != l.path
-	if isLocal := errors.Is(err, storage.ErrNotShared) || hasContentID || isDeleted; !isLocal {
+	if isLocal := errors.Is(err, storage.ErrNotShared) || hasContentID; !isLocal {
 		return err
 	}
 	switch err := d.describeCopy(ctx, dom, l); {
@@ -95,12 +93,25 @@ func (d *Libvirt) identifyLayer(ctx context.Context, dom *Domain, all *definitio
 	return nil
 }
 
+// identifyOpenFile returns the identity of the file that a VM uses for a layer.
+func (d *Libvirt) identifyOpenFile(ctx context.Context, l *layer) (string, error) {
+	if err := l.checkPath(); err != nil {
+		return "", err
+	}
+	if l.open.IsDeleted {
+		return "", storage.ErrNotShared // no other host can open it, even on shared storage
+	}
+	asked := l.Disk
+	asked.ReadOnly = !l.isPrivate
+	return d.identifyDiskCached(ctx, &asked)
+}
+
 // explainLayer returns why a layer keeps its VM on this host, and what to do.
 func explainLayer(dom *Domain, all *definitions, l *layer, err error) string {
 	why := fmt.Sprintf("disk %s (%s): %v%s", l.Target, l.Source, err, explainHidden(l.path))
 	name := shell.Quote(dom.Name)
 	switch {
-	case errors.Is(err, errStorageHangs):
+	case errors.Is(err, errStorageHangs), errors.Is(err, qemu.ErrFilesUnknown):
 		return why
 	case l.neededBy != nil:
 		return l.neededBy.explain(why)
@@ -115,11 +126,11 @@ func explainLayer(dom *Domain, all *definitions, l *layer, err error) string {
 		return why + "; if it is a CD that the VM no longer needs, run `" + formatEject(dom, all.saved, l) + "`"
 	case errors.Is(err, os.ErrNotExist):
 		return why
+	case errors.Is(err, qemu.ErrNotOpen):
+		return why + "; " + adviseOnMovedFile(dom, l)
 	case errors.Is(err, errOtherDevice):
-		image := shell.Quote(fmt.Sprintf("/var/lib/libvirt/images/%s-%s.qcow2", dom.Name, l.Target))
-		return fmt.Sprintf("%s; while the VM runs, turn it into an image with `virsh blockcopy %s %s %s --format qcow2 --pivot --transient-job`. "+
-			"Only if all hosts open this very device, as with DRBD, add its directory to libvirt.shared_paths and restart the agents",
-			why, name, l.Target, image)
+		return why + "; while the VM runs, turn it into an image with `" + formatBlockCopy(dom, l) + "`. " +
+			"Only if all hosts open this very device, as with DRBD, add its directory to libvirt.shared_paths and restart the agents"
 	}
 	return why + "; put it on shared storage, or, " + suggestSharing
 }

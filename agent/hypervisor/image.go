@@ -1,7 +1,6 @@
 package hypervisor
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"path/filepath"
@@ -42,12 +41,6 @@ var (
 	errOtherDevice       = errors.New("it is a block device, and not a raw logical volume at its path in a storage pool")
 )
 
-// FindOpenFile returns the path under which the agent can read a file of a VM. That is below /proc if the file has
-// been deleted since QEMU opened it, as virt-install does with its cloud-init ISO.
-func (d *Libvirt) FindOpenFile(dom *Domain, path string) string {
-	return cmp.Or(d.pids.FindDeletedFile(dom.PID, path), path)
-}
-
 // describeCopy sets how a layer that only this host has is copied. It returns why it cannot be.
 func (d *Libvirt) describeCopy(ctx context.Context, dom *Domain, l *layer) error {
 	switch {
@@ -55,6 +48,8 @@ func (d *Libvirt) describeCopy(ctx context.Context, dom *Domain, l *layer) error
 		return errors.New("this hypervisor copies no disks")
 	case l.err != nil:
 		return l.err
+	case l.openErr != nil:
+		return l.openErr
 	case l.ReadOnly && !d.sendsFiles():
 		return errors.New("libvirt.migrate_uri is set")
 	case l.isPrivate && l.Image == nil, !l.isPrivate && !isImageFormat(l.Format):
@@ -63,8 +58,7 @@ func (d *Libvirt) describeCopy(ctx context.Context, dom *Domain, l *layer) error
 		return errors.New("it is based on a network disk")
 	}
 	asked, isMirrored := *l, dom.State.Live() && !l.ReadOnly
-	readFrom := d.FindOpenFile(dom, l.path)
-	disk, err := lookAtStorage(ctx, d, &l.Disk, func() (Disk, error) { return d.readImage(&asked, readFrom, isMirrored) })
+	disk, err := lookAtStorage(ctx, d, &l.Disk, func() (Disk, error) { return d.readImage(&asked, asked.readablePath(), isMirrored) })
 	if err != nil {
 		return err
 	}

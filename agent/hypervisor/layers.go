@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"headroom/agent/hypervisor/internal/qemu"
 	"headroom/agent/internal/support/imagefile"
 )
 
@@ -23,6 +24,9 @@ type layer struct {
 	isPrivate bool
 	// neededBy is set if only that state needs the file.
 	neededBy *savedState
+	// open is QEMU's descriptor of the file, and openErr why it was not found. Both are zero if the file is not in use.
+	open    qemu.OpenFile
+	openErr error
 }
 
 // isMedium reports whether the layer could be a CD in a drive of the VM.
@@ -103,6 +107,7 @@ func (d *Libvirt) listAllLayers(ctx context.Context, dom *Domain, all *definitio
 			}
 		}
 	}
+	d.matchOpenFiles(ctx, dom, layers)
 	return layers
 }
 

@@ -78,17 +78,3 @@ func (t *Processes) DomainOf(pid int) string {
 	}
 	return string(id)
 }
-
-// FindDeletedFile returns the path below /proc of a file that a process has open, and that has been deleted or
-// replaced since. It returns "" if there is none.
-func (p *Processes) FindDeletedFile(pid int, path string) string {
-	dir := filepath.Join(p.ProcDir, strconv.Itoa(pid), "fd")
-	entries, _ := os.ReadDir(dir) // none after an error
-	for _, entry := range entries {
-		link := filepath.Join(dir, entry.Name())
-		if target, err := os.Readlink(link); err == nil && target == path+" (deleted)" {
-			return link
-		}
-	}
-	return ""
-}

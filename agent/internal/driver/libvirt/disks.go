@@ -109,12 +109,10 @@ func (d *Driver) beginDeparture(ctx context.Context, e negotiate.StartMigration)
 	if d.agent.Mesh == nil {
 		return platform.Domain{}, errors.New(d.agent.Cluster.WhyAlone())
 	}
-	dom, ok, err := d.hv.Lookup(ctx, string(e.VM))
+	dom, err := d.lookupMigratable(ctx, e.VM)
 	switch disks := dom.CopiedDisks(); {
-	case err != nil || !ok:
-		return dom, fmt.Errorf("look up the VM: %w", cmp.Or(err, platform.ErrNoSuchDomain))
-	case !dom.Migratable:
-		return dom, errors.New(dom.MigrationBlocker)
+	case err != nil:
+		return dom, err
 	case len(disks) == 0:
 		return dom, nil
 	case d.Images == nil || e.KeepDefinition:
@@ -122,6 +120,18 @@ func (d *Driver) beginDeparture(ctx context.Context, e negotiate.StartMigration)
 	default:
 		return dom, d.Images.NoteDeparture(ctx, e, dom.Name, disks)
 	}
+}
+
+// lookupMigratable returns a VM as it is now, or why it cannot migrate.
+func (d *Driver) lookupMigratable(ctx context.Context, vm negotiate.VMID) (platform.Domain, error) {
+	dom, ok, err := d.hv.Lookup(ctx, string(vm))
+	if err != nil || !ok {
+		return dom, fmt.Errorf("look up the VM: %w", cmp.Or(err, platform.ErrNoSuchDomain))
+	}
+	if !dom.Migratable {
+		return dom, errors.New(dom.MigrationBlocker)
+	}
+	return dom, nil
 }
 
 // sendFiles brings to the destination what a running VM needs there before libvirt begins.

@@ -31,6 +31,9 @@ func (d *Driver) openRoute(ctx context.Context, e negotiate.StartMigration) (mig
 	files, err := d.sendFiles(ctx, &source, e, &dom)
 	out := migration.Route{Tunnelled: transport.Tunnelled, Relocations: files.Relocations, VouchedImages: dom.HasVouchedImages()}
 	out.BytesSent = func() uint64 { return files.Bytes }
+	if err == nil && len(files.Relocations) > 0 { // the files were recorded and sent by their paths, which must still hold
+		_, err = d.lookupMigratable(ctx, e.VM)
+	}
 	if err == nil {
 		err = addMirroredDisks(&out, &dom)
 	}

@@ -245,6 +245,9 @@ func (s *sender) answer(ctx context.Context, asked *request) error {
 		return err
 	}
 	defer file.Close()
+	if info, err := file.Stat(); !offered.onlySamples && (err != nil || !os.SameFile(info, offered.info)) {
+		return fmt.Errorf("%s was replaced while it was copied: try again", asked.Path)
+	}
 	if file.Length != asked.Length {
 		return fmt.Errorf("the size of %s has changed: try again", asked.Path)
 	}

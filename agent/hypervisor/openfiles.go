@@ -1,0 +1,79 @@
+package hypervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"headroom/agent/hypervisor/internal/qemu"
+	"headroom/agent/internal/support/shell"
+)
+
+// A path in the definition of a running VM only says where the file was when QEMU opened it. So each layer is matched
+// with one of QEMU's descriptors before its path is trusted.
+
+// matchOpenFiles sets the fields open and openErr of the layers that a running VM uses.
+func (d *Libvirt) matchOpenFiles(ctx context.Context, dom *Domain, layers []layer) {
+	if !dom.State.Live() || dom.Incoming || !d.dialect.processes {
+		return
+	}
+	var taken []string
+	for i := range layers {
+		l := &layers[i]
+		isLUN := l.Pool != "" && strings.HasPrefix(l.path, "/dev/disk/") // with mode='direct', QEMU opens no device
+		if l.neededBy != nil || !filepath.IsAbs(l.path) || isLUN {
+			continue
+		}
+		l.open, l.openErr = d.findDescriptor(ctx, dom.PID, l.path, taken)
+		if l.open.IsDeleted && l.isPrivate {
+			l.openErr = qemu.ErrNotOpen
+		}
+		taken = append(taken, l.open.Link)
+	}
+}
+
+func (d *Libvirt) findDescriptor(ctx context.Context, pid int, path string, taken []string) (qemu.OpenFile, error) {
+	find := func() (qemu.OpenFile, error) { return d.pids.FindOpenFile(pid, path, taken) }
+	return lookAtStorage(ctx, d, &Disk{Source: path}, find)
+}
+
+// checkPath returns an error if the path of a layer is known to be outdated, or if its storage hangs.
+func (l *layer) checkPath() error {
+	if errors.Is(l.openErr, qemu.ErrFilesUnknown) {
+		return nil // that only prevents a copy
+	}
+	return l.openErr
+}
+
+// readablePath returns the path under which the agent reads what the VM reads.
+func (l *layer) readablePath() string {
+	if l.open.IsDeleted {
+		return l.open.Link
+	}
+	return l.path
+}
+
+// FindOpenFile returns the path under which the agent can read a file of a VM. That is below /proc if the file has
+// been deleted since QEMU opened it, as virt-install does with its cloud-init ISO.
+func (d *Libvirt) FindOpenFile(dom *Domain, path string) string {
+	l := layer{path: path}
+	l.open, _ = d.pids.FindOpenFile(dom.PID, path, nil) // Lookup refuses a VM whose file has moved
+	return l.readablePath()
+}
+
+// adviseOnMovedFile does not advise a restart: the VM would then open whatever is at the path now.
+func adviseOnMovedFile(dom *Domain, l *layer) string {
+	return fmt.Sprintf("put that file back (ls -l /proc/%d/fd shows it), or copy the disk to a new image with `%s`", dom.PID, formatBlockCopy(dom, l))
+}
+
+// formatBlockCopy returns the command that gives a running VM a self-contained image in place of a disk.
+func formatBlockCopy(dom *Domain, l *layer) string {
+	dir := filepath.Dir(l.path)
+	if strings.HasPrefix(l.path, "/dev/") {
+		dir = "/var/lib/libvirt/images"
+	}
+	image := filepath.Join(dir, dom.Name+"-"+l.Target+".qcow2")
+	return fmt.Sprintf("virsh blockcopy %s %s %s --format qcow2 --pivot --transient-job", shell.Quote(dom.Name), l.Target, shell.Quote(image))
+}
