@@ -169,7 +169,7 @@ func (d *Libvirt) describeDomain(ctx context.Context, p *calls.Pool, id string, 
 	}
 	isOffline := !dom.State.Live() && depth == inspectAll
 	if isOffline {
-		d.inspectShutOff(ctx, &dom, &found.definitions)
+		d.inspectShutOff(ctx, &dom)
 	}
 	found.definitions.applyTo(&dom)
 	d.identifyDisks(ctx, &dom, &found.definitions)

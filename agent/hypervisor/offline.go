@@ -7,14 +7,11 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 
 	"libvirt.org/go/libvirt"
 
 	"headroom/agent/hypervisor/internal/calls"
-	"headroom/agent/hypervisor/internal/storage"
-	"headroom/agent/internal/support/imagefile"
 	"headroom/agent/internal/support/shell"
 )
 
@@ -164,43 +161,19 @@ func (d *Libvirt) removeTrial(dom *libvirt.Domain) {
 	}
 }
 
-// inspectShutOff completes what a VM that is shut off needs of a destination. Unless it has a managed save, it boots
-// there with that host's processor and firmware.
-func (d *Libvirt) inspectShutOff(ctx context.Context, dom *Domain, all *definitions) {
+// inspectShutOff completes what a VM that is shut off needs of a destination. It boots there with that host's
+// processor and firmware.
+func (d *Libvirt) inspectShutOff(ctx context.Context, dom *Domain) {
 	startLive := "start it (`virsh start " + shell.Quote(dom.Name) + "`) and migrate it live"
 	if !d.sendsFiles() {
 		dom.Block("offline migration needs QEMU and an empty libvirt.migrate_uri: " + startLive)
 		return
 	}
-	path := managedSavePath(dom.Name)
-	save, err := lookAtStorage(ctx, d, &Disk{Source: path}, func() (imagefile.Save, error) { return readManagedSave(path) })
-	if errors.Is(err, os.ErrNotExist) {
-		dom.CPUModel, dom.Hardware.Files = "", nil
-		return
+	dom.CPUModel, dom.Hardware.Files = "", nil
+	switch path, err := d.FindManagedSave(ctx, dom.Name); {
+	case err != nil:
+		dom.Block(err.Error())
+	case path != "":
+		dom.Block("it has a managed save, which libvirt cannot import on another host: " + startLive)
 	}
-	state := savedState{name: "its managed save", remedy: startLive}
-	if err != nil {
-		dom.Block(state.explain(err.Error()))
-		return
-	}
-	all.states, all.claims = slices.Clone(all.states), slices.Clone(all.claims) // they belong to the cache
-	all.addState(state, []string{save.Definition})
-	saved := &all.states[len(all.states)-1].domains[0]
-	dom.CPUModel, dom.MachineType, dom.Hardware = saved.CPUModel, saved.MachineType, saved.Hardware
-}
-
-func readManagedSave(path string) (imagefile.Save, error) {
-	f, err := imagefile.Open(path)
-	if err != nil {
-		return imagefile.Save{}, err
-	}
-	defer f.Close()
-	if storage.IsFileSystemShared(path, storage.MountTable) {
-		return imagefile.Save{}, errors.New("it is on shared storage, where libvirt would delete it for both hosts")
-	}
-	head, err := f.ReadHead()
-	if err != nil {
-		return imagefile.Save{}, err
-	}
-	return imagefile.ParseSave(head)
 }

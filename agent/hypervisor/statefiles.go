@@ -36,8 +36,6 @@ func isInStateDir(path string) bool {
 	return storage.IsWithin(path, saveDir, nvramDir, varstoreDir, tpmDir)
 }
 
-func managedSavePath(vmName string) string { return filepath.Join(saveDir, vmName+".save") }
-
 // ErrForeignState means that a state file would have to be changed where headroom does not write.
 var ErrForeignState = errors.New("it differs between the hosts, and is not in a local directory of libvirt: start the VM and migrate it live")
 

@@ -49,7 +49,7 @@ func runInPool(t *testing.T, n *cluster.Node, script string) string {
 	return out
 }
 
-// A VM made from a cloud image leaves live. It returns with a managed save, to its original paths.
+// A VM made from a cloud image leaves live. It returns shut off, to its original paths.
 func TestCloudVMLeavesLiveAndReturnsOffline(t *testing.T) {
 	c := requireLab(t)
 	require.Program(t, "swtpm")
@@ -77,7 +77,7 @@ func TestCloudVMLeavesLiveAndReturnsOffline(t *testing.T) {
 	if sent := move(h0, h2, false); sent < 9<<20 || sent > 64<<20 {
 		t.Errorf("%d bytes were sent, want the data without the holes", sent)
 	}
-	runInPool(t, h2, "cmp -n 8M app-base.raw /dev/zero; virsh managedsave app")
+	runInPool(t, h2, "cmp -n 8M app-base.raw /dev/zero; virsh destroy app")
 	tpm := runInPool(t, h2, sumTPM)
 	for _, name := range []string{"app.qcow2", "app-top.qcow2"} {
 		waitFor(t, 30*time.Second, name+" is deleted", func() bool { return h0.Client.DeleteImage(t.Context(), localImages+"/"+name) == nil })
@@ -89,5 +89,5 @@ func TestCloudVMLeavesLiveAndReturnsOffline(t *testing.T) {
 	if got := runInPool(t, h0, sumTPM); got != tpm {
 		t.Errorf("the TPM state is %s, want %s", got, tpm)
 	}
-	runInPool(t, h0, "virsh start app; virsh domstate app --reason | grep restored")
+	runInPool(t, h0, "virsh start app")
 }

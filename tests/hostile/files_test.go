@@ -108,7 +108,7 @@ func listDefinitionAttempts(m *mockStorage) []fileAttempt {
 		{"UEFI variables in a file of the host", "it uses the file",
 			offline(strings.Replace(honest, "<devices>", "<os><nvram>"+secret+"</nvram></os><devices>", 1), nil)},
 		{"the managed save of another VM", "not a state file", offline(honest, map[string]string{m.path("db.save"): newSave(honest)})},
-		{"a managed save with a file of the host", "another disk", offline(honest, map[string]string{m.path("evil.save"): newSave(stealing)})},
+		{"a managed save with a file of the host", "cannot migrate", offline(honest, map[string]string{m.path("evil.save"): newSave(stealing)})},
 	}
 }
 
@@ -143,7 +143,7 @@ func TestHostileFiles(t *testing.T) {
 			{path: own, format: "qcow2", backing: base, content: newQcow2(base, 0)},
 			{path: base, format: "raw", content: fileText, isReadOnly: true},
 		},
-		definition: definition, snapshot: newSnapshot(definition), state: map[string]string{m.path("evil.save"): newSave(definition)},
+		definition: definition, snapshot: newSnapshot(definition), state: map[string]string{m.path("tpm2-00.permall"): "keys"},
 	})
 	if paths[own] != own || paths[base] != base {
 		t.Errorf("an honest VM gets %v: %s", paths, refusal)

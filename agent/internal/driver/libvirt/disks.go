@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -32,6 +33,9 @@ func (d *Driver) CompareDisks(ctx context.Context, need planner.Need) []string {
 		}
 	}
 	problems = append(problems, d.hv.CompareDisks(ctx, shared)...)
+	if err := d.checkNoManagedSave(ctx, need.Name); err != nil {
+		problems = append(problems, err.Error())
+	}
 	switch private := listPrivate(disks); {
 	case len(shared) == len(disks):
 	case len(private) > 0 && d.isStandby(need.VM):
@@ -47,6 +51,29 @@ func (d *Driver) CompareDisks(ctx context.Context, need planner.Need) []string {
 		problems = append(problems, "its disks cannot be copied to this host")
 	}
 	return problems
+}
+
+// saveFinder is a hypervisor with managed saves.
+type saveFinder interface {
+	FindManagedSave(ctx context.Context, vmName string) (string, error)
+}
+
+var _ saveFinder = (*hypervisor.Libvirt)(nil)
+
+// checkNoManagedSave returns an error if the next start of an incoming VM would restore old memory over its disks.
+func (d *Driver) checkNoManagedSave(ctx context.Context, vmName string) error {
+	finder, ok := d.hv.(saveFinder)
+	if !ok {
+		return nil
+	}
+	path, err := finder.FindManagedSave(ctx, vmName)
+	if errors.Is(err, os.ErrPermission) {
+		return nil // the agent's capabilities are optional for shared storage
+	}
+	if path == "" {
+		return err
+	}
+	return fmt.Errorf("its next start here would restore an old managed save over newer disks: if nothing needs it, run `rm %s` here", shell.Quote(path))
 }
 
 // checkSettled returns an error if a disk that a VM wants to find here is a stale copy, or is known by a content that

@@ -212,8 +212,11 @@ func (r *receiver) receiveStateFile(ctx context.Context, b *bundle, file hypervi
 	if length <= 0 {
 		return r.opts.Host.DeleteStateFile(ctx, file.Path)
 	}
+	if file.Format == platform.FormatSave { // release 635c42b7 sends it
+		return errManagedSave
+	}
 	wanted := content{sourcePath: file.Path, format: file.Format, length: length}
-	if _, err := os.Lstat(file.Path); err == nil && file.Format != platform.FormatSave {
+	if _, err := os.Lstat(file.Path); err == nil {
 		digest, err := r.askDigest(file.Path, length)
 		if err != nil || r.hasContent(ctx, file.Path, &wanted, digest) { // on shared storage it is the source's own file
 			return err

@@ -25,6 +25,8 @@ import (
 // which earlier releases make too.
 var ErrOnlyImages = errors.New("the destination takes no transfer")
 
+var errManagedSave = errors.New("a managed save cannot migrate: start the VM and migrate it live")
+
 // explainTimeout is how long the source waits to learn the cause of a failure.
 const explainTimeout = 2 * time.Second
 
@@ -144,6 +146,8 @@ func (s *sender) listFiles(ctx context.Context) (err error) {
 	s.manifest.State = map[string]int64{}
 	for _, f := range files {
 		switch info, err := s.offerFile(f.Path, f.Format); {
+		case err == nil && f.Format == platform.FormatSave:
+			return errManagedSave
 		case err == nil:
 			s.manifest.State[f.Path] = info.Size()
 			s.total += info.Size()

@@ -108,8 +108,7 @@ func (s *Service) settleIncoming(ctx context.Context, b *bundle) error {
 	return s.deleteStateFiles(ctx, b)
 }
 
-// deleteStateFiles removes what was written for a VM that does not come. A managed save that stayed would be
-// restored over newer disks after a later migration.
+// deleteStateFiles removes what was written for a VM that does not come.
 func (s *Service) deleteStateFiles(ctx context.Context, b *bundle) error {
 	_, isDefined, err := s.opts.Host.LookupState(ctx, string(b.VM))
 	if err != nil || isDefined {
