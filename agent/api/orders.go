@@ -139,14 +139,27 @@ type AnswerReply struct {
 
 const maxPause = 365 * 24 * time.Hour
 
+// drainConfirmer is an OrderSource that asks the platform before it calls the host empty.
+type drainConfirmer interface {
+	ConfirmDrain(ctx context.Context, state Drain) Drain
+}
+
+func confirmDrain(ctx context.Context, s OrderSource, state Drain) Drain {
+	if confirmer, ok := s.(drainConfirmer); ok {
+		return confirmer.ConfirmDrain(ctx, state)
+	}
+	return state
+}
+
 func addOrderRoutes(mux *http.ServeMux, s OrderSource) {
-	handle(mux, "GET /drain", func(*http.Request) (any, error) { return s.Drain(), nil })
+	handle(mux, "GET /drain", func(r *http.Request) (any, error) { return confirmDrain(r.Context(), s, s.Drain()), nil })
 	handle(mux, "PUT /drain", func(r *http.Request) (any, error) {
 		req, err := decodeBody[DrainRequest](r)
 		if err != nil {
 			return nil, err
 		}
-		return s.SetDrain(true, req)
+		state, err := s.SetDrain(true, req)
+		return confirmDrain(r.Context(), s, state), err
 	})
 	handle(mux, "DELETE /drain", func(*http.Request) (any, error) { return s.SetDrain(false, DrainRequest{}) })
 	handle(mux, "GET /pause", func(*http.Request) (any, error) { return s.Pause(), nil })

@@ -2,6 +2,7 @@ package migration
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"headroom/agent/hypervisor"
@@ -9,8 +10,8 @@ import (
 )
 
 // RestoreAutostart switches autostart on again for the VMs that have ended a migration on
-// this host. Call it with each list of the host's VMs: what fails is tried again, also by
-// the next agent.
+// this host, and withdraws the tokens that aborted migrations have left. Call it with each list
+// of the host's VMs: what fails is tried again, also by the next agent.
 func (m *Manager) RestoreAutostart(domains []hypervisor.Domain) {
 	for i := range domains {
 		dom := &domains[i]
@@ -18,6 +19,9 @@ func (m *Manager) RestoreAutostart(domains []hypervisor.Domain) {
 		isHere := dom.State.Live() || m.hasMigratedOffline(dom)
 		if dom.Metadata.Autostart && isHere && (dom.Metadata.Lease == "" || dom.Metadata.From == string(m.opts.Self)) {
 			m.submit(task{vm: negotiate.VMID(dom.ID), autostart: autostartWanted})
+		}
+		if dom.Metadata.Lease != "" && dom.Metadata.From == string(m.opts.Self) {
+			m.submit(task{vm: negotiate.VMID(dom.ID), autostart: tokenFound})
 		}
 	}
 }
@@ -28,6 +32,7 @@ type autostartTask uint8
 const (
 	autostartWanted   autostartTask = iota + 1
 	autostartRestored               // or given up for now
+	tokenFound                      // the VM has the token of a migration from this host
 )
 
 // applyAutostart begins to restore a VM's autostart, unless it migrates. Until that has
@@ -37,16 +42,24 @@ func (m *Manager) applyAutostart(ctx context.Context, vm negotiate.VMID, t autos
 		delete(m.restoring, vm)
 		return
 	}
-	free, _ := m.mayMove(vm, m.sources[vm].Record.Offline)
+	free, _ := m.mayMove(vm, m.sources[vm].Record.Offline || t == tokenFound)
 	if !free || m.restoring[vm] || m.sources[vm].Busy() && !m.sources[vm].StaysHere() {
 		return
+	}
+	restore := func() error { return m.restoreAutostart(ctx, vm) }
+	if t == tokenFound {
+		record := m.sources[vm].Record
+		if record.State != negotiate.SourceAborted || !record.Closed {
+			return
+		}
+		restore = func() error { return m.withdrawLeftToken(ctx, record) }
 	}
 	m.restoring[vm] = true
 	m.wg.Add(1)
 	started := m.tryRun(func() {
 		defer m.wg.Done()
-		if err := m.restoreAutostart(ctx, vm); err != nil {
-			m.opts.Logger.Warn("cannot enable autostart for the VM; will retry", "vm", vm, "err", err)
+		if err := restore(); err != nil {
+			m.opts.Logger.Warn("cannot restore the VM's autostart or metadata after its migration; will retry", "vm", vm, "err", err)
 		}
 		m.submit(task{vm: vm, autostart: autostartRestored})
 	})
@@ -65,4 +78,22 @@ func (m *Manager) restoreAutostart(ctx context.Context, vm negotiate.VMID) error
 		dom.Metadata.Autostart = false
 		return wanted
 	})
+}
+
+// withdrawLeftToken makes an ordinary VM of one that has stopped during a migration. The protocol withdraws a token only
+// from a VM that runs: on a stopped one, it marks a definition that may be left over from a completed migration.
+func (m *Manager) withdrawLeftToken(ctx context.Context, aborted negotiate.SourceRecord) error {
+	var errAutostart error
+	err := m.updateMetadata(ctx, aborted.VM, func(dom *hypervisor.Domain) bool {
+		meta := &dom.Metadata
+		if meta.Lease != string(aborted.Lease) {
+			return false
+		}
+		if meta.Autostart {
+			errAutostart = m.opts.Hypervisor.SetAutostart(ctx, dom.ID, true)
+		}
+		meta.Lease, meta.To, meta.Autostart = "", "", false
+		return errAutostart == nil
+	})
+	return errors.Join(err, errAutostart)
 }

@@ -64,14 +64,14 @@ func (s *Source) findGuest(ctx context.Context, host *planner.Host, name string)
 	if !errors.Is(err, api.ErrNotFound) || s.opts.RequestInventory == nil {
 		return vm, dom, err
 	}
-	s.awaitInventory(ctx)
+	s.awaitInventory(ctx, 2*time.Second)
 	*host = s.opts.View().Host.WithAssumedDemand()
 	return s.findListedGuest(ctx, host, name)
 }
 
-// awaitInventory waits up to two seconds for an inventory that begins after the call.
-func (s *Source) awaitInventory(ctx context.Context) {
-	const timeout, pollInterval = 2 * time.Second, 50 * time.Millisecond
+// awaitInventory waits for an inventory that begins after the call, and reports whether it came in time.
+func (s *Source) awaitInventory(ctx context.Context, timeout time.Duration) bool {
+	const pollInterval = 50 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	s.opts.RequestInventory() // first, so that no later inventory comes from a driver's cache
@@ -79,6 +79,7 @@ func (s *Source) awaitInventory(ctx context.Context) {
 	for driver.Sleep(ctx, pollInterval) && !s.opts.View().ListedAt.After(requestedAt) {
 		s.opts.RequestInventory()
 	}
+	return ctx.Err() == nil
 }
 
 // findListedGuest returns a running VM with its current state, or else a guest that cannot migrate live.

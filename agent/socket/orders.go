@@ -60,6 +60,23 @@ func (s *Source) Drain() api.Drain {
 	return out
 }
 
+// confirmTimeout leaves the client of a drain time to get the reply.
+const confirmTimeout = 8 * time.Second
+
+// ConfirmDrain returns the state of a drain unchanged, unless it says that the host is empty. That is checked against a
+// new list of the platform's guests, because the operator may reboot or wipe the host next.
+func (s *Source) ConfirmDrain(ctx context.Context, state api.Drain) api.Drain {
+	if !state.Done() || s.opts.RequestInventory == nil {
+		return state
+	}
+	if !s.awaitInventory(ctx, confirmTimeout) {
+		state.Known = false
+		state.Note = "the platform has not confirmed that no guest is left"
+		return state
+	}
+	return s.Drain()
+}
+
 // SetDrain orders this host to be drained, or takes the order back.
 func (s *Source) SetDrain(on bool, r api.DrainRequest) (api.Drain, error) {
 	_, was := s.opts.Orders.Draining()

@@ -96,7 +96,9 @@ type definitions struct {
 	ids     map[string]string // by name
 	// running and shutOff are names. shutOff has those of standby.
 	running, shutOff []string
-	hasLocalDisks    map[string]bool // by name
+	// withToken has the names of the other VMs that are shut off. They are migrating, or left over from a migration.
+	withToken     []string
+	hasLocalDisks map[string]bool // by name
 }
 
 func findDefinitions(domains []platform.Domain, self string) *definitions {
@@ -109,9 +111,12 @@ func findDefinitions(domains []platform.Domain, self string) *definitions {
 			out.standby[dom.ID], out.shutOff = true, append(out.shutOff, dom.Name)
 		} else if dom.State.Live() {
 			out.running = append(out.running, dom.Name)
+		} else {
+			out.withToken = append(out.withToken, dom.Name)
 		}
 	}
 	slices.Sort(out.shutOff)
+	slices.Sort(out.withToken)
 	return out
 }
 

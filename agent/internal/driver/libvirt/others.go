@@ -75,5 +75,11 @@ func (known *definitions) addOtherGuests(running []platform.OtherGuest) (out []p
 		}
 		out = append(out, platform.OtherGuest{Name: name, Kind: platform.GuestShutOff, Advice: advice})
 	}
+	for _, name := range known.withToken {
+		advice := "wait for its migration to end. If it stays, look for it with `headroom vms --all`: if another host has it, run `" +
+			shell.FormatUndefine(name) + "`, and otherwise delete <migration> with `virsh metadata --edit --key headroom " +
+			shell.Quote(name) + " " + platform.MetadataURI + "`"
+		out = append(out, platform.OtherGuest{Name: name, Kind: platform.GuestShutOff, Advice: advice})
+	}
 	return out
 }

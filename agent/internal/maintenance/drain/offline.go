@@ -68,6 +68,9 @@ func (s *Drainer) DescribeGuests(state *api.Drain, h *planner.Host) {
 	}
 	state.OfflineGuests = len(h.Drain.Guests)
 	state.Others = s.describeUnmoved(h.Drain.Guests)
+	if order.Offline && state.Others != nil { // the platform lists them, even if the drain cannot move them
+		state.OfflineGuests += len(state.Others.ShutOff)
+	}
 	f := s.following.Load()
 	switch {
 	case f == nil || f.order != order || h.Drain.AwaitsPlan:
