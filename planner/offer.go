@@ -20,6 +20,8 @@ type Offer struct {
 	Method Method `json:"method,omitempty"`
 	// TakesFiles means that the agent takes backing files and snapshots. An older one leaves it false.
 	TakesFiles bool `json:"takes_files,omitempty"`
+	// TakesResize means the same for a VM that is larger from its next start on.
+	TakesResize bool `json:"takes_resize,omitempty"`
 	// At is a time by the destination's clock. It is for records only.
 	At time.Time `json:"at"`
 	// Age is set by the receiver, by its own clock, before each use.

@@ -215,6 +215,10 @@ func (a *Arrival) CheckStored(text string) error {
 	return a.withAnySize().CheckDescription(text)
 }
 
+// CheckCookie is CheckDescription for a migration cookie. The definition in it is that for the VM's next start, and may
+// have a pending resize.
+func (a *Arrival) CheckCookie(text string) error { return a.withAnySize().CheckDescription(text) }
+
 // CheckSnapshots checks the snapshots that another host sends. Reverting to one or deleting it must touch no file
 // but those of the VM.
 func (a *Arrival) CheckSnapshots(snapshots []Snapshot) error {

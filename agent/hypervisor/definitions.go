@@ -12,6 +12,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"headroom/agent/hypervisor/internal/definition"
+	"headroom/agent/platform"
 )
 
 // A VM has two definitions, that with which it runs and the saved one for its next start.
@@ -71,8 +72,8 @@ func (all *definitions) addClaims(list []definition.Claim, isSaved bool) {
 	}
 }
 
-// compareSaved keeps a VM whose saved definition has more than a lease for the running VM would
-// allow. Its disks must be identified.
+// compareSaved keeps a VM whose saved definition has other disks or networks than a lease for the running VM
+// would allow. Its disks must be identified.
 func (all *definitions) compareSaved(dom *Domain) {
 	lease := Arrival{ID: dom.ID, Name: dom.Name, MemoryMiB: dom.MaxMemoryMiB, VCPUs: dom.VCPUs, Networks: dom.Networks}
 	for _, disk := range dom.Disks {
@@ -89,9 +90,11 @@ func (all *definitions) compareSaved(dom *Domain) {
 	if all.saved == nil {
 		return
 	}
-	if err := lease.checkDomain(all.saved); err != nil {
+	if err := lease.withAnySize().checkDomain(all.saved); err != nil {
 		dom.Block(fmt.Sprintf("its saved definition %v, unlike the running VM: "+
 			"undo that change (virsh edit), or shut the VM down and start it", err))
+	} else if lease.checkDomain(all.saved) != nil {
+		addClaim(&dom.Hardware, platform.ClaimResize, "", "")
 	}
 }
 

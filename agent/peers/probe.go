@@ -47,11 +47,17 @@ func readOffer(reply hosts.Reply[planner.Offer], need *planner.Need) planner.Off
 		o.Refusals = []planner.Refusal{{Kind: planner.RefuseUnreachable, Text: reply.Missing.Error()}}
 	} else if o.Method != need.Method {
 		o.Refusals = []planner.Refusal{{Kind: planner.RefuseHardware, Text: "its agent only supports live migration: upgrade headroom there"}}
-	} else if !o.TakesFiles && slices.ContainsFunc(need.Hardware.Claims, func(c planner.Claim) bool { return c.Kind == platform.ClaimTransfer }) {
+	} else if !o.TakesFiles && hasClaim(need, platform.ClaimTransfer) {
 		o.Refusals = []planner.Refusal{{Kind: planner.RefuseHardware, Text: "its agent takes no backing files, volumes or snapshots: upgrade headroom there"}}
+	} else if !o.TakesResize && hasClaim(need, platform.ClaimResize) {
+		o.Refusals = []planner.Refusal{{Kind: planner.RefuseHardware, Text: "its agent takes no VM with a pending resize: upgrade headroom there"}}
 	}
 	o.Host, o.Age, o.Profile = reply.Host.ID, 0, o.Profile.ReceivedAt(time.Now()) // whatever the answer says
 	return o
+}
+
+func hasClaim(need *planner.Need, kind string) bool {
+	return slices.ContainsFunc(need.Hardware.Claims, func(c planner.Claim) bool { return c.Kind == kind })
 }
 
 // answerProbe makes an offer, which is not binding.
@@ -75,6 +81,7 @@ func (c *Cluster) answerProbe(ctx context.Context, from mesh.HostID, body []byte
 	need = need.OnCoresOf(host.CoreSpeed)
 	o := planner.MakeOffer(time.Now(), host, need, c.opts.Policy())
 	o.TakesFiles = true
+	o.TakesResize = true
 	if len(o.Refusals) > 0 {
 		c.claims.remove(&need)
 	}

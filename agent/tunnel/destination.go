@@ -203,7 +203,7 @@ func (d *Destination) serveControl(t *tunnel, s mesh.Stream, a hypervisor.Arriva
 	defer t.stop(nil)
 	defer context.AfterFunc(t.ctx, func() { _, _ = s.Close(), libvirtd.Close() })()
 
-	f := filter{name: a.Name, driverURI: d.driverURI(), checkVM: a.CheckDescription,
+	f := filter{name: a.Name, driverURI: d.driverURI(), checkVM: a.CheckDescription, checkCookie: a.CheckCookie,
 		admit: func() error { return d.Admit(t.ctx, negotiate.HostID(t.from), t.ask.VM, t.ask.Attempt, t.ask.Lease) }}
 	if d.Transport.Tunnelled {
 		d.noteArrival(t, &f)

@@ -62,8 +62,8 @@ type filter struct {
 	prepared libvirtrpc.Procedure
 	// finished says that the last call has passed.
 	finished bool
-	// checkVM checks a description of the VM, or a cookie that has one.
-	checkVM func(text string) error
+	// checkVM checks the definition with which the VM runs, and checkCookie a cookie that may have its saved one.
+	checkVM, checkCookie func(text string) error
 }
 
 // copyCalls copies messages until the client ends, or sends one that must not pass. From then
@@ -264,5 +264,5 @@ func (f *filter) checkCommon(params libvirtrpc.Params, cookie []byte, flags uint
 	for len(cookie) > 0 && cookie[len(cookie)-1] == 0 {
 		cookie = cookie[:len(cookie)-1]
 	}
-	return f.checkVM(string(cookie))
+	return f.checkCookie(string(cookie))
 }
