@@ -353,7 +353,7 @@ func (a *Agent) clusterOptions() peers.Options {
 func (a *Agent) driverOptions() driver.Agent {
 	return driver.Agent{
 		ID: a.opts.ID, Config: a.config, Policy: a.policy, Logger: a.log,
-		Journal: a.opts.Journal, Cluster: a.cluster, Mesh: a.opts.Mesh, ReadStatus: a.opts.Host.Status,
+		Journal: a.opts.Journal, Cluster: a.cluster, Hosts: a.hosts, Mesh: a.opts.Mesh, ReadStatus: a.opts.Host.Status,
 		Notify: a.handleMigrationUpdate, NoteProgress: a.noteProgress, Alarm: a.raiseAlarm,
 		Publish: a.events.Publish, RequestInventory: a.requestInventory,
 		NoteMigratedAway: a.noteMigratedAway,

@@ -66,6 +66,8 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 	}
 	move := driver.Move{Domain: dom, To: to, Need: negotiate.Need{MemoryMiB: float64(vm.Memory)}, Operator: operator, Bytes: vm.BytesToMove()}
 	move.Method, move.Limits = vm.Method, vm.Limits
+	drain, isDraining := a.orders.Draining()
+	move.DeletesSource = vm.DeletesSource || isDraining && drain.DeleteSource
 	move.TimeLimit = a.chooseTimeLimit(&move)
 	if vm.Method == planner.MethodOffline {
 		move.Need = negotiate.Need{}

@@ -169,6 +169,8 @@ type VM struct {
 	LocalDisks string `json:"local_disks,omitempty"`
 	// MovesDisks says that it may take them along.
 	MovesDisks bool `json:"moves_disks,omitempty"`
+	// DeletesSource says that an operator wants the old images deleted afterwards. It is never sent to another host.
+	DeletesSource bool `json:"-"`
 	// Guarded says that the VM has a guard against running on two hosts. A VM
 	// without one is not migrated.
 	Guarded bool `json:"guarded"`

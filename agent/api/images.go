@@ -24,11 +24,22 @@ type Image struct {
 	Peer string    `json:"peer"`
 	Size int64     `json:"size_bytes"` // of the disk
 	At   time.Time `json:"at"`         // when the migration began
+	// IsDeletionRequested means that the agent deletes the image as soon as that is safe.
+	IsDeletionRequested bool `json:"deletion_requested,omitempty"`
+	// KeptBecause is why the last attempt to delete it has failed.
+	KeptBecause string `json:"kept_because,omitempty"`
 }
 
 // DeleteImageRequest names an image that was left behind.
 type DeleteImageRequest struct {
 	Path string `json:"path"`
+	// Force deletes it even if it may be the last copy, or if another host may need it.
+	Force bool `json:"force,omitempty"`
+}
+
+// forcedDeleter is an ImageSource that knows DeleteImageRequest.Force.
+type forcedDeleter interface {
+	ForceDeleteImage(ctx context.Context, path string) error
 }
 
 func addImageRoutes(mux *http.ServeMux, s ImageSource) {
@@ -37,6 +48,9 @@ func addImageRoutes(mux *http.ServeMux, s ImageSource) {
 		req, err := decodeBody[DeleteImageRequest](r)
 		if err != nil {
 			return nil, err
+		}
+		if deleter, ok := s.(forcedDeleter); ok && req.Force {
+			return req, deleter.ForceDeleteImage(r.Context(), req.Path)
 		}
 		return req, s.DeleteImage(r.Context(), req.Path)
 	})
@@ -50,5 +64,11 @@ func (c *Client) Images(ctx context.Context) ([]Image, error) {
 // DeleteImage deletes an image that was left behind.
 func (c *Client) DeleteImage(ctx context.Context, path string) error {
 	_, err := post[DeleteImageRequest](ctx, c, "/images/delete", DeleteImageRequest{Path: path})
+	return err
+}
+
+// ForceDeleteImage is DeleteImage with DeleteImageRequest.Force.
+func (c *Client) ForceDeleteImage(ctx context.Context, path string) error {
+	_, err := post[DeleteImageRequest](ctx, c, "/images/delete", DeleteImageRequest{Path: path, Force: true})
 	return err
 }

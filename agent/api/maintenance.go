@@ -2,7 +2,9 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -133,7 +135,7 @@ func addMaintenanceRoutes(mux *http.ServeMux, s RoomSource) {
 	handle(mux, "POST /drain/return", func(*http.Request) (any, error) { return s.BeginReturn() })
 	if approver, ok := s.(returnApprover); ok {
 		handle(mux, "POST /drain/return/approve/{host}", func(r *http.Request) (any, error) {
-			return struct{}{}, approver.ApproveReturn(r.PathValue("host"))
+			return struct{}{}, approveReturn(approver, r)
 		})
 	}
 }
@@ -183,6 +185,35 @@ type returnApprover interface {
 // that host asks for them.
 func (c *Client) ApproveReturn(ctx context.Context, home string) error {
 	_, err := sendOrder[struct{}](ctx, c, http.MethodPost, "/drain/return/approve/"+url.PathEscape(home), nil)
+	return err
+}
+
+// ReturnApproval has the options of an approved return.
+type ReturnApproval struct {
+	// DeleteSource deletes the old images as soon as their copies are confirmed.
+	DeleteSource bool `json:"delete_source,omitempty"`
+}
+
+// returnOptionTaker is a returnApprover that knows these options.
+type returnOptionTaker interface {
+	ApproveReturnAs(home string, r ReturnApproval) error
+}
+
+func approveReturn(s returnApprover, r *http.Request) error {
+	taker, ok := s.(returnOptionTaker)
+	if !ok {
+		return s.ApproveReturn(r.PathValue("host"))
+	}
+	approval, err := decodeBody[ReturnApproval](r)
+	if err != nil && !errors.Is(err, io.EOF) { // the body is optional
+		return err
+	}
+	return taker.ApproveReturnAs(r.PathValue("host"), approval)
+}
+
+// ApproveReturnAs is ApproveReturn with options. Agents of earlier releases ignore them.
+func (c *Client) ApproveReturnAs(ctx context.Context, home string, r ReturnApproval) error {
+	_, err := sendOrder[struct{}](ctx, c, http.MethodPost, "/drain/return/approve/"+url.PathEscape(home), r)
 	return err
 }
 

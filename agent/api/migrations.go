@@ -73,6 +73,8 @@ type MigrateRequest struct {
 	To string `json:"to"`
 	// WithDisks lets the VM take along the disks that only its host has.
 	WithDisks bool `json:"with_disks,omitempty"`
+	// DeleteSource deletes the old images as soon as their copies are confirmed.
+	DeleteSource bool `json:"delete_source,omitempty"`
 	// Offline permits the migration of a shut-off guest, and RestartContainers that of a running container.
 	// A running VM migrates live regardless.
 	Offline           bool `json:"offline,omitempty"`

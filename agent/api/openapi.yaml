@@ -377,6 +377,8 @@ paths:
       summary: 'Let the VMs that left a host in a drain return when it asks, whatever their mode is'
       parameters:
         - {name: host, in: path, required: true, schema: {type: string}}
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/ReturnApproval'}}}
       responses:
         '200':
           description: OK
@@ -854,12 +856,20 @@ components:
         peer: {type: string, description: the host that the VM went to or comes from}
         size_bytes: {type: integer, format: int64, description: of the disk}
         at: {type: string, format: date-time, description: when the migration began}
+        deletion_requested: {type: boolean, description: the agent deletes it as soon as that is safe}
+        kept_because: {type: string, description: why the last attempt to delete it has failed}
     DeleteImageRequest:
       type: object
       additionalProperties: false
       required: [path]
       properties:
         path: {type: string}
+        force: {type: boolean, description: 'delete it even if it may be the last copy, or if another host may need it'}
+    ReturnApproval:
+      type: object
+      additionalProperties: false
+      properties:
+        delete_source: {type: boolean, description: delete the old images as soon as their copies are confirmed}
     OfferList:
       type: object
       required: [items]
@@ -1623,6 +1633,7 @@ components:
       properties:
         reason: {type: string}
         with_disks: {type: boolean, description: also migrate VMs with their local disks}
+        delete_source: {type: boolean, description: delete the old images as soon as their copies are confirmed}
         offline: {type: boolean, description: also move the guests that are shut off}
         restart_containers: {type: boolean, description: 'also move running containers, each with a restart'}
         allow_throttling: {type: boolean, description: let the hypervisor slow down the CPUs of busy VMs}
@@ -1979,6 +1990,7 @@ components:
       properties:
         to: {type: string}
         with_disks: {type: boolean, description: also copy the local disks of the VM}
+        delete_source: {type: boolean, description: delete the old images as soon as their copies are confirmed}
         offline: {type: boolean, description: permit the migration of a shut-off guest or a template}
         restart_containers: {type: boolean, description: permit the migration of a running container with a restart}
         allow_throttling: {type: boolean, description: let the hypervisor slow down a busy VM}

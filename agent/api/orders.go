@@ -87,6 +87,8 @@ type DrainRequest struct {
 	Reason string `json:"reason"`
 	// WithDisks lets VMs take along the disks that only this host has.
 	WithDisks bool `json:"with_disks,omitempty"`
+	// DeleteSource deletes the old images as soon as their copies are confirmed.
+	DeleteSource bool `json:"delete_source,omitempty"`
 	// Offline also moves the guests that are shut off.
 	Offline bool `json:"offline,omitempty"`
 	// RestartContainers also moves running containers, each with a restart.

@@ -53,6 +53,7 @@ func readProgress(dom *libvirt.Domain) (JobProgress, error) {
 		p.Total, p.Remaining = j.DataTotal, j.DataRemaining
 	}
 	p.Sent, p.Pass = j.MemProcessed+j.DiskProcessed, j.MemIteration
+	p.DiskRemaining = j.DiskRemaining
 	p.Throttle = j.AutoConvergeThrottle
 	p.BytesPerSecond = float64(j.MemBps)
 	p.DirtyRate = float64(j.MemDirtyRate) * float64(j.MemPageSize)

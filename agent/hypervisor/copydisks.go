@@ -1,6 +1,7 @@
 package hypervisor
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -14,6 +15,13 @@ type Relocation struct {
 	From, To string // paths
 	Pool     string // set if a definition names the file as a volume
 	IsDevice bool
+}
+
+// HasSynchronousMirror reports whether libvirt supports MigrateRequest.SynchronousWrites.
+func (d *Libvirt) HasSynchronousMirror(ctx context.Context) bool {
+	const firstVersion = 8_000_000
+	version, err := callLibvirt(ctx, d, d.domainPool, "read the version", (*libvirt.Connect).GetLibVersion)
+	return err == nil && version >= firstVersion
 }
 
 // addDisks lets libvirt copy disks too. If a file has another path at the destination, the

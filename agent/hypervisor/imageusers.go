@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"libvirt.org/go/libvirt"
 
@@ -19,50 +21,128 @@ type ImageUser struct {
 	VMName string
 	// Writes means that the VM writes to the image, or would after a revert to one of its snapshots.
 	Writes bool
+	// Path is the one under which the VM has the image.
+	Path string
 }
 
 // FindImageUsers returns the VMs that have an image under any of its names: as a disk, as a backing file, or in a
 // snapshot or a managed save. They need not run, and the image need not exist.
 func (d *Libvirt) FindImageUsers(ctx context.Context, path string) ([]ImageUser, error) {
+	image, err := lookAtStorage(ctx, d, &Disk{Source: path}, func() (os.FileInfo, error) { return os.Stat(path) })
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	matches := func(l *layer) bool { return l.isFile(path, image) }
+	return d.findUsers(ctx, userSearch{subject: path, matches: matches, mustBeComplete: image != nil})
+}
+
+// FindExportUsers is FindImageUsers for a file that another host may export. This host cannot know where it has
+// mounted that directory, so any file on network storage counts that has the same name and length. Images that belong
+// to no definition are searched too if their paths are given.
+func (d *Libvirt) FindExportUsers(ctx context.Context, name string, length int64, images []string) ([]ImageUser, error) {
+	matches := func(l *layer) bool { return d.mayBeExport(l, name, length) }
+	return d.findUsers(ctx, userSearch{subject: name, matches: matches, mustBeComplete: true, images: images})
+}
+
+func (d *Libvirt) mayBeExport(l *layer, name string, length int64) bool {
+	path := storage.ResolveLinks(cmp.Or(l.path, l.Source))
+	if filepath.Base(path) != name {
+		return false
+	}
+	info, err := os.Stat(path)
+	if err != nil || !filepath.IsAbs(path) {
+		return true // a network disk, or a file system that is not mounted now
+	}
+	return info.Size() == length && (storage.MayBeRemote(path) || storage.IsWithin(path, d.o.SharedPaths...))
+}
+
+// userSearch describes the file whose users are wanted.
+type userSearch struct {
+	subject string
+	matches func(*layer) bool
+	// mustBeComplete makes storage that hangs an error.
+	mustBeComplete bool
+	// images are searched besides the VMs. Each counts as a VM that is named by its path.
+	images []string
+}
+
+func (d *Libvirt) findUsers(ctx context.Context, search userSearch) ([]ImageUser, error) {
 	find := func(c *libvirt.Connect) (users []ImageUser, err error) {
-		image, err := os.Stat(path)
-		if err != nil && !errors.Is(err, os.ErrNotExist) {
+		disksByVM, err := d.listDisksByVM(c)
+		if err != nil {
 			return nil, err
 		}
-		domains, err := c.ListAllDomains(0)
-		for i := range domains {
-			found, domainErr := d.findUses(ctx, &domains[i], path, image)
-			if !calls.HasCode(domainErr, libvirt.ERR_NO_DOMAIN) {
-				err = cmp.Or(err, domainErr)
+		for _, path := range search.images {
+			if backing, err := readBacking(path); err == nil && backing.Path != "" {
+				disksByVM[path] = []Disk{{Source: backing.Path, Format: backing.Format, ReadOnly: true}}
 			}
-			users = append(users, found...)
-			_ = domains[i].Free() // fails only for a domain that is not one
 		}
-		return users, err
+		for _, name := range slices.Sorted(maps.Keys(disksByVM)) {
+			for _, l := range d.listPossibleLayers(ctx, disksByVM[name]) {
+				if search.mustBeComplete && errors.Is(l.err, errStorageHangs) {
+					return nil, fmt.Errorf("disk %s of %s: %w", l.Target, name, l.err)
+				}
+				if search.matches(&l) {
+					users = append(users, ImageUser{VMName: name, Writes: !l.ReadOnly, Path: l.path})
+				}
+			}
+		}
+		return users, nil
 	}
-	return calls.Run(ctx, d.storagePool, calls.Call[[]ImageUser]{Subject: "find the users of " + path, Timeout: imageTimeout,
+	return calls.Run(ctx, d.storagePool, calls.Call[[]ImageUser]{Subject: "find the users of " + search.subject, Timeout: imageTimeout,
 		Fn: func() ([]ImageUser, error) { return calls.WithConnection(d.storagePool, find) }})
 }
 
-// findUses is FindImageUsers for one VM. image is nil if there is no file at the path.
-func (d *Libvirt) findUses(ctx context.Context, x *libvirt.Domain, path string, image os.FileInfo) (uses []ImageUser, err error) {
-	name, err := x.GetName()
-	if err != nil || name == trialName {
-		return nil, err
+// listDisksByVM returns listAllDisks for the name of each VM.
+func (d *Libvirt) listDisksByVM(c *libvirt.Connect) (map[string][]Disk, error) {
+	disks := map[string][]Disk{}
+	domains, err := c.ListAllDomains(0)
+	for i := range domains {
+		name, domainErr := domains[i].GetName()
+		if domainErr == nil && name != trialName {
+			disks[name], domainErr = d.listAllDisks(&domains[i], name)
+		}
+		if !calls.HasCode(domainErr, libvirt.ERR_NO_DOMAIN) {
+			err = cmp.Or(err, domainErr)
+		}
+		_ = domains[i].Free() // fails only for a domain that is not one
 	}
-	disks, err := d.listAllDisks(x, name)
+	return disks, err
+}
+
+// FindOverlays returns the images in this host's directory pools that are based on a file, even if no VM has them.
+func (d *Libvirt) FindOverlays(ctx context.Context, path string) ([]string, error) {
+	pools, err := d.listPools(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, l := range d.listPossibleLayers(ctx, disks) {
-		if image != nil && errors.Is(l.err, errStorageHangs) {
-			return nil, fmt.Errorf("disk %s of %s: %w", l.Target, name, l.err)
+	find := func() (overlays []string, err error) {
+		image, err := os.Stat(path)
+		if err != nil {
+			return nil, err
 		}
-		if l.isFile(path, image) {
-			uses = append(uses, ImageUser{VMName: name, Writes: !l.ReadOnly})
+		for key, pool := range pools {
+			if key != pool.Dir || pool.IsLogical {
+				continue
+			}
+			entries, _ := os.ReadDir(pool.Dir) // none in a directory that is hidden from the agent
+			for _, entry := range entries {
+				if candidate := filepath.Join(pool.Dir, entry.Name()); entry.Type().IsRegular() && isBasedOn(candidate, image) {
+					overlays = append(overlays, candidate)
+				}
+			}
 		}
+		slices.Sort(overlays)
+		return overlays, nil
 	}
-	return uses, nil
+	overlays, err := calls.Run(ctx, d.storagePool, calls.Call[[]string]{Subject: "find overlays", Timeout: imageTimeout, Fn: find})
+	return overlays, classifyStorageError(err)
+}
+
+func isBasedOn(path string, image os.FileInfo) bool {
+	backing, _ := readBacking(path) // none unless it is a qcow2 image
+	info, err := os.Stat(backing.Path)
+	return err == nil && os.SameFile(info, image)
 }
 
 // listPossibleLayers is listLayers with the files that libvirt cannot name now: volumes of inactive pools, and what

@@ -239,6 +239,7 @@ func (d *dialect) migrateFlags(r MigrateRequest) libvirt.DomainMigrateFlags {
 		libvirt.MIGRATE_TUNNELLED: r.Tunnelled, libvirt.MIGRATE_TLS: r.TLS, libvirt.MIGRATE_AUTO_CONVERGE: r.AutoConverge && d.tunable,
 		libvirt.MIGRATE_PARALLEL: r.Parallel > 0 && d.tunable, libvirt.MIGRATE_NON_SHARED_DISK: len(r.Disks) > 0 && !r.Incremental,
 		libvirt.MIGRATE_UNSAFE: r.VouchedImages, libvirt.MIGRATE_NON_SHARED_INC: len(r.Disks) > 0 && r.Incremental,
+		libvirt.MIGRATE_NON_SHARED_SYNCHRONOUS_WRITES: len(r.Disks) > 0 && r.SynchronousWrites,
 	} {
 		if on {
 			flags |= flag

@@ -148,9 +148,7 @@ func (d *Libvirt) useStatePool(ctx context.Context, path string, fn func(*libvir
 		if err != nil {
 			return struct{}{}, err
 		}
-		if err = pool.Refresh(0); err == nil {
-			err = fn(pool, c)
-		}
+		err = changeRefreshedPool(pool, func() error { return fn(pool, c) })
 		if name, _ := pool.GetName(); strings.HasPrefix(name, statePoolPrefix) {
 			err = errors.Join(err, pool.Destroy()) // the files stay
 		}

@@ -36,6 +36,8 @@ type MigrateRequest struct {
 	DisksURI string
 	// Incremental copies only the top image of each of the Disks. The destination has their backing files.
 	Incremental bool
+	// SynchronousWrites completes each write to the Disks only when both hosts have it, so that their mirror converges.
+	SynchronousWrites bool
 	// Relocations are the paths at the destination of all files that migrate with the VM.
 	Relocations []Relocation
 	// VouchedImages lets the VM move although libvirt takes some of its images for local ones. The
@@ -69,6 +71,7 @@ type JobProgress struct {
 	Elapsed        time.Duration
 	Total          uint64 // bytes
 	Remaining      uint64 // bytes
+	DiskRemaining  uint64 // the part of Remaining that belongs to disks
 	BytesPerSecond float64
 	DirtyRate      float64 // bytes/s
 	Sent           uint64  // bytes of memory and disks

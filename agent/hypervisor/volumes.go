@@ -38,16 +38,34 @@ func (d *Libvirt) changeImagePool(ctx context.Context, path, what string, fn fun
 			}
 			defer unlock()
 			defer d.poolList.markOutdated()
-			if err := pool.Refresh(0); err != nil {
-				return err
-			}
-			return fn(c, pool)
+			return changeRefreshedPool(pool, func() error { return fn(c, pool) })
 		})
 	}})
 	if err != nil {
 		return fmt.Errorf("%s image %s: %w", what, path, err)
 	}
 	return nil
+}
+
+// ErrPoolBusy means that a change has to wait for another client's job, such as virsh vol-clone.
+var ErrPoolBusy = errors.New("another job is running in its storage pool: try again when that has ended")
+
+// changeRefreshedPool also tries the change if another job prevents the refresh. That only matters if libvirt's list
+// of volumes is outdated.
+func changeRefreshedPool(pool *libvirt.StoragePool, change func() error) error {
+	errRefresh := pool.Refresh(0)
+	if errRefresh == nil {
+		return change()
+	}
+	isActive, _ := pool.IsActive() // libvirt stops a pool whose refresh has really failed
+	if !isActive || !calls.HasCode(errRefresh, libvirt.ERR_INTERNAL_ERROR) {
+		return errRefresh
+	}
+	err := change()
+	if calls.HasCode(err, libvirt.ERR_STORAGE_VOL_EXIST, libvirt.ERR_NO_STORAGE_VOL) {
+		return ErrPoolBusy
+	}
+	return err
 }
 
 func (d *Libvirt) usePool(dir string, fn func(*libvirt.Connect, *libvirt.StoragePool) error) error {
@@ -112,6 +130,9 @@ type Volume struct {
 	Backing, BackingFormat string // of an overlay
 	// IsDevice means a logical volume. It has the data of deleted volumes until WriteVolume has filled it.
 	IsDevice bool
+	// Mode, and the numeric Owner and Group, are those of a file on local storage. Zero values are libvirt's defaults.
+	Mode         os.FileMode
+	Owner, Group string
 }
 
 // CreateImage is CreateVolume for a self-contained file.
@@ -149,6 +170,9 @@ func createVolume(pool *libvirt.StoragePool, path string, v Volume) error {
 		x.Target = &libvirtxml.StorageVolumeTarget{Format: &libvirtxml.StorageVolumeTargetFormat{Type: v.Format}}
 		if v.Format == FormatQcow2 {
 			x.Target.Compat = "1.1"
+		}
+		if v.Mode != 0 && !storage.MayBeRemote(filepath.Dir(path)) { // a file server may not let root change owners
+			x.Target.Permissions = &libvirtxml.StorageVolumeTargetPermissions{Owner: v.Owner, Group: v.Group, Mode: fmt.Sprintf("%04o", v.Mode.Perm())}
 		}
 		if v.Backing != "" {
 			x.BackingStore = &libvirtxml.StorageVolumeBackingStore{Path: v.Backing, Format: &libvirtxml.StorageVolumeTargetFormat{Type: v.BackingFormat}}

@@ -5,7 +5,7 @@
 //
 //   - Make creates the empty ones at the destination. If the VM does not arrive, Run deletes them.
 //   - NoteDeparture records those at the source. When the VM has left, they are stale copies: no VM
-//     gets them, and only Delete, an operator's command, removes them.
+//     gets them, and only an operator's command removes them, through Discard.
 //
 // The Keeper writes every record to the journal before the images are used. It asks the
 // hypervisor and the migration manager where a VM ended up, so that nothing depends on a message

@@ -133,6 +133,9 @@ func (k *Keeper) NoteDeparture(ctx context.Context, e negotiate.StartMigration, 
 			return err
 		}
 		r.Images = append(r.Images, Image{Target: d.Target, Path: d.Path(), Size: d.Image.Size, Identity: id})
+		if err := k.forgetLeft(d.Path()); err != nil { // an operator has put a stale copy back into use
+			return err
+		}
 	}
 	return k.save(r)
 }

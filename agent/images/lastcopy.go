@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"headroom/agent/hypervisor"
-	"headroom/agent/internal/support/shell"
 	"headroom/planner/negotiate"
 )
 
@@ -52,21 +51,14 @@ func (k *Keeper) readModTime(ctx context.Context, path string) (time.Time, error
 	return time.Time{}, nil
 }
 
-// checkStale returns an error if an image that was left behind may have data that exists nowhere else.
-func (k *Keeper) checkStale(ctx context.Context, r *Record, image *Image) error {
-	if isPresent, err := k.isPresent(ctx, image); err != nil || !isPresent {
+// checkUnmodified returns an error if an image has been written to since it was recorded.
+func (k *Keeper) checkUnmodified(ctx context.Context, image *Image) error {
+	if isPresent, err := k.isPresent(ctx, image); err != nil || !isPresent || image.ModifiedAt.IsZero() {
 		return err
-	}
-	remedy := "if nothing needs it, run `virsh vol-delete " + shell.Quote(image.Path) + "`"
-	if r.IsUnconfirmed {
-		return fmt.Errorf("%s may be the only copy, because %s has not confirmed the arrival of %s: %s", image.Path, r.Peer, r.Name, remedy)
-	}
-	if image.ModifiedAt.IsZero() {
-		return nil
 	}
 	at, err := k.readModTime(ctx, image.Path)
 	if err == nil && !at.Equal(image.ModifiedAt) {
-		return fmt.Errorf("%s has been modified since %s left it behind: %s", image.Path, r.Name, remedy)
+		return fmt.Errorf("%s has been modified since its VM left it behind", image.Path)
 	}
 	return err
 }

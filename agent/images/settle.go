@@ -1,6 +1,7 @@
 package images
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,7 +57,7 @@ func (k *Keeper) settleDeparture(ctx context.Context, r Record) error {
 	case err != nil:
 		return err
 	case ok && !dom.State.Live() && dom.Metadata.Lease == string(r.Lease):
-		return nil // its old definition, which the migration manager removes
+		return nil // the migration manager removes this definition, or its token if the VM has stayed
 	case ok && r.isUsedBy(&dom):
 		return k.forget(&r) // the VM has stayed
 	}
@@ -158,22 +159,37 @@ func (k *Keeper) isPresent(ctx context.Context, image *Image) (bool, error) {
 	return id == image.Identity, err
 }
 
-// Delete deletes an image that was left behind. The error wraps ErrNotLeft if there is none with
-// that path.
+// Delete deletes an image that was left behind, if its VM's arrival was confirmed at the time. It asks no other host.
+// The error wraps ErrNotLeft if there is none with that path.
 func (k *Keeper) Delete(ctx context.Context, path string) error {
-	k.making.Lock()
-	defer k.making.Unlock()
 	r, image, ok := k.findLeft(path)
 	if !ok {
 		return fmt.Errorf("%s: %w", path, ErrNotLeft)
 	}
-	if err := k.checkStale(ctx, &r, &image); err != nil {
+	if isPresent, err := k.isPresent(ctx, &image); err != nil || isPresent && r.IsUnconfirmed {
+		return cmp.Or(err, fmt.Errorf("%s may be the only copy, because %s has not confirmed the arrival of %s", path, r.Peer, r.Name))
+	}
+	return k.Discard(ctx, image)
+}
+
+// Discard deletes an image of which the caller knows that it is obsolete. It fails if a VM of this host or an incoming
+// one needs the image, or if ModifiedAt is set and outdated. Another file at its path stays.
+func (k *Keeper) Discard(ctx context.Context, image Image) error {
+	k.making.Lock()
+	defer k.making.Unlock()
+	for _, r := range k.List() {
+		hasImage := slices.ContainsFunc(r.Images, func(other Image) bool { return other.Path == image.Path })
+		if r.State != Left && (hasImage || slices.Contains(r.Reused, image.Path)) {
+			return fmt.Errorf("%w: %s is migrating with it", hypervisor.ErrImageInUse, r.Name)
+		}
+	}
+	if err := k.checkUnmodified(ctx, &image); err != nil {
 		return err
 	}
 	if err := k.deleteImage(ctx, &image); err != nil {
 		return err
 	}
-	return k.forgetLeft(path)
+	return k.forgetLeft(image.Path)
 }
 
 // forgetLeft takes a path off the list of images that were left behind.

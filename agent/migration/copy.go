@@ -49,6 +49,8 @@ type copyProgress struct {
 	convergedAt time.Duration // when the copy last came nearer to its end
 	excusedAt   time.Duration // when other copies last explained its lack of progress
 
+	mirror mirrorProgress
+
 	pass      uint64
 	passStart uint64 // sent when this pass was first seen
 	passBytes uint64 // to send in this pass; after patientPasses, in the shortest one
@@ -98,6 +100,12 @@ func (c *copyProgress) update(p *hypervisor.JobProgress, mayThrottle bool, now t
 		}
 		c.sent, c.sentAt = p.Sent, now
 	}
+	if isMirroring(p) {
+		if c.mirror.addReading(p) {
+			c.convergedAt = now
+		}
+		return
+	}
 	// During the first pass, QEMU does not know yet how fast the VM writes.
 	// With auto-converge it slows the VM down a little more after every second pass.
 	maySlowDown := mayThrottle && p.Throttle < maxThrottle
@@ -137,6 +145,10 @@ func (m *Manager) explainStall(r *negotiate.SourceRecord, c *copyProgress, p *hy
 	case mayConvergeAlone:
 		return fmt.Sprintf("%d copies share the link and none converges, so this one is aborted. "+
 			"Migrate the VM again when the others have ended", len(others)+1)
+	case isMirroring(p):
+		return fmt.Sprintf("the copy of its disks does not converge and is aborted: for %s the VM has written as fast as the network "+
+			"carries it (%.0f MiB/s). Migrate it when it writes less, or shut it down and use --offline. With libvirt 8.0 or later and "+
+			"the current headroom on both hosts, its writes wait for the copy", stalled.Round(time.Second), c.speed/(1<<20))
 	}
 	remedy := "--allow-throttling or a longer --max-downtime"
 	if m.opts.AutoConverge || r.Tuning.AllowThrottling {

@@ -226,7 +226,7 @@ func (m *Manager) copyVM(ctx context.Context, e negotiate.StartMigration, route 
 		ID: string(e.VM), DestURI: route.DestURI, DataURI: route.DataURI, Tunnelled: route.Tunnelled,
 		Live: true, Paused: e.Paused, KeepDefinition: e.KeepDefinition,
 		Disks: route.Disks, DisksURI: route.DisksURI, VouchedImages: route.VouchedImages,
-		Incremental: route.Incremental, Relocations: route.Relocations,
+		Incremental: route.Incremental, SynchronousWrites: route.SynchronousWrites, Relocations: route.Relocations,
 		BandwidthMiBps: m.opts.BandwidthMiBs, TargetBlackout: m.opts.TargetBlackout, MaxDowntime: e.Tuning.MaxDowntime,
 		TLS: m.opts.TLS, AutoConverge: m.opts.AutoConverge || e.Tuning.AllowThrottling, Parallel: m.opts.Parallel,
 		Left: func() { m.submit(task{vm: e.VM, source: negotiate.MigrationDone{VM: e.VM}}) },

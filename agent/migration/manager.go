@@ -105,10 +105,11 @@ type Route struct {
 	// Disks and DisksURI are too.
 	Disks    []hypervisor.CopiedDisk
 	DisksURI string
-	// VouchedImages, Incremental and Relocations are too.
-	VouchedImages bool
-	Incremental   bool
-	Relocations   []hypervisor.Relocation
+	// VouchedImages, Incremental, SynchronousWrites and Relocations are too.
+	SynchronousWrites bool
+	VouchedImages     bool
+	Incremental       bool
+	Relocations       []hypervisor.Relocation
 	// BytesSent returns what has gone over the route, if it is not nil. libvirt also counts the holes of disks.
 	BytesSent func() uint64
 	// Explain returns why the destination has ended a migration, if it is not nil and that is known.

@@ -32,6 +32,8 @@ type Drain struct {
 	Reason string    `json:"reason,omitempty"`
 	// WithDisks lets VMs take along the disks that only this host has.
 	WithDisks bool `json:"with_disks,omitempty"`
+	// DeleteSource deletes the old images as soon as their copies are confirmed.
+	DeleteSource bool `json:"delete_source,omitempty"`
 	// Force lets the drain fill hosts to their limit, and suspends anti-affinity until the VMs return.
 	Force bool `json:"force,omitempty"`
 	// Offline moves shut-off guests too, and RestartContainers running containers.

@@ -8,10 +8,25 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/hypervisor"
 	"headroom/agent/images"
+	"headroom/agent/internal/driver"
 )
+
+// cleanerProvider is a Mover that asks the other hosts before it deletes an image.
+type cleanerProvider interface{ ImageCleaner() driver.ImageCleaner }
+
+// findCleaner returns nil for a Mover that a program has supplied with its own Keeper.
+func (s *Source) findCleaner() driver.ImageCleaner {
+	if provider, ok := s.opts.Mover.(cleanerProvider); ok {
+		return provider.ImageCleaner()
+	}
+	return nil
+}
 
 // Images returns the disk images of VMs that moved with their disks.
 func (s *Source) Images() []api.Image {
+	if cleaner := s.findCleaner(); cleaner != nil {
+		return cleaner.ListImages()
+	}
 	out := []api.Image{}
 	if s.opts.Images == nil {
 		return out
@@ -27,10 +42,28 @@ func (s *Source) Images() []api.Image {
 
 // DeleteImage deletes an image that a VM has left behind.
 func (s *Source) DeleteImage(ctx context.Context, path string) error {
+	if cleaner := s.findCleaner(); cleaner != nil {
+		return classifyImageError(cleaner.DeleteImage(ctx, path, false))
+	}
 	if s.opts.Images == nil {
 		return fmt.Errorf("%s: %w: no VM moves with its disks here", path, api.ErrNotFound)
 	}
 	err := s.opts.Images.Delete(ctx, path)
+	if err == nil {
+		s.publish("image-deleted", "", path)
+	}
+	return classifyImageError(err)
+}
+
+// ForceDeleteImage is DeleteImage without the confirmation of the other hosts.
+func (s *Source) ForceDeleteImage(ctx context.Context, path string) error {
+	if cleaner := s.findCleaner(); cleaner != nil {
+		return classifyImageError(cleaner.DeleteImage(ctx, path, true))
+	}
+	return s.DeleteImage(ctx, path)
+}
+
+func classifyImageError(err error) error {
 	switch {
 	case errors.Is(err, images.ErrNotLeft):
 		return fmt.Errorf("%w: %w; `headroom images` lists them", api.ErrNotFound, err)
@@ -39,6 +72,5 @@ func (s *Source) DeleteImage(ctx context.Context, path string) error {
 	case err != nil:
 		return fmt.Errorf("%w: %w", api.ErrConflict, err)
 	}
-	s.publish("image-deleted", "", path)
 	return nil
 }

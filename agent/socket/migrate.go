@@ -33,6 +33,7 @@ func (s *Source) Migrate(ctx context.Context, name string, r api.MigrateRequest)
 		return api.MigrateReply{}, fmt.Errorf("%w: %s is already on %s", api.ErrConflict, vm.Name, s.opts.Name)
 	}
 	vm.MovesDisks = vm.MovesDisks || r.WithDisks
+	vm.DeletesSource = r.DeleteSource
 	vm.Limits = limits
 	candidates, err := s.findDestinations(r.To)
 	if err != nil {

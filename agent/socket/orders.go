@@ -133,6 +133,11 @@ func (s *Source) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Drai
 // ApproveReturn lets the VMs of a host return to it whatever their mode is.
 func (s *Source) ApproveReturn(home string) error { return s.opts.Rooms.ApproveReturn(home) }
 
+// ApproveReturnAs is ApproveReturn with options.
+func (s *Source) ApproveReturnAs(home string, r api.ReturnApproval) error {
+	return s.opts.Rooms.ApproveReturnAs(home, r)
+}
+
 // SetCordon closes this host to VMs without emptying it, or opens it.
 func (s *Source) SetCordon(isOn bool, reason string) (api.Cordon, error) {
 	if s.opts.SetCordon == nil {

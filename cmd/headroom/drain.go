@@ -29,6 +29,7 @@ type drainCmd struct {
 	at      momentValue
 
 	offline, restartContainers bool
+	deleteSource               bool
 	allowThrottling            bool
 	maxDowntime                time.Duration
 }
@@ -48,6 +49,8 @@ These guests only move with a flag:
   shut-off guests and templates   --offline
   running containers              --restart-containers (under a manager)
   VMs too busy to converge        --allow-throttling or --max-downtime
+
+With libvirt, the old disk images stay on this host unless you add --delete-source.
 
 With --force the drain fills hosts to their limit and suspends anti-affinity until the VMs
 return, where necessary. It never exceeds a memory limit or skips a safety check.
@@ -72,6 +75,7 @@ func (c *drainCmd) newCommand() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&c.reason, "reason", "", "`text` that headroom status shows")
 	cmd.Flags().BoolVar(&c.disks, "with-disks", false, "also migrate VMs with local disks, and copy the disks")
+	addDeleteSourceFlag(cmd.Flags(), &c.deleteSource)
 	cmd.Flags().BoolVar(&c.offline, "offline", false, "also move the guests that are shut off")
 	cmd.Flags().BoolVar(&c.restartContainers, "restart-containers", false, "also move running containers, each with a restart")
 	cmd.Flags().BoolVar(&c.allowThrottling, "allow-throttling", false, "let the hypervisor throttle the CPUs of busy VMs until their migrations converge")
@@ -95,7 +99,7 @@ func refuseHostName(cmd *cobra.Command, args []string) error {
 }
 
 func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
-	r := api.DrainRequest{Reason: c.reason, WithDisks: c.disks, Force: c.force,
+	r := api.DrainRequest{Reason: c.reason, WithDisks: c.disks, DeleteSource: c.deleteSource, Force: c.force,
 		Offline: c.offline, RestartContainers: c.restartContainers,
 		AllowThrottling: c.allowThrottling, MaxDowntimeMS: 1000 * c.maxDowntime.Seconds()}
 	if cmd.Flags().Changed("for") {
@@ -119,6 +123,9 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 	}
 	if err == nil && c.wait {
 		d, err = c.waitUntilEmpty(cmd.Context())
+	}
+	if err == nil && c.wait && c.deleteSource {
+		c.reportDeletions(cmd.Context(), "")
 	}
 	if err != nil {
 		return err
@@ -233,7 +240,8 @@ func drainSummary(d api.Drain, host targetHost) string {
 // undrainCmd cancels a drain.
 type undrainCmd struct {
 	*env
-	returns bool
+	returns      bool
+	deleteSource bool
 }
 
 func (c *undrainCmd) newCommand() *cobra.Command {
@@ -248,9 +256,15 @@ moved them again, and the command waits for them. The options of the drain apply
 local disks and shut-off guests return too. A VM returns if rules and capacity allow it and
 the added risk of contention does not exceed planner.move_price. With an operator certificate
 this works in every mode. Without one, a VM that is not in mode auto is listed as "advised",
-with the command that moves it.`,
+with the command that moves it.
+
+With --delete-source the other hosts delete the images that the returning VMs leave behind.
+That needs an operator certificate, because no host deletes a file at the request of another.`,
 		Args: refuseHostName,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := c.checkDeleteSource(); err != nil {
+				return err
+			}
 			before, err := c.useClient().Drain(cmd.Context())
 			if err != nil {
 				return err
@@ -269,5 +283,17 @@ with the command that moves it.`,
 		},
 	}
 	cmd.Flags().BoolVar(&c.returns, "return", false, "bring back the VMs that left in a drain")
+	addDeleteSourceFlag(cmd.Flags(), &c.deleteSource)
 	return cmd
+}
+
+func (c *undrainCmd) checkDeleteSource() error {
+	switch {
+	case c.deleteSource && !c.returns:
+		return fmt.Errorf("%w: --delete-source needs --return", errUsage)
+	case c.deleteSource && c.seat == nil:
+		return fmt.Errorf("%w: --delete-source needs an operator certificate (--credentials), because other hosts have the images; "+
+			"without one, omit the flag and run `headroom images prune` on those hosts afterwards", errUsage)
+	}
+	return nil
 }

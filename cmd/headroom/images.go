@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -22,7 +23,8 @@ func (c *imagesCmd) newCommand() *cobra.Command {
 		Short: "List or delete the stale disk images left by storage migrations",
 		Long: `List the disk images of VMs that moved with their disks. After a migration the old image
 stays on this host (state left). It is out of date from then on: no VM uses it again, not even
-the same VM when it comes back. headroom never deletes it by itself.`,
+the same VM when it comes back. headroom deletes it only on your command: with "images prune",
+"images delete", or --delete-source of the migration. If a deletion has to wait, the list says why.`,
 		Example: "  headroom images\n  headroom images prune\n  headroom images delete /var/lib/libvirt/images/web1.qcow2",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -35,21 +37,39 @@ the same VM when it comes back. headroom never deletes it by itself.`,
 				for _, i := range list {
 					writeRow(w, i.Path, i.VMName, i.Disk, i.State, i.Peer, fmt.Sprintf("%.1f", float64(i.Size)/(1<<30)), words.Time(i.At))
 				}
+				for _, image := range list {
+					if image.KeptBecause != "" {
+						writeRow(w, describeKeptImage(image))
+					}
+				}
 			})
 		},
 	}
-	cmd.AddCommand(&cobra.Command{
+	cmd.AddCommand(c.newDeleteCommand(), c.newPruneCommand())
+	return cmd
+}
+
+func (c *imagesCmd) newDeleteCommand() *cobra.Command {
+	var force bool
+	cmd := &cobra.Command{
 		Use:   "delete PATH",
 		Short: "Delete an image that was left behind on this host",
-		Args:  exactArgs(1),
+		Long: `Delete one image in state left, after the same checks as "images prune". Use --force if they
+cannot succeed, for example because you have deleted the VM. It skips all checks but one: an
+image that a VM of this host needs is never deleted.`,
+		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := c.useClient().DeleteImage(cmd.Context(), args[0]); err != nil {
+			remove := c.useClient().DeleteImage
+			if force {
+				remove = c.useClient().ForceDeleteImage
+			}
+			if err := remove(cmd.Context(), args[0]); err != nil {
 				return err
 			}
 			return c.printResult(map[string]string{"deleted": args[0]}, func(w *tabwriter.Writer) { fmt.Fprintf(w, "deleted %s\n", args[0]) })
 		},
-	})
-	cmd.AddCommand(c.newPruneCommand())
+	}
+	cmd.Flags().BoolVar(&force, "force", false, "delete it even if it may be the last copy, or if another host may need it")
 	return cmd
 }
 
@@ -59,8 +79,11 @@ func (c *imagesCmd) newPruneCommand() *cobra.Command {
 		Use:   "prune",
 		Short: "Delete all stale images that VMs have left behind on this host",
 		Long: `Delete all images in state left. A disk that returns to this host afterwards gets its original
-path again, so run this before "undrain --return". An image that a VM of this host still needs
-is kept. Base images and ISOs are never deleted.`,
+path again, so run this before "undrain --return".
+
+An image is deleted only if it is unchanged, a host confirms that the VM has an intact copy,
+and every host confirms that it does not need the image. Otherwise the command says why it is
+kept, and exits with code 5.`,
 		Example: "  headroom images prune --dry-run\n  headroom images prune",
 		Args:    exactArgs(0),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return c.prune(cmd.Context(), isDryRun) },
@@ -80,18 +103,8 @@ func (c *imagesCmd) prune(ctx context.Context, isDryRun bool) error {
 	if isDryRun {
 		verb, remove = "would try to delete", func(context.Context, string) error { return nil }
 	}
-	pruned := []api.Image{}
-	var kept error
-	for _, image := range list {
-		if image.State != string(images.Left) {
-			continue
-		}
-		if err := remove(ctx, image.Path); err != nil {
-			kept = errors.Join(kept, err)
-			continue
-		}
-		pruned = append(pruned, image)
-	}
+	stale := slices.DeleteFunc(list, func(image api.Image) bool { return image.State != string(images.Left) })
+	pruned, kept := removeImages(ctx, stale, remove)
 	return errors.Join(kept, c.printResult(pruned, func(w *tabwriter.Writer) {
 		for _, image := range pruned {
 			writeRow(w, verb+" "+image.Path, fmt.Sprintf("(%s, migrated to %s)", image.VMName, image.Peer))
@@ -100,4 +113,24 @@ func (c *imagesCmd) prune(ctx context.Context, isDryRun bool) error {
 			fmt.Fprintln(w, "No stale images on this host.")
 		}
 	}))
+}
+
+// removeImages retries the failures while others succeed, because an image is kept as long as a stale overlay needs it.
+func removeImages(ctx context.Context, list []api.Image, remove func(context.Context, string) error) (removed []api.Image, kept error) {
+	removed = []api.Image{}
+	for before := -1; before < len(removed); {
+		before, kept = len(removed), nil
+		var failed []api.Image
+		for _, image := range list {
+			switch err := remove(ctx, image.Path); {
+			case err == nil:
+				removed = append(removed, image)
+			case !errors.Is(err, api.ErrNotFound): // otherwise it has been taken off the list meanwhile
+				failed = append(failed, image)
+				kept = errors.Join(kept, err)
+			}
+		}
+		list = failed
+	}
+	return removed, kept
 }

@@ -76,7 +76,7 @@ func (c *undrainCmd) approveReturn(ctx context.Context) error {
 		return nil
 	}
 	_, err := askEachHost(ctx, c.env, func(ctx context.Context, client *api.Client) (struct{}, error) {
-		return struct{}{}, client.ApproveReturn(ctx, c.seat.host)
+		return struct{}{}, client.ApproveReturnAs(ctx, c.seat.host, api.ReturnApproval{DeleteSource: c.deleteSource})
 	})
 	return err
 }
@@ -105,6 +105,9 @@ func (c *undrainCmd) bringBack(ctx context.Context) error {
 		}
 		return !r.Running, err
 	})
+	if err == nil && c.deleteSource {
+		err = c.reportAllDeletions(ctx)
+	}
 	if err != nil {
 		return err
 	}

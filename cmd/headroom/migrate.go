@@ -35,7 +35,7 @@ progress and returns when the VM is on the other host, or with exit code 5 if it
 
 A VM with local disks only migrates with --with-disks. The destination needs a storage pool
 with enough free space. A cluster manager deletes the old images. With libvirt they stay
-on this host, unused: ` + "`headroom images`" + ` lists and deletes them.
+on this host unless you add --delete-source. ` + "`headroom images`" + ` lists and deletes them.
 
 A shut-off VM, a shut-off container or a template only migrates with --offline, and stays
 shut off. Under a cluster manager, --restart-containers shuts a running container down,
@@ -76,6 +76,7 @@ func (c *migrateCmd) newCommand() *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringVar(&c.request.To, "to", "", "name or ID of the destination `host`")
 	flags.BoolVar(&c.request.WithDisks, "with-disks", false, "copy the disks that only this host has")
+	addDeleteSourceFlag(flags, &c.request.DeleteSource)
 	flags.BoolVar(&c.request.Offline, "offline", false, "migrate the guest even if it is shut off or a template")
 	flags.BoolVar(&c.request.RestartContainers, "restart-containers", false, "migrate a running container by restarting it")
 	flags.BoolVar(&c.request.AllowThrottling, "allow-throttling", false, "slow down a busy VM until its migration converges")
@@ -108,6 +109,9 @@ func (c *migrateCmd) runMigration(ctx context.Context, args []string) error {
 		return fmt.Errorf("%w: %s stays on %s: %s: %s", api.ErrConflict, m.VMName, c.findTarget(), m.Outcome, m.Reason)
 	case m.MovedBack || strings.HasPrefix(m.Reason, api.ReasonMovedBack): // agents up to b2f7c35 send only the text
 		return fmt.Errorf("%w: %s has moved to %s, but %s", api.ErrConflict, m.VMName, m.To, m.Reason)
+	}
+	if c.request.DeleteSource {
+		c.reportDeletions(ctx, r.VM)
 	}
 	return c.printResult(m, func(w *tabwriter.Writer) { writeRow(w, migrationSummary(m)) })
 }

@@ -13,6 +13,7 @@ import (
 	"headroom/agent/config"
 	"headroom/agent/history"
 	"headroom/agent/host"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/migration"
 	"headroom/agent/peers"
 	"headroom/agent/platform"
@@ -84,6 +85,8 @@ type Move struct {
 	TimeLimit time.Duration
 	// Bytes are those of its memory and of the disks that move with it.
 	Bytes uint64
+	// DeletesSource asks to delete the old images once the VM has left. A manager does that anyway.
+	DeletesSource bool
 	// Operator is who ordered it; empty: the planner.
 	Operator string
 }
@@ -114,6 +117,7 @@ type Agent struct {
 
 	Journal    migration.Journal
 	Cluster    *peers.Cluster
+	Hosts      *hosts.Inventory
 	Mesh       Mesh // nil: the host stands alone
 	ReadStatus func() (host.Status, error)
 

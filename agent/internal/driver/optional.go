@@ -3,6 +3,7 @@ package driver
 import (
 	"context"
 
+	"headroom/agent/api"
 	"headroom/agent/platform"
 	"headroom/planner"
 )
@@ -21,6 +22,13 @@ func MethodOf(guest *platform.Domain) planner.Method {
 		return planner.MethodRestart
 	}
 	return planner.MethodOffline
+}
+
+// ImageCleaner lists and deletes the disk images that migrations leave behind.
+type ImageCleaner interface {
+	ListImages() []api.Image
+	// DeleteImage needs the confirmation of the other hosts, unless force is set.
+	DeleteImage(ctx context.Context, path string, force bool) error
 }
 
 // Canceller is a Driver that can cancel an outgoing migration.

@@ -68,6 +68,16 @@ func IsFileSystemShared(path, table string) bool {
 	return SharedFileSystems[magic]
 }
 
+// MayBeRemote is IsFileSystemShared for a caller that must not miss a network file system, such as SSHFS.
+func MayBeRemote(path string) bool {
+	var st unix.Statfs_t
+	if err := unix.Statfs(path, &st); err != nil {
+		return true
+	}
+	magic := int64(st.Type) & 0xffffffff
+	return magic == unix.FUSE_SUPER_MAGIC || magic == unix.V9FS_MAGIC || SharedFileSystems[magic]
+}
+
 // CheckLocksShared returns an error if other hosts do not see locks of files at path,
 // because of how its file system is mounted.
 func CheckLocksShared(path, table string) error {

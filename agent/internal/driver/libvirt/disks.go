@@ -137,6 +137,9 @@ func (d *Driver) beginDeparture(ctx context.Context, e negotiate.StartMigration)
 		return platform.Domain{}, errors.New(d.agent.Cluster.WhyAlone())
 	}
 	dom, err := d.lookupMigratable(ctx, e.VM)
+	if err == nil && d.cleanup != nil {
+		err = d.cleanup.NoteDeparture(ctx, &dom, e.To, d.deletions.takeRequest(e.VM))
+	}
 	switch disks := dom.CopiedDisks(); {
 	case err != nil:
 		return dom, err

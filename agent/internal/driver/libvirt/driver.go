@@ -17,6 +17,7 @@ import (
 	"headroom/agent/hypervisor"
 	"headroom/agent/images"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/driver/libvirt/cleanup"
 	"headroom/agent/internal/driver/libvirt/transfer"
 	"headroom/agent/migration"
 	"headroom/agent/platform"
@@ -65,9 +66,11 @@ type Driver struct {
 	tunnel *tunnel.Destination
 	// Images is nil if no disks move.
 	Images *images.Keeper
-	// space and transfers are nil if the hypervisor lacks their methods.
+	// space, transfers and cleanup are nil if the hypervisor lacks their methods.
 	space     *transfer.Space
 	transfers *transfer.Service
+	cleanup   *cleanup.Service
+	deletions deletionRequests
 	// decided wakes settleStorage.
 	decided chan struct{}
 
@@ -79,6 +82,7 @@ type Driver struct {
 // Open returns the driver of a hypervisor.
 func Open(o Options, a driver.Agent) (*Driver, error) {
 	d := &Driver{hv: o.Hypervisor, agent: a, name: o.Name, tunnel: o.Tunnel, decided: make(chan struct{}, 1)}
+	d.deletions.vms = map[negotiate.VMID]bool{}
 	err := d.openStorage(o.Images)
 	d.Manager = migration.New(d.managerOptions())
 	return d, err
@@ -130,6 +134,9 @@ func (d *Driver) Run(ctx context.Context) error {
 	run("domain events", d.handleEvents)
 	if d.Images != nil {
 		run("disk images", d.settleStorage)
+	}
+	if d.cleanup != nil {
+		run("stale images", d.cleanup.Run)
 	}
 	return parts.Wait()
 }

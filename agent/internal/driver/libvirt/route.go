@@ -30,6 +30,7 @@ func (d *Driver) openRoute(ctx context.Context, e negotiate.StartMigration) (mig
 	source := tunnel.Source{OpenStream: d.agent.Mesh.OpenStream, DropCopy: d.hv.DropCopy, Folder: tunnel.DefaultFolder, Transport: transport}
 	files, err := d.sendFiles(ctx, &source, e, &dom)
 	out := migration.Route{Tunnelled: transport.Tunnelled, Relocations: files.Relocations, VouchedImages: dom.HasVouchedImages()}
+	out.SynchronousWrites = files.SynchronousWrites
 	out.BytesSent = func() uint64 { return files.Bytes }
 	if err == nil && len(files.Relocations) > 0 { // the files were recorded and sent by their paths, which must still hold
 		_, err = d.lookupMigratable(ctx, e.VM)

@@ -28,7 +28,7 @@ func (d *Driver) Start(ctx context.Context, m driver.Move) error {
 	if d.transfers != nil && d.transfers.IsPending(s.VM) { // it would leave without them
 		return fmt.Errorf("%w: its snapshots are still being restored", migration.ErrUnderWay)
 	}
-	return d.Manager.Start(ctx, s)
+	return d.deletions.recordStart(s.VM, m.DeletesSource, func() error { return d.Manager.Start(ctx, s) })
 }
 
 // Guard returns what keeps a VM from running on two hosts in a migration, and, if

@@ -9,6 +9,7 @@ import (
 	"headroom/agent/hypervisor"
 	"headroom/agent/images"
 	"headroom/agent/internal/driver"
+	"headroom/agent/internal/driver/libvirt/cleanup"
 	"headroom/agent/internal/driver/libvirt/transfer"
 	"headroom/agent/migration"
 	"headroom/planner"
@@ -18,7 +19,13 @@ import (
 // settleInterval is how often the files and definitions of migrations are settled, besides at the end of each.
 const settleInterval = 5 * time.Second
 
-var _ transfer.Host = (*hypervisor.Libvirt)(nil)
+// fileHost is a hypervisor whose files the agents send and delete.
+type fileHost interface {
+	transfer.Host
+	cleanup.Storage
+}
+
+var _ fileHost = (*hypervisor.Libvirt)(nil)
 
 // openStorage opens as much of the parts that move files as the hypervisor supports. The Manager does not exist yet.
 func (d *Driver) openStorage(hv images.Hypervisor) (err error) {
@@ -37,13 +44,16 @@ func (d *Driver) openStorage(hv images.Hypervisor) (err error) {
 			return d.FindDeparture(ctx, vm)
 		},
 		Logger: a.Logger.With("part", "images")})
-	host, ok := hv.(transfer.Host)
+	host, ok := hv.(fileHost)
 	if err != nil || !ok {
 		return err
 	}
 	d.space = &transfer.Space{Pools: host, ListIncoming: d.listIncoming}
+	if err := d.openCleanup(host); err != nil {
+		return err
+	}
 	options := transfer.Options{
-		Host: host, Migrations: d, Images: d.Images, Space: d.space, Journal: a.Journal, FindLease: d.findLeaseTerms,
+		Host: host, Migrations: d, Images: d.Images, Space: d.space, Lineages: d.cleanup, Journal: a.Journal, FindLease: d.findLeaseTerms,
 		BytesPerSecond: a.Config().Migration.Bandwidth, RescueDir: filepath.Join(a.Config().Agent.DataDir, "rescued"),
 		NoteProgress: a.NoteProgress, Alarm: a.Alarm, Logger: a.Logger.With("part", "transfer"),
 	}
@@ -84,12 +94,7 @@ func (d *Driver) settleStorage(ctx context.Context) error {
 	tick := time.NewTicker(settleInterval)
 	defer tick.Stop()
 	for {
-		if d.AwaitLeases(ctx) == nil { // the Manager has read its journal, and published its last step
-			if d.transfers != nil && d.transfers.SettleAll(ctx) {
-				d.agent.RequestInventory() // libvirt has no event for snapshots
-			}
-			d.Images.Settle(ctx)
-		}
+		_ = d.settleNow(ctx) // the next round tries again
 		select {
 		case <-tick.C:
 		case <-d.decided:
@@ -97,6 +102,17 @@ func (d *Driver) settleStorage(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+func (d *Driver) settleNow(ctx context.Context) error {
+	if err := d.AwaitLeases(ctx); err != nil { // until the Manager has read its journal, and published its last step
+		return err
+	}
+	if d.transfers != nil && d.transfers.SettleAll(ctx) {
+		d.agent.RequestInventory() // libvirt has no event for snapshots
+	}
+	d.Images.Settle(ctx)
+	return nil
 }
 
 // PoolSpace returns what the disks of another host's VM would take in this host's pools.

@@ -19,7 +19,7 @@ func NewOrder(r api.DrainRequest, now time.Time) (orders.Drain, error) {
 	}
 	order := orders.Drain{
 		At: now, OrderedAt: now, RequestedAt: now.UTC(), Reason: r.Reason, Force: r.Force, Limits: limits,
-		WithDisks: r.WithDisks, Offline: r.Offline, RestartContainers: r.RestartContainers,
+		WithDisks: r.WithDisks, DeleteSource: r.DeleteSource, Offline: r.Offline, RestartContainers: r.RestartContainers,
 	}
 	if !(r.ForS >= 0 && r.ForS <= week.Seconds()) {
 		return order, errAbsence

@@ -4,7 +4,6 @@ package returns
 
 import (
 	"fmt"
-	"time"
 
 	"headroom/agent/internal/capacity/reservations"
 	"headroom/agent/internal/capacity/survey"
@@ -37,7 +36,7 @@ func Open(n *node.Node, surveyor *survey.Surveyor, holds *reservations.Keeper) (
 	}
 	return &Returner{node: n, survey: surveyor, holds: holds, homes: homes,
 		requests: requests{begun: make(chan struct{}, 1)},
-		sender:   sender{attempts: map[planner.VMID]attempt{}, approvedAt: map[planner.HostID]time.Time{}}}, nil
+		sender:   sender{attempts: map[planner.VMID]attempt{}, approvals: map[planner.HostID]approval{}}}, nil
 }
 
 // Serve begins to answer other hosts.

@@ -30,9 +30,15 @@ const (
 
 // sender is the state of the host that has the VMs.
 type sender struct {
-	mu         sync.Mutex // held while a request is answered
-	attempts   map[planner.VMID]attempt
-	approvedAt map[planner.HostID]time.Time // by the home
+	mu        sync.Mutex // held while a request is answered
+	attempts  map[planner.VMID]attempt
+	approvals map[planner.HostID]approval // by the home
+}
+
+// approval is an operator's command to let VMs return.
+type approval struct {
+	at            time.Time
+	deletesSource bool
 }
 
 // attempt is the latest return of a VM.
@@ -69,6 +75,11 @@ type sendRequest struct {
 
 // ApproveReturn lets the VMs that are away now return to a host whatever their mode is. Only an operator may call it.
 func (s *Returner) ApproveReturn(home string) error {
+	return s.ApproveReturnAs(home, api.ReturnApproval{})
+}
+
+// ApproveReturnAs is ApproveReturn with options.
+func (s *Returner) ApproveReturnAs(home string, r api.ReturnApproval) error {
 	id := s.node.ID
 	if home != s.node.Name && home != string(id) {
 		var err error
@@ -78,7 +89,7 @@ func (s *Returner) ApproveReturn(home string) error {
 	}
 	s.sender.mu.Lock()
 	defer s.sender.mu.Unlock()
-	s.sender.approvedAt[id] = time.Now()
+	s.sender.approvals[id] = approval{at: time.Now(), deletesSource: r.DeleteSource}
 	maps.DeleteFunc(s.sender.attempts, func(_ planner.VMID, a attempt) bool { return a.isReported })
 	return nil
 }
@@ -123,6 +134,7 @@ func (s *Returner) sendHome(ctx context.Context, r sendRequest) (returnAnswer, e
 	if why := s.whyOnlyAdvised(vm, r.asker, name); why != "" {
 		return returnAnswer{State: api.ReturnAdvised, Reason: why, to: name}, nil
 	}
+	vm.DeletesSource = s.isApproved(vm, r.asker) && s.sender.approvals[r.asker].deletesSource
 	err = s.node.StartMigration(ctx, *vm, to, planner.CauseReturn)
 	s.sender.attempts[r.vm] = attempt{at: now, count: s.sender.attempts[r.vm].count + 1, isReported: err != nil}
 	if err != nil {
@@ -230,12 +242,16 @@ func (s *Returner) checkReturn(vm *planner.VM, h *planner.Host, to planner.HostI
 	return a, false
 }
 
+// isApproved reports whether an operator has approved the return to a host after the VM had left it.
+func (s *Returner) isApproved(vm *planner.VM, asker planner.HostID) bool {
+	at := s.sender.approvals[asker].at
+	return time.Since(at) < approvalTime && !cmp.Or(vm.Home.Since, vm.History.LastMoved).After(at)
+}
+
 // whyOnlyAdvised says why a VM's return needs an operator; empty: it does not, or one has approved it.
 func (s *Returner) whyOnlyAdvised(vm *planner.VM, asker planner.HostID, to string) string {
 	mode := cmp.Or(vm.Policy.Mode, s.node.Policy().Mode)
-	approvedAt := s.sender.approvedAt[asker]
-	isApproved := time.Since(approvedAt) < approvalTime && !cmp.Or(vm.Home.Since, vm.History.LastMoved).After(approvedAt)
-	if mode == planner.ModeAuto || isApproved || !planner.CauseReturn.Restrictions().Mode {
+	if mode == planner.ModeAuto || s.isApproved(vm, asker) || !planner.CauseReturn.Restrictions().Mode {
 		return ""
 	}
 	return fmt.Sprintf("its mode is %s: use an operator certificate, or %s", mode, s.adviseCommand(vm, to))

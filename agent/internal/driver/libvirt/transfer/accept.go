@@ -62,6 +62,7 @@ func (s *Service) Accept(ctx context.Context, from mesh.HostID, body []byte) (fu
 	if err != nil {
 		return nil, err
 	}
+	lease.isExtended = asked.IsExtended
 	return func(stream mesh.Stream) error { return s.serve(stream, &lease) }, nil
 }
 

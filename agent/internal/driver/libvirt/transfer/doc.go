@@ -5,6 +5,7 @@
 //
 //	SOURCE                                           DESTINATION
 //	manifest: snapshots, definition, state files -->
+//	                                             <-- its owner, mode and lineage?
 //	                                             <-- the digest of this file?   (if it has a candidate)
 //	                                             <-- the data of this file      (if it lacks the content)
 //	                                             <-- done, with its paths

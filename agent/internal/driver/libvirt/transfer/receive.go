@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,7 +50,9 @@ func (r *receiver) receive(ctx context.Context) error {
 		return err
 	}
 	r.updateArrival(r.lease.Token, func(a *arrival) { a.disks = r.permitted.Disks })
-	return writeMessage(r.conn, request{Op: opDone, Paths: r.paths})
+	done := request{Op: opDone, Paths: r.paths}
+	done.SynchronousWrites = r.lease.isExtended && r.opts.Host.HasSynchronousMirror(ctx)
+	return writeMessage(r.conn, done)
 }
 
 func (r *receiver) receiveDisks(ctx context.Context) error {
@@ -66,16 +69,41 @@ func (r *receiver) receiveDisks(ctx context.Context) error {
 		r.permitted.Permit(disk)
 	}
 	for _, f := range p.files {
-		path, err := r.receiveFile(ctx, &f)
-		if err != nil {
+		if err := r.receiveDisk(ctx, &f); err != nil {
 			return fmt.Errorf("disk %s (%s): %w", f.Target, f.File.Path, err)
 		}
-		r.paths[f.File.Path] = path
-		f.File = new(*f.File)
-		f.File.Path = path
-		r.permitted.Permit(f.Disk)
 	}
 	return nil
+}
+
+// receiveDisk gets one file, records its lineage, and lets the VM use it.
+func (r *receiver) receiveDisk(ctx context.Context, f *plannedFile) error {
+	inherited, err := r.askAttributes(f.File.Path)
+	if err != nil {
+		return err
+	}
+	if f.isReadOnly() {
+		unlock, err := r.fileLocks.Lock(ctx, f.wantedPath())
+		if err != nil {
+			return err
+		}
+		defer unlock()
+	}
+	path, err := r.receiveFile(ctx, f, inherited)
+	if err != nil {
+		return err
+	}
+	r.paths[f.File.Path] = path
+	local := f.Disk
+	local.File = new(*f.File)
+	local.File.Path = path
+	local.File.Backing = cmp.Or(r.paths[f.File.Backing], f.File.Backing)
+	r.permitted.Permit(local)
+	if inherited.Lineage == "" {
+		return nil
+	}
+	isNew := slices.Contains(r.opts.Images.ListCreated(r.lease.ImageOwner()), path)
+	return r.opts.Lineages.NoteReceived(ctx, local, inherited.Lineage, isNew)
 }
 
 // needsSamples reports whether only the content of a disk can show that both hosts open the same one.

@@ -10,9 +10,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"headroom/agent/hypervisor"
 	"headroom/agent/images"
+	"headroom/agent/internal/driver"
 	"headroom/agent/internal/support/imagefile"
 	"headroom/agent/platform"
 )
@@ -24,11 +26,13 @@ type content struct {
 	length     int64
 	backing    imagefile.Backing
 	guard      *spaceGuard
+	attributes attributes
 }
 
 // receiveFile finds, downloads or creates a file, and returns its path on this host.
-func (r *receiver) receiveFile(ctx context.Context, f *plannedFile) (string, error) {
+func (r *receiver) receiveFile(ctx context.Context, f *plannedFile, inherited attributes) (string, error) {
 	wanted := content{sourcePath: f.File.Path, format: f.File.Format, length: f.File.Length, guard: newSpaceGuard(f.pool.Dir)}
+	wanted.attributes = inherited
 	if f.pool.IsLogical {
 		wanted.guard = newSpaceGuard()
 	}
@@ -47,11 +51,6 @@ func (r *receiver) receiveFile(ctx context.Context, f *plannedFile) (string, err
 
 // receiveReadOnly downloads a file only if this host lacks its content.
 func (r *receiver) receiveReadOnly(ctx context.Context, f *plannedFile, wanted *content, paths []string) (string, error) {
-	unlock, err := r.fileLocks.Lock(ctx, paths[0])
-	if err != nil {
-		return "", err
-	}
-	defer unlock()
 	if _, err := os.Lstat(paths[0]); err != nil {
 		return r.createFile(ctx, f, wanted, paths)
 	}
@@ -115,9 +114,8 @@ func (r *receiver) createFile(ctx context.Context, f *plannedFile, wanted *conte
 		volume.Backing, volume.BackingFormat = wanted.backing.Path, wanted.backing.Format
 	}
 	image := images.Image{Target: f.Target, Size: volume.Size, ReadOnly: f.isReadOnly()}
-	path, err := r.opts.Images.Create(ctx, r.lease.ImageOwner(), image, paths, func(path string) error {
-		return r.opts.Host.CreateVolume(context.WithoutCancel(ctx), path, volume) // or it could be created and not recorded
-	})
+	wanted.attributes.applyTo(&volume)
+	path, err := r.createVolume(ctx, image, volume, paths)
 	if errors.Is(err, os.ErrExist) {
 		return "", fmt.Errorf("%w: rename or delete that file (`headroom images` lists stale copies)", err)
 	}
@@ -134,6 +132,22 @@ func (r *receiver) createFile(ctx context.Context, f *plannedFile, wanted *conte
 		return path, write(hypervisor.NoContent)
 	}
 	return path, nil
+}
+
+// poolRetryInterval is how often a transfer checks whether another client's job in a pool has ended.
+const poolRetryInterval = time.Second
+
+// createVolume waits for such a job within the time limit of the transfer.
+func (r *receiver) createVolume(ctx context.Context, image images.Image, volume hypervisor.Volume, paths []string) (string, error) {
+	create := func(path string) error {
+		return r.opts.Host.CreateVolume(context.WithoutCancel(ctx), path, volume) // or it could be created and not recorded
+	}
+	for {
+		path, err := r.opts.Images.Create(ctx, r.lease.ImageOwner(), image, paths, create)
+		if !errors.Is(err, hypervisor.ErrPoolBusy) || !driver.Sleep(ctx, poolRetryInterval) {
+			return path, err
+		}
+	}
 }
 
 func (r *receiver) checkDeviceSize(ctx context.Context, path string, size int64) error {

@@ -34,6 +34,8 @@ const explainTimeout = 2 * time.Second
 type Result struct {
 	Relocations []hypervisor.Relocation
 	Bytes       uint64
+	// SynchronousWrites means that both hosts support that mode of a disk mirror.
+	SynchronousWrites bool
 }
 
 // sender is the source's side of one transfer.
@@ -43,6 +45,9 @@ type sender struct {
 	dom      *platform.Domain
 	manifest manifest
 	offered  map[string]offeredFile // by path
+
+	// takesSynchronousWrites is the destination's answer.
+	takesSynchronousWrites bool
 
 	sent, total int64
 	reportedAt  time.Time
@@ -85,7 +90,9 @@ func (s *Service) Send(ctx context.Context, e negotiate.StartMigration, dom *pla
 	if err == nil && !b.isEmpty() {
 		err = s.withdraw(ctx, b)
 	}
-	return Result{Relocations: listRelocations(dom.Disks, paths), Bytes: uint64(out.sent)}, err
+	result := Result{Relocations: listRelocations(dom.Disks, paths), Bytes: uint64(out.sent)}
+	result.SynchronousWrites = out.takesSynchronousWrites && s.opts.Host.HasSynchronousMirror(ctx)
+	return result, err
 }
 
 func tokenOf(e negotiate.StartMigration) Token {
@@ -183,7 +190,7 @@ func (s *sender) checkUnchanged(ctx context.Context) error {
 
 // run answers the destination until it is done, and returns its paths.
 func (s *sender) run(ctx context.Context, e negotiate.StartMigration) (map[string]string, error) {
-	stream, err := s.openStream(ctx, e, opening{Token: tokenOf(e)})
+	stream, err := s.openStream(ctx, e, opening{Token: tokenOf(e), IsExtended: true})
 	if remote, ok := errors.AsType[*mesh.RemoteError](err); ok && remote.Code == http.StatusNotFound {
 		isNeeded := slices.ContainsFunc(s.dom.Hardware.Claims, func(c platform.Claim) bool { return c.Kind == platform.ClaimTransfer })
 		if !e.Offline && !isNeeded {
@@ -203,9 +210,12 @@ func (s *sender) run(ctx context.Context, e negotiate.StartMigration) (map[strin
 		switch asked, err = readMessage[request](s.conn); {
 		case err != nil:
 		case asked.Op == opDone:
+			s.takesSynchronousWrites = asked.SynchronousWrites
 			return asked.Paths, nil
-		case requests > sampleRounds*len(s.offered):
+		case requests > sampleRounds*len(s.offered)+len(s.dom.Disks):
 			err = errors.New("the destination sends too many requests")
+		case asked.Op == opAttributes:
+			err = s.sendAttributes(asked.Path)
 		default:
 			err = s.answer(ctx, &asked)
 		}
@@ -239,10 +249,14 @@ func (s *Service) Explain(ctx context.Context, e negotiate.StartMigration) error
 	return fmt.Errorf("at the destination: %.1000s", strings.Join(strings.FieldsFunc(answer.Failure, isUnprintable), " "))
 }
 
+func newForeignFileError(path string) error {
+	return fmt.Errorf("the destination asks for %.200q, which is not a file of the VM", path)
+}
+
 func (s *sender) answer(ctx context.Context, asked *request) error {
 	offered, ok := s.offered[asked.Path]
 	if !ok || offered.onlySamples != (asked.Op == opSamples) {
-		return fmt.Errorf("the destination asks for %.200q, which is not a file of the VM", asked.Path)
+		return newForeignFileError(asked.Path)
 	}
 	file, err := imagefile.Open(offered.readFrom)
 	if err != nil {

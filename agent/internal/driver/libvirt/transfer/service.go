@@ -7,6 +7,7 @@ import (
 
 	"headroom/agent/hypervisor"
 	"headroom/agent/images"
+	"headroom/agent/internal/driver/libvirt/cleanup"
 	"headroom/agent/internal/support/imagefile"
 	"headroom/agent/internal/support/keylock"
 	"headroom/agent/platform"
@@ -20,6 +21,7 @@ type Host interface {
 	LookupState(ctx context.Context, id string) (platform.Domain, bool, error)
 	SetMetadata(ctx context.Context, id string, m platform.Metadata) error
 
+	HasSynchronousMirror(ctx context.Context) bool
 	FindOpenFile(dom *platform.Domain, path string) string
 	FindImageUsers(ctx context.Context, path string) ([]hypervisor.ImageUser, error)
 	CreateVolume(ctx context.Context, path string, v hypervisor.Volume) error
@@ -46,6 +48,12 @@ type Migrations interface {
 	AdmitArrival(ctx context.Context, p negotiate.PrepareCheck) error
 }
 
+// Lineages is what a transfer needs of cleanup.Service.
+type Lineages interface {
+	FindLineage(path string) cleanup.Lineage
+	NoteReceived(ctx context.Context, disk platform.Disk, lineage cleanup.Lineage, isNew bool) error
+}
+
 // Token names one migration.
 type Token struct {
 	VM      negotiate.VMID    `json:"vm"`
@@ -61,6 +69,8 @@ type Lease struct {
 	Arrival   hypervisor.Arrival
 	Disks     []platform.Disk
 	IsOffline bool
+
+	isExtended bool // as in opening
 }
 
 // Options is what a Service is made from.
@@ -69,6 +79,7 @@ type Options struct {
 	Migrations Migrations
 	Images     *images.Keeper
 	Space      *Space
+	Lineages   Lineages
 	Journal    images.Journal
 	// FindLease returns an error unless the lease is valid and belongs to that host.
 	FindLease  func(ctx context.Context, from negotiate.HostID, token Token) (Lease, error)

@@ -26,6 +26,9 @@ type opening struct {
 	Token
 	// Explain asks only why the destination has ended the transfer, or the copy of the disks.
 	Explain bool `json:"explain,omitempty"`
+	// IsExtended means that the source knows opAttributes and request.SynchronousWrites. Release 635c42b7 ignores
+	// unknown fields only in this message.
+	IsExtended bool `json:"extended,omitempty"`
 }
 
 // manifest is the first message of the source. The disks are in the lease.
@@ -38,10 +41,11 @@ type manifest struct {
 type operation string
 
 const (
-	opDigest  operation = "digest"  // answered with a reply that has one digest
-	opSamples operation = "samples" // answered with a reply that has imagefile.SampleCount
-	opData    operation = "data"    // answered with blocks, the first of which is the head, and frameEnd
-	opDone    operation = "done"
+	opDigest     operation = "digest"     // answered with a reply that has one digest
+	opSamples    operation = "samples"    // answered with a reply that has imagefile.SampleCount
+	opData       operation = "data"       // answered with blocks, the first of which is the head, and frameEnd
+	opAttributes operation = "attributes" // answered with a reply that has them
+	opDone       operation = "done"
 )
 
 // request is a message of the destination.
@@ -51,11 +55,14 @@ type request struct {
 	Length int64     `json:"length,omitempty"`
 	// Paths comes with opDone. It has the destination's path for each one of the source.
 	Paths map[string]string `json:"paths,omitempty"`
+	// SynchronousWrites comes with opDone if the destination accepts that mode of a disk mirror.
+	SynchronousWrites bool `json:"synchronous_writes,omitempty"`
 }
 
 type reply struct {
-	Digests []imagefile.Digest `json:"digests,omitempty"`
-	Failure string             `json:"failure,omitempty"` // answers opening.Explain
+	Digests    []imagefile.Digest `json:"digests,omitempty"`
+	Failure    string             `json:"failure,omitempty"` // answers opening.Explain
+	Attributes attributes         `json:"attributes,omitzero"`
 }
 
 type message interface{ manifest | request | reply }
