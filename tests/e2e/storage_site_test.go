@@ -18,7 +18,15 @@ slow_link() { tc qdisc replace dev eth0 root tbf rate 20mbit burst 64k latency 5
 holds() { qemu-io -U -r -c "read -q -P $2 0 1M" $(disk $1); }
 await() { for i in $(seq 150); do eval "$1" >/dev/null 2>&1 && return; sleep 0.2; done; eval "$1"; }
 start() { virsh -q start $1 --paused; }
-move() { headroom migrate "$@" --with-disks --offline --wait; }
+migrate() { # the destination may still count the VM of the previous case
+	for try in $(seq 60); do
+		out=$(headroom migrate "$@" --with-disks --offline 2>&1) && return
+		grep -q -e 'would have a load' -e 'another VM has the name' <<<$out || break
+		sleep 0.5
+	done
+	echo "$out"; return 1
+}
+move() { migrate "$@" --wait; }
 define() { virsh -q define /dev/stdin <<END
 <domain type='qemu'><name>$1</name><memory unit='MiB'>32</memory><vcpu current='1'>2</vcpu>
 <os><type arch='x86_64' machine='pc'>hvm</type></os><features><acpi/></features><devices>

@@ -113,7 +113,7 @@ func TestOrdinaryVMsMigrate(t *testing.T) {
 	})
 	site.runCase("power-off during the copy", func(s storageSite) {
 		s.mustRun(0, `image app.qcow2 1 32M; define app; virsh autostart app; virsh start app; slow_link
-			headroom migrate app h1 --with-disks
+			migrate app h1
 			await 'virsh domjobinfo app | grep "File processed.*MiB"'
 			virsh qemu-monitor-command app --hmp 'o /h 0x604 0x2000' # ACPI
 			await 'virsh domstate app | grep "shut off"'; tc qdisc del dev eth0 root
@@ -129,17 +129,17 @@ const startRandomWriter = `echo 31C08ED8FBF4BD100069FF556281C7193689F80C01A32F7C
 	truncate -s 510 app.boot; printf '\x55\xaa' >>app.boot
 	image app.qcow2 1 32M; qemu-io -c 'write -s app.boot 0 512' app.qcow2; define app; virsh start app`
 
-// The source of the clone is a FIFO, so that its job lasts until the test ends it. libvirt still lists a deleted volume
+// The source of the clone is so large that its job lasts until the test truncates it. libvirt still lists a deleted volume
 // with the name of the second VM's disk.
 func checkPoolJobIsAwaited(s storageSite) {
-	s.mustRun(1, `truncate -s 1M app-slow.raw app2.qcow2; virsh pool-refresh images; rm app-slow.raw app2.qcow2; mkfifo app-slow.raw
+	s.mustRun(1, `truncate -s 1T app-slow.raw; touch app2.qcow2; virsh pool-refresh images; rm app2.qcow2
 		virsh vol-clone app-slow.raw app-clone.raw images >/dev/null 2>&1 &
 		await 'ls app-clone.raw'`)
 	s.mustRefuse(1, "virsh pool-refresh images", "asynchronous jobs")
-	endJob := sync.OnceFunc(func() { s.mustRun(1, "timeout 10 sh -c ': >app-slow.raw'; rm app-slow.raw") })
+	endJob := sync.OnceFunc(func() { s.mustRun(1, "truncate -s 0 app-slow.raw") })
 	defer endJob()
 	s.mustRun(0, `image app.qcow2 1; define app; move app h1
-		image app2.qcow2 2; define app2; headroom migrate app2 h1 --with-disks --offline; sleep 2; virsh domstate app2`)
+		image app2.qcow2 2; define app2; migrate app2 h1; sleep 2; virsh domstate app2`)
 	endJob()
 	s.mustRun(1, "await 'holds app2 2'")
 }

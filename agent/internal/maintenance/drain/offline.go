@@ -68,7 +68,10 @@ func (s *Drainer) DescribeGuests(state *api.Drain, h *planner.Host) {
 	}
 	state.OfflineGuests = len(h.Drain.Guests)
 	state.Others = s.describeUnmoved(h.Drain.Guests)
-	if order.Offline && state.Others != nil { // the platform lists them, even if the drain cannot move them
+	if order.Offline && state.Others != nil && len(state.Others.ShutOff) > 0 { // the platform lists them, even if the drain cannot move them
+		if state.VMs+state.OfflineGuests == 0 {
+			state.Note = state.Others.ShutOff[0].Name + " is still defined here"
+		}
 		state.OfflineGuests += len(state.Others.ShutOff)
 	}
 	f := s.following.Load()
