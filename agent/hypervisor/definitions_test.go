@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"headroom/agent/platform"
 )
 
 // judgeDomain returns a VM as its source sees it, before it looks at its host.
@@ -145,11 +147,21 @@ func TestTrustNeedsOnlyTheTunnel(t *testing.T) {
 	}
 }
 
+func TestPendingResizeIsClaimed(t *testing.T) {
+	live := vmParts{}.String()
+	for old, changed := range map[string]string{"1048576": "2097152", "<vcpu>1": "<vcpu>2"} {
+		d, err := judgeBoth(live, strings.Replace(live, old, changed, 1))
+		if _, isClaimed := findClaim(&d.Hardware, platform.ClaimResize); err != nil || !d.Migratable || !isClaimed {
+			t.Errorf("%s: %q, %v, claims %v", changed, d.MigrationBlocker, err, d.Hardware.Claims)
+		}
+	}
+}
+
 func TestSavedDefinitionMustFitTheLease(t *testing.T) {
 	live := vmParts{devices: "<disk type='file' device='cdrom'><target dev='hdc'/></disk>"}.String()
 	for old, changed := range map[string]string{
-		"1048576": "2097152", "<vcpu>1": "<vcpu>2", "<target dev='hdc'/>": "<source file='/iso/a.iso'/><target dev='hdc'/>",
-		"<devices>": "<devices><interface type='bridge'><source bridge='br1'/></interface>",
+		"<target dev='hdc'/>": "<source file='/iso/a.iso'/><target dev='hdc'/>",
+		"<devices>":           "<devices><interface type='bridge'><source bridge='br1'/></interface>",
 	} {
 		saved := strings.Replace(live, old, changed, 1)
 		if d, err := judgeBoth(live, saved); err != nil || !strings.Contains(d.MigrationBlocker, "its saved definition has") {

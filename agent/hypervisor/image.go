@@ -48,7 +48,7 @@ func (d *Libvirt) describeCopy(ctx context.Context, dom *Domain, l *layer) error
 		return errors.New("this hypervisor copies no disks")
 	case l.err != nil:
 		return l.err
-	case l.openErr != nil:
+	case l.openErr != nil && !l.isMedium(): // no overlay depends on the content of a CD
 		return l.openErr
 	case l.ReadOnly && !d.sendsFiles():
 		return errors.New("libvirt.migrate_uri is set")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"text/tabwriter"
 	"time"
 
@@ -156,8 +157,8 @@ func (c *drainCmd) waitUntilEmpty(ctx context.Context) (api.Drain, error) {
 		if !d.Draining && d.EmptyBy == nil {
 			return false, fmt.Errorf("%w: the drain was cancelled with `headroom undrain`", api.ErrConflict)
 		}
-		if line := drainLine(d, c.findTarget()); line != last && !d.Done() {
-			fmt.Fprintln(c.errOut, words.Printable(line))
+		if line := drainLine(withoutCountdown(d), c.findTarget()); line != last && !d.Done() {
+			fmt.Fprintln(c.errOut, words.Printable(drainLine(d, c.findTarget())))
 			if last == "" {
 				for _, guest := range describeOtherGuests(d.Others) {
 					fmt.Fprintln(c.errOut, words.Printable(guest))
@@ -171,6 +172,15 @@ func (c *drainCmd) waitUntilEmpty(ctx context.Context) (api.Drain, error) {
 		err = fmt.Errorf("%w: the host is not empty after %s: %s", api.ErrConflict, c.timeout, drainLine(d, c.findTarget()))
 	}
 	return d, err
+}
+
+// countdownPattern matches a duration such as 4m30s or 12 s.
+var countdownPattern = regexp.MustCompile(`\b(\d+h)?(\d+m)?[\d.]+ ?s\b`)
+
+// withoutCountdown keeps a note that only counts down from being printed every second.
+func withoutCountdown(d api.Drain) api.Drain {
+	d.Note = countdownPattern.ReplaceAllString(d.Note, "")
+	return d
 }
 
 // poll calls fn until it is done or fails, or until ctx ends.

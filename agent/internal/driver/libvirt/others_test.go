@@ -20,7 +20,8 @@ func TestGuestsBesideTheListedVMsAreNamed(t *testing.T) {
 	for _, g := range others {
 		got = append(got, fmt.Sprint(g.Name, ": ", g.Kind))
 	}
-	if strings.Join(got, ", ") != "hidden: unseen, a: container, bob's files: shut off" || others[2].Advice != `headroom migrate --offline 'bob'\''s files'` {
+	const want = "hidden: unseen, a: container, bob's files: shut off, left: shut off"
+	if strings.Join(got, ", ") != want || others[2].Advice != `headroom migrate --offline 'bob'\''s files'` {
 		t.Errorf("%q", others)
 	}
 }
