@@ -1,0 +1,98 @@
+package cleanup
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"headroom/internal/meshtest"
+)
+
+// newSite returns three hosts. The first has the VM.
+func newSite(t *testing.T) (a, b, c *mockHost) {
+	network := &meshtest.Network{}
+	a = newMockHost(t, network, "a")
+	a.createFile(basePath, "")
+	a.createFile(diskPath, basePath)
+	a.hasVM = true
+	return a, newMockHost(t, network, "b"), newMockHost(t, network, "c")
+}
+
+func TestImageIsKeptWithoutEvidence(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(a, b, c *mockHost)
+		reason string
+	}{
+		"modified":         {func(a, _, _ *mockHost) { a.files[diskPath].ModifiedAt = time.Now() }, "modified"},
+		"unused overlay":   {func(a, _, _ *mockHost) { a.createFile("/pool/test", diskPath) }, "/pool/test is based on it"},
+		"copy truncated":   {func(_, b, _ *mockHost) { b.files[diskPath].size = 1 }, "last copy"},
+		"base lost":        {func(_, b, _ *mockHost) { delete(b.files, basePath) }, "not intact on b"},
+		"base replaced":    {func(_, b, _ *mockHost) { b.createFile(basePath, "") }, "has changed"},
+		"base overwritten": {func(_, b, _ *mockHost) { b.files[basePath].ModifiedAt = time.Now() }, "has changed"},
+		"third host down":  {func(_, _, c *mockHost) { c.node.Fail() }, "c may need it"},
+		"third host old":   {func(_, _, c *mockHost) { c.node.RemoveHandler(methodImageUse) }, "too old"},
+		"replaced, then migrated": {func(_, b, c *mockHost) {
+			b.createFile(diskPath, basePath)
+			b.migrateTo(c, false)
+		}, "last copy"},
+		"only another stale copy": {func(_, b, c *mockHost) {
+			b.migrateTo(c, false)
+			b.hasVM, c.hasVM = true, false
+		}, "last copy"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a, b, c := newSite(t)
+			a.migrateTo(b, false)
+			test.change(a, b, c)
+			err := a.DeleteImage(t.Context(), diskPath, false)
+			if err == nil || a.files[diskPath] == nil || !strings.Contains(a.ListImages()[0].KeptBecause, test.reason) {
+				t.Fatalf("error %v, want the file and %q", err, test.reason)
+			}
+			if err := a.DeleteImage(t.Context(), diskPath, true); err != nil || a.files[diskPath] != nil {
+				t.Errorf("the override has not deleted it: %v", err)
+			}
+		})
+	}
+}
+
+func TestForceKeepsAnotherFileAtThePath(t *testing.T) {
+	a, b, _ := newSite(t)
+	a.migrateTo(b, false)
+	a.createFile(diskPath, "")
+	if err := a.DeleteImage(t.Context(), diskPath, true); err == nil || a.files[diskPath] == nil || len(a.ListImages()) > 0 {
+		t.Errorf("error %v, files %v, listed %v", err, a.files, a.ListImages())
+	}
+}
+
+func TestRequestedDeletionWaitsAndSurvivesRestart(t *testing.T) {
+	a, b, c := newSite(t)
+	a.migrateTo(b, false)
+	b.migrateTo(c, true)
+	if a.deleteRequested(t.Context(), true) {
+		t.Error("an image was deleted without a request")
+	}
+	c.node.SetCutOff(true)
+	if b.deleteRequested(t.Context(), true) {
+		t.Error("an image was deleted while its successor was unreachable")
+	}
+	c.node.SetCutOff(false)
+	b.restartAgent()
+	c.restartAgent()
+	b.deleteRequested(t.Context(), false)
+	if len(b.files) > 0 || len(b.ledger.Load()) > 0 {
+		t.Errorf("left: %+v", b.ListImages())
+	}
+}
+
+func TestOriginalBaseIsNeverDeleted(t *testing.T) {
+	a, b, _ := newSite(t)
+	for range 2 {
+		a.migrateTo(b, true)
+		a.deleteRequested(t.Context(), true)
+		if a.files[basePath] == nil || a.files[diskPath] != nil {
+			t.Fatalf("the home has %v", a.files)
+		}
+		b.migrateTo(a, true)
+		b.deleteRequested(t.Context(), true)
+	}
+}

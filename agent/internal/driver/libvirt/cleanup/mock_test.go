@@ -1,0 +1,158 @@
+package cleanup
+
+import (
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"os"
+	"testing"
+	"time"
+
+	"headroom/agent/history/historytest"
+	"headroom/agent/hypervisor"
+	"headroom/agent/images"
+	"headroom/agent/internal/cluster/hostcall"
+	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/platform"
+	"headroom/internal/meshtest"
+	"headroom/planner"
+)
+
+const (
+	diskPath = "/pool/web.qcow2"
+	basePath = "/pool/base.qcow2"
+)
+
+type mockFile struct {
+	version
+	backing string
+	size    int64
+}
+
+// mockHost is the storage and the Keeper of a host that can have one VM: an overlay on a base image.
+type mockHost struct {
+	*Service
+	t       *testing.T
+	node    *meshtest.Node
+	journal historytest.Journal
+	files   map[string]*mockFile
+	hasVM   bool
+	left    []images.Record
+}
+
+func newMockHost(t *testing.T, network *meshtest.Network, name string) *mockHost {
+	h := &mockHost{t: t, node: network.Add(name), files: map[string]*mockFile{}}
+	h.node.Join()
+	h.restartAgent()
+	return h
+}
+
+func (h *mockHost) must(err error) {
+	h.t.Helper()
+	if err != nil {
+		h.t.Fatal(err)
+	}
+}
+
+func (h *mockHost) restartAgent() {
+	inventory, err := hosts.Open(hosts.Options{Self: planner.HostID(h.node.Self()), Name: string(h.node.Self()), Mesh: h.node, Journal: &h.journal,
+		WasRevoked: func(planner.HostID) bool { return false }})
+	h.must(err)
+	h.Service, err = Open(Options{
+		Storage: h, Keeper: h, Journal: &h.journal, Mesh: h.node, Hosts: inventory, Logger: slog.New(slog.DiscardHandler),
+		HostName:    func(id planner.HostID) string { return string(id) },
+		Settle:      func(context.Context) error { return nil },
+		IsSending:   func() bool { return false },
+		NoteDeleted: func(string) {},
+	})
+	h.must(err)
+	hostcall.Handle(h.node, methodImageUse, h.answerPeer)
+}
+
+func (h *mockHost) createFile(path, backing string) {
+	h.files[path] = &mockFile{version: version{Identity: rand.Text(), ModifiedAt: time.Unix(1, 0)}, backing: backing, size: 100}
+}
+
+// migrateTo does what the driver and the transfer do.
+func (h *mockHost) migrateTo(to *mockHost, deletesSource bool) {
+	dom := platform.Domain{ID: "web", Name: "web", Disks: []platform.Disk{
+		{File: &platform.DiskFile{Path: basePath, Length: 100}},
+		{File: &platform.DiskFile{Path: diskPath, Backing: basePath, Length: 100}, Image: &platform.Image{}},
+	}}
+	h.must(h.NoteDeparture(h.t.Context(), &dom, planner.HostID(to.node.Self()), deletesSource))
+	for _, disk := range dom.Disks {
+		isNew := to.files[disk.File.Path] == nil
+		if isNew {
+			to.createFile(disk.File.Path, disk.File.Backing)
+		}
+		h.must(to.NoteReceived(h.t.Context(), disk, h.FindLineage(disk.File.Path), isNew))
+	}
+	h.hasVM, to.hasVM = false, true
+	stale := images.Image{Path: diskPath, Identity: h.files[diskPath].Identity, Size: 100}
+	h.left = []images.Record{{State: images.Left, VM: "web", Name: "web", Lease: "l", Images: []images.Image{stale}}}
+}
+
+func (h *mockHost) findFile(path string) (mockFile, error) {
+	if f := h.files[path]; f != nil {
+		return *f, nil
+	}
+	return mockFile{}, os.ErrNotExist
+}
+
+func (h *mockHost) IdentifyImage(_ context.Context, path string) (string, error) {
+	f, err := h.findFile(path)
+	return f.Identity, err
+}
+
+func (h *mockHost) ReadModTime(_ context.Context, path string) (time.Time, error) {
+	f, err := h.findFile(path)
+	return f.ModifiedAt, err
+}
+
+func (h *mockHost) MeasureFile(_ context.Context, path string) (hypervisor.FileSizes, error) {
+	f, err := h.findFile(path)
+	return hypervisor.FileSizes{Length: f.size}, err
+}
+
+func (h *mockHost) InspectFiles(context.Context, string) (files []hypervisor.DomainFile, err error) {
+	if !h.hasVM {
+		return nil, hypervisor.ErrNoSuchDomain
+	}
+	for _, path := range []string{diskPath, basePath} {
+		f, err := h.findFile(path)
+		files = append(files, hypervisor.DomainFile{Path: path, Backing: f.backing, Size: f.size, Err: err})
+	}
+	return files, nil
+}
+
+func (h *mockHost) FindOverlays(_ context.Context, base string) (paths []string, err error) {
+	for path, f := range h.files {
+		if f.backing == base {
+			paths = append(paths, path)
+		}
+	}
+	return paths, nil
+}
+
+func (h *mockHost) FindImageUsers(context.Context, string) ([]hypervisor.ImageUser, error) {
+	if h.hasVM {
+		return []hypervisor.ImageUser{{VMName: "web"}}, nil
+	}
+	return nil, nil
+}
+
+func (h *mockHost) FindExportUsers(context.Context, string, int64, []string) ([]hypervisor.ImageUser, error) {
+	return nil, nil
+}
+
+func (h *mockHost) List() []images.Record { return h.left }
+
+func (h *mockHost) Discard(_ context.Context, image images.Image) error {
+	if f, _ := h.findFile(image.Path); f.Identity == image.Identity {
+		delete(h.files, image.Path)
+	}
+	if image.Path == diskPath {
+		h.left = nil
+	}
+	return nil
+}
