@@ -91,11 +91,23 @@ func (all *definitions) compareSaved(dom *Domain) {
 		return
 	}
 	if err := lease.withAnySize().checkDomain(all.saved); err != nil {
-		dom.Block(fmt.Sprintf("its saved definition %v, unlike the running VM: "+
-			"undo that change (virsh edit), or shut the VM down and start it", err))
+		dom.Block(fmt.Sprintf("its saved definition %v, unlike the running VM: %s", err, adviseOnSaved(all.saved, &lease)))
 	} else if lease.checkDomain(all.saved) != nil {
 		addClaim(&dom.Hardware, platform.ClaimResize, "", "")
 	}
+}
+
+// adviseOnSaved says how to align the saved definition with the running VM. A restart does not do that for a missing
+// CD with startupPolicy='optional'.
+func adviseOnSaved(saved *Domain, lease *Arrival) string {
+	const general = "undo that change (virsh edit), or shut the VM down and start it"
+	for _, disk := range saved.Disks {
+		if l := (layer{Disk: disk}); l.isMedium() && disk.Source != "" && !lease.permitsDisk(&disk) {
+			eject := formatEject(&Domain{Name: saved.Name, State: ShutOff}, saved, &l)
+			return "if it is a CD that the VM no longer needs, run `" + eject + "`; otherwise " + general
+		}
+	}
+	return general
 }
 
 // definitionCache keeps the result for each VM until one of its definitions changes. To show them

@@ -60,5 +60,8 @@ func (l *layer) readVirtualSize() (int64, error) {
 		return f.Length, nil
 	}
 	header, err := f.ReadQcow2()
-	return header.Size, err
+	if err != nil {
+		return 0, err
+	}
+	return header.Size, header.CheckNotTruncated(f)
 }

@@ -153,3 +153,27 @@ func TestOpenImageIsNotCopiedOffline(t *testing.T) {
 		t.Errorf("after the writer has ended: %v", err)
 	}
 }
+
+func TestSynchronousMirrorNeedsSafeVersions(t *testing.T) {
+	for qemu, want := range map[uint32]bool{0: false, 7_001_000: false, 7_002_000: true, 10_000_002: true, 10_001_004: false, 10_002_002: true} {
+		if isSynchronousMirrorSafe(9_000_000, qemu) != want || isSynchronousMirrorSafe(7_010_000, qemu) {
+			t.Errorf("QEMU %d: want %t, and false with libvirt 7.10", qemu, want)
+		}
+	}
+}
+
+func TestTruncatedImageIsDamaged(t *testing.T) {
+	for script, isDamaged := range map[string]bool{
+		"true": false, "truncate -s 200K disk": true, "truncate -s -64K disk": true,
+		"qemu-img convert -c -O qcow2 disk new; mv new disk":         false,
+		"qemu-img create -f qcow2 -o preallocation=metadata disk 1G": false,
+		"qemu-img create -f qcow2 disk 1G":                           false,
+	} {
+		dir := t.TempDir()
+		runScript(t, dir, "qemu-img create -f qcow2 disk 1G; qemu-io -c 'write 0 1M' disk; "+script)
+		l := layer{Disk: Disk{Format: FormatQcow2}, path: filepath.Join(dir, "disk")}
+		if _, err := l.readVirtualSize(); (err != nil) != isDamaged {
+			t.Errorf("after %s: %v", script, err)
+		}
+	}
+}

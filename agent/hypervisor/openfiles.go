@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -75,5 +76,13 @@ func formatBlockCopy(dom *Domain, l *layer) string {
 		dir = "/var/lib/libvirt/images"
 	}
 	image := filepath.Join(dir, dom.Name+"-"+l.Target+".qcow2")
+	for n := 2; fileExists(image); n++ {
+		image = filepath.Join(dir, fmt.Sprintf("%s-%s-%d.qcow2", dom.Name, l.Target, n))
+	}
 	return fmt.Sprintf("virsh blockcopy %s %s %s --format qcow2 --pivot --transient-job", shell.Quote(dom.Name), l.Target, shell.Quote(image))
+}
+
+func fileExists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
 }

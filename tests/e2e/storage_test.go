@@ -23,7 +23,7 @@ func TestDiskIsWhatQEMUHasOpen(t *testing.T) {
 	for name, script := range map[string]string{
 		"repointed base": "ln -s app-v1.qcow2 app-latest.qcow2" + boot + "ln -sfn app-v2.qcow2 app-latest.qcow2",
 		"renamed base":   "mv app-v1.qcow2 app-latest.qcow2" + boot + "mv app-latest.qcow2 app-old.qcow2; mv app-v2.qcow2 app-latest.qcow2",
-		"restored disk":  startPlainVM + "mv app.qcow2 app-old.qcow2; mv app-v2.qcow2 app.qcow2",
+		"restored disk":  startPlainVM + "mv app.qcow2 app-old.qcow2; mv app-v2.qcow2 app.qcow2; image app-vda.qcow2 3",
 	} {
 		site.runCase(name, func(s storageSite) {
 			s.mustRun(0, images+script)
@@ -106,6 +106,16 @@ func TestOrdinaryVMsMigrate(t *testing.T) {
 		if got := s.mustRun(1, describe); got != want {
 			s.t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
+	})
+	site.runCase("disk of two VMs", func(s storageSite) {
+		s.mustRefuse(0, "image app.qcow2 1; define app; define app2 $PWD/app.qcow2; move app h1", "is also a disk of app2")
+		s.mustRun(0, "virsh detach-disk app2 vda --config; await 'move app h1'")
+	})
+	site.runCase("optional CD that is missing", func(s storageSite) {
+		s.mustRun(0, `image app.qcow2 1; define app
+			drive="<disk type='file' device='cdrom'><source file='$PWD/app.iso' startupPolicy='optional'/><target dev='hdc'/></disk>"
+			virsh attach-device app /dev/stdin --config <<<$drive; start app`)
+		s.mustRun(0, s.mustRefuse(0, "move app h1", "another disk hdc")+"; move app h1")
 	})
 	site.runCase("clone in the pool", checkPoolJobIsAwaited)
 	site.runCase("random writer", func(s storageSite) { // the link carries the whole disk in 14 seconds

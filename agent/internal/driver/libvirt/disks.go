@@ -137,6 +137,9 @@ func (d *Driver) beginDeparture(ctx context.Context, e negotiate.StartMigration)
 		return platform.Domain{}, errors.New(d.agent.Cluster.WhyAlone())
 	}
 	dom, err := d.lookupMigratable(ctx, e.VM)
+	if err == nil {
+		err = d.checkSoleWriter(ctx, &dom)
+	}
 	if err == nil && d.cleanup != nil {
 		err = d.cleanup.NoteDeparture(ctx, &dom, e.To, d.deletions.takeRequest(e.VM))
 	}
@@ -150,6 +153,25 @@ func (d *Driver) beginDeparture(ctx context.Context, e negotiate.StartMigration)
 	default:
 		return dom, d.Images.NoteDeparture(ctx, e, dom.Name, disks)
 	}
+}
+
+// checkSoleWriter returns an error if another VM is defined with one of the disks that are copied. Each VM would
+// continue with its own copy.
+func (d *Driver) checkSoleWriter(ctx context.Context, dom *platform.Domain) error {
+	host, ok := d.hv.(fileHost)
+	if !ok {
+		return nil
+	}
+	for _, disk := range dom.CopiedDisks() {
+		users, _ := host.FindImageUsers(ctx, disk.Path()) // another VM's dead storage must not block a drain; a deletion checks again
+		for _, user := range users {
+			if user.Writes && user.VMName != dom.Name {
+				return fmt.Errorf("disk %s (%s) is also a disk of %s: detach it from one of them, or put it on shared storage",
+					disk.Target, disk.Path(), user.VMName)
+			}
+		}
+	}
+	return nil
 }
 
 // lookupMigratable returns a VM as it is now, or why it cannot migrate.

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"strings"
 )
@@ -179,54 +178,6 @@ func Rebase(head []byte, backing Backing) error {
 	clear(cluster)
 	copy(cluster, out)
 	return nil
-}
-
-// maxScannedTables limits the reads of measureExpansion. With the default cluster size they cover 64 GiB of data.
-// Larger images are sampled evenly.
-const maxScannedTables = 128
-
-// measureExpansion returns by how many bytes the image grows when its compressed clusters are unpacked.
-func (q *Qcow2) measureExpansion(r io.ReaderAt) (int64, error) {
-	const offsetMask = 0x00ff_ffff_ffff_fe00
-	l1 := make([]byte, 8*int(q.fields.L1Size))
-	if _, err := r.ReadAt(l1, int64(q.fields.L1Offset)); err != nil {
-		return 0, fmt.Errorf("read its L1 table: %w", err)
-	}
-	var tables []int64
-	for ; len(l1) > 0; l1 = l1[8:] {
-		if offset := binary.BigEndian.Uint64(l1) & offsetMask; offset != 0 {
-			tables = append(tables, int64(offset))
-		}
-	}
-	scanned := min(len(tables), maxScannedTables)
-	table := make([]byte, 1<<q.fields.ClusterBits)
-	var sum int64
-	for i := range scanned {
-		n, err := r.ReadAt(table, tables[i*len(tables)/scanned])
-		if err != nil && !errors.Is(err, io.EOF) { // a running VM may just be adding the table
-			return 0, fmt.Errorf("read an L2 table: %w", err)
-		}
-		sum += q.sumExpansion(table[:n])
-	}
-	return sum / int64(max(1, scanned)) * int64(len(tables)), nil
-}
-
-// sumExpansion is measureExpansion for one L2 table.
-func (q *Qcow2) sumExpansion(table []byte) (sum int64) {
-	const compressedBit = 62
-	entryBytes := 8
-	if q.fields.Incompatible&featureExtendedL2 != 0 {
-		entryBytes = 16
-	}
-	countBits := q.fields.ClusterBits - 8
-	for ; len(table) >= entryBytes; table = table[entryBytes:] {
-		entry := binary.BigEndian.Uint64(table)
-		if entry>>compressedBit&1 != 0 {
-			sectors := int64(entry >> (compressedBit - countBits) & (1<<countBits - 1))
-			sum += max(0, int64(1)<<q.fields.ClusterBits-sectors*sectorBytes)
-		}
-	}
-	return sum
 }
 
 // ResolveBacking returns the backing file of the image at a path, with an absolute path.

@@ -155,6 +155,8 @@ func describeUnusual(v *api.Overview, state api.HostState) (notes []Note) {
 	switch {
 	case v.ForSleep:
 		add("going to sleep", "")
+	case state.IsDraining() && v.VMCount == 0 && len(v.OfflineGuests) > 0:
+		add("drained, except for shut-off guests or containers", state.Reason)
 	case state.IsDraining() && v.VMCount == 0:
 		add("drained and empty", state.Reason)
 	case state.Admission != api.AdmissionOpen:

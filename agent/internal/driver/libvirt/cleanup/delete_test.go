@@ -26,6 +26,7 @@ func TestImageIsKeptWithoutEvidence(t *testing.T) {
 		"modified":         {func(a, _, _ *mockHost) { a.files[diskPath].ModifiedAt = time.Now() }, "modified"},
 		"unused overlay":   {func(a, _, _ *mockHost) { a.createFile("/pool/test", diskPath) }, "/pool/test is based on it"},
 		"copy truncated":   {func(_, b, _ *mockHost) { b.files[diskPath].size = 1 }, "last copy"},
+		"copy recreated":   {func(_, b, _ *mockHost) { b.files[diskPath].backing = "" }, "has changed"},
 		"base lost":        {func(_, b, _ *mockHost) { delete(b.files, basePath) }, "not intact on b"},
 		"base replaced":    {func(_, b, _ *mockHost) { b.createFile(basePath, "") }, "has changed"},
 		"base overwritten": {func(_, b, _ *mockHost) { b.files[basePath].ModifiedAt = time.Now() }, "has changed"},

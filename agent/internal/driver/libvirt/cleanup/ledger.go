@@ -226,8 +226,8 @@ func (s *Service) compareWithLedger(ctx context.Context, file *hypervisor.Domain
 		return false, err
 	}
 	backing, err := s.readVersion(ctx, file.Backing)
-	if err == nil && file.Backing != "" && !e.Backing.matches(backing) {
-		err = fmt.Errorf("disk %s: its backing file %s has changed", file.Target, file.Backing)
+	if err == nil && !e.Backing.matches(backing) {
+		err = fmt.Errorf("disk %s: the backing file of %s has changed", file.Target, file.Path)
 	}
 	return true, err
 }
