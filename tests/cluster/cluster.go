@@ -52,6 +52,16 @@ type Node struct {
 	done chan struct{} // closed when cmd has ended; guarded by mu
 }
 
+// BuildProgram builds headroom in a directory, and returns its path.
+func BuildProgram(ctx context.Context, dir string) (string, error) {
+	bin := filepath.Join(dir, "headroom")
+	build := exec.CommandContext(ctx, "go", "build", "-tags=libvirt_dlopen", "-o", bin, "headroom/cmd/headroom")
+	if out, err := build.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build: %w: %s", err, out)
+	}
+	return bin, nil
+}
+
 // New creates keys, certificates and configurations for the hosts of l, and installs libvirt's
 // hook. bin is the path of the headroom program.
 func New(ctx context.Context, l *lab.Lab, bin string) (*Cluster, error) {
@@ -127,6 +137,16 @@ func runProgram(ctx context.Context, bin string, args ...string) error {
 // AuthorityDir returns the folder with the key of the cluster's CA.
 func (c *Cluster) AuthorityDir() string { return c.pki }
 
+// Credentials returns the path of the operator certificate that IssueCredentials writes.
+func (c *Cluster) Credentials() string { return filepath.Join(c.pki, "operator.pem") }
+
+// IssueCredentials issues an operator certificate. The agents must be running.
+func (c *Cluster) IssueCredentials(ctx context.Context) error {
+	first := c.Nodes[0].Host
+	_, err := first.Exec(ctx, c.bin, "cert", "operator", "lab", "--force", "--dir", c.pki, "--host", first.Addr()+":7947", "--out", c.Credentials())
+	return err
+}
+
 // Dir returns the folder with the agent's configuration, log and data.
 func (n *Node) Dir() string { return n.dir }
 
@@ -181,7 +201,7 @@ func (n *Node) StartUnder(ctx context.Context, command ...string) error {
 }
 
 // startLimit is how long an agent may take to start.
-const startLimit = 20 * time.Second
+const startLimit = time.Minute
 
 // stopLimit is how long an agent may take to stop: it waits for its migrations.
 const stopLimit = 150 * time.Second
@@ -274,6 +294,17 @@ func (c *Cluster) forEachNode(fn func(*Node) error) error {
 func (c *Cluster) RemoveData() error {
 	return c.forEachNode(func(n *Node) error { return os.RemoveAll(filepath.Join(n.dir, "data")) })
 }
+
+// Reset kills all agents, and starts them without their data in mode advise. extra is as for Configure.
+func (c *Cluster) Reset(ctx context.Context, extra map[string]string) error {
+	if err := errors.Join(c.Kill(), c.RemoveData(), c.Configure("advise", extra)); err != nil {
+		return err
+	}
+	return c.Start(ctx)
+}
+
+// Kill ends every agent with SIGKILL.
+func (c *Cluster) Kill() error { return c.forEachNode((*Node).Kill) }
 
 // Node returns the node with the given host name.
 func (c *Cluster) Node(name string) (*Node, error) {

@@ -58,6 +58,21 @@ func (n *Node) defaultSettings(mode, join string) map[string]string {
 	}
 }
 
+// StorageSettings returns settings for Configure, for tests of disks rather than load. They restore the program's
+// defaults, shorten the waits after the start of an agent or a VM, and tolerate slow answers on a busy machine.
+func StorageSettings() map[string]string {
+	return map[string]string{
+		"sampling.block_io": "", "sampling.wait_tail": "", "forecast.step": "", "forecast.horizon": "",
+		"planner.round": "", "planner.high": "", "planner.move_price": "", "planner.contention_probability": "",
+		"planner.refusal_backoff": "", "planner.max_digest_age": "", "planner.bandwidth_bytes_per_s": "",
+		"planner.blackout_base": "", "planner.migration_cores": "", "planner.reserve_memory_mib": "", "slots.classes": "",
+
+		"forecast.warmup": "5", "forecast.boot_time": `"0s"`, "mesh.stable_after": `"1s"`,
+
+		"libvirt.timeout": `"30s"`, "planner.max_rtt": `"0s"`,
+	}
+}
+
 // cgroupPath returns the path of a cgroup relative to the root of its hierarchy.
 func cgroupPath(folder string) string {
 	if i := strings.Index(folder, "/headroom-lab/"); i >= 0 {

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -53,9 +51,9 @@ func startCluster(ctx context.Context) (down func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	bin := filepath.Join(dir, "headroom")
-	if out, err := exec.CommandContext(ctx, "go", "build", "-tags=libvirt_dlopen", "-o", bin, "headroom/cmd/headroom").CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("build: %w: %s", err, out)
+	bin, err := cluster.BuildProgram(ctx, dir)
+	if err != nil {
+		return nil, err
 	}
 	name := fmt.Sprintf("e2e%d", os.Getpid())
 	l, err := lab.Up(ctx, lab.Options{Name: name, Hosts: 3, Quota: quota})

@@ -1,0 +1,86 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+const moveAnything = " --with-disks --offline"
+
+// migrate expects an undisturbed migration without an obstacle to succeed. Any other may fail.
+func (p *play) migrate(ctx context.Context, v *vm, step Step) error {
+	from := v.host()
+	to := p.hosts[(from.index+step.hops)%hostCount]
+	command := fmt.Sprintf("headroom migrate %s %s%s%s", v.name, to, moveAnything, step.deletionFlag())
+	if step.fault != noFault {
+		return p.migrateWithFault(ctx, v, to, command, step)
+	}
+	_, err := p.requestMigration(ctx, v, command+" --wait")
+	return err
+}
+
+// requestMigration repeats a refused command if the VM must migrate: the agents need some seconds to notice changes.
+func (p *play) requestMigration(ctx context.Context, v *vm, command string) (isAccepted bool, err error) {
+	var lastRefusal error
+	err = retry(ctx, commandInterval, func() error {
+		refusal := v.host().run(ctx, "%s", command)
+		if isAccepted = refusal == nil || v.hasLeft(); refusal != nil {
+			lastRefusal = refusal
+		}
+		if isAccepted || !v.mustMigrate() && !isTemporary(refusal) {
+			return nil
+		}
+		return refusal
+	})
+	p.noteRefusal(lastRefusal)
+	return isAccepted, noProgress.wrap(err)
+}
+
+// isTemporary recognises the refusals that would keep a VM with an obstacle from reaching the storage checks.
+func isTemporary(refusal error) bool {
+	return strings.Contains(refusal.Error(), "would have a load") || strings.Contains(refusal.Error(), "since the other hosts were asked")
+}
+
+// hasLeft reports whether the VM's last known host has lost its definition.
+func (v *vm) hasLeft() bool {
+	_, err := v.host().findFile(definitionPath(v.name))
+	return err != nil
+}
+
+// drain empties a host as far as possible, and lets it accept VMs again.
+func (p *play) drain(ctx context.Context, h *host, step Step) error {
+	hasObstacle := slices.ContainsFunc(p.listVMsOn(h), func(v *vm) bool { return !v.mustMigrate() })
+	timeout := patience
+	if hasObstacle {
+		timeout = patience / 15
+	}
+	p.drained = h
+	err := h.run(ctx, "headroom drain%s%s --wait --timeout %s", moveAnything, step.deletionFlag(), timeout)
+	left, listErr := h.listDomains(ctx)
+	if err := errors.Join(listErr, h.run(ctx, "headroom undrain")); err != nil {
+		return err
+	}
+	switch {
+	case len(left) > 0 && err == nil:
+		return fmt.Errorf("%w: %s has %v", notEmpty, h, left)
+	case len(left) > 0 && !hasObstacle:
+		return noProgress.wrap(err)
+	}
+	p.noteRefusal(err)
+	return nil
+}
+
+func (p *play) returnVMs(ctx context.Context, step Step) error {
+	if p.drained == nil {
+		return errInapplicable
+	}
+	if err := retry(ctx, commandInterval, func() error { return p.cluster.IssueCredentials(ctx) }); err != nil {
+		return err
+	}
+	p.noteRefusal(p.drained.run(ctx, "as_operator undrain --return%s", step.deletionFlag()))
+	p.drained = nil
+	return nil
+}
