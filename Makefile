@@ -144,9 +144,10 @@ bench-tunnel: deps build ## measure migrations through the agents' connection, j
 bench-harm: deps build ## move VMs in situations of real sites, and count what goes wrong (ARGS='-match CD' for some)
 	@$(GO) run ./tests/bench/harm -bin $(BIN) -doc docs/benchmarks/harm.md $(ARGS)
 
+# Runs with ARGS='-out bin/drain.jsonl -only PARTS' add up until all is played.
 bench-drain: build ## migrate the VMs that common tools create, and time drains; writes docs/benchmarks/drain.md (ARGS='-only shapes -match kcli' for some)
 	@.ci/deps bench-drain
-	@$(GO) run ./tests/bench/drain -bin $(BIN) $(if $(ARGS),$(ARGS),-doc docs/benchmarks/drain.md)
+	@$(GO) run ./tests/bench/drain -bin $(BIN) -doc docs/benchmarks/drain.md $(ARGS)
 
 # The part in the lab needs root and libvirt. An empty MESH_LAB leaves it out.
 MESH_LAB ?= $(GO) run ./tests/bench/faults -bin $(BIN) -faults 20 -bare 0 -moves 5 -finish 2 -out bin/faults-short.jsonl

@@ -15,6 +15,7 @@ func followAdvice(h host, pattern string, arguments ...string) step {
 			return err
 		}
 		p.addNote("`%s`", command)
+		p.outcome.NeededAdvice = true
 		return runOn(h, command+" "+strings.Join(arguments, " "))(ctx, p)
 	}
 }
@@ -25,7 +26,7 @@ func inBackticks(start string) string { return "`(" + start + "[^`]*)`" }
 // awaitOutput repeats a command that changes nothing until it prints a text. Agents notice changes within seconds.
 func awaitOutput(command, pattern string) step {
 	return func(ctx context.Context, p *play) error {
-		return p.retryInTurns(ctx, func() error {
+		return outlastCaches(ctx, func() error {
 			p.printed, _ = p.output(ctx, source, command) // its exit code reports obstacles
 			_, err := p.findPrinted(pattern)
 			return err
@@ -37,7 +38,7 @@ func awaitOutput(command, pattern string) step {
 func repeatUntilAccepted(command string) step {
 	return func(ctx context.Context, p *play) error {
 		tries := 0
-		err := p.retryInTurns(ctx, func() error {
+		err := outlastCaches(ctx, func() error {
 			tries++
 			return runOn(source, command)(ctx, p)
 		})
@@ -52,17 +53,15 @@ func repeatUntilAccepted(command string) step {
 	}
 }
 
-// retryInTurns calls try until it succeeds or the agents' caches have expired. Other cases use the agents in between.
-func (p *play) retryInTurns(ctx context.Context, try func() error) error {
-	const cacheLimit = 45 * time.Second
+// outlastCaches calls try until it succeeds or the agents' caches have expired.
+func outlastCaches(ctx context.Context, try func() error) error {
+	const cacheLimit = 90 * time.Second
 	for begun := time.Now(); ; {
 		err := try()
 		if err == nil || ctx.Err() != nil || time.Since(begun) > cacheLimit {
 			return err
 		}
-		p.site.agents.Unlock()
 		time.Sleep(time.Second)
-		p.site.agents.Lock()
 	}
 }
 
@@ -93,6 +92,13 @@ var followEjectAdvice = []step{
 	repeatUntilAccepted("headroom migrate $vm h1 --offline --wait"),
 }
 
+// followStartAdvice restores a managed save and migrates the VM live. The guest's records must continue.
+func followStartAdvice(ctx context.Context, p *play) error {
+	return runAll(ctx, p,
+		followAdvice(source, inBackticks("virsh start")), acceptChange,
+		awaitOutput("headroom vms", "$vm"), awaitMeasured(source), repeatUntilAccepted(migrateAll))
+}
+
 // followSnapshotAdvice first deletes a file that only a snapshot needs.
 func followSnapshotAdvice(file string) []step {
 	return []step{
@@ -110,7 +116,8 @@ var adviceCases = []scenario{
 	{name: "advice-tpm", description: "a drain leaves a shut-off VM with UEFI and a TPM",
 		pool: sharedPool, shapes: []shape{windowsOff}, steps: followDrainAdvice},
 	{name: "advice-saved", description: "a drain leaves a VM with a managed save",
-		pool: sharedPool, shapes: []shape{saved}, steps: followDrainAdvice},
+		pool: sharedPool, shapes: []shape{saved},
+		steps: []step{awaitOutput("headroom drain --offline --dry-run", "virsh start"), followStartAdvice}},
 	{name: "advice-off", description: "a drain leaves a shut-off VM with a local disk",
 		pool: localPool, shapes: []shape{shutOff}, steps: followDrainAdvice},
 	{name: "advice-internal", description: "internal snapshot on a local disk", pool: localPool, shapes: []shape{internal},
@@ -135,6 +142,14 @@ var adviceCases = []scenario{
 	{name: "advice-device", description: "block device outside a pool", pool: localPool, shapes: []shape{device},
 		steps: []step{expectRefusal(migrateAll), followAdvice(source, inBackticks("virsh blockcopy")),
 			repeatUntilAccepted(migrateAll)}},
+	{name: "advice-renamed", description: "the base image of a running VM was renamed and replaced", pool: localPool,
+		shapes: []shape{{create: "cp $work/cloud.qcow2 $dir/$vm-base.qcow2; create_overlay $vm-base; create_on_file"}},
+		steps: []step{runOn(source, "mv $dir/$vm-{base,old}.qcow2; qemu-img create -f qcow2 $dir/$vm-base.qcow2 256M"),
+			awaitOutput(migrateAll, "virsh blockcopy"), followAdvice(source, inBackticks("virsh blockcopy")), repeatUntilAccepted(migrateAll)}},
+	{name: "advice-force", description: "`images prune` while the destination's agent is down", pool: localPool, shapes: []shape{overlay},
+		steps: []step{migrate, withoutAgent(destination,
+			expectRefusal("headroom images prune"), followAdvice(source, inBackticks("headroom images delete --force")),
+			runOn(source, "fails ls $dir/$vm.qcow2"))}},
 	{name: "advice-transient", description: "transient VM", pool: localPool,
 		shapes: []shape{{create: overlay.create + "; virsh undefine $vm"}},
 		steps: []step{expectRefusal(migrateAll),
@@ -148,7 +163,7 @@ var adviceCases = []scenario{
 		steps: []step{defineTwin(""), expectRefusal(migrateAll), followAdvice(destination, inBackticks("virsh undefine")),
 			repeatUntilAccepted(migrateAll)}},
 	{name: "advice-stamp", description: "`virsh migrate` after a cancelled migration, while the destination's agent is down",
-		pool: sharedPool, shapes: []shape{{create: overlay.create + "; virsh autostart $vm --disable"}}, isAlone: true,
+		pool: sharedPool, shapes: []shape{{create: overlay.create + "; virsh autostart $vm --disable"}},
 		steps: []step{
 			runOn(source, "limit_link 2mbit; "+startMigration+"; await virsh -c qemu+tcp://h1/system domid $vm"),
 			runOn(source, "headroom migrate $vm --cancel; "+restoreLink), expectOn(source),
@@ -159,13 +174,12 @@ var adviceCases = []scenario{
 		steps: []step{awaitOutput("headroom vms --json", balloonAdvice), followAdvice(source, balloonAdvice, "$vm"),
 			repeatUntilAccepted(migrateAll)}},
 	{name: "advice-return", description: "`undrain --return` in mode `advise`, for a shut-off VM with a local disk",
-		pool: localPool, shapes: []shape{saved}, isAlone: true,
+		pool: localPool, shapes: []shape{shutOff},
 		steps: []step{runOn(source, drainAll), runOn(source, "headroom undrain --return || true"),
 			followAdvice(destination, "headroom migrate [^`\n]*$vm[^`\n]*"), expectOn(source)}},
 	{name: "advice-start", description: "managed save while `libvirt.migrate_uri` is set", pool: sharedPool, shapes: []shape{saved},
-		isAlone: true, settings: settings{"libvirt.migrate_uri": `"qemu+tcp://{host}/system"`},
-		steps: []step{expectRefusal(migrateAll), followAdvice(source, inBackticks("virsh start")), acceptChange,
-			awaitOutput("headroom vms", "$vm"), awaitMeasured(source), repeatUntilAccepted(migrateAll)}},
+		settings: settings{"libvirt.migrate_uri": `"qemu+tcp://{host}/system"`},
+		steps:    []step{expectRefusal(migrateAll), followStartAdvice}},
 }
 
 // shutDown keeps the output of the step before it.

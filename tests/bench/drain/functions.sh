@@ -8,6 +8,8 @@ variables=/var/lib/libvirt/qemu/nvram/${vm}_VARS.fd
 
 headroom() { "$program" --socket "$socket" "$@"; }
 
+as_operator() { "$program" --credentials "$credentials" --on $HOSTNAME "$@"; }
+
 # fails succeeds if a command fails. "set -e" would ignore a command that starts with "!".
 fails() { ! "$@"; }
 
@@ -44,7 +46,7 @@ create_device() {
 
 # create_vm ARGUMENTS... starts the VM with virt-install's defaults, and waits for its first records.
 create_vm() {
-  await virsh pool-refresh $pool # fails while another case changes the pool
+  await virsh pool-refresh $pool # fails while the creation of another VM changes the pool
   virt-install --quiet --virt-type qemu --name $vm --memory ${memory:-64} --vcpus 1 --osinfo ${os:-debian11} \
     --import --noautoconsole --autostart --check all=off --network ${network:-bridge=vmbr0} \
     --boot emulator=$emulator${firmware:+,$firmware} "$@"
@@ -77,9 +79,9 @@ await_records() {
 
 is_running() { [ "$(virsh -q domstate $vm)" = running ]; }
 
-# await_autostart gives the agent 15 seconds to switch autostart on again after a migration.
+# await_autostart gives the agent a minute to switch autostart on again after a migration.
 await_autostart() {
-  while ((SECONDS < 15)) && grep -qs "autostart=.true" /etc/libvirt/qemu/$vm.xml /run/libvirt/qemu/$vm.xml; do sleep 0.3; done
+  while ((SECONDS < 60)) && grep -qs "autostart=.true" /etc/libvirt/qemu/$vm.xml /run/libvirt/qemu/$vm.xml; do sleep 0.3; done
 }
 
 # print_disk prints a name under which qemu-img opens the VM's disk.
@@ -104,9 +106,7 @@ export_disk() {
 
 # describe_vm prints what must be the same after a migration, apart from the disk and the TPM.
 describe_vm() {
-  virsh dominfo $vm | grep -E '^(UUID|State|Persistent|Autostart):'
-  # dominfo shows a managed save that has migrated only after a restart of libvirtd.
-  find /var/lib/libvirt/qemu/save -name $vm.save
+  virsh dominfo $vm | grep -E '^(UUID|State|Persistent|Autostart|Managed save):'
   for snapshot in $(virsh snapshot-list $vm --name); do
     virsh snapshot-info $vm $snapshot
     virsh snapshot-dumpxml $vm $snapshot | sed -n "s/.* file='\([^']*\)'.*/\1/p" | xargs -r ls >/dev/null

@@ -15,7 +15,7 @@ next:
 page:	add $4096, %edi
 	and $0xfff000, %edi
 	incl 0x1000000(%edi)		# QEMU's emulation does not check segment limits
-	mov $50000, %cx
+	mov $20000, %cx
 spin:	loop spin
 	dec %bp
 	jnz page

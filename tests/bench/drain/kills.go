@@ -25,9 +25,9 @@ var moments = []moment{
 		create: "qemu-img create -f qcow2 $dir/$vm-base.qcow2 256M; copy_image; " +
 			"qemu-img rebase -u -F qcow2 -b $dir/$vm-base.qcow2 $dir/$vm.qcow2; create_on_file"}, reachCopy},
 	{"snapshot", "while the lower layer of a snapshot is sent", external, reachCopy},
-	{"offline", "while the files of a VM with a managed save are sent", saved, reachCopy},
+	{"offline", "while the files of a shut-off VM are sent", shutOff, reachCopy},
 	{"switchover", "when the source has undefined a running VM with a snapshot", external, reachHandover},
-	{"saved", "when the source has undefined a VM with a managed save", saved, reachHandover},
+	{"off", "when the source has undefined a shut-off VM with a snapshot", shape{create: external.create + "; virsh destroy $vm"}, reachHandover},
 	{"tpm", "when the source has undefined a shut-off VM with a TPM", windowsOff, reachHandover},
 }
 
@@ -83,7 +83,7 @@ func killAgent(victim host) step {
 
 // finishMigration repeats a migration that was aborted. What that one has left must not be in the way.
 func finishMigration(ctx context.Context, p *play) error {
-	if p.outcome.moved > 0 {
+	if p.outcome.Moved > 0 {
 		p.addNote("the migration completed")
 		return nil
 	}

@@ -2,9 +2,10 @@
 //
 //	make bench-drain
 //	make bench-drain ARGS='-only shapes,kills -match saved -logs /tmp'
+//	make bench-drain ARGS='-out bin/drain.jsonl -only virsh'
 //
 // The cases are in shapes.go, kills.go, advice.go, operations.go and speed.go. play.go plays one, and vm.go has the
-// checks that every VM must pass afterwards.
+// checks that every VM must pass afterwards. histories.go plays the random histories of package storage.
 package main
 
 import (
@@ -14,130 +15,143 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"time"
 
 	"headroom/tests/bench/runner"
 )
 
-// figures is the last line. What was not measured is null.
-type figures struct {
-	ShapesMoved          *int     `json:"shapes_moved"`
-	DataLost             int      `json:"data_lost"`
-	VirshRatio           *float64 `json:"virsh_ratio"`
-	LinkRatio            *float64 `json:"link_ratio"`
-	EstimateErrorPercent *float64 `json:"estimate_error_percent"`
-	Cases                int      `json:"cases"`
-	CasesFailed          int      `json:"cases_failed"`
-}
-
-// labPart is a part of the benchmark that runs in the lab.
+// labPart is a part of the benchmark that consists of scenarios.
 type labPart struct {
 	name, title, summary string
 	scenarios            []scenario
 }
 
 const (
-	shapesPart = "shapes"
-	linkPart   = "link"
+	shapesPart  = "shapes"
+	storagePart = "storage"
+	linkPart    = "link"
 )
 
-type benchmark struct {
-	program, match, logDir string
+var labParts = []labPart{
+	{"virsh", "Drain and virsh", virshSummary, []scenario{newRaceCase()}},
+	{"control", "Cancellation and busy VMs", controlSummary, controlCases},
+	{shapesPart, "Ordinary VMs", shapesSummary, listShapes()},
+	{"advice", "Advice", adviceSummary, adviceCases},
+	{"kills", "Killed agents", killsSummary, listKills()},
+	{"maintenance", "Maintenance and storage", maintenanceSummary, maintenanceCases},
+}
 
-	parts   []labPart
-	race    race
-	figures figures
+type benchmark struct {
+	program, logDir string
+	match           regexp.Regexp
+	sequences       int
+	limit           time.Duration
+
+	begun   time.Time
+	results results
 }
 
 func main() { runner.MainAsTest(runBenchmark) }
 
 func runBenchmark() {
-	var b benchmark
+	b := benchmark{begun: time.Now()}
 	flag.StringVar(&b.program, "bin", "bin/headroom", "the headroom `program`")
-	flag.StringVar(&b.match, "match", "", "play only the cases whose name matches this regular `expression`")
+	flag.TextVar(&b.match, "match", regexp.MustCompile(""), "play only the cases whose name matches this regular `expression`")
 	flag.StringVar(&b.logDir, "logs", "", "keep the agents' logs in this `directory`")
-	b.parts = []labPart{
-		{"virsh", "Drain and virsh", virshSummary, []scenario{b.race.newScenario()}},
-		{"control", "Cancellation and busy VMs", controlSummary, controlCases},
-		{shapesPart, "Ordinary VMs", shapesSummary, listShapes()},
-		{"advice", "Advice", adviceSummary, adviceCases},
-		{"kills", "Killed agents", killsSummary, listKills()},
-		{"maintenance", "Maintenance and storage", maintenanceSummary, maintenanceCases},
-	}
+	flag.StringVar(&b.results.file, "out", "", "add the results to this `file`, and play only the cases that are missing or failed there")
+	flag.DurationVar(&b.limit, "limit", 24*time.Hour, "begin no case after this time")
+	flag.IntVar(&b.sequences, "sequences", 40, "the `number` of random storage histories")
 	var names []string
-	for _, part := range b.parts {
+	for _, part := range labParts {
 		names = append(names, part.name)
 	}
 	runner.Main(runner.Benchmark[figures]{
-		Name: "drain", Title: "Migrations and drains", Summary: pageSummary, Parts: append(names, linkPart), Measure: b.measure,
+		Name: "drain", Title: "Migrations and drains", Summary: pageSummary,
+		Parts: append(names, storagePart, linkPart), KeepsResults: true, Measure: b.measure,
 	})
 }
 
 func (b *benchmark) measure(ctx context.Context, run *runner.Run) (figures, error) {
-	f := &b.figures
-	run.LacksSections = b.match != ""
-	err := b.measureLab(ctx, run)
-	if len(b.race.virsh) > 0 {
-		ratio := b.race.ratio()
-		f.VirshRatio = &ratio
+	names := b.listCaseNames()
+	if !slices.ContainsFunc(names, b.match.MatchString) {
+		return figures{}, fmt.Errorf("-match %s: no such case; docs/benchmarks/drain.md lists them", &b.match)
 	}
-	if b.match == "" {
-		run.MeasurePart(ctx, linkPart, func() error { return measureLinks(run.Page, f) })
+	if err := b.results.load(); err != nil {
+		return figures{}, err
 	}
-	if f.ShapesMoved != nil && f.VirshRatio != nil && f.LinkRatio != nil {
-		run.Page.ShowSection("Figures", "The last line of the output has these as JSON.", f.formatTable())
+	run.Page.AddEarlierRuns(b.results.earlierRuns)
+
+	sites := &sitePool{program: b.program, logDir: b.logDir}
+	for _, part := range labParts {
+		run.MeasurePart(ctx, part.name, func() error { return b.playPart(ctx, sites, part) })
 	}
-	return *f, err
+	stopErr := sites.stop()
+	run.MeasurePart(ctx, storagePart, func() error { return b.playHistories(ctx) })
+	run.MeasurePart(ctx, linkPart, func() error {
+		return b.playIfDue(ctx, linkPart, func() (outcome, error) {
+			links, err := measureLinks()
+			return outcome{Part: linkPart, Links: links}, err
+		})
+	})
+
+	f := sumOutcomes(b.results.outcomes)
+	err := errors.Join(stopErr, b.results.addRun(time.Since(b.begun)), b.results.checkPassed())
+	run.LacksSections = slices.ContainsFunc(names, b.results.isOpen)
+	if run.LacksSections || err != nil {
+		return f, err
+	}
+	b.fillPage(run.Page, &f)
+	return f, f.checkCoverage()
 }
 
-func (b *benchmark) measureLab(ctx context.Context, run *runner.Run) (err error) {
-	match, err := regexp.Compile(b.match)
-	if err != nil {
-		return fmt.Errorf("-match: %w", err)
-	}
-	var chosen []labPart
-	for _, part := range b.parts {
-		part.scenarios = slices.DeleteFunc(slices.Clone(part.scenarios), func(c scenario) bool { return !match.MatchString(c.name) })
-		if run.IsChosen(part.name) && len(part.scenarios) > 0 {
-			chosen = append(chosen, part)
+func (b *benchmark) listCaseNames() []string {
+	names := append(b.listHistoryNames(), linkPart)
+	for _, part := range labParts {
+		for _, c := range part.scenarios {
+			names = append(names, c.name)
 		}
 	}
-	if len(chosen) == 0 && b.match != "" {
-		return fmt.Errorf("-match %s: no such case; docs/benchmarks/drain.md lists them", b.match)
-	}
-	if len(chosen) == 0 {
+	return names
+}
+
+func (b *benchmark) isDue(name string) bool {
+	return b.match.MatchString(name) && b.results.isOpen(name) && time.Since(b.begun) < b.limit
+}
+
+// playIfDue records the outcome of a case, unless it is interrupted. play returns an error if it cannot begin.
+func (b *benchmark) playIfDue(ctx context.Context, name string, play func() (outcome, error)) error {
+	if !b.isDue(name) || ctx.Err() != nil {
 		return nil
 	}
-	var s site
-	defer func() { err = errors.Join(err, s.stop(b.logDir)) }()
-	if err := s.start(ctx, b.program); err != nil {
+	begun := time.Now()
+	played, err := play()
+	if err != nil || ctx.Err() != nil {
 		return err
 	}
-	for _, part := range chosen {
-		run.MeasurePart(ctx, part.name, func() error {
-			if err := s.restartAgents(ctx, nil); err != nil {
-				return err
-			}
-			outcomes := s.playAll(ctx, part.scenarios)
-			run.Page.AddSection(part.title, part.summary, formatOutcomes(outcomes))
-			b.figures.addOutcomes(part.name, outcomes)
-			return nil
-		})
-	}
-	return nil
+	played.Name = name
+	played.Seconds = int(time.Since(begun).Seconds())
+	return b.results.add(played)
 }
 
-func (f *figures) addOutcomes(part string, outcomes []outcome) {
-	moved := 0
-	for _, o := range outcomes {
-		f.Cases++
-		f.DataLost += len(o.losses)
-		if o.failure != nil {
-			f.CasesFailed++
-		} else {
-			moved += o.moved
+// playPart plays the cases that can run concurrently, and then the others one by one.
+func (b *benchmark) playPart(ctx context.Context, sites *sitePool, part labPart) error {
+	errs := make([]error, len(part.scenarios))
+	playOne := func(i int) {
+		errs[i] = b.playIfDue(ctx, part.scenarios[i].name, func() (outcome, error) {
+			played, err := sites.play(ctx, &part.scenarios[i])
+			played.Part = part.name
+			return played, err
+		})
+	}
+	runInLanes(len(part.scenarios), func(i int) {
+		if !part.scenarios[i].isAlone {
+			playOne(i)
+		}
+	})
+	for i, c := range part.scenarios {
+		if c.isAlone {
+			playOne(i)
 		}
 	}
-	if part == shapesPart {
-		f.ShapesMoved = &moved
-	}
+	return errors.Join(errs...)
 }

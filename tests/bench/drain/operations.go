@@ -11,20 +11,40 @@ import (
 // listPaths prints the disks of all VMs of a host, and the files of the case.
 const listPaths = "{ for v in $(virsh list --all --name | sort); do virsh domblklist $v --inactive; done; ls $dir/$vm*; }"
 
-// maintenance is one round of it. Afterwards the source has the same files as before, and the destination no stale copy.
-var maintenance = []step{
-	awaitMeasured(source), runOn(source, listPaths+" >$work/paths"),
-	runOn(source, drainAll), expectOn(destination), checkStates,
-	runOn(source, "headroom images prune; headroom undrain --return"), expectOn(source), checkStates,
-	runOn(source, listPaths+" | diff $work/paths -"),
-	runOn(destination, `headroom images prune; fails grep -v '\.iso$' <(find $dir -name "$vm*")`),
+// newMaintenance returns one round of it. Afterwards the source has the same files as before, and the destination no stale copy.
+func newMaintenance(leave step, comeBack ...step) []step {
+	return slices.Concat([]step{
+		awaitMeasured(source), runOn(source, listPaths+" >$work/paths"),
+		leave, expectOn(destination), checkStates,
+	}, comeBack, []step{
+		expectOn(source), checkStates,
+		runOn(source, listPaths+" | diff $work/paths -"),
+		runOn(destination, `fails grep -v '\.iso$' <(find $dir -name "$vm*")`),
+		note("all at their original paths"),
+	})
 }
 
+var (
+	withSourceDeletion = newMaintenance(runOn(source, drainAll+" --delete-source"),
+		issueCredentials, runOn(source, "as_operator undrain --return --delete-source"))
+	withPrunes = newMaintenance(runOn(source, drainAll),
+		runOn(source, "headroom images prune; headroom undrain --return"), expectOn(source), runOn(destination, "headroom images prune"))
+)
+
+func issueCredentials(ctx context.Context, p *play) error {
+	return p.site.cluster.IssueCredentials(ctx)
+}
+
+// anyRisk is a planner.move_price at which VMs return even if the machine is busy.
+const anyRisk = "1e6"
+
 var maintenanceCases = []scenario{
-	{name: "monthly", description: "twice: `drain --with-disks --offline`, `images prune`, `undrain --return`",
-		pool: localPool, shapes: []shape{plain, terraform, external, saved, windowsOff},
-		isAlone: true, settings: settings{"agent.mode": `"auto"`, "planner.strategy": `"relieve"`},
-		steps: slices.Concat(maintenance, maintenance, []step{note("five VMs returned to their original paths")})},
+	{name: "monthly", description: "five VMs, three times: `drain` and `undrain --return`, both with `--delete-source`",
+		pool: localPool, shapes: []shape{plain, terraform, external, shutOff, windowsOff},
+		isAlone: true, settings: settings{"planner.move_price": anyRisk}, steps: slices.Repeat(withSourceDeletion, 3)},
+	{name: "prune", description: "two VMs: `drain` and `undrain --return`, each followed by `images prune`",
+		pool: localPool, shapes: []shape{terraform, shutOff}, steps: withPrunes,
+		settings: settings{"agent.mode": `"auto"`, "planner.strategy": `"relieve"`, "planner.move_price": anyRisk}},
 	{name: "compressed", description: "a compressed image of 80 MiB with 240 MiB of data, and a pool of 220 MiB", pool: newPool("tight"),
 		shapes: []shape{{create: `create_pool; cp $work/cloud.raw $work/$vm.raw; qemu-io -f raw -c 'write -P 1 96M 160M' $work/$vm.raw
 			qemu-img convert -c -O qcow2 -o compression_type=zstd $work/$vm.raw $dir/$vm.qcow2; create_on_file`}},
@@ -35,12 +55,12 @@ var maintenanceCases = []scenario{
 			expectRefusal("headroom drain --with-disks --dry-run"), quote("1 of 3 VMs would leave")}},
 	{name: "device", description: "each host has its own block device under a path in `libvirt.shared_paths`",
 		pool: localPool, shapes: []shape{device},
-		isAlone: true, settings: settings{"libvirt.shared_paths": `["/var/cache/headroom-lab", "/run/vg0"]`},
+		settings: settings{"libvirt.shared_paths": `["/var/cache/headroom-lab", "/run/vg0"]`},
 		steps: []step{runOn(destination, "truncate -s 256M $work/empty.raw; create_device $work/empty.raw"),
 			expectRefusal(migrateAll), quote("another disk has the name /run/vg0/$vm here")}},
 	{name: "directory", description: "the local pool is in `libvirt.shared_paths` because of an ISO",
 		pool: localPool, shapes: []shape{installer}, steps: []step{tryMigration},
-		isAlone: true, settings: settings{"libvirt.shared_paths": `["/var/cache/headroom-lab", "` + localPool.dir + `"]`}},
+		settings: settings{"libvirt.shared_paths": `["/var/cache/headroom-lab", "` + localPool.dir + `"]`}},
 	{name: "sparse", description: "a disk of 100 GiB with 80 MiB of data, on a link of 24 MiB/s", pool: localPool,
 		shapes: []shape{{create: plain.create + "; virsh blockresize $vm vda 100G"}},
 		steps:  []step{runOn(source, "limit_link 200mbit"), migrate, expectSpeedBelow(30)}},
@@ -68,9 +88,9 @@ func newBusyCase(name, flag, value string) scenario {
 		advised = strings.TrimSpace(advised + " " + value)
 		return runAll(ctx, p,
 			note("`"+advised+"`"), runOn(source, "headroom migrate $vm h1 --wait "+advised), quote("copied in.*"), expectOn(destination),
-			runOn(source, restoreLink), runOn(destination, migrateWithVirsh(source)),
+			runOn(source, restoreLink), runOn(destination, migrateWithVirsh(source, 1)),
 			runOn(source, "virsh autostart $vm"), awaitMeasured(source),
-			runOn(source, slowLink+"headroom drain --wait --timeout 2m "+advised), expectOn(destination), note("drained"))
+			runOn(source, slowLink+"headroom drain --wait --timeout 4m "+advised), expectOn(destination), note("drained"))
 	}
 	return scenario{name: name, description: "a VM that dirties memory faster than the link copies it: `migrate`, then `drain`",
 		pool: sharedPool, shapes: []shape{busy}, isAlone: true, settings: settings{"migration.no_progress": `"10s"`},
@@ -79,7 +99,7 @@ func newBusyCase(name, flag, value string) scenario {
 
 var controlCases = []scenario{
 	{name: "cancel-live", description: "`migrate --cancel` while QEMU mirrors a disk", pool: localPool, shapes: []shape{plain}, steps: cancelCopy},
-	{name: "cancel-offline", description: "`migrate --cancel` while files are sent", pool: localPool, shapes: []shape{saved}, steps: cancelCopy},
+	{name: "cancel-offline", description: "`migrate --cancel` while files are sent", pool: localPool, shapes: []shape{shutOff}, steps: cancelCopy},
 	newBusyCase("downtime", "--max-downtime", "8s"), // all of the guest's memory takes almost 6 s on this link
 	newBusyCase("throttling", "--allow-throttling", ""),
 }

@@ -56,9 +56,8 @@ var networkDisk = shape{name: "network", description: "network disk (NBD, in pla
 func listShapes() []scenario {
 	var list []scenario
 	add := func(storage string, p pool, s shape) {
-		list = append(list, scenario{name: storage + "-" + s.name, description: s.description,
-			pool: p, shapes: []shape{s}, steps: []step{tryMigration},
-			isAlone: s.isWindows}) // emulated UEFI takes a whole core, so a host has no capacity for two
+		name := storage + "-" + s.name
+		list = append(list, scenario{name: name, description: s.description, pool: p, shapes: []shape{s}, steps: chooseSteps(name)})
 	}
 	for _, s := range commonShapes {
 		add("local", localPool, s)
@@ -67,6 +66,17 @@ func listShapes() []scenario {
 	add("local", localPool, device)
 	add("shared", sharedPool, networkDisk)
 	return list
+}
+
+// chooseSteps allows a refusal only for the shapes that have a documented obstacle.
+func chooseSteps(name string) []step {
+	switch name {
+	case "local-saved", "shared-saved":
+		return []step{expectRefusal(migrateAll), note("refused"), checkStates, followStartAdvice}
+	case "local-internal", "local-device", "local-virtiofs", "shared-virtiofs":
+		return []step{tryMigration}
+	}
+	return []step{migrate}
 }
 
 // tryMigration runs one command, once. A refusal is a result, and no failure.

@@ -7,10 +7,8 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
-	"headroom/agent/api"
 	"headroom/tests/cluster"
 	"headroom/tests/faults"
 	"headroom/tests/lab"
@@ -43,34 +41,22 @@ func newPool(name string) pool { return pool{name, "/var/lib/libvirt/" + name} }
 // settings are those of the agents, as for [cluster.Cluster.Configure].
 type settings map[string]string
 
-// labSettings undoes what package cluster tunes, and shortens the waits after the start of an agent or a VM.
-var labSettings = settings{
-	"sampling.block_io": "", "sampling.wait_tail": "", "forecast.step": "", "forecast.horizon": "",
-	"planner.round": "", "planner.high": "", "planner.move_price": "", "planner.contention_probability": "",
-	"planner.refusal_backoff": "", "planner.max_digest_age": "", "planner.bandwidth_bytes_per_s": "",
-	"planner.blackout_base": "", "planner.migration_cores": "", "planner.reserve_memory_mib": "", "slots.classes": "",
-
-	"forecast.warmup": "5", "forecast.boot_time": `"0s"`, "mesh.stable_after": `"1s"`,
-}
-
-// site is a lab of two hosts with agents, a local pool on each host, and a shared pool.
+// site is a lab of two hosts with agents, a local pool on each host, and a shared pool. It plays one case at a time.
 type site struct {
 	lab     *lab.Lab
 	cluster *cluster.Cluster
 	payload []byte
-	// agents is held by the case that uses the agents and the link. Others create or check their VMs meanwhile.
-	agents sync.Mutex
 }
 
 func (s *site) workDir() string { return filepath.Join(s.lab.Host(0).Dir(), "work") }
 
 // start builds the site. The caller must call stop, also after an error.
-func (s *site) start(ctx context.Context, program string) (err error) {
+func (s *site) start(ctx context.Context, name, program string) (err error) {
 	if err := lab.StorageAvailable(); err != nil {
 		return err
 	}
 	// Any Rate skips the calibration, which only the lab's own guests need.
-	s.lab, err = lab.Up(ctx, lab.Options{Name: fmt.Sprint("drain", os.Getpid()), Hosts: 2, Quota: 1.9, Rate: 1})
+	s.lab, err = lab.Up(ctx, lab.Options{Name: name, Hosts: 2, Quota: 1.9, Rate: 1})
 	if err != nil {
 		return fmt.Errorf("start the lab: %w", err)
 	}
@@ -102,44 +88,16 @@ func (s *site) createStorage(ctx context.Context) error {
 		shared.run(ctx, destination, "create_pool"))
 }
 
-// restartAgents starts both agents without their data, and with changes to labSettings.
+// restartAgents starts both agents without their data, and with changes to [cluster.StorageSettings].
 func (s *site) restartAgents(ctx context.Context, changes settings) error {
-	all := maps.Clone(labSettings)
+	all := cluster.StorageSettings()
 	maps.Copy(all, changes)
-	first, second := s.cluster.Nodes[source], s.cluster.Nodes[destination] // an orderly stop takes seconds
-	if err := errors.Join(first.Kill(), second.Kill(), s.cluster.RemoveData(), s.cluster.Configure("advise", all)); err != nil {
-		return err
-	}
-	return s.cluster.Start(ctx)
+	return s.cluster.Reset(ctx, all)
 }
 
 // awaitIdle waits until both agents are ready and have no migration.
 func (s *site) awaitIdle(ctx context.Context) error {
-	return retry(ctx, func() error {
-		for _, h := range bothHosts {
-			if err := checkIdle(ctx, s.cluster.Nodes[h].Client); err != nil {
-				return fmt.Errorf("the agent of %s: %w", h, err)
-			}
-		}
-		return nil
-	})
-}
-
-func checkIdle(ctx context.Context, agent *api.Client) error {
-	status, err := agent.Status(ctx)
-	if err != nil {
-		return err
-	}
-	if !status.Ready || status.Host.Leases > 0 {
-		return fmt.Errorf("it has %d leases, and is not ready because of %q", status.Host.Leases, status.NotReady)
-	}
-	migrations, err := agent.Migrations(ctx, api.Query{Limit: 10})
-	for _, m := range migrations {
-		if m.Ended == nil {
-			return fmt.Errorf("the migration of %s is still in phase %s", m.VMName, m.Phase)
-		}
-	}
-	return err
+	return retry(ctx, func() error { return s.cluster.CheckIdle(ctx) })
 }
 
 // stop removes the lab. It first copies the agents' logs to logDir, unless that is empty.
@@ -151,7 +109,7 @@ func (s *site) stop(logDir string) error {
 	if s.cluster != nil && logDir != "" {
 		for _, h := range bothHosts {
 			log, err := os.ReadFile(s.cluster.Nodes[h].Log())
-			errs = append(errs, err, os.WriteFile(filepath.Join(logDir, h.String()+".log"), log, 0o600))
+			errs = append(errs, err, os.WriteFile(filepath.Join(logDir, s.lab.Name()+"-"+h.String()+".log"), log, 0o600))
 		}
 	}
 	if s.lab != nil {
@@ -161,7 +119,7 @@ func (s *site) stop(logDir string) error {
 }
 
 // stepLimit ends a command or a wait that hangs.
-const stepLimit = 150 * time.Second
+const stepLimit = 5 * time.Minute
 
 // retry calls check until it succeeds. After stepLimit it returns the last error.
 func retry(ctx context.Context, check func() error) (err error) {

@@ -14,33 +14,43 @@ import (
 	"headroom/tests/sites"
 )
 
-// migrateWithVirsh returns a loop that migrates all running VMs of a host, unencrypted.
-func migrateWithVirsh(to host) string {
-	return "for v in $(virsh list --name); do " +
-		"virsh migrate --live --p2p --persistent --undefinesource $v qemu+tcp://" + to.String() + "/system; done"
+// migrateWithVirsh returns a command that migrates all running VMs of a host, unencrypted.
+func migrateWithVirsh(to host, atOnce int) string {
+	const migrateOne = "virsh migrate --live --p2p --persistent --undefinesource"
+	return fmt.Sprintf("virsh list --name | xargs -P %d -I VM %s VM qemu+tcp://%s/system", atOnce, migrateOne, to)
 }
 
 // race has the seconds that each round has taken.
-type race struct{ drain, virsh []float64 }
+type race struct{ Drain, Sequential, Parallel []float64 }
 
-func (r *race) ratio() float64 { return report.MedianOrZero(r.drain) / report.MedianOrZero(r.virsh) }
+func (r *race) compareWith(baseline []float64) *float64 {
+	return new(report.MedianOrZero(r.Drain) / report.MedianOrZero(baseline))
+}
 
-// newScenario returns a case in which a drain empties the source, and virsh brings the VMs back.
-func (r *race) newScenario() scenario {
-	const vms, rounds = 8, 3
+func newRaceCase() scenario {
 	small := shape{create: overlay.create + "; virsh autostart $vm --disable"} // virsh would lose autostart
+	return scenario{name: "eight", description: "eight VMs of 64 MiB on shared storage", isAlone: true,
+		pool: sharedPool, shapes: slices.Repeat([]shape{small}, 8), steps: []step{runRace}}
+}
+
+// runRace alternates between the methods, so that other load on the machine affects them alike.
+func runRace(ctx context.Context, p *play) error {
+	const rounds, atOnce = 3, 4
+	var r race
 	round := []step{
 		awaitMeasured(source),
-		timeStep(&r.drain, runOn(source, "headroom drain --wait --timeout 2m")), expectOn(destination),
+		timeStep(&r.Drain, runOn(source, "headroom drain --wait --timeout 4m")), expectOn(destination),
 		runOn(source, "headroom undrain"), setHookMode("-x"),
-		timeStep(&r.virsh, runOn(destination, migrateWithVirsh(source))), setHookMode("+x"), expectOn(source),
+		timeStep(&r.Sequential, runOn(destination, migrateWithVirsh(source, 1))), expectOn(source),
+		timeStep(&r.Parallel, runOn(source, migrateWithVirsh(destination, atOnce))), expectOn(destination),
+		runOn(destination, migrateWithVirsh(source, atOnce)), setHookMode("+x"), expectOn(source),
 	}
-	summarize := func(_ context.Context, p *play) error {
-		p.addNote("drain %.1f s, virsh %.1f s", r.drain, r.virsh)
-		return nil
+	if err := runAll(ctx, p, slices.Repeat(round, rounds)...); err != nil {
+		return err
 	}
-	return scenario{name: "eight", description: "eight VMs of 64 MiB on shared storage", isAlone: true,
-		pool: sharedPool, shapes: slices.Repeat([]shape{small}, vms), steps: append(slices.Repeat(round, rounds), summarize)}
+	p.addNote("drain %.1f s, sequential virsh %.1f s, parallel virsh %.1f s", r.Drain, r.Sequential, r.Parallel)
+	p.outcome.Race = &r
+	return nil
 }
 
 // setHookMode switches headroom's libvirt hook off or on, so that it does not slow virsh down.
@@ -62,8 +72,14 @@ func timeStep(seconds *[]float64, timed step) step {
 	}
 }
 
-// measureLinks drains a simulated host at three link speeds, and sets the figures of the worst.
-func measureLinks(page *report.Page, f *figures) error {
+// linkSpeeds is the result of the simulated drains.
+type linkSpeeds struct {
+	Table                         string
+	WorstRatio, WorstErrorPercent float64
+}
+
+// measureLinks drains a simulated host at three link speeds.
+func measureLinks() (*linkSpeeds, error) {
 	table := "| Gbit/s | time at link speed (s) | drain (s) | ratio | dry run (s) | its error (%) | most migrations at once |\n| --: | --: | --: " +
 		"| --: | --: | --: | --: |\n"
 	var worstRatio, worstError float64
@@ -73,7 +89,7 @@ func measureLinks(page *report.Page, f *figures) error {
 			sites.Run(t, "auto", func(s *sites.Site) { got = s.MeasureDrain(gbit, 30, 8) })
 		}
 		if !runner.RunTest("drain", drain) {
-			return errors.New("a simulated drain has failed")
+			return nil, errors.New("a simulated drain has failed")
 		}
 		ratio := got.Measured / got.Link
 		errorPercent := 100 * math.Abs(got.Estimated-got.Measured) / got.Measured
@@ -81,7 +97,5 @@ func measureLinks(page *report.Page, f *figures) error {
 		table += fmt.Sprintf("| %.0f | %.0f | %.0f | %.2f | %.0f | %.1f | %d |\n",
 			gbit, got.Link, got.Measured, ratio, got.Estimated, errorPercent, got.MostAtOnce)
 	}
-	f.LinkRatio, f.EstimateErrorPercent = &worstRatio, &worstError
-	page.ShowSection("Drain and link speed", linkSummary, table)
-	return nil
+	return &linkSpeeds{Table: table, WorstRatio: worstRatio, WorstErrorPercent: worstError}, nil
 }

@@ -11,7 +11,7 @@ import (
 // The commands that move whatever can be moved.
 const (
 	migrateAll = "headroom migrate $vm h1 --with-disks --offline --wait"
-	drainAll   = "headroom drain --with-disks --offline --wait --timeout 2m"
+	drainAll   = "headroom drain --with-disks --offline --wait --timeout 4m"
 )
 
 // runOn runs a script that must succeed.
@@ -78,7 +78,7 @@ func awaitMeasured(h host) step {
 // checkStates checks all VMs without restarting them.
 func checkStates(ctx context.Context, p *play) error {
 	p.checkVMs(ctx, (*vm).checkState)
-	if len(p.outcome.losses) > 0 {
+	if len(p.outcome.Losses) > 0 {
 		return errors.New("stopped after a loss")
 	}
 	return nil

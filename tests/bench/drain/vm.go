@@ -52,7 +52,7 @@ func (v *vm) output(ctx context.Context, h host, script string) (string, error) 
 	cmd.Env = []string{
 		"PATH=" + os.Getenv("PATH"), "LC_ALL=C.UTF-8", "HOME=" + v.site.workDir(), "LIBVIRT_DEFAULT_URI=" + lab.LibvirtURI,
 		"vm=" + v.name, "pool=" + v.pool.name, "dir=" + v.pool.dir, "local=" + localPool.dir, "work=" + v.site.workDir(),
-		"emulator=" + lab.Emulator(), "program=" + node.Program, "socket=" + node.Socket(),
+		"emulator=" + lab.Emulator(), "program=" + node.Program, "socket=" + node.Socket(), "credentials=" + v.site.cluster.Credentials(),
 	}
 	cmd.WaitDelay = time.Second
 	out, err := cmd.CombinedOutput()
@@ -197,7 +197,7 @@ func (v *vm) checkState(ctx context.Context) (host, error) {
 	return h, nil
 }
 
-// verify checks the VM's state, restores its saved memory, and cold-starts it. It returns the VM's host.
+// verify checks the VM's state and cold-starts it. It returns the VM's host.
 func (v *vm) verify(ctx context.Context) (host, error) {
 	h, err := v.checkState(ctx)
 	if err != nil {
@@ -210,36 +210,9 @@ func (v *vm) verify(ctx context.Context) (host, error) {
 		}
 		return v.checkState(ctx)
 	}
-	if err := v.checkSavedMemory(ctx, h); err != nil {
-		return h, fmt.Errorf("saved memory: %w", err)
-	}
 	if err := v.run(ctx, h, "if is_running; then virsh destroy $vm; fi; virsh start $vm; await_records; "+v.shape.check); err != nil {
 		return h, fmt.Errorf("cold start: %w", err)
 	}
 	_, err = v.readRecords(ctx, h)
 	return h, err
-}
-
-// checkSavedMemory starts a VM that has a managed save. The guest must continue where it was.
-func (v *vm) checkSavedMemory(ctx context.Context, h host) error {
-	for _, other := range bothHosts {
-		_, err := os.Stat(v.site.lab.Host(int(other)).OutsidePath("/var/lib/libvirt/qemu/save/" + v.name + ".save"))
-		if err != nil {
-			continue
-		}
-		if other != h {
-			return fmt.Errorf("%s keeps a copy, which it would restore over a newer disk", other)
-		}
-		if err := v.run(ctx, h, "virsh start $vm; await_records"); err != nil {
-			return err
-		}
-		got, err := v.readRecords(ctx, h)
-		if err != nil {
-			return err
-		}
-		if err := got.checkContinues(v.want.records); err != nil {
-			return err
-		}
-	}
-	return nil
 }

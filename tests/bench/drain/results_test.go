@@ -1,0 +1,49 @@
+package main
+
+import (
+	"path/filepath"
+	"testing"
+)
+
+func addToFile(t *testing.T, file string, outcomes ...outcome) *results {
+	t.Helper()
+	r := &results{file: file}
+	if err := r.load(); err != nil {
+		t.Fatal(err)
+	}
+	for _, o := range outcomes {
+		if err := r.add(o); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return r
+}
+
+func TestRunsAccumulate(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "drain.jsonl")
+	first := addToFile(t, file,
+		outcome{Name: "plain", Part: shapesPart, Moved: 1},
+		outcome{Name: "saved", Part: shapesPart, Moved: 1, NeededAdvice: true},
+		outcome{Name: "eight", Failure: "refused"})
+	if first.checkPassed() == nil || !first.isOpen("eight") || first.isOpen("plain") {
+		t.Error("a failed case must fail the run, and be the only one to repeat")
+	}
+
+	second := addToFile(t, file, outcome{Name: "eight", Race: &race{Drain: []float64{6}, Sequential: []float64{12}, Parallel: []float64{4}}})
+	if err := second.checkPassed(); err != nil {
+		t.Error(err)
+	}
+	f := sumOutcomes(second.outcomes)
+	if f.Cases != 3 || f.CasesRepeated != 1 || *f.ShapesMoved != 1 || *f.ParallelVirshRatio != 1.5 {
+		t.Errorf("got %+v, %d shapes and a ratio of %v", f, *f.ShapesMoved, *f.ParallelVirshRatio)
+	}
+}
+
+func TestLossIsFinal(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "drain.jsonl")
+	addToFile(t, file, outcome{Name: "plain", Failure: "stopped", Losses: []string{"a record is missing"}})
+	later := addToFile(t, file)
+	if later.isOpen("plain") || later.checkPassed() == nil || sumOutcomes(later.outcomes).DataLost != 1 {
+		t.Error("a later run hides the loss")
+	}
+}
