@@ -25,11 +25,11 @@ func TestDisksMoveOnDebian(t *testing.T) {
 		"virsh attach-disk web /srv/vms/web.qcow2 vda --driver qemu --subdriver qcow2 --targetbus virtio --live --config")
 
 	move(t, "web", from, to, "--with-disks")
-	checkRecords(t, to, "web")
+	checkRecords(t, to, "web", "vda")
 }
 
-// checkRecords fails unless the disk vda has every record that the guest has reported.
-func checkRecords(t *testing.T, m *machines.Machine, vm string) {
+// checkRecords fails unless each disk has every record that the guest has reported. It returns their number.
+func checkRecords(t *testing.T, m *machines.Machine, vm string, disks ...string) uint64 {
 	t.Helper()
 	run(t, m, "virsh suspend "+vm)
 	defer run(t, m, "virsh resume "+vm)
@@ -37,13 +37,18 @@ func checkRecords(t *testing.T, m *machines.Machine, vm string) {
 	if err != nil || last.Records == 0 {
 		t.Fatalf("the VM has written no record: %+v, %v", last, err)
 	}
-	image := strings.TrimSpace(run(t, m, "virsh domblklist "+vm+" | awk '$1 == \"vda\" {print $2}'"))
-	got := run(t, m, fmt.Sprintf("qemu-img convert -U -O raw %s /tmp/disk.raw && head -c %d /tmp/disk.raw | sha256sum", image, last.Records*wire.RecordSize))
 	written := sha256.New()
 	for n := range last.Records {
 		written.Write(wire.Record(n))
 	}
-	if want := fmt.Sprintf("%x", written.Sum(nil)); !strings.HasPrefix(got, want) {
-		t.Errorf("the %d records on %s have the sum %s, want %s", last.Records, image, got, want)
+	want := fmt.Sprintf("%x", written.Sum(nil))
+	for _, disk := range disks {
+		image := strings.TrimSpace(run(t, m, fmt.Sprintf(`virsh domblklist %s | awk '$1 == "%s" {print $2}'`, vm, disk)))
+		run(t, m, "qemu-img convert -U -T none -O raw "+image+" /tmp/disk.raw")
+		got := run(t, m, fmt.Sprintf("head -c %d /tmp/disk.raw | sha256sum", last.Records*wire.RecordSize))
+		if !strings.HasPrefix(got, want) {
+			t.Errorf("the %d records on %s have the sum %s, want %s", last.Records, image, got, want)
+		}
 	}
+	return last.Records
 }

@@ -23,6 +23,8 @@ type Guest struct {
 	Interval  time.Duration // between two reports; default a second
 	// Preallocated lets a guest of KVM occupy all its memory from the start.
 	Preallocated bool
+	// HasTwoDisks is as in [wire.Params]. The caller attaches the disks.
+	HasTwoDisks bool
 }
 
 // guestRate is the number of iterations of work per core-second. A guest is emulated twice

@@ -11,12 +11,15 @@ import (
 )
 
 // prepareStorage creates a directory pool and a volume group. libvirt's own directory counts as shared, because of the
-// other tests' guest kernel. In mode auto a host sends VMs back when it is asked to.
+// other tests' guest kernel.
 const prepareStorage = `set -e
 	truncate -s 200M /srv/pv
 	vgcreate vg0 $(losetup --find --show /srv/pv)
 	systemctl restart libvirtd
-	virsh 'pool-define-as vms dir --target /srv/vms; pool-start vms --build'
+	virsh 'pool-define-as vms dir --target /srv/vms; pool-start vms --build'`
+
+// enableReturns sets mode auto, in which a host sends VMs back when it is asked to.
+const enableReturns = `set -e
 	sed -i 's/^mode = .*/mode = "auto"/; s/^strategy = .*/strategy = "relieve"/' /etc/headroom/headroom.toml
 	systemctl restart headroom`
 
@@ -69,7 +72,7 @@ const describeStorage = `set -e; cd /srv/vms
 
 // TestMaintenanceWithLocalDisks drains a Debian 13 host with AppArmor, and brings its VMs back. A running VM and a
 // shut-off one have overlays and logical volumes, and the first has a seed ISO. The VMs have no operating system:
-// TestDisksMoveOnDebian and bench-drain cover guests that write during the copy.
+// TestMaintenanceWithWritingGuest has a guest that writes during the copy.
 func TestMaintenanceWithLocalDisks(t *testing.T) {
 	require.Asked(t, require.Migrations)
 	g := startCluster(t, machines.Trixie, machines.Trixie)
@@ -118,8 +121,10 @@ func createVMsWithLocalDisks(t *testing.T, g *machines.Group) {
 		t.Fatal(err)
 	}
 	home, other := g.Machine(1), g.Machine(2)
-	run(t, home, prepareStorage)
-	run(t, other, prepareStorage)
+	for _, m := range g.Machines() {
+		run(t, m, prepareStorage)
+		run(t, m, enableReturns)
+	}
 	run(t, other, soilVolumeGroup)
 	run(t, home, defineVMs)
 	run(t, home, attachDisks)

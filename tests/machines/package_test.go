@@ -33,6 +33,12 @@ const coalesceTimers = `mkdir -p /etc/systemd/system/headroom.service.d &&
 // startMachines starts machines with the package installed, or skips.
 func startMachines(t *testing.T, releases ...machines.Release) *machines.Group {
 	t.Helper()
+	return startPreparedMachines(t, func(*machines.Group) {}, releases...)
+}
+
+// startPreparedMachines calls prepare before it installs the package. An emulated machine is faster without an agent.
+func startPreparedMachines(t *testing.T, prepare func(*machines.Group), releases ...machines.Release) *machines.Group {
+	t.Helper()
 	requireMachines(t)
 	deb, err := filepath.Abs("../../dist/headroom.deb")
 	if err != nil {
@@ -54,6 +60,7 @@ func startMachines(t *testing.T, releases ...machines.Release) *machines.Group {
 			run(t, m, coalesceTimers)
 		}
 	}
+	prepare(g)
 	if err := g.Install(ctx, deb); err != nil {
 		t.Fatal(err)
 	}

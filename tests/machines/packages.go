@@ -19,7 +19,13 @@ apt=(apt-get -qq -o Dir::Etc::sourcelist="$sources" -o Dir::Etc::sourceparts=- -
 "${apt[@]}" install --download-only --no-install-recommends "$@"
 tar -cf packages.tar *.deb`
 
-// AddPackages installs Debian packages that the image lacks. All machines must have the same release.
+// installScript neither reloads systemd nor lets a later installation rebuild the initramfs. Both take minutes.
+const installScript = `set -e; cd $(mktemp -d)
+echo update_initramfs=no >>/etc/initramfs-tools/update-initramfs.conf
+tar -xf /root/packages.tar
+SYSTEMD_OFFLINE=1 dpkg --no-triggers -i *.deb`
+
+// AddPackages installs Debian packages that the image lacks, without starting their services. All machines must have the same release.
 // They cannot reach a mirror, so this machine downloads for them.
 func (g *Group) AddPackages(ctx context.Context, packages ...string) error {
 	dir, err := os.MkdirTemp("", "headroom-packages")
@@ -45,7 +51,6 @@ func (g *Group) AddPackages(ctx context.Context, packages ...string) error {
 		if err := m.CopyTo(ctx, filepath.Join(dir, "packages.tar"), "/root/packages.tar"); err != nil {
 			return err
 		}
-		// A trigger would rebuild the initramfs, which takes minutes.
-		return m.RunQuietly(ctx, "cd $(mktemp -d) && tar -xf /root/packages.tar && dpkg --no-triggers -i *.deb")
+		return m.RunQuietly(ctx, installScript)
 	})
 }

@@ -120,7 +120,7 @@ const xenGuest = `<domain type='xen'>
 
 // describeGuest returns libvirt's definition of a guest.
 func (r Release) describeGuest(g Guest) string {
-	params := wire.Params{Demand: g.Demand, Rate: guestRate, Interval: g.Interval}
+	params := wire.Params{Demand: g.Demand, Rate: guestRate, Interval: g.Interval, HasTwoDisks: g.HasTwoDisks}
 	if r.hasXen() {
 		return fmt.Sprintf(xenGuest, g.Name, g.MemoryMiB, images, params)
 	}

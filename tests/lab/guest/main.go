@@ -57,7 +57,7 @@ func run() error {
 		go writeMemory(memory, params.Writes)
 	}
 	p, interval := newPlayer(script, params.Rate), cmp.Or(params.Interval, time.Second)
-	go p.writeRecords()
+	go p.writeRecords(interval, params.HasTwoDisks)
 	if params.Address != "" {
 		listener, err := listenForRequests(params.Address)
 		if err != nil {

@@ -7,8 +7,11 @@
 package wire
 
 import (
+	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"math"
 	"net/netip"
 	"strconv"
@@ -34,10 +37,12 @@ type Params struct {
 	// Address is the IPv4 address of a guest that is a web server. It works for the
 	// requests of others, and does not run its script. Empty: no web server.
 	Address string
-	// Interval is the time between two reports; 0: a second.
+	// Interval is the time between two reports; 0: a second. The guest writes up to ten records in it.
 	Interval time.Duration
 	// Writes is how much of its memory the guest writes to, in MiB/s, beside its script.
 	Writes int
+	// HasTwoDisks makes the guest write each record to vdb as well as vda.
+	HasTwoDisks bool
 }
 
 // String formats the parameters for the kernel command line.
@@ -55,6 +60,9 @@ func (p Params) String() string {
 	if p.Writes > 0 {
 		line += fmt.Sprintf(" lab_writes=%d", p.Writes)
 	}
+	if p.HasTwoDisks {
+		line += " lab_two_disks=1"
+	}
 	return line
 }
 
@@ -67,6 +75,8 @@ func ParseParams(cmdline string) (Params, error) {
 		switch key {
 		case "lab_calibrate":
 			p.Calibrate = value == "1"
+		case "lab_two_disks":
+			p.HasTwoDisks = value == "1"
 		case "lab_demand":
 			p.Demand = value
 		case "lab_rate":
@@ -116,11 +126,11 @@ type Report struct {
 // n*RecordSize.
 const RecordSize = 512
 
-// Record returns a record. The guest writes one after the other to its disk, if it has one.
+// Record returns a record: its number, repeated, and a checksum. The guest writes one after the other to its disk, if it has one.
 func Record(n uint64) []byte {
-	b := make([]byte, RecordSize)
-	copy(b, fmt.Sprintf("record %d ;", n))
-	return b
+	label := fmt.Appendf(nil, "record %d ;", n)
+	data := bytes.Repeat(label, RecordSize/len(label)+1)[:RecordSize-crc32.Size]
+	return binary.LittleEndian.AppendUint32(data, crc32.ChecksumIEEE(data))
 }
 
 // String formats the report as a line. A migration can cut a line into two parts. The

@@ -15,7 +15,7 @@ func TestParamsOnCommandLine(t *testing.T) {
 	for _, want := range []wire.Params{
 		{Demand: "ramp:0.1,0.4,25s,35s+noise:0.1", Rate: 127300000},
 		{Demand: "constant:1", Rate: 1e8, Address: "192.0.2.7"},
-		{Demand: "constant:1", Rate: 1e8, Interval: 100 * time.Millisecond, Writes: 30},
+		{Demand: "constant:1", Rate: 1e8, Interval: 100 * time.Millisecond, Writes: 30, HasTwoDisks: true},
 		{Calibrate: true},
 	} {
 		got, err := wire.ParseParams("console=ttyS0 quiet x " + want.String() + " panic=-1")
