@@ -5,7 +5,8 @@ import (
 	"fmt"
 )
 
-// awaitSettled waits until the agents know the outcome of each copy. Before that, a prune has nothing to decide.
+// awaitSettled waits until the agents know the outcome of each copy. Before that, a prune has nothing to decide,
+// and a requested deletion would race with the next step.
 func (p *play) awaitSettled(ctx context.Context) error {
 	return noProgress.wrap(retry(ctx, queryInterval, func() error {
 		for _, h := range p.hosts {
@@ -16,6 +17,9 @@ func (p *play) awaitSettled(ctx context.Context) error {
 			for _, image := range images {
 				if image.State == "leaving" || image.State == "arriving" {
 					return fmt.Errorf("%s on %s is still %s", image.Path, h, image.State)
+				}
+				if image.IsDeletionRequested && image.KeptBecause == "" {
+					return fmt.Errorf("%s on %s is neither deleted nor kept for a reason", image.Path, h)
 				}
 			}
 		}
