@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math"
+	"strings"
 	"testing"
 	"time"
 
@@ -163,7 +164,7 @@ func TestTagsRoundTrip(t *testing.T) {
 		word := rapid.StringMatching(`[ -~]{0,80}`)
 		want := Tags{Version: rapid.IntRange(0, 9).Draw(t, "v"), Name: word.Draw(t, "n"), RPCAddr: word.Draw(t, "rpc"),
 			CPUModel: word.Draw(t, "cpu"), Pools: word.Draw(t, "p"), Zone: word.Draw(t, "z"), Draining: rapid.Bool().Draw(t, "d"),
-			PauseVersion: rapid.Uint64().Draw(t, "order")}
+			Cordoned: rapid.Bool().Draw(t, "c"), PauseVersion: rapid.Uint64().Draw(t, "order")}
 		want.Paused = want.PauseVersion > 0 && rapid.Bool().Draw(t, "paused")
 		m, err := want.encode()
 		if err != nil {
@@ -175,13 +176,22 @@ func TestTagsRoundTrip(t *testing.T) {
 	})
 }
 
+func TestTagsCarryTheReasonOnlyIfItFits(t *testing.T) {
+	for zoneBytes, want := range map[int]string{10: "ECC errors", maxTags - 12: ""} {
+		encoded, err := Tags{Zone: strings.Repeat("z", zoneBytes), Cordoned: true, ClosedReason: "ECC errors"}.encode()
+		if got := decodeTags(encoded); err != nil || !got.Cordoned || got.ClosedReason != want {
+			t.Errorf("with a zone of %d bytes: %+v, %v", zoneBytes, got, err)
+		}
+	}
+}
+
 // Serf must accept all tags that encode accepts.
 func TestTagsFitSerf(t *testing.T) {
 	runVirtual(t, func(t *testing.T, network *testNetwork) {
 		m := network.startHost(1, func(c *Config) { c.Join = nil })
 		longest := 0
 		for n := 1; n < 400; n++ {
-			tags := Tags{Zone: string(bytes.Repeat([]byte("z"), n)), Pools: "p", CPUModel: "c", Draining: true}
+			tags := Tags{Zone: string(bytes.Repeat([]byte("z"), n)), Pools: "p", CPUModel: "c", Draining: true, Cordoned: true, ClosedReason: "ECC errors"}
 			if _, err := m.completeTags(tags).encode(); err != nil {
 				break
 			}

@@ -52,8 +52,24 @@ func (c *healthCmd) readSilence(ctx context.Context) (api.Silence, error) {
 	}
 	silence.Reason, silence.Until = f.reason, time.Now().Add(f.lasts)
 	var err error
-	silence.Host, err = c.findHost(ctx, f.host)
+	silence.Host, err = c.findSilencedHost(ctx)
 	return silence, err
+}
+
+// findSilencedHost refuses an unknown host, whose silence would cover nothing.
+func (c *healthCmd) findSilencedHost(ctx context.Context) (string, error) {
+	host, err := c.findHost(ctx, c.silence.host)
+	if err != nil || host == "" {
+		return "", err
+	}
+	members, err := c.useClient().Members(ctx)
+	if err != nil {
+		return "", err
+	}
+	if !slices.ContainsFunc(members, func(m api.Member) bool { return m.Name == host || m.ID == host }) {
+		return "", fmt.Errorf("host %.70q: %w; `headroom members` lists them", host, api.ErrNotFound)
+	}
+	return host, nil
 }
 
 func (c *healthCmd) changeSilence(ctx context.Context) error {
@@ -75,7 +91,7 @@ func (c *healthCmd) changeSilence(ctx context.Context) error {
 	}
 	return c.printResult(health, func(w *tabwriter.Writer) {
 		writeRow(w, c.describeChange(silence, health))
-		writeRow(w, "Only "+string(c.findTarget())+" knows this. To tell all hosts, use an operator certificate without --on.")
+		writeRow(w, "Only "+c.findTarget().String()+" knows this. To tell all hosts, use an operator certificate without --on.")
 	})
 }
 

@@ -32,10 +32,11 @@ func TestPinsAndSilencesLeaveOnlyRealWarnings(t *testing.T) {
 		s.Pass(12 * time.Minute)
 		expect("health", exitFailed, "WARNING n_plus_1_lost")
 		expect("health --silence n_plus_1_lost", exitUsage, "--reason")
+		expect("health --silence contention --host nosuch --for 1h --reason typo", exitNotFound, "nosuch")
 		expect("health --silence n_plus_1_lost --for 7d --reason ordered", exitOK, "covers 1 current problem")
 		expect("health", exitOK, "(silenced until")
 		expect("audit", exitOK, "ordered")
-		expect("health --unsilence n_plus_1_lost", exitOK, "Removed")
+		expect("health --unsilence n_plus_1_lost", exitOK, "Only this host")
 		expect("health", exitFailed, "n_plus_1_lost")
 	})
 }

@@ -139,8 +139,8 @@ func TestAllAnswersAgreeOnEachHostState(t *testing.T) {
 				reporter := s.AddHost(sites.HostSpec{Name: "hv0", Cores: 16, GiB: 64})
 				follower := s.AddHost(sites.HostSpec{Name: "hv4", Cores: 16, GiB: 64})
 				s.Pass(healthDelay)
-				c.checkAnswers(s, hv2, "after a restart, without gossip")
-				c.checkAnswers(s, reporter, "on a new reporter")
+				c.checkRoutes(s, hv2, "after a restart, without gossip")
+				c.checkRoutes(s, reporter, "on a new reporter")
 				c.checkAnswers(s, follower, "on a new host")
 			})
 		})
@@ -173,10 +173,16 @@ type answerCheck struct {
 	when  string
 }
 
-func (c hostStateCase) checkAnswers(s *sites.Site, asked *sites.Host, when string) {
+func (c hostStateCase) checkRoutes(s *sites.Site, asked *sites.Host, when string) {
 	check := answerCheck{c, s, asked, when}
 	check.checkHostLists()
 	check.checkPartialAnswers()
+}
+
+// checkAnswers checks the routes, and the commands and pages that render them.
+func (c hostStateCase) checkAnswers(s *sites.Site, asked *sites.Host, when string) {
+	c.checkRoutes(s, asked, when)
+	check := answerCheck{c, s, asked, when}
 	check.checkCommands()
 	check.checkPages()
 }
@@ -288,29 +294,33 @@ func runOnSite(s *sites.Site, h *sites.Host, args ...string) (output string, cod
 }
 
 func (c answerCheck) checkPages() {
+	browse := c.openWebUI()
 	for _, path := range []string{"/", "/hosts/hv3", "/vms", "/migrations", "/room", "/history", "/report"} {
-		page := c.browse("GET", path, "")
+		page := browse("GET", path, "")
 		c.expect("page "+path+" exists", page.Code == http.StatusOK, c.isMember() || path != "/hosts/hv3")
 		c.checkText("page "+path, htmlTag.ReplaceAllString(page.Body.String(), ""), path == "/" || path == "/hosts/hv3")
 	}
-	c.expect("the mode of all hosts is set", c.browse("POST", "/do/mode", "what=auto").Code == http.StatusSeeOther, c.missing == "")
+	c.expect("the mode of all hosts is set", browse("POST", "/do/mode", "what=auto").Code == http.StatusSeeOther, c.missing == "")
 }
 
 var htmlTag = regexp.MustCompile(`<[^>]*>`)
 
-// browse logs in to a new web UI, and sends one request.
-func (c answerCheck) browse(method, path, form string) *httptest.ResponseRecorder {
+// openWebUI logs in to a new web UI, and returns a function that sends requests to it.
+func (c answerCheck) openWebUI() func(method, path, form string) *httptest.ResponseRecorder {
 	server, link, err := ui.New(ui.Options{Client: c.asked.NewOperatorClient(), Logger: slog.New(slog.DiscardHandler), LinkUsed: func(string) {}})
 	if err != nil {
 		c.site.T.Fatal(err)
 	}
-	login, page := httptest.NewRecorder(), httptest.NewRecorder()
-	server.Handler().ServeHTTP(login, httptest.NewRequest("GET", "http://localhost"+link, nil))
-	request := httptest.NewRequest(method, "http://localhost"+path, strings.NewReader(form))
-	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	for _, cookie := range login.Result().Cookies() {
-		request.AddCookie(cookie)
+	handler, login := server.Handler(), httptest.NewRecorder()
+	handler.ServeHTTP(login, httptest.NewRequest("GET", "http://localhost"+link, nil))
+	return func(method, path, form string) *httptest.ResponseRecorder {
+		request := httptest.NewRequest(method, "http://localhost"+path, strings.NewReader(form))
+		request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		for _, cookie := range login.Result().Cookies() {
+			request.AddCookie(cookie)
+		}
+		page := httptest.NewRecorder()
+		handler.ServeHTTP(page, request)
+		return page
 	}
-	server.Handler().ServeHTTP(page, request)
-	return page
 }

@@ -50,6 +50,9 @@ func membersTable(w *tabwriter.Writer, members []api.Member) {
 		}
 		state := words.DescribeState(m.HostState())
 		note = joinNotes(note, state.Detail)
+		if !m.HostState().CanAnswer() { // its last digest is no capacity
+			m.Free, m.Pressure = nil, nil
+		}
 		writeRow(w, m.Name, m.Addr, state.Text, m.Status, words.Optional(m.Pressure, "%.2f"), words.FreeSlots(m.Free), itoa(m.Incoming),
 			words.Optional(m.DigestAgeS, "%.0f"), words.Optional(m.RTTMS, "%.2f"), words.OrAbsent(note))
 	}

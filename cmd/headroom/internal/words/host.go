@@ -62,7 +62,7 @@ func DescribeHosts(c *api.Cluster, now time.Time) []Host {
 			h.Notes = []Note{describeSleep(h.Sleep, now)}
 			h.Absence = cmp.Or(h.Notes[0].Detail, "powered off until it is needed")
 		case v == nil && !h.HostState().CanAnswer():
-			h.Notes, h.Absence = []Note{DescribeState(h.HostState())}, h.Problem
+			h.Notes, h.Absence = []Note{DescribeState(h.HostState())}, describeOutage(h.HostState())
 		case v == nil:
 			h.Notes, h.Absence = []Note{{Silent, "unreachable", h.Problem}}, h.Problem
 		default:
@@ -76,6 +76,14 @@ func DescribeHosts(c *api.Cluster, now time.Time) []Host {
 		out[i] = h
 	}
 	return out
+}
+
+// describeOutage is short enough for a narrow chart.
+func describeOutage(s api.HostState) string {
+	if s.Presence == api.PresenceMaintenance {
+		return "stopped during a drain"
+	}
+	return "its VMs may still be running"
 }
 
 // describeSleep tells of a host that has switched itself off. That is no alarm unless it fails to come back.
