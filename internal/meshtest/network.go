@@ -86,7 +86,8 @@ func (w *Network) deliver(ctx context.Context, from *Node, call Call) ([]byte, e
 		loss = w.loss
 		for _, to := range w.nodes {
 			if to.id == call.To && to.isAlive() && from.isAlive() && from.partition == to.partition {
-				handle, isReachable = to.handlers[call.Method], true
+				handle = to.handlers[call.Method]
+				isReachable = handle != nil || time.Now().After(to.joinedAt)
 			}
 		}
 	})

@@ -17,6 +17,7 @@ type Node struct {
 
 	// The network's lock guards the rest.
 	status      mesh.Status
+	joinedAt    time.Time
 	downAt      time.Time
 	partition   string
 	handlers    map[string]mesh.Handler
@@ -28,10 +29,11 @@ type Node struct {
 
 func (n *Node) isAlive() bool { return n.status == mesh.StatusAlive }
 
-// Join makes the node alive again. Its new agent must register its handlers.
+// Join makes the node alive again. Its new agent must register its handlers. Until time passes, a call
+// without one is lost, so that no test depends on the order in which goroutines start.
 func (n *Node) Join() {
 	n.network.locked(func() {
-		n.status = mesh.StatusAlive
+		n.status, n.joinedAt = mesh.StatusAlive, time.Now()
 		clear(n.handlers)
 	})
 }

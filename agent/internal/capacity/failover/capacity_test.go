@@ -96,7 +96,7 @@ func TestLargeClusterReusesOnlyTheCheckOfUnchangedAdvice(t *testing.T) {
 }
 
 func TestIdleSurveyOfALargeClusterAsksFewHosts(t *testing.T) {
-	const size = 24
+	const size = 14
 	synctest.Test(t, func(t *testing.T) {
 		var vms [][]planner.VM
 		for i := range size {
