@@ -129,7 +129,7 @@ func explainLayer(dom *Domain, all *definitions, l *layer, err error) string {
 	case errors.Is(err, qemu.ErrNotOpen):
 		return why + "; " + adviseOnMovedFile(dom, l)
 	case errors.Is(err, errOtherDevice):
-		return why + "; while the VM runs, turn it into an image with `" + formatBlockCopy(dom, l) + "`. " +
+		return why + "; while the VM runs, turn it into an image with `" + formatBlockCopy(dom, l, defaultImageDir) + "`. " +
 			"Only if all hosts open this very device, as with DRBD, add its directory to libvirt.shared_paths and restart the agents"
 	}
 	return why + "; put it on shared storage, or, " + suggestSharing

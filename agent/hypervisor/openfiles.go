@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"headroom/agent/hypervisor/internal/qemu"
+	"headroom/agent/hypervisor/internal/storage"
 	"headroom/agent/internal/support/shell"
 )
 
@@ -64,17 +65,20 @@ func (d *Libvirt) FindOpenFile(dom *Domain, path string) string {
 	return l.readablePath()
 }
 
+const defaultImageDir = "/var/lib/libvirt/images"
+
 // adviseOnMovedFile does not advise a restart: the VM would then open whatever is at the path now.
 func adviseOnMovedFile(dom *Domain, l *layer) string {
-	return fmt.Sprintf("put that file back (ls -l /proc/%d/fd shows it), or copy the disk to a new image with `%s`", dom.PID, formatBlockCopy(dom, l))
+	dir := filepath.Dir(l.path)
+	if storage.IsWithin(storage.ResolveLinks(l.path), "/dev") {
+		dir = defaultImageDir
+	}
+	return fmt.Sprintf("put that file back (ls -l /proc/%d/fd shows it), or copy the disk to a new image with `%s`",
+		dom.PID, formatBlockCopy(dom, l, dir))
 }
 
 // formatBlockCopy returns the command that gives a running VM a self-contained image in place of a disk.
-func formatBlockCopy(dom *Domain, l *layer) string {
-	dir := filepath.Dir(l.path)
-	if strings.HasPrefix(l.path, "/dev/") {
-		dir = "/var/lib/libvirt/images"
-	}
+func formatBlockCopy(dom *Domain, l *layer, dir string) string {
 	image := filepath.Join(dir, dom.Name+"-"+l.Target+".qcow2")
 	for n := 2; fileExists(image); n++ {
 		image = filepath.Join(dir, fmt.Sprintf("%s-%s-%d.qcow2", dom.Name, l.Target, n))

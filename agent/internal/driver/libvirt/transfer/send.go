@@ -143,6 +143,8 @@ func (s *sender) listFiles(ctx context.Context) (err error) {
 			if _, err := s.offerFile(f.Path, f.Format); err != nil {
 				return err
 			}
+		} else if disk.Image != nil {
+			s.total += disk.Image.Allocated // QEMU mirrors it afterwards
 		}
 	}
 	s.manifest.Export, err = s.opts.Host.ExportDomain(ctx, s.dom.ID)
