@@ -30,6 +30,12 @@ func requireMachines(t *testing.T) {
 const coalesceTimers = `mkdir -p /etc/systemd/system/headroom.service.d &&
 	printf '[Service]\nTimerSlackNSec=50ms\n' > /etc/systemd/system/headroom.service.d/timers.conf`
 
+// avoidFirstCPU runs libvirt's KVM guests on the second CPU. Whenever any emulated CPU restores its FPU state, QEMU
+// rewrites a word of the first CPU without a lock (cpu_clear_ignne). That word also says whether the CPU runs a nested
+// guest, so a guest there can hang or reset the machine. Installing the package makes systemd read the file.
+const avoidFirstCPU = `mkdir -p /etc/systemd/system/machine-.scope.d &&
+	printf '[Scope]\nAllowedCPUs=1\n' > /etc/systemd/system/machine-.scope.d/cpus.conf`
+
 // startMachines starts machines with the package installed, or skips.
 func startMachines(t *testing.T, releases ...machines.Release) *machines.Group {
 	t.Helper()
@@ -58,6 +64,8 @@ func startPreparedMachines(t *testing.T, prepare func(*machines.Group), releases
 	for _, m := range g.Machines() {
 		if m.Release == machines.BookwormXen {
 			run(t, m, coalesceTimers)
+		} else {
+			run(t, m, avoidFirstCPU)
 		}
 	}
 	prepare(g)
