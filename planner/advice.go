@@ -26,6 +26,25 @@ func (r *Round) dropObsoleteAdvice() {
 	}
 }
 
+// ReplaceAdvice returns the conclusion of this round with a step of the cluster's plan in place of its own advice.
+// step is a decision of Attended.Review; nil: the plan has none that this host could start now.
+func (r *Round) ReplaceAdvice(own Conclusion, step *Decision) Conclusion {
+	d := r.stay
+	if step == nil {
+		d.Reason = "the cluster's plan gives the free capacity to the VMs of other hosts first; see `headroom plan`"
+	} else {
+		d = *step
+		d.ID, d.At = own.Decision.ID, own.Decision.At
+		d.setAction(ActionAdvise, "advice only: %s", d.Reason)
+	}
+	d.DecidingFactor = findDecidingFactor(&d, r.p)
+	lasts := r.p.RefusalBackoff
+	if own.Decision.Cause == CauseBalance {
+		lasts *= balanceAdviceBackoffs
+	}
+	return Conclusion{Decision: d, lessons: &lessons{rest: r.newRest(&d, lasts)}}
+}
+
 func (r *Round) isAdvised(c *candidate) bool {
 	return c.VM == r.State.AdvisedVM && r.modeOf(c) != ModeAuto && !r.h.Draining
 }

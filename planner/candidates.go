@@ -29,6 +29,8 @@ type candidate struct {
 	// violation describes the broken rule if duty is CauseRule.
 	violation string
 	to        HostID // the only host that it may go to; empty: any
+	// followsApproved is true if an operator has approved the migration of its whole affinity group.
+	followsApproved bool
 	// step is its part of the plan of a drain, and rank its place in the order in which the VMs leave.
 	step DrainStep
 	rank int
@@ -168,7 +170,7 @@ func (r *Round) modeOf(c *candidate) Mode {
 // mayMove says whether the agent may move the candidate without asking. A follower was permitted
 // together with the VM that it follows.
 func (r *Round) mayMove(c *candidate) bool {
-	if !c.cause().Restrictions().Mode {
+	if !c.cause().Restrictions().Mode || r.isAttended || c.followsApproved {
 		return true
 	}
 	answer, _ := r.State.answerFor(c.VM)

@@ -175,7 +175,8 @@ func (s *search) conclude() Conclusion {
 			out.Destinations = out.Destinations[:1]
 		}
 		for _, vm := range c.vms[1:] {
-			learnt.followers = append(learnt.followers, Follower{VM: vm.ID, Leader: c.VM, To: out.Decision.To, Until: s.now.Add(followTime)})
+			follower := Follower{VM: vm.ID, Leader: c.VM, To: out.Decision.To, Until: s.now.Add(followTime), IsApproved: s.isAttended}
+			learnt.followers = append(learnt.followers, follower)
 			out.Destinations = out.Destinations[:1] // they must know where to
 		}
 	case out.Decision.Action == ActionPlan:

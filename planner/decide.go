@@ -34,6 +34,9 @@ type Round struct {
 	stay       Decision    // what remains if none of them leaves
 
 	completePeers func() // nil unless the round is lean
+	// isAttended is true if an operator chooses the moment: see attended.go. onlyTo is the destination that is under review.
+	isAttended bool
+	onlyTo     HostID
 }
 
 // BeginRound begins a round of host h. It draws random numbers from rng alone, so the same
@@ -51,6 +54,15 @@ func BeginLeanRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng
 }
 
 func beginRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *rand.Rand, completePeers func()) *Round {
+	r := newRound(now, h, peers, st, p, rng, completePeers)
+	r.decide()
+	if r.Decision.DecidingFactor == nil && r.hasOutlook() {
+		r.Decision.DecidingFactor = findDecidingFactor(&r.Decision, r.p)
+	}
+	return r
+}
+
+func newRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *rand.Rand, completePeers func()) *Round {
 	h.Learned = h.Learned.Forget(now)
 	h.UnmetNeeds = FreshUnmetNeeds(h.UnmetNeeds, now, p)
 	h.Held = slices.DeleteFunc(slices.Clone(h.Held), func(n Need) bool { return n.Tentative })
@@ -63,10 +75,6 @@ func beginRound(now time.Time, h Host, peers []Peer, st State, p Policy, rng *ra
 	r.dropObsoleteAdvice()
 	r.noteDrain()
 	r.recordInputs()
-	r.decide()
-	if r.Decision.DecidingFactor == nil && r.hasOutlook() {
-		r.Decision.DecidingFactor = findDecidingFactor(&r.Decision, r.p)
-	}
 	return r
 }
 
@@ -316,7 +324,7 @@ func (r *Round) applyMode(d *Decision, c *candidate, e *Evaluation) {
 	}
 	d.Mode = r.modeOf(c)
 	switch may := r.mayMove(c); {
-	case may && d.Mode == ModeApprove:
+	case may && d.Mode != ModeAuto && !r.isAttended:
 		d.setAction(ActionMove, "approved by the operator: %s", why)
 	case may:
 		d.setAction(ActionMove, "%s", why)

@@ -19,6 +19,8 @@
 // A new cost term belongs in cost.go. What makes a migration impossible or unsafe is a hard rule: in
 // eligibility.go (of the VM), offer.go (of the destination) or peers.go (of its digest).
 //
+// attended.go has the rounds behind the cluster's plan, which an operator approves.
+//
 // A drain follows a plan from package room, which asks drain.go why a VM stays. released.go has what is kept only
 // for programs that were written against a release.
 //

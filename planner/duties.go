@@ -21,6 +21,8 @@ type Follower struct {
 	Leader VMID      `json:"leader"`
 	To     HostID    `json:"to"`
 	Until  time.Time `json:"until"`
+	// IsApproved is true if an operator has approved the migration of the group. The VM then follows in any mode.
+	IsApproved bool `json:"is_approved,omitempty"`
 }
 
 // isObsolete reports whether a follower has left the host, or the migration of its leader has failed.
@@ -72,6 +74,7 @@ func (r *Round) assignDuty(c *candidate) {
 		if i := slices.IndexFunc(r.State.Followers, func(f Follower) bool { return f.VM == vm.ID }); i >= 0 {
 			if f := r.State.Followers[i]; r.h.indexOfVM(f.Leader) < 0 {
 				c.duty, c.to = CauseFollow, f.To
+				c.followsApproved = f.IsApproved
 				return
 			}
 		}

@@ -67,6 +67,9 @@ func (r *Round) planAhead(d *Decision, c *candidate, e *Evaluation) []PlannedMov
 	d.Inputs.setForecast(&far, &day)
 	d.PredictedContentionDrop = predictDrop(day, &far.VMs[far.indexOfVM(c.VM)], e.Cost.CopyTime)
 
+	if r.isAttended {
+		return nil
+	}
 	plans, lasts := r.listMovesNeeded(c, e), time.Duration(0)
 	for i := range plans {
 		lasts += plans[i].CopyTime + r.h.Learned.SetupTime + settleBetweenMoves

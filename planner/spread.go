@@ -145,7 +145,7 @@ func (r *Round) comparePeers() (e evenness, fullest *Peer) {
 		if fullest == nil || compareFullness(peer, fullest) > 0 {
 			fullest = peer
 		}
-		if !r.hasMoreMemoryInUse(peer.Use) && !r.hasMoreCoresInUse(peer.Use) {
+		if !r.countsAsEmptier(peer) {
 			continue
 		}
 		e.emptier = append(e.emptier, peer)
@@ -160,6 +160,15 @@ func (r *Round) comparePeers() (e evenness, fullest *Peer) {
 		})
 	}
 	return e, fullest
+}
+
+// countsAsEmptier reports whether a peer is weighed for load balancing. A migration under review needs only its
+// gain, so that a small change of the gap does not invalidate it.
+func (r *Round) countsAsEmptier(peer *Peer) bool {
+	if r.onlyTo != "" {
+		return peer.ID == r.onlyTo
+	}
+	return r.hasMoreMemoryInUse(peer.Use) || r.hasMoreCoresInUse(peer.Use)
 }
 
 func compareFullness(a, b *Peer) int {
@@ -213,6 +222,8 @@ func (r *Round) whyEvennessWaits(e *evenness, fullest *Peer) string {
 		return "load balancing is suspended until the planned drain of this host"
 	case awaited != "":
 		return "load balancing is suspended until the planned drain of " + r.hostName(awaited)
+	case r.isAttended:
+		return ""
 	case r.now.Sub(u.Since) < lasts:
 		return fmt.Sprintf("load balancing starts once the imbalance has lasted for %s", lasts)
 	case fullest.Use.MemoryShare() > r.use.MemoryShare()+sameFullness && r.now.Sub(u.FullestSince) < patientBackoffs*r.p.RefusalBackoff:
@@ -250,7 +261,7 @@ func (r *Round) assignEvenness(c *candidate) {
 	}
 	r.chooseEvenPeer(c)
 	busy := slices.IndexFunc(c.vms, (*VM).isBusierThanUsual)
-	if busy < 0 || r.isAdvised(c) { // the operator chooses the moment
+	if busy < 0 || r.isAttended || r.isAdvised(c) { // the operator chooses the moment
 		return
 	}
 	if c.evenGain > 0 && len(r.ruleRefusals(c)) == 0 && len(r.evaluate(c, nil).Refusals) == 0 {

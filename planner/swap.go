@@ -104,7 +104,7 @@ func (h *Host) swapRefusals(need *Need) []Refusal {
 	switch {
 	case terms == nil || !isSwap || need.Drain:
 		return nil
-	case terms.asked != need.From || second < 0 || len(h.Outgoing) > 0:
+	case terms.asked != need.From && !need.IsApproved || second < 0 || len(h.Outgoing) > 0:
 		return []Refusal{refuse(RefuseGain, "no longer asks for this swap")}
 	case terms.swap != nil && terms.swap.Second != need.MakesRoomFor:
 		return []Refusal{refuse(RefuseBusy, "has to complete another swap")}

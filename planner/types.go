@@ -326,6 +326,8 @@ type Need struct {
 	MakesRoomFor VMID `json:"makes_room_for,omitempty"`
 	// SwapsWith is the host on which MakesRoomFor ran when it asked for room.
 	SwapsWith HostID `json:"swaps_with,omitempty"`
+	// IsApproved is true for a step of the cluster's plan. An operator then completes the swap, which that host has not asked for.
+	IsApproved bool `json:"approved,omitempty"`
 	// Operator says that a person started the migration. A paused host accepts it.
 	Operator bool `json:"operator,omitempty"`
 	// DiskProblems say why Disks are not the same at the destination. The destination

@@ -1,7 +1,9 @@
 package room
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"headroom/planner"
@@ -15,6 +17,8 @@ type MoveCheck struct {
 	answers *answers
 	// unplacedBefore has, for each case of listLosses, how many VMs have no host before the migration.
 	unplacedBefore []int
+	// received has the VMs that After has put on each host.
+	received map[planner.HostID][]*planner.Need
 }
 
 // NewMoveCheck returns the check for a cluster whose hosts have all told their profiles. Migrations that are
@@ -31,7 +35,70 @@ func (k *MoveCheck) WhyBreaksFailover(vms []planner.VMID, from, to planner.HostI
 	if source == nil || destination == nil {
 		return "N+1 cannot be checked, because the source or the destination sent no capacity report"
 	}
-	after := k.before.withVMsMoved(vms, source, destination)
+	return k.whyLessTolerant(k.before.withVMsMoved(vms, source, destination))
+}
+
+// After returns the check for the next step of a plan, once some VMs have migrated. Both share the hosts' answers.
+func (k *MoveCheck) After(vms []planner.VMID, from, to planner.HostID) *MoveCheck {
+	source, destination := k.before.findHost(from), k.before.findHost(to)
+	if source == nil || destination == nil {
+		return k
+	}
+	received := map[planner.HostID][]*planner.Need{}
+	maps.Copy(received, k.received)
+	for _, vm := range source.selectVMs(vms) {
+		received[to] = append(slices.Clip(received[to]), &vm.Need)
+	}
+	return &MoveCheck{before: k.before.withVMsMoved(vms, source, destination), answers: k.answers, received: received}
+}
+
+// WhyPlanBreaksFailover is WhyBreaksFailover for all steps up to a result of After.
+func (k *MoveCheck) WhyPlanBreaksFailover(last *MoveCheck) string {
+	return k.whyLessTolerant(last.before)
+}
+
+// ListIncompatible asks some hosts whether they have the processor, the disks and the pool space for some VMs,
+// beside those of the earlier steps. It returns the reason of each host that has not.
+func (k *MoveCheck) ListIncompatible(ids []planner.VMID, from planner.HostID, hosts []planner.HostID) map[planner.HostID]string {
+	var vms []*VM
+	if source := k.before.findHost(from); source != nil {
+		vms = source.selectVMs(ids)
+	}
+	reasons := map[planner.HostID]string{}
+	var questions []Question
+	for _, id := range hosts {
+		if len(vms) < len(ids) || k.before.findHost(id) == nil {
+			reasons[id] = "a capacity report is missing"
+			continue
+		}
+		for _, vm := range vms {
+			questions = append(questions, Question{VM: vm, Host: id})
+		}
+	}
+	if k.answers.compare != nil {
+		k.answers.askUnanswered(questions)
+	}
+	added := map[planner.HostID][]*planner.Need{}
+	for _, q := range questions {
+		added[q.Host] = append(added[q.Host], &q.VM.Need)
+		whyFull := k.before.whyNoSpace(k.before.findHost(q.Host), slices.Concat(k.received[q.Host], added[q.Host])...)
+		if why := cmp.Or(k.answers.known[q.key()], whyFull); why != "" {
+			reasons[q.Host] = why
+		}
+	}
+	return reasons
+}
+
+func (h *host) selectVMs(ids []planner.VMID) (vms []*VM) {
+	for i := range h.VMs {
+		if slices.Contains(ids, h.VMs[i].Need.VM) {
+			vms = append(vms, &h.VMs[i])
+		}
+	}
+	return vms
+}
+
+func (k *MoveCheck) whyLessTolerant(after *Cluster) string {
 	cases := after.listLosses()
 	for i, unplaced := range after.countUnplaced(cases, k.answers) {
 		if unplaced == 0 {

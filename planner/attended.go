@@ -1,0 +1,136 @@
+package planner
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// Attended has the inputs of a round for which an operator gives permission and chooses the moment. Such a round
+// weighs migrations as mode auto does. But it does not wait for an imbalance to last, for a fuller host, for a calm
+// VM or for foreseen contention to come near.
+type Attended struct {
+	Now    time.Time
+	Host   Host
+	Peers  []Peer
+	State  State
+	Policy Policy
+	Probe  Prober
+	// CheckFailover is as in Round.
+	CheckFailover func(vms []VMID, to HostID) []Refusal
+}
+
+func (a *Attended) newRound(rng *rand.Rand) *Round {
+	peers := slices.Clone(a.Peers)
+	for i := range peers {
+		peers[i].Incoming = 0 // gossip lags behind the previous step, and the probe tells
+	}
+	state := a.State
+	state.Rest = nil
+	r := newRound(a.Now, a.Host, peers, state, a.Policy, rng, nil)
+	r.isAttended = true
+	r.CheckFailover = a.CheckFailover
+	return r
+}
+
+// Choose searches for the host's next migration.
+func (a *Attended) Choose(rng *rand.Rand) Conclusion {
+	r := a.newRound(rng)
+	r.decide()
+	return r.Finish(a.Probe)
+}
+
+// Review checks one migration. Without refusals it is allowed and worth its cost, and the conclusion has its decision.
+// It asks no host to free capacity.
+func (a *Attended) Review(vm VMID, to HostID) (Conclusion, []Refusal) {
+	r := a.newRound(nil)
+	r.onlyTo = to
+	r.State.Backoffs = nil // the destination is asked again
+	if refusals := r.listSourceRefusals(); len(refusals) > 0 {
+		return Conclusion{}, refusals
+	}
+	r.findGap()
+	all := r.rankCandidates()
+	i := slices.IndexFunc(all, func(c candidate) bool { return c.hasVM(vm) })
+	if i < 0 {
+		return Conclusion{}, []Refusal{refuse(RefuseNoPlace, "the VM no longer runs on %s", r.h.displayName())}
+	}
+	r.candidates = all[i : i+1]
+	c := &r.candidates[0]
+	if len(c.Refusals) > 0 {
+		return Conclusion{}, r.explainLostGain(c, c.Refusals)
+	}
+	r.Decision.Considered = []ConsideredVM{c.ConsideredVM}
+	r.Decision.Candidates = []HostID{to}
+	r.stay = r.Decision
+	s := &search{Round: r, probe: func(need Need, hosts []HostID) []Offer {
+		need.IsApproved = true
+		return a.Probe(need, hosts)
+	}}
+	s.askHosts(c, r.Decision.Candidates)
+	if len(s.options) == 0 {
+		return Conclusion{}, []Refusal{refuse(RefuseUnreachable, "%s does not answer", r.hostName(to))}
+	}
+	s.refuseBestForFailover()
+	if only := &s.options[0]; !only.Allowed() {
+		return Conclusion{}, r.nameDestination(only.Refusals)
+	}
+	return s.conclude(), nil
+}
+
+func (c *candidate) hasVM(id VMID) bool {
+	return slices.ContainsFunc(c.vms, func(vm *VM) bool { return vm.ID == id })
+}
+
+func (r *Round) listSourceRefusals() []Refusal {
+	out := refusalList(CauseContention.HostRefusals(r.now, r.h, r.p))
+	name := r.h.displayName()
+	out.addIf(r.h.Draining, RefuseDraining, "%s is being drained", name)
+	out.addIf(len(r.h.Outgoing) >= r.outgoingLimit(), RefuseConcurrency, "another migration from %s is under way", name)
+	return out
+}
+
+// explainLostGain replaces the figures of a refusal for too little gain by its cause.
+func (r *Round) explainLostGain(c *candidate, refusals []Refusal) []Refusal {
+	if refusals[0].Kind != RefuseGain {
+		return refusals
+	}
+	whyNotBalanced := "it would not improve the balance with " + r.hostName(r.onlyTo)
+	if len(r.even.emptier) == 0 {
+		whyNotBalanced = r.hostName(r.onlyTo) + " takes no VMs for load balancing now"
+	}
+	whyNotBalanced = cmp.Or(r.even.whyWaits, c.NotBalanced, whyNotBalanced)
+	if r.p.Strategy != StrategySpread {
+		whyNotBalanced = ""
+	}
+	return []Refusal{refuse(RefuseGain, "it would not relieve enough contention on %s%s", r.h.displayName(), prefixed(", and ", whyNotBalanced))}
+}
+
+func (r *Round) nameDestination(refusals []Refusal) (named []Refusal) {
+	for _, refusal := range refusals {
+		named = append(named, refuse(refusal.Kind, "to %s: %s", r.hostName(r.onlyTo), refusal.Text))
+	}
+	return named
+}
+
+// AskForRoom returns the need with which the host would ask a peer to free capacity for one of its VMs.
+// It reports false if that VM cannot leave, or would gain too little.
+func (a *Attended) AskForRoom(vm VMID) (Need, bool) {
+	r := a.newRound(nil)
+	for _, c := range r.rankCandidates() {
+		if c.VM == vm && len(c.Refusals) == 0 {
+			return r.needOf(&c, c.vms[0]), true
+		}
+	}
+	return Need{}, false
+}
+
+// ListVMs returns the VM of a decision to migrate, and then those of its affinity group that follow it.
+func (c *Conclusion) ListVMs() []VMID {
+	vms := []VMID{c.Decision.VM}
+	for i := 0; c.lessons != nil && i < len(c.lessons.followers); i++ {
+		vms = append(vms, c.lessons.followers[i].VM)
+	}
+	return vms
+}
