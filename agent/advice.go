@@ -5,10 +5,16 @@ import (
 	"fmt"
 	"time"
 
+	"headroom/agent/internal/advice/advisor"
 	"headroom/agent/internal/support/decisiontext"
 	"headroom/agent/records"
 	"headroom/planner"
 )
+
+func (a *Agent) newAdvisor() *advisor.Advisor {
+	return advisor.New(advisor.Options{Node: a.newNode(), Surveyor: a.rooms.Surveyor, Failover: a.rooms.Checker,
+		Host: func() planner.Host { return a.currentView().Host }, Start: a.applyAdvice})
+}
 
 // findStandingAdvice returns the advice that an operator follows by migrating a VM to a host.
 func (a *Agent) findStandingAdvice(vm *planner.VM, to planner.HostID) (planner.Decision, bool) {
@@ -20,21 +26,32 @@ func (a *Agent) findStandingAdvice(vm *planner.VM, to planner.HostID) (planner.D
 
 // applyAdvice starts an advised migration for an operator. It keeps the cause of the advice, and is judged and
 // reported like a migration in mode auto.
-func (a *Agent) applyAdvice(ctx context.Context, vm planner.VM, to []planner.HostID, advice planner.Decision) error {
-	d := advice
+func (a *Agent) applyAdvice(ctx context.Context, vm planner.VM, advice planner.Conclusion) error {
+	d := &advice.Decision
+	standing, isStanding := a.findStandingAdvice(&vm, d.To)
 	d.At = time.Now()
 	d.ID = fmt.Sprintf("%s-%d", d.Host, d.At.UnixNano())
 	d.Action, d.DecidingFactor = planner.ActionMove, nil
-	d.Reason = "an operator applied the advice: " + decisiontext.OfCause(&d)
-	if err := a.startMigration(ctx, vm, to, d, operatorName); err != nil {
+	d.Reason = "an operator applied the advice: " + decisiontext.OfCause(d)
+	if err := a.startMigration(ctx, vm, advice.Destinations, *d, operatorName); err != nil {
 		return err
 	}
-	a.decisions.SetAnswer(advice.ID, records.Approved)
-	a.decisions.Add(d)
-	select {
-	case a.appliedAdvice <- d:
-	default:
-		a.log.Warn("the loop is too slow, and the effect of a migration is not measured", "vm", vm.Name)
+	if isStanding {
+		a.decisions.SetAnswer(standing.ID, records.Approved)
 	}
+	a.decisions.Add(*d)
+	select {
+	case a.appliedAdvice <- advice:
+	default:
+		a.log.Warn("the loop is too slow, and misses an approved migration", "vm", vm.Name)
+	}
+	_ = a.driver.AwaitLeases(ctx) // so that the next approval sees the migration; it only fails when the agent stops
 	return nil
+}
+
+// noteAppliedAdvice lets the rest of the VM's affinity group follow it, and measures the effect.
+func (l *loop) noteAppliedAdvice(advice planner.Conclusion) {
+	now := time.Now()
+	l.state = l.state.NoteConclusion(now, advice, l.a.policy())
+	l.outcomes.Expect(advice.Decision, now, l.vms.TotalUnserved())
 }

@@ -18,6 +18,7 @@ import (
 	"headroom/agent/host"
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
+	"headroom/agent/internal/advice/advisor"
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/health"
@@ -98,6 +99,7 @@ type Agent struct {
 	orders     *orders.Store
 	hosts      *hosts.Inventory
 	rooms      *services.Service
+	advisor    *advisor.Advisor
 	power      *power.Service
 	gate       *admission.Gate
 	health     *health.Monitor
@@ -131,7 +133,7 @@ type Agent struct {
 	dirtyRates       chan vms.DirtyRate
 	farForecasts     chan vms.FarForecasts
 	departed         chan departedVM
-	appliedAdvice    chan planner.Decision
+	appliedAdvice    chan planner.Conclusion
 
 	roundRequests     chan struct{} // asks for a decision before the next round
 	inventoryRequests chan struct{} // asks for an inventory soon
@@ -156,7 +158,7 @@ func New(o Options) (*Agent, error) {
 		dirtyRates:        make(chan vms.DirtyRate, 1),
 		farForecasts:      make(chan vms.FarForecasts, 1),
 		departed:          make(chan departedVM, 16),
-		appliedAdvice:     make(chan planner.Decision, 4),
+		appliedAdvice:     make(chan planner.Conclusion, 4),
 		roundRequests:     make(chan struct{}, 1),
 		inventoryRequests: make(chan struct{}, 1),
 	}
@@ -189,6 +191,7 @@ func New(o Options) (*Agent, error) {
 	if a.rooms, err = services.New(a.newNode()); err != nil {
 		return nil, err
 	}
+	a.advisor = a.newAdvisor()
 	if err := a.openPower(); err != nil {
 		return nil, err
 	}
@@ -232,6 +235,7 @@ func (a *Agent) Run(stop context.Context) error {
 	run("loop", a.runLoop)
 	run("cluster", a.cluster.Run)
 	run("room", a.rooms.Run)
+	a.advisor.Serve()
 	run("admission", a.runGate)
 	run("health", a.health.Run)
 	run("power", a.power.Run)
@@ -370,8 +374,8 @@ func (a *Agent) socketOptions() socket.Options {
 		Driver: a.driver, Sampler: a.opts.Sampler, Links: a.opts.Links, Mesh: a.opts.Mesh, Store: a.opts.Store, Mirror: a.mirror,
 		Mover: a.driver, Images: a.images, Cluster: a.cluster, Orders: a.orders, Decisions: a.decisions, Migrations: a.migrations,
 		Power: a.power, SetCordon: a.gate.SetCordon, Offline: a.offline, DescribeVM: a.offline.Describe, Health: a.health, SetMode: a.setMode,
-		RequestInventory: a.requestUncachedInventory,
-		Offers:           a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store}, Lookback: a.lookback,
+		RequestInventory: a.requestUncachedInventory, Advisor: a.advisor,
+		Offers: a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store}, Lookback: a.lookback,
 		View: a.currentView, Guard: a.driver.Guard, StartMigration: a.startOperatorMigration, Relearn: a.noteHistoryChanged, Rooms: a.rooms,
 	}
 }

@@ -76,8 +76,8 @@ func (a *Agent) runLoop(ctx context.Context) error {
 			}
 		case d := <-a.departed:
 			a.cluster.SendKnowledge(d.to, d.vm, l.vms.Models(string(d.vm)))
-		case d := <-a.appliedAdvice:
-			l.outcomes.Expect(d, time.Now(), l.vms.TotalUnserved())
+		case advice := <-a.appliedAdvice:
+			l.noteAppliedAdvice(advice)
 		case m := <-a.models:
 			l.vms.ReceiveModel(m)
 		case d := <-a.dirtyRates:

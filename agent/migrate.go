@@ -25,7 +25,7 @@ const operatorName = "operator on the local socket"
 // startOperatorMigration starts a migration that an operator wants.
 func (a *Agent) startOperatorMigration(ctx context.Context, vm planner.VM, to []planner.HostID) error {
 	if advice, ok := a.findStandingAdvice(&vm, to[0]); ok {
-		return a.applyAdvice(ctx, vm, to, advice)
+		return a.applyAdvice(ctx, vm, planner.Conclusion{Decision: advice, Destinations: to})
 	}
 	err := a.startMigration(ctx, vm, to, a.predictMove(&vm, to[0], planner.CauseManual), operatorName)
 	isReturn := to[0] == vm.Home.Host

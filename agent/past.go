@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -64,6 +65,7 @@ func (a *Agent) openLookback() (err error) {
 		ID: a.opts.ID, Name: a.opts.Name, Mesh: a.opts.Mesh, Store: a.opts.Store, Logger: a.log,
 		Interval: a.config().Sampling.Interval.Duration, Decisions: a.decisions, Migrations: a.migrations,
 		View: a.view.Load, HostName: a.cluster.HostName,
+		ComputePlan:  func(ctx context.Context) (api.ClusterPlan, error) { return a.advisor.ComputePlan(ctx) },
 		ListHosts:    a.hosts.List,
 		AdviceExpiry: func() time.Duration { return a.config().Planner.ApprovalExpires.Duration },
 	})

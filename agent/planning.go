@@ -117,6 +117,7 @@ func (a *Agent) probeAndStart(ctx context.Context, round *planner.Round, src pla
 		return a.cluster.Probe(ctx, need, hosts)
 	})}
 	a.offers.AddReceived(p.Offers, p.Conclusion)
+	p.Conclusion = a.advisor.FollowPlan(ctx, round, p.Conclusion)
 	if len(p.Destinations) == 0 || p.Decision.Action != planner.ActionMove {
 		return p
 	}

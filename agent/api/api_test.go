@@ -348,6 +348,7 @@ func TestSchemasMatchTypes(t *testing.T) {
 	types = append(types, Rule{}, VMRules{}, CheckedRule{}, RuleReport{}, RuleChange{}, List[VMRules]{})
 	types = append(types, Power{}, PassedTrial{}, Sleeper{}, SleepRequest{}, Cordon{}, CordonRequest{}, Mode{}, ModeRequest{})
 	types = append(types, ReturnApproval{})
+	types = append(types, ClusterPlan{}, PlanName{}, PlanMove{}, PlanStep{}, PlannedHost{}, PlannedLoad{}, StepResult{}, List[PlanMove]{})
 	types = append(types, roomTypes...)
 	types = append(types, historyTypes...)
 	if len(types)+1 != len(doc.Components.Schemas) { // Next is no type of its own

@@ -8,6 +8,12 @@ type Assessment struct {
 	Migrations []PastMigration `json:"migrations"`
 	// Advice has each VM and purpose once, standing advice first.
 	Advice []Advice `json:"advice"`
+	// Plan is null if PlanProblem says why it cannot be computed.
+	Plan        *ClusterPlan `json:"plan"`
+	PlanProblem string       `json:"plan_problem,omitempty"`
+	// PlanBenefit compares the period with the placement after the plan. It is null if no step awaits
+	// an operator, or if the history of an involved host is missing.
+	PlanBenefit *Benefit `json:"plan_benefit"`
 	// Benefit is null if headroom has migrated no VM, or if the history of an involved host is missing.
 	Benefit *Benefit      `json:"benefit"`
 	Balance []HostBalance `json:"balance"`

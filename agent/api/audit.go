@@ -48,7 +48,7 @@ type Order struct {
 // orderNames are the routes that are orders.
 var orderNames = map[string]string{
 	"PUT /drain": "drain", "DELETE /drain": "undrain", "PUT /pause": "pause", "DELETE /pause": "resume",
-	"POST /decisions/{id}/approve": "approve", "POST /decisions/{id}/reject": "reject",
+	"POST /decisions/{id}/approve": "approve", "POST /decisions/{id}/reject": "reject", "POST /plan/steps": "approve-step",
 	"POST /vms/{vm}/migrate": "migrate", "DELETE /vms/{vm}/migrate": "cancel-migration", "POST /vms/{vm}/override": "override",
 	"POST /images/delete": "delete-image", "POST /vms/{vm}/rules": "change-rules",
 	"POST /place": "place", "POST /reservations": "reserve", "DELETE /reservations/{id}": "release", "POST /drain/return": "return",

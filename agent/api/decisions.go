@@ -175,7 +175,9 @@ func (c *Client) Decision(ctx context.Context, id string) (Decision, error) {
 }
 
 // Plan returns what the agent would do now.
-func (c *Client) Plan(ctx context.Context) (Plan, error) { return get[Plan](ctx, c, "/plan", nil) }
+func (c *Client) Plan(ctx context.Context) (Plan, error) {
+	return getPlanned[Plan](ctx, c, "/plan", nil)
+}
 
 // Explain says why a VM, given by name or UUID, stays or moved, or why a decision was
 // made.

@@ -434,6 +434,38 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/Health'}}}
         '400': {$ref: '#/components/responses/Error'}
         '404': {$ref: '#/components/responses/Error'}
+  /v1/cluster/plan:
+    get:
+      operationId: clusterPlan
+      summary: 'The migrations that mode auto would make in the cluster; nothing is started'
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/ClusterPlan'}}}
+        '409': {$ref: '#/components/responses/Error'}
+  /v1/cluster/plan/{id}:
+    get:
+      operationId: findPlan
+      summary: 'The migrations of a plan that any host has computed recently'
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/PlanMoveList'}}}
+        '404': {$ref: '#/components/responses/Error'}
+  /v1/plan/steps:
+    post:
+      operationId: approveStep
+      summary: 'Check a step of the plan again and start it; this host must be its source'
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: '#/components/schemas/PlanMove'}}}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {$ref: '#/components/schemas/StepResult'}}}
+        '400': {$ref: '#/components/responses/Error'}
   /v1/mode:
     get:
       operationId: getMode
@@ -1192,13 +1224,91 @@ components:
         id: {type: string}
         at: {type: string, format: date-time}
         summary: {type: string}
+    ClusterPlan:
+      type: object
+      description: 'ClusterPlan is the sequence of migrations that mode auto would make in the cluster'
+      required: [id, at, steps, hosts, missing]
+      properties:
+        id: {type: string, description: 'id is a hash of the steps; empty if there are none'}
+        at: {type: string, format: date-time}
+        steps: {type: array, items: {$ref: '#/components/schemas/PlanStep'}}
+        hosts: {type: array, items: {$ref: '#/components/schemas/PlannedHost'}}
+        missing: {type: array, items: {$ref: '#/components/schemas/SilentHost'}, description: 'missing hosts neither send nor receive a VM in the plan'}
+        loses_failover: {type: string, description: 'loses_failover says which failure the cluster would no longer tolerate. Load balancing alone never causes that'}
+        truncated: {type: boolean, description: 'truncated is true if the search has reached its limit of steps or time'}
+    PlanName:
+      type: object
+      description: 'PlanName is a VM or a host of a plan'
+      required: [id, name]
+      properties:
+        id: {type: string}
+        name: {type: string}
+    PlanMove:
+      type: object
+      description: 'PlanMove is what an operator approves'
+      required: [vms, from, to, purpose]
+      properties:
+        vms: {type: array, items: {$ref: '#/components/schemas/PlanName'}, description: 'vms has several if they are an affinity group'}
+        from: {$ref: '#/components/schemas/PlanName'}
+        to: {$ref: '#/components/schemas/PlanName'}
+        purpose: {type: string}
+        for_vm: {type: string, description: 'for_vm is the ID of the VM for which this frees capacity, and for_host that of its host. Its step must follow'}
+        for_host: {type: string}
+    PlanStep:
+      type: object
+      description: 'PlanStep is a migration with its figures, which assume that the earlier steps are complete'
+      required: [move, why, mode, gain_core_seconds, cost_core_seconds, bytes, copy_seconds, downtime_ms]
+      properties:
+        move: {$ref: '#/components/schemas/PlanMove'}
+        why: {type: string}
+        mode: {type: string, description: 'mode is that of the VM or its host. In mode auto it needs no approval'}
+        gain_core_seconds: {type: number}
+        cost_core_seconds: {type: number}
+        bytes: {type: integer}
+        copy_seconds: {type: number}
+        downtime_ms: {type: number}
+        advise_only: {type: string, description: 'advise_only is why headroom cannot make this migration itself; empty: it can'}
+    PlannedHost:
+      type: object
+      description: 'PlannedHost is a host before the first step of a plan and after the last'
+      required: [name, before, after]
+      properties:
+        name: {type: string}
+        before: {$ref: '#/components/schemas/PlannedLoad'}
+        after: {$ref: '#/components/schemas/PlannedLoad'}
+        note: {type: string, description: 'note says why the host sends or takes no VMs, or what the plan leaves unsolved there'}
+    PlannedLoad:
+      type: object
+      description: 'PlannedLoad has a host''s allocated memory and present CPU demand, as shares of its capacity for VMs. They are null if the host lacks data'
+      required: [vms, memory, cpu]
+      properties:
+        vms: {type: integer}
+        memory: {type: number, nullable: true}
+        cpu: {type: number, nullable: true}
+    StepResult:
+      type: object
+      description: 'StepResult is the answer to the approval of a step'
+      required: [state, at]
+      properties:
+        state: {type: string, enum: [started, busy, dropped]}
+        reason: {type: string}
+        at: {type: string, format: date-time, description: 'at is when the source began its check, by its own clock'}
+    PlanMoveList:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/PlanMove'}}
+        next: {$ref: '#/components/schemas/Next'}
     Assessment:
       type: object
       description: 'Assessment is the part of a ClusterReport that is computed from the history of all hosts together'
-      required: [migrations, advice, benefit, balance, waited, sized_vms, running_vms, oversized, growing, trend, missing]
+      required: [migrations, advice, plan, plan_benefit, benefit, balance, waited, sized_vms, running_vms, oversized, growing, trend, missing]
       properties:
         migrations: {type: array, items: {$ref: '#/components/schemas/PastMigration'}, description: 'migrations are those of the period, newest first'}
         advice: {type: array, items: {$ref: '#/components/schemas/Advice'}, description: 'advice has each VM and purpose once, standing advice first'}
+        plan: {nullable: true, allOf: [{$ref: '#/components/schemas/ClusterPlan'}], description: 'plan is null if plan_problem says why it cannot be computed'}
+        plan_problem: {type: string}
+        plan_benefit: {nullable: true, allOf: [{$ref: '#/components/schemas/Benefit'}], description: 'plan_benefit compares the period with the placement after the plan. It is null if no step awaits an operator, or if the history of an involved host is missing'}
         benefit: {nullable: true, allOf: [{$ref: '#/components/schemas/Benefit'}], description: 'benefit is null if headroom has migrated no VM, or if the history of an involved host is missing'}
         balance: {type: array, items: {$ref: '#/components/schemas/HostBalance'}}
         waited: {type: array, items: {$ref: '#/components/schemas/Consumer'}, description: 'waited lists the VMs with a noticeable CPU wait, the one with most first'}

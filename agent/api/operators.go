@@ -44,7 +44,7 @@ func IsReadOnly(ctx context.Context) bool {
 // they speak for the host itself.
 var operatorOrders = []string{
 	"PUT /drain", "DELETE /drain", "POST /drain/return", "POST /drain/return/approve/*", "PUT /pause", "DELETE /pause",
-	"POST /decisions/*/approve", "POST /decisions/*/reject",
+	"POST /decisions/*/approve", "POST /decisions/*/reject", "POST /plan/steps",
 	"POST /vms/*/migrate", "DELETE /vms/*/migrate", "POST /vms/*/override", "POST /vms/*/rules", "POST /vms/*/history",
 	"POST /place", "POST /reservations", "DELETE /reservations/*", "POST /images/delete",
 	"POST /power/sleep", "POST /power/wake/*", "PUT /cordon", "DELETE /cordon", "DELETE /health/alarms", "PUT /mode",

@@ -214,5 +214,9 @@ func (c *Client) Answer(ctx context.Context, id string, approve bool) (AnswerRep
 	if approve {
 		answer = "approve"
 	}
-	return sendOrder[AnswerReply](ctx, c, http.MethodPost, "/decisions/"+url.PathEscape(id)+"/"+answer, nil)
+	ctx, cancel := context.WithTimeout(ctx, planTimeout)
+	defer cancel()
+	var reply AnswerReply
+	err := c.do(ctx, http.MethodPost, "/decisions/"+url.PathEscape(id)+"/"+answer, nil, nil, &reply)
+	return reply, err
 }

@@ -119,5 +119,5 @@ func ReportTarget(back time.Duration) string { return "/report?" + backValues(ba
 // ClusterReport returns what headroom moved on every host for the time back, or would have
 // moved, and what came of it.
 func (c *Client) ClusterReport(ctx context.Context, back time.Duration) (ClusterReport, error) {
-	return get[ClusterReport](ctx, c, "/cluster/report", backValues(back))
+	return getPlanned[ClusterReport](ctx, c, "/cluster/report", backValues(back))
 }

@@ -131,6 +131,9 @@ func (s *Server) Handler() http.Handler {
 	if modes, ok := s.source.(modeSource); ok {
 		addModeRoutes(mux, modes)
 	}
+	if plans, ok := s.source.(planSource); ok {
+		addPlanRoutes(mux, plans)
+	}
 	if canceller, ok := s.source.(CancelSource); ok {
 		addCancelRoute(mux, canceller)
 	}

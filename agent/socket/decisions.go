@@ -148,10 +148,16 @@ func (s *Source) Plan(ctx context.Context) (api.Plan, error) {
 	v.Planner.Answers = s.opts.Orders.Answers(now)
 	v.Planner.Rest = nil // search anew
 	round := planner.BeginRound(now, v.Host, s.opts.Cluster.List(), v.Planner, p, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	if s.opts.Rooms != nil {
+		round.CheckFailover = s.opts.Rooms.NewFailoverCheck(ctx, round.Decision.Candidates)
+	}
 	c := round.Finish(func(need planner.Need, hosts []planner.HostID) []planner.Offer {
 		need.Tentative = true // a question makes no host move a VM
 		return s.opts.Cluster.Probe(ctx, need, hosts)
 	})
+	if s.opts.Advisor != nil {
+		c = s.opts.Advisor.FollowPlan(ctx, round, c)
+	}
 	d, state := c.Decision, round.State.NoteConclusion(now, c, p)
 	return api.Plan{At: now.UTC(), Planned: s.newPlannedMoves(state.Plans, now), Text: d.Explain(s.hostName), Learned: s.newLearned(v.Host.Learned),
 		Decision: s.newFullDecision(&records.Decision{Decision: d, LastAt: d.At})}, ctx.Err()

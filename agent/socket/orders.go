@@ -10,8 +10,6 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/internal/maintenance/drain"
 	"headroom/agent/orders"
-	"headroom/agent/records"
-	"headroom/planner"
 )
 
 // SaveOrder keeps an order that an operator gave.
@@ -179,73 +177,4 @@ func (s *Source) SetPause(on bool, reason string, lasts time.Duration) (api.Paus
 		return api.Pause{}, err
 	}
 	return s.Pause(), nil
-}
-
-// Answer approves or rejects a decision that waits for approval, given by ID or VM. A
-// planned move can be answered before it is due. An approval starts nothing by itself: the
-// next round decides again, and then needs no approval.
-func (s *Source) Answer(id string, approve bool) (api.AnswerReply, error) {
-	r, ok := s.opts.Decisions.FindAnswerable(s.resolveVM(id))
-	if !ok {
-		if vm, err := s.findVM(id); err == nil {
-			return api.AnswerReply{}, fmt.Errorf("advice or planned migration for %s: %w; `headroom migrate` migrates a VM without one",
-				vm.Domain.Name, api.ErrNotFound)
-		}
-		var err error
-		if r, err = s.findDecision(id); err != nil {
-			return api.AnswerReply{}, err
-		}
-	}
-	d, now := &r.Decision, time.Now()
-	out := api.AnswerReply{Decision: records.ShortID(d.ID), VM: string(d.VM), VMName: d.VMName, Approved: approve}
-	if d.Action == planner.ActionPlan && (!approve || d.Mode == planner.ModeApprove) {
-		hold := max(0, d.ContentionAt)
-		if !approve { // until after the contention, otherwise the next round plans the same move
-			hold += s.opts.Config().Planner.RejectionHolds.Duration
-		}
-		return s.saveAnswer(r, out, d.At.Add(hold))
-	}
-	if d.Action != planner.ActionApprove && d.Action != planner.ActionAdvise {
-		return out, fmt.Errorf("decision %s: %w: it does not wait for an answer, its action is %q", out.Decision, api.ErrConflict, d.Action)
-	}
-	if at := s.expiresAt(&r); !now.Before(at) {
-		return out, fmt.Errorf("decision %s: %w: it expired at %s; `headroom plan` shows what is needed now",
-			out.Decision, api.ErrConflict, at.Format(time.RFC3339))
-	}
-	if approve && d.Action == planner.ActionAdvise {
-		return s.applyAdvice(d, out)
-	}
-	valid := s.opts.Config().Planner.RejectionHolds.Duration
-	if approve {
-		valid = s.opts.Config().Planner.ApprovalExpires.Duration
-	}
-	return s.saveAnswer(r, out, now.Add(valid))
-}
-
-// saveAnswer keeps the answer to a decision until the given time.
-func (s *Source) saveAnswer(r records.Decision, out api.AnswerReply, until time.Time) (api.AnswerReply, error) {
-	d, answer := &r.Decision, records.Rejected
-	if out.Approved {
-		answer = records.Approved
-	}
-	out.Until = until.UTC()
-	if err := s.opts.Orders.AddAnswer(time.Now(), planner.Answer{VM: d.VM, Approve: out.Approved, Until: out.Until}); err != nil {
-		return out, err
-	}
-	s.opts.Decisions.SetAnswer(d.ID, answer)
-	s.opts.Logger.Info("an operator answered a decision", "decision", out.Decision, "vm", d.VMName, "answer", answer)
-	s.publish("answer", string(d.VM), fmt.Sprintf("decision %s on %s is %s", out.Decision, d.VMName, answer))
-	return out, nil
-}
-
-// applyTimeout leaves the client of an answer time to get the reply.
-const applyTimeout = 9 * time.Second
-
-// applyAdvice starts the migration that a decision recommends.
-func (s *Source) applyAdvice(d *planner.Decision, out api.AnswerReply) (api.AnswerReply, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), applyTimeout)
-	defer cancel()
-	started, err := s.Migrate(ctx, string(d.VM), api.MigrateRequest{To: string(d.To)})
-	out.To, out.Until = started.To, time.Now().UTC()
-	return out, err
 }

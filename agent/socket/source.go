@@ -11,6 +11,7 @@ import (
 	"headroom/agent/history"
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
+	"headroom/agent/internal/advice/advisor"
 	"headroom/agent/internal/health"
 	"headroom/agent/internal/history/queries"
 	"headroom/agent/internal/maintenance/offline"
@@ -103,6 +104,7 @@ type Options struct {
 	Rooms      *services.Service // nil: nothing is known about room but the careful slots
 	Offline    *offline.Service  // nil: only running VMs migrate
 	Lookback   *queries.Service  // nil: questions about the cluster's history are refused
+	Advisor    *advisor.Advisor  // nil: there is no plan for the cluster, and approved advice is a manual migration
 	Power      *power.Service    // nil: no host sleeps
 
 	// View returns what the agent knows now.

@@ -14,6 +14,7 @@ import (
 type answerCmd struct {
 	*env
 	approve bool
+	planID  string
 }
 
 func (c *answerCmd) newCommand() *cobra.Command {
@@ -30,22 +31,34 @@ Meanwhile the agent may propose to move another VM.`,
 		Example: "  headroom decisions\n  headroom reject 1789041600000000000\n  headroom reject web1",
 	}
 	if c.approve {
-		cmd.Use, cmd.Short = "approve ID|VM", "Apply advice, or approve a pending or planned migration"
-		cmd.Long = `Apply advice, or approve a migration that waits for approval or is planned. Give the ID
-of a decision, or the name of a VM for the latest decision about it.
+		cmd.Use, cmd.Short = "approve ID|VM", "Apply the cluster's plan or one step of it, or approve a pending migration"
+		cmd.Long = `With --plan, apply the plan that "headroom plan" has shown under that ID: all its steps, or
+those of the VMs that you name. The steps run one after another. Each source checks its
+step again, and drops it if it is no longer allowed or worthwhile. A failed migration or
+Ctrl-C stops the rest. The exit status is 0 only if all steps have migrated. Steps of other
+hosts need an operator certificate.
 
-In mode advise, the advised migration starts at once if its destination still accepts the
-VM. It counts in "headroom report" with the cause of the advice.
+Otherwise give the name of a VM, or the ID of a decision. In mode advise, that migration
+gets the same check, and starts at once.
 
 In mode approve, the next planning round checks the migration again. It starts if it is
 still worthwhile, no rule forbids it and a host accepts the VM. That host may differ from
 the one in the decision. An unused approval expires after planner.approval_expires. For a
 planned migration, it expires at the forecast start of the contention.`
-		cmd.Example = "  headroom approve web1\n  headroom approve 1789041600000000000"
+		cmd.Example = "  headroom approve --plan 3fa85f6417b2\n  headroom approve web1\n  headroom approve 1789041600000000000"
+		cmd.Flags().StringVar(&c.planID, "plan", "", "apply the plan with this `ID`, and wait for it")
 	}
-	cmd.Args = exactArgs(1)
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed("plan") {
+			return nil
+		}
+		return exactArgs(1)(cmd, args)
+	}
 	cmd.ValidArgsFunction = c.completeArgument(c.waitingDecisions)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed("plan") {
+			return c.applyPlan(cmd, args)
+		}
 		a, err := orderVM(cmd.Context(), c.env, args[0], func(client *api.Client, ctx context.Context, id string) (api.AnswerReply, error) {
 			return client.Answer(ctx, id, c.approve)
 		})

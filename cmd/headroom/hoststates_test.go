@@ -240,7 +240,8 @@ func (c answerCheck) checkHostLists() {
 
 func (c answerCheck) checkPartialAnswers() {
 	type partialAnswer struct{ Silent, Missing []api.SilentHost }
-	for _, route := range []string{"/capacity", "/place?vcpus=1&memory_mib=1024", "/drain/plan", "/reservations", "/history/vms", "/history/vms/vm1"} {
+	for _, route := range []string{"/capacity", "/place?vcpus=1&memory_mib=1024", "/drain/plan", "/reservations", "/cluster/plan",
+		"/history/vms", "/history/vms/vm1"} {
 		answer := sites.Ask[partialAnswer](c.asked, "GET "+route, nil)
 		var got, want api.MissingReason
 		for _, h := range append(answer.Silent, answer.Missing...) {
@@ -277,7 +278,7 @@ func (c answerCheck) checkText(what, text string, isHostList bool) {
 
 func (c answerCheck) checkCommands() {
 	for _, command := range []string{"members", "cluster", "health", "capacity", "vms --all", "rules", "reserve", "history vm1", "report --since 1h",
-		"place --vcpus 1 --memory 1G", "drain --dry-run"} {
+		"place --vcpus 1 --memory 1G", "drain --dry-run", "plan --cluster"} {
 		text, _ := runOnSite(c.site, c.asked, strings.Fields(command)...)
 		c.checkText("headroom "+command, text, command == "members" || command == "cluster")
 	}
@@ -297,7 +298,7 @@ func runOnSite(s *sites.Site, h *sites.Host, args ...string) (output string, cod
 
 func (c answerCheck) checkPages() {
 	browse := c.openWebUI()
-	for _, path := range []string{"/", "/hosts/hv3", "/vms", "/migrations", "/room", "/history", "/report"} {
+	for _, path := range []string{"/", "/hosts/hv3", "/vms", "/migrations", "/room", "/history", "/report", "/plan"} {
 		page := browse("GET", path, "")
 		c.expect("page "+path+" exists", page.Code == http.StatusOK, c.isMember() || path != "/hosts/hv3")
 		c.checkText("page "+path, htmlTag.ReplaceAllString(page.Body.String(), ""), path == "/" || path == "/hosts/hv3")

@@ -17,6 +17,7 @@ var groupImports = map[string][]string{
 	"health":      {"cluster"},
 	"history":     {"cluster", "thishost", "driver"},
 	"capacity":    {"cluster", "thishost"},
+	"advice":      {"cluster", "thishost", "capacity"},
 	"maintenance": {"cluster", "thishost", "capacity", "driver"},
 	"power":       {"cluster", "capacity", "maintenance"},
 }

@@ -46,6 +46,10 @@ type Result struct {
 	RoundMoves, RoundVMs int
 	// OptionalMoves counts the migrations for load balancing or packing that were judged.
 	OptionalMoves int
+	// Comparisons counts the answers that were checked for a Disagreement.
+	Comparisons int
+	// NominalFailoverLosses counts the approvals in an overloaded cluster after which only cores are lacking for N+1.
+	NominalFailoverLosses int
 }
 
 // Count returns the number of findings of a kind.

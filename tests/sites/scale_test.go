@@ -99,16 +99,27 @@ func TestBalancingContinuesWhileOneLibvirtdIsStopped(t *testing.T) {
 	})
 }
 
-func TestEquallyFullHostsTakeTurns(t *testing.T) {
+func TestApprovingAllAdviceDoesNotOverfillANewHost(t *testing.T) {
 	require.Time(t)
 	Run(t, "advise", func(s *Site) {
 		for i := range 10 {
-			s.AddHost(newQuietHost(i+1, 2, 24))
+			s.AddHost(newQuietHost(i+1, 3, 20))
 		}
 		empty := s.AddHost(newQuietHost(11, 0, 0))
-		time.Sleep(15 * time.Minute)
-		if codes := empty.listProblemCodes(); !slices.Equal(codes, slices.Repeat([]string{"advice_waiting"}, 8)) {
-			s.T.Errorf("the problems are %v, want the advice of eight hosts", codes)
+		time.Sleep(14 * time.Minute)
+		if codes := empty.listProblemCodes(); !slices.Equal(codes, []string{"advice_waiting", "advice_waiting"}) {
+			s.T.Errorf("the problems are %v, want the advice of two hosts", codes)
+		}
+		if why := Ask[api.Plan](s.Hosts[9], "GET /plan", nil).Decision.Reason; !strings.Contains(why, "as full and go first") {
+			s.T.Errorf("the last of the equally full hosts does not wait for its turn: %s", why)
+		}
+		var everyHostsAdvice []api.PlanMove
+		for _, h := range s.Hosts[:10] {
+			everyHostsAdvice = append(everyHostsAdvice, newPlanMove(h.VMs[0].Name, h, empty))
+		}
+		results := empty.ApproveSteps(everyHostsAdvice)
+		if len(empty.ListVMs()) != 2 || !strings.Contains(results[9].Reason, "would not improve the balance with hv11") {
+			s.T.Errorf("%s after %+v", s.DescribeLayout(), results)
 		}
 	})
 }

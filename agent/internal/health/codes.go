@@ -110,7 +110,7 @@ var kinds = map[Code]kind{
 	SamplerLimit: {severity: api.SeverityWarning, endDelay: 1,
 		remedy: "raise sampling.max_vms on {host}, and restart its agent"},
 	AdviceWaiting: {severity: api.SeverityInfo, beginDelay: 2, endDelay: 10,
-		remedy: "see `headroom explain VM`, and run `headroom approve VM` if you agree"},
+		remedy: "see `headroom plan --cluster`, and run `headroom approve VM` if you agree"},
 	VMTiedToHost: {severity: api.SeverityInfo, beginDelay: 12, endDelay: 1,
 		remedy: "none if that is intended; `headroom capacity` names the VMs"},
 	HostInMaintenance: {severity: api.SeverityInfo, beginDelay: 4, endDelay: 1,

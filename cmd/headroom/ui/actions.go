@@ -146,5 +146,6 @@ func (s *Server) giveOrder(w http.ResponseWriter, r *http.Request) {
 	s.mu.Unlock()
 	s.clusters.forget()
 	s.room.forget()
+	s.plans.forgetPlan()
 	http.Redirect(w, r, p.findNextPage(), http.StatusSeeOther)
 }

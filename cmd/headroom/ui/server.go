@@ -50,6 +50,7 @@ type Server struct {
 	clusters clusterCache
 	reports  reportCache
 	room     roomCache
+	plans    planState
 }
 
 // notice is what came of an order. All pages show it for a while.
@@ -63,7 +64,7 @@ const (
 	maxSessions = 16
 	noticeTime  = 20 * time.Second
 	maxForm     = 16 << 10
-	pageTimeout = 15 * time.Second
+	pageTimeout = time.Minute // the plan of a large cluster takes longest
 )
 
 // New returns a Server, and the path of the first link.
@@ -80,7 +81,7 @@ func linkPath(token string) string { return "/open/" + token }
 
 func parsePages() (map[string]*template.Template, error) {
 	out := map[string]*template.Template{}
-	for _, name := range []string{"cluster", "host", "vms", "vm", "decision", "migrations", "report", "room", "ask", "error", "history", "consumers"} {
+	for _, name := range []string{"cluster", "host", "vms", "vm", "decision", "migrations", "report", "room", "ask", "error", "history", "consumers", "plan", "apply"} {
 		t, err := template.New("layout.html").Funcs(templateFuncs).
 			ParseFS(files, "pages/layout.html", "pages/charts.html", "pages/tables.html", "pages/"+name+".html")
 		if err != nil {
@@ -100,6 +101,7 @@ func (s *Server) Handler() http.Handler {
 	show("/{$}", s.showCluster)
 	show("/vms", s.showVMs)
 	show("/migrations", s.showMigrations)
+	show("/plan", s.showPlan)
 	show("/report", s.showReport)
 	show("/history", s.showConsumers)
 	show("/history/vms/{vm}", s.showVMHistory)
@@ -112,6 +114,9 @@ func (s *Server) Handler() http.Handler {
 	if !s.opts.ReadOnly {
 		show("/do/{action}", s.showQuestion)
 		mux.HandleFunc("POST /do/{action}", s.giveOrder)
+		show("/plan/apply", s.showApprovalQuestion)
+		mux.HandleFunc("POST /plan/apply", s.applySteps)
+		mux.HandleFunc("POST /plan/stop", s.stopSteps)
 	}
 	show("/", func(r *http.Request) (page, error) {
 		return page{}, fmt.Errorf("%w: there is no page %s", api.ErrNotFound, r.URL.Path)

@@ -15,10 +15,11 @@ const (
 	maxVerdicts     = 256
 )
 
-// layout is a hash of the hosts' states and allocated memory, by gossip. It changes when a VM starts, stops or migrates.
-type layout [sha256.Size]byte
+// Layout is a hash of the hosts' states and allocated memory, by gossip. It changes when a VM starts, stops or migrates.
+type Layout [sha256.Size]byte
 
-func (s *Checker) readLayout() layout {
+// ReadLayout returns the present Layout.
+func (s *Checker) ReadLayout() Layout {
 	var text []byte
 	for _, h := range s.node.Hosts.List() {
 		digest := &h.Gossip.Digest
@@ -31,7 +32,7 @@ func (s *Checker) readLayout() layout {
 type verdictKey struct {
 	vms    string
 	to     planner.HostID
-	layout layout
+	layout Layout
 }
 
 type verdict struct {

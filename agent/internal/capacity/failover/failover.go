@@ -20,12 +20,21 @@ import (
 // NewFailoverCheck returns planner.Round.CheckFailover for a round that probes some destinations. The hosts are
 // only asked if it is called.
 func (s *Checker) NewFailoverCheck(ctx context.Context, destinations []planner.HostID) func([]planner.VMID, planner.HostID) []planner.Refusal {
+	return s.newCheck(ctx, destinations, len(s.node.Hosts.ListLivePeers()) > smallCluster)
+}
+
+// NewUncachedCheck is NewFailoverCheck for a migration that an operator has approved.
+func (s *Checker) NewUncachedCheck(ctx context.Context, to planner.HostID) func([]planner.VMID, planner.HostID) []planner.Refusal {
+	return s.newCheck(ctx, []planner.HostID{to}, false)
+}
+
+func (s *Checker) newCheck(ctx context.Context, destinations []planner.HostID, usesCache bool) func([]planner.VMID, planner.HostID) []planner.Refusal {
 	prepare := sync.OnceValues(func() (*room.MoveCheck, error) { return s.prepareMoveCheck(ctx, destinations) })
 	return func(vms []planner.VMID, to planner.HostID) []planner.Refusal {
-		key := verdictKey{vms: fmt.Sprint(vms), to: to, layout: s.readLayout()}
+		key := verdictKey{vms: fmt.Sprint(vms), to: to, layout: s.ReadLayout()}
 		why, isKnown := s.verdicts.find(key)
 		// Only a refusal or advice may rest on an earlier check.
-		mayReuse := isKnown && len(s.node.Hosts.ListLivePeers()) > smallCluster && (why != "" || s.isOnlyAdvised(vms))
+		mayReuse := isKnown && usesCache && (why != "" || s.isOnlyAdvised(vms))
 		if !mayReuse {
 			check, err := prepare()
 			if err != nil {

@@ -36,7 +36,7 @@ type ownLoss struct {
 	Unprotected
 	at     time.Time
 	peers  int
-	layout layout
+	layout Layout
 }
 
 // CountUnprotected returns the result of the last survey. A shortage is unknown again once a host has joined or returned.
@@ -60,7 +60,7 @@ func (s *Checker) surveyPeers(ctx context.Context) {
 	if len(peers) > smallCluster && s.confirmLastSurvey(ctx, peers) {
 		return
 	}
-	next := ownLoss{at: time.Now(), peers: len(peers), layout: s.readLayout()}
+	next := ownLoss{at: time.Now(), peers: len(peers), layout: s.ReadLayout()}
 	count, isKnown := s.simulateOwnLoss(ctx, samplePeers(peers, surveyedHosts))
 	if count.Short > 0 && len(peers) > surveyedHosts {
 		count, isKnown = s.simulateOwnLoss(ctx, peers)
@@ -86,7 +86,7 @@ func (s *Checker) confirmLastSurvey(ctx context.Context, peers []hosts.Host) boo
 	case last.Short == 0:
 		return sample.Short == 0
 	}
-	return sample.Short >= last.Short && last.layout == s.readLayout()
+	return sample.Short >= last.Short && last.layout == s.ReadLayout()
 }
 
 // simulateOwnLoss packs this host's VMs onto some peers.

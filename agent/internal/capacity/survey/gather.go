@@ -94,6 +94,9 @@ func (s *Surveyor) gatherReports(ctx context.Context, peers []hosts.Host, q shee
 }
 
 func (s *Surveyor) askSheet(ctx context.Context, h hosts.Host, request sheetRequest, bytes *atomic.Int64) (*room.Sheet, error) {
+	if h.IsSelf && request.AcceptsDegraded {
+		return s.describeDegraded()
+	}
 	if h.IsSelf {
 		return s.DescribeSelf()
 	}

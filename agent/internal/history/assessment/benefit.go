@@ -60,9 +60,11 @@ type Host struct {
 	Load           Load       `json:"load"`
 	Seconds        api.Values `json:"seconds"`
 	DailyAllocated api.Values `json:"daily_allocated"`
+	// Wait is the CPU wait of its VMs, in cores. Agents of earlier releases send none.
+	Wait api.Values `json:"wait,omitempty"`
 }
 
-// Displacement names two hosts: VMs ran on Actual that would have been on Home without headroom.
+// Displacement names two hosts: VMs ran on Actual that would have been on Home without headroom, or with its plan.
 type Displacement struct{ Actual, Home string }
 
 // Stay is the time for which a VM was displaced.
@@ -138,7 +140,7 @@ func CompareWithoutHeadroom(a *api.Assessment, g usage.Grid, hosts []Host, displ
 		}
 		balance := api.HostBalance{Host: h.Name, Memory: h.AllocatedMiB / h.MemoryMiB, PeakCPU: h.findPeakShare(h.Load, first)}
 		if a.Benefit != nil {
-			without, allocated := h.undoMigrations(g, displaced)
+			without, allocated := h.moveHome(g, displaced)
 			balance.MemoryBefore = new(allocated / h.MemoryMiB)
 			balance.PeakCPUBefore = h.findPeakShare(without, first)
 			a.Benefit.WithCS += h.sumContention(h.Load)
@@ -160,7 +162,7 @@ func findFirstDisplacement(g usage.Grid, displaced map[Displacement]Displaced) i
 	return 0
 }
 
-func (h *Host) undoMigrations(g usage.Grid, displaced map[Displacement]Displaced) (load Load, allocatedMiB float64) {
+func (h *Host) moveHome(g usage.Grid, displaced map[Displacement]Displaced) (load Load, allocatedMiB float64) {
 	load, allocatedMiB = NewLoad(g), h.AllocatedMiB
 	load.addLoad(h.Load, 1)
 	for hosts, d := range displaced {

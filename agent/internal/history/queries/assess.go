@@ -46,6 +46,7 @@ func (s *Service) Assess(ctx context.Context, p api.Period) *api.Assessment {
 		displaced = nil // a part of the migrations could show any benefit
 	}
 	assessment.CompareWithoutHeadroom(a, g, hosts, displaced)
+	s.addPlan(ctx, a, g, hosts)
 	assessment.AssessVMs(a, vms, p.To)
 	if len(withoutLoad) == 0 {
 		a.Trend = assessment.FindMemoryTrend(hosts, p.To)
@@ -57,6 +58,24 @@ func (s *Service) Assess(ctx context.Context, p api.Period) *api.Assessment {
 		}
 	}
 	return a
+}
+
+// addPlan adds the cluster's plan, and what it would have saved in the period.
+func (s *Service) addPlan(ctx context.Context, a *api.Assessment, g usage.Grid, hosts []assessment.Host) {
+	if s.opts.ComputePlan == nil {
+		return
+	}
+	plan, err := s.opts.ComputePlan(ctx)
+	if err != nil {
+		a.PlanProblem = err.Error()
+		return
+	}
+	a.Plan = &plan
+	a.Advice = assessment.MergeAdvice(a.Advice, &plan)
+	displaced, missing := s.gatherDisplaced(ctx, g, assessment.FindPlannedStays(&plan, g))
+	if len(displaced) > 0 && len(missing) == 0 && hasAllHosts(hosts, displaced) {
+		a.PlanBenefit = assessment.CompareWithPlan(g, hosts, displaced)
+	}
 }
 
 func hasAllHosts(hosts []assessment.Host, displaced map[assessment.Displacement]assessment.Displaced) bool {
@@ -136,7 +155,7 @@ func (s *Service) answerLoad(_ context.Context, r request) (assessment.Host, err
 			h.AllocatedMiB += dom.MaxMemoryMiB
 		}
 	}
-	table, err := s.reader.ReadHost(r.Grid, usage.MetricDemand, api.MetricCPU)
+	table, err := s.reader.ReadHost(r.Grid, usage.MetricDemand, api.MetricCPU, api.MetricCPUWait)
 	if err != nil {
 		return h, err
 	}
@@ -148,6 +167,7 @@ func (s *Service) answerLoad(_ context.Context, r request) (assessment.Host, err
 		day := int(r.Grid.StartOf(step).Sub(daily.Grid.From) / units.Day)
 		daily.AddValue(day, allocated.Mean.At(step), 0, seconds)
 	}
+	h.Wait = table.Measured[api.MetricCPUWait].Mean
 	h.Seconds, h.DailyAllocated = table.Seconds, daily.Series.Mean
 	return h, nil
 }

@@ -54,6 +54,8 @@ type Options struct {
 	View      func() *view.View
 	HostName  func(planner.HostID) string
 	ListHosts func() []hosts.Host
+	// ComputePlan returns the cluster's plan; nil: the report has none.
+	ComputePlan func(context.Context) (api.ClusterPlan, error)
 	// AdviceExpiry returns for how long advice stands after it was last given.
 	AdviceExpiry func() time.Duration
 }

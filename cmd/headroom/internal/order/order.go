@@ -188,6 +188,9 @@ var ByName = map[Name]Order{
 func answerDecision(approve bool, text string) func(context.Context, *api.Client, Arguments) (string, error) {
 	return func(ctx context.Context, c *api.Client, a Arguments) (string, error) {
 		reply, err := c.Answer(ctx, a.What, approve)
+		if reply.To != "" {
+			return fmt.Sprintf("%s is migrating to %s.", reply.VMName, reply.To), err
+		}
 		return fmt.Sprintf(text, reply.VMName), err
 	}
 }

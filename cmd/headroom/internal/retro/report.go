@@ -59,6 +59,7 @@ func NewReport(r *api.ClusterReport, rows int) Report {
 	out := Report{Title: fmt.Sprintf("Cluster %s, %s", r.Name, words.Period(r.From, r.At))}
 	a, sums := cmp.Or(r.Assessment, &api.Assessment{}), sumHosts(r.Hosts)
 	out.addBenefit(a, sums, r.At)
+	planTables := out.addPlan(a)
 	if r.Assessment == nil {
 		out.addFinding("headroom made %s, and advised %d.", words.Count(sums.moved, "migration"), sums.advised)
 		out.addLimit("The answering agent is of an earlier release. Upgrade it to see causes, benefit, sizes and trends.")
@@ -71,8 +72,8 @@ func NewReport(r *api.ClusterReport, rows int) Report {
 	}
 	out.Limits = append(out.Limits, DescribeMissing(a.Missing)...)
 	out.addLimit("Only CPU wait is counted, and not waiting for memory, disk or network.")
-	out.Tables = []Table{tabulateHosts(r.Hosts, a)}
-	for _, t := range []Table{tabulateAdvice(a.Advice), TabulateMigrations(a.Migrations), tabulateWaits(a.Waited),
+	out.Tables = append([]Table{tabulateHosts(r.Hosts, a)}, planTables...)
+	for _, t := range []Table{tabulateAdvice(listOtherAdvice(a)), TabulateMigrations(a.Migrations), tabulateWaits(a.Waited),
 		tabulateOversized(a.Oversized), tabulateGrowing(a.Growing)} {
 		if t.limitRows(rows); len(t.Rows) > 0 {
 			out.Tables = append(out.Tables, t)
@@ -99,10 +100,7 @@ func (r *Report) addBenefit(a *api.Assessment, sums totals, now time.Time) {
 	case isClear:
 		r.addFinding("headroom's migrations added an estimated %s of CPU wait.", words.CoreTime(-saved))
 	}
-	if sums.avoidable >= negligibleWait {
-		r.addFinding("Following headroom's advice at once would have saved an estimated %s of CPU wait.", words.CoreTime(sums.avoidable))
-		r.addLimit("The benefit of advice assumes that the destination would have served the VM in full, as it had offered.")
-	}
+	r.addAdviceBenefit(a, sums)
 	isEarly := a.Benefit != nil && len(a.Migrations) > 0 && now.Sub(a.Migrations[len(a.Migrations)-1].Ended) < time.Hour
 	r.addContention(sums, !isClear && !isEarly && (a.Benefit != nil || sums.moved == 0))
 	switch {
@@ -117,6 +115,46 @@ func (r *Report) addBenefit(a *api.Assessment, sums totals, now time.Time) {
 	case sums.moved > 0:
 		r.addLimit("The benefit is not estimated, because that needs the history of every host that took part in a migration.")
 	}
+}
+
+// addAdviceBenefit gives the benefit of the whole plan, or that of earlier advice if its contention has passed.
+func (r *Report) addAdviceBenefit(a *api.Assessment, sums totals) {
+	planned := cmp.Or(a.PlanBenefit, &api.Benefit{}).SavedCS
+	switch {
+	case planned >= max(negligibleWait, sums.avoidable):
+		r.addFinding("The placement of headroom's plan would have saved an estimated %s of CPU wait.", words.CoreTime(planned))
+		r.addLimit("The benefit of the plan assumes that its VMs had run on their destinations throughout the period.")
+	case sums.avoidable >= negligibleWait:
+		r.addFinding("Following headroom's advice at once would have saved an estimated %s of CPU wait.", words.CoreTime(sums.avoidable))
+		r.addLimit("The benefit of advice covers the first migration in each shortage, and assumes that its destination had served the VM in full.")
+	default:
+		return
+	}
+	r.addLimit("A full host hides part of its VMs' demand, so that benefit can be off by a factor of 2 or more.")
+}
+
+// addPlan returns the tables of a plan that awaits an operator.
+func (r *Report) addPlan(a *api.Assessment) []Table {
+	if a.PlanProblem != "" {
+		r.addLimit("The cluster's plan is missing: %s.", a.PlanProblem)
+	}
+	if !AwaitsOperator(a.Plan) {
+		return nil
+	}
+	plan := DescribePlan(a.Plan)
+	plan.Steps.Title = "Steps of the plan"
+	r.addFinding("%s %s", plan.Summary, plan.HowToApply)
+	r.Limits = append(r.Limits, plan.Notes...)
+	return []Table{plan.Steps, plan.Hosts}
+}
+
+// listOtherAdvice returns the advice that the tables of the plan do not show.
+func listOtherAdvice(a *api.Assessment) []api.Advice {
+	return slices.DeleteFunc(slices.Clone(a.Advice), func(advice api.Advice) bool {
+		return a.Plan != nil && advice.State == api.AdviceStanding && slices.ContainsFunc(a.Plan.Steps, func(s api.PlanStep) bool {
+			return slices.ContainsFunc(s.Move.VMs, func(vm api.PlanName) bool { return vm.ID == advice.VM })
+		})
+	})
 }
 
 // addContention says what was measured. hadNoEffect is true if that is known not to be the merit of migrations.
@@ -148,7 +186,7 @@ func (r *Report) addActivity(a *api.Assessment) {
 			done[NamePurpose(m.Purpose)]++
 		}
 	}
-	for _, advice := range a.Advice {
+	for _, advice := range listOtherAdvice(a) {
 		if advice.State == api.AdviceStanding {
 			standing[NamePurpose(advice.Purpose)]++
 		}

@@ -1,5 +1,5 @@
 // Package retro puts the history of the cluster into sentences and tables, for the commands and the web UI alike:
-// timelines, consumers, diagnoses and the report. Begin at NewReport and DescribeDiagnosis.
+// timelines, consumers, diagnoses, the report and its plan. Begin at NewReport and DescribeDiagnosis.
 //
 // Of the agent it must import only agent/api.
 package retro

@@ -147,7 +147,7 @@ func tellContention(c *api.Cluster, h *words.Host, now time.Time) (Headline, boo
 	case d.Action == "advise":
 		out.Action = fmt.Sprintf("Move %s to %s.", d.VMName, d.To)
 		out.Detail += " headroom only advises: in mode advise it migrates nothing automatically."
-		out.Choices = append(out.Choices, Choice{Text: "Move " + d.VMName + "…", Order: order.Migrate, Host: h.Name, What: d.VMName, To: d.To})
+		out.Choices = append(out.Choices, Choice{Text: "Move " + d.VMName + "…", Order: order.Approve, Host: h.Name, What: d.ID})
 	case d.Action == "stuck":
 		out.Action = "No other host can take a VM now."
 	case d.Action == "frozen":

@@ -9,7 +9,7 @@ async function update() {
   if (document.hidden || busy || edited) return;
   const offline = document.getElementById("offline");
   try {
-    const answer = await fetch(location.href, { signal: AbortSignal.timeout(20000) });
+    const answer = await fetch(location.href, { signal: AbortSignal.timeout(65000) });
     const next = new DOMParser().parseFromString(await answer.text(), "text/html");
     const links = () => [...document.querySelectorAll("a, summary")];
     const focused = links().indexOf(document.activeElement);

@@ -1,0 +1,183 @@
+package api
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+)
+
+// ClusterPlan is the sequence of migrations that mode auto would make in the cluster.
+type ClusterPlan struct {
+	// ID is the PlanID of the steps; empty if there are none.
+	ID    string        `json:"id"`
+	At    time.Time     `json:"at"`
+	Steps []PlanStep    `json:"steps"`
+	Hosts []PlannedHost `json:"hosts"`
+	// Missing hosts neither send nor receive a VM in the plan.
+	Missing []SilentHost `json:"missing"`
+	// LosesFailover says which failure the cluster would no longer tolerate. Load balancing alone never causes that.
+	LosesFailover string `json:"loses_failover,omitempty"`
+	// IsTruncated is true if the search has reached its limit of steps or time.
+	IsTruncated bool `json:"truncated,omitempty"`
+}
+
+// PlanName is a VM or a host of a plan.
+type PlanName struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
+}
+
+// PlanMove is what an operator approves.
+type PlanMove struct {
+	// VMs has several if they are an affinity group.
+	VMs     []PlanName `json:"vms"`
+	From    PlanName   `json:"from"`
+	To      PlanName   `json:"to"`
+	Purpose Purpose    `json:"purpose"`
+	// ForVM is the ID of the VM for which this frees capacity, and ForHost that of its host. Its step must follow.
+	ForVM   string `json:"for_vm,omitempty"`
+	ForHost string `json:"for_host,omitempty"`
+}
+
+// PlanStep is a migration with its figures, which assume that the earlier steps are complete.
+type PlanStep struct {
+	Move PlanMove `json:"move"`
+	Why  string   `json:"why"`
+	// Mode is that of the VM or its host. In mode auto it needs no approval.
+	Mode       string  `json:"mode"`
+	GainCS     float64 `json:"gain_core_seconds"`
+	CostCS     float64 `json:"cost_core_seconds"`
+	Bytes      uint64  `json:"bytes"`
+	CopyS      float64 `json:"copy_seconds"`
+	DowntimeMS float64 `json:"downtime_ms"`
+	// AdviseOnly is why headroom cannot make this migration itself; empty: it can.
+	AdviseOnly string `json:"advise_only,omitempty"`
+}
+
+// PlannedHost is a host before the first step of a plan and after the last.
+type PlannedHost struct {
+	Name   string      `json:"name"`
+	Before PlannedLoad `json:"before"`
+	After  PlannedLoad `json:"after"`
+	// Note says why the host sends or takes no VMs, or what the plan leaves unsolved there.
+	Note string `json:"note,omitempty"`
+}
+
+// PlannedLoad has a host's allocated memory and present CPU demand, as shares of its capacity for VMs. They are null
+// if the host lacks data.
+type PlannedLoad struct {
+	VMs    int      `json:"vms"`
+	Memory *float64 `json:"memory"`
+	CPU    *float64 `json:"cpu"`
+}
+
+// StepState is a source's answer to the approval of a step.
+type StepState string
+
+// The states of a StepResult.
+const (
+	StepStarted StepState = "started"
+	StepBusy    StepState = "busy"    // it was not started, and may succeed shortly
+	StepDropped StepState = "dropped" // it is not allowed, or no longer worth its cost
+)
+
+// StepResult is the answer to the approval of a step.
+type StepResult struct {
+	State  StepState `json:"state"`
+	Reason string    `json:"reason,omitempty"`
+	// At is when the source began its check, by its own clock.
+	At time.Time `json:"at"`
+}
+
+// PlanID returns a hash of some migrations. With it a client verifies that it approves what was displayed.
+func PlanID(moves []PlanMove) string {
+	const idBytes = 6
+	if len(moves) == 0 {
+		return ""
+	}
+	hash := sha256.New()
+	for _, m := range moves {
+		fmt.Fprintf(hash, "%q %q %q %q %q\n", m.VMs, m.From, m.To, m.ForVM, m.ForHost)
+	}
+	return hex.EncodeToString(hash.Sum(nil)[:idBytes])
+}
+
+// ListMoves returns the migrations of all steps.
+func (p *ClusterPlan) ListMoves() []PlanMove {
+	moves := make([]PlanMove, len(p.Steps))
+	for i := range p.Steps {
+		moves[i] = p.Steps[i].Move
+	}
+	return moves
+}
+
+// planSource is a Source that plans for the cluster.
+type planSource interface {
+	ClusterPlan(ctx context.Context) (ClusterPlan, error)
+	FindPlan(ctx context.Context, id string) ([]PlanMove, error)
+	ApproveStep(ctx context.Context, m PlanMove) (StepResult, error)
+}
+
+func addPlanRoutes(mux *http.ServeMux, s planSource) {
+	handle(mux, "GET /cluster/plan", func(r *http.Request) (any, error) { return s.ClusterPlan(r.Context()) })
+	handle(mux, "GET /cluster/plan/{id}", func(r *http.Request) (any, error) {
+		moves, err := s.FindPlan(r.Context(), r.PathValue("id"))
+		return List[PlanMove]{Items: moves}, err
+	})
+	handle(mux, "POST /plan/steps", func(r *http.Request) (any, error) {
+		m, err := decodeBody[PlanMove](r)
+		if err != nil {
+			return nil, err
+		}
+		return s.ApproveStep(r.Context(), m)
+	})
+}
+
+// planTimeout is how long an agent may take to compute a plan, or to check a step.
+const planTimeout = 90 * time.Second
+
+// getPlanned is get for an answer that needs the cluster's plan.
+func getPlanned[T any](ctx context.Context, c *Client, path string, q url.Values) (out T, err error) {
+	ctx, cancel := context.WithTimeout(ctx, planTimeout)
+	defer cancel()
+	err = c.do(ctx, http.MethodGet, path, q, nil, &out)
+	return out, err
+}
+
+// ClusterPlan computes the plan of the cluster. It starts nothing.
+func (c *Client) ClusterPlan(ctx context.Context) (ClusterPlan, error) {
+	plan, err := getPlanned[ClusterPlan](ctx, c, "/cluster/plan", nil)
+	if err != nil {
+		return ClusterPlan{}, err
+	}
+	return plan, checkPlanID(plan.ID, plan.ListMoves())
+}
+
+// FindPlan returns the migrations of a plan that any host has computed recently.
+func (c *Client) FindPlan(ctx context.Context, id string) ([]PlanMove, error) {
+	list, err := get[List[PlanMove]](ctx, c, "/cluster/plan/"+url.PathEscape(id), nil)
+	if err != nil {
+		return nil, err
+	}
+	return list.Items, checkPlanID(id, list.Items)
+}
+
+func checkPlanID(id string, moves []PlanMove) error {
+	hasNoVM := func(m PlanMove) bool { return len(m.VMs) == 0 }
+	if PlanID(moves) != id || slices.ContainsFunc(moves, hasNoVM) {
+		return fmt.Errorf("the agent's answer does not match plan %q: ask another host", id)
+	}
+	return nil
+}
+
+// ApproveStep lets the host check a migration of its own VMs again, and start it.
+func (c *Client) ApproveStep(ctx context.Context, m PlanMove) (StepResult, error) {
+	ctx, cancel := context.WithTimeout(ctx, planTimeout)
+	defer cancel()
+	return post[StepResult](ctx, c, "/plan/steps", m)
+}

@@ -1,0 +1,110 @@
+package advisor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/advice/rehearsal"
+	"headroom/agent/internal/capacity/survey"
+	"headroom/agent/internal/thishost/node"
+	"headroom/agent/records"
+	"headroom/planner"
+)
+
+// ApproveStep starts a migration of this host if it is still allowed and worth its cost. It never chooses other VMs
+// or another destination.
+func (a *Advisor) ApproveStep(ctx context.Context, m api.PlanMove) (api.StepResult, error) {
+	if isMalformed(m) || m.From.ID != string(a.node.ID) {
+		return api.StepResult{}, fmt.Errorf("%w: a step needs its VMs and its destination, and must be sent to its source", api.ErrInvalid)
+	}
+	return a.startIfValid(ctx, toRehearsalMove(m), listVMIDs(m))
+}
+
+// ApproveAdvice is ApproveStep for a decision, which stands for the whole affinity group of its VM.
+func (a *Advisor) ApproveAdvice(ctx context.Context, d *planner.Decision) (api.StepResult, error) {
+	return a.startIfValid(ctx, rehearsal.Move{VM: d.VM, To: d.To}, nil)
+}
+
+func (a *Advisor) startIfValid(ctx context.Context, m rehearsal.Move, approved []planner.VMID) (api.StepResult, error) {
+	result := api.StepResult{State: api.StepDropped, At: time.Now().UTC()}
+	release, err := a.approving.Acquire(ctx)
+	if err != nil {
+		return result, err
+	}
+	defer release()
+	ctx, cancel := context.WithTimeout(ctx, survey.CompareTime)
+	defer cancel()
+	round := a.prepareReview(ctx, m)
+	round.CheckFailover = a.opts.Failover.NewUncachedCheck(ctx, m.To)
+	decided, refusals := round.Review(m.VM, m.To)
+	if len(refusals) > 0 {
+		result.Reason = records.JoinRefusals(refusals)
+		if slices.ContainsFunc(refusals, passesSoon) {
+			result.State = api.StepBusy
+		}
+		return result, nil
+	}
+	if result.Reason = a.whyNotStarted(&round.Host, decided.ListVMs(), approved); result.Reason != "" {
+		return result, nil
+	}
+	if err := a.opts.Start(ctx, *node.FindVM(&round.Host, decided.Decision.VM), decided); err != nil {
+		result.Reason = err.Error()
+		return result, nil
+	}
+	result.State = api.StepStarted
+	return result, nil
+}
+
+// passesSoon reports whether a refusal may just be the aftermath of the previous step.
+func passesSoon(r planner.Refusal) bool {
+	return r.Kind == planner.RefuseConcurrency || r.Kind == planner.RefuseBusy
+}
+
+// whyNotStarted has the checks beyond those of the planner.
+func (a *Advisor) whyNotStarted(h *planner.Host, group, approved []planner.VMID) string {
+	for _, id := range group {
+		vm := node.FindVM(h, id)
+		if approved != nil && !slices.Contains(approved, id) {
+			return vm.Name + " would have to migrate too, and is not part of the step"
+		}
+		if vm.AdviseOnly != "" {
+			return vm.Name + " cannot be migrated by headroom: " + vm.AdviseOnly
+		}
+	}
+	if len(group) < len(approved) {
+		return "its affinity group has changed"
+	}
+	return a.node.Cluster.WhyPaused() // since the review began
+}
+
+// prepareReview returns the round that checks a step against the real hosts.
+func (a *Advisor) prepareReview(ctx context.Context, m rehearsal.Move) *planner.Attended {
+	round := &planner.Attended{Now: time.Now(), Host: a.opts.Host(), Peers: a.node.Cluster.List(), State: a.node.State(), Policy: a.node.Policy()}
+	round.Probe = func(need planner.Need, ids []planner.HostID) []planner.Offer {
+		return a.node.Cluster.Probe(ctx, need, ids)
+	}
+	if m.ForHost != "" {
+		for _, asking := range a.gatherSnapshots(ctx, a.node.Hosts.Select(m.ForHost)).ListAnswers() {
+			round.Host.UnmetNeeds = asking.AskForRoom(round.Now, m.ForVM, &round.Host)
+		}
+	}
+	refreshDestination(round, m)
+	return round
+}
+
+// refreshDestination replaces the gossip about the destination, which may not show the previous step yet.
+func refreshDestination(round *planner.Attended, m rehearsal.Move) {
+	vm := node.FindVM(&round.Host, m.VM)
+	i := slices.IndexFunc(round.Peers, func(p planner.Peer) bool { return p.ID == m.To })
+	if vm == nil || i < 0 || len(round.Host.Outgoing) > 0 {
+		return
+	}
+	need := planner.NeedOf(*vm, round.Host)
+	need.Tentative = true
+	for _, offer := range round.Probe(need, []planner.HostID{m.To}) {
+		round.Peers[i].Use = offer.Use
+	}
+}

@@ -1,0 +1,93 @@
+package advisor
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/advice/rehearsal"
+	"headroom/agent/internal/cluster/hostcall"
+	"headroom/agent/internal/support/decisiontext"
+	"headroom/agent/internal/thishost/node"
+	"headroom/planner"
+)
+
+func describePlan(result *rehearsal.Plan, replies snapshotReplies) api.ClusterPlan {
+	plan := api.ClusterPlan{At: time.Now().UTC(), Steps: []api.PlanStep{}, Hosts: []api.PlannedHost{}, Missing: replies.ListMissing(),
+		LosesFailover: result.WhyLosesFailover, IsTruncated: result.IsTruncated}
+	for i := range result.Steps {
+		plan.Steps = append(plan.Steps, describeStep(&result.Steps[i], result.After))
+	}
+	plan.ID = api.PlanID(plan.ListMoves())
+	for _, s := range replies.ListAnswers() {
+		note := describeObstacle(s, result.Stays[s.Host.ID])
+		plan.Hosts = append(plan.Hosts, api.PlannedHost{Name: s.Host.Name, Note: hostcall.CleanText(note, hostcall.MaxText),
+			Before: describeLoad(&s.Host), After: describeLoad(result.After[s.Host.ID])})
+	}
+	slices.SortFunc(plan.Hosts, func(a, b api.PlannedHost) int { return cmp.Compare(a.Name, b.Name) })
+	return plan
+}
+
+func describeStep(s *rehearsal.Step, hosts map[planner.HostID]*planner.Host) api.PlanStep {
+	d := &s.Decision
+	step := api.PlanStep{Why: decisiontext.OfCause(d), Mode: hostcall.CleanText(string(d.Mode), node.MaxName)}
+	step.GainCS = finiteOrZero(d.Evaluation.Gain)
+	step.CostCS = finiteOrZero(d.Evaluation.Cost.Total)
+	step.Move = api.PlanMove{From: newName(s.From, hosts[s.From].Name), To: newName(s.To, hosts[s.To].Name),
+		Purpose: api.Purpose(s.Cause), ForVM: string(s.ForVM), ForHost: string(s.ForHost)}
+	for i, predicted := range s.Copies {
+		vm := &s.VMs[i]
+		step.Move.VMs = append(step.Move.VMs, newName(vm.ID, vm.Name))
+		step.Bytes += predicted.Bytes
+		step.CopyS += predicted.CopyTime.Seconds()
+		step.DowntimeMS = max(step.DowntimeMS, float64(predicted.Blackout.Milliseconds()))
+		step.AdviseOnly = cmp.Or(step.AdviseOnly, hostcall.CleanText(vm.AdviseOnly, hostcall.MaxText))
+	}
+	return step
+}
+
+func finiteOrZero(value planner.CoreSeconds) float64 {
+	return *cmp.Or(api.KnownOrNil(float64(value)), new(0.0))
+}
+
+func newName[ID ~string](id ID, name string) api.PlanName {
+	return api.PlanName{ID: hostcall.CleanText(string(id), hostcall.MaxText), Name: hostcall.CleanText(name, node.MaxName)}
+}
+
+func describeLoad(h *planner.Host) api.PlannedLoad {
+	load := api.PlannedLoad{VMs: len(h.VMs)}
+	if !h.Complete {
+		return load
+	}
+	var demand planner.Cores
+	for i := range h.VMs {
+		demand += h.VMs[i].NowCPU
+	}
+	use := h.Use()
+	load.Memory = api.KnownOrNil(use.MemoryShare())
+	load.CPU = api.KnownOrNil(float64(demand / (h.Capacity.CPU - h.Reserve.CPU)))
+	return load
+}
+
+// describeObstacle says why a host takes no part in the plan, or is left with a problem; empty: neither is the case.
+func describeObstacle(s *rehearsal.Snapshot, last planner.Decision) string {
+	switch h := &s.Host; {
+	case s.Frozen != "":
+		return s.Frozen
+	case last.Action == planner.ActionStuck:
+		return last.Reason
+	case h.WhyClosed() != "":
+		return "it takes no VMs: " + h.WhyClosed()
+	case h.Avoided != "":
+		return "it takes no VMs for load balancing: " + h.Avoided
+	case len(last.Inputs.Assumed) > 0:
+		return "VMs without a forecast stay, such as " + last.Inputs.Assumed[0]
+	}
+	return ""
+}
+
+func toRehearsalMove(m api.PlanMove) rehearsal.Move {
+	return rehearsal.Move{VM: planner.VMID(m.VMs[0].ID), From: planner.HostID(m.From.ID), To: planner.HostID(m.To.ID),
+		Cause: planner.Cause(m.Purpose), ForVM: planner.VMID(m.ForVM), ForHost: planner.HostID(m.ForHost)}
+}

@@ -1,0 +1,124 @@
+package advisor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/advice/rehearsal"
+	"headroom/agent/internal/capacity/failover"
+	"headroom/agent/internal/cluster/hosts"
+	"headroom/planner"
+)
+
+const (
+	// A host keeps its latest maxKnownPlans in memory, for planLifetime after it last computed each.
+	maxKnownPlans = 64
+	planLifetime  = 24 * time.Hour
+	recallTime    = 4 * time.Second
+)
+
+type recallRequest struct {
+	ID string `json:"id,omitempty"` // empty: the newest
+}
+
+// knownPlan is a plan that a host has computed. The zero value is none.
+type knownPlan struct {
+	IsKnown bool            `json:"known"`
+	Age     time.Duration   `json:"age_ns"`
+	Moves   []api.PlanMove  `json:"moves"`
+	Layout  failover.Layout `json:"layout"`
+	// IsPartial is true if it is truncated, or leaves out a live host.
+	IsPartial bool `json:"partial,omitempty"`
+
+	id         string
+	computedAt time.Time
+}
+
+func (p *knownPlan) isValidAnswer(id string) bool {
+	isWellFormed := len(p.Moves) <= 2*rehearsal.MaxSteps && !slices.ContainsFunc(p.Moves, isMalformed)
+	return p.IsKnown && p.Age >= 0 && isWellFormed && (id == "" || id == api.PlanID(p.Moves))
+}
+
+func isMalformed(m api.PlanMove) bool { return len(m.VMs) == 0 || m.To.ID == "" }
+
+// knownPlans is safe for concurrent use.
+type knownPlans struct {
+	mu    sync.Mutex
+	plans []knownPlan // newest first
+}
+
+func (k *knownPlans) addPlan(p knownPlan) {
+	p.IsKnown = true
+	p.id = api.PlanID(p.Moves)
+	p.computedAt = time.Now()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	others := slices.DeleteFunc(k.plans, func(old knownPlan) bool { return old.id == p.id })
+	k.plans = append([]knownPlan{p}, others[:min(len(others), maxKnownPlans-1)]...)
+}
+
+func (k *knownPlans) findPlan(id string) knownPlan {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, p := range k.plans {
+		p.Age = time.Since(p.computedAt)
+		if p.Age < planLifetime && (id == "" || id == p.id) {
+			return p
+		}
+	}
+	return knownPlan{}
+}
+
+func (a *Advisor) answerRecall(_ context.Context, _ planner.HostID, r recallRequest) (knownPlan, error) {
+	return a.known.findPlan(r.ID), nil
+}
+
+// recallPlan returns the plan of an ID, or without one the newest plan of all hosts.
+func (a *Advisor) recallPlan(ctx context.Context, id string) knownPlan {
+	newest := a.known.findPlan(id)
+	if id != "" && newest.IsKnown {
+		return newest
+	}
+	replies := hosts.CallAll[knownPlan](ctx, a.node.Mesh, a.node.Hosts.ListLivePeers(), recallTime, methodRecall, recallRequest{ID: id})
+	for _, p := range replies.ListAnswers() {
+		if p.isValidAnswer(id) && (!newest.IsKnown || p.Age < newest.Age) {
+			newest = p
+		}
+	}
+	return newest
+}
+
+// FindPlan returns the migrations of a plan that any host has computed.
+func (a *Advisor) FindPlan(ctx context.Context, id string) ([]api.PlanMove, error) {
+	p := a.recallPlan(ctx, id)
+	if !p.IsKnown {
+		return nil, fmt.Errorf("plan %q: %w; `headroom plan` shows the current one", id, api.ErrNotFound)
+	}
+	return p.Moves, nil
+}
+
+// FindOwnMove returns the step of the newest plan that migrates a VM away from this host, with that VM first.
+func (a *Advisor) FindOwnMove(ctx context.Context, vm planner.VMID) (api.PlanMove, bool) {
+	for _, m := range a.keepOwnMoves(a.recallPlan(ctx, "").Moves) {
+		if i := slices.Index(listVMIDs(m), vm); i >= 0 {
+			m.VMs = slices.Concat(m.VMs[i:], m.VMs[:i])
+			return m, true
+		}
+	}
+	return api.PlanMove{}, false
+}
+
+func (a *Advisor) keepOwnMoves(moves []api.PlanMove) []api.PlanMove {
+	return slices.DeleteFunc(slices.Clone(moves), func(m api.PlanMove) bool { return m.From.ID != string(a.node.ID) })
+}
+
+func listVMIDs(m api.PlanMove) (ids []planner.VMID) {
+	for _, vm := range m.VMs {
+		ids = append(ids, planner.VMID(vm.ID))
+	}
+	return ids
+}

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/words"
+	"headroom/internal/approval"
+)
+
+// applyPlan applies the steps of some VMs, or all.
+func (c *answerCmd) applyPlan(cmd *cobra.Command, vms []string) error {
+	ctx := cmd.Context()
+	id := strings.ToLower(strings.TrimSpace(c.planID))
+	if id == "" {
+		return fmt.Errorf("%w: --plan needs the ID that `headroom plan` shows", errUsage)
+	}
+	moves, err := c.useClient().FindPlan(ctx, id)
+	if err != nil {
+		return err
+	}
+	if moves, err = approval.SelectSteps(moves, vms); err != nil {
+		return err
+	}
+	if err := c.reachSources(cmd, moves); err != nil {
+		return err
+	}
+	results, errApply := approval.Apply(ctx, c.useClient(), moves, func(step int, r approval.Result) {
+		line := fmt.Sprintf("[%d/%d] %s from %s to %s: %s", step+1, len(moves), approval.NameVMs(r.Move), r.Move.From.Name, r.Move.To.Name, r.State)
+		if r.Reason != "" {
+			line += ": " + r.Reason
+		}
+		writeRow(c.errOut, line)
+	})
+	applied := 0
+	for _, r := range results {
+		if r.State == approval.Migrated {
+			applied++
+		}
+	}
+	if errApply == nil && applied < len(moves) {
+		errApply = fmt.Errorf("%w: some steps were dropped; `headroom plan` shows what is needed now", api.ErrConflict)
+	}
+	summary := fmt.Sprintf("Applied %d of %s.", applied, words.Count(len(moves), "step"))
+	return cmp.Or(errApply, c.printResult(results, func(w *tabwriter.Writer) { writeRow(w, summary) }))
+}
+
+// reachSources switches from the default socket to the operator's default certificate, if other hosts have steps.
+func (c *answerCmd) reachSources(cmd *cobra.Command, moves []api.PlanMove) error {
+	errReach := approval.CheckReach(cmd.Context(), c.useClient(), moves)
+	isSocketNamed := cmd.Flags().Changed("socket") || os.Getenv("HEADROOM_SOCKET") != ""
+	if errReach == nil || isSocketNamed {
+		return errReach
+	}
+	if _, err := os.Stat(findDefaultCredentials()); err != nil {
+		return errReach
+	}
+	c.credentials = findDefaultCredentials()
+	if err := c.takeSeat(cmd); err != nil {
+		return err
+	}
+	_, err := c.listHosts(cmd.Context())
+	return err
+}

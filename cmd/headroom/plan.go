@@ -1,0 +1,100 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/retro"
+	"headroom/cmd/headroom/internal/story"
+	"headroom/cmd/headroom/internal/words"
+)
+
+// planCmd shows what a host would decide now, and the plan of the cluster.
+type planCmd struct {
+	*env
+	onlyCluster bool
+}
+
+func (c *planCmd) newCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "plan",
+		Short: "Show the migrations that the cluster needs, and each host's load before and after",
+		Long: `Show the cluster's plan: the migrations that mode auto would make, with their cost and each
+host's load before and after. It starts nothing. Every host shows the same plan for as long
+as its steps are valid. "headroom approve --plan ID" applies it, and "headroom reject VM"
+keeps a VM out of it.
+
+Without --cluster, a dry run of the host's own planning round comes first: its reasons, and
+the migrations that it has scheduled within the next day. --json then prints only that part.`,
+		Example: "  headroom plan --cluster\n  headroom plan --json | jq .decision.considered",
+		Args:    exactArgs(0),
+		RunE:    func(cmd *cobra.Command, _ []string) error { return c.showPlans(cmd.Context()) },
+	}
+	cmd.Flags().BoolVar(&c.onlyCluster, "cluster", false, "show only the plan of the cluster")
+	return cmd
+}
+
+func (c *planCmd) showPlans(ctx context.Context) error {
+	if c.json && !c.onlyCluster {
+		return showHosts(ctx, c.env, (*api.Client).Plan, writeHostPlan)
+	}
+	plan, err := c.useClient().ClusterPlan(ctx)
+	if errors.Is(err, api.ErrNotFound) {
+		err = fmt.Errorf("%w: the answering agent is too old to plan for the cluster: upgrade it", api.ErrConflict)
+	}
+	if c.onlyCluster && err != nil {
+		return err
+	}
+	if c.onlyCluster {
+		return c.printResult(plan, func(w *tabwriter.Writer) { writeClusterPlan(w, &plan) })
+	}
+	errHosts := showHosts(ctx, c.env, (*api.Client).Plan, writeHostPlan)
+	if err != nil {
+		if errHosts == nil {
+			writeRow(c.errOut, "The cluster's plan is missing: "+err.Error())
+		}
+		return errHosts
+	}
+	return errors.Join(errHosts, c.printResult(plan, func(w *tabwriter.Writer) {
+		writeRow(w)
+		writeClusterPlan(w, &plan)
+	}))
+}
+
+func writeClusterPlan(w *tabwriter.Writer, p *api.ClusterPlan) {
+	plan := retro.DescribePlan(p)
+	writeRow(w, plan.Summary)
+	writeTables(w, plan.Steps, plan.Hosts)
+	if len(plan.Notes) > 0 {
+		writeRow(w)
+		writeLines(w, plan.Notes)
+	}
+	if plan.HowToApply != "" {
+		writeRow(w)
+		writeRow(w, plan.HowToApply)
+	}
+}
+
+func writeHostPlan(w *tabwriter.Writer, p api.Plan) {
+	writeLines(w, story.ListReasons(&p.Decision, nil))
+	plannedTable(w, p.Planned)
+	writeLines(w, p.Text)
+	writeRow(w, learnedLine(p.Learned))
+}
+
+func plannedTable(w *tabwriter.Writer, list []api.PlannedMove) {
+	if len(list) == 0 {
+		return
+	}
+	writeRow(w, "START", "VM", "TO", "CONTENTION", "PROBABILITY", "GAIN(core-s)", "COST(core-s)", "COPY")
+	for _, m := range list {
+		writeRow(w, words.Time(m.StartAt), m.VMName, words.OrAbsent(m.To), words.Time(m.ContentionAt), fmt.Sprintf("%.2f", m.Probability),
+			fmt.Sprintf("%.0f", m.GainCS), fmt.Sprintf("%.2f", m.CostCS), words.Seconds(m.CopySeconds))
+	}
+	writeRow(w, "")
+}

@@ -1,0 +1,216 @@
+package ui
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"sync"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/retro"
+	"headroom/cmd/headroom/internal/words"
+	"headroom/internal/approval"
+)
+
+// planPageTime is how long a plan is shown before it is computed again.
+const planPageTime = 30 * time.Second
+
+// planBody is what the page of the plan shows.
+type planBody struct {
+	retro.Plan
+	Rows     []stepRow
+	ApplyAll []link
+	// Progress has the steps that were last approved here.
+	Progress  retro.Table
+	IsRunning bool
+}
+
+type stepRow struct {
+	Cells []string
+	Why   string
+	Apply []link
+}
+
+// planState has the latest plan, and the approval that this server runs.
+type planState struct {
+	loading  sync.Mutex // held while the agent computes; taken before mu
+	mu       sync.Mutex
+	plan     api.ClusterPlan
+	loadedAt time.Time
+	results  []approval.Result
+	stop     context.CancelFunc // nil: no approval is running
+}
+
+func (p *planState) loadPlan(ctx context.Context, client *api.Client) (api.ClusterPlan, error) {
+	p.loading.Lock()
+	defer p.loading.Unlock()
+	p.mu.Lock()
+	plan, isCurrent := p.plan, time.Since(p.loadedAt) < planPageTime
+	p.mu.Unlock()
+	if isCurrent {
+		return plan, nil
+	}
+	plan, err := client.ClusterPlan(ctx)
+	if err != nil {
+		return plan, err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.plan, p.loadedAt = plan, time.Now()
+	return plan, nil
+}
+
+func (p *planState) forgetPlan() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.loadedAt = time.Time{}
+}
+
+// startApproval applies steps in the background, until they are done or stopApproval is called.
+func (p *planState) startApproval(client *api.Client, moves []api.PlanMove) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.stop != nil {
+		return fmt.Errorf("%w: other steps are being applied: wait for them, or stop them", api.ErrConflict)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	p.results, p.stop = approval.ListPending(moves), stop
+	go func() {
+		defer stop()
+		_, _ = approval.Apply(ctx, client, moves, p.setResult) // the results have the failure
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.stop, p.loadedAt = nil, time.Time{}
+	}()
+	return nil
+}
+
+func (p *planState) setResult(step int, r approval.Result) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.results[step] = r
+}
+
+func (p *planState) stopApproval() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.stop != nil {
+		p.stop()
+	}
+}
+
+// stoppedStates replace the temporary states once an approval has ended.
+var stoppedStates = map[approval.State]string{
+	approval.Pending: "not started", approval.Waiting: "not started", approval.Migrating: "started; see Migrations",
+}
+
+func (p *planState) describeProgress() (t retro.Table, isRunning bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	isRunning = p.stop != nil
+	t = retro.Table{Title: "Approved steps", Head: []string{"VM", "From", "To", "State"}}
+	for _, r := range p.results {
+		state := string(r.State)
+		if stopped := stoppedStates[r.State]; stopped != "" && !isRunning {
+			state = stopped
+		}
+		if r.Reason != "" {
+			state += ": " + r.Reason
+		}
+		t.Rows = append(t.Rows, retro.Row{Cells: append(listMoveCells(r.Move), state)})
+	}
+	return t, isRunning
+}
+
+func listMoveCells(m api.PlanMove) []string {
+	return []string{approval.NameVMs(m), m.From.Name, m.To.Name}
+}
+
+func (s *Server) showPlan(r *http.Request) (page, error) {
+	c, err := s.clusters.get(r.Context(), 0)
+	if err != nil {
+		return page{}, err
+	}
+	body := &planBody{}
+	out := page{name: "plan", Title: "Plan", Frame: s.newFrame(c, "plan"), Body: body}
+	if body.Progress, body.IsRunning = s.plans.describeProgress(); body.IsRunning {
+		return out, nil
+	}
+	plan, err := s.plans.loadPlan(r.Context(), s.opts.Client)
+	if err != nil {
+		return page{}, err
+	}
+	body.Plan = retro.DescribePlan(&plan)
+	reach, reachesAll := s.newReach(c), true
+	for i, step := range plan.Steps {
+		row := stepRow{Cells: body.Steps.Rows[i].Cells, Why: step.Why}
+		if reach.Has(step.Move.From.Name) && step.AdviseOnly == "" {
+			row.Apply = linkToApproval("Apply…", url.Values{"plan": {plan.ID}, "vm": {step.Move.VMs[0].ID}})
+		} else {
+			reachesAll = false
+		}
+		body.Rows = append(body.Rows, row)
+	}
+	if reachesAll && retro.AwaitsOperator(&plan) {
+		body.ApplyAll = linkToApproval("Apply all steps…", url.Values{"plan": {plan.ID}})
+	}
+	return out, nil
+}
+
+func linkToApproval(text string, steps url.Values) []link {
+	return []link{{text, "/plan/apply?" + steps.Encode()}}
+}
+
+// readSteps returns the steps that the address of a request names.
+func (s *Server) readSteps(r *http.Request) ([]api.PlanMove, error) {
+	query := r.URL.Query()
+	moves, err := s.opts.Client.FindPlan(r.Context(), query.Get("plan"))
+	if err != nil {
+		return nil, err
+	}
+	if moves, err = approval.SelectSteps(moves, query["vm"]); err != nil {
+		return nil, err
+	}
+	return moves, approval.CheckReach(r.Context(), s.opts.Client, moves)
+}
+
+// applyBody is the question before an approval.
+type applyBody struct {
+	Question string
+	Steps    retro.Table
+}
+
+func (s *Server) showApprovalQuestion(r *http.Request) (page, error) {
+	c, err := s.clusters.get(r.Context(), 0)
+	if err != nil {
+		return page{}, err
+	}
+	moves, err := s.readSteps(r)
+	if err != nil {
+		return page{}, err
+	}
+	body := applyBody{Question: "Apply " + words.Count(len(moves), "step") + " of the plan?", Steps: retro.Table{Head: []string{"VM", "From", "To"}}}
+	for _, m := range moves {
+		body.Steps.Rows = append(body.Steps.Rows, retro.Row{Cells: listMoveCells(m)})
+	}
+	return page{name: "apply", Title: body.Question, Frame: s.newFrame(c, "plan"), Body: body}, nil
+}
+
+func (s *Server) applySteps(w http.ResponseWriter, r *http.Request) {
+	moves, err := s.readSteps(r)
+	if err == nil {
+		err = s.plans.startApproval(s.opts.Client, moves)
+	}
+	if err != nil {
+		s.showError(w, r, statusOf(err), err)
+		return
+	}
+	http.Redirect(w, r, "/plan", http.StatusSeeOther)
+}
+
+func (s *Server) stopSteps(w http.ResponseWriter, r *http.Request) {
+	s.plans.stopApproval()
+	http.Redirect(w, r, "/plan", http.StatusSeeOther)
+}
