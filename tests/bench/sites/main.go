@@ -26,6 +26,9 @@ type figures struct {
 	sleepFigures
 	incidentFigures
 	harmFigures
+	adviceFigures
+	idleFigures
+	planFigures
 }
 
 func main() { runner.MainAsTest(runBenchmark) }
@@ -36,13 +39,22 @@ func runBenchmark() {
 	uneven := flag.Int("uneven", 40, "`number` of sites for the part spread")
 	sleepy := flag.Int("sleepy", 40, "`number` of sites for the part sleep")
 	messy := flag.Int("messy", 40, "`number` of sites for the part incidents")
+	advised := flag.Int("advised", 24, "`number` of sites for the part advice")
 	runner.Main(runner.Benchmark[figures]{
 		Name: "sites", Title: "Random sites",
 		Summary: "Whole agents on simulated hosts in virtual time, asked only through their sockets. " +
 			"The agents store their history. Demand is synthetic: all VMs have noise, and every third one has bursts of twice its usual demand.",
-		Parts: []string{"incidents", "sleep", "spread", "maintenance"}, // the longest comes last
+		Parts: []string{"plan", "idle", "incidents", "sleep", "spread", "advice", "maintenance"}, // the longest comes last
 		Measure: func(ctx context.Context, run *runner.Run) (f figures, _ error) {
 			var harm harmCounter
+			run.MeasurePart(ctx, "plan", func() (err error) {
+				f.planFigures, err = measurePlanTime(ctx, run.Page)
+				return err
+			})
+			run.MeasurePart(ctx, "idle", func() (err error) {
+				f.idleFigures, err = measureIdle(ctx, run.Page)
+				return err
+			})
 			run.MeasurePart(ctx, "incidents", func() (err error) {
 				f.incidentFigures, err = measureIncidents(ctx, run.Page, &harm, *first, *messy)
 				return err
@@ -53,6 +65,10 @@ func runBenchmark() {
 			})
 			run.MeasurePart(ctx, "spread", func() (err error) {
 				f.spreadFigures, err = measureSpread(ctx, run.Page, &harm, *first, *uneven)
+				return err
+			})
+			run.MeasurePart(ctx, "advice", func() (err error) {
+				f.adviceFigures, err = measureAdvice(ctx, run.Page, &harm, *first, *advised)
 				return err
 			})
 			run.MeasurePart(ctx, "maintenance", func() (err error) {
