@@ -93,6 +93,20 @@ func TestOutdatedStepIsDroppedWithItsReason(t *testing.T) {
 	}
 }
 
+func TestHostAdvisesAnotherVMAfterARejection(t *testing.T) {
+	runWithEmptyHosts(t, func(s *Site, plan api.ClusterPlan) {
+		time.Sleep(7 * time.Minute)
+		for _, step := range plan.Steps {
+			Ask[api.AnswerReply](s.Hosts[0], "POST /decisions/"+step.Move.VMs[0].Name+"/reject", nil)
+		}
+		time.Sleep(20 * time.Second)
+		d := Ask[api.List[api.Decision]](s.Hosts[0], "GET /decisions", nil).Items[0]
+		if next := s.Hosts[1].AskPlan().Steps[0].Move; d.VM != next.VMs[0].ID || d.To != next.To.Name {
+			s.T.Errorf("the plan begins with %+v, and the host says: %s", next, d.Reason)
+		}
+	})
+}
+
 func TestStepIsOnlyTakenByItsSource(t *testing.T) {
 	runWithEmptyHosts(t, func(s *Site, plan api.ClusterPlan) {
 		if r, err := Try[api.StepResult](s.Hosts[1], "POST /plan/steps", plan.Steps[0].Move); err == nil {

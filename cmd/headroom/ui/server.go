@@ -81,7 +81,8 @@ func linkPath(token string) string { return "/open/" + token }
 
 func parsePages() (map[string]*template.Template, error) {
 	out := map[string]*template.Template{}
-	for _, name := range []string{"cluster", "host", "vms", "vm", "decision", "migrations", "report", "room", "ask", "error", "history", "consumers", "plan", "apply"} {
+	for _, name := range []string{"cluster", "host", "vms", "vm", "decision", "migrations", "report", "room", "ask", "error",
+		"history", "consumers", "plan", "apply"} {
 		t, err := template.New("layout.html").Funcs(templateFuncs).
 			ParseFS(files, "pages/layout.html", "pages/charts.html", "pages/tables.html", "pages/"+name+".html")
 		if err != nil {

@@ -20,7 +20,7 @@ const (
 type followedPlan struct {
 	knownPlan
 	recalledAt time.Time
-	// replannedAt is when this host last computed a plan because its urgent advice was not part of it.
+	// replannedAt is when this host last computed a plan because it seemed outdated.
 	replannedAt time.Time
 }
 
@@ -30,27 +30,39 @@ func (a *Advisor) FollowPlan(ctx context.Context, round *planner.Round, own plan
 	if own.Decision.Action != planner.ActionAdvise {
 		return own
 	}
-	plan := a.updateFollowed(ctx, &own.Decision)
-	if len(plan.Moves) == 0 || plan.IsPartial || plan.hasAdvice(&own.Decision) {
-		return own
+	followed, mayBeOutdated := a.adoptStep(ctx, round, own, a.updateFollowed(ctx, false))
+	if mayBeOutdated {
+		followed, _ = a.adoptStep(ctx, round, own, a.updateFollowed(ctx, true))
 	}
+	return followed
+}
+
+// adoptStep replaces advice that is not part of a plan by this host's first step.
+func (a *Advisor) adoptStep(ctx context.Context, round *planner.Round, own planner.Conclusion, plan knownPlan) (_ planner.Conclusion, mayBeOutdated bool) {
+	if plan.IsPartial || plan.hasAdvice(&own.Decision) {
+		return own, false
+	}
+	if len(plan.Moves) == 0 {
+		return own, true
+	}
+	isUrgent := own.Decision.Cause != planner.CauseBalance
 	moves := a.keepOwnMoves(plan.Moves)
 	if len(moves) == 0 || moves[0].ForVM != "" {
-		return round.ReplaceAdvice(own, nil)
+		return round.ReplaceAdvice(own, nil), isUrgent
 	}
 	first := toRehearsalMove(moves[0])
 	step, refusals := a.prepareReview(ctx, first).Review(first.VM, first.To)
-	if len(refusals) > 0 || step.Decision.Mode != planner.ModeAdvise { // it depends on an earlier step
-		return round.ReplaceAdvice(own, nil)
+	if len(refusals) > 0 || step.Decision.Mode != planner.ModeAdvise { // it depends on an earlier step, or is no longer valid
+		return round.ReplaceAdvice(own, nil), true
 	}
-	return round.ReplaceAdvice(own, &step.Decision)
+	return round.ReplaceAdvice(own, &step.Decision), isUrgent
 }
 
 func (p *knownPlan) hasAdvice(d *planner.Decision) bool {
 	return slices.ContainsFunc(p.Moves, func(m api.PlanMove) bool { return m.VMs[0].ID == string(d.VM) && m.To.ID == string(d.To) })
 }
 
-func (a *Advisor) updateFollowed(ctx context.Context, advice *planner.Decision) knownPlan {
+func (a *Advisor) updateFollowed(ctx context.Context, mayBeOutdated bool) knownPlan {
 	release, err := a.following.Acquire(ctx)
 	if err != nil {
 		return knownPlan{}
@@ -63,11 +75,11 @@ func (a *Advisor) updateFollowed(ctx context.Context, advice *planner.Decision) 
 		f.knownPlan = a.recallPlan(ctx, "")
 		f.recalledAt = time.Now()
 	}
-	isUnheard := advice.Cause != planner.CauseBalance && !f.hasAdvice(advice) && time.Since(f.replannedAt) >= followInterval
-	if f.IsKnown && f.Layout == layout && f.Age < replanInterval && !isUnheard {
+	isDue := mayBeOutdated && time.Since(f.replannedAt) >= followInterval
+	if f.IsKnown && f.Layout == layout && f.Age < replanInterval && !isDue {
 		return f.knownPlan
 	}
-	if isUnheard {
+	if isDue {
 		f.replannedAt = time.Now()
 	}
 	f.knownPlan = knownPlan{IsKnown: true, Layout: layout}
