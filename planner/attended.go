@@ -47,7 +47,7 @@ func (a *Attended) Review(vm VMID, to HostID) (Conclusion, []Refusal) {
 	r := a.newRound(nil)
 	r.onlyTo = to
 	r.State.Backoffs = nil // the destination is asked again
-	if refusals := r.listSourceRefusals(); len(refusals) > 0 {
+	if refusals := slices.Concat(r.listSourceRefusals(), r.listDestinationRefusals()); len(refusals) > 0 {
 		return Conclusion{}, refusals
 	}
 	r.findGap()
@@ -91,6 +91,14 @@ func (r *Round) listSourceRefusals() []Refusal {
 	return out
 }
 
+func (r *Round) listDestinationRefusals() []Refusal {
+	i := slices.IndexFunc(r.peers, func(p Peer) bool { return p.ID == r.onlyTo })
+	if i < 0 {
+		return []Refusal{refuse(RefuseUnreachable, "the destination is not another member of the cluster")}
+	}
+	return r.nameDestination(r.refusalsForAnyVM(&r.peers[i]))
+}
+
 // explainLostGain replaces the figures of a refusal for too little gain by its cause.
 func (r *Round) explainLostGain(c *candidate, refusals []Refusal) []Refusal {
 	if refusals[0].Kind != RefuseGain {
@@ -109,17 +117,17 @@ func (r *Round) explainLostGain(c *candidate, refusals []Refusal) []Refusal {
 
 func (r *Round) nameDestination(refusals []Refusal) (named []Refusal) {
 	for _, refusal := range refusals {
-		named = append(named, refuse(refusal.Kind, "to %s: %s", r.hostName(r.onlyTo), refusal.Text))
+		named = append(named, refuse(refusal.Kind, "%s: %s", r.hostName(r.onlyTo), refusal.Text))
 	}
 	return named
 }
 
 // AskForRoom returns the need with which the host would ask a peer to free capacity for one of its VMs.
-// It reports false if that VM cannot leave, or would gain too little.
+// It reports false if that VM cannot leave alone, or would gain too little.
 func (a *Attended) AskForRoom(vm VMID) (Need, bool) {
 	r := a.newRound(nil)
 	for _, c := range r.rankCandidates() {
-		if c.VM == vm && len(c.Refusals) == 0 {
+		if c.VM == vm && len(c.vms) == 1 && len(c.Refusals) == 0 {
 			return r.needOf(&c, c.vms[0]), true
 		}
 	}

@@ -106,8 +106,23 @@ func auditOrders(next http.Handler, s AuditSource) http.Handler {
 			_ = json.Unmarshal(answer.body, &p) // the server wrote it
 			o.Error = p.Detail
 		}
+		if name == "approve-step" {
+			o.describeStep(answer.body)
+		}
 		s.SaveOrder(o)
 	})
+}
+
+// describeStep adds the VM of an approved step, and the reason if it was not started.
+func (o *Order) describeStep(answer []byte) {
+	var move PlanMove
+	if json.Unmarshal(o.Details, &move) == nil && len(move.VMs) > 0 {
+		o.Target = move.VMs[0].Name
+	}
+	var result StepResult
+	if json.Unmarshal(answer, &result) == nil && result.Reason != "" {
+		o.Error = result.Reason
+	}
 }
 
 // withoutXML returns a PlaceRequest for the audit log. A domain's XML may have passwords.

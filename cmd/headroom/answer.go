@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -62,6 +64,9 @@ planned migration, it expires at the forecast start of the contention.`
 		a, err := orderVM(cmd.Context(), c.env, args[0], func(client *api.Client, ctx context.Context, id string) (api.AnswerReply, error) {
 			return client.Answer(ctx, id, c.approve)
 		})
+		if c.approve && errors.Is(err, api.ErrNotFound) && planIDPattern.MatchString(args[0]) {
+			return fmt.Errorf("%w; for a plan, run `headroom approve --plan %s`", err, args[0])
+		}
 		if err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"text/tabwriter"
 
@@ -14,11 +15,13 @@ import (
 	"headroom/internal/approval"
 )
 
+var planIDPattern = regexp.MustCompile(`^[0-9a-f]{12}$`)
+
 // applyPlan applies the steps of some VMs, or all.
 func (c *answerCmd) applyPlan(cmd *cobra.Command, vms []string) error {
 	ctx := cmd.Context()
 	id := strings.ToLower(strings.TrimSpace(c.planID))
-	if id == "" {
+	if !planIDPattern.MatchString(id) {
 		return fmt.Errorf("%w: --plan needs the ID that `headroom plan` shows", errUsage)
 	}
 	moves, err := c.useClient().FindPlan(ctx, id)

@@ -3,6 +3,7 @@
 package approval
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -38,6 +39,8 @@ const (
 	retryInterval = 5 * time.Second
 	// startPatience is how long a step, or the next VM of its group, may wait for its start.
 	startPatience = 2 * time.Minute
+	// stallPatience is how long a migration may show no change.
+	stallPatience = 30 * time.Minute
 )
 
 // NameVMs lists the VMs of a step.
@@ -162,7 +165,11 @@ func (s *runningStep) runToEnd(ctx context.Context) error {
 		return nil
 	}
 	s.setState(Migrating, "")
-	if err := s.awaitGroup(ctx, answer.At); err != nil {
+	err = s.awaitGroup(ctx, answer.At)
+	if err != nil && len(s.move.VMs) > 1 {
+		return fmt.Errorf("%w. If a part of the affinity group has migrated, the rest may still follow within an hour", err)
+	}
+	if err != nil {
 		return err
 	}
 	s.setState(Migrated, "")
@@ -179,8 +186,19 @@ func (s *runningStep) requestStart(ctx context.Context) (api.StepResult, error) 
 	}
 }
 
-// awaitGroup waits until all VMs of the step have migrated. The source aborts a copy that makes no progress.
+type progress struct {
+	migration, phase string
+	percent          float64
+}
+
+func readProgress(m *api.Migration) progress {
+	return progress{m.ID, m.Phase, *cmp.Or(m.ProgressPercent, new(0.0))}
+}
+
+// awaitGroup waits until all VMs of the step have migrated.
 func (s *runningStep) awaitGroup(ctx context.Context, since time.Time) error {
+	var last progress
+	changedAt := time.Now()
 	for lastActive := time.Now(); time.Since(lastActive) < startPatience; {
 		waitFor(ctx, pollInterval)
 		list, err := s.source.Migrations(ctx, api.Query{Since: since})
@@ -192,6 +210,11 @@ func (s *runningStep) awaitGroup(ctx context.Context, since time.Time) error {
 			isOfStep := slices.ContainsFunc(s.move.VMs, func(vm api.PlanName) bool { return vm.ID == m.VM })
 			switch {
 			case !isOfStep || m.Role != "source" || m.Started.Before(since):
+			case m.Ended == nil && readProgress(&m) != last:
+				last, changedAt = readProgress(&m), time.Now()
+				lastActive = changedAt
+			case m.Ended == nil && time.Since(changedAt) > stallPatience:
+				return fmt.Errorf("%w: the migration of %s shows no progress; see `headroom health`", api.ErrConflict, m.VMName)
 			case m.Ended == nil:
 				lastActive = time.Now()
 			case m.Outcome == "moved" && !m.MovedBack:
@@ -204,7 +227,7 @@ func (s *runningStep) awaitGroup(ctx context.Context, since time.Time) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%w: not all VMs of the affinity group have followed; `headroom explain VM` says why", api.ErrConflict)
+	return fmt.Errorf("%w: a VM of the step has not migrated; `headroom explain VM` says why", api.ErrConflict)
 }
 
 func waitFor(ctx context.Context, pause time.Duration) {

@@ -85,6 +85,9 @@ func TestOutdatedStepIsDroppedWithItsReason(t *testing.T) {
 				if r.State != approval.Dropped || !strings.Contains(r.Reason, reason) || len(s.ListMigrations()) != before {
 					s.T.Errorf("%+v", r)
 				}
+				if o := Ask[api.List[api.Order]](s.Hosts[0], "GET /audit", nil).Items[0]; o.Target != first.VMs[0].Name || o.Error != r.Reason {
+					s.T.Errorf("the audit has %+v", o)
+				}
 				if s.Hosts[1].AskPlan().ID == plan.ID {
 					s.T.Error("the plan is unchanged")
 				}
@@ -166,7 +169,13 @@ func TestPlanSwapsVMsIfMemoryIsFull(t *testing.T) {
 		busy := s.AddHost(HostSpec{Name: "hv1", Cores: 16, GiB: 64, VMs: []VMSpec{newVM("a", 8, 6), newVM("b", 8, 6), newVM("c", 8, 6)}})
 		full := s.AddHost(HostSpec{Name: "hv2", Cores: 16, GiB: 32, VMs: []VMSpec{newVM("x", 16, 0.1), newVM("y", 16, 0.1)}})
 		s.WarmUp()
-		first := busy.AskPlan().Steps[0].Move
+		plan := busy.AskPlan()
+		first := plan.Steps[0].Move
+		Ask[api.Cordon](full, "PUT /cordon", api.CordonRequest{})
+		if r := busy.ApproveSteps(plan.ListMoves())[0]; r.State != approval.Dropped || !strings.Contains(r.Reason, "cordoned") {
+			s.T.Fatalf("the second half is impossible, and the first is %+v", r)
+		}
+		Ask[api.Cordon](full, "DELETE /cordon", nil)
 		if _, err := Try[api.AnswerReply](full, "POST /decisions/"+first.VMs[0].Name+"/approve", nil); err == nil {
 			s.T.Error("the first half of the swap is approved alone")
 		}

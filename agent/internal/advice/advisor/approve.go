@@ -9,6 +9,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/internal/advice/rehearsal"
 	"headroom/agent/internal/capacity/survey"
+	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/thishost/node"
 	"headroom/agent/records"
 	"headroom/planner"
@@ -38,6 +39,10 @@ func (a *Advisor) startIfValid(ctx context.Context, m rehearsal.Move, approved [
 	ctx, cancel := context.WithTimeout(ctx, survey.CompareTime)
 	defer cancel()
 	round := a.prepareReview(ctx, m)
+	if obstacle := a.addUnmetNeed(ctx, round, m); obstacle != "" {
+		result.Reason = "the VM for which it frees capacity could not follow: " + hostcall.CleanText(obstacle, hostcall.MaxText)
+		return result, nil
+	}
 	round.CheckFailover = a.opts.Failover.NewUncachedCheck(ctx, m.To)
 	decided, refusals := round.Review(m.VM, m.To)
 	if len(refusals) > 0 {
@@ -86,13 +91,25 @@ func (a *Advisor) prepareReview(ctx context.Context, m rehearsal.Move) *planner.
 	round.Probe = func(need planner.Need, ids []planner.HostID) []planner.Offer {
 		return a.node.Cluster.Probe(ctx, need, ids)
 	}
-	if m.ForHost != "" {
-		for _, asking := range a.gatherSnapshots(ctx, a.node.Hosts.Select(m.ForHost)).ListAnswers() {
-			round.Host.UnmetNeeds = asking.AskForRoom(round.Now, m.ForVM, &round.Host)
-		}
-	}
 	refreshDestination(round, m)
 	return round
+}
+
+// addUnmetNeed adds the need of the VM for which a step frees capacity, if there is one.
+func (a *Advisor) addUnmetNeed(ctx context.Context, round *planner.Attended, m rehearsal.Move) (obstacle string) {
+	round.Host.UnmetNeeds = nil
+	if m.ForVM == "" {
+		return ""
+	}
+	reply := a.gatherSnapshots(ctx, a.node.Hosts.Select(m.ForHost))[0]
+	if reply.Missing != nil {
+		return reply.Host.Name + ": " + reply.Missing.Error()
+	}
+	if vm := node.FindVM(&reply.Answer.Host, m.ForVM); vm != nil && vm.AdviseOnly != "" {
+		return vm.AdviseOnly
+	}
+	round.Host.UnmetNeeds, obstacle = reply.Answer.AskForRoom(round.Now, m.ForVM, &round.Host, round.Policy)
+	return obstacle
 }
 
 // refreshDestination replaces the gossip about the destination, which may not show the previous step yet.

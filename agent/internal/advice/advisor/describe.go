@@ -57,6 +57,11 @@ func newName[ID ~string](id ID, name string) api.PlanName {
 
 func describeLoad(h *planner.Host) api.PlannedLoad {
 	load := api.PlannedLoad{VMs: len(h.VMs)}
+	for i := range h.Incoming {
+		if node.FindVM(h, h.Incoming[i].Need.VM) == nil {
+			load.VMs++
+		}
+	}
 	if !h.Complete {
 		return load
 	}
@@ -81,8 +86,11 @@ func describeObstacle(s *rehearsal.Snapshot, last planner.Decision) string {
 		return "it takes no VMs: " + h.WhyClosed()
 	case h.Avoided != "":
 		return "it takes no VMs for load balancing: " + h.Avoided
-	case len(last.Inputs.Assumed) > 0:
-		return "VMs without a forecast stay, such as " + last.Inputs.Assumed[0]
+	}
+	for i := range s.Host.VMs {
+		if vm := &s.Host.VMs[i]; vm.Assumed != "" {
+			return "VMs without a current forecast stay, such as " + vm.Name
+		}
 	}
 	return ""
 }

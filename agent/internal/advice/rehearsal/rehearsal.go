@@ -21,6 +21,8 @@ const (
 	maxRoomSteps = 4
 	// Up to checkedVMs, N+1 is checked after each step. In a larger cluster that is done only if the whole plan would cost it.
 	checkedVMs = 200
+	// betterBalance is how many times the net gain of valid steps for load balancing it takes to replace them.
+	betterBalance = 1.05
 )
 
 // Move identifies a step.
@@ -103,8 +105,7 @@ func rehearseAll(in Input, start cluster, checksEachStep bool) Plan {
 	p.keepValidSteps(in.Standing[:firstBalancing])
 	p.addSteps()
 	p.balances = true
-	p.keepValidSteps(in.Standing)
-	p.addSteps()
+	p.addBalancing(in.Standing[firstBalancing:])
 
 	plan := Plan{Steps: p.current.steps, After: map[planner.HostID]*planner.Host{}, Stays: p.lastStay, IsTruncated: p.isOver()}
 	for id, h := range p.current.hosts {
@@ -117,6 +118,31 @@ func rehearseAll(in Input, start cluster, checksEachStep bool) Plan {
 }
 
 func (p *rehearsal) isOver() bool { return len(p.current.steps) >= MaxSteps || p.isLate() }
+
+// addBalancing keeps the standing steps unless new ones are clearly better, as they are once another host has joined.
+func (p *rehearsal) addBalancing(standing []Move) {
+	urgent := p.current
+	p.keepValidSteps(standing)
+	hasKeptAny := len(p.current.steps) > len(urgent.steps)
+	p.addSteps()
+	if !hasKeptAny || p.isOver() {
+		return
+	}
+	anew := *p
+	anew.current, anew.lastStay = urgent, maps.Clone(p.lastStay)
+	anew.addSteps()
+	first := len(urgent.steps)
+	if sumNetGains(anew.current.steps[first:]) > betterBalance*sumNetGains(p.current.steps[first:]) {
+		*p = anew
+	}
+}
+
+func sumNetGains(steps []Step) (sum planner.CoreSeconds) {
+	for i := range steps {
+		sum += max(0, steps[i].Decision.Evaluation.Net)
+	}
+	return sum
+}
 
 // keepValidSteps keeps steps that free capacity only together with the step that uses it.
 func (p *rehearsal) keepValidSteps(moves []Move) {

@@ -57,6 +57,19 @@ func TestStandingStepIsKeptWhileItIsValid(t *testing.T) {
 	}
 }
 
+func TestStandingStepsGiveWayToANewHost(t *testing.T) {
+	full := newSnapshot("a", 128, slices.Repeat([]planner.MiB{8}, 12)...)
+	in := newInput(full, newSnapshot("b", 128), newSnapshot("c", 128))
+	for _, step := range Compute(newInput(full, newSnapshot("b", 128))).Steps {
+		in.Standing = append(in.Standing, step.Move)
+	}
+	for id, h := range Compute(in).After {
+		if len(h.VMs) != 4 {
+			t.Errorf("%s ends with %d VMs, want 4", id, len(h.VMs))
+		}
+	}
+}
+
 func TestBalancingKeepsFailoverInSmallAndLargeClusters(t *testing.T) {
 	for _, tiny := range []int{0, checkedVMs} {
 		// Host c must keep 80 GiB free for the two VMs of host a, which only migrate together.

@@ -124,7 +124,7 @@ func (p *rehearsal) reviewStep(c cluster, m Move) (cluster, bool) {
 	}
 	r := p.newRound(c, m.From)
 	if asking := c.hosts[m.ForHost]; asking != nil {
-		r.Host.UnmetNeeds = asking.AskForRoom(p.now, m.ForVM, &r.Host)
+		r.Host.UnmetNeeds, _ = asking.AskForRoom(p.now, m.ForVM, &r.Host, r.Policy) // without the need, the step gains nothing
 	}
 	decided, refusals := r.Review(m.VM, m.To)
 	if len(refusals) > 0 || !r.confirmDestination(&decided) {

@@ -1,6 +1,7 @@
 package rehearsal
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -54,12 +55,20 @@ func settleMigrations(h planner.Host) planner.Host {
 	return h
 }
 
-// AskForRoom returns the unmet need with which the host would ask another one to free capacity for a VM; none if it would not.
-func (s *Snapshot) AskForRoom(now time.Time, vm planner.VMID, of *planner.Host) []planner.UnmetNeed {
+// AskForRoom returns the unmet need with which the host would ask another one to free capacity for a VM. It returns
+// the obstacle instead if the VM could not follow even then.
+func (s *Snapshot) AskForRoom(now time.Time, vm planner.VMID, of *planner.Host, p planner.Policy) (unmet []planner.UnmetNeed, obstacle string) {
 	asking := planner.Attended{Now: now, Host: s.Host, State: s.State, Policy: s.Policy}
 	need, ok := asking.AskForRoom(vm)
 	if !ok || s.Frozen != "" {
-		return nil
+		return nil, cmp.Or(s.Frozen, "it cannot leave alone, or no longer needs to")
 	}
-	return []planner.UnmetNeed{{Need: need.OnCoresOf(of.CoreSpeed), At: now}}
+	need = need.OnCoresOf(of.CoreSpeed)
+	need.CPUModel = "" // the plan has compared the processors
+	for _, refusal := range of.Refusals(&need, p) {
+		if refusal.Kind != planner.RefuseConcurrency {
+			return nil, refusal.Text
+		}
+	}
+	return []planner.UnmetNeed{{Need: need, At: now}}, ""
 }
