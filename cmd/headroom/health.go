@@ -78,6 +78,9 @@ func (c *healthCmd) showProblems(ctx context.Context) error {
 	if err := c.printResult(health, func(w *tabwriter.Writer) { healthTable(w, health) }); err != nil {
 		return err
 	}
+	if c.useClient().IsRemote() && !c.json {
+		c.warnOfOtherSilences(ctx, health.Silences)
+	}
 	if slices.ContainsFunc(health.Problems, api.HealthProblem.NeedsAttention) {
 		return errChecksFailed
 	}

@@ -137,3 +137,26 @@ func (c *healthCmd) describeChange(silence api.Silence, after api.Health) string
 	}
 	return fmt.Sprintf("Silenced %s %s. It covers %s.", silence.Scope(), words.DescribeSilence(silence), words.Count(covered, "current problem"))
 }
+
+// warnOfOtherSilences names the hosts whose silences differ from the listed ones, because they have missed a change.
+func (c *healthCmd) warnOfOtherSilences(ctx context.Context, listed []api.Silence) {
+	const timeout = 3 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	members, _ := c.useClient().Members(ctx) // hosts that do not answer are a problem of their own
+	live := slices.DeleteFunc(allhosts.FromMembers(members), func(h allhosts.Host) bool { return !h.State.CanAnswer() })
+	askHealth := func(ctx context.Context, client *api.Client) (api.Health, error) { return client.Health(ctx) }
+	for _, r := range allhosts.AskDirectly(ctx, c.useClient(), live, askHealth) {
+		if r.Err == nil && !slices.Equal(listScopes(r.Value.Silences), listScopes(listed)) {
+			writeRow(c.out, fmt.Sprintf("The silences of %[1]s differ: see `headroom health --on %[1]s`, and repeat --silence or --unsilence.", r.Name))
+		}
+	}
+}
+
+func listScopes(silences []api.Silence) (scopes []string) {
+	for _, s := range silences {
+		scopes = append(scopes, s.Scope())
+	}
+	slices.Sort(scopes)
+	return scopes
+}

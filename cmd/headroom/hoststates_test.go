@@ -167,6 +167,15 @@ func TestAnswersAgreeAfterAMissedFarewell(t *testing.T) {
 	}
 }
 
+func TestSilenceOfOneHostIsNoticed(t *testing.T) {
+	runThreeHosts(t, func(s *sites.Site, hv1, _, hv3 *sites.Host) {
+		sites.Ask[api.Health](hv3, "POST /health/silences", api.Silence{Code: "contention", Reason: "known", Until: time.Now().Add(time.Hour)})
+		if out, _ := runOnSite(s, hv1, "health"); !strings.Contains(out, "silences of hv3 differ") || strings.Contains(out, "hv2") {
+			s.T.Error(out)
+		}
+	})
+}
+
 // answerCheck compares the answers of one host with a case.
 type answerCheck struct {
 	hostStateCase
