@@ -107,8 +107,9 @@ const commandParts = "headroom/cmd/headroom/internal/"
 var onlyImports = map[string][]string{
 	// They show what any program can read from the socket.
 	"cmd/headroom/ui": {"headroom/agent/api", commandParts + "words", commandParts + "story", commandParts + "order", commandParts + "top",
-		"headroom/agent/units", commandParts + "retro", commandParts + "allhosts"},
-	"cmd/headroom/internal/retro":    {"headroom/agent/api", commandParts + "words", commandParts + "story"},
+		"headroom/agent/units", commandParts + "retro", commandParts + "allhosts", "headroom/internal/approval"},
+	"internal/approval":              {"headroom/agent/api", "headroom/agent/names"},
+	"cmd/headroom/internal/retro":    {"headroom/agent/api", commandParts + "words", commandParts + "story", "headroom/internal/approval"},
 	"cmd/headroom/internal/top":      {"headroom/agent/api", commandParts + "words", commandParts + "story", commandParts + "order"},
 	"cmd/headroom/internal/story":    {"headroom/agent/api", commandParts + "words", commandParts + "order"},
 	"cmd/headroom/internal/order":    {"headroom/agent/api", commandParts + "words", commandParts + "allhosts"},

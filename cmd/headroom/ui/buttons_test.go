@@ -89,11 +89,11 @@ func TestButtons(t *testing.T) {
 			d := a.decision()
 			a.own.Decision, a.own.Planned = &d, []api.PlannedMove{{VM: "v1", VMName: "web1", To: "hv2", StartAt: contention.At, ContentionAt: contention.At}}
 		}},
-		{name: "take advice", page: "/", button: `a[href^="/do/migrate"]`, want: "migrate web1 to hv2", change: func(a *orderedAgent) {
+		{name: "take advice", page: "/", button: `a[href^="/do/approve"]`, want: "approve 17", change: func(a *orderedAgent) {
 			d := a.decision()
 			a.own.Decision, a.own.Contention = &d, contention
 		}},
-		{name: "take advice on its page", page: "/hosts/hv1/decisions/17", button: `a[href^="/do/migrate"]`, want: "migrate web1 to hv2"},
+		{name: "take advice on its page", page: "/hosts/hv1/decisions/17", button: `a[href^="/do/approve"]`, want: "approve 17"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			agent := &orderedAgent{own: api.Overview{UsableCores: 4, VMCount: 1}, orders: make(chan string, 10)}

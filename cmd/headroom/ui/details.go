@@ -236,7 +236,7 @@ func (s *Server) showDecision(r *http.Request) (page, error) {
 	case d.Action == "plan":
 		body.Orders = offerOrder(reach, "Cancel the migration…", order.Reject, target)
 	case d.Action == "advise":
-		body.Orders = offerOrder(reach, "Move "+d.VMName+"…", order.Migrate, order.Arguments{Host: host, What: d.VMName, To: d.To})
+		body.Orders = offerOrder(reach, "Move "+d.VMName+"…", order.Approve, target)
 	}
 	return page{name: "decision", Title: body.Title, Frame: frame, Body: body}, nil
 }

@@ -126,7 +126,7 @@ func (r *Report) addAdviceBenefit(a *api.Assessment, sums totals) {
 		r.addLimit("The benefit of the plan assumes that its VMs had run on their destinations throughout the period.")
 	case sums.avoidable >= negligibleWait:
 		r.addFinding("Following headroom's advice at once would have saved an estimated %s of CPU wait.", words.CoreTime(sums.avoidable))
-		r.addLimit("The benefit of advice covers the first migration in each shortage, and assumes that its destination had served the VM in full.")
+		r.addLimit("The benefit of advice assumes that the destination would have served the VM in full. It covers one migration for each shortage.")
 	default:
 		return
 	}
