@@ -129,13 +129,7 @@ func addPlanRoutes(mux *http.ServeMux, s planSource) {
 		moves, err := s.FindPlan(r.Context(), r.PathValue("id"))
 		return List[PlanMove]{Items: moves}, err
 	})
-	handle(mux, "POST /plan/steps", func(r *http.Request) (any, error) {
-		m, err := decodeBody[PlanMove](r)
-		if err != nil {
-			return nil, err
-		}
-		return s.ApproveStep(r.Context(), m)
-	})
+	handle(mux, "POST /plan/steps", answerBody(s.ApproveStep))
 }
 
 // planTimeout is how long an agent may take to compute a plan, or to check a step.

@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"headroom/agent/api"
@@ -154,17 +153,13 @@ func (a *Advisor) answerSnapshot(_ context.Context, _ mesh.HostID, body []byte) 
 
 // gatherSnapshots also encodes this host's own, so that every host computes with the same rounding.
 func (a *Advisor) gatherSnapshots(ctx context.Context, targets []hosts.Host) snapshotReplies {
-	var bytes atomic.Int64
+	budget := &hostcall.Budget{MaxBytes: gatherBytes}
 	return hosts.AskAll(ctx, targets, gatherTime, func(ctx context.Context, h hosts.Host) (*rehearsal.Snapshot, error) {
 		snapshot, err := rehearsal.ReadSnapshot(time.Now(), func(r rehearsal.PageRequest) ([]byte, error) {
 			if h.IsSelf {
 				return a.encodeOwnPage(r)
 			}
-			page, err := hostcall.CallRaw(ctx, a.node.Mesh, h.ID, methodSnapshot, r)
-			if bytes.Add(int64(len(page))) > gatherBytes {
-				return nil, fmt.Errorf("the answers of all hosts together have more than %d MiB", gatherBytes>>20)
-			}
-			return page, err
+			return hostcall.CallWithin(ctx, budget, a.node.Mesh, h.ID, methodSnapshot, r)
 		})
 		if err != nil {
 			return nil, err

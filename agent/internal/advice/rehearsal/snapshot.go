@@ -22,7 +22,7 @@ type Snapshot struct {
 // NewSnapshot describes a host as it will be once its running migrations have ended.
 func NewSnapshot(now time.Time, h planner.Host, peers []planner.Peer, state planner.State, p planner.Policy) *Snapshot {
 	s := &Snapshot{Policy: p, RTTs: map[planner.HostID]time.Duration{}}
-	s.State = planner.State{Answers: state.Answers, Followers: state.Followers, AdvisedVM: state.AdvisedVM, AdvisedHost: state.AdvisedHost}
+	s.State = trimState(state)
 	for _, peer := range peers {
 		if peer.RTTKnown {
 			s.RTTs[peer.ID] = peer.RTT
@@ -39,6 +39,11 @@ func NewSnapshot(now time.Time, h planner.Host, peers []planner.Peer, state plan
 	}
 	s.Host = settleMigrations(h.WithAssumedDemand())
 	return s
+}
+
+// trimState keeps the part of a planner's state that a plan depends on.
+func trimState(s planner.State) planner.State {
+	return planner.State{Answers: s.Answers, Followers: s.Followers, AdvisedVM: s.AdvisedVM, AdvisedHost: s.AdvisedHost}
 }
 
 func settleMigrations(h planner.Host) planner.Host {

@@ -191,7 +191,7 @@ func decodeHead(now time.Time, body []byte) (*Snapshot, error) {
 	h := &s.Host
 	h.VMs = nil
 	*h = settleMigrations(*h)
-	s.State = planner.State{Answers: s.State.Answers, Followers: s.State.Followers, AdvisedVM: s.State.AdvisedVM, AdvisedHost: s.State.AdvisedHost}
+	s.State = trimState(s.State)
 	for i := range h.Incoming {
 		h.Incoming[i].Need.Profile = h.Incoming[i].Need.Profile.ReceivedAt(now)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"headroom/agent/api"
@@ -33,15 +32,18 @@ func (s *Surveyor) answerSheet(_ context.Context, _ mesh.HostID, body []byte) ([
 	if err := json.Unmarshal(body, &q); err != nil {
 		return nil, fmt.Errorf("decode the request: %w", err)
 	}
-	describe := s.DescribeSelf
-	if q.AcceptsDegraded {
-		describe = s.describeDegraded
-	}
-	sheet, err := describe()
+	sheet, err := s.buildOwnSheet(q)
 	if err != nil {
 		return nil, err
 	}
 	return sheet.EncodePage(q.Query)
+}
+
+func (s *Surveyor) buildOwnSheet(q sheetRequest) (*room.Sheet, error) {
+	if q.AcceptsDegraded {
+		return s.describeDegraded()
+	}
+	return s.DescribeSelf()
 }
 
 // Reports has the capacity reports of the hosts that have answered.
@@ -74,8 +76,8 @@ func (s *Surveyor) gatherReports(ctx context.Context, peers []hosts.Host, q shee
 		return Reports{}, err
 	}
 	defer done()
-	var bytes atomic.Int64
-	ask := func(ctx context.Context, h hosts.Host) (*room.Sheet, error) { return s.askSheet(ctx, h, q, &bytes) }
+	budget := &hostcall.Budget{MaxBytes: gatherBytes}
+	ask := func(ctx context.Context, h hosts.Host) (*room.Sheet, error) { return s.askSheet(ctx, h, q, budget) }
 	replies := hosts.AskAll(ctx, append(slices.Clip(peers), s.node.Hosts.Self()), gatherTime, ask)
 	out := Reports{Sheets: replies.ListAnswers(), Unreachable: replies.ListMissing(), UnreachableInZone: map[string]string{}, speed: s.node.Host().CoreSpeed}
 	for _, r := range replies {
@@ -93,20 +95,13 @@ func (s *Surveyor) gatherReports(ctx context.Context, peers []hosts.Host, q shee
 	return out, nil
 }
 
-func (s *Surveyor) askSheet(ctx context.Context, h hosts.Host, request sheetRequest, bytes *atomic.Int64) (*room.Sheet, error) {
-	if h.IsSelf && request.AcceptsDegraded {
-		return s.describeDegraded()
-	}
+func (s *Surveyor) askSheet(ctx context.Context, h hosts.Host, request sheetRequest, budget *hostcall.Budget) (*room.Sheet, error) {
 	if h.IsSelf {
-		return s.DescribeSelf()
+		return s.buildOwnSheet(request)
 	}
 	sheet, err := room.ReadSheet(request.Query, func(q room.Query) ([]byte, error) {
 		request.Query = q
-		page, err := hostcall.CallRaw(ctx, s.node.Mesh, h.ID, methodSheet, request)
-		if bytes.Add(int64(len(page))) > gatherBytes {
-			return nil, fmt.Errorf("the answers of all hosts together have more than %d MiB", gatherBytes>>20)
-		}
-		return page, err
+		return hostcall.CallWithin(ctx, budget, s.node.Mesh, h.ID, methodSheet, request)
 	})
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"unicode"
 
 	"headroom/mesh"
@@ -104,6 +105,21 @@ func CallRaw[Request any](ctx context.Context, t Transport, to planner.HostID, m
 		return nil, fmt.Errorf("%w: %w", ErrNoAnswer, err)
 	}
 	return body, nil
+}
+
+// Budget limits the size of all answers to one fan-out. It is safe for concurrent use.
+type Budget struct {
+	MaxBytes int64
+	used     atomic.Int64
+}
+
+// CallWithin is CallRaw, but fails once the answers have exceeded a budget.
+func CallWithin[Request any](ctx context.Context, b *Budget, t Transport, to planner.HostID, method string, request Request) ([]byte, error) {
+	body, err := CallRaw(ctx, t, to, method, request)
+	if b.used.Add(int64(len(body))) > b.MaxBytes {
+		return nil, fmt.Errorf("the answers of all hosts together have more than %d MiB", b.MaxBytes>>20)
+	}
+	return body, err
 }
 
 // CleanText makes another host's text printable, and cuts it to a limit in bytes.
