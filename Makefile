@@ -142,15 +142,15 @@ bench-tunnel: deps build ## measure migrations through the agents' connection, j
 
 # It takes half an hour. Runs with ARGS='-out bin/harm.jsonl -limit 10m' add up until all is played.
 bench-harm: deps build ## move VMs in situations of real sites, and count what goes wrong (ARGS='-match CD' for some)
-	@$(GO) run ./tests/bench/harm -bin $(BIN) -doc docs/benchmarks/harm.md $(ARGS)
+	@$(GO) run ./tests/bench/harm -bin $(BIN) -doc tests/bench/results/harm.md $(ARGS)
 
 # Runs with ARGS='-out bin/drain.jsonl -only PARTS' add up until all is played.
-bench-drain: build ## migrate the VMs that common tools create, and time drains; writes docs/benchmarks/drain.md (ARGS='-only shapes -match kcli' for some)
+bench-drain: build ## migrate the VMs that common tools create, and time drains; writes tests/bench/results/drain.md (ARGS='-only shapes -match kcli' for some)
 	@.ci/deps bench-drain
-	@$(GO) run ./tests/bench/drain -bin $(BIN) -doc docs/benchmarks/drain.md $(ARGS)
+	@$(GO) run ./tests/bench/drain -bin $(BIN) -doc tests/bench/results/drain.md $(ARGS)
 
-bench-resources: deps build ## saturate a disk, an uplink and memory in the lab, with and without migrations; writes docs/benchmarks/resources.md (ARGS='-only disk' for a part)
-	@$(GO) run ./tests/bench/resources -bin $(BIN) -doc docs/benchmarks/resources.md $(ARGS)
+bench-resources: deps build ## saturate a disk, an uplink and memory in the lab, with and without migrations; writes tests/bench/results/resources.md (ARGS='-only disk' for a part)
+	@$(GO) run ./tests/bench/resources -bin $(BIN) -doc tests/bench/results/resources.md $(ARGS)
 
 # The part in the lab needs root and libvirt. An empty MESH_LAB leaves it out.
 MESH_LAB ?= $(GO) run ./tests/bench/faults -bin $(BIN) -faults 20 -bare 0 -moves 5 -finish 2 -out bin/faults-short.jsonl
@@ -158,23 +158,23 @@ bench-mesh: build ## check the migration protocol in a model and in simulated cl
 	@$(GO) run ./tests/bench/mesh -doc tests/bench/results/mesh.md -seeds $${SEEDS:-1000} -lab "$(MESH_LAB)"
 
 TRACES ?= $(HEADROOM_TRACES)
-bench-planner: ## the planner beside other balancers on recorded traces (TRACES=DIR); writes docs/benchmarks/planner.md (ARGS='-only hbal' for a part)
-	@$(GO) run ./tests/bench/planner -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc docs/benchmarks/planner.md)
+bench-planner: ## the planner beside other balancers on recorded traces (TRACES=DIR); writes tests/bench/results/planner.md (ARGS='-only hbal' for a part)
+	@$(GO) run ./tests/bench/planner -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc tests/bench/results/planner.md)
 
-bench-replay: ## whole agents on recorded traces with bursts (TRACES=DIR); writes docs/benchmarks/replay.md (ARGS='-only tuning-1 -hours 6 -explain' for a part)
-	@$(GO) run ./tests/bench/replay -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc docs/benchmarks/replay.md)
+bench-replay: ## whole agents on recorded traces with bursts (TRACES=DIR); writes tests/bench/results/replay.md (ARGS='-only tuning-1 -hours 6 -explain' for a part)
+	@$(GO) run ./tests/bench/replay -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc tests/bench/results/replay.md)
 
-bench-foresight: ## simulate ramps, bursts and nightly jobs second by second; writes docs/benchmarks/foresight.md (ARGS='-only burst -explain' for a part)
-	@$(GO) run ./tests/bench/foresight $(if $(ARGS),$(ARGS),-doc docs/benchmarks/foresight.md)
+bench-foresight: ## simulate ramps, bursts and nightly jobs second by second; writes tests/bench/results/foresight.md (ARGS='-only burst -explain' for a part)
+	@$(GO) run ./tests/bench/foresight $(if $(ARGS),$(ARGS),-doc tests/bench/results/foresight.md)
 
-bench-slots: ## where VMs start, slots and the loss of a host on recorded traces (TRACES=DIR); writes docs/benchmarks/room.md (ARGS='-only place' for a part)
-	@$(GO) run ./tests/bench/slots -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc docs/benchmarks/room.md)
+bench-slots: ## where VMs start, slots and the loss of a host on recorded traces (TRACES=DIR); writes tests/bench/results/capacity.md (ARGS='-only place' for a part)
+	@$(GO) run ./tests/bench/slots -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc tests/bench/results/capacity.md)
 
-bench-power: ## the host-hours that the strategy pack saves on recorded traces (TRACES=DIR); writes docs/benchmarks/power.md (ARGS='-only GCD_VMs -price 50' for a part)
-	@$(GO) run ./tests/bench/power -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc docs/benchmarks/power.md)
+bench-power: ## the host-hours that the strategy pack saves on recorded traces (TRACES=DIR); writes tests/bench/results/power.md (ARGS='-only GCD_VMs -price 50' for a part)
+	@$(GO) run ./tests/bench/power -traces "$(TRACES)" $(if $(ARGS),$(ARGS),-doc tests/bench/results/power.md)
 
-bench-sites: ## play an operator on random sites in virtual time; writes docs/benchmarks/sites.md (ARGS='-first 23 -sites 1' for one)
-	@GOGC=400 $(GO) run ./tests/bench/sites $(if $(ARGS),$(ARGS),-doc docs/benchmarks/sites.md)
+bench-sites: ## play an operator on random sites in virtual time; writes tests/bench/results/sites.md (ARGS='-first 23 -sites 1' for one)
+	@GOGC=400 $(GO) run ./tests/bench/sites $(if $(ARGS),$(ARGS),-doc tests/bench/results/sites.md)
 
 # Each run adds to the results of the earlier ones. Remove the file to begin anew.
 bench-machines: deps deb ## measure the package on whole Debian machines with KVM; takes an hour (ARGS='-only sampler' for a part)
@@ -190,8 +190,8 @@ bench-managers: deps build deb ## measure on a real cluster of Incus and on a mo
 	@.ci/deps machines
 	@$(GO) run ./tests/bench/managers -schema "$(SCHEMA)" -replies "$(REPLIES)" -doc tests/bench/results/managers.md $(ARGS)
 
-bench-lifecycle: ## random mishaps of a cluster's second year, and the agent's footprint (root); writes docs/benchmarks/lifecycle.md (ARGS='-only mishaps -first 7 -sequences 1' for a part)
-	@$(GO) run ./tests/bench/lifecycle $(if $(ARGS),$(ARGS),-doc docs/benchmarks/lifecycle.md)
+bench-lifecycle: ## random mishaps of a cluster's second year, and the agent's footprint (root); writes tests/bench/results/lifecycle.md (ARGS='-only mishaps -first 7 -sequences 1' for a part)
+	@$(GO) run ./tests/bench/lifecycle $(if $(ARGS),$(ARGS),-doc tests/bench/results/lifecycle.md)
 
 bench-ui: ## measure how fast a cluster can be seen, in Chromium too; writes tests/bench/results/ui.md (ARGS='-only cluster' for a part)
 	@$(GO) run ./tests/bench/ui $(if $(ARGS),$(ARGS),-doc tests/bench/results/ui.md)

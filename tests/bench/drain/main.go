@@ -74,7 +74,7 @@ func runBenchmark() {
 func (b *benchmark) measure(ctx context.Context, run *runner.Run) (figures, error) {
 	names := b.listCaseNames()
 	if !slices.ContainsFunc(names, b.match.MatchString) {
-		return figures{}, fmt.Errorf("-match %s: no such case; docs/benchmarks/drain.md lists them", &b.match)
+		return figures{}, fmt.Errorf("-match %s: no such case; tests/bench/results/drain.md lists them", &b.match)
 	}
 	if err := b.results.load(); err != nil {
 		return figures{}, err

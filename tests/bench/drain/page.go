@@ -28,7 +28,7 @@ const killsSummary = "The agent of the source (h0) or of the destination (h1) ge
 const adviceSummary = "The command is taken from headroom's output and run as printed, and the VM must then migrate. " +
 	"The agents cache VMs and pools, so a refusal can outlast its cause: the case repeats `migrate` for up to 90 seconds. " +
 	"Where headroom names only a virsh subcommand, the case adds the arguments. " +
-	"[Testing](../contributing/testing.md#advised-commands) lists the other advice."
+	"[Testing](../README.md#advised-commands) lists the other advice."
 
 const maintenanceSummary = "Local disks through a drain and back, and storage whose size or sharing is easy to misjudge. " +
 	"The case `prune` runs in mode `auto` with strategy `relieve`. Returns ignore the risk of contention."
@@ -45,7 +45,7 @@ const linkSummary = "A drain of 30 VMs of 8 GiB to three hosts, with whole agent
 	"The hosts, the link and the VMs are simulated, the VMs are idle, and the agents are told the link's speed. " +
 	"So this measures scheduling, not the throughput of a real copy."
 
-const storageSummary = "[Random histories](../contributing/testing.md#storage-histories) of the seeds from 1 on, each on three hosts " +
+const storageSummary = "[Random histories](../../storage/README.md) of the seeds from 1 on, each on three hosts " +
 	"with up to three VMs that have disks of 1 MiB. A step counts if it was applicable and checked, a migration if libvirt has the VM " +
 	"on another host, and a deletion if a stale top image is gone. The agents plan every two seconds and accept a long downtime."
 

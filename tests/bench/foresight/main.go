@@ -6,7 +6,7 @@
 // known (demand.go, scenarios.go). What decides is real: the planner and the forecasts of the agent,
 // with the settings that ship.
 //
-// With -doc the command writes docs/benchmarks/foresight.md. The last line is a JSON object; a
+// With -doc the command writes tests/bench/results/foresight.md. The last line is a JSON object; a
 // figure that was not measured is null.
 package main
 

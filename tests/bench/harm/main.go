@@ -6,7 +6,7 @@
 // The situations are in moves.go, obstacles.go, networks.go, definitions.go, large.go and
 // breakdowns.go, play.go plays one of them, and blackout.go measures the downtime.
 // The last line of the output is one JSON object. With -doc the command also writes
-// docs/benchmarks/harm.md. With -out and -limit it runs in parts.
+// tests/bench/results/harm.md. With -out and -limit it runs in parts.
 package main
 
 import (
@@ -46,7 +46,7 @@ func main() {
 	var o options
 	flag.StringVar(&o.bin, "bin", "bin/headroom", "the headroom binary")
 	flag.StringVar(&o.match, "match", "", `play only situations whose name matches this regular expression; "downtime" and "viewer" measure that`)
-	flag.StringVar(&o.outcomes, "outcomes", "tests/bench/results/harm.md", "with -doc, write the outcome of each situation to this page")
+	flag.StringVar(&o.outcomes, "outcomes", "tests/bench/results/harm-situations.md", "with -doc, write the outcome of each situation to this page")
 	flag.StringVar(&o.out, "out", "", "add the results to this file, and play only what it lacks")
 	flag.DurationVar(&o.limit, "limit", 24*time.Hour, "begin no situation after this time")
 	runner.Main(runner.Benchmark[figures]{Name: "harm", Title: "Harm", Summary: pageSummary, Measure: o.measureHarm})
@@ -91,9 +91,9 @@ const sumsSummary = "In some situations the VM must migrate. In others the migra
 	"where possible, the benchmark applies the suggested remedy, and the VM must then migrate. " +
 	"In the rest, a component fails during the migration. A refusal is late if `headroom doctor` had reported that the VM can migrate. " +
 	"A password is planted in definitions and settings, and searched for in logs, output and metrics. " +
-	"All rows except the first three should be 0. [Each situation and its outcome](../../tests/bench/results/harm.md)."
+	"All rows except the first three should be 0. [Each situation and its outcome](harm-situations.md)."
 
-const listSummary = "The outcome of each situation. The totals are in [Harm](../../../docs/benchmarks/harm.md)."
+const listSummary = "The outcome of each situation. The totals are in [Harm](harm.md)."
 
 // bench is the lab, and what was found out in it.
 type bench struct {

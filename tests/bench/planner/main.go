@@ -3,7 +3,7 @@
 // CloudSim, and with -only hbal the planner with Ganeti's balancer.
 //
 // `make bench-planner TRACES=DIR` runs it. DIR has the unpacked traces of allTraces. With -doc
-// the command writes docs/benchmarks/planner.md and its chart. The last line is a JSON object; a
+// the command writes tests/bench/results/planner.md and its chart. The last line is a JSON object; a
 // figure that was not measured is null.
 package main
 

@@ -14,7 +14,7 @@ const pageSummary = "How much contention does headroom leave on recorded demand,
 	"The planner, its settings and the forecasts are those of the agent."
 
 // chartFile is where the chart is, seen from the page.
-const chartFile = "../images/planner.svg"
+const chartFile = "planner.svg"
 
 // section is one section of the page.
 type section struct{ title, howToRead, table string }

@@ -2,7 +2,7 @@
 // that it causes, compared with a central policy modelled on VMware's DPM.
 //
 // `make bench-power TRACES=DIR` runs it. DIR has the unpacked traces of allTraces, which are its parts. With -doc
-// the command writes docs/benchmarks/power.md. The last line is a JSON object; a figure that was not measured is null.
+// the command writes tests/bench/results/power.md. The last line is a JSON object; a figure that was not measured is null.
 package main
 
 import (

@@ -2,7 +2,7 @@
 // virtual time. One judge scores their migrations and those of simulated baselines against the true demand.
 //
 // `make bench-replay TRACES=DIR` runs it. DIR has the unpacked traces of recipes, whose names are its parts. With
-// -doc the command writes docs/benchmarks/replay.md. With -out, the parts of several runs add up. The last line is a
+// -doc the command writes tests/bench/results/replay.md. With -out, the parts of several runs add up. The last line is a
 // JSON object; a figure that was not measured is null.
 package main
 

@@ -10,7 +10,7 @@ import (
 )
 
 const pageSummary = "How much migrations help a guest whose neighbours saturate a disk, an uplink or the host's memory. " +
-	"Real agents, libvirt and QEMU run in the [lab](../../tests/lab/README.md), with emulated CPUs. Each figure is from one run."
+	"Real agents, libvirt and QEMU run in the [lab](../../lab/README.md), with emulated CPUs. Each figure is from one run."
 
 const latencySummary = "The victim's latency in ms, as median / 99th percentile. The ratio is that of the 99th percentiles, with / without migrations. " +
 	"The control is alone on its host. In `disk_learning` the disk is saturated for the first time, so its limit is not known yet."
