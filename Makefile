@@ -135,10 +135,9 @@ bench-sampler: deps ## measure what sampling costs, compared with other ways
 bench-faults: deps build ## cause faults during migrations in the lab, and measure migrations (FAULTS=n BARE=n MOVES=n FINISH=n)
 	@$(GO) run ./tests/bench/faults -doc tests/bench/results/migrations.md -bin $(BIN) -out $${OUT:-bin/faults.jsonl} -faults $${FAULTS:-240} -bare $${BARE:-24} -moves $${MOVES:-15} -finish $${FINISH:-12}
 
-# The copies and the lab need root, QEMU and libvirt. An empty TUNNEL_LAB leaves the lab out.
-TUNNEL_LAB ?= rm -f bin/moves.jsonl && $(GO) run ./tests/bench/faults -bin $(BIN) -moves 16 -out bin/moves.jsonl
+# The copies need root and QEMU.
 bench-tunnel: deps build ## measure migrations through the agents' connection, joining, revoking, and a hostile host
-	@$(GO) run ./tests/bench/tunnel $(if $(ARGS),$(ARGS),-doc tests/bench/results/tunnel.md -lab "$(TUNNEL_LAB)")
+	@$(GO) run ./tests/bench/tunnel $(if $(ARGS),$(ARGS),-doc tests/bench/results/tunnel.md)
 
 # It takes half an hour. Runs with ARGS='-out bin/harm.jsonl -limit 10m' add up until all is played.
 bench-harm: deps build ## move VMs in situations of real sites, and count what goes wrong (ARGS='-match CD' for some)
@@ -152,10 +151,8 @@ bench-drain: build ## migrate the VMs that common tools create, and time drains;
 bench-resources: deps build ## saturate a disk, an uplink and memory in the lab, with and without migrations; writes tests/bench/results/resources.md (ARGS='-only disk' for a part)
 	@$(GO) run ./tests/bench/resources -bin $(BIN) -doc tests/bench/results/resources.md $(ARGS)
 
-# The part in the lab needs root and libvirt. An empty MESH_LAB leaves it out.
-MESH_LAB ?= $(GO) run ./tests/bench/faults -bin $(BIN) -faults 20 -bare 0 -moves 5 -finish 2 -out bin/faults-short.jsonl
-bench-mesh: build ## check the migration protocol in a model and in simulated clusters, and measure gossip (SEEDS=n)
-	@$(GO) run ./tests/bench/mesh -doc tests/bench/results/mesh.md -seeds $${SEEDS:-1000} -lab "$(MESH_LAB)"
+bench-mesh: ## check the migration protocol in a model and in simulated clusters, and measure gossip (SEEDS=n)
+	@$(GO) run ./tests/bench/mesh -doc tests/bench/results/mesh.md -seeds $${SEEDS:-1000}
 
 TRACES ?= $(HEADROOM_TRACES)
 bench-planner: ## the planner beside other balancers on recorded traces (TRACES=DIR); writes tests/bench/results/planner.md (ARGS='-only hbal' for a part)

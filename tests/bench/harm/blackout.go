@@ -16,29 +16,23 @@ import (
 
 // blackoutFigures are about the time in which a moving VM runs on neither host.
 type blackoutFigures struct {
-	Ratio          float64 `json:"blackout_ratio"`             // headroom / virsh migrate
 	GrowthMSPerGiB float64 `json:"blackout_growth_ms_per_gib"` // with the VM's memory
-	HeadroomMS     float64 `json:"blackout_ms"`
-	VirshMS        float64 `json:"blackout_virsh_ms"`
-	ConsoleRatio   float64 `json:"console_blackout_ratio"` // a viewer that is asleep / none
+	ConsoleRatio   float64 `json:"console_blackout_ratio"`     // a viewer that is asleep / none
 }
 
 // blackout holds what was measured, in milliseconds.
 type blackout struct {
-	Headroom, Virsh []float64 // of the usual VM
-	Small, Large    []float64 // of VMs with smallGiB and largeGiB of memory
-	Closed, Asleep  []float64 // of a VM with a SPICE console, without and with a viewer
+	Small, Large   []float64 // of VMs with smallGiB and largeGiB of memory
+	Closed, Asleep []float64 // of a VM with a SPICE console, without and with a viewer
 }
 
 const (
-	usualMoves         = 21 // with headroom and with virsh each; those of virsh vary much
 	largeMoves         = 5
 	consoleMoves       = 9
 	smallGiB, largeGiB = 1, 6
 )
 
 func (b *blackout) add(o blackout) {
-	b.Headroom, b.Virsh = append(b.Headroom, o.Headroom...), append(b.Virsh, o.Virsh...)
 	b.Small, b.Large = append(b.Small, o.Small...), append(b.Large, o.Large...)
 	b.Closed, b.Asleep = append(b.Closed, o.Closed...), append(b.Asleep, o.Asleep...)
 }
@@ -65,9 +59,8 @@ func (b *bench) measureBlackouts(ctx context.Context) (errs error) {
 
 // figures leaves at 0 what was not measured.
 func (b *blackout) figures() (f blackoutFigures) {
-	if len(b.Virsh) > 0 {
-		f.HeadroomMS, f.VirshMS = report.MedianOrZero(b.Headroom), report.MedianOrZero(b.Virsh)
-		f.Ratio, f.GrowthMSPerGiB = f.HeadroomMS/f.VirshMS, (report.MedianOrZero(b.Large)-report.MedianOrZero(b.Small))/(largeGiB-smallGiB)
+	if len(b.Large) > 0 {
+		f.GrowthMSPerGiB = (report.MedianOrZero(b.Large) - report.MedianOrZero(b.Small)) / (largeGiB - smallGiB)
 	}
 	if len(b.Closed) > 0 {
 		f.ConsoleRatio = report.MedianOrZero(b.Asleep) / report.MedianOrZero(b.Closed)
@@ -82,8 +75,6 @@ func (b *blackout) table() string {
 			out += fmt.Sprintf("| %s | %d | %.0f | %.0f | %.0f |\n", what, len(ms), report.MedianOrZero(ms), slices.Min(ms), slices.Max(ms))
 		}
 	}
-	addRow(fmt.Sprintf("%d MiB, `virsh migrate`", lab.DefaultMemory), b.Virsh)
-	addRow(fmt.Sprintf("%d MiB, headroom", lab.DefaultMemory), b.Headroom)
 	addRow(fmt.Sprintf("%d GiB in pages of 4 KiB, headroom", smallGiB), b.Small)
 	addRow(fmt.Sprintf("%d GiB in pages of 4 KiB, headroom", largeGiB), b.Large)
 	addRow("a SPICE console without a viewer, headroom", b.Closed)
@@ -93,14 +84,9 @@ func (b *blackout) table() string {
 
 func (b *blackout) measure(ctx context.Context, c *cluster.Cluster) error {
 	var err error
-	b.Headroom, b.Virsh, err = measureMoves(ctx, c, lab.VMOptions{}, usualMoves, true)
-	for _, m := range []struct {
-		gib int
-		ms  *[]float64
-	}{{smallGiB, &b.Small}, {largeGiB, &b.Large}} {
-		if err == nil {
-			*m.ms, _, err = measureMoves(ctx, c, vmInSmallPages(m.gib), largeMoves, false)
-		}
+	b.Small, err = measureMoves(ctx, c, vmInSmallPages(smallGiB))
+	if err == nil {
+		b.Large, err = measureMoves(ctx, c, vmInSmallPages(largeGiB))
 	}
 	if err != nil {
 		return fmt.Errorf("measure the downtime: %w", err)
@@ -143,26 +129,19 @@ func vmInSmallPages(gib int) lab.VMOptions {
 }
 
 // measureMoves moves a VM to and fro, and returns its blackouts.
-func measureMoves(ctx context.Context, c *cluster.Cluster, vm lab.VMOptions, n int, compare bool) (headroom, virsh []float64, err error) {
+func measureMoves(ctx context.Context, c *cluster.Cluster, vm lab.VMOptions) (downtimes []float64, err error) {
 	r, err := faults.New(ctx, c)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	r.Guest = vm
 	defer func() { err = errors.Join(err, r.RemoveGuest(context.WithoutCancel(ctx)), r.Close()) }()
-	for range n {
+	for range largeMoves {
 		t, err := r.Measure(ctx, false)
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
-		headroom = append(headroom, t.BlackoutMS)
-		if !compare {
-			continue
-		}
-		if t, err = r.Measure(ctx, true); err != nil {
-			return nil, nil, err
-		}
-		virsh = append(virsh, t.BlackoutMS)
+		downtimes = append(downtimes, t.BlackoutMS)
 	}
-	return headroom, virsh, nil
+	return downtimes, nil
 }

@@ -1,11 +1,10 @@
-// Command mesh measures the migration protocol and the gossip between hosts. It has five
+// Command mesh measures the migration protocol and the gossip between hosts. It has four
 // parts:
 //
 //   - model: an exhaustive search of a model of the protocol
 //   - seeds: simulated clusters with random faults
 //   - herd: many overloaded hosts that look for destinations at the same time
 //   - gossip: the traffic of real Serf nodes in virtual time
-//   - lab: faults during real migrations, measured by tests/bench/faults
 //
 // The command prints the tables and, as the last line, one JSON object. A figure that was
 // not measured is missing there. With -doc it writes tests/bench/results/mesh.md.
@@ -31,7 +30,6 @@ type options struct {
 	herds        uint64
 	full         bool
 	hosts        string
-	lab          string
 }
 
 func defineFlags() *options {
@@ -41,7 +39,6 @@ func defineFlags() *options {
 	flag.Uint64Var(&o.herds, "herds", 200, "number of clusters in which 20 of 100 hosts are overloaded at the same time")
 	flag.BoolVar(&o.full, "full", false, "also search the largest models, which takes minutes")
 	flag.StringVar(&o.hosts, "hosts", "10,100,200", "sizes of the clusters of real Serf nodes")
-	flag.StringVar(&o.lab, "lab", "", "shell command that measures faults in the lab and prints a JSON line at the end")
 	return &o
 }
 
@@ -53,14 +50,13 @@ func main() {
 	o := defineFlags()
 	runner.Main(runner.Benchmark[map[string]float64]{
 		Name: "mesh", Title: "Migration protocol and gossip", Summary: pageSummary,
-		Parts: []string{"model", "seeds", "herd", "gossip", "lab"},
+		Parts: []string{"model", "seeds", "herd", "gossip"},
 		Measure: func(ctx context.Context, run *runner.Run) (map[string]float64, error) {
 			r := &results{page: run.Page, figures: map[string]float64{}}
 			run.MeasurePart(ctx, "model", func() error { return searchModel(*o, r) })
 			run.MeasurePart(ctx, "seeds", func() error { return simulateFleets(*o, r) })
 			run.MeasurePart(ctx, "herd", func() error { return measureHerds(*o, r) })
 			run.MeasurePart(ctx, "gossip", func() error { return measureGossip(*o, r) })
-			run.MeasurePart(ctx, "lab", func() error { return measureLab(*o, r) })
 			return r.figures, nil
 		},
 	})
