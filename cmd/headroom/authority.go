@@ -48,7 +48,7 @@ their IDs and changes nothing.
 
 Within seconds the other hosts refuse the certificate, close its connections, and change the
 gossip key. Hosts that are down do the same when they start. All VMs keep running.
-` + "`headroom members`" + ` lists the host as failed for a day. It can join again with ` + "`headroom invite`." + authorityHelp,
+` + "`headroom members`" + ` lists the host as departed for a day. It can join again with ` + "`headroom invite`." + authorityHelp,
 		Example: "  headroom revoke hv3",
 		Args:    exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
