@@ -98,7 +98,7 @@ contents:
   - src: dist/package/changelog.Debian.gz
     dst: /usr/share/doc/headroom/changelog.Debian.gz
     packager: deb
-  - src: docs/
+  - src: dist/package/doc/
     dst: /usr/share/doc/headroom/
     type: tree
   - src: packaging/copyright
