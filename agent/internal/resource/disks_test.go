@@ -176,3 +176,14 @@ func TestIdleGuestsTeachNoAmplification(t *testing.T) {
 		t.Errorf("after a night the amplification is %.1f, want 2", got)
 	}
 }
+
+func TestShortCongestionTeachesALimitOnlyAtARecordLoad(t *testing.T) {
+	for iops, want := range map[float64]float64{100: 100, 30: 0} {
+		r := newDiskRig()
+		r.calm()
+		r.run(15*time.Second, Rates{"victim": 10, "a": iops - 20, "b": 10}, 330*time.Millisecond)
+		if state := r.calm(); !isNear(state.Bottleneck(Disk).Capacity, want) {
+			t.Errorf("congested at %g IOPS: %+v", iops, state)
+		}
+	}
+}

@@ -83,3 +83,20 @@ func (m ioMeter) after(now time.Time, next ioCounters) ioMeter {
 		queue:    (next.time - last.time).Seconds() / seconds,
 	}}
 }
+
+// peakMeter has the highest load of the present congestion.
+type peakMeter struct {
+	highest ioRate
+	lasted  time.Duration
+}
+
+func (m *peakMeter) observe(rate ioRate, isCongested bool, interval time.Duration) {
+	if !isCongested {
+		*m = peakMeter{}
+		return
+	}
+	m.lasted += interval
+	if rate.load() > m.highest.load() {
+		m.highest = rate
+	}
+}

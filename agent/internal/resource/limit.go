@@ -30,6 +30,14 @@ func (l *LearnedLimit) noteContended(now time.Time, load float64) {
 	}
 }
 
+// notePeak takes a load that was served during short contention. At a load that is known to be served well, that is
+// a stall of the device, and no limit.
+func (l *LearnedLimit) notePeak(now time.Time, load float64) {
+	if l.Proven > 0 && load > max(l.Proven, l.Value) {
+		l.noteContended(now, load)
+	}
+}
+
 // noteCalm takes a load that was served for a while without contention.
 func (l *LearnedLimit) noteCalm(now time.Time, load float64) {
 	if load > l.Proven {

@@ -17,6 +17,8 @@ const (
 	maxUsualLatency = 0.01
 	// learnTime is how long congestion, or its absence, must last to change a limit.
 	learnTime = time.Minute
+	// peakLearnTime is enough for congestion at a higher load than was ever served without it.
+	peakLearnTime = 10 * time.Second
 	// kneeShare of a limit is the load from which latency rises steeply.
 	kneeShare = 0.85
 )
@@ -39,6 +41,7 @@ type storage struct {
 	amplification    [dimensions]Baseline
 	recent           ioRate // of the devices
 	congestion, calm persistence
+	peak             peakMeter
 	isContended      bool
 	usedAt           time.Time
 }
@@ -98,6 +101,7 @@ func (s *storage) observe(now time.Time, r *storageReading, interval time.Durati
 		s.UsualLatency = s.latency.Level()
 	}
 	s.isContended = s.congestion.observe(isCongested && guestsSuffer, interval, learnTime)
+	s.peak.observe(r.total, isCongested && guestsSuffer && !r.isUnusual, interval)
 	s.learnLimits(now, r, isCongested, interval)
 	for d := range dimensions {
 		isFull := isCongested || s.Limits[d].Value > 0 && r.total.loadIn(d) > kneeShare*s.Limits[d].Value
@@ -117,6 +121,8 @@ func (s *storage) learnLimits(now time.Time, r *storageReading, isCongested bool
 		case s.isShared || r.isUnusual:
 		case s.isContended && d == s.recent.busierDimension():
 			limit.noteContended(now, s.recent.loadIn(d))
+		case s.peak.lasted >= peakLearnTime && d == s.peak.highest.busierDimension():
+			limit.notePeak(now, s.peak.highest.loadIn(d))
 		case isCalm:
 			limit.noteCalm(now, s.recent.loadIn(d))
 		}
