@@ -113,6 +113,7 @@ type Agent struct {
 	offline    *offline.Service
 	linkShares linkShares
 	isManaged  bool           // as the driver's traits say
+	canPace    bool           // as in driver.Traits
 	images     *images.Keeper // nil: this agent copies no disks
 	far        *vms.FarForecaster
 	mirror     *influxdb.Mirror // nil: no InfluxDB gets the history
@@ -186,7 +187,8 @@ func New(o Options) (*Agent, error) {
 	if err := a.openDriver(); err != nil {
 		return nil, err
 	}
-	a.isManaged = a.driver.Traits().IsManaged
+	traits := a.driver.Traits()
+	a.isManaged, a.canPace = traits.IsManaged, traits.CanPace
 	a.offline = a.newOfflineService()
 	if a.rooms, err = services.New(a.newNode()); err != nil {
 		return nil, err

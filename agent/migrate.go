@@ -69,8 +69,8 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 	drain, isDraining := a.orders.Draining()
 	move.DeletesSource = vm.DeletesSource || isDraining && drain.DeleteSource
 	move.TimeLimit = a.chooseTimeLimit(&move)
-	if vm.LocalDisks != "" && d.MigrationCause() == planner.CauseContention {
-		move.DiskSpeed = a.view.Load().Resources.PaceDiskCopy(float64(move.Bytes))
+	if d.Evaluation != nil {
+		move.Pace = d.Evaluation.Cost.Pace
 	}
 	if vm.Method == planner.MethodOffline {
 		move.Need = negotiate.Need{}

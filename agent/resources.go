@@ -24,6 +24,8 @@ func (l *loop) addResources(h *planner.Host, list []vms.VM) {
 		Network: planner.BytesPerSecond(model.Thresholds[resource.Network]),
 	}
 	h.ProvenDisk = planner.BytesPerSecond(model.ProvenDisk)
+	h.CanPace = l.a.canPace
+	h.DiskCopySpeed = planner.BytesPerSecond(model.DiskCopySpeed)
 	h.YieldingCores = planner.Cores(model.YieldingCores)
 	h.Lookahead = l.lookahead
 	pressure := l.inventory.host.MemoryPressure

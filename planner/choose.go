@@ -206,6 +206,7 @@ func (s *search) concludeStaying(out *Conclusion) {
 	} else if s.stay.Action == ActionStay && !d.Foreseen {
 		d.Action, d.Reason = ActionStay, s.stay.Reason
 		d.VM, d.VMName, d.Cause, d.Need = "", "", "", nil
+		d.RelievedResource, d.LargestConsumer = "", ""
 		d.Counterfactual, d.CounterfactualContention = s.stay.Counterfactual, s.stay.CounterfactualContention
 	}
 	learnt.askedForRoom = s.askForRoom()

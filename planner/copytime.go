@@ -17,6 +17,7 @@ type copyPlan struct {
 	slowdown         float64 // the share of its work that the VM loses meanwhile
 	cores            float64 // that the copy uses at each end
 	link             LinkEstimate
+	pace             Pace
 	refusals         []Refusal
 	converges        bool
 }

@@ -30,6 +30,8 @@ type Cost struct {
 	Blackout  time.Duration `json:"blackout_ns"`
 	Bytes     uint64        `json:"bytes"`
 	Converges bool          `json:"converges"`
+	// Pace is what the prediction assumes, and what the migration must apply.
+	Pace Pace `json:"pace,omitzero"`
 }
 
 // The groups of cost terms.
@@ -93,8 +95,9 @@ func (s *source) addCosts(e *Evaluation, c *candidate, dst *destination) (refusa
 	}
 	link, copying := s.h.Learned.Link(to, *s.p), time.Duration(0)
 	for i, vm := range c.vms {
-		plan := planCopy(vm, link, &s.h.Learned, s.p)
+		plan := s.planPacedCopy(vm, link, dst)
 		if i == 0 {
+			cost.Pace = plan.pace
 			cost.CopyTime, cost.Blackout, cost.Bytes, cost.Converges = plan.time, plan.blackout, uint64(plan.bytes), plan.converges
 		}
 		refusals, copying = append(refusals, plan.refusals...), copying+plan.time

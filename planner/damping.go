@@ -16,6 +16,10 @@ const (
 	// the risk that the host has already: by 100 points for as much as its cores do in overloadSeconds.
 	leastMargin     = 0.05
 	overloadSeconds = 600
+	// Disk and network traffic varies more. Its margin is at least trafficMargin, and a gain from its history or far
+	// forecast counts only beyond what the host's cores do in trafficNoiseSeconds.
+	trafficMargin       = 0.5
+	trafficNoiseSeconds = 120
 	// repeatTime is how long after a migration only contention in the history moves a VM again.
 	repeatTime = 15 * time.Minute
 	// reversalTime is the same for a return, which also costs reversalPrices times the price of a migration.
@@ -67,6 +71,13 @@ func (s *source) addDampingCosts(e *Evaluation, c *candidate, dst *destination) 
 		return
 	}
 	margin := riskMargin(dst.host.Limits, dst.total.Total)
+	if resource := c.saved.MainResource(); resource.IsTraffic() {
+		margin = max(margin, trafficMargin)
+		noise := min(max(0, c.saved.Later()), trafficNoiseSeconds*s.host.Limits[risk.CPU])
+		s.addTerm(&e.Cost, groupRisk, "noise", noise, func() string {
+			return fmt.Sprintf("%s traffic seldom repeats its history closely enough for a small gain", resource)
+		})
+	}
 	if s.isReversal(c, dst.Host) {
 		share := s.findMeasuredShare(c)
 		margin = max(margin, share)

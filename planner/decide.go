@@ -208,9 +208,9 @@ func (in *Inputs) setForecast(h *Host, loads *resourceLoads) {
 	all := floats.SumCompensated(steps) // the last digit of floats.Sum depends on where the slice lies in memory
 	in.Contention, in.NonCPUContention = CoreSeconds(all), CoreSeconds(max(0, all-cpu))
 	which, pressure := loads.scarcestResource()
-	in.Pressure, in.ScarcestResource, in.LargestConsumer = pressure, "", ""
+	in.Pressure, in.ScarcestResource = pressure, ""
 	if which != risk.CPU {
-		in.ScarcestResource, in.LargestConsumer = which.String(), h.nameLargestConsumer(which)
+		in.ScarcestResource = which.String()
 	}
 }
 
@@ -315,12 +315,26 @@ func (r *Round) propose(d *Decision, c *candidate, e *Evaluation) []PlannedMove 
 	need := r.needOf(c, c.vms[0])
 	d.VM, d.VMName, d.Need = c.VM, c.Name, &need
 	d.Cause = cmp.Or(c.duty, e.causeOfGain())
+	r.recordRelief(d, c)
 	d.Counterfactual, d.CounterfactualContention = describeStaying(d, e)
 	d.PredictedContentionDrop = predictDrop(r.loads, c.vms[0], e.Cost.CopyTime)
 	r.applyMode(d, c, e)
 	plans := r.planAhead(d, c, e)
 	need.Tentative = d.Action != ActionMove
 	return plans
+}
+
+// recordRelief notes the resource for which a candidate leaves. Another one may have the higher forecast.
+func (r *Round) recordRelief(d *Decision, c *candidate) {
+	d.RelievedResource, d.LargestConsumer = "", ""
+	if d.Cause != CauseContention {
+		return
+	}
+	resource := c.saved.MainResource()
+	d.RelievedResource = resource.String()
+	if resource != risk.CPU {
+		d.LargestConsumer = r.h.nameLargestConsumer(resource)
+	}
 }
 
 // applyMode sets the action that the mode permits, and the reason.
@@ -358,8 +372,8 @@ func (r *Round) describeGain(c *candidate, e *Evaluation) string {
 			names, c.room.displayName(), r.hostName(c.room.From), e.RoomGain, e.Cost.Total)
 	}
 	why := fmt.Sprintf("moving %s avoids %.2f of %.2f core-seconds of contention and costs %.2f", names, e.Gain, e.Source.Without, e.Cost.Total)
-	if scarce := r.Decision.Inputs.ScarcestResource; scarce != "" && e.NonCPUGain > e.Gain/2 {
-		why += "; the host is short of " + scarce
+	if scarce := c.saved.MainResource(); scarce != risk.CPU {
+		why += "; the host is short of " + scarce.String()
 	}
 	return why
 }

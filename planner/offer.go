@@ -50,6 +50,8 @@ type Offer struct {
 	Network       *Demand `json:"network,omitempty"`
 	// Thresholds are as in Host. A resource with a threshold has its joint demand too.
 	Thresholds Thresholds `json:"thresholds,omitzero"`
+	// DiskCopySpeed is as in Host.
+	DiskCopySpeed BytesPerSecond `json:"disk_copy_bytes_per_s,omitempty"`
 	// Profile is the joint demand in all scenarios. If the probe had none, the offer has Far
 	// instead: the joint demand of the next day, if it is known.
 	Profile *Profile   `json:"profile,omitempty"`
@@ -137,7 +139,7 @@ func MakeOffer(now time.Time, h Host, need Need, p Policy) Offer {
 		return o
 	}
 	o.MemoryFree, o.TrafficLimits = h.memoryFree(need.HugePageKiB, p.SlotProbability), h.TrafficLimits
-	o.OwnCoreSpeed, o.Thresholds = h.CoreSpeed, h.Thresholds
+	o.OwnCoreSpeed, o.Thresholds, o.DiskCopySpeed = h.CoreSpeed, h.Thresholds, h.DiskCopySpeed
 	o.Use, o.MergedMemory = h.useAt(now, &p), h.MergedMemory
 	h = h.withoutVM(need.MakesRoomFor)
 	loads := h.resourceLoads(cmp.Or(h.forecastGrid(), need.CPU.timeGrid()))

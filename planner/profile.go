@@ -19,7 +19,7 @@ import (
 // first step of the forecast for the present, and knows no past.
 type Observed struct {
 	Now predict.Present
-	// Past has the mean of each five minutes until PastUntil, for CPU its predict.PastLevel. The latest is
+	// Past has the predict.PastLevel of each five minutes until PastUntil, for memory the mean. The latest is
 	// last, and it is 0 where the VM was off. The planner reads the last PastSteps of them.
 	Past      []float32
 	PastUntil time.Time
@@ -59,7 +59,7 @@ func (vm *VM) scenarios(now time.Time, lookahead time.Duration) (d risk.Demand) 
 			d[r].Ahead[risk.Near] = max(d[r].Ahead[risk.Near], toScenario(risen))
 		}
 		d[r].Past = pastUntil(now, seen.Past, seen.PastUntil, d[r].Ahead[risk.Present])
-		d[r].BurstVariance = toScenario(float64(seen.BurstVariance))
+		d[r].BurstVariance = toVariance(seen.BurstVariance)
 	}
 	return d
 }
@@ -99,6 +99,14 @@ func toScenario(v float64) float32 {
 		return 0
 	}
 	return float32(min(v, maxScenario))
+}
+
+// toVariance is toScenario for the square of a demand.
+func toVariance(v float32) float32 {
+	if !(v > 0) {
+		return 0
+	}
+	return min(v, maxScenario*maxScenario)
 }
 
 // pastUntil returns a past that ends with the last five minutes before now. Intervals that are
@@ -274,7 +282,7 @@ func (p *Profile) UnmarshalJSON(text []byte) error {
 			values[i] = float32(binary.BigEndian.Uint16(w.Values[2*i:])) / math.MaxUint16 * w.Highest
 		}
 		p.demand[r] = risk.Series{Ahead: values[:risk.AheadSteps:risk.AheadSteps], Past: values[risk.AheadSteps:]}
-		p.demand[r].BurstVariance = toScenario(float64(w.BurstVariance))
+		p.demand[r].BurstVariance = toVariance(w.BurstVariance)
 	}
 	return nil
 }

@@ -61,8 +61,6 @@ type Inputs struct {
 	// usable cores, or of the limit of ScarcestResource if that share is larger.
 	Pressure         float64 `json:"pressure"`
 	ScarcestResource string  `json:"scarcest_resource,omitempty"` // empty: cores
-	// LargestConsumer names the VM that needs most of ScarcestResource, if that is set.
-	LargestConsumer string `json:"largest_consumer,omitempty"`
 	// NonCPULoss is the highest of its VMs.
 	NonCPULoss float64 `json:"non_cpu_loss,omitempty"`
 	// Risk is the contention that is expected over all scenarios if no VM moves.
@@ -174,6 +172,10 @@ type Decision struct {
 	// PredictedContentionDrop is how much contention for cores the move is predicted to
 	// avoid at this host within the horizon.
 	PredictedContentionDrop CoreSeconds `json:"predicted_wait_drop_core_s"`
+	// RelievedResource has the largest part in the gain of a migration against contention. LargestConsumer names
+	// the VM that needs most of it, unless it is the CPU.
+	RelievedResource string `json:"relieved_resource,omitempty"`
+	LargestConsumer  string `json:"largest_consumer,omitempty"`
 }
 
 func (d *Decision) vmLabel() string { return cmp.Or(d.VMName, string(d.VM)) }

@@ -63,7 +63,8 @@ func (vm *VM) localShares() [risk.Resources]float64 {
 func (vm *VM) localScenarios(whole risk.Demand) risk.Demand {
 	for r, share := range vm.localShares() {
 		if share < 1 {
-			whole[r] = risk.Series{Ahead: scaleValues(whole[r].Ahead, share), Past: scaleValues(whole[r].Past, share)}
+			whole[r] = risk.Series{Ahead: scaleValues(whole[r].Ahead, share), Past: scaleValues(whole[r].Past, share),
+				BurstVariance: float32(share*share) * whole[r].BurstVariance}
 		}
 	}
 	return whole

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -32,7 +33,11 @@ func FindLookahead(h Host, p Policy) time.Duration {
 	var times []time.Duration
 	for i := range h.VMs {
 		if vm := &h.VMs[i]; vm.Unmovable == "" && (vm.LocalDisks == "" || vm.MovesDisks) {
-			times = append(times, min(maxLookahead, planCopy(vm, link, &h.Learned, &p).time))
+			plan := planCopy(vm, link, &h.Learned, &p)
+			if h.CanPace && h.limits()[risk.Disk] > 0 {
+				plan.paceDisks(vm, h.DiskCopySpeed)
+			}
+			times = append(times, min(maxLookahead, plan.time))
 		}
 	}
 	if len(times) == 0 {
@@ -96,9 +101,10 @@ func (s *source) addTimingCosts(e *Evaluation, c *candidate, copying time.Durati
 func (s *source) addCopyLoad(cost *Cost, vm *VM, plan *copyPlan, h *risk.Host, where string) {
 	speed := float64(max(minBandwidth, plan.link.Bandwidth))
 	if limit := h.Limits[risk.Disk]; limit > 0 {
-		// The copy fills the device's queue, so all requests wait.
-		share := min(1, h.Demand.At(risk.Disk, risk.Present)/limit) * min(1, speed/limit)
-		seconds := vm.diskBytes() / min(speed, max(copyShare*limit, leastDiskCopy))
+		// The copy lengthens the device's queue, so all requests wait.
+		diskSpeed := min(speed, cmp.Or(float64(plan.pace.Disks), max(copyShare*limit, leastDiskCopy)))
+		share := min(1, h.Demand.At(risk.Disk, risk.Present)/limit) * min(1, diskSpeed/limit)
+		seconds := vm.diskBytes() / diskSpeed
 		seconds += min(diskCopyMargin*seconds, maxDiskCopyMargin.Seconds())
 		s.addTerm(cost, groupResource, "copy-disk", share*h.Limits[risk.CPU]*seconds, func() string {
 			return fmt.Sprintf("the copy delays requests that use %.0f %% of the disk %s", 100*share, where)

@@ -395,6 +395,10 @@ type Host struct {
 	Thresholds    Thresholds `json:"thresholds,omitzero"`
 	// ProvenDisk is the highest demand that its disks have lately served without delay.
 	ProvenDisk BytesPerSecond `json:"proven_disk_bytes_per_s,omitempty"`
+	// CanPace is true if its migrations apply Cost.Pace.
+	CanPace bool `json:"can_pace,omitempty"`
+	// DiskCopySpeed is what its disks can spare for a migration; 0: it is not known.
+	DiskCopySpeed BytesPerSecond `json:"disk_copy_bytes_per_s,omitempty"`
 	// YieldingCores are missing from Capacity for temporary work that harms no VM. No VM leaves because of them.
 	YieldingCores Cores `json:"yielding_cores,omitempty"`
 	// Lookahead is for how long a steady rise of demand is assumed to go on, if that is beyond the near forecast.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"headroom/agent/hypervisor"
@@ -222,12 +223,16 @@ func (m *Manager) abortCopy(ctx context.Context, vm negotiate.VMID) {
 func (m *Manager) copyVM(ctx context.Context, e negotiate.StartMigration, route Route) (hypervisor.MigrateResult, error) {
 	end := m.watchCopy(ctx, e.VM)
 	defer end()
+	bandwidth := m.opts.BandwidthMiBs
+	if paced := math.Ceil(e.Tuning.LinkSpeed / (1 << 20)); paced > 0 {
+		bandwidth = min(paced, cmp.Or(bandwidth, paced))
+	}
 	return m.opts.Hypervisor.Migrate(ctx, hypervisor.MigrateRequest{
 		ID: string(e.VM), DestURI: route.DestURI, DataURI: route.DataURI, Tunnelled: route.Tunnelled,
 		Live: true, Paused: e.Paused, KeepDefinition: e.KeepDefinition,
 		Disks: route.Disks, DisksURI: route.DisksURI, DiskMiBps: e.Tuning.DiskSpeed / (1 << 20), VouchedImages: route.VouchedImages,
 		Incremental: route.Incremental, SynchronousWrites: route.SynchronousWrites, Relocations: route.Relocations,
-		BandwidthMiBps: m.opts.BandwidthMiBs, TargetBlackout: m.opts.TargetBlackout, MaxDowntime: e.Tuning.MaxDowntime,
+		BandwidthMiBps: bandwidth, TargetBlackout: m.opts.TargetBlackout, MaxDowntime: e.Tuning.MaxDowntime,
 		TLS: m.opts.TLS, AutoConverge: m.opts.AutoConverge || e.Tuning.AllowThrottling, Parallel: m.opts.Parallel,
 		Left: func() { m.submit(task{vm: e.VM, source: negotiate.MigrationDone{VM: e.VM}}) },
 	})

@@ -68,7 +68,7 @@ type Result struct {
 	Refused        []negotiate.CandidateRefusal
 	// MovedBack is true if the VM has migrated, and a manager has moved it back at once.
 	MovedBack bool
-	// IsPaced is true if the copy of its disks had a speed limit of its own.
+	// IsPaced is true if its copy had a speed limit of its own.
 	IsPaced bool
 }
 
@@ -152,7 +152,8 @@ func (m *Manager) notifyDone(e negotiate.Done) {
 		delete(m.timelines, e.VM)
 	}
 	delete(m.progress, e.VM)
-	u.Done.IsPaced = m.sources[e.VM].Record.Tuning.DiskSpeed > 0
+	tuning := m.sources[e.VM].Record.Tuning
+	u.Done.IsPaced = tuning.DiskSpeed > 0 || tuning.LinkSpeed > 0
 	u.Cancelled = e.Outcome == negotiate.OutcomeAborted && m.sources[e.VM].Record.Cancelled
 	m.opts.Notify(u)
 }

@@ -6,19 +6,26 @@ import (
 	"time"
 )
 
-// maxPacedTime ends the pacing, so that the copy converges even if the guest writes faster than the pace.
-const maxPacedTime = 2 * time.Minute
+const (
+	// QEMU begins by filling buffers of 16 MiB. The pace is about half of the device's spare capacity, so the device
+	// has caught up after the time of startDebt.
+	startDebt = 8 << 20
+	// handshakeBytes is more than NBD sends before the data.
+	handshakeBytes = 64 << 10
+)
 
 // diskPacer slows the disk streams of a migration down. QEMU's own speed limit reads 16 MiB at once and then sleeps,
 // which stalls the device's other users each time. Behind a slow stream, QEMU reads one buffer as each is freed.
 type diskPacer struct {
 	mu             sync.Mutex
-	bytesPerSecond float64   // 0: no limit
-	endsAt, nextAt time.Time // zero before the first bytes
+	bytesPerSecond float64 // 0: no limit
+	// The limit ends when sent reaches pacedBytes.
+	sent, pacedBytes uint64
+	nextAt           time.Time
 }
 
-// end lifts the limit. The last dirty blocks are sent while the VM is paused, and must not wait.
-func (p *diskPacer) end() {
+// liftLimit ends the pacing. The last dirty blocks are sent while the VM is paused, and must not wait.
+func (p *diskPacer) liftLimit() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.bytesPerSecond = 0
@@ -29,11 +36,13 @@ func (p *diskPacer) reserve(now time.Time, bytes int) time.Duration {
 	const maxCredit = 50 * time.Millisecond // makes up for late timers
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.endsAt.IsZero() {
-		p.endsAt = now.Add(maxPacedTime)
-	}
-	if p.bytesPerSecond <= 0 || now.After(p.endsAt) {
+	wasInHandshake := p.sent <= handshakeBytes
+	p.sent += uint64(bytes)
+	if p.bytesPerSecond <= 0 || p.sent >= p.pacedBytes {
 		return 0
+	}
+	if wasInHandshake && p.sent > handshakeBytes {
+		bytes += startDebt
 	}
 	delay := max(p.nextAt.Sub(now), -maxCredit)
 	sendTime := time.Duration(float64(bytes) / p.bytesPerSecond * float64(time.Second))

@@ -12,16 +12,16 @@ func TestDiskPacer(t *testing.T) {
 		want              time.Duration
 	}{
 		"no limit":           {0, 100, -1, 0},
-		"paced":              {10e6, 100, -1, 10 * time.Second},
-		"memory copy begins": {10e6, 100, 30, 3 * time.Second},
-		"guest writes more":  {10e6, 10000, -1, maxPacedTime},
+		"paced":              {10e6, 100, -1, 11 * time.Second},
+		"memory copy begins": {10e6, 100, 30, 4 * time.Second},
+		"guest writes more":  {10e6, 10000, -1, 301 * time.Second},
 	} {
-		pacer := diskPacer{bytesPerSecond: c.bytesPerSecond}
+		pacer := diskPacer{bytesPerSecond: c.bytesPerSecond, pacedBytes: 3e9}
 		begun := time.Now()
 		var took time.Duration
 		for sent := range c.megabytes {
 			if sent == c.endsAt {
-				pacer.end()
+				pacer.liftLimit()
 			}
 			took += pacer.reserve(begun.Add(took), 1e6)
 		}

@@ -64,7 +64,7 @@ func (s *Source) Open(e negotiate.StartMigration, vmName string, withDisks bool)
 	control := filepath.Join(s.Folder, string(e.VM))
 	r := &Route{ControlURI: controlURI(s.Transport.Scheme, control), source: s, to: mesh.HostID(e.To)}
 	r.ctx, r.stop = context.WithCancel(context.Background())
-	r.pacer.bytesPerSecond = e.Tuning.DiskSpeed
+	r.pacer.bytesPerSecond, r.pacer.pacedBytes = e.Tuning.DiskSpeed, e.Tuning.PacedBytes
 	ask := request{VM: e.VM, Attempt: e.Attempt, Lease: e.Lease}
 	if !s.Transport.Tunnelled {
 		r.DataURI = dataURI(data)
@@ -153,7 +153,7 @@ func (r *Route) forwardBytes(ask request, conn *net.UnixConn, stream mesh.Stream
 		case ask.Disks:
 			return r.pacer.wait(r.ctx, bytes)
 		case !ask.Control: // the memory follows the disks
-			r.pacer.end()
+			r.pacer.liftLimit()
 		}
 		return nil
 	}

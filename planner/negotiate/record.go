@@ -60,8 +60,12 @@ type SourceRecord struct {
 type Tuning struct {
 	AllowThrottling bool          `json:"allow_throttling,omitempty"`
 	MaxDowntime     time.Duration `json:"max_downtime_ns,omitempty"`
+	// LinkSpeed limits the whole copy, in bytes/s; 0: no limit.
+	LinkSpeed float64 `json:"link_bytes_per_s,omitempty"`
 	// DiskSpeed limits the copy of local disks, in bytes/s; 0: no limit.
 	DiskSpeed float64 `json:"disk_bytes_per_s,omitempty"`
+	// PacedBytes is after how many bytes DiskSpeed ends, so that the copy converges even if the guest writes faster.
+	PacedBytes uint64 `json:"paced_bytes,omitempty"`
 }
 
 // DestState is the durable state of a lease at the destination.

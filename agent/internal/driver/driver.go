@@ -81,8 +81,8 @@ type Move struct {
 	// Method is planner.MethodLive unless the driver is an OfflineLister.
 	Method planner.Method
 	Limits planner.CopyLimits
-	// DiskSpeed is the bytes/s at which its local disks should be copied; 0: no limit. A manager ignores it.
-	DiskSpeed float64
+	// Pace limits the speed of its copy.
+	Pace planner.Pace
 	// TimeLimit is after how long the copy is aborted although it converges; 0: never.
 	TimeLimit time.Duration
 	// Bytes are those of its memory and of the disks that move with it.
@@ -102,6 +102,8 @@ type Traits struct {
 	SetupTime time.Duration
 	// CarriesCopies says that copies go through the agent, and fail when it stops.
 	CarriesCopies bool
+	// CanPace is true if copies apply Move.Pace.
+	CanPace bool
 	// WhyDisksStay is why no VM can take its disks along; empty: one can.
 	WhyDisksStay string
 }

@@ -232,6 +232,7 @@ func (d *Disks) AddTo(h *Host) {
 	for i, c := range d.listChannels() {
 		if i == 0 {
 			h.Thresholds[Disk] = c.leftAfter(c.own.Competing() + (1-kneeShare)*c.capacity)
+			h.DiskCopySpeed = c.storage.findCopySpeed()
 		}
 		h.ProvenDisk = max(h.ProvenDisk, c.storage.Limits[c.dimension].Proven/c.storage.amplificationIn(c.dimension))
 		if len(c.rates) > 0 || c.capacity > 0 {

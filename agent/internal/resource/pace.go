@@ -1,24 +1,36 @@
 package resource
 
-import "time"
+import "cmp"
 
 const (
 	// copyRequestBytes is a low estimate of what a disk copy reads with one request to the device.
 	copyRequestBytes = 256 << 10
-	// maxPacedTime is how long pacing may make a copy take. The shortage is usually forecast only that far ahead.
-	maxPacedTime = 2 * time.Minute
+	// assumedThroughput, in bytes/s, stands for a limit that was not learned. A SATA SSD has a little more.
+	assumedThroughput = 400e6
+	// A copy takes copyShare of the spare capacity. The rest is for the VMs' rising demand.
+	copyShare = 0.5
+	// leastCopyShare of the capacity lets a copy end in good time.
+	leastCopyShare = 0.125
 )
 
-// PaceDiskCopy returns the bytes/s at which a copy should read local disks; 0: as fast as it can. Unpaced, it
-// saturates the storage that it is meant to relieve. If VMs suffer already, it is better to finish soon.
-func (h *Host) PaceDiskCopy(bytes float64) float64 {
-	pool := h.Bottleneck(Disk)
-	if pool.Source != Learned || pool.IsContended {
+// findCopySpeed returns the bytes/s at which a migration should read or write the storage; 0: it is shared.
+func (s *storage) findCopySpeed() float64 {
+	if s.isShared {
 		return 0
 	}
-	spare := pool.Capacity - pool.OwnUse - pool.Demand
-	if pool.Unit == IOPS {
-		spare *= copyRequestBytes
+	requests, bytes := &s.channels[byRequests], &s.channels[byBytes]
+	proven := s.Limits[byBytes].Proven / s.amplificationIn(byBytes)
+	speed := bytes.findCopyLoad(cmp.Or(bytes.capacity, max(assumedThroughput, raiseFactor*proven)))
+	if requests.capacity > 0 {
+		speed = min(speed, requests.findCopyLoad(requests.capacity)*copyRequestBytes/RequestBytes)
 	}
-	return max(spare/2, bytes/maxPacedTime.Seconds()) // the other half is for the VMs' rising demand
+	return speed
+}
+
+func (c *channel) findCopyLoad(capacity float64) float64 {
+	spare := capacity - c.own.Competing() - max(c.load, c.rates.sum())
+	if spare < leastShare*capacity { // the VMs wait already, so the copy should end soon
+		return copyShare * capacity
+	}
+	return max(copyShare*spare, leastCopyShare*capacity)
 }

@@ -2,20 +2,19 @@ package resource
 
 import "testing"
 
-func TestPaceDiskCopy(t *testing.T) {
+func TestCopySpeed(t *testing.T) {
 	for name, c := range map[string]struct {
-		pool        Pool
-		bytes, want float64
+		requests, bytes channel
+		want            float64
 	}{
-		"unknown limit":    {Pool{Source: Unknown}, 1e6, 0},
-		"contended":        {Pool{Source: Learned, Capacity: 100e6, IsContended: true}, 1e6, 0},
-		"spare throughput": {Pool{Source: Learned, Capacity: 100e6, Demand: 50e6, OwnUse: 10e6}, 1e6, 20e6},
-		"spare IOPS":       {Pool{Source: Learned, Unit: IOPS, Capacity: 100, Demand: 60}, 1e6, 5 << 20},
-		"large disk":       {Pool{Source: Learned, Capacity: 100e6, Demand: 50e6}, 120e9, 1e9},
+		"unknown limits":     {want: 200e6},
+		"spare throughput":   {bytes: channel{capacity: 100e6, load: 60e6}, want: 20e6},
+		"saturated":          {bytes: channel{capacity: 100e6, load: 100e6}, want: 50e6},
+		"spare IOPS":         {requests: channel{capacity: 100 * RequestBytes, load: 60 * RequestBytes}, want: 5 << 20},
+		"unknown throughput": {requests: channel{capacity: 20e3 * RequestBytes}, want: 200e6},
 	} {
-		c.pool.Kind = Disk
-		h := Host{Pools: []Pool{c.pool}}
-		if got := h.PaceDiskCopy(c.bytes); got != c.want {
+		s := storage{channels: [dimensions]channel{byRequests: c.requests, byBytes: c.bytes}}
+		if got := s.findCopySpeed(); got != c.want {
 			t.Errorf("%s: got %g bytes/s, want %g", name, got, c.want)
 		}
 	}

@@ -82,6 +82,8 @@ type Host struct {
 	NetworkLimit float64
 	// ProvenDisk is the highest demand that the local disks have lately served without delay.
 	ProvenDisk float64
+	// DiskCopySpeed is the bytes/s that the bottleneck storage can spare for a migration; 0: it is not known.
+	DiskCopySpeed float64
 	// YieldingCores is the host's own use of CPU that is temporary, and for which no VM waits.
 	YieldingCores float64
 	// IsSwapping is true while the host is out of memory, and VMs wait for its swap.

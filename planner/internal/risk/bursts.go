@@ -27,11 +27,13 @@ func newPastHinge(limit float64, burstVariance float32) hinge {
 
 // SafeShare returns the share of its limits up to which the host has no risk in any scenario, with more demand.
 func (h *Host) SafeShare(more *Demand) float64 {
-	variance := h.Demand[CPU].BurstVariance + more[CPU].BurstVariance
-	if variance <= 0 || h.Limits[CPU] <= 0 {
-		return Begins
+	share := Begins
+	for r, limit := range h.Limits {
+		if variance := h.Demand[r].BurstVariance + more[r].BurstVariance; variance > 0 && limit > 0 {
+			share = min(share, 1-findPastSoftness(limit, variance))
+		}
 	}
-	return 1 - findPastSoftness(h.Limits[CPU], variance)
+	return share
 }
 
 // changeBursts returns the hinge of the past once sign times more is added to there, and how that hinge alone changes

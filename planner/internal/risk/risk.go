@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"gonum.org/v1/gonum/blas/gonum"
+	"gonum.org/v1/gonum/floats"
 )
 
 // Resource is something that the VMs of a host share.
@@ -25,6 +26,9 @@ const (
 	Network
 	Resources
 )
+
+// IsTraffic is true for disk and network.
+func (r Resource) IsTraffic() bool { return r == Disk || r == Network }
 
 // String returns the name, as records and texts have it.
 func (r Resource) String() string { return [Resources]string{"cpu", "memory", "disk", "network"}[r] }
@@ -78,7 +82,7 @@ type Series struct {
 	// Past has at most PastSteps values, and ends with the latest. What is older counts as 0,
 	// like the time in which a VM was off.
 	Past []float32
-	// BurstVariance is the mean square of the part of Past that stands for bursts. Only CPU has one. It adds up,
+	// BurstVariance is the mean square of the part of Past that stands for bursts. Memory has none. It adds up,
 	// because the bursts of different VMs are assumed to be independent.
 	BurstVariance float32
 }
@@ -121,10 +125,14 @@ type Risk struct {
 	Total  float64
 	Soon   float64 // the part of the present and of the near forecast
 	NonCPU float64 // the part for memory, disk and network
+	Parts  [Resources]float64
 }
 
 // Later returns the part of the far forecast and of the past.
 func (c Risk) Later() float64 { return c.Total - c.Soon }
+
+// MainResource returns the resource with the largest part.
+func (c Risk) MainResource() Resource { return Resource(floats.MaxIdx(c.Parts[:])) }
 
 // Host is the demand of a host's VMs together, with its limits.
 type Host struct {
@@ -162,7 +170,10 @@ func (h *Host) Added(d *Demand) Risk { return h.changeOfRisk(d, 1, nil) }
 func (h *Host) Removed(d *Demand) Risk { return h.changeOfRisk(d, -1, nil).flipSigns() }
 
 func (c Risk) flipSigns() Risk {
-	return Risk{Total: 0 - c.Total, Soon: 0 - c.Soon, NonCPU: 0 - c.NonCPU} // not -0, which would be printed
+	for r := range c.Parts {
+		c.Parts[r] = 0 - c.Parts[r]
+	}
+	return Risk{Total: 0 - c.Total, Soon: 0 - c.Soon, NonCPU: 0 - c.NonCPU, Parts: c.Parts} // not -0, which would be printed
 }
 
 // Busy is a host with the steps of its past in which it has a risk. No other step changes when a demand leaves.
@@ -213,6 +224,7 @@ func (h *Host) addChange(out *Risk, r Resource, limit float64, more *Series, sig
 	}
 	total := cores * (g.sumChanges(there.Ahead, more.Ahead, aheadWeights, sign) + past)
 	out.Total += total
+	out.Parts[r] += total
 	out.Soon += cores * g.sumChanges(soonOf(there.Ahead), soonOf(more.Ahead), aheadWeights[:FirstFar], sign)
 	if r != CPU {
 		out.NonCPU += total

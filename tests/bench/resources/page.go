@@ -31,7 +31,7 @@ func formatMethod() string {
 	return "| resource | host | each neighbour | victim | differences from hardware |\n| --- | --- | --- | --- | --- |\n" +
 		formatRow(diskPart, fmt.Sprintf("a loop device of %d IOPS", diskIOPS), "random reads, "+ramp, "reads 4 KiB",
 			fmt.Sprintf("Images have only %d MiB, and are kept out of the page cache. "+
-				"A copy that needs over two minutes is not paced, and slows the victim down while it lasts.", imageMiB)) +
+				"A disk of ordinary size needs a much slower rise, or a forecast from its history, to be copied in time.", imageMiB)) +
 		formatRow(networkPart, fmt.Sprintf("an uplink of %d Mbit/s", uplinkMbps), "outgoing TCP, "+ramp, "a TCP round trip",
 			"The NIC is a mock: a shaped veth, with its speed added to sysfs. Its queue is a FIFO of 100 ms; fair queueing would protect this victim. "+
 				"Migrations have their own link.") +

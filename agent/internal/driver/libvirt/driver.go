@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -109,6 +110,7 @@ func (d *Driver) managerOptions() migration.Options {
 func (d *Driver) Traits() driver.Traits {
 	c := &d.agent.Config().Libvirt
 	t := driver.Traits{Name: d.name, Address: redact.URL(hypervisor.ResolveURI(c.URI)), CarriesCopies: c.MigrateURI == ""}
+	t.CanPace = !strings.HasPrefix(t.Address, "xen") // libxl takes no speed limit
 	if copier, ok := d.hv.(selfCopier); ok && copier.CopiesDisks() {
 		return t
 	}

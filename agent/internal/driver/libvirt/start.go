@@ -18,7 +18,11 @@ import (
 func (d *Driver) Start(ctx context.Context, m driver.Move) error {
 	s := negotiate.Start{VM: negotiate.VMID(m.Domain.ID), LastAttempt: negotiate.Attempt(m.Domain.Metadata.Attempt),
 		Need: m.Need, Operator: m.Operator, CopyLimit: m.TimeLimit}
-	s.Tuning = negotiate.Tuning{AllowThrottling: m.Limits.AllowThrottling, MaxDowntime: m.Limits.MaxDowntime, DiskSpeed: m.DiskSpeed}
+	s.Tuning = negotiate.Tuning{AllowThrottling: m.Limits.AllowThrottling, MaxDowntime: m.Limits.MaxDowntime}
+	s.Tuning.LinkSpeed = float64(m.Pace.Link)
+	if m.Pace.Disks > 0 {
+		s.Tuning.DiskSpeed, s.Tuning.PacedBytes = float64(m.Pace.Disks), m.Bytes
+	}
 	guard := d.guardOfMigration(&m.Domain, m.Operator)
 	if m.Method == planner.MethodOffline {
 		s.Need.Offline, guard = true, negotiate.GuardPaused

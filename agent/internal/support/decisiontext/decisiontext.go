@@ -57,16 +57,18 @@ func OfCause(d *planner.Decision) string {
 		return fmt.Sprintf("%s is fuller than the destination, with %s of its memory allocated and %s of its CPU in use",
 			host, formatPercent(in.MemoryShare), formatPercent(findCPUShare(in)))
 	}
-	if in.LargestConsumer != "" {
-		return describeContention(d) + " (largest consumer: " + in.LargestConsumer + ")"
+	if d.LargestConsumer != "" {
+		return describeContention(d) + " (largest consumer: " + d.LargestConsumer + ")"
 	}
 	return describeContention(d)
 }
 
 func describeContention(d *planner.Decision) string {
 	host, in := nameHost(d), &d.Inputs
-	need := formatPercent(in.Pressure) + " of its " + nameResource(in)
+	need := formatPercent(in.Pressure) + " of its " + nameResource(in.ScarcestResource)
 	switch {
+	case d.RelievedResource != "" && nameResource(d.RelievedResource) != nameResource(in.ScarcestResource):
+		return fmt.Sprintf("%s is at risk of running short of %s", host, nameResource(d.RelievedResource))
 	case d.ContentionAt < 0 && in.Pressure < 1:
 		return fmt.Sprintf("%s would be overloaded if its VMs peaked together as their history suggests (its forecast is up to %s)", host, need)
 	case d.ContentionAt <= 0:
@@ -85,7 +87,7 @@ func describeLoad(d *planner.Decision) string {
 	if !in.Forecast.Ready {
 		return load
 	}
-	return fmt.Sprintf("%s, and expects up to %s of its %s within %s", load, formatPercent(in.Pressure), nameResource(in), formatDuration(in.Horizon))
+	return fmt.Sprintf("%s, and expects up to %s of its %s within %s", load, formatPercent(in.Pressure), nameResource(in.ScarcestResource), formatDuration(in.Horizon))
 }
 
 func describeMigration(d *planner.Decision, to string) string {
@@ -102,16 +104,16 @@ func describeMigration(d *planner.Decision, to string) string {
 
 func nameHost(d *planner.Decision) string { return cmp.Or(d.Name, string(d.Host)) }
 
-func nameResource(in *planner.Inputs) string {
-	switch in.ScarcestResource {
-	case "":
+func nameResource(resource string) string {
+	switch resource {
+	case "", "cpu":
 		return "CPU"
 	case "disk":
 		return "disk I/O capacity"
 	case "network":
 		return "network bandwidth"
 	}
-	return in.ScarcestResource
+	return resource
 }
 
 func findCPUShare(in *planner.Inputs) float64 {
