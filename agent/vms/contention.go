@@ -68,6 +68,8 @@ func (m *Monitor) observeResources(settings *config.Planner, uplinks host.Uplink
 		if v.Domain.State != platform.Running {
 			loss = resource.UnknownLoss()
 		}
+		v.diskDemand.set(time.Now(), v.shortage.disk, interval)
+		v.diskClimb.observe(now, v.shortage.disk)
 		v.shortage.noteRebounds(loss, isMigrating, interval)
 		v.Usage.Loss = v.Usage.Loss.AveragedWith(loss, interval)
 		if !v.startedAt.IsZero() {

@@ -310,11 +310,12 @@ func readDemand(h History, id string, r Resource, from, to time.Time) (demand, l
 		for at, v := range sum {
 			switch _, known := demand[at]; {
 			case known && r != Network:
-			case r != CPU:
+			case r == Memory:
 				demand[at] = max(demand[at], v)
 				levels[at] = demand[at]
 			default:
-				demand[at], levels[at] = max(0, v), predict.PastLevel(v, peaks[at])
+				demand[at] = max(demand[at], v)
+				levels[at] = max(levels[at], predict.PastLevel(v, peaks[at]))
 			}
 		}
 	}

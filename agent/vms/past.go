@@ -19,7 +19,7 @@ type Past struct {
 	// Means has the mean of each five minutes: the upper half of a float32, big-endian,
 	// and NaN where nothing was kept. Its error is at most 0.4 %.
 	Means []byte `json:"means"`
-	// Peaks has the 95th percentiles of CPU demand likewise, of the last week at most, so that it ends with
+	// Peaks has the 95th percentiles of CPU demand and of traffic likewise, of the last week at most, so that it ends with
 	// Means. Older agents send none.
 	Peaks []byte `json:"peaks,omitempty"`
 }
@@ -58,7 +58,7 @@ func newPast(vm string, signal history.Signal, points []history.Point) Past {
 		}
 		p.Means, p.Peaks = appendMean(p.Means, point.Mean), appendMean(p.Peaks, point.P95)
 	}
-	if p.Peaks = p.Peaks[max(0, len(p.Peaks)-2*weekSteps):]; signal != history.CPUDemand {
+	if p.Peaks = p.Peaks[max(0, len(p.Peaks)-2*weekSteps):]; signal == history.RSS || signal == history.CPUUsed {
 		p.Peaks = nil
 	}
 	return p

@@ -3,6 +3,7 @@ package vms
 import (
 	"fmt"
 	"math"
+	"time"
 
 	"headroom/agent/config"
 	"headroom/predict"
@@ -67,7 +68,7 @@ func (v *trackedVM) currentDemand(r Resource) float64 {
 		return v.shortage.memoryMiB
 	case Disk:
 		if v.shortage.hasDiskDemand {
-			return v.shortage.disk
+			return v.diskDemand.valueAt(time.Now())
 		}
 		return v.Rates.DiskRead + v.Rates.DiskWrite
 	default:
@@ -110,9 +111,11 @@ func (v *trackedVM) updateForecasts() {
 			continue
 		}
 		f := model.Forecast()
+		isClimbing := Resource(r) == Disk && v.diskClimb.raiseForecast(&f)
 		capForecast(&f, v.maxDemand(Resource(r)))
 		v.Forecasts[r], v.Present[r] = &f, v.surges[r].Present()
 		v.Present[r].Demand = min(v.Present[r].Demand, v.maxDemand(Resource(r)))
+		v.Present[r].Burst = v.Present[r].Burst && !isClimbing
 		v.Present[r] = v.shortage.discountRebound(Resource(r), v.Present[r])
 	}
 	v.HotSpots = v.forecasters[CPU].HotSpots()

@@ -100,6 +100,8 @@ type trackedVM struct {
 	extraOverhead float64
 	sums          intervalSums
 	shortage      shortage
+	diskDemand    interpolator // of shortage.disk
+	diskClimb     climbMeter   // likewise
 
 	estimator   predict.DemandEstimator
 	forecasters [resourceCount]*predict.Forecaster   // nil: not forecast

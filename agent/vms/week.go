@@ -10,8 +10,8 @@ import (
 // weekSteps is the number of intervals of a week.
 const weekSteps = 7 * 288
 
-// Week has a VM's mean demand in each five minutes of the last week, by Resource, for CPU its
-// predict.PastLevel. The latest is last. A Week never changes, so that other goroutines may read it.
+// Week has the predict.PastLevel of a VM's demand in each five minutes of the last week, by Resource, for memory
+// the mean. The latest is last. A Week never changes, so that other goroutines may read it.
 type Week struct {
 	Means [resourceCount][]float32
 	// BurstVariances are as predict.AddBurst returns them.

@@ -356,3 +356,26 @@ func TestShortLivedVMsAreNotMigrated(t *testing.T) {
 		}
 	})
 }
+
+// As in `make bench-resources`: two neighbours saturate a slow disk, and later the one that has stayed would do so with a third.
+func TestDiskCopyEndsBeforeAKnownLimitIsReached(t *testing.T) {
+	runResources(t, func(s *resourceSite) {
+		const iops, requestBytes = 6000, 4096
+		s.Config.Planner.Strategy = "relieve"
+		model := hostmodel.Host{Disk: &hostmodel.Device{Name: "sda", IOPS: iops, BytesPerSecond: 1e9, Latency: time.Millisecond}}
+		busyFrom := func(minutes ...float64) func(time.Time) need {
+			return func(at time.Time) need {
+				share := 0.03
+				for _, minute := range minutes {
+					share += 0.64 * (s.ramp(at, minute, minute+4) - s.ramp(at, minute+8, minute+8.1))
+				}
+				return need{Threads: 0.1, Read: share * iops * requestBytes, RequestBytes: requestBytes}
+			}
+		}
+		s.addHost(64, model, append(cloneVMs("first", 2, movableVM, busyFrom(2, 13)), cloneVMs("second", 1, movableVM, busyFrom(13))...))
+		s.addHost(64, model, nil)
+		s.expect(13*time.Minute, 3*time.Minute, 1)
+		s.short = 0
+		s.expect(8*time.Minute, 0, 2)
+	})
+}
