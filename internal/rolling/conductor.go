@@ -45,7 +45,7 @@ func (c *Conductor) Run(ctx context.Context) (Result, error) {
 		return Result{}, fmt.Errorf("%w: the run %s has been unfinished since %s: end it with --abort, and begin anew",
 			api.ErrConflict, c.record.ID, c.record.SavedAt.Format(time.DateOnly))
 	}
-	return c.conduct(ctx, api.RollingFinished, c.maintainHosts)
+	return c.runUnderLease(ctx, api.RollingFinished, c.maintainHosts)
 }
 
 // Abort ends the unfinished run. It undoes its drain, and brings the VMs back.
@@ -57,7 +57,7 @@ func (c *Conductor) Abort(ctx context.Context) (Result, error) {
 	if c.record.SavedAt.IsZero() {
 		return Result{}, fmt.Errorf("unfinished rolling maintenance: %w on this machine; `headroom undrain --return --on HOST` ends any drain", api.ErrNotFound)
 	}
-	return c.conduct(ctx, api.RollingAborted, func(ctx context.Context) error {
+	return c.runUnderLease(ctx, api.RollingAborted, func(ctx context.Context) error {
 		return c.visitHosts(ctx, func(ctx context.Context, h *HostRecord) error {
 			if h.isUnderWay() {
 				if err := c.awaitScheduledReboot(ctx, h); err != nil {
@@ -72,8 +72,8 @@ func (c *Conductor) Abort(ctx context.Context) (Result, error) {
 	})
 }
 
-// conduct holds the lease while some work is done, and ends the run after it.
-func (c *Conductor) conduct(ctx context.Context, end api.RollingState, work func(context.Context) error) (Result, error) {
+// runUnderLease holds the lease while some work is done, and ends the run after it.
+func (c *Conductor) runUnderLease(ctx context.Context, finalState api.RollingState, work func(context.Context) error) (Result, error) {
 	c.startedAt = time.Now()
 	release, err := c.holdLease(ctx)
 	if err != nil {
@@ -89,7 +89,7 @@ func (c *Conductor) conduct(ctx context.Context, end api.RollingState, work func
 		release(api.RollingStopped, stop.Reason)
 		return Result{}, stop
 	}
-	release(end, "")
+	release(finalState, "")
 	return Result{ID: c.record.ID, Hosts: c.record.listStages(), Notes: notes}, c.Store.Delete()
 }
 
@@ -113,7 +113,7 @@ func (c *Conductor) maintainHosts(ctx context.Context) error {
 	} else if err := c.checkAllHosts(ctx); err != nil {
 		return err
 	}
-	return c.visitHosts(ctx, c.maintain)
+	return c.visitHosts(ctx, c.maintainHost)
 }
 
 // visitHosts calls visit for each host that has not ended, until one fails.
@@ -165,7 +165,7 @@ func (c *Conductor) openRecord(ctx context.Context) (err error) {
 		c.record = &Record{ID: newID()}
 	}
 	c.record.Hosts = chosen
-	c.record.Warnings, err = c.listWarnings(ctx)
+	c.record.Warnings, err = c.listProblemKeys(ctx)
 	return err
 }
 

@@ -20,7 +20,7 @@ type ProblemKey struct {
 
 func keyOf(p *api.HealthProblem) ProblemKey { return ProblemKey{p.Code, p.HostID, p.Subject} }
 
-func (c *Conductor) listWarnings(ctx context.Context) (keys []ProblemKey, _ error) {
+func (c *Conductor) listProblemKeys(ctx context.Context) (keys []ProblemKey, _ error) {
 	health, err := c.Client.Health(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read the cluster's health: %w", err)
@@ -34,8 +34,8 @@ func (c *Conductor) listWarnings(ctx context.Context) (keys []ProblemKey, _ erro
 // drainEffects are the warnings that a drain can cause while its VMs are away. packaging/ansible/gates.yml has the same list.
 var drainEffects = []string{"n_plus_1_lost", "contention", "rule_broken", "drain_stuck", "approval_waiting", "memory_overcommit_too_low"}
 
-// blocks reports whether a problem keeps the run from going on.
-func (r *Record) blocks(p *api.HealthProblem) bool {
+// isBlockedBy reports whether a problem keeps the run from going on.
+func (r *Record) isBlockedBy(p *api.HealthProblem) bool {
 	switch {
 	case !p.NeedsAttention():
 		return false
@@ -109,7 +109,7 @@ func (c *Conductor) checkHealth(ctx context.Context, hosts []api.Member) error {
 		return unsettledError{errors.New("the cluster's health has not been checked yet")}
 	}
 	for _, p := range health.Problems {
-		if !slices.Contains(c.Skipped, p.Host) && c.record.blocks(&p) {
+		if !slices.Contains(c.Skipped, p.Host) && c.record.isBlockedBy(&p) {
 			return fmt.Errorf("%s %s: %s (see `headroom health`; a silenced problem does not block)", p.Severity, p.Code, p.Summary())
 		}
 	}

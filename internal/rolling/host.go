@@ -11,13 +11,13 @@ import (
 	"headroom/agent/names"
 )
 
-// maintain takes a host from its present stage to the end. An update without a known success is repeated.
-func (c *Conductor) maintain(ctx context.Context, h *HostRecord) error {
+// maintainHost takes a host from its present stage to the end. An update without a known success is repeated.
+func (c *Conductor) maintainHost(ctx context.Context, h *HostRecord) error {
 	if h.Stage == api.StageUpdating {
 		h.Stage = api.StageDraining
 	}
 	steps := map[api.RollingStage]func(context.Context, *HostRecord) (api.RollingStage, error){
-		api.StagePending:    c.admit,
+		api.StagePending:    c.awaitDrainable,
 		api.StageDraining:   c.drainAndUpdate,
 		api.StageRecovering: c.awaitRecovery,
 		api.StageReturning: func(ctx context.Context, h *HostRecord) (api.RollingStage, error) {
@@ -41,8 +41,8 @@ func (c *Conductor) maintain(ctx context.Context, h *HostRecord) error {
 	return nil
 }
 
-// admit waits until a host may be drained.
-func (c *Conductor) admit(ctx context.Context, h *HostRecord) (api.RollingStage, error) {
+// awaitDrainable waits until a host may be drained.
+func (c *Conductor) awaitDrainable(ctx context.Context, h *HostRecord) (api.RollingStage, error) {
 	c.report(h.Name, "checking")
 	if err := c.checkWindow(time.Now(), 0); err != nil {
 		return "", err

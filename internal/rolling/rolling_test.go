@@ -18,9 +18,9 @@ func TestOnlyNewProblemsOfOtherCausesBlock(t *testing.T) {
 		return api.HealthProblem{Code: code, Severity: api.SeverityWarning}
 	}
 	for name, c := range map[string]struct {
-		problem api.HealthProblem
-		stage   api.RollingStage
-		blocks  bool
+		problem   api.HealthProblem
+		stage     api.RollingStage
+		isBlocked bool
 	}{
 		"an old warning":              {warn("old"), api.StageDone, false},
 		"an old critical problem":     {api.HealthProblem{Code: "old", Severity: api.SeverityCritical}, api.StageDone, true},
@@ -31,8 +31,8 @@ func TestOnlyNewProblemsOfOtherCausesBlock(t *testing.T) {
 		"contention after the return": {warn("contention"), api.StageDone, true},
 	} {
 		record := Record{Hosts: []HostRecord{{Stage: c.stage}}, Warnings: []ProblemKey{{Code: "old"}}}
-		if record.blocks(&c.problem) != c.blocks {
-			t.Errorf("%s: blocks is not %v", name, c.blocks)
+		if record.isBlockedBy(&c.problem) != c.isBlocked {
+			t.Errorf("%s: isBlockedBy is not %v", name, c.isBlocked)
 		}
 	}
 }
