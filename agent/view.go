@@ -205,7 +205,7 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 	if p.Busy == "" && meta.HasArrivedAt(string(a.opts.ID)) {
 		// The price of its next move follows from the time in the metadata, which the migration
 		// writes last.
-		p.Busy = "the recording of its arrival in its metadata"
+		p.Busy = view.RecordingArrival
 	}
 	a.addRestraints(&p, dom)
 	if len(dom.Taps) > 0 { // without taps no traffic can be measured

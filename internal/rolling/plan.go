@@ -77,12 +77,6 @@ func (c *Conductor) Preview(ctx context.Context) (Plan, error) {
 func (c *Conductor) checkAllHosts(ctx context.Context) error {
 	c.report("", "checking all hosts")
 	plan := c.planHosts(ctx)
-	keepsGuests := func(h HostPlan) bool { return len(h.Obstacles) > 0 && len(h.Moves) > 0 }
-	if slices.ContainsFunc(plan.Hosts, keepsGuests) { // a VM cannot leave for some seconds after it has arrived
-		c.report("", "some guests cannot leave now; checking again shortly")
-		sleep(ctx, maxPollPause)
-		plan = c.planHosts(ctx)
-	}
 	if obstacles := plan.ListObstacles(); len(obstacles) > 0 {
 		return newStop(Blocked, "nothing was changed, because of these obstacles:\n  %s", strings.Join(obstacles, "\n  "))
 	}

@@ -5,8 +5,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"headroom/agent/api"
 	"headroom/agent/internal/maintenance/services/servicestest"
+	"headroom/agent/internal/thishost/view"
 	"headroom/agent/orders"
+	"headroom/agent/platform"
 	"headroom/planner"
 )
 
@@ -32,4 +35,18 @@ func TestDestinationHoldsCapacityUntilTheDrainEnds(t *testing.T) {
 			t.Errorf("hv2 still holds %+v", holds)
 		}
 	})
+}
+
+func TestDryRunAcceptsAVMThatIsBusyOnlyForSeconds(t *testing.T) {
+	for busy, fits := range map[string]bool{view.RecordingArrival: true, platform.JobMonitorCommand: true, "backup": false} {
+		synctest.Test(t, func(t *testing.T) {
+			web := servicestest.NewVM("web", 8)
+			web.Busy = busy
+			hv := servicestest.Start(t, []planner.VM{web}, nil)
+			plan, err := hv[0].PreviewDrain(t.Context(), api.DrainRequest{})
+			if err != nil || plan.Fits != fits || len(plan.Moves) != 1 {
+				t.Errorf("during %s: %+v, %v; want Fits to be %v", busy, plan, err, fits)
+			}
+		})
+	}
 }

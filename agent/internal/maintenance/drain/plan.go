@@ -12,7 +12,9 @@ import (
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/thishost/node"
+	"headroom/agent/internal/thishost/view"
 	"headroom/agent/orders"
+	"headroom/agent/platform"
 	"headroom/agent/records"
 	"headroom/planner"
 	"headroom/planner/room"
@@ -78,11 +80,15 @@ func (d *ownDrain) WhyNotTo(id planner.VMID, to planner.HostID) string {
 	return cmp.Or(lasting, passing)
 }
 
-// whyWaits says why a VM does not go to its place at the moment; empty: it does.
+// whyWaits says why a VM does not go to its place at the moment; empty: it does, or will within seconds.
 func (d *ownDrain) whyWaits(m *room.Move) string {
 	vm := d.findVM(m.VM)
 	if vm == nil || m.To == "" {
 		return ""
+	}
+	if vm.Busy == view.RecordingArrival || vm.Busy == platform.JobMonitorCommand {
+		vm = new(*vm) // others read it
+		vm.Busy = ""
 	}
 	_, passing := splitRefusals(slices.Concat(d.check.WhyStays(vm), d.check.WhyNotTo(vm, m.To)))
 	return passing
