@@ -118,3 +118,18 @@ func TestIdleSurveyOfALargeClusterAsksFewHosts(t *testing.T) {
 		}
 	})
 }
+
+func TestFirstSurveyReportsNoShortageFromAssumedDemand(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		unmeasured := planner.VM{ID: "db", Name: "db", VCPUs: 256, Memory: 1024, Guarded: true}
+		hv := servicestest.Start(t, []planner.VM{unmeasured}, nil)
+		time.Sleep(30 * time.Second)
+		if got, isKnown := hv[0].CountUnprotected(); isKnown {
+			t.Errorf("the first survey counts %+v", got)
+		}
+		time.Sleep(15 * time.Minute)
+		if got, _ := hv[0].CountUnprotected(); got.Short != 1 {
+			t.Errorf("a later survey counts %+v, want the VM that is still not measured", got)
+		}
+	})
+}

@@ -98,7 +98,14 @@ func (s *Checker) simulateOwnLoss(ctx context.Context, peers []hosts.Host) (coun
 		return Unprotected{}, false
 	}
 	count.Short, count.Tied = s.survey.NewComparer(&reports, nil).NewCluster(ctx).CountUnprotected(s.node.ID)
-	return count, count.Short == 0 || len(reports.Unreachable) == 0 // a missing host may have the capacity
+	// After the start, VMs that are not measured yet may count with all their vCPUs.
+	isWarmingUp := time.Since(s.began) < surveyRounds*s.node.Round && slices.ContainsFunc(reports.Sheets, hasOnlyAssumedDemand)
+	isComplete := len(reports.Unreachable) == 0 // else a missing host may have the capacity
+	return count, count.Short == 0 || isComplete && !isWarmingUp
+}
+
+func hasOnlyAssumedDemand(report *room.Sheet) bool {
+	return len(report.VMs) > 0 && !slices.ContainsFunc(report.VMs, func(vm room.VM) bool { return !vm.Assumed })
 }
 
 // samplePeers draws n peers from the less loaded half. It adds those that are being drained or soon will be,
