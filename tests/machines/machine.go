@@ -44,8 +44,11 @@ func (m *Machine) start(ctx context.Context) error {
 	if err := m.startQEMU("-loadvm", snapshot); err != nil {
 		return err
 	}
-	// The clock of a saved machine stands where it was saved.
-	return m.waitReady(ctx, fmt.Sprintf("date -s @%d >/dev/null && %s", time.Now().Unix(), logFatalSignals))
+	if err := m.waitReady(ctx, logFatalSignals); err != nil {
+		return err
+	}
+	// The clock of a saved machine stands where it was saved. It must agree with that of a machine that reboots.
+	return m.RunQuietly(ctx, fmt.Sprintf("date -s @%d", time.Now().Unix()))
 }
 
 // kernelParameters are the same on all machines. An emulated processor that waits for its turn

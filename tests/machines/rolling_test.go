@@ -50,6 +50,9 @@ func TestRollingMaintenanceReboots(t *testing.T) {
 			logJournals(t, g)
 		}
 	})
+	for _, m := range g.Machines() {
+		run(t, m, coalesceTimers)
+	}
 	if err := g.Install(t.Context(), released); err != nil {
 		t.Fatal(err)
 	}
