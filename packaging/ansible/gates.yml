@@ -20,12 +20,12 @@
       {%- for p in (health_before.stdout | default('{}', true) | from_json).get('problems', []) -%}
         {%- set _ = known.append([p.code, p.get('host_id'), p.get('subject')]) -%}
       {%- endfor -%}
-      {%- for p in answer.get('problems', []) if p.severity != 'info' and 'silence' not in p -%}
+      {%- for p in answer.get('problems', []) if p.severity != 'info' and 'silence' not in p and p.get('host') not in headroom_skip -%}
         {%- if p.severity != 'warning' or not ('clear_since' in p or p.code in drain_effects or [p.code, p.get('host_id'), p.get('subject')] in known) -%}
           {{ p.code }},
         {%- endif -%}
       {%- endfor -%}
-    is_healthy: "{{ 'checked_at' in answer and not answer.get('unchecked') and not blocking }}"
+    is_healthy: "{{ 'checked_at' in answer and not (answer.get('unchecked') or []) | difference(headroom_skip) and not blocking }}"
     lacks_command: "{{ 'unknown command' in health.stderr | default('') }}"   # releases before 635c42b7
   ansible.builtin.command: headroom health --json
   register: health
@@ -33,5 +33,36 @@
   check_mode: false
   failed_when: not (is_healthy | bool or lacks_command | bool)
   until: health is succeeded
+  retries: "{{ [1, headroom_gate_minutes | int * 12] | max }}"
+  delay: 5
+
+- name: Wait until this agent is ready, and no `headroom maintain` is running
+  vars:
+    answer: "{{ own_status.stdout | default('{}', true) | from_json }}"
+  ansible.builtin.command: headroom status --json
+  register: own_status
+  changed_when: false
+  check_mode: false
+  failed_when: not answer.get('ready') or answer.get('rolling', {}).get('state') == 'running'
+  until: own_status is succeeded
+  retries: "{{ [1, headroom_gate_minutes | int * 12] | max }}"
+  delay: 5
+
+- name: Wait until no other host is drained or down, except those in headroom_skip
+  vars:
+    # Earlier releases report no state, only the status in gossip.
+    absent: >-
+      {%- for m in members.stdout | default('[]', true) | from_json if not m['self'] and m.name not in headroom_skip -%}
+        {%- set presence = m.get('state', {}).get('presence', m.status) -%}
+        {%- if presence not in ['asleep', 'waking', 'departed', 'replaced'] and (m.draining or presence != 'alive') -%}
+          {{ m.name }},
+        {%- endif -%}
+      {%- endfor -%}
+  ansible.builtin.command: headroom members --json
+  register: members
+  changed_when: false
+  check_mode: false
+  failed_when: members.rc != 0 or absent | length > 0
+  until: members is succeeded
   retries: "{{ [1, headroom_gate_minutes | int * 12] | max }}"
   delay: 5

@@ -3,7 +3,8 @@
 #
 #   ansible-playbook -i INVENTORY packaging/ansible/upgrade.yml
 #
-# It has the gates of `headroom maintain` (gates.yml). With Ceph, set headroom_check.
+# It has the gates of `headroom maintain` (gates.yml). With Ceph, set headroom_check. If a run has stopped
+# and left a host drained, the others wait for it: finish that host first, with --limit.
 #
 # It leaves the packages of Incus as they are. A member with a newer Incus serves nothing until all have it, so the
 # next drain would find no host. Upgrade those on all members at once: their VMs run on meanwhile. If you
@@ -62,6 +63,7 @@
     headroom_ha_minutes: 30      # how long HA may take to move its guests away
     headroom_check: "true"       # a shell command that must succeed on the host before its drain, its upgrade and its return
     headroom_gate_minutes: 60    # how long to wait for that, and for the cluster's health
+    headroom_skip: []            # hosts that may be drained, down or unhealthy meanwhile; also leave them out with --limit
     headroom_upgrade: true
     headroom_reboot: true
     ha_node: "{{ (status.stdout | from_json).host_name.split('.')[0] }}"
@@ -80,7 +82,7 @@
         drain: "{{ (status.stdout | from_json).drain }}"
       ansible.builtin.assert:
         that: drain.empty_by is undefined and (not drain.draining or drain.for_sleep | default(false) or drain.reason | default('') == 'upgrade')
-        fail_msg: "{{ inventory_hostname }} is drained, or has a planned drain. End that with `headroom undrain`, or leave the host out with --limit."
+        fail_msg: "{{ inventory_hostname }} is drained, or has a planned drain. End that with `headroom undrain`, or leave the host out with --limit and headroom_skip."
         quiet: true
 
     - name: Wait for a healthy site before the drain

@@ -25,15 +25,20 @@ else
 fi
 `
 	mockHeadroom = `#!/bin/sh
+grep -q return "$(dirname "$0")/calls" || unset LATER_PROBLEM LATER_MEMBER LATER_STATUS
 case "$*" in
+members*)
+	echo '['$LATER_MEMBER'{"name":"this","self":true,"status":"alive","draining":true},
+		{"name":"spare","self":false,"status":"asleep","draining":true}, {"name":"broken","self":false,"status":"failed","draining":false}]'
+	exit ;;
 health*)
-	grep -q return "$(dirname "$0")/calls" || LATER_PROBLEM=
 	echo '{"checked_at":"now","problems":['$LATER_PROBLEM'{"code":"clock_skew","severity":"warning"}]}'
 	exit 1 ;;
 *--dry-run*) ;;
 *drain*) echo $1 $2 >>"$(dirname "$0")/calls" ;;
 esac
-echo '{"host_name":"pve1.example.org","sleepers":[],"drain":{"draining":false},"vms":[],"fits":'$FITS',"now":{"contention_core_seconds":0}}'
+echo '{'$LATER_STATUS'"host_name":"pve1.example.org","ready":true,
+	"sleepers":[],"drain":{"draining":false},"vms":[],"fits":'$FITS',"now":{"contention_core_seconds":0}}'
 `
 )
 
@@ -54,12 +59,14 @@ func TestPlaybookUsesMaintenanceMode(t *testing.T) {
 // TestPlaybookStopsAtAnUnhealthySite lets a gate fail once the first of two hosts is back.
 func TestPlaybookStopsAtAnUnhealthySite(t *testing.T) {
 	require.Asked(t, require.Ansible)
-	for name, c := range map[string]struct{ check, problem string }{
-		"a critical problem": {"true", `{"code":"connection_failed","severity":"critical"},`},
-		"a new warning":      {"true", `{"code":"clock_skew","host_id":"2","severity":"warning"},`},
-		"the site check":     {"test $HEADROOM_HOST = pve1", ""},
+	for name, c := range map[string]struct{ check, change string }{
+		"a critical problem": {"true", `LATER_PROBLEM={"code":"connection_failed","severity":"critical"},`},
+		"a new warning":      {"true", `LATER_PROBLEM={"code":"clock_skew","host_id":"2","severity":"warning"},`},
+		"the site check":     {"test $HEADROOM_HOST = pve1", "LATER_PROBLEM="},
+		"another drain":      {"true", `LATER_MEMBER={"name":"pve3","self":false,"status":"alive","draining":true},`},
+		"another run":        {"true", `LATER_STATUS="rolling":{"state":"running"},`},
 	} {
-		got, err := runPlaybook(t, "pve[1:2]", "headroom_ha_maintenance=false headroom_check='"+c.check+"'", "FITS=true", "LATER_PROBLEM="+c.problem)
+		got, err := runPlaybook(t, "pve[1:2]", "headroom_ha_maintenance=false headroom_check='"+c.check+"'", "FITS=true", c.change)
 		if got != "drain --wait, undrain --return" || err == nil {
 			t.Errorf("%s: ran %q: %v", name, got, err)
 		}
@@ -81,6 +88,7 @@ func runPlaybook(t *testing.T, hosts, variables string, environment ...string) (
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), "ansible-playbook", "-i", inventory, "../../packaging/ansible/upgrade.yml",
+		"-e", `{"headroom_skip":["broken"]}`,
 		"-e", "ansible_become=false headroom_upgrade=false headroom_reboot=false headroom_gate_minutes=0 "+variables)
 	cmd.Env = append(cmd.Environ(), "LC_ALL=C.UTF-8", "ANSIBLE_HOME="+dir, "PATH="+dir+":"+os.Getenv("PATH"))
 	cmd.Env = append(cmd.Env, environment...)
