@@ -44,11 +44,13 @@ func (m *Machine) start(ctx context.Context) error {
 	if err := m.startQEMU("-loadvm", snapshot); err != nil {
 		return err
 	}
-	if err := m.waitReady(ctx, logFatalSignals); err != nil {
+	// The clock of a saved machine stands where it was saved.
+	setClock := func() string { return fmt.Sprintf("date -s @%d >/dev/null", time.Now().Unix()) }
+	if err := m.waitReady(ctx, setClock()+" && "+logFatalSignals); err != nil {
 		return err
 	}
-	// The clock of a saved machine stands where it was saved. It must agree with that of a machine that reboots.
-	return m.RunQuietly(ctx, fmt.Sprintf("date -s @%d", time.Now().Unix()))
+	// It is now behind by that wait, and must agree with the clock of a machine that reboots.
+	return m.RunQuietly(ctx, setClock())
 }
 
 // kernelParameters are the same on all machines. An emulated processor that waits for its turn
