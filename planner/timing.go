@@ -103,7 +103,8 @@ func (s *source) addCopyLoad(cost *Cost, vm *VM, plan *copyPlan, h *risk.Host, w
 	if limit := h.Limits[risk.Disk]; limit > 0 {
 		// The copy lengthens the device's queue, so all requests wait.
 		diskSpeed := min(speed, cmp.Or(float64(plan.pace.Disks), max(copyShare*limit, leastDiskCopy)))
-		share := min(1, h.Demand.At(risk.Disk, risk.Present)/limit) * min(1, diskSpeed/limit)
+		offered := min(speed, cmp.Or(float64(plan.pace.Disks), speed))
+		share := min(1, h.Demand.At(risk.Disk, risk.Present)/limit) * min(1, offered/limit)
 		seconds := vm.diskBytes() / diskSpeed
 		seconds += min(diskCopyMargin*seconds, maxDiskCopyMargin.Seconds())
 		s.addTerm(cost, groupResource, "copy-disk", share*h.Limits[risk.CPU]*seconds, func() string {

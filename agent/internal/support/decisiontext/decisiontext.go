@@ -87,7 +87,8 @@ func describeLoad(d *planner.Decision) string {
 	if !in.Forecast.Ready {
 		return load
 	}
-	return fmt.Sprintf("%s, and expects up to %s of its %s within %s", load, formatPercent(in.Pressure), nameResource(in.ScarcestResource), formatDuration(in.Horizon))
+	return fmt.Sprintf("%s, and expects up to %s of its %s within %s",
+		load, formatPercent(in.Pressure), nameResource(in.ScarcestResource), formatDuration(in.Horizon))
 }
 
 func describeMigration(d *planner.Decision, to string) string {
