@@ -12,17 +12,23 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
 	"golang.org/x/sys/unix"
 )
 
-// databaseOptions are the settings that differ between Store and Journal.
+// databaseOptions are the settings that differ between the databases.
 type databaseOptions struct {
 	memTable int64 // bytes of a memtable; there may be two
 	sync     bool  // write each commit to the disk before it returns
 	minFree  int64 // refuse to write if fewer bytes are free
+	access   access
+	// isPartition is set if keys are never deleted and rarely overwritten, so that a compaction frees little.
+	isPartition bool
+	// isVerified is set if this process has verified the tables before.
+	isVerified bool
 }
 
 // freeToOpen is what Badger may need to open a database: it writes the logs of the last run to tables.
@@ -35,6 +41,11 @@ type database struct {
 	options databaseOptions
 	// compacting is held by compactIfDue and close: Badger allows neither during a compaction.
 	compacting sync.Mutex
+	// Guarded by compacting.
+	compactsAfter uint64             // a compaction is due once a table has this version; 0: none is scheduled
+	mappings      map[uint64]mapping // of the tables, by ID
+
+	hasResidentPages atomic.Bool // tables were used since releasePages
 }
 
 // openDatabase opens the database in dir. Only the agent's user can read it.
@@ -42,15 +53,17 @@ func openDatabase(dir string, tune databaseOptions, log *slog.Logger) (db *datab
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, classifyError(err)
 	}
-	if err := checkUnlocked(dir); err != nil {
+	if err := checkUnlocked(dir); err != nil && !tune.isPartition {
 		return nil, err
 	}
 	// With less than minFree it opens all the same, and writes nothing.
-	if err := checkFree(dir, min(tune.minFree, freeToOpen)); err != nil {
+	if err := checkFree(dir, min(tune.minFree, freeToOpen)); err != nil && tune.access == readWrite {
 		return nil, err
 	}
-	if err := verifyTables(badgerOptions(dir, tune, log)); err != nil {
-		return nil, err
+	if !tune.isVerified {
+		if err := verifyTables(badgerOptions(dir, tune, log)); err != nil {
+			return nil, err
+		}
 	}
 	if err := removeEmptyLogs(dir); err != nil {
 		return nil, fmt.Errorf("open %s: %w", dir, err)
@@ -66,6 +79,10 @@ func openDatabase(dir string, tune databaseOptions, log *slog.Logger) (db *datab
 		return nil, fmt.Errorf("open %s: %w", dir, classifyError(err))
 	}
 	db = &database{DB: b, dir: dir, options: tune}
+	db.hasResidentPages.Store(true)
+	if tune.access == readOnly {
+		return db, nil
+	}
 	if err := db.reserveBlocks(); err != nil {
 		return nil, errors.Join(err, db.close())
 	}
@@ -107,6 +124,9 @@ func findFiles(dir string, patterns ...string) []string {
 // already. All of them are in the tree, so that the value log needs no garbage collection.
 func badgerOptions(dir string, tune databaseOptions, log *slog.Logger) badger.Options {
 	o := badger.DefaultOptions(dir)
+	o.ReadOnly = tune.access == readOnly
+	// The main database's lock covers the partitions. A forked child could hold their own lock just when they are opened again.
+	o.BypassLockGuard = tune.isPartition
 	o.SyncWrites = tune.sync
 	o.Logger = badgerLog{log}
 	o.Compression = options.None
@@ -232,6 +252,9 @@ func (db *database) checkSpace() error {
 func (db *database) close() error {
 	db.compacting.Lock()
 	defer db.compacting.Unlock()
+	if db.options.access == readOnly {
+		return classifyError(db.DB.Close())
+	}
 	if err := checkFree(db.dir, 3*db.options.memTable); errors.Is(err, ErrDiskFull) {
 		return errors.Join(fmt.Errorf("close %s: the next start reads its logs: %w", db.dir, err), classifyError(db.Sync()))
 	}
@@ -241,16 +264,23 @@ func (db *database) close() error {
 	return classifyError(db.DB.Close())
 }
 
-// diskUsage returns the size of the database on the disk, in bytes.
-func (db *database) diskUsage() int64 {
-	entries, err := os.ReadDir(db.dir)
+func (db *database) sumTableSizes() (sum int64) {
+	for _, level := range db.Levels() {
+		sum += level.Size
+	}
+	return sum
+}
+
+// measureDiskUsage returns the size of a database on the disk, in bytes.
+func measureDiskUsage(dir string) int64 {
+	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return 0
 	}
 	var sum int64
 	for _, e := range entries {
 		var st unix.Stat_t
-		if unix.Stat(filepath.Join(db.dir, e.Name()), &st) == nil {
+		if unix.Stat(filepath.Join(dir, e.Name()), &st) == nil {
 			sum += st.Blocks * 512
 		}
 	}
@@ -275,6 +305,7 @@ func (db *database) viewValue(key []byte, read func(value []byte)) error {
 		if err != nil {
 			return err
 		}
+		db.hasResidentPages.Store(true)
 		return item.Value(func(value []byte) error {
 			read(value)
 			return nil

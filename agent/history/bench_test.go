@@ -138,17 +138,20 @@ func BenchmarkFootprint(b *testing.B) {
 // chunkTotals returns the size of all chunks of a tier with their keys, and the number of
 // points in them.
 func chunkTotals(b *testing.B, s *Store, step int64) (bytes, points float64) {
-	must(b, s.scanKeys(tierPrefix(prefixChunk, step), func(key []byte) {
-		value, _, err := s.db.get(key)
-		must(b, err)
-		cols, err := decodeChunk(value)
-		must(b, err)
-		bytes += float64(len(key) + len(value))
-		for _, c := range cols {
-			if c != nil {
-				points += float64(len(c.slots))
+	first, last, _ := s.keptChunks(s.opt.Now(), step)
+	for _, m := range s.vms {
+		for number := first; number <= last; number++ {
+			cols, err := s.readChunk(chunkID{step, number, m.id, m.name})
+			must(b, err)
+			if *cols != (columns{}) {
+				bytes += float64(chunkKeySize + len(encodeChunk(cols)))
+			}
+			for _, c := range cols {
+				if c != nil {
+					points += float64(len(c.slots))
+				}
 			}
 		}
-	}))
+	}
 	return bytes, points
 }

@@ -1,6 +1,11 @@
 package history
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dgraph-io/badger/v4"
+)
 
 // Badger adds a table to level 0 whenever a memtable is full, and at each close. A compaction merges
 // these tables with all older data, and so gives back the room of what was deleted. It may rewrite the
@@ -23,6 +28,10 @@ func (db *database) compactIfDue() error {
 	if db.IsClosed() || !db.isCompactionDue() {
 		return nil
 	}
+	if db.isScheduledCompactionDue() {
+		db.compactsAfter = 0
+	}
+	defer db.hasResidentPages.Store(true)
 	if err := db.Flatten(1); err != nil {
 		return fmt.Errorf("compact %s: %w", db.dir, classifyError(err))
 	}
@@ -31,9 +40,26 @@ func (db *database) compactIfDue() error {
 
 func (db *database) isCompactionDue() bool {
 	levels := db.Levels()
+	if db.options.isPartition {
+		return levels[0].NumTables >= maxPartitionTables
+	}
+	if db.isScheduledCompactionDue() {
+		return true
+	}
 	fresh, old := levels[0], int64(0)
 	for _, level := range levels[1:] {
 		old += level.Size
 	}
 	return fresh.NumTables >= maxNewTables || fresh.NumTables >= minNewTables && fresh.Size*maxOldPerNew >= old
+}
+
+// scheduleCompaction makes a compaction due as soon as the deletions so far have left the memtable.
+func (db *database) scheduleCompaction() {
+	db.compacting.Lock()
+	defer db.compacting.Unlock()
+	db.compactsAfter = db.MaxVersion()
+}
+
+func (db *database) isScheduledCompactionDue() bool {
+	return db.compactsAfter > 0 && slices.ContainsFunc(db.Tables(), func(t badger.TableInfo) bool { return t.MaxVersion >= db.compactsAfter })
 }

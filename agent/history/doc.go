@@ -1,4 +1,4 @@
-// Package history stores what the agent measures, learns and decides, in two embedded
+// Package history stores what the agent measures, learns and decides, in embedded
 // databases (Badger).
 //
 // A [Store] has the measurements of each VM as time series, records of decisions and
@@ -13,7 +13,8 @@
 //
 // A chunk is open, which means in memory, until its time has passed. [Store.Flush] writes
 // new points to a log, from which open chunks are restored after a crash. It also writes
-// chunks that have ended, and deletes logs that are no longer needed. FORMAT.md
+// chunks that have ended, and deletes logs that are no longer needed. The chunks of the coarser
+// tiers go to a database for each period, so that old data is not rewritten. FORMAT.md
 // describes the bytes.
 //
 // # Failures

@@ -1,7 +1,6 @@
 package history
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -47,6 +46,7 @@ func (s *Store) flush() error {
 		return fmt.Errorf("history flush: %w", err)
 	}
 	if err := s.sealChunks(); err != nil {
+		s.dropExcessChunks()
 		return fmt.Errorf("history seal: %w", err)
 	}
 	if err := s.trimLogs(); err != nil {
@@ -61,7 +61,7 @@ func (s *Store) flush() error {
 	if err := s.db.reserveBlocks(); err != nil {
 		return err
 	}
-	return s.db.compactIfDue()
+	return errors.Join(s.convertChunks(), s.archive.closeIdlePartitions(s.opt.Now()), s.db.compactIfDue())
 }
 
 // collectChanges returns the points that are not in the log, by tier, and the VMs whose
@@ -125,6 +125,7 @@ func (v *vm) takeUnlogged(tier int, out []logEntry) []logEntry {
 // restoreChanges undoes collectChanges after a write that failed. It drops the oldest chunks
 // if there are too many.
 func (s *Store) restoreChanges(entries [][]logEntry, changed []*vm) {
+	defer s.dropExcessChunks()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for t := range entries {
@@ -138,6 +139,12 @@ func (s *Store) restoreChanges(entries [][]logEntry, changed []*vm) {
 	for _, m := range changed {
 		m.savedLast = -1
 	}
+}
+
+// dropExcessChunks drops the oldest open chunks if too many could not be written.
+func (s *Store) dropExcessChunks() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, m := range s.active {
 		for t, heads := range m.openChunks {
 			for len(heads) > maxOpenChunksInMemory {
@@ -217,10 +224,11 @@ func (s *Store) sealChunks() error {
 func (s *Store) writeChunks(work []sealedChunk) error {
 	wb := s.db.NewWriteBatch()
 	defer wb.Cancel()
+	var archived []archivedChunk
 	for i := range work {
 		w := &work[i]
-		key := chunkKey(s.steps[w.tier], w.source.chunk, w.vm.id)
-		stored, err := s.readChunk(key)
+		id := chunkID{s.steps[w.tier], w.source.chunk, w.vm.id, w.vm.name}
+		stored, err := s.readChunk(id)
 		if err != nil {
 			return err
 		}
@@ -232,16 +240,24 @@ func (s *Store) writeChunks(work []sealedChunk) error {
 			}
 		}
 		value := encodeChunk(&w.cols)
-		if s.isVolatile(w.tier) {
-			s.volatile.put(key, value, s.opt.Tiers[0])
-		} else if err := wb.Set(key, value); err != nil {
-			return classifyError(err)
+		switch {
+		case s.isVolatile(w.tier):
+			s.volatile.put(id.key(), value, s.opt.Tiers[0])
+		case id.step >= minArchivedStep:
+			archived = append(archived, archivedChunk{tier: s.opt.Tiers[w.tier], id: id, value: value})
+		default:
+			if err := wb.Set(id.key(), value); err != nil {
+				return classifyError(err)
+			}
 		}
 		s.counts.sealedBytes.Add(uint64(len(value)))
 		s.counts.sealedPoints.Add(uint64(points))
 	}
 	if err := wb.Flush(); err != nil {
 		return classifyError(err)
+	}
+	if err := s.archiveChunks(archived); err != nil {
+		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -295,26 +311,6 @@ func (s *Store) copySealable() []sealedChunk {
 		}
 	}
 	return out
-}
-
-// readChunk reads a stored chunk, or only some of its signals. It is empty if there is none, or if it is damaged.
-func (s *Store) readChunk(key []byte, only ...Signal) (*columns, error) {
-	if value := s.volatile.get(key); value != nil {
-		return decodeChunk(value, only...)
-	}
-	cols := &columns{}
-	var errDecode error
-	err := s.db.viewValue(key, func(value []byte) {
-		cols, errDecode = decodeChunk(value, only...)
-	})
-	if errors.Is(err, ErrClosed) {
-		return nil, err
-	}
-	if err := cmp.Or(err, errDecode); err != nil {
-		s.skipCorrupt(key, err)
-		return &columns{}, nil
-	}
-	return cols, nil
 }
 
 // trimLogs deletes log values whose points are all in stored chunks. In the finest logged tier it

@@ -25,6 +25,8 @@ const (
 	prefixBlob   = 'b'
 )
 
+const chunkKeySize = 1 + 4 + 8 + 4
+
 // maxName is the largest size of names and keys, in bytes.
 const maxName = 512
 
@@ -35,7 +37,7 @@ const maxBucket = math.MaxInt64 / int64(time.Second)
 func vmKey(vm uint32) []byte { return binary.BigEndian.AppendUint32([]byte{prefixVM}, vm) }
 
 func tierPrefix(prefix byte, step int64) []byte {
-	return binary.BigEndian.AppendUint32(append(make([]byte, 0, 17), prefix), uint32(step))
+	return binary.BigEndian.AppendUint32(append(make([]byte, 0, chunkKeySize), prefix), uint32(step))
 }
 
 func chunkPrefix(step, chunk int64) []byte {

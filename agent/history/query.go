@@ -139,7 +139,7 @@ func (s *Store) appendPoints(points map[Signal][]Point, name string, signals []S
 		return fmt.Errorf("range of %d points, at most %d: %w; ask for less time or a larger step", last-first, maxRange, ErrTooLarge)
 	}
 	for c := first / chunkPoints; c <= (last-1)/chunkPoints; c++ {
-		stored, err := s.readChunk(chunkKey(seconds, c, id), signals...)
+		stored, err := s.readChunk(chunkID{seconds, c, id, name}, signals...)
 		if err != nil {
 			return err
 		}

@@ -88,9 +88,8 @@ func (s *Store) Records(kind string, before time.Time, id string, limit int) ([]
 		first = recordKey(kind, before, id)
 	}
 	err := s.db.View(func(txn *badger.Txn) error {
-		o := badger.DefaultIteratorOptions
-		o.Reverse, o.PrefetchSize = true, min(limit, 32)
-		it := txn.NewIterator(o)
+		// A reverse iterator reads ahead beyond its prefix. The prefix keeps it out of the tables of deleted chunks.
+		it := txn.NewIterator(badger.IteratorOptions{Prefix: prefix, Reverse: true})
 		defer it.Close()
 		// A reverse iterator begins at the last key that is not greater.
 		for it.Seek(first); it.ValidForPrefix(prefix) && len(out) < limit; it.Next() {

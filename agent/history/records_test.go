@@ -173,7 +173,7 @@ func TestJournalSurvivesManyRewrites(t *testing.T) {
 		random.Read(value)
 		must(t, j.Put("one", value))
 	}
-	if size := j.db.diskUsage(); size > 64<<20 {
+	if size := measureDiskUsage(j.db.dir); size > 64<<20 {
 		t.Errorf("one record takes %d bytes of disk", size)
 	}
 	must(t, j.Close())

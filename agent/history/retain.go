@@ -27,7 +27,7 @@ func (s *Store) Sweep() error {
 		keys, err = append(keys, found...), errors.Join(err, findErr)
 	}
 	if err == nil {
-		err = s.deleteKeys(keys)
+		err = errors.Join(s.deleteKeys(keys), s.deleteOldPeriods(now))
 	}
 	if err != nil {
 		return fmt.Errorf("history sweep: %w", err)
@@ -38,6 +38,18 @@ func (s *Store) Sweep() error {
 		}
 	}
 	return nil
+}
+
+func (s *Store) deleteOldPeriods(now time.Time) error {
+	s.flushMu.Lock()
+	defer s.flushMu.Unlock()
+	if s.db.IsClosed() {
+		return ErrClosed
+	}
+	return s.archive.deletePeriods(func(p period) bool {
+		first, last, isKnown := s.keptChunks(now, p.step)
+		return !isKnown || p.end <= first || p.first > last
+	})
 }
 
 // clockCheck notices that the clock has jumped. A clock that is months ahead for some minutes,
@@ -203,14 +215,23 @@ func openOrReplace(dir string, tune databaseOptions, log *slog.Logger) (db *data
 	if err == nil || !isDamage(err) {
 		return db, false, err
 	}
-	aside := dir + ".damaged"
-	log.Error("the history is damaged; beginning a new one and keeping the old files", "err", err, "old", aside)
-	if rmErr := os.RemoveAll(aside); rmErr != nil {
-		return nil, false, errors.Join(err, rmErr)
-	}
-	if mvErr := os.Rename(dir, aside); mvErr != nil {
-		return nil, false, errors.Join(err, mvErr)
+	if err := moveAside(dir, dir+damagedSuffix, err, log); err != nil {
+		return nil, false, err
 	}
 	db, err = openDatabase(dir, tune, log)
 	return db, true, err
+}
+
+const damagedSuffix = ".damaged"
+
+// moveAside renames a damaged database, in place of an earlier one.
+func moveAside(dir, aside string, damage error, log *slog.Logger) error {
+	log.Error("the history is damaged; beginning a new one and keeping the old files", "err", damage, "database", dir, "old", aside)
+	if err := os.RemoveAll(aside); err != nil {
+		return errors.Join(damage, err)
+	}
+	if err := os.Rename(dir, aside); err != nil {
+		return errors.Join(damage, err)
+	}
+	return nil
 }

@@ -33,6 +33,7 @@ func TestRetentionDropsOldChunksLogsAndVMs(t *testing.T) {
 		{2 * time.Hour, time.Second, false, true},
 		{89 * 24 * time.Hour, 5 * time.Minute, false, true},
 		{91 * 24 * time.Hour, 5 * time.Minute, false, false},
+		{102 * 24 * time.Hour, 5 * time.Minute, false, false}, // the whole period has expired
 	} {
 		c.Set(epoch.Add(tt.after))
 		must(t, s.Flush())
@@ -48,8 +49,8 @@ func TestRetentionDropsOldChunksLogsAndVMs(t *testing.T) {
 			t.Errorf("after %v there are %d points", tt.after, len(got))
 		}
 	}
-	if n := count(prefixVM) + count(prefixChunk) + count(prefixLog); n != 0 {
-		t.Errorf("%d keys are left of a VM whose retention ended", n)
+	if n := count(prefixVM) + count(prefixChunk) + count(prefixLog) + len(findFiles(dir, "chunks-*")); n != 0 {
+		t.Errorf("%d keys and partitions are left of a VM whose retention ended", n)
 	}
 	if st := s.Stats(); st.VMs != 0 || st.UnsealedPoints != 0 {
 		t.Errorf("%+v", st)

@@ -23,7 +23,7 @@ type Stats struct {
 	SealedPoints   uint64  // points in written chunks
 	SealedBytes    uint64  // size of those chunks
 	BytesPerPoint  float64 // 0 if no chunk was written
-	Damaged        bool    // the database was damaged and replaced by a new one
+	Damaged        bool    // the database, or a period of it, was damaged and moved aside
 	UnsealedPoints int     // points in memory
 }
 
@@ -31,7 +31,7 @@ type Stats struct {
 func (s *Store) Stats() Stats {
 	c := &s.counts
 	st := Stats{
-		DiskBytes: s.db.diskUsage(), Appended: c.appended.Load(), Refused: c.refused.Load(), Lost: c.lost.Load(),
+		DiskBytes: measureDiskUsage(s.opt.Dir) + s.archive.diskUsage(), Appended: c.appended.Load(), Refused: c.refused.Load(), Lost: c.lost.Load(),
 		Corrupt: c.corrupt.Load(), SealedPoints: c.sealedPoints.Load(), SealedBytes: c.sealedBytes.Load(), Damaged: c.damaged.Load(),
 	}
 	if st.SealedPoints > 0 {

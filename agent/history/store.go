@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
@@ -137,7 +138,10 @@ type Store struct {
 	synced   time.Time
 	lastErr  error
 
-	volatile volatileChunks
+	volatile   volatileChunks
+	archive    archive
+	conversion conversion // guarded by flushMu
+	chunkReads atomic.Uint64
 
 	counts counters
 }
@@ -150,7 +154,7 @@ type logRef struct {
 
 // Open opens or creates the store in o.Dir. It returns ErrLocked if another process has it
 // open, and ErrDiskFull on a full disk. If the database is damaged, Open renames it to
-// o.Dir + ".damaged" and creates a new one.
+// o.Dir + ".damaged" and creates a new one. If only one period is damaged, it renames only that.
 func Open(o Options) (*Store, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err
@@ -163,7 +167,12 @@ func Open(o Options) (*Store, error) {
 	s := &Store{opt: o, db: db, log: o.Logger, vms: map[string]*vm{}, byID: map[uint32]*vm{}, nextVM: 1,
 		active: map[uint32]*vm{},
 		logs:   make([][]logRef, len(o.Tiers)), sequence: make([]uint64, len(o.Tiers)), synced: o.Now()}
-	s.counts.damaged.Store(damaged)
+	s.archive = archive{dir: o.Dir, minFree: o.MinFree, log: o.Logger}
+	hasDamagedPeriod, err := s.archive.load()
+	if err != nil {
+		return nil, fmt.Errorf("history: %w", errors.Join(err, db.close()))
+	}
+	s.counts.damaged.Store(damaged || hasDamagedPeriod)
 	for _, t := range o.Tiers {
 		s.steps = append(s.steps, int64(t.Step/time.Second))
 	}
@@ -234,6 +243,7 @@ func (s *Store) Keys() ([]Key, error) {
 }
 
 // Forget deletes a VM's series, if it has any. It does not delete records and blobs.
+// Archived chunks can no longer be read, but take disk space until their period expires.
 func (s *Store) Forget(name string) error {
 	s.flushMu.Lock()
 	defer s.flushMu.Unlock()
@@ -337,7 +347,7 @@ func (s *Store) Close() error {
 	}
 	s.closed = true
 	s.mu.Unlock()
-	return errors.Join(flushErr, s.Sync(), s.db.close())
+	return errors.Join(flushErr, s.Sync(), s.archive.close(), s.db.close())
 }
 
 // deleteKeys deletes keys.
