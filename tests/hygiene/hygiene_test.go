@@ -25,7 +25,7 @@ const module = "headroom"
 var loadOnce = sync.OnceValues(func() ([]*packages.Package, error) {
 	cfg := &packages.Config{
 		Mode: packages.NeedName | packages.NeedFiles | packages.NeedImports | packages.NeedTypes |
-			packages.NeedSyntax | packages.NeedTypesInfo | packages.NeedDeps,
+			packages.NeedSyntax | packages.NeedTypesInfo,
 		Dir:        "../..",
 		BuildFlags: []string{"-tags=libvirt_dlopen"},
 		Fset:       fset,
@@ -129,7 +129,7 @@ var libraryHomes = map[string][]string{
 	"github.com/cilium/ebpf":          {"bpf", "tests/bench"},
 	"github.com/hashicorp/serf":       {"mesh"},
 	"github.com/hashicorp/memberlist": {"mesh"},
-	"github.com/dgraph-io/badger":     {"agent/history"},
+	"github.com/dgraph-io/badger":     {"agent/history", "tests/bench"},
 	"libvirt.org/go/libvirt":          {"agent/hypervisor", "tests/bench"},
 	"libvirt.org/go/libvirtxml":       {"agent/hypervisor", "tests/lab"},
 }

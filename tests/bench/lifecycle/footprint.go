@@ -5,48 +5,56 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"math"
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"headroom/agent"
-	"headroom/agent/config"
+	"headroom/agent/api"
 	"headroom/agent/history"
-	"headroom/agent/host"
-	"headroom/agent/platform"
 	"headroom/bpf"
 	"headroom/internal/heap"
+	"headroom/internal/hostmodel"
 	"headroom/tests/bench/runner"
 	"headroom/tests/sites"
 )
 
 const (
-	footprintTime = time.Hour
-	pastStep      = 5 * time.Minute
-	pastTime      = 21 * 24 * time.Hour
-	footprintText = "One agent with the default settings runs for an hour of virtual time, with its real database and three weeks of history for each VM. " +
-		"Its counters are simulated, and it has no peers, so eBPF and gossip are not included. The CPU time includes the simulation."
+	// footprintTime includes the hourly work.
+	footprintTime = 61 * time.Minute
+	largeHostVMs  = 300
+	footprintText = "One agent with the default settings restarts with its real database, which has 90 days of all default signals for each VM. " +
+		"It answers a report on the 90 days, trains its forecasters, runs for an hour of virtual time, and compacts the database. " +
+		"The report's CPU time includes the start. The writes include that compaction, as if it were due every hour. " +
+		"The counters and the history are synthetic, and the agent has no peers, so eBPF and gossip are not included. The CPU time includes the simulation. " +
+		"RSS does not include the page cache.\n\n" +
+		"The last column is that of the first start after an upgrade, before any forecaster is trained. The history is then split into periods, " +
+		"and one last compaction maps all of its old tables; the kernel can reclaim those pages."
 )
 
 type footprint struct {
-	CPUPercent   float64 `json:"cpu_percent"`
-	PeakRSSMiB   float64 `json:"peak_rss_mib"`
-	WrittenGBDay float64 `json:"written_gb_day"`
+	CPUPercent      float64 `json:"cpu_percent"`
+	PeakRSSMiB      float64 `json:"peak_rss_mib"`
+	WrittenGBDay    float64 `json:"written_gb_day"`
+	DiskMB          float64 `json:"disk_mb"`
+	FirstReportCPUS float64 `json:"first_report_cpu_s"`
+	UpgradeRSSMiB   float64 `json:"upgrade_rss_mib"`
 }
 
 // measureFootprints starts a process for each size, so that none inherits the memory of another.
 func measureFootprints(ctx context.Context) (map[int]footprint, error) {
 	bySize := map[int]footprint{}
-	for _, vms := range []int{20, 200, 500} {
+	for _, vms := range []int{20, largeHostVMs} {
 		var child figures
 		out, err := exec.CommandContext(ctx, "/proc/self/exe", "-footprint", strconv.Itoa(vms)).Output()
 		if err := errors.Join(err, json.Unmarshal(out, &child)); err != nil {
@@ -58,12 +66,17 @@ func measureFootprints(ctx context.Context) (map[int]footprint, error) {
 }
 
 func (f *figures) addFootprints(run *runner.Run, bySize map[int]footprint) {
-	table := "| VMs | CPU, % of a core | peak RSS, MiB | written, GB a day |\n| --: | --: | --: | --: |\n"
+	table := "| VMs | CPU, % of a core | peak RSS, MiB | written, GB a day | on disk, MB | first report, CPU seconds | peak RSS at the upgrade, MiB |\n" +
+		"| --: | --: | --: | --: | --: | --: | --: |\n"
 	for _, vms := range slices.Sorted(maps.Keys(bySize)) {
 		used := bySize[vms]
-		table += fmt.Sprintf("| %d | %.2f | %.0f | %.1f |\n", vms, used.CPUPercent, used.PeakRSSMiB, used.WrittenGBDay)
+		table += fmt.Sprintf("| %d | %.2f | %.0f | %.1f | %.0f | %.1f | %.0f |\n",
+			vms, used.CPUPercent, used.PeakRSSMiB, used.WrittenGBDay, used.DiskMB, used.FirstReportCPUS, used.UpgradeRSSMiB)
 	}
-	f.RSS500, f.Written200 = math.Round(bySize[500].PeakRSSMiB), math.Round(10*bySize[200].WrittenGBDay)/10
+	large := bySize[largeHostVMs]
+	f.PeakRSS300 = math.Round(large.PeakRSSMiB)
+	f.Written300 = math.Round(10*large.WrittenGBDay) / 10
+	f.FirstReportCPU = math.Round(10*large.FirstReportCPUS) / 10
 	run.Page.ShowSection("Footprint", footprintText, table)
 }
 
@@ -85,51 +98,130 @@ func failOnError(t *testing.T, err error) {
 	}
 }
 
-func runLargeHost(s *sites.Site, vms int) footprint {
-	defaults := config.Default()
-	s.Config.Sampling, s.Config.Forecast, s.Config.Planner = defaults.Sampling, defaults.Forecast, defaults.Planner
-	h := s.AddHostWithoutAgent(sites.HostSpec{Name: "hv1", Cores: float64(vms + 12), GiB: float64(3*vms + 64)})
-	options := history.Options{Dir: s.T.TempDir(), Logger: slog.New(slog.DiscardHandler), KeepsFinestInMemory: true}
-	store, err := history.Open(options)
-	failOnError(s.T, err)
-	for i := range vms {
-		name := fmt.Sprint("vm", i)
-		domain := platform.Domain{ID: name, Name: name, PID: 1 << 23, VCPUs: 2, MemoryMiB: 2048, MaxMemoryMiB: 2048, Taps: []string{"tap-" + name}}
-		failOnError(s.T, s.World.AddVM(h.Name, domain, func(time.Duration) float64 { return 0.2 }))
-		failOnError(s.T, importPast(store, name))
-	}
-	failOnError(s.T, store.Close())
-	debug.FreeOSMemory()
-	failOnError(s.T, os.WriteFile("/proc/self/clear_refs", []byte("5"), 0)) // resets the peak RSS
-	store, err = history.Open(options)
-	failOnError(s.T, err)
-	defer store.Close()
-	h.EditOptions = func(o *agent.Options) {
-		counters := &noisyCounters{Sampler: o.Sampler}
-		o.Store, o.Sampler, o.Links, o.Uplinks = store, counters, counters, host.Uplinks{Names: []string{"eth0"}, BytesPerSecond: 1.25e9}
-	}
-	cpu, written := runner.CPUTime(), readOwnCounter(s.T, "io", "write_bytes")
-	h.StartAgent()
-	defer h.StopAgent()
-	time.Sleep(footprintTime + time.Minute) // so that hourly work is included
-	hours := (footprintTime + time.Minute).Hours()
-	return footprint{CPUPercent: 100 * (runner.CPUTime() - cpu).Hours() / hours, PeakRSSMiB: readOwnCounter(s.T, "status", "VmHWM") / 1024,
-		WrittenGBDay: (readOwnCounter(s.T, "io", "write_bytes") - written) / 1e9 / hours * 24}
+// largeHost is a simulated host whose agent has a real history.
+type largeHost struct {
+	*sites.Host
+	t     *testing.T
+	vms   []string
+	dir   string
+	store *history.Store
 }
 
-func importPast(store *history.Store, vm string) error {
-	for signal, mean := range map[history.Signal]float64{history.CPUDemand: 0.3, history.CPUUsed: 0.3, history.NetRx: 1e5, history.NetTx: 1e5} {
-		var points []history.Point
-		for age := pastTime; age > 0; age -= pastStep {
-			daily := 0.5 * math.Sin(2*math.Pi*age.Hours()/24)
-			points = append(points, history.Point{At: time.Now().Add(-age), Mean: mean * (1 + daily + 0.2*rand.Float64())})
+func addLargeHost(s *sites.Site, vms int) *largeHost {
+	s.UseDefaults()
+	model := &hostmodel.Host{Disk: sites.NewSSD(), Uplink: sites.TenGigabit}
+	spec := sites.HostSpec{Name: "hv1", Cores: float64(vms + 12), GiB: float64(3*vms + 64), Model: model}
+	h := &largeHost{Host: s.AddHostWithoutAgent(spec), t: s.T, dir: s.T.TempDir()}
+	for i := range vms {
+		need := func(at time.Time) hostmodel.Need {
+			noise := float64(rand.NewPCG(uint64(i), uint64(at.Unix())).Uint64()) / math.MaxUint64
+			return hostmodel.Need{QEMUThreads: 0.02 * noise, MemoryMiB: 1024 - noise, Read: 8e4 * noise, Write: 4e5 * noise}
 		}
-		if err := store.Import(history.Key{VM: vm, Signal: signal}, points); err != nil {
-			return err
+		name := fmt.Sprint("vm", i)
+		h.AddVM(sites.VMSpec{Name: name, VCPUs: 2, GiB: 2, Cores: 0.2, HasLocalDisk: true, Workload: &hostmodel.Workload{Need: need}})
+		h.vms = append(h.vms, name)
+	}
+	h.EditOptions = func(o *agent.Options) {
+		counters := &noisyCounters{Sampler: o.Sampler}
+		o.Store, o.Sampler, o.Links = h.store, counters, counters
+	}
+	return h
+}
+
+func runLargeHost(s *sites.Site, vms int) (used footprint) {
+	// The open chunks are largest just before they are sealed, so that happens late in the measured hour.
+	const chunkTime = chunkPoints * pastStep
+	time.Sleep(2*chunkTime - time.Duration(time.Now().UnixNano())%chunkTime - 55*time.Minute)
+	h := addLargeHost(s, vms)
+	writeReleasedHistory(s.T, h.dir, h.vms)
+	resetPeakRSS(s.T)
+	h.upgrade()
+	used.UpgradeRSSMiB = readPeakRSSMiB(s.T)
+
+	resetPeakRSS(s.T)
+	cpuBefore, writtenBefore := runner.CPUTime(), readWrittenGB(s.T)
+	h.store = openHistory(s.T, history.Options{Dir: h.dir})
+	defer h.store.Close()
+	h.StartAgent()
+	defer h.StopAgent()
+	h.askForReport()
+	used.FirstReportCPUS = (runner.CPUTime() - cpuBefore).Seconds()
+	fmt.Fprintf(os.Stderr, "%d VMs: the first report took %.1f CPU seconds\n", vms, used.FirstReportCPUS)
+	time.Sleep(footprintTime)
+	used.CPUPercent = 100 * (runner.CPUTime() - cpuBefore).Hours() / footprintTime.Hours()
+	used.DiskMB = float64(h.store.Stats().DiskBytes) / 1e6
+	written := readWrittenGB(s.T) - writtenBefore
+	written += h.provokeCompaction()
+	used.WrittenGBDay = written / footprintTime.Hours() * 24
+	used.PeakRSSMiB = readPeakRSSMiB(s.T)
+	h.checkWorkWasDone()
+	return used
+}
+
+// upgrade does what the first run on a released history does once: it converts the chunks, and stores the daily totals.
+func (h *largeHost) upgrade() {
+	h.store = openHistory(h.t, history.Options{Dir: h.dir})
+	for range 2 * len(h.vms) { // a flush converts nearly all chunks of one VM
+		failOnError(h.t, h.store.Flush())
+	}
+	h.StartAgent()
+	h.askForReport()
+	h.provokeCompaction()
+	h.StopAgent()
+	failOnError(h.t, h.store.Close())
+}
+
+func (h *largeHost) askForReport() {
+	time.Sleep(time.Second / 2) // the agent lists its VMs
+	report := sites.Ask[api.ClusterReport](h.Host, fmt.Sprint("GET /cluster/report?back_s=", 90*24*60*60), nil)
+	if a := report.Assessment; a.SizedVMs != len(h.vms) || len(a.Missing) > 0 {
+		h.t.Errorf("the report has the history of %d of %d VMs; missing: %v", a.SizedVMs, len(h.vms), a.Missing)
+	}
+}
+
+// provokeCompaction overwrites a blob until a flush replaces tables, and returns what that flush has written.
+func (h *largeHost) provokeCompaction() (writtenGB float64) {
+	listTables := func() []string {
+		tables, err := filepath.Glob(filepath.Join(h.dir, "*.sst"))
+		failOnError(h.t, err)
+		return tables
+	}
+	filler := make([]byte, 200_000)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(filler) // never fails
+	for range 2000 {
+		failOnError(h.t, h.store.PutBlob("filler", filler))
+		synctest.Wait() // for a full memtable to be written
+		tables, before := listTables(), readWrittenGB(h.t)
+		failOnError(h.t, h.store.Flush())
+		if len(tables) > 0 && !slices.Contains(listTables(), tables[len(tables)-1]) {
+			return readWrittenGB(h.t) - before
 		}
 	}
-	return store.Flush()
+	h.t.Fatal("the history was not compacted")
+	return 0
 }
+
+// checkWorkWasDone fails unless the agent stores exactly the signals of pastMeans, and has lost nothing.
+func (h *largeHost) checkWorkWasDone() {
+	for _, signal := range history.Signals() {
+		points, err := h.store.Range(history.Key{VM: h.vms[0], Signal: signal}, time.Now().Add(-55*time.Minute), time.Now(), 0)
+		failOnError(h.t, err)
+		if _, isDefault := pastMeans[signal]; isDefault != (len(points) > 0) && signal != history.DirtyRate { // the VMs take turns at that
+			h.t.Errorf("signal %s has %d new points; in the prepared history: %v", signal, len(points), isDefault)
+		}
+	}
+	if stats := h.store.Stats(); stats.Damaged || stats.Corrupt+stats.Lost > 0 {
+		h.t.Errorf("the history is incomplete: %+v", stats)
+	}
+}
+
+func resetPeakRSS(t *testing.T) {
+	debug.FreeOSMemory()
+	failOnError(t, os.WriteFile("/proc/self/clear_refs", []byte("5"), 0))
+}
+
+func readPeakRSSMiB(t *testing.T) float64 { return readOwnCounter(t, "status", "VmHWM") / 1024 }
+func readWrittenGB(t *testing.T) float64  { return readOwnCounter(t, "io", "write_bytes") / 1e9 }
 
 func readOwnCounter(t *testing.T, file, field string) (value float64) {
 	text, err := os.ReadFile("/proc/self/" + file)
@@ -140,7 +232,7 @@ func readOwnCounter(t *testing.T, file, field string) (value float64) {
 	return value
 }
 
-// noisyCounters adds the disk and network signals that a simulated VM lacks. Steady values would compress too well.
+// noisyCounters adds noise to the counters of simulated VMs. Steady values would compress too well.
 type noisyCounters struct {
 	agent.Sampler
 	samples uint64
@@ -153,7 +245,7 @@ func (c *noisyCounters) Read() error { return nil }
 
 func (c *noisyCounters) Stats(name string) (bpf.LinkStats, bool) {
 	rate := uint64(1e5)
-	if name == "eth0" {
+	if name == hostmodel.UplinkName {
 		rate = 1e8
 	}
 	return bpf.LinkStats{RxBytes: c.drawTotal(rate), TxBytes: c.drawTotal(rate)}, true

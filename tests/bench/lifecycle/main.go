@@ -45,9 +45,10 @@ func (t tally) formatRow(name string) string {
 type figures struct {
 	Sequences int `json:"sequences"`
 	tally
-	RSS500     float64    `json:"rss_500_vms_mib,omitempty"`
-	Written200 float64    `json:"written_200_vms_gb_day,omitempty"`
-	Footprint  *footprint `json:"footprint,omitempty"` // with -footprint
+	PeakRSS300     float64    `json:"peak_rss_300_vms_mib,omitempty"`
+	Written300     float64    `json:"written_300_vms_gb_day,omitempty"`
+	FirstReportCPU float64    `json:"first_report_cpu_s,omitempty"`
+	Footprint      *footprint `json:"footprint,omitempty"` // with -footprint
 }
 
 func main() {
