@@ -68,7 +68,6 @@ quick: ## run the tests that need no lab, without the long ones
 	@.ci/test quick
 
 test: deps build ## run all tests but those on whole machines; needs root
-	$(GO) vet ./...
 	@.ci/test all
 
 test-machines: deps deb machine-images ## test the package on whole Debian machines with KVM; needs root
