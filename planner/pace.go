@@ -39,7 +39,9 @@ func (s *source) planPacedCopy(vm *VM, link LinkEstimate, dst *destination) copy
 		// The destination may slow the copy down, but not without bounds.
 		diskSpeed = min(diskSpeed, max(diskSpeed/4, cmp.Or(dst.DiskCopySpeed, diskSpeed)))
 	}
-	if link.Bandwidth = max(speed, plan.dirtyRate/pacedDirtyRatio); link.Bandwidth < plan.link.Bandwidth {
+	link.Bandwidth = max(speed, plan.dirtyRate/pacedDirtyRatio)
+	isFutile := saturatesUplink(&s.host, link.Bandwidth) || dst != nil && saturatesUplink(&dst.host, link.Bandwidth)
+	if link.Bandwidth < plan.link.Bandwidth && !isFutile {
 		if paced := planCopy(vm, link, &s.h.Learned, s.p); len(paced.refusals) == 0 && paced.time <= s.p.MaxCopyTime/2 {
 			plan = paced
 			plan.pace.Link = link.Bandwidth
@@ -58,10 +60,14 @@ func findLinkSpeed(h *risk.Host, full BytesPerSecond) BytesPerSecond {
 	if demand <= busyLinkShare*limit || float64(full) > otherLinkFactor*limit {
 		return full
 	}
-	if max(demand, h.Demand.At(risk.Network, risk.Near)) > limit { // a slow copy would only prolong the shortage
-		return full
-	}
 	return min(full, BytesPerSecond(max(spareLinkShare*(limit-demand), leastLinkShare*limit)))
+}
+
+// saturatesUplink reports whether a copy at some speed leaves the VMs of a host too little. Pacing it would then only prolong their wait.
+func saturatesUplink(h *risk.Host, speed BytesPerSecond) bool {
+	limit := h.Limits[risk.Network]
+	demand := max(h.Demand.At(risk.Network, risk.Present), h.Demand.At(risk.Network, risk.Near))
+	return limit > 0 && demand+float64(speed) > limit
 }
 
 func (c *copyPlan) paceDisks(vm *VM, speed BytesPerSecond) {

@@ -18,7 +18,9 @@ func TestCopiesArePaced(t *testing.T) {
 	}{
 		"idle uplinks":     {func(*source, *VM, *destination) {}, Pace{Disks: 100e6}},
 		"busy source":      {func(s *source, _ *VM, _ *destination) { s.host = uplink(1e9, 500e6) }, Pace{Link: 200e6, Disks: 100e6}},
-		"busy destination": {func(_ *source, _ *VM, d *destination) { d.host, d.DiskCopySpeed = uplink(1e9, 1e9), 1 }, Pace{Link: 100e6, Disks: 25e6}},
+		"busy destination": {func(_ *source, _ *VM, d *destination) { d.host, d.DiskCopySpeed = uplink(1e9, 850e6), 1 }, Pace{Link: 100e6, Disks: 25e6}},
+		"full source":      {func(s *source, _ *VM, _ *destination) { s.host = uplink(1e9, 950e6) }, Pace{Disks: 100e6}},
+		"full destination": {func(_ *source, _ *VM, d *destination) { d.host = uplink(1e9, 950e6) }, Pace{Disks: 100e6}},
 		"another link":     {func(s *source, _ *VM, _ *destination) { s.host = uplink(100e6, 50e6) }, Pace{Disks: 100e6}},
 		"busy memory":      {func(s *source, vm *VM, _ *destination) { s.host, vm.DirtyRate = uplink(1e9, 500e6), 100e6 }, Pace{Link: 400e6, Disks: 100e6}},
 		"drain":            {func(s *source, _ *VM, _ *destination) { s.h.Draining = true }, Pace{}},
