@@ -374,6 +374,7 @@ func TestDiskCopyEndsBeforeAKnownLimitIsReached(t *testing.T) {
 		}
 		s.addHost(64, model, append(cloneVMs("first", 2, movableVM, busyFrom(2, 13)), cloneVMs("second", 1, movableVM, busyFrom(13))...))
 		s.addHost(64, model, nil)
+		s.addHost(64, model, nil) // no disk can serve two of the three VMs
 		s.expect(13*time.Minute, 3*time.Minute, 1)
 		s.short = 0
 		s.expect(8*time.Minute, 0, 2)
