@@ -8,7 +8,7 @@ import (
 )
 
 // Thresholds are the demands from which the VMs of a host slow down although they fit; 0: none is known. They are
-// learned or modelled, so they only count as risk. They never refuse a drain, a placement or a failover.
+// learned or modelled, so they only count as risk. They never refuse a drain, a return, a placement or a failover.
 type Thresholds struct {
 	// CPU is reached when each core runs one thread.
 	CPU Cores `json:"cpu_cores,omitempty"`

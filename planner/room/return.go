@@ -29,7 +29,9 @@ func RefuseReturn(vm *planner.VM, h *planner.Host, offer *planner.Offer, p plann
 	if vm.Method != planner.MethodLive {
 		return append(vm.MigrationRefusals(), offer.Refusals...)
 	}
-	e := planner.EvaluateMigration(*vm, *h, *offer, p)
+	source, home := *h, *offer
+	source.Thresholds, home.Thresholds = planner.Thresholds{}, planner.Thresholds{} // they refuse nothing
+	e := planner.EvaluateMigration(*vm, source, home, p)
 	out := slices.DeleteFunc(e.Refusals, func(r planner.Refusal) bool {
 		return r.Kind == planner.RefuseGain || r.Kind == planner.RefuseCooldown && !planner.CauseReturn.Restrictions().Cooldown
 	})

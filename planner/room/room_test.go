@@ -225,6 +225,19 @@ func TestReturnMustAddNoRisk(t *testing.T) {
 	}
 }
 
+func TestThresholdsRefuseNoReturn(t *testing.T) {
+	h := hostOf("b", newVM("vm", 4, 4))
+	home := hostOf("a", newVM("other", 1, 1))
+	home.Thresholds.CPU = 2
+	offer := planner.MakeOffer(now, home, NeedToReturn(&h.VMs[0], &h, now), policy)
+	if e := planner.EvaluateMigration(h.VMs[0], h, offer, policy); e.Gain >= -policy.Price() {
+		t.Fatalf("the threshold adds no risk: the gain is %v", e.Gain)
+	}
+	if got := RefuseReturn(&h.VMs[0], &h, &offer, policy); len(got) > 0 {
+		t.Errorf("the return is refused: %v", got)
+	}
+}
+
 func TestReturnIsNotDamped(t *testing.T) {
 	h := hostOf("b", newVM("vm", 1, 4), newVM("other", 1, 5))
 	vm := &h.VMs[0]
