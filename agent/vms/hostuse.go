@@ -1,6 +1,7 @@
 package vms
 
 import (
+	"math"
 	"time"
 
 	"headroom/agent/host"
@@ -34,12 +35,15 @@ type hostUse struct {
 // memoryAverage is the time over which the host's own memory is averaged, in seconds.
 const memoryAverage = 60
 
+// memoryResidue is dropped from that average, in MiB. It would otherwise never reach a lower reading, and refuse a VM that just fits.
+const memoryResidue = 128
+
 // updateMemory takes the host's memory some seconds after the last reading. vms is what VMs
 // occupy of it, in MiB. What the kernel could free without swapping is not in use, and
 // neither is what ZFS gives back. VMs count a page that KSM has merged more than once.
 func (u *hostUse) updateMemory(seconds float64, all *host.Memory, vms float64) {
 	used := all.TotalMiB - all.AvailableMiB - all.HugePagesMiB() - all.ZFSCacheMiB
-	own := max(0, used-max(0, vms-all.MergedMiB)) + all.ZFSKeptMiB
+	own := math.Floor(max(0, used-max(0, vms-all.MergedMiB)) + all.ZFSKeptMiB)
 	if u.memorySeconds == 0 {
 		u.memory, u.memorySeconds = own, 1
 		return
@@ -47,6 +51,9 @@ func (u *hostUse) updateMemory(seconds float64, all *host.Memory, vms float64) {
 	if seconds > 0 {
 		u.memorySeconds = min(memoryAverage, u.memorySeconds+seconds)
 		u.memory += min(1, seconds/u.memorySeconds) * (own - u.memory)
+	}
+	if u.memory-own < memoryResidue {
+		u.memory = min(u.memory, own)
 	}
 }
 

@@ -66,3 +66,15 @@ func TestMemoryOfTheHostIsNotPromised(t *testing.T) {
 		t.Errorf("%v GiB, want the limit of 24", got/gib)
 	}
 }
+
+func TestOwnMemoryLeavesNoResidue(t *testing.T) {
+	var use hostUse
+	memory := &host.Memory{TotalMiB: 8192, AvailableMiB: 3072}
+	use.updateMemory(5, memory, 0) // the VMs are not measured yet
+	for range 12 {
+		use.updateMemory(5, memory, 4095.9)
+	}
+	if use.memory != 1024 {
+		t.Errorf("after a minute the host uses %v MiB, want 1024", use.memory)
+	}
+}
