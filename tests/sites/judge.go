@@ -171,7 +171,7 @@ func (j *judge) checkDryRun(h *Host, plan *api.DrainPlan, drained ...*Host) {
 	}
 	leaving := slices.DeleteFunc(vms, func(vm VMSpec) bool { return !vm.mayLeave() })
 	if !slices.ContainsFunc(drained, func(o *Host) bool { return len(o.ListVMs()) > 0 }) { // else their VMs come first
-		j.checkFit("the dry run of "+h.Name, fits, leaving, j.listBins(append(drained, h)...), drainShare)
+		j.checkFit(fmt.Sprintf("the dry run of %s (%s)", h.Name, formatJSON(plan.Moves)), fits, leaving, j.listBins(append(drained, h)...), drainShare)
 	}
 }
 

@@ -224,7 +224,7 @@ func (j *judge) playPlace(h *Host, step Step) {
 		vms = append(vms, vm)
 		vms[i].Name = fmt.Sprint(vm.Name, "-", i+1)
 	}
-	j.checkFit("place", errPreview == nil, vms, j.listBins(), drainShare)
+	j.checkFit(fmt.Sprintf("place (%v)", errPreview), errPreview == nil, vms, j.listBins(), drainShare)
 	if errPreview != nil {
 		return
 	}
