@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -11,6 +12,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/words"
+	"headroom/internal/natural"
 )
 
 // clusterCmd shows all hosts as each of them tells it.
@@ -47,7 +49,9 @@ VMs and the forecasts of the next day.`,
 
 func clusterTable(w *tabwriter.Writer, c api.Cluster) {
 	writeRow(w, "HOST", "VMS", "DEMAND", "PEAK(P90)", "CORES", "MEMORY", "CONTENTION", "FREE-SLOTS", "MODE", "NOTE")
-	for _, h := range words.DescribeHosts(&c, time.Now()) {
+	hosts := words.DescribeHosts(&c, time.Now())
+	slices.SortStableFunc(hosts, func(a, b words.Host) int { return natural.Compare(a.Name, b.Name) })
+	for _, h := range hosts {
 		o := h.Overview
 		if o == nil {
 			note := h.Problem
