@@ -99,10 +99,10 @@ func (d *Decision) judgeRelief(m *Measurement) (Help, string) {
 	matters := func(amount CoreSeconds) bool { return amount > d.Inputs.MinGain && isFelt(amount) }
 	waited := fmt.Sprintf("for %s the VMs that stayed waited %s of their time, instead of an estimated %s",
 		within, percentText(shareOf(m.Unserved, m.Demand)), percentText(shareOf(without, m.Demand+m.MovedDemand)))
-	switch e := d.Evaluation; {
+	switch {
 	case matters(without - m.Unserved):
 		return HelpYes, fmt.Sprintf("%s: %.0f core-seconds less", waited, without-m.Unserved)
-	case e != nil && 2*e.NonCPUGain > e.Gain:
+	case d.isForOtherResources():
 		return judgeLoss(d.Inputs.NonCPULoss, m.NonCPULoss)
 	case matters(without):
 		return HelpNo, waited
@@ -121,6 +121,11 @@ func percentText(share float64) string {
 		return fmt.Sprintf("%.1f %%", 100*share)
 	}
 	return fmt.Sprintf("%.0f %%", 100*share)
+}
+
+// isForOtherResources reports whether a migration gains more by memory, disk or network than by CPU.
+func (d *Decision) isForOtherResources() bool {
+	return d.Evaluation != nil && 2*d.Evaluation.NonCPUGain > d.Evaluation.Gain
 }
 
 // judgeLoss judges a migration for memory, disk or network by the highest loss of any VM of the source.

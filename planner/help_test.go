@@ -61,3 +61,10 @@ func TestOutcomeOfADutyIsDueWhenTheVMHasLeft(t *testing.T) {
 		t.Error("an outcome is due at another time")
 	}
 }
+
+func TestOutcomeOfAMigrationForTrafficStatesTheLostTime(t *testing.T) {
+	d := newMoveToJudge(func(d *Decision) { d.Evaluation.NonCPUGain, d.Inputs.NonCPULoss = 100, 0.5 })
+	if o := EvaluateOutcome(d, Measurement{Measured: true, Demand: 1000}); !strings.Contains(o.Text, "lost up to 50 %") {
+		t.Errorf("the outcome is %q", o.Text)
+	}
+}

@@ -120,7 +120,7 @@ func EvaluateOutcome(d Decision, m Measurement) Outcome {
 		out.Finding, out.Measured, within, out.Predicted, m.Unserved, without)
 	out.Help, out.HelpText = d.judgeMove(&m)
 	switch e := d.Evaluation; {
-	case !d.IsJudgedByContention():
+	case !d.IsJudgedByContention() || d.isForOtherResources():
 		out.Text = fmt.Sprintf("%s: %s", helpWords[out.Help], out.HelpText)
 	case e != nil && e.Gain > 2*out.Predicted:
 		out.Text += fmt.Sprintf("; its gain of %.2f also counts what may come later or is less likely", e.Gain)
