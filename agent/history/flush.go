@@ -20,6 +20,8 @@ const (
 	maxOpenChunks, maxOpenChunksInMemory = 4, 8
 	// maxLogs is the number of log values in a tier from which all open chunks are written.
 	maxLogs = 4096
+	// maxUnsavedSeconds is how far the time in a VM's stored entry may lag behind its newest sample.
+	maxUnsavedSeconds = 3600
 )
 
 // Flush writes what was appended since the last Flush. After an error the next Flush tries
@@ -89,8 +91,7 @@ func (s *Store) collectChanges() (entries [][]logEntry, changed []*vm, err error
 		for signal := range Signal(numSignals) {
 			m.snapshotFinest(signal)
 		}
-		// Only the deletion of old VMs needs the time, so an hour more or less is fine.
-		if m.savedLast < 0 || m.last-m.savedLast >= 3600 {
+		if m.savedLast < 0 || m.last-m.savedLast >= maxUnsavedSeconds {
 			changed = append(changed, m)
 			m.savedLast = m.last
 		}

@@ -129,7 +129,7 @@ func (s *Store) appendPoints(points map[Signal][]Point, name string, signals []S
 		}
 		if m != nil {
 			id, unsealed[signal] = m.id, open
-			newest = max(newest, open.newest, m.last/seconds)
+			newest = max(newest, open.newest, (m.last+maxUnsavedSeconds)/seconds)
 		}
 	}
 	if last = min(last, newest+1); last <= first {

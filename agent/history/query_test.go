@@ -49,3 +49,23 @@ func TestRestartKeepsTheCurrentBucketsOfEverySignal(t *testing.T) {
 		}
 	}
 }
+
+func TestRestartKeepsTheLastHourOfAVMThatHasLeft(t *testing.T) {
+	const steps = 12
+	dir, c, k := t.TempDir(), &clock{now: epoch}, Key{"web", CPUUsed}
+	s := openTest(t, dir, c, func(o *Options) { o.KeepsFinestInMemory = true })
+	for range steps {
+		must(t, s.Append(c.Now(), k, 1))
+		must(t, s.Flush())
+		c.Add(coarseStep)
+	}
+	c.Add(2 * coarseChunk)
+	must(t, s.Flush())
+	must(t, s.Close())
+	s = openTest(t, dir, c, nil)
+	for _, step := range []time.Duration{10 * time.Second, coarseStep} {
+		if points, err := s.Range(k, epoch, c.Now(), step); len(points) != steps {
+			t.Errorf("step %v: %d points, want %d; error %v", step, len(points), steps, err)
+		}
+	}
+}
