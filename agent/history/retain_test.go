@@ -186,3 +186,24 @@ func TestFlushVisitsNoVMThatIsLongGone(t *testing.T) {
 		t.Errorf("a VM that has returned has the points %v, want its old and its new one: %v", points, err)
 	}
 }
+
+func TestPeriodsExpireOnAFullDisk(t *testing.T) {
+	c := &clock{now: epoch}
+	s := openTest(t, t.TempDir(), c, nil)
+	importOldPoints(t, s, "a")
+	c.Add(80 * 24 * time.Hour)
+	before := len(findFiles(s.opt.Dir, "chunks-*"))
+	s.db.options.minFree = 1 << 60
+	tick := make(chan time.Time)
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() {
+		defer cancel()
+		for range sweepEvery {
+			tick <- c.Now()
+		}
+	}()
+	s.run(ctx, tick)
+	if after := len(findFiles(s.opt.Dir, "chunks-*")); after == 0 || after >= before {
+		t.Errorf("%d of %d periods are left", after, before)
+	}
+}

@@ -301,14 +301,19 @@ func (s *Store) run(ctx context.Context, tick <-chan time.Time) {
 			return
 		case <-tick:
 		}
-		if err := s.Flush(); err != nil || n%sweepEvery != 0 {
+		flushErr := s.Flush()
+		if n%sweepEvery != 0 {
 			continue
 		}
 		if !s.clock.isSteady(s.opt.Now()) {
 			s.log.Warn("the clock has jumped; old history is kept for another day")
 			continue
 		}
-		if err := s.Sweep(); err != nil {
+		sweep := s.Sweep
+		if flushErr != nil { // deleting keys needs disk space, but deleting a period frees some
+			sweep = func() error { return s.deleteOldPeriods(s.opt.Now()) }
+		}
+		if err := sweep(); err != nil {
 			s.log.Warn("old history not deleted; trying again later", "err", err)
 		}
 	}
