@@ -411,3 +411,17 @@ func TestCloseReturnsAfterTheDirectoryWasDeleted(t *testing.T) {
 		t.Errorf("close: %v", err)
 	}
 }
+
+func TestImportIsRefusedOnAFullDisk(t *testing.T) {
+	s := openTest(t, t.TempDir(), &clock{now: epoch}, nil)
+	s.db.options.minFree = 1 << 60
+	_ = s.Flush()
+	if err := s.Import(Key{"a", CPUUsed}, listOldPoints()); !errors.Is(err, ErrDiskFull) {
+		_ = s.Flush()
+		t.Errorf("error %v, and %d of %d points are kept", err, len(readOldPoints(t, s, "a")), archivedChunks)
+	}
+	s.db.options.minFree = 1
+	must(t, s.Flush())
+	importOldPoints(t, s, "a")
+	checkOldPoints(t, s, "a")
+}

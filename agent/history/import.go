@@ -1,6 +1,7 @@
 package history
 
 import (
+	"errors"
 	"fmt"
 )
 
@@ -26,6 +27,9 @@ func (s *Store) Import(k Key, points []Point) error {
 	defer s.mu.Unlock()
 	if s.closed {
 		return ErrClosed
+	}
+	if errors.Is(s.lastErr, ErrDiskFull) { // the next flush would drop most of the points
+		return fmt.Errorf("import %v: %w", k, s.lastErr)
 	}
 	m, err := s.findOrAddVM(k.VM)
 	if err != nil {
