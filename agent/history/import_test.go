@@ -58,3 +58,15 @@ func TestImportKeepsPeaks(t *testing.T) {
 		t.Errorf("points %+v, error %v; want a mean of 1.5 and a 95th percentile of 4", got, err)
 	}
 }
+
+func TestImportReachesAllCoarseTiers(t *testing.T) {
+	s := openTest(t, t.TempDir(), &clock{now: epoch}, func(o *Options) { o.Tiers = append(DefaultTiers(), Tier{time.Hour, 365 * 24 * time.Hour}) })
+	k, at := Key{"vm1", CPUDemand}, epoch.Add(-72*time.Hour).Truncate(time.Hour)
+	must(t, errors.Join(s.Import(k, []Point{{At: at, Mean: 3, P95: 4}, {At: at.Add(coarseStep), Mean: 1}}), s.Flush()))
+	if got, err := s.Range(k, at, epoch, coarseStep); len(got) != 2 {
+		t.Errorf("points %+v, error %v; want both", got, err)
+	}
+	if got, err := s.Range(k, at, epoch, time.Hour); len(got) != 1 || got[0].Mean != 2 || got[0].P95 != 4 {
+		t.Errorf("hourly points %+v, error %v; want a mean of 2 and a peak of 4", got, err)
+	}
+}
