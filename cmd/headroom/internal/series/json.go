@@ -154,6 +154,8 @@ func (l *jsonList) readAll(use func(record) error) error {
 	switch {
 	case whole == nil:
 		err = l.readList(use)
+	case whole.isHistory():
+		err = unwrapHistory(whole, use)
 	case whole.isRow():
 		if err := unwrap(whole, nil, 0, use); err != nil {
 			return err

@@ -65,6 +65,8 @@ func TestExportsGiveTheCleanValues(t *testing.T) {
 		"spaces":   "time   vm   cpu\n<A> UTC   web1  45 %\n20261220T000500Z  web1  58 %",
 		"Proxmox":  `{"data":[{"time":1},{"cpu":0.45,"maxcpu":2,"maxmem":1,"mem":1,"name":"web1","time":<X>},{"cpu":0.58,"name":"web1","time":<Y>}]}`,
 		"virt-top": "Hostname,Time,Physical CPUs,%CPU,Domain ID,Domain name,%CPU\nhv1,<A>,10,3,1,web1,9\nhv1,<B>,10,3,2,db1,,1,web1,11.6",
+		"headroom": `{"name":"web1","is_host":false,"cores":2,"from":"2026-12-19T23:55:00Z","step_s":300,"series":[` +
+			`{"metric":"cpu_cores","mean":[null,0.9,1.16],"peak":[null,2,2]},{"metric":"cpu_wait_cores","mean":[null,null,0.1]}],"missing":[]}`,
 	} {
 		if got := readAll(fill(text), Options{}); got != clean {
 			t.Errorf("%s: %s", name, got)
