@@ -36,6 +36,9 @@ const coalesceTimers = `mkdir -p /etc/systemd/system/headroom.service.d &&
 const avoidFirstCPU = `mkdir -p /etc/systemd/system/machine-.scope.d &&
 	printf '[Scope]\nAllowedCPUs=1\n' > /etc/systemd/system/machine-.scope.d/cpus.conf`
 
+// skipManIndex keeps apt from indexing the manual pages at each installation, which is slow on an emulated CPU.
+const skipManIndex = "rm -f /var/lib/man-db/auto-update"
+
 // startMachines starts machines with the package installed, or skips.
 func startMachines(t *testing.T, releases ...machines.Release) *machines.Group {
 	t.Helper()
@@ -62,6 +65,7 @@ func startPreparedMachines(t *testing.T, prepare func(*machines.Group), releases
 		}
 	})
 	for _, m := range g.Machines() {
+		run(t, m, skipManIndex)
 		if m.Release == machines.BookwormXen {
 			run(t, m, coalesceTimers)
 		} else {
