@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 
 	"headroom/planner/internal/lists"
 	"headroom/planner/internal/risk"
@@ -199,7 +200,7 @@ func (r *Round) refusalsForAnyVM(peer *Peer) []Refusal {
 		out = append(out, refuse(RefuseDraining, "is being drained"))
 	}
 	if p.MaxRTT > 0 && peer.RTTKnown && peer.RTT > p.MaxRTT {
-		out = append(out, refuse(RefuseDistance, "the round trip takes %s; the limit is %s", peer.RTT, p.MaxRTT))
+		out = append(out, refuse(RefuseDistance, "the round trip takes %s; the limit is %s", peer.RTT.Round(10*time.Microsecond), p.MaxRTT))
 	}
 	return out
 }
