@@ -121,7 +121,9 @@ func TestButtons(t *testing.T) {
 			if c.reason != "" {
 				steps = append(steps, chromedp.SendKeys(`input[name="reason"]`, c.reason))
 			}
-			if err := browser.Do(append(steps, chromedp.Click("form.ask button"), chromedp.WaitVisible(`p.notice[role="status"]`))...); err != nil {
+			steps = append(steps, chromedp.Click("form.ask button"), chromedp.WaitVisible(`p.notice[role="status"]`))
+			steps = append(steps, chromedp.Navigate("about:blank")) // the page would go on polling after its server has stopped
+			if err := browser.Do(steps...); err != nil {
 				t.Fatal(err)
 			}
 			if len(agent.orders) != 1 {
