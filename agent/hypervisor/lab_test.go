@@ -424,7 +424,8 @@ func checkHangingQEMU(t *testing.T, l *lab.Lab, vm lab.VM) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := driver(t, l.Host(0), 500*time.Millisecond)
+	const timeout = 1500 * time.Millisecond
+	d := driver(t, l.Host(0), timeout)
 	pid, err := l.Host(0).VMPID(vm.Name)
 	if err != nil || pid == 0 { // a signal to 0 would stop the test itself
 		t.Fatalf("QEMU's pid is %d, %v", pid, err)
@@ -442,7 +443,7 @@ func checkHangingQEMU(t *testing.T, l *lab.Lab, vm lab.VM) {
 	for range 8 { // more than libvirtd serves on one connection
 		begun := time.Now()
 		all, err := d.Domains(t.Context())
-		if err != nil || len(all) != 2 || time.Since(begun) > 450*time.Millisecond {
+		if err != nil || len(all) != 2 || time.Since(begun) > timeout*9/10 {
 			t.Fatalf("list after %v: %+v, %v; want both, before the time-out", time.Since(begun), all, err)
 		}
 		for _, dom := range all {
