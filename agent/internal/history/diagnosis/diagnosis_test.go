@@ -125,3 +125,27 @@ func TestNeighbourIsNamedWhenItDoesItAgain(t *testing.T) {
 		t.Errorf("%+v, want a noisy neighbour", incidents)
 	}
 }
+
+func TestEarlierWaitsDoNotHideANeighbourWithoutHistory(t *testing.T) {
+	const cpu, wait, lost = api.MetricCPU, api.MetricCPUWait, api.MetricLostCPU
+	const onset = 8
+	for name, earlierWaits := range map[string][onset]float64{
+		"one long wait":       {0.5},
+		"two short waits":     {0.15, 0, 0.15},
+		"constant short ones": {0.15, 0.15, 0.15, 0.15, 0.15, 0.15, 0.15, 0.15},
+	} {
+		for earlierUse, want := range map[float64]api.IncidentCause{1: api.IncidentNeighbour, 14: api.IncidentOverload} {
+			c := newCase(levels{cpu: 1, wait: 1, lost: 0.5}, levels{cpu: 14}, nil)
+			c.Grid.Step = 5 * time.Second
+			c.ReadBaseline = func(string) usage.Table { return usage.Table{} }
+			for step, waited := range earlierWaits {
+				c.Victim.Table.Measured[wait].Mean[step] = waited
+				c.Victim.Table.Measured[lost].Mean[step] = waited / 2
+				c.Guests[1].Table.Measured[cpu].Mean[step] = earlierUse
+			}
+			if got := c.FindIncidents(); len(got) != 1 || got[0].Cause != want {
+				t.Errorf("%s, while the neighbour used %v cores: %+v, want %s", name, earlierUse, got, want)
+			}
+		}
+	}
+}

@@ -70,12 +70,16 @@ func (c *Case) listSuspects(resource api.Resource, steps stepSet) (suspects []su
 func (c *Case) compareWithUsual(s *suspect, steps stepSet) {
 	baseline := c.ReadBaseline(s.VM)
 	earlier := c.omitEarlierIncidents(baseline.Known(), s.Resource)
-	if countKnown(findLoad(earlier, s.Resource).Mean) < minBaseline && steps[0] >= minBaseline {
-		// The VM has hardly any history. A rise takes time, so the earlier half of it is usual.
-		earlier = selectEarlierHalf(s.guest.Table, steps[0])
+	onset := steps[0]
+	if countKnown(findLoad(earlier, s.Resource).Mean) < minBaseline {
+		onset = c.findOnset(s.Resource, steps)
+		if onset >= minBaseline {
+			// The VM has hardly any history. A rise takes time, so the earlier half of it is usual.
+			earlier = selectEarlierHalf(s.guest.Table, onset)
+		}
 	}
 	usual, usualUse := findLoad(earlier, s.Resource), earlier.UseOf(s.Resource)
-	if calm := c.selectCalmUse(s, baseline, steps[0]); countKnown(calm.Mean) >= minBaseline {
+	if calm := c.selectCalmUse(s, baseline, onset); countKnown(calm.Mean) >= minBaseline {
 		usual, usualUse = calm, calm
 	}
 	median := usage.Quantile(usual.Mean, 0.5)
@@ -89,6 +93,28 @@ func (c *Case) compareWithUsual(s *suspect, steps stepSet) {
 	if c.sumSeconds(steps) < burstTime.Seconds() {
 		s.ceiling = usage.Quantile(usual.Peak, ceilingQuantile)
 	}
+}
+
+// findOnset returns the step before which use counts as usual. That is the first step of the incident, unless too
+// little was measured before it. Then it is the start of the longest run of heavy loss.
+func (c *Case) findOnset(resource api.Resource, steps stepSet) int {
+	onset := steps[0]
+	if before := c.selectSteps(func(step int) bool { return step < onset }); len(before) >= minBaseline {
+		return onset
+	}
+	lost := c.victimLoss(resource)
+	heavyLoss := c.meanOver(steps, lost) / 2
+	heavy := slices.DeleteFunc(slices.Clone(steps), func(step int) bool { return lost.At(step) < heavyLoss })
+	var start, longest int
+	for i, step := range heavy {
+		if i == 0 || step > heavy[i-1]+1 {
+			start = step
+		}
+		if length := step - start + 1; length > longest {
+			onset, longest = start, length
+		}
+	}
+	return onset
 }
 
 // omitEarlierIncidents hides the steps of a baseline in which the victim lost time too, so that a repeated cause does
