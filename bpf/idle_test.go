@@ -209,21 +209,25 @@ func TestShortIntervalsIncludeRunningThreads(t *testing.T) {
 		t.Fatal(err)
 	}
 	waitUntil(t, "the thread to run", func() bool { return sampleOne(t, s).VCPU > idle.VCPU+time.Millisecond })
-	var intervals, missing int
-	for last := sampleOne(t, s); intervals < 100; {
+	const intervals = 1000
+	var missing time.Duration // of the intervals in which less than half of the time counts
+	first := sampleOne(t, s)
+	last := first
+	for range intervals {
 		now := sampleOne(t, s)
-		elapsed := now.At - last.At
-		if elapsed < time.Millisecond {
-			continue
+		for now.At-last.At < time.Millisecond {
+			now = sampleOne(t, s)
 		}
-		if gain := now.VCPU - last.VCPU + now.VCPUWait - last.VCPUWait; gain < elapsed/2 {
-			missing++
+		if gain := now.VCPU - last.VCPU + now.VCPUWait - last.VCPUWait; gain < (now.At-last.At)/2 {
+			missing += now.At - last.At - gain
 		}
-		intervals++
 		last = now
 	}
-	if missing > intervals/4 {
-		t.Errorf("in %d of %d intervals, less than half of the time counts for a thread that always ran or waited", missing, intervals)
+	// Time that never counts is not late: a hypervisor below has stolen it, or Go's scheduler has parked the thread.
+	counted := last.VCPU - first.VCPU + last.VCPUWait - first.VCPUWait
+	uncounted := last.At - first.At - counted
+	if late := missing - uncounted; late > counted/4 || uncounted > 2*counted {
+		t.Errorf("of the time of a busy thread, %v counts, %v of it late, and %v does not count", counted, late, uncounted)
 	}
 }
 
