@@ -52,40 +52,6 @@ func (s *Store) deleteOldPeriods(now time.Time) error {
 	})
 }
 
-// clockCheck notices that the clock has jumped. A clock that is months ahead for some minutes,
-// as after a boot, would otherwise delete all history.
-type clockCheck struct {
-	last time.Time // when it was asked, or the latest sample
-	wait int       // sweeps to leave out
-}
-
-// sweepsPerDay is how many sweeps are left out after a jump.
-const sweepsPerDay = 24 * 60 * 60 / sweepEvery
-
-// isSteady reports whether the clock has gone on without a jump of a day for a day.
-func (c *clockCheck) isSteady(now time.Time) bool {
-	if d := now.Sub(c.last); !c.last.IsZero() && d.Abs() > 24*time.Hour {
-		c.wait = sweepsPerDay
-	}
-	c.last = now
-	c.wait = max(0, c.wait-1)
-	return c.wait == 0
-}
-
-// latestSample returns the time of the newest point of any VM, or the zero time.
-func (s *Store) latestSample() time.Time {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	last := int64(0)
-	for _, m := range s.vms {
-		last = max(last, m.last)
-	}
-	if last == 0 {
-		return time.Time{}
-	}
-	return time.Unix(last, 0)
-}
-
 // keptChunks returns the first and the last chunk to keep of the tier with a step. ok is false
 // if there is no such tier, because the configuration has changed. Chunks more than a day in
 // the future are not kept: they come from a time when the clock was wrong.

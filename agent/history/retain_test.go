@@ -80,7 +80,7 @@ func TestTiersOfAnEarlierConfigurationAreSwept(t *testing.T) {
 // TestAClockThatJumpsDeletesNothing: it is 100 days ahead when sweeps are due, before and after
 // a restart, and right again within the day.
 func TestAClockThatJumpsDeletesNothing(t *testing.T) {
-	for _, restart := range []bool{false, true} {
+	for _, restartAfter := range []int{-1, 0, 60, sweepEvery + 1} { // seconds since the jump; -1 is never
 		c := &clock{now: epoch}
 		dir := t.TempDir()
 		s := openTest(t, dir, c, nil)
@@ -99,23 +99,27 @@ func TestAClockThatJumpsDeletesNothing(t *testing.T) {
 			<-done
 		}
 		run(sweepEvery + 1)
-		if restart {
+		if restartAfter > 0 {
+			c.Set(epoch.Add(100 * 24 * time.Hour))
+			run(restartAfter)
+		}
+		if restartAfter >= 0 {
 			must(t, s.Close())
 			s = openTest(t, dir, c, nil)
 		}
-		c.Set(epoch.Add(100 * 24 * time.Hour))
+		c.Set(epoch.Add(100*24*time.Hour + time.Hour))
 		run(2*sweepEvery + 1)
 		c.Set(epoch.Add(30 * time.Minute))
 		got, err := s.Range(k, epoch, epoch.Add(10*time.Minute), time.Second)
 		must(t, err)
 		if len(got) == 0 {
-			t.Errorf("restart %v: the history is gone", restart)
+			t.Errorf("restart after %d s: the history is gone", restartAfter)
 		}
 	}
 }
 
 func TestClockCheckWaitsADay(t *testing.T) {
-	c := clockCheck{last: epoch}
+	c := clockCheck{Last: epoch}
 	now, swept := epoch.Add(48*time.Hour), 0
 	for range 2 * sweepsPerDay {
 		if c.isSteady(now) {

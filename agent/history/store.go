@@ -180,7 +180,7 @@ func Open(o Options) (*Store, error) {
 	if err := s.loadState(); err != nil {
 		return nil, fmt.Errorf("history: %w", errors.Join(err, db.close()))
 	}
-	s.clock.last = s.latestSample()
+	s.clock = s.loadClockCheck()
 	return s, nil
 }
 
@@ -305,7 +305,7 @@ func (s *Store) run(ctx context.Context, tick <-chan time.Time) {
 		if n%sweepEvery != 0 {
 			continue
 		}
-		if !s.clock.isSteady(s.opt.Now()) {
+		if !s.checkClock() {
 			s.log.Warn("the clock has jumped; old history is kept for another day")
 			continue
 		}
