@@ -55,7 +55,9 @@ func (m *Machine) start(ctx context.Context) error {
 
 // kernelParameters are the same on all machines. An emulated processor that waits for its turn
 // looks to Linux as if its clock were wrong. The other clocks cost much more.
-const kernelParameters = "root=/dev/vda rw quiet net.ifnames=0 mitigations=off tsc=reliable systemd.default_timeout_start_sec=10min"
+// With random addresses, QEMU 7.2 translates a program again at each start, which then takes four times as long.
+const kernelParameters = "root=/dev/vda rw quiet net.ifnames=0 mitigations=off tsc=reliable systemd.default_timeout_start_sec=10min " +
+	"norandmaps init_on_alloc=0 cryptomgr.notests"
 
 // startQEMU starts the machine on its disk in runDir.
 func (m *Machine) startQEMU(extra ...string) error {

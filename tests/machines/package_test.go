@@ -66,9 +66,8 @@ func startPreparedMachines(t *testing.T, prepare func(*machines.Group), releases
 	})
 	for _, m := range g.Machines() {
 		run(t, m, skipManIndex)
-		if m.Release == machines.BookwormXen {
-			run(t, m, coalesceTimers)
-		} else {
+		run(t, m, coalesceTimers)
+		if m.Release != machines.BookwormXen {
 			run(t, m, avoidFirstCPU)
 		}
 	}

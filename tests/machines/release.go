@@ -51,9 +51,10 @@ func (r Release) hasXen() bool { return r == BookwormXen }
 const xenParameters = "dom0_mem=1024M,max:1024M dom0_max_vcpus=1 dom0_vcpus_pin console=com1 com1=115200,8n1 spec-ctrl=no xpti=no"
 
 // The emulated processors. With a newer one than xenCPU, Domain-0 dies. xenCPU has no AES, because
-// QEMU 7.2 emulates that far slower than anything else. So TLS takes ChaCha20.
+// QEMU 7.2 emulates that far slower than anything else. So TLS takes ChaCha20. kvmCPU does not claim
+// fast string instructions, because QEMU executes them byte by byte.
 const (
-	kvmCPU = "max,la57=off"
+	kvmCPU = "max,la57=off,erms=off,fsrm=off,fzrm=off,fsrs=off,fsrc=off"
 	xenCPU = "qemu64,+svm,+npt,+ssse3,+sse4.1,+sse4.2,+popcnt"
 )
 
