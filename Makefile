@@ -7,7 +7,8 @@ PREFIX ?= /usr/local
 
 # With this tag the program loads libvirt when it starts. It then builds without the
 # headers of libvirt, and also runs on machines without libvirt.
-export GOFLAGS := -tags=libvirt_dlopen
+# Packages are built with -trimpath. With the same flag here, everything is compiled only once.
+export GOFLAGS := -tags=libvirt_dlopen -trimpath
 
 .PHONY: all help deps build install release deb rpm clean play demo quick test test-machines test-release machine-images unit lint fmt tidy generate verify-generate fuzz \
         promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-harm bench-drain bench-resources bench-predict bench-mesh bench-foresight bench-slots bench-power bench-replay bench-lifecycle bench-sites bench-ui bench-machines bench-xen bench-managers

@@ -1,13 +1,14 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 
+	"headroom/tests/checkout"
 	"headroom/tests/lab/image"
 )
 
@@ -42,14 +43,9 @@ func Available() error {
 }
 
 // sourceDir returns the source folder of this package, which also contains the
-// source of the guest. HEADROOM_LAB_SOURCE overrides it if the checkout has moved or
-// the program was built with -trimpath.
+// source of the guest. HEADROOM_LAB_SOURCE overrides it.
 func sourceDir() (string, error) {
-	dir := os.Getenv("HEADROOM_LAB_SOURCE")
-	if dir == "" {
-		_, file, _, _ := runtime.Caller(0)
-		dir = filepath.Dir(file)
-	}
+	dir := cmp.Or(os.Getenv("HEADROOM_LAB_SOURCE"), checkout.Path("tests/lab"))
 	if _, err := os.Stat(filepath.Join(dir, "guest", "main.go")); err != nil {
 		return "", fmt.Errorf("the source of the guest is missing: set HEADROOM_LAB_SOURCE to the folder tests/lab of a checkout: %w", err)
 	}

@@ -7,19 +7,17 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
+
+	"headroom/tests/checkout"
 )
 
 var release = flag.String("release", "", "keep what the code offers and writes now as the promise of the release of this `name`")
 
 // findTestdata returns the folder of all releases.
-func findTestdata() string {
-	_, file, _, _ := runtime.Caller(0)
-	return filepath.Join(filepath.Dir(file), "..", "testdata")
-}
+func findTestdata() string { return checkout.Path("tests/compat/testdata") }
 
 // Keep writes a file of the new release, if the tests were asked for one. It never replaces a file.
 func Keep(t testing.TB, name string, makeContent func() []byte) {
