@@ -36,8 +36,8 @@ const coalesceTimers = `mkdir -p /etc/systemd/system/headroom.service.d &&
 const avoidFirstCPU = `mkdir -p /etc/systemd/system/machine-.scope.d &&
 	printf '[Scope]\nAllowedCPUs=1\n' > /etc/systemd/system/machine-.scope.d/cpus.conf`
 
-// skipManIndex keeps apt from indexing the manual pages at each installation, which is slow on an emulated CPU.
-const skipManIndex = "rm -f /var/lib/man-db/auto-update"
+// skipAptHooks keeps apt from indexing the manual pages and starting debconf at each installation. Both are slow on an emulated CPU.
+const skipAptHooks = "rm -f /var/lib/man-db/auto-update /etc/apt/apt.conf.d/70debconf"
 
 // startMachines starts machines with the package installed, or skips.
 func startMachines(t *testing.T, releases ...machines.Release) *machines.Group {
@@ -65,7 +65,7 @@ func startPreparedMachines(t *testing.T, prepare func(*machines.Group), releases
 		}
 	})
 	for _, m := range g.Machines() {
-		run(t, m, skipManIndex)
+		run(t, m, skipAptHooks)
 		run(t, m, coalesceTimers)
 		if m.Release != machines.BookwormXen {
 			run(t, m, avoidFirstCPU)
