@@ -56,6 +56,22 @@ func (p *packing) explainHost(u *unit, h *host) string {
 	return fmt.Sprintf("would have a %s load of %.0f %%; the limit is %.0f %%", r, 100*loadWith(&h.load, &u.demand, r), 100*u.fill)
 }
 
+// explainChange says why a unit goes to another host than in an earlier plan; empty: it does not.
+func (p *packing) explainChange(u *unit, to *Sheet) string {
+	if u.planned == "" || u.planned == to.ID {
+		return ""
+	}
+	hosts := slices.Concat(p.hosts, p.closed)
+	i := slices.IndexFunc(hosts, func(h *host) bool { return h.ID == u.planned })
+	switch {
+	case i < 0:
+		return "the planned destination is unreachable"
+	case p.checkHost(u, hosts[i]) == "":
+		return hosts[i].Name + ": the other VMs fit only without it"
+	}
+	return p.listRefusals(u, hosts[i:i+1])
+}
+
 // whyForbidden says which hard rule keeps a unit from a host; empty: none does.
 func (p *packing) whyForbidden(u *unit, h *host) string {
 	for i, n := range u.needs {

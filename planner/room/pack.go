@@ -176,6 +176,8 @@ type Move struct {
 	IsBound bool
 	// Note says which rule a drain gives up for this move; empty: none.
 	Note string
+	// WhyChanged says why the VM goes to another host than in an earlier plan; empty: it does not.
+	WhyChanged string
 }
 
 // listMoves returns the moves of the units that isWanted chooses, and what the first without a host lacks.
@@ -187,6 +189,7 @@ func (p *packing) listMoves(isWanted func(*unit) bool) (moves []Move, lacks stri
 		var move Move
 		if to := p.to[u]; to != nil {
 			move.To, move.HostName = to.ID, to.Name
+			move.WhyChanged = p.explainChange(u, to)
 		} else {
 			why := p.findObstacle(u)
 			move.Why, move.IsBound, lacks = why.text, why.isBound, cmp.Or(lacks, why.lacks)

@@ -131,6 +131,34 @@ func TestDrainPlansAnewWhenAHostIsLost(t *testing.T) {
 	})
 }
 
+func TestDrainLogsWhyItDepartsFromItsDryRun(t *testing.T) {
+	for reason, change := range map[string]func(*Host){
+		"":                                       func(*Host) {},
+		"the planned destination is unreachable": (*Host).StopAgent,
+		"hv2: would have a cpu load of": func(h *Host) {
+			h.AddVM(newVM("b1", 8, 7))
+			h.AddVM(newVM("b2", 8, 7))
+		},
+	} {
+		hosts := []HostSpec{newHost("hv1", newVM("a1", 16, 4)), newHost("hv2"), newHost("hv3", newVM("c1", 30, 3))}
+		runHosts(t, "advise", hosts, func(s *Site, hv []*Host) {
+			if p := hv[0].AskDryRun(""); p.Moves[0].To != "hv2" {
+				s.T.Fatalf("the dry run says %s", formatJSON(p.Moves))
+			}
+			change(hv[1])
+			s.WarmUp()
+			hv[0].Drain(api.DrainRequest{})
+			lines := hv[0].log.findLines(changedDestination)
+			if reason == "" && len(lines) > 0 {
+				s.T.Errorf("nothing has changed, and the log has %q", lines)
+			}
+			if reason != "" && (len(lines) != 1 || !strings.Contains(lines[0], `vm=a1 to=hv3 reason="`+reason)) {
+				s.T.Errorf("the log has %q, want the reason %q once", lines, reason)
+			}
+		})
+	}
+}
+
 func TestVMsReturnAfterTwoDrainsAndRestarts(t *testing.T) {
 	hosts := []HostSpec{newHost("hv1", newVM("a1", 8, 1), newVM("a2", 8, 1)), newHost("hv2", newVM("b1", 8, 1)), newHost("hv3", newVM("c1", 24, 5))}
 	runHosts(t, "auto", hosts, func(s *Site, hv []*Host) {

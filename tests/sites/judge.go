@@ -244,7 +244,8 @@ func (j *judge) checkDrained(h *Host, plan *api.DrainPlan, isExact bool) {
 	isExact = isExact && !j.noteReplanning(h, plan)
 	for _, m := range plan.Moves {
 		if at := j.Locate(m.Name); m.To != "" && (at == h.Name || isExact && at != m.To) {
-			j.report(BrokenPreview, "the dry run of %s sent %s to %s; it runs on %s, and the drain says %q", h.Name, m.Name, m.To, at, state.Note)
+			j.report(BrokenPreview, "the dry run of %s sent %s to %s; it runs on %s, and the drain says %q and has logged %q",
+				h.Name, m.Name, m.To, at, state.Note, h.log.findLines(changedDestination))
 			break
 		}
 	}

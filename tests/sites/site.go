@@ -76,6 +76,7 @@ type Host struct {
 	node    *meshtest.Node
 	machine *machine
 	client  *http.Client
+	log     agentLog
 	starts  []time.Time // of its agents
 	stop    func()      // nil while no agent runs
 }
@@ -150,7 +151,7 @@ func (h *Host) StartAgent() {
 	}
 	options := agent.Options{Config: cfg, ID: planner.HostID(h.node.Self()), Name: h.Name, Version: "test", DriverName: "simulated", Simulated: true,
 		Driver: hostDriver{h.driver, h}, Sampler: simulated.NewSampler(h.driver), Mesh: cluster, Store: h.Store, Journal: h.journal,
-		Host: hostReader{h, h.ReadStatus}, Switch: h.machine, Listener: socket, Logger: slog.New(slog.DiscardHandler),
+		Host: hostReader{h, h.ReadStatus}, Switch: h.machine, Listener: socket, Logger: slog.New(slog.NewTextHandler(&h.log, nil)),
 		Random: rand.New(rand.NewPCG(1, uint64(slices.Index(h.site.Hosts, h))))}
 	if h.Model != nil {
 		h.connectLinks(&options)

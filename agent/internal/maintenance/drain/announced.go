@@ -62,6 +62,15 @@ func (s *Drainer) KeepToPlan(plan room.DrainPlan) {
 	s.previews.addPlan(orders.Drain{ForSleep: true}, plan)
 }
 
+// logChangedDestinations tells the operator where the drain departs from what it has announced.
+func (s *Drainer) logChangedDestinations(moves []room.Move) {
+	for _, m := range moves {
+		if m.WhyChanged != "" {
+			s.node.Logger.Info("the drain has changed a destination", "vm", m.Name, "to", m.HostName, "reason", m.WhyChanged)
+		}
+	}
+}
+
 // termsKey identifies a drain by the time at which it began.
 func termsKey(order orders.Drain) string { return strconv.FormatInt(order.At.UnixNano(), 10) }
 

@@ -130,6 +130,7 @@ func (s *Drainer) followDrain(ctx context.Context) {
 	case err == nil:
 		next.plan, next.steps, next.offline = &plan.DrainPlan, plan.listSteps(), plan.offline
 		s.saveTerms(order, plan.Terms())
+		s.logChangedDestinations(plan.Moves)
 	case order.IsAutomatic, time.Since(s.started) < startTime:
 		return // without a plan, the drain would not keep its terms
 	case earlier == nil || earlier.plan != nil:
