@@ -1086,9 +1086,10 @@ components:
       type: object
       required: [signal, from, means]
       properties:
-        signal: {type: string, description: as in the history, example: cpu_used}
+        signal: {type: string, description: as in the history but for cpu_wait, example: cpu_used}
         from: {type: string, format: date-time}
         means: {type: array, description: the mean of each five minutes; null where it is not known, items: {type: number, nullable: true}}
+        peaks: {type: array, description: the peaks of the same steps; null where they are not known, items: {type: number, nullable: true}}
     ImportReply:
       type: object
       required: [vm, values]

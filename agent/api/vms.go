@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -187,6 +188,17 @@ type ImportedHistory struct {
 	From   time.Time `json:"from"`
 	// Means has the mean of each ImportStep, and null where it is not known.
 	Means []*float64 `json:"means"`
+	// Peaks has the peaks of the same steps. It may be shorter, and has null where the peak is not known.
+	Peaks []*float64 `json:"peaks,omitempty"`
+}
+
+// Validate refuses CPU wait, which marks the history that a host has measured itself.
+func (h ImportedHistory) Validate() error {
+	if h.Signal == "cpu_wait" {
+		return fmt.Errorf("%w: CPU wait belongs to the host that measured it, and cannot be imported; "+
+			"import usage plus wait as cpu_demand instead", ErrInvalid)
+	}
+	return nil
 }
 
 // ImportReply says how many of the values are known.
@@ -227,13 +239,21 @@ func addVMRoutes(mux *http.ServeMux, s VMSource) {
 
 // ImportHistory adds values to the history of a VM, given by name or UUID.
 func (c *Client) ImportHistory(ctx context.Context, vm string, past ImportedHistory) error {
+	maxSteps := maxImportedValues
+	if len(past.Peaks) > 0 {
+		maxSteps /= 2
+	}
 	for len(past.Means) > 0 { // a request has a limit
+		steps := min(len(past.Means), maxSteps)
 		part := past
-		part.Means = past.Means[:min(len(past.Means), maxImportedValues)]
+		part.Means = past.Means[:steps]
+		part.Peaks = past.Peaks[:min(len(past.Peaks), steps)]
 		if _, err := post[ImportReply](ctx, c, "/vms/"+url.PathEscape(vm)+"/history", part); err != nil {
 			return err
 		}
-		past.Means, past.From = past.Means[len(part.Means):], past.From.Add(time.Duration(len(part.Means))*ImportStep)
+		past.From = past.From.Add(time.Duration(steps) * ImportStep)
+		past.Means = past.Means[steps:]
+		past.Peaks = past.Peaks[len(part.Peaks):]
 	}
 	return nil
 }

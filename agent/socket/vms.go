@@ -215,12 +215,10 @@ func (s *Source) ImportHistory(vm string, imported api.ImportedHistory) (api.Imp
 	if err != nil {
 		return api.ImportReply{}, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
-	var points []history.Point
-	for i, mean := range imported.Means {
-		if mean != nil {
-			points = append(points, history.Point{At: imported.From.Add(time.Duration(i) * api.ImportStep), Mean: *mean})
-		}
+	if err := imported.Validate(); err != nil {
+		return api.ImportReply{}, err
 	}
+	points := listImportedPoints(&imported)
 	err = importer.Importer{Store: s.opts.Store, Relearn: s.opts.Relearn}.Import(v.Domain.ID, map[history.Signal][]history.Point{signal: points})
 	if errors.Is(err, history.ErrBadSample) {
 		err = fmt.Errorf("%w: %w", api.ErrInvalid, err)
@@ -229,6 +227,20 @@ func (s *Source) ImportHistory(vm string, imported api.ImportedHistory) (api.Imp
 		return api.ImportReply{}, err
 	}
 	return api.ImportReply{VM: v.Domain.ID, Values: len(points)}, nil
+}
+
+func listImportedPoints(imported *api.ImportedHistory) (points []history.Point) {
+	for i, mean := range imported.Means {
+		if mean == nil {
+			continue
+		}
+		point := history.Point{At: imported.From.Add(time.Duration(i) * api.ImportStep), Mean: *mean}
+		if i < len(imported.Peaks) && imported.Peaks[i] != nil {
+			point.P95 = *imported.Peaks[i]
+		}
+		points = append(points, point)
+	}
+	return points
 }
 
 // sumPoints adds the values of the times that both lists have.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"text/tabwriter"
@@ -23,7 +24,7 @@ type importCmd struct {
 	dryRun     bool
 }
 
-const importLong = `Import usage history for this host's VMs, so that day-ahead forecasts are available
+const importLong = `Import usage history for your VMs, so that day-ahead forecasts are available
 immediately. Otherwise the agent needs several days to detect daily patterns. The
 agent's own measurements are never overwritten, and an import is safe to repeat.
 
@@ -40,13 +41,14 @@ With --prometheus, the query must return one series per VM, with the VM's name, 
 systemd scope in the label domain, vm, name or id. The default query works with the
 common libvirt exporters; see --query for other presets.
 
-Isolated out-of-range values are skipped and counted. VMs on other hosts are ignored,
-so run the command on each host, or once with an operator certificate.`
+Values that exceed a VM's size are skipped and counted, unless they suggest a wrong unit.
+With an operator certificate, one command serves all hosts. Otherwise VMs on other
+hosts are ignored, so run the command on each host.`
 
 func (c *importCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import [FILE...]",
-		Short: "Import usage history for this host's VMs from Prometheus or a file",
+		Short: "Import the usage history of VMs from Prometheus or a file",
 		Long:  importLong,
 		Example: `  headroom import --prometheus http://prometheus:9090 --dry-run
   headroom import grafana.csv --timezone Europe/Berlin
@@ -90,7 +92,7 @@ func (c *importCmd) collectValues(ctx context.Context, args []string, past *past
 	if c.vm != "" {
 		found := past.findVMs(c.vm)
 		if len(found) != 1 {
-			return nil, nil, fmt.Errorf("VM %q: %w on this host; `headroom vms` lists them", c.vm, api.ErrNotFound)
+			return nil, nil, fmt.Errorf("VM %q: %w on %s; `headroom vms` lists them", c.vm, api.ErrNotFound, past.describeScope())
 		}
 		past.vms, past.isOnlyVM = past.vms[found[0]:found[0]+1], true
 	}
@@ -104,10 +106,28 @@ func (c *importCmd) collectValues(ctx context.Context, args []string, past *past
 	return list, append(notes, more...), err
 }
 
+// sendHistory leaves out the peaks for an agent of an earlier release, which refuses them.
+func (c *importCmd) sendHistory(ctx context.Context, agent *api.Client, vm *importedVM) error {
+	err := agent.ImportHistory(ctx, vm.VM, vm.history)
+	if !errors.Is(err, api.ErrInvalid) || vm.history.Peaks == nil {
+		return err
+	}
+	means := vm.history
+	means.Peaks = nil
+	if err := agent.ImportHistory(ctx, vm.VM, means); err != nil {
+		return err
+	}
+	c.printNotes([]string{"Warning: the peaks of " + vm.Name + " were left out. Upgrade the agent of its host, and import them again."})
+	return nil
+}
+
 // run reads everything before it sends anything, so that a mistake changes nothing.
 func (c *importCmd) run(ctx context.Context, args []string) error {
 	signal, err := parseSignal(c.signal)
 	if err != nil {
+		return err
+	}
+	if err := (api.ImportedHistory{Signal: signal.String()}).Validate(); err != nil {
 		return err
 	}
 	vms, agents, err := c.listVMs(ctx)
@@ -115,6 +135,7 @@ func (c *importCmd) run(ctx context.Context, args []string) error {
 		return err
 	}
 	past := newPastDemand(vms, signal, time.Now())
+	past.hasAllHosts = c.isRoaming()
 	var list []importedVM
 	err = runUntilInterrupted(ctx, func() (err error) {
 		var notes []string
@@ -130,7 +151,7 @@ func (c *importCmd) run(ctx context.Context, args []string) error {
 	}
 	if !c.dryRun {
 		for _, v := range list {
-			if err := agents[v.VM].ImportHistory(ctx, v.VM, v.history); err != nil {
+			if err := c.sendHistory(ctx, agents[v.VM], &v); err != nil {
 				return fmt.Errorf("import the history of %s: %w", v.Name, err)
 			}
 		}

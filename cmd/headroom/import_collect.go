@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"math"
 	"slices"
 	"strings"
@@ -31,13 +32,15 @@ type importedVM struct {
 	interval time.Duration
 }
 
-// pastDemand collects the values of this host's VMs. Its size is bounded by these and by maxImport.
+// pastDemand collects the values of some VMs. Its size is bounded by these and by maxImport.
 type pastDemand struct {
 	vms    []api.VM
 	signal history.Signal
 	now    time.Time
 	// isOnlyVM says that the user has named the one VM in vms, so that a single series of any name is its.
 	isOnlyVM bool
+	// hasAllHosts is true if vms are those of the whole cluster.
+	hasAllHosts bool
 
 	units   series.UnitCheck
 	grid    series.Grid
@@ -55,6 +58,10 @@ type pastSeries struct {
 	vm     *api.VM
 	name   string
 	isSure bool
+	// statedInterval is the longest that the input has stated for a value, and lacksInterval is true if any value had none.
+	statedInterval time.Duration
+	lacksInterval  bool
+	peaks          map[int64]float64 // by step
 }
 
 func (s *pastSeries) key() string { return s.vm.ID + " " + s.name }
@@ -142,13 +149,56 @@ func (p *pastDemand) add(v series.Value) error {
 	if err != nil {
 		return fmt.Errorf("--signal %s: %w", p.signal, err)
 	}
-	if limit, _ := p.limitOf(s.vm); !s.admitValue(v, number, limit) {
+	limit, _ := p.limitOf(s.vm)
+	if !s.admitValue(v, number, limit) {
 		return nil
 	}
 	if signalResources[p.signal] == series.CPU {
 		p.units.Add(v, float64(s.vm.VCPUs))
 	}
-	return p.grid.Add(s.key(), v.At, number)
+	s.statedInterval = max(s.statedInterval, v.Interval)
+	s.lacksInterval = s.lacksInterval || v.Interval == 0
+	steps := p.countCoveredSteps(v)
+	if v.Peak > v.Number && v.Number > 0 {
+		s.addPeak(v.At, steps, min(limit, number*v.Peak/v.Number))
+	}
+	for step := range steps {
+		if err := p.grid.Add(s.key(), v.At.Add(time.Duration(step)*series.Step), number); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// countCoveredSteps returns how many steps of a value's stated interval have begun, and 1 if it has none.
+func (p *pastDemand) countCoveredSteps(v series.Value) int64 {
+	begun := int64(p.now.Sub(v.At)/series.Step) + 1
+	return max(1, min(begun, int64(v.Interval/series.Step)))
+}
+
+// addPeak gives the peak of an interval to one of its steps. The true one is not known. If all VMs used the same
+// step, or all steps, their peaks would seem to be correlated.
+func (s *pastSeries) addPeak(from time.Time, steps int64, peak float64) {
+	hash := crc32.ChecksumIEEE(fmt.Append(nil, s.vm.ID, from.Unix()))
+	step := series.StepOf(from) + int64(hash)%steps
+	if s.peaks == nil {
+		s.peaks = map[int64]float64{}
+	}
+	s.peaks[step] = max(s.peaks[step], peak)
+}
+
+// listPeaks returns the peaks of the steps from first to before end, or nil if there are none.
+func (s *pastSeries) listPeaks(first, end int64) []*float64 {
+	if len(s.peaks) == 0 {
+		return nil
+	}
+	list := make([]*float64, end-first)
+	for i := range list {
+		if peak, ok := s.peaks[first+int64(i)]; ok {
+			list[i] = &peak
+		}
+	}
+	return list
 }
 
 // chooseSeries returns the series of a VM, or nil.
@@ -212,10 +262,14 @@ func (p *pastDemand) list() (out []importedVM, notes []string, err error) {
 
 func (p *pastDemand) newImportedVM(s *pastSeries) importedVM {
 	first, end := p.grid.Span(s.key())
-	means, interval := series.CoverIntervals(p.grid.Means(s.key(), first, end))
+	means, interval := p.grid.Means(s.key(), first, end), s.statedInterval
+	if s.lacksInterval {
+		means, interval = series.CoverIntervals(means)
+	}
 	end = min(first+int64(len(means)), series.StepOf(p.now)+1)
 	out := importedVM{VM: s.vm.ID, Name: s.vm.Name, From: series.TimeOf(first), To: series.TimeOf(end), Skipped: s.impossible, interval: interval,
 		history: api.ImportedHistory{Signal: p.signal.String(), From: series.TimeOf(first), Means: make([]*float64, end-first)}}
+	out.history.Peaks = s.listPeaks(first, end)
 	for i := range out.history.Means {
 		if !math.IsNaN(means[i]) {
 			out.history.Means[i] = &means[i]
@@ -230,29 +284,40 @@ func (p *pastDemand) newImportedVM(s *pastSeries) importedVM {
 const maxPatternInterval = 3 * time.Hour
 
 func describeIntervals(list []importedVM) []string {
-	longest := slices.MaxFunc(list, func(a, b importedVM) int { return cmp.Compare(a.interval, b.interval) }).interval
+	coarsest := slices.MaxFunc(list, func(a, b importedVM) int { return cmp.Compare(a.interval, b.interval) })
+	longest := coarsest.interval
 	switch covers := "value covers up to " + words.RoughDuration(longest.Seconds()); {
 	case longest > maxPatternInterval:
 		return []string{"Warning: each " + covers + ", which is too coarse for daily patterns."}
+	case longest > series.Step && coarsest.history.Peaks != nil:
+		return []string{"Each " + covers + " from its timestamp on."}
 	case longest > series.Step:
 		return []string{"Each " + covers + " from its timestamp on, so shorter peaks are missing."}
 	}
 	return nil
 }
 
+func (p *pastDemand) describeScope() string {
+	if p.hasAllHosts {
+		return "any host"
+	}
+	return "this host"
+}
+
 func (p *pastDemand) errNothing() error {
+	scope := p.describeScope()
 	switch {
 	case p.tooOld > 0:
-		return fmt.Errorf("the history keeps %.0f days, but the newest value for this host's VMs is from %s",
-			maxImport.Hours()/24, p.lastOld.Format(time.DateOnly))
+		return fmt.Errorf("the history keeps %.0f days, but the newest value for %s's VMs is from %s",
+			maxImport.Hours()/24, scope, p.lastOld.Format(time.DateOnly))
 	case len(p.found) > 0:
-		return errors.New("all values for this host's VMs are missing")
+		return fmt.Errorf("all values for %s's VMs are missing", scope)
 	case len(p.others) == 1:
-		return fmt.Errorf("no series matches a VM on this host; found only %s: assign it to a VM with --vm", p.describeOthers())
+		return fmt.Errorf("no series matches a VM on %s; found only %s: assign it to a VM with --vm", scope, p.describeOthers())
 	case len(p.others) > 1:
-		return fmt.Errorf("no series matches a VM on this host; found %s", p.describeOthers())
+		return fmt.Errorf("no series matches a VM on %s; found %s", scope, p.describeOthers())
 	}
-	return errors.New("no series matches a VM on this host: the query returned nothing")
+	return fmt.Errorf("no series matches a VM on %s: the query returned nothing", scope)
 }
 
 // describeOthers lists some of the VMs that are not on this host.

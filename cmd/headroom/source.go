@@ -43,9 +43,12 @@ var signalResources = map[history.Signal]series.Resource{
 
 // signalMetrics has the column of each signal in `headroom history --csv`.
 var signalMetrics = map[history.Signal]api.Metric{
-	history.CPUUsed: api.MetricCPU, history.CPUDemand: api.MetricCPU, history.CPUWait: api.MetricCPUWait,
+	history.CPUUsed: api.MetricCPU, history.CPUDemand: api.MetricCPU,
 	history.Memory: api.MetricMemoryUsed, history.RSS: api.MetricMemoryResident,
 	history.DiskRead: api.MetricDiskRead, history.DiskWrite: api.MetricDiskWrite, history.NetRx: api.MetricNetRx, history.NetTx: api.MetricNetTx,
+	history.DiskIOPS: api.MetricDiskIOPS, history.DiskLatency: api.MetricDiskLatency,
+	history.LostCPU: api.MetricLostCPU, history.LostMemory: api.MetricLostMemory,
+	history.LostDisk: api.MetricLostDisk, history.LostNetwork: api.MetricLostNetwork,
 }
 
 // selectSignal makes the reader look for a signal. All commands use it, so that they choose the same columns.

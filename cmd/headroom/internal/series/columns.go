@@ -70,6 +70,7 @@ type layout struct {
 	part            int // names one CPU of the VM, or all
 	values          []valueColumn
 	groups          *virtTop
+	own             *ownExport // nil: another program wrote the table
 }
 
 func newLayout(h *head, o *Options) (*layout, error) {
@@ -113,6 +114,7 @@ func newLayout(h *head, o *Options) (*layout, error) {
 	if err := l.findValues(o); err != nil {
 		return nil, err
 	}
+	l.own = l.findOwnExport()
 	l.labels = l.findLabels()
 	l.identity = l.findIdentityColumn(o)
 	return l, nil
@@ -282,6 +284,9 @@ func (l *layout) listIgnoredColumns() []int {
 	}
 	for _, c := range l.values {
 		isUsed[c.index] = true
+	}
+	if l.own != nil {
+		isUsed[l.own.peakColumn] = true
 	}
 	return l.listColumns(func(i int) bool { return !isUsed[i] && (l.headerOf(i) != "" || l.rows[0].cell(i) != "") })
 }

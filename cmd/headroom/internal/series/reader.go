@@ -132,6 +132,10 @@ func (r *reader) readRow(row row) error {
 	if v.MemoryMiB, err = r.readMemoryMiB(row); err != nil {
 		return err
 	}
+	if r.own != nil {
+		v.Interval = r.own.interval
+		v.Peak = r.readFact(row, r.own.peakColumn, Unit{})
+	}
 	for _, c := range r.values {
 		if v.Name, v.Host = c.series, cmp.Or(row.cell(r.host), c.host); r.vm != none {
 			v.Name = row.cell(r.vm)

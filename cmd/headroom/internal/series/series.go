@@ -63,6 +63,9 @@ type Value struct {
 	Number float64 // NaN: it is missing
 	Unit   Unit
 	Line   int // 0 if it is not from a file
+	// Interval is the time from At on that the value covers, and Peak its peak in the same unit; 0 if the input does not say.
+	Interval time.Duration
+	Peak     float64
 	// IsScope says that Name is that of a systemd scope: see ScopeName.
 	IsScope    bool
 	isRelative bool // see quantity

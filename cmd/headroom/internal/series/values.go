@@ -57,8 +57,12 @@ func (l *layout) findValues(o *Options) error {
 			found, l.isColumnGiven = []int{i}, true
 		}
 	}
-	if i := slices.Index(l.header, o.OwnColumn); o.Column == "" && o.OwnColumn != "" && i >= 0 && slices.Contains(l.header, "origin") {
+	switch i := slices.Index(l.header, o.OwnColumn); {
+	case o.Column != "" || o.OwnColumn == "":
+	case i >= 0 && slices.Contains(l.header, "origin"):
 		found, l.isColumnGiven = []int{i}, true
+	case l.isOwnExport() && !o.AcceptsOther:
+		return noValuesError{fmt.Errorf("this export of headroom has no column %q: to use another one, choose it with --column", o.OwnColumn)}
 	}
 	chart := l.findVCenterUsage()
 	isSeriesAHeader := o.Series != "" && slices.Contains(l.header, o.Series)
@@ -87,7 +91,9 @@ func (l *layout) findValues(o *Options) error {
 func (l *layout) selectColumn(column int, o *Options) {
 	l.isColumnGiven = true
 	l.values = []valueColumn{l.newValueColumn(column, true, o)}
-	l.findSize(l.listColumns(func(i int) bool { return i != column && l.canHaveValues(i) }))
+	if !l.isOwnExport() { // whose cpu_cores are usage, even if they are constant
+		l.findSize(l.listColumns(func(i int) bool { return i != column && l.canHaveValues(i) }))
+	}
 }
 
 // areMeasures reports whether some columns are different figures about one VM, and not one figure of several VMs.

@@ -19,6 +19,10 @@ func (l *layout) findVM(o *Options) (err error) {
 		l.vm, err = l.findGiven("--vm-column", o.VMColumn)
 		return err
 	}
+	if i := slices.Index(l.header, "name"); i != none && l.isOwnExport() { // the name may be a number
+		l.vm = i
+		return nil
+	}
 	l.vm = l.findKnownVMColumn()
 	if l.vm != none || l.width == 2 {
 		return nil
