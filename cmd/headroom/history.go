@@ -70,7 +70,7 @@ finer steps, and the peaks of all values.`,
 	f := cmd.Flags()
 	f.Var(&c.since, "since", "start at this `time`, such as 7d or 'yesterday 13:00' (default: 24 hours before the end)")
 	f.Var(&c.until, "until", "end at this `time` (default: now)")
-	addDuration(f, &c.step, "step", 0, "show one line for this `time`, rounded up to a stored resolution (default: by the period)")
+	addDuration(f, &c.step, "step", 0, "show one line for this `time`, rounded up to a stored resolution; at most a day (default: by the period)")
 	f.StringVar(&c.host, "host", "", "show this `host`, even if a VM has the same name")
 	f.StringVar(&c.sort, "sort", retro.SortKeys[0], "sort the list by `key`: "+names.Choices(retro.SortKeys))
 	f.BoolVar(&c.csv, "csv", false, "print CSV for a spreadsheet")

@@ -194,7 +194,7 @@ func writeRollingPlan(w *tabwriter.Writer, plan *rolling.Plan) {
 	if plan.Continues != "" {
 		writeRow(w, "These are the remaining hosts of the unfinished run "+plan.Continues+". To begin anew, end it with --abort.")
 	}
-	writeRow(w, "The run would take about "+words.RoughDuration(plan.TakesS)+".")
+	writeRow(w, "Together, these hosts take about "+words.RoughDuration(plan.TakesS)+".")
 	switch {
 	case plan.Now.ContentionCS < 1:
 		writeRow(w, "No contention is forecast for a start now.")
