@@ -211,6 +211,10 @@ func TestPackageOnDebian(t *testing.T) {
 			}
 			checkJournals(t, m)
 
+			ui := enableUIService(t, g, m)
+			ui.waitForHostPage(t)
+			ui.checkReadOnly(t)
+
 			// A reload changes the mode, and refuses a file with a mistake.
 			run(t, m, `sed -i 's/^mode = .*/mode = "auto"/' /etc/headroom/headroom.toml && systemctl reload headroom`)
 			waitFor(t, m, time.Minute, "headroom status | grep -q 'Mode: *auto'")
@@ -225,6 +229,7 @@ func TestPackageOnDebian(t *testing.T) {
 				t.Errorf("after the upgrade the agent has PID %s, before %s", after, before)
 			}
 			run(t, m, "headroom status | grep -q 'Mode: *approve'")
+			ui.waitForHostPage(t)
 
 			// Removal keeps the data, a purge does not.
 			run(t, m, "apt-get remove -qy headroom && test -e /etc/headroom/headroom.toml && test -e /var/lib/headroom/history && ! pgrep -x headroom")
