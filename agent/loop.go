@@ -69,11 +69,7 @@ func (a *Agent) runLoop(ctx context.Context) error {
 			l.finishProposal(p)
 			l.publishView() // offers depend on the planner's state
 		case u := <-a.migrationUpdates:
-			l.learnFromMigration(u)
-			if u.Done != nil {
-				l.publishView()
-				a.wg.Go(func() { a.requestRoundWhenCurrent(ctx) })
-			}
+			l.applyMigrationUpdate(ctx, u)
 		case d := <-a.departed:
 			a.cluster.SendKnowledge(d.to, d.vm, l.vms.Models(string(d.vm)))
 		case advice := <-a.appliedAdvice:
@@ -125,6 +121,14 @@ func (l *loop) loadLearned() error {
 		l.learned = planner.Learned{}
 	}
 	return nil
+}
+
+func (l *loop) applyMigrationUpdate(ctx context.Context, u migration.Update) {
+	l.learnFromMigration(u)
+	if u.Done != nil {
+		l.publishView()
+		l.a.wg.Go(func() { l.a.requestRoundWhenCurrent(ctx) })
+	}
 }
 
 // learnFromMigration notes how a migration from this host goes on and ends.

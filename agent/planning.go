@@ -26,8 +26,7 @@ func (l *loop) planRound(ctx context.Context) {
 	l.vms.Forecast()
 	now := time.Now()
 	a.cluster.ComparePauses(ctx)
-	list := l.vms.List()
-	host := a.addPresentState(l.buildHost(list), a.driver.Snapshot())
+	host := l.buildCurrentHost(ctx)
 	l.lookahead = planner.FindLookahead(host, a.policy())
 	a.cluster.PublishDigest(host, l.hasInventory, now)
 	l.outcomes.Record(now, l.vms.TotalUnserved(), host.VMs)
@@ -35,6 +34,16 @@ func (l *loop) planRound(ctx context.Context) {
 	if !l.proposing {
 		l.decide(ctx, host, now)
 	}
+}
+
+// buildCurrentHost returns the host for a decision. A VM whose migration has just failed or was cancelled must not be
+// chosen again. Drivers report that end before their snapshot shows it, so the reports are applied after it is taken.
+func (l *loop) buildCurrentHost(ctx context.Context) planner.Host {
+	snapshot := l.a.driver.Snapshot()
+	for range len(l.a.migrationUpdates) {
+		l.applyMigrationUpdate(ctx, <-l.a.migrationUpdates)
+	}
+	return l.a.addPresentState(l.buildHost(l.vms.List()), snapshot)
 }
 
 // busyRetry is how soon a drain asks again a destination that receives the VMs of other hosts.
@@ -68,12 +77,7 @@ func (l *loop) continueDrain(ctx context.Context) {
 	if _, isDraining := l.a.orders.Draining(); !isDraining {
 		return
 	}
-	snapshot := l.a.driver.Snapshot()
-	if len(l.a.migrationUpdates) > 0 { // a failure must be known before its VM is chosen again
-		l.a.requestRound()
-		return
-	}
-	l.decide(ctx, l.a.addPresentState(l.buildHost(l.vms.List()), snapshot), time.Now())
+	l.decide(ctx, l.buildCurrentHost(ctx), time.Now())
 	l.publishView()
 }
 

@@ -245,9 +245,9 @@ func (d *Driver) closeDeparture(vm planner.VMID, dep departure, reason string, r
 		r.addMove(d.agent.ID, r.Moves, r.SentAway)
 		delete(d.seen, vm)
 	}
-	d.noteRecord(vm, r)
 	d.agent.Notify(migration.Update{VM: vm, Attempt: dep.Attempt, Role: migration.RoleSource, Peer: dep.Host,
 		State: string(result.Outcome), Closed: true, Cancelled: isCancelled, Reason: reason, Done: &result})
+	d.noteRecord(vm, r) // last, so that no snapshot frees the VM before the planner can know the outcome
 }
 
 // updateDeparture writes a later state of an open move to the journal.
