@@ -88,7 +88,7 @@ func useCompression(t *testing.T) {
 
 func readHost(t *testing.T, site, name string) map[string]any {
 	dataDir := filepath.Join(site, name, "data")
-	store, err := history.Open(history.Options{Dir: filepath.Join(dataDir, "history"), Logger: quiet})
+	store, err := history.Open(history.Options{Dir: filepath.Join(dataDir, "history"), Logger: quiet, KeepsFinestInMemory: true})
 	must(t, err)
 	t.Cleanup(func() { must(t, store.Close()) })
 	journal, err := history.OpenJournal(filepath.Join(dataDir, "journal"))

@@ -2,29 +2,56 @@ package health
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"headroom/agent/api"
 	"headroom/agent/history/historytest"
 	"headroom/tests/compat/promised"
 )
 
 func TestReleasedAlarm(t *testing.T) {
 	const text = "web is lost"
-	open := func(t *testing.T, journal *historytest.Journal) *Monitor {
-		m, err := Open(Options{ID: "1", Name: "hv1", Journal: journal})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return m
-	}
 	record := func(t *testing.T, journal *historytest.Journal) {
-		m := open(t, journal)
+		m := openWithJournal(t, journal)
 		m.AddAlarm(text)
 		m.saveState()
 	}
 	promised.ForEachJournal(t, "alarm.json", record, func(t *testing.T, journal *historytest.Journal) {
-		alarms := open(t, journal).AcknowledgeAlarms().Problems
+		alarms := openWithJournal(t, journal).AcknowledgeAlarms().Problems
 		if len(alarms) != 1 || alarms[0].Summary() != "hv1: "+text || alarms[0].Since.IsZero() {
 			t.Errorf("read %+v, want one alarm of hv1", alarms)
 		}
 	})
+}
+
+func TestReleasedSilence(t *testing.T) {
+	// Virtual time begins on the first day of 2000.
+	want := api.Silence{Code: "contention", Host: "hv1", Subject: "disk", Reason: "scrub", Until: time.Date(2000, 2, 1, 0, 0, 0, 0, time.UTC)}
+	record := func(t *testing.T, journal *historytest.Journal) {
+		synctest.Test(t, func(t *testing.T) {
+			if err := openWithJournal(t, journal).AddSilence(want); err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+	promised.ForEachJournal(t, "silence.json", record, func(t *testing.T, journal *historytest.Journal) {
+		synctest.Test(t, func(t *testing.T) {
+			m := openWithJournal(t, journal)
+			if got := m.listSilences(); len(got) != 1 || got[0] != want {
+				t.Errorf("read %+v, want %+v", got, want)
+			}
+			if err := m.RemoveSilence(want); err != nil {
+				t.Errorf("its key has changed: %v", err)
+			}
+		})
+	})
+}
+
+func openWithJournal(t *testing.T, journal *historytest.Journal) *Monitor {
+	m, err := Open(Options{ID: "1", Name: "hv1", Journal: journal})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return m
 }
