@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 )
 
@@ -17,12 +18,32 @@ type Links []netlink.Link
 func ReadLinks() (links Links, err error) {
 	const tries = 5
 	for range tries {
-		if links, err = netlink.LinkList(); !errors.Is(err, netlink.ErrDumpInterrupted) { // a VM has started meanwhile
+		if links, err = dumpLinks(); !errors.Is(err, netlink.ErrDumpInterrupted) { // a VM has started meanwhile
 			break
 		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("list the network interfaces: %w", err)
+	}
+	return links, nil
+}
+
+// dumpLinks is netlink.LinkList without the virtual functions of SR-IOV cards, some 220 of which overflow its buffer.
+func dumpLinks() (Links, error) {
+	// Any mask makes the kernel size its messages for the largest interface.
+	const skipStatistics = 1 << 3 // RTEXT_FILTER_SKIP_STATS
+	request := nl.NewNetlinkRequest(unix.RTM_GETLINK, unix.NLM_F_DUMP)
+	request.AddData(nl.NewIfInfomsg(unix.AF_UNSPEC))
+	request.AddData(nl.NewRtAttr(unix.IFLA_EXT_MASK, nl.Uint32Attr(skipStatistics)))
+	messages, err := request.Execute(unix.NETLINK_ROUTE, unix.RTM_NEWLINK)
+	if err != nil {
+		return nil, err
+	}
+	links := make(Links, len(messages))
+	for i, message := range messages {
+		if links[i], err = netlink.LinkDeserialize(nil, message); err != nil {
+			return nil, err
+		}
 	}
 	return links, nil
 }
