@@ -17,7 +17,7 @@ const (
 	Portable
 	// Inspected settings can depend on the host. The driver or its platform checks their values.
 	Inspected
-	// Raw settings are passed to the hypervisor as they are. The destination must have the files that they name.
+	// Raw settings are passed to the hypervisor as they are. Each of their parts must be known to be harmless: see ClaimRaw.
 	Raw
 )
 

@@ -100,6 +100,8 @@ func TestOrdinaryVMMigrates(t *testing.T) {
 
 func TestHostBoundSettingsKeepTheVM(t *testing.T) {
 	for want, change := range map[string]func(*instance){
+		"the option -hdb":        func(in *instance) { in.Config["raw.qemu"] = "-hdb /dev/sdb" },
+		"commands for QEMU":      func(in *instance) { in.Config["raw.qemu.qmp.early"] = `[{"execute":"blockdev-add"}]` },
 		"security.sev binds":     func(in *instance) { in.Config["security.sev"] = "true" },
 		"limits.cpu.nodes binds": func(in *instance) { in.Config["limits.cpu.nodes"] = "1" },
 		"option acceleration":    func(in *instance) { in.Devices["eth0"]["acceleration"] = "vdpa" },

@@ -53,9 +53,7 @@ func (m *Manager) inspectSettings(dom *platform.Domain, in *instance) {
 		case class == safety.Unknown:
 			safety.BlockUnknown(dom, key)
 		case class == safety.Raw:
-			for _, path := range m.host.ListNamedFiles(in.Config[key]) {
-				safety.ClaimFile(dom, path, key)
-			}
+			safety.ClaimRaw(dom, key, in.inspectRaw(key))
 		case in.bindsToHost(key):
 			dom.Block(fmt.Sprintf("its setting %s binds it to hardware of this host: remove the setting if it is not needed", key))
 		}
@@ -69,6 +67,22 @@ func (m *Manager) inspectSettings(dom *platform.Domain, in *instance) {
 			}
 		}
 	}
+}
+
+func (i *instance) inspectRaw(key string) safety.RawUse {
+	value := i.Config[key]
+	isForOtherType := (key == "raw.lxc") != (i.Type == "container") // a profile may serve both
+	switch {
+	case value == "", isForOtherType:
+		return safety.RawUse{}
+	case key == "raw.lxc":
+		return safety.InspectLXCConfig(value)
+	case key == "raw.qemu":
+		return safety.InspectQEMUArguments(value)
+	case key == "raw.qemu.conf":
+		return safety.InspectQEMUConfig(value)
+	}
+	return safety.RawUse{Unproven: []string{"commands for QEMU"}}
 }
 
 func (i *instance) bindsToHost(key string) bool {

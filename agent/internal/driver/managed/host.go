@@ -86,29 +86,6 @@ func (h *Host) FindFile(ctx context.Context, path string) error {
 	return err
 }
 
-var (
-	absolutePath = regexp.MustCompile(`(?:^|[\s=:,"'])(/[^\s=:,"'\\]+)`)
-	// runtimePath matches the places of files that the kernel provides, or that a guest creates when it starts.
-	runtimePath = regexp.MustCompile(`^/(proc|sys|dev|run|tmp|var/run|var/log)(/|$)`)
-)
-
-// ListNamedFiles returns the files and directories of this host that the value of a safety.Raw setting names.
-func (h *Host) ListNamedFiles(value string) []string {
-	var paths []string
-	for _, match := range absolutePath.FindAllStringSubmatch(value, -1) {
-		path := match[1]
-		if runtimePath.MatchString(path) {
-			continue
-		}
-		info, err := h.statFile(context.Background(), path)
-		isFile := err == nil && (info.Mode().IsRegular() || info.IsDir())
-		if isFile || errors.Is(err, fs.ErrPermission) || errors.Is(err, errStorageHangs) {
-			paths = append(paths, path)
-		}
-	}
-	return paths
-}
-
 // FindCopySpeed returns the bytes/s of the port by which this host is in a network; 0 if that is not known.
 func FindCopySpeed(network netip.Prefix) float64 {
 	return host.New(host.Options{}).FindNetworkSpeed(network)

@@ -128,8 +128,8 @@ var (
 func (m *Manager) listLocalVolumes(ctx context.Context, dom *platform.Domain, config map[string]word) (local []localDisk, unknownStorage string) {
 	for _, key := range slices.Sorted(maps.Keys(config)) {
 		value := string(config[key])
-		if containerDeviceKey.MatchString(key) || key == "lxc" && strings.Contains(value, "lxc.mount.entry") {
-			dom.Block(fmt.Sprintf("its setting %s passes a device or directory of this node through: "+
+		if containerDeviceKey.MatchString(key) {
+			dom.Block(fmt.Sprintf("its setting %s passes a device of this node through: "+
 				"if the destination has it too, use pct migrate", key))
 		}
 		if !volumeKey.MatchString(key) {

@@ -57,14 +57,16 @@ func TestSafetyConformance(t *testing.T) {
 
 func TestFilesOfSettingsAreLookedFor(t *testing.T) {
 	for config, want := range map[string]string{
-		`"hookscript":"local:snippets/hook.pl"`:        "local:snippets/hook.pl (hookscript), which this host does not have",
-		`"hookscript":"custom:snippets/hook.pl"`:       "[]",
-		`"hookscript":"far:snippets/hook.pl"`:          "enable the storage far",
-		`"hookscript":"local:snippets/../../hook.pl"`:  "not the volume ID",
-		`"args":"-fw_cfg name=opt/a,file=/srv/a.ign"`:  "/srv/a.ign (args)",
-		`"args":"-serial unix:/run/a.sock -D /no/log"`: "[]",
-		`"rng0":"source=/dev/hwrng"`:                   "/dev/hwrng (rng0)",
-		`"rng0":"source=/dev/urandom"`:                 "[]",
+		`"hookscript":"local:snippets/hook.pl"`:          "local:snippets/hook.pl (hookscript), which this host does not have",
+		`"hookscript":"custom:snippets/hook.pl"`:         "[]",
+		`"hookscript":"far:snippets/hook.pl"`:            "enable the storage far",
+		`"hookscript":"local:snippets/../../hook.pl"`:    "not the volume ID",
+		`"args":"-fw_cfg name=opt/a,file=/srv/a.ign"`:    "/srv/a.ign (args)",
+		`"args":"-serial unix:/run/a,server -D /no/log"`: "[]",
+		`"args":"-drive file=/dev/sdb,if=virtio"`:        "its setting args has the option -drive",
+		`"vga":"virtio-gl,memory=256"`:                   "virtio-gl cannot migrate live",
+		`"rng0":"source=/dev/hwrng"`:                     "/dev/hwrng (rng0)",
+		`"rng0":"source=/dev/urandom"`:                   "[]",
 	} {
 		api := answers{"storage": storageConfig, "config": "{" + config + "}"}
 		source, destination := newNode(t, api), newNode(t, api)

@@ -3,6 +3,7 @@ package proxmox
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
@@ -39,6 +40,10 @@ var containerSettings = safety.NewSchema(map[safety.Class]string{
 type hostUse struct {
 	unknown []string            // keys
 	files   map[string][]string // volume IDs or paths, by key
+	rawKey  string
+	raw     safety.RawUse
+	// hasVirGL means a display whose state QEMU cannot migrate.
+	hasVirGL bool
 	// bridges says where each of the guest's bridges leads, unless bridgesErr is set.
 	bridges    map[string]safety.Reach
 	bridgesErr error
@@ -58,7 +63,10 @@ func (m *Manager) inspectSettings(reference string, d *details) hostUse {
 		case class == safety.Unknown:
 			use.unknown = append(use.unknown, key)
 		case class == safety.Raw:
-			use.files[key] = m.host.ListNamedFiles(value)
+			use.rawKey = key
+			use.raw = inspectRaw(key, value)
+		case key == "vga":
+			use.hasVirGL = strings.Contains(value, "virtio-gl")
 		case key == "hookscript":
 			use.files[key] = []string{value}
 		case key == "cicustom":
@@ -73,6 +81,22 @@ func (m *Manager) inspectSettings(reference string, d *details) hostUse {
 		use.bridgesErr = cmp.Or(use.bridgesErr, err)
 	}
 	return use
+}
+
+// inspectRaw inspects a VM's QEMU arguments, or a container's LXC settings, which the API lists as pairs.
+func inspectRaw(key, value string) safety.RawUse {
+	if key == "args" {
+		return safety.InspectQEMUArguments(value)
+	}
+	var pairs [][2]string
+	if json.Unmarshal([]byte(value), &pairs) != nil {
+		return safety.RawUse{Unproven: []string{"an unreadable entry"}}
+	}
+	var lines []string
+	for _, pair := range pairs {
+		lines = append(lines, pair[0]+"="+pair[1])
+	}
+	return safety.InspectLXCConfig(strings.Join(lines, "\n"))
 }
 
 // listPropertyValues returns the values of a text such as "user=…,network=…".
@@ -94,6 +118,10 @@ func (u *hostUse) addToDomain(dom *platform.Domain) {
 		for _, name := range u.files[key] {
 			safety.ClaimFile(dom, name, key)
 		}
+	}
+	safety.ClaimRaw(dom, u.rawKey, u.raw)
+	if u.hasVirGL && dom.State != platform.ShutOff {
+		dom.Block("its display virtio-gl cannot migrate live: choose another display and restart it, or shut it down and use --offline")
 	}
 	const howToAllow = "if that does no harm, give the VM the tag " + tagPrefix + "private-networks.leave"
 	for _, bridge := range slices.Sorted(maps.Keys(u.bridges)) {

@@ -1,0 +1,84 @@
+package safety
+
+import (
+	"fmt"
+	"path"
+	"regexp"
+	"strings"
+
+	"headroom/agent/platform"
+)
+
+// RawUse is what a Raw setting uses of its host.
+type RawUse struct {
+	// Files are only read, when the guest starts.
+	Files []string
+	// Unproven names the parts that are not known to be harmless. It has no values, which may be secrets.
+	Unproven []string
+}
+
+// ClaimRaw records the files of a Raw setting, and keeps the guest on its host unless all of the setting is harmless.
+func ClaimRaw(dom *platform.Domain, setting string, use RawUse) {
+	for _, file := range use.Files {
+		ClaimFile(dom, file, setting)
+	}
+	if len(use.Unproven) > 0 {
+		dom.Block(fmt.Sprintf("its setting %s has %.80s, which may refer to a disk, device or service of this host: "+
+			"remove that and restart the guest, or migrate it with the platform's own tools", setting, use.Unproven[0]))
+	}
+}
+
+// kernelPath matches the paths that exist on every host, but lead to that host's own devices and state.
+var kernelPath = regexp.MustCompile(`^/(dev|proc|sys)(/|$)`)
+
+// addFile reports whether a name is that of an ordinary file, for which the destination can look.
+func (u *RawUse) addFile(name string) bool {
+	if !path.IsAbs(name) || kernelPath.MatchString(path.Clean(name)) {
+		return false
+	}
+	u.Files = append(u.Files, name)
+	return true
+}
+
+// compileChoices returns an expression that matches a whole text against patterns, which white space separates.
+func compileChoices(patterns string) *regexp.Regexp {
+	return regexp.MustCompile(`^(?:` + strings.Join(strings.Fields(patterns), "|") + `)$`)
+}
+
+// listConfigLines returns the lines of a configuration file without comments.
+func listConfigLines(text string) []string {
+	var lines []string
+	for line := range strings.Lines(text) {
+		line = strings.TrimSpace(line)
+		if line != "" && line[0] != '#' {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
+
+func splitAssignment(line string) (key, value string) {
+	key, value, _ = strings.Cut(line, "=")
+	return strings.TrimSpace(key), strings.TrimSpace(value)
+}
+
+// harmlessLXC matches key=value. Of the host's devices it allows tun (10:200) and fuse (10:229), which have no content.
+var harmlessLXC = compileChoices(`
+	lxc\.(apparmor|cap|init|prlimit|proc|signal|sysctl|cgroup2?\.(cpu|memory|pids))\..*
+	lxc\.(arch|autodev|environment(\.runtime)?|idmap|log\.level|mount\.auto|no_new_privs|pty\.max|tty\.max|uts\.name)=.*
+	lxc\.cgroup2?\.devices\.(deny=.+|allow=c\s+10:(200|229)\s+[rwm]+)
+	lxc\.mount\.entry=(/dev/(net|net/tun|fuse|null|zero|u?random)\s|tmpfs\s+\S+\s+tmpfs\s).*
+	lxc\.seccomp\.profile=`)
+
+// InspectLXCConfig inspects lines of lxc.container.conf.
+func InspectLXCConfig(text string) RawUse {
+	var use RawUse
+	for _, line := range listConfigLines(text) {
+		key, value := splitAssignment(line)
+		isHarmless := harmlessLXC.MatchString(key+"="+value) || key == "lxc.seccomp.profile" && use.addFile(value)
+		if !isHarmless {
+			use.Unproven = append(use.Unproven, key)
+		}
+	}
+	return use
+}
