@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"headroom/agent/hypervisor/internal/qemu"
@@ -33,6 +34,35 @@ func (d *Libvirt) matchOpenFiles(ctx context.Context, dom *Domain, layers []laye
 			l.openErr = qemu.ErrNotOpen
 		}
 		taken = append(taken, l.open.Link)
+	}
+	d.rejectSwappedFiles(ctx, dom.PID, layers)
+}
+
+// rejectSwappedFiles sets openErr of the layers that were matched with the descriptor of another layer.
+func (d *Libvirt) rejectSwappedFiles(ctx context.Context, pid int, layers []layer) {
+	files := map[string]qemu.OpenFile{}
+	var first string
+	for _, l := range slices.Backward(layers) { // a file of two layers keeps its lowest descriptor
+		if l.openErr != nil {
+			return // a swap may be half done
+		}
+		if l.open.Link != "" {
+			files[l.path] = l.open
+			first = l.path
+		}
+	}
+	if len(files) < 2 {
+		return
+	}
+	find := func() ([]string, error) { return d.pids.FindSwapped(pid, files), nil }
+	swapped, err := lookAtStorage(ctx, d, &Disk{Source: first}, find)
+	for i := range layers {
+		l := &layers[i]
+		if slices.Contains(swapped, l.path) {
+			l.openErr = fmt.Errorf("%w: it was swapped with another file of the VM", qemu.ErrNotOpen)
+		} else if l.path == first {
+			l.openErr = err
+		}
 	}
 }
 

@@ -24,18 +24,21 @@ type OpenFile struct {
 	Link string
 	// IsDeleted means that the file has been deleted or overwritten by a rename. It can still be read through Link.
 	IsDeleted bool
+
+	id fileID
 }
 
-// FindOpenFile returns the descriptor with which a process has opened a path. QEMU has one for each layer of a disk,
-// so those of other layers are passed as taken. It may hang with the storage.
+// FindOpenFile returns the lowest descriptor of the file at a path. QEMU has one for each layer of a disk, so those of
+// other layers are passed as taken. FindSwapped checks that it is the layer's own. It may hang with the storage.
 func (t *Processes) FindOpenFile(pid int, path string, taken []string) (OpenFile, error) {
 	dir := filepath.Join(t.ProcDir, strconv.Itoa(pid), "fd")
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return OpenFile{}, fmt.Errorf("%w (%v)", ErrFilesUnknown, err)
 	}
-	var wanted unix.Stat_t
-	isVisible := unix.Stat(path, &wanted) == nil // the unit hides /home and /tmp from the agent
+	slices.SortFunc(entries, func(a, b os.DirEntry) int { return descriptorNumber(a.Name()) - descriptorNumber(b.Name()) })
+	wanted := identifyFile(path)
+	isVisible := wanted != fileID{} // the unit hides /home and /tmp from the agent
 	resolved := resolveLinks(path)
 	var otherNames []string
 	for _, entry := range entries {
@@ -46,17 +49,18 @@ func (t *Processes) FindOpenFile(pid int, path string, taken []string) (OpenFile
 			return OpenFile{}, ErrFilesUnknown
 		case !filepath.IsAbs(target), slices.Contains(taken, link):
 		case target == resolved+" (deleted)":
-			return OpenFile{Link: link, IsDeleted: !isSameFile(link, &wanted)}, nil
-		case target == resolved && (!isVisible || isSameFile(link, &wanted)):
-			return OpenFile{Link: link}, nil
+			id := identifyFile(link)
+			return OpenFile{Link: link, IsDeleted: !isVisible || id != wanted, id: id}, nil
+		case target == resolved && (!isVisible || identifyFile(link) == wanted):
+			return OpenFile{Link: link, id: identifyFile(link)}, nil
 		default:
 			otherNames = append(otherNames, link)
 		}
 	}
 	// Hard links and bind mounts come last, because other descriptors may be on storage that hangs.
 	for _, link := range otherNames {
-		if isSameFile(link, &wanted) {
-			return OpenFile{Link: link}, nil
+		if isVisible && identifyFile(link) == wanted {
+			return OpenFile{Link: link, id: wanted}, nil
 		}
 	}
 	return OpenFile{}, ErrNotOpen
@@ -73,13 +77,22 @@ func resolveLinks(path string) string {
 	return path
 }
 
-func isSameFile(link string, wanted *unix.Stat_t) bool {
-	var open unix.Stat_t
-	if unix.Stat(link, &open) != nil || open.Mode&unix.S_IFMT != wanted.Mode&unix.S_IFMT {
-		return false
+// fileID is the same under all names of a file or a block device.
+type fileID struct{ device, inode uint64 }
+
+// identifyFile returns the zero value if the file is not visible.
+func identifyFile(path string) fileID {
+	var st unix.Stat_t
+	if unix.Stat(path, &st) != nil {
+		return fileID{}
 	}
-	if open.Mode&unix.S_IFMT == unix.S_IFBLK { // libvirt gives QEMU its own device nodes
-		return open.Rdev == wanted.Rdev
+	if st.Mode&unix.S_IFMT == unix.S_IFBLK { // libvirt gives QEMU its own device nodes
+		return fileID{device: st.Rdev}
 	}
-	return open.Dev == wanted.Dev && open.Ino == wanted.Ino
+	return fileID{device: st.Dev, inode: st.Ino}
+}
+
+func descriptorNumber(link string) int {
+	number, _ := strconv.Atoi(filepath.Base(link)) // the kernel lists only numbers
+	return number
 }

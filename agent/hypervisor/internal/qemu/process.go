@@ -21,6 +21,8 @@ type Processes struct {
 	mu      sync.Mutex
 	found   map[string][]int // processes by UUID; guarded by mu
 	scanned time.Time        // guarded by mu
+	// lastSeen has the files of each process by path; guarded by mu.
+	lastSeen map[process]map[string]OpenFile
 }
 
 // FindProcess returns the PID of the domain's QEMU process. It uses the PID file if that
