@@ -14,7 +14,11 @@ import (
 
 	"headroom/agent/hypervisor/internal/calls"
 	"headroom/agent/hypervisor/internal/storage"
+	"headroom/agent/internal/support/imagefile"
 )
+
+// ErrImageUnreadable means that the backing file of an image is not known, so that it may be any file.
+var ErrImageUnreadable = errors.New("an image that may be based on it cannot be read")
 
 // ImageUser is a VM that needs an image.
 type ImageUser struct {
@@ -38,10 +42,16 @@ func (d *Libvirt) FindImageUsers(ctx context.Context, path string) ([]ImageUser,
 
 // FindExportUsers is FindImageUsers for a file that another host may export. This host cannot know where it has
 // mounted that directory, so any file on network storage counts that has the same name and length. Images that belong
-// to no definition are searched too if their paths are given.
+// to no definition are searched too if their paths are given. The error may wrap ErrImageUnreadable.
 func (d *Libvirt) FindExportUsers(ctx context.Context, name string, length int64, images []string) ([]ImageUser, error) {
 	matches := func(l *layer) bool { return d.mayBeExport(l, name, length) }
-	return d.findUsers(ctx, userSearch{subject: name, matches: matches, mustBeComplete: true, images: images})
+	mayNeedAny := func(l *layer) bool { return l.isUnreadable() && !l.isDeleted() } // one broken VM must not block all hosts
+	return d.findUsers(ctx, userSearch{subject: name, matches: matches, mustBeComplete: true, mayNeedAny: mayNeedAny, images: images})
+}
+
+// MayBeRemote reports whether a file is on a file system that another host may serve.
+func (d *Libvirt) MayBeRemote(ctx context.Context, path string) (bool, error) {
+	return lookAtStorage(ctx, d, &Disk{Source: path}, func() (bool, error) { return storage.MayBeRemote(path), nil })
 }
 
 func (d *Libvirt) mayBeExport(l *layer, name string, length int64) bool {
@@ -62,6 +72,8 @@ type userSearch struct {
 	matches func(*layer) bool
 	// mustBeComplete makes storage that hangs an error.
 	mustBeComplete bool
+	// mayNeedAny selects the layers that end the search with ErrImageUnreadable; nil for none.
+	mayNeedAny func(*layer) bool
 	// images are searched besides the VMs. Each counts as a VM that is named by its path.
 	images []string
 }
@@ -81,6 +93,9 @@ func (d *Libvirt) findUsers(ctx context.Context, search userSearch) ([]ImageUser
 			for _, l := range d.listPossibleLayers(ctx, disksByVM[name]) {
 				if search.mustBeComplete && errors.Is(l.err, errStorageHangs) {
 					return nil, fmt.Errorf("disk %s of %s: %w", l.Target, name, l.err)
+				}
+				if search.mayNeedAny != nil && search.mayNeedAny(&l) {
+					return nil, fmt.Errorf("%w: %s of %s: %v%s", ErrImageUnreadable, l.Source, name, l.err, explainHidden(l.path))
 				}
 				if search.matches(&l) {
 					users = append(users, ImageUser{VMName: name, Writes: !l.ReadOnly, Path: l.path})
@@ -111,7 +126,12 @@ func (d *Libvirt) listDisksByVM(c *libvirt.Connect) (map[string][]Disk, error) {
 }
 
 // FindOverlays returns the images in this host's directory pools that are based on a file, even if no VM has them.
+// The error wraps ErrImageUnreadable if an image in a pool or of a VM cannot be read.
 func (d *Libvirt) FindOverlays(ctx context.Context, path string) ([]string, error) {
+	search := userSearch{subject: path, matches: func(*layer) bool { return false }, mayNeedAny: (*layer).isUnreadable}
+	if _, err := d.findUsers(ctx, search); err != nil {
+		return nil, err
+	}
 	pools, err := d.listPools(ctx)
 	if err != nil {
 		return nil, err
@@ -125,12 +145,11 @@ func (d *Libvirt) FindOverlays(ctx context.Context, path string) ([]string, erro
 			if key != pool.Dir || pool.IsLogical {
 				continue
 			}
-			entries, _ := os.ReadDir(pool.Dir) // none in a directory that is hidden from the agent
-			for _, entry := range entries {
-				if candidate := filepath.Join(pool.Dir, entry.Name()); entry.Type().IsRegular() && isBasedOn(candidate, image) {
-					overlays = append(overlays, candidate)
-				}
+			found, err := listOverlays(pool.Dir, image)
+			if err != nil {
+				return nil, fmt.Errorf("in a storage pool, %w: %v%s", ErrImageUnreadable, err, explainHidden(pool.Dir))
 			}
+			overlays = append(overlays, found...)
 		}
 		slices.Sort(overlays)
 		return overlays, nil
@@ -139,10 +158,40 @@ func (d *Libvirt) FindOverlays(ctx context.Context, path string) ([]string, erro
 	return overlays, classifyStorageError(err)
 }
 
-func isBasedOn(path string, image os.FileInfo) bool {
-	backing, _ := readBacking(path) // none unless it is a qcow2 image
-	info, err := os.Stat(backing.Path)
-	return err == nil && os.SameFile(info, image)
+// listOverlays returns the files in a directory that are based on an image.
+func listOverlays(dir string, image os.FileInfo) (overlays []string, err error) {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, os.ErrNotExist) && explainHidden(dir) == "" {
+		return nil, nil // the pool has outlived its directory
+	}
+	for _, entry := range entries {
+		if !entry.Type().IsRegular() {
+			continue
+		}
+		path := filepath.Join(dir, entry.Name())
+		backing, err := readBacking(path)
+		if err != nil && !errors.Is(err, imagefile.ErrNotQcow2) && !errors.Is(err, os.ErrNotExist) {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+		if info, err := os.Stat(backing.Path); err == nil && os.SameFile(info, image) {
+			overlays = append(overlays, path)
+		}
+	}
+	return overlays, err
+}
+
+// isUnreadable reports whether a layer may have a backing file that is not known.
+func (l *layer) isUnreadable() bool {
+	return l.err != nil && l.Format == FormatQcow2 && !errors.Is(l.err, imagefile.ErrNotQcow2) && !errors.Is(l.err, errLongChain)
+}
+
+// isDeleted tells a deleted file from one whose directory is hidden or not mounted, and so is missing or empty.
+func (l *layer) isDeleted() bool {
+	if _, err := os.Lstat(l.path); l.path == "" || !errors.Is(err, os.ErrNotExist) {
+		return false
+	}
+	others, _ := os.ReadDir(filepath.Dir(l.path)) // none after an error
+	return len(others) > 0
 }
 
 // listPossibleLayers is listLayers with the files that libvirt cannot name now: volumes of inactive pools, and what

@@ -10,6 +10,7 @@ import (
 
 	"libvirt.org/go/libvirt"
 
+	"headroom/agent/hypervisor"
 	"headroom/tests/require"
 )
 
@@ -78,6 +79,35 @@ func TestLinkedCloneUsesItsBase(t *testing.T) {
 			users, err := d.FindImageUsers(t.Context(), filepath.Join(dir, "base"))
 			if err != nil || (len(users) > 0) != c.isUser {
 				t.Errorf("users %v, %v; want the clone: %t", users, err, c.isUser)
+			}
+		})
+	}
+}
+
+// ProtectHome=yes and a missing mount both show the agent an empty directory in place of the clone's.
+func TestUnreadableImageMayNeedAnyBase(t *testing.T) {
+	for _, c := range []struct {
+		name, script, format   string
+		keepsOwn, keepsExports bool
+	}{
+		{"readable", "cp base home/vms/top", "qcow2", false, false},
+		{"hidden", "rmdir home/vms", "qcow2", true, true},
+		{"not mounted", "", "qcow2", true, true},
+		{"link to a hidden directory", "ln -s ../gone/top home/vms/top", "qcow2", true, true},
+		{"hidden middle layer", "overlay base mid; overlay ../../mid home/vms/top; ln -sf gone/mid mid", "qcow2", true, true},
+		{"deleted", "touch home/vms/other", "qcow2", true, false},
+		{"raw", "rmdir home/vms", "raw", false, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			d, _ := testDriver(t)
+			dir := makeImages(t, "mkdir -p home/vms; "+c.script)
+			const disk = "<disk type='file'><source file='%s/home/vms/top'/><driver name='qemu' type='%s'/><target dev='vda'/></disk>"
+			startTestVM(t, "clone", fmt.Sprintf(disk, dir, c.format))
+			if _, err := d.FindOverlays(t.Context(), filepath.Join(dir, "base")); errors.Is(err, hypervisor.ErrImageUnreadable) != c.keepsOwn {
+				t.Errorf("for a file of this host: %v", err)
+			}
+			if _, err := d.FindExportUsers(t.Context(), "base", 1, nil); errors.Is(err, hypervisor.ErrImageUnreadable) != c.keepsExports {
+				t.Errorf("for a file of another host: %v", err)
 			}
 		})
 	}

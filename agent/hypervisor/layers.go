@@ -14,6 +14,8 @@ import (
 // maxChain limits the images of one disk, as libvirt does.
 const maxChain = 200
 
+var errLongChain = fmt.Errorf("its backing chain has more than %d images", maxChain)
+
 // layer is one of the files that a VM needs: a disk, an image on which a disk is based, or a file of a snapshot.
 type layer struct {
 	Disk
@@ -66,7 +68,7 @@ func (d *Libvirt) appendBackingFiles(ctx context.Context, layers []layer) []laye
 		below := Disk{Target: last.Target, Source: last.backing.Path, Format: last.backing.Format, ReadOnly: true, IsBacking: true}
 		layers = append(layers, layer{Disk: below, path: below.Source})
 	}
-	layers[len(layers)-1].err = fmt.Errorf("its backing chain has more than %d images", maxChain)
+	layers[len(layers)-1].err = errLongChain
 	return layers
 }
 

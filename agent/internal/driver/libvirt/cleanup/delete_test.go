@@ -1,11 +1,15 @@
 package cleanup
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
 
+	"headroom/agent/hypervisor"
+	"headroom/agent/internal/cluster/hostcall"
 	"headroom/internal/meshtest"
+	"headroom/planner"
 )
 
 // newSite returns three hosts. The first has the VM.
@@ -30,6 +34,8 @@ func TestImageIsKeptWithoutEvidence(t *testing.T) {
 		"base lost":        {func(_, b, _ *mockHost) { delete(b.files, basePath) }, "not intact on b"},
 		"base replaced":    {func(_, b, _ *mockHost) { b.createFile(basePath, "") }, "has changed"},
 		"base overwritten": {func(_, b, _ *mockHost) { b.files[basePath].ModifiedAt = time.Now() }, "has changed"},
+		"unreadable here":  {func(a, _, _ *mockHost) { a.unreadable = hypervisor.ErrImageUnreadable }, "cannot be read"},
+		"unreadable on c":  {func(_, _, c *mockHost) { c.unreadable = hypervisor.ErrImageUnreadable }, "on c, an image"},
 		"third host down":  {func(_, _, c *mockHost) { c.node.Fail() }, "c may need it"},
 		"third host old":   {func(_, _, c *mockHost) { c.node.RemoveHandler(methodImageUse) }, "too old"},
 		"replaced, then migrated": {func(_, b, c *mockHost) {
@@ -95,5 +101,36 @@ func TestOriginalBaseIsNeverDeleted(t *testing.T) {
 		}
 		b.migrateTo(a, true)
 		b.deleteRequested(t.Context(), true)
+	}
+}
+
+func TestBaseIsNotItsOwnSuccessor(t *testing.T) {
+	answerAsEarlierRelease := func(context.Context, planner.HostID, useQuery) (useReport, error) {
+		return useReport{HasVM: true, HasSuccessor: true}, nil
+	}
+	for name, test := range map[string]struct {
+		prepare func(b, c *mockHost)
+		isKept  bool
+	}{
+		"equal local file":       {func(_, _ *mockHost) {}, false},
+		"exported by the source": {func(_, c *mockHost) { c.mounted = basePath }, true},
+		"mounted by the source":  {func(b, _ *mockHost) { b.mounted = basePath }, true},
+		"earlier release":        {func(_, c *mockHost) { hostcall.Handle(c.node, methodImageUse, answerAsEarlierRelease) }, true},
+		"copied to a mount": {func(_, c *mockHost) {
+			c.mounted = basePath
+			delete(c.files, basePath)
+		}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a, b, c := newSite(t)
+			a.migrateTo(b, false)
+			c.createFile(basePath, "")
+			test.prepare(b, c)
+			b.migrateTo(c, true)
+			b.deleteRequested(t.Context(), true)
+			if (b.files[basePath] != nil) != test.isKept || b.files[diskPath] != nil {
+				t.Errorf("left: %+v; want the base: %t", b.ListImages(), test.isKept)
+			}
+		})
 	}
 }

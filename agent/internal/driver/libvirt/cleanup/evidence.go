@@ -35,10 +35,14 @@ type useQuery struct {
 type useReport struct {
 	HasVM        bool `json:"has_vm,omitempty"`
 	HasSuccessor bool `json:"has_successor,omitempty"`
+	// IsOtherFile means that the successor is not the file itself, seen through a mount. Earlier releases do not check that.
+	IsOtherFile bool `json:"other_file,omitempty"`
 	// Damage is what is wrong with the VM's disks.
 	Damage string `json:"damage,omitempty"`
 	// User is a VM or an image that needs the file.
 	User string `json:"user,omitempty"`
+	// Unreadable says which image cannot be read. User is set too, for earlier releases.
+	Unreadable string `json:"unreadable,omitempty"`
 
 	successor string // its path
 }
@@ -58,8 +62,13 @@ func (s *Service) answerPeer(ctx context.Context, _ planner.HostID, q useQuery) 
 		}
 	}
 	users, err := s.opts.Storage.FindExportUsers(ctx, q.Name, q.Length, undefined)
+	if errors.Is(err, hypervisor.ErrImageUnreadable) {
+		report.User = "an unreadable image"
+		report.Unreadable = err.Error()
+		return report, nil
+	}
 	for _, user := range users {
-		if !report.HasSuccessor || user.Path != report.successor {
+		if !report.IsOtherFile || user.Path != report.successor {
 			report.User = user.VMName
 		}
 	}
@@ -81,15 +90,25 @@ func (s *Service) findSuccessor(ctx context.Context, q useQuery) (useReport, err
 		report.Damage = damage.Error()
 	}
 	for _, file := range intact {
-		lineages := s.findEntry(file.Path).Lineages
+		known := s.findEntry(file.Path)
 		state := s.findState(file.Path)
 		isCurrent := state != images.Arriving && state != images.Left
-		if isCurrent && q.Lineage != "" && slices.Contains(lineages[:], q.Lineage) && file.Size >= q.MinSize {
+		if isCurrent && q.Lineage != "" && slices.Contains(known.Lineages[:], q.Lineage) && file.Size >= q.MinSize {
 			report.HasSuccessor = true
+			report.IsOtherFile = known.isOwnFile() || s.checkLocal(ctx, file.Path) == nil
 			report.successor = file.Path
 		}
 	}
 	return report, nil
+}
+
+// checkLocal returns an error if another host may serve a file. That host would take it for one of its own.
+func (s *Service) checkLocal(ctx context.Context, path string) error {
+	isRemote, err := s.opts.Storage.MayBeRemote(ctx, path)
+	if isRemote {
+		return errors.New("it is on a network or FUSE file system, where another host may use it")
+	}
+	return err
 }
 
 // askAllHosts includes this host, to which the VM may have returned, and those that are down or asleep.
@@ -116,6 +135,9 @@ func (s *Service) listOwnObjections(ctx context.Context, c *candidate) (objectio
 	if err := s.checkUnmodified(ctx, c); err != nil {
 		objections = append(objections, err.Error())
 	}
+	if err := s.checkLocal(ctx, c.Path); err != nil {
+		objections = append(objections, err.Error())
+	}
 	sizes, err := s.opts.Storage.MeasureFile(ctx, c.Path)
 	if err != nil {
 		return append(objections, err.Error())
@@ -124,11 +146,12 @@ func (s *Service) listOwnObjections(ctx context.Context, c *candidate) (objectio
 	if !c.ReadOnly {
 		q.MinSize = c.Size
 	}
-	return append(objections, judgeReports(c.record.Name, s.askAllHosts(ctx, q))...)
+	return append(objections, judgeReports(c, s.askAllHosts(ctx, q))...)
 }
 
 // judgeReports returns the objections that follow from the answers of all hosts.
-func judgeReports(vmName string, replies hosts.Replies[useReport]) (objections []string) {
+func judgeReports(c *candidate, replies hosts.Replies[useReport]) (objections []string) {
+	vmName := c.record.Name
 	noSuccessor := "no host that answers has " + vmName
 	for _, r := range replies {
 		host := r.Host.Name
@@ -137,17 +160,22 @@ func judgeReports(vmName string, replies hosts.Replies[useReport]) (objections [
 		switch {
 		case r.Missing != nil:
 			objections = append(objections, fmt.Sprintf("%s may need it (%v)", host, r.Missing))
+		case r.Answer.Unreadable != "":
+			objections = append(objections, fmt.Sprintf("on %s, %s", host, hostcall.CleanText(r.Answer.Unreadable, hostcall.MaxText)))
 		case user != "":
 			objections = append(objections, fmt.Sprintf("%s on %s needs a file of this name and has no local copy", user, host))
 		}
 		switch {
 		case damage != "":
 			noSuccessor = fmt.Sprintf("%s is not intact on %s (%s)", vmName, host, damage)
+		case r.Answer.HasSuccessor:
+			noSuccessor = fmt.Sprintf("%s on %s may use this very file through a mount, or that host's release is too old to tell", vmName, host)
 		case r.Answer.HasVM:
 			noSuccessor = fmt.Sprintf("no file of %s on %s is known to be its copy (replaced since, or migrated by an earlier release)", vmName, host)
 		}
 	}
-	if slices.ContainsFunc(replies.ListAnswers(), func(r useReport) bool { return r.HasSuccessor }) {
+	isProof := func(r useReport) bool { return r.HasSuccessor && (r.IsOtherFile || !c.ReadOnly) } // only read-only files are reused
+	if slices.ContainsFunc(replies.ListAnswers(), isProof) {
 		return objections
 	}
 	return slices.Insert(objections, 0, "it may be the last copy: "+noSuccessor)
@@ -165,6 +193,9 @@ func (s *Service) checkUnmodified(ctx context.Context, c *candidate) error {
 // could be deleted too.
 func (s *Service) checkOverlays(ctx context.Context, c *candidate, maxDepth int) error {
 	overlays, err := s.opts.Storage.FindOverlays(ctx, c.Path)
+	if errors.Is(err, hypervisor.ErrImageUnreadable) {
+		return err
+	}
 	if err != nil {
 		return fmt.Errorf("look for images that are based on it: %w", err)
 	}

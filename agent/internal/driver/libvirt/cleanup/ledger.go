@@ -74,6 +74,9 @@ type request struct {
 
 func (e *entry) isRequested() bool { return e.Request.VM != "" }
 
+// isOwnFile reports whether the file is a VM's disk or was created here. Any other may be the source's, seen through a mount.
+func (e *entry) isOwnFile() bool { return e.IsBaseCopy || e.Version.ModifiedAt.IsZero() }
+
 // addLineage drops the oldest one but the file's own if there are too many.
 func (e *entry) addLineage(lineage Lineage) {
 	switch {

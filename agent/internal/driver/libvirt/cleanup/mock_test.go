@@ -38,6 +38,10 @@ type mockHost struct {
 	files   map[string]*mockFile
 	hasVM   bool
 	left    []images.Record
+	// mounted is the path of a file that another host serves.
+	mounted string
+	// unreadable is the error of each search for overlays.
+	unreadable error
 }
 
 func newMockHost(t *testing.T, network *meshtest.Network, name string) *mockHost {
@@ -131,7 +135,7 @@ func (h *mockHost) FindOverlays(_ context.Context, base string) (paths []string,
 			paths = append(paths, path)
 		}
 	}
-	return paths, nil
+	return paths, h.unreadable
 }
 
 func (h *mockHost) FindImageUsers(context.Context, string) ([]hypervisor.ImageUser, error) {
@@ -142,7 +146,11 @@ func (h *mockHost) FindImageUsers(context.Context, string) ([]hypervisor.ImageUs
 }
 
 func (h *mockHost) FindExportUsers(context.Context, string, int64, []string) ([]hypervisor.ImageUser, error) {
-	return nil, nil
+	return nil, h.unreadable
+}
+
+func (h *mockHost) MayBeRemote(_ context.Context, path string) (bool, error) {
+	return path == h.mounted, nil
 }
 
 func (h *mockHost) List() []images.Record { return h.left }

@@ -21,6 +21,7 @@ type Storage interface {
 	IdentifyImage(ctx context.Context, path string) (string, error)
 	ReadModTime(ctx context.Context, path string) (time.Time, error)
 	MeasureFile(ctx context.Context, path string) (hypervisor.FileSizes, error)
+	MayBeRemote(ctx context.Context, path string) (bool, error)
 	InspectFiles(ctx context.Context, id string) ([]hypervisor.DomainFile, error)
 	FindOverlays(ctx context.Context, path string) ([]string, error)
 	FindImageUsers(ctx context.Context, path string) ([]hypervisor.ImageUser, error)
