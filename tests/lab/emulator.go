@@ -25,7 +25,7 @@ import (
 // All hosts and labs with the same script use the same file. libvirt asks an unknown emulator for its
 // capabilities, which takes seconds, and caches the answer by path and change time.
 // The lab copies that cache from host to host.
-var emulator = fmt.Sprintf("%s/qemu-lab-%x", image.Dir, hashNames(emulatorScript))
+var emulator = fmt.Sprintf("%s/qemu-lab-%x", image.Dir, hashNames(emulatorScript+releaseRoot))
 
 // Emulator returns the emulator that a VM must name if it is not created with CreateVM.
 func Emulator() string { return emulator }
@@ -34,7 +34,10 @@ const emulatorScript = `#!/bin/sh
 while read -r procs; do echo $$ > "$procs" || exit 1; done < ` + machineFile + ` || exit 1
 count=$#
 for arg; do
-  [ "$last" != -m ] || arg=$((arg * 1024 + 8))k
+  case $last$arg in
+  -m[0-9]*) arg=$((arg * 1024 + 8))k ;;
+  -msize=*k) size=${arg#size=} arg=$((${size%k} + 8))k ;;
+  esac
   case $arg in
   *'"id":"pc.ram",'*'"size":'*)
     before=${arg%%'"size":'*} after=${arg#*'"size":'}

@@ -279,6 +279,21 @@ var hostTrees = [][2]string{
 	{"/run", "run"}, // must be the last, because it hides the folder of the lab
 }
 
+// releaseRoot is a directory from release.sh, whose programs the hosts run instead of the machine's; "" for none.
+var releaseRoot = os.Getenv("HEADROOM_LAB_ROOT")
+
+func (o *overlay) openRelease() error {
+	if releaseRoot == "" {
+		return nil
+	}
+	for _, path := range []string{"/usr", "/etc/alternatives", "/etc/ld.so.cache"} {
+		if err := o.openTree(filepath.Join(releaseRoot, path), path, false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // mountAll mounts the host's own folders in the mount namespace of the calling thread,
 // and a sysfs that shows the host's network links.
 func (h *Host) mountAll() error {
@@ -288,6 +303,9 @@ func (h *Host) mountAll() error {
 	}
 	var trees overlay
 	defer trees.close()
+	if err := trees.openRelease(); err != nil {
+		return err
+	}
 	tops, err := sysMounts()
 	if err != nil {
 		return err
