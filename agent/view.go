@@ -24,6 +24,7 @@ func (l *loop) publishView() {
 	list := l.vms.List()
 	l.a.view.Store(&view.View{
 		Host: l.buildHost(list), HasVMs: l.hasInventory && l.inventory.err == nil, VMs: list, OtherGuests: l.inventory.info.OtherGuests,
+		SpareVotes:  l.inventory.info.SpareVotes,
 		DrainAdvice: l.inventory.info.DrainAdvice, ListedAt: l.inventory.at, Resources: l.vms.Resources(),
 		TotalWait: l.vms.TotalWait(), TotalUnserved: l.vms.TotalUnserved(), Measured: l.inventory.host, Planner: l.state, Risk: l.risk,
 	})

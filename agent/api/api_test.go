@@ -347,7 +347,7 @@ func TestSchemasMatchTypes(t *testing.T) {
 		List[Offer]{}, List[Decision]{}, List[Migration]{}, List[Order]{}, List[Image]{})
 	types = append(types, Rule{}, VMRules{}, CheckedRule{}, RuleReport{}, RuleChange{}, List[VMRules]{})
 	types = append(types, Power{}, PassedTrial{}, Sleeper{}, SleepRequest{}, Cordon{}, CordonRequest{}, Mode{}, ModeRequest{})
-	types = append(types, ReturnApproval{}, LostTime{}, ResourcePool{}, Rolling{}, RollingHost{})
+	types = append(types, ReturnApproval{}, LostTime{}, ResourcePool{}, Rolling{}, RollingHost{}, QuorumCheck{}, RebootStatus{})
 	types = append(types, ClusterPlan{}, PlanName{}, PlanMove{}, PlanStep{}, PlannedHost{}, PlannedLoad{}, StepResult{}, List[PlanMove]{})
 	types = append(types, roomTypes...)
 	types = append(types, historyTypes...)

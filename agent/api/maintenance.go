@@ -46,6 +46,8 @@ type DrainPlan struct {
 	During []string `json:"during,omitempty"`
 	// Others are the guests that a drain does not move; nil: there are none.
 	Others *OtherGuests `json:"others,omitempty"`
+	// Quorum says whether the host may go offline now. It does not affect Fits.
+	Quorum QuorumCheck `json:"quorum,omitzero"`
 	// Notes say what the answer takes for granted.
 	Notes []string `json:"notes,omitempty"`
 }

@@ -964,6 +964,7 @@ components:
         pause: {$ref: '#/components/schemas/Pause'}
         state: {$ref: '#/components/schemas/HostState'}
         boot_id: {type: string, description: 'changes with each boot of the host'}
+        reboot: {$ref: '#/components/schemas/RebootStatus'}
         host_uptime_s: {type: number}
         rolling: {$ref: '#/components/schemas/Rolling'}
     VM:
@@ -1766,6 +1767,8 @@ components:
         outgoing: {type: integer}
         arriving: {type: integer}
         offline_guests: {type: integer, description: shut-off guests and containers that the drain has yet to move}
+        quorum: {$ref: '#/components/schemas/QuorumCheck'}
+        lost_vms: {type: string, description: comma-separated VMs that the drain has lost}
         awaited_hosts: {type: string, description: comma-separated hosts that are being woken for the quorum; the drain is not complete until they are awake}
         note: {type: string}
         empty_by: {type: string, format: date-time, description: of a drain that is planned and has not begun}
@@ -1777,6 +1780,16 @@ components:
         warning: {type: string, description: 'why a planned drain is not expected to empty the host; only in the response to the drain request'}
         advice: {type: string, description: what else the platform needs before the host is rebooted}
         others: {$ref: "#/components/schemas/OtherGuests"}
+    QuorumCheck:
+      type: object
+      required: [checked]
+      properties:
+        checked: {type: boolean}
+        risk: {type: string, description: why the host must not go offline}
+    RebootStatus:
+      type: object
+      properties:
+        pending: {type: string, description: the evidence that the host is about to reboot}
     OtherGuests:
       type: object
       description: the guests that a drain does not move
@@ -2032,6 +2045,7 @@ components:
         best: {$ref: '#/components/schemas/DrainWindow'}
         silent: {type: array, items: {$ref: '#/components/schemas/SilentHost'}}
         forced: {type: boolean}
+        quorum: {$ref: '#/components/schemas/QuorumCheck'}
         more_with_force: {type: integer, description: how many VMs only a forced drain would move}
         during: {type: array, items: {type: string}, description: the other hosts that are drained meanwhile}
         others: {$ref: '#/components/schemas/OtherGuests'}

@@ -37,6 +37,11 @@ type Drain struct {
 	// AwaitedHosts are being woken, because the quorum needs their votes while this host is offline.
 	// The names are separated by commas, so that a Drain stays comparable.
 	AwaitedHosts string `json:"awaited_hosts,omitempty"`
+	// Quorum says whether the host may go offline.
+	Quorum QuorumCheck `json:"quorum,omitzero"`
+	// LostVMs have stopped running during their migrations, so the drain has failed. The names are separated by commas.
+	// Repeating the request for the drain clears them.
+	LostVMs string `json:"lost_vms,omitempty"`
 	// Known is false until the hypervisor has listed its VMs. Before that the counts
 	// are 0.
 	Known bool `json:"known"`
@@ -60,6 +65,14 @@ type Drain struct {
 	Others *OtherGuests `json:"others,omitempty"`
 }
 
+// QuorumCheck says whether the platform's cluster keeps its quorum while a host is offline.
+type QuorumCheck struct {
+	// Checked is false if the agent is of an earlier release.
+	Checked bool `json:"checked"`
+	// Risk says why the host must not go offline; empty: it may.
+	Risk string `json:"risk,omitempty"`
+}
+
 // OtherGuests are the guests of a host that headroom does not move.
 type OtherGuests struct {
 	// Running are containers, and VMs that the agent may not see. The host is not empty while it has one.
@@ -77,9 +90,10 @@ type OtherGuest struct {
 }
 
 // Done reports whether the host is empty: no guest runs on it, and none is left that the drain is to move.
+// A drain that has lost a VM is not done.
 func (d Drain) Done() bool {
 	isEmpty := d.VMs+d.Outgoing+d.Arriving+d.OfflineGuests == 0 && (d.Others == nil || len(d.Others.Running) == 0)
-	return d.Draining && d.Known && isEmpty && d.AwaitedHosts == ""
+	return d.Draining && d.Known && isEmpty && d.AwaitedHosts == "" && d.LostVMs == ""
 }
 
 // DrainRequest orders this host to be drained.

@@ -120,7 +120,15 @@ func (p DrainPlan) Explain() (sentences []string) {
 	for _, why := range p.Frozen {
 		sentences = append(sentences, "No VM would leave at the moment: "+why+".")
 	}
-	return append(sentences, p.Notes...)
+	return slices.Concat(sentences, p.Quorum.Explain(), p.Notes)
+}
+
+// Explain warns if the host must not go offline.
+func (q QuorumCheck) Explain() (sentences []string) {
+	if q.Risk == "" {
+		return nil
+	}
+	return []string{"Warning: " + q.Risk + ". Bring more voters online before you reboot it: without a quorum, HA may reset the other hosts."}
 }
 
 // Describe says what to expect.

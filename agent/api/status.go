@@ -40,8 +40,16 @@ type Status struct {
 	// BootID changes with each boot of the host, which was HostUptimeS ago. An earlier release reports neither.
 	BootID      string  `json:"boot_id,omitempty"`
 	HostUptimeS float64 `json:"host_uptime_s,omitempty"`
+	// Reboot is absent if the agent is of an earlier release.
+	Reboot *RebootStatus `json:"reboot,omitempty"`
 	// Rolling is the latest rolling maintenance.
 	Rolling *Rolling `json:"rolling,omitempty"`
+}
+
+// RebootStatus says whether systemd is about to reboot or power off the host.
+type RebootStatus struct {
+	// Pending names the evidence; empty: there is none.
+	Pending string `json:"pending,omitempty"`
 }
 
 // HypervisorStatus says whether libvirt answers.

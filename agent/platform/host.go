@@ -9,9 +9,10 @@ type HostInfo struct {
 	// Maintenance is why the host takes no VM, AdviseOnly why the planner must move none, and
 	// Unready why nothing can be planned. Empty: there is no such reason.
 	Maintenance, AdviseOnly, Unready string
-	// WhyStaysOn is why the host must not be switched off, such as its manager's quorum; empty: there is no such reason.
+	// WhyStaysOn is why the host must not be switched off, such as a role in its manager; empty: there is no such reason.
 	WhyStaysOn string
-	// SpareVotes is how many more hosts can go offline before the platform loses its quorum; nil: it has none to count.
+	// SpareVotes is how many hosts, this one first, can go offline while the platform keeps its quorum; nil: no other
+	// host depends on this one's vote.
 	SpareVotes *int
 
 	// DrainAdvice is what the operator of a drain must also do on the platform; empty: nothing.

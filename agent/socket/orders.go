@@ -32,7 +32,7 @@ func (s *Source) Drain() api.Drain {
 	host := &v.Host
 	out := api.Drain{Draining: isDraining, Reason: order.Reason, WithDisks: order.WithDisks, Known: v.HasVMs,
 		VMs: len(host.VMs), Outgoing: len(host.Outgoing), Arriving: len(host.Leases) + len(host.Incoming), Others: drain.DescribeOtherGuests(v.OtherGuests),
-		Advice: v.DrainAdvice}
+		Advice: v.DrainAdvice, Quorum: s.checkQuorum()}
 	if planned, ok := s.opts.Orders.PlannedDrain(); ok && s.opts.Rooms != nil {
 		begins := s.opts.Rooms.WhenDrainBegins(planned.At)
 		out.EmptyBy, out.BeginsAt, out.Reason = &planned.At, &begins, cmp.Or(out.Reason, planned.Reason)
@@ -51,6 +51,7 @@ func (s *Source) Drain() api.Drain {
 	}
 	if s.opts.Rooms != nil {
 		s.opts.Rooms.DescribeGuests(&out, host)
+		s.opts.Rooms.DescribeLosses(&out, host)
 	}
 	if s.opts.Power != nil && !order.ForSleep {
 		out.AwaitedHosts = strings.Join(s.opts.Power.ListAwaitedVoters(), ", ")
@@ -125,7 +126,10 @@ var _ api.MaintenanceSource = (*Source)(nil)
 
 // PreviewDrain says what an order to drain this host would do.
 func (s *Source) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.DrainPlan, error) {
-	return s.opts.Rooms.PreviewDrain(ctx, r)
+	check := s.confirmQuorum(ctx)
+	plan, err := s.opts.Rooms.PreviewDrain(ctx, r)
+	plan.Quorum = check
+	return plan, err
 }
 
 // ApproveReturn lets the VMs of a host return to it whatever their mode is.

@@ -1,6 +1,7 @@
 package socket
 
 import (
+	"context"
 	"fmt"
 	"sync"
 	"time"
@@ -9,6 +10,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/cluster/hostcall"
+	"headroom/agent/internal/cluster/quorum"
 	"headroom/agent/units"
 )
 
@@ -69,4 +71,28 @@ func (s *Source) readHostUptime() (seconds float64) {
 		return 0
 	}
 	return time.Duration(sinceBoot.Nano()).Seconds()
+}
+
+func (s *Source) describeReboot() *api.RebootStatus {
+	if s.opts.Power == nil {
+		return nil
+	}
+	return &api.RebootStatus{Pending: s.opts.Power.FindPendingReboot()}
+}
+
+// checkQuorum says whether this host may reboot, as of the last inventory.
+func (s *Source) checkQuorum() api.QuorumCheck {
+	if s.opts.Rooms == nil {
+		return api.QuorumCheck{}
+	}
+	verdict := quorum.Check(s.opts.View().SpareVotes, s.opts.Rooms.ListLivePeers(), quorum.NoMargin)
+	return api.QuorumCheck{Checked: true, Risk: verdict.Reason}
+}
+
+// confirmQuorum asks the platform for the votes first, because a driver caches them.
+func (s *Source) confirmQuorum(ctx context.Context) api.QuorumCheck {
+	if s.opts.View().SpareVotes != nil && !s.awaitInventory(ctx, confirmTimeout) {
+		return api.QuorumCheck{Checked: true, Risk: "the platform has not confirmed the votes of its quorum"}
+	}
+	return s.checkQuorum()
 }

@@ -29,6 +29,7 @@ func (s *Source) Status() api.Status {
 	out.NotReady = s.notReady(&v, out.Host.Forecast)
 	out.State = s.ownState()
 	out.BootID, out.HostUptimeS, out.Rolling = o.BootID, s.readHostUptime(), s.findRolling()
+	out.Reboot = s.describeReboot()
 	out.Problems = s.Health().Problems
 	out.Ready = len(out.NotReady) == 0
 	return out

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/words"
+	"headroom/internal/rolling"
 )
 
 // pollInterval is the time between two requests of a command that waits.
@@ -55,7 +57,8 @@ exit code is 5 if the host would not be empty. With --at the drain starts automa
 early enough for the host to be empty by then, and raises an alarm if it is not. Other hosts
 treat it as unavailable for the duration of --for, but the drain lasts until you end it.
 
-With --wait the command returns when the host is empty, or with exit code 5 after --timeout.
+With --wait the command returns when the host is empty, or with exit code 5 if a VM is lost,
+or after --timeout. Unless you give that flag, only time without progress counts.
 Empty means that no guest runs, and with --offline that none is left. Guests that the drain
 does not move are listed with what to do about them.`
 
@@ -109,8 +112,13 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 	if d.Warning != "" {
 		writeRow(c.errOut, "Warning: "+d.Warning+".")
 	}
+	writeNotes(c.errOut, d.Quorum.Explain())
 	if err == nil && c.wait {
-		d, err = c.waitUntilEmpty(cmd.Context())
+		warned := d.Quorum
+		d, err = c.waitUntilEmpty(cmd.Context(), cmd.Flags().Changed("timeout"))
+		if d.Quorum != warned {
+			writeNotes(c.errOut, d.Quorum.Explain())
+		}
 	}
 	if err == nil && c.wait && c.deleteSource {
 		c.reportDeletions(cmd.Context(), "")
@@ -129,10 +137,15 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 	})
 }
 
-// waitUntilEmpty polls until the host is empty, and prints each change.
-func (c *drainCmd) waitUntilEmpty(ctx context.Context) (api.Drain, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
-	defer cancel()
+// waitUntilEmpty polls until the host is empty, and prints each change. Progress restarts a timeout that is not fixed.
+func (c *drainCmd) waitUntilEmpty(ctx context.Context, isTimeoutFixed bool) (api.Drain, error) {
+	const progressInterval = time.Minute
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	timeout := time.AfterFunc(c.timeout, func() { cancel(context.DeadlineExceeded) })
+	defer timeout.Stop()
+	var progress rolling.Progress
+	checkedAt := time.Now()
 	last := ""
 	var d api.Drain
 	err := poll(ctx, func() (done bool, err error) {
@@ -143,6 +156,15 @@ func (c *drainCmd) waitUntilEmpty(ctx context.Context) (api.Drain, error) {
 		d = now // a request that fails must not hide what is left
 		if !d.Draining && d.EmptyBy == nil {
 			return false, fmt.Errorf("%w: the drain was cancelled with `headroom undrain`", api.ErrConflict)
+		}
+		if d.LostVMs != "" {
+			return false, fmt.Errorf("%w: %s", api.ErrConflict, drainSummary(d, c.findTarget()))
+		}
+		if !isTimeoutFixed && time.Since(checkedAt) > progressInterval {
+			checkedAt = time.Now()
+			if progress.HasAdvanced(ctx, d.VMs+d.OfflineGuests, c.useClient()) {
+				timeout.Reset(c.timeout)
+			}
 		}
 		if line := drainLine(withoutCountdown(d), c.findTarget()); line != last && !d.Done() {
 			fmt.Fprintln(c.errOut, words.Printable(drainLine(d, c.findTarget())))
@@ -155,7 +177,7 @@ func (c *drainCmd) waitUntilEmpty(ctx context.Context) (api.Drain, error) {
 		}
 		return d.Done(), nil
 	})
-	if errors.Is(err, context.DeadlineExceeded) {
+	if err != nil && errors.Is(cmp.Or(context.Cause(ctx), err), context.DeadlineExceeded) {
 		err = fmt.Errorf("%w: the host is not empty after %s: %s", api.ErrConflict, c.timeout, drainLine(d, c.findTarget()))
 	}
 	return d, err
@@ -226,6 +248,8 @@ func drainSummary(d api.Drain, host targetHost) string {
 		return describePlannedDrain(d, host) + "; " + host.quoteCommand("undrain") + " cancels that"
 	case !d.Draining:
 		return host.String() + " is not drained and accepts VMs"
+	case d.LostVMs != "":
+		return "the drain of " + host.String() + " has lost " + d.LostVMs + ": see `headroom health`; to go on regardless, run the drain again"
 	case d.ForSleep:
 		return host.String() + " is going to sleep: " + drainLine(d, host) + "; " + host.quoteCommand("undrain") + " keeps it awake"
 	case d.Done():

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"headroom/agent"
 	"headroom/agent/api"
 	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/words"
@@ -22,24 +23,27 @@ import (
 type maintainCmd struct {
 	*env
 	drainOptions
-	exec, check, isNeeded, before, after []string
-	skipped                              []string
-	noReboot, dryRun, abort              bool
-	lasts, timeout                       time.Duration
-	until                                momentValue
+	exec, check, isNeeded, before, after  []string
+	skipped, allowedStopped               []string
+	ignoreQuorum, noReboot, dryRun, abort bool
+	lasts, timeout, rebootWait            time.Duration
+	until                                 momentValue
 }
 
 const maintainLong = `Update and reboot all hosts, or the named ones, one at a time. For each host it checks
-the cluster, drains the host, runs the command of --exec, waits until the host has rebooted
-and the cluster has recovered, and brings the VMs back. It needs an operator certificate.
+the cluster, drains the host, runs the command of --exec, waits until the host and the cluster
+have recovered, and brings the VMs back. The command may reboot only the hosts that need it.
+It needs an operator certificate.
 
 Commands run on this machine, in "sh -e" without a terminal, with the host's name in
-HEADROOM_HOST. They must be safe to repeat. The machine that conducts the run is never rebooted.
+HEADROOM_HOST, and the VMs that cannot leave it in HEADROOM_STAYING_VMS, one per line.
+They must be safe to repeat. The machine that conducts the run is never rebooted.
 If a flag is given several times, its commands run in that order, until one fails.
 
 The run waits while a host is down or has another drain, while the cluster has a critical
-problem or a new warning that the run's drain did not cause, and while --check fails.
-A failed command or a timeout stops it with exit code 5, and the host stays drained.
+problem or a new warning that the run's drain did not cause, while the quorum needs the host's
+vote, and while --check fails. A failed command, a VM that no longer runs, or a timeout
+stops it with exit code 5, and the host stays drained.
 
 After a stop or an interruption, the same command continues the run. Its state is kept in
 ~/.local/state/headroom. Only one run at a time is possible in a cluster.`
@@ -59,13 +63,16 @@ func (c *maintainCmd) newCommand() *cobra.Command {
 	f.StringArrayVar(&c.isNeeded, "if", nil, "shell `command` that exits with 0 if the host needs the maintenance, and with 1 if not")
 	f.StringArrayVar(&c.before, "before", nil, "shell `command` to run before each drain")
 	f.StringArrayVar(&c.after, "after", nil, "shell `command` to run when the drain has ended, before the VMs return")
-	f.BoolVar(&c.noReboot, "no-reboot", false, "the command does not reboot the host, so do not wait for that")
+	f.BoolVar(&c.noReboot, "no-reboot", false, "the command never reboots a host, so skip --reboot-wait")
+	addDuration(f, &c.rebootWait, "reboot-wait", rolling.DefaultRebootWait, "time after the command in which a reboot may begin that systemd has not scheduled")
+	f.BoolVar(&c.ignoreQuorum, "ignore-quorum", false, "maintain a host although the quorum seems to need its vote, as with corosync's two_node")
+	f.StringArrayVar(&c.allowedStopped, "allow-stopped", nil, "go on although this `VM` has stopped running; may be repeated")
 	f.StringSliceVar(&c.skipped, "skip", nil, "neither maintain this `host` nor wait for it; may be repeated")
 	f.BoolVar(&c.dryRun, "dry-run", false, "show the order, migrations, duration, obstacles and best start time; runs only --if and --check")
 	f.BoolVar(&c.abort, "abort", false, "end the unfinished run: undo its drain, run --after, and bring the VMs back")
 	f.Var(&c.until, "until", "begin no host that would not be done by this time, such as 05:00")
 	addDuration(f, &c.lasts, "for", 15*time.Minute, "expected time for one host's command and reboot")
-	addDuration(f, &c.timeout, "timeout", time.Hour, "maximum time for each command and each wait")
+	addDuration(f, &c.timeout, "timeout", time.Hour, "maximum time for each command, and for each wait without progress")
 	c.drainOptions.addFlags(f)
 	return cmd
 }
@@ -81,8 +88,8 @@ func (c *maintainCmd) checkUsage() error {
 		return fmt.Errorf("%w: maintain needs an operator certificate (--credentials); `headroom cert operator NAME` issues one", errUsage)
 	case c.on != "":
 		return fmt.Errorf("%w: maintain takes no --on: give the hosts as arguments", errUsage)
-	case c.lasts <= 0 || c.timeout <= 0:
-		return fmt.Errorf("%w: --for and --timeout need a positive duration", errUsage)
+	case c.lasts <= 0 || c.timeout <= 0 || c.rebootWait <= 0:
+		return fmt.Errorf("%w: --for, --timeout and --reboot-wait need a positive duration", errUsage)
 	case c.dryRun && c.abort:
 		return fmt.Errorf("%w: --dry-run cannot be combined with --abort", errUsage)
 	case c.dryRun:
@@ -135,6 +142,7 @@ func (c *maintainCmd) newConductor(hosts []string, store *rolling.FileStore) *ro
 	options := rolling.Options{
 		Hosts: hosts, Skipped: c.skipped, Reboots: !c.noReboot, IsLocal: isThisMachine, Drain: c.newRequest(), Timeout: c.timeout, Until: c.until.Time,
 		Update: shell.Command(c.exec...), Check: shell.Command(c.check...), IsNeeded: shell.Question(c.isNeeded...),
+		RebootWait: c.rebootWait, HasQuorum: agent.HasQuorum, IgnoresQuorum: c.ignoreQuorum, AllowedStopped: c.allowedStopped,
 		Before: shell.Command(c.before...), After: shell.Command(c.after...),
 	}
 	options.Drain.ForS = c.lasts.Seconds()

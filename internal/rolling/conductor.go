@@ -59,10 +59,12 @@ func (c *Conductor) Abort(ctx context.Context) (Result, error) {
 	}
 	return c.runUnderLease(ctx, api.RollingAborted, func(ctx context.Context) error {
 		return c.visitHosts(ctx, func(ctx context.Context, h *HostRecord) error {
-			if h.isUnderWay() {
-				if err := c.awaitScheduledReboot(ctx, h); err != nil {
+			if h.isUnderWay() && h.Stage != api.StageReturning && !h.UpdatedAt.IsZero() {
+				if err := c.awaitReboot(ctx, h); err != nil {
 					return err
 				}
+			}
+			if h.isUnderWay() {
 				if err := c.restore(ctx, h); err != nil {
 					return err
 				}
@@ -171,6 +173,9 @@ func (c *Conductor) openRecord(ctx context.Context) (err error) {
 
 func (c *Conductor) setStage(h *HostRecord, stage api.RollingStage) error {
 	h.Stage = stage
+	if !h.isUnderWay() {
+		h.VMs = nil
+	}
 	return c.saveRecord()
 }
 
@@ -190,41 +195,4 @@ func (r *Record) listStages() (hosts []api.RollingHost) {
 func (c *Conductor) report(host, text string) {
 	c.lease.update(func(run *api.Rolling) { run.Note = text })
 	c.Report(host, text)
-}
-
-const (
-	// The pause between two looks grows with the time that was waited.
-	minPollPause = time.Second
-	maxPollPause = 15 * time.Second
-	// A new reason for a wait is reported after reportPause at the earliest, since reasons may contain countdowns.
-	reportPause = 15 * time.Second
-)
-
-// await calls look until it succeeds. Its errors say what the run waits for, unless they are a *StopError.
-func (c *Conductor) await(ctx context.Context, host string, cause Cause, look func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	var reason, reported string
-	var reportedAt time.Time
-	for began := time.Now(); ctx.Err() == nil; sleep(ctx, min(maxPollPause, minPollPause+time.Since(began)/10)) {
-		err := look(ctx)
-		if _, isStop := errors.AsType[*StopError](err); err == nil || isStop {
-			return err
-		}
-		if ctx.Err() == nil || reason == "" {
-			reason = err.Error()
-		}
-		if reason != reported && time.Since(reportedAt) >= reportPause {
-			reported, reportedAt = reason, time.Now()
-			c.report(host, "waiting: "+reason)
-		}
-	}
-	return newStop(cause, "timed out after %s: %s", c.Timeout, reason)
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

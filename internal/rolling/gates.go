@@ -88,8 +88,34 @@ func (c *Conductor) checkCluster(ctx context.Context, current *HostRecord) error
 		if !status.Ready {
 			return unsettledError{fmt.Errorf("%s is not ready: %s", m.Name, strings.Join(status.NotReady, "; "))}
 		}
+		for _, p := range status.Problems {
+			if p.HostID == m.ID && p.Severity == api.SeverityCritical && p.NeedsAttention() {
+				return describeProblem(&p)
+			}
+		}
 		return nil
 	})...)
+}
+
+func describeProblem(p *api.HealthProblem) error {
+	return fmt.Errorf("%s %s: %s (%s; a silenced problem does not block)", p.Severity, p.Code, p.Summary(), cmp.Or(p.Remedy, "see `headroom health`"))
+}
+
+// checkQuorum fails if a host's agent objects to its going offline. For an older agent, each host counts as one vote.
+func (c *Conductor) checkQuorum(ctx context.Context, h *HostRecord, check api.QuorumCheck) error {
+	if !check.Checked && len(c.members) > 1 && 2*(len(c.listAwake())-1) <= len(c.members) {
+		status, err := c.clientOf(h.Name).Status(ctx)
+		if err != nil {
+			return err
+		}
+		if c.HasQuorum != nil && c.HasQuorum(status.Hypervisor.Driver) {
+			check.Risk = "its agent is too old to count the votes of the quorum, and the other hosts are no majority"
+		}
+	}
+	if check.Risk == "" || c.IgnoresQuorum {
+		return nil
+	}
+	return fmt.Errorf("%s: bring more voters online, or add --ignore-quorum if you know that the cluster can do without it", check.Risk)
 }
 
 func describeOtherDrain(host string, d *api.Drain) error {
@@ -110,7 +136,7 @@ func (c *Conductor) checkHealth(ctx context.Context, hosts []api.Member) error {
 	}
 	for _, p := range health.Problems {
 		if !slices.Contains(c.Skipped, p.Host) && c.record.isBlockedBy(&p) {
-			return fmt.Errorf("%s %s: %s (see `headroom health`; a silenced problem does not block)", p.Severity, p.Code, p.Summary())
+			return describeProblem(&p)
 		}
 	}
 	for _, m := range hosts {

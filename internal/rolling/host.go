@@ -1,14 +1,15 @@
 package rolling
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/names"
 )
 
 // maintainHost takes a host from its present stage to the end. An update without a known success is repeated.
@@ -20,9 +21,7 @@ func (c *Conductor) maintainHost(ctx context.Context, h *HostRecord) error {
 		api.StagePending:    c.awaitDrainable,
 		api.StageDraining:   c.drainAndUpdate,
 		api.StageRecovering: c.awaitRecovery,
-		api.StageReturning: func(ctx context.Context, h *HostRecord) (api.RollingStage, error) {
-			return api.StageDone, c.restore(ctx, h)
-		},
+		api.StageReturning:  c.finishHost,
 	}
 	for !h.hasEnded() {
 		step, isKnown := steps[h.Stage]
@@ -53,6 +52,7 @@ func (c *Conductor) awaitDrainable(ctx context.Context, h *HostRecord) (api.Roll
 	if isNeeded, err := c.askIfNeeded(ctx, h); err != nil || !isNeeded {
 		return api.StageSkipped, err
 	}
+	var blockedSince time.Time
 	return api.StageDraining, c.await(ctx, h.Name, Blocked, func(ctx context.Context) error {
 		if err := c.checkGates(ctx, h); err != nil {
 			return err
@@ -61,9 +61,22 @@ func (c *Conductor) awaitDrainable(ctx context.Context, h *HostRecord) (api.Roll
 		if err != nil {
 			return err
 		}
-		if obstacles := listObstacles(&plan); len(obstacles) > 0 && c.Before == nil { // else that command may remove them
-			return errors.New(obstacles[0])
+		if err := c.checkQuorum(ctx, h, plan.Quorum); err != nil {
+			return err
 		}
+		staying, err := c.listStaying(ctx, h, &plan)
+		if err != nil {
+			return err
+		}
+		if obstacles := listObstacles(&plan); len(obstacles) > 0 {
+			// Before may stop the staying VMs. So it must not hear of one that only waits for the last host to settle.
+			blockedSince = cmp.Or(blockedSince, time.Now())
+			isNew := slices.ContainsFunc(staying, func(name string) bool { return !slices.Contains(h.Staying, name) })
+			if c.Before == nil || mayPass(&plan) || isNew && time.Since(blockedSince) < min(settleTime, c.Timeout/2) {
+				return errors.New(strings.Join(obstacles, "; "))
+			}
+		}
+		h.Staying = staying
 		return c.checkWindow(time.Now(), plan.TakesS)
 	})
 }
@@ -122,18 +135,13 @@ func (c *Conductor) runCommand(ctx context.Context, h *HostRecord, flag string, 
 }
 
 func (c *Conductor) drainAndUpdate(ctx context.Context, h *HostRecord) (api.RollingStage, error) {
-	if err := c.beginDrain(ctx, h); err != nil {
+	if err := c.drain(ctx, h); err != nil {
 		return "", err
-	}
-	if err := c.await(ctx, h.Name, Blocked, func(ctx context.Context) error { return c.checkEmpty(ctx, h) }); err != nil {
-		return "", err
-	}
-	if c.Drain.DeleteSource { // they need all hosts, and free the paths to which the disks return
-		_, _ = AwaitDeletions(ctx, c.clientOf(h.Name), "") // tidyUp retries and reports them
 	}
 	// The drain may have taken long, and an operator may have started a VM since it ended.
+	census := c.newCensus(h, h.Staying)
 	err := c.await(ctx, h.Name, Blocked, func(ctx context.Context) error {
-		if err := c.checkGates(ctx, h); err != nil {
+		if err := c.checkGatesAndVMs(ctx, h, census); err != nil {
 			return err
 		}
 		status, err := c.clientOf(h.Name).Status(ctx)
@@ -141,7 +149,11 @@ func (c *Conductor) drainAndUpdate(ctx context.Context, h *HostRecord) (api.Roll
 			return err
 		}
 		h.BootID = status.BootID
-		return c.checkEmpty(ctx, h)
+		state, err := c.checkEmpty(ctx, h)
+		if err != nil {
+			return err
+		}
+		return c.checkQuorum(ctx, h, state.Quorum)
 	})
 	if err != nil {
 		return "", err
@@ -154,86 +166,21 @@ func (c *Conductor) drainAndUpdate(ctx context.Context, h *HostRecord) (api.Roll
 	return api.StageRecovering, c.runCommand(ctx, h, "--exec", c.Update)
 }
 
-func (c *Conductor) beginDrain(ctx context.Context, h *HostRecord) error {
-	client := c.clientOf(h.Name)
-	request := c.Drain
-	request.Reason = reasonPrefix + c.record.ID
-	hasRunBefore := false
-	c.report(h.Name, "draining")
-	return c.await(ctx, h.Name, NotRecovered, func(ctx context.Context) error {
-		status, err := client.Status(ctx)
-		if err != nil {
-			return err
-		}
-		if err := c.checkHost(h, &status); err != nil {
-			return err
-		}
-		if !hasRunBefore {
-			if err := c.runCommand(ctx, h, "--before", c.Before); err != nil {
-				return err
-			}
-			hasRunBefore = true
-		}
-		_, err = client.OrderDrain(ctx, request)
-		if errors.Is(err, api.ErrInvalid) && request.DeleteSource {
-			c.report(h.Name, "its agent is too old for --delete-source")
-			request.DeleteSource = false
-			_, err = client.OrderDrain(ctx, request)
-		}
-		if errors.Is(err, api.ErrInvalid) {
-			return newStop(Blocked, "%v", err)
-		}
-		return err
-	})
-}
-
-// checkEmpty returns nil if the run's own drain has emptied the host.
-func (c *Conductor) checkEmpty(ctx context.Context, h *HostRecord) error {
-	d, err := c.clientOf(h.Name).Drain(ctx)
-	switch {
-	case err != nil:
-		return err
-	case !c.record.ownsDrain(&d):
-		return newStop(Blocked, "somebody has ended or replaced its drain")
-	case d.Done():
-		return nil
-	case d.AwaitedHosts != "":
-		return fmt.Errorf("the quorum needs %s to wake", d.AwaitedHosts)
-	case d.VMs == 0 && len(listRunning(d.Others)) > 0:
-		return fmt.Errorf("a drain does not move %s", names.ListFew(listRunning(d.Others)))
-	case d.Outgoing > 0 || d.Note == "":
-		return fmt.Errorf("guests left: %d, migrating: %d", d.VMs+d.OfflineGuests, d.Outgoing)
+// checkGatesAndVMs names a lost VM rather than the alarm that it has raised.
+func (c *Conductor) checkGatesAndVMs(ctx context.Context, h *HostRecord, census *census) error {
+	obstacle := c.checkGates(ctx, h)
+	if isStop(obstacle) {
+		return obstacle
 	}
-	return fmt.Errorf("guests left: %d: %s", d.VMs+d.OfflineGuests, d.Note)
-}
-
-func listRunning(others *api.OtherGuests) (running []string) {
-	for i := 0; others != nil && i < len(others.Running); i++ {
-		running = append(running, others.Running[i].Name)
-	}
-	return running
+	return cmp.Or(census.check(ctx), obstacle)
 }
 
 func (c *Conductor) awaitRecovery(ctx context.Context, h *HostRecord) (api.RollingStage, error) {
-	waitsSince := time.Now()
-	err := c.await(ctx, h.Name, NotRecovered, func(ctx context.Context) error {
-		status, err := c.clientOf(h.Name).Status(ctx)
-		if err != nil {
-			return fmt.Errorf("its agent does not answer: %w", err)
-		}
-		if c.Reboots && !hasRebooted(h, &status, time.Since(h.UpdatedAt), time.Since(waitsSince)) {
-			return errors.New("it has not rebooted yet (a command that does not reboot needs --no-reboot)")
-		}
-		if c.Reboots && status.BootID == "" {
-			c.report(h.Name, "its agent has restarted, and is too old to prove a reboot")
-		}
-		return nil
-	})
-	if err != nil {
+	if err := c.awaitReboot(ctx, h); err != nil {
 		return "", err
 	}
-	c.report(h.Name, "back; checking the cluster")
-	if err := c.await(ctx, h.Name, Blocked, func(ctx context.Context) error { return c.checkGates(ctx, h) }); err != nil {
+	err := c.await(ctx, h.Name, Blocked, func(ctx context.Context) error { return c.checkGates(ctx, h) })
+	if err != nil {
 		return "", err
 	}
 	if h.UpdatedAt.After(c.startedAt) { // else the time includes an interruption
@@ -242,31 +189,13 @@ func (c *Conductor) awaitRecovery(ctx context.Context, h *HostRecord) (api.Rolli
 	return api.StageReturning, nil
 }
 
-// awaitScheduledReboot keeps an abort from returning VMs to a host that is about to reboot.
-func (c *Conductor) awaitScheduledReboot(ctx context.Context, h *HostRecord) error {
-	if !c.Reboots || h.UpdatedAt.IsZero() || h.Stage == api.StageReturning {
-		return nil
+// finishHost brings the VMs back, and accounts for all of them.
+func (c *Conductor) finishHost(ctx context.Context, h *HostRecord) (api.RollingStage, error) {
+	if err := c.restore(ctx, h); err != nil {
+		return "", err
 	}
-	return c.await(ctx, h.Name, NotRecovered, func(ctx context.Context) error {
-		status, err := c.clientOf(h.Name).Status(ctx)
-		waited := time.Since(c.startedAt)
-		if err != nil || waited >= rebootGrace || hasRebooted(h, &status, time.Since(h.UpdatedAt), waited) {
-			return err
-		}
-		return fmt.Errorf("the command may have scheduled a reboot (--no-reboot skips this wait of %s)", rebootGrace)
-	})
-}
-
-// rebootGrace is how long a host is given to begin its reboot.
-const rebootGrace = 2 * time.Minute
-
-// hasRebooted judges by the best evidence. An upgrade restarts the agent before the reboot, so that alone proves nothing.
-func hasRebooted(h *HostRecord, now *api.Status, sinceStart, sinceEnd time.Duration) bool {
-	switch {
-	case h.BootID != "" && now.BootID != "":
-		return h.BootID != now.BootID
-	case now.HostUptimeS > 0:
-		return now.HostUptimeS < sinceStart.Seconds()
+	if len(h.Away) > 0 {
+		sleep(ctx, listingDelay) // a VM that has died in its return may still be listed
 	}
-	return now.UptimeS < sinceStart.Seconds() && sinceEnd >= rebootGrace
+	return api.StageDone, c.await(ctx, h.Name, Blocked, c.newCensus(h, nil).check)
 }

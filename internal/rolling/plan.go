@@ -103,9 +103,7 @@ func (c *Conductor) planHosts(ctx context.Context) Plan {
 	return plan
 }
 
-// settleTime is how long the first check waits for an unsettledError to pass, which would cost an unattended run its window.
-const settleTime = 3 * time.Minute
-
+// checkSettledCluster waits for an unsettledError to pass, which would cost an unattended run its window.
 func (c *Conductor) checkSettledCluster(ctx context.Context, first *HostRecord) error {
 	deadline := time.Now().Add(settleTime)
 	var obstacle error
@@ -133,11 +131,16 @@ func (c *Conductor) planHost(ctx context.Context, h *HostRecord) HostPlan {
 	plan.addObstacle(err)
 	plan.drain, err = c.previewHost(ctx, h, time.Time{})
 	plan.addObstacle(err)
+	if err == nil && h.Stage == api.StagePending {
+		h.Staying, err = c.listStaying(ctx, h, &plan.drain)
+		plan.addObstacle(err)
+		plan.addObstacle(c.checkQuorum(ctx, h, plan.drain.Quorum))
+	}
 	plan.Moves = append(plan.Moves, plan.drain.Moves...)
 	plan.TakesS = c.estimate(plan.drain.TakesS).Seconds()
 	switch obstacles := listObstacles(&plan.drain); {
-	case len(obstacles) > 0 && c.Before != nil:
-		plan.Note = "unless --before changes it, " + obstacles[0]
+	case len(obstacles) > 0 && c.Before != nil && len(plan.drain.Frozen) == 0:
+		plan.Note = "the run stops here unless --before changes this: " + strings.Join(obstacles, "; ")
 	case len(obstacles) > 0:
 		plan.Obstacles = append(plan.Obstacles, obstacles...)
 	case slices.ContainsFunc(c.members, func(m api.Member) bool { return m.ID == h.ID && m.State.Admission == api.AdmissionCordoned }):
@@ -188,6 +191,25 @@ func listObstacles(plan *api.DrainPlan) (obstacles []string) {
 		obstacles = append(obstacles, fmt.Sprintf("--force would move %d more", plan.MoreWithForce))
 	}
 	return append(obstacles, plan.Frozen...)
+}
+
+// isWaiting reports whether a VM has a destination, but waits for something that ends by itself, such as a backup.
+func isWaiting(move api.DrainMove) bool { return move.To == "" && move.Note != "" }
+
+// mayPass reports whether an obstacle of a drain is expected to end by itself.
+func mayPass(plan *api.DrainPlan) bool {
+	return len(plan.Frozen) > 0 || slices.ContainsFunc(plan.Moves, isWaiting)
+}
+
+// listStaying names the running VMs that cannot leave.
+func (c *Conductor) listStaying(ctx context.Context, h *HostRecord, plan *api.DrainPlan) (staying []string, _ error) {
+	running, err := listRunningVMs(ctx, c.clientOf(h.Name))
+	for _, move := range plan.Moves {
+		if move.To == "" && !isWaiting(move) && hasVM(running, move.VM) {
+			staying = append(staying, move.Name)
+		}
+	}
+	return staying, err
 }
 
 // estimate returns how long a host takes whose drain takes some seconds. The return takes as long.

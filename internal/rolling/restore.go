@@ -16,8 +16,11 @@ import (
 func (c *Conductor) restore(ctx context.Context, h *HostRecord) error {
 	client := c.clientOf(h.Name)
 	err := c.await(ctx, h.Name, NotRecovered, func(ctx context.Context) error {
-		d, err := client.Drain(ctx)
-		if err == nil && c.record.ownsDrain(&d) {
+		status, err := client.Status(ctx)
+		if err == nil {
+			err = checkNoRebootPending(&status)
+		}
+		if err == nil && c.record.ownsDrain(&status.Drain) {
 			_, err = client.SetDrain(ctx, false, "")
 		}
 		return err
@@ -35,6 +38,7 @@ func (c *Conductor) restore(ctx context.Context, h *HostRecord) error {
 func (c *Conductor) returnVMs(ctx context.Context, h *HostRecord) error {
 	client := c.clientOf(h.Name)
 	c.report(h.Name, "bringing its VMs back")
+	var progress Progress
 	var askedAgent time.Time // its start: a restarted agent has forgotten the request
 	return c.await(ctx, h.Name, Blocked, func(ctx context.Context) error {
 		status, err := client.Status(ctx)
@@ -51,23 +55,31 @@ func (c *Conductor) returnVMs(ctx context.Context, h *HostRecord) error {
 			}
 			askedAgent = status.Started
 		}
-		progress, err := client.Return(ctx)
+		state, err := client.Return(ctx)
 		if err != nil {
 			return err
 		}
 		h.Away = nil
-		for _, vm := range progress.VMs {
+		var sources []*api.Client
+		for _, vm := range state.VMs {
+			if vm.State == api.ReturnMoves { // or another VM leaves this host to free capacity for it
+				sources = []*api.Client{c.clientOf(vm.Host), client}
+			}
 			if vm.State != api.ReturnDone {
 				h.Away = append(h.Away, fmt.Sprintf("%s is on %s (%s)", vm.Name, vm.Host, cmp.Or(vm.Reason, string(vm.State))))
 			}
 		}
 		switch {
-		case !progress.Running:
+		case !state.Running:
 			return nil
 		case len(h.Away) == 0:
 			return errors.New("its VMs are being located")
 		}
-		return fmt.Errorf("VMs away: %d; %s", len(h.Away), h.Away[0])
+		err = fmt.Errorf("VMs away: %d; %s", len(h.Away), h.Away[0])
+		if progress.HasAdvanced(ctx, len(h.Away), sources...) {
+			return progressError{err}
+		}
+		return err
 	})
 }
 

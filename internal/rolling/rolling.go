@@ -24,6 +24,8 @@ type Command func(ctx context.Context, host Target) error
 type Target struct {
 	Name  string
 	Stage api.RollingStage
+	// StayingVMs are the names of the VMs that could not leave the host before Options.Before ran.
+	StayingVMs []string
 }
 
 // Options say what a run does.
@@ -35,13 +37,21 @@ type Options struct {
 	Update, Check, Before, After Command
 	// IsNeeded says whether a host needs the maintenance; nil: all do.
 	IsNeeded func(ctx context.Context, host Target) (bool, error)
-	// Reboots is true if Update reboots the host.
-	Reboots bool
+	// Reboots is true if Update may reboot the host. A reboot that the host's agent does not see coming must begin
+	// within RebootWait after Update; 0: DefaultRebootWait.
+	Reboots    bool
+	RebootWait time.Duration
+	// IgnoresQuorum lets a host go offline although the platform's quorum seems to need its vote.
+	IgnoresQuorum bool
+	// HasQuorum answers for an agent that is too old to check the quorum itself; nil: no platform has one.
+	HasQuorum func(platform string) bool
+	// AllowedStopped are the names or IDs of VMs that need not run any more.
+	AllowedStopped []string
 	// IsLocal reports whether a host is the machine that conducts the run; nil: none is.
 	IsLocal func(*api.Status) bool
 	// Drain has the options of the drains. Its ForS is how long Update and the recovery are expected to take.
 	Drain api.DrainRequest
-	// Timeout bounds each command and each wait. No host is begun that would end after Until, unless that is zero.
+	// Timeout bounds each command, and each wait without progress. No host is begun that would end after Until, unless that is zero.
 	Timeout time.Duration
 	Until   time.Time
 }
@@ -66,11 +76,16 @@ type HostRecord struct {
 	BootID    string    `json:"boot_id,omitempty"`
 	UpdatedAt time.Time `json:"updated_at,omitzero"`
 	WasAsleep bool      `json:"was_asleep,omitempty"`
+	// VMs have run on it during its drain, and must still run somewhere. Staying are the names of those that cannot leave.
+	VMs     []VMRecord `json:"vms,omitempty"`
+	Staying []string   `json:"staying,omitempty"`
 	// Away says of each VM that has not returned why it has not.
 	Away []string `json:"away,omitempty"`
 }
 
-func (h *HostRecord) target() Target { return Target{Name: h.Name, Stage: h.Stage} }
+func (h *HostRecord) target() Target {
+	return Target{Name: h.Name, Stage: h.Stage, StayingVMs: h.Staying}
+}
 
 func (h *HostRecord) hasEnded() bool { return h.Stage == api.StageDone || h.Stage == api.StageSkipped }
 
@@ -105,6 +120,7 @@ const (
 	Blocked       Cause = "blocked" // a gate or a drain did not clear
 	CommandFailed Cause = "command-failed"
 	NotRecovered  Cause = "not-recovered"
+	LostVM        Cause = "lost-vm"
 	WindowClosed  Cause = "window-closed"
 )
 
@@ -127,6 +143,7 @@ var remedies = map[Cause]string{
 	Blocked:       "remove that obstacle, and run the same command again",
 	CommandFailed: "fix that, and run the same command again, which repeats the step",
 	NotRecovered:  "boot or reboot the host, and run the same command again",
+	LostVM:        "start each VM, or add --allow-stopped VM; clear its alarm with `headroom health --acknowledge`; and run the command again",
 	WindowClosed:  "run the command again with a later --until to continue",
 }
 

@@ -7,8 +7,11 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
+	"unicode"
 )
 
 const (
@@ -44,6 +47,7 @@ func (s Shell) run(ctx context.Context, script string, host Target) error {
 	// The outer shell keeps the lock open, which ssh would close. Its trap makes it outlast an interrupted command.
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", `trap : TERM; /bin/sh -ec "$1" 3>&-; exit $?`, "headroom", script)
 	cmd.Env = append(os.Environ(), "HEADROOM_HOST="+host.Name, "HEADROOM_STAGE="+string(host.Stage))
+	cmd.Env = append(cmd.Env, "HEADROOM_STAYING_VMS="+joinLines(host.StayingVMs))
 	cmd.Stdout, cmd.Stderr = s.Output, s.Output
 	cmd.ExtraFiles = []*os.File{s.Lock}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
@@ -57,6 +61,12 @@ func (s Shell) run(ctx context.Context, script string, host Target) error {
 		return fmt.Errorf("%w, as when ssh loses its connection; `systemd-run --on-active=2 systemctl reboot` reboots after ssh has ended", err)
 	}
 	return err
+}
+
+// joinLines omits a name with a control character, which a script could take for the names of other VMs.
+func joinLines(names []string) string {
+	isUnsafe := func(name string) bool { return strings.ContainsFunc(name, unicode.IsControl) }
+	return strings.Join(slices.DeleteFunc(slices.Clone(names), isUnsafe), "\n")
 }
 
 // Question returns Options.IsNeeded: exit code 0 means yes, 1 no, and any other is an error.

@@ -55,7 +55,8 @@
   vars:
     headroom_away: 30m           # how long a host is expected to be away
     headroom_max_contention: 0   # core-seconds that its VMs may add elsewhere meanwhile
-    headroom_drain_timeout: 1h
+    headroom_drain_timeout: ""   # a limit for the whole drain; empty: an hour without progress
+    headroom_ignore_quorum: false   # go on although the quorum seems to need the host's vote
     headroom_force: false        # fill hosts to their limit and suspend anti-affinity, as two hosts may need
     headroom_drain_flags: []     # flags that `headroom drain` and `migrate` share, such as [--with-disks, --restart-containers]
     headroom_options: "{{ ['--for', headroom_away] + (['--force'] if headroom_force | bool else []) + headroom_drain_flags }}"
@@ -88,6 +89,9 @@
     - name: Wait for a healthy site before the drain
       ansible.builtin.import_tasks: gates.yml
       vars: {is_drained: "{{ (status.stdout | from_json).drain.draining }}"}
+
+    - name: Check the quorum before the drain
+      ansible.builtin.import_tasks: quorum.yml
 
     - name: Look for the HA manager of Proxmox VE
       ansible.builtin.shell: if command -v ha-manager >/dev/null; then ha-manager status; fi
@@ -152,11 +156,14 @@
 
     - name: Move the VMs away
       ansible.builtin.command:
-        argv: "{{ ['headroom', 'drain', '--wait', '--reason', 'upgrade', '--timeout', headroom_drain_timeout] + headroom_options }}"
+        argv: "{{ ['headroom', 'drain', '--wait', '--reason', 'upgrade'] + (['--timeout', headroom_drain_timeout] if headroom_drain_timeout else []) + headroom_options }}"
 
     - name: Wait for a healthy site before the upgrade
       ansible.builtin.import_tasks: gates.yml
       vars: {is_drained: true}
+
+    - name: Check the quorum before the upgrade
+      ansible.builtin.import_tasks: quorum.yml
 
     - name: Upgrade the packages
       when: headroom_upgrade | bool
@@ -191,6 +198,10 @@
         - name: Let the packages of Incus be upgraded again
           ansible.builtin.dpkg_selections: {name: "{{ item }}", selection: install}
           loop: "{{ incus.stdout_lines | default([]) }}"
+
+    - name: Check the quorum before the reboot
+      ansible.builtin.import_tasks: quorum.yml
+      when: headroom_reboot | bool
 
     - name: Reboot
       ansible.builtin.reboot:

@@ -20,6 +20,14 @@ func (c *Cluster) getStatus(r *request) (any, error) {
 	return out, nil
 }
 
+func (c *Cluster) listVoters(*request) (any, error) {
+	var out []object
+	for i, node := range c.nodeNames() {
+		out = append(out, object{"name": node, "node": node, "nodeid": fmt.Sprint(i + 1), "quorum_votes": "1", "ring0_addr": fmt.Sprint("127.0.0.", i+2)})
+	}
+	return out, nil
+}
+
 func (c *Cluster) getOptions(*request) (any, error) {
 	out := object{"keyboard": "en-us", "allowed-tags": []string{}}
 	if c.rebalances {

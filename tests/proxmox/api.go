@@ -42,6 +42,8 @@ var methods = []method{
 		return object{"version": fmt.Sprint(c.version, ".0.0-stand-in")}, nil
 	}},
 	{"GET /cluster/status", "Sys.Audit", (*Cluster).getStatus},
+	{"GET /cluster/config/nodes", "Sys.Audit", (*Cluster).listVoters},
+	{"GET /cluster/config/qdevice", "Sys.Audit", func(*Cluster, *request) (any, error) { return object{}, nil }},
 	{"GET /cluster/options", "", (*Cluster).getOptions},
 	{"GET /cluster/resources", "", (*Cluster).listResources},
 	{"GET /cluster/replication", "", (*Cluster).listReplication},

@@ -60,11 +60,13 @@ func TestPlaybookUsesMaintenanceMode(t *testing.T) {
 func TestPlaybookStopsAtAnUnhealthySite(t *testing.T) {
 	require.Asked(t, require.Ansible)
 	for name, c := range map[string]struct{ check, change string }{
-		"a critical problem": {"true", `LATER_PROBLEM={"code":"connection_failed","severity":"critical"},`},
-		"a new warning":      {"true", `LATER_PROBLEM={"code":"clock_skew","host_id":"2","severity":"warning"},`},
-		"the site check":     {"test $HEADROOM_HOST = pve1", "LATER_PROBLEM="},
-		"another drain":      {"true", `LATER_MEMBER={"name":"pve3","self":false,"status":"alive","draining":true},`},
-		"another run":        {"true", `LATER_STATUS="rolling":{"state":"running"},`},
+		"a critical problem":    {"true", `LATER_PROBLEM={"code":"connection_failed","severity":"critical"},`},
+		"a new warning":         {"true", `LATER_PROBLEM={"code":"clock_skew","host_id":"2","severity":"warning"},`},
+		"the site check":        {"test $HEADROOM_HOST = pve1", "LATER_PROBLEM="},
+		"another drain":         {"true", `LATER_MEMBER={"name":"pve3","self":false,"status":"alive","draining":true},`},
+		"the quorum":            {"true", `LATER_STATUS="quorum":{"checked":true,"risk":"it needs every vote"},`},
+		"an old agent's quorum": {"true", `LATER_STATUS="hypervisor":{"driver":"proxmox"},`},
+		"another run":           {"true", `LATER_STATUS="rolling":{"state":"running"},`},
 	} {
 		got, err := runPlaybook(t, "pve[1:2]", "headroom_ha_maintenance=false headroom_check='"+c.check+"'", "FITS=true", c.change)
 		if got != "drain --wait, undrain --return" || err == nil {

@@ -28,6 +28,8 @@ var beyondSchema = []string{"GET /cluster/replication", "GET /storage", "GET /no
 
 // knownParameters has methods that may be missing in an extract too. Their parameters are then checked against this list.
 var knownParameters = map[string][]string{
+	"GET /cluster/config/nodes":                   {},
+	"GET /cluster/config/qdevice":                 {},
 	"GET /nodes/{node}/storage":                   {"storage"},
 	"GET /nodes/{node}/lxc/{vmid}/config":         {"current"},
 	"GET /nodes/{node}/lxc/{vmid}/status/current": {},

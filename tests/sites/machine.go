@@ -16,10 +16,11 @@ type machine struct {
 
 	mu sync.Mutex // guards all below
 	// isAsked says that its agent has asked to be switched off, and isOff that it has been.
-	isAsked, isOff bool
-	isDeaf         bool      // it does not hear the packets
-	bootsAt        time.Time // while it is off
-	boots          int
+	isAsked, isOff    bool
+	isDeaf            bool      // it does not hear the packets
+	bootsAt           time.Time // while it is off
+	boots             int
+	isRebootScheduled bool
 }
 
 func (m *machine) change(do func()) {
@@ -34,6 +35,15 @@ func (m *machine) ListPorts() []string     { return []string{"52:54:00:00:00:01"
 func (m *machine) BootID() (id string) {
 	m.change(func() { id = fmt.Sprint(m.boots) })
 	return id
+}
+
+func (m *machine) FindPendingReboot() (why string) {
+	m.change(func() {
+		if m.isRebootScheduled {
+			why = "a shutdown is scheduled"
+		}
+	})
+	return why
 }
 
 func (m *machine) SwitchOff(_ context.Context, alarmIn time.Duration) error {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/hypervisor/simulated"
+	"headroom/agent/platform"
 	"headroom/internal/rolling"
 	"headroom/tests/require"
 )
@@ -17,7 +19,7 @@ func TestRollingMaintenanceSurvivesFaults(t *testing.T) {
 	require.Time(t)
 	for seed, fault := range RollingFaults {
 		t.Run(string(fault), func(t *testing.T) {
-			if r := PlayRolling(t, uint64(seed)); len(r.Unsafe) > 0 || r.Stuck != "" || r.NotHome > 0 || r.Stops == 0 {
+			if r := PlayRolling(t, uint64(seed)); len(r.Unsafe) > 0 || r.Stuck != "" || r.NotHome > 0 || (r.Stops > 0) != fault.needsOperator() {
 				t.Errorf("%+v", r)
 			}
 		})
@@ -150,5 +152,72 @@ func TestRollingMaintenanceWaitsForTheClusterToSettle(t *testing.T) {
 		s.Hosts[2].StopAgent()
 		o.rig.upAt[s.Hosts[2]] = time.Now().Add(5 * time.Second)
 		o.expectRun("{hv1 done}", 1, func(c *rolling.Conductor) { c.Hosts = []string{"hv1"} })
+	})
+}
+
+func TestRollingDryRunAndDrainNameTheQuorum(t *testing.T) {
+	runRolling(t, func(s *Site, o *RollingOperator) {
+		hv1 := s.Hosts[0]
+		hv1.StopAgent()
+		hv1.editInfo(func(info *platform.HostInfo) { info.SpareVotes = new(1) })
+		hv1.StartAgent()
+		s.WarmUp()
+		if check := hv1.AskDryRun("").Quorum; check != (api.QuorumCheck{Checked: true}) {
+			t.Errorf("with a spare vote: %+v", check)
+		}
+		s.Hosts[2].Drain(api.DrainRequest{})
+		s.Pass(time.Minute)
+		const want = "lose its quorum without this host and the drained hv3"
+		o.flags.Skipped = []string{"hv3"}
+		var preview string
+		o.rig.Perform(func() { preview = fmt.Sprint(o.NewConductor().Preview(s.T.Context())) })
+		o.expectRun(want, 0, func(c *rolling.Conductor) { c.Reboots, c.Drain.Force = false, true })
+		for _, text := range []string{preview, fmt.Sprint(hv1.AskDryRun("").Explain()), hv1.Drain(api.DrainRequest{}).Quorum.Risk} {
+			if !strings.Contains(text, want) {
+				t.Errorf("no warning in %q", text)
+			}
+		}
+	})
+}
+
+func TestLostVMFailsTheDrain(t *testing.T) {
+	runRolling(t, func(s *Site, _ *RollingOperator) {
+		hv1 := s.Hosts[0]
+		Ask[api.Drain](hv1, "PUT /drain", api.DrainRequest{})
+		time.Sleep(2 * time.Second)
+		hv1.destroyVM("vm1")
+		for range 2 {
+			s.Pass(time.Minute)
+			if d := Ask[api.Drain](hv1, "GET /drain", nil); d.Done() || d.LostVMs != "vm1" {
+				t.Errorf("after the loss: %+v", d)
+			}
+			hv1.StopAgent()
+			hv1.StartAgent()
+		}
+		if d := hv1.Drain(api.DrainRequest{}); !d.Done() {
+			t.Errorf("after a new request: %+v", d)
+		}
+	})
+}
+
+// Release 120bf4de recorded no VMs. It stopped at a host that did not reboot.
+func TestRollingMaintenanceContinuesAReleasedRun(t *testing.T) {
+	const record = `{"id":"abc","saved_at":%[1]q,"hosts":[
+		{"name":"hv1","id":%[2]q,"stage":%[3]q,"boot_id":"0","updated_at":%[1]q},{"name":"hv2","id":%[4]q,"stage":"pending"}]}`
+	for stage, updates := range map[string]int{"updating": 2, "recovering": 1} {
+		runRolling(t, func(s *Site, o *RollingOperator) {
+			s.Hosts[0].Drain(api.DrainRequest{Reason: "rolling maintenance abc"})
+			o.stored = fmt.Appendf(nil, record, time.Now().Format(time.RFC3339), s.Hosts[0].node.Self(), stage, s.Hosts[1].node.Self())
+			o.expectRun("{hv1 done} {hv2 done}] []", updates, func(*rolling.Conductor) {})
+		})
+	}
+}
+
+func TestStuckDrainOfARollingMaintenanceTimesOut(t *testing.T) {
+	runRolling(t, func(s *Site, o *RollingOperator) {
+		for range 100 {
+			s.World.Fail("vm1", simulated.FailCopy)
+		}
+		o.expectRun("without progress", 0, func(*rolling.Conductor) {})
 	})
 }

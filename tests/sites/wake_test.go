@@ -1,11 +1,10 @@
 package sites
 
 import (
-	"context"
+	"strings"
 	"testing"
 	"time"
 
-	"headroom/agent"
 	"headroom/agent/api"
 	"headroom/agent/platform"
 	"headroom/tests/require"
@@ -28,16 +27,24 @@ func TestHostIsNotWokenForAVMThatItCannotRun(t *testing.T) {
 	})
 }
 
-// votingDriver is a platform with a quorum.
-type votingDriver struct {
-	agent.Driver
-	spareVotes int
-}
-
-func (d votingDriver) HostInfo(ctx context.Context) (platform.HostInfo, error) {
-	info, err := d.Driver.HostInfo(ctx)
-	info.SpareVotes = &d.spareVotes
-	return info, err
+func TestHostStaysAwakeForTheQuorum(t *testing.T) {
+	require.Time(t)
+	Run(t, "advise", func(s *Site) {
+		s.BeginPacking([]HostSpec{newHost("hv1"), newHost("hv2"), newHost("hv3"), newHost("hv4")})
+		hv4 := s.Hosts[3]
+		restartWith := func(spareVotes int) {
+			hv4.StopAgent()
+			hv4.editInfo(func(info *platform.HostInfo) { info.SpareVotes = &spareVotes })
+			hv4.StartAgent()
+			s.WarmUp()
+		}
+		restartWith(1)
+		if _, err := Try[api.Power](hv4, "POST /power/sleep", api.SleepRequest{}); err == nil || !strings.Contains(err.Error(), "quorum") {
+			s.T.Errorf("with one spare vote: %v", err)
+		}
+		restartWith(2)
+		hv4.orderSleep()
+	})
 }
 
 func TestDrainWakesAHostForTheQuorum(t *testing.T) {
@@ -49,7 +56,7 @@ func TestDrainWakesAHostForTheQuorum(t *testing.T) {
 		hv4.orderSleep()
 		restartWith := func(spareVotes int) {
 			hv1.StopAgent()
-			hv1.EditOptions = func(o *agent.Options) { o.Driver = votingDriver{o.Driver, spareVotes} }
+			hv1.editInfo(func(info *platform.HostInfo) { info.SpareVotes = &spareVotes })
 			hv1.StartAgent()
 		}
 		isWokenWith := func(spareVotes int) bool {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"headroom/agent/internal/cluster/quorum"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -12,22 +13,20 @@ import (
 // and shorter than the hour for which a woken host stays awake.
 const quorumNotice = 30 * time.Minute
 
+func (s *Service) checkQuorum() quorum.Verdict {
+	return quorum.Check(s.opts.SpareVotes(), s.opts.Hosts.ListLivePeers(), quorum.OneFailure)
+}
+
 // listNeededVoters returns the hosts whose votes are needed, so that the platform's quorum survives one failure
 // while this host and the other drained ones are offline. Those that are booting come first.
 func (s *Service) listNeededVoters(booting, sleeping []*room.Sheet) (needed []*room.Sheet) {
-	votes := s.opts.SpareVotes()
-	if votes == nil || !s.expectsMaintenance() {
+	if !s.expectsMaintenance() {
 		return nil
 	}
-	spare := *votes - 1
-	for _, peer := range s.opts.Hosts.ListLivePeers() {
-		if peer.IsDraining() {
-			spare--
-		}
-	}
+	missing := s.checkQuorum().MissingHosts
 	platform := s.opts.Host().Platform
 	for _, host := range slices.Concat(booting, sleeping) {
-		if host.Platform == platform && spare+len(needed) < 1 {
+		if host.Platform == platform && len(needed) < missing {
 			needed = append(needed, host)
 		}
 	}

@@ -42,7 +42,7 @@ func runBenchmark() {
 	sleepy := flag.Int("sleepy", 40, "`number` of sites for the part sleep")
 	messy := flag.Int("messy", 40, "`number` of sites for the part incidents")
 	advised := flag.Int("advised", 24, "`number` of sites for the part advice")
-	rolled := flag.Int("rolled", 52, "`number` of sites for the part rolling")
+	rolled := flag.Int("rolled", 66, "`number` of sites for the part rolling")
 	runner.Main(runner.Benchmark[figures]{
 		Name: "sites", Title: "Random sites",
 		Summary: "Whole agents on simulated hosts in virtual time, asked only through their sockets. " +

@@ -47,6 +47,7 @@ func measureRolling(ctx context.Context, page *report.Page, first uint64, count 
 		f.RollingStuck += stuck
 	}
 	page.ShowSection("Rolling maintenance", "The code of `headroom maintain` updates three to five lightly loaded hosts. A command is unsafe if its host "+
-		"runs a guest, or if another host has not recovered. A run is stuck if the printed remedies do not finish it.", table)
+		"runs a guest, if another host has not recovered, or after a VM has died; a reboot, if it hits a guest or takes the quorum. "+
+		"The operator follows each of the printed remedies in turn. A run is stuck if they do not finish it, or if it stops without need.", table)
 	return f, err
 }

@@ -64,19 +64,22 @@ func findObject(list []object, name string) object {
 
 // member is this host in its cluster.
 type member struct {
+	Name   string            `json:"server_name"`
 	Status string            `json:"status"`
 	Groups []string          `json:"groups"`
 	Roles  []string          `json:"roles"`
 	Config map[string]string `json:"config"`
+
+	spareVotes *int // as in platform.HostInfo; only for this host
 }
 
 // whyStaysOn says why the member must not sleep; empty: it may.
 func (m member) whyStaysOn() string {
+	if m.isVoter() {
+		return "it has a vote in the database of Incus"
+	}
 	for _, role := range m.Roles {
-		switch role {
-		case "database", "database-leader":
-			return "it has a vote in the database of Incus"
-		case "event-hub", "ovn-chassis":
+		if role == "event-hub" || role == "ovn-chassis" {
 			return "it has the role " + role + " in Incus"
 		}
 	}
@@ -167,13 +170,14 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 		return info, nil
 	}
 	self, err := m.member.Get(ctx, memberAge, func(ctx context.Context) (member, error) {
-		return m.readMember(ctx, c.nodeName())
+		return m.readOwnMember(ctx, c.nodeName())
 	})
 	if err == nil && self.Status != online {
 		info.Maintenance = fmt.Sprintf("Incus has %s as %s", c.nodeName(), strings.ToLower(self.Status))
 		info.AdviseOnly = info.Maintenance
 	}
 	info.CopySpeed, info.WhyStaysOn = c.copySpeed, self.whyStaysOn()
+	info.SpareVotes = self.spareVotes
 	if threshold := c.server.Config["cluster.healing_threshold"]; threshold != "" && threshold != "0" {
 		info.WhyStaysOn = "Incus would evacuate it while it is off, because cluster.healing_threshold is set"
 	}

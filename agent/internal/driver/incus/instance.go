@@ -115,6 +115,7 @@ func idOf(in *instance) string { return in.Config["volatile.uuid"] }
 
 // ForgetDomains drops the list.
 func (m *Manager) ForgetDomains() {
+	m.member.Forget()
 	m.calm.noteChange()
 	m.list.Forget()
 }

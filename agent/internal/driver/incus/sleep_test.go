@@ -27,3 +27,20 @@ func TestMemberOfAHealingClusterStaysOn(t *testing.T) {
 		t.Error("the member may sleep, and will wake as evacuated, which takes no VM")
 	}
 }
+
+func TestSpareVotes(t *testing.T) {
+	const (
+		self    = `{"server_name":"hv1","status":"Online","roles":["database-leader","database"]}`
+		voter   = `,{"status":"Online","roles":["database"]}`
+		dead    = `,{"status":"Offline","roles":["database"]}`
+		standby = `,{"status":"Online","roles":["database-standby"]}`
+	)
+	for others, want := range map[string]int{standby: 0, voter + voter: 1, voter + dead: 0, voter + dead + standby: 0, voter + voter + standby: 2} {
+		m, d := newFake(t, newWeb())
+		d.answers["/1.0/cluster/members/hv1"] = self
+		d.answers["/1.0/cluster/members"] = "[" + self + others + "]"
+		if info, err := m.HostInfo(t.Context()); err != nil || info.SpareVotes == nil || *info.SpareVotes != want {
+			t.Errorf("%s: not %d spare votes: %v", others, want, err)
+		}
+	}
+}

@@ -64,6 +64,7 @@ type Manager struct {
 	host *managed.Host
 
 	cluster       rest.Cache[cluster]
+	voters        rest.Cache[voters]
 	options       rest.Cache[options]
 	replicas      rest.Cache[map[string][]string]
 	list          rest.Cache[listing]

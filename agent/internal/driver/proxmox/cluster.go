@@ -157,23 +157,8 @@ func (c *cluster) applyReplicas(dom *platform.Domain) {
 	}
 }
 
-// countVotes returns how many nodes are online, and how many of them the quorum can do without. The status
-// tells no votes, so each node counts as one, and a QDevice as none.
-func (c *cluster) countVotes() (online, spare int) {
-	for node, isOnline := range c.online {
-		if isOnline || node == c.node {
-			online++
-		}
-	}
-	return online, online - (len(c.online)/2 + 1)
-}
-
 // whyStaysOn says why this node must not sleep; empty: it may.
 func (c *cluster) whyStaysOn() string {
-	if online, spare := c.countVotes(); spare < 2 {
-		return fmt.Sprintf("the cluster of Proxmox VE could lose its quorum with one more node: %d of %d would be online without this one",
-			online-1, len(c.online))
-	}
 	for _, guest := range slices.Sorted(maps.Keys(c.replicas)) {
 		if slices.Contains(c.replicas[guest], c.node) {
 			return "it keeps a replica of guest " + guest + ", which would grow old"
@@ -210,14 +195,15 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 	if err == nil {
 		info.OtherGuests, err = m.listOtherGuests(&c)
 	}
+	if err == nil {
+		info.SpareVotes, err = m.countSpareVotes(ctx, &c)
+	}
 	for _, name := range listInterfaces() {
 		if !guestInterface.MatchString(name) {
 			info.Networks = append(info.Networks, name)
 		}
 	}
 	info.Maintenance, info.WhyStaysOn = c.ha.whyClosed(c.node), c.whyStaysOn()
-	_, spare := c.countVotes()
-	info.SpareVotes = &spare
 	info.DrainAdvice = c.ha.adviseDrain(c.node)
 	if !c.hasQuorum {
 		info.Unready = "the cluster of Proxmox VE has no quorum: see pvecm status"

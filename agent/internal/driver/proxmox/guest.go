@@ -186,6 +186,7 @@ func nameGuests(guests []guest) map[string]string {
 func (m *Manager) ForgetDomains() {
 	m.list.Forget()
 	m.cluster.Forget()
+	m.voters.Forget()
 }
 
 // Lookup asks for the status and the details of a VM of the last list.

@@ -6,20 +6,44 @@ import (
 	"testing"
 )
 
-func TestNodeStaysOnForQuorumAndReplicas(t *testing.T) {
-	for _, c := range []struct {
-		nodes, offline int
-		replica, want  string
-	}{
-		{nodes: 3, want: "quorum"}, {nodes: 4, want: "quorum"}, {nodes: 5}, {nodes: 5, offline: 1, want: "quorum"},
-		{nodes: 7, offline: 1}, {nodes: 5, replica: "pve0", want: "replica"}, {nodes: 5, replica: "pve2"},
-	} {
-		all := cluster{node: "pve0", online: map[string]bool{}, replicas: map[string][]string{"100": {"pve1", c.replica}}}
-		for i := range c.nodes {
-			all.online[fmt.Sprint("pve", i)] = i < c.nodes-c.offline
+func TestNodeStaysOnForReplicas(t *testing.T) {
+	for replica, staysOn := range map[string]bool{"pve0": true, "pve2": false} {
+		all := cluster{node: "pve0", replicas: map[string][]string{"100": {"pve1", replica}}}
+		if why := all.whyStaysOn(); strings.Contains(why, "replica") != staysOn {
+			t.Errorf("%s: %q", replica, why)
 		}
-		if why := all.whyStaysOn(); (why == "") != (c.want == "") || !strings.Contains(why, c.want) {
-			t.Errorf("%+v: %q", c, why)
+	}
+}
+
+func TestSpareVotes(t *testing.T) {
+	const voting = `"State":"Connected","Last poll call":"2026-10-19T10:00:00 (cast vote)"}`
+	for name, c := range map[string]struct {
+		online, nodes, device string // online has a digit for each node
+		want                  int
+	}{
+		"two nodes":            {"11", "", "{}", 0},
+		"two with a QDevice":   {"11", "", `{"Algorithm":"Fifty-Fifty split",` + voting, 1},
+		"a dead QDevice":       {"11", "", `{"Algorithm":"Fifty-Fifty split","State":"Connect failed"}`, 0},
+		"three nodes":          {"111", "", "{}", 1},
+		"one of three is down": {"110", "", "{}", 0},
+		"last man standing":    {"111", "", `{"Algorithm":"LMS",` + voting, 2},
+		"its device is dead":   {"111", "", `{"Algorithm":"LMS","State":"Connect failed"}`, 0},
+		"four nodes":           {"1111", "", "{}", 1},
+		"five nodes":           {"11111", "", "{}", 2},
+		"one of seven is down": {"1111110", "", "{}", 2},
+		"this has two votes":   {"111", `[{"node":"a","quorum_votes":"2"}]`, "{}", 0},
+		"the other has two":    {"11", `[{"node":"b","quorum_votes":"2"}]`, "{}", 1},
+	} {
+		status := `[{"type":"cluster","name":"c","quorate":1},{"name":"a","local":1,"online":1}`
+		for i, digit := range c.online[1:] {
+			status += fmt.Sprintf(`,{"name":"%c","online":%c}`, 'b'+i, digit)
+		}
+		info, err := newNode(t, answers{"status": status + "]", "nodes": c.nodes, "qdevice": c.device}).HostInfo(t.Context())
+		if err != nil || info.SpareVotes == nil {
+			t.Fatalf("%s: no votes: %v", name, err)
+		}
+		if *info.SpareVotes != c.want {
+			t.Errorf("%s: %d spare votes, want %d", name, *info.SpareVotes, c.want)
 		}
 	}
 }

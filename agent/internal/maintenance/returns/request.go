@@ -200,6 +200,8 @@ func (s *Returner) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWa
 		return returnAnswer{State: api.ReturnStays, Reason: "this host is being drained again"}
 	case len(h.Missing) > 0:
 		return returnAnswer{State: api.ReturnWaits, Reason: "missing data: " + h.Missing[0]}
+	case h.InMaintenance: // a manager ends that mode up to a minute after the command
+		return returnAnswer{State: api.ReturnWaits, Reason: h.ArrivalsFail}
 	}
 	expected := s.holds.ListExpected() // before the question, since they may end just after it
 	from, err := s.node.Hosts.FindLivePeer(vm.Host)
@@ -226,7 +228,10 @@ func (s *Returner) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWa
 		if len(expected) > 0 { // that drain may be over, or its VMs come and can then be sent on
 			a.State, a.Reason = api.ReturnWaits, a.Reason+"; this host has reserved capacity for the drain of "+s.node.Cluster.HostName(expected[0].By)
 		}
-		return s.makeRoom(ctx, id, from, a)
+		a = s.makeRoom(ctx, id, from, a)
+		if assumed := planner.ListAssumed(h); a.State == api.ReturnStays && len(assumed) > 0 {
+			a.State, a.Reason = api.ReturnWaits, a.Reason+"; demand is only assumed for "+assumed[0]
+		}
 	}
 	return a
 }

@@ -27,8 +27,9 @@ type View struct {
 	ListedAt time.Time
 	// OtherGuests are the containers, the VMs that the agent may not see, and what is shut off.
 	OtherGuests []platform.OtherGuest
-	// DrainAdvice is as in platform.HostInfo.
+	// DrainAdvice and SpareVotes are as in platform.HostInfo.
 	DrainAdvice string
+	SpareVotes  *int
 	// Of all VMs since the agent's start, in core-seconds: the run-queue wait, and the part
 	// of the demand that no core served.
 	TotalWait, TotalUnserved float64

@@ -1,0 +1,84 @@
+// Package quorum decides whether the platform's cluster keeps its quorum while this host is offline. A driver
+// counts the Votes, and everything that takes a host down asks Check.
+package quorum
+
+import (
+	"slices"
+
+	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/names"
+)
+
+// Votes are those of a cluster that needs a majority.
+type Votes struct {
+	// Own are this host's, and Peers those of each other host that is online.
+	Own   int
+	Peers []int
+	// Arbiter are cast by a machine that is not a host, such as a QDevice.
+	Arbiter int
+	// Absent are configured, but not cast.
+	Absent int
+}
+
+// CountSpare returns platform.HostInfo.SpareVotes. This host goes offline first, and then those with the most votes.
+func (v Votes) CountSpare() *int {
+	if v.Own == 0 || len(v.Peers)+v.Absent == 0 {
+		return nil
+	}
+	leaving := append(slices.Sorted(slices.Values(v.Peers)), v.Own)
+	cast := v.Arbiter
+	for _, votes := range leaving {
+		cast += votes
+	}
+	needed := (cast+v.Absent)/2 + 1
+	spare := 0
+	for _, votes := range slices.Backward(leaving) {
+		cast -= votes
+		if cast < needed {
+			break
+		}
+		spare++
+	}
+	return &spare
+}
+
+// Margin is how many further hosts must be able to fail while this one is offline.
+type Margin int
+
+// A reboot is short and necessary, while a sleep is long and optional.
+const (
+	NoMargin   Margin = 0
+	OneFailure Margin = 1
+)
+
+// Verdict is the result of Check. With the zero value, the host may go offline.
+type Verdict struct {
+	// MissingHosts is how many more hosts would have to be online, and Reason says why.
+	MissingHosts int
+	Reason       string
+}
+
+// Check takes platform.HostInfo.SpareVotes. A drained peer counts as offline, because it may reboot at any time.
+func Check(spare *int, livePeers []hosts.Host, margin Margin) Verdict {
+	if spare == nil {
+		return Verdict{}
+	}
+	var drained []string
+	for _, peer := range livePeers {
+		if peer.IsDraining() {
+			drained = append(drained, peer.Name)
+		}
+	}
+	missing := 1 + len(drained) + int(margin) - *spare
+	if missing <= 0 {
+		return Verdict{}
+	}
+	reason := "the cluster would lose its quorum without this host"
+	if missing <= int(margin) {
+		reason = "the cluster's quorum would not survive a failure without this host"
+	}
+	if *spare > 0 && len(drained) > 0 {
+		reason += " and the drained " + names.ListFew(drained)
+	}
+	return Verdict{MissingHosts: missing, Reason: reason}
+}

@@ -1,0 +1,51 @@
+package incus
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"headroom/agent/internal/cluster/quorum"
+)
+
+func (m member) isVoter() bool {
+	return slices.Contains(m.Roles, "database") || slices.Contains(m.Roles, "database-leader")
+}
+
+// readOwnMember also counts the votes of the database, if this member has one.
+func (m *Manager) readOwnMember(ctx context.Context, name string) (member, error) {
+	self, err := m.readMember(ctx, name)
+	if err != nil || !self.isVoter() {
+		return self, err
+	}
+	all, err := getFromAPI[[]member](ctx, m, "/1.0/cluster/members?recursion=1")
+	if err != nil {
+		return self, fmt.Errorf("list the cluster members: %w", err)
+	}
+	self.spareVotes = countSpareVotes(slices.DeleteFunc(all, func(other member) bool { return other.Name == name }))
+	return self, nil
+}
+
+// countSpareVotes takes the other members of a voter. The status "Evacuated" hides whether a member is online.
+func countSpareVotes(others []member) *int {
+	votes := quorum.Votes{Own: 1}
+	successors := 0
+	for _, other := range others {
+		switch {
+		case other.isVoter() && other.Status == online:
+			votes.Peers = append(votes.Peers, 1)
+		case other.isVoter():
+			votes.Absent++
+		case other.Status == online:
+			votes.Peers = append(votes.Peers, 0)
+			if !slices.Contains(other.Roles, "database-client") {
+				successors++
+			}
+		}
+	}
+	spare := votes.CountSpare()
+	if spare != nil && *spare > 0 { // the remaining quorum promotes a successor
+		*spare += successors
+	}
+	return spare
+}

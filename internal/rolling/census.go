@@ -1,0 +1,115 @@
+package rolling
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"headroom/agent/api"
+)
+
+const (
+	// listingDelay is how outdated an agent's list of VMs can be.
+	listingDelay = 15 * time.Second
+	// missingTime is how long a VM may be in no list, as while it starts or changes its host.
+	missingTime = 3 * listingDelay
+	// maxRecordedVMs bounds HostRecord.VMs.
+	maxRecordedVMs = 10_000
+)
+
+// VMRecord identifies a VM.
+type VMRecord struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
+}
+
+func hasVM(vms []VMRecord, id string) bool {
+	return slices.ContainsFunc(vms, func(vm VMRecord) bool { return vm.ID == id })
+}
+
+// listRunningVMs includes the paused ones. An agent lists no VM that is shut off.
+func listRunningVMs(ctx context.Context, client *api.Client) (running []VMRecord, _ error) {
+	vms, err := client.VMs(ctx)
+	for _, vm := range vms {
+		if vm.State != "crashed" {
+			running = append(running, VMRecord{ID: vm.ID, Name: vm.Name})
+		}
+	}
+	return running, err
+}
+
+// recordVMs adds the VMs that run on a host now to its record.
+func (c *Conductor) recordVMs(ctx context.Context, h *HostRecord) error {
+	running, err := listRunningVMs(ctx, c.clientOf(h.Name))
+	added := slices.DeleteFunc(running, func(vm VMRecord) bool { return hasVM(h.VMs, vm.ID) })
+	if err != nil || len(added) == 0 {
+		return err
+	}
+	if len(h.VMs)+len(added) > maxRecordedVMs {
+		return newStop(Blocked, "it lists more than %d VMs", maxRecordedVMs)
+	}
+	h.VMs = append(h.VMs, added...)
+	return c.saveRecord()
+}
+
+// census accounts for the VMs of one host during one wait.
+type census struct {
+	conductor    *Conductor
+	host         *HostRecord
+	excused      []string // names and IDs
+	missingSince time.Time
+}
+
+func (c *Conductor) newCensus(h *HostRecord, excused []string) *census {
+	return &census{conductor: c, host: h, excused: slices.Concat(excused, c.AllowedStopped)}
+}
+
+// check asks every host for its VMs, and fails unless each recorded one runs somewhere.
+func (s *census) check(ctx context.Context) error {
+	running, unanswered := s.conductor.findRunningVMs(ctx)
+	var missing []string
+	for _, vm := range s.host.VMs {
+		if !running[vm.ID] && !slices.Contains(s.excused, vm.Name) && !slices.Contains(s.excused, vm.ID) {
+			missing = append(missing, vm.Name)
+		}
+	}
+	if len(missing) == 0 {
+		s.missingSince = time.Time{}
+		return nil
+	}
+	names := strings.Join(missing, ", ")
+	if unanswered != nil { // starting a VM could then make it run twice
+		s.missingSince = time.Time{}
+		return fmt.Errorf("cannot find %s, because %w", names, unanswered)
+	}
+	s.missingSince = cmp.Or(s.missingSince, time.Now())
+	if time.Since(s.missingSince) < missingTime {
+		return progressError{fmt.Errorf("looking for %s", names)}
+	}
+	return newStop(LostVM, "%s ran on %s, and now runs on no host", names, s.host.Name)
+}
+
+// findRunningVMs returns the IDs from all hosts that are awake, also skipped ones. The error names one that has no list.
+func (c *Conductor) findRunningVMs(ctx context.Context) (map[string]bool, error) {
+	var mu sync.Mutex
+	running := map[string]bool{}
+	awake := slices.DeleteFunc(slices.Clone(c.members), func(m api.Member) bool { return m.HostState().IsAsleep() })
+	errs := c.askEach(awake, func(m api.Member, client *api.Client) error {
+		status, statusErr := client.Status(ctx)
+		if statusErr != nil || !status.Drain.Known || !status.Hypervisor.Connected {
+			return fmt.Errorf("%s does not list its VMs", m.Name)
+		}
+		vms, err := listRunningVMs(ctx, client)
+		mu.Lock()
+		defer mu.Unlock()
+		for _, vm := range vms {
+			running[vm.ID] = true
+		}
+		return err
+	})
+	return running, cmp.Or(errs...)
+}
