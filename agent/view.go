@@ -187,7 +187,7 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 	p := planner.VM{
 		ID: planner.VMID(dom.ID), Name: dom.Name, VCPUs: dom.VCPUs, CPULimit: planner.Cores(v.CPULimit), Memory: planner.MiB(dom.MaxMemoryMiB),
 		Measured: v.WhyUnmeasured == "", Why: v.WhyUnmeasured,
-		Suspended: dom.State == platform.Paused || dom.State == platform.PMSuspended,
+		Suspended: dom.State == platform.Paused || dom.State == platform.PMSuspended || dom.State == platform.Crashed,
 		CPU:       v.Forecast(vms.CPU), Mem: v.Forecast(vms.Memory), Disk: v.Forecast(vms.Disk),
 		Far: planner.FarForecasts{CPU: v.FarForecast(vms.CPU), Mem: v.FarForecast(vms.Memory), Disk: v.FarForecast(vms.Disk)},
 		Observed: planner.Observations{CPU: observedOf(v, vms.CPU), Mem: observedOf(v, vms.Memory),

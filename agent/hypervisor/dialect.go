@@ -9,12 +9,15 @@ import (
 	"sync"
 
 	"libvirt.org/go/libvirt"
+
+	"headroom/agent/internal/safety"
 )
 
 // dialect says what differs between the hypervisors that libvirt drives. Nothing outside
 // this package's folder asks which one runs.
 type dialect struct {
 	transport Transport
+	states    safety.StateTable
 	// flags are those of every migration.
 	flags libvirt.DomainMigrateFlags
 	// tunable means that the speed, the blackout and the number of connections of a copy can
@@ -72,6 +75,7 @@ var qemuDialect = dialect{
 	transport: Transport{Scheme: "qemu", Sockets: []string{"/run/libvirt/virtqemud-sock", "/run/libvirt/libvirt-sock"},
 		StateFolder: "/var/lib/libvirt/qemu"},
 	flags:      libvirt.MIGRATE_ABORT_ON_ERROR,
+	states:     safety.QEMUStates,
 	tunable:    true,
 	processes:  true,
 	complete:   true,
@@ -85,6 +89,7 @@ var qemuDialect = dialect{
 var xenDialect = dialect{
 	transport:  Transport{Scheme: "xen", Tunnelled: true, Sockets: []string{"/run/libvirt/libvirt-sock", "/run/libvirt/virtxend-sock"}},
 	hostDomain: "00000000-0000-0000-0000-000000000000", // Domain-0, on every host
+	states:     safety.XenStates,
 	adjust:     adjustXen,
 	resume:     resumeXen,
 }

@@ -92,13 +92,16 @@ var states = map[libvirt.DomainState]State{
 }
 
 var pausedReasons = map[libvirt.DomainPausedReason]string{
-	libvirt.DOMAIN_PAUSED_USER: "user", libvirt.DOMAIN_PAUSED_MIGRATION: ReasonMigration, libvirt.DOMAIN_PAUSED_SAVE: platform.ReasonSave,
-	libvirt.DOMAIN_PAUSED_DUMP: platform.ReasonDump, libvirt.DOMAIN_PAUSED_IOERROR: "I/O error", libvirt.DOMAIN_PAUSED_WATCHDOG: "watchdog",
+	libvirt.DOMAIN_PAUSED_USER: platform.ReasonUser, libvirt.DOMAIN_PAUSED_MIGRATION: ReasonMigration, libvirt.DOMAIN_PAUSED_SAVE: platform.ReasonSave,
+	libvirt.DOMAIN_PAUSED_DUMP: platform.ReasonDump, libvirt.DOMAIN_PAUSED_IOERROR: reasonIOError, libvirt.DOMAIN_PAUSED_WATCHDOG: "watchdog",
 	libvirt.DOMAIN_PAUSED_SNAPSHOT: platform.ReasonSnapshot, libvirt.DOMAIN_PAUSED_STARTING_UP: reasonStarting,
 	libvirt.DOMAIN_PAUSED_POSTCOPY: "post-copy", libvirt.DOMAIN_PAUSED_POSTCOPY_FAILED: "post-copy failed",
 }
 
-const reasonStarting = "starting up"
+const (
+	reasonStarting = "starting up"
+	reasonIOError  = "I/O error"
+)
 
 // Lookup describes one domain; ok is false if it is not on this host.
 func (d *Libvirt) Lookup(ctx context.Context, id string) (dom Domain, ok bool, err error) {
@@ -169,6 +172,9 @@ func (d *Libvirt) describeDomain(ctx context.Context, p *calls.Pool, id string, 
 		dom.IsPrelaunch = d.isPrelaunch(ctx, &dom)
 	}
 	isOffline := !dom.State.Live() && depth == inspectAll
+	if depth == inspectAll || dom.State.Live() && !isInTransition(&dom) {
+		d.checkState(ctx, &dom)
+	}
 	if isOffline {
 		d.inspectShutOff(ctx, &dom)
 	}

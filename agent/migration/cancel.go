@@ -3,6 +3,7 @@ package migration
 import (
 	"context"
 	"errors"
+	"time"
 
 	"headroom/planner/negotiate"
 )
@@ -24,4 +25,29 @@ func (m *Manager) applyCancel(ctx context.Context, cancel negotiate.Cancel) erro
 		return errCopyEnded
 	}
 	return m.stepSource(ctx, cancel.VM, cancel)
+}
+
+// abortGrace is how long libvirt may take for an orderly abort, which needs the destination's cooperation.
+const abortGrace = 1500 * time.Millisecond
+
+// abortCopy ends the migration of a VM, if it is not too late.
+func (m *Manager) abortCopy(ctx context.Context, vm negotiate.VMID) {
+	if cancel, ok := m.cancels.Load(vm); ok {
+		cancel.(func(context.Context))(ctx)
+		return
+	}
+	m.abortRoute(ctx, vm, &Route{}) // an earlier agent has started it
+}
+
+func (m *Manager) abortRoute(ctx context.Context, vm negotiate.VMID, route *Route) {
+	if route.Cancel != nil {
+		route.Cancel()
+		return
+	}
+	if route.CloseData != nil {
+		time.AfterFunc(abortGrace, route.CloseData) // does nothing to a closed route
+	}
+	if err := m.opts.Hypervisor.AbortJob(ctx, string(vm)); err != nil {
+		m.opts.Logger.Warn("migration not aborted", "vm", vm, "err", err)
+	}
 }

@@ -127,7 +127,7 @@ func (m *Manager) stampArrival(ctx context.Context, e negotiate.StampArrival) {
 // abort it.
 func (m *Manager) startCopy(ctx context.Context, e negotiate.StartMigration) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	m.cancels.Store(e.VM, func() { cancel(errAborted) })
+	m.cancels.Store(e.VM, func(context.Context) { cancel(errAborted) })
 	taken := m.tryRun(func() {
 		defer cancel(nil)
 		m.copies.Add(1)
@@ -152,11 +152,7 @@ func (m *Manager) startCopy(ctx context.Context, e negotiate.StartMigration) {
 func (m *Manager) migrateLive(ctx context.Context, e negotiate.StartMigration) (r hypervisor.MigrateResult, err error) {
 	route, err := m.opts.OpenRoute(ctx, e)
 	if err == nil {
-		if route.Cancel != nil {
-			m.cancels.Store(e.VM, route.Cancel)
-		} else {
-			m.cancels.Delete(e.VM)
-		}
+		m.cancels.Store(e.VM, func(ctx context.Context) { m.abortRoute(ctx, e.VM, &route) })
 		if err = context.Cause(ctx); !errors.Is(err, errAborted) {
 			r, err = m.copyVM(context.WithoutCancel(ctx), e, route)
 		}
@@ -206,17 +202,6 @@ func (m *Manager) awaitsCopy(vm negotiate.VMID, ev negotiate.SourceEvent) bool {
 	m.trackMessage(vm, r.Message)
 	m.copying[vm] = &r
 	return true
-}
-
-// abortCopy ends the migration of a VM, if it is not too late.
-func (m *Manager) abortCopy(ctx context.Context, vm negotiate.VMID) {
-	if cancel, ok := m.cancels.Load(vm); ok {
-		cancel.(func())()
-		return
-	}
-	if err := m.opts.Hypervisor.AbortJob(ctx, string(vm)); err != nil {
-		m.opts.Logger.Warn("migration not aborted", "vm", vm, "err", err)
-	}
 }
 
 // copyVM calls libvirt and watches the copy.

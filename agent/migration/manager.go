@@ -116,6 +116,8 @@ type Route struct {
 	Explain func(ctx context.Context) error
 	// Cancel ends a migration that libvirt cannot abort; nil: it can.
 	Cancel func()
+	// CloseData ends the connections for disks and memory, if it is not nil. libvirt's abort waits for them.
+	CloseData func()
 	// Close is called when libvirt has returned, if it is not nil. It returns why the route
 	// failed, which libvirt may not know.
 	Close func() error
@@ -128,7 +130,7 @@ type Manager struct {
 	calls   chan struct{} // one element for each call under way
 	wg      sync.WaitGroup
 	copies  atomic.Int32  // copies under way, for which Run does not wait
-	cancels sync.Map      // Route.Cancel of the copies under way that have one, by VM
+	cancels sync.Map      // a func(context.Context) that aborts each copy under way, by VM
 	editing keylock.Set   // of lockMetadata
 	offline sync.Map      // of noteMethod
 	stopped chan struct{} // closed when Run has stopped

@@ -129,6 +129,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	m.Handle(methodPause, c.answerPause)
 	m.Handle(methodRead, c.answerRead)
 	m.Handle(methodCancel, c.answerCancellation)
+	m.Handle(methodPing, func(context.Context, mesh.HostID, []byte) ([]byte, error) { return nil, nil })
 	m.Handle(methodZone, c.answerZone)
 	return c.followEvents(ctx)
 }
@@ -223,6 +224,7 @@ const (
 	methodPause     = "pause"     // orders.Pause -> orders.Pause
 	methodRead      = "read"      // path of a GET request -> api.Reply, packed with gzip
 	methodCancel    = "cancel"    // the ID of a VM; no answer
+	methodPing      = "ping"      // no body; no answer
 	methodZone      = "zone"      // zoneQuestion -> zoneRival
 )
 
@@ -242,4 +244,14 @@ func (c *Cluster) call(ctx context.Context, to planner.HostID, method string, bo
 func (c *Cluster) SendMessage(ctx context.Context, to negotiate.HostID, message []byte) error {
 	_, err := c.call(ctx, to, methodMigration, message)
 	return err
+}
+
+// IsReachable reports whether a peer's agent answers before ctx ends. An error is an answer too: older agents lack the method.
+func (c *Cluster) IsReachable(ctx context.Context, host mesh.HostID) bool {
+	if c.opts.Mesh == nil {
+		return false
+	}
+	_, err := c.opts.Mesh.Call(ctx, host, methodPing, nil)
+	_, isRemote := errors.AsType[*mesh.RemoteError](err)
+	return err == nil || isRemote
 }

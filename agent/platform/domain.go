@@ -27,10 +27,11 @@ const (
 	ReasonSave      = "save"
 	ReasonDump      = "dump"
 	ReasonSnapshot  = "snapshot"
+	ReasonUser      = "user" // of a domain that an operator has paused
 )
 
-// Live reports whether the domain has a process.
-func (s State) Live() bool { return s != NoState && s != ShutOff && s != Crashed }
+// Live reports whether the domain has a process. A crashed one has: otherwise it would be shut off.
+func (s State) Live() bool { return s != NoState && s != ShutOff }
 
 // Domain describes a VM.
 type Domain struct {

@@ -17,7 +17,7 @@
 //
 // The tunnel ends with its lease, with the control connection, when nothing was sent for
 // idleLimit, or when the copy takes much too long. libvirt then cancels the migration, and the
-// VM keeps running at its source.
+// VM keeps running at its source. The source also ends it when the destination stops answering: see watchdog.go.
 //
 // A Route has a goroutine for each socket and each connection; Route.Close ends them and
 // waits. Those of a Destination belong to the mesh.

@@ -29,6 +29,10 @@ type Source struct {
 	// Folder has the sockets: DefaultFolder.
 	Folder    string
 	Transport hypervisor.Transport
+	// IsReachable reports whether the agent of a host answers. If it is nil, a route does not watch its destination.
+	IsReachable func(ctx context.Context, host mesh.HostID) bool
+	// HasSynchronousWrites means that the guest's writes wait for the destination.
+	HasSynchronousWrites bool
 }
 
 // Route is how one migration reaches its destination.
@@ -41,14 +45,18 @@ type Route struct {
 	to        mesh.HostID
 	ctx       context.Context // ends with Close
 	stop      context.CancelFunc
+	dataCtx   context.Context // also ends with CloseData
+	stopData  context.CancelFunc
+	quiet     idleTimer // since the destination's last sign of life
 	listeners []*net.UnixListener
 	wg        sync.WaitGroup
 	sent      atomic.Uint64
 	pacer     diskPacer
 
 	mu     sync.Mutex
-	err    error       // why the first connection failed; guarded by mu
-	server *fakeServer // guarded by mu
+	err    error                  // why the first connection failed; guarded by mu
+	server *fakeServer            // guarded by mu
+	disks  map[*diskActivity]bool // guarded by mu
 }
 
 // Open makes the sockets of a migration, with one for disks if these are copied too. Nothing is
@@ -64,6 +72,8 @@ func (s *Source) Open(e negotiate.StartMigration, vmName string, withDisks bool)
 	control := filepath.Join(s.Folder, string(e.VM))
 	r := &Route{ControlURI: controlURI(s.Transport.Scheme, control), source: s, to: mesh.HostID(e.To)}
 	r.ctx, r.stop = context.WithCancel(context.Background())
+	r.dataCtx, r.stopData = context.WithCancel(r.ctx)
+	r.disks = map[*diskActivity]bool{}
 	r.pacer.bytesPerSecond, r.pacer.pacedBytes = e.Tuning.DiskSpeed, e.Tuning.PacedBytes
 	ask := request{VM: e.VM, Attempt: e.Attempt, Lease: e.Lease}
 	if !s.Transport.Tunnelled {
@@ -79,6 +89,13 @@ func (s *Source) Open(e negotiate.StartMigration, vmName string, withDisks bool)
 	}
 	if err != nil {
 		return nil, errors.Join(err, r.Close())
+	}
+	if s.IsReachable != nil && !s.Transport.Tunnelled { // a fakeServer has its own limit
+		limit := memorySilenceLimit
+		if withDisks {
+			limit = mirrorSilenceLimit
+		}
+		r.wg.Go(func() { r.watchDestination(limit) })
 	}
 	return r, nil
 }
@@ -146,19 +163,34 @@ func (r *Route) listen(path string, ask request, limit int) error {
 // forwardBytes copies what comes on a connection to the destination, and back.
 func (r *Route) forwardBytes(ask request, conn *net.UnixConn, stream mesh.Stream) error {
 	defer stream.Close()
-	defer context.AfterFunc(r.ctx, func() { _, _ = stream.Close(), conn.Close() })()
+	ctx := r.dataCtx
+	if ask.Control {
+		ctx = r.ctx
+	}
+	// The local end comes first: closing a stream can wait for the other host.
+	defer context.AfterFunc(ctx, func() { _, _ = conn.Close(), stream.Close() })()
+	var disk diskActivity
+	if ask.Disks {
+		defer r.watchDisk(&disk)()
+	}
 	count := func(bytes int) error {
 		r.sent.Add(uint64(bytes))
 		switch {
 		case ask.Disks:
-			return r.pacer.wait(r.ctx, bytes)
-		case !ask.Control: // the memory follows the disks
-			r.pacer.liftLimit()
+			disk.unanswered.Add(int64(bytes))
+			return r.pacer.wait(ctx, bytes)
+		case !ask.Control:
+			r.pacer.liftLimit() // the memory follows the disks
+			r.quiet.reset()     // it gets no replies, but stops when the send buffer is full
 		}
 		return nil
 	}
-	back := func(to io.Writer, from io.Reader) error { return copyBytes(to, from, func() {}) }
-	forth := func(to io.Writer, from io.Reader) error { return back(meteredWriter{to, count}, from) }
+	noteReply := func() {
+		r.quiet.reset()
+		disk.noteReply()
+	}
+	back := func(to io.Writer, from io.Reader) error { return copyBytes(to, from, noteReply) }
+	forth := func(to io.Writer, from io.Reader) error { return copyBytes(meteredWriter{to, count}, from, func() {}) }
 	return relay(conn, stream, forth, back)
 }
 
@@ -168,7 +200,7 @@ func (r *Route) BytesSent() uint64 { return r.sent.Load() }
 func (r *Route) noteError(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.err == nil && r.ctx.Err() == nil {
+	if r.err == nil && r.dataCtx.Err() == nil {
 		r.err = err
 	}
 }

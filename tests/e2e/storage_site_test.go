@@ -17,7 +17,8 @@ disk() { virsh -q domblklist $1 | awk '$1 == "vda" {print $2}'; }
 slow_link() { tc qdisc replace dev eth0 root tbf rate 20mbit burst 64k latency 50ms; }
 holds() { qemu-io -U -r -c "read -q -P $2 0 1M" $(disk $1); }
 await() { for i in $(seq 150); do eval "$1" >/dev/null 2>&1 && return; sleep 0.2; done; eval "$1"; }
-start() { virsh -q start $1 --paused; }
+start() { virsh -q start $1; }
+await_mirror() { await 'virsh domjobinfo app | grep "File processed.*MiB"'; }
 migrate() { # the destination may still count the VM of the previous case
 	for try in $(seq 60); do
 		out=$(headroom migrate "$@" --with-disks --offline 2>&1) && return
@@ -29,7 +30,8 @@ migrate() { # the destination may still count the VM of the previous case
 move() { migrate "$@" --wait; }
 define() { virsh -q define /dev/stdin <<END
 <domain type='qemu'><name>$1</name><memory unit='MiB'>32</memory><vcpu current='1'>2</vcpu>
-<os><type arch='x86_64' machine='pc'>hvm</type></os><features><acpi/></features><devices>
+<os><type arch='x86_64' machine='pc'>hvm</type></os><features><acpi/></features><on_crash>preserve</on_crash>
+<pm><suspend-to-mem enabled='yes'/></pm><devices><panic model='isa'/>
 <emulator>$(ls -t /var/cache/headroom-lab/qemu-lab-* | head -1)</emulator>
 <disk type='file'><driver type='qcow2'/><source file='${2:-$PWD/$1.qcow2}'/><target dev='vda'/></disk>
 </devices></domain>
@@ -45,6 +47,10 @@ type storageSite struct {
 
 // newStorageSite starts agents for which the load of a busy machine is no reason to refuse a VM.
 func newStorageSite(t *testing.T) storageSite {
+	return newStorageSiteWith(t, map[string]string{"migration.no_progress": `"10s"`})
+}
+
+func newStorageSiteWith(t *testing.T, settings map[string]string) storageSite {
 	s := storageSite{t, requireLab(t)}
 	createLocalPools(t, s.c)
 	for _, n := range s.c.Nodes {
@@ -54,7 +60,7 @@ func newStorageSite(t *testing.T) storageSite {
 		t.Cleanup(func() { _ = n.Host.SetQuota(quota) }) // it has just worked
 	}
 	t.Cleanup(s.removeVMs)
-	startAfterBoot(t, s.c, "advise", map[string]string{"migration.no_progress": `"10s"`})
+	startAfterBoot(t, s.c, "advise", settings)
 	waitReady(t, s.c.Nodes[0].Client, s.c.Nodes[1].Client, s.c.Nodes[2].Client)
 	return s
 }

@@ -7,6 +7,7 @@
 //	files      ClaimFile             CheckFile
 //	space      ClaimSpace            CheckFit, Ledger.Reserve
 //	settings   Schema.Classify
+//	run state  StateTable.Check
 //
 // A fact that cannot be read refuses the migration. The one exception is ErrUnchecked. Package safetytest has
 // the cases that every driver must pass.

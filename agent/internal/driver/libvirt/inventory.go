@@ -130,8 +130,7 @@ func findDefinitions(domains []platform.Domain, self string) *definitions {
 
 // isShutOffHere reports whether a domain is shut off, and not what a VM has left behind.
 func isShutOffHere(dom *platform.Domain, self string) bool {
-	isOff := dom.State == platform.ShutOff || dom.State == platform.Crashed
-	return isOff && dom.Persistent && !(dom.Metadata.Lease != "" && dom.Metadata.From == self)
+	return dom.State == platform.ShutOff && dom.Persistent && !(dom.Metadata.Lease != "" && dom.Metadata.From == self)
 }
 
 // isStandby reports whether this host has a definition of a VM of another host.

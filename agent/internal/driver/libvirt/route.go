@@ -41,12 +41,15 @@ func (d *Driver) openRoute(ctx context.Context, e negotiate.StartMigration) (mig
 	if err != nil {
 		return out, err
 	}
+	source.IsReachable = d.agent.Cluster.IsReachable
+	source.HasSynchronousWrites = out.SynchronousWrites && e.Tuning.DiskSpeed == 0
 	r, err := source.Open(e, dom.Name, len(out.Disks) > 0)
 	if err != nil {
 		return out, err
 	}
 	out.DestURI, out.DataURI, out.DisksURI, out.Close = r.ControlURI, r.DataURI, r.DisksURI, r.Close
 	out.BytesSent = func() uint64 { return files.Bytes + r.BytesSent() }
+	out.CloseData = r.CloseData
 	if len(out.Disks) > 0 && d.transfers != nil {
 		out.Explain = func(ctx context.Context) error { return d.transfers.Explain(ctx, e) }
 	}

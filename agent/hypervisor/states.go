@@ -1,0 +1,62 @@
+package hypervisor
+
+import (
+	"context"
+	"strings"
+
+	"headroom/agent/internal/safety"
+	"headroom/agent/internal/support/shell"
+	"headroom/agent/platform"
+)
+
+// checkState keeps a VM on this host unless its state is known to survive a migration.
+func (d *Libvirt) checkState(ctx context.Context, dom *Domain) {
+	state := classifyState(dom)
+	var has safety.Versions
+	if state != safety.Running {
+		info, _ := d.HostInfo(ctx) // an unknown version counts as too old
+		has.Libvirt = safety.ParseVersion(info.Version)
+		has.Machine = safety.ParseVersion(dom.MachineType[strings.LastIndex(dom.MachineType, "-")+1:])
+	}
+	if err := d.dialect.states.Check(state, has, shell.Quote(dom.Name)); err != nil {
+		dom.Block(err.Error())
+	}
+}
+
+func classifyState(dom *Domain) safety.GuestState {
+	switch dom.State {
+	case Running, Blocked:
+		return safety.Running
+	case ShutOff:
+		return safety.ShutOff
+	case PMSuspended:
+		return safety.Sleeping
+	case Crashed:
+		return safety.Crashed
+	case Paused:
+		return classifyPause(dom)
+	}
+	return safety.GuestState(dom.State)
+}
+
+func classifyPause(dom *Domain) safety.GuestState {
+	switch {
+	case dom.Reason == platform.ReasonUser:
+		return safety.Paused
+	case dom.Reason == reasonIOError:
+		return safety.IOError
+	case isPausedByJob(dom):
+		return safety.GuestState("paused (" + dom.Reason + ")")
+	}
+	return safety.Halted
+}
+
+// isPausedByJob reports whether libvirt will resume a VM without an operator.
+func isPausedByJob(dom *Domain) bool {
+	return dom.State == Paused && (dom.Incoming || !dom.StaysPaused())
+}
+
+// isInTransition reports whether a job or a migration is about to change the state of a VM. A drain waits for such a VM.
+func isInTransition(dom *Domain) bool {
+	return isPausedByJob(dom) || dom.State == Paused && dom.Metadata.Lease != ""
+}

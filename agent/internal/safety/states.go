@@ -1,0 +1,114 @@
+package safety
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// GuestState is the run state of a guest. A driver passes a state that has no constant by its platform's name for it.
+type GuestState string
+
+// The states that the tables know. Each completes "it is".
+const (
+	Running  GuestState = "running"
+	ShutOff  GuestState = "shut off"
+	Paused   GuestState = "paused" // by an operator
+	IOError  GuestState = "paused after an I/O error"
+	Halted   GuestState = "paused by its hypervisor"
+	Sleeping GuestState = "suspended to RAM"
+	Crashed  GuestState = "crashed" // with its process preserved
+)
+
+// Version is a major and a minor version. The zero value means unknown, and is older than all others.
+type Version [2]int
+
+// ParseVersion reads the beginning of a text such as "11.3.0".
+func ParseVersion(text string) Version {
+	var v Version
+	if _, err := fmt.Sscanf(text, "%d.%d", &v[0], &v[1]); err != nil {
+		return Version{}
+	}
+	return v
+}
+
+func (v Version) String() string { return fmt.Sprintf("%d.%d", v[0], v[1]) }
+
+func (v Version) isBefore(other Version) bool { return slices.Compare(v[:], other[:]) < 0 }
+
+// Versions are those of the software that runs a guest.
+type Versions struct {
+	Libvirt Version
+	// Machine is the version of QEMU's machine type. Unlike the installed version, it is a lower bound for the
+	// guest's present process and for every destination.
+	Machine Version
+}
+
+// stateRule says whether guests in one state migrate.
+type stateRule struct {
+	// isTested means that a test migrates such a guest to another host and back, with the versions in since.
+	isTested bool
+	since    Versions
+	// remedy leads to a state that migrates. GUEST stands for the guest in the platform's commands.
+	remedy string
+}
+
+// StateTable lists the guest states of a platform. A state that it lacks does not migrate.
+type StateTable map[GuestState]stateRule
+
+const (
+	virshResume  = "run `virsh resume GUEST`"
+	virshWake    = "run `virsh dompmwakeup GUEST`"
+	virshDestroy = "run `virsh destroy GUEST`, which discards its memory, and then start it"
+	qmResume     = "run `qm resume GUEST`"
+)
+
+// The tables of the platforms.
+var (
+	QEMUStates = StateTable{
+		Running: {isTested: true},
+		ShutOff: {isTested: true},
+		// The images of a VM that arrives paused stay inactive, and an older QEMU crashes at its next migration.
+		Paused:   {isTested: true, since: Versions{Libvirt: Version{11, 3}, Machine: Version{10, 0}}, remedy: virshResume},
+		IOError:  {remedy: "repair its storage, and " + virshResume},
+		Halted:   {remedy: virshResume},
+		Sleeping: {remedy: virshWake}, // its migration can hang, and cannot be cancelled then
+		Crashed:  {remedy: virshDestroy},
+	}
+	XenStates = StateTable{
+		Running:  {isTested: true},
+		ShutOff:  {remedy: "run `virsh start GUEST`, and migrate it live"},
+		Paused:   {remedy: virshResume},
+		Halted:   {remedy: virshResume},
+		Sleeping: {remedy: virshWake},
+		Crashed:  {remedy: virshDestroy},
+	}
+	ProxmoxStates = StateTable{
+		Running:  {isTested: true},
+		ShutOff:  {isTested: true},
+		Paused:   {remedy: qmResume},
+		IOError:  {remedy: "repair its storage, and " + qmResume},
+		Sleeping: {remedy: qmResume},
+		Crashed:  {remedy: "run `qm stop GUEST`, which discards its memory, and then start it"},
+	}
+	IncusStates = StateTable{
+		Running: {isTested: true},
+		ShutOff: {isTested: true},
+		Paused:  {remedy: "run `incus start GUEST`"},
+	}
+)
+
+// Check returns why a guest does not migrate in its state, with the remedy. guest must be quoted for a shell.
+func (t StateTable) Check(state GuestState, has Versions, guest string) error {
+	rule := t[state]
+	remedy := cmp.Or(strings.ReplaceAll(rule.remedy, "GUEST", guest), "try again when it is running or shut off")
+	if !rule.isTested {
+		return fmt.Errorf("it is %s, and migrating in that state is not known to be safe: %s", state, remedy)
+	}
+	if has.Libvirt.isBefore(rule.since.Libvirt) || has.Machine.isBefore(rule.since.Machine) {
+		return fmt.Errorf("it is %s, and migrating in that state needs at least libvirt %s and a machine type of QEMU %s: %s",
+			state, rule.since.Libvirt, rule.since.Machine, remedy)
+	}
+	return nil
+}
