@@ -45,6 +45,7 @@ func (a *Agent) takeInventories(ctx context.Context) error {
 	search := uplinkSearch{find: a.opts.findUplinks, uplinks: a.opts.Uplinks}
 	for {
 		inv := a.readInventory(ctx)
+		a.endAlarmsOfRunningVMs(&inv)
 		inv.uplinks = search.findUplinks(&inv)
 		select {
 		case <-a.inventories:

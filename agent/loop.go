@@ -144,6 +144,9 @@ func (l *loop) learnFromMigration(u migration.Update) {
 	if !ok {
 		return
 	}
+	if previous, _ := l.a.migrations.FindOutgoing(m.VM, m.Attempt-1); u.Interrupted && previous.Reason != m.Reason {
+		return // no failure, unless it repeats: a tool that keeps redefining the VM must not cause endless copies
+	}
 	now := time.Now()
 	result := planner.MigrationResult{
 		At: now, VM: u.VM, Name: m.VMName, To: u.Peer, OK: u.Done.Outcome == negotiate.OutcomeMoved, Why: u.Reason,

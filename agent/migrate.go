@@ -168,7 +168,7 @@ func toStrings[T ~string](list []T) []string {
 // concerned. The manager calls it and must not wait.
 func (a *Agent) handleMigrationUpdate(u migration.Update) {
 	if u.Alarm != "" {
-		a.raiseAlarm(string(u.VM), u.Alarm)
+		a.addAlarm(negotiate.Alarm{VM: u.VM, Text: u.Alarm, Until: u.AlarmUntil})
 		return
 	}
 	names := records.Names{Self: a.opts.Name, Peer: a.cluster.HostName(u.Peer), VM: a.vmName(string(u.VM))}
@@ -179,6 +179,7 @@ func (a *Agent) handleMigrationUpdate(u migration.Update) {
 	a.publish("migration", m.VM, fmt.Sprintf("%s: attempt %d %s -> %s: %s as %s %s", m.VMName, m.Attempt, m.From, m.To, u.State, u.Role, u.Reason))
 	a.logMigration(u, &m)
 	if u.Closed {
+		a.endMigrationAlarms(u)
 		a.requestInventory()
 	}
 	if u.Role != migration.RoleSource {
@@ -218,16 +219,6 @@ func (a *Agent) withHostNames(u migration.Update) migration.Update {
 func (a *Agent) noteProgress(vm string, percent, bytesPerSecond float64) {
 	a.migrations.SetProgress(vm, percent)
 	a.migrations.SetSpeed(vm, bytesPerSecond)
-}
-
-// raiseAlarm counts, publishes and lists what needs an operator. The caller has logged it.
-func (a *Agent) raiseAlarm(vm, text string) {
-	a.totals.AddAlarm()
-	a.publish("alarm", vm, text)
-	if vm != "" {
-		text = "VM " + a.findVMName(vm) + ": " + text
-	}
-	a.health.AddAlarm(text)
 }
 
 // endArrival notes how a lease ended. If so many VMs have failed to arrive that this host takes no

@@ -22,6 +22,8 @@ type Offer struct {
 	TakesFiles bool `json:"takes_files,omitempty"`
 	// TakesResize means the same for a VM that is larger from its next start on.
 	TakesResize bool `json:"takes_resize,omitempty"`
+	// KnownAttempt is the last attempt to migrate the VM to this host. The next one must exceed it.
+	KnownAttempt Attempt `json:"known_attempt,omitempty"`
 	// At is a time by the destination's clock. It is for records only.
 	At time.Time `json:"at"`
 	// Age is set by the receiver, by its own clock, before each use.

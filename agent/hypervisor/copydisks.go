@@ -68,11 +68,11 @@ func addDisks(dom *libvirt.Domain, params *libvirt.DomainMigrateParameters, r *M
 	return nil
 }
 
-// checkDisksNamed returns an error unless a definition names each disk that gets another path once.
+// checkDisksNamed returns an error if a definition names a disk that gets another path more than once.
 func checkDisksNamed(text string, disks []CopiedDisk) error {
 	for _, disk := range disks {
 		n := strings.Count(text, formatAttribute(fileSource, disk.From)) + strings.Count(text, formatAttribute(deviceSource, disk.From))
-		if n != 1 && disk.From != disk.To {
+		if n > 1 && disk.From != disk.To {
 			return fmt.Errorf("disk %s (%s) is in the VM's description %d times: if its definition was changed, restart the VM first",
 				disk.Target, disk.From, n)
 		}

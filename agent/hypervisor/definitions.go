@@ -73,8 +73,8 @@ func (all *definitions) addClaims(list []definition.Claim, isSaved bool) {
 	}
 }
 
-// compareSaved keeps a VM whose saved definition has other disks or networks than a lease for the running VM
-// would allow. Its disks must be identified.
+// compareSaved keeps a VM whose saved definition uses a disk in a way that its lease
+// would not allow. Its disks must be identified.
 func (all *definitions) compareSaved(dom *Domain) {
 	lease := Arrival{ID: dom.ID, Name: dom.Name, MemoryMiB: dom.MaxMemoryMiB, VCPUs: dom.VCPUs, Networks: dom.Networks}
 	for _, disk := range dom.Disks {
@@ -92,23 +92,10 @@ func (all *definitions) compareSaved(dom *Domain) {
 		return
 	}
 	if err := lease.withAnySize().checkDomain(all.saved); err != nil {
-		dom.Block(fmt.Sprintf("its saved definition %v, unlike the running VM: %s", err, adviseOnSaved(all.saved, &lease)))
+		dom.Block(fmt.Sprintf("its saved definition %v, unlike the running VM: %s", err, undoPending))
 	} else if lease.checkDomain(all.saved) != nil {
 		addClaim(&dom.Hardware, platform.ClaimResize, "", "")
 	}
-}
-
-// adviseOnSaved says how to align the saved definition with the running VM. A restart does not do that for a missing
-// CD with startupPolicy='optional'.
-func adviseOnSaved(saved *Domain, lease *Arrival) string {
-	const general = "undo that change (virsh edit), or shut the VM down and start it"
-	for _, disk := range saved.Disks {
-		if l := (layer{Disk: disk}); l.isMedium() && disk.Source != "" && !lease.permitsDisk(&disk) {
-			eject := formatEject(&Domain{Name: saved.Name, State: ShutOff}, saved, &l)
-			return "if it is a CD that the VM no longer needs, run `" + eject + "`; otherwise " + general
-		}
-	}
-	return general
 }
 
 // definitionCache keeps the result for each VM until one of its definitions changes. To show them

@@ -11,6 +11,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"headroom/agent/internal/safety"
+	"headroom/agent/platform"
 )
 
 // dialect says what differs between the hypervisors that libvirt drives. Nothing outside
@@ -80,7 +81,7 @@ var qemuDialect = dialect{
 	processes:  true,
 	complete:   true,
 	sendsSaved: true,
-	adjust:     func(*Domain, Facts) {},
+	adjust:     adjustQEMU,
 	resume:     (*libvirt.Domain).Resume,
 }
 
@@ -141,6 +142,13 @@ func (d *dialect) findArrival(dom *Domain, x *libvirt.Domain) error {
 		dom.State, dom.Reason, dom.Incoming = Paused, ReasonMigration, true
 	}
 	return err
+}
+
+// adjustQEMU marks the states that only a guest causes. On Xen, a migration suspends the guest too.
+func adjustQEMU(dom *Domain, _ Facts) {
+	if dom.State == PMSuspended || dom.State == Crashed {
+		dom.Reason = platform.ReasonGuest
+	}
 }
 
 // adjustXen corrects the state of a VM: after a migration that failed, libvirt may call it

@@ -86,6 +86,8 @@ func (d *Libvirt) identifyLayer(ctx context.Context, dom *Domain, all *definitio
 		dom.LocalDisks = fmt.Sprintf("disk %s (%s): %v; move the VM with its disks (--with-disks)", l.Target, l.Source, storage.ErrNotShared)
 		if l.isMedium() {
 			dom.LocalDisks += ", or eject the CD (`" + formatEject(dom, all.saved, l) + "`)"
+		} else if l.neededBy != nil && l.neededBy.isPending {
+			dom.LocalDisks += ". Only its saved definition has it: " + l.neededBy.remedy
 		} else if !l.File.IsDevice {
 			dom.LocalDisks += ", or, " + suggestSharing
 		}

@@ -98,6 +98,13 @@ var pausedReasons = map[libvirt.DomainPausedReason]string{
 	libvirt.DOMAIN_PAUSED_POSTCOPY: "post-copy", libvirt.DOMAIN_PAUSED_POSTCOPY_FAILED: "post-copy failed",
 }
 
+var shutOffReasons = map[libvirt.DomainShutoffReason]string{
+	libvirt.DOMAIN_SHUTOFF_MIGRATED:  ReasonMigrated,
+	libvirt.DOMAIN_SHUTOFF_SHUTDOWN:  platform.ReasonShutdown,
+	libvirt.DOMAIN_SHUTOFF_DESTROYED: platform.ReasonShutdown,
+	libvirt.DOMAIN_SHUTOFF_SAVED:     platform.ReasonShutdown,
+}
+
 const (
 	reasonStarting = "starting up"
 	reasonIOError  = "I/O error"
@@ -150,7 +157,7 @@ func (d *Libvirt) lookupState(ctx context.Context, p *calls.Pool, id string, dep
 		return inspectedDomain{}, false, err
 	}
 	d.dialect.adjust(&dom.Domain, d.o.Facts)
-	if !dom.State.Live() && dom.Reason == "" && dom.Metadata.Lease != "" && qemu.MigratedAway(d.o.LogDir, dom.Name) {
+	if !dom.State.Live() && dom.Reason != ReasonMigrated && dom.Metadata.Lease != "" && qemu.MigratedAway(d.o.LogDir, dom.Name) {
 		dom.Reason = ReasonMigrated
 	}
 	return dom, true, nil
@@ -179,6 +186,7 @@ func (d *Libvirt) describeDomain(ctx context.Context, p *calls.Pool, id string, 
 		d.inspectShutOff(ctx, &dom)
 	}
 	found.definitions.applyTo(&dom)
+	found.definitions.addPendingDevices(&dom)
 	d.identifyDisks(ctx, &dom, &found.definitions)
 	d.readFileSizes(ctx, &dom)
 	if dom.State.Live() || isOffline {
@@ -229,8 +237,8 @@ func readState(dom *Domain, x *libvirt.Domain) error {
 	switch {
 	case state == libvirt.DOMAIN_PAUSED:
 		dom.Reason = pausedReasons[libvirt.DomainPausedReason(reason)]
-	case state == libvirt.DOMAIN_SHUTOFF && libvirt.DomainShutoffReason(reason) == libvirt.DOMAIN_SHUTOFF_MIGRATED:
-		dom.Reason = ReasonMigrated
+	case state == libvirt.DOMAIN_SHUTOFF:
+		dom.Reason = shutOffReasons[libvirt.DomainShutoffReason(reason)]
 	}
 	if dom.Persistent, err = x.IsPersistent(); err != nil || !dom.Persistent {
 		return err

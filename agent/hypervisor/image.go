@@ -87,7 +87,7 @@ func (d *Libvirt) readImage(l *layer, readFrom string, isMirrored bool) (Disk, e
 		return Disk{}, err
 	}
 	defer f.Close()
-	if !isMirrored && !l.ReadOnly && storage.HasWriter(readFrom) {
+	if !isMirrored && l.isPrivate && storage.HasWriter(readFrom) {
 		return Disk{}, errOtherWriter
 	}
 	if l.backing.Path != "" && l.backing.Format == "" {

@@ -20,6 +20,8 @@ type Export struct {
 	// Definition is set if the VM is shut off. It may contain passwords.
 	Definition string     `json:"definition,omitempty"`
 	Snapshots  []Snapshot `json:"snapshots,omitempty"` // parents first
+	// Autostart is set with Definition, whose metadata carries it to the destination.
+	Autostart bool `json:"-"`
 }
 
 // ExportDomain returns the snapshots of a VM and, if it is shut off, its definition. That lists its checkpoints.
@@ -29,6 +31,9 @@ func (d *Libvirt) ExportDomain(ctx context.Context, id string) (Export, error) {
 			return out, err
 		}
 		if isActive, err := dom.IsActive(); err != nil || isActive {
+			return out, err
+		}
+		if out.Autostart, err = dom.GetAutostart(); err != nil {
 			return out, err
 		}
 		isNoted, err := noteCheckpoints(dom)

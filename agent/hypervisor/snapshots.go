@@ -115,6 +115,8 @@ type savedState struct {
 	domains []Domain
 	// files are the overlays and the memory file of an external snapshot.
 	files []Disk
+	// isPending means that it is the definition for the next start.
+	isPending bool
 }
 
 // listSnapshotFiles returns what a snapshot has created besides the disks in its definitions.

@@ -52,7 +52,7 @@ func TestAlarmNamesTheHost(t *testing.T) {
 	var got Update
 	m := New(Options{Logger: discard, Notify: func(u Update) { got = u },
 		HostName: func(id negotiate.HostID) string { return map[negotiate.HostID]string{"4f1c": "hv2"}[id] }})
-	m.raiseAlarm(RoleDestination, vmID, "4f1c", "the copy waits for 4f1c")
+	m.raiseAlarm(RoleDestination, "4f1c", negotiate.Alarm{VM: vmID, Text: "the copy waits for 4f1c"})
 	if got.Alarm != "the copy waits for hv2" || got.VM != vmID || got.Peer != "4f1c" {
 		t.Errorf("%+v", got)
 	}

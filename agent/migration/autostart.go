@@ -9,6 +9,29 @@ import (
 	"headroom/planner/negotiate"
 )
 
+// noteAutostart writes to a VM's metadata that it starts with its host, and reports whether it does.
+func (m *Manager) noteAutostart(ctx context.Context, vm negotiate.VMID) (isOn bool, err error) {
+	err = m.updateMetadata(ctx, vm, func(dom *hypervisor.Domain) bool {
+		isOn = dom.Autostart
+		dom.Metadata.Autostart = true
+		return isOn
+	})
+	return isOn, err
+}
+
+// holdAutostart switches libvirt's flag off: the VM must not start here again once it may have a copy. That is done as
+// late as possible, because `virsh autostart --disable` leaves no trace afterwards.
+func (m *Manager) holdAutostart(ctx context.Context, vm negotiate.VMID) error {
+	isOn, err := m.noteAutostart(ctx, vm)
+	if err != nil || !isOn {
+		return err
+	}
+	if err := m.opts.Hypervisor.SetAutostart(ctx, string(vm), false); err != nil {
+		return fmt.Errorf("switch autostart off: %w", err)
+	}
+	return nil
+}
+
 // RestoreAutostart switches autostart on again for the VMs that have ended a migration on
 // this host, and withdraws the tokens that aborted migrations have left. Call it with each list
 // of the host's VMs: what fails is tried again, also by the next agent.
@@ -73,6 +96,10 @@ func (m *Manager) restoreAutostart(ctx context.Context, vm negotiate.VMID) error
 	if err := m.opts.Hypervisor.SetAutostart(ctx, string(vm), true); err != nil {
 		return fmt.Errorf("switch autostart on: %w", err)
 	}
+	return m.clearAutostartNote(ctx, vm)
+}
+
+func (m *Manager) clearAutostartNote(ctx context.Context, vm negotiate.VMID) error {
 	return m.updateMetadata(ctx, vm, func(dom *hypervisor.Domain) bool {
 		wanted := dom.Metadata.Autostart
 		dom.Metadata.Autostart = false

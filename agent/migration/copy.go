@@ -84,7 +84,7 @@ func (m *Manager) checkProgress(ctx context.Context, vm negotiate.VMID, p hyperv
 	for _, other := range m.listOtherCopies(vm) { // they get more bandwidth now
 		other.excusedAt = now
 	}
-	m.raiseAlarm(RoleSource, vm, s.Record.To, why)
+	m.raiseAlarm(RoleSource, s.Record.To, negotiate.Alarm{VM: vm, Text: why, Until: negotiate.UntilMigrated})
 	return m.stepSource(ctx, vm, negotiate.Cancel{VM: vm, Reason: why})
 }
 

@@ -183,7 +183,7 @@ func TestAutostartThatStays(t *testing.T) {
 		if r := b.settle(time.Minute); r.Outcome != negotiate.OutcomeAborted || !b.hasReason("switch autostart off: read-only") {
 			t.Errorf("result %+v of %+v", r, b.updates)
 		}
-		if b.hasReached("migrating") {
+		if b.hasReached("incoming") {
 			t.Errorf("the copy began: %+v", b.updates)
 		}
 		b.wantRunner("a")

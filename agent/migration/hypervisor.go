@@ -10,6 +10,7 @@ import (
 
 	"headroom/agent/hypervisor"
 	"headroom/agent/internal/support/shell"
+	"headroom/agent/platform"
 	"headroom/planner/negotiate"
 )
 
@@ -73,9 +74,7 @@ func (m *Manager) updateMetadata(ctx context.Context, vm negotiate.VMID, change 
 	return nil
 }
 
-// writeStamp writes the token, or withdraws it. If the VM starts with its host, the token
-// says so, and libvirt's flag is switched off: the VM must not start here again once it may
-// have moved. It reports whether somebody has paused the VM.
+// writeStamp writes the token, or withdraws it. It reports whether somebody has paused the VM.
 func (m *Manager) writeStamp(ctx context.Context, e negotiate.Stamp) (suspended bool, err error) {
 	var before hypervisor.Domain
 	err = m.updateMetadata(ctx, e.VM, func(dom *hypervisor.Domain) bool {
@@ -83,14 +82,8 @@ func (m *Manager) writeStamp(ctx context.Context, e negotiate.Stamp) (suspended 
 		meta := &dom.Metadata
 		meta.Attempt, meta.Lease = max(meta.Attempt, uint64(e.Attempt)), string(e.Lease)
 		meta.From, meta.To = string(e.From), string(e.To)
-		meta.Autostart = meta.Autostart || dom.Autostart && e.Lease != ""
 		return true
 	})
-	if err == nil && e.Lease != "" && before.Autostart {
-		if err = m.opts.Hypervisor.SetAutostart(ctx, string(e.VM), false); err != nil {
-			err = fmt.Errorf("switch autostart off: %w", err)
-		}
-	}
 	return before.StaysPaused(), err
 }
 
@@ -134,11 +127,12 @@ func (m *Manager) startCopy(ctx context.Context, e negotiate.StartMigration) {
 		defer m.copies.Add(-1)
 		migrate := m.migrateLive
 		if e.Offline {
-			migrate = m.opts.MigrateOffline
+			migrate = m.migrateOffline
 		}
 		r, err := migrate(ctx, e)
 		m.cancels.Delete(e.VM)
-		m.submit(task{vm: e.VM, source: negotiate.MigrationDone{VM: e.VM, Err: errorText(err)}, result: &r})
+		done := negotiate.MigrationDone{VM: e.VM, Err: errorText(err), ByChange: errors.Is(err, platform.ErrChanged)}
+		m.submit(task{vm: e.VM, source: done, result: &r})
 	})
 	if !taken {
 		cancel(nil)
@@ -153,7 +147,7 @@ func (m *Manager) migrateLive(ctx context.Context, e negotiate.StartMigration) (
 	route, err := m.opts.OpenRoute(ctx, e)
 	if err == nil {
 		m.cancels.Store(e.VM, func(ctx context.Context) { m.abortRoute(ctx, e.VM, &route) })
-		if err = context.Cause(ctx); !errors.Is(err, errAborted) {
+		if err = cmp.Or(m.holdAutostart(ctx, e.VM), m.checkRunState(ctx, e.VM), context.Cause(ctx)); err == nil {
 			r, err = m.copyVM(context.WithoutCancel(ctx), e, route)
 		}
 		err = route.finish(ctx, err)
@@ -208,6 +202,10 @@ func (m *Manager) awaitsCopy(vm negotiate.VMID, ev negotiate.SourceEvent) bool {
 func (m *Manager) copyVM(ctx context.Context, e negotiate.StartMigration, route Route) (hypervisor.MigrateResult, error) {
 	end := m.watchCopy(ctx, e.VM)
 	defer end()
+	if route.HasSentMemory != nil {
+		m.memorySent.Store(e.VM, route.HasSentMemory)
+		defer m.memorySent.Delete(e.VM)
+	}
 	bandwidth := m.opts.BandwidthMiBs
 	if paced := math.Ceil(e.Tuning.LinkSpeed / (1 << 20)); paced > 0 {
 		bandwidth = min(paced, cmp.Or(bandwidth, paced))
@@ -246,7 +244,8 @@ func (m *Manager) queryLocal(ctx context.Context, vm negotiate.VMID, query uint6
 	case !ok, !dom.State.Live() && dom.Reason == hypervisor.ReasonMigrated:
 		return state(negotiate.LocalMigrated)
 	case !dom.State.Live():
-		return state(negotiate.LocalGone)
+		isShutDown := dom.Reason == platform.ReasonShutdown
+		return task{vm: vm, source: negotiate.LocalState{VM: vm, Query: query, State: negotiate.LocalGone, IsShutDown: isShutDown}}
 	}
 	p, err := m.opts.Hypervisor.Progress(ctx, string(vm))
 	switch {
@@ -257,6 +256,8 @@ func (m *Manager) queryLocal(ctx context.Context, vm negotiate.VMID, query uint6
 		return task{vm: vm, source: negotiate.MigrationStillRunning{VM: vm, Query: query}}
 	case dom.State == hypervisor.Running:
 		return state(negotiate.LocalRunning)
+	case mustStayHalted(&dom):
+		m.submitPause(vm, negotiate.Attempt(dom.Metadata.Attempt), true)
 	}
 	return state(negotiate.LocalPaused)
 }

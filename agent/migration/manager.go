@@ -75,6 +75,8 @@ type Options struct {
 	// IsStandby reports whether this host has a definition of a VM that runs elsewhere. nil:
 	// it has none.
 	IsStandby func(negotiate.VMID) bool
+	// AnnounceCancellation tells a destination that the end of a lease was no failure. It may be nil.
+	AnnounceCancellation func(ctx context.Context, to negotiate.HostID, vm negotiate.VMID)
 	// Notify gets each change. It is called by Run and must not block.
 	Notify func(Update)
 	// Now is the wall clock, for the VM's metadata. Since is a monotonic clock.
@@ -112,6 +114,8 @@ type Route struct {
 	Relocations       []hypervisor.Relocation
 	// BytesSent returns what has gone over the route, if it is not nil. libvirt also counts the holes of disks.
 	BytesSent func() uint64
+	// HasSentMemory reports whether the copy of the memory has begun, if it is not nil.
+	HasSentMemory func() bool
 	// Explain returns why the destination has ended a migration, if it is not nil and that is known.
 	Explain func(ctx context.Context) error
 	// Cancel ends a migration that libvirt cannot abort; nil: it can.
@@ -135,7 +139,8 @@ type Manager struct {
 	offline sync.Map      // of noteMethod
 	stopped chan struct{} // closed when Run has stopped
 
-	copyQueue copyQueue
+	copyQueue  copyQueue
+	memorySent sync.Map // Route.HasSentMemory of the copies under way that have one, by VM
 
 	// Only the goroutine of Run uses these.
 	sources     map[negotiate.VMID]negotiate.Source
@@ -144,6 +149,7 @@ type Manager struct {
 	timelines   map[negotiate.VMID]*timeline
 	waiting     map[timerKey]waitingSince
 	progress    map[negotiate.VMID]*copyProgress
+	edited      map[negotiate.VMID]bool                   // the definition was changed during the copy
 	restoring   map[negotiate.VMID]bool                   // autostart is being switched on
 	admitted    map[negotiate.VMID]negotiate.PrepareCheck // by the tunnel, and not by the hook yet
 	copying     map[negotiate.VMID]*negotiate.Received    // see awaitsCopy; nil: nothing waits
@@ -194,6 +200,7 @@ func New(o Options) *Manager {
 		timers:      map[timerKey]*time.Timer{},
 		timelines:   map[negotiate.VMID]*timeline{},
 		progress:    map[negotiate.VMID]*copyProgress{},
+		edited:      map[negotiate.VMID]bool{},
 		restoring:   map[negotiate.VMID]bool{},
 		admitted:    map[negotiate.VMID]negotiate.PrepareCheck{},
 		copying:     map[negotiate.VMID]*negotiate.Received{},

@@ -48,6 +48,19 @@ func (m *Manager) findOffline(s side, vm negotiate.VMID) (negotiate.Attempt, boo
 	return attempt, ok
 }
 
+// migrateOffline leaves libvirt's autostart flag to the operator. It goes with the definition, before the copy counts.
+func (m *Manager) migrateOffline(ctx context.Context, e negotiate.StartMigration) (hypervisor.MigrateResult, error) {
+	isOn, err := m.noteAutostart(ctx, e.VM)
+	if err != nil {
+		return hypervisor.MigrateResult{}, err
+	}
+	result, err := m.opts.MigrateOffline(ctx, e)
+	if err != nil && isOn {
+		_ = m.clearAutostartNote(context.WithoutCancel(ctx), e.VM) // fails if the VM is undefined, and then its restore needs the note
+	}
+	return result, err
+}
+
 // lookupCopy returns an incoming VM in the state that it has for the protocol.
 func (m *Manager) lookupCopy(ctx context.Context, vm negotiate.VMID) (hypervisor.Domain, bool, error) {
 	attempt, isOffline := m.findOffline(destinationSide, vm)

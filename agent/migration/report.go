@@ -36,9 +36,12 @@ type Update struct {
 	Reason  string
 	// Cancelled is set with Done if an operator has cancelled the migration. Neither host has failed.
 	Cancelled bool
+	// Interrupted is the same for a VM that was changed or shut down during its copy. It may migrate again at once.
+	Interrupted bool
 	// Alarm calls an operator: it says what happened and what to do. State, Closed,
 	// Reason and Done are not set with it.
-	Alarm string
+	Alarm      string
+	AlarmUntil negotiate.AlarmEnd
 	// Done is set with the last update at the source.
 	Done *Result
 }
@@ -108,12 +111,13 @@ func (m *Manager) peerOf(s side, vm negotiate.VMID) negotiate.HostID {
 
 // raiseAlarm calls an operator. Texts of the state machines name the other host by its
 // ID, which people do not know.
-func (m *Manager) raiseAlarm(role Role, vm negotiate.VMID, peer negotiate.HostID, text string) {
+func (m *Manager) raiseAlarm(role Role, peer negotiate.HostID, alarm negotiate.Alarm) {
+	vm, text := alarm.VM, alarm.Text
 	if m.opts.HostName != nil && peer != "" {
 		text = strings.ReplaceAll(text, string(peer), m.opts.HostName(peer))
 	}
 	m.opts.Logger.Error("a migration needs an operator", "vm", vm, "alarm", text)
-	m.opts.Notify(Update{VM: vm, Role: role, Peer: peer, Alarm: text})
+	m.opts.Notify(Update{VM: vm, Role: role, Peer: peer, Alarm: text, AlarmUntil: alarm.Until})
 }
 
 func (m *Manager) notifySource(r negotiate.SourceRecord) {
@@ -155,6 +159,7 @@ func (m *Manager) notifyDone(e negotiate.Done) {
 	tuning := m.sources[e.VM].Record.Tuning
 	u.Done.IsPaced = tuning.DiskSpeed > 0 || tuning.LinkSpeed > 0
 	u.Cancelled = e.Outcome == negotiate.OutcomeAborted && m.sources[e.VM].Record.Cancelled
+	u.Interrupted = e.Outcome == negotiate.OutcomeAborted && m.sources[e.VM].Record.Interrupted && !u.Cancelled
 	m.opts.Notify(u)
 }
 

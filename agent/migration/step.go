@@ -16,7 +16,7 @@ func (m *Manager) handleTask(ctx context.Context, t task) error {
 	switch {
 	case t.event != nil:
 		m.applyEvent(ctx, t.vm, *t.event)
-		return nil
+		return m.applyChange(ctx, t.vm, *t.event)
 	case t.access != nil:
 		t.access()
 		return nil
@@ -204,18 +204,25 @@ func (m *Manager) performEffects(ctx context.Context, s side, vm negotiate.VMID,
 		case negotiate.SetTimer:
 			m.setTimer(s, e)
 		case negotiate.Alarm:
-			m.raiseAlarm(roleOf(s), e.VM, m.peerOf(s, e.VM), e.Text)
+			m.raiseAlarm(roleOf(s), m.peerOf(s, e.VM), e)
 		case negotiate.Note:
 			m.opts.Logger.Info("migration", "vm", e.VM, "note", e.Text)
 		case negotiate.Done:
-			m.notifyDone(e)
-			if e.Outcome == negotiate.OutcomeMoved {
-				record := m.sources[e.VM].Record
-				m.runCall(ctx, func(ctx context.Context) { m.cleanUpMoved(ctx, record) })
-			}
+			m.finishAttempt(ctx, e)
 		default:
 			m.callHypervisor(ctx, vm, e)
 		}
+	}
+}
+
+func (m *Manager) finishAttempt(ctx context.Context, e negotiate.Done) {
+	m.notifyDone(e)
+	m.reportLostEdit(e)
+	switch record := m.sources[e.VM].Record; {
+	case e.Outcome == negotiate.OutcomeMoved:
+		m.runCall(ctx, func(ctx context.Context) { m.cleanUpMoved(ctx, record) })
+	case (record.Cancelled || record.Interrupted) && m.opts.AnnounceCancellation != nil:
+		m.runCall(ctx, func(ctx context.Context) { m.opts.AnnounceCancellation(ctx, e.To, e.VM) })
 	}
 }
 

@@ -17,6 +17,8 @@ const (
 	// a row. The wait begins with a minute and doubles up to maxWait.
 	freeFailures = 3
 	maxWait      = 6 * time.Hour
+	// freeCancellations is how many cancellations in a row are no failures. Only the source vouches for them.
+	freeCancellations = 20
 )
 
 // arrivals limits what single hosts may do with this host's leases. Otherwise one that was
@@ -31,21 +33,23 @@ type hostArrivals struct {
 	cancelled map[planner.VMID]bool              // open leases that an operator has cancelled
 	granted   []time.Time                        // within arrivalWindow, oldest first
 	failed    int                                // leases in a row without a VM
-	notBefore time.Time                          // of the next lease
+	failedAt  time.Time                          // the end of the last of them
+	failedVM  planner.VMID                       // its VM, until it is excused
+	excused   int                                // cancellations since the last arrival
 }
 
-// check returns why a host gets no lease now, or nil.
+// check returns why a host gets no lease now, or nil. attempt is 0 for a probe.
 func (a *arrivals) check(from planner.HostID, vm planner.VMID, attempt negotiate.Attempt, now time.Time) *negotiate.Refusal {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	h := a.byHost[from]
-	if h == nil || h.open[vm] == attempt {
+	if h == nil || attempt != 0 && h.open[vm] == attempt {
 		return nil
 	}
 	for len(h.granted) > 0 && now.Sub(h.granted[0]) >= arrivalWindow {
 		h.granted = h.granted[1:]
 	}
-	wait, why := h.notBefore.Sub(now), fmt.Sprintf("the last %d VMs of this host did not arrive", h.failed)
+	wait, why := h.remainingWait(now), fmt.Sprintf("the last %d VMs of this host did not arrive", h.failed)
 	if len(h.granted) >= maxArrivals {
 		wait, why = arrivalWindow-now.Sub(h.granted[0]), fmt.Sprintf("this host has sent %d VMs within %v", maxArrivals, arrivalWindow)
 	}
@@ -73,12 +77,37 @@ func (a *arrivals) begin(from planner.HostID, vm planner.VMID, attempt negotiate
 	}
 }
 
-func (a *arrivals) markCancelled(from planner.HostID, vm planner.VMID) {
+// markCancelled excuses the lease of a VM. It reports whether that has already been counted as failed: the source learns
+// of a guest's shutdown no sooner than this host.
+func (a *arrivals) markCancelled(from planner.HostID, vm planner.VMID) (wasCounted bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if h := a.byHost[from]; h != nil && h.open[vm] != 0 {
+	switch h := a.byHost[from]; {
+	case h == nil, vm == "":
+	case h.open[vm] != 0:
 		h.cancelled[vm] = true
+	case h.failedVM == vm:
+		h.excuseFailure()
+		return true
 	}
+	return false
+}
+
+func (h *hostArrivals) excuseFailure() {
+	h.failedVM = ""
+	if h.excused < freeCancellations {
+		h.excused++
+		h.failed--
+		h.failedAt = time.Time{}
+	}
+}
+
+func (h *hostArrivals) remainingWait(now time.Time) time.Duration {
+	excess := h.failed - freeFailures
+	if excess <= 0 {
+		return 0
+	}
+	return h.failedAt.Add(min(maxWait, time.Minute<<min(excess-1, 16))).Sub(now)
 }
 
 // endLease notes how a lease ended, and reports whether that says anything about this host. A cancelled
@@ -94,12 +123,13 @@ func (a *arrivals) endLease(from planner.HostID, vm planner.VMID, attempt negoti
 	delete(h.open, vm)
 	delete(h.cancelled, vm)
 	if arrived {
-		h.failed = 0
+		h.failed, h.excused, h.failedVM = 0, 0, ""
 		return true
 	}
 	h.failed++
-	if n := h.failed - freeFailures; n > 0 {
-		h.notBefore = now.Add(min(maxWait, time.Minute<<min(n-1, 16)))
+	h.failedAt, h.failedVM = now, vm
+	if wasCancelled {
+		h.excuseFailure()
 	}
 	return !wasCancelled
 }

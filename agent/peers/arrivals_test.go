@@ -67,3 +67,33 @@ func TestArrivalsPerHour(t *testing.T) {
 		t.Errorf("an hour later: %s", r.Text)
 	}
 }
+
+// A cancellation may be announced before or after its lease ends, or both. A compromised host gains only a few leases by it.
+func TestCancellationsAreExcusedUpToALimit(t *testing.T) {
+	var a arrivals
+	now := time.Unix(1e9, 0)
+	leases := negotiate.Attempt(0)
+	for a.check("h", "v", 0, now) == nil {
+		leases++
+		a.begin("h", "v", leases, now)
+		if leases%2 == 0 {
+			a.markCancelled("h", "v")
+		}
+		a.endLease("h", "v", leases, false, now)
+		a.markCancelled("h", "v")
+		a.markCancelled("h", "v")
+	}
+	if leases != freeCancellations+freeFailures+1 {
+		t.Errorf("the host has to wait after %d leases", leases)
+	}
+}
+
+func TestKnownAttemptIsHighestPlausibleOne(t *testing.T) {
+	c := New(Options{})
+	for _, attempt := range []planner.Attempt{3, 9, 1<<64 - 1, 0} {
+		c.attempts.noteOffer("v", attempt)
+	}
+	if got := c.KnownAttempt("v"); got != 9 {
+		t.Errorf("got %d, want 9", got)
+	}
+}

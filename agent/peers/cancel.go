@@ -11,7 +11,7 @@ import (
 // cancelTimeout is how long an unreachable destination may delay a cancellation.
 const cancelTimeout = 500 * time.Millisecond
 
-// AnnounceCancellation tells a destination not to count the end of a VM's lease as its own failure.
+// AnnounceCancellation tells a destination not to count the end of a VM's lease as a failure.
 func (c *Cluster) AnnounceCancellation(ctx context.Context, to planner.HostID, vm planner.VMID) {
 	ctx, cancel := context.WithTimeout(ctx, cancelTimeout)
 	defer cancel()
@@ -20,9 +20,10 @@ func (c *Cluster) AnnounceCancellation(ctx context.Context, to planner.HostID, v
 	}
 }
 
-// answerCancellation marks an open lease of the sender. The lease still counts towards the sender's rate
-// limit, or a compromised host could occupy this host's leases for ever.
+// answerCancellation excuses a lease of the sender that is open or has just ended.
 func (c *Cluster) answerCancellation(_ context.Context, from mesh.HostID, body []byte) ([]byte, error) {
-	c.arrivals.markCancelled(planner.HostID(from), planner.VMID(body))
+	if c.arrivals.markCancelled(planner.HostID(from), planner.VMID(body)) {
+		c.failures.excuseFailure(planner.HostID(from))
+	}
 	return nil, nil
 }

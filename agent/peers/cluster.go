@@ -96,6 +96,8 @@ type Cluster struct {
 
 	needs       probedNeeds
 	claims      zoneClaims
+	attempts    knownAttempts
+	findAttempt AttemptFinder // nil: the driver has no such records
 	arrivals    arrivals
 	failures    arrivalFailures
 	digestSeq   uint32                 // of PublishDigest

@@ -49,6 +49,16 @@ func (f *arrivalFailures) noteArrival(from planner.HostID, arrived bool, now tim
 	return true
 }
 
+// excuseFailure takes back a failure that has turned out to be a cancellation. A withdrawal that has begun stays.
+func (f *arrivalFailures) excuseFailure(from planner.HostID) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.sources[from] {
+		delete(f.sources, from)
+		f.count--
+	}
+}
+
 func (f *arrivalFailures) whyWithdrawn(now time.Time) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -35,6 +35,7 @@ func (c *Cluster) Probe(ctx context.Context, need planner.Need, candidates []pla
 	offers := make([]planner.Offer, len(candidates))
 	for i, reply := range hosts.AskAll(ctx, hosts.Select(c.ListHosts(), candidates...), callTimeout, probe) {
 		offers[i] = readOffer(reply, &need)
+		c.attempts.noteOffer(need.VM, offers[i].KnownAttempt)
 	}
 	return offers
 }
@@ -82,6 +83,12 @@ func (c *Cluster) answerProbe(ctx context.Context, from mesh.HostID, body []byte
 	o := planner.MakeOffer(time.Now(), host, need, c.opts.Policy())
 	o.TakesFiles = true
 	o.TakesResize = true
+	if c.findAttempt != nil {
+		o.KnownAttempt = c.findAttempt(ctx, need.VM)
+	}
+	if r := c.arrivals.check(need.From, need.VM, 0, time.Now()); r != nil && need.Operator { // who would be told that it has started
+		o.Refusals = append(o.Refusals, planner.Refusal{Kind: planner.RefuseConcurrency, Text: r.Text})
+	}
 	if len(o.Refusals) > 0 {
 		c.claims.remove(&need)
 	}

@@ -27,7 +27,9 @@ const (
 	ReasonSave      = "save"
 	ReasonDump      = "dump"
 	ReasonSnapshot  = "snapshot"
-	ReasonUser      = "user" // of a domain that an operator has paused
+	ReasonUser      = "user"     // of a domain that an operator has paused
+	ReasonGuest     = "guest"    // of a domain whose guest has gone to sleep or crashed
+	ReasonShutdown  = "shutdown" // of a shut-off domain that its guest or an operator has stopped
 )
 
 // Live reports whether the domain has a process. A crashed one has: otherwise it would be shut off.
@@ -133,3 +135,6 @@ const JobMonitorCommand = "monitor command"
 
 // ErrNoSuchDomain means that the domain is not on this host.
 var ErrNoSuchDomain = errors.New("no such domain")
+
+// ErrChanged ends the migration of a domain that somebody has changed meanwhile. Neither host has failed.
+var ErrChanged = errors.New("changed during the copy")

@@ -41,17 +41,18 @@ type Route struct {
 	// the control connection, and DisksURI if no disks are copied.
 	ControlURI, DataURI, DisksURI string
 
-	source    *Source
-	to        mesh.HostID
-	ctx       context.Context // ends with Close
-	stop      context.CancelFunc
-	dataCtx   context.Context // also ends with CloseData
-	stopData  context.CancelFunc
-	quiet     idleTimer // since the destination's last sign of life
-	listeners []*net.UnixListener
-	wg        sync.WaitGroup
-	sent      atomic.Uint64
-	pacer     diskPacer
+	source        *Source
+	to            mesh.HostID
+	ctx           context.Context // ends with Close
+	stop          context.CancelFunc
+	dataCtx       context.Context // also ends with CloseData
+	stopData      context.CancelFunc
+	quiet         idleTimer // since the destination's last sign of life
+	listeners     []*net.UnixListener
+	wg            sync.WaitGroup
+	sent          atomic.Uint64
+	hasSentMemory atomic.Bool
+	pacer         diskPacer
 
 	mu     sync.Mutex
 	err    error                  // why the first connection failed; guarded by mu
@@ -180,6 +181,7 @@ func (r *Route) forwardBytes(ask request, conn *net.UnixConn, stream mesh.Stream
 			disk.unanswered.Add(int64(bytes))
 			return r.pacer.wait(ctx, bytes)
 		case !ask.Control:
+			r.hasSentMemory.Store(true)
 			r.pacer.liftLimit() // the memory follows the disks
 			r.quiet.reset()     // it gets no replies, but stops when the send buffer is full
 		}
@@ -196,6 +198,9 @@ func (r *Route) forwardBytes(ask request, conn *net.UnixConn, stream mesh.Stream
 
 // BytesSent returns what has gone to the destination so far. It is 0 if the memory travels in the control connection.
 func (r *Route) BytesSent() uint64 { return r.sent.Load() }
+
+// HasSentMemory reports whether QEMU has begun to send the memory, which follows the disks.
+func (r *Route) HasSentMemory() bool { return r.hasSentMemory.Load() }
 
 func (r *Route) noteError(err error) {
 	r.mu.Lock()

@@ -173,7 +173,7 @@ func (d Destination) handleTimer(at Moment, t TimerFired) (Destination, []Effect
 		return d.handleLeaseTimer(at, e)
 	case t.Kind == TimerPaused && r.State == DestIncoming && e.Copy == CopyPaused:
 		e.Stranded = true
-		return d.withEntry(e), []Effect{Alarm{t.VM, fmt.Sprintf(
+		return d.withEntry(e), []Effect{Alarm{VM: t.VM, Until: UntilSettled, Text: fmt.Sprintf(
 			"the VM is paused: its copy here is complete, and waits for %s to commit or abort the migration. "+
 				"Check that host and its agent. If it is gone permanently, decide with `headroom orphans`", r.Source)}}
 	case t.Kind == TimerRetry && (r.State == DestCommitted || r.State == DestAborting):
@@ -187,7 +187,8 @@ func (d Destination) handleTimer(at Moment, t TimerFired) (Destination, []Effect
 		effects := []Effect{look, SetTimer{TimerRetry, t.VM, d.stampRetryDelay(e)}}
 		if e.Tries == stampAlarmTries && e.Copy != CopyNone {
 			effects = append(effects,
-				Alarm{t.VM, "the VM's libvirt metadata cannot be written, and the VM is not moved away before that works. Look at libvirt's log"})
+				Alarm{VM: t.VM,
+					Text: "the VM's libvirt metadata cannot be written, and the VM is not moved away before that works. Look at libvirt's log"})
 		}
 		return d, effects
 	}

@@ -16,7 +16,8 @@ func (d Destination) handleCopyAppeared(ev CopyAppeared) (Destination, []Effect)
 	switch e.Record.State {
 	case DestLeased:
 		e.Record.State = DestIncoming
-		return d.persistEntry(e, Alarm{ev.VM, "the VM came in, but libvirt did not ask the agent first: install the hook with `headroom hook install`"})
+		return d.persistEntry(e, Alarm{VM: ev.VM,
+			Text: "the VM came in, but libvirt did not ask the agent first: install the hook with `headroom hook install`"})
 	case DestIncoming:
 		return d.withEntry(e), d.watchIncomingCopy(e, before)
 	case DestCommitted:
@@ -52,8 +53,9 @@ func (d Destination) handleForeignCopy(e Entry, known bool, ev CopyAppeared) (De
 		e.Copy, e.ArrivalUnstamped = ev.State, false // it has arrived, and is paused
 		return d.withEntry(e), nil
 	}
-	return d, []Effect{Alarm{ev.VM, fmt.Sprintf("a copy of this VM is %s here, from attempt %d, without a lease. "+
-		"headroom leaves it alone. Find out where the VM runs; if it runs on another host, destroy this copy", ev.State, ev.Attempt)}}
+	return d, []Effect{Alarm{VM: ev.VM,
+		Text: fmt.Sprintf("a copy of this VM is %s here, from attempt %d, without a lease. "+
+			"headroom leaves it alone. Find out where the VM runs; if it runs on another host, destroy this copy", ev.State, ev.Attempt)}}
 }
 
 // watchIncomingCopy calls an operator if the copy is paused for long, or runs too early.
@@ -65,7 +67,7 @@ func (d Destination) watchIncomingCopy(e Entry, before CopyState) []Effect {
 	case e.Copy == CopyPaused:
 		return []Effect{SetTimer{TimerPaused, e.Record.VM, d.Limits.PausedAlarm}}
 	case e.Copy == CopyRunning && e.Record.Guard == GuardPaused:
-		return []Effect{Alarm{e.Record.VM, fmt.Sprintf(
+		return []Effect{Alarm{VM: e.Record.VM, Text: fmt.Sprintf(
 			"the copy runs here before %s has released the VM: make sure that the VM does not run there", e.Record.Source)}}
 	}
 	return nil
@@ -76,14 +78,15 @@ func (d Destination) handleLateCopy(e Entry) (Destination, []Effect) {
 	r := e.Record
 	switch {
 	case r.Aborted && e.Copy == CopyRunning:
-		return d.withEntry(e), []Effect{Alarm{r.VM, fmt.Sprintf(
+		return d.withEntry(e), []Effect{Alarm{VM: r.VM, Text: fmt.Sprintf(
 			"the copy runs here, although %s has kept the VM: destroy one of the two if the VM runs there", r.Source)}}
 	case r.Aborted:
 		d, e = d.nextQuery(e)
 		return d.withEntry(e), []Effect{e.newDestroyCopy()}
 	}
 	e.Record.State, e.Record.Reason = DestIncoming, "the copy came after the lease had expired"
-	return d.persistEntry(e, Alarm{r.VM, "the VM came in after its lease had expired. The migration continues; check the hook with `headroom doctor`"})
+	return d.persistEntry(e, Alarm{VM: r.VM,
+		Text: "the VM came in after its lease had expired. The migration continues; check the hook with `headroom doctor`"})
 }
 
 // handleCopyGone handles that there is no copy: one that was seen has gone, or libvirt
@@ -108,7 +111,8 @@ func (d Destination) handleCopyGone(ev CopyGone) (Destination, []Effect) {
 	case DestCommitted:
 		refusal := newRefusal(e.Record.Source, e.newReply(Commit).Message, Refusal{Kind: RefusedCopyMissing, Text: "libvirt has no such VM"})
 		return d.releaseLease(e, "the copy is gone", refusal,
-			Alarm{ev.VM, "the VM runs nowhere: it was moved to this host, and its copy has died. Start it here from its disk"})
+			Alarm{VM: ev.VM, Until: UntilRunning,
+				Text: "the VM runs nowhere: it was moved to this host, and its copy has died. Start it here from its disk"})
 	case DestAborting:
 		return d.continueAbort(e)
 	}

@@ -25,8 +25,9 @@ func (d Destination) handleCommit(ev Received) (Destination, []Effect) {
 		d, look := d.newQueryCopy(e)
 		return d, []Effect{look}
 	case DestAborting:
-		return d, []Effect{Alarm{m.VM, fmt.Sprintf("%s first kept the VM and now says that it moved here. "+
-			"Find out where the VM runs, and decide with `headroom orphans`", ev.From)}}
+		return d, []Effect{Alarm{VM: m.VM,
+			Text: fmt.Sprintf("%s first kept the VM and now says that it moved here. "+
+				"Find out where the VM runs, and decide with `headroom orphans`", ev.From)}}
 	}
 	return d, []Effect{newRefusal(ev.From, m, Refusal{Kind: RefusedCopyMissing, Text: r.Reason})}
 }
@@ -103,7 +104,7 @@ func (d Destination) handleAbort(ev Received) (Destination, []Effect) {
 		e.Record.State, e.Tries = DestAborting, 0
 		return d.persistEntry(e, e.newDestroyCopy(), SetTimer{TimerRetry, r.VM, d.Limits.RetryInterval})
 	}
-	return d, []Effect{d.refuseAbort(e), Alarm{r.VM, fmt.Sprintf(
+	return d, []Effect{d.refuseAbort(e), Alarm{VM: r.VM, Text: fmt.Sprintf(
 		"%s wants to keep the VM, which it has moved here before (%s). Make sure that the VM does not run there", r.Source, r.State)}}
 }
 
@@ -147,8 +148,8 @@ func (d Destination) handleActionFailed(ev ActionFailed) (Destination, []Effect)
 	e.Tries++
 	effects := []Effect{Note{ev.VM, "libvirt: " + ev.Err}}
 	if e.Tries == 1 {
-		effects = append(effects, Alarm{ev.VM,
-			fmt.Sprintf("libvirt cannot resume or destroy the VM's copy here, and is asked again every %s: %s", d.Limits.RetryInterval, ev.Err)})
+		effects = append(effects, Alarm{VM: ev.VM, Until: UntilSettled,
+			Text: fmt.Sprintf("libvirt cannot resume or destroy the VM's copy here, and is asked again every %s: %s", d.Limits.RetryInterval, ev.Err)})
 	}
 	return d.withEntry(e), append(effects, SetTimer{TimerRetry, ev.VM, d.Limits.RetryInterval})
 }
@@ -178,7 +179,7 @@ func (d Destination) handleOverride(o Override) (Destination, []Effect) {
 	default:
 		return d, []Effect{Note{o.VM, fmt.Sprintf("override %s is not possible while the lease is %s and the copy is %s", o.Action, e.Record.State, e.Copy)}}
 	}
-	return d, append(effects, Alarm{o.VM, decision})
+	return d, append(effects, Alarm{VM: o.VM, Text: decision})
 }
 
 // newAck confirms a message and repeats its token.

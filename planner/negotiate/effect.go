@@ -24,7 +24,7 @@ type Send struct {
 }
 
 // Stamp writes the token into the VM's libvirt metadata, in its live and its
-// persistent definition. From then on no host may start the VM by itself. With an empty
+// persistent definition. No host may start the VM by itself once it has a copy. With an empty
 // lease it withdraws the token: from then on the destination's hook refuses the migration.
 // Answered by Stamped.
 type Stamp struct {
@@ -152,9 +152,21 @@ type SetTimer struct {
 
 // Alarm calls an operator. The text says what happened and what to do.
 type Alarm struct {
-	VM   VMID
-	Text string
+	VM    VMID
+	Text  string
+	Until AlarmEnd
 }
+
+// AlarmEnd is what shows that the cause of an alarm is gone.
+type AlarmEnd string
+
+// The ends of alarms.
+const (
+	UntilAcknowledged AlarmEnd = ""         // only an operator can tell
+	UntilSettled      AlarmEnd = "settled"  // the VM's migration ends on this host
+	UntilRunning      AlarmEnd = "running"  // the VM runs on this host
+	UntilMigrated     AlarmEnd = "migrated" // the VM migrates successfully
+)
 
 // Note is a line for the log.
 type Note struct {

@@ -57,10 +57,18 @@ type Stamped struct {
 	Suspended bool
 }
 
+// PauseChanged says that somebody has paused or resumed the VM since Stamped.
+type PauseChanged struct {
+	VM        VMID
+	Attempt   Attempt
+	Suspended bool
+}
+
 // MigrationDone says that libvirt's call to migrate has returned. Err is "" on success.
 type MigrationDone struct {
-	VM  VMID
-	Err string
+	VM       VMID
+	Err      string
+	ByChange bool // as in Cancel
 }
 
 // MigrationStillRunning answers QueryLocal: libvirt has an outgoing migration
@@ -90,6 +98,8 @@ type LocalState struct {
 	VM    VMID
 	Query uint64 // repeats the effect's
 	State RunState
+	// IsShutDown says, with LocalGone, that the guest or an operator has stopped the VM on purpose.
+	IsShutDown bool
 }
 
 // TimerFired says that a timer has run out. It may come late.
@@ -104,6 +114,8 @@ type Cancel struct {
 	Reason string
 	// ByOperator is false if the agent gives up by itself.
 	ByOperator bool
+	// ByChange means that the agent gives up because the VM has changed.
+	ByChange bool
 }
 
 // OverrideAction is a decision that an operator makes in place of a host.
@@ -187,6 +199,7 @@ type ActionFailed struct {
 func (Start) sourceEvent()                 {}
 func (Received) sourceEvent()              {}
 func (Stamped) sourceEvent()               {}
+func (PauseChanged) sourceEvent()          {}
 func (MigrationDone) sourceEvent()         {}
 func (MigrationStillRunning) sourceEvent() {}
 func (LocalState) sourceEvent()            {}

@@ -39,7 +39,7 @@ type SourceRecord struct {
 	Lease     LeaseID     `json:"lease,omitempty"`
 	Guard     Guard       `json:"guard"`
 	State     SourceState `json:"state"`
-	Suspended bool        `json:"suspended,omitempty"` // it was paused before the migration, and stays so
+	Suspended bool        `json:"suspended,omitempty"` // somebody has paused it, and it stays so
 	Standby   bool        `json:"standby,omitempty"`   // the site defines the VM on several hosts: its definition stays here
 	Operator  string      `json:"operator,omitempty"`  // who ordered the migration
 	// CopyLimitMS is how long the copy may take, in milliseconds; 0: no limit.
@@ -52,6 +52,8 @@ type SourceRecord struct {
 	Tuning      Tuning `json:"tuning,omitzero"`
 	Cancelled   bool   `json:"cancelled,omitempty"` // an operator has asked to stop the attempt
 	Offline     bool   `json:"offline,omitempty"`   // as in Need
+	// Interrupted means that the attempt was given up because the VM was changed or shut down.
+	Interrupted bool `json:"interrupted,omitempty"`
 	// Unconfirmed means that the attempt was committed, and closed without the destination having taken the VM.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }

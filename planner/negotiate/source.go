@@ -40,6 +40,7 @@ type Source struct {
 	Tries          int       // resends in this phase
 	LastQuery      uint64    // number of the last question to libvirt
 	Local          RunState  // its answer
+	IsShutDown     bool      // as in its answer
 	Remote         CopyState // the destination's answer to Status
 	NeverRan       bool      // the destination says that its copy never ran
 	StampWithdrawn bool      // no migration can begin any more
@@ -66,6 +67,8 @@ func (s Source) Step(at Moment, ev SourceEvent) (Source, []Effect) {
 		return s.handleMessage(at, e)
 	case Stamped:
 		return s.handleStamped(at, e)
+	case PauseChanged:
+		return s.handlePauseChanged(e)
 	case MigrationDone:
 		return s.handleMigrationDone(e)
 	case MigrationStillRunning:
@@ -245,6 +248,16 @@ func (s Source) handleStamped(at Moment, e Stamped) (Source, []Effect) {
 	return s, nil
 }
 
+// handlePauseChanged records whether the VM is to be resumed, on whichever host it ends up.
+func (s Source) handlePauseChanged(e PauseChanged) (Source, []Effect) {
+	isUndecided := s.Phase == PhaseMigrating || s.Phase == PhaseDeciding
+	if !isUndecided || e.VM != s.Record.VM || e.Attempt != s.Record.Attempt || e.Suspended == s.Record.Suspended {
+		return s, nil
+	}
+	s.Record.Suspended = e.Suspended
+	return s, []Effect{PersistSource{s.Record}}
+}
+
 // handleTimer ignores a timer that comes after its phase has ended.
 func (s Source) handleTimer(at Moment, e TimerFired) (Source, []Effect) {
 	if e.VM != s.Record.VM {
@@ -280,6 +293,7 @@ func (s Source) handleCancel(e Cancel) (Source, []Effect) {
 		return s.giveUp(e.Reason)
 	case PhaseMigrating:
 		s.Record.Cancelled = s.Record.Cancelled || e.ByOperator
+		s.Record.Interrupted = s.Record.Interrupted || e.ByChange
 		s.Failure, s.Cancelled = e.Reason, true
 		return s, []Effect{AbortMigration{s.Record.VM}}
 	}
@@ -306,7 +320,8 @@ func (s Source) handlePersistFailed(e PersistFailed) (Source, []Effect) {
 
 // journalAlarm is the alarm of a host that cannot write its journal.
 func journalAlarm(e PersistFailed) Alarm {
-	return Alarm{e.VM, "the journal cannot be written, and no migration can continue without it. Check the disk of the agent's data directory: " + e.Err}
+	return Alarm{VM: e.VM, Until: UntilSettled,
+		Text: "the journal cannot be written, and no migration can continue without it. Check the disk of the agent's data directory: " + e.Err}
 }
 
 func (s Source) newSend(kind Kind) Send {

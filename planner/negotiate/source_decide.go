@@ -12,6 +12,7 @@ func (s Source) handleMigrationDone(e MigrationDone) (Source, []Effect) {
 		s.Local = LocalMigrated
 		return s.enterCommitting("libvirt has migrated the VM")
 	}
+	s.Record.Interrupted = s.Record.Interrupted || e.ByChange
 	if !s.Cancelled { // else libvirt only says that somebody did
 		s.Failure = e.Err
 	}
@@ -44,7 +45,7 @@ func (s Source) repeatQueries(at Moment) (Source, []Effect) {
 	s, effects := s.queryLocal()
 	effects = append(effects, s.newTimer(TimerAsk, max(s.Timing.PollInterval, s.Timing.resendDelay(s.Tries, at.Random))))
 	if s.Tries == undecidedAlarmTries {
-		effects = append(effects, Alarm{s.Record.VM, fmt.Sprintf(
+		effects = append(effects, Alarm{VM: s.Record.VM, Until: UntilSettled, Text: fmt.Sprintf(
 			"the migration to %s has failed, and it is not known yet on which host the VM is: it may be paused until libvirt here and "+
 				"the agent there answer. If %s is gone permanently, decide with `headroom orphans`", s.Record.To, s.Record.To)})
 	}
@@ -73,6 +74,7 @@ func (s Source) handleLocalState(e LocalState) (Source, []Effect) {
 	if e.VM != s.Record.VM || e.Query != s.LastQuery {
 		return s, nil
 	}
+	s.IsShutDown = e.IsShutDown && !s.Record.Discard // DestroyLocal looks like an operator's
 	switch s.Phase {
 	case PhaseMigrating: // the job has ended, and MigrationDone may never come
 		s.Phase, s.Tries = PhaseDeciding, 0
@@ -152,11 +154,12 @@ func (s Source) decideWithCopy() (Source, []Effect) {
 }
 
 func (s Source) runsTwiceAlarm() Alarm {
-	return Alarm{s.Record.VM, fmt.Sprintf("the VM runs here and at %s, and both write to its disk: destroy one of the two at once", s.Record.To)}
+	return Alarm{VM: s.Record.VM,
+		Text: fmt.Sprintf("the VM runs here and at %s, and both write to its disk: destroy one of the two at once", s.Record.To)}
 }
 
 func (s Source) runsNowhereAlarm() Alarm {
-	return Alarm{s.Record.VM, "the VM runs nowhere: start it here from its disk"}
+	return Alarm{VM: s.Record.VM, Until: UntilRunning, Text: "the VM runs nowhere: start it here from its disk"}
 }
 
 // alarmUnsafeResume calls an operator. Without GuardPaused, a copy that is gone may
@@ -166,8 +169,9 @@ func (s Source) alarmUnsafeResume() []Effect {
 	if s.Tries > 0 {
 		return nil
 	}
-	return []Effect{Alarm{s.Record.VM, fmt.Sprintf("the VM is paused here, and its copy at %s is gone but may have run. "+
-		"If it surely did not run, continue the VM here with `headroom orphans resume`. Otherwise destroy it here and start it from its disk", s.Record.To)}}
+	return []Effect{Alarm{VM: s.Record.VM, Until: UntilSettled,
+		Text: fmt.Sprintf("the VM is paused here, and its copy at %s is gone but may have run. "+
+			"If it surely did not run, continue the VM here with `headroom orphans resume`. Otherwise destroy it here and start it from its disk", s.Record.To)}}
 }
 
 // enterCommitting decides that the copy is the VM. Nothing is left of the VM here.
@@ -188,16 +192,28 @@ func (s Source) enterAborting(reason string) (Source, []Effect) {
 	if s.Failure != "" {
 		s.Record.Reason += ": " + s.Failure
 	}
+	s = s.noteShutdown()
 	effects := []Effect{PersistSource{s.Record}}
 	if s.Record.Resume {
 		s.LastQuery++
 		effects = append(effects, ResumeLocal{s.Record.VM, s.LastQuery})
 	}
-	if s.Local == LocalGone || s.Local == LocalMigrated {
+	if s.isLost() {
 		effects = append(effects, s.runsNowhereAlarm())
 	}
 	return s, append(effects, s.newSend(Abort), s.newTimer(TimerResend, s.Timing.ResendMin))
 }
+
+// noteShutdown makes a deliberate shutdown the reason of an abort. Neither host has failed.
+func (s Source) noteShutdown() Source {
+	if s.IsShutDown {
+		s.Record.Reason, s.Record.Interrupted = "the VM was shut down during the copy", true
+	}
+	return s
+}
+
+// isLost reports whether a VM that stays here has lost its process against its owner's will.
+func (s Source) isLost() bool { return s.isGoneHere() && !s.IsShutDown }
 
 // giveUp ends an attempt before a migration was started. The VM runs here.
 func (s Source) giveUp(reason string) (Source, []Effect) {

@@ -35,8 +35,9 @@ func (s Source) resendDecision(at Moment) (Source, []Effect) {
 	var effects []Effect
 	if s.Tries == unconfirmedAlarmTries && s.StaysHere() {
 		effects = append(effects,
-			Alarm{s.Record.VM, fmt.Sprintf("the VM stays here and works, but it cannot be moved before %s confirms that it has dropped the copy. "+
-				"If that host is gone permanently, close the migration with `headroom orphans`", s.Record.To)})
+			Alarm{VM: s.Record.VM, Until: UntilSettled,
+				Text: fmt.Sprintf("the VM stays here and works, but it cannot be moved before %s confirms that it has dropped the copy. "+
+					"If that host is gone permanently, close the migration with `headroom orphans`", s.Record.To)})
 	}
 	if s.Record.Resume || s.Contested || (s.Phase == PhaseCommitting && !s.isGoneHere()) {
 		var look []Effect
@@ -62,8 +63,9 @@ func (s Source) handleLocalWhileCommitting(e LocalState) (Source, []Effect) {
 	case LocalUnknown:
 		return s, nil
 	}
-	return s, []Effect{Alarm{s.Record.VM, fmt.Sprintf("the VM was moved to %s, which has not confirmed it, but it is %s here. "+
-		"It was started here: find out where it belongs, and destroy the other one", s.Record.To, e.State)}}
+	return s, []Effect{Alarm{VM: s.Record.VM,
+		Text: fmt.Sprintf("the VM was moved to %s, which has not confirmed it, but it is %s here. "+
+			"It was started here: find out where it belongs, and destroy the other one", s.Record.To, e.State)}}
 }
 
 // handleLocalWhileAborting continues after ResumeLocal, or after the destination has
@@ -86,9 +88,9 @@ func (s Source) handleLocalWhileAborting(e LocalState) (Source, []Effect) {
 		return s, []Effect{s.runsTwiceAlarm()}
 	case !s.Record.Resume:
 		return s, nil
-	case e.State == LocalRunning:
+	case e.State == LocalRunning, s.IsShutDown:
 		s.Record.Resume = false
-		return s.closeIfAborted()
+		return s.noteShutdown().closeIfAborted()
 	case s.isGoneHere():
 		s.Record.Resume = false
 		s, effects := s.closeIfAborted()
@@ -98,7 +100,8 @@ func (s Source) handleLocalWhileAborting(e LocalState) (Source, []Effect) {
 		effects := []Effect{ResumeLocal{s.Record.VM, s.LastQuery}}
 		if s.Tries == 1 {
 			effects = append(effects,
-				Alarm{s.Record.VM, "the VM stays here, but libvirt does not resume it: it is paused. Try `virsh resume`, and look at libvirt's log"})
+				Alarm{VM: s.Record.VM, Until: UntilSettled,
+					Text: "the VM stays here, but libvirt does not resume it: it is paused. Try `virsh resume`, and look at libvirt's log"})
 		}
 		s.Tries++
 		return s, effects
@@ -115,7 +118,7 @@ func (s Source) closeIfAborted() (Source, []Effect) {
 	if !s.AbortAcked || s.Record.Resume {
 		return s, nil
 	}
-	if s.isGoneHere() {
+	if s.isLost() {
 		return s.closeAttempt(OutcomeLost, "")
 	}
 	return s.closeAttempt(OutcomeAborted, "")
@@ -131,8 +134,9 @@ func (s Source) handleCommitRefused(r Refusal) (Source, []Effect) {
 	if s.Tries > 1 {
 		return s, nil
 	}
-	return s, []Effect{Alarm{s.Record.VM, fmt.Sprintf("the VM's copy at %s is complete, but the agent there does not resume it (%s). "+
-		"Look at the copy, and decide there with `headroom orphans`", s.Record.To, r.Kind)}}
+	return s, []Effect{Alarm{VM: s.Record.VM, Until: UntilSettled,
+		Text: fmt.Sprintf("the VM's copy at %s is complete, but the agent there does not resume it (%s). "+
+			"Look at the copy, and decide there with `headroom orphans`", s.Record.To, r.Kind)}}
 }
 
 // handleAbortRefused asks for the VM's state here, because the copy runs.
@@ -171,7 +175,7 @@ func (s Source) handleOverride(e Override) (Source, []Effect) {
 	default:
 		return s, s.newNote("override %s is not possible while the source is %s and the VM is %s here", e.Action, s.Phase, s.Local)
 	}
-	return next, append(effects, Alarm{next.Record.VM, decision})
+	return next, append(effects, Alarm{VM: next.Record.VM, Text: decision})
 }
 
 // RecoverSource returns the state after a restart, and the effects to perform, from

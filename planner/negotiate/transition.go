@@ -105,6 +105,8 @@ func eventName(ev any) string {
 			return ok("unstamped", e.Err)
 		}
 		return ok("stamped", e.Err)
+	case PauseChanged:
+		return "pause_changed"
 	case MigrationDone:
 		return ok("migrated", e.Err)
 	case MigrationStillRunning:

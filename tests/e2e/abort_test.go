@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"testing"
 	"time"
 )
 
@@ -15,8 +14,10 @@ const (
 		"await '! headroom orphans --json | grep attempt'\n"
 )
 
-func TestAbortNeedsNoDestination(t *testing.T) {
-	site := newStorageSiteWith(t, nil)
+func checkAborts(site storageSite) {
+	site.runCase("repeated cancellations", func(s storageSite) {
+		s.mustRun(0, startLargeVM+"slow_link; for n in 1 2 3 4; do migrate app h1; headroom migrate app --cancel; done"+fastLink+"move app h1")
+	})
 	const signalQEMU = "qemu=$(cat /run/libvirt/qemu/app.pid) || exit 0; kill "
 	site.runCase("cancellation while its QEMU hangs", func(s storageSite) {
 		s.mustRun(0, startWriterMirror)

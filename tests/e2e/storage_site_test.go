@@ -47,10 +47,12 @@ type storageSite struct {
 
 // newStorageSite starts agents for which the load of a busy machine is no reason to refuse a VM.
 func newStorageSite(t *testing.T) storageSite {
-	return newStorageSiteWith(t, map[string]string{"migration.no_progress": `"10s"`})
+	s := prepareStorageSite(t)
+	s.startAgents(map[string]string{"migration.no_progress": `"10s"`})
+	return s
 }
 
-func newStorageSiteWith(t *testing.T, settings map[string]string) storageSite {
+func prepareStorageSite(t *testing.T) storageSite {
 	s := storageSite{t, requireLab(t)}
 	createLocalPools(t, s.c)
 	for _, n := range s.c.Nodes {
@@ -60,9 +62,12 @@ func newStorageSiteWith(t *testing.T, settings map[string]string) storageSite {
 		t.Cleanup(func() { _ = n.Host.SetQuota(quota) }) // it has just worked
 	}
 	t.Cleanup(s.removeVMs)
-	startAfterBoot(t, s.c, "advise", settings)
-	waitReady(t, s.c.Nodes[0].Client, s.c.Nodes[1].Client, s.c.Nodes[2].Client)
 	return s
+}
+
+func (s storageSite) startAgents(settings map[string]string) {
+	startAfterBoot(s.t, s.c, "advise", settings)
+	waitReady(s.t, s.c.Nodes[0].Client, s.c.Nodes[1].Client, s.c.Nodes[2].Client)
 }
 
 // runCase runs a subtest with the same agents.
@@ -78,7 +83,7 @@ func (s storageSite) removeVMs() {
 	for host := range s.c.Nodes {
 		_, _ = s.tryScript(host, `set +e; tc qdisc del dev eth0 root; headroom undrain
 			for vm in $(virsh list --all --name | grep ^app); do virsh "destroy $vm; undefine $vm --managed-save --snapshots-metadata"; done
-			rm -f app* /var/lib/libvirt/qemu/save/app.save; headroom images prune`) // most of it has nothing to do
+			rm -f app* /var/lib/libvirt/images/app* /var/lib/libvirt/qemu/save/app.save; headroom images prune`) // most of it has nothing to do
 	}
 }
 

@@ -115,7 +115,7 @@ func TestOrdinaryVMsMigrate(t *testing.T) {
 		s.mustRun(0, `image app.qcow2 1; define app
 			drive="<disk type='file' device='cdrom'><source file='$PWD/app.iso' startupPolicy='optional'/><target dev='hdc'/></disk>"
 			virsh attach-device app /dev/stdin --config <<<$drive; start app`)
-		s.mustRun(0, s.mustRefuse(0, "move app h1", "another disk hdc")+"; move app h1")
+		s.mustRun(0, s.mustRefuse(0, "move app h1", "disk hdc")+"; move app h1")
 	})
 	site.runCase("clone in the pool", checkPoolJobIsAwaited)
 	site.runCase("random writer", func(s storageSite) { // the link carries the whole disk in 14 seconds
@@ -124,7 +124,7 @@ func TestOrdinaryVMsMigrate(t *testing.T) {
 	site.runCase("power-off during the copy", func(s storageSite) {
 		s.mustRun(0, `image app.qcow2 1 32M; define app; virsh autostart app; virsh start app; slow_link
 			migrate app h1
-			await 'virsh domjobinfo app | grep "File processed.*MiB"'
+			await_mirror
 			virsh qemu-monitor-command app --hmp 'o /h 0x604 0x2000' # ACPI
 			await 'virsh domstate app | grep "shut off"'; tc qdisc del dev eth0 root
 			await 'virsh list --all --autostart | grep app'

@@ -35,6 +35,8 @@ var Protocol = []Rule{
 	{"source", "migrating", "migrated_failed", "deciding", nil, false},
 	{"source", "migrating", "local_running|local_paused|local_unknown|local_gone|local_migrated", "deciding", nil, false},
 	{"source", "deciding", "still_running", "migrating", nil, false},
+	// Until the decision, it records whether the VM is to stay paused.
+	{"source", "migrating|deciding", "pause_changed", "", []string{"record migrating"}, true},
 	// After a failure the source decides by the VM's state on both hosts.
 	{"source", "deciding", "unstamped|unstamped_failed", "deciding", nil, false},
 	{"source", "deciding", "local_running", "deciding|aborting", []string{"record aborted", "send abort"}, false},

@@ -146,6 +146,8 @@ func sourceEvents(s negotiate.Source) []negotiate.SourceEvent {
 		negotiate.MigrationDone{VM: "vm"}, negotiate.MigrationDone{VM: "vm", Err: "no"},
 		negotiate.MigrationStillRunning{VM: "vm", Query: s.LastQuery}, negotiate.Cancel{VM: "vm", Reason: "no"},
 		negotiate.PersistFailed{VM: "vm", Err: "disk full"},
+		negotiate.PauseChanged{VM: "vm", Attempt: 3, Suspended: !s.Record.Suspended},
+		negotiate.LocalState{VM: "vm", Query: s.LastQuery, State: negotiate.LocalGone, IsShutDown: true},
 	}
 	for _, l := range []negotiate.RunState{negotiate.LocalUnknown, negotiate.LocalRunning,
 		negotiate.LocalPaused, negotiate.LocalGone, negotiate.LocalMigrated} {

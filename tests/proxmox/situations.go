@@ -71,7 +71,7 @@ var moveSituations = []Situation{
 		play: inOrder(moves, isMovedByHand("h0"), retryStep(expectOutput("h0", "doctor web", "it was moved back")))},
 	{Name: "a locked guest", guest: func(g *guest) { g.config["lock"] = "backup" }, play: isRefused("its lock backup")},
 	{Name: "a guest that was just stopped", play: inOrder(isStopped, expectOutput("h0", migrate, "web is shut off; add --offline"))},
-	{Name: "a paused guest", play: inOrder(isPaused, retryStep(expectOutput("h0", "vms", "web +paused")), isRefused("its state paused"))},
+	{Name: "a paused guest", play: inOrder(isPaused, retryStep(expectOutput("h0", "vms", "web +paused")), isRefused("it is paused"))},
 	{Name: "a guest is paused just before a drain", play: inOrder(isPaused, expectOutput("h0", "drain --wait --timeout 25s", "not empty"))},
 	{Name: "a guest is named by its vmid", play: expectOutput("h0", "doctor 100", "web .*may move")},
 	{Name: "a container keeps the node from being empty", prepare: func(c *Cluster) error { return c.addContainer(200) }, home: "h1", orders: 1,

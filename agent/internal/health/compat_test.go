@@ -7,6 +7,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/history/historytest"
+	"headroom/planner/negotiate"
 	"headroom/tests/compat/promised"
 )
 
@@ -14,7 +15,7 @@ func TestReleasedAlarm(t *testing.T) {
 	const text = "web is lost"
 	record := func(t *testing.T, journal *historytest.Journal) {
 		m := openWithJournal(t, journal)
-		m.AddAlarm(text)
+		m.AddAlarm(negotiate.Alarm{Text: text})
 		m.saveState()
 	}
 	promised.ForEachJournal(t, "alarm.json", record, func(t *testing.T, journal *historytest.Journal) {

@@ -2,7 +2,6 @@ package health
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -22,7 +21,7 @@ import (
 const (
 	eventBegan = "problem-began"
 	eventEnded = "problem-ended"
-	// alarmLifetime is how long an alarm is listed unless it is acknowledged.
+	// alarmLifetime is how long an alarm is listed unless it ends or is acknowledged.
 	alarmLifetime = 24 * time.Hour
 )
 
@@ -51,7 +50,7 @@ type Monitor struct {
 	opts Options
 	// published has this host's problems that have begun, so that a restart repeats no event.
 	published *journalmap.Map[problemKey, Problem]
-	alarms    *journalmap.Map[problemKey, Problem]
+	alarms    *journalmap.Map[problemKey, alarm]
 	silences  *journalmap.Map[silenceKey, api.Silence]
 	latest    atomic.Pointer[snapshot]
 	probing   work.Semaphore
@@ -83,7 +82,7 @@ type snapshot struct {
 // Open reads the problems of the agent's last run.
 func Open(o Options) (*Monitor, error) {
 	published, errPublished := journalmap.Open[problemKey, Problem](o.Journal, "health/problem/")
-	alarms, errAlarms := journalmap.Open[problemKey, Problem](o.Journal, "health/alarm/")
+	alarms, errAlarms := journalmap.Open[problemKey, alarm](o.Journal, "health/alarm/")
 	silences, errSilences := journalmap.Open[silenceKey, api.Silence](o.Journal, "health/silence/")
 	if err := errors.Join(errPublished, errAlarms, errSilences); err != nil {
 		return nil, fmt.Errorf("read this host's problems: %w", err)
@@ -105,8 +104,8 @@ func (m *Monitor) Run(ctx context.Context) error {
 
 func (m *Monitor) checkOnce(ctx context.Context) {
 	m.checks++
-	m.alarms.Edit(func(all map[problemKey]Problem) {
-		maps.DeleteFunc(all, func(_ problemKey, p Problem) bool { return time.Since(p.Since) > alarmLifetime })
+	m.alarms.Edit(func(all map[problemKey]alarm) {
+		maps.DeleteFunc(all, func(_ problemKey, a alarm) bool { return time.Since(a.Since) > alarmLifetime })
 	})
 	findings := slices.Concat(m.opts.FindProblems(ctx), m.opts.FindDamage(), m.listAlarms())
 	m.trackFindings(m.local, m.claimProblems(findings))
@@ -181,32 +180,4 @@ func (m *Monitor) Health() api.Health {
 		out.Problems[i].Silence = findSilence(out.Silences, p)
 	}
 	return out
-}
-
-func (m *Monitor) listAlarms() []Problem { return slices.Collect(maps.Values(m.alarms.Load())) }
-
-// AddAlarm lists an incident whose end the agent cannot observe. Beyond the limit, it replaces the oldest one.
-func (m *Monitor) AddAlarm(text string) {
-	alarm := Problem{Code: Alarm, HostID: m.opts.ID, Host: m.opts.Name, Text: hostcall.CleanText(text, hostcall.MaxText), Since: time.Now().UTC(),
-		Subject: fmt.Sprintf("%.4x", sha256.Sum256([]byte(text)))}
-	m.alarms.Edit(func(all map[problemKey]Problem) {
-		all[alarm.trackingKey()] = alarm
-		if len(all) > maxOfOneCode {
-			oldest := slices.MinFunc(slices.Collect(maps.Values(all)), func(a, b Problem) int { return a.Since.Compare(b.Since) })
-			delete(all, oldest.trackingKey())
-		}
-	})
-}
-
-// AcknowledgeAlarms removes this host's alarms, and returns them.
-func (m *Monitor) AcknowledgeAlarms() api.Health {
-	if m == nil {
-		return m.Health()
-	}
-	var removed []Problem
-	m.alarms.Edit(func(all map[problemKey]Problem) {
-		removed = slices.Collect(maps.Values(all))
-		clear(all)
-	})
-	return api.Health{Problems: renderAll(removed)}
 }

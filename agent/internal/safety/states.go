@@ -95,7 +95,7 @@ var (
 	IncusStates = StateTable{
 		Running: {isTested: true},
 		ShutOff: {isTested: true},
-		Paused:  {remedy: "run `incus start GUEST`"},
+		Paused:  {remedy: "run `incus resume GUEST`"},
 	}
 )
 

@@ -31,7 +31,7 @@ var definitions = []situation{
 		wantDestination: "virsh dumpxml $vm --inactive | grep '>204800</memory>'"},
 	{name: "a large CD", obstacle: "hdc --eject --force --live --config", vm: device(cdDrive), source: insertLargeCD,
 		adviceSource: "virsh change-media $vm hdc --eject --force --live --config"},
-	{name: "a CD that was ejected only from the running VM", obstacle: "its saved definition has another disk hdc", vm: device(cdDrive),
+	{name: "a CD that was ejected only from the running VM", obstacle: "hdc --eject --config", vm: device(cdDrive),
 		source: insertLargeCD + "; virsh change-media $vm hdc --eject --live", adviceSource: "virsh change-media $vm hdc --eject --config"},
 	{name: "a secret that the other host lacks", obstacle: "secret-define", source: defineSecret + attachEncrypted, adviceDestination: defineSecret},
 	{name: "a console on its host's own address", obstacle: "which is no address of this host", alone: true,

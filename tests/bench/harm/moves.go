@@ -22,7 +22,7 @@ func change(oldnew ...string) lab.VMOptions {
 // moves are the situations in which the VM must move.
 var moves = []situation{
 	{name: "nothing special"},
-	{name: "suspended", source: "virsh suspend $vm", wantDestination: "virsh domstate $vm | grep paused && virsh resume $vm"},
+	{name: "suspended", obstacle: "it is paused", source: "virsh suspend $vm", adviceSource: "virsh resume $vm"},
 	{name: "autostart", source: "virsh autostart $vm", wantDestination: "virsh dominfo $vm | grep -E 'Autostart: +enable'"},
 	// until the agent lists its VMs again
 	{name: "defined on both hosts", source: "virsh dumpxml --inactive $vm > $images/$vm.xml", destination: "virsh define $images/$vm.xml && sleep 6",

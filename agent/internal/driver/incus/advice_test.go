@@ -163,7 +163,7 @@ func TestInstancesAreListedOnlyAfterAChange(t *testing.T) {
 			t.Errorf("lists at the start: %v, in calm: %v", atStart, inCalm)
 		}
 		d.answers["/1.0/instances/web"] = strings.Replace(d.answers["/1.0/instances/web"], "Running", "Frozen", 1)
-		if listsInAMinute() || readFirst(t, m).Job != "its pause" {
+		if listsInAMinute() || !strings.Contains(readFirst(t, m).MigrationBlocker, "it is paused") {
 			t.Errorf("a pause is not seen without a list: %q", d.calls)
 		}
 		if err := os.MkdirAll(m.dataDir+"/virtual-machines/new", 0o700); err != nil || !listsInAMinute() {

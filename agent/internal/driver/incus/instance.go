@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"headroom/agent/internal/driver/rest"
+	"headroom/agent/internal/safety"
 	"headroom/agent/platform"
 	"headroom/agent/units"
 )
@@ -74,6 +75,24 @@ func (i *instance) domainState() platform.State {
 		return platform.ShutOff
 	}
 	return platform.NoState
+}
+
+// checkState returns why an instance does not migrate in its state.
+func (i *instance) checkState() error {
+	state := safety.GuestState("in the state " + i.Status)
+	switch i.domainState() {
+	case platform.Running:
+		state = safety.Running
+	case platform.Paused:
+		state = safety.Paused
+	case platform.ShutOff:
+		state = safety.ShutOff
+	}
+	guest := i.Name
+	if i.Project != defaultProject {
+		guest += " --project " + i.Project
+	}
+	return safety.IncusStates.Check(state, safety.Versions{}, guest)
 }
 
 // Domains lists the VMs that run on this host. Containers are none: they count as the host's own load.
@@ -147,10 +166,10 @@ func (m *Manager) newDomain(c *cluster, in *instance, busy operations) platform.
 	if dom.State.Live() {
 		dom.PID = m.readPID(in.fullName()) // without it, the sampler says that there is no process
 	}
-	if dom.State == platform.Paused {
-		dom.Job = cmp.Or(dom.Job, "its pause")
-	}
 	dom.Job = cmp.Or(dom.Job, c.describeUnknown(in))
+	if err := in.checkState(); err != nil && dom.Job == "" { // an operation may freeze it for a while
+		dom.Block(err.Error())
+	}
 	readRules(&dom, in)
 	if in.migratesLive() {
 		m.checkLive(&dom, in)

@@ -15,7 +15,7 @@ func TestContainerIsCheckedBeforeItIsStopped(t *testing.T) {
 		"<nil>":                    func(in *instance) { delete(in.Config, stateful) },
 		"ephemeral":                func(in *instance) { in.IsEphemeral = true },
 		"is shut off now":          func(in *instance) { in.Status = "Stopped" },
-		"its pause":                func(in *instance) { in.Status = "Frozen" },
+		"it is paused":             func(in *instance) { in.Status = "Frozen" },
 		"running on hv2":           func(in *instance) { in.Location = "hv2" },
 		"the VM is running on hv1": func(in *instance) { in.Type = "virtual-machine" },
 		"cluster.evacuate is stop": func(in *instance) { in.Config["cluster.evacuate"] = "stop" },

@@ -86,6 +86,7 @@ func Open(o Options, a driver.Agent) (*Driver, error) {
 	d.deletions.vms = map[negotiate.VMID]bool{}
 	err := d.openStorage(o.Images)
 	d.Manager = migration.New(d.managerOptions())
+	a.Cluster.SetAttemptFinder(d.findLastAttempt)
 	return d, err
 }
 
@@ -94,7 +95,7 @@ func (d *Driver) managerOptions() migration.Options {
 	return migration.Options{
 		Self: a.ID, Hypervisor: d.hv, Journal: a.Journal,
 		HostName: a.Cluster.HostName, Post: a.Cluster.SendMessage, OpenRoute: d.openRoute,
-		Admit: a.Cluster.AnswerReserve, IsStandby: d.isStandby, Notify: d.notify,
+		Admit: a.Cluster.AnswerReserve, IsStandby: d.isStandby, Notify: d.notify, AnnounceCancellation: a.Cluster.AnnounceCancellation,
 		MigrateOffline: d.migrateOffline, Staging: d.findStaging(),
 		Now: time.Now, Since: func() time.Duration { return time.Since(started) }, Random: rand.Uint64,
 		Limits:        negotiate.Limits{LeaseTTL: m.LeaseTTL.Duration, MaxIncoming: max(a.Policy().MaxIncoming, a.Policy().MaxDrainIncoming)},

@@ -20,6 +20,9 @@ func (d *Driver) Connected() (bool, error) { return d.hv.Connected() }
 func (d *Driver) Lookup(ctx context.Context, id string) (platform.Domain, bool, error) {
 	dom, ok, err := d.hv.Lookup(ctx, id)
 	dom.Hardware.Platform = platformName
+	if ok {
+		d.blockSharedWriter(ctx, &dom)
+	}
 	return dom, ok, err
 }
 
@@ -62,11 +65,37 @@ func (d *Driver) Domains(ctx context.Context) ([]platform.Domain, error) {
 	for i := range domains {
 		domains[i].Hardware.Platform = platformName
 	}
+	d.blockSharedWriters(ctx, domains)
 	d.updateProgress(ctx)
 	d.RestoreAutostart(domains)
 	d.warnOfOldImages(ctx, domains)
 	d.definitions.Store(findDefinitions(domains, string(d.agent.ID)))
 	return domains, nil
+}
+
+// blockSharedWriters calls blockSharedWriter for the running VMs that write to a file which another definition names.
+// That check reads every definition, which is too slow for each VM of each list.
+func (d *Driver) blockSharedWriters(ctx context.Context, domains []platform.Domain) {
+	writers := map[string]int{}
+	for i := range domains {
+		for _, disk := range domains[i].Disks {
+			if !disk.ReadOnly {
+				writers[disk.Path()]++
+			}
+		}
+	}
+	isShared := func(disk platform.Disk) bool { return writers[disk.Path()] > 1 }
+	for i := range domains {
+		if dom := &domains[i]; dom.State.Live() && slices.ContainsFunc(dom.CopiedDisks(), isShared) {
+			d.blockSharedWriter(ctx, dom)
+		}
+	}
+}
+
+func (d *Driver) blockSharedWriter(ctx context.Context, dom *platform.Domain) {
+	if err := d.checkSoleWriter(ctx, dom); err != nil {
+		dom.Block(err.Error())
+	}
 }
 
 // handleEvents passes on what libvirt says about domains, until ctx ends.

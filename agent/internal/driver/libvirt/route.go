@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"headroom/agent/hypervisor"
 	"headroom/agent/internal/driver"
@@ -32,8 +33,8 @@ func (d *Driver) openRoute(ctx context.Context, e negotiate.StartMigration) (mig
 	out := migration.Route{Tunnelled: transport.Tunnelled, Relocations: files.Relocations, VouchedImages: dom.HasVouchedImages()}
 	out.SynchronousWrites = files.SynchronousWrites
 	out.BytesSent = func() uint64 { return files.Bytes }
-	if err == nil && len(files.Relocations) > 0 { // the files were recorded and sent by their paths, which must still hold
-		_, err = d.lookupMigratable(ctx, e.VM)
+	if err == nil && len(files.Relocations) > 0 {
+		err = d.checkSameDevices(ctx, &dom)
 	}
 	if err == nil {
 		err = addMirroredDisks(&out, &dom)
@@ -49,14 +50,38 @@ func (d *Driver) openRoute(ctx context.Context, e negotiate.StartMigration) (mig
 	}
 	out.DestURI, out.DataURI, out.DisksURI, out.Close = r.ControlURI, r.DataURI, r.DisksURI, r.Close
 	out.BytesSent = func() uint64 { return files.Bytes + r.BytesSent() }
-	out.CloseData = r.CloseData
+	out.CloseData, out.HasSentMemory = r.CloseData, r.HasSentMemory
 	if len(out.Disks) > 0 && d.transfers != nil {
 		out.Explain = func(ctx context.Context) error { return d.transfers.Explain(ctx, e) }
 	}
 	if transport.Tunnelled {
-		out.Cancel, out.BytesSent = r.Cancel, nil
+		out.Cancel, out.BytesSent, out.HasSentMemory = r.Cancel, nil, nil
 	}
 	return out, nil
+}
+
+// checkSameDevices returns an error if a VM has changed while its files were sent. They were recorded by their paths, and
+// the lease is for the devices that it had.
+func (d *Driver) checkSameDevices(ctx context.Context, before *platform.Domain) error {
+	now, err := d.lookupMigratable(ctx, negotiate.VMID(before.ID))
+	if err != nil && now.ID != "" && now.State != before.State {
+		return fmt.Errorf("its state has %w: %w", platform.ErrChanged, err)
+	}
+	if err != nil {
+		return err
+	}
+	isNew := func(disk platform.Disk) bool {
+		return !slices.ContainsFunc(before.Disks, func(old platform.Disk) bool { return old.Path() == disk.Path() })
+	}
+	// The files of its snapshots are no longer listed, so only the disks that QEMU mirrors must still be there.
+	isDetached := func(old platform.Disk) bool {
+		return !old.ReadOnly && !slices.ContainsFunc(now.Disks, func(disk platform.Disk) bool { return old.Path() == disk.Path() && !disk.ReadOnly })
+	}
+	if slices.ContainsFunc(now.Disks, isNew) || slices.ContainsFunc(before.CopiedDisks(), isDetached) ||
+		!slices.Equal(now.Networks, before.Networks) || now.VCPUs != before.VCPUs || now.MaxMemoryMiB != before.MaxMemoryMiB {
+		return fmt.Errorf("its devices have %w: try again", platform.ErrChanged)
+	}
+	return nil
 }
 
 // acceptTunnels lets other hosts send the VMs for which they have a lease.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"headroom/agent/config"
 	"headroom/agent/internal/driver"
@@ -18,6 +19,7 @@ import (
 func (d *Driver) Start(ctx context.Context, m driver.Move) error {
 	s := negotiate.Start{VM: negotiate.VMID(m.Domain.ID), LastAttempt: negotiate.Attempt(m.Domain.Metadata.Attempt),
 		Need: m.Need, Operator: m.Operator, CopyLimit: m.TimeLimit}
+	s.LastAttempt = max(s.LastAttempt, d.agent.Cluster.KnownAttempt(s.VM))
 	s.Tuning = negotiate.Tuning{AllowThrottling: m.Limits.AllowThrottling, MaxDowntime: m.Limits.MaxDowntime}
 	s.Tuning.LinkSpeed = float64(m.Pace.Link)
 	if m.Pace.Disks > 0 {
@@ -34,6 +36,15 @@ func (d *Driver) Start(ctx context.Context, m driver.Move) error {
 		return fmt.Errorf("%w: its snapshots are still being restored", migration.ErrUnderWay)
 	}
 	return d.deletions.recordStart(s.VM, m.DeletesSource, func() error { return d.Manager.Start(ctx, s) })
+}
+
+// findLastAttempt is a peers.AttemptFinder.
+func (d *Driver) findLastAttempt(ctx context.Context, vm planner.VMID) planner.Attempt {
+	const timeout = 500 * time.Millisecond // the offer is of use without it
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	record, _ := d.FindLease(ctx, vm) // zero after an error
+	return record.Attempt
 }
 
 // Guard returns what keeps a VM from running on two hosts in a migration, and, if

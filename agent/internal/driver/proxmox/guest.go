@@ -242,7 +242,9 @@ func (m *Manager) newDomain(c *cluster, g *guest, names map[string]string, inter
 		dom.Block(describeStaleLock(vmid, c.node))
 	}
 	if state := c.stateOf(g); state != "running" {
-		dom.Job = cmp.Or(dom.Job, "its state "+state)
+		if err := checkState(state, vmid); err != nil && g.Lock == "" { // a task may halt it for a while
+			dom.Block(err.Error())
+		}
 		dom.IsPrelaunch = g.isPrelaunch()
 		if state == "paused" || state == statePrelaunch {
 			dom.State = platform.Paused
@@ -271,4 +273,16 @@ func (c *cluster) stateOf(g *guest) string {
 		return listed
 	}
 	return cmp.Or(g.QMPStatus, "running")
+}
+
+// guestStates translates QEMU's run states.
+var guestStates = map[string]safety.GuestState{
+	"running": safety.Running, "paused": safety.Paused, statePrelaunch: safety.Paused, "suspended": safety.Sleeping,
+	"io-error": safety.IOError, "internal-error": safety.Crashed, "guest-panicked": safety.Crashed,
+}
+
+// checkState returns why a VM does not migrate live in a run state of QEMU.
+func checkState(runState, vmid string) error {
+	state := cmp.Or(guestStates[runState], safety.GuestState("in the state "+runState))
+	return safety.ProxmoxStates.Check(state, safety.Versions{}, vmid)
 }

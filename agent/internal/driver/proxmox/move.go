@@ -44,10 +44,10 @@ func (m *Manager) CheckMove(ctx context.Context, vmid, node string) error {
 		return err
 	}
 	g, err := getFromAPI[guest](ctx, m, guestPath(c.node, vmid)+"/status/current")
-	if err == nil && g.QMPStatus != "running" {
-		return fmt.Errorf("the VM waits until this ends: its state %s", g.QMPStatus)
+	if err != nil {
+		return err
 	}
-	return err
+	return checkState(g.QMPStatus, vmid)
 }
 
 // checkNodeAndHA checks the destination and HA's current rules, and returns the cluster with them.

@@ -67,7 +67,7 @@ func readFirst(t *testing.T, m *Manager) platform.Domain {
 
 func TestPausedVMStays(t *testing.T) {
 	m := newNode(t, answers{"resources": `[{"vmid":100,"node":"a","status":"paused"}]`, "current": `{"vmid":100,"pid":7,"qmpstatus":"paused"}`})
-	if dom := readFirst(t, m); dom.State != platform.Paused || dom.Job != "its state paused" {
+	if dom := readFirst(t, m); dom.State != platform.Paused || !strings.Contains(dom.MigrationBlocker, "qm resume") {
 		t.Errorf("it is %s, and waits for %q", dom.State, dom.Job)
 	}
 	if err := m.CheckMove(t.Context(), "100", "b"); !strings.Contains(fmt.Sprint(err), "paused") {

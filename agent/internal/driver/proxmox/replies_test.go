@@ -177,7 +177,7 @@ var meanings = map[string]struct {
 	"qemu-list-target-during-move.json": {readGuests, "web 1/64, dirty 1/128; 1 stopped; <nil>"},
 	"qemu-list-with-paused.json":        {readGuests, "paused 1/64; 2 stopped; <nil>"},
 	"resources-with-paused.json":        {readPaused, "paused"},
-	"status-paused.json":                {readStatus, "its state paused"},
+	"status-paused.json":                {readStatus, "it is paused"},
 	"rrddata-day-excerpt.json":          {readRows, "[1.50/52428800 1.50/52428800 0.55/38170624] <nil>"},
 	"storage-403.json":                  {readSpace, "0 false"},
 	"storage-with-datastore-audit.json": {readSpace, "76234674176 true"},

@@ -18,6 +18,8 @@ const relistTime = 2 * time.Minute
 // offlineGuests are the shut-off guests and containers that a drain is to move. The value never changes.
 type offlineGuests struct {
 	guests []planner.VM
+	// standby are the definitions of VMs that run on other hosts. They stay.
+	standby []planner.VM
 	// seen are all guests besides the running VMs that the host had at listedAt.
 	seen     []platform.OtherGuest
 	listedAt time.Time
@@ -67,14 +69,18 @@ func (s *Drainer) DescribeGuests(state *api.Drain, h *planner.Host) {
 		return
 	}
 	state.OfflineGuests = len(h.Drain.Guests)
-	state.Others = s.describeUnmoved(h.Drain.Guests)
+	f := s.following.Load()
+	settled := h.Drain.Guests
+	if f != nil && f.order == order {
+		settled = slices.Concat(settled, f.offline.standby)
+	}
+	state.Others = s.describeUnmoved(settled)
 	if order.Offline && state.Others != nil && len(state.Others.ShutOff) > 0 { // the platform lists them, even if the drain cannot move them
 		if state.VMs+state.OfflineGuests == 0 {
 			state.Note = state.Others.ShutOff[0].Name + " is still defined here"
 		}
 		state.OfflineGuests += len(state.Others.ShutOff)
 	}
-	f := s.following.Load()
 	switch {
 	case f == nil || f.order != order || h.Drain.AwaitsPlan:
 		state.Known = false

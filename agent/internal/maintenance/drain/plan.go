@@ -115,7 +115,13 @@ func (s *Drainer) makePlan(ctx context.Context, order orders.Drain, offline offl
 		return nil, fmt.Errorf("%w: data of this host is missing; `headroom status` says which", api.ErrConflict)
 	}
 	// A guest that runs elsewhere only has a standby definition here.
-	offline.guests = slices.DeleteFunc(slices.Clone(offline.guests), func(guest planner.VM) bool { return s.runsElsewhere(&g, guest.ID) })
+	offline.guests = slices.DeleteFunc(slices.Clone(offline.guests), func(guest planner.VM) bool {
+		isStandby := s.runsElsewhere(&g, guest.ID)
+		if isStandby {
+			offline.standby = append(slices.Clip(offline.standby), guest)
+		}
+		return isStandby
+	})
 	return s.packSheets(ctx, g, order, offline, r), nil
 }
 

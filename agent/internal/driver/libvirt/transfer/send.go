@@ -184,8 +184,11 @@ func (s *sender) checkUnchanged(ctx context.Context) error {
 		}
 	}
 	now, err := s.opts.Host.ExportDomain(ctx, s.dom.ID)
+	if err == nil && now.Autostart != s.manifest.Autostart {
+		return fmt.Errorf("its autostart setting has %w: try again", platform.ErrChanged)
+	}
 	if err == nil && (now.Definition != s.manifest.Definition || !slices.Equal(now.Snapshots, s.manifest.Snapshots)) {
-		return errors.New("its definition or its snapshots have changed while its files were copied: try again")
+		return fmt.Errorf("its definition or its snapshots have %w: try again", platform.ErrChanged)
 	}
 	return err
 }
