@@ -171,7 +171,8 @@ func (s Source) alarmUnsafeResume() []Effect {
 	}
 	return []Effect{Alarm{VM: s.Record.VM, Until: UntilSettled,
 		Text: fmt.Sprintf("the VM is paused here, and its copy at %s is gone but may have run. "+
-			"If it surely did not run, continue the VM here with `headroom orphans resume`. Otherwise destroy it here and start it from its disk", s.Record.To)}}
+			"If it surely did not run, continue the VM here with `headroom orphans resume`. "+
+			"Otherwise destroy it here and start it from its disk", s.Record.To)}}
 }
 
 // enterCommitting decides that the copy is the VM. Nothing is left of the VM here.

@@ -26,6 +26,13 @@ func checkAborts(site storageSite) {
 		s.mustRun(1, signalQEMU+"-CONT $qemu || true")
 		s.mustRun(0, awaitEnd+"virsh domstate app | grep running")
 	})
+	site.runCase("its QEMU hangs", func(s storageSite) {
+		s.mustRun(0, startWriterMirror)
+		s.mustRun(1, signalQEMU+"-STOP $qemu")
+		s.expectWithin(20*time.Second, awaitWrites)
+		s.mustRun(1, signalQEMU+"-CONT $qemu || true")
+		s.mustRun(0, awaitEnd)
+	})
 	site.runCase("dead host", func(s storageSite) {
 		s.mustRun(0, startWriterMirror)
 		host := s.c.Lab.Host(1)

@@ -45,6 +45,9 @@ func (m *Monitor) AddAlarm(raised negotiate.Alarm) {
 
 // EndAlarms removes the alarms of a VM that have waited for an end, unless they were raised after it was observed.
 func (m *Monitor) EndAlarms(vm planner.VMID, end negotiate.AlarmEnd, observedAt time.Time) {
+	if m == nil {
+		return
+	}
 	hasEnded := func(_ problemKey, a alarm) bool { return a.VM == vm && a.Until == end && !a.Since.After(observedAt) }
 	for key, a := range m.alarms.Load() {
 		if hasEnded(key, a) {

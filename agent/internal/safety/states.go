@@ -61,10 +61,9 @@ const (
 	virshResume  = "run `virsh resume GUEST`"
 	virshWake    = "run `virsh dompmwakeup GUEST`"
 	virshDestroy = "run `virsh destroy GUEST`, which discards its memory, and then start it"
-	qmResume     = "run `qm resume GUEST`"
 )
 
-// The tables of the platforms.
+// The tables of libvirt's hypervisors.
 var (
 	QEMUStates = StateTable{
 		Running: {isTested: true},
@@ -84,20 +83,16 @@ var (
 		Sleeping: {remedy: virshWake},
 		Crashed:  {remedy: virshDestroy},
 	}
-	ProxmoxStates = StateTable{
-		Running:  {isTested: true},
-		ShutOff:  {isTested: true},
-		Paused:   {remedy: qmResume},
-		IOError:  {remedy: "repair its storage, and " + qmResume},
-		Sleeping: {remedy: qmResume},
-		Crashed:  {remedy: "run `qm stop GUEST`, which discards its memory, and then start it"},
-	}
-	IncusStates = StateTable{
-		Running: {isTested: true},
-		ShutOff: {isTested: true},
-		Paused:  {remedy: "run `incus resume GUEST`"},
-	}
 )
+
+// NewManagerStates returns the table of Proxmox VE and of Incus. Their drivers know the remedies, in which GUEST stands for the guest.
+func NewManagerStates(remedies map[GuestState]string) StateTable {
+	table := StateTable{Running: {isTested: true}, ShutOff: {isTested: true}}
+	for state, remedy := range remedies {
+		table[state] = stateRule{remedy: remedy}
+	}
+	return table
+}
 
 // Check returns why a guest does not migrate in its state, with the remedy. guest must be quoted for a shell.
 func (t StateTable) Check(state GuestState, has Versions, guest string) error {

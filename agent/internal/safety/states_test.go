@@ -20,8 +20,8 @@ func TestOnlyTestedStatesMigrate(t *testing.T) {
 		{QEMUStates, Paused, "9.10.0", "10.0", "`virsh resume web`"},
 		{QEMUStates, Sleeping, "11.3.0", "10.0", "`virsh dompmwakeup web`"},
 		{XenStates, Paused, "11.3.0", "10.0", "`virsh resume web`"},
-		{ProxmoxStates, "in the state colo", "", "", "try again"},
-		{IncusStates, Paused, "", "", "`incus resume web`"},
+		{NewManagerStates(nil), "in the state colo", "", "", "try again"},
+		{NewManagerStates(map[GuestState]string{Paused: "thaw GUEST"}), Paused, "", "", "thaw web"},
 	} {
 		err := c.table.Check(c.state, Versions{Libvirt: ParseVersion(c.libvirt), Machine: ParseVersion(c.machine)}, "web")
 		if !strings.Contains(fmt.Sprint(err), c.want) {

@@ -77,6 +77,8 @@ func (i *instance) domainState() platform.State {
 	return platform.NoState
 }
 
+var stateTable = safety.NewManagerStates(map[safety.GuestState]string{safety.Paused: "run `incus resume GUEST`"})
+
 // checkState returns why an instance does not migrate in its state.
 func (i *instance) checkState() error {
 	state := safety.GuestState("in the state " + i.Status)
@@ -92,7 +94,7 @@ func (i *instance) checkState() error {
 	if i.Project != defaultProject {
 		guest += " --project " + i.Project
 	}
-	return safety.IncusStates.Check(state, safety.Versions{}, guest)
+	return stateTable.Check(state, safety.Versions{}, guest)
 }
 
 // Domains lists the VMs that run on this host. Containers are none: they count as the host's own load.

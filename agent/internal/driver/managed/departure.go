@@ -193,7 +193,7 @@ func (d *Driver) concludeDeparture(ctx context.Context, vm planner.VMID, dep dep
 		d.raiseAlarm(vm, reason+". Start it there, or migrate it with --offline")
 	case !place.IsLive && dep.Order.Method == planner.MethodLive:
 		result.Outcome, reason = negotiate.OutcomeLost, joinReasons("the VM is on "+place.Node+" and does not run", failure)
-		d.raiseAlarm(vm, fmt.Sprintf("after its migration to %s, the VM is assigned to %s but does not run there. "+
+		d.raiseAlarmUntil(vm, negotiate.UntilRunning, fmt.Sprintf("after its migration to %s, the VM is assigned to %s but does not run there. "+
 			"Unless it was stopped on purpose, look for its process on both hosts: resume it if there is one, and start it only if there is none",
 			dep.Order.To, place.Node))
 	case place.Node == dep.Order.To:
@@ -280,6 +280,10 @@ func (d *Driver) notifyDeparture(vm planner.VMID, dep departure) {
 }
 
 func (d *Driver) raiseAlarm(vm planner.VMID, text string) {
+	d.raiseAlarmUntil(vm, negotiate.UntilAcknowledged, text)
+}
+
+func (d *Driver) raiseAlarmUntil(vm planner.VMID, end negotiate.AlarmEnd, text string) {
 	d.log.Error("a migration needs an operator", "vm", vm, "alarm", text)
-	d.agent.Alarm(string(vm), text)
+	d.agent.Notify(migration.Update{VM: vm, Alarm: text, AlarmUntil: end})
 }

@@ -9,6 +9,7 @@ import (
 	"headroom/agent/internal/driver"
 	"headroom/agent/migration"
 	"headroom/planner"
+	"headroom/planner/negotiate"
 )
 
 const (
@@ -71,7 +72,7 @@ func (d *Driver) followDeparture(ctx context.Context, f *follower, result migrat
 		}
 		if limit := d.agent.Policy().MaxCopyTime; !f.hasAlarmed && !order.WithDisks && time.Since(order.At) > limit {
 			f.hasAlarmed = true
-			d.raiseAlarm(f.vm, fmt.Sprintf("the migration to %s has not ended within %s, and headroom does not cancel it: "+
+			d.raiseAlarmUntil(f.vm, negotiate.UntilSettled, fmt.Sprintf("the migration to %s has not ended within %s, and headroom does not cancel it: "+
 				"look at the manager's task %s", order.To, limit, order.Task))
 		}
 	}

@@ -281,8 +281,15 @@ var guestStates = map[string]safety.GuestState{
 	"io-error": safety.IOError, "internal-error": safety.Crashed, "guest-panicked": safety.Crashed,
 }
 
+var stateTable = safety.NewManagerStates(map[safety.GuestState]string{
+	safety.Paused:   "run `qm resume GUEST`",
+	safety.Sleeping: "run `qm resume GUEST`",
+	safety.IOError:  "repair its storage, and run `qm resume GUEST`",
+	safety.Crashed:  "run `qm stop GUEST`, which discards its memory, and then start it",
+})
+
 // checkState returns why a VM does not migrate live in a run state of QEMU.
 func checkState(runState, vmid string) error {
 	state := cmp.Or(guestStates[runState], safety.GuestState("in the state "+runState))
-	return safety.ProxmoxStates.Check(state, safety.Versions{}, vmid)
+	return stateTable.Check(state, safety.Versions{}, vmid)
 }
