@@ -51,7 +51,7 @@ func checkChangesDuringCopy(site storageSite) {
 		})
 	}
 	site.runCase("suspend during the memory copy", func(s storageSite) {
-		createVMs(s.t, s.c, 0, lab.VMOptions{Name: "app"}) // a Linux guest, whose memory is not empty
+		createVMs(s.t, s.c, 0, lab.VMOptions{Name: "app", Demand: "constant:0.01"}) // a Linux guest, whose memory is not empty
 		s.mustRun(0, `slow_link; migrate app h1; await 'virsh domjobinfo app | grep "Memory processed.*MiB"'
 			virsh suspend app; sleep 2`+fastLink+awaitEnd)
 		s.mustRun(1, isPaused)
@@ -95,5 +95,5 @@ func checkDryRuns(s storageSite) {
 		s.mustRun(host, "virsh define "+lab.SharedImages+"/app.xml; await 'headroom drain --dry-run | grep app'")
 	}
 	s.awaitMeasured(0)
-	s.mustRun(0, "await '"+dryRun+"'; headroom drain --offline --wait --timeout 60s; virsh domstate app | grep 'shut off'")
+	s.mustRun(0, "await '"+dryRun+"'; headroom drain --offline --wait --timeout 40s || { virsh dumpxml app | head; "+dryRun+"; false; }; virsh domstate app | grep 'shut off'")
 }

@@ -86,7 +86,9 @@ func Open(o Options, a driver.Agent) (*Driver, error) {
 	d.deletions.vms = map[negotiate.VMID]bool{}
 	err := d.openStorage(o.Images)
 	d.Manager = migration.New(d.managerOptions())
-	a.Cluster.SetAttemptFinder(d.findLastAttempt)
+	if a.Cluster != nil {
+		a.Cluster.SetAttemptFinder(d.findLastAttempt)
+	}
 	return d, err
 }
 

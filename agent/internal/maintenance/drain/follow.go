@@ -154,7 +154,11 @@ func (s *Drainer) renewPlan(ctx context.Context, order orders.Drain, offline off
 		isNoDestination := func(m hosts.Host) bool {
 			return !slices.ContainsFunc(earlier.steps, func(s planner.DrainStep) bool { return s.To == m.ID })
 		}
-		plan, err := s.makePlan(ctx, order, offline, r, slices.DeleteFunc(s.node.Hosts.ListPeers(), isNoDestination))
+		peers := s.node.Hosts.ListPeers()
+		if !earlier.plansAll(offline.guests) {
+			return s.makePlan(ctx, order, offline, r, peers) // any host may run the VM of a standby definition
+		}
+		plan, err := s.makePlan(ctx, order, offline, r, slices.DeleteFunc(peers, isNoDestination))
 		if err != nil || plan.keepsTo(earlier.steps) {
 			return plan, err
 		}
@@ -166,6 +170,13 @@ func (s *Drainer) renewPlan(ctx context.Context, order orders.Drain, offline off
 		r.Earlier = s.findSavedTerms(order)
 	}
 	return s.makePlan(ctx, order, offline, r, s.node.Hosts.ListPeers())
+}
+
+// plansAll reports whether the plan has a destination for each of some guests.
+func (f *followedPlan) plansAll(guests []planner.VM) bool {
+	return !slices.ContainsFunc(guests, func(guest planner.VM) bool {
+		return !slices.ContainsFunc(f.steps, func(step planner.DrainStep) bool { return step.VM == guest.ID && step.To != "" })
+	})
 }
 
 // keepsTo says whether each VM that may leave goes where some steps send it.
