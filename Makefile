@@ -10,7 +10,7 @@ PREFIX ?= /usr/local
 # Packages are built with -trimpath. With the same flag here, everything is compiled only once.
 export GOFLAGS := -tags=libvirt_dlopen -trimpath
 
-.PHONY: all help deps build install release deb rpm clean play demo quick test test-machines test-release machine-images unit lint fmt tidy generate verify-generate fuzz \
+.PHONY: all help deps build install release deb rpm clean play demo quick test test-machines test-release machine-images unit lint fmt tidy generate openapi verify-generate fuzz \
         promises reference lab-up lab-down bench-sampler bench-planner bench-faults bench-harm bench-drain bench-resources bench-predict bench-mesh bench-foresight bench-slots bench-power bench-replay bench-lifecycle bench-sites bench-ui bench-machines bench-xen bench-managers
 
 all: build
@@ -110,6 +110,9 @@ tidy: ## update go.mod and go.sum
 
 generate: ## compile the eBPF programs; needs clang 14
 	$(GO) generate ./bpf/... ./tests/bench/...
+
+openapi: ## generate agent/api/openapi.yaml from the routes and types
+	$(GO) test ./agent/api -run TestOpenAPIIsCurrent -update
 
 verify-generate: generate ## check that the committed eBPF objects match their sources
 	@git diff --exit-code -- bpf tests/bench || { echo "the eBPF objects differ from their sources: run make generate with clang 14 and commit the result"; exit 1; }

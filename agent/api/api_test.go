@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -327,66 +326,6 @@ func checkAnswer(t *testing.T, router routers.Router, c *Client, path string, wa
 	in.SetBodyBytes(body)
 	if err := openapi3filter.ValidateResponse(t.Context(), in); err != nil {
 		t.Errorf("GET %s does not match openapi.yaml: %v", path, err)
-	}
-}
-
-// TestSchemasMatchTypes holds every schema against its Go type, field by field:
-// optional fields, which an answer may leave out, are seen only here.
-func TestSchemasMatchTypes(t *testing.T) {
-	doc := loadDoc(t)
-	types := []any{Status{}, HypervisorStatus{}, SamplerStatus{}, MeshStatus{}, HistoryStatus{}, Health{}, HealthProblem{}, HostState{}, Silence{},
-		InfluxDBStatus{}, ImportedHistory{}, ImportReply{}, SelfStatus{}, Host{},
-		VM{}, VMBlockIO{}, VMWaitTail{}, VMExits{}, Forecast{}, ForecasterMember{}, VMForecast{}, FarForecast{}, History{}, HistoryPoint{},
-		Slot{}, Member{}, Offer{}, CostTerm{}, Considered{}, Decision{}, Migration{}, Event{}, MigrateRequest{}, Image{}, DeleteImageRequest{},
-		MigrateReply{}, Destinations{}, Destination{}, Obstacle{}, IncomingRequest{}, IncomingReply{},
-		Orphan{}, OverrideRequest{}, OverrideReply{}, Drain{}, OtherGuests{}, OtherGuest{}, DrainRequest{}, Pause{},
-		PauseRequest{}, AnswerReply{}, Plan{}, PlannedMove{}, Explanation{}, DecidingFactor{}, Outcome{}, Learned{}, LearnedLink{}, Problem{},
-		Order{}, Cluster{}, ClusterHost{}, Overview{}, Contention{}, Curve{}, OverviewVM{}, MemoryUse{},
-		ClusterReport{}, HostReport{}, Report{}, EarlierUse{}, MoveSum{}, ReportedMove{}}
-	types = append(types, List[VM]{}, List[Slot]{}, List[Member]{}, List[Orphan]{},
-		List[Offer]{}, List[Decision]{}, List[Migration]{}, List[Order]{}, List[Image]{})
-	types = append(types, Rule{}, VMRules{}, CheckedRule{}, RuleReport{}, RuleChange{}, List[VMRules]{})
-	types = append(types, Power{}, PassedTrial{}, Sleeper{}, SleepRequest{}, Cordon{}, CordonRequest{}, Mode{}, ModeRequest{})
-	types = append(types, ReturnApproval{}, LostTime{}, ResourcePool{}, Rolling{}, RollingHost{}, QuorumCheck{}, RebootStatus{})
-	types = append(types, ClusterPlan{}, PlanName{}, PlanMove{}, PlanStep{}, PlannedHost{}, PlannedLoad{}, StepResult{}, List[PlanMove]{})
-	types = append(types, roomTypes...)
-	types = append(types, historyTypes...)
-	if len(types)+1 != len(doc.Components.Schemas) { // Next is no type of its own
-		t.Errorf("%d types, %d schemas", len(types), len(doc.Components.Schemas))
-	}
-	for _, v := range types {
-		ty := reflect.TypeOf(v)
-		name := ty.Name()
-		if _, item, isList := strings.Cut(name, "[headroom/agent/api."); isList {
-			name = strings.TrimSuffix(item, "]") + "List"
-		}
-		ref, ok := doc.Components.Schemas[name]
-		if !ok {
-			t.Errorf("no schema %s", name)
-			continue
-		}
-		var names, required []string
-		for i := range ty.NumField() {
-			name, opt, _ := strings.Cut(ty.Field(i).Tag.Get("json"), ",")
-			names = append(names, name)
-			if opt == "" {
-				required = append(required, name)
-			}
-		}
-		slices.Sort(names)
-		slices.Sort(required)
-		var have []string
-		for name := range ref.Value.Properties {
-			have = append(have, name)
-		}
-		slices.Sort(have)
-		slices.Sort(ref.Value.Required)
-		if !slices.Equal(names, have) {
-			t.Errorf("%s: fields %v, schema %v", ty.Name(), names, have)
-		}
-		if !slices.Equal(required, ref.Value.Required) {
-			t.Errorf("%s: required fields %v, schema %v", ty.Name(), required, ref.Value.Required)
-		}
 	}
 }
 

@@ -62,7 +62,7 @@ type Advice struct {
 type Benefit struct {
 	WithoutCS float64 `json:"without_core_seconds"`
 	WithCS    float64 `json:"with_core_seconds"`
-	// SavedCS is their difference. It is negative if the migrations did harm.
+	// Saved_core_seconds is their difference. It is negative if the migrations did harm.
 	SavedCS float64 `json:"saved_core_seconds"`
 }
 
@@ -107,8 +107,7 @@ type MemoryTrend struct {
 	CapacityMiB  float64 `json:"capacity_mib"`
 	// FailoverMiB is the capacity without the largest host.
 	FailoverMiB float64 `json:"failover_mib"`
-	// MiBPerDay is 0 if there is no steady growth.
-	MiBPerDay float64 `json:"mib_per_day"`
+	MiBPerDay   float64 `json:"mib_per_day"` // mib_per_day is 0 if there is no steady growth
 	// HorizonDays is how far ahead the trend is followed. The times are null if they lie beyond it, or have passed.
 	HorizonDays int        `json:"horizon_days"`
 	FullAt      *time.Time `json:"full_at"`

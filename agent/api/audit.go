@@ -26,54 +26,44 @@ type AuditSource interface {
 
 // Order is a request that changes something, and who sent it.
 type Order struct {
-	ID     string    `json:"id"`
-	At     time.Time `json:"at"`
-	Order  string    `json:"order"`            // such as migrate
-	Target string    `json:"target,omitempty"` // VM, decision or host
-	// Details are what the operator gave with the order, such as a reason.
-	Details json.RawMessage `json:"details,omitempty"`
+	ID string    `json:"id"`
+	At time.Time `json:"at"`
+	// Such as migrate, drain, undrain, pause, resume, approve, reject, override, sleep or wake.
+	Order   string          `json:"order"`
+	Target  string          `json:"target,omitempty"`                        // VM, decision or host
+	Details json.RawMessage `json:"details,omitempty" schema:"type: object"` // the arguments of the command
 	// From is the address of an operator on another machine. Then User is the name in the
 	// certificate, and nothing is known of the process.
 	From string `json:"from,omitempty"`
 	// User owns the process that sent the order. LoginUser had logged in, for instance
 	// before sudo; it is empty if that is not known or the same.
 	User      string `json:"user"`
-	LoginUser string `json:"login_user,omitempty"`
+	LoginUser string `json:"login_user,omitempty"` // who had logged in, for instance before sudo
 	Program   string `json:"program,omitempty"`
 	PID       int    `json:"pid"`
 	// Error says why the order was refused.
 	Error string `json:"error,omitempty"`
 }
 
-// orderNames are the routes that are orders.
-var orderNames = map[string]string{
-	"PUT /drain": "drain", "DELETE /drain": "undrain", "PUT /pause": "pause", "DELETE /pause": "resume",
-	"POST /decisions/{id}/approve": "approve", "POST /decisions/{id}/reject": "reject", "POST /plan/steps": "approve-step",
-	"POST /vms/{vm}/migrate": "migrate", "DELETE /vms/{vm}/migrate": "cancel-migration", "POST /vms/{vm}/override": "override",
-	"POST /images/delete": "delete-image", "POST /vms/{vm}/rules": "change-rules",
-	"POST /place": "place", "POST /reservations": "reserve", "DELETE /reservations/{id}": "release", "POST /drain/return": "return",
-	"POST /drain/return/approve/{host}": "approve-return", "PUT /cordon": "cordon", "DELETE /cordon": "uncordon",
-	"POST /farewell": "leave", "POST /power/sleep": "sleep", "POST /power/wake/{host}": "wake",
-	"DELETE /health/alarms": "acknowledge", "PUT /mode": "mode",
-	"POST /health/silences": "silence", "POST /health/silences/delete": "unsilence", "PUT /rolling": "maintain",
-}
-
-func addAuditRoutes(mux *http.ServeMux, s AuditSource) {
-	handle(mux, "GET /audit", listHandler(s.Audit))
-}
+var auditRoutes = []route{{
+	pattern: "GET /audit", access: forReaders,
+	id: "audit", summary: "The audit log of commands that operators ran on this host, newest first",
+	parameters: pageParameters,
+	failures:   []int{400},
+	handler:    answerPage(AuditSource.Audit),
+}}
 
 // Audit returns the orders that operators gave on this host.
 func (c *Client) Audit(ctx context.Context, q Query) ([]Order, error) {
 	return getPages[Order](ctx, c, "/audit", q)
 }
 
-// auditOrders saves each order that next has answered.
-func auditOrders(next http.Handler, s AuditSource) http.Handler {
+// withAudit logs each request that next has answered, if its route has an audit name.
+func withAudit(declared route, next http.Handler, s AuditSource) http.Handler {
+	if strings.HasPrefix(declared.pattern, http.MethodGet) {
+		return next
+	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodGet || r.Method == http.MethodHead {
-			next.ServeHTTP(w, r)
-			return
-		}
 		o := Order{At: time.Now().UTC()}
 		o.identifySender(r)
 		body, err := io.ReadAll(r.Body)
@@ -86,35 +76,39 @@ func auditOrders(next http.Handler, s AuditSource) http.Handler {
 		_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // not supported only in tests
 		answer := &auditedWriter{ResponseWriter: w, status: http.StatusOK}
 		next.ServeHTTP(answer, r)
-		route := strings.Replace(r.Pattern, "/"+Version, "", 1)
-		name, isOrder := orderNames[route]
-		if route == "POST /vms/{vm}/history" && o.From != "" { // all that is changed from afar is recorded, here without the values
-			name, isOrder, body = "import", true, nil
-		}
-		if !isOrder || name == "maintain" && isRenewal(answer.body) {
+		if declared.audit == "" {
 			return
 		}
-		o.ID, o.Order, o.Target = strconv.FormatInt(o.At.UnixNano(), 36), name, r.PathValue("vm")+r.PathValue("id")+r.PathValue("host")
+		o.ID = strconv.FormatInt(o.At.UnixNano(), 36)
+		o.Order = declared.audit
+		o.Target = r.PathValue("vm") + r.PathValue("id") + r.PathValue("host")
 		if json.Valid(body) {
 			o.Details = body
-		}
-		if name == "place" {
-			o.Details = withoutXML(body)
 		}
 		if answer.status/100 != 2 {
 			var p Problem
 			_ = json.Unmarshal(answer.body, &p) // the server wrote it
 			o.Error = p.Detail
 		}
-		if name == "approve-step" {
-			o.describeStep(answer.body)
+		if declared.amendAudit == nil || declared.amendAudit(&o, answer.body) {
+			s.SaveOrder(o)
 		}
-		s.SaveOrder(o)
 	})
 }
 
-// describeStep adds the VM of an approved step, and the reason if it was not started.
-func (o *Order) describeStep(answer []byte) {
+// auditImport logs an import without its values, and only if it comes from another machine.
+func auditImport(o *Order, _ []byte) bool {
+	o.Details = nil
+	return o.From != ""
+}
+
+func auditPlacement(o *Order, _ []byte) bool {
+	o.Details = withoutXML(o.Details)
+	return true
+}
+
+// auditStep adds the VM of an approved step, and the reason if it was not started.
+func auditStep(o *Order, answer []byte) bool {
 	var move PlanMove
 	if json.Unmarshal(o.Details, &move) == nil && len(move.VMs) > 0 {
 		o.Target = move.VMs[0].Name
@@ -123,6 +117,7 @@ func (o *Order) describeStep(answer []byte) {
 	if json.Unmarshal(answer, &result) == nil && result.Reason != "" {
 		o.Error = result.Reason
 	}
+	return true
 }
 
 // withoutXML returns a PlaceRequest for the audit log. A domain's XML may have passwords.

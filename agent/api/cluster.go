@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"net/http"
 	"time"
 )
 
@@ -21,7 +20,7 @@ type Member struct {
 	Name       string         `json:"name"`
 	Addr       string         `json:"addr"`
 	RPCAddr    string         `json:"rpc_addr"`
-	Status     string         `json:"status"`
+	Status     string         `json:"status"` // alive, leaving, left, failed or asleep; alone without a cluster
 	State      HostState      `json:"state,omitzero"`
 	Self       bool           `json:"self"`
 	Draining   bool           `json:"draining"`
@@ -44,7 +43,8 @@ type Slot struct {
 	Until       time.Time `json:"until"`
 	// Careful is the count for VMs that keep all their virtual CPUs busy. If Measured is true, Free is
 	// that for VMs that behave like those of the cluster; else it is the same. Older agents tell neither.
-	Careful  *int `json:"careful,omitempty"`
+	Careful *int `json:"careful,omitempty"`
+	// Free is for VMs that behave like those of the cluster; else it is the careful count.
 	Measured bool `json:"measured,omitempty"`
 	// Why is what prevents one more slot: cpu, memory, disk, network or missing data.
 	Why string `json:"why,omitempty"`
@@ -64,11 +64,21 @@ type Offer struct {
 	CostCS    *float64  `json:"cost_core_seconds"`
 }
 
-func addClusterRoutes(mux *http.ServeMux, s ClusterSource) {
-	handle(mux, "GET /members", func(*http.Request) (any, error) { return newList(s.Members()), nil })
-	handle(mux, "GET /slots", func(*http.Request) (any, error) { return newList(s.Slots()), nil })
-	handle(mux, "GET /offers", listHandler(s.Offers))
-}
+var clusterRoutes = []route{{
+	pattern: "GET /members", access: forReaders,
+	id: "members", summary: "The hosts of the cluster as gossip shows them",
+	handler: answerItems(ClusterSource.Members),
+}, {
+	pattern: "GET /slots", access: forPeers,
+	id: "slots", summary: "Shadow slots: how many more VMs of each class fit",
+	handler: answerItems(ClusterSource.Slots),
+}, {
+	pattern: "GET /offers", access: forReaders,
+	id: "offers", summary: "The latest offers given and received, newest first",
+	parameters: pageParameters,
+	failures:   []int{400},
+	handler:    answerPage(ClusterSource.Offers),
+}}
 
 // Members returns the hosts of the cluster.
 func (c *Client) Members(ctx context.Context) ([]Member, error) {

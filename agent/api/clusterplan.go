@@ -88,7 +88,7 @@ const (
 
 // StepResult is the answer to the approval of a step.
 type StepResult struct {
-	State  StepState `json:"state"`
+	State  StepState `json:"state" schema:"enum: [started, busy, dropped]"`
 	Reason string    `json:"reason,omitempty"`
 	// At is when the source began its check, by its own clock.
 	At time.Time `json:"at"`
@@ -123,14 +123,26 @@ type planSource interface {
 	ApproveStep(ctx context.Context, m PlanMove) (StepResult, error)
 }
 
-func addPlanRoutes(mux *http.ServeMux, s planSource) {
-	handle(mux, "GET /cluster/plan", func(r *http.Request) (any, error) { return s.ClusterPlan(r.Context()) })
-	handle(mux, "GET /cluster/plan/{id}", func(r *http.Request) (any, error) {
+var planRoutes = []route{{
+	pattern: "GET /cluster/plan", access: forReaders,
+	id: "clusterPlan", summary: "The migrations that mode auto would make in the cluster; nothing is started",
+	failures: []int{409},
+	handler:  answerCall(planSource.ClusterPlan),
+}, {
+	pattern: "GET /cluster/plan/{id}", access: forReaders,
+	id: "findPlan", summary: "The migrations of a plan that any host has computed recently",
+	parameters: []parameter{{name: "id"}},
+	failures:   []int{404},
+	handler: answerRequest(func(s planSource, r *http.Request) (List[PlanMove], error) {
 		moves, err := s.FindPlan(r.Context(), r.PathValue("id"))
 		return List[PlanMove]{Items: moves}, err
-	})
-	handle(mux, "POST /plan/steps", answerBody(s.ApproveStep))
-}
+	}),
+}, {
+	pattern: "POST /plan/steps", access: forOperators, audit: "approve-step", amendAudit: auditStep,
+	id: "approveStep", summary: "Check a step of the plan again and start it; this host must be its source",
+	failures: []int{400},
+	handler:  answerBody(withContext(planSource.ApproveStep)),
+}}
 
 // planTimeout is how long an agent may take to compute a plan, or to check a step.
 const planTimeout = 90 * time.Second

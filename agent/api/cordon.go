@@ -21,16 +21,20 @@ type cordonSource interface {
 	SetCordon(isOn bool, reason string) (Cordon, error)
 }
 
-func addCordonRoutes(mux *http.ServeMux, s cordonSource) {
-	handle(mux, "PUT /cordon", func(r *http.Request) (any, error) {
-		request, err := decodeBody[CordonRequest](r)
-		if err != nil {
-			return nil, err
-		}
-		return s.SetCordon(true, request.Reason)
-	})
-	handle(mux, "DELETE /cordon", func(*http.Request) (any, error) { return s.SetCordon(false, "") })
-}
+var cordonRoutes = []route{{
+	pattern: "PUT /cordon", access: forOperators, audit: "cordon",
+	id: "cordon", summary: "Cordon this host: stop sending VMs to it without emptying it",
+	failures: []int{400},
+	handler: answerBody(func(s cordonSource, _ *http.Request, req CordonRequest) (Cordon, error) {
+		return s.SetCordon(true, req.Reason)
+	}),
+}, {
+	pattern: "DELETE /cordon", access: forOperators, audit: "uncordon",
+	id: "uncordon", summary: "Let this host accept VMs again, also after a crash, a reboot or a manual migration",
+	handler: answerRequest(func(s cordonSource, _ *http.Request) (Cordon, error) {
+		return s.SetCordon(false, "")
+	}),
+}}
 
 // SetCordon closes the host to VMs without emptying it, or opens it.
 func (c *Client) SetCordon(ctx context.Context, isOn bool, reason string) (Cordon, error) {

@@ -32,6 +32,7 @@ type Decision struct {
 	// Summary is the decision in one sentence. Agents of earlier releases send none.
 	Summary string `json:"summary,omitempty"`
 	// Purpose is empty if the decision is about no migration.
+	// The cause of the migration: manual, drain, sleep, return, follow, rule, memory, contention, make-room or balance.
 	Purpose Purpose `json:"purpose,omitempty"`
 	// Repeats counts the further rounds with the same result. LastAt is the time of the
 	// last one.
@@ -48,7 +49,7 @@ type Decision struct {
 	// ExpiresAt is until when a decision that waits for approval may be answered.
 	// Answer is the operator's: "approved" or "rejected".
 	ExpiresAt *time.Time `json:"expires_at"`
-	Answer    string     `json:"answer,omitempty"`
+	Answer    string     `json:"answer,omitempty"` // approved or rejected by an operator
 	Record    any        `json:"record,omitempty"`
 }
 
@@ -84,15 +85,15 @@ type Plan struct {
 
 // PlannedMove is a move that starts later, before contention that is foreseen.
 type PlannedMove struct {
-	VM     string `json:"vm"`
+	VM     string `json:"vm"` // UUID
 	VMName string `json:"vm_name"`
-	// To has room for the VM. Another host can be chosen when the move starts.
+	// A host that has capacity; another one can be chosen when the migration starts.
 	To           string    `json:"to,omitempty"`
 	StartAt      time.Time `json:"start_at"`
-	ContentionAt time.Time `json:"contention_at"`
+	ContentionAt time.Time `json:"contention_at"` // when contention would begin without the migration
 	// Resource is what runs short: cpu, memory, disk or network. Older agents name none.
 	Resource    string  `json:"resource,omitempty"`
-	Probability float64 `json:"probability"`
+	Probability float64 `json:"probability"` // that demand exceeds capacity then
 	GainCS      float64 `json:"gain_core_seconds"`
 	CostCS      float64 `json:"cost_core_seconds"`
 	CopySeconds float64 `json:"copy_seconds"`
@@ -113,6 +114,7 @@ type Explanation struct {
 
 // DecidingFactor is what tipped a decision, and how far away the opposite was.
 type DecidingFactor struct {
+	// What the decision depended on, such as pressure or gain, or a kind of refusal.
 	By        string   `json:"by"`
 	Value     *float64 `json:"value"`
 	Threshold *float64 `json:"threshold"`
@@ -133,20 +135,20 @@ type Outcome struct {
 	Measured  float64 `json:"measured_core_seconds"`
 	// Help says whether a move did what it was for: yes, no or unknown. HelpText says what that
 	// rests on. Older agents give neither.
-	Help     string `json:"help,omitempty"`
-	HelpText string `json:"help_text,omitempty"`
+	Help     string `json:"help,omitempty" schema:"enum: ['yes', 'no', unknown]"`
+	HelpText string `json:"help_text,omitempty"` // the evidence for that result
 }
 
 // Learned is what the agent learned from earlier migrations: by which factors its
 // predictions are corrected, and how fast memory is copied to each peer.
 type Learned struct {
 	Migrations     int           `json:"migrations"`
-	CopyFactor     float64       `json:"copy_factor"`
+	CopyFactor     float64       `json:"copy_factor"` // predicted copy times are multiplied by this
 	BlackoutFactor float64       `json:"blackout_factor"`
 	Links          []LearnedLink `json:"links"`
 	// RecentMigrations were in the last 24 hours, and RecentFailed of them failed.
 	RecentMigrations int `json:"recent_migrations"`
-	RecentFailed     int `json:"recent_failed"`
+	RecentFailed     int `json:"recent_failed"` // in the last 24 hours
 }
 
 // LearnedLink is how fast memory is copied to one peer.
@@ -156,12 +158,36 @@ type LearnedLink struct {
 	Samples int     `json:"samples"`
 }
 
-func addDecisionRoutes(mux *http.ServeMux, s DecisionSource) {
-	handle(mux, "GET /decisions", listHandler(s.Decisions))
-	handle(mux, "GET /decisions/{id}", func(r *http.Request) (any, error) { return s.Decision(r.PathValue("id")) })
-	handle(mux, "GET /plan", func(r *http.Request) (any, error) { return s.Plan(r.Context()) })
-	handle(mux, "GET /explain/{what}", func(r *http.Request) (any, error) { return s.Explain(r.PathValue("what")) })
-}
+var decisionParameter = parameter{name: "id", description: "id of the decision"}
+
+var decisionRoutes = []route{{
+	pattern: "GET /decisions", access: forPeers,
+	id: "decisions", summary: "The latest decisions, newest first",
+	parameters: pageParameters,
+	failures:   []int{400},
+	handler:    answerPage(DecisionSource.Decisions),
+}, {
+	pattern: "GET /decisions/{id}", access: forPeers,
+	id: "decision", summary: "One decision with its whole record",
+	parameters: []parameter{decisionParameter},
+	failures:   []int{404},
+	handler: answerRequest(func(s DecisionSource, r *http.Request) (Decision, error) {
+		return s.Decision(r.PathValue("id"))
+	}),
+}, {
+	pattern: "GET /plan", access: forReaders,
+	id:      "plan",
+	summary: "What the agent would do now, and the migrations that it plans for later; it probes other hosts and starts nothing",
+	handler: answerCall(DecisionSource.Plan),
+}, {
+	pattern: "GET /explain/{what}", access: forPeers,
+	id: "explain", summary: "Why a VM stays or moved, or why a decision was made, in whole sentences",
+	parameters: []parameter{{name: "what", description: "name or UUID of a VM or id of a decision"}},
+	failures:   []int{404},
+	handler: answerRequest(func(s DecisionSource, r *http.Request) (Explanation, error) {
+		return s.Explain(r.PathValue("what"))
+	}),
+}}
 
 // Decisions returns the latest decisions, newest first. If q.Limit is 0, it returns all
 // that are kept.

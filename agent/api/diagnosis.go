@@ -59,7 +59,7 @@ type Incident struct {
 	LostShare float64 `json:"lost_share,omitempty"`
 	// DiskLatencyS is the mean time of its disk requests. IsShared is true if they went to shared storage.
 	DiskLatencyS float64 `json:"disk_latency_s,omitempty"`
-	IsShared     bool    `json:"shared,omitempty"`
+	IsShared     bool    `json:"shared,omitempty"` // its disks are on shared storage
 	// SwapInBps is what the guest read from its own swap.
 	SwapInBps float64 `json:"swap_in_bytes_per_s,omitempty"`
 	// Used and Limit are those of the VM if it was at its own limit, and else those of the host. An unknown Limit is 0.
@@ -80,7 +80,7 @@ type Neighbour struct {
 	Name     string   `json:"name"`
 	Resource Resource `json:"resource"`
 	Used     float64  `json:"used"`
-	// Usual is the median of the calm time before, or else of the week; null: not known.
+	// Usual is the median of the preceding time without contention, or else of the week; null: not known.
 	Usual *float64 `json:"usual"`
 	// IOPS is set for the disk, if it is known.
 	IOPS float64 `json:"iops,omitempty"`
@@ -94,11 +94,10 @@ type DiagnosedHost struct {
 	Host      string  `json:"host"`
 	MeasuredS float64 `json:"measured_s"`
 	// Cores and WaitShare are the means of the VM.
-	Cores     float64 `json:"cpu_cores"`
-	WaitShare float64 `json:"wait_share"`
-	VCPUs     int     `json:"vcpus"`
-	// OverheadCores is the part of Cores that QEMU's own threads used.
-	OverheadCores float64   `json:"overhead_cores,omitempty"`
+	Cores         float64   `json:"cpu_cores"`
+	WaitShare     float64   `json:"wait_share"`
+	VCPUs         int       `json:"vcpus"`
+	OverheadCores float64   `json:"overhead_cores,omitempty"` // the part of cpu_cores that the threads of QEMU itself used
 	Loss          *LostTime `json:"loss,omitempty"`
 	// Unusual lists the VMs with far more disk or network traffic than usual. That alone proves no cause.
 	Unusual []Neighbour `json:"unusual"`

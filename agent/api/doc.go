@@ -3,8 +3,8 @@
 //
 // There is one file for each group of requests, such as status.go, vms.go and migrations.go. Each has
 // the interface that the agent implements, the types on the wire, the routes, and the methods of Client.
-// To add the data behind a new command, add these four to one file, and the same to
-// openapi.yaml, which describes the interface for other languages. A test checks the server against it.
+// To add the data behind a new command, add these four to one file. A route (route.go) declares its access and its
+// audit name. `make openapi` generates openapi.yaml from the routes, and from the types with their comments.
 //
 // Requests are answered from memory, so `headroom status` answers while a migration runs and while libvirtd is down. Old decisions and
 // migrations are read from disk. A dry run of a planning round (GET /v1/plan) and cluster-wide queries, such as GET /v1/cluster,

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"reflect"
 	"strings"
 	"time"
 )
@@ -28,7 +29,7 @@ type Event struct {
 	Kind   string    `json:"kind"`
 	Host   string    `json:"host,omitempty"`
 	VM     string    `json:"vm,omitempty"`
-	VMName string    `json:"vm_name,omitempty"`
+	VMName string    `json:"vm_name,omitempty"` // with an announcement of a migration
 	Text   string    `json:"text"`
 	Detail any       `json:"detail,omitempty"`
 }
@@ -37,6 +38,21 @@ const (
 	maxStreams     = 32
 	keepAliveEvery = 15 * time.Second
 )
+
+var eventRoutes = []route{{
+	pattern: "GET /events", access: forReaders,
+	id: "events", summary: "Events from now on, as server-sent events",
+	description: "Each event has `id:`, `event:` with its kind and `data:` with one Event in JSON. After a disconnect, pass the last id that you " +
+		"received to resume the stream. The agent keeps the latest 1024 events. If some were lost, or the agent was restarted, the next " +
+		"event has the kind events-lost.",
+	parameters: []parameter{
+		{name: "after", description: "the id of the last event that you got"},
+		{name: "Last-Event-ID", description: "the same; browsers send it", isHeader: true},
+	},
+	success:  "The stream",
+	failures: []int{503},
+	handler:  answerRaw("text/event-stream", reflect.TypeFor[string](), func(s *Server) http.Handler { return http.HandlerFunc(s.streamEvents) }),
+}}
 
 // streamEvents sends the agent's events as server-sent events: each has one `id:` line,
 // one `event:` line with the kind, and one `data:` line with the Event as JSON. A new

@@ -23,7 +23,7 @@ type Health struct {
 type HealthProblem struct {
 	// Code is stable, and the troubleshooting guide explains each. A later release may add more.
 	Code     string   `json:"code"`
-	Severity Severity `json:"severity"`
+	Severity Severity `json:"severity" schema:"enum: [info, warning, critical]"`
 	// Host and HostID are empty for a problem of the cluster as a whole.
 	Host   string `json:"host,omitempty"`
 	HostID string `json:"host_id,omitempty"`
@@ -73,11 +73,21 @@ type healthSource interface {
 	AcknowledgeAlarms() Health
 }
 
-func addHealthRoutes(mux *http.ServeMux, s healthSource) {
-	handle(mux, "GET /health", func(*http.Request) (any, error) { return s.Health(), nil })
-	handle(mux, "GET /health/connections", func(r *http.Request) (any, error) { return s.CheckConnections(r.Context()), nil })
-	handle(mux, "DELETE /health/alarms", func(*http.Request) (any, error) { return s.AcknowledgeAlarms(), nil })
-}
+var healthRoutes = []route{{
+	pattern: "GET /health", access: forReaders,
+	id: "getHealth", summary: "The problems of the cluster",
+	handler: answerValue(healthSource.Health),
+}, {
+	pattern: "GET /health/connections", access: forReaders,
+	id: "checkConnections", summary: "Connect to the other hosts in both directions now, and compare the clocks",
+	handler: answerRequest(func(s healthSource, r *http.Request) (Health, error) {
+		return s.CheckConnections(r.Context()), nil
+	}),
+}, {
+	pattern: "DELETE /health/alarms", access: forOperators, audit: "acknowledge",
+	id: "acknowledgeAlarms", summary: "Remove the alarms of this host from the problems, and return them",
+	handler: answerValue(healthSource.AcknowledgeAlarms),
+}}
 
 // Health returns the cluster's problems as of the agent's last check.
 func (c *Client) Health(ctx context.Context) (Health, error) {

@@ -146,24 +146,45 @@ type Consumer struct {
 	Loss       *LostTime `json:"loss,omitempty"`
 }
 
-func addHistoryRoutes(mux *http.ServeMux, s historySource) {
-	handlePeriod(mux, "GET /history/vms/{name}", s.VMTimeline)
-	handlePeriod(mux, "GET /history/vms/{name}/diagnosis", s.Diagnose)
-	handlePeriod(mux, "GET /history/hosts/{name}", s.HostTimeline)
-	handlePeriod(mux, "GET /history/vms", func(ctx context.Context, _ string, p Period) (Consumers, error) {
-		return s.Consumers(ctx, p)
-	})
-}
+var (
+	fromParameter = parameter{name: "from", description: "the start of the period; by default an hour before its end",
+		schema: "type: string, format: date-time"}
+	toParameter   = parameter{name: "to", description: "the end of the period; by default now", schema: "type: string, format: date-time"}
+	stepParameter = parameter{name: "step_s", description: "the minimum length of a step, for at most 2200 steps; 0: up to 360 steps",
+		schema: "type: number, minimum: 0, default: 0"}
+)
 
-func handlePeriod[T any](mux *http.ServeMux, route string, answer func(context.Context, string, Period) (T, error)) {
-	handle(mux, route, func(r *http.Request) (any, error) {
-		p, err := parsePeriod(r)
-		if err != nil {
-			return nil, err
-		}
-		return answer(r.Context(), r.PathValue("name"), p)
-	})
-}
+var historyRoutes = []route{{
+	pattern: "GET /history/vms", access: forReaders,
+	id: "consumers", summary: "What each VM of the cluster has used in a period",
+	parameters: []parameter{fromParameter, toParameter},
+	failures:   []int{400},
+	handler:    answerParsed(parsePeriod, withContext(historySource.Consumers)),
+}, {
+	pattern: "GET /history/vms/{vm}", access: forReaders,
+	id: "vmTimeline", summary: "The history of a VM, from all hosts on which it ran",
+	parameters: []parameter{vmParameter, fromParameter, toParameter, stepParameter},
+	failures:   []int{400, 404},
+	handler: answerParsed(parsePeriod, func(s historySource, r *http.Request, p Period) (Timeline, error) {
+		return s.VMTimeline(r.Context(), r.PathValue("vm"), p)
+	}),
+}, {
+	pattern: "GET /history/vms/{vm}/diagnosis", access: forReaders,
+	id: "diagnose", summary: "Why a VM was slow in a period of at most 48 hours",
+	parameters: []parameter{vmParameter, fromParameter, toParameter},
+	failures:   []int{400, 404},
+	handler: answerParsed(parsePeriod, func(s historySource, r *http.Request, p Period) (Diagnosis, error) {
+		return s.Diagnose(r.Context(), r.PathValue("vm"), p)
+	}),
+}, {
+	pattern: "GET /history/hosts/{host}", access: forReaders,
+	id: "hostTimeline", summary: "The history of any host",
+	parameters: []parameter{{name: "host", description: "the name or ID of the host"}, fromParameter, toParameter, stepParameter},
+	failures:   []int{400, 404, 409},
+	handler: answerParsed(parsePeriod, func(s historySource, r *http.Request, p Period) (Timeline, error) {
+		return s.HostTimeline(r.Context(), r.PathValue("host"), p)
+	}),
+}}
 
 func parsePeriod(r *http.Request) (p Period, err error) {
 	now := time.Now()

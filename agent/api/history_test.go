@@ -9,12 +9,6 @@ import (
 	"time"
 )
 
-var historyTypes = []any{
-	Timeline{}, Series{}, Segment{}, PastMigration{}, Consumers{}, Consumer{}, Diagnosis{}, Incident{}, Neighbour{},
-	DiagnosedHost{}, PastDecision{}, Assessment{}, Advice{}, Benefit{}, HostBalance{}, OversizedVM{}, GrowingVM{},
-	MemoryTrend{},
-}
-
 func (f *fakeSource) VMTimeline(_ context.Context, name string, p Period) (Timeline, error) {
 	if name == "nosuch" {
 		return Timeline{}, ErrNotFound

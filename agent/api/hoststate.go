@@ -35,8 +35,8 @@ const (
 
 // HostState is the state of a host in the answering agent's inventory.
 type HostState struct {
-	Presence  Presence  `json:"presence"`
-	Admission Admission `json:"admission"`
+	Presence  Presence  `json:"presence"`  // alive, unreachable, maintenance, asleep, waking, departed or replaced
+	Admission Admission `json:"admission"` // open, cordoned or draining
 	// Reason is the operator's reason for the cordon or the drain. It may be shortened.
 	Reason string `json:"reason,omitempty"`
 }

@@ -16,14 +16,15 @@ type ImageSource interface {
 // Image is a disk image that a VM has left behind on this host, or that moves with a VM now.
 type Image struct {
 	Path   string `json:"path"`
-	VM     string `json:"vm"`
+	VM     string `json:"vm"` // UUID
 	VMName string `json:"vm_name"`
-	Disk   string `json:"disk"`  // name in the VM, such as vda
-	State  string `json:"state"` // "left", "leaving" or "arriving"
+	Disk   string `json:"disk"` // name in the VM, such as vda
+	// left: the VM runs on another host, and no VM uses the image any more.
+	State string `json:"state" schema:"enum: [left, leaving, arriving]"`
 	// Peer is the host that the VM went to, or comes from.
 	Peer string    `json:"peer"`
-	Size int64     `json:"size_bytes"` // of the disk
-	At   time.Time `json:"at"`         // when the migration began
+	Size int64     `json:"size_bytes" schema:"format: int64"` // of the disk
+	At   time.Time `json:"at"`                                // when the migration began
 	// IsDeletionRequested means that the agent deletes the image as soon as that is safe.
 	IsDeletionRequested bool `json:"deletion_requested,omitempty"`
 	// KeptBecause is why the last attempt to delete it has failed.
@@ -42,19 +43,22 @@ type forcedDeleter interface {
 	ForceDeleteImage(ctx context.Context, path string) error
 }
 
-func addImageRoutes(mux *http.ServeMux, s ImageSource) {
-	handle(mux, "GET /images", func(*http.Request) (any, error) { return newList(s.Images()), nil })
-	handle(mux, "POST /images/delete", func(r *http.Request) (any, error) {
-		req, err := decodeBody[DeleteImageRequest](r)
-		if err != nil {
-			return nil, err
-		}
+var imageRoutes = []route{{
+	pattern: "GET /images", access: forReaders,
+	id: "images", summary: "Disk images of VMs that moved with their disks, the oldest first",
+	handler: answerItems(ImageSource.Images),
+}, {
+	pattern: "POST /images/delete", access: forOperators, audit: "delete-image",
+	id: "deleteImage", summary: "Delete an image that a VM has left behind on this host",
+	success:  "The image is deleted",
+	failures: []int{400, 404, 409},
+	handler: answerBody(func(s ImageSource, r *http.Request, req DeleteImageRequest) (DeleteImageRequest, error) {
 		if deleter, ok := s.(forcedDeleter); ok && req.Force {
 			return req, deleter.ForceDeleteImage(r.Context(), req.Path)
 		}
 		return req, s.DeleteImage(r.Context(), req.Path)
-	})
-}
+	}),
+}}
 
 // Images returns the disk images of VMs that moved with their disks, the oldest first.
 func (c *Client) Images(ctx context.Context) ([]Image, error) {

@@ -19,8 +19,9 @@ const (
 // List is the answer to a request for a list. If there may be further items, Next is the
 // cursor for the request that returns them.
 type List[T any] struct {
-	Items []T    `json:"items"`
-	Next  string `json:"next,omitempty"`
+	Items []T `json:"items"`
+	// Next is the cursor for the request that continues the list; absent at its end. A page may have fewer items than the limit, even none.
+	Next string `json:"next,omitempty"`
 }
 
 // Query says which items of a list are wanted. Such lists have the newest item first.
@@ -62,17 +63,24 @@ func ParseCursor(cursor string) (Position, error) {
 // newList returns a list that is complete. It has [] in JSON if there are no items.
 func newList[T any](items []T) List[T] { return List[T]{Items: emptyIfNil(items)} }
 
-// listHandler returns a handler for a list that accepts the parameters of a Query.
-func listHandler[T any](fn func(Query) (List[T], error)) func(*http.Request) (any, error) {
-	return func(r *http.Request) (any, error) {
+var pageParameters = []parameter{
+	{name: "limit", description: "the maximum number of items", schema: "type: integer, minimum: 1, maximum: 1000, default: 20"},
+	{name: "cursor", description: "continues a list: the value of next in the previous response"},
+	{name: "since", description: "no items from before this time", schema: "type: string, format: date-time"},
+	{name: "vm", description: "only items of this VM (name or UUID)"},
+}
+
+// answerPage is for a list that accepts the pageParameters.
+func answerPage[S, Item any](list func(S, Query) (List[Item], error)) handler {
+	return answerRequest(func(s S, r *http.Request) (List[Item], error) {
 		q, err := parseQuery(r.URL.Query())
 		if err != nil {
-			return nil, err
+			return List[Item]{}, err
 		}
-		list, err := fn(q)
-		list.Items = emptyIfNil(list.Items)
-		return list, err
-	}
+		page, err := list(s, q)
+		page.Items = emptyIfNil(page.Items)
+		return page, err
+	})
 }
 
 func parseQuery(values url.Values) (Query, error) {

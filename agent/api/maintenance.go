@@ -22,7 +22,7 @@ type MaintenanceSource interface {
 
 // Farewell says which hosts have not heard that this one leaves the cluster for good. They go on to name it as silent.
 type Farewell struct {
-	Silent []SilentHost `json:"silent"`
+	Silent []SilentHost `json:"silent"` // the hosts that could not be notified
 }
 
 // DrainPlan says what a drain of this host would do.
@@ -41,15 +41,14 @@ type DrainPlan struct {
 	Silent []SilentHost `json:"silent"`
 	// Forced says that this is the plan of a forced drain. Else MoreWithForce counts the VMs that only that would move.
 	Forced        bool `json:"forced,omitempty"`
-	MoreWithForce int  `json:"more_with_force,omitempty"`
+	MoreWithForce int  `json:"more_with_force,omitempty"` // how many VMs only a forced drain would move
 	// During names the other hosts that are drained meanwhile.
 	During []string `json:"during,omitempty"`
 	// Others are the guests that a drain does not move; nil: there are none.
 	Others *OtherGuests `json:"others,omitempty"`
 	// Quorum says whether the host may go offline now. It does not affect Fits.
 	Quorum QuorumCheck `json:"quorum,omitzero"`
-	// Notes say what the answer takes for granted.
-	Notes []string `json:"notes,omitempty"`
+	Notes  []string    `json:"notes,omitempty"` // the assumptions behind the result
 }
 
 // DrainMove says where a VM would go, or why it would stay.
@@ -58,18 +57,17 @@ type DrainMove struct {
 	Name   string   `json:"name"`
 	To     string   `json:"to,omitempty"`
 	CopyS  *float64 `json:"copy_s"`
-	Reason string   `json:"reason,omitempty"`
+	Reason string   `json:"reason,omitempty"` // why it would stay
 	// Method is "offline" or "restart" for a guest that does not migrate live.
-	Method string `json:"method,omitempty"`
-	// Note says what the move costs beside its copy, such as a rule that does not hold meanwhile.
-	Note string `json:"note,omitempty"`
+	Method string `json:"method,omitempty" schema:"enum: [offline, restart]"`
+	Note   string `json:"note,omitempty"` // side effects of the migration
 }
 
 // DrainWindow is what to expect on the hosts that get the VMs.
 type DrainWindow struct {
 	From         time.Time `json:"from"`
-	ContentionCS float64   `json:"contention_core_seconds"` // that the VMs add
-	PeakShare    float64   `json:"peak_share"`              // of the fullest host
+	ContentionCS float64   `json:"contention_core_seconds"` // that the VMs add on the hosts that get them
+	PeakShare    float64   `json:"peak_share"`              // of the fullest of these hosts
 }
 
 // Return says how far the VMs have come back that left in the last drain.
@@ -94,52 +92,80 @@ const (
 type ReturningVM struct {
 	VM     string      `json:"vm"`
 	Name   string      `json:"name"`
-	Host   string      `json:"host"`
-	State  ReturnState `json:"state"`
+	Host   string      `json:"host"` // where it went
+	State  ReturnState `json:"state" schema:"enum: [waits, moves, returned, advised, stays]"`
 	Reason string      `json:"reason,omitempty"`
 }
 
-func addMaintenanceRoutes(mux *http.ServeMux, s RoomSource) {
+var maintenanceRoutes = []route{{
+	pattern: "GET /drain/plan", access: forReaders,
+	id: "planDrain", summary: "What a drain of this host would do, and the best time for it",
+	parameters: []parameter{
+		{name: "for_s", description: "the duration of the maintenance", schema: "type: number, maximum: 604800, default: 3600"},
+		{name: "with_disks", schema: "type: boolean"},
+		{name: "force", schema: "type: boolean"},
+		{name: "offline", schema: "type: boolean"},
+		{name: "restart_containers", schema: "type: boolean"},
+		{name: "allow_throttling", schema: "type: boolean"},
+		{name: "max_downtime_ms", schema: "type: number"},
+		{name: "empty_by", description: "the time of a planned drain", schema: "type: string, format: date-time"},
+	},
+	failures: []int{400, 409},
+	handler:  answerRequest(answerDrainPlan),
+}, {
+	pattern: "GET /drain/return", access: forReaders,
+	id: "returnState", summary: "Progress of the return of VMs after a drain",
+	handler: answerValue(RoomSource.Return),
+}, {
+	pattern: "POST /drain/return", access: forOperators, audit: "return",
+	id: "return", summary: "Bring back the VMs that left in a drain",
+	failures: []int{409},
+	handler: answerRequest(func(s RoomSource, _ *http.Request) (Return, error) {
+		return s.BeginReturn()
+	}),
+}, {
+	pattern: "POST /drain/return/approve/{host}", access: forOperators, audit: "approve-return",
+	id: "approveReturn", summary: "Let the VMs that left a host in a drain return when it asks, whatever their mode is",
+	parameters: []parameter{{name: "host"}},
+	failures:   []int{404},
+	handler: withOptionalBody[ReturnApproval](answerRequest(func(s returnApprover, r *http.Request) (struct{}, error) {
+		return struct{}{}, approveReturn(s, r)
+	})),
+}, {
+	pattern: "POST /farewell", access: forLocalAdmins, audit: "leave",
+	id: "farewell", summary: "Tell the other hosts that this one leaves the cluster permanently",
+	handler: answerCall(MaintenanceSource.SayFarewell),
+}}
+
+func answerDrainPlan(s RoomSource, r *http.Request) (DrainPlan, error) {
+	lasts, err := parseSeconds(r, "for_s", time.Hour)
+	if err != nil {
+		return DrainPlan{}, err
+	}
+	q := r.URL.Query()
+	order := DrainRequest{ForS: lasts.Seconds(), WithDisks: q.Get("with_disks") == "true", Force: q.Get("force") == "true"}
+	order.Offline = q.Get("offline") == "true"
+	order.RestartContainers = q.Get("restart_containers") == "true"
+	order.AllowThrottling = q.Get("allow_throttling") == "true"
+	if text := q.Get("max_downtime_ms"); text != "" {
+		if order.MaxDowntimeMS, err = strconv.ParseFloat(text, 64); err != nil {
+			return DrainPlan{}, fmt.Errorf("%w: max_downtime_ms %.40q: give a number of milliseconds", ErrInvalid, text)
+		}
+	}
+	if text := q.Get("empty_by"); text != "" {
+		order.EmptyBy = new(time.Time)
+		if *order.EmptyBy, err = time.Parse(time.RFC3339, text); err != nil {
+			return DrainPlan{}, fmt.Errorf("%w: empty_by %.40q: give a time such as 2027-01-31T22:00:00Z", ErrInvalid, text)
+		}
+	}
 	whole, isWhole := s.(MaintenanceSource)
-	if isWhole {
-		handle(mux, "POST /farewell", func(r *http.Request) (any, error) { return whole.SayFarewell(r.Context()) })
+	if !isWhole || lasts <= 0 {
+		return s.PlanDrain(r.Context(), lasts, order.WithDisks)
 	}
-	handle(mux, "GET /drain/plan", func(r *http.Request) (any, error) {
-		lasts, err := parseSeconds(r, "for_s", time.Hour)
-		if err != nil {
-			return nil, err
-		}
-		q := r.URL.Query()
-		order := DrainRequest{ForS: lasts.Seconds(), WithDisks: q.Get("with_disks") == "true", Force: q.Get("force") == "true"}
-		order.Offline = q.Get("offline") == "true"
-		order.RestartContainers = q.Get("restart_containers") == "true"
-		order.AllowThrottling = q.Get("allow_throttling") == "true"
-		if text := q.Get("max_downtime_ms"); text != "" {
-			if order.MaxDowntimeMS, err = strconv.ParseFloat(text, 64); err != nil {
-				return nil, fmt.Errorf("%w: max_downtime_ms %.40q: give a number of milliseconds", ErrInvalid, text)
-			}
-		}
-		if text := q.Get("empty_by"); text != "" {
-			order.EmptyBy = new(time.Time)
-			if *order.EmptyBy, err = time.Parse(time.RFC3339, text); err != nil {
-				return nil, fmt.Errorf("%w: empty_by %.40q: give a time such as 2027-01-31T22:00:00Z", ErrInvalid, text)
-			}
-		}
-		if !isWhole || lasts <= 0 {
-			return s.PlanDrain(r.Context(), lasts, order.WithDisks)
-		}
-		if q.Get("for_s") == "" { // as in an order without an end
-			order.ForS = 0
-		}
-		return whole.PreviewDrain(r.Context(), order)
-	})
-	handle(mux, "GET /drain/return", func(*http.Request) (any, error) { return s.Return(), nil })
-	handle(mux, "POST /drain/return", func(*http.Request) (any, error) { return s.BeginReturn() })
-	if approver, ok := s.(returnApprover); ok {
-		handle(mux, "POST /drain/return/approve/{host}", func(r *http.Request) (any, error) {
-			return struct{}{}, approveReturn(approver, r)
-		})
+	if q.Get("for_s") == "" { // as in an order without an end
+		order.ForS = 0
 	}
+	return whole.PreviewDrain(r.Context(), order)
 }
 
 // PlanDrain says what a drain of the host would do, if the host is away for the time lasts.

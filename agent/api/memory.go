@@ -2,6 +2,7 @@ package api
 
 // MemoryUse says how much of a host's memory is in use, once its migrations have ended. Memory in
 // huge pages is not part of it.
+// Older agents do not report it.
 type MemoryUse struct {
 	// UsableMiB is what VMs may have: the memory less the reserve, and less what the host itself needs.
 	UsableMiB float64 `json:"usable_mib"`

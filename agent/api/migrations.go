@@ -42,6 +42,7 @@ type Migration struct {
 	// Cancelled is set at the source if the outcome is "aborted" because an operator has cancelled the migration.
 	Cancelled bool `json:"cancelled,omitempty"`
 	// Purpose is known only at the source, and only if headroom started the migration.
+	// The cause of the migration: manual, drain, sleep, return, follow, rule, memory, contention, make-room or balance.
 	Purpose Purpose `json:"purpose,omitempty"`
 	// MovedBack is true if a manager has undone the migration at once.
 	MovedBack bool `json:"moved_back,omitempty"`
@@ -70,18 +71,17 @@ type Migration struct {
 
 // MigrateRequest asks for a VM to be moved. If To is empty, the agent chooses the host.
 type MigrateRequest struct {
-	To string `json:"to"`
-	// WithDisks lets the VM take along the disks that only its host has.
-	WithDisks bool `json:"with_disks,omitempty"`
+	To        string `json:"to"`
+	WithDisks bool   `json:"with_disks,omitempty"` // also copy the local disks of the VM
 	// DeleteSource deletes the old images as soon as their copies are confirmed.
 	DeleteSource bool `json:"delete_source,omitempty"`
 	// Offline permits the migration of a shut-off guest, and RestartContainers that of a running container.
 	// A running VM migrates live regardless.
 	Offline           bool `json:"offline,omitempty"`
-	RestartContainers bool `json:"restart_containers,omitempty"`
+	RestartContainers bool `json:"restart_containers,omitempty"` // permit the migration of a running container with a restart
 	// AllowThrottling lets the hypervisor slow down a busy VM, and MaxDowntimeMS pause it for that long.
 	AllowThrottling bool    `json:"allow_throttling,omitempty"`
-	MaxDowntimeMS   float64 `json:"max_downtime_ms,omitempty"`
+	MaxDowntimeMS   float64 `json:"max_downtime_ms,omitempty"` // how long a busy VM may be paused, from 1 to 600000
 }
 
 // MigrateReply names the migration that was started.
@@ -89,8 +89,7 @@ type MigrateReply struct {
 	VM      string `json:"vm"`
 	Attempt uint64 `json:"attempt"`
 	To      string `json:"to"`
-	// Method is as in Migration.
-	Method string `json:"method,omitempty"`
+	Method  string `json:"method,omitempty"` // offline or restart; absent for a live migration
 	// Bytes are sent, of memory and disks, and the copy takes CopyS. Both are predicted.
 	Bytes uint64   `json:"predicted_bytes"`
 	CopyS *float64 `json:"predicted_copy_s"`
@@ -98,12 +97,11 @@ type MigrateReply struct {
 
 // Destinations says where a VM could go now. Obstacles keep it on its host.
 type Destinations struct {
-	VM        string        `json:"vm"`
+	VM        string        `json:"vm"` // UUID
 	Name      string        `json:"name"`
-	Obstacles []Obstacle    `json:"obstacles"`
+	Obstacles []Obstacle    `json:"obstacles"` // What keeps the VM on its host
 	Hosts     []Destination `json:"hosts"`
-	// Method is as in Migration.
-	Method string `json:"method,omitempty"`
+	Method    string        `json:"method,omitempty"` // offline or restart; absent for a live migration
 }
 
 // Destination is a host that was asked whether it could take a VM.
@@ -117,7 +115,7 @@ type Destination struct {
 type Obstacle struct {
 	Kind string `json:"kind"`
 	Text string `json:"text"`
-	Fix  string `json:"fix,omitempty"`
+	Fix  string `json:"fix,omitempty"` // What to do about it
 }
 
 // Orphan is a migration that this host cannot end alone: it waits for the other host,
@@ -125,7 +123,7 @@ type Obstacle struct {
 type Orphan struct {
 	VM         string  `json:"vm"`
 	Name       string  `json:"name"`
-	Role       string  `json:"role"` // "source", "destination", or "unknown": a paused VM whose stamp belongs to no known migration
+	Role       string  `json:"role" schema:"enum: [source, destination, unknown]"` // "source", "destination", or "unknown": a paused VM whose stamp belongs to no known migration
 	Peer       string  `json:"peer"`
 	Attempt    uint64  `json:"attempt"`
 	State      string  `json:"state"`       // of the migration
@@ -137,7 +135,7 @@ type Orphan struct {
 // OverrideRequest forces the end of a migration. By and Evidence must not be empty.
 // They are written to the journal and the log, and are not checked.
 type OverrideRequest struct {
-	Action   string `json:"action"` // "resume", "destroy" or "close"
+	Action   string `json:"action" schema:"enum: [resume, destroy, close]"` // "resume", "destroy" or "close"
 	By       string `json:"by"`
 	Evidence string `json:"evidence"`
 }
@@ -155,8 +153,8 @@ type IncomingRequest struct {
 	VM      string `json:"vm"` // UUID
 	Name    string `json:"name"`
 	Attempt uint64 `json:"attempt"`
-	Lease   string `json:"lease"`
-	From    string `json:"from"` // host IDs
+	Lease   string `json:"lease"` // empty in a manual migration
+	From    string `json:"from"`  // host IDs
 	To      string `json:"to"`
 }
 
@@ -166,36 +164,55 @@ type IncomingReply struct {
 	Reason string `json:"reason,omitempty"` // why not
 }
 
-func addMigrationRoutes(mux *http.ServeMux, s MigrationSource) {
-	handle(mux, "GET /migrations", listHandler(s.Migrations))
-	handle(mux, "GET /orphans", func(*http.Request) (any, error) { return newList(s.Orphans()), nil })
-	handleWithStatus(mux, "POST /vms/{vm}/migrate", http.StatusAccepted, func(r *http.Request) (any, error) {
-		req, err := decodeBody[MigrateRequest](r)
-		if err != nil {
-			return nil, err
-		}
+var migrationRoutes = []route{{
+	pattern: "GET /migrations", access: forPeers,
+	id: "migrations", summary: "Migrations, running and ended, newest first",
+	parameters: pageParameters,
+	failures:   []int{400},
+	handler:    answerPage(MigrationSource.Migrations),
+}, {
+	pattern: "GET /orphans", access: forPeers,
+	id: "orphans", summary: "Migrations that this host cannot end alone",
+	handler: answerItems(MigrationSource.Orphans),
+}, {
+	pattern: "POST /vms/{vm}/migrate", access: forOperators, audit: "migrate", status: http.StatusAccepted,
+	id: "migrate", summary: "Move a VM; if \"to\" is empty, the agent chooses the host",
+	parameters: []parameter{vmParameter},
+	success:    "The migration has started; follow it in /v1/migrations or /v1/events",
+	failures:   []int{400, 404, 409},
+	handler: answerBody(func(s MigrationSource, r *http.Request, req MigrateRequest) (MigrateReply, error) {
 		return s.Migrate(r.Context(), r.PathValue("vm"), req)
-	})
-	handle(mux, "GET /vms/{vm}/destinations", func(r *http.Request) (any, error) { return s.Destinations(r.Context(), r.PathValue("vm")) })
-	handle(mux, "POST /vms/{vm}/override", func(r *http.Request) (any, error) {
-		req, err := decodeBody[OverrideRequest](r)
-		if err != nil {
-			return nil, err
-		}
+	}),
+}, {
+	pattern: "GET /vms/{vm}/destinations", access: forPeers,
+	id: "destinations", summary: "Where a VM could go now, and any obstacles",
+	parameters: []parameter{vmParameter},
+	failures:   []int{400, 404, 409},
+	handler: answerRequest(func(s MigrationSource, r *http.Request) (Destinations, error) {
+		return s.Destinations(r.Context(), r.PathValue("vm"))
+	}),
+}, {
+	pattern: "POST /vms/{vm}/override", access: forOperators, audit: "override",
+	id: "override", summary: "Force the end of a migration that waits for the other host",
+	parameters: []parameter{vmParameter},
+	success:    "The override is in the journal and takes effect now",
+	failures:   []int{400, 404, 409},
+	handler: answerBody(func(s MigrationSource, r *http.Request, req OverrideRequest) (OverrideReply, error) {
 		if operator, ok := findOperator(r.Context()); ok {
 			req.By = operator.Name
 		}
 		vm := r.PathValue("vm")
 		return OverrideReply{VM: vm, Action: req.Action}, s.Override(r.Context(), vm, req)
-	})
-	handle(mux, "POST /incoming", func(r *http.Request) (any, error) {
-		req, err := decodeBody[IncomingRequest](r)
-		if err != nil {
-			return nil, err
-		}
-		return s.Incoming(r.Context(), req)
-	})
-}
+	}),
+}, {
+	pattern: "POST /incoming", access: forLocalAdmins,
+	id: "incoming", summary: "May this VM come to this host? Libvirt’s qemu hook asks this",
+	description: "A VM may come once for each lease, and that is in the journal when the answer comes. A VM without a lease comes by a manual " +
+		"migration.",
+	success:  "The answer, yes or no",
+	failures: []int{400, 409},
+	handler:  answerBody(withContext(MigrationSource.Incoming)),
+}}
 
 // Migrations returns the latest migrations, newest first. If q.Limit is 0, it returns all
 // that are kept.

@@ -10,15 +10,15 @@ const ModeReset = "reset"
 
 // Mode is what a host does when a VM should migrate: advise, approve or auto.
 type Mode struct {
-	Mode string `json:"mode"`
+	Mode string `json:"mode"` // the mode in effect
 	// Configured is agent.mode, and IsLocked is agent.lock_mode.
 	Configured string `json:"configured"`
-	IsLocked   bool   `json:"locked"`
+	IsLocked   bool   `json:"locked"` // agent.lock_mode
 }
 
 // ModeRequest sets the mode of a host.
 type ModeRequest struct {
-	Mode string `json:"mode"`
+	Mode string `json:"mode" schema:"enum: [advise, approve, auto, reset]"`
 }
 
 // modeSource is a Source whose mode can be set.
@@ -27,16 +27,18 @@ type modeSource interface {
 	SetMode(mode string) (Mode, error)
 }
 
-func addModeRoutes(mux *http.ServeMux, s modeSource) {
-	handle(mux, "GET /mode", func(*http.Request) (any, error) { return s.Mode(), nil })
-	handle(mux, "PUT /mode", func(r *http.Request) (any, error) {
-		request, err := decodeBody[ModeRequest](r)
-		if err != nil {
-			return nil, err
-		}
-		return s.SetMode(request.Mode)
-	})
-}
+var modeRoutes = []route{{
+	pattern: "GET /mode", access: forReaders,
+	id: "getMode", summary: "The mode of this host",
+	handler: answerValue(modeSource.Mode),
+}, {
+	pattern: "PUT /mode", access: forOperators, audit: "mode",
+	id: "setMode", summary: "Override agent.mode until it is reset, or that setting changes",
+	failures: []int{400, 409},
+	handler: answerBody(func(s modeSource, _ *http.Request, req ModeRequest) (Mode, error) {
+		return s.SetMode(req.Mode)
+	}),
+}}
 
 // Mode returns the mode of the host.
 func (c *Client) Mode(ctx context.Context) (Mode, error) { return get[Mode](ctx, c, "/mode", nil) }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"path"
 	"time"
 )
 
@@ -27,8 +26,12 @@ func findOperator(ctx context.Context) (Operator, bool) {
 // readOnlyKey marks the context of a request on the read-only socket.
 type readOnlyKey struct{}
 
-func markReadOnly(next http.Handler) http.Handler {
+func restrictToReaders(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if findRoute(r).access < forReaders {
+			writeReply(w, 0, nil, fmt.Errorf("%w: to make changes, join the group of the agent's socket, or use sudo", errOnlyLook))
+			return
+		}
 		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), readOnlyKey{}, true)))
 	})
 }
@@ -37,18 +40,6 @@ func markReadOnly(next http.Handler) http.Handler {
 func IsReadOnly(ctx context.Context) bool {
 	operator, _ := findOperator(ctx)
 	return operator.ReadOnly || ctx.Value(readOnlyKey{}) != nil
-}
-
-// operatorOrders are all routes with which an operator on another machine may change something. A new
-// route is closed to them until it is here. Those of libvirt's hook and of `headroom leave` stay closed:
-// they speak for the host itself.
-var operatorOrders = []string{
-	"PUT /drain", "DELETE /drain", "POST /drain/return", "POST /drain/return/approve/*", "PUT /pause", "DELETE /pause",
-	"POST /decisions/*/approve", "POST /decisions/*/reject", "POST /plan/steps",
-	"POST /vms/*/migrate", "DELETE /vms/*/migrate", "POST /vms/*/override", "POST /vms/*/rules", "POST /vms/*/history",
-	"POST /place", "POST /reservations", "DELETE /reservations/*", "POST /images/delete",
-	"POST /power/sleep", "POST /power/wake/*", "PUT /cordon", "DELETE /cordon", "DELETE /health/alarms", "PUT /mode",
-	"POST /health/silences", "POST /health/silences/delete", "PUT /rolling",
 }
 
 // ServeOperator answers the request of an operator on another machine.
@@ -61,19 +52,13 @@ func (s *Server) ServeOperator(o Operator, w http.ResponseWriter, r *http.Reques
 }
 
 func checkOperatorRequest(o Operator, r *http.Request) error {
-	if r.Method == http.MethodGet || r.Method == http.MethodHead {
-		return nil
-	}
-	if o.ReadOnly {
+	switch level := findRoute(r).access; {
+	case level < forReaders && o.ReadOnly:
 		return fmt.Errorf("%w: the certificate of %s is read-only", errOnlyLook, o.Name)
+	case level < forOperators:
+		return fmt.Errorf("%.100q is %w", r.Method+" "+r.URL.EscapedPath(), errOnlyLocal)
 	}
-	request := r.Method + " " + r.URL.EscapedPath()
-	for _, route := range operatorOrders {
-		if matches, _ := path.Match(withVersion(route), request); matches { // the patterns are valid
-			return nil
-		}
-	}
-	return fmt.Errorf("%.100q is %w", request, errOnlyLocal)
+	return nil
 }
 
 // DialHost connects to the agent of a host, given by name or ID, or to that of any host if it is empty.

@@ -15,11 +15,6 @@ import (
 func TestOperatorsReachEveryOrder(t *testing.T) {
 	onlyLocal := []string{"POST /v1/incoming", "POST /v1/farewell"}
 	parameter := regexp.MustCompile(`{\w+}`)
-	var audited []string
-	for route := range orderNames {
-		audited = append(audited, parameter.ReplaceAllString(withVersion(route), "x"))
-	}
-	audited = append(audited, "POST /v1/vms/x/history")
 	for path, item := range loadDoc(t).Paths.Map() {
 		for method := range item.Operations() {
 			r := httptest.NewRequest(method, parameter.ReplaceAllString(path, "x"), nil)
@@ -31,7 +26,7 @@ func TestOperatorsReachEveryOrder(t *testing.T) {
 			if (err != nil) != slices.Contains(onlyLocal, route) {
 				t.Errorf("%s by an operator: %v", route, err)
 			}
-			if err == nil && !isRead && !slices.Contains(audited, route) {
+			if err == nil && !isRead && findRoute(r).audit == "" {
 				t.Errorf("%s is not audited", route)
 			}
 		}

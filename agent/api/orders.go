@@ -22,11 +22,10 @@ type OrderSource interface {
 
 // Drain says whether this host is being drained, and how far that is.
 type Drain struct {
-	Draining bool       `json:"draining"`
-	Since    *time.Time `json:"since"`
-	Reason   string     `json:"reason,omitempty"`
-	// WithDisks says that VMs take along the disks that only this host has.
-	WithDisks bool `json:"with_disks,omitempty"`
+	Draining  bool       `json:"draining"`
+	Since     *time.Time `json:"since"`
+	Reason    string     `json:"reason,omitempty"`
+	WithDisks bool       `json:"with_disks,omitempty"` // VMs migrate with their local disks
 	// VMs are still here, and Outgoing of them are being moved away. Arriving VMs were
 	// already on their way to this host when the order came.
 	VMs      int `json:"vms"`
@@ -57,7 +56,7 @@ type Drain struct {
 	ForS   float64 `json:"for_s,omitempty"`
 	// ForSleep says that the host empties itself in order to sleep.
 	ForSleep bool `json:"for_sleep,omitempty"`
-	// Warning says why a planned drain is not expected to empty the host. Only the answer to its order has it.
+	// Why a planned drain is not expected to empty the host; only in the response to the drain request.
 	Warning string `json:"warning,omitempty"`
 	// Advice is what else the platform needs before this host is rebooted.
 	Advice string `json:"advice,omitempty"`
@@ -84,7 +83,7 @@ type OtherGuests struct {
 // OtherGuest is a guest that headroom does not move.
 type OtherGuest struct {
 	Name string `json:"name"`
-	Kind string `json:"kind"` // "container", "unseen" or "shut off"
+	Kind string `json:"kind" schema:"enum: [container, unseen, shut off]"` // "container", "unseen" or "shut off"
 	// Advice is the platform's command that moves it, with HOST for the destination, or what else to do.
 	Advice string `json:"advice"`
 }
@@ -98,25 +97,22 @@ func (d Drain) Done() bool {
 
 // DrainRequest orders this host to be drained.
 type DrainRequest struct {
-	Reason string `json:"reason"`
-	// WithDisks lets VMs take along the disks that only this host has.
-	WithDisks bool `json:"with_disks,omitempty"`
+	Reason    string `json:"reason"`
+	WithDisks bool   `json:"with_disks,omitempty"` // also migrate VMs with their local disks
 	// DeleteSource deletes the old images as soon as their copies are confirmed.
 	DeleteSource bool `json:"delete_source,omitempty"`
 	// Offline also moves the guests that are shut off.
 	Offline bool `json:"offline,omitempty"`
 	// RestartContainers also moves running containers, each with a restart.
-	RestartContainers bool `json:"restart_containers,omitempty"`
-	// AllowThrottling and MaxDowntimeMS are as in MigrateRequest.
-	AllowThrottling bool    `json:"allow_throttling,omitempty"`
-	MaxDowntimeMS   float64 `json:"max_downtime_ms,omitempty"`
-	// EmptyBy lets the drain begin only in time for that; null: it begins now.
-	EmptyBy *time.Time `json:"empty_by,omitempty"`
+	RestartContainers bool       `json:"restart_containers,omitempty"`
+	AllowThrottling   bool       `json:"allow_throttling,omitempty"` // let the hypervisor slow down the CPUs of busy VMs
+	MaxDowntimeMS     float64    `json:"max_downtime_ms,omitempty"`  // how long a busy VM may be paused
+	EmptyBy           *time.Time `json:"empty_by,omitempty"`         // schedule the drain so that the host is empty by this time
 	// Force lets the drain fill other hosts to their limit, and suspends anti-affinity until the VMs return.
 	Force bool `json:"force,omitempty"`
 	// ForS is how long the host is expected to be away. With 0 it plans for an hour, and the others do not
 	// count on its return.
-	ForS float64 `json:"for_s,omitempty"`
+	ForS float64 `json:"for_s,omitempty" schema:"maximum: 604800"`
 }
 
 // Pause is the order to pause or resume the migrations of the whole cluster.
@@ -130,7 +126,7 @@ type Pause struct {
 	Until   *time.Time `json:"until"` // null: until an operator resumes
 	// Hosts is how many hosts are alive, and Aware how many of them have this order.
 	Hosts int `json:"hosts"`
-	Aware int `json:"aware"`
+	Aware int `json:"aware"` // how many of them have received this command
 	// Why says why no migration may begin on this host now; empty if they may.
 	Why string `json:"why,omitempty"`
 }
@@ -138,8 +134,9 @@ type Pause struct {
 // PauseRequest orders the whole cluster to begin no migration for ForS seconds, or, if
 // that is 0, until an operator resumes.
 type PauseRequest struct {
-	Reason string  `json:"reason"`
-	ForS   float64 `json:"for_s"`
+	Reason string `json:"reason"`
+	// 0: until an operator resumes.
+	ForS float64 `json:"for_s" schema:"minimum: 0, maximum: 31536000"`
 }
 
 // AnswerReply says how long an approval or rejection counts.
@@ -167,32 +164,70 @@ func confirmDrain(ctx context.Context, s OrderSource, state Drain) Drain {
 	return state
 }
 
-func addOrderRoutes(mux *http.ServeMux, s OrderSource) {
-	handle(mux, "GET /drain", func(r *http.Request) (any, error) { return confirmDrain(r.Context(), s, s.Drain()), nil })
-	handle(mux, "PUT /drain", func(r *http.Request) (any, error) {
-		req, err := decodeBody[DrainRequest](r)
-		if err != nil {
-			return nil, err
-		}
+var commandRoutes = []route{{
+	pattern: "GET /drain", access: forReaders,
+	id: "drainState", summary: "Whether this host is being drained, and the progress",
+	handler: answerRequest(func(s OrderSource, r *http.Request) (Drain, error) {
+		return confirmDrain(r.Context(), s, s.Drain()), nil
+	}),
+}, {
+	pattern: "PUT /drain", access: forOperators, audit: "drain",
+	id: "drain", summary: "Drain this host: move its VMs away and accept none, until the drain is ended",
+	success:  "The request is saved",
+	failures: []int{400},
+	handler: answerBody(func(s OrderSource, r *http.Request, req DrainRequest) (Drain, error) {
 		state, err := s.SetDrain(true, req)
 		return confirmDrain(r.Context(), s, state), err
-	})
-	handle(mux, "DELETE /drain", func(*http.Request) (any, error) { return s.SetDrain(false, DrainRequest{}) })
-	handle(mux, "GET /pause", func(*http.Request) (any, error) { return s.Pause(), nil })
-	handle(mux, "PUT /pause", func(r *http.Request) (any, error) {
-		req, err := decodeBody[PauseRequest](r)
-		if err != nil {
-			return nil, err
-		}
+	}),
+}, {
+	pattern: "DELETE /drain", access: forOperators, audit: "undrain",
+	id: "undrain", summary: "Stop draining this host",
+	handler: answerRequest(func(s OrderSource, _ *http.Request) (Drain, error) {
+		return s.SetDrain(false, DrainRequest{})
+	}),
+}, {
+	pattern: "GET /pause", access: forReaders,
+	id: "pauseState", summary: "The latest command to pause or resume migrations",
+	handler: answerValue(OrderSource.Pause),
+}, {
+	pattern: "PUT /pause", access: forOperators, audit: "pause",
+	id: "pause", summary: "Pause the whole cluster: no migration begins, and those that run finish",
+	success:  "The request is saved, and the other hosts will follow",
+	failures: []int{400},
+	handler: answerBody(func(s OrderSource, _ *http.Request, req PauseRequest) (Pause, error) {
 		if !(req.ForS >= 0 && req.ForS <= maxPause.Seconds()) {
-			return nil, fmt.Errorf("%w: for_s %v: give seconds from 0 (until an operator resumes) to %.0f", ErrInvalid, req.ForS, maxPause.Seconds())
+			return Pause{}, fmt.Errorf("%w: for_s %v: give seconds from 0 (until an operator resumes) to %.0f", ErrInvalid, req.ForS, maxPause.Seconds())
 		}
 		return s.SetPause(true, req.Reason, time.Duration(req.ForS*float64(time.Second)))
-	})
-	handle(mux, "DELETE /pause", func(*http.Request) (any, error) { return s.SetPause(false, "", 0) })
-	handle(mux, "POST /decisions/{id}/approve", func(r *http.Request) (any, error) { return s.Answer(r.PathValue("id"), true) })
-	handle(mux, "POST /decisions/{id}/reject", func(r *http.Request) (any, error) { return s.Answer(r.PathValue("id"), false) })
-}
+	}),
+}, {
+	pattern: "DELETE /pause", access: forOperators, audit: "resume",
+	id: "resume", summary: "Resume migrations in the whole cluster",
+	success: "The request is saved, and the other hosts will follow",
+	handler: answerRequest(func(s OrderSource, _ *http.Request) (Pause, error) {
+		return s.SetPause(false, "", 0)
+	}),
+}, {
+	pattern: "POST /decisions/{id}/approve", access: forOperators, audit: "approve",
+	id: "approve", summary: "Approve a decision that waits for approval; the agent decides again before it moves the VM",
+	parameters: []parameter{decisionParameter},
+	success:    "The approval is valid until the time given",
+	failures:   []int{404, 409},
+	handler: answerRequest(func(s OrderSource, r *http.Request) (AnswerReply, error) {
+		return s.Answer(r.PathValue("id"), true)
+	}),
+}, {
+	pattern: "POST /decisions/{id}/reject", access: forOperators, audit: "reject",
+	id: "reject",
+	summary: "Reject a decision that waits for approval or plans a migration; its VM stays until the time given. The id can also be the name " +
+		"of the VM",
+	parameters: []parameter{decisionParameter},
+	success:    "The rejection is valid until the time given",
+	failures:   []int{404, 409},
+	handler: answerRequest(func(s OrderSource, r *http.Request) (AnswerReply, error) {
+		return s.Answer(r.PathValue("id"), false)
+	}),
+}}
 
 // Drain returns how far the draining of the host is.
 func (c *Client) Drain(ctx context.Context) (Drain, error) { return get[Drain](ctx, c, "/drain", nil) }

@@ -35,12 +35,13 @@ type Cluster struct {
 // ClusterHost is one host of the cluster. If it did not answer, Problem says why, and
 // Overview is null.
 type ClusterHost struct {
-	ID       string    `json:"id"`
-	Name     string    `json:"name"`
-	Status   string    `json:"status"` // by gossip, as in Member
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	// By gossip: alive, leaving, left or failed; or asleep, as the host has said itself.
+	Status   string    `json:"status"`
 	State    HostState `json:"state,omitzero"`
 	Self     bool      `json:"self"`
-	Problem  string    `json:"problem,omitempty"`
+	Problem  string    `json:"problem,omitempty"` // why there is no overview
 	Overview *Overview `json:"overview"`
 	// Sleep is set if Status is StatusAsleep.
 	Sleep *Sleeper `json:"sleep,omitempty"`
@@ -70,7 +71,7 @@ type Overview struct {
 	CPUCores float64    `json:"cpu_cores"`
 	// UsableCores are those that VMs may use. From HighCores on the host may move VMs away.
 	UsableCores   float64 `json:"usable_cores"`
-	HighCores     float64 `json:"high_cores"`
+	HighCores     float64 `json:"high_cores"` // above this demand the host moves VMs away
 	DemandCores   float64 `json:"demand_cores"`
 	WaitCores     float64 `json:"wait_cores"`
 	MemoryMiB     float64 `json:"memory_mib"`
@@ -92,7 +93,7 @@ type Overview struct {
 	VMCount int          `json:"vm_count"`
 	// Planned are moves that start later. Waiting are decisions that wait for an operator.
 	Planned []PlannedMove `json:"planned"`
-	Waiting []Decision    `json:"waiting"`
+	Waiting []Decision    `json:"waiting"` // decisions that wait for an operator
 	// Decision is that of the latest planning round; null: there was none.
 	Decision *Decision `json:"decision"`
 	// Migrations are those from this host that run, and the latest that have ended.
@@ -113,48 +114,64 @@ type Contention struct {
 type Curve struct {
 	From  time.Time  `json:"from"`
 	StepS float64    `json:"step_s"`
-	Cores []*float64 `json:"cores"` // the mean, or the median of a forecast
+	Cores []*float64 `json:"cores"` // mean, or median of a forecast; null: not known
 	P90   []*float64 `json:"p90_cores,omitempty"`
 }
 
 // OverviewVM is one VM in an Overview.
 type OverviewVM struct {
-	ID           string    `json:"id"`
+	ID           string    `json:"id"` // UUID
 	Name         string    `json:"name"`
 	State        string    `json:"state"`
 	VCPUs        int       `json:"vcpus"`
 	MemoryMiB    float64   `json:"memory_mib"`
-	RSSMiB       *float64  `json:"rss_mib,omitempty"` // what it occupies of that
+	RSSMiB       *float64  `json:"rss_mib,omitempty"` // Resident memory on the host; absent if that is not known
 	DemandCores  *float64  `json:"demand_cores"`
 	WaitCores    *float64  `json:"wait_cores,omitempty"`
 	Loss         *LostTime `json:"loss,omitempty"`
 	PeakP90Cores *float64  `json:"peak_p90_cores"` // within the next minutes
 }
 
-func addOverviewRoutes(mux *http.ServeMux, s OverviewSource) {
-	handle(mux, "GET /overview", func(r *http.Request) (any, error) {
-		back, err := parseSeconds(r, "back_s", 0)
-		if err != nil {
-			return nil, err
-		}
+var curveParameter = parameter{name: "back_s", description: "seconds of demand history to show; 0: none",
+	schema: "type: number, minimum: 0, maximum: 34560000, default: 0"}
+
+var overviewRoutes = []route{{
+	pattern: "GET /overview", access: forPeers,
+	id: "overview", summary: "Overview of this host: demand, forecasts, slots, VMs, plans and migrations",
+	parameters: []parameter{curveParameter},
+	failures:   []int{400},
+	handler: answerParsed(parseBack(0), func(s OverviewSource, _ *http.Request, back time.Duration) (Overview, error) {
 		return s.Overview(back), nil
-	})
-	handle(mux, "GET /cluster", func(r *http.Request) (any, error) {
-		back, err := parseSeconds(r, "back_s", 0)
-		if err != nil {
-			return nil, err
-		}
+	}),
+}, {
+	pattern: "GET /cluster", access: forReaders,
+	id: "cluster", summary: "The overviews of all hosts, queried in parallel; takes at most 4 seconds",
+	parameters: []parameter{curveParameter},
+	failures:   []int{400},
+	handler: answerParsed(parseBack(0), func(s OverviewSource, r *http.Request, back time.Duration) (Cluster, error) {
 		return s.Cluster(r.Context(), back), nil
-	})
-	mux.HandleFunc("GET /"+Version+"/hosts/{host}/{target...}", func(w http.ResponseWriter, r *http.Request) {
-		target := url.URL{Path: "/" + r.PathValue("target"), RawQuery: r.URL.RawQuery}
-		reply, err := s.ReadHost(r.Context(), r.PathValue("host"), target.String())
-		if err != nil {
-			writeReply(w, 0, nil, err)
-			return
-		}
-		writeBody(w, reply.Status, reply.Body)
-	})
+	}),
+}, {
+	pattern: "GET /hosts/{host}/{target...}", access: forReaders,
+	id: "readHost", summary: "The answer of another host to GET /v1/{target}",
+	description: "A host answers others for the operations whose x-access is peers. The query is passed on.",
+	parameters: []parameter{
+		{name: "host", description: "the name or ID of the host"},
+		{name: "target", description: "the path of the request"},
+	},
+	success:  "As the request without /hosts/{host}",
+	failures: []int{404, 502},
+	handler:  answerRaw("application/json", nil, func(s *Server) http.Handler { return http.HandlerFunc(s.forwardToHost) }),
+}}
+
+func (s *Server) forwardToHost(w http.ResponseWriter, r *http.Request) {
+	target := url.URL{Path: "/" + r.PathValue("target"), RawQuery: r.URL.RawQuery}
+	reply, err := s.source.ReadHost(r.Context(), r.PathValue("host"), target.String())
+	if err != nil {
+		writeReply(w, 0, nil, err)
+		return
+	}
+	writeBody(w, reply.Status, reply.Body)
 }
 
 // OverviewTarget is the request for a host's Overview, for ReadHost.

@@ -31,13 +31,12 @@ const (
 
 // Power says whether this host may sleep, and which others do.
 type Power struct {
-	State PowerState `json:"state"`
+	State PowerState `json:"state"` // awake, emptying or switching off
 	// MaySleep is the setting power.may_sleep.
 	MaySleep bool `json:"may_sleep"`
 	// WhyAwake says why this host does not go to sleep by itself; empty: it does, or that is not weighed yet.
-	WhyAwake string `json:"why_awake,omitempty"`
-	// IsAdvised says that it would, and that its mode leaves the order to an operator.
-	IsAdvised bool `json:"is_advised,omitempty"`
+	WhyAwake  string `json:"why_awake,omitempty"`
+	IsAdvised bool   `json:"is_advised,omitempty"` // the host could sleep, but its mode requires a command from an operator
 	// Trial is nil until the host has been woken once by another.
 	Trial *PassedTrial `json:"trial"`
 	// Sleepers are sorted by name.
@@ -60,7 +59,7 @@ type Sleeper struct {
 	WakesItselfAt time.Time `json:"wakes_itself_at"`
 	// WakingSince is when the others began to wake it, and Reason why; null: they do not.
 	WakingSince *time.Time `json:"waking_since"`
-	Reason      string     `json:"reason,omitempty"`
+	Reason      string     `json:"reason,omitempty"` // why they wake it
 	// Problem says that it has not come back when it should have; empty: all is well.
 	Problem string `json:"problem,omitempty"`
 	// ShutOff names guests that are defined on it, and cannot be started meanwhile.
@@ -69,15 +68,28 @@ type Sleeper struct {
 
 // SleepRequest orders a host to sleep, whatever that saves.
 type SleepRequest struct {
-	// IsTrial lets the others wake it at once. A host sleeps only after it has passed that.
+	// Run the wake test in which the others wake it at once; a host sleeps only after it has passed that.
 	IsTrial bool `json:"is_trial,omitempty"`
 }
 
-func addPowerRoutes(mux *http.ServeMux, s PowerSource) {
-	handle(mux, "GET /power", func(*http.Request) (any, error) { return s.Power(), nil })
-	handle(mux, "POST /power/sleep", answerBody(s.OrderSleep))
-	handle(mux, "POST /power/wake/{host}", func(r *http.Request) (any, error) { return s.WakeHost(r.Context(), r.PathValue("host")) })
-}
+var powerRoutes = []route{{
+	pattern: "GET /power", access: forReaders,
+	id: "power", summary: "Whether this host may sleep, and which others do",
+	handler: answerValue(PowerSource.Power),
+}, {
+	pattern: "POST /power/sleep", access: forOperators, audit: "sleep",
+	id: "sleep", summary: "Drain this host and power it off; returns once the drain has started",
+	failures: []int{400, 409},
+	handler:  answerBody(withContext(PowerSource.OrderSleep)),
+}, {
+	pattern: "POST /power/wake/{host}", access: forOperators, audit: "wake",
+	id: "wake", summary: "Begin to wake a host; for this host, cancel its preparation for sleep",
+	parameters: []parameter{{name: "host", description: "its name or ID"}},
+	failures:   []int{404, 409},
+	handler: answerRequest(func(s PowerSource, r *http.Request) (Power, error) {
+		return s.WakeHost(r.Context(), r.PathValue("host"))
+	}),
+}}
 
 // Power says whether the host may sleep, and which others do.
 func (c *Client) Power(ctx context.Context) (Power, error) { return get[Power](ctx, c, "/power", nil) }

@@ -10,9 +10,9 @@ import (
 // Problem is the body of every answer that is not 2xx, as RFC 9457 defines it. Title is the
 // text of the status, and Detail says what was wrong and what to do.
 type Problem struct {
-	Title  string `json:"title"`
+	Title  string `json:"title"` // the text of the status
 	Status int    `json:"status"`
-	Detail string `json:"detail"`
+	Detail string `json:"detail"` // what was wrong, and what to do
 }
 
 const problemType = "application/problem+json"
@@ -71,17 +71,6 @@ func errorOfStatus(status int) error {
 		return ErrInvalid
 	}
 	return nil
-}
-
-// refuseOrders answers only requests that change nothing.
-func refuseOrders(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodGet || r.Method == http.MethodHead {
-			next.ServeHTTP(w, r)
-			return
-		}
-		writeReply(w, 0, nil, fmt.Errorf("%w: to make changes, join the group of the agent's socket, or use sudo", errOnlyLook))
-	})
 }
 
 // answerUnknown makes requests for which mux has no route fail with a Problem.

@@ -6,8 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"slices"
-	"strings"
 )
 
 // Reply is a host's answer to a request of another host: the HTTP status and the body.
@@ -22,22 +20,12 @@ type Reader struct{ mux *http.ServeMux }
 
 // NewReader returns a Reader of source.
 func NewReader(source Source) *Reader {
-	mux := http.NewServeMux()
-	addDataRoutes(mux, source)
-	return &Reader{mux}
+	server := &Server{source: source}
+	return &Reader{server.newMux(forPeers)}
 }
-
-// readable are the first parts of the paths that other hosts may read. Those that make
-// this host ask others in turn (cluster, hosts, plan) are not among them.
-var readable = []string{"overview", "status", "host", "vms", "slots", "decisions", "explain", "report", "migrations", "orphans", "rules"}
 
 // Read answers a GET request. target is its path without the version, and its query.
 func (r *Reader) Read(ctx context.Context, target string) Reply {
-	first, _, _ := strings.Cut(strings.TrimPrefix(target, "/"), "/")
-	first, _, _ = strings.Cut(first, "?")
-	if !slices.Contains(readable, first) {
-		return newErrorBody(fmt.Errorf("%w: other hosts may not read /%s", ErrNotFound, first))
-	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://headroom/"+Version+target, http.NoBody)
 	if err != nil {
 		return newErrorBody(fmt.Errorf("%w: %w", ErrInvalid, err))
@@ -45,7 +33,7 @@ func (r *Reader) Read(ctx context.Context, target string) Reply {
 	w := &replyWriter{header: http.Header{}, status: http.StatusOK}
 	r.mux.ServeHTTP(w, req)
 	if !json.Valid(w.body.Bytes()) { // the mux itself answered: there is no such path, or another one is meant
-		return newErrorBody(fmt.Errorf("%w: no GET %s here", ErrNotFound, target))
+		return newErrorBody(fmt.Errorf("%w: no GET %s here that other hosts may read", ErrNotFound, target))
 	}
 	return Reply{Status: w.status, Body: bytes.TrimSpace(w.body.Bytes())}
 }

@@ -28,7 +28,7 @@ type ClusterReport struct {
 // is null.
 type HostReport struct {
 	Name    string  `json:"name"`
-	Problem string  `json:"problem,omitempty"`
+	Problem string  `json:"problem,omitempty"` // why there is no report
 	Report  *Report `json:"report"`
 	// IsAsleep says that Report is missing because the host sleeps.
 	IsAsleep bool `json:"is_asleep,omitempty"`
@@ -43,7 +43,7 @@ type Report struct {
 	// MeasuredS is how long the agent measured since MeasuredFrom, which is null if it never
 	// did.
 	MeasuredFrom *time.Time `json:"measured_from"`
-	MeasuredS    float64    `json:"measured_s"`
+	MeasuredS    float64    `json:"measured_s"` // how long the agent measured since then
 	ContentionCS float64    `json:"contention_core_seconds"`
 	// Earlier is what is known of the time before MeasuredFrom; nil: nothing.
 	Earlier *EarlierUse `json:"earlier,omitempty"`
@@ -70,10 +70,9 @@ type EarlierUse struct {
 
 // MoveSum is the sum of some moves.
 type MoveSum struct {
-	Moves  int `json:"moves"`
-	Failed int `json:"failed"`
-	// Measured is how many of them the other figures are about.
-	Measured int `json:"measured"`
+	Moves    int `json:"moves"`
+	Failed   int `json:"failed"`
+	Measured int `json:"measured"` // the number of migrations that the other figures cover
 	// PredictedCS is the contention that they were to avoid. AvoidedCS is what they avoided,
 	// or would have avoided, by what was measured afterwards.
 	PredictedCS float64 `json:"predicted_core_seconds"`
@@ -85,7 +84,7 @@ type MoveSum struct {
 // ReportedMove is one move that headroom wanted. Figures that are not known are null.
 type ReportedMove struct {
 	At          time.Time `json:"at"`
-	Result      string    `json:"result"` // "advised", "moved", or "failed"
+	Result      string    `json:"result" schema:"enum: [advised, moved, failed]"` // "advised", "moved", or "failed"
 	DecisionID  string    `json:"decision_id"`
 	VM          string    `json:"vm"`
 	VMName      string    `json:"vm_name"`
@@ -96,22 +95,24 @@ type ReportedMove struct {
 
 const defaultReport = 30 * 24 * time.Hour
 
-func addReportRoutes(mux *http.ServeMux, s ReportSource) {
-	handle(mux, "GET /report", func(r *http.Request) (any, error) {
-		back, err := parseSeconds(r, "back_s", defaultReport)
-		if err != nil {
-			return nil, err
-		}
-		return s.Report(r.Context(), back)
-	})
-	handle(mux, "GET /cluster/report", func(r *http.Request) (any, error) {
-		back, err := parseSeconds(r, "back_s", defaultReport)
-		if err != nil {
-			return nil, err
-		}
+var reportParameter = parameter{name: "back_s", description: "seconds of history to report",
+	schema: "type: number, minimum: 0, maximum: 34560000, default: 2592000"}
+
+var reportRoutes = []route{{
+	pattern: "GET /report", access: forPeers,
+	id: "report", summary: "What headroom moved from this host, or would have moved, and the CPU wait that this saved",
+	parameters: []parameter{reportParameter},
+	failures:   []int{400},
+	handler:    answerParsed(parseBack(defaultReport), withContext(ReportSource.Report)),
+}, {
+	pattern: "GET /cluster/report", access: forReaders,
+	id: "clusterReport", summary: "The reports of all hosts, and their assessment; takes at most 8 seconds",
+	parameters: []parameter{reportParameter},
+	failures:   []int{400},
+	handler: answerParsed(parseBack(defaultReport), func(s ReportSource, r *http.Request, back time.Duration) (ClusterReport, error) {
 		return s.ClusterReport(r.Context(), back), nil
-	})
-}
+	}),
+}}
 
 // ReportTarget is the request for a host's Report, for ReadHost.
 func ReportTarget(back time.Duration) string { return "/report?" + backValues(back).Encode() }

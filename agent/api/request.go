@@ -11,18 +11,6 @@ import (
 
 const maxRequestBytes = 64 << 10
 
-// handle makes fn answer a route, given as "GET /path" without the version.
-func handle(mux *http.ServeMux, route string, fn func(*http.Request) (any, error)) {
-	handleWithStatus(mux, route, http.StatusOK, fn)
-}
-
-func handleWithStatus(mux *http.ServeMux, route string, status int, fn func(*http.Request) (any, error)) {
-	mux.HandleFunc(withVersion(route), func(w http.ResponseWriter, r *http.Request) {
-		v, err := fn(r)
-		writeReply(w, status, v, err)
-	})
-}
-
 // withVersion makes "GET /v1/path" of "GET /path".
 func withVersion(route string) string { return strings.Replace(route, " /", " /"+Version+"/", 1) }
 

@@ -52,22 +52,22 @@ func (l *LostTime) Parts() iter.Seq2[Resource, float64] {
 // ResourcePool is one thing that the VMs of a host share: its CPUs, its memory, the IOPS or the throughput of a
 // storage, or one direction of an uplink.
 type ResourcePool struct {
-	Resource Resource `json:"resource"`
+	Resource Resource `json:"resource"` // cpu, memory, disk or network
 	// Name is that of the devices, or of the port with "in" or "out". It is empty for the whole resource.
 	Name string `json:"name,omitempty"`
 	// Unit is cores, MiB, bytes/s or IOPS.
 	Unit string `json:"unit"`
 	// Capacity is null if it is not known. Source is hardware, cgroup, port-speed, learned, configured or unknown.
 	Capacity *float64 `json:"capacity"`
-	Source   string   `json:"source"`
+	Source   string   `json:"source"` // hardware, cgroup, port-speed, learned, configured or unknown
 	// ExpiresAt is when a learned capacity is forgotten.
 	ExpiresAt time.Time `json:"expires_at,omitzero"`
 	// Threshold is the load below the capacity from which VMs slow down.
 	Threshold float64 `json:"threshold,omitempty"`
 	// OwnUse is what the host itself uses, and Demand what its VMs need.
 	OwnUse float64 `json:"own_use"`
-	Demand float64 `json:"demand"`
+	Demand float64 `json:"demand"` // what its VMs need
 	// IsContended is true while VMs lose time to it. IsShared is true for storage that other hosts use too.
 	IsContended bool `json:"contended,omitempty"`
-	IsShared    bool `json:"shared,omitempty"`
+	IsShared    bool `json:"shared,omitempty"` // other hosts use this storage too
 }

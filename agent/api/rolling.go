@@ -14,7 +14,7 @@ const RollingLease = time.Minute
 type Rolling struct {
 	ID       string       `json:"id"`
 	Operator string       `json:"operator"`
-	State    RollingState `json:"state"`
+	State    RollingState `json:"state"` // running, stopped, finished or aborted
 	// UpdatedAt is when the agent last heard of it.
 	UpdatedAt time.Time `json:"updated_at,omitzero"`
 	// Note says what it waits for, or why it has stopped.
@@ -36,7 +36,7 @@ const (
 // RollingHost is one host of a rolling maintenance.
 type RollingHost struct {
 	Name  string       `json:"name"`
-	Stage RollingStage `json:"stage"`
+	Stage RollingStage `json:"stage"` // pending, draining, updating, recovering, returning, done or skipped
 }
 
 // RollingStage says how far the maintenance of a host is.
@@ -63,24 +63,24 @@ type rollingReply struct {
 	IsRenewal bool `json:"renewal"`
 }
 
-func isRenewal(answer []byte) bool {
+// auditRolling drops the renewals of a lease.
+func auditRolling(_ *Order, answer []byte) bool {
 	var reply rollingReply
-	return json.Unmarshal(answer, &reply) == nil && reply.IsRenewal
+	return json.Unmarshal(answer, &reply) != nil || !reply.IsRenewal
 }
 
-func addRollingRoutes(mux *http.ServeMux, s rollingSource) {
-	handle(mux, "PUT /rolling", func(r *http.Request) (any, error) {
-		run, err := decodeBody[Rolling](r)
-		if err != nil {
-			return nil, err
-		}
+var rollingRoutes = []route{{
+	pattern: "PUT /rolling", access: forOperators, audit: "maintain", amendAudit: auditRolling,
+	id: "announceRolling", summary: "Announce the progress of a rolling maintenance. For a minute after that of a running one, others are refused",
+	failures: []int{400, 409},
+	handler: answerBody(func(s rollingSource, r *http.Request, run Rolling) (rollingReply, error) {
 		if operator, isRemote := findOperator(r.Context()); isRemote {
 			run.Operator = operator.Name
 		}
 		isRenewal, err := s.AnnounceRolling(run)
 		return rollingReply{isRenewal}, err
-	})
-}
+	}),
+}}
 
 // AnnounceRolling tells the host of a rolling maintenance. It fails with ErrConflict while another one is running.
 func (c *Client) AnnounceRolling(ctx context.Context, r Rolling) error {

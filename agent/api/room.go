@@ -29,7 +29,7 @@ type SilentHost struct {
 	Host    string `json:"host"`
 	Problem string `json:"problem"`
 	// Reason is absent if only some of its data is missing, or the agent is of an earlier release.
-	Reason MissingReason `json:"reason,omitempty"`
+	Reason MissingReason `json:"reason,omitempty"` // asleep, maintenance, unreachable, timed_out, too_old or refused
 }
 
 // PlaceRequest asks where new VMs should start. XML or Like describe them, and what else is given
@@ -40,21 +40,18 @@ type PlaceRequest struct {
 	Count     int     `json:"count,omitempty"` // 0: one
 	VCPUs     int     `json:"vcpus,omitempty"`
 	MemoryMiB float64 `json:"memory_mib,omitempty"`
-	Like      string  `json:"like,omitempty"` // a running VM with the same size, devices and demand
-	XML       string  `json:"xml,omitempty"`  // libvirt's definition of the domain
+	Like      string  `json:"like,omitempty"` // a running VM with the same size, networks, pools and demand
+	XML       string  `json:"xml,omitempty"`  // the definition of the domain; the other fields overrule it
 	Rules     []Rule  `json:"rules,omitempty"`
-	// ReserveS is for how long the hosts hold the slots at most; 0: they hold none.
-	ReserveS float64 `json:"reserve_s,omitempty"`
-	// AllHosts refuses the question while a host is silent: that may have the VM already.
-	AllHosts bool `json:"all_hosts,omitempty"`
+	ReserveS  float64 `json:"reserve_s,omitempty"` // for how long the slots are held, 3600 at most; 0: none is held
+	AllHosts  bool    `json:"all_hosts,omitempty"` // refuse the request while a host is unreachable
 }
 
 // Placements says where new VMs should start.
 type Placements struct {
 	VCPUs     int     `json:"vcpus"`
 	MemoryMiB float64 `json:"memory_mib"`
-	// Examples is how many VMs of the cluster stood for a new one; 0: it was taken to keep all its
-	// virtual CPUs busy.
+	// The number of VMs from which the demand was estimated; 0: the VM is assumed to keep all its virtual CPUs busy.
 	Examples int          `json:"examples"`
 	VMs      []Placement  `json:"vms"`
 	Silent   []SilentHost `json:"silent"`
@@ -92,11 +89,11 @@ type HostRefusal struct {
 // ReserveRequest orders this host to hold room. It replaces a reservation of the same name.
 type ReserveRequest struct {
 	Name string `json:"name"`
-	// VM is a VM of this host that will need Cores in all; empty: the host keeps them free.
+	// A VM of this host that will need this total of cores; without it the host keeps them free.
 	VM        string     `json:"vm,omitempty"`
 	Cores     float64    `json:"cores,omitempty"`
 	MemoryMiB float64    `json:"memory_mib,omitempty"`
-	From      *time.Time `json:"from,omitempty"` // null: now
+	From      *time.Time `json:"from,omitempty" schema:"nullable: true"` // null: now
 	Until     time.Time  `json:"until"`
 	Reason    string     `json:"reason,omitempty"`
 }
@@ -127,24 +124,23 @@ type Reservations struct {
 // Capacity says whether the cluster's VMs fit for a week without one of its hosts or zones.
 type Capacity struct {
 	At time.Time `json:"at"`
-	// Fits is true if they do without any one host, and no host is silent.
+	// The cluster can tolerate the failure of any single host, and all hosts are reachable.
 	Fits  bool      `json:"fits"`
 	Hosts []Loss    `json:"hosts"`
 	Zones []Loss    `json:"zones"`
 	More  []MoreVMs `json:"more"`
 	// YoungVMs counts the VMs that were measured for less than a week.
-	YoungVMs int          `json:"young_vms"`
-	Silent   []SilentHost `json:"silent"`
-	// OtherGuests counts the containers, and the VMs that an agent may not see. No place is sought for them.
-	OtherGuests int `json:"other_guests,omitempty"`
-	// Notes say what the answer takes for granted.
-	Notes []string `json:"notes,omitempty"`
+	YoungVMs    int          `json:"young_vms"`
+	Silent      []SilentHost `json:"silent"`
+	OtherGuests int          `json:"other_guests,omitempty"` // containers and unmanaged VMs, which the check does not cover
+	Notes       []string     `json:"notes,omitempty"`        // the assumptions behind the result
 	// Surplus is null while a host is silent, takes no VMs or is to be drained, and with more than 64 hosts.
 	Surplus *Surplus `json:"surplus,omitempty"`
 }
 
 // DrainVerdict says what a drain of a host would do now. It may differ from its loss: a drain moves only what
 // can migrate, and fills the others less, by their present demand.
+// It is missing for a zone, and with more than 64 hosts.
 type DrainVerdict struct {
 	Empties bool         `json:"empties"`
 	Staying []HomelessVM `json:"staying"`
@@ -157,7 +153,8 @@ type Loss struct {
 	VMs  int    `json:"vms"`
 	// Scarcest is what runs out first: cpu, memory, disk, network, rules or hosts. Share is how much
 	// of that resource the VMs need for 99 % of the time, of what the other hosts have together.
-	Scarcest string       `json:"scarcest"`
+	Scarcest string `json:"scarcest"`
+	// How much of that resource the VMs need for 99 % of the time, of what the other hosts have together.
 	Share    *float64     `json:"share"`
 	Homeless []HomelessVM `json:"homeless"`
 	// During names the other hosts that are drained at the worst time of the week, which this is about.
@@ -172,7 +169,7 @@ type HomelessVM struct {
 	Name   string `json:"name"`
 	Reason string `json:"reason"`
 	// IsBound says that no amount of room would help. The counts of more VMs leave it out.
-	IsBound bool `json:"is_bound,omitempty"`
+	IsBound bool `json:"is_bound,omitempty"` // the VM cannot fail over regardless of capacity
 }
 
 // MoreVMs says how many more VMs of a class the cluster takes while it can lose any host, or any
@@ -181,41 +178,56 @@ type MoreVMs struct {
 	Class       string  `json:"class"`
 	VCPU        float64 `json:"vcpu"`
 	MemoryMiB   float64 `json:"memory_mib"`
-	WithoutHost int     `json:"without_host"`
-	WithoutZone *int    `json:"without_zone"`
+	WithoutHost int     `json:"without_host"` // how many more fit without losing N+1
+	WithoutZone *int    `json:"without_zone"` // the same for any zone; null without zones
 }
 
 // roomTimeout is how long the agent may take to ask all hosts and to work out its answer.
 const roomTimeout = time.Minute
 
-func addRoomRoutes(mux *http.ServeMux, s RoomSource) {
-	handle(mux, "GET /place", func(r *http.Request) (any, error) {
-		q, err := parsePlaceQuery(r.URL.Query())
-		if err != nil {
-			return nil, err
-		}
-		return s.Place(r.Context(), q)
-	})
-	handle(mux, "POST /place", answerBody(s.Place))
-	handle(mux, "GET /reservations", func(r *http.Request) (any, error) { return s.Reservations(r.Context()) })
-	handle(mux, "POST /reservations", answerBody(s.Reserve))
-	handle(mux, "DELETE /reservations/{id}", func(r *http.Request) (any, error) { return s.Release(r.Context(), r.PathValue("id")) })
-	handle(mux, "GET /capacity", func(r *http.Request) (any, error) { return s.Capacity(r.Context()) })
-	addMaintenanceRoutes(mux, s)
-}
+var capacityRoutes = []route{{
+	pattern: "GET /place", access: forReaders,
+	id: "findPlace", summary: "Where new VMs should start; the parameters are as in PlaceRequest",
+	parameters: []parameter{
+		{name: "name"},
+		{name: "count", schema: "type: integer"},
+		{name: "vcpus", schema: "type: integer"},
+		{name: "memory_mib", schema: "type: number"},
+		{name: "all_hosts", schema: "type: boolean"},
+		{name: "like"},
+	},
+	failures: []int{400, 404, 409},
+	handler:  answerParsed(parsePlaceQuery, withContext(RoomSource.Place)),
+}, {
+	pattern: "POST /place", access: forOperators, audit: "place", amendAudit: auditPlacement,
+	id: "place", summary: "Where new VMs should start; the hosts may hold their slots, all or none",
+	failures: []int{400, 404, 409},
+	handler:  answerBody(withContext(RoomSource.Place)),
+}, {
+	pattern: "GET /reservations", access: forReaders,
+	id: "reservations", summary: "The reservations of all hosts",
+	handler: answerCall(RoomSource.Reservations),
+}, {
+	pattern: "POST /reservations", access: forOperators, audit: "reserve",
+	id: "reserve", summary: "Reserve capacity on this host, or for one of its VMs",
+	failures: []int{400, 404, 409},
+	handler:  answerBody(withContext(RoomSource.Reserve)),
+}, {
+	pattern: "DELETE /reservations/{id}", access: forOperators, audit: "release",
+	id: "release", summary: "End a reservation of this host, or a slot that was requested here",
+	parameters: []parameter{{name: "id", description: "its name"}},
+	failures:   []int{404, 409},
+	handler: answerRequest(func(s RoomSource, r *http.Request) (Reservation, error) {
+		return s.Release(r.Context(), r.PathValue("id"))
+	}),
+}, {
+	pattern: "GET /capacity", access: forReaders,
+	id: "capacity", summary: "N+1 check: whether the cluster can tolerate the failure of each host and zone for a week",
+	handler: answerCall(RoomSource.Capacity),
+}}
 
-// answerBody returns a handler that passes the request's body to fn.
-func answerBody[Request, Answer any](fn func(context.Context, Request) (Answer, error)) func(*http.Request) (any, error) {
-	return func(r *http.Request) (any, error) {
-		request, err := decodeBody[Request](r)
-		if err != nil {
-			return nil, err
-		}
-		return fn(r.Context(), request)
-	}
-}
-
-func parsePlaceQuery(values url.Values) (r PlaceRequest, err error) {
+func parsePlaceQuery(request *http.Request) (r PlaceRequest, err error) {
+	values := request.URL.Query()
 	r.Name, r.Like, r.AllHosts = values.Get("name"), values.Get("like"), values.Get("all_hosts") == "true"
 	for name, to := range map[string]*int{"count": &r.Count, "vcpus": &r.VCPUs} {
 		if text := values.Get(name); text != "" {

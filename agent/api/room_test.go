@@ -7,11 +7,6 @@ import (
 	"time"
 )
 
-var roomTypes = []any{Farewell{}, DrainVerdict{},
-	SilentHost{}, PlaceRequest{}, Placements{}, Placement{}, HostChoice{}, HostRefusal{}, ReserveRequest{},
-	Reservation{}, Reservations{}, Capacity{}, Surplus{}, Loss{}, HomelessVM{}, MoreVMs{}, DrainPlan{},
-	DrainMove{}, DrainWindow{}, Return{}, ReturningVM{}}
-
 var noSilent = []SilentHost{}
 
 func (f *fakeSource) Place(_ context.Context, r PlaceRequest) (Placements, error) {

@@ -42,10 +42,10 @@ func (r Rule) String() string {
 
 // VMRules are the rules of one VM. If Problem says what is not understood, the VM does not move.
 type VMRules struct {
-	VM      string `json:"vm"`
+	VM      string `json:"vm"` // UUID
 	Name    string `json:"name"`
 	Rules   []Rule `json:"rules"`
-	Problem string `json:"problem,omitempty"`
+	Problem string `json:"problem,omitempty"` // what is not understood; such a VM does not move
 }
 
 // The states of a CheckedRule.
@@ -58,12 +58,12 @@ const (
 
 // CheckedRule says whether a rule holds. Note says why not.
 type CheckedRule struct {
-	VM     string `json:"vm"`
+	VM     string `json:"vm"` // UUID
 	VMName string `json:"vm_name"`
 	Host   string `json:"host"`
-	Rule   *Rule  `json:"rule"`
-	State  string `json:"state"`
-	Note   string `json:"note,omitempty"`
+	Rule   *Rule  `json:"rule"`           // null if it is not understood
+	State  string `json:"state"`          // holds, broken, unmatched or not-understood
+	Note   string `json:"note,omitempty"` // why it does not hold
 }
 
 // Warning says what is wrong with the rule. It is "" if the rule holds, or is a preference that
@@ -80,36 +80,42 @@ func (r *CheckedRule) Warning() string {
 
 // RuleReport has the rules of the cluster, sorted by VM.
 type RuleReport struct {
-	Rules []CheckedRule `json:"rules"`
-	// Silent says for each host whose rules are missing why they are.
-	Silent []string `json:"silent"`
+	Rules  []CheckedRule `json:"rules"`
+	Silent []string      `json:"silent"` // the hosts whose rules are missing, each with the reason
 }
 
 // RuleChange changes the rules of a VM, in the order of the fields. A rule to remove that has no
 // value stands for all of its kind.
 type RuleChange struct {
-	// Clear removes all rules, also those that are not understood.
-	Clear  bool   `json:"clear,omitempty"`
-	Remove []Rule `json:"remove,omitempty"`
+	Clear  bool   `json:"clear,omitempty"`  // first remove all rules, also those that are not understood
+	Remove []Rule `json:"remove,omitempty"` // an empty value stands for all rules of the kind
 	Add    []Rule `json:"add,omitempty"`
 }
 
 // RulesTarget is the request for the rules of a host's VMs, for ReadHost.
 const RulesTarget = "/rules"
 
-func addRuleRoutes(mux *http.ServeMux, s RuleSource) {
-	handle(mux, "GET "+RulesTarget, func(*http.Request) (any, error) { return newList(s.Rules()), nil })
-	handle(mux, "GET /cluster/rules", func(r *http.Request) (any, error) {
+var ruleRoutes = []route{{
+	pattern: "GET /rules", access: forPeers,
+	id: "rules", summary: "All VMs of this host with their rules",
+	handler: answerItems(RuleSource.Rules),
+}, {
+	pattern: "GET /cluster/rules", access: forReaders,
+	id: "checkRules", summary: "The rules of all VMs of the cluster, and whether they hold",
+	parameters: []parameter{{name: "host", description: "only those of the VMs on this host (name or ID)"}},
+	handler: answerRequest(func(s RuleSource, r *http.Request) (RuleReport, error) {
 		return s.CheckRules(r.Context(), r.URL.Query().Get("host")), nil
-	})
-	handle(mux, "POST /vms/{vm}/rules", func(r *http.Request) (any, error) {
-		change, err := decodeBody[RuleChange](r)
-		if err != nil {
-			return nil, err
-		}
-		return s.ChangeRules(r.Context(), r.PathValue("vm"), change)
-	})
-}
+	}),
+}, {
+	pattern: "POST /vms/{vm}/rules", access: forOperators, audit: "change-rules",
+	id: "changeRules", summary: "Change the rules of a VM",
+	parameters: []parameter{vmParameter},
+	success:    "The rules as they are now",
+	failures:   []int{400, 404, 409},
+	handler: answerBody(func(s RuleSource, r *http.Request, req RuleChange) (VMRules, error) {
+		return s.ChangeRules(r.Context(), r.PathValue("vm"), req)
+	}),
+}}
 
 // Rules returns all VMs of the host with their rules.
 func (c *Client) Rules(ctx context.Context) ([]VMRules, error) {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"reflect"
 	"sync"
 	"time"
 
@@ -92,68 +93,26 @@ func NewReadOnlyServer(source Source, metrics http.Handler, log *slog.Logger) *S
 	return s
 }
 
-// addDataRoutes adds what Server and Reader have in common.
-func addDataRoutes(mux *http.ServeMux, source Source) {
-	addStatusRoutes(mux, source)
-	addVMRoutes(mux, source)
-	addClusterRoutes(mux, source)
-	addOverviewRoutes(mux, source)
-	addDecisionRoutes(mux, source)
-	addReportRoutes(mux, source)
-	addMigrationRoutes(mux, source)
-	addImageRoutes(mux, source)
-	if rules, ok := source.(RuleSource); ok {
-		addRuleRoutes(mux, rules)
-	}
+var serverRoutes = []route{{
+	pattern: "GET /metrics", access: forReaders,
+	id: "metrics", summary: "Metrics in Prometheus text format",
+	handler: answerRaw("text/plain", reflect.TypeFor[string](), func(s *Server) http.Handler { return s.metrics }),
+}, {
+	pattern: "GET /openapi.yaml", access: forReaders,
+	id: "openapi", summary: "This description",
+	handler: answerRaw("application/yaml", reflect.TypeFor[struct{}](), func(*Server) http.Handler { return http.HandlerFunc(serveOpenAPI) }),
+}}
+
+func serveOpenAPI(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "application/yaml")
+	_, _ = w.Write(openAPI)
 }
 
 // Handler returns what answers the requests, for tests.
 func (s *Server) Handler() http.Handler {
-	mux := http.NewServeMux()
-	addDataRoutes(mux, s.source)
-	addOrderRoutes(mux, s.source)
-	addAuditRoutes(mux, s.source)
-	if room, ok := s.source.(RoomSource); ok {
-		addRoomRoutes(mux, room)
-	}
-	if history, ok := s.source.(historySource); ok {
-		addHistoryRoutes(mux, history)
-	}
-	if cordons, ok := s.source.(cordonSource); ok {
-		addCordonRoutes(mux, cordons)
-	}
-	if runs, ok := s.source.(rollingSource); ok {
-		addRollingRoutes(mux, runs)
-	}
-	if silences, ok := s.source.(silenceSource); ok {
-		addSilenceRoutes(mux, silences)
-	}
-	if health, ok := s.source.(healthSource); ok {
-		addHealthRoutes(mux, health)
-	}
-	if modes, ok := s.source.(modeSource); ok {
-		addModeRoutes(mux, modes)
-	}
-	if plans, ok := s.source.(planSource); ok {
-		addPlanRoutes(mux, plans)
-	}
-	if canceller, ok := s.source.(CancelSource); ok {
-		addCancelRoute(mux, canceller)
-	}
-	if power, ok := s.source.(PowerSource); ok {
-		addPowerRoutes(mux, power)
-	}
-	mux.HandleFunc("GET /"+Version+"/events", s.streamEvents)
-	mux.HandleFunc("GET /"+Version+"/openapi.yaml", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", "application/yaml")
-		_, _ = w.Write(openAPI)
-	})
-	if s.metrics != nil {
-		mux.Handle("GET /"+Version+"/metrics", s.metrics)
-	}
-	handler := auditOrders(answerUnknown(mux), s.source)
+	handler := answerUnknown(s.newMux(forLocalAdmins))
 	if s.readOnly {
-		handler = markReadOnly(refuseOrders(answerUnknown(mux)))
+		handler = restrictToReaders(handler)
 	}
 	return http.MaxBytesHandler(handler, maxRequestBytes)
 }

@@ -12,7 +12,7 @@ type Silence struct {
 	Code string `json:"code"`
 	// Host is a name or an ID. An empty Host or Subject matches all.
 	Host    string `json:"host,omitempty"`
-	Subject string `json:"subject,omitempty"`
+	Subject string `json:"subject,omitempty"` // absent for all subjects
 	// Reason and Until are required, except to remove a silence.
 	Reason string    `json:"reason,omitempty"`
 	Until  time.Time `json:"until,omitzero"`
@@ -42,19 +42,21 @@ type silenceSource interface {
 	RemoveSilence(Silence) (Health, error)
 }
 
-func addSilenceRoutes(mux *http.ServeMux, s silenceSource) {
-	withSilence := func(apply func(Silence) (Health, error)) func(*http.Request) (any, error) {
-		return func(r *http.Request) (any, error) {
-			silence, err := decodeBody[Silence](r)
-			if err != nil {
-				return nil, err
-			}
-			return apply(silence)
-		}
-	}
-	handle(mux, "POST /health/silences", withSilence(s.AddSilence))
-	handle(mux, "POST /health/silences/delete", withSilence(s.RemoveSilence))
-}
+var silenceRoutes = []route{{
+	pattern: "POST /health/silences", access: forOperators, audit: "silence",
+	id: "addSilence", summary: "Add or replace a silence on this host",
+	failures: []int{400, 409},
+	handler: answerBody(func(s silenceSource, _ *http.Request, req Silence) (Health, error) {
+		return s.AddSilence(req)
+	}),
+}, {
+	pattern: "POST /health/silences/delete", access: forOperators, audit: "unsilence",
+	id: "removeSilence", summary: "Remove a silence from this host",
+	failures: []int{400, 404},
+	handler: answerBody(func(s silenceSource, _ *http.Request, req Silence) (Health, error) {
+		return s.RemoveSilence(req)
+	}),
+}}
 
 // AddSilence adds or replaces a silence on one host. Hosts do not pass it on.
 func (c *Client) AddSilence(ctx context.Context, s Silence) (Health, error) {

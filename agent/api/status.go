@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"net/http"
 	"time"
 )
 
@@ -64,13 +63,14 @@ type HypervisorStatus struct {
 // the better ways that this kernel has and that fail, each with the reason. Taps is empty
 // where none are read. The times are CPU time.
 type SamplerStatus struct {
-	Tier        string   `json:"tier"`
+	Tier string `json:"tier"`
+	// Better ways to read the counters that this kernel has and that fail, with the reason.
 	FailedTiers []string `json:"failed_tiers"`
 	IntervalS   float64  `json:"interval_s"`
-	SampleUS    float64  `json:"sample_us"`
+	SampleUS    float64  `json:"sample_us"` // CPU time of one sample of all VMs
 	Samples     uint64   `json:"samples"`
-	Taps        string   `json:"taps"`
-	TapsUS      float64  `json:"taps_us"`
+	Taps        string   `json:"taps"`    // how the taps are read: netlink; empty if they are not
+	TapsUS      float64  `json:"taps_us"` // CPU time of one reading of all taps
 }
 
 // MeshStatus is the state of the connection to the cluster.
@@ -124,7 +124,7 @@ type SelfStatus struct {
 	// FarForecasts is the number of VMs whose next day is forecast, and FarCPUPercent what
 	// that takes of one CPU.
 	FarForecasts  int     `json:"far_forecasts"`
-	FarCPUPercent float64 `json:"far_cpu_percent"`
+	FarCPUPercent float64 `json:"far_cpu_percent"` // what these forecasts take of one CPU
 }
 
 // Host is this host: its capacity, its demand now, and the forecast of it.
@@ -157,7 +157,7 @@ type Host struct {
 	// Frozen lists why the host plans nothing now, as `headroom plan` says it. TakesNoVMs is why it
 	// has withdrawn its slots.
 	Frozen     []string `json:"frozen,omitempty"`
-	TakesNoVMs string   `json:"takes_no_vms,omitempty"`
+	TakesNoVMs string   `json:"takes_no_vms,omitempty"` // why it has withdrawn its slots
 	// Avoided is why it takes no VMs for load balancing or packing.
 	Avoided  string   `json:"avoided,omitempty"`
 	Forecast Forecast `json:"forecast"`
@@ -170,10 +170,15 @@ type Host struct {
 	Outgoing    int      `json:"outgoing"`
 }
 
-func addStatusRoutes(mux *http.ServeMux, s StatusSource) {
-	handle(mux, "GET /status", func(*http.Request) (any, error) { return s.Status(), nil })
-	handle(mux, "GET /host", func(*http.Request) (any, error) { return s.Status().Host, nil })
-}
+var statusRoutes = []route{{
+	pattern: "GET /status", access: forPeers,
+	id: "status", summary: "The agent: its identity, planning state and overhead",
+	handler: answerValue(StatusSource.Status),
+}, {
+	pattern: "GET /host", access: forPeers,
+	id: "host", summary: "This host: capacity, demand, forecast",
+	handler: answerValue(func(s StatusSource) Host { return s.Status().Host }),
+}}
 
 // Status returns how the agent and its host are.
 func (c *Client) Status(ctx context.Context) (Status, error) {

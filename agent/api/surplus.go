@@ -7,15 +7,16 @@ import (
 )
 
 // Surplus names the hosts that could be off, while the others still survive the loss of any one of them.
+// It is missing while a host is unreachable, takes no VMs or is to be drained, and with more than 64 hosts.
 type Surplus struct {
 	// Always could be off for the whole week. Daily could be off too, each day for LastsS seconds, next at From.
 	Always []string   `json:"always"`
-	Daily  []string   `json:"daily"`
-	From   *time.Time `json:"from,omitempty"`
+	Daily  []string   `json:"daily"`          // could be off too for a time of each day
+	From   *time.Time `json:"from,omitempty"` // when that time next begins
 	LastsS float64    `json:"lasts_s,omitempty"`
 	// HostHours is for how long they would be off in a week, all together.
 	HostHours float64 `json:"host_hours"`
-	// Limit is what keeps one more host from being off all week, as Loss.Scarcest; empty: the search has given up.
+	// What keeps one more host on: cpu, memory, disk, network, rules or hosts; empty if the search has given up.
 	Limit string `json:"limit"`
 	// Asleep are off already. The other fields leave them out.
 	Asleep []string `json:"asleep,omitempty"`

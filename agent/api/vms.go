@@ -45,20 +45,20 @@ type VM struct {
 	// DiskIOPS and DiskLatencyS are those of all its disks, as the hypervisor counts them.
 	DiskIOPS     *float64 `json:"disk_iops,omitempty"`
 	DiskLatencyS *float64 `json:"disk_latency_s,omitempty"`
-	IsAtIOLimit  bool     `json:"at_io_limit,omitempty"`
+	IsAtIOLimit  bool     `json:"at_io_limit,omitempty"` // a disk is at its own limit
 	// SwapInBps is what the guest reads from its own swap.
 	SwapInBps *float64 `json:"swap_in_bytes_per_s,omitempty"`
 	// Drops are packets that were lost on the way to the guest, and from it.
 	NetRxDropsPerS *float64 `json:"net_rx_drops_per_s"`
-	NetTxDropsPerS *float64 `json:"net_tx_drops_per_s"`
+	NetTxDropsPerS *float64 `json:"net_tx_drops_per_s"` // lost on the way from the guest
 	// MajorFaultsPerS needed the disk. Minor faults are not shown: a VM gets all of its
 	// memory by them.
 	MajorFaultsPerS *float64 `json:"major_faults_per_s"`
 	SwitchesPerS    *float64 `json:"switches_per_s"`
 	// Memory as the guest reports it, and RSSMiB as the host sees it.
 	MemoryAvailableMiB *float64 `json:"memory_available_mib"`
-	MemoryUsedMiB      *float64 `json:"memory_used_mib"`
-	MemoryUnusedMiB    *float64 `json:"memory_unused_mib"`
+	MemoryUsedMiB      *float64 `json:"memory_used_mib"`   // what the guest uses, excluding caches
+	MemoryUnusedMiB    *float64 `json:"memory_unused_mib"` // what the guest does not use at all
 	RSSMiB             *float64 `json:"rss_mib"`
 	// DirtyBps is measured at most every 5 minutes, and never during a migration.
 	DirtyBps *float64 `json:"dirty_bytes_per_s"`
@@ -76,7 +76,7 @@ type VM struct {
 	// or none. Without a guard the planner does not move the VM, and GuardWhy says why
 	// there is none.
 	Guard    string `json:"guard"`
-	GuardWhy string `json:"guard_why,omitempty"`
+	GuardWhy string `json:"guard_why,omitempty"` // why there is no guard
 	// Pin is the host to which a rule pins the VM, or "here".
 	Pin  string `json:"pin,omitempty"`
 	Job  string `json:"job,omitempty"`
@@ -96,7 +96,7 @@ type VMBlockIO struct {
 	ReadP99US    *float64 `json:"read_p99_us"`
 	WriteP99US   *float64 `json:"write_p99_us"`
 	// Attribution is "exact", or "partial" if the VM made more requests than were seen.
-	Attribution string `json:"attribution"`
+	Attribution string `json:"attribution" schema:"enum: [exact, partial]"`
 }
 
 // VMWaitTail is the single run-queue waits of a VM's virtual CPUs since the feature was
@@ -175,8 +175,8 @@ type History struct {
 // which no core was free. It is 0 for a time that was imported, or that the VM spent on another host.
 type HistoryPoint struct {
 	At     time.Time `json:"at"`
-	Cores  float64   `json:"cores"`
-	Waited float64   `json:"waited_cores"`
+	Cores  float64   `json:"cores"`        // mean demand
+	Waited float64   `json:"waited_cores"` // the part of it for which no core was free
 }
 
 // ImportStep is the time between two values of an ImportedHistory.
@@ -184,10 +184,10 @@ const ImportStep = 5 * time.Minute
 
 // ImportedHistory is what another program measured of a VM.
 type ImportedHistory struct {
-	Signal string    `json:"signal"` // such as "cpu_used"
-	From   time.Time `json:"from"`
-	// Means has the mean of each ImportStep, and null where it is not known.
-	Means []*float64 `json:"means"`
+	// As in the history but for cpu_wait.
+	Signal string     `json:"signal" schema:"example: cpu_used"`
+	From   time.Time  `json:"from"`
+	Means  []*float64 `json:"means"` // the mean of each five minutes; null where it is not known
 	// Peaks has the peaks of the same steps. It may be shorter, and has null where the peak is not known.
 	Peaks []*float64 `json:"peaks,omitempty"`
 }
@@ -204,7 +204,7 @@ func (h ImportedHistory) Validate() error {
 // ImportReply says how many of the values are known.
 type ImportReply struct {
 	VM     string `json:"vm"`
-	Values int    `json:"values"`
+	Values int    `json:"values"` // how many of the values are known
 }
 
 const (
@@ -212,29 +212,54 @@ const (
 	maxHistory     = 400 * 24 * time.Hour
 )
 
-func addVMRoutes(mux *http.ServeMux, s VMSource) {
-	handle(mux, "GET /vms", func(*http.Request) (any, error) { return newList(s.VMs()), nil })
-	handle(mux, "GET /vms/{vm}/forecast", func(r *http.Request) (any, error) { return s.Forecast(r.PathValue("vm")) })
-	handle(mux, "GET /vms/{vm}/history", func(r *http.Request) (any, error) {
-		back, err := parseSeconds(r, "back_s", defaultHistory)
-		if err != nil {
-			return nil, err
-		}
-		step, err := parseSeconds(r, "step_s", 0)
-		if err != nil {
-			return nil, err
-		}
-		h, err := s.History(r.PathValue("vm"), back, step)
-		h.Points = emptyIfNil(h.Points)
-		return h, err
-	})
-	handle(mux, "POST /vms/{vm}/history", func(r *http.Request) (any, error) {
-		past, err := decodeBody[ImportedHistory](r)
-		if err != nil {
-			return nil, err
-		}
-		return s.ImportHistory(r.PathValue("vm"), past)
-	})
+var vmParameter = parameter{name: "vm", description: "the name or UUID of the VM"}
+
+var vmRoutes = []route{{
+	pattern: "GET /vms", access: forPeers,
+	id: "vms", summary: "The host’s VMs",
+	handler: answerItems(VMSource.VMs),
+}, {
+	pattern: "GET /vms/{vm}/forecast", access: forPeers,
+	id: "forecast", summary: "The demand forecast of one VM",
+	parameters: []parameter{vmParameter},
+	failures:   []int{404},
+	handler: answerRequest(func(s VMSource, r *http.Request) (VMForecast, error) {
+		return s.Forecast(r.PathValue("vm"))
+	}),
+}, {
+	pattern: "GET /vms/{vm}/history", access: forPeers,
+	id: "history", summary: "The CPU demand history of one VM: CPU time used and run-queue wait",
+	parameters: []parameter{
+		vmParameter,
+		{name: "back_s", description: "seconds before now", schema: "type: number, minimum: 0, maximum: 34560000, default: 3600"},
+		{name: "step_s", description: "each point is a mean over this many seconds; 0: the finest stored resolution",
+			schema: "type: number, minimum: 0, default: 0"},
+	},
+	failures: []int{400, 404},
+	handler:  answerRequest(answerHistory),
+}, {
+	pattern: "POST /vms/{vm}/history", access: forOperators, audit: "import", amendAudit: auditImport,
+	id: "importHistory", summary: "Import the history of a VM from another program, so that its next day can be forecast",
+	description: "Measurements of the agent itself are kept. A request is limited to 64 KiB.",
+	parameters:  []parameter{vmParameter},
+	failures:    []int{400, 404},
+	handler: answerBody(func(s VMSource, r *http.Request, req ImportedHistory) (ImportReply, error) {
+		return s.ImportHistory(r.PathValue("vm"), req)
+	}),
+}}
+
+func answerHistory(s VMSource, r *http.Request) (History, error) {
+	back, err := parseSeconds(r, "back_s", defaultHistory)
+	if err != nil {
+		return History{}, err
+	}
+	step, err := parseSeconds(r, "step_s", 0)
+	if err != nil {
+		return History{}, err
+	}
+	h, err := s.History(r.PathValue("vm"), back, step)
+	h.Points = emptyIfNil(h.Points)
+	return h, err
 }
 
 // ImportHistory adds values to the history of a VM, given by name or UUID.
