@@ -12,8 +12,10 @@ import (
 )
 
 func (a *Agent) newAdvisor() *advisor.Advisor {
-	return advisor.New(advisor.Options{Node: a.newNode(), Surveyor: a.rooms.Surveyor, Failover: a.rooms.Checker,
-		Host: func() planner.Host { return a.currentView().Host }, Start: a.applyAdvice})
+	return advisor.New(advisor.Options{
+		ID: a.opts.ID, View: viewReader{a}, Mesh: a.opts.Mesh, Cluster: a.cluster, Hosts: a.hosts, Surveyor: a.surveyor,
+		Failover: a.failover, Logger: a.log, Host: func() planner.Host { return a.currentView().Host }, Start: a.applyAdvice,
+	})
 }
 
 // findStandingAdvice returns the advice that an operator follows by migrating a VM to a host.

@@ -19,13 +19,20 @@ import (
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
 	"headroom/agent/internal/advice/advisor"
+	"headroom/agent/internal/capacity/failover"
+	"headroom/agent/internal/capacity/placement"
+	"headroom/agent/internal/capacity/reservations"
+	"headroom/agent/internal/capacity/survey"
+	"headroom/agent/internal/capacity/zones"
+	"headroom/agent/internal/capacityapi"
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/health"
 	"headroom/agent/internal/history/importer"
 	"headroom/agent/internal/history/queries"
+	"headroom/agent/internal/maintenance/drain"
 	"headroom/agent/internal/maintenance/offline"
-	"headroom/agent/internal/maintenance/services"
+	"headroom/agent/internal/maintenance/returns"
 	"headroom/agent/internal/power"
 	"headroom/agent/internal/support/journalmap"
 	"headroom/agent/internal/thishost/admission"
@@ -95,30 +102,36 @@ type Agent struct {
 	settings atomic.Pointer[settings]
 	mode     *journalmap.Map[string, modeOverride]
 
-	events     *events.Stream
-	orders     *orders.Store
-	hosts      *hosts.Inventory
-	rooms      *services.Service
-	advisor    *advisor.Advisor
-	power      *power.Service
-	gate       *admission.Gate
-	health     *health.Monitor
-	handovers  handovers
-	totals     *records.Totals
-	decisions  *records.Decisions
-	migrations *records.Migrations
-	offers     *records.Offers
-	cluster    *peers.Cluster
-	driver     driver.Driver
-	offline    *offline.Service
-	linkShares linkShares
-	isManaged  bool           // as the driver's traits say
-	canPace    bool           // as in driver.Traits
-	images     *images.Keeper // nil: this agent copies no disks
-	far        *vms.FarForecaster
-	mirror     *influxdb.Mirror // nil: no InfluxDB gets the history
-	lookback   *queries.Service
-	source     *socket.Source
+	events       *events.Stream
+	orders       *orders.Store
+	hosts        *hosts.Inventory
+	surveyor     *survey.Surveyor
+	reservations *reservations.Keeper
+	failover     *failover.Checker
+	placer       *placement.Placer
+	zones        *zones.Watcher
+	drainer      *drain.Drainer
+	returner     *returns.Returner
+	advisor      *advisor.Advisor
+	power        *power.Service
+	gate         *admission.Gate
+	health       *health.Monitor
+	handovers    handovers
+	totals       *records.Totals
+	decisions    *records.Decisions
+	migrations   *records.Migrations
+	offers       *records.Offers
+	cluster      *peers.Cluster
+	driver       driver.Driver
+	offline      *offline.Service
+	linkShares   linkShares
+	isManaged    bool           // as the driver's traits say
+	canPace      bool           // as in driver.Traits
+	images       *images.Keeper // nil: this agent copies no disks
+	far          *vms.FarForecaster
+	mirror       *influxdb.Mirror // nil: no InfluxDB gets the history
+	lookback     *queries.Service
+	source       *socket.Source
 
 	// view is what the loop last saw, without what changes between its rounds:
 	// currentView adds that.
@@ -190,7 +203,7 @@ func New(o Options) (*Agent, error) {
 	traits := a.driver.Traits()
 	a.isManaged, a.canPace = traits.IsManaged, traits.CanPace
 	a.offline = a.newOfflineService()
-	if a.rooms, err = services.New(a.newNode()); err != nil {
+	if err := a.openServices(); err != nil {
 		return nil, err
 	}
 	a.advisor = a.newAdvisor()
@@ -236,7 +249,7 @@ func (a *Agent) Run(stop context.Context) error {
 	run("history queries", a.lookback.Run)
 	run("loop", a.runLoop)
 	run("cluster", a.cluster.Run)
-	run("room", a.rooms.Run)
+	run("capacity and maintenance", a.runServices)
 	a.advisor.Serve()
 	run("admission", a.runGate)
 	run("health", a.health.Run)
@@ -379,7 +392,8 @@ func (a *Agent) socketOptions() socket.Options {
 		BootID:           a.readBootID(),
 		RequestInventory: a.requestUncachedInventory, Advisor: a.advisor,
 		Offers: a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store}, Lookback: a.lookback,
-		View: a.currentView, Guard: a.driver.Guard, StartMigration: a.startOperatorMigration, Relearn: a.noteHistoryChanged, Rooms: a.rooms,
+		View: a.currentView, Guard: a.driver.Guard, StartMigration: a.startOperatorMigration, Relearn: a.noteHistoryChanged,
+		Rooms: &capacityapi.Service{Hosts: a.hosts, Keeper: a.reservations, Failover: a.failover, Placer: a.placer, Drainer: a.drainer, Returner: a.returner},
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/health"
-	"headroom/agent/internal/thishost/node"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/platform"
 	"headroom/planner"
@@ -146,7 +145,7 @@ func (c *hostChecker) findStuckDrain() (found findings) {
 }
 
 func (c *hostChecker) findTiedVMs() (found findings) {
-	count, _ := c.a.rooms.CountUnprotected() // 0 while it is unknown
+	count, _ := c.a.failover.CountUnprotected() // 0 while it is unknown
 	if count.Tied > 0 && !c.a.config().Planner.WaivesFailover {
 		found.add(health.VMTiedToHost, fmt.Sprintf("%d of its VMs cannot fail over because of a pin, a host rule, or local disks or devices", count.Tied))
 	}
@@ -169,7 +168,7 @@ func (c *hostChecker) findWaitingDecision(now *view.View) (found findings) {
 		c.proposedVM = decision.VM
 		found.add(health.ApprovalWaiting, "the migration of "+c.a.findVMName(string(decision.VM))+" waits for approval")
 	}
-	if c.proposedVM != "" && now.HasVMs && node.FindVM(&now.Host, c.proposedVM) == nil {
+	if c.proposedVM != "" && now.HasVMs && view.FindVM(&now.Host, c.proposedVM) == nil {
 		return findings{{Code: health.AdviceWaiting, IsResolved: true}, {Code: health.ApprovalWaiting, IsResolved: true}}
 	}
 	return found
@@ -184,7 +183,7 @@ func (a *Agent) describeForHealth() health.HostFacts {
 		"planner.waive_n_plus_1":    fmt.Sprint(settings.Planner.WaivesFailover),
 	}}
 	if !settings.Planner.WaivesFailover {
-		count, _ := a.rooms.CountUnprotected() // 0 while it is unknown
+		count, _ := a.failover.CountUnprotected() // 0 while it is unknown
 		facts.UnprotectedVMs = count.Short
 	}
 	if len(now.Host.Missing) > 0 { // the list of VMs may be outdated

@@ -60,7 +60,7 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 	if err := a.checkUnchanged(&vm, &dom); err != nil {
 		a.requestInventory()
 		if vm.Method != planner.MethodLive {
-			a.rooms.RelistOfflineGuests()
+			a.drainer.RelistOfflineGuests()
 		}
 		return err
 	}
@@ -194,7 +194,7 @@ func (a *Agent) handleMigrationUpdate(u migration.Update) {
 	}
 	if u.Done != nil && u.Done.Outcome == negotiate.OutcomeMoved && !u.Done.MovedBack {
 		a.handovers.add(u.VM, nil)
-		a.rooms.NoteDeparture(u.VM)
+		a.returner.NoteDeparture(u.VM)
 	}
 	a.cluster.AnnounceMigration(u, m.Migration)
 	select {
@@ -226,7 +226,7 @@ func (a *Agent) noteProgress(vm string, percent, bytesPerSecond float64) {
 func (a *Agent) endArrival(u migration.Update) {
 	arrived := u.State == string(negotiate.DestOwned)
 	if need, ok := a.cluster.NeedOfArrival(u.VM, u.Peer); ok && arrived {
-		a.rooms.NoteArrival(&need)
+		a.returner.NoteArrival(&need)
 		if need.Method == planner.MethodLive {
 			a.handovers.add(u.VM, &need)
 		}

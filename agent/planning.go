@@ -117,7 +117,7 @@ func (a *Agent) probeAndStart(ctx context.Context, round *planner.Round, src pla
 	}
 	checkCtx, cancel := context.WithTimeout(ctx, survey.CompareTime)
 	defer cancel()
-	round.CheckFailover = a.rooms.NewFailoverCheck(checkCtx, round.Decision.Candidates)
+	round.CheckFailover = a.failover.NewFailoverCheck(checkCtx, round.Decision.Candidates)
 	p := proposal{Conclusion: round.Finish(func(need planner.Need, hosts []planner.HostID) []planner.Offer {
 		return a.cluster.Probe(ctx, need, hosts)
 	})}

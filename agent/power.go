@@ -28,7 +28,7 @@ func PowerOff(configPath string) error {
 	return new(machine.Machine).PowerOff(maySleep, machine.ShutDown)
 }
 
-// openPower makes the service that lets this host sleep. The rooms must be there.
+// openPower makes the service that lets this host sleep. Call openServices first.
 func (a *Agent) openPower() error {
 	book, err := power.OpenBook(a.opts.Journal)
 	if err != nil {
@@ -40,7 +40,8 @@ func (a *Agent) openPower() error {
 		joinHost = m.JoinHost
 	}
 	a.power, err = power.New(power.Options{
-		ID: a.opts.ID, Name: a.opts.Name, Mesh: a.opts.Mesh, Switch: a.opts.Switch, Book: book, Hosts: a.hosts, Cluster: a.cluster, Rooms: a.rooms,
+		ID: a.opts.ID, Name: a.opts.Name, Mesh: a.opts.Mesh, Switch: a.opts.Switch, Book: book, Hosts: a.hosts, Cluster: a.cluster,
+		Surveyor: a.surveyor, Reservations: a.reservations, Drainer: a.drainer,
 		Orders: a.orders, Events: a.events, Logger: a.log, Round: a.config().Planner.Round.Duration, Policy: a.policy,
 		JoinHost:    joinHost,
 		Config:      func() config.Power { return a.config().Power },

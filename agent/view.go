@@ -16,6 +16,7 @@ import (
 	"headroom/agent/vms"
 	"headroom/planner"
 	"headroom/planner/negotiate"
+	"headroom/planner/room"
 	"headroom/predict"
 )
 
@@ -31,12 +32,34 @@ func (l *loop) publishView() {
 	l.a.publishedAt.Store(int64(time.Since(l.a.started)))
 }
 
+// viewReader is the agent's view.Reader.
+type viewReader struct{ a *Agent }
+
+func (r viewReader) Policy() planner.Policy { return r.a.policy() }
+
+func (r viewReader) OtherGuests() []platform.OtherGuest { return r.a.view.Load().OtherGuests }
+
+func (r viewReader) Host() planner.Host {
+	return r.a.addMigrationsAndOrders(r.a.view.Load().Host, r.a.driver.Snapshot())
+}
+
+func (r viewReader) State() planner.State {
+	state := r.a.view.Load().Planner
+	state.Answers = r.a.orders.Answers(time.Now())
+	return state
+}
+
 // currentView returns what the loop last saw, with the migrations and orders of this
 // moment.
 func (a *Agent) currentView() view.View {
 	v := *a.view.Load()
 	v.Host = a.addPresentState(v.Host, a.driver.Snapshot())
 	return v
+}
+
+// addPresentState adds to a host what changes between two rounds of the loop.
+func (a *Agent) addPresentState(host planner.Host, now migration.Snapshot) planner.Host {
+	return room.WithHolds(a.addMigrationsAndOrders(host, now), a.reservations.ListHolds(), time.Now())
 }
 
 // addMigrationsAndOrders adds to a host its leases, migrations and orders, and the needs of other
@@ -63,7 +86,11 @@ func (a *Agent) addMigrationsAndOrders(host planner.Host, now migration.Snapshot
 	host.Outgoing = now.Outgoing
 	a.handovers.applyTo(&host)
 	host.VMs = markUnconfirmed(host.VMs, now.Unconfirmed, a.cluster.HostName)
-	return a.rooms.Complete(a.view.Load().Planner.WithSwap(host))
+	host = a.view.Load().Planner.WithSwap(host)
+	host.VMs = a.returner.AddHomes(host.VMs)
+	a.zones.AddToHost(&host)
+	a.drainer.AddToHost(&host)
+	return host
 }
 
 // markUnconfirmed returns the VMs with a note of those that cannot move yet, because another

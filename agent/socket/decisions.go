@@ -148,8 +148,8 @@ func (s *Source) Plan(ctx context.Context) (api.Plan, error) {
 	v.Planner.Answers = s.opts.Orders.Answers(now)
 	v.Planner.Rest = nil // search anew
 	round := planner.BeginRound(now, v.Host, s.opts.Cluster.List(), v.Planner, p, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
-	if s.opts.Rooms != nil {
-		round.CheckFailover = s.opts.Rooms.NewFailoverCheck(ctx, round.Decision.Candidates)
+	if s.failover != nil {
+		round.CheckFailover = s.failover.NewFailoverCheck(ctx, round.Decision.Candidates)
 	}
 	c := round.Finish(func(need planner.Need, hosts []planner.HostID) []planner.Offer {
 		need.Tentative = true // a question makes no host move a VM

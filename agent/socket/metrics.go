@@ -159,8 +159,8 @@ func (c *collector) collectCluster(gauge emitFunc) {
 	for _, s := range c.source.Slots() {
 		gauge(descSlots, float64(s.Free), s.Class)
 	}
-	if rooms := c.source.opts.Rooms; rooms != nil {
-		if count, isKnown := rooms.CountUnprotected(); isKnown {
+	if checker := c.source.failover; checker != nil {
+		if count, isKnown := checker.CountUnprotected(); isKnown {
 			gauge(descHomeless, float64(count.Short+count.Tied))
 		}
 	}

@@ -33,8 +33,8 @@ func (s *Source) Drain() api.Drain {
 	out := api.Drain{Draining: isDraining, Reason: order.Reason, WithDisks: order.WithDisks, Known: v.HasVMs,
 		VMs: len(host.VMs), Outgoing: len(host.Outgoing), Arriving: len(host.Leases) + len(host.Incoming), Others: drain.DescribeOtherGuests(v.OtherGuests),
 		Advice: v.DrainAdvice, Quorum: s.checkQuorum()}
-	if planned, ok := s.opts.Orders.PlannedDrain(); ok && s.opts.Rooms != nil {
-		begins := s.opts.Rooms.WhenDrainBegins(planned.At)
+	if planned, ok := s.opts.Orders.PlannedDrain(); ok && s.drainer != nil {
+		begins := s.drainer.WhenDrainBegins(planned.At)
 		out.EmptyBy, out.BeginsAt, out.Reason = &planned.At, &begins, cmp.Or(out.Reason, planned.Reason)
 		out.Forced, out.ForS = planned.Force, planned.Lasts.Seconds()
 	}
@@ -49,9 +49,9 @@ func (s *Source) Drain() api.Drain {
 	if last := s.opts.Decisions.Latest(); len(last) > 0 && !last[0].LastAt.Before(order.At) {
 		out.Note = s.newDecision(&last[0]).Reason
 	}
-	if s.opts.Rooms != nil {
-		s.opts.Rooms.DescribeGuests(&out, host)
-		s.opts.Rooms.DescribeLosses(&out, host)
+	if s.drainer != nil {
+		s.drainer.DescribeGuests(&out, host)
+		s.drainer.DescribeLosses(&out, host)
 	}
 	if s.opts.Power != nil && !order.ForSleep {
 		out.AwaitedHosts = strings.Join(s.opts.Power.ListAwaitedVoters(), ", ")
@@ -100,8 +100,8 @@ func (s *Source) SetDrain(on bool, r api.DrainRequest) (api.Drain, error) {
 		s.opts.Logger.Info("this host "+text, "reason", r.Reason)
 		s.publish("drain", "", s.opts.Name+" "+text)
 	}
-	if s.opts.Rooms != nil {
-		s.opts.Rooms.FollowOrder()
+	if s.drainer != nil {
+		s.drainer.FollowOrder()
 	}
 	return s.Drain(), nil
 }
@@ -112,8 +112,8 @@ func (s *Source) planDrain(order orders.Drain, r api.DrainRequest) (api.Drain, e
 		return api.Drain{}, err
 	}
 	out, text := s.Drain(), s.opts.Name+" is scheduled to be empty by "+order.At.UTC().Format(time.RFC3339)
-	if s.opts.Rooms != nil {
-		out.Warning = s.opts.Rooms.WarnOfOrder(r)
+	if s.drainer != nil {
+		out.Warning = s.drainer.WarnOfOrder(r)
 	}
 	if out.Warning != "" {
 		text += "; " + out.Warning
@@ -127,17 +127,17 @@ var _ api.MaintenanceSource = (*Source)(nil)
 // PreviewDrain says what an order to drain this host would do.
 func (s *Source) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.DrainPlan, error) {
 	check := s.confirmQuorum(ctx)
-	plan, err := s.opts.Rooms.PreviewDrain(ctx, r)
+	plan, err := s.drainer.PreviewDrain(ctx, r)
 	plan.Quorum = check
 	return plan, err
 }
 
 // ApproveReturn lets the VMs of a host return to it whatever their mode is.
-func (s *Source) ApproveReturn(home string) error { return s.opts.Rooms.ApproveReturn(home) }
+func (s *Source) ApproveReturn(home string) error { return s.returner.ApproveReturn(home) }
 
 // ApproveReturnAs is ApproveReturn with options.
 func (s *Source) ApproveReturnAs(home string, r api.ReturnApproval) error {
-	return s.opts.Rooms.ApproveReturnAs(home, r)
+	return s.returner.ApproveReturnAs(home, r)
 }
 
 // SetCordon closes this host to VMs without emptying it, or opens it.
@@ -150,7 +150,7 @@ func (s *Source) SetCordon(isOn bool, reason string) (api.Cordon, error) {
 
 // SayFarewell tells the other hosts that this one leaves the cluster for good.
 func (s *Source) SayFarewell(ctx context.Context) (api.Farewell, error) {
-	return s.opts.Rooms.SayFarewell(ctx)
+	return s.hosts.SayFarewell(ctx)
 }
 
 // Pause returns the order to pause or resume that this host knows.

@@ -82,10 +82,10 @@ func (s *Source) describeReboot() *api.RebootStatus {
 
 // checkQuorum says whether this host may reboot, as of the last inventory.
 func (s *Source) checkQuorum() api.QuorumCheck {
-	if s.opts.Rooms == nil {
+	if s.hosts == nil {
 		return api.QuorumCheck{}
 	}
-	verdict := quorum.Check(s.opts.View().SpareVotes, s.opts.Rooms.ListLivePeers(), quorum.NoMargin)
+	verdict := quorum.Check(s.opts.View().SpareVotes, s.hosts.ListLivePeers(), quorum.NoMargin)
 	return api.QuorumCheck{Checked: true, Risk: verdict.Reason}
 }
 

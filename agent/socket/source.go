@@ -12,10 +12,14 @@ import (
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
 	"headroom/agent/internal/advice/advisor"
+	"headroom/agent/internal/capacity/failover"
+	"headroom/agent/internal/capacityapi"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/health"
 	"headroom/agent/internal/history/queries"
+	"headroom/agent/internal/maintenance/drain"
 	"headroom/agent/internal/maintenance/offline"
-	"headroom/agent/internal/maintenance/services"
+	"headroom/agent/internal/maintenance/returns"
 	"headroom/agent/internal/power"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/migration"
@@ -102,11 +106,11 @@ type Options struct {
 	Offers     *records.Offers
 	Totals     *records.Totals
 	Events     *events.Stream
-	Rooms      *services.Service // nil: nothing is known about room but the careful slots
-	Offline    *offline.Service  // nil: only running VMs migrate
-	Lookback   *queries.Service  // nil: questions about the cluster's history are refused
-	Advisor    *advisor.Advisor  // nil: there is no plan for the cluster, and approved advice is a manual migration
-	Power      *power.Service    // nil: no host sleeps
+	Rooms      *capacityapi.Service // nil: of the capacity, only the worst-case slots are known
+	Offline    *offline.Service     // nil: only running VMs migrate
+	Lookback   *queries.Service     // nil: questions about the cluster's history are refused
+	Advisor    *advisor.Advisor     // nil: there is no plan for the cluster, and approved advice is a manual migration
+	Power      *power.Service       // nil: no host sleeps
 
 	// View returns what the agent knows now.
 	View func() View
@@ -137,6 +141,12 @@ type Source struct {
 	api.RoomSource  // Options.Rooms
 	reader          *api.Reader
 	rolling         rollingLease
+
+	// These are nil without Options.Rooms.
+	hosts    *hosts.Inventory
+	failover *failover.Checker
+	drainer  *drain.Drainer
+	returner *returns.Returner
 }
 
 // New returns a Source.
@@ -145,6 +155,12 @@ func New(o Options) *Source {
 		o.Mover = o.Manager
 	}
 	s := &Source{opts: o, EventSource: o.Events, RoomSource: o.Rooms}
+	if services := o.Rooms; services != nil {
+		s.hosts = services.Hosts
+		s.failover = services.Failover
+		s.drainer = services.Drainer
+		s.returner = services.Returner
+	}
 	s.reader = api.NewReader(s)
 	return s
 }

@@ -114,14 +114,17 @@ var movedSince = map[string]map[string]string{
 		"headroom/agent/internal/thishost/view": "headroom/agent/socket",
 	},
 	"0714727": regrouped, "b2f7c35": regrouped, "635c42b7": regrouped,
+	"120bf4de": {
+		"headroom/agent/internal/capacityapi": "headroom/agent/internal/maintenance/services",
+	},
 }
 
 // regrouped has the internal packages whose types appear in exported names, with their released paths.
 var regrouped = map[string]string{
-	"headroom/agent/internal/thishost/view":        "headroom/agent/internal/view",
-	"headroom/agent/internal/maintenance/offline":  "headroom/agent/internal/offline",
-	"headroom/agent/internal/history/queries":      "headroom/agent/internal/lookback",
-	"headroom/agent/internal/maintenance/services": "headroom/agent/internal/rooms",
+	"headroom/agent/internal/thishost/view":       "headroom/agent/internal/view",
+	"headroom/agent/internal/maintenance/offline": "headroom/agent/internal/offline",
+	"headroom/agent/internal/history/queries":     "headroom/agent/internal/lookback",
+	"headroom/agent/internal/capacityapi":         "headroom/agent/internal/rooms",
 }
 
 // undoMoves gives the packages of movedFrom their former paths until the test ends, and returns the

@@ -100,7 +100,7 @@ func (s *Service) describeSituation(members []hosts.Host, booting int) string {
 		memory += vm.Memory
 	}
 	text := fmt.Sprint(booting, drain, planned, memory, s.opts.Policy().WaivesFailover)
-	for _, o := range s.opts.Rooms.ListHolds() {
+	for _, o := range s.opts.Reservations.ListHolds() {
 		if o.Kind != room.ForDrain {
 			text += fmt.Sprint(" ", o.Name, o.Cores, o.Need.Memory, o.From)
 		}

@@ -18,9 +18,11 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/config"
 	"headroom/agent/events"
+	"headroom/agent/internal/capacity/reservations"
+	"headroom/agent/internal/capacity/survey"
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/cluster/hosts"
-	"headroom/agent/internal/maintenance/services"
+	"headroom/agent/internal/maintenance/drain"
 	"headroom/agent/internal/support/work"
 	"headroom/agent/orders"
 	"headroom/agent/peers"
@@ -46,20 +48,22 @@ type Switch interface {
 
 // Options is what a Service is made from.
 type Options struct {
-	ID      planner.HostID // of this host
-	Name    string
-	Mesh    peers.Mesh // nil: the host stands alone
-	Switch  Switch     // nil: the host can neither sleep nor wake another
-	Book    *Book
-	Cluster *peers.Cluster
-	Hosts   *hosts.Inventory
-	Rooms   *services.Service
-	Orders  *orders.Store
-	Events  *events.Stream
-	Logger  *slog.Logger
-	Round   time.Duration // between two planning rounds
-	Config  func() config.Power
-	Policy  func() planner.Policy
+	ID           planner.HostID // of this host
+	Name         string
+	Mesh         peers.Mesh // nil: the host stands alone
+	Switch       Switch     // nil: the host can neither sleep nor wake another
+	Book         *Book
+	Cluster      *peers.Cluster
+	Hosts        *hosts.Inventory
+	Surveyor     *survey.Surveyor
+	Reservations *reservations.Keeper
+	Drainer      *drain.Drainer
+	Orders       *orders.Store
+	Events       *events.Stream
+	Logger       *slog.Logger
+	Round        time.Duration // between two planning rounds
+	Config       func() config.Power
+	Policy       func() planner.Policy
 
 	// Host returns this host as it is now, and Risk what its last round has found.
 	Host func() planner.Host

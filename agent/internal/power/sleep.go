@@ -216,7 +216,7 @@ func (s *Service) beginAttempt(ctx context.Context, a *attempt, weigh weighing) 
 	if plan.Why != "" {
 		err = errors.New(plan.Why)
 	} else {
-		s.opts.Rooms.KeepToPlan(plan.Drain)
+		s.opts.Drainer.KeepToPlan(plan.Drain)
 		err = s.opts.Orders.BeginSleepDrain(orders.Drain{At: time.Now(), Reason: "it is going to sleep", IsAutomatic: !a.isOrdered})
 	}
 	if err != nil {

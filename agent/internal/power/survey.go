@@ -17,7 +17,7 @@ type clusterSurvey struct {
 
 // surveyCluster asks all hosts. With asSleeper this one counts as one that may sleep, whatever its mode.
 func (s *Service) surveyCluster(ctx context.Context, asSleeper bool) (clusterSurvey, error) {
-	reports, err := s.opts.Rooms.Gather(ctx, s.opts.Hosts.ListPeers(), room.Query{Profiles: true, Devices: true})
+	reports, err := s.opts.Surveyor.Gather(ctx, s.opts.Hosts.ListPeers(), room.Query{Profiles: true, Devices: true})
 	if err != nil {
 		return clusterSurvey{}, err
 	}
@@ -25,8 +25,8 @@ func (s *Service) surveyCluster(ctx context.Context, asSleeper bool) (clusterSur
 	for _, sheet := range reports.Sheets {
 		if asSleeper && sheet.ID == s.opts.ID && sheet.Power != nil {
 			sheet.Power.MaySleep = true
-			source = s.opts.Rooms.NewSource(orders.Drain{ForSleep: true})
+			source = s.opts.Drainer.NewSource(orders.Drain{ForSleep: true})
 		}
 	}
-	return clusterSurvey{Reports: reports, Cluster: s.opts.Rooms.NewComparer(&reports, source).NewCluster(ctx)}, nil
+	return clusterSurvey{Reports: reports, Cluster: s.opts.Surveyor.NewComparer(&reports, source).NewCluster(ctx)}, nil
 }

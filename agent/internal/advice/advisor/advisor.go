@@ -9,6 +9,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -20,7 +21,8 @@ import (
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/support/work"
-	"headroom/agent/internal/thishost/node"
+	"headroom/agent/internal/thishost/view"
+	"headroom/agent/peers"
 	"headroom/mesh"
 	"headroom/planner"
 	"headroom/planner/room"
@@ -38,9 +40,14 @@ const (
 
 // Options is what an Advisor is made from.
 type Options struct {
-	Node     *node.Node
+	ID       planner.HostID // of this host
+	View     view.Reader
+	Mesh     peers.Mesh // nil: the host stands alone
+	Cluster  *peers.Cluster
+	Hosts    *hosts.Inventory
 	Surveyor *survey.Surveyor
 	Failover *failover.Checker
+	Logger   *slog.Logger
 	// Host returns this host as its planner sees it.
 	Host func() planner.Host
 	// Start starts the migration of an approved step.
@@ -50,7 +57,6 @@ type Options struct {
 // Advisor is safe for concurrent use.
 type Advisor struct {
 	opts      Options
-	node      *node.Node
 	computing work.Semaphore
 	approving work.Semaphore
 	known     knownPlans
@@ -60,15 +66,15 @@ type Advisor struct {
 
 // New returns an Advisor. It answers other hosts once Serve is called.
 func New(o Options) *Advisor {
-	return &Advisor{opts: o, node: o.Node, computing: make(work.Semaphore, 1), approving: make(work.Semaphore, 1), following: make(work.Semaphore, 1)}
+	return &Advisor{opts: o, computing: make(work.Semaphore, 1), approving: make(work.Semaphore, 1), following: make(work.Semaphore, 1)}
 }
 
 // Serve begins to answer other hosts.
 func (a *Advisor) Serve() {
-	if a.node.Mesh != nil {
-		a.node.Mesh.Handle(methodSnapshot, a.answerSnapshot)
+	if a.opts.Mesh != nil {
+		a.opts.Mesh.Handle(methodSnapshot, a.answerSnapshot)
 	}
-	hostcall.Handle(a.node.Mesh, methodRecall, a.answerRecall)
+	hostcall.Handle(a.opts.Mesh, methodRecall, a.answerRecall)
 }
 
 // ComputePlan returns the newest plan of any host, without the steps that are no longer valid and with those that
@@ -83,7 +89,7 @@ func (a *Advisor) ComputePlan(ctx context.Context) (api.ClusterPlan, error) {
 	var standing knownPlan
 	var recalling sync.WaitGroup
 	recalling.Go(func() { standing = a.recallPlan(ctx, "") })
-	replies := a.gatherSnapshots(ctx, append(a.node.Hosts.ListPeers(), a.node.Hosts.Self()))
+	replies := a.gatherSnapshots(ctx, append(a.opts.Hosts.ListPeers(), a.opts.Hosts.Self()))
 	recalling.Wait()
 	result, err := a.rehearsePlan(ctx, replies, standing.Moves)
 	if err != nil {
@@ -140,7 +146,7 @@ func (a *Advisor) loadCheck(ctx context.Context, replies snapshotReplies) (*room
 
 func (a *Advisor) encodeOwnPage(r rehearsal.PageRequest) ([]byte, error) {
 	now := time.Now()
-	return rehearsal.NewSnapshot(now, a.opts.Host(), a.node.Cluster.List(), a.node.State(), a.node.Policy()).EncodePage(now, r)
+	return rehearsal.NewSnapshot(now, a.opts.Host(), a.opts.Cluster.List(), a.opts.View.State(), a.opts.View.Policy()).EncodePage(now, r)
 }
 
 func (a *Advisor) answerSnapshot(_ context.Context, _ mesh.HostID, body []byte) ([]byte, error) {
@@ -159,7 +165,7 @@ func (a *Advisor) gatherSnapshots(ctx context.Context, targets []hosts.Host) sna
 			if h.IsSelf {
 				return a.encodeOwnPage(r)
 			}
-			return hostcall.CallWithin(ctx, budget, a.node.Mesh, h.ID, methodSnapshot, r)
+			return hostcall.CallWithin(ctx, budget, a.opts.Mesh, h.ID, methodSnapshot, r)
 		})
 		if err != nil {
 			return nil, err

@@ -10,7 +10,7 @@ import (
 	"headroom/agent/internal/advice/rehearsal"
 	"headroom/agent/internal/capacity/survey"
 	"headroom/agent/internal/cluster/hostcall"
-	"headroom/agent/internal/thishost/node"
+	"headroom/agent/internal/thishost/view"
 	"headroom/agent/records"
 	"headroom/planner"
 )
@@ -18,7 +18,7 @@ import (
 // ApproveStep starts a migration of this host if it is still allowed and worth its cost. It never chooses other VMs
 // or another destination.
 func (a *Advisor) ApproveStep(ctx context.Context, m api.PlanMove) (api.StepResult, error) {
-	if isMalformed(m) || m.From.ID != string(a.node.ID) {
+	if isMalformed(m) || m.From.ID != string(a.opts.ID) {
 		return api.StepResult{}, fmt.Errorf("%w: a step needs its VMs and its destination, and must be sent to its source", api.ErrInvalid)
 	}
 	return a.startIfValid(ctx, toRehearsalMove(m), listVMIDs(m))
@@ -55,7 +55,7 @@ func (a *Advisor) startIfValid(ctx context.Context, m rehearsal.Move, approved [
 	if result.Reason = a.whyNotStarted(&round.Host, decided.ListVMs(), approved); result.Reason != "" {
 		return result, nil
 	}
-	if err := a.opts.Start(ctx, *node.FindVM(&round.Host, decided.Decision.VM), decided); err != nil {
+	if err := a.opts.Start(ctx, *view.FindVM(&round.Host, decided.Decision.VM), decided); err != nil {
 		result.Reason = err.Error()
 		return result, nil
 	}
@@ -71,7 +71,7 @@ func passesSoon(r planner.Refusal) bool {
 // whyNotStarted has the checks beyond those of the planner.
 func (a *Advisor) whyNotStarted(h *planner.Host, group, approved []planner.VMID) string {
 	for _, id := range group {
-		vm := node.FindVM(h, id)
+		vm := view.FindVM(h, id)
 		if approved != nil && !slices.Contains(approved, id) {
 			return vm.Name + " would have to migrate too, and is not part of the step"
 		}
@@ -82,14 +82,14 @@ func (a *Advisor) whyNotStarted(h *planner.Host, group, approved []planner.VMID)
 	if len(group) < len(approved) {
 		return "its affinity group has changed"
 	}
-	return a.node.Cluster.WhyPaused() // since the review began
+	return a.opts.Cluster.WhyPaused() // since the review began
 }
 
 // prepareReview returns the round that checks a step against the real hosts.
 func (a *Advisor) prepareReview(ctx context.Context, m rehearsal.Move) *planner.Attended {
-	round := &planner.Attended{Now: time.Now(), Host: a.opts.Host(), Peers: a.node.Cluster.List(), State: a.node.State(), Policy: a.node.Policy()}
+	round := &planner.Attended{Now: time.Now(), Host: a.opts.Host(), Peers: a.opts.Cluster.List(), State: a.opts.View.State(), Policy: a.opts.View.Policy()}
 	round.Probe = func(need planner.Need, ids []planner.HostID) []planner.Offer {
-		return a.node.Cluster.Probe(ctx, need, ids)
+		return a.opts.Cluster.Probe(ctx, need, ids)
 	}
 	refreshDestination(round, m)
 	return round
@@ -101,11 +101,11 @@ func (a *Advisor) addUnmetNeed(ctx context.Context, round *planner.Attended, m r
 	if m.ForVM == "" {
 		return ""
 	}
-	reply := a.gatherSnapshots(ctx, a.node.Hosts.Select(m.ForHost))[0]
+	reply := a.gatherSnapshots(ctx, a.opts.Hosts.Select(m.ForHost))[0]
 	if reply.Missing != nil {
 		return reply.Host.Name + ": " + reply.Missing.Error()
 	}
-	if vm := node.FindVM(&reply.Answer.Host, m.ForVM); vm != nil && vm.AdviseOnly != "" {
+	if vm := view.FindVM(&reply.Answer.Host, m.ForVM); vm != nil && vm.AdviseOnly != "" {
 		return vm.AdviseOnly
 	}
 	round.Host.UnmetNeeds, obstacle = reply.Answer.AskForRoom(round.Now, m.ForVM, &round.Host, round.Policy)
@@ -114,7 +114,7 @@ func (a *Advisor) addUnmetNeed(ctx context.Context, round *planner.Attended, m r
 
 // refreshDestination replaces the gossip about the destination, which may not show the previous step yet.
 func refreshDestination(round *planner.Attended, m rehearsal.Move) {
-	vm := node.FindVM(&round.Host, m.VM)
+	vm := view.FindVM(&round.Host, m.VM)
 	i := slices.IndexFunc(round.Peers, func(p planner.Peer) bool { return p.ID == m.To })
 	if vm == nil || i < 0 || len(round.Host.Outgoing) > 0 {
 		return

@@ -9,7 +9,7 @@ import (
 	"headroom/agent/internal/advice/rehearsal"
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/support/decisiontext"
-	"headroom/agent/internal/thishost/node"
+	"headroom/agent/internal/thishost/view"
 	"headroom/planner"
 )
 
@@ -31,7 +31,7 @@ func describePlan(result *rehearsal.Plan, replies snapshotReplies) api.ClusterPl
 
 func describeStep(s *rehearsal.Step, hosts map[planner.HostID]*planner.Host) api.PlanStep {
 	d := &s.Decision
-	step := api.PlanStep{Why: decisiontext.OfCause(d), Mode: hostcall.CleanText(string(d.Mode), node.MaxName)}
+	step := api.PlanStep{Why: decisiontext.OfCause(d), Mode: hostcall.CleanText(string(d.Mode), hostcall.MaxName)}
 	step.GainCS = finiteOrZero(d.Evaluation.Gain)
 	step.CostCS = finiteOrZero(d.Evaluation.Cost.Total)
 	step.Move = api.PlanMove{From: newName(s.From, hosts[s.From].Name), To: newName(s.To, hosts[s.To].Name),
@@ -52,13 +52,13 @@ func finiteOrZero(value planner.CoreSeconds) float64 {
 }
 
 func newName[ID ~string](id ID, name string) api.PlanName {
-	return api.PlanName{ID: hostcall.CleanText(string(id), hostcall.MaxText), Name: hostcall.CleanText(name, node.MaxName)}
+	return api.PlanName{ID: hostcall.CleanText(string(id), hostcall.MaxText), Name: hostcall.CleanText(name, hostcall.MaxName)}
 }
 
 func describeLoad(h *planner.Host) api.PlannedLoad {
 	load := api.PlannedLoad{VMs: len(h.VMs)}
 	for i := range h.Incoming {
-		if node.FindVM(h, h.Incoming[i].Need.VM) == nil {
+		if view.FindVM(h, h.Incoming[i].Need.VM) == nil {
 			load.VMs++
 		}
 	}

@@ -87,7 +87,7 @@ func (a *Advisor) updateFollowed(ctx context.Context, mayBeOutdated bool) knownP
 		f.knownPlan = a.known.findPlan("")
 		f.recalledAt = time.Now()
 	} else if ctx.Err() == nil {
-		a.node.Logger.Warn("this host advises without the cluster's plan", "err", err)
+		a.opts.Logger.Warn("this host advises without the cluster's plan", "err", err)
 	}
 	return f.knownPlan
 }

@@ -83,7 +83,7 @@ func (a *Advisor) recallPlan(ctx context.Context, id string) knownPlan {
 	if id != "" && newest.IsKnown {
 		return newest
 	}
-	replies := hosts.CallAll[knownPlan](ctx, a.node.Mesh, a.node.Hosts.ListLivePeers(), recallTime, methodRecall, recallRequest{ID: id})
+	replies := hosts.CallAll[knownPlan](ctx, a.opts.Mesh, a.opts.Hosts.ListLivePeers(), recallTime, methodRecall, recallRequest{ID: id})
 	for _, p := range replies.ListAnswers() {
 		if p.isValidAnswer(id) && (!newest.IsKnown || p.Age < newest.Age) {
 			newest = p
@@ -113,7 +113,7 @@ func (a *Advisor) FindOwnMove(ctx context.Context, vm planner.VMID) (api.PlanMov
 }
 
 func (a *Advisor) keepOwnMoves(moves []api.PlanMove) []api.PlanMove {
-	return slices.DeleteFunc(slices.Clone(moves), func(m api.PlanMove) bool { return m.From.ID != string(a.node.ID) })
+	return slices.DeleteFunc(slices.Clone(moves), func(m api.PlanMove) bool { return m.From.ID != string(a.opts.ID) })
 }
 
 func listVMIDs(m api.PlanMove) (ids []planner.VMID) {

@@ -21,7 +21,7 @@ type Layout [sha256.Size]byte
 // ReadLayout returns the present Layout.
 func (s *Checker) ReadLayout() Layout {
 	var text []byte
-	for _, h := range s.node.Hosts.List() {
+	for _, h := range s.opts.Hosts.List() {
 		digest := &h.Gossip.Digest
 		text = fmt.Appendln(text, h.ID, h.HostState, digest.Flags, digest.Incoming, digest.Use.Allocated, digest.Use.LargestVM)
 	}

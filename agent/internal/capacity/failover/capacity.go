@@ -38,18 +38,18 @@ func (s *Checker) Capacity(ctx context.Context) (api.Capacity, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), survey.CompareTime) // others get the answer too
 	defer cancel()
-	g, err := s.survey.Gather(ctx, s.node.Hosts.ListPeers(), room.Query{Profiles: true, Devices: true})
+	g, err := s.opts.Surveyor.Gather(ctx, s.opts.Hosts.ListPeers(), room.Query{Profiles: true, Devices: true})
 	if err != nil {
 		return api.Capacity{}, err
 	}
-	c := s.survey.NewComparer(&g, nil)
+	c := s.opts.Surveyor.NewComparer(&g, nil)
 	cluster := c.NewCluster(ctx)
 	losses := cluster.CheckLosses()
 	out := api.Capacity{At: began.UTC(), Hosts: newLosses(&g, losses.Hosts), Zones: newLosses(&g, losses.Zones), More: []api.MoreVMs{},
-		Silent: g.Unreachable, Notes: append(c.ListNotes(), s.node.Hosts.ListSleepNotes("when a host fails, or to restore N+1")...)}
+		Silent: g.Unreachable, Notes: append(c.ListNotes(), s.opts.Hosts.ListSleepNotes("when a host fails, or to restore N+1")...)}
 	out.Fits = len(g.Unreachable) == 0 && !slices.ContainsFunc(out.Hosts, func(l api.Loss) bool { return !l.Fits })
 	if len(g.Unreachable) == 0 {
-		out.Surplus = newSurplus(cluster.FindSurplus(&losses), s.node.Hosts.ListSleepingNames())
+		out.Surplus = newSurplus(cluster.FindSurplus(&losses), s.opts.Hosts.ListSleepingNames())
 	}
 	for i, class := range losses.Classes[:len(losses.More)] {
 		more := api.MoreVMs{Class: class.Name, VCPU: float64(class.VCPU), MemoryMiB: float64(class.Memory), WithoutHost: losses.More[i]}
@@ -127,11 +127,11 @@ func (s *Checker) FindExamples(ctx context.Context, maxAge time.Duration) (room.
 	if known := s.examples.Load(); known != nil && time.Since(known.at) < maxAge && !known.IsEmpty() {
 		return known.Examples, nil
 	}
-	g, err := s.survey.Gather(ctx, drawPeers(s.node.Hosts.ListLivePeers(), exampleHosts), room.Query{Profiles: true})
+	g, err := s.opts.Surveyor.Gather(ctx, drawPeers(s.opts.Hosts.ListLivePeers(), exampleHosts), room.Query{Profiles: true})
 	if err != nil {
 		return room.Examples{}, err
 	}
-	found := s.survey.NewCluster(&g).CollectExamples()
+	found := s.opts.Surveyor.NewCluster(&g).CollectExamples()
 	s.examples.Store(&datedExamples{found, time.Now()})
 	return found, nil
 }
@@ -139,7 +139,7 @@ func (s *Checker) FindExamples(ctx context.Context, maxAge time.Duration) (room.
 // CountSlots returns this host's slots by what the cluster's VMs really use; nil: that is not known.
 func (s *Checker) CountSlots(p planner.Policy) []planner.Slot {
 	known := s.examples.Load()
-	sheet, err := s.survey.DescribeSelf()
+	sheet, err := s.opts.Surveyor.DescribeSelf()
 	if known == nil || err != nil {
 		return nil
 	}

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"headroom/agent/internal/maintenance/services/servicestest"
+	"headroom/agent/internal/maintenance/servicestest"
 	"headroom/planner"
 )
 
@@ -113,7 +113,7 @@ func TestIdleSurveyOfALargeClusterAsksFewHosts(t *testing.T) {
 		}
 		for i, want := range [][2]int{{1, 0}, {0, 1}, {0, 0}} {
 			if got, isKnown := hv[i].CountUnprotected(); !isKnown || [2]int{got.Short, got.Tied} != want {
-				t.Errorf("%s counts %+v, want %v", hv[i].Node.Name, got, want)
+				t.Errorf("%s counts %+v, want %v", hv[i].Name, got, want)
 			}
 		}
 	})

@@ -9,15 +9,27 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/capacity/survey"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/support/work"
-	"headroom/agent/internal/thishost/node"
+	"headroom/agent/internal/thishost/view"
+	"headroom/agent/peers"
+	"headroom/planner"
 )
+
+// Options is what a Checker is made from.
+type Options struct {
+	ID       planner.HostID // of this host
+	Round    time.Duration  // between two planning rounds
+	View     view.Reader
+	Mesh     peers.Mesh // nil: the host stands alone
+	Hosts    *hosts.Inventory
+	Surveyor *survey.Surveyor
+}
 
 // Checker is safe for concurrent use.
 type Checker struct {
-	node   *node.Node
-	survey *survey.Surveyor
-	began  time.Time
+	opts  Options
+	began time.Time
 
 	examples atomic.Pointer[datedExamples]
 	ownLoss  atomic.Pointer[ownLoss] // nil: not known
@@ -31,11 +43,11 @@ type Checker struct {
 }
 
 // New returns a Checker.
-func New(n *node.Node, surveyor *survey.Surveyor) *Checker {
-	return &Checker{node: n, survey: surveyor, began: time.Now(), checking: make(work.Semaphore, 1)}
+func New(o Options) *Checker {
+	return &Checker{opts: o, began: time.Now(), checking: make(work.Semaphore, 1)}
 }
 
 // Run keeps the results of CountUnprotected and CountSlots current until ctx ends.
 func (s *Checker) Run(ctx context.Context) {
-	work.Repeat(ctx, 2*s.node.Round, surveyRounds*s.node.Round, s.surveyPeers)
+	work.Repeat(ctx, 2*s.opts.Round, surveyRounds*s.opts.Round, s.surveyPeers)
 }

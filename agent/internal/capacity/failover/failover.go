@@ -12,7 +12,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/internal/capacity/survey"
 	"headroom/agent/internal/cluster/hosts"
-	"headroom/agent/internal/thishost/node"
+	"headroom/agent/internal/thishost/view"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -20,7 +20,7 @@ import (
 // NewFailoverCheck returns planner.Round.CheckFailover for a round that probes some destinations. The hosts are
 // only asked if it is called.
 func (s *Checker) NewFailoverCheck(ctx context.Context, destinations []planner.HostID) func([]planner.VMID, planner.HostID) []planner.Refusal {
-	return s.newCheck(ctx, destinations, len(s.node.Hosts.ListLivePeers()) > smallCluster)
+	return s.newCheck(ctx, destinations, len(s.opts.Hosts.ListLivePeers()) > smallCluster)
 }
 
 // NewUncachedCheck is NewFailoverCheck for a migration that an operator has approved.
@@ -40,7 +40,7 @@ func (s *Checker) newCheck(ctx context.Context, destinations []planner.HostID, u
 			if err != nil {
 				return []planner.Refusal{{Kind: planner.RefuseUnreachable, Text: "N+1 cannot be checked: " + err.Error()}}
 			}
-			why = check.WhyBreaksFailover(vms, s.node.ID, to)
+			why = check.WhyBreaksFailover(vms, s.opts.ID, to)
 			s.verdicts.add(key, why)
 		}
 		if why != "" {
@@ -52,22 +52,22 @@ func (s *Checker) newCheck(ctx context.Context, destinations []planner.HostID, u
 
 // isOnlyAdvised reports whether the planner starts no migration of some VMs that move together.
 func (s *Checker) isOnlyAdvised(vms []planner.VMID) bool {
-	host := s.node.Host()
+	host := s.opts.View.Host()
 	return slices.ContainsFunc(vms, func(id planner.VMID) bool {
-		vm := node.FindVM(&host, id)
-		return vm != nil && cmp.Or(vm.Policy.Mode, s.node.Policy().Mode) == planner.ModeAdvise
+		vm := view.FindVM(&host, id)
+		return vm != nil && cmp.Or(vm.Policy.Mode, s.opts.View.Policy().Mode) == planner.ModeAdvise
 	})
 }
 
 func (s *Checker) prepareMoveCheck(ctx context.Context, destinations []planner.HostID) (*room.MoveCheck, error) {
-	reports, err := s.survey.GatherWithDegraded(ctx, s.listFailoverPeers(destinations), room.Query{Profiles: true, Devices: true})
+	reports, err := s.opts.Surveyor.GatherWithDegraded(ctx, s.listFailoverPeers(destinations), room.Query{Profiles: true, Devices: true})
 	if err != nil {
 		return nil, err
 	}
 	if awaited := s.missing.listAwaited(reports.Unreachable); len(awaited) > 0 {
 		return nil, errors.New("a capacity report is missing" + survey.DescribeUnreachable(awaited))
 	}
-	return s.survey.NewComparer(&reports, nil).NewCluster(ctx).NewMoveCheck(), nil
+	return s.opts.Surveyor.NewComparer(&reports, nil).NewCluster(ctx).NewMoveCheck(), nil
 }
 
 // reportPatience is how long optional migrations wait for the report of a live host, whose agent may just have
@@ -98,7 +98,7 @@ func (m *missingReports) listAwaited(missing []api.SilentHost) (awaited []api.Si
 // listFailoverPeers returns all live peers, or in a large cluster the destinations and a random sample of the others.
 func (s *Checker) listFailoverPeers(destinations []planner.HostID) []hosts.Host {
 	var required, others []hosts.Host
-	for _, m := range s.node.Hosts.ListLivePeers() {
+	for _, m := range s.opts.Hosts.ListLivePeers() {
 		if slices.Contains(destinations, m.ID) {
 			required = append(required, m)
 		} else {

@@ -45,7 +45,7 @@ func (s *Checker) CountUnprotected() (count Unprotected, isKnown bool) {
 	if last == nil {
 		return Unprotected{}, false
 	}
-	if last.Short > 0 && len(s.node.Hosts.ListLivePeers()) > last.peers {
+	if last.Short > 0 && len(s.opts.Hosts.ListLivePeers()) > last.peers {
 		return Unprotected{Tied: last.Tied}, false
 	}
 	return last.Unprotected, true
@@ -53,10 +53,10 @@ func (s *Checker) CountUnprotected() (count Unprotected, isKnown bool) {
 
 // surveyPeers renews the examples and the result of CountUnprotected.
 func (s *Checker) surveyPeers(ctx context.Context) {
-	if _, err := s.FindExamples(ctx, min(exampleTime, time.Since(s.began)/2)); err != nil || s.node.Mesh == nil {
+	if _, err := s.FindExamples(ctx, min(exampleTime, time.Since(s.began)/2)); err != nil || s.opts.Mesh == nil {
 		return
 	}
-	peers := s.node.Hosts.ListLivePeers()
+	peers := s.opts.Hosts.ListLivePeers()
 	if len(peers) > smallCluster && s.confirmLastSurvey(ctx, peers) {
 		return
 	}
@@ -93,13 +93,13 @@ func (s *Checker) confirmLastSurvey(ctx context.Context, peers []hosts.Host) boo
 func (s *Checker) simulateOwnLoss(ctx context.Context, peers []hosts.Host) (count Unprotected, isKnown bool) {
 	ctx, cancel := context.WithTimeout(ctx, survey.CompareTime)
 	defer cancel()
-	reports, err := s.survey.Gather(ctx, peers, room.Query{OfLeaving: true, Devices: true})
-	if err != nil || !slices.ContainsFunc(reports.Sheets, s.node.IsOwn) {
+	reports, err := s.opts.Surveyor.Gather(ctx, peers, room.Query{OfLeaving: true, Devices: true})
+	if err != nil || !slices.ContainsFunc(reports.Sheets, s.opts.Surveyor.IsOwn) {
 		return Unprotected{}, false
 	}
-	count.Short, count.Tied = s.survey.NewComparer(&reports, nil).NewCluster(ctx).CountUnprotected(s.node.ID)
+	count.Short, count.Tied = s.opts.Surveyor.NewComparer(&reports, nil).NewCluster(ctx).CountUnprotected(s.opts.ID)
 	// After the start, VMs that are not measured yet may count with all their vCPUs.
-	isWarmingUp := time.Since(s.began) < surveyRounds*s.node.Round && slices.ContainsFunc(reports.Sheets, hasOnlyAssumedDemand)
+	isWarmingUp := time.Since(s.began) < surveyRounds*s.opts.Round && slices.ContainsFunc(reports.Sheets, hasOnlyAssumedDemand)
 	isComplete := len(reports.Unreachable) == 0 // else a missing host may have the capacity
 	return count, count.Short == 0 || isComplete && !isWarmingUp
 }

@@ -12,8 +12,8 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/internal/capacity/reservations"
 	"headroom/agent/internal/capacity/survey"
+	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/cluster/hosts"
-	"headroom/agent/internal/thishost/node"
 	"headroom/agent/names"
 	"headroom/planner"
 	"headroom/planner/room"
@@ -39,7 +39,7 @@ type placing struct {
 
 // placeVMs places some of the question's VMs.
 func (s *Placer) placeVMs(ctx context.Context, p *placing, needs []planner.Need) []room.Placement {
-	others := s.survey.NewComparer(&p.Reports, nil) // for the VMs of planned drains
+	others := s.opts.Surveyor.NewComparer(&p.Reports, nil) // for the VMs of planned drains
 	return others.NewClusterFor(ctx, p.problems).Place(needs, p.examples)
 }
 
@@ -98,7 +98,7 @@ func (s *Placer) tryPlacing(ctx context.Context, r *api.PlaceRequest, vm *planne
 
 // readRequest checks a request, and returns the VM of its definition and rules.
 func (s *Placer) readRequest(r *api.PlaceRequest) (planner.VM, error) {
-	vm, err := s.node.ReadDefinition(r.XML, r.Rules)
+	vm, err := s.opts.ReadDefinition(r.XML, r.Rules)
 	if err != nil {
 		return vm, err
 	}
@@ -121,7 +121,7 @@ func (s *Placer) readRequest(r *api.PlaceRequest) (planner.VM, error) {
 	case r.ReserveS > 0 && vm.Name == "":
 		why = "give the VM's name: its slot is held until a VM of that name starts"
 	case vm.Name != "" && !reservations.IsPlainName(vm.Name+"-100"):
-		why = fmt.Sprintf("give a name of at most %d bytes without a slash or control characters", node.MaxName-4)
+		why = fmt.Sprintf("give a name of at most %d bytes without a slash or control characters", hostcall.MaxName-4)
 	default:
 		return vm, nil
 	}
@@ -130,7 +130,7 @@ func (s *Placer) readRequest(r *api.PlaceRequest) (planner.VM, error) {
 
 // beginPlacing asks the hosts, and completes what the new VMs need.
 func (s *Placer) beginPlacing(ctx context.Context, r *api.PlaceRequest, vm *planner.VM) (*placing, error) {
-	g, err := s.survey.Gather(ctx, s.node.Hosts.ListPeers(), room.Query{ProfileOf: r.Like, OfLeaving: true, Devices: true})
+	g, err := s.opts.Surveyor.Gather(ctx, s.opts.Hosts.ListPeers(), room.Query{ProfileOf: r.Like, OfLeaving: true, Devices: true})
 	if err != nil {
 		return nil, err
 	}
@@ -138,13 +138,13 @@ func (s *Placer) beginPlacing(ctx context.Context, r *api.PlaceRequest, vm *plan
 		return nil, fmt.Errorf("%w: the VM may be on an unreachable host%s", api.ErrConflict, survey.DescribeUnreachable(g.Unreachable))
 	}
 	p, need := &placing{Reports: g, problems: map[planner.HostID]string{}}, room.OutlineVM(vm)
-	p.sleeping = s.node.Hosts.ListSleeping()
+	p.sleeping = s.opts.Hosts.ListSleeping()
 	if r.Like == "" {
-		if p.examples, err = s.capacity.FindExamples(ctx, time.Minute); err != nil {
+		if p.examples, err = s.opts.Failover.FindExamples(ctx, time.Minute); err != nil {
 			return nil, err
 		}
 	} else {
-		like, examples, ok := s.survey.NewCluster(&g).FindVM(r.Like)
+		like, examples, ok := s.opts.Surveyor.NewCluster(&g).FindVM(r.Like)
 		if !ok {
 			return nil, fmt.Errorf("VM %q: %w among the running VMs%s%s",
 				r.Like, api.ErrNotFound, survey.DescribeUnreachable(g.Unreachable), names.Suggest(r.Like, p.listVMNames()))
@@ -161,7 +161,7 @@ func (s *Placer) beginPlacing(ctx context.Context, r *api.PlaceRequest, vm *plan
 	}
 	if r.XML != "" {
 		var notes []string
-		p.problems, notes = s.survey.CompareNewVM(ctx, &g, (&room.VM{Need: need, Devices: room.DevicesOf(vm)}).NeedWithDevices())
+		p.problems, notes = s.opts.Surveyor.CompareNewVM(ctx, &g, (&room.VM{Need: need, Devices: room.DevicesOf(vm)}).NeedWithDevices())
 		p.notes = append(p.notes, notes...)
 	}
 	p.closeSilentZones(&need)

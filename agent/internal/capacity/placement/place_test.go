@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/maintenance/services/servicestest"
+	"headroom/agent/internal/maintenance/servicestest"
 )
 
 func TestSlotsAreReservedForAllVMsOrNone(t *testing.T) {

@@ -3,23 +3,40 @@
 package placement
 
 import (
+	"context"
+	"log/slog"
+
+	"headroom/agent/api"
 	"headroom/agent/internal/capacity/failover"
 	"headroom/agent/internal/capacity/reservations"
 	"headroom/agent/internal/capacity/survey"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/support/work"
-	"headroom/agent/internal/thishost/node"
+	"headroom/agent/peers"
+	"headroom/planner"
 )
+
+// Options is what a Placer is made from.
+type Options struct {
+	Cluster      *peers.Cluster
+	Hosts        *hosts.Inventory
+	Surveyor     *survey.Surveyor
+	Reservations *reservations.Keeper
+	Failover     *failover.Checker
+	Logger       *slog.Logger
+	// ReadDefinition returns the VM of a domain's XML with more rules. Both may be empty.
+	ReadDefinition func(xml string, rules []api.Rule) (planner.VM, error)
+	// WakeHost begins to wake a host for a new VM.
+	WakeHost func(context.Context, planner.HostID) error
+}
 
 // Placer is safe for concurrent use.
 type Placer struct {
-	node      *node.Node
-	survey    *survey.Surveyor
-	holds     *reservations.Keeper
-	capacity  *failover.Checker
+	opts      Options
 	reserving work.Semaphore
 }
 
 // New returns a Placer.
-func New(n *node.Node, surveyor *survey.Surveyor, holds *reservations.Keeper, checker *failover.Checker) *Placer {
-	return &Placer{node: n, survey: surveyor, holds: holds, capacity: checker, reserving: make(work.Semaphore, 1)}
+func New(o Options) *Placer {
+	return &Placer{opts: o, reserving: make(work.Semaphore, 1)}
 }

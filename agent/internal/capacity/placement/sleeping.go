@@ -15,7 +15,7 @@ import (
 
 // addSleeperTo adds to the refusal of a place that a sleeper has the room. An order to hold slots wakes that host.
 func (s *Placer) addSleeperTo(ctx context.Context, refusal error, p *placing, needs []planner.Need, isOrder bool) error {
-	booting, sleeping := s.node.Hosts.ListSleepingCapacity()
+	booting, sleeping := s.opts.Hosts.ListSleepingCapacity()
 	if len(booting)+len(sleeping) == 0 {
 		return refusal
 	}
@@ -39,7 +39,7 @@ func (s *Placer) addSleeperTo(ctx context.Context, refusal error, p *placing, ne
 		if hosts = append(hosts, sheet.Name); !isOrder {
 			continue
 		}
-		if err := s.node.WakeHost(ctx, sheet.ID); err != nil {
+		if err := s.opts.WakeHost(ctx, sheet.ID); err != nil {
 			return fmt.Errorf("%w; %s has the capacity, but cannot be woken: %w", refusal, sheet.Name, err)
 		}
 	}

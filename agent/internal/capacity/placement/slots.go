@@ -61,11 +61,11 @@ func (s *Placer) checkSlots(ctx context.Context, needs []planner.Need, held map[
 	if len(held) == 0 {
 		return nil
 	}
-	g, err := s.survey.Gather(ctx, s.node.Hosts.ListLivePeers(), room.Query{})
+	g, err := s.opts.Surveyor.Gather(ctx, s.opts.Hosts.ListLivePeers(), room.Query{})
 	if err != nil {
 		return err
 	}
-	cluster := s.survey.NewCluster(&g)
+	cluster := s.opts.Surveyor.NewCluster(&g)
 	for i := range needs {
 		if at, isHeld := held[needs[i].Name]; isHeld {
 			if why := cluster.FindClash(&needs[i], at); why != "" {
@@ -89,7 +89,7 @@ func (s *Placer) holdSlot(ctx context.Context, p *placing, at *room.Placement, n
 	case at.IsHeld:
 		return &sheet.Holds[slices.IndexFunc(sheet.Holds, isSame)].Until, nil
 	}
-	err := s.holds.AskHold(ctx, to.Host, o)
+	err := s.opts.Reservations.AskHold(ctx, to.Host, o)
 	if err == nil {
 		sheet.AddSlot(o)
 		return &o.Until, nil
@@ -105,8 +105,8 @@ func (s *Placer) releaseSlots(ctx context.Context, slots map[string]planner.Host
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	for name, host := range slots {
-		if _, err := s.holds.AskRelease(ctx, host, name); err != nil {
-			s.node.Logger.Info("a slot that is not needed may be held until it expires", "name", name, "host", s.node.Cluster.HostName(host), "err", err)
+		if _, err := s.opts.Reservations.AskRelease(ctx, host, name); err != nil {
+			s.opts.Logger.Info("a slot that is not needed may be held until it expires", "name", name, "host", s.opts.Cluster.HostName(host), "err", err)
 		}
 	}
 }

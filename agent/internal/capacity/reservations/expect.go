@@ -11,7 +11,6 @@ import (
 
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/cluster/hosts"
-	"headroom/agent/internal/thishost/node"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -62,7 +61,7 @@ func (e *expected) replaceHolds(from planner.HostID, holds []room.Hold) {
 // ListHolds returns the reservations of this host, and the room that it holds for drains. They must not be changed.
 func (s *Keeper) ListHolds() []room.Hold {
 	holds := s.book.List()
-	if _, isDraining := s.node.Orders.Draining(); isDraining {
+	if _, isDraining := s.opts.Orders.Draining(); isDraining {
 		return holds
 	}
 	return append(slices.Clip(holds), s.expected.listHolds("")...)
@@ -76,13 +75,13 @@ func (s *Keeper) answerExpect(ctx context.Context, from planner.HostID, r expect
 		return 0, err
 	}
 	defer done()
-	now, others, h := time.Now().UTC(), s.expected.listHolds(from), s.node.Host()
+	now, others, h := time.Now().UTC(), s.expected.listHolds(from), s.opts.View.Host()
 	h = room.WithHolds(h, slices.Concat(s.book.List(), others), now)
 	text, err := json.Marshal(others)
 	var held []room.Hold
 	for i, size := 0, len(text); err == nil && i < len(r.Holds) && i+len(others) < room.MaxExpected; i++ {
 		asked := &r.Holds[i]
-		o := room.Hold{Name: room.CutText(asked.Need.Name, node.MaxName), Kind: room.ForDrain, Need: room.Outline(&asked.Need), By: from,
+		o := room.Hold{Name: room.CutText(asked.Need.Name, hostcall.MaxName), Kind: room.ForDrain, Need: room.Outline(&asked.Need), By: from,
 			Cores: asked.Cores / h.CoresPerCore(r.CoreSpeed), From: now, Until: now.Add(expectTime)}
 		if o.Need.VM == "" || !(o.Cores >= 0 && o.Cores <= MaxVCPUs && o.Need.Memory >= 0) {
 			return 0, errors.New("a VM has no ID, or invalid values")
@@ -91,7 +90,7 @@ func (s *Keeper) answerExpect(ctx context.Context, from planner.HostID, r expect
 		if size += len(text); size > room.MaxExpectedBytes {
 			break
 		}
-		if o.IsOver(&h, now) || o.Need.Memory <= h.FreeMemory(o.Need.HugePageKiB, s.node.Policy()) {
+		if o.IsOver(&h, now) || o.Need.Memory <= h.FreeMemory(o.Need.HugePageKiB, s.opts.View.Policy()) {
 			held, h = append(held, o), room.WithHolds(h, []room.Hold{o}, now)
 		}
 	}
@@ -102,16 +101,16 @@ func (s *Keeper) answerExpect(ctx context.Context, from planner.HostID, r expect
 // AskToExpect asks other hosts to hold capacity for the VMs of this host's drain. An empty list releases what a
 // host holds. A host that declines may still have the capacity when the VM comes.
 func (s *Keeper) AskToExpect(ctx context.Context, requests map[planner.HostID][]room.Hold) {
-	speed := s.node.Host().CoreSpeed
+	speed := s.opts.View.Host().CoreSpeed
 	ask := func(ctx context.Context, h hosts.Host) (held int, err error) {
 		holds := requests[h.ID]
 		request := expectRequest{Holds: holds[:min(len(holds), room.MaxExpected)], CoreSpeed: speed}
-		return hostcall.Call[int](ctx, s.node.Mesh, h.ID, methodExpect, request)
+		return hostcall.Call[int](ctx, s.opts.Mesh, h.ID, methodExpect, request)
 	}
-	destinations := s.node.Hosts.Select(slices.Collect(maps.Keys(requests))...)
+	destinations := s.opts.Hosts.Select(slices.Collect(maps.Keys(requests))...)
 	for _, r := range hosts.AskAll(ctx, destinations, hosts.DefaultTimeout, ask) {
 		if r.Answer < len(requests[r.Host.ID]) {
-			s.node.Logger.Debug("a host has not reserved all the capacity for this drain", "host", r.Host.Name, "held", r.Answer, "err", r.Err())
+			s.opts.Logger.Debug("a host has not reserved all the capacity for this drain", "host", r.Host.Name, "held", r.Answer, "err", r.Err())
 		}
 	}
 }

@@ -12,7 +12,8 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/internal/cluster/hostcall"
-	"headroom/agent/internal/thishost/node"
+	"headroom/agent/internal/thishost/departures"
+	"headroom/agent/internal/thishost/view"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -40,7 +41,7 @@ type holdRequest struct {
 // AskHold asks a host, which may be this one, for a hold.
 func (s *Keeper) AskHold(ctx context.Context, to planner.HostID, o room.Hold) error {
 	r := holdRequest{Hold: o, BeginsIn: time.Until(o.From), EndsIn: time.Until(o.Until)}
-	_, err := node.CallAny(ctx, s.node, to, methodHold, r, s.answerHold)
+	_, err := hostcall.CallAny(ctx, s.opts.Mesh, s.opts.ID, to, methodHold, r, s.answerHold)
 	return err
 }
 
@@ -49,7 +50,7 @@ func (s *Keeper) AskHold(ctx context.Context, to planner.HostID, o room.Hold) er
 func (s *Keeper) answerHold(ctx context.Context, from planner.HostID, r holdRequest) (room.Hold, error) {
 	now, asked := time.Now().UTC(), &r.Hold
 	o := room.Hold{Name: asked.Name, Kind: asked.Kind, Cores: asked.Cores, Reason: asked.Reason, By: from, From: now, Until: now.Add(r.EndsIn)}
-	vms := s.node.Host().VMs
+	vms := s.opts.View.Host().VMs
 	sent := slices.IndexFunc(vms, func(vm planner.VM) bool {
 		return vm.ID == asked.Need.VM && vm.History.LastFrom == from && now.Sub(vm.History.LastMoved) < carryTime
 	})
@@ -66,7 +67,7 @@ func (s *Keeper) answerHold(ctx context.Context, from planner.HostID, r holdRequ
 		return o, err
 	}
 	err := s.grantHold(ctx, o)
-	if err == nil && from != s.node.ID {
+	if err == nil && from != s.opts.ID {
 		s.auditPeer("reserve", from, &o)
 	}
 	return o, err
@@ -77,7 +78,7 @@ func checkHold(o *room.Hold, now time.Time) error {
 	var why string
 	switch {
 	case !IsPlainName(o.Name):
-		why = fmt.Sprintf("give it a name of 1 to %d bytes without a slash or control characters", node.MaxName)
+		why = fmt.Sprintf("give it a name of 1 to %d bytes without a slash or control characters", hostcall.MaxName)
 	case len(o.Reason) > maxReason || strings.ContainsFunc(o.Reason, unicode.IsControl):
 		why = fmt.Sprintf("give a reason of one line and at most %d bytes", maxReason)
 	case !(o.Cores >= 0 && o.Cores <= MaxVCPUs && o.Need.Memory >= 0 && o.Need.Memory <= MaxMemoryMiB && o.Cores+float64(o.Need.Memory) > 0):
@@ -95,7 +96,7 @@ func checkHold(o *room.Hold, now time.Time) error {
 // IsPlainName reports whether a reservation may have a name.
 func IsPlainName(name string) bool {
 	isForbidden := func(r rune) bool { return r == '/' || !unicode.IsPrint(r) }
-	return strings.Trim(name, ". ") != "" && len(name) <= node.MaxName && !strings.ContainsFunc(name, isForbidden)
+	return strings.Trim(name, ". ") != "" && len(name) <= hostcall.MaxName && !strings.ContainsFunc(name, isForbidden)
 }
 
 // grantHold keeps a hold if this host has the room. It is on disk when this returns.
@@ -110,21 +111,21 @@ func (s *Keeper) grantHold(ctx context.Context, o room.Hold) error {
 		return hostcall.Refusal(why)
 	}
 	err = s.book.add(o, func(others []room.Hold) error {
-		if err := s.node.AwaitLeases(ctx); err != nil {
+		if err := s.opts.AwaitLeases(ctx); err != nil {
 			return err
 		}
-		h, now := s.node.Host(), time.Now()
+		h, now := s.opts.View.Host(), time.Now()
 		if o.IsOver(&h, now) {
 			return hostcall.Refusal("it has expired, or a VM of that name runs here")
 		}
-		if why := o.WhyRefused(h, slices.Concat(others, s.expected.listHolds("")), s.node.Policy(), now); why != "" {
+		if why := o.WhyRefused(h, slices.Concat(others, s.expected.listHolds("")), s.opts.View.Policy(), now); why != "" {
 			return hostcall.Refusal(why)
 		}
 		return nil
 	})
 	if err == nil {
 		text := fmt.Sprintf("%s is held until %s: %.2f cores and %.0f MiB", o.Name, o.Until.Format(time.RFC3339), o.Cores, o.Need.Memory)
-		s.node.PublishEvent("reservation", text)
+		s.opts.Notifier.PublishEvent("reservation", text)
 	}
 	return err
 }
@@ -133,14 +134,14 @@ func (s *Keeper) grantHold(ctx context.Context, o room.Hold) error {
 func (s *Keeper) whyBookIsClosed(o *room.Hold) string {
 	others, ofPeers, ofAsker := s.book.listOthers(o.Name), 0, 0
 	for i := range others {
-		if others[i].By != s.node.ID || others[i].Kind == room.ForNewVM {
+		if others[i].By != s.opts.ID || others[i].Kind == room.ForNewVM {
 			ofPeers++
 		}
 		if others[i].By == o.By {
 			ofAsker++
 		}
 	}
-	isPeer := o.By != s.node.ID
+	isPeer := o.By != s.opts.ID
 	old, exists := s.book.find(o.Name)
 	switch {
 	case exists && (old.Kind != o.Kind || isPeer && old.By != o.By):
@@ -170,14 +171,14 @@ func (c *grantCounter) admitRequest(from planner.HostID, now time.Time) bool {
 
 // auditPeer notes in the audit log what another host has ordered.
 func (s *Keeper) auditPeer(order string, from planner.HostID, o *room.Hold) {
-	entry := api.Order{At: time.Now().UTC(), Order: order, Target: o.Name, User: "host " + s.node.Cluster.HostName(from)}
+	entry := api.Order{At: time.Now().UTC(), Order: order, Target: o.Name, User: "host " + s.opts.Cluster.HostName(from)}
 	entry.ID = strconv.FormatInt(entry.At.UnixNano(), 36)
 	var err error
 	if entry.Details, err = json.Marshal(api.ReserveRequest{Name: o.Name, Cores: o.Cores, MemoryMiB: float64(o.Need.Memory), Until: o.Until}); err == nil {
-		err = s.node.Audit.Add(entry)
+		err = s.opts.Audit.Add(entry)
 	}
 	if err != nil {
-		s.node.Logger.Error("cannot write a command to the audit log", "order", order, "user", entry.User, "err", err)
+		s.opts.Logger.Error("cannot write a command to the audit log", "order", order, "user", entry.User, "err", err)
 	}
 }
 
@@ -189,14 +190,14 @@ func (s *Keeper) answerRelease(ctx context.Context, from planner.HostID, name st
 	}
 	defer done()
 	o, ok := s.book.find(name)
-	if !ok || from != s.node.ID && (o.By != from || o.Kind != room.ForNewVM) {
+	if !ok || from != s.opts.ID && (o.By != from || o.Kind != room.ForNewVM) {
 		return room.Hold{}, hostcall.Refusal("only that host's operators can release it")
 	}
 	if err := s.book.remove(name); err != nil {
 		return o, err
 	}
-	s.node.PublishEvent("reservation", o.Name+" is released")
-	if from != s.node.ID {
+	s.opts.Notifier.PublishEvent("reservation", o.Name+" is released")
+	if from != s.opts.ID {
 		s.auditPeer("release", from, &o)
 	}
 	return o, nil
@@ -204,22 +205,22 @@ func (s *Keeper) answerRelease(ctx context.Context, from planner.HostID, name st
 
 // AskRelease asks a host, which may be this one, to end a hold.
 func (s *Keeper) AskRelease(ctx context.Context, to planner.HostID, name string) (room.Hold, error) {
-	return node.CallAny(ctx, s.node, to, methodRelease, name, s.answerRelease)
+	return hostcall.CallAny(ctx, s.opts.Mesh, s.opts.ID, to, methodRelease, name, s.answerRelease)
 }
 
 // dropEnded forgets the holds that are over. The caller has its turn in granting.
 func (s *Keeper) dropEnded() {
-	h, now := s.node.Host(), time.Now()
+	h, now := s.opts.View.Host(), time.Now()
 	for _, o := range s.book.List() {
 		if !o.IsOver(&h, now) {
 			continue
 		}
 		if err := s.book.remove(o.Name); err != nil {
-			s.node.Logger.Warn("cannot delete an expired reservation", "name", o.Name, "err", err)
+			s.opts.Logger.Warn("cannot delete an expired reservation", "name", o.Name, "err", err)
 		} else if now.Before(o.Until) {
-			s.node.PublishEvent("reservation", o.Name+" has started in its slot")
+			s.opts.Notifier.PublishEvent("reservation", o.Name+" has started in its slot")
 		} else {
-			s.node.PublishEvent("reservation", o.Name+" has expired")
+			s.opts.Notifier.PublishEvent("reservation", o.Name+" has expired")
 		}
 	}
 }
@@ -236,27 +237,27 @@ func (s *Keeper) Tend(ctx context.Context) {
 	}
 	s.dropEnded()
 	done()
-	h := s.node.Host()
+	h := s.opts.View.Host()
 	for _, o := range s.book.List() {
-		if o.Kind != room.ForVM || len(h.Missing) > 0 || node.FindVM(&h, o.Need.VM) != nil {
+		if o.Kind != room.ForVM || len(h.Missing) > 0 || view.FindVM(&h, o.Need.VM) != nil {
 			continue
 		}
-		m, ok := s.node.Migrations.LatestOutgoing(string(o.Need.VM))
-		if !ok || !node.HasMoved(&m.Migration) || time.Since(*m.Ended) > carryTime {
+		m, ok := s.opts.Migrations.LatestOutgoing(string(o.Need.VM))
+		if !ok || !departures.HasMoved(&m.Migration) || time.Since(*m.Ended) > carryTime {
 			continue
 		}
-		to, err := s.node.Hosts.FindLivePeer(m.To)
+		to, err := s.opts.Hosts.FindLivePeer(m.To)
 		if err == nil {
 			err = s.AskHold(ctx, to, o)
 		}
 		if err == nil {
-			_, err = s.answerRelease(ctx, s.node.ID, o.Name)
+			_, err = s.answerRelease(ctx, s.opts.ID, o.Name)
 		}
 		if err != nil && time.Since(*m.Ended) > time.Minute && !s.unfollowed[o.Name].Equal(*m.Ended) { // the VM may not be listed there at once
 			s.unfollowed[o.Name] = *m.Ended
 			text := fmt.Sprintf("the reservation %s has not followed its VM to %s, and has no effect until it does: %v", o.Name, m.To, err)
-			s.node.Logger.Warn(text)
-			s.node.Alarm(string(o.Need.VM), text)
+			s.opts.Logger.Warn(text)
+			s.opts.Notifier.Alarm(string(o.Need.VM), text)
 		}
 	}
 }

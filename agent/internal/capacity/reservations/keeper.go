@@ -3,12 +3,19 @@
 package reservations
 
 import (
+	"context"
+	"log/slog"
 	"time"
 
 	"headroom/agent/internal/capacity/survey"
 	"headroom/agent/internal/cluster/hostcall"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/support/work"
-	"headroom/agent/internal/thishost/node"
+	"headroom/agent/internal/thishost/view"
+	"headroom/agent/migration"
+	"headroom/agent/orders"
+	"headroom/agent/peers"
+	"headroom/agent/records"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -25,10 +32,28 @@ const (
 	methodExpect  = "expect"  // expectRequest -> for how many VMs capacity is held
 )
 
+// Options is what a Keeper is made from.
+type Options struct {
+	ID         planner.HostID // of this host
+	Name       string
+	View       view.Reader
+	Mesh       peers.Mesh // nil: the host stands alone
+	Cluster    *peers.Cluster
+	Hosts      *hosts.Inventory
+	Journal    migration.Journal
+	Orders     *orders.Store
+	Migrations *records.Migrations
+	Audit      records.Audit
+	Surveyor   *survey.Surveyor
+	Notifier   view.Notifier
+	Logger     *slog.Logger
+	// AwaitLeases returns when View has each lease that was admitted before the call.
+	AwaitLeases func(context.Context) error
+}
+
 // Keeper grants and releases reservations. It is safe for concurrent use.
 type Keeper struct {
-	node     *node.Node
-	survey   *survey.Surveyor
+	opts     Options
 	book     *Book
 	expected expected
 
@@ -39,25 +64,25 @@ type Keeper struct {
 }
 
 // Open reads the reservations from the journal.
-func Open(n *node.Node, surveyor *survey.Surveyor) (*Keeper, error) {
-	book, err := OpenBook(n.Journal)
+func Open(o Options) (*Keeper, error) {
+	book, err := OpenBook(o.Journal)
 	if err != nil {
 		return nil, err
 	}
-	return &Keeper{node: n, survey: surveyor, book: book, granting: make(work.Semaphore, 1), unfollowed: map[string]time.Time{}}, nil
+	return &Keeper{opts: o, book: book, granting: make(work.Semaphore, 1), unfollowed: map[string]time.Time{}}, nil
 }
 
 // Serve begins to answer other hosts.
 func (s *Keeper) Serve() {
-	hostcall.Handle(s.node.Mesh, methodHold, s.answerHold)
-	hostcall.Handle(s.node.Mesh, methodRelease, s.answerRelease)
-	hostcall.Handle(s.node.Mesh, methodExpect, s.answerExpect)
+	hostcall.Handle(s.opts.Mesh, methodHold, s.answerHold)
+	hostcall.Handle(s.opts.Mesh, methodRelease, s.answerRelease)
+	hostcall.Handle(s.opts.Mesh, methodExpect, s.answerExpect)
 }
 
 // HostWithHolds returns this host as the planner sees it, and its holds.
 func (s *Keeper) HostWithHolds(now time.Time) (planner.Host, []room.Hold) {
 	holds := s.ListHolds()
-	return room.WithHolds(s.node.Host(), holds, now), holds
+	return room.WithHolds(s.opts.View.Host(), holds, now), holds
 }
 
 // ListExpected returns the holds for the drains of other hosts.

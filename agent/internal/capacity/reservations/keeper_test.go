@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/maintenance/services/servicestest"
+	"headroom/agent/internal/maintenance/servicestest"
 )
 
 func TestPeerCannotReleaseAnOperatorsReservation(t *testing.T) {

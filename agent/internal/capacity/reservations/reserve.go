@@ -20,7 +20,7 @@ import (
 func (s *Keeper) Reserve(ctx context.Context, r api.ReserveRequest) (api.Reservation, error) {
 	now := time.Now().UTC()
 	o := room.Hold{Name: r.Name, Kind: room.ForHost, Need: planner.Need{Memory: planner.MiB(r.MemoryMiB)}, Cores: r.Cores,
-		From: now, Until: r.Until.UTC(), By: s.node.ID, Reason: r.Reason}
+		From: now, Until: r.Until.UTC(), By: s.opts.ID, Reason: r.Reason}
 	if r.From != nil {
 		o.From = r.From.UTC()
 	}
@@ -32,7 +32,7 @@ func (s *Keeper) Reserve(ctx context.Context, r api.ReserveRequest) (api.Reserva
 			return api.Reservation{},
 				fmt.Errorf("%w: all memory of a VM is counted wherever it runs: reserve only cores for it, or memory on a host", api.ErrInvalid)
 		}
-		vms := s.node.Host().VMs
+		vms := s.opts.View.Host().VMs
 		i := slices.IndexFunc(vms, func(vm planner.VM) bool { return vm.Name == r.VM || string(vm.ID) == r.VM })
 		if i < 0 {
 			return api.Reservation{}, fmt.Errorf("VM %q: %w on this host", r.VM, api.ErrNotFound)
@@ -40,9 +40,9 @@ func (s *Keeper) Reserve(ctx context.Context, r api.ReserveRequest) (api.Reserva
 		o.Kind, o.Need = room.ForVM, planner.Need{VM: vms[i].ID, Name: vms[i].Name}
 	}
 	if err := s.grantHold(ctx, o); err != nil {
-		return api.Reservation{}, explainRefusal(o.Name, s.node.Name, err)
+		return api.Reservation{}, explainRefusal(o.Name, s.opts.Name, err)
 	}
-	return s.newReservation(&o, s.node.Name), nil
+	return s.newReservation(&o, s.opts.Name), nil
 }
 
 func explainRefusal(name, host string, err error) error {
@@ -54,7 +54,7 @@ func explainRefusal(name, host string, err error) error {
 
 func (s *Keeper) newReservation(o *room.Hold, host string) api.Reservation {
 	out := api.Reservation{Name: o.Name, Kind: string(o.Kind), Host: host, Cores: o.Cores, MemoryMiB: float64(o.Need.Memory),
-		From: o.From, Until: o.Until, OrderedOn: s.node.Cluster.HostName(o.By), Reason: o.Reason}
+		From: o.From, Until: o.Until, OrderedOn: s.opts.Cluster.HostName(o.By), Reason: o.Reason}
 	if o.Kind == room.ForVM || o.Kind == room.ForDrain {
 		out.VM = o.Need.Name
 	}
@@ -63,7 +63,7 @@ func (s *Keeper) newReservation(o *room.Hold, host string) api.Reservation {
 
 // Release ends a reservation of this host, or a slot that was ordered here.
 func (s *Keeper) Release(ctx context.Context, name string) (api.Reservation, error) {
-	id, host := s.node.ID, s.node.Name
+	id, host := s.opts.ID, s.opts.Name
 	if _, isHere := s.book.find(name); !isHere {
 		sheet, err := s.findHolder(ctx, name)
 		if err != nil {
@@ -80,7 +80,7 @@ func (s *Keeper) Release(ctx context.Context, name string) (api.Reservation, err
 
 // findHolder returns the host that has a hold.
 func (s *Keeper) findHolder(ctx context.Context, name string) (*room.Sheet, error) {
-	g, err := s.survey.Gather(ctx, s.node.Hosts.ListPeers(), room.Query{})
+	g, err := s.opts.Surveyor.Gather(ctx, s.opts.Hosts.ListPeers(), room.Query{})
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func (s *Keeper) findHolder(ctx context.Context, name string) (*room.Sheet, erro
 
 // Reservations lists the reservations of all hosts.
 func (s *Keeper) Reservations(ctx context.Context) (api.Reservations, error) {
-	g, err := s.survey.Gather(ctx, s.node.Hosts.ListPeers(), room.Query{})
+	g, err := s.opts.Surveyor.Gather(ctx, s.opts.Hosts.ListPeers(), room.Query{})
 	out := api.Reservations{Items: []api.Reservation{}, Silent: g.Unreachable}
 	for _, sheet := range g.Sheets {
 		for i := range sheet.Expected {

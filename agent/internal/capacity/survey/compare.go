@@ -11,7 +11,6 @@ import (
 
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/cluster/hosts"
-	"headroom/agent/internal/thishost/node"
 	"headroom/agent/records"
 	"headroom/planner"
 	"headroom/planner/room"
@@ -52,7 +51,7 @@ func (s *Surveyor) answerCompare(ctx context.Context, _ planner.HostID, requests
 				answers[i] = s.compareMigration(ctx, r.Need)
 				return
 			}
-			problems, missing := s.node.CompareDefinition(ctx, r.Need)
+			problems, missing := s.opts.CompareDefinition(ctx, r.Need)
 			answers[i] = compareAnswer{Problem: strings.Join(problems, "; "), MissingDisks: missing}
 		})
 	}
@@ -61,12 +60,12 @@ func (s *Surveyor) answerCompare(ctx context.Context, _ planner.HostID, requests
 }
 
 func (s *Surveyor) compareMigration(ctx context.Context, need planner.Need) compareAnswer {
-	answer := compareAnswer{Method: need.Method, Problem: records.JoinRefusals(s.node.Cluster.CompareNeed(ctx, need))}
+	answer := compareAnswer{Method: need.Method, Problem: records.JoinRefusals(s.opts.Cluster.CompareNeed(ctx, need))}
 	if answer.Problem != "" {
 		return answer
 	}
 	var err error
-	if answer.Space, err = s.node.PoolSpace(ctx, need); err != nil {
+	if answer.Space, err = s.opts.PoolSpace(ctx, need); err != nil {
 		answer.Problem = "its free pool space is not known: " + err.Error()
 	}
 	return answer
@@ -91,7 +90,7 @@ func (s *Surveyor) askCompare(ctx context.Context, targets []planner.HostID, req
 		}
 		return struct{}{}, nil
 	}
-	for _, r := range hosts.AskAll(ctx, s.node.Hosts.Select(slices.Collect(maps.Keys(pending))...), CompareTime, ask) {
+	for _, r := range hosts.AskAll(ctx, s.opts.Hosts.Select(slices.Collect(maps.Keys(pending))...), CompareTime, ask) {
 		if r.Missing == nil {
 			continue
 		}
@@ -107,7 +106,7 @@ func newFailedComparison(err error) compareAnswer {
 }
 
 func (s *Surveyor) askHostToCompare(ctx context.Context, host planner.HostID, batch []compareRequest) []compareAnswer {
-	answers, err := node.CallAny(ctx, s.node, host, methodCompare, batch, s.answerCompare)
+	answers, err := hostcall.CallAny(ctx, s.opts.Mesh, s.opts.ID, host, methodCompare, batch, s.answerCompare)
 	switch {
 	case errors.Is(err, hostcall.ErrTooOld):
 		return slices.Repeat([]compareAnswer{{isTooOld: true}}, len(batch))
@@ -220,7 +219,7 @@ func (c *Comparer) askQuestions(ctx context.Context, questions []room.Question, 
 // ListNotes says what the answer takes for granted.
 func (c *Comparer) ListNotes() (notes []string) {
 	for _, id := range slices.Sorted(maps.Keys(c.unchecked)) {
-		notes = append(notes, "The agent of "+c.s.node.Cluster.HostName(id)+" is too old to compare processors and disks: they are assumed to be compatible.")
+		notes = append(notes, "The agent of "+c.s.opts.Cluster.HostName(id)+" is too old to compare processors and disks: they are assumed to be compatible.")
 	}
 	return notes[:min(len(notes), maxNotes)]
 }

@@ -41,7 +41,7 @@ func (s *Surveyor) answerSheet(_ context.Context, _ mesh.HostID, body []byte) ([
 
 func (s *Surveyor) buildOwnSheet(q sheetRequest) (*room.Sheet, error) {
 	if q.AcceptsDegraded {
-		return s.describeDegraded()
+		return s.opts.Own.BuildDegradedReport()
 	}
 	return s.DescribeSelf()
 }
@@ -78,8 +78,8 @@ func (s *Surveyor) gatherReports(ctx context.Context, peers []hosts.Host, q shee
 	defer done()
 	budget := &hostcall.Budget{MaxBytes: gatherBytes}
 	ask := func(ctx context.Context, h hosts.Host) (*room.Sheet, error) { return s.askSheet(ctx, h, q, budget) }
-	replies := hosts.AskAll(ctx, append(slices.Clip(peers), s.node.Hosts.Self()), gatherTime, ask)
-	out := Reports{Sheets: replies.ListAnswers(), Unreachable: replies.ListMissing(), UnreachableInZone: map[string]string{}, speed: s.node.Host().CoreSpeed}
+	replies := hosts.AskAll(ctx, append(slices.Clip(peers), s.opts.Hosts.Self()), gatherTime, ask)
+	out := Reports{Sheets: replies.ListAnswers(), Unreachable: replies.ListMissing(), UnreachableInZone: map[string]string{}, speed: s.opts.View.Host().CoreSpeed}
 	for _, r := range replies {
 		if r.Missing == nil || r.Host.IsSelf {
 			continue
@@ -91,7 +91,7 @@ func (s *Surveyor) gatherReports(ctx context.Context, peers []hosts.Host, q shee
 			out.UnreachableInZone[strings.ToLower(r.Host.Zone)] = r.Host.Name
 		}
 	}
-	s.node.Hosts.Remember(out.Sheets)
+	s.opts.Hosts.Remember(out.Sheets)
 	return out, nil
 }
 
@@ -101,7 +101,7 @@ func (s *Surveyor) askSheet(ctx context.Context, h hosts.Host, request sheetRequ
 	}
 	sheet, err := room.ReadSheet(request.Query, func(q room.Query) ([]byte, error) {
 		request.Query = q
-		return hostcall.CallWithin(ctx, budget, s.node.Mesh, h.ID, methodSheet, request)
+		return hostcall.CallWithin(ctx, budget, s.opts.Mesh, h.ID, methodSheet, request)
 	})
 	if err != nil {
 		return nil, err
@@ -112,7 +112,7 @@ func (s *Surveyor) askSheet(ctx context.Context, h hosts.Host, request sheetRequ
 
 // NewCluster returns the cluster of some reports. It takes each host to have the processor and the disks of each VM.
 func (s *Surveyor) NewCluster(g *Reports) *room.Cluster {
-	return room.NewCluster(g.Sheets, g.speed, s.node.Policy(), time.Now())
+	return room.NewCluster(g.Sheets, g.speed, s.opts.View.Policy(), time.Now())
 }
 
 // DescribeUnreachable continues a sentence with the first host that is missing.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"headroom/agent/internal/maintenance/services/servicestest"
+	"headroom/agent/internal/maintenance/servicestest"
 	"headroom/planner"
 	"headroom/planner/room"
 )

@@ -3,11 +3,15 @@
 package survey
 
 import (
+	"context"
 	"time"
 
 	"headroom/agent/internal/cluster/hostcall"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/support/work"
-	"headroom/agent/internal/thishost/node"
+	"headroom/agent/internal/thishost/view"
+	"headroom/agent/peers"
+	"headroom/planner"
 	"headroom/planner/room"
 )
 
@@ -22,26 +26,49 @@ const (
 	maxNotes   = 8
 )
 
+// Reporter builds the capacity report of this host.
+type Reporter interface {
+	// BuildReport fails while the host lacks data.
+	BuildReport() (*room.Sheet, error)
+	// BuildDegradedReport then has the last known VMs, and no capacity.
+	BuildDegradedReport() (*room.Sheet, error)
+}
+
+// Options is what a Surveyor is made from.
+type Options struct {
+	ID      planner.HostID // of this host
+	View    view.Reader
+	Mesh    peers.Mesh // nil: the host stands alone
+	Cluster *peers.Cluster
+	Hosts   *hosts.Inventory
+	Own     Reporter
+	// PoolSpace returns what the disks of another host's VM would take here.
+	PoolSpace func(context.Context, planner.Need) ([]room.PoolSpace, error)
+	// CompareDefinition is that of driver.DefinitionComparer.
+	CompareDefinition func(context.Context, planner.Need) (problems, missingDisks []string)
+}
+
 // Surveyor is safe for concurrent use.
 type Surveyor struct {
-	// DescribeSelf returns this host's report, or an error while it lacks data.
-	DescribeSelf func() (*room.Sheet, error)
-
-	// describeDegraded also has a report while this host lacks data: its last known VMs, and no capacity.
-	describeDegraded func() (*room.Sheet, error)
-	node             *node.Node
-	asking           work.Semaphore
+	opts   Options
+	asking work.Semaphore
 }
 
 // New returns a Surveyor.
-func New(n *node.Node, describeSelf, describeDegraded func() (*room.Sheet, error)) *Surveyor {
-	return &Surveyor{node: n, DescribeSelf: describeSelf, describeDegraded: describeDegraded, asking: make(work.Semaphore, maxSurveys)}
+func New(o Options) *Surveyor {
+	return &Surveyor{opts: o, asking: make(work.Semaphore, maxSurveys)}
 }
 
 // Serve begins to answer other hosts.
 func (s *Surveyor) Serve() {
-	if s.node.Mesh != nil {
-		s.node.Mesh.Handle(methodSheet, s.answerSheet)
+	if s.opts.Mesh != nil {
+		s.opts.Mesh.Handle(methodSheet, s.answerSheet)
 	}
-	hostcall.Handle(s.node.Mesh, methodCompare, s.answerCompare)
+	hostcall.Handle(s.opts.Mesh, methodCompare, s.answerCompare)
 }
+
+// DescribeSelf returns this host's report, or an error while it lacks data.
+func (s *Surveyor) DescribeSelf() (*room.Sheet, error) { return s.opts.Own.BuildReport() }
+
+// IsOwn reports whether a capacity report is that of this host.
+func (s *Surveyor) IsOwn(sheet *room.Sheet) bool { return sheet.ID == s.opts.ID }

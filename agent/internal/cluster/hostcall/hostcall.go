@@ -21,6 +21,9 @@ import (
 // MaxText is how many bytes of another host's message are shown.
 const MaxText = 400
 
+// MaxName is the longest name of a reservation, guest or host that is exchanged, in bytes.
+const MaxName = 100
+
 // Transport is the connection to the other hosts: mesh.Mesh.
 type Transport interface {
 	Handle(method string, fn mesh.Handler)
@@ -130,4 +133,13 @@ func CleanText[T ~string](text T, limit int) T {
 		}
 		return ' '
 	}, room.CutText(string(text), limit)))
+}
+
+// CallAny is Call for a host that may be this one, which answers with own.
+func CallAny[Answer, Request any](ctx context.Context, t Transport, self, to planner.HostID, method string, request Request,
+	own Handler[Request, Answer]) (Answer, error) {
+	if to == self {
+		return own(ctx, to, request)
+	}
+	return Call[Answer](ctx, t, to, method, request)
 }

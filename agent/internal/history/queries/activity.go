@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/thishost/node"
+	"headroom/agent/internal/thishost/departures"
+	"headroom/agent/internal/thishost/view"
 	"headroom/agent/migration"
 	"headroom/agent/records"
 	"headroom/agent/units"
@@ -97,7 +98,7 @@ func newPastMigration(m *api.Migration, p *records.Proposal) api.PastMigration {
 	out := api.PastMigration{
 		VM: m.VM, VMName: m.VMName, From: m.From, To: m.To, Started: m.Started, Ended: *m.Ended,
 		Purpose: m.Purpose, ByOperator: m.Cause == records.CauseOperator, DowntimeMS: m.BlackoutMS, DecisionID: m.DecisionID,
-		Failed: m.Role == string(migration.RoleSource) && (!node.HasMoved(m) || m.MovedBack),
+		Failed: m.Role == string(migration.RoleSource) && (!departures.HasMoved(m) || m.MovedBack),
 	}
 	switch { // earlier releases stored no purpose
 	case p != nil:
@@ -152,7 +153,7 @@ func (s *Service) groupAdvice(proposals []records.Proposal) (advice []api.Advice
 			state = api.AdviceApplied
 		case p.Answer == records.Rejected:
 			state = api.AdviceRejected
-		case n == 0 && time.Since(p.LastAt) < s.opts.AdviceExpiry() && node.FindVM(host, p.VM) != nil:
+		case n == 0 && time.Since(p.LastAt) < s.opts.AdviceExpiry() && view.FindVM(host, p.VM) != nil:
 			state = api.AdviceStanding
 		}
 		indexOf[key{p.VM, p.Cause}] = len(advice)

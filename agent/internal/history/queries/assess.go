@@ -13,7 +13,7 @@ import (
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/history/assessment"
 	"headroom/agent/internal/history/usage"
-	"headroom/agent/internal/thishost/node"
+	"headroom/agent/internal/thishost/view"
 	"headroom/agent/platform"
 	"headroom/agent/units"
 	"headroom/planner"
@@ -205,7 +205,7 @@ func (s *Service) answerDisplaced(ctx context.Context, r request) (assessment.Di
 			break
 		}
 		readers.Go(func() error { return addStay(stay) })
-		if vm := node.FindVM(&s.opts.View().Host, planner.VMID(stay.VM)); vm != nil && !stay.To.Before(r.Grid.End()) {
+		if vm := view.FindVM(&s.opts.View().Host, planner.VMID(stay.VM)); vm != nil && !stay.To.Before(r.Grid.End()) {
 			out.MemoryMiB += float64(vm.Memory)
 		}
 	}

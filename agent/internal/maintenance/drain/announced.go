@@ -66,7 +66,7 @@ func (s *Drainer) KeepToPlan(plan room.DrainPlan) {
 func (s *Drainer) logChangedDestinations(moves []room.Move) {
 	for _, m := range moves {
 		if m.WhyChanged != "" {
-			s.node.Logger.Info("the drain has changed a destination", "vm", m.Name, "to", m.HostName, "reason", m.WhyChanged)
+			s.opts.Logger.Info("the drain has changed a destination", "vm", m.Name, "to", m.HostName, "reason", m.WhyChanged)
 		}
 	}
 }
@@ -81,7 +81,7 @@ func (s *Drainer) saveTerms(order orders.Drain, terms room.DrainTerms) {
 		all[termsKey(order)] = terms
 	})
 	if err != nil {
-		s.node.Logger.Warn("after a restart of the agent, the drain may separate VMs that it now keeps together", "err", err)
+		s.opts.Logger.Warn("after a restart of the agent, the drain may separate VMs that it now keeps together", "err", err)
 	}
 }
 

@@ -5,24 +5,48 @@ package drain
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
 	"headroom/agent/internal/capacity/reservations"
 	"headroom/agent/internal/capacity/survey"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/support/journalmap"
 	"headroom/agent/internal/support/work"
-	"headroom/agent/internal/thishost/node"
+	"headroom/agent/internal/thishost/view"
+	"headroom/agent/migration"
 	"headroom/agent/orders"
+	"headroom/agent/peers"
+	"headroom/agent/records"
 	"headroom/planner"
 	"headroom/planner/room"
 )
 
+// Options is what a Drainer is made from.
+type Options struct {
+	ID           planner.HostID // of this host
+	Name         string
+	Round        time.Duration // between two planning rounds
+	View         view.Reader
+	Cluster      *peers.Cluster
+	Hosts        *hosts.Inventory
+	Journal      migration.Journal
+	Orders       *orders.Store
+	Migrations   *records.Migrations
+	Surveyor     *survey.Surveyor
+	Reservations *reservations.Keeper
+	Notifier     view.Notifier
+	Logger       *slog.Logger
+	// ListOffline describes a guest that cannot migrate live, or all of them if id is empty. It queries the platform.
+	ListOffline func(ctx context.Context, id planner.VMID) ([]planner.VM, error)
+	// RequestRound lets the planner continue a drain now.
+	RequestRound func()
+}
+
 // Drainer is safe for concurrent use.
 type Drainer struct {
-	node    *node.Node
-	survey  *survey.Surveyor
-	holds   *reservations.Keeper
+	opts    Options
 	started time.Time
 
 	previewing, replanning work.Semaphore
@@ -40,12 +64,12 @@ type Drainer struct {
 }
 
 // Open reads the terms of the drain under way from the journal.
-func Open(n *node.Node, surveyor *survey.Surveyor, holds *reservations.Keeper) (*Drainer, error) {
-	terms, err := journalmap.Open[string, room.DrainTerms](n.Journal, "drain/terms/")
+func Open(o Options) (*Drainer, error) {
+	terms, err := journalmap.Open[string, room.DrainTerms](o.Journal, "drain/terms/")
 	if err != nil {
 		return nil, fmt.Errorf("read the options of the drain: %w", err)
 	}
-	return &Drainer{node: n, survey: surveyor, holds: holds, terms: terms, started: time.Now(),
+	return &Drainer{opts: o, terms: terms, started: time.Now(),
 		previewing: make(work.Semaphore, 1), replanning: make(work.Semaphore, 1)}, nil
 }
 
@@ -56,16 +80,16 @@ func (s *Drainer) Run(ctx context.Context) {
 
 // AddToHost notes in this host the drain that is under way or scheduled.
 func (s *Drainer) AddToHost(h *planner.Host) {
-	if order, ok := s.node.Orders.Draining(); ok {
+	if order, ok := s.opts.Orders.Draining(); ok {
 		*h = h.WithDrain(s.describeDrain(h, order))
-	} else if scheduled, ok := s.node.Orders.PlannedDrain(); ok {
+	} else if scheduled, ok := s.opts.Orders.PlannedDrain(); ok {
 		h.AwaitsDrain = time.Until(scheduled.At) < nearDrain
 	}
 }
 
 // AddToReport notes in this host's capacity report its drain, and the guests that a drain would leave.
 func (s *Drainer) AddToReport(sheet *room.Sheet) {
-	guests := s.node.OtherGuests()
+	guests := s.opts.View.OtherGuests()
 	sheet.Absence = s.describeAbsence()
 	sheet.Containers = nameGuests(guests, true)
 	sheet.ShutOff = nameGuests(guests, false)
@@ -78,5 +102,5 @@ func (s *Drainer) AddToReport(sheet *room.Sheet) {
 
 // NewSource returns what this host would have against the migrations of a drain.
 func (s *Drainer) NewSource(order orders.Drain) survey.Source {
-	return s.newOwnDrain(order, offlineGuests{}, s.node.Cluster.List())
+	return s.newOwnDrain(order, offlineGuests{}, s.opts.Cluster.List())
 }

@@ -66,9 +66,9 @@ type situation struct {
 type situationCounts struct{ missing, leases, pastMigrations, backoffs int }
 
 func (s *Drainer) observeSituation() situation {
-	h := s.node.Host()
-	now := situation{outgoing: slices.Sorted(slices.Values(h.Outgoing)), others: s.node.OtherGuests()}
-	now.counts = situationCounts{len(h.Missing), len(h.Leases), len(h.Learned.Recent), len(s.node.State().Backoffs)}
+	h := s.opts.View.Host()
+	now := situation{outgoing: slices.Sorted(slices.Values(h.Outgoing)), others: s.opts.View.OtherGuests()}
+	now.counts = situationCounts{len(h.Missing), len(h.Leases), len(h.Learned.Recent), len(s.opts.View.State().Backoffs)}
 	for i := range h.VMs {
 		now.vms = append(now.vms, h.VMs[i].ID)
 		if h.VMs[i].Busy != "" {
@@ -98,7 +98,7 @@ func (s *Drainer) followDrain(ctx context.Context) {
 		return
 	}
 	defer done()
-	order, isDraining := s.node.Orders.Draining()
+	order, isDraining := s.opts.Orders.Draining()
 	earlier := s.following.Load()
 	if !isDraining {
 		if earlier != nil {
@@ -109,7 +109,7 @@ func (s *Drainer) followDrain(ctx context.Context) {
 	}
 	next := &followedPlan{order: order, situation: s.observeSituation(), at: time.Now()}
 	isSameOrder := earlier != nil && earlier.order == order
-	isFresh := isSameOrder && time.Since(earlier.at) < min(replanTime, replanRounds*s.node.Round)
+	isFresh := isSameOrder && time.Since(earlier.at) < min(replanTime, replanRounds*s.opts.Round)
 	if isFresh && earlier.situation.isEqual(next.situation) && !s.guestsChanged.Load() {
 		return
 	}
@@ -134,11 +134,11 @@ func (s *Drainer) followDrain(ctx context.Context) {
 	case order.IsAutomatic, time.Since(s.started) < startTime:
 		return // without a plan, the drain would not keep its terms
 	case earlier == nil || earlier.plan != nil:
-		s.node.Logger.Warn("the drain continues without a plan: the largest VM goes first, to any host that takes it", "err", err)
+		s.opts.Logger.Warn("the drain continues without a plan: the largest VM goes first, to any host that takes it", "err", err)
 	}
 	s.holdRoomFor(planCtx, plan)
 	s.following.Store(next)
-	s.node.RequestRound()
+	s.opts.RequestRound()
 }
 
 // renewPlan makes a plan that keeps to the last one, or to a recent dry run. earlier may be nil.
@@ -154,7 +154,7 @@ func (s *Drainer) renewPlan(ctx context.Context, order orders.Drain, offline off
 		isNoDestination := func(m hosts.Host) bool {
 			return !slices.ContainsFunc(earlier.steps, func(s planner.DrainStep) bool { return s.To == m.ID })
 		}
-		peers := s.node.Hosts.ListPeers()
+		peers := s.opts.Hosts.ListPeers()
 		if !earlier.plansAll(offline.guests) {
 			return s.makePlan(ctx, order, offline, r, peers) // any host may run the VM of a standby definition
 		}
@@ -169,7 +169,7 @@ func (s *Drainer) renewPlan(ctx context.Context, order orders.Drain, offline off
 	} else {
 		r.Earlier = s.findSavedTerms(order)
 	}
-	return s.makePlan(ctx, order, offline, r, s.node.Hosts.ListPeers())
+	return s.makePlan(ctx, order, offline, r, s.opts.Hosts.ListPeers())
 }
 
 // plansAll reports whether the plan has a destination for each of some guests.
@@ -230,5 +230,5 @@ func (s *Drainer) holdRoomFor(ctx context.Context, plan *madePlan) {
 			s.expecting = append(s.expecting, id)
 		}
 	}
-	s.holds.AskToExpect(ctx, requests)
+	s.opts.Reservations.AskToExpect(ctx, requests)
 }

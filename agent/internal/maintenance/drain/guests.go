@@ -2,7 +2,7 @@ package drain
 
 import (
 	"headroom/agent/api"
-	"headroom/agent/internal/thishost/node"
+	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/platform"
 	"headroom/planner/room"
 )
@@ -11,7 +11,7 @@ import (
 func nameGuests(guests []platform.OtherGuest, run bool) (out []string) {
 	for _, g := range guests {
 		if g.Runs() == run && len(out) < room.MaxOtherGuests {
-			out = append(out, room.CutText(g.Name, node.MaxName))
+			out = append(out, room.CutText(g.Name, hostcall.MaxName))
 		}
 	}
 	return out

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/thishost/node"
+	"headroom/agent/internal/thishost/view"
 	"headroom/planner"
 	"headroom/planner/negotiate"
 )
@@ -12,13 +12,13 @@ import (
 // DescribeLosses completes the state of a drain with the VMs that it has lost since the operator's latest request.
 // A VM that has been started here again no longer counts.
 func (s *Drainer) DescribeLosses(state *api.Drain, h *planner.Host) {
-	order, isDraining := s.node.Orders.Draining()
+	order, isDraining := s.opts.Orders.Draining()
 	if !isDraining {
 		return
 	}
-	list, err := s.node.Migrations.List(api.Query{Limit: api.MaxList, Since: order.At})
+	list, err := s.opts.Migrations.List(api.Query{Limit: api.MaxList, Since: order.At})
 	if err != nil { // a damaged history must not keep a host from being drained
-		list.Items = s.node.Migrations.Latest()
+		list.Items = s.opts.Migrations.Latest()
 	}
 	var lost []string
 	hasRunLater := map[string]bool{}
@@ -28,7 +28,7 @@ func (s *Drainer) DescribeLosses(state *api.Drain, h *planner.Host) {
 		}
 		hasRunLater[m.VM] = true
 		isLost := m.Outcome == string(negotiate.OutcomeLost) && m.Ended != nil && m.Ended.After(order.RequestedAt)
-		if isLost && node.FindVM(h, planner.VMID(m.VM)) == nil {
+		if isLost && view.FindVM(h, planner.VMID(m.VM)) == nil {
 			lost = append(lost, m.VMName)
 		}
 	}

@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/thishost/node"
+	"headroom/agent/internal/thishost/departures"
+	"headroom/agent/internal/thishost/view"
 	"headroom/agent/orders"
 	"headroom/agent/platform"
 	"headroom/planner"
@@ -34,8 +35,8 @@ func (s *Drainer) listOffline(ctx context.Context, order orders.Drain) offlineGu
 	if !movesOfflineGuests(order) {
 		return offlineGuests{}
 	}
-	list := offlineGuests{seen: s.node.OtherGuests(), listedAt: time.Now()}
-	list.guests, list.err = s.node.ListOffline(ctx, "")
+	list := offlineGuests{seen: s.opts.View.OtherGuests(), listedAt: time.Now()}
+	list.guests, list.err = s.opts.ListOffline(ctx, "")
 	list.guests = slices.DeleteFunc(list.guests, func(guest planner.VM) bool {
 		return guest.Method == planner.MethodOffline && !order.Offline || guest.Method == planner.MethodRestart && !order.RestartContainers
 	})
@@ -58,13 +59,13 @@ func (l *offlineGuests) lacksAny(present []platform.OtherGuest) bool {
 // listRemaining returns the guests of a list that have neither left nor been started since.
 func (s *Drainer) listRemaining(list offlineGuests, h *planner.Host) []planner.VM {
 	return slices.DeleteFunc(slices.Clone(list.guests), func(guest planner.VM) bool {
-		return node.FindVM(h, guest.ID) != nil || s.node.HasJustLeft(guest.ID, list.listedAt)
+		return view.FindVM(h, guest.ID) != nil || departures.HasJustLeft(s.opts.Migrations, guest.ID, list.listedAt)
 	})
 }
 
 // DescribeGuests completes the state of a drain with the guests that do not migrate live.
 func (s *Drainer) DescribeGuests(state *api.Drain, h *planner.Host) {
-	order, isDraining := s.node.Orders.Draining()
+	order, isDraining := s.opts.Orders.Draining()
 	if !isDraining || !movesOfflineGuests(order) {
 		return
 	}
@@ -86,14 +87,14 @@ func (s *Drainer) DescribeGuests(state *api.Drain, h *planner.Host) {
 		state.Known = false
 	case f.offline.err != nil:
 		state.Known, state.Note = false, f.offline.err.Error()
-	case f.offline.lacksAny(s.node.OtherGuests()):
+	case f.offline.lacksAny(s.opts.View.OtherGuests()):
 		state.Known = false
 	}
 }
 
 // describeUnmoved returns the host's other guests without those that the drain moves; nil: there are none.
 func (s *Drainer) describeUnmoved(moved []planner.VM) *api.OtherGuests {
-	return DescribeOtherGuests(slices.DeleteFunc(slices.Clone(s.node.OtherGuests()), func(g platform.OtherGuest) bool {
+	return DescribeOtherGuests(slices.DeleteFunc(slices.Clone(s.opts.View.OtherGuests()), func(g platform.OtherGuest) bool {
 		return slices.ContainsFunc(moved, func(guest planner.VM) bool { return guest.Name == g.Name })
 	}))
 }

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"headroom/agent/internal/maintenance/services/servicestest"
+	"headroom/agent/internal/maintenance/servicestest"
 	"headroom/agent/orders"
 	"headroom/planner"
 )
@@ -17,21 +17,21 @@ func TestChangedOfflineGuestIsDescribedAgain(t *testing.T) {
 		source := servicestest.Start(t, nil, nil)[0]
 		synctest.Wait()
 		var vcpus atomic.Int32
-		source.Node.ListOffline = func(context.Context, planner.VMID) ([]planner.VM, error) {
+		source.ListOffline = func(context.Context, planner.VMID) ([]planner.VM, error) {
 			guest := servicestest.NewVM("files", 1)
 			guest.Method = planner.MethodOffline
 			guest.VCPUs = int(vcpus.Load())
 			return []planner.VM{guest}, nil
 		}
 		vcpus.Store(1)
-		if err := source.Node.Orders.BeginDrain(orders.Drain{At: time.Now(), Offline: true}); err != nil {
+		if err := source.Orders.BeginDrain(orders.Drain{At: time.Now(), Offline: true}); err != nil {
 			t.Fatal(err)
 		}
 		source.FollowOrder()
 		vcpus.Store(2)
 		source.RelistOfflineGuests()
 		source.FollowOrder()
-		if guests := source.Node.Host().Drain.Guests; len(guests) != 1 || guests[0].VCPUs != 2 {
+		if guests := source.Host().Drain.Guests; len(guests) != 1 || guests[0].VCPUs != 2 {
 			t.Errorf("the drain has %+v, want the guest with two vCPUs", guests)
 		}
 	})

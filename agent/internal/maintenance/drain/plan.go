@@ -11,9 +11,9 @@ import (
 	"headroom/agent/internal/capacity/survey"
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/cluster/hosts"
-	"headroom/agent/internal/thishost/node"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/orders"
+	"headroom/agent/peers"
 	"headroom/agent/platform"
 	"headroom/agent/records"
 	"headroom/planner"
@@ -26,18 +26,18 @@ const week = 7 * 24 * time.Hour
 
 // ownDrain is a drain of this host, ordered or not, with what the planner says of it.
 type ownDrain struct {
-	node  *node.Node
-	order orders.Drain
-	check planner.DrainCheck
+	cluster *peers.Cluster
+	order   orders.Drain
+	check   planner.DrainCheck
 	// placesWaiting lets no reason count that ends by itself. hasWaiting says that one has counted.
 	placesWaiting, hasWaiting bool
 }
 
 func (s *Drainer) newOwnDrain(order orders.Drain, offline offlineGuests, peers []planner.Peer) *ownDrain {
-	h := s.node.Host()
+	h := s.opts.View.Host()
 	options := newPlannerOrder(order)
 	options.Guests = s.listRemaining(offline, &h)
-	return &ownDrain{node: s.node, order: order, check: planner.NewDrainCheck(time.Now(), h, options, peers, s.node.State(), s.node.Policy())}
+	return &ownDrain{cluster: s.opts.Cluster, order: order, check: planner.NewDrainCheck(time.Now(), h, options, peers, s.opts.View.State(), s.opts.View.Policy())}
 }
 
 // findVM returns nil for a VM of another host.
@@ -107,11 +107,11 @@ type madePlan struct {
 
 // makePlan asks some peers, and packs the VMs of this host.
 func (s *Drainer) makePlan(ctx context.Context, order orders.Drain, offline offlineGuests, r room.DrainRequest, peers []hosts.Host) (*madePlan, error) {
-	g, err := s.survey.Gather(ctx, peers, room.Query{OfLeaving: true, Devices: true})
+	g, err := s.opts.Surveyor.Gather(ctx, peers, room.Query{OfLeaving: true, Devices: true})
 	if err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(g.Sheets, s.node.IsOwn) {
+	if !slices.ContainsFunc(g.Sheets, s.opts.Surveyor.IsOwn) {
 		return nil, fmt.Errorf("%w: data of this host is missing; `headroom status` says which", api.ErrConflict)
 	}
 	// A guest that runs elsewhere only has a standby definition here.
@@ -128,13 +128,13 @@ func (s *Drainer) makePlan(ctx context.Context, order orders.Drain, offline offl
 // runsElsewhere reports whether another host lists a VM as its own.
 func (s *Drainer) runsElsewhere(g *survey.Reports, id planner.VMID) bool {
 	return slices.ContainsFunc(g.Sheets, func(sheet *room.Sheet) bool {
-		return !s.node.IsOwn(sheet) && slices.ContainsFunc(sheet.VMs, func(vm room.VM) bool { return vm.Need.VM == id && !vm.Arrives })
+		return !s.opts.Surveyor.IsOwn(sheet) && slices.ContainsFunc(sheet.VMs, func(vm room.VM) bool { return vm.Need.VM == id && !vm.Arrives })
 	})
 }
 
 // withGuestsToPack returns the reports with a new one of this host, which has all guests that still need a destination.
 func (s *Drainer) withGuestsToPack(g survey.Reports, d *ownDrain) (survey.Reports, *room.Sheet) {
-	i := slices.IndexFunc(g.Sheets, s.node.IsOwn)
+	i := slices.IndexFunc(g.Sheets, s.opts.Surveyor.IsOwn)
 	own, h := *g.Sheets[i], d.check.Host()
 	own.VMs = slices.DeleteFunc(slices.Clone(own.VMs), func(vm room.VM) bool {
 		return slices.Contains(h.Outgoing, vm.Need.VM) && s.runsElsewhere(&g, vm.Need.VM)
@@ -150,10 +150,10 @@ func (s *Drainer) withGuestsToPack(g survey.Reports, d *ownDrain) (survey.Report
 
 // packSheets makes the plan. VMs that wait for something get their places too if that is the way to place all.
 func (s *Drainer) packSheets(ctx context.Context, g survey.Reports, order orders.Drain, offline offlineGuests, r room.DrainRequest) *madePlan {
-	d := s.newOwnDrain(order, offline, s.node.Cluster.List())
+	d := s.newOwnDrain(order, offline, s.opts.Cluster.List())
 	packed, own := s.withGuestsToPack(g, d)
-	r.Host, r.Forced, d.placesWaiting = s.node.ID, order.Force, r.PlacesWaiting
-	c := s.survey.NewComparer(&packed, d)
+	r.Host, r.Forced, d.placesWaiting = s.opts.ID, order.Force, r.PlacesWaiting
+	c := s.opts.Surveyor.NewComparer(&packed, d)
 	cluster := c.NewCluster(ctx)
 	plan := cluster.PackDrain(r)
 	if plan.CountStaying() > 0 && d.hasWaiting && !r.PlacesWaiting {
@@ -180,7 +180,7 @@ func (d *ownDrain) Probe(ctx context.Context, id planner.VMID, to planner.HostID
 	need := planner.NeedOf(*vm, *d.check.Host())
 	need.Operator, need.Tentative = true, true
 	need.SourceLoad, need.SourceDiskLoad, need.SourceNetworkLoad = planner.AnyLoad, planner.AnyLoad, planner.AnyLoad
-	offers := d.node.Cluster.Probe(ctx, need, []planner.HostID{to})
+	offers := d.cluster.Probe(ctx, need, []planner.HostID{to})
 	if len(offers) == 0 {
 		return "it could not be asked", true
 	}

@@ -42,7 +42,7 @@ func (s *Drainer) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Dra
 		return api.DrainPlan{}, fmt.Errorf("%w: %w", api.ErrConflict, offline.err)
 	}
 	request := s.newPreviewRequest(order, offline, r.EmptyBy != nil)
-	plan, err := s.makePlan(ctx, order, offline, request, s.node.Hosts.ListPeers())
+	plan, err := s.makePlan(ctx, order, offline, request, s.opts.Hosts.ListPeers())
 	if err != nil {
 		return api.DrainPlan{}, err
 	}
@@ -51,7 +51,7 @@ func (s *Drainer) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Dra
 		s.previews.addPlan(order, plan.DrainPlan)
 	}
 	out.Notes = slices.Concat(out.Notes, s.warnOfLaterDrains(ctx, plan, request), s.warnOfSlots(),
-		s.node.Hosts.ListSleepNotes("if this drain needs its capacity, or to keep N+1"))
+		s.opts.Hosts.ListSleepNotes("if this drain needs its capacity, or to keep N+1"))
 	if staying := plan.CountStaying(); staying > 0 && !order.Force {
 		order.Force = true
 		out.MoreWithForce = max(0, staying-s.packSheets(ctx, plan.Reports, order, plan.offline, request).CountStaying())
@@ -63,7 +63,7 @@ func (s *Drainer) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Dra
 func (s *Drainer) warnOfLaterDrains(ctx context.Context, plan *madePlan, r room.DrainRequest) []string {
 	var later []string
 	for _, sheet := range plan.Sheets {
-		if a := sheet.Absence; a != nil && !s.node.IsOwn(sheet) && a.BeginsIn > r.BeginsIn+r.Lasts && a.BeginsIn < week {
+		if a := sheet.Absence; a != nil && !s.opts.Surveyor.IsOwn(sheet) && a.BeginsIn > r.BeginsIn+r.Lasts && a.BeginsIn < week {
 			later = append(later, sheet.Name)
 		}
 	}
@@ -77,7 +77,7 @@ func (s *Drainer) warnOfLaterDrains(ctx context.Context, plan *madePlan, r room.
 // warnOfSlots names the VMs that callers were told to start here.
 func (s *Drainer) warnOfSlots() []string {
 	var slots []string
-	for _, o := range s.holds.ListHolds() {
+	for _, o := range s.opts.Reservations.ListHolds() {
 		if o.Kind == room.ForNewVM {
 			slots = append(slots, o.Name)
 		}
@@ -105,7 +105,7 @@ func (s *Drainer) newPreviewRequest(order orders.Drain, offline offlineGuests, i
 }
 
 func (s *Drainer) describePlan(plan *madePlan, r room.DrainRequest) api.DrainPlan {
-	d, p := plan.drain, s.node.Policy()
+	d, p := plan.drain, s.opts.View.Policy()
 	h := d.check.Host()
 	out := api.DrainPlan{Moves: []api.DrainMove{}, Frozen: []string{}, ForS: cmp.Or(d.order.Lasts, room.DefaultAbsence).Seconds(),
 		Now: newWindow(plan.Now), Best: newWindow(plan.Best), Silent: plan.Unreachable, Forced: d.order.Force, During: plan.During, Notes: plan.notes,
@@ -116,7 +116,7 @@ func (s *Drainer) describePlan(plan *madePlan, r room.DrainRequest) api.DrainPla
 		out.Fits = out.Fits && (h.Paused == "" || len(plan.Moves) == 0)
 	}
 	var leaving []planner.DrainStep
-	recent := s.node.Host().Learned.Recent
+	recent := s.opts.View.Host().Learned.Recent
 	for _, m := range plan.Moves {
 		move := api.DrainMove{VM: string(m.VM), Name: m.Name, To: m.HostName, Reason: m.Why, Note: m.Note}
 		if why := d.whyWaits(&m); why != "" && r.BeginsIn == 0 {

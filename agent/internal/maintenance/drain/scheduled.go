@@ -26,15 +26,15 @@ const nearDrain = 24 * time.Hour
 
 // findOrder returns the drain that is under way, or else the planned one.
 func (s *Drainer) findOrder() (orders.Drain, bool) {
-	if order, ok := s.node.Orders.Draining(); ok {
+	if order, ok := s.opts.Orders.Draining(); ok {
 		return order, true
 	}
-	return s.node.Orders.PlannedDrain()
+	return s.opts.Orders.PlannedDrain()
 }
 
 // WhenDrainBegins returns when the planned drain must begin so that this host is empty by a time.
 func (s *Drainer) WhenDrainBegins(emptyBy time.Time) time.Time {
-	planned, _ := s.node.Orders.PlannedDrain()
+	planned, _ := s.opts.Orders.PlannedDrain()
 	planned.At = emptyBy
 	return s.findBeginning(planned, s.loadScheduledGuests().offlineGuests)
 }
@@ -79,7 +79,7 @@ func (s *Drainer) describeAbsence() *room.Absence {
 		return nil
 	}
 	a := &room.Absence{OrderedAt: order.OrderedAt, Forced: order.Force}
-	if _, isDraining := s.node.Orders.Draining(); !isDraining {
+	if _, isDraining := s.opts.Orders.Draining(); !isDraining {
 		a.BeginsIn = max(time.Second, time.Until(s.WhenDrainBegins(order.At)))
 	}
 	if ends := order.EndsAt(); !ends.IsZero() { // a host that is overdue is away for a time that nobody knows
@@ -97,25 +97,25 @@ func (s *Drainer) tendDrain(ctx context.Context) {
 
 // beginDueDrain begins the planned drain when it is time.
 func (s *Drainer) beginDueDrain(ctx context.Context) {
-	planned, ok := s.node.Orders.PlannedDrain()
+	planned, ok := s.opts.Orders.PlannedDrain()
 	if !ok || time.Now().Before(s.findBeginning(planned, s.listScheduledGuests(ctx, planned))) {
 		return
 	}
-	if begun, err := s.node.Orders.BeginPlannedDrain(time.Now(), planned); err != nil {
-		s.node.Logger.Error("the planned drain has not begun", "err", err)
+	if begun, err := s.opts.Orders.BeginPlannedDrain(time.Now(), planned); err != nil {
+		s.opts.Logger.Error("the planned drain has not begun", "err", err)
 	} else if begun {
-		s.node.PublishEvent("drain", s.node.Name+" is being drained, to be empty by "+planned.At.Format(time.RFC3339))
+		s.opts.Notifier.PublishEvent("drain", s.opts.Name+" is being drained, to be empty by "+planned.At.Format(time.RFC3339))
 	}
 }
 
 // watchDeadline raises an alarm, once, if a guest still runs here when the host was to be empty.
 func (s *Drainer) watchDeadline() {
-	order, ok := s.node.Orders.Draining()
+	order, ok := s.opts.Orders.Draining()
 	if !ok || order.Due.IsZero() || time.Now().Before(order.Due) || s.alarmedFor.Equal(order.Due) {
 		return
 	}
 	var left []string
-	h := s.node.Host()
+	h := s.opts.View.Host()
 	for _, vm := range slices.Concat(h.VMs, h.Drain.Guests) {
 		left = append(left, vm.Name)
 	}
@@ -127,9 +127,9 @@ func (s *Drainer) watchDeadline() {
 	}
 	s.alarmedFor = order.Due
 	text := fmt.Sprintf("%s was scheduled to be empty by %s, and still has %s; `headroom drain --dry-run` says why",
-		s.node.Name, order.Due.Format(time.RFC3339), names.ListFew(left))
-	s.node.Logger.Error("the planned drain is late", "detail", text)
-	s.node.Alarm("", text)
+		s.opts.Name, order.Due.Format(time.RFC3339), names.ListFew(left))
+	s.opts.Logger.Error("the planned drain is late", "detail", text)
+	s.opts.Notifier.Alarm("", text)
 }
 
 // warnTime is how long the answer to an order waits for its dry run.

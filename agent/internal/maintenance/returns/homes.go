@@ -7,8 +7,9 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/support/journalmap"
-	"headroom/agent/internal/thishost/node"
+	"headroom/agent/internal/thishost/view"
 	"headroom/agent/platform"
 	"headroom/planner"
 	"headroom/planner/room"
@@ -31,11 +32,11 @@ func (s *Returner) NoteArrival(need *planner.Need) {
 	if home.Since.IsZero() || home.Since.After(now) {
 		home.Since = now
 	}
-	home.Host = planner.HostID(room.CutText(string(home.Host), node.MaxName))
+	home.Host = planner.HostID(room.CutText(string(home.Host), hostcall.MaxName))
 	home.Limits.MaxDowntime = min(max(0, home.Limits.MaxDowntime), planner.LongestDowntime)
 	s.homes.Edit(func(all map[planner.VMID]keptHome) {
 		if delete(all, need.VM); home.Host != "" {
-			all[need.VM] = keptHome{Home: home, Arrived: now, Name: room.CutText(need.Name, node.MaxName)}
+			all[need.VM] = keptHome{Home: home, Arrived: now, Name: room.CutText(need.Name, hostcall.MaxName)}
 		}
 	})
 }
@@ -47,7 +48,7 @@ func (s *Returner) NoteDeparture(id planner.VMID) {
 
 // hasOtherGuest reports whether this host has a shut-off guest or a container of some name.
 func (s *Returner) hasOtherGuest(name string) bool {
-	return slices.ContainsFunc(s.node.OtherGuests(), func(g platform.OtherGuest) bool { return room.CutText(g.Name, node.MaxName) == name })
+	return slices.ContainsFunc(s.opts.View.OtherGuests(), func(g platform.OtherGuest) bool { return room.CutText(g.Name, hostcall.MaxName) == name })
 }
 
 // awayVM is a guest that is away from its home.
@@ -59,9 +60,9 @@ type awayVM struct {
 
 // answerAwayGuests lists the guests with a home that are in no capacity report, because they are not running VMs.
 func (s *Returner) answerAwayGuests(context.Context, planner.HostID, struct{}) (guests []awayVM, _ error) {
-	h, homes := s.node.Host(), s.homes.Load()
+	h, homes := s.opts.View.Host(), s.homes.Load()
 	for _, id := range slices.Sorted(maps.Keys(homes)) {
-		if home := homes[id]; node.FindVM(&h, id) == nil && s.hasOtherGuest(home.Name) && len(guests) < api.MaxList {
+		if home := homes[id]; view.FindVM(&h, id) == nil && s.hasOtherGuest(home.Name) && len(guests) < api.MaxList {
 			guests = append(guests, awayVM{VM: id, Name: home.Name, Home: home.Host})
 		}
 	}
@@ -73,10 +74,10 @@ func (s *Returner) dropHomes() {
 	if len(s.homes.Load()) == 0 {
 		return
 	}
-	h := s.node.Host()
+	h := s.opts.View.Host()
 	s.homes.Edit(func(all map[planner.VMID]keptHome) {
 		maps.DeleteFunc(all, func(id planner.VMID, k keptHome) bool {
-			isGone := len(h.Missing) == 0 && node.FindVM(&h, id) == nil && !s.hasOtherGuest(k.Name) && time.Since(k.Arrived) > arrivalTime
+			isGone := len(h.Missing) == 0 && view.FindVM(&h, id) == nil && !s.hasOtherGuest(k.Name) && time.Since(k.Arrived) > arrivalTime
 			return isGone || time.Since(k.Since) > returnTime
 		})
 	})
@@ -104,7 +105,7 @@ func (s *Returner) AddHomes(vms []planner.VM) []planner.VM {
 		return vms
 	}
 	isOpen := map[planner.HostID]bool{}
-	for _, h := range s.node.Hosts.List() {
+	for _, h := range s.opts.Hosts.List() {
 		isOpen[h.ID] = h.CanAnswer() && !h.IsDraining()
 	}
 	vms = slices.Clone(vms) // others may read it

@@ -12,7 +12,8 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/cluster/hosts"
-	"headroom/agent/internal/thishost/node"
+	"headroom/agent/internal/thishost/departures"
+	"headroom/agent/internal/thishost/view"
 	"headroom/agent/migration"
 	"headroom/planner"
 	"headroom/planner/room"
@@ -48,7 +49,7 @@ func (s *Returner) Return() api.Return {
 
 // BeginReturn begins to ask for the VMs that have left this host in a drain, unless that is under way.
 func (s *Returner) BeginReturn() (api.Return, error) {
-	if _, isDraining := s.node.Orders.Draining(); isDraining {
+	if _, isDraining := s.opts.Orders.Draining(); isDraining {
 		return api.Return{}, fmt.Errorf("%w: this host is being drained; end that first", api.ErrConflict)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), listTime)
@@ -71,27 +72,27 @@ func (s *Returner) BeginReturn() (api.Return, error) {
 // listAwayVMs returns the VMs whose home is this host, wherever they run. Those that left in the last drain count
 // too, unless they are known to have another home: an older agent keeps none, and a silent one tells none.
 func (s *Returner) listAwayVMs(ctx context.Context) (vms []api.ReturningVM, err error) {
-	if from, until, ok := s.node.Orders.LastDrain(); ok {
-		list, err := s.node.Migrations.List(api.Query{Limit: api.MaxList, Since: from})
+	if from, until, ok := s.opts.Orders.LastDrain(); ok {
+		list, err := s.opts.Migrations.List(api.Query{Limit: api.MaxList, Since: from})
 		if err != nil {
 			return nil, fmt.Errorf("list the VMs that have left: %w", err)
 		}
 		for _, m := range list.Items {
 			isUnderWay := m.Role == string(migration.RoleSource) && m.Ended == nil
 			isListed := slices.ContainsFunc(vms, func(vm api.ReturningVM) bool { return vm.VM == m.VM })
-			if (node.HasMoved(&m) || isUnderWay) && !m.Started.After(until) && !isListed {
+			if (departures.HasMoved(&m) || isUnderWay) && !m.Started.After(until) && !isListed {
 				vms = append(vms, api.ReturningVM{VM: m.VM, Name: m.VMName, Host: m.To, State: api.ReturnWaits})
 			}
 		}
 		slices.Reverse(vms)
 	}
-	g, err := s.survey.Gather(ctx, s.node.Hosts.ListLivePeers(), room.Query{})
-	sheets := slices.DeleteFunc(g.Sheets, s.node.IsOwn)
+	g, err := s.opts.Surveyor.Gather(ctx, s.opts.Hosts.ListLivePeers(), room.Query{})
+	sheets := slices.DeleteFunc(g.Sheets, s.opts.Surveyor.IsOwn)
 	away := s.listAwayOn(ctx, sheets)
 	for k, sheet := range sheets {
 		for _, vm := range away[k] {
 			i := slices.IndexFunc(vms, func(listed api.ReturningVM) bool { return listed.VM == string(vm.VM) })
-			switch isOwn := vm.Home == s.node.ID; {
+			switch isOwn := vm.Home == s.opts.ID; {
 			case !isOwn && i >= 0:
 				vms = slices.Delete(vms, i, i+1)
 			case isOwn && i >= 0:
@@ -118,7 +119,7 @@ func (s *Returner) listAwayOn(ctx context.Context, sheets []*room.Sheet) [][]awa
 		}
 	}
 	// Without an answer, the guests of the last drain are still known from this host's own records.
-	for i, r := range hosts.CallAll[[]awayVM](ctx, s.node.Mesh, s.node.Hosts.Select(ids...), hosts.DefaultTimeout, methodAwayGuests, struct{}{}) {
+	for i, r := range hosts.CallAll[[]awayVM](ctx, s.opts.Mesh, s.opts.Hosts.Select(ids...), hosts.DefaultTimeout, methodAwayGuests, struct{}{}) {
 		away[i] = append(away[i], r.Answer...)
 	}
 	return away
@@ -187,14 +188,14 @@ func (s *Returner) awaitReturn(ctx context.Context, vm *api.ReturningVM, progres
 const errReleasedGone = hostcall.Refusal("it does not run there any more")
 
 func (s *Returner) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWay bool) returnAnswer {
-	h, id := s.node.Host(), planner.VMID(vm.VM)
-	switch own := node.FindVM(&h, id); {
+	h, id := s.opts.View.Host(), planner.VMID(vm.VM)
+	switch own := view.FindVM(&h, id); {
 	case slices.ContainsFunc(h.Incoming, func(in planner.Incoming) bool { return in.Need.VM == id }),
 		slices.ContainsFunc(h.Leases, func(l planner.Lease) bool { return l.Need.VM == id }):
 		return returnAnswer{State: api.ReturnMoves, isArriving: true}
 	case slices.Contains(h.Outgoing, id):
 		return returnAnswer{State: api.ReturnMoves, Reason: "it is still leaving"}
-	case own != nil, s.node.HasArrived(id) && s.hasOtherGuest(room.CutText(vm.Name, node.MaxName)):
+	case own != nil, departures.HasArrived(s.opts.Migrations, id) && s.hasOtherGuest(room.CutText(vm.Name, hostcall.MaxName)):
 		return returnAnswer{State: api.ReturnDone}
 	case h.Draining:
 		return returnAnswer{State: api.ReturnStays, Reason: "this host is being drained again"}
@@ -203,11 +204,11 @@ func (s *Returner) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWa
 	case h.InMaintenance: // a manager ends that mode up to a minute after the command
 		return returnAnswer{State: api.ReturnWaits, Reason: h.ArrivalsFail}
 	}
-	expected := s.holds.ListExpected() // before the question, since they may end just after it
-	from, err := s.node.Hosts.FindLivePeer(vm.Host)
+	expected := s.opts.Reservations.ListExpected() // before the question, since they may end just after it
+	from, err := s.opts.Hosts.FindLivePeer(vm.Host)
 	var a returnAnswer
 	if err == nil {
-		a, err = hostcall.Call[returnAnswer](ctx, s.node.Mesh, from, methodReturn, id)
+		a, err = hostcall.Call[returnAnswer](ctx, s.opts.Mesh, from, methodReturn, id)
 	}
 	if errors.Is(err, errReleasedGone) {
 		a, err = goneAnswer, nil
@@ -226,7 +227,7 @@ func (s *Returner) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWa
 	}
 	if a.Reason = room.CutText(a.Reason, hostcall.MaxText); a.State == api.ReturnStays && a.LacksRoom {
 		if len(expected) > 0 { // that drain may be over, or its VMs come and can then be sent on
-			a.State, a.Reason = api.ReturnWaits, a.Reason+"; this host has reserved capacity for the drain of "+s.node.Cluster.HostName(expected[0].By)
+			a.State, a.Reason = api.ReturnWaits, a.Reason+"; this host has reserved capacity for the drain of "+s.opts.Cluster.HostName(expected[0].By)
 		}
 		a = s.makeRoom(ctx, id, from, a)
 		if assumed := planner.ListAssumed(h); a.State == api.ReturnStays && len(assumed) > 0 {
@@ -243,22 +244,22 @@ func (s *Returner) makeRoom(ctx context.Context, id planner.VMID, from planner.H
 		asideHosts = 16
 		calmTime   = 2 * time.Minute // until this host's load is known without the VM that has left
 	)
-	if len(s.node.Host().Outgoing) > 0 {
+	if len(s.opts.View.Host().Outgoing) > 0 {
 		s.requests.madeRoomAt = time.Now()
 		return returnAnswer{State: api.ReturnMoves, Reason: "another VM is leaving this host first"}
 	}
-	g, err := s.survey.Gather(ctx, s.node.Hosts.ListLivePeers(), room.Query{})
+	g, err := s.opts.Surveyor.Gather(ctx, s.opts.Hosts.ListLivePeers(), room.Query{})
 	if err != nil {
 		return refused
 	}
-	guest, hosts := s.survey.NewCluster(&g).FindVMInTheWay(id, from, s.node.ID)
+	guest, hosts := s.opts.Surveyor.NewCluster(&g).FindVMInTheWay(id, from, s.opts.ID)
 	if guest == nil {
 		if time.Since(s.requests.madeRoomAt) < calmTime {
 			refused.State = api.ReturnWaits
 		}
 		return refused
 	}
-	a, err := s.sendHome(ctx, sendRequest{vm: guest.Need.VM, home: guest.Home, asker: s.node.ID, others: hosts[:min(len(hosts), asideHosts)]})
+	a, err := s.sendHome(ctx, sendRequest{vm: guest.Need.VM, home: guest.Home, asker: s.opts.ID, others: hosts[:min(len(hosts), asideHosts)]})
 	switch {
 	case err != nil || a.IsGone:
 		return returnAnswer{State: api.ReturnWaits, Reason: refused.Reason}

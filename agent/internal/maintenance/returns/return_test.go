@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"headroom/agent/internal/maintenance/services/servicestest"
+	"headroom/agent/internal/maintenance/servicestest"
 	"headroom/planner"
 )
 

@@ -3,13 +3,19 @@
 package returns
 
 import (
+	"context"
 	"fmt"
 
 	"headroom/agent/internal/capacity/reservations"
 	"headroom/agent/internal/capacity/survey"
 	"headroom/agent/internal/cluster/hostcall"
+	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/support/journalmap"
-	"headroom/agent/internal/thishost/node"
+	"headroom/agent/internal/thishost/view"
+	"headroom/agent/migration"
+	"headroom/agent/orders"
+	"headroom/agent/peers"
+	"headroom/agent/records"
 	"headroom/planner"
 )
 
@@ -18,29 +24,47 @@ const (
 	methodAwayGuests = "away-guests" // no request -> []awayVM
 )
 
+// Options is what a Returner is made from.
+type Options struct {
+	ID           planner.HostID // of this host
+	Name         string
+	View         view.Reader
+	Mesh         peers.Mesh // nil: the host stands alone
+	Cluster      *peers.Cluster
+	Hosts        *hosts.Inventory
+	Journal      migration.Journal
+	Orders       *orders.Store
+	Migrations   *records.Migrations
+	Surveyor     *survey.Surveyor
+	Reservations *reservations.Keeper
+	Notifier     view.Notifier
+	// ListOffline describes a guest that cannot migrate live, or all of them if id is empty. It queries the platform.
+	ListOffline func(ctx context.Context, id planner.VMID) ([]planner.VM, error)
+	// StartMigration starts a migration to a host that has just been probed.
+	StartMigration func(ctx context.Context, vm planner.VM, to planner.HostID, cause planner.Cause) error
+}
+
 // Returner is both ends of a return. It is safe for concurrent use.
 type Returner struct {
-	node     *node.Node
-	survey   *survey.Surveyor
-	holds    *reservations.Keeper
+	opts     Options
 	homes    *journalmap.Map[planner.VMID, keptHome]
 	requests requests
 	sender   sender
 }
 
 // Open reads the homes of this host's VMs from the journal.
-func Open(n *node.Node, surveyor *survey.Surveyor, holds *reservations.Keeper) (*Returner, error) {
-	homes, err := openHomes(n.Journal)
+func Open(o Options) (*Returner, error) {
+	homes, err := openHomes(o.Journal)
 	if err != nil {
 		return nil, fmt.Errorf("read where VMs return after a drain: %w", err)
 	}
-	return &Returner{node: n, survey: surveyor, holds: holds, homes: homes,
+	return &Returner{opts: o, homes: homes,
 		requests: requests{begun: make(chan struct{}, 1)},
 		sender:   sender{attempts: map[planner.VMID]attempt{}, approvals: map[planner.HostID]approval{}}}, nil
 }
 
 // Serve begins to answer other hosts.
 func (s *Returner) Serve() {
-	hostcall.Handle(s.node.Mesh, methodReturn, s.answerReturn)
-	hostcall.Handle(s.node.Mesh, methodAwayGuests, s.answerAwayGuests)
+	hostcall.Handle(s.opts.Mesh, methodReturn, s.answerReturn)
+	hostcall.Handle(s.opts.Mesh, methodAwayGuests, s.answerAwayGuests)
 }

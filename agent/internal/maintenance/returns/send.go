@@ -13,7 +13,8 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/thishost/node"
+	"headroom/agent/internal/thishost/departures"
+	"headroom/agent/internal/thishost/view"
 	"headroom/agent/records"
 	"headroom/planner"
 	"headroom/planner/room"
@@ -80,10 +81,10 @@ func (s *Returner) ApproveReturn(home string) error {
 
 // ApproveReturnAs is ApproveReturn with options.
 func (s *Returner) ApproveReturnAs(home string, r api.ReturnApproval) error {
-	id := s.node.ID
-	if home != s.node.Name && home != string(id) {
+	id := s.opts.ID
+	if home != s.opts.Name && home != string(id) {
 		var err error
-		if id, err = s.node.Hosts.FindLivePeer(home); err != nil {
+		if id, err = s.opts.Hosts.FindLivePeer(home); err != nil {
 			return fmt.Errorf("host %.100q: %w: %w", home, api.ErrNotFound, err)
 		}
 	}
@@ -107,7 +108,7 @@ func (s *Returner) sendHome(ctx context.Context, r sendRequest) (returnAnswer, e
 	}
 	defer s.sender.mu.Unlock()
 	now := time.Now()
-	h, _ := s.holds.HostWithHolds(now)
+	h, _ := s.opts.Reservations.HostWithHolds(now)
 	h = h.WithAssumedDemand()
 	if answer, isFinal := s.checkProgress(&h, r.vm); isFinal {
 		return answer, nil
@@ -122,28 +123,28 @@ func (s *Returner) sendHome(ctx context.Context, r sendRequest) (returnAnswer, e
 	if name := findArrivingCompanion(vm, &h); name != "" { // whose home is only known once it is here
 		return returnAnswer{State: api.ReturnWaits, Reason: name + ", with which it must stay, is still arriving"}, nil
 	}
-	offers := s.node.Cluster.Probe(ctx, room.NeedToReturn(vm, &h, now), append([]planner.HostID{r.home}, r.others...))
+	offers := s.opts.Cluster.Probe(ctx, room.NeedToReturn(vm, &h, now), append([]planner.HostID{r.home}, r.others...))
 	if len(offers) == 0 {
 		return returnAnswer{}, errors.New("the probe cannot be encoded")
 	}
-	to, refused := chooseOffer(vm, &h, offers, s.node.Policy(), now)
+	to, refused := chooseOffer(vm, &h, offers, s.opts.View.Policy(), now)
 	if to == "" {
 		return refused, nil
 	}
-	name := s.node.Cluster.HostName(to)
+	name := s.opts.Cluster.HostName(to)
 	if why := s.whyOnlyAdvised(vm, r.asker, name); why != "" {
 		return returnAnswer{State: api.ReturnAdvised, Reason: why, to: name}, nil
 	}
 	vm.DeletesSource = s.isApproved(vm, r.asker) && s.sender.approvals[r.asker].deletesSource
-	err = s.node.StartMigration(ctx, *vm, to, planner.CauseReturn)
+	err = s.opts.StartMigration(ctx, *vm, to, planner.CauseReturn)
 	s.sender.attempts[r.vm] = attempt{at: now, count: s.sender.attempts[r.vm].count + 1, isReported: err != nil}
 	if err != nil {
 		return returnAnswer{State: api.ReturnStays, Reason: err.Error()}, nil
 	}
 	if to == r.home {
-		s.node.PublishEvent("drain", vm.Name+" returns to "+name)
+		s.opts.Notifier.PublishEvent("drain", vm.Name+" returns to "+name)
 	} else {
-		s.node.PublishEvent("drain", vm.Name+" moves on to "+name+", so that another VM can return")
+		s.opts.Notifier.PublishEvent("drain", vm.Name+" moves on to "+name+", so that another VM can return")
 	}
 	return returnAnswer{State: api.ReturnMoves}, nil
 }
@@ -162,15 +163,15 @@ func findArrivingCompanion(vm *planner.VM, h *planner.Host) string {
 // checkProgress answers for a VM that is migrating, or whose return has just ended.
 func (s *Returner) checkProgress(h *planner.Host, id planner.VMID) (answer returnAnswer, isFinal bool) {
 	maps.DeleteFunc(s.sender.attempts, func(vm planner.VMID, a attempt) bool {
-		m, _ := s.node.Migrations.LatestOutgoing(string(vm))
-		hasSucceeded := node.HasMoved(&m.Migration) && !m.MovedBack && !m.Started.Before(a.at)
+		m, _ := s.opts.Migrations.LatestOutgoing(string(vm))
+		hasSucceeded := departures.HasMoved(&m.Migration) && !m.MovedBack && !m.Started.Before(a.at)
 		isOld := time.Since(a.at) > retryTime && !slices.Contains(h.Outgoing, vm) && (m.Ended == nil || time.Since(*m.Ended) > retryTime)
 		return hasSucceeded || isOld
 	})
 	tried, wasTried := s.sender.attempts[id]
 	isOpen := wasTried && !tried.isReported
-	last, _ := s.node.Migrations.LatestOutgoing(string(id))
-	isListed := node.FindVM(h, id) != nil
+	last, _ := s.opts.Migrations.LatestOutgoing(string(id))
+	isListed := view.FindVM(h, id) != nil
 	isArriving := slices.ContainsFunc(h.Incoming, func(in planner.Incoming) bool { return in.Need.VM == id })
 	switch {
 	case isArriving, !isListed && h.HasOrGets(id):
@@ -184,7 +185,7 @@ func (s *Returner) checkProgress(h *planner.Host, id planner.VMID) (answer retur
 	case tried.count >= maxAttempts:
 		why := fmt.Sprintf("its return has failed %d times; try again in %s, or use `headroom migrate`", tried.count, retryTime)
 		return returnAnswer{State: api.ReturnStays, Reason: why}, true
-	case !isListed && s.node.HasJustLeft(id, time.Now()):
+	case !isListed && departures.HasJustLeft(s.opts.Migrations, id, time.Now()):
 		return returnAnswer{State: api.ReturnWaits, Reason: "it has just left " + h.Name}, true
 	case len(h.Missing) > 0: // the list of VMs may not be there yet
 		return returnAnswer{State: api.ReturnWaits, Reason: "missing data on " + h.Name + ": " + h.Missing[0]}, true
@@ -196,13 +197,13 @@ func (s *Returner) checkProgress(h *planner.Host, id planner.VMID) (answer retur
 // A running VM gets those options in h too.
 func (s *Returner) findReturning(ctx context.Context, h *planner.Host, id planner.VMID) (*planner.VM, error) {
 	h.VMs = slices.Clone(h.VMs)
-	vm := node.FindVM(h, id)
+	vm := view.FindVM(h, id)
 	if _, hasHome := s.homes.Load()[id]; vm == nil && hasHome {
-		guests, err := s.node.ListOffline(ctx, id)
+		guests, err := s.opts.ListOffline(ctx, id)
 		if err != nil {
 			return nil, err
 		}
-		vm = node.FindVM(&planner.Host{VMs: guests}, id)
+		vm = view.FindVM(&planner.Host{VMs: guests}, id)
 	}
 	if vm != nil {
 		vm.MovesDisks = vm.MovesDisks || vm.Home.WithDisks
@@ -214,19 +215,19 @@ func (s *Returner) findReturning(ctx context.Context, h *planner.Host, id planne
 
 // checkReturn returns what this host can answer without asking the other one.
 func (s *Returner) checkReturn(vm *planner.VM, h *planner.Host, to planner.HostID, now time.Time) (a returnAnswer, isFinal bool) {
-	p := s.node.Policy()
+	p := s.opts.View.Policy()
 	restrictions := planner.CauseReturn.HostRefusals(now, h, &p)
-	isRejected := slices.ContainsFunc(s.node.Orders.Answers(now), func(a planner.Answer) bool { return a.VM == vm.ID && !a.Approve })
+	isRejected := slices.ContainsFunc(s.opts.Orders.Answers(now), func(a planner.Answer) bool { return a.VM == vm.ID && !a.Approve })
 	switch {
 	case vm.Busy != "" && !room.IsAwayFrom(vm, to):
 		return returnAnswer{State: api.ReturnWaits, Reason: "waits until this ends: " + vm.Busy}, true
 	case !room.IsAwayFrom(vm, to) || vm.Home.Host == "" && now.Sub(vm.History.LastMoved) > returnTime:
 		return returnAnswer{State: api.ReturnStays, Reason: "it has not left that host in a drain of the last week"}, true
 	case vm.Method == planner.MethodOffline && !vm.Home.Offline, vm.Method == planner.MethodRestart && !vm.Home.RestartContainers:
-		why := "it has been started or shut off since the drain: " + s.adviseCommand(vm, s.node.Cluster.HostName(to))
+		why := "it has been started or shut off since the drain: " + s.adviseCommand(vm, s.opts.Cluster.HostName(to))
 		return returnAnswer{State: api.ReturnStays, Reason: why}, true
 	case vm.Method == planner.MethodRestart && h.Learned.RestartRefusals(vm.ID, vm.Home.Since) != nil:
-		why := "its last restart has failed, and is not repeated: " + s.adviseCommand(vm, s.node.Cluster.HostName(to))
+		why := "its last restart has failed, and is not repeated: " + s.adviseCommand(vm, s.opts.Cluster.HostName(to))
 		return returnAnswer{State: api.ReturnStays, Reason: why}, true
 	case vm.AdviseOnly != "":
 		return returnAnswer{State: api.ReturnStays, Reason: vm.AdviseOnly}, true
@@ -250,7 +251,7 @@ func (s *Returner) isApproved(vm *planner.VM, asker planner.HostID) bool {
 
 // whyOnlyAdvised says why a VM's return needs an operator; empty: it does not, or one has approved it.
 func (s *Returner) whyOnlyAdvised(vm *planner.VM, asker planner.HostID, to string) string {
-	mode := cmp.Or(vm.Policy.Mode, s.node.Policy().Mode)
+	mode := cmp.Or(vm.Policy.Mode, s.opts.View.Policy().Mode)
 	if mode == planner.ModeAuto || s.isApproved(vm, asker) || !planner.CauseReturn.Restrictions().Mode {
 		return ""
 	}
@@ -267,7 +268,7 @@ func (s *Returner) adviseCommand(vm *planner.VM, to string) string {
 		name = string(vm.ID)
 	}
 	args := slices.Concat([]string{"headroom", "migrate"}, listMigrateFlags(vm), []string{name, to})
-	return fmt.Sprintf("run `%s` on %s", strings.Join(args, " "), s.node.Name)
+	return fmt.Sprintf("run `%s` on %s", strings.Join(args, " "), s.opts.Name)
 }
 
 // listMigrateFlags returns the flags of `headroom migrate` that a VM needs.

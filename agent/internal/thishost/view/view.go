@@ -39,3 +39,13 @@ type View struct {
 	Planner   planner.State
 	Risk      planner.CoreSeconds // as the last round has found it
 }
+
+// FindVM returns a VM of a host; nil: it has none with that ID.
+func FindVM(h *planner.Host, id planner.VMID) *planner.VM {
+	for i := range h.VMs {
+		if h.VMs[i].ID == id {
+			return &h.VMs[i]
+		}
+	}
+	return nil
+}

@@ -1,0 +1,47 @@
+// Package ownreport builds the capacity report of this host from its VMs, its reservations and its drain.
+// Package survey sends that report to the hosts that ask for it.
+package ownreport
+
+import (
+	"errors"
+	"time"
+
+	"headroom/agent/internal/capacity/reservations"
+	"headroom/agent/internal/maintenance/drain"
+	"headroom/planner"
+	"headroom/planner/room"
+)
+
+// Builder is a survey.Reporter. Set all its fields before the first report.
+type Builder struct {
+	Reservations  *reservations.Keeper
+	Drainer       *drain.Drainer
+	Policy        func() planner.Policy
+	DescribePower func() *room.Power
+}
+
+// BuildReport returns this host's capacity report. Without all its data it has none.
+func (b *Builder) BuildReport() (*room.Sheet, error) {
+	now := time.Now()
+	h, holds := b.Reservations.HostWithHolds(now)
+	if len(h.Missing) > 0 {
+		return nil, errors.New("missing data: " + h.Missing[0])
+	}
+	sheet := room.NewSheet(h, holds, b.Policy(), now)
+	sheet.Power = b.DescribePower()
+	b.Drainer.AddToReport(sheet)
+	return sheet, nil
+}
+
+// BuildDegradedReport is BuildReport, but a host that lacks data reports its last known VMs, and is closed to others.
+func (b *Builder) BuildDegradedReport() (*room.Sheet, error) {
+	now := time.Now()
+	h, holds := b.Reservations.HostWithHolds(now)
+	if len(h.Missing) == 0 || len(h.VMs) == 0 { // it may never have listed its VMs
+		return b.BuildReport()
+	}
+	sheet := room.NewSheet(h, holds, b.Policy(), now)
+	b.Drainer.AddToReport(sheet)
+	sheet.Closed = "missing data: " + h.Missing[0]
+	return sheet, nil
+}
