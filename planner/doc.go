@@ -4,9 +4,9 @@
 // It has one objective. The risk of a host is the contention that its VMs would have together
 // over scenarios (internal/risk). A VM moves if that lowers the risk of both hosts together by
 // more than its cost. Both are in core-seconds: one second of one core that a VM needs and does
-// not get. With StrategySpread a crowded host has a price too (strategy.go, spread.go).
+// not get. With StrategySpread a crowded host has a price too.
 //
-// Demand has two models. Scenarios decide. Sums of quantiles (load.go, resources.go, far.go) give
+// Demand has two models. Scenarios decide. Sums of quantiles give
 // digests, outlooks, and the answers to older agents.
 //
 // One round goes through these steps:
@@ -16,13 +16,19 @@
 //	Round.Finish     source: which VM and which host gain most, and is it worth the cost?
 //	EvaluateOutcome  source, some minutes later: was the prediction right?
 //
-// A new cost term belongs in cost.go. What makes a migration impossible or unsafe is a hard rule: in
-// eligibility.go (of the VM), offer.go (of the destination) or peers.go (of its digest).
+// round.go drives those steps, and round_attended.go the rounds behind the cluster's plan. The other files are
+// named after the stages of a round:
 //
-// attended.go has the rounds behind the cluster's plan, which an operator approves.
+//	input_*       the host, its VMs and the policy
+//	risk_*        demand as scenarios and as quantiles, and the prices of hosts
+//	candidates_*  which VMs should leave, and for what cause; the hard rules of a VM
+//	offer_*       what a destination answers; the hard rules of a destination and of its digest
+//	choice_*      the gain and the cost of each migration, and the best one; a new cost term goes here
+//	state_*       what is remembered for the next round
+//	explain_*     the record of a decision, its reasons, and whether it helped
 //
-// A drain follows a plan from package room, which asks drain.go why a VM stays. released.go has what is kept only
-// for programs that were written against a release.
+// A drain follows a plan from package room. released.go has what is kept only for programs that were written
+// against a release.
 //
 // All functions are pure. Time and random numbers are arguments, and no argument
 // is changed, so the same arguments give the same decision on every host.

@@ -1,9 +1,13 @@
 package planner
 
 import (
+	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"time"
+
+	"headroom/planner/internal/risk"
 )
 
 // copyPlan is the prediction of one pre-copy migration.
@@ -179,4 +183,169 @@ func roundDuration(d time.Duration) time.Duration {
 		return d.Round(10 * time.Millisecond)
 	}
 	return d.Round(time.Second)
+}
+
+// PredictMoveTime predicts how long a VM takes to get to another host: its copy, and what a manager does before and after it.
+func PredictMoveTime(vm VM, learned Learned, to HostID, p Policy) time.Duration {
+	return PredictCopy(vm, learned, to, p).CopyTime + learned.SetupTime
+}
+
+// BytesToMove returns what a copy sends of a VM that writes nothing meanwhile.
+func (vm *VM) BytesToMove() uint64 { return uint64(vm.memoryBytes() + vm.diskBytes()) }
+
+// memoryBytes returns how much of the VM's memory a migration copies: the part that is in use.
+func (vm *VM) memoryBytes() float64 {
+	if vm.Method != MethodLive {
+		return 0
+	}
+	if !(vm.Resident > 0) || vm.Resident > vm.Memory {
+		return float64(vm.Memory) * mib
+	}
+	return float64(vm.Resident) * mib
+}
+
+// dirtyShare is the share of its memory that a VM without a measured rate is taken to write each second.
+func (l *Learned) dirtyShare(p *Policy) float64 {
+	if l.DirtySamples > 0 {
+		return l.DirtyShare
+	}
+	return p.DirtyShare
+}
+
+// At full speed, a copy saturates the disks and uplinks of both hosts, and that costs their VMs more time than many a
+// shortage would. So a migration that no operator waits for takes only a part of the spare capacity.
+
+// Pace has the speed limits of one migration; 0: none.
+type Pace struct {
+	Link  BytesPerSecond `json:"link_bytes_per_s,omitempty"`
+	Disks BytesPerSecond `json:"disk_bytes_per_s,omitempty"`
+}
+
+const (
+	// A copy takes spareLinkShare of what an uplink has spare, and at least leastLinkShare of its capacity.
+	spareLinkShare = 0.4
+	leastLinkShare = 0.1
+	// Below busyLinkShare of an uplink, VMs get what they need beside a copy at full speed.
+	busyLinkShare = 0.25
+	// A copy that is otherLinkFactor times as fast as an uplink does not pass it.
+	otherLinkFactor = 2
+	// pacedDirtyRatio is the highest ratio of dirty rate to speed that pacing may cause.
+	pacedDirtyRatio = 0.25
+)
+
+// planPacedCopy is planCopy with the limits that both hosts call for. dst may be nil.
+func (s *source) planPacedCopy(vm *VM, link LinkEstimate, dst *destination) copyPlan {
+	plan := planCopy(vm, link, &s.h.Learned, s.p)
+	if !s.h.CanPace || s.h.Draining || vm.IsRequested || len(s.h.Learned.failuresOf(vm.ID, "")) > 0 {
+		return plan
+	}
+	speed, diskSpeed := findLinkSpeed(&s.host, plan.link.Bandwidth), s.h.DiskCopySpeed
+	if dst != nil {
+		speed = min(speed, findLinkSpeed(&dst.host, plan.link.Bandwidth))
+		// The destination may slow the copy down, but not without bounds.
+		diskSpeed = min(diskSpeed, max(diskSpeed/4, cmp.Or(dst.DiskCopySpeed, diskSpeed)))
+	}
+	link.Bandwidth = max(speed, plan.dirtyRate/pacedDirtyRatio)
+	isFutile := saturatesUplink(&s.host, link.Bandwidth) || dst != nil && saturatesUplink(&dst.host, link.Bandwidth)
+	if link.Bandwidth < plan.link.Bandwidth && !isFutile {
+		if paced := planCopy(vm, link, &s.h.Learned, s.p); len(paced.refusals) == 0 && paced.time <= s.p.MaxCopyTime/2 {
+			plan = paced
+			plan.pace.Link = link.Bandwidth
+		}
+	}
+	// Without a limit, the speed of the disks is a guess, which must not delay the relief of another resource.
+	if s.host.Limits[risk.Disk] > 0 || !s.isShortSoon() {
+		plan.paceDisks(vm, diskSpeed)
+	}
+	return plan
+}
+
+// findLinkSpeed returns how much of its full speed a copy should use at a host.
+func findLinkSpeed(h *risk.Host, full BytesPerSecond) BytesPerSecond {
+	limit, demand := h.Limits[risk.Network], h.Demand.At(risk.Network, risk.Present)
+	if demand <= busyLinkShare*limit || float64(full) > otherLinkFactor*limit {
+		return full
+	}
+	return min(full, BytesPerSecond(max(spareLinkShare*(limit-demand), leastLinkShare*limit)))
+}
+
+// saturatesUplink reports whether a copy at some speed leaves the VMs of a host too little. Pacing it would then only prolong their wait.
+func saturatesUplink(h *risk.Host, speed BytesPerSecond) bool {
+	limit := h.Limits[risk.Network]
+	demand := max(h.Demand.At(risk.Network, risk.Present), h.Demand.At(risk.Network, risk.Near))
+	return limit > 0 && demand+float64(speed) > limit
+}
+
+func (c *copyPlan) paceDisks(vm *VM, speed BytesPerSecond) {
+	bytes := vm.diskBytes()
+	if bytes == 0 || !(speed > 0) {
+		return
+	}
+	c.pace.Disks = speed
+	unpaced := bytes / float64(max(minBandwidth, c.link.Bandwidth))
+	c.time += secondsToDuration(max(0, bytes/float64(speed)-unpaced))
+}
+
+// Method is how a guest gets to another host.
+type Method string
+
+// The methods of migration. The planner itself only decides live migrations.
+const (
+	MethodLive Method = ""
+	// MethodOffline moves a guest that is shut off. It needs disks and networks, but no CPU or memory.
+	MethodOffline Method = "offline"
+	// MethodRestart shuts a container down, moves it and starts it again. It needs memory too.
+	MethodRestart Method = "restart"
+)
+
+// CopyLimits is what an operator allows for one live migration, so that a busy VM converges.
+// With the zero value the policy applies.
+type CopyLimits struct {
+	// AllowThrottling lets the hypervisor slow down the VM's CPUs (auto-converge).
+	AllowThrottling bool `json:"allow_throttling,omitempty"`
+	// MaxDowntime is how long the VM may be paused while the rest of its memory is sent.
+	MaxDowntime time.Duration `json:"max_downtime_ns,omitempty"`
+}
+
+// LongestDowntime is the largest valid CopyLimits.MaxDowntime.
+const LongestDowntime = 10 * time.Minute
+
+// NewCopyLimits validates the limits of a request.
+func NewCopyLimits(allowThrottling bool, maxDowntimeMS float64) (CopyLimits, error) {
+	isInRange := maxDowntimeMS >= 1 && maxDowntimeMS <= float64(LongestDowntime.Milliseconds())
+	if maxDowntimeMS != 0 && !isInRange {
+		return CopyLimits{}, fmt.Errorf("the maximum downtime must be between 1ms and %s", LongestDowntime)
+	}
+	return CopyLimits{AllowThrottling: allowThrottling, MaxDowntime: time.Duration(maxDowntimeMS) * time.Millisecond}, nil
+}
+
+// withoutLiveState removes the requirements that only apply to a guest that keeps running.
+func (n Need) withoutLiveState() Need {
+	n.CPU = ConstantDemand(0)
+	n.Mem, n.Disk, n.Network = nil, nil, nil
+	n.CPUModel = ""
+	if n.Method == MethodRestart {
+		return n
+	}
+	n.Memory = 0 // an agent that does not know Method refuses such a probe
+	n.HugePageKiB = 0
+	bindings := n.Placement.Bindings
+	n.Placement.Bindings = nil
+	for _, binding := range bindings {
+		n.Placement.Bindings = append(n.Placement.Bindings, NUMABinding{Nodes: binding.Nodes})
+	}
+	return n
+}
+
+// completeOfflineOffer answers the probe of a guest that does not migrate live. The host's load does not matter.
+func (h *Host) completeOfflineOffer(o Offer, need *Need, p *Policy) Offer {
+	o.MemoryFree = h.memoryFree(0, p.SlotProbability)
+	isOffline := need.Method == MethodOffline && need.Memory == 0
+	isRestart := need.Method == MethodRestart && need.Memory >= 0
+	if !isOffline && !isRestart || whyAnyInvalid(need.demands(), need.Far) != "" {
+		o.Refusals = append(o.Refusals, refuse(RefuseMissingData, "the probe is malformed for method %.20q", need.Method))
+	} else if isRestart {
+		o.Refusals = append(o.Refusals, capacityRefusals(&o, need, p, false, nil)...)
+	}
+	return o
 }

@@ -1,9 +1,12 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+
+	"headroom/planner/internal/risk"
 )
 
 // NUMANode is one NUMA node of a host.
@@ -196,4 +199,165 @@ func formatRanges(ids []int) string {
 		i = j + 1
 	}
 	return b.String()
+}
+
+// ListCrowdedCPUs lists sets of CPUs that are too few for the VMs that are pinned to them,
+// although the host as a whole may have cores to spare. Nobody moves because of it: the VMs
+// would be pinned to the same CPUs elsewhere, and their owner can pin them better.
+func ListCrowdedCPUs(h Host, p Policy) []string {
+	return new(h.WithAssumedDemand()).listCrowdedCPUs(&p)
+}
+
+func (h *Host) listCrowdedCPUs(p *Policy) []string {
+	out := []string{}
+	g := h.forecastGrid()
+	known := map[string]bool{}
+	for i := range h.VMs {
+		set := h.VMs[i].Placement.CPUs
+		name := formatRanges(set)
+		if len(set) == 0 || known[name] {
+			continue
+		}
+		known[name] = true
+		loads := newResourceLoads(g, risk.Limits{risk.CPU: float64(len(set))})
+		l := loads.loads[risk.CPU]
+		var vms []string
+		for j := range h.VMs {
+			vm := &h.VMs[j]
+			if len(vm.Placement.CPUs) > 0 && isSubset(vm.Placement.CPUs, set) && !vm.Suspended {
+				l.add(new(vm.cpuDemand()))
+				vms = append(vms, vm.displayName())
+			}
+		}
+		if len(vms) > 1 && loads.firstContention(p.ContentionProbability).Resource != "" {
+			out = append(out, fmt.Sprintf("%s are pinned to CPU %s and need up to %.2f cores there", joinSome(vms), name, p90(l.Peak())))
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+// pinningRefusals refuses a pinned VM that would compete with other pinned VMs for its CPUs. The demand of each
+// is taken to be spread evenly over the CPUs to which it is pinned.
+func (h *Host) pinningRefusals(need *Need) []Refusal {
+	cpus := need.Placement.CPUs
+	if len(cpus) == 0 {
+		return nil
+	}
+	taken := 0.0
+	addPinned := func(pinned []int, demand Demand) {
+		if shared := len(pinned) - len(differenceOf(pinned, cpus)); shared > 0 {
+			taken += p90(demand.Peak) * float64(shared) / float64(len(pinned))
+		}
+	}
+	for i := range h.VMs {
+		if vm := &h.VMs[i]; !h.isArriving(vm.ID) {
+			addPinned(vm.Placement.CPUs, vm.cpuDemand())
+		}
+	}
+	for _, other := range h.pendingNeeds() {
+		addPinned(other.Placement.CPUs, other.CPU)
+	}
+	if taken < calmCores || taken+p90(need.CPU.Peak) <= float64(len(cpus)) {
+		return nil
+	}
+	return []Refusal{refuse(RefuseNUMA, "is pinned to CPU %s, of which other pinned VMs use %.1f cores there", formatRanges(cpus), taken)}
+}
+
+// joinSome joins names, and counts those after the first few.
+func joinSome(names []string) string {
+	const most = 4
+	if more := len(names) - most; more > 0 {
+		return fmt.Sprintf("%s and %d more VMs", strings.Join(names[:most], ", "), more)
+	}
+	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
+}
+
+// HugePages are pages of one size that a host has set aside. A VM that consists of them
+// takes nothing from the host's other memory, and no other VM can use them.
+type HugePages struct {
+	SizeKiB int `json:"size_kib"`
+	Memory  MiB `json:"memory_mib"` // that VMs can use
+}
+
+// memoryFree is the memory in pages of a size that may still be allocated; 0 stands for ordinary
+// pages. VMs, leases and incoming VMs count. Where ordinary memory is overcommitted, their demand
+// must fit with probability p, too.
+func (h *Host) memoryFree(pageKiB int, p float64) MiB {
+	unallocated, unoccupied := h.splitMemoryFree(pageKiB, p)
+	return min(unallocated, unoccupied)
+}
+
+// splitMemoryFree returns the two limits of memoryFree. They differ only for memory that is overcommitted.
+func (h *Host) splitMemoryFree(pageKiB int, p float64) (unallocated, unoccupied MiB) {
+	allocated, demand := MiB(0), newLoad(timeGrid{})
+	for i := range h.VMs {
+		if vm := &h.VMs[i]; vm.HugePageKiB == pageKiB && !h.isArriving(vm.ID) {
+			if allocated += vm.Memory; h.overcommits() && vm.Mem.Peak.Known() {
+				demand.add(&Demand{Peak: vm.Mem.Peak})
+			}
+		}
+	}
+	for _, n := range h.pendingNeeds() {
+		if n.HugePageKiB == pageKiB {
+			allocated += n.Memory
+			demand.add(&Demand{Peak: cmp.Or(n.Mem, new(ConstantDemand(float64(n.OccupiedMemory())))).Peak})
+		}
+	}
+	usable := h.usableCapacity().Memory
+	switch i := slices.IndexFunc(h.HugePages, func(x HugePages) bool { return x.SizeKiB == pageKiB }); {
+	case pageKiB != 0 && i < 0:
+		return 0, 0
+	case pageKiB != 0:
+		usable = h.HugePages[i].Memory
+	case h.overcommits():
+		return usable*MiB(h.MemoryOvercommit) - allocated, limitOfMemory(usable, h.MergedMemory) - MiB(demand.Peak().At(p))
+	}
+	return usable - allocated, usable - allocated
+}
+
+// OccupiedMemory returns how much of its memory the VM is expected to occupy, for a need without Mem.
+func (n *Need) OccupiedMemory() MiB {
+	if n.Occupied > 0 {
+		return min(n.Occupied, n.Memory)
+	}
+	return n.Memory
+}
+
+// limitOfMemory is how much memory the VMs of a host may occupy together, if each counts the pages that KSM has merged.
+func limitOfMemory(usable, merged MiB) MiB {
+	return usable + MiB(max(0, finiteOrZero(float64(merged))))
+}
+
+// compatibilityRefusals checks the CPU model, storage pools and networks of a host. If
+// strict is false, what the host does not gossip is not checked.
+func compatibilityRefusals(model, hostModel string, pools, hostPools, nets, hostNets []string, strict bool) []Refusal {
+	var out []Refusal
+	if model != "" && model != hostModel && (strict || hostModel != "") {
+		out = append(out, refuse(RefuseCPUModel, "needs CPU model %s, the host has %s", model, cmp.Or(hostModel, "an unknown one")))
+	}
+	for _, pool := range pools {
+		if !slices.Contains(hostPools, pool) && (strict || len(hostPools) > 0) {
+			out = append(out, refuse(RefusePool, "needs storage pool %s, which the host does not have", pool))
+		}
+	}
+	for _, net := range nets {
+		if !slices.Contains(hostNets, net) && (strict || len(hostNets) > 0) {
+			out = append(out, refuse(RefuseNetwork, "needs network %s, which the host does not have", net))
+		}
+	}
+	return out
+}
+
+// problemRefusals returns a refusal for each problem that the destination has found. After a
+// time-out their kind is not a lasting one, so that the source asks again soon.
+func (n *Need) problemRefusals(kind RefusalKind, problems []string) []Refusal {
+	if n.CompareTimedOut {
+		kind = RefuseUnhealthy
+	}
+	var out []Refusal
+	for _, problem := range problems {
+		out = append(out, refuse(kind, "%s", problem))
+	}
+	return out
 }

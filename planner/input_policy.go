@@ -8,6 +8,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"headroom/planner/internal/risk"
 )
 
 // Mode is what the agent may do without asking.
@@ -237,4 +239,116 @@ func validateClasses(classes []SlotClass) []error {
 		}
 	}
 	return errs
+}
+
+// Limit names a setting that restrains the objective if an operator asks for it.
+type Limit string
+
+// The limits, by their names in the configuration.
+const (
+	LimitHigh           Limit = "high"
+	LimitLow            Limit = "low"
+	LimitGainFactor     Limit = "gain_factor"
+	LimitMinGain        Limit = "min_gain_core_s"
+	LimitMinGainShare   Limit = "min_gain_share"
+	LimitCooldown       Limit = "cooldown"
+	LimitReturnAfter    Limit = "return_after"
+	LimitMaxJitter      Limit = "max_jitter"
+	LimitMigrationCores Limit = "migration_cores"
+	LimitMaxCopyTime    Limit = "max_copy_time"
+)
+
+// wishes are the limits that an operator has set beside the objective; 0: none.
+type wishes struct {
+	high, low, gainFactor, minGainShare float64
+	minGain                             CoreSeconds
+	cooldown, returnAfter, jitter       time.Duration
+}
+
+var defaultPolicy = DefaultPolicy()
+
+// wishes returns the limits that bind.
+func (p *Policy) wishes() wishes {
+	d := &defaultPolicy
+	return wishes{
+		high:         ifBinding(p, LimitHigh, p.High, d.High),
+		low:          ifBinding(p, LimitLow, p.Low, d.Low),
+		gainFactor:   ifBinding(p, LimitGainFactor, p.GainFactor, d.GainFactor),
+		minGain:      ifBinding(p, LimitMinGain, p.MinGain, d.MinGain),
+		minGainShare: ifBinding(p, LimitMinGainShare, p.MinGainShare, d.MinGainShare),
+		cooldown:     ifBinding(p, LimitCooldown, p.Cooldown, d.Cooldown),
+		returnAfter:  ifBinding(p, LimitReturnAfter, p.ReturnAfter, d.ReturnAfter),
+		jitter:       ifBinding(p, LimitMaxJitter, p.MaxJitter, d.MaxJitter),
+	}
+}
+
+// ifBinding returns the value of a limit that is in Policy.Binding or differs from its default, and else 0.
+func ifBinding[T comparable](p *Policy, l Limit, v, byDefault T) T {
+	if slices.Contains(p.Binding, l) {
+		return v
+	}
+	return unlessDefault(v, byDefault)
+}
+
+func unlessDefault[T comparable](v, byDefault T) (wish T) {
+	if v != byDefault {
+		return v
+	}
+	return wish
+}
+
+// LoadLimits returns the share of its cores from which on a host may move VMs away, and that up to
+// which it takes VMs without a doubt. Unless an operator has set them, both are where risk begins.
+func (p Policy) LoadLimits() (high, low float64) {
+	w := p.wishes()
+	return cmp.Or(w.high, risk.Begins), cmp.Or(w.low, risk.Begins)
+}
+
+// requiredGain is what a move of that cost must gain, if any move must gain least.
+func (p *Policy) requiredGain(cost, least CoreSeconds) CoreSeconds {
+	return max(least, cost, CoreSeconds(ifBinding(p, LimitGainFactor, p.GainFactor, defaultPolicy.GainFactor))*cost)
+}
+
+// QuietHours is a time in which only an operator moves VMs, by the host's clock. If To is
+// not after From, it ends on the next day.
+type QuietHours struct {
+	Days     [7]bool // on which it begins, by time.Weekday
+	From, To int     // minutes since midnight, up to 24:00
+}
+
+// Until returns when the quiet hours end, and whether now lies within them, in the time
+// zone of now.
+func (q QuietHours) Until(now time.Time) (time.Time, bool) {
+	minute := now.Hour()*60 + now.Minute()
+	today := int(now.Weekday())
+	end := func(days int) time.Time {
+		return time.Date(now.Year(), now.Month(), now.Day()+days, 0, q.To, 0, 0, now.Location())
+	}
+	if q.From < q.To {
+		return end(0), q.Days[today] && minute >= q.From && minute < q.To
+	}
+	if q.Days[today] && minute >= q.From {
+		return end(1), true
+	}
+	return end(0), q.Days[(today+6)%7] && minute < q.To
+}
+
+// quietUntil returns when the present quiet hours end, and whether there are any.
+func (p *Policy) quietUntil(now time.Time) (until time.Time, quiet bool) {
+	for _, q := range p.Quiet {
+		if t, in := q.Until(now); in && t.After(until) {
+			until, quiet = t, true
+		}
+	}
+	return until, quiet
+}
+
+// hasQuietWithin says whether any minute of some time is a quiet one. A day tells enough.
+func (p *Policy) hasQuietWithin(from time.Time, lasts time.Duration) bool {
+	for after := time.Duration(0); len(p.Quiet) > 0 && after <= min(lasts, 24*time.Hour); after += time.Minute {
+		if _, quiet := p.quietUntil(from.Add(after)); quiet {
+			return true
+		}
+	}
+	return false
 }

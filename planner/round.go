@@ -34,7 +34,7 @@ type Round struct {
 	stay       Decision    // what remains if none of them leaves
 
 	completePeers func() // nil unless the round is lean
-	// isAttended is true if an operator chooses the moment: see attended.go. onlyTo is the destination that is under review.
+	// isAttended is true if an operator chooses the moment: see round_attended.go. onlyTo is the destination that is under review.
 	isAttended bool
 	onlyTo     HostID
 }
