@@ -10,6 +10,7 @@ import (
 
 	"headroom/agent"
 	"headroom/agent/config"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/internal/heap"
 )
 
@@ -31,7 +32,7 @@ Then it aborts them, and their VMs keep running on the source host.
 
 On SIGHUP the agent reads the configuration file again. The log says which changed
 settings need a restart. If the file has an error, the old settings remain in effect.`,
-		Args: exactArgs(0),
+		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := config.Load(c.config)
 			if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/allhosts"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -55,7 +56,7 @@ func gatherResults[T any](ctx context.Context, e *env, request hostRequest[T]) (
 	answers, err := askEachHost(ctx, e, func(ctx context.Context, client *api.Client) (T, error) { return request(client, ctx) })
 	results := make([]hostResult[T], len(answers))
 	for i, a := range answers {
-		results[i] = hostResult[T]{Host: a.Name, HostID: a.ID, State: a.State, IsAsleep: errors.Is(a.Err, errAsleep)}
+		results[i] = hostResult[T]{Host: a.Name, HostID: a.ID, State: a.State, IsAsleep: errors.Is(a.Err, allhosts.ErrAsleep)}
 		if a.Err == nil {
 			results[i].Result = &a.Value
 		} else {
@@ -97,11 +98,11 @@ func showHosts[T any](ctx context.Context, e *env, request hostRequest[T], table
 	return showAllHosts(ctx, e, request, func(w *tabwriter.Writer, results []hostResult[T]) {
 		for i, r := range results {
 			if i > 0 {
-				writeRow(w)
+				cli.WriteRow(w)
 			}
-			writeRow(w, "== "+r.Host+" ==")
+			cli.WriteRow(w, "== "+r.Host+" ==")
 			if r.Result == nil {
-				writeRow(w, r.describeAbsence())
+				cli.WriteRow(w, r.describeAbsence())
 			} else {
 				e.goToHost(r.HostID, r.Host) // so that advised commands name the host
 				table(w, *r.Result)

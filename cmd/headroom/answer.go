@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -54,7 +55,7 @@ planned migration, it expires at the forecast start of the contention.`
 		if cmd.Flags().Changed("plan") {
 			return nil
 		}
-		return exactArgs(1)(cmd, args)
+		return cli.ExactArgs(1)(cmd, args)
 	}
 	cmd.ValidArgsFunction = c.completeArgument(c.waitingDecisions)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -70,7 +71,7 @@ planned migration, it expires at the forecast start of the contention.`
 		if err != nil {
 			return err
 		}
-		return c.printResult(a, func(w *tabwriter.Writer) { writeRow(w, answerLine(a, c.findTarget())) })
+		return c.printResult(a, func(w *tabwriter.Writer) { cli.WriteRow(w, answerLine(a, c.findTarget())) })
 	}
 	return cmd
 }

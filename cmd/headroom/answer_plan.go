@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 	"headroom/internal/approval"
 )
@@ -22,7 +23,7 @@ func (c *answerCmd) applyPlan(cmd *cobra.Command, vms []string) error {
 	ctx := cmd.Context()
 	id := strings.ToLower(strings.TrimSpace(c.planID))
 	if !planIDPattern.MatchString(id) {
-		return fmt.Errorf("%w: --plan needs the ID that `headroom plan` shows", errUsage)
+		return fmt.Errorf("%w: --plan needs the ID that `headroom plan` shows", cli.ErrUsage)
 	}
 	moves, err := c.useClient().FindPlan(ctx, id)
 	if err != nil {
@@ -39,7 +40,7 @@ func (c *answerCmd) applyPlan(cmd *cobra.Command, vms []string) error {
 		if r.Reason != "" {
 			line += ": " + r.Reason
 		}
-		writeRow(c.errOut, line)
+		cli.WriteRow(c.errOut, line)
 	})
 	applied := 0
 	for _, r := range results {
@@ -51,7 +52,7 @@ func (c *answerCmd) applyPlan(cmd *cobra.Command, vms []string) error {
 		errApply = fmt.Errorf("%w: some steps were dropped; `headroom plan` shows what is needed now", api.ErrConflict)
 	}
 	summary := fmt.Sprintf("Applied %d of %s.", applied, words.Count(len(moves), "step"))
-	return cmp.Or(errApply, c.printResult(results, func(w *tabwriter.Writer) { writeRow(w, summary) }))
+	return cmp.Or(errApply, c.printResult(results, func(w *tabwriter.Writer) { cli.WriteRow(w, summary) }))
 }
 
 // reachSources switches from the default socket to the operator's default certificate, if other hosts have steps.

@@ -6,20 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/names"
+	"headroom/cmd/headroom/internal/cli"
 )
-
-// exactArgs is cobra.ExactArgs with an error that wraps errUsage.
-func exactArgs(n int) cobra.PositionalArgs { return rangeArgs(n, n) }
-
-// rangeArgs is cobra.RangeArgs with an error that wraps errUsage.
-func rangeArgs(low, high int) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) < low || len(args) > high {
-			return fmt.Errorf("%w: %s (see %s --help)", errUsage, cmd.UseLine(), cmd.CommandPath())
-		}
-		return nil
-	}
-}
 
 // refuseUnknownCommands makes a mistyped subcommand an error. cobra would print the help and succeed.
 func refuseUnknownCommands(parent *cobra.Command) {
@@ -33,12 +21,12 @@ func refuseUnknownCommands(parent *cobra.Command) {
 	parent.Args = refuseOtherCommand
 }
 
-// refuseOtherCommand is exactArgs(0) for a command that has commands of its own.
+// refuseOtherCommand is cli.ExactArgs(0) for a command that has commands of its own.
 func refuseOtherCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w: %s has no command %q%s", errUsage, cmd.CommandPath(), args[0], names.Advise(args[0], listCommandNames(cmd)))
+	return fmt.Errorf("%w: %s has no command %q%s", cli.ErrUsage, cmd.CommandPath(), args[0], names.Advise(args[0], listCommandNames(cmd)))
 }
 
 func listCommandNames(parent *cobra.Command) (known []string) {

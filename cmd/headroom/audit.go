@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -31,7 +32,7 @@ instance before sudo. Both come from the kernel. For an operator on another mach
 the name in the certificate and FROM the address. Without --on such an operator gets the
 logs of all hosts; the command fails if one does not answer.`,
 		Example: "  headroom audit\n  headroom audit --since 720h --limit 0 --json",
-		Args:    exactArgs(0),
+		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if c.isRoaming() {
 				return c.listAll(cmd.Context())
@@ -72,9 +73,9 @@ func (c *auditCmd) listAll(ctx context.Context) error {
 	}
 	orders = keepNewest(orders, q.Limit, func(o hostOrder) time.Time { return o.At })
 	return errors.Join(missing, c.printResult(orders, func(w *tabwriter.Writer) {
-		writeRow(w, append([]string{"HOST"}, auditColumns...)...)
+		cli.WriteRow(w, append([]string{"HOST"}, auditColumns...)...)
 		for _, o := range orders {
-			writeRow(w, append([]string{o.Host}, listAuditCells(o.Order)...)...)
+			cli.WriteRow(w, append([]string{o.Host}, listAuditCells(o.Order)...)...)
 		}
 	}))
 }
@@ -82,9 +83,9 @@ func (c *auditCmd) listAll(ctx context.Context) error {
 var auditColumns = []string{"TIME", "USER", "LOGIN", "PROGRAM", "FROM", "COMMAND", "ON", "DETAILS", "REFUSED"}
 
 func auditTable(w *tabwriter.Writer, orders []api.Order) {
-	writeRow(w, auditColumns...)
+	cli.WriteRow(w, auditColumns...)
 	for _, o := range orders {
-		writeRow(w, listAuditCells(o)...)
+		cli.WriteRow(w, listAuditCells(o)...)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/config"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 	"headroom/mesh/operator"
 )
@@ -50,7 +51,7 @@ Within seconds the other hosts refuse the certificate, close its connections, an
 gossip key. Hosts that are down do the same when they start. All VMs keep running.
 ` + "`headroom members`" + ` lists the host as departed for a day. It can join again with ` + "`headroom invite`." + authorityHelp,
 		Example: "  headroom revoke hv3",
-		Args:    exactArgs(1),
+		Args:    cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.run(cmd.Context(), fmt.Sprintf("%s is revoked.", args[0]), func(ctx context.Context, a *operator.Authority) ([]operator.Host, error) {
 				return a.Revoke(ctx, args[0])
@@ -72,14 +73,14 @@ this command every day.
 It also renews the expired certificate of a known host that is not revoked, and that of a
 renamed host. A sleeping host is skipped: it wakes by itself before its certificate expires.` + authorityHelp,
 		Example: "  headroom renew\n  headroom renew --within 8760h    # all",
-		Args:    exactArgs(0),
+		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.run(cmd.Context(), "", func(ctx context.Context, a *operator.Authority) ([]operator.Host, error) {
 				return a.Renew(ctx, c.within)
 			})
 		},
 	})
-	addDuration(cmd.Flags(), &c.within, "within", 60*24*time.Hour, "renew certificates that expire within this `time`")
+	cli.AddDuration(cmd.Flags(), &c.within, "within", 60*24*time.Hour, "renew certificates that expire within this `time`")
 	return cmd
 }
 
@@ -92,7 +93,7 @@ keeps running. For a while the hosts trust both authorities. All hosts must answ
 does not, start or wake it, or remove it with ` + "`headroom revoke`" + `, and run the command again:
 it continues where it stopped. Afterwards all operators need new certificates.` + authorityHelp,
 		Example: "  headroom rotate",
-		Args:    exactArgs(0),
+		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.run(cmd.Context(), "The certificate authority and the gossip key are new. Operators need new certificates: `headroom cert operator`.\n"+
 				"Back up "+c.dir+" and the hosts' data directories again: earlier backups no longer work.",
@@ -115,7 +116,7 @@ type authorityHost struct {
 func (c *authorityCmd) openAuthority() (*operator.Authority, error) {
 	for _, address := range c.addresses {
 		if _, _, err := net.SplitHostPort(address); err != nil {
-			return nil, fmt.Errorf("%w: --host %.60q: give an address and a port, such as 10.0.0.1:%d", errUsage, address, config.DefaultRPCPort)
+			return nil, fmt.Errorf("%w: --host %.60q: give an address and a port, such as 10.0.0.1:%d", cli.ErrUsage, address, config.DefaultRPCPort)
 		}
 	}
 	a, err := operator.Open(c.dir)
@@ -175,12 +176,12 @@ func (c *authorityCmd) run(ctx context.Context, done string, change func(context
 }
 
 func authorityTable(w *tabwriter.Writer, hosts []authorityHost) {
-	writeRow(w, "HOST", "ID", "ADDRESS", "CERTIFICATE UNTIL", "PROBLEM")
+	cli.WriteRow(w, "HOST", "ID", "ADDRESS", "CERTIFICATE UNTIL", "PROBLEM")
 	for _, h := range hosts {
 		until := words.Absent
 		if h.Expires != nil {
 			until = h.Expires.Format(time.DateOnly)
 		}
-		writeRow(w, h.Name, words.OrAbsent(h.ID), words.OrAbsent(h.Address), until, words.OrAbsent(h.Error))
+		cli.WriteRow(w, h.Name, words.OrAbsent(h.ID), words.OrAbsent(h.Address), until, words.OrAbsent(h.Error))
 	}
 }

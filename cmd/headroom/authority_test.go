@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/mesh"
 	"headroom/mesh/invite"
 )
@@ -28,7 +29,7 @@ func TestAuthorityCommandsSayWhatIsMissing(t *testing.T) {
 		{[]string{"rotate", "--dir", ca}, "--host"},
 		{[]string{"revoke", "hv9", "--dir", ca, "--host", nobody}, "hv9"},
 	} {
-		if _, code, err := runHeadroom(t, c.args...); code != exitFailed || err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, code, err := runHeadroom(t, c.args...); code != cli.ExitFailed || err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%v: exit code %d, %v, want %q", c.args, code, err, c.want)
 		}
 	}

@@ -7,9 +7,9 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -43,7 +43,7 @@ headroom does not restart the VMs of a failed host.
 Finally, it lists the hosts that could be powered off without losing N+1. A host powers
 itself off only if power.may_sleep is set there.`,
 		Example: "  headroom capacity\n  headroom capacity --check --json",
-		Args:    exactArgs(0),
+		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			all, err := c.useClient().Capacity(cmd.Context())
 			if err == nil {
@@ -56,17 +56,13 @@ itself off only if power.may_sleep is set there.`,
 		},
 	}
 	cmd.Flags().BoolVar(&c.check, "check", false, "exit with 1 unless the cluster can tolerate the failure of any single host")
-	addIdleWatts(cmd.Flags(), &c.idleWatts)
+	cli.AddIdleWatts(cmd.Flags(), &c.idleWatts)
 	return cmd
 }
 
-func addIdleWatts(f *pflag.FlagSet, watts *uint) {
-	f.UintVar(watts, "idle-watts", 0, "the `watts` that an idle host draws, to give the saving in kWh")
-}
-
 func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64) {
-	writeRow(w, c.Summary()+"\n")
-	writeRow(w, "WITHOUT", "VMS", "FIT", "DRAIN", "LIMITING RESOURCE")
+	cli.WriteRow(w, c.Summary()+"\n")
+	cli.WriteRow(w, "WITHOUT", "VMS", "FIT", "DRAIN", "LIMITING RESOURCE")
 	var homeless []string
 	for i, l := range append(c.Hosts, c.Zones...) {
 		drains := ""
@@ -75,29 +71,29 @@ func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64) {
 		} else if l.Drain != nil {
 			drains = yesNo(l.Drain.Empties)
 		}
-		writeRow(w, l.Name, itoa(l.VMs), yesNo(l.Fits), words.OrAbsent(drains), words.OrAbsent(l.DescribeScarcest()))
+		cli.WriteRow(w, l.Name, itoa(l.VMs), yesNo(l.Fits), words.OrAbsent(drains), words.OrAbsent(l.DescribeScarcest()))
 		homeless = append(homeless, l.Explain(l.Name)...)
 	}
 	if len(homeless) > 0 {
-		writeRow(w, "\n"+strings.Join(homeless, "\n"))
+		cli.WriteRow(w, "\n"+strings.Join(homeless, "\n"))
 	}
 	head := []string{"\nCLASS", "VCPUS", "MEMORY(MiB)", "MORE VMS WITH N+1"}
 	if len(c.Zones) > 0 {
 		head = append(head, "WITH ZONE FAILOVER")
 	}
-	writeRow(w, head...)
+	cli.WriteRow(w, head...)
 	for _, m := range c.More {
 		row := []string{m.Class, fmt.Sprintf("%g", m.VCPU), words.MiB(m.MemoryMiB), itoa(m.WithoutHost)}
 		if m.WithoutZone != nil {
 			row = append(row, itoa(*m.WithoutZone))
 		}
-		writeRow(w, row...)
+		cli.WriteRow(w, row...)
 	}
 	if c.Surplus != nil {
-		writeRow(w, "\n"+strings.Join(c.Surplus.Explain(idleWatts), "\n"))
+		cli.WriteRow(w, "\n"+strings.Join(c.Surplus.Explain(idleWatts), "\n"))
 	}
 	if sentences := c.Explain(); len(sentences) > 0 {
-		writeRow(w, "\n"+strings.Join(sentences, "\n"))
+		cli.WriteRow(w, "\n"+strings.Join(sentences, "\n"))
 	}
 	writeSilent(w, c.Silent)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 	"headroom/mesh"
 	"headroom/mesh/bounded"
@@ -39,7 +40,7 @@ on hv1. Do not copy ca/ca.key to any host.
 
 Host certificates are valid for one year. To renew one, replace host.pem and
 host.key. The agent reads them without a restart.`,
-		Args: exactArgs(0),
+		Args: cli.ExactArgs(0),
 	}
 	operator := &operatorCmd{authorityCmd: authorityCmd{env: c.env}}
 	cmd.AddCommand(c.newCACommand(), c.newKeyCommand(), c.newHostCommand(), operator.newCommand(), c.newShowCommand())
@@ -49,7 +50,7 @@ host.key. The agent reads them without a restart.`,
 func (c *certCmd) newCACommand() *cobra.Command {
 	var dir, cluster string
 	cmd := &cobra.Command{
-		Use: "ca", Short: "Create the certificate authority of a cluster", Args: exactArgs(0),
+		Use: "ca", Short: "Create the certificate authority of a cluster", Args: cli.ExactArgs(0),
 		Example: "  headroom cert ca --dir ca --cluster prod",
 		RunE: func(*cobra.Command, []string) error {
 			if err := mesh.CreateCA(dir, cluster); err != nil {
@@ -68,7 +69,7 @@ func (c *certCmd) newCACommand() *cobra.Command {
 func (c *certCmd) newKeyCommand() *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
-		Use: "key", Short: "Create the gossip key, which is the same on every host", Args: exactArgs(0),
+		Use: "key", Short: "Create the gossip key, which is the same on every host", Args: cli.ExactArgs(0),
 		Example: "  headroom cert key --out ca/gossip.key",
 		RunE: func(*cobra.Command, []string) error {
 			if err := mesh.CreateKey(out); err != nil {
@@ -86,13 +87,13 @@ func (c *certCmd) newHostCommand() *cobra.Command {
 	var dir, out, id, name string
 	var ips []net.IP
 	cmd := &cobra.Command{
-		Use: "host", Short: "Create the certificate of one host", Args: exactArgs(0),
+		Use: "host", Short: "Create the certificate of one host", Args: cli.ExactArgs(0),
 		Example: "  headroom cert host --dir ca --out hv1 --id 0123456789abcdef0123456789abcdef --name hv1",
 		RunE: func(*cobra.Command, []string) error {
 			if id == "" {
 				b, err := os.ReadFile("/etc/machine-id")
 				if err != nil {
-					return fmt.Errorf("%w: this machine has no machine ID, give one with --id: %w", errUsage, err)
+					return fmt.Errorf("%w: this machine has no machine ID, give one with --id: %w", cli.ErrUsage, err)
 				}
 				id = strings.TrimSpace(string(b))
 			}
@@ -104,7 +105,7 @@ func (c *certCmd) newHostCommand() *cobra.Command {
 				return err
 			}
 			if err := invite.RecordHost(dir, invite.HostRecord{ID: mesh.HostID(id), Name: name}, certificate); err != nil {
-				writeRow(c.errOut, "The CA directory does not list this host: "+err.Error()) // it may be on read-only media
+				cli.WriteRow(c.errOut, "The CA directory does not list this host: "+err.Error()) // it may be on read-only media
 			}
 			fmt.Fprintf(c.out, "created %s and %s: certificate and private key of host %s, valid for one year\n",
 				filepath.Join(out, mesh.HostCertName), filepath.Join(out, mesh.HostKeyName), id)
@@ -122,14 +123,14 @@ func (c *certCmd) newHostCommand() *cobra.Command {
 func (c *certCmd) newShowCommand() *cobra.Command {
 	var ca string
 	cmd := &cobra.Command{
-		Use: "show CERT", Short: "Verify a host or operator certificate, and show its owner", Args: exactArgs(1),
+		Use: "show CERT", Short: "Verify a host or operator certificate, and show its owner", Args: cli.ExactArgs(1),
 		Example: "  headroom cert show /etc/headroom/host.pem",
 		RunE: func(_ *cobra.Command, args []string) error {
 			if credentials, ok := findCredentials(args[0]); ok {
 				if o := credentials.Operator; time.Now().After(o.Expires) {
 					return fmt.Errorf("the certificate of %s expired on %s", o.Name, describeMoment(o.Expires))
 				}
-				writeRow(c.out, "operator "+describeOperator(credentials))
+				cli.WriteRow(c.out, "operator "+describeOperator(credentials))
 				return nil
 			}
 			info, err := mesh.InspectHost(ca, args[0])

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/mesh"
 	"headroom/mesh/durable"
 	"headroom/mesh/operator"
@@ -42,12 +43,12 @@ func (c *operatorCmd) newCommand() *cobra.Command {
 		Use: "operator [NAME]", Short: "Issue, list or revoke the certificates of operators", Long: operatorLong,
 		Example: "  headroom cert operator ann\n  headroom cert operator bob --read-only --for 30d --out bob.pem\n" +
 			"  headroom cert operator\n  headroom cert operator bob --revoke",
-		Args: rangeArgs(0, 1),
+		Args: cli.RangeArgs(0, 1),
 		RunE: c.chooseAction,
 	})
 	f := cmd.Flags()
 	f.StringVar(&c.out, "out", "", "`file` for the credentials (default: ~/.config/headroom/operator.pem)")
-	addDuration(f, &c.lifetime, "for", 90*24*time.Hour, "`time` until the certificate expires, 365d at most")
+	cli.AddDuration(f, &c.lifetime, "for", 90*24*time.Hour, "`time` until the certificate expires, 365d at most")
 	f.BoolVar(&c.readOnly, "read-only", false, "grant read-only access")
 	f.BoolVar(&c.revoke, "revoke", false, "make the hosts refuse the certificates of NAME")
 	f.BoolVar(&c.force, "force", false, "replace the file; with --revoke, accept a name that is not in the list")
@@ -58,17 +59,17 @@ func (c *operatorCmd) chooseAction(cmd *cobra.Command, args []string) error {
 	describes := c.out != "" || c.readOnly || cmd.Flags().Changed("for")
 	switch {
 	case len(args) == 0 && (describes || c.revoke || c.force):
-		return fmt.Errorf("%w: give the name of the operator", errUsage)
+		return fmt.Errorf("%w: give the name of the operator", cli.ErrUsage)
 	case len(args) == 0, (args[0] == "list" || args[0] == "ls") && !describes && !c.revoke:
 		return c.listOperators()
 	case c.revoke && describes:
-		return fmt.Errorf("%w: --revoke takes only the name", errUsage)
+		return fmt.Errorf("%w: --revoke takes only the name", cli.ErrUsage)
 	case c.lifetime < time.Minute || c.lifetime > mesh.MaxOperatorLifetime:
-		return fmt.Errorf("%w: --for must be from 1m to 365d", errUsage)
+		return fmt.Errorf("%w: --for must be from 1m to 365d", cli.ErrUsage)
 	}
 	name := args[0]
 	if err := mesh.CheckOperatorName(name); err != nil {
-		return fmt.Errorf("%w: %w", errUsage, err)
+		return fmt.Errorf("%w: %w", cli.ErrUsage, err)
 	}
 	if !c.revoke {
 		expires := time.Now().Add(c.lifetime).UTC().Truncate(time.Second)
@@ -90,12 +91,12 @@ func (c *operatorCmd) listOperators() error {
 	}
 	return c.printResult(list, func(w *tabwriter.Writer) {
 		if len(list) == 0 {
-			writeRow(w, "No operator has a valid certificate. `headroom cert operator NAME` issues one.")
+			cli.WriteRow(w, "No operator has a valid certificate. `headroom cert operator NAME` issues one.")
 			return
 		}
-		writeRow(w, "OPERATOR", "ACCESS", "UNTIL")
+		cli.WriteRow(w, "OPERATOR", "ACCESS", "UNTIL")
 		for _, o := range list {
-			writeRow(w, o.Name, describeRights(o), o.Expires.Local().Format("2006-01-02 15:04"))
+			cli.WriteRow(w, o.Name, describeRights(o), o.Expires.Local().Format("2006-01-02 15:04"))
 		}
 	})
 }
@@ -153,20 +154,20 @@ func (c *operatorCmd) issueCertificate(ctx context.Context, o mesh.Operator) err
 		return err
 	}
 	if gainsOrders(o, earlier) {
-		writeRow(c.errOut, fmt.Sprintf("Warning: %s had read-only access until now. To keep it that way, "+
+		cli.WriteRow(c.errOut, fmt.Sprintf("Warning: %s had read-only access until now. To keep it that way, "+
 			"revoke %[1]s and issue again with --read-only.", o.Name))
 	}
 	for _, h := range hosts {
 		if h.Err != nil {
-			writeRow(c.errOut, fmt.Sprintf("Warning: %s does not answer at %s: %v", h.Name, h.Address, h.Err))
+			cli.WriteRow(c.errOut, fmt.Sprintf("Warning: %s does not answer at %s: %v", h.Name, h.Address, h.Err))
 		}
 	}
 	return c.printResult(issuedOperator{credentials.Operator, path}, func(w *tabwriter.Writer) {
-		writeRow(w, "created "+path+": "+describeOperator(credentials))
+		cli.WriteRow(w, "created "+path+": "+describeOperator(credentials))
 		if c.out == "" {
-			writeRow(w, "Try `headroom cluster` or `headroom ui`.")
+			cli.WriteRow(w, "Try `headroom cluster` or `headroom ui`.")
 		} else {
-			writeRow(w, "The file contains a private key. Its owner should store it as ~/.config/headroom/operator.pem, with mode 600.")
+			cli.WriteRow(w, "The file contains a private key. Its owner should store it as ~/.config/headroom/operator.pem, with mode 600.")
 		}
 	})
 }
@@ -181,7 +182,7 @@ func gainsOrders(o mesh.Operator, earlier []mesh.Operator) bool {
 func (c *operatorCmd) preparePath(name string) (string, error) {
 	path := cmp.Or(c.out, findDefaultCredentials())
 	if path == "" {
-		return "", fmt.Errorf("%w: this user has no home directory: name a file with --out", errUsage)
+		return "", fmt.Errorf("%w: this user has no home directory: name a file with --out", cli.ErrUsage)
 	}
 	if c.out == "" {
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
@@ -194,7 +195,7 @@ func (c *operatorCmd) preparePath(name string) (string, error) {
 	}
 	switch info, err := os.Lstat(path); {
 	case err == nil && !info.Mode().IsRegular():
-		return "", fmt.Errorf("%w: %s is not a regular file: name one with --out", errUsage, path)
+		return "", fmt.Errorf("%w: %s is not a regular file: name one with --out", cli.ErrUsage, path)
 	case err == nil && !c.force:
 		return "", fmt.Errorf("%s exists: name another file with --out, or replace it with --force", path)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 	"headroom/internal/natural"
 )
@@ -31,7 +32,7 @@ PEAK(P90) is the 90th percentile of the forecast peak demand in the next minutes
 how much of the usable memory is allocated to VMs. With --json the output also includes the
 VMs and the forecasts of the next day.`,
 		Example: "  headroom cluster\n  headroom cluster --json | jq '.hosts[] | select(.overview.contention) | .name'",
-		Args:    exactArgs(0),
+		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cluster, err := c.useClient().Cluster(cmd.Context(), 0)
 			if err != nil {
@@ -48,7 +49,7 @@ VMs and the forecasts of the next day.`,
 }
 
 func clusterTable(w *tabwriter.Writer, c api.Cluster) {
-	writeRow(w, "HOST", "VMS", "DEMAND", "PEAK(P90)", "CORES", "MEMORY", "CONTENTION", "FREE-SLOTS", "MODE", "NOTE")
+	cli.WriteRow(w, "HOST", "VMS", "DEMAND", "PEAK(P90)", "CORES", "MEMORY", "CONTENTION", "FREE-SLOTS", "MODE", "NOTE")
 	hosts := words.DescribeHosts(&c, time.Now())
 	slices.SortStableFunc(hosts, func(a, b words.Host) int { return natural.Compare(a.Name, b.Name) })
 	for _, h := range hosts {
@@ -58,19 +59,19 @@ func clusterTable(w *tabwriter.Writer, c api.Cluster) {
 			if h.IsAsleep() || !h.Concern.IsAlarm() {
 				note = h.Notes[0].String()
 			}
-			writeRow(w, h.Name, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, note)
+			cli.WriteRow(w, h.Name, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, note)
 			continue
 		}
 		contention := "none"
 		if o.Contention != nil {
 			contention = fmt.Sprintf("%s (%s, %.0f %%)", words.Time(o.Contention.At), cmp.Or(o.Contention.Resource, "cpu"), 100*o.Contention.Probability)
 		}
-		writeRow(w, h.Name, itoa(o.VMCount), words.Cores(o.DemandCores), words.OptionalCores(words.Peak(o)), words.Cores(o.UsableCores),
+		cli.WriteRow(w, h.Name, itoa(o.VMCount), words.Cores(o.DemandCores), words.OptionalCores(words.Peak(o)), words.Cores(o.UsableCores),
 			words.MemoryUse(o.MemoryUse), contention, words.Slots(o.Slots), o.Mode, words.OrAbsent(strings.Join(listHostNotes(h), "; ")))
 	}
 	if c.Pause.Version > 0 {
-		writeRow(w)
-		writeRow(w, pauseLine(c.Pause))
+		cli.WriteRow(w)
+		cli.WriteRow(w, pauseLine(c.Pause))
 	}
 }
 

@@ -21,18 +21,10 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/platform"
+	"headroom/cmd/headroom/internal/cli"
+	"headroom/cmd/headroom/internal/clitest"
 	"headroom/cmd/headroom/internal/doctor"
 )
-
-// runHeadroom runs the program with arguments and returns its output and exit code.
-func runHeadroom(t *testing.T, args ...string) (out string, code int, err error) {
-	t.Helper()
-	var b bytes.Buffer
-	root := newRoot(&b, io.Discard)
-	root.SetArgs(append([]string{"--socket", filepath.Join(t.TempDir(), "none.sock")}, args...))
-	err = root.ExecuteContext(context.Background())
-	return b.String(), exitCode(err), err
-}
 
 func TestExitCodes(t *testing.T) {
 	for _, c := range []struct {
@@ -40,40 +32,40 @@ func TestExitCodes(t *testing.T) {
 		want int
 		says string
 	}{
-		{[]string{"status"}, exitNoAgent, "systemctl start headroom"},
-		{[]string{"forecast"}, exitUsage, "forecast VM"},
-		{[]string{"status", "--nonsense"}, exitUsage, "nonsense"},
-		{[]string{"events"}, exitNoAgent, "systemctl start headroom"},
-		{[]string{"config", "chek"}, exitUsage, "did you mean check?"},
-		{[]string{"hook", "instal"}, exitUsage, "did you mean install?"},
-		{[]string{"migrations", "--since", "1d"}, exitNoAgent, "systemctl start headroom"},
-		{[]string{"orphans", "resume", "web"}, exitUsage, "--evidence"},
-		{[]string{"orphans", "destroy", "--evidence", "x"}, exitUsage, "destroy VM"},
-		{[]string{"drain", "--wait"}, exitNoAgent, "systemctl start headroom"},
-		{[]string{"undrain", "now"}, exitUsage, "headroom undrain"},
-		{[]string{"pause", "--for", "-1h"}, exitUsage, "negative"},
-		{[]string{"status", "now"}, exitUsage, "headroom status"},
-		{[]string{"pause", "--for", "soon"}, exitUsage, "soon"},
-		{[]string{"resume"}, exitNoAgent, "systemctl start headroom"},
-		{[]string{"approve"}, exitUsage, "approve ID"},
-		{[]string{"explain"}, exitUsage, "explain VM|DECISION"},
-		{[]string{"import"}, exitUsage, "--prometheus"},
-		{[]string{"import", "demand.csv", "--prometheus", "http://prometheus:9090"}, exitUsage, "not both"},
-		{[]string{"import", "demand.csv"}, exitNoAgent, "systemctl start headroom"},
-		{[]string{"ui"}, exitNoAgent, "systemctl start headroom"},
-		{[]string{"plan"}, exitNoAgent, "systemctl start headroom"},
-		{[]string{"reject", "1", "2"}, exitUsage, "reject ID"},
-		{[]string{"config", "check", "/no/such/file"}, exitFailed, "/no/such/file"},
-		{[]string{"cert", "host", "--dir", "/no/such/dir", "--id", "x"}, exitFailed, "headroom cert ca"},
+		{[]string{"status"}, cli.ExitNoAgent, "systemctl start headroom"},
+		{[]string{"forecast"}, cli.ExitUsage, "forecast VM"},
+		{[]string{"status", "--nonsense"}, cli.ExitUsage, "nonsense"},
+		{[]string{"events"}, cli.ExitNoAgent, "systemctl start headroom"},
+		{[]string{"config", "chek"}, cli.ExitUsage, "did you mean check?"},
+		{[]string{"hook", "instal"}, cli.ExitUsage, "did you mean install?"},
+		{[]string{"migrations", "--since", "1d"}, cli.ExitNoAgent, "systemctl start headroom"},
+		{[]string{"orphans", "resume", "web"}, cli.ExitUsage, "--evidence"},
+		{[]string{"orphans", "destroy", "--evidence", "x"}, cli.ExitUsage, "destroy VM"},
+		{[]string{"drain", "--wait"}, cli.ExitNoAgent, "systemctl start headroom"},
+		{[]string{"undrain", "now"}, cli.ExitUsage, "headroom undrain"},
+		{[]string{"pause", "--for", "-1h"}, cli.ExitUsage, "negative"},
+		{[]string{"status", "now"}, cli.ExitUsage, "headroom status"},
+		{[]string{"pause", "--for", "soon"}, cli.ExitUsage, "soon"},
+		{[]string{"resume"}, cli.ExitNoAgent, "systemctl start headroom"},
+		{[]string{"approve"}, cli.ExitUsage, "approve ID"},
+		{[]string{"explain"}, cli.ExitUsage, "explain VM|DECISION"},
+		{[]string{"import"}, cli.ExitUsage, "--prometheus"},
+		{[]string{"import", "demand.csv", "--prometheus", "http://prometheus:9090"}, cli.ExitUsage, "not both"},
+		{[]string{"import", "demand.csv"}, cli.ExitNoAgent, "systemctl start headroom"},
+		{[]string{"ui"}, cli.ExitNoAgent, "systemctl start headroom"},
+		{[]string{"plan"}, cli.ExitNoAgent, "systemctl start headroom"},
+		{[]string{"reject", "1", "2"}, cli.ExitUsage, "reject ID"},
+		{[]string{"config", "check", "/no/such/file"}, cli.ExitFailed, "/no/such/file"},
+		{[]string{"cert", "host", "--dir", "/no/such/dir", "--id", "x"}, cli.ExitFailed, "headroom cert ca"},
 	} {
 		_, code, err := runHeadroom(t, c.args...)
 		if code != c.want || err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("headroom %v: exit %d, want %d; %v does not say %q", c.args, code, c.want, err, c.says)
 		}
 	}
-	for err, want := range map[error]int{nil: exitOK, fmt.Errorf("wait: %w", context.Canceled): exitInterrupted,
-		api.ErrNotFound: exitNotFound, api.ErrConflict: exitConflict, errors.New("x"): exitFailed} {
-		if got := exitCode(err); got != want {
+	for err, want := range map[error]int{nil: cli.ExitOK, fmt.Errorf("wait: %w", context.Canceled): cli.ExitInterrupted,
+		api.ErrNotFound: cli.ExitNotFound, api.ErrConflict: cli.ExitConflict, errors.New("x"): cli.ExitFailed} {
+		if got := cli.ExitCode(err); got != want {
 			t.Errorf("exit code of %v: %d, want %d", err, got, want)
 		}
 	}
@@ -81,7 +73,7 @@ func TestExitCodes(t *testing.T) {
 
 func TestHelpNamesEveryCommand(t *testing.T) {
 	out, code, err := runHeadroom(t, "--help")
-	if code != exitOK {
+	if code != cli.ExitOK {
 		t.Fatal(err)
 	}
 	for _, c := range newRoot(io.Discard, io.Discard).Commands() {
@@ -104,7 +96,7 @@ func TestNewcomerFindsTheCommand(t *testing.T) {
 		t.Errorf("the help does not begin with the commands of every day:\n%s", help)
 	}
 	for word, command := range map[string]string{"hosts": "cluster", "move": "migrate", "maintenance": "drain", "vm": "vms", "evacuate": "drain"} {
-		if _, code, err := runHeadroom(t, word); code == exitOK || !strings.Contains(err.Error(), "\t"+command+"\n") {
+		if _, code, err := runHeadroom(t, word); code == cli.ExitOK || !strings.Contains(err.Error(), "\t"+command+"\n") {
 			t.Errorf("%s: %v", word, err)
 		}
 	}
@@ -150,7 +142,7 @@ func TestCertificatesForACluster(t *testing.T) {
 		{"cert", "key", "--out", filepath.Join(ca, "gossip.key")},
 		{"cert", "host", "--dir", ca, "--out", host, "--id", id, "--name", "hv1"},
 	} {
-		if _, code, err := runHeadroom(t, args...); code != exitOK {
+		if _, code, err := runHeadroom(t, args...); code != cli.ExitOK {
 			t.Fatalf("%v: %v", args, err)
 		}
 	}
@@ -158,7 +150,7 @@ func TestCertificatesForACluster(t *testing.T) {
 	if err != nil || !strings.Contains(out, id) || !strings.Contains(out, "cluster prod") {
 		t.Errorf("show: %q, %v", out, err)
 	}
-	if _, code, err := runHeadroom(t, "cert", "ca", "--dir", ca, "--cluster", "prod"); code != exitFailed || !strings.Contains(err.Error(), "not overwritten") {
+	if _, code, err := runHeadroom(t, "cert", "ca", "--dir", ca, "--cluster", "prod"); code != cli.ExitFailed || !strings.Contains(err.Error(), "not overwritten") {
 		t.Errorf("a second CA in the same folder: %v", err)
 	}
 	if info, err := os.Stat(filepath.Join(ca, "ca.key")); err != nil || info.Mode().Perm() != 0o600 {
@@ -231,8 +223,8 @@ func TestOrdersOnOneLine(t *testing.T) {
 
 func TestDoctorSaysHowToFix(t *testing.T) {
 	out, code, err := runHeadroom(t, "doctor", "--json", "--config", "/no/such/headroom.toml")
-	if code != exitFailed {
-		t.Errorf("exit %d (%v), want %d without a configuration", code, err, exitFailed)
+	if code != cli.ExitFailed {
+		t.Errorf("exit %d (%v), want %d without a configuration", code, err, cli.ExitFailed)
 	}
 	var findings []doctor.Finding
 	if err := json.Unmarshal([]byte(out), &findings); err != nil {
@@ -294,8 +286,8 @@ func TestInterruptedDrainFails(t *testing.T) {
 	defer server.Close()
 	root := newRoot(io.Discard, io.Discard)
 	root.SetArgs([]string{"--socket", socket, "drain", "--wait"})
-	if err := root.ExecuteContext(ctx); exitCode(err) != exitInterrupted {
-		t.Errorf("exit code %d (%v), want %d", exitCode(err), err, exitInterrupted)
+	if err := root.ExecuteContext(ctx); cli.ExitCode(err) != cli.ExitInterrupted {
+		t.Errorf("exit code %d (%v), want %d", cli.ExitCode(err), err, cli.ExitInterrupted)
 	}
 }
 
@@ -332,4 +324,23 @@ func TestWaitUsesOneConnection(t *testing.T) {
 	if looks, connections := looks.Load(), connections.Load(); looks != 3 || connections != 1 {
 		t.Errorf("%d looks at the drain used %d connections, want 3 and 1", looks, connections)
 	}
+}
+
+type commandCase struct {
+	command string
+	code    int
+	says    string
+}
+
+func checkCommands(t *testing.T, run func(string) (string, int), cases []commandCase) {
+	t.Helper()
+	for _, c := range cases {
+		if out, code := run(c.command); code != c.code || !strings.Contains(out, c.says) {
+			t.Errorf("headroom %s: exit %d, want %d and %q:\n%s", c.command, code, c.code, c.says, out)
+		}
+	}
+}
+
+func runHeadroom(t *testing.T, args ...string) (out string, code int, err error) {
+	return clitest.RunCommand(t, newRoot, args)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/tests/compat/promised"
 )
 
@@ -76,11 +77,11 @@ func keepsPromise(cmd *cobra.Command, words []string) bool {
 func TestReleasedExitCodes(t *testing.T) {
 	var today []string
 	for name, err := range map[string]error{
-		"success": nil, "failure": errChecksFailed, "wrong command line": errUsage, "invalid request": api.ErrInvalid,
+		"success": nil, "failure": errChecksFailed, "wrong command line": cli.ErrUsage, "invalid request": api.ErrInvalid,
 		"no agent": api.ErrNoAgent, "not found": api.ErrNotFound, "not possible now": api.ErrConflict,
 		"interrupted": context.Canceled,
 	} {
-		today = append(today, fmt.Sprintf("%d %s", exitCode(err), name))
+		today = append(today, fmt.Sprintf("%d %s", cli.ExitCode(err), name))
 	}
 	promised.Check(t, "exit-codes.txt", today)
 }

@@ -9,6 +9,7 @@ import (
 	"headroom/agent"
 	"headroom/agent/config"
 	"headroom/agent/redact"
+	"headroom/cmd/headroom/internal/cli"
 )
 
 // configCmd checks and shows configuration files.
@@ -35,7 +36,7 @@ from starting.`
 
 func (c *configCmd) newSubcommand(name, short string, run func(path string, cfg config.Config) error) *cobra.Command {
 	return &cobra.Command{
-		Use: name + " [FILE]", Short: short, Args: rangeArgs(0, 1),
+		Use: name + " [FILE]", Short: short, Args: cli.RangeArgs(0, 1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			path := config.DefaultPath
 			if len(args) == 1 {
@@ -56,11 +57,11 @@ func (c *configCmd) newSubcommand(name, short string, run func(path string, cfg 
 func (c *configCmd) check(path string, cfg config.Config) error {
 	warnings := cfg.Warnings()
 	for _, w := range warnings {
-		writeRow(c.out, "warning: "+w.Error())
+		cli.WriteRow(c.out, "warning: "+w.Error())
 	}
 	switch {
 	case len(warnings) == 0:
-		writeRow(c.out, path+": no problem found")
+		cli.WriteRow(c.out, path+": no problem found")
 	case c.strict:
 		return errChecksFailed
 	}
@@ -81,5 +82,5 @@ func (c *configCmd) show(_ string, cfg config.Config) error {
 	if err := toml.Unmarshal(text, &sections); err != nil {
 		return fmt.Errorf("encode the settings: %w", err)
 	}
-	return writeJSON(c.out, sections)
+	return cli.WriteJSON(c.out, sections)
 }

@@ -3,10 +3,13 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"headroom/cmd/headroom/internal/cli"
+	"headroom/cmd/headroom/internal/clitest"
 )
 
 func TestConfigWarnsAndShows(t *testing.T) {
-	file := writeInput(t, "[migration]\nbandwidth_bytes_per_s = 100\n[planner]\nreserve_memory_mib = '4G'\n"+
+	file := clitest.WriteInput(t, "[migration]\nbandwidth_bytes_per_s = 100\n[planner]\nreserve_memory_mib = '4G'\n"+
 		"[history]\ninfluxdb_url = 'http://u:secret@127.0.0.1/write?p=secret'")
 	run := func(command string) (string, int) {
 		out, code, _ := runHeadroom(t, append(strings.Fields(command), file)...)
@@ -16,9 +19,9 @@ func TestConfigWarnsAndShows(t *testing.T) {
 		return out, code
 	}
 	checkCommands(t, run, []commandCase{
-		{"config check", exitOK, ":2: migration.bandwidth_bytes_per_s: 100 bytes per second"},
-		{"config check --strict", exitFailed, "warning: "},
-		{"config show", exitOK, "reserve_memory_mib = 4096"},
-		{"config show --json", exitOK, `"interval": "1s"`},
+		{"config check", cli.ExitOK, ":2: migration.bandwidth_bytes_per_s: 100 bytes per second"},
+		{"config check --strict", cli.ExitFailed, "warning: "},
+		{"config show", cli.ExitOK, "reserve_memory_mib = 4096"},
+		{"config show --json", cli.ExitOK, `"interval": "1s"`},
 	})
 }

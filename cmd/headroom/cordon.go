@@ -4,6 +4,8 @@ import (
 	"context"
 	"text/tabwriter"
 
+	"headroom/cmd/headroom/internal/cli"
+
 	"github.com/spf13/cobra"
 )
 
@@ -56,5 +58,5 @@ func (c *cordonCmd) setCordon(ctx context.Context, isOn bool, summary string) er
 	if err != nil {
 		return err
 	}
-	return c.printResult(cordon, func(w *tabwriter.Writer) { writeRow(w, summary) })
+	return c.printResult(cordon, func(w *tabwriter.Writer) { cli.WriteRow(w, summary) })
 }

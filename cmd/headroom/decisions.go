@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -38,7 +39,7 @@ Actions:
 		Example: `  headroom decisions
   headroom decisions --vm web1 --since 24h
   headroom decisions 1789041600000000000`,
-		Args: rangeArgs(0, 1),
+		Args: cli.RangeArgs(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
 				d, err := c.useClient().Decision(cmd.Context(), args[0])
@@ -79,9 +80,9 @@ func (c *decisionsCmd) listAll(ctx context.Context) error {
 	}
 	list = keepNewest(list, q.Limit, func(d hostDecision) time.Time { return d.LastAt })
 	return errors.Join(checkAllAnswered(results), c.printResult(list, func(w *tabwriter.Writer) {
-		writeRow(w, append([]string{"HOST"}, decisionColumns...)...)
+		cli.WriteRow(w, append([]string{"HOST"}, decisionColumns...)...)
 		for _, d := range list {
-			writeRow(w, append([]string{d.Host}, listDecisionCells(d.Decision)...)...)
+			cli.WriteRow(w, append([]string{d.Host}, listDecisionCells(d.Decision)...)...)
 		}
 	}))
 }
@@ -94,48 +95,48 @@ func listDecisionCells(d api.Decision) []string {
 }
 
 func decisionsTable(w *tabwriter.Writer, list []api.Decision) {
-	writeRow(w, decisionColumns...)
+	cli.WriteRow(w, decisionColumns...)
 	for _, d := range list {
-		writeRow(w, listDecisionCells(d)...)
+		cli.WriteRow(w, listDecisionCells(d)...)
 	}
 }
 
 func decisionTable(w *tabwriter.Writer, d api.Decision) {
-	writeRow(w, "Decision:", d.ID)
-	writeRow(w, "Time:", words.Time(d.At))
+	cli.WriteRow(w, "Decision:", d.ID)
+	cli.WriteRow(w, "Time:", words.Time(d.At))
 	if d.Repeats > 0 {
-		writeRow(w, "Repeated:", fmt.Sprintf("in %d more rounds, last at %s", d.Repeats, words.Time(d.LastAt)))
+		cli.WriteRow(w, "Repeated:", fmt.Sprintf("in %d more rounds, last at %s", d.Repeats, words.Time(d.LastAt)))
 	}
-	writeRow(w, "Action:", d.Action)
-	writeRow(w, "VM:", words.OrAbsent(d.VMName))
+	cli.WriteRow(w, "Action:", d.Action)
+	cli.WriteRow(w, "VM:", words.OrAbsent(d.VMName))
 	if d.To != "" {
-		writeRow(w, "Hosts:", d.From+" -> "+d.To)
+		cli.WriteRow(w, "Hosts:", d.From+" -> "+d.To)
 	}
-	writeRow(w, "Reason:", d.Reason)
-	writeRow(w, "Contention expected at:", words.OptionalTime(d.ContentionAt))
-	writeRow(w, "Gain:", words.Optional(d.GainCS, "%.3f core-seconds"))
-	writeRow(w, "Cost:", words.Optional(d.CostCS, "%.3f core-seconds"))
-	writeRow(w, "Expected:", words.OrAbsent(d.Counterfactual))
+	cli.WriteRow(w, "Reason:", d.Reason)
+	cli.WriteRow(w, "Contention expected at:", words.OptionalTime(d.ContentionAt))
+	cli.WriteRow(w, "Gain:", words.Optional(d.GainCS, "%.3f core-seconds"))
+	cli.WriteRow(w, "Cost:", words.Optional(d.CostCS, "%.3f core-seconds"))
+	cli.WriteRow(w, "Expected:", words.OrAbsent(d.Counterfactual))
 	if d.ExpiresAt != nil {
 		answer := cmp.Or(d.Answer, "answer with `headroom approve "+d.ID+"` or `headroom reject "+d.ID+"`")
-		writeRow(w, "Waits for approval until:", words.Time(*d.ExpiresAt)+"; "+answer)
+		cli.WriteRow(w, "Waits for approval until:", words.Time(*d.ExpiresAt)+"; "+answer)
 	}
-	writeRow(w, "Outcome:", words.OrAbsent(d.Outcome))
+	cli.WriteRow(w, "Outcome:", words.OrAbsent(d.Outcome))
 	if len(d.Considered) == 0 {
 		return
 	}
-	writeRow(w)
+	cli.WriteRow(w)
 	consideredTable(w, d.Considered)
 }
 
 // consideredTable lists the VMs and hosts that a decision compared. The terms of
 // a cost are on the lines below it.
 func consideredTable(w *tabwriter.Writer, list []api.Considered) {
-	writeRow(w, "VM", "HOST", "CHOSEN", "GAIN(core-s)", "COST(core-s)", "REASON")
+	cli.WriteRow(w, "VM", "HOST", "CHOSEN", "GAIN(core-s)", "COST(core-s)", "REASON")
 	for _, o := range list {
-		writeRow(w, words.OrAbsent(o.VM), words.OrAbsent(o.Host), yesNo(o.Chosen), words.Optional(o.GainCS, "%.3f"), words.Optional(o.CostCS, "%.3f"), o.Reason)
+		cli.WriteRow(w, words.OrAbsent(o.VM), words.OrAbsent(o.Host), yesNo(o.Chosen), words.Optional(o.GainCS, "%.3f"), words.Optional(o.CostCS, "%.3f"), o.Reason)
 		for _, t := range o.Terms {
-			writeRow(w, "", "", "", "", fmt.Sprintf("%.3f", t.CoreSeconds), t.Name+" "+t.Detail)
+			cli.WriteRow(w, "", "", "", "", fmt.Sprintf("%.3f", t.CoreSeconds), t.Name+" "+t.Detail)
 		}
 	}
 }

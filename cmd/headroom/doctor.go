@@ -13,6 +13,7 @@ import (
 	"headroom/agent/config"
 	"headroom/agent/hook"
 	"headroom/agent/platform"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/doctor"
 )
 
@@ -36,7 +37,7 @@ Nothing is moved.
 The command fails if the agent cannot work, or if no host can take the VM. A warning means
 that the agent works, but without the feature that is named.`,
 		Example: "  headroom doctor\n  headroom doctor web1\n  headroom doctor --config /etc/headroom/headroom.toml --json",
-		Args:    rangeArgs(0, 1),
+		Args:    cli.RangeArgs(0, 1),
 
 		ValidArgsFunction: c.completeArgument(c.vmNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -93,11 +94,11 @@ func (c *doctorCmd) checkVM(ctx context.Context, vm string) error {
 }
 
 func findingsTable(w *tabwriter.Writer, findings []doctor.Finding) {
-	writeRow(w, "CHECK", "RESULT", "DETAILS")
+	cli.WriteRow(w, "CHECK", "RESULT", "DETAILS")
 	for _, f := range findings {
-		writeRow(w, f.Check, string(f.Grade), f.What)
+		cli.WriteRow(w, f.Check, string(f.Grade), f.What)
 		if f.Fix != "" {
-			writeRow(w, "", "", "-> "+f.Fix)
+			cli.WriteRow(w, "", "", "-> "+f.Fix)
 		}
 	}
 }

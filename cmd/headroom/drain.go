@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 	"headroom/internal/rolling"
 )
@@ -22,7 +23,7 @@ const pollInterval = 500 * time.Millisecond
 // drainCmd empties this host.
 type drainCmd struct {
 	*env
-	drainOptions
+	request api.DrainRequest
 	reason  string
 	wait    bool
 	timeout time.Duration
@@ -72,26 +73,26 @@ func (c *drainCmd) newCommand() *cobra.Command {
 		RunE: c.run,
 	}
 	cmd.Flags().StringVar(&c.reason, "reason", "", "`text` that headroom status shows")
-	c.drainOptions.addFlags(cmd.Flags())
+	addDrainFlags(cmd.Flags(), &c.request)
 	cmd.Flags().BoolVar(&c.wait, "wait", false, "return when the host is empty")
-	addDuration(cmd.Flags(), &c.timeout, "timeout", time.Hour, "maximum time to wait with --wait; the host stays drained")
+	cli.AddDuration(cmd.Flags(), &c.timeout, "timeout", time.Hour, "maximum time to wait with --wait; the host stays drained")
 	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false, "show the plan without migrating anything")
-	addDuration(cmd.Flags(), &c.lasts, "for", time.Hour, "expected duration of the maintenance; --dry-run also suggests the best time within a week")
+	cli.AddDuration(cmd.Flags(), &c.lasts, "for", time.Hour, "expected duration of the maintenance; --dry-run also suggests the best time within a week")
 	cmd.Flags().Var(&c.at, "at", "time by which the host must be empty, such as 22:00, 'tomorrow 02:00', 'Sat 02:00' or '2027-01-31 22:00'")
 	return cmd
 }
 
-// refuseHostName is exactArgs(0) for a command to which people give the name of a host.
+// refuseHostName is cli.ExactArgs(0) for a command to which people give the name of a host.
 func refuseHostName(cmd *cobra.Command, args []string) error {
 	if len(args) == 1 {
 		return fmt.Errorf("%w: %s takes no name: it applies to the local host, so run it on %.60q, or select the host with --on",
-			errUsage, cmd.CommandPath(), args[0])
+			cli.ErrUsage, cmd.CommandPath(), args[0])
 	}
-	return exactArgs(0)(cmd, args)
+	return cli.ExactArgs(0)(cmd, args)
 }
 
 func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
-	r := c.newRequest()
+	r := c.request
 	r.Reason = c.reason
 	if cmd.Flags().Changed("for") {
 		r.ForS = c.lasts.Seconds()
@@ -102,15 +103,15 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 	}
 	switch {
 	case cmd.Flags().Changed("for") && c.lasts == 0:
-		return fmt.Errorf("%w: --for needs a positive duration", errUsage)
+		return fmt.Errorf("%w: --for needs a positive duration", cli.ErrUsage)
 	case c.dryRun && c.wait:
-		return fmt.Errorf("%w: --dry-run cannot be combined with --wait", errUsage)
+		return fmt.Errorf("%w: --dry-run cannot be combined with --wait", cli.ErrUsage)
 	case c.dryRun:
 		return c.showPlan(cmd.Context(), r)
 	}
 	d, err := c.useClient().OrderDrain(cmd.Context(), r)
 	if d.Warning != "" {
-		writeRow(c.errOut, "Warning: "+d.Warning+".")
+		cli.WriteRow(c.errOut, "Warning: "+d.Warning+".")
 	}
 	writeNotes(c.errOut, d.Quorum.Explain())
 	if err == nil && c.wait {
@@ -120,19 +121,19 @@ func (c *drainCmd) run(cmd *cobra.Command, _ []string) error {
 			writeNotes(c.errOut, d.Quorum.Explain())
 		}
 	}
-	if err == nil && c.wait && c.deleteSource {
+	if err == nil && c.wait && r.DeleteSource {
 		c.reportDeletions(cmd.Context(), "")
 	}
 	if err != nil {
 		return err
 	}
 	return c.printResult(d, func(w *tabwriter.Writer) {
-		writeRow(w, drainSummary(d, c.findTarget()))
+		cli.WriteRow(w, drainSummary(d, c.findTarget()))
 		for _, line := range describeOtherGuests(d.Others) {
-			writeRow(w, line)
+			cli.WriteRow(w, line)
 		}
 		if d.Advice != "" {
-			writeRow(w, d.Advice)
+			cli.WriteRow(w, d.Advice)
 		}
 	})
 }
@@ -295,12 +296,12 @@ That needs an operator certificate, because no host deletes a file at the reques
 				return err
 			}
 			if before.EmptyBy != nil {
-				writeRow(c.errOut, "the drain that was planned for "+describeMoment(*before.EmptyBy)+" is cancelled")
+				cli.WriteRow(c.errOut, "the drain that was planned for "+describeMoment(*before.EmptyBy)+" is cancelled")
 			}
 			if c.returns {
 				return c.bringBack(cmd.Context())
 			}
-			return c.printResult(d, func(w *tabwriter.Writer) { writeRow(w, drainSummary(d, c.findTarget())) })
+			return c.printResult(d, func(w *tabwriter.Writer) { cli.WriteRow(w, drainSummary(d, c.findTarget())) })
 		},
 	}
 	cmd.Flags().BoolVar(&c.returns, "return", false, "bring back the VMs that left in a drain")
@@ -311,10 +312,10 @@ That needs an operator certificate, because no host deletes a file at the reques
 func (c *undrainCmd) checkDeleteSource() error {
 	switch {
 	case c.deleteSource && !c.returns:
-		return fmt.Errorf("%w: --delete-source needs --return", errUsage)
+		return fmt.Errorf("%w: --delete-source needs --return", cli.ErrUsage)
 	case c.deleteSource && c.seat == nil:
 		return fmt.Errorf("%w: --delete-source needs an operator certificate (--credentials), because other hosts have the images; "+
-			"without one, omit the flag and run `headroom images prune` on those hosts afterwards", errUsage)
+			"without one, omit the flag and run `headroom images prune` on those hosts afterwards", cli.ErrUsage)
 	}
 	return nil
 }

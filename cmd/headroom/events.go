@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 	"headroom/mesh"
 )
@@ -36,10 +37,10 @@ If the agent stops, the command waits for it and resumes where it left off. An e
 kind events-lost says that some are missing.`,
 		Example: `  headroom events --follow
   headroom events --follow --json | jq -r 'select(.kind == "migration-done") | .text'`,
-		Args: exactArgs(0),
+		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if c.count < 0 {
-				return fmt.Errorf("%w: --count must not be negative", errUsage)
+				return fmt.Errorf("%w: --count must not be negative", cli.ErrUsage)
 			}
 			c.follow = c.follow || c.count == 0
 			if c.isRoaming() {
@@ -78,7 +79,7 @@ func (c *eventsCmd) printEvents(ctx context.Context) error {
 		if last = next; !isWaiting {
 			isWaiting = true
 			if c.seat != nil { // it may as well be the network, or the end of the certificate
-				writeRow(c.errOut, "the connection to "+c.findTarget().String()+" has ended; trying again")
+				cli.WriteRow(c.errOut, "the connection to "+c.findTarget().String()+" has ended; trying again")
 			} else {
 				fmt.Fprintln(c.errOut, "the agent has stopped; waiting for it")
 			}

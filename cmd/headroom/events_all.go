@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/mesh"
 )
 
@@ -81,7 +82,7 @@ func (c *eventsCmd) printMerged(ctx context.Context, events <-chan hostEvent) er
 			return ctx.Err()
 		}
 		if ev.err != nil && !isMissing[ev.witness] {
-			writeRow(c.errOut, "no events from "+ev.witness+": "+ev.err.Error()+"; trying again")
+			cli.WriteRow(c.errOut, "no events from "+ev.witness+": "+ev.err.Error()+"; trying again")
 		}
 		isMissing[ev.witness] = ev.err != nil
 		if ev.err != nil || echoes.isEcho(ev) {

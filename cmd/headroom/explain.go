@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/retro"
 	"headroom/cmd/headroom/internal/story"
 	"headroom/cmd/headroom/internal/words"
@@ -37,7 +38,7 @@ With --at, explain why the VM was slow at that time: because of a noisy neighbou
 host's own load, an overloaded host, the VM's own limit or a migration. The output also
 says what headroom decided then. A day without a time covers the whole day.`,
 		Example: "  headroom explain web1\n  headroom explain web1 --at 'yesterday 14:00'\n  headroom explain 1789041600000000000",
-		Args:    exactArgs(1),
+		Args:    cli.ExactArgs(1),
 
 		ValidArgsFunction: c.completeArgument(c.vmNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -48,7 +49,7 @@ says what headroom decided then. A day without a time covers the whole day.`,
 		},
 	}
 	cmd.Flags().Var(&c.at, "at", "explain why the VM was slow at this `time`, such as 'yesterday 14:00', 2h or now")
-	addDuration(cmd.Flags(), &c.within, "within", 15*time.Minute, "examine this `time` before and after --at, at most 24h")
+	cli.AddDuration(cmd.Flags(), &c.within, "within", 15*time.Minute, "examine this `time` before and after --at, at most 24h")
 	return cmd
 }
 
@@ -84,11 +85,11 @@ func (c *explainCmd) explainDecision(ctx context.Context, what string) error {
 	}
 	return c.printResult(x, func(w *tabwriter.Writer) {
 		if arrival != "" {
-			writeRow(w, arrival)
+			cli.WriteRow(w, arrival)
 		}
 		writeLines(w, story.ListReasons(&x.Decision, x.Text))
-		writeRow(w, "Decision: "+x.Decision.ID)
-		writeRow(w, learnedLine(x.Learned))
+		cli.WriteRow(w, "Decision: "+x.Decision.ID)
+		cli.WriteRow(w, learnedLine(x.Learned))
 	})
 }
 
@@ -116,7 +117,7 @@ func describeArrival(ctx context.Context, host, relay *api.Client, vm string) st
 
 func writeLines(w *tabwriter.Writer, text []string) {
 	for _, line := range text {
-		writeRow(w, line)
+		cli.WriteRow(w, line)
 	}
 }
 

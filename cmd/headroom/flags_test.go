@@ -17,6 +17,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"headroom/cmd/headroom/internal/cli"
+	"headroom/cmd/headroom/internal/clitest"
 	"headroom/tests/require"
 	"headroom/tests/simcluster"
 )
@@ -95,7 +97,7 @@ type sweep struct {
 
 func newSweep(t *testing.T) *sweep {
 	t.Helper()
-	s := &sweep{cluster: startTwoAgents(t)}
+	s := &sweep{cluster: clitest.StartTwoAgents(t)}
 	t.Chdir(t.TempDir())
 	t.Setenv("PATH", t.TempDir())            // no command finds systemctl
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir()) // for `cert operator --out=`
@@ -109,7 +111,7 @@ func newSweep(t *testing.T) *sweep {
 		table += fmt.Sprintf("%d,0.%d,1\n", time.Now().Unix()-300*(101-i), 1+i%3)
 	}
 	hv1 := s.cluster.Hosts[0]
-	waitFor(t, "the first planning round", func() bool {
+	clitest.WaitFor(t, "the first planning round", func() bool {
 		_, err := hv1.Client.Explain(t.Context(), "web1")
 		return err == nil
 	})
@@ -118,7 +120,7 @@ func newSweep(t *testing.T) *sweep {
 		t.Fatal(err)
 	}
 	token, _ := startInvitation(t, "--dir", "inviting", "--address", freePort(t), "--hosts", "1000", "--cluster", "test.simulated")
-	s.words = map[string]string{"VM": "web1", "HOST": "hv2", "FILE": writeInput(t, table), "TOKEN": token, "URL": prometheus.URL,
+	s.words = map[string]string{"VM": "web1", "HOST": "hv2", "FILE": clitest.WriteInput(t, table), "TOKEN": token, "URL": prometheus.URL,
 		"ADDRESS": freePort(t), "AGENT": members[0].RPCAddr, "CERT": filepath.Join(hv1.DataDir(), "..", "host.pem"),
 		"CA": filepath.Join(filepath.Dir(hv1.Socket), "pki")}
 	s.words["CA/ca.pem"] = filepath.Join(s.words["CA"], "ca.pem")
@@ -209,7 +211,7 @@ func (s *sweep) checkWork(t *testing.T, cmd *cobra.Command, c sweptCommand, word
 		patience = 300 * time.Millisecond
 	}
 	switch err := s.run(t, cmd, words, patience); {
-	case err == nil, c.isEndless && exitCode(err) != exitUsage, c.failsWith != "" && strings.Contains(err.Error(), c.failsWith):
+	case err == nil, c.isEndless && cli.ExitCode(err) != cli.ExitUsage, c.failsWith != "" && strings.Contains(err.Error(), c.failsWith):
 	default:
 		t.Fatalf("%q: %v; correct its entry in sweptCommands", words, err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -31,7 +32,7 @@ VM. The forecast blends the methods, and those with a small loss weigh more. A m
 disabled while it is worse than the baseline "naive", which assumes that the current demand
 continues. Skill compares the forecast with naive: 0 is as good, 1 is perfect.`,
 		Example: "  headroom forecast web1",
-		Args:    exactArgs(1),
+		Args:    cli.ExactArgs(1),
 
 		ValidArgsFunction: c.completeArgument(c.vmNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -45,10 +46,10 @@ continues. Skill compares the forecast with naive: 0 is as good, 1 is perfect.`,
 }
 
 func forecastTable(w *tabwriter.Writer, f api.VMForecast) {
-	writeRow(w, "VM:", f.Name)
-	writeRow(w, "CPU demand:", describeForecast(f.CPU))
+	cli.WriteRow(w, "VM:", f.Name)
+	cli.WriteRow(w, "CPU demand:", describeForecast(f.CPU))
 	for _, h := range f.HotSpots {
-		writeRow(w, "Hot spot:", h)
+		cli.WriteRow(w, "Hot spot:", h)
 	}
 	resourceRows(w, f.Memory, f.Disk, f.Network)
 	var steps [][]string
@@ -56,12 +57,12 @@ func forecastTable(w *tabwriter.Writer, f api.VMForecast) {
 		steps = append(steps, quantileRow(words.Seconds(f.CPU.StepS*float64(i+1)), q))
 	}
 	stepRows(w, f.CPU, "AHEAD", steps)
-	writeRow(w)
+	cli.WriteRow(w)
 	if f.Far == nil {
-		writeRow(w, "Next day:", "no forecast yet: the agent is still loading the history of its VMs")
+		cli.WriteRow(w, "Next day:", "no forecast yet: the agent is still loading the history of its VMs")
 		return
 	}
-	writeRow(w, "Next day:", describeForecast(f.Far.CPU))
+	cli.WriteRow(w, "Next day:", describeForecast(f.Far.CPU))
 	resourceRows(w, f.Far.Memory, f.Far.Disk, f.Far.Network)
 	steps = nil
 	for _, s := range joinSteps(f.Far.CPU, f.Far.From.Local()) {
@@ -76,12 +77,12 @@ func stepRows(w *tabwriter.Writer, f api.Forecast, first string, steps [][]strin
 	if !f.Ready {
 		return
 	}
-	writeRow(w)
+	cli.WriteRow(w)
 	quantileHead(w, first, f)
 	for _, s := range steps {
-		writeRow(w, s...)
+		cli.WriteRow(w, s...)
 	}
-	writeRow(w, quantileRow("peak", f.Peak)...)
+	cli.WriteRow(w, quantileRow("peak", f.Peak)...)
 	memberRows(w, f)
 }
 
@@ -102,12 +103,12 @@ func quantileHead(w *tabwriter.Writer, first string, f api.Forecast) {
 	for _, l := range f.Levels {
 		head = append(head, fmt.Sprintf("P%.0f(%s)", l*100, f.Unit))
 	}
-	writeRow(w, head...)
+	cli.WriteRow(w, head...)
 }
 
 func memberRows(w *tabwriter.Writer, f api.Forecast) {
-	writeRow(w)
-	writeRow(w, "METHOD", "LOSS", "WEIGHT", "STATE")
+	cli.WriteRow(w)
+	cli.WriteRow(w, "METHOD", "LOSS", "WEIGHT", "STATE")
 	for _, m := range f.Members {
 		state := "on"
 		if m.Off {
@@ -119,7 +120,7 @@ func memberRows(w *tabwriter.Writer, f api.Forecast) {
 		if slices.Contains(strings.Split(f.Method, "+"), m.Name) {
 			state = "used"
 		}
-		writeRow(w, m.Name, words.Optional(m.Loss, "%.4f"), fmt.Sprintf("%.2f", m.Weight), state)
+		cli.WriteRow(w, m.Name, words.Optional(m.Loss, "%.4f"), fmt.Sprintf("%.2f", m.Weight), state)
 	}
 }
 
@@ -177,10 +178,10 @@ func resourceRows(w *tabwriter.Writer, memory, disk, network *api.Forecast) {
 		switch {
 		case s.forecast == nil:
 		case !s.forecast.Ready || len(s.forecast.Peak) < 3:
-			writeRow(w, s.name, "no forecast yet: "+s.forecast.Why)
+			cli.WriteRow(w, s.name, "no forecast yet: "+s.forecast.Why)
 		default:
 			p := s.forecast.Peak
-			writeRow(w, s.name, fmt.Sprintf("peak P50 %.1f, P90 %.1f %s; method %s, skill %s",
+			cli.WriteRow(w, s.name, fmt.Sprintf("peak P50 %.1f, P90 %.1f %s; method %s, skill %s",
 				p[0]*s.scale, p[2]*s.scale, s.unit, s.forecast.Method, words.Optional(s.forecast.Skill, "%.2f")))
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/names"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -41,14 +42,14 @@ The exit code is 0 without a warning or a critical problem, 1 with one, 3 if no 
 answers, and 5 if the agent has only just started.`,
 		Example: "  headroom health\n  headroom health --critical\n  headroom health --ignore settings_differ --json\n" +
 			"  headroom health --silence contention --host hv3 --for 7d --reason 'new host ordered'",
-		Args: exactArgs(0),
+		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if c.silence.isGiven(cmd) {
 				return c.changeSilence(cmd.Context())
 			}
 			if c.acknowledges {
 				return showHosts(cmd.Context(), c.env, (*api.Client).AcknowledgeAlarms, func(w *tabwriter.Writer, removed api.Health) {
-					writeRow(w, "Acknowledged "+words.Count(len(removed.Problems), "alarm")+".")
+					cli.WriteRow(w, "Acknowledged "+words.Count(len(removed.Problems), "alarm")+".")
 				})
 			}
 			return c.showProblems(cmd.Context())
@@ -89,22 +90,22 @@ func (c *healthCmd) showProblems(ctx context.Context) error {
 
 func healthTable(w *tabwriter.Writer, health api.Health) {
 	if len(health.Problems) == 0 {
-		writeRow(w, "OK: no problems found.")
-		writeRow(w, "A new problem is listed after some minutes. `headroom capacity` checks N+1 now.")
+		cli.WriteRow(w, "OK: no problems found.")
+		cli.WriteRow(w, "A new problem is listed after some minutes. `headroom capacity` checks N+1 now.")
 	}
 	for _, p := range health.Problems {
-		writeRow(w, fmt.Sprintf("%s %s, since %s", strings.ToUpper(string(p.Severity)), p.Code, words.Time(p.Since)))
-		writeRow(w, "  "+words.DescribeProblem(p))
+		cli.WriteRow(w, fmt.Sprintf("%s %s, since %s", strings.ToUpper(string(p.Severity)), p.Code, words.Time(p.Since)))
+		cli.WriteRow(w, "  "+words.DescribeProblem(p))
 		if p.Subject != "" {
-			writeRow(w, "  Subject: "+p.Subject)
+			cli.WriteRow(w, "  Subject: "+p.Subject)
 		}
-		writeRow(w, "  Remedy: "+p.Remedy)
+		cli.WriteRow(w, "  Remedy: "+p.Remedy)
 	}
 	for _, s := range health.Silences {
-		writeRow(w, "Silenced: "+s.Scope()+", "+words.DescribeSilence(s))
+		cli.WriteRow(w, "Silenced: "+s.Scope()+", "+words.DescribeSilence(s))
 	}
 	if len(health.Unchecked) > 0 {
-		writeRow(w, "Not checked (no answer, or an earlier release): "+names.ListFew(health.Unchecked))
+		cli.WriteRow(w, "Not checked (no answer, or an earlier release): "+names.ListFew(health.Unchecked))
 	}
 }
 
@@ -112,9 +113,9 @@ func healthTable(w *tabwriter.Writer, health api.Health) {
 func problemRows(w *tabwriter.Writer, problems []api.HealthProblem) {
 	const maxShown = 5
 	if len(problems) > 0 {
-		writeRow(w, "Health:", words.Count(len(problems), "problem")+"; `headroom health` shows the remedies")
+		cli.WriteRow(w, "Health:", words.Count(len(problems), "problem")+"; `headroom health` shows the remedies")
 	}
 	for _, p := range problems[:min(len(problems), maxShown)] {
-		writeRow(w, "", string(p.Severity)+": "+words.DescribeProblem(p))
+		cli.WriteRow(w, "", string(p.Severity)+": "+words.DescribeProblem(p))
 	}
 }

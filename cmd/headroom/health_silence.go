@@ -13,6 +13,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/allhosts"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -30,7 +31,7 @@ func (f *silenceFlags) addTo(cmd *cobra.Command) {
 	flags.StringVar(&f.host, "host", "", "limit the silence to the problems of this `host`")
 	flags.StringVar(&f.subject, "subject", "", "limit the silence to the problems with this `subject`")
 	flags.StringVar(&f.reason, "reason", "", "`text` that explains the silence")
-	addDuration(flags, &f.lasts, "for", 0, "the silence expires after this `time`, at most 365d")
+	cli.AddDuration(flags, &f.lasts, "for", 0, "the silence expires after this `time`, at most 365d")
 }
 
 func (f *silenceFlags) isGiven(cmd *cobra.Command) bool {
@@ -42,9 +43,9 @@ func (c *healthCmd) readSilence(ctx context.Context) (api.Silence, error) {
 	f := &c.silence
 	switch {
 	case (f.add == "") == (f.remove == "") || c.acknowledges:
-		return api.Silence{}, fmt.Errorf("%w: give either --silence CODE or --unsilence CODE, without --acknowledge", errUsage)
+		return api.Silence{}, fmt.Errorf("%w: give either --silence CODE or --unsilence CODE, without --acknowledge", cli.ErrUsage)
 	case f.add != "" && (f.lasts <= 0 || f.reason == ""):
-		return api.Silence{}, fmt.Errorf("%w: --silence requires --for and --reason", errUsage)
+		return api.Silence{}, fmt.Errorf("%w: --silence requires --for and --reason", cli.ErrUsage)
 	}
 	silence := api.Silence{Code: cmp.Or(f.add, f.remove), Host: f.host, Subject: f.subject}
 	if f.remove != "" { // its host may have left
@@ -90,8 +91,8 @@ func (c *healthCmd) changeSilence(ctx context.Context) error {
 		return err
 	}
 	return c.printResult(health, func(w *tabwriter.Writer) {
-		writeRow(w, c.describeChange(silence, health))
-		writeRow(w, "Only "+c.findTarget().String()+" knows this. To tell all hosts, use an operator certificate without --on.")
+		cli.WriteRow(w, c.describeChange(silence, health))
+		cli.WriteRow(w, "Only "+c.findTarget().String()+" knows this. To tell all hosts, use an operator certificate without --on.")
 	})
 }
 
@@ -119,8 +120,8 @@ func (c *healthCmd) changeSilenceOnAllHosts(ctx context.Context, silence api.Sil
 		return cmp.Or(missed, notFound)
 	}
 	return errors.Join(missed, c.printResult(changed[0], func(w *tabwriter.Writer) {
-		writeRow(w, c.describeChange(silence, changed[0]))
-		writeRow(w, fmt.Sprintf("Changed on %d of %d hosts.", len(changed), len(replies)))
+		cli.WriteRow(w, c.describeChange(silence, changed[0]))
+		cli.WriteRow(w, fmt.Sprintf("Changed on %d of %d hosts.", len(changed), len(replies)))
 	}))
 }
 
@@ -148,7 +149,7 @@ func (c *healthCmd) warnOfOtherSilences(ctx context.Context, listed []api.Silenc
 	askHealth := func(ctx context.Context, client *api.Client) (api.Health, error) { return client.Health(ctx) }
 	for _, r := range allhosts.AskDirectly(ctx, c.useClient(), live, askHealth) {
 		if r.Err == nil && !slices.Equal(listScopes(r.Value.Silences), listScopes(listed)) {
-			writeRow(c.out, fmt.Sprintf("The silences of %[1]s differ: see `headroom health --on %[1]s`, and repeat --silence or --unsilence.", r.Name))
+			cli.WriteRow(c.out, fmt.Sprintf("The silences of %[1]s differ: see `headroom health --on %[1]s`, and repeat --silence or --unsilence.", r.Name))
 		}
 	}
 }

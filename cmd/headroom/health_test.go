@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/tests/require"
 	"headroom/tests/sites"
 )
@@ -25,20 +26,20 @@ func TestPinsAndSilencesLeaveOnlyRealWarnings(t *testing.T) {
 			}
 		}
 		s.Pass(8 * time.Minute)
-		expect("health", exitOK, "2 of its VMs cannot fail over")
-		expect("vms", exitOK, "pinned: here")
-		expect("explain mail", exitOK, "mail is pinned")
-		expect("doctor mail", exitFailed, "no other host could take it")
+		expect("health", cli.ExitOK, "2 of its VMs cannot fail over")
+		expect("vms", cli.ExitOK, "pinned: here")
+		expect("explain mail", cli.ExitOK, "mail is pinned")
+		expect("doctor mail", cli.ExitFailed, "no other host could take it")
 
 		hv1.AddVM(sites.VMSpec{Name: "large", VCPUs: 1, GiB: 64})
 		s.Pass(12 * time.Minute)
-		expect("health", exitFailed, "WARNING n_plus_1_lost")
-		expect("health --silence n_plus_1_lost", exitUsage, "--reason")
-		expect("health --silence contention --host nosuch --for 1h --reason typo", exitNotFound, "nosuch")
-		expect("health --silence n_plus_1_lost --for 7d --reason ordered", exitOK, "covers 1 current problem")
-		expect("health", exitOK, "(silenced until")
-		expect("audit", exitOK, "ordered")
-		expect("health --unsilence n_plus_1_lost", exitOK, "Only this host")
-		expect("health", exitFailed, "n_plus_1_lost")
+		expect("health", cli.ExitFailed, "WARNING n_plus_1_lost")
+		expect("health --silence n_plus_1_lost", cli.ExitUsage, "--reason")
+		expect("health --silence contention --host nosuch --for 1h --reason typo", cli.ExitNotFound, "nosuch")
+		expect("health --silence n_plus_1_lost --for 7d --reason ordered", cli.ExitOK, "covers 1 current problem")
+		expect("health", cli.ExitOK, "(silenced until")
+		expect("audit", cli.ExitOK, "ordered")
+		expect("health --unsilence n_plus_1_lost", cli.ExitOK, "Only this host")
+		expect("health", cli.ExitFailed, "n_plus_1_lost")
 	})
 }

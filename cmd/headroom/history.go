@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/csv"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/names"
 	"headroom/agent/units"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/retro"
 	"headroom/cmd/headroom/internal/words"
 )
@@ -48,21 +50,21 @@ finer steps, and the peaks of all values.`,
   headroom history hv1 --since 'yesterday 13:00' --until 'yesterday 15:00'
   headroom history --sort lost --since 1h
   headroom history web1 --since 30d --step 1h --csv > web1.csv`,
-		Args:              rangeArgs(0, 1),
+		Args:              cli.RangeArgs(0, 1),
 		ValidArgsFunction: c.completeArgument(c.vmNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			isList := len(args) == 0 && c.host == ""
 			switch {
 			case c.csv && c.json:
-				return fmt.Errorf("%w: choose --csv or --json", errUsage)
+				return fmt.Errorf("%w: choose --csv or --json", cli.ErrUsage)
 			case len(args) == 1 && (c.host != "" || args[0] == ""):
-				return fmt.Errorf("%w: give the name of one VM or one host", errUsage)
+				return fmt.Errorf("%w: give the name of one VM or one host", cli.ErrUsage)
 			case isList && c.step != 0:
-				return fmt.Errorf("%w: --step needs the name of a VM or host", errUsage)
+				return fmt.Errorf("%w: --step needs the name of a VM or host", cli.ErrUsage)
 			case isList:
 				return c.listConsumers(cmd.Context())
 			case cmd.Flags().Changed("sort"):
-				return fmt.Errorf("%w: --sort applies to the list of all VMs: leave out the name", errUsage)
+				return fmt.Errorf("%w: --sort applies to the list of all VMs: leave out the name", cli.ErrUsage)
 			}
 			return c.showTimeline(cmd.Context(), args)
 		},
@@ -70,7 +72,7 @@ finer steps, and the peaks of all values.`,
 	f := cmd.Flags()
 	f.Var(&c.since, "since", "start at this `time`, such as 7d or 'yesterday 13:00' (default: 24 hours before the end)")
 	f.Var(&c.until, "until", "end at this `time` (default: now)")
-	addDuration(f, &c.step, "step", 0, "show one line for this `time`, rounded up to a stored resolution; at most a day (default: by the period)")
+	cli.AddDuration(f, &c.step, "step", 0, "show one line for this `time`, rounded up to a stored resolution; at most a day (default: by the period)")
 	f.StringVar(&c.host, "host", "", "show this `host`, even if a VM has the same name")
 	f.StringVar(&c.sort, "sort", retro.SortKeys[0], "sort the list by `key`: "+names.Choices(retro.SortKeys))
 	f.BoolVar(&c.csv, "csv", false, "print CSV for a spreadsheet")
@@ -98,10 +100,10 @@ func (c *historyCmd) listConsumers(ctx context.Context) error {
 		return err
 	}
 	if c.csv {
-		return c.printCSV(listConsumerRecords(list.VMs), list.Missing)
+		return c.printCSV(retro.ListConsumerRecords(list.VMs), list.Missing)
 	}
 	return c.printResult(list, func(w *tabwriter.Writer) {
-		writeRow(w, "Means of "+words.Count(len(list.VMs), "VM")+", "+words.Period(list.From, list.To))
+		cli.WriteRow(w, "Means of "+words.Count(len(list.VMs), "VM")+", "+words.Period(list.From, list.To))
 		writeTables(w, retro.TabulateConsumers(list.VMs))
 		writeLines(w, retro.DescribeMissing(list.Missing))
 	})
@@ -130,12 +132,12 @@ func (c *historyCmd) showTimeline(ctx context.Context, args []string) error {
 	}
 	if c.csv {
 		if c.step != 0 && c.step.Seconds() != t.StepS {
-			writeRow(c.errOut, "The step is "+words.Seconds(t.StepS)+", the closest one available.")
+			cli.WriteRow(c.errOut, "The step is "+words.Seconds(t.StepS)+", the closest one available.")
 		}
-		return c.printCSV(listTimelineRecords(&t), t.Missing)
+		return c.printCSV(retro.ListTimelineRecords(&t), t.Missing)
 	}
 	return c.printResult(t, func(w *tabwriter.Writer) {
-		writeRow(w, fmt.Sprintf("%s (%g cores, %s), %s, in steps of %s\n", t.Name, t.Cores, words.Memory(t.MemoryMiB),
+		cli.WriteRow(w, fmt.Sprintf("%s (%g cores, %s), %s, in steps of %s\n", t.Name, t.Cores, words.Memory(t.MemoryMiB),
 			words.Period(t.From, t.To), words.Seconds(t.StepS)))
 		writeTimeline(w, &t)
 		writeTables(w, retro.TabulateMigrations(t.Migrations))
@@ -145,7 +147,7 @@ func (c *historyCmd) showTimeline(ctx context.Context, args []string) error {
 
 func writeTimeline(w *tabwriter.Writer, t *api.Timeline) {
 	if len(t.Series) == 0 {
-		writeRow(w, "No data is stored for this period.")
+		cli.WriteRow(w, "No data is stored for this period.")
 		return
 	}
 	t = retro.WithoutEmptyLosses(t)
@@ -156,7 +158,7 @@ func writeTimeline(w *tabwriter.Writer, t *api.Timeline) {
 			head = append(head, "PEAK-WAIT")
 		}
 	}
-	writeRow(w, head...)
+	cli.WriteRow(w, head...)
 	for i, step := range retro.ListSteps(t) {
 		cells := []string{words.Minute(step.From), retro.NameOrigin(step)}
 		if t.StepS < time.Minute.Seconds() {
@@ -168,6 +170,17 @@ func writeTimeline(w *tabwriter.Writer, t *api.Timeline) {
 				cells = append(cells, words.OptionalCores(api.KnownOrNil(s.Peak.At(i))))
 			}
 		}
-		writeRow(w, cells...)
+		cli.WriteRow(w, cells...)
 	}
+}
+
+// printCSV writes the records, and names missing hosts on the error stream.
+func (e *env) printCSV(records [][]string, missing []api.SilentHost) error {
+	for _, sentence := range retro.DescribeMissing(missing) {
+		cli.WriteRow(e.errOut, sentence)
+	}
+	if err := csv.NewWriter(e.out).WriteAll(records); err != nil {
+		return fmt.Errorf("write: %w", err)
+	}
+	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"headroom/agent/config"
 	"headroom/agent/hook"
 	"headroom/agent/hypervisor"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/doctor"
 )
 
@@ -36,7 +37,7 @@ migration.manual_migrations to "refuse" to forbid such migrations.
 
 Other hooks stay in place. libvirt before 6.5 supports one hook only. If there is one,
 install changes nothing and prints what to add to it.`,
-		Args: exactArgs(0),
+		Args: cli.ExactArgs(0),
 	}
 	install := c.newSubcommand("install", "Install or update the hook", c.installHook)
 	remove := c.newSubcommand("remove", "Remove the hook, and no other", c.removeHook)
@@ -58,7 +59,7 @@ install changes nothing and prints what to add to it.`,
 }
 
 func (c *hookCmd) newSubcommand(use, short string, fn func() error) *cobra.Command {
-	cmd := &cobra.Command{Use: use, Short: short, Args: exactArgs(0), RunE: func(*cobra.Command, []string) error { return fn() }}
+	cmd := &cobra.Command{Use: use, Short: short, Args: cli.ExactArgs(0), RunE: func(*cobra.Command, []string) error { return fn() }}
 	cmd.Flags().StringVar(&c.dir, "dir", hook.DefaultDir, "`directory` of libvirt's hooks")
 	cmd.Flags().StringVar(&c.config, "config", config.DefaultPath, "configuration `file` of the agent")
 	return cmd
@@ -136,9 +137,9 @@ func (c *hookCmd) printStatus() error {
 		return err
 	}
 	return c.printResult(s, func(w *tabwriter.Writer) {
-		writeRow(w, s.Path, doctor.DescribeHook(s))
+		cli.WriteRow(w, s.Path, doctor.DescribeHook(s))
 		for _, path := range s.Others {
-			writeRow(w, path, "another program's hook, left alone")
+			cli.WriteRow(w, path, "another program's hook, left alone")
 		}
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/ui"
 	"headroom/tests/require"
 	"headroom/tests/sites"
@@ -302,7 +303,7 @@ func runOnSite(s *sites.Site, h *sites.Host, args ...string) (output string, cod
 	if err != nil {
 		out.WriteString(err.Error())
 	}
-	return out.String(), exitCode(err)
+	return out.String(), cli.ExitCode(err)
 }
 
 func (c answerCheck) checkPages() {

@@ -11,6 +11,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/images"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -26,20 +27,20 @@ stays on this host (state left). It is out of date from then on: no VM uses it a
 the same VM when it comes back. headroom deletes it only on your command: with "images prune",
 "images delete", or --delete-source of the migration. If a deletion has to wait, the list says why.`,
 		Example: "  headroom images\n  headroom images prune\n  headroom images delete /var/lib/libvirt/images/web1.qcow2",
-		Args:    exactArgs(0),
+		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			list, err := c.useClient().Images(cmd.Context())
 			if err != nil {
 				return err
 			}
 			return c.printResult(list, func(w *tabwriter.Writer) {
-				writeRow(w, "IMAGE", "VM", "DISK", "STATE", "PEER", "SIZE(GiB)", "SINCE")
+				cli.WriteRow(w, "IMAGE", "VM", "DISK", "STATE", "PEER", "SIZE(GiB)", "SINCE")
 				for _, i := range list {
-					writeRow(w, i.Path, i.VMName, i.Disk, i.State, i.Peer, fmt.Sprintf("%.1f", float64(i.Size)/(1<<30)), words.Time(i.At))
+					cli.WriteRow(w, i.Path, i.VMName, i.Disk, i.State, i.Peer, fmt.Sprintf("%.1f", float64(i.Size)/(1<<30)), words.Time(i.At))
 				}
 				for _, image := range list {
 					if image.KeptBecause != "" {
-						writeRow(w, describeKeptImage(image))
+						cli.WriteRow(w, describeKeptImage(image))
 					}
 				}
 			})
@@ -57,7 +58,7 @@ func (c *imagesCmd) newDeleteCommand() *cobra.Command {
 		Long: `Delete one image in state left, after the same checks as "images prune". Use --force if they
 cannot succeed, for example because you have deleted the VM. It skips all checks but one: an
 image that a VM of this host needs is never deleted.`,
-		Args: exactArgs(1),
+		Args: cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			remove := c.useClient().DeleteImage
 			if force {
@@ -85,7 +86,7 @@ An image is deleted only if it is unchanged, a host confirms that the VM has an 
 and every host confirms that it does not need the image. Otherwise the command says why it is
 kept, and exits with code 5.`,
 		Example: "  headroom images prune --dry-run\n  headroom images prune",
-		Args:    exactArgs(0),
+		Args:    cli.ExactArgs(0),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return c.prune(cmd.Context(), isDryRun) },
 	}
 	cmd.Flags().BoolVar(&isDryRun, "dry-run", false, "list the stale images, without checking which are still needed")
@@ -107,7 +108,7 @@ func (c *imagesCmd) prune(ctx context.Context, isDryRun bool) error {
 	pruned, kept := removeImages(ctx, stale, remove)
 	return errors.Join(kept, c.printResult(pruned, func(w *tabwriter.Writer) {
 		for _, image := range pruned {
-			writeRow(w, verb+" "+image.Path, fmt.Sprintf("(%s, migrated to %s)", image.VMName, image.Peer))
+			cli.WriteRow(w, verb+" "+image.Path, fmt.Sprintf("(%s, migrated to %s)", image.VMName, image.Peer))
 		}
 		if len(pruned) == 0 && kept == nil {
 			fmt.Fprintln(w, "No stale images on this host.")

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/internal/rolling"
 )
 
@@ -54,6 +55,6 @@ func (e *env) warnOfDeletions(host string, warnings []string, err error) {
 		warnings = append(warnings, "the old images were not listed: "+err.Error())
 	}
 	for _, warning := range warnings {
-		writeRow(e.errOut, "Warning: on "+host+", "+warning+".")
+		cli.WriteRow(e.errOut, "Warning: on "+host+", "+warning+".")
 	}
 }

@@ -8,11 +8,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"headroom/cmd/headroom/internal/cli"
+	"headroom/cmd/headroom/internal/clitest"
 )
 
 // Commands that read or calculate for long end at the first Ctrl-C. Here their input never ends.
 func TestInterruptEndsLongWork(t *testing.T) {
-	socket, _ := startHost(t)
+	socket, _ := clitest.StartHost(t)
 	for _, args := range [][]string{{"simulate", "--trace", t.TempDir(), "--hosts"}, {"backtest"}, {"import"}} {
 		t.Run(args[0], func(t *testing.T) {
 			input := filepath.Join(t.TempDir(), "input")
@@ -35,8 +38,8 @@ func TestInterruptEndsLongWork(t *testing.T) {
 			go func() { ended <- root.ExecuteContext(ctx) }()
 			select {
 			case err := <-ended:
-				if code := exitCode(err); code != exitInterrupted {
-					t.Errorf("exit %d (%v), want %d", code, err, exitInterrupted)
+				if code := cli.ExitCode(err); code != cli.ExitInterrupted {
+					t.Errorf("exit %d (%v), want %d", code, err, cli.ExitInterrupted)
 				}
 			case <-time.After(30 * time.Second):
 				t.Error("the command goes on after Ctrl-C")

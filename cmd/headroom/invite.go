@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/config"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/mesh"
 	"headroom/mesh/bounded"
 	"headroom/mesh/invite"
@@ -47,14 +48,14 @@ leaves this machine. The first call creates it. Keep a backup.
 
 New hosts must reach this machine at port ` + strconv.Itoa(invitePort) + `, TCP, until they have joined.`,
 		Example: "  headroom invite --cluster prod\n  headroom invite --hosts 20 --for 8h --settings common.toml",
-		Args:    exactArgs(0),
+		Args:    cli.ExactArgs(0),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return c.invite(cmd.Context()) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.dir, "dir", "headroom-ca", "CA `directory` with the cluster's secrets")
 	f.StringVar(&c.cluster, "cluster", config.Default().Mesh.Cluster, "`name` of a new cluster")
 	f.IntVar(&c.hosts, "hosts", 1, "`number` of hosts that may join")
-	addDuration(f, &c.lifetime, "for", time.Hour, "`time` until the token expires")
+	cli.AddDuration(f, &c.lifetime, "for", time.Hour, "`time` until the token expires")
 	f.StringVar(&c.settings, "settings", "", "`file` with settings for the new hosts, in the form of headroom.toml")
 	f.StringVar(&c.address, "address", "", "`IP:PORT` at which this machine listens for new hosts (default: all its addresses)")
 	return cmd
@@ -62,7 +63,7 @@ New hosts must reach this machine at port ` + strconv.Itoa(invitePort) + `, TCP,
 
 func (c *inviteCmd) invite(ctx context.Context) error {
 	if c.hosts < 1 || c.lifetime <= 0 || c.lifetime > 7*24*time.Hour {
-		return fmt.Errorf("%w: give at least one host, and at most 7d", errUsage)
+		return fmt.Errorf("%w: give at least one host, and at most 7d", cli.ErrUsage)
 	}
 	settings, err := c.readSettings()
 	if err != nil {
@@ -116,7 +117,7 @@ func (c *inviteCmd) print(line invitation, text string) {
 		_ = json.NewEncoder(c.out).Encode(line) // the hosts join whether or not somebody reads it
 		return
 	}
-	writeRow(c.out, text)
+	cli.WriteRow(c.out, text)
 }
 
 // listen listens at the given --address only, unless that is one that a router passes on to this machine.
@@ -166,7 +167,7 @@ func (c *inviteCmd) addresses() ([]netip.AddrPort, error) {
 	if c.address != "" {
 		a, err := netip.ParseAddrPort(c.address)
 		if err != nil {
-			return nil, fmt.Errorf("%w: --address %s: give an IP address and a port, such as 10.0.0.9:%d", errUsage, c.address, invitePort)
+			return nil, fmt.Errorf("%w: --address %s: give an IP address and a port, such as 10.0.0.9:%d", cli.ErrUsage, c.address, invitePort)
 		}
 		return []netip.AddrPort{a}, nil
 	}

@@ -23,6 +23,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/config"
 	"headroom/agent/platform"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/doctor"
 	"headroom/mesh"
 	"headroom/mesh/durable"
@@ -64,7 +65,7 @@ certificate, without a restart.
 
 Undo it with ` + "`headroom leave`" + `.`,
 		Example: "  sudo headroom join headroom1-...",
-		Args:    exactArgs(1),
+		Args:    cli.ExactArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return c.join(cmd.Context(), args[0]) },
 	}
 	cmd.Flags().StringVar(&c.config, "config", config.DefaultPath, "configuration `file` of the agent")
@@ -76,7 +77,7 @@ Undo it with ` + "`headroom leave`" + `.`,
 func (c *joinCmd) join(ctx context.Context, text string) error {
 	token, err := invite.ParseToken(text)
 	if err != nil {
-		return fmt.Errorf("%w: %w", errUsage, err)
+		return fmt.Errorf("%w: %w", cli.ErrUsage, err)
 	}
 	document, cfg, err := readConfig(c.config)
 	if err != nil {
@@ -110,7 +111,7 @@ func (c *joinCmd) join(ctx context.Context, text string) error {
 		return err
 	}
 	if host.IsSimulated && c.config != config.DefaultPath { // the service is another agent
-		writeRow(c.out, "This simulated host is configured. Start it with `headroom agent --config "+c.config+"`.")
+		cli.WriteRow(c.out, "This simulated host is configured. Start it with `headroom agent --config "+c.config+"`.")
 		return nil
 	}
 	return c.startMember(ctx, len(joined.Join) > 0)
@@ -154,7 +155,7 @@ func (c *joinCmd) chooseBind(configured string) (netip.AddrPort, error) {
 	case err == nil && isLocalAddress(bind.Addr()):
 		return bind, nil
 	case c.bind != "":
-		return bind, fmt.Errorf("%w: --bind %s: give an IP address of this host and a port, such as 10.0.0.1:%d", errUsage, c.bind, gossipPort)
+		return bind, fmt.Errorf("%w: --bind %s: give an IP address of this host and a port, such as 10.0.0.1:%d", cli.ErrUsage, c.bind, gossipPort)
 	}
 	return netip.AddrPortFrom(netip.Addr{}, cmp.Or(bind.Port(), gossipPort)), nil
 }
@@ -297,7 +298,7 @@ and restarts the agent. The VMs keep running here; to move them away first, use
 
 The certificate is removed, but copies of it remain valid until it expires. To refuse them too,
 run ` + "`headroom revoke`" + ` on the operator's machine.`,
-		Args: exactArgs(0),
+		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.leave(cmd.Context()) },
 	}
 	cmd.Flags().StringVar(&c.config, "config", config.DefaultPath, "configuration `file` of the agent")
@@ -336,10 +337,10 @@ func (c *leaveCmd) sayFarewell(ctx context.Context, socket string) {
 	const advice = " `headroom capacity` lists this host as unreachable there until you run `headroom revoke`."
 	farewell, err := api.NewClient(socket).SayFarewell(ctx)
 	if err != nil {
-		writeRow(c.errOut, "The other hosts were not notified: "+err.Error()+"."+advice)
+		cli.WriteRow(c.errOut, "The other hosts were not notified: "+err.Error()+"."+advice)
 	}
 	for _, h := range farewell.Silent {
-		writeRow(c.errOut, h.Host+" was not notified: "+h.Problem+"."+advice)
+		cli.WriteRow(c.errOut, h.Host+" was not notified: "+h.Problem+"."+advice)
 	}
 }
 
@@ -352,7 +353,7 @@ func (e *env) enableAgent(ctx context.Context) error {
 		return err
 	}
 	if err := controlService(ctx, "enable"); err != nil {
-		writeRow(e.errOut, "The agent may not start at boot: "+err.Error())
+		cli.WriteRow(e.errOut, "The agent may not start at boot: "+err.Error())
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"headroom/agent/config"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/doctor"
 	"headroom/mesh"
 	"headroom/tests/certs"
@@ -110,7 +111,7 @@ func TestJoinAndLeave(t *testing.T) {
 
 	var out bytes.Buffer
 	join := &joinCmd{env: h.env(&out), config: h.file, bind: freePort(t), restart: h.restart}
-	if err := join.join(t.Context(), token[:len(token)-2]); !errors.Is(err, errUsage) {
+	if err := join.join(t.Context(), token[:len(token)-2]); !errors.Is(err, cli.ErrUsage) {
 		t.Errorf("an incomplete token: %v", err)
 	}
 	if err := join.join(t.Context(), token); err != nil {

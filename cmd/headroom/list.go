@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 )
 
 // listFlags are the flags of commands that list what has happened.
@@ -17,7 +18,7 @@ type listFlags struct {
 
 func (f *listFlags) addTo(cmd *cobra.Command) {
 	cmd.Flags().UintVarP(&f.limit, "limit", "n", 20, "show at most `N` entries; 0 shows all that are kept")
-	addDuration(cmd.Flags(), &f.since, "since", 0, "show only entries from this recent period, such as 24h (default: any time)")
+	cli.AddDuration(cmd.Flags(), &f.since, "since", 0, "show only entries from this recent period, such as 24h (default: any time)")
 	cmd.Flags().StringVar(&f.vm, "vm", "", "show only entries of this `VM` (name or UUID)")
 }
 

@@ -11,6 +11,8 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/names"
+	"headroom/cmd/headroom/internal/allhosts"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -56,7 +58,7 @@ func (e *env) locateVM(ctx context.Context, name string, notFound error) (locate
 		}
 		for _, h := range cluster.Hosts {
 			if h.Sleep != nil && slices.Contains(h.Sleep.ShutOff, name) {
-				return locatedVM{}, fmt.Errorf("%w: it is shut off on %s, and %w", notFound, h.Name, newAsleepError(h.Name))
+				return locatedVM{}, fmt.Errorf("%w: it is shut off on %s, and %w", notFound, h.Name, allhosts.NewAsleepError(h.Name))
 			}
 			if h.Overview == nil && !h.IsAsleep() {
 				silent = append(silent, h.Name)
@@ -71,7 +73,7 @@ func (e *env) locateVM(ctx context.Context, name string, notFound error) (locate
 		choices = append(choices, fmt.Sprintf("%s on %s (%s)", all[i].Name, all[i].host, all[i].ID))
 	}
 	if isAmbiguous {
-		return locatedVM{}, fmt.Errorf("%w: %q may be %s: give the UUID", errUsage, name, names.Choices(choices))
+		return locatedVM{}, fmt.Errorf("%w: %q may be %s: give the UUID", cli.ErrUsage, name, names.Choices(choices))
 	}
 	return chooseCopy(all, found), nil
 }
@@ -219,7 +221,7 @@ func (e *env) findHost(ctx context.Context, written string) (string, error) {
 	case len(found) == 1:
 		return found[0], nil
 	case len(found) > 1:
-		return "", fmt.Errorf("%w: %q may be %s: give the full name", errUsage, written, names.Choices(found))
+		return "", fmt.Errorf("%w: %q may be %s: give the full name", cli.ErrUsage, written, names.Choices(found))
 	case names.Nearest(written, known) != "":
 		return "", fmt.Errorf("host %q: %w%s", written, api.ErrNotFound, names.Suggest(written, known))
 	}

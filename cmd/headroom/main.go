@@ -18,6 +18,7 @@ import (
 	"strings"
 	"syscall"
 
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -31,5 +32,5 @@ func main() {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "headroom:", words.Printable(strings.ReplaceAll(err.Error(), context.Canceled.Error(), "stopped by a signal")))
 	}
-	os.Exit(exitCode(err))
+	os.Exit(cli.ExitCode(err))
 }

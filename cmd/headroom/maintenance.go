@@ -9,6 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/units"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -26,15 +27,15 @@ func (c *drainCmd) showPlan(ctx context.Context, r api.DrainRequest) error {
 
 func (c *drainCmd) writePlan(w io.Writer, p *api.DrainPlan, r api.DrainRequest) {
 	if len(p.Moves) == 0 {
-		writeRow(w, "No VM runs on "+c.findTarget().String()+".")
+		cli.WriteRow(w, "No VM runs on "+c.findTarget().String()+".")
 	} else if leaving := writeDrainMoves(w, p); leaving > 0 {
 		writeDrainWindows(w, p, r)
 	}
 	for _, sentence := range p.Explain() {
-		writeRow(w, sentence)
+		cli.WriteRow(w, sentence)
 	}
 	if lines := describeOtherGuests(p.Others); len(lines) > 0 {
-		writeRow(w, "A drain does not move these guests:")
+		cli.WriteRow(w, "A drain does not move these guests:")
 		writeNotes(w, lines)
 	}
 	writeSilent(w, p.Silent)
@@ -42,30 +43,30 @@ func (c *drainCmd) writePlan(w io.Writer, p *api.DrainPlan, r api.DrainRequest) 
 
 // writeDrainMoves returns how many VMs would leave.
 func writeDrainMoves(w io.Writer, p *api.DrainPlan) (leaving int) {
-	writeRow(w, "VM", "TO", "COPY", "NOTE")
+	cli.WriteRow(w, "VM", "TO", "COPY", "NOTE")
 	for _, m := range p.Moves {
-		writeRow(w, m.Name, words.OrAbsent(m.To), words.OptionalSeconds(m.CopyS), words.OrAbsent(joinNotes(m.Reason, m.Note)))
+		cli.WriteRow(w, m.Name, words.OrAbsent(m.To), words.OptionalSeconds(m.CopyS), words.OrAbsent(joinNotes(m.Reason, m.Note)))
 		if m.To != "" {
 			leaving++
 		}
 	}
-	writeRow(w, fmt.Sprintf("\n%d of %d VMs would leave, in about %s.", leaving, len(p.Moves), words.Seconds(p.TakesS)))
+	cli.WriteRow(w, fmt.Sprintf("\n%d of %d VMs would leave, in about %s.", leaving, len(p.Moves), words.Seconds(p.TakesS)))
 	return leaving
 }
 
 func writeDrainWindows(w io.Writer, p *api.DrainPlan, r api.DrainRequest) {
 	lasts := units.FormatDuration(time.Duration(p.ForS * float64(time.Second)))
 	if r.EmptyBy == nil {
-		writeRow(w, "During the next "+lasts+": "+p.Now.Describe()+".")
+		cli.WriteRow(w, "During the next "+lasts+": "+p.Now.Describe()+".")
 	} else {
-		writeRow(w, "To be empty by "+describeMoment(*r.EmptyBy)+" and unavailable for "+lasts+": "+p.Now.Describe()+".")
+		cli.WriteRow(w, "To be empty by "+describeMoment(*r.EmptyBy)+" and unavailable for "+lasts+": "+p.Now.Describe()+".")
 	}
 	switch {
 	case r.ForS == 0:
 	case p.Best.From.Equal(p.Now.From):
-		writeRow(w, "No time within a week is clearly better than now.")
+		cli.WriteRow(w, "No time within a week is clearly better than now.")
 	default:
-		writeRow(w, "The best "+lasts+" begin at "+p.Best.From.Local().Format("2006-01-02 15:04 (Monday)")+": "+p.Best.Describe()+".")
+		cli.WriteRow(w, "The best "+lasts+" begin at "+p.Best.From.Local().Format("2006-01-02 15:04 (Monday)")+": "+p.Best.Describe()+".")
 	}
 }
 
@@ -99,7 +100,7 @@ func (c *undrainCmd) bringBack(ctx context.Context) error {
 			}
 			if line := joinNotes(vm.Name+" "+string(vm.State), vm.Reason); line != last {
 				last = line
-				writeRow(c.errOut, line)
+				cli.WriteRow(c.errOut, line)
 			}
 			break
 		}
@@ -113,12 +114,12 @@ func (c *undrainCmd) bringBack(ctx context.Context) error {
 	}
 	return c.printResult(r, func(w *tabwriter.Writer) {
 		if len(r.VMs) == 0 {
-			writeRow(w, c.findTarget().String()+" accepts VMs; no VMs are waiting to return from a drain")
+			cli.WriteRow(w, c.findTarget().String()+" accepts VMs; no VMs are waiting to return from a drain")
 			return
 		}
-		writeRow(w, "VM", "FROM", "STATE", "WHY")
+		cli.WriteRow(w, "VM", "FROM", "STATE", "WHY")
 		for _, vm := range r.VMs {
-			writeRow(w, vm.Name, vm.Host, string(vm.State), words.OrAbsent(vm.Reason))
+			cli.WriteRow(w, vm.Name, vm.Host, string(vm.State), words.OrAbsent(vm.Reason))
 		}
 	})
 }

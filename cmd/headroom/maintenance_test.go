@@ -3,6 +3,8 @@ package main
 import (
 	"testing"
 
+	"headroom/cmd/headroom/internal/cli"
+	"headroom/cmd/headroom/internal/clitest"
 	"headroom/tests/require"
 )
 
@@ -12,18 +14,18 @@ func TestOperatorCordonsDrainsAndReturns(t *testing.T) {
 	sitDown(t)
 	c := startRoomCluster(t, "advise")
 	playSteps(t, []seatStep{
-		{"cert operator ann --dir " + c.AuthorityDir() + " --host " + c.Hosts[0].Address(), exitOK, "ann"},
-		{"cordon --on hv2 --reason ECC", exitOK, "hv2 is cordoned"},
-		{"status --on hv2", exitOK, "ECC"},
+		{"cert operator ann --dir " + c.AuthorityDir() + " --host " + c.Hosts[0].Address(), cli.ExitOK, "ann"},
+		{"cordon --on hv2 --reason ECC", cli.ExitOK, "hv2 is cordoned"},
+		{"status --on hv2", cli.ExitOK, "ECC"},
 	})
-	waitFor(t, "the cordoned host refuses the drain", func() bool {
+	clitest.WaitFor(t, "the cordoned host refuses the drain", func() bool {
 		_, _, code := runFromSeat(t, "drain --on hv1 --dry-run")
-		return code == exitConflict
+		return code == cli.ExitConflict
 	})
 	playSteps(t, []seatStep{
-		{"uncordon --on hv2", exitOK, "hv2 is not cordoned"},
-		{"drain --on hv1 --dry-run", exitOK, "web1 hv2"},
-		{"drain --on hv1 --wait", exitOK, "drained and empty"},
-		{"undrain --on hv1 --return", exitOK, "web1 hv2 returned"},
+		{"uncordon --on hv2", cli.ExitOK, "hv2 is not cordoned"},
+		{"drain --on hv1 --dry-run", cli.ExitOK, "web1 hv2"},
+		{"drain --on hv1 --wait", cli.ExitOK, "drained and empty"},
+		{"undrain --on hv1 --return", cli.ExitOK, "web1 hv2 returned"},
 	})
 }

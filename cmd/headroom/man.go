@@ -3,6 +3,8 @@ package main
 import (
 	"time"
 
+	"headroom/cmd/headroom/internal/cli"
+
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
 )
@@ -13,7 +15,7 @@ func newManCommand() *cobra.Command {
 		Use:    "man DIR",
 		Short:  "Write a manual page for each command to a directory",
 		Hidden: true,
-		Args:   exactArgs(1),
+		Args:   cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			header := &doc.GenManHeader{Section: "1", Source: "headroom", Manual: "headroom manual"}
 			if date, err := time.Parse(time.RFC3339, readVersion().Date); err == nil {

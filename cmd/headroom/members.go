@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -25,7 +26,7 @@ has stopped cleanly.
 PRESSURE is the forecast peak of a host's demand (P90) as a share of its capacity.
 MIN-SLOTS says how many more VMs of each size the host could take if they used all their
 vCPUs; "headroom cluster" counts typical VMs. DIGEST-AGE is the age of both values.`,
-		Args: exactArgs(0),
+		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			members, err := c.useClient().Members(cmd.Context())
 			if err != nil {
@@ -42,7 +43,7 @@ vCPUs; "headroom cluster" counts typical VMs. DIGEST-AGE is the age of both valu
 }
 
 func membersTable(w *tabwriter.Writer, members []api.Member) {
-	writeRow(w, "NAME", "ADDRESS", "STATE", "GOSSIP", "PRESSURE", "MIN-SLOTS", "INCOMING", "DIGEST-AGE(s)", "RTT(ms)", "NOTE")
+	cli.WriteRow(w, "NAME", "ADDRESS", "STATE", "GOSSIP", "PRESSURE", "MIN-SLOTS", "INCOMING", "DIGEST-AGE(s)", "RTT(ms)", "NOTE")
 	for _, m := range members {
 		note := ""
 		if m.Self {
@@ -53,7 +54,7 @@ func membersTable(w *tabwriter.Writer, members []api.Member) {
 		if !m.HostState().CanAnswer() { // its last digest is no capacity
 			m.Free, m.Pressure = nil, nil
 		}
-		writeRow(w, m.Name, m.Addr, state.Text, m.Status, words.Optional(m.Pressure, "%.2f"), words.FreeSlots(m.Free), itoa(m.Incoming),
+		cli.WriteRow(w, m.Name, m.Addr, state.Text, m.Status, words.Optional(m.Pressure, "%.2f"), words.FreeSlots(m.Free), itoa(m.Incoming),
 			words.Optional(m.DigestAgeS, "%.0f"), words.Optional(m.RTTMS, "%.2f"), words.OrAbsent(note))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"headroom/agent/units"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -72,12 +73,12 @@ func (m *memoryFlag) takeUnit(args []string) ([]string, error) {
 	if m.hasUnitIn(args) {
 		at := m.unitAt
 		if err := m.Set(m.plain + args[at]); err != nil {
-			return nil, fmt.Errorf("%w: %w", errUsage, err)
+			return nil, fmt.Errorf("%w: %w", cli.ErrUsage, err)
 		}
 		return slices.Concat(args[:at], args[at+1:]), nil
 	}
 	if m.plain != "" && *m.mib > 0 && *m.mib < leastPlainMiB {
-		return nil, fmt.Errorf("%w: --memory %s would be %[2]s MiB: give its unit, such as %[2]sG", errUsage, m.plain)
+		return nil, fmt.Errorf("%w: --memory %s would be %[2]s MiB: give its unit, such as %[2]sG", cli.ErrUsage, m.plain)
 	}
 	return args, nil
 }

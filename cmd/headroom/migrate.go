@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -62,7 +63,7 @@ func (c *migrateCmd) newCommand() *cobra.Command {
   headroom migrate db1 --allow-throttling --max-downtime 5s
   headroom migrate db1 --cancel
   headroom migrate old1 --offline --with-disks`,
-		Args: rangeArgs(1, 2),
+		Args: cli.RangeArgs(1, 2),
 
 		ValidArgsFunction: c.completeArgument(c.vmNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -80,10 +81,10 @@ func (c *migrateCmd) newCommand() *cobra.Command {
 	flags.BoolVar(&c.request.Offline, "offline", false, "migrate the guest even if it is shut off or a template")
 	flags.BoolVar(&c.request.RestartContainers, "restart-containers", false, "migrate a running container by restarting it")
 	flags.BoolVar(&c.request.AllowThrottling, "allow-throttling", false, "slow down a busy VM until its migration converges")
-	addDuration(flags, &c.maxDowntime, "max-downtime", 0, "maximum downtime of a busy VM, up to 10m; 0: as configured")
+	cli.AddDuration(flags, &c.maxDowntime, "max-downtime", 0, "maximum downtime of a busy VM, up to 10m; 0: as configured")
 	flags.BoolVar(&c.cancel, "cancel", false, "cancel the running migration of the VM")
 	flags.BoolVar(&c.wait, "wait", false, "show the progress, and return when the migration has ended")
-	addDuration(flags, &c.timeout, "timeout", time.Hour, "maximum time to wait with --wait or --cancel; the migration continues")
+	cli.AddDuration(flags, &c.timeout, "timeout", time.Hour, "maximum time to wait with --wait or --cancel; the migration continues")
 	return cmd
 }
 
@@ -113,11 +114,11 @@ func (c *migrateCmd) runMigration(ctx context.Context, args []string) error {
 	if c.request.DeleteSource {
 		c.reportDeletions(ctx, r.VM)
 	}
-	return c.printResult(m, func(w *tabwriter.Writer) { writeRow(w, migrationSummary(m)) })
+	return c.printResult(m, func(w *tabwriter.Writer) { cli.WriteRow(w, migrationSummary(m)) })
 }
 
 func (c *migrateCmd) writeStarted(w *tabwriter.Writer, vm string, r api.MigrateReply) {
-	writeRow(w, fmt.Sprintf("started to move %s to %s (attempt %d); %s", vm, cmp.Or(r.To, "a host that the agent chooses"),
+	cli.WriteRow(w, fmt.Sprintf("started to move %s to %s (attempt %d); %s", vm, cmp.Or(r.To, "a host that the agent chooses"),
 		r.Attempt, "watch it with "+c.findTarget().quoteCommand("migrations")+" or "+c.findTarget().quoteCommand("events --follow")))
 	if r.Method == "" || r.Bytes > 0 {
 		fmt.Fprintf(w, "copying %.1f GiB will take %s\n", float64(r.Bytes)/(1<<30), describeCopyTime(r.CopyS))
@@ -128,7 +129,7 @@ func (c *migrateCmd) start(ctx context.Context, args []string) (api.MigrateReply
 	request := c.request
 	if len(args) == 2 {
 		if request.To != "" {
-			return api.MigrateReply{}, fmt.Errorf("%w: give HOST or --to, not both", errUsage)
+			return api.MigrateReply{}, fmt.Errorf("%w: give HOST or --to, not both", cli.ErrUsage)
 		}
 		request.To = args[1]
 	}
@@ -144,7 +145,7 @@ func (c *migrateCmd) start(ctx context.Context, args []string) (api.MigrateReply
 // cancelMigration waits for the end of the migration, because the request may come too late.
 func (c *migrateCmd) cancelMigration(ctx context.Context, args []string) error {
 	if len(args) > 1 || c.request != (api.MigrateRequest{}) {
-		return fmt.Errorf("%w: --cancel takes only the VM, without a destination or options for a new migration", errUsage)
+		return fmt.Errorf("%w: --cancel takes only the VM, without a destination or options for a new migration", cli.ErrUsage)
 	}
 	m, err := orderVM(ctx, c.env, args[0], (*api.Client).CancelMigration)
 	if err != nil {
@@ -160,7 +161,7 @@ func (c *migrateCmd) cancelMigration(ctx context.Context, args []string) error {
 		return fmt.Errorf("%w: the migration of %s has ended as %s: %s", api.ErrConflict, m.VMName, m.Outcome, m.Reason)
 	}
 	return c.printResult(m, func(w *tabwriter.Writer) {
-		writeRow(w, fmt.Sprintf("cancelled the migration to %s; %s stays on %s", m.To, m.VMName, m.From))
+		cli.WriteRow(w, fmt.Sprintf("cancelled the migration to %s; %s stays on %s", m.To, m.VMName, m.From))
 	})
 }
 
@@ -190,7 +191,7 @@ func (c *migrateCmd) waitUntilEnded(ctx context.Context, r api.MigrateReply, beg
 		m = list[i]
 		if line := m.VMName + ": " + migrationState(m) + describeSpeed(m); line != last && m.Ended == nil {
 			last = line
-			writeRow(c.errOut, line)
+			cli.WriteRow(c.errOut, line)
 		}
 		return m.Ended != nil, nil
 	})

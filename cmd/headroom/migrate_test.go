@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 )
 
 // migratingAgent is an agent that only migrates one VM. Each look at the migration shows
@@ -45,9 +46,9 @@ func TestMigrateWaits(t *testing.T) {
 		code          int
 		prints, error string
 	}{
-		{api.Migration{Outcome: "moved", Ended: &now, CopyS: &half}, "10m", exitOK, "web runs on hv2; copied in 50.0 s", ""},
-		{api.Migration{Outcome: "aborted", Reason: "no progress", Ended: &now}, "10m", exitConflict, "", "web stays on this host: aborted: no progress"},
-		{copying, "1s", exitConflict, "", "not ended after 1s"},
+		{api.Migration{Outcome: "moved", Ended: &now, CopyS: &half}, "10m", cli.ExitOK, "web runs on hv2; copied in 50.0 s", ""},
+		{api.Migration{Outcome: "aborted", Reason: "no progress", Ended: &now}, "10m", cli.ExitConflict, "", "web stays on this host: aborted: no progress"},
+		{copying, "1s", cli.ExitConflict, "", "not ended after 1s"},
 	} {
 		socket := filepath.Join(t.TempDir(), "s")
 		l, err := api.Listen(socket, "")
@@ -60,8 +61,8 @@ func TestMigrateWaits(t *testing.T) {
 		root := newRoot(&out, &errOut)
 		root.SetArgs([]string{"--socket", socket, "migrate", "web", "--wait", "--timeout", tt.timeout})
 		err = root.ExecuteContext(t.Context())
-		if exitCode(err) != tt.code || (err != nil) != (tt.error != "") || err != nil && !strings.Contains(err.Error(), tt.error) {
-			t.Errorf("%s: exit code %d, %v", tt.end.Outcome, exitCode(err), err)
+		if cli.ExitCode(err) != tt.code || (err != nil) != (tt.error != "") || err != nil && !strings.Contains(err.Error(), tt.error) {
+			t.Errorf("%s: exit code %d, %v", tt.end.Outcome, cli.ExitCode(err), err)
 		}
 		if !strings.Contains(out.String(), tt.prints) || tt.timeout != "1s" && strings.Count(errOut.String(), "web: migrating 50 %\n") != 1 {
 			t.Errorf("%s: printed %q and %q", tt.end.Outcome, &out, &errOut)

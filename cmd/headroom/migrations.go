@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -31,7 +32,7 @@ operator certificate and without --on, list those of all hosts.
 COPY is how long the copy took, and DOWNTIME how long the VM was paused. LEAD is how
 long before the expected contention the migration completed.`,
 		Example: "  headroom migrations\n  headroom migrations --vm web1\n  headroom migrations --since 720h --limit 0 --json",
-		Args:    exactArgs(0),
+		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if c.isRoaming() {
 				return c.listAll(cmd.Context())
@@ -71,9 +72,9 @@ func (c *migrationsCmd) listAll(ctx context.Context) error {
 }
 
 func migrationsTable(w *tabwriter.Writer, list []api.Migration) {
-	writeRow(w, "STARTED", "VM", "FROM", "TO", "ROLE", "ATTEMPT", "STATE", "COPY(s)", "DOWNTIME(ms)", "LEAD(s)", "CAUSE", "REASON")
+	cli.WriteRow(w, "STARTED", "VM", "FROM", "TO", "ROLE", "ATTEMPT", "STATE", "COPY(s)", "DOWNTIME(ms)", "LEAD(s)", "CAUSE", "REASON")
 	for _, m := range list {
-		writeRow(w, words.Time(m.Started), cmp.Or(m.VMName, m.VM), m.From, m.To, m.Role, itoa(int(m.Attempt)), migrationState(m),
+		cli.WriteRow(w, words.Time(m.Started), cmp.Or(m.VMName, m.VM), m.From, m.To, m.Role, itoa(int(m.Attempt)), migrationState(m),
 			words.Optional(m.CopyS, "%.2f"), words.Optional(m.BlackoutMS, "%.0f"), words.Optional(m.LeadS, "%.1f"), describeCause(m), words.OrAbsent(m.Reason))
 	}
 }

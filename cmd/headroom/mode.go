@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -29,13 +30,13 @@ that setting is changed. A host with agent.lock_mode refuses it.
 The command fails if a host refuses, is down or sleeps, and names it. The other hosts keep
 the new mode. Hosts do not pass it on, so repeat the command for those that return or join.`,
 		Example:   "  headroom mode\n  headroom mode auto\n  headroom mode advise --on hv3",
-		Args:      rangeArgs(0, 1),
+		Args:      cli.RangeArgs(0, 1),
 		ValidArgs: []string{"advise", "approve", "auto", api.ModeReset},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := (*api.Client).Mode
 			if len(args) > 0 {
 				if !slices.Contains(cmd.ValidArgs, args[0]) {
-					return fmt.Errorf("%w: mode %.20q: give advise, approve, auto or reset", errUsage, args[0])
+					return fmt.Errorf("%w: mode %.20q: give advise, approve, auto or reset", cli.ErrUsage, args[0])
 				}
 				request = func(client *api.Client, ctx context.Context) (api.Mode, error) { return client.SetMode(ctx, args[0]) }
 			}
@@ -65,19 +66,19 @@ func (c *modeCmd) setOnAllHosts(ctx context.Context, request hostRequest[api.Mod
 }
 
 func (c *modeCmd) writeMode(w *tabwriter.Writer, m api.Mode) {
-	writeRow(w, fmt.Sprintf("The mode of %s is %s; its configuration file says %s.", c.findTarget(), m.Mode, m.Configured))
+	cli.WriteRow(w, fmt.Sprintf("The mode of %s is %s; its configuration file says %s.", c.findTarget(), m.Mode, m.Configured))
 	if c.seat == nil {
-		writeRow(w, "To set the mode of all hosts, use an operator certificate.")
+		cli.WriteRow(w, "To set the mode of all hosts, use an operator certificate.")
 	}
 }
 
 func modesTable(w *tabwriter.Writer, results []hostResult[api.Mode]) {
-	writeRow(w, "HOST", "MODE", "CONFIGURED", "LOCKED")
+	cli.WriteRow(w, "HOST", "MODE", "CONFIGURED", "LOCKED")
 	for _, r := range results {
 		if m := r.Result; m != nil {
-			writeRow(w, r.Host, m.Mode, m.Configured, yesNo(m.IsLocked))
+			cli.WriteRow(w, r.Host, m.Mode, m.Configured, yesNo(m.IsLocked))
 		} else {
-			writeRow(w, r.Host, words.Absent, words.Absent, words.Absent)
+			cli.WriteRow(w, r.Host, words.Absent, words.Absent, words.Absent)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -21,16 +22,16 @@ func (c *offersCmd) newCommand() *cobra.Command {
 		Long: `List the latest offers, given and received. An offer is a host's answer to the question
 whether it could take a VM. It is not binding.`,
 		Example: "  headroom offers --vm web1",
-		Args:    exactArgs(0),
+		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			offers, err := c.useClient().Offers(cmd.Context(), c.list.query())
 			if err != nil {
 				return err
 			}
 			return c.printResult(offers, func(w *tabwriter.Writer) {
-				writeRow(w, "TIME", "DIRECTION", "PEER", "VM", "ACCEPTED", "FREE(cores)", "FREE(MiB)", "GAIN(core-s)", "COST(core-s)", "REASON")
+				cli.WriteRow(w, "TIME", "DIRECTION", "PEER", "VM", "ACCEPTED", "FREE(cores)", "FREE(MiB)", "GAIN(core-s)", "COST(core-s)", "REASON")
 				for _, o := range offers {
-					writeRow(w, words.Time(o.At), o.Direction, o.Peer, o.VM, yesNo(o.Accepts), words.Cores(o.FreeCores), words.MiB(o.FreeMiB),
+					cli.WriteRow(w, words.Time(o.At), o.Direction, o.Peer, o.VM, yesNo(o.Accepts), words.Cores(o.FreeCores), words.MiB(o.FreeMiB),
 						words.Optional(o.GainCS, "%.2f"), words.Optional(o.CostCS, "%.2f"), words.OrAbsent(o.Reason))
 				}
 			})

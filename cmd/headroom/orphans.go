@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -39,7 +40,7 @@ The text of --evidence says how you know. It goes to the journal and the log tog
 with your name, but nothing checks it. If the VM still runs on the other host, resume
 makes it run twice, which damages its disks.`,
 		Example: "  headroom orphans\n  headroom orphans resume web1 --evidence 'hv3 powered off by IPMI, 14:02'",
-		Args:    exactArgs(0),
+		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			list, err := c.useClient().Orphans(cmd.Context())
 			if err != nil {
@@ -59,17 +60,17 @@ func (c *orphansCmd) newForceCommand(action, short string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   action + " VM --evidence TEXT",
 		Short: short,
-		Args:  exactArgs(1),
+		Args:  cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if c.evidence == "" {
-				return fmt.Errorf("%w: say with --evidence how you know that the VM does not run on the other host", errUsage)
+				return fmt.Errorf("%w: say with --evidence how you know that the VM does not run on the other host", cli.ErrUsage)
 			}
 			r := api.OverrideRequest{Action: action, By: cmp.Or(c.useClient().Operator().Name, operatorName()), Evidence: c.evidence}
 			if err := c.useClient().Override(cmd.Context(), args[0], r); err != nil {
 				return err
 			}
 			return c.printResult(r, func(w *tabwriter.Writer) {
-				writeRow(w, fmt.Sprintf("accepted: %s %s, requested by %s; %s", action, args[0], r.By,
+				cli.WriteRow(w, fmt.Sprintf("accepted: %s %s, requested by %s; %s", action, args[0], r.By,
 					"watch it with "+c.findTarget().quoteCommand("orphans")+" and "+c.findTarget().quoteCommand("migrations")))
 			})
 		},
@@ -89,12 +90,12 @@ func operatorName() string {
 }
 
 func orphansTable(w *tabwriter.Writer, list []api.Orphan) {
-	writeRow(w, "VM", "ROLE", "PEER", "ATTEMPT", "STATE", "VM-STATE", "WAITING", "ADVICE")
+	cli.WriteRow(w, "VM", "ROLE", "PEER", "ATTEMPT", "STATE", "VM-STATE", "WAITING", "ADVICE")
 	for _, o := range list {
 		name := o.Name
 		if name == "" {
 			name = o.VM
 		}
-		writeRow(w, name, o.Role, o.Peer, fmt.Sprint(o.Attempt), o.State, words.OrAbsent(o.LocalState), words.Seconds(o.WaitsS), o.Advice)
+		cli.WriteRow(w, name, o.Role, o.Peer, fmt.Sprint(o.Attempt), o.State, words.OrAbsent(o.LocalState), words.Seconds(o.WaitsS), o.Advice)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/units"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -37,10 +38,10 @@ decisions.
 Every agent stores the pause. An agent that was down learns it from its peers. If
 pause and resume are run on several hosts, the latest command wins.`,
 		Example: "  headroom pause --reason 'core switch is replaced' --for 2h\n  headroom resume",
-		Args:    exactArgs(0),
+		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if c.duration < 0 {
-				return fmt.Errorf("%w: --for %s: the duration must not be negative", errUsage, c.duration)
+				return fmt.Errorf("%w: --for %s: the duration must not be negative", cli.ErrUsage, c.duration)
 			}
 			p, err := c.useClient().SetPause(cmd.Context(), true, c.reason, c.duration)
 			if err != nil {
@@ -50,7 +51,7 @@ pause and resume are run on several hosts, the latest command wins.`,
 		},
 	}
 	cmd.Flags().StringVar(&c.reason, "reason", "", "`text` that headroom status shows on every host")
-	addDuration(cmd.Flags(), &c.duration, "for", 0, "resume automatically after this time (default: never)")
+	cli.AddDuration(cmd.Flags(), &c.duration, "for", 0, "resume automatically after this time (default: never)")
 	addWaitFlag(cmd, &c.wait)
 	return cmd
 }
@@ -70,7 +71,7 @@ func (c *resumeCmd) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resume",
 		Short: "Resume migrations in the whole cluster",
-		Args:  exactArgs(0),
+		Args:  cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			p, err := c.useClient().SetPause(cmd.Context(), false, "", 0)
 			if err != nil {
@@ -102,7 +103,7 @@ func (e *env) printPause(ctx context.Context, p api.Pause, wait bool) error {
 			return err
 		}
 	}
-	return e.printResult(p, func(w *tabwriter.Writer) { writeRow(w, pauseLine(p)) })
+	return e.printResult(p, func(w *tabwriter.Writer) { cli.WriteRow(w, pauseLine(p)) })
 }
 
 // pauseLine is the state of the cluster's pause on one line.

@@ -16,6 +16,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/names"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -66,13 +67,13 @@ func (c *placeCmd) newCommand() *cobra.Command {
 		return pflag.NormalizedName(cmp.Or(map[string]string{"cpus": "vcpus", "cores": "vcpus", "ram": "memory"}[name], name))
 	})
 	c.memory = addMemoryFlag(f, &c.request.MemoryMiB)
-	cmd.Args = c.memory.allowUnit(rangeArgs(0, 1))
+	cmd.Args = c.memory.allowUnit(cli.RangeArgs(0, 1))
 	f.StringVar(&c.size, "size", "", "size `class` of the VM, such as medium")
 	f.StringVar(&c.xml, "xml", "", "`file` with the domain's XML, for its name, size, processor, disks, networks and rules; - is the standard input")
 	f.StringVar(&c.request.Like, "like", "", "running `VM` with the same size, networks, pools and demand")
 	f.IntVar(&c.request.Count, "count", 1, "`number` of such VMs")
 	f.BoolVar(&c.reserve, "reserve", false, "reserve the slot on the chosen host")
-	addDuration(f, &c.lasts, "for", 15*time.Minute, "how long the slot is held, an hour at most")
+	cli.AddDuration(f, &c.lasts, "for", 15*time.Minute, "how long the slot is held, an hour at most")
 	f.BoolVar(&c.request.AllHosts, "all-hosts", false, "fail unless all hosts answer: an unreachable one may have the VM already")
 	f.BoolVarP(&c.quiet, "quiet", "q", false, "print only the host, one line for each VM")
 	c.rules = []*ruleFlag{
@@ -112,9 +113,9 @@ func (c *placeCmd) completeRequest(cmd *cobra.Command) (err error) {
 	r := &c.request
 	switch {
 	case r.Count < 1:
-		return fmt.Errorf("%w: --count must be 1 or more", errUsage)
+		return fmt.Errorf("%w: --count must be 1 or more", cli.ErrUsage)
 	case cmd.Flags().Changed("for") && (!c.reserve || c.lasts == 0):
-		return fmt.Errorf("%w: --for needs --reserve, and a positive duration", errUsage)
+		return fmt.Errorf("%w: --for needs --reserve, and a positive duration", cli.ErrUsage)
 	case c.reserve:
 		r.ReserveS = c.lasts.Seconds()
 	}
@@ -142,7 +143,7 @@ func (c *placeCmd) completeRequest(cmd *cobra.Command) (err error) {
 			return nil
 		}
 	}
-	return fmt.Errorf("%w: there is no size %.40q%s", errUsage, c.size, names.Advise(c.size, known))
+	return fmt.Errorf("%w: there is no size %.40q%s", cli.ErrUsage, c.size, names.Advise(c.size, known))
 }
 
 // maxDomainXML leaves room for its escapes in a request.
@@ -162,7 +163,7 @@ func readDomainXML(file string, in io.Reader) (string, error) {
 		return "", fmt.Errorf("read the XML: %w", err)
 	}
 	if len(text) == 0 || len(text) > maxDomainXML {
-		return "", fmt.Errorf("%w: the XML is empty or longer than %d KiB: give --vcpus and --memory instead", errUsage, maxDomainXML>>10)
+		return "", fmt.Errorf("%w: the XML is empty or longer than %d KiB: give --vcpus and --memory instead", cli.ErrUsage, maxDomainXML>>10)
 	}
 	return string(text), nil
 }
@@ -179,7 +180,7 @@ func (c *placeCmd) printHosts(p *api.Placements) error {
 			return fmt.Errorf("the best host has the name %q, which is not safe in a script: change its mesh.name, or use --not-host", vm.Best.Host)
 		}
 		if vm.Best.Lacks != "" {
-			writeRow(c.errOut, vm.Best.Host+" will be short of "+vm.Best.Lacks+".")
+			cli.WriteRow(c.errOut, vm.Best.Host+" will be short of "+vm.Best.Lacks+".")
 		}
 		lines += vm.Best.Host + "\n"
 	}
@@ -193,37 +194,37 @@ func writePlacements(w io.Writer, p *api.Placements) {
 		if vm.Name == "" && len(p.VMs) > 1 {
 			name = "VM " + itoa(i+1)
 		}
-		writeRow(w, "Start "+name+" on "+vm.Best.Host+": "+vm.Best.Reason+".")
+		cli.WriteRow(w, "Start "+name+" on "+vm.Best.Host+": "+vm.Best.Reason+".")
 		if vm.HeldUntil != nil {
-			writeRow(w, "  Its slot is held until "+words.Time(*vm.HeldUntil)+".")
+			cli.WriteRow(w, "  Its slot is held until "+words.Time(*vm.HeldUntil)+".")
 		}
 		if len(p.VMs) > 1 {
 			continue
 		}
 		for _, other := range vm.RunnersUp {
-			writeRow(w, "  or "+other.Host+":", other.Reason)
+			cli.WriteRow(w, "  or "+other.Host+":", other.Reason)
 		}
 		for _, other := range vm.Refused {
-			writeRow(w, "  not "+other.Host+":", other.Reason)
+			cli.WriteRow(w, "  not "+other.Host+":", other.Reason)
 		}
 	}
 	size := fmt.Sprintf("This is for %d vCPU and %s of memory.", p.VCPUs, describeSize(p.MemoryMiB))
 	if p.Examples > 0 {
 		size += fmt.Sprintf(" Its demand was estimated from %d of the cluster's VMs.", p.Examples)
 	}
-	writeRow(w, size)
+	cli.WriteRow(w, size)
 	writeNotes(w, p.Notes)
 	writeSilent(w, p.Silent)
 }
 
 func writeNotes(w io.Writer, notes []string) {
 	for _, note := range notes {
-		writeRow(w, note)
+		cli.WriteRow(w, note)
 	}
 }
 
 func writeSilent(w io.Writer, silent []api.SilentHost) {
 	for _, h := range silent {
-		writeRow(w, "No data from "+h.Host+": "+h.Problem+".")
+		cli.WriteRow(w, "No data from "+h.Host+": "+h.Problem+".")
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/retro"
 	"headroom/cmd/headroom/internal/story"
 	"headroom/cmd/headroom/internal/words"
@@ -32,7 +33,7 @@ keeps a VM out of it.
 Without --cluster, a dry run of the host's own planning round comes first: its reasons, and
 the migrations that it has scheduled within the next day. --json then prints only that part.`,
 		Example: "  headroom plan --cluster\n  headroom plan --json | jq .decision.considered",
-		Args:    exactArgs(0),
+		Args:    cli.ExactArgs(0),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return c.showPlans(cmd.Context()) },
 	}
 	cmd.Flags().BoolVar(&c.onlyCluster, "cluster", false, "show only the plan of the cluster")
@@ -56,27 +57,27 @@ func (c *planCmd) showPlans(ctx context.Context) error {
 	errHosts := showHosts(ctx, c.env, (*api.Client).Plan, writeHostPlan)
 	if err != nil {
 		if errHosts == nil {
-			writeRow(c.errOut, "The cluster's plan is missing: "+err.Error())
+			cli.WriteRow(c.errOut, "The cluster's plan is missing: "+err.Error())
 		}
 		return errHosts
 	}
 	return errors.Join(errHosts, c.printResult(plan, func(w *tabwriter.Writer) {
-		writeRow(w)
+		cli.WriteRow(w)
 		writeClusterPlan(w, &plan)
 	}))
 }
 
 func writeClusterPlan(w *tabwriter.Writer, p *api.ClusterPlan) {
 	plan := retro.DescribePlan(p)
-	writeRow(w, plan.Summary)
+	cli.WriteRow(w, plan.Summary)
 	writeTables(w, plan.Steps, plan.Hosts)
 	if len(plan.Notes) > 0 {
-		writeRow(w)
+		cli.WriteRow(w)
 		writeLines(w, plan.Notes)
 	}
 	if plan.HowToApply != "" {
-		writeRow(w)
-		writeRow(w, plan.HowToApply)
+		cli.WriteRow(w)
+		cli.WriteRow(w, plan.HowToApply)
 	}
 }
 
@@ -84,17 +85,17 @@ func writeHostPlan(w *tabwriter.Writer, p api.Plan) {
 	writeLines(w, story.ListReasons(&p.Decision, nil))
 	plannedTable(w, p.Planned)
 	writeLines(w, p.Text)
-	writeRow(w, learnedLine(p.Learned))
+	cli.WriteRow(w, learnedLine(p.Learned))
 }
 
 func plannedTable(w *tabwriter.Writer, list []api.PlannedMove) {
 	if len(list) == 0 {
 		return
 	}
-	writeRow(w, "START", "VM", "TO", "CONTENTION", "PROBABILITY", "GAIN(core-s)", "COST(core-s)", "COPY")
+	cli.WriteRow(w, "START", "VM", "TO", "CONTENTION", "PROBABILITY", "GAIN(core-s)", "COST(core-s)", "COPY")
 	for _, m := range list {
-		writeRow(w, words.Time(m.StartAt), m.VMName, words.OrAbsent(m.To), words.Time(m.ContentionAt), fmt.Sprintf("%.2f", m.Probability),
+		cli.WriteRow(w, words.Time(m.StartAt), m.VMName, words.OrAbsent(m.To), words.Time(m.ContentionAt), fmt.Sprintf("%.2f", m.Probability),
 			fmt.Sprintf("%.0f", m.GainCS), fmt.Sprintf("%.2f", m.CostCS), words.Seconds(m.CopySeconds))
 	}
-	writeRow(w, "")
+	cli.WriteRow(w, "")
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/tests/sites"
 )
 
@@ -34,11 +35,11 @@ func TestClusterPlanIsAppliedByThePrintedCommand(t *testing.T) {
 		}{
 			{"plan", `(?s)hv1 +3 → 1 +75 % → 25 %.*headroom approve --plan ` + id, 0},
 			{"report", `(?s)headroom approve --plan ` + id + `.*75 % → 25 %`, 0},
-			{"approve --plan=", "needs the ID", exitUsage},
-			{"approve --plan 000000000000", "shows the current one", exitNotFound},
-			{"approve --plan " + id + " c", "in that plan", exitNotFound},
+			{"approve --plan=", "needs the ID", cli.ExitUsage},
+			{"approve --plan 000000000000", "shows the current one", cli.ExitNotFound},
+			{"approve --plan " + id + " c", "in that plan", cli.ExitNotFound},
 			{"approve --plan " + id + " B", "b from hv1 to hv3: migrated\nApplied 1 of 1 step", 0},
-			{"approve --plan " + id, "(?s)a from hv1 to hv2: migrated.*dropped: the VM no longer runs on hv1", exitConflict},
+			{"approve --plan " + id, "(?s)a from hv1 to hv2: migrated.*dropped: the VM no longer runs on hv1", cli.ExitConflict},
 			{"plan --cluster", "has no migrations", 0},
 		} {
 			out, code := runOnSite(s, s.Hosts[2], strings.Fields(c.command)...)

@@ -14,6 +14,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/units"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -46,28 +47,28 @@ func (c *powerCmd) newCommand() *cobra.Command {
 }
 
 func (c *powerCmd) powerTable(w *tabwriter.Writer, p api.Power) {
-	writeRow(w, "State:", string(p.State))
-	writeRow(w, "May sleep:", yesNo(p.MaySleep)+" (power.may_sleep)")
+	cli.WriteRow(w, "State:", string(p.State))
+	cli.WriteRow(w, "May sleep:", yesNo(p.MaySleep)+" (power.may_sleep)")
 	switch {
 	case p.Trial != nil:
-		writeRow(w, "Wake test:", "passed on "+describeMoment(p.Trial.At)+"; waking took "+words.Seconds(p.Trial.BootS))
+		cli.WriteRow(w, "Wake test:", "passed on "+describeMoment(p.Trial.At)+"; waking took "+words.Seconds(p.Trial.BootS))
 	case p.MaySleep:
-		writeRow(w, "Wake test:", "not passed yet: run "+c.findTarget().quoteCommand("power trial"))
+		cli.WriteRow(w, "Wake test:", "not passed yet: run "+c.findTarget().quoteCommand("power trial"))
 	}
 	if p.WhyAwake != "" {
-		writeRow(w, "Stays awake:", p.WhyAwake)
+		cli.WriteRow(w, "Stays awake:", p.WhyAwake)
 	}
 	if p.IsAdvised {
-		writeRow(w, "Advice:", c.findTarget().String()+" is not needed; "+c.findTarget().quoteCommand("power sleep")+" puts it to sleep")
+		cli.WriteRow(w, "Advice:", c.findTarget().String()+" is not needed; "+c.findTarget().quoteCommand("power sleep")+" puts it to sleep")
 	}
-	writeRow(w)
+	cli.WriteRow(w)
 	if len(p.Sleepers) == 0 {
-		writeRow(w, "No host is asleep.")
+		cli.WriteRow(w, "No host is asleep.")
 		return
 	}
-	writeRow(w, "SLEEPER", "SINCE", "WAKES-ITSELF-BY", "NOTE")
+	cli.WriteRow(w, "SLEEPER", "SINCE", "WAKES-ITSELF-BY", "NOTE")
 	for _, s := range p.Sleepers {
-		writeRow(w, s.Name, words.Time(s.Since), words.Time(s.WakesItselfAt), words.OrAbsent(describeSleeper(s)))
+		cli.WriteRow(w, s.Name, words.Time(s.Since), words.Time(s.WakesItselfAt), words.OrAbsent(describeSleeper(s)))
 	}
 }
 
@@ -131,7 +132,7 @@ func (c *powerCmd) orderSleep(ctx context.Context, r api.SleepRequest, lines ...
 	if err != nil {
 		return err
 	}
-	return c.printResult(p, func(w *tabwriter.Writer) { writeRow(w, strings.Join(lines, "\n")) })
+	return c.printResult(p, func(w *tabwriter.Writer) { cli.WriteRow(w, strings.Join(lines, "\n")) })
 }
 
 func (c *powerCmd) newWakeCommand() *cobra.Command {
@@ -145,13 +146,13 @@ the other hosts keep trying.
 On the host itself, or from an operator's machine, it also keeps a host awake that is
 preparing to sleep.`,
 		Example: "  headroom power wake hv3\n  headroom power wake hv3 --wait=false",
-		Args:    exactArgs(1),
+		Args:    cli.ExactArgs(1),
 
 		ValidArgsFunction: c.completeArgument(c.listSleeperNames),
 		RunE:              func(cmd *cobra.Command, args []string) error { return c.wakeHost(cmd.Context(), args[0]) },
 	}
 	cmd.Flags().BoolVar(&c.wait, "wait", true, "return when the host is back; with --wait=false, when waking has begun")
-	addDuration(cmd.Flags(), &c.timeout, "timeout", time.Hour, "maximum time to wait")
+	cli.AddDuration(cmd.Flags(), &c.timeout, "timeout", time.Hour, "maximum time to wait")
 	return cmd
 }
 
@@ -173,7 +174,7 @@ func findSleeper(p api.Power, host string) *api.Sleeper {
 
 func (c *powerCmd) wakeHost(ctx context.Context, written string) error {
 	if strings.TrimSpace(written) == "" { // a variable of a script is empty
-		return fmt.Errorf("%w: headroom power wake needs the name of a host", errUsage)
+		return fmt.Errorf("%w: headroom power wake needs the name of a host", cli.ErrUsage)
 	}
 	host, err := c.findHost(ctx, written)
 	if err != nil {
@@ -192,13 +193,13 @@ func (c *powerCmd) wakeHost(ctx context.Context, written string) error {
 	}
 	text := sleeper.Name + " is being woken."
 	if c.wait {
-		writeRow(c.errOut, text)
+		cli.WriteRow(c.errOut, text)
 		if p, err = c.waitUntilAwake(ctx, sleeper); err != nil {
 			return err
 		}
 		text = sleeper.Name + " is awake."
 	}
-	return c.printResult(p, func(w *tabwriter.Writer) { writeRow(w, text) })
+	return c.printResult(p, func(w *tabwriter.Writer) { cli.WriteRow(w, text) })
 }
 
 // keepAwake is wakeHost for a host that does not sleep. Only that host itself can end its way to sleep.
@@ -225,7 +226,7 @@ func (c *powerCmd) keepAwake(ctx context.Context, host string, p api.Power) erro
 	if err != nil {
 		return err
 	}
-	return c.printResult(p, func(w *tabwriter.Writer) { writeRow(w, m.Name+" is awake.") })
+	return c.printResult(p, func(w *tabwriter.Writer) { cli.WriteRow(w, m.Name+" is awake.") })
 }
 
 // waitUntilAwake polls until a sleeper is back, or should have been.

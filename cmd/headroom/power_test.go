@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 )
 
 // wakingAgent is the agent of hv1. hv2 is preparing to sleep, hv3 sleeps and can be woken, and hv4 cannot.
@@ -83,24 +84,24 @@ func TestPower(t *testing.T) {
 	server, served := api.NewServer(a, nil, slog.New(slog.DiscardHandler)), make(chan error, 1)
 	go func() { served <- server.Serve(l) }()
 	for _, s := range []seatStep{
-		{"power", exitOK, "Wake test: not passed yet: run `headroom power trial` Stays awake: it serves storage"},
-		{"power --json", exitOK, `"name": "hv3"`},
-		{"status", exitOK, "Going to sleep: VMs still here: 2"},
-		{"status", exitOK, "2 of 4 hosts alive, 2 asleep"},
-		{"cluster", exitOK, "- asleep since"},
-		{"vms --all", exitOK, "hv3 is asleep, and runs no VM."},
-		{"forecast old1", exitNotFound, "it is shut off on hv3, and hv3 is asleep; `headroom power wake hv3` wakes it"},
-		{"forecast nosuch", exitNotFound, "not found"},
-		{"power trial", exitOK, "Do not touch its power button"},
-		{"power sleep", exitOK, "Going to sleep"},
-		{"power sleep hv2", exitUsage, "takes no name"},
-		{"power wak hv3", exitUsage, "did you mean wake?"},
-		{"power wake hv9x", exitNotFound, "not found"},
-		{"power wake hv1", exitOK, "hv1 is awake."},
-		{"power wake hv2", exitConflict, "hv2 is preparing to sleep"},
-		{"power wake HV3", exitOK, "hv3 is awake."},
-		{"power wake hv4 --wait=false", exitOK, "hv4 is being woken."},
-		{"power wake hv4", exitConflict, "hv4 has not come back"},
+		{"power", cli.ExitOK, "Wake test: not passed yet: run `headroom power trial` Stays awake: it serves storage"},
+		{"power --json", cli.ExitOK, `"name": "hv3"`},
+		{"status", cli.ExitOK, "Going to sleep: VMs still here: 2"},
+		{"status", cli.ExitOK, "2 of 4 hosts alive, 2 asleep"},
+		{"cluster", cli.ExitOK, "- asleep since"},
+		{"vms --all", cli.ExitOK, "hv3 is asleep, and runs no VM."},
+		{"forecast old1", cli.ExitNotFound, "it is shut off on hv3, and hv3 is asleep; `headroom power wake hv3` wakes it"},
+		{"forecast nosuch", cli.ExitNotFound, "not found"},
+		{"power trial", cli.ExitOK, "Do not touch its power button"},
+		{"power sleep", cli.ExitOK, "Going to sleep"},
+		{"power sleep hv2", cli.ExitUsage, "takes no name"},
+		{"power wak hv3", cli.ExitUsage, "did you mean wake?"},
+		{"power wake hv9x", cli.ExitNotFound, "not found"},
+		{"power wake hv1", cli.ExitOK, "hv1 is awake."},
+		{"power wake hv2", cli.ExitConflict, "hv2 is preparing to sleep"},
+		{"power wake HV3", cli.ExitOK, "hv3 is awake."},
+		{"power wake hv4 --wait=false", cli.ExitOK, "hv4 is being woken."},
+		{"power wake hv4", cli.ExitConflict, "hv4 has not come back"},
 	} {
 		out, said, code := runFromSeat(t, "--socket "+socket+" "+s.command)
 		text := strings.Join(strings.Fields(out+" "+said), " ")

@@ -9,6 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/units"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/retro"
 	"headroom/cmd/headroom/ui"
 )
@@ -45,13 +46,13 @@ stayed where it was at the start, or where an operator put it. Sizes and trends 
 
 It adds which hosts could be powered off in the coming week, as "headroom capacity" does.`,
 		Example: "  headroom report --since 7d\n  headroom report --html > report.html",
-		Args:    exactArgs(0),
+		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if c.since == 0 || c.since > 400*units.Day {
-				return fmt.Errorf("%w: --since: give a time such as 12h or 30d, at most 400d", errUsage)
+				return fmt.Errorf("%w: --since: give a time such as 12h or 30d, at most 400d", cli.ErrUsage)
 			}
 			if c.html && c.json {
-				return fmt.Errorf("%w: choose --html or --json", errUsage)
+				return fmt.Errorf("%w: choose --html or --json", cli.ErrUsage)
 			}
 			r, err := c.useClient().ClusterReport(cmd.Context(), c.since)
 			if err != nil {
@@ -68,9 +69,9 @@ It adds which hosts could be powered off in the coming week, as "headroom capaci
 			return c.printResult(reportAnswer{r, capacity.Surplus}, func(w *tabwriter.Writer) { reportTable(w, &r, advice) })
 		},
 	}
-	addDuration(cmd.Flags(), &c.since, "since", 30*units.Day, "look back for this `time`, such as 12h or 30d")
+	cli.AddDuration(cmd.Flags(), &c.since, "since", 30*units.Day, "look back for this `time`, such as 12h or 30d")
 	cmd.Flags().BoolVar(&c.html, "html", false, "print a page for a web browser, which can also be printed on paper")
-	addIdleWatts(cmd.Flags(), &c.idleWatts)
+	cli.AddIdleWatts(cmd.Flags(), &c.idleWatts)
 	return cmd
 }
 
@@ -102,11 +103,11 @@ func isMostlyYoung(c *api.Capacity) bool {
 
 func reportTable(w *tabwriter.Writer, r *api.ClusterReport, advice []string) {
 	report := retro.NewReport(r, reportRows)
-	writeRow(w, report.Title+"\n")
+	cli.WriteRow(w, report.Title+"\n")
 	writeLines(w, append(report.Findings, advice...))
 	writeTables(w, report.Tables...)
-	writeRow(w, "\nAssumptions and limits:")
+	cli.WriteRow(w, "\nAssumptions and limits:")
 	for _, text := range report.Limits {
-		writeRow(w, "  "+text)
+		cli.WriteRow(w, "  "+text)
 	}
 }

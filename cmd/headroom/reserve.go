@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -45,11 +46,11 @@ func (c *reserveCmd) newCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.Float64Var(&c.request.Cores, "cores", 0, "`number` of cores")
 	c.memory = addMemoryFlag(f, &c.request.MemoryMiB)
-	cmd.Args = c.memory.allowUnit(rangeArgs(0, 1))
+	cmd.Args = c.memory.allowUnit(cli.RangeArgs(0, 1))
 	f.StringVar(&c.request.VM, "vm", "", "`VM` that will need the cores")
 	f.Var(&c.from, "from", "when it begins, such as 22:00, 'tomorrow 02:00', 'Sat 22:00' or '2027-01-31 22:00' (default: now)")
 	f.Var(&c.until, "until", "when it ends; 06:00, 'Mon 06:00' and +2h count from its beginning")
-	addDuration(f, &c.lasts, "for", 0, "how long it lasts, instead of --until")
+	cli.AddDuration(f, &c.lasts, "for", 0, "how long it lasts, instead of --until")
 	f.StringVar(&c.request.Reason, "reason", "", "`text` that the list shows")
 	f.BoolVar(&c.release, "release", false, "end the reservation, or the slot, of that name")
 	return cmd
@@ -62,11 +63,11 @@ func (c *reserveCmd) run(cmd *cobra.Command, args []string) error {
 	switch {
 	case err != nil:
 	case len(args) == 0 && (describes || c.release):
-		return fmt.Errorf("%w: give the name of the reservation", errUsage)
+		return fmt.Errorf("%w: give the name of the reservation", cli.ErrUsage)
 	case len(args) == 0, (args[0] == "list" || args[0] == "ls") && !describes && !c.release:
 		return c.listReservations(cmd.Context())
 	case c.release && describes:
-		return fmt.Errorf("%w: --release takes only the name", errUsage)
+		return fmt.Errorf("%w: --release takes only the name", cli.ErrUsage)
 	case c.release:
 		if err = c.goToReservation(cmd.Context(), args[0]); err == nil {
 			r, err = c.useClient().Release(cmd.Context(), args[0])
@@ -79,10 +80,10 @@ func (c *reserveCmd) run(cmd *cobra.Command, args []string) error {
 	}
 	return c.printResult(r, func(w *tabwriter.Writer) {
 		if c.release {
-			writeRow(w, r.Name+" on "+r.Host+" is released")
+			cli.WriteRow(w, r.Name+" on "+r.Host+" is released")
 		} else {
 			writeReservations(w, r)
-			writeRow(w, "It is valid from "+describeMoment(r.From)+" until "+describeMoment(r.Until)+".")
+			cli.WriteRow(w, "It is valid from "+describeMoment(r.From)+" until "+describeMoment(r.Until)+".")
 		}
 	})
 }
@@ -90,10 +91,10 @@ func (c *reserveCmd) run(cmd *cobra.Command, args []string) error {
 func (c *reserveCmd) holdRoom(ctx context.Context, name string) (api.Reservation, error) {
 	r := c.request
 	if c.until.IsZero() == (c.lasts == 0) {
-		return api.Reservation{}, fmt.Errorf("%w: a reservation needs an end: give either --until or --for", errUsage)
+		return api.Reservation{}, fmt.Errorf("%w: a reservation needs an end: give either --until or --for", cli.ErrUsage)
 	}
 	if math.IsNaN(r.Cores) || math.IsInf(r.Cores, 0) {
-		return api.Reservation{}, fmt.Errorf("%w: --cores must be a number", errUsage)
+		return api.Reservation{}, fmt.Errorf("%w: --cores must be a number", cli.ErrUsage)
 	}
 	from := cmp.Or(c.from.Time, time.Now())
 	r.Name, r.From, r.Until = name, &from, from.Add(c.lasts)
@@ -125,12 +126,12 @@ func (c *reserveCmd) listReservations(ctx context.Context) error {
 
 func writeReservations(w io.Writer, list ...api.Reservation) {
 	if len(list) == 0 {
-		writeRow(w, "Nothing is reserved.")
+		cli.WriteRow(w, "Nothing is reserved.")
 		return
 	}
-	writeRow(w, "NAME", "HOST", "FOR", "CORES", "MEMORY(MiB)", "FROM", "UNTIL", "NOTE")
+	cli.WriteRow(w, "NAME", "HOST", "FOR", "CORES", "MEMORY(MiB)", "FROM", "UNTIL", "NOTE")
 	for _, r := range list {
-		writeRow(w, r.Name, r.Host, r.Purpose(), words.Cores(r.Cores), words.MiB(r.MemoryMiB),
+		cli.WriteRow(w, r.Name, r.Host, r.Purpose(), words.Cores(r.Cores), words.MiB(r.MemoryMiB),
 			words.Time(r.From), words.Time(r.Until), words.OrAbsent(joinNotes(r.Problem, r.Reason)))
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"headroom/agent"
 	"headroom/agent/api"
 	"headroom/agent/names"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 	"headroom/internal/rolling"
 )
@@ -22,7 +23,7 @@ import (
 // maintainCmd conducts a rolling maintenance.
 type maintainCmd struct {
 	*env
-	drainOptions
+	request                               api.DrainRequest
 	exec, check, isNeeded, before, after  []string
 	skipped, allowedStopped               []string
 	ignoreQuorum, noReboot, dryRun, abort bool
@@ -64,39 +65,39 @@ func (c *maintainCmd) newCommand() *cobra.Command {
 	f.StringArrayVar(&c.before, "before", nil, "shell `command` to run before each drain")
 	f.StringArrayVar(&c.after, "after", nil, "shell `command` to run when the drain has ended, before the VMs return")
 	f.BoolVar(&c.noReboot, "no-reboot", false, "the command never reboots a host, so skip --reboot-wait")
-	addDuration(f, &c.rebootWait, "reboot-wait", rolling.DefaultRebootWait, "time after the command in which a reboot may begin that systemd has not scheduled")
+	cli.AddDuration(f, &c.rebootWait, "reboot-wait", rolling.DefaultRebootWait, "time after the command in which a reboot may begin that systemd has not scheduled")
 	f.BoolVar(&c.ignoreQuorum, "ignore-quorum", false, "maintain a host although the quorum seems to need its vote, as with corosync's two_node")
 	f.StringArrayVar(&c.allowedStopped, "allow-stopped", nil, "go on although this `VM` has stopped running; may be repeated")
 	f.StringSliceVar(&c.skipped, "skip", nil, "neither maintain this `host` nor wait for it; may be repeated")
 	f.BoolVar(&c.dryRun, "dry-run", false, "show the order, migrations, duration, obstacles and best start time; runs only --if and --check")
 	f.BoolVar(&c.abort, "abort", false, "end the unfinished run: undo its drain, run --after, and bring the VMs back")
 	f.Var(&c.until, "until", "begin no host that would not be done by this time, such as 05:00")
-	addDuration(f, &c.lasts, "for", 15*time.Minute, "expected time for one host's command and reboot")
-	addDuration(f, &c.timeout, "timeout", time.Hour, "maximum time for each command, and for each wait without progress")
-	c.drainOptions.addFlags(f)
+	cli.AddDuration(f, &c.lasts, "for", 15*time.Minute, "expected time for one host's command and reboot")
+	cli.AddDuration(f, &c.timeout, "timeout", time.Hour, "maximum time for each command, and for each wait without progress")
+	addDrainFlags(f, &c.request)
 	return cmd
 }
 
 func (c *maintainCmd) checkUsage() error {
 	for name, scripts := range map[string][]string{"exec": c.exec, "check": c.check, "if": c.isNeeded, "before": c.before, "after": c.after} {
 		if slices.ContainsFunc(scripts, func(script string) bool { return strings.TrimSpace(script) == "" }) { // a variable of a script is empty
-			return fmt.Errorf("%w: --%s needs a command", errUsage, name)
+			return fmt.Errorf("%w: --%s needs a command", cli.ErrUsage, name)
 		}
 	}
 	switch {
 	case c.seat == nil:
-		return fmt.Errorf("%w: maintain needs an operator certificate (--credentials); `headroom cert operator NAME` issues one", errUsage)
+		return fmt.Errorf("%w: maintain needs an operator certificate (--credentials); `headroom cert operator NAME` issues one", cli.ErrUsage)
 	case c.on != "":
-		return fmt.Errorf("%w: maintain takes no --on: give the hosts as arguments", errUsage)
+		return fmt.Errorf("%w: maintain takes no --on: give the hosts as arguments", cli.ErrUsage)
 	case c.lasts <= 0 || c.timeout <= 0 || c.rebootWait <= 0:
-		return fmt.Errorf("%w: --for, --timeout and --reboot-wait need a positive duration", errUsage)
+		return fmt.Errorf("%w: --for, --timeout and --reboot-wait need a positive duration", cli.ErrUsage)
 	case c.dryRun && c.abort:
-		return fmt.Errorf("%w: --dry-run cannot be combined with --abort", errUsage)
+		return fmt.Errorf("%w: --dry-run cannot be combined with --abort", cli.ErrUsage)
 	case c.dryRun:
 	case c.client.Operator().ReadOnly:
-		return fmt.Errorf("%w: a read-only certificate allows only --dry-run", errUsage)
+		return fmt.Errorf("%w: a read-only certificate allows only --dry-run", cli.ErrUsage)
 	case len(c.exec) == 0 && !c.abort:
-		return fmt.Errorf("%w: give the command that updates a host with --exec, or try --dry-run", errUsage)
+		return fmt.Errorf("%w: give the command that updates a host with --exec, or try --dry-run", cli.ErrUsage)
 	}
 	return nil
 }
@@ -127,12 +128,12 @@ func (c *maintainCmd) run(cmd *cobra.Command, hosts []string) error {
 		return err
 	}
 	return c.printResult(result, func(w *tabwriter.Writer) {
-		writeRow(w, "HOST", "RESULT")
+		cli.WriteRow(w, "HOST", "RESULT")
 		for _, h := range result.Hosts {
-			writeRow(w, h.Name, string(h.Stage))
+			cli.WriteRow(w, h.Name, string(h.Stage))
 		}
 		for _, note := range result.Notes {
-			writeRow(w, "Warning: "+note+".")
+			cli.WriteRow(w, "Warning: "+note+".")
 		}
 	})
 }
@@ -140,7 +141,7 @@ func (c *maintainCmd) run(cmd *cobra.Command, hosts []string) error {
 func (c *maintainCmd) newConductor(hosts []string, store *rolling.FileStore) *rolling.Conductor {
 	shell := rolling.Shell{Output: c.errOut, Lock: store.Lock}
 	options := rolling.Options{
-		Hosts: hosts, Skipped: c.skipped, Reboots: !c.noReboot, IsLocal: isThisMachine, Drain: c.newRequest(), Timeout: c.timeout, Until: c.until.Time,
+		Hosts: hosts, Skipped: c.skipped, Reboots: !c.noReboot, IsLocal: isThisMachine, Drain: c.request, Timeout: c.timeout, Until: c.until.Time,
 		Update: shell.Command(c.exec...), Check: shell.Command(c.check...), IsNeeded: shell.Question(c.isNeeded...),
 		RebootWait: c.rebootWait, HasQuorum: agent.HasQuorum, IgnoresQuorum: c.ignoreQuorum, AllowedStopped: c.allowedStopped,
 		Before: shell.Command(c.before...), After: shell.Command(c.after...),
@@ -150,7 +151,7 @@ func (c *maintainCmd) newConductor(hosts []string, store *rolling.FileStore) *ro
 		if host != "" {
 			text = host + ": " + text
 		}
-		writeRow(c.errOut, time.Now().Format(time.TimeOnly)+"  "+text)
+		cli.WriteRow(c.errOut, time.Now().Format(time.TimeOnly)+"  "+text)
 	}}
 }
 
@@ -188,7 +189,7 @@ func (c *maintainCmd) showPlan(ctx context.Context, conductor *rolling.Conductor
 }
 
 func writeRollingPlan(w *tabwriter.Writer, plan *rolling.Plan) {
-	writeRow(w, "HOST", "TAKES", "MIGRATIONS", "NOTE")
+	cli.WriteRow(w, "HOST", "TAKES", "MIGRATIONS", "NOTE")
 	for _, h := range plan.Hosts {
 		var moves []string
 		for _, move := range h.Moves {
@@ -196,23 +197,23 @@ func writeRollingPlan(w *tabwriter.Writer, plan *rolling.Plan) {
 				moves = append(moves, move.Name+" to "+move.To)
 			}
 		}
-		writeRow(w, h.Name, words.RoughDuration(h.TakesS), itoa(2*len(moves)), words.OrAbsent(joinNotes(h.Note, names.ListFew(moves))))
+		cli.WriteRow(w, h.Name, words.RoughDuration(h.TakesS), itoa(2*len(moves)), words.OrAbsent(joinNotes(h.Note, names.ListFew(moves))))
 	}
-	writeRow(w)
+	cli.WriteRow(w)
 	if plan.Continues != "" {
-		writeRow(w, "These are the remaining hosts of the unfinished run "+plan.Continues+". To begin anew, end it with --abort.")
+		cli.WriteRow(w, "These are the remaining hosts of the unfinished run "+plan.Continues+". To begin anew, end it with --abort.")
 	}
-	writeRow(w, "Together, these hosts take about "+words.RoughDuration(plan.TakesS)+".")
+	cli.WriteRow(w, "Together, these hosts take about "+words.RoughDuration(plan.TakesS)+".")
 	switch {
 	case plan.Now.ContentionCS < 1:
-		writeRow(w, "No contention is forecast for a start now.")
+		cli.WriteRow(w, "No contention is forecast for a start now.")
 	case plan.Best.At.Equal(plan.Now.At):
-		writeRow(w, "A start now adds "+words.CoreTime(plan.Now.ContentionCS)+" of contention, and no better time was found within a week.")
+		cli.WriteRow(w, "A start now adds "+words.CoreTime(plan.Now.ContentionCS)+" of contention, and no better time was found within a week.")
 	default:
-		writeRow(w, fmt.Sprintf("A start now adds %s of contention. The best start is %s, with %s.",
+		cli.WriteRow(w, fmt.Sprintf("A start now adds %s of contention. The best start is %s, with %s.",
 			words.CoreTime(plan.Now.ContentionCS), describeMoment(plan.Best.At), words.CoreTime(plan.Best.ContentionCS)))
 	}
 	for _, obstacle := range plan.ListObstacles() {
-		writeRow(w, "Obstacle: "+obstacle)
+		cli.WriteRow(w, "Obstacle: "+obstacle)
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/config"
 	"headroom/agent/hypervisor/simulated"
+	"headroom/cmd/headroom/internal/cli"
+	"headroom/cmd/headroom/internal/clitest"
 	"headroom/mesh"
 	"headroom/tests/simcluster"
 )
@@ -35,7 +37,7 @@ func startRoomCluster(t *testing.T, mode string) roomCluster {
 	c.addVM(0, 0, "web1")
 	c.addVM(1, 1, "db1")
 	for i := range c.Hosts {
-		waitFor(t, "each host sees both VMs", func() bool {
+		clitest.WaitFor(t, "each host sees both VMs", func() bool {
 			all, err := c.Hosts[i].Client.Capacity(t.Context())
 			vms, _ := c.Hosts[i].Client.VMs(t.Context())
 			return err == nil && all.Fits && len(all.Hosts) == 2 && all.YoungVMs == 2 && len(vms) == 1 && vms[0].PeakP90Cores != nil
@@ -61,7 +63,7 @@ func isLate(answer string) bool {
 // on returns a function that runs a command on a host.
 func (c roomCluster) on(host int) func(command string) (string, int) {
 	return func(command string) (out string, code int) {
-		waitFor(c.t, "the agents have time for "+command, func() bool {
+		clitest.WaitFor(c.t, "the agents have time for "+command, func() bool {
 			var err error
 			if out, code, err = runHeadroom(c.t, append([]string{"--socket", c.Hosts[host].Socket}, strings.Fields(command)...)...); err != nil {
 				out += err.Error()
@@ -74,7 +76,7 @@ func (c roomCluster) on(host int) func(command string) (string, int) {
 
 func (c roomCluster) awaitOutput(host int, command, says string) {
 	c.t.Helper()
-	waitFor(c.t, command+" says "+says, func() bool {
+	clitest.WaitFor(c.t, command+" says "+says, func() bool {
 		out, _ := c.on(host)(command)
 		return strings.Contains(out, says)
 	})
@@ -83,35 +85,35 @@ func (c roomCluster) awaitOutput(host int, command, says string) {
 func TestPlaceAndReserve(t *testing.T) {
 	t.Parallel()
 	c := startRoomCluster(t, "advise")
-	xml := writeInput(t, `<domain><name>new</name><memory unit="MiB">64</memory><metadata><vm xmlns="urn:headroom:1"><policy>`+
+	xml := clitest.WriteInput(t, `<domain><name>new</name><memory unit="MiB">64</memory><metadata><vm xmlns="urn:headroom:1"><policy>`+
 		`<host rule="must-not">hv1</host></policy></vm></metadata><devices><graphics type="vnc" passwd="secret"/></devices></domain>`)
 	checkCommands(t, c.on(0), []commandCase{
-		{"place --like DB1 --anti-affinity db1", exitOK, "not hv2: must not share a host with db1"},
-		{"place --like bd1", exitNotFound, "did you mean db1?"},
-		{"place --size small", exitConflict, "hv1: needs 1024 MiB of memory, 448 MiB are free"},
-		{"place --vcpus 1", exitUsage, "virtual CPUs and memory"},
-		{"place --like db1 --reserve", exitUsage, "give the VM's name"},
-		{"place many --vcpus 1 --memory 300M --count 3 --reserve", exitConflict, "only 2 of the 3 VMs can be placed"},
-		{"reserve", exitOK, "Nothing is reserved"},
-		{"place --reserve --xml " + xml, exitOK, "Start new on hv2"},
-		{"place --reserve --xml " + xml, exitOK, "its slot is held there already"},
-		{"reserve launch --cores 2", exitUsage, "needs an end"},
-		{"reserve launch --memory 1G --for 1h", exitConflict, "448 MiB are free"},
-		{"reserve closing --vm web1 --cores 3 --for 1h", exitConflict, "than it has virtual CPUs"},
-		{"reserve closing --vm db1 --cores 1 --for 1h", exitNotFound, "it runs on hv2"},
-		{"reserve launch --memory 448M --from +1d --for 1h", exitOK, "launch hv1 the host 0.00 448"},
-		{"reserve launch --release", exitOK, "launch on hv1 is released"},
-		{"reserve lunch --memory 400M --for 1h", exitOK, "lunch"},
+		{"place --like DB1 --anti-affinity db1", cli.ExitOK, "not hv2: must not share a host with db1"},
+		{"place --like bd1", cli.ExitNotFound, "did you mean db1?"},
+		{"place --size small", cli.ExitConflict, "hv1: needs 1024 MiB of memory, 448 MiB are free"},
+		{"place --vcpus 1", cli.ExitUsage, "virtual CPUs and memory"},
+		{"place --like db1 --reserve", cli.ExitUsage, "give the VM's name"},
+		{"place many --vcpus 1 --memory 300M --count 3 --reserve", cli.ExitConflict, "only 2 of the 3 VMs can be placed"},
+		{"reserve", cli.ExitOK, "Nothing is reserved"},
+		{"place --reserve --xml " + xml, cli.ExitOK, "Start new on hv2"},
+		{"place --reserve --xml " + xml, cli.ExitOK, "its slot is held there already"},
+		{"reserve launch --cores 2", cli.ExitUsage, "needs an end"},
+		{"reserve launch --memory 1G --for 1h", cli.ExitConflict, "448 MiB are free"},
+		{"reserve closing --vm web1 --cores 3 --for 1h", cli.ExitConflict, "than it has virtual CPUs"},
+		{"reserve closing --vm db1 --cores 1 --for 1h", cli.ExitNotFound, "it runs on hv2"},
+		{"reserve launch --memory 448M --from +1d --for 1h", cli.ExitOK, "launch hv1 the host 0.00 448"},
+		{"reserve launch --release", cli.ExitOK, "launch on hv1 is released"},
+		{"reserve lunch --memory 400M --for 1h", cli.ExitOK, "lunch"},
 	})
 	c.awaitOutput(1, "capacity", "Without hv2, db1 fits on no host: hv1: needs")
 	c.awaitOutput(1, "report --idle-watts 100", "No host could be powered off: N+1 requires at least two hosts")
 	c.awaitOutput(1, "report --html", "No host could be powered off")
 	c.awaitOutput(1, "report --json", `"limit": "hosts"`)
 	checkCommands(t, c.on(1), []commandCase{
-		{"capacity --check", exitFailed, "N+1 not met: the cluster cannot tolerate the failure of hv2"},
-		{"reserve lunch --release", exitConflict, "only that host's operators"},
-		{"reserve", exitOK, "new hv2 a new VM"},
-		{"audit", exitOK, "host hv1"},
+		{"capacity --check", cli.ExitFailed, "N+1 not met: the cluster cannot tolerate the failure of hv2"},
+		{"reserve lunch --release", cli.ExitConflict, "only that host's operators"},
+		{"reserve", cli.ExitOK, "new hv2 a new VM"},
+		{"audit", cli.ExitOK, "host hv1"},
 	})
 	if out, _ := c.on(0)("audit --json"); strings.Contains(out, "secret") || !strings.Contains(out, `"place"`) {
 		t.Errorf("the audit log: %s", out)
@@ -148,7 +150,7 @@ func TestManyCallersOverbookNoHost(t *testing.T) {
 			t.Errorf("%s has promised %d of its 7 slots", name, n)
 		}
 	}
-	checkCommands(t, c.on(0), []commandCase{{"place --vcpus 1 --memory 64", exitConflict, "0 MiB are free"}})
+	checkCommands(t, c.on(0), []commandCase{{"place --vcpus 1 --memory 64", cli.ExitConflict, "0 MiB are free"}})
 }
 
 func TestDrainAndReturn(t *testing.T) {
@@ -159,18 +161,18 @@ func TestDrainAndReturn(t *testing.T) {
 			c := startRoomCluster(t, mode)
 			c.awaitOutput(0, "drain --dry-run --for 2h", "web1 hv2")
 			checkCommands(t, c.on(0), []commandCase{
-				{"reserve closing --vm web1 --cores 1 --for 1h", exitOK, "closing hv1 VM web1"},
-				{"drain --for 8d", exitUsage, "at most a week"},
-				{"drain --at 2001-01-01", exitUsage, "within the next year"},
-				{"drain --at +1d", exitOK, "is scheduled to be empty by"},
-				{"status", exitOK, "Planned drain:"},
-				{"cluster", exitOK, "drain planned (to be empty by"},
-				{"undrain --return", exitOK, "no VMs are waiting to return from a drain"},
-				{"drain --at +2m --wait", exitOK, "drained and empty"},
+				{"reserve closing --vm web1 --cores 1 --for 1h", cli.ExitOK, "closing hv1 VM web1"},
+				{"drain --for 8d", cli.ExitUsage, "at most a week"},
+				{"drain --at 2001-01-01", cli.ExitUsage, "within the next year"},
+				{"drain --at +1d", cli.ExitOK, "is scheduled to be empty by"},
+				{"status", cli.ExitOK, "Planned drain:"},
+				{"cluster", cli.ExitOK, "drain planned (to be empty by"},
+				{"undrain --return", cli.ExitOK, "no VMs are waiting to return from a drain"},
+				{"drain --at +2m --wait", cli.ExitOK, "drained and empty"},
 			})
 			c.awaitOutput(1, "reserve", "NOTE closing hv2 VM web1")
-			checkCommands(t, c.on(1), []commandCase{{"drain --dry-run", exitConflict, "hv1: the host is being drained"}})
-			checkCommands(t, c.on(0), []commandCase{{"undrain --return", exitOK, says}})
+			checkCommands(t, c.on(1), []commandCase{{"drain --dry-run", cli.ExitConflict, "hv1: the host is being drained"}})
+			checkCommands(t, c.on(0), []commandCase{{"undrain --return", cli.ExitOK, says}})
 		})
 	}
 }
@@ -186,7 +188,7 @@ func TestOtherHostsGetOnlySlots(t *testing.T) {
 	}
 	defer other.Close()
 	c.awaitOutput(0, "capacity", "No data from hv3: its agent is too old")
-	checkCommands(t, c.on(0), []commandCase{{"capacity --check", exitFailed, "N+1 unknown"}, {"reserve mine --cores 1 --for 1h", exitOK, "mine"}})
+	checkCommands(t, c.on(0), []commandCase{{"capacity --check", cli.ExitFailed, "N+1 unknown"}, {"reserve mine --cores 1 --for 1h", cli.ExitOK, "mine"}})
 	web1, _ := simulated.ExampleVM(1, 0)
 	hold := func(name, kind string, cores float64, lasts time.Duration) string {
 		return fmt.Sprintf(`{"hold":{"name":%q,"kind":%q,"cores":%g,"need":{"vm":%q}},"ends_in_ns":%d}`, name, kind, cores, web1.ID, lasts)
@@ -203,7 +205,7 @@ func TestOtherHostsGetOnlySlots(t *testing.T) {
 	}
 	for _, call := range append(cases, [3]string{"hold", hold("y", "slot", 0.001, time.Hour), "too many"}) {
 		var answer json.RawMessage
-		waitFor(t, "hv1 answers", func() bool {
+		clitest.WaitFor(t, "hv1 answers", func() bool {
 			answer, err = other.Call(t.Context(), mesh.HostID(fmt.Sprintf("%032d", 1)), call[0], []byte(call[1]))
 			return !errors.Is(err, mesh.ErrNotMember) && !errors.Is(err, mesh.ErrUnreachable) && !isLate(fmt.Sprint(err))
 		})
@@ -246,22 +248,22 @@ func TestRoomCommandsReadWhatPeopleType(t *testing.T) {
 	t.Parallel()
 	c := startRoomCluster(t, "advise")
 	checkCommands(t, c.on(0), []commandCase{
-		{"place --vcpus 1 --memory 0.25 GB", exitOK, "1 vCPU and 256 MiB"},
-		{"place G --cpus 1 --memory 256", exitOK, "Start G on"},
-		{"place --memory 256MB new --cores 1", exitOK, "1 vCPU and 256 MiB"},
-		{"place --vcpus 1 --memory 8", exitUsage, "such as 8G"},
-		{"place --vcpus 1 --memory 1G --anti-affinity wbe1", exitUsage, "did you mean web1?"},
-		{"place --vcpus 1 --memory 64M --anti-affinity web9", exitOK, `there is no VM "web9"`},
-		{"place --vcpus 1 --memory 1G --not-host nowhere", exitUsage, "there is no host or zone"},
-		{"place --vcpus 1 --memory 1G --affinity web1 --anti-affinity web1", exitUsage, "remove that first"},
-		{"place --vcpus 1 --memory 1G --anti-affinity zone:a", exitUsage, "zones:LABEL"},
-		{"reserve night --cores 1 --from +3d --until 06:00", exitOK, "06:00"},
-		{"reserve list", exitOK, "night"},
-		{"drain hv2", exitUsage, "takes no name"},
-		{"rules add web1 pin here", exitOK, "pin here"},
+		{"place --vcpus 1 --memory 0.25 GB", cli.ExitOK, "1 vCPU and 256 MiB"},
+		{"place G --cpus 1 --memory 256", cli.ExitOK, "Start G on"},
+		{"place --memory 256MB new --cores 1", cli.ExitOK, "1 vCPU and 256 MiB"},
+		{"place --vcpus 1 --memory 8", cli.ExitUsage, "such as 8G"},
+		{"place --vcpus 1 --memory 1G --anti-affinity wbe1", cli.ExitUsage, "did you mean web1?"},
+		{"place --vcpus 1 --memory 64M --anti-affinity web9", cli.ExitOK, `there is no VM "web9"`},
+		{"place --vcpus 1 --memory 1G --not-host nowhere", cli.ExitUsage, "there is no host or zone"},
+		{"place --vcpus 1 --memory 1G --affinity web1 --anti-affinity web1", cli.ExitUsage, "remove that first"},
+		{"place --vcpus 1 --memory 1G --anti-affinity zone:a", cli.ExitUsage, "zones:LABEL"},
+		{"reserve night --cores 1 --from +3d --until 06:00", cli.ExitOK, "06:00"},
+		{"reserve list", cli.ExitOK, "night"},
+		{"drain hv2", cli.ExitUsage, "takes no name"},
+		{"rules add web1 pin here", cli.ExitOK, "pin here"},
 	})
 	c.awaitOutput(0, "drain --dry-run --at +2h", "pinned")
-	checkCommands(t, c.on(0), []commandCase{{"drain --at +2h --json", exitOK, "it would keep web1 (is pinned"}})
+	checkCommands(t, c.on(0), []commandCase{{"drain --at +2h --json", cli.ExitOK, "it would keep web1 (is pinned"}})
 	for range 2 {
 		if out, _ := c.on(0)("drain --wait --timeout 1s"); strings.Contains(out, "not known yet") {
 			t.Fatal(out)

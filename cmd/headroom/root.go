@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"slices"
@@ -13,45 +12,12 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/config"
+	"headroom/cmd/headroom/internal/cli"
+	"headroom/cmd/headroom/internal/recorded"
 )
-
-// Exit codes. The help text of the program lists them too.
-const (
-	exitOK = iota
-	exitFailed
-	exitUsage
-	exitNoAgent
-	exitNotFound
-	exitConflict
-
-	// exitInterrupted is what shells use for Ctrl-C. It is a failure: otherwise
-	// "headroom drain --wait && reboot" would reboot a host full of VMs.
-	exitInterrupted = 130
-)
-
-// errUsage is wrapped by errors about a wrong command line.
-var errUsage = errors.New("usage")
 
 // errChecksFailed is returned by a command that has already printed what failed.
 var errChecksFailed = errors.New("checks failed")
-
-func exitCode(err error) int {
-	switch {
-	case err == nil:
-		return exitOK
-	case errors.Is(err, context.Canceled):
-		return exitInterrupted
-	case errors.Is(err, errUsage), errors.Is(err, api.ErrInvalid):
-		return exitUsage
-	case errors.Is(err, api.ErrNoAgent):
-		return exitNoAgent
-	case errors.Is(err, api.ErrNotFound):
-		return exitNotFound
-	case errors.Is(err, api.ErrConflict):
-		return exitConflict
-	}
-	return exitFailed
-}
 
 // env is what all commands share: the output streams and the global flags.
 type env struct {
@@ -117,7 +83,7 @@ func newRootFor(e *env) *cobra.Command {
 	}
 	root.SetOut(e.out)
 	root.SetErr(e.errOut)
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return fmt.Errorf("%w: %w", errUsage, err) })
+	root.SetFlagErrorFunc(cli.WrapFlagError)
 	addCommands(root, e)
 	refuseUnknownCommands(root)
 	return root
@@ -192,8 +158,8 @@ func addCommands(root *cobra.Command, e *env) {
 		(&powerCmd{env: e}).newCommand(),
 	)
 	addToGroup(root, "evaluate",
-		(&backtestCmd{env: e}).newCommand(),
-		(&simulateCmd{env: e}).newCommand(),
+		recorded.NewBacktestCommand(e, e.out, e.errOut),
+		recorded.NewSimulateCommand(e, e.out, e.errOut),
 	)
 	addToGroup(root, "setup",
 		(&inviteCmd{env: e}).newCommand(),
@@ -206,7 +172,7 @@ func addCommands(root *cobra.Command, e *env) {
 		(&configCmd{env: e}).newCommand(),
 		(&certCmd{env: e}).newCommand(),
 		(&hookCmd{env: e}).newCommand(),
-		(&importCmd{env: e}).newCommand(),
+		recorded.NewImportCommand(e, e.out, e.errOut),
 		(&versionCmd{env: e}).newCommand(),
 	)
 	root.AddCommand(newManCommand())
@@ -231,6 +197,6 @@ func (e *env) noteSimulation(cmd *cobra.Command) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), time.Second)
 	defer cancel()
 	if s, err := e.useClient().Status(ctx); err == nil && s.Simulated {
-		writeRow(e.errOut, "SIMULATED: the hypervisor of "+s.HostName+" and its VMs are not real.")
+		cli.WriteRow(e.errOut, "SIMULATED: the hypervisor of "+s.HostName+" and its VMs are not real.")
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/order"
 	"headroom/cmd/headroom/internal/words"
 )
@@ -45,7 +46,7 @@ STATE is "holds", "broken" if the placement violates the rule, "unmatched" if it
 matches no VM or host, or more than one, or "not-understood". A VM with a rule that is
 not understood does not move.`,
 		Example: "  headroom rules\n  headroom rules add db1 anti-affinity db2\n  headroom rules remove db1 anti-affinity",
-		Args:    rangeArgs(0, 1),
+		Args:    cli.RangeArgs(0, 1),
 
 		ValidArgsFunction: c.completeArgument(c.vmNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -59,15 +60,15 @@ not understood does not move.`,
 			return c.printRules(cmd.Context(), vm.ID, vm.Name)
 		},
 	}
-	add := c.newChangeCommand("add VM KIND [VALUE...]", "Add rules to a VM", rangeArgs(2, 258),
+	add := c.newChangeCommand("add VM KIND [VALUE...]", "Add rules to a VM", cli.RangeArgs(2, 258),
 		func(rules []api.Rule) api.RuleChange { return api.RuleChange{Add: rules} })
 	add.Long = rulesAddLong
 	add.Example = "  headroom rules add web1 anti-affinity group:web\n  headroom rules add db1 host hv2 hv3 --level must-not\n  headroom rules add db1 pin"
 	add.Flags().StringVar(&c.level, "level", "", "must (the default) or should; for hosts also must-not or should-not")
 	cmd.AddCommand(add,
-		c.newChangeCommand("remove VM KIND [VALUE...]", "Remove rules of a VM; without a value all of that kind", rangeArgs(2, 258),
+		c.newChangeCommand("remove VM KIND [VALUE...]", "Remove rules of a VM; without a value all of that kind", cli.RangeArgs(2, 258),
 			func(rules []api.Rule) api.RuleChange { return api.RuleChange{Remove: rules} }),
-		c.newChangeCommand("clear VM", "Remove all rules of a VM, including those that are not understood", exactArgs(1),
+		c.newChangeCommand("clear VM", "Remove all rules of a VM, including those that are not understood", cli.ExactArgs(1),
 			func([]api.Rule) api.RuleChange { return api.RuleChange{Clear: true} }))
 	return cmd
 }
@@ -130,19 +131,19 @@ func (c *rulesCmd) printRules(ctx context.Context, id, name string) error {
 	report.Rules = slices.DeleteFunc(report.Rules, isOthers)
 	return c.printResult(report, func(w *tabwriter.Writer) {
 		if len(rows) == 0 {
-			writeRow(w, "There are no rules. `headroom rules add --help` shows how to add one.")
+			cli.WriteRow(w, "There are no rules. `headroom rules add --help` shows how to add one.")
 		} else {
-			writeRow(w, "VM", "HOST", "RULE", "STATE", "NOTE")
+			cli.WriteRow(w, "VM", "HOST", "RULE", "STATE", "NOTE")
 		}
 		for _, r := range rows {
 			rule := words.Absent
 			if r.Rule != nil {
 				rule = r.Rule.String()
 			}
-			writeRow(w, r.VMName, r.Host, rule, r.State, words.OrAbsent(r.Note))
+			cli.WriteRow(w, r.VMName, r.Host, rule, r.State, words.OrAbsent(r.Note))
 		}
 		for _, why := range report.Silent {
-			writeRow(w, "Not listed: "+why)
+			cli.WriteRow(w, "Not listed: "+why)
 		}
 	})
 }

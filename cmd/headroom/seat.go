@@ -17,6 +17,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/allhosts"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 	"headroom/mesh"
 )
@@ -90,11 +91,11 @@ func findDefaultCredentials() string {
 func (e *env) chooseCredentials(hasSocketFlag bool) (string, error) {
 	switch {
 	case hasSocketFlag && (e.credentials != "" || e.on != ""):
-		return "", fmt.Errorf("%w: --socket cannot be combined with --on or --credentials", errUsage)
+		return "", fmt.Errorf("%w: --socket cannot be combined with --on or --credentials", cli.ErrUsage)
 	case e.credentials != "":
 		return e.credentials, nil
 	case os.Getenv("HEADROOM_SOCKET") != "" && e.on != "":
-		return "", fmt.Errorf("%w: --on cannot be combined with HEADROOM_SOCKET: unset that, or give --credentials", errUsage)
+		return "", fmt.Errorf("%w: --on cannot be combined with HEADROOM_SOCKET: unset that, or give --credentials", cli.ErrUsage)
 	case os.Getenv("HEADROOM_SOCKET") != "" || hasSocketFlag:
 		return "", nil
 	case os.Getenv("HEADROOM_CREDENTIALS") != "":
@@ -108,7 +109,7 @@ func (e *env) chooseCredentials(hasSocketFlag bool) (string, error) {
 		return path, nil
 	case e.on != "":
 		return "", fmt.Errorf("%w: --on needs an operator's certificate, in %s or with --credentials; `headroom cert operator NAME` issues one",
-			errUsage, cmp.Or(path, "HEADROOM_CREDENTIALS"))
+			cli.ErrUsage, cmp.Or(path, "HEADROOM_CREDENTIALS"))
 	}
 	return "", nil
 }
@@ -121,13 +122,13 @@ func (e *env) chooseAgent(cmd *cobra.Command, args []string) error {
 	}
 	switch {
 	case cmd.Flags().Changed("on") && strings.TrimSpace(e.on) == "": // a variable of a script is empty
-		return fmt.Errorf("%w: --on needs the name of a host", errUsage)
+		return fmt.Errorf("%w: --on needs the name of a host", cli.ErrUsage)
 	case cmd.Flags().Changed("credentials") && e.credentials == "": // the default may be that of another cluster
-		return fmt.Errorf("%w: --credentials needs the name of a file", errUsage)
+		return fmt.Errorf("%w: --credentials needs the name of a file", cli.ErrUsage)
 	case scope == scopeMachine && (e.on != "" || e.credentials != ""):
 		return newOnlyLocalError(cmd)
 	case scope == scopeAuthority && e.on != "":
-		return fmt.Errorf("%w: %s does not apply to a single host, so it takes no --on", errUsage, cmd.CommandPath())
+		return fmt.Errorf("%w: %s does not apply to a single host, so it takes no --on", cli.ErrUsage, cmd.CommandPath())
 	case scope == scopeMachine || scope == scopeAuthority:
 		return nil
 	}
@@ -160,7 +161,7 @@ func (e *env) chooseAgent(cmd *cobra.Command, args []string) error {
 }
 
 func newOnlyLocalError(cmd *cobra.Command) error {
-	return fmt.Errorf("%w: %s works only on the host itself, because it needs its files and services: log in there", errUsage, cmd.CommandPath())
+	return fmt.Errorf("%w: %s works only on the host itself, because it needs its files and services: log in there", cli.ErrUsage, cmd.CommandPath())
 }
 
 // takeSeat reads the operator's credentials, if the command is to use them. It does not connect yet.
@@ -175,19 +176,12 @@ func (e *env) takeSeat(cmd *cobra.Command) error {
 	}
 	o := credentials.Operator
 	if left := time.Until(o.Expires); left > 0 && left < expiryWarning && !e.json {
-		writeRow(e.errOut, "The certificate of "+o.Name+" expires on "+describeMoment(o.Expires)+".")
+		cli.WriteRow(e.errOut, "The certificate of "+o.Name+" expires on "+describeMoment(o.Expires)+".")
 	}
 	e.seat = &seat{dialer: mesh.NewOperatorDialer(credentials), clusterID: credentials.ClusterID()}
 	e.seat.anyHost = api.NewOperatorClient(api.Operator{Name: o.Name, ReadOnly: o.ReadOnly}, e.seat.dial)
 	e.client = e.seat.anyHost
 	return nil
-}
-
-// errAsleep is wrapped by errors about a host that has switched itself off.
-var errAsleep = errors.New("is asleep")
-
-func newAsleepError(host string) error {
-	return fmt.Errorf("%s %w; `headroom power wake %s` wakes it", host, errAsleep, host)
 }
 
 // dial connects to a host. That it sleeps is believed only after that has failed, so no other host can keep an order from it.
@@ -206,7 +200,7 @@ func (s *seat) checkAwake(ctx context.Context, written string) error {
 	if len(found) != 1 {
 		return nil
 	}
-	return newAsleepError(p.Sleepers[found[0]].Name)
+	return allhosts.NewAsleepError(p.Sleepers[found[0]].Name)
 }
 
 // listAbsent returns the members that sleep or are down, and that the credentials do not list either: they have
@@ -225,7 +219,7 @@ func (s *seat) listMembers(ctx context.Context) []api.Member {
 
 func newAbsentError(m allhosts.Host) error {
 	if m.State.IsAsleep() {
-		return fmt.Errorf("%w: %w", api.ErrNoAgent, newAsleepError(m.Name))
+		return fmt.Errorf("%w: %w", api.ErrNoAgent, allhosts.NewAsleepError(m.Name))
 	}
 	return fmt.Errorf("%w: %s is down (%s); see `headroom members`", api.ErrNoAgent, m.Name, words.DescribeState(m.State).Text)
 }
@@ -265,7 +259,7 @@ func (e *env) goToNamedHost(ctx context.Context, written string) error {
 		return fmt.Errorf("host %.70q: %w%s", written, api.ErrNotFound, cmp.Or(names.Suggest(written, listNames(hosts)), ": use "+offerHosts(hosts)))
 	case len(found) > 1:
 		a, b := hosts[found[0]], hosts[found[1]]
-		return fmt.Errorf("%w: %.70q may be %s (%s) or %s (%s): give the full name, or the ID", errUsage, written, a.Name, a.ID, b.Name, b.ID)
+		return fmt.Errorf("%w: %.70q may be %s (%s) or %s (%s): give the full name, or the ID", cli.ErrUsage, written, a.Name, a.ID, b.Name, b.ID)
 	}
 	if h := hosts[found[0]]; strings.EqualFold(string(h.ID), strings.TrimSpace(written)) {
 		e.goToHost(string(h.ID), cmp.Or(h.Name, string(h.ID)))
@@ -284,7 +278,7 @@ func (e *env) requireHost(ctx context.Context, what string) error {
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("%w: %s applies to a single host: add --on with %s", errUsage, what, offerHosts(hosts))
+	return fmt.Errorf("%w: %s applies to a single host: add --on with %s", cli.ErrUsage, what, offerHosts(hosts))
 }
 
 func listNames(hosts []mesh.MemberAddress) (out []string) {

@@ -9,6 +9,8 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/names"
+	"headroom/cmd/headroom/internal/allhosts"
+	"headroom/cmd/headroom/internal/cli"
 )
 
 // goToVM sends all further requests of an operator on another machine to the host of a VM, and returns
@@ -23,7 +25,7 @@ func (e *env) goToVM(ctx context.Context, written string) (string, error) {
 	case err != nil:
 		return "", err
 	case len(vm.alsoOn) > 0:
-		return "", fmt.Errorf("%w: %s report VM %s: choose one with --on", errUsage, strings.Join(append(vm.alsoOn, vm.host), " and "), vm.Name)
+		return "", fmt.Errorf("%w: %s report VM %s: choose one with --on", cli.ErrUsage, strings.Join(append(vm.alsoOn, vm.host), " and "), vm.Name)
 	}
 	// The host looks for what was written, so no other host can make it act on another VM.
 	for _, spelling := range []string{vm.Name, vm.ID} {
@@ -58,7 +60,7 @@ func (e *env) goToSubject(ctx context.Context, written string) (string, error) {
 		if a.Err == nil {
 			owners = append(owners, a.Name)
 			e.goToHost(a.ID, a.Name)
-		} else if errors.Is(a.Err, errAsleep) {
+		} else if errors.Is(a.Err, allhosts.ErrAsleep) {
 			silent = append(silent, a.Name+" (asleep)")
 		} else if !errors.Is(a.Err, api.ErrNotFound) {
 			silent = append(silent, a.Name)
@@ -95,7 +97,7 @@ func checkOneOwner(what string, owners, silent []string) error {
 	case len(owners) == 0:
 		return fmt.Errorf("%s: %w in the cluster%s", what, api.ErrNotFound, describeSilentHosts(silent))
 	case len(owners) > 1:
-		return fmt.Errorf("%w: several hosts have %s: add --on with %s", errUsage, what, names.Choices(owners))
+		return fmt.Errorf("%w: several hosts have %s: add --on with %s", cli.ErrUsage, what, names.Choices(owners))
 	}
 	return nil
 }

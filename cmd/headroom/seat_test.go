@@ -17,6 +17,8 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/hypervisor/simulated"
+	"headroom/cmd/headroom/internal/cli"
+	"headroom/cmd/headroom/internal/clitest"
 	"headroom/mesh"
 	"headroom/tests/require"
 	"headroom/tests/simcluster"
@@ -41,7 +43,7 @@ func runFromSeat(t *testing.T, command string) (out, said string, code int) {
 	if err != nil {
 		stderr.WriteString(err.Error())
 	}
-	return stdout.String(), stderr.String(), exitCode(err)
+	return stdout.String(), stderr.String(), cli.ExitCode(err)
 }
 
 type seatStep struct {
@@ -58,10 +60,10 @@ func playSteps(t *testing.T, steps []seatStep) {
 	for _, s := range steps {
 		var text string
 		var code int
-		waitFor(t, "the agents have time for "+s.command, func() bool {
+		clitest.WaitFor(t, "the agents have time for "+s.command, func() bool {
 			out, said, c := runFromSeat(t, s.command)
 			text, code = strings.Join(strings.Fields(out+" "+said), " "), c
-			isBusy := code == exitNoAgent || code == exitConflict || slowMachine.MatchString(text)
+			isBusy := code == cli.ExitNoAgent || code == cli.ExitConflict || slowMachine.MatchString(text)
 			if isBusy && code != s.code {
 				t.Logf("headroom %s: %s", s.command, text)
 			}
@@ -79,17 +81,17 @@ func TestOneSeat(t *testing.T) {
 	c := startRoomCluster(t, "advise")
 	operator := "cert operator --dir " + c.AuthorityDir() + " --host " + c.Hosts[0].Address() + " "
 	playSteps(t, []seatStep{
-		{operator, exitOK, "No operator"},
-		{operator + "ann", exitOK, "created " + own + ": ann has read-write access"},
-		{operator + "bob", exitFailed, "name another file with --out"},
-		{operator + "bob --for 366d", exitUsage, "365d"},
-		{operator + "b/b", exitUsage, "letters, digits"},
-		{operator + "bob --read-only --for 2d --out " + bob, exitOK, "bob has read-only access"},
-		{operator + "list", exitOK, "bob read-only"},
-		{"cert show " + bob, exitOK, "operator bob has read-only access"},
-		{operator + "bob --force", exitFailed, "is the file of ann"},
-		{operator + "bob --force --out " + bob + "2", exitOK, "bob had read-only access until now"},
-		{"pause --credentials=", exitUsage, "--credentials needs the name of a file"},
+		{operator, cli.ExitOK, "No operator"},
+		{operator + "ann", cli.ExitOK, "created " + own + ": ann has read-write access"},
+		{operator + "bob", cli.ExitFailed, "name another file with --out"},
+		{operator + "bob --for 366d", cli.ExitUsage, "365d"},
+		{operator + "b/b", cli.ExitUsage, "letters, digits"},
+		{operator + "bob --read-only --for 2d --out " + bob, cli.ExitOK, "bob has read-only access"},
+		{operator + "list", cli.ExitOK, "bob read-only"},
+		{"cert show " + bob, cli.ExitOK, "operator bob has read-only access"},
+		{operator + "bob --force", cli.ExitFailed, "is the file of ann"},
+		{operator + "bob --force --out " + bob + "2", cli.ExitOK, "bob had read-only access until now"},
+		{"pause --credentials=", cli.ExitUsage, "--credentials needs the name of a file"},
 	})
 	key, away := filepath.Join(c.AuthorityDir(), mesh.CAKeyFileName), filepath.Join(t.TempDir(), "key")
 	if err := os.Rename(key, away); err != nil {
@@ -100,67 +102,67 @@ func TestOneSeat(t *testing.T) {
 	migrateShutOffVMRemotely(t, c)
 	orderFromSeat(t)
 	playSteps(t, []seatStep{
-		{"status --on hv2 --credentials " + bob, exitOK, "The certificate of bob expires on"},
-		{"drain --on hv2 --credentials " + bob, exitFailed, "the certificate of bob is read-only"},
+		{"status --on hv2 --credentials " + bob, cli.ExitOK, "The certificate of bob expires on"},
+		{"drain --on hv2 --credentials " + bob, cli.ExitFailed, "the certificate of bob is read-only"},
 	})
 	checkAuditOfSeat(t)
 	if err := os.Rename(away, key); err != nil {
 		t.Fatal(err)
 	}
 	playSteps(t, []seatStep{
-		{operator + "bobb --revoke", exitFailed, "no valid certificate"},
-		{operator + "bob --revoke", exitOK, "The certificates of bob are revoked."},
-		{"cluster --credentials " + bob, exitFailed, "it was revoked"},
-		{operator + "ann --force", exitOK, "ann has read-write access"},
-		{"rotate --dir " + c.AuthorityDir() + " --host " + c.Hosts[0].Address(), exitOK, "Operators need new certificates"},
-		{"cluster", exitNoAgent, "operators need new certificates"},
-		{operator, exitOK, "No operator"},
-		{operator + "ann --force", exitOK, "ann has read-write access"},
-		{"status --on hv2", exitOK, "Host: hv2"},
+		{operator + "bobb --revoke", cli.ExitFailed, "no valid certificate"},
+		{operator + "bob --revoke", cli.ExitOK, "The certificates of bob are revoked."},
+		{"cluster --credentials " + bob, cli.ExitFailed, "it was revoked"},
+		{operator + "ann --force", cli.ExitOK, "ann has read-write access"},
+		{"rotate --dir " + c.AuthorityDir() + " --host " + c.Hosts[0].Address(), cli.ExitOK, "Operators need new certificates"},
+		{"cluster", cli.ExitNoAgent, "operators need new certificates"},
+		{operator, cli.ExitOK, "No operator"},
+		{operator + "ann --force", cli.ExitOK, "ann has read-write access"},
+		{"status --on hv2", cli.ExitOK, "Host: hv2"},
 	})
 }
 
 func lookFromSeat(t *testing.T, c roomCluster) {
 	var decisions []api.Decision
-	waitFor(t, "hv2 has decided something", func() bool {
+	clitest.WaitFor(t, "hv2 has decided something", func() bool {
 		decisions, _ = c.Hosts[1].Client.Decisions(t.Context(), api.Query{Limit: 1})
 		return len(decisions) > 0
 	})
 	id := decisions[0].ID
 	playSteps(t, []seatStep{
-		{"cluster", exitOK, "hv2 1"},
-		{"vms", exitOK, "hv2 db1"},
-		{"vms --on hv2", exitOK, "NOTE db1"},
-		{"capacity", exitOK, "WITHOUT"},
-		{"place --vcpus 1 --memory 64M -q", exitOK, "hv"},
-		{"status --on HV2.example.org", exitOK, "Host: hv2"},
-		{"status --on 00000000000000000000000000000002", exitOK, "Host: hv2"},
-		{"status --on hv22", exitNotFound, "did you mean hv2?"},
-		{"status --on=", exitUsage, "needs the name"},
-		{"forecast DB1", exitOK, "db1 runs on hv2"},
-		{"forecast db2", exitNotFound, "did you mean db1?"},
-		{"doctor db1", exitOK, "hv1"},
-		{"migrations --vm db1", exitOK, "hypervisor of hv2"},
-		{"decisions " + id, exitOK, "hypervisor of hv2"},
-		{"explain " + id, exitOK, "Decision: " + id},
-		{"approve " + id, exitConflict, "does not wait for an answer"},
-		{"approve 1000000000000000000", exitNotFound, "not found in the cluster"},
-		{"__complete migrate d", exitOK, "db1"},
-		{"__complete drain --on h", exitOK, "hv1 hv2"},
+		{"cluster", cli.ExitOK, "hv2 1"},
+		{"vms", cli.ExitOK, "hv2 db1"},
+		{"vms --on hv2", cli.ExitOK, "NOTE db1"},
+		{"capacity", cli.ExitOK, "WITHOUT"},
+		{"place --vcpus 1 --memory 64M -q", cli.ExitOK, "hv"},
+		{"status --on HV2.example.org", cli.ExitOK, "Host: hv2"},
+		{"status --on 00000000000000000000000000000002", cli.ExitOK, "Host: hv2"},
+		{"status --on hv22", cli.ExitNotFound, "did you mean hv2?"},
+		{"status --on=", cli.ExitUsage, "needs the name"},
+		{"forecast DB1", cli.ExitOK, "db1 runs on hv2"},
+		{"forecast db2", cli.ExitNotFound, "did you mean db1?"},
+		{"doctor db1", cli.ExitOK, "hv1"},
+		{"migrations --vm db1", cli.ExitOK, "hypervisor of hv2"},
+		{"decisions " + id, cli.ExitOK, "hypervisor of hv2"},
+		{"explain " + id, cli.ExitOK, "Decision: " + id},
+		{"approve " + id, cli.ExitConflict, "does not wait for an answer"},
+		{"approve 1000000000000000000", cli.ExitNotFound, "not found in the cluster"},
+		{"__complete migrate d", cli.ExitOK, "db1"},
+		{"__complete drain --on h", cli.ExitOK, "hv1 hv2"},
 	})
 	for command, want := range map[string]string{"status": "PLANNING hv1", "decisions": "HOST TIME", "plan": "== hv2 ==", "migrations": "STARTED",
 		"power": "== hv2 ==", "mode": "LOCKED hv1"} {
-		playSteps(t, []seatStep{{command, exitOK, want}, {command + " --on hv2", exitOK, "hypervisor of hv2"}})
+		playSteps(t, []seatStep{{command, cli.ExitOK, want}, {command + " --on hv2", cli.ExitOK, "hypervisor of hv2"}})
 	}
 	for _, command := range []string{"slots", "offers", "orphans", "images", "drain --dry-run"} {
-		playSteps(t, []seatStep{{command, exitUsage, "add --on with hv1 or hv2"}, {command + " --on hv2", exitOK, "hypervisor of hv2"}})
+		playSteps(t, []seatStep{{command, cli.ExitUsage, "add --on with hv1 or hv2"}, {command + " --on hv2", cli.ExitOK, "hypervisor of hv2"}})
 	}
 	for _, command := range []string{"drain", "undrain", "power sleep", "power trial", "images delete x",
 		"orphans close db1", "reserve x --cores 1 --for 1h"} {
-		playSteps(t, []seatStep{{command, exitUsage, "add --on with hv1 or hv2"}})
+		playSteps(t, []seatStep{{command, cli.ExitUsage, "add --on with hv1 or hv2"}})
 	}
 	for _, command := range []string{"doctor --config " + filepath.Join(t.TempDir(), "none"), "doctor --on hv2", "config check --on hv2"} {
-		playSteps(t, []seatStep{{command, exitUsage, "works only on the host itself"}})
+		playSteps(t, []seatStep{{command, cli.ExitUsage, "works only on the host itself"}})
 	}
 }
 
@@ -172,9 +174,9 @@ func importIntoAllHosts(t *testing.T) {
 		lines = append(lines, at+",web1,0.1", at+",db1,0.1")
 	}
 	playSteps(t, []seatStep{
-		{"import " + writeInput(t, strings.Join(lines, "\n")), exitOK, "db1"},
-		{"history web1", exitOK, "imported"},
-		{"history db1", exitOK, "imported"},
+		{"import " + clitest.WriteInput(t, strings.Join(lines, "\n")), cli.ExitOK, "db1"},
+		{"history web1", cli.ExitOK, "imported"},
+		{"history db1", cli.ExitOK, "imported"},
 	})
 }
 
@@ -185,36 +187,36 @@ func migrateShutOffVMRemotely(t *testing.T, c roomCluster) {
 	if err := c.DefineVM(c.Hosts[1], vm); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "doctor finds old1", func() bool {
+	clitest.WaitFor(t, "doctor finds old1", func() bool {
 		out, _, _ := runFromSeat(t, "doctor old1")
 		return strings.Contains(out, "--offline")
 	})
 	playSteps(t, []seatStep{
-		{"migrate old1", exitConflict, "old1 is shut off; add --offline"},
-		{"migrate old1 --offline --wait", exitOK, "old1 is now on hv1, shut off"},
+		{"migrate old1", cli.ExitConflict, "old1 is shut off; add --offline"},
+		{"migrate old1 --offline --wait", cli.ExitOK, "old1 is now on hv1, shut off"},
 	})
 }
 
 func orderFromSeat(t *testing.T) {
 	playSteps(t, []seatStep{
-		{"rules add DB1 partner web1", exitOK, "db1 hv2 partner web1"},
-		{"rules clear db1 --on hv1", exitNotFound, "not found on hv1: it runs on hv2"},
-		{"reserve closing --vm db1 --cores 1 --for 1h", exitOK, "closing hv2"},
-		{"reserve closing --cores 1 --for 1h --on hv1", exitOK, "closing hv1"},
-		{"reserve closing --release", exitUsage, "several hosts have reservation"},
-		{"reserve closing --release --on hv1", exitOK, "closing on hv1 is released"},
-		{"reserve closing --release", exitOK, "closing on hv2 is released"},
-		{"migrate db1 hv2", exitConflict, "db1 is already on hv2"},
-		{"migrate db1 --cancel", exitConflict, "headroom is not migrating db1"},
-		{"migrate db1 hv1 --cancel", exitUsage, "--cancel takes only the VM"},
-		{"migrate db1 --max-downtime 1h", exitUsage, "between 1ms and 10m"},
-		{"migrate db1 hv1 --wait", exitOK, "db1 runs on hv1"},
-		{"drain --on hv2 --wait --reason disks", exitOK, "hv2 is drained and empty; `headroom undrain --on hv2`"},
-		{"undrain --on hv2", exitOK, "hv2 is not drained"},
-		{"drain --on hv2 --dry-run", exitOK, "No VM runs on hv2."},
-		{"pause", exitOK, "migrations are paused"},
+		{"rules add DB1 partner web1", cli.ExitOK, "db1 hv2 partner web1"},
+		{"rules clear db1 --on hv1", cli.ExitNotFound, "not found on hv1: it runs on hv2"},
+		{"reserve closing --vm db1 --cores 1 --for 1h", cli.ExitOK, "closing hv2"},
+		{"reserve closing --cores 1 --for 1h --on hv1", cli.ExitOK, "closing hv1"},
+		{"reserve closing --release", cli.ExitUsage, "several hosts have reservation"},
+		{"reserve closing --release --on hv1", cli.ExitOK, "closing on hv1 is released"},
+		{"reserve closing --release", cli.ExitOK, "closing on hv2 is released"},
+		{"migrate db1 hv2", cli.ExitConflict, "db1 is already on hv2"},
+		{"migrate db1 --cancel", cli.ExitConflict, "headroom is not migrating db1"},
+		{"migrate db1 hv1 --cancel", cli.ExitUsage, "--cancel takes only the VM"},
+		{"migrate db1 --max-downtime 1h", cli.ExitUsage, "between 1ms and 10m"},
+		{"migrate db1 hv1 --wait", cli.ExitOK, "db1 runs on hv1"},
+		{"drain --on hv2 --wait --reason disks", cli.ExitOK, "hv2 is drained and empty; `headroom undrain --on hv2`"},
+		{"undrain --on hv2", cli.ExitOK, "hv2 is not drained"},
+		{"drain --on hv2 --dry-run", cli.ExitOK, "No VM runs on hv2."},
+		{"pause", cli.ExitOK, "migrations are paused"},
 	})
-	waitFor(t, "the new host of db1 names its former one", func() bool {
+	clitest.WaitFor(t, "the new host of db1 names its former one", func() bool {
 		out, _, _ := runFromSeat(t, "explain db1")
 		return strings.Contains(out, " migrated from hv2 to ")
 	})
@@ -231,7 +233,7 @@ func checkAuditOfSeat(t *testing.T) {
 			t.Errorf("no %q of ann in %s", want, out)
 		}
 	}
-	playSteps(t, []seatStep{{"audit --limit 1", exitOK, "ann - - 127."}})
+	playSteps(t, []seatStep{{"audit --limit 1", cli.ExitOK, "ann - - 127."}})
 }
 
 // TestHostThatTheFileDoesNotList has joined after the issue, and is down now.
@@ -251,7 +253,7 @@ func TestHostThatTheFileDoesNotList(t *testing.T) {
 	defer hv3.Close()
 	awaitStatus := func(isAlive bool) {
 		for _, h := range c.Hosts {
-			waitFor(t, h.Name+" knows how hv3 is", func() bool {
+			clitest.WaitFor(t, h.Name+" knows how hv3 is", func() bool {
 				members, _ := h.Client.Members(t.Context())
 				return slices.ContainsFunc(members, func(m api.Member) bool { return m.Name == "hv3" && (m.Status == "alive") == isAlive })
 			})
@@ -263,13 +265,13 @@ func TestHostThatTheFileDoesNotList(t *testing.T) {
 	}
 	awaitStatus(false)
 	playSteps(t, []seatStep{
-		{"audit", exitNoAgent, "the audit log of hv3 is missing"},
-		{"health --silence alarm --for 1h --reason known", exitNoAgent, "the silences of hv3 are unchanged"},
-		{"audit --on hv2", exitOK, "silence"},
-		{"health --unsilence alarm --on hv2", exitOK, "Only hv2"},
-		{"status --on hv3", exitNoAgent, "hv3 is down"},
-		{"approve 1000000000000000000", exitNotFound, "but hv3 did not answer"},
-		{"power wake hv3 --on hv3", exitNotFound, "among those that are asleep or alive"},
+		{"audit", cli.ExitNoAgent, "the audit log of hv3 is missing"},
+		{"health --silence alarm --for 1h --reason known", cli.ExitNoAgent, "the silences of hv3 are unchanged"},
+		{"audit --on hv2", cli.ExitOK, "silence"},
+		{"health --unsilence alarm --on hv2", cli.ExitOK, "Only hv2"},
+		{"status --on hv3", cli.ExitNoAgent, "hv3 is down"},
+		{"approve 1000000000000000000", cli.ExitNotFound, "but hv3 did not answer"},
+		{"power wake hv3 --on hv3", cli.ExitNotFound, "among those that are asleep or alive"},
 	})
 }
 
@@ -278,7 +280,7 @@ func TestExpiredFileIsShownSo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	playSteps(t, []seatStep{{"cert show " + path, exitFailed, "the certificate of ann expired on"}})
+	playSteps(t, []seatStep{{"cert show " + path, cli.ExitFailed, "the certificate of ann expired on"}})
 }
 
 func TestAdviceNamesTheHostOnce(t *testing.T) {
@@ -322,7 +324,7 @@ func TestChooseCredentials(t *testing.T) {
 		t.Setenv("HEADROOM_CREDENTIALS", ifGiven("HEADROOM_CREDENTIALS", "variable"))
 		e := env{socket: socket, on: ifGiven("--on", "hv2"), credentials: ifGiven("--credentials", "flag")}
 		got, err := e.chooseCredentials(ifGiven("--socket", socket) != "")
-		if errors.Is(err, errUsage) {
+		if errors.Is(err, cli.ErrUsage) {
 			got = "usage"
 		}
 		if got != c.want {
@@ -336,7 +338,7 @@ func TestCommandsOfTheMachineRefuseAnotherHost(t *testing.T) {
 	root := newRoot(io.Discard, io.Discard)
 	var check func(cmd *cobra.Command)
 	check = func(cmd *cobra.Command) {
-		if err := (&env{on: "hv2"}).chooseAgent(cmd, nil); !errors.Is(err, errUsage) || strings.Contains(err.Error(), "certificate") {
+		if err := (&env{on: "hv2"}).chooseAgent(cmd, nil); !errors.Is(err, cli.ErrUsage) || strings.Contains(err.Error(), "certificate") {
 			t.Errorf("%s --on hv2: %v", cmd.CommandPath(), err)
 		}
 		for _, sub := range cmd.Commands() {

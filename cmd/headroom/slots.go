@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -27,21 +28,21 @@ FREE is for VMs that behave like the cluster's other VMs of that size, once some
 measured for a day. WORST-CASE is for VMs that keep all their virtual CPUs busy.
 
 The sizes are configured in slots.classes.`,
-		Args: exactArgs(0),
+		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			slots, err := c.useClient().Slots(cmd.Context())
 			if err != nil {
 				return err
 			}
 			return c.printResult(slots, func(w *tabwriter.Writer) {
-				writeRow(w, "CLASS", "VCPUS", "MEMORY(MiB)", "FREE", "PROBABILITY", "UNTIL", "LIMITED-BY", "WORST-CASE")
+				cli.WriteRow(w, "CLASS", "VCPUS", "MEMORY(MiB)", "FREE", "PROBABILITY", "UNTIL", "LIMITED-BY", "WORST-CASE")
 				for _, s := range slots {
 					careful := cmp.Or(s.Careful, &s.Free)
-					writeRow(w, s.Class, fmt.Sprintf("%g", s.VCPU), words.MiB(s.MemoryMiB), itoa(s.Free),
+					cli.WriteRow(w, s.Class, fmt.Sprintf("%g", s.VCPU), words.MiB(s.MemoryMiB), itoa(s.Free),
 						fmt.Sprintf("%.2f", s.Probability), words.Time(s.Until), words.OrAbsent(s.Why), itoa(*careful))
 				}
 				if slices.ContainsFunc(slots, func(s api.Slot) bool { return s.Free == 0 && s.Why != "memory" }) {
-					writeRow(w, "\nA free slot means that, with that probability, one more VM never overloads the host. `headroom place` is less "+
+					cli.WriteRow(w, "\nA free slot means that, with that probability, one more VM never overloads the host. `headroom place` is less "+
 						"strict:\nit recommends the best host with enough memory, even without a free slot, and warns if it would be overloaded.")
 				}
 			})

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/words"
 )
 
@@ -28,7 +29,7 @@ The line Planning says whether the agent may move VMs, and if not, why. CPU dema
 what the VMs would use without contention. The table at the end has the load and the
 capacity of each resource, and says where that capacity comes from.`,
 		Example: "  headroom status\n  headroom status --json | jq .host.demand_cores",
-		Args:    exactArgs(0),
+		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if c.isRoaming() {
 				return showAllHosts(cmd.Context(), c.env, (*api.Client).Status, clusterStatusTable)
@@ -40,24 +41,24 @@ capacity of each resource, and says where that capacity comes from.`,
 
 func clusterStatusTable(w *tabwriter.Writer, results []hostResult[api.Status]) {
 	var problems []api.HealthProblem
-	writeRow(w, "HOST", "STATE", "VERSION", "UPTIME", "MODE", "VMS", "PLANNING")
+	cli.WriteRow(w, "HOST", "STATE", "VERSION", "UPTIME", "MODE", "VMS", "PLANNING")
 	for _, r := range results {
 		s := r.Result
 		if s == nil {
-			writeRow(w, r.Host, r.describeAbsence(), words.Absent, words.Absent, words.Absent, words.Absent, words.Absent)
+			cli.WriteRow(w, r.Host, r.describeAbsence(), words.Absent, words.Absent, words.Absent, words.Absent, words.Absent)
 			continue
 		}
 		state := words.DescribeState(cmp.Or(s.State, r.State)).String()
 		if s.Drain.EmptyBy != nil && !s.Drain.Draining {
 			state = joinNotes(state, "drain planned")
 		}
-		writeRow(w, r.Host, state, s.Version, words.Seconds(s.UptimeS), s.Mode, itoa(s.Host.VMs), describePlanning(s))
+		cli.WriteRow(w, r.Host, state, s.Version, words.Seconds(s.UptimeS), s.Mode, itoa(s.Host.VMs), describePlanning(s))
 		if len(s.Problems) > len(problems) { // a new problem takes a moment to reach all hosts
 			problems = s.Problems
 		}
 	}
 	if len(problems) > 0 {
-		writeRow(w)
+		cli.WriteRow(w)
 		problemRows(w, problems)
 	}
 }
@@ -73,52 +74,52 @@ func describePlanning(s *api.Status) string {
 }
 
 func statusTable(w *tabwriter.Writer, s api.Status) {
-	writeRow(w, "Host:", s.HostName)
-	writeRow(w, "Host ID:", s.HostID)
-	writeRow(w, "Version:", s.Version)
-	writeRow(w, "Uptime:", words.Seconds(s.UptimeS))
-	writeRow(w, "Mode:", s.Mode)
-	writeRow(w, "Planning:", describePlanning(&s))
+	cli.WriteRow(w, "Host:", s.HostName)
+	cli.WriteRow(w, "Host ID:", s.HostID)
+	cli.WriteRow(w, "Version:", s.Version)
+	cli.WriteRow(w, "Uptime:", words.Seconds(s.UptimeS))
+	cli.WriteRow(w, "Mode:", s.Mode)
+	cli.WriteRow(w, "Planning:", describePlanning(&s))
 	if len(s.Host.Assumed) > 0 {
-		writeRow(w, "", "the demand of some VMs is assumed: "+strings.Join(s.Host.Assumed, ", "))
+		cli.WriteRow(w, "", "the demand of some VMs is assumed: "+strings.Join(s.Host.Assumed, ", "))
 	}
 	problemRows(w, s.Problems)
 	if len(s.Host.CrowdedCPUs) > 0 {
-		writeRow(w, "Pinned VMs:", strings.Join(s.Host.CrowdedCPUs, "; "))
+		cli.WriteRow(w, "Pinned VMs:", strings.Join(s.Host.CrowdedCPUs, "; "))
 	}
 	if s.Pause.Version > 0 {
-		writeRow(w, "Cluster:", pauseLine(s.Pause))
+		cli.WriteRow(w, "Cluster:", pauseLine(s.Pause))
 	}
 	if s.Rolling != nil {
-		writeRow(w, "Maintenance:", words.DescribeRolling(s.Rolling))
+		cli.WriteRow(w, "Maintenance:", words.DescribeRolling(s.Rolling))
 	}
 	if s.Drain.EmptyBy != nil {
-		writeRow(w, "Planned drain:", joinNotes(describePlannedDrain(s.Drain, ""), s.Drain.Reason))
+		cli.WriteRow(w, "Planned drain:", joinNotes(describePlannedDrain(s.Drain, ""), s.Drain.Reason))
 	}
 	if s.Drain.ForSleep {
-		writeRow(w, "Going to sleep:", drainLine(s.Drain, ""))
+		cli.WriteRow(w, "Going to sleep:", drainLine(s.Drain, ""))
 	} else if s.Drain.Draining {
-		writeRow(w, "Drain:", joinNotes(drainLine(s.Drain, ""), s.Drain.Reason))
+		cli.WriteRow(w, "Drain:", joinNotes(drainLine(s.Drain, ""), s.Drain.Reason))
 	}
 	if s.Hypervisor.Connected {
-		writeRow(w, "Hypervisor:", s.Hypervisor.Driver+" "+s.Hypervisor.URI+", connected")
+		cli.WriteRow(w, "Hypervisor:", s.Hypervisor.Driver+" "+s.Hypervisor.URI+", connected")
 	} else {
-		writeRow(w, "Hypervisor:", s.Hypervisor.Driver+" "+s.Hypervisor.URI+", NOT connected: "+s.Hypervisor.Error)
+		cli.WriteRow(w, "Hypervisor:", s.Hypervisor.Driver+" "+s.Hypervisor.URI+", NOT connected: "+s.Hypervisor.Error)
 	}
 	samplerRows(w, s.Sampler)
 	meshRows(w, s.Mesh)
-	writeRow(w, "History:", fmt.Sprintf("%d samples, %.1f bytes per sample, %d corrupt", s.History.Samples, s.History.BytesPerSample, s.History.Corrupt))
+	cli.WriteRow(w, "History:", fmt.Sprintf("%d samples, %.1f bytes per sample, %d corrupt", s.History.Samples, s.History.BytesPerSample, s.History.Corrupt))
 	if s.History.Error != "" {
-		writeRow(w, "", "error: "+s.History.Error)
+		cli.WriteRow(w, "", "error: "+s.History.Error)
 	}
 	if m := s.History.InfluxDB; m != nil {
-		writeRow(w, "InfluxDB:", fmt.Sprintf("%d points written, %d queued, %d lost", m.Written, m.Waiting, m.Lost))
+		cli.WriteRow(w, "InfluxDB:", fmt.Sprintf("%d points written, %d queued, %d lost", m.Written, m.Waiting, m.Lost))
 		if m.Error != "" {
-			writeRow(w, "", "error: "+m.Error)
+			cli.WriteRow(w, "", "error: "+m.Error)
 		}
 	}
-	writeRow(w, "Agent overhead:", fmt.Sprintf("%.2f %% of one CPU, %.0f MiB, %d goroutines", s.Self.CPUPercent, s.Self.RSSMiB, s.Self.Goroutines))
-	writeRow(w, "Next day:", fmt.Sprintf("forecast for %d of %d VMs, with %.2f %% of one CPU", s.Self.FarForecasts, s.Host.VMs, s.Self.FarCPUPercent))
+	cli.WriteRow(w, "Agent overhead:", fmt.Sprintf("%.2f %% of one CPU, %.0f MiB, %d goroutines", s.Self.CPUPercent, s.Self.RSSMiB, s.Self.Goroutines))
+	cli.WriteRow(w, "Next day:", fmt.Sprintf("forecast for %d of %d VMs, with %.2f %% of one CPU", s.Self.FarForecasts, s.Host.VMs, s.Self.FarCPUPercent))
 	hostRows(w, s.Host)
 	poolRows(w, s.Host.Resources)
 }
@@ -127,8 +128,8 @@ func poolRows(w *tabwriter.Writer, pools []api.ResourcePool) {
 	if len(pools) == 0 { // an older agent
 		return
 	}
-	writeRow(w)
-	writeRow(w, "RESOURCE", "VMS NEED", "HOST USES", "CAPACITY", "CONTENDED", "SOURCE")
+	cli.WriteRow(w)
+	cli.WriteRow(w, "RESOURCE", "VMS NEED", "HOST USES", "CAPACITY", "CONTENDED", "SOURCE")
 	isListed := map[api.Resource]bool{}
 	for _, pool := range pools {
 		format := func(amount float64) string { return words.PoolAmount(&pool, amount) }
@@ -137,12 +138,12 @@ func poolRows(w *tabwriter.Writer, pools []api.ResourcePool) {
 			contended = "yes"
 		}
 		name := strings.TrimSpace(string(pool.Resource) + " " + pool.Name)
-		writeRow(w, name, format(pool.Demand), format(pool.OwnUse), words.IfKnown(pool.Capacity, format), contended, words.CapacitySource(&pool))
+		cli.WriteRow(w, name, format(pool.Demand), format(pool.OwnUse), words.IfKnown(pool.Capacity, format), contended, words.CapacitySource(&pool))
 		isListed[pool.Resource] = true
 	}
 	addUnknown := func(resource api.Resource, why string) {
 		if !isListed[resource] {
-			writeRow(w, string(resource), words.Absent, words.Absent, words.Absent, words.Absent, why)
+			cli.WriteRow(w, string(resource), words.Absent, words.Absent, words.Absent, words.Absent, why)
 		}
 	}
 	addUnknown(api.ResourceDisk, "no disk with counters; see planner.disk_bytes_per_s")
@@ -150,49 +151,49 @@ func poolRows(w *tabwriter.Writer, pools []api.ResourcePool) {
 }
 
 func samplerRows(w *tabwriter.Writer, s api.SamplerStatus) {
-	writeRow(w, "Sampler:", fmt.Sprintf("tier %s, every %gs, %.0f us per sample", s.Tier, s.IntervalS, s.SampleUS))
+	cli.WriteRow(w, "Sampler:", fmt.Sprintf("tier %s, every %gs, %.0f us per sample", s.Tier, s.IntervalS, s.SampleUS))
 	if s.Taps != "" {
-		writeRow(w, "Network counters:", fmt.Sprintf("tier %s, %.0f us per sample", s.Taps, s.TapsUS))
+		cli.WriteRow(w, "Network counters:", fmt.Sprintf("tier %s, %.0f us per sample", s.Taps, s.TapsUS))
 	}
 	for _, r := range s.FailedTiers {
-		writeRow(w, "", "not available: "+r)
+		cli.WriteRow(w, "", "not available: "+r)
 	}
 }
 
 func meshRows(w *tabwriter.Writer, m api.MeshStatus) {
 	if m.Members == 0 {
-		writeRow(w, "Mesh:", m.Why)
+		cli.WriteRow(w, "Mesh:", m.Why)
 		return
 	}
 	text := fmt.Sprintf("%s, health score %d (0 is best)", words.CountAlive(m), m.HealthScore)
 	if !m.Stable {
 		text += ", not stable yet: " + m.Why
 	}
-	writeRow(w, "Mesh:", text)
-	writeRow(w, "Gossip:", fmt.Sprintf("at most one digest every %.0f s; %d sent, %d delayed, longest queue %d",
+	cli.WriteRow(w, "Mesh:", text)
+	cli.WriteRow(w, "Gossip:", fmt.Sprintf("at most one digest every %.0f s; %d sent, %d delayed, longest queue %d",
 		m.DigestIntervalS, m.DigestsSent, m.DigestsDelayed, m.QueueDepthPeak))
 	for _, reason := range slices.Sorted(maps.Keys(m.Refused)) {
 		if n := m.Refused[reason]; n > 0 {
-			writeRow(w, "", fmt.Sprintf("refused messages: %d (%s)", n, reason))
+			cli.WriteRow(w, "", fmt.Sprintf("refused messages: %d (%s)", n, reason))
 		}
 	}
 }
 
 func hostRows(w *tabwriter.Writer, h api.Host) {
 	if h.CPUCores == 0 { // the agent has just started
-		writeRow(w, "CPU demand:", "not measured yet")
+		cli.WriteRow(w, "CPU demand:", "not measured yet")
 		return
 	}
-	writeRow(w, "CPU demand:", fmt.Sprintf("%s of %s cores, including %s of CPU wait; may move VMs away above %s",
+	cli.WriteRow(w, "CPU demand:", fmt.Sprintf("%s of %s cores, including %s of CPU wait; may move VMs away above %s",
 		words.Cores(h.DemandCores), words.Cores(h.CPUCores), words.Cores(h.WaitCores), words.Cores(h.HighCores)))
-	writeRow(w, "Memory:", memoryLine(h))
-	writeRow(w, "VMs:", fmt.Sprintf("%d here, %d leaving, %d arriving, %d leases", h.VMs, h.Outgoing, h.Incoming, h.Leases))
-	writeRow(w, "Forecast:", forecastLine(h))
+	cli.WriteRow(w, "Memory:", memoryLine(h))
+	cli.WriteRow(w, "VMs:", fmt.Sprintf("%d here, %d leaving, %d arriving, %d leases", h.VMs, h.Outgoing, h.Incoming, h.Leases))
+	cli.WriteRow(w, "Forecast:", forecastLine(h))
 	if h.Avoided != "" {
-		writeRow(w, "Balancing:", "sends no VMs here: "+h.Avoided+", or until `headroom uncordon`")
+		cli.WriteRow(w, "Balancing:", "sends no VMs here: "+h.Avoided+", or until `headroom uncordon`")
 	}
 	if h.TakesNoVMs != "" {
-		writeRow(w, "Slots:", "withdrawn: "+h.TakesNoVMs)
+		cli.WriteRow(w, "Slots:", "withdrawn: "+h.TakesNoVMs)
 	}
 }
 

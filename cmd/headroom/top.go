@@ -7,6 +7,7 @@ import (
 	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
 
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/top"
 )
 
@@ -29,10 +30,10 @@ an operator certificate. --read-only disables all actions.
 
 Colours follow the environment variable NO_COLOR.`,
 		Example: "  headroom top\n  headroom top --read-only",
-		Args:    exactArgs(0),
+		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if c.json || !isatty.IsTerminal(os.Stdout.Fd()) || !isatty.IsTerminal(os.Stdin.Fd()) {
-				return fmt.Errorf("%w: headroom top needs a terminal; `headroom cluster` prints the same once, also as JSON", errUsage)
+				return fmt.Errorf("%w: headroom top needs a terminal; `headroom cluster` prints the same once, also as JSON", cli.ErrUsage)
 			}
 			client := c.useClient()
 			if _, err := client.Status(cmd.Context()); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/ui"
 )
 
@@ -47,7 +48,7 @@ With --web-config it is a read-only service for a team, as in headroom-ui.servic
 the format of Prometheus's web configuration. It must have logins, and beyond loopback also TLS.
 The service uses the agent's read-only socket, or a read-only certificate.`,
 		Example: "  headroom ui\n  headroom ui --read-only\n  headroom ui --listen :8643 --web-config /etc/headroom/ui/web.yml",
-		Args:    exactArgs(0),
+		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("web-config") {
 				return c.serveTeam(cmd.Context())
@@ -58,7 +59,7 @@ The service uses the agent's read-only socket, or a read-only certificate.`,
 	cmd.Flags().StringVar(&c.listen, "listen", uiAddress, "`address` of the web UI; without --web-config, a port that is in use is replaced by a random one")
 	cmd.Flags().StringVar(&c.webConfig, "web-config", "", "run as a read-only service, with the TLS settings and logins of this `file`")
 	cmd.Flags().BoolVar(&c.readOnly, "read-only", false, "disable all actions that make changes")
-	addIdleWatts(cmd.Flags(), &c.idleWatts)
+	cli.AddIdleWatts(cmd.Flags(), &c.idleWatts)
 	return cmd
 }
 
@@ -98,7 +99,7 @@ func listenOnLoopback(address string) (net.Listener, error) {
 		return nil, err
 	}
 	if !isLoopback {
-		return nil, fmt.Errorf("%w: --listen %s: without TLS and logins the web UI must stay on 127.0.0.1; use ssh -L, or --web-config", errUsage, address)
+		return nil, fmt.Errorf("%w: --listen %s: without TLS and logins the web UI must stay on 127.0.0.1; use ssh -L, or --web-config", cli.ErrUsage, address)
 	}
 	l, err := net.Listen("tcp", address)
 	if err != nil {
@@ -112,7 +113,7 @@ func listenOnLoopback(address string) (net.Listener, error) {
 
 func parseListenAddress(address string) (host string, isLoopback bool, err error) {
 	if host, _, err = net.SplitHostPort(address); err != nil {
-		return "", false, fmt.Errorf("%w: --listen %s: give an address with a port, such as %s", errUsage, address, uiAddress)
+		return "", false, fmt.Errorf("%w: --listen %s: give an address with a port, such as %s", cli.ErrUsage, address, uiAddress)
 	}
 	return host, host == "localhost" || net.ParseIP(host).IsLoopback(), nil
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/weblogin"
 	"headroom/cmd/headroom/ui"
 )
@@ -17,7 +18,7 @@ import (
 // serveTeam runs the read-only service. It starts without the local agent too, and its pages then say so.
 func (c *uiCmd) serveTeam(ctx context.Context) error {
 	if c.webConfig == "" {
-		return fmt.Errorf("%w: --web-config needs the name of a file", errUsage)
+		return fmt.Errorf("%w: --web-config needs the name of a file", cli.ErrUsage)
 	}
 	client, err := c.useReadOnlyClient()
 	if err != nil {
@@ -29,7 +30,7 @@ func (c *uiCmd) serveTeam(ctx context.Context) error {
 	}
 	config := weblogin.Config{Path: c.webConfig, AllowsPlainHTTP: isLoopback}
 	if err := config.Check(); err != nil {
-		return fmt.Errorf("%w: %w", errUsage, err)
+		return fmt.Errorf("%w: %w", cli.ErrUsage, err)
 	}
 	log := slog.New(slog.NewTextHandler(c.errOut, nil))
 	pages, _, err := ui.New(ui.Options{Client: client, IsShared: true, Logger: log, IdleWatts: float64(c.idleWatts)})
@@ -52,13 +53,13 @@ func (c *uiCmd) useReadOnlyClient() (*api.Client, error) {
 	client := c.useClient()
 	if !client.IsRemote() {
 		if strings.HasSuffix(strings.TrimSuffix(c.socket, filepath.Ext(c.socket)), "-ro") {
-			return nil, fmt.Errorf("%w: --web-config finds the read-only socket itself; give --socket without -ro", errUsage)
+			return nil, fmt.Errorf("%w: --web-config finds the read-only socket itself; give --socket without -ro", cli.ErrUsage)
 		}
 		return api.NewClient(api.ReadOnlyPath(c.socket)), nil
 	}
 	if client.MayOrder() {
 		return nil, fmt.Errorf("%w: --web-config refuses the certificate of %s, which can make changes; "+
-			"issue another with `headroom cert operator web --read-only --out web.pem`", errUsage, client.Operator().Name)
+			"issue another with `headroom cert operator web --read-only --out web.pem`", cli.ErrUsage, client.Operator().Name)
 	}
 	return client, nil
 }

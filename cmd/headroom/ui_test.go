@@ -20,6 +20,8 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/cli"
+	"headroom/cmd/headroom/internal/clitest"
 	"headroom/cmd/headroom/internal/order"
 	"headroom/mesh"
 	"headroom/tests/chromium"
@@ -54,7 +56,7 @@ func runUI(ctx context.Context, args ...string) error {
 }
 
 func startUIService(t *testing.T) *uiService {
-	s := &uiService{t: t, cluster: startTwoAgents(t), address: freePort(t), config: filepath.Join(t.TempDir(), "web.yml")}
+	s := &uiService{t: t, cluster: clitest.StartTwoAgents(t), address: freePort(t), config: filepath.Join(t.TempDir(), "web.yml")}
 	s.writeLogins("ann", "bob")
 	var wg sync.WaitGroup
 	t.Cleanup(wg.Wait)
@@ -63,7 +65,7 @@ func startUIService(t *testing.T) *uiService {
 			t.Error(err)
 		}
 	})
-	waitFor(t, "the service asks for a login", func() bool { return s.getStatus("") == http.StatusUnauthorized })
+	clitest.WaitFor(t, "the service asks for a login", func() bool { return s.getStatus("") == http.StatusUnauthorized })
 	return s
 }
 
@@ -168,12 +170,12 @@ func (s *uiService) checkRefusedStarts() {
 	for want, args := range map[string][]string{
 		"can make changes":    {"--credentials", credentials, "--web-config", s.config},
 		"has no logins":       {socket, "--web-config", "../../packaging/web.yml"},
-		"does not enable TLS": {socket, "--web-config", writeInput(t, "basic_auth_users: {ann: hash}")},
-		"is no bcrypt hash":   {socket, "--web-config", writeInput(t, "{tls_server_config: {cert_file: c}, basic_auth_users: {ann: secret}}")},
+		"does not enable TLS": {socket, "--web-config", clitest.WriteInput(t, "basic_auth_users: {ann: hash}")},
+		"is no bcrypt hash":   {socket, "--web-config", clitest.WriteInput(t, "{tls_server_config: {cert_file: c}, basic_auth_users: {ann: secret}}")},
 		"without -ro":         {"--socket", api.ReadOnlyPath(s.cluster.Hosts[0].Socket), "--web-config", s.config},
 		"the name of a file":  {socket, "--web-config="},
 	} {
-		if err := runUI(t.Context(), append(args, "--listen", everywhere)...); !errors.Is(err, errUsage) || !strings.Contains(err.Error(), want) {
+		if err := runUI(t.Context(), append(args, "--listen", everywhere)...); !errors.Is(err, cli.ErrUsage) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", args, err, want)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"headroom/cmd/headroom/internal/cli"
+
 	"github.com/spf13/cobra"
 )
 
@@ -17,10 +19,10 @@ func (c *versionCmd) newCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Print the version, commit and date of this program",
-		Args:  exactArgs(0),
+		Args:  cli.ExactArgs(0),
 		RunE: func(*cobra.Command, []string) error {
 			v := readVersion()
-			return c.printResult(v, func(w *tabwriter.Writer) { writeRow(w, "headroom "+v.String()) })
+			return c.printResult(v, func(w *tabwriter.Writer) { cli.WriteRow(w, "headroom "+v.String()) })
 		},
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/allhosts"
+	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/doctor"
 	"headroom/cmd/headroom/internal/words"
 )
@@ -33,7 +34,7 @@ ranks all VMs of the cluster by it.
 GUARD is what keeps the VM from running on two hosts when it moves: paused-copy means
 that its copy waits until it has stopped here. A VM without a guard is never moved
 automatically.`,
-		Args: exactArgs(0),
+		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if c.all || c.isRoaming() {
 				return c.listAll(cmd.Context())
@@ -46,7 +47,7 @@ automatically.`,
 				vmsTable(w, vms)
 				problems, _ := doctor.FindRuleProblems(cmd.Context(), c.useClient()) // an older agent cannot tell
 				for _, r := range problems {
-					writeRow(w, "Warning: "+r.VMName+": "+r.Warning())
+					cli.WriteRow(w, "Warning: "+r.VMName+": "+r.Warning())
 				}
 			})
 		},
@@ -55,33 +56,12 @@ automatically.`,
 	return cmd
 }
 
-// hostVMs are the VMs of one host, or why they are not known.
-type hostVMs struct {
-	Host     string   `json:"host"`
-	VMs      []api.VM `json:"vms"`
-	Problem  string   `json:"problem,omitempty"`
-	IsAsleep bool     `json:"is_asleep,omitempty"`
-}
-
-// listHostVMs asks each host that has answered for its overview.
-func (e *env) listHostVMs(ctx context.Context, cluster api.Cluster) []hostVMs {
-	listVMs := func(ctx context.Context, host *api.Client) ([]api.VM, error) { return host.VMs(ctx) }
-	hosts := make([]hostVMs, len(cluster.Hosts))
-	for i, r := range allhosts.AskThroughAgent(ctx, e.useClient(), cluster.Hosts, listVMs) {
-		hosts[i] = hostVMs{Host: r.Name, VMs: append([]api.VM{}, r.Value...), IsAsleep: r.State.IsAsleep()}
-		if r.Err != nil && r.State.MayRunVMs() {
-			hosts[i].Problem = r.Err.Error()
-		}
-	}
-	return hosts
-}
-
 func (c *vmsCmd) listAll(ctx context.Context) error {
 	cluster, err := c.useClient().Cluster(ctx, 0)
 	if err != nil {
 		return err
 	}
-	hosts := c.listHostVMs(ctx, cluster)
+	hosts := allhosts.ListVMs(ctx, c.useClient(), cluster)
 	running := map[string]bool{}
 	for _, h := range hosts {
 		for _, vm := range h.VMs {
@@ -89,19 +69,19 @@ func (c *vmsCmd) listAll(ctx context.Context) error {
 		}
 	}
 	return c.printResult(hosts, func(w *tabwriter.Writer) {
-		writeRow(w, append([]string{"HOST"}, vmColumns...)...)
+		cli.WriteRow(w, append([]string{"HOST"}, vmColumns...)...)
 		for _, h := range hosts {
 			for i := range h.VMs {
 				if vm := &h.VMs[i]; vm.State != "paused" || !running[vm.ID] { // else it is the copy of one that migrates
-					writeRow(w, append([]string{h.Host}, vmCells(vm)...)...)
+					cli.WriteRow(w, append([]string{h.Host}, vmCells(vm)...)...)
 				}
 			}
 		}
 		for _, h := range hosts {
 			if h.IsAsleep {
-				writeRow(w, h.Host+" is asleep, and runs no VM.")
+				cli.WriteRow(w, h.Host+" is asleep, and runs no VM.")
 			} else if h.Problem != "" {
-				writeRow(w, "Not listed: "+h.Host+": "+h.Problem)
+				cli.WriteRow(w, "Not listed: "+h.Host+": "+h.Problem)
 			}
 		}
 	})
@@ -111,9 +91,9 @@ var vmColumns = []string{"NAME", "STATE", "VCPUS", "MEMORY(MiB)", "RESIDENT(MiB)
 	"METHOD", "MODE", "GUARD", "IOPS", "LOST", "NOTE"}
 
 func vmsTable(w *tabwriter.Writer, vms []api.VM) {
-	writeRow(w, vmColumns...)
+	cli.WriteRow(w, vmColumns...)
 	for i := range vms {
-		writeRow(w, vmCells(&vms[i])...)
+		cli.WriteRow(w, vmCells(&vms[i])...)
 	}
 }
 

@@ -24,7 +24,7 @@ var libvirtUsers = []string{drivers + "/libvirt", "agent/hypervisor", "agent/mig
 	"cmd/headroom/internal/doctor/libvirt.go", "cmd/headroom/internal/doctor/peers.go"}
 
 // readersOfExports read the files that managers export, on any platform.
-var readersOfExports = []string{"cmd/headroom/internal/series", "cmd/headroom/source.go"}
+var readersOfExports = []string{"cmd/headroom/internal/series", "cmd/headroom/internal/recorded/source.go"}
 
 // TestPlatformsStayInTheirDrivers checks imports, names and texts. Comments may name a platform.
 func TestPlatformsStayInTheirDrivers(t *testing.T) {
