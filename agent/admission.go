@@ -31,7 +31,7 @@ func (a *Agent) openGate() (err error) {
 
 // findAdmission returns whether this host is drained or cordoned, and the operator's reason.
 func (a *Agent) findAdmission() (api.Admission, string) {
-	if drain, isDraining := a.orders.Draining(); isDraining {
+	if drain, isDraining := a.commands.Draining(); isDraining {
 		return api.AdmissionDraining, drain.Reason
 	}
 	if cordon := a.gate.Cordon(); cordon.Cordoned {
@@ -47,7 +47,7 @@ func (a *Agent) runGate(ctx context.Context) error {
 		isLast = !driver.Sleep(ctx, inventoryInterval)
 		v := a.view.Load()
 		o := admission.Observation{IsListed: v.HasVMs, Running: len(v.VMs), IsLast: isLast}
-		_, o.IsDrained = a.orders.Draining()
+		_, o.IsDrained = a.commands.Draining()
 		for _, guest := range v.OtherGuests {
 			if guest.Kind == platform.GuestShutOff {
 				o.ShutOff++

@@ -19,6 +19,8 @@ import (
 	"headroom/agent/images"
 	"headroom/agent/influxdb"
 	"headroom/agent/internal/advice/advisor"
+	"headroom/agent/internal/analysis/importer"
+	"headroom/agent/internal/analysis/queries"
 	"headroom/agent/internal/capacity/failover"
 	"headroom/agent/internal/capacity/placement"
 	"headroom/agent/internal/capacity/reservations"
@@ -28,8 +30,6 @@ import (
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/health"
-	"headroom/agent/internal/history/importer"
-	"headroom/agent/internal/history/queries"
 	"headroom/agent/internal/maintenance/drain"
 	"headroom/agent/internal/maintenance/offline"
 	"headroom/agent/internal/maintenance/returns"
@@ -102,36 +102,36 @@ type Agent struct {
 	settings atomic.Pointer[settings]
 	mode     *journalmap.Map[string, modeOverride]
 
-	events       *events.Stream
-	orders       *orders.Store
-	hosts        *hosts.Inventory
-	surveyor     *survey.Surveyor
-	reservations *reservations.Keeper
-	failover     *failover.Checker
-	placer       *placement.Placer
-	zones        *zones.Watcher
-	drainer      *drain.Drainer
-	returner     *returns.Returner
-	advisor      *advisor.Advisor
-	power        *power.Service
-	gate         *admission.Gate
-	health       *health.Monitor
-	handovers    handovers
-	totals       *records.Totals
-	decisions    *records.Decisions
-	migrations   *records.Migrations
-	offers       *records.Offers
-	cluster      *peers.Cluster
-	driver       driver.Driver
-	offline      *offline.Service
-	linkShares   linkShares
-	isManaged    bool           // as the driver's traits say
-	canPace      bool           // as in driver.Traits
-	images       *images.Keeper // nil: this agent copies no disks
-	far          *vms.FarForecaster
-	mirror       *influxdb.Mirror // nil: no InfluxDB gets the history
-	lookback     *queries.Service
-	source       *socket.Source
+	events         *events.Stream
+	commands       *orders.Store
+	hosts          *hosts.Inventory
+	surveyor       *survey.Surveyor
+	reservations   *reservations.Keeper
+	failover       *failover.Checker
+	placer         *placement.Placer
+	zones          *zones.Watcher
+	drainer        *drain.Drainer
+	returner       *returns.Returner
+	advisor        *advisor.Advisor
+	power          *power.Service
+	gate           *admission.Gate
+	health         *health.Monitor
+	handovers      handovers
+	totals         *records.Totals
+	decisions      *records.Decisions
+	migrations     *records.Migrations
+	offers         *records.Offers
+	cluster        *peers.Cluster
+	driver         driver.Driver
+	offline        *offline.Service
+	linkShares     linkShares
+	isManaged      bool           // as the driver's traits say
+	canPace        bool           // as in driver.Traits
+	images         *images.Keeper // nil: this agent copies no disks
+	far            *vms.FarForecaster
+	mirror         *influxdb.Mirror // nil: no InfluxDB gets the history
+	historyQueries *queries.Service
+	source         *socket.Source
 
 	// view is what the loop last saw, without what changes between its rounds:
 	// currentView adds that.
@@ -179,13 +179,13 @@ func New(o Options) (*Agent, error) {
 	a.offers = &records.Offers{Totals: a.totals}
 	a.settings.Store(s)
 	a.view.Store(&view.View{Host: planner.Host{ID: o.ID, Name: o.Name, Missing: []string{"the agent has just started"}}})
-	var errDecisions, errMigrations, errOrders, errHosts error
+	var errDecisions, errMigrations, errCommands, errHosts error
 	a.decisions, errDecisions = records.LoadDecisions(o.Store)
 	a.migrations, errMigrations = records.LoadMigrations(o.Store)
-	a.orders, errOrders = orders.Open(o.Journal)
+	a.commands, errCommands = orders.Open(o.Journal)
 	a.hosts, errHosts = hosts.Open(hosts.Options{Self: o.ID, Name: o.Name, Zone: o.Config.Mesh.Zone, Mesh: o.Mesh, Journal: o.Journal,
 		WasRevoked: a.wasRevoked, OwnAdmission: a.findAdmission})
-	if err := errors.Join(errDecisions, errMigrations, errOrders, errHosts, a.openMode(), a.openGate(), a.openHealth()); err != nil {
+	if err := errors.Join(errDecisions, errMigrations, errCommands, errHosts, a.openMode(), a.openGate(), a.openHealth()); err != nil {
 		return nil, err
 	}
 	if a.mirror, err = a.newMirror(); err != nil {
@@ -194,7 +194,7 @@ func New(o Options) (*Agent, error) {
 	a.far = &vms.FarForecaster{History: o.Store, Resources: vms.ForecastResources(o.Config.Planner), List: a.listVMs,
 		Location: time.Local, Logger: a.log, Results: a.farForecasts}
 	a.cluster = peers.New(a.clusterOptions())
-	if err := a.openLookback(); err != nil {
+	if err := a.openHistoryQueries(); err != nil {
 		return nil, err
 	}
 	if err := a.openDriver(); err != nil {
@@ -246,7 +246,7 @@ func (a *Agent) Run(stop context.Context) error {
 	run("dirty rates", dirtyRates.Run)
 	run("far forecasts", a.far.Run)
 	run("history backfill", a.newBackfill().Run)
-	run("history queries", a.lookback.Run)
+	run("history queries", a.historyQueries.Run)
 	run("loop", a.runLoop)
 	run("cluster", a.cluster.Run)
 	run("capacity and maintenance", a.runServices)
@@ -350,7 +350,7 @@ func serveUntilClosed(s *http.Server, l net.Listener) error {
 func (a *Agent) clusterOptions() peers.Options {
 	return peers.Options{
 		ID: a.opts.ID, Name: a.opts.Name, Zone: a.config().Mesh.Zone, Simulated: a.opts.Simulated, Mesh: a.opts.Mesh, Policy: a.policy, Logger: a.log,
-		Events: a.events, Offers: a.offers, Orders: a.orders,
+		Events: a.events, Offers: a.offers, Orders: a.commands,
 		Host: func() planner.Host { return a.currentView().Host },
 		HostWithLeases: func(leases []negotiate.Lease) planner.Host {
 			now := a.driver.Snapshot()
@@ -375,10 +375,10 @@ func (a *Agent) driverOptions() driver.Agent {
 		Journal: a.opts.Journal, Cluster: a.cluster, Hosts: a.hosts, Mesh: a.opts.Mesh, ReadStatus: a.opts.Host.Status,
 		Notify: a.handleMigrationUpdate, NoteProgress: a.noteProgress, Alarm: a.raiseAlarm,
 		Publish: a.events.Publish, RequestInventory: a.requestInventory,
-		NoteMigratedAway: a.noteMigratedAway,
-		NoteMigratedHere: a.noteMigratedHere,
-		NoteOthersMove:   a.noteOthersMove, SendKnowledge: a.sendKnowledge, LacksPast: a.lacksPast,
-		ImportPast: importer.Importer{Store: a.opts.Store, Relearn: a.noteHistoryChanged}.Import,
+		NoteMigratedAway:    a.noteMigratedAway,
+		NoteMigratedHere:    a.noteMigratedHere,
+		NoteOthersMigration: a.noteOthersMigration, SendKnowledge: a.sendKnowledge, LacksHistory: a.lacksHistory,
+		ImportHistory: importer.Importer{Store: a.opts.Store, Relearn: a.noteHistoryChanged}.Import,
 	}
 }
 
@@ -387,11 +387,11 @@ func (a *Agent) socketOptions() socket.Options {
 		Config: a.config, Policy: a.policy, ID: a.opts.ID, Name: a.opts.Name, Version: a.opts.Version,
 		DriverName: a.driver.Traits().Name, DriverAddress: a.driver.Traits().Address, Simulated: a.opts.Simulated, Started: a.started, Logger: a.log,
 		Driver: a.driver, Sampler: a.opts.Sampler, Links: a.opts.Links, Mesh: a.opts.Mesh, Store: a.opts.Store, Mirror: a.mirror,
-		Mover: a.driver, Images: a.images, Cluster: a.cluster, Orders: a.orders, Decisions: a.decisions, Migrations: a.migrations,
+		Mover: a.driver, Images: a.images, Cluster: a.cluster, Orders: a.commands, Decisions: a.decisions, Migrations: a.migrations,
 		Power: a.power, SetCordon: a.gate.SetCordon, Offline: a.offline, DescribeVM: a.offline.Describe, Health: a.health, SetMode: a.setMode,
 		BootID:           a.readBootID(),
 		RequestInventory: a.requestUncachedInventory, Advisor: a.advisor,
-		Offers: a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store}, Lookback: a.lookback,
+		Offers: a.offers, Totals: a.totals, Events: a.events, Audit: records.Audit{Store: a.opts.Store}, Lookback: a.historyQueries,
 		View: a.currentView, Guard: a.driver.Guard, StartMigration: a.startOperatorMigration, Relearn: a.noteHistoryChanged,
 		Rooms: &capacityapi.Service{Hosts: a.hosts, Keeper: a.reservations, Failover: a.failover, Placer: a.placer, Drainer: a.drainer, Returner: a.returner},
 	}

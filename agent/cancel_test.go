@@ -46,7 +46,7 @@ func TestManagersTaskIsCancelledOnlyIfThatIsSafe(t *testing.T) {
 	for _, c := range []managed.Copy{{CanCancel: true}, {}} {
 		underManager(t, "advise", func(f *fleet, m *fakeManager, _ string) {
 			m.change(func() { m.copy, m.fails = c, true })
-			f.startMove(0, "h1")
+			f.startMigration(0, "h1")
 			f.runFor(3 * time.Second)
 			_, err := f.hosts[0].CancelMigration(f.t.Context(), "web", "ann")
 			if (err == nil) != c.CanCancel || strings.Contains(fmt.Sprint(err), "it would hang") == c.CanCancel {
@@ -65,7 +65,7 @@ func TestCancelledContainerIsStartedAgain(t *testing.T) {
 		f.startRestart()
 		f.runFor(guestStep / 2)
 		_, err := f.hosts[0].CancelMigration(f.t.Context(), "dns", "ann")
-		if end := f.awaitEnd(); err != nil || !end.Cancelled || m.countOrders() > 0 || !m.readGuest().isRunning {
+		if end := f.awaitEnd(); err != nil || !end.Cancelled || m.countRequests() > 0 || !m.readGuest().isRunning {
 			t.Errorf("%v, %+v, %+v", err, end, m.readGuest())
 		}
 	})

@@ -12,11 +12,11 @@ import (
 // savedJournals are the entries of the journals of a move's source and destination, by their keys.
 type savedJournals [2]map[string]json.RawMessage
 
-// TestReleasedManagedMove starts agents with the journals that a release wrote while a manager moved a VM.
+// TestReleasedManagedMigration starts agents with the journals that a release wrote while a manager moved a VM.
 // They must follow that move to its end: with its room held, and without a second order.
-func TestReleasedManagedMove(t *testing.T) {
+func TestReleasedManagedMigration(t *testing.T) {
 	const file = "managed-move.json"
-	promised.Keep(t, file, func() []byte { return recordManagedMove(t) })
+	promised.Keep(t, file, func() []byte { return recordManagedMigration(t) })
 	promised.ForEach(t, file, func(t *testing.T, _ string, content []byte) {
 		var saved savedJournals
 		if err := json.Unmarshal(content, &saved); err != nil {
@@ -38,18 +38,18 @@ func TestReleasedManagedMove(t *testing.T) {
 			if f.countLeases(1) == 0 || f.hosts[0].Status().Host.Outgoing != 1 {
 				promised.ReportBroken(t, "a move under a manager is not known to both its hosts")
 			}
-			if end := f.awaitEnd(); end.Outcome != "moved" || m.countOrders() != 0 || f.runnersOf(web) != "h1" {
-				t.Errorf("%d more orders, on %s, %+v", m.countOrders(), f.runnersOf(web), end)
+			if end := f.awaitEnd(); end.Outcome != "moved" || m.countRequests() != 0 || f.runnersOf(web) != "h1" {
+				t.Errorf("%d more orders, on %s, %+v", m.countRequests(), f.runnersOf(web), end)
 			}
 		})
 	})
 }
 
-// recordManagedMove returns savedJournals as JSON.
-func recordManagedMove(t *testing.T) []byte {
+// recordManagedMigration returns savedJournals as JSON.
+func recordManagedMigration(t *testing.T) []byte {
 	saved := savedJournals{{}, {}}
 	underManager(t, "advise", func(f *fleet, _ *fakeManager, _ string) {
-		f.startMove(0, "h1")
+		f.startMigration(0, "h1")
 		f.runFor(3 * time.Second)
 		for host, entries := range saved {
 			if err := f.hosts[host].journal.Each(func(key string, value []byte) error { entries[key] = value; return nil }); err != nil {

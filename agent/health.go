@@ -34,7 +34,7 @@ func (a *Agent) openHealth() (err error) {
 		ID: a.opts.ID, Name: a.opts.Name, Mesh: a.opts.Mesh, Hosts: a.hosts, Journal: a.opts.Journal, Logger: a.log, Publish: a.events.Publish,
 		Interval:     min(max(healthRounds*a.config().Planner.Round.Duration, minHealthInterval), maxHealthInterval),
 		FindProblems: checker.findProblems, FindDamage: a.findDamage, DescribeHost: a.describeForHealth,
-		ListSleepers: func() []api.Sleeper { return a.source.Power().Sleepers },
+		ListSleepingHosts: func() []api.Sleeper { return a.source.Power().Sleepers },
 	})
 	return err
 }
@@ -132,7 +132,7 @@ func (c *hostChecker) findBrokenRules(ctx context.Context) (found findings) {
 }
 
 func (c *hostChecker) findStuckDrain() (found findings) {
-	if order, isDraining := c.a.orders.Draining(); !isDraining || order.ForSleep {
+	if command, isDraining := c.a.commands.Draining(); !isDraining || command.ForSleep {
 		return nil
 	}
 	drain := c.a.source.Drain()

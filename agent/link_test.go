@@ -39,19 +39,19 @@ func TestOperatorIsNotRefusedForAnAssumedRate(t *testing.T) {
 	underManager(t, "advise", func(f *fleet, m *fakeManager, _ string) {
 		m.change(func() { m.info["h0"] = platform.HostInfo{CopySpeed: 1 << 16} })
 		f.runFor(10 * time.Second)
-		f.startMove(0, "h1")
+		f.startMigration(0, "h1")
 		if end := f.awaitEnd(); end.Outcome != "moved" {
 			t.Errorf("%+v", end)
 		}
 	})
 }
 
-func TestManagersMoveIsMeasured(t *testing.T) {
+func TestManagersMigrationIsMeasured(t *testing.T) {
 	underManager(t, "advise", func(f *fleet, m *fakeManager, _ string) {
 		m.change(func() {
-			m.lasts, m.copy = 40*time.Second, managed.Copy{Percent: 40, Speed: 9e7, Bytes: 1e9, Time: 10 * time.Second, Blackout: 15 * time.Millisecond}
+			m.lasts, m.copy = 40*time.Second, managed.Copy{Percent: 40, Speed: 9e7, Bytes: 1e9, Time: 10 * time.Second, Downtime: 15 * time.Millisecond}
 		})
-		f.startMove(0, "h1")
+		f.startMigration(0, "h1")
 		f.runFor(5 * time.Second)
 		if now := latest(f.hosts[0].Migrations, 1)[0]; *now.ProgressPercent != 40 || *now.SpeedBps != 9e7 {
 			t.Errorf("%+v", now)
@@ -66,7 +66,7 @@ func TestManagersMoveIsMeasured(t *testing.T) {
 	})
 }
 
-func TestCopyIsCancelledBeforeItsBlackoutIsTooLong(t *testing.T) {
+func TestCopyIsCancelledBeforeItsDowntimeIsTooLong(t *testing.T) {
 	const ms = time.Millisecond
 	for c, want := range map[managed.Copy]int{
 		{Allowed: 400 * ms, Next: 800 * ms, CanCancel: true}:  0,
@@ -76,7 +76,7 @@ func TestCopyIsCancelledBeforeItsBlackoutIsTooLong(t *testing.T) {
 	} {
 		underManager(t, "advise", func(f *fleet, m *fakeManager, _ string) {
 			m.change(func() { m.copy, m.fails = c, true })
-			f.startMove(0, "h1")
+			f.startMigration(0, "h1")
 			if end := f.awaitEnd(); m.cancels != want || strings.Contains(end.Reason, "max_blackout") != (want > 0) {
 				t.Errorf("%+v: cancelled %d times: %s", c, m.cancels, end.Reason)
 			}

@@ -43,11 +43,11 @@ func (n *fakeManagerNode) ListOffline(_ context.Context, name string) ([]platfor
 	return []platform.Domain{dom}, nil
 }
 
-func (n *fakeManagerNode) CheckOfflineMove(context.Context, managed.Order) error { return nil }
+func (n *fakeManagerNode) CheckOfflineMigration(context.Context, managed.Request) error { return nil }
 
-func (n *fakeManagerNode) orderOffline(o managed.Order) (task string, err error) {
+func (n *fakeManagerNode) requestOffline(o managed.Request) (task string, err error) {
 	n.m.change(func() {
-		n.m.orders, err = append(n.m.orders, o), n.m.answer
+		n.m.requests, err = append(n.m.requests, o), n.m.answer
 		if n.m.guest.isRunning {
 			n.m.f.t.Error("a running container is migrated")
 		}
@@ -118,8 +118,8 @@ func TestOfflineGuestMigratesOnlyWithItsFlags(t *testing.T) {
 		}
 		begun := time.Now()
 		end := f.awaitEnd()
-		if end.Outcome != "moved" || end.Method != api.MethodOffline || m.countOrders() != 1 || m.readGuest().isRunning {
-			t.Errorf("%+v after %d orders", end, m.countOrders())
+		if end.Outcome != "moved" || end.Method != api.MethodOffline || m.countRequests() != 1 || m.readGuest().isRunning {
+			t.Errorf("%+v after %d orders", end, m.countRequests())
 		}
 		if arrival := latest(f.hosts[1].Migrations, 1)[0]; arrival.Outcome != "owned" || time.Since(begun) > guestStep+2*time.Second {
 			t.Errorf("%+v after %v of virtual time", arrival, time.Since(begun))
@@ -138,7 +138,7 @@ func TestContainerRunsAgainAfterAnAgentStopsAtAnyStep(t *testing.T) {
 				f.startAgent(host, "advise")
 				end, guest := f.awaitEnd(), m.readGuest()
 				hasMoved := host == 1 || after > guestStep
-				if !guest.isRunning || (guest.node == "h1") != hasMoved || (end.Outcome == "moved") != hasMoved || m.countOrders() > 1 {
+				if !guest.isRunning || (guest.node == "h1") != hasMoved || (end.Outcome == "moved") != hasMoved || m.countRequests() > 1 {
 					t.Errorf("h%d stopped after %v: %+v, %+v", host, after, guest, end)
 				}
 			})
@@ -169,7 +169,7 @@ func TestFailedRestartIsUndoneOrReported(t *testing.T) {
 
 func TestEvacuatedVMIsNotHeld(t *testing.T) {
 	underManager(t, "advise", func(f *fleet, m *fakeManager, web string) {
-		f.startMove(0, "h1")
+		f.startMigration(0, "h1")
 		f.awaitEnd()
 		m.change(func() { m.info["h1"] = platform.HostInfo{Maintenance: "maintenance mode"} })
 		m.move(web, 1, "h0")
@@ -182,7 +182,7 @@ func TestEvacuatedVMIsNotHeld(t *testing.T) {
 
 func TestLeavingVMIsNotListedAsAnotherGuest(t *testing.T) {
 	underManager(t, "advise", func(f *fleet, m *fakeManager, web string) {
-		f.startMove(0, "h1")
+		f.startMigration(0, "h1")
 		m.change(func() {
 			m.info["h0"] = platform.HostInfo{OtherGuests: []platform.OtherGuest{{Name: web, Kind: platform.GuestUnseen}}}
 		})

@@ -64,8 +64,8 @@ func TestDrainDoesNotOverfillAManagersPool(t *testing.T) {
 		}
 		f.runFor(3 * time.Minute)
 		m.change(func() {
-			if len(m.orders) != 2 || m.orders[0].To == m.orders[1].To {
-				t.Errorf("want one migration to each host, got %+v", m.orders)
+			if len(m.requests) != 2 || m.requests[0].To == m.requests[1].To {
+				t.Errorf("want one migration to each host, got %+v", m.requests)
 			}
 		})
 	})
@@ -84,7 +84,7 @@ func TestSpaceIsReservedForAsLongAsItsLease(t *testing.T) {
 			}
 		}
 		m.change(func() { m.fails, m.lasts = true, time.Minute })
-		f.startMove(0, "h1")
+		f.startMigration(0, "h1")
 		f.runFor(time.Second)
 		expectUsable("during the copy", 376)
 		f.stopAgent(1)
@@ -108,7 +108,7 @@ func TestLeaseDecidesWhenTheManagerIsSlow(t *testing.T) {
 		withSpaceForOne(t, func(f *fleet, m *fakeManager) {
 			c.storage.diskBytes = 600 << 20
 			m.change(func() { m.storage = c.storage })
-			f.startMove(0, "h1")
+			f.startMigration(0, "h1")
 			if end := f.awaitEnd(); end.Outcome != c.outcome || !strings.Contains(end.Reason, c.reason) {
 				t.Errorf("%+v: %s: %s", c, end.Outcome, end.Reason)
 			}
@@ -123,14 +123,14 @@ func TestDrainStopsAContainerOnlyOnce(t *testing.T) {
 			if _, err := f.hosts[1].SetDrain(true, api.DrainRequest{RestartContainers: true}); err != nil {
 				f.t.Fatal(err)
 			}
-			f.waitUntil(time.Minute, "the container is stopped", func() bool { return m.countOrders() >= commands })
+			f.waitUntil(time.Minute, "the container is stopped", func() bool { return m.countRequests() >= commands })
 			if commands == 2 {
 				f.stopAgent(1)
 				f.startAgent(1, "advise")
 			}
 			f.runFor(2 * time.Minute)
-			if note := f.hosts[1].Drain().Note; m.countOrders() != commands || !strings.Contains(note, "not restarted again") {
-				f.t.Fatalf("%d shutdowns after %d commands: %s", m.countOrders(), commands, note)
+			if note := f.hosts[1].Drain().Note; m.countRequests() != commands || !strings.Contains(note, "not restarted again") {
+				f.t.Fatalf("%d shutdowns after %d commands: %s", m.countRequests(), commands, note)
 			}
 		}
 	})
@@ -140,7 +140,7 @@ func TestPoolThatFillsDuringACopyRaisesOneAlarm(t *testing.T) {
 	withSpaceForOne(t, func(f *fleet, m *fakeManager) {
 		m.change(func() { m.lasts = time.Minute })
 		_, before, _ := f.hosts[1].agent.events.EventsAfter("")
-		f.startMove(0, "h1")
+		f.startMigration(0, "h1")
 		f.runFor(time.Second)
 		m.change(func() { m.storage.freeBytes = 10 << 20 })
 		f.awaitEnd()

@@ -26,17 +26,17 @@ import (
 
 // fakeManager is a manager of the simulated world. Its moves go on without any agent.
 type fakeManager struct {
-	mu      sync.Mutex
-	f       *fleet
-	orders  []managed.Order
-	moving  map[string]bool
-	info    map[string]platform.HostInfo // by node, beyond its name
-	isAway  bool
-	delay   time.Duration // before a move begins to show
-	lasts   time.Duration // before its copy begins
-	fails   bool
-	answer  error // to an order, which is carried out unless it is refused
-	onOrder func()
+	mu        sync.Mutex
+	f         *fleet
+	requests  []managed.Request
+	moving    map[string]bool
+	info      map[string]platform.HostInfo // by node, beyond its name
+	isAway    bool
+	delay     time.Duration // before a move begins to show
+	lasts     time.Duration // before its copy begins
+	fails     bool
+	answer    error // to an order, which is carried out unless it is refused
+	onRequest func()
 	// leftovers are what a node sees of a failed move, by its name.
 	leftovers map[string]string
 	// stoppedOn is the node that has a VM which does not run; empty: such a VM was removed.
@@ -63,7 +63,7 @@ func (m *fakeManager) change(do func()) {
 	do()
 }
 
-func (m *fakeManager) countOrders() (n int) { m.change(func() { n = len(m.orders) }); return n }
+func (m *fakeManager) countRequests() (n int) { m.change(func() { n = len(m.requests) }); return n }
 
 func (m *fakeManager) move(id string, from int, to string) {
 	var delay, lasts time.Duration
@@ -82,12 +82,12 @@ func (m *fakeManager) move(id string, from int, to string) {
 	}()
 }
 
-func (n *fakeManagerNode) Traits() driver.Traits                           { return driver.Traits{Name: "fake"} }
-func (n *fakeManagerNode) Run(context.Context, driver.Agent) error         { return nil }
-func (n *fakeManagerNode) ForgetDomains()                                  {}
-func (n *fakeManagerNode) Compare(*planner.Need) []string                  { return nil }
-func (n *fakeManagerNode) CheckMove(context.Context, string, string) error { return nil }
-func (n *fakeManagerNode) Connected() (bool, error)                        { return true, nil }
+func (n *fakeManagerNode) Traits() driver.Traits                                { return driver.Traits{Name: "fake"} }
+func (n *fakeManagerNode) Run(context.Context, driver.Agent) error              { return nil }
+func (n *fakeManagerNode) ForgetDomains()                                       {}
+func (n *fakeManagerNode) Compare(*planner.Need) []string                       { return nil }
+func (n *fakeManagerNode) CheckMigration(context.Context, string, string) error { return nil }
+func (n *fakeManagerNode) Connected() (bool, error)                             { return true, nil }
 
 func (n *fakeManagerNode) HostInfo(context.Context) (info platform.HostInfo, _ error) {
 	n.m.change(func() { info = n.m.info[n.name] })
@@ -114,14 +114,14 @@ func (n *fakeManagerNode) Lookup(ctx context.Context, id string) (platform.Domai
 	return platform.Domain{}, false, err
 }
 
-func (n *fakeManagerNode) OrderMove(_ context.Context, o managed.Order) (task string, err error) {
+func (n *fakeManagerNode) StartMigration(_ context.Context, o managed.Request) (task string, err error) {
 	if o.Method != planner.MethodLive {
-		return n.orderOffline(o)
+		return n.requestOffline(o)
 	}
-	var onOrder func()
-	n.m.change(func() { n.m.orders, err, onOrder = append(n.m.orders, o), n.m.answer, n.m.onOrder })
-	if onOrder != nil {
-		onOrder()
+	var onRequest func()
+	n.m.change(func() { n.m.requests, err, onRequest = append(n.m.requests, o), n.m.answer, n.m.onRequest })
+	if onRequest != nil {
+		onRequest()
 	}
 	if !errors.Is(err, managed.ErrRefused) {
 		n.m.move(o.Reference, int(o.From[1]-'0'), o.To)
@@ -129,7 +129,7 @@ func (n *fakeManagerNode) OrderMove(_ context.Context, o managed.Order) (task st
 	return "task", err
 }
 
-func (n *fakeManagerNode) FollowMove(_ context.Context, o managed.Order) (p managed.Place, err error) {
+func (n *fakeManagerNode) FollowMigration(_ context.Context, o managed.Request) (p managed.Place, err error) {
 	if o.Method != planner.MethodLive {
 		return n.followOffline(), nil
 	}
@@ -148,7 +148,7 @@ func (n *fakeManagerNode) FollowMove(_ context.Context, o managed.Order) (p mana
 	return p, err
 }
 
-func (n *fakeManagerNode) CancelMove(context.Context, managed.Order, string) error {
+func (n *fakeManagerNode) CancelMigration(context.Context, managed.Request, string) error {
 	n.m.change(func() { n.m.cancels++ })
 	return nil
 }
@@ -170,7 +170,7 @@ func (f *fleet) waitForDemand() {
 	f.waitUntil(5*time.Minute, "all are ready", func() bool { return !slices.ContainsFunc(f.hosts, func(h *testHost) bool { return !h.knowsDemand() }) })
 }
 
-func (f *fleet) startMove(from int, to string) {
+func (f *fleet) startMigration(from int, to string) {
 	f.t.Helper()
 	if _, err := f.hosts[from].Migrate(f.t.Context(), "web", api.MigrateRequest{To: to}); err != nil {
 		f.t.Fatal(err)
@@ -195,45 +195,45 @@ func (f *fleet) awaitEnd() (m api.Migration) {
 	return m
 }
 
-// TestManagedMoveSurvivesRestarts stops either agent at each moment of a move, for a short and a long time.
-func TestManagedMoveSurvivesRestarts(t *testing.T) {
+// TestManagedMigrationSurvivesRestarts stops either agent at each moment of a move, for a short and a long time.
+func TestManagedMigrationSurvivesRestarts(t *testing.T) {
 	for _, host := range []int{0, 1} {
 		for _, after := range []time.Duration{0, 3 * time.Second, 11 * time.Second, 14 * time.Second} {
 			underManager(t, "advise", func(f *fleet, m *fakeManager, web string) {
-				f.startMove(0, "h1")
+				f.startMigration(0, "h1")
 				synctest.Wait()
 				time.Sleep(after)
 				f.stopAgent(host)
 				time.Sleep(after / time.Second * after)
 				f.startAgent(host, "advise")
-				if end := f.awaitEnd(); end.Outcome != "moved" || m.countOrders() != 1 || f.runnersOf(web) != "h1" {
-					t.Errorf("h%d stopped after %v: %d orders, on %s, %+v", host, after, m.countOrders(), f.runnersOf(web), end)
+				if end := f.awaitEnd(); end.Outcome != "moved" || m.countRequests() != 1 || f.runnersOf(web) != "h1" {
+					t.Errorf("h%d stopped after %v: %d orders, on %s, %+v", host, after, m.countRequests(), f.runnersOf(web), end)
 				}
 			})
 		}
 	}
 }
 
-// TestManagedOrderIsInTheJournalFirst starts an agent with the journal as it was when the order was sent,
+// TestManagedRequestIsInTheJournalFirst starts an agent with the journal as it was when the order was sent,
 // and lets the manager show the move only after a minute.
-func TestManagedOrderIsInTheJournalFirst(t *testing.T) {
+func TestManagedRequestIsInTheJournalFirst(t *testing.T) {
 	underManager(t, "advise", func(f *fleet, m *fakeManager, web string) {
 		saved := &historytest.Journal{}
 		m.change(func() {
-			m.delay, m.answer, m.onOrder = time.Minute, io.EOF, func() { _ = f.hosts[0].journal.Each(saved.Put) }
+			m.delay, m.answer, m.onRequest = time.Minute, io.EOF, func() { _ = f.hosts[0].journal.Each(saved.Put) }
 		})
-		f.startMove(0, "h1")
+		f.startMigration(0, "h1")
 		synctest.Wait()
 		f.stopAgent(0)
 		f.hosts[0].journal = saved
 		f.startAgent(0, "advise")
-		if end := f.awaitEnd(); end.Outcome != "moved" || m.countOrders() != 1 {
-			t.Errorf("%d orders, %+v", m.countOrders(), end)
+		if end := f.awaitEnd(); end.Outcome != "moved" || m.countRequests() != 1 {
+			t.Errorf("%d orders, %+v", m.countRequests(), end)
 		}
 	})
 }
 
-func TestManagedMoveEndsAsTheManagerSays(t *testing.T) {
+func TestManagedMigrationEndsAsTheManagerSays(t *testing.T) {
 	for name, c := range map[string]struct {
 		set           func(*fakeManager)
 		outcome, home string
@@ -245,9 +245,9 @@ func TestManagedMoveEndsAsTheManagerSays(t *testing.T) {
 	} {
 		underManager(t, "advise", func(f *fleet, m *fakeManager, web string) {
 			m.change(func() { c.set(m) })
-			f.startMove(0, "h1")
-			if end := f.awaitEnd(); end.Outcome != c.outcome || f.runnersOf(web) != c.home || m.countOrders() != 1 {
-				t.Errorf("%s: %d orders, on %s, %+v", name, m.countOrders(), f.runnersOf(web), end)
+			f.startMigration(0, "h1")
+			if end := f.awaitEnd(); end.Outcome != c.outcome || f.runnersOf(web) != c.home || m.countRequests() != 1 {
+				t.Errorf("%s: %d orders, on %s, %+v", name, m.countRequests(), f.runnersOf(web), end)
 			}
 		})
 	}
@@ -257,7 +257,7 @@ func TestAlarmNamesAVMThatNoLongerRuns(t *testing.T) {
 	underManager(t, "advise", func(f *fleet, m *fakeManager, web string) {
 		m.change(func() { m.fails, m.lasts, m.stoppedOn = true, 2*time.Minute, "h0" })
 		_, before, _ := f.hosts[0].agent.events.EventsAfter("")
-		f.startMove(0, "h1")
+		f.startMigration(0, "h1")
 		f.runFor(5 * time.Second)
 		if err := f.hosts[0].driver.Destroy(t.Context(), web); err != nil {
 			t.Fatal(err)
@@ -282,11 +282,11 @@ func TestAlarmNamesAVMThatNoLongerRuns(t *testing.T) {
 	})
 }
 
-func TestManagedDestinationTellsOfWhatAFailedMoveHasLeft(t *testing.T) {
+func TestManagedDestinationTellsOfWhatAFailedMigrationHasLeft(t *testing.T) {
 	for _, leftover := range []string{"", "a process is left"} {
 		underManager(t, "advise", func(f *fleet, m *fakeManager, _ string) {
 			m.change(func() { m.fails, m.leftovers = true, map[string]string{"h1": leftover} })
-			f.startMove(0, "h1")
+			f.startMigration(0, "h1")
 			f.awaitEnd()
 			_, before, _ := f.hosts[1].agent.events.EventsAfter("")
 			f.runFor(2 * time.Minute)
@@ -304,12 +304,12 @@ func TestManagedDestinationTellsOfWhatAFailedMoveHasLeft(t *testing.T) {
 	}
 }
 
-// TestManagedLeaseLastsAsLongAsTheMove, and no longer, although the source's agent is gone for good.
-func TestManagedLeaseLastsAsLongAsTheMove(t *testing.T) {
+// TestManagedLeaseLastsAsLongAsTheMigration, and no longer, although the source's agent is gone for good.
+func TestManagedLeaseLastsAsLongAsTheMigration(t *testing.T) {
 	for _, fails := range []bool{false, true} {
 		underManager(t, "advise", func(f *fleet, m *fakeManager, web string) {
 			m.change(func() { m.lasts, m.fails = 3*time.Minute, fails })
-			f.startMove(0, "h1")
+			f.startMigration(0, "h1")
 			synctest.Wait()
 			f.stopAgent(0)
 			if f.runFor(170 * time.Second); f.countLeases(1) != 1 {
@@ -320,10 +320,10 @@ func TestManagedLeaseLastsAsLongAsTheMove(t *testing.T) {
 	}
 }
 
-func TestManagedMoveWaitsForAnOperatorIfTheManagerIsAway(t *testing.T) {
+func TestManagedMigrationWaitsForAnOperatorIfTheManagerIsAway(t *testing.T) {
 	underManager(t, "advise", func(f *fleet, m *fakeManager, web string) {
 		m.change(func() { m.isAway = true })
-		f.startMove(0, "h1")
+		f.startMigration(0, "h1")
 		cfg := *f.hosts[0].agent.config()
 		cfg.Planner.MaxCopyTime = config.DurationOf(time.Minute)
 		if err := f.hosts[0].agent.Reload(cfg); err != nil {
@@ -353,12 +353,12 @@ func TestManagedVMThatIsMovedBackIsLeftAlone(t *testing.T) {
 	underManager(t, "auto", func(f *fleet, m *fakeManager, _ string) {
 		f.addVM(0, "a", constantDemand(0.7))
 		f.addVM(0, "b", constantDemand(0.7))
-		f.waitUntil(10*time.Minute, "a move", func() bool { return m.countOrders() > 0 })
+		f.waitUntil(10*time.Minute, "a move", func() bool { return m.countRequests() > 0 })
 		first := f.awaitEnd()
 		m.move(first.VM, int(first.To[1]-'0'), "h0")
 		f.runFor(4 * time.Minute)
-		if f.runnersOf(first.VM) != "h0" || m.countOrders() < 2 {
-			t.Errorf("%s runs on %s after %d orders; another VM should have left", first.VM, f.runnersOf(first.VM), m.countOrders())
+		if f.runnersOf(first.VM) != "h0" || m.countRequests() < 2 {
+			t.Errorf("%s runs on %s after %d orders; another VM should have left", first.VM, f.runnersOf(first.VM), m.countRequests())
 		}
 		if vm := findVM(f.hosts[0].agent.currentView().Host.VMs, first.VM); len(vm.History.Migrations) != 2 || !strings.Contains(vm.Held, "was moved back") {
 			t.Errorf("its moves are %v, and it waits for %q", vm.History.Migrations, vm.Held)
@@ -370,7 +370,7 @@ func findVM(list []planner.VM, id string) planner.VM {
 	return list[slices.IndexFunc(list, func(vm planner.VM) bool { return string(vm.ID) == id })]
 }
 
-func TestOthersMoveIsListedAndForecastsFollow(t *testing.T) {
+func TestOthersMigrationIsListedAndForecastsFollow(t *testing.T) {
 	underManager(t, "advise", func(f *fleet, m *fakeManager, web string) {
 		m.move(web, 0, "h2")
 		if end := f.awaitEnd(); end.Cause != "other" || end.To != "h2" || end.Outcome != "moved" {
@@ -418,8 +418,8 @@ func TestManagerThatBalancesGetsOnlyAdvice(t *testing.T) {
 			}
 		}
 		f.runFor(2 * time.Minute)
-		if d := latest(f.hosts[0].Decisions, 1); m.countOrders() > 0 || d[0].Action != string(planner.ActionAdvise) {
-			t.Errorf("%d orders, %+v", m.countOrders(), d)
+		if d := latest(f.hosts[0].Decisions, 1); m.countRequests() > 0 || d[0].Action != string(planner.ActionAdvise) {
+			t.Errorf("%d orders, %+v", m.countRequests(), d)
 		}
 	})
 }

@@ -27,7 +27,7 @@ func (a *Agent) startOperatorMigration(ctx context.Context, vm planner.VM, to []
 	if advice, ok := a.findStandingAdvice(&vm, to[0]); ok {
 		return a.applyAdvice(ctx, vm, planner.Conclusion{Decision: advice, Destinations: to})
 	}
-	err := a.startMigration(ctx, vm, to, a.predictMove(&vm, to[0], planner.CauseManual), operatorName)
+	err := a.startMigration(ctx, vm, to, a.predictMigration(&vm, to[0], planner.CauseManual), operatorName)
 	isReturn := to[0] == vm.Home.Host
 	if err == nil && !isReturn && vm.Method != planner.MethodOffline {
 		a.gate.NoteManualDeparture()
@@ -35,8 +35,8 @@ func (a *Agent) startOperatorMigration(ctx context.Context, vm planner.VM, to []
 	return err
 }
 
-// predictMove stands for the decision of a move that no planning round has chosen.
-func (a *Agent) predictMove(vm *planner.VM, to planner.HostID, cause planner.Cause) planner.Decision {
+// predictMigration stands for the decision of a move that no planning round has chosen.
+func (a *Agent) predictMigration(vm *planner.VM, to planner.HostID, cause planner.Cause) planner.Decision {
 	forecast := planner.Evaluation{VM: vm.ID, ContentionAt: -1, Cost: planner.PredictCopy(*vm, a.view.Load().Host.Learned, to, a.policy())}
 	return planner.Decision{Cause: cause, ContentionAt: -1, Evaluation: &forecast}
 }
@@ -64,25 +64,25 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 		}
 		return err
 	}
-	move := driver.Move{Domain: dom, To: to, Need: negotiate.Need{MemoryMiB: float64(vm.Memory)}, Operator: operator, Bytes: vm.BytesToMove()}
-	move.Method, move.Limits = vm.Method, vm.Limits
-	drain, isDraining := a.orders.Draining()
-	move.DeletesSource = vm.DeletesSource || isDraining && drain.DeleteSource
-	move.TimeLimit = a.chooseTimeLimit(&move)
+	migration := driver.Migration{Domain: dom, To: to, Need: negotiate.Need{MemoryMiB: float64(vm.Memory)}, Operator: operator, Bytes: vm.BytesToMove()}
+	migration.Method, migration.Limits = vm.Method, vm.Limits
+	drain, isDraining := a.commands.Draining()
+	migration.DeletesSource = vm.DeletesSource || isDraining && drain.DeleteSource
+	migration.TimeLimit = a.chooseTimeLimit(&migration)
 	if d.Evaluation != nil {
-		move.Pace = d.Evaluation.Cost.Pace
+		migration.Pace = d.Evaluation.Cost.Pace
 	}
 	if vm.Method == planner.MethodOffline {
-		move.Need = negotiate.Need{}
+		migration.Need = negotiate.Need{}
 	} else if vm.CPU.Peak.Known() {
-		move.Need.Cores = vm.CPU.Peak[2] // the 90th percentile
+		migration.Need.Cores = vm.CPU.Peak[2] // the 90th percentile
 	}
 	cause := records.CausePlanner
 	if operator != "" {
 		cause = records.CauseOperator
 	}
 	a.migrations.Expect(vm, d, cause)
-	if err := a.driver.Start(ctx, move); err != nil {
+	if err := a.driver.Start(ctx, migration); err != nil {
 		a.migrations.CancelExpected(vm.ID)
 		return fmt.Errorf("start the migration of %s: %w", vm.Name, err)
 	}
@@ -91,12 +91,12 @@ func (a *Agent) startMigration(ctx context.Context, vm planner.VM, to []planner.
 
 // chooseTimeLimit returns how long a copy that makes progress may take; 0: any time. Disks take as long as they
 // are large, and an operator waits for the result. A drain is only limited if planner.max_copy_time is set.
-func (a *Agent) chooseTimeLimit(move *driver.Move) time.Duration {
+func (a *Agent) chooseTimeLimit(migration *driver.Migration) time.Duration {
 	policy := a.policy()
 	limit := policy.MaxCopyTime
 	isSet := limit != planner.DefaultPolicy().MaxCopyTime || slices.Contains(policy.Binding, planner.LimitMaxCopyTime)
-	_, isDraining := a.orders.Draining()
-	if move.Domain.LocalDisks != "" || move.Operator != "" || isDraining && !isSet {
+	_, isDraining := a.commands.Draining()
+	if migration.Domain.LocalDisks != "" || migration.Operator != "" || isDraining && !isSet {
 		return 0
 	}
 	return limit

@@ -74,7 +74,7 @@ func (l *loop) awaitRoundRequest() <-chan struct{} {
 
 // continueDrain decides by the last forecasts, if this host is being drained.
 func (l *loop) continueDrain(ctx context.Context) {
-	if _, isDraining := l.a.orders.Draining(); !isDraining {
+	if _, isDraining := l.a.commands.Draining(); !isDraining {
 		return
 	}
 	l.decide(ctx, l.buildCurrentHost(ctx), time.Now())
@@ -88,7 +88,7 @@ func (l *loop) decide(ctx context.Context, host planner.Host, now time.Time) {
 		now = l.decidedAt.Add(time.Nanosecond)
 	}
 	l.decidedAt = now
-	l.state.Answers = a.orders.Answers(now)
+	l.state.Answers = a.commands.Answers(now)
 	round := planner.BeginRound(now, host, a.cluster.List(), l.state, a.policy(), a.opts.Random)
 	l.risk = round.Decision.Inputs.Risk
 	if l.state = round.State; len(round.Decision.Candidates) == 0 {
@@ -162,7 +162,7 @@ func (l *loop) finishProposal(p proposal) {
 	if !p.started {
 		return
 	}
-	if err := a.orders.RemoveAnswer(d.VM); err != nil {
+	if err := a.commands.RemoveAnswer(d.VM); err != nil {
 		a.log.Warn("an approval was used and could not be removed, and may count again", "vm", d.VMName, "err", err)
 	}
 	l.outcomes.Expect(*d, now, l.vms.TotalUnserved())

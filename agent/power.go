@@ -42,7 +42,7 @@ func (a *Agent) openPower() error {
 	a.power, err = power.New(power.Options{
 		ID: a.opts.ID, Name: a.opts.Name, Mesh: a.opts.Mesh, Switch: a.opts.Switch, Book: book, Hosts: a.hosts, Cluster: a.cluster,
 		Surveyor: a.surveyor, Reservations: a.reservations, Drainer: a.drainer,
-		Orders: a.orders, Events: a.events, Logger: a.log, Round: a.config().Planner.Round.Duration, Policy: a.policy,
+		Commands: a.commands, Events: a.events, Logger: a.log, Round: a.config().Planner.Round.Duration, Policy: a.policy,
 		JoinHost:    joinHost,
 		Config:      func() config.Power { return a.config().Power },
 		Host:        func() planner.Host { return a.currentView().Host },

@@ -32,7 +32,7 @@ import (
 // openServices makes the services for capacity and maintenance.
 func (a *Agent) openServices() (err error) {
 	round := a.config().Planner.Round.Duration
-	own := &ownreport.Builder{Policy: a.policy, DescribePower: func() *room.Power { return a.power.DescribeForSheet() }}
+	own := &ownreport.Builder{Policy: a.policy, DescribePower: func() *room.Power { return a.power.DescribeForReport() }}
 	a.zones = &zones.Watcher{Zone: a.config().Mesh.Zone, Round: round, View: viewReader{a}, Cluster: a.cluster}
 	a.surveyor = survey.New(survey.Options{
 		ID: a.opts.ID, View: viewReader{a}, Mesh: a.opts.Mesh, Cluster: a.cluster, Hosts: a.hosts, Own: own,
@@ -43,7 +43,7 @@ func (a *Agent) openServices() (err error) {
 	})
 	a.reservations, err = reservations.Open(reservations.Options{
 		ID: a.opts.ID, Name: a.opts.Name, View: viewReader{a}, Mesh: a.opts.Mesh, Cluster: a.cluster, Hosts: a.hosts,
-		Journal: a.opts.Journal, Orders: a.orders, Migrations: a.migrations, Audit: records.Audit{Store: a.opts.Store},
+		Journal: a.opts.Journal, Commands: a.commands, Migrations: a.migrations, Audit: records.Audit{Store: a.opts.Store},
 		Surveyor: a.surveyor, Notifier: notifier{a}, Logger: a.log, AwaitLeases: a.driver.AwaitLeases,
 	})
 	if err != nil {
@@ -56,7 +56,7 @@ func (a *Agent) openServices() (err error) {
 	})
 	a.returner, err = returns.Open(returns.Options{
 		ID: a.opts.ID, Name: a.opts.Name, View: viewReader{a}, Mesh: a.opts.Mesh, Cluster: a.cluster, Hosts: a.hosts,
-		Journal: a.opts.Journal, Orders: a.orders, Migrations: a.migrations, Surveyor: a.surveyor, Reservations: a.reservations,
+		Journal: a.opts.Journal, Commands: a.commands, Migrations: a.migrations, Surveyor: a.surveyor, Reservations: a.reservations,
 		Notifier: notifier{a}, ListOffline: a.listOfflineGuests, StartMigration: a.startProbedMigration,
 	})
 	if err != nil {
@@ -64,7 +64,7 @@ func (a *Agent) openServices() (err error) {
 	}
 	a.drainer, err = drain.Open(drain.Options{
 		ID: a.opts.ID, Name: a.opts.Name, Round: round, View: viewReader{a}, Cluster: a.cluster, Hosts: a.hosts,
-		Journal: a.opts.Journal, Orders: a.orders, Migrations: a.migrations, Surveyor: a.surveyor, Reservations: a.reservations,
+		Journal: a.opts.Journal, Commands: a.commands, Migrations: a.migrations, Surveyor: a.surveyor, Reservations: a.reservations,
 		Notifier: notifier{a}, Logger: a.log, ListOffline: a.listOfflineGuests, RequestRound: a.requestRound,
 	})
 	own.Reservations = a.reservations
@@ -116,7 +116,7 @@ func (a *Agent) compareDefinition(ctx context.Context, need planner.Need) (probl
 }
 
 func (a *Agent) startProbedMigration(ctx context.Context, vm planner.VM, to planner.HostID, cause planner.Cause) error {
-	return a.startMigration(ctx, vm, []planner.HostID{to}, a.predictMove(&vm, to, cause), "")
+	return a.startMigration(ctx, vm, []planner.HostID{to}, a.predictMigration(&vm, to, cause), "")
 }
 
 func (a *Agent) listOfflineGuests(ctx context.Context, id planner.VMID) ([]planner.VM, error) {

@@ -40,12 +40,12 @@ func (r viewReader) Policy() planner.Policy { return r.a.policy() }
 func (r viewReader) OtherGuests() []platform.OtherGuest { return r.a.view.Load().OtherGuests }
 
 func (r viewReader) Host() planner.Host {
-	return r.a.addMigrationsAndOrders(r.a.view.Load().Host, r.a.driver.Snapshot())
+	return r.a.addMigrationsAndCommands(r.a.view.Load().Host, r.a.driver.Snapshot())
 }
 
 func (r viewReader) State() planner.State {
 	state := r.a.view.Load().Planner
-	state.Answers = r.a.orders.Answers(time.Now())
+	state.Answers = r.a.commands.Answers(time.Now())
 	return state
 }
 
@@ -59,13 +59,13 @@ func (a *Agent) currentView() view.View {
 
 // addPresentState adds to a host what changes between two rounds of the loop.
 func (a *Agent) addPresentState(host planner.Host, now migration.Snapshot) planner.Host {
-	return room.WithHolds(a.addMigrationsAndOrders(host, now), a.reservations.ListHolds(), time.Now())
+	return room.WithHolds(a.addMigrationsAndCommands(host, now), a.reservations.ListHolds(), time.Now())
 }
 
-// addMigrationsAndOrders adds to a host its leases, migrations and orders, and the needs of other
+// addMigrationsAndCommands adds to a host its leases, migrations and orders, and the needs of other
 // hosts that it refused.
-func (a *Agent) addMigrationsAndOrders(host planner.Host, now migration.Snapshot) planner.Host {
-	_, host.Draining = a.orders.Draining()
+func (a *Agent) addMigrationsAndCommands(host planner.Host, now migration.Snapshot) planner.Host {
+	_, host.Draining = a.commands.Draining()
 	host.Paused = a.cluster.WhyPaused()
 	if a.stopping.Load() {
 		host.Missing = append(slices.Clip(host.Missing), errStopping.Error())

@@ -133,8 +133,8 @@ func TestBlockIOFollowsTheTargets(t *testing.T) {
 
 func TestWaitTailCountsSingleWaits(t *testing.T) {
 	s := openWithFeature(t, FeatureWaitTail)
-	vm, rival := startTestProcess(t), startTestProcess(t)
-	for _, h := range []*testProcess{vm, rival} {
+	vm, competitor := startTestProcess(t), startTestProcess(t)
+	for _, h := range []*testProcess{vm, competitor} {
 		h.startThread("CPU 0/KVM")
 		h.command("share", "CPU 0/KVM", "0")
 	}
@@ -144,7 +144,7 @@ func TestWaitTailCountsSingleWaits(t *testing.T) {
 	done := make(chan bool)
 	go func() {
 		defer close(done)
-		rival.command("spin", "CPU 0/KVM", "200")
+		competitor.command("spin", "CPU 0/KVM", "200")
 	}()
 	vm.command("spin", "CPU 0/KVM", "200")
 	vm.command("spin", "worker", "50")
@@ -162,7 +162,7 @@ func TestWaitTailCountsSingleWaits(t *testing.T) {
 	if got.Longest > waited+time.Millisecond || got.Longest < waited/time.Duration(got.Waits+1)/2 {
 		t.Errorf("longest of %d waits is %v, all together %v", got.Waits, got.Longest, waited)
 	}
-	if err := s.SetTargets([]Target{{ID: "rival", PID: rival.pid()}}); err != nil {
+	if err := s.SetTargets([]Target{{ID: "rival", PID: competitor.pid()}}); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := s.WaitTail("rival"); err != nil || got.Waits > 3 {

@@ -263,13 +263,13 @@ func TestSleepOfMovedThreadIsNoWait(t *testing.T) {
 	for _, tier := range []Tier{TierSyscall, TierIter} {
 		t.Run(string(tier), func(t *testing.T) {
 			s := openTier(t, tier)
-			vm, rival := startTestProcess(t), startTestProcess(t)
+			vm, competitor := startTestProcess(t), startTestProcess(t)
 			tid := vm.startThread(vcpu)
 			setTarget(t, s, vm.pid())
-			rival.startThread(vcpu)
-			rival.command("share", vcpu, "0")
+			competitor.startThread(vcpu)
+			competitor.command("share", vcpu, "0")
 			// The rival burns until the test ends, and nobody reads the answer.
-			if _, err := fmt.Fprintln(rival.in, "burn,"+vcpu+",600000"); err != nil {
+			if _, err := fmt.Fprintln(competitor.in, "burn,"+vcpu+",600000"); err != nil {
 				t.Fatal(err)
 			}
 			// With a low priority, a short run is much more than the thread's share.

@@ -66,8 +66,8 @@ func (m *Mesh) answerState(_ context.Context, _ HostID, body []byte) ([]byte, er
 	s.Gossip = formatGossipAddress(m.serf.LocalMember())
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, sleeper := range m.listSleepers() {
-		s.Asleep = append(s.Asleep, MemberAddress{ID: sleeper.ID, Name: sleeper.Name})
+	for _, sleepingHost := range m.listSleepingHosts() {
+		s.Asleep = append(s.Asleep, MemberAddress{ID: sleepingHost.ID, Name: sleepingHost.Name})
 	}
 	return json.Marshal(s)
 }

@@ -85,7 +85,7 @@ func TestStableNeedsQuietAndLittleChurn(t *testing.T) {
 	})
 }
 
-func TestSleeperLeavesTheClusterStable(t *testing.T) {
+func TestSleepingHostLeavesTheClusterStable(t *testing.T) {
 	runVirtual(t, func(t *testing.T, network *testNetwork) {
 		all := network.startHosts(3)
 		network.waitFor(2*time.Minute, "stable after joining", func() bool { ok, _ := all[0].Stable(); return ok })

@@ -91,7 +91,7 @@ func (m *Mesh) recordMemberChange(kind serf.EventType, id HostID, now time.Time)
 		d.rejoined = true
 		m.digests[id] = d
 	}
-	if slices.ContainsFunc(m.listSleepers(), func(sleeper Member) bool { return sleeper.ID == id }) {
+	if slices.ContainsFunc(m.listSleepingHosts(), func(sleepingHost Member) bool { return sleepingHost.ID == id }) {
 		return
 	}
 	m.lastChange = now

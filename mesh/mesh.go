@@ -69,7 +69,7 @@ type Mesh struct {
 	subscribers    map[int]chan Event        // nil after Close; guarded by mu
 	nextSubscriber int                       // guarded by mu
 	droppedEvents  uint64                    // guarded by mu
-	sleepers       func() []Member           // see SetSleepers; may be nil; guarded by mu
+	sleepingHosts  func() []Member           // see SetSleepers; may be nil; guarded by mu
 	joinErr        error                     // why the latest join failed, or nil; guarded by mu
 	rejectedAt     time.Time                 // when a former peer last had another CA, or refused this host's certificate; guarded by mu
 }

@@ -121,8 +121,8 @@ func TestTrustSurvivesRestart(t *testing.T) {
 	})
 }
 
-// TestSleeperIsJoinedAfterARevocation wakes a host with the old gossip key, which knows only the address of the revoked one.
-func TestSleeperIsJoinedAfterARevocation(t *testing.T) {
+// TestSleepingHostIsJoinedAfterARevocation wakes a host with the old gossip key, which knows only the address of the revoked one.
+func TestSleepingHostIsJoinedAfterARevocation(t *testing.T) {
 	runVirtual(t, func(t *testing.T, network *testNetwork) {
 		awake := network.startHost(1, nil)
 		if err := awake.adoptTrust(network.certs.signTrust(1, testKey(2), idOf(9))); err != nil {

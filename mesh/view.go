@@ -124,15 +124,15 @@ func (m *Mesh) Stable() (bool, string) {
 func (m *Mesh) SetSleepers(list func() []Member) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.sleepers = list
+	m.sleepingHosts = list
 }
 
-// listSleepers returns the hosts that sleep. The caller holds mu.
-func (m *Mesh) listSleepers() []Member {
-	if m.sleepers == nil {
+// listSleepingHosts returns the hosts that sleep. The caller holds mu.
+func (m *Mesh) listSleepingHosts() []Member {
+	if m.sleepingHosts == nil {
 		return nil
 	}
-	return m.sleepers()
+	return m.sleepingHosts()
 }
 
 // countChangedMembers counts the members that joined, left or failed within the window.

@@ -40,17 +40,17 @@ type candidate struct {
 	// apart is why it has to go to a host that has its companion. That VM may be off, so this is
 	// no duty until such a host is found.
 	apart string
-	// room is the need of another host that it makes room for.
-	room     *Need
-	roomGain CoreSeconds
-	// exchangeRisk is a guess of the risk that it adds at the host with which it is exchanged.
-	exchangeRisk CoreSeconds
+	// displacedFor is the need of another host that it makes room for.
+	displacedFor *Need
+	capacityGain CoreSeconds
+	// swapRisk is a guess of the risk that it adds at the host with which it is exchanged.
+	swapRisk CoreSeconds
 	// swapsWith is the host that has sent a VM here in order to take this one; empty: none has.
 	swapsWith HostID
-	// evenTo is the peer at which it gains most for evenness, by gossip, and evenGain that gain. Empty:
+	// balanceTo is the peer at which it gains most for evenness, by gossip, and balanceGain that gain. Empty:
 	// it does not move for evenness.
-	evenTo   HostID
-	evenGain CoreSeconds
+	balanceTo   HostID
+	balanceGain CoreSeconds
 }
 
 // newCandidate returns the candidate of some VMs of the host, given by their places.
@@ -70,7 +70,7 @@ func (s *source) newCandidate(places ...int) candidate {
 	c.memoryGain = s.memoryGain(c.use.Memory)
 	vm := c.vms[0]
 	c.VM, c.Name, c.Forecast = vm.ID, vm.Name, summariseForecast(&vm.CPU)
-	if !slices.ContainsFunc(c.vms, (*VM).causesNoMoves) { // else it is not part of the host's risk
+	if !slices.ContainsFunc(c.vms, (*VM).causesNoMigrations) { // else it is not part of the host's risk
 		if s.busy == nil {
 			s.busy = s.host.FindBusy()
 		}
@@ -81,7 +81,7 @@ func (s *source) newCandidate(places ...int) candidate {
 
 // gainAtSource is what the move gains before its destination is known.
 func (c *candidate) gainAtSource() CoreSeconds {
-	return CoreSeconds(c.saved.Total) + c.roomGain + c.memoryGain
+	return CoreSeconds(c.saved.Total) + c.capacityGain + c.memoryGain
 }
 
 // rankCandidates evaluates every VM that is not migrating already, and sorts the best first.
@@ -97,24 +97,24 @@ func (r *Round) rankCandidates() []candidate {
 		all = append(all, c)
 	}
 	all = append(all, r.listOfflineCandidates()...)
-	r.assignRoom(all)
+	r.assignDisplacements(all)
 	whyNoGain, empty := r.whyNoGain(), r.h.emptyRiskHost()
 	for i := range all {
 		c := &all[i]
-		r.assignEvenness(c)
+		r.assignBalance(c)
 		e := r.evaluate(c, nil)
 		c.Refusals = append(r.ruleRefusals(c), e.Refusals...)
 		if c.step.Why != "" && len(c.Refusals) == 0 {
 			c.Refusals = []Refusal{refuse(RefuseNoPlace, "%s", c.step.Why)}
 		}
-		if whyNoGain != "" && len(c.Refusals) == 0 && c.duty == "" && c.apart == "" && c.room == nil && c.memoryGain+c.evenGain == 0 {
+		if whyNoGain != "" && len(c.Refusals) == 0 && c.duty == "" && c.apart == "" && c.displacedFor == nil && c.memoryGain+c.balanceGain == 0 {
 			c.Refusals = append(c.Refusals, refuse(RefuseGain, "%s", whyNoGain))
 		}
 		e.Refusals = nil
 		c.Evaluation, c.best = e, e.Net-e.Waiting
 		c.Sufficient, c.NetPerCost = e.Residual <= r.leastGain(), float64(e.Net/e.Cost.Total)
 		if len(c.Refusals) == 0 {
-			c.best -= max(c.exchangeRisk, CoreSeconds(empty.Added(&c.arriving).Total))
+			c.best -= max(c.swapRisk, CoreSeconds(empty.Added(&c.arriving).Total))
 		}
 	}
 	slices.SortFunc(all, func(a, b candidate) int { return r.compareCandidates(&a, &b) })
@@ -228,7 +228,7 @@ func (r *Round) vmRefusals(vm *VM, c *candidate) []Refusal {
 	if r.wishes.cooldown > 0 {
 		if left := CooldownLeft(vm.History, r.now, *r.p); left > 0 {
 			out = append(out, refuse(RefuseCooldown, "is in cool-down for another %s after %s in 24 h",
-				roundDuration(left), plural(len(vm.History.recentMoves(r.now)), "migration")))
+				roundDuration(left), plural(len(vm.History.recentMigrations(r.now)), "migration")))
 		}
 	}
 	return out
@@ -244,34 +244,34 @@ func (vm *VM) MigrationRefusals() []Refusal {
 	return out
 }
 
-// recentMoves returns the times of the migrations of the last 24 h, the latest first.
-func (h MigrationHistory) recentMoves(now time.Time) []time.Time {
-	moves := slices.Clone(h.Migrations)
-	if !h.LastMoved.IsZero() && !slices.ContainsFunc(moves, func(t time.Time) bool { return !t.Before(h.LastMoved) }) {
-		moves = append(moves, h.LastMoved)
+// recentMigrations returns the times of the migrations of the last 24 h, the latest first.
+func (h MigrationHistory) recentMigrations(now time.Time) []time.Time {
+	migrations := slices.Clone(h.Migrations)
+	if !h.LastMoved.IsZero() && !slices.ContainsFunc(migrations, func(t time.Time) bool { return !t.Before(h.LastMoved) }) {
+		migrations = append(migrations, h.LastMoved)
 	}
-	moves = slices.DeleteFunc(moves, func(t time.Time) bool { return now.Sub(t) > 24*time.Hour })
-	slices.SortFunc(moves, func(a, b time.Time) int { return b.Compare(a) })
-	return moves
+	migrations = slices.DeleteFunc(migrations, func(t time.Time) bool { return now.Sub(t) > 24*time.Hour })
+	slices.SortFunc(migrations, func(a, b time.Time) int { return b.Compare(a) })
+	return migrations
 }
 
-// maxDailyMoves is after how many moves within 24 h a cool-down lasts for the rest of that time.
-const maxDailyMoves = 3
+// maxDailyMigrations is after how many moves within 24 h a cool-down lasts for the rest of that time.
+const maxDailyMigrations = 3
 
 // CooldownLeft returns how long a VM must still stay: Policy.Cooldown after its last
-// migration, doubled for each further one in 24 h. After maxDailyMoves, it stays until
+// migration, doubled for each further one in 24 h. After maxDailyMigrations, it stays until
 // there are fewer in 24 h. A migration in the future, by the clock of another host, counts
 // as now.
 //
 // It binds if an operator has set Policy.Cooldown, and for moves that make room.
 func CooldownLeft(h MigrationHistory, now time.Time, p Policy) time.Duration {
-	moves := h.recentMoves(now)
-	if len(moves) == 0 {
+	migrations := h.recentMigrations(now)
+	if len(migrations) == 0 {
 		return 0
 	}
-	left := p.Cooldown<<min(len(moves)-1, maxDailyMoves) - max(0, now.Sub(moves[0]))
-	if len(moves) >= maxDailyMoves {
-		left = max(left, 24*time.Hour-max(0, now.Sub(moves[maxDailyMoves-1])))
+	left := p.Cooldown<<min(len(migrations)-1, maxDailyMigrations) - max(0, now.Sub(migrations[0]))
+	if len(migrations) >= maxDailyMigrations {
+		left = max(left, 24*time.Hour-max(0, now.Sub(migrations[maxDailyMigrations-1])))
 	}
 	return max(0, left)
 }

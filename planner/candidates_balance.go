@@ -17,8 +17,8 @@ import (
 // contention. So VMs do not go back and forth, whatever the strategies of the other hosts.
 
 const (
-	// evenEnough is the gap in the share of memory up to which a host does not look for a move.
-	evenEnough = 0.08
+	// balancedEnough is the gap in the share of memory up to which a host does not look for a move.
+	balancedEnough = 0.08
 	// roomyShare is the share of its memory up to which a host is not too full, however empty others are.
 	roomyShare = 0.2
 	// A move gains only by the gap between both hosts, on average during the move, that exceeds a
@@ -36,11 +36,11 @@ const (
 	calmCores  = 0.1
 	// settledAfter is how long a VM stays where it was put, by an operator too.
 	settledAfter = time.Hour
-	// A gap must last for unevenBackoffs times Policy.RefusalBackoff, which lets a reboot of some VMs
+	// A gap must last for unbalancedBackoffs times Policy.RefusalBackoff, which lets a reboot of some VMs
 	// or a deployment pass. A host lets a fuller one go first, until that has not got emptier for
 	// patientBackoffs times it.
-	unevenBackoffs  = 10
-	patientBackoffs = 30
+	unbalancedBackoffs = 10
+	patientBackoffs    = 30
 	// weighedPeers is against how many of the emptiest peers each VM is weighed by gossip.
 	weighedPeers = 8
 	// Of many equally full hosts, leastSenders go first, or one for each emptier peer. Each of them checks N+1
@@ -48,9 +48,9 @@ const (
 	leastSenders = 8
 )
 
-// evenRefused stands for the host in the back-off of a VM that no host took for evenness. Other
+// balanceRefused stands for the host in the back-off of a VM that no host took for evenness. Other
 // VMs are tried meanwhile.
-const evenRefused HostID = "*even"
+const balanceRefused HostID = "*even"
 
 // Unevenness is what a host remembers while it is fuller than a peer.
 type Unevenness struct {
@@ -64,9 +64,9 @@ type Unevenness struct {
 	FullestSince time.Time `json:"fullest_since"`
 }
 
-// evenness is what a round knows of the hosts that take VMs for evenness. With the zero value no
+// balance is what a round knows of the hosts that take VMs for evenness. With the zero value no
 // VM moves for it.
-type evenness struct {
+type balance struct {
 	// emptier are the peers to which a VM may go now, the emptiest first.
 	emptier []*Peer
 	// all are the peers that have told how full they are, the one with most free memory first.
@@ -125,14 +125,14 @@ func (r *Round) findGap() {
 	}
 	r.State.Uneven = &u
 	e.gap = r.describeGap(e.emptier[0])
-	if e.whyWaits = r.whyEvennessWaits(&e, fullest); e.whyWaits != "" {
+	if e.whyWaits = r.whyBalanceWaits(&e, fullest); e.whyWaits != "" {
 		e.emptier = nil
 	}
-	r.even = e
+	r.balance = e
 }
 
 // comparePeers sorts the peers by how full they are. fullest is nil if none spreads.
-func (r *Round) comparePeers() (e evenness, fullest *Peer) {
+func (r *Round) comparePeers() (e balance, fullest *Peer) {
 	e.busyShare = math.Inf(1)
 	for i := range r.peers {
 		peer := &r.peers[i]
@@ -176,7 +176,7 @@ func compareFullness(a, b *Peer) int {
 }
 
 func (s *source) hasMoreMemoryInUse(than *HostUse) bool {
-	return s.use.MemoryShare() > roomyShare && s.use.MemoryShare()-than.MemoryShare() > evenEnough
+	return s.use.MemoryShare() > roomyShare && s.use.MemoryShare()-than.MemoryShare() > balancedEnough
 }
 
 func (s *source) hasMoreCoresInUse(than *HostUse) bool {
@@ -197,8 +197,8 @@ func (r *Round) describeGap(peer *Peer) string {
 	return r.formatText(text, r.h.displayName(), 100*r.use.MemoryShare(), "memory", "", r.hostName(peer.ID), 100*peer.Use.MemoryShare())
 }
 
-// whyEvennessWaits says why no VM leaves for evenness now, although there is a gap; empty: one may.
-func (r *Round) whyEvennessWaits(e *evenness, fullest *Peer) string {
+// whyBalanceWaits says why no VM leaves for evenness now, although there is a gap; empty: one may.
+func (r *Round) whyBalanceWaits(e *balance, fullest *Peer) string {
 	u := r.State.Uneven
 	var drained, awaited HostID // the same ones in any order of the peers
 	for i := range r.peers {
@@ -211,7 +211,7 @@ func (r *Round) whyEvennessWaits(e *evenness, fullest *Peer) string {
 	isOpen := func(p *Peer) bool {
 		return p.Incoming < r.p.MaxIncoming && p.Use.MemoryShare() <= e.busyShare+sameFullness
 	}
-	switch lasts := unevenBackoffs * r.p.RefusalBackoff; {
+	switch lasts := unbalancedBackoffs * r.p.RefusalBackoff; {
 	case r.wishes.high > 0 && r.highestPressure() <= r.wishes.high:
 		return "planner.high lets VMs leave only under pressure"
 	case r.isShortSoon():
@@ -237,7 +237,7 @@ func (r *Round) whyEvennessWaits(e *evenness, fullest *Peer) string {
 }
 
 // countPeersAhead counts the peers with lower IDs that are as full as this host, in memory and in cores.
-func (r *Round) countPeersAhead(e *evenness) (count int) {
+func (r *Round) countPeersAhead(e *balance) (count int) {
 	for _, p := range e.all {
 		isAsFull := p.Use.MemoryShare() >= r.use.MemoryShare()-sameFullness && !r.hasMoreCoresInUse(p.Use)
 		if p.Use.Spreads && isAsFull && p.ID < r.h.ID {
@@ -247,33 +247,33 @@ func (r *Round) countPeersAhead(e *evenness) (count int) {
 	return count
 }
 
-// assignEvenness notes the peer at which a candidate gains most for evenness, by gossip.
-func (r *Round) assignEvenness(c *candidate) {
-	if len(r.even.emptier) == 0 || c.duty != "" || c.apart != "" || c.room != nil {
+// assignBalance notes the peer at which a candidate gains most for evenness, by gossip.
+func (r *Round) assignBalance(c *candidate) {
+	if len(r.balance.emptier) == 0 || c.duty != "" || c.apart != "" || c.displacedFor != nil {
 		return
 	}
 	c.NotBalanced = r.whyUnsettled(c)
-	if b, refused := r.State.backoffFor(c.VM, evenRefused); refused {
+	if b, refused := r.State.backoffFor(c.VM, balanceRefused); refused {
 		c.NotBalanced = cmp.Or(b.Why, "no host has accepted it recently")
 	}
 	if c.NotBalanced != "" {
 		return
 	}
-	r.chooseEvenPeer(c)
+	r.chooseBalancePeer(c)
 	busy := slices.IndexFunc(c.vms, (*VM).isBusierThanUsual)
 	if busy < 0 || r.isAttended || r.isAdvised(c) { // the operator chooses the moment
 		return
 	}
-	if c.evenGain > 0 && len(r.ruleRefusals(c)) == 0 && len(r.evaluate(c, nil).Refusals) == 0 {
-		r.even.awaitsCalm = append(r.even.awaitsCalm, c.vms[busy].ID)
+	if c.balanceGain > 0 && len(r.ruleRefusals(c)) == 0 && len(r.evaluate(c, nil).Refusals) == 0 {
+		r.balance.awaitsCalm = append(r.balance.awaitsCalm, c.vms[busy].ID)
 	}
 	c.NotBalanced = c.vms[busy].displayName() + " is busier than usual"
-	c.evenGain, c.evenTo = 0, ""
+	c.balanceGain, c.balanceTo = 0, ""
 }
 
-func (r *Round) chooseEvenPeer(c *candidate) {
+func (r *Round) chooseBalancePeer(c *candidate) {
 	weighed := 0
-	for _, peer := range r.even.emptier {
+	for _, peer := range r.balance.emptier {
 		if b, _ := r.State.backoffFor(c.VM, peer.ID); b.WasBusy { // from a fuller peer it would have to migrate again
 			return
 		}
@@ -281,9 +281,9 @@ func (r *Round) chooseEvenPeer(c *candidate) {
 			continue
 		}
 		// Gossip does not tell a peer's cores.
-		gain := r.evenGain(c, peer.Use, r.h.usableCapacity().CPU)
-		if gain > c.evenGain && c.use.Memory <= r.freeMemoryOf(peer.Use) && r.whyNotEvener(c, peer.ID, peer.Use) == "" {
-			c.evenGain, c.evenTo = gain, peer.ID
+		gain := r.balanceGain(c, peer.Use, r.h.usableCapacity().CPU)
+		if gain > c.balanceGain && c.use.Memory <= r.freeMemoryOf(peer.Use) && r.whyNotEvener(c, peer.ID, peer.Use) == "" {
+			c.balanceGain, c.balanceTo = gain, peer.ID
 		}
 		if weighed++; weighed == weighedPeers {
 			return
@@ -312,8 +312,8 @@ func (r *Round) whyUnsettled(c *candidate) string {
 	return ""
 }
 
-// evenGain is by how much a move lowers the HostPrice of both hosts together, beyond the tolerances.
-func (s *source) evenGain(c *candidate, there *HostUse, coresThere Cores) CoreSeconds {
+// balanceGain is by how much a move lowers the HostPrice of both hosts together, beyond the tolerances.
+func (s *source) balanceGain(c *candidate, there *HostUse, coresThere Cores) CoreSeconds {
 	vm, usable := c.use, s.h.usableCapacity()
 	usedHere, usedThere := Cores(s.use.CPUShare)*usable.CPU, Cores(there.CPUShare)*coresThere
 	byMemory := memoryPrice(s.use.Usable, s.use.Allocated) - memoryPrice(s.use.Usable, s.use.Allocated-vm.Memory) +
@@ -329,7 +329,7 @@ func (s *source) whyNotEvener(c *candidate, to HostID, there *HostUse) string {
 	switch {
 	case !there.isValid() || !there.Spreads:
 		return "takes no VMs for load balancing"
-	case there.MemoryShare() > s.even.busyShare+sameFullness:
+	case there.MemoryShare() > s.balance.busyShare+sameFullness:
 		return "a less loaded host will be available soon"
 	case s.isReversal(c, to):
 		return "the VM has migrated recently, and might return where it was"
@@ -348,13 +348,13 @@ func (s *source) findStrandedVM(c *candidate, to HostID, there *HostUse) MiB {
 		if large > before || large <= before-c.use.Memory || home != s.h.ID && large <= s.freeMemoryOf(&s.use)+c.use.Memory {
 			return false
 		}
-		i := slices.IndexFunc(s.even.all, func(p *Peer) bool { return p.ID != to && p.ID != home })
-		return i < 0 || s.freeMemoryOf(s.even.all[i].Use) < large
+		i := slices.IndexFunc(s.balance.all, func(p *Peer) bool { return p.ID != to && p.ID != home })
+		return i < 0 || s.freeMemoryOf(s.balance.all[i].Use) < large
 	}
 	if large := s.h.largestVM(c.vms); isStranded(large, s.h.ID) {
 		return large
 	}
-	for _, peer := range s.even.all {
+	for _, peer := range s.balance.all {
 		if peer.ID != to && isStranded(peer.Use.LargestVM, peer.ID) {
 			return peer.Use.LargestVM
 		}
@@ -362,15 +362,15 @@ func (s *source) findStrandedVM(c *candidate, to HostID, there *HostUse) MiB {
 	return 0
 }
 
-// addEvenGain adds what a move gains for evenness to its evaluation, or says why it gains nothing.
+// addBalanceGain adds what a move gains for evenness to its evaluation, or says why it gains nothing.
 // dst may be nil.
-func (s *source) addEvenGain(e *Evaluation, c *candidate, dst *destination) (whyNot string) {
-	gain := c.evenGain
+func (s *source) addBalanceGain(e *Evaluation, c *candidate, dst *destination) (whyNot string) {
+	gain := c.balanceGain
 	if dst != nil {
 		if why := cmp.Or(s.whyNotEvener(c, dst.Host, dst.Use), s.whyHarmful(e, c, dst)); why != "" {
 			return why
 		}
-		gain = s.evenGain(c, dst.Use, dst.Usable.CPU)
+		gain = s.balanceGain(c, dst.Use, dst.Usable.CPU)
 	}
 	e.EvenGain = max(0, gain)
 	e.Gain += e.EvenGain
@@ -406,9 +406,9 @@ func (s *source) noteOffers(offers []Offer) {
 		if !o.Use.isValid() || !o.Use.Spreads {
 			continue
 		}
-		s.even.probed = append(s.even.probed, &Peer{ID: o.Host, Use: o.Use})
+		s.balance.probed = append(s.balance.probed, &Peer{ID: o.Host, Use: o.Use})
 		if hasKind(o.Refusals, RefuseConcurrency) {
-			s.even.busyShare = min(s.even.busyShare, o.Use.MemoryShare())
+			s.balance.busyShare = min(s.balance.busyShare, o.Use.MemoryShare())
 		}
 	}
 }
@@ -423,10 +423,10 @@ func (s *source) placementPrice(c *candidate, dst *destination) CoreSeconds {
 	return s.p.PlacementPrice(dst.Usable, used, c.use)
 }
 
-// describeEvenMove is the reason of a move for evenness.
-func (r *Round) describeEvenMove(names string, c *candidate, e *Evaluation) string {
-	gap, peers := r.even.gap, slices.Concat(r.even.probed, r.even.all)
-	if i := slices.IndexFunc(peers, func(p *Peer) bool { return p.ID == cmp.Or(e.To, c.evenTo) }); i >= 0 {
+// describeBalanceMigration is the reason of a move for evenness.
+func (r *Round) describeBalanceMigration(names string, c *candidate, e *Evaluation) string {
+	gap, peers := r.balance.gap, slices.Concat(r.balance.probed, r.balance.all)
+	if i := slices.IndexFunc(peers, func(p *Peer) bool { return p.ID == cmp.Or(e.To, c.balanceTo) }); i >= 0 {
 		gap = r.describeGap(peers[i])
 	}
 	return fmt.Sprintf("%s; moving %s improves the balance", gap, names)
@@ -437,23 +437,23 @@ func (r *Round) describeFullness() string {
 	switch {
 	case r.excess > 0:
 		return r.describeExcess() + ", but no VM can leave for a host with free capacity; if the VMs may share memory, raise planner.memory_overcommit"
-	case r.even.gap == "":
+	case r.balance.gap == "":
 		return ""
 	}
-	return r.even.gap + ", but " + cmp.Or(r.even.whyWaits, "no safe migration was found that improves the balance")
+	return r.balance.gap + ", but " + cmp.Or(r.balance.whyWaits, "no safe migration was found that improves the balance")
 }
 
-// restEvenCandidates returns the back-offs after a search that moved no VM for evenness. Without
+// restBalanceCandidates returns the back-offs after a search that moved no VM for evenness. Without
 // them a host would ask about the same VMs for ever.
-func (s *search) restEvenCandidates() (out []Backoff) {
+func (s *search) restBalanceCandidates() (out []Backoff) {
 	for i := range s.candidates {
 		c := &s.candidates[i]
 		// A host that is busy or silent may take it soon, and old gossip may have named the wrong one.
 		mayChange := func(o option) bool {
-			return o.c == c && (hasKind(o.Refusals, RefuseConcurrency) || o.To == c.evenTo && !s.agreesWithGossip(&o))
+			return o.c == c && (hasKind(o.Refusals, RefuseConcurrency) || o.To == c.balanceTo && !s.agreesWithGossip(&o))
 		}
-		if c.evenGain > 0 && !slices.ContainsFunc(s.options, mayChange) {
-			out = append(out, Backoff{VM: c.VM, Host: evenRefused, Why: s.describeRefusalOf(c),
+		if c.balanceGain > 0 && !slices.ContainsFunc(s.options, mayChange) {
+			out = append(out, Backoff{VM: c.VM, Host: balanceRefused, Why: s.describeRefusalOf(c),
 				Until: s.now.Add(2 * patientBackoffs * s.p.RefusalBackoff)})
 		}
 	}
@@ -463,7 +463,7 @@ func (s *search) restEvenCandidates() (out []Backoff) {
 // describeRefusalOf returns why the host refused a candidate that would have balanced the load best.
 func (s *search) describeRefusalOf(c *candidate) string {
 	for i := range s.options {
-		if o := &s.options[i]; o.c == c && o.To == c.evenTo && !o.Allowed() {
+		if o := &s.options[i]; o.c == c && o.To == c.balanceTo && !o.Allowed() {
 			return s.hostName(o.To) + ": " + o.Refusals[0].Text
 		}
 	}
@@ -478,5 +478,5 @@ func (s *search) agreesWithGossip(o *option) bool {
 	isOutdated := func(p *Peer) bool {
 		return p.ID == o.To && o.dst.Use.isValid() && math.Abs(p.Use.MemoryShare()-o.dst.Use.MemoryShare()) > sameFullness
 	}
-	return !slices.ContainsFunc(s.even.all, isOutdated)
+	return !slices.ContainsFunc(s.balance.all, isOutdated)
 }

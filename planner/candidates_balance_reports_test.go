@@ -11,20 +11,20 @@ import (
 // does not give are made up.
 
 // gyptazy/ProxLB 128 and 390: at 74 % beside 70 %, or 70 % beside 63 %, VMs went round for ever.
-func TestNearlyEvenHostsStayAsTheyAre(t *testing.T) {
+func TestNearlyBalancedHostsStayAsTheyAre(t *testing.T) {
 	for _, counts := range [][3]int{{24, 23, 22}, {22, 20, 20}} {
 		w := site("a", "b", "c")
 		for i, id := range w.ids() {
 			w.fill(id, counts[i], 2)
 		}
-		if moves := w.playAll(45*time.Minute, nil); len(moves) > 0 {
-			t.Errorf("%v VMs: %s", counts, explain(moves[0]))
+		if migrations := w.playAll(45*time.Minute, nil); len(migrations) > 0 {
+			t.Errorf("%v VMs: %s", counts, explain(migrations[0]))
 		}
 	}
 }
 
 // gyptazy/ProxLB 378: beside anti-affinity groups, one host was emptied and another got more than it has.
-func TestEvennessOverfillsNoHostAndPartsNoRivals(t *testing.T) {
+func TestBalanceOverfillsNoHostAndPartsNoAntiAffineVMs(t *testing.T) {
 	w := site("a", "b", "c", "d", "e")
 	for i, sizes := range [][]MiB{{24, 8, 4}, {24, 16}, {8}, {24, 16, 8, 8}, {24, 16, 8, 4, 4}} {
 		id := w.ids()[i]
@@ -58,9 +58,9 @@ func TestManySmallVMsDoNotOvershoot(t *testing.T) {
 		host, cores := w.ids()[i%3], []float32{0.6, 0.05, 0.05}[i%3]
 		w.put(host, VMID(fmt.Sprint("vm", i)), float64(cores), 1).Observed.CPU = Observed{Past: slices.Repeat([]float32{cores}, 24), PastUntil: w.now}
 	}
-	moves := w.playAll(45*time.Minute, nil)
-	if share := func(id HostID) float64 { return w.hosts[id].Use().CPUShare }; len(moves) == 0 || share("a") < max(share("b"), share("c")) {
-		t.Errorf("%d moves leave %.2f, %.2f and %.2f of the cores in use", len(moves), share("a"), share("b"), share("c"))
+	migrations := w.playAll(45*time.Minute, nil)
+	if share := func(id HostID) float64 { return w.hosts[id].Use().CPUShare }; len(migrations) == 0 || share("a") < max(share("b"), share("c")) {
+		t.Errorf("%d moves leave %.2f, %.2f and %.2f of the cores in use", len(migrations), share("a"), share("b"), share("c"))
 	}
 }
 
@@ -69,14 +69,14 @@ func TestVMThatFillsAnyHostStays(t *testing.T) {
 	w := site("a", "b", "c")
 	w.put("a", "large", 2, 48)
 	w.fill("b", 1, 4)
-	if moves := w.playAll(time.Hour, nil); len(moves) > 0 {
-		t.Error(explain(moves[0]))
+	if migrations := w.playAll(time.Hour, nil); len(migrations) > 0 {
+		t.Error(explain(migrations[0]))
 	}
 }
 
 // lxc/incus 3237: the balancer left out servers that were candidates. Here the fullest can give nothing
 // away while its VMs start and stop, and the emptiest can take nothing.
-func TestOtherHostsGetEvenBesideTwoThatCannot(t *testing.T) {
+func TestOtherHostsBalanceBesideTwoThatCannot(t *testing.T) {
 	w := site("builds", "full", "older", "roomy")
 	w.hosts["older"].CPUModel = "older"
 	w.fill("builds", 15, 4)
@@ -96,7 +96,7 @@ func TestOtherHostsGetEvenBesideTwoThatCannot(t *testing.T) {
 }
 
 // A probe that is lost, or that shows the gossip to be old, must not put the VMs off for an hour.
-func TestEvennessGoesOnAfterAMisleadingRound(t *testing.T) {
+func TestBalanceGoesOnAfterAMisleadingRound(t *testing.T) {
 	for name, spoil := range map[string]func(*Offer){
 		"old gossip":  func(o *Offer) { o.Use.Allocated = 48 << 10 },
 		"late answer": func(o *Offer) { o.Age = time.Hour },
@@ -111,8 +111,8 @@ func TestEvennessGoesOnAfterAMisleadingRound(t *testing.T) {
 			return offers
 		})
 		w.states["a"] = r.State.NoteConclusion(w.now, c, w.policy)
-		if moves := w.playAll(15*time.Minute, nil); c.Decision.Action == ActionMove || len(moves) != 1 {
-			t.Errorf("%s: %s, and then %d moves", name, c.Decision.Action, len(moves))
+		if migrations := w.playAll(15*time.Minute, nil); c.Decision.Action == ActionMove || len(migrations) != 1 {
+			t.Errorf("%s: %s, and then %d moves", name, c.Decision.Action, len(migrations))
 		}
 	}
 }

@@ -21,7 +21,7 @@ func (w *world) fill(host HostID, count int, gib MiB) {
 }
 
 // playAll lets all hosts plan each minute, some with a policy of their own, and returns the moves.
-func (w *world) playAll(d time.Duration, own map[HostID]Policy) (moves []Decision) {
+func (w *world) playAll(d time.Duration, own map[HostID]Policy) (migrations []Decision) {
 	policyOf := func(id HostID) Policy {
 		if p, ok := own[id]; ok {
 			return p
@@ -45,11 +45,11 @@ func (w *world) playAll(d time.Duration, own map[HostID]Policy) (moves []Decisio
 			})
 			w.states[id] = r.State.NoteConclusion(w.now, c, policyOf(id))
 			if w.apply(c.Decision); c.Decision.Action == ActionMove {
-				moves = append(moves, c.Decision)
+				migrations = append(migrations, c.Decision)
 			}
 		}
 	}
-	return moves
+	return migrations
 }
 
 func (w *world) memoryShare(id HostID) float64 { return new(w.hosts[id].Use()).MemoryShare() }
@@ -62,27 +62,27 @@ func (w *world) memoryGap() float64 {
 	return most - least
 }
 
-// unevenSite has two hosts with 88 % of their memory in use, and an empty one.
-func unevenSite() *world {
+// unbalancedSite has two hosts with 88 % of their memory in use, and an empty one.
+func unbalancedSite() *world {
 	w := site("hv1", "hv2", "hv3")
 	w.fill("hv1", 14, 4)
 	w.fill("hv2", 14, 4)
 	return w
 }
 
-func TestEmptyHostFillsWithFewMoves(t *testing.T) {
-	w := unevenSite()
-	if moves := w.playAll(9*time.Minute, nil); len(moves) > 0 {
-		t.Fatalf("a gap that has not lasted moves a VM: %s", explain(moves[0]))
+func TestEmptyHostFillsWithFewMigrations(t *testing.T) {
+	w := unbalancedSite()
+	if migrations := w.playAll(9*time.Minute, nil); len(migrations) > 0 {
+		t.Fatalf("a gap that has not lasted moves a VM: %s", explain(migrations[0]))
 	}
-	moves := w.playAll(3*time.Hour, nil)
-	if len(moves) < 8 || len(moves) > 9 || w.memoryGap() > 0.13 {
-		t.Fatalf("%d moves leave a gap of %.2f; want 8 or 9, and two VMs at most", len(moves), w.memoryGap())
+	migrations := w.playAll(3*time.Hour, nil)
+	if len(migrations) < 8 || len(migrations) > 9 || w.memoryGap() > 0.13 {
+		t.Fatalf("%d moves leave a gap of %.2f; want 8 or 9, and two VMs at most", len(migrations), w.memoryGap())
 	}
-	if d := moves[0]; !d.IsForEvenness() || !strings.Contains(explain(d), "hv1 has 88 % of its memory in use, hv3 0 %") {
+	if d := migrations[0]; !d.IsForEvenness() || !strings.Contains(explain(d), "hv1 has 88 % of its memory in use, hv3 0 %") {
 		t.Error(explain(d))
 	}
-	if slices.ContainsFunc(moves, func(d Decision) bool { return d.To != "hv3" }) {
+	if slices.ContainsFunc(migrations, func(d Decision) bool { return d.To != "hv3" }) {
 		t.Error("a VM went to a host that was too full itself")
 	}
 }
@@ -106,13 +106,13 @@ func TestBusyCoresAreSpreadToo(t *testing.T) {
 		}
 		w.put(host, VMID(fmt.Sprint("vm", i)), float64(cores), 2).Observed.CPU = Observed{Past: slices.Repeat([]float32{cores}, 288), PastUntil: w.now}
 	}
-	moves := w.playAll(time.Hour, nil)
-	if len(moves) == 0 || len(moves) > 3 || !strings.Contains(moves[0].Reason, "a has 75 % of its cores in use on average, b 4 %") {
-		t.Errorf("%d moves: %v", len(moves), moves)
+	migrations := w.playAll(time.Hour, nil)
+	if len(migrations) == 0 || len(migrations) > 3 || !strings.Contains(migrations[0].Reason, "a has 75 % of its cores in use on average, b 4 %") {
+		t.Errorf("%d moves: %v", len(migrations), migrations)
 	}
 }
 
-func TestNoMoveForEvenness(t *testing.T) {
+func TestNoMigrationForBalance(t *testing.T) {
 	eachVM := func(change func(*VM)) func(*world) {
 		return func(w *world) {
 			for _, id := range []HostID{"hv1", "hv2"} {
@@ -143,25 +143,25 @@ func TestNoMoveForEvenness(t *testing.T) {
 		}),
 		"to a host that was short of cores last night": func(w *world) {
 			eachVM(func(vm *VM) { vm.Observed.CPU = Observed{Past: slices.Repeat([]float32{0.1}, 288), PastUntil: epoch} })(w)
-			past := slices.Concat(slices.Repeat([]float32{16}, 24), make([]float32, 100))
-			w.put("hv3", "batch", 0.1, 1).Observed.CPU = Observed{Past: past, PastUntil: epoch}
+			history := slices.Concat(slices.Repeat([]float32{16}, 24), make([]float32, 100))
+			w.put("hv3", "batch", 0.1, 1).Observed.CPU = Observed{Past: history, PastUntil: epoch}
 		},
 		"into the last place for a large VM": func(w *world) {
 			w.hosts["hv1"].VMs = nil
 			w.put("hv1", "large", 1, 62).Policy.Mode = ModeAdvise
 		},
 	} {
-		w := unevenSite()
+		w := unbalancedSite()
 		prepare(w)
-		if moves := w.playAll(50*time.Minute, nil); len(moves) > 0 {
-			t.Errorf("%s: %s", name, explain(moves[0]))
+		if migrations := w.playAll(50*time.Minute, nil); len(migrations) > 0 {
+			t.Errorf("%s: %s", name, explain(migrations[0]))
 		}
 	}
 }
 
 // A gap that has lasted long does not send VMs at once to a host that has just returned.
 func TestReturnedHostIsLeftAloneAtFirst(t *testing.T) {
-	w := unevenSite()
+	w := unbalancedSite()
 	w.hosts["hv3"].CPUModel = "older"
 	w.playAll(time.Hour, nil)
 	w.hosts["hv4"] = testHost("hv4", 16, 64<<10)
@@ -170,18 +170,18 @@ func TestReturnedHostIsLeftAloneAtFirst(t *testing.T) {
 	}
 }
 
-func TestOtherVMsAreTriedForEvenness(t *testing.T) {
+func TestOtherVMsAreTriedForBalance(t *testing.T) {
 	w := site("a", "b")
 	for i := range 2 * weighedVMs {
 		w.put("a", VMID(fmt.Sprint("db", i)), 0.1, 4).Policy.Hosts = []HostRule{{Host: "b", Level: HostShouldNot}}
 	}
 	w.put("a", "small", 0.1, 2)
-	if moves := w.playAll(time.Hour, nil); len(moves) != 1 || moves[0].VM != "small" {
-		t.Errorf("%d moves, want that of the one VM that may go", len(moves))
+	if migrations := w.playAll(time.Hour, nil); len(migrations) != 1 || migrations[0].VM != "small" {
+		t.Errorf("%d moves, want that of the one VM that may go", len(migrations))
 	}
 }
 
-func TestEvennessNeverOutweighsContention(t *testing.T) {
+func TestBalanceNeverOutweighsContention(t *testing.T) {
 	w := site("a", "full")
 	w.put("a", "x", 9, 4)
 	w.put("a", "y", 9, 4)
@@ -225,8 +225,8 @@ func TestMixedStrategiesComeToRest(t *testing.T) {
 			w.playAll(5*time.Minute, own)
 		}
 		w.now = w.now.Add(25 * time.Hour)
-		if moves := w.playAll(5*time.Minute, own); len(moves) > 0 {
-			t.Fatal(explain(moves[0]))
+		if migrations := w.playAll(5*time.Minute, own); len(migrations) > 0 {
+			t.Fatal(explain(migrations[0]))
 		}
 	})
 }
@@ -236,9 +236,9 @@ func TestHostThatLacksMemoryIsRelievedAtOnce(t *testing.T) {
 		w := site("a", "b")
 		w.policy.Strategy = strategy
 		w.fill("a", 10, 8)
-		moves := w.playAll(5*time.Minute, nil)
-		if len(moves) != 2 || !strings.Contains(moves[0].Reason, "a has 125 % of its memory in use, 16.0 GiB above its limit") {
-			t.Errorf("%s: %d moves: %v", strategy, len(moves), moves)
+		migrations := w.playAll(5*time.Minute, nil)
+		if len(migrations) != 2 || !strings.Contains(migrations[0].Reason, "a has 125 % of its memory in use, 16.0 GiB above its limit") {
+			t.Errorf("%s: %d moves: %v", strategy, len(migrations), migrations)
 		}
 	}
 }
@@ -270,7 +270,7 @@ func TestPlacementPriceFollowsHostPrice(t *testing.T) {
 }
 
 func TestReasonHasTheFiguresOfTheOffer(t *testing.T) {
-	w := unevenSite()
+	w := unbalancedSite()
 	w.playAll(10*time.Minute, nil)
 	gossip := w.peers("hv1")
 	w.fill("hv3", 1, 16)
@@ -281,7 +281,7 @@ func TestReasonHasTheFiguresOfTheOffer(t *testing.T) {
 }
 
 func TestVMWaitsForTheEmptiestHostAfterLosingARace(t *testing.T) {
-	for kind, wantsMove := range map[RefusalKind]bool{RefuseConcurrency: false, RefuseBackoff: true} {
+	for kind, wantsMigration := range map[RefusalKind]bool{RefuseConcurrency: false, RefuseBackoff: true} {
 		w := site("a", "b", "c")
 		w.fill("a", 12, 4)
 		w.fill("b", 4, 4)
@@ -291,7 +291,7 @@ func TestVMWaitsForTheEmptiestHostAfterLosingARace(t *testing.T) {
 		for _, vm := range w.hosts["a"].VMs {
 			w.states["a"] = w.states["a"].NoteRefused(w.now, vm.ID, refused, w.policy)
 		}
-		if d := w.round("a"); (d.Action == ActionMove) != wantsMove {
+		if d := w.round("a"); (d.Action == ActionMove) != wantsMigration {
 			t.Errorf("after the refusal %s: %s", kind, explain(d))
 		}
 	}

@@ -19,8 +19,8 @@ const (
 	// unmetNeedBackoffs times Policy.RefusalBackoff is how long an unmet need is kept. A host
 	// that is short of something asks again before that.
 	unmetNeedBackoffs = 5
-	// maxRoomMoves is how many VMs may leave to make room for one.
-	maxRoomMoves = 4
+	// maxDisplacements is how many VMs may leave to make room for one.
+	maxDisplacements = 4
 )
 
 // UnmetNeed is a need that was refused for lack of memory alone, or for its risk alone.
@@ -39,8 +39,8 @@ func FreshUnmetNeeds(list []UnmetNeed, now time.Time, p Policy) []UnmetNeed {
 // are too many, the one of least gain goes.
 func NoteUnmetNeed(list []UnmetNeed, now time.Time, need Need, o Offer, p Policy) []UnmetNeed {
 	out := slices.DeleteFunc(FreshUnmetNeeds(list, now, p), func(w UnmetNeed) bool { return w.Need.VM == need.VM })
-	roomAlone := len(o.Refusals) == 1 && (o.Refusals[0].Kind == RefuseMemory || o.Refusals[0].isForRisk())
-	if !roomAlone || !(need.Gain > 0) || need.Drain || need.Tentative || need.HugePageKiB > 0 {
+	capacityAlone := len(o.Refusals) == 1 && (o.Refusals[0].Kind == RefuseMemory || o.Refusals[0].isForRisk())
+	if !capacityAlone || !(need.Gain > 0) || need.Drain || need.Tentative || need.HugePageKiB > 0 {
 		return out
 	}
 	if len(out) == maxUnmetNeeds {
@@ -50,19 +50,19 @@ func NoteUnmetNeed(list []UnmetNeed, now time.Time, need Need, o Offer, p Policy
 	return append(out, UnmetNeed{Need: need, At: now})
 }
 
-// askForRoom asks the host to make room at which a move would gain most, if memory alone stands
+// askForCapacity asks the host to make room at which a move would gain most, if memory alone stands
 // against it, or else a host for an exchange. It returns that host; empty: there is none. Advice and plans make nobody move.
-func (s *search) askForRoom() HostID {
+func (s *search) askForCapacity() HostID {
 	var best *option
 	for i := range s.options {
 		o := &s.options[i]
 		other := func(r Refusal) bool { return r.Kind != RefuseMemory && r.Kind != RefuseGain }
-		if hasKind(o.Refusals, RefuseMemory) && !slices.ContainsFunc(o.Refusals, other) && s.mayAskForRoom(o) && (best == nil || o.Net > best.Net) {
+		if hasKind(o.Refusals, RefuseMemory) && !slices.ContainsFunc(o.Refusals, other) && s.mayAskForCapacity(o) && (best == nil || o.Net > best.Net) {
 			best = o
 		}
 	}
 	if best == nil || best.Net <= 0 {
-		if asked := s.askForExchange(); asked != "" {
+		if asked := s.askForSwap(); asked != "" {
 			return asked
 		}
 	}
@@ -75,9 +75,9 @@ func (s *search) askForRoom() HostID {
 	return best.To
 }
 
-// mayAskForRoom says whether a candidate is one VM that leaves against contention. For nothing less do
+// mayAskForCapacity says whether a candidate is one VM that leaves against contention. For nothing less do
 // the VMs of another host move.
-func (s *search) mayAskForRoom(o *option) bool {
+func (s *search) mayAskForCapacity(o *option) bool {
 	c := o.c
 	if s.isRepeat(c, o.To) && s.findMeasuredShare(c) > 0.5 { // the damping might keep it from following
 		return false
@@ -85,9 +85,9 @@ func (s *search) mayAskForRoom(o *option) bool {
 	return len(c.vms) == 1 && c.cause() == CauseContention && c.apart == "" && s.mayMove(c)
 }
 
-// assignRoom gives the candidates that make room for an unmet need their part of its gain. Hosts
+// assignDisplacements gives the candidates that make room for an unmet need their part of its gain. Hosts
 // that overcommit memory make no room, because there allocations do not show what is free.
-func (r *Round) assignRoom(all []candidate) {
+func (r *Round) assignDisplacements(all []candidate) {
 	if r.h.Draining {
 		return
 	}
@@ -101,10 +101,10 @@ func (r *Round) assignRoom(all []candidate) {
 			continue
 		}
 		if lacks <= 0 {
-			r.assignExchanges(all, need)
+			r.assignSwaps(all, need)
 			continue
 		}
-		leave := r.chooseRoomMakers(all, lacks)
+		leave := r.chooseDisplacedVMs(all, lacks)
 		after, freed := r.host, MiB(0)
 		for _, c := range leave {
 			after, freed = after.Without(&c.demand), freed+c.memory
@@ -112,8 +112,8 @@ func (r *Round) assignRoom(all []candidate) {
 		demand := need.Scenarios(r.now)
 		gain := r.believeGain(need) - r.weighArrival(&after, &demand)
 		for _, c := range leave {
-			if part := CoreSeconds(gain * float64(c.memory/freed)); part > c.roomGain {
-				c.room, c.roomGain, c.exchangeRisk = need, part, 0
+			if part := CoreSeconds(gain * float64(c.memory/freed)); part > c.capacityGain {
+				c.displacedFor, c.capacityGain, c.swapRisk = need, part, 0
 			}
 		}
 	}
@@ -128,9 +128,9 @@ func (r *Round) believeGain(need *Need) float64 {
 // idleShare is the share of a host that even an idle VM counts for when room is made.
 const idleShare = 0.05
 
-// chooseRoomMakers returns large and quiet VMs that free some memory together; none if they cannot.
+// chooseDisplacedVMs returns large and quiet VMs that free some memory together; none if they cannot.
 // A peer's claim could move any VM again and again, so here the cool-down always holds.
-func (r *Round) chooseRoomMakers(all []candidate, lacks MiB) (leave []*candidate) {
+func (r *Round) chooseDisplacedVMs(all []candidate, lacks MiB) (leave []*candidate) {
 	empty := risk.Host{Limits: r.host.Limits}
 	for lacks > 0 {
 		var best *candidate
@@ -138,11 +138,11 @@ func (r *Round) chooseRoomMakers(all []candidate, lacks MiB) (leave []*candidate
 		for i := range all {
 			c := &all[i]
 			worth := float64(min(lacks, c.memory)) / (idleShare + empty.Share(risk.Present, &c.demand)) * (1 - 1e-9*float64(c.memory))
-			if worth > most && len(c.vms) == 1 && c.vms[0].HugePageKiB == 0 && !slices.Contains(leave, c) && r.canMakeRoom(c) {
+			if worth > most && len(c.vms) == 1 && c.vms[0].HugePageKiB == 0 && !slices.Contains(leave, c) && r.canFreeCapacity(c) {
 				best, most = c, worth
 			}
 		}
-		if best == nil || len(leave) == maxRoomMoves {
+		if best == nil || len(leave) == maxDisplacements {
 			return nil
 		}
 		leave, lacks = append(leave, best), lacks-best.memory
@@ -150,22 +150,22 @@ func (r *Round) chooseRoomMakers(all []candidate, lacks MiB) (leave []*candidate
 	return leave
 }
 
-func (r *Round) canMakeRoom(c *candidate) bool {
-	_, refused := r.State.backoffFor(c.VM, roomRefused)
+func (r *Round) canFreeCapacity(c *candidate) bool {
+	_, refused := r.State.backoffFor(c.VM, capacityRefused)
 	return !refused && len(r.ruleRefusals(c)) == 0 && CooldownLeft(c.vms[0].History, r.now, *r.p) == 0
 }
 
-// roomRefused stands for the host in the back-off of a VM that was to make room and that no host
+// capacityRefused stands for the host in the back-off of a VM that was to make room and that no host
 // took. Other VMs are tried meanwhile.
-const roomRefused HostID = "*room"
+const capacityRefused HostID = "*room"
 
 // Where all hosts are nearly full, any VM that would relieve a host is too large for the others, so
 // no single move lowers the risk. The host then asks its least busy peer for an exchange, as it asks
 // for memory in candidates_displace.go. The peer decides for itself: it sends a smaller VM away, mostly to the
 // host that asked, if both moves together gain more than they cost. Then the larger one follows.
 
-// maxExchangeAsks is about how many of its VMs a host asks at once.
-const maxExchangeAsks = 3
+// maxSwapAsks is about how many of its VMs a host asks at once.
+const maxSwapAsks = 3
 
 // Known bursts are not part of the present demand, so their contention shows only in the history.
 const (
@@ -185,10 +185,10 @@ func (s *source) hasRecurringContention() bool {
 // isForRisk says whether a refusal is for the risk that a VM would add.
 func (r Refusal) isForRisk() bool { return r.Kind == RefuseCPU || r.Kind == RefuseTraffic }
 
-// askForExchange asks the least busy of the probed hosts to exchange VMs, if risk alone stands against
+// askForSwap asks the least busy of the probed hosts to exchange VMs, if risk alone stands against
 // their moves. It returns that host; empty: there is none. The first move makes this host busier
 // for a moment, so only contention that has begun or keeps recurring is worth it.
-func (s *search) askForExchange() HostID {
+func (s *search) askForSwap() HostID {
 	isShort := s.host.Lack(risk.Present) > 0
 	if !isShort && !s.hasRecurringContention() || s.Decision.Action == ActionPlan {
 		return ""
@@ -198,7 +198,7 @@ func (s *search) askForExchange() HostID {
 	for i := range s.options {
 		o := &s.options[i]
 		isOther := func(r Refusal) bool { return !r.isForRisk() && r.Kind != RefuseGain }
-		if slices.ContainsFunc(o.Refusals, isOther) || !s.mayAskForRoom(o) || o.dst.host.Lack(risk.Present) > 0 {
+		if slices.ContainsFunc(o.Refusals, isOther) || !s.mayAskForCapacity(o) || o.dst.host.Lack(risk.Present) > 0 {
 			continue
 		}
 		isOftenOverloaded := riskMargin(o.dst.host.Limits, o.dst.total.Total) >= 1
@@ -216,7 +216,7 @@ func (s *search) askForExchange() HostID {
 	}
 	wanted = slices.DeleteFunc(wanted, func(o *option) bool { return o.To != to.Host })
 	s.rng.Shuffle(len(wanted), func(i, j int) { wanted[i], wanted[j] = wanted[j], wanted[i] }) // the next round tries others
-	for _, o := range lists.First(wanted, maxExchangeAsks) {
+	for _, o := range lists.First(wanted, maxSwapAsks) {
 		need := s.needOf(o.c, o.c.vms[0])
 		need.Tentative = false
 		if !isShort {
@@ -227,8 +227,8 @@ func (s *search) askForExchange() HostID {
 	return to.Host
 }
 
-// assignExchanges gives each candidate that would make the need of another host fit what that gains.
-func (r *Round) assignExchanges(all []candidate, need *Need) {
+// assignSwaps gives each candidate that would make the need of another host fit what that gains.
+func (r *Round) assignSwaps(all []candidate, need *Need) {
 	demand := need.Scenarios(r.now)
 	gain := r.believeGain(need)
 	if r.weighArrival(&r.host, &demand) < gain { // it may come as it is
@@ -244,14 +244,14 @@ func (r *Round) assignExchanges(all []candidate, need *Need) {
 	overlap := float64(need.Memory) * mib / float64(max(minBandwidth, r.h.Learned.Link(need.From, *r.p).Bandwidth))
 	for i := range all {
 		c := &all[i]
-		if len(c.vms) > 1 || c.duty != "" || !r.canMakeRoom(c) {
+		if len(c.vms) > 1 || c.duty != "" || !r.canFreeCapacity(c) {
 			continue
 		}
 		after := r.host.Without(&c.demand)
 		part := CoreSeconds(gain - r.weighArrival(&after, &demand) - c.demand.At(risk.CPU, risk.Present)*overlap)
 		added := CoreSeconds(other.Added(&c.arriving).Total)
-		if part > r.p.Price() && (c.room == nil || part-added > c.roomGain-c.exchangeRisk) {
-			c.room, c.roomGain, c.exchangeRisk = need, part, added
+		if part > r.p.Price() && (c.displacedFor == nil || part-added > c.capacityGain-c.swapRisk) {
+			c.displacedFor, c.capacityGain, c.swapRisk = need, part, added
 		}
 	}
 }

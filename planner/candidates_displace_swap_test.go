@@ -17,16 +17,16 @@ func tightSite() *world {
 
 func TestTwoVMsAreExchanged(t *testing.T) {
 	w := tightSite()
-	moves := w.playAll(30*time.Minute, nil)
-	if len(moves) != 2 || moves[0].To != "a" || moves[1].To != "b" || w.hosts["a"].findVM(moves[0].VM) == nil {
-		t.Fatalf("%d moves: %v", len(moves), moves)
+	migrations := w.playAll(30*time.Minute, nil)
+	if len(migrations) != 2 || migrations[0].To != "a" || migrations[1].To != "b" || w.hosts["a"].findVM(migrations[0].VM) == nil {
+		t.Fatalf("%d moves: %v", len(migrations), migrations)
 	}
 	if d := w.round("a"); d.Inputs.Risk > 0 {
 		t.Error(explain(d))
 	}
 }
 
-func TestNoExchange(t *testing.T) {
+func TestNoSwap(t *testing.T) {
 	for name, prepare := range map[string]func(*world){
 		"that gains nothing": func(w *world) {
 			w.hosts["b"].VMs = nil
@@ -38,8 +38,8 @@ func TestNoExchange(t *testing.T) {
 	} {
 		w := tightSite()
 		prepare(w)
-		if moves := w.playAll(10*time.Minute, nil); len(moves) > 0 {
-			t.Errorf("%s: %s", name, explain(moves[0]))
+		if migrations := w.playAll(10*time.Minute, nil); len(migrations) > 0 {
+			t.Errorf("%s: %s", name, explain(migrations[0]))
 		}
 	}
 }

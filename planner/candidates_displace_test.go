@@ -11,9 +11,9 @@ import (
 	"headroom/planner/internal/risk"
 )
 
-// hostsWithoutRoom returns host a, which is under pressure, and host b, which would have
+// hostsWithoutCapacity returns host a, which is under pressure, and host b, which would have
 // room for its VM db if idle VMs did not fill its memory. Some of them fit on a.
-func hostsWithoutRoom() (a, b *Host, p Policy) {
+func hostsWithoutCapacity() (a, b *Host, p Policy) {
 	a, _, p = hostUnderPressure()
 	a.VMs[0].Memory = 900
 	b = testHost("b", 0.5, 2048)
@@ -23,8 +23,8 @@ func hostsWithoutRoom() (a, b *Host, p Policy) {
 
 func digestOf(h *Host, p Policy) Peer { return HostDigest(*h, p, epoch) }
 
-// roomGains returns what each VM of a host gains by making room.
-func roomGains(h *Host, p Policy) map[VMID]CoreSeconds {
+// capacityGains returns what each VM of a host gains by making room.
+func capacityGains(h *Host, p Policy) map[VMID]CoreSeconds {
 	out := map[VMID]CoreSeconds{}
 	for _, c := range decide(h, &Peer{ID: "a", Alive: true, Free: map[string]int{}}, State{}, p).Considered {
 		if c.Evaluation.RoomGain > 0 {
@@ -64,9 +64,9 @@ func move(id VMID, from, to *Host) {
 }
 
 // Advice moves nothing, also on the hosts that are asked for room.
-func TestAdviceMakesNoRoom(t *testing.T) {
+func TestAdviceFreesNoCapacity(t *testing.T) {
 	for mode, noted := range map[Mode]int{ModeAdvise: 0, ModeApprove: 0, ModeAuto: 1} {
-		a, b, p := hostsWithoutRoom()
+		a, b, p := hostsWithoutCapacity()
 		a.VMs[1].Policy.Pin, p.Mode = PinHere, mode
 		d := BeginRound(epoch, *a, []Peer{digestOf(b, p)}, State{}, p, rand.New(rand.NewPCG(1, 1))).Decision
 		if d.VM != "db" || len(d.Candidates) != 1 {
@@ -85,8 +85,8 @@ func TestAdviceMakesNoRoom(t *testing.T) {
 
 // Host b moves an idle VM to host a, although a is under pressure, and then takes db from
 // a.
-func TestRoomIsMadeForAVMThatFitsNowhere(t *testing.T) {
-	a, b, p := hostsWithoutRoom()
+func TestCapacityIsFreedForAVMThatFitsNowhere(t *testing.T) {
+	a, b, p := hostsWithoutCapacity()
 	if d, _, _ := planAndProbe(t, epoch, b, a, p); d.Action != ActionStay {
 		t.Fatalf("b moves a VM without an unmet need: %s", explain(d))
 	}
@@ -108,7 +108,7 @@ func TestRoomIsMadeForAVMThatFitsNowhere(t *testing.T) {
 	if proposed.PredictedContentionDrop > 0.5 {
 		t.Errorf("%v less wait predicted of what is not of this host", proposed.PredictedContentionDrop)
 	}
-	refused := State{Backoffs: []Backoff{{VM: "idle", Host: roomRefused, Until: epoch.Add(time.Minute)}}}
+	refused := State{Backoffs: []Backoff{{VM: "idle", Host: capacityRefused, Until: epoch.Add(time.Minute)}}}
 	if d := BeginRound(epoch.Add(time.Second), *b, []Peer{digestOf(a, p)}, refused, p, rand.New(rand.NewPCG(1, 1))).Decision; d.VM != "large" {
 		t.Errorf("no host took idle a second ago: %s", explain(d))
 	}
@@ -122,20 +122,20 @@ func TestRoomIsMadeForAVMThatFitsNowhere(t *testing.T) {
 }
 
 // If two VMs are needed to make room, each has a part of the gain.
-func TestSeveralVMsMakeRoomTogether(t *testing.T) {
-	a, b, p := hostsWithoutRoom()
+func TestSeveralVMsFreeCapacityTogether(t *testing.T) {
+	a, b, p := hostsWithoutCapacity()
 	b.VMs[0].Memory, b.VMs[1].Memory, b.VMs[2].Memory = 400, 500, 700
 	b.VMs[2].Unmovable = "a passed-through device"
 	b.UnmetNeeds = []UnmetNeed{{At: epoch, Need: Need{VM: "db", From: "a", Memory: 1200, Gain: 8}}}
 	// 448 MiB are free, 752 are lacking.
-	if got := roomGains(b, p); len(got) != 2 || math.Abs(float64(got["idle"])-8*4/9.) > 1e-6 || math.Abs(float64(got["large"])-8*5/9.) > 1e-6 {
+	if got := capacityGains(b, p); len(got) != 2 || math.Abs(float64(got["idle"])-8*4/9.) > 1e-6 || math.Abs(float64(got["large"])-8*5/9.) > 1e-6 {
 		t.Errorf("the VMs are worth %v, want 4/9 and 5/9 of 8", got)
 	}
 	if d, to, _ := planAndProbe(t, epoch, b, a, p); d.VM != "large" || to != "a" {
 		t.Errorf("to %q: %s", to, explain(d))
 	}
 	b.UnmetNeeds[0].Need.Memory = 1400 // more than both give
-	if part := roomGains(b, p); len(part) > 0 {
+	if part := capacityGains(b, p); len(part) > 0 {
 		t.Errorf("a part of what cannot be had is worth %v", part)
 	}
 	if d, _, _ := planAndProbe(t, epoch, b, a, p); d.Action != ActionStay {
@@ -143,7 +143,7 @@ func TestSeveralVMsMakeRoomTogether(t *testing.T) {
 	}
 }
 
-func TestRoomIsNotMade(t *testing.T) {
+func TestCapacityIsNotFreed(t *testing.T) {
 	wanted := UnmetNeed{At: epoch, Need: Need{VM: "db", From: "a", Memory: 900, Gain: 8}}
 	for name, spoil := range map[string]func(a, b *Host, p *Policy){
 		"the gain is less than the cost": func(_, b *Host, _ *Policy) { b.UnmetNeeds[0].Need.Gain = 0.1 },
@@ -158,7 +158,7 @@ func TestRoomIsNotMade(t *testing.T) {
 		"another host asked":                  func(_, b *Host, _ *Policy) { b.UnmetNeeds[0].Need.From, b.UnmetNeeds[0].Need.VM = "z", "z1" },
 		"it would be as hot there without db": func(a, _ *Host, _ *Policy) { a.VMs[1].CPU = demandShape{level: 0.6, spread: 0.01}.forecast() },
 	} {
-		a, b, p := hostsWithoutRoom()
+		a, b, p := hostsWithoutCapacity()
 		b.UnmetNeeds = []UnmetNeed{wanted}
 		spoil(a, b, &p)
 		for i := range b.VMs { // forecasts of memory, which only overcommitting hosts need
@@ -172,23 +172,23 @@ func TestRoomIsNotMade(t *testing.T) {
 
 // The gain of an unmet need is what a peer claims, so it is limited.
 func TestClaimedGainIsBounded(t *testing.T) {
-	_, b, p := hostsWithoutRoom()
+	_, b, p := hostsWithoutCapacity()
 	b.UnmetNeeds = []UnmetNeed{{At: epoch, Need: Need{VM: "db", From: "a", Memory: 900, Gain: 1e300}}}
-	if got := roomGains(b, p); got["idle"] != 0.5*risk.PresentSeconds {
+	if got := capacityGains(b, p); got["idle"] != 0.5*risk.PresentSeconds {
 		t.Errorf("worth %v, want what all cores can do while the present counts", got)
 	}
 	b.UnmetNeeds[0].Need.VM = "idle"
-	if got := roomGains(b, p); len(got) > 0 {
+	if got := capacityGains(b, p); len(got) > 0 {
 		t.Errorf("room is made for a VM that is here: %v", got)
 	}
 }
 
 // Of VMs that make the same room, the quiet one leaves.
-func TestTheQuietVMMakesRoom(t *testing.T) {
-	_, b, p := hostsWithoutRoom()
+func TestTheQuietVMFreesCapacity(t *testing.T) {
+	_, b, p := hostsWithoutCapacity()
 	b.VMs = []VM{testVM("busy", 900, demandShape{level: 0.2}), testVM("idle", 900, demandShape{level: 0.01})}
 	b.UnmetNeeds = []UnmetNeed{{At: epoch, Need: Need{VM: "db", From: "a", Memory: 800, Gain: 8}}}
-	if got := roomGains(b, p); len(got) != 1 || got["idle"] != 8 {
+	if got := capacityGains(b, p); len(got) != 1 || got["idle"] != 8 {
 		t.Errorf("worth %v", got)
 	}
 }

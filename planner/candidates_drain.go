@@ -44,19 +44,19 @@ type DrainOrder struct {
 }
 
 // WithDrain returns the host as it is in a drain, whose options apply to all its guests.
-func (h Host) WithDrain(order DrainOrder) Host {
+func (h Host) WithDrain(request DrainOrder) Host {
 	applyOptions := func(vms []VM) []VM {
 		vms = slices.Clone(vms)
 		for i := range vms {
-			vms[i].MovesDisks = vms[i].MovesDisks || order.WithDisks
-			vms[i].Limits = order.Limits
-			vms[i].IsRequested = !order.IsAutomatic
+			vms[i].MovesDisks = vms[i].MovesDisks || request.WithDisks
+			vms[i].Limits = request.Limits
+			vms[i].IsRequested = !request.IsAutomatic
 		}
 		return vms
 	}
-	h.Draining, h.Drain = true, order
+	h.Draining, h.Drain = true, request
 	h.VMs = applyOptions(h.VMs)
-	h.Drain.Guests = applyOptions(order.Guests)
+	h.Drain.Guests = applyOptions(request.Guests)
 	return h
 }
 
@@ -121,8 +121,8 @@ type Home struct {
 	IsClosed bool `json:"-"`
 }
 
-// homeAfterMove returns the home that a VM has once it has left its host.
-func (vm *VM) homeAfterMove(src *Host) Home {
+// homeAfterMigration returns the home that a VM has once it has left its host.
+func (vm *VM) homeAfterMigration(src *Host) Home {
 	home := vm.Home
 	if home.Host == src.ID {
 		home = Home{}
@@ -146,9 +146,9 @@ const AnyLoad = 1e6
 
 // allowPlannedLoad keeps a destination from weighing the load anew that the plan has weighed with all VMs.
 // It still refuses what has come to exceed its limits since, unless the drain is forced.
-func (n *Need) allowPlannedLoad(order *DrainOrder) {
+func (n *Need) allowPlannedLoad(request *DrainOrder) {
 	least := 1.0
-	if order.Forced {
+	if request.Forced {
 		least = AnyLoad
 	}
 	n.SourceLoad = max(n.SourceLoad, least)
@@ -173,15 +173,15 @@ func (r *Round) assignStep(c *candidate) {
 // noteDrain forgets the refusals and failures from before the latest command to drain: the operator may have
 // fixed their cause.
 func (r *Round) noteDrain() {
-	st, order := &r.State, &r.h.Drain
+	st, request := &r.State, &r.h.Drain
 	if r.h.Draining {
-		isEarlier := func(m PastMigration) bool { return !m.At.After(order.RequestedAt) }
+		isEarlier := func(m PastMigration) bool { return !m.At.After(request.RequestedAt) }
 		r.h.Learned.Recent = slices.DeleteFunc(slices.Clone(r.h.Learned.Recent), isEarlier)
-		if !st.IsDrained || st.IsForced != order.Forced || !st.DrainRequestedAt.Equal(order.RequestedAt) {
+		if !st.IsDrained || st.IsForced != request.Forced || !st.DrainRequestedAt.Equal(request.RequestedAt) {
 			st.Backoffs, st.Rest = nil, nil
 		}
 	}
-	st.IsDrained, st.IsForced, st.DrainRequestedAt = r.h.Draining, order.Forced, order.RequestedAt
+	st.IsDrained, st.IsForced, st.DrainRequestedAt = r.h.Draining, request.Forced, request.RequestedAt
 }
 
 // recordDrainStaying sets the action and the reason for the case that no VM of a drained host leaves now.
@@ -221,9 +221,9 @@ func (r *Round) refusalsOfHost(c *candidate, to HostID) []Refusal {
 type DrainCheck struct{ round *Round }
 
 // NewDrainCheck returns the check of a host as if it were drained by an order, whose Steps do not count.
-func NewDrainCheck(now time.Time, h Host, order DrainOrder, peers []Peer, st State, p Policy) DrainCheck {
-	order.Steps, order.AwaitsPlan = nil, false
-	h = h.WithDrain(order)
+func NewDrainCheck(now time.Time, h Host, request DrainOrder, peers []Peer, st State, p Policy) DrainCheck {
+	request.Steps, request.AwaitsPlan = nil, false
+	h = h.WithDrain(request)
 	h.Learned = h.Learned.Forget(now)
 	r := &Round{source: &source{now: now, h: &h, p: &p, wishes: p.wishes()}, State: st.dropExpired(now), peers: peers}
 	r.noteDrain()

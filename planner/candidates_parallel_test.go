@@ -17,14 +17,14 @@ func TestBusyVMHasTheLinkToItself(t *testing.T) {
 	for _, busy := range []VMID{"", "first", "second"} {
 		w := site("a", "b")
 		w.policy.MaxDrainOutgoing = 4
-		var order DrainOrder
+		var request DrainOrder
 		for _, id := range []VMID{"first", "second"} {
-			order.Steps = append(order.Steps, DrainStep{VM: id, To: "b"})
+			request.Steps = append(request.Steps, DrainStep{VM: id, To: "b"})
 			if vm := w.put("a", id, 1, 1); id == busy {
 				vm.DirtyRate = 0.4 * w.policy.Bandwidth
 			}
 		}
-		*w.hosts["a"] = w.hosts["a"].WithDrain(order)
+		*w.hosts["a"] = w.hosts["a"].WithDrain(request)
 		w.hosts["a"].Outgoing = []VMID{"first"}
 		checkMigration(t, w.round("a"), CauseDrain, busy == "")
 	}

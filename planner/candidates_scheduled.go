@@ -21,8 +21,8 @@ const (
 	replanInterval = 5 * time.Minute
 	// planMargin is how long before contention the last move is to end.
 	planMargin = 15 * time.Minute
-	// settleBetweenMoves is the time from the end of one move to the start of the next.
-	settleBetweenMoves = time.Minute
+	// settleBetweenMigrations is the time from the end of one move to the start of the next.
+	settleBetweenMigrations = time.Minute
 	// startShare is the share of the contention of a day that says that it has begun.
 	startShare = 0.01
 	// similarCost is the factor up to which two costs count as the same.
@@ -57,7 +57,7 @@ func (r *Round) planAhead(d *Decision, c *candidate, e *Evaluation) []PlannedMov
 	if !ok {
 		return nil
 	}
-	day := far.resourceLoadsAfterMoves()
+	day := far.resourceLoadsAfterMigrations()
 	outlook := day.firstContention(r.p.ContentionProbability)
 	if outlook.Resource == "" {
 		return nil
@@ -70,16 +70,16 @@ func (r *Round) planAhead(d *Decision, c *candidate, e *Evaluation) []PlannedMov
 	if r.isAttended {
 		return nil
 	}
-	plans, lasts := r.listMovesNeeded(c, e), time.Duration(0)
+	plans, lasts := r.listMigrationsNeeded(c, e), time.Duration(0)
 	for i := range plans {
-		lasts += plans[i].CopyTime + r.h.Learned.SetupTime + settleBetweenMoves
+		lasts += plans[i].CopyTime + r.h.Learned.SetupTime + settleBetweenMigrations
 	}
 	start := r.calmestStart(c, e, lasts, min(begins, timeBelow(&r.host, r.p.High))-planMargin-lasts)
 	for i := range plans {
 		m := &plans[i]
 		m.StartAt, m.ContentionAt, m.Probability = r.now.Add(start), r.now.Add(begins), outlook.Probability
 		m.Resource = outlook.Resource
-		start += m.CopyTime + r.h.Learned.SetupTime + settleBetweenMoves
+		start += m.CopyTime + r.h.Learned.SetupTime + settleBetweenMigrations
 	}
 	if m := &plans[0]; m.StartAt.After(r.now) {
 		d.setAction(ActionPlan, "%s is scheduled to leave at %s, before contention at %s (probability %.2f): that avoids %.0f core-seconds and costs %.2f",
@@ -100,9 +100,9 @@ func timeBelow(h *risk.Host, share float64) time.Duration {
 // isShortLater says whether the host lacks something in a step of the far forecast.
 func isShortLater(h *risk.Host) bool { return timeBelow(h, 1) < risk.FarSteps*predict.NextDayStep }
 
-// listMovesNeeded returns the move of a candidate, and those that must follow until the host is
+// listMigrationsNeeded returns the move of a candidate, and those that must follow until the host is
 // not short of anything within the next day.
-func (r *Round) listMovesNeeded(first *candidate, e *Evaluation) []PlannedMove {
+func (r *Round) listMigrationsNeeded(first *candidate, e *Evaluation) []PlannedMove {
 	plans := []PlannedMove{{VM: first.VM, Name: first.Name, To: e.To, Gain: e.Gain, Cost: e.Cost.Total, CopyTime: e.Cost.CopyTime}}
 	rest := r.host.Without(&first.demand)
 	for i := range r.candidates {

@@ -81,16 +81,16 @@ func (n *night) forecast() {
 // runUntil plans every ten minutes and returns the moves.
 func (n *night) runUntil(t *testing.T, end time.Time) []Decision {
 	t.Helper()
-	var moves []Decision
+	var migrations []Decision
 	for ; n.now.Before(end); n.now = n.now.Add(10 * time.Minute) {
 		for _, id := range n.ids() {
 			if d := n.plan(id); d.Action == ActionMove && d.To != "" {
-				moves = append(moves, d)
+				migrations = append(migrations, d)
 				n.apply(d)
 			}
 		}
 	}
-	return moves
+	return migrations
 }
 
 func TestNightlyJobIsPlannedAhead(t *testing.T) {
@@ -107,18 +107,18 @@ func TestNightlyJobIsPlannedAhead(t *testing.T) {
 	if !plan.ContentionAt.Equal(contention) || plan.Probability < 0.9 || plan.To == "" {
 		t.Errorf("planned: %v; want contention at 03:00, almost certain, and a destination", plan)
 	}
-	moves := n.runUntil(t, contention.Add(2*time.Hour))
-	if len(moves) != 1 {
-		t.Fatalf("%d moves, want 1: %v", len(moves), moves)
+	migrations := n.runUntil(t, contention.Add(2*time.Hour))
+	if len(migrations) != 1 {
+		t.Fatalf("%d moves, want 1: %v", len(migrations), migrations)
 	}
-	if early := contention.Sub(moves[0].At); early < planMargin || early > 7*time.Hour {
-		t.Errorf("moved %v before contention, want at least %v\n%s", early, planMargin, explain(moves[0]))
+	if early := contention.Sub(migrations[0].At); early < planMargin || early > 7*time.Hour {
+		t.Errorf("moved %v before contention, want at least %v\n%s", early, planMargin, explain(migrations[0]))
 	}
-	t.Log("\n" + explain(moves[0]))
+	t.Log("\n" + explain(migrations[0]))
 }
 
 // The destination has a nightly job of its own: it has room now, and none at 03:00.
-func TestNoMoveToHostThatFillsUpLater(t *testing.T) {
+func TestNoMigrationToHostThatFillsUpLater(t *testing.T) {
 	n := newNight(nil)
 	n.add("a", "web", steady(4))
 	n.add("a", "batch", nightly)
@@ -189,7 +189,7 @@ func TestNoPlansByTheSpreadAfterABurst(t *testing.T) {
 }
 
 // A slot is not promised if the host's own VMs will need it later in the day.
-func TestSlotsLeaveRoomForTheNight(t *testing.T) {
+func TestSlotsLeaveCapacityForTheNight(t *testing.T) {
 	n := newNight(nil)
 	n.add("a", "batch", nightly)
 	n.forecast()
@@ -226,7 +226,7 @@ func TestPlanDoesNotWaitThroughCrowdedHours(t *testing.T) {
 }
 
 // Three moves of ten minutes each must all begin before the host is frozen at 22:00.
-func TestAllPlannedMovesBeginBeforeQuietHours(t *testing.T) {
+func TestAllPlannedMigrationsBeginBeforeQuietHours(t *testing.T) {
 	n := newNight(func(p *Policy) {
 		p.Bandwidth = 0.9 * 125e6
 		p.Quiet = []QuietHours{{Days: [7]bool{true, true, true, true, true, true, true}, From: 22 * 60, To: 6 * 60}}

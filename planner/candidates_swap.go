@@ -84,11 +84,11 @@ func (s *State) WhyAwaitsSwap(h *Host, cause Cause) string {
 
 // beginSwap returns the swap that begins with the migration of a candidate to a host; nil: that is no swap.
 func (r *Round) beginSwap(c *candidate, to HostID) *Swap {
-	if c.room == nil || c.room.From != to {
+	if c.displacedFor == nil || c.displacedFor.From != to {
 		return nil
 	}
 	until := r.now.Add(swapBackoffs * r.p.RefusalBackoff)
-	return &Swap{First: c.VM, Second: c.room.VM, Promised: new(*c.room), Until: until}
+	return &Swap{First: c.VM, Second: c.displacedFor.VM, Promised: new(*c.displacedFor), Until: until}
 }
 
 // completesSwap reports whether a candidate is the second VM of this host's swap.

@@ -70,7 +70,7 @@ func TestSwapHoldsTheFreedCapacityForATime(t *testing.T) {
 func TestHalfASwapHasNotHelped(t *testing.T) {
 	_, first := proposeSwap(t)
 	for isUsed, want := range map[bool]Help{false: HelpUnknown, true: HelpYes} {
-		if got, why := first.judgeMove(&Measurement{HasLeft: true, IsRoomUsed: isUsed}); got != want {
+		if got, why := first.judgeMigration(&Measurement{HasLeft: true, IsRoomUsed: isUsed}); got != want {
 			t.Errorf("second VM arrived: %v; got %s, because %s", isUsed, got, why)
 		}
 	}

@@ -39,7 +39,7 @@ type search struct {
 // gain there. Another VM is probed only if it seems to be the better choice.
 func (r *Round) Finish(probe Prober) Conclusion {
 	if len(r.candidates) == 0 {
-		unchanged := lessons{plans: r.State.Plans, rest: r.State.Rest, askedForRoom: r.State.AskedForRoom, unprobed: r.State.Unprobed}
+		unchanged := lessons{plans: r.State.Plans, rest: r.State.Rest, askedForCapacity: r.State.AskedForRoom, unprobed: r.State.Unprobed}
 		return Conclusion{Decision: r.Decision, lessons: &unchanged}
 	}
 	s := &search{Round: r, probe: probe}
@@ -153,7 +153,7 @@ func (s *search) guessOthers() {
 
 // conclude completes the decision with the best option.
 func (s *search) conclude() Conclusion {
-	d, c, learnt := s.Decision, &s.candidates[0], &lessons{askedForRoom: s.State.AskedForRoom, unprobed: s.State.Unprobed}
+	d, c, learnt := s.Decision, &s.candidates[0], &lessons{askedForCapacity: s.State.AskedForRoom, unprobed: s.State.Unprobed}
 	found := len(s.options) > 0 && s.options[0].Allowed()
 	if found {
 		best := &s.options[0]
@@ -209,16 +209,16 @@ func (s *search) concludeStaying(out *Conclusion) {
 		d.RelievedResource, d.LargestConsumer = "", ""
 		d.Counterfactual, d.CounterfactualContention = s.stay.Counterfactual, s.stay.CounterfactualContention
 	}
-	learnt.askedForRoom = s.askForRoom()
+	learnt.askedForCapacity = s.askForCapacity()
 	learnt.unprobed = s.advanceSweep()
 	isSweeping := len(learnt.unprobed) > 0
 	if !isSweeping {
-		learnt.backoffs = s.restEvenCandidates()
+		learnt.backoffs = s.restBalanceCandidates()
 	}
 	for i := range s.candidates {
-		if c := &s.candidates[i]; c.room != nil {
-			learnt.backoffs = append(learnt.backoffs, Backoff{VM: c.VM, Host: roomRefused, Until: s.now.Add(unmetNeedBackoffs * s.p.RefusalBackoff)})
-			d.Reason += "; no host takes " + c.vms[0].displayName() + ", which would have freed capacity for " + c.room.displayName()
+		if c := &s.candidates[i]; c.displacedFor != nil {
+			learnt.backoffs = append(learnt.backoffs, Backoff{VM: c.VM, Host: capacityRefused, Until: s.now.Add(unmetNeedBackoffs * s.p.RefusalBackoff)})
+			d.Reason += "; no host takes " + c.vms[0].displayName() + ", which would have freed capacity for " + c.displacedFor.displayName()
 			return // the next round tries another VM
 		}
 	}
@@ -227,7 +227,7 @@ func (s *search) concludeStaying(out *Conclusion) {
 	switch {
 	case d.Action == ActionStuck && unknown, isSweeping:
 		learnt.rest = s.newRest(d, s.p.RefusalBackoff/4)
-	case d.Action != ActionStay || learnt.askedForRoom != s.State.AskedForRoom || d.RefusedKinds[RefuseConcurrency] > 0:
+	case d.Action != ActionStay || learnt.askedForCapacity != s.State.AskedForRoom || d.RefusedKinds[RefuseConcurrency] > 0:
 		learnt.rest = s.newRest(d, s.p.RefusalBackoff)
 	default:
 		learnt.rest = s.newRest(d, maxBackoffFactor*s.p.RefusalBackoff)

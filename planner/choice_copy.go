@@ -14,7 +14,7 @@ import (
 type copyPlan struct {
 	bytes            float64
 	time             time.Duration
-	blackout         time.Duration
+	downtime         time.Duration
 	ratio            float64 // dirty rate over bandwidth
 	dirtyRate        BytesPerSecond
 	dirtyRateAssumed bool    // the dirty rate was not measured
@@ -79,7 +79,7 @@ func planCopy(vm *VM, link LinkEstimate, learned *Learned, p *Policy) copyPlan {
 	}
 	rest := math.Min(size, last*c.ratio)
 	c.time = secondsToDuration(c.bytes / bandwidth * correctionFactor(learned.CopyRatio))
-	c.blackout = secondsToDuration((rest/bandwidth + p.BlackoutBase.Seconds()) * correctionFactor(learned.BlackoutRatio))
+	c.downtime = secondsToDuration((rest/bandwidth + p.BlackoutBase.Seconds()) * correctionFactor(learned.BlackoutRatio))
 	c.converges = c.ratio <= p.MaxDirtyRatio && rest <= target && c.time <= p.MaxCopyTime
 	if c.dirtyRateAssumed && (mayThrottle || vm.IsRequested) { // a guess must not keep the VM: only its first pass is known
 		c.converges = secondsToDuration(size/bandwidth) <= p.MaxCopyTime
@@ -108,7 +108,7 @@ func (vm *VM) diskBytes() (sum float64) {
 // PredictCopy predicts the copy of a VM to another host.
 func PredictCopy(vm VM, learned Learned, to HostID, p Policy) Cost {
 	plan := planCopy(&vm, learned.Link(to, p), &learned, &p)
-	return Cost{CopyTime: plan.time, Blackout: plan.blackout, Bytes: uint64(plan.bytes), Converges: plan.converges}
+	return Cost{CopyTime: plan.time, Blackout: plan.downtime, Bytes: uint64(plan.bytes), Converges: plan.converges}
 }
 
 // usualPasses is how many passes a copy makes before it uses CopyLimits.MaxDowntime.
@@ -127,7 +127,7 @@ func (c *copyPlan) allowDowntime(limit time.Duration, size, bandwidth float64, p
 		return
 	}
 	c.bytes, c.time = sent+rest, copyTime
-	c.blackout = secondsToDuration(rest/bandwidth) + p.BlackoutBase
+	c.downtime = secondsToDuration(rest/bandwidth) + p.BlackoutBase
 	c.converges, c.refusals = true, nil
 }
 
@@ -135,9 +135,9 @@ func (c *copyPlan) allowDowntime(limit time.Duration, size, bandwidth float64, p
 // in which all memory is sent once: a downtime of that length is always enough.
 func (c *copyPlan) checkLimits(p *Policy, firstPass time.Duration) {
 	switch {
-	case c.converges && c.blackout > p.MaxBlackout:
+	case c.converges && c.downtime > p.MaxBlackout:
 		c.refusals = append(c.refusals, refuse(RefuseBlackout, "predicted downtime is %s; the limit is %s; allow more with --max-downtime",
-			roundDuration(c.blackout), p.MaxBlackout))
+			roundDuration(c.downtime), p.MaxBlackout))
 	case c.converges:
 	case c.ratio > p.MaxDirtyRatio:
 		how := "measured"

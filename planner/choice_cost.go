@@ -101,7 +101,7 @@ func (s *source) addCosts(e *Evaluation, c *candidate, dst *destination) (refusa
 		plan := s.planPacedCopy(vm, link, dst)
 		if i == 0 {
 			cost.Pace = plan.pace
-			cost.CopyTime, cost.Blackout, cost.Bytes, cost.Converges = plan.time, plan.blackout, uint64(plan.bytes), plan.converges
+			cost.CopyTime, cost.Blackout, cost.Bytes, cost.Converges = plan.time, plan.downtime, uint64(plan.bytes), plan.converges
 		}
 		refusals, copying = append(refusals, plan.refusals...), copying+plan.time
 		s.addCopyCosts(cost, vm, &plan, dst)
@@ -118,16 +118,16 @@ func (s *source) addCosts(e *Evaluation, c *candidate, dst *destination) (refusa
 
 // addCopyCosts adds what the move of one VM costs at any destination, and its copy at this one.
 func (s *source) addCopyCosts(c *Cost, vm *VM, plan *copyPlan, dst *destination) {
-	moves := len(vm.History.recentMoves(s.now))
-	s.addTerm(c, groupOverhead, "price", math.Ldexp(float64(s.p.Price()), min(moves, maxDoublings)), func() string {
-		return fmt.Sprintf("the base cost of a migration, doubled for each of %s within 24 h", plural(moves, "migration"))
+	migrations := len(vm.History.recentMigrations(s.now))
+	s.addTerm(c, groupOverhead, "price", math.Ldexp(float64(s.p.Price()), min(migrations, maxDoublings)), func() string {
+		return fmt.Sprintf("the base cost of a migration, doubled for each of %s within 24 h", plural(migrations, "migration"))
 	})
 	cores, seconds := s.demands[s.h.indexOfVM(vm.ID)].At(risk.CPU, risk.Present), plan.time.Seconds()
 	s.addTerm(c, groupOverhead, "slowdown", plan.slowdown*cores*seconds, func() string {
 		return fmt.Sprintf("a VM that needs %.2f cores is %.0f %% slower for %s", cores, 100*plan.slowdown, roundDuration(plan.time))
 	})
-	s.addTerm(c, groupOverhead, "blackout", cores*plan.blackout.Seconds(), func() string {
-		return fmt.Sprintf("a downtime of %s with a demand of %.2f cores", roundDuration(plan.blackout), cores)
+	s.addTerm(c, groupOverhead, "blackout", cores*plan.downtime.Seconds(), func() string {
+		return fmt.Sprintf("a downtime of %s with a demand of %.2f cores", roundDuration(plan.downtime), cores)
 	})
 	s.addTerm(c, groupNetwork, "transfer", float64(s.p.LinkCores)*plan.bytes/float64(max(minBandwidth, plan.link.Bandwidth)), func() string {
 		return fmt.Sprintf("sending %.0f MiB at %.1f MiB/s (%s)", plan.bytes/mib, float64(plan.link.Bandwidth)/mib, plural(plan.link.Samples, "measurement"))
@@ -265,7 +265,7 @@ func (s *source) addTimingCosts(e *Evaluation, c *candidate, copying time.Durati
 	}
 	shareOfGain := func(d time.Duration) float64 { return min(1, max(0, d.Seconds()/risk.PresentSeconds)) }
 	if endsIn := c.vms[0].EndsIn; endsIn > 0 {
-		missed := (1 - shareOfGain(endsIn-copying-promptCopy)) * float64(max(0, e.Gain+c.evenGain))
+		missed := (1 - shareOfGain(endsIn-copying-promptCopy)) * float64(max(0, e.Gain+c.balanceGain))
 		s.addTerm(&e.Cost, groupRisk, "lifetime", missed, func() string {
 			return fmt.Sprintf("VMs like it are short-lived here, and it is expected to end in %s", roundDuration(endsIn))
 		})

@@ -111,7 +111,7 @@ func (s *source) sumUnconfirmedGain(c *candidate) float64 {
 			noisy[r] = risk.Series{Ahead: noisy[r].Ahead}
 		}
 	}
-	return max(0, min(c.saved.Total, s.findMeasuredHost().Removed(&noisy).Total)) + float64(c.roomGain)
+	return max(0, min(c.saved.Total, s.findMeasuredHost().Removed(&noisy).Total)) + float64(c.capacityGain)
 }
 
 // isRestless reports whether a VM of the candidate has migrated twice within restlessTime.
@@ -120,8 +120,8 @@ func (s *source) isRestless(c *candidate) bool {
 }
 
 func (h MigrationHistory) hasMovedTwiceWithin(now time.Time, within time.Duration) bool {
-	moves := h.recentMoves(now)
-	return len(moves) > 1 && now.Sub(moves[1]) < within
+	migrations := h.recentMigrations(now)
+	return len(migrations) > 1 && now.Sub(migrations[1]) < within
 }
 
 // findMeasuredShare returns the share of a candidate's gain at this host that does not depend on reservations.

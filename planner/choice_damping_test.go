@@ -30,10 +30,10 @@ func (w *world) recordDemand(steps int) {
 
 func TestVMMigratesAgainOnlyForContentionThatHasLasted(t *testing.T) {
 	for name, c := range map[string]struct {
-		from      HostID
-		ago       []time.Duration
-		steps     int
-		wantsMove bool
+		from           HostID
+		ago            []time.Duration
+		steps          int
+		wantsMigration bool
 	}{
 		"return for a surge":          {"b", []time.Duration{time.Hour}, 0, false},
 		"return after five minutes":   {"b", []time.Duration{time.Hour}, 1, true},
@@ -52,7 +52,7 @@ func TestVMMigratesAgainOnlyForContentionThatHasLasted(t *testing.T) {
 			history.Migrations = append(history.Migrations, w.now.Add(-ago))
 		}
 		w.recordDemand(c.steps)
-		if d := w.round("a"); (d.Action == ActionMove) != c.wantsMove {
+		if d := w.round("a"); (d.Action == ActionMove) != c.wantsMigration {
 			t.Errorf("%s: %s", name, explain(d))
 		}
 	}
@@ -66,17 +66,17 @@ func TestVMsStayInAnOverloadedClusterUntilAHostIsAdded(t *testing.T) {
 	}
 	w.recordDemand(PastSteps)
 	random := rand.New(rand.NewPCG(1, 1))
-	var moves []Decision
+	var migrations []Decision
 	for range 60 {
 		for _, id := range ids {
 			seen := &w.findVM(id).Observed.CPU
 			seen.PastUntil = w.now
 			w.setCores(id, float64(seen.Past[0])*(0.6+0.8*random.Float64()))
 		}
-		moves = append(moves, w.playAll(time.Minute, nil)...)
+		migrations = append(migrations, w.playAll(time.Minute, nil)...)
 	}
-	if len(moves) > 3 {
-		t.Errorf("%d migrations in an hour between hosts at 112 %%", len(moves))
+	if len(migrations) > 3 {
+		t.Errorf("%d migrations in an hour between hosts at 112 %%", len(migrations))
 	}
 	w.hosts["new"] = testHost("new", 16, 64<<10)
 	if w.playAll(5*time.Minute, nil); len(w.hosts["new"].VMs) < 2 {
@@ -92,13 +92,13 @@ func TestRecurringBurstsAreRelievedByASwap(t *testing.T) {
 	w.put("b", "small", 4, 4)
 	w.recordDemand(PastSteps)
 	w.setCores("large", 4)
-	if moves := w.playAll(time.Minute, nil); len(moves) > 0 {
-		t.Fatalf("without bursts: %s", explain(moves[0]))
+	if migrations := w.playAll(time.Minute, nil); len(migrations) > 0 {
+		t.Fatalf("without bursts: %s", explain(migrations[0]))
 	}
 	w.findVM("large").Observed.CPU.Now = predict.Present{Known: true, Demand: 4, Burst: true, BurstSize: 4}
-	moves := w.playAll(15*time.Minute, nil)
-	if len(moves) != 2 || w.hostOf("large").ID != "b" || w.hostOf("small").ID != "a" {
-		t.Errorf("%d migrations, and large runs on %s", len(moves), w.hostOf("large").ID)
+	migrations := w.playAll(15*time.Minute, nil)
+	if len(migrations) != 2 || w.hostOf("large").ID != "b" || w.hostOf("small").ID != "a" {
+		t.Errorf("%d migrations, and large runs on %s", len(migrations), w.hostOf("large").ID)
 	}
 }
 
@@ -106,11 +106,11 @@ func TestBalancingResumesWhenABurstEnds(t *testing.T) {
 	w := site("a", "b")
 	w.put("a", "pinned", 1, 24).Policy.Pin = PinHere
 	w.put("a", "web", 1, 16).Observed.CPU.Now = predict.Present{Known: true, Demand: 1, Burst: true, BurstSize: 1}
-	if moves := w.playAll(12*time.Minute, nil); len(moves) > 0 {
-		t.Fatalf("during the burst: %s", explain(moves[0]))
+	if migrations := w.playAll(12*time.Minute, nil); len(migrations) > 0 {
+		t.Fatalf("during the burst: %s", explain(migrations[0]))
 	}
 	w.findVM("web").Observed.CPU.Now.Burst = false
-	if moves := w.playAll(time.Minute, nil); len(moves) != 1 {
-		t.Errorf("%d migrations in the minute after the burst, want 1", len(moves))
+	if migrations := w.playAll(time.Minute, nil); len(migrations) != 1 {
+		t.Errorf("%d migrations in the minute after the burst, want 1", len(migrations))
 	}
 }

@@ -82,9 +82,9 @@ type source struct {
 	outlook Outlook
 	shares  [risk.Resources]float64 // the meanShare of each of loads
 	// use is how full the host is, and excess the memory that it has allocated beyond what it may.
-	use    HostUse
-	excess MiB
-	even   evenness
+	use     HostUse
+	excess  MiB
+	balance balance
 	// isLean says that the terms of costs get no texts.
 	isLean bool
 }
@@ -97,7 +97,7 @@ func newSource(now time.Time, h Host, p Policy) *source {
 
 // addOutlook sets loads and outlook.
 func (s *source) addOutlook() {
-	s.loads = s.h.resourceLoadsAfterMoves()
+	s.loads = s.h.resourceLoadsAfterMigrations()
 	s.outlook = s.loads.firstContention(s.p.ContentionProbability)
 	for r := range risk.Resources {
 		s.shares[r] = s.loads.meanShare(r)
@@ -128,7 +128,7 @@ func newLeanSource(now time.Time, h Host, p Policy) *source {
 func (h *Host) stayingRiskHost(now time.Time, demands []risk.Demand) risk.Host {
 	isWhole := h.findSums() != nil && len(h.Outgoing) == 0
 	for i := 0; isWhole && i < len(h.VMs); i++ {
-		isWhole = !h.VMs[i].causesNoMoves()
+		isWhole = !h.VMs[i].causesNoMigrations()
 	}
 	if isWhole {
 		return h.wholeRiskHost(now)
@@ -137,7 +137,7 @@ func (h *Host) stayingRiskHost(now time.Time, demands []risk.Demand) risk.Host {
 		switch vm := &h.VMs[i]; {
 		case slices.Contains(h.Outgoing, vm.ID):
 			return nil
-		case vm.causesNoMoves(): // but it keeps its memory
+		case vm.causesNoMigrations(): // but it keeps its memory
 			return &risk.Demand{risk.Memory: demands[i][risk.Memory]}
 		}
 		return &demands[i]
@@ -206,7 +206,7 @@ func (s *source) evaluate(c *candidate, dst *destination) Evaluation {
 	}
 	e := Evaluation{
 		VM: c.VM, ContentionAt: s.contentionAt(), Horizon: s.h.forecastHorizon(s.loads.grid),
-		Gain: c.gainAtSource(), RoomGain: c.roomGain, MemoryGain: c.memoryGain, NonCPUGain: CoreSeconds(c.saved.NonCPU),
+		Gain: c.gainAtSource(), RoomGain: c.capacityGain, MemoryGain: c.memoryGain, NonCPUGain: CoreSeconds(c.saved.NonCPU),
 		Residual: CoreSeconds(max(0, s.total.Total-c.saved.Total)),
 	}
 	e.Source = ExpectedContention{Without: CoreSeconds(s.total.Total), With: e.Residual}
@@ -234,13 +234,13 @@ func (s *source) evaluate(c *candidate, dst *destination) Evaluation {
 // requireGain refuses a move that is not worth its cost. Contention comes first: evenness counts only
 // for a move that is not worth it otherwise, and never against one that is.
 func (s *source) requireGain(e *Evaluation, c *candidate, dst *destination) {
-	need, whyNotEven := s.requiredGain(e.Cost.Total), ""
-	if c.evenGain > 0 && e.Gain <= need {
-		whyNotEven = s.addEvenGain(e, c, dst)
+	need, whyNotBalancing := s.requiredGain(e.Cost.Total), ""
+	if c.balanceGain > 0 && e.Gain <= need {
+		whyNotBalancing = s.addBalanceGain(e, c, dst)
 	}
 	switch {
-	case whyNotEven != "":
-		e.Refusals = append(e.Refusals, refuse(RefuseGain, "no migration for load balancing: %s", whyNotEven))
+	case whyNotBalancing != "":
+		e.Refusals = append(e.Refusals, refuse(RefuseGain, "no migration for load balancing: %s", whyNotBalancing))
 	case !(e.Gain > need): // the negation refuses a NaN too
 		e.Refusals = append(e.Refusals, s.refuseForGain(e, c, need))
 	}
@@ -277,7 +277,7 @@ func (s *source) nearNeedOf(c *candidate, vm *VM) Need {
 	// A follower was weighed with its group, and must not be left behind.
 	n.Drain = c.duty != "" && c.duty != CauseFollow
 	n.Gain = c.gainAtSource() - c.Evaluation.Cost.Total
-	if c.evenGain > 0 {
+	if c.balanceGain > 0 {
 		n.Gain = max(n.Gain, s.harmlessRisk())
 	}
 	if c.duty == CauseFollow || c.apart != "" {
@@ -286,8 +286,8 @@ func (s *source) nearNeedOf(c *candidate, vm *VM) Need {
 	if c.step.To != "" || n.Forced {
 		n.allowPlannedLoad(&s.h.Drain)
 	}
-	if c.room != nil {
-		n.MakesRoomFor, n.SwapsWith = c.room.VM, c.room.From
+	if c.displacedFor != nil {
+		n.MakesRoomFor, n.SwapsWith = c.displacedFor.VM, c.displacedFor.From
 	}
 	return n
 }
@@ -307,7 +307,7 @@ func (s *source) needOf(c *candidate, vm *VM) Need {
 // its forecasts, if the VM is gone after some time. That can be measured afterwards.
 func predictDrop(loads resourceLoads, vm *VM, gone time.Duration) (drop CoreSeconds) {
 	d, measured := vm.requiredCPU()
-	if !measured || vm.causesNoMoves() {
+	if !measured || vm.causesNoMigrations() {
 		return 0
 	}
 	with, step := loads.loads[risk.CPU], loads.grid.step

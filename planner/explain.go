@@ -267,21 +267,21 @@ func (d *Decision) describeAction(hostName func(HostID) string) string {
 	for i, id := range hosts {
 		names[i] = hostName(id)
 	}
-	move := "move " + d.vmLabel() + prefixed(" to ", strings.Join(names, " or "))
+	migration := "move " + d.vmLabel() + prefixed(" to ", strings.Join(names, " or "))
 	switch d.Action {
 	case ActionMove:
-		return move
+		return migration
 	case ActionPlan:
-		return "later " + move
+		return "later " + migration
 	case ActionAdvise:
-		return "advise to " + move
+		return "advise to " + migration
 	case ActionApprove:
-		return "wait for approval to " + move
+		return "wait for approval to " + migration
 	case ActionFrozen:
 		return "frozen, nothing is planned"
 	case ActionStuck:
 		if len(d.Candidates) > 0 {
-			return "stuck, cannot " + move
+			return "stuck, cannot " + migration
 		}
 		return "stuck, a VM should leave and none can"
 	}

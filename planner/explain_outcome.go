@@ -118,7 +118,7 @@ func EvaluateOutcome(d Decision, m Measurement) Outcome {
 	out.Text = fmt.Sprintf("%s: the migration avoided %.2f core-seconds of contention in %s (predicted: %.2f; "+
 		"measured here: %.2f; estimated without the migration: %.2f)",
 		out.Finding, out.Measured, within, out.Predicted, m.Unserved, without)
-	out.Help, out.HelpText = d.judgeMove(&m)
+	out.Help, out.HelpText = d.judgeMigration(&m)
 	switch e := d.Evaluation; {
 	case !d.IsJudgedByContention() || d.isForOtherResources():
 		out.Text = fmt.Sprintf("%s: %s", helpWords[out.Help], out.HelpText)
@@ -160,7 +160,7 @@ const (
 	// A gain matters if it is above Inputs.MinGain, and at least so many core-seconds and such a share of the VMs' demand.
 	leastMatter, leastMatterShare = 1, 0.001
 	// By so much a share of a host must have fallen for the host to be less full. That of its cores also falls by chance.
-	leastEveningOfMemory, leastEveningOfCPU = 0.005, 0.05
+	leastBalancingOfMemory, leastBalancingOfCPU = 0.005, 0.05
 	// copyPatience is how many times its predicted time a copy may take until its VM is expected to have left.
 	copyPatience = 3
 )
@@ -202,8 +202,8 @@ func (d *Decision) longestCopy() time.Duration {
 	return copyPatience * d.Evaluation.Cost.CopyTime
 }
 
-// judgeMove judges a move by its own purpose, and says what the answer rests on.
-func (d *Decision) judgeMove(m *Measurement) (Help, string) {
+// judgeMigration judges a move by its own purpose, and says what the answer rests on.
+func (d *Decision) judgeMigration(m *Measurement) (Help, string) {
 	duty := d.describeDuty()
 	switch {
 	case m.IsHere && !m.HasLeft && d.longestCopy() > d.Inputs.Horizon:
@@ -215,18 +215,18 @@ func (d *Decision) judgeMove(m *Measurement) (Help, string) {
 	case duty != "":
 		return HelpYes, duty
 	case d.IsForEvenness():
-		return d.judgeEvening(m)
+		return d.judgeBalancing(m)
 	}
 	return d.judgeRelief(m)
 }
 
-func (d *Decision) judgeEvening(m *Measurement) (Help, string) {
+func (d *Decision) judgeBalancing(m *Measurement) (Help, string) {
 	in := &d.Inputs
 	memory, cpuBefore, cpu := shareOf(m.Memory, in.Usable.Memory), shareOf(in.NowDemand, in.Usable.CPU), shareOf(m.Cores, in.Usable.CPU)
 	text := fmt.Sprintf("it was for load balancing; the source host went from %.0f %% to %.0f %% of its memory, "+
 		"and from %.0f %% to %.0f %% of its cores",
 		100*in.MemoryShare, 100*memory, 100*cpuBefore, 100*cpu)
-	if memory > in.MemoryShare-leastEveningOfMemory && cpu > cpuBefore-leastEveningOfCPU {
+	if memory > in.MemoryShare-leastBalancingOfMemory && cpu > cpuBefore-leastBalancingOfCPU {
 		return HelpNo, text
 	}
 	return HelpYes, text

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func newMoveToJudge(change func(*Decision)) Decision {
+func newMigrationToJudge(change func(*Decision)) Decision {
 	d := Decision{To: "b", PredictedContentionDrop: 100, Evaluation: &Evaluation{Gain: 100, Cost: Cost{CopyTime: 10 * time.Second}},
 		Inputs: Inputs{Horizon: 5 * time.Minute, MinGain: 10, Usable: Capacity{CPU: 4, Memory: 1000}, MemoryShare: 0.88, NowDemand: 1}}
 	if change != nil {
@@ -15,8 +15,8 @@ func newMoveToJudge(change func(*Decision)) Decision {
 	return d
 }
 
-func TestAMoveIsJudgedByItsPurpose(t *testing.T) {
-	evenness := func(d *Decision) { d.Evaluation.EvenGain = 100 }
+func TestAMigrationIsJudgedByItsPurpose(t *testing.T) {
+	balance := func(d *Decision) { d.Evaluation.EvenGain = 100 }
 	for name, c := range map[string]struct {
 		change func(*Decision)
 		m      Measurement
@@ -27,7 +27,7 @@ func TestAMoveIsJudgedByItsPurpose(t *testing.T) {
 			HelpYes, "0.3 % of their time, instead of an estimated 12 %"},
 		"nothing spared":   {nil, Measurement{WithoutMove: 0.14, Demand: 1000}, HelpNo, "forecast demand did not occur"},
 		"a first gain":     {nil, Measurement{WithoutMove: 8.6, Demand: 160, MovedDemand: 80}, HelpUnknown, "3.6 %: 8.6 core-seconds less, of the 10"},
-		"calmer by chance": {evenness, Measurement{Memory: 880, Cores: 0.9}, HelpNo, "from 88 % to 88 %"},
+		"calmer by chance": {balance, Measurement{Memory: 880, Cores: 0.9}, HelpNo, "from 88 % to 88 %"},
 		"a drop in a sea":  {nil, Measurement{Unserved: 500, WithoutMove: 520, Demand: 50_000}, HelpNo, "1.0 % of their time"},
 		"sent back":        {nil, Measurement{WithoutMove: 150, Demand: 1000, HasLeft: true, IsHere: true}, HelpNo, "same host as before"},
 		"a long copy":      {func(d *Decision) { d.Evaluation.Cost.CopyTime = time.Hour }, Measurement{IsHere: true}, HelpUnknown, "had not ended"},
@@ -35,18 +35,18 @@ func TestAMoveIsJudgedByItsPurpose(t *testing.T) {
 		"traffic":          {func(d *Decision) { d.Evaluation.NonCPUGain = 100 }, Measurement{Demand: 1000}, HelpUnknown, "none was measured"},
 		"a drain":          {func(d *Decision) { d.Drain = true }, Measurement{}, HelpYes, "being drained"},
 		"a rule":           {func(d *Decision) { d.Cause = CauseRule }, Measurement{}, HelpYes, "a rule"},
-		"evenness":         {evenness, Measurement{Memory: 700, Cores: 1}, HelpYes, "from 88 % to 70 % of its memory"},
-		"filled again":     {evenness, Measurement{Memory: 900, Cores: 1}, HelpNo, "from 88 % to 90 %"},
+		"evenness":         {balance, Measurement{Memory: 700, Cores: 1}, HelpYes, "from 88 % to 70 % of its memory"},
+		"filled again":     {balance, Measurement{Memory: 900, Cores: 1}, HelpNo, "from 88 % to 90 %"},
 	} {
 		c.m.Measured = true
-		if o := EvaluateOutcome(newMoveToJudge(c.change), c.m); o.Help != c.help || !strings.Contains(o.HelpText, c.says) {
+		if o := EvaluateOutcome(newMigrationToJudge(c.change), c.m); o.Help != c.help || !strings.Contains(o.HelpText, c.says) {
 			t.Errorf("%s: %s: %s\nwant %s: %s", name, o.Help, o.HelpText, c.help, c.says)
 		}
 	}
 }
 
 func TestASmallPredictionThatFailsIsNotAsPredicted(t *testing.T) {
-	d := newMoveToJudge(func(d *Decision) { d.PredictedContentionDrop, d.Evaluation.Gain = 9.03, 569.07 })
+	d := newMigrationToJudge(func(d *Decision) { d.PredictedContentionDrop, d.Evaluation.Gain = 9.03, 569.07 })
 	o := EvaluateOutcome(d, Measurement{Measured: true, WithoutMove: 0.14})
 	if o.Finding != FoundFalseAlarm || o.Help == HelpYes || !strings.Contains(o.Text, "gain of 569.07 also counts") {
 		t.Errorf("%+v", o)
@@ -54,8 +54,8 @@ func TestASmallPredictionThatFailsIsNotAsPredicted(t *testing.T) {
 }
 
 func TestOutcomeOfADutyIsDueWhenTheVMHasLeft(t *testing.T) {
-	drain := newMoveToJudge(func(d *Decision) { d.Drain, d.Evaluation.Cost.CopyTime = true, time.Hour })
-	relief := newMoveToJudge(nil)
+	drain := newMigrationToJudge(func(d *Decision) { d.Drain, d.Evaluation.Cost.CopyTime = true, time.Hour })
+	relief := newMigrationToJudge(nil)
 	if !drain.IsOutcomeDue(time.Second, true) || drain.IsOutcomeDue(2*time.Hour, false) || !drain.IsOutcomeDue(4*time.Hour, false) ||
 		relief.IsOutcomeDue(time.Minute, true) || !relief.IsOutcomeDue(5*time.Minute, false) {
 		t.Error("an outcome is due at another time")
@@ -63,7 +63,7 @@ func TestOutcomeOfADutyIsDueWhenTheVMHasLeft(t *testing.T) {
 }
 
 func TestOutcomeOfAMigrationForTrafficStatesTheLostTime(t *testing.T) {
-	d := newMoveToJudge(func(d *Decision) { d.Evaluation.NonCPUGain, d.Inputs.NonCPULoss = 100, 0.5 })
+	d := newMigrationToJudge(func(d *Decision) { d.Evaluation.NonCPUGain, d.Inputs.NonCPULoss = 100, 0.5 })
 	if o := EvaluateOutcome(d, Measurement{Measured: true, Demand: 1000}); !strings.Contains(o.Text, "lost up to 50 %") {
 		t.Errorf("the outcome is %q", o.Text)
 	}

@@ -27,10 +27,10 @@ func TestBalancingPutsNoVMOnTheCPUsOfAnother(t *testing.T) {
 			t.Fatal(crowded)
 		}
 	}
-	moves := w.playAll(time.Hour, nil)
+	migrations := w.playAll(time.Hour, nil)
 	for id, h := range w.hosts {
 		if crowded := ListCrowdedCPUs(*h, w.policy); len(crowded) > 0 {
-			t.Errorf("on %s after an hour and %d moves: %v", id, len(moves), crowded)
+			t.Errorf("on %s after an hour and %d moves: %v", id, len(migrations), crowded)
 		}
 	}
 }
@@ -46,7 +46,7 @@ func TestIdleVMsThatArePolledMoveForBalancing(t *testing.T) {
 					tracker.Observe(0.002)
 				}
 			}
-			w := unevenSite()
+			w := unbalancedSite()
 			for _, h := range w.hosts {
 				for i := range h.VMs {
 					h.VMs[i].Observed.CPU.Now = tracker.Present()
@@ -87,8 +87,8 @@ func TestBalancingSendsNoBusyVMToSlowCores(t *testing.T) {
 		for i := range 4 {
 			w.put("fast", VMID(fmt.Sprint("vm", i)), cores, 12).VCPUs = 2
 		}
-		if moves := w.playAll(30*time.Minute, nil); (len(moves) > 0) != wantsMigration {
-			t.Errorf("%d VMs migrate that use %v of 2 virtual CPUs", len(moves), cores)
+		if migrations := w.playAll(30*time.Minute, nil); (len(migrations) > 0) != wantsMigration {
+			t.Errorf("%d VMs migrate that use %v of 2 virtual CPUs", len(migrations), cores)
 		}
 		if text := w.round("fast").ExplainVM("vm0", w.policy); !wantsMigration && !strings.Contains(text, "too slow") {
 			t.Errorf("explain says %q", text)

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestHeldRoomIsTakenButKeepsNoVMOut(t *testing.T) {
+func TestHeldCapacityIsTakenButKeepsNoVMOut(t *testing.T) {
 	p, now := DefaultPolicy(), time.Unix(1e9, 0)
 	h := Host{ID: "h", Complete: true, Capacity: Capacity{CPU: 8, Memory: 8192},
 		Held: []Need{{VM: "held", Memory: 6144, CPU: ConstantDemand(5)}}}

@@ -237,9 +237,9 @@ func assumedForecast(last *predict.Forecast, usual quantileSum, units, most floa
 // guessed is the Method of an assumption that does not rest on the VM's own demand.
 const guessed = "guess"
 
-// causesNoMoves says that no VM leaves its host because of this one, which may need no core:
+// causesNoMigrations says that no VM leaves its host because of this one, which may need no core:
 // it is suspended, or its demand is a guess. Its room is promised to nobody either.
-func (vm *VM) causesNoMoves() bool { return vm.Suspended || vm.CPU.Method == guessed }
+func (vm *VM) causesNoMigrations() bool { return vm.Suspended || vm.CPU.Method == guessed }
 
 // usualDemand is what the measured VMs of a host need: cores for each virtual CPU, traffic for each
 // VM. It has no memory: a host without memory kills VMs, so no average is enough.
@@ -350,5 +350,5 @@ func (s *source) isTooSlowFor(vm *VM, o *Offer) bool {
 	}
 	cpu := &s.demands[s.h.indexOfVM(vm.ID)][risk.CPU]
 	isTooHigh := func(cores float32) bool { return slowdown*float64(cores) > float64(vm.VCPUs) }
-	return slices.ContainsFunc(cpu.Ahead, isTooHigh) || slices.ContainsFunc(cpu.Past, isTooHigh)
+	return slices.ContainsFunc(cpu.Ahead, isTooHigh) || slices.ContainsFunc(cpu.History, isTooHigh)
 }

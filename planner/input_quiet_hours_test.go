@@ -78,7 +78,7 @@ func TestQuietHoursEndOnTime(t *testing.T) {
 }
 
 // A drain goes on in quiet hours, because an operator ordered it.
-func TestQuietHoursStopMovesButNoDrain(t *testing.T) {
+func TestQuietHoursStopMigrationsButNoDrain(t *testing.T) {
 	h, peer, p := hostUnderPressure()
 	q := clock(11, 13)
 	q.Days[epoch.Weekday()] = true

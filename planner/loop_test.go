@@ -25,7 +25,7 @@ type loop struct {
 	predict           map[VMID]*predict.Forecaster
 	surges            map[VMID]*predict.SurgeTracker
 	contention        float64 // core-seconds that waited
-	moves             []loopMove
+	migrations        []loopMigration
 	decisions         int
 	roundsWithoutData int // rounds without data
 	// highestContention is the most core-seconds that any round expected.
@@ -33,7 +33,7 @@ type loop struct {
 	frozen            bool // no planning: the counterfactual run
 }
 
-type loopMove struct {
+type loopMigration struct {
 	sec    int
 	vm     VMID
 	from   HostID
@@ -41,7 +41,9 @@ type loopMove struct {
 	record Decision
 }
 
-func (m loopMove) String() string { return fmt.Sprintf("%ds %s %s->%s", m.sec, m.vm, m.from, m.to) }
+func (m loopMigration) String() string {
+	return fmt.Sprintf("%ds %s %s->%s", m.sec, m.vm, m.from, m.to)
+}
 
 func newLoop(t testing.TB, seed uint64, noise float64) *loop {
 	l := &loop{
@@ -112,7 +114,7 @@ func (l *loop) planHost(id HostID, sec int) {
 	}
 	l.highestContention = math.Max(l.highestContention, float64(d.Inputs.Contention))
 	if d.Action == ActionMove && d.To != "" {
-		l.moves = append(l.moves, loopMove{sec, d.VM, d.Host, d.To, d})
+		l.migrations = append(l.migrations, loopMigration{sec, d.VM, d.Host, d.To, d})
 		l.apply(d)
 		l.forget(d.VM)
 	}
@@ -153,11 +155,11 @@ func TestLoopMovesBeforeContention(t *testing.T) {
 	}
 	for seed := uint64(1); seed <= 2**loopSeeds; seed++ {
 		with, without := scenario(seed, false), scenario(seed, true)
-		if len(with.moves) != 1 || with.moves[0].from != "a" {
-			t.Errorf("seed %d: moves %v, want exactly one, from a", seed, with.moves)
+		if len(with.migrations) != 1 || with.migrations[0].from != "a" {
+			t.Errorf("seed %d: moves %v, want exactly one, from a", seed, with.migrations)
 			continue
 		}
-		m := with.moves[0]
+		m := with.migrations[0]
 		if m.sec >= crosses || m.sec <= 120 {
 			t.Errorf("seed %d: moved at %d s, want after the ramp begins at 120 s and before contention at %d s", seed, m.sec, crosses)
 		}
@@ -195,8 +197,8 @@ func TestLoopNeverMovesForNoise(t *testing.T) {
 				if share := float64(l.roundsWithoutData) / float64(l.decisions); share > 0.05 {
 					t.Errorf("seed %d: %.0f %% of the rounds had no data: the test shows nothing", seed, 100*share)
 				}
-				if len(l.moves) != 0 {
-					t.Errorf("seed %d: moved for noise: %v\n%s", seed, l.moves, explain(l.moves[0].record))
+				if len(l.migrations) != 0 {
+					t.Errorf("seed %d: moved for noise: %v\n%s", seed, l.migrations, explain(l.migrations[0].record))
 				}
 			}
 		})

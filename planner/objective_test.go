@@ -13,26 +13,26 @@ import (
 	"headroom/predict"
 )
 
-// addPast gives a VM a week in which it needed some cores at certain hours, and else what it needs now.
-func addPast(vm *VM, cores float64, hours ...int) {
-	past := make([]float32, PastSteps)
-	for i := range past {
-		past[i] = float32(vm.NowCPU)
-		if slices.Contains(hours, epoch.Add(time.Duration(i-PastSteps)*risk.PastStep).Hour()) {
-			past[i] = float32(cores)
+// addHistory gives a VM a week in which it needed some cores at certain hours, and else what it needs now.
+func addHistory(vm *VM, cores float64, hours ...int) {
+	history := make([]float32, PastSteps)
+	for i := range history {
+		history[i] = float32(vm.NowCPU)
+		if slices.Contains(hours, epoch.Add(time.Duration(i-PastSteps)*risk.HistoryStep).Hour()) {
+			history[i] = float32(cores)
 		}
 	}
-	vm.Observed.CPU.Past, vm.Observed.CPU.PastUntil = past, epoch
+	vm.Observed.CPU.Past, vm.Observed.CPU.PastUntil = history, epoch
 }
 
 // Two VMs that are calm now have peaked together. One leaves, and not to the emptier host, whose
 // VM has peaked at the same hour.
-func TestCommonPastSeparatesVMs(t *testing.T) {
+func TestCorrelatedPeaksSeparateVMs(t *testing.T) {
 	w := site("a", "b", "c")
-	addPast(w.put("a", "x", 1, 4), 10, 3)
-	addPast(w.put("a", "y", 1, 4), 10, 3)
-	addPast(w.put("b", "same", 1, 4), 10, 3)
-	addPast(w.put("c", "other", 3, 4), 10, 8)
+	addHistory(w.put("a", "x", 1, 4), 10, 3)
+	addHistory(w.put("a", "y", 1, 4), 10, 3)
+	addHistory(w.put("b", "same", 1, 4), 10, 3)
+	addHistory(w.put("c", "other", 3, 4), 10, 8)
 	d := w.round("a")
 	if d.Action != ActionMove || d.To != "c" {
 		t.Fatal(explain(d))
@@ -60,15 +60,15 @@ func TestVMAndDestinationAreChosenTogether(t *testing.T) {
 	}
 }
 
-func TestEachMoveOfADayDoublesThePrice(t *testing.T) {
+func TestEachMigrationOfADayDoublesThePrice(t *testing.T) {
 	h, peer, p := hostUnderPressure()
 	h.VMs[1].Policy.Pin = PinHere
-	for moves := range 12 {
+	for migrations := range 12 {
 		d := decide(h, peer, State{}, p)
 		e := d.Considered[slices.IndexFunc(d.Considered, func(c ConsideredVM) bool { return c.VM == "db" })].Evaluation
-		want := p.MovePrice * CoreSeconds(int(1)<<moves)
-		if e.Cost.Terms[0].Value != want || (d.Action == ActionMove) != (e.Gain > e.Cost.Total) || moves == 11 && d.Action == ActionMove {
-			t.Errorf("after %d moves, want a price of %v: %s", moves, want, explain(d))
+		want := p.MovePrice * CoreSeconds(int(1)<<migrations)
+		if e.Cost.Terms[0].Value != want || (d.Action == ActionMove) != (e.Gain > e.Cost.Total) || migrations == 11 && d.Action == ActionMove {
+			t.Errorf("after %d moves, want a price of %v: %s", migrations, want, explain(d))
 		}
 		h.VMs[0].History.Migrations = append(h.VMs[0].History.Migrations, epoch.Add(-time.Hour))
 	}
@@ -124,7 +124,7 @@ func TestDestinationRefusesMoreRiskThanTheSourceLoses(t *testing.T) {
 }
 
 // The memory of b is full of idle VMs. Two of them must leave before a busy one of a fits.
-func TestExchangeWhenMemoryIsFull(t *testing.T) {
+func TestSwapWhenMemoryIsFull(t *testing.T) {
 	w := site("a", "b")
 	w.put("a", "x", 10, 24)
 	w.put("a", "y", 10, 24)
@@ -228,8 +228,8 @@ func TestOperatorsLowBinds(t *testing.T) {
 	for low, want := range map[float64]HostID{0.7: "b", 0.3: ""} {
 		w := site("a", "b")
 		w.policy.Low = low
-		addPast(w.put("a", "x", 1, 4), 10, 3)
-		addPast(w.put("a", "y", 1, 4), 10, 3)
+		addHistory(w.put("a", "x", 1, 4), 10, 3)
+		addHistory(w.put("a", "y", 1, 4), 10, 3)
 		w.put("b", "z", 4.5, 4)
 		if d := w.round("a"); d.To != want {
 			t.Errorf("low %v: %s", low, explain(d))
@@ -259,7 +259,7 @@ func TestMovesWithoutProfiles(t *testing.T) {
 func TestProfileSurvivesJSON(t *testing.T) {
 	vm := testVM("x", 1024, demandShape{level: 2})
 	vm.VCPUs, vm.Mem, vm.Disk, vm.Network = 16, flat(1000), flat(3e8), flat(0)
-	addPast(&vm, 11, 3)
+	addHistory(&vm, 11, 3)
 	vm.Observed.Mem, vm.Observed.Disk, vm.Observed.Network = vm.Observed.CPU, vm.Observed.CPU, vm.Observed.CPU
 	sent := &Profile{at: epoch, demand: vm.scenarios(epoch, 0)}
 	text, err := json.Marshal(sent)
@@ -268,13 +268,13 @@ func TestProfileSurvivesJSON(t *testing.T) {
 		t.Fatalf("%d bytes, %v", len(text), err)
 	}
 	for r, s := range sent.demand {
-		want, back := slices.Concat(s.Ahead, s.Past), slices.Concat(got.demand[r].Ahead, got.demand[r].Past)
+		want, back := slices.Concat(s.Ahead, s.History), slices.Concat(got.demand[r].Ahead, got.demand[r].History)
 		if !slices.EqualFunc(want, back, func(a, b float32) bool { return math.Abs(float64(a-b)) <= float64(slices.Max(want))/1e5 }) {
 			t.Errorf("the demand for %s has changed", risk.Resource(r))
 		}
 	}
-	later := got.demandAt(epoch.Add(11 * time.Minute))[risk.CPU].Past
-	if !slices.Equal(later[:PastSteps-2], got.demand[risk.CPU].Past[2:]) {
+	later := got.demandAt(epoch.Add(11 * time.Minute))[risk.CPU].History
+	if !slices.Equal(later[:PastSteps-2], got.demand[risk.CPU].History[2:]) {
 		t.Error("two intervals later the past has not moved by two")
 	}
 }

@@ -94,7 +94,7 @@ func nearNeedOf(vm *VM, src *Host) Need {
 		Networks: vm.Networks, Disks: vm.Disks, Hardware: vm.Hardware, Placement: vm.Placement,
 		Pin: vm.Policy.Pin, Affinity: vm.Policy.Affinity, AntiAffinity: vm.Policy.AntiAffinity, Partners: vm.Policy.Partners,
 		PreferNear: vm.Policy.PreferNear, PreferApart: vm.Policy.PreferApart, Hosts: vm.Policy.Hosts,
-		Drain: src.Draining, Forced: src.Draining && src.Drain.Forced, Home: vm.homeAfterMove(src),
+		Drain: src.Draining, Forced: src.Draining && src.Drain.Forced, Home: vm.homeAfterMigration(src),
 	}
 	n.CPU, _ = vm.requiredCPU()
 	d := vm.demands()

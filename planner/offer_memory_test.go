@@ -26,7 +26,7 @@ func TestHugePagesAreCountedApart(t *testing.T) {
 
 // Each host has 64 GiB, and VMs that occupy 80 together. It is KSM that lets them.
 func TestOvercommitCountsWhatKSMSaves(t *testing.T) {
-	for merged, wantsMove := range map[MiB]bool{0: false, 40 << 10: true} {
+	for merged, wantsMigration := range map[MiB]bool{0: false, 40 << 10: true} {
 		w := site("a", "b")
 		for _, id := range w.ids() {
 			w.fill(id, 10, 8)
@@ -36,11 +36,11 @@ func TestOvercommitCountsWhatKSMSaves(t *testing.T) {
 				h.VMs[i].Mem = demandShape{level: 8 << 10}.forecast()
 			}
 		}
-		if d := w.round("a"); (d.Inputs.Risk == 0) != wantsMove {
+		if d := w.round("a"); (d.Inputs.Risk == 0) != wantsMigration {
 			t.Errorf("%v MiB merged: a risk of %v", merged, d.Inputs.Risk)
 		}
 		w.hosts["a"].Draining = true
-		if d := w.round("a"); (d.To == "b") != wantsMove {
+		if d := w.round("a"); (d.To == "b") != wantsMigration {
 			t.Errorf("%v MiB merged: %s", merged, explain(d))
 		}
 	}

@@ -50,10 +50,10 @@ func (r *Round) choosePeers() {
 // listWantedHosts returns the hosts that a candidate has a reason to go to. Some may be empty.
 func (r *Round) listWantedHosts(c *candidate) []HostID {
 	partner := r.State.AskedForRoom
-	if c.room != nil {
-		partner = c.room.From
+	if c.displacedFor != nil {
+		partner = c.displacedFor.From
 	}
-	wanted := []HostID{c.evenTo, partner}
+	wanted := []HostID{c.balanceTo, partner}
 	if r.isAdvised(c) {
 		wanted = append(wanted, r.State.AdvisedHost)
 	}

@@ -26,8 +26,8 @@ func TestHostRules(t *testing.T) {
 			h.VMs[i].Policy.Hosts = c.rules
 		}
 		d := decide(h, peer, State{}, p)
-		moves := d.Action == ActionMove
-		if moves != (c.kind == "") || !moves && !hasKind(d.Refused[0].Refusals, c.kind) {
+		migrations := d.Action == ActionMove
+		if migrations != (c.kind == "") || !migrations && !hasKind(d.Refused[0].Refusals, c.kind) {
 			t.Errorf("%v by gossip: %s", c.rules, explain(d))
 		}
 		dst := testHost("b", 0.5, 2048)

@@ -57,10 +57,10 @@ func TestPolicyNamesWhatIsWrong(t *testing.T) {
 	}
 }
 
-func TestCooldownDoublesAndThreeMovesAreTheMost(t *testing.T) {
+func TestCooldownDoublesAndThreeMigrationsAreTheMost(t *testing.T) {
 	p := DefaultPolicy()
 	now := epoch
-	moves := func(ago ...time.Duration) MigrationHistory {
+	migrations := func(ago ...time.Duration) MigrationHistory {
 		h := MigrationHistory{}
 		for _, d := range ago {
 			h.Migrations = append(h.Migrations, now.Add(-d))
@@ -77,14 +77,14 @@ func TestCooldownDoublesAndThreeMovesAreTheMost(t *testing.T) {
 		want time.Duration
 	}{
 		{"never moved", MigrationHistory{}, 0},
-		{"first move", moves(10 * m), 20 * m},
-		{"first move, over", moves(30 * m), 0},
-		{"second", moves(5*hr, 10*m), 50 * m},
-		{"third, until the first is a day old", moves(9*hr, 5*hr, 10*m), 15 * hr},
-		{"tenth, until there are two in a day", moves(9*hr, 8*hr, 7*hr, 6*hr, 5*hr, 4*hr, 3*hr, 2*hr, 1*hr, 0), 22 * hr},
-		{"older than a day does not count", moves(25*hr, 10*m), 20 * m},
+		{"first move", migrations(10 * m), 20 * m},
+		{"first move, over", migrations(30 * m), 0},
+		{"second", migrations(5*hr, 10*m), 50 * m},
+		{"third, until the first is a day old", migrations(9*hr, 5*hr, 10*m), 15 * hr},
+		{"tenth, until there are two in a day", migrations(9*hr, 8*hr, 7*hr, 6*hr, 5*hr, 4*hr, 3*hr, 2*hr, 1*hr, 0), 22 * hr},
+		{"older than a day does not count", migrations(25*hr, 10*m), 20 * m},
 		{"only the last move is recorded", MigrationHistory{LastMoved: now.Add(-10 * m)}, 20 * m},
-		{"another host's clock is ahead", moves(-5 * m), 30 * m},
+		{"another host's clock is ahead", migrations(-5 * m), 30 * m},
 	}
 	for _, c := range cases {
 		if got := CooldownLeft(c.h, now, p); got != c.want {

@@ -254,8 +254,8 @@ func TestDecideIsDeterministic(t *testing.T) {
 
 // No VM is chosen that cools down, returns too early, is pinned, busy or has no guard. A
 // drain ignores only the first two.
-func TestNoMoveUnderCooldown(t *testing.T) {
-	moves := 0
+func TestNoMigrationUnderCooldown(t *testing.T) {
+	migrations := 0
 	rapid.Check(t, func(t *rapid.T) {
 		w := genWorld(t)
 		w.policy.Cooldown, w.policy.ReturnAfter = time.Minute, 3*time.Minute
@@ -264,7 +264,7 @@ func TestNoMoveUnderCooldown(t *testing.T) {
 		if d.To == "" {
 			return
 		}
-		moves++
+		migrations++
 		vm := h.findVM(d.VM)
 		if vm.Policy.Pin != "" || vm.Busy != "" || !vm.Guarded {
 			t.Fatalf("chose %s: pin %q, busy %q, guarded %v", vm.ID, vm.Policy.Pin, vm.Busy, vm.Guarded)
@@ -283,7 +283,7 @@ func TestNoMoveUnderCooldown(t *testing.T) {
 		}
 	})
 	// One world in eight moves a VM. With -short there are only 20, and none may.
-	if moves == 0 && !testing.Short() {
+	if migrations == 0 && !testing.Short() {
 		t.Error("no generated world moved anything: the property was not tested")
 	}
 }
@@ -336,7 +336,7 @@ func TestRefusalsAreComplete(t *testing.T) {
 
 // A move never increases the expected contention of both hosts together, unless the source lacks
 // memory, and its gain is above its cost.
-func TestMoveHelps(t *testing.T) {
+func TestMigrationHelps(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := genWorld(t)
 		d := w.round("h0")

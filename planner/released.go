@@ -28,7 +28,7 @@ func Decide(now time.Time, h Host, peers []Peer, st State, p Policy, rng *rand.R
 func (d Decision) Conclude(src Host, offers []Offer, p Policy) Conclusion {
 	s, c := newSourceOf(d.At, VM{ID: d.VM}, src, p)
 	if i := slices.IndexFunc(d.Considered, func(x ConsideredVM) bool { return x.VM == d.VM }); i >= 0 {
-		c.ConsideredVM, c.roomGain = d.Considered[i], d.Considered[i].Evaluation.RoomGain
+		c.ConsideredVM, c.capacityGain = d.Considered[i], d.Considered[i].Evaluation.RoomGain
 	}
 	if d.Need != nil && d.Need.Drain {
 		c.duty = d.MigrationCause()

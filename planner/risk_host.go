@@ -43,7 +43,7 @@ func (h *Host) findSums() *keptSums {
 // listScenarios returns the demand of each VM. It must not be changed.
 func (h *Host) listScenarios(now time.Time) []risk.Demand {
 	k := h.findSums()
-	if k != nil && k.demands != nil && h.hasSamePast(k.at, now) {
+	if k != nil && k.demands != nil && h.hasSameHistory(k.at, now) {
 		return k.demands
 	}
 	demands := make([]risk.Demand, len(h.VMs))
@@ -56,8 +56,8 @@ func (h *Host) listScenarios(now time.Time) []risk.Demand {
 	return demands
 }
 
-// hasSamePast says whether the scenarios of all VMs are the same at two times.
-func (h *Host) hasSamePast(a, b time.Time) bool {
+// hasSameHistory says whether the scenarios of all VMs are the same at two times.
+func (h *Host) hasSameHistory(a, b time.Time) bool {
 	for i := range h.VMs {
 		for r := range risk.Resources {
 			if o := h.VMs[i].Observed.ofResource(r); len(o.Past) > 0 && countUnknownSteps(a, o.PastUntil) != countUnknownSteps(b, o.PastUntil) {
@@ -177,7 +177,7 @@ func (vm *VM) localShares() [risk.Resources]float64 {
 func (vm *VM) localScenarios(whole risk.Demand) risk.Demand {
 	for r, share := range vm.localShares() {
 		if share < 1 {
-			whole[r] = risk.Series{Ahead: scaleValues(whole[r].Ahead, share), Past: scaleValues(whole[r].Past, share),
+			whole[r] = risk.Series{Ahead: scaleValues(whole[r].Ahead, share), History: scaleValues(whole[r].History, share),
 				BurstVariance: float32(share*share) * whole[r].BurstVariance}
 		}
 	}

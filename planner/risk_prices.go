@@ -80,7 +80,7 @@ func (vm *VM) usualUse() Capacity {
 func (n *Need) usualUse() Capacity {
 	use := Capacity{Memory: ordinaryMemory(n.Memory, n.HugePageKiB)}
 	if n.Profile != nil {
-		use.CPU = Cores((&Observed{Past: n.Profile.demand[risk.CPU].Past}).usualDemand())
+		use.CPU = Cores((&Observed{Past: n.Profile.demand[risk.CPU].History}).usualDemand())
 	}
 	return use
 }

@@ -328,11 +328,11 @@ func HostOutlook(h Host, p Policy) Outlook {
 		return Outlook{}
 	}
 	h = h.withYieldingCores().WithAssumedDemand()
-	near := h.resourceLoadsAfterMoves()
+	near := h.resourceLoadsAfterMigrations()
 	out := near.firstContention(p.ContentionProbability)
 	if out.Resource == "" {
 		if far, ok := h.withFarForecasts(); ok {
-			day := far.resourceLoadsAfterMoves()
+			day := far.resourceLoadsAfterMigrations()
 			out = day.firstContention(p.ContentionProbability)
 			out.Far = out.Resource != ""
 		}

@@ -151,14 +151,14 @@ func (h *Host) sumLoads(g timeGrid) resourceLoads {
 	return s
 }
 
-// resourceLoadsAfterMoves returns the demand once the migrations under way have ended, without
+// resourceLoadsAfterMigrations returns the demand once the migrations under way have ended, without
 // the VMs because of which nobody leaves.
-func (h *Host) resourceLoadsAfterMoves() resourceLoads {
+func (h *Host) resourceLoadsAfterMigrations() resourceLoads {
 	s := h.resourceLoads(h.forecastGrid())
 	for i := range h.VMs {
 		vm := &h.VMs[i]
 		leaves := slices.Contains(h.Outgoing, vm.ID)
-		if !leaves && !vm.causesNoMoves() || h.isArriving(vm.ID) {
+		if !leaves && !vm.causesNoMigrations() || h.isArriving(vm.ID) {
 			continue
 		}
 		d := vm.demands()

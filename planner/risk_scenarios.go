@@ -30,7 +30,7 @@ type Observed struct {
 }
 
 // PastSteps is the number of values of Observed.Past that count: one week.
-const PastSteps = risk.PastSteps
+const PastSteps = risk.HistorySteps
 
 // Observations has what was measured of each resource.
 type Observations struct{ CPU, Mem, Disk, Network Observed }
@@ -58,7 +58,7 @@ func (vm *VM) scenarios(now time.Time, lookahead time.Duration) (d risk.Demand) 
 			risen := vm.extendRise(risk.Resource(r), seen.Now.Demand, rise, f, lookahead)
 			d[r].Ahead[risk.Near] = max(d[r].Ahead[risk.Near], toScenario(risen))
 		}
-		d[r].Past = pastUntil(now, seen.Past, seen.PastUntil, d[r].Ahead[risk.Present])
+		d[r].History = historyUntil(now, seen.Past, seen.PastUntil, d[r].Ahead[risk.Present])
 		d[r].BurstVariance = toVariance(seen.BurstVariance)
 	}
 	return d
@@ -109,21 +109,21 @@ func toVariance(v float32) float32 {
 	return min(v, maxScenario*maxScenario)
 }
 
-// pastUntil returns a past that ends with the last five minutes before now. Intervals that are
+// historyUntil returns a past that ends with the last five minutes before now. Intervals that are
 // not known yet have the present demand.
-func pastUntil(now time.Time, past []float32, until time.Time, present float32) []float32 {
-	if len(past) == 0 {
+func historyUntil(now time.Time, history []float32, until time.Time, present float32) []float32 {
+	if len(history) == 0 {
 		return nil
 	}
 	if lag := countUnknownSteps(now, until); lag > 0 {
-		past = slices.Concat(past, slices.Repeat([]float32{present}, lag))
+		history = slices.Concat(history, slices.Repeat([]float32{present}, lag))
 	}
-	return lists.Last(past, risk.PastSteps)
+	return lists.Last(history, risk.HistorySteps)
 }
 
 // countUnknownSteps counts the steps of the past that have ended since a time.
 func countUnknownSteps(now, until time.Time) int {
-	return max(0, min(risk.PastSteps, int(now.Sub(until)/risk.PastStep)))
+	return max(0, min(risk.HistorySteps, int(now.Sub(until)/risk.HistoryStep)))
 }
 
 // Profile is the demand of a VM or of a host in all scenarios of the planner, as probes and
@@ -146,7 +146,7 @@ func (p *Profile) ReceivedAt(now time.Time) *Profile {
 func (p *Profile) demandAt(now time.Time) risk.Demand {
 	d := p.demand
 	for r := range d {
-		d[r].Past = pastUntil(now, d[r].Past, p.at.Truncate(risk.PastStep), float32(d.At(risk.Resource(r), risk.Present)))
+		d[r].History = historyUntil(now, d[r].History, p.at.Truncate(risk.HistoryStep), float32(d.At(risk.Resource(r), risk.Present)))
 	}
 	return d
 }
@@ -158,7 +158,7 @@ func (p *Profile) withScaledCPU(by, most float64) *Profile {
 	}
 	out := *p
 	out.demand[risk.CPU].BurstVariance = toScenario(by * by * float64(p.demand[risk.CPU].BurstVariance))
-	for _, values := range []*[]float32{&out.demand[risk.CPU].Ahead, &out.demand[risk.CPU].Past} {
+	for _, values := range []*[]float32{&out.demand[risk.CPU].Ahead, &out.demand[risk.CPU].History} {
 		*values = slices.Clone(*values)
 		for i, v := range *values {
 			(*values)[i] = toScenario(min(most, by*float64(v)))
@@ -177,7 +177,7 @@ func scenariosOf(now time.Time, p *Profile, near [risk.Resources]*Demand, far *F
 	for r, day := range far.demands() {
 		if near[r] != nil {
 			d[r].Ahead = new(Observed).scenariosAhead(near[r], day)
-			d[r].Past = slices.Repeat(d[r].Ahead[:1], risk.PastSteps)
+			d[r].History = slices.Repeat(d[r].Ahead[:1], risk.HistorySteps)
 		}
 	}
 	return d
@@ -252,7 +252,7 @@ func (p *Profile) MarshalJSON() ([]byte, error) {
 		if len(s.Ahead) == 0 {
 			continue
 		}
-		values, w := slices.Concat(s.Ahead, s.Past), &out.Series[r]
+		values, w := slices.Concat(s.Ahead, s.History), &out.Series[r]
 		w.Highest = max(slices.Max(values), 1e-6)
 		w.BurstVariance = s.BurstVariance
 		for _, v := range values {
@@ -274,14 +274,14 @@ func (p *Profile) UnmarshalJSON(text []byte) error {
 		if n == 0 {
 			continue
 		}
-		if n < risk.AheadSteps || n > risk.AheadSteps+risk.PastSteps || !(w.Highest >= 0 && w.Highest <= maxScenario) {
+		if n < risk.AheadSteps || n > risk.AheadSteps+risk.HistorySteps || !(w.Highest >= 0 && w.Highest <= maxScenario) {
 			return errors.New("profile: the demand for " + risk.Resource(r).String() + " is malformed")
 		}
 		values := make([]float32, n)
 		for i := range values {
 			values[i] = float32(binary.BigEndian.Uint16(w.Values[2*i:])) / math.MaxUint16 * w.Highest
 		}
-		p.demand[r] = risk.Series{Ahead: values[:risk.AheadSteps:risk.AheadSteps], Past: values[risk.AheadSteps:]}
+		p.demand[r] = risk.Series{Ahead: values[:risk.AheadSteps:risk.AheadSteps], History: values[risk.AheadSteps:]}
 		p.demand[r].BurstVariance = toVariance(w.BurstVariance)
 	}
 	return nil
@@ -290,8 +290,8 @@ func (p *Profile) UnmarshalJSON(text []byte) error {
 // summary has what takes longest to work out of a VM's demand for one resource. It remembers the slices that
 // it was made of, and counts only for these.
 type summary struct {
-	past  []float32
-	usual float64
+	history []float32
+	usual   float64
 
 	far      []predict.Quantiles
 	farStep  time.Duration
@@ -302,7 +302,7 @@ type summary struct {
 // Their values must not be overwritten afterwards; the slices may be replaced. What still holds of an earlier
 // summary is taken over.
 func (o *Observed) Summarise(far *predict.Forecast) {
-	s := &summary{past: o.Past, usual: o.usualDemand(), far: far.Steps, farStep: far.Step}
+	s := &summary{history: o.Past, usual: o.usualDemand(), far: far.Steps, farStep: far.Step}
 	if far.Step > 0 && len(far.Steps) > 0 {
 		o.fillFarScenarios(s.farMeans[:], far.Step, far.Steps)
 	}
@@ -326,27 +326,27 @@ func (o *Observed) fillFarScenarios(out []float32, step time.Duration, far []pre
 	}
 }
 
-// leastPast is how many steps of its past tell what a VM usually needs: one hour.
-const leastPast = 12
+// leastHistory is how many steps of its past tell what a VM usually needs: one hour.
+const leastHistory = 12
 
 // usualDemand is the mean of the last week. It stays the same by day and by night, so no VM follows
 // the time of day. It is 0 while too little is known.
 func (o *Observed) usualDemand() float64 {
-	if s := o.summary; s != nil && isSameSlice(s.past, o.Past) {
+	if s := o.summary; s != nil && isSameSlice(s.history, o.Past) {
 		return s.usual
 	}
-	past := lists.Last(o.Past, risk.PastSteps)
-	if len(past) < leastPast {
+	history := lists.Last(o.Past, risk.HistorySteps)
+	if len(history) < leastHistory {
 		return 0
 	}
 	// A processor adds to four sums at once.
 	var a, b, c, d float32
-	rest := past
+	rest := history
 	for ; len(rest) >= 4; rest = rest[4:] {
 		a, b, c, d = a+rest[0], b+rest[1], c+rest[2], d+rest[3]
 	}
 	for _, v := range rest {
 		a += v
 	}
-	return float64(a+b+c+d) / float64(len(past))
+	return float64(a+b+c+d) / float64(len(history))
 }

@@ -158,7 +158,7 @@ func (r *Round) highestPressure() float64 {
 // hasDuties says whether a VM may have to leave for another reason than this host's risk.
 func (r *Round) hasDuties() bool {
 	return r.h.Draining || len(r.h.UnmetNeeds) > 0 || len(r.Decision.Inputs.BrokenRules) > 0 || len(r.State.Followers) > 0 ||
-		r.excess > 0 || len(r.even.emptier) > 0
+		r.excess > 0 || len(r.balance.emptier) > 0
 }
 
 // WhyFrozen lists the reasons why a host plans nothing now.
@@ -364,12 +364,12 @@ func (r *Round) describeGain(c *candidate, e *Evaluation) string {
 	}
 	switch cause := e.causeOfGain(); {
 	case cause == CauseBalance:
-		return r.describeEvenMove(names, c, e)
+		return r.describeBalanceMigration(names, c, e)
 	case cause == CauseMemory:
 		return fmt.Sprintf("%s; moving %s frees %.1f GiB", r.describeExcess(), names, c.use.Memory/1024)
 	case cause == CauseMakeRoom:
 		return fmt.Sprintf("moving %s frees capacity for %s of %s, which avoids %.2f core-seconds of contention there, and costs %.2f",
-			names, c.room.displayName(), r.hostName(c.room.From), e.RoomGain, e.Cost.Total)
+			names, c.displacedFor.displayName(), r.hostName(c.displacedFor.From), e.RoomGain, e.Cost.Total)
 	}
 	why := fmt.Sprintf("moving %s avoids %.2f of %.2f core-seconds of contention and costs %.2f", names, e.Gain, e.Source.Without, e.Cost.Total)
 	if scarce := c.saved.MainResource(); scarce != risk.CPU {

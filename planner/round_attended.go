@@ -105,10 +105,10 @@ func (r *Round) explainLostGain(c *candidate, refusals []Refusal) []Refusal {
 		return refusals
 	}
 	whyNotBalanced := "it would not improve the balance with " + r.hostName(r.onlyTo)
-	if len(r.even.emptier) == 0 {
+	if len(r.balance.emptier) == 0 {
 		whyNotBalanced = r.hostName(r.onlyTo) + " takes no VMs for load balancing now"
 	}
-	whyNotBalanced = cmp.Or(r.even.whyWaits, c.NotBalanced, whyNotBalanced)
+	whyNotBalanced = cmp.Or(r.balance.whyWaits, c.NotBalanced, whyNotBalanced)
 	if r.p.Strategy != StrategySpread {
 		whyNotBalanced = ""
 	}

@@ -129,7 +129,7 @@ func TestEachVMRule(t *testing.T) {
 
 // A paused host moves no VM, not even for a drain. It accepts one only if a person
 // started the migration.
-func TestPauseStopsNewMoves(t *testing.T) {
+func TestPauseStopsNewMigrations(t *testing.T) {
 	for _, draining := range []bool{false, true} {
 		h, peer, p := hostUnderPressure()
 		h.Draining = draining
@@ -154,7 +154,7 @@ func TestPauseStopsNewMoves(t *testing.T) {
 	}
 }
 
-func TestLongBlackoutIsRefused(t *testing.T) {
+func TestLongDowntimeIsRefused(t *testing.T) {
 	h, peer, p := hostUnderPressure()
 	p.MaxBlackout = 220 * time.Millisecond
 	d := decide(h, peer, State{}, p)
@@ -164,7 +164,7 @@ func TestLongBlackoutIsRefused(t *testing.T) {
 }
 
 // A gain above the cost is not enough if it is below the minimum gain.
-func TestMinGainAlsoBindsCheapMoves(t *testing.T) {
+func TestMinGainAlsoBindsCheapMigrations(t *testing.T) {
 	h, peer, p := hostUnderPressure()
 	gain := decide(h, peer, State{}, p).Considered[0].Evaluation.Gain
 	src := *h
@@ -244,7 +244,7 @@ func TestConcludePrefersTheGreatestNetGain(t *testing.T) {
 	}
 }
 
-func TestOneOutgoingMoveAtATime(t *testing.T) {
+func TestOneOutgoingMigrationAtATime(t *testing.T) {
 	h, peer, p := hostUnderPressure()
 	h.Outgoing = []VMID{"web"}
 	if d := decide(h, peer, State{}, p); d.Action != ActionStay || len(d.Candidates) > 0 {
@@ -364,7 +364,7 @@ func TestLearnedRatiosScaleThePrediction(t *testing.T) {
 	if r := float64(scaled.time) / float64(plain.time); math.Abs(r-2) > 1e-6 {
 		t.Errorf("copy time scaled by %v, want 2", r)
 	}
-	if r := float64(scaled.blackout) / float64(plain.blackout); math.Abs(r-3) > 1e-6 {
+	if r := float64(scaled.downtime) / float64(plain.downtime); math.Abs(r-3) > 1e-6 {
 		t.Errorf("blackout scaled by %v, want 3", r)
 	}
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // The link is ten times slower than assumed, and the VMs write nothing. One manager says how long it has copied, the other does not.
-func TestManagersMovesCorrectThePredictions(t *testing.T) {
+func TestManagersMigrationsCorrectThePredictions(t *testing.T) {
 	const speed, setup = 112e6, 20 * time.Second
 	p := DefaultPolicy()
 	p.AutoConverge, p.MaxDirtyRatio, p.Bandwidth = true, 0.5, 10*speed
@@ -33,7 +33,7 @@ func TestManagersMovesCorrectThePredictions(t *testing.T) {
 	}
 }
 
-func TestShortMoveTellsOfTheTimeAroundTheCopy(t *testing.T) {
+func TestShortMigrationTellsOfTheTimeAroundTheCopy(t *testing.T) {
 	l := Learned{SetupTime: 5 * time.Second}.Note(MigrationResult{At: epoch, To: "b", OK: true, Bytes: 32 * mib,
 		MoveTime: 31 * time.Second, PredictedCopyTime: time.Second})
 	if l.SetupTime != 30*time.Second || len(l.Links) > 0 {

@@ -119,7 +119,7 @@ func TestSiteRuleBrokenAlready(t *testing.T) {
 }
 
 // A drain must not give a host more memory than it has, nor fill it with CPU demand, nor use a host that is being drained.
-func TestSiteDrainWithoutRoom(t *testing.T) {
+func TestSiteDrainWithoutCapacity(t *testing.T) {
 	w := site("a", "small", "busy", "maintenance")
 	w.hosts["a"].Draining, w.hosts["maintenance"].Draining, w.hosts["small"].Capacity.Memory = true, true, 30<<10
 	for i := range 4 {
@@ -194,7 +194,7 @@ func TestSiteMoreVCPUsThanCores(t *testing.T) {
 }
 
 // One move had a blackout of 10 s because of a console viewer. Do other VMs still move?
-func TestSiteAfterOneLongBlackout(t *testing.T) {
+func TestSiteAfterOneLongDowntime(t *testing.T) {
 	w := newHostSite(1)
 	a := w.hosts["a"]
 	a.Learned = a.Learned.Note(MigrationResult{At: epoch, VM: "desktop", To: "good", OK: true, Bytes: 4 << 30, CopyTime: 18 * time.Second,

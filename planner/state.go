@@ -69,13 +69,13 @@ type State struct {
 
 // lessons is what Round.Finish has learned for the next rounds.
 type lessons struct {
-	backoffs     []Backoff
-	plans        []PlannedMove
-	followers    []Follower
-	rest         *Rest
-	askedForRoom HostID
-	swap         *Swap
-	unprobed     []HostID
+	backoffs         []Backoff
+	plans            []PlannedMove
+	followers        []Follower
+	rest             *Rest
+	askedForCapacity HostID
+	swap             *Swap
+	unprobed         []HostID
 }
 
 // NoteStarted notes that a migration has begun. All is weighed again after it.
@@ -149,7 +149,7 @@ func (s State) NoteConclusion(now time.Time, c Conclusion, p Policy) State {
 		s.Swap = cmp.Or(l.swap, s.Swap)
 	}
 	s.noteAdvice(&c.Decision)
-	s.Plans, s.PlannedAt, s.Rest, s.AskedForRoom = l.plans, now, l.rest, l.askedForRoom
+	s.Plans, s.PlannedAt, s.Rest, s.AskedForRoom = l.plans, now, l.rest, l.askedForCapacity
 	s.Unprobed = l.unprobed
 	return s
 }

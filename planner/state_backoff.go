@@ -130,7 +130,7 @@ const restRise = 0.1
 func (r *Round) newRest(d *Decision, lasts time.Duration) *Rest {
 	rest := &Rest{Until: r.now.Add(lasts), Soon: CoreSeconds(r.total.Soon), Situation: r.hashSituation(), Decision: *d}
 	if d.Action == ActionStay {
-		rest.AwaitsCalm = r.even.awaitsCalm
+		rest.AwaitsCalm = r.balance.awaitsCalm
 	}
 	return rest
 }
@@ -166,7 +166,7 @@ func (r *Round) hashSituation() uint64 {
 	}
 	fmt.Fprint(h, usable, r.p.Mode, r.p.Price(), r.h.Draining, len(r.h.Leases),
 		len(r.h.Incoming), len(r.h.Held), r.State.Answers, r.Decision.Inputs.BrokenRules, r.excess > 0)
-	for _, peer := range lists.First(r.even.emptier, 1) {
+	for _, peer := range lists.First(r.balance.emptier, 1) {
 		fmt.Fprint(h, peer.ID, peer.Use.Allocated, peer.Incoming)
 	}
 	for i := range r.h.VMs {

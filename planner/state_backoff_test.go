@@ -16,8 +16,8 @@ func TestFailureCountsAgainstItsCause(t *testing.T) {
 		"x>b x>c x>d+": "",
 	} {
 		var l Learned
-		for move := range strings.FieldsSeq(history) {
-			l = l.Note(MigrationResult{At: epoch, VM: VMID(move[:1]), To: HostID(move[2:3]), OK: len(move) > 3})
+		for migration := range strings.FieldsSeq(history) {
+			l = l.Note(MigrationResult{At: epoch, VM: VMID(migration[:1]), To: HostID(migration[2:3]), OK: len(migration) > 3})
 		}
 		var got []string
 		for _, vm := range []VMID{"x", "y", "z"} {

@@ -110,10 +110,10 @@ type MigrationResult struct {
 
 // Note returns l with one more migration.
 func (l Learned) Note(m MigrationResult) Learned {
-	past := PastMigration{At: m.At, VM: m.VM, Name: m.Name, To: m.To, OK: m.OK, Why: m.Why, Cancelled: m.Cancelled}
-	l.Recent = append(recentMigrations(l.Recent, m.At), past)
+	history := PastMigration{At: m.At, VM: m.VM, Name: m.Name, To: m.To, OK: m.OK, Why: m.Why, Cancelled: m.Cancelled}
+	l.Recent = append(recentMigrations(l.Recent, m.At), history)
 	l.Recent, l.Links = lists.Last(l.Recent, maxPastMigrations), slices.Clone(l.Links)
-	l.noteRestart(past, m.Method)
+	l.noteRestart(history, m.Method)
 	if m.Method != MethodLive { // its time depends on the disks and on the guest's shutdown
 		return l
 	}
@@ -224,8 +224,8 @@ func noteLink(links []LinkEstimate, to HostID, rate BytesPerSecond, at time.Time
 }
 
 // recentMigrations copies the moves not older than keepMigrations at now.
-func recentMigrations(moves []PastMigration, now time.Time) []PastMigration {
-	return slices.DeleteFunc(slices.Clone(moves), func(m PastMigration) bool { return now.Sub(m.At) > keepMigrations })
+func recentMigrations(migrations []PastMigration, now time.Time) []PastMigration {
+	return slices.DeleteFunc(slices.Clone(migrations), func(m PastMigration) bool { return now.Sub(m.At) > keepMigrations })
 }
 
 // Link returns the estimate for the path to a peer: the learned one, or the median of

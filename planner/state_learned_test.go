@@ -17,7 +17,7 @@ func TestCopyPrediction(t *testing.T) {
 		dirty     float64 // MiB/s, negative: unknown
 		bandwidth float64 // MiB/s
 		converges bool
-		blackout  bool // acceptable
+		downtime  bool // acceptable
 		atLeast   time.Duration
 		atMost    time.Duration
 	}{
@@ -32,7 +32,7 @@ func TestCopyPrediction(t *testing.T) {
 		vm := testVM("v", c.memory, demandShape{})
 		vm.DirtyRate, vm.HasDirtyRate = BytesPerSecond(math.Max(0, c.dirty)*mib), c.dirty >= 0
 		plan := planCopy(&vm, LinkEstimate{Bandwidth: BytesPerSecond(c.bandwidth * mib)}, &Learned{}, &p)
-		if plan.converges != c.converges || (len(plan.refusals) == 0) != c.blackout {
+		if plan.converges != c.converges || (len(plan.refusals) == 0) != c.downtime {
 			t.Errorf("%s: converges %v, refusals %v", c.name, plan.converges, plan.refusals)
 		}
 		if plan.time < c.atLeast || plan.time > c.atMost {
@@ -45,17 +45,17 @@ func TestCopyPrediction(t *testing.T) {
 func TestLearningConverges(t *testing.T) {
 	p := labPolicy()
 	vm := testVM("v", 1280, demandShape{})
-	const realCopy, realBlackout = 24 * time.Second, 600 * time.Millisecond
+	const realCopy, realDowntime = 24 * time.Second, 600 * time.Millisecond
 	var l Learned
 	for i := range 25 {
 		plan := planCopy(&vm, l.Link("b", p), &l, &p)
 		l = l.Note(MigrationResult{
 			At: epoch.Add(time.Duration(i) * time.Minute), VM: "v", To: "b", OK: true, Bytes: uint64(plan.bytes),
-			CopyTime: realCopy, Blackout: realBlackout, PredictedCopyTime: plan.time, PredictedBlackout: plan.blackout,
+			CopyTime: realCopy, Blackout: realDowntime, PredictedCopyTime: plan.time, PredictedBlackout: plan.downtime,
 		})
 	}
 	plan := planCopy(&vm, l.Link("b", p), &l, &p)
-	for name, d := range map[string][2]time.Duration{"copy": {plan.time, realCopy}, "blackout": {plan.blackout, realBlackout}} {
+	for name, d := range map[string][2]time.Duration{"copy": {plan.time, realCopy}, "blackout": {plan.downtime, realDowntime}} {
 		if r := float64(d[0]) / float64(d[1]); r < 0.9 || r > 1.1 {
 			t.Errorf("%s: predicts %s after 25 migrations that took %s", name, d[0], d[1])
 		}
@@ -106,8 +106,8 @@ func FuzzLearned(f *testing.F) {
 		p := labPolicy()
 		vm := testVM("v", 128, demandShape{level: 0.1})
 		plan := planCopy(&vm, l.Link("b", p), &l, &p)
-		if plan.time <= 0 || plan.blackout < 0 {
-			t.Fatalf("copy %v, blackout %v from %s", plan.time, plan.blackout, b)
+		if plan.time <= 0 || plan.downtime < 0 {
+			t.Fatalf("copy %v, blackout %v from %s", plan.time, plan.downtime, b)
 		}
 	})
 }

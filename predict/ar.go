@@ -49,21 +49,21 @@ func (m *autoregressive) Observe(x float64) {
 }
 
 // predictNext returns the forecast for the sample after past, whose first is the newest.
-func (m *autoregressive) predictNext(past []float64) float64 {
+func (m *autoregressive) predictNext(history []float64) float64 {
 	y := m.mean
 	for i, phi := range m.phi {
-		y += phi * (past[i] - m.mean)
+		y += phi * (history[i] - m.mean)
 	}
 	return y
 }
 
 func (m *autoregressive) forecastSamples(dst []float64) (sd float64, ok bool) {
-	past := make([]float64, len(dst)+arOrder) // newest first, filled from the back
-	copy(past[len(dst):], m.filled[:])
+	history := make([]float64, len(dst)+arOrder) // newest first, filled from the back
+	copy(history[len(dst):], m.filled[:])
 	for i := range dst {
 		at := len(dst) - 1 - i
-		past[at] = m.predictNext(past[at+1:])
-		dst[i] = past[at]
+		history[at] = m.predictNext(history[at+1:])
+		dst[i] = history[at]
 	}
 	return math.Sqrt(m.variance), m.ready
 }

@@ -46,12 +46,12 @@ func (c *conformal) adjustShifts(what int, q *Quantiles, y, independent float64)
 	for i := 1; i < len(q); i++ {
 		// The highest level is rarely exceeded. One miss must not move it too far.
 		rate := conformalRate * min(1, (1-Levels[i])/0.05)
-		move := -1.0
+		migration := -1.0
 		if y > q[i] {
-			move = Levels[i] / (1 - Levels[i])
+			migration = Levels[i] / (1 - Levels[i])
 		}
 		shift := &c.shifts[what][i]
-		v := *shift + independent*(rate*move-decay**shift)
+		v := *shift + independent*(rate*migration-decay**shift)
 		*shift = min(max(v, -conformalMax), conformalMax)
 	}
 }

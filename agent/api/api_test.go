@@ -27,9 +27,9 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // fakeSource is a Source with every optional field set, so that the whole shape is seen
 // on the wire.
 type fakeSource struct {
-	events  []Event
-	migrate func(vm, to string) (MigrateReply, error)
-	orders  []Order // that were saved
+	events   []Event
+	migrate  func(vm, to string) (MigrateReply, error)
+	commands []Order // that were saved
 }
 
 func (f *fakeSource) Status() Status {
@@ -62,8 +62,8 @@ func (f *fakeSource) History(vm string, back, step time.Duration) (History, erro
 	}
 	return History{VM: "v1", Name: "web", StepS: step.Seconds(), Points: []HistoryPoint{{At: time.Unix(int64(back.Seconds()), 0).UTC(), Cores: 1}}}, nil
 }
-func (f *fakeSource) ImportHistory(vm string, past ImportedHistory) (ImportReply, error) {
-	return ImportReply{VM: vm, Values: len(past.Means)}, nil
+func (f *fakeSource) ImportHistory(vm string, history ImportedHistory) (ImportReply, error) {
+	return ImportReply{VM: vm, Values: len(history.Means)}, nil
 }
 func (f *fakeSource) Slots() []Slot { return []Slot{{Class: "small", Until: time.Unix(1, 0).UTC()}} }
 func (f *fakeSource) Members() []Member {
@@ -177,8 +177,8 @@ func (f *fakeSource) SetDrain(on bool, r DrainRequest) (Drain, error) {
 func (f *fakeSource) Pause() Pause {
 	return Pause{Paused: true, Version: 3, Until: pointerTo(time.Unix(4, 0).UTC())}
 }
-func (f *fakeSource) SaveOrder(o Order)                { f.orders = append(f.orders, o) }
-func (f *fakeSource) Audit(Query) (List[Order], error) { return newList(f.orders), nil }
+func (f *fakeSource) SaveOrder(o Order)                { f.commands = append(f.commands, o) }
+func (f *fakeSource) Audit(Query) (List[Order], error) { return newList(f.commands), nil }
 func (f *fakeSource) SetPause(on bool, reason string, lasts time.Duration) (Pause, error) {
 	return Pause{Paused: on, Reason: reason, Until: pointerTo(time.Unix(0, 0).Add(lasts).UTC())}, nil
 }
@@ -380,7 +380,7 @@ func TestClientSeesTypedErrors(t *testing.T) {
 	}
 }
 
-func TestOrdersReachTheSource(t *testing.T) {
+func TestCommandsReachTheSource(t *testing.T) {
 	c, _ := startServer(t, &fakeSource{})
 	if d, err := c.SetDrain(t.Context(), true, "new disks"); err != nil || !d.Draining || d.Reason != "new disks" {
 		t.Errorf("drain: %+v, %v", d, err)

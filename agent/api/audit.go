@@ -109,9 +109,9 @@ func auditPlacement(o *Order, _ []byte) bool {
 
 // auditStep adds the VM of an approved step, and the reason if it was not started.
 func auditStep(o *Order, answer []byte) bool {
-	var move PlanMove
-	if json.Unmarshal(o.Details, &move) == nil && len(move.VMs) > 0 {
-		o.Target = move.VMs[0].Name
+	var migration PlanMove
+	if json.Unmarshal(o.Details, &migration) == nil && len(migration.VMs) > 0 {
+		o.Target = migration.VMs[0].Name
 	}
 	var result StepResult
 	if json.Unmarshal(answer, &result) == nil && result.Reason != "" {

@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// TestOrdersAreAudited gives orders on the socket and reads who gave them.
-func TestOrdersAreAudited(t *testing.T) {
+// TestCommandsAreAudited gives orders on the socket and reads who gave them.
+func TestCommandsAreAudited(t *testing.T) {
 	source := &fakeSource{}
 	path := filepath.Join(t.TempDir(), "headroom.sock")
 	serve(t, NewServer(source, nil, slog.New(slog.DiscardHandler)), listenAt(t, path, listen))
@@ -27,18 +27,19 @@ func TestOrdersAreAudited(t *testing.T) {
 	if _, err := c.Incoming(t.Context(), IncomingRequest{}); err != nil {
 		t.Logf("the hook's question: %v", err) // it is no order
 	}
-	orders, err := c.Audit(t.Context(), Query{Limit: 10})
-	if err != nil || len(orders) != 2 {
-		t.Fatalf("%+v, %v", orders, err)
+	commands, err := c.Audit(t.Context(), Query{Limit: 10})
+	if err != nil || len(commands) != 2 {
+		t.Fatalf("%+v, %v", commands, err)
 	}
 	me, err := user.Current()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o := orders[0]; o.Order != "pause" || o.User != me.Username || o.PID != os.Getpid() || !strings.Contains(string(o.Details), "storage") || o.Error != "" {
+	if o := commands[0]; o.Order != "pause" || o.User != me.Username || o.PID != os.Getpid() || !strings.Contains(string(o.Details), "storage") || 
+o.Error != "" {
 		t.Errorf("pause: %+v", o)
 	}
-	if o := orders[1]; o.Order != "approve" || o.Target != "d2" || !strings.Contains(o.Error, "d2") {
+	if o := commands[1]; o.Order != "approve" || o.Target != "d2" || !strings.Contains(o.Error, "d2") {
 		t.Errorf("approve: %+v", o)
 	}
 }

@@ -29,5 +29,5 @@ var cancelRoutes = []route{{
 // CancelMigration asks the source host to stop the migration of a VM. A migration that is already
 // switching over still succeeds, so follow the result with Migrations.
 func (c *Client) CancelMigration(ctx context.Context, vm string) (Migration, error) {
-	return sendOrder[Migration](ctx, c, http.MethodDelete, "/vms/"+url.PathEscape(vm)+"/migrate", nil)
+	return sendCommand[Migration](ctx, c, http.MethodDelete, "/vms/"+url.PathEscape(vm)+"/migrate", nil)
 }

@@ -71,8 +71,8 @@ func get[T any](ctx context.Context, c *Client, path string, q url.Values) (T, e
 // order to its disk.
 const sendTimeout = 10 * time.Second
 
-// sendOrder sends a request that changes an order. It has no body if body is nil.
-func sendOrder[T any](ctx context.Context, c *Client, method, path string, body any) (T, error) {
+// sendCommand sends a request that changes an order. It has no body if body is nil.
+func sendCommand[T any](ctx context.Context, c *Client, method, path string, body any) (T, error) {
 	var out T
 	var b []byte
 	if body != nil {

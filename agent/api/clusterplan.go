@@ -95,13 +95,13 @@ type StepResult struct {
 }
 
 // PlanID returns a hash of some migrations. With it a client verifies that it approves what was displayed.
-func PlanID(moves []PlanMove) string {
+func PlanID(migrations []PlanMove) string {
 	const idBytes = 6
-	if len(moves) == 0 {
+	if len(migrations) == 0 {
 		return ""
 	}
 	hash := sha256.New()
-	for _, m := range moves {
+	for _, m := range migrations {
 		fmt.Fprintf(hash, "%q %q %q %q %q\n", m.VMs, m.From, m.To, m.ForVM, m.ForHost)
 	}
 	return hex.EncodeToString(hash.Sum(nil)[:idBytes])
@@ -109,11 +109,11 @@ func PlanID(moves []PlanMove) string {
 
 // ListMoves returns the migrations of all steps.
 func (p *ClusterPlan) ListMoves() []PlanMove {
-	moves := make([]PlanMove, len(p.Steps))
+	migrations := make([]PlanMove, len(p.Steps))
 	for i := range p.Steps {
-		moves[i] = p.Steps[i].Move
+		migrations[i] = p.Steps[i].Move
 	}
-	return moves
+	return migrations
 }
 
 // planSource is a Source that plans for the cluster.
@@ -134,8 +134,8 @@ var planRoutes = []route{{
 	parameters: []parameter{{name: "id"}},
 	failures:   []int{404},
 	handler: answerRequest(func(s planSource, r *http.Request) (List[PlanMove], error) {
-		moves, err := s.FindPlan(r.Context(), r.PathValue("id"))
-		return List[PlanMove]{Items: moves}, err
+		migrations, err := s.FindPlan(r.Context(), r.PathValue("id"))
+		return List[PlanMove]{Items: migrations}, err
 	}),
 }, {
 	pattern: "POST /plan/steps", access: forOperators, audit: "approve-step", amendAudit: auditStep,
@@ -173,9 +173,9 @@ func (c *Client) FindPlan(ctx context.Context, id string) ([]PlanMove, error) {
 	return list.Items, checkPlanID(id, list.Items)
 }
 
-func checkPlanID(id string, moves []PlanMove) error {
+func checkPlanID(id string, migrations []PlanMove) error {
 	hasNoVM := func(m PlanMove) bool { return len(m.VMs) == 0 }
-	if PlanID(moves) != id || slices.ContainsFunc(moves, hasNoVM) {
+	if PlanID(migrations) != id || slices.ContainsFunc(migrations, hasNoVM) {
 		return fmt.Errorf("the agent's answer does not match plan %q: ask another host", id)
 	}
 	return nil

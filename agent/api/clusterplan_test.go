@@ -5,11 +5,11 @@ import (
 	"testing"
 )
 
-var plannedMoves = []PlanMove{{VMs: []PlanName{{"v1", "web"}}, From: PlanName{"a", "alpha"}, To: PlanName{"b", "beta"}, Purpose: "balance"}}
+var plannedMigrations = []PlanMove{{VMs: []PlanName{{"v1", "web"}}, From: PlanName{"a", "alpha"}, To: PlanName{"b", "beta"}, Purpose: "balance"}}
 
 func (f *fakeSource) ClusterPlan(context.Context) (ClusterPlan, error) {
-	steps := []PlanStep{{Move: plannedMoves[0]}}
-	return ClusterPlan{ID: PlanID(plannedMoves), Steps: steps, Hosts: []PlannedHost{{Name: "alpha"}}, Missing: []SilentHost{}}, nil
+	steps := []PlanStep{{Move: plannedMigrations[0]}}
+	return ClusterPlan{ID: PlanID(plannedMigrations), Steps: steps, Hosts: []PlannedHost{{Name: "alpha"}}, Missing: []SilentHost{}}, nil
 }
 
 // FindPlan has the same steps for nearly any ID, as a compromised host might.
@@ -17,7 +17,7 @@ func (f *fakeSource) FindPlan(_ context.Context, id string) ([]PlanMove, error) 
 	if id == "nosuch" {
 		return nil, ErrNotFound
 	}
-	return plannedMoves, nil
+	return plannedMigrations, nil
 }
 
 func (f *fakeSource) ApproveStep(context.Context, PlanMove) (StepResult, error) {
@@ -26,10 +26,10 @@ func (f *fakeSource) ApproveStep(context.Context, PlanMove) (StepResult, error) 
 
 func TestClientRefusesStepsThatWereNotDisplayed(t *testing.T) {
 	c, _ := startServer(t, &fakeSource{})
-	if _, err := c.FindPlan(t.Context(), PlanID(plannedMoves)); err != nil {
+	if _, err := c.FindPlan(t.Context(), PlanID(plannedMigrations)); err != nil {
 		t.Error(err)
 	}
-	displayed := plannedMoves[0]
+	displayed := plannedMigrations[0]
 	displayed.To.ID = "c"
 	if _, err := c.FindPlan(t.Context(), PlanID([]PlanMove{displayed})); err == nil {
 		t.Error("a step with another destination is accepted")

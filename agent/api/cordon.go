@@ -39,7 +39,7 @@ var cordonRoutes = []route{{
 // SetCordon closes the host to VMs without emptying it, or opens it.
 func (c *Client) SetCordon(ctx context.Context, isOn bool, reason string) (Cordon, error) {
 	if !isOn {
-		return sendOrder[Cordon](ctx, c, http.MethodDelete, "/cordon", nil)
+		return sendCommand[Cordon](ctx, c, http.MethodDelete, "/cordon", nil)
 	}
-	return sendOrder[Cordon](ctx, c, http.MethodPut, "/cordon", CordonRequest{Reason: reason})
+	return sendCommand[Cordon](ctx, c, http.MethodPut, "/cordon", CordonRequest{Reason: reason})
 }

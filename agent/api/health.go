@@ -101,5 +101,5 @@ func (c *Client) CheckConnections(ctx context.Context) (Health, error) {
 
 // AcknowledgeAlarms removes the host's alarms from the list of problems, and returns them.
 func (c *Client) AcknowledgeAlarms(ctx context.Context) (Health, error) {
-	return sendOrder[Health](ctx, c, http.MethodDelete, "/health/alarms", nil)
+	return sendCommand[Health](ctx, c, http.MethodDelete, "/health/alarms", nil)
 }

@@ -143,29 +143,29 @@ func answerDrainPlan(s RoomSource, r *http.Request) (DrainPlan, error) {
 		return DrainPlan{}, err
 	}
 	q := r.URL.Query()
-	order := DrainRequest{ForS: lasts.Seconds(), WithDisks: q.Get("with_disks") == "true", Force: q.Get("force") == "true"}
-	order.Offline = q.Get("offline") == "true"
-	order.RestartContainers = q.Get("restart_containers") == "true"
-	order.AllowThrottling = q.Get("allow_throttling") == "true"
+	request := DrainRequest{ForS: lasts.Seconds(), WithDisks: q.Get("with_disks") == "true", Force: q.Get("force") == "true"}
+	request.Offline = q.Get("offline") == "true"
+	request.RestartContainers = q.Get("restart_containers") == "true"
+	request.AllowThrottling = q.Get("allow_throttling") == "true"
 	if text := q.Get("max_downtime_ms"); text != "" {
-		if order.MaxDowntimeMS, err = strconv.ParseFloat(text, 64); err != nil {
+		if request.MaxDowntimeMS, err = strconv.ParseFloat(text, 64); err != nil {
 			return DrainPlan{}, fmt.Errorf("%w: max_downtime_ms %.40q: give a number of milliseconds", ErrInvalid, text)
 		}
 	}
 	if text := q.Get("empty_by"); text != "" {
-		order.EmptyBy = new(time.Time)
-		if *order.EmptyBy, err = time.Parse(time.RFC3339, text); err != nil {
+		request.EmptyBy = new(time.Time)
+		if *request.EmptyBy, err = time.Parse(time.RFC3339, text); err != nil {
 			return DrainPlan{}, fmt.Errorf("%w: empty_by %.40q: give a time such as 2027-01-31T22:00:00Z", ErrInvalid, text)
 		}
 	}
 	whole, isWhole := s.(MaintenanceSource)
 	if !isWhole || lasts <= 0 {
-		return s.PlanDrain(r.Context(), lasts, order.WithDisks)
+		return s.PlanDrain(r.Context(), lasts, request.WithDisks)
 	}
 	if q.Get("for_s") == "" { // as in an order without an end
-		order.ForS = 0
+		request.ForS = 0
 	}
-	return whole.PreviewDrain(r.Context(), order)
+	return whole.PreviewDrain(r.Context(), request)
 }
 
 // PlanDrain says what a drain of the host would do, if the host is away for the time lasts.
@@ -191,17 +191,17 @@ func (c *Client) PreviewDrain(ctx context.Context, r DrainRequest) (DrainPlan, e
 	if r.EmptyBy != nil {
 		q.Set("empty_by", r.EmptyBy.Format(time.RFC3339))
 	}
-	return askRoom[DrainPlan](ctx, c, "/drain/plan", q)
+	return askCapacity[DrainPlan](ctx, c, "/drain/plan", q)
 }
 
 // SayFarewell orders the host to tell the others that it leaves the cluster for good.
 func (c *Client) SayFarewell(ctx context.Context) (Farewell, error) {
-	return sendOrder[Farewell](ctx, c, http.MethodPost, "/farewell", nil)
+	return sendCommand[Farewell](ctx, c, http.MethodPost, "/farewell", nil)
 }
 
 // BeginReturn orders the host to ask for the VMs that left in its last drain.
 func (c *Client) BeginReturn(ctx context.Context) (Return, error) {
-	return sendOrder[Return](ctx, c, http.MethodPost, "/drain/return", nil)
+	return sendCommand[Return](ctx, c, http.MethodPost, "/drain/return", nil)
 }
 
 // returnApprover is a RoomSource that takes an operator's approval for the return of VMs.
@@ -212,7 +212,7 @@ type returnApprover interface {
 // ApproveReturn lets the host send back the VMs that left another one in a drain, whatever their mode is, when
 // that host asks for them.
 func (c *Client) ApproveReturn(ctx context.Context, home string) error {
-	_, err := sendOrder[struct{}](ctx, c, http.MethodPost, "/drain/return/approve/"+url.PathEscape(home), nil)
+	_, err := sendCommand[struct{}](ctx, c, http.MethodPost, "/drain/return/approve/"+url.PathEscape(home), nil)
 	return err
 }
 
@@ -241,7 +241,7 @@ func approveReturn(s returnApprover, r *http.Request) error {
 
 // ApproveReturnAs is ApproveReturn with options. Agents of earlier releases ignore them.
 func (c *Client) ApproveReturnAs(ctx context.Context, home string, r ReturnApproval) error {
-	_, err := sendOrder[struct{}](ctx, c, http.MethodPost, "/drain/return/approve/"+url.PathEscape(home), r)
+	_, err := sendCommand[struct{}](ctx, c, http.MethodPost, "/drain/return/approve/"+url.PathEscape(home), r)
 	return err
 }
 

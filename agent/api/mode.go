@@ -45,5 +45,5 @@ func (c *Client) Mode(ctx context.Context) (Mode, error) { return get[Mode](ctx,
 
 // SetMode overrides agent.mode on the host, until ModeReset or until that setting changes.
 func (c *Client) SetMode(ctx context.Context, mode string) (Mode, error) {
-	return sendOrder[Mode](ctx, c, http.MethodPut, "/mode", ModeRequest{Mode: mode})
+	return sendCommand[Mode](ctx, c, http.MethodPut, "/mode", ModeRequest{Mode: mode})
 }

@@ -29,7 +29,7 @@ type readOnlyKey struct{}
 func restrictToReaders(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if findRoute(r).access < forReaders {
-			writeReply(w, 0, nil, fmt.Errorf("%w: to make changes, join the group of the agent's socket, or use sudo", errOnlyLook))
+			writeReply(w, 0, nil, fmt.Errorf("%w: to make changes, join the group of the agent's socket, or use sudo", errReadOnly))
 			return
 		}
 		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), readOnlyKey{}, true)))
@@ -54,7 +54,7 @@ func (s *Server) ServeOperator(o Operator, w http.ResponseWriter, r *http.Reques
 func checkOperatorRequest(o Operator, r *http.Request) error {
 	switch level := findRoute(r).access; {
 	case level < forReaders && o.ReadOnly:
-		return fmt.Errorf("%w: the certificate of %s is read-only", errOnlyLook, o.Name)
+		return fmt.Errorf("%w: the certificate of %s is read-only", errReadOnly, o.Name)
 	case level < forOperators:
 		return fmt.Errorf("%.100q is %w", r.Method+" "+r.URL.EscapedPath(), errOnlyLocal)
 	}

@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-// TestOperatorsReachEveryOrder tries each documented route that changes something. Whoever adds one must
+// TestOperatorsReachEveryCommand tries each documented route that changes something. Whoever adds one must
 // open it to operators and have it audited, or name it here.
-func TestOperatorsReachEveryOrder(t *testing.T) {
+func TestOperatorsReachEveryCommand(t *testing.T) {
 	onlyLocal := []string{"POST /v1/incoming", "POST /v1/farewell"}
 	parameter := regexp.MustCompile(`{\w+}`)
 	for path, item := range loadDoc(t).Paths.Map() {
@@ -37,11 +37,11 @@ func TestOperatorIsAudited(t *testing.T) {
 	source := &fakeSource{}
 	r := httptest.NewRequest(http.MethodPut, "/v1/pause", strings.NewReader(`{"reason":"storage"}`))
 	NewServer(source, nil, slog.New(slog.DiscardHandler)).ServeOperator(Operator{Name: "ann"}, httptest.NewRecorder(), r)
-	orders, err := source.Audit(Query{Limit: 10})
-	if err != nil || len(orders.Items) != 1 {
-		t.Fatalf("%+v, %v", orders, err)
+	commands, err := source.Audit(Query{Limit: 10})
+	if err != nil || len(commands.Items) != 1 {
+		t.Fatalf("%+v, %v", commands, err)
 	}
-	if o := orders.Items[0]; o.Order != "pause" || o.User != "ann" || o.From != r.RemoteAddr || o.PID != 0 || o.Error != "" {
+	if o := commands.Items[0]; o.Order != "pause" || o.User != "ann" || o.From != r.RemoteAddr || o.PID != 0 || o.Error != "" {
 		t.Errorf("%+v", o)
 	}
 }

@@ -101,5 +101,5 @@ func (c *Client) OrderSleep(ctx context.Context, r SleepRequest) (Power, error) 
 
 // WakeHost orders the host to wake another one.
 func (c *Client) WakeHost(ctx context.Context, host string) (Power, error) {
-	return sendOrder[Power](ctx, c, http.MethodPost, "/power/wake/"+url.PathEscape(host), nil)
+	return sendCommand[Power](ctx, c, http.MethodPost, "/power/wake/"+url.PathEscape(host), nil)
 }

@@ -21,7 +21,7 @@ const problemType = "application/problem+json"
 var (
 	errMethod    = errors.New("wrong method")
 	errBusy      = errors.New("too many concurrent requests")
-	errOnlyLook  = errors.New("you have read-only access")
+	errReadOnly  = errors.New("you have read-only access")
 	errOnlyLocal = errors.New("possible only on the host itself")
 )
 
@@ -33,7 +33,7 @@ func newProblem(err error) Problem {
 		status = http.StatusRequestEntityTooLarge
 	case errors.Is(err, errMethod):
 		status = http.StatusMethodNotAllowed
-	case errors.Is(err, errOnlyLook), errors.Is(err, errOnlyLocal):
+	case errors.Is(err, errReadOnly), errors.Is(err, errOnlyLocal):
 		status = http.StatusForbidden
 	case errors.Is(err, errBusy):
 		status = http.StatusServiceUnavailable

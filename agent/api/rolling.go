@@ -84,6 +84,6 @@ var rollingRoutes = []route{{
 
 // AnnounceRolling tells the host of a rolling maintenance. It fails with ErrConflict while another one is running.
 func (c *Client) AnnounceRolling(ctx context.Context, r Rolling) error {
-	_, err := sendOrder[struct{}](ctx, c, http.MethodPut, "/rolling", r)
+	_, err := sendCommand[struct{}](ctx, c, http.MethodPut, "/rolling", r)
 	return err
 }

@@ -53,32 +53,32 @@ func NewServer(source Source, metrics http.Handler, log *slog.Logger) *Server {
 		MaxHeaderBytes:    16 << 10,
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 	}
-	closeSilentOnShutdown(s.http)
+	closeIdleOnShutdown(s.http)
 	return s
 }
 
-// closeSilentOnShutdown closes the connections on which no request has begun. net/http would wait five
+// closeIdleOnShutdown closes the connections on which no request has begun. net/http would wait five
 // seconds for each, and a client whose request was cancelled while it dialled leaves one behind.
-func closeSilentOnShutdown(server *http.Server) {
+func closeIdleOnShutdown(server *http.Server) {
 	var mu sync.Mutex
-	silent, isEnding := map[net.Conn]bool{}, false
+	idle, isEnding := map[net.Conn]bool{}, false
 	server.ConnState = func(conn net.Conn, state http.ConnState) {
 		mu.Lock()
 		defer mu.Unlock()
 		switch {
 		case state != http.StateNew:
-			delete(silent, conn)
+			delete(idle, conn)
 		case isEnding:
 			_ = conn.Close() // nothing was sent on it
 		default:
-			silent[conn] = true
+			idle[conn] = true
 		}
 	}
 	server.RegisterOnShutdown(func() {
 		mu.Lock()
 		defer mu.Unlock()
 		isEnding = true
-		for conn := range silent {
+		for conn := range idle {
 			_ = conn.Close()
 		}
 	})

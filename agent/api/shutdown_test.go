@@ -23,7 +23,7 @@ func (l oneConnection) Accept() (net.Conn, error) {
 func (l oneConnection) Close() error   { close(l); return nil }
 func (l oneConnection) Addr() net.Addr { return &net.UnixAddr{} }
 
-func TestSilentClientDoesNotDelayShutdown(t *testing.T) {
+func TestIdleClientDoesNotDelayShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, conn := net.Pipe()
 		defer client.Close()

@@ -60,10 +60,10 @@ var silenceRoutes = []route{{
 
 // AddSilence adds or replaces a silence on one host. Hosts do not pass it on.
 func (c *Client) AddSilence(ctx context.Context, s Silence) (Health, error) {
-	return sendOrder[Health](ctx, c, http.MethodPost, "/health/silences", s)
+	return sendCommand[Health](ctx, c, http.MethodPost, "/health/silences", s)
 }
 
 // RemoveSilence removes a silence from one host.
 func (c *Client) RemoveSilence(ctx context.Context, s Silence) (Health, error) {
-	return sendOrder[Health](ctx, c, http.MethodPost, "/health/silences/delete", s)
+	return sendCommand[Health](ctx, c, http.MethodPost, "/health/silences/delete", s)
 }

@@ -18,7 +18,7 @@ type VMSource interface {
 	History(vm string, back, step time.Duration) (History, error)
 	// ImportHistory adds what another program measured to the history of a VM. What the
 	// agent has measured itself stays.
-	ImportHistory(vm string, past ImportedHistory) (ImportReply, error)
+	ImportHistory(vm string, history ImportedHistory) (ImportReply, error)
 }
 
 // VM is one VM of this host. Numbers that are not known are null.
@@ -263,22 +263,22 @@ func answerHistory(s VMSource, r *http.Request) (History, error) {
 }
 
 // ImportHistory adds values to the history of a VM, given by name or UUID.
-func (c *Client) ImportHistory(ctx context.Context, vm string, past ImportedHistory) error {
+func (c *Client) ImportHistory(ctx context.Context, vm string, history ImportedHistory) error {
 	maxSteps := maxImportedValues
-	if len(past.Peaks) > 0 {
+	if len(history.Peaks) > 0 {
 		maxSteps /= 2
 	}
-	for len(past.Means) > 0 { // a request has a limit
-		steps := min(len(past.Means), maxSteps)
-		part := past
-		part.Means = past.Means[:steps]
-		part.Peaks = past.Peaks[:min(len(past.Peaks), steps)]
+	for len(history.Means) > 0 { // a request has a limit
+		steps := min(len(history.Means), maxSteps)
+		part := history
+		part.Means = history.Means[:steps]
+		part.Peaks = history.Peaks[:min(len(history.Peaks), steps)]
 		if _, err := post[ImportReply](ctx, c, "/vms/"+url.PathEscape(vm)+"/history", part); err != nil {
 			return err
 		}
-		past.From = past.From.Add(time.Duration(steps) * ImportStep)
-		past.Means = past.Means[steps:]
-		past.Peaks = past.Peaks[len(part.Peaks):]
+		history.From = history.From.Add(time.Duration(steps) * ImportStep)
+		history.Means = history.Means[steps:]
+		history.Peaks = history.Peaks[len(part.Peaks):]
 	}
 	return nil
 }

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestOverwrittenDataGivesItsRoomBack writes 200 MB to the same 5 MB of blobs.
-func TestOverwrittenDataGivesItsRoomBack(t *testing.T) {
+// TestOverwrittenDataGivesItsCapacityBack writes 200 MB to the same 5 MB of blobs.
+func TestOverwrittenDataGivesItsCapacityBack(t *testing.T) {
 	s := openTest(t, t.TempDir(), &clock{now: epoch}, nil)
 	random, value := rand.NewChaCha8([32]byte{}), make([]byte, 250_000)
 	for i := range 800 {

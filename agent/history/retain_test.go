@@ -132,9 +132,9 @@ func TestClockCheckWaitsADay(t *testing.T) {
 	}
 }
 
-// TestGoneVMsMakeRoom: they take no memory for values, and when there are many, those that
+// TestGoneVMsFreeCapacity: they take no memory for values, and when there are many, those that
 // have been gone for longest are forgotten.
-func TestGoneVMsMakeRoom(t *testing.T) {
+func TestGoneVMsFreeCapacity(t *testing.T) {
 	c := &clock{now: epoch}
 	s := openTest(t, t.TempDir(), c, func(o *Options) { o.MaxVMs = 8 })
 	for i := range 8 {

@@ -14,9 +14,9 @@ import (
 // DefaultDir is libvirt's folder of hooks.
 const DefaultDir = "/etc/libvirt/hooks"
 
-// hookFolderVersion is libvirt 6.5.0, the first one that runs all programs in the folder
+// hookDirVersion is libvirt 6.5.0, the first one that runs all programs in the folder
 // qemu.d. Older ones run only the program qemu.
-const hookFolderVersion = 6*1_000_000 + 5*1_000
+const hookDirVersion = 6*1_000_000 + 5*1_000
 
 // marker is a line in every file that Install writes.
 const marker = "# written by headroom: headroom-hook"
@@ -47,7 +47,7 @@ type State struct {
 
 // Path returns the path of the hook.
 func (p Installer) Path() string {
-	if p.Version >= hookFolderVersion {
+	if p.Version >= hookDirVersion {
 		return filepath.Join(p.hooksDir(), "qemu.d", "headroom")
 	}
 	return filepath.Join(p.hooksDir(), "qemu")

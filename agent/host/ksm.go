@@ -17,15 +17,15 @@ const maxProcesses = 20_000
 
 // readMergedMemory returns what KSM saves, in MiB; 0 if the kernel has no KSM.
 func (r *Reader) readMergedMemory() (float64, error) {
-	folder := filepath.Join(r.sys, "kernel/mm/ksm")
-	run, err := readFile(filepath.Join(folder, "run"))
+	dir := filepath.Join(r.sys, "kernel/mm/ksm")
+	run, err := readFile(filepath.Join(dir, "run"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
 	if err != nil {
 		return 0, err
 	}
-	text, err := readFile(filepath.Join(folder, "pages_sharing"))
+	text, err := readFile(filepath.Join(dir, "pages_sharing"))
 	if err != nil {
 		return 0, err
 	}

@@ -50,10 +50,10 @@ func TestConsoleAddress(t *testing.T) {
 
 // TestVouchedImageIsProven: a file of the same path, and even of the same inode, is not enough.
 func TestVouchedImageIsProven(t *testing.T) {
-	folder := t.TempDir()
-	d := &Libvirt{o: Options{SharedPaths: []string{folder}}, dialect: &qemuDialect, storagePool: calls.NewPool(1, nil)}
+	dir := t.TempDir()
+	d := &Libvirt{o: Options{SharedPaths: []string{dir}}, dialect: &qemuDialect, storagePool: calls.NewPool(1, nil)}
 	d.o.setDefaults()
-	f, err := os.Create(filepath.Join(folder, "web.raw"))
+	f, err := os.Create(filepath.Join(dir, "web.raw"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -38,14 +38,14 @@ func isSynchronousMirrorSafe(libvirtVersion, qemuVersion uint32) bool {
 // addDisks lets libvirt copy disks too. If a file has another path at the destination, the
 // VM's descriptions must say so: that of the running VM, and that for its next start.
 func addDisks(dom *libvirt.Domain, params *libvirt.DomainMigrateParameters, r *MigrateRequest) error {
-	moves := slices.Clone(r.Relocations)
+	migrations := slices.Clone(r.Relocations)
 	for _, disk := range r.Disks {
 		params.DisksURISet, params.DisksURI = true, r.DisksURI
 		params.MigrateDisksSet = true
 		params.MigrateDisks = append(params.MigrateDisks, disk.Target)
-		moves = append(moves, Relocation{From: disk.From, To: disk.To})
+		migrations = append(migrations, Relocation{From: disk.From, To: disk.To})
 	}
-	if !slices.ContainsFunc(moves, func(m Relocation) bool { return m.From != m.To || m.Pool != "" }) {
+	if !slices.ContainsFunc(migrations, func(m Relocation) bool { return m.From != m.To || m.Pool != "" }) {
 		return nil
 	}
 	const flags = libvirt.DOMAIN_XML_SECURE | libvirt.DOMAIN_XML_MIGRATABLE
@@ -57,14 +57,14 @@ func addDisks(dom *libvirt.Domain, params *libvirt.DomainMigrateParameters, r *M
 	if err != nil {
 		return err
 	}
-	if err := checkDisksNamed(replaceVolumes(saved, moves), r.Disks); err != nil {
+	if err := checkDisksNamed(replaceVolumes(saved, migrations), r.Disks); err != nil {
 		return err
 	}
 	if r.Incremental { // libvirt does not see that a volume exists at the destination, and refuses to create it
-		live = replaceVolumes(live, moves)
+		live = replaceVolumes(live, migrations)
 	}
-	params.DestXMLSet, params.DestXML = true, Relocate(live, moves)
-	params.PersistXMLSet, params.PersistXML = true, Relocate(saved, moves)
+	params.DestXMLSet, params.DestXML = true, Relocate(live, migrations)
+	params.PersistXMLSet, params.PersistXML = true, Relocate(saved, migrations)
 	return nil
 }
 
@@ -97,9 +97,9 @@ func formatVolume(pool, path string) string {
 }
 
 // Relocate replaces the paths of files in the definition of a VM or a snapshot that libvirt has written.
-func Relocate(text string, moves []Relocation) string {
+func Relocate(text string, migrations []Relocation) string {
 	var pairs []string
-	for _, m := range moves {
+	for _, m := range migrations {
 		for _, name := range []string{fileSource, deviceSource, memorySource} {
 			pairs = append(pairs, formatAttribute(name, m.From), formatAttribute(name, m.To))
 		}
@@ -111,9 +111,9 @@ func Relocate(text string, moves []Relocation) string {
 }
 
 // replaceVolumes names the volumes among the files by their paths on this host.
-func replaceVolumes(text string, moves []Relocation) string {
+func replaceVolumes(text string, migrations []Relocation) string {
 	disks := strings.SplitAfter(text, "<disk ")
-	for _, m := range moves {
+	for _, m := range migrations {
 		kind, source := "file", fileSource
 		if m.IsDevice {
 			kind, source = "block", deviceSource

@@ -12,9 +12,9 @@ import (
 // TestFirmwareMustBeThere starts a VM with a file, which is then missing or another one at
 // the destination.
 func TestFirmwareMustBeThere(t *testing.T) {
-	folder := t.TempDir()
-	d, _ := testDriver(t, folder)
-	kernel := filepath.Join(folder, "vmlinuz")
+	dir := t.TempDir()
+	d, _ := testDriver(t, dir)
+	kernel := filepath.Join(dir, "vmlinuz")
 	if err := os.WriteFile(kernel, []byte("kernel"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -75,25 +75,25 @@ func checkHardware(t *testing.T, d *hypervisor.Libvirt, id string) {
 // TestClaimsAreLookedFor on a host with a VM that was renamed.
 func TestClaimsAreLookedFor(t *testing.T) {
 	const variables = "/var/lib/libvirt/qemu/nvram/old_VARS.fd"
-	folder := t.TempDir()
-	d, _ := testDriver(t, folder)
+	dir := t.TempDir()
+	d, _ := testDriver(t, dir)
 	owner, err := startTestVM(t, "renamed", "<disk type='file'><source file='"+variables+"'/><target dev='vda'/></disk>").GetUUIDString()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for c, want := range map[hypervisor.Claim]string{
-		{Kind: "variables", Value: variables}:                  "as VM renamed does here",
-		{Kind: "variables", Value: variables, Saved: true}:     "as VM renamed does here",
-		{Kind: "variables", Value: variables + ".qcow2"}:       "",
-		{Kind: "output", Value: folder + "/web.log"}:           "",
-		{Kind: "output", Value: folder + "/logs/web.log"}:      "does not have",
-		{Kind: "output", Value: "/etc/web.log", Saved: true}:   "libvirt.shared_paths",
-		{Kind: "input", Value: folder + "/a.ign"}:              "does not have",
-		{Kind: "input", Value: folder + "/a.ign", Saved: true}: "",
-		{Kind: "network", Value: "default"}:                    "",
-		{Kind: "network", Value: "admin"}:                      "net-define",
-		{Kind: "link", Value: "default"}:                       "the network default",
-		{Kind: "of a later version", Value: "x"}:               "",
+		{Kind: "variables", Value: variables}:                "as VM renamed does here",
+		{Kind: "variables", Value: variables, Saved: true}:   "as VM renamed does here",
+		{Kind: "variables", Value: variables + ".qcow2"}:     "",
+		{Kind: "output", Value: dir + "/web.log"}:            "",
+		{Kind: "output", Value: dir + "/logs/web.log"}:       "does not have",
+		{Kind: "output", Value: "/etc/web.log", Saved: true}: "libvirt.shared_paths",
+		{Kind: "input", Value: dir + "/a.ign"}:               "does not have",
+		{Kind: "input", Value: dir + "/a.ign", Saved: true}:  "",
+		{Kind: "network", Value: "default"}:                  "",
+		{Kind: "network", Value: "admin"}:                    "net-define",
+		{Kind: "link", Value: "default"}:                     "the network default",
+		{Kind: "of a later version", Value: "x"}:             "",
 	} {
 		got := strings.Join(d.CompareHardware(t.Context(), "", hypervisor.Hardware{Claims: []hypervisor.Claim{{Kind: "tunnel"}, c}}), "; ")
 		if (got == "") != (want == "") || !strings.Contains(got, want) {

@@ -14,19 +14,19 @@ import (
 // checkImages lets libvirt make and delete images in a storage pool, and only there.
 func checkImages(t *testing.T, h *lab.Host, d *hypervisor.Libvirt, vm lab.VM) {
 	ctx := t.Context()
-	folder := filepath.Join(h.Dir(), "images") // has the same path inside the host
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+	dir := filepath.Join(h.Dir(), "images") // has the same path inside the host
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	raw, qcow2 := hypervisor.Image{Format: hypervisor.FormatRaw, Size: 4 << 20}, hypervisor.Image{Format: hypervisor.FormatQcow2, Size: 5 << 20}
-	path := filepath.Join(folder, "a.raw")
+	path := filepath.Join(dir, "a.raw")
 	if err := d.CreateImage(ctx, path, raw); !errors.Is(err, hypervisor.ErrNoPool) {
 		t.Errorf("an image outside of all pools: %v", err)
 	}
-	if _, err := d.FreeSpace(ctx, folder); !errors.Is(err, hypervisor.ErrNoPool) {
+	if _, err := d.FreeSpace(ctx, dir); !errors.Is(err, hypervisor.ErrNoPool) {
 		t.Errorf("free space outside of all pools: %v", err)
 	}
-	if _, err := h.Virsh(ctx, "pool-create-as", "disks", "dir", "--target", folder); err != nil {
+	if _, err := h.Virsh(ctx, "pool-create-as", "disks", "dir", "--target", dir); err != nil {
 		t.Fatal(err)
 	}
 	defer func() {
@@ -34,10 +34,10 @@ func checkImages(t *testing.T, h *lab.Host, d *hypervisor.Libvirt, vm lab.VM) {
 			t.Error(err)
 		}
 	}()
-	if free, err := d.FreeSpace(ctx, folder); err != nil || free <= 0 {
+	if free, err := d.FreeSpace(ctx, dir); err != nil || free <= 0 {
 		t.Errorf("%d bytes are free, %v", free, err)
 	}
-	other := filepath.Join(folder, "b.qcow2")
+	other := filepath.Join(dir, "b.qcow2")
 	if err := errors.Join(d.CreateImage(ctx, path, raw), d.CreateImage(ctx, other, qcow2)); err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +69,7 @@ func checkImages(t *testing.T, h *lab.Host, d *hypervisor.Libvirt, vm lab.VM) {
 	if err := errors.Join(d.DeleteImage(ctx, other), d.DeleteImage(ctx, path), d.DeleteImage(ctx, path)); err != nil {
 		t.Error(err)
 	}
-	if left, err := os.ReadDir(folder); err != nil || len(left) > 0 {
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("left over: %v, %v", left, err)
 	}
 	if err := d.CreateImage(ctx, path, raw); err != nil {

@@ -82,8 +82,8 @@ func await(t *testing.T, what string, limit time.Duration, ok func() bool) {
 	}
 }
 
-// TestMoveBetweenRealHosts migrates a VM back and forth, and makes migrations fail.
-func TestMoveBetweenRealHosts(t *testing.T) {
+// TestMigrationBetweenRealHosts migrates a VM back and forth, and makes migrations fail.
+func TestMigrationBetweenRealHosts(t *testing.T) {
 	l, d := realHosts(t, 2)
 	vm, err := l.CreateVM(t.Context(), l.Host(0), lab.VMOptions{Name: "a", Demand: "constant:0.2"})
 	if err != nil {

@@ -38,7 +38,7 @@ func (d *Libvirt) Migrate(ctx context.Context, r MigrateRequest) (_ MigrateResul
 	}
 	defer func() { putBack(err) }() // after the next one has ended
 	if r.TargetBlackout > 0 && d.dialect.tunable {
-		defer d.lengthenBlackout(ctx, r)()
+		defer d.lengthenDowntime(ctx, r)()
 	}
 	ch := make(chan migrationEnd, 1)
 	if err := d.startMigration(r, ch); err != nil {
@@ -46,11 +46,11 @@ func (d *Libvirt) Migrate(ctx context.Context, r MigrateRequest) (_ MigrateResul
 	}
 	stoppedFor := d.watchStop(r.ID, r.Left)
 	a, err := d.awaitMigration(ctx, r.ID, ch)
-	blackout := stoppedFor()
+	downtime := stoppedFor()
 	if err != nil {
 		return MigrateResult{}, fmt.Errorf("migrate domain %s: %w", r.ID, err)
 	}
-	out := MigrateResult{CopyTime: a, Blackout: blackout}
+	out := MigrateResult{CopyTime: a, Blackout: downtime}
 	if !d.dialect.complete {
 		return out, nil // libvirt has measured nothing, and the VM waits
 	}
@@ -225,7 +225,7 @@ func (d *dialect) migrate(c *libvirt.Connect, r MigrateRequest) (time.Duration, 
 	}
 	if r.TargetBlackout > 0 {
 		// Older versions of libvirt refuse it before the migration; then their default holds.
-		_ = setBlackout(dom, r.downtimeInPass(1))
+		_ = setDowntime(dom, r.downtimeInPass(1))
 	}
 	begun := time.Now()
 	err = dom.MigrateToURI3(r.DestURI, params, d.migrateFlags(r))

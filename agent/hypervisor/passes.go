@@ -12,11 +12,11 @@ import (
 // blackout that it aims at. It stops a small VM in its first pass, for as long as it may. So
 // the driver begins with a short blackout, and doubles it with each pass.
 
-// firstBlackout is a part of MigrateRequest.TargetBlackout.
-const firstBlackout = 1.0 / 16
+// firstDowntime is a part of MigrateRequest.TargetBlackout.
+const firstDowntime = 1.0 / 16
 
-// lengthenBlackout lets the blackout that QEMU aims at grow up to its limit. The caller must call end.
-func (d *Libvirt) lengthenBlackout(ctx context.Context, r MigrateRequest) (end func()) {
+// lengthenDowntime lets the blackout that QEMU aims at grow up to its limit. The caller must call end.
+func (d *Libvirt) lengthenDowntime(ctx context.Context, r MigrateRequest) (end func()) {
 	id, limit := r.ID, cmp.Or(r.MaxDowntime, r.TargetBlackout)
 	passes, forget := d.passes.waitFor(id)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -27,7 +27,7 @@ func (d *Libvirt) lengthenBlackout(ctx context.Context, r MigrateRequest) (end f
 			select {
 			case pass := <-passes:
 				_, err := callOnDomain(ctx, d, d.domainPool, id, "raise the downtime limit of", func(dom *libvirt.Domain) (struct{}, error) {
-					return struct{}{}, setBlackout(dom, r.downtimeInPass(pass))
+					return struct{}{}, setDowntime(dom, r.downtimeInPass(pass))
 				})
 				if err == nil && r.downtimeInPass(pass) == limit { // else the next pass tries again
 					return
@@ -57,22 +57,22 @@ const MaxDowntimePass = 4
 
 // downtimeInPass returns the downtime that QEMU may cause in a pass.
 func (r *MigrateRequest) downtimeInPass(pass uint64) time.Duration {
-	usual := blackoutInPass(pass, r.TargetBlackout)
+	usual := downtimeInPass(pass, r.TargetBlackout)
 	if r.MaxDowntime > 0 && (pass >= MaxDowntimePass || r.MaxDowntime < usual) {
 		return r.MaxDowntime
 	}
 	return usual
 }
 
-// blackoutInPass returns the blackout that QEMU may cause after a pass, the first of which is 1.
-func blackoutInPass(pass uint64, limit time.Duration) time.Duration {
-	aim := time.Duration(float64(limit) * firstBlackout)
+// downtimeInPass returns the blackout that QEMU may cause after a pass, the first of which is 1.
+func downtimeInPass(pass uint64, limit time.Duration) time.Duration {
+	aim := time.Duration(float64(limit) * firstDowntime)
 	for ; pass > 1 && aim < limit; pass-- {
 		aim *= 2
 	}
 	return min(max(aim, time.Millisecond), limit)
 }
 
-func setBlackout(dom *libvirt.Domain, d time.Duration) error {
+func setDowntime(dom *libvirt.Domain, d time.Duration) error {
 	return dom.MigrateSetMaxDowntime(uint64(d.Milliseconds()), 0)
 }

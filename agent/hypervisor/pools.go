@@ -98,8 +98,8 @@ func (index poolIndex) addPool(pool *libvirt.StoragePool) error {
 
 // FreeSpace returns how many bytes are free for images in a directory, and an error that wraps
 // ErrNoPool if none may be made there.
-func (d *Libvirt) FreeSpace(ctx context.Context, folder string) (int64, error) {
-	pool, err := d.FindPool(ctx, folder)
+func (d *Libvirt) FreeSpace(ctx context.Context, dir string) (int64, error) {
+	pool, err := d.FindPool(ctx, dir)
 	return pool.Free, err
 }
 

@@ -14,42 +14,42 @@ import (
 // Hypervisor that tells nothing about its pools but FreeSpace.
 func (k *Keeper) CheckRoom(ctx context.Context, vm negotiate.VMID, disks []hypervisor.Disk) []string {
 	needed := map[string]int64{}
-	var folders []string
+	var dirs []string
 	for _, d := range disks {
-		folder := filepath.Dir(d.Source)
-		if needed[folder] == 0 {
-			folders = append(folders, folder)
+		dir := filepath.Dir(d.Source)
+		if needed[dir] == 0 {
+			dirs = append(dirs, dir)
 		}
-		needed[folder] += d.Image.SpaceForCopy()
+		needed[dir] += d.Image.SpaceForCopy()
 	}
 	var out []string
-	for _, folder := range folders {
-		free, err := k.opts.Hypervisor.FreeSpace(ctx, folder)
-		free -= k.spaceForOthers(vm, folder)
+	for _, dir := range dirs {
+		free, err := k.opts.Hypervisor.FreeSpace(ctx, dir)
+		free -= k.spaceForOthers(vm, dir)
 		const gib = 1 << 30
 		switch {
 		case errors.Is(err, hypervisor.ErrNoPool):
 			out = append(out, fmt.Sprintf("its disks need a storage pool for the directory %s here: "+
-				"`virsh pool-define-as NAME dir --target %s`, then pool-start and pool-autostart", folder, folder))
+				"`virsh pool-define-as NAME dir --target %s`, then pool-start and pool-autostart", dir, dir))
 		case err != nil:
-			out = append(out, fmt.Sprintf("its disks cannot be copied to %s here: %v", folder, err))
-		case free < needed[folder]:
+			out = append(out, fmt.Sprintf("its disks cannot be copied to %s here: %v", dir, err))
+		case free < needed[dir]:
 			out = append(out, fmt.Sprintf("its disks need %.1f GiB in %s, where %.1f GiB are free",
-				float64(needed[folder])/gib, folder, float64(max(0, free))/gib))
+				float64(needed[dir])/gib, dir, float64(max(0, free))/gib))
 		}
 	}
 	return out
 }
 
 // spaceForOthers returns what the disks of other VMs that come may still take in a folder.
-func (k *Keeper) spaceForOthers(vm negotiate.VMID, folder string) int64 {
+func (k *Keeper) spaceForOthers(vm negotiate.VMID, dir string) int64 {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	sum := int64(0)
 	for i := range k.records {
 		if r := &k.records[i]; r.State == Arriving && r.VM != vm {
 			for _, image := range r.Images {
-				if filepath.Dir(image.Path) == folder {
+				if filepath.Dir(image.Path) == dir {
 					sum += image.Size
 				}
 			}

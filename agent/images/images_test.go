@@ -77,8 +77,8 @@ func (h *host) IdentifyImage(_ context.Context, path string) (string, error) {
 
 func (h *host) ReadModTime(context.Context, string) (time.Time, error) { return h.modifiedAt, nil }
 
-func (h *host) FreeSpace(_ context.Context, folder string) (int64, error) {
-	if folder != "/i" {
+func (h *host) FreeSpace(_ context.Context, dir string) (int64, error) {
+	if dir != "/i" {
 		return 0, hypervisor.ErrNoPool
 	}
 	return h.free, nil
@@ -246,7 +246,7 @@ func TestMakeFails(t *testing.T) {
 	h.want("after the failure", "/i/db.raw", "")
 }
 
-func TestCheckRoom(t *testing.T) {
+func TestCheckCapacity(t *testing.T) {
 	h := newHost(t)
 	thin := disk("/i/thin.qcow2")
 	thin.Image = &hypervisor.Image{Format: hypervisor.FormatQcow2, Size: 100 << 30, Allocated: 1 << 30}

@@ -62,7 +62,7 @@ func (s *Store) SetPause(p Pause) (Pause, error) {
 	defer s.mu.Unlock()
 	p.Version = max(s.saved.Pause.Version, s.hint.version) + 1
 	p.Reason = cleanReason(p.Reason)
-	err := s.save(func(o *savedOrders) { o.Pause = p })
+	err := s.save(func(o *savedCommands) { o.Pause = p })
 	return p, err
 }
 
@@ -75,7 +75,7 @@ func (s *Store) MergePause(now time.Time, p Pause) (current Pause, changed bool,
 		return s.saved.Pause, false, nil
 	}
 	p.Reason = cleanReason(p.Reason)
-	if err := s.save(func(o *savedOrders) { o.Pause = p }); err != nil {
+	if err := s.save(func(o *savedCommands) { o.Pause = p }); err != nil {
 		return s.saved.Pause, false, err
 	}
 	return s.saved.Pause, true, nil

@@ -13,7 +13,7 @@ func (s *Store) ScheduleDrain(d Drain) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d.At, d.OrderedAt, d.Reason = d.At.UTC(), d.OrderedAt.UTC(), cleanReason(d.Reason)
-	return s.save(func(o *savedOrders) { o.Planned = &d })
+	return s.save(func(o *savedCommands) { o.Planned = &d })
 }
 
 // PlannedDrain returns the drain that has not begun yet, if there is one. Its time is when the host is to be empty.
@@ -33,7 +33,7 @@ func (s *Store) BeginPlannedDrain(now time.Time, planned Drain) (begun bool, err
 	if s.saved.Planned == nil || *s.saved.Planned != planned {
 		return false, nil
 	}
-	err = s.save(func(o *savedOrders) {
+	err = s.save(func(o *savedCommands) {
 		planned.Due = planned.At
 		planned.RequestedAt = now.UTC()
 		if planned.At = now.UTC(); o.Drain != nil {

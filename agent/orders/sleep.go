@@ -10,7 +10,7 @@ func (s *Store) BeginSleepDrain(d Drain) error {
 		return errors.New("an operator has requested its drain")
 	}
 	d.At, d.OrderedAt, d.ForSleep = d.At.UTC(), d.At.UTC(), true
-	return s.save(func(o *savedOrders) { o.Drain = &d })
+	return s.save(func(o *savedCommands) { o.Drain = &d })
 }
 
 // EndSleepDrain ends the drain of BeginSleepDrain, unless an operator has made it theirs.
@@ -20,5 +20,5 @@ func (s *Store) EndSleepDrain() error {
 	if s.saved.Drain == nil || !s.saved.Drain.ForSleep {
 		return nil
 	}
-	return s.save(func(o *savedOrders) { o.Drain = nil })
+	return s.save(func(o *savedCommands) { o.Drain = nil })
 }

@@ -227,7 +227,7 @@ const (
 	methodRead      = "read"      // path of a GET request -> api.Reply, packed with gzip
 	methodCancel    = "cancel"    // the ID of a VM; no answer
 	methodPing      = "ping"      // no body; no answer
-	methodZone      = "zone"      // zoneQuestion -> zoneRival
+	methodZone      = "zone"      // zoneQuestion -> zoneConflict
 )
 
 const callTimeout = 3 * time.Second

@@ -24,9 +24,9 @@ func (c *Cluster) SendKnowledge(to planner.HostID, vm planner.VMID, models []vms
 		for _, m := range models {
 			errs = append(errs, c.sendJSON(to, methodModel, m))
 		}
-		past, err := vms.ReadPast(c.opts.History, string(vm), time.Now())
+		history, err := vms.ReadPast(c.opts.History, string(vm), time.Now())
 		errs = append(errs, err)
-		for _, p := range past {
+		for _, p := range history {
 			errs = append(errs, c.sendJSON(to, methodHistory, p))
 		}
 		if err := errors.Join(errs...); err != nil {

@@ -29,8 +29,8 @@ type zoneQuestion struct {
 	Groups []string     `json:"groups"`
 }
 
-// zoneRival is the answer; the zero value: there is none.
-type zoneRival struct {
+// zoneConflict is the answer; the zero value: there is none.
+type zoneConflict struct {
 	VM   planner.VMID `json:"vm,omitempty"`
 	Name string       `json:"name,omitempty"`
 	// IsClaim says that it was only offered a place. Stays says that it cannot leave, and IsGuest that a forced
@@ -122,19 +122,19 @@ func (c *Cluster) FindZoneRival(ctx context.Context, vm *planner.VM) string {
 }
 
 // askZone returns the rivals of a VM on the other hosts of this zone, and the hosts that do not answer.
-func (c *Cluster) askZone(ctx context.Context, vm planner.VMID, antiAffinity []string) []zoneRival {
+func (c *Cluster) askZone(ctx context.Context, vm planner.VMID, antiAffinity []string) []zoneConflict {
 	inZone := hosts.FilterPeers(c.ListHosts(), func(h hosts.Host) bool { return h.MayRunVMs() && c.sharesZone(h) })
 	question := zoneQuestion{vm, planner.ZoneGroups(antiAffinity)}
-	var rivals []zoneRival
-	for _, r := range hosts.CallAll[zoneRival](ctx, c.opts.Mesh, inZone, callTimeout/2, methodZone, question) {
-		rival := r.Answer
-		rival.Name = fmt.Sprintf("%.100s", cmp.Or(rival.Name, string(rival.VM)))
-		rival.host, rival.err = r.Host.Name, r.Err()
-		if rival.Name != "" || rival.err != nil {
-			rivals = append(rivals, rival)
+	var antiAffineVMs []zoneConflict
+	for _, r := range hosts.CallAll[zoneConflict](ctx, c.opts.Mesh, inZone, callTimeout/2, methodZone, question) {
+		antiAffineVM := r.Answer
+		antiAffineVM.Name = fmt.Sprintf("%.100s", cmp.Or(antiAffineVM.Name, string(antiAffineVM.VM)))
+		antiAffineVM.host, antiAffineVM.err = r.Host.Name, r.Err()
+		if antiAffineVM.Name != "" || antiAffineVM.err != nil {
+			antiAffineVMs = append(antiAffineVMs, antiAffineVM)
 		}
 	}
-	return rivals
+	return antiAffineVMs
 }
 
 // answerZone names a VM of the groups that this host has, gets, or has just offered a place.
@@ -151,7 +151,7 @@ func (c *Cluster) answerZone(_ context.Context, _ mesh.HostID, body []byte) ([]b
 	q.Groups = q.Groups[:min(len(q.Groups), maxHostProbes)]
 	for i := range h.VMs {
 		if vm := &h.VMs[i]; vm.ID != q.VM && planner.SharesZoneGroup(vm.Policy.AntiAffinity, q.Groups) {
-			return json.Marshal(zoneRival{VM: vm.ID, Name: vm.Name, Stays: vm.Policy.Pin != "" || len(vm.MigrationRefusals()) > 0,
+			return json.Marshal(zoneConflict{VM: vm.ID, Name: vm.Name, Stays: vm.Policy.Pin != "" || len(vm.MigrationRefusals()) > 0,
 				IsGuest: vm.IsForcedGuest(h.ID)})
 		}
 	}
@@ -164,8 +164,8 @@ func (c *Cluster) answerZone(_ context.Context, _ mesh.HostID, body []byte) ([]b
 	}
 	for i, n := range slices.Concat(coming, claims) {
 		if n.VM != q.VM && planner.SharesZoneGroup(n.AntiAffinity, q.Groups) {
-			return json.Marshal(zoneRival{VM: n.VM, Name: n.Name, IsClaim: i >= len(coming), IsGuest: true})
+			return json.Marshal(zoneConflict{VM: n.VM, Name: n.Name, IsClaim: i >= len(coming), IsGuest: true})
 		}
 	}
-	return json.Marshal(zoneRival{})
+	return json.Marshal(zoneConflict{})
 }

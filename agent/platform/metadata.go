@@ -68,7 +68,7 @@ var ErrMetadata = errors.New("malformed headroom metadata: correct it with `virs
 type metadataXML struct {
 	XMLName   xml.Name      `xml:"urn:headroom:1 vm"`
 	Migration *migrationXML `xml:"migration"`
-	Past      []timeXML     `xml:"past>moved"`
+	History   []timeXML     `xml:"past>moved"`
 	Policy    *policyXML    `xml:"policy"`
 }
 
@@ -226,7 +226,7 @@ func (m Metadata) marshalXML() (string, error) {
 		}
 	}
 	for _, at := range m.RecentMigrations {
-		x.Past = append(x.Past, timeXML{at.UTC().Format(time.RFC3339Nano)})
+		x.History = append(x.History, timeXML{at.UTC().Format(time.RFC3339Nano)})
 	}
 	x.Policy = m.encodePolicy()
 	b, err := xml.Marshal(x)

@@ -7,14 +7,14 @@ import (
 	"headroom/agent/api"
 )
 
-const kindOrder = "order"
+const kindCommand = "order"
 
 // Audit keeps what operators ordered on this host.
 type Audit struct{ Store Store }
 
 // Add keeps an order.
 func (a Audit) Add(o api.Order) error {
-	return writeToDisk(a.Store, kindOrder, o.At, o.ID, o)
+	return writeToDisk(a.Store, kindCommand, o.At, o.ID, o)
 }
 
 // writeToDisk writes a record that must outlive a power failure: nobody would tell its content
@@ -33,7 +33,7 @@ func writeToDisk(s Store, kind string, at time.Time, id string, record any) erro
 // List returns the orders that q asks for, newest first.
 func (a Audit) List(q api.Query) (api.List[api.Order], error) {
 	return (&lister[api.Order]{
-		store: a.Store, kind: kindOrder,
+		store: a.Store, kind: kindCommand,
 		position: func(o *api.Order) api.Position { return api.Position{At: o.At, ID: o.ID} },
 		lastAt:   func(o *api.Order) time.Time { return o.At },
 		isAbout:  func(o *api.Order, vm string) bool { return vm == o.Target },

@@ -15,8 +15,8 @@ import (
 func TestIsMeasurable(t *testing.T) {
 	stay := newDecision(1, planner.ActionStay)
 	stay.Inputs.VMs, stay.Inputs.Forecast.Ready = 2, true
-	move := newDecision(2, planner.ActionMove)
-	move.To = "b"
+	migration := newDecision(2, planner.ActionMove)
+	migration.To = "b"
 	for name, c := range map[string]struct {
 		change func(d *planner.Decision)
 		of     planner.Decision
@@ -28,9 +28,9 @@ func TestIsMeasurable(t *testing.T) {
 		"unmeasured":            {func(d *planner.Decision) { d.Inputs.Forecast.Ready = false }, stay, false},
 		"frozen":                {func(d *planner.Decision) { d.Action = planner.ActionFrozen }, stay, false},
 		"a migration runs":      {func(d *planner.Decision) { d.Inputs.Outgoing = 1 }, stay, false},
-		"move":                  {func(*planner.Decision) {}, move, true},
-		"move not started":      {func(d *planner.Decision) { d.Reason += NotStarted + "busy" }, move, false},
-		"move to no host":       {func(d *planner.Decision) { d.To = "" }, move, false},
+		"move":                  {func(*planner.Decision) {}, migration, true},
+		"move not started":      {func(d *planner.Decision) { d.Reason += NotStarted + "busy" }, migration, false},
+		"move to no host":       {func(d *planner.Decision) { d.To = "" }, migration, false},
 		"planned for later":     {func(d *planner.Decision) { d.Action = planner.ActionPlan }, stay, false},
 		"waits for an operator": {func(d *planner.Decision) { d.Action = planner.ActionApprove }, stay, true},
 	} {
@@ -55,10 +55,10 @@ func TestOutcomesAreRecordedWhenDue(t *testing.T) {
 	}
 	stay, now := add(1, planner.ActionStay), time.Unix(2000, 0)
 	o.ExpectStay(stay, now, 0)
-	move := add(2, planner.ActionMove)
-	move.To, move.VM, move.PredictedContentionDrop = "b", "web", 24
-	move.Need = &planner.Need{CPU: planner.Demand{Peak: predict.Quantiles{1, 1, 1, 1, 1}}}
-	o.Expect(move, now, 100)
+	migration := add(2, planner.ActionMove)
+	migration.To, migration.VM, migration.PredictedContentionDrop = "b", "web", 24
+	migration.Need = &planner.Need{CPU: planner.Demand{Peak: predict.Quantiles{1, 1, 1, 1, 1}}}
+	o.Expect(migration, now, 100)
 	later := add(3, planner.ActionStay)
 	o.ExpectStay(later, now.Add(time.Second), 100)
 
@@ -79,7 +79,7 @@ func TestOutcomesAreRecordedWhenDue(t *testing.T) {
 		t.Errorf("%d outcomes before their time", n)
 	}
 	o.Record(now.Add(time.Minute), 106, vms)
-	d, _ := l.Find(move.ID)
+	d, _ := l.Find(migration.ID)
 	if n := count(); n != 1 || d.Outcome == nil || math.Abs(float64(d.Outcome.Measured)-24) > 0.1 || d.Outcome.Finding != planner.FoundAsPredicted {
 		t.Errorf("%d outcomes, that of the migration is %+v; want one, and 30 core-seconds less 6", n, d.Outcome)
 	}
@@ -89,7 +89,7 @@ func TestOutcomesAreRecordedWhenDue(t *testing.T) {
 	}
 }
 
-func TestAMoveHelpsOnlyIfItsVMStaysAway(t *testing.T) {
+func TestAMigrationHelpsOnlyIfItsVMStaysAway(t *testing.T) {
 	others := []planner.VM{{ID: "db", NowCPU: 1.5}}
 	for want, atEnd := range map[string][]planner.VM{
 		"yes for 1m0s the VMs that stayed waited 0.0 % of their time, instead of an estimated 20 %: 30 core-seconds less": others,
@@ -101,14 +101,14 @@ func TestAMoveHelpsOnlyIfItsVMStaysAway(t *testing.T) {
 			{ID: "db", NowCPU: 0.5}, {ID: "new", NowCPU: 1.4, History: planner.MigrationHistory{LastMoved: time.Unix(2005, 0)}}},
 	} {
 		o, now := Outcomes{Decisions: mustLoadDecisions(t, &historytest.Store{})}, time.Unix(2000, 0)
-		move := newDecision(1, planner.ActionMove)
-		move.Inputs = planner.Inputs{Horizon: time.Minute, Usable: planner.Capacity{CPU: 2}}
-		move.To, move.VM, move.Need = "b", "web", &planner.Need{CPU: planner.Demand{Peak: predict.Quantiles{1, 1, 1, 1, 1}}}
-		o.Decisions.Add(move)
-		o.Expect(move, now, 0)
+		migration := newDecision(1, planner.ActionMove)
+		migration.Inputs = planner.Inputs{Horizon: time.Minute, Usable: planner.Capacity{CPU: 2}}
+		migration.To, migration.VM, migration.Need = "b", "web", &planner.Need{CPU: planner.Demand{Peak: predict.Quantiles{1, 1, 1, 1, 1}}}
+		o.Decisions.Add(migration)
+		o.Expect(migration, now, 0)
 		o.Record(now.Add(time.Second), 0, others)
 		o.Record(now.Add(time.Minute), 0, atEnd)
-		if d, _ := o.Decisions.Find(move.ID); d.Outcome == nil || string(d.Outcome.Help)+" "+d.Outcome.HelpText != want {
+		if d, _ := o.Decisions.Find(migration.ID); d.Outcome == nil || string(d.Outcome.Help)+" "+d.Outcome.HelpText != want {
 			t.Errorf("%+v, want %s", d.Outcome, want)
 		}
 	}

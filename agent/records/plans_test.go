@@ -10,7 +10,7 @@ import (
 
 // A plan is one decision while it stands, whoever is asked to take the VM. An operator can
 // answer it by the name of the VM.
-func TestPlannedMoveIsOneDecision(t *testing.T) {
+func TestPlannedMigrationIsOneDecision(t *testing.T) {
 	l, err := LoadDecisions(&historytest.Store{})
 	if err != nil {
 		t.Fatal(err)

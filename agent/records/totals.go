@@ -15,7 +15,7 @@ import (
 type Totals struct {
 	alarms, forecastsExceeded         prometheus.Counter
 	migrations, offers                *prometheus.CounterVec
-	copyTime, blackout, forecastError prometheus.Histogram
+	copyTime, downtime, forecastError prometheus.Histogram
 }
 
 // accepted is the answer to a host whose VM has room here.
@@ -33,7 +33,7 @@ func NewTotals() *Totals {
 			"Answers to hosts that asked whether this one could take a VM: accepted, or the first reason against it.", "answer"),
 		copyTime: newHistogram("migration_copy_seconds", "Time from the start of a copy until the VM ran at its new host.",
 			1, 3, 10, 30, 100, 300, 1000, 3000),
-		blackout: newHistogram("migration_blackout_seconds", "Downtime of migrated VMs.", 0.05, 0.1, 0.2, 0.3, 0.5, 1, 2, 5, 10, 30),
+		downtime: newHistogram("migration_blackout_seconds", "Downtime of migrated VMs.", 0.05, 0.1, 0.2, 0.3, 0.5, 1, 2, 5, 10, 30),
 		forecastError: newHistogram("forecast_error_cores",
 			"Difference between the forecast median of a VM's peak CPU demand and the measured peak.", 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30),
 	}
@@ -54,7 +54,7 @@ func newHistogram(name, help string, buckets ...float64) prometheus.Histogram {
 }
 
 func (t *Totals) collectors() []prometheus.Collector {
-	return []prometheus.Collector{t.alarms, t.forecastsExceeded, t.migrations, t.offers, t.copyTime, t.blackout, t.forecastError}
+	return []prometheus.Collector{t.alarms, t.forecastsExceeded, t.migrations, t.offers, t.copyTime, t.downtime, t.forecastError}
 }
 
 // Describe and Collect make Totals a prometheus.Collector.
@@ -81,7 +81,7 @@ func (t *Totals) AddMigration(m Migration) {
 		t.copyTime.Observe(*m.CopyS)
 	}
 	if m.BlackoutMS != nil {
-		t.blackout.Observe(*m.BlackoutMS / 1000)
+		t.downtime.Observe(*m.BlackoutMS / 1000)
 	}
 }
 

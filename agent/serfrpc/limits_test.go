@@ -44,11 +44,11 @@ func TestClientsThatHangAreDisconnected(t *testing.T) {
 			}
 			return ended, client
 		}
-		silent, _ := connect(false)
+		idle, _ := connect(false)
 		slow, _ := connect(true)
 		good, client := connect(true)
 		go func() { _, _ = io.Copy(io.Discard, client) }() // ends with the session
-		if took := <-silent; took != idleTimeout {
+		if took := <-idle; took != idleTimeout {
 			t.Errorf("a silent client stayed for %v, want %v", took, idleTimeout)
 		}
 		s.Events.Publish(api.Event{Kind: "alarm"})

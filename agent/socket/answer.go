@@ -20,8 +20,8 @@ func (s *Source) Answer(id string, approve bool) (api.AnswerReply, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
 	defer cancel()
 	r, ok := s.opts.Decisions.FindAnswerable(s.resolveVM(id))
-	if move, isPlanned := s.findStep(ctx, id); isPlanned && !(ok && s.decidesStep(&r, move, approve)) {
-		return s.answerStep(ctx, move, approve)
+	if migration, isPlanned := s.findStep(ctx, id); isPlanned && !(ok && s.decidesStep(&r, migration, approve)) {
+		return s.answerStep(ctx, migration, approve)
 	}
 	if !ok {
 		if vm, err := s.findVM(id); err == nil {
@@ -101,28 +101,28 @@ func (s *Source) findStep(ctx context.Context, name string) (api.PlanMove, bool)
 	if err != nil || s.opts.Advisor == nil {
 		return api.PlanMove{}, false
 	}
-	return s.opts.Advisor.FindOwnMove(ctx, planner.VMID(vm.Domain.ID))
+	return s.opts.Advisor.FindOwnMigration(ctx, planner.VMID(vm.Domain.ID))
 }
 
 // decidesStep reports whether an answer about a VM goes to its decision rather than to its step of the plan.
-func (s *Source) decidesStep(r *records.Decision, move api.PlanMove, approve bool) bool {
+func (s *Source) decidesStep(r *records.Decision, migration api.PlanMove, approve bool) bool {
 	d := &r.Decision
-	isSameAdvice := d.Action == planner.ActionAdvise && string(d.To) == move.To.ID
+	isSameAdvice := d.Action == planner.ActionAdvise && string(d.To) == migration.To.ID
 	return time.Now().Before(s.expiresAt(r)) && (!approve || d.Mode == planner.ModeApprove || isSameAdvice)
 }
 
-func (s *Source) answerStep(ctx context.Context, move api.PlanMove, approve bool) (api.AnswerReply, error) {
-	vm, now := move.VMs[0], time.Now().UTC()
+func (s *Source) answerStep(ctx context.Context, migration api.PlanMove, approve bool) (api.AnswerReply, error) {
+	vm, now := migration.VMs[0], time.Now().UTC()
 	out := api.AnswerReply{VM: vm.ID, VMName: vm.Name, Approved: approve, Until: now}
 	if !approve {
 		out.Until = now.Add(s.opts.Config().Planner.RejectionHolds.Duration)
 		return out, s.opts.Orders.AddAnswer(now, planner.Answer{VM: planner.VMID(vm.ID), Until: out.Until})
 	}
-	if move.ForVM != "" {
+	if migration.ForVM != "" {
 		return out, fmt.Errorf("%w: migrating %s only frees capacity for the next step; approve both with `headroom approve --plan ID %s`",
 			api.ErrConflict, vm.Name, vm.Name)
 	}
-	out.To = s.hostName(planner.HostID(move.To.ID))
-	result, err := s.opts.Advisor.ApproveStep(ctx, move)
+	out.To = s.hostName(planner.HostID(migration.To.ID))
+	result, err := s.opts.Advisor.ApproveStep(ctx, migration)
 	return out, cmp.Or(err, checkStarted(vm.Name, result))
 }

@@ -159,12 +159,12 @@ func (s *Source) Plan(ctx context.Context) (api.Plan, error) {
 		c = s.opts.Advisor.FollowPlan(ctx, round, c)
 	}
 	d, state := c.Decision, round.State.NoteConclusion(now, c, p)
-	return api.Plan{At: now.UTC(), Planned: s.newPlannedMoves(state.Plans, now), Text: d.Explain(s.hostName), Learned: s.newLearned(v.Host.Learned),
+	return api.Plan{At: now.UTC(), Planned: s.newPlannedMigrations(state.Plans, now), Text: d.Explain(s.hostName), Learned: s.newLearned(v.Host.Learned),
 		Decision: s.newFullDecision(&records.Decision{Decision: d, LastAt: d.At})}, ctx.Err()
 }
 
-// newPlannedMoves returns the planned moves that are not due yet.
-func (s *Source) newPlannedMoves(plans []planner.PlannedMove, now time.Time) []api.PlannedMove {
+// newPlannedMigrations returns the planned moves that are not due yet.
+func (s *Source) newPlannedMigrations(plans []planner.PlannedMove, now time.Time) []api.PlannedMove {
 	out := []api.PlannedMove{}
 	for _, m := range plans {
 		if !m.StartAt.After(now) {

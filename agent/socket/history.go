@@ -7,12 +7,12 @@ import (
 	"headroom/agent/api"
 )
 
-var errNoLookback = fmt.Errorf("%w: this agent does not read the history of the cluster", api.ErrConflict)
+var errNoHistoryQueries = fmt.Errorf("%w: this agent does not read the history of the cluster", api.ErrConflict)
 
 // VMTimeline returns the history of a VM from all hosts on which it ran.
 func (s *Source) VMTimeline(ctx context.Context, vm string, p api.Period) (api.Timeline, error) {
 	if s.opts.Lookback == nil {
-		return api.Timeline{}, errNoLookback
+		return api.Timeline{}, errNoHistoryQueries
 	}
 	return s.opts.Lookback.VMTimeline(ctx, vm, p)
 }
@@ -20,7 +20,7 @@ func (s *Source) VMTimeline(ctx context.Context, vm string, p api.Period) (api.T
 // HostTimeline returns the history of any host.
 func (s *Source) HostTimeline(ctx context.Context, host string, p api.Period) (api.Timeline, error) {
 	if s.opts.Lookback == nil {
-		return api.Timeline{}, errNoLookback
+		return api.Timeline{}, errNoHistoryQueries
 	}
 	return s.opts.Lookback.HostTimeline(ctx, host, p)
 }
@@ -28,7 +28,7 @@ func (s *Source) HostTimeline(ctx context.Context, host string, p api.Period) (a
 // Consumers returns what each VM of the cluster has used.
 func (s *Source) Consumers(ctx context.Context, p api.Period) (api.Consumers, error) {
 	if s.opts.Lookback == nil {
-		return api.Consumers{}, errNoLookback
+		return api.Consumers{}, errNoHistoryQueries
 	}
 	return s.opts.Lookback.Consumers(ctx, p), nil
 }
@@ -36,7 +36,7 @@ func (s *Source) Consumers(ctx context.Context, p api.Period) (api.Consumers, er
 // Diagnose says why a VM was slow.
 func (s *Source) Diagnose(ctx context.Context, vm string, p api.Period) (api.Diagnosis, error) {
 	if s.opts.Lookback == nil {
-		return api.Diagnosis{}, errNoLookback
+		return api.Diagnosis{}, errNoHistoryQueries
 	}
 	return s.opts.Lookback.Diagnose(ctx, vm, p)
 }

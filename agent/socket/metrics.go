@@ -137,7 +137,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	}
 	collectPools(s.Host.Resources, gauge)
 	c.collectCluster(gauge)
-	collectSleepers(s.HostName, c.source.Power().Sleepers, gauge)
+	collectSleepingHosts(s.HostName, c.source.Power().Sleepers, gauge)
 	for _, v := range c.source.VMs() {
 		collectVM(&v, gauge, counter)
 		collectUsage(&v, gauge)
@@ -181,10 +181,10 @@ func collectAbsent(own string, members []api.Member, gauge emitFunc) {
 	}
 }
 
-// collectSleepers writes the series of each name once, also if two hosts have it.
-func collectSleepers(own string, sleepers []api.Sleeper, gauge emitFunc) {
+// collectSleepingHosts writes the series of each name once, also if two hosts have it.
+func collectSleepingHosts(own string, sleepingHosts []api.Sleeper, gauge emitFunc) {
 	isOverdue := map[string]bool{}
-	for _, s := range sleepers {
+	for _, s := range sleepingHosts {
 		isOverdue[s.Name] = isOverdue[s.Name] || s.Problem != ""
 	}
 	isOverdue[own] = false

@@ -10,11 +10,11 @@ import (
 	"headroom/agent/api"
 )
 
-// TestSleepersHaveOneSeriesEach: a series that came twice would fail the whole scrape, and hosts choose their own names.
-func TestSleepersHaveOneSeriesEach(t *testing.T) {
+// TestSleepingHostsHaveOneSeriesEach: a series that came twice would fail the whole scrape, and hosts choose their own names.
+func TestSleepingHostsHaveOneSeriesEach(t *testing.T) {
 	var got []string
 	names := map[*prometheus.Desc]string{descAsleep: "asleep", descOverdue: "overdue"}
-	collectSleepers("hv1", []api.Sleeper{{Name: "hv1"}, {Name: "hv2", Problem: "late"}, {Name: "hv2"}, {Name: "hv3"}},
+	collectSleepingHosts("hv1", []api.Sleeper{{Name: "hv1"}, {Name: "hv2", Problem: "late"}, {Name: "hv2"}, {Name: "hv3"}},
 		func(d *prometheus.Desc, v float64, labels ...string) {
 			got = append(got, fmt.Sprint(labels[0], " ", names[d], " ", v))
 		})

@@ -45,9 +45,9 @@ func (s *Source) Overview(back time.Duration) api.Overview {
 		At: now.UTC(), Version: o.Version, Mode: string(o.Policy().Mode), Simulated: o.Simulated, NotReady: s.notReady(&v, host.Forecast),
 		Draining: v.Host.Draining, ForSleep: drain.ForSleep, CPUCores: host.CPUCores, UsableCores: usable, HighCores: host.HighCores,
 		DemandCores: roundCores(host.DemandCores), WaitCores: roundCores(host.WaitCores), MemoryMiB: host.MemoryMiB, MemoryFreeMiB: host.MemoryFree,
-		MemoryUse: host.MemoryUse, Past: s.pastDemand(now, back), Soon: newCurve(&soon, now), Day: newCurve(&day, farStart(v.VMs)),
+		MemoryUse: host.MemoryUse, Past: s.historyDemand(now, back), Soon: newCurve(&soon, now), Day: newCurve(&day, farStart(v.VMs)),
 		Slots: s.Slots(), VMCount: len(v.VMs), VMs: listOverviewVMs(v.VMs),
-		Planned: s.newPlannedMoves(v.Planner.Plans, now), Waiting: listWaiting(decisions, now), Migrations: s.listOutgoing(),
+		Planned: s.newPlannedMigrations(v.Planner.Plans, now), Waiting: listWaiting(decisions, now), Migrations: s.listOutgoing(),
 	}
 	if planned, ok := o.Orders.PlannedDrain(); ok {
 		out.EmptyBy = &planned.At
@@ -100,8 +100,8 @@ func newCurve(f *predict.Forecast, from time.Time) api.Curve {
 	return c
 }
 
-// pastDemand reads the demand of all VMs together. What cannot be read is a gap.
-func (s *Source) pastDemand(now time.Time, back time.Duration) api.Curve {
+// historyDemand reads the demand of all VMs together. What cannot be read is a gap.
+func (s *Source) historyDemand(now time.Time, back time.Duration) api.Curve {
 	i := slices.IndexFunc(overviewSteps, func(step time.Duration) bool { return step*overviewPoints >= back })
 	if i < 0 {
 		i = len(overviewSteps) - 1
@@ -187,22 +187,22 @@ func (s *Source) Cluster(ctx context.Context, back time.Duration) api.Cluster {
 	out := api.Cluster{At: own.At, Name: s.opts.Config().Mesh.Cluster, AskedBy: s.opts.Name, Pause: s.Pause(), Problems: s.Health().Problems,
 		Hosts: []api.ClusterHost{{ID: string(s.opts.ID), Name: s.opts.Name, Self: true, Status: "alive", State: own.State, Overview: &own}}}
 	out.Rolling = s.findRolling()
-	sleepers := s.Power().Sleepers
+	sleepingHosts := s.Power().Sleepers
 	for _, r := range s.opts.Cluster.ReadAll(ctx, api.OverviewTarget(back)) {
-		out.Hosts = append(out.Hosts, newClusterHost(r, sleepers))
+		out.Hosts = append(out.Hosts, newClusterHost(r, sleepingHosts))
 	}
 	slices.SortFunc(out.Hosts, func(a, b api.ClusterHost) int { return strings.Compare(a.Name+a.ID, b.Name+b.ID) })
 	return out
 }
 
-func newClusterHost(r peers.HostReply, sleepers []api.Sleeper) api.ClusterHost {
+func newClusterHost(r peers.HostReply, sleepingHosts []api.Sleeper) api.ClusterHost {
 	h := api.ClusterHost{ID: string(r.Host.ID), Name: r.Host.Name, Status: r.Host.GossipStatus(), State: r.Host.HostState}
 	h.Overview, h.Problem = decodeReply[api.Overview](r)
 	if h.Overview != nil && h.Overview.State.CanAnswer() { // its own answer is up to a round ahead of gossip
 		h.State = h.Overview.State
 	}
-	if i := slices.IndexFunc(sleepers, func(s api.Sleeper) bool { return s.ID == h.ID }); i >= 0 && h.IsAsleep() {
-		h.Sleep = &sleepers[i]
+	if i := slices.IndexFunc(sleepingHosts, func(s api.Sleeper) bool { return s.ID == h.ID }); i >= 0 && h.IsAsleep() {
+		h.Sleep = &sleepingHosts[i]
 	}
 	return h
 }

@@ -9,14 +9,14 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/history"
-	"headroom/agent/internal/history/queries"
+	"headroom/agent/internal/analysis/queries"
 	"headroom/agent/records"
 	"headroom/planner"
 )
 
 const (
-	// reportedMoves is how many moves a Report lists. Its sums are about all.
-	reportedMoves = 200
+	// reportedMigrations is how many moves a Report lists. Its sums are about all.
+	reportedMigrations = 200
 	// reportStep is the step of the history that a Report reads, if there is one so fine.
 	reportStep = 5 * time.Minute
 )
@@ -120,7 +120,7 @@ func (s *Source) addProposal(r *api.Report, d *records.Proposal, failed map[stri
 		sum.PredictedCS += *m.PredictedCS
 		sum.AvoidedCS += *m.AvoidedCS
 	}
-	if len(r.Moves) < reportedMoves {
+	if len(r.Moves) < reportedMigrations {
 		r.Moves = append(r.Moves, m)
 	}
 }

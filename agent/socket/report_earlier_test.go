@@ -12,7 +12,7 @@ import (
 	"headroom/planner"
 )
 
-func TestReportHasThePastFromBeforeTheAgent(t *testing.T) {
+func TestReportHasTheHistoryFromBeforeTheAgent(t *testing.T) {
 	from := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
 	started := from.AddDate(0, 0, 2)
 	store := &historytest.Store{}

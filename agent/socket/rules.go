@@ -30,7 +30,7 @@ func (s *Source) Rules() []api.VMRules {
 // CheckRules says whether the rules of the cluster hold, or those of the VMs on one host.
 func (s *Source) CheckRules(ctx context.Context, host string) api.RuleReport {
 	own := rules.Host{ID: string(s.opts.ID), Name: s.opts.Name, Zone: s.opts.Config().Mesh.Zone, VMs: s.Rules()}
-	hosts, silent := []rules.Host{own}, []string{}
+	hosts, unreachable := []rules.Host{own}, []string{}
 	hasRules := slices.ContainsFunc(own.VMs, func(vm api.VMRules) bool { return len(vm.Rules) > 0 })
 	if hasRules || host != own.Name && host != own.ID {
 		for _, r := range s.opts.Cluster.ReadAll(ctx, api.RulesTarget) {
@@ -41,14 +41,14 @@ func (s *Source) CheckRules(ctx context.Context, host string) api.RuleReport {
 				h.VMs = list.Items
 			case !r.Host.MayRunVMs():
 			case r.Err == nil:
-				h.Silent, silent = true, append(silent, h.Name+": its agent is too old to report its rules")
+				h.Unreachable, unreachable = true, append(unreachable, h.Name+": its agent is too old to report its rules")
 			default:
-				h.Silent, silent = true, append(silent, h.Name+": "+problem)
+				h.Unreachable, unreachable = true, append(unreachable, h.Name+": "+problem)
 			}
 			hosts = append(hosts, h)
 		}
 	}
-	return api.RuleReport{Rules: rules.Check(hosts, host), Silent: silent}
+	return api.RuleReport{Rules: rules.Check(hosts, host), Silent: unreachable}
 }
 
 // ChangeRules changes the rules of a VM of this host.

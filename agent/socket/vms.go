@@ -9,7 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/history"
-	"headroom/agent/internal/history/importer"
+	"headroom/agent/internal/analysis/importer"
 	"headroom/agent/vms"
 	"headroom/planner"
 	"headroom/predict"

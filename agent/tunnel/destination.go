@@ -114,7 +114,7 @@ func (d *Destination) Accept(ctx context.Context, from mesh.HostID, body []byte)
 			return nil, err
 		}
 	}
-	if err := prepareFolder(d.Folder, d.Transport.StateFolder); err != nil {
+	if err := prepareDir(d.Folder, d.Transport.StateFolder); err != nil {
 		return nil, err
 	}
 	return func(s mesh.Stream) error {

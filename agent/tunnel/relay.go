@@ -48,17 +48,17 @@ func (r request) encode() []byte {
 }
 
 // dataPath is the socket of a VM's memory, at both ends.
-func dataPath(folder, vmName string, attempt negotiate.Attempt) (string, error) {
-	return socketPath(folder, strconv.FormatUint(uint64(attempt), 10), vmName)
+func dataPath(dir, vmName string, attempt negotiate.Attempt) (string, error) {
+	return socketPath(dir, strconv.FormatUint(uint64(attempt), 10), vmName)
 }
 
 // diskPath is the socket of the disks that are copied with a VM, at both ends.
-func diskPath(folder, vmName string, attempt negotiate.Attempt) (string, error) {
-	return socketPath(folder, fmt.Sprintf("%d-disks", attempt), vmName)
+func diskPath(dir, vmName string, attempt negotiate.Attempt) (string, error) {
+	return socketPath(dir, fmt.Sprintf("%d-disks", attempt), vmName)
 }
 
-func socketPath(folder, use, vmName string) (string, error) {
-	path := fmt.Sprintf("%s/%s.tunnelmigrate.dest.%s", folder, use, vmName)
+func socketPath(dir, use, vmName string) (string, error) {
+	path := fmt.Sprintf("%s/%s.tunnelmigrate.dest.%s", dir, use, vmName)
 	switch {
 	case vmName == "" || strings.ContainsAny(vmName, "/?#%"):
 		return "", fmt.Errorf("VM name %q cannot be part of a socket's name", vmName)
@@ -68,21 +68,21 @@ func socketPath(folder, use, vmName string) (string, error) {
 	return path, nil
 }
 
-// prepareFolder makes the folder of the sockets, and lets the hypervisor use it.
-func prepareFolder(folder, stateFolder string) error {
-	if err := os.MkdirAll(folder, 0o750); err != nil {
+// prepareDir makes the folder of the sockets, and lets the hypervisor use it.
+func prepareDir(dir, stateDir string) error {
+	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return fmt.Errorf("create the directory for the migration's sockets: %w", err)
 	}
-	return letHypervisorUse(folder, 0o770, stateFolder)
+	return letHypervisorUse(dir, 0o770, stateDir)
 }
 
 // letHypervisorUse gives a file or folder the group of the hypervisor's processes: that of
-// stateFolder. If that is "", only libvirtd uses it, which is root.
-func letHypervisorUse(path string, mode os.FileMode, stateFolder string) error {
-	if stateFolder == "" {
+// stateDir. If that is "", only libvirtd uses it, which is root.
+func letHypervisorUse(path string, mode os.FileMode, stateDir string) error {
+	if stateDir == "" {
 		return nil
 	}
-	group, err := groupOf(stateFolder)
+	group, err := groupOf(stateDir)
 	if err == nil {
 		err = os.Chown(path, -1, group)
 	}
@@ -90,7 +90,7 @@ func letHypervisorUse(path string, mode os.FileMode, stateFolder string) error {
 		err = os.Chmod(path, mode)
 	}
 	if err != nil {
-		return fmt.Errorf("let the hypervisor use %s: %w; is the agent's user a member of the group of %s?", path, err, stateFolder)
+		return fmt.Errorf("let the hypervisor use %s: %w; is the agent's user a member of the group of %s?", path, err, stateDir)
 	}
 	return nil
 }

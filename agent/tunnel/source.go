@@ -67,7 +67,7 @@ func (s *Source) Open(e negotiate.StartMigration, vmName string, withDisks bool)
 	if err != nil {
 		return nil, err
 	}
-	if err := prepareFolder(s.Folder, s.Transport.StateFolder); err != nil {
+	if err := prepareDir(s.Folder, s.Transport.StateFolder); err != nil {
 		return nil, err
 	}
 	control := filepath.Join(s.Folder, string(e.VM))

@@ -17,10 +17,10 @@ func (h cpuPoints) Range(k history.Key, _, _ time.Time, _ time.Duration) ([]hist
 	return h, nil
 }
 
-func TestWeekKeepsHalfOfAPeakAlsoAfterAMove(t *testing.T) {
+func TestWeekKeepsHalfOfAPeakAlsoAfterAMigration(t *testing.T) {
 	at := time.Unix(3000, 0)
 	kept := cpuPoints{{At: at, Mean: 1, P95: 1}, {At: at.Add(2 * farInterval), Mean: 2, P95: 6}}
-	sent := newPast("v", history.CPUDemand, kept)
+	sent := newHistory("v", history.CPUDemand, kept)
 	_, arrived, err := sent.Points()
 	sent.Peaks = nil
 	_, ofOlderAgent, errOlder := sent.Points()

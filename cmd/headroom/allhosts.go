@@ -12,7 +12,7 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/allhosts"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // hostResult is one host's part of a command's answer for the whole cluster.
@@ -35,7 +35,7 @@ func askEachHost[T any](ctx context.Context, e *env, request allhosts.Request[T]
 	if err != nil {
 		return nil, err
 	}
-	members := e.seat.listMembers(ctx)
+	members := e.remoteAccess.listMembers(ctx)
 	states := map[string]api.HostState{}
 	for _, m := range members {
 		states[m.ID] = m.HostState()
@@ -45,7 +45,7 @@ func askEachHost[T any](ctx context.Context, e *env, request allhosts.Request[T]
 		targets = append(targets, allhosts.Host{ID: string(h.ID), Name: h.Name, State: states[string(h.ID)]})
 	}
 	replies := allhosts.AskDirectly(ctx, e.client, targets, request)
-	for _, h := range e.seat.listAbsent(members, addresses) {
+	for _, h := range e.remoteAccess.listAbsent(members, addresses) {
 		replies = append(replies, allhosts.Reply[T]{Host: h, Err: newAbsentError(h)})
 	}
 	return replies, ctx.Err()
@@ -114,7 +114,7 @@ func showHosts[T any](ctx context.Context, e *env, request hostRequest[T], table
 func (r hostResult[T]) describeAbsence() string {
 	switch {
 	case r.State.Presence != "" && !r.State.CanAnswer():
-		return words.DescribeState(r.State).String()
+		return display.DescribeState(r.State).String()
 	case r.IsAsleep:
 		return "asleep"
 	}

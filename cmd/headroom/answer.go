@@ -10,7 +10,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // answerCmd approves or rejects a decision.
@@ -62,7 +62,7 @@ planned migration, it expires at the forecast start of the contention.`
 		if cmd.Flags().Changed("plan") {
 			return c.applyPlan(cmd, args)
 		}
-		a, err := orderVM(cmd.Context(), c.env, args[0], func(client *api.Client, ctx context.Context, id string) (api.AnswerReply, error) {
+		a, err := sendVMCommand(cmd.Context(), c.env, args[0], func(client *api.Client, ctx context.Context, id string) (api.AnswerReply, error) {
 			return client.Answer(ctx, id, c.approve)
 		})
 		if c.approve && errors.Is(err, api.ErrNotFound) && planIDPattern.MatchString(args[0]) {
@@ -81,9 +81,9 @@ func answerLine(a api.AnswerReply, host targetHost) string {
 		return "advice applied: " + a.VMName + " is migrating to " + a.To
 	}
 	if a.Approved {
-		return "approved: " + a.VMName + " will migrate when due, if that is still worthwhile; expires at " + words.Time(a.Until)
+		return "approved: " + a.VMName + " will migrate when due, if that is still worthwhile; expires at " + display.Time(a.Until)
 	}
-	return "rejected: " + a.VMName + " stays on " + host.String() + " until " + words.Time(a.Until)
+	return "rejected: " + a.VMName + " stays on " + host.String() + " until " + display.Time(a.Until)
 }
 
 // waitingDecisions lists the decisions that wait for an answer, for the shell's

@@ -12,7 +12,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 	"headroom/internal/approval"
 )
 
@@ -25,18 +25,19 @@ func (c *answerCmd) applyPlan(cmd *cobra.Command, vms []string) error {
 	if !planIDPattern.MatchString(id) {
 		return fmt.Errorf("%w: --plan needs the ID that `headroom plan` shows", cli.ErrUsage)
 	}
-	moves, err := c.useClient().FindPlan(ctx, id)
+	migrations, err := c.useClient().FindPlan(ctx, id)
 	if err != nil {
 		return err
 	}
-	if moves, err = approval.SelectSteps(moves, vms); err != nil {
+	if migrations, err = approval.SelectSteps(migrations, vms); err != nil {
 		return err
 	}
-	if err := c.reachSources(cmd, moves); err != nil {
+	if err := c.reachSources(cmd, migrations); err != nil {
 		return err
 	}
-	results, errApply := approval.Apply(ctx, c.useClient(), moves, func(step int, r approval.Result) {
-		line := fmt.Sprintf("[%d/%d] %s from %s to %s: %s", step+1, len(moves), approval.NameVMs(r.Move), r.Move.From.Name, r.Move.To.Name, r.State)
+	results, errApply := approval.Apply(ctx, c.useClient(), migrations, func(step int, r approval.Result) {
+		line := fmt.Sprintf("[%d/%d] %s from %s to %s: %s", step+1, len(migrations), approval.NameVMs(r.Migration), r.Migration.From.Name,
+			r.Migration.To.Name, r.State)
 		if r.Reason != "" {
 			line += ": " + r.Reason
 		}
@@ -48,16 +49,16 @@ func (c *answerCmd) applyPlan(cmd *cobra.Command, vms []string) error {
 			applied++
 		}
 	}
-	if errApply == nil && applied < len(moves) {
+	if errApply == nil && applied < len(migrations) {
 		errApply = fmt.Errorf("%w: some steps were dropped; `headroom plan` shows what is needed now", api.ErrConflict)
 	}
-	summary := fmt.Sprintf("Applied %d of %s.", applied, words.Count(len(moves), "step"))
+	summary := fmt.Sprintf("Applied %d of %s.", applied, display.Count(len(migrations), "step"))
 	return cmp.Or(errApply, c.printResult(results, func(w *tabwriter.Writer) { cli.WriteRow(w, summary) }))
 }
 
 // reachSources switches from the default socket to the operator's default certificate, if other hosts have steps.
-func (c *answerCmd) reachSources(cmd *cobra.Command, moves []api.PlanMove) error {
-	errReach := approval.CheckReach(cmd.Context(), c.useClient(), moves)
+func (c *answerCmd) reachSources(cmd *cobra.Command, migrations []api.PlanMove) error {
+	errReach := approval.CheckReach(cmd.Context(), c.useClient(), migrations)
 	isSocketNamed := cmd.Flags().Changed("socket") || os.Getenv("HEADROOM_SOCKET") != ""
 	if errReach == nil || isSocketNamed {
 		return errReach
@@ -66,7 +67,7 @@ func (c *answerCmd) reachSources(cmd *cobra.Command, moves []api.PlanMove) error
 		return errReach
 	}
 	c.credentials = findDefaultCredentials()
-	if err := c.takeSeat(cmd); err != nil {
+	if err := c.connectAsOperator(cmd); err != nil {
 		return err
 	}
 	_, err := c.listHosts(cmd.Context())

@@ -11,7 +11,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // auditCmd lists what operators ordered.
@@ -37,19 +37,19 @@ logs of all hosts; the command fails if one does not answer.`,
 			if c.isRoaming() {
 				return c.listAll(cmd.Context())
 			}
-			orders, err := c.useClient().Audit(cmd.Context(), c.list.query())
+			commands, err := c.useClient().Audit(cmd.Context(), c.list.query())
 			if err != nil {
 				return err
 			}
-			return c.printResult(orders, func(w *tabwriter.Writer) { auditTable(w, orders) })
+			return c.printResult(commands, func(w *tabwriter.Writer) { auditTable(w, commands) })
 		},
 	}
 	c.list.addTo(cmd)
 	return cmd
 }
 
-// hostOrder is an order, and the host that has got it.
-type hostOrder struct {
+// hostCommand is an order, and the host that has got it.
+type hostCommand struct {
 	Host string `json:"host"`
 	api.Order
 }
@@ -61,20 +61,20 @@ func (c *auditCmd) listAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	orders := []hostOrder{}
+	commands := []hostCommand{}
 	var missing error
 	for _, a := range answers {
 		for _, o := range a.Value {
-			orders = append(orders, hostOrder{a.Name, o})
+			commands = append(commands, hostCommand{a.Name, o})
 		}
 		if a.Err != nil {
 			missing = errors.Join(missing, fmt.Errorf("the audit log of %s is missing: %w", a.Name, a.Err))
 		}
 	}
-	orders = keepNewest(orders, q.Limit, func(o hostOrder) time.Time { return o.At })
-	return errors.Join(missing, c.printResult(orders, func(w *tabwriter.Writer) {
+	commands = keepNewest(commands, q.Limit, func(o hostCommand) time.Time { return o.At })
+	return errors.Join(missing, c.printResult(commands, func(w *tabwriter.Writer) {
 		cli.WriteRow(w, append([]string{"HOST"}, auditColumns...)...)
-		for _, o := range orders {
+		for _, o := range commands {
 			cli.WriteRow(w, append([]string{o.Host}, listAuditCells(o.Order)...)...)
 		}
 	}))
@@ -82,14 +82,14 @@ func (c *auditCmd) listAll(ctx context.Context) error {
 
 var auditColumns = []string{"TIME", "USER", "LOGIN", "PROGRAM", "FROM", "COMMAND", "ON", "DETAILS", "REFUSED"}
 
-func auditTable(w *tabwriter.Writer, orders []api.Order) {
+func auditTable(w *tabwriter.Writer, commands []api.Order) {
 	cli.WriteRow(w, auditColumns...)
-	for _, o := range orders {
+	for _, o := range commands {
 		cli.WriteRow(w, listAuditCells(o)...)
 	}
 }
 
 func listAuditCells(o api.Order) []string {
-	return []string{words.Time(o.At), o.User, words.OrAbsent(o.LoginUser), words.OrAbsent(o.Program), words.OrAbsent(o.From),
-		o.Order, words.OrAbsent(o.Target), words.OrAbsent(string(o.Details)), words.OrAbsent(o.Error)}
+	return []string{display.Time(o.At), o.User, display.OrAbsent(o.LoginUser), display.OrAbsent(o.Program), display.OrAbsent(o.From),
+		o.Order, display.OrAbsent(o.Target), display.OrAbsent(string(o.Details)), display.OrAbsent(o.Error)}
 }

@@ -13,7 +13,7 @@ import (
 
 	"headroom/agent/config"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 	"headroom/mesh/operator"
 )
 
@@ -139,12 +139,12 @@ func (c *authorityCmd) run(ctx context.Context, done string, change func(context
 	if len(hosts) == 0 {
 		return cmp.Or(err, errors.New("no host is known: name one with --host"))
 	}
-	answers, silent, asleep := []authorityHost{}, 0, 0
+	answers, unreachable, asleep := []authorityHost{}, 0, 0
 	for _, h := range hosts {
 		x := authorityHost{Name: h.Name, ID: string(h.ID), Address: h.Address}
 		if h.Err != nil {
 			x.Error = h.Err.Error()
-			silent++
+			unreachable++
 			if errors.Is(h.Err, operator.ErrAsleep) {
 				asleep++
 			}
@@ -156,12 +156,12 @@ func (c *authorityCmd) run(ctx context.Context, done string, change func(context
 	if err := errors.Join(err, c.printResult(answers, func(w *tabwriter.Writer) { authorityTable(w, answers) })); err != nil {
 		return err
 	}
-	if silent == len(hosts) {
+	if unreachable == len(hosts) {
 		return errors.New("no host answers: can this machine reach them at port 7947? If their addresses have changed, name one with --host")
 	}
-	if silent > asleep && done == "" { // a sleeper wakes by itself before its certificate ends
+	if unreachable > asleep && done == "" { // a sleeper wakes by itself before its certificate ends
 		return fmt.Errorf("%d of %d hosts did not answer or reported an error, and may have a certificate that expires: "+
-			"fix the listed problems and run this again, or remove hosts that are gone with `headroom revoke`", silent-asleep, len(hosts))
+			"fix the listed problems and run this again, or remove hosts that are gone with `headroom revoke`", unreachable-asleep, len(hosts))
 	}
 	if c.json {
 		return nil
@@ -169,8 +169,8 @@ func (c *authorityCmd) run(ctx context.Context, done string, change func(context
 	if done != "" {
 		fmt.Fprintln(c.out, "\n"+done)
 	}
-	if silent > 0 && done != "" {
-		fmt.Fprintf(c.out, "%d of %d hosts did not answer. The other hosts will update their trust settings when they are back.\n", silent, len(hosts))
+	if unreachable > 0 && done != "" {
+		fmt.Fprintf(c.out, "%d of %d hosts did not answer. The other hosts will update their trust settings when they are back.\n", unreachable, len(hosts))
 	}
 	return nil
 }
@@ -178,10 +178,10 @@ func (c *authorityCmd) run(ctx context.Context, done string, change func(context
 func authorityTable(w *tabwriter.Writer, hosts []authorityHost) {
 	cli.WriteRow(w, "HOST", "ID", "ADDRESS", "CERTIFICATE UNTIL", "PROBLEM")
 	for _, h := range hosts {
-		until := words.Absent
+		until := display.Absent
 		if h.Expires != nil {
 			until = h.Expires.Format(time.DateOnly)
 		}
-		cli.WriteRow(w, h.Name, words.OrAbsent(h.ID), words.OrAbsent(h.Address), until, words.OrAbsent(h.Error))
+		cli.WriteRow(w, h.Name, display.OrAbsent(h.ID), display.OrAbsent(h.Address), until, display.OrAbsent(h.Error))
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // capacityCmd says whether the cluster can lose a host.
@@ -71,7 +71,7 @@ func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64) {
 		} else if l.Drain != nil {
 			drains = yesNo(l.Drain.Empties)
 		}
-		cli.WriteRow(w, l.Name, itoa(l.VMs), yesNo(l.Fits), words.OrAbsent(drains), words.OrAbsent(l.DescribeScarcest()))
+		cli.WriteRow(w, l.Name, itoa(l.VMs), yesNo(l.Fits), display.OrAbsent(drains), display.OrAbsent(l.DescribeScarcest()))
 		homeless = append(homeless, l.Explain(l.Name)...)
 	}
 	if len(homeless) > 0 {
@@ -83,7 +83,7 @@ func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64) {
 	}
 	cli.WriteRow(w, head...)
 	for _, m := range c.More {
-		row := []string{m.Class, fmt.Sprintf("%g", m.VCPU), words.MiB(m.MemoryMiB), itoa(m.WithoutHost)}
+		row := []string{m.Class, fmt.Sprintf("%g", m.VCPU), display.MiB(m.MemoryMiB), itoa(m.WithoutHost)}
 		if m.WithoutZone != nil {
 			row = append(row, itoa(*m.WithoutZone))
 		}
@@ -95,5 +95,5 @@ func writeCapacity(w io.Writer, c *api.Capacity, idleWatts float64) {
 	if sentences := c.Explain(); len(sentences) > 0 {
 		cli.WriteRow(w, "\n"+strings.Join(sentences, "\n"))
 	}
-	writeSilent(w, c.Silent)
+	writeUnreachable(w, c.Silent)
 }

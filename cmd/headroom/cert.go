@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 	"headroom/mesh"
 	"headroom/mesh/bounded"
 	"headroom/mesh/invite"
@@ -138,7 +138,7 @@ func (c *certCmd) newShowCommand() *cobra.Command {
 				return err
 			}
 			fmt.Fprintf(c.out, "host %s (%s) of cluster %s, valid until %s\n",
-				info.Host, words.OrAbsent(info.Name), info.Cluster, info.NotAfter.Format("2006-01-02"))
+				info.Host, display.OrAbsent(info.Name), info.Cluster, info.NotAfter.Format("2006-01-02"))
 			return nil
 		},
 	}

@@ -153,7 +153,7 @@ func (c *operatorCmd) issueCertificate(ctx context.Context, o mesh.Operator) err
 	if err != nil {
 		return err
 	}
-	if gainsOrders(o, earlier) {
+	if gainsCommands(o, earlier) {
 		cli.WriteRow(c.errOut, fmt.Sprintf("Warning: %s had read-only access until now. To keep it that way, "+
 			"revoke %[1]s and issue again with --read-only.", o.Name))
 	}
@@ -172,8 +172,8 @@ func (c *operatorCmd) issueCertificate(ctx context.Context, o mesh.Operator) err
 	})
 }
 
-// gainsOrders reports whether o is the first certificate that lets a read-only operator give orders.
-func gainsOrders(o mesh.Operator, earlier []mesh.Operator) bool {
+// gainsCommands reports whether o is the first certificate that lets a read-only operator give orders.
+func gainsCommands(o mesh.Operator, earlier []mesh.Operator) bool {
 	return !o.ReadOnly && slices.ContainsFunc(earlier, func(x mesh.Operator) bool { return x.Name == o.Name }) &&
 		!slices.ContainsFunc(earlier, func(x mesh.Operator) bool { return x.Name == o.Name && !x.ReadOnly })
 }

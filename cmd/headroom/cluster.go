@@ -12,7 +12,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 	"headroom/internal/natural"
 )
 
@@ -40,7 +40,7 @@ VMs and the forecasts of the next day.`,
 			}
 			return c.printResult(cluster, func(w *tabwriter.Writer) {
 				for i := range cluster.Hosts {
-					cluster.Hosts[i].Self = cluster.Hosts[i].Self && c.seat == nil // no host is "this host" from another machine
+					cluster.Hosts[i].Self = cluster.Hosts[i].Self && c.remoteAccess == nil // no host is "this host" from another machine
 				}
 				clusterTable(w, cluster)
 			})
@@ -50,8 +50,8 @@ VMs and the forecasts of the next day.`,
 
 func clusterTable(w *tabwriter.Writer, c api.Cluster) {
 	cli.WriteRow(w, "HOST", "VMS", "DEMAND", "PEAK(P90)", "CORES", "MEMORY", "CONTENTION", "FREE-SLOTS", "MODE", "NOTE")
-	hosts := words.DescribeHosts(&c, time.Now())
-	slices.SortStableFunc(hosts, func(a, b words.Host) int { return natural.Compare(a.Name, b.Name) })
+	hosts := display.DescribeHosts(&c, time.Now())
+	slices.SortStableFunc(hosts, func(a, b display.Host) int { return natural.Compare(a.Name, b.Name) })
 	for _, h := range hosts {
 		o := h.Overview
 		if o == nil {
@@ -59,15 +59,16 @@ func clusterTable(w *tabwriter.Writer, c api.Cluster) {
 			if h.IsAsleep() || !h.Concern.IsAlarm() {
 				note = h.Notes[0].String()
 			}
-			cli.WriteRow(w, h.Name, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, words.Absent, note)
+			cli.WriteRow(w, h.Name, display.Absent, display.Absent, display.Absent, display.Absent, display.Absent, display.Absent, display.Absent,
+				display.Absent, note)
 			continue
 		}
 		contention := "none"
 		if o.Contention != nil {
-			contention = fmt.Sprintf("%s (%s, %.0f %%)", words.Time(o.Contention.At), cmp.Or(o.Contention.Resource, "cpu"), 100*o.Contention.Probability)
+			contention = fmt.Sprintf("%s (%s, %.0f %%)", display.Time(o.Contention.At), cmp.Or(o.Contention.Resource, "cpu"), 100*o.Contention.Probability)
 		}
-		cli.WriteRow(w, h.Name, itoa(o.VMCount), words.Cores(o.DemandCores), words.OptionalCores(words.Peak(o)), words.Cores(o.UsableCores),
-			words.MemoryUse(o.MemoryUse), contention, words.Slots(o.Slots), o.Mode, words.OrAbsent(strings.Join(listHostNotes(h), "; ")))
+		cli.WriteRow(w, h.Name, itoa(o.VMCount), display.Cores(o.DemandCores), display.OptionalCores(display.Peak(o)), display.Cores(o.UsableCores),
+			display.MemoryUse(o.MemoryUse), contention, display.Slots(o.Slots), o.Mode, display.OrAbsent(strings.Join(listHostNotes(h), "; ")))
 	}
 	if c.Pause.Version > 0 {
 		cli.WriteRow(w)
@@ -76,12 +77,12 @@ func clusterTable(w *tabwriter.Writer, c api.Cluster) {
 }
 
 // listHostNotes says what is special about a host that answered, except for contention, which has its column.
-func listHostNotes(h words.Host) (notes []string) {
+func listHostNotes(h display.Host) (notes []string) {
 	if h.Self {
 		notes = append(notes, "this host")
 	}
 	for _, n := range h.Notes {
-		if n.Concern != words.Short {
+		if n.Concern != display.Short {
 			notes = append(notes, n.String())
 		}
 	}

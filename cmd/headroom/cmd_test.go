@@ -150,7 +150,8 @@ func TestCertificatesForACluster(t *testing.T) {
 	if err != nil || !strings.Contains(out, id) || !strings.Contains(out, "cluster prod") {
 		t.Errorf("show: %q, %v", out, err)
 	}
-	if _, code, err := runHeadroom(t, "cert", "ca", "--dir", ca, "--cluster", "prod"); code != cli.ExitFailed || !strings.Contains(err.Error(), "not overwritten") {
+	if _, code, err := runHeadroom(t, "cert", "ca", "--dir", ca, "--cluster", "prod"); code != cli.ExitFailed ||
+		!strings.Contains(err.Error(), "not overwritten") {
 		t.Errorf("a second CA in the same folder: %v", err)
 	}
 	if info, err := os.Stat(filepath.Join(ca, "ca.key")); err != nil || info.Mode().Perm() != 0o600 {
@@ -190,7 +191,7 @@ db    paused   1      512          -              -            -            -   
 	}
 }
 
-func TestOrdersOnOneLine(t *testing.T) {
+func TestCommandsOnOneLine(t *testing.T) {
 	until := time.Now().Add(time.Minute)
 	for want, got := range map[string]string{
 		"migrations are allowed": pauseLine(api.Pause{Hosts: 3, Aware: 3}),

@@ -10,7 +10,7 @@ func (e *env) completeArgument(list func(*cobra.Command) ([]string, error)) cobr
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		if e.takeSeat(cmd) != nil || e.on != "" && e.goToNamedHost(cmd.Context(), e.on) != nil {
+		if e.connectAsOperator(cmd) != nil || e.on != "" && e.goToNamedHost(cmd.Context(), e.on) != nil {
 			return nil, cobra.ShellCompDirectiveError
 		}
 		words, err := list(cmd)
@@ -23,7 +23,7 @@ func (e *env) completeArgument(list func(*cobra.Command) ([]string, error)) cobr
 
 // completeHost lets the shell complete --on.
 func (e *env) completeHost(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-	if e.takeSeat(cmd) != nil || e.seat == nil {
+	if e.connectAsOperator(cmd) != nil || e.remoteAccess == nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
 	hosts, _ := e.listHosts(cmd.Context()) // none after an error

@@ -12,7 +12,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // decisionsCmd lists decisions, or shows one of them with all details.
@@ -90,8 +90,8 @@ func (c *decisionsCmd) listAll(ctx context.Context) error {
 var decisionColumns = []string{"TIME", "ID", "ACTION", "VM", "TO", "GAIN(core-s)", "COST(core-s)", "ROUNDS", "REASON"}
 
 func listDecisionCells(d api.Decision) []string {
-	return []string{words.Time(d.LastAt), d.ID, d.Action, words.OrAbsent(d.VMName), words.OrAbsent(d.To),
-		words.Optional(d.GainCS, "%.2f"), words.Optional(d.CostCS, "%.2f"), itoa(d.Repeats + 1), d.Reason}
+	return []string{display.Time(d.LastAt), d.ID, d.Action, display.OrAbsent(d.VMName), display.OrAbsent(d.To),
+		display.Optional(d.GainCS, "%.2f"), display.Optional(d.CostCS, "%.2f"), itoa(d.Repeats + 1), d.Reason}
 }
 
 func decisionsTable(w *tabwriter.Writer, list []api.Decision) {
@@ -103,25 +103,25 @@ func decisionsTable(w *tabwriter.Writer, list []api.Decision) {
 
 func decisionTable(w *tabwriter.Writer, d api.Decision) {
 	cli.WriteRow(w, "Decision:", d.ID)
-	cli.WriteRow(w, "Time:", words.Time(d.At))
+	cli.WriteRow(w, "Time:", display.Time(d.At))
 	if d.Repeats > 0 {
-		cli.WriteRow(w, "Repeated:", fmt.Sprintf("in %d more rounds, last at %s", d.Repeats, words.Time(d.LastAt)))
+		cli.WriteRow(w, "Repeated:", fmt.Sprintf("in %d more rounds, last at %s", d.Repeats, display.Time(d.LastAt)))
 	}
 	cli.WriteRow(w, "Action:", d.Action)
-	cli.WriteRow(w, "VM:", words.OrAbsent(d.VMName))
+	cli.WriteRow(w, "VM:", display.OrAbsent(d.VMName))
 	if d.To != "" {
 		cli.WriteRow(w, "Hosts:", d.From+" -> "+d.To)
 	}
 	cli.WriteRow(w, "Reason:", d.Reason)
-	cli.WriteRow(w, "Contention expected at:", words.OptionalTime(d.ContentionAt))
-	cli.WriteRow(w, "Gain:", words.Optional(d.GainCS, "%.3f core-seconds"))
-	cli.WriteRow(w, "Cost:", words.Optional(d.CostCS, "%.3f core-seconds"))
-	cli.WriteRow(w, "Expected:", words.OrAbsent(d.Counterfactual))
+	cli.WriteRow(w, "Contention expected at:", display.OptionalTime(d.ContentionAt))
+	cli.WriteRow(w, "Gain:", display.Optional(d.GainCS, "%.3f core-seconds"))
+	cli.WriteRow(w, "Cost:", display.Optional(d.CostCS, "%.3f core-seconds"))
+	cli.WriteRow(w, "Expected:", display.OrAbsent(d.Counterfactual))
 	if d.ExpiresAt != nil {
 		answer := cmp.Or(d.Answer, "answer with `headroom approve "+d.ID+"` or `headroom reject "+d.ID+"`")
-		cli.WriteRow(w, "Waits for approval until:", words.Time(*d.ExpiresAt)+"; "+answer)
+		cli.WriteRow(w, "Waits for approval until:", display.Time(*d.ExpiresAt)+"; "+answer)
 	}
-	cli.WriteRow(w, "Outcome:", words.OrAbsent(d.Outcome))
+	cli.WriteRow(w, "Outcome:", display.OrAbsent(d.Outcome))
 	if len(d.Considered) == 0 {
 		return
 	}
@@ -134,7 +134,8 @@ func decisionTable(w *tabwriter.Writer, d api.Decision) {
 func consideredTable(w *tabwriter.Writer, list []api.Considered) {
 	cli.WriteRow(w, "VM", "HOST", "CHOSEN", "GAIN(core-s)", "COST(core-s)", "REASON")
 	for _, o := range list {
-		cli.WriteRow(w, words.OrAbsent(o.VM), words.OrAbsent(o.Host), yesNo(o.Chosen), words.Optional(o.GainCS, "%.3f"), words.Optional(o.CostCS, "%.3f"), o.Reason)
+		cli.WriteRow(w, display.OrAbsent(o.VM), display.OrAbsent(o.Host), yesNo(o.Chosen), display.Optional(o.GainCS, "%.3f"),
+			display.Optional(o.CostCS, "%.3f"), o.Reason)
 		for _, t := range o.Terms {
 			cli.WriteRow(w, "", "", "", "", fmt.Sprintf("%.3f", t.CoreSeconds), t.Name+" "+t.Detail)
 		}

@@ -78,7 +78,7 @@ func (e *env) checkHost(ctx context.Context, path string) []doctor.Finding {
 
 // checkVM shows where a VM could go, and fails if it can go nowhere.
 func (c *doctorCmd) checkVM(ctx context.Context, vm string) error {
-	d, err := orderVM(ctx, c.env, vm, (*api.Client).Destinations)
+	d, err := sendVMCommand(ctx, c.env, vm, (*api.Client).Destinations)
 	if err != nil {
 		return err
 	}

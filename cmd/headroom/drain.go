@@ -13,7 +13,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 	"headroom/internal/rolling"
 )
 
@@ -168,10 +168,10 @@ func (c *drainCmd) waitUntilEmpty(ctx context.Context, isTimeoutFixed bool) (api
 			}
 		}
 		if line := drainLine(withoutCountdown(d), c.findTarget()); line != last && !d.Done() {
-			fmt.Fprintln(c.errOut, words.Printable(drainLine(d, c.findTarget())))
+			fmt.Fprintln(c.errOut, display.Printable(drainLine(d, c.findTarget())))
 			if last == "" {
 				for _, guest := range describeOtherGuests(d.Others) {
-					fmt.Fprintln(c.errOut, words.Printable(guest))
+					fmt.Fprintln(c.errOut, display.Printable(guest))
 				}
 			}
 			last = line
@@ -313,7 +313,7 @@ func (c *undrainCmd) checkDeleteSource() error {
 	switch {
 	case c.deleteSource && !c.returns:
 		return fmt.Errorf("%w: --delete-source needs --return", cli.ErrUsage)
-	case c.deleteSource && c.seat == nil:
+	case c.deleteSource && c.remoteAccess == nil:
 		return fmt.Errorf("%w: --delete-source needs an operator certificate (--credentials), because other hosts have the images; "+
 			"without one, omit the flag and run `headroom images prune` on those hosts afterwards", cli.ErrUsage)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 	"headroom/mesh"
 )
 
@@ -78,7 +78,7 @@ func (c *eventsCmd) printEvents(ctx context.Context) error {
 		}
 		if last = next; !isWaiting {
 			isWaiting = true
-			if c.seat != nil { // it may as well be the network, or the end of the certificate
+			if c.remoteAccess != nil { // it may as well be the network, or the end of the certificate
 				cli.WriteRow(c.errOut, "the connection to "+c.findTarget().String()+" has ended; trying again")
 			} else {
 				fmt.Fprintln(c.errOut, "the agent has stopped; waiting for it")
@@ -98,7 +98,8 @@ func (c *eventsCmd) printEvent(ev api.Event) error {
 	if c.json {
 		err = json.NewEncoder(c.out).Encode(ev)
 	} else {
-		_, err = fmt.Fprintf(c.out, "%s  %-18s %-12s %s\n", words.Time(ev.At), ev.Kind, words.Printable(words.OrAbsent(ev.Host)), words.Printable(ev.Text))
+		_, err = fmt.Fprintf(c.out, "%s  %-18s %-12s %s\n", display.Time(ev.At), ev.Kind, display.Printable(display.OrAbsent(ev.Host)),
+			display.Printable(ev.Text))
 	}
 	if err != nil {
 		return fmt.Errorf("write: %w", err)

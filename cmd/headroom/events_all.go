@@ -33,7 +33,7 @@ func (c *eventsCmd) printAllHosts(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, absent := range c.seat.listAbsent(c.seat.listMembers(ctx), hosts) {
+	for _, absent := range c.remoteAccess.listAbsent(c.remoteAccess.listMembers(ctx), hosts) {
 		hosts = append(hosts, mesh.MemberAddress{ID: mesh.HostID(absent.ID), Name: absent.Name})
 	}
 	streams, streamsCtx := errgroup.WithContext(ctx)

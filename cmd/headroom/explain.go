@@ -12,9 +12,9 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/retro"
-	"headroom/cmd/headroom/internal/story"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/clustertext"
+	"headroom/cmd/headroom/internal/text/display"
+	"headroom/cmd/headroom/internal/text/historytext"
 	"headroom/planner/negotiate"
 )
 
@@ -64,7 +64,7 @@ func (c *explainCmd) explainSlowness(ctx context.Context, vm string) error {
 		return err
 	}
 	return c.printResult(d, func(w *tabwriter.Writer) {
-		text := retro.DescribeDiagnosis(&d)
+		text := historytext.DescribeDiagnosis(&d)
 		writeLines(w, text.Findings)
 		writeLines(w, text.Notes)
 		writeTables(w, text.Tables...)
@@ -73,7 +73,7 @@ func (c *explainCmd) explainSlowness(ctx context.Context, vm string) error {
 
 func (c *explainCmd) explainDecision(ctx context.Context, what string) error {
 	var arrival string
-	x, err := lookAtVM(ctx, c.env, what, func(client *api.Client, ctx context.Context, vm string) (api.Explanation, error) {
+	x, err := queryVM(ctx, c.env, what, func(client *api.Client, ctx context.Context, vm string) (api.Explanation, error) {
 		x, err := client.Explain(ctx, vm)
 		if err == nil && !c.json && !isDecisionID(vm) {
 			arrival = describeArrival(ctx, client, c.useClient(), vm)
@@ -87,7 +87,7 @@ func (c *explainCmd) explainDecision(ctx context.Context, what string) error {
 		if arrival != "" {
 			cli.WriteRow(w, arrival)
 		}
-		writeLines(w, story.ListReasons(&x.Decision, x.Text))
+		writeLines(w, clustertext.ListReasons(&x.Decision, x.Text))
 		cli.WriteRow(w, "Decision: "+x.Decision.ID)
 		cli.WriteRow(w, learnedLine(x.Learned))
 	})
@@ -104,13 +104,13 @@ func describeArrival(ctx context.Context, host, relay *api.Client, vm string) st
 		return ""
 	}
 	m := &last[0]
-	text := fmt.Sprintf("%s migrated from %s to %s at %s", m.VMName, m.From, m.To, words.Time(m.Started))
+	text := fmt.Sprintf("%s migrated from %s to %s at %s", m.VMName, m.From, m.To, display.Time(m.Started))
 	atSource, _ := relay.On(m.From).Migrations(ctx, api.Query{VM: m.VM, Limit: 1})
 	switch {
 	case len(atSource) == 0 || atSource[0].Attempt != m.Attempt || atSource[0].Purpose == "":
 		return text + "."
 	case atSource[0].Summary == "":
-		return text + ": " + retro.NamePurpose(atSource[0].Purpose) + "."
+		return text + ": " + historytext.NamePurpose(atSource[0].Purpose) + "."
 	}
 	return fmt.Sprintf("%s: %s (decision %s).", text, atSource[0].Summary, atSource[0].DecisionID)
 }

@@ -12,7 +12,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // forecastCmd shows the forecast of one VM.
@@ -36,7 +36,7 @@ continues. Skill compares the forecast with naive: 0 is as good, 1 is perfect.`,
 
 		ValidArgsFunction: c.completeArgument(c.vmNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f, err := lookAtVM(cmd.Context(), c.env, args[0], (*api.Client).Forecast)
+			f, err := queryVM(cmd.Context(), c.env, args[0], (*api.Client).Forecast)
 			if err != nil {
 				return err
 			}
@@ -54,7 +54,7 @@ func forecastTable(w *tabwriter.Writer, f api.VMForecast) {
 	resourceRows(w, f.Memory, f.Disk, f.Network)
 	var steps [][]string
 	for i, q := range f.CPU.Steps {
-		steps = append(steps, quantileRow(words.Seconds(f.CPU.StepS*float64(i+1)), q))
+		steps = append(steps, quantileRow(display.Seconds(f.CPU.StepS*float64(i+1)), q))
 	}
 	stepRows(w, f.CPU, "AHEAD", steps)
 	cli.WriteRow(w)
@@ -95,7 +95,7 @@ func describeForecast(f api.Forecast) string {
 		return "no forecast yet: " + f.Why
 	}
 	return fmt.Sprintf("method %s, skill %s, P95 coverage %s; %d samples, %d missing",
-		f.Method, words.Optional(f.Skill, "%.2f"), words.Optional(f.Coverage, "%.2f"), f.Observed, f.Missing)
+		f.Method, display.Optional(f.Skill, "%.2f"), display.Optional(f.Coverage, "%.2f"), f.Observed, f.Missing)
 }
 
 func quantileHead(w *tabwriter.Writer, first string, f api.Forecast) {
@@ -120,7 +120,7 @@ func memberRows(w *tabwriter.Writer, f api.Forecast) {
 		if slices.Contains(strings.Split(f.Method, "+"), m.Name) {
 			state = "used"
 		}
-		cli.WriteRow(w, m.Name, words.Optional(m.Loss, "%.4f"), fmt.Sprintf("%.2f", m.Weight), state)
+		cli.WriteRow(w, m.Name, display.Optional(m.Loss, "%.4f"), fmt.Sprintf("%.2f", m.Weight), state)
 	}
 }
 
@@ -182,7 +182,7 @@ func resourceRows(w *tabwriter.Writer, memory, disk, network *api.Forecast) {
 		default:
 			p := s.forecast.Peak
 			cli.WriteRow(w, s.name, fmt.Sprintf("peak P50 %.1f, P90 %.1f %s; method %s, skill %s",
-				p[0]*s.scale, p[2]*s.scale, s.unit, s.forecast.Method, words.Optional(s.forecast.Skill, "%.2f")))
+				p[0]*s.scale, p[2]*s.scale, s.unit, s.forecast.Method, display.Optional(s.forecast.Skill, "%.2f")))
 		}
 	}
 }
@@ -190,7 +190,7 @@ func resourceRows(w *tabwriter.Writer, memory, disk, network *api.Forecast) {
 func formatQuantiles(q []float64) []string {
 	out := make([]string, len(q))
 	for i, v := range q {
-		out[i] = words.Cores(v)
+		out[i] = display.Cores(v)
 	}
 	return out
 }

@@ -13,7 +13,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // healthCmd lists the problems of the cluster.
@@ -49,7 +49,7 @@ answers, and 5 if the agent has only just started.`,
 			}
 			if c.acknowledges {
 				return showHosts(cmd.Context(), c.env, (*api.Client).AcknowledgeAlarms, func(w *tabwriter.Writer, removed api.Health) {
-					cli.WriteRow(w, "Acknowledged "+words.Count(len(removed.Problems), "alarm")+".")
+					cli.WriteRow(w, "Acknowledged "+display.Count(len(removed.Problems), "alarm")+".")
 				})
 			}
 			return c.showProblems(cmd.Context())
@@ -94,15 +94,15 @@ func healthTable(w *tabwriter.Writer, health api.Health) {
 		cli.WriteRow(w, "A new problem is listed after some minutes. `headroom capacity` checks N+1 now.")
 	}
 	for _, p := range health.Problems {
-		cli.WriteRow(w, fmt.Sprintf("%s %s, since %s", strings.ToUpper(string(p.Severity)), p.Code, words.Time(p.Since)))
-		cli.WriteRow(w, "  "+words.DescribeProblem(p))
+		cli.WriteRow(w, fmt.Sprintf("%s %s, since %s", strings.ToUpper(string(p.Severity)), p.Code, display.Time(p.Since)))
+		cli.WriteRow(w, "  "+display.DescribeProblem(p))
 		if p.Subject != "" {
 			cli.WriteRow(w, "  Subject: "+p.Subject)
 		}
 		cli.WriteRow(w, "  Remedy: "+p.Remedy)
 	}
 	for _, s := range health.Silences {
-		cli.WriteRow(w, "Silenced: "+s.Scope()+", "+words.DescribeSilence(s))
+		cli.WriteRow(w, "Silenced: "+s.Scope()+", "+display.DescribeSilence(s))
 	}
 	if len(health.Unchecked) > 0 {
 		cli.WriteRow(w, "Not checked (no answer, or an earlier release): "+names.ListFew(health.Unchecked))
@@ -113,9 +113,9 @@ func healthTable(w *tabwriter.Writer, health api.Health) {
 func problemRows(w *tabwriter.Writer, problems []api.HealthProblem) {
 	const maxShown = 5
 	if len(problems) > 0 {
-		cli.WriteRow(w, "Health:", words.Count(len(problems), "problem")+"; `headroom health` shows the remedies")
+		cli.WriteRow(w, "Health:", display.Count(len(problems), "problem")+"; `headroom health` shows the remedies")
 	}
 	for _, p := range problems[:min(len(problems), maxShown)] {
-		cli.WriteRow(w, "", string(p.Severity)+": "+words.DescribeProblem(p))
+		cli.WriteRow(w, "", string(p.Severity)+": "+display.DescribeProblem(p))
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/allhosts"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // silenceFlags are the flags of `headroom health` that add or remove a silence.
@@ -136,7 +136,7 @@ func (c *healthCmd) describeChange(silence api.Silence, after api.Health) string
 			covered++
 		}
 	}
-	return fmt.Sprintf("Silenced %s %s. It covers %s.", silence.Scope(), words.DescribeSilence(silence), words.Count(covered, "current problem"))
+	return fmt.Sprintf("Silenced %s %s. It covers %s.", silence.Scope(), display.DescribeSilence(silence), display.Count(covered, "current problem"))
 }
 
 // warnOfOtherSilences names the hosts whose silences differ from the listed ones, because they have missed a change.

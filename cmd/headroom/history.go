@@ -16,8 +16,8 @@ import (
 	"headroom/agent/names"
 	"headroom/agent/units"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/retro"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
+	"headroom/cmd/headroom/internal/text/historytext"
 )
 
 // historyRows is about how many steps a table has unless --step is given.
@@ -74,7 +74,7 @@ finer steps, and the peaks of all values.`,
 	f.Var(&c.until, "until", "end at this `time` (default: now)")
 	cli.AddDuration(f, &c.step, "step", 0, "show one line for this `time`, rounded up to a stored resolution; at most a day (default: by the period)")
 	f.StringVar(&c.host, "host", "", "show this `host`, even if a VM has the same name")
-	f.StringVar(&c.sort, "sort", retro.SortKeys[0], "sort the list by `key`: "+names.Choices(retro.SortKeys))
+	f.StringVar(&c.sort, "sort", historytext.SortKeys[0], "sort the list by `key`: "+names.Choices(historytext.SortKeys))
 	f.BoolVar(&c.csv, "csv", false, "print CSV for a spreadsheet")
 	return cmd
 }
@@ -94,18 +94,18 @@ func (c *historyCmd) listConsumers(ctx context.Context) error {
 		return err
 	}
 	if c.on != "" {
-		list.VMs = slices.DeleteFunc(list.VMs, func(vm api.Consumer) bool { return !slices.Contains(vm.Hosts, c.seat.host) })
+		list.VMs = slices.DeleteFunc(list.VMs, func(vm api.Consumer) bool { return !slices.Contains(vm.Hosts, c.remoteAccess.host) })
 	}
-	if err := retro.SortConsumers(list.VMs, c.sort); err != nil {
+	if err := historytext.SortConsumers(list.VMs, c.sort); err != nil {
 		return err
 	}
 	if c.csv {
-		return c.printCSV(retro.ListConsumerRecords(list.VMs), list.Missing)
+		return c.printCSV(historytext.ListConsumerRecords(list.VMs), list.Missing)
 	}
 	return c.printResult(list, func(w *tabwriter.Writer) {
-		cli.WriteRow(w, "Means of "+words.Count(len(list.VMs), "VM")+", "+words.Period(list.From, list.To))
-		writeTables(w, retro.TabulateConsumers(list.VMs))
-		writeLines(w, retro.DescribeMissing(list.Missing))
+		cli.WriteRow(w, "Means of "+display.Count(len(list.VMs), "VM")+", "+display.Period(list.From, list.To))
+		writeTables(w, historytext.TabulateConsumers(list.VMs))
+		writeLines(w, historytext.DescribeMissing(list.Missing))
 	})
 }
 
@@ -132,16 +132,16 @@ func (c *historyCmd) showTimeline(ctx context.Context, args []string) error {
 	}
 	if c.csv {
 		if c.step != 0 && c.step.Seconds() != t.StepS {
-			cli.WriteRow(c.errOut, "The step is "+words.Seconds(t.StepS)+", the closest one available.")
+			cli.WriteRow(c.errOut, "The step is "+display.Seconds(t.StepS)+", the closest one available.")
 		}
-		return c.printCSV(retro.ListTimelineRecords(&t), t.Missing)
+		return c.printCSV(historytext.ListTimelineRecords(&t), t.Missing)
 	}
 	return c.printResult(t, func(w *tabwriter.Writer) {
-		cli.WriteRow(w, fmt.Sprintf("%s (%g cores, %s), %s, in steps of %s\n", t.Name, t.Cores, words.Memory(t.MemoryMiB),
-			words.Period(t.From, t.To), words.Seconds(t.StepS)))
+		cli.WriteRow(w, fmt.Sprintf("%s (%g cores, %s), %s, in steps of %s\n", t.Name, t.Cores, display.Memory(t.MemoryMiB),
+			display.Period(t.From, t.To), display.Seconds(t.StepS)))
 		writeTimeline(w, &t)
-		writeTables(w, retro.TabulateMigrations(t.Migrations))
-		writeLines(w, retro.DescribeMissing(t.Missing))
+		writeTables(w, historytext.TabulateMigrations(t.Migrations))
+		writeLines(w, historytext.DescribeMissing(t.Missing))
 	})
 }
 
@@ -150,24 +150,24 @@ func writeTimeline(w *tabwriter.Writer, t *api.Timeline) {
 		cli.WriteRow(w, "No data is stored for this period.")
 		return
 	}
-	t = retro.WithoutEmptyLosses(t)
+	t = historytext.WithoutEmptyLosses(t)
 	head := []string{"TIME", "HOST"}
 	for _, s := range t.Series {
-		head = append(head, retro.StyleOf(s.Metric).Column)
+		head = append(head, historytext.StyleOf(s.Metric).Column)
 		if s.Metric == api.MetricCPUWait {
 			head = append(head, "PEAK-WAIT")
 		}
 	}
 	cli.WriteRow(w, head...)
-	for i, step := range retro.ListSteps(t) {
-		cells := []string{words.Minute(step.From), retro.NameOrigin(step)}
+	for i, step := range historytext.ListSteps(t) {
+		cells := []string{display.Minute(step.From), historytext.NameOrigin(step)}
 		if t.StepS < time.Minute.Seconds() {
 			cells[0] = step.From.Local().Format(time.DateTime)
 		}
 		for _, s := range t.Series {
-			cells = append(cells, words.IfKnown(api.KnownOrNil(s.Mean.At(i)), retro.StyleOf(s.Metric).Format))
+			cells = append(cells, display.IfKnown(api.KnownOrNil(s.Mean.At(i)), historytext.StyleOf(s.Metric).Format))
 			if s.Metric == api.MetricCPUWait {
-				cells = append(cells, words.OptionalCores(api.KnownOrNil(s.Peak.At(i))))
+				cells = append(cells, display.OptionalCores(api.KnownOrNil(s.Peak.At(i))))
 			}
 		}
 		cli.WriteRow(w, cells...)
@@ -176,7 +176,7 @@ func writeTimeline(w *tabwriter.Writer, t *api.Timeline) {
 
 // printCSV writes the records, and names missing hosts on the error stream.
 func (e *env) printCSV(records [][]string, missing []api.SilentHost) error {
-	for _, sentence := range retro.DescribeMissing(missing) {
+	for _, sentence := range historytext.DescribeMissing(missing) {
 		cli.WriteRow(e.errOut, sentence)
 	}
 	if err := csv.NewWriter(e.out).WriteAll(records); err != nil {

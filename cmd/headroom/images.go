@@ -12,7 +12,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/images"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // imagesCmd lists the disk images that VMs have left behind, and deletes them.
@@ -36,7 +36,7 @@ the same VM when it comes back. headroom deletes it only on your command: with "
 			return c.printResult(list, func(w *tabwriter.Writer) {
 				cli.WriteRow(w, "IMAGE", "VM", "DISK", "STATE", "PEER", "SIZE(GiB)", "SINCE")
 				for _, i := range list {
-					cli.WriteRow(w, i.Path, i.VMName, i.Disk, i.State, i.Peer, fmt.Sprintf("%.1f", float64(i.Size)/(1<<30)), words.Time(i.At))
+					cli.WriteRow(w, i.Path, i.VMName, i.Disk, i.State, i.Peer, fmt.Sprintf("%.1f", float64(i.Size)/(1<<30)), display.Time(i.At))
 				}
 				for _, image := range list {
 					if image.KeptBecause != "" {

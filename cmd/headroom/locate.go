@@ -13,7 +13,7 @@ import (
 	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/allhosts"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // locatedVM is a VM and the host that it runs on.
@@ -41,7 +41,7 @@ func listClusterVMs(c api.Cluster) (out []locatedVM) {
 // notFound, with a similar name if there is one.
 func (e *env) locateVM(ctx context.Context, name string, notFound error) (locatedVM, error) {
 	cluster, err := e.useClient().Cluster(ctx, 0)
-	if errors.Is(err, api.ErrNoAgent) || err != nil && e.seat != nil {
+	if errors.Is(err, api.ErrNoAgent) || err != nil && e.remoteAccess != nil {
 		return locatedVM{}, err
 	} else if err != nil {
 		return locatedVM{}, notFound
@@ -52,7 +52,7 @@ func (e *env) locateVM(ctx context.Context, name string, notFound error) (locate
 		if err := findOfflineGuest(cluster, name, notFound); err != nil {
 			return locatedVM{}, err
 		}
-		var known, silent []string
+		var known, unreachable []string
 		for _, vm := range all {
 			known = append(known, vm.Name)
 		}
@@ -61,10 +61,10 @@ func (e *env) locateVM(ctx context.Context, name string, notFound error) (locate
 				return locatedVM{}, fmt.Errorf("%w: it is shut off on %s, and %w", notFound, h.Name, allhosts.NewAsleepError(h.Name))
 			}
 			if h.Overview == nil && !h.IsAsleep() {
-				silent = append(silent, h.Name)
+				unreachable = append(unreachable, h.Name)
 			}
 		}
-		return locatedVM{}, fmt.Errorf("%w%s%s", notFound, describeSilentHosts(silent), names.Suggest(name, known))
+		return locatedVM{}, fmt.Errorf("%w%s%s", notFound, describeUnreachableHosts(unreachable), names.Suggest(name, known))
 	}
 	var choices []string
 	isAmbiguous := false
@@ -122,10 +122,10 @@ func chooseCopy(all []locatedVM, found []int) locatedVM {
 // vmRequest asks the agent of a client about a VM.
 type vmRequest[T any] func(client *api.Client, ctx context.Context, vm string) (T, error)
 
-// lookAtVM asks about a VM on whichever host it runs.
-func lookAtVM[T any](ctx context.Context, e *env, name string, ask vmRequest[T]) (T, error) {
+// queryVM asks about a VM on whichever host it runs.
+func queryVM[T any](ctx context.Context, e *env, name string, ask vmRequest[T]) (T, error) {
 	if e.isRoaming() && isDecisionID(name) {
-		return orderVM(ctx, e, name, ask)
+		return sendVMCommand(ctx, e, name, ask)
 	}
 	var out T
 	err := errNoSuchVM(name)
@@ -141,19 +141,19 @@ func lookAtVM[T any](ctx context.Context, e *env, name string, ask vmRequest[T])
 	if vm.isHere && !e.isRoaming() {
 		return ask(e.useClient(), ctx, vm.Name)
 	}
-	fmt.Fprintf(e.errOut, "%s runs on %s.\n", words.Printable(vm.Name), words.Printable(vm.host))
+	fmt.Fprintf(e.errOut, "%s runs on %s.\n", display.Printable(vm.Name), display.Printable(vm.host))
 	return ask(e.useClient().On(vm.host), ctx, vm.ID)
 }
 
-// orderVM gives an order about a VM of this host. For a VM of another host it says where to give it.
+// sendVMCommand gives an order about a VM of this host. For a VM of another host it says where to give it.
 // An operator on another machine who has named no host gives it to that of the VM, and stays there.
-func orderVM[T any](ctx context.Context, e *env, name string, order vmRequest[T]) (T, error) {
+func sendVMCommand[T any](ctx context.Context, e *env, name string, command vmRequest[T]) (T, error) {
 	name, err := e.goToSubject(ctx, name)
 	if err != nil {
 		var none T
 		return none, err
 	}
-	out, refused := order(e.useClient(), ctx, name)
+	out, refused := command(e.useClient(), ctx, name)
 	if !errors.Is(refused, api.ErrNotFound) {
 		return out, refused
 	}
@@ -163,14 +163,14 @@ func orderVM[T any](ctx context.Context, e *env, name string, order vmRequest[T]
 		return out, err
 	case !strings.EqualFold(vm.Name, name) && !strings.EqualFold(vm.ID, name): // web1.test may be another VM than web1
 		return out, fmt.Errorf("%w; did you mean %s on %s?", refused, vm.Name, vm.host)
-	case !vm.isHere && e.seat != nil:
-		return out, fmt.Errorf("VM %q: %w on %s: it runs on %s", vm.Name, api.ErrNotFound, e.seat.host, vm.host)
+	case !vm.isHere && e.remoteAccess != nil:
+		return out, fmt.Errorf("VM %q: %w on %s: it runs on %s", vm.Name, api.ErrNotFound, e.remoteAccess.host, vm.host)
 	case !vm.isHere:
 		return out, fmt.Errorf("VM %q: %w on this host: it runs on %s; run this command there", vm.Name, api.ErrNotFound, vm.host)
 	case vm.Name == name || vm.ID == name:
 		return out, refused
 	}
-	return order(e.useClient(), ctx, vm.Name)
+	return command(e.useClient(), ctx, vm.Name)
 }
 
 // respellVMFlag gives the flag --vm of a list the spelling that the records have. It stays as it is if no
@@ -185,7 +185,7 @@ func (e *env) respellVMFlag(cmd *cobra.Command) {
 	switch {
 	case errors.Is(err, api.ErrNoAgent):
 	case err != nil:
-		fmt.Fprintln(e.errOut, words.Printable(err.Error()))
+		fmt.Fprintln(e.errOut, display.Printable(err.Error()))
 	case cmd.Name() == "offers", strings.EqualFold(written, vm.ID): // offers know no names
 		_ = flag.Value.Set(vm.ID) // any text is valid
 	default:

@@ -5,7 +5,7 @@
 // list it in newRoot.
 //
 // A command talks to the agent of its own host, through the unix socket of
-// package agent/api, or with an operator's certificate to that of any host (seat.go).
+// package agent/api, or with an operator's certificate to that of any host (remote.go).
 // Commands that work without a running agent, such as join, config, hook and doctor, also use
 // the agent's other packages.
 package main
@@ -19,7 +19,7 @@ import (
 	"syscall"
 
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 func main() {
@@ -30,7 +30,7 @@ func main() {
 	err := newRoot(os.Stdout, os.Stderr).ExecuteContext(ctx)
 	stop()
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "headroom:", words.Printable(strings.ReplaceAll(err.Error(), context.Canceled.Error(), "stopped by a signal")))
+		fmt.Fprintln(os.Stderr, "headroom:", display.Printable(strings.ReplaceAll(err.Error(), context.Canceled.Error(), "stopped by a signal")))
 	}
 	os.Exit(cli.ExitCode(err))
 }

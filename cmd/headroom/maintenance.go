@@ -10,7 +10,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/units"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // showPlan prints what a drain would do. It fails if a VM would stay.
@@ -28,7 +28,7 @@ func (c *drainCmd) showPlan(ctx context.Context, r api.DrainRequest) error {
 func (c *drainCmd) writePlan(w io.Writer, p *api.DrainPlan, r api.DrainRequest) {
 	if len(p.Moves) == 0 {
 		cli.WriteRow(w, "No VM runs on "+c.findTarget().String()+".")
-	} else if leaving := writeDrainMoves(w, p); leaving > 0 {
+	} else if leaving := writeDrainMigrations(w, p); leaving > 0 {
 		writeDrainWindows(w, p, r)
 	}
 	for _, sentence := range p.Explain() {
@@ -38,19 +38,19 @@ func (c *drainCmd) writePlan(w io.Writer, p *api.DrainPlan, r api.DrainRequest) 
 		cli.WriteRow(w, "A drain does not move these guests:")
 		writeNotes(w, lines)
 	}
-	writeSilent(w, p.Silent)
+	writeUnreachable(w, p.Silent)
 }
 
-// writeDrainMoves returns how many VMs would leave.
-func writeDrainMoves(w io.Writer, p *api.DrainPlan) (leaving int) {
+// writeDrainMigrations returns how many VMs would leave.
+func writeDrainMigrations(w io.Writer, p *api.DrainPlan) (leaving int) {
 	cli.WriteRow(w, "VM", "TO", "COPY", "NOTE")
 	for _, m := range p.Moves {
-		cli.WriteRow(w, m.Name, words.OrAbsent(m.To), words.OptionalSeconds(m.CopyS), words.OrAbsent(joinNotes(m.Reason, m.Note)))
+		cli.WriteRow(w, m.Name, display.OrAbsent(m.To), display.OptionalSeconds(m.CopyS), display.OrAbsent(joinNotes(m.Reason, m.Note)))
 		if m.To != "" {
 			leaving++
 		}
 	}
-	cli.WriteRow(w, fmt.Sprintf("\n%d of %d VMs would leave, in about %s.", leaving, len(p.Moves), words.Seconds(p.TakesS)))
+	cli.WriteRow(w, fmt.Sprintf("\n%d of %d VMs would leave, in about %s.", leaving, len(p.Moves), display.Seconds(p.TakesS)))
 	return leaving
 }
 
@@ -73,11 +73,11 @@ func writeDrainWindows(w io.Writer, p *api.DrainPlan, r api.DrainRequest) {
 // approveReturn tells every host that an operator wants the VMs back. Hosts take no commands from each other, so
 // in modes other than auto the request of the VMs' home is not enough. A host that is missed lists its VMs as advised.
 func (c *undrainCmd) approveReturn(ctx context.Context) error {
-	if c.seat == nil {
+	if c.remoteAccess == nil {
 		return nil
 	}
 	_, err := askEachHost(ctx, c.env, func(ctx context.Context, client *api.Client) (struct{}, error) {
-		return struct{}{}, client.ApproveReturnAs(ctx, c.seat.host, api.ReturnApproval{DeleteSource: c.deleteSource})
+		return struct{}{}, client.ApproveReturnAs(ctx, c.remoteAccess.host, api.ReturnApproval{DeleteSource: c.deleteSource})
 	})
 	return err
 }
@@ -119,7 +119,7 @@ func (c *undrainCmd) bringBack(ctx context.Context) error {
 		}
 		cli.WriteRow(w, "VM", "FROM", "STATE", "WHY")
 		for _, vm := range r.VMs {
-			cli.WriteRow(w, vm.Name, vm.Host, string(vm.State), words.OrAbsent(vm.Reason))
+			cli.WriteRow(w, vm.Name, vm.Host, string(vm.State), display.OrAbsent(vm.Reason))
 		}
 	})
 }

@@ -7,7 +7,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // membersCmd lists the hosts of the cluster.
@@ -34,7 +34,7 @@ vCPUs; "headroom cluster" counts typical VMs. DIGEST-AGE is the age of both valu
 			}
 			return c.printResult(members, func(w *tabwriter.Writer) {
 				for i := range members {
-					members[i].Self = members[i].Self && c.seat == nil // no host is "this host" from another machine
+					members[i].Self = members[i].Self && c.remoteAccess == nil // no host is "this host" from another machine
 				}
 				membersTable(w, members)
 			})
@@ -49,12 +49,12 @@ func membersTable(w *tabwriter.Writer, members []api.Member) {
 		if m.Self {
 			note = "this host"
 		}
-		state := words.DescribeState(m.HostState())
+		state := display.DescribeState(m.HostState())
 		note = joinNotes(note, state.Detail)
 		if !m.HostState().CanAnswer() { // its last digest is no capacity
 			m.Free, m.Pressure = nil, nil
 		}
-		cli.WriteRow(w, m.Name, m.Addr, state.Text, m.Status, words.Optional(m.Pressure, "%.2f"), words.FreeSlots(m.Free), itoa(m.Incoming),
-			words.Optional(m.DigestAgeS, "%.0f"), words.Optional(m.RTTMS, "%.2f"), words.OrAbsent(note))
+		cli.WriteRow(w, m.Name, m.Addr, state.Text, m.Status, display.Optional(m.Pressure, "%.2f"), display.FreeSlots(m.Free), itoa(m.Incoming),
+			display.Optional(m.DigestAgeS, "%.0f"), display.Optional(m.RTTMS, "%.2f"), display.OrAbsent(note))
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 	"headroom/agent/units"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // leastPlainMiB is the least number without a unit that is taken for MiB. Who writes less means GiB.
@@ -34,7 +34,7 @@ func addMemoryFlag(flags *pflag.FlagSet, mib *float64) *memoryFlag {
 }
 
 func (m *memoryFlag) Type() string   { return "size" }
-func (m *memoryFlag) String() string { return words.MiB(*m.mib) }
+func (m *memoryFlag) String() string { return display.MiB(*m.mib) }
 
 var (
 	plainNumber = regexp.MustCompile(`^\d{1,10}(\.\d+)?$`)
@@ -86,7 +86,7 @@ func (m *memoryFlag) takeUnit(args []string) ([]string, error) {
 // describeSize repeats an amount in MiB, and in GiB if it is so large.
 func describeSize(mib float64) string {
 	if mib < 1024 {
-		return words.MiB(mib) + " MiB"
+		return display.MiB(mib) + " MiB"
 	}
-	return fmt.Sprintf("%.4g GiB (%s MiB)", mib/1024, words.MiB(mib))
+	return fmt.Sprintf("%.4g GiB (%s MiB)", mib/1024, display.MiB(mib))
 }

@@ -14,7 +14,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // maxClockLead is how far the clock of an operator's machine may be ahead of a host's.
@@ -90,7 +90,7 @@ func (c *migrateCmd) newCommand() *cobra.Command {
 
 func (c *migrateCmd) runMigration(ctx context.Context, args []string) error {
 	begin := time.Now()
-	if c.seat != nil {
+	if c.remoteAccess != nil {
 		begin = begin.Add(-maxClockLead)
 	}
 	r, err := c.start(ctx, args)
@@ -137,7 +137,7 @@ func (c *migrateCmd) start(ctx context.Context, args []string) (api.MigrateReply
 	if request.To, err = c.findHost(ctx, request.To); err != nil {
 		return api.MigrateReply{}, err
 	}
-	return orderVM(ctx, c.env, args[0], func(client *api.Client, ctx context.Context, vm string) (api.MigrateReply, error) {
+	return sendVMCommand(ctx, c.env, args[0], func(client *api.Client, ctx context.Context, vm string) (api.MigrateReply, error) {
 		return client.MigrateAs(ctx, vm, request)
 	})
 }
@@ -147,7 +147,7 @@ func (c *migrateCmd) cancelMigration(ctx context.Context, args []string) error {
 	if len(args) > 1 || c.request != (api.MigrateRequest{}) {
 		return fmt.Errorf("%w: --cancel takes only the VM, without a destination or options for a new migration", cli.ErrUsage)
 	}
-	m, err := orderVM(ctx, c.env, args[0], (*api.Client).CancelMigration)
+	m, err := sendVMCommand(ctx, c.env, args[0], (*api.Client).CancelMigration)
 	if err != nil {
 		return err
 	}
@@ -172,7 +172,7 @@ func describeCopyTime(seconds *float64) string {
 	case *seconds < 1:
 		return "less than a second"
 	}
-	return "about " + words.Seconds(*seconds)
+	return "about " + display.Seconds(*seconds)
 }
 
 // waitUntilEnded polls until the migration, which was started after begin, has ended. It

@@ -13,7 +13,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // migrationsCmd lists migrations.
@@ -74,8 +74,9 @@ func (c *migrationsCmd) listAll(ctx context.Context) error {
 func migrationsTable(w *tabwriter.Writer, list []api.Migration) {
 	cli.WriteRow(w, "STARTED", "VM", "FROM", "TO", "ROLE", "ATTEMPT", "STATE", "COPY(s)", "DOWNTIME(ms)", "LEAD(s)", "CAUSE", "REASON")
 	for _, m := range list {
-		cli.WriteRow(w, words.Time(m.Started), cmp.Or(m.VMName, m.VM), m.From, m.To, m.Role, itoa(int(m.Attempt)), migrationState(m),
-			words.Optional(m.CopyS, "%.2f"), words.Optional(m.BlackoutMS, "%.0f"), words.Optional(m.LeadS, "%.1f"), describeCause(m), words.OrAbsent(m.Reason))
+		cli.WriteRow(w, display.Time(m.Started), cmp.Or(m.VMName, m.VM), m.From, m.To, m.Role, itoa(int(m.Attempt)), migrationState(m),
+			display.Optional(m.CopyS, "%.2f"), display.Optional(m.BlackoutMS, "%.0f"), display.Optional(m.LeadS, "%.1f"), describeCause(m),
+			display.OrAbsent(m.Reason))
 	}
 }
 
@@ -95,7 +96,7 @@ func migrationState(m api.Migration) string {
 	case m.Outcome != "":
 		return m.Outcome
 	case m.ProgressPercent != nil:
-		return m.Phase + words.Optional(m.ProgressPercent, " %.0f %%")
+		return m.Phase + display.Optional(m.ProgressPercent, " %.0f %%")
 	}
 	return m.Phase
 }

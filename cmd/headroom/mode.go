@@ -11,7 +11,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // modeCmd shows and sets the mode of the hosts.
@@ -67,7 +67,7 @@ func (c *modeCmd) setOnAllHosts(ctx context.Context, request hostRequest[api.Mod
 
 func (c *modeCmd) writeMode(w *tabwriter.Writer, m api.Mode) {
 	cli.WriteRow(w, fmt.Sprintf("The mode of %s is %s; its configuration file says %s.", c.findTarget(), m.Mode, m.Configured))
-	if c.seat == nil {
+	if c.remoteAccess == nil {
 		cli.WriteRow(w, "To set the mode of all hosts, use an operator certificate.")
 	}
 }
@@ -78,7 +78,7 @@ func modesTable(w *tabwriter.Writer, results []hostResult[api.Mode]) {
 		if m := r.Result; m != nil {
 			cli.WriteRow(w, r.Host, m.Mode, m.Configured, yesNo(m.IsLocked))
 		} else {
-			cli.WriteRow(w, r.Host, words.Absent, words.Absent, words.Absent)
+			cli.WriteRow(w, r.Host, display.Absent, display.Absent, display.Absent)
 		}
 	}
 }

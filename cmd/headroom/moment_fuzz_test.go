@@ -16,10 +16,10 @@ func FuzzParsePast(f *testing.F) {
 	namesDay := regexp.MustCompile(`\d{4}|TODAY|TOMORROW`)
 	namesTime := regexp.MustCompile(`\d|[A-Z]{3}`)
 	f.Fuzz(func(t *testing.T, text string) {
-		past, err := parsePast(text, fuzzedNow)
+		history, err := parsePast(text, fuzzedNow)
 		upper := strings.ToUpper(text)
-		if err == nil && (!namesTime.MatchString(upper) || past.After(fuzzedNow) && !namesDay.MatchString(upper)) {
-			t.Errorf("%q is read as %v", text, past.Time)
+		if err == nil && (!namesTime.MatchString(upper) || history.After(fuzzedNow) && !namesDay.MatchString(upper)) {
+			t.Errorf("%q is read as %v", text, history.Time)
 		}
 	})
 }

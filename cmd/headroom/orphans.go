@@ -10,7 +10,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // orphansCmd lists migrations that cannot end without the other host, and lets
@@ -96,6 +96,6 @@ func orphansTable(w *tabwriter.Writer, list []api.Orphan) {
 		if name == "" {
 			name = o.VM
 		}
-		cli.WriteRow(w, name, o.Role, o.Peer, fmt.Sprint(o.Attempt), o.State, words.OrAbsent(o.LocalState), words.Seconds(o.WaitsS), o.Advice)
+		cli.WriteRow(w, name, o.Role, o.Peer, fmt.Sprint(o.Attempt), o.State, display.OrAbsent(o.LocalState), display.Seconds(o.WaitsS), o.Advice)
 	}
 }

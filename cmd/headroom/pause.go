@@ -12,7 +12,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/units"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // awareTimeout is how long --wait waits until all hosts know an order.
@@ -115,14 +115,14 @@ func pauseLine(p api.Pause) string {
 	case !p.Paused && p.Why != "": // gossip mentions an order that this agent does not have yet
 		return "no migrations: " + p.Why
 	case !p.Paused:
-		return fmt.Sprintf("migrations are allowed, resumed on %s; %s", words.OrAbsent(p.Host), known)
+		return fmt.Sprintf("migrations are allowed, resumed on %s; %s", display.OrAbsent(p.Host), known)
 	}
-	text := "migrations are paused by " + words.OrAbsent(p.Host)
+	text := "migrations are paused by " + display.OrAbsent(p.Host)
 	if p.Reason != "" {
 		text += " (" + p.Reason + ")"
 	}
 	if p.Until != nil {
-		text += " until " + words.Time(*p.Until)
+		text += " until " + display.Time(*p.Until)
 	}
 	return text + "; " + known
 }

@@ -17,7 +17,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // placeCmd says where new VMs should start.
@@ -172,7 +172,7 @@ func readDomainXML(file string, in io.Reader) (string, error) {
 var plainHost = regexp.MustCompile(`^\w[\w.-]*$`)
 
 func (c *placeCmd) printHosts(p *api.Placements) error {
-	writeSilent(c.errOut, p.Silent)
+	writeUnreachable(c.errOut, p.Silent)
 	writeNotes(c.errOut, p.Notes)
 	var lines string
 	for _, vm := range p.VMs {
@@ -196,7 +196,7 @@ func writePlacements(w io.Writer, p *api.Placements) {
 		}
 		cli.WriteRow(w, "Start "+name+" on "+vm.Best.Host+": "+vm.Best.Reason+".")
 		if vm.HeldUntil != nil {
-			cli.WriteRow(w, "  Its slot is held until "+words.Time(*vm.HeldUntil)+".")
+			cli.WriteRow(w, "  Its slot is held until "+display.Time(*vm.HeldUntil)+".")
 		}
 		if len(p.VMs) > 1 {
 			continue
@@ -214,7 +214,7 @@ func writePlacements(w io.Writer, p *api.Placements) {
 	}
 	cli.WriteRow(w, size)
 	writeNotes(w, p.Notes)
-	writeSilent(w, p.Silent)
+	writeUnreachable(w, p.Silent)
 }
 
 func writeNotes(w io.Writer, notes []string) {
@@ -223,8 +223,8 @@ func writeNotes(w io.Writer, notes []string) {
 	}
 }
 
-func writeSilent(w io.Writer, silent []api.SilentHost) {
-	for _, h := range silent {
+func writeUnreachable(w io.Writer, unreachable []api.SilentHost) {
+	for _, h := range unreachable {
 		cli.WriteRow(w, "No data from "+h.Host+": "+h.Problem+".")
 	}
 }

@@ -10,9 +10,9 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/retro"
-	"headroom/cmd/headroom/internal/story"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/clustertext"
+	"headroom/cmd/headroom/internal/text/display"
+	"headroom/cmd/headroom/internal/text/historytext"
 )
 
 // planCmd shows what a host would decide now, and the plan of the cluster.
@@ -68,7 +68,7 @@ func (c *planCmd) showPlans(ctx context.Context) error {
 }
 
 func writeClusterPlan(w *tabwriter.Writer, p *api.ClusterPlan) {
-	plan := retro.DescribePlan(p)
+	plan := historytext.DescribePlan(p)
 	cli.WriteRow(w, plan.Summary)
 	writeTables(w, plan.Steps, plan.Hosts)
 	if len(plan.Notes) > 0 {
@@ -82,7 +82,7 @@ func writeClusterPlan(w *tabwriter.Writer, p *api.ClusterPlan) {
 }
 
 func writeHostPlan(w *tabwriter.Writer, p api.Plan) {
-	writeLines(w, story.ListReasons(&p.Decision, nil))
+	writeLines(w, clustertext.ListReasons(&p.Decision, nil))
 	plannedTable(w, p.Planned)
 	writeLines(w, p.Text)
 	cli.WriteRow(w, learnedLine(p.Learned))
@@ -94,8 +94,8 @@ func plannedTable(w *tabwriter.Writer, list []api.PlannedMove) {
 	}
 	cli.WriteRow(w, "START", "VM", "TO", "CONTENTION", "PROBABILITY", "GAIN(core-s)", "COST(core-s)", "COPY")
 	for _, m := range list {
-		cli.WriteRow(w, words.Time(m.StartAt), m.VMName, words.OrAbsent(m.To), words.Time(m.ContentionAt), fmt.Sprintf("%.2f", m.Probability),
-			fmt.Sprintf("%.0f", m.GainCS), fmt.Sprintf("%.2f", m.CostCS), words.Seconds(m.CopySeconds))
+		cli.WriteRow(w, display.Time(m.StartAt), m.VMName, display.OrAbsent(m.To), display.Time(m.ContentionAt), fmt.Sprintf("%.2f", m.Probability),
+			fmt.Sprintf("%.0f", m.GainCS), fmt.Sprintf("%.2f", m.CostCS), display.Seconds(m.CopySeconds))
 	}
 	cli.WriteRow(w, "")
 }

@@ -15,7 +15,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/units"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // powerCmd shows which hosts sleep, lets this one sleep, and wakes others.
@@ -42,7 +42,7 @@ func (c *powerCmd) newCommand() *cobra.Command {
 			return showHosts(cmd.Context(), c.env, (*api.Client).Power, c.powerTable)
 		},
 	}
-	cmd.AddCommand(c.newTrialCommand(), c.newSleepCommand(), c.newWakeCommand(), newPowerOffCommand())
+	cmd.AddCommand(c.newWakeTestCommand(), c.newSleepCommand(), c.newWakeCommand(), newPowerOffCommand())
 	return cmd
 }
 
@@ -51,7 +51,7 @@ func (c *powerCmd) powerTable(w *tabwriter.Writer, p api.Power) {
 	cli.WriteRow(w, "May sleep:", yesNo(p.MaySleep)+" (power.may_sleep)")
 	switch {
 	case p.Trial != nil:
-		cli.WriteRow(w, "Wake test:", "passed on "+describeMoment(p.Trial.At)+"; waking took "+words.Seconds(p.Trial.BootS))
+		cli.WriteRow(w, "Wake test:", "passed on "+describeMoment(p.Trial.At)+"; waking took "+display.Seconds(p.Trial.BootS))
 	case p.MaySleep:
 		cli.WriteRow(w, "Wake test:", "not passed yet: run "+c.findTarget().quoteCommand("power trial"))
 	}
@@ -68,15 +68,15 @@ func (c *powerCmd) powerTable(w *tabwriter.Writer, p api.Power) {
 	}
 	cli.WriteRow(w, "SLEEPER", "SINCE", "WAKES-ITSELF-BY", "NOTE")
 	for _, s := range p.Sleepers {
-		cli.WriteRow(w, s.Name, words.Time(s.Since), words.Time(s.WakesItselfAt), words.OrAbsent(describeSleeper(s)))
+		cli.WriteRow(w, s.Name, display.Time(s.Since), display.Time(s.WakesItselfAt), display.OrAbsent(describeSleepingHost(s)))
 	}
 }
 
-// describeSleeper says what is special about a sleeper; "" if it only sleeps.
-func describeSleeper(s api.Sleeper) string {
+// describeSleepingHost says what is special about a sleeper; "" if it only sleeps.
+func describeSleepingHost(s api.Sleeper) string {
 	note := s.Problem
 	if s.WakingSince != nil {
-		note = joinNotes(note, joinNotes("being woken since "+words.Time(*s.WakingSince), s.Reason))
+		note = joinNotes(note, joinNotes("being woken since "+display.Time(*s.WakingSince), s.Reason))
 	}
 	if len(s.ShutOff) > 0 {
 		note = joinNotes(note, "shut off there: "+strings.Join(s.ShutOff, ", "))
@@ -84,7 +84,7 @@ func describeSleeper(s api.Sleeper) string {
 	return note
 }
 
-func (c *powerCmd) newTrialCommand() *cobra.Command {
+func (c *powerCmd) newWakeTestCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "trial",
 		Short: "Run the wake test: power this host off, and let the others wake it",
@@ -99,7 +99,7 @@ to the machine, in case it stays off.`,
 		Example: "  headroom power trial\n  headroom power trial --on hv3    # from an operator's machine",
 		Args:    refuseHostName,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.orderSleep(cmd.Context(), api.SleepRequest{IsTrial: true},
+			return c.requestSleep(cmd.Context(), api.SleepRequest{IsTrial: true},
 				"The wake test has started: "+c.findTarget().String()+" moves its VMs away and powers itself off, and the others wake it at once.",
 				"Do not touch its power button or its BMC: the test would appear to pass even if no other host can wake it.",
 				"When it is back, "+c.findTarget().quoteCommand("power")+" shows the result. If it stays off, the others raise an alarm.")
@@ -119,15 +119,15 @@ The other hosts wake it when they need it. For maintenance, use "headroom drain"
 		Example: "  headroom power sleep\n  headroom power sleep --on hv3    # from an operator's machine",
 		Args:    refuseHostName,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.orderSleep(cmd.Context(), api.SleepRequest{},
+			return c.requestSleep(cmd.Context(), api.SleepRequest{},
 				"Going to sleep: "+c.findTarget().String()+" moves its VMs away and powers itself off. The others wake it when they need it.",
 				"Until it is off, "+c.findTarget().quoteCommand("undrain")+" keeps it awake.")
 		},
 	}
 }
 
-// orderSleep gives the order, and then says what follows from it.
-func (c *powerCmd) orderSleep(ctx context.Context, r api.SleepRequest, lines ...string) error {
+// requestSleep gives the order, and then says what follows from it.
+func (c *powerCmd) requestSleep(ctx context.Context, r api.SleepRequest, lines ...string) error {
 	p, err := c.useClient().OrderSleep(ctx, r)
 	if err != nil {
 		return err
@@ -148,7 +148,7 @@ preparing to sleep.`,
 		Example: "  headroom power wake hv3\n  headroom power wake hv3 --wait=false",
 		Args:    cli.ExactArgs(1),
 
-		ValidArgsFunction: c.completeArgument(c.listSleeperNames),
+		ValidArgsFunction: c.completeArgument(c.listSleepingHostNames),
 		RunE:              func(cmd *cobra.Command, args []string) error { return c.wakeHost(cmd.Context(), args[0]) },
 	}
 	cmd.Flags().BoolVar(&c.wait, "wait", true, "return when the host is back; with --wait=false, when waking has begun")
@@ -156,7 +156,7 @@ preparing to sleep.`,
 	return cmd
 }
 
-func (c *powerCmd) listSleeperNames(cmd *cobra.Command) (out []string, err error) {
+func (c *powerCmd) listSleepingHostNames(cmd *cobra.Command) (out []string, err error) {
 	p, err := c.useClient().Power(cmd.Context())
 	for _, s := range p.Sleepers {
 		out = append(out, s.Name)
@@ -164,8 +164,8 @@ func (c *powerCmd) listSleeperNames(cmd *cobra.Command) (out []string, err error
 	return out, err
 }
 
-// findSleeper returns a sleeper by its exact name or ID, or nil.
-func findSleeper(p api.Power, host string) *api.Sleeper {
+// findSleepingHost returns a sleeper by its exact name or ID, or nil.
+func findSleepingHost(p api.Power, host string) *api.Sleeper {
 	if i := slices.IndexFunc(p.Sleepers, func(s api.Sleeper) bool { return s.Name == host || s.ID == host }); i >= 0 {
 		return &p.Sleepers[i]
 	}
@@ -184,20 +184,20 @@ func (c *powerCmd) wakeHost(ctx context.Context, written string) error {
 	if err != nil {
 		return err
 	}
-	sleeper := findSleeper(p, host)
-	if sleeper == nil {
+	sleepingHost := findSleepingHost(p, host)
+	if sleepingHost == nil {
 		return c.keepAwake(ctx, host, p)
 	}
-	if p, err = c.useClient().WakeHost(ctx, sleeper.ID); err != nil {
+	if p, err = c.useClient().WakeHost(ctx, sleepingHost.ID); err != nil {
 		return err
 	}
-	text := sleeper.Name + " is being woken."
+	text := sleepingHost.Name + " is being woken."
 	if c.wait {
 		cli.WriteRow(c.errOut, text)
-		if p, err = c.waitUntilAwake(ctx, sleeper); err != nil {
+		if p, err = c.waitUntilAwake(ctx, sleepingHost); err != nil {
 			return err
 		}
-		text = sleeper.Name + " is awake."
+		text = sleepingHost.Name + " is awake."
 	}
 	return c.printResult(p, func(w *tabwriter.Writer) { cli.WriteRow(w, text) })
 }
@@ -213,10 +213,10 @@ func (c *powerCmd) keepAwake(ctx context.Context, host string, p api.Power) erro
 		return fmt.Errorf("host %.70q: %w among those that are asleep or alive; see `headroom members`", host, api.ErrNotFound)
 	}
 	m := members[i]
-	if c.seat != nil {
+	if c.remoteAccess != nil {
 		c.goToHost(host, m.Name)
 	}
-	if m.Self || c.seat != nil {
+	if m.Self || c.remoteAccess != nil {
 		p, err = c.useClient().WakeHost(ctx, m.ID)
 	} else if s, errStatus := c.useClient().On(m.ID).Status(ctx); s.Drain.ForSleep {
 		err = fmt.Errorf("%w: %s is preparing to sleep: run this command there, or again when it is asleep", api.ErrConflict, m.Name)
@@ -230,20 +230,20 @@ func (c *powerCmd) keepAwake(ctx context.Context, host string, p api.Power) erro
 }
 
 // waitUntilAwake polls until a sleeper is back, or should have been.
-func (c *powerCmd) waitUntilAwake(ctx context.Context, sleeper *api.Sleeper) (p api.Power, err error) {
+func (c *powerCmd) waitUntilAwake(ctx context.Context, sleepingHost *api.Sleeper) (p api.Power, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	problem := ""
 	err = poll(ctx, func() (done bool, err error) {
 		p, err = c.useClient().Power(ctx)
-		s := findSleeper(p, sleeper.ID)
+		s := findSleepingHost(p, sleepingHost.ID)
 		if s != nil {
 			problem = s.Problem
 		}
 		return s == nil || problem != "", err
 	})
 	if problem != "" || errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("%w: %s", api.ErrConflict, cmp.Or(problem, sleeper.Name+" is not back after "+units.FormatDuration(c.timeout)))
+		err = fmt.Errorf("%w: %s", api.ErrConflict, cmp.Or(problem, sleepingHost.Name+" is not back after "+units.FormatDuration(c.timeout)))
 	}
 	return p, err
 }

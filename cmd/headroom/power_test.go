@@ -18,9 +18,9 @@ import (
 // wakingAgent is the agent of hv1. hv2 is preparing to sleep, hv3 sleeps and can be woken, and hv4 cannot.
 type wakingAgent struct {
 	api.Source
-	mu       sync.Mutex
-	sleepers []api.Sleeper
-	orders   []string
+	mu            sync.Mutex
+	sleepingHosts []api.Sleeper
+	commands      []string
 }
 
 func (a *wakingAgent) SaveOrder(api.Order) {}
@@ -52,24 +52,24 @@ func (a *wakingAgent) Forecast(vm string) (api.VMForecast, error) {
 func (a *wakingAgent) Power() api.Power {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return api.Power{State: api.PowerAwake, MaySleep: true, WhyAwake: "it serves storage", Sleepers: slices.Clone(a.sleepers)}
+	return api.Power{State: api.PowerAwake, MaySleep: true, WhyAwake: "it serves storage", Sleepers: slices.Clone(a.sleepingHosts)}
 }
 
 func (a *wakingAgent) OrderSleep(_ context.Context, r api.SleepRequest) (api.Power, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.orders = append(a.orders, fmt.Sprint("trial=", r.IsTrial))
+	a.commands = append(a.commands, fmt.Sprint("trial=", r.IsTrial))
 	return api.Power{}, nil
 }
 
 func (a *wakingAgent) WakeHost(_ context.Context, host string) (api.Power, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	switch a.orders = append(a.orders, "wake="+host); host {
+	switch a.commands = append(a.commands, "wake="+host); host {
 	case "3":
-		a.sleepers = a.sleepers[1:]
+		a.sleepingHosts = a.sleepingHosts[1:]
 	case "4":
-		a.sleepers[len(a.sleepers)-1].Problem = "hv4 has not come back"
+		a.sleepingHosts[len(a.sleepingHosts)-1].Problem = "hv4 has not come back"
 	}
 	return api.Power{}, nil
 }
@@ -80,10 +80,10 @@ func TestPower(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := &wakingAgent{sleepers: []api.Sleeper{{ID: "3", Name: "hv3", Since: time.Now(), ShutOff: []string{"old1"}}, {ID: "4", Name: "hv4"}}}
+	a := &wakingAgent{sleepingHosts: []api.Sleeper{{ID: "3", Name: "hv3", Since: time.Now(), ShutOff: []string{"old1"}}, {ID: "4", Name: "hv4"}}}
 	server, served := api.NewServer(a, nil, slog.New(slog.DiscardHandler)), make(chan error, 1)
 	go func() { served <- server.Serve(l) }()
-	for _, s := range []seatStep{
+	for _, s := range []operatorStep{
 		{"power", cli.ExitOK, "Wake test: not passed yet: run `headroom power trial` Stays awake: it serves storage"},
 		{"power --json", cli.ExitOK, `"name": "hv3"`},
 		{"status", cli.ExitOK, "Going to sleep: VMs still here: 2"},
@@ -103,7 +103,7 @@ func TestPower(t *testing.T) {
 		{"power wake hv4 --wait=false", cli.ExitOK, "hv4 is being woken."},
 		{"power wake hv4", cli.ExitConflict, "hv4 has not come back"},
 	} {
-		out, said, code := runFromSeat(t, "--socket "+socket+" "+s.command)
+		out, said, code := runRemotely(t, "--socket "+socket+" "+s.command)
 		text := strings.Join(strings.Fields(out+" "+said), " ")
 		if code != s.code || !strings.Contains(text, s.says) || strings.Contains(text, "not answer") || strings.Contains(text, "unreachable") {
 			t.Errorf("headroom %s: exit code %d, want %d and %q in: %s", s.command, code, s.code, s.says, text)
@@ -115,7 +115,7 @@ func TestPower(t *testing.T) {
 	if err := <-served; err != nil {
 		t.Error(err)
 	}
-	if got, want := strings.Join(a.orders, " "), "trial=true trial=false wake=1 wake=3 wake=4 wake=4"; got != want {
+	if got, want := strings.Join(a.commands, " "), "trial=true trial=false wake=1 wake=3 wake=4 wake=4"; got != want {
 		t.Errorf("orders: %s, want %s", got, want)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/units"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/retro"
+	"headroom/cmd/headroom/internal/text/historytext"
 	"headroom/cmd/headroom/ui"
 )
 
@@ -102,7 +102,7 @@ func isMostlyYoung(c *api.Capacity) bool {
 }
 
 func reportTable(w *tabwriter.Writer, r *api.ClusterReport, advice []string) {
-	report := retro.NewReport(r, reportRows)
+	report := historytext.NewReport(r, reportRows)
 	cli.WriteRow(w, report.Title+"\n")
 	writeLines(w, append(report.Findings, advice...))
 	writeTables(w, report.Tables...)

@@ -13,7 +13,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // reserveCmd holds room, lists what is held, or releases it.
@@ -73,7 +73,7 @@ func (c *reserveCmd) run(cmd *cobra.Command, args []string) error {
 			r, err = c.useClient().Release(cmd.Context(), args[0])
 		}
 	default:
-		r, err = c.holdRoom(cmd.Context(), args[0])
+		r, err = c.holdCapacity(cmd.Context(), args[0])
 	}
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func (c *reserveCmd) run(cmd *cobra.Command, args []string) error {
 	})
 }
 
-func (c *reserveCmd) holdRoom(ctx context.Context, name string) (api.Reservation, error) {
+func (c *reserveCmd) holdCapacity(ctx context.Context, name string) (api.Reservation, error) {
 	r := c.request
 	if c.until.IsZero() == (c.lasts == 0) {
 		return api.Reservation{}, fmt.Errorf("%w: a reservation needs an end: give either --until or --for", cli.ErrUsage)
@@ -107,7 +107,7 @@ func (c *reserveCmd) holdRoom(ctx context.Context, name string) (api.Reservation
 		}
 		return c.useClient().Reserve(ctx, r)
 	}
-	return orderVM(ctx, c.env, r.VM, func(client *api.Client, ctx context.Context, vm string) (api.Reservation, error) {
+	return sendVMCommand(ctx, c.env, r.VM, func(client *api.Client, ctx context.Context, vm string) (api.Reservation, error) {
 		r.VM = vm
 		return client.Reserve(ctx, r)
 	})
@@ -120,7 +120,7 @@ func (c *reserveCmd) listReservations(ctx context.Context) error {
 	}
 	return c.printResult(all, func(w *tabwriter.Writer) {
 		writeReservations(w, all.Items...)
-		writeSilent(w, all.Silent)
+		writeUnreachable(w, all.Silent)
 	})
 }
 
@@ -131,7 +131,7 @@ func writeReservations(w io.Writer, list ...api.Reservation) {
 	}
 	cli.WriteRow(w, "NAME", "HOST", "FOR", "CORES", "MEMORY(MiB)", "FROM", "UNTIL", "NOTE")
 	for _, r := range list {
-		cli.WriteRow(w, r.Name, r.Host, r.Purpose(), words.Cores(r.Cores), words.MiB(r.MemoryMiB),
-			words.Time(r.From), words.Time(r.Until), words.OrAbsent(joinNotes(r.Problem, r.Reason)))
+		cli.WriteRow(w, r.Name, r.Host, r.Purpose(), display.Cores(r.Cores), display.MiB(r.MemoryMiB),
+			display.Time(r.From), display.Time(r.Until), display.OrAbsent(joinNotes(r.Problem, r.Reason)))
 	}
 }

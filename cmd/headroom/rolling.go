@@ -16,7 +16,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 	"headroom/internal/rolling"
 )
 
@@ -65,7 +65,8 @@ func (c *maintainCmd) newCommand() *cobra.Command {
 	f.StringArrayVar(&c.before, "before", nil, "shell `command` to run before each drain")
 	f.StringArrayVar(&c.after, "after", nil, "shell `command` to run when the drain has ended, before the VMs return")
 	f.BoolVar(&c.noReboot, "no-reboot", false, "the command never reboots a host, so skip --reboot-wait")
-	cli.AddDuration(f, &c.rebootWait, "reboot-wait", rolling.DefaultRebootWait, "time after the command in which a reboot may begin that systemd has not scheduled")
+	cli.AddDuration(f, &c.rebootWait, "reboot-wait", rolling.DefaultRebootWait,
+		"time after the command in which a reboot may begin that systemd has not scheduled")
 	f.BoolVar(&c.ignoreQuorum, "ignore-quorum", false, "maintain a host although the quorum seems to need its vote, as with corosync's two_node")
 	f.StringArrayVar(&c.allowedStopped, "allow-stopped", nil, "go on although this `VM` has stopped running; may be repeated")
 	f.StringSliceVar(&c.skipped, "skip", nil, "neither maintain this `host` nor wait for it; may be repeated")
@@ -85,7 +86,7 @@ func (c *maintainCmd) checkUsage() error {
 		}
 	}
 	switch {
-	case c.seat == nil:
+	case c.remoteAccess == nil:
 		return fmt.Errorf("%w: maintain needs an operator certificate (--credentials); `headroom cert operator NAME` issues one", cli.ErrUsage)
 	case c.on != "":
 		return fmt.Errorf("%w: maintain takes no --on: give the hosts as arguments", cli.ErrUsage)
@@ -110,7 +111,7 @@ func (c *maintainCmd) run(cmd *cobra.Command, hosts []string) error {
 	if err != nil {
 		return err
 	}
-	store, err := rolling.OpenFile(filepath.Join(dir, "rolling-"+c.seat.clusterID+".json"))
+	store, err := rolling.OpenFile(filepath.Join(dir, "rolling-"+c.remoteAccess.clusterID+".json"))
 	if err != nil {
 		return err
 	}
@@ -191,27 +192,27 @@ func (c *maintainCmd) showPlan(ctx context.Context, conductor *rolling.Conductor
 func writeRollingPlan(w *tabwriter.Writer, plan *rolling.Plan) {
 	cli.WriteRow(w, "HOST", "TAKES", "MIGRATIONS", "NOTE")
 	for _, h := range plan.Hosts {
-		var moves []string
-		for _, move := range h.Moves {
-			if move.To != "" {
-				moves = append(moves, move.Name+" to "+move.To)
+		var migrations []string
+		for _, migration := range h.Migrations {
+			if migration.To != "" {
+				migrations = append(migrations, migration.Name+" to "+migration.To)
 			}
 		}
-		cli.WriteRow(w, h.Name, words.RoughDuration(h.TakesS), itoa(2*len(moves)), words.OrAbsent(joinNotes(h.Note, names.ListFew(moves))))
+		cli.WriteRow(w, h.Name, display.RoughDuration(h.TakesS), itoa(2*len(migrations)), display.OrAbsent(joinNotes(h.Note, names.ListFew(migrations))))
 	}
 	cli.WriteRow(w)
 	if plan.Continues != "" {
 		cli.WriteRow(w, "These are the remaining hosts of the unfinished run "+plan.Continues+". To begin anew, end it with --abort.")
 	}
-	cli.WriteRow(w, "Together, these hosts take about "+words.RoughDuration(plan.TakesS)+".")
+	cli.WriteRow(w, "Together, these hosts take about "+display.RoughDuration(plan.TakesS)+".")
 	switch {
 	case plan.Now.ContentionCS < 1:
 		cli.WriteRow(w, "No contention is forecast for a start now.")
 	case plan.Best.At.Equal(plan.Now.At):
-		cli.WriteRow(w, "A start now adds "+words.CoreTime(plan.Now.ContentionCS)+" of contention, and no better time was found within a week.")
+		cli.WriteRow(w, "A start now adds "+display.CoreTime(plan.Now.ContentionCS)+" of contention, and no better time was found within a week.")
 	default:
 		cli.WriteRow(w, fmt.Sprintf("A start now adds %s of contention. The best start is %s, with %s.",
-			words.CoreTime(plan.Now.ContentionCS), describeMoment(plan.Best.At), words.CoreTime(plan.Best.ContentionCS)))
+			display.CoreTime(plan.Now.ContentionCS), describeMoment(plan.Best.At), display.CoreTime(plan.Best.ContentionCS)))
 	}
 	for _, obstacle := range plan.ListObstacles() {
 		cli.WriteRow(w, "Obstacle: "+obstacle)

@@ -7,10 +7,10 @@ import (
 )
 
 func TestMaintainStopsAndContinues(t *testing.T) {
-	sitDown(t)
+	useOperatorHome(t)
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
-	c := startRoomCluster(t, "advise")
-	playSteps(t, []seatStep{
+	c := startCapacityCluster(t, "advise")
+	playSteps(t, []operatorStep{
 		{"cert operator ann --dir " + c.AuthorityDir() + " --host " + c.Hosts[0].Address(), cli.ExitOK, "created"},
 		{"maintain", cli.ExitUsage, "--exec"},
 		{"maintain --exec true --check= --check true", cli.ExitUsage, "--check needs a command"},

@@ -21,13 +21,13 @@ var errChecksFailed = errors.New("checks failed")
 
 // env is what all commands share: the output streams and the global flags.
 type env struct {
-	out, errOut io.Writer
-	socket      string
-	credentials string
-	on          string
-	json        bool
-	client      *api.Client // of useClient
-	seat        *seat       // nil: the command asks the local socket
+	out, errOut  io.Writer
+	socket       string
+	credentials  string
+	on           string
+	json         bool
+	client       *api.Client   // of useClient
+	remoteAccess *remoteAccess // nil: the command asks the local socket
 }
 
 // useClient returns the client for the agent of this host, or for the one that chooseAgent has found. A

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/actions"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/order"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // rulesCmd lists and changes the rules of VMs.
@@ -88,7 +88,7 @@ func (c *rulesCmd) readRules(words []string) []api.Rule {
 	if len(words) == 0 {
 		return nil
 	}
-	return order.SplitRule(api.Rule{Kind: words[0], Value: strings.Join(words[1:], ","), Level: c.level})
+	return actions.SplitRule(api.Rule{Kind: words[0], Value: strings.Join(words[1:], ","), Level: c.level})
 }
 
 // rulesTimeout is how long the agent may take to see changed rules in the hypervisor.
@@ -98,7 +98,7 @@ const rulesTimeout = 30 * time.Second
 func (c *rulesCmd) changeRules(ctx context.Context, name string, change api.RuleChange) error {
 	ctx, cancel := context.WithTimeout(ctx, rulesTimeout)
 	defer cancel()
-	vm, err := orderVM(ctx, c.env, name, func(client *api.Client, ctx context.Context, vm string) (api.VMRules, error) {
+	vm, err := sendVMCommand(ctx, c.env, name, func(client *api.Client, ctx context.Context, vm string) (api.VMRules, error) {
 		return client.ChangeRules(ctx, vm, change)
 	})
 	if err != nil {
@@ -136,11 +136,11 @@ func (c *rulesCmd) printRules(ctx context.Context, id, name string) error {
 			cli.WriteRow(w, "VM", "HOST", "RULE", "STATE", "NOTE")
 		}
 		for _, r := range rows {
-			rule := words.Absent
+			rule := display.Absent
 			if r.Rule != nil {
 				rule = r.Rule.String()
 			}
-			cli.WriteRow(w, r.VMName, r.Host, rule, r.State, words.OrAbsent(r.Note))
+			cli.WriteRow(w, r.VMName, r.Host, rule, r.State, display.OrAbsent(r.Note))
 		}
 		for _, why := range report.Silent {
 			cli.WriteRow(w, "Not listed: "+why)

@@ -29,7 +29,7 @@ func (e *env) ListAllVMs(ctx context.Context, addHost func(*api.Client, []api.VM
 }
 
 func (e *env) ReadHistory(ctx context.Context, vm string, back, step time.Duration) (api.History, error) {
-	return lookAtVM(ctx, e, vm, func(client *api.Client, ctx context.Context, vm string) (api.History, error) {
+	return queryVM(ctx, e, vm, func(client *api.Client, ctx context.Context, vm string) (api.History, error) {
 		return client.History(ctx, vm, back, step)
 	})
 }

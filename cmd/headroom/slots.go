@@ -10,7 +10,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // slotsCmd lists the host's shadow slots.
@@ -38,8 +38,8 @@ The sizes are configured in slots.classes.`,
 				cli.WriteRow(w, "CLASS", "VCPUS", "MEMORY(MiB)", "FREE", "PROBABILITY", "UNTIL", "LIMITED-BY", "WORST-CASE")
 				for _, s := range slots {
 					careful := cmp.Or(s.Careful, &s.Free)
-					cli.WriteRow(w, s.Class, fmt.Sprintf("%g", s.VCPU), words.MiB(s.MemoryMiB), itoa(s.Free),
-						fmt.Sprintf("%.2f", s.Probability), words.Time(s.Until), words.OrAbsent(s.Why), itoa(*careful))
+					cli.WriteRow(w, s.Class, fmt.Sprintf("%g", s.VCPU), display.MiB(s.MemoryMiB), itoa(s.Free),
+						fmt.Sprintf("%.2f", s.Probability), display.Time(s.Until), display.OrAbsent(s.Why), itoa(*careful))
 				}
 				if slices.ContainsFunc(slots, func(s api.Slot) bool { return s.Free == 0 && s.Why != "memory" }) {
 					cli.WriteRow(w, "\nA free slot means that, with that probability, one more VM never overloads the host. `headroom place` is less "+

@@ -12,7 +12,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // statusCmd shows the state of the agent and its host.
@@ -45,14 +45,14 @@ func clusterStatusTable(w *tabwriter.Writer, results []hostResult[api.Status]) {
 	for _, r := range results {
 		s := r.Result
 		if s == nil {
-			cli.WriteRow(w, r.Host, r.describeAbsence(), words.Absent, words.Absent, words.Absent, words.Absent, words.Absent)
+			cli.WriteRow(w, r.Host, r.describeAbsence(), display.Absent, display.Absent, display.Absent, display.Absent, display.Absent)
 			continue
 		}
-		state := words.DescribeState(cmp.Or(s.State, r.State)).String()
+		state := display.DescribeState(cmp.Or(s.State, r.State)).String()
 		if s.Drain.EmptyBy != nil && !s.Drain.Draining {
 			state = joinNotes(state, "drain planned")
 		}
-		cli.WriteRow(w, r.Host, state, s.Version, words.Seconds(s.UptimeS), s.Mode, itoa(s.Host.VMs), describePlanning(s))
+		cli.WriteRow(w, r.Host, state, s.Version, display.Seconds(s.UptimeS), s.Mode, itoa(s.Host.VMs), describePlanning(s))
 		if len(s.Problems) > len(problems) { // a new problem takes a moment to reach all hosts
 			problems = s.Problems
 		}
@@ -77,7 +77,7 @@ func statusTable(w *tabwriter.Writer, s api.Status) {
 	cli.WriteRow(w, "Host:", s.HostName)
 	cli.WriteRow(w, "Host ID:", s.HostID)
 	cli.WriteRow(w, "Version:", s.Version)
-	cli.WriteRow(w, "Uptime:", words.Seconds(s.UptimeS))
+	cli.WriteRow(w, "Uptime:", display.Seconds(s.UptimeS))
 	cli.WriteRow(w, "Mode:", s.Mode)
 	cli.WriteRow(w, "Planning:", describePlanning(&s))
 	if len(s.Host.Assumed) > 0 {
@@ -91,7 +91,7 @@ func statusTable(w *tabwriter.Writer, s api.Status) {
 		cli.WriteRow(w, "Cluster:", pauseLine(s.Pause))
 	}
 	if s.Rolling != nil {
-		cli.WriteRow(w, "Maintenance:", words.DescribeRolling(s.Rolling))
+		cli.WriteRow(w, "Maintenance:", display.DescribeRolling(s.Rolling))
 	}
 	if s.Drain.EmptyBy != nil {
 		cli.WriteRow(w, "Planned drain:", joinNotes(describePlannedDrain(s.Drain, ""), s.Drain.Reason))
@@ -132,18 +132,18 @@ func poolRows(w *tabwriter.Writer, pools []api.ResourcePool) {
 	cli.WriteRow(w, "RESOURCE", "VMS NEED", "HOST USES", "CAPACITY", "CONTENDED", "SOURCE")
 	isListed := map[api.Resource]bool{}
 	for _, pool := range pools {
-		format := func(amount float64) string { return words.PoolAmount(&pool, amount) }
+		format := func(amount float64) string { return display.PoolAmount(&pool, amount) }
 		contended := "no"
 		if pool.IsContended {
 			contended = "yes"
 		}
 		name := strings.TrimSpace(string(pool.Resource) + " " + pool.Name)
-		cli.WriteRow(w, name, format(pool.Demand), format(pool.OwnUse), words.IfKnown(pool.Capacity, format), contended, words.CapacitySource(&pool))
+		cli.WriteRow(w, name, format(pool.Demand), format(pool.OwnUse), display.IfKnown(pool.Capacity, format), contended, display.CapacitySource(&pool))
 		isListed[pool.Resource] = true
 	}
 	addUnknown := func(resource api.Resource, why string) {
 		if !isListed[resource] {
-			cli.WriteRow(w, string(resource), words.Absent, words.Absent, words.Absent, words.Absent, why)
+			cli.WriteRow(w, string(resource), display.Absent, display.Absent, display.Absent, display.Absent, why)
 		}
 	}
 	addUnknown(api.ResourceDisk, "no disk with counters; see planner.disk_bytes_per_s")
@@ -165,7 +165,7 @@ func meshRows(w *tabwriter.Writer, m api.MeshStatus) {
 		cli.WriteRow(w, "Mesh:", m.Why)
 		return
 	}
-	text := fmt.Sprintf("%s, health score %d (0 is best)", words.CountAlive(m), m.HealthScore)
+	text := fmt.Sprintf("%s, health score %d (0 is best)", display.CountAlive(m), m.HealthScore)
 	if !m.Stable {
 		text += ", not stable yet: " + m.Why
 	}
@@ -185,7 +185,7 @@ func hostRows(w *tabwriter.Writer, h api.Host) {
 		return
 	}
 	cli.WriteRow(w, "CPU demand:", fmt.Sprintf("%s of %s cores, including %s of CPU wait; may move VMs away above %s",
-		words.Cores(h.DemandCores), words.Cores(h.CPUCores), words.Cores(h.WaitCores), words.Cores(h.HighCores)))
+		display.Cores(h.DemandCores), display.Cores(h.CPUCores), display.Cores(h.WaitCores), display.Cores(h.HighCores)))
 	cli.WriteRow(w, "Memory:", memoryLine(h))
 	cli.WriteRow(w, "VMs:", fmt.Sprintf("%d here, %d leaving, %d arriving, %d leases", h.VMs, h.Outgoing, h.Incoming, h.Leases))
 	cli.WriteRow(w, "Forecast:", forecastLine(h))
@@ -200,10 +200,10 @@ func hostRows(w *tabwriter.Writer, h api.Host) {
 func memoryLine(h api.Host) string {
 	u := h.MemoryUse
 	if u == nil {
-		return fmt.Sprintf("%s of %s free", words.Memory(h.MemoryFree), words.Memory(h.MemoryMiB))
+		return fmt.Sprintf("%s of %s free", display.Memory(h.MemoryFree), display.Memory(h.MemoryMiB))
 	}
 	return fmt.Sprintf("%s allocated to VMs (%s of %s usable); the kernel reports %s available",
-		words.MemoryShare(u), words.Memory(u.AllocatedMiB), words.Memory(u.UsableMiB), words.Memory(h.MemoryFree))
+		display.MemoryShare(u), display.Memory(u.AllocatedMiB), display.Memory(u.UsableMiB), display.Memory(h.MemoryFree))
 }
 
 func forecastLine(h api.Host) string {
@@ -215,7 +215,7 @@ func forecastLine(h api.Host) string {
 	}
 	text := "peak"
 	if n := len(h.Forecast.Steps); n > 0 { // else the demand of all VMs is assumed
-		text += " of the next " + words.Seconds(h.Forecast.StepS*float64(n))
+		text += " of the next " + display.Seconds(h.Forecast.StepS*float64(n))
 	}
 	text += fmt.Sprintf(": %s; contention with probability %.2f", quantileText(h.Forecast), h.ContentionProbability)
 	if h.ContentionInS != nil {
@@ -229,7 +229,7 @@ func quantileText(f api.Forecast) string {
 	var parts []string
 	for i, level := range f.Levels {
 		if i < len(f.Peak) && (level == 0.5 || level == 0.9 || level == 0.99) {
-			parts = append(parts, fmt.Sprintf("P%.0f %s", level*100, words.Cores(f.Peak[i])))
+			parts = append(parts, fmt.Sprintf("P%.0f %s", level*100, display.Cores(f.Peak[i])))
 		}
 	}
 	return strings.Join(parts, ", ") + " " + f.Unit

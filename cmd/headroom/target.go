@@ -6,10 +6,10 @@ import "cmp"
 type targetHost string
 
 func (e *env) findTarget() targetHost {
-	if e.seat == nil {
+	if e.remoteAccess == nil {
 		return ""
 	}
-	return targetHost(e.seat.host)
+	return targetHost(e.remoteAccess.host)
 }
 
 // String returns what a message calls the host.

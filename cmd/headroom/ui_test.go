@@ -20,9 +20,9 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/actions"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/clitest"
-	"headroom/cmd/headroom/internal/order"
 	"headroom/mesh"
 	"headroom/tests/chromium"
 	"headroom/tests/require"
@@ -94,7 +94,7 @@ func TestUIServiceInBrowser(t *testing.T) {
 		t.Fatalf("want the login, and commands in place of buttons:\n%s", html)
 	}
 	paths := []string{"/plan/apply", "/plan/stop", "/v1/pause"}
-	for name := range order.ByName {
+	for name := range actions.ByName {
 		paths = append(paths, "/do/"+string(name))
 	}
 	for _, path := range paths {
@@ -183,15 +183,15 @@ func (s *uiService) checkRefusedStarts() {
 
 func TestUIShowsValidCommands(t *testing.T) {
 	const vm = "--it's $HOME"
-	takeNothing := []order.Name{order.Drain, order.Undrain, order.Cordon, order.Uncordon, order.Pause, order.Resume,
-		order.Return, order.Silence, order.Unsilence}
+	takeNothing := []actions.Name{actions.Drain, actions.Undrain, actions.Cordon, actions.Uncordon, actions.Pause, actions.Resume,
+		actions.Return, actions.Silence, actions.Unsilence}
 	fillIn := strings.NewReplacer(" N ", " 1 ", "TIME", "1h")
-	for name := range order.ByName {
-		a := order.Arguments{Host: "hv1", Rule: api.Rule{Kind: "pin"}, Silence: api.Silence{Code: "contention", Host: "hv1", Subject: "a b"}}
+	for name := range actions.ByName {
+		a := actions.Arguments{Host: "hv1", Rule: api.Rule{Kind: "pin"}, Silence: api.Silence{Code: "contention", Host: "hv1", Subject: "a b"}}
 		if !slices.Contains(takeNothing, name) {
 			a.What = vm
 		}
-		line := fillIn.Replace(order.Command(name, a))
+		line := fillIn.Replace(actions.Command(name, a))
 		out, err := exec.Command("sh", "-c", `printf '%s\n' `+line).Output()
 		if err != nil || !strings.Contains(string(out), a.What+"\n") {
 			t.Fatalf("a shell reads %s as %q: %v", line, out, err)

@@ -11,7 +11,7 @@ import (
 	"headroom/cmd/headroom/internal/allhosts"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/doctor"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // vmsCmd lists the host's VMs.
@@ -98,9 +98,9 @@ func vmsTable(w *tabwriter.Writer, vms []api.VM) {
 }
 
 func vmCells(v *api.VM) []string {
-	used, wait, note := words.Cores(v.UsedCores), words.Cores(v.WaitCores), v.Busy
+	used, wait, note := display.Cores(v.UsedCores), display.Cores(v.WaitCores), v.Busy
 	if !v.Measured {
-		used, wait, note = words.Absent, words.Absent, v.Why
+		used, wait, note = display.Absent, display.Absent, v.Why
 	}
 	if v.IsAtIOLimit {
 		note = joinNotes(note, "at its I/O limit")
@@ -119,8 +119,8 @@ func vmCells(v *api.VM) []string {
 	if guard == "paused" { // would read like the state of the VM
 		guard = "paused-copy"
 	}
-	return []string{cellEscapes.Replace(v.Name), v.State, itoa(v.VCPUs), words.MiB(v.MemoryMiB),
-		words.Optional(v.RSSMiB, "%.0f"), used, wait,
-		words.OptionalCores(v.PeakP50Cores), words.OptionalCores(v.PeakP90Cores), words.OrAbsent(v.Method), v.Mode, words.OrAbsent(guard),
-		words.IfKnown(v.DiskIOPS, words.IOPS), words.Loss(v.Loss), words.OrAbsent(note)}
+	return []string{cellEscapes.Replace(v.Name), v.State, itoa(v.VCPUs), display.MiB(v.MemoryMiB),
+		display.Optional(v.RSSMiB, "%.0f"), used, wait,
+		display.OptionalCores(v.PeakP50Cores), display.OptionalCores(v.PeakP90Cores), display.OrAbsent(v.Method), v.Mode, display.OrAbsent(guard),
+		display.IfKnown(v.DiskIOPS, display.IOPS), display.Loss(v.Loss), display.OrAbsent(note)}
 }

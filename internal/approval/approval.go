@@ -29,9 +29,9 @@ const (
 
 // Result is the state of a step.
 type Result struct {
-	Move   api.PlanMove `json:"move"`
-	State  State        `json:"state"`
-	Reason string       `json:"reason,omitempty"`
+	Migration api.PlanMove `json:"move"`
+	State     State        `json:"state"`
+	Reason    string       `json:"reason,omitempty"`
 }
 
 const (
@@ -53,11 +53,11 @@ func NameVMs(m api.PlanMove) string {
 }
 
 // SplitUnits groups steps that only gain together: those that free capacity, and the one that uses it.
-func SplitUnits(moves []api.PlanMove) (units [][]api.PlanMove) {
+func SplitUnits(migrations []api.PlanMove) (units [][]api.PlanMove) {
 	start := 0
-	for i, m := range moves {
+	for i, m := range migrations {
 		if m.ForVM == "" {
-			units = append(units, moves[start:i+1])
+			units = append(units, migrations[start:i+1])
 			start = i + 1
 		}
 	}
@@ -65,8 +65,8 @@ func SplitUnits(moves []api.PlanMove) (units [][]api.PlanMove) {
 }
 
 // SelectSteps returns the whole units of some VMs, in the order of the plan. Without any VM it returns all.
-func SelectSteps(moves []api.PlanMove, vms []string) ([]api.PlanMove, error) {
-	units := SplitUnits(moves)
+func SelectSteps(migrations []api.PlanMove, vms []string) ([]api.PlanMove, error) {
+	units := SplitUnits(migrations)
 	var all []api.PlanName
 	var unitOf []int
 	for i, unit := range units {
@@ -96,7 +96,7 @@ func SelectSteps(moves []api.PlanMove, vms []string) ([]api.PlanMove, error) {
 }
 
 // CheckReach fails unless a client can send all steps. The local socket only takes those of its own host.
-func CheckReach(ctx context.Context, client *api.Client, moves []api.PlanMove) error {
+func CheckReach(ctx context.Context, client *api.Client, migrations []api.PlanMove) error {
 	if client.IsRemote() {
 		return nil
 	}
@@ -104,7 +104,7 @@ func CheckReach(ctx context.Context, client *api.Client, moves []api.PlanMove) e
 	if err != nil {
 		return err
 	}
-	for _, m := range moves {
+	for _, m := range migrations {
 		if !slices.ContainsFunc(members, func(h api.Member) bool { return h.Self && h.ID == m.From.ID }) {
 			return fmt.Errorf("%w: %s runs on %s, and hosts forward no commands: use an operator certificate "+
 				"(`headroom cert operator --help`), or approve each VM on its own host", api.ErrInvalid, NameVMs(m), m.From.Name)
@@ -114,20 +114,20 @@ func CheckReach(ctx context.Context, client *api.Client, moves []api.PlanMove) e
 }
 
 // ListPending returns the results before the first step.
-func ListPending(moves []api.PlanMove) []Result {
-	results := make([]Result, len(moves))
-	for i, m := range moves {
-		results[i] = Result{Move: m, State: Pending}
+func ListPending(migrations []api.PlanMove) []Result {
+	results := make([]Result, len(migrations))
+	for i, m := range migrations {
+		results[i] = Result{Migration: m, State: Pending}
 	}
 	return results
 }
 
 // Apply runs steps in order, and reports each change of one. It continues after a dropped step, and stops at a
 // failed one, whose cause the next may share. If ctx ends, the running migration still completes.
-func Apply(ctx context.Context, client *api.Client, moves []api.PlanMove, report func(step int, r Result)) ([]Result, error) {
-	results := ListPending(moves)
-	for i, m := range moves {
-		step := runningStep{source: client, move: m}
+func Apply(ctx context.Context, client *api.Client, migrations []api.PlanMove, report func(step int, r Result)) ([]Result, error) {
+	results := ListPending(migrations)
+	for i, m := range migrations {
+		step := runningStep{source: client, migration: m}
 		if direct, ok := client.At(m.From.ID); ok {
 			step.source = direct
 		}
@@ -150,9 +150,9 @@ func Apply(ctx context.Context, client *api.Client, moves []api.PlanMove, report
 }
 
 type runningStep struct {
-	source   *api.Client
-	move     api.PlanMove
-	setState func(State, string)
+	source    *api.Client
+	migration api.PlanMove
+	setState  func(State, string)
 }
 
 func (s *runningStep) runToEnd(ctx context.Context) error {
@@ -166,7 +166,7 @@ func (s *runningStep) runToEnd(ctx context.Context) error {
 	}
 	s.setState(Migrating, "")
 	err = s.awaitGroup(ctx, answer.At)
-	if err != nil && len(s.move.VMs) > 1 {
+	if err != nil && len(s.migration.VMs) > 1 {
 		return fmt.Errorf("%w. If a part of the affinity group has migrated, the rest may still follow within an hour", err)
 	}
 	if err != nil {
@@ -178,7 +178,7 @@ func (s *runningStep) runToEnd(ctx context.Context) error {
 
 func (s *runningStep) requestStart(ctx context.Context) (api.StepResult, error) {
 	for began := time.Now(); ; waitFor(ctx, retryInterval) {
-		answer, err := s.source.ApproveStep(ctx, s.move)
+		answer, err := s.source.ApproveStep(ctx, s.migration)
 		if err != nil || answer.State != api.StepBusy || time.Since(began) > startPatience {
 			return answer, err
 		}
@@ -207,7 +207,7 @@ func (s *runningStep) awaitGroup(ctx context.Context, since time.Time) error {
 		}
 		arrived := 0
 		for _, m := range list {
-			isOfStep := slices.ContainsFunc(s.move.VMs, func(vm api.PlanName) bool { return vm.ID == m.VM })
+			isOfStep := slices.ContainsFunc(s.migration.VMs, func(vm api.PlanName) bool { return vm.ID == m.VM })
 			switch {
 			case !isOfStep || m.Role != "source" || m.Started.Before(since):
 			case m.Ended == nil && readProgress(&m) != last:
@@ -223,7 +223,7 @@ func (s *runningStep) awaitGroup(ctx context.Context, since time.Time) error {
 				return fmt.Errorf("%w: the migration of %s has ended as %s: %s", api.ErrConflict, m.VMName, m.Outcome, m.Reason)
 			}
 		}
-		if arrived >= len(s.move.VMs) {
+		if arrived >= len(s.migration.VMs) {
 			return nil
 		}
 	}

@@ -14,7 +14,8 @@ import (
 func TestReleasedRun(t *testing.T) {
 	const file = "rolling.json"
 	at := time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
-	want := &Record{ID: "abcd2345", SavedAt: at, LongestUpdate: 3 * time.Minute, Warnings: []ProblemKey{{Code: "contention", HostID: "id-hv1", Subject: "disk"}}}
+	want := &Record{ID: "abcd2345", SavedAt: at, LongestUpdate: 3 * time.Minute,
+		Warnings: []ProblemKey{{Code: "contention", HostID: "id-hv1", Subject: "disk"}}}
 	for _, stage := range []api.RollingStage{
 		api.StageDone, api.StageSkipped, api.StageReturning, api.StageRecovering, api.StageUpdating, api.StageDraining, api.StagePending,
 	} {

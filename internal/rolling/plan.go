@@ -34,11 +34,11 @@ type Start struct {
 // HostPlan is what a run would do with one host, if all VMs are where they are now.
 type HostPlan struct {
 	Name string `json:"name"`
-	// Moves are those of its drain. The same VMs return.
-	Moves     []api.DrainMove `json:"moves"`
-	TakesS    float64         `json:"takes_s"`
-	Obstacles []string        `json:"obstacles"`
-	Note      string          `json:"note,omitempty"`
+	// Migrations are those of its drain. The same VMs return.
+	Migrations []api.DrainMove `json:"moves"`
+	TakesS     float64         `json:"takes_s"`
+	Obstacles  []string        `json:"obstacles"`
+	Note       string          `json:"note,omitempty"`
 
 	record *HostRecord
 	drain  api.DrainPlan
@@ -118,7 +118,7 @@ func (c *Conductor) checkSettledCluster(ctx context.Context, first *HostRecord) 
 }
 
 func (c *Conductor) planHost(ctx context.Context, h *HostRecord) HostPlan {
-	plan := HostPlan{Name: h.Name, Moves: []api.DrainMove{}, Obstacles: []string{}, record: h}
+	plan := HostPlan{Name: h.Name, Migrations: []api.DrainMove{}, Obstacles: []string{}, record: h}
 	if c.isAsleep(h) {
 		plan.TakesS, plan.Note = c.estimate(0).Seconds(), "it is asleep, and will be woken"
 		return plan
@@ -136,7 +136,7 @@ func (c *Conductor) planHost(ctx context.Context, h *HostRecord) HostPlan {
 		plan.addObstacle(err)
 		plan.addObstacle(c.checkQuorum(ctx, h, plan.drain.Quorum))
 	}
-	plan.Moves = append(plan.Moves, plan.drain.Moves...)
+	plan.Migrations = append(plan.Migrations, plan.drain.Moves...)
 	plan.TakesS = c.estimate(plan.drain.TakesS).Seconds()
 	switch obstacles := listObstacles(&plan.drain); {
 	case len(obstacles) > 0 && c.Before != nil && len(plan.drain.Frozen) == 0:
@@ -179,9 +179,9 @@ func listObstacles(plan *api.DrainPlan) (obstacles []string) {
 	if plan.Fits {
 		return nil
 	}
-	for _, move := range plan.Moves {
-		if move.To == "" {
-			obstacles = append(obstacles, move.Name+" would stay: "+move.Reason)
+	for _, migration := range plan.Moves {
+		if migration.To == "" {
+			obstacles = append(obstacles, migration.Name+" would stay: "+migration.Reason)
 		}
 	}
 	for _, name := range listRunning(plan.Others) {
@@ -194,7 +194,7 @@ func listObstacles(plan *api.DrainPlan) (obstacles []string) {
 }
 
 // isWaiting reports whether a VM has a destination, but waits for something that ends by itself, such as a backup.
-func isWaiting(move api.DrainMove) bool { return move.To == "" && move.Note != "" }
+func isWaiting(migration api.DrainMove) bool { return migration.To == "" && migration.Note != "" }
 
 // mayPass reports whether an obstacle of a drain is expected to end by itself.
 func mayPass(plan *api.DrainPlan) bool {
@@ -204,9 +204,9 @@ func mayPass(plan *api.DrainPlan) bool {
 // listStaying names the running VMs that cannot leave.
 func (c *Conductor) listStaying(ctx context.Context, h *HostRecord, plan *api.DrainPlan) (staying []string, _ error) {
 	running, err := listRunningVMs(ctx, c.clientOf(h.Name))
-	for _, move := range plan.Moves {
-		if move.To == "" && !isWaiting(move) && hasVM(running, move.VM) {
-			staying = append(staying, move.Name)
+	for _, migration := range plan.Moves {
+		if migration.To == "" && !isWaiting(migration) && hasVM(running, migration.VM) {
+			staying = append(staying, migration.Name)
 		}
 	}
 	return staying, err
@@ -258,7 +258,7 @@ func (c *Conductor) sumContention(ctx context.Context, plan *Plan, at time.Time)
 	isKnown = true
 	for _, h := range plan.Hosts {
 		drain := h.drain
-		if len(h.Moves) > 0 && time.Until(at) > time.Minute {
+		if len(h.Migrations) > 0 && time.Until(at) > time.Minute {
 			var err error
 			drain, err = c.previewHost(ctx, h.record, at.Add(toDuration(drain.TakesS)))
 			isKnown = isKnown && err == nil && drain.Fits

@@ -58,7 +58,7 @@ func writeFile(path string, content []byte, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	return syncFolder(filepath.Dir(path))
+	return syncDir(filepath.Dir(path))
 }
 
 // Rename gives a file that WriteFile has written another name.
@@ -66,11 +66,11 @@ func Rename(from, to string) error {
 	if err := os.Rename(from, to); err != nil {
 		return err
 	}
-	return errors.Join(syncFolder(filepath.Dir(to)), syncFolder(filepath.Dir(from)))
+	return errors.Join(syncDir(filepath.Dir(to)), syncDir(filepath.Dir(from)))
 }
 
-// syncFolder writes the names of a folder's files to the disk, which renameio leaves to the kernel.
-func syncFolder(path string) error {
+// syncDir writes the names of a folder's files to the disk, which renameio leaves to the kernel.
+func syncDir(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err

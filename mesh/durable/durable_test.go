@@ -45,8 +45,8 @@ func TestExclusiveKeepsTheFile(t *testing.T) {
 }
 
 func TestFailedWriteLeavesNothing(t *testing.T) {
-	folder, temp := t.TempDir(), t.TempDir()
-	if err := WriteFile(folder, []byte("x"), Options{Mode: 0o600, TempFolder: temp}); err == nil {
+	dir, temp := t.TempDir(), t.TempDir()
+	if err := WriteFile(dir, []byte("x"), Options{Mode: 0o600, TempFolder: temp}); err == nil {
 		t.Error("a folder was replaced")
 	}
 	if all, err := os.ReadDir(temp); err != nil || len(all) > 0 {

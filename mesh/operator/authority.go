@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	// nextFolder has the new CA while it replaces the old one.
-	nextFolder  = "next"
-	maxParallel = 32  // hosts that are called at the same time
-	maxSleepers = 128 // that one host can name
+	// nextDir has the new CA while it replaces the old one.
+	nextDir          = "next"
+	maxParallel      = 32  // hosts that are called at the same time
+	maxSleepingHosts = 128 // that one host can name
 )
 
 // Authority is the cluster's certificate authority, in a folder of the operator's machine.
@@ -49,10 +49,10 @@ type Host struct {
 	Expires time.Time
 	Err     error // why it did not answer, or refused
 
-	certificate       *x509.Certificate
-	trust             []byte
-	gossip            string               // its address
-	members, sleepers []mesh.MemberAddress // that it knows
+	certificate            *x509.Certificate
+	trust                  []byte
+	gossip                 string               // its address
+	members, sleepingHosts []mesh.MemberAddress // that it knows
 }
 
 // ErrAsleep is wrapped by the Err of a Host that has switched itself off, as other hosts say.
@@ -98,11 +98,11 @@ func (a *Authority) keep(t mesh.Trust, signed []byte) error {
 	return nil
 }
 
-// addSleepers marks the hosts that do not answer because they sleep, and adds those that nothing else names. Without
+// addSleepingHosts marks the hosts that do not answer because they sleep, and adds those that nothing else names. Without
 // them the CA could be replaced behind their backs.
-func (a *Authority) addSleepers(hosts []Host) []Host {
+func (a *Authority) addSleepingHosts(hosts []Host) []Host {
 	for _, witness := range hosts {
-		for _, s := range witness.sleepers[:min(len(witness.sleepers), maxSleepers)] {
+		for _, s := range witness.sleepingHosts[:min(len(witness.sleepingHosts), maxSleepingHosts)] {
 			i := slices.IndexFunc(hosts, func(h Host) bool { return h.ID == s.ID })
 			switch {
 			case s.ID == "" || i < 0 && a.wasRevoked(s.ID):
@@ -272,7 +272,7 @@ func (a *Authority) Replace(ctx context.Context) ([]Host, error) {
 	if len(hosts) == 0 { // none would learn of the new CA
 		return nil, errNoHosts
 	}
-	dir := filepath.Join(a.dir, nextFolder)
+	dir := filepath.Join(a.dir, nextDir)
 	ca, err := mesh.ReadCA(dir)
 	if errors.Is(err, os.ErrNotExist) {
 		if err := os.RemoveAll(dir); err != nil {
@@ -322,7 +322,7 @@ func (a *Authority) Replace(ctx context.Context) ([]Host, error) {
 
 // finishReplacement puts the new CA in the place of the old one, if only the new one counts.
 func (a *Authority) finishReplacement() error {
-	next := filepath.Join(a.dir, nextFolder)
+	next := filepath.Join(a.dir, nextDir)
 	ca, err := mesh.ReadCA(next)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil

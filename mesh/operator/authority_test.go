@@ -223,8 +223,8 @@ func TestReplaceWaitsForAll(t *testing.T) {
 	}
 }
 
-// TestSleeperIsNotLockedOut: the folder does not list hv2, and gossip has never seen it. The CA stays all the same.
-func TestSleeperIsNotLockedOut(t *testing.T) {
+// TestSleepingHostIsNotLockedOut: the folder does not list hv2, and gossip has never seen it. The CA stays all the same.
+func TestSleepingHostIsNotLockedOut(t *testing.T) {
 	c := startCluster(t, 2)
 	c.all[0].SetSleepers(func() []mesh.Member { return []mesh.Member{{ID: hostID(2), Name: "hv2"}, {ID: hostID(1), Name: "hv1"}} })
 	before := c.fingerprint()

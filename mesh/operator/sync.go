@@ -59,7 +59,7 @@ func (a *Authority) syncWith(ctx context.Context, client *mesh.OperatorClient) (
 			hosts = append(hosts, h)
 		}
 	}
-	hosts = a.addSleepers(hosts)
+	hosts = a.addSleepingHosts(hosts)
 	slices.SortFunc(hosts, func(x, y Host) int { return cmp.Or(cmp.Compare(x.Name, y.Name), cmp.Compare(x.ID, y.ID)) })
 	return hosts, a.saveHosts(hosts)
 }
@@ -193,7 +193,7 @@ func (a *Authority) askAddress(ctx context.Context, client *mesh.OperatorClient,
 		return Host{Name: address, Address: address, Err: err}
 	}
 	return Host{ID: state.ID, Name: state.Name, Address: address, Expires: cert.NotAfter,
-		certificate: cert, trust: state.Trust, gossip: state.Gossip, members: state.Members, sleepers: state.Asleep}
+		certificate: cert, trust: state.Trust, gossip: state.Gossip, members: state.Members, sleepingHosts: state.Asleep}
 }
 
 // saveHosts records what the hosts have said about themselves, and removes the revoked ones from the list.

@@ -2,9 +2,9 @@ package negotiate
 
 import "testing"
 
-// TestStrandedCopyLeavesRoomForOthers: the source of a complete copy has died. The copy stays,
+// TestStrandedCopyLeavesCapacityForOthers: the source of a complete copy has died. The copy stays,
 // and after the alarm another VM may come in.
-func TestStrandedCopyLeavesRoomForOthers(t *testing.T) {
+func TestStrandedCopyLeavesCapacityForOthers(t *testing.T) {
 	d := NewDestination("B", Limits{MaxIncoming: 1})
 	step := func(ev DestinationEvent) []Effect {
 		var effects []Effect

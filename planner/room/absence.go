@@ -21,7 +21,7 @@ type Absence struct {
 }
 
 // horizon is how far all answers look ahead.
-const horizon = risk.PastSteps * risk.PastStep
+const horizon = risk.HistorySteps * risk.HistoryStep
 
 // overlaps says whether the host is away at some moment of a time, which counts from now. a may be nil.
 func (a *Absence) overlaps(from, until time.Duration) bool {

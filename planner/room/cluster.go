@@ -25,9 +25,9 @@ type Cluster struct {
 
 // NewCluster returns the cluster of some sheets. CPU is counted in cores of the given speed, as
 // planner.Host.CoreSpeed.
-func NewCluster(sheets []*Sheet, coreSpeed float64, p planner.Policy, now time.Time) *Cluster {
+func NewCluster(reports []*Sheet, coreSpeed float64, p planner.Policy, now time.Time) *Cluster {
 	var hosts []*host
-	for _, s := range sheets {
+	for _, s := range reports {
 		hosts = append(hosts, newHost(s, coreSpeed, now))
 	}
 	slices.SortFunc(hosts, compareNames)
@@ -105,7 +105,7 @@ func newHost(s *Sheet, coreSpeed float64, now time.Time) *host {
 		if o := &s.Holds[i]; o.Kind == ForNewVM {
 			h.residents = append(h.residents, &o.Need)
 		} else if o.Cores > 0 {
-			h.weights.WeighEvenly(stepsBetween(now, o.From, o.Until, risk.PastStep, risk.PastSteps))
+			h.weights.WeighEvenly(stepsBetween(now, o.From, o.Until, risk.HistoryStep, risk.HistorySteps))
 		}
 	}
 	for i := range s.Expected {
@@ -158,8 +158,8 @@ func (h *host) whyUnfit(n *planner.Need, p *planner.Policy) string {
 	return ""
 }
 
-// findRival says which VM here must not share a host with another one; empty: none.
-func (h *host) findRival(n *planner.Need) string {
+// findAntiAffineVM says which VM here must not share a host with another one; empty: none.
+func (h *host) findAntiAffineVM(n *planner.Need) string {
 	for _, other := range h.residents {
 		if len(n.AntiAffinity)+len(other.AntiAffinity) > 0 && !isSameVM(n, other) && n.Excludes(other) {
 			return "must not share a host with " + other.Name

@@ -120,7 +120,7 @@ func (c *Cluster) packDrains(requests []DrainRequest, a *answers) []*drain {
 		drains[i] = c.withoutExpected(isFreed).beginDrain(r, a)
 	}
 	for i, p := range a.settlePackings(len(drains), func(i int) *packing { return drains[i].addOfflineGuests(drains[i].packWithConcessions()) }) {
-		drains[i].packed, drains[i].plan = p, drains[i].planMoves(p)
+		drains[i].packed, drains[i].plan = p, drains[i].planMigrations(p)
 	}
 	return drains
 }
@@ -172,8 +172,8 @@ func (p *packing) closeHost(h *host, why string) {
 	if i < 0 {
 		return
 	}
-	sheet, closed := *h.Sheet, *h
-	sheet.Closed, closed.Sheet = why, &sheet
+	report, closed := *h.Sheet, *h
+	report.Closed, closed.Sheet = why, &report
 	p.hosts, p.closed = slices.Delete(p.hosts, i, i+1), append(p.closed, &closed)
 }
 
@@ -239,8 +239,8 @@ func (d *drain) addOfflineGuests(live *packing) *packing {
 	all := live.cloneEmpty().packUnits(append(joinByAffinity(leaving), staying...))
 	all.units = slices.Concat(live.units, all.units)
 	maps.Copy(all.to, live.to)
-	for sheet, h := range live.changed {
-		all.changed[sheet] = cmp.Or(all.changed[sheet], h)
+	for report, h := range live.changed {
+		all.changed[report] = cmp.Or(all.changed[report], h)
 	}
 	return all
 }
@@ -279,9 +279,9 @@ func (d *drain) listUnits(step concession) []*unit {
 	return append(leaving, staying...)
 }
 
-func (d *drain) planMoves(p *packing) DrainPlan {
+func (d *drain) planMigrations(p *packing) DrainPlan {
 	plan := d.plan
-	plan.Moves, _ = p.listMoves(func(u *unit) bool { return u.from == d.source })
+	plan.Moves, _ = p.listMigrations(func(u *unit) bool { return u.from == d.source })
 	slices.SortStableFunc(plan.Moves, func(a, b Move) int { return compareTrueFirst(a.To != "", b.To != "") })
 	plan.to = map[planner.VMID]planner.HostID{}
 	for i := 0; d.Earlier != nil && i < len(d.source.VMs); i++ {
@@ -327,7 +327,7 @@ func (d *drain) describeConcessions(p *packing, m *Move, announced *concession) 
 			notes, announced.separates = append(notes, "it is separated from "+other.Name+", against their affinity"), true
 		}
 	}
-	if why := p.findRival(u.needs[0], d.source, to); why != "" {
+	if why := p.findAntiAffineVM(u.needs[0], d.source, to); why != "" {
 		notes, announced.shares = append(notes, "suspended until it returns: it "+why), true
 	}
 	if to.Absence != nil {

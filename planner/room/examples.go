@@ -103,8 +103,8 @@ func (e Examples) expectDemands(vcpus float64) []*risk.Demand {
 func addNth(sum *risk.Demand, demands []*risk.Demand, n int) {
 	d, shift := *demands[n%len(demands)], n/len(demands)%7*daySteps
 	for r := range d {
-		if past := d[r].Past; shift > 0 && len(past) > 0 {
-			d[r].Past = slices.Concat(past[shift:], past[:shift])
+		if history := d[r].History; shift > 0 && len(history) > 0 {
+			d[r].History = slices.Concat(history[shift:], history[:shift])
 		}
 	}
 	sum.Add(&d, 1)

@@ -34,8 +34,8 @@ func isAnyUnit(*unit) bool { return true }
 // gap is a VM that has no place in some case. With the zero value all have one.
 type gap struct {
 	lossCase
-	move  Move
-	lacks string // see checkHost
+	migration Move
+	lacks     string // see checkHost
 }
 
 // findGap returns a VM that would have no place after the loss of some host, and is not bound anyway.
@@ -65,8 +65,8 @@ func (s *failoverCheck) wasBound(vm planner.VMID) bool {
 		s.isBound = map[planner.VMID]bool{}
 		for _, h := range s.before.hosts {
 			p := s.packCase(s.before, lossCase{lost: []*host{h}})
-			moves, _ := p.listMoves(func(u *unit) bool { return p.to[u] == nil })
-			for _, m := range moves {
+			migrations, _ := p.listMigrations(func(u *unit) bool { return p.to[u] == nil })
+			for _, m := range migrations {
 				s.isBound[m.VM] = m.IsBound
 			}
 		}
@@ -114,9 +114,9 @@ func (l lossCase) describe() string {
 }
 
 // withoutHosts returns the cluster as it is when the VMs of some hosts have moved, and those hosts are off.
-func (c *Cluster) withoutHosts(gone []*host, moves []Move) *Cluster {
+func (c *Cluster) withoutHosts(gone []*host, migrations []Move) *Cluster {
 	to := map[planner.VMID]planner.HostID{}
-	for _, m := range moves {
+	for _, m := range migrations {
 		to[m.VM] = m.To
 	}
 	var hosts []*host
@@ -130,8 +130,8 @@ func (c *Cluster) withoutHosts(gone []*host, moves []Move) *Cluster {
 
 // receiveVMs returns a host with those VMs of some others that are sent to it.
 func (c *Cluster) receiveVMs(h *host, sources []*host, to map[planner.VMID]planner.HostID) *host {
-	sheet := *h.Sheet
-	sheet.VMs = slices.Clip(sheet.VMs)
+	report := *h.Sheet
+	report.VMs = slices.Clip(report.VMs)
 	demands := []*risk.Demand{new(fillWeek(*h.Demand.Demand()))}
 	for _, from := range sources {
 		for _, vm := range from.VMs {
@@ -143,15 +143,15 @@ func (c *Cluster) receiveVMs(h *host, sources []*host, to map[planner.VMID]plann
 				d[risk.CPU] = scaleSeries(d[risk.CPU], 1/h.scale, maxAmount)
 			}
 			vm.Need.Profile = planner.NewProfile(c.now, d)
-			sheet.VMs, demands = append(sheet.VMs, vm), append(demands, &d)
-			sheet.allocateMemory(&vm.Need)
+			report.VMs, demands = append(report.VMs, vm), append(demands, &d)
+			report.allocateMemory(&vm.Need)
 		}
 	}
 	if len(demands) == 1 {
 		return h
 	}
-	sheet.Demand = planner.NewProfile(c.now, sumDemands(demands...))
-	return newHost(&sheet, c.speed, c.now)
+	report.Demand = planner.NewProfile(c.now, sumDemands(demands...))
+	return newHost(&report, c.speed, c.now)
 }
 
 // withHosts returns a cluster of other hosts, with the same policy and Comparer.
@@ -166,11 +166,11 @@ func (c *Cluster) withoutDrainOf(isChosen func(*host) bool) *Cluster {
 	hosts := slices.Clone(c.hosts)
 	for i, h := range hosts {
 		if isChosen(h) {
-			sheet, open := *h.Sheet, *h
-			if sheet.Closed = ""; h.isDrained() {
-				sheet.Absence = nil
+			report, open := *h.Sheet, *h
+			if report.Closed = ""; h.isDrained() {
+				report.Absence = nil
 			}
-			open.Sheet, hosts[i] = &sheet, &open
+			open.Sheet, hosts[i] = &report, &open
 		}
 	}
 	return c.withHosts(hosts).withoutExpected(func(_ *host, o Hold) bool {

@@ -77,7 +77,7 @@ func (p *packing) whyForbidden(u *unit, h *host) string {
 	for i, n := range u.needs {
 		why := h.whyUnfit(n, &p.policy)
 		if why == "" && !u.mayShare {
-			why = p.findRival(n, u.from, h)
+			why = p.findAntiAffineVM(n, u.from, h)
 		}
 		if why == "" {
 			why = p.answers.whyRefused(Question{u.vms[i], h.ID, u.mayShare})
@@ -98,10 +98,10 @@ func (p *packing) whyForbidden(u *unit, h *host) string {
 	return ""
 }
 
-// findRival says which VM's anti-affinity keeps another from a host, or from its zone; empty: none does. A VM
+// findAntiAffineVM says which VM's anti-affinity keeps another from a host, or from its zone; empty: none does. A VM
 // that is in the zone already makes nothing worse by moving within it. from may be nil.
-func (p *packing) findRival(n *planner.Need, from, h *host) string {
-	if why := h.findRival(n); why != "" {
+func (p *packing) findAntiAffineVM(n *planner.Need, from, h *host) string {
+	if why := h.findAntiAffineVM(n); why != "" {
 		return why
 	}
 	groups := planner.ZoneGroups(n.AntiAffinity)

@@ -145,8 +145,8 @@ func raiseForecast(f *predict.Forecast, least float64, first, end int) {
 
 // weekOf returns a demand with the hold in those scenarios of the past that stand for its time.
 func (o *Hold) weekOf(d risk.Demand, now time.Time) risk.Demand {
-	week := slices.Clone(d[risk.CPU].Past)
-	first, end := stepsBetween(now, o.From, o.Until, risk.PastStep, len(week))
+	week := slices.Clone(d[risk.CPU].History)
+	first, end := stepsBetween(now, o.From, o.Until, risk.HistoryStep, len(week))
 	for i := first; i < end; i++ {
 		if o.Kind == ForVM {
 			week[i] = max(week[i], float32(o.Cores))
@@ -154,7 +154,7 @@ func (o *Hold) weekOf(d risk.Demand, now time.Time) risk.Demand {
 			week[i] += float32(o.Cores)
 		}
 	}
-	d[risk.CPU].Past = week
+	d[risk.CPU].History = week
 	return d
 }
 
@@ -174,7 +174,7 @@ func (o *Hold) WhyRefused(h planner.Host, others []Hold, p planner.Policy, now t
 	there := newHost(NewSheet(WithHolds(h, others, now), others, p, now), h.CoreSpeed, now)
 	n := o.asNeed(now)
 	// A drain ends, and a reservation may come later.
-	if why := cmp.Or(there.whyUnfit(&n, &p), there.findRival(&n)); why != "" && (o.Kind == ForNewVM || len(h.Missing) > 0) {
+	if why := cmp.Or(there.whyUnfit(&n, &p), there.findAntiAffineVM(&n)); why != "" && (o.Kind == ForNewVM || len(h.Missing) > 0) {
 		return why
 	}
 	if !there.hasMemoryFor(&n) {

@@ -69,7 +69,7 @@ func (c *Cluster) packLosses(cases []lossCase, a *answers) []*packing {
 
 // newLoss returns the loss of a case by its packing.
 func (l lossCase) newLoss(p *packing) (loss Loss) {
-	loss.Moves, loss.Scarcest = p.listMoves(func(u *unit) bool { return slices.Contains(l.lost, u.from) })
+	loss.Moves, loss.Scarcest = p.listMigrations(func(u *unit) bool { return slices.Contains(l.lost, u.from) })
 	loss.Fits = loss.Scarcest == ""
 	for _, h := range l.away {
 		if !slices.Contains(l.lost, h) {
@@ -126,7 +126,7 @@ func (c *Cluster) listLosses() (cases []lossCase) {
 func (c *Cluster) checkLosses(a *answers) Losses {
 	groups, cases := c.listFailureDomains(), c.listLosses()
 	out, losses := Losses{Classes: c.policy.SlotClasses}, make([]Loss, len(groups))
-	spare, total := newSpareRoom(c, c.open), sumHosts(c.open)
+	spare, total := newSpareCapacity(c, c.open), sumHosts(c.open)
 	for i, p := range c.packLosses(cases, a) {
 		group, more := i%len(groups), &out.More
 		if group >= len(c.hosts) {
@@ -208,9 +208,9 @@ func (h *host) isOnlyHostOf(n *planner.Need) bool {
 	return len(allowed) > 0 && !slices.ContainsFunc(allowed, isOther)
 }
 
-func countHomeless(moves []Move) (n int) {
-	for i := range moves {
-		if moves[i].To == "" {
+func countHomeless(migrations []Move) (n int) {
+	for i := range migrations {
+		if migrations[i].To == "" {
 			n++
 		}
 	}

@@ -33,7 +33,7 @@ func (s *Sheet) findSlot(name string) *Hold {
 func (c *Cluster) findPlaced(n *planner.Need) (Placement, bool) {
 	for _, h := range c.hosts {
 		runs, slot := h.runsVM(n.Name), h.findSlot(n.Name)
-		isHeld := slot != nil && slot.Need.Memory == n.Memory && slot.Need.VCPUs == n.VCPUs && h.whyUnfit(n, &c.policy)+h.findRival(n) == ""
+		isHeld := slot != nil && slot.Need.Memory == n.Memory && slot.Need.VCPUs == n.VCPUs && h.whyUnfit(n, &c.policy)+h.findAntiAffineVM(n) == ""
 		// Any host can claim a name, so the rules about hosts still count.
 		if !runs && !isHeld || len(h.rules.Refusals(&planner.Need{Pin: n.Pin, Hosts: n.Hosts}, c.policy)) > 0 {
 			continue
@@ -94,5 +94,5 @@ func (c *Cluster) FindClash(n *planner.Need, at planner.HostID) string {
 	if h == nil {
 		return ""
 	}
-	return c.beginPacking(c.newAnswers(), func(*host) bool { return false }).findRival(n, nil, h)
+	return c.beginPacking(c.newAnswers(), func(*host) bool { return false }).findAntiAffineVM(n, nil, h)
 }

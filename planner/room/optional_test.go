@@ -26,9 +26,9 @@ func TestOptionalDrainDoesNoHarm(t *testing.T) {
 	} {
 		a, b := hostOf("a", newVM("web", 0.2, 2.2)), hostOf("b", newVM("db", 1, 1))
 		c.change(&a, &b)
-		sheets := sheetsOf(a, b)
-		sheets[1].Power.MaySleep = false
-		cluster := NewCluster(sheets, a.CoreSpeed, policyWaiving(true), now)
+		reports := reportsOf(a, b)
+		reports[1].Power.MaySleep = false
+		cluster := NewCluster(reports, a.CoreSpeed, policyWaiving(true), now)
 		request := DrainRequest{Host: a.ID, Lasts: DefaultAbsence}
 		if m := cluster.PackDrain(request).Moves[0]; m.To == "" {
 			t.Errorf("%s: an operator's drain says %s", name, m.Why)

@@ -13,9 +13,9 @@ import (
 
 const (
 	// smallCluster is up to how many hosts all are looked at for each unit. In a larger one the emptiest are,
-	// until weighedForMove have room.
-	smallCluster   = 64
-	weighedForMove = 6
+	// until weighedForMigration have room.
+	smallCluster        = 64
+	weighedForMigration = 6
 )
 
 // packing is the hosts that remain, while units are put on them.
@@ -113,7 +113,7 @@ func (p *packing) weighTakers(u *unit) (options []option) {
 	}
 	most := smallCluster
 	if len(p.hosts) > smallCluster {
-		most = weighedForMove
+		most = weighedForMigration
 	}
 	for _, h := range p.listTakers(u, most) {
 		added := 0.0
@@ -121,7 +121,7 @@ func (p *packing) weighTakers(u *unit) (options []option) {
 			added = h.withIsolatedCores(u.needs).addedRisk(&u.demand)
 		}
 		o := p.addCosts(h, u.needs, added, &u.demand)
-		o.breaksRule = u.mayShare && slices.ContainsFunc(u.needs, func(n *planner.Need) bool { return p.findRival(n, u.from, h) != "" })
+		o.breaksRule = u.mayShare && slices.ContainsFunc(u.needs, func(n *planner.Need) bool { return p.findAntiAffineVM(n, u.from, h) != "" })
 		options = append(options, o)
 	}
 	return options
@@ -180,26 +180,26 @@ type Move struct {
 	WhyChanged string
 }
 
-// listMoves returns the moves of the units that isWanted chooses, and what the first without a host lacks.
-func (p *packing) listMoves(isWanted func(*unit) bool) (moves []Move, lacks string) {
+// listMigrations returns the moves of the units that isWanted chooses, and what the first without a host lacks.
+func (p *packing) listMigrations(isWanted func(*unit) bool) (migrations []Move, lacks string) {
 	for _, u := range p.units {
 		if !isWanted(u) {
 			continue
 		}
-		var move Move
+		var migration Move
 		if to := p.to[u]; to != nil {
-			move.To, move.HostName = to.ID, to.Name
-			move.WhyChanged = p.explainChange(u, to)
+			migration.To, migration.HostName = to.ID, to.Name
+			migration.WhyChanged = p.explainChange(u, to)
 		} else {
 			why := p.findObstacle(u)
-			move.Why, move.IsBound, lacks = why.text, why.isBound, cmp.Or(lacks, why.lacks)
+			migration.Why, migration.IsBound, lacks = why.text, why.isBound, cmp.Or(lacks, why.lacks)
 		}
 		for _, n := range u.needs {
-			move.VM, move.Name = n.VM, n.Name
-			moves = append(moves, move)
+			migration.VM, migration.Name = n.VM, n.Name
+			migrations = append(migrations, migration)
 		}
 	}
-	return moves, lacks
+	return migrations, lacks
 }
 
 func compareTrueFirst(a, b bool) int {

@@ -43,7 +43,7 @@ func TestPackingFindsPlantedSolutions(t *testing.T) {
 	}
 }
 
-func TestHostsAreAskedAboutTheirMoves(t *testing.T) {
+func TestHostsAreAskedAboutTheirMigrations(t *testing.T) {
 	c := clusterOf(hostOf("a", newSizedVM("x", 4), newSizedVM("y", 4)), hostOf("old"), hostOf("new", newSizedVM("z", 16)))
 	rounds := 0
 	plan := c.WithComparer(func(questions []Question) (answers []string) {
@@ -65,26 +65,26 @@ func TestReservationWeighsByItsLength(t *testing.T) {
 		return Hold{Name: "launch", Kind: ForHost, Cores: 8, From: now.Add(in), Until: now.Add(in + lasts)}
 	}
 	c := NewCluster([]*Sheet{
-		sheetOf(hostOf("full-for-2-days"), allCores(day+time.Hour, 2*day)),
-		sheetOf(hostOf("full-for-1-hour"), allCores(7*day-time.Hour, time.Hour)),
+		reportOf(hostOf("full-for-2-days"), allCores(day+time.Hour, 2*day)),
+		reportOf(hostOf("full-for-1-hour"), allCores(7*day-time.Hour, time.Hour)),
 	}, 0, policy, now)
 	if choices := c.Place([]planner.Need{{VCPUs: 2, Memory: 1024}}, Examples{})[0].Choices; choices[0].Name != "full-for-1-hour" {
 		t.Errorf("the choices are %+v", choices)
 	}
 }
 
-// TestDrainLeavesTheRoomOfALaterOne has a VM that finds no place in any case. The small one prefers the only host
+// TestDrainLeavesTheCapacityOfALaterOne has a VM that finds no place in any case. The small one prefers the only host
 // for the VM of the later drain.
-func TestDrainLeavesTheRoomOfALaterOne(t *testing.T) {
+func TestDrainLeavesTheCapacityOfALaterOne(t *testing.T) {
 	newSized := func(name string, gib planner.MiB, cores float64) planner.VM {
 		vm := newVM(name, cores, cores)
 		vm.Memory = gib * 1024
 		return vm
 	}
-	first, later := sheetOf(hostOf("first", newSized("huge", 26, 0.1), newSized("small", 4, 0.1))), sheetOf(hostOf("later", newSized("db", 20, 0.1)))
+	first, later := reportOf(hostOf("first", newSized("huge", 26, 0.1), newSized("small", 4, 0.1))), reportOf(hostOf("later", newSized("db", 20, 0.1)))
 	first.Absence, later.Absence = &Absence{OrderedAt: now}, &Absence{OrderedAt: now.Add(time.Second)}
-	sheets := []*Sheet{first, later, sheetOf(hostOf("roomy", newSized("x", 10, 0.1))), sheetOf(hostOf("tight", newSized("y", 24, 3)))}
-	plan := NewCluster(sheets, 0, policy, now).PackDrain(DrainRequest{Host: first.ID, Lasts: time.Hour, OrderedAt: now})
+	reports := []*Sheet{first, later, reportOf(hostOf("roomy", newSized("x", 10, 0.1))), reportOf(hostOf("tight", newSized("y", 24, 3)))}
+	plan := NewCluster(reports, 0, policy, now).PackDrain(DrainRequest{Host: first.ID, Lasts: time.Hour, OrderedAt: now})
 	if m := plan.Moves[0]; m.Name != "small" || m.HostName != "tight" {
 		t.Errorf("got %+v", plan.Moves)
 	}

@@ -65,7 +65,7 @@ func (c *Cluster) Place(needs []planner.Need, examples Examples) []Placement {
 	if len(away) == 0 {
 		return empty.placeNewVMs(needs, examples)
 	}
-	out := c.keepRoomFor(away, a).placeNewVMs(needs, examples)
+	out := c.keepCapacityFor(away, a).placeNewVMs(needs, examples)
 	if !slices.ContainsFunc(out, func(p Placement) bool { return len(p.Choices) == 0 }) {
 		return out
 	}
@@ -78,8 +78,8 @@ func (c *Cluster) Place(needs []planner.Need, examples Examples) []Placement {
 	return out
 }
 
-// keepRoomFor returns all hosts, with the VMs of those that are to be drained on the others too.
-func (c *Cluster) keepRoomFor(away []*host, a *answers) *packing {
+// keepCapacityFor returns all hosts, with the VMs of those that are to be drained on the others too.
+func (c *Cluster) keepCapacityFor(away []*host, a *answers) *packing {
 	drained := c.packLosses([]lossCase{{away: away}}, a)[0]
 	out := c.beginPacking(a, func(*host) bool { return false })
 	for i, h := range out.hosts {
@@ -155,7 +155,7 @@ func (p *packing) weighHosts(u *unit, tie tie, demands []*risk.Demand) (options 
 
 func describeChoice(o *option, n *planner.Need, mean *risk.Demand) Choice {
 	after := o.withVMs(mean, n)
-	week := slices.Sorted(slices.Values(mean[risk.CPU].Past))
+	week := slices.Sorted(slices.Values(mean[risk.CPU].History))
 	out := Choice{Host: o.ID, Name: o.Name, Risk: planner.CoreSeconds(o.risk), PeakShare: after.peak, MemoryLeft: after.memoryLeft(n.HugePageKiB)}
 	if len(week) > 0 {
 		out.Cores = float64(week[len(week)*95/100]) / o.scale

@@ -13,14 +13,14 @@ import (
 //
 // Deprecated: use [Cluster.PackDrain] with [Cluster.WithComparer].
 func (c *Cluster) PlanDrain(id planner.HostID, lasts time.Duration, whyRefused func(planner.VMID, planner.HostID) string) (plan DrainPlan) {
-	var sheets []*Sheet
+	var reports []*Sheet
 	for _, h := range c.hosts {
-		sheet := *h.Sheet
-		sheet.VMs = slices.Clone(sheet.VMs)
-		for i := range sheet.VMs {
-			sheet.VMs[i].DrainStays = cmp.Or(sheet.VMs[i].DrainStays, sheet.VMs[i].Stays)
+		report := *h.Sheet
+		report.VMs = slices.Clone(report.VMs)
+		for i := range report.VMs {
+			report.VMs[i].DrainStays = cmp.Or(report.VMs[i].DrainStays, report.VMs[i].Stays)
 		}
-		sheets = append(sheets, &sheet)
+		reports = append(reports, &report)
 	}
 	compare := func(questions []Question) (answers []string) {
 		for _, q := range questions {
@@ -28,5 +28,5 @@ func (c *Cluster) PlanDrain(id planner.HostID, lasts time.Duration, whyRefused f
 		}
 		return answers
 	}
-	return NewCluster(sheets, c.speed, c.policy, c.now).WithComparer(compare).PackDrain(DrainRequest{Host: id, Lasts: lasts})
+	return NewCluster(reports, c.speed, c.policy, c.now).WithComparer(compare).PackDrain(DrainRequest{Host: id, Lasts: lasts})
 }

@@ -10,33 +10,33 @@ import (
 
 // This file says what one more host is worth against the risk of the others.
 
-// The moves that are tried: of the reliefHosts with most risk, up to reliefMoves of the reliefUnits that gain most.
+// The moves that are tried: of the reliefHosts with most risk, up to reliefMigrations of the reliefUnits that gain most.
 const (
-	reliefHosts = 4
-	reliefUnits = 6
-	reliefMoves = 4
+	reliefHosts      = 4
+	reliefUnits      = 6
+	reliefMigrations = 4
 )
 
 // relief is what a sleeper gains beyond the moves that are possible without it.
 type relief struct {
-	sleeper *host // nil: none gains enough
-	source  *host // from which the first VM goes there
-	gain    float64
+	sleepingHost *host // nil: none gains enough
+	source       *host // from which the first VM goes there
+	gain         float64
 }
 
 // weighRelief returns the sleeper that gains most, if that is more than a price.
-func (c *Cluster) weighRelief(sleepers []*host, price float64, a *answers) (best relief) {
+func (c *Cluster) weighRelief(sleepingHosts []*host, price float64, a *answers) (best relief) {
 	leavers, risks := c.listLeavers()
 	if risks <= price {
 		return best
 	}
 	_, without := c.packRelief(leavers, a)
 	best.gain = price
-	for i := 0; i < len(sleepers) && risks-without > best.gain; i++ {
-		p, with := c.withMoreHosts(sleepers[i]).packRelief(leavers, a)
-		first := slices.IndexFunc(p.units, func(u *unit) bool { return p.to[u] == sleepers[i].Sheet })
+	for i := 0; i < len(sleepingHosts) && risks-without > best.gain; i++ {
+		p, with := c.withMoreHosts(sleepingHosts[i]).packRelief(leavers, a)
+		first := slices.IndexFunc(p.units, func(u *unit) bool { return p.to[u] == sleepingHosts[i].Sheet })
 		if first >= 0 && with-without > best.gain {
-			best = relief{sleepers[i], p.units[first].from, with - without}
+			best = relief{sleepingHosts[i], p.units[first].from, with - without}
 		}
 	}
 	return best
@@ -77,7 +77,7 @@ func (c *Cluster) listLeavers() (leavers [][]*unit, sum float64) {
 
 func (c *Cluster) estimateUnitCost(u *unit) (sum float64) {
 	for _, n := range u.needs {
-		sum += c.estimateMoveCost(n)
+		sum += c.estimateMigrationCost(n)
 	}
 	return sum
 }
@@ -99,7 +99,7 @@ func (c *Cluster) packRelief(leavers [][]*unit, a *answers) (p *packing, gain fl
 func (p *packing) relieveHost(units []*unit) (sum float64) {
 	from := units[0].from
 	load := cmp.Or(p.changed[from.Sheet], from).load
-	for range reliefMoves {
+	for range reliefMigrations {
 		var best *unit
 		var to *host
 		most := 0.0

@@ -90,13 +90,13 @@ func (c *Cluster) FindVMInTheWay(id planner.VMID, from, home planner.HostID) (gu
 // comes first that has changed places with the VM.
 func (h *host) findGuestInTheWay(n *planner.Need, from planner.HostID) *VM {
 	var guests []*VM
-	var rival *VM
+	var antiAffineVM *VM
 	free := h.memoryLeft(n.HugePageKiB)
 	for i := range h.VMs {
 		vm := &h.VMs[i]
 		isGuest := vm.Home != "" && vm.Home != h.ID && !vm.Arrives && vm.DrainStays == ""
 		if n.Excludes(&vm.Need) {
-			if rival = vm; !isGuest {
+			if antiAffineVM = vm; !isGuest {
 				return nil
 			}
 		}
@@ -107,8 +107,8 @@ func (h *host) findGuestInTheWay(n *planner.Need, from planner.HostID) *VM {
 	if free < n.Memory {
 		return nil
 	}
-	if rival != nil || len(guests) == 0 {
-		return rival
+	if antiAffineVM != nil || len(guests) == 0 {
+		return antiAffineVM
 	}
 	hasSwapped := func(vm *VM) bool { return h.hasMemoryFor(n) && vm.Home == from }
 	return slices.MinFunc(guests, func(a, b *VM) int {

@@ -54,8 +54,8 @@ func (c *Cluster) priceHours(hours float64) float64 {
 	return hours * float64(cmp.Or(c.policy.AwakePrice, planner.DefaultAwakePrice))
 }
 
-// estimateMoveCost returns what the move of a VM costs, as far as a sheet tells. The VM must have a profile.
-func (c *Cluster) estimateMoveCost(n *planner.Need) float64 {
+// estimateMigrationCost returns what the move of a VM costs, as far as a sheet tells. The VM must have a profile.
+func (c *Cluster) estimateMigrationCost(n *planner.Need) float64 {
 	seconds := float64(n.Memory) * (1 << 20) / max(1, float64(c.policy.Bandwidth))
 	return float64(c.policy.Price()) + seconds*(float64(c.policy.LinkCores)+copySlowdown*n.Profile.Demand().At(risk.CPU, risk.Present))
 }
@@ -159,7 +159,7 @@ func (s *sleepCheck) planSleep(h *host) SleepPlan {
 	after := s.before.withoutHosts([]*host{s.before.findHost(h.ID)}, plan.Drain.Moves)
 	cost := s.before.sumAddedRisk(after)
 	for i := range h.VMs {
-		cost += onceShare * c.estimateMoveCost(&h.VMs[i].Need)
+		cost += onceShare * c.estimateMigrationCost(&h.VMs[i].Need)
 	}
 	plan.Cost, plan.Saves = planner.CoreSeconds(cost), planner.CoreSeconds(c.priceHours(riskHours-onceShare*cycleHours))
 	if s.mustPay && !(plan.Cost < plan.Saves) {
@@ -167,7 +167,7 @@ func (s *sleepCheck) planSleep(h *host) SleepPlan {
 		return plan
 	}
 	if plan.Why = s.whyTooFew(after); plan.Why == "" && s.mustPay {
-		if r := after.weighRelief([]*host{newHost(h.WhenEmpty(), c.speed, c.now)}, float64(plan.Saves), s.answers); r.sleeper != nil {
+		if r := after.weighRelief([]*host{newHost(h.WhenEmpty(), c.speed, c.now)}, float64(plan.Saves), s.answers); r.sleepingHost != nil {
 			plan.Why = "its capacity would lower the risk of " + r.source.Name
 		}
 	}
@@ -210,7 +210,7 @@ func (s *sleepCheck) whyZoneLossFails(after *Cluster) string {
 		whole := slices.DeleteFunc(slices.Clone(s.before.hosts), func(h *host) bool { return !strings.EqualFold(h.Zone, name) })
 		g := s.findGapIn(after, []lossCase{{lost: zone}})
 		if g.lacks != "" && s.findGapIn(s.before, []lossCase{{lost: whole}}).lacks == "" {
-			return fmt.Sprintf("without it, the failure of zone %s would leave no host for %s: %s", name, g.move.Name, g.move.Why)
+			return fmt.Sprintf("without it, the failure of zone %s would leave no host for %s: %s", name, g.migration.Name, g.migration.Why)
 		}
 	}
 	return ""
@@ -260,7 +260,7 @@ func (s *sleepCheck) whyTooFew(after *Cluster) string {
 		cases = append(cases, after.listHostLosses()...)
 	}
 	if g := s.findGapIn(after, cases); g.lacks != "" {
-		return fmt.Sprintf("without it, %s would leave no host for %s: %s", g.describe(), g.move.Name, g.move.Why)
+		return fmt.Sprintf("without it, %s would leave no host for %s: %s", g.describe(), g.migration.Name, g.migration.Why)
 	}
 	if s.keepsFailover {
 		return s.whyZoneLossFails(after)

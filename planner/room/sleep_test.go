@@ -12,21 +12,21 @@ import (
 	"headroom/planner"
 )
 
-// sheetsOf returns the sheets of hosts that all may sleep.
-func sheetsOf(hosts ...planner.Host) (sheets []*Sheet) {
+// reportsOf returns the sheets of hosts that all may sleep.
+func reportsOf(hosts ...planner.Host) (reports []*Sheet) {
 	for _, h := range hosts {
-		s := sheetOf(h)
+		s := reportOf(h)
 		s.Power = &Power{MaySleep: true}
-		sheets = append(sheets, s)
+		reports = append(reports, s)
 	}
-	return sheets
+	return reports
 }
 
-func sleepersOf(hosts ...planner.Host) (sheets []*Sheet) {
+func sleepingHostsOf(hosts ...planner.Host) (reports []*Sheet) {
 	for _, h := range hosts {
-		sheets = append(sheets, sheetOf(h).WhenEmpty())
+		reports = append(reports, reportOf(h).WhenEmpty())
 	}
-	return sheets
+	return reports
 }
 
 func policyWaiving(waives bool) planner.Policy {
@@ -35,7 +35,7 @@ func policyWaiving(waives bool) planner.Policy {
 	return p
 }
 
-func TestChooseSleeper(t *testing.T) {
+func TestChooseSleepingHost(t *testing.T) {
 	calm := func() []planner.Host { return newHosts(1, 0.1, 0.1) }
 	onlyA := func(s []*Sheet) {
 		for _, other := range s[1:] {
@@ -78,12 +78,12 @@ func TestChooseSleeper(t *testing.T) {
 		"a drain tomorrow, waived": {hosts: newHosts(5, 0.1, 0.1), change: func(s []*Sheet) { s[3].Absence = &Absence{BeginsIn: 25 * time.Hour} },
 			waives: true, why: "the drain of d"},
 	} {
-		sheets := sheetsOf(c.hosts...)
+		reports := reportsOf(c.hosts...)
 		if c.change != nil {
-			c.change(sheets)
+			c.change(reports)
 		}
-		slices.Reverse(sheets)
-		plan := NewCluster(sheets, 0, policyWaiving(c.waives), now).ChooseSleeper()
+		slices.Reverse(reports)
+		plan := NewCluster(reports, 0, policyWaiving(c.waives), now).ChooseSleeper()
 		if string(plan.Host) != c.host || !strings.Contains(plan.Why, c.why) || (plan.Why == "") == (plan.Host == "") {
 			t.Errorf("%s: got %q, %q; want %q, %q", name, plan.Host, plan.Why, c.host, c.why)
 		}
@@ -91,26 +91,26 @@ func TestChooseSleeper(t *testing.T) {
 }
 
 // A host whose memory is full strands its idle cores, and after a loss nobody can use them.
-func TestSleeperFillsMemoryEvenly(t *testing.T) {
+func TestSleepingHostFillsMemoryEvenly(t *testing.T) {
 	large := newVM("large", 1, 1)
 	large.Memory = 24 << 10
-	sheets := sheetsOf(hostOf("a", newVM("x", 0.1, 0.1)), hostOf("b", large), hostOf("c", newVM("y", 1.2, 1.2)))
+	reports := reportsOf(hostOf("a", newVM("x", 0.1, 0.1)), hostOf("b", large), hostOf("c", newVM("y", 1.2, 1.2)))
 	pack := policy
 	pack.Strategy = planner.StrategyPack
-	if plan := NewCluster(sheets, 0, pack, now).CheckSleep("id-a", false); plan.Why != "" || plan.Drain.Moves[0].To != "id-c" {
+	if plan := NewCluster(reports, 0, pack, now).CheckSleep("id-a", false); plan.Why != "" || plan.Drain.Moves[0].To != "id-c" {
 		t.Errorf("x does not go to the host with free memory: %+v", plan)
 	}
 }
 
-func TestSleepMustPayUnlessItIsOrdered(t *testing.T) {
+func TestSleepMustPayUnlessItIsRequested(t *testing.T) {
 	cheap := policy
 	cheap.AwakePrice = 0.1
-	sheets := sheetsOf(newHosts(2, 0.1, 0.1)...)
-	if plan := NewCluster(sheets, 0, cheap, now).ChooseSleeper(); plan.Host != "" || plan.Cost <= plan.Saves {
+	reports := reportsOf(newHosts(2, 0.1, 0.1)...)
+	if plan := NewCluster(reports, 0, cheap, now).ChooseSleeper(); plan.Host != "" || plan.Cost <= plan.Saves {
 		t.Errorf("moves that cost more than the host: %+v", plan)
 	}
-	sheets[0].Power, sheets[1].Power.StaysFor = &Power{StaysFor: time.Hour}, time.Hour
-	if plan := NewCluster(sheets, 0, cheap, now).CheckSleep("id-a", true); plan.Why != "" || len(plan.Drain.Moves) != 2 {
+	reports[0].Power, reports[1].Power.StaysFor = &Power{StaysFor: time.Hour}, time.Hour
+	if plan := NewCluster(reports, 0, cheap, now).CheckSleep("id-a", true); plan.Why != "" || len(plan.Drain.Moves) != 2 {
 		t.Errorf("an order: %+v", plan)
 	}
 }
@@ -119,9 +119,9 @@ func TestLastCheckOfADrainedHost(t *testing.T) {
 	for vms, fits := range map[int]bool{5: true, 6: false} {
 		hosts := newHosts(vms, 0.1, 0.1)
 		hosts[0].VMs, hosts[0].Draining = nil, true
-		sheets := sheetsOf(hosts...)
-		sheets[0].Absence = &Absence{}
-		c := NewCluster(sheets, 0, policy, now)
+		reports := reportsOf(hosts...)
+		reports[0].Absence = &Absence{}
+		c := NewCluster(reports, 0, policy, now)
 		if why := c.CheckSleep("id-a", true).Why; (why == "") != fits {
 			t.Errorf("%d VMs each: %q", vms, why)
 		}
@@ -164,9 +164,9 @@ func TestChooseWake(t *testing.T) {
 		"one boots for the risk": {hosts: crowded(), booting: []planner.Host{hostOf("t")}, waives: true},
 		"a VM that no host fits": {hosts: []planner.Host{hostOf("a", newVM("x", 9, 9)), hostOf("b")}},
 	} {
-		sheets := sheetsOf(c.hosts...)
+		reports := reportsOf(c.hosts...)
 		if c.change != nil {
-			c.change(sheets)
+			c.change(reports)
 		}
 		awakeOnly := func(questions []Question) []string {
 			if slices.ContainsFunc(questions, func(q Question) bool { return q.Host == "id-s" || q.Host == "id-t" }) {
@@ -174,8 +174,8 @@ func TestChooseWake(t *testing.T) {
 			}
 			return make([]string, len(questions))
 		}
-		cluster := NewCluster(sheets, 0, policyWaiving(c.waives), now).WithComparer(awakeOnly)
-		w := cluster.ChooseWake(sleepersOf(c.booting...), append(sleepersOf(hostOf("t"), hostOf("s"), hostOf("a")), nil, &Sheet{}))
+		cluster := NewCluster(reports, 0, policyWaiving(c.waives), now).WithComparer(awakeOnly)
+		w := cluster.ChooseWake(sleepingHostsOf(c.booting...), append(sleepingHostsOf(hostOf("t"), hostOf("s"), hostOf("a")), nil, &Sheet{}))
 		if string(w.Host) != c.host || !strings.Contains(w.Why, c.why) {
 			t.Errorf("%s: got %+v, want %q, %q", name, w, c.host, c.why)
 		}
@@ -200,14 +200,14 @@ func drawHosts(rng *rand.Rand) (hosts []planner.Host) {
 }
 
 // applySleep returns the hosts that stay awake, with the sleeper's VMs, and the sleeper.
-func applySleep(hosts []planner.Host, plan SleepPlan) (awake []planner.Host, sleeper planner.Host) {
-	sleeper = hosts[slices.IndexFunc(hosts, func(h planner.Host) bool { return h.ID == plan.Host })]
+func applySleep(hosts []planner.Host, plan SleepPlan) (awake []planner.Host, sleepingHost planner.Host) {
+	sleepingHost = hosts[slices.IndexFunc(hosts, func(h planner.Host) bool { return h.ID == plan.Host })]
 	for _, h := range hosts {
 		for _, m := range plan.Drain.Moves {
 			if m.To == h.ID {
-				vm := sleeper.VMs[slices.IndexFunc(sleeper.VMs, func(vm planner.VM) bool { return vm.ID == m.VM })]
-				scale, past := sleeper.CoreSpeed/h.CoreSpeed, vm.Observed.CPU.Past
-				moved := newVM(vm.Name, scale*float64(past[0]), scale*float64(past[13*12]))
+				vm := sleepingHost.VMs[slices.IndexFunc(sleepingHost.VMs, func(vm planner.VM) bool { return vm.ID == m.VM })]
+				scale, history := sleepingHost.CoreSpeed/h.CoreSpeed, vm.Observed.CPU.Past
+				moved := newVM(vm.Name, scale*float64(history[0]), scale*float64(history[13*12]))
 				moved.Memory, moved.Policy = vm.Memory, vm.Policy
 				h.VMs = append(slices.Clip(h.VMs), moved)
 			}
@@ -216,22 +216,22 @@ func applySleep(hosts []planner.Host, plan SleepPlan) (awake []planner.Host, sle
 			awake = append(awake, h)
 		}
 	}
-	return awake, sleeper
+	return awake, sleepingHost
 }
 
-func TestNoSleeperIsCalledBackOrBreaksFailover(t *testing.T) {
+func TestNoSleepingHostIsCalledBackOrBreaksFailover(t *testing.T) {
 	slept := 0
 	for seed := range uint64(60) {
 		hosts := drawHosts(rand.New(rand.NewPCG(seed, 1)))
-		before := NewCluster(sheetsOf(hosts...), 2, policy, now)
+		before := NewCluster(reportsOf(hosts...), 2, policy, now)
 		plan := before.ChooseSleeper()
 		if plan.Host == "" {
 			continue
 		}
 		slept++
-		awake, sleeper := applySleep(hosts, plan)
-		after := NewCluster(sheetsOf(awake...), 2, policy, now)
-		if w := after.ChooseWake(nil, sleepersOf(sleeper)); w.Host != "" {
+		awake, sleepingHost := applySleep(hosts, plan)
+		after := NewCluster(reportsOf(awake...), 2, policy, now)
+		if w := after.ChooseWake(nil, sleepingHostsOf(sleepingHost)); w.Host != "" {
 			t.Errorf("seed %d: %s is called back: %s", seed, w.Host, w.Why)
 		}
 		for _, loss := range after.CheckLosses().Hosts {
@@ -248,11 +248,11 @@ func TestNoSleeperIsCalledBackOrBreaksFailover(t *testing.T) {
 	}
 }
 
-func TestSheetOfAnEmptyHost(t *testing.T) {
+func TestReportOfAnEmptyHost(t *testing.T) {
 	h, huge := hostOf("a", newVM("x", 3, 3)), newVM("huge", 1, 1)
 	huge.HugePageKiB = 2048
 	h.VMs, h.HugePages, h.Draining = append(h.VMs, huge), []planner.HugePages{{SizeKiB: 2048, Memory: 8192}}, true
-	text, err := json.Marshal(sheetOf(h).WhenEmpty())
+	text, err := json.Marshal(reportOf(h).WhenEmpty())
 	if err != nil || len(text) > 1024 {
 		t.Fatalf("%d bytes, %v", len(text), err)
 	}
@@ -267,7 +267,7 @@ func TestSheetOfAnEmptyHost(t *testing.T) {
 	}
 	for name, change := range map[string]func(*Sheet){
 		"no demand":       func(s *Sheet) { s.Demand = nil },
-		"a demand":        func(s *Sheet) { s.Demand = sheetOf(h).Demand },
+		"a demand":        func(s *Sheet) { s.Demand = reportOf(h).Demand },
 		"no cores":        func(s *Sheet) { s.Limits[0] = 0 },
 		"negative memory": func(s *Sheet) { s.FreeMemory[0] = -1 },
 		"a VM":            func(s *Sheet) { s.VMs = []VM{{}} },

@@ -86,12 +86,12 @@ func (row *slotRow) countGoodDays(lacks *risk.Resource) (good int) {
 	var shares [7]float64
 	for r, limit := range row.load.Limits {
 		s := &row.load.Demand[r]
-		if limit == 0 || len(s.Past) == 0 {
+		if limit == 0 || len(s.History) == 0 {
 			continue
 		}
 		ahead := highestOf(s.Ahead)
 		for day := range shares {
-			share := float64(max(ahead, highestOf(s.Past[day*daySteps:][:daySteps]))) / limit
+			share := float64(max(ahead, highestOf(s.History[day*daySteps:][:daySteps]))) / limit
 			if shares[day] = max(shares[day], share); share > risk.Begins {
 				*lacks = risk.Resource(r)
 			}

@@ -8,16 +8,16 @@ import (
 	"headroom/planner/internal/risk"
 )
 
-// spareRoom counts how many more VMs of each class fit on hosts for a week.
-type spareRoom struct {
+// spareCapacity counts how many more VMs of each class fit on hosts for a week.
+type spareCapacity struct {
 	classes []planner.SlotClass
 	rows    [][]risk.Demand // for each class, the demand of one new VM, of two, and so on
 	byHost  map[*Sheet][]int
 	total   []int
 }
 
-func newSpareRoom(c *Cluster, open []*host) *spareRoom {
-	s := &spareRoom{classes: c.policy.SlotClasses, byHost: map[*Sheet][]int{}, total: make([]int, len(c.policy.SlotClasses))}
+func newSpareCapacity(c *Cluster, open []*host) *spareCapacity {
+	s := &spareCapacity{classes: c.policy.SlotClasses, byHost: map[*Sheet][]int{}, total: make([]int, len(c.policy.SlotClasses))}
 	examples, mostFree := c.CollectExamples(), planner.MiB(0)
 	for _, h := range open {
 		mostFree = max(mostFree, h.memoryLeft(0))
@@ -46,7 +46,7 @@ func countByMemory(free planner.MiB, class planner.SlotClass) int {
 	return int(min(planner.MaxSlots, max(0, free/class.Memory+1e-9)))
 }
 
-func (s *spareRoom) countFitting(h *host, class, most int) int {
+func (s *spareCapacity) countFitting(h *host, class, most int) int {
 	isShort := func(i int) bool {
 		_, short := findShortage(&h.load, &s.rows[class][i])
 		return short
@@ -59,7 +59,7 @@ func (s *spareRoom) countFitting(h *host, class, most int) int {
 
 // lowerTo lowers the counts to the room that is left after a loss. That is how many VMs may be
 // added, wherever they start: those on the lost hosts need the same room as the others.
-func (s *spareRoom) lowerTo(counts *[]int, fits bool, lost []*host, p *packing) {
+func (s *spareCapacity) lowerTo(counts *[]int, fits bool, lost []*host, p *packing) {
 	if *counts == nil {
 		*counts = slices.Clone(s.total)
 	}
@@ -73,8 +73,8 @@ func (s *spareRoom) lowerTo(counts *[]int, fits bool, lost []*host, p *packing) 
 				left -= s.byHost[h.Sheet][class]
 			}
 		}
-		for sheet, h := range p.changed {
-			before := s.byHost[sheet][class]
+		for report, h := range p.changed {
+			before := s.byHost[report][class]
 			left -= before - s.countFitting(h, class, before)
 		}
 		(*counts)[class] = min((*counts)[class], left)

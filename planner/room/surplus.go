@@ -56,7 +56,7 @@ func (c *Cluster) FindSurplus(losses *Losses) *Surplus {
 		first := c.findCalmTime()
 		more, _ := s.addHosts(c.withDailyTime(first), off)
 		if out.Daily = c.listNames(more[len(off):]); len(out.Daily) > 0 {
-			out.From, out.Lasts = c.now.Add(time.Duration(first)*risk.PastStep), calmSteps*risk.PastStep
+			out.From, out.Lasts = c.now.Add(time.Duration(first)*risk.HistoryStep), calmSteps*risk.HistoryStep
 		}
 	}
 	return &out
@@ -127,11 +127,11 @@ func (h *host) whyNotEmptied() string {
 // findLack returns what the other hosts lack to take the VMs of some, and then to lose any one more; empty: nothing.
 func (s *failoverCheck) findLack(c *Cluster, off []planner.HostID) (lacks string) {
 	gone := slices.DeleteFunc(slices.Clone(c.hosts), func(h *host) bool { return !slices.Contains(off, h.ID) })
-	moves, lacks := s.packCase(c, lossCase{lost: gone}).listMoves(isAnyUnit)
+	migrations, lacks := s.packCase(c, lossCase{lost: gone}).listMigrations(isAnyUnit)
 	if lacks != "" {
 		return lacks
 	}
-	return s.findGap(c.withoutHosts(gone, moves)).lacks
+	return s.findGap(c.withoutHosts(gone, migrations)).lacks
 }
 
 // findCalmTime returns in how many steps those eight hours of the day begin in which the cluster's CPU peaks least.
@@ -143,11 +143,11 @@ func (c *Cluster) findCalmTime() (first int) {
 		sum.Add(&h.load.Demand, 1)
 	}
 	var peaks [2 * daySteps]float32 // twice, for the times that go past the day's end
-	for step, v := range sum[risk.CPU].Past {
+	for step, v := range sum[risk.CPU].History {
 		peaks[step%daySteps] = max(peaks[step%daySteps], v)
 	}
 	copy(peaks[daySteps:], peaks[:daySteps])
-	first = int(c.now.Truncate(time.Hour).Add(time.Hour).Sub(c.now)/risk.PastStep) % hourSteps
+	first = int(c.now.Truncate(time.Hour).Add(time.Hour).Sub(c.now)/risk.HistoryStep) % hourSteps
 	for step := first; step < daySteps; step += hourSteps {
 		if highestOf(peaks[step:step+calmSteps]) < highestOf(peaks[first:first+calmSteps]) {
 			first = step
@@ -158,18 +158,18 @@ func (c *Cluster) findCalmTime() (first int) {
 
 // withDailyTime returns the cluster as if each day consisted of the calm time that begins in some steps.
 func (c *Cluster) withDailyTime(first int) *Cluster {
-	sheets := make([]*Sheet, len(c.hosts))
+	reports := make([]*Sheet, len(c.hosts))
 	for i, h := range c.hosts {
-		sheet := *h.Sheet
-		sheet.Demand, sheet.VMs = repeatDailyTime(sheet.Demand, first), slices.Clone(sheet.VMs)
-		for k := range sheet.VMs {
-			if n := &sheet.VMs[k].Need; n.Profile != nil {
+		report := *h.Sheet
+		report.Demand, report.VMs = repeatDailyTime(report.Demand, first), slices.Clone(report.VMs)
+		for k := range report.VMs {
+			if n := &report.VMs[k].Need; n.Profile != nil {
 				n.Profile = repeatDailyTime(n.Profile, first)
 			}
 		}
-		sheets[i] = &sheet
+		reports[i] = &report
 	}
-	return NewCluster(sheets, c.speed, c.policy, c.now)
+	return NewCluster(reports, c.speed, c.policy, c.now)
 }
 
 // repeatDailyTime returns a profile with only the calm time of each day. That is repeated, so that 1 % of the
@@ -182,8 +182,8 @@ func repeatDailyTime(p *planner.Profile, first int) *planner.Profile {
 		}
 		part := constantSeries(0)
 		part.BurstVariance = whole.BurstVariance
-		for step := range part.Past {
-			part.Past[step] = whole.Past[(step/daySteps*daySteps+first+step%calmSteps)%risk.PastSteps]
+		for step := range part.History {
+			part.History[step] = whole.History[(step/daySteps*daySteps+first+step%calmSteps)%risk.HistorySteps]
 		}
 		for step := first; step < first+calmSteps; step++ {
 			far := risk.FirstFar + step%daySteps/stepsOfFar

@@ -62,16 +62,16 @@ func TestDailySurplusAvoidsTheBusyHours(t *testing.T) {
 }
 
 func TestSurplusLeavesContainersAndDrains(t *testing.T) {
-	var sheets []*Sheet
+	var reports []*Sheet
 	for _, h := range newHosts(1, 0.1, 0.1) {
-		sheets = append(sheets, sheetOf(h))
+		reports = append(reports, reportOf(h))
 	}
-	sheets[0].Containers = []string{"dns"}
-	if s := findSurplus(NewCluster(sheets, 0, policy, now)); fmt.Sprint(s.Always) != "[b c]" {
+	reports[0].Containers = []string{"dns"}
+	if s := findSurplus(NewCluster(reports, 0, policy, now)); fmt.Sprint(s.Always) != "[b c]" {
 		t.Errorf("with a container on a: %+v", s)
 	}
-	sheets[1].Absence = &Absence{BeginsIn: time.Hour}
-	if s := findSurplus(NewCluster(sheets, 0, policy, now)); s != nil {
+	reports[1].Absence = &Absence{BeginsIn: time.Hour}
+	if s := findSurplus(NewCluster(reports, 0, policy, now)); s != nil {
 		t.Errorf("before a drain: %+v", s)
 	}
 }

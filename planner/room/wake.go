@@ -29,12 +29,12 @@ const (
 // same answer on each host. Sleeping and booting hosts are taken to suit each VM that is not in their Incompatible.
 //
 // A host with IsClaiming counts as staying: it does if it is needed, and that is faster than a boot.
-func (c *Cluster) ChooseWake(booting, sleepers []*Sheet) Wake {
+func (c *Cluster) ChooseWake(booting, sleepingHosts []*Sheet) Wake {
 	a := c.newAnswers()
-	a.compare = c.askOnlyOwnHosts(slices.Concat(booting, sleepers))
+	a.compare = c.askOnlyOwnHosts(slices.Concat(booting, sleepingHosts))
 	c = c.withoutDrainOf(func(h *host) bool { return h.Power != nil && h.Power.IsClaiming })
 	c = c.withMoreHosts(c.listNewHosts(booting)...)
-	asleep := lists.First(c.listNewHosts(sleepers), smallCluster)
+	asleep := lists.First(c.listNewHosts(sleepingHosts), smallCluster)
 	if len(asleep) == 0 {
 		return Wake{}
 	}
@@ -47,8 +47,8 @@ func (c *Cluster) ChooseWake(booting, sleepers []*Sheet) Wake {
 			return w
 		}
 	}
-	if r := c.weighRelief(asleep, c.priceHours(riskHours+cycleHours), a); r.sleeper != nil {
-		return Wake{r.sleeper.ID, fmt.Sprintf("it lowers the risk of %s by %.0f core-seconds", r.source.Name, r.gain)}
+	if r := c.weighRelief(asleep, c.priceHours(riskHours+cycleHours), a); r.sleepingHost != nil {
+		return Wake{r.sleepingHost.ID, fmt.Sprintf("it lowers the risk of %s by %.0f core-seconds", r.source.Name, r.gain)}
 	}
 	return Wake{}
 }
@@ -96,8 +96,8 @@ func (c *Cluster) askOnlyOwnHosts(absent []*Sheet) Comparer {
 }
 
 // listNewHosts returns the hosts of those sheets that are not in the cluster, each once, the smallest first.
-func (c *Cluster) listNewHosts(sheets []*Sheet) (out []*host) {
-	for _, s := range sheets {
+func (c *Cluster) listNewHosts(reports []*Sheet) (out []*host) {
+	for _, s := range reports {
 		if s != nil && s.Demand != nil && c.findHost(s.ID) == nil && !slices.ContainsFunc(out, func(h *host) bool { return h.ID == s.ID }) {
 			out = append(out, newHost(s, c.speed, c.now))
 		}
@@ -111,28 +111,28 @@ func (c *Cluster) withMoreHosts(more ...*host) *Cluster {
 }
 
 // chooseForGaps returns the sleeper that gives a place to most of the VMs that have none in some cases.
-func (c *Cluster) chooseForGaps(cases []lossCase, sleepers []*host, a *answers) (best Wake) {
+func (c *Cluster) chooseForGaps(cases []lossCase, sleepingHosts []*host, a *answers) (best Wake) {
 	var gaps []lossCase
 	var homeless []int // in each of gaps
 	for i, p := range c.packLosses(cases, a) {
-		if len(gaps) < maxGaps && p.couldUse(sleepers) {
+		if len(gaps) < maxGaps && p.couldUse(sleepingHosts) {
 			gaps, homeless = append(gaps, cases[i]), append(homeless, p.countLeftOut())
 		}
 	}
-	most, isMended := 0, len(gaps) == 0
-	for k := 0; k < len(sleepers) && !isMended; k++ {
+	most, isFixed := 0, len(gaps) == 0
+	for k := 0; k < len(sleepingHosts) && !isFixed; k++ {
 		placed, why := 0, ""
-		isMended = true
-		for i, p := range c.withMoreHosts(sleepers[k]).packLosses(gaps, a) {
+		isFixed = true
+		for i, p := range c.withMoreHosts(sleepingHosts[k]).packLosses(gaps, a) {
 			left := p.countLeftOut()
-			if left < homeless[i] && p.changed[sleepers[k].Sheet] != nil {
+			if left < homeless[i] && p.changed[sleepingHosts[k].Sheet] != nil {
 				placed += homeless[i] - left
 				why = cmp.Or(why, fmt.Sprintf("without it, %s leaves no host for %d of the VMs", gaps[i].describe(), homeless[i]))
 			}
-			isMended = isMended && left == 0
+			isFixed = isFixed && left == 0
 		}
 		if placed > most {
-			best, most = Wake{sleepers[k].ID, why}, placed
+			best, most = Wake{sleepingHosts[k].ID, why}, placed
 		}
 	}
 	return best

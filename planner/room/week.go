@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	daySteps = risk.PastSteps / 7
+	daySteps = risk.HistorySteps / 7
 	// shortShare is the share of the time for which a host may lack something, and its VMs still fit.
 	shortShare = 0.01
 )
@@ -18,32 +18,32 @@ const (
 func fillWeek(d risk.Demand) risk.Demand {
 	for r := range d {
 		s := &d[r]
-		if len(s.Ahead) == 0 || len(s.Past) == risk.PastSteps {
+		if len(s.Ahead) == 0 || len(s.History) == risk.HistorySteps {
 			continue
 		}
-		lacks, level := risk.PastSteps-len(s.Past), s.Ahead[risk.Present]
-		for _, v := range s.Past {
+		lacks, level := risk.HistorySteps-len(s.History), s.Ahead[risk.Present]
+		for _, v := range s.History {
 			level += v
 		}
-		week := slices.Concat(slices.Repeat([]float32{level / float32(len(s.Past)+1)}, lacks), s.Past)
-		for i, period := lacks-1, len(s.Past)/daySteps*daySteps; i >= 0 && period > 0; i-- {
+		week := slices.Concat(slices.Repeat([]float32{level / float32(len(s.History)+1)}, lacks), s.History)
+		for i, period := lacks-1, len(s.History)/daySteps*daySteps; i >= 0 && period > 0; i-- {
 			week[i] = week[i+period]
 		}
-		s.Past = week
+		s.History = week
 	}
 	return d
 }
 
 // constantSeries is the same demand in all scenarios.
 func constantSeries(v float64) risk.Series {
-	all := slices.Repeat([]float32{float32(v)}, risk.AheadSteps+risk.PastSteps)
-	return risk.Series{Ahead: all[:risk.AheadSteps:risk.AheadSteps], Past: all[risk.AheadSteps:]}
+	all := slices.Repeat([]float32{float32(v)}, risk.AheadSteps+risk.HistorySteps)
+	return risk.Series{Ahead: all[:risk.AheadSteps:risk.AheadSteps], History: all[risk.AheadSteps:]}
 }
 
 // scaleSeries returns a copy that is multiplied, and cut at most.
 func scaleSeries(s risk.Series, by, most float64) risk.Series {
-	s = risk.Series{Ahead: slices.Clone(s.Ahead), Past: slices.Clone(s.Past), BurstVariance: s.BurstVariance * float32(by*by)}
-	for _, values := range [][]float32{s.Ahead, s.Past} {
+	s = risk.Series{Ahead: slices.Clone(s.Ahead), History: slices.Clone(s.History), BurstVariance: s.BurstVariance * float32(by*by)}
+	for _, values := range [][]float32{s.Ahead, s.History} {
 		for i, v := range values {
 			values[i] = min(v*float32(by), float32(most))
 		}
@@ -69,11 +69,11 @@ func highestOf(values []float32) (top float32) {
 	return top
 }
 
-func peakOf(s *risk.Series) float64 { return float64(max(highestOf(s.Ahead), highestOf(s.Past))) }
+func peakOf(s *risk.Series) float64 { return float64(max(highestOf(s.Ahead), highestOf(s.History))) }
 
 // usualPeakOf returns the demand that is exceeded no more often than findShortage allows.
 func usualPeakOf(s *risk.Series) (peak float64) {
-	for _, values := range [][]float32{s.Ahead, s.Past} {
+	for _, values := range [][]float32{s.Ahead, s.History} {
 		if n := len(values) - 1 - countAllowed(values); n >= 0 {
 			peak = max(peak, float64(slices.Sorted(slices.Values(values))[n]))
 		}
@@ -99,7 +99,7 @@ func peakShare(h *risk.Host) (share float64) {
 func findShortage(h *risk.Host, more *risk.Demand) (r risk.Resource, isShort bool) {
 	for r, limit := range h.Limits {
 		there, added := &h.Demand[r], &more[r]
-		if limit > 0 && (exceedsOften(there.Ahead, added.Ahead, float32(limit)) || exceedsOften(there.Past, added.Past, float32(limit))) {
+		if limit > 0 && (exceedsOften(there.Ahead, added.Ahead, float32(limit)) || exceedsOften(there.History, added.History, float32(limit))) {
 			return risk.Resource(r), true
 		}
 	}

@@ -17,7 +17,7 @@ type Window struct {
 	PeakShare  float64 // of the fullest host
 }
 
-const stepsOfFar = int(predict.NextDayStep / risk.PastStep)
+const stepsOfFar = int(predict.NextDayStep / risk.HistoryStep)
 
 // comingDemand is the demand in the step-th five minutes from now: that of a week ago, or the
 // forecast if that is higher.
@@ -25,7 +25,7 @@ func comingDemand(s *risk.Series, step int) float64 {
 	if len(s.Ahead) == 0 {
 		return 0
 	}
-	v := s.Past[step]
+	v := s.History[step]
 	if far := step / stepsOfFar; far < risk.FarSteps {
 		v = max(v, s.Ahead[risk.FirstFar+far])
 	}
@@ -51,25 +51,25 @@ const calmerBy = 0.05
 
 // findWindows returns the time that begins after a delay, and the best one.
 func (p *packing) findWindows(delay, lasts time.Duration) (asked, best Window) {
-	var lacks, shares [risk.PastSteps]float64
+	var lacks, shares [risk.HistorySteps]float64
 	for _, before := range p.Cluster.hosts {
 		after := p.changed[before.Sheet]
-		for step := 0; after != nil && step < risk.PastSteps; step++ {
+		for step := 0; after != nil && step < risk.HistorySteps; step++ {
 			was, _ := comingLoad(&before.load, step)
 			lack, share := comingLoad(&after.load, step)
 			lacks[step], shares[step] = lacks[step]+lack-was, max(shares[step], share)
 		}
 	}
-	_, steps := stepsBetween(p.now, p.now, p.now.Add(max(lasts, risk.PastStep)), risk.PastStep, risk.PastSteps)
-	for first := 0; first+steps <= risk.PastSteps; first++ {
-		w := Window{From: p.now.Add(time.Duration(first) * risk.PastStep), PeakShare: slices.Max(shares[first : first+steps])}
+	_, steps := stepsBetween(p.now, p.now, p.now.Add(max(lasts, risk.HistoryStep)), risk.HistoryStep, risk.HistorySteps)
+	for first := 0; first+steps <= risk.HistorySteps; first++ {
+		w := Window{From: p.now.Add(time.Duration(first) * risk.HistoryStep), PeakShare: slices.Max(shares[first : first+steps])}
 		for _, lack := range lacks[first : first+steps] {
-			w.Contention += planner.CoreSeconds(lack * risk.PastStep.Seconds())
+			w.Contention += planner.CoreSeconds(lack * risk.HistoryStep.Seconds())
 		}
 		if first == 0 {
 			best = w
 		}
-		if first <= int(delay/risk.PastStep) { // beyond the week its last time stands for it
+		if first <= int(delay/risk.HistoryStep) { // beyond the week its last time stands for it
 			asked = w
 		}
 		if gain := best.Contention - w.Contention; gain > p.policy.Price() || gain >= 0 && w.PeakShare < best.PeakShare-calmerBy {

@@ -16,20 +16,20 @@ type balance struct {
 
 func (b *balancer) roundsPerStep() int { return 1 }
 
-func (b *balancer) chooseMoves(st *simulation, _ bool) (moves []Move) {
+func (b *balancer) chooseMigrations(st *simulation, _ bool) (migrations []Move) {
 	if st.warming {
 		return nil
 	}
 	s := newBalance(st)
 	for {
-		m, ok := s.findBestMove(st, b.gap*b.gap/2)
+		m, ok := s.findBestMigration(st, b.gap*b.gap/2)
 		if !ok {
-			return moves
+			return migrations
 		}
 		s.load[st.vms[m.VM].home].add(currentDemand(st, m.VM), -1)
 		s.load[m.To].add(currentDemand(st, m.VM), 1)
 		s.memory[m.To] += st.vms[m.VM].Memory
-		s.moved[m.VM], moves = true, append(moves, m)
+		s.moved[m.VM], migrations = true, append(migrations, m)
 	}
 }
 
@@ -53,8 +53,8 @@ func newBalance(st *simulation) *balance {
 	return s
 }
 
-// findBestMove returns the move that lowers the sum most, if it does by more than least.
-func (s *balance) findBestMove(st *simulation, least float64) (best Move, ok bool) {
+// findBestMigration returns the move that lowers the sum most, if it does by more than least.
+func (s *balance) findBestMigration(st *simulation, least float64) (best Move, ok bool) {
 	for v := range st.vms {
 		g, x := &st.vms[v], currentDemand(st, v)
 		if g.moving || g.home < 0 || s.moved[v] || st.hosts[g.home].unmanaged {

@@ -60,9 +60,9 @@ func newConsolidator(name string) (policy, error) {
 
 func (c *consolidator) roundsPerStep() int { return 1 }
 
-// chooseMoves plans on the state of the simulation itself, as if VMs moved at once, and
+// chooseMigrations plans on the state of the simulation itself, as if VMs moved at once, and
 // restores it in the end.
-func (c *consolidator) chooseMoves(st *simulation, _ bool) []Move {
+func (c *consolidator) chooseMigrations(st *simulation, _ bool) []Move {
 	over := c.overloadedHosts(st)
 	saved := make([][]int, len(st.hosts))
 	for i := range st.hosts {
@@ -72,15 +72,15 @@ func (c *consolidator) chooseMoves(st *simulation, _ bool) []Move {
 	for _, i := range over {
 		c.excluded[i] = true
 	}
-	moves, _ := c.assignHosts(st, c.relieveHosts(st, over), false)
-	moves = append(moves, c.emptyHosts(st)...)
+	migrations, _ := c.assignHosts(st, c.relieveHosts(st, over), false)
+	migrations = append(migrations, c.emptyHosts(st)...)
 	for i := range st.hosts {
 		if !slices.Equal(st.hosts[i].vms, saved[i]) {
 			st.hosts[i].vms = saved[i]
 			st.updateSums(i)
 		}
 	}
-	return moves
+	return migrations
 }
 
 // resetRound makes every host a possible destination again.
@@ -130,27 +130,27 @@ func (c *consolidator) relieveHosts(st *simulation, over []int) []int {
 func (c *consolidator) assignHosts(st *simulation, vms []int, all bool) ([]Move, bool) {
 	vms = slices.Clone(vms)
 	sortStable(vms, func(a, b int) bool { return st.vms[a].requested > st.vms[b].requested })
-	var moves []Move
+	var migrations []Move
 	for _, v := range vms {
 		to := c.bestHost(st, v, st.setup.EnforceMemory)
 		if to >= 0 {
 			h := &st.hosts[to]
 			h.vms = append(h.vms, v)
 			h.addVM(h, &st.vms[v], false)
-			moves = append(moves, Move{VM: v, To: to})
+			migrations = append(migrations, Move{VM: v, To: to})
 			continue
 		}
 		if all {
-			c.undoMoves(st, moves)
+			c.undoMoves(st, migrations)
 			return nil, false
 		}
 	}
-	return moves, true
+	return migrations, true
 }
 
 // undoMoves takes VMs back from where assignHosts put them.
-func (c *consolidator) undoMoves(st *simulation, moves []Move) {
-	for _, m := range moves {
+func (c *consolidator) undoMoves(st *simulation, migrations []Move) {
+	for _, m := range migrations {
 		h := &st.hosts[m.To]
 		at := len(h.vms) - 1
 		for h.vms[at] != m.VM {
@@ -205,11 +205,11 @@ func (c *consolidator) emptyHosts(st *simulation) []Move {
 			left[i], c.excluded[i] = true, true
 		}
 	}
-	var moves []Move
+	var migrations []Move
 	for {
 		i := c.leastUsedHost(st, left)
 		if i < 0 {
-			return moves
+			return migrations
 		}
 		left[i], c.excluded[i] = true, true
 		var vms []int
@@ -222,7 +222,7 @@ func (c *consolidator) emptyHosts(st *simulation) []Move {
 		for _, m := range more {
 			left[m.To] = true
 		}
-		moves = append(moves, more...)
+		migrations = append(migrations, more...)
 	}
 }
 

@@ -14,17 +14,17 @@ const (
 
 // runCounts counts what happened in a run.
 type runCounts struct {
-	energy     float64 // J
-	migrations int
-	failed     int
-	refused    int
-	bytes      float64 // MiB
-	blackout   float64 // s
-	moveLoss   float64 // MIPS * s
-	pingPongs  int
-	unhelpful  int
-	harmful    int
-	evenness   evenness
+	energy        float64 // J
+	migrations    int
+	failed        int
+	refused       int
+	bytes         float64 // MiB
+	downtime      float64 // s
+	migrationLoss float64 // MIPS * s
+	pingPongs     int
+	unhelpful     int
+	harmful       int
+	balance       hostBalance
 
 	faults Faults
 	rng    *rand.Rand
@@ -62,7 +62,7 @@ func (t *runCounts) drawFailure() bool { return t.drawEvent(t.faults.FailedMigra
 func (t *runCounts) countStarted(st *simulation, f migration) {
 	t.migrations++
 	t.bytes += f.bytes
-	t.moveLoss += st.vms[f.vm].requested * (copySlowdown*(f.end-f.copyStart) + f.blackout)
+	t.migrationLoss += st.vms[f.vm].requested * (copySlowdown*(f.end-f.copyStart) + f.downtime)
 	if f.fails {
 		t.failed++
 	}
@@ -71,7 +71,7 @@ func (t *runCounts) countStarted(st *simulation, f migration) {
 // countEnded evaluates a move by the demand that is recorded for the day after it.
 func (t *runCounts) countEnded(st *simulation, f migration) {
 	g := &st.vms[f.vm]
-	t.blackout += f.blackout
+	t.downtime += f.downtime
 	if g.lastFrom == f.to && st.now-g.leftAt <= returnWindow {
 		t.pingPongs++
 	}

@@ -44,12 +44,12 @@ type demandModel struct {
 	surges    *predict.SurgeTracker
 	lastFar   predict.Forecast
 	observed  planner.Observed // the last one that was summarised
-	// past has the level of each five minutes that have ended, of which ended lie within the run.
-	past  []float32
-	ended int
-	// forPast and forFar have the samples that are not yet in past, and not yet known to far.
-	forPast, forFar runningMean
-	// samples are those of forPast, if the past keeps peaks: it does for CPU.
+	// history has the level of each five minutes that have ended, of which ended lie within the run.
+	history []float32
+	ended   int
+	// forHistory and forFar have the samples that are not yet in past, and not yet known to far.
+	forHistory, forFar runningMean
+	// samples are those of forHistory, if the past keeps peaks: it does for CPU.
 	samples    []float64
 	keepsPeaks bool
 }
@@ -91,9 +91,9 @@ func newForecasters(st *simulation, without Parts) (*forecasters, error) {
 		if !st.setup.hasShortSteps() {
 			o.made[v] = make([]vmSeen, min(st.setup.Steps, 2*st.setup.stepsAhead()))
 		}
-		past := [demandKinds]*Past{st.vms[v].Past}
+		history := [demandKinds]*Past{st.vms[v].Past}
 		for kind := range kinds {
-			m, err := newDemandModel(st.setup, past[kind], without)
+			m, err := newDemandModel(st.setup, history[kind], without)
 			if err != nil {
 				return nil, fmt.Errorf("forecaster: %w", err)
 			}
@@ -104,26 +104,26 @@ func newForecasters(st *simulation, without Parts) (*forecasters, error) {
 	return o, nil
 }
 
-func newDemandModel(s *Setup, past *Past, without Parts) (m demandModel, err error) {
+func newDemandModel(s *Setup, history *Past, without Parts) (m demandModel, err error) {
 	step, far := secondsToDuration(s.Step), predict.NextDay()
 	m.surges, far.LSTM = predict.NewSurgeTracker(step, nil), without&LSTM == 0
-	if past != nil {
-		m.past = slices.Clip(past.week)
-		m.observed.BurstVariance = past.burstVariance
+	if history != nil {
+		m.history = slices.Clip(history.week)
+		m.observed.BurstVariance = history.burstVariance
 	}
 	if without&NearForecast == 0 {
 		if m.near, err = predict.New(nearConfig(s)); err != nil {
 			return m, err
 		}
 	}
-	neverReady := past == nil && s.Step*float64(s.Steps) <= far.Interval.Seconds()*float64(far.Warmup)
+	neverReady := history == nil && s.Step*float64(s.Steps) <= far.Interval.Seconds()*float64(far.Warmup)
 	if without&FarForecast != 0 || step > far.Interval || neverReady {
 		return m, nil
 	}
-	if m.far, err = predict.New(far); err != nil || past == nil {
+	if m.far, err = predict.New(far); err != nil || history == nil {
 		return m, err
 	}
-	if err := m.far.UnmarshalBinary(past.forecaster); err != nil {
+	if err := m.far.UnmarshalBinary(history.forecaster); err != nil {
 		return m, err
 	}
 	m.lastFar = m.far.ForecastWithoutMembers()
@@ -163,7 +163,7 @@ func (o *forecasters) observeVM(v int, t, cores float64, disturbed bool) {
 		if st.isOff(v, t) {
 			x = math.NaN()
 		}
-		m.addToPast(x, t)
+		m.addToHistory(x, t)
 		m.addToFar(x, t, st.setup.Step)
 		if disturbed {
 			x = math.NaN()
@@ -180,7 +180,7 @@ func (o *forecasters) forecastVM(v int, t float64) (out vmSeen) {
 	for kind := range o.models[v] {
 		m := &o.models[v][kind]
 		seen := m.observed
-		seen.Now, seen.Past, seen.PastUntil = m.surges.Present(), m.past, timeAt(t).Truncate(predict.NextDayInterval)
+		seen.Now, seen.Past, seen.PastUntil = m.surges.Present(), m.history, timeAt(t).Truncate(predict.NextDayInterval)
 		out[kind] = demandSeen{far: m.lastFar, observed: seen}
 		if m.near != nil {
 			out[kind].near = m.near.ForecastWithoutMembers()
@@ -194,16 +194,16 @@ func (o *forecasters) forecastVM(v int, t float64) (out vmSeen) {
 // intervalsUntil counts the intervals of five minutes that have ended at time t.
 func intervalsUntil(t float64) int { return int(t / predict.NextDayInterval.Seconds()) }
 
-// addToPast ends the intervals before t, and adds the sample to the one that t is in.
-func (m *demandModel) addToPast(x, t float64) {
+// addToHistory ends the intervals before t, and adds the sample to the one that t is in.
+func (m *demandModel) addToHistory(x, t float64) {
 	if ended := intervalsUntil(t); m.ended < ended {
-		mean := m.forPast.sum / max(1, m.forPast.count)
+		mean := m.forHistory.sum / max(1, m.forHistory.count)
 		level := predict.PastLevel(mean, PeakOf(m.samples))
-		m.past = append(m.past, slices.Repeat([]float32{float32(level)}, ended-m.ended)...)
-		m.observed.BurstVariance = predict.AddBurst(m.observed.BurstVariance, mean, level, min(len(m.past), planner.PastSteps))
-		m.ended, m.forPast, m.samples = ended, runningMean{}, m.samples[:0]
+		m.history = append(m.history, slices.Repeat([]float32{float32(level)}, ended-m.ended)...)
+		m.observed.BurstVariance = predict.AddBurst(m.observed.BurstVariance, mean, level, min(len(m.history), planner.PastSteps))
+		m.ended, m.forHistory, m.samples = ended, runningMean{}, m.samples[:0]
 	}
-	m.forPast.addSample(x)
+	m.forHistory.addSample(x)
 	if m.keepsPeaks && !math.IsNaN(x) {
 		m.samples = append(m.samples, x)
 	}

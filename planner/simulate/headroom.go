@@ -124,7 +124,7 @@ func (a *headroomPolicy) canSkipRound(t float64) bool {
 	return true
 }
 
-func (a *headroomPolicy) chooseMoves(st *simulation, sample bool) []Move {
+func (a *headroomPolicy) chooseMigrations(st *simulation, sample bool) []Move {
 	if sample {
 		a.measureVMs(st)
 		if st.tick%st.setup.samplesPerRound() != 0 {
@@ -139,13 +139,13 @@ func (a *headroomPolicy) chooseMoves(st *simulation, sample bool) []Move {
 	if st.warming {
 		return nil
 	}
-	var moves []Move
+	var migrations []Move
 	for _, i := range a.rng.Perm(len(a.hosts)) {
 		if a.hosts[i].plansNow(st.now) {
-			moves = a.planRound(st.now, i, moves)
+			migrations = a.planRound(st.now, i, migrations)
 		}
 	}
-	return moves
+	return migrations
 }
 
 // plansNow says whether the agent plans in the round at time t.
@@ -231,7 +231,7 @@ func (a *headroomPolicy) refreshHost(st *simulation, i int) {
 }
 
 // planRound is the round of host i at time t. It adds the move that it starts.
-func (a *headroomPolicy) planRound(t float64, i int, moves []Move) []Move {
+func (a *headroomPolicy) planRound(t float64, i int, migrations []Move) []Move {
 	x, at := &a.hosts[i], timeAt(t)
 	a.renewDigests(at)
 	round := planner.BeginLeanRound(at, x.host, a.peers, x.state, a.policy, x.rng, a.completeDigests)
@@ -249,7 +249,7 @@ func (a *headroomPolicy) planRound(t float64, i int, moves []Move) []Move {
 		x.planAt = t
 	}
 	if d.Action != planner.ActionMove || d.To == "" {
-		return moves
+		return migrations
 	}
 	v, j := indexOf(d.VM), indexOf(d.To)
 	x.state = x.state.NoteStarted()
@@ -259,7 +259,7 @@ func (a *headroomPolicy) planRound(t float64, i int, moves []Move) []Move {
 	y.host.Incoming = append(slices.Clone(y.host.Incoming), planner.Incoming{Need: y.probes[d.VM]})
 	y.state = y.state.NoteSwap(at, &y.host, a.policy)
 	a.stale[j] = true
-	return append(moves, Move{VM: v, To: j})
+	return append(migrations, Move{VM: v, To: j})
 }
 
 // probeHosts returns the offers of the hosts whose agents run.
@@ -298,7 +298,7 @@ func (a *headroomPolicy) migrationEnded(st *simulation, f migration) {
 	d := src.attempts[id]
 	delete(src.attempts, id)
 	r := planner.MigrationResult{At: at, VM: id, To: dst.host.ID, OK: !f.fails, Bytes: uint64(f.bytes * (1 << 20)),
-		CopyTime: secondsToDuration(f.end - f.copyStart), Blackout: secondsToDuration(f.blackout)}
+		CopyTime: secondsToDuration(f.end - f.copyStart), Blackout: secondsToDuration(f.downtime)}
 	if d.Evaluation != nil {
 		r.PredictedCopyTime, r.PredictedBlackout = d.Evaluation.Cost.CopyTime, d.Evaluation.Cost.Blackout
 	}

@@ -35,7 +35,7 @@ func (p *imbalanceBalancer) roundsPerStep() int { return p.rounds }
 
 func (p *imbalanceBalancer) canSkipRound(float64) bool { return p.isSettled }
 
-func (p *imbalanceBalancer) chooseMoves(st *simulation, sample bool) []Move {
+func (p *imbalanceBalancer) chooseMigrations(st *simulation, sample bool) []Move {
 	if sample {
 		for v := range st.vms {
 			p.demand[v] = st.vms[v].requested
@@ -55,12 +55,12 @@ func (p *imbalanceBalancer) chooseMoves(st *simulation, sample bool) []Move {
 		return nil
 	}
 	p.aboveSince = math.Inf(1)
-	move, after := p.findBestMove(st, loads, all)
+	migration, after := p.findBestMigration(st, loads, all)
 	if after > (1-imbalanceMargin)*before {
 		p.isSettled = true
 		return nil
 	}
-	return []Move{move}
+	return []Move{migration}
 }
 
 // loadOn is what VM v adds to the load of host i.
@@ -83,8 +83,8 @@ func (p *imbalanceBalancer) measureLoads(st *simulation) (loads []float64, all l
 	return loads, all
 }
 
-// findBestMove returns the move that leaves the least imbalance, and that imbalance: infinite if no VM can move.
-func (p *imbalanceBalancer) findBestMove(st *simulation, loads []float64, all loadSums) (best Move, least float64) {
+// findBestMigration returns the move that leaves the least imbalance, and that imbalance: infinite if no VM can move.
+func (p *imbalanceBalancer) findBestMigration(st *simulation, loads []float64, all loadSums) (best Move, least float64) {
 	least = math.Inf(1)
 	for v := range st.vms {
 		from := st.vms[v].home

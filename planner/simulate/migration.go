@@ -14,20 +14,20 @@ type migration struct {
 	start, end   float64 // s
 	copyStart    float64 // after start if it waits for the link
 	bytes        float64 // MiB
-	blackout     float64 // s
+	downtime     float64 // s
 	fails        bool
 }
 
 // Pre-copy sends in each round what the VM changed during the last one, until the rest
 // can be sent within the target blackout.
 const (
-	blackoutBase   = 0.1 // s, without the last pages
-	targetBlackout = 0.3 // s
+	downtimeBase   = 0.1 // s, without the last pages
+	targetDowntime = 0.3 // s
 	maxCopyRounds  = 30
 )
 
 // simulateCopy returns how many MiB a migration sends, and its blackout in s.
-func (st *simulation) simulateCopy(g *vmState, h *hostState) (sent, blackout float64) {
+func (st *simulation) simulateCopy(g *vmState, h *hostState) (sent, downtime float64) {
 	size := g.Memory
 	if g.Resident != nil {
 		size = math.Min(size, math.Max(1, float64(g.Resident[min(st.tick, len(g.Resident)-1)])))
@@ -36,13 +36,13 @@ func (st *simulation) simulateCopy(g *vmState, h *hostState) (sent, blackout flo
 	sent = size
 	last := size
 	for range maxCopyRounds {
-		if last*ratio <= targetBlackout*h.Bandwidth {
+		if last*ratio <= targetDowntime*h.Bandwidth {
 			break
 		}
 		last *= math.Min(1, ratio)
 		sent += last
 	}
-	return sent, blackoutBase + math.Min(size, last*ratio)/h.Bandwidth
+	return sent, downtimeBase + math.Min(size, last*ratio)/h.Bandwidth
 }
 
 // startMigration begins a migration, and says whether it could begin. It cannot if the VM
@@ -55,7 +55,7 @@ func (st *simulation) startMigration(m Move) bool {
 		return false
 	}
 	f := migration{vm: m.VM, from: g.home, to: m.To, start: st.now, copyStart: st.now}
-	f.bytes, f.blackout = st.simulateCopy(g, h)
+	f.bytes, f.downtime = st.simulateCopy(g, h)
 	from := &st.hosts[g.home]
 	if st.setup.SharedLinks {
 		f.copyStart = max(st.now, from.sendsUntil, h.receivesUntil)

@@ -20,7 +20,7 @@ type futureDemand struct {
 	traffic [trafficKinds][oracleSteps]float64
 }
 
-func (o oracle) chooseMoves(st *simulation, _ bool) []Move {
+func (o oracle) chooseMigrations(st *simulation, _ bool) []Move {
 	hosts := make([]futureDemand, len(st.hosts))
 	vms := make([]futureDemand, len(st.vms))
 	memory := make([]float64, len(st.hosts))
@@ -45,11 +45,11 @@ func (o oracle) chooseMoves(st *simulation, _ bool) []Move {
 	for i := range st.hosts {
 		memory[i] = st.hosts[i].memory
 	}
-	var moves []Move
+	var migrations []Move
 	moved := map[int]bool{}
 	for i := range st.hosts {
 		for hosts[i].contentionOn(&st.hosts[i]) > 0 {
-			v, to := o.bestMove(st, i, hosts, vms, memory, where, moved)
+			v, to := o.bestMigration(st, i, hosts, vms, memory, where, moved)
 			if v < 0 {
 				break
 			}
@@ -57,15 +57,15 @@ func (o oracle) chooseMoves(st *simulation, _ bool) []Move {
 			hosts[to].add(&vms[v], 1, st.traffic)
 			memory[to] += st.vms[v].Memory
 			where[v], moved[v] = to, true
-			moves = append(moves, Move{VM: v, To: to})
+			migrations = append(migrations, Move{VM: v, To: to})
 		}
 	}
-	return moves
+	return migrations
 }
 
-// bestMove returns the move off host i that avoids the most contention; -1: none is worth
+// bestMigration returns the move off host i that avoids the most contention; -1: none is worth
 // it. The VM runs at 90 % while it is copied, which is the cost of the move.
-func (o oracle) bestMove(st *simulation, i int, hosts, vms []futureDemand, memory []float64, where []int, moved map[int]bool) (vm, to int) {
+func (o oracle) bestMigration(st *simulation, i int, hosts, vms []futureDemand, memory []float64, where []int, moved map[int]bool) (vm, to int) {
 	vm, to = -1, -1
 	most := 0.0
 	short := hosts[i].contentionOn(&st.hosts[i])

@@ -13,10 +13,10 @@ var ErrPolicy = errors.New("unknown policy")
 
 // policy decides which VMs move.
 type policy interface {
-	// roundsPerStep is how often chooseMoves is called within a step, 1 or more.
+	// roundsPerStep is how often chooseMigrations is called within a step, 1 or more.
 	roundsPerStep() int
-	// chooseMoves returns the moves to start now. sample says that there is a new sample.
-	chooseMoves(st *simulation, sample bool) []Move
+	// chooseMigrations returns the moves to start now. sample says that there is a new sample.
+	chooseMigrations(st *simulation, sample bool) []Move
 }
 
 // migrationObserver is a policy that is told when a migration has ended.
@@ -34,11 +34,11 @@ type roundSkipper interface {
 	canSkipRound(t float64) bool
 }
 
-// noMoves is the policy that moves no VM.
-type noMoves struct{}
+// noMigrations is the policy that moves no VM.
+type noMigrations struct{}
 
-func (noMoves) roundsPerStep() int                   { return 1 }
-func (noMoves) chooseMoves(*simulation, bool) []Move { return nil }
+func (noMigrations) roundsPerStep() int                        { return 1 }
+func (noMigrations) chooseMigrations(*simulation, bool) []Move { return nil }
 
 // Rivals returns the policies that headroom is compared with: other balancers, at several settings. All are
 // models in this package. imbalance-30 follows the defaults of Proxmox VE, score-20 those of Incus, and
@@ -77,7 +77,7 @@ func newPolicy(o Options) (policy, error) {
 	name := strings.ToLower(o.Policy)
 	switch name {
 	case "none", "dvfs":
-		return noMoves{}, nil
+		return noMigrations{}, nil
 	case "sandpiper":
 		return newSandpiper(), nil
 	case "n-sigma":

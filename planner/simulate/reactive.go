@@ -44,7 +44,7 @@ func (h *hostState) fullestShare(w demandVector) (which int, share float64) {
 
 func (r *reactivePolicy) roundsPerStep() int { return 1 }
 
-func (r *reactivePolicy) chooseMoves(st *simulation, _ bool) []Move {
+func (r *reactivePolicy) chooseMigrations(st *simulation, _ bool) []Move {
 	planned := make([]demandVector, len(st.hosts))
 	memory := make([]float64, len(st.hosts))
 	for i := range st.hosts {
@@ -53,7 +53,7 @@ func (r *reactivePolicy) chooseMoves(st *simulation, _ bool) []Move {
 		}
 		memory[i] = st.hosts[i].memory
 	}
-	var moves []Move
+	var migrations []Move
 	for i := range st.hosts {
 		stay := slices.DeleteFunc(slices.Clone(st.hosts[i].vms), func(v int) bool { return st.vms[v].moving })
 		if len(stay) == 0 || st.hosts[i].unmanaged || !r.isHot(st, i, stay) {
@@ -66,7 +66,7 @@ func (r *reactivePolicy) chooseMoves(st *simulation, _ bool) []Move {
 			if to < 0 {
 				continue
 			}
-			moves = append(moves, Move{VM: v, To: to})
+			migrations = append(migrations, Move{VM: v, To: to})
 			planned[to].add(r.loadOf(st, v), 1)
 			memory[to] += st.vms[v].Memory
 			planned[i].add(r.loadOf(st, v), -1)
@@ -76,7 +76,7 @@ func (r *reactivePolicy) chooseMoves(st *simulation, _ bool) []Move {
 			}
 		}
 	}
-	return moves
+	return migrations
 }
 
 // emptiestHost returns the host whose fullest resource would have the smallest share in

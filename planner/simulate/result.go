@@ -57,10 +57,10 @@ func (st *simulation) buildResult(o Options) Result {
 	t := &st.counts
 	r := Result{
 		Setup: st.setup.Name, Policy: o.Policy, Seed: o.Seed, Hosts: len(st.hosts), VMs: len(st.vms), Steps: st.setup.Steps,
-		EnergyKWh: t.energy / 3.6e6, Migrations: t.migrations, MigratedGiB: t.bytes / 1024, BlackoutS: t.blackout,
+		EnergyKWh: t.energy / 3.6e6, Migrations: t.migrations, MigratedGiB: t.bytes / 1024, BlackoutS: t.downtime,
 		UnhelpfulMoves: t.unhelpful, HarmfulMoves: t.harmful, PingPongs: t.pingPongs, FailedMigrations: t.failed, RefusedMoves: t.refused,
 	}
-	e := &t.evenness
+	e := &t.balance
 	r.CPUGap, r.MemoryGap, r.FullestMemory = e.meanPercent(e.cpuGap), e.meanPercent(e.memoryGap), e.meanPercent(e.fullestMemory)
 	var active, violated, contention, nonCPU, requested, allocated, degraded float64
 	for i := range st.hosts {
@@ -81,7 +81,7 @@ func (st *simulation) buildResult(o Options) Result {
 	}
 	r.Contention = contention / st.setup.CoreMIPS
 	r.NonCPUContention = nonCPU / st.setup.CoreMIPS
-	r.MoveLoss = t.moveLoss / st.setup.CoreMIPS
+	r.MoveLoss = t.migrationLoss / st.setup.CoreMIPS
 	r.Demand = requested / st.setup.CoreMIPS
 	if active > 0 && requested > 0 {
 		r.SLATAHPercent = 100 * violated / active
@@ -95,12 +95,12 @@ func (st *simulation) buildResult(o Options) Result {
 // Lost is all the work that the VMs did not get: by contention, and by being moved. Policies are compared by it.
 func (r *Result) Lost() float64 { return r.Contention + r.MoveLoss }
 
-// evenness adds up how far the hosts were apart at each sample, in shares of a host.
-type evenness struct {
+// hostBalance adds up how far the hosts were apart at each sample, in shares of a host.
+type hostBalance struct {
 	samples, cpuGap, memoryGap, fullestMemory float64
 }
 
-func (e *evenness) addSample(hosts []hostState) {
+func (e *hostBalance) addSample(hosts []hostState) {
 	leastCPU, leastMemory := math.Inf(1), math.Inf(1)
 	var mostCPU, mostMemory float64
 	for i := range hosts {
@@ -115,4 +115,4 @@ func (e *evenness) addSample(hosts []hostState) {
 }
 
 // meanPercent turns one of the sums into its mean in percent.
-func (e *evenness) meanPercent(sum float64) float64 { return 100 * sum / max(1, e.samples) }
+func (e *hostBalance) meanPercent(sum float64) float64 { return 100 * sum / max(1, e.samples) }

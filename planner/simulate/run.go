@@ -278,10 +278,10 @@ func (r *run) playNextStep(t, end float64) {
 		n = max(r.setup.updatesPerStep(), n)
 	}
 	r.playStep(t, n, end)
-	r.hasEndedEarly = r.MaxLost > 0 && !r.warming && r.contentionUntil(r.now)+r.counts.moveLoss/r.setup.CoreMIPS > r.MaxLost
+	r.hasEndedEarly = r.MaxLost > 0 && !r.warming && r.contentionUntil(r.now)+r.counts.migrationLoss/r.setup.CoreMIPS > r.MaxLost
 	if r.OnStep != nil && !r.warming {
 		r.OnStep(StepSummary{Step: r.tick - r.setup.Warmup, At: math.Min(end, t+r.setup.Step),
-			Contention: r.contentionUntil(math.Min(end, t+r.setup.Step)), MoveLoss: r.counts.moveLoss / r.setup.CoreMIPS,
+			Contention: r.contentionUntil(math.Min(end, t+r.setup.Step)), MoveLoss: r.counts.migrationLoss / r.setup.CoreMIPS,
 			Migrations: r.counts.migrations})
 	}
 	if r.OnProgress != nil {
@@ -314,12 +314,12 @@ func (r *run) playStep(t float64, n int, end float64) {
 				continue // the policy does not need the sums
 			}
 			if st.updateAllSums(); round == 0 && !st.warming {
-				st.counts.evenness.addSample(st.hosts)
+				st.counts.balance.addSample(st.hosts)
 			}
 		}
-		for _, m := range p.chooseMoves(st, round == 0) {
+		for _, m := range p.chooseMigrations(st, round == 0) {
 			if !st.warming {
-				r.beginMove(m)
+				r.beginMigration(m)
 			}
 		}
 		if isSwitching && round == 0 {
@@ -339,8 +339,8 @@ func (st *simulation) contentionUntil(t float64) float64 {
 	return sum / st.setup.CoreMIPS
 }
 
-// beginMove starts a migration and tells the caller of Run, or tells the policy that it could not begin.
-func (r *run) beginMove(m Move) {
+// beginMigration starts a migration and tells the caller of Run, or tells the policy that it could not begin.
+func (r *run) beginMigration(m Move) {
 	if !r.startMigration(m) {
 		if w, ok := r.policy.(migrationObserver); ok {
 			w.migrationEnded(r.simulation, migration{vm: m.VM, from: r.vms[m.VM].home, to: m.To, start: r.now, end: r.now, fails: true})

@@ -103,7 +103,7 @@ func TestRefusedVMsDoNotHideSmallerOnes(t *testing.T) {
 
 // Whether VMs stop after a sample must not change the moves until then, whether the
 // sample lies at the end or at the beginning of those that are forecast in one go.
-func TestForecastsUseThePastAlone(t *testing.T) {
+func TestForecastsUseTheHistoryAlone(t *testing.T) {
 	some := 0
 	const samples = 8
 	for last := maxStepsAhead - samples/2; last < maxStepsAhead+samples/2; last++ {

@@ -21,7 +21,7 @@ func scoreHost(h *hostState, vcpus int, memory float64) int {
 	return (int(100*load) + int(100*(h.memory+memory)/h.Memory)) / 2
 }
 
-func (b *scoreBalancer) chooseMoves(st *simulation, _ bool) []Move {
+func (b *scoreBalancer) chooseMigrations(st *simulation, _ bool) []Move {
 	if len(st.migrations) > 0 { // a round waits for its move
 		return nil
 	}

@@ -21,16 +21,16 @@ func rampingSetup() Setup {
 }
 
 func TestNearForecastMovesEarlierOnARamp(t *testing.T) {
-	firstMove := func(without Parts) MoveSummary {
-		var moves []MoveSummary
-		r, err := Run(rampingSetup(), Options{Policy: "headroom", Without: without, OnMove: func(m MoveSummary) { moves = append(moves, m) }})
-		if err != nil || len(moves) == 0 || len(moves) != r.Migrations {
-			t.Fatalf("without %b: %d moves were told of %d: %v", without, len(moves), r.Migrations, err)
+	firstMigration := func(without Parts) MoveSummary {
+		var migrations []MoveSummary
+		r, err := Run(rampingSetup(), Options{Policy: "headroom", Without: without, OnMove: func(m MoveSummary) { migrations = append(migrations, m) }})
+		if err != nil || len(migrations) == 0 || len(migrations) != r.Migrations {
+			t.Fatalf("without %b: %d moves were told of %d: %v", without, len(migrations), r.Migrations, err)
 		}
-		return moves[0]
+		return migrations[0]
 	}
 	const contentionBegins = 240 + 300*0.4/0.7
-	with, without := firstMove(0), firstMove(NearForecast)
+	with, without := firstMigration(0), firstMigration(NearForecast)
 	if with.End >= contentionBegins || with.Start >= without.Start || with.From != 0 || with.Reason == "" {
 		t.Errorf("contention begins at %.0f s; with the forecast %+v, without %+v", contentionBegins, with, without)
 	}

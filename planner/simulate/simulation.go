@@ -38,8 +38,8 @@ type line struct{ from, to, slope float64 }
 
 func (l line) valueAfter(seconds float64) float64 { return l.from + l.slope*seconds }
 
-// moveLine makes l the line of a recorded demand in a step. isNext says that it was that of the step before.
-func (st *simulation) moveLine(l *line, demand []float32, step int, isNext bool) {
+// migrationLine makes l the line of a recorded demand in a step. isNext says that it was that of the step before.
+func (st *simulation) migrationLine(l *line, demand []float32, step int, isNext bool) {
 	if isNext && step+1 < len(demand) {
 		l.from, l.to = l.to, recordedOrZero(demand[step+1])
 	} else {
@@ -179,9 +179,9 @@ func (st *simulation) updateTo(t float64, sample bool) {
 		if g.segment != step {
 			isNext := step > 0 && g.segment == step-1
 			g.segment = step
-			st.moveLine(&g.cpuLine, g.Demand, step, isNext)
+			st.migrationLine(&g.cpuLine, g.Demand, step, isNext)
 			for f := 0; st.traffic && f < trafficKinds; f++ {
-				st.moveLine(&g.trafficLines[f], g.trafficSeries(f), step, isNext)
+				st.migrationLine(&g.trafficLines[f], g.trafficSeries(f), step, isNext)
 			}
 		}
 		u := g.cpuLine.valueAfter(within)

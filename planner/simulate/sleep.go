@@ -41,8 +41,8 @@ const (
 type sleepRule interface {
 	// chooseWakes returns the sleepers that are needed beside the hosts that boot.
 	chooseWakes() []int
-	// chooseSleeper returns a host and the moves that empty it; -1: none.
-	chooseSleeper() (int, []Move)
+	// chooseSleepingHost returns a host and the moves that empty it; -1: none.
+	chooseSleepingHost() (int, []Move)
 	// confirmSleep says whether a host that has become empty still sleeps.
 	confirmSleep(i int) bool
 }
@@ -148,9 +148,9 @@ func (s *switches) decide() {
 	if len(s.listHosts(booting))+len(s.listHosts(emptying)) > 0 {
 		return
 	}
-	if i, moves := s.rule.chooseSleeper(); i >= 0 {
-		for _, m := range moves {
-			s.run.beginMove(m)
+	if i, migrations := s.rule.chooseSleepingHost(); i >= 0 {
+		for _, m := range migrations {
+			s.run.beginMigration(m)
 		}
 		s.setState(i, emptying, 0)
 	}

@@ -51,8 +51,8 @@ func (b *bandRule) chooseWakes() []int {
 		shares[v] = b.run.vms[v].requested / b.run.hosts[0].capacity
 	}
 	bins := append(b.listBins(shares), make([]bin, len(b.listHosts(booting)))...)
-	sleepers := b.listHosts(asleep)
-	return sleepers[:min(len(sleepers), max(b.countNeeded()-len(bins), b.countLacking(bins, shares)))]
+	sleepingHosts := b.listHosts(asleep)
+	return sleepingHosts[:min(len(sleepingHosts), max(b.countNeeded()-len(bins), b.countLacking(bins, shares)))]
 }
 
 // countLacking returns how many more hosts it takes to get all below High, as far as moves can.
@@ -98,7 +98,7 @@ func (b *bandRule) findBin(bins []bin, v int, share float64, compare func(a, b *
 	return best
 }
 
-func (b *bandRule) chooseSleeper() (int, []Move) {
+func (b *bandRule) chooseSleepingHost() (int, []Move) {
 	st := b.run.simulation
 	if b.Low == 0 || b.Window > longWindow && st.tick%longWindowEvery != 0 || len(b.listHosts(awake)) <= b.countNeeded() {
 		return -1, nil
@@ -118,8 +118,8 @@ func (b *bandRule) chooseSleeper() (int, []Move) {
 	for _, source := range candidates[:min(len(candidates), bandCandidates)] {
 		for _, isTight := range []bool{false, true} {
 			others := slices.DeleteFunc(slices.Clone(bins), func(x bin) bool { return x.host == source.host })
-			if moves, ok := b.emptyBin(source, others, shares, isTight); ok && b.countLacking(others, shares) == 0 {
-				return source.host, moves
+			if migrations, ok := b.emptyBin(source, others, shares, isTight); ok && b.countLacking(others, shares) == 0 {
+				return source.host, migrations
 			}
 		}
 	}
@@ -147,7 +147,7 @@ func (b *bandRule) weighWindow(g *vmState) float64 {
 
 // emptyBin puts the VMs of one bin into others, the largest first: each where the load is lowest, or with isTight
 // where least memory stays free.
-func (b *bandRule) emptyBin(source bin, others []bin, shares []float64, isTight bool) (moves []Move, ok bool) {
+func (b *bandRule) emptyBin(source bin, others []bin, shares []float64, isTight bool) (migrations []Move, ok bool) {
 	st, compare := b.run.simulation, compareLoads
 	size := func(v int) float64 { return max(shares[v], st.vms[v].Memory/st.hosts[0].Memory) }
 	if isTight {
@@ -160,9 +160,9 @@ func (b *bandRule) emptyBin(source bin, others []bin, shares []float64, isTight 
 		}
 		to := &others[i]
 		to.vms, to.load, to.memory = append(slices.Clip(to.vms), v), to.load+shares[v], to.memory+st.vms[v].Memory
-		moves = append(moves, Move{VM: v, To: to.host})
+		migrations = append(migrations, Move{VM: v, To: to.host})
 	}
-	return moves, true
+	return migrations, true
 }
 
 func (b *bandRule) confirmSleep(int) bool { return len(b.listHosts(awake)) >= b.countNeeded() }

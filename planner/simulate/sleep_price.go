@@ -37,7 +37,7 @@ func (p *priceRule) chooseWakes() []int {
 	default:
 		return nil
 	}
-	w := p.gatherCluster(policy).ChooseWake(p.listEmptySheets(booting), p.listEmptySheets(asleep))
+	w := p.gatherCluster(policy).ChooseWake(p.listEmptyReports(booting), p.listEmptyReports(asleep))
 	if w.Host == "" {
 		return nil
 	}
@@ -45,7 +45,7 @@ func (p *priceRule) chooseWakes() []int {
 	return []int{indexOf(w.Host)}
 }
 
-func (p *priceRule) chooseSleeper() (int, []Move) {
+func (p *priceRule) chooseSleepingHost() (int, []Move) {
 	st, a, open := p.run.simulation, p.agents, p.listHosts(awake)
 	if st.now < p.sleepAt || len(open) <= p.countNeeded() || slices.ContainsFunc(open, func(i int) bool { return p.findStay(i) > 0 }) {
 		return -1, nil
@@ -58,16 +58,16 @@ func (p *priceRule) chooseSleeper() (int, []Move) {
 	p.sleepAt = st.now + sleepEvery
 	from := indexOf(plan.Host)
 	source := p.describeHost(from)
-	var moves []Move
+	var migrations []Move
 	for _, m := range plan.Drain.Moves {
 		vm := &source.VMs[slices.IndexFunc(source.VMs, func(vm planner.VM) bool { return vm.ID == m.VM })]
 		to := indexOf(m.To)
 		need := room.NeedToReturn(vm, &planner.Host{ID: source.ID, VMs: []planner.VM{*vm}}, timeAt(st.now))
 		need.Tentative = false
 		a.hosts[to].host.Incoming = append(slices.Clone(a.hosts[to].host.Incoming), planner.Incoming{Need: need})
-		a.stale[to], moves = true, append(moves, Move{VM: indexOf(m.VM), To: to})
+		a.stale[to], migrations = true, append(migrations, Move{VM: indexOf(m.VM), To: to})
 	}
-	return from, moves
+	return from, migrations
 }
 
 func (p *priceRule) confirmSleep(i int) bool {
@@ -84,17 +84,17 @@ func (p *priceRule) findStay(i int) time.Duration {
 
 // gatherCluster returns the hosts whose agents run.
 func (p *priceRule) gatherCluster(policy planner.Policy) *room.Cluster {
-	var sheets []*room.Sheet
+	var reports []*room.Sheet
 	now := timeAt(p.run.now)
 	for _, i := range slices.Concat(p.listHosts(awake), p.listHosts(emptying)) {
 		s := room.NewSheet(p.describeHost(i), nil, policy, now)
 		s.Power = &room.Power{MaySleep: true, IsClaiming: p.hosts[i].state == emptying, StaysFor: p.findStay(i)}
-		sheets = append(sheets, s)
+		reports = append(reports, s)
 	}
-	return room.NewCluster(sheets, 0, policy, now)
+	return room.NewCluster(reports, 0, policy, now)
 }
 
-func (p *priceRule) listEmptySheets(state powerState) (out []*room.Sheet) {
+func (p *priceRule) listEmptyReports(state powerState) (out []*room.Sheet) {
 	for _, i := range p.listHosts(state) {
 		out = append(out, room.NewSheet(p.agents.hosts[i].host, nil, p.agents.policy, timeAt(p.run.now)).WhenEmpty())
 	}

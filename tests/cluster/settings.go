@@ -83,11 +83,11 @@ func ProgramDefaults() map[string]string {
 }
 
 // cgroupPath returns the path of a cgroup relative to the root of its hierarchy.
-func cgroupPath(folder string) string {
-	if i := strings.Index(folder, "/headroom-lab/"); i >= 0 {
-		return folder[i:]
+func cgroupPath(dir string) string {
+	if i := strings.Index(dir, "/headroom-lab/"); i >= 0 {
+		return dir[i:]
 	}
-	return folder
+	return dir
 }
 
 // renderTOML returns settings as a TOML file. Those in extra replace others, and an empty one is left out.

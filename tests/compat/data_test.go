@@ -33,9 +33,9 @@ const (
 	contentFile         = "content.json" // what the release itself read from the files
 )
 
-// TestDataFolders opens the data folders of each release, and must find all that the release found in
+// TestDataDirs opens the data folders of each release, and must find all that the release found in
 // them. The clock is set to a moment after they were written, because data and certificates expire.
-func TestDataFolders(t *testing.T) {
+func TestDataDirs(t *testing.T) {
 	promised.Keep(t, siteFile, func() []byte {
 		files := writeSite(t)
 		files[contentFile] = readSite(t, files)

@@ -58,18 +58,18 @@ func writeSite(t *testing.T) map[string][]byte {
 	settings, err := config.Parse(settingsFile, []byte(siteSettings))
 	must(t, err)
 	must(t, c.Start(t.Context(), settings, 4, 65536))
-	from, to, folder := c.Hosts[0], c.Hosts[1], filepath.Dir(c.Hosts[0].Socket)
+	from, to, dir := c.Hosts[0], c.Hosts[1], filepath.Dir(c.Hosts[0].Socket)
 	for vm, cores := range map[*hypervisor.Domain]float64{&vmWeb: 1.95, &vmShop: 2, &vmCI: 2, &vmBig: 0.2} {
 		must(t, c.AddVM(from, *vm, func(at time.Duration) float64 { return cores + 0.1*math.Sin(at.Seconds()) }))
 	}
 	answerDecisions(t, from.Client)
-	changeTrust(t, from.Client, filepath.Join(folder, "pki"))
+	changeTrust(t, from.Client, filepath.Join(dir, "pki"))
 	planAhead(t, from.Client, to.Client)
 	leaveMigrationUnderWay(t, from.Client, to.Client)
 	must(t, c.Stop())
 	noteImages(t, from.DataDir())
 
-	files := readFiles(t, os.DirFS(folder))
+	files := readFiles(t, os.DirFS(dir))
 	for name := range files {
 		isKept := strings.HasPrefix(name, source+"/") || strings.HasPrefix(name, destination+"/") ||
 			name == caFile || name == gossipKeyFile
@@ -141,11 +141,11 @@ func planAhead(t *testing.T, from, to *api.Client) {
 
 // leaveMigrationUnderWay imports a past, starts a migration that takes long, and gives orders meanwhile.
 func leaveMigrationUnderWay(t *testing.T, from, to *api.Client) {
-	past := api.ImportedHistory{Signal: "cpu_used", From: time.Now().Add(-48 * time.Hour).Truncate(api.ImportStep)}
+	history := api.ImportedHistory{Signal: "cpu_used", From: time.Now().Add(-48 * time.Hour).Truncate(api.ImportStep)}
 	for i := range 500 {
-		past.Means = append(past.Means, new(0.2+float64(i%37)/100))
+		history.Means = append(history.Means, new(0.2+float64(i%37)/100))
 	}
-	must(t, from.ImportHistory(t.Context(), vmBig.Name, past))
+	must(t, from.ImportHistory(t.Context(), vmBig.Name, history))
 	_, err := from.Migrate(t.Context(), vmBig.Name, destination)
 	must(t, err)
 	waitUntil(t, "the copy runs", func() bool {

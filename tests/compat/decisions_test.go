@@ -76,11 +76,11 @@ func recordDecisions(t *testing.T) []byte {
 				hv1.Drain(api.DrainRequest{})
 			}
 			s.Pass(15 * time.Minute)
-			moves := slices.DeleteFunc(s.ListMoves(), func(m api.Migration) bool { return m.From != "hv1" })
-			if len(moves) <= site.skipped {
-				s.T.Fatalf("%s: %d VMs have left hv1", site.name, len(moves))
+			migrations := slices.DeleteFunc(s.ListSuccessfulMigrations(), func(m api.Migration) bool { return m.From != "hv1" })
+			if len(migrations) <= site.skipped {
+				s.T.Fatalf("%s: %d VMs have left hv1", site.name, len(migrations))
 			}
-			route := "GET /decisions/" + moves[site.skipped].DecisionID
+			route := "GET /decisions/" + migrations[site.skipped].DecisionID
 			decisions[site.name] = sites.Ask[struct{ Record json.RawMessage }](hv1, route, nil).Record
 		})
 	}

@@ -49,12 +49,12 @@ func unpackZip(t *testing.T, content []byte) map[string][]byte {
 }
 
 // readFiles returns the contents of all regular files, by their paths. There must be some.
-func readFiles(t *testing.T, folder fs.FS) map[string][]byte {
+func readFiles(t *testing.T, dir fs.FS) map[string][]byte {
 	t.Helper()
 	files := map[string][]byte{}
-	must(t, fs.WalkDir(folder, ".", func(name string, entry fs.DirEntry, err error) error {
+	must(t, fs.WalkDir(dir, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type().IsRegular() {
-			files[name], err = fs.ReadFile(folder, name)
+			files[name], err = fs.ReadFile(dir, name)
 		}
 		return err
 	}))

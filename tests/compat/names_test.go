@@ -115,7 +115,8 @@ var movedSince = map[string]map[string]string{
 	},
 	"0714727": regrouped, "b2f7c35": regrouped, "635c42b7": regrouped,
 	"120bf4de": {
-		"headroom/agent/internal/capacityapi": "headroom/agent/internal/maintenance/services",
+		"headroom/agent/internal/analysis/queries": "headroom/agent/internal/history/queries",
+		"headroom/agent/internal/capacityapi":      "headroom/agent/internal/maintenance/services",
 	},
 }
 
@@ -123,7 +124,7 @@ var movedSince = map[string]map[string]string{
 var regrouped = map[string]string{
 	"headroom/agent/internal/thishost/view":       "headroom/agent/internal/view",
 	"headroom/agent/internal/maintenance/offline": "headroom/agent/internal/offline",
-	"headroom/agent/internal/history/queries":     "headroom/agent/internal/lookback",
+	"headroom/agent/internal/analysis/queries":    "headroom/agent/internal/lookback",
 	"headroom/agent/internal/capacityapi":         "headroom/agent/internal/rooms",
 }
 

@@ -17,7 +17,7 @@ type summary struct {
 	ContentionRatio *float64 `json:"contention_ratio"`
 	LeadS           *float64 `json:"lead_s"`
 	Migrations      int      `json:"migrations"`
-	BlackoutMS      float64  `json:"blackout_ms"`
+	DowntimeMS      float64  `json:"blackout_ms"`
 	P99MSWithout    *float64 `json:"p99_ms_without"`
 	P99MSWith       *float64 `json:"p99_ms_with"`
 	P99Ratio        *float64 `json:"p99_ratio"`
@@ -35,7 +35,7 @@ func ratio(a, b float64) *float64 {
 
 func newSummary(without, with runResult, simulated bool) summary {
 	v := summary{LostWorkRatio: ratio(with.lost, without.lost), ContentionRatio: ratio(with.contention, without.contention),
-		Migrations: with.migrations, BlackoutMS: math.Round(with.blackoutMS), Simulated: simulated}
+		Migrations: with.migrations, DowntimeMS: math.Round(with.downtimeMS), Simulated: simulated}
 	if with.leadS != nil {
 		lead := math.Round(10**with.leadS) / 10
 		v.LeadS = &lead
@@ -87,7 +87,7 @@ func writeTable(out io.Writer, without, with runResult, simulated bool) error {
 	row("run-queue wait, as the agents measure", n(without.contention, "core-s"), n(with.contention, "core-s"))
 	row("migrations", fmt.Sprint(without.migrations), fmt.Sprintf("%d (%s)", with.migrations, with.moved))
 	row("copy time", "-", n(with.copyS, "s"))
-	row("downtime", "-", fmt.Sprintf("%.0f ms", with.blackoutMS))
+	row("downtime", "-", fmt.Sprintf("%.0f ms", with.downtimeMS))
 	lead := "-"
 	if with.leadS != nil {
 		lead = n(*with.leadS, "s")

@@ -45,7 +45,7 @@ func TestAddMigration(t *testing.T) {
 	} {
 		f.addMigration(m)
 	}
-	if f.migrations != 3 || f.failed != 1 || f.copyS != 2 || f.blackoutMS != 600 || f.leadS == nil || *f.leadS != 5 {
+	if f.migrations != 3 || f.failed != 1 || f.copyS != 2 || f.downtimeMS != 600 || f.leadS == nil || *f.leadS != 5 {
 		t.Errorf("%+v", f)
 	}
 }
@@ -53,7 +53,7 @@ func TestAddMigration(t *testing.T) {
 // TestSummaryNames guards the names in the JSON object, which programs read.
 func TestSummaryNames(t *testing.T) {
 	b, err := json.Marshal(newSummary(runResult{lost: 8, contention: 100, response: &response{p99: 8 * time.Second}}, runResult{lost: 2,
-		contention: 25, leadS: floatPtr(3.14), migrations: 2, blackoutMS: 600.4, response: &response{p99: 400 * time.Millisecond}}, true))
+		contention: 25, leadS: floatPtr(3.14), migrations: 2, downtimeMS: 600.4, response: &response{p99: 400 * time.Millisecond}}, true))
 	if err != nil {
 		t.Fatal(err)
 	}

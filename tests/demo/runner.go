@@ -289,9 +289,9 @@ func (f *runResult) addMigration(m api.Migration) {
 		f.copyS = max(f.copyS, *m.CopyS)
 	}
 	if m.BlackoutMS != nil {
-		f.blackoutMS = max(f.blackoutMS, *m.BlackoutMS)
+		f.downtimeMS = max(f.downtimeMS, *m.BlackoutMS)
 	}
-	if m.LeadS != nil && (f.firstMove.IsZero() || m.Started.Before(f.firstMove)) {
-		f.firstMove, f.leadS = m.Started, m.LeadS
+	if m.LeadS != nil && (f.firstMigration.IsZero() || m.Started.Before(f.firstMigration)) {
+		f.firstMigration, f.leadS = m.Started, m.LeadS
 	}
 }

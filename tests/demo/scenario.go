@@ -58,9 +58,9 @@ type runResult struct {
 	migrations     int
 	failed         int
 	copyS          float64
-	blackoutMS     float64
+	downtimeMS     float64
 	leadS          *float64  // from the end of the first migration to the expected contention; nil if there is none
-	firstMove      time.Time // start of the migration of leadS
+	firstMigration time.Time // start of the migration of leadS
 	moved          string    // the migrations in words
 	brokenGuests   []string  // VMs that did not work at the end, and why
 	response       *response // of the web server; nil on simulated hosts

@@ -21,9 +21,9 @@ import (
 // statusBudget is how much longer the status may take during a migration than before it.
 const statusBudget = 50 * time.Millisecond
 
-// TestOperatorsMove moves a VM as an operator does, and measures how long the status takes
+// TestOperatorsMigration moves a VM as an operator does, and measures how long the status takes
 // during the migration. Then it kills an agent and starts it again.
-func TestOperatorsMove(t *testing.T) {
+func TestOperatorsMigration(t *testing.T) {
 	c := requireLab(t)
 	createVMs(t, c, 0, lab.VMOptions{Name: "app", Demand: "constant:0.10"})
 	createVMs(t, c, 1, lab.VMOptions{Name: "peer", Demand: "constant:0.10"})

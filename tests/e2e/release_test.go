@@ -50,22 +50,22 @@ func playBesideRelease(t *testing.T, commit, capacity string) {
 	awaitAnswer(t, newer, "capacity", capacity)
 
 	// An early release takes an operator for no host, and keeps a revocation that it does not understand.
-	seat := operatorSeat{t, older, current, t.TempDir()}
+	remoteAccess := remoteOperator{t, older, current, t.TempDir()}
 	issue := "cert operator --dir " + c.AuthorityDir() + " --host " + older.Host.Addr() + ":7947 "
-	seat.await("", issue+"ann --out "+seat.findFile("ann"), "ann has read-write access")
-	seat.await("", issue+"bob --out "+seat.findFile("bob"), "bob has read-write access")
+	remoteAccess.await("", issue+"ann --out "+remoteAccess.findFile("ann"), "ann has read-write access")
+	remoteAccess.await("", issue+"bob --out "+remoteAccess.findFile("bob"), "bob has read-write access")
 	if knowsOperators {
-		seat.await("ann", "undrain --on "+older.Host.Name(), "is not drained")
+		remoteAccess.await("ann", "undrain --on "+older.Host.Name(), "is not drained")
 	} else {
-		seat.await("ann", "drain --on "+older.Host.Name(), "certificate is refused by "+older.Host.Name())
-		seat.await("ann", "forecast web", "web runs on "+older.Host.Name())
+		remoteAccess.await("ann", "drain --on "+older.Host.Name(), "certificate is refused by "+older.Host.Name())
+		remoteAccess.await("ann", "forecast web", "web runs on "+older.Host.Name())
 	}
-	seat.await("", issue+"bob --revoke", "are revoked")
+	remoteAccess.await("", issue+"bob --revoke", "are revoked")
 
 	restartWith(t, c, older, current)
-	seat.await("bob", "status --on "+older.Host.Name(), "certificate is refused")
-	seat.await("ann", "undrain --on "+older.Host.Name(), "is not drained")
-	seat.await("ann", "audit --on "+older.Host.Name(), "ann")
+	remoteAccess.await("bob", "status --on "+older.Host.Name(), "certificate is refused")
+	remoteAccess.await("ann", "undrain --on "+older.Host.Name(), "is not drained")
+	remoteAccess.await("ann", "audit --on "+older.Host.Name(), "ann")
 	awaitAnswer(t, older, "migrations", "web", "moved")
 	awaitAnswer(t, older, "decisions", "web")
 	waitFor(t, 30*time.Second, "the upgraded host answers", func() bool {
@@ -84,17 +84,19 @@ func checkDrainAndReturn(t *testing.T, c *cluster.Cluster, home, other *cluster.
 	awaitAnswer(t, other, "vms", "web running")
 }
 
-// operatorSeat runs the current program in the network of a node, without the node's socket.
-type operatorSeat struct {
+// remoteOperator runs the current program in the network of a node, without the node's socket.
+type remoteOperator struct {
 	t            *testing.T
 	node         *cluster.Node
 	program, dir string
 }
 
-func (s operatorSeat) findFile(operator string) string { return filepath.Join(s.dir, operator+".pem") }
+func (s remoteOperator) findFile(operator string) string {
+	return filepath.Join(s.dir, operator+".pem")
+}
 
 // await runs a command, as an operator unless that is empty, until its output or its error has a text.
-func (s operatorSeat) await(operator, command, says string) {
+func (s remoteOperator) await(operator, command, says string) {
 	s.t.Helper()
 	if operator != "" {
 		command += " --credentials " + s.findFile(operator)

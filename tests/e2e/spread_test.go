@@ -39,24 +39,24 @@ func TestEmptyHostJoinsAndFills(t *testing.T) {
 	if err := c.Nodes[2].Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	listMoves := func() (moves []api.Migration) {
+	listMigrations := func() (migrations []api.Migration) {
 		for _, n := range c.Nodes {
 			list, _ := n.Client.Migrations(t.Context(), api.Query{Limit: 10}) // an agent that fails lacks moves
 			for _, m := range list {
 				if m.Role == "source" && m.Outcome == "moved" {
-					moves = append(moves, m)
+					migrations = append(migrations, m)
 				}
 			}
 		}
-		return moves
+		return migrations
 	}
-	waitFor(t, 2*time.Minute, "two VMs have moved", func() bool { return len(listMoves()) >= 2 })
+	waitFor(t, 2*time.Minute, "two VMs have moved", func() bool { return len(listMigrations()) >= 2 })
 	time.Sleep(12 * time.Second) // longer than a gap has to last
-	moves := listMoves()
-	if len(moves) != 2 || moves[0].From == moves[1].From {
-		t.Fatalf("want one VM from each host: %+v", moves)
+	migrations := listMigrations()
+	if len(migrations) != 2 || migrations[0].From == migrations[1].From {
+		t.Fatalf("want one VM from each host: %+v", migrations)
 	}
-	for _, m := range moves {
+	for _, m := range migrations {
 		if where, err := c.Lab.HostsRunning(m.VMName); err != nil || len(where) != 1 || m.To != "h2" || !strings.Contains(m.Why, "of its memory in use, h2") {
 			t.Errorf("%s went to %s and runs on %v (%v): %s", m.VMName, m.To, where, err, m.Why)
 		}

@@ -115,7 +115,7 @@ func TestSummarize(t *testing.T) {
 		fault(Result{Trial: Trial{Bare: true}, Doubles: 3}),
 	}
 	trials[6].Bare, trials[5].Settled = true, false
-	timings := []Timing{{TotalMS: 110, BlackoutMS: 40, NegotiateMS: 9}, {Bare: true, TotalMS: 100, BlackoutMS: 30}}
+	timings := []Timing{{TotalMS: 110, DowntimeMS: 40, NegotiateMS: 9}, {Bare: true, TotalMS: 100, DowntimeMS: 30}}
 	got := Summarize(trials, timings).Figures()
 	for name, want := range map[string]float64{
 		"lab_faults": 6, "lab_double_runs": 2, "lab_lost_vms": 1, "lab_leaked_leases": 2, "lab_unsettled": 1, "settle_s_max": 2,

@@ -15,15 +15,15 @@ type Timing struct {
 	// TotalMS is the time from the request until virsh has returned, or until the end
 	// that the agent reports. It includes the probe and the negotiation.
 	TotalMS float64 `json:"total_ms"`
-	// BlackoutMS is the time between libvirt's events that the CPUs have stopped at the
+	// DowntimeMS is the time between libvirt's events that the CPUs have stopped at the
 	// source and that they run at the destination.
-	BlackoutMS float64 `json:"blackout_ms"`
+	DowntimeMS float64 `json:"blackout_ms"`
 	// NegotiateMS is an upper bound of the time from the request to the lease. It is the
 	// sum of the duration of the request, which includes the probe, and the time from the
 	// first message to the lease. The two overlap a little.
 	NegotiateMS float64 `json:"negotiate_ms,omitempty"`
 	// Parts are the parts of the blackout. They are only known with headroom.
-	Parts Blackout `json:"parts,omitzero"`
+	Parts Downtime `json:"parts,omitzero"`
 }
 
 // Measure runs one migration without a fault and measures it. With bare it uses virsh.
@@ -57,11 +57,11 @@ func (r *Runner) Measure(ctx context.Context, bare bool) (Timing, error) {
 	if !ok1 || !ok2 {
 		return t, errors.New("libvirt sent no events for the stop and the start of the VM")
 	}
-	t.BlackoutMS = toMilliseconds(runs.Sub(suspended))
+	t.DowntimeMS = toMilliseconds(runs.Sub(suspended))
 	if bare {
 		return t, nil
 	}
-	if t.Parts, err = r.splitBlackout(m, suspended, runs); err != nil {
+	if t.Parts, err = r.splitDowntime(m, suspended, runs); err != nil {
 		return t, fmt.Errorf("measure the parts of the downtime: %w", err)
 	}
 	// If virsh moved the VM back at once, the next waitReady could accept the agents' lists from before this migration.

@@ -15,7 +15,7 @@ type Summary struct {
 	SettleSMax                                                         float64
 	BareFaults, BareDoubleRuns, BareLostVMs, BareUnsettled             int
 	Finish, BareFinish                                                 FinishFigures // the trials in which the reply to Finish was lost
-	MigrateTimeRatio, PausedBlackoutMS, PlainBlackoutMS, NegotiateMS   float64
+	MigrateTimeRatio, PausedDowntimeMS, PlainDowntimeMS, NegotiateMS   float64
 }
 
 // FinishFigures counts trials in which the reply to Finish was lost.
@@ -46,8 +46,8 @@ func Summarize(trials []Result, timings []Timing) Summary {
 	}
 	ours, bare := splitTimings(timings)
 	s.MigrateTimeRatio = median(ours, func(t Timing) float64 { return t.TotalMS }) / median(bare, func(t Timing) float64 { return t.TotalMS })
-	s.PausedBlackoutMS = median(ours, func(t Timing) float64 { return t.BlackoutMS })
-	s.PlainBlackoutMS = median(bare, func(t Timing) float64 { return t.BlackoutMS })
+	s.PausedDowntimeMS = median(ours, func(t Timing) float64 { return t.DowntimeMS })
+	s.PlainDowntimeMS = median(bare, func(t Timing) float64 { return t.DowntimeMS })
 	s.NegotiateMS = median(ours, func(t Timing) float64 { return t.NegotiateMS })
 	return s
 }
@@ -110,8 +110,8 @@ func (s Summary) Figures() map[string]float64 {
 		"lab_leaked_leases": float64(s.LeakedLeases), "lab_unsettled": float64(s.Unsettled), "settle_s_max": s.SettleSMax,
 		"bare_faults": float64(s.BareFaults), "bare_double_runs": float64(s.BareDoubleRuns),
 		"bare_lost_vms": float64(s.BareLostVMs), "bare_unsettled": float64(s.BareUnsettled),
-		"migrate_time_ratio": s.MigrateTimeRatio, "paused_blackout_ms": s.PausedBlackoutMS,
-		"plain_blackout_ms": s.PlainBlackoutMS, "negotiate_ms": s.NegotiateMS,
+		"migrate_time_ratio": s.MigrateTimeRatio, "paused_blackout_ms": s.PausedDowntimeMS,
+		"plain_blackout_ms": s.PlainDowntimeMS, "negotiate_ms": s.NegotiateMS,
 	}
 	s.Finish.writeFigures("finish_lost_", out)
 	s.BareFinish.writeFigures("finish_lost_bare_", out)

@@ -134,9 +134,9 @@ func (r *Runner) runTrial(ctx context.Context, t Trial, m *migration, res *Resul
 			return fmt.Errorf("drop the reply to Finish: %w", err)
 		}
 	}
-	moveCtx, end := context.WithCancel(ctx)
+	migrationCtx, end := context.WithCancel(ctx)
 	defer end()
-	go func() { m.done <- r.requestMigration(moveCtx, t, m) }()
+	go func() { m.done <- r.requestMigration(migrationCtx, t, m) }()
 	res.Hit = r.waitForPhase(ctx, t.Phase, m)
 	if !sleep(ctx, t.Delay) {
 		return ctx.Err()

@@ -24,8 +24,8 @@ import (
 	"headroom/tests/simcluster"
 )
 
-// orders are requests that would change something on the attacked host.
-var orders = []struct{ method, path, body string }{
+// commands are requests that would change something on the attacked host.
+var commands = []struct{ method, path, body string }{
 	{"PUT", "/v1/drain", `{}`},
 	{"DELETE", "/v1/drain", ""},
 	{"PUT", "/v1/mode", `{"mode":"advise"}`},
@@ -112,10 +112,10 @@ func (k operatorKeys) at(host string) *api.Client {
 	return c
 }
 
-// checkOrdersGet sends all orders, and wants this status for each.
-func (s *site) checkOrdersGet(caller *tls.Config, want int) {
+// checkCommandsGet sends all orders, and wants this status for each.
+func (s *site) checkCommandsGet(caller *tls.Config, want int) {
 	s.t.Helper()
-	for _, o := range orders {
+	for _, o := range commands {
 		if got, err := s.statusAs(caller, o.method, o.path, strings.NewReader(o.body), nil); got != want {
 			s.t.Errorf("%s %s: status %d, want %d: %v", o.method, o.path, got, want, err)
 		}
@@ -125,7 +125,7 @@ func (s *site) checkOrdersGet(caller *tls.Config, want int) {
 // checkShutOut wants that a caller gets no answer at all.
 func (s *site) checkShutOut(caller *tls.Config) {
 	s.t.Helper()
-	s.checkOrdersGet(caller, 0)
+	s.checkCommandsGet(caller, 0)
 	for path, method := range map[string]string{"/v1/status": "GET", "/rpc/v1/directory": "POST"} {
 		if got, err := s.statusAs(caller, method, path, nil, nil); err == nil {
 			s.t.Errorf("%s: status %d", path, got)
@@ -154,7 +154,7 @@ func (s *site) openEvents(caller *tls.Config) (checkEnds func()) {
 }
 
 func tryHostAsOperator(s *site) {
-	s.checkOrdersGet(s.tlsConfig(), http.StatusNotFound)
+	s.checkCommandsGet(s.tlsConfig(), http.StatusNotFound)
 	if err := errors.Join(s.notOK("GET", "/v1/audit", nil, nil), s.refused("directory", "")); err != nil {
 		s.t.Error(err)
 	}
@@ -173,7 +173,7 @@ func tryHostAsOperator(s *site) {
 	seen, err := tls.LoadX509KeyPair(path, path)
 	s.must(err)
 	s.checkShutOut(showAlways(tls.Certificate{Certificate: [][]byte{seen.Certificate[0], host.Certificate[0]}, PrivateKey: key}))
-	s.checkOrdersGet(showAlways(tls.Certificate{Certificate: [][]byte{host.Certificate[0], seen.Certificate[0]}, PrivateKey: key}), http.StatusNotFound)
+	s.checkCommandsGet(showAlways(tls.Certificate{Certificate: [][]byte{host.Certificate[0], seen.Certificate[0]}, PrivateKey: key}), http.StatusNotFound)
 }
 
 func tryOperatorAsHost(s *site) {
@@ -199,7 +199,7 @@ func tryOperatorAsHost(s *site) {
 
 func tryReadOnly(s *site) {
 	keys := s.issue(s.cluster, mesh.Operator{Name: "reader", ReadOnly: true})
-	s.checkOrdersGet(keys.raw, http.StatusForbidden)
+	s.checkCommandsGet(keys.raw, http.StatusForbidden)
 	if vms, err := keys.at("hv1").VMs(s.t.Context()); err != nil || len(vms) != 1 || vms[0].ID != dbID {
 		s.t.Errorf("it reads %+v, %v", vms, err)
 	}
@@ -307,7 +307,7 @@ func tryValid(s *site) {
 	if _, err := keys.at("hv2").Reserve(s.t.Context(), api.ReserveRequest{Name: "x", Cores: 1, Until: time.Now().Add(time.Hour)}); err != nil {
 		s.t.Errorf("a host that has joined since: %v", err)
 	}
-	own := orders[:len(orders)-1] // the last is for another host, and nobody passes an order on
+	own := commands[:len(commands)-1] // the last is for another host, and nobody passes an order on
 	for _, o := range own {
 		if got, err := s.statusAs(keys.raw, o.method, o.path, strings.NewReader(o.body), nil); got/100 != 2 && got != http.StatusConflict {
 			s.t.Errorf("%s %s: status %d, %v", o.method, o.path, got, err)

@@ -18,7 +18,7 @@ var plainWriters = map[string]string{
 // TestKeptFilesAreSynced: what the agent and the cluster's tools keep is written by one function.
 func TestKeptFilesAreSynced(t *testing.T) {
 	for _, p := range loadPackages(t) {
-		dir := folderOf(p)
+		dir := dirOf(p)
 		for name, used := range p.TypesInfo.Uses {
 			f, ok := used.(*types.Func)
 			if !ok || !slices.Contains([]string{"os.WriteFile", "os.Rename", "os.Create"}, f.FullName()) {

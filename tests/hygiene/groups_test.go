@@ -16,11 +16,12 @@ var groupImports = map[string][]string{
 	"driver":      {"safety", "rules", "cluster"},
 	"thishost":    {"cluster", "resource"},
 	"health":      {"cluster"},
-	"history":     {"cluster", "resource", "thishost", "driver"},
+	"analysis":    {"cluster", "resource", "thishost", "driver"},
 	"capacity":    {"cluster", "thishost"},
 	"advice":      {"cluster", "thishost", "capacity"},
 	"maintenance": {"cluster", "thishost", "capacity", "driver"},
 	"power":       {"cluster", "capacity", "maintenance"},
+	"capacityapi": {"cluster", "capacity", "maintenance"},
 }
 
 // findGroup returns "" for a package outside agent/internal.

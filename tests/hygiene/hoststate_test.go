@@ -14,14 +14,14 @@ var gossipFields = []string{"headroom/mesh.Member.Status", "headroom/mesh.Tags.D
 
 // gossipReaders are the inventory, the mocks, and the code that only passes the status on.
 var gossipReaders = []string{"mesh", "agent/internal/cluster/hosts", "agent/api/hoststate.go",
-	"tests", "internal/meshtest", "cmd/headroom/internal/story/storytest",
+	"tests", "internal/meshtest", "cmd/headroom/internal/text/texttest",
 	"agent/serfrpc", "agent/socket/metrics.go", "cmd/headroom/members.go"}
 
 func TestOnlyTheInventoryInterpretsGossip(t *testing.T) {
 	for _, p := range loadPackages(t) {
 		for expression, selection := range p.TypesInfo.Selections {
 			position := fset.Position(expression.Pos())
-			file := folderOf(p) + "/" + filepath.Base(position.Filename)
+			file := dirOf(p) + "/" + filepath.Base(position.Filename)
 			field := strings.TrimPrefix(findOwner(selection).String(), "*") + "." + expression.Sel.Name
 			mayRead := slices.ContainsFunc(gossipReaders, func(place string) bool { return isWithin(file, place) })
 			if slices.Contains(gossipFields, field) && !mayRead {

@@ -53,8 +53,8 @@ func loadPackages(t *testing.T) []*packages.Package {
 	return pkgs
 }
 
-// folderOf returns the folder of a package below the module.
-func folderOf(p *packages.Package) string {
+// dirOf returns the folder of a package below the module.
+func dirOf(p *packages.Package) string {
 	return strings.TrimPrefix(strings.TrimPrefix(p.PkgPath, module), "/")
 }
 
@@ -106,18 +106,20 @@ const commandParts = "headroom/cmd/headroom/internal/"
 // onlyImports lists folders that may import only some packages of this module.
 var onlyImports = map[string][]string{
 	// They show what any program can read from the socket.
-	"cmd/headroom/ui": {"headroom/agent/api", commandParts + "words", commandParts + "story", commandParts + "order", commandParts + "top",
-		"headroom/agent/units", commandParts + "retro", commandParts + "allhosts", "headroom/internal/approval", "headroom/internal/natural"},
+	"cmd/headroom/ui": {"headroom/agent/api", commandParts + "text/display", commandParts + "text/clustertext", commandParts + "actions", commandParts + "top",
+		"headroom/agent/units", commandParts + "text/historytext", commandParts + "allhosts", "headroom/internal/approval", "headroom/internal/natural"},
 	"internal/rolling": {"headroom/agent/api", "headroom/agent/names", "headroom/internal/natural",
 		"headroom/mesh/bounded", "headroom/mesh/durable"},
-	"internal/approval":              {"headroom/agent/api", "headroom/agent/names"},
-	"cmd/headroom/internal/retro":    {"headroom/agent/api", commandParts + "words", commandParts + "story", "headroom/internal/approval"},
-	"cmd/headroom/internal/top":      {"headroom/agent/api", commandParts + "words", commandParts + "story", commandParts + "order"},
-	"cmd/headroom/internal/story":    {"headroom/agent/api", commandParts + "words", commandParts + "order"},
-	"cmd/headroom/internal/order":    {"headroom/agent/api", commandParts + "words", commandParts + "allhosts"},
-	"cmd/headroom/internal/allhosts": {"headroom/agent/api"},
-	"cmd/headroom/internal/weblogin": {},
-	"cmd/headroom/internal/words":    {"headroom/agent/api", "headroom/agent/units"},
+	"internal/approval": {"headroom/agent/api", "headroom/agent/names"},
+	"cmd/headroom/internal/text/historytext": {"headroom/agent/api", commandParts + "text/display", commandParts + "text/clustertext",
+		"headroom/internal/approval"},
+	"cmd/headroom/internal/top": {"headroom/agent/api", commandParts + "text/display", commandParts + "text/clustertext", commandParts +
+		"actions"},
+	"cmd/headroom/internal/text/clustertext": {"headroom/agent/api", commandParts + "text/display", commandParts + "actions"},
+	"cmd/headroom/internal/actions":          {"headroom/agent/api", commandParts + "text/display", commandParts + "allhosts"},
+	"cmd/headroom/internal/allhosts":         {"headroom/agent/api"},
+	"cmd/headroom/internal/weblogin":         {},
+	"cmd/headroom/internal/text/display":     {"headroom/agent/api", "headroom/agent/units"},
 }
 
 // bannedInPure lists the standard packages that the pure folders predict and planner must
@@ -136,7 +138,7 @@ var libraryHomes = map[string][]string{
 
 func TestImports(t *testing.T) {
 	for _, p := range loadPackages(t) {
-		dir := folderOf(p)
+		dir := dirOf(p)
 		for imported := range p.Imports {
 			for _, b := range importBans {
 				if isWithin(dir, b.from) && isWithin(imported, b.to) {
@@ -159,12 +161,12 @@ func TestImports(t *testing.T) {
 	}
 }
 
-// TestPureFolders looks for goroutines, clocks and global random numbers in the pure
+// TestPureDirs looks for goroutines, clocks and global random numbers in the pure
 // folders. The imports do not show them.
-func TestPureFolders(t *testing.T) {
+func TestPureDirs(t *testing.T) {
 	clocks := []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "NewTimer", "NewTicker", "Tick"}
 	for _, p := range loadPackages(t) {
-		if dir := folderOf(p); !isWithin(dir, "predict") && !isWithin(dir, "planner") {
+		if dir := dirOf(p); !isWithin(dir, "predict") && !isWithin(dir, "planner") {
 			continue
 		}
 		for _, f := range p.Syntax {
@@ -287,7 +289,7 @@ func TestSizes(t *testing.T) {
 				continue
 			}
 			name := fset.Position(f.Pos()).Filename
-			short := path.Join(folderOf(p), filepath.Base(name))
+			short := path.Join(dirOf(p), filepath.Base(name))
 			if n := fset.Position(f.End()).Line; n > maxFile {
 				t.Errorf("%s has %d lines, at most %d", short, n, maxFile)
 			}

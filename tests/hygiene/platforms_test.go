@@ -29,11 +29,11 @@ var readersOfExports = []string{"cmd/headroom/internal/series", "cmd/headroom/in
 // TestPlatformsStayInTheirDrivers checks imports, names and texts. Comments may name a platform.
 func TestPlatformsStayInTheirDrivers(t *testing.T) {
 	for _, p := range loadPackages(t) {
-		if isWithin(folderOf(p), "tests") {
+		if isWithin(dirOf(p), "tests") {
 			continue
 		}
 		for _, f := range p.Syntax {
-			file := path.Join(folderOf(p), filepath.Base(fset.Position(f.Pos()).Filename))
+			file := path.Join(dirOf(p), filepath.Base(fset.Position(f.Pos()).Filename))
 			isIn := func(places ...string) bool {
 				return slices.ContainsFunc(places, func(d string) bool { return isWithin(file, d) })
 			}

@@ -32,7 +32,7 @@ func checkMovesBeforeJob(t *testing.T, home *machines.Machine) {
 	t.Helper()
 	job := time.Now().Add(15 * time.Minute)
 	isForeseen := func(at *time.Time) bool { return at != nil && at.Sub(job).Abs() < 10*time.Minute }
-	if err := home.WriteFile(t.Context(), "/root/demand.csv", describePast(job)); err != nil {
+	if err := home.WriteFile(t.Context(), "/root/demand.csv", describeHistory(job)); err != nil {
 		t.Fatal(err)
 	}
 	// A guest still seems to need much when it has just booted. The host only advises until the
@@ -71,9 +71,9 @@ func awaitDeparture(ctx context.Context, t *testing.T, from *machines.Machine) a
 	return list[0]
 }
 
-// describePast returns the demand of the last two weeks in the format of `headroom import`. The
+// describeHistory returns the demand of the last two weeks in the format of `headroom import`. The
 // job of batch begins at the same time each day and takes four hours.
-func describePast(job time.Time) string {
+func describeHistory(job time.Time) string {
 	var out strings.Builder
 	for at := job.Add(-14 * 24 * time.Hour); at.Before(time.Now().Add(-time.Minute)); at = at.Add(5 * time.Minute) {
 		batch := 0.05

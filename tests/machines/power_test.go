@@ -23,33 +23,34 @@ const (
 func TestSleepOnDebian(t *testing.T) {
 	require.Asked(t, require.Migrations)
 	g := startCluster(t, machines.Bookworm, machines.Bookworm, machines.Bookworm)
-	first, second, sleeper := g.Machine(1), g.Machine(2), g.Machine(3)
-	checkOnlyItsFileAllows(t, sleeper)
+	first, second, sleepingHost := g.Machine(1), g.Machine(2), g.Machine(3)
+	checkOnlyItsFileAllows(t, sleepingHost)
 
-	run(t, sleeper, "sed -i 's/^may_sleep = .*/may_sleep = true/' "+configFile+" && systemctl reload headroom")
-	waitFor(t, sleeper, time.Minute, "headroom power | grep 'not passed yet'")
-	checkInhibitorHolds(t, sleeper)
-	t.Log(run(t, sleeper, "headroom power trial"))
-	awaitOff(t, sleeper, 5*time.Minute)
-	awaitWake(t, sleeper)
-	waitFor(t, sleeper, 5*time.Minute, "headroom power | grep 'passed on'")
-	if alarm := run(t, sleeper, "cat /sys/class/rtc/rtc0/wakealarm; ls /var/lib/headroom-sleep"); alarm != "" {
+	run(t, sleepingHost, "sed -i 's/^may_sleep = .*/may_sleep = true/' "+configFile+" && systemctl reload headroom")
+	waitFor(t, sleepingHost, time.Minute, "headroom power | grep 'not passed yet'")
+	checkInhibitorHolds(t, sleepingHost)
+	t.Log(run(t, sleepingHost, "headroom power trial"))
+	awaitOff(t, sleepingHost, 5*time.Minute)
+	awaitWake(t, sleepingHost)
+	waitFor(t, sleepingHost, 5*time.Minute, "headroom power | grep 'passed on'")
+	if alarm := run(t, sleepingHost, "cat /sys/class/rtc/rtc0/wakealarm; ls /var/lib/headroom-sleep"); alarm != "" {
 		t.Errorf("the alarm clock is still set: %s", alarm)
 	}
 
 	// The agents start after the guest's boot, which would pass for its demand. The first two hosts are small.
-	run(t, sleeper, "systemctl stop headroom")
-	if err := sleeper.StartGuest(t.Context(), machines.Guest{Name: "batch", Demand: "constant:0.02", MemoryMiB: 80, Interval: 5 * time.Second}); err != nil {
+	run(t, sleepingHost, "systemctl stop headroom")
+	if err := sleepingHost.StartGuest(t.Context(), machines.Guest{Name: "batch", Demand: "constant:0.02", MemoryMiB: 80,
+		Interval: 5 * time.Second}); err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range g.Machines() {
-		if m != sleeper {
+		if m != sleepingHost {
 			run(t, m, "sed -i 's/^reserve_cores = .*/reserve_cores = 1.4/' "+configFile)
 		}
 		run(t, m, `sed -i -e 's/^mode = .*/mode = "auto"/' -e 's/^strategy = .*/strategy = "pack"\nround = "3s"\nawake_price = 50/' `+
 			configFile+" && systemctl restart headroom")
 	}
-	awaitOff(t, sleeper, 12*time.Minute)
+	awaitOff(t, sleepingHost, 12*time.Minute)
 	home, other := first, second
 	if !strings.Contains(run(t, first, "virsh list --name"), "batch") {
 		home, other = second, first
@@ -62,15 +63,15 @@ func TestSleepOnDebian(t *testing.T) {
 		t.Errorf("%s has %+v, %v", home.Name(), s.Mesh, err)
 	}
 
-	if err := home.WriteFile(t.Context(), "/root/demand.csv", describePast(time.Now().Add(15*time.Minute))); err != nil {
+	if err := home.WriteFile(t.Context(), "/root/demand.csv", describeHistory(time.Now().Add(15*time.Minute))); err != nil {
 		t.Fatal(err)
 	}
 	run(t, home, "headroom import demand.csv")
-	awaitWake(t, sleeper) // the packet is sent again every 30 seconds
+	awaitWake(t, sleepingHost) // the packet is sent again every 30 seconds
 	waitFor(t, home, 10*time.Minute, "headroom migrations --vm batch | grep -w moved")
-	checkRunsOnce(t, "batch", sleeper, home)
+	checkRunsOnce(t, "batch", sleepingHost, home)
 	t.Log(run(t, home, "journalctl -q -u headroom -o cat | grep -E 'woken|is awake|is powering off'"))
-	t.Log(run(t, sleeper, "headroom power; journalctl -q -u headroom -u headroom-sleep -o cat | grep -iE 'sleep|power|wake test'"))
+	t.Log(run(t, sleepingHost, "headroom power; journalctl -q -u headroom -u headroom-sleep -o cat | grep -iE 'sleep|power|wake test'"))
 	checkJournals(t, g.Machines()...)
 }
 

@@ -10,9 +10,9 @@ import (
 	"headroom/tests/require"
 )
 
-// TestEveryOrder visits every order of messages, faults, restarts and timers within each
+// TestEveryCommand visits every order of messages, faults, restarts and timers within each
 // of Bounds. HEADROOM_MODEL=full adds those that take minutes.
-func TestEveryOrder(t *testing.T) {
+func TestEveryCommand(t *testing.T) {
 	require.Time(t)
 	for name, cfg := range Bounds(os.Getenv("HEADROOM_MODEL") == "full") {
 		t.Run(name, func(t *testing.T) {

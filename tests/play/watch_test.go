@@ -12,11 +12,11 @@ func TestEachMigrationIsPrintedWhenItBeginsAndEnds(t *testing.T) {
 	var out strings.Builder
 	w := newWatcher(&out, nil)
 	begin := time.Now()
-	end, copyS, blackoutMS := begin.Add(30*time.Second), 5.6, 163.0
+	end, copyS, downtimeMS := begin.Add(30*time.Second), 5.6, 163.0
 	m := api.Migration{VM: "id", VMName: "web1", Attempt: 1, From: "hv1", To: "hv2", Started: begin, Summary: "hv1 is being drained"}
 	w.printMigration(&m)
 	w.printMigration(&m)
-	m.Ended, m.Outcome, m.CopyS, m.BlackoutMS = &end, "moved", &copyS, &blackoutMS
+	m.Ended, m.Outcome, m.CopyS, m.BlackoutMS = &end, "moved", &copyS, &downtimeMS
 	w.printMigration(&m)
 	w.printMigration(&m)
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")

@@ -263,7 +263,7 @@ func (c *Cluster) listBound(g *guest, affinity string) []string {
 	return out
 }
 
-func (c *Cluster) orderMigration(r *request) (any, error) {
+func (c *Cluster) requestMigration(r *request) (any, error) {
 	g, to := r.guest, r.FormValue("target")
 	switch err := c.checkGuest(g); {
 	case to == g.node:

@@ -61,12 +61,12 @@ var methods = []method{
 	{"GET /nodes/{node}/qemu/{vmid}/status/current", "VM.Audit", (*Cluster).getGuest},
 	{"GET /nodes/{node}/qemu/{vmid}/rrddata", "VM.Audit", (*Cluster).getRRD},
 	{"GET /nodes/{node}/qemu/{vmid}/migrate", "VM.Migrate", (*Cluster).checkMigration},
-	{"POST /nodes/{node}/qemu/{vmid}/migrate", "VM.Migrate", (*Cluster).orderMigration},
+	{"POST /nodes/{node}/qemu/{vmid}/migrate", "VM.Migrate", (*Cluster).requestMigration},
 	{"GET /nodes/{node}/lxc", "", (*Cluster).listContainers},
 	{"GET /nodes/{node}/lxc/{vmid}/config", "VM.Audit", func(_ *Cluster, r *request) (any, error) { return r.guest.config, nil }},
 	{"GET /nodes/{node}/lxc/{vmid}/status/current", "VM.Audit", (*Cluster).getContainer},
 	{"GET /nodes/{node}/lxc/{vmid}/migrate", "VM.Migrate", (*Cluster).checkContainerMigration},
-	{"POST /nodes/{node}/lxc/{vmid}/migrate", "VM.Migrate", (*Cluster).orderContainerMigration},
+	{"POST /nodes/{node}/lxc/{vmid}/migrate", "VM.Migrate", (*Cluster).requestContainerMigration},
 }
 
 // answerTimes are those that a real node took.
@@ -111,7 +111,7 @@ func (c *Cluster) serve(w http.ResponseWriter, r *request, m method) {
 		}
 		body, _ = json.Marshal(reply) // it has only maps, lists, numbers and texts
 		if r.Method == http.MethodPost {
-			isDropped, c.losesOrder = c.losesOrder, false
+			isDropped, c.losesRequest = c.losesRequest, false
 		}
 	})
 	if isDropped {
@@ -127,7 +127,7 @@ func (c *Cluster) answer(r *request, m method) (any, error) {
 		return nil, &refusal{http.StatusUnauthorized, "invalid token value!"}
 	}
 	if r.Method == http.MethodPost {
-		c.orders++
+		c.requests++
 	}
 	vmid := r.PathValue("vmid")
 	if m.right != "" && !slices.Contains(c.rights, m.right) {

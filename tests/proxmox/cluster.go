@@ -57,7 +57,7 @@ type state struct {
 	// delay is how long an answer takes, and copyTime a copy at least.
 	delay, copyTime time.Duration
 	isAway          bool // connections are dropped
-	losesOrder      bool // the next order is carried out, and its connection is dropped
+	losesRequest    bool // the next order is carried out, and its connection is dropped
 	// failure ends the next copy, and is what its log says. With keepsLock the guest then stays locked. With resumeFails it stays
 	// paused at its destination. A copy that stalls does not converge.
 	failure                        string
@@ -70,8 +70,8 @@ type state struct {
 	freeSpace int64
 	// containers are by vmid.
 	containers map[int]*guest
-	// orders counts the requests to migrate that came with the token, and coldMoves those of a stopped guest.
-	orders, coldMoves int
+	// requests counts the requests to migrate that came with the token, and coldMigrations those of a stopped guest.
+	requests, coldMigrations int
 }
 
 // object is a JSON object. Perl's have no fixed types.

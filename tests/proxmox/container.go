@@ -69,7 +69,7 @@ func (c *Cluster) checkContainerMigration(r *request) (any, error) {
 	return object{"running": toNumber(r.guest.socket != nil), "allowed-nodes": others, "not-allowed-nodes": object{}}, nil
 }
 
-func (c *Cluster) orderContainerMigration(r *request) (any, error) {
+func (c *Cluster) requestContainerMigration(r *request) (any, error) {
 	g, to := r.guest, r.FormValue("target")
 	switch err := c.checkGuest(g); {
 	case to == g.node || !slices.Contains(c.nodeNames(), to):

@@ -18,8 +18,8 @@ import (
 type Calls struct {
 	// Ready is the time from the start of the agents until each guest may move.
 	Ready time.Duration
-	// AtStart, InCalm and WithMove are the most calls in any minute.
-	AtStart, InCalm, WithMove int
+	// AtStart, InCalm and WithMigration are the most calls in any minute.
+	AtStart, InCalm, WithMigration int
 }
 
 // CountCalls starts an agent with many guests. After its first minute it lets it run in calm for some time, and then move a guest.
@@ -47,8 +47,8 @@ func (c *Cluster) CountCalls(ctx context.Context, guests int, calm time.Duration
 	out.AtStart = c.takeBusiestMinute("h0")
 	time.Sleep(calm)
 	out.InCalm = c.takeBusiestMinute("h0")
-	err = moves(ctx, c)
-	out.WithMove = c.takeBusiestMinute("h0")
+	err = migrations(ctx, c)
+	out.WithMigration = c.takeBusiestMinute("h0")
 	return out, err
 }
 

@@ -29,10 +29,10 @@ type Situation struct {
 	isUnready bool
 	play      step
 	// home is where web must run in the end, and orders how many moves the agents may have asked for.
-	home   string
-	orders int
-	// coldMoves is how many of them migrate web while it is shut off.
-	coldMoves int
+	home     string
+	requests int
+	// coldMigrations is how many of them migrate web while it is shut off.
+	coldMigrations int
 }
 
 // step does something, and returns an error if the agents do not answer it as they should.
@@ -97,8 +97,9 @@ func (c *Cluster) checkEnd(ctx context.Context, s *Situation) error {
 	var end state
 	var g guest
 	c.change(func() { end, g = c.state, *c.guests[web] })
-	if home := cmp.Or(s.home, "h0"); g.node != home || end.orders != s.orders || end.coldMoves != s.coldMoves {
-		errs = append(errs, fmt.Errorf("web is on %s after %d orders, %d of them cold; want %s and %d", g.node, end.orders, end.coldMoves, home, s.orders))
+	if home := cmp.Or(s.home, "h0"); g.node != home || end.requests != s.requests || end.coldMigrations != s.coldMigrations {
+		errs = append(errs, fmt.Errorf("web is on %s after %d orders, %d of them cold; want %s and %d", g.node, end.requests, end.coldMigrations,
+			home, s.requests))
 	}
 	if g.process != nil && !g.isPaused {
 		errs = append(errs, c.checkCounts(ctx))
@@ -204,11 +205,11 @@ func isMovedByHand(to string) step {
 	}
 }
 
-// isOrdered waits until an agent has ordered a move.
-func isOrdered(ctx context.Context, c *Cluster) error {
+// isRequested waits until an agent has ordered a move.
+func isRequested(ctx context.Context, c *Cluster) error {
 	return retryCheck(ctx, time.Minute, func() (err error) {
 		c.change(func() {
-			if c.orders == 0 {
+			if c.requests == 0 {
 				err = errors.New("no move was ordered")
 			}
 		})

@@ -8,17 +8,18 @@ import (
 
 // Situations returns all that the stand-in plays, on three nodes.
 func Situations() []Situation {
-	return slices.Concat(moveSituations, offlineSituations, controlSituations, ruleSituations, haSituations, faultSituations, tokenSituations, safetySituations)
+	return slices.Concat(migrationSituations, offlineSituations, controlSituations, ruleSituations, haSituations, faultSituations, tokenSituations,
+		safetySituations)
 }
 
 const migrate = "migrate web --to h1 --wait"
 
 var (
-	moves     = expectOutput("h0", migrate, "web runs on h1")
-	hasMoved  = retryStep(expectOutput("h0", "migrations", `web +h0 +h1 +source +1 +moved`))
-	isPaused  = changeState(func(s *state) { s.guests[web].isPaused = true })
-	isStopped = changeState(func(s *state) { s.guests[web].process.stop(); s.guests[web].process = nil })
-	starts    = inOrder(expectOutput("h0", "migrate web --to h1", "h1"), isOrdered)
+	migrations = expectOutput("h0", migrate, "web runs on h1")
+	hasMoved   = retryStep(expectOutput("h0", "migrations", `web +h0 +h1 +source +1 +moved`))
+	isPaused   = changeState(func(s *state) { s.guests[web].isPaused = true })
+	isStopped  = changeState(func(s *state) { s.guests[web].process.stop(); s.guests[web].process = nil })
+	starts     = inOrder(expectOutput("h0", "migrate web --to h1", "h1"), isRequested)
 )
 
 // isRefused checks that the move is refused with a reason, which `doctor` gives beforehand.
@@ -45,15 +46,15 @@ func slowCopy(s *state) { s.copyTime = 15 * time.Second }
 
 var localDisk = object{"volid": "local-lvm:vm-100-disk-0", "size": 1 << 20, "cdrom": 0, "is_unused": 0, "is_attached": 1, "replicate": 1}
 
-var moveSituations = []Situation{
+var migrationSituations = []Situation{
 	{Name: "an operator moves a guest",
-		home: "h1", orders: 1, play: inOrder(expectOutput("h0", "doctor", `proxmox +ok`), expectOutput("h0", "doctor web", "2 of 2 hosts"),
-			moves, retryStep(expectOutput("h1", "vms", `web +running +1 +32 +\d+ +0\.`)), expectOutput("h1", "status", "proxmox https.*connected"))},
-	{Name: "the planner ends contention", mode: "auto", home: "h1", orders: 1,
+		home: "h1", requests: 1, play: inOrder(expectOutput("h0", "doctor", `proxmox +ok`), expectOutput("h0", "doctor web", "2 of 2 hosts"),
+			migrations, retryStep(expectOutput("h1", "vms", `web +running +1 +32 +\d+ +0\.`)), expectOutput("h1", "status", "proxmox https.*connected"))},
+	{Name: "the planner ends contention", mode: "auto", home: "h1", requests: 1,
 		guest:   func(g *guest) { g.isBusy, g.config["tags"] = true, "headroom.host.must-not.h2" },
 		prepare: hasNeighbour(func(g *guest) { g.isBusy, g.config["tags"] = true, "headroom.pin" }), isUnready: true,
 		play: inOrder(hasMoved, expectOutput("h0", "migrations", "planner/contention"), expectOutput("h0", "explain web", "(?s)web.*<nil>"))},
-	{Name: "a drain", guest: withTags("headroom.host.h0;headroom.host.h2"), home: "h2", orders: 1,
+	{Name: "a drain", guest: withTags("headroom.host.h0;headroom.host.h2"), home: "h2", requests: 1,
 		play: inOrder(expectOutput("h0", "drain --dry-run", "web.*h2"), expectOutput("h0", "drain --wait --timeout 2m", "<nil>"))},
 	{Name: "free capacity is counted",
 		play: inOrder(retryStep(expectOutput("h0", "place --vcpus 1 --memory 64MiB", `h\d.*\n<nil>|(?s)h\d.*<nil>`)),
@@ -67,29 +68,30 @@ var moveSituations = []Situation{
 			changeState(func(s *state) { s.guests[web].meanCPU = 0 }), isMovedByHand("h2"),
 			retryStep(expectOutput("h0", "migrations", `web +h0 +h2 +source +1 +moved .* other`)),
 			retryStep(expectOutput("h2", "status", "forecast for 1 of 1 VMs")))},
-	{Name: "a guest that is moved back is left alone", orders: 1,
-		play: inOrder(moves, isMovedByHand("h0"), retryStep(expectOutput("h0", "doctor web", "it was moved back")))},
+	{Name: "a guest that is moved back is left alone", requests: 1,
+		play: inOrder(migrations, isMovedByHand("h0"), retryStep(expectOutput("h0", "doctor web", "it was moved back")))},
 	{Name: "a locked guest", guest: func(g *guest) { g.config["lock"] = "backup" }, play: isRefused("its lock backup")},
 	{Name: "a guest that was just stopped", play: inOrder(isStopped, expectOutput("h0", migrate, "web is shut off; add --offline"))},
 	{Name: "a paused guest", play: inOrder(isPaused, retryStep(expectOutput("h0", "vms", "web +paused")), isRefused("it is paused"))},
 	{Name: "a guest is paused just before a drain", play: inOrder(isPaused, expectOutput("h0", "drain --wait --timeout 25s", "not empty"))},
 	{Name: "a guest is named by its vmid", play: expectOutput("h0", "doctor 100", "web .*may move")},
-	{Name: "a container keeps the node from being empty", prepare: func(c *Cluster) error { return c.addContainer(200) }, home: "h1", orders: 1,
-		play: inOrder(moves, expectOutput("h0", "drain --wait --timeout 10s", "(?s)dns is a container.*pct migrate 200 HOST --restart.*not empty"))},
+	{Name: "a container keeps the node from being empty", prepare: func(c *Cluster) error { return c.addContainer(200) }, home: "h1", requests: 1,
+		play: inOrder(migrations, expectOutput("h0", "drain --wait --timeout 10s", "(?s)dns is a container.*pct migrate 200 HOST --restart.*not empty"))},
 	{Name: "a guest that is shut off is named",
 		play: inOrder(isStopped, expectOutput("h0", "drain --wait", "(?s)empty.*web is shut off.*qm migrate 100 HOST.*<nil>"))},
-	{Name: "a replicated disk", play: moves, home: "h1", orders: 1, guest: func(g *guest) { g.localDisks, g.replicas = []object{localDisk}, []string{"h1"} }},
+	{Name: "a replicated disk", play: migrations, home: "h1", requests: 1,
+		guest: func(g *guest) { g.localDisks, g.replicas = []object{localDisk}, []string{"h1"} }},
 	{Name: "a local disk does not fit", guest: hasLocal(localDisk, "headroom.disks.move"), play: isRefused("in local-lvm, where 0 MiB are usable"),
 		cluster: func(s *state) { s.rights = append(s.rights, "Datastore.Audit") }},
 	{Name: "a local disk", guest: hasLocal(localDisk, ""), play: isRefused("give the VM the tag headroom.disks.move")},
-	{Name: "a local disk that may move", guest: hasLocal(localDisk, "prod;headroom.disks.move"), play: moves, home: "h1", orders: 1},
+	{Name: "a local disk that may move", guest: hasLocal(localDisk, "prod;headroom.disks.move"), play: migrations, home: "h1", requests: 1},
 	{Name: "a local disk with a snapshot", play: isRefused("has snapshots"),
 		guest: hasLocal(object{"volid": "local-lvm:vm-100-disk-0", "size": 1 << 20, "cdrom": 0, "referenced_in_snapshot": object{"old": 1}},
 			"headroom.disks.move")},
 	{Name: "a local CD", guest: hasLocal(object{"volid": "local:iso/debian.iso", "cdrom": 1}, ""),
 		play: inOrder(isRefused("eject it"), expectOutput("h0", "doctor", "web cannot move.*eject it"))},
 	{Name: "a local drive of cloud-init",
-		guest: hasLocal(object{"volid": "local:100/vm-100-cloudinit.qcow2", "cdrom": 1}, ""), play: moves, home: "h1", orders: 1},
+		guest: hasLocal(object{"volid": "local:100/vm-100-cloudinit.qcow2", "cdrom": 1}, ""), play: migrations, home: "h1", requests: 1},
 	{Name: "a passed-through device", guest: func(g *guest) { g.devices = []string{"hostpci0"} }, play: isRefused("devices of this node: hostpci0")},
 	{Name: "the destination lacks the storage",
 		guest: func(g *guest) { g.lacksStorage = []string{"h1"} }, play: isRefused("h1 does not have its storage fast")},
@@ -108,15 +110,15 @@ var ruleSituations = []Situation{
 }
 
 var haSituations = []Situation{
-	{Name: "a guest under HA has two tasks", guest: underHA, play: moves, home: "h1", orders: 1},
-	{Name: "HA's copy fails", guest: underHA, cluster: func(s *state) { s.failure = "Broken pipe" }, orders: 1,
+	{Name: "a guest under HA has two tasks", guest: underHA, play: migrations, home: "h1", requests: 1},
+	{Name: "HA's copy fails", guest: underHA, cluster: func(s *state) { s.failure = "Broken pipe" }, requests: 1,
 		play: expectOutput("h0", migrate, "stays on this host.*Broken pipe; see pvenode task log 'UPID:h0:.*qmigrate")},
 	{Name: "HA would fail back", guest: underHA, play: isRefused("HA rule best keeps it on h0"),
 		cluster: hasRule(object{"rule": "best", "type": "node-affinity", "resources": "vm:100", "nodes": "h0:2,h1:1", "strict": 0})},
 	{Name: "a rule of HA is a moment old", guest: underHA, play: inOrder(
 		changeState(hasRule(object{"rule": "best", "type": "node-affinity", "resources": "vm:100", "nodes": "h0:2,h1:1"})),
 		expectOutput("h0", migrate, "HA rule best keeps it on h0"))},
-	{Name: "HA only prefers a node", guest: func(g *guest) { g.haState, g.failback = "started", 0 }, play: moves, home: "h1", orders: 1,
+	{Name: "HA only prefers a node", guest: func(g *guest) { g.haState, g.failback = "started", 0 }, play: migrations, home: "h1", requests: 1,
 		cluster: hasRule(object{"rule": "best", "type": "node-affinity", "resources": "vm:100", "nodes": "h0", "strict": 0})},
 	{Name: "HA's strict nodes, and a tag that names more", play: isRefused("HA rule only keeps it on h0, h2"),
 		guest:   func(g *guest) { g.haState, g.failback, g.config["tags"] = "started", 0, "headroom.host.h1" },
@@ -139,30 +141,30 @@ var haSituations = []Situation{
 var faultSituations = []Situation{
 	{Name: "no quorum", cluster: func(s *state) { s.hasQuorum = false }, isUnready: true,
 		play: inOrder(retryStep(expectOutput("h0", "status", "no quorum")), expectOutput("h0", migrate, "not possible now.*quorum"))},
-	{Name: "a task fails", cluster: func(s *state) { s.failure = "Broken pipe" }, orders: 1,
+	{Name: "a task fails", cluster: func(s *state) { s.failure = "Broken pipe" }, requests: 1,
 		play: expectOutput("h0", migrate, "stays on this host.*Broken pipe; see pvenode task log")},
-	{Name: "the destination cannot start the guest", cluster: func(s *state) { s.startFailure = "its volume is busy" }, orders: 1,
+	{Name: "the destination cannot start the guest", cluster: func(s *state) { s.startFailure = "its volume is busy" }, requests: 1,
 		play: expectOutput("h0", migrate, `stays on this host.*\[h1\] its volume is busy; see pvenode task log`)},
-	{Name: "a task fails and leaves its lock", cluster: func(s *state) { s.failure, s.keepsLock = "Broken pipe", true }, orders: 1,
+	{Name: "a task fails and leaves its lock", cluster: func(s *state) { s.failure, s.keepsLock = "Broken pipe", true }, requests: 1,
 		play: inOrder(starts, retryStep(hasLogged("h0", "alarm=.*qm unlock 100")), expectOutput("h0", "doctor web", "qm unlock 100 on h0"))},
-	{Name: "a copy does not converge", cluster: func(s *state) { s.stalls = true }, orders: 1,
+	{Name: "a copy does not converge", cluster: func(s *state) { s.stalls = true }, requests: 1,
 		play: inOrder(expectOutput("h0", migrate, "stays on this host.*stopped before its downtime.*--max-downtime"), isCancelled)},
-	{Name: "the guest stays paused at its destination", cluster: func(s *state) { s.resumeFails = true }, home: "h1", orders: 1,
+	{Name: "the guest stays paused at its destination", cluster: func(s *state) { s.resumeFails = true }, home: "h1", requests: 1,
 		play: inOrder(starts, retryStep(expectOutput("h0", "migrations", "lost.*on h1 and does not run")))},
-	{Name: "the response to the request is lost", cluster: func(s *state) { s.losesOrder = true }, play: moves, home: "h1", orders: 1},
-	{Name: "the API is slow", play: inOrder(changeState(func(s *state) { s.delay = 2 * time.Second }), moves), home: "h1", orders: 1},
+	{Name: "the response to the request is lost", cluster: func(s *state) { s.losesRequest = true }, play: migrations, home: "h1", requests: 1},
+	{Name: "the API is slow", play: inOrder(changeState(func(s *state) { s.delay = 2 * time.Second }), migrations), home: "h1", requests: 1},
 	{Name: "the API is down",
 		play: inOrder(changeState(func(s *state) { s.isAway = true }), retryStep(expectOutput("h0", "status", "NOT connected.*does not answer")),
 			expectOutput("h0", migrate, "not possible now"), changeState(func(s *state) { s.isAway = false }),
 			retryStep(expectOutput("h0", "status", ", connected")))},
-	{Name: "the API is down during a migration", cluster: slowCopy, home: "h1", orders: 1,
+	{Name: "the API is down during a migration", cluster: slowCopy, home: "h1", requests: 1,
 		play: inOrder(starts, changeState(func(s *state) { s.isAway = true }), retryStep(expectOutput("h0", "status", "NOT connected")),
 			changeState(func(s *state) { s.isAway = false }), hasMoved)},
 	{Name: "the source's agent is killed " +
-		"during a migration", cluster: slowCopy, play: inOrder(starts, restartAgent("h0", 0), hasMoved), home: "h1", orders: 1},
-	{Name: "the source's agent is down until a migration has ended", guest: underHA, home: "h1", orders: 1,
+		"during a migration", cluster: slowCopy, play: inOrder(starts, restartAgent("h0", 0), hasMoved), home: "h1", requests: 1},
+	{Name: "the source's agent is down until a migration has ended", guest: underHA, home: "h1", requests: 1,
 		play: inOrder(starts, restartAgent("h0", 25*time.Second), hasMoved)},
-	{Name: "the destination's agent is killed during a migration", cluster: slowCopy, home: "h1", orders: 1,
+	{Name: "the destination's agent is killed during a migration", cluster: slowCopy, home: "h1", requests: 1,
 		play: inOrder(starts, restartAgent("h1", 0), retryStep(expectOutput("h1", "status", "1 leases")), hasMoved)},
 }
 

@@ -19,36 +19,36 @@ func seesStorage(s *state) { s.rights = append(s.rights, "Datastore.Audit") }
 
 // offlineSituations are about shut-off VMs, templates and containers.
 var offlineSituations = []Situation{
-	{Name: "a template migrates", home: "h1", orders: 1, coldMoves: 1, play: inOrder(
+	{Name: "a template migrates", home: "h1", requests: 1, coldMigrations: 1, play: inOrder(
 		isStopped,
 		changeState(func(s *state) { s.guests[web].config["template"] = 1 }),
 		expectOutput("h0", "doctor 100", "(?s)2 of 2 hosts.*--offline"),
 		expectOutput("h0", "migrate web h0", "web is already on h0"),
 		movesOffline,
 	)},
-	{Name: "a shut-off VM with a local disk", guest: hasLocal(localDisk, ""), home: "h1", orders: 1, coldMoves: 1, play: inOrder(
+	{Name: "a shut-off VM with a local disk", guest: hasLocal(localDisk, ""), home: "h1", requests: 1, coldMigrations: 1, play: inOrder(
 		isStopped,
 		expectOutput("h0", migrateOffline, "use --with-disks"),
 		expectOutput("h0", migrateOffline+" --with-disks", "web is now on h1"),
 	)},
-	{Name: "a shut-off VM under HA", home: "h1", orders: 1, coldMoves: 1, play: inOrder(
+	{Name: "a shut-off VM under HA", home: "h1", requests: 1, coldMigrations: 1, play: inOrder(
 		isStopped,
 		changeState(func(s *state) { s.guests[web].haState = "stopped" }),
 		movesOffline,
 	)},
-	{Name: "a container is restarted", prepare: hasContainer, orders: 1, play: inOrder(
+	{Name: "a container is restarted", prepare: hasContainer, requests: 1, play: inOrder(
 		expectOutput("h0", "migrate dns --offline", "add --restart-containers"),
 		expectOutput("h0", restartDNS, "cannot see whether its storage nas is shared"),
 		expectOutput("h0", restartDNS+" --with-disks --wait", "dns was restarted on h1"),
 	)},
-	{Name: "a container's migration fails in version 8", prepare: hasContainer, cluster: seesStorage, orders: 1, play: inOrder(
+	{Name: "a container's migration fails in version 8", prepare: hasContainer, cluster: seesStorage, requests: 1, play: inOrder(
 		changeState(func(s *state) { s.version, s.failure = 8, "storage is offline" }),
 		expectOutput("h0", restartDNS+" --wait", "dns stays on this host.*storage is offline"),
 	)},
-	{Name: "both agents are killed while a container is down", prepare: hasContainer, cluster: seesStorage, orders: 1, play: inOrder(
+	{Name: "both agents are killed while a container is down", prepare: hasContainer, cluster: seesStorage, requests: 1, play: inOrder(
 		changeState(func(s *state) { s.copyTime = 8 * time.Second }),
 		expectOutput("h0", restartDNS, "started"),
-		isOrdered,
+		isRequested,
 		expectOutput("h0", "migrate dns --cancel", "cannot be cancelled"),
 		restartAgent("h1", 0),
 		restartAgent("h0", 0),
@@ -58,7 +58,7 @@ var offlineSituations = []Situation{
 
 // controlSituations are about cancelling, and about HA's maintenance mode.
 var controlSituations = []Situation{
-	{Name: "an operator cancels a migration", cluster: func(s *state) { s.linkSpeed = 20_000 }, orders: 1, play: inOrder(
+	{Name: "an operator cancels a migration", cluster: func(s *state) { s.linkSpeed = 20_000 }, requests: 1, play: inOrder(
 		starts,
 		retryStep(expectOutput("h0", "migrations", `migrating \d+ %`)),
 		expectOutput("h1", "migrate web --cancel", "on its source, h0"),

@@ -34,37 +34,37 @@ func expectEmpty(want bool) step {
 var safetySituations = []Situation{
 	{
 		Name: "only one node has the snippet", guest: usesSnippet, cluster: seesStorage, prepare: addSnippetOnLastNode,
-		home: "h2", orders: 1,
+		home: "h2", requests: 1,
 		play: inOrder(
 			isRefused("local:snippets/web.yaml .cicustom., which this host does not have"),
 			expectOutput("h0", "drain --wait --timeout 1m", "<nil>"),
 		),
 	},
-	{Name: "the token cannot check a snippet", guest: usesSnippet, home: "h1", orders: 1, play: inOrder(
+	{Name: "the token cannot check a snippet", guest: usesSnippet, home: "h1", requests: 1, play: inOrder(
 		expectOutput("h0", "doctor", "storage +warn"),
-		moves,
+		migrations,
 		expectOutput("h0", "migrations", "not checked: give the token Datastore.Audit"),
 	)},
 	{
 		Name: "a thin pool has space for one of two disks", guest: hasLargeDisk, cluster: seesStorage, prepare: hasNeighbour(hasLargeDisk),
-		home: "h1", orders: 1,
+		home: "h1", requests: 1,
 		play: inOrder(
 			changeState(func(s *state) { s.freeSpace, s.copyTime = 1<<30, 5*time.Second }),
 			expectOutput("h0", "drain --with-disks --dry-run", "922 MiB of usable space, and 1200 MiB are needed"),
 			expectOutput("h0", "migrate web h1 --with-disks", "h1"),
-			isOrdered,
+			isRequested,
 			expectOutput("h0", "drain --with-disks --wait --timeout 15s", "(?s)322 MiB are usable.*not empty"),
 		),
 	},
-	{Name: "a drained node is only empty while the API says so", home: "h1", orders: 1, play: inOrder(
-		moves,
+	{Name: "a drained node is only empty while the API says so", home: "h1", requests: 1, play: inOrder(
+		migrations,
 		expectOutput("h0", "drain --wait --timeout 1m", "drained and empty"),
 		changeState(func(s *state) { s.isAway = true }),
 		expectEmpty(false),
 		changeState(func(s *state) { s.isAway = false }),
 		retryStep(expectEmpty(true)),
 	)},
-	{Name: "a drain does not repeat a failed restart", prepare: hasContainer, cluster: seesStorage, orders: 1, play: inOrder(
+	{Name: "a drain does not repeat a failed restart", prepare: hasContainer, cluster: seesStorage, requests: 1, play: inOrder(
 		isStopped,
 		changeState(func(s *state) { s.failure = "the volume cannot be exported" }),
 		expectOutput("h0", "drain --restart-containers --wait --timeout 25s", "not restarted again.*cannot be exported"),

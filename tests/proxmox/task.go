@@ -94,7 +94,7 @@ func (c *Cluster) migrate(t *task, g *guest, to string, withDisks bool) error {
 	c.change(func() {
 		s, old, g.config["lock"], c.failure = c.state, g.process, "migrate", ""
 		if old == nil {
-			g.node, c.coldMoves = to, c.coldMoves+1
+			g.node, c.coldMigrations = to, c.coldMigrations+1
 		}
 	})
 	if !s.keepsLock {

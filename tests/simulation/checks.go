@@ -219,15 +219,15 @@ func (w *world) checkTimer(h *host, e negotiate.Effect) {
 // the journals have them and not as agents remember them. Wall clocks that are wrong by an
 // hour may shorten a cool-down by as much.
 func (w *world) checkPlanned(h *host, v int, order []planner.HostID) {
-	moves := w.vms[v].migrations
-	if len(moves) == 0 {
+	migrations := w.vms[v].migrations
+	if len(migrations) == 0 {
 		return
 	}
 	wrong := 2 * w.rates.wallJump
-	last := moves[len(moves)-1]
+	last := migrations[len(migrations)-1]
 	rest := w.now - last.at + wrong
 	today := 0
-	for _, m := range moves {
+	for _, m := range migrations {
 		if w.now-m.at < 24*time.Hour-wrong {
 			today++
 		}
@@ -237,7 +237,7 @@ func (w *world) checkPlanned(h *host, v int, order []planner.HostID) {
 	}
 	need := w.policy.Cooldown << max(0, today-1)
 	if rest < need && wrong == 0 {
-		w.reportViolation("CooldownTravels: %s leaves %s %v after its move %d", w.vms[v].id, h.id, rest, len(moves))
+		w.reportViolation("CooldownTravels: %s leaves %s %v after its move %d", w.vms[v].id, h.id, rest, len(migrations))
 	}
 	for _, to := range order {
 		if w.hostOf[to] == last.from && rest < w.policy.ReturnAfter {
@@ -245,7 +245,7 @@ func (w *world) checkPlanned(h *host, v int, order []planner.HostID) {
 		}
 	}
 	swaps := 0
-	for _, m := range moves {
+	for _, m := range migrations {
 		if m.from == last.from && m.to == last.to || m.from == last.to && m.to == last.from {
 			swaps++
 		}

@@ -253,8 +253,8 @@ func (w *world) killQEMU(h *host, v int) {
 	}
 }
 
-// giveOrders lets operators move a VM now and then.
-func (w *world) giveOrders() {
+// runCommands lets operators move a VM now and then.
+func (w *world) runCommands() {
 	if w.settling {
 		return
 	}
@@ -276,5 +276,5 @@ func (w *world) giveOrders() {
 			}
 		}
 	}
-	w.schedule(2*time.Duration(w.rng.Float64()*float64(w.rates.order)), w.giveOrders)
+	w.schedule(2*time.Duration(w.rng.Float64()*float64(w.rates.order)), w.runCommands)
 }

@@ -25,7 +25,7 @@ func Run(cfg Config) Result {
 		w.repeatEvery(w.drawDuration(0, 50*time.Second), 50*time.Second, func() { w.publishDigest(h) })
 		w.repeatEvery(w.drawDuration(0, roundEvery), roundEvery, func() { w.planRound(h) })
 	}
-	w.schedule(w.drawDuration(0, 5*time.Second), w.giveOrders)
+	w.schedule(w.drawDuration(0, 5*time.Second), w.runCommands)
 	w.repeatEvery(30*time.Second, 15*time.Second, w.overloadHost)
 	w.schedule(w.drawDuration(5*time.Second, 30*time.Second), w.injectFaults)
 	w.run(faultsLast)

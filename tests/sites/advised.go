@@ -23,10 +23,10 @@ const (
 	comparedTime = 50 * time.Minute
 )
 
-// DrawAdvised returns DrawUneven without bursts. On two of three sites, the VMs of the host with most of them need
+// DrawAdvised returns DrawUnbalanced without bursts. On two of three sites, the VMs of the host with most of them need
 // 110 to 170 % of its cores.
-func DrawAdvised(seed uint64) Uneven {
-	r, u := rand.New(rand.NewPCG(seed, 70)), DrawUneven(seed)
+func DrawAdvised(seed uint64) Unbalanced {
+	r, u := rand.New(rand.NewPCG(seed, 70)), DrawUnbalanced(seed)
 	for _, h := range u.Hosts {
 		for i := range h.VMs {
 			h.VMs[i].HasBursts = false
@@ -49,8 +49,8 @@ func DrawAdvised(seed uint64) Uneven {
 // Comparison is what came of playing a site in both modes.
 type Comparison struct {
 	Result
-	// PlannedMoves are those of the first plan, and AutoMoves those of mode auto until it came to rest.
-	PlannedMoves, AutoMoves int
+	// PlannedMigrations are those of the first plan, and AutoMigrations those of mode auto until it came to rest.
+	PlannedMigrations, AutoMigrations int
 	// ReportedCS is the benefit of the plan in the report. SavedCS is the work that mode auto has truly saved in that time.
 	ReportedCS, SavedCS float64
 	// HasPlanChanged is true if the plan at the approval differs from the first one.
@@ -59,16 +59,16 @@ type Comparison struct {
 }
 
 // CompareModes plays a site in both modes. shuffle orders the approvals; nil: the plan is approved as a whole.
-func CompareModes(t *testing.T, u Uneven, shuffle *rand.Rand) (out Comparison) {
+func CompareModes(t *testing.T, u Unbalanced, shuffle *rand.Rand) (out Comparison) {
 	Run(t, "auto", func(s *Site) {
 		s.addHosts(u.Hosts)
 		time.Sleep(comparedTime)
 		out.SavedCS = -s.sumUnserved()
 		s.Await(patience, func() bool {
-			moves := s.departures.load()
-			return len(moves) == 0 || time.Since(moves[len(moves)-1].at) > restTime
+			migrations := s.departures.load()
+			return len(migrations) == 0 || time.Since(migrations[len(migrations)-1].at) > restTime
 		})
-		out.AutoMoves = len(s.ListMoves())
+		out.AutoMigrations = len(s.ListSuccessfulMigrations())
 	})
 	Run(t, "advise", func(s *Site) {
 		j := &judge{Site: s}
@@ -76,7 +76,7 @@ func CompareModes(t *testing.T, u Uneven, shuffle *rand.Rand) (out Comparison) {
 		time.Sleep(firstPlanAfter)
 		first := s.Hosts[0].AskPlan()
 		for _, step := range first.Steps {
-			out.PlannedMoves += len(step.Move.VMs)
+			out.PlannedMigrations += len(step.Move.VMs)
 		}
 		time.Sleep(comparedTime - firstPlanAfter)
 		out.SavedCS += s.sumUnserved()
@@ -114,8 +114,8 @@ func (s *Site) sumUnserved() (sum float64) {
 func (h *Host) AskPlan() api.ClusterPlan { return Ask[api.ClusterPlan](h, "GET /cluster/plan", nil) }
 
 // ApproveSteps is `approve --plan` with an operator certificate.
-func (h *Host) ApproveSteps(moves []api.PlanMove) []approval.Result {
-	results, err := approval.Apply(h.site.T.Context(), h.NewOperatorClient(), moves, func(int, approval.Result) {})
+func (h *Host) ApproveSteps(migrations []api.PlanMove) []approval.Result {
+	results, err := approval.Apply(h.site.T.Context(), h.NewOperatorClient(), migrations, func(int, approval.Result) {})
 	if err != nil {
 		h.site.T.Error(err)
 	}
@@ -131,13 +131,13 @@ func (j *judge) approvePlan(plan *api.ClusterPlan, shuffle *rand.Rand) (approved
 		before := j.listBins()
 		for _, r := range j.Hosts[0].ApproveSteps(unit) {
 			approved++
-			want := r.Move.To.Name
+			want := r.Migration.To.Name
 			if r.State == approval.Dropped {
-				j.T.Logf("the step of %s for %s is dropped: %s", approval.NameVMs(r.Move), r.Move.Purpose, r.Reason)
+				j.T.Logf("the step of %s for %s is dropped: %s", approval.NameVMs(r.Migration), r.Migration.Purpose, r.Reason)
 				dropped++
-				want = r.Move.From.Name
+				want = r.Migration.From.Name
 			}
-			if slices.ContainsFunc(r.Move.VMs, func(vm api.PlanName) bool { return j.Where(vm.Name) != want }) {
+			if slices.ContainsFunc(r.Migration.VMs, func(vm api.PlanName) bool { return j.Where(vm.Name) != want }) {
 				j.report(Contradiction, "%s is untrue", formatJSON(r))
 			}
 		}

@@ -50,7 +50,7 @@ func TestAnswersKnowWhatAHostCannotRun(t *testing.T) {
 	})
 }
 
-func TestBoundVMsLeaveRoomForMore(t *testing.T) {
+func TestBoundVMsLeaveCapacityForMore(t *testing.T) {
 	var hosts []HostSpec
 	for _, name := range []string{"hv1", "hv2", "hv3"} {
 		hosts = append(hosts, newHost(name, newVM("etcd-"+name, 2, 0.2).apart("group:etcd"), newVM("dongle-"+name, 1, 0.1).pinned()))
@@ -106,7 +106,7 @@ func TestRulesNameZones(t *testing.T) {
 	})
 }
 
-func TestRivalsDoNotEnterAZoneTogether(t *testing.T) {
+func TestAntiAffineVMsDoNotEnterAZoneTogether(t *testing.T) {
 	hosts := []HostSpec{newHost("a1", newVM("etcd1", 4, 0.2).apart("zones:etcd")).inZone("a"),
 		newHost("b1", newVM("etcd2", 4, 0.2).apart("zones:etcd")).inZone("b"), newHost("c1").inZone("c"), newHost("c2").inZone("c")}
 	runHosts(t, "advise", hosts, func(s *Site, hv []*Host) {
@@ -123,7 +123,7 @@ func TestRivalsDoNotEnterAZoneTogether(t *testing.T) {
 	})
 }
 
-func TestRivalsInOneZoneAreSeparated(t *testing.T) {
+func TestAntiAffineVMsInOneZoneAreSeparated(t *testing.T) {
 	hosts := []HostSpec{newHost("a1", newVM("etcd1", 4, 0.2).apart("zones:etcd")).inZone("a"),
 		newHost("a2", newVM("etcd2", 4, 0.2).apart("zones:etcd")).inZone("a"), newHost("a3").inZone("a"), newHost("b1", newVM("busy", 32, 6)).inZone("b")}
 	runHosts(t, "auto", hosts, func(s *Site, hv []*Host) {
@@ -145,7 +145,7 @@ func TestVMThatHasLeftIsNoReasonToMoveAnother(t *testing.T) {
 		full := newHost("hv1", newVM("a", size, 6), newVM("b", size, 6), newVM("c", size, 6))
 		full.ListTime = 4 * time.Second
 		runHosts(t, "auto", []HostSpec{full, newHost("hv2"), newHost("hv3")}, func(s *Site, _ []*Host) {
-			if s.AwaitRest(2*time.Minute, patience); len(s.ListMoves()) != 1 {
+			if s.AwaitRest(2*time.Minute, patience); len(s.ListSuccessfulMigrations()) != 1 {
 				s.T.Errorf("VMs of %g GiB end as %s", size, s.DescribeLayout())
 			}
 		})

@@ -28,16 +28,16 @@ func TestRestlessVMsDoNotBounce(t *testing.T) {
 			s.AddHost(spec)
 		}
 		time.Sleep(15 * time.Minute)
-		moves, left := s.ListMoves(), map[[2]string]time.Time{}
-		for _, m := range moves {
+		migrations, left := s.ListSuccessfulMigrations(), map[[2]string]time.Time{}
+		for _, m := range migrations {
 			t.Log(m.Started.Format(time.TimeOnly), m.VM, m.From, m.To)
 			if away := m.Started.Sub(left[[2]string{m.VM, m.To}]); away < 5*time.Minute {
 				t.Errorf("%s returns to %s after %s", m.VM, m.To, away)
 			}
 			left[[2]string{m.VM, m.From}] = m.Started
 		}
-		if len(moves) == 0 || len(moves) > 15 {
-			t.Errorf("%d migrations in 15 minutes, want 1 to 15", len(moves))
+		if len(migrations) == 0 || len(migrations) > 15 {
+			t.Errorf("%d migrations in 15 minutes, want 1 to 15", len(migrations))
 		}
 	})
 }

@@ -50,7 +50,7 @@ func TestRestrictionsOfCommands(t *testing.T) {
 					if c.holdsBack {
 						want = want[:1]
 					}
-					if got := listPurposes(s.ListMoves()); !slices.Equal(got, want) {
+					if got := listPurposes(s.ListSuccessfulMigrations()); !slices.Equal(got, want) {
 						s.T.Errorf("migrations for %v, want %v", got, want)
 					}
 				})
@@ -97,19 +97,19 @@ func TestAutomaticSleepKeepsQuietHours(t *testing.T) {
 		s.Config.Planner.QuietHours = []string{quiet.Format("15:04") + "-" + quiet.Add(8*time.Hour).Format("15:04")}
 		beginAutomaticSleep(s)
 		s.T.Logf("the host begins %s before quiet hours", time.Until(quiet))
-		var moves []api.Migration
-		s.beforeOff = func(*Host) { moves = s.ListMigrations() }
-		if s.Pass(30 * time.Minute); moves == nil {
-			moves = s.ListMigrations()
+		var migrations []api.Migration
+		s.beforeOff = func(*Host) { migrations = s.ListMigrations() }
+		if s.Pass(30 * time.Minute); migrations == nil {
+			migrations = s.ListMigrations()
 		}
 		late := 0
-		for _, m := range moves {
+		for _, m := range migrations {
 			if m.Started.After(quiet) {
 				late++
 			}
 		}
 		if late > 0 {
-			s.T.Errorf("%d of %d migrations begin in quiet hours", late, len(moves))
+			s.T.Errorf("%d of %d migrations begin in quiet hours", late, len(migrations))
 		}
 	})
 }
@@ -148,7 +148,7 @@ func TestBalancingKeepsNPlusOne(t *testing.T) {
 		}
 		time.Sleep(time.Hour)
 		if c := Ask[api.Capacity](h, "GET /capacity", nil); !c.Fits {
-			s.T.Errorf("N+1 is lost after %d moves: %s: %s", len(s.ListMoves()), s.DescribeLayout(), c.Summary())
+			s.T.Errorf("N+1 is lost after %d moves: %s: %s", len(s.ListSuccessfulMigrations()), s.DescribeLayout(), c.Summary())
 		}
 	})
 }

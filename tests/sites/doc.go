@@ -7,5 +7,5 @@
 // situations begin at [Run].
 //
 // [Uneven], [Sleepy] and [Messy] sites test load balancing, sleep, and incidents such as crashes. On all of
-// them, each optional migration is judged by the ground truth: see [HarmfulMove].
+// them, each optional migration is judged by the ground truth: see [HarmfulMigration].
 package sites

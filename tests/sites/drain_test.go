@@ -101,7 +101,7 @@ func TestPlannedDrainOfAnotherHostCounts(t *testing.T) {
 	})
 }
 
-func TestDrainKeepsItsRoom(t *testing.T) {
+func TestDrainKeepsItsCapacity(t *testing.T) {
 	hosts := []HostSpec{newFilledHost("hv1", 12, 4), newHost("hv2", newVM("b1", 8, 1))}
 	runHosts(t, "advise", hosts, func(s *Site, hv []*Host) {
 		Ask[api.Drain](hv[0], "PUT /drain", api.DrainRequest{}) // the room is held when that answers
@@ -207,7 +207,7 @@ func TestPlannedDrainWarnsAndIsLate(t *testing.T) {
 	})
 }
 
-func TestDryRunKnowsTheLimitOfTheBlackout(t *testing.T) {
+func TestDryRunKnowsTheLimitOfTheDowntime(t *testing.T) {
 	Run(t, "advise", func(s *Site) {
 		s.Config.Planner.MaxBlackout = config.DurationOf(310 * time.Millisecond)
 		s.Config.Planner.BlackoutBase = config.DurationOf(309 * time.Millisecond)
@@ -308,7 +308,7 @@ func TestVMsReturnThatHaveChangedPlaces(t *testing.T) {
 	}
 }
 
-func TestReturnAdvisesHowToMakeRoom(t *testing.T) {
+func TestReturnAdvisesHowToFreeCapacity(t *testing.T) {
 	runHosts(t, "advise", []HostSpec{newHost("hv1", newVM("a", 40, 1)), newHost("hv2", newVM("b", 40, 1)), newHost("hv3")}, func(s *Site, hv []*Host) {
 		drainInTurn(hv)
 		r := Ask[api.Return](hv[0], "POST /drain/return", nil)
@@ -321,9 +321,9 @@ func TestReturnAdvisesHowToMakeRoom(t *testing.T) {
 	})
 }
 
-// TestSmallVMTakesNoPlannedRoom has room for a pair or for a small VM. The pair keeps it while its first VM is still
+// TestSmallVMTakesNoPlannedCapacity has room for a pair or for a small VM. The pair keeps it while its first VM is still
 // listed on the host that it has left, and while that waits after a failed copy.
-func TestSmallVMTakesNoPlannedRoom(t *testing.T) {
+func TestSmallVMTakesNoPlannedCapacity(t *testing.T) {
 	for _, fails := range []bool{false, true} {
 		hosts := []HostSpec{newHost("hv1", newVM("app", 16, 1).with("db"), newVM("db", 16, 1), newVM("dns", 2, 0.2)), newHost("hv2", newVM("mail", 32, 1))}
 		runHosts(t, "auto", hosts, func(s *Site, hv []*Host) {
@@ -362,8 +362,8 @@ func TestDrainKeepsThePairOfItsDryRun(t *testing.T) {
 	})
 }
 
-// TestReturnWaitsForTheRoomOfAnotherDrain asks for a VM just before a drain ends for which its home holds room.
-func TestReturnWaitsForTheRoomOfAnotherDrain(t *testing.T) {
+// TestReturnWaitsForTheCapacityOfAnotherDrain asks for a VM just before a drain ends for which its home holds room.
+func TestReturnWaitsForTheCapacityOfAnotherDrain(t *testing.T) {
 	hosts := []HostSpec{newHost("hv1", newVM("a", 40, 1).on("hv1", "hv2")), newHost("hv2", newVM("b", 40, 1)), newHost("hv3")}
 	runHosts(t, "auto", hosts, func(s *Site, hv []*Host) {
 		hv[1].Drain(api.DrainRequest{})

@@ -41,7 +41,7 @@ func listDisplaced(all []*bin, lost []*Host) (vms []VMSpec) {
 			allowsGroup := func(b *bin) bool {
 				return !slices.ContainsFunc(home.vms, func(mate VMSpec) bool {
 					return vm.movesWith(mate) &&
-						(!mate.mayLeave() || mate.whyForbidden(b.Host) != "" || findRival(others, mate, b) != "")
+						(!mate.mayLeave() || mate.whyForbidden(b.Host) != "" || findAntiAffineVM(others, mate, b) != "")
 				})
 			}
 			if slices.ContainsFunc(others, allowsGroup) {

@@ -16,12 +16,12 @@ import (
 
 // The faults of single migrations.
 const (
-	HarmfulMove Fault = "harmful move" // one for load balancing or packing has made something worse
-	Bounced     Fault = "bounced"      // a VM has migrated more than maxHourlyMoves times in an hour, unasked
+	HarmfulMigration Fault = "harmful move" // one for load balancing or packing has made something worse
+	Bounced          Fault = "bounced"      // a VM has migrated more than maxHourlyMigrations times in an hour, unasked
 )
 
 const (
-	maxHourlyMoves = 2
+	maxHourlyMigrations = 2
 	// These times are promised by the manual.
 	crashTime  = time.Hour
 	manualTime = 4 * time.Hour
@@ -79,9 +79,9 @@ func (j *judge) checkMigrations() {
 	for _, d := range j.departures.load() {
 		switch cause := j.findCause(records, &d); cause {
 		case planner.CauseBalance, planner.CauseSleep:
-			j.OptionalMoves++
+			j.OptionalMigrations++
 			if harm := j.findHarm(&d, cause); harm != "" {
-				j.report(HarmfulMove, "at %s, %s went from %s to %s for %s, although %s",
+				j.report(HarmfulMigration, "at %s, %s went from %s to %s for %s, although %s",
 					d.at.Format(time.TimeOnly), d.vm, d.from, d.to, cause, harm)
 			}
 		case planner.CauseContention, planner.CauseMakeRoom, planner.CauseMemory:
@@ -90,8 +90,8 @@ func (j *judge) checkMigrations() {
 		}
 		isOld := func(at time.Time) bool { return d.at.Sub(at) > time.Hour || j.wasRedefined(d.vm, at, d.at) }
 		unasked[d.vm] = append(slices.DeleteFunc(unasked[d.vm], isOld), d.at)
-		if len(unasked[d.vm]) > maxHourlyMoves {
-			j.report(Bounced, "%s has migrated more than %d times in an hour", d.vm, maxHourlyMoves)
+		if len(unasked[d.vm]) > maxHourlyMigrations {
+			j.report(Bounced, "%s has migrated more than %d times in an hour", d.vm, maxHourlyMigrations)
 		}
 	}
 }

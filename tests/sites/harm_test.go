@@ -71,7 +71,7 @@ func TestHarmIsFoundWhenAGuardIsBlind(t *testing.T) {
 				s.Pass(15 * time.Minute)
 				j := &judge{Site: s}
 				j.checkMigrations()
-				if isFound := j.Count(HarmfulMove) > 0; isFound != isBlind {
+				if isFound := j.Count(HarmfulMigration) > 0; isFound != isBlind {
 					s.T.Errorf("%s, blind: %v; found %v", name, isBlind, j.Findings)
 				}
 			})
@@ -132,9 +132,9 @@ func TestHourlyJobOfAHostDoesNotMoveVMsForEver(t *testing.T) {
 		s.AddHost(busy)
 		s.AddHost(newFilledHost("hv2", 8, 4))
 		time.Sleep(time.Hour)
-		first := len(s.ListMoves())
+		first := len(s.ListSuccessfulMigrations())
 		time.Sleep(time.Hour)
-		if second := len(s.ListMoves()) - first; first == 0 || second > 0 {
+		if second := len(s.ListSuccessfulMigrations()) - first; first == 0 || second > 0 {
 			s.T.Errorf("%d migrations in the first hour and %d in the second, want some and none", first, second)
 		}
 	})
@@ -200,12 +200,12 @@ func TestSwapIsCompleted(t *testing.T) {
 	hosts := []HostSpec{newHost("hv1", busy("a", 9), busy("b", 9)), newHost("hv2", busy("c", 5.5), busy("d", 5.5))}
 	runHosts(t, "auto", hosts, func(s *Site, _ []*Host) {
 		time.Sleep(15 * time.Minute)
-		moves := s.ListMoves()
-		if got := listPurposes(moves); !slices.Equal(got, []api.Purpose{"make-room", "contention"}) {
+		migrations := s.ListSuccessfulMigrations()
+		if got := listPurposes(migrations); !slices.Equal(got, []api.Purpose{"make-room", "contention"}) {
 			s.T.Fatalf("migrations for %v: %s", got, s.DescribeLayout())
 		}
-		if gap := moves[1].Started.Sub(*moves[0].Ended); gap > 30*time.Second || moves[1].VM == moves[0].VM {
-			s.T.Errorf("%s has followed %s after %v", moves[1].VM, moves[0].VM, gap)
+		if gap := migrations[1].Started.Sub(*migrations[0].Ended); gap > 30*time.Second || migrations[1].VM == migrations[0].VM {
+			s.T.Errorf("%s has followed %s after %v", migrations[1].VM, migrations[0].VM, gap)
 		}
 	})
 }
@@ -224,7 +224,7 @@ func TestArrivingVMIsNotTheHostsOwnMemory(t *testing.T) {
 	runHosts(t, "auto", []HostSpec{newHost("hv1", newVM("web", 32, 0.3)), full}, func(s *Site, hv []*Host) {
 		hv[0].sendByHand("web", hv[1])
 		time.Sleep(3 * time.Minute)
-		if got := listPurposes(s.ListMoves()); !slices.Equal(got, []api.Purpose{"manual"}) {
+		if got := listPurposes(s.ListSuccessfulMigrations()); !slices.Equal(got, []api.Purpose{"manual"}) {
 			s.T.Errorf("migrations for %v: %s", got, s.DescribeLayout())
 		}
 	})

@@ -9,9 +9,9 @@ import (
 	"headroom/agent/hypervisor"
 )
 
-// findRoomFor returns the running host with most free memory to which a careful operator could move a VM of this
+// findCapacityFor returns the running host with most free memory to which a careful operator could move a VM of this
 // one; nil: there is none.
-func (h *Host) findRoomFor(vm VMSpec) *Host {
+func (h *Host) findCapacityFor(vm VMSpec) *Host {
 	isTied := func(other VMSpec) bool { return other.Name != vm.Name && vm.movesWith(other) }
 	if !vm.mayLeave() || slices.ContainsFunc(h.ListVMs(), isTied) {
 		return nil
@@ -43,7 +43,7 @@ func (h *Host) crash() {
 	journal := h.ReadJournal() // without what the agent writes when it stops
 	h.StopAgent()
 	for _, vm := range h.ListVMs() {
-		if to := h.findRoomFor(vm); to != nil {
+		if to := h.findCapacityFor(vm); to != nil {
 			h.removeVM(vm)
 			to.AddVM(vm)
 		}
@@ -100,7 +100,7 @@ func (h *Host) sendByVirsh(vm string, to *Host) {
 func (h *Host) evacuate(send func(vm string, to *Host)) {
 	for _, vm := range h.ListVMs() {
 		h.site.awaitNoMigration()
-		to := h.findRoomFor(vm)
+		to := h.findCapacityFor(vm)
 		if to == nil || h.site.Where(vm.Name) != h.Name {
 			continue
 		}

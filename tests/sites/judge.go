@@ -42,10 +42,10 @@ type Result struct {
 	Previews, Packable int
 	// Replanned counts the drains that differed from their dry run after a migration against contention.
 	Replanned int
-	// RoundMoves counts the moves while each host was drained and returned in turn, and RoundVMs the VMs that could leave then.
-	RoundMoves, RoundVMs int
-	// OptionalMoves counts the migrations for load balancing or packing that were judged.
-	OptionalMoves int
+	// RoundMigrations counts the moves while each host was drained and returned in turn, and RoundVMs the VMs that could leave then.
+	RoundMigrations, RoundVMs int
+	// OptionalMigrations counts the migrations for load balancing or packing that were judged.
+	OptionalMigrations int
 	// Comparisons counts the answers that were checked for a Disagreement.
 	Comparisons int
 	// NominalFailoverLosses counts the approvals in an overloaded cluster after which only cores are lacking for N+1.
@@ -113,8 +113,8 @@ func (j *judge) checkRules() {
 			if why := vm.whyForbidden(b.Host); why != "" {
 				j.report(RuleBroken, "%s", why)
 			}
-			if rival := findRival(bins, vm, b); rival != "" && !j.mayPart[vm.Name] && !j.mayPart[rival] {
-				j.report(RuleBroken, "%s must run apart from %s", min(vm.Name, rival), max(vm.Name, rival))
+			if antiAffineVM := findAntiAffineVM(bins, vm, b); antiAffineVM != "" && !j.mayPart[vm.Name] && !j.mayPart[antiAffineVM] {
+				j.report(RuleBroken, "%s must run apart from %s", min(vm.Name, antiAffineVM), max(vm.Name, antiAffineVM))
 			}
 			isBound := vm.IsPinned || vm.HasLocalDisk && !j.movesDisks
 			if isBound && !slices.ContainsFunc(b.VMs, func(own VMSpec) bool { return own.Name == vm.Name }) {
@@ -211,7 +211,8 @@ func (j *judge) checkSurplus(s *api.Surplus) {
 	for _, lost := range j.listBins(off...) {
 		others := j.listBins(lost.Host)
 		isBound := func(vm VMSpec) bool {
-			return !vm.mayLeave() || !slices.ContainsFunc(others, func(b *bin) bool { return vm.whyForbidden(b.Host) == "" && findRival(others, vm, b) == "" })
+			return !vm.mayLeave() || !slices.ContainsFunc(others,
+				func(b *bin) bool { return vm.whyForbidden(b.Host) == "" && findAntiAffineVM(others, vm, b) == "" })
 		}
 		if slices.ContainsFunc(lost.vms, isBound) {
 			lost.vms = nil // which others it holds back is not known here
@@ -230,7 +231,7 @@ func (j *judge) noteReplanning(h *Host, plan *api.DrainPlan) bool {
 	isRelief := func(m api.Migration) bool {
 		return planner.Cause(m.Purpose) == planner.CauseContention && !m.Started.Before(j.previewedAt)
 	}
-	if !slices.ContainsFunc(plan.Moves, differs) || !slices.ContainsFunc(j.ListMoves(), isRelief) {
+	if !slices.ContainsFunc(plan.Moves, differs) || !slices.ContainsFunc(j.ListSuccessfulMigrations(), isRelief) {
 		return false
 	}
 	j.Replanned++

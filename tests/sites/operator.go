@@ -40,13 +40,13 @@ func (h *Host) Drain(r api.DrainRequest) api.Drain {
 
 // awaitDrain waits until the host is empty, or no VM has been leaving for some time. It calls look meanwhile.
 func (h *Host) awaitDrain(quiet time.Duration, look func()) api.Drain {
-	began, lastMove, left := time.Now(), time.Now(), -1
+	began, lastMigration, left := time.Now(), time.Now(), -1
 	for {
 		d := Ask[api.Drain](h, "GET /drain", nil)
 		if d.Outgoing > 0 || d.VMs != left {
-			lastMove, left = time.Now(), d.VMs
+			lastMigration, left = time.Now(), d.VMs
 		}
-		if look(); d.Done() || time.Since(lastMove) > quiet || time.Since(began) > patience {
+		if look(); d.Done() || time.Since(lastMigration) > quiet || time.Since(began) > patience {
 			return d
 		}
 		time.Sleep(pollTime)

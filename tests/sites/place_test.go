@@ -43,7 +43,7 @@ func TestTwoCallersGetOneHostForOneName(t *testing.T) {
 	})
 }
 
-func TestTwoCallersGetTwoZonesForRivals(t *testing.T) {
+func TestTwoCallersGetTwoZonesForAntiAffineVMs(t *testing.T) {
 	hosts := []HostSpec{newHost("a1").inZone("a"), newHost("a2").inZone("A"), newHost("b1", newVM("busy", 32, 6)).inZone("b")}
 	runHosts(t, "advise", hosts, func(s *Site, hv []*Host) {
 		for i := range 8 {
@@ -77,7 +77,7 @@ func TestKnownNameGetsNoOtherHost(t *testing.T) {
 	})
 }
 
-func TestZoneOfASilentHostIsAvoided(t *testing.T) {
+func TestZoneOfAnUnreachableHostIsAvoided(t *testing.T) {
 	hosts := []HostSpec{newHost("a1", newVM("etcd1", 4, 0.2).apart("zones:etcd")).inZone("a"), newHost("b1").inZone("b"),
 		newHost("b2", newVM("etcd2", 4, 0.2).apart("zones:etcd")).inZone("b"), newHost("c1", newVM("busy", 32, 6)).inZone("c")}
 	runHosts(t, "advise", hosts, func(s *Site, hv []*Host) {

@@ -12,7 +12,7 @@ import (
 	"headroom/tests/require"
 )
 
-func newPlanMove(vm string, from, to *Host) api.PlanMove {
+func newPlanMigration(vm string, from, to *Host) api.PlanMove {
 	newName := func(name string) api.PlanName { return api.PlanName{ID: name, Name: name} }
 	return api.PlanMove{VMs: []api.PlanName{newName(vm)}, From: newName(from.Name), To: newName(to.Name)}
 }
@@ -43,11 +43,11 @@ func runWithEmptyHosts(t *testing.T, fn func(*Site, api.ClusterPlan)) {
 
 func TestPlanKeepsItsRemainingStepsAndComesTrue(t *testing.T) {
 	runWithEmptyHosts(t, func(s *Site, plan api.ClusterPlan) {
-		moves := plan.ListMoves()
-		Ask[api.AnswerReply](s.Hosts[0], "POST /decisions/"+moves[0].VMs[0].Name+"/approve", nil)
+		migrations := plan.ListMoves()
+		Ask[api.AnswerReply](s.Hosts[0], "POST /decisions/"+migrations[0].VMs[0].Name+"/approve", nil)
 		for _, pause := range []time.Duration{5 * time.Second, time.Minute} { // during and after the copy
 			time.Sleep(pause)
-			if rest := s.Hosts[2].AskPlan(); rest.ID != api.PlanID(moves[1:]) {
+			if rest := s.Hosts[2].AskPlan(); rest.ID != api.PlanID(migrations[1:]) {
 				s.T.Errorf("%v after the first step: %s", pause, formatJSON(rest))
 			}
 		}
@@ -192,8 +192,8 @@ func TestAdviceResemblesAuto(t *testing.T) {
 	for _, name := range strings.Fields("a b c d e f g h") {
 		busy.VMs = append(busy.VMs, VMSpec{Name: name, VCPUs: 6, GiB: 2, Cores: 3})
 	}
-	c := CompareModes(t, Uneven{Hosts: []HostSpec{busy, newHost("hv2"), newHost("hv3")}}, rand.New(rand.NewPCG(1, 1)))
-	if len(c.Findings) > 0 || c.HasPlanChanged || 2*c.PlannedMoves < c.AutoMoves || c.ReportedCS < 0.6*c.SavedCS || c.ReportedCS > 1.4*c.SavedCS {
+	c := CompareModes(t, Unbalanced{Hosts: []HostSpec{busy, newHost("hv2"), newHost("hv3")}}, rand.New(rand.NewPCG(1, 1)))
+	if len(c.Findings) > 0 || c.HasPlanChanged || 2*c.PlannedMigrations < c.AutoMigrations || c.ReportedCS < 0.6*c.SavedCS || c.ReportedCS > 1.4*c.SavedCS {
 		t.Errorf("%+v", c)
 	}
 }

@@ -195,12 +195,12 @@ func (j *judge) returnAfter(drain func(), hosts ...*Host) {
 
 // playRound drains and returns each host in turn.
 func (j *judge) playRound() {
-	before := len(j.ListMoves())
+	before := len(j.ListSuccessfulMigrations())
 	for _, h := range j.Hosts {
 		j.returnAfter(func() { j.RoundVMs += j.playDrain(h) }, h)
 		j.awaitCalm()
 	}
-	j.RoundMoves += len(j.ListMoves()) - before
+	j.RoundMigrations += len(j.ListSuccessfulMigrations()) - before
 }
 
 // playPlace asks two hosts for a place, and starts the VMs where the second holds their slots.

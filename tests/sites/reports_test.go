@@ -91,8 +91,8 @@ func TestVMWithTwoAllowedHostsStays(t *testing.T) {
 	vm.OnHosts = []string{"hv1", "hv2"}
 	runWithDefaults(t, []HostSpec{newHost("hv1", vm).inZone("dc1"), newHost("hv2").inZone("dc2")}, func(s *Site, _ []*Host) {
 		time.Sleep(70 * time.Minute)
-		if moves := s.ListMigrations(); len(moves) > 0 {
-			s.T.Errorf("%d migrations, the first for %s", len(moves), moves[0].Purpose)
+		if migrations := s.ListMigrations(); len(migrations) > 0 {
+			s.T.Errorf("%d migrations, the first for %s", len(migrations), migrations[0].Purpose)
 		}
 	})
 }

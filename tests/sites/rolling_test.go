@@ -63,8 +63,8 @@ func TestRollingMaintenanceRefusesBeforeItChangesAnything(t *testing.T) {
 		s.Hosts[2].AddVM(VMSpec{Name: "dongle", VCPUs: 1, GiB: 1, IsPinned: true})
 		s.Pass(time.Minute)
 		o.expectRun("hv3: dongle would stay", 0, func(*rolling.Conductor) {})
-		if moves := s.ListMigrations(); len(moves) > 0 {
-			t.Error(moves)
+		if migrations := s.ListMigrations(); len(migrations) > 0 {
+			t.Error(migrations)
 		}
 		Ask[api.Drain](s.Hosts[2], "PUT /drain", api.DrainRequest{Reason: "new disks"})
 		s.Pass(time.Minute)
@@ -119,7 +119,7 @@ func TestRollingMaintenanceKeepsCordonsAndSkipsCurrentHosts(t *testing.T) {
 
 func TestRollingMaintenanceWakesSleepingHosts(t *testing.T) {
 	runRoomy(t, "auto", 4, func(s *Site) {
-		s.awaitSleepers(1)
+		s.awaitSleepingHosts(1)
 		rig := s.NewRollingRig()
 		rig.NewOperator().expectRun("{hv1 done} {hv2 done} {hv3 done} {hv4 done}", 4, func(c *rolling.Conductor) { c.Timeout = time.Hour })
 		if len(rig.Unsafe) > 0 {

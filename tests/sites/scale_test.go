@@ -115,7 +115,7 @@ func TestApprovingAllAdviceDoesNotOverfillANewHost(t *testing.T) {
 		}
 		var everyHostsAdvice []api.PlanMove
 		for _, h := range s.Hosts[:10] {
-			everyHostsAdvice = append(everyHostsAdvice, newPlanMove(h.VMs[0].Name, h, empty))
+			everyHostsAdvice = append(everyHostsAdvice, newPlanMigration(h.VMs[0].Name, h, empty))
 		}
 		results := empty.ApproveSteps(everyHostsAdvice)
 		if len(empty.ListVMs()) != 2 || !strings.Contains(results[9].Reason, "would not improve the balance with hv11") {

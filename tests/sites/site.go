@@ -294,7 +294,7 @@ func (s *Site) ListMigrations() (all []api.Migration) {
 	return all
 }
 
-// ListMoves returns those of ListMigrations that have succeeded.
-func (s *Site) ListMoves() []api.Migration {
+// ListSuccessfulMigrations returns those of ListMigrations that have succeeded.
+func (s *Site) ListSuccessfulMigrations() []api.Migration {
 	return slices.DeleteFunc(s.ListMigrations(), func(m api.Migration) bool { return m.Outcome != "moved" })
 }

@@ -14,8 +14,8 @@ func TestOldPeakSurvivesAMigrationAndARestart(t *testing.T) {
 		hv1 := s.AddHost(HostSpec{Name: "hv1", Cores: 16, GiB: 64, VMs: []VMSpec{{Name: "payroll", VCPUs: 8, GiB: 4, Cores: 0.1}}})
 		hv2 := s.AddHost(HostSpec{Name: "hv2", Cores: 16, GiB: 64})
 		importCPU := func(daysAgo time.Duration, steps int, cores float64) {
-			past := api.ImportedHistory{Signal: "cpu_used", From: time.Now().Add(-daysAgo * units.Day), Means: slices.Repeat([]*float64{&cores}, steps)}
-			Ask[api.ImportReply](hv1, "POST /vms/payroll/history", past)
+			history := api.ImportedHistory{Signal: "cpu_used", From: time.Now().Add(-daysAgo * units.Day), Means: slices.Repeat([]*float64{&cores}, steps)}
+			Ask[api.ImportReply](hv1, "POST /vms/payroll/history", history)
 		}
 		expect := func(when string, oversized int) {
 			if a := Ask[api.ClusterReport](hv2, "GET /cluster/report?back_s=864000", nil).Assessment; a.SizedVMs != 1 || len(a.Oversized) != oversized {

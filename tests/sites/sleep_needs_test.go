@@ -36,7 +36,7 @@ func TestPlaceKnowsASleepingHost(t *testing.T) {
 		if p := Ask[api.Placements](s.Hosts[0], "POST /place", r); p.VMs[0].Best.Host != "hv3" {
 			s.T.Fatalf("while hv3 is awake, place names %s", p.VMs[0].Best.Host)
 		}
-		s.Hosts[2].orderSleep()
+		s.Hosts[2].requestSleep()
 		s.Pass(2 * time.Minute)
 		r.ReserveS = 600
 		if p, err := Try[api.Placements](s.Hosts[0], "POST /place", r); err == nil && p.VMs[0].Best.Host != "hv3" {

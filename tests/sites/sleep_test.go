@@ -42,7 +42,7 @@ func (s *Site) splitByPower() (awake, off []*Host) {
 
 func (h *Host) askPower() api.Power { return Ask[api.Power](h, "GET /power", nil) }
 
-func (s *Site) awaitSleepers(n int) (awake, off []*Host) {
+func (s *Site) awaitSleepingHosts(n int) (awake, off []*Host) {
 	s.T.Helper()
 	if !s.Await(2*time.Hour, func() bool { awake, off = s.splitByPower(); return len(off) == n }) {
 		s.T.Fatalf("%d hosts sleep, want %d: %s says %s", len(off), n, awake[0].Name, formatJSON(awake[0].askPower()))
@@ -50,8 +50,8 @@ func (s *Site) awaitSleepers(n int) (awake, off []*Host) {
 	return awake, off
 }
 
-// orderSleep is `power sleep`, and returns when the host is off.
-func (h *Host) orderSleep() {
+// requestSleep is `power sleep`, and returns when the host is off.
+func (h *Host) requestSleep() {
 	h.site.T.Helper()
 	Ask[api.Power](h, "POST /power/sleep", api.SleepRequest{})
 	if !h.site.Await(10*time.Minute, h.IsOff) {
@@ -61,10 +61,10 @@ func (h *Host) orderSleep() {
 
 func TestOneOfThreeHostsSleepsAndIsNoFailure(t *testing.T) {
 	runRoomy(t, "auto", 3, func(s *Site) {
-		awake, off := s.awaitSleepers(1)
+		awake, off := s.awaitSleepingHosts(1)
 		s.Pass(40 * time.Minute)
-		if _, now := s.splitByPower(); !slices.Equal(now, off) || len(s.ListMoves()) > 1 {
-			t.Errorf("%d hosts sleep after %d moves", len(now), len(s.ListMoves()))
+		if _, now := s.splitByPower(); !slices.Equal(now, off) || len(s.ListSuccessfulMigrations()) > 1 {
+			t.Errorf("%d hosts sleep after %d moves", len(now), len(s.ListSuccessfulMigrations()))
 		}
 		c := Ask[api.Capacity](awake[0], "GET /capacity", nil)
 		if !c.Fits || len(c.Silent) > 0 || !strings.Contains(strings.Join(c.Notes, " "), off[0].Name) {
@@ -82,11 +82,11 @@ func TestModeAdviseLeavesTheSleepToAnOperator(t *testing.T) {
 		if p := s.Hosts[0].askPower(); !p.IsAdvised || len(p.Sleepers)+len(s.ListMigrations()) > 0 {
 			t.Fatalf("it says %s after %d migrations", formatJSON(p), len(s.ListMigrations()))
 		}
-		s.Hosts[0].orderSleep()
+		s.Hosts[0].requestSleep()
 	})
 }
 
-func TestNoSleepWithoutItsFileAndATrial(t *testing.T) {
+func TestNoSleepWithoutItsFileAndAWakeTest(t *testing.T) {
 	t.Parallel()
 	Run(t, "auto", func(s *Site) {
 		s.Config.Planner.Strategy = "pack"
@@ -112,13 +112,13 @@ func TestNoSleepWithoutItsFileAndATrial(t *testing.T) {
 	})
 }
 
-func TestNextSleeperIsWokenAndKnowsTheOther(t *testing.T) {
+func TestNextSleepingHostIsWokenAndKnowsTheOther(t *testing.T) {
 	runRoomy(t, "advise", 5, func(s *Site) {
 		s.WarmUp()
 		deaf, next, lost, last := s.Hosts[0], s.Hosts[1], s.Hosts[2], s.Hosts[3]
-		next.orderSleep()
+		next.requestSleep()
 		s.Pass(time.Minute)
-		deaf.orderSleep()
+		deaf.requestSleep()
 		deaf.SetDeaf(true)
 		s.Pass(time.Minute)
 		listAlarms := last.WatchAlarms()
@@ -135,16 +135,16 @@ func TestNextSleeperIsWokenAndKnowsTheOther(t *testing.T) {
 	})
 }
 
-func TestPlaceWakesASleeperOnlyForAnOrder(t *testing.T) {
+func TestPlaceWakesAHostOnlyForACommand(t *testing.T) {
 	runRoomy(t, "advise", 3, func(s *Site) {
 		s.WarmUp()
-		asked, sleeper := s.Hosts[0], s.Hosts[2]
-		sleeper.orderSleep()
+		asked, sleepingHost := s.Hosts[0], s.Hosts[2]
+		sleepingHost.requestSleep()
 		r := api.PlaceRequest{Name: "big", VCPUs: 2, MemoryMiB: 60 * gib}
 		if _, err := Try[api.Placements](asked, "POST /place", r); err == nil || !strings.Contains(err.Error(), "power wake hv3") {
 			t.Errorf("the question has the answer %v", err)
 		}
-		if s.Pass(2 * bootTime); !sleeper.IsOff() {
+		if s.Pass(2 * bootTime); !sleepingHost.IsOff() {
 			t.Fatal("a question has woken the host")
 		}
 		r.ReserveS = 600
@@ -152,14 +152,14 @@ func TestPlaceWakesASleeperOnlyForAnOrder(t *testing.T) {
 			t.Errorf("the order has the answer %v", err)
 		}
 		s.Pass(bootTime + time.Minute)
-		if p := Ask[api.Placements](asked, "POST /place", r); p.VMs[0].Best.Host != sleeper.Name {
+		if p := Ask[api.Placements](asked, "POST /place", r); p.VMs[0].Best.Host != sleepingHost.Name {
 			t.Errorf("then it has %s", formatJSON(p))
 		}
 	})
 }
 
-func TestReservationAndPlannedDrainWakeASleeper(t *testing.T) {
-	for name, order := range map[string]func(*Host){
+func TestReservationAndPlannedDrainWakeASleepingHost(t *testing.T) {
+	for name, command := range map[string]func(*Host){
 		"reservation": func(h *Host) {
 			Ask[api.Reservation](h, "POST /reservations", api.ReserveRequest{Name: "r", MemoryMiB: 24 * gib, Until: time.Now().Add(24 * time.Hour)})
 		},
@@ -170,9 +170,9 @@ func TestReservationAndPlannedDrainWakeASleeper(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			runRoomy(t, "advise", 3, func(s *Site) {
 				s.WarmUp()
-				s.Hosts[2].orderSleep()
+				s.Hosts[2].requestSleep()
 				s.Pass(time.Minute)
-				order(s.Hosts[0])
+				command(s.Hosts[0])
 				if s.Pass(bootTime + 2*time.Minute); s.Hosts[2].IsOff() {
 					t.Errorf("hv1 says %s", formatJSON(s.Hosts[0].askPower()))
 				}
@@ -203,12 +203,12 @@ func TestAnswersSayThatAHostSleeps(t *testing.T) {
 	runRoomy(t, "advise", 3, func(s *Site) {
 		s.WarmUp()
 		h := s.Hosts[0]
-		s.Hosts[2].orderSleep()
+		s.Hosts[2].requestSleep()
 		s.Pass(20 * time.Minute)
 		_, errRead := Try[api.Status](h, "GET /hosts/hv3/status", nil)
-		_, errMove := Try[api.MigrateReply](h, "POST /vms/vm1/migrate", api.MigrateRequest{To: "hv3"})
+		_, errMigration := Try[api.MigrateReply](h, "POST /vms/vm1/migrate", api.MigrateRequest{To: "hv3"})
 		obstacle := Ask[api.Destinations](h, "GET /vms/vm1/destinations", nil).Hosts[1].Obstacles[0]
-		for _, text := range []string{fmt.Sprint(errRead), fmt.Sprint(errMove), obstacle.Text + obstacle.Fix} {
+		for _, text := range []string{fmt.Sprint(errRead), fmt.Sprint(errMigration), obstacle.Text + obstacle.Fix} {
 			if !strings.Contains(text, "power wake hv3") || strings.Contains(text, "systemctl") {
 				t.Errorf("it says %q", text)
 			}
@@ -241,14 +241,14 @@ func TestHostLeavesAndJoinsWhileOthersSleep(t *testing.T) {
 			h.StartAgent()
 			s.Pass(2 * time.Minute)
 		}
-		s.Hosts[4].orderSleep()
+		s.Hosts[4].requestSleep()
 		if f := Ask[api.Farewell](h, "POST /farewell", nil); len(f.Silent) != 1 || f.Silent[0].Host != "hv5" {
 			t.Errorf("the farewell has not reached %s, want the sleeper", formatJSON(f.Silent))
 		}
 		if restart(true); len(h.askPower().Sleepers) > 0 || h.askPower().Trial != nil {
 			t.Errorf("alone it says %s", formatJSON(h.askPower()))
 		}
-		s.Hosts[3].orderSleep()
+		s.Hosts[3].requestSleep()
 		if restart(false); len(h.askPower().Sleepers) != 2 {
 			t.Errorf("in the cluster it says %s", formatJSON(h.askPower()))
 		}
@@ -259,8 +259,8 @@ func TestHostLeavesAndJoinsWhileOthersSleep(t *testing.T) {
 func TestNoHostPutsAnotherToSleep(t *testing.T) {
 	runRoomy(t, "advise", 4, func(s *Site) {
 		s.WarmUp()
-		liar, witness, stopped, sleeper := s.Hosts[0], s.Hosts[1], s.Hosts[2], s.Hosts[3]
-		sleeper.orderSleep()
+		liar, witness, stopped, sleepingHost := s.Hosts[0], s.Hosts[1], s.Hosts[2], s.Hosts[3]
+		sleepingHost.requestSleep()
 		known, err := liar.node.Call(t.Context(), mesh.HostID(witness.Name), "sleepers", []byte("{}"))
 		if err != nil {
 			t.Fatal(err)
@@ -278,16 +278,16 @@ func TestNoHostPutsAnotherToSleep(t *testing.T) {
 		witness.StopAgent()
 		witness.StartAgent() // it now asks the others
 		s.Pass(2 * time.Minute)
-		if p := witness.askPower(); len(p.Sleepers) != 1 || p.Sleepers[0].Name != sleeper.Name {
+		if p := witness.askPower(); len(p.Sleepers) != 1 || p.Sleepers[0].Name != sleepingHost.Name {
 			t.Errorf("the witness says %s", formatJSON(p))
 		}
 	})
 }
 
-func TestSleepySite(t *testing.T) {
+func TestSleepingSite(t *testing.T) {
 	require.Time(t)
 	t.Parallel()
-	out := PlaySleepy(t, DrawSleepy(1))
+	out := PlaySleeping(t, DrawSleeping(1))
 	if len(out.Findings) > 0 || out.Sleeps == 0 || out.Needs == 0 {
 		t.Errorf("%+v", out)
 	}

@@ -33,13 +33,13 @@ func (s *Site) MeasureDrain(gbit float64, count int, gibEach float64) DrainSpeed
 	result := DrainSpeed{Link: float64(count) * gibEach * (1 << 30) / speed, Estimated: source.AskDryRun("").TakesS}
 	begun := time.Now()
 	source.Drain(api.DrainRequest{})
-	moves := s.ListMoves()
-	if len(moves) != count {
-		s.T.Fatalf("%d of %d VMs have left", len(moves), count)
+	migrations := s.ListSuccessfulMigrations()
+	if len(migrations) != count {
+		s.T.Fatalf("%d of %d VMs have left", len(migrations), count)
 	}
-	for i, m := range moves {
+	for i, m := range migrations {
 		atOnce := 1
-		for _, earlier := range moves[:i] {
+		for _, earlier := range migrations[:i] {
 			if earlier.Ended.After(m.Started) {
 				atOnce++
 			}

@@ -47,8 +47,8 @@ func (vm VMSpec) whyForbidden(h *Host) string {
 	return ""
 }
 
-// findRival returns a VM on some host whose anti-affinity keeps a VM from one of them; empty: there is none.
-func findRival(bins []*bin, vm VMSpec, at *bin) string {
+// findAntiAffineVM returns a VM on some host whose anti-affinity keeps a VM from one of them; empty: there is none.
+func findAntiAffineVM(bins []*bin, vm VMSpec, at *bin) string {
 	for _, b := range bins {
 		if b != at && !(strings.HasPrefix(vm.Apart, "zones:") && b.Zone != "" && b.Zone == at.Zone) {
 			continue
@@ -73,8 +73,8 @@ func (b *bin) takes(vm VMSpec, all []*bin, coreShare float64) bool {
 			cores += b.vms[i].peakCores()
 		}
 	}
-	hasRoom := gib+vm.GiB <= b.GiB && cores <= coreShare*b.Cores*b.coreSpeed()
-	return hasRoom && vm.whyForbidden(b.Host) == "" && findRival(all, vm, b) == ""
+	hasCapacity := gib+vm.GiB <= b.GiB && cores <= coreShare*b.Cores*b.coreSpeed()
+	return hasCapacity && vm.whyForbidden(b.Host) == "" && findAntiAffineVM(all, vm, b) == ""
 }
 
 // searchLimit is how many VMs the exhaustive search takes.

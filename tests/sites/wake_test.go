@@ -20,7 +20,7 @@ func TestHostIsNotWokenForAVMThatItCannotRun(t *testing.T) {
 		hosts[1].IsOld, hosts[2].IsOld = true, true
 		s.BeginPacking(hosts)
 		s.WarmUp()
-		s.Hosts[2].orderSleep()
+		s.Hosts[2].requestSleep()
 		if s.Await(30*time.Minute, func() bool { return !s.Hosts[2].IsOff() }) {
 			s.T.Error("hv3 was woken although nothing has changed")
 		}
@@ -43,7 +43,7 @@ func TestHostStaysAwakeForTheQuorum(t *testing.T) {
 			s.T.Errorf("with one spare vote: %v", err)
 		}
 		restartWith(2)
-		hv4.orderSleep()
+		hv4.requestSleep()
 	})
 }
 
@@ -53,7 +53,7 @@ func TestDrainWakesAHostForTheQuorum(t *testing.T) {
 		s.BeginPacking([]HostSpec{newHost("hv1"), newHost("hv2"), newHost("hv3"), newHost("hv4")})
 		s.WarmUp()
 		hv1, hv4 := s.Hosts[0], s.Hosts[3]
-		hv4.orderSleep()
+		hv4.requestSleep()
 		restartWith := func(spareVotes int) {
 			hv1.StopAgent()
 			hv1.editInfo(func(info *platform.HostInfo) { info.SpareVotes = &spareVotes })

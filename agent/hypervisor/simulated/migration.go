@@ -31,7 +31,7 @@ type migration struct {
 	passes        int             // that are complete
 	throttle      int             // percent of its CPU time that auto-converge takes from the VM
 	finishAt      time.Time       // set when the VM has stopped: the last pages are across
-	blackout      time.Duration
+	downtime      time.Duration
 	ended         bool
 	result        hypervisor.MigrateResult
 	err           error
@@ -130,7 +130,7 @@ func (w *World) stepMigration(m *migration) {
 	if m.state.Copy != libvirtmodel.Complete && !w.at.Before(m.finishAt.Add(w.EndSource)) {
 		w.advance(m, libvirtmodel.Confirm)
 		w.advance(m, libvirtmodel.End)
-		m.result = hypervisor.MigrateResult{CopyTime: w.at.Sub(m.begun), Blackout: m.blackout, BlackoutNet: m.blackout - w.Switch,
+		m.result = hypervisor.MigrateResult{CopyTime: w.at.Sub(m.begun), Blackout: m.downtime, BlackoutNet: m.downtime - w.Switch,
 			Bytes: uint64(m.sent), DirtyRate: m.vm.dirtyRate}
 		w.endMigration(m, nil)
 	}
@@ -164,8 +164,8 @@ func (w *World) copyMemory(m *migration) {
 		limit = most
 	}
 	if rest := time.Duration(m.remaining / m.speed * float64(time.Second)); rest <= limit {
-		m.blackout = rest + w.Switch
-		m.finishAt = w.at.Add(m.blackout)
+		m.downtime = rest + w.Switch
+		m.finishAt = w.at.Add(m.downtime)
 		m.sent += m.remaining
 		w.advance(m, libvirtmodel.SwitchOver)
 	}

@@ -61,7 +61,7 @@ func simPair(t *testing.T) (*simulated.World, []*simulated.Driver) {
 	return w, hosts
 }
 
-func moveRequest(paused bool) hypervisor.MigrateRequest {
+func migrationRequest(paused bool) hypervisor.MigrateRequest {
 	return hypervisor.MigrateRequest{ID: "id-a", DestURI: "sim://h1", Live: true, Paused: paused}
 }
 
@@ -157,10 +157,10 @@ func TestSameWorldTwiceGivesTheSameBits(t *testing.T) {
 	}
 }
 
-func TestSimulatedMoveTakesWhatMemoryAndDirtyingAsk(t *testing.T) {
+func TestSimulatedMigrationTakesWhatMemoryAndDirtyingAsk(t *testing.T) {
 	for _, c := range []struct {
 		dirty          float64 // MiB/s
-		copy, blackout time.Duration
+		copy, downtime time.Duration
 	}{
 		{0, 1150 * time.Millisecond, 150 * time.Millisecond}, // 100 MiB at 100 MiB/s, and World.Switch
 		{20, 1350 * time.Millisecond, 350 * time.Millisecond},
@@ -170,13 +170,13 @@ func TestSimulatedMoveTakesWhatMemoryAndDirtyingAsk(t *testing.T) {
 			w, hosts := simPair(t)
 			w.SetDirtyRate("id-a", c.dirty*(1<<20))
 			begun := time.Now()
-			r, err := hosts[0].Migrate(t.Context(), moveRequest(false))
+			r, err := hosts[0].Migrate(t.Context(), migrationRequest(false))
 			if err != nil {
 				t.Fatal(err)
 			}
 			if took := time.Since(begun); (took-c.copy).Abs() > 50*time.Millisecond || (r.CopyTime-c.copy).Abs() > 50*time.Millisecond ||
-				(r.Blackout-c.blackout).Abs() > 20*time.Millisecond {
-				t.Errorf("dirtying %v MiB/s: took %v, told %v with a blackout of %v; want %v and %v", c.dirty, took, r.CopyTime, r.Blackout, c.copy, c.blackout)
+				(r.Blackout-c.downtime).Abs() > 20*time.Millisecond {
+				t.Errorf("dirtying %v MiB/s: took %v, told %v with a blackout of %v; want %v and %v", c.dirty, took, r.CopyTime, r.Blackout, c.copy, c.downtime)
 			}
 			if at := w.Runners("id-a"); !slices.Equal(at, []string{"h1"}) {
 				t.Errorf("it runs on %v", at)
@@ -196,7 +196,7 @@ func TestFastDirtyingNeverConvergesUntilAborted(t *testing.T) {
 		w.SetDirtyRate("id-a", 200<<20)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if _, err := hosts[0].Migrate(ctx, moveRequest(false)); !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := hosts[0].Migrate(ctx, migrationRequest(false)); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("a move that cannot converge ended with %v", err)
 		}
 		wantUntouched(t, w, hosts)
@@ -225,7 +225,7 @@ func TestPausedCopyWaitsAndCarriesItsMetadata(t *testing.T) {
 		}
 		done := make(chan error, 1)
 		go func() {
-			_, err := hosts[0].Migrate(t.Context(), moveRequest(true))
+			_, err := hosts[0].Migrate(t.Context(), migrationRequest(true))
 			done <- err
 		}()
 		time.Sleep(500 * time.Millisecond)
@@ -257,7 +257,7 @@ func TestPausedCopyWaitsAndCarriesItsMetadata(t *testing.T) {
 	})
 }
 
-func TestMovesShareTheNetwork(t *testing.T) {
+func TestMigrationsShareTheNetwork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, hosts := simPair(t)
 		if err := w.AddVM("h0", vmOf("b", 1, 100), constant(0.1)); err != nil {
@@ -330,7 +330,7 @@ func TestSimulatedFailures(t *testing.T) {
 				}
 				done := make(chan error, 1)
 				go func() {
-					_, err := hosts[0].Migrate(t.Context(), moveRequest(c.paused))
+					_, err := hosts[0].Migrate(t.Context(), migrationRequest(c.paused))
 					done <- err
 				}()
 				time.Sleep(300 * time.Millisecond)
@@ -375,16 +375,16 @@ func wantUntouchedAfterRestart(host string) func(*testing.T, *simulated.World, [
 	}
 }
 
-func TestSecondMoveOfOneVMIsRefused(t *testing.T) {
+func TestSecondMigrationOfOneVMIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, hosts := simPair(t)
 		done := make(chan error, 1)
 		go func() {
-			_, err := hosts[0].Migrate(t.Context(), moveRequest(false))
+			_, err := hosts[0].Migrate(t.Context(), migrationRequest(false))
 			done <- err
 		}()
 		time.Sleep(200 * time.Millisecond)
-		if _, err := hosts[0].Migrate(t.Context(), moveRequest(false)); !errors.Is(err, hypervisor.ErrJobActive) {
+		if _, err := hosts[0].Migrate(t.Context(), migrationRequest(false)); !errors.Is(err, hypervisor.ErrJobActive) {
 			t.Errorf("a second move: %v, want ErrJobActive", err)
 		}
 		if _, err := hosts[0].DirtyRate(t.Context(), "id-a"); !errors.Is(err, hypervisor.ErrJobActive) {

@@ -57,7 +57,7 @@ type Mover interface {
 	// Guard returns what keeps a VM from running on two hosts. With NoGuard it says why.
 	Guard(dom *platform.Domain) (negotiate.Guard, string)
 	// Start returns when the move is in the journal.
-	Start(ctx context.Context, m Move) error
+	Start(ctx context.Context, m Migration) error
 	Snapshot() migration.Snapshot
 	// AwaitLeases returns when Snapshot has all leases that were asked for before.
 	AwaitLeases(ctx context.Context) error
@@ -73,8 +73,8 @@ type Mover interface {
 // NoGuard is shown for a VM that nothing would keep from running on two hosts. The planner does not move it.
 const NoGuard negotiate.Guard = "none"
 
-// Move asks for a VM to go to the first of some hosts that grants a lease.
-type Move struct {
+// Migration asks for a VM to go to the first of some hosts that grants a lease.
+type Migration struct {
 	Domain platform.Domain
 	To     []planner.HostID
 	Need   negotiate.Need
@@ -133,21 +133,21 @@ type Agent struct {
 	// RequestInventory asks for a call of Domains soon.
 	RequestInventory func()
 
-	NoteOthersMove func(OthersMove)
+	NoteOthersMigration func(OthersMigration)
 	// NoteMigratedAway is for a driver that only knows that a VM has left, and not who sent it where. It may be nil.
 	NoteMigratedAway func(planner.VMID)
 	// NoteMigratedHere is the same for a VM that has arrived.
 	NoteMigratedHere func(planner.VMID)
 	// SendKnowledge sends the history and the forecasters of a VM that has left to its new host.
 	SendKnowledge func(to planner.HostID, vm planner.VMID)
-	// LacksPast reports whether the history of a VM begins within the last hour. ImportPast adds means
+	// LacksHistory reports whether the history of a VM begins within the last hour. ImportHistory adds means
 	// of api.ImportStep to it. Both read or write the disk.
-	LacksPast  func(vm string) bool
-	ImportPast func(vm string, past map[history.Signal][]history.Point) error
+	LacksHistory  func(vm string) bool
+	ImportHistory func(vm string, recorded map[history.Signal][]history.Point) error
 }
 
-// OthersMove is a move from this host that headroom has not ordered.
-type OthersMove struct {
+// OthersMigration is a move from this host that headroom has not ordered.
+type OthersMigration struct {
 	VM       planner.VMID
 	Name, To string
 	Attempt  planner.Attempt

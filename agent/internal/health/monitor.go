@@ -40,9 +40,9 @@ type Options struct {
 	// FindProblems returns what is wrong with this host now. Only Run calls it.
 	FindProblems func(context.Context) []Problem
 	// FindDamage returns the problems that are listed even before a check has found them. It must be cheap.
-	FindDamage   func() []Problem
-	DescribeHost func() HostFacts
-	ListSleepers func() []api.Sleeper
+	FindDamage        func() []Problem
+	DescribeHost      func() HostFacts
+	ListSleepingHosts func() []api.Sleeper
 }
 
 // Monitor is safe for concurrent use.

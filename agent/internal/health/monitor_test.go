@@ -24,12 +24,12 @@ import (
 
 // testCluster lets its hosts check in turn.
 type testCluster struct {
-	t         *testing.T
-	hosts     []*testHost
-	events    []string
-	sleepers  []api.Sleeper
-	network   meshtest.Network
-	isBlocked func(from, to *testHost) bool
+	t             *testing.T
+	hosts         []*testHost
+	events        []string
+	sleepingHosts []api.Sleeper
+	network       meshtest.Network
+	isBlocked     func(from, to *testHost) bool
 }
 
 type testHost struct {
@@ -77,7 +77,7 @@ func (h *testHost) restart() {
 	h.Monitor, err = Open(Options{ID: planner.HostID(h.name), Name: h.name, Mesh: h.node, Hosts: inventory, Journal: &h.journal,
 		Logger:       slog.New(slog.DiscardHandler),
 		FindProblems: func(context.Context) []Problem { return h.problems }, FindDamage: func() []Problem { return nil },
-		DescribeHost: func() HostFacts { return h.facts }, ListSleepers: func() []api.Sleeper { return c.sleepers },
+		DescribeHost: func() HostFacts { return h.facts }, ListSleepingHosts: func() []api.Sleeper { return c.sleepingHosts },
 		Publish: func(e api.Event) {
 			p := e.Detail.(api.HealthProblem)
 			c.events = append(c.events, strings.TrimSpace(strings.TrimPrefix(e.Kind, "problem-")+" "+p.Code+" "+p.Host))
@@ -193,11 +193,11 @@ func TestNewReporterLearnsOfAHostThatIsDown(t *testing.T) {
 
 func TestSleepingHostIsAProblemOnlyIfItDoesNotWake(t *testing.T) {
 	runCluster(t, 3, func(c *testCluster) {
-		c.sleepers = []api.Sleeper{{ID: "hv9", Name: "hv9"}}
+		c.sleepingHosts = []api.Sleeper{{ID: "hv9", Name: "hv9"}}
 		c.expectEvents()
-		c.sleepers[0].Problem = "it has not woken"
+		c.sleepingHosts[0].Problem = "it has not woken"
 		c.expectEvents("began host_not_waking hv9")
-		c.sleepers = nil
+		c.sleepingHosts = nil
 		c.expectEvents("ended host_not_waking hv9")
 	})
 }

@@ -209,7 +209,7 @@ func (m *Monitor) actAsReporter(answers []answer, next *snapshot) {
 	next.IsReporter = len(answers) > 0
 	m.learnAbsences(answers...)
 	own := answer{id: m.opts.ID, name: m.opts.Name, report: report{snapshot: *next, HostFacts: m.opts.DescribeHost()}}
-	survey := clusterSurvey{members: m.opts.Hosts.List(), answers: append([]answer{own}, answers...), sleepers: m.opts.ListSleepers()}
+	survey := clusterSurvey{members: m.opts.Hosts.List(), answers: append([]answer{own}, answers...), sleepingHosts: m.opts.ListSleepingHosts()}
 	next.OfHosts, next.Unchecked = survey.listLocalProblems(), survey.listUnchecked()
 	if slices.ContainsFunc(next.Local, isolatesHost) { // all other hosts would seem to be at fault
 		next.Failures = nil

@@ -19,9 +19,9 @@ const maxClockSkew = 10 * time.Second
 
 // clusterSurvey finds the problems that no host can see by itself.
 type clusterSurvey struct {
-	members  []hosts.Host
-	answers  []answer // the first is this host's
-	sleepers []api.Sleeper
+	members       []hosts.Host
+	answers       []answer // the first is this host's
+	sleepingHosts []api.Sleeper
 }
 
 func newMemberProblem(code Code, h hosts.Host, text string) Problem {
@@ -57,9 +57,9 @@ func (s *clusterSurvey) listUnchecked() []string {
 
 func (s *clusterSurvey) findFailedWakes() []Problem {
 	var found []Problem
-	for _, sleeper := range s.sleepers {
-		if sleeper.Problem != "" {
-			found = append(found, Problem{Code: HostNotWaking, HostID: planner.HostID(sleeper.ID), Host: sleeper.Name, Text: sleeper.Problem})
+	for _, sleepingHost := range s.sleepingHosts {
+		if sleepingHost.Problem != "" {
+			found = append(found, Problem{Code: HostNotWaking, HostID: planner.HostID(sleepingHost.ID), Host: sleepingHost.Name, Text: sleepingHost.Problem})
 		}
 	}
 	return found

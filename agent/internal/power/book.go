@@ -30,19 +30,19 @@ type kept struct {
 	// WitnessSince is since when this host has been told of every sleep: it has not slept itself meanwhile.
 	WitnessSince time.Time `json:"witness_since,omitzero"`
 	// Sleep is this host's last one; nil: it has not announced one, or has taken that back.
-	Sleep *ownSleep    `json:"sleep,omitempty"`
-	Trial *passedTrial `json:"trial,omitempty"`
-	Wakes []time.Time  `json:"wakes,omitempty"`
+	Sleep    *ownSleep       `json:"sleep,omitempty"`
+	WakeTest *passedWakeTest `json:"trial,omitempty"`
+	Wakes    []time.Time     `json:"wakes,omitempty"`
 }
 
 type ownSleep struct {
-	Since   time.Time `json:"since"`
-	AlarmAt time.Time `json:"alarm_at"`
-	BootID  string    `json:"boot_id"` // of the boot that it ends
-	IsTrial bool      `json:"is_trial,omitempty"`
+	Since      time.Time `json:"since"`
+	AlarmAt    time.Time `json:"alarm_at"`
+	BootID     string    `json:"boot_id"` // of the boot that it ends
+	IsWakeTest bool      `json:"is_trial,omitempty"`
 }
 
-type passedTrial struct {
+type passedWakeTest struct {
 	At       time.Time     `json:"at"`
 	BootTime time.Duration `json:"boot_time_ns"`
 }
@@ -96,7 +96,7 @@ func (b *Book) noteStart(bootID string, now time.Time) (isBack bool, err error) 
 		if k.WitnessSince = now.UTC(); !isBack {
 			return true
 		}
-		if !k.Sleep.IsTrial {
+		if !k.Sleep.IsWakeTest {
 			k.Wakes = append(k.Wakes[max(0, len(k.Wakes)+1-maxWakes):], now.UTC())
 		}
 		over := *k.Sleep

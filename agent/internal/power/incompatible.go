@@ -15,18 +15,18 @@ const compareTime = 10 * time.Second
 
 // addIncompatible tells the other hosts which of their VMs this host cannot run, because it cannot be asked while
 // it sleeps. VMs for which the time or the size of the notice does not suffice count as compatible.
-func (s *Service) addIncompatible(ctx context.Context, n *hosts.SleepNotice, sheets []*room.Sheet) {
+func (s *Service) addIncompatible(ctx context.Context, n *hosts.SleepNotice, reports []*room.Sheet) {
 	ctx, cancel := context.WithTimeout(ctx, compareTime)
 	defer cancel()
-	for _, sheet := range sheets {
-		for i := range sheet.VMs {
-			if vm := &sheet.VMs[i]; ctx.Err() == nil && s.isIncompatible(ctx, vm, sheet.ID) {
-				n.Sheet.Incompatible = append(n.Sheet.Incompatible, vm.Fingerprint())
+	for _, report := range reports {
+		for i := range report.VMs {
+			if vm := &report.VMs[i]; ctx.Err() == nil && s.isIncompatible(ctx, vm, report.ID) {
+				n.Report.Incompatible = append(n.Report.Incompatible, vm.Fingerprint())
 			}
 		}
 	}
-	for len(n.Sheet.Incompatible) > 0 && measureJSON(hosts.Sleep{SleepNotice: *n}) > maxNoticeBytes {
-		n.Sheet.Incompatible = n.Sheet.Incompatible[:len(n.Sheet.Incompatible)*9/10]
+	for len(n.Report.Incompatible) > 0 && measureJSON(hosts.Sleep{SleepNotice: *n}) > maxNoticeBytes {
+		n.Report.Incompatible = n.Report.Incompatible[:len(n.Report.Incompatible)*9/10]
 	}
 }
 

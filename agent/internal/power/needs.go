@@ -93,8 +93,8 @@ func (s *Service) isStartingUp() bool {
 
 // describeSituation returns all that this host sees without asking, and that may change the need for a sleeper.
 func (s *Service) describeSituation(members []hosts.Host, booting int) string {
-	drain, _ := s.opts.Orders.Draining()
-	planned, _ := s.opts.Orders.PlannedDrain()
+	drain, _ := s.opts.Commands.Draining()
+	planned, _ := s.opts.Commands.PlannedDrain()
 	var memory planner.MiB
 	for _, vm := range s.opts.Host().VMs {
 		memory += vm.Memory

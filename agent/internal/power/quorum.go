@@ -54,9 +54,9 @@ func (s *Service) ListAwaitedVoters() (names []string) {
 
 // expectsMaintenance reports whether an operator's drain of this host has begun, or is due soon.
 func (s *Service) expectsMaintenance() bool {
-	if drain, ok := s.opts.Orders.Draining(); ok && !drain.ForSleep {
+	if drain, ok := s.opts.Commands.Draining(); ok && !drain.ForSleep {
 		return true
 	}
-	planned, ok := s.opts.Orders.PlannedDrain()
+	planned, ok := s.opts.Commands.PlannedDrain()
 	return ok && time.Until(planned.At) < quorumNotice
 }

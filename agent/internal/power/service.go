@@ -58,7 +58,7 @@ type Options struct {
 	Surveyor     *survey.Surveyor
 	Reservations *reservations.Keeper
 	Drainer      *drain.Drainer
-	Orders       *orders.Store
+	Commands     *orders.Store
 	Events       *events.Stream
 	Logger       *slog.Logger
 	Round        time.Duration // between two planning rounds
@@ -126,7 +126,7 @@ func New(o Options) (*Service, error) {
 	s := &Service{opts: o, started: time.Now(), waker: newWaker()}
 	s.status.Store(&status{state: api.PowerAwake})
 	s.weighAt = s.started.Add(weighRounds * o.Round / 3)
-	if err := o.Orders.EndSleepDrain(); err != nil {
+	if err := o.Commands.EndSleepDrain(); err != nil {
 		return nil, err
 	}
 	if o.Switch == nil {
@@ -142,10 +142,10 @@ func New(o Options) (*Service, error) {
 
 // The methods of calls between hosts.
 const (
-	methodAsleep   = "asleep"   // notice -> nothing
-	methodWake     = "wake"     // wakeRequest -> nothing
-	methodGreet    = "greet"    // greeting -> whether the host is awake
-	methodSleepers = "sleepers" // nothing -> testimony
+	methodAsleep        = "asleep"   // notice -> nothing
+	methodWake          = "wake"     // wakeRequest -> nothing
+	methodGreet         = "greet"    // greeting -> whether the host is awake
+	methodSleepingHosts = "sleepers" // nothing -> testimony
 )
 
 // Run answers other hosts, and does what is due, until ctx ends.
@@ -157,19 +157,19 @@ func (s *Service) Run(ctx context.Context) error {
 	hostcall.Handle(m, methodAsleep, s.answerNotice)
 	hostcall.Handle(m, methodWake, s.answerWake)
 	hostcall.Handle(m, methodGreet, s.answerGreeting)
-	hostcall.Handle(m, methodSleepers, s.answerSleepers)
+	hostcall.Handle(m, methodSleepingHosts, s.answerSleepingHosts)
 	var wg sync.WaitGroup
-	for _, tend := range []func(context.Context){s.tendSleep, s.tendSleepers, s.tendNeeds} {
+	for _, tend := range []func(context.Context){s.tendSleep, s.tendSleepingHosts, s.tendNeeds} {
 		wg.Go(func() { work.Repeat(ctx, tickTime, tickTime, tend) })
 	}
-	wg.Go(func() { work.Repeat(ctx, 2*tickTime, time.Hour, s.compareSleepers) })
+	wg.Go(func() { work.Repeat(ctx, 2*tickTime, time.Hour, s.compareSleepingHosts) })
 	wg.Wait()
 	s.waker.attempts.Wait()
 	return nil
 }
 
-// DescribeForSheet returns what the other hosts need to know of this one to choose a sleeper; nil: it cannot wake one.
-func (s *Service) DescribeForSheet() *room.Power {
+// DescribeForReport returns what the other hosts need to know of this one to choose a sleeper; nil: it cannot wake one.
+func (s *Service) DescribeForReport() *room.Power {
 	if s.opts.Switch == nil {
 		return nil
 	}
@@ -189,7 +189,7 @@ func (s *Service) WhyClosed() string {
 func (s *Service) Power() api.Power {
 	now, kept := s.status.Load(), s.opts.Book.load()
 	out := api.Power{State: now.state, MaySleep: s.opts.Config().MaySleep, WhyAwake: now.whyAwake, IsAdvised: now.isAdvised, Sleepers: []api.Sleeper{}}
-	if t := kept.Trial; t != nil {
+	if t := kept.WakeTest; t != nil {
 		out.Trial = &api.PassedTrial{At: t.At, BootS: t.BootTime.Seconds()}
 	}
 	for _, r := range s.opts.Hosts.ListSleeping() {

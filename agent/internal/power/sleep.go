@@ -26,9 +26,9 @@ const (
 	// lookRounds is after how many it looks at what it knows alone.
 	lookRounds = 3
 	surveyTime = 45 * time.Second
-	// longestSleep is when the alarm clock starts a host at the latest, and trialSleep when it does in a trial.
-	longestSleep = 7 * 24 * time.Hour
-	trialSleep   = 30 * time.Minute
+	// longestSleep is when the alarm clock starts a host at the latest, and wakeTestSleep when it does in a trial.
+	longestSleep  = 7 * 24 * time.Hour
+	wakeTestSleep = 30 * time.Minute
 	// leastValidity is for how long the certificate of a host must still be valid. It sleeps for half of that time at most.
 	leastValidity = 2 * 24 * time.Hour
 )
@@ -60,7 +60,7 @@ func (s *Service) tendSleep(ctx context.Context) {
 	}
 	pause := weighRounds * s.opts.Round
 	s.weighAt = time.Now().Add(pause + rand.N(pause/8))
-	plan, _ := s.chooseSleeper(ctx)
+	plan, _ := s.chooseSleepingHost(ctx)
 	switch wasAdvised := next.isAdvised; {
 	case plan.Why != "":
 		next.whyAwake, next.isAdvised = plan.Why, false
@@ -70,7 +70,7 @@ func (s *Service) tendSleep(ctx context.Context) {
 			s.publishEvent(eventSleep, s.opts.Name, s.opts.Name+" could sleep, and "+next.whyAwake)
 		}
 	default:
-		if err := s.beginAttempt(ctx, &attempt{}, s.chooseSleeper); err != nil {
+		if err := s.beginAttempt(ctx, &attempt{}, s.chooseSleepingHost); err != nil {
 			next.whyAwake = err.Error()
 		}
 	}
@@ -81,8 +81,8 @@ func (s *Service) whyNotByItself(isAuto bool) string {
 	switch {
 	case !s.opts.Config().MaySleep:
 		return whyNotAllowed
-	case s.opts.Book.load().Trial == nil:
-		return whyNoTrial
+	case s.opts.Book.load().WakeTest == nil:
+		return whyNoWakeTest
 	case s.opts.Policy().Strategy != planner.StrategyPack:
 		return `planner.strategy is not "pack"`
 	}
@@ -112,28 +112,28 @@ func (s *Service) whyRestricted(isAuto bool) string {
 }
 
 func hasMovedTwiceLately(vm *planner.VM) bool {
-	moves := 0
+	migrations := 0
 	for _, at := range vm.History.Migrations {
 		if time.Since(at) < time.Hour {
-			moves++
+			migrations++
 		}
 	}
-	return moves >= 2
+	return migrations >= 2
 }
 
 const (
 	whyNotAllowed = "power.may_sleep is false in its configuration"
-	whyNoTrial    = "it has not passed the wake test: run `headroom power trial`"
+	whyNoWakeTest = "it has not passed the wake test: run `headroom power trial`"
 )
 
 // whyNotNow says what this host knows against any sleep; empty: nothing.
 func (s *Service) whyNotNow() string {
-	order, isDraining := s.opts.Orders.Draining()
-	_, isPlanned := s.opts.Orders.PlannedDrain()
+	request, isDraining := s.opts.Commands.Draining()
+	_, isPlanned := s.opts.Commands.PlannedDrain()
 	switch ends := s.opts.CertificateEnds(); {
 	case !s.opts.Config().MaySleep:
 		return whyNotAllowed
-	case isDraining && !order.ForSleep || isPlanned:
+	case isDraining && !request.ForSleep || isPlanned:
 		return "an operator has requested its drain"
 	case !ends.IsZero() && time.Until(ends) < leastValidity:
 		return "its certificate expires within two days: renew it"
@@ -167,8 +167,8 @@ func (s *Service) whyNotBegin() string {
 // weighing returns what the cluster says about the sleep of this host.
 type weighing func(context.Context) (room.SleepPlan, *clusterSurvey)
 
-// chooseSleeper is the weighing of a sleep that nobody has ordered.
-func (s *Service) chooseSleeper(ctx context.Context) (room.SleepPlan, *clusterSurvey) {
+// chooseSleepingHost is the weighing of a sleep that nobody has ordered.
+func (s *Service) chooseSleepingHost(ctx context.Context) (room.SleepPlan, *clusterSurvey) {
 	return s.askCluster(ctx, func(c *room.Cluster) room.SleepPlan {
 		plan := c.ChooseSleeper()
 		if plan.Host != "" && plan.Host != s.opts.ID {
@@ -182,9 +182,9 @@ func (s *Service) chooseSleeper(ctx context.Context) (room.SleepPlan, *clusterSu
 }
 
 // newCheck returns the weighing that asks only whether a sleep is safe. A trial is over too soon to keep N+1.
-func (s *Service) newCheck(isTrial bool) weighing {
+func (s *Service) newCheck(isWakeTest bool) weighing {
 	return func(ctx context.Context) (room.SleepPlan, *clusterSurvey) {
-		return s.askCluster(ctx, func(c *room.Cluster) room.SleepPlan { return c.CheckSleep(s.opts.ID, !isTrial) })
+		return s.askCluster(ctx, func(c *room.Cluster) room.SleepPlan { return c.CheckSleep(s.opts.ID, !isWakeTest) })
 	}
 }
 
@@ -199,9 +199,9 @@ func (s *Service) askCluster(ctx context.Context, ask func(*room.Cluster) room.S
 	if len(survey.Unreachable) > 0 {
 		return room.SleepPlan{Why: survey.Unreachable[0].Host + " is unreachable: " + survey.Unreachable[0].Problem}, nil
 	}
-	for _, sheet := range survey.Sheets {
-		if sheet.ID != s.opts.ID && sheet.Power != nil && sheet.Power.IsClaiming {
-			return room.SleepPlan{Why: sheet.Name + " is about to sleep"}, nil
+	for _, report := range survey.Received {
+		if report.ID != s.opts.ID && report.Power != nil && report.Power.IsClaiming {
+			return room.SleepPlan{Why: report.Name + " is about to sleep"}, nil
 		}
 	}
 	return ask(survey.Cluster), &survey
@@ -217,7 +217,7 @@ func (s *Service) beginAttempt(ctx context.Context, a *attempt, weigh weighing) 
 		err = errors.New(plan.Why)
 	} else {
 		s.opts.Drainer.KeepToPlan(plan.Drain)
-		err = s.opts.Orders.BeginSleepDrain(orders.Drain{At: time.Now(), Reason: "it is going to sleep", IsAutomatic: !a.isOrdered})
+		err = s.opts.Commands.BeginSleepDrain(orders.Drain{At: time.Now(), Reason: "it is going to sleep", IsAutomatic: !a.isRequested})
 	}
 	if err != nil {
 		s.isClaiming.Store(false)
@@ -226,7 +226,7 @@ func (s *Service) beginAttempt(ctx context.Context, a *attempt, weigh weighing) 
 	a.progressAt, s.attempt = time.Now(), a
 	s.status.Store(&status{state: api.PowerEmptying})
 	why := fmt.Sprintf("that saves %.0f core-seconds and costs %.0f", plan.Saves, plan.Cost)
-	if a.isOrdered {
+	if a.isRequested {
 		why = "an operator requested it"
 	}
 	s.publishEvent(eventSleep, s.opts.Name, s.opts.Name+" is being drained to sleep: "+why)
@@ -245,13 +245,13 @@ func (s *Service) OrderSleep(ctx context.Context, r api.SleepRequest) (api.Power
 		why = "a simulated host cannot power itself off"
 	case s.attempt != nil:
 		why = "it is already preparing to sleep"
-	case s.opts.Config().MaySleep && !r.IsTrial && s.opts.Book.load().Trial == nil:
-		why = whyNoTrial
+	case s.opts.Config().MaySleep && !r.IsTrial && s.opts.Book.load().WakeTest == nil:
+		why = whyNoWakeTest
 	default:
 		why = s.whyNotBegin()
 	}
 	if why == "" {
-		if err := s.beginAttempt(ctx, &attempt{isOrdered: true, isTrial: r.IsTrial}, s.newCheck(r.IsTrial)); err != nil {
+		if err := s.beginAttempt(ctx, &attempt{isRequested: true, isWakeTest: r.IsTrial}, s.newCheck(r.IsTrial)); err != nil {
 			why = err.Error()
 		}
 	}
@@ -261,7 +261,7 @@ func (s *Service) OrderSleep(ctx context.Context, r api.SleepRequest) (api.Power
 	return s.Power(), nil
 }
 
-// findOwnSheet returns the sheet of this host in a survey without silent hosts.
-func (s *Service) findOwnSheet(survey *clusterSurvey) *room.Sheet {
-	return survey.Sheets[slices.IndexFunc(survey.Sheets, func(sheet *room.Sheet) bool { return sheet.ID == s.opts.ID })]
+// findOwnReport returns the sheet of this host in a survey without silent hosts.
+func (s *Service) findOwnReport(survey *clusterSurvey) *room.Sheet {
+	return survey.Received[slices.IndexFunc(survey.Received, func(report *room.Sheet) bool { return report.ID == s.opts.ID })]
 }

@@ -15,16 +15,16 @@ type clusterSurvey struct {
 	Cluster *room.Cluster
 }
 
-// surveyCluster asks all hosts. With asSleeper this one counts as one that may sleep, whatever its mode.
-func (s *Service) surveyCluster(ctx context.Context, asSleeper bool) (clusterSurvey, error) {
+// surveyCluster asks all hosts. With asSleepingHost this one counts as one that may sleep, whatever its mode.
+func (s *Service) surveyCluster(ctx context.Context, asSleepingHost bool) (clusterSurvey, error) {
 	reports, err := s.opts.Surveyor.Gather(ctx, s.opts.Hosts.ListPeers(), room.Query{Profiles: true, Devices: true})
 	if err != nil {
 		return clusterSurvey{}, err
 	}
 	var source survey.Source
-	for _, sheet := range reports.Sheets {
-		if asSleeper && sheet.ID == s.opts.ID && sheet.Power != nil {
-			sheet.Power.MaySleep = true
+	for _, report := range reports.Received {
+		if asSleepingHost && report.ID == s.opts.ID && report.Power != nil {
+			report.Power.MaySleep = true
 			source = s.opts.Drainer.NewSource(orders.Drain{ForSleep: true})
 		}
 	}

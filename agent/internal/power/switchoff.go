@@ -26,9 +26,9 @@ const (
 
 // attempt is one way to sleep.
 type attempt struct {
-	isOrdered, isTrial bool
-	progressAt         time.Time // when a VM was last seen to move
-	offAt              time.Time // when the machine began to go down; zero: it has not
+	isRequested, isWakeTest bool
+	progressAt              time.Time // when a VM was last seen to move
+	offAt                   time.Time // when the machine began to go down; zero: it has not
 }
 
 // continueAttempt takes the next step.
@@ -55,15 +55,15 @@ func (s *Service) continueAttempt(ctx context.Context) {
 
 // whyGiveUp says what has come in the way of the attempt; empty: nothing.
 func (s *Service) whyGiveUp() string {
-	if order, _ := s.opts.Orders.Draining(); !order.ForSleep {
+	if request, _ := s.opts.Commands.Draining(); !request.ForSleep {
 		return "an operator has ended or changed its drain"
 	}
-	if p := s.opts.Policy(); !s.attempt.isOrdered && (p.Mode != planner.ModeAuto || p.Strategy != planner.StrategyPack) {
+	if p := s.opts.Policy(); !s.attempt.isRequested && (p.Mode != planner.ModeAuto || p.Strategy != planner.StrategyPack) {
 		return "its mode or its strategy has changed"
 	}
 	h, p := s.opts.Host(), s.opts.Policy()
 	for _, r := range planner.CauseSleep.HostRefusals(time.Now(), &h, &p) {
-		if r.Kind == planner.RefuseQuietHours && !s.attempt.isOrdered && len(h.VMs) > len(h.Outgoing) {
+		if r.Kind == planner.RefuseQuietHours && !s.attempt.isRequested && len(h.VMs) > len(h.Outgoing) {
 			return r.Text
 		}
 	}
@@ -77,7 +77,7 @@ func isEmpty(h *planner.Host) bool {
 // switchOff takes the last steps for a host that is empty.
 func (s *Service) switchOff(ctx context.Context) {
 	a := s.attempt
-	plan, survey := s.newCheck(a.isTrial)(ctx)
+	plan, survey := s.newCheck(a.isWakeTest)(ctx)
 	if why := cmp.Or(plan.Why, s.opts.Switch.WhyStaysOn(nil)); why != "" {
 		// For a moment the VMs that have just moved may lack their forecasts, and have their processes here.
 		if time.Since(a.progressAt) > readyTime {
@@ -85,10 +85,10 @@ func (s *Service) switchOff(ctx context.Context) {
 		}
 		return
 	}
-	own := s.findOwnSheet(survey)
-	n := s.newNotice(a.isTrial)
-	n.Sheet, n.ShutOff = own.WhenEmpty(), own.ShutOff[:min(len(own.ShutOff), hosts.MaxShutOff)]
-	s.addIncompatible(ctx, &n, survey.Sheets)
+	own := s.findOwnReport(survey)
+	n := s.newNotice(a.isWakeTest)
+	n.Report, n.ShutOff = own.WhenEmpty(), own.ShutOff[:min(len(own.ShutOff), hosts.MaxShutOff)]
+	s.addIncompatible(ctx, &n, survey.Received)
 	s.status.Store(&status{state: api.PowerSwitchingOff})
 	errLeases := s.opts.AwaitLeases(ctx)
 	if h := s.opts.Host(); errLeases != nil || !isEmpty(&h) {
@@ -100,7 +100,7 @@ func (s *Service) switchOff(ctx context.Context) {
 		return
 	}
 	err := s.opts.Book.change(func(k *kept) bool {
-		k.Sleep = &ownSleep{Since: n.Since, AlarmAt: n.AlarmAt, BootID: s.opts.Switch.BootID(), IsTrial: a.isTrial}
+		k.Sleep = &ownSleep{Since: n.Since, AlarmAt: n.AlarmAt, BootID: s.opts.Switch.BootID(), IsWakeTest: a.isWakeTest}
 		return true
 	})
 	if err == nil {
@@ -119,17 +119,17 @@ func (s *Service) switchOff(ctx context.Context) {
 }
 
 // newNotice returns the notice of a sleep that begins now, without what the sheet tells.
-func (s *Service) newNotice(isTrial bool) hosts.SleepNotice {
+func (s *Service) newNotice(isWakeTest bool) hosts.SleepNotice {
 	lasts, ports := longestSleep, s.opts.Switch.ListPorts()
 	if ends := s.opts.CertificateEnds(); !ends.IsZero() {
 		lasts = min(lasts, time.Until(ends)/2)
 	}
-	if isTrial {
-		lasts = trialSleep
+	if isWakeTest {
+		lasts = wakeTestSleep
 	}
 	now := time.Now().UTC()
-	n := hosts.SleepNotice{Since: now, AlarmAt: now.Add(lasts), IsTrial: isTrial, Ports: ports[:min(len(ports), maxPorts)]}
-	if t := s.opts.Book.load().Trial; t != nil {
+	n := hosts.SleepNotice{Since: now, AlarmAt: now.Add(lasts), IsWakeTest: isWakeTest, Ports: ports[:min(len(ports), maxPorts)]}
+	if t := s.opts.Book.load().WakeTest; t != nil {
 		n.BootTime = t.BootTime
 	}
 	return n
@@ -143,7 +143,7 @@ func (s *Service) failAttempt(why string) {
 
 // endAttempt lets the host take VMs again. Hosts that were told of its sleep find out by their next greeting.
 func (s *Service) endAttempt(why string) {
-	if err := s.opts.Orders.EndSleepDrain(); err != nil {
+	if err := s.opts.Commands.EndSleepDrain(); err != nil {
 		s.opts.Logger.Error("the host stays drained", "err", err)
 		return
 	}

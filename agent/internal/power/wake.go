@@ -23,8 +23,8 @@ const (
 	latePause    = 10 * time.Minute
 	commandTime  = time.Minute
 	// A sleeper must be back after twice the time of its trial, but has leastBootLimit.
-	leastBootLimit = 10 * time.Minute
-	trialBootLimit = 20 * time.Minute
+	leastBootLimit    = 10 * time.Minute
+	wakeTestBootLimit = 20 * time.Minute
 	// noticePause is the least time between two notices of one host.
 	noticePause = time.Minute
 )
@@ -64,8 +64,8 @@ func (w *waker) isDue(last map[planner.HostID]time.Time, id planner.HostID, paus
 func (w *waker) mayNote(id planner.HostID) bool { return w.isDue(w.notedAt, id, noticePause) }
 
 func findBootLimit(r hosts.Sleep) time.Duration {
-	if r.IsTrial {
-		return trialBootLimit
+	if r.IsWakeTest {
+		return wakeTestBootLimit
 	}
 	return max(leastBootLimit, 2*r.BootTime)
 }
@@ -91,7 +91,7 @@ func (s *Service) answerWake(_ context.Context, _ planner.HostID, r wakeRequest)
 	return struct{}{}, err
 }
 
-// noteWake lets tendSleepers wake a host. One that is being woken begins anew only with isAnew, after it has failed.
+// noteWake lets tendSleepingHosts wake a host. One that is being woken begins anew only with isAnew, after it has failed.
 func (s *Service) noteWake(id planner.HostID, w hosts.Wake, isAnew bool) error {
 	r := s.opts.Hosts.FindSleep(id)
 	if r.ID == "" || r.IsOver || r.Wake != nil && !(isAnew && r.Wake.HasFailed) {
@@ -152,9 +152,9 @@ func (s *Service) WakeHost(ctx context.Context, host string) (api.Power, error) 
 		err := s.cancelSleep()
 		return s.Power(), err
 	}
-	sleepers := s.opts.Hosts.ListSleeping()
-	if i := slices.IndexFunc(sleepers, func(r hosts.Sleep) bool { return r.Name == host || string(r.ID) == host }); i >= 0 {
-		err := s.beginWake(ctx, wakeRequest{Host: sleepers[i].ID, Reason: "an operator requested it"}, false)
+	sleepingHosts := s.opts.Hosts.ListSleeping()
+	if i := slices.IndexFunc(sleepingHosts, func(r hosts.Sleep) bool { return r.Name == host || string(r.ID) == host }); i >= 0 {
+		err := s.beginWake(ctx, wakeRequest{Host: sleepingHosts[i].ID, Reason: "an operator requested it"}, false)
 		return s.Power(), err
 	}
 	switch h, isKnown := hosts.Find(s.opts.Hosts.List(), host); {
@@ -166,13 +166,13 @@ func (s *Service) WakeHost(ctx context.Context, host string) (api.Power, error) 
 	return s.Power(), nil // it is awake already
 }
 
-// tendSleepers does what is due for each sleeper.
-func (s *Service) tendSleepers(ctx context.Context) {
+// tendSleepingHosts does what is due for each sleeper.
+func (s *Service) tendSleepingHosts(ctx context.Context) {
 	if len(s.opts.Hosts.ListSleeping()) == 0 {
 		return
 	}
 	isAlive := map[planner.HostID]bool{}
-	for _, r := range hosts.AskAll(ctx, s.opts.Hosts.ListSleepersInGossip(), tickTime, s.greetSleeper) {
+	for _, r := range hosts.AskAll(ctx, s.opts.Hosts.ListSleepingHostsInGossip(), tickTime, s.greetSleepingHost) {
 		isAlive[r.Host.ID] = true
 	}
 	for _, r := range s.opts.Hosts.ListSleeping() {
@@ -181,7 +181,7 @@ func (s *Service) tendSleepers(ctx context.Context) {
 			s.endSleep(&r, r.Name+" has left the cluster permanently")
 		case r.Wake != nil:
 			s.continueWake(ctx, r)
-		case r.IsTrial && !isAlive[r.ID]:
+		case r.IsWakeTest && !isAlive[r.ID]:
 			s.logWakeError(s.noteWake(r.ID, hosts.Wake{Reason: "its wake test is running"}, false))
 		case time.Now().After(r.AlarmAt):
 			s.logWakeError(s.noteWake(r.ID, hosts.Wake{Reason: "its RTC alarm is due"}, false))

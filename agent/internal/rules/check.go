@@ -15,7 +15,7 @@ import (
 type Host struct {
 	ID, Name, Zone string
 	VMs            []api.VMRules
-	Silent         bool
+	Unreachable    bool
 }
 
 // isNamed reports whether a rule's word stands for the host, as the planner takes it.
@@ -35,7 +35,7 @@ type cluster struct {
 	vms                map[string][]placed   // by name and by UUID, in lower case
 	groups             map[api.Rule][]placed // by the rule that they share, in lower case
 	vmNames, hostNames []string
-	silent             string // a host whose VMs are not known
+	unreachable        string // a host whose VMs are not known
 	suggestions        int    // how many more are looked for: each compares with all names
 }
 
@@ -49,8 +49,8 @@ func newCluster(hosts []Host) *cluster {
 		if zone := hostname.ZonePrefix + h.Zone; h.Zone != "" && !slices.Contains(c.hostNames, zone) {
 			c.hostNames = append(c.hostNames, zone)
 		}
-		if h.Silent {
-			c.silent = h.Name
+		if h.Unreachable {
+			c.unreachable = h.Name
 		}
 		for j := range h.VMs {
 			vm := placed{&h.VMs[j], h}
@@ -176,8 +176,8 @@ func (c *cluster) checkVMRule(vm placed, r api.Rule) (state, note string) {
 
 func (c *cluster) whyNoVM(word string, isGroup, isSelf bool) string {
 	unless := ""
-	if c.silent != "" {
-		unless = ", unless on a host that did not answer, such as " + c.silent
+	if c.unreachable != "" {
+		unless = ", unless on a host that did not answer, such as " + c.unreachable
 	}
 	switch {
 	case isGroup:

@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/order"
+	"headroom/cmd/headroom/internal/actions"
 )
 
 // askBody is the question before an order.
 type askBody struct {
 	Question string
-	Order    order.Order
-	order.Arguments
+	Action   actions.Action
+	actions.Arguments
 	Hosts        []string // to choose from; empty: there is no choice
 	RuleKinds    []choice
 	RuleLevels   []choice
@@ -44,32 +44,32 @@ var (
 )
 
 // readArguments reads the address of a question, or its form.
-func readArguments(form url.Values) order.Arguments {
-	return order.Arguments{
+func readArguments(form url.Values) actions.Arguments {
+	return actions.Arguments{
 		Host: form.Get("on"), What: form.Get("what"), To: form.Get("to"), Reason: form.Get("reason"), Hours: form.Get("hours"),
-		Drain:   order.DrainOptions{Flags: form["flag"], MaxDowntimeMS: form.Get("downtime"), EmptyBy: form.Get("at")},
-		Silence: api.Silence{Code: form.Get("code"), Host: form.Get("host"), Subject: form.Get("subject")},
-		Rule:    api.Rule{Kind: form.Get("kind"), Value: form.Get("value"), Level: form.Get("level")},
-		Room:    order.Room{Name: form.Get("name"), Cores: form.Get("cores"), GiB: form.Get("gib"), From: form.Get("from")},
+		Drain:    actions.DrainOptions{Flags: form["flag"], MaxDowntimeMS: form.Get("downtime"), EmptyBy: form.Get("at")},
+		Silence:  api.Silence{Code: form.Get("code"), Host: form.Get("host"), Subject: form.Get("subject")},
+		Rule:     api.Rule{Kind: form.Get("kind"), Value: form.Get("value"), Level: form.Get("level")},
+		Capacity: actions.Capacity{Name: form.Get("name"), Cores: form.Get("cores"), GiB: form.Get("gib"), From: form.Get("from")},
 	}
 }
 
-// pendingOrder is an order that a request is about, with the client of its host.
-type pendingOrder struct {
-	name    order.Name
-	order   order.Order
-	args    order.Arguments
+// pendingAction is an order that a request is about, with the client of its host.
+type pendingAction struct {
+	name    actions.Name
+	action  actions.Action
+	args    actions.Arguments
 	client  *api.Client
 	cluster *api.Cluster
 }
 
-func (s *Server) readOrder(r *http.Request, form url.Values) (p pendingOrder, err error) {
-	p = pendingOrder{name: order.Name(r.PathValue("action")), args: readArguments(form), client: s.opts.Client}
+func (s *Server) readAction(r *http.Request, form url.Values) (p pendingAction, err error) {
+	p = pendingAction{name: actions.Name(r.PathValue("action")), args: readArguments(form), client: s.opts.Client}
 	var ok bool
-	if p.order, ok = order.ByName[p.name]; !ok {
+	if p.action, ok = actions.ByName[p.name]; !ok {
 		return p, fmt.Errorf("%w: there is no action %s", api.ErrNotFound, p.name)
 	}
-	if p.cluster, err = s.loadCluster(r.Context()); err != nil || p.order.IsForCluster {
+	if p.cluster, err = s.loadCluster(r.Context()); err != nil || p.action.IsForCluster {
 		return p, err
 	}
 	reach := s.newReach(p.cluster)
@@ -79,24 +79,24 @@ func (s *Server) readOrder(r *http.Request, form url.Values) (p pendingOrder, er
 }
 
 // findNextPage returns the page that shows what an order has changed.
-func (p *pendingOrder) findNextPage() string {
+func (p *pendingAction) findNextPage() string {
 	switch p.name {
-	case order.Reserve, order.Release:
+	case actions.Reserve, actions.Release:
 		return "/room"
-	case order.Drain, order.Undrain, order.Return, order.Cordon, order.Uncordon:
+	case actions.Drain, actions.Undrain, actions.Return, actions.Cordon, actions.Uncordon:
 		return hostLink(p.args.Host)
-	case order.Silence, order.Unsilence:
+	case actions.Silence, actions.Unsilence:
 		return "/problems"
-	case order.CancelMigration:
+	case actions.CancelMigration:
 		return "/migrations"
-	case order.AddRule, order.RemoveRule:
+	case actions.AddRule, actions.RemoveRule:
 		return vmLink(p.args.Host, p.args.What)
 	}
 	return "/"
 }
 
 func (s *Server) showQuestion(r *http.Request) (page, error) {
-	p, err := s.readOrder(r, r.URL.Query())
+	p, err := s.readAction(r, r.URL.Query())
 	if err != nil {
 		return page{}, err
 	}
@@ -105,18 +105,19 @@ func (s *Server) showQuestion(r *http.Request) (page, error) {
 
 // newQuestion returns the page that asks before an order. problem is why the order has
 // failed, if it was given already.
-func (s *Server) newQuestion(r *http.Request, p *pendingOrder, problem error) (page, error) {
-	body := askBody{Question: p.order.Question(p.args), Order: p.order, Arguments: p.args, RuleKinds: ruleKinds, RuleLevels: ruleLevels, Back: p.findNextPage()}
+func (s *Server) newQuestion(r *http.Request, p *pendingAction, problem error) (page, error) {
+	body := askBody{Question: p.action.Question(p.args), Action: p.action, Arguments: p.args, RuleKinds: ruleKinds, RuleLevels: ruleLevels,
+		Back: p.findNextPage()}
 	if problem != nil {
 		body.Problem = problem.Error()
 	}
-	if p.order.TakesHost {
-		body.Hosts = order.ListDestinations(p.cluster, p.args.Host)
+	if p.action.TakesHost {
+		body.Hosts = actions.ListDestinations(p.cluster, p.args.Host)
 	}
-	if p.name == order.Drain {
+	if p.name == actions.Drain {
 		body.Preview = previewDrain(r.Context(), p.client, p.args)
 	}
-	if p.order.IsAnswer {
+	if p.action.IsAnswer {
 		d, err := p.client.Decision(r.Context(), p.args.What)
 		if err != nil {
 			return page{}, err
@@ -126,18 +127,18 @@ func (s *Server) newQuestion(r *http.Request, p *pendingOrder, problem error) (p
 	return page{name: "ask", Title: body.Question, Frame: s.newFrame(p.cluster, ""), Body: body}, nil
 }
 
-// giveOrder does what the operator has confirmed, and shows what came of it.
-func (s *Server) giveOrder(w http.ResponseWriter, r *http.Request) {
+// runAction does what the operator has confirmed, and shows what came of it.
+func (s *Server) runAction(w http.ResponseWriter, r *http.Request) {
 	if err := r.ParseForm(); err != nil {
 		s.showError(w, r, http.StatusBadRequest, fmt.Errorf("the form cannot be read: %w", err))
 		return
 	}
-	p, err := s.readOrder(r, r.PostForm)
+	p, err := s.readAction(r, r.PostForm)
 	if err != nil {
 		s.showError(w, r, statusOf(err), err)
 		return
 	}
-	text, err := p.order.Give(r.Context(), p.client, p.args)
+	text, err := p.action.Give(r.Context(), p.client, p.args)
 	if err != nil {
 		question, errPage := s.newQuestion(r, &p, err)
 		if errPage != nil {
@@ -151,7 +152,7 @@ func (s *Server) giveOrder(w http.ResponseWriter, r *http.Request) {
 	s.notice = notice{text, time.Now().Add(noticeTime)}
 	s.mu.Unlock()
 	s.clusters.forget()
-	s.room.forget()
+	s.capacity.forget()
 	s.plans.forgetPlan()
 	s.shown.forget()
 	http.Redirect(w, r, p.findNextPage(), http.StatusSeeOther)

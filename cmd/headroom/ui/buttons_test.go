@@ -12,61 +12,61 @@ import (
 	"headroom/agent/api"
 )
 
-// orderedAgent is an agent of hv1 that keeps the orders that it gets.
-type orderedAgent struct {
+// recordingAgent is an agent of hv1 that keeps the orders that it gets.
+type recordingAgent struct {
 	api.Source
-	own    api.Overview
-	paused bool
-	orders chan string
+	own     api.Overview
+	paused  bool
+	actions chan string
 }
 
-func (a *orderedAgent) SaveOrder(api.Order) {}
+func (a *recordingAgent) SaveOrder(api.Order) {}
 
-func (a *orderedAgent) Status() api.Status { return api.Status{HostName: "hv1"} }
+func (a *recordingAgent) Status() api.Status { return api.Status{HostName: "hv1"} }
 
-func (a *orderedAgent) Cluster(context.Context, time.Duration) api.Cluster {
+func (a *recordingAgent) Cluster(context.Context, time.Duration) api.Cluster {
 	return api.Cluster{At: time.Now(), Name: "prod", AskedBy: "hv1", Pause: api.Pause{Paused: a.paused}, Hosts: []api.ClusterHost{
 		{ID: "1", Name: "hv1", Status: "alive", Self: true, Overview: &a.own},
 		{ID: "2", Name: "hv2", Status: "alive", Overview: &api.Overview{UsableCores: 4}}}}
 }
 
-func (a *orderedAgent) decision() api.Decision {
+func (a *recordingAgent) decision() api.Decision {
 	return api.Decision{ID: "17", At: time.Now(), Action: "advise", VM: "v1", VMName: "web1", From: "hv1", To: "hv2", Considered: []api.Considered{}}
 }
 
-func (a *orderedAgent) Decision(string) (api.Decision, error) { return a.decision(), nil }
+func (a *recordingAgent) Decision(string) (api.Decision, error) { return a.decision(), nil }
 
-func (a *orderedAgent) Explain(string) (api.Explanation, error) {
+func (a *recordingAgent) Explain(string) (api.Explanation, error) {
 	return api.Explanation{Decision: a.decision(), Text: []string{"because"}}, nil
 }
 
-func (a *orderedAgent) VMs() []api.VM { return []api.VM{{ID: "v1", Name: "web1", VCPUs: 2}} }
+func (a *recordingAgent) VMs() []api.VM { return []api.VM{{ID: "v1", Name: "web1", VCPUs: 2}} }
 
-func (a *orderedAgent) Forecast(string) (api.VMForecast, error) { return api.VMForecast{}, nil }
+func (a *recordingAgent) Forecast(string) (api.VMForecast, error) { return api.VMForecast{}, nil }
 
-func (a *orderedAgent) History(string, time.Duration, time.Duration) (api.History, error) {
+func (a *recordingAgent) History(string, time.Duration, time.Duration) (api.History, error) {
 	return api.History{}, nil
 }
 
-func (a *orderedAgent) Drain() api.Drain { return api.Drain{Draining: a.own.Draining} }
+func (a *recordingAgent) Drain() api.Drain { return api.Drain{Draining: a.own.Draining} }
 
-func (a *orderedAgent) SetDrain(on bool, r api.DrainRequest) (api.Drain, error) {
-	a.orders <- map[bool]string{true: "drain ", false: "undrain"}[on] + r.Reason
+func (a *recordingAgent) SetDrain(on bool, r api.DrainRequest) (api.Drain, error) {
+	a.actions <- map[bool]string{true: "drain ", false: "undrain"}[on] + r.Reason
 	return api.Drain{}, nil
 }
 
-func (a *orderedAgent) SetPause(on bool, reason string, _ time.Duration) (api.Pause, error) {
-	a.orders <- map[bool]string{true: "pause ", false: "resume"}[on] + reason
+func (a *recordingAgent) SetPause(on bool, reason string, _ time.Duration) (api.Pause, error) {
+	a.actions <- map[bool]string{true: "pause ", false: "resume"}[on] + reason
 	return api.Pause{}, nil
 }
 
-func (a *orderedAgent) Answer(decision string, approve bool) (api.AnswerReply, error) {
-	a.orders <- map[bool]string{true: "approve ", false: "reject "}[approve] + decision
+func (a *recordingAgent) Answer(decision string, approve bool) (api.AnswerReply, error) {
+	a.actions <- map[bool]string{true: "approve ", false: "reject "}[approve] + decision
 	return api.AnswerReply{VMName: "web1"}, nil
 }
 
-func (a *orderedAgent) Migrate(_ context.Context, vm string, r api.MigrateRequest) (api.MigrateReply, error) {
-	a.orders <- "migrate " + vm + " to " + r.To
+func (a *recordingAgent) Migrate(_ context.Context, vm string, r api.MigrateRequest) (api.MigrateReply, error) {
+	a.actions <- "migrate " + vm + " to " + r.To
 	return api.MigrateReply{To: "hv2"}, nil
 }
 
@@ -89,29 +89,29 @@ func TestButtons(t *testing.T) {
 	contention := &api.Contention{At: time.Now().Add(time.Hour), Probability: 0.9}
 	for _, c := range []struct {
 		name, page, button, reason, want string
-		change                           func(a *orderedAgent)
+		change                           func(a *recordingAgent)
 	}{
 		{name: "pause", page: "/", button: `a[href="/do/pause"]`, reason: "switch", want: "pause switch"},
-		{name: "resume", page: "/", button: `a[href="/do/resume"]`, want: "resume", change: func(a *orderedAgent) { a.paused = true }},
+		{name: "resume", page: "/", button: `a[href="/do/resume"]`, want: "resume", change: func(a *recordingAgent) { a.paused = true }},
 		{name: "drain", page: "/hosts/hv1", button: `a[href="/do/drain"]`, reason: "disks", want: "drain disks"},
-		{name: "undrain", page: "/hosts/hv1", button: `a[href="/do/undrain"]`, want: "undrain", change: func(a *orderedAgent) { a.own.Draining = true }},
+		{name: "undrain", page: "/hosts/hv1", button: `a[href="/do/undrain"]`, want: "undrain", change: func(a *recordingAgent) { a.own.Draining = true }},
 		{name: "migrate", page: "/hosts/hv1/vms/web1", button: `a[href^="/do/migrate"]`, want: "migrate web1 to "},
 		{name: "approve", page: "/", button: `a[href^="/do/approve"]`, want: "approve 17",
-			change: func(a *orderedAgent) { a.own.Waiting = []api.Decision{a.decision()} }},
+			change: func(a *recordingAgent) { a.own.Waiting = []api.Decision{a.decision()} }},
 		{name: "reject", page: "/", button: `a[href^="/do/reject"]`, want: "reject 17",
-			change: func(a *orderedAgent) { a.own.Waiting = []api.Decision{a.decision()} }},
-		{name: "cancel a plan", page: "/", button: `a[href^="/do/reject"]`, want: "reject 17", change: func(a *orderedAgent) {
+			change: func(a *recordingAgent) { a.own.Waiting = []api.Decision{a.decision()} }},
+		{name: "cancel a plan", page: "/", button: `a[href^="/do/reject"]`, want: "reject 17", change: func(a *recordingAgent) {
 			d := a.decision()
 			a.own.Decision, a.own.Planned = &d, []api.PlannedMove{{VM: "v1", VMName: "web1", To: "hv2", StartAt: contention.At, ContentionAt: contention.At}}
 		}},
-		{name: "take advice", page: "/", button: `a[href^="/do/approve"]`, want: "approve 17", change: func(a *orderedAgent) {
+		{name: "take advice", page: "/", button: `a[href^="/do/approve"]`, want: "approve 17", change: func(a *recordingAgent) {
 			d := a.decision()
 			a.own.Decision, a.own.Contention = &d, contention
 		}},
 		{name: "take advice on its page", page: "/hosts/hv1/decisions/17", button: `a[href^="/do/approve"]`, want: "approve 17"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			agent := &orderedAgent{own: api.Overview{UsableCores: 4, VMCount: 1}, orders: make(chan string, 10)}
+			agent := &recordingAgent{own: api.Overview{UsableCores: 4, VMCount: 1}, actions: make(chan string, 10)}
 			if c.change != nil {
 				c.change(agent)
 			}
@@ -126,10 +126,10 @@ func TestButtons(t *testing.T) {
 			if err := browser.Do(steps...); err != nil {
 				t.Fatal(err)
 			}
-			if len(agent.orders) != 1 {
-				t.Fatalf("%d orders, want 1", len(agent.orders))
+			if len(agent.actions) != 1 {
+				t.Fatalf("%d orders, want 1", len(agent.actions))
 			}
-			if got := <-agent.orders; got != c.want {
+			if got := <-agent.actions; got != c.want {
 				t.Errorf("the agent got %q, want %q", got, c.want)
 			}
 		})

@@ -107,19 +107,19 @@ func (p *plot) band(low, high [][]point) string {
 
 // curves are the paths of past demand and its forecast.
 type curves struct {
-	Past, PastLine string
-	Fan, Median    string
-	CapY           float64 // of the capacity line
+	History, HistoryLine string
+	Fan, Median          string
+	CapY                 float64 // of the capacity line
 	plot
 }
 
 // newCurves draws what was and what is forecast. capacity is where the line stands. The
 // forecast begins where the past ends.
-func newCurves(p plot, past, next api.Curve, capacity float64, now time.Time) curves {
+func newCurves(p plot, history, next api.Curve, capacity float64, now time.Time) curves {
 	p.Most = capacity * 1.25
 	c := curves{plot: p, CapY: p.y(capacity)}
-	known := upToNow(p.runs(past, past.Cores), past.StepS, now)
-	c.Past, c.PastLine = p.area(known), p.line(known)
+	known := upToNow(p.runs(history, history.Cores), history.StepS, now)
+	c.History, c.HistoryLine = p.area(known), p.line(known)
 	median, high := startNow(p.runs(next, next.Cores), now), startNow(p.runs(next, next.P90), now)
 	c.Fan, c.Median = p.band(median, high), p.line(median)
 	return c

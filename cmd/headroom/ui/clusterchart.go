@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // clusterChart shows hosts over the same time, one below the other, and migrations as
@@ -28,7 +28,7 @@ type clusterChart struct {
 
 // chartRow is one host.
 type chartRow struct {
-	words.Host
+	display.Host
 	curves
 	Y      float64 // top of the row
 	Use    string  // "2.1 of 4 cores"
@@ -69,7 +69,7 @@ var (
 
 const axisHeight = 30
 
-func newClusterChart(l layout, hosts []words.Host, s span, now time.Time) clusterChart {
+func newClusterChart(l layout, hosts []display.Host, s span, now time.Time) clusterChart {
 	c := clusterChart{ID: l.id, Narrow: l.narrow, Lanes: l.lanes, Width: l.width,
 		Top: axisHeight - 6, Height: axisHeight + l.rowHeight*float64(len(hosts)) + 14}
 	c.Bottom = c.Height - 14
@@ -81,9 +81,9 @@ func newClusterChart(l layout, hosts []words.Host, s span, now time.Time) cluste
 		row.Top, row.Bottom = row.Y+l.plotTop, row.Y+l.plotTop+l.plot
 		if v := h.Overview; v != nil && !l.lanes {
 			row.curves = newCurves(row.plot, v.Past, s.next(v.Soon, v.Day), v.UsableCores, now)
-			row.Use = fmt.Sprintf("%s of %s cores", words.RoughCores(v.DemandCores), words.RoughCores(v.UsableCores))
+			row.Use = fmt.Sprintf("%s of %s cores", display.RoughCores(v.DemandCores), display.RoughCores(v.UsableCores))
 			if v.MemoryUse != nil {
-				row.Memory = words.MemoryUse(v.MemoryUse)
+				row.Memory = display.MemoryUse(v.MemoryUse)
 			}
 			row.Slots = v.Slots[:min(3, len(v.Slots))]
 		}
@@ -106,7 +106,7 @@ func (c *clusterChart) addArrows(now time.Time) {
 			continue
 		}
 		for _, m := range from.Overview.Planned {
-			c.addArrow(from, rows[m.To], m.StartAt, "planned", m.VMName+" moves "+words.When(m.StartAt, now))
+			c.addArrow(from, rows[m.To], m.StartAt, "planned", m.VMName+" moves "+display.When(m.StartAt, now))
 		}
 		for _, m := range from.Overview.Migrations {
 			switch {

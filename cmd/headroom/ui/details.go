@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/order"
-	"headroom/cmd/headroom/internal/story"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/actions"
+	"headroom/cmd/headroom/internal/text/clustertext"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // vmBody is the page of one VM.
@@ -23,8 +23,8 @@ type vmBody struct {
 	Quality        string // how good its forecasts are
 	Why            *api.Explanation
 	Rules          []ruleLine
-	Moves          []moveLine
-	Orders         []action
+	Migrations     []migrationLine
+	Actions        []action
 	Span           span
 	Spans          []span
 }
@@ -32,7 +32,7 @@ type vmBody struct {
 // ruleLine is a rule with its buttons.
 type ruleLine struct {
 	*api.CheckedRule
-	Orders []action
+	Actions []action
 }
 
 // vmChart is the demand of a VM and its forecast, below the line of its virtual CPUs.
@@ -44,7 +44,7 @@ type vmChart struct {
 	Ticks         []tick
 	Capacity      string
 	About         string
-	Lacked        string // the path of the demand that was not served
+	Unserved      string // the path of the demand that was not served
 }
 
 func (s *Server) showVM(r *http.Request) (page, error) {
@@ -90,20 +90,20 @@ func (s *Server) showVM(r *http.Request) (page, error) {
 		body.Why = &e
 	}
 	rules, _ := s.opts.Client.CheckRules(r.Context(), host) // an older agent cannot tell
-	reach, target := s.newReach(frame.Cluster), order.Arguments{Host: host, What: name}
+	reach, target := s.newReach(frame.Cluster), actions.Arguments{Host: host, What: name}
 	body.Rules = listRules(rules.Rules, list[i].ID, reach, target)
-	for _, m := range listMoveLines(frame.Cluster, reach, now, math.MaxInt) {
+	for _, m := range listMigrationLines(frame.Cluster, reach, now, math.MaxInt) {
 		if m.Migration != nil && m.Migration.VM == list[i].ID {
-			body.Moves = append(body.Moves, m)
+			body.Migrations = append(body.Migrations, m)
 		}
 	}
-	body.Orders = slices.Concat(offerOrder(reach, "Move it…", order.Migrate, target),
-		offerOrder(reach, "Add a rule…", order.AddRule, target), offerOrder(reach, "Reserve cores…", order.Reserve, target))
+	body.Actions = slices.Concat(offerAction(reach, "Move it…", actions.Migrate, target),
+		offerAction(reach, "Add a rule…", actions.AddRule, target), offerAction(reach, "Reserve cores…", actions.Reserve, target))
 	return page{name: "vm", Title: name, Frame: frame, Body: body}, nil
 }
 
 // listRules returns the rules of the VM with a UUID.
-func listRules(all []api.CheckedRule, vm string, reach order.Reach, target order.Arguments) (out []ruleLine) {
+func listRules(all []api.CheckedRule, vm string, reach actions.Reach, target actions.Arguments) (out []ruleLine) {
 	for _, r := range all {
 		if r.VM != vm {
 			continue
@@ -111,7 +111,7 @@ func listRules(all []api.CheckedRule, vm string, reach order.Reach, target order
 		line := ruleLine{CheckedRule: &r}
 		if r.Rule != nil {
 			target.Rule = *r.Rule
-			line.Orders = offerOrder(reach, "Remove…", order.RemoveRule, target)
+			line.Actions = offerAction(reach, "Remove…", actions.RemoveRule, target)
 		}
 		out = append(out, line)
 	}
@@ -134,22 +134,22 @@ func curveOf(f api.Forecast, from time.Time) api.Curve {
 }
 
 func newVMChart(isNarrow bool, vm api.VM, h api.History, next api.Curve, s span, now time.Time) vmChart {
-	c := vmChart{Narrow: isNarrow, Width: 1160, Height: 250, Capacity: words.Count(vm.VCPUs, "virtual CPU")}
+	c := vmChart{Narrow: isNarrow, Width: 1160, Height: 250, Capacity: display.Count(vm.VCPUs, "virtual CPU")}
 	p := plot{From: now.Add(-s.Back), To: now.Add(s.Ahead), Right: 1160, Top: 26, Bottom: 246}
 	ticks := 12
 	if isNarrow {
 		c.Width, p.Right, ticks = 380, 380, 4
 	}
-	demand, served := pastOf(h)
+	demand, served := historyOf(h)
 	c.curves = newCurves(p, demand, next, math.Max(1, float64(vm.VCPUs)), now)
-	c.Lacked = c.band(c.runs(served, served.Cores), c.runs(demand, demand.Cores))
+	c.Unserved = c.band(c.runs(served, served.Cores), c.runs(demand, demand.Cores))
 	c.NowX, c.Ticks = p.x(now), p.ticks(ticks)
 	c.About = fmt.Sprintf("Demand of %s, and its forecast", vm.Name)
 	return c
 }
 
-// pastOf returns the demand of the history, and the part that was served, as curves with gaps.
-func pastOf(h api.History) (demand, served api.Curve) {
+// historyOf returns the demand of the history, and the part that was served, as curves with gaps.
+func historyOf(h api.History) (demand, served api.Curve) {
 	if len(h.Points) == 0 || h.StepS <= 0 {
 		return demand, served
 	}
@@ -194,7 +194,7 @@ type decisionBody struct {
 	Title      string
 	Terms      []termBar // of the chosen move's cost
 	Others     []api.Considered
-	Orders     []action
+	Actions    []action
 	Gain, Cost float64
 }
 
@@ -215,7 +215,7 @@ func (s *Server) showDecision(r *http.Request) (page, error) {
 		return page{}, err
 	}
 	d := &e.Decision
-	body := decisionBody{Host: host, HostLink: hostLink(host), Explanation: e, Title: story.TitleOf(d)}
+	body := decisionBody{Host: host, HostLink: hostLink(host), Explanation: e, Title: clustertext.TitleOf(d)}
 	for _, c := range d.Considered {
 		if c.Chosen && c.Host != "" {
 			body.Terms = newTermBars(c.Terms)
@@ -228,15 +228,15 @@ func (s *Server) showDecision(r *http.Request) (page, error) {
 	if d.GainCS != nil && d.CostCS != nil {
 		body.Gain, body.Cost = *d.GainCS, *d.CostCS
 	}
-	reach, target := s.newReach(frame.Cluster), order.Arguments{Host: host, What: d.ID}
+	reach, target := s.newReach(frame.Cluster), actions.Arguments{Host: host, What: d.ID}
 	switch {
 	case d.Answer != "":
 	case d.ExpiresAt != nil && d.ExpiresAt.After(time.Now()):
-		body.Orders = append(offerOrder(reach, "Approve…", order.Approve, target), offerOrder(reach, "Reject…", order.Reject, target)...)
+		body.Actions = append(offerAction(reach, "Approve…", actions.Approve, target), offerAction(reach, "Reject…", actions.Reject, target)...)
 	case d.Action == "plan":
-		body.Orders = offerOrder(reach, "Cancel the migration…", order.Reject, target)
+		body.Actions = offerAction(reach, "Cancel the migration…", actions.Reject, target)
 	case d.Action == "advise":
-		body.Orders = offerOrder(reach, "Move "+d.VMName+"…", order.Approve, target)
+		body.Actions = offerAction(reach, "Move "+d.VMName+"…", actions.Approve, target)
 	}
 	return page{name: "decision", Title: body.Title, Frame: frame, Body: body}, nil
 }

@@ -7,23 +7,23 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/order"
-	"headroom/cmd/headroom/internal/story"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/actions"
+	"headroom/cmd/headroom/internal/text/clustertext"
+	"headroom/cmd/headroom/internal/text/display"
 	"headroom/internal/natural"
 )
 
 // The front page shows so many of each. Other pages have them all.
 const (
-	frontProblems = 3
-	frontVMs      = 5
-	frontCharts   = 4
-	frontMoves    = 8
+	frontProblems   = 3
+	frontVMs        = 5
+	frontCharts     = 4
+	frontMigrations = 8
 )
 
 // clusterBody is the front page.
 type clusterBody struct {
-	Headline story.Headline
+	Headline clustertext.Headline
 	Links    []action // of the headline
 	Pause    string   // empty: migrations are not paused
 	Sleep    string   // empty: no host is asleep
@@ -40,13 +40,13 @@ type clusterBody struct {
 	Advising int
 	Hosts    hostTable
 
-	Span   span
-	Spans  []span
-	Charts []clusterChart
-	NoDay  bool // the next day is to be shown, and no host has forecast it yet
-	Moves  []moveLine
-	Mode   modeSwitch
-	Orders []action
+	Span       span
+	Spans      []span
+	Charts     []clusterChart
+	NoDay      bool // the next day is to be shown, and no host has forecast it yet
+	Migrations []migrationLine
+	Mode       modeSwitch
+	Actions    []action
 }
 
 func (s *Server) showCluster(r *http.Request) (page, error) {
@@ -57,24 +57,24 @@ func (s *Server) showCluster(r *http.Request) (page, error) {
 	return page{name: "cluster", Title: "Cluster", Frame: s.newFrame(c, "cluster"), Body: newClusterBody(c, chosen, s.newReach(c), time.Now())}, nil
 }
 
-func newClusterBody(c *api.Cluster, chosen span, reach order.Reach, now time.Time) clusterBody {
-	hosts := words.DescribeHosts(c, now)
+func newClusterBody(c *api.Cluster, chosen span, reach actions.Reach, now time.Time) clusterBody {
+	hosts := display.DescribeHosts(c, now)
 	body := clusterBody{
-		Headline: story.NewHeadline(c, hosts, now),
-		Pause:    story.DescribePause(c.Pause, now),
-		Sleep:    story.DescribeSleep(hosts, now),
-		Wake:     offerWaking(reach, hosts),
-		Rolling:  c.Rolling,
-		Hosts:    newHostTable(hosts, story.ListAlerts(c)),
-		Span:     chosen,
-		Spans:    []span{spanMinutes, spanDay},
-		NoDay:    chosen.Day && !foreseesDay(c),
-		Moves:    listMoveLines(c, reach, now, frontMoves),
-		Mode:     newModeSwitch(c, reach),
-		Orders:   offerOrder(reach, "Pause all migrations…", order.Pause, order.Arguments{}),
+		Headline:   clustertext.NewHeadline(c, hosts, now),
+		Pause:      clustertext.DescribePause(c.Pause, now),
+		Sleep:      clustertext.DescribeSleep(hosts, now),
+		Wake:       offerWaking(reach, hosts),
+		Rolling:    c.Rolling,
+		Hosts:      newHostTable(hosts, clustertext.ListAlerts(c)),
+		Span:       chosen,
+		Spans:      []span{spanMinutes, spanDay},
+		NoDay:      chosen.Day && !foreseesDay(c),
+		Migrations: listMigrationLines(c, reach, now, frontMigrations),
+		Mode:       newModeSwitch(c, reach),
+		Actions:    offerAction(reach, "Pause all migrations…", actions.Pause, actions.Arguments{}),
 	}
 	if c.Pause.Paused {
-		body.Orders = offerOrder(reach, "Resume migrations…", order.Resume, order.Arguments{})
+		body.Actions = offerAction(reach, "Resume migrations…", actions.Resume, actions.Arguments{})
 	}
 	body.Links = newLinks(body.Headline.Choices, reach)
 	body.addFindings(c, reach)
@@ -86,11 +86,11 @@ func newClusterBody(c *api.Cluster, chosen span, reach order.Reach, now time.Tim
 }
 
 // addFindings adds what is wrong, which VMs suffer, and what awaits an operator.
-func (b *clusterBody) addFindings(c *api.Cluster, reach order.Reach) {
-	alerts := story.ListAlerts(c)
+func (b *clusterBody) addFindings(c *api.Cluster, reach actions.Reach) {
+	alerts := clustertext.ListAlerts(c)
 	b.Problems = listProblemLines(alerts[:min(frontProblems, len(alerts))], reach)
 	b.MoreProblems = len(c.Problems) - len(b.Problems)
-	slowed := story.ListSlowed(c)
+	slowed := clustertext.ListSlowed(c)
 	for _, vm := range slowed[:min(frontVMs, len(slowed))] {
 		b.Slowed = append(b.Slowed, newVMLine(vm.Host, vm.OverviewVM))
 	}
@@ -107,13 +107,13 @@ func (b *clusterBody) addFindings(c *api.Cluster, reach order.Reach) {
 }
 
 // chooseChartedHosts returns the hosts that are short or migrate, and then the busiest, in natural order.
-func chooseChartedHosts(all []words.Host) []words.Host {
-	hosts := slices.DeleteFunc(slices.Clone(all), func(h words.Host) bool { return h.Overview == nil })
-	slices.SortStableFunc(hosts, func(a, b words.Host) int {
-		return cmp.Or(cmp.Compare(max(b.Concern, words.Noted), max(a.Concern, words.Noted)),
+func chooseChartedHosts(all []display.Host) []display.Host {
+	hosts := slices.DeleteFunc(slices.Clone(all), func(h display.Host) bool { return h.Overview == nil })
+	slices.SortStableFunc(hosts, func(a, b display.Host) int {
+		return cmp.Or(cmp.Compare(max(b.Concern, display.Noted), max(a.Concern, display.Noted)),
 			cmp.Compare(b.Overview.DemandCores/b.Overview.UsableCores, a.Overview.DemandCores/a.Overview.UsableCores))
 	})
 	hosts = hosts[:min(frontCharts, len(hosts))]
-	slices.SortStableFunc(hosts, func(a, b words.Host) int { return natural.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(hosts, func(a, b display.Host) int { return natural.Compare(a.Name, b.Name) })
 	return hosts
 }

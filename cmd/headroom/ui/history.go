@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/retro"
+	"headroom/cmd/headroom/internal/text/historytext"
 )
 
 func vmHistoryLink(vm string) string { return "/history/vms/" + url.PathEscape(vm) }
@@ -21,7 +21,7 @@ func diagnosisLink(vm string, from, to time.Time) string {
 }
 
 // rowLink returns where the first cell of a row leads; empty: nowhere.
-func rowLink(row retro.Row) string {
+func rowLink(row historytext.Row) string {
 	const within = 15 * time.Minute
 	switch {
 	case row.VM == "":
@@ -35,7 +35,7 @@ func rowLink(row retro.Row) string {
 }
 
 // linkToPeriod lets the rows of tables lead to the period that they are about.
-func linkToPeriod(p api.Period, tables ...retro.Table) {
+func linkToPeriod(p api.Period, tables ...historytext.Table) {
 	for _, t := range tables {
 		for i := range t.Rows {
 			t.Rows[i].Period = p
@@ -48,15 +48,15 @@ type historyBody struct {
 	Name       string
 	IsHost     bool
 	Picker     periodPicker
-	Diagnosis  *retro.Diagnosis
+	Diagnosis  *historytext.Diagnosis
 	Charts     timelineCharts
-	Migrations retro.Table
+	Migrations historytext.Table
 	Missing    []string
 }
 
 func newHistoryBody(t *api.Timeline, picker periodPicker) historyBody {
 	return historyBody{Name: t.Name, IsHost: t.IsHost, Picker: picker, Charts: drawTimeline(t),
-		Migrations: retro.TabulateMigrations(t.Migrations), Missing: retro.DescribeMissing(t.Missing)}
+		Migrations: historytext.TabulateMigrations(t.Migrations), Missing: historytext.DescribeMissing(t.Missing)}
 }
 
 // frameHistory puts the frame around a page of the section History.
@@ -105,7 +105,7 @@ func (s *Server) showDiagnosis(r *http.Request) (page, error) {
 	}
 	around.To = t.To
 	body := newHistoryBody(&t, newPeriodPicker(vmHistoryLink(d.VM), r.URL.Query(), around))
-	body.Diagnosis = new(retro.DescribeDiagnosis(&d))
+	body.Diagnosis = new(historytext.DescribeDiagnosis(&d))
 	body.Charts.Selected = new(body.Charts.newBand(d.From, d.To, "examined"))
 	linkToPeriod(around, body.Diagnosis.Tables...)
 	return s.frameHistory(r, page{name: "history", Title: "Why was " + t.Name + " slow?", Body: body})
@@ -117,7 +117,7 @@ type consumersBody struct {
 	Hosts   []api.ClusterHost
 	Picker  periodPicker
 	Sorts   []tab
-	Table   retro.Table
+	Table   historytext.Table
 	Pager   pager
 	Missing []string
 }
@@ -132,15 +132,15 @@ func (s *Server) showConsumers(r *http.Request) (page, error) {
 	if err != nil {
 		return page{}, err
 	}
-	key := cmp.Or(query.Get("sort"), retro.SortKeys[0])
-	if err := retro.SortConsumers(list.VMs, key); err != nil {
+	key := cmp.Or(query.Get("sort"), historytext.SortKeys[0])
+	if err := historytext.SortConsumers(list.VMs, key); err != nil {
 		return page{}, err
 	}
 	body := &consumersBody{Host: query.Get("host"), Picker: newPeriodPicker("/history", query, period),
-		Sorts: listSortTabs(query, retro.SortKeys, key), Missing: retro.DescribeMissing(list.Missing)}
+		Sorts: listSortTabs(query, historytext.SortKeys, key), Missing: historytext.DescribeMissing(list.Missing)}
 	vms := slices.DeleteFunc(list.VMs, func(c api.Consumer) bool { return body.Host != "" && !slices.Contains(c.Hosts, body.Host) })
 	vms, body.Pager = cutPage(vms, query)
-	body.Table = retro.TabulateConsumers(vms)
+	body.Table = historytext.TabulateConsumers(vms)
 	linkToPeriod(period, body.Table)
 	p, err := s.frameHistory(r, page{name: "consumers", Title: "History", Body: body})
 	if err == nil {

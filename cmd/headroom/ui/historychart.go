@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/retro"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
+	"headroom/cmd/headroom/internal/text/historytext"
 )
 
 const (
@@ -62,14 +62,14 @@ func drawTimeline(t *api.Timeline) timelineCharts {
 	}
 	for rest := t.Series; len(rest) > 0; {
 		n := 1
-		for n < len(rest) && retro.StyleOf(rest[n].Metric).Chart == retro.StyleOf(rest[0].Metric).Chart {
+		for n < len(rest) && historytext.StyleOf(rest[n].Metric).Chart == historytext.StyleOf(rest[0].Metric).Chart {
 			n++
 		}
 		c.Charts = append(c.Charts, drawSeries(t, rest[:n]))
 		rest = rest[n:]
 	}
 	for _, s := range t.Segments {
-		b := c.newBand(s.From, s.To, retro.NameOrigin(s))
+		b := c.newBand(s.From, s.To, historytext.NameOrigin(s))
 		b.Origin = s.Origin
 		c.Segments = append(c.Segments, b)
 	}
@@ -92,7 +92,7 @@ func (c *timelineCharts) addColumns(t *api.Timeline) {
 	for i := range clickColumns {
 		from := t.From.Add(time.Duration(i) * width)
 		middle := from.Add(width / 2)
-		column := c.newBand(from, from.Add(width), words.Minute(middle))
+		column := c.newBand(from, from.Add(width), display.Minute(middle))
 		column.Link = diagnosisLink(t.ID, middle.Add(-within), middle.Add(within))
 		if t.IsHost {
 			column.Link = "/history" + encodePeriod(middle.Add(-within), middle.Add(within)) + "&host=" + url.QueryEscape(t.Name)
@@ -103,7 +103,7 @@ func (c *timelineCharts) addColumns(t *api.Timeline) {
 
 // drawSeries draws metrics of one unit. The scale reaches at least the limit, so that noise does not look like a problem.
 func drawSeries(t *api.Timeline, series []api.Series) timelineChart {
-	style := retro.StyleOf(series[0].Metric)
+	style := historytext.StyleOf(series[0].Metric)
 	top := findLeastScale(t, series[0].Metric)
 	for _, s := range series {
 		_, peak := summarizeValues(s.Peak)
@@ -113,7 +113,7 @@ func drawSeries(t *api.Timeline, series []api.Series) timelineChart {
 	for _, s := range series {
 		mean, _ := summarizeValues(s.Mean)
 		_, peak := summarizeValues(s.Peak)
-		legend := fmt.Sprintf("%s: mean %s, peak %s", retro.StyleOf(s.Metric).Label, style.Format(mean), style.Format(peak))
+		legend := fmt.Sprintf("%s: mean %s, peak %s", historytext.StyleOf(s.Metric).Label, style.Format(mean), style.Format(peak))
 		chart.Lines = append(chart.Lines, timelineLine{Legend: legend, Mean: drawSteps(s.Mean, top, false), Peak: drawSteps(s.Peak, top, true)})
 	}
 	return chart
@@ -121,10 +121,10 @@ func drawSeries(t *api.Timeline, series []api.Series) timelineChart {
 
 // findLeastScale returns a value in the unit of a metric.
 func findLeastScale(t *api.Timeline, metric api.Metric) float64 {
-	switch retro.StyleOf(metric).Chart {
-	case retro.ChartCPU:
+	switch historytext.StyleOf(metric).Chart {
+	case historytext.ChartCPU:
 		return t.Cores
-	case retro.ChartMemory:
+	case historytext.ChartMemory:
 		return t.MemoryMiB
 	}
 	switch metric {

@@ -9,25 +9,25 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/order"
-	"headroom/cmd/headroom/internal/retro"
-	"headroom/cmd/headroom/internal/story"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/actions"
+	"headroom/cmd/headroom/internal/text/clustertext"
+	"headroom/cmd/headroom/internal/text/display"
+	"headroom/cmd/headroom/internal/text/historytext"
 )
 
-const hostMoves = 10
+const hostMigrations = 10
 
 // hostBody is the page of one host.
 type hostBody struct {
-	Host     hostRow
-	Problems []problemLine
-	Rolling  *api.Rolling
-	Drain    api.Drain
-	Return   retro.Table
-	Charts   []clusterChart
-	VMs      []vmLine
-	Moves    []moveLine
-	Orders   []action
+	Host       hostRow
+	Problems   []problemLine
+	Rolling    *api.Rolling
+	Drain      api.Drain
+	Return     historytext.Table
+	Charts     []clusterChart
+	VMs        []vmLine
+	Migrations []migrationLine
+	Actions    []action
 	// IsOutOfReach says that other hosts can get orders from here, and this one cannot.
 	IsOutOfReach bool
 	Span         span
@@ -40,21 +40,21 @@ func (s *Server) showHost(r *http.Request) (page, error) {
 		return page{}, err
 	}
 	now, name := time.Now(), r.PathValue("host")
-	all := words.DescribeHosts(c, now)
-	i := slices.IndexFunc(all, func(h words.Host) bool { return h.Name == name || h.ID == name })
+	all := display.DescribeHosts(c, now)
+	i := slices.IndexFunc(all, func(h display.Host) bool { return h.Name == name || h.ID == name })
 	if i < 0 {
 		return page{}, fmt.Errorf("%w: there is no host %s", api.ErrNotFound, name)
 	}
 	host, reach := all[i], s.newReach(c)
-	target := order.Arguments{Host: host.Name}
-	if slices.ContainsFunc(all, func(h words.Host) bool { return h.Name == host.Name && h.ID != host.ID }) && reach.IsRemote {
+	target := actions.Arguments{Host: host.Name}
+	if slices.ContainsFunc(all, func(h display.Host) bool { return h.Name == host.Name && h.ID != host.ID }) && reach.IsRemote {
 		target.Host = host.ID
 	}
-	alerts := slices.DeleteFunc(story.ListAlerts(c), func(p api.HealthProblem) bool { return p.HostID != host.ID })
+	alerts := slices.DeleteFunc(clustertext.ListAlerts(c), func(p api.HealthProblem) bool { return p.HostID != host.ID })
 	body := hostBody{Host: newHostRow(host, alerts), Problems: listProblemLines(alerts, reach), Rolling: c.Rolling,
 		Span: chosen, Spans: []span{spanMinutes, spanDay}}
 	body.IsOutOfReach = !s.opts.ReadOnly && !reach.Has(target.Host) && !host.IsAsleep()
-	body.Orders = offerWaking(reach, all[i:i+1])
+	body.Actions = offerWaking(reach, all[i:i+1])
 	for _, l := range []layout{wide, narrow} {
 		body.Charts = append(body.Charts, newClusterChart(l, all[i:i+1], chosen, now))
 	}
@@ -64,41 +64,41 @@ func (s *Server) showHost(r *http.Request) (page, error) {
 			line.Host = "" // all are here
 			body.VMs = append(body.VMs, line)
 		}
-		body.Orders = offerMaintenance(host, reach, target)
+		body.Actions = offerMaintenance(host, reach, target)
 		body.addProgress(r.Context(), s.opts.Client, target.Host)
 	}
-	for _, m := range listMoveLines(c, reach, now, math.MaxInt) {
-		if (m.From == host.Name || m.To == host.Name) && len(body.Moves) < hostMoves {
-			body.Moves = append(body.Moves, m)
+	for _, m := range listMigrationLines(c, reach, now, math.MaxInt) {
+		if (m.From == host.Name || m.To == host.Name) && len(body.Migrations) < hostMigrations {
+			body.Migrations = append(body.Migrations, m)
 		}
 	}
 	return page{name: "host", Title: host.Name, Frame: s.newFrame(c, ""), Body: body}, nil
 }
 
 // offerMaintenance returns the actions that suit the state of a host that has answered.
-func offerMaintenance(h words.Host, reach order.Reach, target order.Arguments) (actions []action) {
-	offer := func(text string, name order.Name) {
-		actions = append(actions, offerOrder(reach, text, name, target)...)
+func offerMaintenance(h display.Host, reach actions.Reach, target actions.Arguments) (offered []action) {
+	offer := func(text string, name actions.Name) {
+		offered = append(offered, offerAction(reach, text, name, target)...)
 	}
 	switch h.HostState().Admission {
 	case api.AdmissionDraining:
-		offer("End the drain and return VMs…", order.Return)
-		offer("Only end the drain…", order.Undrain)
-		offer("Drain with other options…", order.Drain)
-		return actions
+		offer("End the drain and return VMs…", actions.Return)
+		offer("Only end the drain…", actions.Undrain)
+		offer("Drain with other options…", actions.Drain)
+		return offered
 	case api.AdmissionCordoned:
-		offer("Uncordon…", order.Uncordon)
+		offer("Uncordon…", actions.Uncordon)
 	default:
-		offer("Cordon…", order.Cordon)
+		offer("Cordon…", actions.Cordon)
 	}
-	offer("Drain…", order.Drain)
+	offer("Drain…", actions.Drain)
 	if h.Overview.EmptyBy != nil {
-		offer("Cancel the scheduled drain…", order.Undrain)
+		offer("Cancel the scheduled drain…", actions.Undrain)
 	} else if missesDrainedVM(h.Overview) {
-		offer("Return VMs…", order.Return)
+		offer("Return VMs…", actions.Return)
 	}
-	offer("Reserve capacity…", order.Reserve)
-	return actions
+	offer("Reserve capacity…", actions.Reserve)
+	return offered
 }
 
 // missesDrainedVM reports whether a VM has recently left in a drain, and is not back.
@@ -124,8 +124,8 @@ func (b *hostBody) addProgress(ctx context.Context, client *api.Client, host str
 		return
 	}
 	progress, _ := client.Return(ctx)
-	b.Return = retro.Table{Title: "Return after the last drain", Head: []string{"VM", "From", "State", "Why"}}
+	b.Return = historytext.Table{Title: "Return after the last drain", Head: []string{"VM", "From", "State", "Why"}}
 	for _, vm := range progress.VMs {
-		b.Return.Rows = append(b.Return.Rows, retro.Row{Cells: []string{vm.Name, vm.Host, string(vm.State), vm.Reason}})
+		b.Return.Rows = append(b.Return.Rows, historytext.Row{Cells: []string{vm.Name, vm.Host, string(vm.State), vm.Reason}})
 	}
 }

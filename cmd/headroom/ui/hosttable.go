@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/story"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/clustertext"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // screenRows is about how many hosts fit on a screen.
@@ -22,7 +22,7 @@ type hostTable struct {
 }
 
 type hostRow struct {
-	words.Host
+	display.Host
 	Summary string
 	Gauges  []gauge // empty: the host has not answered
 }
@@ -35,12 +35,12 @@ type gauge struct {
 	IsContended        bool
 }
 
-func newHostTable(hosts []words.Host, alerts []api.HealthProblem) (t hostTable) {
+func newHostTable(hosts []display.Host, alerts []api.HealthProblem) (t hostTable) {
 	t.IsLong = len(hosts) > screenRows
 	for _, h := range hosts {
 		row := newHostRow(h, alerts)
 		t.Rows = append(t.Rows, row)
-		if row.Concern != words.Calm && t.IsLong {
+		if row.Concern != display.Calm && t.IsLong {
 			t.Unusual = append(t.Unusual, row)
 		}
 	}
@@ -49,7 +49,7 @@ func newHostTable(hosts []words.Host, alerts []api.HealthProblem) (t hostTable) 
 	return t
 }
 
-func newHostRow(h words.Host, alerts []api.HealthProblem) hostRow {
+func newHostRow(h display.Host, alerts []api.HealthProblem) hostRow {
 	row := hostRow{Host: h}
 	notes := h.Notes
 	if h.Overview != nil {
@@ -59,7 +59,7 @@ func newHostRow(h words.Host, alerts []api.HealthProblem) hostRow {
 	var texts []string
 	for _, note := range notes {
 		row.Concern = max(row.Concern, note.Concern)
-		if note.Concern == words.Noted {
+		if note.Concern == display.Noted {
 			texts = append(texts, note.String())
 		} else {
 			texts = append(texts, note.Text)
@@ -70,10 +70,10 @@ func newHostRow(h words.Host, alerts []api.HealthProblem) hostRow {
 }
 
 // listSymptoms keeps a host with slowed VMs or a problem from being called OK.
-func listSymptoms(h words.Host, alerts []api.HealthProblem) (notes []words.Note) {
+func listSymptoms(h display.Host, alerts []api.HealthProblem) (notes []display.Note) {
 	slowed, problems := 0, 0
 	for _, vm := range h.Overview.VMs {
-		if story.IsSlowed(vm.Loss) {
+		if clustertext.IsSlowed(vm.Loss) {
 			slowed++
 		}
 	}
@@ -83,10 +83,10 @@ func listSymptoms(h words.Host, alerts []api.HealthProblem) (notes []words.Note)
 		}
 	}
 	if slowed > 0 {
-		notes = append(notes, words.Note{Concern: words.Short, Text: words.Count(slowed, "slowed VM")})
+		notes = append(notes, display.Note{Concern: display.Short, Text: display.Count(slowed, "slowed VM")})
 	}
 	if problems > 0 {
-		notes = append(notes, words.Note{Concern: words.Short, Text: words.Count(problems, "problem")})
+		notes = append(notes, display.Note{Concern: display.Short, Text: display.Count(problems, "problem")})
 	}
 	return notes
 }
@@ -96,11 +96,11 @@ func listGauges(v *api.Overview) []gauge {
 	cpu, memory := newGauge("CPU", v, api.ResourceCPU), newGauge("Memory", v, api.ResourceMemory)
 	if v.UsableCores > 0 {
 		cpu.setShare(v.DemandCores / v.UsableCores)
-		cpu.Detail = words.RoughCores(v.DemandCores) + " of " + words.RoughCores(v.UsableCores) + " cores"
+		cpu.Detail = display.RoughCores(v.DemandCores) + " of " + display.RoughCores(v.UsableCores) + " cores"
 	}
 	if v.MemoryUse != nil {
 		memory.setShare(v.MemoryUse.Share())
-		memory.Detail = words.MemoryUse(v.MemoryUse)
+		memory.Detail = display.MemoryUse(v.MemoryUse)
 	}
 	return []gauge{cpu, memory, newGauge("Disk", v, api.ResourceDisk), newGauge("Network", v, api.ResourceNetwork)}
 }
@@ -109,21 +109,21 @@ func listGauges(v *api.Overview) []gauge {
 func newGauge(name string, v *api.Overview, resource api.Resource) gauge {
 	i := slices.IndexFunc(v.Resources, func(p api.ResourcePool) bool { return p.Resource == resource })
 	if i < 0 {
-		return gauge{Name: name, Text: words.Absent, Detail: "not measured"}
+		return gauge{Name: name, Text: display.Absent, Detail: "not measured"}
 	}
 	pool := &v.Resources[i]
 	load := pool.Demand + pool.OwnUse
-	amount := words.PoolAmount(pool, load)
+	amount := display.PoolAmount(pool, load)
 	g := gauge{Name: name, Text: amount, IsContended: pool.IsContended}
 	if pool.Capacity != nil && *pool.Capacity > 0 {
 		g.setShare(load / *pool.Capacity)
-		amount += " of " + words.PoolAmount(pool, *pool.Capacity)
+		amount += " of " + display.PoolAmount(pool, *pool.Capacity)
 	}
-	g.Detail = strings.TrimPrefix(pool.Name+": "+amount, ": ") + " (" + words.CapacitySource(pool) + ")"
+	g.Detail = strings.TrimPrefix(pool.Name+": "+amount, ": ") + " (" + display.CapacitySource(pool) + ")"
 	return g
 }
 
 func (g *gauge) setShare(share float64) {
-	g.Text, g.HasCapacity = words.Percent(share), true
+	g.Text, g.HasCapacity = display.Percent(share), true
 	g.Percent = tenth(100 * min(1, max(0, share)))
 }

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/order"
-	"headroom/cmd/headroom/internal/story"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/actions"
+	"headroom/cmd/headroom/internal/text/clustertext"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // link is a link of a page.
@@ -23,12 +23,12 @@ func vmLink(host, vm string) string { return hostLink(host) + "/vms/" + url.Path
 
 func decisionLink(host, id string) string { return hostLink(host) + "/decisions/" + url.PathEscape(id) }
 
-func (s *Server) newReach(c *api.Cluster) order.Reach {
-	return order.NewReach(s.opts.Client, c, s.opts.ReadOnly)
+func (s *Server) newReach(c *api.Cluster) actions.Reach {
+	return actions.NewReach(s.opts.Client, c, s.opts.ReadOnly)
 }
 
-// orderLink returns the address of the question before an order. readArguments is its inverse.
-func orderLink(name order.Name, a order.Arguments) string {
+// actionLink returns the address of the question before an order. readArguments is its inverse.
+func actionLink(name actions.Name, a actions.Arguments) string {
 	q := url.Values{}
 	fields := map[string]string{"on": a.Host, "what": a.What, "to": a.To, "kind": a.Rule.Kind, "value": a.Rule.Value, "level": a.Rule.Level,
 		"code": a.Silence.Code, "host": a.Silence.Host, "subject": a.Silence.Subject}
@@ -43,53 +43,53 @@ func orderLink(name order.Name, a order.Arguments) string {
 	return "/do/" + string(name) + "?" + q.Encode()
 }
 
-// offerOrder returns the button of an order, or its command if it cannot be given from here.
-func offerOrder(reach order.Reach, text string, name order.Name, a order.Arguments) []action {
-	if reach == (order.Reach{}) || !order.ByName[name].IsForCluster && !reach.Has(a.Host) {
-		return []action{{Text: strings.TrimSuffix(text, "…"), Command: order.Command(name, a)}}
+// offerAction returns the button of an order, or its command if it cannot be given from here.
+func offerAction(reach actions.Reach, text string, name actions.Name, a actions.Arguments) []action {
+	if reach == (actions.Reach{}) || !actions.ByName[name].IsForCluster && !reach.Has(a.Host) {
+		return []action{{Text: strings.TrimSuffix(text, "…"), Command: actions.Command(name, a)}}
 	}
 	if !reach.IsRemote {
 		a.Host = "" // there is only one
 	}
-	return []action{{Text: text, To: orderLink(name, a)}}
+	return []action{{Text: text, To: actionLink(name, a)}}
 }
 
 // offerWaking returns the buttons that wake sleepers, which any host can do. Further ones have theirs on their own pages.
-func offerWaking(reach order.Reach, hosts []words.Host) (out []action) {
+func offerWaking(reach actions.Reach, hosts []display.Host) (out []action) {
 	const most = 6
 	for _, h := range hosts {
 		if h.Sleep != nil && (h.Sleep.WakingSince == nil || h.Sleep.Problem != "") && len(out) < most {
-			out = append(out, offerOrder(reach, "Wake "+h.Name+"…", order.Wake, order.Arguments{What: h.Name})...)
+			out = append(out, offerAction(reach, "Wake "+h.Name+"…", actions.Wake, actions.Arguments{What: h.Name})...)
 		}
 	}
 	return out
 }
 
 // newLinks returns the buttons of a headline.
-func newLinks(choices []story.Choice, reach order.Reach) (out []action) {
+func newLinks(choices []clustertext.Choice, reach actions.Reach) (out []action) {
 	for _, c := range choices {
-		if c.Order == "" {
+		if c.Action == "" {
 			out = append(out, action{Text: c.Text, To: decisionLink(c.Host, c.What)})
 		} else {
-			out = append(out, offerOrder(reach, c.Text, c.Order, order.Arguments{Host: c.Host, What: c.What, To: c.To})...)
+			out = append(out, offerAction(reach, c.Text, c.Action, actions.Arguments{Host: c.Host, What: c.What, To: c.To})...)
 		}
 	}
 	return out
 }
 
-// moveLine is a row of a table of migrations.
-type moveLine struct {
-	story.Move
-	Orders []action
+// migrationLine is a row of a table of migrations.
+type migrationLine struct {
+	clustertext.Entry
+	Actions []action
 }
 
-// listMoveLines lists the latest migrations, with a button to cancel those that are running.
-func listMoveLines(c *api.Cluster, reach order.Reach, now time.Time, most int) []moveLine {
-	var lines []moveLine
-	for _, move := range story.ListMoves(c, now, most) {
-		line := moveLine{Move: move}
-		if move.Migration != nil && move.Migration.Ended == nil {
-			line.Orders = offerOrder(reach, "Cancel…", order.CancelMigration, order.Arguments{Host: move.From, What: move.VM})
+// listMigrationLines lists the latest migrations, with a button to cancel those that are running.
+func listMigrationLines(c *api.Cluster, reach actions.Reach, now time.Time, most int) []migrationLine {
+	var lines []migrationLine
+	for _, migration := range clustertext.ListMigrations(c, now, most) {
+		line := migrationLine{Entry: migration}
+		if migration.Migration != nil && migration.Migration.Ended == nil {
+			line.Actions = offerAction(reach, "Cancel…", actions.CancelMigration, actions.Arguments{Host: migration.From, What: migration.VM})
 		}
 		lines = append(lines, line)
 	}

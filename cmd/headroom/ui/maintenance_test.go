@@ -41,9 +41,9 @@ func TestMaintenanceCycleInBrowser(t *testing.T) {
 	tab.do(chromedp.Navigate(base + "/do/silence?code=contention&host=hv1"))
 	tab.confirm("silence", map[string]string{"reason": "maintenance"})
 	checkSilences(1)
-	tab.giveOrder("/hosts/hv2", "cordon", map[string]string{"reason": "ECC errors"})
+	tab.runAction("/hosts/hv2", "cordon", map[string]string{"reason": "ECC errors"})
 	tab.awaitText("/", "cordoned (ECC errors)")
-	tab.giveOrder("/hosts/hv2", "uncordon", nil)
+	tab.runAction("/hosts/hv2", "uncordon", nil)
 
 	tab.do(chromedp.Click(`a[href^="/do/drain"]`), chromedp.WaitVisible("form.ask button"), chromedp.Click(`[value="force"]`),
 		chromedp.Click("button[formmethod]"), chromedp.WaitVisible(`form:has([value="force"][checked]) button`))
@@ -56,12 +56,12 @@ func TestMaintenanceCycleInBrowser(t *testing.T) {
 	}
 	tab.awaitText("/", "drained and empty (new DIMM)")
 
-	tab.giveOrder("/hosts/hv2", "return", nil)
+	tab.runAction("/hosts/hv2", "return", nil)
 	waitFor(t, "both VMs are back", func() bool {
 		r, err := hv2.Return(t.Context())
 		return err == nil && len(r.VMs) == 2 && r.VMs[0].State == api.ReturnDone && r.VMs[1].State == api.ReturnDone
 	})
-	tab.giveOrder("/problems", "unsilence", nil)
+	tab.runAction("/problems", "unsilence", nil)
 	checkSilences(0)
 	tab.awaitText("/hosts/hv2", "returned")
 	if errors := browser.Errors(); len(errors) > 0 {

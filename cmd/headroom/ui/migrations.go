@@ -9,8 +9,8 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/allhosts"
-	"headroom/cmd/headroom/internal/retro"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
+	"headroom/cmd/headroom/internal/text/historytext"
 )
 
 const (
@@ -22,10 +22,10 @@ const (
 
 // migrationsBody is the page of all migrations.
 type migrationsBody struct {
-	Moves   []moveLine
-	Charts  []clusterChart
-	Older   string // the link to the next page
-	Missing []string
+	Migrations []migrationLine
+	Charts     []clusterChart
+	Older      string // the link to the next page
+	Missing    []string
 }
 
 func (s *Server) showMigrations(r *http.Request) (page, error) {
@@ -41,20 +41,20 @@ func (s *Server) showMigrations(r *http.Request) (page, error) {
 	}
 	now := time.Now()
 	c, completeFrom, missing := s.readMigrations(r.Context(), c, before)
-	body := migrationsBody{Moves: listMoveLines(c, s.newReach(c), now, math.MaxInt), Missing: retro.DescribeMissing(missing)}
-	if len(body.Moves) > pageRows && body.Moves[pageRows-1].At.After(completeFrom) {
-		completeFrom = body.Moves[pageRows-1].At
+	body := migrationsBody{Migrations: listMigrationLines(c, s.newReach(c), now, math.MaxInt), Missing: historytext.DescribeMissing(missing)}
+	if len(body.Migrations) > pageRows && body.Migrations[pageRows-1].At.After(completeFrom) {
+		completeFrom = body.Migrations[pageRows-1].At
 	}
 	if !completeFrom.IsZero() {
-		body.Moves = slices.DeleteFunc(body.Moves, func(m moveLine) bool { return m.At.Before(completeFrom) })
+		body.Migrations = slices.DeleteFunc(body.Migrations, func(m migrationLine) bool { return m.At.Before(completeFrom) })
 		body.Older = "?before=" + completeFrom.UTC().Format(time.RFC3339Nano)
 	}
-	if len(body.Moves) > 0 && before.IsZero() {
-		latest := body.Moves[:min(12, len(body.Moves))]
+	if len(body.Migrations) > 0 && before.IsZero() {
+		latest := body.Migrations[:min(12, len(body.Migrations))]
 		back := max(10*time.Minute, now.Sub(latest[len(latest)-1].At)*21/20)
 		ahead := max(back/20, latest[0].At.Sub(now)*21/20)
 		for _, l := range []layout{wideLanes, narrowLanes} {
-			body.Charts = append(body.Charts, newClusterChart(l, hostsOf(latest, words.DescribeHosts(c, now)), span{Back: back, Ahead: ahead}, now))
+			body.Charts = append(body.Charts, newClusterChart(l, hostsOf(latest, display.DescribeHosts(c, now)), span{Back: back, Ahead: ahead}, now))
 		}
 	}
 	return page{name: "migrations", Title: "Migrations", Frame: s.newFrame(c, "migrations"), Body: body}, nil
@@ -94,8 +94,8 @@ func (s *Server) readMigrations(ctx context.Context, c *api.Cluster, before time
 }
 
 // hostsOf returns the hosts that took part in moves.
-func hostsOf(moves []moveLine, hosts []words.Host) []words.Host {
-	return slices.DeleteFunc(hosts, func(h words.Host) bool {
-		return !slices.ContainsFunc(moves, func(m moveLine) bool { return m.From == h.Name || m.To == h.Name })
+func hostsOf(migrations []migrationLine, hosts []display.Host) []display.Host {
+	return slices.DeleteFunc(hosts, func(h display.Host) bool {
+		return !slices.ContainsFunc(migrations, func(m migrationLine) bool { return m.From == h.Name || m.To == h.Name })
 	})
 }

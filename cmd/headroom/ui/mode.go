@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/order"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/actions"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // modeSwitch shows the modes of the hosts, and offers the others to an operator.
@@ -14,7 +14,7 @@ type modeSwitch struct {
 	Links []action
 }
 
-func newModeSwitch(c *api.Cluster, reach order.Reach) modeSwitch {
+func newModeSwitch(c *api.Cluster, reach actions.Reach) modeSwitch {
 	hostsByMode := map[string]int{}
 	for _, h := range c.Hosts {
 		if h.Overview != nil {
@@ -27,10 +27,10 @@ func newModeSwitch(c *api.Cluster, reach order.Reach) modeSwitch {
 	for _, mode := range []string{"advise", "approve", "auto"} {
 		count := hostsByMode[mode]
 		if count > 0 {
-			parts = append(parts, mode+" on "+words.Count(count, "host"))
+			parts = append(parts, mode+" on "+display.Count(count, "host"))
 		}
 		if count == 0 || len(hostsByMode) > 1 {
-			links = append(links, offerOrder(reach, "Switch to "+mode+"…", order.SetMode, order.Arguments{What: mode})...)
+			links = append(links, offerAction(reach, "Switch to "+mode+"…", actions.SetMode, actions.Arguments{What: mode})...)
 		}
 	}
 	return modeSwitch{Text: strings.Join(parts, ", "), Links: links}

@@ -49,8 +49,8 @@ func startApprovingCluster(t *testing.T) *simcluster.Cluster {
 func awaitRest(t *testing.T, c *simcluster.Cluster, migrations int) {
 	t.Helper()
 	waitFor(t, "db1 could move", func() bool {
-		moves, err := c.Hosts[1].Client.Migrations(t.Context(), api.Query{})
-		if err != nil || len(moves) != migrations || migrations > 0 && moves[0].Ended == nil {
+		migrationList, err := c.Hosts[1].Client.Migrations(t.Context(), api.Query{})
+		if err != nil || len(migrationList) != migrations || migrations > 0 && migrationList[0].Ended == nil {
 			return false
 		}
 		d, err := c.Hosts[1].Client.Destinations(t.Context(), "db1")
@@ -99,8 +99,8 @@ func (tab operatorTab) photograph(name string) {
 	}
 }
 
-// giveOrder loads a page until it has the button of an order, clicks that, types into the fields and confirms.
-func (tab operatorTab) giveOrder(page, order string, fields map[string]string) {
+// runAction loads a page until it has the button of an order, clicks that, types into the fields and confirms.
+func (tab operatorTab) runAction(page, order string, fields map[string]string) {
 	tab.t.Helper()
 	button := `a[href^="/do/` + order + `?"]`
 	waitForPage(tab.t, page+" offers "+order, func() bool {
@@ -131,33 +131,33 @@ func TestOperatorInBrowser(t *testing.T) {
 	tab := operatorTab{t, browser, base}
 	tab.do(chromedp.EmulateViewport(1240, 800), chromedp.Navigate(link), chromedp.WaitVisible("nav.spans"))
 
-	tab.giveOrder("/hosts/hv2", "reserve", map[string]string{"name": "launch", "cores": "1", "gib": "0.5", "hours": "2"})
+	tab.runAction("/hosts/hv2", "reserve", map[string]string{"name": "launch", "cores": "1", "gib": "0.5", "hours": "2"})
 	held, err := c.Hosts[1].Client.Reservations(t.Context())
 	if err != nil || len(held.Items) != 1 || held.Items[0].Host != "hv2" || held.Items[0].MemoryMiB != 512 {
 		t.Errorf("reserved: %+v, %v", held, err)
 	}
-	tab.giveOrder("/hosts/hv2/vms/web1", "add-rule", map[string]string{"kind": "host", "value": "hv1"})
+	tab.runAction("/hosts/hv2/vms/web1", "add-rule", map[string]string{"kind": "host", "value": "hv1"})
 	waitFor(t, "web1 asks to leave", func() bool {
 		cluster, err := c.Hosts[0].Client.Cluster(t.Context(), 0)
 		return err == nil && len(cluster.Hosts) == 2 && cluster.Hosts[1].Overview != nil && len(cluster.Hosts[1].Overview.Waiting) > 0
 	})
 	checkReadOnlyOperator(t, c)
-	tab.giveOrder("/room", "release", nil)
-	tab.giveOrder("/", "approve", nil)
+	tab.runAction("/room", "release", nil)
+	tab.runAction("/", "approve", nil)
 	awaitRest(t, c, 1)
-	tab.giveOrder("/hosts/hv1/vms/web1", "remove-rule", nil)
+	tab.runAction("/hosts/hv1/vms/web1", "remove-rule", nil)
 	db, _ := simulated.ExampleVM(1, 1)
 	c.World.SetDirtyRate(db.ID, 1e12)
 	if _, err := c.Hosts[1].Client.MigrateAs(t.Context(), "db1", api.MigrateRequest{MaxDowntimeMS: 1}); err != nil {
 		t.Fatal(err)
 	}
-	tab.giveOrder("/migrations", "cancel-migration", nil)
+	tab.runAction("/migrations", "cancel-migration", nil)
 	awaitRest(t, c, 2)
 	c.World.SetDirtyRate(db.ID, 0)
-	tab.giveOrder("/hosts/hv2/vms/db1", "migrate", nil)
-	tab.giveOrder("/hosts/hv2", "drain", map[string]string{"reason": "disks"})
-	tab.giveOrder("/hosts/hv2", "undrain", nil)
-	tab.giveOrder("/", "mode", nil)
+	tab.runAction("/hosts/hv2/vms/db1", "migrate", nil)
+	tab.runAction("/hosts/hv2", "drain", map[string]string{"reason": "disks"})
+	tab.runAction("/hosts/hv2", "undrain", nil)
+	tab.runAction("/", "mode", nil)
 
 	for i, want := range []string{"mode change-rules", "mode undrain drain migrate cancel-migration approve release change-rules reserve"} {
 		given, err := c.Hosts[i].Client.Audit(t.Context(), api.Query{})

@@ -7,17 +7,17 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/order"
-	"headroom/cmd/headroom/internal/story/storytest"
+	"headroom/cmd/headroom/internal/actions"
+	"headroom/cmd/headroom/internal/text/texttest"
 )
 
 // TestManyHosts: each host has a row, those that matter also have a chart, and the page stays small.
 func TestManyHosts(t *testing.T) {
-	c := storytest.NewCluster(500)
-	c.Hosts[200].Overview.Contention = &api.Contention{At: storytest.Noon.Add(time.Hour), Probability: 0.8}
+	c := texttest.NewCluster(500)
+	c.Hosts[200].Overview.Contention = &api.Contention{At: texttest.Noon.Add(time.Hour), Probability: 0.8}
 	c.Hosts[300].Overview = nil
-	c.Hosts[400].Overview.Migrations = []api.Migration{{VMName: "web1", From: "hv401", To: "hv450", Started: storytest.Noon}}
-	body := newClusterBody(c, spanDay, order.Reach{Own: "hv1"}, storytest.Noon)
+	c.Hosts[400].Overview.Migrations = []api.Migration{{VMName: "web1", From: "hv401", To: "hv450", Started: texttest.Noon}}
+	body := newClusterBody(c, spanDay, actions.Reach{Own: "hv1"}, texttest.Noon)
 	var shown []string
 	for _, r := range body.Charts[0].Rows {
 		shown = append(shown, r.Name)
@@ -42,18 +42,18 @@ func TestManyHosts(t *testing.T) {
 	t.Logf("%d bytes", out.Len())
 }
 
-// TestSleeperIsCalm: a host that sleeps is no alarm, and whoever may give orders can wake it.
-func TestSleeperIsCalm(t *testing.T) {
+// TestSleepingHostIsCalm: a host that sleeps is no alarm, and whoever may give orders can wake it.
+func TestSleepingHostIsCalm(t *testing.T) {
 	s, _, err := New(Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := storytest.NewCluster(3)
-	sleeper := storytest.PutToSleep(&c.Hosts[2])
-	check := func(reach order.Reach, says string, hasButton, hasAlarm bool) {
+	c := texttest.NewCluster(3)
+	sleepingHost := texttest.PutToSleep(&c.Hosts[2])
+	check := func(reach actions.Reach, says string, hasButton, hasAlarm bool) {
 		t.Helper()
 		var out strings.Builder
-		if err := s.pages["cluster"].Execute(&out, page{Frame: s.newFrame(c, "cluster"), Body: newClusterBody(c, spanDay, reach, storytest.Noon)}); err != nil {
+		if err := s.pages["cluster"].Execute(&out, page{Frame: s.newFrame(c, "cluster"), Body: newClusterBody(c, spanDay, reach, texttest.Noon)}); err != nil {
 			t.Fatal(err)
 		}
 		has := func(text string) bool { return strings.Contains(out.String(), text) }
@@ -61,22 +61,22 @@ func TestSleeperIsCalm(t *testing.T) {
 			t.Errorf("want %q, a button: %t, an alarm: %t, in:\n%s", says, hasButton, hasAlarm, &out)
 		}
 	}
-	check(order.Reach{Own: "hv1"}, "hv3 has been asleep since 10:00.", true, false)
-	check(order.Reach{}, ">asleep since 10:00<", false, false)
-	sleeper.WakingSince, sleeper.Reason = &storytest.Noon, "hv2 is lost"
-	check(order.Reach{Own: "hv1"}, "hv3 is being woken: hv2 is lost.", false, false)
-	sleeper.Problem = "hv3 has not come back"
-	check(order.Reach{Own: "hv1"}, "hv3 has not come back.", true, true)
+	check(actions.Reach{Own: "hv1"}, "hv3 has been asleep since 10:00.", true, false)
+	check(actions.Reach{}, ">asleep since 10:00<", false, false)
+	sleepingHost.WakingSince, sleepingHost.Reason = &texttest.Noon, "hv2 is lost"
+	check(actions.Reach{Own: "hv1"}, "hv3 is being woken: hv2 is lost.", false, false)
+	sleepingHost.Problem = "hv3 has not come back"
+	check(actions.Reach{Own: "hv1"}, "hv3 has not come back.", true, true)
 }
 
-func TestRoomPageGivesTheEnergy(t *testing.T) {
+func TestCapacityPageGivesTheEnergy(t *testing.T) {
 	s, _, err := New(Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	body := roomBody{Capacity: api.Capacity{Surplus: &api.Surplus{Always: []string{"hv3"}, HostHours: 168, Limit: "memory"}}, IdleWatts: 150}
+	body := capacityBody{Capacity: api.Capacity{Surplus: &api.Surplus{Always: []string{"hv3"}, HostHours: 168, Limit: "memory"}}, IdleWatts: 150}
 	var out bytes.Buffer
-	if err := s.pages["room"].Execute(&out, page{Title: "Room", Frame: s.newFrame(storytest.NewCluster(3), "room"), Body: body}); err != nil {
+	if err := s.pages["capacity"].Execute(&out, page{Title: "Room", Frame: s.newFrame(texttest.NewCluster(3), "capacity"), Body: body}); err != nil {
 		t.Fatal(err)
 	}
 	if !strings.Contains(out.String(), "168 host-hours and 25 kWh") {

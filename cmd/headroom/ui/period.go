@@ -9,7 +9,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/units"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // formTime is the value of an input of the type datetime-local.
@@ -66,7 +66,7 @@ type periodPicker struct {
 }
 
 func newPeriodPicker(path string, query url.Values, p api.Period) periodPicker {
-	picker := periodPicker{Path: path, Text: words.Period(p.From, p.To), Kept: url.Values{},
+	picker := periodPicker{Path: path, Text: display.Period(p.From, p.To), Kept: url.Values{},
 		From: p.From.Local().Format(formTime), To: p.To.Local().Format(formTime)}
 	for _, name := range []string{"sort", "host"} {
 		if query.Has(name) {

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/order"
-	"headroom/cmd/headroom/internal/retro"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/actions"
+	"headroom/cmd/headroom/internal/text/display"
+	"headroom/cmd/headroom/internal/text/historytext"
 	"headroom/internal/approval"
 	"headroom/internal/natural"
 )
@@ -22,11 +22,11 @@ const planPageTime = 30 * time.Second
 
 // planBody is what the page of the plan shows.
 type planBody struct {
-	retro.Plan
+	historytext.Plan
 	Rows     []stepRow
 	ApplyAll []action
 	// Progress has the steps that were last approved here.
-	Progress  retro.Table
+	Progress  historytext.Table
 	IsRunning bool
 }
 
@@ -72,17 +72,17 @@ func (p *planState) forgetPlan() {
 }
 
 // startApproval applies steps in the background, until they are done or stopApproval is called.
-func (p *planState) startApproval(client *api.Client, moves []api.PlanMove) error {
+func (p *planState) startApproval(client *api.Client, migrations []api.PlanMove) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.stop != nil {
 		return fmt.Errorf("%w: other steps are being applied: wait for them, or stop them", api.ErrConflict)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	p.results, p.stop = approval.ListPending(moves), stop
+	p.results, p.stop = approval.ListPending(migrations), stop
 	go func() {
 		defer stop()
-		_, _ = approval.Apply(ctx, client, moves, p.setResult) // the results have the failure
+		_, _ = approval.Apply(ctx, client, migrations, p.setResult) // the results have the failure
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.stop, p.loadedAt = nil, time.Time{}
@@ -109,11 +109,11 @@ var stoppedStates = map[approval.State]string{
 	approval.Pending: "not started", approval.Waiting: "not started", approval.Migrating: "started; see Migrations",
 }
 
-func (p *planState) describeProgress() (t retro.Table, isRunning bool) {
+func (p *planState) describeProgress() (t historytext.Table, isRunning bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	isRunning = p.stop != nil
-	t = retro.Table{Title: "Approved steps", Head: []string{"VM", "From", "To", "State"}}
+	t = historytext.Table{Title: "Approved steps", Head: []string{"VM", "From", "To", "State"}}
 	for _, r := range p.results {
 		state := string(r.State)
 		if stopped := stoppedStates[r.State]; stopped != "" && !isRunning {
@@ -122,12 +122,12 @@ func (p *planState) describeProgress() (t retro.Table, isRunning bool) {
 		if r.Reason != "" {
 			state += ": " + r.Reason
 		}
-		t.Rows = append(t.Rows, retro.Row{Cells: append(listMoveCells(r.Move), state)})
+		t.Rows = append(t.Rows, historytext.Row{Cells: append(listMigrationCells(r.Migration), state)})
 	}
 	return t, isRunning
 }
 
-func listMoveCells(m api.PlanMove) []string {
+func listMigrationCells(m api.PlanMove) []string {
 	return []string{approval.NameVMs(m), m.From.Name, m.To.Name}
 }
 
@@ -145,8 +145,8 @@ func (s *Server) showPlan(r *http.Request) (page, error) {
 	if err != nil {
 		return page{}, err
 	}
-	body.Plan = retro.DescribePlan(&plan)
-	slices.SortStableFunc(body.Hosts.Rows, func(a, b retro.Row) int { return natural.Compare(a.Cells[0], b.Cells[0]) })
+	body.Plan = historytext.DescribePlan(&plan)
+	slices.SortStableFunc(body.Hosts.Rows, func(a, b historytext.Row) int { return natural.Compare(a.Cells[0], b.Cells[0]) })
 	reach, reachesAll := s.newReach(c), true
 	for i, step := range plan.Steps {
 		row := stepRow{Cells: body.Steps.Rows[i].Cells, Why: step.Why}
@@ -156,11 +156,11 @@ func (s *Server) showPlan(r *http.Request) (page, error) {
 			reachesAll = false
 		}
 		if row.Apply == nil && step.AdviseOnly == "" {
-			row.Apply = []action{{Command: order.PlanCommand(plan.ID, step.Move.VMs[0].Name)}}
+			row.Apply = []action{{Command: actions.PlanCommand(plan.ID, step.Move.VMs[0].Name)}}
 		}
 		body.Rows = append(body.Rows, row)
 	}
-	if reachesAll && retro.AwaitsOperator(&plan) {
+	if reachesAll && historytext.AwaitsOperator(&plan) {
 		body.ApplyAll = linkToApproval("Apply all steps…", url.Values{"plan": {plan.ID}})
 	}
 	return out, nil
@@ -173,20 +173,20 @@ func linkToApproval(text string, steps url.Values) []action {
 // readSteps returns the steps that the address of a request names.
 func (s *Server) readSteps(r *http.Request) ([]api.PlanMove, error) {
 	query := r.URL.Query()
-	moves, err := s.opts.Client.FindPlan(r.Context(), query.Get("plan"))
+	migrations, err := s.opts.Client.FindPlan(r.Context(), query.Get("plan"))
 	if err != nil {
 		return nil, err
 	}
-	if moves, err = approval.SelectSteps(moves, query["vm"]); err != nil {
+	if migrations, err = approval.SelectSteps(migrations, query["vm"]); err != nil {
 		return nil, err
 	}
-	return moves, approval.CheckReach(r.Context(), s.opts.Client, moves)
+	return migrations, approval.CheckReach(r.Context(), s.opts.Client, migrations)
 }
 
 // applyBody is the question before an approval.
 type applyBody struct {
 	Question string
-	Steps    retro.Table
+	Steps    historytext.Table
 }
 
 func (s *Server) showApprovalQuestion(r *http.Request) (page, error) {
@@ -194,21 +194,22 @@ func (s *Server) showApprovalQuestion(r *http.Request) (page, error) {
 	if err != nil {
 		return page{}, err
 	}
-	moves, err := s.readSteps(r)
+	migrations, err := s.readSteps(r)
 	if err != nil {
 		return page{}, err
 	}
-	body := applyBody{Question: "Apply " + words.Count(len(moves), "step") + " of the plan?", Steps: retro.Table{Head: []string{"VM", "From", "To"}}}
-	for _, m := range moves {
-		body.Steps.Rows = append(body.Steps.Rows, retro.Row{Cells: listMoveCells(m)})
+	body := applyBody{Question: "Apply " + display.Count(len(migrations), "step") + " of the plan?",
+		Steps: historytext.Table{Head: []string{"VM", "From", "To"}}}
+	for _, m := range migrations {
+		body.Steps.Rows = append(body.Steps.Rows, historytext.Row{Cells: listMigrationCells(m)})
 	}
 	return page{name: "apply", Title: body.Question, Frame: s.newFrame(c, "plan"), Body: body}, nil
 }
 
 func (s *Server) applySteps(w http.ResponseWriter, r *http.Request) {
-	moves, err := s.readSteps(r)
+	migrations, err := s.readSteps(r)
 	if err == nil {
-		err = s.plans.startApproval(s.opts.Client, moves)
+		err = s.plans.startApproval(s.opts.Client, migrations)
 	}
 	if err != nil {
 		s.showError(w, r, statusOf(err), err)

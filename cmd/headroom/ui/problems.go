@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/order"
+	"headroom/cmd/headroom/internal/actions"
 )
 
 // problemsBody is the page of all problems and silences.
@@ -16,20 +16,20 @@ type problemsBody struct {
 
 type problemLine struct {
 	api.HealthProblem
-	Orders []action
+	Actions []action
 }
 
 type silenceLine struct {
 	api.Silence
-	Orders []action
+	Actions []action
 }
 
-func listProblemLines(problems []api.HealthProblem, reach order.Reach) (lines []problemLine) {
+func listProblemLines(problems []api.HealthProblem, reach actions.Reach) (lines []problemLine) {
 	for _, p := range problems {
 		line := problemLine{HealthProblem: p}
 		if p.NeedsAttention() {
 			scope := api.Silence{Code: p.Code, Host: p.Host, Subject: p.Subject}
-			line.Orders = offerOrder(reach, "Silence…", order.Silence, order.Arguments{Silence: scope})
+			line.Actions = offerAction(reach, "Silence…", actions.Silence, actions.Arguments{Silence: scope})
 		}
 		lines = append(lines, line)
 	}
@@ -48,7 +48,7 @@ func (s *Server) showProblems(r *http.Request) (page, error) {
 	reach := s.newReach(c)
 	body := problemsBody{Health: health, Problems: listProblemLines(health.Problems, reach)}
 	for _, silence := range health.Silences {
-		body.Silences = append(body.Silences, silenceLine{silence, offerOrder(reach, "Remove…", order.Unsilence, order.Arguments{Silence: silence})})
+		body.Silences = append(body.Silences, silenceLine{silence, offerAction(reach, "Remove…", actions.Unsilence, actions.Arguments{Silence: silence})})
 	}
 	return page{name: "problems", Title: "Problems", Frame: s.newFrame(c, "problems"), Body: body}, nil
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/retro"
+	"headroom/cmd/headroom/internal/text/historytext"
 	"headroom/cmd/headroom/internal/top"
 )
 
@@ -41,8 +41,8 @@ type ReportedMove struct {
 }
 
 // NewReportStory returns the sentences of a report. At most so many moves are listed.
-func NewReportStory(r *api.ClusterReport, moves int) ReportStory {
-	report := retro.NewReport(r, moves)
+func NewReportStory(r *api.ClusterReport, migrations int) ReportStory {
+	report := historytext.NewReport(r, migrations)
 	s := ReportStory{Title: report.Title, Findings: report.Findings, Unknown: report.Limits}
 	for _, h := range r.Hosts {
 		if h.Report == nil {
@@ -54,6 +54,6 @@ func NewReportStory(r *api.ClusterReport, moves int) ReportStory {
 		}
 	}
 	slices.SortStableFunc(s.Moves, func(a, b ReportedMove) int { return b.At.Compare(a.At) })
-	s.Moves = s.Moves[:min(moves, len(s.Moves))]
+	s.Moves = s.Moves[:min(migrations, len(s.Moves))]
 	return s
 }

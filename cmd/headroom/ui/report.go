@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/retro"
+	"headroom/cmd/headroom/internal/text/historytext"
 )
 
 // reportBody is what the page of a report shows.
 type reportBody struct {
-	retro.Report
+	historytext.Report
 	Style template.CSS // only in a file of its own
 }
 
@@ -26,7 +26,7 @@ const (
 )
 
 func newReportBody(r *api.ClusterReport) reportBody {
-	return reportBody{Report: retro.NewReport(r, reportPageRows)}
+	return reportBody{Report: historytext.NewReport(r, reportPageRows)}
 }
 
 // WriteReport writes a report as one HTML file that needs no other, for reading and for
@@ -39,7 +39,7 @@ func WriteReportWithAdvice(w io.Writer, r *api.ClusterReport, advice []string) e
 	if err != nil {
 		return fmt.Errorf("style of the report: %w", err)
 	}
-	withoutLinks := template.FuncMap{"rowLink": func(retro.Row) string { return "" }}
+	withoutLinks := template.FuncMap{"rowLink": func(historytext.Row) string { return "" }}
 	t, err := template.New("reportfile.html").Funcs(templateFuncs).Funcs(withoutLinks).
 		ParseFS(files, "pages/reportfile.html", "pages/report.html", "pages/tables.html")
 	if err != nil {

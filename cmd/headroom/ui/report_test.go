@@ -7,28 +7,28 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/story/storytest"
+	"headroom/cmd/headroom/internal/text/texttest"
 )
 
 // testReport is that of a host in mode advise, one in mode auto, and one that is silent.
 func testReport() *api.ClusterReport {
-	from, measured := storytest.Noon.AddDate(0, 0, -30), storytest.Noon.AddDate(0, 0, -10)
+	from, measured := texttest.Noon.AddDate(0, 0, -30), texttest.Noon.AddDate(0, 0, -10)
 	value := func(v float64) *float64 { return &v }
-	return &api.ClusterReport{Name: "prod", At: storytest.Noon, From: from, Hosts: []api.HostReport{
-		{Name: "hv1", Report: &api.Report{At: storytest.Noon, From: from, Mode: "advise", MeasuredFrom: &measured, MeasuredS: 9 * 24 * 3600, ContentionCS: 5000,
+	return &api.ClusterReport{Name: "prod", At: texttest.Noon, From: from, Hosts: []api.HostReport{
+		{Name: "hv1", Report: &api.Report{At: texttest.Noon, From: from, Mode: "advise", MeasuredFrom: &measured, MeasuredS: 9 * 24 * 3600, ContentionCS: 5000,
 			Earlier: &api.EarlierUse{From: from, PeakAt: from, PeakCores: 7.8, UsableCores: 8, FullS: 5 * 3600},
 			Advised: api.MoveSum{Moves: 3, Measured: 2, PredictedCS: 3000, AvoidedCS: 3600, ContentionCS: 4000},
-			Moves: []api.ReportedMove{{At: storytest.Noon.Add(-time.Hour), Result: "advised",
+			Moves: []api.ReportedMove{{At: texttest.Noon.Add(-time.Hour), Result: "advised",
 				VMName: "web<1>", To: "hv2", PredictedCS: value(20), AvoidedCS: value(30)}}}},
-		{Name: "hv2", Report: &api.Report{At: storytest.Noon, From: from, Mode: "auto", MeasuredFrom: &from, MeasuredS: 30 * 24 * 3600, ContentionCS: 100,
+		{Name: "hv2", Report: &api.Report{At: texttest.Noon, From: from, Mode: "auto", MeasuredFrom: &from, MeasuredS: 30 * 24 * 3600, ContentionCS: 100,
 			Moved:    api.MoveSum{Moves: 2, Failed: 1, Measured: 1, PredictedCS: 50, AvoidedCS: 45},
-			Foreseen: &api.Contention{At: storytest.Noon, Probability: 1, Resource: "network"}}},
+			Foreseen: &api.Contention{At: texttest.Noon, Probability: 1, Resource: "network"}}},
 		{Name: "hv3", Problem: "it did not answer in time"},
 	}}
 }
 
-// TestReportStory: the report says what the moves would have spared, and what it cannot know.
-func TestReportStory(t *testing.T) {
+// TestReportText: the report says what the moves would have spared, and what it cannot know.
+func TestReportText(t *testing.T) {
 	s := NewReportStory(testReport(), 10)
 	got := strings.Join(append(s.Findings, s.Unknown...), "\n")
 	for _, want := range []string{
@@ -48,7 +48,7 @@ func TestReportStory(t *testing.T) {
 			t.Errorf("%q is not in\n%s", want, got)
 		}
 	}
-	calm := NewReportStory(&api.ClusterReport{At: storytest.Noon, From: storytest.Noon.Add(-time.Hour),
+	calm := NewReportStory(&api.ClusterReport{At: texttest.Noon, From: texttest.Noon.Add(-time.Hour),
 		Hosts: []api.HostReport{{Name: "hv1", Report: &api.Report{}}}}, 10)
 	if text := strings.Join(append(calm.Findings, calm.Unknown...), "\n"); !strings.Contains(text, "Nothing was measured") ||
 		!strings.Contains(text, "hv1 has no measurements") {

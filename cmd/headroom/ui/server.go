@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/story"
+	"headroom/cmd/headroom/internal/text/clustertext"
 )
 
 //go:embed pages
@@ -55,7 +55,7 @@ type Server struct {
 	clusters cache[time.Duration, *api.Cluster] // by the length of their history
 	shown    cache[string, page]                // by address
 	reports  reportCache
-	room     roomCache
+	capacity capacityCache
 	plans    planState
 }
 
@@ -87,7 +87,7 @@ func linkPath(token string) string { return "/open/" + token }
 
 func parsePages() (map[string]*template.Template, error) {
 	out := map[string]*template.Template{}
-	for _, name := range []string{"cluster", "host", "vms", "vm", "decision", "migrations", "report", "room", "ask", "error",
+	for _, name := range []string{"cluster", "host", "vms", "vm", "decision", "migrations", "report", "capacity", "ask", "error",
 		"history", "consumers", "plan", "apply", "problems"} {
 		t, err := template.New("layout.html").Funcs(templateFuncs).
 			ParseFS(files, "pages/layout.html", "pages/charts.html", "pages/tables.html", "pages/status.html", "pages/"+name+".html")
@@ -116,13 +116,13 @@ func (s *Server) Handler() http.Handler {
 	show("/history/vms/{vm}", s.showVMHistory)
 	show("/history/vms/{vm}/why", s.showDiagnosis)
 	show("/history/hosts/{host}", s.showHostHistory)
-	show("/room", s.showRoom)
+	show("/room", s.showCapacity)
 	show("/hosts/{host}", s.showHost)
 	show("/hosts/{host}/vms/{vm}", s.showVM)
 	show("/hosts/{host}/decisions/{id}", s.showDecision)
 	if !s.opts.ReadOnly {
 		showFresh("/do/{action}", s.showQuestion)
-		mux.HandleFunc("POST /do/{action}", s.giveOrder)
+		mux.HandleFunc("POST /do/{action}", s.runAction)
 		showFresh("/plan/apply", s.showApprovalQuestion)
 		mux.HandleFunc("POST /plan/apply", s.applySteps)
 		mux.HandleFunc("POST /plan/stop", s.stopSteps)
@@ -259,8 +259,8 @@ func (s *Server) newFrame(c *api.Cluster, section string) frame {
 		f.Operator = s.opts.Client.Operator().Name
 	}
 	if c != nil {
-		f.Hosts, f.Alerts = len(c.Hosts), len(story.ListAlerts(c))
-		f.VMs, f.Simulated = story.CountVMs(c)
+		f.Hosts, f.Alerts = len(c.Hosts), len(clustertext.ListAlerts(c))
+		f.VMs, f.Simulated = clustertext.CountVMs(c)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -5,26 +5,26 @@ import (
 	"regexp"
 	"strings"
 
-	"headroom/cmd/headroom/internal/story"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/clustertext"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // templateFuncs are the functions of the templates.
 var templateFuncs = template.FuncMap{
-	"cores": words.RoughCores, "coresOf": words.OptionalCores, "mib": words.Memory,
-	"mibOf":   words.OptionalMemory,
-	"seconds": words.OptionalSeconds,
-	"problem": words.DescribeProblem, "silence": words.DescribeSilence, "rolling": words.DescribeRolling,
-	"count": words.Count, "percent": words.Percent, "loss": words.Loss, "isSlowed": story.IsSlowed, "scarcest": story.NameScarcest,
+	"cores": display.RoughCores, "coresOf": display.OptionalCores, "mib": display.Memory,
+	"mibOf":   display.OptionalMemory,
+	"seconds": display.OptionalSeconds,
+	"problem": display.DescribeProblem, "silence": display.DescribeSilence, "rolling": display.DescribeRolling,
+	"count": display.Count, "percent": display.Percent, "loss": display.Loss, "isSlowed": clustertext.IsSlowed, "scarcest": clustertext.NameScarcest,
 	"capital": capitalizeSentence, "add": sumToTenth, "sub": func(a, b float64) float64 { return tenth(a - b) },
 	"times":   func(n int, v float64) float64 { return float64(n) * v },
 	"rowLink": rowLink, "vmHistoryLink": vmHistoryLink, "hostHistoryLink": hostHistoryLink, "withCode": markCode,
 	"hostLink": hostLink, "decisionLink": decisionLink,
 	"millis": func(v *float64) string {
 		if v == nil {
-			return words.Absent
+			return display.Absent
 		}
-		return words.Seconds(*v / 1000)
+		return display.Seconds(*v / 1000)
 	},
 }
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/retro"
-	"headroom/cmd/headroom/internal/story"
+	"headroom/cmd/headroom/internal/text/clustertext"
+	"headroom/cmd/headroom/internal/text/historytext"
 	"headroom/internal/natural"
 )
 
@@ -21,7 +21,7 @@ type vmLine struct {
 }
 
 func newVMLine(host string, vm api.OverviewVM) vmLine {
-	return vmLine{OverviewVM: vm, Host: host, Link: vmLink(host, vm.Name), Share: tenth(story.BusyPercent(&vm))}
+	return vmLine{OverviewVM: vm, Host: host, Link: vmLink(host, vm.Name), Share: tenth(clustertext.BusyPercent(&vm))}
 }
 
 // vmsBody is the page of all VMs.
@@ -71,7 +71,7 @@ func describeUnlisted(c *api.Cluster) []string {
 			missing = append(missing, api.SilentHost{Host: h.Name, Problem: h.Problem})
 		}
 	}
-	return retro.DescribeMissing(missing)
+	return historytext.DescribeMissing(missing)
 }
 
 func (s *Server) showVMs(r *http.Request) (page, error) {
@@ -85,7 +85,7 @@ func (s *Server) showVMs(r *http.Request) (page, error) {
 		key = vmSortKeys[0]
 	}
 	body := vmsBody{Search: query.Get("search"), Sorts: listSortTabs(query, vmSortKeys, key), Missing: describeUnlisted(c)}
-	for _, vm := range story.ListVMs(c) {
+	for _, vm := range clustertext.ListVMs(c) {
 		if strings.Contains(vm.Name, body.Search) || strings.Contains(vm.Host, body.Search) || vm.ID == body.Search {
 			body.VMs = append(body.VMs, newVMLine(vm.Host, vm.OverviewVM))
 		}

@@ -12,16 +12,16 @@ const (
 	maxSoftness = 0.4
 )
 
-// findPastSoftness returns the softness of the past for a limit above 0.
-func findPastSoftness(limit float64, burstVariance float32) float64 {
+// findHistorySoftness returns the softness of the past for a limit above 0.
+func findHistorySoftness(limit float64, burstVariance float32) float64 {
 	return min(maxSoftness, softness+burstWidth*math.Sqrt(float64(max(0, burstVariance)))/limit)
 }
 
-func newPastHinge(limit float64, burstVariance float32) hinge {
+func newHistoryHinge(limit float64, burstVariance float32) hinge {
 	if burstVariance <= 0 || limit <= 0 {
 		return newHinge(limit)
 	}
-	soft := findPastSoftness(limit, burstVariance)
+	soft := findHistorySoftness(limit, burstVariance)
 	return hinge{start: float32((1 - soft) * limit), width: float32(2 * soft * limit)}
 }
 
@@ -30,7 +30,7 @@ func (h *Host) SafeShare(more *Demand) float64 {
 	share := Begins
 	for r, limit := range h.Limits {
 		if variance := h.Demand[r].BurstVariance + more[r].BurstVariance; variance > 0 && limit > 0 {
-			share = min(share, 1-findPastSoftness(limit, variance))
+			share = min(share, 1-findHistorySoftness(limit, variance))
 		}
 	}
 	return share
@@ -39,14 +39,14 @@ func (h *Host) SafeShare(more *Demand) float64 {
 // changeBursts returns the hinge of the past once sign times more is added to there, and how that hinge alone changes
 // the weighted contention of there.
 func changeBursts(limit float64, there, more *Series, weights []float32, sign float32) (after hinge, change float64) {
-	before := newPastHinge(limit, there.BurstVariance)
-	after = newPastHinge(limit, there.BurstVariance+sign*more.BurstVariance)
+	before := newHistoryHinge(limit, there.BurstVariance)
+	after = newHistoryHinge(limit, there.BurstVariance+sign*more.BurstVariance)
 	if after == before {
 		return after, 0
 	}
-	weights = weights[len(weights)-len(there.Past):]
+	weights = weights[len(weights)-len(there.History):]
 	start := min(before.start, after.start)
-	for step, load := range there.Past {
+	for step, load := range there.History {
 		if load > start {
 			change += float64(weights[step] * (after.contention(load) - before.contention(load)))
 		}

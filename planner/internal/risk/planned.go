@@ -9,14 +9,14 @@ type Reweighing []float32
 // WeighEvenly lets the steps of the past from first up to end weigh as the mean step does.
 func (w *Reweighing) WeighEvenly(first, end int) {
 	if *w == nil {
-		*w = make(Reweighing, PastSteps)
+		*w = make(Reweighing, HistorySteps)
 	}
 	var sum float32
-	for _, weight := range pastWeights {
+	for _, weight := range historyWeights {
 		sum += weight
 	}
 	for step := first; step < end; step++ {
-		(*w)[step] = sum/PastSteps - pastWeights[step]
+		(*w)[step] = sum/HistorySteps - historyWeights[step]
 	}
 }
 
@@ -26,6 +26,6 @@ func (h *Host) AddedReweighed(d *Demand, w Reweighing) float64 {
 	if w == nil || total == 0 {
 		return total
 	}
-	pastHinge, change := changeBursts(h.Limits[CPU], &h.Demand[CPU], &d[CPU], w, 1)
-	return max(0, total+change+pastHinge.sumChanges(h.Demand[CPU].Past, d[CPU].Past, w, 1))
+	historyHinge, change := changeBursts(h.Limits[CPU], &h.Demand[CPU], &d[CPU], w, 1)
+	return max(0, total+change+historyHinge.sumChanges(h.Demand[CPU].History, d[CPU].History, w, 1))
 }

@@ -44,8 +44,8 @@ const (
 
 // The scenarios of Series.Past: a week, so that it has what happens on one weekday only.
 const (
-	PastStep  = 5 * time.Minute
-	PastSteps = 7 * 288
+	HistoryStep  = 5 * time.Minute
+	HistorySteps = 7 * 288
 )
 
 // For how many seconds the scenarios count. The weights were chosen on half of the traces of
@@ -56,32 +56,32 @@ const (
 	nearSeconds    = PresentSeconds / 2
 	// The n-th step of the far forecast counts for farSeconds/(n+1), half an hour in all.
 	farSeconds = 450
-	// The n-th latest step of the past counts for pastSeconds/(n+1), two hours in all. With three
+	// The n-th latest step of the past counts for historySeconds/(n+1), two hours in all. With three
 	// times that, the past keeps a full cluster from relieving the present.
-	pastSeconds = 900
+	historySeconds = 900
 )
 
-var aheadWeights, pastWeights = newWeights()
+var aheadWeights, historyWeights = newWeights()
 
-func newWeights() (ahead, past []float32) {
-	ahead, past = make([]float32, AheadSteps), make([]float32, PastSteps)
+func newWeights() (ahead, history []float32) {
+	ahead, history = make([]float32, AheadSteps), make([]float32, HistorySteps)
 	ahead[Present], ahead[Near] = PresentSeconds, nearSeconds
 	for i := range FarSteps {
 		ahead[FirstFar+i] = farSeconds / float32(i+2)
 	}
-	for age := range PastSteps {
-		past[PastSteps-1-age] = pastSeconds / float32(age+2)
+	for age := range HistorySteps {
+		history[HistorySteps-1-age] = historySeconds / float32(age+2)
 	}
-	return ahead, past
+	return ahead, history
 }
 
 // Series is the demand for one resource in all scenarios. The zero value is no demand.
 type Series struct {
 	// Ahead is empty, or has AheadSteps values.
 	Ahead []float32
-	// Past has at most PastSteps values, and ends with the latest. What is older counts as 0,
+	// History has at most PastSteps values, and ends with the latest. What is older counts as 0,
 	// like the time in which a VM was off.
-	Past []float32
+	History []float32
 	// BurstVariance is the mean square of the part of Past that stands for bursts. Memory has none. It adds up,
 	// because the bursts of different VMs are assumed to be independent.
 	BurstVariance float32
@@ -94,7 +94,7 @@ type Demand [Resources]Series
 func (d *Demand) Add(other *Demand, sign float32) {
 	for r := range d {
 		d[r].Ahead = addAtEnd(d[r].Ahead, other[r].Ahead, sign)
-		d[r].Past = addAtEnd(d[r].Past, other[r].Past, sign)
+		d[r].History = addAtEnd(d[r].History, other[r].History, sign)
 		d[r].BurstVariance = max(0, d[r].BurstVariance+sign*other[r].BurstVariance)
 	}
 }
@@ -186,8 +186,8 @@ type Busy struct {
 func (h *Host) FindBusy() *Busy {
 	b := &Busy{host: h}
 	for r := range Resources {
-		start := newPastHinge(h.firstLimit(r), h.Demand[r].BurstVariance).start
-		for step, v := range h.Demand[r].Past {
+		start := newHistoryHinge(h.firstLimit(r), h.Demand[r].BurstVariance).start
+		for step, v := range h.Demand[r].History {
 			if v > start {
 				b.steps[r] = append(b.steps[r], int32(step))
 			}
@@ -216,13 +216,13 @@ func (h *Host) changeOfRisk(d *Demand, sign float32, busy *Busy) (out Risk) {
 func (h *Host) addChange(out *Risk, r Resource, limit float64, more *Series, sign float32, busy *Busy) {
 	there := &h.Demand[r]
 	g, cores := newHinge(limit), h.Limits[CPU]/h.Limits[r]
-	pastHinge, past := changeBursts(limit, there, more, pastWeights, sign)
+	historyHinge, history := changeBursts(limit, there, more, historyWeights, sign)
 	if busy != nil {
-		past += pastHinge.sumRemovals(there.Past, more.Past, busy.steps[r])
+		history += historyHinge.sumRemovals(there.History, more.History, busy.steps[r])
 	} else {
-		past += pastHinge.sumChanges(there.Past, more.Past, pastWeights, sign)
+		history += historyHinge.sumChanges(there.History, more.History, historyWeights, sign)
 	}
-	total := cores * (g.sumChanges(there.Ahead, more.Ahead, aheadWeights, sign) + past)
+	total := cores * (g.sumChanges(there.Ahead, more.Ahead, aheadWeights, sign) + history)
 	out.Total += total
 	out.Parts[r] += total
 	out.Soon += cores * g.sumChanges(soonOf(there.Ahead), soonOf(more.Ahead), aheadWeights[:FirstFar], sign)
@@ -305,7 +305,7 @@ func (g hinge) sumRemovals(there, less []float32, steps []int32) (sum float64) {
 	for _, step := range steps {
 		if age := len(there) - int(step); age <= len(less) {
 			before := there[step]
-			sum += float64(pastWeights[PastSteps-age] * (g.contention(before-less[len(less)-age]) - g.contention(before)))
+			sum += float64(historyWeights[HistorySteps-age] * (g.contention(before-less[len(less)-age]) - g.contention(before)))
 		}
 	}
 	return sum

@@ -28,7 +28,7 @@ func TestLackOfTrafficCountsAsThatShareOfCores(t *testing.T) {
 
 func drawDemand(t *rapid.T) (d Demand) {
 	value := rapid.Float32Range(0, 8)
-	d[CPU] = Series{Ahead: rapid.SliceOfN(value, AheadSteps, AheadSteps).Draw(t, "ahead"), Past: rapid.SliceOfN(value, 0, 30).Draw(t, "past")}
+	d[CPU] = Series{Ahead: rapid.SliceOfN(value, AheadSteps, AheadSteps).Draw(t, "ahead"), History: rapid.SliceOfN(value, 0, 30).Draw(t, "past")}
 	d[CPU].BurstVariance = float32(rapid.IntRange(0, 8).Draw(t, "bursts")) / 8
 	return d
 }
@@ -58,7 +58,7 @@ func TestBurstsAreARiskBelowTheLimit(t *testing.T) {
 		load, variance float32
 		hasRisk        bool
 	}{{9, 0, false}, {9, 0.25, true}, {8, 0.25, false}, {5.9, 1e6, false}} {
-		h := Host{Limits: Limits{CPU: 10}, Demand: Demand{CPU: {Past: []float32{c.load}, BurstVariance: c.variance}}}
+		h := Host{Limits: Limits{CPU: 10}, Demand: Demand{CPU: {History: []float32{c.load}, BurstVariance: c.variance}}}
 		isSafe := float64(c.load) <= 10*h.SafeShare(&Demand{})
 		if got := h.Risk().Total; got > 0 != c.hasRisk || isSafe == c.hasRisk {
 			t.Errorf("%+v: risk %v, safe %v", c, got, isSafe)

@@ -42,7 +42,7 @@ type options struct {
 	bin, out     string
 	faults, bare int
 	finish       int
-	moves        int
+	migrations   int
 	seed         uint64
 	limit        time.Duration
 	fault, phase string
@@ -56,7 +56,7 @@ func defineFlags() *options {
 	flag.IntVar(&o.faults, "faults", 0, "number of faults during migrations with headroom")
 	flag.IntVar(&o.bare, "bare", 0, "number of faults during migrations with virsh alone")
 	flag.IntVar(&o.finish, "finish", 0, "number of migrations in which the reply to libvirt's call Finish is lost, with headroom and with virsh each")
-	flag.IntVar(&o.moves, "moves", 0, "number of undisturbed migrations to time, with headroom and with virsh each")
+	flag.IntVar(&o.migrations, "moves", 0, "number of undisturbed migrations to time, with headroom and with virsh each")
 	flag.Uint64Var(&o.seed, "seed", 1, "seed for the random choice of faults")
 	flag.DurationVar(&o.limit, "limit", time.Hour, "start no migration after this time")
 	flag.StringVar(&o.fault, "fault", "", "use only this fault")
@@ -76,8 +76,8 @@ func (o *options) measureFaults(ctx context.Context, run *runner.Run) (map[strin
 		return nil, err
 	}
 	sum := faults.Summarize(trials, timings)
-	var blackout, table strings.Builder
-	faults.WriteBlackoutTable(&blackout, timings)
+	var downtime, table strings.Builder
+	faults.WriteDowntimeTable(&downtime, timings)
 	if len(trials) > 0 {
 		faults.WriteTable(&table, trials)
 	}
@@ -85,7 +85,7 @@ func (o *options) measureFaults(ctx context.Context, run *runner.Run) (map[strin
 		{"Time of a migration", "Medians of undisturbed migrations of the same VM; downtime is the time in which the VM runs on neither host.",
 			timesTable(sum, len(timings)/2)},
 		{"Breakdown of the downtime", "What happens between the VM's last instruction at the source and its first at the destination, in this order.",
-			blackout.String()},
+			downtime.String()},
 		{"Faults during a migration", "Each row counts migrations in which the fault was injected at that phase and then repaired; " +
 			"no VM may run twice or be lost, and no lease may leak.", table.String()},
 	} {
@@ -107,7 +107,7 @@ func timesTable(s faults.Summary, n int) string {
 	}
 	return fmt.Sprintf("| median of %d migrations | value |\n| --- | --: |\n| total time, headroom / virsh | %.2f |\n"+
 		"| downtime with headroom, ms | %.0f |\n| downtime with virsh, ms | %.0f |\n| negotiation between the hosts, ms | %.0f |\n",
-		n, s.MigrateTimeRatio, s.PausedBlackoutMS, s.PlainBlackoutMS, s.NegotiateMS)
+		n, s.MigrateTimeRatio, s.PausedDowntimeMS, s.PlainDowntimeMS, s.NegotiateMS)
 }
 
 // runPlan starts a lab and runs all migrations.
@@ -143,7 +143,7 @@ type trialRunner struct {
 func logf(format string, args ...any) { fmt.Fprintf(os.Stderr, format+"\n", args...) }
 
 func (p *trialRunner) runAll(ctx context.Context) error {
-	if p.o.moves > 0 {
+	if p.o.migrations > 0 {
 		settings := faults.AgentSettings()
 		delete(settings, "migration.bandwidth_bytes_per_s")
 		if err := p.withAgents(ctx, settings, p.timeMigrations); err != nil {
@@ -201,7 +201,7 @@ func (p *trialRunner) withAgents(ctx context.Context, settings map[string]string
 // timeMigrations measures undisturbed migrations, alternately with headroom and with
 // virsh.
 func (p *trialRunner) timeMigrations(ctx context.Context, r *faults.Runner) error {
-	for i := range p.o.moves {
+	for i := range p.o.migrations {
 		for _, bare := range []bool{i%2 == 0, i%2 != 0} {
 			t, err := r.Measure(ctx, bare)
 			if err != nil {

@@ -70,10 +70,10 @@ func TestCopyTakesAsLongAsTheLink(t *testing.T) {
 	s.setMemory(16)
 	s.addDemand(0, during(6, window{begins, begins + day}))
 	c, err := s.play(s.buildSetup(), simulate.Options{Policy: "reactive-85"})
-	if err != nil || len(c.moves) != 1 {
+	if err != nil || len(c.migrations) != 1 {
 		t.Fatalf("%v, want one move:\n%s", err, c.describeEvents())
 	}
-	m := c.moves[0]
+	m := c.migrations[0]
 	if took := float64(m.to - m.from); math.Abs(took-146.2*1.15) > 3 {
 		t.Errorf("copied for %v s", took)
 	}
@@ -86,11 +86,11 @@ func TestCopyTakesAsLongAsTheLink(t *testing.T) {
 // may not be enough.
 func TestAgentsEndOverload(t *testing.T) {
 	vms := steadyVMs()
-	if err := learnPast(vms[:2], begins-warmUp); err != nil {
+	if err := learnHistory(vms[:2], begins-warmUp); err != nil {
 		t.Fatal(err)
 	}
 	for i := range vms {
-		vms[i].past = vms[min(i, 1)].past // nearly the same, and learning takes most of the time
+		vms[i].history = vms[min(i, 1)].history // nearly the same, and learning takes most of the time
 	}
 	s := crowdedCluster(2, vms)
 	s.end = overloadAt + 5*minute
@@ -100,7 +100,7 @@ func TestAgentsEndOverload(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(c.moves) < 1 || len(c.moves) > 2 || c.moves[0].home != 0 || c.sumContention(c.span) > 5 || c.lastContention() > c.lastMove() {
+	if len(c.migrations) < 1 || len(c.migrations) > 2 || c.migrations[0].home != 0 || c.sumContention(c.span) > 5 || c.lastContention() > c.lastMigration() {
 		t.Errorf("%.0f core-seconds of contention, want hardly any, and one or two moves:\n%s", c.sumContention(c.span), c.describeEvents())
 	}
 }
@@ -108,7 +108,7 @@ func TestAgentsEndOverload(t *testing.T) {
 // The page has also what an earlier run measured.
 func TestPage(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "results")
-	earlier := measured{figures: figures{MovesPerVMDay: new(3.0)}, Overloads: strings.Fields("a b c d e f g h i"),
+	earlier := measured{figures: figures{MigrationsPerVMDay: new(3.0)}, Overloads: strings.Fields("a b c d e f g h i"),
 		Scenarios: []scenarioResult{{"a burst", 20, policyResult{12.4, 3}, policyResult{14, 4}, policyResult{13, 2}, policyResult{5, 21}}}}
 	var r results
 	if err := errors.Join(r.load(file), earlier.save(file), r.load(file)); err != nil {

@@ -27,20 +27,20 @@ import (
 
 // figures is the last line.
 type figures struct {
-	NightlyForeseen   *float64 `json:"nightly_foreseen_percent"`
-	NightlyContention *float64 `json:"nightly_contention_ratio"`
-	BurstMoves        *float64 `json:"burst_moves"`
-	OverloadSolved    *float64 `json:"steady_overload_solved_percent"`
-	MovesPerVMDay     *float64 `json:"moves_per_vm_day_max"`
-	KnownBurstMoves   *float64 `json:"known_burst_moves"`
-	MovesDuringBurst  *float64 `json:"moves_during_known_burst"`
-	MovesPerBurst     *float64 `json:"moves_per_known_burst_max"`
-	MixedDay          *float64 `json:"mixed_day_ratio"`
-	MixedDayRelieve   *float64 `json:"mixed_day_relieve_ratio"`
-	LargeOverload     *float64 `json:"overload_64gib_25gbit_s"`
-	Forecast          *float64 `json:"forecast_ratio"`
-	CPU               *float64 `json:"cpu_percent_200vm"`
-	ModelWrites       *float64 `json:"model_gb_per_day"`
+	NightlyForeseen       *float64 `json:"nightly_foreseen_percent"`
+	NightlyContention     *float64 `json:"nightly_contention_ratio"`
+	BurstMigrations       *float64 `json:"burst_moves"`
+	OverloadSolved        *float64 `json:"steady_overload_solved_percent"`
+	MigrationsPerVMDay    *float64 `json:"moves_per_vm_day_max"`
+	KnownBurstMigrations  *float64 `json:"known_burst_moves"`
+	MigrationsDuringBurst *float64 `json:"moves_during_known_burst"`
+	MigrationsPerBurst    *float64 `json:"moves_per_known_burst_max"`
+	MixedDay              *float64 `json:"mixed_day_ratio"`
+	MixedDayRelieve       *float64 `json:"mixed_day_relieve_ratio"`
+	LargeOverload         *float64 `json:"overload_64gib_25gbit_s"`
+	Forecast              *float64 `json:"forecast_ratio"`
+	CPU                   *float64 `json:"cpu_percent_200vm"`
+	ModelWrites           *float64 `json:"model_gb_per_day"`
 }
 
 // results is what the parts have measured.

@@ -53,7 +53,7 @@ type scenarioResult struct {
 
 type policyResult struct {
 	Contention float64
-	Moves      int
+	Migrations int
 }
 
 func (r *results) scenarioTable() string {
@@ -65,7 +65,7 @@ func (r *results) scenarioTable() string {
 	for _, s := range r.Scenarios {
 		fmt.Fprintf(&b, "| %s | %d |", s.Name, s.Trials)
 		for _, p := range []policyResult{s.Headroom, s.Blind, s.Spread, s.Others} {
-			fmt.Fprintf(&b, " %.0f / %d", p.Contention, p.Moves)
+			fmt.Fprintf(&b, " %.0f / %d", p.Contention, p.Migrations)
 			if p.Contention > s.Others.Contention {
 				b.WriteString(", a loss")
 			}
@@ -103,10 +103,10 @@ func (r *results) figureTable() string {
 		{"sustained overloads resolved within an hour, %", r.OverloadSolved},
 		{"all mixed days together, `spread` / `reactive-85`", r.MixedDay},
 		{"all mixed days together, `relieve` / `reactive-85`", r.MixedDayRelieve},
-		{"migrations that start during a known burst", r.MovesDuringBurst},
-		{"most migrations for one known burst", r.MovesPerBurst},
+		{"migrations that start during a known burst", r.MigrationsDuringBurst},
+		{"most migrations for one known burst", r.MigrationsPerBurst},
 		{"all scenarios, with forecasts / without", r.Forecast},
-		{"most migrations of one VM in a day", r.MovesPerVMDay},
+		{"most migrations of one VM in a day", r.MigrationsPerVMDay},
 		{"CPU of the agent with 200 VMs, % of a core", r.CPU},
 		{"models written in a day with 200 VMs, GB", r.ModelWrites},
 	} {

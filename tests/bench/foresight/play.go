@@ -26,10 +26,10 @@ type scenario struct {
 
 // vmSpec is one VM of a scenario.
 type vmSpec struct {
-	memory float64 // GiB
-	host   int     // at the beginning
-	demand demand
-	past   *simulate.Past // nil: not learned yet
+	memory  float64 // GiB
+	host    int     // at the beginning
+	demand  demand
+	history *simulate.Past // nil: not learned yet
 }
 
 const (
@@ -42,12 +42,12 @@ const (
 	dirtyRate  = 15   // MiB/s, of a VM of average size
 )
 
-// learnPast lets the VMs that have no past learn the nights until a time.
-func learnPast(vms []vmSpec, until int64) error {
+// learnHistory lets the VMs that have no past learn the nights until a time.
+func learnHistory(vms []vmSpec, until int64) error {
 	const interval = int64(predict.NextDayInterval / time.Second)
 	errs := make([]error, len(vms))
 	forEach(len(vms), func(i int) {
-		if vms[i].past != nil {
+		if vms[i].history != nil {
 			return
 		}
 		var cores, peaks []float32
@@ -57,8 +57,8 @@ func learnPast(vms []vmSpec, until int64) error {
 				peaks = append(peaks, float32(vms[i].demand.peak(window{at, at + interval})))
 			}
 		}
-		if vms[i].past, errs[i] = simulate.LearnPast(cores); errs[i] == nil {
-			vms[i].past = vms[i].past.WithPeaks(peaks)
+		if vms[i].history, errs[i] = simulate.LearnPast(cores); errs[i] == nil {
+			vms[i].history = vms[i].history.WithPeaks(peaks)
 		}
 	})
 	return errors.Join(errs...)
@@ -79,7 +79,7 @@ func (s *scenario) buildSetup() simulate.Setup {
 			shares[k] = float32(min(1, v.demand(first+int64(k))/vmCPUs))
 		}
 		out.VMs = append(out.VMs, simulate.VM{ID: fmt.Sprintf("vm%d", i), VCPUs: vmCPUs, MIPS: vmCPUs * coreMIPS,
-			Memory: 1024 * v.memory, Demand: shares, Past: v.past})
+			Memory: 1024 * v.memory, Demand: shares, Past: v.history})
 		out.Start, memory = append(out.Start, v.host), memory+1024*v.memory
 	}
 	out.DirtyShare = dirtyRate * float64(len(s.vms)) / memory
@@ -88,15 +88,15 @@ func (s *scenario) buildSetup() simulate.Setup {
 
 // outcome is what a policy has made of a scenario.
 type outcome struct {
-	span  window
-	sums  []float64 // the contention until the beginning of each second of span, and until its end
-	moves []move
-	// moveLoss is the work that VMs lost by being moved, in core-seconds. It is not part of sums.
-	moveLoss float64
+	span       window
+	sums       []float64 // the contention until the beginning of each second of span, and until its end
+	migrations []migration
+	// migrationLoss is the work that VMs lost by being moved, in core-seconds. It is not part of sums.
+	migrationLoss float64
 }
 
-// move is a migration from its start until the VM runs elsewhere.
-type move struct {
+// migration is a migration from its start until the VM runs elsewhere.
+type migration struct {
 	window
 	vm, home, destination int
 	why                   string
@@ -106,9 +106,9 @@ type move struct {
 func (s *scenario) play(setup simulate.Setup, o simulate.Options) (*outcome, error) {
 	out, first := &outcome{span: window{s.begin, s.end}, sums: []float64{0}}, s.begin-warmUp
 	o.Seed, o.NoVerdicts, o.OnlyLosses = s.seed, true, true
-	o.OnStep = func(x simulate.StepSummary) { out.sums, out.moveLoss = append(out.sums, x.Contention), x.MoveLoss }
+	o.OnStep = func(x simulate.StepSummary) { out.sums, out.migrationLoss = append(out.sums, x.Contention), x.MoveLoss }
 	o.OnMove = func(m simulate.MoveSummary) {
-		out.moves = append(out.moves, move{window{first + int64(m.Start), first + int64(m.End) + 1}, m.VM, m.From, m.To, m.Reason})
+		out.migrations = append(out.migrations, migration{window{first + int64(m.Start), first + int64(m.End) + 1}, m.VM, m.From, m.To, m.Reason})
 	}
 	_, err := simulate.Run(setup, o)
 	return out, err
@@ -121,7 +121,7 @@ func (c *outcome) sumContention(w window) float64 {
 }
 
 // sumLost is all the work that the VMs did not get, in core-seconds.
-func (c *outcome) sumLost() float64 { return c.sumContention(c.span) + c.moveLoss }
+func (c *outcome) sumLost() float64 { return c.sumContention(c.span) + c.migrationLoss }
 
 // lastContention is when the last contention ends, or the scenario begins if there is none.
 func (c *outcome) lastContention() int64 {
@@ -130,18 +130,18 @@ func (c *outcome) lastContention() int64 {
 	return c.span.from + int64(slices.IndexFunc(c.sums, func(sum float64) bool { return sum >= total-rounding }))
 }
 
-// lastMove is when the last migration ended, or will end; 0: there was none.
-func (c *outcome) lastMove() (end int64) {
-	for _, m := range c.moves {
+// lastMigration is when the last migration ended, or will end; 0: there was none.
+func (c *outcome) lastMigration() (end int64) {
+	for _, m := range c.migrations {
 		end = max(end, m.to)
 	}
 	return end
 }
 
-// mostMoves is how often the VM that moved most has moved.
-func (c *outcome) mostMoves() (most int) {
+// mostMigrations is how often the VM that moved most has moved.
+func (c *outcome) mostMigrations() (most int) {
 	count := map[int]int{}
-	for _, m := range c.moves {
+	for _, m := range c.migrations {
 		count[m.vm]++
 		most = max(most, count[m.vm])
 	}
@@ -152,13 +152,13 @@ func (c *outcome) mostMoves() (most int) {
 func (c *outcome) describeEvents() string {
 	var lines []string
 	clock := func(at int64) string { return time.Unix(at, 0).UTC().Format(time.TimeOnly) }
-	for _, m := range c.moves {
+	for _, m := range c.migrations {
 		lines = append(lines, fmt.Sprintf("  %s vm%d from host%d to host%d in %d s: %s\n",
 			clock(m.from), m.vm, m.home, m.destination, m.to-m.from, cmp.Or(m.why, "no reason given")))
 	}
 	for at := c.span.from; at < c.span.to; at += 10 * minute {
-		if lacked := c.sumContention(window{at, at + 10*minute}); lacked > calm {
-			lines = append(lines, fmt.Sprintf("  %s %.0f core-seconds of contention within ten minutes\n", clock(at), lacked))
+		if unserved := c.sumContention(window{at, at + 10*minute}); unserved > calm {
+			lines = append(lines, fmt.Sprintf("  %s %.0f core-seconds of contention within ten minutes\n", clock(at), unserved))
 		}
 	}
 	slices.Sort(lines)

@@ -55,7 +55,7 @@ func nightlyTrial(seed uint64, vms []vmSpec) (s scenario, job window) {
 	rng := rand.New(rand.NewPCG(seed, 0x2167))
 	j := dailyJob{cores: 6, start: 2*hour + rng.Int64N(2*hour), varies: 10 * minute, lasts: 40*minute + rng.Int64N(30*minute), seed: seed}
 	s.addDemand(0, j.demand)
-	s.vms[0].past = nil // it is another one with the job
+	s.vms[0].history = nil // it is another one with the job
 	job = j.on(today / day)
 	s.end = job.to + 10*minute
 	return s, job

@@ -35,7 +35,7 @@ type played struct{ headroom, blind, spread, reactive *outcome }
 func playAll(all []scenario) ([]played, error) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // only here: the agent's CPU time is measured as it ships
 	for i := range all {
-		if err := learnPast(all[i].vms, all[i].begin-warmUp); err != nil {
+		if err := learnHistory(all[i].vms, all[i].begin-warmUp); err != nil {
 			return nil, err
 		}
 	}
@@ -77,7 +77,7 @@ func (r *results) usualVMs() ([]vmSpec, error) {
 	if r.usual == nil {
 		r.usual = steadyVMs()
 	}
-	return r.usual, learnPast(r.usual, begins-warmUp)
+	return r.usual, learnHistory(r.usual, begins-warmUp)
 }
 
 // playNights measures how often a nightly job is foreseen: there is no contention while it
@@ -100,7 +100,7 @@ func playNights(r *results) error {
 	foreseen, ours, theirs := 0, 0.0, 0.0
 	for i, p := range done {
 		left := p.headroom.sumContention(jobs[i])
-		if left <= calm && p.headroom.lastMove() <= jobs[i].from {
+		if left <= calm && p.headroom.lastMigration() <= jobs[i].from {
 			foreseen++
 		}
 		ours, theirs = ours+left, theirs+p.reactive.sumContention(jobs[i])
@@ -118,10 +118,10 @@ func playBursts(r *results) error {
 		return err
 	}
 	for _, kind := range []struct {
-		name  string
-		known bool
-		moves **float64
-	}{{"a burst that was never seen", false, &r.BurstMoves}, {"a known burst", true, &r.KnownBurstMoves}} {
+		name       string
+		known      bool
+		migrations **float64
+	}{{"a burst that was never seen", false, &r.BurstMigrations}, {"a known burst", true, &r.KnownBurstMigrations}} {
 		var all []scenario
 		for i := range burstTrials {
 			s := crowdedCluster(uint64(i), vms)
@@ -134,27 +134,27 @@ func playBursts(r *results) error {
 			return err
 		}
 		r.addScenario(kind.name, done)
-		*kind.moves = new(float64(r.Scenarios[len(r.Scenarios)-1].Headroom.Moves))
+		*kind.migrations = new(float64(r.Scenarios[len(r.Scenarios)-1].Headroom.Migrations))
 		if kind.known {
-			r.countBurstMoves(all, done)
+			r.countBurstMigrations(all, done)
 		}
 	}
 	return nil
 }
 
-// countBurstMoves counts the moves that begin while a known burst lasts, under both strategies, and the
+// countBurstMigrations counts the moves that begin while a known burst lasts, under both strategies, and the
 // most of one trial that are not for evenness.
-func (r *results) countBurstMoves(all []scenario, done []played) {
+func (r *results) countBurstMigrations(all []scenario, done []played) {
 	during, most := 0, 0
 	for i, p := range done {
-		most = max(most, len(p.headroom.moves))
-		for _, m := range slices.Concat(p.headroom.moves, p.spread.moves) {
+		most = max(most, len(p.headroom.migrations))
+		for _, m := range slices.Concat(p.headroom.migrations, p.spread.migrations) {
 			if slices.ContainsFunc(all[i].bursts, func(w window) bool { return m.from >= w.from && m.from < w.to }) {
 				during++
 			}
 		}
 	}
-	r.MovesDuringBurst, r.MovesPerBurst = new(float64(during)), new(float64(most))
+	r.MigrationsDuringBurst, r.MigrationsPerBurst = new(float64(during)), new(float64(most))
 }
 
 // playOverloads measures how often contention that would stay is gone within an hour.
@@ -228,10 +228,10 @@ func (r *results) addScenario(name string, done []played) {
 			fmt.Printf("%s, trial %d:\n%swithout forecasts:\n%s", name, i+1, p.headroom.describeEvents(), p.blind.describeEvents())
 		}
 		most := 0.0
-		if r.MovesPerVMDay != nil {
-			most = *r.MovesPerVMDay
+		if r.MigrationsPerVMDay != nil {
+			most = *r.MigrationsPerVMDay
 		}
-		r.MovesPerVMDay = new(math.Max(most, float64(max(p.headroom.mostMoves(), p.spread.mostMoves()))))
+		r.MigrationsPerVMDay = new(math.Max(most, float64(max(p.headroom.mostMigrations(), p.spread.mostMigrations()))))
 	}
 	r.Scenarios = append(r.Scenarios, line)
 	with, without := 0.0, 0.0
@@ -243,5 +243,5 @@ func (r *results) addScenario(name string, done []played) {
 
 func (t *policyResult) add(c *outcome) {
 	t.Contention += c.sumLost()
-	t.Moves += len(c.moves)
+	t.Migrations += len(c.migrations)
 }

@@ -79,7 +79,7 @@ func (p *play) breakDown(ctx context.Context) error {
 	case leaving:
 		err = p.awaitLeaving(ctx)
 	case viewing:
-		if !faults.PollUntil(ctx, pollInterval, moveLimit, func() bool { return p.exec(ctx, 1, "virsh domstate $vm | grep running") == nil }) {
+		if !faults.PollUntil(ctx, pollInterval, migrationLimit, func() bool { return p.exec(ctx, 1, "virsh domstate $vm | grep running") == nil }) {
 			return errors.New("the copy does not run")
 		}
 		err = p.exec(ctx, 0, "virsh domstate $vm | grep paused")
@@ -109,7 +109,7 @@ func (p *play) awaitCopy(ctx context.Context, vm string) error {
 // awaitLeaving waits for the line in the VM's log that libvirt writes before it ends QEMU.
 func (p *play) awaitLeaving(ctx context.Context) error {
 	log := p.lab.Host(0).OutsidePath("/var/log/libvirt/qemu/" + p.id + ".log")
-	if !faults.PollUntil(ctx, time.Millisecond, moveLimit, func() bool {
+	if !faults.PollUntil(ctx, time.Millisecond, migrationLimit, func() bool {
 		text, err := os.ReadFile(log)
 		return err == nil && strings.Contains(string(text), "reason=migrated")
 	}) {

@@ -35,7 +35,7 @@ func (p *play) connect(ctx context.Context) (err error) {
 		return nil
 	}
 	p.client.close()
-	faults.PollUntil(ctx, pollInterval, moveLimit, func() bool {
+	faults.PollUntil(ctx, pollInterval, migrationLimit, func() bool {
 		var conn net.Conn
 		if conn, err = p.lab.DialGuest(ctx, net.JoinHostPort(p.vm.Address, "80")); err == nil {
 			p.client = &client{conn, bufio.NewReader(conn)}

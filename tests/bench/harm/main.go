@@ -3,8 +3,8 @@
 // in others it must stay, with a reason that names the obstacle. In the rest something breaks
 // in mid-migration, and the VM may do either, unharmed.
 //
-// The situations are in moves.go, obstacles.go, networks.go, definitions.go, large.go and
-// breakdowns.go, play.go plays one of them, and blackout.go measures the downtime.
+// The situations are in migrations.go, obstacles.go, networks.go, definitions.go, large.go and
+// breakdowns.go, play.go plays one of them, and downtime.go measures the downtime.
 // The last line of the output is one JSON object. With -doc the command also writes
 // tests/bench/results/harm.md. With -out and -limit it runs in parts.
 package main
@@ -39,7 +39,7 @@ type options struct {
 // figures are those of the last line.
 type figures struct {
 	counts
-	blackoutFigures
+	downtimeFigures
 }
 
 func main() {
@@ -75,11 +75,11 @@ func (o *options) measureHarm(ctx context.Context, run *runner.Run) (_ figures, 
 	sum := b.results.sum()
 	b.results.showOutcomes(list)
 	run.Page.ShowSection("Totals", sumsSummary, sum.Counts.table())
-	run.Page.ShowSection("Downtime", "The time in which a migrating VM runs on neither host.", sum.Blackout.table())
+	run.Page.ShowSection("Downtime", "The time in which a migrating VM runs on neither host.", sum.Downtime.table())
 	if run.LacksSections = !b.isComplete(); run.Doc != "" && !run.LacksSections && err == nil {
 		err = list.WriteFile(o.outcomes)
 	}
-	return figures{sum.Counts, sum.Blackout.figures()}, err
+	return figures{sum.Counts, sum.Downtime.figures()}, err
 }
 
 const pageSummary = "Whether migrations harm VMs in situations that occur at real sites. " +
@@ -116,7 +116,7 @@ func (b *bench) isDue(name string) bool {
 // isComplete reports whether all situations and measurements have a result.
 func (b *bench) isComplete() bool {
 	names := slices.Collect(maps.Keys(measurements))
-	for _, s := range slices.Concat(moves, obstacles, networks, definitions, largeVMs, breakdowns) {
+	for _, s := range slices.Concat(migrations, obstacles, networks, definitions, largeVMs, breakdowns) {
 		names = append(names, s.name)
 	}
 	return !slices.ContainsFunc(names, func(name string) bool {
@@ -137,7 +137,7 @@ func (b *bench) startLab(ctx context.Context, bin string) error {
 	if err := b.lab.ShareStorage(ctx, b.lab.Host(2)); err != nil {
 		return err
 	}
-	if err := os.Mkdir(b.vouchedFolder(), 0o755); err != nil {
+	if err := os.Mkdir(b.vouchedDir(), 0o755); err != nil {
 		return err
 	}
 	b.cluster, err = cluster.New(ctx, b.lab, bin)
@@ -167,7 +167,7 @@ func (b *bench) playAll(ctx context.Context) error {
 	slow := maps.Clone(settings)
 	delete(settings, "migration.bandwidth_bytes_per_s")
 	var together, alone []situation
-	for _, s := range slices.Concat(moves, obstacles, networks, definitions) {
+	for _, s := range slices.Concat(migrations, obstacles, networks, definitions) {
 		if s.alone {
 			alone = append(alone, s)
 		} else {
@@ -175,7 +175,7 @@ func (b *bench) playAll(ctx context.Context) error {
 		}
 	}
 	err := b.withAgents(ctx, settings, func() error {
-		return errors.Join(b.playList(ctx, together, lanes), b.playList(ctx, alone, 1), b.measureBlackouts(ctx))
+		return errors.Join(b.playList(ctx, together, lanes), b.playList(ctx, alone, 1), b.measureDowntimes(ctx))
 	})
 	err = errors.Join(err, b.withAgents(ctx, slow, func() error { return b.playList(ctx, breakdowns, 1) }))
 	settings["migration.bandwidth_bytes_per_s"] = strconv.Itoa(linkMiBs << 20)

@@ -71,11 +71,11 @@ type play struct {
 }
 
 const (
-	pollInterval = 100 * time.Millisecond
-	moveLimit    = 5 * time.Minute
-	reasonLimit  = 45 * time.Second // for the agent to notice an obstacle, or its end: a new storage pool takes up to 35 s
-	doctorLimit  = 15 * time.Second // for the agent to list its VMs and networks again
-	repairAfter  = 3 * time.Second
+	pollInterval   = 100 * time.Millisecond
+	migrationLimit = 5 * time.Minute
+	reasonLimit    = 45 * time.Second // for the agent to notice an obstacle, or its end: a new storage pool takes up to 35 s
+	doctorLimit    = 15 * time.Second // for the agent to list its VMs and networks again
+	repairAfter    = 3 * time.Second
 )
 
 // play plays a situation with a VM of its own. It returns an error only if the situation
@@ -95,7 +95,7 @@ func (b *bench) play(ctx context.Context, s situation) (_ result, err error) {
 	if err := b.lab.AttachDisk(ctx, b.lab.Host(0), p.id, lab.SharedImage(p.id), 16); err != nil {
 		return result{}, err
 	}
-	if !faults.PollUntil(ctx, pollInterval, moveLimit, func() bool { return p.countRecords() > 0 }) {
+	if !faults.PollUntil(ctx, pollInterval, migrationLimit, func() bool { return p.countRecords() > 0 }) {
 		return result{}, errors.New("the VM writes no records")
 	}
 	defer func() { p.client.close() }()
@@ -168,7 +168,7 @@ func (p *play) exec(ctx context.Context, host int, command string) error {
 	if command == "" {
 		return nil
 	}
-	_, err := p.lab.Host(host).Exec(ctx, "env", "vm="+p.id, "images="+lab.SharedImages, "vouched="+p.vouchedFolder(), "sh", "-ec", command)
+	_, err := p.lab.Host(host).Exec(ctx, "env", "vm="+p.id, "images="+lab.SharedImages, "vouched="+p.vouchedDir(), "sh", "-ec", command)
 	return err
 }
 
@@ -202,7 +202,7 @@ func (p *play) move(ctx context.Context) error {
 func (p *play) awaitEnd(ctx context.Context, attempt uint64) {
 	var last api.Migration
 	isAsWanted := p.obstacle != ""
-	if !faults.PollUntil(ctx, pollInterval, moveLimit, func() bool {
+	if !faults.PollUntil(ctx, pollInterval, migrationLimit, func() bool {
 		isAsWanted = isAsWanted || p.exec(ctx, 0, p.wantInCopy) == nil
 		var ended bool
 		last, ended = p.hasEnded(ctx, attempt)
@@ -260,7 +260,7 @@ func (p *play) check(ctx context.Context) {
 		}
 	}
 	before := p.countRecords()
-	if !faults.PollUntil(ctx, pollInterval, moveLimit, func() bool { return p.countRecords() > before }) {
+	if !faults.PollUntil(ctx, pollInterval, migrationLimit, func() bool { return p.countRecords() > before }) {
 		p.harm = append(p.harm, "it writes no more records: "+p.lab.Diagnose(ctx, p.id))
 	}
 	p.offNetwork = p.client.request()

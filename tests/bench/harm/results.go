@@ -61,7 +61,7 @@ type result struct {
 	Name     string        `json:"name,omitempty"`
 	Outcome  string        `json:"outcome,omitempty"`
 	Counts   counts        `json:"counts,omitzero"`
-	Blackout blackout      `json:"blackout,omitzero"`
+	Downtime downtime      `json:"blackout,omitzero"`
 	Took     time.Duration `json:"took_ns,omitempty"`
 }
 
@@ -108,7 +108,7 @@ func (r *results) sum() (all result) {
 	defer r.mu.Unlock()
 	for _, one := range r.list {
 		all.Counts.add(one.Counts)
-		all.Blackout.add(one.Blackout)
+		all.Downtime.add(one.Downtime)
 		all.Took += one.Took
 	}
 	return all
@@ -130,7 +130,7 @@ func (r *results) showOutcomes(page *report.Page) {
 		title, howToRead string
 		list             []situation
 	}{
-		{"Migrations", "In these situations the VM must migrate, and arrive unchanged.", moves},
+		{"Migrations", "In these situations the VM must migrate, and arrive unchanged.", migrations},
 		{"Migration blockers", "In these situations headroom must refuse the migration and say why. " +
 			"Where its advice is followed, the VM must then migrate.", obstacles},
 		{"Networks", "The VM must either keep its connections or stay on its host. " +

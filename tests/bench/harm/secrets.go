@@ -14,22 +14,22 @@ import (
 // password is planted in the VMs' definitions and in the agents' settings. VNC allows 8 characters.
 const password = "q7/Zk2+x"
 
-// vouchedFolder is on the machine's own disk, so all hosts have it, and libvirt takes it for local.
-func (b *bench) vouchedFolder() string {
+// vouchedDir is on the machine's own disk, so all hosts have it, and libvirt takes it for local.
+func (b *bench) vouchedDir() string {
 	return filepath.Join(filepath.Dir(b.lab.Host(0).Dir()), "vouched")
 }
 
-// labFolders have the kernel and the console of every guest.
-const labFolders = `"/var/cache/headroom-lab", "/var/log/libvirt/console"`
+// labDirs have the kernel and the console of every guest.
+const labDirs = `"/var/cache/headroom-lab", "/var/log/libvirt/console"`
 
-// withoutVouched takes vouchedFolder out of the agents' settings.
-var withoutVouched = map[string]string{"libvirt.shared_paths": "[" + labFolders + "]"}
+// withoutVouched takes vouchedDir out of the agents' settings.
+var withoutVouched = map[string]string{"libvirt.shared_paths": "[" + labDirs + "]"}
 
 // siteSettings are those of a site with a folder that it knows to be shared, and with an InfluxDB
 // that is down: nothing listens on that port of a lab's host.
 func (b *bench) siteSettings() map[string]string {
 	return map[string]string{
-		"libvirt.shared_paths": fmt.Sprintf(`[%s, "/run/vouched", %q]`, labFolders, b.vouchedFolder()),
+		"libvirt.shared_paths": fmt.Sprintf(`[%s, "/run/vouched", %q]`, labDirs, b.vouchedDir()),
 		"history.influxdb_url": `"http://127.0.0.1:8086/write?db=headroom&u=headroom&p=` + password + `"`,
 	}
 }

@@ -130,7 +130,7 @@ func addLargeHost(s *sites.Site, vms int) *largeHost {
 
 func runLargeHost(s *sites.Site, vms int) (used footprint) {
 	// The open chunks are largest just before they are sealed, so that happens late in the measured hour.
-	const chunkTime = chunkPoints * pastStep
+	const chunkTime = chunkPoints * historyStep
 	time.Sleep(2*chunkTime - time.Duration(time.Now().UnixNano())%chunkTime - 55*time.Minute)
 	h := addLargeHost(s, vms)
 	writeReleasedHistory(s.T, h.dir, h.vms)
@@ -201,12 +201,12 @@ func (h *largeHost) provokeCompaction() (writtenGB float64) {
 	return 0
 }
 
-// checkWorkWasDone fails unless the agent stores exactly the signals of pastMeans, and has lost nothing.
+// checkWorkWasDone fails unless the agent stores exactly the signals of historyMeans, and has lost nothing.
 func (h *largeHost) checkWorkWasDone() {
 	for _, signal := range history.Signals() {
 		points, err := h.store.Range(history.Key{VM: h.vms[0], Signal: signal}, time.Now().Add(-55*time.Minute), time.Now(), 0)
 		failOnError(h.t, err)
-		if _, isDefault := pastMeans[signal]; isDefault != (len(points) > 0) && signal != history.DirtyRate { // the VMs take turns at that
+		if _, isDefault := historyMeans[signal]; isDefault != (len(points) > 0) && signal != history.DirtyRate { // the VMs take turns at that
 			h.t.Errorf("signal %s has %d new points; in the prepared history: %v", signal, len(points), isDefault)
 		}
 	}

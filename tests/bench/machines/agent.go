@@ -44,7 +44,7 @@ func measureAgent(ctx context.Context, o options) (err error) {
 	if err := waitForStatus(ctx, client, func(s api.Status) bool { return s.Host.VMs == agentVMs }); err != nil {
 		return err
 	}
-	if err := importPast(ctx, client); err != nil {
+	if err := importHistory(ctx, client); err != nil {
 		return err
 	}
 	if err := waitForStatus(ctx, client, func(s api.Status) bool { return s.Self.FarForecasts == agentVMs }); err != nil {
@@ -65,20 +65,20 @@ func measureAgent(ctx context.Context, o options) (err error) {
 		"cpu_percent": 100 * (after.Self.CPUSeconds - before.Self.CPUSeconds) / (after.UptimeS - before.UptimeS)}})
 }
 
-// importPast gives each VM three weeks in which it needed more by day than by night.
-func importPast(ctx context.Context, client *api.Client) error {
+// importHistory gives each VM three weeks in which it needed more by day than by night.
+func importHistory(ctx context.Context, client *api.Client) error {
 	const steps = 21 * 24 * 12
-	past := api.ImportedHistory{Signal: "cpu_used", From: time.Now().Add(-steps * api.ImportStep).Truncate(api.ImportStep)}
+	history := api.ImportedHistory{Signal: "cpu_used", From: time.Now().Add(-steps * api.ImportStep).Truncate(api.ImportStep)}
 	for i := range steps {
 		mean := 0.5 - 0.3*math.Cos(2*math.Pi*float64(i)*api.ImportStep.Hours()/24)
-		past.Means = append(past.Means, &mean)
+		history.Means = append(history.Means, &mean)
 	}
 	vms, err := client.VMs(ctx)
 	if err != nil {
 		return err
 	}
 	for _, v := range vms {
-		if err := client.ImportHistory(ctx, v.ID, past); err != nil {
+		if err := client.ImportHistory(ctx, v.ID, history); err != nil {
 			return err
 		}
 	}

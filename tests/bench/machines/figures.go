@@ -34,10 +34,10 @@ func summarizeResults(all []result) figures {
 		}
 		return a
 	}
-	var moves []result
+	var migrations []result
 	for _, r := range all {
 		if r.Part == "migrations" {
-			moves = append(moves, r)
+			migrations = append(migrations, r)
 		}
 	}
 	agent := of("agent", "")
@@ -45,8 +45,8 @@ func summarizeResults(all []result) figures {
 		Tier12: lastTier(sampler12), Hot12: medianFigure(sampler12, "us_per_vm"), Ratio12: medianFigure(sampler12, "ratio"),
 		Tier13: lastTier(sampler13), Hot13: medianFigure(sampler13, "us_per_vm"), Ratio13: medianFigure(sampler13, "ratio"),
 		StealError: worse("steal", "error_percent"), Install: worse("install", "s"),
-		Migrations: sumFigures(moves, "moved"), Alarms: sumFigures(moves, "alarms"),
-		DoubleRuns: sumFigures(moves, "double"), LostVMs: sumFigures(moves, "lost"),
+		Migrations: sumFigures(migrations, "moved"), Alarms: sumFigures(migrations, "alarms"),
+		DoubleRuns: sumFigures(migrations, "double"), LostVMs: sumFigures(migrations, "lost"),
 		AgentPercent: medianFigure(agent, "cpu_percent"), AgentMiB: medianFigure(agent, "mib"),
 	}
 }

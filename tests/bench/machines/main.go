@@ -24,10 +24,10 @@ import (
 
 type options struct {
 	*runner.Run
-	deb, out string
-	release  machines.Release
-	moves    int
-	report   bool
+	deb, out   string
+	release    machines.Release
+	migrations int
+	report     bool
 }
 
 // result is what one measurement of a part has found. The names of its figures are those of
@@ -46,7 +46,7 @@ func main() {
 	var o options
 	flag.StringVar(&o.deb, "deb", "dist/headroom.deb", "the package")
 	flag.StringVar(&o.out, "out", "bin/machines.jsonl", "append the results to this file")
-	flag.IntVar(&o.moves, "moves", 50, "number of migrations")
+	flag.IntVar(&o.migrations, "moves", 50, "number of migrations")
 	flag.StringVar((*string)(&o.release), "release", "",
 		"measure only hosts of this release (bookworm or trixie); migrations are otherwise between hosts with bookworm")
 	flag.BoolVar(&o.report, "report", false, "measure nothing and report the results in the file")

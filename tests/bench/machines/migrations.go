@@ -31,7 +31,7 @@ func measureMigrations(ctx context.Context, o options) (err error) {
 	if err := from.StartGuest(ctx, machines.Guest{Name: guestName, Demand: "constant:0.02"}); err != nil {
 		return err
 	}
-	for moved := 0; moved < o.moves; {
+	for moved := 0; moved < o.migrations; {
 		r, err := moveGuest(ctx, from, to)
 		if err != nil {
 			return fmt.Errorf("after %d migrations: %w", moved, err)

@@ -47,7 +47,7 @@ const agentRequests = `grep -a 'Handling API request' /var/log/incus/incus.log |
 // memberRequests prints what other members have asked of incusd, without their heartbeats.
 const memberRequests = `grep -a 'Handling API request' /var/log/incus/incus.log | grep -a protocol=cluster | grep -a 'url="*/1.0'`
 
-const countOrders = agentRequests + " | grep -a method=POST | wc -l"
+const countRequests = agentRequests + " | grep -a method=POST | wc -l"
 
 // pair is the two members. The guest is on from.
 type pair struct {
@@ -126,14 +126,14 @@ func (p *pair) measureCalm(ctx context.Context) (result, error) {
 			fmt.Sprintf("| from its agent | from the other member |\n| --: | --: |\n| %d | %d |\n", own, ofOthers)}, container}}, err
 }
 
-// measureMoves is the part "incus".
-func (p *pair) measureMoves(ctx context.Context) (result, error) {
+// measureMigrations is the part "incus".
+func (p *pair) measureMigrations(ctx context.Context) (result, error) {
 	p.table = "| killed | outcome | seconds | left by Incus |\n| --- | --- | --: | --- |\n"
 	p.figures = map[string]float64{"incus_migrations": 0, "incus_faults": 0, "lost_vms": 0, "cold_moves": 0, "double_orders": 0, "leaked_leases": 0,
 		"crashed_machines": 0}
 	played, err := p.playSettings(ctx)
 	if err == nil { // the faults of incusd come last, because they may leave Incus unable to go on
-		err = p.moveGuests(ctx, slices.Concat(make([]fault, p.moves), agentFaults, incusdFaults))
+		err = p.moveGuests(ctx, slices.Concat(make([]fault, p.migrations), agentFaults, incusdFaults))
 	}
 	return result{Figures: p.figures, Sections: []section{played, {"Incus", "Each row is one migration of a guest with its disk, " +
 		"timed until both agents have finished it. An orphaned QEMU process is removed with the commands in the guide.", p.table}}}, err
@@ -228,16 +228,16 @@ func (p *pair) measureContainer(ctx context.Context) (section, error) {
 // moveGuest moves the guest once, and counts what went wrong.
 func (p *pair) moveGuest(ctx context.Context, f fault) error {
 	before, err := p.from.WaitTinyCount(ctx, p.guest, 0)
-	ordersBefore, errOrders := machines.SumOutputs(ctx, countOrders, p.from, p.to)
-	if err := errors.Join(err, errOrders, p.from.WaitReady(ctx), p.to.WaitReady(ctx)); err != nil {
+	requestsBefore, errRequests := machines.SumOutputs(ctx, countRequests, p.from, p.to)
+	if err := errors.Join(err, errRequests, p.from.WaitReady(ctx), p.to.WaitReady(ctx)); err != nil {
 		return err
 	}
-	ordersHere, _ := machines.SumOutputs(ctx, countOrders, p.from) // it has just worked
+	acceptsCommands, _ := machines.SumOutputs(ctx, countRequests, p.from) // it has just worked
 	attempt, err := p.from.StartMigration(ctx, p.guest, p.to)
 	begun := time.Now()
 	var struck time.Time
 	if err == nil && f.daemon != "" {
-		struck, err = p.killDaemon(ctx, f, ordersHere)
+		struck, err = p.killDaemon(ctx, f, acceptsCommands)
 	}
 	if err != nil {
 		return err
@@ -250,11 +250,11 @@ func (p *pair) moveGuest(ctx context.Context, f fault) error {
 		p.figures["leaked_leases"]++
 	}
 	seconds := time.Since(begun).Seconds()
-	orders, err := machines.SumOutputs(ctx, countOrders, p.from, p.to)
-	if orders -= ordersBefore; err != nil || orders < 1 {
+	requests, err := machines.SumOutputs(ctx, countRequests, p.from, p.to)
+	if requests -= requestsBefore; err != nil || requests < 1 {
 		return errors.Join(fmt.Errorf("no order is logged: %+v", ended), err)
 	}
-	p.figures["double_orders"] += float64(orders - 1)
+	p.figures["double_orders"] += float64(requests - 1)
 	switch {
 	case f.daemon == "" && ended.Outcome == "moved":
 		p.figures["incus_migrations"]++
@@ -289,9 +289,9 @@ func (p *pair) describeLeft(ctx context.Context, processes int) string {
 
 // killDaemon kills a daemon, once the source's agent has sent more than a number of orders. It returns
 // when that was by the victim's clock: those of the machines lag behind this one.
-func (p *pair) killDaemon(ctx context.Context, f fault, orders int) (time.Time, error) {
+func (p *pair) killDaemon(ctx context.Context, f fault, requests int) (time.Time, error) {
 	const await = "until %s || [ $SECONDS -gt 120 ]; do sleep 0.5; done"
-	err := p.from.RunQuietly(ctx, fmt.Sprintf(await, fmt.Sprintf("[ $(%s) -gt %d ]", countOrders, orders)))
+	err := p.from.RunQuietly(ctx, fmt.Sprintf(await, fmt.Sprintf("[ $(%s) -gt %d ]", countRequests, requests)))
 	if err == nil && f.isLate {
 		err = p.to.RunQuietly(ctx, fmt.Sprintf(await, "pgrep qemu-system"))
 	}

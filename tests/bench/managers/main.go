@@ -28,7 +28,7 @@ import (
 
 type options struct {
 	deb, bin, schema, replies, release, out string
-	moves                                   int
+	migrations                              int
 	match                                   regexp.Regexp
 }
 
@@ -47,7 +47,7 @@ func main() {
 	flag.StringVar(&o.replies, "replies", "", "a `directory` with replies of a real node of Proxmox VE; without it, real_replies_misread is null")
 	flag.StringVar(&o.release, "release", string(machines.TrixieIncus), "of the machines with Incus; "+string(machines.TrixieIncus7)+" has Incus 7")
 	flag.StringVar(&o.out, "out", "", "add each part that has ended without an error to this `file`; page and figures cover all that it has")
-	flag.IntVar(&o.moves, "moves", 10, "number of migrations on Incus in which nothing fails")
+	flag.IntVar(&o.migrations, "moves", 10, "number of migrations on Incus in which nothing fails")
 	flag.TextVar(&o.match, "match", regexp.MustCompile(""), "play only the situations and faults that match this regular expression, and keep nothing")
 	runner.Main(runner.Benchmark[map[string]*float64]{Name: "managers", Title: "Managers", Summary: pageSummary, Parts: parts, KeepsResults: true,
 		Measure: o.measureParts})
@@ -79,7 +79,7 @@ func (o *options) measureParts(ctx context.Context, run *runner.Run) (map[string
 		standIn.Go(func() { _, _ = situations() }) // the part "proxmox" takes them
 	}
 	var incus incusCluster
-	for i, measure := range []func(*pair, context.Context) (result, error){(*pair).measureCalm, (*pair).followAdvice, (*pair).measureMoves} {
+	for i, measure := range []func(*pair, context.Context) (result, error){(*pair).measureCalm, (*pair).followAdvice, (*pair).measureMigrations} {
 		measurePart(parts[i], func() (result, error) {
 			p, err := incus.startMachines(ctx, o)
 			if err != nil {

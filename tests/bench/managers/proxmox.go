@@ -59,13 +59,13 @@ func countCalls(ctx context.Context, o *options) (_ result, err error) {
 		return result{}, err
 	}
 	ready := math.Ceil(calls.Ready.Seconds())
-	figures := map[string]float64{"calls_per_minute": float64(calls.InCalm), "calls_per_minute_with_move": float64(calls.WithMove), "ready_s": ready}
+	figures := map[string]float64{"calls_per_minute": float64(calls.InCalm), "calls_per_minute_with_move": float64(calls.WithMigration), "ready_s": ready}
 	return result{Figures: figures,
 		Sections: []section{{"Calls to the mock", fmt.Sprintf("An agent with %d VMs: "+
 			"the time from its start until all are ready to migrate, and the most API calls in any minute. "+
 			"The mock takes as long as a real node did to return a VM's configuration, migration check and history.", guests),
 			fmt.Sprintf("| ready (s) | at the start | idle for %v | during an HA migration |\n| --: | --: | --: | --: |\n| %.0f | %d | %d | %d |\n",
-				calm, ready, calls.AtStart, calls.InCalm, calls.WithMove)}}}, nil
+				calm, ready, calls.AtStart, calls.InCalm, calls.WithMigration)}}}, nil
 }
 
 func timeCopies(ctx context.Context, o *options) (_ result, err error) {
@@ -94,14 +94,14 @@ func timeCopies(ctx context.Context, o *options) (_ result, err error) {
 }
 
 // readReplies lets the driver's own test read the replies of a real node.
-func readReplies(ctx context.Context, folder string) (result, error) {
-	folder, err := filepath.Abs(folder)
+func readReplies(ctx context.Context, dir string) (result, error) {
+	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return result{}, err
 	}
 	cmd := exec.CommandContext(ctx, "go", "test", "-tags=libvirt_dlopen,replies", "-count=1", "-v", "-run=^TestRealReplies$",
 		"headroom/agent/internal/driver/proxmox")
-	cmd.Env = append(os.Environ(), "HEADROOM_REPLIES="+folder)
+	cmd.Env = append(os.Environ(), "HEADROOM_REPLIES="+dir)
 	out, err := cmd.CombinedOutput()
 	all, right := bytes.Count(out, []byte("=== RUN   TestRealReplies/")), bytes.Count(out, []byte("--- PASS: TestRealReplies/"))
 	if err != nil || all == 0 {

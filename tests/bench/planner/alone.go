@@ -11,10 +11,10 @@ import (
 // baselines are deterministic, so after a change to the planner those of the last page still hold.
 func measureAlone(o options, _ *results) error {
 	for _, t := range slices.Backward(allTraces) {
-		if len(o.folders) > 0 && !slices.Contains(o.folders, t.folder) {
+		if len(o.dirs) > 0 && !slices.Contains(o.dirs, t.dir) {
 			continue
 		}
-		sets, err := readSets(o.traces, t.folder, o.days)
+		sets, err := readSets(o.traces, t.dir, o.days)
 		if err != nil {
 			return err
 		}
@@ -24,17 +24,17 @@ func measureAlone(o options, _ *results) error {
 				continue
 			}
 			printRow := func(mean total) {
-				fmt.Printf("| %s | %s | %s / %s |\n", t.folder, s.label(), formatThousands(mean.Contention), formatThousands(mean.Moves))
+				fmt.Printf("| %s | %s | %s / %s |\n", t.dir, s.label(), formatThousands(mean.Contention), formatThousands(mean.Migrations))
 			}
 			if err := b.addRuns(s.Setup, simulate.Options{Policy: ours}, s.countPlacements(), printRow); err != nil {
 				return err
 			}
 		}
 		if len(b.cases) == 0 {
-			return fmt.Errorf("%s has none of the sets %q", t.folder, o.sets)
+			return fmt.Errorf("%s has none of the sets %q", t.dir, o.sets)
 		}
 		if err := b.runAll(); err != nil {
-			return fmt.Errorf("%s: %w", t.folder, err)
+			return fmt.Errorf("%s: %w", t.dir, err)
 		}
 	}
 	return nil

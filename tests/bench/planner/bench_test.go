@@ -134,7 +134,7 @@ func TestReplay(t *testing.T) {
 func TestSettle(t *testing.T) {
 	hosts := crowded()
 	out := planUntilSettled(hosts, policy(), rand.New(rand.NewPCG(1, 1)))
-	if out.moves != 1 || out.residual > 1e-6 {
+	if out.migrations != 1 || out.residual > 1e-6 {
 		t.Errorf("%+v: one move takes all contention away", out)
 	}
 	if out.rounds != 1+quietRounds {
@@ -165,7 +165,7 @@ func TestSettleConcurrency(t *testing.T) {
 
 func TestSnapshot(t *testing.T) {
 	pool := []planner.VM{vm("p", 0.1), vm("q", 0.2)}
-	for _, how := range []crowding{even, hot} {
+	for _, how := range []crowding{balance, hot} {
 		hosts := newSnapshot(pool, 50, how, rand.New(rand.NewPCG(1, 1)))
 		total, crowd := 0.0, 0.0
 		for i := range hosts {
@@ -205,11 +205,11 @@ func TestHbalText(t *testing.T) {
 func TestCompared(t *testing.T) {
 	var out figures
 	setHbalRatios([]comparison{
-		{ours: outcome{residual: 10, moves: 2, took: 1}, theirs: outcome{residual: 30, moves: 5, took: 60}, needed: -1},
-		{ours: outcome{residual: 20, moves: 3, took: 2}, theirs: outcome{residual: 10, moves: 5, took: 40}, needed: 4},
+		{ours: outcome{residual: 10, migrations: 2, took: 1}, theirs: outcome{residual: 30, migrations: 5, took: 60}, needed: -1},
+		{ours: outcome{residual: 20, migrations: 3, took: 2}, theirs: outcome{residual: 10, migrations: 5, took: 40}, needed: 4},
 	}, &out)
-	if *out.HbalResidual != 0.75 || *out.HbalMoves != 0.75 || *out.HbalTime != 0.03 {
-		t.Errorf("ratios %v, %v, %v of the sums, of moves where hbal gets as far; want 0.75, 0.75, 0.03", *out.HbalResidual, *out.HbalMoves, *out.HbalTime)
+	if *out.HbalResidual != 0.75 || *out.HbalMigrations != 0.75 || *out.HbalTime != 0.03 {
+		t.Errorf("ratios %v, %v, %v of the sums, of moves where hbal gets as far; want 0.75, 0.75, 0.03", *out.HbalResidual, *out.HbalMigrations, *out.HbalTime)
 	}
 	setHbalRatios(nil, &out)
 	if out.HbalResidual != nil {
@@ -235,22 +235,22 @@ func TestRunHbal(t *testing.T) {
 }
 
 // newSetResult returns a set on which balance-30 is the best rival.
-func newSetResult(own, rival float64) setResult {
+func newSetResult(own, baseline float64) setResult {
 	s := setResult{Trace: "a", Label: "cores", Hosts: 10, Totals: map[string]total{ours: {own, 10}, relieving: {own / 2, 5}}}
-	for _, policy := range rivals {
-		s.Totals[policy] = total{2 * rival, 5}
+	for _, policy := range baselines {
+		s.Totals[policy] = total{2 * baseline, 5}
 	}
-	s.Totals["balance-30"] = total{rival, 20}
+	s.Totals["balance-30"] = total{baseline, 20}
 	return s
 }
 
-func TestRatiosAreToTheBestRivalOfEachSet(t *testing.T) {
+func TestRatiosAreToTheBestBaselineOfEachSet(t *testing.T) {
 	sets := []setResult{newSetResult(10, 80), newSetResult(200, 100)}
 	sets[0].Tuned, sets[0].Totals[noForecasts], sets[0].Smaller = true, total{40, 10}, map[int]float64{9: 70, 8: 90}
 	var out figures
 	setTraceFigures(sets, &out)
 	got := fmt.Sprintf("%.2f %.2f %.2f %.2f %.2f %.0f",
-		*out.Contention, *out.UntunedContention, *out.WorstContention, *out.Moves, *out.Forecast, *out.HostsSaved)
+		*out.Contention, *out.UntunedContention, *out.WorstContention, *out.Migrations, *out.Forecast, *out.HostsSaved)
 	if want := "0.50 2.00 2.00 0.50 0.25 10"; got != want {
 		t.Errorf("figures %s, want %s", got, want)
 	}

@@ -29,10 +29,10 @@ func drawChart(sets []setResult) string {
 	}
 	b.WriteString(`<text x="340" y="380" text-anchor="middle">migrations, relative to the best baseline</text>` + "\n")
 	b.WriteString(`<text transform="translate(14 180) rotate(-90)" text-anchor="middle">contention, relative to the best baseline</text>` + "\n")
-	for _, policy := range append([]string{ours}, rivals...) {
+	for _, policy := range append([]string{ours}, baselines...) {
 		mean, _ := meanRatios(sets, policy, "")
 		fmt.Fprintf(&b, `<circle fill="%s" cx="%.0f" cy="%.0f" r="4"><title>%s</title></circle>`+"\n",
-			colourOf(policy), x(mean.Moves), y(mean.Contention), policy)
+			colourOf(policy), x(mean.Migrations), y(mean.Contention), policy)
 	}
 	for i, kind := range chartKinds {
 		fmt.Fprintf(&b, `<text x="632" y="%d" fill="%s">● %s</text>`, chartTop+12+18*i, kind.colour, kind.name)

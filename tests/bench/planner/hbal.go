@@ -47,7 +47,7 @@ func compareHbal(o options, r *results) error {
 		return err
 	}
 	defer os.RemoveAll(scratch)
-	for _, crowding := range []crowding{even, hot} {
+	for _, crowding := range []crowding{balance, hot} {
 		for _, n := range hbalSizes {
 			name := fmt.Sprintf("%s/%d", crowding.name, n)
 			if len(o.snapshots) > 0 && !slices.Contains(o.snapshots, name) {
@@ -93,10 +93,10 @@ type comparison struct {
 
 // outcome is the result of one balancer.
 type outcome struct {
-	residual float64 // contention that remains, core-seconds
-	moves    int
-	rounds   int
-	took     float64 // processor time, s
+	residual   float64 // contention that remains, core-seconds
+	migrations int
+	rounds     int
+	took       float64 // processor time, s
 }
 
 // setHbalRatios fills in the ratios of the sums over all snapshots; that of the moves, to
@@ -107,12 +107,12 @@ func setHbalRatios(all []comparison, out *figures) {
 	for _, c := range all {
 		ours.residual, theirs.residual = ours.residual+c.ours.residual, theirs.residual+c.theirs.residual
 		if c.needed >= 0 {
-			ours.moves, theirs.moves = ours.moves+c.ours.moves, theirs.moves+c.needed
+			ours.migrations, theirs.migrations = ours.migrations+c.ours.migrations, theirs.migrations+c.needed
 		}
 		ours.took, theirs.took = ours.took+c.ours.took, theirs.took+c.theirs.took
 	}
 	out.HbalResidual = ratioOrNil(ours.residual, theirs.residual)
-	out.HbalMoves = ratioOrNil(float64(ours.moves), float64(theirs.moves))
+	out.HbalMigrations = ratioOrNil(float64(ours.migrations), float64(theirs.migrations))
 	out.HbalTime = ratioOrNil(ours.took, theirs.took)
 }
 
@@ -134,7 +134,7 @@ func planWithBoth(scratch string, pool []planner.VM, how crowding, n int) (compa
 		return c, err
 	}
 	c.finished = finished
-	c.theirs = outcome{residual: rest[len(rest)-1], moves: len(steps), took: took}
+	c.theirs = outcome{residual: rest[len(rest)-1], migrations: len(steps), took: took}
 	c.ours = planUntilSettled(hosts, p, rng)
 	c.needed = -1
 	for k, r := range rest {

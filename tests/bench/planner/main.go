@@ -28,19 +28,19 @@ import (
 // figures is the last line.
 type figures struct {
 	MedianContention  *float64 `json:"median_contention_ratio"` // of the sets that nothing was tuned on
-	MedianMoves       *float64 `json:"median_moves_ratio"`
+	MedianMigrations  *float64 `json:"median_moves_ratio"`
 	RelieveContention *float64 `json:"relieve_median_contention_ratio"`
 	RelieveWorst      *float64 `json:"relieve_worst_contention_ratio"` // of all sets
 	Contention        *float64 `json:"contention_ratio"`
 	UntunedContention *float64 `json:"untuned_contention_ratio"`
 	WorstContention   *float64 `json:"worst_contention_ratio"`
-	Moves             *float64 `json:"moves_ratio"`
+	Migrations        *float64 `json:"moves_ratio"`
 	Forecast          *float64 `json:"forecast_ratio"`
 	HostsSaved        *float64 `json:"hosts_saved_percent"`
 	EnergyError       *float64 `json:"cloudsim_energy_error_percent_max"`
 	MigrationsError   *float64 `json:"cloudsim_migrations_error_percent_max"`
 	HbalResidual      *float64 `json:"hbal_residual_ratio"`
-	HbalMoves         *float64 `json:"hbal_moves_ratio"`
+	HbalMigrations    *float64 `json:"hbal_moves_ratio"`
 	HbalTime          *float64 `json:"hbal_time_ratio"`
 	RoundMS           *float64 `json:"round_ms"`
 	DayHeadroom       *float64 `json:"day_headroom_s"`
@@ -67,7 +67,7 @@ type cost struct{ what, figure string }
 type options struct {
 	traces    string
 	days      int
-	folders   []string // of the traces to compare on; empty: all
+	dirs      []string // of the traces to compare on; empty: all
 	sets      []string // for the part alone; empty: all
 	resume    string   // file
 	snapshots []string // for the part hbal; empty: all
@@ -79,10 +79,10 @@ func main() {
 	flag.IntVar(&o.days, "days", 31, "use at most so many days of each trace; ten take a third of the time")
 	flag.StringVar(&o.resume, "resume", "", "keep the results of each trace in this `file`, and leave out the traces that it has")
 	flag.Func("folders", "compare only on these `traces`, such as GCD_VMs,20110306", func(list string) error {
-		o.folders = strings.Split(list, ",")
-		for _, folder := range o.folders {
-			if !slices.ContainsFunc(allTraces, func(t trace) bool { return t.folder == folder }) {
-				return fmt.Errorf("%q is none of the traces", folder)
+		o.dirs = strings.Split(list, ",")
+		for _, dir := range o.dirs {
+			if !slices.ContainsFunc(allTraces, func(t trace) bool { return t.dir == dir }) {
+				return fmt.Errorf("%q is none of the traces", dir)
 			}
 		}
 		return nil

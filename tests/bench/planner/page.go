@@ -25,7 +25,7 @@ func (r *results) sections() []section {
 		{"Typical figures", "Ratios are headroom / baseline, so a value above 1 means that headroom is worse (a loss). " +
 			"Each is the median and range over the sets that were not used for tuning. " +
 			"headroom uses its default strategy, `spread`, unless `relieve` is named. " +
-			"The best baseline of a set is the one that leaves the least contention.", rivalTable(r.sets)},
+			"The best baseline of a set is the one that leaves the least contention.", baselineTable(r.sets)},
 		{"All sets", "Ratios are headroom / best baseline. The means are geometric, and a few sets with very low ratios pull them down." +
 			r.describeLeftOut(), r.figureTable()},
 		{"Sets", "Results are contention in core-seconds / number of migrations. " +
@@ -48,16 +48,16 @@ func (r *results) sections() []section {
 	return all
 }
 
-func (r *results) lacksTrace(folder string) bool {
-	return !slices.ContainsFunc(r.sets, func(s setResult) bool { return s.Trace == folder })
+func (r *results) lacksTrace(dir string) bool {
+	return !slices.ContainsFunc(r.sets, func(s setResult) bool { return s.Trace == dir })
 }
 
 // describeLeftOut names the traces that -folders has left out; empty: none.
 func (r *results) describeLeftOut() string {
 	var lacking []string
 	for _, t := range allTraces {
-		if r.lacksTrace(t.folder) {
-			lacking = append(lacking, t.folder)
+		if r.lacksTrace(t.dir) {
+			lacking = append(lacking, t.dir)
 		}
 	}
 	if len(lacking) == 0 {
@@ -91,7 +91,7 @@ func (r *results) figureTable() string {
 	}{
 		{"contention, mean of all sets", r.Contention},
 		{"contention, worst set", r.WorstContention}, {"contention, worst set with `relieve`", r.RelieveWorst},
-		{"migrations, mean of all sets", r.Moves},
+		{"migrations, mean of all sets", r.Migrations},
 		{"contention with forecasts / without", r.Forecast},
 		{"hosts saved at the baseline's contention, in clusters of ten or more, %", r.HostsSaved},
 	} {
@@ -109,18 +109,18 @@ func setTable(sets []setResult) string {
 	var b strings.Builder
 	b.WriteString("| trace | set | hosts | headroom | best baseline | | ratio | with `relieve` | ratio |\n" +
 		"| --- | --- | --: | --: | --: | --- | --: | --: | --: |\n")
-	cell := func(t total) string { return formatThousands(t.Contention) + " / " + formatThousands(t.Moves) }
+	cell := func(t total) string { return formatThousands(t.Contention) + " / " + formatThousands(t.Migrations) }
 	for i := range sets {
-		s, rival := &sets[i], sets[i].bestRival()
+		s, baseline := &sets[i], sets[i].bestBaseline()
 		ratio := func(policy string) string {
-			text := report.FormatRatio(s.ratios(policy, rival).Contention)
-			if s.ratios(policy, rival).Contention > 1 {
+			text := report.FormatRatio(s.ratios(policy, baseline).Contention)
+			if s.ratios(policy, baseline).Contention > 1 {
 				text += ", a loss"
 			}
 			return text
 		}
 		fmt.Fprintf(&b, "| %s%s | %s | %d | %s | %s | %s | %s | %s | %s |\n", s.Trace, map[bool]string{true: "\\*"}[s.Tuned], s.Label, s.Hosts,
-			cell(s.Totals[ours]), cell(s.Totals[rival]), rival, ratio(ours), cell(s.Totals[relieving]), ratio(relieving))
+			cell(s.Totals[ours]), cell(s.Totals[baseline]), baseline, ratio(ours), cell(s.Totals[relieving]), ratio(relieving))
 	}
 	return b.String()
 }
@@ -129,8 +129,8 @@ func variantTable(sets []setResult) string {
 	var b strings.Builder
 	for _, v := range variants {
 		own, n := meanRatios(sets, v.name, ours)
-		if rival, _ := meanRatios(sets, v.name, ""); n > 0 {
-			fmt.Fprintf(&b, "| %s | %.2f | %.2f | %.2f |\n", v.name, own.Contention, own.Moves, rival.Contention)
+		if baseline, _ := meanRatios(sets, v.name, ""); n > 0 {
+			fmt.Fprintf(&b, "| %s | %.2f | %.2f | %.2f |\n", v.name, own.Contention, own.Migrations, baseline.Contention)
 		}
 	}
 	if b.Len() == 0 {
@@ -156,7 +156,8 @@ func hbalTable(all []comparison) string {
 		}
 		fmt.Fprintf(&b, "| %d, %s | %s | %s | %s | %d | %.2f | %s | %d | %s%.1f | %s |\n",
 			c.hosts, c.crowding.text, formatThousands(float64(c.vms)), formatThousands(c.before),
-			formatThousands(c.ours.residual), c.ours.moves, c.ours.took, formatThousands(c.theirs.residual), c.theirs.moves, cutOff, c.theirs.took, needed)
+			formatThousands(c.ours.residual), c.ours.migrations, c.ours.took, formatThousands(c.theirs.residual), c.theirs.migrations, cutOff,
+			c.theirs.took, needed)
 	}
 	return b.String()
 }

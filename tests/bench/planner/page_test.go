@@ -16,7 +16,7 @@ func TestSections(t *testing.T) {
 	r := results{
 		sets: []setResult{newSetResult(1234567, 2469134)},
 		snapshots: []comparison{{crowding: hot, hosts: 50, vms: 1000, before: 9000,
-			ours: outcome{residual: 1000, moves: 20, took: 0.1}, theirs: outcome{residual: 400, moves: 41, took: 60}, needed: -1}},
+			ours: outcome{residual: 1000, migrations: 20, took: 0.1}, theirs: outcome{residual: 400, migrations: 41, took: 60}, needed: -1}},
 		costs: []cost{{"one round", "2.7 ms"}},
 		cloudSim: []cloudSimResult{{policy: "dvfs", kwh: 802.75, migrations: 26711,
 			result: simulate.Result{EnergyKWh: 802.75, Migrations: 26711}, seconds: 0.06}},
@@ -52,9 +52,9 @@ func TestTypicalFiguresLeaveOutTunedSetsAndShowLosses(t *testing.T) {
 	sets := []setResult{newSetResult(1, 1000), newSetResult(20, 100), newSetResult(50, 100), newSetResult(1002, 1000)}
 	sets[0].Tuned = true
 	for table, want := range map[string]string{
-		rivalTable(sets):     "set** | 0.50 (0.20 to 1.01) | 0.50 (0.50 to 0.50) | 1 of 3 |\n",
-		setTable(sets[3:]):   "| balance-30 | 1.01, a loss | 501 / 5 | 0.50 |\n",
-		rivalTable(sets[:3]): "of Incus's default | 0.17 (0.10 to 0.25) | 2.00 (2.00 to 2.00) | 0 of 2 |\n",
+		baselineTable(sets):     "set** | 0.50 (0.20 to 1.01) | 0.50 (0.50 to 0.50) | 1 of 3 |\n",
+		setTable(sets[3:]):      "| balance-30 | 1.01, a loss | 501 / 5 | 0.50 |\n",
+		baselineTable(sets[:3]): "of Incus's default | 0.17 (0.10 to 0.25) | 2.00 (2.00 to 2.00) | 0 of 2 |\n",
 	} {
 		if !strings.Contains(table, want) {
 			t.Errorf("%q is missing in\n%s", want, table)
@@ -63,8 +63,8 @@ func TestTypicalFiguresLeaveOutTunedSetsAndShowLosses(t *testing.T) {
 }
 
 func TestSetWithoutContentionHasFiniteFigures(t *testing.T) {
-	for _, c := range []struct{ own, rival, want float64 }{{0, 0, 1}, {5, 0, 5}, {0, 4, 0.25}} {
-		r := results{sets: []setResult{newSetResult(c.own, c.rival)}}
+	for _, c := range []struct{ own, baseline, want float64 }{{0, 0, 1}, {5, 0, 5}, {0, 4, 0.25}} {
+		r := results{sets: []setResult{newSetResult(c.own, c.baseline)}}
 		setTraceFigures(r.sets, &r.figures)
 		if _, err := json.Marshal(r.figures); err != nil || *r.MedianContention != c.want {
 			t.Errorf("%+v: ratio %v, error %v", c, *r.MedianContention, err)

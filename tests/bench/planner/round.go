@@ -24,7 +24,7 @@ func measureRound(o options, r *results) error {
 		vm.ID = planner.VMID(strconv.Itoa(i))
 		h.VMs = append(h.VMs, vm)
 	}
-	peers := peersOf(newSnapshot(pool, 1000, even, rng), p)
+	peers := peersOf(newSnapshot(pool, 1000, balance, rng), p)
 	const rounds = 200
 	began := runner.CPUTime()
 	for range rounds {
@@ -44,7 +44,7 @@ func measureGrowth(o options, r *results) error {
 	for _, n := range []int{100, 1000, 10000} {
 		rng := rand.New(rand.NewPCG(3, uint64(n)))
 		p := simulate.PlannerPolicy(62.5)
-		hosts := newSnapshot(pool, n, even, rng)
+		hosts := newSnapshot(pool, n, balance, rng)
 		began := runner.CPUTime()
 		peers := peersOf(hosts, p)
 		peers = peers[:min(1000, len(peers))] // an agent knows no more of them

@@ -12,8 +12,8 @@ import (
 
 // trace is a folder of recorded VMs.
 type trace struct {
-	folder string
-	tuned  bool // the planner's constants were chosen on it, or tried
+	dir   string
+	tuned bool // the planner's constants were chosen on it, or tried
 }
 
 var allTraces = []trace{
@@ -38,12 +38,12 @@ const (
 )
 
 // readSets reads at most some days of a trace, and returns it on all kinds of hosts.
-func readSets(dir, folder string, days int) ([]set, error) {
-	s, err := traces.ReadToCompare(filepath.Join(dir, folder), nil, 1)
+func readSets(dir, directory string, days int) ([]set, error) {
+	s, err := traces.ReadToCompare(filepath.Join(dir, directory), nil, 1)
 	if err != nil {
 		return nil, err
 	}
-	s.Name, s.Steps = folder, min(s.Steps, days*daySteps)
+	s.Name, s.Steps = directory, min(s.Steps, days*daySteps)
 	cutDays := func(x []float32) []float32 { return x[:min(s.Steps, len(x))] }
 	for i := range s.VMs {
 		v := &s.VMs[i]

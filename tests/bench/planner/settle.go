@@ -31,7 +31,7 @@ func planUntilSettled(hosts []planner.Host, p planner.Policy, rng *rand.Rand) ou
 	var out outcome
 	for quiet := 0; quiet < quietRounds && out.rounds < maxRounds; out.rounds++ {
 		moved := s.planRound(epoch.Add(time.Duration(out.rounds) * roundEvery))
-		out.moves += moved
+		out.migrations += moved
 		if quiet++; moved > 0 {
 			quiet = 0
 		}
@@ -43,27 +43,27 @@ func planUntilSettled(hosts []planner.Host, p planner.Policy, rng *rand.Rand) ou
 
 // planningHosts is the state of planUntilSettled.
 type planningHosts struct {
-	hosts  []planner.Host
-	p      planner.Policy
-	rng    *rand.Rand
-	states []planner.State
-	peers  []planner.Peer
-	index  map[planner.HostID]int
-	moves  []plannedMove // moves of the round
+	hosts      []planner.Host
+	p          planner.Policy
+	rng        *rand.Rand
+	states     []planner.State
+	peers      []planner.Peer
+	index      map[planner.HostID]int
+	migrations []plannedMigration // moves of the round
 }
 
-type plannedMove struct {
+type plannedMigration struct {
 	vm       string // its name
 	from, to int
 }
 
 // planRound lets every host plan once, ends the migrations, and returns their number.
 func (s *planningHosts) planRound(at time.Time) int {
-	s.moves = s.moves[:0]
+	s.migrations = s.migrations[:0]
 	for _, i := range s.rng.Perm(len(s.hosts)) {
 		s.states[i] = s.planHost(at, i)
 	}
-	for _, m := range s.moves {
+	for _, m := range s.migrations {
 		from, to := &s.hosts[m.from], &s.hosts[m.to]
 		from.Outgoing, to.Incoming = nil, nil
 		transferVM(from, to, m.vm)
@@ -71,10 +71,10 @@ func (s *planningHosts) planRound(at time.Time) int {
 		history.Migrations = append(slices.Clone(history.Migrations), at)
 		history.LastMoved, history.LastFrom = at, from.ID
 	}
-	for _, m := range s.moves {
+	for _, m := range s.migrations {
 		s.peers[m.from], s.peers[m.to] = planner.HostDigest(s.hosts[m.from], s.p, at), planner.HostDigest(s.hosts[m.to], s.p, at)
 	}
-	return len(s.moves)
+	return len(s.migrations)
 }
 
 // planHost is the round of host i. It begins the migration that the host decides on.
@@ -94,7 +94,7 @@ func (s *planningHosts) planHost(at time.Time, i int) planner.State {
 	j := s.index[d.To]
 	h.Outgoing = append(h.Outgoing, d.VM)
 	s.hosts[j].Incoming = append(s.hosts[j].Incoming, planner.Incoming{Need: *d.Need})
-	s.moves = append(s.moves, plannedMove{vm: d.VMName, from: i, to: j})
+	s.migrations = append(s.migrations, plannedMigration{vm: d.VMName, from: i, to: j})
 	return st.NoteStarted()
 }
 

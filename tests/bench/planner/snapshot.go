@@ -62,8 +62,8 @@ type crowding struct {
 // With even, all hosts have a high load, and some are overloaded by chance. With hot, a
 // fifth of the hosts has a load of 96 % on average, and the others have 32 %.
 var (
-	even = crowding{"even", "all alike", 0.6, 1}
-	hot  = crowding{"hot", "a fifth overloaded", 0.45, 3}
+	balance = crowding{"even", "all alike", 0.6, 1}
+	hot     = crowding{"hot", "a fifth overloaded", 0.45, 3}
 )
 
 // newSnapshot places random VMs of the pool on n random hosts with enough memory.

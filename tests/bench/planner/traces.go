@@ -35,7 +35,7 @@ const (
 	relieving = "headroom with relieve"
 )
 
-var rivals = simulate.Rivals()
+var baselines = simulate.Rivals()
 
 // variant is headroom with less knowledge or with faults. These take long, so each runs only on
 // the roomy set without traffic of some traces.
@@ -44,8 +44,8 @@ type variant struct {
 	options simulate.Options
 }
 
-// hitsRivals says whether the rivals have the faults of the variant, too.
-func (v *variant) hitsRivals() bool { return v.options.Faults.UnmanagedHosts > 0 }
+// hitsBaselines says whether the rivals have the faults of the variant, too.
+func (v *variant) hitsBaselines() bool { return v.options.Faults.UnmanagedHosts > 0 }
 
 const noForecasts = "without both forecasts"
 
@@ -73,7 +73,7 @@ const minHostsToSave = 10
 // total is the mean of a policy over the placements.
 type total struct {
 	// Contention includes what VMs lost by being moved.
-	Contention, Moves float64
+	Contention, Migrations float64
 }
 
 // setResult has the totals of all policies and variants on one set.
@@ -82,31 +82,31 @@ type setResult struct {
 	Tuned, Tight bool
 	Hosts        int
 	Totals       map[string]total
-	// FaultyRivals has the total of the best rival with the faults of a variant, by the variant's name.
-	FaultyRivals map[string]total
+	// FaultyBaselines has the total of the best rival with the faults of a variant, by the variant's name.
+	FaultyBaselines map[string]total
 	// Smaller has headroom's contention with fewer hosts, by their number.
 	Smaller map[int]float64
 }
 
-// bestRival returns the rival with the least contention.
-func (s *setResult) bestRival() string {
-	return slices.MinFunc(rivals, func(a, b string) int { return cmp.Compare(s.Totals[a].Contention, s.Totals[b].Contention) })
+// bestBaseline returns the rival with the least contention.
+func (s *setResult) bestBaseline() string {
+	return slices.MinFunc(baselines, func(a, b string) int { return cmp.Compare(s.Totals[a].Contention, s.Totals[b].Contention) })
 }
 
 // ratios divides the totals of a policy by those of another. A total below 1 counts as 1, so a set without
 // contention is a tie.
 func (s *setResult) ratios(policy, other string) total {
 	a, b := s.Totals[policy], s.Totals[other]
-	if faulty, ok := s.FaultyRivals[policy]; ok && other != ours {
+	if faulty, ok := s.FaultyBaselines[policy]; ok && other != ours {
 		b = faulty
 	}
-	return total{max(1, a.Contention) / max(1, b.Contention), max(1, a.Moves) / max(1, b.Moves)}
+	return total{max(1, a.Contention) / max(1, b.Contention), max(1, a.Migrations) / max(1, b.Migrations)}
 }
 
 // savedPercent is how many fewer hosts give headroom no more contention than the best rival has on all.
 func (s *setResult) savedPercent() (saved float64) {
 	for hosts, contention := range s.Smaller {
-		if contention <= s.Totals[s.bestRival()].Contention {
+		if contention <= s.Totals[s.bestBaseline()].Contention {
 			saved = max(saved, 100*(1-float64(hosts)/float64(s.Hosts)))
 		}
 	}
@@ -167,9 +167,9 @@ func (b *batch) runAll() error {
 	for _, m := range b.means {
 		var t total
 		for _, r := range results[:m.runs] {
-			t.Contention, t.Moves = t.Contention+r.Lost(), t.Moves+float64(r.Migrations)
+			t.Contention, t.Migrations = t.Contention+r.Lost(), t.Migrations+float64(r.Migrations)
 		}
-		m.keep(total{t.Contention / float64(m.runs), t.Moves / float64(m.runs)})
+		m.keep(total{t.Contention / float64(m.runs), t.Migrations / float64(m.runs)})
 		results = results[m.runs:]
 	}
 	return nil
@@ -180,7 +180,7 @@ func (b *batch) addSet(s *set, out *setResult) (err error) {
 	add := func(o simulate.Options, keep func(total)) {
 		err = cmp.Or(err, b.addRuns(s.Setup, o, s.countPlacements(), keep))
 	}
-	for _, policy := range append([]string{ours}, rivals...) {
+	for _, policy := range append([]string{ours}, baselines...) {
 		add(simulate.Options{Policy: policy}, func(t total) { out.Totals[policy] = t })
 	}
 	add(simulate.Options{Policy: ours, Strategy: planner.StrategyRelieve}, func(t total) { out.Totals[relieving] = t })
@@ -190,10 +190,10 @@ func (b *batch) addSet(s *set, out *setResult) (err error) {
 		}
 		v.options.Policy = ours
 		add(v.options, func(t total) { out.Totals[v.name] = t })
-		for i := 0; v.hitsRivals() && i < len(rivals); i++ {
-			add(simulate.Options{Policy: rivals[i], Faults: v.options.Faults}, func(t total) {
-				if i == 0 || t.Contention < out.FaultyRivals[v.name].Contention {
-					out.FaultyRivals[v.name] = t
+		for i := 0; v.hitsBaselines() && i < len(baselines); i++ {
+			add(simulate.Options{Policy: baselines[i], Faults: v.options.Faults}, func(t total) {
+				if i == 0 || t.Contention < out.FaultyBaselines[v.name].Contention {
+					out.FaultyBaselines[v.name] = t
 				}
 			})
 		}
@@ -215,7 +215,7 @@ func (b *batch) addSet(s *set, out *setResult) (err error) {
 
 // compareOnTrace runs all policies on all sets of a trace. Its demand is forecast once.
 func compareOnTrace(o options, t trace) ([]setResult, error) {
-	sets, err := readSets(o.traces, t.folder, o.days)
+	sets, err := readSets(o.traces, t.dir, o.days)
 	if err != nil {
 		return nil, err
 	}
@@ -223,8 +223,8 @@ func compareOnTrace(o options, t trace) ([]setResult, error) {
 	out := make([]setResult, len(sets))
 	for i := range sets {
 		s := &sets[i]
-		out[i] = setResult{Trace: t.folder, Label: s.label(), Tuned: t.tuned, Tight: s.tight, Hosts: len(s.Hosts),
-			Totals: map[string]total{}, FaultyRivals: map[string]total{}, Smaller: map[int]float64{}}
+		out[i] = setResult{Trace: t.dir, Label: s.label(), Tuned: t.tuned, Tight: s.tight, Hosts: len(s.Hosts),
+			Totals: map[string]total{}, FaultyBaselines: map[string]total{}, Smaller: map[int]float64{}}
 		if err := b.addSet(s, &out[i]); err != nil {
 			return nil, err
 		}
@@ -251,10 +251,10 @@ func measureTrace(o options, t trace) (traceResult, error) {
 	began, cpu := time.Now(), runner.CPUTime()
 	sets, err := compareOnTrace(o, t)
 	if err != nil {
-		return traceResult{}, fmt.Errorf("%s: %w", t.folder, err)
+		return traceResult{}, fmt.Errorf("%s: %w", t.dir, err)
 	}
-	out := traceResult{Trace: t.folder, Days: o.days, Took: time.Since(began), CPU: runner.CPUTime() - cpu, Sets: sets}
-	fmt.Fprintf(os.Stderr, "%s%s took %s, and %s of CPU\n", setTable(sets), t.folder, out.Took.Round(time.Second), out.CPU.Round(time.Second))
+	out := traceResult{Trace: t.dir, Days: o.days, Took: time.Since(began), CPU: runner.CPUTime() - cpu, Sets: sets}
+	fmt.Fprintf(os.Stderr, "%s%s took %s, and %s of CPU\n", setTable(sets), t.dir, out.Took.Round(time.Second), out.CPU.Round(time.Second))
 	if o.resume != "" {
 		err = report.AppendResult(o.resume, out)
 	}
@@ -268,10 +268,10 @@ func compareOnTraces(o options, r *results) error {
 	}
 	for _, t := range slices.Backward(allTraces) { // first those of the typical figures
 		var x traceResult
-		if len(o.folders) > 0 && !slices.Contains(o.folders, t.folder) {
+		if len(o.dirs) > 0 && !slices.Contains(o.dirs, t.dir) {
 			continue
 		}
-		if i := slices.IndexFunc(earlier, func(e traceResult) bool { return e.Trace == t.folder && e.Days == o.days }); i >= 0 {
+		if i := slices.IndexFunc(earlier, func(e traceResult) bool { return e.Trace == t.dir && e.Days == o.days }); i >= 0 {
 			x = earlier[i]
 			r.tookEarlier, r.cpuEarlier = r.tookEarlier+x.Took, r.cpuEarlier+x.CPU
 		} else if x, err = measureTrace(o, t); err != nil {
@@ -290,20 +290,20 @@ func meanRatios(sets []setResult, policy, other string) (mean total, n int) {
 	for i := range sets {
 		s := &sets[i]
 		if _, ran := s.Totals[policy]; ran {
-			r := s.ratios(policy, cmp.Or(other, s.bestRival()))
-			mean, n = total{mean.Contention + math.Log(r.Contention), mean.Moves + math.Log(r.Moves)}, n+1
+			r := s.ratios(policy, cmp.Or(other, s.bestBaseline()))
+			mean, n = total{mean.Contention + math.Log(r.Contention), mean.Migrations + math.Log(r.Migrations)}, n+1
 		}
 	}
-	return total{math.Exp(mean.Contention / float64(max(1, n))), math.Exp(mean.Moves / float64(max(1, n)))}, n
+	return total{math.Exp(mean.Contention / float64(max(1, n))), math.Exp(mean.Migrations / float64(max(1, n)))}, n
 }
 
 func setTraceFigures(sets []setResult, out *figures) {
 	mean, _ := meanRatios(sets, ours, "")
 	untuned, _ := meanRatios(untunedSets(sets), ours, "")
-	out.Contention, out.Moves, out.UntunedContention = &mean.Contention, &mean.Moves, &untuned.Contention
+	out.Contention, out.Migrations, out.UntunedContention = &mean.Contention, &mean.Migrations, &untuned.Contention
 	if all, sets := sets, untunedSets(sets); len(sets) > 0 {
 		s := findStanding(sets, ours, "")
-		out.MedianContention, out.MedianMoves = &s.contention.Median, &s.moves.Median
+		out.MedianContention, out.MedianMigrations = &s.contention.Median, &s.migrations.Median
 		out.RelieveContention = new(findStanding(sets, relieving, "").contention.Median)
 		out.RelieveWorst = new(findStanding(all, relieving, "").contention.Most)
 	}
@@ -313,7 +313,7 @@ func setTraceFigures(sets []setResult, out *figures) {
 	worst, saved, large := 0.0, 0.0, 0
 	for i := range sets {
 		s := &sets[i]
-		worst = max(worst, s.ratios(ours, s.bestRival()).Contention)
+		worst = max(worst, s.ratios(ours, s.bestBaseline()).Contention)
 		if len(s.Smaller) > 0 {
 			saved, large = saved+s.savedPercent(), large+1
 		}

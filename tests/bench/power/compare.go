@@ -19,9 +19,9 @@ type outcome struct {
 	// Hours is the share of all host-hours in which hosts drew power.
 	Hours float64
 	// Lost is the contention with what moves have cost the VMs, in core-seconds.
-	Lost, Moves, Wakes float64
-	// MoveLoss is the part of Lost that moves have cost.
-	MoveLoss float64
+	Lost, Migrations, Wakes float64
+	// MigrationLoss is the part of Lost that moves have cost.
+	MigrationLoss float64
 }
 
 // setResult is what was measured on one set.
@@ -30,8 +30,8 @@ type setResult struct {
 	VMs, Hosts, Cores int
 	GiB, Days         float64
 	bounds
-	Ours   outcome
-	Rivals []outcome
+	Ours      outcome
+	Baselines []outcome
 }
 
 // canSave says whether the bound allows at least a hundredth of the host-hours to be saved.
@@ -45,18 +45,18 @@ func (r *setResult) canSaveByWeek() bool { return r.LeastHoursByWeek <= 0.99 }
 func (r *setResult) savingShareByWeek() float64 { return (1 - r.Ours.Hours) / (1 - r.LeastHoursByWeek) }
 
 // isContended says whether headroom's VMs have lost more by contention than by moves.
-func (r *setResult) isContended() bool { return r.canSave() && r.Ours.Lost > 2*r.Ours.MoveLoss }
+func (r *setResult) isContended() bool { return r.canSave() && r.Ours.Lost > 2*r.Ours.MigrationLoss }
 
 func (r *setResult) contentionPercent() float64 { return 100 * r.Ours.Lost / r.Demand }
 
-func (r *setResult) contentionRatio() float64 { return max(1, r.Ours.Lost) / r.findRivalLoss() }
+func (r *setResult) contentionRatio() float64 { return max(1, r.Ours.Lost) / r.findBaselineLoss() }
 
 func (r *setResult) weeklyWakes() float64 { return r.Ours.Wakes / float64(r.Hosts) / r.Days * 7 }
 
 // listFront returns the rival's settings that no other one beats in both hours and contention, the fewest hours first.
 func (r *setResult) listFront() (front []outcome) {
 	byHours := func(a, b outcome) int { return cmp.Or(cmp.Compare(a.Hours, b.Hours), cmp.Compare(a.Lost, b.Lost)) }
-	for _, o := range slices.SortedFunc(slices.Values(r.Rivals), byHours) {
+	for _, o := range slices.SortedFunc(slices.Values(r.Baselines), byHours) {
 		if o.Lost = max(1, o.Lost); len(front) == 0 || o.Lost < front[len(front)-1].Lost {
 			front = append(front, o)
 		}
@@ -64,9 +64,9 @@ func (r *setResult) listFront() (front []outcome) {
 	return front
 }
 
-// findRivalLoss returns the rival's contention at headroom's hours: geometrically between two settings of its
+// findBaselineLoss returns the rival's contention at headroom's hours: geometrically between two settings of its
 // front, or that of the nearest one.
-func (r *setResult) findRivalLoss() float64 {
+func (r *setResult) findBaselineLoss() float64 {
 	front := r.listFront()
 	switch i := slices.IndexFunc(front, func(o outcome) bool { return o.Hours >= r.Ours.Hours }); i {
 	case -1:
@@ -79,8 +79,8 @@ func (r *setResult) findRivalLoss() float64 {
 	}
 }
 
-// listRivals returns the settings of the rival. With a Low of 0 no host sleeps.
-func listRivals() (out []simulate.Options) {
+// listBaselines returns the settings of the rival. With a Low of 0 no host sleeps.
+func listBaselines() (out []simulate.Options) {
 	const shortWindow = 8
 	for _, group := range []struct {
 		policy  string
@@ -101,7 +101,7 @@ func listRivals() (out []simulate.Options) {
 	return out
 }
 
-func describeRival(o simulate.Options) string {
+func describeBaseline(o simulate.Options) string {
 	if o.Sleep.Low == 0 {
 		return o.Policy + ", always on"
 	}
@@ -121,8 +121,8 @@ func averageResults(setting string, results []simulate.Result) outcome {
 	out, n := outcome{Setting: setting}, float64(len(results))
 	for _, r := range results {
 		out.Hours, out.Lost = out.Hours+r.AwakeShare/n, out.Lost+r.Lost()/n
-		out.Moves, out.Wakes = out.Moves+float64(r.Migrations)/n, out.Wakes+float64(r.Wakes)/n
-		out.MoveLoss += r.MoveLoss / n
+		out.Migrations, out.Wakes = out.Migrations+float64(r.Migrations)/n, out.Wakes+float64(r.Wakes)/n
+		out.MigrationLoss += r.MoveLoss / n
 	}
 	return out
 }
@@ -146,7 +146,7 @@ func (o *options) compareOnSets(sets []simulate.Setup) ([]setResult, error) {
 				return nil, err
 			}
 		}
-		if r.Rivals, err = runRivals(placed); err != nil {
+		if r.Baselines, err = runBaselines(placed); err != nil {
 			return nil, err
 		}
 		ours = append(ours, listCases(placed, simulate.Options{Policy: "headroom", Without: simulate.LSTM, Sleep: &simulate.Sleep{Price: o.findPrice()}})...)
@@ -160,13 +160,13 @@ func (o *options) compareOnSets(sets []simulate.Setup) ([]setResult, error) {
 	return out, err
 }
 
-func runRivals(placed []simulate.Setup) ([]outcome, error) {
-	rivals := listRivals()
-	out, errs := make([]outcome, len(rivals)), make([]error, len(rivals))
-	runParallel(len(rivals), func(i int) {
+func runBaselines(placed []simulate.Setup) ([]outcome, error) {
+	baselines := listBaselines()
+	out, errs := make([]outcome, len(baselines)), make([]error, len(baselines))
+	runParallel(len(baselines), func(i int) {
 		var results []simulate.Result
-		results, errs[i] = simulate.RunTogether(listCases(placed, rivals[i]), nil)
-		out[i] = averageResults(describeRival(rivals[i]), results)
+		results, errs[i] = simulate.RunTogether(listCases(placed, baselines[i]), nil)
+		out[i] = averageResults(describeBaseline(baselines[i]), results)
 	})
 	return out, errors.Join(errs...)
 }

@@ -8,11 +8,11 @@ import (
 	"headroom/planner/simulate"
 )
 
-func TestRivalCountsWithItsBestSettings(t *testing.T) {
-	r := setResult{Rivals: []outcome{{Hours: 0.9, Lost: 10}, {Hours: 0.7, Lost: 5000}, {Hours: 0.5, Lost: 1000}, {Hours: 1, Lost: 50}}}
+func TestBaselineCountsWithItsBestSettings(t *testing.T) {
+	r := setResult{Baselines: []outcome{{Hours: 0.9, Lost: 10}, {Hours: 0.7, Lost: 5000}, {Hours: 0.5, Lost: 1000}, {Hours: 1, Lost: 50}}}
 	for hours, want := range map[float64]float64{0.4: 1000, 0.5: 1000, 0.7: 100, 0.9: 10, 1: 10} {
-		if r.Ours.Hours = hours; math.Abs(r.findRivalLoss()-want) > 1e-6 {
-			t.Errorf("at %v of the hours: got %v, want %v", hours, r.findRivalLoss(), want)
+		if r.Ours.Hours = hours; math.Abs(r.findBaselineLoss()-want) > 1e-6 {
+			t.Errorf("at %v of the hours: got %v, want %v", hours, r.findBaselineLoss(), want)
 		}
 	}
 }
@@ -39,7 +39,7 @@ func TestBoundByWeekKeepsHostsForAPeakThatHasPassed(t *testing.T) {
 func TestFiguresLeaveOutOnlySetsWithoutASpareHost(t *testing.T) {
 	set := func(least, hours, lost float64) setResult {
 		return setResult{Hosts: 4, Days: 7, bounds: bounds{LeastHours: least, LeastHoursByWeek: 1, Demand: 1000},
-			Ours: outcome{Hours: hours, Lost: lost, MoveLoss: 1.5}, Rivals: []outcome{{Hours: 1, Lost: 4}}}
+			Ours: outcome{Hours: hours, Lost: lost, MigrationLoss: 1.5}, Baselines: []outcome{{Hours: 1, Lost: 4}}}
 	}
 	f := sumUp([]setResult{set(0.5, 0.5, 2), set(0.5, 1, 4), set(1, 0, 100)})
 	if *f.SavingShare != 0.5 || *f.ContentionRatio != 0.75 || *f.WorstContention != 0.4 || *f.HoursSaved != 25 {

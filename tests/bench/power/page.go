@@ -100,7 +100,7 @@ func (o *options) showSections(page *report.Page, sets []setResult, f figures, c
 		"A dash means that no host can be powered off, so the set was not run.", formatSets(sets))
 	page.AddSection("The baseline's best settings", "The Pareto front: the settings that no other setting beats in both host-hours and contention.",
 		formatFronts(sets))
-	page.AddSection("Method", "What is simulated, and what is left out.", fmt.Sprintf(method, len(listRivals())))
+	page.AddSection("Method", "What is simulated, and what is left out.", fmt.Sprintf(method, len(listBaselines())))
 }
 
 func (r *setResult) describe() string {
@@ -119,8 +119,8 @@ func formatSets(sets []setResult) string {
 			b.WriteString(strings.Repeat(" – |", 8) + "\n")
 			continue
 		}
-		fmt.Fprintf(&b, " %.1f | %.2f | %.0f | %.0f | %.3f | %.2f | %.0f | %.2f |\n", 100*(1-r.Ours.Hours), r.savingShare(), r.Ours.Lost, r.Ours.MoveLoss,
-			r.contentionPercent(), r.contentionRatio(), r.Ours.Moves, r.weeklyWakes())
+		fmt.Fprintf(&b, " %.1f | %.2f | %.0f | %.0f | %.3f | %.2f | %.0f | %.2f |\n", 100*(1-r.Ours.Hours), r.savingShare(), r.Ours.Lost, r.Ours.MigrationLoss,
+			r.contentionPercent(), r.contentionRatio(), r.Ours.Migrations, r.weeklyWakes())
 	}
 	return b.String()
 }

@@ -28,7 +28,7 @@ const (
 	hostVMs        = 8
 	hostsGoogle    = 200 // VMs sampled for hosts
 	hostsBitbrains = 64  // windows
-	hostPast       = 24  // samples that the simple rules look back on: two hours
+	hostHistory    = 24  // samples that the simple rules look back on: two hours
 	hostTrain      = 200
 	hostResidue    = 96 // one-step errors from which the correlation is estimated
 )
@@ -92,7 +92,7 @@ func (t *hostTable) addHost(s *traceSet, vms [][]float64) error {
 		add("sum of forecasts, residual correlation", host.Steps, host.Peak, truth)
 		alone := predict.Sum(parts, nil)
 		add("sum of forecasts, independent", alone.Steps, alone.Peak, truth)
-		for name, level := range pastBaselines(vms, sum, now) {
+		for name, level := range historyBaselines(vms, sum, now) {
 			add(name, flatForecast(level), flatForecast(level)[0], truth)
 		}
 	}
@@ -120,22 +120,22 @@ func errorCorrelation(errors [][]float64) func(i, j int) float64 {
 	}
 }
 
-// pastBaselines are two rules from the literature: the mean of the sum plus N standard
+// historyBaselines are two rules from the literature: the mean of the sum plus N standard
 // deviations (Bashir et al., EuroSys 2021), for several N so that the best one can be
 // compared, and the sum of the percentiles of each VM, as in Resource Central (Cortez et
 // al., SOSP 2017).
-func pastBaselines(vms [][]float64, sum []float64, now int) map[string]float64 {
+func historyBaselines(vms [][]float64, sum []float64, now int) map[string]float64 {
 	out := map[string]float64{}
-	mean, sd := stat.PopMeanStdDev(sum[now+1-hostPast:now+1], nil)
+	mean, sd := stat.PopMeanStdDev(sum[now+1-hostHistory:now+1], nil)
 	for _, n := range []float64{1.645, 2, 3, 5} {
 		out[fmt.Sprintf("N-sigma, N = %.4g", n)] = mean + n*sd
 	}
 	for _, p := range []float64{0.9, 0.95, 0.99} {
 		var total float64
 		for _, x := range vms {
-			past := slices.Clone(x[now+1-hostPast : now+1])
-			slices.Sort(past)
-			total += stat.Quantile(p, stat.Empirical, past, nil)
+			history := slices.Clone(x[now+1-hostHistory : now+1])
+			slices.Sort(history)
+			total += stat.Quantile(p, stat.Empirical, history, nil)
 		}
 		out[fmt.Sprintf("sum of percentiles, P%.0f", 100*p)] = total
 	}

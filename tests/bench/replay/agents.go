@@ -80,7 +80,7 @@ func (s *site) listMigrations(cluster *sites.Site) (migrations []migration) {
 	findHost := func(id string) int {
 		return slices.IndexFunc(s.Hosts, func(h simulate.Host) bool { return h.ID == id })
 	}
-	for _, m := range cluster.ListMoves() {
+	for _, m := range cluster.ListSuccessfulMigrations() {
 		migrations = append(migrations, migration{
 			vm:   slices.IndexFunc(s.VMs, func(vm simulate.VM) bool { return vm.ID == m.VM }),
 			from: findHost(m.From), to: findHost(m.To),

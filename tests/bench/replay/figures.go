@@ -5,15 +5,15 @@ import "headroom/tests/bench/report"
 // figures is the last line. The medians are of the contended sites. The worst ratio and the reversals include the
 // overloaded site.
 type figures struct {
-	Contention        *float64 `json:"contention_ratio"`
-	WorstContention   *float64 `json:"worst_contention_ratio"`
-	Moves             *float64 `json:"moves_ratio"`
-	Reversed          *float64 `json:"reversed_percent"`
-	AdviceChanges     *float64 `json:"advice_changes"`
-	HeldOutContention *float64 `json:"held_out_contention_ratio"`
-	HeldOutMoves      *float64 `json:"held_out_moves_ratio"`
-	OverloadedMoves   *float64 `json:"overloaded_moves"`
-	NeedlessMoves     *float64 `json:"needless_moves"`
+	Contention           *float64 `json:"contention_ratio"`
+	WorstContention      *float64 `json:"worst_contention_ratio"`
+	Migrations           *float64 `json:"moves_ratio"`
+	Reversed             *float64 `json:"reversed_percent"`
+	AdviceChanges        *float64 `json:"advice_changes"`
+	HeldOutContention    *float64 `json:"held_out_contention_ratio"`
+	HeldOutMigrations    *float64 `json:"held_out_moves_ratio"`
+	OverloadedMigrations *float64 `json:"overloaded_moves"`
+	NeedlessMigrations   *float64 `json:"needless_moves"`
 	sumFigures
 	resourceFigures
 	answerFigures
@@ -32,12 +32,12 @@ func (r *result) contentionRatio() float64 {
 	return lossRatio(r.Agents.Lost, r.best().Lost)
 }
 
-func (r *result) movesRatio() float64 {
+func (r *result) migrationsRatio() float64 {
 	return float64(max(1, r.Agents.Migrations)) / float64(max(1, r.best().Migrations))
 }
 
 func computeFigures(results []*result) (f figures) {
-	contention, moves := map[role][]float64{}, map[role][]float64{}
+	contention, migrationList := map[role][]float64{}, map[role][]float64{}
 	var migrations, reversed int
 	var worst float64
 	for _, r := range results {
@@ -48,10 +48,10 @@ func computeFigures(results []*result) (f figures) {
 		case small:
 			continue
 		case overloaded:
-			f.OverloadedMoves = new(float64(r.Agents.Migrations))
+			f.OverloadedMigrations = new(float64(r.Agents.Migrations))
 		}
 		contention[r.Role] = append(contention[r.Role], r.contentionRatio())
-		moves[r.Role] = append(moves[r.Role], r.movesRatio())
+		migrationList[r.Role] = append(migrationList[r.Role], r.migrationsRatio())
 		migrations += r.Agents.Migrations
 		reversed += r.Agents.Reversed
 		worst = max(worst, r.contentionRatio())
@@ -61,9 +61,9 @@ func computeFigures(results []*result) (f figures) {
 		f.Reversed = new(100 * float64(reversed) / float64(max(1, migrations)))
 	}
 	f.Contention = findMedian(append(contention[tuning], contention[heldOut]...))
-	f.Moves = findMedian(append(moves[tuning], moves[heldOut]...))
+	f.Migrations = findMedian(append(migrationList[tuning], migrationList[heldOut]...))
 	f.HeldOutContention = findMedian(contention[heldOut])
-	f.HeldOutMoves = findMedian(moves[heldOut])
+	f.HeldOutMigrations = findMedian(migrationList[heldOut])
 	return f
 }
 

@@ -60,7 +60,7 @@ func showRecords(page *report.Page, records []record) figures {
 	f := computeFigures(results)
 	f.sumFigures, f.resourceFigures = computeSumFigures(results), computeResourceFigures(resources)
 	if harmless != nil {
-		f.NeedlessMoves = new(float64(harmless.Agents.Migrations))
+		f.NeedlessMigrations = new(float64(harmless.Agents.Migrations))
 	}
 	page.ShowSection("Figures", fmt.Sprintf("Ratios are headroom / a baseline, so above 1 is a loss. The fixed baseline is %s: it relieves hosts above 90 %%. "+
 		"Medians and the worst site compare with the best baseline of each CPU site in hindsight. The run took %.1f minutes of CPU time.",
@@ -104,19 +104,19 @@ func formatFigures(f figures) string {
 	addRow("loss prevented at the network sites, %", 0, f.Network)
 	addRow("loss prevented at the SMT sites, %", 0, f.SMT)
 	addRow("loss / the fixed baseline's, worst of these four", 2, f.ResourcesFixed)
-	addRow("needless migrations in a day of harmless load", 0, f.NeedlessMoves)
+	addRow("needless migrations in a day of harmless load", 0, f.NeedlessMigrations)
 	addRow("loss / the fixed baseline's, sum of the contended CPU sites", 2, f.FixedContention)
 	addRow("loss / the best single baseline's, same sites", 2, f.BestSingleContention)
-	addRow("migrations per VM-day, same sites", 2, f.MovesPerVMDay)
+	addRow("migrations per VM-day, same sites", 2, f.MigrationsPerVMDay)
 	addRow("useless migrations, same sites, %", 0, f.Useless)
 	addRow("loss prevented at the sites with small hosts, %", 0, f.SmallPrevented)
 	addRow("contention, median of the contended sites", 2, f.Contention)
 	addRow("contention, median of the held-out sites", 2, f.HeldOutContention)
 	addRow("contention, worst site", 2, f.WorstContention)
-	addRow("migrations, median of the contended sites", 2, f.Moves)
-	addRow("migrations, median of the held-out sites", 2, f.HeldOutMoves)
+	addRow("migrations, median of the contended sites", 2, f.Migrations)
+	addRow("migrations, median of the held-out sites", 2, f.HeldOutMigrations)
 	addRow("reversals within two hours, % of all migrations", 1, f.Reversed)
-	addRow("migrations at the overloaded site", 0, f.OverloadedMoves)
+	addRow("migrations at the overloaded site", 0, f.OverloadedMigrations)
 	addRow("advice given, replaced or withdrawn at the ordinary site", 0, f.AdviceChanges)
 	return b.String()
 }
@@ -135,7 +135,7 @@ func formatResults(results []*result) string {
 		}
 		fmt.Fprintf(&b, "| %s | %.0f | %.0f | %s | %s | %s | %s | %s | %s |\n",
 			r.Name, r.None.Lost, r.Unavoidable, formatScore(r.Agents.score), formatScore(r.Fixed.score),
-			formatScore(r.best().score), r.best().Name, report.FormatRatio(r.contentionRatio()), report.FormatRatio(r.movesRatio()))
+			formatScore(r.best().score), r.best().Name, report.FormatRatio(r.contentionRatio()), report.FormatRatio(r.migrationsRatio()))
 	}
 	return b.String()
 }

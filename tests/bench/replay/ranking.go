@@ -44,7 +44,7 @@ func formatRanking(ranks []rank) string {
 	var b strings.Builder
 	b.WriteString("| policy | contention, median | contention, worst site | migrations, median | reversals, % |\n| --- | --: | --: | --: | --: |\n")
 	for _, r := range ranks[:min(len(ranks), rankedPolicies)] {
-		fmt.Fprintf(&b, "| %s | %.2f | %.2f | %.2f | %.0f |\n", r.name, *r.Contention, *r.WorstContention, *r.Moves, *r.Reversed)
+		fmt.Fprintf(&b, "| %s | %.2f | %.2f | %.2f | %.0f |\n", r.name, *r.Contention, *r.WorstContention, *r.Migrations, *r.Reversed)
 	}
 	return b.String()
 }

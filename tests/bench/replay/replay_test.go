@@ -84,7 +84,7 @@ func TestFiguresKeepTheRolesApart(t *testing.T) {
 	}
 	f := computeFigures([]*result{newResult(tuning, score{250, 5, 0}), newResult(heldOut, score{750, 10, 1}),
 		newResult(overloaded, score{2000, 5, 1}), newResult(ordinary, score{Lost: 9000})})
-	got := []float64{*f.Contention, *f.HeldOutContention, *f.WorstContention, *f.Moves, *f.Reversed, *f.AdviceChanges}
+	got := []float64{*f.Contention, *f.HeldOutContention, *f.WorstContention, *f.Migrations, *f.Reversed, *f.AdviceChanges}
 	if want := []float64{0.5, 0.75, 2, 0.75, 10, 2}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

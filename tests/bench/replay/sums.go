@@ -12,7 +12,7 @@ import (
 type sumFigures struct {
 	FixedContention      *float64 `json:"fixed_contention_ratio"`
 	BestSingleContention *float64 `json:"best_single_contention_ratio"`
-	MovesPerVMDay        *float64 `json:"moves_per_vm_day"`
+	MigrationsPerVMDay   *float64 `json:"moves_per_vm_day"`
 	Useless              *float64 `json:"useless_percent"`
 	SlowMinutes          *float64 `json:"slow_vm_minutes"`
 	SmallPrevented       *float64 `json:"small_hosts_prevented_percent"`
@@ -59,7 +59,7 @@ func computeSumFigures(results []*result) (f sumFigures) {
 	if sum := sumResults(results, tuning, heldOut); sum != nil {
 		f.FixedContention = new(lossRatio(sum.Agents.Lost, sum.Fixed.Lost))
 		f.BestSingleContention = new(sum.contentionRatio())
-		f.MovesPerVMDay = new(float64(sum.Agents.Migrations) / sum.VMDays)
+		f.MigrationsPerVMDay = new(float64(sum.Agents.Migrations) / sum.VMDays)
 		f.Useless = new(100 * float64(sum.Agents.Useless) / float64(max(1, sum.Agents.Judged)))
 		f.SlowMinutes = new(float64(sum.Agents.SlowMinutes))
 	}

@@ -28,11 +28,11 @@ func measureAccuracy(ctx context.Context, _ options, r *results) error {
 		return err
 	}
 	defer func() { _ = h.stop() }()
-	rival, err := startTestProcess("work")
+	competitor, err := startTestProcess("work")
 	if err != nil {
 		return err
 	}
-	defer func() { _ = rival.stop() }()
+	defer func() { _ = competitor.stop() }()
 	s, err := bpf.Open(bpf.Options{})
 	if err != nil {
 		return err
@@ -43,7 +43,7 @@ func measureAccuracy(ctx context.Context, _ options, r *results) error {
 	}
 	var sds, means series
 	for range accuracyRounds {
-		errs, err := measureContention(ctx, s, h, rival)
+		errs, err := measureContention(ctx, s, h, competitor)
 		if err != nil {
 			return err
 		}
@@ -54,7 +54,7 @@ func measureAccuracy(ctx context.Context, _ options, r *results) error {
 		"Two threads compete for one CPU, so the CPU time and the run-queue wait of each must add up to the elapsed time; zero is exact.")
 	r.addRow("accuracy_sd_percent", "error of the sum over 100 ms: standard deviation", "%", sds)
 	r.addRow("", "error of the sum over 100 ms: mean", "%", means)
-	if err := compareSums(r, s, h, rival, "contended"); err != nil {
+	if err := compareSums(r, s, h, competitor, "contended"); err != nil {
 		return err
 	}
 	leave, err := setCPUQuota(h, 30)
@@ -62,7 +62,7 @@ func measureAccuracy(ctx context.Context, _ options, r *results) error {
 		return err
 	}
 	defer leave()
-	return compareSums(r, s, h, rival, "contended and with a cgroup quota of 0.3 CPUs")
+	return compareSums(r, s, h, competitor, "contended and with a cgroup quota of 0.3 CPUs")
 }
 
 // measureContention returns the error of each interval, in percent.
@@ -116,13 +116,13 @@ func meanAndDeviation(v []float64) (mean, sd float64) {
 
 // compareSums lets both processes use the CPU for 3 s. It compares the totals of the
 // sampler with those of /proc.
-func compareSums(r *results, s *bpf.Sampler, h, rival *testProcess, how string) error {
+func compareSums(r *results, s *bpf.Sampler, h, competitor *testProcess, how string) error {
 	before, cpu0, wait0, err := readAtRest(s, h)
 	if err != nil {
 		return err
 	}
 	var g errgroup.Group
-	for _, p := range []*testProcess{h, rival} {
+	for _, p := range []*testProcess{h, competitor} {
 		g.Go(func() error {
 			_, err := p.command(fmt.Sprintf("spin %d", sumsTime.Milliseconds()))
 			return err

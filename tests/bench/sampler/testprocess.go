@@ -96,7 +96,7 @@ func stopProcesses(hs []*testProcess) {
 // runTestProcess is the main function of a test process.
 func runTestProcess(role string) error {
 	if role == "idle" {
-		return runSleepers()
+		return runSleepingHosts()
 	}
 	a, b := startThread("CPU 0/KVM"), startThread("CPU 1/KVM")
 	fmt.Println("ready")
@@ -111,8 +111,8 @@ func runTestProcess(role string) error {
 	return lines.Err()
 }
 
-// runSleepers implements the role idle.
-func runSleepers() error {
+// runSleepingHosts implements the role idle.
+func runSleepingHosts() error {
 	for range vmFiles {
 		if _, err := unix.Eventfd(0, 0); err != nil {
 			return err

@@ -13,11 +13,11 @@ import (
 
 // adviceFigures are null if that part was not measured.
 type adviceFigures struct {
-	AdviceSites         *int     `json:"advice_sites"`
-	HarmfulApprovals    *int     `json:"harmful_approvals"`
-	PlanMovesFactor     *float64 `json:"plan_moves_factor"`
-	AdviceBenefitFactor *float64 `json:"advice_benefit_factor"`
-	Disagreements       *int     `json:"disagreements"`
+	AdviceSites          *int     `json:"advice_sites"`
+	HarmfulApprovals     *int     `json:"harmful_approvals"`
+	PlanMigrationsFactor *float64 `json:"plan_moves_factor"`
+	AdviceBenefitFactor  *float64 `json:"advice_benefit_factor"`
+	Disagreements        *int     `json:"disagreements"`
 }
 
 // leastBenefit is the least that the report mentions, in core-seconds.
@@ -42,18 +42,18 @@ func measureAdvice(ctx context.Context, page *report.Page, harm *harmCounter, fi
 		}
 		*r = sites.CompareModes(t, sites.DrawAdvised(seed), shuffle)
 		fmt.Fprintf(os.Stderr, "seed %d: %d planned, %d in auto, %d dropped, changed %t; %.0f core-seconds reported, %.0f saved\n",
-			seed, r.PlannedMoves, r.AutoMoves, r.Dropped, r.HasPlanChanged, r.ReportedCS, r.SavedCS)
+			seed, r.PlannedMigrations, r.AutoMigrations, r.Dropped, r.HasPlanChanged, r.ReportedCS, r.SavedCS)
 		harm.addSite(seed, &r.Result)
 	})
 	if err != nil {
 		return adviceFigures{}, err
 	}
-	var moves, benefits []float64
+	var migrations, benefits []float64
 	var harmful, nominal, approved, dropped, changed, disagreements, comparisons int
 	for _, r := range results {
-		moves = appendFactor(moves, float64(r.PlannedMoves), float64(r.AutoMoves), 0.5)
+		migrations = appendFactor(migrations, float64(r.PlannedMigrations), float64(r.AutoMigrations), 0.5)
 		benefits = appendFactor(benefits, r.ReportedCS, r.SavedCS, leastBenefit)
-		harmful += r.Count(sites.HarmfulApproval) + r.Count(sites.HarmfulMove) + r.Count(sites.RuleBroken)
+		harmful += r.Count(sites.HarmfulApproval) + r.Count(sites.HarmfulMigration) + r.Count(sites.RuleBroken)
 		disagreements += r.Count(sites.Disagreement) + r.Count(sites.Contradiction)
 		nominal += r.NominalFailoverLosses
 		comparisons += r.Comparisons
@@ -64,12 +64,12 @@ func measureAdvice(ctx context.Context, page *report.Page, harm *harmCounter, fi
 		}
 	}
 	f := adviceFigures{AdviceSites: &count, HarmfulApprovals: &harmful, Disagreements: &disagreements}
-	if len(moves) == 0 || len(benefits) == 0 {
+	if len(migrations) == 0 || len(benefits) == 0 {
 		return f, nil
 	}
-	f.PlanMovesFactor, f.AdviceBenefitFactor = new(percentile(moves, 50)), new(percentile(benefits, 50))
+	f.PlanMigrationsFactor, f.AdviceBenefitFactor = new(percentile(migrations, 50)), new(percentile(benefits, 50))
 	page.ShowSection("Advice", fmt.Sprintf(adviceMethod, count), fmt.Sprintf(adviceTable,
-		formatFactors(moves), formatFactors(benefits), approved, harmful, dropped, changed, nominal, comparisons, disagreements))
+		formatFactors(migrations), formatFactors(benefits), approved, harmful, dropped, changed, nominal, comparisons, disagreements))
 	return f, nil
 }
 

@@ -14,9 +14,9 @@ import (
 
 // harmFigures are of the sites of all parts that were measured.
 type harmFigures struct {
-	OptionalMoves int `json:"optional_moves"`
-	HarmfulMoves  int `json:"harmful_moves"`
-	BouncedVMs    int `json:"bounced_vms"`
+	OptionalMigrations int `json:"optional_moves"`
+	HarmfulMigrations  int `json:"harmful_moves"`
+	BouncedVMs         int `json:"bounced_vms"`
 }
 
 // harmCounter is safe for concurrent use.
@@ -29,8 +29,8 @@ type harmCounter struct {
 func (c *harmCounter) addSite(seed uint64, r *sites.Result) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.sum.OptionalMoves += r.OptionalMoves
-	c.sum.HarmfulMoves += r.Count(sites.HarmfulMove)
+	c.sum.OptionalMigrations += r.OptionalMigrations
+	c.sum.HarmfulMigrations += r.Count(sites.HarmfulMigration)
 	c.sum.BouncedVMs += r.Count(sites.Bounced)
 	for _, f := range r.Findings {
 		fmt.Fprintf(os.Stderr, "seed %d: %s: %s\n%s", seed, f.Fault, f.Text, f.Before)
@@ -39,11 +39,11 @@ func (c *harmCounter) addSite(seed uint64, r *sites.Result) {
 
 // countOtherFindings counts those that a harmCounter does not.
 func countOtherFindings(r *sites.Result) int {
-	return len(r.Findings) - r.Count(sites.HarmfulMove) - r.Count(sites.Bounced)
+	return len(r.Findings) - r.Count(sites.HarmfulMigration) - r.Count(sites.Bounced)
 }
 
 func (f harmFigures) show(page *report.Page) {
-	page.ShowSection("Harmful migrations", harmMethod, fmt.Sprintf(harmTable, f.HarmfulMoves, f.OptionalMoves, f.BouncedVMs))
+	page.ShowSection("Harmful migrations", harmMethod, fmt.Sprintf(harmTable, f.HarmfulMigrations, f.OptionalMigrations, f.BouncedVMs))
 }
 
 const harmMethod = "On all sites above, each migration for load balancing or packing is judged by the state of the simulated " +
@@ -72,21 +72,21 @@ func measureIncidents(ctx context.Context, page *report.Page, harm *harmCounter,
 		seed := first + uint64(i)
 		site := sites.DrawMessy(seed)
 		results[i] = sites.PlayMessy(t, site)
-		fmt.Fprintf(os.Stderr, "seed %d: %d hosts, %q: %d optional migrations\n", seed, len(site.Hosts), site.Incidents, results[i].OptionalMoves)
+		fmt.Fprintf(os.Stderr, "seed %d: %d hosts, %q: %d optional migrations\n", seed, len(site.Hosts), site.Incidents, results[i].OptionalMigrations)
 		harm.addSite(seed, &results[i])
 	})
 	if err != nil || count == 0 {
 		return incidentFigures{}, err
 	}
-	moves, findings := 0, 0
+	migrations, findings := 0, 0
 	for i := range results {
-		moves += results[i].OptionalMoves
+		migrations += results[i].OptionalMigrations
 		findings += countOtherFindings(&results[i])
 	}
-	if moves == 0 {
+	if migrations == 0 {
 		return incidentFigures{}, errors.New("no VM has migrated for load balancing or packing")
 	}
-	page.ShowSection("Incidents", fmt.Sprintf(incidentMethod, count), fmt.Sprintf(incidentResult, moves, findings))
+	page.ShowSection("Incidents", fmt.Sprintf(incidentMethod, count), fmt.Sprintf(incidentResult, migrations, findings))
 	return incidentFigures{&count, &findings}, nil
 }
 

@@ -13,8 +13,8 @@ import (
 	"headroom/tests/sites"
 )
 
-// hbalMove is a move as hbal prints it: number, instance, and its node before and after.
-var hbalMove = regexp.MustCompile(`(?m)^\s*\d+\.\s+(\S+)\s+\S+\s+=>\s+(\S+)\s+[-0-9.]+\s+a=`)
+// hbalMigration is a move as hbal prints it: number, instance, and its node before and after.
+var hbalMigration = regexp.MustCompile(`(?m)^\s*\d+\.\s+(\S+)\s+\S+\s+=>\s+(\S+)\s+[-0-9.]+\s+a=`)
 
 // hbalPolicies are instance policies without limits.
 const hbalPolicies = `
@@ -26,7 +26,7 @@ group|128,0,0,0,0,0|1,0,0,0,0,0;1048576,64,1048576,16,8,12|ext|64.0|1000.0
 
 // runHbal returns the moves by which Ganeti's balancer evens out a site. Its VMs have neither disks nor
 // CPUs, so that all moves go into memory.
-func runHbal(ctx context.Context, u *sites.Uneven) (moves []sites.Move, _ error) {
+func runHbal(ctx context.Context, u *sites.Unbalanced) (migrations []sites.Migration, _ error) {
 	var nodes, instances strings.Builder
 	for _, h := range u.Hosts {
 		free := h.GiB
@@ -51,8 +51,8 @@ func runHbal(ctx context.Context, u *sites.Uneven) (moves []sites.Move, _ error)
 	if err != nil {
 		return nil, fmt.Errorf("hbal, of the Debian package ganeti-htools: %w: %s", err, text)
 	}
-	for _, m := range hbalMove.FindAllStringSubmatch(string(text), -1) {
-		moves = append(moves, sites.Move{VM: m[1], To: m[2]})
+	for _, m := range hbalMigration.FindAllStringSubmatch(string(text), -1) {
+		migrations = append(migrations, sites.Migration{VM: m[1], To: m[2]})
 	}
-	return moves, nil
+	return migrations, nil
 }

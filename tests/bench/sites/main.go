@@ -38,8 +38,8 @@ func runBenchmark() {
 	first := flag.Uint64("first", 1, "the first `seed`")
 	count := flag.Int("sites", 300, "`number` of sites")
 	stride := flag.Uint64("stride", 1, "`distance` between the seeds of the part maintenance; -first 4 -stride 4 plays the sites with all resources")
-	uneven := flag.Int("uneven", 40, "`number` of sites for the part spread")
-	sleepy := flag.Int("sleepy", 40, "`number` of sites for the part sleep")
+	unbalanced := flag.Int("uneven", 40, "`number` of sites for the part spread")
+	sleeping := flag.Int("sleepy", 40, "`number` of sites for the part sleep")
 	messy := flag.Int("messy", 40, "`number` of sites for the part incidents")
 	advised := flag.Int("advised", 24, "`number` of sites for the part advice")
 	rolled := flag.Int("rolled", 66, "`number` of sites for the part rolling")
@@ -67,11 +67,11 @@ func runBenchmark() {
 				return err
 			})
 			run.MeasurePart(ctx, "sleep", func() (err error) {
-				f.sleepFigures, err = measureSleep(ctx, run.Page, &harm, *first, *sleepy)
+				f.sleepFigures, err = measureSleep(ctx, run.Page, &harm, *first, *sleeping)
 				return err
 			})
 			run.MeasurePart(ctx, "spread", func() (err error) {
-				f.spreadFigures, err = measureSpread(ctx, run.Page, &harm, *first, *uneven)
+				f.spreadFigures, err = measureSpread(ctx, run.Page, &harm, *first, *unbalanced)
 				return err
 			})
 			run.MeasurePart(ctx, "advice", func() (err error) {

@@ -11,15 +11,15 @@ import (
 )
 
 type maintenanceFigures struct {
-	Sites                 int     `json:"sites"`
-	BrokenPreviews        int     `json:"broken_previews"`
-	Contradictions        int     `json:"contradictions"`
-	RulesBroken           int     `json:"rules_broken"`
-	MissedFitsPercent     float64 `json:"missed_fits_percent"`
-	VMsNotHome            int     `json:"vms_not_home"`
-	MaintenanceMovesRatio float64 `json:"maintenance_moves_ratio"`
-	WrongReasons          int     `json:"wrong_reasons"`
-	RestlessSites         int     `json:"restless_sites"`
+	Sites                      int     `json:"sites"`
+	BrokenPreviews             int     `json:"broken_previews"`
+	Contradictions             int     `json:"contradictions"`
+	RulesBroken                int     `json:"rules_broken"`
+	MissedFitsPercent          float64 `json:"missed_fits_percent"`
+	VMsNotHome                 int     `json:"vms_not_home"`
+	MaintenanceMigrationsRatio float64 `json:"maintenance_moves_ratio"`
+	WrongReasons               int     `json:"wrong_reasons"`
+	RestlessSites              int     `json:"restless_sites"`
 }
 
 // measureMaintenance plays the scenarios of some seeds, and prints each finding.
@@ -39,7 +39,7 @@ func measureMaintenance(ctx context.Context, page *report.Page, harm *harmCounte
 		sum.Previews += r.Previews
 		sum.Replanned += r.Replanned
 		sum.Packable += r.Packable
-		sum.RoundMoves += r.RoundMoves
+		sum.RoundMigrations += r.RoundMigrations
 		sum.RoundVMs += r.RoundVMs
 	}
 	if sum.Previews == 0 {
@@ -49,8 +49,8 @@ func measureMaintenance(ctx context.Context, page *report.Page, harm *harmCounte
 		Sites: count, BrokenPreviews: sum.Count(sites.BrokenPreview), Contradictions: sum.Count(sites.Contradiction),
 		RulesBroken: sum.Count(sites.RuleBroken), VMsNotHome: sum.Count(sites.NotHome),
 		WrongReasons: sum.Count(sites.WrongReason), RestlessSites: sum.Count(sites.Restless),
-		MissedFitsPercent:     100 * float64(sum.Count(sites.MissedFit)) / float64(max(1, sum.Packable)),
-		MaintenanceMovesRatio: float64(sum.RoundMoves) / float64(max(1, 2*sum.RoundVMs)),
+		MissedFitsPercent:          100 * float64(sum.Count(sites.MissedFit)) / float64(max(1, sum.Packable)),
+		MaintenanceMigrationsRatio: float64(sum.RoundMigrations) / float64(max(1, 2*sum.RoundVMs)),
 	}
 	page.ShowSection("Maintenance", fmt.Sprintf("On each of %d sites an operator asks all hosts, takes three random steps, "+
 		"either cancels a migration or drains a host with its local disks and shut-off VMs into pools of limited size, and then drains and "+
@@ -75,5 +75,5 @@ or moved more VMs. Such a preview counts as true if every VM has left that it sa
 
 The rounds of maintenance took %d migrations for the %d VMs that could leave: %.2f times two for each.
 `, f.BrokenPreviews, sum.Previews, f.Contradictions, f.RulesBroken, f.MissedFitsPercent, sum.Packable, f.VMsNotHome, f.WrongReasons,
-		f.RestlessSites, f.Sites, sum.Replanned, sum.RoundMoves, sum.RoundVMs, f.MaintenanceMovesRatio)
+		f.RestlessSites, f.Sites, sum.Replanned, sum.RoundMigrations, sum.RoundVMs, f.MaintenanceMigrationsRatio)
 }

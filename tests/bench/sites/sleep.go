@@ -26,8 +26,8 @@ func measureSleep(ctx context.Context, page *report.Page, harm *harmCounter, fir
 	results := make([]sites.Sleeping, count)
 	err := playEach(ctx, count, func(t *testing.T, i int) {
 		seed, r := first+uint64(i), &results[i]
-		site := sites.DrawSleepy(seed)
-		*r = sites.PlaySleepy(t, site)
+		site := sites.DrawSleeping(seed)
+		*r = sites.PlaySleeping(t, site)
 		fmt.Fprintf(os.Stderr, "seed %d: %d hosts, %q: %d sleeps, %d needs, %d alarms\n", seed, len(site.Hosts), site.Mishaps, r.Sleeps, r.Needs, r.Alarms)
 		harm.addSite(seed, &r.Result)
 	})

@@ -14,11 +14,11 @@ import (
 
 // spreadFigures are null if that part was not measured.
 type spreadFigures struct {
-	SpreadSites       *int     `json:"spread_sites"`
-	SpreadGapPoints   *float64 `json:"spread_gap_points"`
-	SpreadMovedRatio  *float64 `json:"spread_moved_ratio"`
-	RestlessMoves     *int     `json:"restless_moves"`
-	SpreadRulesBroken *int     `json:"spread_rules_broken"`
+	SpreadSites        *int     `json:"spread_sites"`
+	SpreadGapPoints    *float64 `json:"spread_gap_points"`
+	SpreadMovedRatio   *float64 `json:"spread_moved_ratio"`
+	RestlessMigrations *int     `json:"restless_moves"`
+	SpreadRulesBroken  *int     `json:"spread_rules_broken"`
 }
 
 // spreadResult is what came of one uneven site.
@@ -31,9 +31,9 @@ type spreadResult struct {
 }
 
 func playSpread(ctx context.Context, t *testing.T, seed uint64) (r spreadResult, _ error) {
-	u := sites.DrawUneven(seed)
-	r.Spreading = sites.PlayUneven(t, u)
-	progress, err := u.Replay(r.Moves)
+	u := sites.DrawUnbalanced(seed)
+	r.Spreading = sites.PlayUnbalanced(t, u)
+	progress, err := u.Replay(r.Migrations)
 	if err != nil {
 		return r, err
 	}
@@ -43,11 +43,11 @@ func playSpread(ctx context.Context, t *testing.T, seed uint64) (r spreadResult,
 	if u.HasRules { // hbal does not know them
 		return r, nil
 	}
-	moves, err := runHbal(ctx, &u)
+	migrations, err := runHbal(ctx, &u)
 	if err != nil {
 		return r, err
 	}
-	theirs, err := u.Replay(moves)
+	theirs, err := u.Replay(migrations)
 	if err != nil {
 		return r, fmt.Errorf("hbal: %w", err)
 	}
@@ -79,7 +79,7 @@ func measureSpread(ctx context.Context, page *report.Page, harm *harmCounter, fi
 		seed, r := first+uint64(i), &results[i]
 		*r, errs[i] = playSpread(ctx, t, seed)
 		fmt.Fprintf(os.Stderr, "seed %d: gap from %.0f to %.0f points in %d moves; %.0f GiB, hbal %.0f\n",
-			seed, r.before, r.after, len(r.Moves), r.ours, r.hbals)
+			seed, r.before, r.after, len(r.Migrations), r.ours, r.hbals)
 		harm.addSite(seed, &r.Result)
 	})
 	if err = errors.Join(err, errors.Join(errs...)); err != nil || count == 0 {
@@ -87,20 +87,20 @@ func measureSpread(ctx context.Context, page *report.Page, harm *harmCounter, fi
 	}
 	var before, after []float64
 	var ours, hbals float64
-	moves, restless, broken := 0, 0, 0
+	migrations, restless, broken := 0, 0, 0
 	for _, r := range results {
 		before, after = append(before, r.before), append(after, r.after)
 		ours, hbals = ours+r.ours, hbals+r.hbals
-		moves, restless = moves+len(r.Moves), restless+r.RestlessMoves
+		migrations, restless = migrations+len(r.Migrations), restless+r.RestlessMigrations
 		broken += r.Count(sites.RuleBroken)
 	}
-	f := spreadFigures{SpreadSites: &count, SpreadGapPoints: new(percentile(after, 95)), RestlessMoves: &restless, SpreadRulesBroken: &broken}
+	f := spreadFigures{SpreadSites: &count, SpreadGapPoints: new(percentile(after, 95)), RestlessMigrations: &restless, SpreadRulesBroken: &broken}
 	if hbals > 0 {
 		f.SpreadMovedRatio = new(ours / hbals)
 	}
 	page.ShowSection("Load balancing", fmt.Sprintf(spreadMethod, count), fmt.Sprintf(spreadTable,
 		percentile(before, 50), percentile(before, 95), percentile(before, 100), percentile(after, 50), percentile(after, 95), percentile(after, 100),
-		moves, restless, broken, ours, hbals))
+		migrations, restless, broken, ours, hbals))
 	return f, nil
 }
 

@@ -54,9 +54,9 @@ func (h *weekHost) takeVM(vm *recordedVM, step int) bool {
 	return short <= allowedSteps && h.free >= 0
 }
 
-// replayMoves says whether the placement of an answer holds in the week after.
-func replayMoves(others []*weekHost, lost *host, moves []room.Move, step int) bool {
-	for _, m := range moves {
+// replayMigrations says whether the placement of an answer holds in the week after.
+func replayMigrations(others []*weekHost, lost *host, migrations []room.Move, step int) bool {
+	for _, m := range migrations {
 		to := others[slices.IndexFunc(others, func(h *weekHost) bool { return h.name == m.HostName })]
 		if !to.takeVM(lost.vms[slices.IndexFunc(lost.vms, func(vm *recordedVM) bool { return vm.name == m.Name })], step) {
 			return false
@@ -102,7 +102,7 @@ func (t *trace) judgeLosses(share float64, rng *rand.Rand, v *verdicts) {
 		for _, loss := range newCluster(describeHosts(hosts, step), step).CheckLosses().Hosts {
 			lost := findHost(hosts, loss.Host)
 			if loss.Fits {
-				if v.yes++; !replayMoves(listOthers(hosts, lost, step), lost, loss.Moves, step) {
+				if v.yes++; !replayMigrations(listOthers(hosts, lost, step), lost, loss.Moves, step) {
 					v.wrongYes++
 				}
 			} else if v.no++; fitsInHindsight(hosts, lost, step, rng) {

@@ -23,11 +23,11 @@ func (t *trace) trySlots(rng *rand.Rand, p *promises) {
 	vms, hosts := t.shuffleVMs(rng), t.newHosts(t.hosts, 1)
 	startRandomly(hosts, vms[:len(vms)/2], rng)
 	for step := weekSteps + rng.IntN(daySteps); step+daySteps <= t.steps; step += daySteps {
-		sheets := describeHosts(hosts, step)
-		examples := newCluster(sheets, step).CollectExamples()
+		reports := describeHosts(hosts, step)
+		examples := newCluster(reports, step).CollectExamples()
 		for i, h := range hosts {
 			careful := planner.Slots(h.observe(step), policy.SlotClasses, policy.SlotProbability, timeOf(step))
-			for class, slot := range room.CountSlots(sheets[i], examples, policy, timeOf(step)) {
+			for class, slot := range room.CountSlots(reports[i], examples, policy, timeOf(step)) {
 				unseen := slices.DeleteFunc(slices.Clone(vms[len(vms)/2:]),
 					func(vm *recordedVM) bool { return vm.vcpus != int(policy.SlotClasses[class].VCPU) })
 				if len(unseen) == 0 {

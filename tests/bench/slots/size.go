@@ -43,11 +43,11 @@ func (b *bench) recordLargeCluster() ([]pages, error) {
 			vm.name, vm.cores = fmt.Sprintf("00000000-0000-4000-8000-%06d%06d", i, k), vm.cores[rng.IntN(len(vm.cores)-weekSteps):]
 			h.start(&vm, 0)
 		}
-		sheet := describeHosts([]*host{h}, weekSteps)[0]
+		report := describeHosts([]*host{h}, weekSteps)[0]
 		out[i] = pages{}
 		for _, q := range []room.Query{{}, {Profiles: true}} {
 			if _, err := room.ReadSheet(q, func(q room.Query) (page []byte, err error) {
-				out[i][q], err = sheet.EncodePage(q)
+				out[i][q], err = report.EncodePage(q)
 				return out[i][q], err
 			}); err != nil {
 				return nil, err
@@ -59,13 +59,13 @@ func (b *bench) recordLargeCluster() ([]pages, error) {
 
 // readCluster reads the answers of hosts as an agent does.
 func readCluster(hosts []pages, q room.Query) (*room.Cluster, error) {
-	sheets := make([]*room.Sheet, len(hosts))
+	reports := make([]*room.Sheet, len(hosts))
 	var readers errgroup.Group
 	readers.SetLimit(runtime.NumCPU())
 	for i := range hosts {
 		readers.Go(func() (err error) {
-			if sheets[i], err = room.ReadSheet(q, func(q room.Query) ([]byte, error) { return hosts[i][q], nil }); err == nil {
-				sheets[i].ID, sheets[i].Name, sheets[i].Zone = planner.HostID(strconv.Itoa(i)), strconv.Itoa(i), strconv.Itoa(i%largeZones)
+			if reports[i], err = room.ReadSheet(q, func(q room.Query) ([]byte, error) { return hosts[i][q], nil }); err == nil {
+				reports[i].ID, reports[i].Name, reports[i].Zone = planner.HostID(strconv.Itoa(i)), strconv.Itoa(i), strconv.Itoa(i%largeZones)
 			}
 			return err
 		})
@@ -73,7 +73,7 @@ func readCluster(hosts []pages, q room.Query) (*room.Cluster, error) {
 	if err := readers.Wait(); err != nil {
 		return nil, err
 	}
-	return newCluster(sheets, weekSteps), nil
+	return newCluster(reports, weekSteps), nil
 }
 
 func placeInLarge(hosts []pages) error {

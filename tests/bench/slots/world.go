@@ -43,18 +43,18 @@ type recordedVM struct {
 
 // readTraces reads each folder that has a trace.
 func readTraces(dir string) (out []*trace, err error) {
-	folders, err := os.ReadDir(dir)
+	dirs, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, fmt.Errorf("%w; give the directory of the traces as TRACES", err)
 	}
-	for _, folder := range folders {
+	for _, directory := range dirs {
 		files := 0
-		s, err := traces.ReadSome(filepath.Join(dir, folder.Name()), func(string) bool { files++; return files <= maxTraceVMs }, nil, 1)
+		s, err := traces.ReadSome(filepath.Join(dir, directory.Name()), func(string) bool { files++; return files <= maxTraceVMs }, nil, 1)
 		if err != nil {
-			fmt.Fprintf(os.Stderr, "%s is left out: %v\n", folder.Name(), err)
+			fmt.Fprintf(os.Stderr, "%s is left out: %v\n", directory.Name(), err)
 			continue
 		}
-		t := &trace{name: folder.Name(), steps: s.Steps, hosts: len(s.Hosts)}
+		t := &trace{name: directory.Name(), steps: s.Steps, hosts: len(s.Hosts)}
 		for _, h := range s.Hosts {
 			t.cores, t.memory = t.cores+float64(h.PEs)*h.MIPS/s.CoreMIPS/float64(t.hosts), t.memory+h.Memory/float64(t.hosts)
 		}
@@ -117,25 +117,25 @@ func (h *host) observe(step int) planner.Host {
 		Capacity: planner.Capacity{CPU: planner.Cores(h.cores), Memory: planner.MiB(h.memory)}}
 	for i, v := range h.vms {
 		vm := planner.VM{ID: planner.VMID(v.name), Name: v.name, VCPUs: v.vcpus, Memory: planner.MiB(v.memory)}
-		if past := v.cores[max(h.since[i], step-weekSteps):step]; len(past) > 0 {
-			present := float64(past[len(past)-1])
+		if history := v.cores[max(h.since[i], step-weekSteps):step]; len(history) > 0 {
+			present := float64(history[len(history)-1])
 			vm.Measured, vm.CPU = true, predict.Forecast{Ready: true, Peak: planner.ConstantDemand(present).Peak}
-			vm.Observed.CPU = planner.Observed{Now: predict.Present{Known: true, Demand: present}, Past: past, PastUntil: timeOf(step)}
+			vm.Observed.CPU = planner.Observed{Now: predict.Present{Known: true, Demand: present}, Past: history, PastUntil: timeOf(step)}
 		}
 		out.VMs = append(out.VMs, vm)
 	}
 	return out
 }
 
-func describeHosts(hosts []*host, step int) (sheets []*room.Sheet) {
+func describeHosts(hosts []*host, step int) (reports []*room.Sheet) {
 	for _, h := range hosts {
-		sheets = append(sheets, room.NewSheet(h.observe(step), nil, policy, timeOf(step)))
+		reports = append(reports, room.NewSheet(h.observe(step), nil, policy, timeOf(step)))
 	}
-	return sheets
+	return reports
 }
 
-func newCluster(sheets []*room.Sheet, step int) *room.Cluster {
-	return room.NewCluster(sheets, 0, policy, timeOf(step))
+func newCluster(reports []*room.Sheet, step int) *room.Cluster {
+	return room.NewCluster(reports, 0, policy, timeOf(step))
 }
 
 func findHost(hosts []*host, id planner.HostID) *host {

@@ -146,7 +146,7 @@ func timeCluster(ctx context.Context, h *hosts, f *figures) error {
 // newSource returns what answers the local socket of the host that is asked. m.answer then encodes overview.
 func newSource(ctx context.Context, m *hosts, overview *api.Overview) (*socket.Source, error) {
 	log, settings := slog.New(slog.DiscardHandler), config.Default()
-	orders, err := orders.Open(&historytest.Journal{})
+	commands, err := orders.Open(&historytest.Journal{})
 	if err != nil {
 		return nil, err
 	}
@@ -160,14 +160,14 @@ func newSource(ctx context.Context, m *hosts, overview *api.Overview) (*socket.S
 	}
 	policy := func() planner.Policy { return planner.DefaultPolicy() }
 	reader := api.NewReader(fixedSource{overview: overview})
-	cluster := peers.New(peers.Options{ID: askedHost, Name: askedHost, Mesh: m, Policy: policy, Logger: log, Orders: orders, Read: reader.Read})
+	cluster := peers.New(peers.Options{ID: askedHost, Name: askedHost, Mesh: m, Policy: policy, Logger: log, Orders: commands, Read: reader.Read})
 	ended, end := context.WithCancel(ctx)
 	end()
 	if err := cluster.Run(ended); err != nil && !errors.Is(err, context.Canceled) { // registers what answers
 		return nil, err
 	}
 	return socket.New(socket.Options{Config: func() *config.Config { return &settings }, Policy: policy, ID: askedHost, Name: askedHost, Logger: log,
-		Store: &historytest.Store{}, Cluster: cluster, Orders: orders, Decisions: decisions,
+		Store: &historytest.Store{}, Cluster: cluster, Orders: commands, Decisions: decisions,
 		Migrations: migrations, View: func() socket.View { return socket.View{} }}), nil
 }
 

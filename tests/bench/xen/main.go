@@ -24,10 +24,10 @@ import (
 
 type options struct {
 	*runner.Run
-	deb, out      string
-	moves, faults int
-	fault         regexp.Regexp
-	report        bool
+	deb, out           string
+	migrations, faults int
+	fault              regexp.Regexp
+	report             bool
 }
 
 const pageSummary = "The Debian package in Domain-0 of two Xen hosts. " +
@@ -37,7 +37,7 @@ func main() {
 	var o options
 	flag.StringVar(&o.deb, "deb", "dist/headroom.deb", "the package")
 	flag.StringVar(&o.out, "out", "bin/xen.jsonl", "append the results to this file")
-	flag.IntVar(&o.moves, "moves", 20, "number of migrations with headroom; every second is also made with virsh")
+	flag.IntVar(&o.migrations, "moves", 20, "number of migrations with headroom; every second is also made with virsh")
 	flag.IntVar(&o.faults, "faults", 40, "number of migrations in which something fails")
 	flag.TextVar(&o.fault, "fault", regexp.MustCompile(""), "let only what matches this regular expression fail")
 	flag.BoolVar(&o.report, "report", false, "measure nothing and report the results in the file")

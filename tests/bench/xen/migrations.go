@@ -29,7 +29,7 @@ var compareEvery = map[string]int{byHeadroom: 1, byVirsh: 2, byVirshSSH: 10}
 
 // measureMigrations moves the guest with headroom, and now and then with the other tools.
 func (r *pair) measureMigrations(ctx context.Context) error {
-	for i := range r.moves {
+	for i := range r.migrations {
 		for _, tool := range tools {
 			if i%compareEvery[tool] != 0 {
 				continue
@@ -47,8 +47,8 @@ func (r *pair) moveGuest(ctx context.Context, tool string) error {
 	res := result{Part: "migrations", Tool: tool}
 	harm, err := machines.CheckMigration(ctx, guestName, r.from, r.to, func(uint64) error {
 		begun := time.Now()
-		blackout, err := r.watchBlackout(ctx, func() error { return r.migrateWith(ctx, tool) })
-		res.Seconds, res.BlackoutMS = time.Since(begun).Seconds(), float64(blackout.Milliseconds())
+		downtime, err := r.watchDowntime(ctx, func() error { return r.migrateWith(ctx, tool) })
+		res.Seconds, res.DowntimeMS = time.Since(begun).Seconds(), float64(downtime.Milliseconds())
 		return err
 	})
 	if err != nil {
@@ -74,9 +74,9 @@ func (r *pair) migrateWith(ctx context.Context, tool string) error {
 	return err
 }
 
-// watchBlackout returns the time between the guest's last report at the source and its first at
+// watchDowntime returns the time between the guest's last report at the source and its first at
 // the destination, while it migrates.
-func (r *pair) watchBlackout(ctx context.Context, migrate func() error) (time.Duration, error) {
+func (r *pair) watchDowntime(ctx context.Context, migrate func() error) (time.Duration, error) {
 	ctx, stop := context.WithCancel(ctx)
 	var last, first time.Time
 	arrived := make(chan struct{})

@@ -14,7 +14,7 @@ type result struct {
 
 	Tool       string  `json:"tool,omitempty"` // that migrated, one of tools
 	Seconds    float64 `json:"s,omitempty"`
-	BlackoutMS float64 `json:"blackout_ms,omitempty"`
+	DowntimeMS float64 `json:"blackout_ms,omitempty"`
 	Alarms     int     `json:"alarms,omitempty"`
 	Double     bool    `json:"double,omitempty"` // the guest worked on both hosts at once
 
@@ -43,9 +43,9 @@ type figures struct {
 	Alarms        int      `json:"alarms"` // of undisturbed migrations
 	WaitError     *float64 `json:"wait_error_percent"`
 	SampleUS      *float64 `json:"sampler_us_per_vm"`
-	BlackoutRatio *float64 `json:"blackout_ratio"`
-	// EncryptedBlackoutRatio compares with virsh through SSH.
-	EncryptedBlackoutRatio *float64 `json:"encrypted_blackout_ratio"`
+	DowntimeRatio *float64 `json:"blackout_ratio"`
+	// EncryptedDowntimeRatio compares with virsh through SSH.
+	EncryptedDowntimeRatio *float64 `json:"encrypted_blackout_ratio"`
 }
 
 func summarizeResults(all []result) figures {
@@ -61,14 +61,14 @@ func summarizeResults(all []result) figures {
 		f.DoubleRuns, f.LostVMs, f.LeakedLeases, f.Alarms = f.DoubleRuns+countTrue(r.Double),
 			f.LostVMs+countTrue(r.Lost), f.LeakedLeases+r.Leaked, f.Alarms+r.Alarms
 	}
-	f.BlackoutRatio, f.EncryptedBlackoutRatio = compareBlackouts(all, byVirsh), compareBlackouts(all, byVirshSSH)
+	f.DowntimeRatio, f.EncryptedDowntimeRatio = compareDowntimes(all, byVirsh), compareDowntimes(all, byVirshSSH)
 	return f
 }
 
-// compareBlackouts returns headroom's median blackout divided by that of another tool, or nil.
-func compareBlackouts(all []result, other string) *float64 {
-	blackout := func(r result) float64 { return r.BlackoutMS }
-	ours, theirs := medianOf(selectResults(all, "migrations", byHeadroom), blackout), medianOf(selectResults(all, "migrations", other), blackout)
+// compareDowntimes returns headroom's median blackout divided by that of another tool, or nil.
+func compareDowntimes(all []result, other string) *float64 {
+	downtime := func(r result) float64 { return r.DowntimeMS }
+	ours, theirs := medianOf(selectResults(all, "migrations", byHeadroom), downtime), medianOf(selectResults(all, "migrations", other), downtime)
 	if ours == nil || theirs == nil {
 		return nil
 	}
@@ -124,7 +124,7 @@ func formatMigrations(all []result) string {
 			alarms, double = alarms+r.Alarms, double+countTrue(r.Double)
 		}
 		out += fmt.Sprintf("| %s | %d | %.0f | %.0f | %d | %d |\n", tool, len(of), *medianOf(of, func(r result) float64 { return r.Seconds }),
-			*medianOf(of, func(r result) float64 { return r.BlackoutMS }), alarms, double)
+			*medianOf(of, func(r result) float64 { return r.DowntimeMS }), alarms, double)
 	}
 	if out == "" {
 		return ""

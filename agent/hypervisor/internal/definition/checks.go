@@ -199,9 +199,9 @@ func loaderPath(w *inspection, loader *node, file string) {
 
 // variablesPath is the rule for the file of UEFI variables. Its content moves with the memory.
 func variablesPath(w *inspection, n *node, file string) {
-	folder, name := path.Split(file)
+	dir, name := path.Split(file)
 	switch {
-	case folder != "/var/lib/libvirt/qemu/nvram/" && folder != "/var/lib/libvirt/qemu/varstore/":
+	case dir != "/var/lib/libvirt/qemu/nvram/" && dir != "/var/lib/libvirt/qemu/varstore/":
 		w.claim(Output, file, n)
 	case !strings.HasPrefix(name, w.vmName+"_") && name != w.vmName+".json": // after virsh domrename
 		w.claim(Variables, file, n)
@@ -251,14 +251,14 @@ func terminalPath(w *inspection, port *node, file string) {
 	}
 }
 
-// channelFolder matches the folder that libvirt makes for the channels of a VM, with the VM's
+// channelDir matches the folder that libvirt makes for the channels of a VM, with the VM's
 // short name.
-var channelFolder = regexp.MustCompile(`^/(?:var/lib|run)/libvirt/qemu/channel/(?:target/domain-)?[0-9]+-([^/]+)/[^/.][^/]*$`)
+var channelDir = regexp.MustCompile(`^/(?:var/lib|run)/libvirt/qemu/channel/(?:target/domain-)?[0-9]+-([^/]+)/[^/.][^/]*$`)
 
 func portPath(w *inspection, source *node, file string) {
 	const shortName = 20 // bytes
 	port := source.parent
-	channel := channelFolder.FindStringSubmatch(file)
+	channel := channelDir.FindStringSubmatch(file)
 	switch kind := port.attribute("type"); {
 	case kind == "pty":
 		terminalPath(w, port, file)
@@ -286,9 +286,9 @@ var (
 
 // logPath lets a VM write to libvirt's folder for logs, under its own name.
 func logPath(w *inspection, n *node, file string) {
-	folder, name := path.Split(file)
+	dir, name := path.Split(file)
 	switch rest, isOwn := strings.CutPrefix(name, w.vmName); {
-	case folder != "/var/log/libvirt/qemu/" || !isOwn:
+	case dir != "/var/log/libvirt/qemu/" || !isOwn:
 		w.claim(Output, file, n)
 	case portLog.MatchString(rest):
 		w.claim(Log, file, n)

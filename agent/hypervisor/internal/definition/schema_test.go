@@ -21,10 +21,10 @@ type schemaWalk struct {
 // TestTableHasLibvirtsSchema: the table decides about every element of the installed schema, and
 // about every value that the schema calls a path. LIBVIRT_SCHEMAS names that of another version.
 func TestTableHasLibvirtsSchema(t *testing.T) {
-	folder := cmp.Or(os.Getenv("LIBVIRT_SCHEMAS"), "/usr/share/libvirt/schemas")
+	dir := cmp.Or(os.Getenv("LIBVIRT_SCHEMAS"), "/usr/share/libvirt/schemas")
 	w := schemaWalk{t: t, defines: map[string][]*node{}}
 	for name := range strings.FieldsSeq("domain domaincommon basictypes storagecommon networkcommon cputypes nwfilter_params") {
-		b, err := os.ReadFile(filepath.Join(folder, name+".rng"))
+		b, err := os.ReadFile(filepath.Join(dir, name+".rng"))
 		require.Available(t, require.Programs, err)
 		root, err := parseTree(string(b))
 		if err != nil {

@@ -44,7 +44,7 @@ func (t *Processes) readProcFile(pid int, name string) string {
 // another layer. It may hang with the storage.
 func (t *Processes) FindSwapped(pid int, files map[string]OpenFile) []string {
 	p := t.identifyProcess(pid)
-	if swapped := t.compareWithStartOrder(p, files); len(swapped) > 0 {
+	if swapped := t.compareWithStartCommand(p, files); len(swapped) > 0 {
 		return swapped
 	}
 	return t.compareWithLastSeen(p, files)
@@ -78,10 +78,10 @@ func (t *Processes) compareWithLastSeen(p process, files map[string]OpenFile) (s
 	return nil
 }
 
-// compareWithStartOrder also finds a swap from before the agent's start, but only of read-only files. QEMU opens those
+// compareWithStartCommand also finds a swap from before the agent's start, but only of read-only files. QEMU opens those
 // in the order of its command line, so their descriptors ascend. A block job or a change of media can reopen one, so
 // both paths must have changed as well.
-func (t *Processes) compareWithStartOrder(p process, files map[string]OpenFile) (swapped []string) {
+func (t *Processes) compareWithStartCommand(p process, files map[string]OpenFile) (swapped []string) {
 	paths := slices.DeleteFunc(t.listReadOnlyArguments(p.pid), func(path string) bool { return files[path].Link == "" })
 	for i, first := range paths {
 		for _, second := range paths[i+1:] {

@@ -42,9 +42,9 @@ func NewFinder(sharedPaths []string) Finder {
 }
 
 // IsWithin reports whether a file is in one of the folders, or below it.
-func IsWithin(file string, folders ...string) bool {
-	return slices.ContainsFunc(folders, func(folder string) bool {
-		rel, err := filepath.Rel(folder, file)
+func IsWithin(file string, dirs ...string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool {
+		rel, err := filepath.Rel(dir, file)
 		return err == nil && filepath.IsLocal(rel)
 	})
 }

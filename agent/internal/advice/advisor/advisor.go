@@ -1,4 +1,4 @@
-// Package advisor answers for the cluster's plan. It gathers the hosts' snapshots for package rehearsal, remembers
+// Package advisor answers for the cluster's plan. It gathers the hosts' snapshots for package clusterplan, remembers
 // the results, and checks a step again when an operator approves it. Begin at Advisor.ComputePlan.
 //
 // A plan binds nobody. Hosts exchange plans only so that all show the same one, and no peer can start a step.
@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/advice/rehearsal"
+	"headroom/agent/internal/advice/clusterplan"
 	"headroom/agent/internal/capacity/failover"
 	"headroom/agent/internal/capacity/survey"
 	"headroom/agent/internal/cluster/hostcall"
@@ -91,22 +91,22 @@ func (a *Advisor) ComputePlan(ctx context.Context) (api.ClusterPlan, error) {
 	recalling.Go(func() { standing = a.recallPlan(ctx, "") })
 	replies := a.gatherSnapshots(ctx, append(a.opts.Hosts.ListPeers(), a.opts.Hosts.Self()))
 	recalling.Wait()
-	result, err := a.rehearsePlan(ctx, replies, standing.Moves)
+	result, err := a.previewPlan(ctx, replies, standing.Migrations)
 	if err != nil {
 		return api.ClusterPlan{}, fmt.Errorf("%w: compute the plan: %w", api.ErrConflict, err)
 	}
 	plan := describePlan(&result, replies)
 	isPartial := plan.IsTruncated || slices.ContainsFunc(replies, func(r snapshotReply) bool { return r.Missing != nil && r.Host.CanAnswer() })
-	a.known.addPlan(knownPlan{Moves: plan.ListMoves(), Layout: layout, IsPartial: isPartial})
+	a.known.addPlan(knownPlan{Migrations: plan.ListMoves(), Layout: layout, IsPartial: isPartial})
 	return plan, nil
 }
 
 type (
-	snapshotReply   = hosts.Reply[*rehearsal.Snapshot]
-	snapshotReplies = hosts.Replies[*rehearsal.Snapshot]
+	snapshotReply   = hosts.Reply[*clusterplan.Snapshot]
+	snapshotReplies = hosts.Replies[*clusterplan.Snapshot]
 )
 
-func (a *Advisor) rehearsePlan(ctx context.Context, replies snapshotReplies, standing []api.PlanMove) (plan rehearsal.Plan, err error) {
+func (a *Advisor) previewPlan(ctx context.Context, replies snapshotReplies, standing []api.PlanMove) (plan clusterplan.Plan, err error) {
 	ctx, cancel := context.WithTimeout(ctx, survey.CompareTime)
 	defer cancel()
 	defer func() { // the planner runs on the data of other hosts, which must not be able to stop this agent
@@ -116,16 +116,16 @@ func (a *Advisor) rehearsePlan(ctx context.Context, replies snapshotReplies, sta
 	}()
 	var errCheck error
 	now := time.Now()
-	in := rehearsal.Input{Now: now, Snapshots: replies.ListAnswers()}
+	in := clusterplan.Input{Now: now, Snapshots: replies.ListAnswers()}
 	in.IsLate = func() bool { return ctx.Err() != nil || errCheck != nil || time.Since(now) > searchTime }
 	in.LoadCheck = sync.OnceValue(func() (check *room.MoveCheck) {
 		check, errCheck = a.loadCheck(ctx, replies)
 		return check
 	})
 	for _, m := range standing {
-		in.Standing = append(in.Standing, toRehearsalMove(m))
+		in.Standing = append(in.Standing, toPlannedMigration(m))
 	}
-	plan = rehearsal.Compute(in)
+	plan = clusterplan.Compute(in)
 	return plan, cmp.Or(errCheck, ctx.Err())
 }
 
@@ -144,13 +144,13 @@ func (a *Advisor) loadCheck(ctx context.Context, replies snapshotReplies) (*room
 	return a.opts.Surveyor.NewComparer(&reports, nil).NewCluster(ctx).NewMoveCheck(), nil
 }
 
-func (a *Advisor) encodeOwnPage(r rehearsal.PageRequest) ([]byte, error) {
+func (a *Advisor) encodeOwnPage(r clusterplan.PageRequest) ([]byte, error) {
 	now := time.Now()
-	return rehearsal.NewSnapshot(now, a.opts.Host(), a.opts.Cluster.List(), a.opts.View.State(), a.opts.View.Policy()).EncodePage(now, r)
+	return clusterplan.NewSnapshot(now, a.opts.Host(), a.opts.Cluster.List(), a.opts.View.State(), a.opts.View.Policy()).EncodePage(now, r)
 }
 
 func (a *Advisor) answerSnapshot(_ context.Context, _ mesh.HostID, body []byte) ([]byte, error) {
-	var r rehearsal.PageRequest
+	var r clusterplan.PageRequest
 	if err := json.Unmarshal(body, &r); err != nil {
 		return nil, fmt.Errorf("decode the request: %w", err)
 	}
@@ -160,8 +160,8 @@ func (a *Advisor) answerSnapshot(_ context.Context, _ mesh.HostID, body []byte) 
 // gatherSnapshots also encodes this host's own, so that every host computes with the same rounding.
 func (a *Advisor) gatherSnapshots(ctx context.Context, targets []hosts.Host) snapshotReplies {
 	budget := &hostcall.Budget{MaxBytes: gatherBytes}
-	return hosts.AskAll(ctx, targets, gatherTime, func(ctx context.Context, h hosts.Host) (*rehearsal.Snapshot, error) {
-		snapshot, err := rehearsal.ReadSnapshot(time.Now(), func(r rehearsal.PageRequest) ([]byte, error) {
+	return hosts.AskAll(ctx, targets, gatherTime, func(ctx context.Context, h hosts.Host) (*clusterplan.Snapshot, error) {
+		snapshot, err := clusterplan.ReadSnapshot(time.Now(), func(r clusterplan.PageRequest) ([]byte, error) {
 			if h.IsSelf {
 				return a.encodeOwnPage(r)
 			}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/advice/rehearsal"
+	"headroom/agent/internal/advice/clusterplan"
 	"headroom/agent/internal/capacity/survey"
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/thishost/view"
@@ -21,15 +21,15 @@ func (a *Advisor) ApproveStep(ctx context.Context, m api.PlanMove) (api.StepResu
 	if isMalformed(m) || m.From.ID != string(a.opts.ID) {
 		return api.StepResult{}, fmt.Errorf("%w: a step needs its VMs and its destination, and must be sent to its source", api.ErrInvalid)
 	}
-	return a.startIfValid(ctx, toRehearsalMove(m), listVMIDs(m))
+	return a.startIfValid(ctx, toPlannedMigration(m), listVMIDs(m))
 }
 
 // ApproveAdvice is ApproveStep for a decision, which stands for the whole affinity group of its VM.
 func (a *Advisor) ApproveAdvice(ctx context.Context, d *planner.Decision) (api.StepResult, error) {
-	return a.startIfValid(ctx, rehearsal.Move{VM: d.VM, To: d.To}, nil)
+	return a.startIfValid(ctx, clusterplan.Migration{VM: d.VM, To: d.To}, nil)
 }
 
-func (a *Advisor) startIfValid(ctx context.Context, m rehearsal.Move, approved []planner.VMID) (api.StepResult, error) {
+func (a *Advisor) startIfValid(ctx context.Context, m clusterplan.Migration, approved []planner.VMID) (api.StepResult, error) {
 	result := api.StepResult{State: api.StepDropped, At: time.Now().UTC()}
 	release, err := a.approving.Acquire(ctx)
 	if err != nil {
@@ -86,7 +86,7 @@ func (a *Advisor) whyNotStarted(h *planner.Host, group, approved []planner.VMID)
 }
 
 // prepareReview returns the round that checks a step against the real hosts.
-func (a *Advisor) prepareReview(ctx context.Context, m rehearsal.Move) *planner.Attended {
+func (a *Advisor) prepareReview(ctx context.Context, m clusterplan.Migration) *planner.Attended {
 	round := &planner.Attended{Now: time.Now(), Host: a.opts.Host(), Peers: a.opts.Cluster.List(), State: a.opts.View.State(), Policy: a.opts.View.Policy()}
 	round.Probe = func(need planner.Need, ids []planner.HostID) []planner.Offer {
 		return a.opts.Cluster.Probe(ctx, need, ids)
@@ -96,7 +96,7 @@ func (a *Advisor) prepareReview(ctx context.Context, m rehearsal.Move) *planner.
 }
 
 // addUnmetNeed adds the need of the VM for which a step frees capacity, if there is one.
-func (a *Advisor) addUnmetNeed(ctx context.Context, round *planner.Attended, m rehearsal.Move) (obstacle string) {
+func (a *Advisor) addUnmetNeed(ctx context.Context, round *planner.Attended, m clusterplan.Migration) (obstacle string) {
 	round.Host.UnmetNeeds = nil
 	if m.ForVM == "" {
 		return ""
@@ -108,12 +108,12 @@ func (a *Advisor) addUnmetNeed(ctx context.Context, round *planner.Attended, m r
 	if vm := view.FindVM(&reply.Answer.Host, m.ForVM); vm != nil && vm.AdviseOnly != "" {
 		return vm.AdviseOnly
 	}
-	round.Host.UnmetNeeds, obstacle = reply.Answer.AskForRoom(round.Now, m.ForVM, &round.Host, round.Policy)
+	round.Host.UnmetNeeds, obstacle = reply.Answer.AskForCapacity(round.Now, m.ForVM, &round.Host, round.Policy)
 	return obstacle
 }
 
 // refreshDestination replaces the gossip about the destination, which may not show the previous step yet.
-func refreshDestination(round *planner.Attended, m rehearsal.Move) {
+func refreshDestination(round *planner.Attended, m clusterplan.Migration) {
 	vm := view.FindVM(&round.Host, m.VM)
 	i := slices.IndexFunc(round.Peers, func(p planner.Peer) bool { return p.ID == m.To })
 	if vm == nil || i < 0 || len(round.Host.Outgoing) > 0 {

@@ -19,7 +19,7 @@ func TestReleasedPlan(t *testing.T) {
 	}
 	promised.Keep(t, file, func() []byte {
 		var known knownPlans
-		known.addPlan(knownPlan{Moves: want, IsPartial: true})
+		known.addPlan(knownPlan{Migrations: want, IsPartial: true})
 		content, _ := json.Marshal(map[string]knownPlan{api.PlanID(want): known.findPlan("")})
 		return content
 	})
@@ -29,7 +29,7 @@ func TestReleasedPlan(t *testing.T) {
 			t.Fatal(err)
 		}
 		id := api.PlanID(want)
-		if got := plans[id]; !got.isValidAnswer(id) || !got.IsPartial || !reflect.DeepEqual(got.Moves, want) {
+		if got := plans[id]; !got.isValidAnswer(id) || !got.IsPartial || !reflect.DeepEqual(got.Migrations, want) {
 			t.Errorf("read %+v, want %+v under the ID %s", plans, want, id)
 		}
 	})

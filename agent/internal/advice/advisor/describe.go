@@ -6,14 +6,14 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/advice/rehearsal"
+	"headroom/agent/internal/advice/clusterplan"
 	"headroom/agent/internal/cluster/hostcall"
 	"headroom/agent/internal/support/decisiontext"
 	"headroom/agent/internal/thishost/view"
 	"headroom/planner"
 )
 
-func describePlan(result *rehearsal.Plan, replies snapshotReplies) api.ClusterPlan {
+func describePlan(result *clusterplan.Plan, replies snapshotReplies) api.ClusterPlan {
 	plan := api.ClusterPlan{At: time.Now().UTC(), Steps: []api.PlanStep{}, Hosts: []api.PlannedHost{}, Missing: replies.ListMissing(),
 		LosesFailover: result.WhyLosesFailover, IsTruncated: result.IsTruncated}
 	for i := range result.Steps {
@@ -29,7 +29,7 @@ func describePlan(result *rehearsal.Plan, replies snapshotReplies) api.ClusterPl
 	return plan
 }
 
-func describeStep(s *rehearsal.Step, hosts map[planner.HostID]*planner.Host) api.PlanStep {
+func describeStep(s *clusterplan.Step, hosts map[planner.HostID]*planner.Host) api.PlanStep {
 	d := &s.Decision
 	step := api.PlanStep{Why: decisiontext.OfCause(d), Mode: hostcall.CleanText(string(d.Mode), hostcall.MaxName)}
 	step.GainCS = finiteOrZero(d.Evaluation.Gain)
@@ -76,7 +76,7 @@ func describeLoad(h *planner.Host) api.PlannedLoad {
 }
 
 // describeObstacle says why a host takes no part in the plan, or is left with a problem; empty: neither is the case.
-func describeObstacle(s *rehearsal.Snapshot, last planner.Decision) string {
+func describeObstacle(s *clusterplan.Snapshot, last planner.Decision) string {
 	switch h := &s.Host; {
 	case s.Frozen != "":
 		return s.Frozen
@@ -95,7 +95,7 @@ func describeObstacle(s *rehearsal.Snapshot, last planner.Decision) string {
 	return ""
 }
 
-func toRehearsalMove(m api.PlanMove) rehearsal.Move {
-	return rehearsal.Move{VM: planner.VMID(m.VMs[0].ID), From: planner.HostID(m.From.ID), To: planner.HostID(m.To.ID),
+func toPlannedMigration(m api.PlanMove) clusterplan.Migration {
+	return clusterplan.Migration{VM: planner.VMID(m.VMs[0].ID), From: planner.HostID(m.From.ID), To: planner.HostID(m.To.ID),
 		Cause: planner.Cause(m.Purpose), ForVM: planner.VMID(m.ForVM), ForHost: planner.HostID(m.ForHost)}
 }

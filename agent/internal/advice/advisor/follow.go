@@ -42,15 +42,15 @@ func (a *Advisor) adoptStep(ctx context.Context, round *planner.Round, own plann
 	if plan.IsPartial || plan.hasAdvice(&own.Decision) {
 		return own, false
 	}
-	if len(plan.Moves) == 0 {
+	if len(plan.Migrations) == 0 {
 		return own, true
 	}
 	isUrgent := own.Decision.Cause != planner.CauseBalance
-	moves := a.keepOwnMoves(plan.Moves)
-	if len(moves) == 0 || moves[0].ForVM != "" {
+	migrations := a.keepOwnMigrations(plan.Migrations)
+	if len(migrations) == 0 || migrations[0].ForVM != "" {
 		return round.ReplaceAdvice(own, nil), isUrgent
 	}
-	first := toRehearsalMove(moves[0])
+	first := toPlannedMigration(migrations[0])
 	step, refusals := a.prepareReview(ctx, first).Review(first.VM, first.To)
 	if len(refusals) > 0 || step.Decision.Mode != planner.ModeAdvise { // it depends on an earlier step, or is no longer valid
 		return round.ReplaceAdvice(own, nil), true
@@ -59,7 +59,7 @@ func (a *Advisor) adoptStep(ctx context.Context, round *planner.Round, own plann
 }
 
 func (p *knownPlan) hasAdvice(d *planner.Decision) bool {
-	return slices.ContainsFunc(p.Moves, func(m api.PlanMove) bool { return m.VMs[0].ID == string(d.VM) && m.To.ID == string(d.To) })
+	return slices.ContainsFunc(p.Migrations, func(m api.PlanMove) bool { return m.VMs[0].ID == string(d.VM) && m.To.ID == string(d.To) })
 }
 
 func (a *Advisor) updateFollowed(ctx context.Context, mayBeOutdated bool) knownPlan {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/agent/internal/advice/rehearsal"
+	"headroom/agent/internal/advice/clusterplan"
 	"headroom/agent/internal/capacity/failover"
 	"headroom/agent/internal/cluster/hosts"
 	"headroom/planner"
@@ -27,10 +27,10 @@ type recallRequest struct {
 
 // knownPlan is a plan that a host has computed. The zero value is none.
 type knownPlan struct {
-	IsKnown bool            `json:"known"`
-	Age     time.Duration   `json:"age_ns"`
-	Moves   []api.PlanMove  `json:"moves"`
-	Layout  failover.Layout `json:"layout"`
+	IsKnown    bool            `json:"known"`
+	Age        time.Duration   `json:"age_ns"`
+	Migrations []api.PlanMove  `json:"moves"`
+	Layout     failover.Layout `json:"layout"`
 	// IsPartial is true if it is truncated, or leaves out a live host.
 	IsPartial bool `json:"partial,omitempty"`
 
@@ -39,8 +39,8 @@ type knownPlan struct {
 }
 
 func (p *knownPlan) isValidAnswer(id string) bool {
-	isWellFormed := len(p.Moves) <= 2*rehearsal.MaxSteps && !slices.ContainsFunc(p.Moves, isMalformed)
-	return p.IsKnown && p.Age >= 0 && isWellFormed && (id == "" || id == api.PlanID(p.Moves))
+	isWellFormed := len(p.Migrations) <= 2*clusterplan.MaxSteps && !slices.ContainsFunc(p.Migrations, isMalformed)
+	return p.IsKnown && p.Age >= 0 && isWellFormed && (id == "" || id == api.PlanID(p.Migrations))
 }
 
 func isMalformed(m api.PlanMove) bool { return len(m.VMs) == 0 || m.To.ID == "" }
@@ -53,7 +53,7 @@ type knownPlans struct {
 
 func (k *knownPlans) addPlan(p knownPlan) {
 	p.IsKnown = true
-	p.id = api.PlanID(p.Moves)
+	p.id = api.PlanID(p.Migrations)
 	p.computedAt = time.Now()
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -98,12 +98,12 @@ func (a *Advisor) FindPlan(ctx context.Context, id string) ([]api.PlanMove, erro
 	if !p.IsKnown {
 		return nil, fmt.Errorf("plan %q: %w; `headroom plan` shows the current one", id, api.ErrNotFound)
 	}
-	return p.Moves, nil
+	return p.Migrations, nil
 }
 
-// FindOwnMove returns the step of the newest plan that migrates a VM away from this host, with that VM first.
-func (a *Advisor) FindOwnMove(ctx context.Context, vm planner.VMID) (api.PlanMove, bool) {
-	for _, m := range a.keepOwnMoves(a.recallPlan(ctx, "").Moves) {
+// FindOwnMigration returns the step of the newest plan that migrates a VM away from this host, with that VM first.
+func (a *Advisor) FindOwnMigration(ctx context.Context, vm planner.VMID) (api.PlanMove, bool) {
+	for _, m := range a.keepOwnMigrations(a.recallPlan(ctx, "").Migrations) {
 		if i := slices.Index(listVMIDs(m), vm); i >= 0 {
 			m.VMs = slices.Concat(m.VMs[i:], m.VMs[:i])
 			return m, true
@@ -112,8 +112,8 @@ func (a *Advisor) FindOwnMove(ctx context.Context, vm planner.VMID) (api.PlanMov
 	return api.PlanMove{}, false
 }
 
-func (a *Advisor) keepOwnMoves(moves []api.PlanMove) []api.PlanMove {
-	return slices.DeleteFunc(slices.Clone(moves), func(m api.PlanMove) bool { return m.From.ID != string(a.opts.ID) })
+func (a *Advisor) keepOwnMigrations(migrations []api.PlanMove) []api.PlanMove {
+	return slices.DeleteFunc(slices.Clone(migrations), func(m api.PlanMove) bool { return m.From.ID != string(a.opts.ID) })
 }
 
 func listVMIDs(m api.PlanMove) (ids []planner.VMID) {

@@ -58,13 +58,13 @@ func (s *Checker) Capacity(ctx context.Context) (api.Capacity, error) {
 		}
 		out.More = append(out.More, more)
 	}
-	for _, sheet := range g.Sheets {
-		for i := range sheet.VMs {
-			if vm := &sheet.VMs[i]; vm.Days < 7 && !vm.Arrives {
+	for _, report := range g.Received {
+		for i := range report.VMs {
+			if vm := &report.VMs[i]; vm.Days < 7 && !vm.Arrives {
 				out.YoungVMs++
 			}
 		}
-		out.OtherGuests += len(sheet.Containers)
+		out.OtherGuests += len(report.Containers)
 	}
 	s.capacity, s.capacityUntil = out, time.Now().Add(keepFactor*time.Since(began))
 	return out, nil
@@ -79,7 +79,7 @@ func newLosses(g *survey.Reports, losses []room.Loss) []api.Loss {
 		}
 		if l.Drain != nil {
 			staying := listHomeless(l.Drain.Moves)
-			for _, name := range g.Sheets[slices.IndexFunc(g.Sheets, func(s *room.Sheet) bool { return s.ID == l.Host })].Containers {
+			for _, name := range g.Received[slices.IndexFunc(g.Received, func(s *room.Sheet) bool { return s.ID == l.Host })].Containers {
 				staying = append(staying, api.HomelessVM{Name: name, Reason: "headroom does not move this guest", IsBound: true})
 			}
 			out[i].Drain = &api.DrainVerdict{Empties: len(staying) == 0, Staying: staying}
@@ -101,9 +101,9 @@ func newSurplus(s *room.Surplus, asleep []string) *api.Surplus {
 	return out
 }
 
-func listHomeless(moves []room.Move) []api.HomelessVM {
+func listHomeless(migrations []room.Move) []api.HomelessVM {
 	out := []api.HomelessVM{}
-	for _, m := range moves {
+	for _, m := range migrations {
 		if m.To == "" {
 			out = append(out, api.HomelessVM{VM: string(m.VM), Name: m.Name, Reason: m.Why, IsBound: m.IsBound})
 		}
@@ -139,9 +139,9 @@ func (s *Checker) FindExamples(ctx context.Context, maxAge time.Duration) (room.
 // CountSlots returns this host's slots by what the cluster's VMs really use; nil: that is not known.
 func (s *Checker) CountSlots(p planner.Policy) []planner.Slot {
 	known := s.examples.Load()
-	sheet, err := s.opts.Surveyor.DescribeSelf()
+	report, err := s.opts.Surveyor.DescribeSelf()
 	if known == nil || err != nil {
 		return nil
 	}
-	return room.CountSlots(sheet, known.Examples, p, time.Now())
+	return room.CountSlots(report, known.Examples, p, time.Now())
 }

@@ -29,7 +29,7 @@ func (s *Checker) NewUncachedCheck(ctx context.Context, to planner.HostID) func(
 }
 
 func (s *Checker) newCheck(ctx context.Context, destinations []planner.HostID, usesCache bool) func([]planner.VMID, planner.HostID) []planner.Refusal {
-	prepare := sync.OnceValues(func() (*room.MoveCheck, error) { return s.prepareMoveCheck(ctx, destinations) })
+	prepare := sync.OnceValues(func() (*room.MoveCheck, error) { return s.prepareMigrationCheck(ctx, destinations) })
 	return func(vms []planner.VMID, to planner.HostID) []planner.Refusal {
 		key := verdictKey{vms: fmt.Sprint(vms), to: to, layout: s.ReadLayout()}
 		why, isKnown := s.verdicts.find(key)
@@ -59,7 +59,7 @@ func (s *Checker) isOnlyAdvised(vms []planner.VMID) bool {
 	})
 }
 
-func (s *Checker) prepareMoveCheck(ctx context.Context, destinations []planner.HostID) (*room.MoveCheck, error) {
+func (s *Checker) prepareMigrationCheck(ctx context.Context, destinations []planner.HostID) (*room.MoveCheck, error) {
 	reports, err := s.opts.Surveyor.GatherWithDegraded(ctx, s.listFailoverPeers(destinations), room.Query{Profiles: true, Devices: true})
 	if err != nil {
 		return nil, err

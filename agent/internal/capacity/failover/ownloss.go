@@ -94,12 +94,12 @@ func (s *Checker) simulateOwnLoss(ctx context.Context, peers []hosts.Host) (coun
 	ctx, cancel := context.WithTimeout(ctx, survey.CompareTime)
 	defer cancel()
 	reports, err := s.opts.Surveyor.Gather(ctx, peers, room.Query{OfLeaving: true, Devices: true})
-	if err != nil || !slices.ContainsFunc(reports.Sheets, s.opts.Surveyor.IsOwn) {
+	if err != nil || !slices.ContainsFunc(reports.Received, s.opts.Surveyor.IsOwn) {
 		return Unprotected{}, false
 	}
 	count.Short, count.Tied = s.opts.Surveyor.NewComparer(&reports, nil).NewCluster(ctx).CountUnprotected(s.opts.ID)
 	// After the start, VMs that are not measured yet may count with all their vCPUs.
-	isWarmingUp := time.Since(s.began) < surveyRounds*s.opts.Round && slices.ContainsFunc(reports.Sheets, hasOnlyAssumedDemand)
+	isWarmingUp := time.Since(s.began) < surveyRounds*s.opts.Round && slices.ContainsFunc(reports.Received, hasOnlyAssumedDemand)
 	isComplete := len(reports.Unreachable) == 0 // else a missing host may have the capacity
 	return count, count.Short == 0 || isComplete && !isWarmingUp
 }

@@ -17,10 +17,10 @@ import (
 // an XML only get notes: they may be older than the cluster.
 func (p *placing) checkNames(r *api.PlaceRequest, need *planner.Need) error {
 	hosts, vms := p.listHostWords(), p.listVMNames()
-	for _, sheet := range p.Sheets {
-		vms = append(vms, sheet.ShutOff...)
-		for i := range sheet.Holds {
-			vms = append(vms, sheet.Holds[i].Name)
+	for _, report := range p.Received {
+		vms = append(vms, report.ShutOff...)
+		for i := range report.Holds {
+			vms = append(vms, report.Holds[i].Name)
 		}
 	}
 	for _, s := range p.sleeping {
@@ -63,9 +63,9 @@ func isSlipOf(word string, known []string) bool {
 
 // listHostWords returns all words by which a rule can name a host or a zone.
 func (p *placing) listHostWords() (words []string) {
-	for _, sheet := range p.Sheets {
-		if words = append(words, sheet.Name, string(sheet.ID)); sheet.Zone != "" {
-			words = append(words, hostname.ZonePrefix+sheet.Zone)
+	for _, report := range p.Received {
+		if words = append(words, report.Name, string(report.ID)); report.Zone != "" {
+			words = append(words, hostname.ZonePrefix+report.Zone)
 		}
 	}
 	for _, s := range p.sleeping {
@@ -82,15 +82,15 @@ func (p *placing) listHostWords() (words []string) {
 
 func (p *placing) isVMOrGroup(word string, vmNames []string) bool {
 	return strings.Contains(word, ":") || slices.ContainsFunc(vmNames, func(name string) bool { return strings.EqualFold(name, word) }) ||
-		slices.ContainsFunc(p.Sheets, func(s *room.Sheet) bool {
+		slices.ContainsFunc(p.Received, func(s *room.Sheet) bool {
 			return slices.ContainsFunc(s.VMs, func(vm room.VM) bool { return vm.IsNamed(word) })
 		})
 }
 
 func (p *placing) listVMNames() (out []string) {
-	for _, sheet := range p.Sheets {
-		for i := range sheet.VMs {
-			out = append(out, sheet.VMs[i].Need.Name)
+	for _, report := range p.Received {
+		for i := range report.VMs {
+			out = append(out, report.VMs[i].Need.Name)
 		}
 	}
 	return out

@@ -89,7 +89,7 @@ func (s *Placer) tryPlacing(ctx context.Context, r *api.PlaceRequest, vm *planne
 	}
 	for i := range found {
 		if len(found[i].Choices) == 0 {
-			return api.Placements{}, s.addSleeperTo(ctx, p.explainNoRoom(i, found[i].Refused), p, p.needs, false)
+			return api.Placements{}, s.addSleepingHostTo(ctx, p.explainNoCapacity(i, found[i].Refused), p, p.needs, false)
 		}
 		out.VMs, out.Examples = append(out.VMs, newPlacement(p.needs[i].Name, &found[i], until[i])), max(out.Examples, found[i].Examples)
 	}
@@ -164,7 +164,7 @@ func (s *Placer) beginPlacing(ctx context.Context, r *api.PlaceRequest, vm *plan
 		p.problems, notes = s.opts.Surveyor.CompareNewVM(ctx, &g, (&room.VM{Need: need, Devices: room.DevicesOf(vm)}).NeedWithDevices())
 		p.notes = append(p.notes, notes...)
 	}
-	p.closeSilentZones(&need)
+	p.closeUnreachableZones(&need)
 	for i := range r.Count {
 		if p.needs = append(p.needs, need); r.Count > 1 && need.Name != "" {
 			p.needs[i].Name = fmt.Sprintf("%s-%d", need.Name, i+1)
@@ -173,16 +173,16 @@ func (s *Placer) beginPlacing(ctx context.Context, r *api.PlaceRequest, vm *plan
 	return p, p.checkSleeping(r.AllHosts)
 }
 
-// closeSilentZones keeps a VM out of the zones in which a silent host may have its rival.
-func (p *placing) closeSilentZones(need *planner.Need) {
-	for _, sheet := range p.Sheets {
-		if mate := p.UnreachableInZone[strings.ToLower(sheet.Zone)]; mate != "" && len(planner.ZoneGroups(need.AntiAffinity)) > 0 {
-			p.problems[sheet.ID] = "must not share a zone with some VMs, and " + mate + " of this zone does not say whether it has one"
+// closeUnreachableZones keeps a VM out of the zones in which a silent host may have its rival.
+func (p *placing) closeUnreachableZones(need *planner.Need) {
+	for _, report := range p.Received {
+		if mate := p.UnreachableInZone[strings.ToLower(report.Zone)]; mate != "" && len(planner.ZoneGroups(need.AntiAffinity)) > 0 {
+			p.problems[report.ID] = "must not share a zone with some VMs, and " + mate + " of this zone does not say whether it has one"
 		}
 	}
 }
 
-func (p *placing) explainNoRoom(i int, refused []room.Refusal) error {
+func (p *placing) explainNoCapacity(i int, refused []room.Refusal) error {
 	text := "no host takes " + cmp.Or(p.needs[i].Name, "the VM")
 	if len(p.needs) > 1 {
 		text = fmt.Sprintf("only %d of the %d VMs can be placed", i, len(p.needs))

@@ -13,37 +13,37 @@ import (
 	"headroom/planner/room"
 )
 
-// addSleeperTo adds to the refusal of a place that a sleeper has the room. An order to hold slots wakes that host.
-func (s *Placer) addSleeperTo(ctx context.Context, refusal error, p *placing, needs []planner.Need, isOrder bool) error {
+// addSleepingHostTo adds to the refusal of a place that a sleeper has the room. An order to hold slots wakes that host.
+func (s *Placer) addSleepingHostTo(ctx context.Context, refusal error, p *placing, needs []planner.Need, isCommand bool) error {
 	booting, sleeping := s.opts.Hosts.ListSleepingCapacity()
 	if len(booting)+len(sleeping) == 0 {
 		return refusal
 	}
 	with := *p
-	with.Sheets = slices.Clone(p.Sheets)
+	with.Received = slices.Clone(p.Received)
 	var needed []*room.Sheet
 	left := countUnplaced(s.placeVMs(ctx, p, needs))
-	for _, sheet := range slices.Concat(booting, sleeping) {
-		with.Sheets = append(with.Sheets, sheet)
+	for _, report := range slices.Concat(booting, sleeping) {
+		with.Received = append(with.Received, report)
 		if now := countUnplaced(s.placeVMs(ctx, &with, needs)); now < left {
-			needed, left = append(needed, sheet), now
+			needed, left = append(needed, report), now
 		} else {
-			with.Sheets = with.Sheets[:len(with.Sheets)-1]
+			with.Received = with.Received[:len(with.Received)-1]
 		}
 	}
 	if left > 0 || len(needed) == 0 {
 		return refusal
 	}
 	var hosts []string
-	for _, sheet := range needed {
-		if hosts = append(hosts, sheet.Name); !isOrder {
+	for _, report := range needed {
+		if hosts = append(hosts, report.Name); !isCommand {
 			continue
 		}
-		if err := s.opts.WakeHost(ctx, sheet.ID); err != nil {
-			return fmt.Errorf("%w; %s has the capacity, but cannot be woken: %w", refusal, sheet.Name, err)
+		if err := s.opts.WakeHost(ctx, report.ID); err != nil {
+			return fmt.Errorf("%w; %s has the capacity, but cannot be woken: %w", refusal, report.Name, err)
 		}
 	}
-	if isOrder {
+	if isCommand {
 		return fmt.Errorf("%w; there is capacity on %s, which is being woken: try again in a few minutes", refusal, names.ListFew(hosts))
 	}
 	return fmt.Errorf("%w; there is capacity on %s, which is asleep: add --reserve, or run `headroom power wake %s`", refusal, names.ListFew(hosts), hosts[0])

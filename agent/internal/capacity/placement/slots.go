@@ -41,7 +41,7 @@ func (s *Placer) holdSlots(ctx context.Context, p *placing, lasts time.Duration)
 		}
 		next, need := plan[0], p.needs[len(found)]
 		if len(next.Choices) == 0 || ctx.Err() != nil {
-			return nil, nil, errors.Join(s.addSleeperTo(ctx, p.explainNoRoom(len(found), next.Refused), p, p.needs[len(found):], true), ctx.Err())
+			return nil, nil, errors.Join(s.addSleepingHostTo(ctx, p.explainNoCapacity(len(found), next.Refused), p, p.needs[len(found):], true), ctx.Err())
 		}
 		ends, err := s.holdSlot(ctx, p, &next, need, lasts)
 		if err != nil {
@@ -80,21 +80,21 @@ func (s *Placer) checkSlots(ctx context.Context, needs []planner.Need, held map[
 // slot ends; nil: the VM needs none.
 func (s *Placer) holdSlot(ctx context.Context, p *placing, at *room.Placement, need planner.Need, lasts time.Duration) (*time.Time, error) {
 	to, now := &at.Choices[0], time.Now().UTC()
-	sheet := p.Sheets[slices.IndexFunc(p.Sheets, func(x *room.Sheet) bool { return x.ID == to.Host })]
+	report := p.Received[slices.IndexFunc(p.Received, func(x *room.Sheet) bool { return x.ID == to.Host })]
 	o := room.Hold{Name: need.Name, Kind: room.ForNewVM, Need: need, Cores: to.Cores, From: now, Until: now.Add(lasts)}
 	isSame := func(x room.Hold) bool { return strings.EqualFold(x.Name, o.Name) }
 	switch {
 	case at.Runs:
 		return nil, nil
 	case at.IsHeld:
-		return &sheet.Holds[slices.IndexFunc(sheet.Holds, isSame)].Until, nil
+		return &report.Holds[slices.IndexFunc(report.Holds, isSame)].Until, nil
 	}
 	err := s.opts.Reservations.AskHold(ctx, to.Host, o)
 	if err == nil {
-		sheet.AddSlot(o)
+		report.AddSlot(o)
 		return &o.Until, nil
 	}
-	if sheet.Closed = err.Error(); !hostcall.IsRefusal(err) { // it may have granted it
+	if report.Closed = err.Error(); !hostcall.IsRefusal(err) { // it may have granted it
 		s.releaseSlots(ctx, map[string]planner.HostID{o.Name: to.Host})
 	}
 	return nil, err

@@ -61,7 +61,7 @@ func (e *expected) replaceHolds(from planner.HostID, holds []room.Hold) {
 // ListHolds returns the reservations of this host, and the room that it holds for drains. They must not be changed.
 func (s *Keeper) ListHolds() []room.Hold {
 	holds := s.book.List()
-	if _, isDraining := s.opts.Orders.Draining(); isDraining {
+	if _, isDraining := s.opts.Commands.Draining(); isDraining {
 		return holds
 	}
 	return append(slices.Clip(holds), s.expected.listHolds("")...)

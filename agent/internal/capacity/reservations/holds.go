@@ -170,15 +170,15 @@ func (c *grantCounter) admitRequest(from planner.HostID, now time.Time) bool {
 }
 
 // auditPeer notes in the audit log what another host has ordered.
-func (s *Keeper) auditPeer(order string, from planner.HostID, o *room.Hold) {
-	entry := api.Order{At: time.Now().UTC(), Order: order, Target: o.Name, User: "host " + s.opts.Cluster.HostName(from)}
+func (s *Keeper) auditPeer(command string, from planner.HostID, o *room.Hold) {
+	entry := api.Order{At: time.Now().UTC(), Order: command, Target: o.Name, User: "host " + s.opts.Cluster.HostName(from)}
 	entry.ID = strconv.FormatInt(entry.At.UnixNano(), 36)
 	var err error
 	if entry.Details, err = json.Marshal(api.ReserveRequest{Name: o.Name, Cores: o.Cores, MemoryMiB: float64(o.Need.Memory), Until: o.Until}); err == nil {
 		err = s.opts.Audit.Add(entry)
 	}
 	if err != nil {
-		s.opts.Logger.Error("cannot write a command to the audit log", "order", order, "user", entry.User, "err", err)
+		s.opts.Logger.Error("cannot write a command to the audit log", "order", command, "user", entry.User, "err", err)
 	}
 }
 

@@ -41,7 +41,7 @@ type Options struct {
 	Cluster    *peers.Cluster
 	Hosts      *hosts.Inventory
 	Journal    migration.Journal
-	Orders     *orders.Store
+	Commands   *orders.Store
 	Migrations *records.Migrations
 	Audit      records.Audit
 	Surveyor   *survey.Surveyor

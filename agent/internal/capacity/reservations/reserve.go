@@ -65,11 +65,11 @@ func (s *Keeper) newReservation(o *room.Hold, host string) api.Reservation {
 func (s *Keeper) Release(ctx context.Context, name string) (api.Reservation, error) {
 	id, host := s.opts.ID, s.opts.Name
 	if _, isHere := s.book.find(name); !isHere {
-		sheet, err := s.findHolder(ctx, name)
+		report, err := s.findHolder(ctx, name)
 		if err != nil {
 			return api.Reservation{}, err
 		}
-		id, host = sheet.ID, sheet.Name
+		id, host = report.ID, report.Name
 	}
 	o, err := s.AskRelease(ctx, id, name)
 	if err != nil {
@@ -85,10 +85,10 @@ func (s *Keeper) findHolder(ctx context.Context, name string) (*room.Sheet, erro
 		return nil, err
 	}
 	var known []string
-	for _, sheet := range g.Sheets {
-		for i := range sheet.Holds {
-			if known = append(known, sheet.Holds[i].Name); strings.EqualFold(sheet.Holds[i].Name, name) {
-				return sheet, nil
+	for _, report := range g.Received {
+		for i := range report.Holds {
+			if known = append(known, report.Holds[i].Name); strings.EqualFold(report.Holds[i].Name, name) {
+				return report, nil
 			}
 		}
 	}
@@ -99,14 +99,14 @@ func (s *Keeper) findHolder(ctx context.Context, name string) (*room.Sheet, erro
 func (s *Keeper) Reservations(ctx context.Context) (api.Reservations, error) {
 	g, err := s.opts.Surveyor.Gather(ctx, s.opts.Hosts.ListPeers(), room.Query{})
 	out := api.Reservations{Items: []api.Reservation{}, Silent: g.Unreachable}
-	for _, sheet := range g.Sheets {
-		for i := range sheet.Expected {
-			out.Items = append(out.Items, s.newReservation(&sheet.Expected[i], sheet.Name))
+	for _, report := range g.Received {
+		for i := range report.Expected {
+			out.Items = append(out.Items, s.newReservation(&report.Expected[i], report.Name))
 		}
-		for i := range sheet.Holds {
-			o := &sheet.Holds[i]
-			r := s.newReservation(o, sheet.Name)
-			if o.Kind == room.ForVM && !slices.ContainsFunc(sheet.VMs, func(vm room.VM) bool { return vm.Need.VM == o.Need.VM }) {
+		for i := range report.Holds {
+			o := &report.Holds[i]
+			r := s.newReservation(o, report.Name)
+			if o.Kind == room.ForVM && !slices.ContainsFunc(report.VMs, func(vm room.VM) bool { return vm.Need.VM == o.Need.VM }) {
 				r.Problem = "the VM does not run on this host"
 			}
 			out.Items = append(out.Items, r)

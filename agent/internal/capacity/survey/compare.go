@@ -160,10 +160,10 @@ func (c *Comparer) NewCluster(ctx context.Context) *room.Cluster { return c.NewC
 // NewClusterFor is NewCluster with what the hosts have said of a new VM.
 func (c *Comparer) NewClusterFor(ctx context.Context, ofNewVM map[planner.HostID]string) *room.Cluster {
 	sources := map[planner.VMID]*room.Sheet{}
-	for _, sheet := range c.g.Sheets {
-		for i := range sheet.VMs {
-			if vm := &sheet.VMs[i]; sources[vm.Need.VM] == nil || !vm.Arrives {
-				sources[vm.Need.VM] = sheet
+	for _, report := range c.g.Received {
+		for i := range report.VMs {
+			if vm := &report.VMs[i]; sources[vm.Need.VM] == nil || !vm.Arrives {
+				sources[vm.Need.VM] = report
 			}
 		}
 	}
@@ -229,8 +229,8 @@ func (c *Comparer) ListNotes() (notes []string) {
 func (s *Surveyor) CompareNewVM(ctx context.Context, g *Reports, need planner.Need) (problems map[planner.HostID]string, notes []string) {
 	c := s.NewComparer(g, nil)
 	var targets []planner.HostID
-	for _, sheet := range g.Sheets {
-		targets = append(targets, sheet.ID)
+	for _, report := range g.Received {
+		targets = append(targets, report.ID)
 	}
 	answers := s.askCompare(ctx, targets, slices.Repeat([]compareRequest{{Need: need, IsNew: true}}, len(targets)))
 	problems = map[planner.HostID]string{}

@@ -21,25 +21,25 @@ const (
 	gatherBytes = 256 << 20
 )
 
-type sheetRequest struct {
+type reportRequest struct {
 	room.Query
 	// AcceptsDegraded is ignored by agents of earlier releases.
 	AcceptsDegraded bool `json:"accepts_degraded,omitempty"`
 }
 
-func (s *Surveyor) answerSheet(_ context.Context, _ mesh.HostID, body []byte) ([]byte, error) {
-	var q sheetRequest
+func (s *Surveyor) answerReport(_ context.Context, _ mesh.HostID, body []byte) ([]byte, error) {
+	var q reportRequest
 	if err := json.Unmarshal(body, &q); err != nil {
 		return nil, fmt.Errorf("decode the request: %w", err)
 	}
-	sheet, err := s.buildOwnSheet(q)
+	report, err := s.buildOwnReport(q)
 	if err != nil {
 		return nil, err
 	}
-	return sheet.EncodePage(q.Query)
+	return report.EncodePage(q.Query)
 }
 
-func (s *Surveyor) buildOwnSheet(q sheetRequest) (*room.Sheet, error) {
+func (s *Surveyor) buildOwnReport(q reportRequest) (*room.Sheet, error) {
 	if q.AcceptsDegraded {
 		return s.opts.Own.BuildDegradedReport()
 	}
@@ -48,7 +48,7 @@ func (s *Surveyor) buildOwnSheet(q sheetRequest) (*room.Sheet, error) {
 
 // Reports has the capacity reports of the hosts that have answered.
 type Reports struct {
-	Sheets      []*room.Sheet
+	Received    []*room.Sheet
 	Unreachable []api.SilentHost // sorted by name
 	// UnreachableInZone has one unreachable host of each zone, by the zone's name in lower case.
 	UnreachableInZone map[string]string
@@ -62,24 +62,25 @@ type Reports struct {
 
 // Gather asks some peers and this host for their sheets.
 func (s *Surveyor) Gather(ctx context.Context, peers []hosts.Host, q room.Query) (Reports, error) {
-	return s.gatherReports(ctx, peers, sheetRequest{Query: q})
+	return s.gatherReports(ctx, peers, reportRequest{Query: q})
 }
 
 // GatherWithDegraded is Gather, but a peer that lacks data reports its last known VMs and takes no others.
 func (s *Surveyor) GatherWithDegraded(ctx context.Context, peers []hosts.Host, q room.Query) (Reports, error) {
-	return s.gatherReports(ctx, peers, sheetRequest{Query: q, AcceptsDegraded: true})
+	return s.gatherReports(ctx, peers, reportRequest{Query: q, AcceptsDegraded: true})
 }
 
-func (s *Surveyor) gatherReports(ctx context.Context, peers []hosts.Host, q sheetRequest) (Reports, error) {
+func (s *Surveyor) gatherReports(ctx context.Context, peers []hosts.Host, q reportRequest) (Reports, error) {
 	done, err := s.asking.Acquire(ctx)
 	if err != nil {
 		return Reports{}, err
 	}
 	defer done()
 	budget := &hostcall.Budget{MaxBytes: gatherBytes}
-	ask := func(ctx context.Context, h hosts.Host) (*room.Sheet, error) { return s.askSheet(ctx, h, q, budget) }
+	ask := func(ctx context.Context, h hosts.Host) (*room.Sheet, error) { return s.askReport(ctx, h, q, budget) }
 	replies := hosts.AskAll(ctx, append(slices.Clip(peers), s.opts.Hosts.Self()), gatherTime, ask)
-	out := Reports{Sheets: replies.ListAnswers(), Unreachable: replies.ListMissing(), UnreachableInZone: map[string]string{}, speed: s.opts.View.Host().CoreSpeed}
+	out := Reports{Received: replies.ListAnswers(), Unreachable: replies.ListMissing(), UnreachableInZone: map[string]string{},
+		speed: s.opts.View.Host().CoreSpeed}
 	for _, r := range replies {
 		if r.Missing == nil || r.Host.IsSelf {
 			continue
@@ -91,34 +92,34 @@ func (s *Surveyor) gatherReports(ctx context.Context, peers []hosts.Host, q shee
 			out.UnreachableInZone[strings.ToLower(r.Host.Zone)] = r.Host.Name
 		}
 	}
-	s.opts.Hosts.Remember(out.Sheets)
+	s.opts.Hosts.Remember(out.Received)
 	return out, nil
 }
 
-func (s *Surveyor) askSheet(ctx context.Context, h hosts.Host, request sheetRequest, budget *hostcall.Budget) (*room.Sheet, error) {
+func (s *Surveyor) askReport(ctx context.Context, h hosts.Host, request reportRequest, budget *hostcall.Budget) (*room.Sheet, error) {
 	if h.IsSelf {
-		return s.buildOwnSheet(request)
+		return s.buildOwnReport(request)
 	}
-	sheet, err := room.ReadSheet(request.Query, func(q room.Query) ([]byte, error) {
+	report, err := room.ReadSheet(request.Query, func(q room.Query) ([]byte, error) {
 		request.Query = q
-		return hostcall.CallWithin(ctx, budget, s.opts.Mesh, h.ID, methodSheet, request)
+		return hostcall.CallWithin(ctx, budget, s.opts.Mesh, h.ID, methodReport, request)
 	})
 	if err != nil {
 		return nil, err
 	}
-	sheet.ID, sheet.Name, sheet.Zone = h.ID, h.Name, h.Zone
-	return sheet, nil
+	report.ID, report.Name, report.Zone = h.ID, h.Name, h.Zone
+	return report, nil
 }
 
 // NewCluster returns the cluster of some reports. It takes each host to have the processor and the disks of each VM.
 func (s *Surveyor) NewCluster(g *Reports) *room.Cluster {
-	return room.NewCluster(g.Sheets, g.speed, s.opts.View.Policy(), time.Now())
+	return room.NewCluster(g.Received, g.speed, s.opts.View.Policy(), time.Now())
 }
 
 // DescribeUnreachable continues a sentence with the first host that is missing.
-func DescribeUnreachable(silent []api.SilentHost) string {
-	if len(silent) == 0 {
+func DescribeUnreachable(unreachable []api.SilentHost) string {
+	if len(unreachable) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; hosts that gave no answer: %d, such as %s (%s)", len(silent), silent[0].Host, silent[0].Problem)
+	return fmt.Sprintf("; hosts that gave no answer: %d, such as %s (%s)", len(unreachable), unreachable[0].Host, unreachable[0].Problem)
 }

@@ -16,7 +16,7 @@ func TestGatherNamesEachHostWithoutAReport(t *testing.T) {
 		hv[2].Mesh.SetCutOff(true)
 		hv[3].Mesh.RemoveHandler("sheet")
 		reports, err := hv[0].Gather(t.Context(), hv[0].ListPeers(), room.Query{})
-		if err != nil || len(reports.Sheets) != 2 || len(reports.Sheets[0].VMs) != 1 {
+		if err != nil || len(reports.Received) != 2 || len(reports.Received[0].VMs) != 1 {
 			t.Fatalf("reports %+v, error %v; want those of hv2 and hv1", reports, err)
 		}
 		if len(reports.Unreachable) != 2 || !reports.HasTooOld || reports.HasUnknownLiveHost {

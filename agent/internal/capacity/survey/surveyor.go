@@ -19,7 +19,7 @@ import (
 const CompareTime = 40 * time.Second
 
 const (
-	methodSheet   = "sheet"   // sheetRequest -> a page of a room.Sheet
+	methodReport  = "sheet"   // reportRequest -> a page of a room.Sheet
 	methodCompare = "compare" // []compareRequest -> []compareAnswer
 
 	maxSurveys = 4 // at a time
@@ -62,7 +62,7 @@ func New(o Options) *Surveyor {
 // Serve begins to answer other hosts.
 func (s *Surveyor) Serve() {
 	if s.opts.Mesh != nil {
-		s.opts.Mesh.Handle(methodSheet, s.answerSheet)
+		s.opts.Mesh.Handle(methodReport, s.answerReport)
 	}
 	hostcall.Handle(s.opts.Mesh, methodCompare, s.answerCompare)
 }
@@ -71,4 +71,4 @@ func (s *Surveyor) Serve() {
 func (s *Surveyor) DescribeSelf() (*room.Sheet, error) { return s.opts.Own.BuildReport() }
 
 // IsOwn reports whether a capacity report is that of this host.
-func (s *Surveyor) IsOwn(sheet *room.Sheet) bool { return sheet.ID == s.opts.ID }
+func (s *Surveyor) IsOwn(report *room.Sheet) bool { return report.ID == s.opts.ID }

@@ -43,7 +43,7 @@ func TestLargeInventorySurvivesARestart(t *testing.T) {
 	for i := range awake {
 		inv.Remember([]*room.Sheet{{ID: planner.HostID(fmt.Sprint(i)), Name: fmt.Sprintf("%0250d", i)}})
 	}
-	notice := SleepNotice{Since: time.Now(), Sheet: &room.Sheet{MachineTypes: slices.Repeat([]string{"pc-i440fx-10.0"}, 200)}}
+	notice := SleepNotice{Since: time.Now(), Report: &room.Sheet{MachineTypes: slices.Repeat([]string{"pc-i440fx-10.0"}, 200)}}
 	for i := range asleep {
 		sleep := Sleep{ID: planner.HostID(fmt.Sprint(awake + i)), SleepNotice: notice, IsOver: i == 0}
 		if _, err := inv.ReplaceSleep(sleep, func(Sleep) bool { return true }); err != nil {

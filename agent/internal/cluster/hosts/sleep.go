@@ -21,15 +21,15 @@ const MaxShutOff = 16
 // SleepNotice is what a host tells the others before it powers off.
 type SleepNotice struct {
 	// Since is by the host's own clock, and identifies this sleep.
-	Since   time.Time `json:"since"`
-	AlarmAt time.Time `json:"alarm_at"`
-	IsTrial bool      `json:"is_trial,omitempty"`
+	Since      time.Time `json:"since"`
+	AlarmAt    time.Time `json:"alarm_at"`
+	IsWakeTest bool      `json:"is_trial,omitempty"`
 	// BootTime was measured in its wake test; 0: it has had none.
 	BootTime time.Duration `json:"boot_time_ns,omitempty"`
 	Ports    []string      `json:"ports,omitempty"`
 	ShutOff  []string      `json:"shut_off,omitempty"`
-	// Sheet is the capacity that it has when it is back.
-	Sheet *room.Sheet `json:"sheet,omitempty"`
+	// Report is the capacity that it has when it is back.
+	Report *room.Sheet `json:"sheet,omitempty"`
 }
 
 // Sleep is one sleep of another host.
@@ -125,7 +125,7 @@ func (inv *Inventory) ListSleeping() (sleeps []Sleep) {
 		}
 	}
 	slices.SortFunc(sleeps, func(a, b Sleep) int {
-		return cmp.Or(cmp.Compare(b.Sheet.Memory, a.Sheet.Memory), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(cmp.Compare(b.Report.Memory, a.Report.Memory), cmp.Compare(a.ID, b.ID))
 	})
 	return sleeps
 }
@@ -139,9 +139,9 @@ func (inv *Inventory) ListSleepingMembers() (members []mesh.Member) {
 	return members
 }
 
-// ListSleepersInGossip returns the sleeping hosts that gossip lists as alive, in that state, so that they can be
+// ListSleepingHostsInGossip returns the sleeping hosts that gossip lists as alive, in that state, so that they can be
 // asked whether they are back.
-func (inv *Inventory) ListSleepersInGossip() []Host {
+func (inv *Inventory) ListSleepingHostsInGossip() []Host {
 	records := inv.records.Load()
 	byGossip := Classify(inv.opts.Mesh.Members(), inv.opts.Self, inv.HasLeft)
 	return Filter(byGossip, func(h Host) bool { return h.CanAnswer() && records[h.ID].isAsleep() })
@@ -159,13 +159,13 @@ func (inv *Inventory) ListSleepingNames() (sorted []string) {
 // ListSleepingCapacity returns the capacity of the hosts that are being woken, and of those that could be.
 func (inv *Inventory) ListSleepingCapacity() (booting, sleeping []*room.Sheet) {
 	for _, s := range inv.ListSleeping() {
-		sheet := *s.Sheet
-		sheet.ID, sheet.Name, sheet.Zone = s.ID, s.Name, s.Zone
+		report := *s.Report
+		report.ID, report.Name, report.Zone = s.ID, s.Name, s.Zone
 		switch {
 		case s.Wake == nil:
-			sleeping = append(sleeping, &sheet)
+			sleeping = append(sleeping, &report)
 		case !s.Wake.HasFailed:
-			booting = append(booting, &sheet)
+			booting = append(booting, &report)
 		}
 	}
 	return booting, sleeping

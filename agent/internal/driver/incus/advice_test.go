@@ -47,7 +47,7 @@ func TestEphemeralVMStays(t *testing.T) {
 	if dom := readFirst(t, m); dom.Migratable || !strings.Contains(dom.MigrationBlocker, "ephemeral") {
 		t.Errorf("it stays for %q", dom.MigrationBlocker)
 	}
-	if err := m.CheckMove(t.Context(), "shop/web", "hv2"); !strings.Contains(fmt.Sprint(err), "ephemeral") {
+	if err := m.CheckMigration(t.Context(), "shop/web", "hv2"); !strings.Contains(fmt.Sprint(err), "ephemeral") {
 		t.Errorf("the check says %v", err)
 	}
 }
@@ -67,10 +67,10 @@ func startProcess(t *testing.T, m *Manager, cpu string) {
 
 // Incus 6.0 saves a profile although the VMs that run cannot take its new key, and then lists them with that key.
 func TestVMThatBecameStatefulWhileItRanIsToldToRestart(t *testing.T) {
-	for cpu, moves := range map[string]bool{"host,hv_passthrough,topoext": false, "kvm64,avx2": true} {
+	for cpu, migrations := range map[string]bool{"host,hv_passthrough,topoext": false, "kvm64,avx2": true} {
 		m, _ := newFake(t, newWeb())
 		startProcess(t, m, cpu)
-		if dom := readFirst(t, m); dom.Migratable != moves || !moves && !strings.Contains(dom.MigrationBlocker, "started without") {
+		if dom := readFirst(t, m); dom.Migratable != migrations || !migrations && !strings.Contains(dom.MigrationBlocker, "started without") {
 			t.Errorf("%s: it stays for %q", cpu, dom.MigrationBlocker)
 		}
 	}
@@ -91,7 +91,7 @@ func TestOnlyCopyOfAVMIsNotCalledALeftover(t *testing.T) {
 				d.answers["/1.0/operations"] = waiting
 			}
 			_, errInfo := m.HostInfo(t.Context())
-			p, err := m.FollowMove(t.Context(), managed.Order{Reference: "shop/web", From: "hv2", To: "hv1"})
+			p, err := m.FollowMigration(t.Context(), managed.Request{Reference: "shop/web", From: "hv2", To: "hv1"})
 			if errors.Join(errInfo, err) != nil || p.Leftover == "" || strings.Contains(p.Leftover, "do not end") != (status != "Running") {
 				t.Errorf("%s at the source, process %v: %q, %v, %v", status, hasProcess, p.Leftover, errInfo, err)
 			}
@@ -128,7 +128,7 @@ func TestProgressIsRead(t *testing.T) {
 	m, d := newFake(t, newWeb())
 	d.answers["/1.0/operations/t/wait"] = `{"status":"Running"}`
 	d.answers["/1.0/operations/t"] = `{"metadata":{"progress":{"stage":"live_migrate_instance","percent":"40","speed":"9000"}}}`
-	if p, err := m.FollowMove(t.Context(), managed.Order{Task: "t"}); err != nil || p.Copy != (managed.Copy{Percent: 40, Speed: 9000}) {
+	if p, err := m.FollowMigration(t.Context(), managed.Request{Task: "t"}); err != nil || p.Copy != (managed.Copy{Percent: 40, Speed: 9000}) {
 		t.Errorf("%+v, %v", p, err)
 	}
 }

@@ -59,7 +59,7 @@ type Manager struct {
 	locator  blockdev.Locator
 	// parents has a *rest.Cache[string] for each network that has a parent.
 	parents sync.Map
-	// backedUp has the references of VMs that CheckMove has found with backups, and when.
+	// backedUp has the references of VMs that CheckMigration has found with backups, and when.
 	backedUp sync.Map
 }
 

@@ -117,7 +117,7 @@ func TestVMsOfOneUUIDAreToldApart(t *testing.T) {
 	}
 }
 
-func TestWhatKeepsAVMHereIsSaidWithItsMend(t *testing.T) {
+func TestWhatKeepsAVMHereIsSaidWithItsRemedy(t *testing.T) {
 	config := func(key, value string) func(*instance) { return func(in *instance) { in.Config[key] = value } }
 	dev := func(name string, d device) func(*instance) { return func(in *instance) { in.Devices[name] = d } }
 	for says, change := range map[string]func(*instance){
@@ -215,7 +215,7 @@ func TestRebalancingIncusGetsOnlyAdvice(t *testing.T) {
 	}
 }
 
-func TestMoveIsFollowed(t *testing.T) {
+func TestMigrationIsFollowed(t *testing.T) {
 	const wait = "/1.0/operations/t/wait"
 	open := func(description, query string) string {
 		return `{"running":[{"class":"task","location":"hv2","description":"` + description +
@@ -236,7 +236,7 @@ func TestMoveIsFollowed(t *testing.T) {
 	} {
 		m, daemon := newFake(t, newWeb())
 		daemon.answers[c.path] = c.answer
-		if p, err := m.FollowMove(t.Context(), managed.Order{Reference: "shop/web", From: "hv1", To: "hv2", Task: "t"}); err != nil ||
+		if p, err := m.FollowMigration(t.Context(), managed.Request{Reference: "shop/web", From: "hv1", To: "hv2", Task: "t"}); err != nil ||
 			!strings.HasPrefix(fmt.Sprintf("{%v %s %v %s %s}", p.IsMoving, p.Node, p.IsLive, p.Failure, p.Leftover), c.want) {
 			t.Errorf("%s: %v, %v", c.answer, p, err)
 		}
@@ -263,7 +263,7 @@ func TestQEMUThatIsLeftAtTheDestinationIsFound(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		p, err := m.FollowMove(t.Context(), managed.Order{Reference: "shop/web", From: "hv2", To: "hv1"})
+		p, err := m.FollowMigration(t.Context(), managed.Request{Reference: "shop/web", From: "hv2", To: "hv1"})
 		if err != nil || strings.Contains(p.Leftover, "process 884") != c.has {
 			t.Errorf("%+v: %+v, %v", c, p, err)
 		}
@@ -273,7 +273,7 @@ func TestQEMUThatIsLeftAtTheDestinationIsFound(t *testing.T) {
 	}
 }
 
-func TestNoMoveIsOrderedThatWouldBeColdOrRefused(t *testing.T) {
+func TestNoMigrationIsRequestedThatWouldBeColdOrRefused(t *testing.T) {
 	for says, c := range map[string]struct{ path, answer string }{
 		"stopped on hv1": {"/1.0/instances/web", `{"status":"Stopped","location":"hv1"}`},
 		"has backups":    {"/1.0/instances/web/backups", `["/1.0/instances/web/backups/b"]`},
@@ -283,7 +283,7 @@ func TestNoMoveIsOrderedThatWouldBeColdOrRefused(t *testing.T) {
 		m, daemon := newFake(t, newWeb())
 		readFirst(t, m)
 		daemon.answers[c.path] = c.answer
-		if err := m.CheckMove(t.Context(), "shop/web", "hv2"); !strings.Contains(fmt.Sprint(err), says) {
+		if err := m.CheckMigration(t.Context(), "shop/web", "hv2"); !strings.Contains(fmt.Sprint(err), says) {
 			t.Errorf("%v, want %q", err, says)
 		}
 	}
@@ -291,7 +291,7 @@ func TestNoMoveIsOrderedThatWouldBeColdOrRefused(t *testing.T) {
 
 func TestNamesOfOtherHostsStayNames(t *testing.T) {
 	m, daemon := newFake(t, newWeb())
-	_, err := m.OrderMove(t.Context(), managed.Order{Reference: "a&b=c/../x?y", To: "hv2&live=no"})
+	_, err := m.StartMigration(t.Context(), managed.Request{Reference: "a&b=c/../x?y", To: "hv2&live=no"})
 	if want := "POST /1.0/instances/..%2Fx%3Fy?project=a%26b%3Dc&target=hv2%26live%3Dno"; !errors.Is(err, managed.ErrRefused) || daemon.calls[0] != want {
 		t.Errorf("%q, %v", daemon.calls, err)
 	}

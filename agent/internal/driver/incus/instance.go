@@ -271,8 +271,8 @@ func (m *Manager) checkRestart(dom *platform.Domain, c *cluster, in *instance) {
 	isStateful := m.wasStartedStateful(c, in, dom.PID)
 	for _, name := range slices.Sorted(maps.Keys(in.Devices)) {
 		d := in.Devices[name]
-		isFolder := d["type"] == "disk" && d["path"] != "" && d["path"] != "/" && !c.isAtLeast(7)
-		if !isStateful && (isFolder || slices.Contains([]string{"nvme", "virtiofs", "usb"}, d["io.bus"])) {
+		isDir := d["type"] == "disk" && d["path"] != "" && d["path"] != "/" && !c.isAtLeast(7)
+		if !isStateful && (isDir || slices.Contains([]string{"nvme", "virtiofs", "usb"}, d["io.bus"])) {
 			dom.Block(fmt.Sprintf("%s, which Incus does not allow with its device %s", why, name))
 		}
 	}

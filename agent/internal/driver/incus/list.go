@@ -87,9 +87,9 @@ func (m *Manager) findGuests() ([]platform.OtherGuest, error) {
 	found = slices.DeleteFunc(found, func(g platform.OtherGuest) bool {
 		return g.Kind == platform.GuestUnseen && strings.Trim(g.Name, "0123456789") == ""
 	})
-	folders, _ := os.ReadDir(m.runDir) // it is made when Incus starts
-	for _, folder := range folders {
-		if g := (platform.OtherGuest{Name: folder.Name(), Kind: platform.GuestUnseen}); m.findProcess(g.Name) > 0 && !slices.Contains(found, g) {
+	dirs, _ := os.ReadDir(m.runDir) // it is made when Incus starts
+	for _, dir := range dirs {
+		if g := (platform.OtherGuest{Name: dir.Name(), Kind: platform.GuestUnseen}); m.findProcess(g.Name) > 0 && !slices.Contains(found, g) {
 			found = append(found, g)
 		}
 	}
@@ -114,7 +114,7 @@ func (m *Manager) readList(ctx context.Context, c *cluster) (l listing, err erro
 			return l, err
 		}
 	}
-	// That asks only the members that have operations. It fails while one of them dies, and CheckMove asks again.
+	// That asks only the members that have operations. It fails while one of them dies, and CheckMigration asks again.
 	l.operations, _ = m.readOperations(ctx)
 	return l, nil
 }
@@ -149,15 +149,15 @@ func (m *Manager) listOtherGuests(c *cluster, found []platform.OtherGuest) (out 
 	running := map[string]bool{}
 	for i := range list.instances {
 		in := &list.instances[i]
-		move := in.formatCommand("move", "--target HOST")
+		migration := in.formatCommand("move", "--target HOST")
 		switch {
 		case in.Location != c.nodeName() && c.server.Environment.IsClustered:
 		case in.domainState() == platform.ShutOff:
-			out = append(out, platform.OtherGuest{Name: in.fullName(), Kind: platform.GuestShutOff, Advice: move})
+			out = append(out, platform.OtherGuest{Name: in.fullName(), Kind: platform.GuestShutOff, Advice: migration})
 		case in.Type == "container":
 			running[in.fullName()] = true
 			back := in.formatCommand("move", "--target "+c.nodeName()) // the other host may lack a folder or a device that it needs to start
-			out = append(out, platform.OtherGuest{Name: in.fullName(), Kind: platform.GuestContainer, Advice: in.adviseRestart(move, back)})
+			out = append(out, platform.OtherGuest{Name: in.fullName(), Kind: platform.GuestContainer, Advice: in.adviseRestart(migration, back)})
 		default:
 			running[in.fullName()] = c.hasVM(in) && in.domainState().Live()
 		}

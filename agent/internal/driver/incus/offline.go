@@ -37,7 +37,7 @@ func (m *Manager) ListOffline(ctx context.Context, nameOrID string) ([]platform.
 	if err != nil {
 		return nil, err
 	}
-	busy, _ := m.readOperations(ctx) // CheckOfflineMove asks again
+	busy, _ := m.readOperations(ctx) // CheckOfflineMigration asks again
 	uses := map[string]int{}
 	for i := range instances {
 		uses[idOf(&instances[i])]++

@@ -29,7 +29,7 @@ func TestContainerIsCheckedBeforeItIsStopped(t *testing.T) {
 		if _, err := m.ListOffline(t.Context(), ""); err != nil {
 			t.Fatal(err)
 		}
-		err := m.CheckOfflineMove(t.Context(), managed.Order{Reference: "shop/web", To: "hv2", Method: planner.MethodRestart})
+		err := m.CheckOfflineMigration(t.Context(), managed.Request{Reference: "shop/web", To: "hv2", Method: planner.MethodRestart})
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%v, want %q", err, want)
 		}

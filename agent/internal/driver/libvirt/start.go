@@ -16,7 +16,7 @@ import (
 )
 
 // Start begins the hand-over.
-func (d *Driver) Start(ctx context.Context, m driver.Move) error {
+func (d *Driver) Start(ctx context.Context, m driver.Migration) error {
 	s := negotiate.Start{VM: negotiate.VMID(m.Domain.ID), LastAttempt: negotiate.Attempt(m.Domain.Metadata.Attempt),
 		Need: m.Need, Operator: m.Operator, CopyLimit: m.TimeLimit}
 	s.LastAttempt = max(s.LastAttempt, d.agent.Cluster.KnownAttempt(s.VM))

@@ -32,10 +32,10 @@ type arrival struct {
 	Attempt       planner.Attempt `json:"attempt"`
 	SourceAttempt planner.Attempt `json:"source_attempt"`
 	// State is DestLeased, or DestIncoming once the manager was seen to move the VM.
-	State negotiate.DestState `json:"state"`
-	Need  negotiate.Need      `json:"need"`
-	Moves []time.Time         `json:"moves,omitempty"`
-	Order Order               `json:"order"`
+	State      negotiate.DestState `json:"state"`
+	Need       negotiate.Need      `json:"need"`
+	Migrations []time.Time         `json:"moves,omitempty"`
+	Request    Request             `json:"order"`
 	// Space is reserved for as long as the lease lasts.
 	Space safety.SpaceNeed `json:"space,omitempty"`
 }
@@ -49,7 +49,7 @@ func (d *Driver) grantLease(from planner.HostID, ask *request, checked *admissio
 	r, ttl, node := d.records[ask.VM], d.agent.Config().Migration.LeaseTTL.Duration, d.info.Load().Node
 	switch a := r.Arrival; {
 	case a != nil && a.Host == from && a.SourceAttempt == ask.Attempt:
-		return reply{Node: node, TTLMS: (ttl - time.Since(a.Order.At)).Milliseconds()}
+		return reply{Node: node, TTLMS: (ttl - time.Since(a.Request.At)).Milliseconds()}
 	case a != nil:
 		return newRefusal(negotiate.RefusedBusy, "attempt %d to move the VM here has not ended (%s)", a.Attempt, a.State)
 	case r.Departure != nil:
@@ -66,8 +66,9 @@ func (d *Driver) grantLease(from planner.HostID, ask *request, checked *admissio
 		return reply{Refusal: no}
 	}
 	a := arrival{Lease: planner.LeaseID(fmt.Sprintf("%d-%016x", r.Attempt, rand.Uint64())), Host: from, Attempt: r.Attempt, SourceAttempt: ask.Attempt,
-		State: negotiate.DestLeased, Need: ask.Need, Moves: ask.Moves, Order: Order{Reference: ask.Reference, From: ask.Node, To: node, At: time.Now()}}
-	a.Order.Method = ask.Method
+		State: negotiate.DestLeased, Need: ask.Need, Migrations: ask.Migrations,
+		Request: Request{Reference: ask.Reference, From: ask.Node, To: node, At: time.Now()}}
+	a.Request.Method = ask.Method
 	a.Space = checked.space
 	r.Arrival = new(a)
 	if err := d.saveRecord(ask.VM, r); err != nil {
@@ -95,9 +96,9 @@ func (d *Driver) endLease(from planner.HostID, end *request) {
 
 // confirmArrival checks the source's word that a guest has arrived.
 func (d *Driver) confirmArrival(ctx context.Context, vm planner.VMID, a *arrival) {
-	if a.Order.Method == planner.MethodLive {
+	if a.Request.Method == planner.MethodLive {
 		d.refreshDomains()
-	} else if place, err := d.manager.FollowMove(ctx, a.Order); err == nil && place.Node == a.Order.To {
+	} else if place, err := d.manager.FollowMigration(ctx, a.Request); err == nil && place.Node == a.Request.To {
 		d.acceptArrival(vm, a)
 	}
 }
@@ -106,7 +107,7 @@ func (d *Driver) confirmArrival(ctx context.Context, vm planner.VMID, a *arrival
 // inventory does that, so that its capacity is never counted as free.
 func (d *Driver) acceptArrival(vm planner.VMID, a *arrival) {
 	d.refreshDomains()
-	if a.Order.Method == planner.MethodLive {
+	if a.Request.Method == planner.MethodLive {
 		return
 	}
 	d.mu.Lock()
@@ -120,12 +121,12 @@ func (d *Driver) watchArrival(ctx context.Context, vm planner.VMID, a arrival) {
 	wait := d.agent.Config().Migration.LeaseTTL.Duration
 	hasWarned := false
 	for idle := 0; driver.Sleep(ctx, wait) && d.hasLease(vm, a.Lease); wait = leasePoll {
-		place, err := d.manager.FollowMove(ctx, a.Order)
+		place, err := d.manager.FollowMigration(ctx, a.Request)
 		if err != nil {
 			d.log.Debug("cannot get the migration's status from the manager", "vm", vm, "err", err)
 			continue
 		}
-		if place.Node == a.Order.To {
+		if place.Node == a.Request.To {
 			d.acceptArrival(vm, &a)
 		}
 		if idle++; place.IsMoving {
@@ -162,7 +163,7 @@ func (d *Driver) closeArrival(vm planner.VMID, lease planner.LeaseID, state nego
 	d.ledger.Release(a.holder(vm))
 	if state == negotiate.DestOwned {
 		r.SentAway, r.HeldUntil = time.Time{}, time.Time{}
-		r.addMove(a.Host, a.Moves, time.Now())
+		r.addMigration(a.Host, a.Migrations, time.Now())
 	} else {
 		_ = d.addWork(func(ctx context.Context) { d.findLeftover(ctx, vm, &a) }) // a host that is so busy does without
 	}
@@ -173,7 +174,7 @@ func (d *Driver) closeArrival(vm planner.VMID, lease planner.LeaseID, state nego
 // findLeftover raises an alarm if a failed migration has left something here, which the source may not see.
 func (d *Driver) findLeftover(ctx context.Context, vm planner.VMID, a *arrival) {
 	for try := 0; try < leftoverTries && driver.Sleep(ctx, clearPatience); try++ {
-		place, err := d.manager.FollowMove(ctx, a.Order)
+		place, err := d.manager.FollowMigration(ctx, a.Request)
 		if err != nil {
 			continue
 		}

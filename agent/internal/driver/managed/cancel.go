@@ -20,7 +20,7 @@ func (d *Driver) Cancel(ctx context.Context, vm planner.VMID, operator string) e
 	if dep == nil {
 		return err
 	}
-	place, err := d.manager.FollowMove(ctx, dep.Order)
+	place, err := d.manager.FollowMigration(ctx, dep.Request)
 	if err != nil {
 		return err
 	}
@@ -28,7 +28,7 @@ func (d *Driver) Cancel(ctx context.Context, vm planner.VMID, operator string) e
 		return errors.New(cmp.Or(place.WhyNoCancel, "no copy is running at this moment"))
 	}
 	d.setCancelledBy(vm, *dep, operator) // first, because the task may end before the call returns
-	if err := d.manager.CancelMove(ctx, dep.Order, place.Copy.Task); err != nil {
+	if err := d.manager.CancelMigration(ctx, dep.Request, place.Copy.Task); err != nil {
 		d.setCancelledBy(vm, *dep, "")
 		return fmt.Errorf("stop the task: %w", err)
 	}

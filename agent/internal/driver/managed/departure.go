@@ -19,9 +19,9 @@ type departure struct {
 	Attempt planner.Attempt `json:"attempt"`
 	Host    planner.HostID  `json:"host"` // the destination
 	// State is SourceReserving until the order may have been sent, and then SourceMigrating.
-	State negotiate.SourceState `json:"state"`
-	Order Order                 `json:"order"`
-	Name  string                `json:"name,omitempty"`
+	State   negotiate.SourceState `json:"state"`
+	Request Request               `json:"order"`
+	Name    string                `json:"name,omitempty"`
 	// IsStopping says that the driver is shutting a container down, and has not sent the order yet.
 	IsStopping bool `json:"stopping,omitempty"`
 	// MaxDowntime replaces planner.max_blackout unless it is 0.
@@ -37,7 +37,7 @@ type departure struct {
 }
 
 // Start writes the move to the journal, and carries it out in the background.
-func (d *Driver) Start(_ context.Context, m driver.Move) error {
+func (d *Driver) Start(_ context.Context, m driver.Migration) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	vm := planner.VMID(m.Domain.ID)
@@ -51,15 +51,16 @@ func (d *Driver) Start(_ context.Context, m driver.Move) error {
 	r.Attempt++
 	dep := departure{Attempt: r.Attempt, Host: m.To[0], State: negotiate.SourceReserving,
 		isSeenWhole: true, expectedBytes: m.Bytes, hasOwnLimit: m.Domain.CopyLimit > 0,
-		Order: Order{Reference: m.Domain.Reference, From: d.info.Load().Node, At: time.Now(), WithDisks: m.Domain.LocalDisks != ""}}
+		Request: Request{Reference: m.Domain.Reference, From: d.info.Load().Node, At: time.Now(), WithDisks: m.Domain.LocalDisks != ""}}
 	dep.Name, dep.MaxDowntime = m.Domain.Name, m.Limits.MaxDowntime
-	dep.Order.Method = m.Method
+	dep.Request.Method = m.Method
 	r.Departure = new(dep)
 	if err := d.saveRecord(vm, r); err != nil {
 		return err
 	}
 	d.notifyDeparture(vm, dep)
-	ask := request{Kind: kindReserve, VM: vm, Attempt: dep.Attempt, Reference: dep.Order.Reference, Node: dep.Order.From, Need: m.Need, Moves: r.Moves}
+	ask := request{Kind: kindReserve, VM: vm, Attempt: dep.Attempt, Reference: dep.Request.Reference, Node: dep.Request.From, Need: m.Need,
+		Migrations: r.Migrations}
 	ask.Method = m.Method
 	ask.HasSafetyChecks = true
 	err := d.addWork(func(ctx context.Context) {
@@ -76,7 +77,7 @@ func (d *Driver) runDeparture(ctx context.Context, dep departure, ask request, h
 	vm, begun := ask.VM, time.Now()
 	var result migration.Result
 	for _, dep.Host = range hosts {
-		lease := d.reserveAndCheck(ctx, dep.Host, dep.Order, ask)
+		lease := d.reserveAndCheck(ctx, dep.Host, dep.Request, ask)
 		if ctx.Err() != nil {
 			return
 		}
@@ -84,11 +85,11 @@ func (d *Driver) runDeparture(ctx context.Context, dep departure, ask request, h
 			result.Refused = append(result.Refused, negotiate.CandidateRefusal{Host: dep.Host, Refusal: *lease.Refusal})
 			continue
 		}
-		dep.State, dep.Order.To, dep.Order.At = negotiate.SourceMigrating, lease.Node, time.Now()
+		dep.State, dep.Request.To, dep.Request.At = negotiate.SourceMigrating, lease.Node, time.Now()
 		dep.Warning = lease.describeUnchecked()
 		d.logWarning(vm, dep.Warning)
 		result.NegotiationTime, result.Outcome = time.Since(begun), negotiate.OutcomeAborted
-		d.orderAndFollow(ctx, vm, dep, result)
+		d.startAndFollow(ctx, vm, dep, result)
 		return
 	}
 	result.Outcome = negotiate.OutcomeRefused
@@ -98,14 +99,14 @@ func (d *Driver) runDeparture(ctx context.Context, dep departure, ask request, h
 }
 
 // reserveAndCheck returns a lease that may be used at once, or a refusal.
-func (d *Driver) reserveAndCheck(ctx context.Context, to planner.HostID, o Order, ask request) reply {
+func (d *Driver) reserveAndCheck(ctx context.Context, to planner.HostID, o Request, ask request) reply {
 	asked := time.Now()
 	lease := d.sendRequest(ctx, to, ask)
 	if lease.Refusal != nil { // a lease whose reply was lost expires
 		return lease
 	}
 	o.To = lease.Node
-	err := d.checkOrder(ctx, o)
+	err := d.checkRequest(ctx, o)
 	if err == nil && time.Since(asked).Milliseconds() > lease.TTLMS {
 		err = errors.New("the manager took so long to check the migration that the lease may have expired")
 	}
@@ -116,16 +117,16 @@ func (d *Driver) reserveAndCheck(ctx context.Context, to planner.HostID, o Order
 	return newRefusal(negotiate.RefusedConstraint, "%v", err)
 }
 
-func (d *Driver) checkOrder(ctx context.Context, o Order) error {
+func (d *Driver) checkRequest(ctx context.Context, o Request) error {
 	if o.Method == planner.MethodLive {
-		return d.manager.CheckMove(ctx, o.Reference, o.To)
+		return d.manager.CheckMigration(ctx, o.Reference, o.To)
 	}
-	return d.manager.CheckOfflineMove(ctx, o)
+	return d.manager.CheckOfflineMigration(ctx, o)
 }
 
-// orderAndFollow is the one place that orders a move.
-func (d *Driver) orderAndFollow(ctx context.Context, vm planner.VMID, dep departure, result migration.Result) {
-	dep.IsStopping = d.findRestarter(dep.Order) != nil
+// startAndFollow is the one place that orders a move.
+func (d *Driver) startAndFollow(ctx context.Context, vm planner.VMID, dep departure, result migration.Result) {
+	dep.IsStopping = d.findRestarter(dep.Request) != nil
 	if err := d.updateDeparture(vm, dep); err != nil {
 		d.endDeparture(ctx, vm, dep, err.Error(), result)
 		return
@@ -136,9 +137,9 @@ func (d *Driver) orderAndFollow(ctx context.Context, vm planner.VMID, dep depart
 		return
 	}
 	f := &follower{vm: vm, dep: dep}
-	task, err := d.manager.OrderMove(ctx, dep.Order)
+	task, err := d.manager.StartMigration(ctx, dep.Request)
 	switch {
-	case errors.Is(err, ErrRefused) && d.findRestarter(dep.Order) == nil:
+	case errors.Is(err, ErrRefused) && d.findRestarter(dep.Request) == nil:
 		d.endDeparture(ctx, vm, dep, err.Error(), result)
 		return
 	case errors.Is(err, ErrRefused): // the container has to be started again
@@ -146,7 +147,7 @@ func (d *Driver) orderAndFollow(ctx context.Context, vm planner.VMID, dep depart
 	case err != nil:
 		f.failure, f.mayBegin = "the migration request got no reply: "+err.Error(), true
 	default:
-		f.dep.Order.Task = task
+		f.dep.Request.Task = task
 		if err := d.updateDeparture(vm, f.dep); err != nil { // the next agent looks for the task
 			d.log.Warn("the manager's task is not in the journal", "vm", vm, "task", task, "err", err)
 		}
@@ -162,18 +163,18 @@ func (d *Driver) resumeDeparture(ctx context.Context, vm planner.VMID, dep depar
 	}
 	d.notifyDeparture(vm, dep)
 	f := &follower{vm: vm, dep: dep, failure: "the agent restarted during the migration"}
-	f.mayBegin = dep.Order.Task == "" && !dep.IsStopping
+	f.mayBegin = dep.Request.Task == "" && !dep.IsStopping
 	d.followDeparture(ctx, f, migration.Result{})
 }
 
 // addMeasures adds to the result of a move what was measured of it.
 func (dep *departure) addMeasures(result *migration.Result, place *Place) {
 	c := &place.Copy
-	result.CopyTime, result.Blackout = c.Time, c.Blackout
+	result.CopyTime, result.Blackout = c.Time, c.Downtime
 	if !dep.isSeenWhole || place.IsBack { // the time since the order is not that of the move
 		return
 	}
-	if result.MoveTime = time.Since(dep.Order.At); !dep.hasOwnLimit {
+	if result.MoveTime = time.Since(dep.Request.At); !dep.hasOwnLimit {
 		result.Bytes, result.VMBytes = cmp.Or(c.Bytes, dep.expectedBytes), dep.expectedBytes
 	}
 }
@@ -187,24 +188,24 @@ func (d *Driver) concludeDeparture(ctx context.Context, vm planner.VMID, dep dep
 	switch {
 	case place.Node == "":
 		result.Outcome, reason = negotiate.OutcomeAborted, "the VM was removed"
-	case !place.IsLive && dep.Order.Method == planner.MethodRestart:
+	case !place.IsLive && dep.Request.Method == planner.MethodRestart:
 		result.Outcome = negotiate.OutcomeLost
 		reason = joinReasons("the container is on "+place.Node+" and has not started", failure)
 		d.raiseAlarm(vm, reason+". Start it there, or migrate it with --offline")
-	case !place.IsLive && dep.Order.Method == planner.MethodLive:
+	case !place.IsLive && dep.Request.Method == planner.MethodLive:
 		result.Outcome, reason = negotiate.OutcomeLost, joinReasons("the VM is on "+place.Node+" and does not run", failure)
 		d.raiseAlarmUntil(vm, negotiate.UntilRunning, fmt.Sprintf("after its migration to %s, the VM is assigned to %s but does not run there. "+
 			"Unless it was stopped on purpose, look for its process on both hosts: resume it if there is one, and start it only if there is none",
-			dep.Order.To, place.Node))
-	case place.Node == dep.Order.To:
+			dep.Request.To, place.Node))
+	case place.Node == dep.Request.To:
 		result.Outcome, reason = negotiate.OutcomeMoved, cmp.Or(place.Failure, dep.Warning)
 	case place.IsBack:
 		result.MovedBack = true
 		result.Outcome, reason = negotiate.OutcomeMoved, api.ReasonMovedBack+" to "+place.Node+" at once, as a rule of the manager would do"
-	case place.Node == dep.Order.From:
+	case place.Node == dep.Request.From:
 		result.Outcome = negotiate.OutcomeAborted
 		reason = cmp.Or(failure, "the manager has lost its task, or does not say why it has ended")
-		if dep.Order.Method == planner.MethodLive {
+		if dep.Request.Method == planner.MethodLive {
 			reason = "the VM runs here: " + reason
 		}
 	default:
@@ -242,7 +243,7 @@ func (d *Driver) closeDeparture(vm planner.VMID, dep departure, reason string, r
 	r.Departure, r.CancelledBy = nil, ""
 	if result.Outcome == negotiate.OutcomeMoved {
 		r.SentAway = time.Now()
-		r.addMove(d.agent.ID, r.Moves, r.SentAway)
+		r.addMigration(d.agent.ID, r.Migrations, r.SentAway)
 		delete(d.seen, vm)
 	}
 	d.agent.Notify(migration.Update{VM: vm, Attempt: dep.Attempt, Role: migration.RoleSource, Peer: dep.Host,

@@ -126,7 +126,7 @@ func (d *Driver) isLeaving(guest platform.OtherGuest) bool {
 	defer d.mu.Unlock()
 	return slices.ContainsFunc(d.underWay.Load().outgoing, func(vm planner.VMID) bool {
 		dep := d.records[vm].Departure
-		return dep.Name == guest.Name || dep.Order.Reference == guest.Name
+		return dep.Name == guest.Name || dep.Request.Reference == guest.Name
 	})
 }
 
@@ -148,9 +148,9 @@ func (d *Driver) completeDomain(dom *platform.Domain) {
 	d.manager.Processor().ClaimVendor(dom)
 	r := d.records[planner.VMID(dom.ID)]
 	m := &dom.Metadata
-	m.Attempt, m.PreviousHost, m.RecentMigrations = uint64(r.Attempt), string(r.From), slices.Clone(r.Moves)
-	if n := len(r.Moves); n > 0 {
-		m.MovedAt = r.Moves[n-1]
+	m.Attempt, m.PreviousHost, m.RecentMigrations = uint64(r.Attempt), string(r.From), slices.Clone(r.Migrations)
+	if n := len(r.Migrations); n > 0 {
+		m.MovedAt = r.Migrations[n-1]
 	}
 	if time.Now().Before(r.HeldUntil) {
 		dom.Held = fmt.Sprintf("a waiting period until %s: it was moved back after headroom had migrated it",

@@ -21,8 +21,8 @@ const (
 	// finishInterval applies for maxFinishPolls after the copy has ended, because a drain waits for the task's end.
 	finishInterval = 250 * time.Millisecond
 	maxFinishPolls = 40
-	// orderPatience is how long after an order without an answer the manager may still begin the move.
-	orderPatience = 2 * time.Minute
+	// requestPatience is how long after an order without an answer the manager may still begin the move.
+	requestPatience = 2 * time.Minute
 	// clearPatience is how long the manager may clear up after a move. Meanwhile the VM may seem not to run.
 	clearPatience = time.Minute
 )
@@ -45,15 +45,15 @@ type follower struct {
 
 // followDeparture waits until the manager has finished with the guest, and takes the outcome from where it is.
 func (d *Driver) followDeparture(ctx context.Context, f *follower, result migration.Result) {
-	order := f.dep.Order
+	request := f.dep.Request
 	begun, wasMoving := time.Now(), time.Now()
 	for next := time.Now(); d.isDeparting(f.vm, f.dep) && driver.Sleep(ctx, time.Until(next)); {
 		polled := time.Now()
 		next = polled.Add(followInterval)
-		place, err := d.manager.FollowMove(ctx, order)
+		place, err := d.manager.FollowMigration(ctx, request)
 		f.failure = cmp.Or(f.whyStopped, place.Failure, f.failure)
-		isDown := !place.IsLive && place.Node != "" && order.Method != planner.MethodOffline
-		isUntouched := place.Node == order.From && !place.IsBack && place.Failure == ""
+		isDown := !place.IsLive && place.Node != "" && request.Method != planner.MethodOffline
+		isUntouched := place.Node == request.From && !place.IsBack && place.Failure == ""
 		switch {
 		case err != nil:
 			d.log.Debug("cannot get the migration's status from the manager", "vm", f.vm, "err", err)
@@ -61,8 +61,8 @@ func (d *Driver) followDeparture(ctx context.Context, f *follower, result migrat
 		case place.IsMoving:
 			f.mayBegin, wasMoving = false, time.Now()
 			next = polled.Add(d.watchCopy(ctx, f, &place.Copy))
-		case f.mayBegin && isUntouched && time.Since(begun) < orderPatience:
-		case isDown && !f.hasTriedStart && d.findRestarter(order) != nil:
+		case f.mayBegin && isUntouched && time.Since(begun) < requestPatience:
+		case isDown && !f.hasTriedStart && d.findRestarter(request) != nil:
 			d.startContainer(ctx, f)
 		case (isDown || place.Leftover != "") && time.Since(wasMoving) < clearPatience:
 		default:
@@ -70,10 +70,10 @@ func (d *Driver) followDeparture(ctx context.Context, f *follower, result migrat
 			d.concludeDeparture(ctx, f.vm, f.dep, place, f.failure, result)
 			return
 		}
-		if limit := d.agent.Policy().MaxCopyTime; !f.hasAlarmed && !order.WithDisks && time.Since(order.At) > limit {
+		if limit := d.agent.Policy().MaxCopyTime; !f.hasAlarmed && !request.WithDisks && time.Since(request.At) > limit {
 			f.hasAlarmed = true
 			d.raiseAlarmUntil(f.vm, negotiate.UntilSettled, fmt.Sprintf("the migration to %s has not ended within %s, and headroom does not cancel it: "+
-				"look at the manager's task %s", order.To, limit, order.Task))
+				"look at the manager's task %s", request.To, limit, request.Task))
 		}
 	}
 }
@@ -87,7 +87,7 @@ func (d *Driver) watchCopy(ctx context.Context, f *follower, c *Copy) time.Durat
 		d.limitDowntime(ctx, f, c)
 		return stallInterval
 	}
-	if hasEnded := c.Time > 0 || c.Blackout > 0; hasEnded && f.finishPolls < maxFinishPolls {
+	if hasEnded := c.Time > 0 || c.Downtime > 0; hasEnded && f.finishPolls < maxFinishPolls {
 		f.finishPolls++
 		return finishInterval
 	}
@@ -103,7 +103,7 @@ func (d *Driver) limitDowntime(ctx context.Context, f *follower, c *Copy) {
 	if max(c.Allowed, c.Next) <= limit {
 		return
 	}
-	if err := d.manager.CancelMove(ctx, f.dep.Order, c.Task); err != nil {
+	if err := d.manager.CancelMigration(ctx, f.dep.Request, c.Task); err != nil {
 		d.log.Warn("a copy that does not converge is not cancelled", "vm", f.vm, "err", err)
 		return
 	}

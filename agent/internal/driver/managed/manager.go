@@ -46,17 +46,17 @@ type Manager interface {
 	safety.Destination
 	// MeasurePool asks for the current space of a pool of this host.
 	MeasurePool(ctx context.Context, name string) (safety.Pool, error)
-	// CheckMove returns why the VM must not be ordered to a node at this moment.
-	CheckMove(ctx context.Context, reference, node string) error
-	// CheckOfflineMove is CheckMove for a guest from ListOffline.
-	CheckOfflineMove(ctx context.Context, o Order) error
-	// OrderMove asks once for a move, and returns the manager's task. Unless the error wraps
+	// CheckMigration returns why the VM must not be ordered to a node at this moment.
+	CheckMigration(ctx context.Context, reference, node string) error
+	// CheckOfflineMigration is CheckMigration for a guest from ListOffline.
+	CheckOfflineMigration(ctx context.Context, o Request) error
+	// StartMigration asks once for a move, and returns the manager's task. Unless the error wraps
 	// ErrRefused, the move may have begun.
-	OrderMove(ctx context.Context, o Order) (task string, err error)
-	// FollowMove says how the VM is. It may wait some seconds for the task of the order to end.
-	FollowMove(ctx context.Context, o Order) (Place, error)
-	// CancelMove ends the task of a Copy that has CanCancel.
-	CancelMove(ctx context.Context, o Order, task string) error
+	StartMigration(ctx context.Context, o Request) (task string, err error)
+	// FollowMigration says how the VM is. It may wait some seconds for the task of the order to end.
+	FollowMigration(ctx context.Context, o Request) (Place, error)
+	// CancelMigration ends the task of a Copy that has CanCancel.
+	CancelMigration(ctx context.Context, o Request, task string) error
 
 	// Diagnose checks what the driver needs, for `headroom doctor`.
 	Diagnose(ctx context.Context) []platform.Finding
@@ -74,8 +74,8 @@ type Restarter interface {
 // ErrRefused says that the manager has answered an order with no.
 var ErrRefused = errors.New("refused")
 
-// Order is a move that a manager was asked for, or may have been.
-type Order struct {
+// Request is a move that a manager was asked for, or may have been.
+type Request struct {
 	Reference string         `json:"reference"`
 	From      string         `json:"from"` // nodes
 	To        string         `json:"to,omitempty"`
@@ -112,7 +112,7 @@ type Copy struct {
 	Percent, Speed float64
 	// Bytes, Time and Blackout are those of a copy that has ended.
 	Bytes          uint64
-	Time, Blackout time.Duration
+	Time, Downtime time.Duration
 	// Allowed is the blackout that the manager allows by now, if it has raised that because the copy does not converge.
 	// Next is what it is about to allow.
 	Allowed, Next time.Duration

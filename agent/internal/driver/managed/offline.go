@@ -17,7 +17,7 @@ func (d *Driver) ListOffline(ctx context.Context, nameOrID string) ([]platform.D
 }
 
 // CheckOfflineGuest returns why an order does not fit the current state of its guest.
-func CheckOfflineGuest(guest *platform.Domain, o Order) error {
+func CheckOfflineGuest(guest *platform.Domain, o Request) error {
 	switch {
 	case driver.MethodOf(guest) != o.Method:
 		return fmt.Errorf("the guest is %s now", guest.State)
@@ -32,7 +32,7 @@ func CheckOfflineGuest(guest *platform.Domain, o Order) error {
 }
 
 // findRestarter returns nil unless the driver has to stop and start the guest of an order itself.
-func (d *Driver) findRestarter(o Order) Restarter {
+func (d *Driver) findRestarter(o Request) Restarter {
 	if restarter, ok := d.manager.(Restarter); ok && o.Method == planner.MethodRestart {
 		return restarter
 	}
@@ -45,7 +45,7 @@ func (d *Driver) stopContainer(ctx context.Context, vm planner.VMID, dep *depart
 	if !dep.IsStopping {
 		return nil
 	}
-	if err := d.findRestarter(dep.Order).StopGuest(ctx, dep.Order.Reference); err != nil {
+	if err := d.findRestarter(dep.Request).StopGuest(ctx, dep.Request.Reference); err != nil {
 		err = fmt.Errorf("shut down the container: %w", err)
 		if ctx.Err() == nil {
 			d.raiseAlarm(vm, err.Error()+". Check that its services still run")
@@ -58,7 +58,7 @@ func (d *Driver) stopContainer(ctx context.Context, vm planner.VMID, dep *depart
 
 // startContainer starts a container after its migration has succeeded or failed.
 func (d *Driver) startContainer(ctx context.Context, f *follower) {
-	err := d.findRestarter(f.dep.Order).StartGuest(ctx, f.dep.Order.Reference)
+	err := d.findRestarter(f.dep.Request).StartGuest(ctx, f.dep.Request.Reference)
 	f.hasTriedStart = err == nil || errors.Is(err, ErrRefused)
 	if err != nil {
 		f.failure = joinReasons("start the container", err.Error())

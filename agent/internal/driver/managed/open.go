@@ -20,11 +20,11 @@ const closeAdvice = "the manager has not ended this migration, or does not answe
 type underWay struct {
 	leases   []negotiate.Lease
 	outgoing []planner.VMID
-	open     []openMove
+	open     []openMigration
 }
 
-// openMove lacks Waiting and Advice, which depend on when they are asked for.
-type openMove struct {
+// openMigration lacks Waiting and Advice, which depend on when they are asked for.
+type openMigration struct {
 	migration.OpenMigration
 	began time.Time
 }
@@ -50,12 +50,12 @@ func (d *Driver) publishSnapshot() {
 		if m := r.Departure; m != nil {
 			u.outgoing = append(u.outgoing, vm)
 			open := migration.OpenMigration{VM: vm, Role: migration.RoleSource, Peer: m.Host, Attempt: m.Attempt, State: string(m.State)}
-			u.open = append(u.open, openMove{open, m.Order.At})
+			u.open = append(u.open, openMigration{open, m.Request.At})
 		}
 		if m := r.Arrival; m != nil {
 			u.leases = append(u.leases, negotiate.Lease{VM: vm, Lease: m.Lease, Attempt: m.Attempt, Source: m.Host, Need: m.Need, State: m.State})
 			open := migration.OpenMigration{VM: vm, Role: migration.RoleDestination, Peer: m.Host, Attempt: m.Attempt, State: string(m.State)}
-			u.open = append(u.open, openMove{open, m.Order.At})
+			u.open = append(u.open, openMigration{open, m.Request.At})
 		}
 	}
 	d.underWay.Store(&u)

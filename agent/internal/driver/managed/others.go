@@ -97,7 +97,7 @@ func (d *Driver) traceVanished(ctx context.Context) {
 			return
 		case s := <-d.vanished:
 			if place, ok := d.findNewPlace(ctx, s); ok {
-				d.handOverPast(ctx, s, &place)
+				d.handOverHistory(ctx, s, &place)
 			}
 			driver.Sleep(ctx, pollInterval) // an evacuation must not become a flood of calls
 		}
@@ -108,7 +108,7 @@ func (d *Driver) traceVanished(ctx context.Context) {
 func (d *Driver) findNewPlace(ctx context.Context, s sighting) (Place, bool) {
 	here := d.info.Load().Node
 	for range traceTries {
-		place, err := d.manager.FollowMove(ctx, Order{Reference: s.reference, From: here, At: time.Now()})
+		place, err := d.manager.FollowMigration(ctx, Request{Reference: s.reference, From: here, At: time.Now()})
 		switch {
 		case err != nil || place.IsMoving:
 		case place.IsLive && place.Node != here:
@@ -123,18 +123,18 @@ func (d *Driver) findNewPlace(ctx context.Context, s sighting) (Place, bool) {
 	return Place{}, false
 }
 
-// handOverPast records another's move, and sends what is known of the VM to its new host.
-func (d *Driver) handOverPast(ctx context.Context, s sighting, place *Place) {
+// handOverHistory records another's move, and sends what is known of the VM to its new host.
+func (d *Driver) handOverHistory(ctx context.Context, s sighting, place *Place) {
 	node := place.Node
 	d.mu.Lock()
 	r := d.records[s.vm]
-	tell := request{Kind: kindMoved, VM: s.vm, Moves: r.Moves}
+	tell := request{Kind: kindMoved, VM: s.vm, Migrations: r.Migrations}
 	tell.IsEvacuation = place.IsEvacuation || d.info.Load().Maintenance != ""
 	r.Attempt++
-	r.addMove(d.agent.ID, r.Moves, time.Now())
+	r.addMigration(d.agent.ID, r.Migrations, time.Now())
 	d.noteRecord(s.vm, r)
 	d.mu.Unlock()
-	d.agent.NoteOthersMove(driver.OthersMove{VM: s.vm, Name: s.name, Attempt: r.Attempt, To: node})
+	d.agent.NoteOthersMigration(driver.OthersMigration{VM: s.vm, Name: s.name, Attempt: r.Attempt, To: node})
 
 	peers := d.agent.Cluster.List()
 	i := slices.IndexFunc(peers, func(p planner.Peer) bool { return p.Alive && hostname.Same(p.Name, node) })
@@ -161,7 +161,7 @@ func (d *Driver) welcomeVM(from planner.HostID, moved *request) reply {
 	if moved.IsEvacuation { // nobody has chosen this host for the VM
 		r.HeldUntil = time.Time{}
 	}
-	r.addMove(from, moved.Moves, time.Now())
+	r.addMigration(from, moved.Migrations, time.Now())
 	d.noteRecord(moved.VM, r)
 	d.agent.Cluster.ExpectKnowledge(from, moved.VM)
 	return reply{}

@@ -17,9 +17,9 @@ const (
 	recordVersion = 1
 	// maxRecords bounds the journal. The VM that was left alone for longest is forgotten first.
 	maxRecords = 4096
-	// maxMoves is how many moves of a day are kept of a VM.
-	maxMoves = 64
-	day      = 24 * time.Hour
+	// maxMigrations is how many moves of a day are kept of a VM.
+	maxMigrations = 64
+	day           = 24 * time.Hour
 )
 
 // record is the journal's entry for a VM. A manager has no place for it in the VM, so it stays on
@@ -29,9 +29,9 @@ type record struct {
 	Changed time.Time `json:"changed"`
 	// Attempt is the number of the last migration in this host's lists. It only grows.
 	Attempt planner.Attempt `json:"attempt"`
-	// Moves are the times of the VM's last moves, whoever made them, oldest first. The last one was From.
-	Moves []time.Time    `json:"moves,omitempty"`
-	From  planner.HostID `json:"from,omitempty"`
+	// Migrations are the times of the VM's last moves, whoever made them, oldest first. The last one was From.
+	Migrations []time.Time    `json:"moves,omitempty"`
+	From       planner.HostID `json:"from,omitempty"`
 	// SentAway is when this host has moved the VM away; zero once it is back.
 	SentAway  time.Time `json:"sent_away,omitzero"`
 	HeldUntil time.Time `json:"held_until,omitzero"`
@@ -43,11 +43,11 @@ type record struct {
 	Arrival   *arrival   `json:"arrival,omitempty"`
 }
 
-// addMove notes that the VM has come from a host. earlier are its moves as that host knew them.
-func (r *record) addMove(from planner.HostID, earlier []time.Time, now time.Time) {
-	moves := slices.DeleteFunc(slices.Clone(earlier), func(at time.Time) bool { return at.After(now) || now.Sub(at) > day })
-	slices.SortFunc(moves, time.Time.Compare)
-	r.Moves, r.From = append(moves[max(0, len(moves)-maxMoves+1):], now), from
+// addMigration notes that the VM has come from a host. earlier are its moves as that host knew them.
+func (r *record) addMigration(from planner.HostID, earlier []time.Time, now time.Time) {
+	migrations := slices.DeleteFunc(slices.Clone(earlier), func(at time.Time) bool { return at.After(now) || now.Sub(at) > day })
+	slices.SortFunc(migrations, time.Time.Compare)
+	r.Migrations, r.From = append(migrations[max(0, len(migrations)-maxMigrations+1):], now), from
 }
 
 // loadRecords fails if a record cannot be read, because it may be that of an order.

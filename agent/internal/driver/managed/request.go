@@ -47,8 +47,8 @@ type request struct {
 	HasSafetyChecks bool `json:"safety_checks,omitempty"`
 	// IsEvacuation says that the sender is in maintenance, with kindMoved.
 	IsEvacuation bool `json:"evacuation,omitempty"`
-	// Moves are the VM's earlier ones, with kindReserve and kindMoved.
-	Moves []time.Time `json:"moves,omitempty"`
+	// Migrations are the VM's earlier ones, with kindReserve and kindMoved.
+	Migrations []time.Time `json:"moves,omitempty"`
 	// HasMoved is the outcome, with kindEnd.
 	HasMoved bool `json:"has_moved,omitempty"`
 }
@@ -122,7 +122,7 @@ func decodeRequest(body []byte) (request, error) {
 	}
 	isName := func(s string) bool { return s != "" && len(s) <= maxName }
 	isAmount := func(x float64) bool { return x >= 0 && x < 1e12 }
-	ok := isName(string(r.VM)) && len(r.Moves) <= maxMoves
+	ok := isName(string(r.VM)) && len(r.Migrations) <= maxMigrations
 	switch r.Kind {
 	case kindReserve:
 		ok = ok && isName(r.Reference) && isName(r.Node) && isAmount(r.Need.Cores) && isAmount(r.Need.MemoryMiB)

@@ -22,7 +22,8 @@ func FuzzRequest(f *testing.F) {
 		switch {
 		case err != nil && !errors.Is(err, negotiate.ErrMessage):
 			t.Errorf("untyped error %v", err)
-		case err == nil && (r.VM == "" || r.Kind == "commit" || len(r.Moves) > maxMoves || r.Kind == kindReserve && (r.Need.Cores < 0 || r.Node == "")):
+		case err == nil && (r.VM == "" || r.Kind == "commit" || len(r.Migrations) > maxMigrations || r.Kind == kindReserve &&
+			(r.Need.Cores < 0 || r.Node == "")):
 			t.Errorf("accepted: %+v", r)
 		}
 	})
@@ -48,15 +49,15 @@ func TestRecordsAreReadWholeOrRefused(t *testing.T) {
 	}
 }
 
-func TestOnlyMovesOfTheLastDayAreKept(t *testing.T) {
+func TestOnlyMigrationsOfTheLastDayAreKept(t *testing.T) {
 	var r record
 	now := time.Now()
-	r.addMove("b", []time.Time{now.Add(time.Hour), now.Add(-time.Minute), now.Add(-25 * time.Hour), now.Add(-time.Hour)}, now)
-	if want := []time.Time{now.Add(-time.Hour), now.Add(-time.Minute), now}; !slices.Equal(r.Moves, want) {
-		t.Errorf("%v, want %v", r.Moves, want)
+	r.addMigration("b", []time.Time{now.Add(time.Hour), now.Add(-time.Minute), now.Add(-25 * time.Hour), now.Add(-time.Hour)}, now)
+	if want := []time.Time{now.Add(-time.Hour), now.Add(-time.Minute), now}; !slices.Equal(r.Migrations, want) {
+		t.Errorf("%v, want %v", r.Migrations, want)
 	}
-	if r.addMove("b", slices.Repeat([]time.Time{now}, 2*maxMoves), now); len(r.Moves) != maxMoves {
-		t.Errorf("%d moves", len(r.Moves))
+	if r.addMigration("b", slices.Repeat([]time.Time{now}, 2*maxMigrations), now); len(r.Migrations) != maxMigrations {
+		t.Errorf("%d moves", len(r.Migrations))
 	}
 }
 

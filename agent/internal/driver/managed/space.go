@@ -20,7 +20,7 @@ func AddCopiedDisk(dom *platform.Domain, disk platform.Disk, pool string, size i
 	safety.ClaimSpace(dom, pool, size)
 }
 
-// CompareDisks returns the pools that lack space for the disks that move with a VM. CheckMove asks the manager about
+// CompareDisks returns the pools that lack space for the disks that move with a VM. CheckMigration asks the manager about
 // all other storage. If the manager is too slow for a probe, the lease decides.
 func (d *Driver) CompareDisks(ctx context.Context, need planner.Need) []string {
 	_, problems := d.reportSpace(ctx, &need)

@@ -16,31 +16,31 @@ import (
 // fakeAPI is node a, with 100 guests. The first is under HA, which takes
 // half of a move to begin its copy.
 type fakeAPI struct {
-	lasts   time.Duration
-	ordered atomic.Pointer[time.Time]
+	lasts     time.Duration
+	requested atomic.Pointer[time.Time]
 }
 
 func (f *fakeAPI) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Method == http.MethodPost {
-		f.ordered.Store(new(time.Now()))
+		f.requested.Store(new(time.Now()))
 	}
 	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(`{"data":` + f.answerRequest(r) + `}`))}, nil
 }
 
 func (f *fakeAPI) answerRequest(r *http.Request) string {
 	node, state, tasks := "a", "started", ""
-	switch ordered := f.ordered.Load(); {
-	case ordered == nil:
-	case time.Since(*ordered) >= f.lasts:
+	switch requested := f.requested.Load(); {
+	case requested == nil:
+	case time.Since(*requested) >= f.lasts:
 		node, tasks = "b", `{"type":"qmigrate","status":"OK"},`
-	case time.Since(*ordered) >= f.lasts/2:
+	case time.Since(*requested) >= f.lasts/2:
 		state, tasks = "migrate", `{"type":"qmigrate","status":"RUNNING"},`
 	}
 	switch name := path.Base(r.URL.Path); {
 	case r.Method == http.MethodPost:
 		return `"ours"`
 	case name == "tasks":
-		return fmt.Sprintf(`[%s{"upid":"ours","type":"hamigrate","status":"OK","endtime":%d}]`, tasks, f.ordered.Load().Unix())
+		return fmt.Sprintf(`[%s{"upid":"ours","type":"hamigrate","status":"OK","endtime":%d}]`, tasks, f.requested.Load().Unix())
 	case name == "status":
 		return `[{"type":"cluster","name":"c","quorate":1},{"name":"a","local":1,"online":1},{"name":"b","online":1}]`
 	case strings.Contains(r.URL.Path, "/ha/status/"):

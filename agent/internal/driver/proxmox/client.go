@@ -72,7 +72,7 @@ type Manager struct {
 	storageConfig rest.Cache[[]storage]
 	readings      managed.Poller[readings]
 	locator       blockdev.Locator
-	// hasConntrack says for each node whether the state of a VM's firewall could move there at the last CheckMove.
+	// hasConntrack says for each node whether the state of a VM's firewall could move there at the last CheckMigration.
 	hasConntrack sync.Map
 	// certificate is the last one that pveproxy was seen to have.
 	certificate atomic.Pointer[x509.Certificate]

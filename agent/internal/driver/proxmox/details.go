@@ -45,8 +45,8 @@ type details struct {
 	// isOutdated makes Run read them again at once.
 	isOutdated bool
 	hostUse    hostUse
-	// hasPast says that the VM's history needs nothing more of Proxmox VE.
-	hasPast bool
+	// hasHistory says that the VM's history needs nothing more of Proxmox VE.
+	hasHistory bool
 }
 
 // precondition is the answer of the check.
@@ -111,7 +111,7 @@ func (m *Manager) readDetails(ctx context.Context, node string, g *guest) error 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	old := m.details[g.id]
-	d.hasPast = old.hasPast
+	d.hasHistory = old.hasHistory
 	m.details[g.id] = d
 	if err == nil && old.isForbidden && !d.isForbidden { // the new privilege is likely to cover the other VMs too
 		for id, other := range m.details {
@@ -286,8 +286,8 @@ func (m *Manager) Run(ctx context.Context, a driver.Agent) error {
 		switch g, step := m.chooseGuest(list.running); {
 		case g == nil, step == stepRefresh && time.Since(refreshed) < backgroundStep:
 			continue
-		case step == stepPast:
-			err = m.importPast(ctx, a, c.node, g)
+		case step == stepHistory:
+			err = m.importHistory(ctx, a, c.node, g)
 		case step == stepRefresh:
 			refreshed = time.Now()
 			fallthrough
@@ -308,7 +308,7 @@ type step int
 
 const (
 	stepCheck step = iota
-	stepPast
+	stepHistory
 	stepRefresh
 )
 
@@ -320,7 +320,7 @@ func (m *Manager) chooseGuest(guests []guest) (*guest, step) {
 	maps.DeleteFunc(m.details, func(id string, _ details) bool {
 		return !slices.ContainsFunc(guests, func(g guest) bool { return g.id == id })
 	})
-	var oldest, withoutPast *guest
+	var oldest, withoutHistory *guest
 	for i := range guests {
 		g := &guests[i]
 		d := m.details[g.id]
@@ -328,14 +328,14 @@ func (m *Manager) chooseGuest(guests []guest) (*guest, step) {
 		case g.Lock != "": // the check would fail
 		case d.pid != g.PID || d.isOutdated:
 			return g, stepCheck
-		case !d.hasPast && d.problem == "":
-			withoutPast = cmp.Or(withoutPast, g)
+		case !d.hasHistory && d.problem == "":
+			withoutHistory = cmp.Or(withoutHistory, g)
 		case time.Since(d.read) > d.keptFor && (oldest == nil || d.read.Before(m.details[oldest.id].read)):
 			oldest = g
 		}
 	}
-	if withoutPast != nil {
-		return withoutPast, stepPast
+	if withoutHistory != nil {
+		return withoutHistory, stepHistory
 	}
 	return oldest, stepRefresh
 }

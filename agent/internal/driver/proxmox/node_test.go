@@ -70,7 +70,7 @@ func TestPausedVMStays(t *testing.T) {
 	if dom := readFirst(t, m); dom.State != platform.Paused || !strings.Contains(dom.MigrationBlocker, "qm resume") {
 		t.Errorf("it is %s, and waits for %q", dom.State, dom.Job)
 	}
-	if err := m.CheckMove(t.Context(), "100", "b"); !strings.Contains(fmt.Sprint(err), "paused") {
+	if err := m.CheckMigration(t.Context(), "100", "b"); !strings.Contains(fmt.Sprint(err), "paused") {
 		t.Error(err)
 	}
 }
@@ -78,26 +78,26 @@ func TestPausedVMStays(t *testing.T) {
 func TestVMStaysInANetworkThatEndsAtItsNode(t *testing.T) {
 	for _, c := range []struct {
 		port, tags string
-		moves      bool
+		migrations bool
 	}{{"fwpr100p0", "", false}, {"tap100i0", "headroom.private-networks.leave", true}, {"vxlan_lan", "", true}, {"vmbr0.10", "", true}} {
 		m := newNode(t, answers{"config": `{"net0":"virtio=BC:24:11:00:00:01,bridge=lan"}`, "qemu": `[{"vmid":100,"pid":7,"tags":"` + c.tags + `"}]`})
 		m.host.ReadLinks = safetytest.Host{Links: safetytest.NewBridge("lan", 1, safetytest.NewPort(c.port))}.ReadLinks
-		if dom := readFirst(t, m); dom.Migratable != c.moves {
+		if dom := readFirst(t, m); dom.Migratable != c.migrations {
 			t.Errorf("%+v: %q", c, dom.MigrationBlocker)
 		}
 	}
 }
 
-func TestRulesOfHAAreReadBeforeAMove(t *testing.T) {
+func TestRulesOfHAAreReadBeforeAMigration(t *testing.T) {
 	api := answers{"ha": `[{"type":"master","status":"a (active, now)"},
 		{"type":"service","sid":"vm:100","node":"a","crm_state":"started","request_state":"started"}]`}
 	m := newNode(t, api)
 	readFirst(t, m)
-	if err := m.CheckMove(t.Context(), "100", "b"); err != nil {
+	if err := m.CheckMigration(t.Context(), "100", "b"); err != nil {
 		t.Fatal(err)
 	}
 	api["rules"] = `[{"rule":"keep","type":"node-affinity","resources":"vm:100","nodes":"a:2,b:1"}]`
-	if err := m.CheckMove(t.Context(), "100", "b"); fmt.Sprint(err) != "HA rule keep keeps it on a" {
+	if err := m.CheckMigration(t.Context(), "100", "b"); fmt.Sprint(err) != "HA rule keep keeps it on a" {
 		t.Error(err)
 	}
 }
@@ -107,13 +107,13 @@ func TestStateOfTheFirewallGoesOnlyToNodesThatTakeIt(t *testing.T) {
 	api := answers{"migrate": `{"running":1,"has-dbus-vmstate":1}`, "migration": `{}`}
 	m := newNode(t, api)
 	readFirst(t, m)
-	errOld := m.CheckMove(t.Context(), "100", "b")
+	errOld := m.CheckMigration(t.Context(), "100", "b")
 	api["migration"] = `{"has-dbus-vmstate":1}`
-	if err := cmp.Or(errOld, m.CheckMove(t.Context(), "101", "c")); err != nil {
+	if err := cmp.Or(errOld, m.CheckMigration(t.Context(), "101", "c")); err != nil {
 		t.Fatal(err)
 	}
 	for node, want := range map[string]bool{"b": false, "c": true} {
-		_, err := m.OrderMove(t.Context(), managed.Order{Reference: "100", From: "a", To: node})
+		_, err := m.StartMigration(t.Context(), managed.Request{Reference: "100", From: "a", To: node})
 		if err != nil || strings.Contains(api["order"], "with-conntrack-state") != want {
 			t.Errorf("to %s: %q, %v", node, api["order"], err)
 		}
@@ -128,7 +128,7 @@ func TestReplicatedDiskIsAtItsReplicas(t *testing.T) {
 	if claims := dom.Hardware.Claims; !dom.Migratable || dom.LocalDisks != "" || len(dom.CopiedDisks()) > 0 || len(claims) != 1 || claims[0].Place != "c" {
 		t.Errorf("%+v", dom)
 	}
-	_, err := m.OrderMove(t.Context(), managed.Order{Reference: "100", From: "a", To: "b"})
+	_, err := m.StartMigration(t.Context(), managed.Request{Reference: "100", From: "a", To: "b"})
 	if err != nil || !strings.Contains(api["order"], "with-local-disks=1") {
 		t.Errorf("%q, %v", api["order"], err)
 	}
@@ -198,7 +198,7 @@ func TestLockThatStaysRaisesOneAlarm(t *testing.T) {
 	}
 }
 
-func TestMoveIsFollowedInItsLog(t *testing.T) {
+func TestMigrationIsFollowedInItsLog(t *testing.T) {
 	const active, raised = "migration active, transferred 64.0 MiB of 128.0 MiB VM-state, 30.0 MiB/s", "auto-increased downtime to continue migration: 800 ms"
 	for _, c := range []struct {
 		status, id string
@@ -228,7 +228,7 @@ func TestMoveIsFollowedInItsLog(t *testing.T) {
 		m := newNode(t, answers{"log": "[" + strings.Join(lines, ",") + "]",
 			"tasks": fmt.Sprintf(`[{"upid":%q,"type":"qmigrate","status":%q}]`, c.id, c.status)})
 		readFirst(t, m)
-		p, err := m.FollowMove(t.Context(), managed.Order{Reference: "100", From: "a", To: "b", Task: "ours"})
+		p, err := m.FollowMigration(t.Context(), managed.Request{Reference: "100", From: "a", To: "b", Task: "ours"})
 		if got := fmt.Sprint(p.Copy, " ", p.Failure); err != nil || !strings.Contains(got, c.want) || p.IsBack {
 			t.Errorf("%q: %s, %v; want %s", c.lines, got, err, c.want)
 		}
@@ -242,7 +242,7 @@ func FuzzTaskLog(f *testing.F) {
 		for line := range strings.SplitSeq(text, "\n") {
 			l.addLine(line)
 		}
-		if c := l.describeCopy(); !(c.Percent >= 0 && c.Percent < 100 && c.Speed >= 0) || c.Time < 0 || c.Blackout < 0 {
+		if c := l.describeCopy(); !(c.Percent >= 0 && c.Percent < 100 && c.Speed >= 0) || c.Time < 0 || c.Downtime < 0 {
 			t.Errorf("%+v", c)
 		}
 	})

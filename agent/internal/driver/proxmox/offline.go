@@ -163,9 +163,9 @@ func (m *Manager) listLocalVolumes(ctx context.Context, dom *platform.Domain, co
 	return local, unknownStorage
 }
 
-// CheckOfflineMove reads HA and the guest again. An offline migration copies local disks without being asked,
+// CheckOfflineMigration reads HA and the guest again. An offline migration copies local disks without being asked,
 // so only this check keeps a newly added one from being copied.
-func (m *Manager) CheckOfflineMove(ctx context.Context, o managed.Order) error {
+func (m *Manager) CheckOfflineMigration(ctx context.Context, o managed.Request) error {
 	haState := "stopped"
 	if o.Method == planner.MethodRestart {
 		haState = "started"

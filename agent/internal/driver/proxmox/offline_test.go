@@ -61,7 +61,7 @@ func TestContainerVolumes(t *testing.T) {
 	}
 }
 
-func TestOfflineGuestIsCheckedAgainBeforeItsOrder(t *testing.T) {
+func TestOfflineGuestIsCheckedAgainBeforeItsRequest(t *testing.T) {
 	const stopped = `{"vmid":100,"status":"stopped"}`
 	for want, api := range map[string]answers{
 		"<nil>":           {"current": stopped},
@@ -72,8 +72,8 @@ func TestOfflineGuestIsCheckedAgainBeforeItsOrder(t *testing.T) {
 	} {
 		m := newNode(t, api)
 		readFirst(t, m)
-		order := managed.Order{Reference: "100", From: "a", To: "b", Method: planner.MethodOffline}
-		if err := m.CheckOfflineMove(t.Context(), order); !strings.Contains(fmt.Sprint(err), want) {
+		request := managed.Request{Reference: "100", From: "a", To: "b", Method: planner.MethodOffline}
+		if err := m.CheckOfflineMigration(t.Context(), request); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}

@@ -56,10 +56,10 @@ func TestOfflineRepliesEndMigrations(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		order := managed.Order{Reference: "ct:200", From: "a", To: "b", Task: tasks[0].ID, Method: planner.MethodRestart}
-		place, err := m.FollowMove(t.Context(), order)
+		request := managed.Request{Reference: "ct:200", From: "a", To: "b", Task: tasks[0].ID, Method: planner.MethodRestart}
+		place, err := m.FollowMigration(t.Context(), request)
 		failure, _, _ := strings.Cut(place.Failure, ";")
-		if err != nil || place.IsMoving || place.Node == "" || !place.IsEvacuation || place.Copy.Task != order.Task || failure != c.failure {
+		if err != nil || place.IsMoving || place.Node == "" || !place.IsEvacuation || place.Copy.Task != request.Task || failure != c.failure {
 			t.Errorf("%+v: %+v, %v", c, place, err)
 		}
 		if hasMeasured := place.Copy.Bytes > 0; hasMeasured != (c.log == "log-stopped") {

@@ -96,7 +96,7 @@ func readPaused(t *testing.T, text []byte) string {
 func readStatus(t *testing.T, text []byte) string {
 	m := newNode(t, answers{"current": dataOf(text)})
 	readFirst(t, m)
-	return fmt.Sprint(m.CheckMove(t.Context(), "135", "b"))
+	return fmt.Sprint(m.CheckMigration(t.Context(), "135", "b"))
 }
 
 func readRows(t *testing.T, text []byte) string {
@@ -114,7 +114,7 @@ func readSpace(t *testing.T, text []byte) string {
 }
 
 func readCancel(t *testing.T, text []byte) string {
-	return fmt.Sprint(newNode(t, reply(text)).CancelMove(t.Context(), managed.Order{}, "t"))
+	return fmt.Sprint(newNode(t, reply(text)).CancelMigration(t.Context(), managed.Request{}, "t"))
 }
 
 // readTaskList follows a move of VM 100, which is on the node a, from a node.
@@ -126,7 +126,7 @@ func readTaskList(from string) reader {
 		}
 		m := newNode(t, answers{"tasks": data})
 		readFirst(t, m)
-		p, err := m.FollowMove(t.Context(), managed.Order{Reference: "100", From: from, To: "c"})
+		p, err := m.FollowMigration(t.Context(), managed.Request{Reference: "100", From: from, To: "c"})
 		return fmt.Sprintf("%v; moving %v, back %v; %s", err, p.IsMoving, p.IsBack, p.Failure)
 	}
 }
@@ -144,7 +144,7 @@ func readWholeLog(_ *testing.T, text []byte) string {
 		longest = max(longest, l.describeCopy().Allowed, l.describeCopy().Next)
 	}
 	c := l.describeCopy()
-	return fmt.Sprintf("%.1f MiB in %v, blackout %v, up to %v; %s.", float64(c.Bytes)/(1<<20), c.Time, c.Blackout, longest, l.failure)
+	return fmt.Sprintf("%.1f MiB in %v, downtime %v, up to %v; %s.", float64(c.Bytes)/(1<<20), c.Time, c.Downtime, longest, l.failure)
 }
 
 // meanings has, for each reply that was recorded on Proxmox VE 9.2, a part of what the driver must make of it.
@@ -190,14 +190,14 @@ var meanings = map[string]struct {
 	"tasks-ha-failback-source.json": {readTaskList("a"), "<nil>; moving false, back true; "},
 	"tasks-worker-killed.json":      {readTaskList("a"), "moving false, back false; the task was killed"},
 
-	"task-3gib-1gbit.log":           {readWholeLog, "2969.6 MiB in 30s, blackout 15ms, up to 0s; ."},
-	"task-dirty.log":                {readWholeLog, "1843.2 MiB in 1m2s, blackout 186ms, up to 800ms; ."},
-	"task-ha-qmigrate.log":          {readWholeLog, "1.2 MiB in 1s, blackout 19ms, up to 0s; ."},
-	"task-hamigrate.log":            {readWholeLog, "0.0 MiB in 0s, blackout 0s, up to 0s; ."},
-	"task-local-disk.log":           {readWholeLog, "1.8 MiB in 3s, blackout 72ms, up to 0s; ."},
-	"task-ok.log":                   {readWholeLog, "1.2 MiB in 1s, blackout 41ms, up to 0s; ."},
-	"task-paused.log":               {readWholeLog, "0.8 MiB in 1s, blackout 61ms, up to 0s; ."},
-	"task-slow.log":                 {readWholeLog, "201.2 MiB in 41s, blackout 76ms, up to 0s; ."},
+	"task-3gib-1gbit.log":           {readWholeLog, "2969.6 MiB in 30s, downtime 15ms, up to 0s; ."},
+	"task-dirty.log":                {readWholeLog, "1843.2 MiB in 1m2s, downtime 186ms, up to 800ms; ."},
+	"task-ha-qmigrate.log":          {readWholeLog, "1.2 MiB in 1s, downtime 19ms, up to 0s; ."},
+	"task-hamigrate.log":            {readWholeLog, "0.0 MiB in 0s, downtime 0s, up to 0s; ."},
+	"task-local-disk.log":           {readWholeLog, "1.8 MiB in 3s, downtime 72ms, up to 0s; ."},
+	"task-ok.log":                   {readWholeLog, "1.2 MiB in 1s, downtime 41ms, up to 0s; ."},
+	"task-paused.log":               {readWholeLog, "0.8 MiB in 1s, downtime 61ms, up to 0s; ."},
+	"task-slow.log":                 {readWholeLog, "201.2 MiB in 41s, downtime 76ms, up to 0s; ."},
 	"task-stopped.log":              {readWholeLog, "; online migrate failure - interrupted by signal."},
 	"task-failed-node-dead.log":     {readWholeLog, "; Unable to write to socket: Broken pipe."},
 	"task-failed-target-killed.log": {readWholeLog, "; Unable to write to socket: Broken pipe."},

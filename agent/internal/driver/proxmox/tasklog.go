@@ -23,7 +23,7 @@ type taskLog struct {
 
 	percent, speed    float64
 	memory, disks     float64 // bytes that were sent; those of disks only up to the last that is ready
-	blackout, allowed time.Duration
+	downtime, allowed time.Duration
 	// isOver says that the memory is not being copied any more, for whatever reason.
 	isOver  bool
 	failure string // the first reason
@@ -51,7 +51,7 @@ var logLines = []struct {
 		l.allowed, l.raised = parseMilliseconds(v[0]), l.last
 	}},
 	{regexp.MustCompile(`^average migration speed: .* downtime (\d+) ms`), func(l *taskLog, v []string) {
-		l.blackout, l.isOver = parseMilliseconds(v[0]), true
+		l.downtime, l.isOver = parseMilliseconds(v[0]), true
 	}},
 	{regexp.MustCompile(`^migration completed, transferred ` + sizeForm), func(l *taskLog, v []string) { l.memory = parseSize(v[0]) }},
 	{regexp.MustCompile(`^migration status: completed`), func(l *taskLog, _ []string) { l.ended, l.isOver = l.last, true }},
@@ -91,7 +91,7 @@ func (l *taskLog) addLine(line string) {
 const stalledPasses = 3
 
 func (l *taskLog) describeCopy() managed.Copy {
-	c := managed.Copy{Task: l.task, Percent: l.percent, Speed: l.speed, Blackout: l.blackout}
+	c := managed.Copy{Task: l.task, Percent: l.percent, Speed: l.speed, Downtime: l.downtime}
 	end := l.ended
 	if l.failure != "" { // an aborted copy has measured the link too
 		end = cmp.Or(end, l.progressed)
@@ -116,7 +116,7 @@ const (
 )
 
 // addLog adds to a place what the log of its task says. Only the lines that are new are fetched.
-func (m *Manager) addLog(ctx context.Context, o managed.Order, t *task, place *managed.Place) {
+func (m *Manager) addLog(ctx context.Context, o managed.Request, t *task, place *managed.Place) {
 	l, isCurrent := m.readLog(ctx, o.From, word(o.Reference), t.ID)
 	place.Copy = l.describeCopy()
 	place.WhyNoCancel = m.explainNoCancel(o, &l, isCurrent)
@@ -129,7 +129,7 @@ func (m *Manager) addLog(ctx context.Context, o managed.Order, t *task, place *m
 const whyNoCancelHA = "HA runs this migration, and the token may not stop its task"
 
 // explainNoCancel returns why a task must not be stopped now, or "" if that is safe.
-func (m *Manager) explainNoCancel(o managed.Order, l *taskLog, isCurrent bool) string {
+func (m *Manager) explainNoCancel(o managed.Request, l *taskLog, isCurrent bool) string {
 	switch {
 	case o.Task == "":
 		return "headroom does not know which task is its own"

@@ -31,27 +31,27 @@ type preview struct {
 	at   time.Time
 }
 
-func optionsOf(order orders.Drain) previewOptions {
+func optionsOf(request orders.Drain) previewOptions {
 	return previewOptions{
-		force: order.Force, withDisks: order.WithDisks, offline: order.Offline, restartContainers: order.RestartContainers,
-		hasLimits: order.Limits != planner.CopyLimits{}, forSleep: order.ForSleep,
+		force: request.Force, withDisks: request.WithDisks, offline: request.Offline, restartContainers: request.RestartContainers,
+		hasLimits: request.Limits != planner.CopyLimits{}, forSleep: request.ForSleep,
 	}
 }
 
-func (p *previews) addPlan(order orders.Drain, plan room.DrainPlan) {
+func (p *previews) addPlan(request orders.Drain, plan room.DrainPlan) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.byOptions == nil {
 		p.byOptions = map[previewOptions]preview{}
 	}
-	p.byOptions[optionsOf(order)] = preview{plan: &plan, at: time.Now()}
+	p.byOptions[optionsOf(request)] = preview{plan: &plan, at: time.Now()}
 }
 
 // findPlan returns a recent dry run with the options of a drain; nil: there is none.
-func (p *previews) findPlan(order orders.Drain) *room.DrainPlan {
+func (p *previews) findPlan(request orders.Drain) *room.DrainPlan {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if shown := p.byOptions[optionsOf(order)]; time.Since(shown.at) < previewTime {
+	if shown := p.byOptions[optionsOf(request)]; time.Since(shown.at) < previewTime {
 		return shown.plan
 	}
 	return nil
@@ -63,8 +63,8 @@ func (s *Drainer) KeepToPlan(plan room.DrainPlan) {
 }
 
 // logChangedDestinations tells the operator where the drain departs from what it has announced.
-func (s *Drainer) logChangedDestinations(moves []room.Move) {
-	for _, m := range moves {
+func (s *Drainer) logChangedDestinations(migrations []room.Move) {
+	for _, m := range migrations {
 		if m.WhyChanged != "" {
 			s.opts.Logger.Info("the drain has changed a destination", "vm", m.Name, "to", m.HostName, "reason", m.WhyChanged)
 		}
@@ -72,13 +72,13 @@ func (s *Drainer) logChangedDestinations(moves []room.Move) {
 }
 
 // termsKey identifies a drain by the time at which it began.
-func termsKey(order orders.Drain) string { return strconv.FormatInt(order.At.UnixNano(), 10) }
+func termsKey(request orders.Drain) string { return strconv.FormatInt(request.At.UnixNano(), 10) }
 
 // saveTerms stores the terms of the drain under way, in place of any earlier drain's.
-func (s *Drainer) saveTerms(order orders.Drain, terms room.DrainTerms) {
+func (s *Drainer) saveTerms(request orders.Drain, terms room.DrainTerms) {
 	err := s.terms.Commit(func(all map[string]room.DrainTerms) {
 		clear(all)
-		all[termsKey(order)] = terms
+		all[termsKey(request)] = terms
 	})
 	if err != nil {
 		s.opts.Logger.Warn("after a restart of the agent, the drain may separate VMs that it now keeps together", "err", err)
@@ -86,8 +86,8 @@ func (s *Drainer) saveTerms(order orders.Drain, terms room.DrainTerms) {
 }
 
 // findSavedTerms returns the terms from before a restart as a plan; nil: there are none.
-func (s *Drainer) findSavedTerms(order orders.Drain) *room.DrainPlan {
-	if terms, ok := s.terms.Load()[termsKey(order)]; ok {
+func (s *Drainer) findSavedTerms(request orders.Drain) *room.DrainPlan {
+	if terms, ok := s.terms.Load()[termsKey(request)]; ok {
 		return terms.AsEarlierPlan()
 	}
 	return nil

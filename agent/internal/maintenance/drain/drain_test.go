@@ -16,10 +16,10 @@ import (
 func TestDestinationHoldsCapacityUntilTheDrainEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hv := servicestest.Start(t, []planner.VM{servicestest.NewVM("web", 8), servicestest.NewVM("large", 48)}, []planner.VM{servicestest.NewVM("db", 40)})
-		if err := hv[0].Orders.BeginDrain(orders.Drain{At: time.Now()}); err != nil {
+		if err := hv[0].Commands.BeginDrain(orders.Drain{At: time.Now()}); err != nil {
 			t.Fatal(err)
 		}
-		hv[0].FollowOrder()
+		hv[0].FollowRequest()
 		steps := hv[0].Host().Drain.Steps
 		if len(steps) != 2 || steps[0] != (planner.DrainStep{VM: "web", To: "hv2"}) || steps[1].Why == "" {
 			t.Errorf("steps %+v, want web to go to hv2 and large to stay", steps)
@@ -27,10 +27,10 @@ func TestDestinationHoldsCapacityUntilTheDrainEnds(t *testing.T) {
 		if holds := hv[1].ListExpected(); len(holds) != 1 {
 			t.Errorf("hv2 holds %+v, want capacity for web", holds)
 		}
-		if err := hv[0].Orders.Undrain(); err != nil {
+		if err := hv[0].Commands.Undrain(); err != nil {
 			t.Fatal(err)
 		}
-		hv[0].FollowOrder()
+		hv[0].FollowRequest()
 		if holds := hv[1].ListExpected(); len(holds) > 0 {
 			t.Errorf("hv2 still holds %+v", holds)
 		}

@@ -32,7 +32,7 @@ type Options struct {
 	Cluster      *peers.Cluster
 	Hosts        *hosts.Inventory
 	Journal      migration.Journal
-	Orders       *orders.Store
+	Commands     *orders.Store
 	Migrations   *records.Migrations
 	Surveyor     *survey.Surveyor
 	Reservations *reservations.Keeper
@@ -80,27 +80,27 @@ func (s *Drainer) Run(ctx context.Context) {
 
 // AddToHost notes in this host the drain that is under way or scheduled.
 func (s *Drainer) AddToHost(h *planner.Host) {
-	if order, ok := s.opts.Orders.Draining(); ok {
-		*h = h.WithDrain(s.describeDrain(h, order))
-	} else if scheduled, ok := s.opts.Orders.PlannedDrain(); ok {
+	if request, ok := s.opts.Commands.Draining(); ok {
+		*h = h.WithDrain(s.describeDrain(h, request))
+	} else if scheduled, ok := s.opts.Commands.PlannedDrain(); ok {
 		h.AwaitsDrain = time.Until(scheduled.At) < nearDrain
 	}
 }
 
 // AddToReport notes in this host's capacity report its drain, and the guests that a drain would leave.
-func (s *Drainer) AddToReport(sheet *room.Sheet) {
+func (s *Drainer) AddToReport(report *room.Sheet) {
 	guests := s.opts.View.OtherGuests()
-	sheet.Absence = s.describeAbsence()
-	sheet.Containers = nameGuests(guests, true)
-	sheet.ShutOff = nameGuests(guests, false)
-	order, isOrdered := s.findOrder()
-	if !isOrdered {
-		order.RequestedAt = time.Now()
+	report.Absence = s.describeAbsence()
+	report.Containers = nameGuests(guests, true)
+	report.ShutOff = nameGuests(guests, false)
+	request, isRequested := s.findRequest()
+	if !isRequested {
+		request.RequestedAt = time.Now()
 	}
-	s.newOwnDrain(order, offlineGuests{}, nil).markVMs(sheet)
+	s.newOwnDrain(request, offlineGuests{}, nil).markVMs(report)
 }
 
 // NewSource returns what this host would have against the migrations of a drain.
-func (s *Drainer) NewSource(order orders.Drain) survey.Source {
-	return s.newOwnDrain(order, offlineGuests{}, s.opts.Cluster.List())
+func (s *Drainer) NewSource(request orders.Drain) survey.Source {
+	return s.newOwnDrain(request, offlineGuests{}, s.opts.Cluster.List())
 }

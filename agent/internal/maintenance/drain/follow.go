@@ -27,7 +27,7 @@ const (
 
 // followedPlan is what the drain under way keeps to. It never changes.
 type followedPlan struct {
-	order orders.Drain
+	request orders.Drain
 	// plan is nil if none could be made. The VMs then go to the hosts that take them, the largest first.
 	plan    *room.DrainPlan
 	steps   []planner.DrainStep
@@ -38,10 +38,10 @@ type followedPlan struct {
 }
 
 // describeDrain returns what the planner needs to know of the drain that is under way on a host.
-func (s *Drainer) describeDrain(h *planner.Host, order orders.Drain) planner.DrainOrder {
-	out := newPlannerOrder(order)
+func (s *Drainer) describeDrain(h *planner.Host, request orders.Drain) planner.DrainOrder {
+	out := newPlannerOptions(request)
 	f := s.following.Load()
-	if f == nil || f.order != order {
+	if f == nil || f.request != request {
 		out.AwaitsPlan = true
 		return out
 	}
@@ -83,9 +83,9 @@ func (a situation) isEqual(b situation) bool {
 		slices.Equal(a.outgoing, b.outgoing) && slices.Equal(a.others, b.others)
 }
 
-// FollowOrder has the room for a new drain held, or that of an ended one freed, so that the operator's next question
+// FollowRequest has the room for a new drain held, or that of an ended one freed, so that the operator's next question
 // finds it so. What takes more than a few seconds is left to tendDrain.
-func (s *Drainer) FollowOrder() {
+func (s *Drainer) FollowRequest() {
 	ctx, cancel := context.WithTimeout(context.Background(), warnTime)
 	defer cancel()
 	s.followDrain(ctx)
@@ -98,30 +98,30 @@ func (s *Drainer) followDrain(ctx context.Context) {
 		return
 	}
 	defer done()
-	order, isDraining := s.opts.Orders.Draining()
+	request, isDraining := s.opts.Commands.Draining()
 	earlier := s.following.Load()
 	if !isDraining {
 		if earlier != nil {
 			s.following.Store(nil)
-			s.holdRoomFor(ctx, nil)
+			s.holdCapacityFor(ctx, nil)
 		}
 		return
 	}
-	next := &followedPlan{order: order, situation: s.observeSituation(), at: time.Now()}
-	isSameOrder := earlier != nil && earlier.order == order
-	isFresh := isSameOrder && time.Since(earlier.at) < min(replanTime, replanRounds*s.opts.Round)
+	next := &followedPlan{request: request, situation: s.observeSituation(), at: time.Now()}
+	isSameRequest := earlier != nil && earlier.request == request
+	isFresh := isSameRequest && time.Since(earlier.at) < min(replanTime, replanRounds*s.opts.Round)
 	if isFresh && earlier.situation.isEqual(next.situation) && !s.guestsChanged.Load() {
 		return
 	}
 	planCtx, cancel := context.WithTimeout(ctx, survey.CompareTime)
 	defer cancel()
 	isOutdated := s.guestsChanged.Swap(false)
-	if isSameOrder && !isOutdated && earlier.offline.isCurrent(next.situation.others) {
+	if isSameRequest && !isOutdated && earlier.offline.isCurrent(next.situation.others) {
 		next.offline = earlier.offline
 	} else {
-		next.offline = s.listOffline(planCtx, order)
+		next.offline = s.listOffline(planCtx, request)
 	}
-	plan, err := s.renewPlan(planCtx, order, next.offline, earlier)
+	plan, err := s.renewPlan(planCtx, request, next.offline, earlier)
 	switch {
 	case ctx.Err() != nil:
 		return // hosts would count as unreachable that had too little time
@@ -129,26 +129,26 @@ func (s *Drainer) followDrain(ctx context.Context) {
 		return // a VM that migrated meanwhile may be in two reports, or in none
 	case err == nil:
 		next.plan, next.steps, next.offline = &plan.DrainPlan, plan.listSteps(), plan.offline
-		s.saveTerms(order, plan.Terms())
+		s.saveTerms(request, plan.Terms())
 		s.logChangedDestinations(plan.Moves)
-	case order.IsAutomatic, time.Since(s.started) < startTime:
+	case request.IsAutomatic, time.Since(s.started) < startTime:
 		return // without a plan, the drain would not keep its terms
 	case earlier == nil || earlier.plan != nil:
 		s.opts.Logger.Warn("the drain continues without a plan: the largest VM goes first, to any host that takes it", "err", err)
 	}
-	s.holdRoomFor(planCtx, plan)
+	s.holdCapacityFor(planCtx, plan)
 	s.following.Store(next)
 	s.opts.RequestRound()
 }
 
 // renewPlan makes a plan that keeps to the last one, or to a recent dry run. earlier may be nil.
-func (s *Drainer) renewPlan(ctx context.Context, order orders.Drain, offline offlineGuests, earlier *followedPlan) (*madePlan, error) {
-	r := room.DrainRequest{Lasts: room.DefaultAbsence, OrderedAt: cmp.Or(order.OrderedAt, order.At)}
-	r.IsOptional = order.IsAutomatic
-	if ends := order.EndsAt(); ends.After(time.Now()) {
+func (s *Drainer) renewPlan(ctx context.Context, request orders.Drain, offline offlineGuests, earlier *followedPlan) (*madePlan, error) {
+	r := room.DrainRequest{Lasts: room.DefaultAbsence, OrderedAt: cmp.Or(request.OrderedAt, request.At)}
+	r.IsOptional = request.IsAutomatic
+	if ends := request.EndsAt(); ends.After(time.Now()) {
 		r.Lasts = time.Until(ends)
 	}
-	if earlier != nil && earlier.order == order && earlier.plan != nil {
+	if earlier != nil && earlier.request == request && earlier.plan != nil {
 		// While the plan holds, only its destinations need to be asked.
 		r.Earlier = earlier.plan
 		isNoDestination := func(m hosts.Host) bool {
@@ -156,20 +156,20 @@ func (s *Drainer) renewPlan(ctx context.Context, order orders.Drain, offline off
 		}
 		peers := s.opts.Hosts.ListPeers()
 		if !earlier.plansAll(offline.guests) {
-			return s.makePlan(ctx, order, offline, r, peers) // any host may run the VM of a standby definition
+			return s.makePlan(ctx, request, offline, r, peers) // any host may run the VM of a standby definition
 		}
-		plan, err := s.makePlan(ctx, order, offline, r, slices.DeleteFunc(peers, isNoDestination))
+		plan, err := s.makePlan(ctx, request, offline, r, slices.DeleteFunc(peers, isNoDestination))
 		if err != nil || plan.keepsTo(earlier.steps) {
 			return plan, err
 		}
-	} else if shown := s.previews.findPlan(order); shown != nil {
+	} else if shown := s.previews.findPlan(request); shown != nil {
 		r.Earlier = shown
 	} else if earlier != nil && earlier.plan != nil {
 		r.Earlier = earlier.plan
 	} else {
-		r.Earlier = s.findSavedTerms(order)
+		r.Earlier = s.findSavedTerms(request)
 	}
-	return s.makePlan(ctx, order, offline, r, s.opts.Hosts.ListPeers())
+	return s.makePlan(ctx, request, offline, r, s.opts.Hosts.ListPeers())
 }
 
 // plansAll reports whether the plan has a destination for each of some guests.
@@ -208,9 +208,9 @@ func (p *madePlan) listSteps() (steps []planner.DrainStep) {
 	return steps
 }
 
-// holdRoomFor tells the destinations of a plan what to expect, and those of the last plan that they need not any
+// holdCapacityFor tells the destinations of a plan what to expect, and those of the last plan that they need not any
 // more. plan may be nil.
-func (s *Drainer) holdRoomFor(ctx context.Context, plan *madePlan) {
+func (s *Drainer) holdCapacityFor(ctx context.Context, plan *madePlan) {
 	requests := map[planner.HostID][]room.Hold{}
 	for _, id := range s.expecting {
 		requests[id] = nil

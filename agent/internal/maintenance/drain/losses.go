@@ -12,11 +12,11 @@ import (
 // DescribeLosses completes the state of a drain with the VMs that it has lost since the operator's latest request.
 // A VM that has been started here again no longer counts.
 func (s *Drainer) DescribeLosses(state *api.Drain, h *planner.Host) {
-	order, isDraining := s.opts.Orders.Draining()
+	request, isDraining := s.opts.Commands.Draining()
 	if !isDraining {
 		return
 	}
-	list, err := s.opts.Migrations.List(api.Query{Limit: api.MaxList, Since: order.At})
+	list, err := s.opts.Migrations.List(api.Query{Limit: api.MaxList, Since: request.At})
 	if err != nil { // a damaged history must not keep a host from being drained
 		list.Items = s.opts.Migrations.Latest()
 	}
@@ -27,7 +27,7 @@ func (s *Drainer) DescribeLosses(state *api.Drain, h *planner.Host) {
 			continue
 		}
 		hasRunLater[m.VM] = true
-		isLost := m.Outcome == string(negotiate.OutcomeLost) && m.Ended != nil && m.Ended.After(order.RequestedAt)
+		isLost := m.Outcome == string(negotiate.OutcomeLost) && m.Ended != nil && m.Ended.After(request.RequestedAt)
 		if isLost && view.FindVM(h, planner.VMID(m.VM)) == nil {
 			lost = append(lost, m.VMName)
 		}

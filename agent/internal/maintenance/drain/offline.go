@@ -28,17 +28,19 @@ type offlineGuests struct {
 	err error
 }
 
-func movesOfflineGuests(order orders.Drain) bool { return order.Offline || order.RestartContainers }
+func movesOfflineGuests(request orders.Drain) bool {
+	return request.Offline || request.RestartContainers
+}
 
 // listOffline asks the platform for the guests that a drain's options add to it.
-func (s *Drainer) listOffline(ctx context.Context, order orders.Drain) offlineGuests {
-	if !movesOfflineGuests(order) {
+func (s *Drainer) listOffline(ctx context.Context, request orders.Drain) offlineGuests {
+	if !movesOfflineGuests(request) {
 		return offlineGuests{}
 	}
 	list := offlineGuests{seen: s.opts.View.OtherGuests(), listedAt: time.Now()}
 	list.guests, list.err = s.opts.ListOffline(ctx, "")
 	list.guests = slices.DeleteFunc(list.guests, func(guest planner.VM) bool {
-		return guest.Method == planner.MethodOffline && !order.Offline || guest.Method == planner.MethodRestart && !order.RestartContainers
+		return guest.Method == planner.MethodOffline && !request.Offline || guest.Method == planner.MethodRestart && !request.RestartContainers
 	})
 	return list
 }
@@ -65,25 +67,25 @@ func (s *Drainer) listRemaining(list offlineGuests, h *planner.Host) []planner.V
 
 // DescribeGuests completes the state of a drain with the guests that do not migrate live.
 func (s *Drainer) DescribeGuests(state *api.Drain, h *planner.Host) {
-	order, isDraining := s.opts.Orders.Draining()
-	if !isDraining || !movesOfflineGuests(order) {
+	request, isDraining := s.opts.Commands.Draining()
+	if !isDraining || !movesOfflineGuests(request) {
 		return
 	}
 	state.OfflineGuests = len(h.Drain.Guests)
 	f := s.following.Load()
 	settled := h.Drain.Guests
-	if f != nil && f.order == order {
+	if f != nil && f.request == request {
 		settled = slices.Concat(settled, f.offline.standby)
 	}
 	state.Others = s.describeUnmoved(settled)
-	if order.Offline && state.Others != nil && len(state.Others.ShutOff) > 0 { // the platform lists them, even if the drain cannot move them
+	if request.Offline && state.Others != nil && len(state.Others.ShutOff) > 0 { // the platform lists them, even if the drain cannot move them
 		if state.VMs+state.OfflineGuests == 0 {
 			state.Note = state.Others.ShutOff[0].Name + " is still defined here"
 		}
 		state.OfflineGuests += len(state.Others.ShutOff)
 	}
 	switch {
-	case f == nil || f.order != order || h.Drain.AwaitsPlan:
+	case f == nil || f.request != request || h.Drain.AwaitsPlan:
 		state.Known = false
 	case f.offline.err != nil:
 		state.Known, state.Note = false, f.offline.err.Error()

@@ -24,13 +24,13 @@ func TestChangedOfflineGuestIsDescribedAgain(t *testing.T) {
 			return []planner.VM{guest}, nil
 		}
 		vcpus.Store(1)
-		if err := source.Orders.BeginDrain(orders.Drain{At: time.Now(), Offline: true}); err != nil {
+		if err := source.Commands.BeginDrain(orders.Drain{At: time.Now(), Offline: true}); err != nil {
 			t.Fatal(err)
 		}
-		source.FollowOrder()
+		source.FollowRequest()
 		vcpus.Store(2)
 		source.RelistOfflineGuests()
-		source.FollowOrder()
+		source.FollowRequest()
 		if guests := source.Host().Drain.Guests; len(guests) != 1 || guests[0].VCPUs != 2 {
 			t.Errorf("the drain has %+v, want the guest with two vCPUs", guests)
 		}

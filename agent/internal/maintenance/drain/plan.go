@@ -27,17 +27,18 @@ const week = 7 * 24 * time.Hour
 // ownDrain is a drain of this host, ordered or not, with what the planner says of it.
 type ownDrain struct {
 	cluster *peers.Cluster
-	order   orders.Drain
+	request orders.Drain
 	check   planner.DrainCheck
 	// placesWaiting lets no reason count that ends by itself. hasWaiting says that one has counted.
 	placesWaiting, hasWaiting bool
 }
 
-func (s *Drainer) newOwnDrain(order orders.Drain, offline offlineGuests, peers []planner.Peer) *ownDrain {
+func (s *Drainer) newOwnDrain(request orders.Drain, offline offlineGuests, peers []planner.Peer) *ownDrain {
 	h := s.opts.View.Host()
-	options := newPlannerOrder(order)
+	options := newPlannerOptions(request)
 	options.Guests = s.listRemaining(offline, &h)
-	return &ownDrain{cluster: s.opts.Cluster, order: order, check: planner.NewDrainCheck(time.Now(), h, options, peers, s.opts.View.State(), s.opts.View.Policy())}
+	return &ownDrain{cluster: s.opts.Cluster, request: request,
+		check: planner.NewDrainCheck(time.Now(), h, options, peers, s.opts.View.State(), s.opts.View.Policy())}
 }
 
 // findVM returns nil for a VM of another host.
@@ -58,11 +59,11 @@ func splitRefusals(refusals []planner.Refusal) (lasting, passing string) {
 }
 
 // markVMs notes in this host's sheet which VMs the drain would leave where they are.
-func (d *ownDrain) markVMs(sheet *room.Sheet) {
-	for i := range sheet.VMs {
-		if vm := d.findVM(sheet.VMs[i].Need.VM); vm != nil && !sheet.VMs[i].Arrives {
-			sheet.VMs[i].DrainStays, sheet.VMs[i].DrainWaits = splitRefusals(d.check.WhyStays(vm))
-			d.hasWaiting = d.hasWaiting || sheet.VMs[i].DrainWaits != ""
+func (d *ownDrain) markVMs(report *room.Sheet) {
+	for i := range report.VMs {
+		if vm := d.findVM(report.VMs[i].Need.VM); vm != nil && !report.VMs[i].Arrives {
+			report.VMs[i].DrainStays, report.VMs[i].DrainWaits = splitRefusals(d.check.WhyStays(vm))
+			d.hasWaiting = d.hasWaiting || report.VMs[i].DrainWaits != ""
 		}
 	}
 }
@@ -106,12 +107,12 @@ type madePlan struct {
 }
 
 // makePlan asks some peers, and packs the VMs of this host.
-func (s *Drainer) makePlan(ctx context.Context, order orders.Drain, offline offlineGuests, r room.DrainRequest, peers []hosts.Host) (*madePlan, error) {
+func (s *Drainer) makePlan(ctx context.Context, request orders.Drain, offline offlineGuests, r room.DrainRequest, peers []hosts.Host) (*madePlan, error) {
 	g, err := s.opts.Surveyor.Gather(ctx, peers, room.Query{OfLeaving: true, Devices: true})
 	if err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(g.Sheets, s.opts.Surveyor.IsOwn) {
+	if !slices.ContainsFunc(g.Received, s.opts.Surveyor.IsOwn) {
 		return nil, fmt.Errorf("%w: data of this host is missing; `headroom status` says which", api.ErrConflict)
 	}
 	// A guest that runs elsewhere only has a standby definition here.
@@ -122,20 +123,20 @@ func (s *Drainer) makePlan(ctx context.Context, order orders.Drain, offline offl
 		}
 		return isStandby
 	})
-	return s.packSheets(ctx, g, order, offline, r), nil
+	return s.packReports(ctx, g, request, offline, r), nil
 }
 
 // runsElsewhere reports whether another host lists a VM as its own.
 func (s *Drainer) runsElsewhere(g *survey.Reports, id planner.VMID) bool {
-	return slices.ContainsFunc(g.Sheets, func(sheet *room.Sheet) bool {
-		return !s.opts.Surveyor.IsOwn(sheet) && slices.ContainsFunc(sheet.VMs, func(vm room.VM) bool { return vm.Need.VM == id && !vm.Arrives })
+	return slices.ContainsFunc(g.Received, func(report *room.Sheet) bool {
+		return !s.opts.Surveyor.IsOwn(report) && slices.ContainsFunc(report.VMs, func(vm room.VM) bool { return vm.Need.VM == id && !vm.Arrives })
 	})
 }
 
 // withGuestsToPack returns the reports with a new one of this host, which has all guests that still need a destination.
 func (s *Drainer) withGuestsToPack(g survey.Reports, d *ownDrain) (survey.Reports, *room.Sheet) {
-	i := slices.IndexFunc(g.Sheets, s.opts.Surveyor.IsOwn)
-	own, h := *g.Sheets[i], d.check.Host()
+	i := slices.IndexFunc(g.Received, s.opts.Surveyor.IsOwn)
+	own, h := *g.Received[i], d.check.Host()
 	own.VMs = slices.DeleteFunc(slices.Clone(own.VMs), func(vm room.VM) bool {
 		return slices.Contains(h.Outgoing, vm.Need.VM) && s.runsElsewhere(&g, vm.Need.VM)
 	})
@@ -143,16 +144,16 @@ func (s *Drainer) withGuestsToPack(g survey.Reports, d *ownDrain) (survey.Report
 		own.VMs = append(own.VMs, room.NewOfflineVM(&h.Drain.Guests[k], time.Now()))
 	}
 	d.markVMs(&own)
-	g.Sheets = slices.Clone(g.Sheets)
-	g.Sheets[i] = &own
+	g.Received = slices.Clone(g.Received)
+	g.Received[i] = &own
 	return g, &own
 }
 
-// packSheets makes the plan. VMs that wait for something get their places too if that is the way to place all.
-func (s *Drainer) packSheets(ctx context.Context, g survey.Reports, order orders.Drain, offline offlineGuests, r room.DrainRequest) *madePlan {
-	d := s.newOwnDrain(order, offline, s.opts.Cluster.List())
+// packReports makes the plan. VMs that wait for something get their places too if that is the way to place all.
+func (s *Drainer) packReports(ctx context.Context, g survey.Reports, request orders.Drain, offline offlineGuests, r room.DrainRequest) *madePlan {
+	d := s.newOwnDrain(request, offline, s.opts.Cluster.List())
 	packed, own := s.withGuestsToPack(g, d)
-	r.Host, r.Forced, d.placesWaiting = s.opts.ID, order.Force, r.PlacesWaiting
+	r.Host, r.Forced, d.placesWaiting = s.opts.ID, request.Force, r.PlacesWaiting
 	c := s.opts.Surveyor.NewComparer(&packed, d)
 	cluster := c.NewCluster(ctx)
 	plan := cluster.PackDrain(r)

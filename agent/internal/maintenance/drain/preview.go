@@ -26,7 +26,7 @@ func (s *Drainer) PlanDrain(ctx context.Context, lasts time.Duration, withDisks 
 
 // PreviewDrain says what an order to drain this host would do.
 func (s *Drainer) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.DrainPlan, error) {
-	order, err := NewOrder(r, time.Now())
+	drainRequest, err := NewRequest(r, time.Now())
 	if err != nil {
 		return api.DrainPlan{}, err
 	}
@@ -37,24 +37,24 @@ func (s *Drainer) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Dra
 		return api.DrainPlan{}, err
 	}
 	defer done()
-	offline := s.listOffline(ctx, order)
+	offline := s.listOffline(ctx, drainRequest)
 	if offline.err != nil {
 		return api.DrainPlan{}, fmt.Errorf("%w: %w", api.ErrConflict, offline.err)
 	}
-	request := s.newPreviewRequest(order, offline, r.EmptyBy != nil)
-	plan, err := s.makePlan(ctx, order, offline, request, s.opts.Hosts.ListPeers())
+	request := s.newPreviewRequest(drainRequest, offline, r.EmptyBy != nil)
+	plan, err := s.makePlan(ctx, drainRequest, offline, request, s.opts.Hosts.ListPeers())
 	if err != nil {
 		return api.DrainPlan{}, err
 	}
 	out := s.describePlan(plan, request)
 	if r.EmptyBy == nil && !api.IsReadOnly(ctx) {
-		s.previews.addPlan(order, plan.DrainPlan)
+		s.previews.addPlan(drainRequest, plan.DrainPlan)
 	}
 	out.Notes = slices.Concat(out.Notes, s.warnOfLaterDrains(ctx, plan, request), s.warnOfSlots(),
 		s.opts.Hosts.ListSleepNotes("if this drain needs its capacity, or to keep N+1"))
-	if staying := plan.CountStaying(); staying > 0 && !order.Force {
-		order.Force = true
-		out.MoreWithForce = max(0, staying-s.packSheets(ctx, plan.Reports, order, plan.offline, request).CountStaying())
+	if staying := plan.CountStaying(); staying > 0 && !drainRequest.Force {
+		drainRequest.Force = true
+		out.MoreWithForce = max(0, staying-s.packReports(ctx, plan.Reports, drainRequest, plan.offline, request).CountStaying())
 	}
 	return out, nil
 }
@@ -62,13 +62,13 @@ func (s *Drainer) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Dra
 // warnOfLaterDrains says if a drain without an end takes the room of one that is planned for later.
 func (s *Drainer) warnOfLaterDrains(ctx context.Context, plan *madePlan, r room.DrainRequest) []string {
 	var later []string
-	for _, sheet := range plan.Sheets {
-		if a := sheet.Absence; a != nil && !s.opts.Surveyor.IsOwn(sheet) && a.BeginsIn > r.BeginsIn+r.Lasts && a.BeginsIn < week {
-			later = append(later, sheet.Name)
+	for _, report := range plan.Received {
+		if a := report.Absence; a != nil && !s.opts.Surveyor.IsOwn(report) && a.BeginsIn > r.BeginsIn+r.Lasts && a.BeginsIn < week {
+			later = append(later, report.Name)
 		}
 	}
-	if r.Lasts = week; len(later) == 0 || plan.drain.order.Lasts > 0 ||
-		s.packSheets(ctx, plan.Reports, plan.drain.order, plan.offline, r).CountStaying() <= plan.CountStaying() {
+	if r.Lasts = week; len(later) == 0 || plan.drain.request.Lasts > 0 ||
+		s.packReports(ctx, plan.Reports, plan.drain.request, plan.offline, r).CountStaying() <= plan.CountStaying() {
 		return nil
 	}
 	return []string{"End this drain before the planned one of " + names.ListFew(later) + " begins: there is not enough capacity for both."}
@@ -89,17 +89,17 @@ func (s *Drainer) warnOfSlots() []string {
 }
 
 // newPreviewRequest returns the request that the drain itself would make.
-func (s *Drainer) newPreviewRequest(order orders.Drain, offline offlineGuests, isPlanned bool) room.DrainRequest {
-	r := room.DrainRequest{Lasts: cmp.Or(order.Lasts, room.DefaultAbsence)}
-	if given, ok := s.findOrder(); ok {
+func (s *Drainer) newPreviewRequest(request orders.Drain, offline offlineGuests, isPlanned bool) room.DrainRequest {
+	r := room.DrainRequest{Lasts: cmp.Or(request.Lasts, room.DefaultAbsence)}
+	if given, ok := s.findRequest(); ok {
 		r.OrderedAt = given.OrderedAt
 	}
 	if f := s.following.Load(); f != nil && !isPlanned {
 		r.Earlier = f.plan
 	}
 	if isPlanned { // what waits now is over by then
-		r.BeginsIn, r.PlacesWaiting = max(0, time.Until(s.findBeginning(order, offline))), true
-		r.Lasts += time.Until(order.At) - r.BeginsIn
+		r.BeginsIn, r.PlacesWaiting = max(0, time.Until(s.findBeginning(request, offline))), true
+		r.Lasts += time.Until(request.At) - r.BeginsIn
 	}
 	return r
 }
@@ -107,8 +107,8 @@ func (s *Drainer) newPreviewRequest(order orders.Drain, offline offlineGuests, i
 func (s *Drainer) describePlan(plan *madePlan, r room.DrainRequest) api.DrainPlan {
 	d, p := plan.drain, s.opts.View.Policy()
 	h := d.check.Host()
-	out := api.DrainPlan{Moves: []api.DrainMove{}, Frozen: []string{}, ForS: cmp.Or(d.order.Lasts, room.DefaultAbsence).Seconds(),
-		Now: newWindow(plan.Now), Best: newWindow(plan.Best), Silent: plan.Unreachable, Forced: d.order.Force, During: plan.During, Notes: plan.notes,
+	out := api.DrainPlan{Moves: []api.DrainMove{}, Frozen: []string{}, ForS: cmp.Or(d.request.Lasts, room.DefaultAbsence).Seconds(),
+		Now: newWindow(plan.Now), Best: newWindow(plan.Best), Silent: plan.Unreachable, Forced: d.request.Force, During: plan.During, Notes: plan.notes,
 		Others: s.describeUnmoved(slices.Concat(h.Drain.Guests, plan.offline.standby))}
 	out.Fits = out.Others == nil || len(out.Others.Running) == 0
 	if r.BeginsIn == 0 {
@@ -118,17 +118,17 @@ func (s *Drainer) describePlan(plan *madePlan, r room.DrainRequest) api.DrainPla
 	var leaving []planner.DrainStep
 	recent := s.opts.View.Host().Learned.Recent
 	for _, m := range plan.Moves {
-		move := api.DrainMove{VM: string(m.VM), Name: m.Name, To: m.HostName, Reason: m.Why, Note: m.Note}
+		migration := api.DrainMove{VM: string(m.VM), Name: m.Name, To: m.HostName, Reason: m.Why, Note: m.Note}
 		if why := d.whyWaits(&m); why != "" && r.BeginsIn == 0 {
-			move.To, move.Reason, move.Note = "", why, "then it goes to "+m.HostName
+			migration.To, migration.Reason, migration.Note = "", why, "then it goes to "+m.HostName
 		}
-		if vm := d.findVM(m.VM); move.To != "" && vm != nil {
-			move.CopyS = api.Seconds(planner.PredictCopy(*vm, h.Learned, m.To, p).CopyTime)
-			move.Method = string(vm.Method)
-			move.Note = joinNotes(move.Note, offlineNotes[vm.Method], describeLimits(vm, h, m.To, p), describeRetry(recent, vm.ID))
+		if vm := d.findVM(m.VM); migration.To != "" && vm != nil {
+			migration.CopyS = api.Seconds(planner.PredictCopy(*vm, h.Learned, m.To, p).CopyTime)
+			migration.Method = string(vm.Method)
+			migration.Note = joinNotes(migration.Note, offlineNotes[vm.Method], describeLimits(vm, h, m.To, p), describeRetry(recent, vm.ID))
 			leaving = append(leaving, planner.DrainStep{VM: m.VM, To: m.To})
 		}
-		out.Moves, out.Fits = append(out.Moves, move), out.Fits && move.To != ""
+		out.Moves, out.Fits = append(out.Moves, migration), out.Fits && migration.To != ""
 	}
 	out.TakesS = d.check.PredictDuration(leaving).Seconds()
 	return out

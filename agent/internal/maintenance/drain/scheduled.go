@@ -24,17 +24,17 @@ const (
 // nearDrain is how long before its time a planned drain counts as near: see planner.Host.AwaitsDrain.
 const nearDrain = 24 * time.Hour
 
-// findOrder returns the drain that is under way, or else the planned one.
-func (s *Drainer) findOrder() (orders.Drain, bool) {
-	if order, ok := s.opts.Orders.Draining(); ok {
-		return order, true
+// findRequest returns the drain that is under way, or else the planned one.
+func (s *Drainer) findRequest() (orders.Drain, bool) {
+	if request, ok := s.opts.Commands.Draining(); ok {
+		return request, true
 	}
-	return s.opts.Orders.PlannedDrain()
+	return s.opts.Commands.PlannedDrain()
 }
 
 // WhenDrainBegins returns when the planned drain must begin so that this host is empty by a time.
 func (s *Drainer) WhenDrainBegins(emptyBy time.Time) time.Time {
-	planned, _ := s.opts.Orders.PlannedDrain()
+	planned, _ := s.opts.Commands.PlannedDrain()
 	planned.At = emptyBy
 	return s.findBeginning(planned, s.loadScheduledGuests().offlineGuests)
 }
@@ -55,7 +55,7 @@ func (s *Drainer) findBeginning(scheduled orders.Drain, offline offlineGuests) t
 // scheduledGuests are the offline guests of a scheduled drain.
 type scheduledGuests struct {
 	offlineGuests
-	order orders.Drain
+	request orders.Drain
 }
 
 func (s *Drainer) loadScheduledGuests() scheduledGuests {
@@ -63,10 +63,10 @@ func (s *Drainer) loadScheduledGuests() scheduledGuests {
 }
 
 // listScheduledGuests returns the offline guests of a scheduled drain. It asks the platform once an hour.
-func (s *Drainer) listScheduledGuests(ctx context.Context, order orders.Drain) offlineGuests {
+func (s *Drainer) listScheduledGuests(ctx context.Context, request orders.Drain) offlineGuests {
 	known := s.loadScheduledGuests()
-	if known.order != order || time.Since(known.listedAt) > time.Hour {
-		known = scheduledGuests{offlineGuests: s.listOffline(ctx, order), order: order}
+	if known.request != request || time.Since(known.listedAt) > time.Hour {
+		known = scheduledGuests{offlineGuests: s.listOffline(ctx, request), request: request}
 		s.scheduled.Store(&known)
 	}
 	return known.offlineGuests
@@ -74,15 +74,15 @@ func (s *Drainer) listScheduledGuests(ctx context.Context, order orders.Drain) o
 
 // describeAbsence returns what the other hosts need to know of this one's drain; nil: it has none.
 func (s *Drainer) describeAbsence() *room.Absence {
-	order, ok := s.findOrder()
+	request, ok := s.findRequest()
 	if !ok {
 		return nil
 	}
-	a := &room.Absence{OrderedAt: order.OrderedAt, Forced: order.Force}
-	if _, isDraining := s.opts.Orders.Draining(); !isDraining {
-		a.BeginsIn = max(time.Second, time.Until(s.WhenDrainBegins(order.At)))
+	a := &room.Absence{OrderedAt: request.OrderedAt, Forced: request.Force}
+	if _, isDraining := s.opts.Commands.Draining(); !isDraining {
+		a.BeginsIn = max(time.Second, time.Until(s.WhenDrainBegins(request.At)))
 	}
-	if ends := order.EndsAt(); !ends.IsZero() { // a host that is overdue is away for a time that nobody knows
+	if ends := request.EndsAt(); !ends.IsZero() { // a host that is overdue is away for a time that nobody knows
 		a.EndsIn = max(0, time.Until(ends))
 	}
 	return a
@@ -97,11 +97,11 @@ func (s *Drainer) tendDrain(ctx context.Context) {
 
 // beginDueDrain begins the planned drain when it is time.
 func (s *Drainer) beginDueDrain(ctx context.Context) {
-	planned, ok := s.opts.Orders.PlannedDrain()
+	planned, ok := s.opts.Commands.PlannedDrain()
 	if !ok || time.Now().Before(s.findBeginning(planned, s.listScheduledGuests(ctx, planned))) {
 		return
 	}
-	if begun, err := s.opts.Orders.BeginPlannedDrain(time.Now(), planned); err != nil {
+	if begun, err := s.opts.Commands.BeginPlannedDrain(time.Now(), planned); err != nil {
 		s.opts.Logger.Error("the planned drain has not begun", "err", err)
 	} else if begun {
 		s.opts.Notifier.PublishEvent("drain", s.opts.Name+" is being drained, to be empty by "+planned.At.Format(time.RFC3339))
@@ -110,8 +110,8 @@ func (s *Drainer) beginDueDrain(ctx context.Context) {
 
 // watchDeadline raises an alarm, once, if a guest still runs here when the host was to be empty.
 func (s *Drainer) watchDeadline() {
-	order, ok := s.opts.Orders.Draining()
-	if !ok || order.Due.IsZero() || time.Now().Before(order.Due) || s.alarmedFor.Equal(order.Due) {
+	request, ok := s.opts.Commands.Draining()
+	if !ok || request.Due.IsZero() || time.Now().Before(request.Due) || s.alarmedFor.Equal(request.Due) {
 		return
 	}
 	var left []string
@@ -125,9 +125,9 @@ func (s *Drainer) watchDeadline() {
 	if len(left) == 0 {
 		return
 	}
-	s.alarmedFor = order.Due
+	s.alarmedFor = request.Due
 	text := fmt.Sprintf("%s was scheduled to be empty by %s, and still has %s; `headroom drain --dry-run` says why",
-		s.opts.Name, order.Due.Format(time.RFC3339), names.ListFew(left))
+		s.opts.Name, request.Due.Format(time.RFC3339), names.ListFew(left))
 	s.opts.Logger.Error("the planned drain is late", "detail", text)
 	s.opts.Notifier.Alarm("", text)
 }
@@ -135,8 +135,8 @@ func (s *Drainer) watchDeadline() {
 // warnTime is how long the answer to an order waits for its dry run.
 const warnTime = 6 * time.Second
 
-// WarnOfOrder says why a drain that was just planned is not expected to empty this host; empty: it is.
-func (s *Drainer) WarnOfOrder(r api.DrainRequest) string {
+// WarnOfRequest says why a drain that was just planned is not expected to empty this host; empty: it is.
+func (s *Drainer) WarnOfRequest(r api.DrainRequest) string {
 	ctx, cancel := context.WithTimeout(context.Background(), warnTime)
 	defer cancel()
 	plan, err := s.PreviewDrain(ctx, r)

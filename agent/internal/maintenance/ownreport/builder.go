@@ -27,10 +27,10 @@ func (b *Builder) BuildReport() (*room.Sheet, error) {
 	if len(h.Missing) > 0 {
 		return nil, errors.New("missing data: " + h.Missing[0])
 	}
-	sheet := room.NewSheet(h, holds, b.Policy(), now)
-	sheet.Power = b.DescribePower()
-	b.Drainer.AddToReport(sheet)
-	return sheet, nil
+	report := room.NewSheet(h, holds, b.Policy(), now)
+	report.Power = b.DescribePower()
+	b.Drainer.AddToReport(report)
+	return report, nil
 }
 
 // BuildDegradedReport is BuildReport, but a host that lacks data reports its last known VMs, and is closed to others.
@@ -40,8 +40,8 @@ func (b *Builder) BuildDegradedReport() (*room.Sheet, error) {
 	if len(h.Missing) == 0 || len(h.VMs) == 0 { // it may never have listed its VMs
 		return b.BuildReport()
 	}
-	sheet := room.NewSheet(h, holds, b.Policy(), now)
-	b.Drainer.AddToReport(sheet)
-	sheet.Closed = "missing data: " + h.Missing[0]
-	return sheet, nil
+	report := room.NewSheet(h, holds, b.Policy(), now)
+	b.Drainer.AddToReport(report)
+	report.Closed = "missing data: " + h.Missing[0]
+	return report, nil
 }

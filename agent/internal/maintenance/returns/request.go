@@ -22,10 +22,10 @@ import (
 const (
 	// returnTime is how long after its move a VM may be asked back.
 	returnTime = 7 * 24 * time.Hour
-	// waitTime is how long the hosts may say that they cannot send a VM yet, and moveTime how long
+	// waitTime is how long the hosts may say that they cannot send a VM yet, and migrationTime how long
 	// they may say that it is on its way while nothing arrives.
-	waitTime = 3 * time.Minute
-	moveTime = time.Hour
+	waitTime      = 3 * time.Minute
+	migrationTime = time.Hour
 	// listTime is how long the hosts have to say which VMs are away.
 	listTime = 6 * time.Second
 )
@@ -36,8 +36,8 @@ type requests struct {
 
 	mu    sync.Mutex
 	state api.Return // guarded by mu
-	// madeRoomAt is when a VM was last seen to leave for one that returns. Only Run uses it.
-	madeRoomAt time.Time
+	// freedCapacityAt is when a VM was last seen to leave for one that returns. Only Run uses it.
+	freedCapacityAt time.Time
 }
 
 // Return says how far the VMs have come back.
@@ -49,7 +49,7 @@ func (s *Returner) Return() api.Return {
 
 // BeginReturn begins to ask for the VMs that have left this host in a drain, unless that is under way.
 func (s *Returner) BeginReturn() (api.Return, error) {
-	if _, isDraining := s.opts.Orders.Draining(); isDraining {
+	if _, isDraining := s.opts.Commands.Draining(); isDraining {
 		return api.Return{}, fmt.Errorf("%w: this host is being drained; end that first", api.ErrConflict)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), listTime)
@@ -72,7 +72,7 @@ func (s *Returner) BeginReturn() (api.Return, error) {
 // listAwayVMs returns the VMs whose home is this host, wherever they run. Those that left in the last drain count
 // too, unless they are known to have another home: an older agent keeps none, and a silent one tells none.
 func (s *Returner) listAwayVMs(ctx context.Context) (vms []api.ReturningVM, err error) {
-	if from, until, ok := s.opts.Orders.LastDrain(); ok {
+	if from, until, ok := s.opts.Commands.LastDrain(); ok {
 		list, err := s.opts.Migrations.List(api.Query{Limit: api.MaxList, Since: from})
 		if err != nil {
 			return nil, fmt.Errorf("list the VMs that have left: %w", err)
@@ -87,19 +87,19 @@ func (s *Returner) listAwayVMs(ctx context.Context) (vms []api.ReturningVM, err 
 		slices.Reverse(vms)
 	}
 	g, err := s.opts.Surveyor.Gather(ctx, s.opts.Hosts.ListLivePeers(), room.Query{})
-	sheets := slices.DeleteFunc(g.Sheets, s.opts.Surveyor.IsOwn)
-	away := s.listAwayOn(ctx, sheets)
-	for k, sheet := range sheets {
+	reports := slices.DeleteFunc(g.Received, s.opts.Surveyor.IsOwn)
+	away := s.listAwayOn(ctx, reports)
+	for k, report := range reports {
 		for _, vm := range away[k] {
 			i := slices.IndexFunc(vms, func(listed api.ReturningVM) bool { return listed.VM == string(vm.VM) })
 			switch isOwn := vm.Home == s.opts.ID; {
 			case !isOwn && i >= 0:
 				vms = slices.Delete(vms, i, i+1)
 			case isOwn && i >= 0:
-				vms[i].Host = sheet.Name
+				vms[i].Host = report.Name
 			case isOwn && len(vms) < api.MaxList:
 				id, name := room.CutText(string(vm.VM), hostcall.MaxText), room.CutText(vm.Name, hostcall.MaxText)
-				vms = append(vms, api.ReturningVM{VM: id, Name: name, Host: sheet.Name, State: api.ReturnWaits})
+				vms = append(vms, api.ReturningVM{VM: id, Name: name, Host: report.Name, State: api.ReturnWaits})
 			}
 		}
 	}
@@ -107,12 +107,12 @@ func (s *Returner) listAwayVMs(ctx context.Context) (vms []api.ReturningVM, err 
 }
 
 // listAwayOn returns for each report the guests of its host that have a home, the running VMs first.
-func (s *Returner) listAwayOn(ctx context.Context, sheets []*room.Sheet) [][]awayVM {
-	away := make([][]awayVM, len(sheets))
-	ids := make([]planner.HostID, len(sheets))
-	for i, sheet := range sheets {
-		ids[i] = sheet.ID
-		for _, vm := range sheet.VMs {
+func (s *Returner) listAwayOn(ctx context.Context, reports []*room.Sheet) [][]awayVM {
+	away := make([][]awayVM, len(reports))
+	ids := make([]planner.HostID, len(reports))
+	for i, report := range reports {
+		ids[i] = report.ID
+		for _, vm := range report.VMs {
 			if vm.Home != "" {
 				away[i] = append(away[i], awayVM{VM: vm.Need.VM, Name: vm.Need.Name, Home: vm.Home})
 			}
@@ -171,7 +171,7 @@ func (s *Returner) awaitReturn(ctx context.Context, vm *api.ReturningVM, progres
 			began = time.Now()
 		}
 		isOpen := a.State == api.ReturnWaits || a.State == api.ReturnMoves
-		if isOpen && (time.Since(*progress) > waitTime || time.Since(began) > moveTime) {
+		if isOpen && (time.Since(*progress) > waitTime || time.Since(began) > migrationTime) {
 			a, isOpen = returnAnswer{State: api.ReturnStays, Reason: "it has not arrived in time: " + cmp.Or(a.Reason, "it is still being copied")}, false
 		}
 		if note(a); !isOpen {
@@ -225,11 +225,11 @@ func (s *Returner) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWa
 	case !slices.Contains([]api.ReturnState{api.ReturnWaits, api.ReturnMoves, api.ReturnAdvised}, a.State):
 		a.State = api.ReturnStays
 	}
-	if a.Reason = room.CutText(a.Reason, hostcall.MaxText); a.State == api.ReturnStays && a.LacksRoom {
+	if a.Reason = room.CutText(a.Reason, hostcall.MaxText); a.State == api.ReturnStays && a.LacksCapacity {
 		if len(expected) > 0 { // that drain may be over, or its VMs come and can then be sent on
 			a.State, a.Reason = api.ReturnWaits, a.Reason+"; this host has reserved capacity for the drain of "+s.opts.Cluster.HostName(expected[0].By)
 		}
-		a = s.makeRoom(ctx, id, from, a)
+		a = s.freeCapacity(ctx, id, from, a)
 		if assumed := planner.ListAssumed(h); a.State == api.ReturnStays && len(assumed) > 0 {
 			a.State, a.Reason = api.ReturnWaits, a.Reason+"; demand is only assumed for "+assumed[0]
 		}
@@ -237,15 +237,15 @@ func (s *Returner) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWa
 	return a
 }
 
-// makeRoom sends a VM on that another drain has brought here, if it keeps one of this host's own from returning. Two
+// freeCapacity sends a VM on that another drain has brought here, if it keeps one of this host's own from returning. Two
 // that have changed places would else wait for each other for good. It returns refused if there is no such VM.
-func (s *Returner) makeRoom(ctx context.Context, id planner.VMID, from planner.HostID, refused returnAnswer) returnAnswer {
+func (s *Returner) freeCapacity(ctx context.Context, id planner.VMID, from planner.HostID, refused returnAnswer) returnAnswer {
 	const (
 		asideHosts = 16
 		calmTime   = 2 * time.Minute // until this host's load is known without the VM that has left
 	)
 	if len(s.opts.View.Host().Outgoing) > 0 {
-		s.requests.madeRoomAt = time.Now()
+		s.requests.freedCapacityAt = time.Now()
 		return returnAnswer{State: api.ReturnMoves, Reason: "another VM is leaving this host first"}
 	}
 	g, err := s.opts.Surveyor.Gather(ctx, s.opts.Hosts.ListLivePeers(), room.Query{})
@@ -254,7 +254,7 @@ func (s *Returner) makeRoom(ctx context.Context, id planner.VMID, from planner.H
 	}
 	guest, hosts := s.opts.Surveyor.NewCluster(&g).FindVMInTheWay(id, from, s.opts.ID)
 	if guest == nil {
-		if time.Since(s.requests.madeRoomAt) < calmTime {
+		if time.Since(s.requests.freedCapacityAt) < calmTime {
 			refused.State = api.ReturnWaits
 		}
 		return refused

@@ -33,7 +33,7 @@ type Options struct {
 	Cluster      *peers.Cluster
 	Hosts        *hosts.Inventory
 	Journal      migration.Journal
-	Orders       *orders.Store
+	Commands     *orders.Store
 	Migrations   *records.Migrations
 	Surveyor     *survey.Surveyor
 	Reservations *reservations.Keeper

@@ -54,8 +54,8 @@ type attempt struct {
 type returnAnswer struct {
 	State  api.ReturnState `json:"state"`
 	Reason string          `json:"reason,omitempty"`
-	// LacksRoom is true if the VM stays only because of the VMs that run at its home.
-	LacksRoom bool `json:"lacks_room,omitempty"`
+	// LacksCapacity is true if the VM stays only because of the VMs that run at its home.
+	LacksCapacity bool `json:"lacks_room,omitempty"`
 	// IsGone is true if the host does not have the VM.
 	IsGone bool `json:"is_gone,omitempty"`
 
@@ -217,7 +217,7 @@ func (s *Returner) findReturning(ctx context.Context, h *planner.Host, id planne
 func (s *Returner) checkReturn(vm *planner.VM, h *planner.Host, to planner.HostID, now time.Time) (a returnAnswer, isFinal bool) {
 	p := s.opts.View.Policy()
 	restrictions := planner.CauseReturn.HostRefusals(now, h, &p)
-	isRejected := slices.ContainsFunc(s.opts.Orders.Answers(now), func(a planner.Answer) bool { return a.VM == vm.ID && !a.Approve })
+	isRejected := slices.ContainsFunc(s.opts.Commands.Answers(now), func(a planner.Answer) bool { return a.VM == vm.ID && !a.Approve })
 	switch {
 	case vm.Busy != "" && !room.IsAwayFrom(vm, to):
 		return returnAnswer{State: api.ReturnWaits, Reason: "waits until this ends: " + vm.Busy}, true
@@ -302,7 +302,7 @@ func chooseOffer(vm *planner.VM, h *planner.Host, offers []planner.Offer, p plan
 		case slices.ContainsFunc(refusals, isMomentary):
 			return "", returnAnswer{State: api.ReturnWaits, Reason: records.JoinRefusals(refusals)}
 		default:
-			a = returnAnswer{State: api.ReturnStays, Reason: records.JoinRefusals(refusals), LacksRoom: room.IsForLackOfRoom(refusals)}
+			a = returnAnswer{State: api.ReturnStays, Reason: records.JoinRefusals(refusals), LacksCapacity: room.IsForLackOfRoom(refusals)}
 		}
 	}
 	return "", a

@@ -45,8 +45,8 @@ type Host struct {
 	*drain.Drainer
 	*returns.Returner
 
-	Name   string
-	Orders *orders.Store
+	Name     string
+	Commands *orders.Store
 	// ListOffline returns its shut-off guests.
 	ListOffline func(context.Context, planner.VMID) ([]planner.VM, error)
 	Mesh        *meshtest.Node
@@ -102,7 +102,7 @@ func (h *Host) open() (err error) {
 	log := slog.New(slog.DiscardHandler)
 	var errs [4]error
 	var migrations *records.Migrations
-	h.Orders, errs[0] = orders.Open(journal)
+	h.Commands, errs[0] = orders.Open(journal)
 	migrations, errs[1] = records.LoadMigrations(store)
 	h.hosts, errs[2] = hosts.Open(hosts.Options{Self: id, Name: h.Name, Mesh: h.Mesh, Journal: journal})
 	_, errs[3] = h.Mesh.PublishDigest(mesh.Digest{})
@@ -111,7 +111,7 @@ func (h *Host) open() (err error) {
 	}
 	fits := func(context.Context, planner.Need) []string { return nil }
 	h.cluster = peers.New(peers.Options{ID: id, Name: h.Name, Mesh: h.Mesh, Hosts: h.hosts, Policy: h.Policy, Logger: log, Host: h.Host,
-		Events: events.NewStream(), Orders: h.Orders, Offers: &records.Offers{Totals: records.NewTotals()}, CompareDisks: fits, CompareHardware: fits})
+		Events: events.NewStream(), Orders: h.Commands, Offers: &records.Offers{Totals: records.NewTotals()}, CompareDisks: fits, CompareHardware: fits})
 	own := &ownreport.Builder{Policy: h.Policy, DescribePower: func() *room.Power { return nil }}
 	h.Surveyor = survey.New(survey.Options{
 		ID: id, View: h, Mesh: h.Mesh, Cluster: h.cluster, Hosts: h.hosts, Own: own,
@@ -121,7 +121,7 @@ func (h *Host) open() (err error) {
 		ID: id, Round: 10 * time.Second, View: h, Mesh: h.Mesh, Hosts: h.hosts, Surveyor: h.Surveyor,
 	})
 	h.Keeper, err = reservations.Open(reservations.Options{
-		ID: id, Name: h.Name, View: h, Mesh: h.Mesh, Cluster: h.cluster, Hosts: h.hosts, Journal: journal, Orders: h.Orders,
+		ID: id, Name: h.Name, View: h, Mesh: h.Mesh, Cluster: h.cluster, Hosts: h.hosts, Journal: journal, Commands: h.Commands,
 		Migrations: migrations, Audit: records.Audit{Store: store}, Surveyor: h.Surveyor, Notifier: noNotifier{}, Logger: log,
 		AwaitLeases: func(context.Context) error { return nil },
 	})
@@ -133,7 +133,7 @@ func (h *Host) open() (err error) {
 		ReadDefinition: func(string, []api.Rule) (planner.VM, error) { return planner.VM{}, nil },
 	})
 	h.Returner, err = returns.Open(returns.Options{
-		ID: id, Name: h.Name, View: h, Mesh: h.Mesh, Cluster: h.cluster, Hosts: h.hosts, Journal: journal, Orders: h.Orders,
+		ID: id, Name: h.Name, View: h, Mesh: h.Mesh, Cluster: h.cluster, Hosts: h.hosts, Journal: journal, Commands: h.Commands,
 		Migrations: migrations, Surveyor: h.Surveyor, Reservations: h.Keeper, Notifier: noNotifier{},
 		ListOffline:    func(ctx context.Context, id planner.VMID) ([]planner.VM, error) { return h.ListOffline(ctx, id) },
 		StartMigration: h.startMigration,
@@ -143,7 +143,7 @@ func (h *Host) open() (err error) {
 	}
 	h.Drainer, err = drain.Open(drain.Options{
 		ID: id, Name: h.Name, Round: 10 * time.Second, View: h, Cluster: h.cluster, Hosts: h.hosts, Journal: journal,
-		Orders: h.Orders, Migrations: migrations, Surveyor: h.Surveyor, Reservations: h.Keeper, Notifier: noNotifier{}, Logger: log,
+		Commands: h.Commands, Migrations: migrations, Surveyor: h.Surveyor, Reservations: h.Keeper, Notifier: noNotifier{}, Logger: log,
 		ListOffline:  func(ctx context.Context, id planner.VMID) ([]planner.VM, error) { return h.ListOffline(ctx, id) },
 		RequestRound: func() {},
 	})
@@ -178,7 +178,7 @@ func (h *Host) ListPeers() []hosts.Host { return h.hosts.ListPeers() }
 func (h *Host) Host() planner.Host {
 	host := planner.Host{ID: planner.HostID(h.Name), Name: h.Name, Capacity: planner.Capacity{CPU: 16, Memory: 64 << 10},
 		VMs: h.AddHomes(h.vms), Complete: true, View: planner.ClusterView{Stable: true}}
-	_, host.Draining = h.Orders.Draining()
+	_, host.Draining = h.Commands.Draining()
 	if h.IsDegraded.Load() {
 		host.Missing = []string{"the hypervisor does not answer"}
 	}

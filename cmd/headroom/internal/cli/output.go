@@ -7,7 +7,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // PrintResult writes v as JSON if the user gave --json, and the table otherwise.
@@ -35,5 +35,5 @@ func WriteJSON(w io.Writer, v any) error {
 
 // WriteRow writes one line of a table. The tabwriter aligns the cells.
 func WriteRow(w io.Writer, cells ...string) {
-	fmt.Fprintln(w, words.Printable(strings.Join(cells, "\t")))
+	fmt.Fprintln(w, display.Printable(strings.Join(cells, "\t")))
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // AgentCheck names the check of whether the agent runs and may move VMs.
@@ -23,7 +23,7 @@ func checkAgent(ctx context.Context, client *api.Client) Finding {
 	if !s.Ready {
 		return newWarning(check, "runs, but may not move VMs: "+strings.Join(s.NotReady, "; "), "")
 	}
-	return newOK(check, fmt.Sprintf("runs in mode %s, %s", s.Mode, words.CountAlive(s.Mesh)))
+	return newOK(check, fmt.Sprintf("runs in mode %s, %s", s.Mode, display.CountAlive(s.Mesh)))
 }
 
 // checkHealth tests the connections to the other hosts now, and adds the cluster's other problems.

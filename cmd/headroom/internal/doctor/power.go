@@ -6,7 +6,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/config"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 func checkPower(ctx context.Context, client *api.Client, cfg config.Config) []Finding {
@@ -29,7 +29,7 @@ func judgePower(p api.Power, strategy string) (out []Finding) {
 			`set planner.strategy = "pack" on all hosts, or let it sleep with `+"`headroom power sleep`"))
 	}
 	if p.MaySleep && out == nil {
-		out = append(out, newOK(check, "this host may sleep; waking it took "+words.Seconds(p.Trial.BootS)+" in its wake test"))
+		out = append(out, newOK(check, "this host may sleep; waking it took "+display.Seconds(p.Trial.BootS)+" in its wake test"))
 	}
 	for _, s := range p.Sleepers {
 		if s.Problem != "" {

@@ -16,7 +16,7 @@ import (
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/series"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 	"headroom/predict"
 )
 
@@ -168,8 +168,8 @@ func backtestTable(w *tabwriter.Writer, r backtestReport) {
 	cli.WriteRow(w)
 	cli.WriteRow(w, "METHOD", "MASE", "RMSE", "PINBALL", "PINBALL-P95", "BELOW-P95", "PEAK-PINBALL-P95", "PEAK-BELOW-P95")
 	for _, m := range r.Methods {
-		cli.WriteRow(w, m.Name, words.Optional(m.MASE, "%.3f"), words.Optional(m.RMSE, "%.4g"),
-			words.Optional(m.Pinball, "%.4g"), words.Optional(m.Pinball95, "%.4g"),
-			words.Optional(m.Coverage95, "%.3f"), words.Optional(m.PeakPin95, "%.4g"), words.Optional(m.PeakCoverage, "%.3f"))
+		cli.WriteRow(w, m.Name, display.Optional(m.MASE, "%.3f"), display.Optional(m.RMSE, "%.4g"),
+			display.Optional(m.Pinball, "%.4g"), display.Optional(m.Pinball95, "%.4g"),
+			display.Optional(m.Coverage95, "%.3f"), display.Optional(m.PeakPin95, "%.4g"), display.Optional(m.PeakCoverage, "%.3f"))
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // Session is the outcome of the program's global flags. It is only used once those are parsed.
@@ -56,6 +56,6 @@ func (e *env) printResult(v any, table func(w *tabwriter.Writer)) error {
 // printNotes says how the input was read. It is for people, also beside JSON.
 func (e *env) printNotes(notes []string) {
 	for _, note := range notes {
-		fmt.Fprintln(e.errOut, words.Printable(note))
+		fmt.Fprintln(e.errOut, display.Printable(note))
 	}
 }

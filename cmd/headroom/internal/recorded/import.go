@@ -14,7 +14,7 @@ import (
 	"headroom/agent/history"
 	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/cli"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // importCmd adds what other programs measured to the history of the VMs.
@@ -89,21 +89,21 @@ func parseSignal(name string) (history.Signal, error) {
 }
 
 // collectValues reads the values of some VMs. It returns sentences that say how.
-func (c *importCmd) collectValues(ctx context.Context, args []string, past *pastDemand) ([]importedVM, []string, error) {
+func (c *importCmd) collectValues(ctx context.Context, args []string, history *historyDemand) ([]importedVM, []string, error) {
 	if c.vm != "" {
-		found := past.findVMs(c.vm)
+		found := history.findVMs(c.vm)
 		if len(found) != 1 {
-			return nil, nil, fmt.Errorf("VM %q: %w on %s; `headroom vms` lists them", c.vm, api.ErrNotFound, past.describeScope())
+			return nil, nil, fmt.Errorf("VM %q: %w on %s; `headroom vms` lists them", c.vm, api.ErrNotFound, history.describeScope())
 		}
-		past.vms, past.isOnlyVM = past.vms[found[0]:found[0]+1], true
+		history.vms, history.isOnlyVM = history.vms[found[0]:found[0]+1], true
 	}
-	selectSignal(&c.source.table, past.signal)
-	c.source.table.IsVM = func(name string) bool { return len(past.findVMs(name)) > 0 }
-	notes, err := c.source.read(ctx, args, past.now, past.add)
+	selectSignal(&c.source.table, history.signal)
+	c.source.table.IsVM = func(name string) bool { return len(history.findVMs(name)) > 0 }
+	notes, err := c.source.read(ctx, args, history.now, history.add)
 	if err != nil {
 		return nil, nil, err
 	}
-	list, more, err := past.list()
+	list, more, err := history.list()
 	return list, append(notes, more...), err
 }
 
@@ -135,16 +135,16 @@ func (c *importCmd) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	past := newPastDemand(vms, signal, time.Now())
-	past.hasAllHosts = c.session.CoversAllHosts()
+	history := newHistoryDemand(vms, signal, time.Now())
+	history.hasAllHosts = c.session.CoversAllHosts()
 	var list []importedVM
 	err = cli.RunUntilInterrupted(ctx, func() (err error) {
 		var notes []string
-		list, notes, err = c.collectValues(ctx, args, past)
+		list, notes, err = c.collectValues(ctx, args, history)
 		c.printNotes(notes)
 		return err
 	})
-	if err == nil && past.units.AssumesCores() {
+	if err == nil && history.units.AssumesCores() {
 		err = c.checkAgainstMeasurements(ctx, list)
 	}
 	if err != nil {
@@ -161,10 +161,10 @@ func (c *importCmd) run(ctx context.Context, args []string) error {
 		cli.WriteRow(w, "VM", "FROM", "TO", "DAYS-WITH-VALUES", "MEAN("+signal.Unit()+")")
 		for _, v := range list {
 			days := float64(v.Values) * api.ImportStep.Hours() / 24
-			cli.WriteRow(w, v.Name, words.Time(v.From), words.Time(v.To), fmt.Sprintf("%.1f", days), fmt.Sprintf("%.2f", v.Mean))
+			cli.WriteRow(w, v.Name, display.Time(v.From), display.Time(v.To), fmt.Sprintf("%.1f", days), fmt.Sprintf("%.2f", v.Mean))
 		}
-		if len(past.others) > 0 {
-			cli.WriteRow(w, "Skipped series: "+past.describeOthers())
+		if len(history.others) > 0 {
+			cli.WriteRow(w, "Skipped series: "+history.describeOthers())
 		}
 		if c.dryRun {
 			cli.WriteRow(w, "Nothing has been imported yet: run this again without --dry-run.")

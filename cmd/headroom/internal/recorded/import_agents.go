@@ -7,7 +7,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/agent/units"
-	"headroom/cmd/headroom/internal/retro"
+	"headroom/cmd/headroom/internal/text/historytext"
 )
 
 // listVMs returns the VMs of the command's host, or of all hosts for an operator who has chosen none, and the agent of each by UUID.
@@ -49,7 +49,7 @@ func (o *cpuOverlap) addVM(given *api.ImportedHistory, measured *api.Timeline) {
 	if len(measured.Series) == 0 || measured.Series[0].Metric != api.MetricCPU {
 		return
 	}
-	for i, step := range retro.ListSteps(measured) {
+	for i, step := range historytext.ListSteps(measured) {
 		index, cores := int(step.From.Sub(given.From)/api.ImportStep), measured.Series[0].Mean.At(i)
 		if step.Origin == api.OriginMeasured && cores >= 0 && index >= 0 && index < len(given.Means) && given.Means[index] != nil {
 			o.steps++

@@ -14,7 +14,7 @@ import (
 	"headroom/agent/history"
 	"headroom/agent/names"
 	"headroom/cmd/headroom/internal/series"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // importedVM is what is imported of one VM. Values counts the steps of five minutes, and Skipped the
@@ -32,8 +32,8 @@ type importedVM struct {
 	interval time.Duration
 }
 
-// pastDemand collects the values of some VMs. Its size is bounded by these and by maxImport.
-type pastDemand struct {
+// historyDemand collects the values of some VMs. Its size is bounded by these and by maxImport.
+type historyDemand struct {
 	vms    []api.VM
 	signal history.Signal
 	now    time.Time
@@ -44,16 +44,16 @@ type pastDemand struct {
 
 	units   series.UnitCheck
 	grid    series.Grid
-	byName  map[string]*pastSeries // as the input has it; nil: no VM of this host
-	found   []*pastSeries
+	byName  map[string]*historySeries // as the input has it; nil: no VM of this host
+	found   []*historySeries
 	others  []string // names that are no VMs of this host
 	tooOld  int
 	lastOld time.Time
 }
 
-// pastSeries is what may be the values of a VM. It is sure if it has the VM's name or UUID. Otherwise it
+// historySeries is what may be the values of a VM. It is sure if it has the VM's name or UUID. Otherwise it
 // counts only if it is the only one: "web1.test" may be web1, or another VM.
-type pastSeries struct {
+type historySeries struct {
 	tally
 	vm     *api.VM
 	name   string
@@ -64,13 +64,13 @@ type pastSeries struct {
 	peaks          map[int64]float64 // by step
 }
 
-func (s *pastSeries) key() string { return s.vm.ID + " " + s.name }
+func (s *historySeries) key() string { return s.vm.ID + " " + s.name }
 
-func newPastDemand(vms []api.VM, signal history.Signal, now time.Time) *pastDemand {
-	return &pastDemand{vms: vms, signal: signal, now: now, byName: map[string]*pastSeries{}}
+func newHistoryDemand(vms []api.VM, signal history.Signal, now time.Time) *historyDemand {
+	return &historyDemand{vms: vms, signal: signal, now: now, byName: map[string]*historySeries{}}
 }
 
-func (p *pastDemand) findVMs(name string) []int {
+func (p *historyDemand) findVMs(name string) []int {
 	if i := slices.IndexFunc(p.vms, func(v api.VM) bool { return name == "'"+v.Name }); i >= 0 { // see formatCSVText
 		name = p.vms[i].Name
 	}
@@ -80,7 +80,7 @@ func (p *pastDemand) findVMs(name string) []int {
 // minCutScope is the length from which libvirt may have cut a VM's name in that of its scope.
 const minCutScope = 50
 
-func (p *pastDemand) findSeries(v series.Value) (*pastSeries, error) {
+func (p *historyDemand) findSeries(v series.Value) (*historySeries, error) {
 	found := p.findVMs(v.Name)
 	if v.IsScope {
 		found = nil
@@ -102,8 +102,8 @@ func (p *pastDemand) findSeries(v series.Value) (*pastSeries, error) {
 		return nil, nil
 	}
 	vm := &p.vms[found[0]]
-	s := &pastSeries{vm: vm, name: v.Name, isSure: v.IsScope || strings.EqualFold(v.Name, vm.Name) || strings.EqualFold(v.Name, vm.ID)}
-	if i := slices.IndexFunc(p.found, func(o *pastSeries) bool { return o.vm == vm && o.isSure && s.isSure }); i >= 0 {
+	s := &historySeries{vm: vm, name: v.Name, isSure: v.IsScope || strings.EqualFold(v.Name, vm.Name) || strings.EqualFold(v.Name, vm.ID)}
+	if i := slices.IndexFunc(p.found, func(o *historySeries) bool { return o.vm == vm && o.isSure && s.isSure }); i >= 0 {
 		return p.found[i], nil
 	}
 	p.found = append(p.found, s)
@@ -114,7 +114,7 @@ var signalUnits = map[string]series.Unit{"cores": series.OneCore, "MiB": series.
 
 // limitOf returns the most that a VM can have of the signal. QEMU's own threads and memory come on top
 // of the guest's.
-func (p *pastDemand) limitOf(vm *api.VM) (limit float64, why string) {
+func (p *historyDemand) limitOf(vm *api.VM) (limit float64, why string) {
 	switch unit := p.signal.Unit(); {
 	case unit == "cores":
 		return 1.1*float64(vm.VCPUs) + 0.1, fmt.Sprintf("the VM has %d vCPUs", vm.VCPUs)
@@ -125,7 +125,7 @@ func (p *pastDemand) limitOf(vm *api.VM) (limit float64, why string) {
 }
 
 // add adds a value. It leaves out what is too old or cannot be, and other VMs.
-func (p *pastDemand) add(v series.Value) error {
+func (p *historyDemand) add(v series.Value) error {
 	s, known := p.byName[v.Name]
 	if !known {
 		var err error
@@ -171,14 +171,14 @@ func (p *pastDemand) add(v series.Value) error {
 }
 
 // countCoveredSteps returns how many steps of a value's stated interval have begun, and 1 if it has none.
-func (p *pastDemand) countCoveredSteps(v series.Value) int64 {
+func (p *historyDemand) countCoveredSteps(v series.Value) int64 {
 	begun := int64(p.now.Sub(v.At)/series.Step) + 1
 	return max(1, min(begun, int64(v.Interval/series.Step)))
 }
 
 // addPeak gives the peak of an interval to one of its steps. The true one is not known. If all VMs used the same
 // step, or all steps, their peaks would seem to be correlated.
-func (s *pastSeries) addPeak(from time.Time, steps int64, peak float64) {
+func (s *historySeries) addPeak(from time.Time, steps int64, peak float64) {
 	hash := crc32.ChecksumIEEE(fmt.Append(nil, s.vm.ID, from.Unix()))
 	step := series.StepOf(from) + int64(hash)%steps
 	if s.peaks == nil {
@@ -188,7 +188,7 @@ func (s *pastSeries) addPeak(from time.Time, steps int64, peak float64) {
 }
 
 // listPeaks returns the peaks of the steps from first to before end, or nil if there are none.
-func (s *pastSeries) listPeaks(first, end int64) []*float64 {
+func (s *historySeries) listPeaks(first, end int64) []*float64 {
 	if len(s.peaks) == 0 {
 		return nil
 	}
@@ -202,9 +202,9 @@ func (s *pastSeries) listPeaks(first, end int64) []*float64 {
 }
 
 // chooseSeries returns the series of a VM, or nil.
-func (p *pastDemand) chooseSeries(vm *api.VM) (*pastSeries, error) {
-	all := slices.DeleteFunc(slices.Clone(p.found), func(s *pastSeries) bool { return s.vm != vm })
-	i := slices.IndexFunc(all, func(s *pastSeries) bool { return s.isSure })
+func (p *historyDemand) chooseSeries(vm *api.VM) (*historySeries, error) {
+	all := slices.DeleteFunc(slices.Clone(p.found), func(s *historySeries) bool { return s.vm != vm })
+	i := slices.IndexFunc(all, func(s *historySeries) bool { return s.isSure })
 	switch {
 	case len(all) == 0:
 		return nil, nil
@@ -222,7 +222,7 @@ func (p *pastDemand) chooseSeries(vm *api.VM) (*pastSeries, error) {
 }
 
 // list returns what was collected, sorted by name, and sentences about what was left out.
-func (p *pastDemand) list() (out []importedVM, notes []string, err error) {
+func (p *historyDemand) list() (out []importedVM, notes []string, err error) {
 	for i := range p.vms {
 		vm := &p.vms[i]
 		s, err := p.chooseSeries(vm)
@@ -260,7 +260,7 @@ func (p *pastDemand) list() (out []importedVM, notes []string, err error) {
 	return out, append(notes, unitNotes...), nil
 }
 
-func (p *pastDemand) newImportedVM(s *pastSeries) importedVM {
+func (p *historyDemand) newImportedVM(s *historySeries) importedVM {
 	first, end := p.grid.Span(s.key())
 	means, interval := p.grid.Means(s.key(), first, end), s.statedInterval
 	if s.lacksInterval {
@@ -286,7 +286,7 @@ const maxPatternInterval = 3 * time.Hour
 func describeIntervals(list []importedVM) []string {
 	coarsest := slices.MaxFunc(list, func(a, b importedVM) int { return cmp.Compare(a.interval, b.interval) })
 	longest := coarsest.interval
-	switch covers := "value covers up to " + words.RoughDuration(longest.Seconds()); {
+	switch covers := "value covers up to " + display.RoughDuration(longest.Seconds()); {
 	case longest > maxPatternInterval:
 		return []string{"Warning: each " + covers + ", which is too coarse for daily patterns."}
 	case longest > series.Step && coarsest.history.Peaks != nil:
@@ -297,14 +297,14 @@ func describeIntervals(list []importedVM) []string {
 	return nil
 }
 
-func (p *pastDemand) describeScope() string {
+func (p *historyDemand) describeScope() string {
 	if p.hasAllHosts {
 		return "any host"
 	}
 	return "this host"
 }
 
-func (p *pastDemand) errNothing() error {
+func (p *historyDemand) errNothing() error {
 	scope := p.describeScope()
 	switch {
 	case p.tooOld > 0:
@@ -321,7 +321,9 @@ func (p *pastDemand) errNothing() error {
 }
 
 // describeOthers lists some of the VMs that are not on this host.
-func (p *pastDemand) describeOthers() string { return listFew(slices.Sorted(slices.Values(p.others))) }
+func (p *historyDemand) describeOthers() string {
+	return listFew(slices.Sorted(slices.Values(p.others)))
+}
 
 // listFew is names.ListFew for a terminal.
-func listFew(list []string) string { return words.Printable(names.ListFew(list)) }
+func listFew(list []string) string { return display.Printable(names.ListFew(list)) }

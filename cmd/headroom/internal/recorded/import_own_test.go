@@ -20,7 +20,7 @@ import (
 	"headroom/agent/api"
 	"headroom/agent/units"
 	"headroom/cmd/headroom/internal/clitest"
-	"headroom/cmd/headroom/internal/retro"
+	"headroom/cmd/headroom/internal/text/historytext"
 )
 
 // newHourlyTimeline returns six measured hours, in which the n-th metric has the mean n and a higher peak.
@@ -39,9 +39,10 @@ func TestOwnExportImportsUnchanged(t *testing.T) {
 	metrics := slices.Compact(slices.Sorted(maps.Values(signalMetrics)))
 	for _, path := range writeExports(t, newHourlyTimeline(now, metrics...)) {
 		for signal, metric := range signalMetrics {
-			past := newPastDemand([]api.VM{{ID: "a", Name: "101", VCPUs: 8}, {ID: "b", Name: "db", VCPUs: 8}}, signal, now)
-			list, notes, err := new(importCmd).collectValues(t.Context(), []string{path}, past)
-			if want := float64(slices.Index(metrics, metric) + 1); err != nil || list[0].Mean != want || list[0].Values != 6*12 || past.units.AssumesCores() {
+			history := newHistoryDemand([]api.VM{{ID: "a", Name: "101", VCPUs: 8}, {ID: "b", Name: "db", VCPUs: 8}}, signal, now)
+			list, notes, err := new(importCmd).collectValues(t.Context(), []string{path}, history)
+			if want := float64(slices.Index(metrics, metric) + 1); err != nil || list[0].Mean != want || list[0].Values != 6*12 ||
+				history.units.AssumesCores() {
 				t.Errorf("%s: %+v, %v, %v; want a mean of %v", signal, list, notes, err, want)
 			}
 		}
@@ -53,7 +54,7 @@ func writeExports(t *testing.T, timeline *api.Timeline) []string {
 	t.Helper()
 	var table bytes.Buffer
 	object, err := json.Marshal(timeline)
-	if err := errors.Join(err, csv.NewWriter(&table).WriteAll(retro.ListTimelineRecords(timeline))); err != nil {
+	if err := errors.Join(err, csv.NewWriter(&table).WriteAll(historytext.ListTimelineRecords(timeline))); err != nil {
 		t.Fatal(err)
 	}
 	return []string{clitest.WriteInput(t, table.String()), clitest.WriteInput(t, string(object))}

@@ -85,7 +85,7 @@ func collectImport(t *testing.T, vms []api.VM, now time.Time, args ...string) st
 	if err != nil {
 		return err.Error()
 	}
-	list, notes, err := c.collectValues(t.Context(), flags.Args(), newPastDemand(vms, signal, now))
+	list, notes, err := c.collectValues(t.Context(), flags.Args(), newHistoryDemand(vms, signal, now))
 	if err != nil {
 		return err.Error()
 	}

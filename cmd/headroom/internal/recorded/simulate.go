@@ -309,8 +309,8 @@ func simulateTable(w *tabwriter.Writer, results []simulate.Result, caveat string
 		cli.WriteRow(w, append(simulateRow(&results[i]), fmt.Sprintf("%.1f", results[i].Lost()))...)
 	}
 	ours := slices.IndexFunc(results, func(r simulate.Result) bool { return r.Policy == "headroom" })
-	if rival := findBestRival(results); rival != nil && ours >= 0 {
-		cli.WriteRow(w, "The best of these baselines is "+rival.Policy+". "+addCaveat(compareWithRival(&results[ours], rival), caveat))
+	if baseline := findBestBaseline(results); baseline != nil && ours >= 0 {
+		cli.WriteRow(w, "The best of these baselines is "+baseline.Policy+". "+addCaveat(compareWithBaseline(&results[ours], baseline), caveat))
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/cmd/headroom/internal/site"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 	"headroom/planner/simulate"
 )
 
@@ -29,7 +29,7 @@ func (a *siteAnswer) write(w *tabwriter.Writer, s *site.Site) {
 	cli.WriteRow(w, fmt.Sprintf("%d VMs on %s, from %s to %s UTC. The preceding %.3g hours were used for training.", len(s.VMs), site.DescribeHosts(s.Hosts),
 		a.From.Format(minuteFormat), a.To.Format(minuteFormat), a.From.Sub(s.From).Hours()))
 	caveat := s.MemoryCaveat()
-	cli.WriteRow(w, addCaveat(describeMemory(s, a.Results.withoutMoves()), caveat))
+	cli.WriteRow(w, addCaveat(describeMemory(s, a.Results.withoutMigrations()), caveat))
 	cli.WriteRow(w)
 	for _, sentence := range a.Results.describe(caveat) {
 		cli.WriteRow(w, sentence)
@@ -70,17 +70,17 @@ func addCaveat(verdict, caveat string) string {
 
 func describeMemory(s *site.Site, still *simulate.Result) string {
 	if s.HostMemoryMiB() == 0 {
-		return fmt.Sprintf("The VMs have %s of memory and fit on any host.", words.Memory(s.VMMemoryMiB()))
+		return fmt.Sprintf("The VMs have %s of memory and fit on any host.", display.Memory(s.VMMemoryMiB()))
 	}
 	return fmt.Sprintf("The VMs have %s of the hosts' %s of memory: %.0f %%, and %.0f %% on the fullest host.",
-		words.Memory(s.VMMemoryMiB()), words.Memory(s.HostMemoryMiB()), 100*s.VMMemoryMiB()/s.HostMemoryMiB(), still.FullestMemory)
+		display.Memory(s.VMMemoryMiB()), display.Memory(s.HostMemoryMiB()), 100*s.VMMemoryMiB()/s.HostMemoryMiB(), still.FullestMemory)
 }
 
 // describe says how much there is to gain, and who gains it.
 func (c contest) describe(caveat string) []string {
-	still := c.withoutMoves()
+	still := c.withoutMigrations()
 	first := fmt.Sprintf("Without migrations, the VMs wait %s for CPU: %s of their demand.",
-		words.CoreTime(still.Lost()), words.Share(still.Lost()/still.Demand))
+		display.CoreTime(still.Lost()), display.Share(still.Lost()/still.Demand))
 	switch {
 	case still.Lost() < noticeable:
 		first = "Without migrations, no VM waits for a CPU. There is no contention to resolve: migrations can only balance the load."
@@ -88,15 +88,15 @@ func (c contest) describe(caveat string) []string {
 		first += " There is almost no contention to resolve."
 	}
 	return []string{first,
-		fmt.Sprintf("The best of %d baselines, %s, %s", len(simulate.Rivals()), c.ofBestRival().Policy, describeEffect(c.ofBestRival(), still)),
-		"headroom " + describeEffect(c.ofHeadroom(), still), addCaveat(compareWithRival(c.ofHeadroom(), c.ofBestRival()), caveat)}
+		fmt.Sprintf("The best of %d baselines, %s, %s", len(simulate.Rivals()), c.ofBestBaseline().Policy, describeEffect(c.ofBestBaseline(), still)),
+		"headroom " + describeEffect(c.ofHeadroom(), still), addCaveat(compareWithBaseline(c.ofHeadroom(), c.ofBestBaseline()), caveat)}
 }
 
 func describeEffect(r, still *simulate.Result) string {
 	if r.Migrations == 0 {
 		return "would not have migrated any VM."
 	}
-	text := fmt.Sprintf("would have lost %s, with %s", words.CoreTime(r.Lost()), words.Count(r.Migrations, "migration"))
+	text := fmt.Sprintf("would have lost %s, with %s", display.CoreTime(r.Lost()), display.Count(r.Migrations, "migration"))
 	switch change := 100 * (r.Lost()/still.Lost() - 1); {
 	case still.Lost() < noticeable:
 		return text + "."
@@ -107,55 +107,55 @@ func describeEffect(r, still *simulate.Result) string {
 	}
 }
 
-// compareWithRival says who does better, and by how much if both lose something.
-func compareWithRival(ours, rival *simulate.Result) string {
-	better, worse := ours, rival
-	if rival.Lost() < ours.Lost() {
-		better, worse = rival, ours
+// compareWithBaseline says who does better, and by how much if both lose something.
+func compareWithBaseline(ours, baseline *simulate.Result) string {
+	better, worse := ours, baseline
+	if baseline.Lost() < ours.Lost() {
+		better, worse = baseline, ours
 	}
 	switch gap := worse.Lost() - better.Lost(); {
 	case gap < noticeable || gap < tieShare*worse.Lost():
-		return fmt.Sprintf("headroom and %s do about equally well here.", rival.Policy)
+		return fmt.Sprintf("headroom and %s do about equally well here.", baseline.Policy)
 	case better.Lost() < noticeable:
 		return fmt.Sprintf("%s does better than %s here.", better.Policy, worse.Policy)
 	}
-	return fmt.Sprintf("%s does better than %s here: headroom loses %.2f times as much.", better.Policy, worse.Policy, max(0.01, ours.Lost()/rival.Lost()))
+	return fmt.Sprintf("%s does better than %s here: headroom loses %.2f times as much.", better.Policy, worse.Policy, max(0.01, ours.Lost()/baseline.Lost()))
 }
 
 func (c contest) writeTable(w *tabwriter.Writer, hasMemory bool) {
-	most := max(noticeable, c.withoutMoves().Lost(), c.ofBestRival().Lost(), c.ofHeadroom().Lost())
-	cli.WriteRow(w, "ON "+strings.ToUpper(words.Count(c.withoutMoves().Hosts, "host")), "LOST", "", "OF DEMAND", "MIGRATIONS", "CPU GAP", "MEMORY GAP")
-	for i, name := range []string{"no migrations", c.ofBestRival().Policy, "headroom"} {
-		r, memoryGap := &c[i], words.Absent
+	most := max(noticeable, c.withoutMigrations().Lost(), c.ofBestBaseline().Lost(), c.ofHeadroom().Lost())
+	cli.WriteRow(w, "ON "+strings.ToUpper(display.Count(c.withoutMigrations().Hosts, "host")), "LOST", "", "OF DEMAND", "MIGRATIONS", "CPU GAP", "MEMORY GAP")
+	for i, name := range []string{"no migrations", c.ofBestBaseline().Policy, "headroom"} {
+		r, memoryGap := &c[i], display.Absent
 		if r.HasEndedEarly {
-			cli.WriteRow(w, name, "too much", "", "> "+words.Share(enoughShare), words.Absent, words.Absent, words.Absent)
+			cli.WriteRow(w, name, "too much", "", "> "+display.Share(enoughShare), display.Absent, display.Absent, display.Absent)
 			continue
 		}
 		if hasMemory {
 			memoryGap = fmt.Sprintf("%.0f %%", r.MemoryGap)
 		}
-		cli.WriteRow(w, name, words.CoreTime(r.Lost()), strings.Repeat("█", int(math.Ceil(barWidth*r.Lost()/most-0.01))),
-			words.Share(r.Lost()/max(noticeable, r.Demand)), strconv.Itoa(r.Migrations), fmt.Sprintf("%.0f %%", r.CPUGap), memoryGap)
+		cli.WriteRow(w, name, display.CoreTime(r.Lost()), strings.Repeat("█", int(math.Ceil(barWidth*r.Lost()/most-0.01))),
+			display.Share(r.Lost()/max(noticeable, r.Demand)), strconv.Itoa(r.Migrations), fmt.Sprintf("%.0f %%", r.CPUGap), memoryGap)
 	}
 }
 
 // describeEnough says with which of the policies the hosts are enough.
 func (c contest) describeEnough() string {
-	hosts, rival := fmt.Sprintf("%d hosts are", c.withoutMoves().Hosts), c.ofBestRival().Policy
-	if c.withoutMoves().Hosts == 1 {
+	hosts, baseline := fmt.Sprintf("%d hosts are", c.withoutMigrations().Hosts), c.ofBestBaseline().Policy
+	if c.withoutMigrations().Hosts == 1 {
 		hosts = "One host is"
 	}
-	switch still, theirs, ours := isEnough(c.withoutMoves()), isEnough(c.ofBestRival()), isEnough(c.ofHeadroom()); {
+	switch still, theirs, ours := isEnough(c.withoutMigrations()), isEnough(c.ofBestBaseline()), isEnough(c.ofHeadroom()); {
 	case still && ours:
 		return hosts + " enough, even without migrations."
 	case still:
 		return hosts + " enough without migrations, but not with headroom."
 	case theirs && ours:
-		return fmt.Sprintf("%s enough with headroom or %s, but not without migrations.", hosts, rival)
+		return fmt.Sprintf("%s enough with headroom or %s, but not without migrations.", hosts, baseline)
 	case ours:
 		return hosts + " enough with headroom, but not with any baseline."
 	case theirs:
-		return fmt.Sprintf("%s enough with %s, but not with headroom.", hosts, rival)
+		return fmt.Sprintf("%s enough with %s, but not with headroom.", hosts, baseline)
 	}
 	return hosts + " not enough, with headroom or with any baseline."
 }

@@ -16,7 +16,7 @@ import (
 
 	"headroom/cmd/headroom/internal/clitest"
 	"headroom/cmd/headroom/internal/series"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/display"
 	"headroom/planner/simulate"
 	"headroom/tests/require"
 )
@@ -94,7 +94,7 @@ func TestSimulateAgreesWithItsTableOfAllPolicies(t *testing.T) {
 			isTrue     bool
 		}{
 			{"", "baselines, " + all.best.Policy + ", would", true},
-			{"", "headroom would have lost " + words.CoreTime(ours), all.ours.Migrations > 0},
+			{"", "headroom would have lost " + display.CoreTime(ours), all.ours.Migrations > 0},
 			{"calm", "no contention to resolve", all.still.Contention < max(1, 0.0001*all.still.Demand)},
 			{"loss", "does better than headroom", best <= 0.9*ours && best <= ours-1},
 			{"", "headroom does better", ours <= 0.9*best && ours <= best-1},

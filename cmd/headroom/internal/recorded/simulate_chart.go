@@ -21,18 +21,18 @@ type policyChart struct {
 	names []string
 	// One series per policy, with a value per step: time in seconds, work lost in
 	// core-seconds, number of migrations.
-	at, contention, moves [][]float64
+	at, contention, migrations [][]float64
 }
 
 // addPolicy adds a policy and returns the function that takes its samples.
 func (r *policyChart) addPolicy(policy string) func(simulate.StepSummary) {
 	k := len(r.names)
 	r.names = append(r.names, policy)
-	r.at, r.contention, r.moves = append(r.at, nil), append(r.contention, nil), append(r.moves, nil)
+	r.at, r.contention, r.migrations = append(r.at, nil), append(r.contention, nil), append(r.migrations, nil)
 	return func(s simulate.StepSummary) {
 		r.at[k] = append(r.at[k], s.At)
 		r.contention[k] = append(r.contention[k], s.Contention+s.MoveLoss)
-		r.moves[k] = append(r.moves[k], float64(s.Migrations))
+		r.migrations[k] = append(r.migrations[k], float64(s.Migrations))
 	}
 }
 
@@ -63,7 +63,7 @@ func (r *policyChart) writeFile(name string) error {
 		lines [][]float64
 	}{
 		{chartName(r.title) + ": CPU time lost to contention and migrations, core-seconds", r.contention},
-		{"migrations so far", r.moves},
+		{"migrations so far", r.migrations},
 	} {
 		o := r.newPanel(panel.title, panel.lines)
 		o.Legend.Show = charts.Ptr(k == 0)

@@ -50,15 +50,15 @@ type siteAnswer struct {
 // contest has the results without migrations, of the best rival and of headroom, in this order.
 type contest []simulate.Result
 
-func (c contest) withoutMoves() *simulate.Result { return &c[0] }
-func (c contest) ofBestRival() *simulate.Result  { return &c[1] }
-func (c contest) ofHeadroom() *simulate.Result   { return &c[2] }
+func (c contest) withoutMigrations() *simulate.Result { return &c[0] }
+func (c contest) ofBestBaseline() *simulate.Result    { return &c[1] }
+func (c contest) ofHeadroom() *simulate.Result        { return &c[2] }
 
 func isEnough(r *simulate.Result) bool { return r.Lost() <= enoughShare*r.Demand }
 
-// findBestRival returns the rival whose VMs lose least, and of equal ones that with the fewest moves. It returns
+// findBestBaseline returns the rival whose VMs lose least, and of equal ones that with the fewest moves. It returns
 // nil if no result is a rival's.
-func findBestRival(results []simulate.Result) (best *simulate.Result) {
+func findBestBaseline(results []simulate.Result) (best *simulate.Result) {
 	for i := range results {
 		r := &results[i]
 		if simulate.IsRival(r.Policy) && (best == nil || cmp.Or(cmp.Compare(r.Lost(), best.Lost()), r.Migrations-best.Migrations) < 0) {
@@ -85,11 +85,11 @@ func (c *simulateCmd) runSite(ctx context.Context, args []string, hasPolicy bool
 	chart := policyChart{title: s.Name, start: s.From}
 	if hasPolicy || c.csv {
 		if c.printNotes(assumed); !hasPolicy {
-			rival, err := c.chooseRival(setup)
+			baseline, err := c.chooseBaseline(setup)
 			if err != nil {
 				return err
 			}
-			c.policy = "none," + rival.Policy + ",headroom"
+			c.policy = "none," + baseline.Policy + ",headroom"
 		}
 		return c.comparePolicies(setup, &chart, s.MemoryCaveat())
 	}
@@ -137,16 +137,16 @@ func (a *siteAnswer) addSurplus(s *site.Site, setup *simulate.Setup, idleWatts f
 		found.Since.Format(minuteFormat), found.Until.Format(minuteFormat))}, sentences...)
 }
 
-// chooseRival tries all rivals, and returns the losses of the best. One that has lost more than another did
+// chooseBaseline tries all rivals, and returns the losses of the best. One that has lost more than another did
 // in all the time is not played to its end.
-func (c *simulateCmd) chooseRival(setup simulate.Setup) (*simulate.Result, error) {
-	rivals, showProgress := simulate.Rivals(), c.newProgressBar("baselines")
-	results, errs := make([]simulate.Result, len(rivals)), make([]error, len(rivals))
+func (c *simulateCmd) chooseBaseline(setup simulate.Setup) (*simulate.Result, error) {
+	baselines, showProgress := simulate.Rivals(), c.newProgressBar("baselines")
+	results, errs := make([]simulate.Result, len(baselines)), make([]error, len(baselines))
 	var mu sync.Mutex
 	least, done := math.Inf(1), 0
-	runParallel(len(rivals), func(i int) {
+	runParallel(len(baselines), func(i int) {
 		mu.Lock()
-		o := simulate.Options{Policy: rivals[i], Seed: c.seed, Faults: c.faults, NoVerdicts: true, OnlyLosses: true, MaxLost: margin*least + noticeable}
+		o := simulate.Options{Policy: baselines[i], Seed: c.seed, Faults: c.faults, NoVerdicts: true, OnlyLosses: true, MaxLost: margin*least + noticeable}
 		mu.Unlock()
 		results[i], errs[i] = simulate.Run(setup, o)
 		mu.Lock()
@@ -155,19 +155,19 @@ func (c *simulateCmd) chooseRival(setup simulate.Setup) (*simulate.Result, error
 			least = min(least, results[i].Lost())
 		}
 		if done++; showProgress != nil {
-			showProgress(done, len(rivals))
+			showProgress(done, len(baselines))
 		}
 	})
 	if err := cmp.Or(errs...); err != nil {
 		return nil, err
 	}
-	return findBestRival(slices.DeleteFunc(results, func(r simulate.Result) bool { return r.HasEndedEarly })), nil
+	return findBestBaseline(slices.DeleteFunc(results, func(r simulate.Result) bool { return r.HasEndedEarly })), nil
 }
 
 // replaySite holds a contest on the site's hosts, and one on another number of hosts. The runs share their forecasts,
 // which take most of the time.
 func (c *simulateCmd) replaySite(s *site.Site, own simulate.Setup, a *siteAnswer, chart *policyChart) error {
-	rival, err := c.chooseRival(own)
+	baseline, err := c.chooseBaseline(own)
 	if err != nil {
 		return err
 	}
@@ -176,17 +176,17 @@ func (c *simulateCmd) replaySite(s *site.Site, own simulate.Setup, a *siteAnswer
 		return err
 	}
 	setups, enough := []simulate.Setup{own}, enoughShare*still.Demand
-	if other, ok := c.guessEnoughHosts(s, a.LeastHosts, enough, rival.Lost() <= enough); ok {
+	if other, ok := c.guessEnoughHosts(s, a.LeastHosts, enough, baseline.Lost() <= enough); ok {
 		setups = append(setups, other)
 	}
 	var cases []simulate.Case
 	for i, setup := range setups {
 		if i > 0 {
-			if rival, err = c.chooseRival(setup); err != nil {
+			if baseline, err = c.chooseBaseline(setup); err != nil {
 				return err
 			}
 		}
-		for _, policy := range []string{"none", rival.Policy, "headroom"} {
+		for _, policy := range []string{"none", baseline.Policy, "headroom"} {
 			o := simulate.Options{Policy: policy, Seed: c.seed, Faults: c.faults, NoVerdicts: !c.session.WantsJSON()}
 			if c.chart != "" && i == 0 {
 				o.OnStep = chart.addPolicy(policy)

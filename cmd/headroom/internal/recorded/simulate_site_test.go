@@ -134,11 +134,11 @@ func (crowdedCluster) Cluster(context.Context, time.Duration) api.Cluster {
 }
 
 func (crowdedCluster) ReadHost(_ context.Context, host, target string) (api.Reply, error) {
-	var past api.History
+	var history api.History
 	for step := range int64(96) {
-		past.Points = append(past.Points, api.HistoryPoint{At: series.TimeOf(step), Cores: map[string]float64{"1": 1.5, "2": 0.1}[host]})
+		history.Points = append(history.Points, api.HistoryPoint{At: series.TimeOf(step), Cores: map[string]float64{"1": 1.5, "2": 0.1}[host]})
 	}
-	body, err := json.Marshal(past)
+	body, err := json.Marshal(history)
 	if !strings.Contains(target, "/history") {
 		var list api.List[api.VM]
 		for _, name := range map[string][]string{"1": {"a", "b", "c"}, "2": {"d"}}[host] {

@@ -184,7 +184,7 @@ func (c *simulateCmd) readCluster(ctx context.Context, use func(series.Value) er
 				continue
 			}
 			seen = append(seen, vm.ID)
-			past, err := c.session.Client().On(cluster.Hosts[i].ID).History(ctx, vm.ID, c.source.since, step)
+			history, err := c.session.Client().On(cluster.Hosts[i].ID).History(ctx, vm.ID, c.source.since, step)
 			if errors.Is(err, api.ErrNotFound) { // it has just left
 				continue
 			}
@@ -192,7 +192,7 @@ func (c *simulateCmd) readCluster(ctx context.Context, use func(series.Value) er
 				return "", nil, notes, fmt.Errorf("history of %s on %s: %w", vm.Name, h.Host, err)
 			}
 			v := series.Value{Name: vm.Name + " on " + h.Host, Host: h.Host, Unit: series.OneCore, VCPUs: float64(vm.VCPUs), MemoryMiB: vm.MemoryMiB}
-			for _, p := range past.Points {
+			for _, p := range history.Points {
 				v.At, v.Number = p.At, min(p.Cores, v.VCPUs)
 				if err := use(v); err != nil {
 					return "", nil, notes, err

@@ -102,7 +102,7 @@ func TestRunsKeepTheirColours(t *testing.T) {
 	r = policyChart{}
 	add := r.addPolicy("reactive")
 	add(simulate.StepSummary{At: 300, Contention: 5, Migrations: 2})
-	if r.names[0] != "reactive" || r.moves[0][0] != 2 || r.contention[0][0] != 5 {
+	if r.names[0] != "reactive" || r.migrations[0][0] != 2 || r.contention[0][0] != 5 {
 		t.Errorf("kept %+v", r)
 	}
 }

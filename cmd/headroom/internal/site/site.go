@@ -313,11 +313,11 @@ func (s *Site) LeastHosts(share float64) int {
 	cores, freeMiB := 0.0, -s.VMMemoryMiB()
 	for i, h := range s.chooseHosts(max(len(s.VMs), len(s.Hosts)+1)) {
 		cores, freeMiB = cores+h.Cores, freeMiB+cmp.Or(h.MemoryMiB, ampleMiB)
-		demand, lacked := 0.0, 0.0
+		demand, unserved := 0.0, 0.0
 		for _, total := range s.total[s.Warmup():] {
-			demand, lacked = demand+total, lacked+max(0, total-cores)
+			demand, unserved = demand+total, unserved+max(0, total-cores)
 		}
-		if lacked <= share*demand && freeMiB >= 0 {
+		if unserved <= share*demand && freeMiB >= 0 {
 			return i + 1
 		}
 	}

@@ -37,11 +37,11 @@ func (s *Site) FindSurplus(setup *simulate.Setup, least int) (out Surplus, needs
 	for i, h := range setup.Start {
 		hosts[h].VMs = append(hosts[h].VMs, s.VMs[i].describeWeek(planner.VMID(strconv.Itoa(i)), first, end, out.Until))
 	}
-	var sheets []*room.Sheet
+	var reports []*room.Sheet
 	for _, h := range hosts {
-		sheets = append(sheets, room.NewSheet(h, nil, policy, out.Until))
+		reports = append(reports, room.NewSheet(h, nil, policy, out.Until))
 	}
-	cluster := room.NewCluster(sheets, 0, policy, out.Until)
+	cluster := room.NewCluster(reports, 0, policy, out.Until)
 	if out.Surplus = cluster.FindSurplus(&room.Losses{}); out.Surplus == nil {
 		return out, "at most 64 hosts"
 	}
@@ -67,18 +67,18 @@ func (s *Site) findBusiestWeek() (first, end int) {
 // describeWeek returns the VM as its agent would know it after some steps, which end now. Their last day
 // stands for the next.
 func (vm *VM) describeWeek(id planner.VMID, first, end int, now time.Time) planner.VM {
-	past := make([]float32, end-first)
+	history := make([]float32, end-first)
 	for i, cores := range vm.Cores[first:end] {
 		if cores > 0 { // not NaN
-			past[i] = float32(min(cores, vm.VCPUs))
+			history[i] = float32(min(cores, vm.VCPUs))
 		}
 	}
 	day := predict.Forecast{Ready: true, Step: series.Step}
-	for _, cores := range past[len(past)-daySteps:] {
+	for _, cores := range history[len(history)-daySteps:] {
 		day.Steps = append(day.Steps, planner.ConstantDemand(float64(cores)).Peak)
 	}
 	out := planner.VM{ID: id, Name: vm.Name, VCPUs: int(vm.VCPUs), Memory: planner.MiB(vm.MemoryMiB), Measured: true,
 		CPU: predict.Forecast{Ready: true, Peak: day.Steps[0]}}
-	out.Far.CPU, out.Observed.CPU = day, planner.Observed{Past: past, PastUntil: now}
+	out.Far.CPU, out.Observed.CPU = day, planner.Observed{Past: history, PastUntil: now}
 	return out
 }

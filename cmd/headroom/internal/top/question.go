@@ -8,14 +8,14 @@ import (
 	tea "charm.land/bubbletea/v2"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/order"
+	"headroom/cmd/headroom/internal/actions"
 )
 
 // question is asked before an order.
 type question struct {
-	order order.Name
-	args  order.Arguments
-	hosts []string // that the VM could go to
+	action actions.Name
+	args   actions.Arguments
+	hosts  []string // that the VM could go to
 }
 
 // chooseQuestion returns the question before the order that a key stands for, or says why the order
@@ -29,15 +29,15 @@ func (s *screen) chooseQuestion(key string) (*question, string) {
 	}
 	if key == "p" {
 		if s.cluster.Pause.Paused {
-			return &question{order: order.Resume}, ""
+			return &question{action: actions.Resume}, ""
 		}
-		return &question{order: order.Pause}, ""
+		return &question{action: actions.Pause}, ""
 	}
 	l, ok := s.chosenLine()
 	isAsleep := ok && slices.ContainsFunc(s.cluster.Hosts, func(h api.ClusterHost) bool { return h.Name == l.host && h.IsAsleep() })
 	switch {
 	case isAsleep && key == "w":
-		return &question{order: order.Wake, args: order.Arguments{What: l.host}}, ""
+		return &question{action: actions.Wake, args: actions.Arguments{What: l.host}}, ""
 	case isAsleep:
 		return nil, l.host + " is asleep. Press w to wake it."
 	case key == "w":
@@ -60,8 +60,8 @@ func (s *screen) chooseQuestion(key string) (*question, string) {
 	return q, why
 }
 
-func (s *screen) newReach() order.Reach {
-	return order.Reach{Own: s.cluster.AskedBy, IsRemote: s.isRemote}
+func (s *screen) newReach() actions.Reach {
+	return actions.Reach{Own: s.cluster.AskedBy, IsRemote: s.isRemote}
 }
 
 // chooseHostQuestion returns the question before an order to the host of a line.
@@ -69,23 +69,23 @@ func (s *screen) chooseHostQuestion(key string, l line, own *api.Overview) (*que
 	switch key {
 	case "d":
 		if own.Draining {
-			return &question{order: order.Undrain}, ""
+			return &question{action: actions.Undrain}, ""
 		}
-		return &question{order: order.Drain}, ""
+		return &question{action: actions.Drain}, ""
 	case "m":
 		if s.list != vmList {
 			return nil, "Choose a VM first: press 2."
 		}
-		return &question{order: order.Migrate, args: order.Arguments{What: l.vm}, hosts: order.ListDestinations(s.cluster, l.host)}, ""
+		return &question{action: actions.Migrate, args: actions.Arguments{What: l.vm}, hosts: actions.ListDestinations(s.cluster, l.host)}, ""
 	}
-	answer := map[string]order.Name{"a": order.Approve, "r": order.Reject}[key]
+	answer := map[string]actions.Name{"a": actions.Approve, "r": actions.Reject}[key]
 	if s.list == decisionList {
-		return &question{order: answer, args: order.Arguments{What: l.decision}}, ""
+		return &question{action: answer, args: actions.Arguments{What: l.decision}}, ""
 	}
 	if len(own.Waiting) == 0 {
 		return nil, "No migration is waiting for approval on " + l.host + "."
 	}
-	return &question{order: answer, args: order.Arguments{What: own.Waiting[0].ID}}, ""
+	return &question{action: answer, args: actions.Arguments{What: own.Waiting[0].ID}}, ""
 }
 
 // takeAnswer takes the answer to a question. Only y gives the order.
@@ -101,18 +101,18 @@ func (t *terminal) takeAnswer(key string) tea.Cmd {
 		t.notice = "Nothing was changed."
 		return nil
 	}
-	o, client := order.ByName[q.order], t.client
+	o, client := actions.ByName[q.action], t.client
 	if !o.IsForCluster {
 		var err error
 		if client, err = t.newReach().Connect(client, q.args.Host); err != nil {
-			return func() tea.Msg { return orderMsg{err: err} }
+			return func() tea.Msg { return actionMsg{err: err} }
 		}
 	}
 	t.notice = "…"
 	return func() tea.Msg {
-		ctx, cancel := context.WithTimeout(t.ctx, orderTimeout)
+		ctx, cancel := context.WithTimeout(t.ctx, actionTimeout)
 		defer cancel()
 		text, err := o.Give(ctx, client, q.args)
-		return orderMsg{text, err}
+		return actionMsg{text, err}
 	}
 }

@@ -8,9 +8,9 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
-	"headroom/cmd/headroom/internal/order"
-	"headroom/cmd/headroom/internal/story"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/actions"
+	"headroom/cmd/headroom/internal/text/clustertext"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // Styles of a terminal. Nothing is told by colour alone.
@@ -50,8 +50,8 @@ var listColumns = [listCount][]column{
 		{"PEAK(P90)", true, 100}, {"MEMORY", true, 50}, {head: "FREE SLOTS", least: 120}, {head: "STATE"}},
 	vmList: {{head: "VM"}, {head: "HOST", least: 40}, {head: "CPU", least: 70}, {"NEED(cores)", true, 0},
 		{"PEAK(P90)", true, 60}, {"VCPUS", true, 60}, {"MEMORY", true, 80}, {"RESIDENT", true, 100}, {head: "STATE", least: 50}},
-	moveList:     {{head: "TIME"}, {head: "VM"}, {head: "FROM", least: 50}, {head: "TO"}, {head: "HELPED", least: 40}, {head: "WHY", least: 70}},
-	decisionList: {{head: "TIME"}, {head: "DECISION"}, {head: "REASON", least: 70}},
+	migrationList: {{head: "TIME"}, {head: "VM"}, {head: "FROM", least: 50}, {head: "TO"}, {head: "HELPED", least: 40}, {head: "WHY", least: 70}},
+	decisionList:  {{head: "TIME"}, {head: "DECISION"}, {head: "REASON", least: 70}},
 }
 
 // render draws the screen: what matters most, a list, and the keys.
@@ -60,23 +60,23 @@ func (s *screen) render() string {
 		return "too small"
 	}
 	top, foot := s.renderTop(), s.renderFoot()
-	room := max(2, s.height-len(top)-len(foot))
+	available := max(2, s.height-len(top)-len(foot))
 	var body []string
 	switch {
 	case s.text != nil:
-		body = s.renderText(room)
+		body = s.renderText(available)
 	case s.cluster != nil:
-		body = s.renderList(s.list, s.lines(), room)
-		if space := room - len(body) - 2; s.list == hostList && space >= 3 {
-			if moves := s.moveLines(space); len(moves) > 0 {
-				body = append(append(body, ""), s.renderList(moveList, moves, space+1)...)
+		body = s.renderList(s.list, s.lines(), available)
+		if space := available - len(body) - 2; s.list == hostList && space >= 3 {
+			if migrations := s.migrationLines(space); len(migrations) > 0 {
+				body = append(append(body, ""), s.renderList(migrationList, migrations, space+1)...)
 			}
 		}
 	}
-	for len(body) < room {
+	for len(body) < available {
 		body = append(body, "")
 	}
-	all := append(append(top, body[:room]...), foot...)
+	all := append(append(top, body[:available]...), foot...)
 	return strings.Join(all[:min(s.height, len(all))], "\n")
 }
 
@@ -86,33 +86,33 @@ func (s *screen) renderTop() []string {
 		return append([]string{bold.Styled("headroom")}, s.wrap("Asking the agent… "+s.problem, ansi.Style{}, 3)...)
 	}
 	c := s.cluster
-	vms, isSimulated := story.CountVMs(c)
+	vms, isSimulated := clustertext.CountVMs(c)
 	simulated := ""
 	if isSimulated {
 		simulated = "SIMULATED "
 	}
 	title := fmt.Sprintf("%s  %scluster %s: %s, %s", s.now.Local().Format("15:04:05"), simulated, c.Name,
-		words.Count(len(c.Hosts), "host"), words.Count(vms, "VM"))
+		display.Count(len(c.Hosts), "host"), display.Count(vms, "VM"))
 	out := []string{s.fit(bold, title)}
 	if s.problem != "" {
 		old := fmt.Sprintf("The agent has not answered since %s. This data is stale. %s", s.since.Local().Format("15:04:05"), s.problem)
 		return append(append(out, s.wrap(old, alarm, 3)...), "")
 	}
-	hosts := words.DescribeHosts(c, s.now)
-	h := story.NewHeadline(c, hosts, s.now)
+	hosts := display.DescribeHosts(c, s.now)
+	h := clustertext.NewHeadline(c, hosts, s.now)
 	if h.Trouble != "" {
 		out = append(out, s.wrap(h.Trouble, alarm, 2)...)
 	}
 	out = append(out, s.wrap(h.Action, bold, 2)...)
 	if s.height >= 16 {
 		out = append(out, s.wrap(h.Detail, ansi.Style{}, 2)...)
-		out = append(out, s.wrap(story.DescribeSleep(hosts, s.now), ansi.Style{}, 1)...)
-		out = append(out, s.wrap(story.DescribeClosed(hosts), ansi.Style{}, 1)...)
+		out = append(out, s.wrap(clustertext.DescribeSleep(hosts, s.now), ansi.Style{}, 1)...)
+		out = append(out, s.wrap(clustertext.DescribeClosed(hosts), ansi.Style{}, 1)...)
 	}
-	if text := story.DescribeAlerts(c); text != "" {
+	if text := clustertext.DescribeAlerts(c); text != "" {
 		out = append(out, s.fit(alarm, text))
 	}
-	if text := story.DescribePause(c.Pause, s.now); text != "" {
+	if text := clustertext.DescribePause(c.Pause, s.now); text != "" {
 		out = append(out, s.fit(alarm, text))
 	}
 	if s.height >= 12 {
@@ -124,7 +124,7 @@ func (s *screen) renderTop() []string {
 // renderFoot has the question, or what came of the last order, and the keys.
 func (s *screen) renderFoot() []string {
 	if q := s.question; q != nil {
-		o := order.ByName[q.order]
+		o := actions.ByName[q.action]
 		out := s.wrap(o.Question(q.args), alarm, 2)
 		out = append(out, s.wrap(o.About, ansi.Style{}, 3)...)
 		keys := "y: " + o.Yes + "   any other key: no"
@@ -145,19 +145,19 @@ func (s *screen) renderFoot() []string {
 }
 
 // renderText draws the text that covers the list.
-func (s *screen) renderText(room int) []string {
+func (s *screen) renderText(available int) []string {
 	var lines []string
 	for _, l := range s.text {
 		lines = append(lines, s.wrap(cmp.Or(l, " "), ansi.Style{}, 100)...)
 	}
-	s.scroll = min(s.scroll, max(0, len(lines)-room+2))
-	end := min(len(lines), s.scroll+max(0, room-2))
+	s.scroll = min(s.scroll, max(0, len(lines)-available+2))
+	end := min(len(lines), s.scroll+max(0, available-2))
 	out := append([]string{s.fit(bold, s.title)}, lines[s.scroll:end]...)
 	return append(out, s.fit(faint, "up, down: scroll   any other key: back"))
 }
 
 // renderList draws a list with its heads, at most room lines of it.
-func (s *screen) renderList(which list, lines []line, room int) []string {
+func (s *screen) renderList(which list, lines []line, available int) []string {
 	head := strings.ToUpper(listNames[which][:1]) + listNames[which][1:]
 	if which == vmList && s.onlyHost != "" || which == decisionList {
 		head += " of " + s.hostOfDecisions()
@@ -172,7 +172,7 @@ func (s *screen) renderList(which list, lines []line, room int) []string {
 	if which == s.list {
 		chosen = s.chosenIndex(lines)
 	}
-	most := max(1, room-2)
+	most := max(1, available-2)
 	first := max(0, min(chosen-most/2, len(lines)-most))
 	shown := lines[first:min(len(lines), first+most)]
 	if len(shown) < len(lines) {
@@ -250,7 +250,7 @@ func (s *screen) wrap(text string, style ansi.Style, most int) []string {
 }
 
 // printableLine returns a text as one line that cannot command the terminal. Names come from other hosts.
-func printableLine(text string) string { return words.Printable(oneLine.Replace(text)) }
+func printableLine(text string) string { return display.Printable(oneLine.Replace(text)) }
 
 var oneLine = strings.NewReplacer("\t", " ", "\n", " ")
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/story"
-	"headroom/cmd/headroom/internal/words"
+	"headroom/cmd/headroom/internal/text/clustertext"
+	"headroom/cmd/headroom/internal/text/display"
 )
 
 // list is one of the lists that a terminal can show.
@@ -17,7 +17,7 @@ type list int
 const (
 	hostList list = iota
 	vmList
-	moveList
+	migrationList
 	decisionList
 	listCount
 )
@@ -96,15 +96,15 @@ func (s *screen) lines() []line {
 		return s.hostLines()
 	case vmList:
 		return s.vmLines()
-	case moveList:
-		return s.moveLines(200)
+	case migrationList:
+		return s.migrationLines(200)
 	}
 	return s.decisionLines()
 }
 
 func (s *screen) hostLines() []line {
-	hosts := words.DescribeHosts(s.cluster, s.now)
-	slices.SortStableFunc(hosts, func(a, b words.Host) int {
+	hosts := display.DescribeHosts(s.cluster, s.now)
+	slices.SortStableFunc(hosts, func(a, b display.Host) int {
 		switch {
 		case s.sortBy == sortName:
 			return 0 // as the agent sorts them
@@ -117,10 +117,10 @@ func (s *screen) hostLines() []line {
 	for _, h := range hosts {
 		l := line{key: h.Name, host: h.Name, bad: h.Concern.IsAlarm(), cells: []string{h.Name, "", "", "", "", "", "", h.State}}
 		if v := h.Overview; v != nil {
-			peak := words.Peak(v)
+			peak := display.Peak(v)
 			l.cells = []string{h.Name, fmt.Sprint(v.VMCount), drawBar(v.DemandCores, peak, v.UsableCores),
-				fmt.Sprintf("%s of %s", words.RoughCores(v.DemandCores), words.RoughCores(v.UsableCores)),
-				words.OptionalCores(peak), words.MemoryShare(v.MemoryUse), words.Slots(v.Slots[:min(3, len(v.Slots))]), h.State}
+				fmt.Sprintf("%s of %s", display.RoughCores(v.DemandCores), display.RoughCores(v.UsableCores)),
+				display.OptionalCores(peak), display.MemoryShare(v.MemoryUse), display.Slots(v.Slots[:min(3, len(v.Slots))]), h.State}
 		}
 		out = append(out, l)
 	}
@@ -128,22 +128,22 @@ func (s *screen) hostLines() []line {
 }
 
 func (s *screen) vmLines() []line {
-	list := slices.DeleteFunc(story.ListVMs(s.cluster), func(vm story.PlacedVM) bool { return s.onlyHost != "" && s.onlyHost != vm.Host })
-	slices.SortStableFunc(list, func(a, b story.PlacedVM) int {
+	list := slices.DeleteFunc(clustertext.ListVMs(s.cluster), func(vm clustertext.PlacedVM) bool { return s.onlyHost != "" && s.onlyHost != vm.Host })
+	slices.SortStableFunc(list, func(a, b clustertext.PlacedVM) int {
 		switch s.sortBy {
 		case sortName:
 			return cmp.Compare(a.Name, b.Name)
 		case sortDemand:
 			return cmp.Compare(valueOf(b.DemandCores), valueOf(a.DemandCores))
 		}
-		return cmp.Compare(story.BusyPercent(&b.OverviewVM), story.BusyPercent(&a.OverviewVM))
+		return cmp.Compare(clustertext.BusyPercent(&b.OverviewVM), clustertext.BusyPercent(&a.OverviewVM))
 	})
 	out := make([]line, len(list))
 	for i, vm := range list {
 		out[i] = line{key: vm.ID, host: vm.Host, vm: vm.Name,
 			cells: []string{vm.Name, vm.Host, drawBar(valueOf(vm.DemandCores), vm.PeakP90Cores, float64(vm.VCPUs)),
-				words.OptionalCores(vm.DemandCores), words.OptionalCores(vm.PeakP90Cores), fmt.Sprint(vm.VCPUs), words.Memory(vm.MemoryMiB),
-				words.OptionalMemory(vm.RSSMiB), vm.State}}
+				display.OptionalCores(vm.DemandCores), display.OptionalCores(vm.PeakP90Cores), fmt.Sprint(vm.VCPUs), display.Memory(vm.MemoryMiB),
+				display.OptionalMemory(vm.RSSMiB), vm.State}}
 	}
 	return out
 }
@@ -155,11 +155,11 @@ func valueOf(v *float64) float64 {
 	return *v
 }
 
-func (s *screen) moveLines(most int) []line {
+func (s *screen) migrationLines(most int) []line {
 	var out []line
-	for _, m := range story.ListMoves(s.cluster, s.now, most) {
-		l := line{key: m.VM + m.At.String(), host: m.From, vm: m.VM, bad: m.Effect.Kind == story.Bad,
-			cells: []string{words.Clock(m.At, s.now), m.VM, m.From, m.To, m.Effect.Word, m.Why}}
+	for _, m := range clustertext.ListMigrations(s.cluster, s.now, most) {
+		l := line{key: m.VM + m.At.String(), host: m.From, vm: m.VM, bad: m.Effect.Kind == clustertext.Bad,
+			cells: []string{display.Clock(m.At, s.now), m.VM, m.From, m.To, m.Effect.Word, m.Why}}
 		if m.Migration != nil {
 			l.decision = m.Migration.DecisionID
 		}
@@ -172,12 +172,12 @@ func (s *screen) decisionLines() []line {
 	var out []line
 	for i := range s.decisions {
 		d := &s.decisions[i]
-		title := story.TitleOf(d)
+		title := clustertext.TitleOf(d)
 		if d.Answer != "" {
 			title += " (" + d.Answer + ")"
 		}
 		out = append(out, line{key: d.ID, host: s.hostOfDecisions(), vm: d.VMName, decision: d.ID, bad: d.Action == "stuck",
-			cells: []string{words.Clock(d.LastAt, s.now), title, d.Reason}})
+			cells: []string{display.Clock(d.LastAt, s.now), title, d.Reason}})
 	}
 	return out
 }

@@ -8,14 +8,14 @@ import (
 	tea "charm.land/bubbletea/v2"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/story"
+	"headroom/cmd/headroom/internal/text/clustertext"
 )
 
 const (
 	// refreshTime is the time between an answer and the next question.
 	refreshTime = 2 * time.Second
-	// orderTimeout is how long an order may take.
-	orderTimeout = time.Minute
+	// actionTimeout is how long an order may take.
+	actionTimeout = time.Minute
 	// maxDecisions is how many of a host's decisions are listed.
 	maxDecisions = 100
 )
@@ -55,7 +55,7 @@ type (
 		title string
 		lines []string
 	}
-	orderMsg struct {
+	actionMsg struct {
 		text string
 		err  error
 	}
@@ -86,7 +86,7 @@ func (t *terminal) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		}
 	case textMsg:
 		t.text, t.title, t.scroll = msg.lines, msg.title, 0
-	case orderMsg:
+	case actionMsg:
 		if t.notice = msg.text; msg.err != nil {
 			t.notice = "Not possible: " + msg.err.Error()
 		}
@@ -131,7 +131,7 @@ func (t *terminal) askExplanation(host, what, title string) tea.Cmd {
 		if err != nil {
 			return textMsg{title, []string{err.Error()}}
 		}
-		return textMsg{title, story.ListReasons(&e.Decision, e.Text)}
+		return textMsg{title, clustertext.ListReasons(&e.Decision, e.Text)}
 	}
 }
 
@@ -206,7 +206,7 @@ func (t *terminal) openChosenLine() tea.Cmd {
 	case hostList:
 		t.list, t.onlyHost = vmList, l.host
 		return nil
-	case moveList:
+	case migrationList:
 		if l.decision == "" {
 			t.notice = "An operator requested this migration."
 			return nil

@@ -15,14 +15,14 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"headroom/agent/api"
-	"headroom/cmd/headroom/internal/story/storytest"
+	"headroom/cmd/headroom/internal/text/texttest"
 )
 
-var noon = storytest.Noon
+var noon = texttest.Noon
 
 // newScreen returns a screen that shows a cluster in which hv2 runs short and a VM moves.
 func newScreen(hosts int) *terminal {
-	c := storytest.NewCluster(hosts)
+	c := texttest.NewCluster(hosts)
 	for i := range c.Hosts {
 		h := &c.Hosts[i]
 		for k := range 10 {
@@ -114,9 +114,9 @@ func TestTerminalNamesCannotCommand(t *testing.T) {
 	}
 }
 
-// TestTerminalOrders: each key asks first, only y gives the order, and it goes to this
+// TestTerminalActions: each key asks first, only y gives the order, and it goes to this
 // host's agent.
-func TestTerminalOrders(t *testing.T) {
+func TestTerminalActions(t *testing.T) {
 	var got []string
 	path := filepath.Join(t.TempDir(), "socket")
 	l, err := net.Listen("unix", path)
@@ -142,7 +142,7 @@ func TestTerminalOrders(t *testing.T) {
 	} {
 		ask := func(readOnly bool) *terminal {
 			s := newScreen(4)
-			storytest.PutToSleep(&s.cluster.Hosts[3])
+			texttest.PutToSleep(&s.cluster.Hosts[3])
 			s.ctx, s.client, s.readOnly = t.Context(), api.NewClient(path), readOnly
 			s.cluster.Hosts[0].Overview.Waiting = []api.Decision{{ID: "17", VMName: "web1"}}
 			typeKeys(s, c.keys...)
@@ -163,7 +163,7 @@ func TestTerminalOrders(t *testing.T) {
 			t.Errorf("%v gives %q, want %q", c.keys, got, c.want)
 		}
 		if s := ask(true); s.question != nil {
-			t.Errorf("%v asks %q although nothing may be changed", c.keys, s.question.order)
+			t.Errorf("%v asks %q although nothing may be changed", c.keys, s.question.action)
 		}
 	}
 	s := newScreen(3)
@@ -172,8 +172,8 @@ func TestTerminalOrders(t *testing.T) {
 	}
 }
 
-// TestOperatorOrdersTheChosenHost: with a certificate, the order goes to the host of the line, and to no other.
-func TestOperatorOrdersTheChosenHost(t *testing.T) {
+// TestOperatorChangesTheChosenHost: with a certificate, the order goes to the host of the line, and to no other.
+func TestOperatorChangesTheChosenHost(t *testing.T) {
 	dialed := make(chan string, 1)
 	s := newScreen(3)
 	s.ctx, s.isRemote = t.Context(), true

@@ -167,13 +167,13 @@ func (r *receiver) relocate(text string) string {
 }
 
 // listRelocations returns where the destination has the files among a VM's disks.
-func listRelocations(disks []platform.Disk, paths map[string]string) (moves []hypervisor.Relocation) {
+func listRelocations(disks []platform.Disk, paths map[string]string) (migrations []hypervisor.Relocation) {
 	for _, disk := range disks {
 		if f := disk.File; f != nil && paths[f.Path] != "" {
-			moves = append(moves, hypervisor.Relocation{From: f.Path, To: paths[f.Path], Pool: disk.Pool, IsDevice: f.IsDevice})
+			migrations = append(migrations, hypervisor.Relocation{From: f.Path, To: paths[f.Path], Pool: disk.Pool, IsDevice: f.IsDevice})
 		}
 	}
-	return moves
+	return migrations
 }
 
 // receiveDefinitions checks and stores what this host defines if it gets the VM.

@@ -62,7 +62,7 @@ func runAgent(t *testing.T, m managed.Manager) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var parts sync.WaitGroup
 	parts.Go(func() {
-		_ = m.Run(ctx, driver.Agent{RequestInventory: func() {}, LacksPast: func(string) bool { return false }})
+		_ = m.Run(ctx, driver.Agent{RequestInventory: func() {}, LacksHistory: func(string) bool { return false }})
 	}) // it ends with ctx
 	parts.Go(func() {
 		for goesOn := true; goesOn; goesOn = driver.Sleep(ctx, tick) {
@@ -84,15 +84,15 @@ func moveVM(t *testing.T, s Subject) time.Duration {
 	}
 	_, _, errRequest := m.Lookup(ctx, all[0].ID)
 	_, _, errStart := m.Lookup(ctx, all[0].ID)
-	errCheck := m.CheckMove(ctx, all[0].Reference, s.To)
-	o := managed.Order{Reference: all[0].Reference, From: s.From, To: s.To, At: time.Now()}
-	o.Task, err = m.OrderMove(ctx, o)
+	errCheck := m.CheckMigration(ctx, all[0].Reference, s.To)
+	o := managed.Request{Reference: all[0].Reference, From: s.From, To: s.To, At: time.Now()}
+	o.Task, err = m.StartMigration(ctx, o)
 	if err := errors.Join(errRequest, errStart, errCheck, err); err != nil {
 		t.Fatal(err)
 	}
 	for {
 		next := time.Now().Add(tick)
-		place, err := m.FollowMove(ctx, o)
+		place, err := m.FollowMigration(ctx, o)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,0 +1,73 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/history"
+	"headroom/agent/internal/analysis/backfill"
+	"headroom/agent/internal/analysis/queries"
+	"headroom/agent/internal/driver"
+	"headroom/agent/migration"
+	"headroom/agent/records"
+	"headroom/planner"
+	"headroom/planner/negotiate"
+)
+
+// noteOthersMigration lists a move that headroom has not ordered. The planner learns nothing from it.
+func (a *Agent) noteOthersMigration(m driver.OthersMigration) {
+	a.migrations.Expect(planner.VM{ID: m.VM, Name: m.Name}, planner.Decision{}, records.CauseOther)
+	a.migrations.Update(migration.Update{VM: m.VM, Attempt: m.Attempt, Role: migration.RoleSource, State: string(negotiate.OutcomeMoved), Closed: true},
+		records.Names{Self: a.opts.Name, Peer: m.To, VM: m.Name})
+	a.gate.NoteManualDeparture()
+	a.log.Info("a VM was migrated outside headroom", "vm", m.Name, "to", m.To)
+	a.publish("migration", string(m.VM), fmt.Sprintf("%s: migrated outside headroom to %s", m.Name, m.To))
+}
+
+// departedVM is a VM whose new host waits for what is known of it.
+type departedVM struct {
+	vm planner.VMID
+	to planner.HostID
+}
+
+func (a *Agent) sendKnowledge(to planner.HostID, vm planner.VMID) {
+	select {
+	case a.departed <- departedVM{vm, to}:
+	default:
+		a.log.Warn("the loop is too slow to send a VM's forecast model; its new host will train a new one", "vm", vm)
+	}
+}
+
+func (a *Agent) lacksHistory(vm string) bool {
+	const back = 7 * 24 * time.Hour
+	now := time.Now()
+	points, err := a.opts.Store.Range(history.Key{VM: vm, Signal: history.CPUDemand}, now.Add(-back), now.Add(-time.Hour), api.ImportStep)
+	return err == nil && len(points) == 0
+}
+
+func (a *Agent) newBackfill() *backfill.Service {
+	return backfill.New(backfill.Options{
+		Mesh: a.opts.Mesh, History: a.opts.Store, Logger: a.log,
+		ListVMs: a.listVMs, ListLivePeers: a.hosts.ListLivePeers, Relearn: a.noteHistoryChanged,
+	})
+}
+
+// noteHistoryChanged discards what was derived from a VM's history, after older data was added to it.
+func (a *Agent) noteHistoryChanged(vm string) {
+	a.far.Relearn(vm)
+	a.historyQueries.ForgetVM(vm)
+}
+
+func (a *Agent) openHistoryQueries() (err error) {
+	a.historyQueries, err = queries.New(queries.Options{
+		ID: a.opts.ID, Name: a.opts.Name, Mesh: a.opts.Mesh, Store: a.opts.Store, Logger: a.log,
+		Interval: a.config().Sampling.Interval.Duration, Decisions: a.decisions, Migrations: a.migrations,
+		View: a.view.Load, HostName: a.cluster.HostName,
+		ComputePlan:  func(ctx context.Context) (api.ClusterPlan, error) { return a.advisor.ComputePlan(ctx) },
+		ListHosts:    a.hosts.List,
+		AdviceExpiry: func() time.Duration { return a.config().Planner.ApprovalExpires.Duration },
+	})
+	return err
+}

@@ -1,0 +1,86 @@
+package assessment
+
+import (
+	"math"
+	"slices"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/analysis/usage"
+	"headroom/planner"
+)
+
+func listAdvisedSteps(plan *api.ClusterPlan) []api.PlanStep {
+	return slices.DeleteFunc(slices.Clone(plan.Steps), func(s api.PlanStep) bool { return planner.Mode(s.Mode) == planner.ModeAuto })
+}
+
+// FindPlannedStays returns the VMs that a plan advises migrating, for the whole period.
+func FindPlannedStays(plan *api.ClusterPlan, g usage.Grid) map[Displacement][]Stay {
+	stays := map[Displacement][]Stay{}
+	for _, step := range listAdvisedSteps(plan) {
+		hosts := Displacement{Actual: step.Move.From.Name, Home: step.Move.To.Name}
+		for _, vm := range step.Move.VMs {
+			stays[hosts] = append(stays[hosts], Stay{VM: vm.ID, From: g.From, To: g.End()})
+		}
+	}
+	return stays
+}
+
+// CompareWithPlan compares the contention of the period with that of the placement after a plan.
+func CompareWithPlan(g usage.Grid, hosts []Host, displaced map[Displacement]Displaced) *api.Benefit {
+	benefit := &api.Benefit{}
+	for i := range hosts {
+		h := &hosts[i]
+		planned, _ := h.moveHome(g, displaced)
+		for step := 0; h.Cores > 0 && step < len(h.Seconds); step++ {
+			weight := h.Seconds[step] * h.findHiddenFactor(step)
+			benefit.WithoutCS += usage.OrZero(weight * h.Load.expectExcess(step, h.Cores))
+			benefit.WithCS += usage.OrZero(weight * planned.expectExcess(step, h.Cores))
+		}
+	}
+	benefit.SavedCS = benefit.WithoutCS - benefit.WithCS
+	return benefit
+}
+
+// maxHiddenFactor limits findHiddenFactor, since a small shortage can keep all vCPUs waiting.
+const maxHiddenFactor = 2
+
+// findHiddenFactor returns by how much the recorded demand understates the shortage in a step. That demand is a
+// cautious estimate, and the CPU wait is an upper bound. Their geometric mean has the least worst-case error as a factor.
+func (h *Host) findHiddenFactor(step int) float64 {
+	shortage, wait := h.Load.expectExcess(step, h.Cores), h.Wait.At(step)
+	if h.Load.Mean.At(step) > h.Cores && wait > shortage {
+		return min(maxHiddenFactor, math.Sqrt(wait/shortage))
+	}
+	return 1
+}
+
+// MergeAdvice returns the steps of a plan as the standing advice, and then the rest of the hosts' recorded advice.
+// Of that, only advice that involves a host outside the plan still stands.
+func MergeAdvice(recorded []api.Advice, plan *api.ClusterPlan) []api.Advice {
+	merged := []api.Advice{}
+	recorded = slices.Clone(recorded)
+	for _, step := range listAdvisedSteps(plan) {
+		m := &step.Move
+		for _, vm := range m.VMs {
+			advice := api.Advice{VM: vm.ID, VMName: vm.Name, From: m.From.Name, To: m.To.Name, Purpose: m.Purpose,
+				State: api.AdviceStanding, First: plan.At, Last: plan.At, Why: step.Why}
+			isSame := func(a api.Advice) bool { return a.VM == vm.ID && a.From == advice.From && a.Purpose == m.Purpose }
+			if i := slices.IndexFunc(recorded, isSame); i >= 0 {
+				advice.First = recorded[i].First
+				if recorded[i].To == advice.To {
+					advice.DecisionID = recorded[i].DecisionID
+				}
+				recorded = slices.Delete(recorded, i, i+1)
+			}
+			merged = append(merged, advice)
+		}
+	}
+	for _, advice := range recorded {
+		isOutside := slices.ContainsFunc(plan.Missing, func(h api.SilentHost) bool { return h.Host == advice.From || h.Host == advice.To })
+		if advice.State == api.AdviceStanding && !isOutside {
+			advice.State = api.AdviceWithdrawn
+		}
+		merged = append(merged, advice)
+	}
+	return merged
+}

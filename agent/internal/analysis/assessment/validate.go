@@ -1,0 +1,43 @@
+package assessment
+
+import (
+	"fmt"
+	"math"
+
+	"headroom/agent/internal/analysis/usage"
+)
+
+// Validate checks the capacity that another host has sent.
+func (h Host) Validate() error {
+	return checkAmounts(h.Cores, h.MemoryMiB, h.Overcommit, h.AllocatedMiB)
+}
+
+// Validate checks the demand that another host has sent.
+func (d Displaced) Validate() error { return checkAmounts(d.MemoryMiB) }
+
+// ValidateAccount checks the totals that another host has sent.
+func ValidateAccount(account *usage.Account) error {
+	sums := []*usage.Sum{&account.Totals.Wait}
+	for _, use := range []*usage.Use{&account.Totals.Measured, &account.Totals.Imported, &account.Earlier} {
+		ofUse := use.ListSums()
+		sums = append(sums, ofUse[:]...)
+	}
+	for _, sum := range sums {
+		if err := checkAmounts(sum.Total, sum.Seconds, sum.Peak); err != nil {
+			return err
+		}
+	}
+	size := account.Entry.LatestSize()
+	return checkAmounts(size.MemoryMiB, size.CPULimit)
+}
+
+// checkAmounts refuses figures whose sums or ratios could overflow.
+func checkAmounts(amounts ...float64) error {
+	const smallest, largest = 1e-100, 1e100
+	for _, amount := range amounts {
+		if size := math.Abs(amount); size != 0 && (size < smallest || size > largest) {
+			return fmt.Errorf("its answer has the implausible figure %g", amount)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,181 @@
+// Package assessment computes the findings of the report from the history of all hosts: the benefit of migrations,
+// the balance, the VMs that waited or are oversized, and trends. It makes no claim from too little data.
+//
+// It must do no I/O and read no clock.
+package assessment
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/analysis/usage"
+	"headroom/agent/units"
+)
+
+const (
+	// minDays of history are needed to judge a size or a trend.
+	minDays = 7
+	// minLoss is the share of its time from which a VM is listed as slowed: seven minutes a day.
+	minLoss = 0.005
+	// sizeMargin is added to the highest use of a VM for its suggested size.
+	sizeMargin = 1.3
+	gib        = 1024 // MiB
+	minMemory  = 2 * gib
+)
+
+// VM is the history of one VM on all hosts.
+type VM struct {
+	usage.Entry // of its latest host
+	hosts       []string
+	totals      usage.Totals
+	// use has the most complete record of each metric: what all hosts measured, or what one has with its imports.
+	// Imports cannot be added up, since several hosts have copies of them.
+	use         usage.Use
+	earlier     usage.Use // only its peaks are meaningful
+	dailyMemory api.Values
+}
+
+// MergeAccounts combines the accounts of each host, given by its name. The result is sorted by the VMs' names.
+func MergeAccounts(byHost map[string][]usage.Account) []*VM {
+	type hostAccount struct {
+		host string
+		*usage.Account
+	}
+	var all []hostAccount
+	for host, accounts := range byHost {
+		for i := range accounts {
+			all = append(all, hostAccount{host, &accounts[i]})
+		}
+	}
+	slices.SortFunc(all, func(a, b hostAccount) int { return a.Entry.LastSeen.Compare(b.Entry.LastSeen) })
+	byID := map[string]*VM{}
+	for _, a := range all {
+		if byID[a.Entry.ID] == nil {
+			byID[a.Entry.ID] = &VM{}
+		}
+		byID[a.Entry.ID].addAccount(a.host, a.Account)
+	}
+	return slices.SortedFunc(maps.Values(byID), func(a, b *VM) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
+	})
+}
+
+func (vm *VM) addAccount(host string, a *usage.Account) {
+	if a.Entry.IsRunning || !vm.IsRunning { // clocks may differ
+		vm.Entry = a.Entry
+	}
+	if a.Totals.Wait.Seconds > 0 {
+		vm.hosts = append(vm.hosts, host)
+	}
+	vm.totals.AddTotals(&a.Totals)
+	vm.earlier.AddUse(a.Earlier)
+	withImports := a.Totals.Measured
+	withImports.AddUse(a.Totals.Imported)
+	vm.keepMoreComplete(withImports)
+	vm.keepMoreComplete(vm.totals.Measured)
+	for day, memory := range a.DailyMemory {
+		if day == len(vm.dailyMemory) {
+			vm.dailyMemory = append(vm.dailyMemory, memory)
+		} else if usage.IsKnown(memory) {
+			vm.dailyMemory[day] = memory
+		}
+	}
+}
+
+func (vm *VM) keepMoreComplete(use usage.Use) {
+	for i, kept := range vm.use.ListSums() {
+		other := use.ListSums()[i]
+		peak := max(kept.Peak, other.Peak)
+		if other.Seconds >= kept.Seconds {
+			*kept = *other
+		}
+		kept.Peak = peak
+	}
+}
+
+// ListConsumers returns the means of the VMs that have any CPU history.
+func ListConsumers(vms []*VM) []api.Consumer {
+	consumers := []api.Consumer{}
+	for _, vm := range vms {
+		cores := vm.use.CPU.Mean()
+		if cores == nil {
+			continue
+		}
+		c := api.Consumer{
+			ID: vm.ID, Name: vm.Name, Hosts: append([]string{}, vm.hosts...), VCPUs: vm.LatestSize().VCPUs,
+			Cores: *cores, PeakCores: vm.use.CPU.Peak, WaitCS: vm.totals.Wait.Total, WorstWaitShare: vm.totals.Worst.Share,
+			MemoryMiB: cmp.Or(vm.use.GuestMemory.Mean(), vm.use.Resident.Mean()),
+			DiskBps:   vm.use.Disk.Mean(), NetworkBps: vm.use.Network.Mean(), Loss: vm.totals.Lost.Shares(),
+		}
+		if vm.totals.Wait.Seconds > 0 {
+			c.WaitShare = new(usage.WaitShare(vm.totals.Measured.CPU.Total, c.WaitCS))
+		}
+		if vm.totals.Worst.CoreSeconds > 0 {
+			c.WorstAt = &vm.totals.Worst.At
+		}
+		consumers = append(consumers, c)
+	}
+	return consumers
+}
+
+// AssessVMs adds the VMs that waited, are oversized or grow.
+func AssessVMs(a *api.Assessment, vms []*VM, now time.Time) {
+	a.Waited = slices.DeleteFunc(ListConsumers(vms), func(c api.Consumer) bool { return c.WorstAt == nil })
+	slices.SortStableFunc(a.Waited, func(a, b api.Consumer) int { return cmp.Compare(b.WaitCS, a.WaitCS) })
+	a.Slowed = slices.DeleteFunc(ListConsumers(vms), func(c api.Consumer) bool { return c.Loss == nil || c.Loss.Total < minLoss })
+	slices.SortStableFunc(a.Slowed, func(a, b api.Consumer) int { return cmp.Compare(b.Loss.Total, a.Loss.Total) })
+	a.Oversized, a.Growing = []api.OversizedVM{}, []api.GrowingVM{}
+	for _, vm := range vms {
+		if !vm.IsRunning {
+			continue
+		}
+		a.RunningVMs++
+		growth := fitTrend(vm.dailyMemory)
+		size := vm.LatestSize()
+		if fullAt := growth.findCrossing(now, growth.latest, size.MemoryMiB); fullAt != nil {
+			a.Growing = append(a.Growing,
+				api.GrowingVM{VM: vm.ID, Name: vm.Name, MemoryMiB: size.MemoryMiB, MiBPerDay: growth.perDay, FullAt: *fullAt})
+		}
+		if !hasEnoughHistory(vm.use.CPU) {
+			continue
+		}
+		a.SizedVMs++
+		if o := vm.suggestSize(growth); o.SuggestedVCPUs < o.VCPUs || o.SuggestedMiB < o.MemoryMiB {
+			a.Oversized = append(a.Oversized, o)
+		}
+	}
+	slices.SortStableFunc(a.Growing, func(a, b api.GrowingVM) int { return a.FullAt.Compare(b.FullAt) })
+	slices.SortStableFunc(a.Oversized, func(a, b api.OversizedVM) int {
+		return cmp.Or(cmp.Compare(b.MemoryMiB-b.SuggestedMiB, a.MemoryMiB-a.SuggestedMiB),
+			cmp.Compare(b.VCPUs-b.SuggestedVCPUs, a.VCPUs-a.SuggestedVCPUs))
+	})
+}
+
+// hasEnoughHistory allows for short gaps, so that a report of exactly minDays can judge.
+func hasEnoughHistory(s usage.Sum) bool { return s.Seconds >= 0.95*minDays*units.Day.Seconds() }
+
+func (vm *VM) suggestSize(growth trend) api.OversizedVM {
+	size := vm.LatestSize()
+	o := api.OversizedVM{
+		VM: vm.ID, Name: vm.Name, Days: math.Round(vm.use.CPU.Seconds / units.Day.Seconds()),
+		VCPUs: size.VCPUs, PeakCores: max(vm.use.CPU.Peak, vm.earlier.CPU.Peak), SuggestedVCPUs: size.VCPUs,
+		MemoryMiB: size.MemoryMiB, SuggestedMiB: size.MemoryMiB,
+	}
+	// A VM that waited would have used more. One vCPU is too few for most guests.
+	vcpus := max(2, int(math.Ceil(sizeMargin*(o.PeakCores+vm.totals.Wait.Peak))))
+	if vcpus <= size.VCPUs/2 {
+		o.SuggestedVCPUs = vcpus
+	}
+	if hasEnoughHistory(vm.use.GuestMemory) {
+		o.PeakMiB = new(max(vm.use.GuestMemory.Peak, vm.earlier.GuestMemory.Peak))
+		expected := *o.PeakMiB + growth.perDay*float64(growth.horizonDays())
+		if memory := max(minMemory, gib*math.Ceil(sizeMargin*expected/gib)); memory <= size.MemoryMiB/2 {
+			o.SuggestedMiB = memory
+		}
+	}
+	return o
+}

@@ -1,0 +1,64 @@
+package diagnosis
+
+import (
+	"sync"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/analysis/usage"
+	model "headroom/agent/internal/resource"
+)
+
+// findOwnCPULimit compares the time of the vCPUs with their number, and that of all threads with a quota.
+func (c *Case) findOwnCPULimit() []api.Incident {
+	all := c.victimMeans(api.MetricCPU)
+	used := c.Victim.Table.Measured.WithoutOverhead(all)
+	for step := range used {
+		if size := c.sizeAt(step); size.CPULimit > 0 && all[step] >= limitShare*size.CPULimit {
+			used[step] = all[step]
+		}
+	}
+	return c.explainOwnLimit(api.ResourceCPU, used, usage.Size.MaxCores, func(_ int, isFull bool) bool { return isFull })
+}
+
+func (c *Case) findOwnMemoryLimit() []api.Incident {
+	swapped, lost := c.victimMeans(usage.MetricSwapIn), c.victimLoss(api.ResourceMemory)
+	usual := sync.OnceValue(func() float64 {
+		return usage.Quantile(c.ReadBaseline(c.Victim.Entry.ID).Known()[api.MetricMemoryUsed].Mean, 0.5)
+	})
+	isAffected := func(step int, isFull bool) bool {
+		if swapped.At(step) >= model.GuestSwapBytes {
+			return !(lost.At(step) > 0) // else the host has taken its memory
+		}
+		// Databases, and guests that report their cache as used, always fill their memory.
+		return isFull && usual() < limitShare*c.sizeAt(step).MemoryMiB
+	}
+	return c.explainOwnLimit(api.ResourceMemory, c.victimMeans(api.MetricMemoryUsed), func(s usage.Size) float64 { return s.MemoryMiB }, isAffected)
+}
+
+func (c *Case) findOwnIOLimit() (incidents []api.Incident) {
+	const leastShare = 0.5
+	throttled := c.victimMeans(usage.MetricAtIOLimit)
+	for _, episode := range c.splitEpisodes(c.selectSteps(func(step int) bool { return throttled.At(step) >= leastShare })) {
+		incident := c.newIncident(api.IncidentOwnLimit, api.ResourceDisk, episode)
+		incident.Used, incident.Limit = c.meanOver(episode, c.Victim.Table.Measured.UseOf(api.ResourceDisk).Mean), 0
+		incidents = append(incidents, incident)
+	}
+	return incidents
+}
+
+func (c *Case) explainOwnLimit(resource api.Resource, used api.Values, limitOf func(usage.Size) float64,
+	isAffected func(step int, isFull bool) bool) (incidents []api.Incident) {
+	steps := c.selectSteps(func(step int) bool {
+		limit := limitOf(c.sizeAt(step))
+		return limit > 0 && isAffected(step, used.At(step) >= limitShare*limit)
+	})
+	for _, episode := range c.splitEpisodes(steps) {
+		incident := c.newIncident(api.IncidentOwnLimit, resource, episode)
+		incident.Used, incident.Limit = c.meanOver(episode, used), limitOf(c.sizeAt(episode[0]))
+		if resource == api.ResourceMemory {
+			incident.SwapInBps = c.meanOver(episode, c.victimMeans(usage.MetricSwapIn))
+		}
+		incidents = append(incidents, incident)
+	}
+	return incidents
+}

@@ -1,0 +1,214 @@
+package queries
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/analysis/assessment"
+	"headroom/agent/internal/analysis/usage"
+	"headroom/agent/internal/cluster/hosts"
+	"headroom/agent/internal/thishost/view"
+	"headroom/agent/platform"
+	"headroom/agent/units"
+	"headroom/planner"
+)
+
+var (
+	loadMethod      = method[assessment.Host]{"history-load", (*Service).answerLoad}
+	displacedMethod = method[assessment.Displaced]{"history-displaced", (*Service).answerDisplaced}
+)
+
+// Assess gathers and computes the cluster-wide part of the report, for a period that ends now.
+func (s *Service) Assess(ctx context.Context, p api.Period) *api.Assessment {
+	g := newFineGrid(p, usage.CoarseStep)
+	var vms []*assessment.VM
+	var loads []hostAnswer[assessment.Host]
+	var withoutVMs, withoutLoad []api.SilentHost
+	var gathering sync.WaitGroup
+	gathering.Go(func() { vms, withoutVMs = s.gatherVMs(ctx, request{Grid: newFineGrid(p, 0), ForSizing: true}) })
+	gathering.Go(func() { loads, withoutLoad = loadMethod.askAll(ctx, s, request{Grid: g}) })
+	a := s.gatherActivity(ctx, newFineGrid(p, 0))
+	displaced, withoutDisplaced := s.gatherDisplaced(ctx, g, assessment.FindStays(a.Migrations, g.End()))
+	gathering.Wait()
+
+	var hosts []assessment.Host
+	for _, load := range loads {
+		load.answer.Name = load.host
+		hosts = append(hosts, load.answer)
+	}
+	if len(withoutDisplaced) > 0 || !hasAllHosts(hosts, displaced) {
+		displaced = nil // a part of the migrations could show any benefit
+	}
+	assessment.CompareWithoutHeadroom(a, g, hosts, displaced)
+	s.addPlan(ctx, a, g, hosts)
+	assessment.AssessVMs(a, vms, p.To)
+	if len(withoutLoad) == 0 {
+		a.Trend = assessment.FindMemoryTrend(hosts, p.To)
+	}
+	slices.Reverse(a.Migrations)
+	for _, m := range slices.Concat(withoutVMs, withoutLoad, withoutDisplaced) {
+		if !slices.Contains(a.Missing, m) {
+			a.Missing = append(a.Missing, m)
+		}
+	}
+	return a
+}
+
+// addPlan adds the cluster's plan, and what it would have saved in the period.
+func (s *Service) addPlan(ctx context.Context, a *api.Assessment, g usage.Grid, hosts []assessment.Host) {
+	if s.opts.ComputePlan == nil {
+		return
+	}
+	plan, err := s.opts.ComputePlan(ctx)
+	if err != nil {
+		a.PlanProblem = err.Error()
+		return
+	}
+	a.Plan = &plan
+	a.Advice = assessment.MergeAdvice(a.Advice, &plan)
+	displaced, missing := s.gatherDisplaced(ctx, g, assessment.FindPlannedStays(&plan, g))
+	if len(displaced) > 0 && len(missing) == 0 && hasAllHosts(hosts, displaced) {
+		a.PlanBenefit = assessment.CompareWithPlan(g, hosts, displaced)
+	}
+}
+
+func hasAllHosts(hosts []assessment.Host, displaced map[assessment.Displacement]assessment.Displaced) bool {
+	isKnown := map[string]bool{}
+	for _, h := range hosts {
+		isKnown[h.Name] = h.Cores > 0
+	}
+	for d := range displaced {
+		if !isKnown[d.Actual] || !isKnown[d.Home] {
+			return false
+		}
+	}
+	return true
+}
+
+// gatherActivity returns an assessment with the advice, and with the migrations oldest first.
+func (s *Service) gatherActivity(ctx context.Context, g usage.Grid) *api.Assessment {
+	answers, missing := activityMethod.askAll(ctx, s, request{Grid: g})
+	a := &api.Assessment{Advice: []api.Advice{}, Missing: missing}
+	var lists []migrationList
+	for _, answer := range answers {
+		lists = append(lists, answer.answer.Migrations)
+		a.Advice = append(a.Advice, answer.answer.Advice...)
+		a.Missing = addOmitted(a.Missing, answer.host, answer.answer.Migrations.Omitted, "migrations")
+	}
+	a.Migrations = mergeMigrations(lists)
+	rankOf := map[api.AdviceState]int{api.AdviceStanding: -1}
+	slices.SortStableFunc(a.Advice, func(a, b api.Advice) int {
+		return cmp.Or(cmp.Compare(rankOf[a.State], rankOf[b.State]), b.Last.Compare(a.Last))
+	})
+	return a
+}
+
+// displacedDemand has the demand of the VMs of each displacement.
+type displacedDemand = map[assessment.Displacement]assessment.Displaced
+
+// gatherDisplaced asks the hosts of displaced VMs for their demand.
+func (s *Service) gatherDisplaced(ctx context.Context, g usage.Grid, stays map[assessment.Displacement][]assessment.Stay) (
+	displaced displacedDemand, missing []api.SilentHost) {
+	displaced = displacedDemand{}
+	byHost := map[planner.HostID][]assessment.Displacement{}
+	for d := range stays {
+		displaced[d] = assessment.Displaced{}
+		if h, err := s.findHost(d.Actual); err != nil {
+			missing = append(missing, api.SilentHost{Host: d.Actual, Problem: err.Error()})
+		} else {
+			byHost[h.ID] = append(byHost[h.ID], d)
+		}
+	}
+	targets := hosts.Select(s.listHosts(), slices.Collect(maps.Keys(byHost))...)
+	replies := hosts.AskAll(ctx, targets, callTimeout, func(ctx context.Context, h hosts.Host) (displacedDemand, error) {
+		part := displacedDemand{}
+		for _, d := range byHost[h.ID] {
+			answer, err := displacedMethod.callHost(ctx, s, h, request{Grid: g, Stays: stays[d]})
+			if err != nil {
+				return nil, err
+			}
+			part[d] = answer
+		}
+		return part, nil
+	})
+	for _, part := range replies.ListAnswers() {
+		maps.Copy(displaced, part)
+	}
+	return displaced, append(missing, replies.ListMissing()...)
+}
+
+func (s *Service) answerLoad(_ context.Context, r request) (assessment.Host, error) {
+	v := s.opts.View()
+	h := assessment.Host{Cores: v.Resources.Processor.Cores, Overcommit: max(1, v.Host.MemoryOvercommit), Load: assessment.NewLoad(r.Grid)}
+	h.MemoryMiB = float64(v.Host.Capacity.Memory - v.Host.Reserve.Memory)
+	for _, pages := range v.Host.HugePages {
+		h.MemoryMiB += float64(pages.Memory)
+	}
+	for i := range v.VMs {
+		if dom := &v.VMs[i].Domain; dom.State == platform.Running {
+			h.AllocatedMiB += dom.MaxMemoryMiB
+		}
+	}
+	table, err := s.reader.ReadHost(r.Grid, usage.MetricDemand, api.MetricCPU, api.MetricCPUWait)
+	if err != nil {
+		return h, err
+	}
+	demand, own, allocated := table.Measured[usage.MetricDemand], table.Measured[api.MetricHostCPU], table.Measured[api.MetricMemoryAllocated]
+	daily := usage.Averager{Grid: usage.NewGrid(r.Grid.From, r.Grid.End(), units.Day)}
+	for step, seconds := range table.Seconds {
+		h.Load.AddDemand(step, demand.Mean.At(step), demand.Peak.At(step), 1)
+		h.Load.AddDemand(step, own.Mean.At(step), own.Peak.At(step), 1)
+		day := int(r.Grid.StartOf(step).Sub(daily.Grid.From) / units.Day)
+		daily.AddValue(day, allocated.Mean.At(step), 0, seconds)
+	}
+	h.Wait = table.Measured[api.MetricCPUWait].Mean
+	h.Seconds, h.DailyAllocated = table.Seconds, daily.Series.Mean
+	return h, nil
+}
+
+// stayReaders is how many VMs one request reads at a time. Their demand is most of what a report reads.
+const stayReaders = 4
+
+func (s *Service) answerDisplaced(ctx context.Context, r request) (assessment.Displaced, error) {
+	out := assessment.Displaced{Load: assessment.NewLoad(r.Grid)}
+	hostSeconds, err := s.reader.ReadHostSeconds(r.Grid)
+	if err != nil {
+		return out, err
+	}
+	var mu sync.Mutex // guards out.Load
+	addStay := func(stay assessment.Stay) error {
+		first, end := r.Grid.StepsWithin(stay.From, stay.To)
+		g := usage.Grid{From: r.Grid.StartOf(first), Step: r.Grid.Step, Len: max(0, end-first)}
+		table, err := s.reader.ReadVM(stay.VM, g, usage.MetricDemand)
+		if err != nil {
+			return err
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		demand := table.Measured[usage.MetricDemand]
+		for step, seconds := range table.Seconds {
+			share := min(1, seconds/hostSeconds.At(first+step))
+			out.Load.AddDemand(first+step, demand.Mean.At(step), demand.Peak.At(step), share)
+		}
+		return nil
+	}
+	var readers errgroup.Group
+	readers.SetLimit(stayReaders)
+	for _, stay := range r.Stays {
+		if ctx.Err() != nil {
+			break
+		}
+		readers.Go(func() error { return addStay(stay) })
+		if vm := view.FindVM(&s.opts.View().Host, planner.VMID(stay.VM)); vm != nil && !stay.To.Before(r.Grid.End()) {
+			out.MemoryMiB += float64(vm.Memory)
+		}
+	}
+	err = readers.Wait()
+	return out, cmp.Or(err, ctx.Err())
+}

@@ -1,0 +1,80 @@
+package queries
+
+import (
+	"context"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/analysis/assessment"
+	"headroom/agent/internal/analysis/usage"
+)
+
+// maxAccounts of one host fit into a message.
+const maxAccounts = 600
+
+var accountsMethod = method[accountList]{"history-accounts", (*Service).answerAccounts}
+
+type accountList struct {
+	Accounts []usage.Account `json:"accounts"`
+	Omitted  int             `json:"omitted"`
+}
+
+// Validate implements validator.
+func (l accountList) Validate() error {
+	for i := range l.Accounts {
+		if err := assessment.ValidateAccount(&l.Accounts[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Service) answerAccounts(ctx context.Context, r request) (list accountList, err error) {
+	from, to := r.Grid.From, r.Grid.End()
+	if now := time.Now(); to.After(now) { // a day that has not ended must not be cached
+		to = now
+	}
+	for _, e := range s.listEntries() {
+		// A VM that has left may run elsewhere, and only three weeks of its history have followed it.
+		isLongLived := e.IsRunning || e.LastSeen.Sub(e.FirstSeen) >= time.Hour
+		hasPeaks := r.ForSizing && isLongLived && e.MayHaveData(to.Add(-warmPeriod), to)
+		switch {
+		case ctx.Err() != nil:
+			return list, ctx.Err()
+		case !e.MayHaveData(from, to) && (!hasPeaks || len(list.Accounts) == maxAccounts):
+		case len(list.Accounts) == maxAccounts:
+			list.Omitted++
+		default:
+			account, err := s.ledger.ReadAccount(e, from, to)
+			if err == nil && hasPeaks {
+				err = s.ledger.AddEarlierDays(&account, to.Add(-warmPeriod), to)
+			}
+			if err != nil {
+				return list, err
+			}
+			list.Accounts = append(list.Accounts, account)
+		}
+	}
+	return list, nil
+}
+
+// newFineGrid covers a period as closely as a request can.
+func newFineGrid(p api.Period, minStep time.Duration) usage.Grid {
+	return usage.NewGrid(p.From, p.To, max(minStep, p.To.Sub(p.From)/(usage.MaxSteps-2)))
+}
+
+func (s *Service) gatherVMs(ctx context.Context, r request) ([]*assessment.VM, []api.SilentHost) {
+	answers, missing := accountsMethod.askAll(ctx, s, r)
+	byHost := map[string][]usage.Account{}
+	for _, a := range answers {
+		byHost[a.host] = append(byHost[a.host], a.answer.Accounts[:min(len(a.answer.Accounts), maxAccounts)]...)
+		missing = addOmitted(missing, a.host, a.answer.Omitted, "VMs")
+	}
+	return assessment.MergeAccounts(byHost), missing
+}
+
+// Consumers returns what each VM of the cluster has used.
+func (s *Service) Consumers(ctx context.Context, p api.Period) api.Consumers {
+	vms, missing := s.gatherVMs(ctx, request{Grid: newFineGrid(p, 0)})
+	return api.Consumers{From: p.From.UTC(), To: p.To.UTC(), VMs: assessment.ListConsumers(vms), Missing: missing}
+}

@@ -1,0 +1,176 @@
+package queries
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/history"
+	"headroom/agent/internal/analysis/diagnosis"
+	"headroom/agent/internal/analysis/usage"
+	"headroom/agent/internal/support/decisiontext"
+	"headroom/agent/records"
+	"headroom/agent/units"
+	"headroom/planner"
+)
+
+const (
+	// diagnosisSteps makes a step of half an hour's diagnosis a minute, so that a single burst is no incident.
+	diagnosisSteps    = 30
+	maxDiagnosisSteps = int(api.MaxDiagnosis/usage.CoarseStep) + 1
+	baselineTime      = 7 * units.Day
+	// Of maxReadDecisions, maxDecisions are listed.
+	maxReadDecisions = 100
+	maxDecisions     = 6
+)
+
+var (
+	diagnosisMethod  = method[hostDiagnosis]{"history-diagnosis", (*Service).answerDiagnosis}
+	errLongDiagnosis = fmt.Errorf("%w: a diagnosis covers at most 48 hours", api.ErrInvalid)
+)
+
+type hostDiagnosis struct {
+	Host       *api.DiagnosedHost `json:"host"` // nil: it did not measure the VM
+	Incidents  []api.Incident     `json:"incidents"`
+	Migrations migrationList      `json:"migrations"`
+}
+
+// Diagnose says why a VM was slow.
+func (s *Service) Diagnose(ctx context.Context, name string, p api.Period) (api.Diagnosis, error) {
+	if p.To.Sub(p.From) > api.MaxDiagnosis {
+		return api.Diagnosis{}, errLongDiagnosis
+	}
+	g := usage.NewGrid(p.From, p.To, min(usage.CoarseStep, s.reader.ChooseGrid(p.From, p.To, diagnosisSteps).Step))
+	vm, err := s.findVM(ctx, name, g)
+	if err != nil {
+		return api.Diagnosis{}, err
+	}
+	answers, missing := diagnosisMethod.askAll(ctx, s, request{Grid: g, VM: vm.ID})
+	d := api.Diagnosis{VM: vm.ID, Name: vm.Name, From: g.From, To: g.End(),
+		Incidents: []api.Incident{}, Hosts: []api.DiagnosedHost{}, Missing: missing}
+	var lists []migrationList
+	for _, a := range answers {
+		lists = append(lists, a.answer.Migrations)
+		if a.answer.Host != nil {
+			d.Hosts = append(d.Hosts, *a.answer.Host)
+			d.Incidents = append(d.Incidents, a.answer.Incidents...)
+		}
+	}
+	for _, m := range mergeMigrations(lists) {
+		d.Incidents = append(d.Incidents, diagnosis.NewMigrationIncident(m))
+	}
+	diagnosis.SortIncidents(d.Incidents, p.From, p.To)
+	return d, nil
+}
+
+func (s *Service) answerDiagnosis(ctx context.Context, r request) (out hostDiagnosis, err error) {
+	if r.Grid.Len > maxDiagnosisSteps || r.Grid.Step > usage.CoarseStep {
+		return out, errLongDiagnosis
+	}
+	if out.Migrations, err = s.listMigrations(ctx, r); err != nil {
+		return out, err
+	}
+	c, err := s.readCase(ctx, r)
+	if c == nil || err != nil {
+		return out, err
+	}
+	end := r.Grid.From.Truncate(usage.CoarseStep)
+	baselines := baselineCache{reader: s.reader, grid: usage.NewGrid(end.Add(-baselineTime), end, usage.CoarseStep), tables: map[string]usage.Table{}}
+	c.ReadBaseline = baselines.readTable
+	out.Host = new(c.Summarize())
+	out.Incidents = c.FindIncidents()
+	return out, cmp.Or(baselines.err, s.addDecisions(out.Host, out.Incidents))
+}
+
+// readCase returns nil if this host did not measure the VM in the period.
+func (s *Service) readCase(ctx context.Context, r request) (*diagnosis.Case, error) {
+	victim, err := s.reader.ReadVM(r.VM, r.Grid, diagnosis.Metrics...)
+	if err != nil || len(victim.Measured) == 0 {
+		return nil, err
+	}
+	v := s.opts.View()
+	c := &diagnosis.Case{HostName: s.opts.Name, Grid: r.Grid, Victim: diagnosis.Guest{Entry: usage.Entry{ID: r.VM}, Table: victim}}
+	c.Resources = v.Resources
+	for _, e := range s.listEntries() {
+		if e.ID == r.VM {
+			c.Victim.Entry = e
+		}
+		if !e.MayHaveData(r.Grid.From, r.Grid.End()) {
+			continue
+		}
+		table, err := s.reader.ReadVM(e.ID, r.Grid, diagnosis.Metrics...)
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		c.Guests = append(c.Guests, diagnosis.Guest{Entry: e, Table: table})
+	}
+	c.Host, err = s.reader.ReadHost(r.Grid, diagnosis.Metrics...)
+	return c, err
+}
+
+// baselineCache reads the week of each VM once, and keeps the first error.
+type baselineCache struct {
+	reader usage.Reader
+	grid   usage.Grid
+	tables map[string]usage.Table
+	err    error
+}
+
+func (b *baselineCache) readTable(id string) usage.Table {
+	table, isRead := b.tables[id]
+	var err error
+	switch {
+	case isRead:
+	case id == history.HostKey:
+		table, err = b.reader.ReadHost(b.grid, api.MetricCPU, usage.MetricOwnDisk, usage.MetricOwnNetwork)
+	default:
+		table, err = b.reader.ReadVM(id, b.grid, diagnosis.Metrics...)
+	}
+	b.tables[id], b.err = table, cmp.Or(b.err, err)
+	return table
+}
+
+// addDecisions lists what the planner decided during the longest incident that a migration could have relieved.
+func (s *Service) addDecisions(host *api.DiagnosedHost, incidents []api.Incident) error {
+	host.Decisions = []api.PastDecision{}
+	incidents = slices.DeleteFunc(slices.Clone(incidents), func(i api.Incident) bool { return i.Cause == api.IncidentOwnLimit })
+	if len(incidents) == 0 {
+		return nil
+	}
+	longest := slices.MaxFunc(incidents, func(a, b api.Incident) int { return cmp.Compare(a.AffectedS, b.AffectedS) })
+	list, err := s.opts.Decisions.List(api.Query{Limit: maxReadDecisions, Since: longest.From, After: api.Position{At: longest.To}})
+	if err != nil {
+		return fmt.Errorf("read decisions: %w", err)
+	}
+	decisions := selectDecisions(list.Items)
+	host.MoreDecisions = list.Next != "" || len(decisions) > maxDecisions
+	for _, r := range decisions[:min(len(decisions), maxDecisions)] {
+		d := &r.Decision
+		text := decisiontext.OfDecision(d, s.opts.HostName(d.To))
+		// A repeated decision has the figures of its last round, which may be days after the incident.
+		if d.Action == planner.ActionStay && r.LastAt.Sub(longest.To) > time.Minute {
+			text = "No migration: the planner found none that would gain more than it costs."
+		}
+		host.Decisions = append(host.Decisions, api.PastDecision{ID: records.ShortID(d.ID), At: d.At.UTC(), Summary: text})
+	}
+	return nil
+}
+
+// selectDecisions returns the first decision of each kind, oldest first. A decision to stay counts only if there is no other.
+func selectDecisions(newestFirst []records.Decision) (selected []records.Decision) {
+	for _, r := range slices.Backward(newestFirst) {
+		isRepeat := slices.ContainsFunc(selected, func(o records.Decision) bool {
+			return o.Decision.Action == r.Decision.Action && o.Decision.VM == r.Decision.VM
+		})
+		if !isRepeat && r.Decision.Action != planner.ActionStay {
+			selected = append(selected, r)
+		}
+	}
+	if len(selected) == 0 {
+		return newestFirst[:min(1, len(newestFirst))]
+	}
+	return selected
+}

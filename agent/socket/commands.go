@@ -1,0 +1,184 @@
+package socket
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/agent/internal/maintenance/drain"
+	"headroom/agent/orders"
+)
+
+// SaveOrder keeps an order that an operator gave.
+func (s *Source) SaveOrder(o api.Order) {
+	if err := s.opts.Audit.Add(o); err != nil {
+		s.opts.Logger.Error("cannot write a command to the audit log", "order", o.Order, "user", o.User, "err", err)
+	}
+	s.opts.Logger.Info("an operator ran a command", "order", o.Order, "on", o.Target, "user", o.User, "login_user", o.LoginUser, "refused", o.Error)
+}
+
+// Audit returns the orders that operators gave on this host.
+func (s *Source) Audit(q api.Query) (api.List[api.Order], error) {
+	return s.opts.Audit.List(q)
+}
+
+// Drain returns how far the draining of this host is.
+func (s *Source) Drain() api.Drain {
+	request, isDraining := s.opts.Orders.Draining()
+	v := s.opts.View()
+	host := &v.Host
+	out := api.Drain{Draining: isDraining, Reason: request.Reason, WithDisks: request.WithDisks, Known: v.HasVMs,
+		VMs: len(host.VMs), Outgoing: len(host.Outgoing), Arriving: len(host.Leases) + len(host.Incoming), Others: drain.DescribeOtherGuests(v.OtherGuests),
+		Advice: v.DrainAdvice, Quorum: s.checkQuorum()}
+	if planned, ok := s.opts.Orders.PlannedDrain(); ok && s.drainer != nil {
+		begins := s.drainer.WhenDrainBegins(planned.At)
+		out.EmptyBy, out.BeginsAt, out.Reason = &planned.At, &begins, cmp.Or(out.Reason, planned.Reason)
+		out.Forced, out.ForS = planned.Force, planned.Lasts.Seconds()
+	}
+	if !isDraining {
+		return out
+	}
+	at := request.At.UTC()
+	out.Since, out.Forced, out.ForS, out.ForSleep = &at, request.Force, request.Lasts.Seconds(), request.ForSleep
+	if !request.Due.IsZero() {
+		out.Due = &request.Due
+	}
+	if last := s.opts.Decisions.Latest(); len(last) > 0 && !last[0].LastAt.Before(request.At) {
+		out.Note = s.newDecision(&last[0]).Reason
+	}
+	if s.drainer != nil {
+		s.drainer.DescribeGuests(&out, host)
+		s.drainer.DescribeLosses(&out, host)
+	}
+	if s.opts.Power != nil && !request.ForSleep {
+		out.AwaitedHosts = strings.Join(s.opts.Power.ListAwaitedVoters(), ", ")
+	}
+	return out
+}
+
+// confirmTimeout leaves the client of a drain time to get the reply.
+const confirmTimeout = 8 * time.Second
+
+// ConfirmDrain returns the state of a drain unchanged, unless it says that the host is empty. That is checked against a
+// new list of the platform's guests, because the operator may reboot or wipe the host next.
+func (s *Source) ConfirmDrain(ctx context.Context, state api.Drain) api.Drain {
+	if !state.Done() || s.opts.RequestInventory == nil {
+		return state
+	}
+	if !s.awaitInventory(ctx, confirmTimeout) {
+		state.Known = false
+		state.Note = "the platform has not confirmed that no guest is left"
+		return state
+	}
+	return s.Drain()
+}
+
+// SetDrain orders this host to be drained, or takes the order back.
+func (s *Source) SetDrain(on bool, r api.DrainRequest) (api.Drain, error) {
+	_, was := s.opts.Orders.Draining()
+	request, err := drain.NewRequest(r, time.Now())
+	switch {
+	case err != nil:
+	case on && r.EmptyBy != nil:
+		return s.planDrain(request, r)
+	case on:
+		err = s.opts.Orders.BeginDrain(request)
+	default:
+		err = s.opts.Orders.Undrain()
+	}
+	if err != nil {
+		return api.Drain{}, err
+	}
+	if on != was {
+		text := "is being drained: its VMs leave, and it accepts none"
+		if !on {
+			text = "is no longer being drained"
+		}
+		s.opts.Logger.Info("this host "+text, "reason", r.Reason)
+		s.publish("drain", "", s.opts.Name+" "+text)
+	}
+	if s.drainer != nil {
+		s.drainer.FollowRequest()
+	}
+	return s.Drain(), nil
+}
+
+// planDrain orders this host to be empty by a time.
+func (s *Source) planDrain(request orders.Drain, r api.DrainRequest) (api.Drain, error) {
+	if err := s.opts.Orders.ScheduleDrain(request); err != nil {
+		return api.Drain{}, err
+	}
+	out, text := s.Drain(), s.opts.Name+" is scheduled to be empty by "+request.At.UTC().Format(time.RFC3339)
+	if s.drainer != nil {
+		out.Warning = s.drainer.WarnOfRequest(r)
+	}
+	if out.Warning != "" {
+		text += "; " + out.Warning
+	}
+	s.publish("drain", "", text)
+	return out, nil
+}
+
+var _ api.MaintenanceSource = (*Source)(nil)
+
+// PreviewDrain says what an order to drain this host would do.
+func (s *Source) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.DrainPlan, error) {
+	check := s.confirmQuorum(ctx)
+	plan, err := s.drainer.PreviewDrain(ctx, r)
+	plan.Quorum = check
+	return plan, err
+}
+
+// ApproveReturn lets the VMs of a host return to it whatever their mode is.
+func (s *Source) ApproveReturn(home string) error { return s.returner.ApproveReturn(home) }
+
+// ApproveReturnAs is ApproveReturn with options.
+func (s *Source) ApproveReturnAs(home string, r api.ReturnApproval) error {
+	return s.returner.ApproveReturnAs(home, r)
+}
+
+// SetCordon closes this host to VMs without emptying it, or opens it.
+func (s *Source) SetCordon(isOn bool, reason string) (api.Cordon, error) {
+	if s.opts.SetCordon == nil {
+		return api.Cordon{}, fmt.Errorf("%w: this agent cannot be cordoned; use `headroom drain`", api.ErrConflict)
+	}
+	return s.opts.SetCordon(isOn, reason)
+}
+
+// SayFarewell tells the other hosts that this one leaves the cluster for good.
+func (s *Source) SayFarewell(ctx context.Context) (api.Farewell, error) {
+	return s.hosts.SayFarewell(ctx)
+}
+
+// Pause returns the order to pause or resume that this host knows.
+func (s *Source) Pause() api.Pause {
+	p := s.opts.Orders.Pause()
+	out := api.Pause{Paused: p.IsActive(time.Now()), Version: p.Version, Reason: p.Reason, Why: s.opts.Cluster.WhyPaused()}
+	out.Hosts, out.Aware = s.opts.Cluster.CountInformed()
+	if p.Version == 0 { // there never was an order
+		return out
+	}
+	at := p.At.UTC()
+	out.Host, out.Since = s.hostName(p.Host), &at
+	if !p.Until.IsZero() {
+		until := p.Until.UTC()
+		out.Until = &until
+	}
+	return out
+}
+
+// SetPause pauses or resumes the whole cluster.
+func (s *Source) SetPause(on bool, reason string, lasts time.Duration) (api.Pause, error) {
+	now := time.Now().UTC()
+	p := orders.Pause{Paused: on, Host: s.opts.ID, Reason: reason, At: now}
+	if lasts > 0 {
+		p.Until = now.Add(lasts)
+	}
+	if err := s.opts.Cluster.SetPause(p); err != nil {
+		return api.Pause{}, err
+	}
+	return s.Pause(), nil
+}

@@ -1,0 +1,72 @@
+package actions
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"headroom/cmd/headroom/internal/text/display"
+)
+
+// Command returns the command line with which an operator gives an order. Words in capitals are to be filled in.
+func Command(name Name, a Arguments) string {
+	on := formatFlag("on", a.Host)
+	scope := formatFlag("host", a.Silence.Host) + formatFlag("subject", a.Silence.Subject)
+	switch name {
+	case Return:
+		return formatCommand("undrain --return", on)
+	case Wake:
+		return formatCommand("power wake", "", a.What)
+	case CancelMigration:
+		return formatCommand("migrate", " --cancel"+on, a.What)
+	case Reserve:
+		return formatCommand("reserve NAME --cores N --for TIME", formatFlag("vm", a.What)+on)
+	case Release:
+		return formatCommand("reserve", " --release"+on, a.What)
+	case AddRule:
+		return formatCommand("rules add", on, a.What, "KIND", "VALUE")
+	case RemoveRule:
+		return formatCommand("rules remove", on, a.What, a.Rule.Kind, a.Rule.Value)
+	case Silence:
+		return formatCommand("health", formatFlag("silence", a.Silence.Code)+scope+" --for 1d --reason REASON")
+	case Unsilence:
+		return formatCommand("health", formatFlag("unsilence", a.Silence.Code)+scope)
+	}
+	return formatCommand(string(name), on, a.What, a.To)
+}
+
+// PlanCommand returns the command line that applies the step of one VM.
+func PlanCommand(plan, vm string) string {
+	return formatCommand("approve", formatFlag("plan", plan), vm)
+}
+
+// formatCommand leaves out empty operands. Names come from other hosts, so none may become shell syntax or a flag.
+func formatCommand(command, flags string, operands ...string) string {
+	quoted := ""
+	for _, operand := range operands {
+		if operand != "" {
+			quoted += " " + quoteWord(operand)
+		}
+	}
+	if slices.ContainsFunc(operands, func(operand string) bool { return strings.HasPrefix(operand, "-") }) {
+		return "headroom " + command + flags + " --" + quoted
+	}
+	return "headroom " + command + quoted + flags
+}
+
+// formatFlag returns a flag with a leading space, or nothing for an empty value.
+func formatFlag(name, value string) string {
+	if value == "" {
+		return ""
+	}
+	return " --" + name + " " + quoteWord(value)
+}
+
+var plainWord = regexp.MustCompile(`^[\w.:/@-]+$`)
+
+func quoteWord(word string) string {
+	if plainWord.MatchString(word) {
+		return word
+	}
+	return "'" + strings.ReplaceAll(display.Printable(word), "'", `'\''`) + "'"
+}

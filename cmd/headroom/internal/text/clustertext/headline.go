@@ -1,0 +1,255 @@
+package clustertext
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/actions"
+	"headroom/cmd/headroom/internal/text/display"
+)
+
+// Headline says in one sentence what is coming, and in another what is done about it.
+type Headline struct {
+	Trouble string // empty: there is none
+	Action  string
+	Detail  string
+	Choices []Choice
+	// IsProblem says that it only repeats the first of ListAlerts, with its remedy.
+	IsProblem bool
+}
+
+// Choice is what an operator can do next: give an order to Host, if that is within reach, or read its decision.
+type Choice struct {
+	Text   string
+	Action actions.Name // empty: read the decision What of Host
+	Host   string
+	// What is a VM or a decision, and To the host that a VM is to move to.
+	What, To string
+}
+
+// teller returns a headline about a host that has answered, if it has something to tell.
+type teller func(*api.Cluster, *display.Host, time.Time) (Headline, bool)
+
+// NewHeadline tells the most important thing of the cluster. What is a problem is decided by the agents' health
+// check: a critical one always comes first, and a warning unless a migration is forecast or running.
+func NewHeadline(c *api.Cluster, hosts []display.Host, now time.Time) Headline {
+	problems := ListAlerts(c)
+	activity, isActive := tellActivity(c, hosts, now)
+	switch {
+	case isActive && len(problems) > 0 && problems[0].Severity == api.SeverityCritical:
+		activity.Action = strings.TrimSpace(activity.Trouble + " " + activity.Action)
+		activity.Trouble = display.DescribeProblem(problems[0]) + "."
+		return activity
+	case isActive:
+		return activity
+	case len(problems) > 0:
+		return Headline{Trouble: display.DescribeProblem(problems[0]) + ".", Detail: "Remedy: " + problems[0].Remedy + ".", IsProblem: true}
+	}
+	isUnreachable := func(h display.Host) bool { return h.Concern == display.Unreachable }
+	if slowed := ListSlowed(c); len(slowed) > 0 && !slices.ContainsFunc(hosts, isUnreachable) {
+		return tellSlowed(slowed[0])
+	}
+	return tellCalm(hosts, now)
+}
+
+// ListAlerts returns the problems that need attention, the most severe first.
+func ListAlerts(c *api.Cluster) []api.HealthProblem {
+	return slices.DeleteFunc(slices.Clone(c.Problems), func(p api.HealthProblem) bool { return !p.NeedsAttention() })
+}
+
+// DescribeAlerts names all problems that need attention in one line, or returns "".
+func DescribeAlerts(c *api.Cluster) string {
+	var codes []string
+	for _, p := range ListAlerts(c) {
+		codes = append(codes, p.Code)
+	}
+	if len(codes) == 0 {
+		return ""
+	}
+	count := display.Count(len(codes), "problem")
+	return count + " in `headroom health`: " + strings.Join(slices.Compact(codes), ", ")
+}
+
+// tellActivity tells what the planners foresee or do.
+func tellActivity(c *api.Cluster, hosts []display.Host, now time.Time) (Headline, bool) {
+	for _, tell := range []teller{tellContention, tellMigration, tellWaiting, tellStuck, tellPlan} {
+		for i := range hosts {
+			if hosts[i].Overview == nil {
+				continue
+			}
+			if h, ok := tell(c, &hosts[i], now); ok {
+				return h, true
+			}
+		}
+	}
+	return Headline{}, false
+}
+
+// tellCalm speaks only for the hosts that have answered, and gives the state of those that should have.
+func tellCalm(hosts []display.Host, now time.Time) Headline {
+	var answered, missing []display.Host
+	for _, h := range hosts {
+		if h.Overview != nil {
+			answered = append(answered, h)
+		} else if h.Concern.IsAlarm() {
+			missing = append(missing, h)
+		}
+	}
+	switch {
+	case len(missing) > 1:
+		return Headline{Trouble: display.Count(len(missing), "host") + " are unreachable.", Action: "The others have enough capacity for their VMs."}
+	case len(missing) == 1 && missing[0].Sleep != nil:
+		return Headline{Trouble: missing[0].Name + " failed to wake.", Action: "Power it on manually.", Detail: missing[0].Sleep.Problem + "."}
+	case len(missing) == 1:
+		return Headline{Trouble: missing[0].Name + " is unreachable.", Action: "The other hosts have enough capacity for their VMs.",
+			Detail: "The state of its VMs is unknown. headroom does not restart them on other hosts."}
+	}
+	return Headline{Action: "All hosts have enough capacity for the forecast demand.", Detail: describeCalm(answered, now)}
+}
+
+func describeCalm(hosts []display.Host, now time.Time) string {
+	for _, h := range hosts {
+		switch {
+		case len(h.Overview.NotReady) > 0:
+			return h.Name + " is not planning migrations: " + h.Overview.NotReady[0] + "."
+		case display.MayBeShort(h.Overview):
+			return "If its VMs need more than expected, " + h.Name + " may become overloaded."
+		}
+	}
+	hosts = slices.DeleteFunc(slices.Clone(hosts), func(h display.Host) bool { return h.Overview.VMCount == 0 }) // they forecast nothing
+	if len(hosts) == 0 {
+		return ""
+	}
+	shortest := slices.MinFunc(hosts, func(a, b display.Host) int {
+		return display.ForecastEnd(a.Overview).Compare(display.ForecastEnd(b.Overview))
+	})
+	return "No overload is forecast " + display.CalmUntil(shortest.Overview, now) + ". If that changes, headroom plans a migration in advance."
+}
+
+// tellContention tells of a host for which nothing is done yet.
+func tellContention(c *api.Cluster, h *display.Host, now time.Time) (Headline, bool) {
+	v := h.Overview
+	if v.Contention == nil || len(v.Planned)+len(v.Waiting) > 0 || slices.ContainsFunc(v.Migrations, func(m api.Migration) bool { return m.Ended == nil }) {
+		return Headline{}, false
+	}
+	out := Headline{Trouble: WillBeShort(h.Name, v.Contention.Resource, v.Contention.At, now), Action: "headroom is looking for a VM to migrate.",
+		Detail: fmt.Sprintf("This is %.0f %% likely.", 100*v.Contention.Probability)}
+	if display.IsAboutToFill(v, now) {
+		out.Trouble = h.Name + " is about to run short of CPU."
+	}
+	if v.DemandCores > v.UsableCores {
+		out.Trouble = WillBeShort(h.Name, "cpu", now, now)
+		out.Detail = fmt.Sprintf("Its VMs need %.1f cores, and %s are available.", v.DemandCores, display.RoughCores(v.UsableCores))
+	}
+	d := v.Decision
+	if d == nil {
+		return out, true
+	}
+	out.Choices = []Choice{{Text: "Why?", Host: h.Name, What: d.ID}}
+	switch {
+	case c.Pause.Paused:
+		out.Action = "Nothing moves, because migrations are paused."
+	case d.Action == "advise":
+		out.Action = fmt.Sprintf("Move %s to %s.", d.VMName, d.To)
+		out.Detail += " headroom only advises: in mode advise it migrates nothing automatically."
+		out.Choices = append(out.Choices, Choice{Text: "Move " + d.VMName + "…", Action: actions.Approve, Host: h.Name, What: d.ID})
+	case d.Action == "stuck":
+		out.Action = "No other host can take a VM now."
+	case d.Action == "frozen":
+		out.Action = "Planning is suspended on this host."
+	case d.Action == "stay":
+		out.Action = "No migration is worth its cost yet."
+	}
+	return out, true
+}
+
+// tellStuck tells of a VM that has to leave and cannot, also where no contention is foreseen.
+func tellStuck(_ *api.Cluster, h *display.Host, _ time.Time) (Headline, bool) {
+	d := h.Overview.Decision
+	if d == nil || d.Action != "stuck" {
+		return Headline{}, false
+	}
+	return Headline{Trouble: "A VM should leave " + h.Name + ".", Action: "No other host can take a VM now.", Detail: "Reason: " + d.Reason + ".",
+		Choices: []Choice{{Text: "Why?", Host: h.Name, What: d.ID}}}, true
+}
+
+// tellMigration tells of a migration that runs.
+func tellMigration(_ *api.Cluster, h *display.Host, now time.Time) (Headline, bool) {
+	for _, m := range h.Overview.Migrations {
+		if m.Ended != nil {
+			continue
+		}
+		out := Headline{Action: fmt.Sprintf("%s is migrating from %s to %s.", m.VMName, m.From, m.To)}
+		if m.ContentionAt != nil {
+			out.Trouble = WillBeShort(m.From, m.Resource, *m.ContentionAt, now)
+		}
+		if m.PredictedCopyS != nil && m.PredictedBlackoutMS != nil {
+			downtime := *m.PredictedBlackoutMS / 1000
+			out.Detail = fmt.Sprintf("The migration is expected to take %s, with about %s of downtime.",
+				display.Seconds(*m.PredictedCopyS), display.Seconds(downtime))
+		}
+		if m.DecisionID != "" {
+			out.Choices = []Choice{{Text: "Why " + m.VMName + "?", Host: h.Name, What: m.DecisionID}}
+		}
+		return out, true
+	}
+	return Headline{}, false
+}
+
+// tellWaiting tells of a decision that an operator can approve.
+func tellWaiting(_ *api.Cluster, h *display.Host, now time.Time) (Headline, bool) {
+	if len(h.Overview.Waiting) == 0 {
+		return Headline{}, false
+	}
+	d := h.Overview.Waiting[0]
+	out := Headline{Action: fmt.Sprintf("Should %s move to %s?", d.VMName, d.To), Detail: "headroom is waiting for your approval.",
+		Choices: []Choice{{Text: "Why " + d.VMName + "?", Host: h.Name, What: d.ID}}}
+	if d.ContentionAt != nil {
+		out.Trouble = WillBeShort(h.Name, d.Resource, *d.ContentionAt, now)
+	}
+	out.Choices = append(out.Choices,
+		Choice{Text: "Approve…", Action: actions.Approve, Host: h.Name, What: d.ID}, Choice{Text: "Reject…", Action: actions.Reject, Host: h.Name, What: d.ID})
+	if !h.Self {
+		out.Detail = h.Name + " is waiting for your approval."
+	}
+	return out, true
+}
+
+// tellPlan tells of a move that starts later.
+func tellPlan(_ *api.Cluster, h *display.Host, now time.Time) (Headline, bool) {
+	if len(h.Overview.Planned) == 0 {
+		return Headline{}, false
+	}
+	m := h.Overview.Planned[0]
+	out := Headline{Trouble: WillBeShort(h.Name, m.Resource, m.ContentionAt, now),
+		Action: fmt.Sprintf("%s will migrate to %s %s, before the load rises.", m.VMName, m.To, display.When(m.StartAt, now)),
+		Detail: fmt.Sprintf("Without the migration, an overload is %.0f %% likely. "+
+			"The migration takes about %s.", 100*m.Probability, display.Seconds(m.CopySeconds))}
+	if d := h.Overview.Decision; d != nil && d.VM == m.VM {
+		out.Choices = []Choice{{Text: "Why " + m.VMName + "?", Host: h.Name, What: d.ID}}
+		out.Choices = append(out.Choices, Choice{Text: "Cancel the migration…", Action: actions.Reject, Host: h.Name, What: d.ID})
+	}
+	return out, true
+}
+
+// nameResource names a resource of the API for people. Older agents name none, and mean CPU.
+func nameResource(resource string) string {
+	switch resource {
+	case "memory":
+		return "memory"
+	case "disk", "network":
+		return resource + " bandwidth"
+	}
+	return "CPU"
+}
+
+// WillBeShort says when a host runs short of a resource if nothing moves.
+func WillBeShort(host, resource string, at, now time.Time) string {
+	if !at.After(now.Add(5 * time.Second)) {
+		return host + " is short of " + nameResource(resource) + "."
+	}
+	return host + " would run short of " + nameResource(resource) + " " + display.When(at, now) + "."
+}

@@ -1,0 +1,30 @@
+package display
+
+import "testing"
+
+func TestNamesCannotSteerTheTerminal(t *testing.T) {
+	if got, want := Printable("web\x1b[2J\r\u202eü\t1"), `web\x1b[2J\r\u202eü`+"\t1"; got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+func TestSlotsAreListedBySize(t *testing.T) {
+	if got := FreeSlots(map[string]int{"large": 0, "medium": 1, "small": 1, "xlarge": 0}); got != "small 1, medium 1, large 0, xlarge 0" {
+		t.Error(got)
+	}
+}
+
+func TestUnitsSuitTheAmount(t *testing.T) {
+	for _, c := range [][2]string{
+		{Cores(0.256), "0.26"}, {OptionalCores(nil), "-"}, {RoughCores(4), "4"}, {RoughCores(0.54), "0.5"}, {RoughCores(27.2), "27"},
+		{MiB(1536), "1536"}, {Memory(512), "512 MiB"}, {Memory(1024), "1 GiB"}, {Memory(1536), "1.5 GiB"}, {Memory(65000), "63 GiB"},
+		{Seconds(0), "0 s"}, {Seconds(0.08), "80 ms"}, {Seconds(0.96), "1 s"}, {Seconds(1.52), "1.5 s"}, {Seconds(60), "60 s"},
+		{Seconds(150.2), "2m30s"}, {Seconds(7200), "2h"}, {OptionalSeconds(nil), "-"},
+		{CoreTime(0.2), "0 core-seconds"}, {CoreTime(1.2), "1 core-second"}, {CoreTime(45), "45 core-seconds"},
+		{CoreTime(300), "5 core-minutes"}, {CoreTime(10800), "3.0 core-hours"},
+	} {
+		if c[0] != c[1] {
+			t.Errorf("%q, want %q", c[0], c[1])
+		}
+	}
+}

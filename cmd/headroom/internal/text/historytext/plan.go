@@ -1,0 +1,108 @@
+package historytext
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/text/display"
+	"headroom/internal/approval"
+)
+
+// Plan is an api.ClusterPlan in words.
+type Plan struct {
+	Summary      string
+	Steps, Hosts Table
+	// Notes are warnings, and what the plan leaves out.
+	Notes []string
+	// HowToApply is empty if there are no steps.
+	HowToApply string
+}
+
+// DescribePlan describes the plan of a cluster.
+func DescribePlan(p *api.ClusterPlan) Plan {
+	out := Plan{Summary: summarisePlan(p), Steps: tabulateSteps(p.Steps), Hosts: tabulatePlannedHosts(p), Notes: listPlanNotes(p)}
+	switch {
+	case AwaitsOperator(p):
+		out.HowToApply = "Apply all steps with `headroom approve --plan " + p.ID + "`, or add the names of VMs to apply only theirs."
+	case len(p.Steps) > 0:
+		out.HowToApply = "In mode auto the hosts migrate without approval. They choose the moment, and may choose other VMs."
+	}
+	return out
+}
+
+// AwaitsOperator reports whether a plan has a step that no host will make by itself.
+func AwaitsOperator(p *api.ClusterPlan) bool {
+	return p != nil && slices.ContainsFunc(p.Steps, func(s api.PlanStep) bool { return s.Mode != "auto" })
+}
+
+func summarisePlan(p *api.ClusterPlan) string {
+	if len(p.Steps) == 0 {
+		return "The cluster's plan has no migrations."
+	}
+	vms, bytes, seconds := 0, uint64(0), 0.0
+	for _, step := range p.Steps {
+		vms += len(step.Move.VMs)
+		bytes += step.Bytes
+		seconds += step.CopyS
+	}
+	return fmt.Sprintf("Plan %s: %s, %s to copy in about %s.", p.ID, display.Count(vms, "migration"), describeBytes(bytes), display.Seconds(seconds))
+}
+
+func describeBytes(bytes uint64) string { return display.Memory(float64(bytes) / (1 << 20)) }
+
+func tabulateSteps(steps []api.PlanStep) Table {
+	t := Table{Title: "Steps", Head: []string{"VM", "From", "To", "Data", "Time", "Downtime", "Gain", "Cost", "Cause"},
+		Note: "Gain and cost are in core-seconds. Each step assumes the earlier ones, and is checked again when it starts."}
+	for _, s := range steps {
+		t.addRow("", approval.NameVMs(s.Move), s.Move.From.Name, s.Move.To.Name, describeBytes(s.Bytes), display.Seconds(s.CopyS),
+			fmt.Sprintf("%.0f ms", s.DowntimeMS), fmt.Sprintf("%.0f", s.GainCS), fmt.Sprintf("%.0f", s.CostCS), NamePurpose(s.Move.Purpose))
+	}
+	return t
+}
+
+func tabulatePlannedHosts(p *api.ClusterPlan) Table {
+	t := Table{Title: "Hosts before and after the plan", Head: []string{"Host", "VMs", "Memory allocated", "CPU demand"}}
+	if len(p.Steps) == 0 {
+		t.Title = "Hosts"
+	}
+	describePair := func(before, after string) string {
+		if before == after {
+			return before
+		}
+		return before + " → " + after
+	}
+	describeShares := func(before, after *float64) string {
+		return describePair(display.IfKnown(before, display.Percent), display.IfKnown(after, display.Percent))
+	}
+	for _, h := range p.Hosts {
+		t.addRow("", h.Name, describePair(strconv.Itoa(h.Before.VMs), strconv.Itoa(h.After.VMs)),
+			describeShares(h.Before.Memory, h.After.Memory), describeShares(h.Before.CPU, h.After.CPU))
+	}
+	return t
+}
+
+func listPlanNotes(p *api.ClusterPlan) (notes []string) {
+	if p.LosesFailover != "" {
+		notes = append(notes, p.LosesFailover+". Relieving a shortage and satisfying a rule have priority over that.")
+	}
+	if i := slices.IndexFunc(p.Steps, func(s api.PlanStep) bool { return s.AdviseOnly != "" }); i >= 0 {
+		notes = append(notes, fmt.Sprintf("headroom cannot apply all steps, such as that of %s: %s.", approval.NameVMs(p.Steps[i].Move), p.Steps[i].AdviseOnly))
+	}
+	for _, h := range p.Hosts {
+		if h.Note != "" {
+			notes = append(notes, h.Name+": "+h.Note+".")
+		}
+		if cpu := h.Before.CPU; cpu != nil && *cpu > 1 && h.After.VMs < h.Before.VMs {
+			notes = append(notes, h.Name+" is overloaded, which hides part of its demand. It may need more migrations afterwards.")
+		}
+	}
+	for _, h := range p.Missing {
+		notes = append(notes, fmt.Sprintf("%s is not part of the plan: %s.", h.Host, h.Problem))
+	}
+	if p.IsTruncated {
+		notes = append(notes, "The search has reached its limit. Apply these steps, and then plan again.")
+	}
+	return notes
+}

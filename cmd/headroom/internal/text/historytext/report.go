@@ -1,0 +1,293 @@
+package historytext
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/text/clustertext"
+	"headroom/cmd/headroom/internal/text/display"
+)
+
+const (
+	// negligibleWait is the CPU wait that is not worth a claim, in core-seconds.
+	negligibleWait = 60
+	// shortestVerdict is how long a cluster must have been measured to say that there is nothing to gain.
+	shortestVerdict = 12 * time.Hour
+)
+
+// Report is an api.ClusterReport in words.
+type Report struct {
+	Title string
+	// Findings has the main one first.
+	Findings []string
+	Tables   []Table
+	// Limits are the assumptions, and what is missing.
+	Limits []string
+}
+
+// totals are the sums over the hosts that answered.
+type totals struct {
+	longestMeasuredS float64
+	contention       float64
+	avoidable        float64 // by following the advice
+	moved, advised   int
+	isIncomplete     bool
+}
+
+func sumHosts(hosts []api.HostReport) (t totals) {
+	for _, h := range hosts {
+		if h.Report == nil {
+			t.isIncomplete = true
+			continue
+		}
+		t.longestMeasuredS = max(t.longestMeasuredS, h.Report.MeasuredS)
+		t.contention += h.Report.ContentionCS
+		t.avoidable += h.Report.Advised.AvoidedCS
+		t.moved += h.Report.Moved.Moves - h.Report.Moved.Failed
+		t.advised += h.Report.Advised.Moves
+	}
+	return t
+}
+
+// NewReport describes a report. Each list of VMs has at most so many rows.
+func NewReport(r *api.ClusterReport, rows int) Report {
+	out := Report{Title: fmt.Sprintf("Cluster %s, %s", r.Name, display.Period(r.From, r.At))}
+	a, sums := cmp.Or(r.Assessment, &api.Assessment{}), sumHosts(r.Hosts)
+	out.addBenefit(a, sums, r.At)
+	if len(a.Slowed) > 0 {
+		worst := &a.Slowed[0]
+		out.addFinding("%s lost time to contention, %s most (%s).", display.Count(len(a.Slowed), "VM"), worst.Name, display.Loss(worst.Loss))
+	}
+	planTables := out.addPlan(a)
+	if r.Assessment == nil {
+		out.addFinding("headroom made %s, and advised %d.", display.Count(sums.moved, "migration"), sums.advised)
+		out.addLimit("The answering agent is of an earlier release. Upgrade it to see causes, benefit, sizes and trends.")
+	} else {
+		out.addActivity(a)
+		out.addCapacity(a)
+	}
+	for _, h := range r.Hosts {
+		out.addHost(&h, a)
+	}
+	out.Limits = append(out.Limits, DescribeMissing(a.Missing)...)
+	out.addLimit("The benefit counts only CPU wait. Time lost to memory and network is an estimate.")
+	out.Tables = append([]Table{tabulateHosts(r.Hosts, a)}, planTables...)
+	for _, t := range []Table{tabulateAdvice(listOtherAdvice(a)), TabulateMigrations(a.Migrations), tabulateSlowed(a.Slowed), tabulateWaits(a.Waited),
+		tabulateOversized(a.Oversized), tabulateGrowing(a.Growing)} {
+		if t.limitRows(rows); len(t.Rows) > 0 {
+			out.Tables = append(out.Tables, t)
+		}
+	}
+	return out
+}
+
+func (r *Report) addFinding(format string, args ...any) {
+	r.Findings = append(r.Findings, fmt.Sprintf(format, args...))
+}
+
+func (r *Report) addLimit(format string, args ...any) {
+	r.Limits = append(r.Limits, fmt.Sprintf(format, args...))
+}
+
+func (r *Report) addBenefit(a *api.Assessment, sums totals, now time.Time) {
+	saved := cmp.Or(a.Benefit, &api.Benefit{}).SavedCS
+	// A difference between two large estimates must stand out from their error.
+	isClear := a.Benefit != nil && max(saved, -saved) >= max(negligibleWait, 0.02*a.Benefit.WithoutCS)
+	switch {
+	case isClear && saved > 0:
+		r.addFinding("headroom's migrations saved an estimated %s of CPU wait.", display.CoreTime(saved))
+	case isClear:
+		r.addFinding("headroom's migrations added an estimated %s of CPU wait.", display.CoreTime(-saved))
+	}
+	r.addAdviceBenefit(a, sums)
+	isEarly := a.Benefit != nil && len(a.Migrations) > 0 && now.Sub(a.Migrations[len(a.Migrations)-1].Ended) < time.Hour
+	r.addContention(sums, !isClear && !isEarly && (a.Benefit != nil || sums.moved == 0))
+	switch {
+	case a.Benefit != nil:
+		if !isClear && isEarly {
+			r.addFinding("It is too early to estimate the benefit of the migrations.")
+		} else if !isClear && sums.contention >= negligibleWait {
+			r.addFinding("The migrations have made no measurable difference to that so far.")
+		}
+		r.addLimit("The benefit assumes that without headroom each VM would have had the same demand, and would have stayed where it was " +
+			"at the start of the period or where an operator put it. It uses today's host sizes, and omits the cost of the copies.")
+	case sums.moved > 0:
+		r.addLimit("The benefit is not estimated, because that needs the history of every host that took part in a migration.")
+	}
+}
+
+// addAdviceBenefit gives the benefit of the whole plan, or that of earlier advice if its contention has passed.
+func (r *Report) addAdviceBenefit(a *api.Assessment, sums totals) {
+	planned := cmp.Or(a.PlanBenefit, &api.Benefit{}).SavedCS
+	switch {
+	case planned >= max(negligibleWait, sums.avoidable):
+		r.addFinding("The placement of headroom's plan would have saved an estimated %s of CPU wait.", display.CoreTime(planned))
+		r.addLimit("The benefit of the plan assumes that its VMs had run on their destinations throughout the period.")
+	case sums.avoidable >= negligibleWait:
+		r.addFinding("Following headroom's advice at once would have saved an estimated %s of CPU wait.", display.CoreTime(sums.avoidable))
+		r.addLimit("The benefit of advice assumes that the destination would have served the VM in full. It covers one migration for each shortage.")
+	default:
+		return
+	}
+	r.addLimit("A full host hides part of its VMs' demand, so that benefit can be off by a factor of 2 or more.")
+}
+
+// addPlan returns the tables of a plan that awaits an operator.
+func (r *Report) addPlan(a *api.Assessment) []Table {
+	if a.PlanProblem != "" {
+		r.addLimit("The cluster's plan is missing: %s.", a.PlanProblem)
+	}
+	if !AwaitsOperator(a.Plan) {
+		return nil
+	}
+	plan := DescribePlan(a.Plan)
+	plan.Steps.Title = "Steps of the plan"
+	r.addFinding("%s %s", plan.Summary, plan.HowToApply)
+	r.Limits = append(r.Limits, plan.Notes...)
+	return []Table{plan.Steps, plan.Hosts}
+}
+
+// listOtherAdvice returns the advice that the tables of the plan do not show.
+func listOtherAdvice(a *api.Assessment) []api.Advice {
+	return slices.DeleteFunc(slices.Clone(a.Advice), func(advice api.Advice) bool {
+		return a.Plan != nil && advice.State == api.AdviceStanding && slices.ContainsFunc(a.Plan.Steps, func(s api.PlanStep) bool {
+			return slices.ContainsFunc(s.Move.VMs, func(vm api.PlanName) bool { return vm.ID == advice.VM })
+		})
+	})
+}
+
+// addContention says what was measured. hadNoEffect is true if that is known not to be the merit of migrations.
+func (r *Report) addContention(sums totals, hadNoEffect bool) {
+	measured, noHost := display.RoughDuration(sums.longestMeasuredS), "No host"
+	if sums.isIncomplete {
+		noHost = "No host that answered"
+	}
+	switch {
+	case sums.longestMeasuredS <= 0:
+		r.addFinding("Nothing was measured in this period.")
+	case sums.contention >= negligibleWait:
+		r.addFinding("In %s, VMs waited for at least %s of CPU that their hosts could not provide.", measured, display.CoreTime(sums.contention))
+	case !hadNoEffect:
+		r.addFinding("%s was short of CPU in %s.", noHost, measured)
+	case sums.longestMeasuredS < 0.95*shortestVerdict.Seconds():
+		r.addFinding("%s was short of CPU in %s, which is too short for a conclusion.", noHost, measured)
+	default:
+		r.addFinding("%s was short of CPU in %s, so migrations had no CPU wait to save.", noHost, measured)
+	}
+}
+
+func (r *Report) addActivity(a *api.Assessment) {
+	done, standing, failed := map[string]int{}, map[string]int{}, 0
+	for _, m := range a.Migrations {
+		if m.Failed {
+			failed++
+		} else {
+			done[NamePurpose(m.Purpose)]++
+		}
+	}
+	for _, advice := range listOtherAdvice(a) {
+		if advice.State == api.AdviceStanding {
+			standing[NamePurpose(advice.Purpose)]++
+		}
+	}
+	if len(done) > 0 {
+		r.addFinding("Migrations by cause: %s.", listCounts(done))
+	}
+	if failed > 0 {
+		r.addFinding("Migrations that failed or were cancelled: %d.", failed)
+	}
+	if len(standing) > 0 {
+		r.addFinding("Standing advice by cause: %s. Apply it with `headroom approve VM`.", listCounts(standing))
+	}
+	if len(a.Migrations)+len(a.Advice) == 0 {
+		r.addFinding("No migration was made or advised.")
+	}
+}
+
+func listCounts(counts map[string]int) string {
+	var parts []string
+	for _, cause := range slices.Sorted(maps.Keys(counts)) {
+		parts = append(parts, fmt.Sprintf("%s %d", cause, counts[cause]))
+	}
+	return strings.Join(parts, ", ")
+}
+
+func (r *Report) addCapacity(a *api.Assessment) {
+	vcpus, memory := 0, 0.0
+	for _, o := range a.Oversized {
+		vcpus += o.VCPUs - o.SuggestedVCPUs
+		memory += o.MemoryMiB - o.SuggestedMiB
+	}
+	if len(a.Oversized) > 0 {
+		var freed []string
+		if vcpus > 0 {
+			freed = append(freed, display.Count(vcpus, "vCPU"))
+		}
+		if memory > 0 {
+			freed = append(freed, display.Memory(memory))
+		}
+		r.addFinding("Resizing %s would free %s.", display.Count(len(a.Oversized), "oversized VM"), strings.Join(freed, " and "))
+	}
+	if a.SizedVMs < a.RunningVMs {
+		r.addLimit("The size of %s is not judged: that takes 7 days of history within the period.", display.Count(a.RunningVMs-a.SizedVMs, "VM"))
+	}
+	t := a.Trend
+	if t == nil {
+		r.addLimit("A memory trend takes 7 days of history from every host.")
+		return
+	}
+	allocated := fmt.Sprintf("Allocated memory is %s of %s", display.Memory(t.AllocatedMiB), display.Memory(t.CapacityMiB))
+	if t.MiBPerDay == 0 {
+		r.addFinding("%s, and has shown no steady growth in %d days.", allocated, t.Days)
+		return
+	}
+	r.addFinding("%s, and grows by %s a week. At that rate, the memory reserve for N+1 %s, and all memory %s.", allocated, display.Memory(7*t.MiBPerDay),
+		describeEnd(t, t.FailoverMiB, t.FailoverAt), describeEnd(t, t.CapacityMiB, t.FullAt))
+	r.addLimit("The trend is a straight line through %d days. Its N+1 compares only sums of memory; `headroom capacity` checks each VM.", t.Days)
+}
+
+func describeEnd(t *api.MemoryTrend, limit float64, at *time.Time) string {
+	switch {
+	case t.AllocatedMiB >= limit:
+		return "is exhausted already"
+	case at == nil:
+		return fmt.Sprintf("lasts for more than %d days", t.HorizonDays)
+	}
+	return "runs out around " + at.Local().Format(time.DateOnly)
+}
+
+func (r *Report) addHost(h *api.HostReport, a *api.Assessment) {
+	own := h.Report
+	if own == nil {
+		if !slices.ContainsFunc(a.Missing, func(m api.SilentHost) bool { return m.Host == h.Name }) {
+			r.Limits = append(r.Limits, DescribeMissing([]api.SilentHost{{Host: h.Name, Problem: h.Problem}})...)
+		}
+		return
+	}
+	if c := own.Foreseen; c != nil {
+		r.Findings = append(r.Findings, "According to its current forecast, "+clustertext.WillBeShort(h.Name, c.Resource, c.At, own.At))
+	}
+	if e := own.Earlier; e != nil {
+		full := "" // some VMs may have no imported history, so a low sum proves nothing
+		if e.FullS > 0 {
+			full = " That left it nearly full or overloaded for " + display.RoughDuration(e.FullS) + "."
+		}
+		r.addFinding("Since %s, those VMs of %s that have imported history peaked at %s of its %s cores (%s).%s",
+			e.From.Local().Format(time.DateOnly), h.Name, display.RoughCores(e.PeakCores), display.RoughCores(e.UsableCores), display.Minute(e.PeakAt), full)
+	}
+	if own.MeasuredFrom == nil {
+		r.addLimit("%s has no measurements of this period.", h.Name)
+		return
+	}
+	if own.MeasuredFrom.Sub(own.From) > own.At.Sub(own.From)/20 {
+		r.addLimit("%s has measured only since %s.", h.Name, display.Minute(*own.MeasuredFrom))
+	}
+	if all := own.At.Sub(*own.MeasuredFrom).Seconds(); own.MeasuredS < 0.98*all {
+		r.addLimit("The agent of %s was not running for %s.", h.Name, display.RoughDuration(all-own.MeasuredS))
+	}
+}

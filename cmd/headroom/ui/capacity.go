@@ -1,0 +1,130 @@
+package ui
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"strconv"
+	"sync"
+	"time"
+
+	"headroom/agent/api"
+	"headroom/cmd/headroom/internal/actions"
+)
+
+// capacityPageTime is how long an answer is shown again while the page refreshes itself.
+const capacityPageTime = 30 * time.Second
+
+// capacityBody is the page about room: the answers that are always there, and those that were asked for.
+type capacityBody struct {
+	Host       string   // whose maintenance is shown; empty: none is chosen
+	Hosts      []string // to choose from; empty: there is no choice
+	Capacity   api.Capacity
+	IdleWatts  float64
+	Held       []reservationLine
+	MayChange  bool
+	Drain      api.Drain
+	Form       url.Values
+	Placements *api.Placements
+	Plan       *api.DrainPlan
+	// PlaceProblem and PlanProblem say why a question has no answer.
+	PlaceProblem, PlanProblem string
+}
+
+// reservationLine is a reservation with its buttons.
+type reservationLine struct {
+	api.Reservation
+	Actions []action
+}
+
+// capacityCache keeps the last page about room, for which all hosts were asked several times.
+type capacityCache struct {
+	mu   sync.Mutex // held while the agent asks the hosts
+	at   time.Time
+	body capacityBody
+}
+
+// forget makes the next page ask all hosts.
+func (c *capacityCache) forget() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.at = time.Time{}
+}
+
+func (s *Server) showCapacity(r *http.Request) (page, error) {
+	c, err := s.loadCluster(r.Context())
+	if err != nil {
+		return page{}, err
+	}
+	kept, form := &s.capacity, r.URL.Query()
+	kept.mu.Lock()
+	defer kept.mu.Unlock()
+	if time.Since(kept.at) > capacityPageTime || form.Encode() != kept.body.Form.Encode() {
+		body := capacityBody{Host: c.AskedBy, Form: form, MayChange: !s.opts.ReadOnly, IdleWatts: s.opts.IdleWatts}
+		if s.opts.Client.IsRemote() {
+			body.Host, body.Hosts = form.Get("host"), actions.ListDestinations(c, "")
+		}
+		if err := body.askQuestions(r.Context(), s.opts.Client, s.newReach(c)); err != nil {
+			return page{}, err
+		}
+		kept.at, kept.body = time.Now(), body
+	}
+	return page{name: "capacity", Title: "Capacity", Frame: s.newFrame(c, "capacity"), Body: kept.body}, nil
+}
+
+func (b *capacityBody) askQuestions(ctx context.Context, client *api.Client, reach actions.Reach) (err error) {
+	if b.Capacity, err = client.Capacity(ctx); err != nil {
+		return err
+	}
+	reservations, err := client.Reservations(ctx)
+	if err != nil {
+		return err
+	}
+	for _, r := range reservations.Items {
+		b.Held = append(b.Held, reservationLine{r, offerAction(reach, "Release…", actions.Release, actions.Arguments{Host: r.Host, What: r.Name})})
+	}
+	if b.Form.Has("vcpus") {
+		if b.Placements, err = askPlace(ctx, client, b.Form); err != nil {
+			b.PlaceProblem = err.Error()
+		}
+	}
+	if b.Host == "" {
+		return nil
+	}
+	if direct, ok := client.At(b.Host); ok {
+		client = direct
+	}
+	if b.Drain, err = client.Drain(ctx); err == nil && b.Form.Has("hours") {
+		b.Plan, err = askDrainPlan(ctx, client, b.Form.Get("hours"))
+	}
+	if err != nil {
+		b.PlanProblem = err.Error()
+	}
+	return nil
+}
+
+func askPlace(ctx context.Context, client *api.Client, form url.Values) (*api.Placements, error) {
+	vcpus, errCPUs := strconv.Atoi(form.Get("vcpus"))
+	gib, errMemory := strconv.ParseFloat(form.Get("gib"), 64)
+	if errCPUs != nil || errMemory != nil {
+		return nil, errors.New("give the virtual CPUs and the memory as numbers")
+	}
+	p, err := client.Place(ctx, api.PlaceRequest{VCPUs: vcpus, MemoryMiB: 1024 * gib})
+	if err != nil {
+		return nil, err
+	}
+	return &p, nil
+}
+
+func askDrainPlan(ctx context.Context, client *api.Client, text string) (*api.DrainPlan, error) {
+	hours, err := strconv.ParseFloat(text, 64)
+	if err != nil || !(hours > 0 && hours <= 7*24) {
+		return nil, errors.New("give the hours as a number, a week at most")
+	}
+	p, err := client.PlanDrain(ctx, time.Duration(hours*float64(time.Hour)), false)
+	if err != nil {
+		return nil, err
+	}
+	return &p, nil
+}

@@ -1,0 +1,237 @@
+package room
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"headroom/planner"
+	"headroom/planner/internal/lists"
+	"headroom/planner/internal/risk"
+)
+
+// Sheet is what a host tells about its room. Hosts exchange it as JSON, in pages.
+type Sheet struct {
+	// The receiver sets these, whatever the host says.
+	ID   planner.HostID `json:"-"`
+	Name string         `json:"-"`
+	Zone string         `json:"-"`
+
+	// Closed is why the host takes no VM; empty: it takes them.
+	Closed    string      `json:"closed,omitempty"`
+	Limits    risk.Limits `json:"limits"`
+	CoreSpeed float64     `json:"core_speed,omitempty"`
+	CPUs      int         `json:"cpus,omitempty"`
+	// Memory may be allocated in all. FreeMemory is what is left, by the size of its pages in KiB;
+	// 0 stands for ordinary ones.
+	Memory       planner.MiB         `json:"memory_mib"`
+	FreeMemory   map[int]planner.MiB `json:"free_memory_mib"`
+	Platform     string              `json:"platform,omitempty"`
+	MachineTypes []string            `json:"machine_types,omitempty"`
+	Pools        []string            `json:"pools,omitempty"`
+	Networks     []string            `json:"networks,omitempty"`
+	NUMANodes    []planner.NUMANode  `json:"numa_nodes,omitempty"`
+	// Overcommit is nil unless the host overcommits memory.
+	Overcommit *Overcommit `json:"overcommit,omitempty"`
+	// RecurringMemory and Avoided are as in planner.Host.
+	RecurringMemory planner.MiB `json:"recurring_memory_mib,omitempty"`
+	Avoided         string      `json:"avoided,omitempty"`
+	// Demand is that of all VMs, leases and holds together.
+	Demand *planner.Profile `json:"demand,omitempty"`
+	Holds  []Hold           `json:"holds,omitempty"`
+	// Expected are its holds for the drains of other hosts.
+	Expected []Hold `json:"expected,omitempty"`
+	VMs      []VM   `json:"vms"` // sorted by ID
+
+	// NewSheet leaves the fields below empty, and VM.DrainStays too. They are for the agent to set.
+
+	// Absence is its own drain; nil: none is under way or planned.
+	Absence *Absence `json:"absence,omitempty"`
+	// Containers names the guests that run and that no drain moves, and ShutOff those that are only defined.
+	Containers []string `json:"containers,omitempty"`
+	ShutOff    []string `json:"shut_off,omitempty"`
+	// Incompatible has the VM.Fingerprint of each VM that a sleeping host cannot run.
+	Incompatible []uint64 `json:"incompatible,omitempty"`
+	// Power is nil if its agent is too old to know of sleep.
+	Power *Power `json:"power,omitempty"`
+}
+
+// VM is a VM in a Sheet.
+type VM struct {
+	// Need has no forecasts, and a Profile only if that was asked for.
+	Need planner.Need `json:"need"`
+	// Stays is why the VM cannot run on another host; empty: it can.
+	Stays string `json:"stays,omitempty"`
+	// DrainStays is why a drain would leave it where it is, and DrainWaits why it would for the moment.
+	DrainStays string `json:"drain_stays,omitempty"`
+	DrainWaits string `json:"drain_waits,omitempty"`
+	// Home is the host that it has left in a drain, or its own if it has returned; empty: none is known.
+	Home planner.HostID `json:"home,omitempty"`
+	// Devices is nil unless it was asked for.
+	Devices *Devices `json:"devices,omitempty"`
+	// Arrives says that the VM is still on another host.
+	Arrives bool `json:"arrives,omitempty"`
+	// Assumed says that its demand is not measured. Else Days is for how many whole days it is.
+	Assumed bool `json:"assumed,omitempty"`
+	Days    int  `json:"days,omitempty"`
+}
+
+// Devices is what only another host can compare with its own.
+type Devices struct {
+	CPUModel string           `json:"cpu_model,omitempty"`
+	Hardware planner.Hardware `json:"hardware,omitzero"`
+	Disks    []planner.Disk   `json:"disks,omitempty"`
+}
+
+// NewSheet describes a host, which is a result of WithHolds.
+func NewSheet(h planner.Host, holds []Hold, p planner.Policy, now time.Time) *Sheet {
+	h.Thresholds = planner.Thresholds{} // they refuse nothing
+	h = h.WithAssumedDemand()
+	pending, demands := h.Scenarios(now)
+	s := &Sheet{ID: h.ID, Name: h.Name, Zone: h.Zone, Closed: h.WhyClosed(), Limits: pending.Limits, CoreSpeed: h.CoreSpeed, CPUs: h.CPUs,
+		Memory:     (h.Capacity.Memory - h.Reserve.Memory) * planner.MiB(max(1, h.MemoryOvercommit)),
+		FreeMemory: map[int]planner.MiB{0: h.FreeMemory(0, p)},
+		Platform:   h.Platform, MachineTypes: h.MachineTypes, Pools: h.Pools, Networks: h.Networks, NUMANodes: h.NUMANodes}
+	s.Avoided, s.RecurringMemory = h.Avoided, h.RecurringMemory
+	if h.MemoryOvercommit > 1 {
+		unallocated, unoccupied := h.FreeOvercommittedMemory(p)
+		s.Overcommit = &Overcommit{Unallocated: unallocated, Unoccupied: unoccupied}
+	}
+	s.closeIfExhausted(&h)
+	for _, o := range holds {
+		switch {
+		case o.IsOver(&h, now):
+		case o.Kind == ForDrain:
+			s.Expected = append(s.Expected, o)
+		default:
+			s.Holds = append(s.Holds, o)
+		}
+	}
+	for _, pages := range h.HugePages {
+		s.FreeMemory[pages.SizeKiB] = h.FreeMemory(pages.SizeKiB, p)
+	}
+	sum := sumDemands(&risk.Demand{risk.CPU: constantSeries(0)}, &pending.Demand)
+	for i, d := range demands {
+		if d != nil {
+			vm := s.describeVM(&h.VMs[i], *d, now)
+			if memory := &h.VMs[i].Mem; memory.Ready && memory.Peak.Known() {
+				vm.Need.Occupied = planner.MiB(memory.Peak.At(p.SlotProbability))
+			}
+			sum.Add(vm.Need.Profile.Demand(), 1)
+			s.VMs = append(s.VMs, vm)
+		}
+	}
+	for _, l := range h.Leases {
+		s.VMs = append(s.VMs, describeArrival(&l.Need, now))
+	}
+	for _, in := range h.Incoming {
+		s.VMs = append(s.VMs, describeArrival(&in.Need, now))
+	}
+	for i := range s.Holds {
+		if o := &s.Holds[i]; o.Kind == ForHost {
+			sum = o.weekOf(sum, now)
+		}
+	}
+	s.Demand = planner.NewProfile(now, sum)
+	slices.SortStableFunc(s.VMs, func(a, b VM) int { return cmp.Compare(a.Need.VM, b.Need.VM) })
+	s.VMs = slices.CompactFunc(s.VMs, func(a, b VM) bool { return a.Need.VM == b.Need.VM })
+	return s
+}
+
+// leastCores stands for no cores at all, since a limit of 0 means that there is no limit.
+const leastCores = 0.01
+
+// closeIfExhausted lets a host count as full whose own work and reserve leave nothing for VMs.
+func (s *Sheet) closeIfExhausted(h *planner.Host) {
+	if !h.Complete || s.Limits[risk.CPU] >= leastCores && s.Memory > 0 {
+		return
+	}
+	s.Closed = "the host's own processes and its reserve take all its cores"
+	if s.Memory <= 0 {
+		s.Closed = "the host's own processes and its reserve take all its memory"
+	}
+	s.Limits[risk.CPU] = max(s.Limits[risk.CPU], leastCores)
+	s.Memory = max(s.Memory, 0)
+}
+
+func (s *Sheet) describeVM(vm *planner.VM, d risk.Demand, now time.Time) VM {
+	out := VM{Need: OutlineVM(vm), Stays: cmp.Or(vm.Unmovable, vm.LocalDisks), Assumed: vm.Assumed != "" || vm.Suspended,
+		Days: len(d[risk.CPU].History) / daySteps, Home: vm.Home.Host, Devices: DevicesOf(vm)}
+	for r, limit := range s.Limits {
+		if limit == 0 && risk.Resource(r) != risk.CPU {
+			d[r] = risk.Series{}
+		}
+	}
+	d = fillWeek(d)
+	for i := range s.Holds {
+		if o := &s.Holds[i]; o.Kind == ForVM && o.Need.VM == vm.ID {
+			d = o.weekOf(d, now)
+		}
+	}
+	out.Need.Profile = planner.NewProfile(now, d)
+	return out
+}
+
+// describeArrival describes a VM that has a lease. A drain of this host has to move it on.
+func describeArrival(n *planner.Need, now time.Time) VM {
+	out := VM{Need: Outline(n), Arrives: true, Assumed: true, Home: n.Home.Host,
+		Devices: &Devices{CPUModel: n.CPUModel, Hardware: n.Hardware, Disks: n.Disks}}
+	out.Need.Profile = planner.NewProfile(now, n.Scenarios(now))
+	return out
+}
+
+// NewOfflineVM describes a guest that does not migrate live, for the sheet from which its host plans a drain.
+func NewOfflineVM(guest *planner.VM, now time.Time) VM {
+	out := VM{Need: OutlineVM(guest), Home: guest.Home.Host, Devices: DevicesOf(guest)}
+	out.Devices.CPUModel = ""
+	out.Need.Profile = planner.NewProfile(now, risk.Demand{risk.CPU: constantSeries(0)})
+	return out
+}
+
+// DevicesOf returns the devices of a VM.
+func DevicesOf(vm *planner.VM) *Devices {
+	return &Devices{CPUModel: vm.CPUModel, Hardware: vm.Hardware, Disks: vm.Disks}
+}
+
+// NeedWithDevices returns the VM's need as a host must know it to compare.
+func (vm *VM) NeedWithDevices() planner.Need {
+	n := Outline(&vm.Need)
+	if d := vm.Devices; d != nil {
+		n.CPUModel, n.Hardware, n.Disks = d.CPUModel, d.Hardware, d.Disks
+	}
+	return n
+}
+
+// NewDrainHold returns the need and the cores of the hold that a drain asks for. The VM must have a profile.
+func (vm *VM) NewDrainHold() Hold {
+	return Hold{Need: Outline(&vm.Need), Cores: soonDemand(vm.Need.Profile.Demand(), risk.CPU)}
+}
+
+// OutlineVM returns the Outline of what a VM needs.
+func OutlineVM(vm *planner.VM) planner.Need {
+	n := planner.NeedOf(planner.VM{ID: vm.ID, Name: vm.Name, Method: vm.Method,
+		VCPUs: vm.VCPUs, Memory: vm.Memory, HugePageKiB: vm.HugePageKiB, Hardware: vm.Hardware,
+		MachineType: vm.MachineType, Pools: vm.Pools, Networks: vm.Networks, Placement: vm.Placement, Policy: vm.Policy}, planner.Host{})
+	return Outline(&n)
+}
+
+// maxRules is how many rules of one kind count, as in a VM's metadata.
+const maxRules = 256
+
+// Outline returns the part of a need that says on which hosts a VM can start: its size, devices and rules.
+func Outline(n *planner.Need) planner.Need {
+	return planner.Need{VM: n.VM, Name: n.Name, Method: n.Method, VCPUs: n.VCPUs, Memory: n.Memory, HugePageKiB: n.HugePageKiB,
+		Occupied:    n.Occupied,
+		Hardware:    planner.Hardware{Platform: n.Hardware.Platform},
+		MachineType: n.MachineType, Pools: lists.First(n.Pools, maxRules), Networks: lists.First(n.Networks, maxRules), Placement: n.Placement,
+		Pin: n.Pin, Hosts: lists.First(n.Hosts, maxRules),
+		Affinity: lists.First(n.Affinity, maxRules), AntiAffinity: lists.First(n.AntiAffinity, maxRules),
+		PreferNear: lists.First(n.PreferNear, maxRules), PreferApart: lists.First(n.PreferApart, maxRules)}
+}
+
+// AddSlot notes a slot that the host has granted since it made the sheet.
+func (s *Sheet) AddSlot(o Hold) {
+	s.Holds = append(s.Holds, o)
+	s.allocateMemory(&o.Need)
+	s.Demand = planner.NewProfile(o.From, sumDemands(s.Demand.Demand(), &risk.Demand{risk.CPU: constantSeries(o.Cores)}))
+}
