@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"headroom/agent/config"
-	"headroom/agent/hypervisor"
 	"headroom/agent/hypervisor/simulated"
+	"headroom/agent/platform"
 	"headroom/cmd/headroom/internal/cli"
 	"headroom/tests/simcluster"
 )
@@ -69,7 +69,7 @@ func StartTwoAgents(t *testing.T) *simcluster.Cluster {
 		domain, _ := simulated.ExampleVM(1, i)
 		domain.Name = name
 		if name == "db2" {
-			domain.Metadata, _ = hypervisor.DecodeMetadata(`<vm xmlns="urn:headroom:1"><policy><host level="must-not">hv1</host></policy></vm>`)
+			domain.Metadata, _ = platform.DecodeMetadata(`<vm xmlns="urn:headroom:1"><policy><host level="must-not">hv1</host></policy></vm>`)
 		}
 		if err := c.AddVM(c.Hosts[i/2], domain, func(time.Duration) float64 { return 0.1 }); err != nil {
 			t.Fatal(err)
