@@ -18,10 +18,14 @@ import (
 
 // noteOthersMigration lists a move that headroom has not ordered. The planner learns nothing from it.
 func (a *Agent) noteOthersMigration(m driver.OthersMigration) {
-	a.migrations.Expect(planner.VM{ID: m.VM, Name: m.Name}, planner.Decision{}, records.CauseOther)
+	cause := records.CauseManager
+	if !m.IsAutomatic {
+		cause = records.CauseOther
+		a.gate.NoteManualDeparture()
+	}
+	a.migrations.Expect(planner.VM{ID: m.VM, Name: m.Name}, planner.Decision{}, cause)
 	a.migrations.Update(migration.Update{VM: m.VM, Attempt: m.Attempt, Role: migration.RoleSource, State: string(negotiate.OutcomeMoved), Closed: true},
 		records.Names{Self: a.opts.Name, Peer: m.To, VM: m.Name})
-	a.gate.NoteManualDeparture()
 	a.log.Info("a VM was migrated outside headroom", "vm", m.Name, "to", m.To)
 	a.publish("migration", string(m.VM), fmt.Sprintf("%s: migrated outside headroom to %s", m.Name, m.To))
 }

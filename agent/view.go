@@ -247,6 +247,7 @@ func (a *Agent) newPlannerVM(v *vms.VM) planner.VM {
 	if !dom.Migratable {
 		p.Unmovable = dom.MigrationBlocker
 	}
+	p.CanFailOver, p.FailoverBlocker = dom.CanFailOver, dom.FailoverBlocker
 	a.addLocalDisks(&p, dom)
 	if p.Measured {
 		p.NowCPU, p.NowUnserved = planner.Cores(v.Demand), planner.Cores(v.Unserved)

@@ -173,6 +173,10 @@ type VM struct {
 	AdviseOnly string `json:"advise_only,omitempty"`
 	// Unmovable is why the VM can never be migrated, such as "pass-through device".
 	Unmovable string `json:"unmovable,omitempty"`
+	// CanFailOver is true if Unmovable does not keep the VM from being restarted on another host. FailoverBlocker is a
+	// reason against only that.
+	CanFailOver     bool   `json:"can_fail_over,omitempty"`
+	FailoverBlocker string `json:"failover_blocker,omitempty"`
 	// LocalDisks is why the VM can move only with its disks; empty: it can move without them.
 	LocalDisks string `json:"local_disks,omitempty"`
 	// MovesDisks says that it may take them along.

@@ -34,7 +34,7 @@ type Migration struct {
 	Phase   string     `json:"phase"`
 	Outcome string     `json:"outcome,omitempty"`
 	Reason  string     `json:"reason,omitempty"`
-	Cause   string     `json:"cause"` // "planner", "operator", "peer" or "other"
+	Cause   string     `json:"cause"` // "planner", "operator", "peer", "manager" or "other"
 	Started time.Time  `json:"started"`
 	Ended   *time.Time `json:"ended"`
 	// Method is "offline" or "restart", or empty for a live migration. Only the source reports it.
@@ -102,6 +102,8 @@ type Destinations struct {
 	Obstacles []Obstacle    `json:"obstacles"` // What keeps the VM on its host
 	Hosts     []Destination `json:"hosts"`
 	Method    string        `json:"method,omitempty"` // offline or restart; absent for a live migration
+	// Held says why only an operator or a drain migrates the VM for now.
+	Held string `json:"held,omitempty"`
 }
 
 // Destination is a host that was asked whether it could take a VM.

@@ -84,6 +84,10 @@ type Domain struct {
 	// Migratable is false if the VM cannot be moved. MigrationBlocker then says why.
 	Migratable       bool
 	MigrationBlocker string
+	// CanFailOver is true if MigrationBlocker does not keep the VM from being restarted on another host.
+	CanFailOver bool
+	// FailoverBlocker says why it cannot be restarted there although it may migrate; "" if there is no such reason.
+	FailoverBlocker string
 	// LocalDisks says why the VM can move only with its disks; "" if it can move without them.
 	LocalDisks string
 	// DisksLocked means that no second process could write to the VM's disks, on any
@@ -94,8 +98,15 @@ type Domain struct {
 
 // Block keeps the VM from being moved. The first reason stays.
 func (d *Domain) Block(why string) {
+	if d.Migratable || d.CanFailOver {
+		d.Migratable, d.MigrationBlocker, d.CanFailOver = false, why, false
+	}
+}
+
+// BlockMigration is Block for a VM that could still be restarted on another host. A reason of Block replaces it.
+func (d *Domain) BlockMigration(why string) {
 	if d.Migratable {
-		d.Migratable, d.MigrationBlocker = false, why
+		d.Migratable, d.MigrationBlocker, d.CanFailOver = false, why, true
 	}
 }
 

@@ -22,8 +22,9 @@ const MaxMigrations = 200
 const (
 	CausePlanner  = "planner"
 	CauseOperator = "operator"
-	CauseOther    = "other" // not headroom, but a manager or its user
-	causePeer     = "peer"  // at the destination
+	CauseOther    = "other"   // not headroom, but a manager or its user
+	CauseManager  = "manager" // known to be the manager's own decision, such as a failback
+	causePeer     = "peer"    // at the destination
 )
 
 // outcomeUnknown is that of a migration during which the agent has stopped.

@@ -21,7 +21,7 @@ func (s *Source) Destinations(ctx context.Context, name string) (api.Destination
 	}
 	vm.Unmovable = cmp.Or(vm.Unmovable, dom.AdviseOnly)
 	out := api.Destinations{VM: string(vm.ID), Name: vm.Name, Obstacles: newObstacles(vm.MigrationRefusals()), Hosts: []api.Destination{}}
-	out.Method = string(vm.Method)
+	out.Method, out.Held = string(vm.Method), vm.Held
 	var alive []planner.HostID
 	for _, h := range hosts.FilterPeers(s.opts.Cluster.ListHosts(), hosts.Host.IsMember) {
 		if h.CanAnswer() {

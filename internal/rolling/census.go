@@ -27,6 +27,10 @@ type VMRecord struct {
 	Name string `json:"name"`
 }
 
+func (vm VMRecord) isIn(namesOrIDs []string) bool {
+	return slices.Contains(namesOrIDs, vm.Name) || slices.Contains(namesOrIDs, vm.ID)
+}
+
 func hasVM(vms []VMRecord, id string) bool {
 	return slices.ContainsFunc(vms, func(vm VMRecord) bool { return vm.ID == id })
 }
@@ -73,7 +77,7 @@ func (s *census) check(ctx context.Context) error {
 	running, unanswered := s.conductor.findRunningVMs(ctx)
 	var missing []string
 	for _, vm := range s.host.VMs {
-		if !running[vm.ID] && !slices.Contains(s.excused, vm.Name) && !slices.Contains(s.excused, vm.ID) {
+		if !running[vm.ID] && !vm.isIn(s.excused) {
 			missing = append(missing, vm.Name)
 		}
 	}

@@ -197,5 +197,25 @@ func (c *Conductor) finishHost(ctx context.Context, h *HostRecord) (api.RollingS
 	if len(h.Away) > 0 {
 		sleep(ctx, listingDelay) // a VM that has died in its return may still be listed
 	}
+	if c.After != nil && len(h.Away) == 0 {
+		c.awaitOtherReturns(ctx, h)
+	}
 	return api.StageDone, c.await(ctx, h.Name, Blocked, c.newCensus(h, nil).check)
+}
+
+// awaitOtherReturns gives the VMs time that Options.After brings back, as HA does. Otherwise the next drain would move them on.
+func (c *Conductor) awaitOtherReturns(ctx context.Context, h *HostRecord) {
+	var progress Progress
+	changedAt := time.Now()
+	_ = c.await(ctx, h.Name, Blocked, func(ctx context.Context) error { // they may also run elsewhere
+		running, _ := listRunningVMs(ctx, c.clientOf(h.Name)) // without a list, all are away
+		away := slices.DeleteFunc(slices.Clone(h.VMs), func(vm VMRecord) bool { return hasVM(running, vm.ID) || vm.isIn(c.AllowedStopped) })
+		if progress.HasAdvanced(ctx, len(away)) {
+			changedAt = time.Now()
+		}
+		if len(away) == 0 || time.Since(changedAt) > settleTime {
+			return nil
+		}
+		return fmt.Errorf("--after has not brought back %s yet", away[0].Name)
+	})
 }

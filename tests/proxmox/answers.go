@@ -12,10 +12,10 @@ import (
 )
 
 func (c *Cluster) getStatus(r *request) (any, error) {
-	out := []object{{"type": "cluster", "id": "cluster", "name": "stand-in", "nodes": len(c.nodeNames()), "version": 3, "quorate": toNumber(c.hasQuorum)}}
+	out := []object{{"type": "cluster", "id": "cluster", "name": "stand-in", "nodes": len(c.nodeNames()), "version": 3, "quorate": toNumber(c.hasQuorum())}}
 	for i, node := range c.nodeNames() {
 		out = append(out, object{"type": "node", "id": "node/" + node, "name": node,
-			"nodeid": i + 1, "level": "", "ip": fmt.Sprint("127.0.0.", i+2), "online": 1, "local": toNumber(node == r.local)})
+			"nodeid": i + 1, "level": "", "ip": fmt.Sprint("127.0.0.", i+2), "online": toNumber(!c.offline[node]), "local": toNumber(node == r.local)})
 	}
 	return out, nil
 }
@@ -75,7 +75,10 @@ func (c *Cluster) listReplication(*request) (any, error) {
 
 func (c *Cluster) getHAStatus(r *request) (any, error) {
 	now := time.Now().Format(time.ANSIC)
-	quorum := object{"id": "quorum", "type": "quorum", "node": r.local, "status": "OK", "quorate": toNumber(c.hasQuorum)}
+	quorum := object{"id": "quorum", "type": "quorum", "node": r.local, "status": "OK", "quorate": toNumber(c.hasQuorum())}
+	if !c.hasQuorum() {
+		quorum["status"] = fmt.Sprintf("No quorum on node '%s'!", r.local)
+	}
 	if len(c.modes) == 0 && !slices.ContainsFunc(slices.Collect(maps.Values(c.guests)), func(g *guest) bool { return g.haState != "" }) {
 		return []object{quorum, {"id": "fencing", "type": "fencing", "node": "h0", "status": "standby (CRM watchdog standby)", "armed-state": "standby"}}, nil
 	}
@@ -213,7 +216,7 @@ func (c *Cluster) getRRD(r *request) (any, error) {
 
 // checkGuest is what both the check and the order begin with.
 func (c *Cluster) checkGuest(g *guest) error {
-	if !c.hasQuorum {
+	if !c.hasQuorum() {
 		return newServerError("cluster not ready - no quorum?")
 	}
 	if lock, ok := g.config["lock"]; ok {

@@ -48,6 +48,7 @@ var methods = []method{
 	{"GET /cluster/resources", "", (*Cluster).listResources},
 	{"GET /cluster/replication", "", (*Cluster).listReplication},
 	{"GET /cluster/ha/status/current", "Sys.Audit", (*Cluster).getHAStatus},
+	{"GET /cluster/ha/groups", "Sys.Audit", func(c *Cluster, _ *request) (any, error) { return append([]object{}, c.groups...), nil }},
 	{"GET /cluster/ha/rules", "Sys.Audit", (*Cluster).listRules},
 	{"GET /nodes/{node}/capabilities/qemu/migration", "Sys.Audit", func(*Cluster, *request) (any, error) { return object{"has-dbus-vmstate": true}, nil }},
 	{"GET /nodes/{node}/tasks", "", (*Cluster).listTasks},
@@ -93,7 +94,7 @@ func (c *Cluster) serve(w http.ResponseWriter, r *request, m method) {
 	var delay time.Duration
 	var isDropped bool
 	c.change(func() {
-		c.calls, delay, isDropped = append(c.calls, call{r.local, time.Now()}), c.delay, c.isAway
+		c.calls, delay, isDropped = append(c.calls, call{r.local, time.Now()}), c.delay, c.isAway || c.offline[r.local]
 		if err := errors.Join(r.ParseForm(), c.schema.check(m.pattern, r.Request)); err != nil {
 			c.schemaErrors = append(c.schemaErrors, fmt.Sprintf("%s %s: %v", r.Method, r.URL, err))
 		}

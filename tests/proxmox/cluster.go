@@ -32,9 +32,10 @@ type Cluster struct {
 	schema schema // nil: requests are not checked
 	dir    string
 	// ctx ends the tasks and the guests.
-	ctx     context.Context
-	close   func()
-	working sync.WaitGroup // tasks
+	ctx      context.Context
+	close    func()
+	working  sync.WaitGroup // tasks
+	managing sync.WaitGroup // HA
 
 	mu    sync.Mutex
 	state // guarded by mu
@@ -48,11 +49,13 @@ type state struct {
 	tasks  []*task // oldest first
 	calls  []call
 
-	rights     []string // of the token; nil: it is not known
-	hasQuorum  bool
+	rights     []string        // of the token; nil: it is not known
+	offline    map[string]bool // by node
+	ha         haManager
 	rebalances bool
 	version    int               // of Proxmox VE
 	modes      map[string]string // of the nodes' resource managers, if not "active"
+	groups     []object          // of HA in version 8
 	rules      []object          // of HA
 	// delay is how long an answer takes, and copyTime a copy at least.
 	delay, copyTime time.Duration
@@ -62,6 +65,10 @@ type state struct {
 	// paused at its destination. A copy that stalls does not converge.
 	failure                        string
 	keepsLock, resumeFails, stalls bool
+	// killsTask ends the next copy before it can clean up, as does a stop on a busy node.
+	killsTask bool
+	// leftovers are the volumes that killed tasks have left.
+	leftovers map[volume]bool
 	// startFailure is what the destination says in place of starting its QEMU.
 	startFailure string
 	// linkSpeed is that of the network for migrations, in bytes/s; 0: any. No answer tells it.
@@ -73,6 +80,8 @@ type state struct {
 	// requests counts the requests to migrate that came with the token, and coldMigrations those of a stopped guest.
 	requests, coldMigrations int
 }
+
+type volume struct{ node, id string }
 
 // object is a JSON object. Perl's have no fixed types.
 type object = map[string]any
@@ -118,6 +127,7 @@ func newCluster(ctx context.Context, l *lab.Lab, bin, schemaFile string) (*Clust
 	if err = errors.Join(err, c.Reset()); err != nil {
 		return nil, errors.Join(err, c.shutDown())
 	}
+	c.managing.Go(c.runHA)
 	return c, nil
 }
 
@@ -154,6 +164,7 @@ func tokenFileOf(n *cluster.Node) string { return filepath.Join(etcOf(n), "headr
 // Reset stops agents and guests, and leaves a sound cluster of version 9.
 func (c *Cluster) Reset() error {
 	err := errors.Join(c.Agents.Stop(), c.Agents.RemoveData())
+	c.change(func() { c.ha.isRunning = false })
 	c.working.Wait()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -163,7 +174,8 @@ func (c *Cluster) Reset() error {
 	for _, g := range c.containers {
 		err = errors.Join(err, g.stopContainer())
 	}
-	c.state = state{guests: map[int]*guest{}, modes: map[string]string{}, containers: map[int]*guest{}, hasQuorum: true, version: 9,
+	c.state = state{guests: map[int]*guest{}, modes: map[string]string{}, containers: map[int]*guest{}, version: 9,
+		offline: map[string]bool{}, leftovers: map[volume]bool{}, ha: haManager{isRunning: true, requests: map[string]bool{}},
 		rights: []string{"Sys.Audit", "VM.Audit", "VM.Migrate"}}
 	for _, n := range c.Agents.Nodes {
 		_ = os.Remove(n.Log()) // there is none at first
@@ -175,6 +187,7 @@ func (c *Cluster) Reset() error {
 // shutDown ends the servers, the guests and the agents.
 func (c *Cluster) shutDown() error {
 	c.close()
+	c.managing.Wait()
 	return c.Reset()
 }
 

@@ -27,6 +27,8 @@ type guest struct {
 	socket net.Listener
 
 	haState string // "": it is not under HA
+	// evacuatedFrom is the node to which HA returns it after the maintenance mode.
+	evacuatedFrom string
 	// failback and group are HA's.
 	failback int
 	group    string

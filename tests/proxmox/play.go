@@ -33,6 +33,8 @@ type Situation struct {
 	requests int
 	// coldMigrations is how many of them migrate web while it is shut off.
 	coldMigrations int
+	// isFenced says that a watchdog resets a node.
+	isFenced bool
 }
 
 // step does something, and returns an error if the agents do not answer it as they should.
@@ -100,6 +102,9 @@ func (c *Cluster) checkEnd(ctx context.Context, s *Situation) error {
 	if home := cmp.Or(s.home, "h0"); g.node != home || end.requests != s.requests || end.coldMigrations != s.coldMigrations {
 		errs = append(errs, fmt.Errorf("web is on %s after %d orders, %d of them cold; want %s and %d", g.node, end.requests, end.coldMigrations,
 			home, s.requests))
+	}
+	if len(end.ha.fenced) > 0 != s.isFenced {
+		errs = append(errs, fmt.Errorf("the watchdogs have reset %q", end.ha.fenced))
 	}
 	if g.process != nil && !g.isPaused {
 		errs = append(errs, c.checkCounts(ctx))

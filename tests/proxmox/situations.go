@@ -9,7 +9,7 @@ import (
 // Situations returns all that the stand-in plays, on three nodes.
 func Situations() []Situation {
 	return slices.Concat(migrationSituations, offlineSituations, controlSituations, ruleSituations, haSituations, faultSituations, tokenSituations,
-		safetySituations)
+		safetySituations, volumeSituations, maintenanceSituations)
 }
 
 const migrate = "migrate web --to h1 --wait"
@@ -17,6 +17,7 @@ const migrate = "migrate web --to h1 --wait"
 var (
 	migrations = expectOutput("h0", migrate, "web runs on h1")
 	hasMoved   = retryStep(expectOutput("h0", "migrations", `web +h0 +h1 +source +1 +moved`))
+	failsOver  = retryStep(expectOutput("h0", "capacity", `N\+1 OK`))
 	isPaused   = changeState(func(s *state) { s.guests[web].isPaused = true })
 	isStopped  = changeState(func(s *state) { s.guests[web].process.stop(); s.guests[web].process = nil })
 	starts     = inOrder(expectOutput("h0", "migrate web --to h1", "h1"), isRequested)
@@ -91,7 +92,7 @@ var migrationSituations = []Situation{
 	{Name: "a local CD", guest: hasLocal(object{"volid": "local:iso/debian.iso", "cdrom": 1}, ""),
 		play: inOrder(isRefused("eject it"), expectOutput("h0", "doctor", "web cannot move.*eject it"))},
 	{Name: "a local drive of cloud-init",
-		guest: hasLocal(object{"volid": "local:100/vm-100-cloudinit.qcow2", "cdrom": 1}, ""), play: migrations, home: "h1", requests: 1},
+		guest: hasLocal(cloudInitDrive, ""), play: migrations, home: "h1", requests: 1},
 	{Name: "a passed-through device", guest: func(g *guest) { g.devices = []string{"hostpci0"} }, play: isRefused("devices of this node: hostpci0")},
 	{Name: "the destination lacks the storage",
 		guest: func(g *guest) { g.lacksStorage = []string{"h1"} }, play: isRefused("h1 does not have its storage fast")},
@@ -113,7 +114,7 @@ var haSituations = []Situation{
 	{Name: "a guest under HA has two tasks", guest: underHA, play: migrations, home: "h1", requests: 1},
 	{Name: "HA's copy fails", guest: underHA, cluster: func(s *state) { s.failure = "Broken pipe" }, requests: 1,
 		play: expectOutput("h0", migrate, "stays on this host.*Broken pipe; see pvenode task log 'UPID:h0:.*qmigrate")},
-	{Name: "HA would fail back", guest: underHA, play: isRefused("HA rule best keeps it on h0"),
+	{Name: "HA would fail back", guest: underHA, play: inOrder(isRefused("HA rule best keeps it on h0"), failsOver),
 		cluster: hasRule(object{"rule": "best", "type": "node-affinity", "resources": "vm:100", "nodes": "h0:2,h1:1", "strict": 0})},
 	{Name: "a rule of HA is a moment old", guest: underHA, play: inOrder(
 		changeState(hasRule(object{"rule": "best", "type": "node-affinity", "resources": "vm:100", "nodes": "h0:2,h1:1"})),
@@ -126,20 +127,23 @@ var haSituations = []Situation{
 	{Name: "HA keeps guests apart", guest: underHA, prepare: hasNeighbour(func(g *guest) { g.node, g.haState = "h1", "started" }),
 		cluster: hasRule(object{"rule": "apart", "type": "resource-affinity", "resources": "vm:100,vm:101", "affinity": "negative"}),
 		play:    isRefused("must not share a host with db")},
-	{Name: "HA keeps guests together", guest: underHA, prepare: hasNeighbour(underHA), play: isRefused("together with vm:101"),
+	{Name: "HA keeps guests together", guest: underHA, prepare: hasNeighbour(underHA), play: inOrder(isRefused("together with vm:101"), failsOver),
 		cluster: hasRule(object{"rule": "pair", "type": "resource-affinity", "resources": "vm:100,vm:101", "affinity": "positive"})},
 	{Name: "the destination is in maintenance",
 		cluster: func(s *state) { s.modes["h1"] = "maintenance mode" }, play: isRefused("h1 is in HA's maintenance mode")},
 	{Name: "HA has no master", guest: underHA, cluster: func(s *state) { s.modes["master"] = "old timestamp - dead?" },
 		play: expectOutput("h0", migrate, "no active master")},
 	{Name: "a group of HA in version 8", guest: func(g *guest) { g.haState, g.group = "started", "fast" }, cluster: func(s *state) { s.version = 8 },
-		play: isRefused("HA group fast")},
+		play: inOrder(isRefused("HA group fast"), failsOver)},
+	{Name: "a restricted group of one node", guest: func(g *guest) { g.haState, g.group = "started", "fast" },
+		cluster: func(s *state) { s.version, s.groups = 8, []object{{"group": "fast", "nodes": "h0", "restricted": 1}} },
+		play:    expectOutput("h0", "capacity", `N\+1 not met`)},
 	{Name: "Proxmox VE rebalances", mode: "auto", cluster: func(s *state) { s.rebalances = true },
 		play: inOrder(expectOutput("h0", "doctor", "only advises: Proxmox VE rebalances"), expectOutput("h0", "status", `Mode: +advise`))},
 }
 
 var faultSituations = []Situation{
-	{Name: "no quorum", cluster: func(s *state) { s.hasQuorum = false }, isUnready: true,
+	{Name: "no quorum", cluster: func(s *state) { s.offline["h1"], s.offline["h2"] = true, true }, isUnready: true,
 		play: inOrder(retryStep(expectOutput("h0", "status", "no quorum")), expectOutput("h0", migrate, "not possible now.*quorum"))},
 	{Name: "a task fails", cluster: func(s *state) { s.failure = "Broken pipe" }, requests: 1,
 		play: expectOutput("h0", migrate, "stays on this host.*Broken pipe; see pvenode task log")},

@@ -75,3 +75,32 @@ var controlSituations = []Situation{
 		),
 	},
 }
+
+const cloudInitVolume = "local:100/vm-100-cloudinit.qcow2"
+
+var (
+	cloudInitDrive = object{"volid": cloudInitVolume, "cdrom": 1, "is_cloudinit": 1}
+	tpmState       = object{"volid": "local-lvm:vm-100-disk-0", "size": 4 << 20, "cdrom": 0, "is_tpmstate": 1}
+)
+
+// volumeSituations are about what Proxmox VE copies besides the memory.
+var volumeSituations = []Situation{
+	{Name: "a copy with a cloud-init drive is not stopped", guest: hasLocal(cloudInitDrive, ""), home: "h1", requests: 1, play: inOrder(
+		changeState(func(s *state) { s.linkSpeed = 50_000 }),
+		starts,
+		retryStep(expectOutput("h0", "migrations", `migrating \d+ %`)),
+		expectOutput("h0", "migrate web --cancel", "kills a stopped task"),
+		hasMoved,
+	)},
+	{Name: "a killed task leaves a cloud-init drive", guest: hasLocal(cloudInitDrive, ""), home: "h1", requests: 3, play: inOrder(
+		changeState(func(s *state) { s.killsTask = true }),
+		expectOutput("h0", migrate, "was killed.*pvesm free "+cloudInitVolume),
+		expectOutput("h0", migrate, "an earlier migration.*pvesm free "+cloudInitVolume),
+		changeState(func(s *state) { delete(s.leftovers, volume{"h1", cloudInitVolume}) }),
+		migrations,
+	)},
+	{Name: "a local TPM state migrates, but does not fail over", guest: hasLocal(tpmState, ""), home: "h1", requests: 1,
+		play: inOrder(expectOutput("h0", "capacity", "TPM state"), migrations)},
+	{Name: "the copy of a disk shows its progress", guest: hasLocal(localDisk, "headroom.disks.move"), home: "h1", requests: 1,
+		play: inOrder(starts, retryStep(expectOutput("h0", "migrations", `migrating (25|38|50|62|75) %`)), hasMoved)},
+}

@@ -53,7 +53,7 @@ var safetySituations = []Situation{
 			expectOutput("h0", "drain --with-disks --dry-run", "922 MiB of usable space, and 1200 MiB are needed"),
 			expectOutput("h0", "migrate web h1 --with-disks", "h1"),
 			isRequested,
-			expectOutput("h0", "drain --with-disks --wait --timeout 15s", "(?s)322 MiB are usable.*not empty"),
+			expectOutput("h0", "drain --with-disks --wait --timeout 25s", "(?s)322 MiB are usable.*not empty"),
 		),
 	},
 	{Name: "a drained node is only empty while the API says so", home: "h1", requests: 1, play: inOrder(

@@ -1,7 +1,11 @@
 package proxmox
 
 import (
+	"errors"
+	"fmt"
+	"maps"
 	"slices"
+	"time"
 )
 
 // storageSize is the capacity of each storage, in bytes.
@@ -39,4 +43,43 @@ func (c *Cluster) listStorages(r *request) (any, error) {
 		{"storage": "nas", "type": "nfs", "active": 1, "enabled": 1, "shared": 1, "avail": c.freeSpace, "total": storageSize},
 	}
 	return slices.DeleteFunc(all, func(s object) bool { return r.Form.Has("storage") && s["storage"] != r.FormValue("storage") }), nil
+}
+
+// isGenerated reports whether a volume is copied unasked, and before the destination's QEMU starts.
+func isGenerated(disk object) bool { return disk["is_cloudinit"] == 1 || disk["is_tpmstate"] == 1 }
+
+// copyVolumes writes the log of the copies of a guest's local volumes, and returns them as the destination names them.
+func (c *Cluster) copyVolumes(t *task, g *guest, to string, withDisks bool) (arrived []object, _ error) {
+	if !withDisks && slices.ContainsFunc(g.localDisks, func(disk object) bool { return !isGenerated(disk) }) {
+		return nil, errors.New("can't live migrate attached local disks without with-local-disks option")
+	}
+	for i, disk := range g.localDisks {
+		id, copied := fmt.Sprint(disk["volid"]), maps.Clone(disk)
+		if isGenerated(disk) {
+			c.writeLog(t, "found generated disk '%s' (in current VM config)", id)
+		}
+		var isTaken bool
+		c.change(func() { isTaken = c.leftovers[volume{to, id}] })
+		if disk["is_cloudinit"] != 1 && g.replicas == nil {
+			copied["volid"] = fmt.Sprintf("local-lvm:vm-%d-disk-%d", g.vmid, len(g.localDisks)+i)
+		} else if isTaken {
+			c.writeLog(t, "file '%s' already exists", id)
+			return nil, fmt.Errorf("storage migration for '%s' failed", id)
+		}
+		c.writeLog(t, "volume '%s' is '%s' on the target", id, copied["volid"])
+		if arrived = append(arrived, copied); !isGenerated(disk) {
+			c.writeMirrorLog(t, i)
+		}
+	}
+	return arrived, nil
+}
+
+func (c *Cluster) writeMirrorLog(t *task, index int) {
+	const seconds = 8
+	c.writeLog(t, "starting storage migration")
+	for second := range seconds {
+		c.writeLog(t, "mirror-scsi%d: transferred %d.0 MiB of %d.0 MiB (%.2f%%) in %[2]ds", index, second, seconds, 100*float64(second)/seconds)
+		time.Sleep(time.Second)
+	}
+	c.writeLog(t, "mirror-scsi%d: transferred %d.0 MiB of %[2]d.0 MiB (100.00%%) in %[2]ds, ready", index, seconds)
 }

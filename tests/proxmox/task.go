@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -49,8 +48,8 @@ func (c *Cluster) writeLog(t *task, format string, args ...any) (isStopped bool)
 	return isStopped
 }
 
-// haRound is how long HA takes to act on a request. The real one takes up to twenty seconds.
-const haRound = 7 * time.Second
+// errKilled ends a task that neither cleans up nor writes its result. Proxmox VE kills a task five seconds after its stop.
+var errKilled = errors.New("killed")
 
 // startTask runs work in the background. The caller holds c.mu, and work does not. The status of a task that fails has no reason.
 func (c *Cluster) startTask(g *guest, kind, user string, work func(*task) error) *task {
@@ -58,7 +57,9 @@ func (c *Cluster) startTask(g *guest, kind, user string, work func(*task) error)
 	c.tasks = append(c.tasks, t)
 	c.working.Go(func() {
 		status := "OK"
-		if err := work(t); err != nil {
+		if err := work(t); errors.Is(err, errKilled) {
+			status = "unexpected status"
+		} else if err != nil {
 			status = "migration problems"
 			c.writeLog(t, "ERROR: %v", err)
 			c.writeLog(t, "ERROR: migration finished with problems (duration 00:00:09)")
@@ -75,14 +76,7 @@ func (c *Cluster) startMigration(g *guest, to, user string, withDisks bool) *tas
 	}
 	c.working.Go(func() {
 		time.Sleep(haRound)
-		c.change(func() { g.haState = "migrate" })
-		time.Sleep(haRound)
-		c.change(func() {
-			c.startTask(g, "qmigrate", "root@pam", func(t *task) error {
-				defer c.change(func() { g.haState = g.requestedState() })
-				return c.migrate(t, g, to, true)
-			})
-		})
+		c.change(func() { c.startHAMigration(g, to) })
 	})
 	return c.startTask(g, "hamigrate", user, func(*task) error { return nil })
 }
@@ -100,11 +94,12 @@ func (c *Cluster) migrate(t *task, g *guest, to string, withDisks bool) error {
 	if !s.keepsLock {
 		defer c.change(func() { delete(g.config, "lock") })
 	}
-	hasDisk := slices.ContainsFunc(g.localDisks, func(d object) bool { return d["cdrom"] == 0 })
 	if old == nil {
 		return nil
-	} else if hasDisk && !withDisks {
-		return errors.New("can't live migrate attached local disks without with-local-disks option")
+	}
+	arrived, err := c.copyVolumes(t, g, to, withDisks)
+	if err != nil {
+		return err
 	}
 	socket := filepath.Join(c.dir, fmt.Sprint(g.vmid, ".migrate"))
 	c.writeLog(t, "starting VM %d on remote node '%s'", g.vmid, to)
@@ -120,6 +115,8 @@ func (c *Cluster) migrate(t *task, g *guest, to string, withDisks bool) error {
 	case s.failure != "":
 		c.writeLog(t, "migration status error: failed - %s", s.failure)
 		err = errors.New("online migrate failure - aborting")
+	case s.killsTask:
+		err = errKilled
 	case s.stalls:
 		err = c.writeStalledLog(t)
 	default:
@@ -127,8 +124,9 @@ func (c *Cluster) migrate(t *task, g *guest, to string, withDisks bool) error {
 	}
 	if err != nil {
 		next.stop()
-		return err
+		return c.abortCopy(t, to, arrived, err)
 	}
+	c.change(func() { g.localDisks = arrived })
 	c.change(func() { g.node, g.process, g.isPaused = to, next, g.isPaused || s.resumeFails })
 	defer old.stop()
 	if s.resumeFails {
@@ -138,6 +136,21 @@ func (c *Cluster) migrate(t *task, g *guest, to string, withDisks bool) error {
 		_, err = next.askMonitor("cont")
 	}
 	return err
+}
+
+// abortCopy returns how a failed task ends. One that was stopped is killed before it has removed its copies of the volumes.
+func (c *Cluster) abortCopy(t *task, to string, copies []object, cause error) error {
+	isStopped := c.writeLog(t, "ERROR: %v", cause)
+	if !isStopped && !errors.Is(cause, errKilled) {
+		return cause
+	}
+	c.change(func() {
+		c.killsTask = false
+		for _, disk := range copies {
+			c.leftovers[volume{to, fmt.Sprint(disk["volid"])}] = true
+		}
+	})
+	return errKilled
 }
 
 // copyMemory lets QEMU copy at a speed, and writes what it says to the log.

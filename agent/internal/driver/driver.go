@@ -151,6 +151,8 @@ type OthersMigration struct {
 	VM       planner.VMID
 	Name, To string
 	Attempt  planner.Attempt
+	// IsAutomatic is true if the manager has decided it, and not a person.
+	IsAutomatic bool
 }
 
 // Mesh connects this host to its cluster: mesh.Mesh.

@@ -102,7 +102,9 @@ type Place struct {
 	WhyNoCancel string
 	// IsEvacuation says that the source is in the manager's maintenance mode.
 	IsEvacuation bool
-	Copy         Copy
+	// IsAutomatic says that the manager has moved the VM without a request, and decides itself whether it returns.
+	IsAutomatic bool
+	Copy        Copy
 }
 
 // Copy is what a manager tells the source about the copy of a VM. What is 0 is not known.

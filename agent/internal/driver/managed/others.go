@@ -129,12 +129,12 @@ func (d *Driver) handOverHistory(ctx context.Context, s sighting, place *Place) 
 	d.mu.Lock()
 	r := d.records[s.vm]
 	tell := request{Kind: kindMoved, VM: s.vm, Migrations: r.Migrations}
-	tell.IsEvacuation = place.IsEvacuation || d.info.Load().Maintenance != ""
+	tell.IsEvacuation = place.IsEvacuation || place.IsAutomatic || d.info.Load().Maintenance != ""
 	r.Attempt++
 	r.addMigration(d.agent.ID, r.Migrations, time.Now())
 	d.noteRecord(s.vm, r)
 	d.mu.Unlock()
-	d.agent.NoteOthersMigration(driver.OthersMigration{VM: s.vm, Name: s.name, Attempt: r.Attempt, To: node})
+	d.agent.NoteOthersMigration(driver.OthersMigration{VM: s.vm, Name: s.name, Attempt: r.Attempt, To: node, IsAutomatic: place.IsAutomatic})
 
 	peers := d.agent.Cluster.List()
 	i := slices.IndexFunc(peers, func(p planner.Peer) bool { return p.Alive && hostname.Same(p.Name, node) })

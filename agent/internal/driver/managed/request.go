@@ -45,7 +45,7 @@ type request struct {
 	Method    planner.Method `json:"method,omitempty"`
 	// HasSafetyChecks is false if the sender is too old to claim CPU flags, networks and files.
 	HasSafetyChecks bool `json:"safety_checks,omitempty"`
-	// IsEvacuation says that the sender is in maintenance, with kindMoved.
+	// IsEvacuation says that the sender is in maintenance, or that the manager has chosen the destination, with kindMoved.
 	IsEvacuation bool `json:"evacuation,omitempty"`
 	// Migrations are the VM's earlier ones, with kindReserve and kindMoved.
 	Migrations []time.Time `json:"moves,omitempty"`

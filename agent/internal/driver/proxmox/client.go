@@ -65,6 +65,7 @@ type Manager struct {
 
 	cluster       rest.Cache[cluster]
 	voters        rest.Cache[voters]
+	groups        rest.Cache[[]haGroup]
 	options       rest.Cache[options]
 	replicas      rest.Cache[map[string][]string]
 	list          rest.Cache[listing]
@@ -74,6 +75,8 @@ type Manager struct {
 	locator       blockdev.Locator
 	// hasConntrack says for each node whether the state of a VM's firewall could move there at the last CheckMigration.
 	hasConntrack sync.Map
+	// closedAt has for each node the time.Time at which HA was last seen to send nothing to it.
+	closedAt sync.Map
 	// certificate is the last one that pveproxy was seen to have.
 	certificate atomic.Pointer[x509.Certificate]
 

@@ -74,9 +74,10 @@ type nodeProblems struct {
 }
 
 type localDisk struct {
-	Volume string `json:"volid"`
-	Size   number `json:"size"`
-	IsCD   number `json:"cdrom"`
+	Volume     string `json:"volid"`
+	Size       number `json:"size"`
+	IsCD       number `json:"cdrom"`
+	IsTPMState number `json:"is_tpmstate"`
 	// MayReplicate says that a job of replication includes it, if the VM has one.
 	MayReplicate number `json:"replicate"`
 	// Snapshots has the names of those that use the disk.
@@ -243,6 +244,8 @@ func (p *precondition) addToDomain(dom *platform.Domain, isReplicated bool) {
 		case isReplicated && disk.MayReplicate != 0: // the nodes that may get the VM have it, and get only its last changes
 		case len(disk.Snapshots) > 0 && !isOffline: // offline, Proxmox VE copies the snapshots or refuses to begin
 			dom.Block(fmt.Sprintf("its disk %s is only on this node and has snapshots: remove them, or replicate it", disk.Volume))
+		case disk.IsTPMState != 0: // it moves along by itself
+			dom.FailoverBlocker = fmt.Sprintf("its TPM state %s is only on this node", disk.Volume)
 		case disk.Size <= 0 && !isOffline:
 			dom.Block(fmt.Sprintf("its disk %s is only on this node, and its size is not known: remove it if it is unused", disk.Volume))
 		default:

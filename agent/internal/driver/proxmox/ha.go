@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"headroom/agent/api"
 	"headroom/agent/internal/driver/rest"
@@ -27,6 +28,7 @@ type highAvailability struct {
 	rules                 []haRule           // that are in force
 	// lacksRules says that this version has groups instead.
 	lacksRules bool
+	groups     []haGroup
 }
 
 // service is an entry of HA's status: a guest, or else a node's resource manager.
@@ -54,6 +56,47 @@ type haRule struct {
 	Affinity  string                     `json:"affinity"`
 	Disable   number                     `json:"disable"`
 	Errors    map[string]json.RawMessage `json:"errors"` // HA ignores a rule that has some
+}
+
+// haGroup is what version 8 has in place of a node affinity rule.
+type haGroup struct {
+	Name       word   `json:"group"`
+	Nodes      word   `json:"nodes"`
+	Restricted number `json:"restricted"`
+	NoFailback number `json:"nofailback"`
+}
+
+// findGroup returns the zero value for a guest without a group.
+func (ha *highAvailability) findGroup(s *service) haGroup {
+	if i := slices.IndexFunc(ha.groups, func(g haGroup) bool { return g.Name == s.Group }); i >= 0 {
+		return ha.groups[i]
+	}
+	return haGroup{}
+}
+
+// priorityOf returns -1 for a node that is not in the list of a rule or group.
+func priorityOf(nodes word, node string) int {
+	for entry := range strings.SplitSeq(string(nodes), ",") {
+		if name, text, _ := strings.Cut(entry, ":"); name == node {
+			priority, _ := strconv.Atoi(text) // 0 if none is given
+			return priority
+		}
+	}
+	return -1
+}
+
+func (s *service) hasFailback() bool { return s.Failback == nil || *s.Failback != 0 }
+
+// failsBack reports whether HA moves a guest from one node to another by itself, because it prefers that.
+func (ha *highAvailability) failsBack(s *service, from, to string) bool {
+	group := ha.findGroup(s)
+	nodes := group.Nodes
+	for _, r := range ha.rules {
+		if r.Type == "node-affinity" && r.Affinity != "negative" && slices.Contains(strings.Split(r.Resources, ","), s.ID) {
+			nodes = r.Nodes
+		}
+	}
+	return s.hasFailback() && group.NoFailback == 0 && priorityOf(nodes, to) > priorityOf(nodes, from)
 }
 
 // closedMode finds the mode of a node's resource manager, which is only in the text of its status.
@@ -98,6 +141,7 @@ func (m *Manager) readServices(ctx context.Context) (highAvailability, error) {
 		case s.Type == "lrm":
 			if mode := closedMode.FindStringSubmatch(s.Status); mode != nil {
 				ha.closed[string(s.Node)] = mode[1]
+				m.closedAt.Store(string(s.Node), time.Now())
 			}
 		case s.Type == "master":
 			ha.hasMaster = strings.Contains(s.Status, "(active,")
@@ -117,7 +161,10 @@ func (m *Manager) readHA(ctx context.Context) (highAvailability, error) {
 	}
 	rules, err := getFromAPI[[]haRule](ctx, m, "/cluster/ha/rules")
 	if ha.lacksRules = rest.StatusOf(err) == http.StatusNotImplemented; ha.lacksRules {
-		return ha, nil
+		ha.groups, err = m.groups.Get(ctx, optionsAge, func(ctx context.Context) ([]haGroup, error) {
+			return getFromAPI[[]haGroup](ctx, m, "/cluster/ha/groups")
+		})
+		return ha, err
 	}
 	ha.rules = slices.DeleteFunc(rules, func(r haRule) bool { return r.Disable != 0 || len(r.Errors) > 0 })
 	return ha, err
@@ -134,7 +181,7 @@ func (c *cluster) applyHA(dom *platform.Domain, written map[string][]api.Rule) {
 		dom.Job = cmp.Or(dom.Job, "HA's state "+cmp.Or(s.State, s.CRMState, "queued"))
 	}
 	if s.Group != "" && c.ha.lacksRules {
-		dom.Block(fmt.Sprintf("it is in the HA group %s, and headroom reads only the HA rules of Proxmox VE 9", s.Group))
+		c.applyGroup(dom, &s)
 	}
 	for _, r := range c.ha.rules {
 		members := strings.Split(r.Resources, ",")
@@ -159,10 +206,22 @@ func (c *cluster) applyHA(dom *platform.Domain, written map[string][]api.Rule) {
 			}
 		case r.Type == "resource-affinity" && r.Affinity == "positive":
 			if i := slices.IndexFunc(members, func(other string) bool { return other != id && c.ha.services[other].ID != "" }); i >= 0 {
-				dom.Block(describePartner(members[i]))
+				dom.BlockMigration(describePartner(members[i]))
+				written[place] = []api.Rule{{Kind: "affinity", Value: "group:ha-" + string(r.Name)}} // they fail over together
 			}
 		default:
 			dom.Block(fmt.Sprintf("%s is of a kind that headroom does not know (%s %s)", place, r.Type, r.Affinity))
+		}
+	}
+}
+
+// applyGroup keeps a VM of version 8 from migrating, and says where HA could restart it.
+func (c *cluster) applyGroup(dom *platform.Domain, s *service) {
+	dom.BlockMigration(fmt.Sprintf("it is in the HA group %s, and headroom migrates only by the HA rules of Proxmox VE 9", s.Group))
+	group := c.ha.findGroup(s)
+	for _, node := range slices.Sorted(maps.Keys(c.online)) {
+		if group.Restricted != 0 && priorityOf(group.Nodes, node) < 0 {
+			refuseNode(dom, node, fmt.Sprintf("the restricted HA group %s lacks %s", s.Group, node))
 		}
 	}
 }
@@ -190,8 +249,10 @@ func (c *cluster) applyNodeAffinity(dom *platform.Domain, s *service, r *haRule)
 		best = append(best, node)
 	}
 	allowed, level := listed, "must"
-	switch failsBack := s.Failback == nil || *s.Failback != 0; {
-	case failsBack && len(best) > 0:
+	// On its only best node it must not migrate, and the rules say where HA would restart it.
+	isOnBest := s.hasFailback() && slices.Equal(best, []string{c.node})
+	switch {
+	case s.hasFailback() && len(best) > 0 && !isOnBest:
 		allowed = best
 	case r.Strict == 0:
 		level = "should"
@@ -201,6 +262,8 @@ func (c *cluster) applyNodeAffinity(dom *platform.Domain, s *service, r *haRule)
 	}
 	if level == "must" && slices.Equal(allowed, []string{c.node}) {
 		dom.Block(c.describeOnlyNode(dom, r, listed))
+	} else if isOnBest {
+		dom.BlockMigration(c.describeOnlyNode(dom, r, listed))
 	}
 	// A tag that names more hosts must not widen the rule.
 	for _, node := range slices.Sorted(maps.Keys(c.online)) {

@@ -158,6 +158,8 @@ const (
 	requestTask   = "hamigrate"
 	copyTask      = "qmigrate"
 	containerTask = "vzmigrate"
+	// statusKilled is that of a task that has not written its result.
+	statusKilled = "unexpected status"
 	// haPatience is how long HA may take to begin. It looks at its requests every ten seconds, and a new
 	// master waits two minutes for the lock of the last one.
 	haPatience = 150 * time.Second
@@ -167,8 +169,7 @@ const (
 
 // FollowMigration goes by the tasks of the VM at its source, and then by where the cluster has it.
 func (m *Manager) FollowMigration(ctx context.Context, o managed.Request) (managed.Place, error) {
-	query := url.Values{"vmid": {vmidOf(o.Reference)}, "source": {"all"}, "since": {strconv.FormatInt(o.At.Add(-clockSlack).Unix(), 10)}}
-	tasks, err := getFromAPI[[]task](ctx, m, "/nodes/"+url.PathEscape(o.From)+"/tasks?"+query.Encode())
+	tasks, err := m.listTasks(ctx, o, o.At.Add(-clockSlack))
 	c, _ := m.cluster.Last()
 	if err != nil && (o.From == c.node || c.online[o.From]) { // a source that is dead moves nothing
 		return managed.Place{}, err
@@ -186,6 +187,13 @@ func (m *Manager) FollowMigration(ctx context.Context, o managed.Request) (manag
 	if err != nil || s.isMoving() || isAwaited && s.CRMState == "started" && string(s.Node) == o.From {
 		return managed.Place{IsMoving: err == nil, Failure: place.Failure, WhyNoCancel: whyNoCancelHA}, err
 	}
+	isTraced := o.To == "" && o.From == c.node && s.ID != "" && string(s.Node) != o.From
+	if isTraced { // HA may have followed a new rule, or a node that has just come online
+		m.cluster.Forget()
+		if c, err = m.readCluster(ctx); err != nil {
+			return managed.Place{}, err
+		}
+	}
 	if err := m.findGuest(ctx, o.Reference, &place); err != nil {
 		return managed.Place{}, err
 	}
@@ -199,8 +207,30 @@ func (m *Manager) FollowMigration(ctx context.Context, o managed.Request) (manag
 		m.cluster.Forget() // it has the nodes of the containers
 	}
 	place.IsEvacuation = ha.closed[o.From] != ""
+	if isTraced {
+		place.IsAutomatic = place.IsEvacuation || c.ha.failsBack(&s, o.From, place.Node) || m.isReturnAfterMaintenance(ctx, o, place.Node)
+	}
 	place.IsBack = copying != nil && place.Failure == "" && place.Node == o.From
 	return place, nil
+}
+
+// returnWindow is how long after a node's maintenance mode HA may still be bringing its guests back.
+const returnWindow = time.Hour
+
+// isReturnAfterMaintenance reports whether an HA guest has gone, without a request, to a node that was just in maintenance.
+func (m *Manager) isReturnAfterMaintenance(ctx context.Context, o managed.Request, to string) bool {
+	if at, wasClosed := m.closedAt.Load(to); !wasClosed || time.Since(at.(time.Time)) > returnWindow {
+		return false
+	}
+	tasks, err := m.listTasks(ctx, o, time.Now().Add(-returnWindow))
+	tasks = slices.DeleteFunc(tasks, func(t task) bool { return t.Type != copyTask && t.Type != requestTask })
+	return err == nil && (len(tasks) < 2 || tasks[1].Type != requestTask)
+}
+
+// listTasks returns the tasks of a guest at its source, the newest first.
+func (m *Manager) listTasks(ctx context.Context, o managed.Request, since time.Time) ([]task, error) {
+	query := url.Values{"vmid": {vmidOf(o.Reference)}, "source": {"all"}, "since": {strconv.FormatInt(since.Unix(), 10)}}
+	return getFromAPI[[]task](ctx, m, "/nodes/"+url.PathEscape(o.From)+"/tasks?"+query.Encode())
 }
 
 // readTasks reads the tasks of a VM, newest first, down to that of the order if it is known. request is one
@@ -233,7 +263,7 @@ func (t *task) hasFailed() bool {
 }
 
 func (t *task) describeFailure(why string) string {
-	if why == "unexpected status" {
+	if why == statusKilled {
 		why = "the task was killed"
 	}
 	return fmt.Sprintf("%.500s; see pvenode task log '%s'", why, t.ID)

@@ -24,6 +24,11 @@ type taskLog struct {
 	percent, speed    float64
 	memory, disks     float64 // bytes that were sent; those of disks only up to the last that is ready
 	downtime, allowed time.Duration
+	// hasCopiedVolume says that the destination has a new volume. Proxmox VE copies a cloud-init drive and a TPM state unasked.
+	hasCopiedVolume bool
+	// cloudInit is the VM's local cloud-init drive, and isCloudInitTaken says that the destination already had one of that name.
+	cloudInit        string
+	isCloudInitTaken bool
 	// isOver says that the memory is not being copied any more, for whatever reason.
 	isOver  bool
 	failure string // the first reason
@@ -44,8 +49,12 @@ var logLines = []struct {
 			l.progressed = l.last
 		}
 		l.memory, l.speed = parseSize(v[0]), parseSize(v[2])
-		l.percent = min(99, 100*l.memory/max(1, parseSize(v[1]))) // pages that are sent again count too
+		l.noteProgress(v[0], v[1]) // pages that are sent again count too
 	}},
+	{regexp.MustCompile(`^volume '.+' is '.+' on the target`), func(l *taskLog, _ []string) { l.hasCopiedVolume = true }},
+	{regexp.MustCompile(`^found generated disk '([\w.:/-]*vm-\d+-cloudinit[\w.]*)'`), func(l *taskLog, v []string) { l.cloudInit = v[0] }},
+	{regexp.MustCompile(`vm-\d+-cloudinit\S* already exists`), func(l *taskLog, _ []string) { l.isCloudInitTaken = true }},
+	{regexp.MustCompile(`^(?:mirror|drive)-\w+: transferred ` + sizeForm + ` of ` + sizeForm), func(l *taskLog, v []string) { l.noteProgress(v[0], v[1]) }},
 	{regexp.MustCompile(`^(?:mirror|drive)-\w+: transferred ` + sizeForm + ` of .*, ready$`), func(l *taskLog, v []string) { l.disks += parseSize(v[0]) }},
 	{regexp.MustCompile(`^auto-increased downtime to continue migration: (\d+) ms`), func(l *taskLog, v []string) {
 		l.allowed, l.raised = parseMilliseconds(v[0]), l.last
@@ -63,6 +72,11 @@ var logLines = []struct {
 	{regexp.MustCompile(`^(?:migration status error: (?:failed - )?|ERROR: (?:migration aborted \(duration [\d:]+\): )?)(.+)`), func(l *taskLog, v []string) {
 		l.failure, l.isOver = cmp.Or(l.failure, v[0]), true
 	}},
+}
+
+// noteProgress takes the sizes of the disk or memory that is being copied. The log does not tell what follows them.
+func (l *taskLog) noteProgress(sent, total string) {
+	l.percent = min(99, 100*(l.disks+parseSize(sent))/max(1, l.disks+parseSize(total)))
 }
 
 func parseSize(text string) float64 {
@@ -121,9 +135,21 @@ func (m *Manager) addLog(ctx context.Context, o managed.Request, t *task, place 
 	place.Copy = l.describeCopy()
 	place.WhyNoCancel = m.explainNoCancel(o, &l, isCurrent)
 	place.Copy.CanCancel = place.WhyNoCancel == ""
-	if t.hasFailed() && l.failure != "" {
-		place.Failure = t.describeFailure(l.failure)
+	if t.hasFailed() {
+		place.Failure = t.describeFailure(l.explainFailure(t, o.To))
 	}
+}
+
+// explainFailure names a cloud-init drive that is left on the destination. Its name is fixed, so it blocks each later migration.
+func (l *taskLog) explainFailure(t *task, to string) string {
+	remedy := fmt.Sprintf("unless the VM is on %[1]s, run `pvesm free %[2]s` there", to, l.cloudInit)
+	switch {
+	case l.cloudInit != "" && l.isCloudInitTaken:
+		return "an earlier migration has left its cloud-init drive on the destination: " + remedy
+	case l.cloudInit != "" && l.hasCopiedVolume && t.Status == statusKilled:
+		return "the task was killed, and may have left the cloud-init drive on the destination: " + remedy
+	}
+	return cmp.Or(l.failure, t.Status)
 }
 
 const whyNoCancelHA = "HA runs this migration, and the token may not stop its task"
@@ -135,7 +161,7 @@ func (m *Manager) explainNoCancel(o managed.Request, l *taskLog, isCurrent bool)
 		return "headroom does not know which task is its own"
 	case l.task != o.Task:
 		return whyNoCancelHA
-	case o.Method != planner.MethodLive || m.copiesDisks(o):
+	case o.Method != planner.MethodLive || m.copiesDisks(o) || l.hasCopiedVolume:
 		return "Proxmox VE kills a stopped task after five seconds, which may leave the guest locked or its disks half copied"
 	case l.isOver:
 		return "the copy has already ended"

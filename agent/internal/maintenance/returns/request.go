@@ -15,6 +15,7 @@ import (
 	"headroom/agent/internal/thishost/departures"
 	"headroom/agent/internal/thishost/view"
 	"headroom/agent/migration"
+	"headroom/agent/records"
 	"headroom/planner"
 	"headroom/planner/room"
 )
@@ -26,6 +27,9 @@ const (
 	// they may say that it is on its way while nothing arrives.
 	waitTime      = 3 * time.Minute
 	migrationTime = time.Hour
+	// reopenTime is how long after the end of the maintenance mode a refusal is not final: other hosts see that end
+	// later, and the manager brings some VMs back itself.
+	reopenTime = 90 * time.Second
 	// listTime is how long the hosts have to say which VMs are away.
 	listTime = 6 * time.Second
 )
@@ -38,6 +42,8 @@ type requests struct {
 	state api.Return // guarded by mu
 	// freedCapacityAt is when a VM was last seen to leave for one that returns. Only Run uses it.
 	freedCapacityAt time.Time
+	// closedAt is when this host was last seen in its manager's maintenance mode. Only Run uses it.
+	closedAt time.Time
 }
 
 // Return says how far the VMs have come back.
@@ -80,7 +86,7 @@ func (s *Returner) listAwayVMs(ctx context.Context) (vms []api.ReturningVM, err 
 		for _, m := range list.Items {
 			isUnderWay := m.Role == string(migration.RoleSource) && m.Ended == nil
 			isListed := slices.ContainsFunc(vms, func(vm api.ReturningVM) bool { return vm.VM == m.VM })
-			if (departures.HasMoved(&m) || isUnderWay) && !m.Started.After(until) && !isListed {
+			if (departures.HasMoved(&m) || isUnderWay) && !m.Started.After(until) && !isListed && m.Cause != records.CauseManager {
 				vms = append(vms, api.ReturningVM{VM: m.VM, Name: m.VMName, Host: m.To, State: api.ReturnWaits})
 			}
 		}
@@ -167,6 +173,9 @@ func (s *Returner) awaitReturn(ctx context.Context, vm *api.ReturningVM, progres
 		if a.State == api.ReturnMoves {
 			*progress, isUnderWay = time.Now(), true
 		}
+		if a.State == api.ReturnStays && time.Since(s.requests.closedAt) < reopenTime && !isUnderWay {
+			a = returnAnswer{State: api.ReturnWaits, Reason: "the maintenance mode has only just ended"}
+		}
 		if a.isArriving { // disks may take hours
 			began = time.Now()
 		}
@@ -202,6 +211,7 @@ func (s *Returner) askReturn(ctx context.Context, vm *api.ReturningVM, isUnderWa
 	case len(h.Missing) > 0:
 		return returnAnswer{State: api.ReturnWaits, Reason: "missing data: " + h.Missing[0]}
 	case h.InMaintenance: // a manager ends that mode up to a minute after the command
+		s.requests.closedAt = time.Now()
 		return returnAnswer{State: api.ReturnWaits, Reason: h.ArrivalsFail}
 	}
 	expected := s.opts.Reservations.ListExpected() // before the question, since they may end just after it

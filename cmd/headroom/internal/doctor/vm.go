@@ -23,6 +23,9 @@ func CheckDestinations(d api.Destinations) (findings []Finding, movable bool) {
 	case api.MethodRestart:
 		findings = append(findings, newWarning(d.Name, "is a running container", "migrate or drain with --restart-containers"))
 	}
+	if d.Held != "" {
+		findings = append(findings, newWarning(d.Name, "is not migrated automatically during "+d.Held, "`headroom migrate` and drains still move it"))
+	}
 	add(d.Name, d.Obstacles)
 	accept, accepts := 0, "could take it now"
 	if len(d.Obstacles) > 0 {

@@ -39,7 +39,7 @@ func ListMigrations(c *api.Cluster, now time.Time, most int) []Entry {
 				line.Why = m.Summary
 			case m.Cause == "operator":
 				line.Why = "an operator requested it"
-			case m.Cause == "other":
+			case m.Cause == "other", m.Cause == "manager":
 				line.Why = "the manager or one of its users moved it"
 			case m.Purpose == "return":
 				line.Why = "it returns after a drain"
@@ -97,7 +97,7 @@ func describeEffect(m api.Migration, now time.Time) Verdict {
 		return Verdict{Bad, "did not move", m.Reason}
 	case m.Cause == "operator" && m.DecisionID == "": // else the operator has applied advice
 		return Verdict{Plain, "moved", "at an operator's request"}
-	case m.Cause == "other":
+	case m.Cause == "other", m.Cause == "manager":
 		return Verdict{Plain, "moved", "not by headroom"}
 	case m.Effect == nil && now.Sub(*m.Ended) < longestMeasurement:
 		return Verdict{Plain, "moved", "the effect is still being measured"}
