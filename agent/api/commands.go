@@ -38,7 +38,7 @@ type Drain struct {
 	AwaitedHosts string `json:"awaited_hosts,omitempty"`
 	// Quorum says whether the host may go offline.
 	Quorum QuorumCheck `json:"quorum,omitzero"`
-	// LostVMs have stopped running during their migrations, so the drain has failed. The names are separated by commas.
+	// LostVMs have died during their migrations or while they waited for them, so the drain has failed. The names are separated by commas.
 	// Repeating the request for the drain clears them.
 	LostVMs string `json:"lost_vms,omitempty"`
 	// Known is false until the hypervisor has listed its VMs. Before that the counts
@@ -86,6 +86,8 @@ type OtherGuest struct {
 	Kind string `json:"kind" schema:"enum: [container, unseen, shut off]"` // "container", "unseen" or "shut off"
 	// Advice is the platform's command that moves it, with HOST for the destination, or what else to do.
 	Advice string `json:"advice"`
+	// WasShutDown is true if the guest itself or an operator is known to have stopped it.
+	WasShutDown bool `json:"was_shut_down,omitempty"`
 }
 
 // Done reports whether the host is empty: no guest runs on it, and none is left that the drain is to move.

@@ -2326,6 +2326,9 @@ components:
         method:
           description: offline or restart; absent for a live migration
           type: string
+        held:
+          description: held says why only an operator or a drain migrates the VM for now.
+          type: string
       required:
       - vm
       - name
@@ -2441,7 +2444,7 @@ components:
           - $ref: '#/components/schemas/QuorumCheck'
           description: quorum says whether the host may go offline.
         lost_vms:
-          description: lost_vms have stopped running during their migrations, so the drain has failed. The names are separated by commas. Repeating the request for the drain clears them.
+          description: lost_vms have died during their migrations or while they waited for them, so the drain has failed. The names are separated by commas. Repeating the request for the drain clears them.
           type: string
         known:
           description: known is false until the hypervisor has listed its VMs. Before that the counts are 0.
@@ -3782,7 +3785,7 @@ components:
         reason:
           type: string
         cause:
-          description: '"planner", "operator", "peer" or "other"'
+          description: '"planner", "operator", "peer", "manager" or "other"'
           type: string
         started:
           format: date-time
@@ -4174,6 +4177,9 @@ components:
         advice:
           description: advice is the platform's command that moves it, with HOST for the destination, or what else to do.
           type: string
+        was_shut_down:
+          description: was_shut_down is true if the guest itself or an operator is known to have stopped it.
+          type: boolean
       required:
       - name
       - kind

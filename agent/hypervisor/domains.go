@@ -102,6 +102,7 @@ var shutOffReasons = map[libvirt.DomainShutoffReason]string{
 	libvirt.DOMAIN_SHUTOFF_MIGRATED:  ReasonMigrated,
 	libvirt.DOMAIN_SHUTOFF_SHUTDOWN:  platform.ReasonShutdown,
 	libvirt.DOMAIN_SHUTOFF_DESTROYED: platform.ReasonShutdown,
+	libvirt.DOMAIN_SHUTOFF_CRASHED:   platform.ReasonCrashed,
 	libvirt.DOMAIN_SHUTOFF_SAVED:     platform.ReasonShutdown,
 }
 

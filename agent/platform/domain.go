@@ -29,6 +29,7 @@ const (
 	ReasonSnapshot  = "snapshot"
 	ReasonUser      = "user"     // of a domain that an operator has paused
 	ReasonGuest     = "guest"    // of a domain whose guest has gone to sleep or crashed
+	ReasonCrashed   = "crashed"  // of a shut-off domain whose process has died
 	ReasonShutdown  = "shutdown" // of a shut-off domain that its guest or an operator has stopped
 )
 

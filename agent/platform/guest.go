@@ -4,6 +4,8 @@ package platform
 type OtherGuest struct {
 	Name string
 	Kind GuestKind
+	// Reason is the Domain.Reason of a guest that is shut off; empty: it is not known.
+	Reason string
 	// Advice says how an operator moves it, with HOST for the destination, or what else to do.
 	Advice string
 }

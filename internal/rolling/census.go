@@ -25,6 +25,8 @@ const (
 type VMRecord struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
+	// isHeld is true if a job keeps it paused. It may be a shut-off VM that has a process only for its backup.
+	isHeld bool
 }
 
 func (vm VMRecord) isIn(namesOrIDs []string) bool {
@@ -40,7 +42,7 @@ func listRunningVMs(ctx context.Context, client *api.Client) (running []VMRecord
 	vms, err := client.VMs(ctx)
 	for _, vm := range vms {
 		if vm.State != "crashed" {
-			running = append(running, VMRecord{ID: vm.ID, Name: vm.Name})
+			running = append(running, VMRecord{ID: vm.ID, Name: vm.Name, isHeld: vm.State == "paused" && vm.Busy != ""})
 		}
 	}
 	return running, err
@@ -49,7 +51,7 @@ func listRunningVMs(ctx context.Context, client *api.Client) (running []VMRecord
 // recordVMs adds the VMs that run on a host now to its record.
 func (c *Conductor) recordVMs(ctx context.Context, h *HostRecord) error {
 	running, err := listRunningVMs(ctx, c.clientOf(h.Name))
-	added := slices.DeleteFunc(running, func(vm VMRecord) bool { return hasVM(h.VMs, vm.ID) })
+	added := slices.DeleteFunc(running, func(vm VMRecord) bool { return vm.isHeld || hasVM(h.VMs, vm.ID) })
 	if err != nil || len(added) == 0 {
 		return err
 	}
@@ -74,10 +76,13 @@ func (c *Conductor) newCensus(h *HostRecord, excused []string) *census {
 
 // check asks every host for its VMs, and fails unless each recorded one runs somewhere.
 func (s *census) check(ctx context.Context) error {
-	running, unanswered := s.conductor.findRunningVMs(ctx)
+	found, unanswered := s.conductor.findGuests(ctx)
+	if unanswered == nil {
+		s.forgetShutDown(found)
+	}
 	var missing []string
 	for _, vm := range s.host.VMs {
-		if !running[vm.ID] && !vm.isIn(s.excused) {
+		if !found.isRunning[vm.ID] && !vm.isIn(s.excused) {
 			missing = append(missing, vm.Name)
 		}
 	}
@@ -88,7 +93,7 @@ func (s *census) check(ctx context.Context) error {
 	names := strings.Join(missing, ", ")
 	if unanswered != nil { // starting a VM could then make it run twice
 		s.missingSince = time.Time{}
-		return fmt.Errorf("cannot find %s, because %w", names, unanswered)
+		return fmt.Errorf("cannot find %s, because %w: bring that host back, or add --allow-stopped VM", names, unanswered)
 	}
 	s.missingSince = cmp.Or(s.missingSince, time.Now())
 	if time.Since(s.missingSince) < missingTime {
@@ -97,10 +102,28 @@ func (s *census) check(ctx context.Context) error {
 	return newStop(LostVM, "%s ran on %s, and now runs on no host", names, s.host.Name)
 }
 
-// findRunningVMs returns the IDs from all hosts that are awake, also skipped ones. The error names one that has no list.
-func (c *Conductor) findRunningVMs(ctx context.Context) (map[string]bool, error) {
+// forgetShutDown stops looking for the VMs that their owners have shut down. Those that Options.Before may stop must run again.
+func (s *census) forgetShutDown(found guests) {
+	s.host.VMs = slices.DeleteFunc(s.host.VMs, func(vm VMRecord) bool {
+		if found.isRunning[vm.ID] || !found.wasShutDown[vm.Name] || vm.isIn(s.host.Staying) {
+			return false
+		}
+		s.conductor.report(s.host.Name, vm.Name+" has been shut down, and stays off")
+		return true
+	})
+}
+
+// guests are those of the whole cluster.
+type guests struct {
+	isRunning map[string]bool // by ID
+	// wasShutDown is true for a name if all hosts that define it say so.
+	wasShutDown map[string]bool
+}
+
+// findGuests asks all hosts that are awake, also skipped ones. The error names one that has no list.
+func (c *Conductor) findGuests(ctx context.Context) (guests, error) {
 	var mu sync.Mutex
-	running := map[string]bool{}
+	found := guests{isRunning: map[string]bool{}, wasShutDown: map[string]bool{}}
 	awake := slices.DeleteFunc(slices.Clone(c.members), func(m api.Member) bool { return m.HostState().IsAsleep() })
 	errs := c.askEach(awake, func(m api.Member, client *api.Client) error {
 		status, statusErr := client.Status(ctx)
@@ -111,9 +134,13 @@ func (c *Conductor) findRunningVMs(ctx context.Context) (map[string]bool, error)
 		mu.Lock()
 		defer mu.Unlock()
 		for _, vm := range vms {
-			running[vm.ID] = true
+			found.isRunning[vm.ID] = true
+		}
+		for _, guest := range cmp.Or(status.Drain.Others, &api.OtherGuests{}).ShutOff {
+			earlier, isKnown := found.wasShutDown[guest.Name]
+			found.wasShutDown[guest.Name] = guest.WasShutDown && (earlier || !isKnown)
 		}
 		return err
 	})
-	return running, cmp.Or(errs...)
+	return found, cmp.Or(errs...)
 }

@@ -139,9 +139,9 @@ func TestOtherGuestsAreNamed(t *testing.T) {
 	m, _ := newFake(t, newWeb(), container, stopped)
 	readFirst(t, m)
 	// The other host may lack a folder or a device of the container, and Incus moves it all the same.
-	const want = "[{dns container with a restart, run incus stop dns; incus move dns --target HOST; " +
+	const want = "[{dns container  with a restart, run incus stop dns; incus move dns --target HOST; " +
 		"incus start dns || { incus move dns --target hv1; incus start dns; }} " +
-		"{shop_old shut off incus move old --target HOST --project shop}]"
+		"{shop_old shut off  incus move old --target HOST --project shop}]"
 	if info, err := m.HostInfo(t.Context()); err != nil || fmt.Sprint(info.OtherGuests) != want {
 		t.Errorf("%v, %v", info.OtherGuests, err)
 	}

@@ -135,14 +135,16 @@ type definitions struct {
 	running, shutOff []string
 	// withToken has the names of the other VMs that are shut off. They are migrating, or left over from a migration.
 	withToken     []string
-	hasLocalDisks map[string]bool // by name
+	hasLocalDisks map[string]bool   // by name
+	reasons       map[string]string // by name
 }
 
 func findDefinitions(domains []platform.Domain, self string) *definitions {
-	out := &definitions{standby: map[string]bool{}, ids: map[string]string{}, hasLocalDisks: map[string]bool{}}
+	out := &definitions{standby: map[string]bool{}, ids: map[string]string{}, hasLocalDisks: map[string]bool{}, reasons: map[string]string{}}
 	for i := range domains {
 		dom := &domains[i]
 		out.ids[dom.Name] = dom.ID
+		out.reasons[dom.Name] = dom.Reason
 		out.hasLocalDisks[dom.Name] = dom.LocalDisks != ""
 		if isShutOffHere(dom, self) {
 			out.standby[dom.ID], out.shutOff = true, append(out.shutOff, dom.Name)

@@ -73,7 +73,7 @@ func (known *definitions) addOtherGuests(running []platform.OtherGuest) (out []p
 		if known.hasLocalDisks[name] {
 			advice += " --with-disks"
 		}
-		out = append(out, platform.OtherGuest{Name: name, Kind: platform.GuestShutOff, Advice: advice})
+		out = append(out, platform.OtherGuest{Name: name, Kind: platform.GuestShutOff, Reason: known.reasons[name], Advice: advice})
 	}
 	for _, name := range known.withToken {
 		advice := "wait for its migration to end. If it stays, look for it with `headroom vms --all`: if another host has it, run `" +

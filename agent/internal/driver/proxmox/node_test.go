@@ -97,7 +97,7 @@ func TestRulesOfHAAreReadBeforeAMigration(t *testing.T) {
 		t.Fatal(err)
 	}
 	api["rules"] = `[{"rule":"keep","type":"node-affinity","resources":"vm:100","nodes":"a:2,b:1"}]`
-	if err := m.CheckMigration(t.Context(), "100", "b"); fmt.Sprint(err) != "HA rule keep keeps it on a" {
+	if err := m.CheckMigration(t.Context(), "100", "b"); !strings.HasPrefix(fmt.Sprint(err), "HA rule keep keeps it on a: ") {
 		t.Error(err)
 	}
 }
@@ -159,8 +159,8 @@ func TestOtherGuestsAreNamed(t *testing.T) {
 	writeFile(t, m, "proc/net/unix",
 		line+"/var/run/qemu-server/100.qmp\n"+line+"/var/run/qemu-server/103.qmp\n"+line+"@/var/lib/lxc/200/command\n", 0o600)
 	readFirst(t, m)
-	const want = "[{103 unseen the token may not see it: give it VM.Audit on /vms} {dns container with a restart, run pct migrate 200 HOST --restart} " +
-		"{off shut off qm migrate 101 HOST} {102 shut off to clone this template meanwhile, run qm migrate 102 HOST} {201 shut off pct migrate 201 HOST}]"
+	const want = "[{103 unseen  the token may not see it: give it VM.Audit on /vms} {dns container  with a restart, run pct migrate 200 HOST --restart} " +
+		"{off shut off  qm migrate 101 HOST} {102 shut off  to clone this template meanwhile, run qm migrate 102 HOST} {201 shut off  pct migrate 201 HOST}]"
 	if info, err := m.HostInfo(t.Context()); err != nil || fmt.Sprint(info.OtherGuests) != want {
 		t.Errorf("%v, %v", info.OtherGuests, err)
 	}

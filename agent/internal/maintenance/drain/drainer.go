@@ -52,6 +52,7 @@ type Drainer struct {
 	previewing, replanning work.Semaphore
 
 	previews previews
+	crashes  crashWatch
 	terms    *journalmap.Map[string, room.DrainTerms]
 	// scheduled has the offline guests of a scheduled drain, whose copies count towards its lead time; nil: none is listed.
 	scheduled atomic.Pointer[scheduledGuests]

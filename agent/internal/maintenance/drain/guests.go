@@ -28,7 +28,7 @@ func DescribeOtherGuests(guests []platform.OtherGuest) *api.OtherGuests {
 		if g.Runs() {
 			list = &out.Running
 		}
-		*list = append(*list, api.OtherGuest{Name: g.Name, Kind: string(g.Kind), Advice: g.Advice})
+		*list = append(*list, api.OtherGuest{Name: g.Name, Kind: string(g.Kind), Advice: g.Advice, WasShutDown: g.Reason == platform.ReasonShutdown})
 	}
 	return &out
 }
