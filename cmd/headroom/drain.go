@@ -250,7 +250,7 @@ func drainSummary(d api.Drain, host targetHost) string {
 	case !d.Draining:
 		return host.String() + " is not drained and accepts VMs"
 	case d.LostVMs != "":
-		return "the drain of " + host.String() + " has lost " + d.LostVMs + ": see `headroom health`; to go on regardless, run the drain again"
+		return "the drain of " + host.String() + " has lost " + d.LostVMs + ": start it again, or repeat the drain to go on without it"
 	case d.ForSleep:
 		return host.String() + " is going to sleep: " + drainLine(d, host) + "; " + host.quoteCommand("undrain") + " keeps it awake"
 	case d.Done():

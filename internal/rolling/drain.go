@@ -133,7 +133,7 @@ func (c *Conductor) checkEmpty(ctx context.Context, h *HostRecord) (api.Drain, e
 	case !c.record.ownsDrain(&d):
 		return d, newStop(Blocked, "somebody has ended or replaced its drain")
 	case d.LostVMs != "":
-		return d, newStop(LostVM, "the drain has lost %s (see `headroom health`)", d.LostVMs)
+		return d, newStop(LostVM, "the drain has lost %s", d.LostVMs)
 	case d.Done():
 		return d, nil
 	case d.AwaitedHosts != "":

@@ -71,6 +71,7 @@ func TestRollingMaintenanceReboots(t *testing.T) {
 		run(t, m, `headroom images --json | sed -n 's/.*"path": *"\([^"]*\)".*/\1/p' | xargs -r -n 1 headroom images delete --force`)
 	}
 
+	checkPendingReboots(t, g.Machine(1))
 	if output := site.maintain(2, rebootSoon); strings.Contains(output, "Warning") {
 		t.Error("the second run has warnings")
 	}
@@ -80,6 +81,19 @@ func TestRollingMaintenanceReboots(t *testing.T) {
 	}
 	if len(images) != 1 {
 		t.Errorf("the hosts have the images %v, want one", images)
+	}
+}
+
+// checkPendingReboots schedules and cancels reboots, which the confined agent must see.
+func checkPendingReboots(t *testing.T, m *machines.Machine) {
+	t.Helper()
+	const isPending = `headroom status --json | grep '"pending":'`
+	for schedule, cancel := range map[string]string{
+		"systemd-run --unit later --on-active=1h systemctl reboot": "systemctl stop later.timer",
+		"shutdown -r +60": "shutdown -c",
+	} {
+		run(t, m, schedule+" && "+isPending+" && "+cancel)
+		waitFor(t, m, time.Minute, "! "+isPending)
 	}
 }
 
