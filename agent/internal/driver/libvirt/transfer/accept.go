@@ -63,6 +63,7 @@ func (s *Service) Accept(ctx context.Context, from mesh.HostID, body []byte) (fu
 		return nil, err
 	}
 	lease.isExtended = asked.IsExtended
+	lease.templates = asked.Templates
 	return func(stream mesh.Stream) error { return s.serve(stream, &lease) }, nil
 }
 

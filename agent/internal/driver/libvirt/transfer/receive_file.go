@@ -51,7 +51,8 @@ func (r *receiver) receiveFile(ctx context.Context, f *plannedFile, inherited at
 
 // receiveReadOnly downloads a file only if this host lacks its content.
 func (r *receiver) receiveReadOnly(ctx context.Context, f *plannedFile, wanted *content, paths []string) (string, error) {
-	if _, err := os.Lstat(paths[0]); err != nil {
+	yieldsName := !f.File.KeepsPath && slices.Contains(r.lease.templates, f.File.Path)
+	if _, err := os.Lstat(paths[0]); err != nil && !yieldsName {
 		return r.createFile(ctx, f, wanted, paths)
 	}
 	digest, err := r.askDigest(wanted.sourcePath, wanted.length)
@@ -67,15 +68,24 @@ func (r *receiver) receiveReadOnly(ctx context.Context, f *plannedFile, wanted *
 			continue
 		}
 		// The disk of another VM may have this content now, and that VM's secrets later.
-		users, err := r.opts.Host.FindImageUsers(ctx, path)
+		hasWriter, err := r.hasWriter(ctx, path)
 		if err != nil {
 			return "", err
 		}
-		if !slices.ContainsFunc(users, func(user hypervisor.ImageUser) bool { return user.Writes }) {
+		if !hasWriter {
 			return path, r.opts.Images.Reuse(ctx, r.lease.ImageOwner(), path)
 		}
 	}
+	if yieldsName {
+		paths = paths[1:]
+	}
 	return r.createFile(ctx, f, wanted, paths)
+}
+
+// hasWriter reports whether a file is a writable disk of a VM of this host.
+func (s *Service) hasWriter(ctx context.Context, path string) (bool, error) {
+	users, err := s.opts.Host.FindImageUsers(ctx, path)
+	return slices.ContainsFunc(users, func(user hypervisor.ImageUser) bool { return user.Writes }), err
 }
 
 // hasContent reports whether a file of this host can stand in for one of the source.

@@ -14,6 +14,7 @@ import (
 	"unicode"
 
 	"headroom/agent/hypervisor"
+	"headroom/agent/images"
 	"headroom/agent/internal/driver"
 	"headroom/agent/internal/support/imagefile"
 	"headroom/agent/platform"
@@ -195,7 +196,7 @@ func (s *sender) checkUnchanged(ctx context.Context) error {
 
 // run answers the destination until it is done, and returns its paths.
 func (s *sender) run(ctx context.Context, e negotiate.StartMigration) (map[string]string, error) {
-	stream, err := s.openStream(ctx, e, opening{Token: tokenOf(e), IsExtended: true})
+	stream, err := s.openStream(ctx, e, opening{Token: tokenOf(e), IsExtended: true, Templates: s.listTemplates(ctx)})
 	if remote, ok := errors.AsType[*mesh.RemoteError](err); ok && remote.Code == http.StatusNotFound {
 		isNeeded := slices.ContainsFunc(s.dom.Hardware.Claims, func(c platform.Claim) bool { return c.Kind == platform.ClaimTransfer })
 		if !e.Offline && !isNeeded {
@@ -226,6 +227,21 @@ func (s *sender) run(ctx context.Context, e negotiate.StartMigration) (map[strin
 		}
 	}
 	return nil, cmp.Or(context.Cause(ctx), s.Explain(ctx, e), err)
+}
+
+// listTemplates returns the base images that are or were the disk of a VM, or have already yielded their name to another file.
+func (s *sender) listTemplates(ctx context.Context) (paths []string) {
+	for _, disk := range s.dom.Disks {
+		if disk.File == nil || disk.Image != nil || !disk.IsBacking {
+			continue
+		}
+		path := disk.File.Path
+		hasWriter, _ := s.hasWriter(ctx, path) // only the name of the copy depends on it
+		if hasWriter || s.opts.Images.IsPrivate(path) || path != images.OriginalPath(path) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
 }
 
 func (s *Service) openStream(ctx context.Context, e negotiate.StartMigration, asked opening) (mesh.Stream, error) {

@@ -29,6 +29,8 @@ type opening struct {
 	// IsExtended means that the source knows opAttributes and request.SynchronousWrites. Release 635c42b7 ignores
 	// unknown fields only in this message.
 	IsExtended bool `json:"extended,omitempty"`
+	// Templates has the paths of the base images whose name belongs to another VM's disk, which may come later.
+	Templates []string `json:"templates,omitempty"`
 }
 
 // manifest is the first message of the source. The disks are in the lease.
