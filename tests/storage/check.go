@@ -18,6 +18,9 @@ func (p *play) check(ctx context.Context) error {
 		if err := v.checkContent(ctx); err != nil {
 			return fmt.Errorf("%w: %s on %s: %w", wrongContent, v.name, v.host(), err)
 		}
+		if err := retry(ctx, queryInterval, v.checkDefinition); err != nil {
+			return fmt.Errorf("%w: %s on %s: %w", guestHarmed, v.name, v.host(), err)
+		}
 	}
 	for _, c := range p.lastCopies {
 		if err := c.check(); err != nil {
@@ -41,7 +44,7 @@ func (p *play) locateVMs(ctx context.Context) error {
 		return err
 	})
 	if err != nil {
-		return notDefinedOnce.wrap(err)
+		return err
 	}
 	for _, v := range p.vms {
 		if h := hostOf[v.name]; h != v.host() {
@@ -60,34 +63,36 @@ func (p *play) locateVMs(ctx context.Context) error {
 // findDefinitions returns an error unless libvirt has each VM exactly once, in its expected state.
 func (p *play) findDefinitions(ctx context.Context) (map[string]*host, error) {
 	hostOf := map[string]*host{}
-	var got []string
+	var got []listedVM
 	for _, h := range p.hosts {
 		states, err := h.listDomains(ctx)
 		if err != nil {
-			return nil, err
+			return nil, notDefinedOnce.wrap(err)
 		}
 		for name, state := range states {
 			hostOf[name] = h
-			got = append(got, name+" "+state)
+			got = append(got, listedVM{name, runState(state)})
 		}
 	}
-	return hostOf, compareStates(got, p.vms)
+	if len(got) != len(p.vms) || len(hostOf) != len(p.vms) {
+		return nil, notDefinedOnce.wrap(compareStates(got, p.vms))
+	}
+	return hostOf, guestHarmed.wrap(compareStates(got, p.vms))
 }
 
-// compareStates takes entries such as "vm01 running".
-func compareStates(got []string, vms []*vm) error {
-	var want []string
+type listedVM struct {
+	name  string
+	state runState
+}
+
+func compareStates(got []listedVM, vms []*vm) error {
+	var want []listedVM
 	for _, v := range vms {
-		state := "shut off"
-		if v.isRunning {
-			state = "running"
-		}
-		want = append(want, v.name+" "+state)
+		want = append(want, listedVM{v.name, v.state})
 	}
-	slices.Sort(got)
-	slices.Sort(want)
-	if !slices.Equal(got, want) {
-		return fmt.Errorf("got %q, want %q", got, want)
+	isMissing := func(v listedVM) bool { return !slices.Contains(got, v) }
+	if len(got) != len(want) || slices.ContainsFunc(want, isMissing) {
+		return fmt.Errorf("got %v, want %v", got, want)
 	}
 	return nil
 }
@@ -95,10 +100,11 @@ func compareStates(got []string, vms []*vm) error {
 func (p *play) recordMigration(v *vm, to *host) {
 	p.result.Migrations++
 	p.addNote("%s migrated to %s", v.name, to)
-	if v.replaced == nil || v.replaced.path != v.disk.path {
+	if v.layout != sharedImage && (v.replaced == nil || v.replaced.path != v.disk.path) {
 		p.staleCopies = append(p.staleCopies, staleCopy{v.disk, v})
 	}
 	v.replaced = nil
+	v.isRestored = false
 	v.disk = file{host: to}
 }
 
@@ -117,7 +123,7 @@ func (p *play) countDeletions() {
 
 // checkContent checks what the guest reads, what its next start would read, and its snapshots.
 func (v *vm) checkContent(ctx context.Context) error {
-	if v.isRunning {
+	if v.state == running {
 		if err := v.content.verify(v.guest().read()); err != nil {
 			return fmt.Errorf("in the guest: %w", err)
 		}
@@ -138,7 +144,7 @@ func (v *vm) checkContent(ctx context.Context) error {
 
 // checkListing returns an error unless an agent lists exactly the VMs of its host.
 func (p *play) checkListing(ctx context.Context, h *host) error {
-	running, err := h.Client.VMs(ctx)
+	active, err := h.Client.VMs(ctx)
 	if err != nil {
 		return err
 	}
@@ -146,13 +152,17 @@ func (p *play) checkListing(ctx context.Context, h *host) error {
 	if err != nil {
 		return err
 	}
-	var got []string
-	for _, listed := range running {
-		got = append(got, listed.Name+" "+listed.State)
+	var got []listedVM
+	for _, listed := range active {
+		state := runState(listed.State)
+		if state == "suspended" { // the API's name
+			state = sleeping
+		}
+		got = append(got, listedVM{listed.Name, state})
 	}
 	if state.Others != nil {
 		for _, listed := range state.Others.ShutOff {
-			got = append(got, listed.Name+" shut off")
+			got = append(got, listedVM{listed.Name, shutOff})
 		}
 	}
 	if err := compareStates(got, p.listVMsOn(h)); err != nil {
@@ -167,10 +177,8 @@ func (p *play) checkColdStarts(ctx context.Context) error {
 		if !v.canTogglePower() {
 			continue
 		}
-		for _, isOn := range []bool{false, true} {
-			if err := v.setPower(ctx, isOn); err != nil {
-				return err
-			}
+		if err := v.coldStart(ctx); err != nil {
+			return err
 		}
 	}
 	return p.check(ctx)

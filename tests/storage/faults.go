@@ -13,11 +13,16 @@ var sentBytesAt = map[moment]int{early: 200 << 10, late: 1100 << 10, handover: m
 
 // migrateWithFault starts a migration on a slow link, causes the step's fault, and waits for the outcome.
 func (p *play) migrateWithFault(ctx context.Context, v *vm, to *host, command string, step Step) error {
-	if step.fault == guestWrites && !v.isRunning || step.fault == powerToggles && !v.canTogglePower() {
+	if step.fault == guestWrites && v.state != running || step.fault == powerToggles && !v.canTogglePower() {
 		return errInapplicable
 	}
 	from := v.host()
-	if err := from.run(ctx, "limit_link"); err != nil {
+	_, needsCopy := kindOfFault[step.fault]
+	rate := "4mbit" // a disk in two seconds
+	if needsCopy {
+		rate = "1mbit"
+	}
+	if err := from.run(ctx, "limit_link %s", rate); err != nil {
 		return err
 	}
 	isAccepted, err := p.requestMigration(ctx, v, command)
@@ -26,6 +31,9 @@ func (p *play) migrateWithFault(ctx context.Context, v *vm, to *host, command st
 	}
 	if err := p.awaitMoment(ctx, v, step.moment); err != nil {
 		return noProgress.wrap(err)
+	}
+	if needsCopy {
+		return errors.Join(p.disturbCopy(ctx, v, to, step), from.run(ctx, "restore_link"))
 	}
 	faultErr := p.causeFault(ctx, v, to, step)
 	p.noteRefusal(faultErr) // it may come too late
@@ -74,7 +82,7 @@ func (p *play) causeFault(ctx context.Context, v *vm, to *host, step Step) error
 	case guestWrites:
 		return v.write(ctx, step)
 	case powerToggles:
-		if !v.isRunning {
+		if v.state == shutOff {
 			return v.host().run(ctx, "virsh start %s", v.name)
 		}
 		v.guest().powerOff()
@@ -93,12 +101,13 @@ func (p *play) causeFault(ctx context.Context, v *vm, to *host, step Step) error
 
 // adoptPowerState accepts either state, because a start or a power-off races with the handover.
 func (p *play) adoptPowerState(ctx context.Context, v *vm) error {
-	v.isRunning = false
+	state := shutOff
 	for _, h := range p.hosts {
 		if _, err := h.guest(v.name).read(); err == nil {
-			v.isRunning = true
+			state = running
 		}
 	}
+	v.setState(state)
 	return ctx.Err()
 }
 
@@ -106,5 +115,5 @@ func (h *host) restartAgent(ctx context.Context) error {
 	if err := h.Kill(); err != nil {
 		return err
 	}
-	return h.Start(ctx)
+	return h.startAgent(ctx)
 }

@@ -26,7 +26,7 @@ func (p *play) replaceOpenFile(ctx context.Context, v *vm, step Step) error {
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(users, func(user *vm) bool { return !user.isRunning }) {
+	if slices.ContainsFunc(users, func(user *vm) bool { return user.state == shutOff }) {
 		return errInapplicable
 	}
 	change := &replacement{path: target.Path}
@@ -40,6 +40,18 @@ func (p *play) replaceOpenFile(ctx context.Context, v *vm, step Step) error {
 		return err
 	}
 	return p.protect(h, target.Path, "no migration has copied it")
+}
+
+func (v *vm) swapBases(ctx context.Context) error {
+	if v.state != running || v.disk.path != v.firstImage {
+		return errInapplicable
+	}
+	if v.replaced == nil {
+		v.replaced = &replacement{}
+	} else {
+		v.replaced = nil
+	}
+	return v.host().run(ctx, "swap_bases %s", v.name)
 }
 
 func (p *play) listUsers(ctx context.Context, h *host, image layer) (users []*vm, err error) {
@@ -107,12 +119,20 @@ func (p *play) reuseStaleCopy(ctx context.Context, v *vm, step Step) error {
 	return p.protect(reused.host, reused.path, "it has new data")
 }
 
+func (p *play) isUnusedTemplate(v *vm) bool {
+	return v.isTemplate && !slices.ContainsFunc(p.vms, func(other *vm) bool { return other.isBasedOn(v) })
+}
+
+func (v *vm) isBasedOn(template *vm) bool {
+	return v.template != nil && (v.template == template || v.template.isBasedOn(template))
+}
+
 // deleteFiles destroys a VM and its own images. Its stale copies are all that is left of it.
 func (p *play) deleteFiles(ctx context.Context, v *vm, step Step) error {
 	if err := p.awaitSettled(ctx); err != nil {
 		return err
 	}
-	if !v.canTogglePower() {
+	if !v.canTogglePower() && !p.isUnusedTemplate(v) {
 		return errInapplicable
 	}
 	if err := v.setPower(ctx, false); err != nil {

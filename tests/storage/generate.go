@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Length is the number of steps of a generated history.
+// Length is the number of steps of a history below FirstGuestSeed.
 const Length = 22
 
 const maxVMs = 3
@@ -45,6 +45,10 @@ type generator struct {
 // Generate returns the history of a seed.
 func Generate(seed uint64) History {
 	g := generator{random: rand.New(rand.NewPCG(seed, 0))}
+	if seed >= FirstGuestSeed {
+		g.addEpisodes(seed)
+		return g.history
+	}
 	for len(g.history) < Length {
 		g.add(g.chooseStep())
 	}

@@ -22,6 +22,10 @@ next:	mov $serial + 5, %dx
 	je read
 	cmp $'q', %al
 	je off
+	cmp $'s', %al
+	je sleep
+	cmp $'p', %al
+	je panic
 
 	mov %al, %bl
 	mov $0x4300, %ax		# extended write
@@ -58,6 +62,17 @@ off:	mov $0x604, %dx			# ACPI
 	mov $0x2000, %ax
 	out %ax, %dx
 	jmp idle
+
+sleep:	mov $0x604, %dx			# ACPI S3; the guest boots again when it wakes
+	mov $0x2400, %ax
+	out %ax, %dx
+halt:	hlt
+	jmp halt
+
+panic:	mov $0x505, %dx			# pvpanic
+	mov $1, %al
+	out %al, %dx
+	jmp halt
 
 # transfer calls the BIOS function AH for the data block BL.
 transfer:

@@ -3,6 +3,7 @@ package storage
 import (
 	"bufio"
 	_ "embed"
+	"errors"
 	"fmt"
 	"net"
 	"time"
@@ -16,6 +17,8 @@ const (
 	commandFill     = 0x80 // plus a stamp: fills the buffer, without a reply
 	commandRead     = 'r'  // replies with the stamp of each block
 	commandPowerOff = 'q'
+	commandSleep    = 's'
+	commandPanic    = 'p'
 	endOfReply      = 0xfe
 )
 
@@ -26,18 +29,27 @@ func (h *host) guest(vm string) guest {
 	return guest(h.Host.OutsidePath("/var/log/libvirt/console/" + vm + ".sock"))
 }
 
-func (g guest) call(commands ...byte) ([]byte, error) {
+// send returns the connection for the reply. The guest may miss the commands if that is closed early.
+func (g guest) send(commands ...byte) (net.Conn, error) {
 	conn, err := net.Dial("unix", string(g))
 	if err != nil {
 		return nil, err
 	}
+	if err = conn.SetDeadline(time.Now().Add(patience)); err == nil {
+		_, err = conn.Write(commands)
+	}
+	if err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	return conn, nil
+}
+
+func (g guest) call(commands ...byte) ([]byte, error) {
+	conn, err := g.send(commands...)
+	if err != nil {
+		return nil, err
+	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
-		return nil, err
-	}
-	if _, err := conn.Write(commands); err != nil {
-		return nil, err
-	}
 	reply, err := bufio.NewReader(conn).ReadBytes(endOfReply)
 	if err != nil {
 		return nil, fmt.Errorf("the guest does not reply: %w", err)

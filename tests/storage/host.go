@@ -7,6 +7,7 @@ import (
 	"encoding/xml"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -18,7 +19,10 @@ import (
 //go:embed functions.sh
 var shellFunctions string
 
-const poolDir = "/var/lib/libvirt/local"
+const (
+	poolDir   = "/var/lib/libvirt/local"
+	hiddenDir = "/var/lib/libvirt/hidden"
+)
 
 // host runs commands on a host of the lab, and inspects it without headroom's help.
 type host struct {
@@ -26,7 +30,9 @@ type host struct {
 	index int
 	// root is the host's root directory, with its mounts, as this process sees it.
 	root string
-	env  []string
+	// rootHolder is the process through which root leads.
+	rootHolder *exec.Cmd
+	env        []string
 }
 
 func (h *host) String() string { return h.Host.Name() }
@@ -43,6 +49,11 @@ func (h *host) run(ctx context.Context, format string, args ...any) error {
 		return fmt.Errorf("`%s` on %s: %w: %s", script, h, err, strings.Join(strings.Fields(string(out)), " "))
 	}
 	return nil
+}
+
+// startAgent hides a directory from the agent, as systemd's ProtectHome=yes does.
+func (h *host) startAgent(ctx context.Context) error {
+	return h.StartUnder(ctx, "unshare", "--mount", "sh", "-ec", `mount -t tmpfs -o ro none "$0"; exec "$@"`, hiddenDir)
 }
 
 func (h *host) findFile(path string) (file, error) {
@@ -62,14 +73,10 @@ func (h *host) listDomains(ctx context.Context) (map[string]string, error) {
 	return states, err
 }
 
-// definition is the part of a domain's XML that names its only disk.
-type definition struct {
-	Source struct {
-		File string `xml:"file,attr"`
-	} `xml:"devices>disk>source"`
+func (h *host) readFile(path string) (string, error) {
+	text, err := os.ReadFile(h.root + path)
+	return string(text), err
 }
-
-func definitionPath(vm string) string { return "/etc/libvirt/qemu/" + vm + ".xml" }
 
 func (h *host) readXML(path string, into any) error {
 	text, err := os.ReadFile(h.root + path)
@@ -85,7 +92,7 @@ func (h *host) findDisk(vm string) (file, error) {
 	if err := h.readXML(definitionPath(vm), &domain); err != nil {
 		return file{}, err
 	}
-	return h.findFile(domain.Source.File)
+	return h.findFile(domain.bootImage())
 }
 
 func (h *host) readSnapshot(ctx context.Context, vm string, s snapshot) (content, error) {
@@ -96,9 +103,9 @@ func (h *host) readSnapshot(ctx context.Context, vm string, s snapshot) (content
 		return content{}, err
 	}
 	if s.isInternal {
-		return h.readImage(ctx, saved.Domain.Source.File, "-l", s.name)
+		return h.readImage(ctx, saved.Domain.bootImage(), "-l", s.name)
 	}
-	return h.readImage(ctx, saved.Domain.Source.File)
+	return h.readImage(ctx, saved.Domain.bootImage())
 }
 
 // readImage reads an image through its backing chain. options are those of qemu-img convert.

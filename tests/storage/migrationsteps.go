@@ -15,8 +15,12 @@ func (p *play) migrate(ctx context.Context, v *vm, step Step) error {
 	from := v.host()
 	to := p.hosts[(from.index+step.hops)%hostCount]
 	command := fmt.Sprintf("headroom migrate %s %s%s%s", v.name, to, moveAnything, step.deletionFlag())
+	p.noteDepartures(v)
 	if step.fault != noFault {
 		return p.migrateWithFault(ctx, v, to, command, step)
+	}
+	if step.comparesDryRun {
+		return p.migrateAsPreviewed(ctx, v, fmt.Sprint(command, " --wait --timeout ", patience))
 	}
 	_, err := p.requestMigration(ctx, v, command+" --wait")
 	return err
@@ -52,7 +56,15 @@ func (v *vm) hasLeft() bool {
 
 // drain empties a host as far as possible, and lets it accept VMs again.
 func (p *play) drain(ctx context.Context, h *host, step Step) error {
+	p.noteDepartures(p.listVMsOn(h)...)
+	if step.comparesDryRun {
+		return p.drainAsPreviewed(ctx, h, step)
+	}
 	hasObstacle := slices.ContainsFunc(p.listVMsOn(h), func(v *vm) bool { return !v.mustMigrate() })
+	return p.emptyHost(ctx, h, step, hasObstacle)
+}
+
+func (p *play) emptyHost(ctx context.Context, h *host, step Step, hasObstacle bool) error {
 	timeout := patience
 	if hasObstacle {
 		timeout = patience / 15
@@ -77,10 +89,18 @@ func (p *play) returnVMs(ctx context.Context, step Step) error {
 	if p.drained == nil {
 		return errInapplicable
 	}
-	if err := retry(ctx, commandInterval, func() error { return p.cluster.IssueCredentials(ctx) }); err != nil {
-		return err
-	}
-	p.noteRefusal(p.drained.run(ctx, "as_operator undrain --return%s", step.deletionFlag()))
+	home := p.drained
 	p.drained = nil
+	// A template must get its path back if that is free, even if a clone returns first.
+	templates := slices.DeleteFunc(slices.Clone(p.vms), func(v *vm) bool {
+		_, err := home.findFile(v.firstImage)
+		return !v.isTemplate || len(v.snapshots) > 0 || v.host() == home || err == nil
+	})
+	p.noteRefusal(home.run(ctx, "operator undrain --on %s --return%s", home, step.deletionFlag()))
+	for _, v := range templates {
+		if disk, err := home.findDisk(v.name); err == nil && disk.path != v.firstImage {
+			return fmt.Errorf("%w: %s has returned as %s", guestHarmed, v.firstImage, disk.path)
+		}
+	}
 	return nil
 }

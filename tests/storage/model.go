@@ -62,7 +62,17 @@ type vm struct {
 	name      string
 	content   content
 	snapshots []snapshot
-	isRunning bool
+	layout    layout
+	state     runState
+	config    configuration
+	// firstXML is the definition after the VM's creation, and firstImage the boot disk in it.
+	firstXML, firstImage string
+	// isRestored means that the VM was defined from firstXML again, and has not migrated since.
+	isRestored bool
+	// isHidden means that the agents cannot read the VM's disk, and hasHiddenClone that this is the template of such a VM.
+	isHidden, hasHiddenClone bool
+	// template is the VM of which this is a linked clone, or nil.
+	template *vm
 	// isTemplate means that the disk is the base of a clone. The VM never runs again.
 	isTemplate bool
 	// isLost means that the administrator has deleted the VM's files. Only its definition is left.
@@ -79,11 +89,12 @@ func (v *vm) host() *host { return v.disk.host }
 // mustMigrate reports whether no documented obstacle applies to the VM.
 func (v *vm) mustMigrate() bool {
 	for _, s := range v.snapshots {
-		if s.isInternal && v.isRunning {
+		if s.isInternal && v.state != shutOff {
 			return false
 		}
 	}
-	return !v.isLost && v.replaced == nil
+	hasMountedBase := v.layout == overlayOnExport && v.host().index == 1
+	return v.state.isOrdinary() && !hasMountedBase && !v.isHidden && !v.isLost && v.replaced == nil
 }
 
 type snapshot struct {

@@ -21,8 +21,9 @@ type play struct {
 	// drained is the host whose VMs have yet to return, or nil.
 	drained *host
 
-	// notes are the outcome of the current step.
+	// notes and kinds are the outcome of the current step.
 	notes  []string
+	kinds  map[Kind]bool
 	result Result
 }
 
@@ -52,13 +53,14 @@ func (p *play) playAll(ctx context.Context, history History) error {
 func (p *play) playStep(ctx context.Context, step Step) error {
 	begun := time.Now()
 	p.notes = nil
+	p.kinds = map[Kind]bool{}
 	err := p.apply(ctx, step)
 	if errors.Is(err, errInapplicable) {
 		return nil
 	}
-	if err == nil || errors.Is(err, noProgress) { // a loss takes precedence, and may be the cause
+	if err == nil || errors.Is(err, noProgress) || errors.Is(err, brokenDryRun) { // a loss takes precedence, and may be the cause
 		err = errors.Join(p.check(ctx), err)
-		p.result.Steps++
+		p.countStep()
 	}
 	p.addNote("%.1f s", time.Since(begun).Seconds())
 	p.result.Played = append(p.result.Played, step)
@@ -70,7 +72,7 @@ func (p *play) apply(ctx context.Context, step Step) error {
 	switch step.action {
 	case create:
 		return p.create(ctx, step)
-	case clone:
+	case clone, cloneHidden:
 		return p.clone(ctx, step)
 	case prune:
 		return p.prune(ctx)
@@ -82,12 +84,6 @@ func (p *play) apply(ctx context.Context, step Step) error {
 		return errInapplicable
 	}
 	switch step.action {
-	case write:
-		return v.write(ctx, step)
-	case togglePower:
-		return v.setPower(ctx, !v.isRunning)
-	case snapshotExternal, snapshotInternal:
-		return v.takeSnapshot(ctx, step)
 	case renameBase, renameDisk, overwriteBase, overwriteDisk:
 		return p.replaceOpenFile(ctx, v, step)
 	case undoRename:
@@ -104,6 +100,43 @@ func (p *play) apply(ctx context.Context, step Step) error {
 		return p.drain(ctx, v.host(), step)
 	case pruneInOutage:
 		return p.pruneInOutage(ctx, v.host())
+	case maintain:
+		return p.maintain(ctx, v.host(), step)
+	case restore:
+		return p.restore(ctx, v, step)
+	case restartLibvirtd:
+		return p.restartLibvirtd(ctx, v.host())
+	}
+	return v.apply(ctx, step)
+}
+
+// apply plays a step that affects only one VM.
+func (v *vm) apply(ctx context.Context, step Step) error {
+	switch step.action {
+	case write:
+		return v.write(ctx, step)
+	case togglePower:
+		return v.setPower(ctx, v.state == shutOff)
+	case coldStart:
+		return v.coldStart(ctx)
+	case pause:
+		return v.togglePause(ctx)
+	case sleep:
+		return v.haltGuest(ctx, commandSleep, sleeping)
+	case crash:
+		return v.haltGuest(ctx, commandPanic, crashed)
+	case revive:
+		return v.revive(ctx)
+	case snapshotExternal, snapshotInternal:
+		return v.takeSnapshot(ctx, step)
+	case swapBases:
+		return v.swapBases(ctx)
+	case edit:
+		return v.edit(ctx, step)
+	case toggleAutostart:
+		return v.toggleAutostart(ctx)
+	case hotPlug, attachPending:
+		return v.attachDisk(ctx, step)
 	}
 	return fmt.Errorf("unknown action %q", step.action)
 }

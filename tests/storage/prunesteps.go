@@ -61,5 +61,5 @@ func (p *play) pruneInOutage(ctx context.Context, unreachable *host) error {
 			return fmt.Errorf("%w: %s was deleted, although %s was unreachable", lastCopyDestroyed, c.file, unreachable)
 		}
 	}
-	return unreachable.Start(ctx)
+	return unreachable.startAgent(ctx)
 }

@@ -3,8 +3,10 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // violation is the kind of a failure.
@@ -16,6 +18,9 @@ const (
 	notDefinedOnce    violation = "libvirt's VMs differ from the model"
 	notListedOnce     violation = "headroom's VMs differ from the model"
 	notEmpty          violation = "a drained host is not empty"
+	guestHarmed       violation = "a guest was changed"
+	writesStalled     violation = "a guest's writes have stalled"
+	brokenDryRun      violation = "an action differs from its dry run"
 	noProgress        violation = "no progress"
 )
 
@@ -37,6 +42,13 @@ type Counts struct {
 	Migrations int
 	// Deletions counts the stale top images that headroom has deleted.
 	Deletions int
+	// GuestSteps counts the steps that have any Kind. One step can have several.
+	GuestSteps  int
+	StepsByKind map[Kind]int `json:",omitempty"`
+	// DryRuns were compared with their action.
+	DryRuns int
+	// WriteStall is the longest write of a guest whose destination had vanished.
+	WriteStall time.Duration
 }
 
 // Result is the outcome of a history.
@@ -58,7 +70,17 @@ func (r Result) violation() violation {
 }
 
 // HasLostData reports whether data or a VM is missing, wrong or duplicated.
-func (r Result) HasLostData() bool { return r.violation() != "" && r.violation() != noProgress }
+func (r Result) HasLostData() bool {
+	return slices.Contains([]violation{wrongContent, lastCopyDestroyed, notDefinedOnce, notListedOnce, notEmpty}, r.violation())
+}
+
+// HasHarmedGuest reports whether a guest was killed, changed, stalled or left in another state.
+func (r Result) HasHarmedGuest() bool {
+	return errors.Is(r.Err, guestHarmed) || errors.Is(r.Err, writesStalled)
+}
+
+// HasBrokenDryRun reports whether an action has done something else than its dry run said.
+func (r Result) HasBrokenDryRun() bool { return errors.Is(r.Err, brokenDryRun) }
 
 // DescribeFailure returns the error, the steps and the command that repeats them.
 func (r Result) DescribeFailure(seed uint64) string {

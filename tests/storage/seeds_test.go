@@ -2,7 +2,9 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"flag"
+	"math/rand/v2"
 	"os"
 	"os/signal"
 	"slices"
@@ -27,22 +29,28 @@ var (
 // source deletion, a renamed base image, a power-off during a copy, and a prune after the loss of a disk.
 var shortSeeds = []int{76, 106, 175, 185}
 
-const shortLength = 9
+const (
+	shortLength = 9
+	maxSites    = 4
+)
 
 func TestSeeds(t *testing.T) {
 	require.Time(t)
-	require.Available(t, require.Lab, lab.Available())
+	require.Available(t, require.Lab, errors.Join(lab.Available(), lab.StorageAvailable()))
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt)
 	defer stop()
-	seeds, length := shortSeeds, shortLength
+	seeds := shortSeeds
 	if *seedsFlag != "" {
-		seeds, length = parseNumbers(t, *seedsFlag), Length
+		seeds = parseNumbers(t, *seedsFlag)
 	}
-	sites := startSites(ctx, t)
+	sites := startSites(ctx, t, min(len(seeds), maxSites))
 	var group sync.WaitGroup
 	counts := make([]Counts, len(seeds))
 	for i, seed := range seeds {
-		history := selectSteps(t, Generate(uint64(seed))[:length])
+		history := selectSteps(t, Generate(uint64(seed)))
+		if *seedsFlag == "" {
+			history = history[:min(len(history), shortLength)]
+		}
 		group.Go(func() { counts[i] = checkHistory(ctx, t, sites, uint64(seed), history) })
 	}
 	group.Wait()
@@ -50,6 +58,26 @@ func TestSeeds(t *testing.T) {
 	if *seedsFlag == "" && !hasDeleted {
 		t.Error("no history has migrated a VM and deleted its stale copy")
 	}
+}
+
+// These episodes have each lost or misplaced a file. The others are left to the benchmark.
+func TestFileEpisodes(t *testing.T) {
+	require.Time(t)
+	require.Available(t, require.Lab, errors.Join(lab.Available(), lab.StorageAvailable()))
+	sites := startSites(t.Context(), t, maxSites)
+	var group sync.WaitGroup
+	for _, addEpisode := range fileEpisodes {
+		g := generator{random: rand.New(rand.NewPCG(1, 0))}
+		addEpisode(&g)
+		group.Go(func() {
+			result := sites.Play(t.Context(), g.history)
+			t.Log(strings.Join(result.Trace, "\n"))
+			if result.Err != nil || result.Migrations == 0 {
+				t.Errorf("after %d migrations: %v\n%s", result.Migrations, result.Err, result.AgentLogs)
+			}
+		})
+	}
+	group.Wait()
 }
 
 func checkHistory(ctx context.Context, t *testing.T, sites *Sites, seed uint64, history History) Counts {
@@ -64,7 +92,7 @@ func checkHistory(ctx context.Context, t *testing.T, sites *Sites, seed uint64, 
 	return result.Counts
 }
 
-func startSites(ctx context.Context, t *testing.T) *Sites {
+func startSites(ctx context.Context, t *testing.T, count int) *Sites {
 	program := *programFlag
 	if program == "" {
 		var err error
@@ -72,7 +100,7 @@ func startSites(ctx context.Context, t *testing.T) *Sites {
 			t.Fatal(err)
 		}
 	}
-	sites, err := StartSites(ctx, program, 4)
+	sites, err := StartSites(ctx, program, count)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -49,7 +49,7 @@ func findSmaller(ctx context.Context, failed Result, lanes int, play playFunc) R
 // listCandidates returns the history without a VM, and without each run of steps before the last one. The shortest come first.
 func listCandidates(history History) (candidates []History) {
 	for _, step := range history {
-		if step.action == create || step.action == clone {
+		if step.action == create || step.action == clone || step.action == cloneHidden {
 			candidates = append(candidates, slices.DeleteFunc(slices.Clone(history), func(other Step) bool { return other.vm == step.vm }))
 		}
 	}

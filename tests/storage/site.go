@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"headroom/tests/cluster"
 	"headroom/tests/faults"
 	"headroom/tests/lab"
@@ -35,7 +37,7 @@ const (
 	commandInterval = time.Second
 )
 
-// site is a lab in which each host has an agent and a local pool. It plays one history at a time.
+// site is a lab in which each host has an agent, a local pool and shared storage. It plays one history at a time.
 type site struct {
 	lab     *lab.Lab
 	cluster *cluster.Cluster
@@ -55,19 +57,23 @@ func (s *site) start(ctx context.Context, name, program string) (err error) {
 	if err := tiny.Assemble(ctx, guestSource, bootImage, false); err != nil {
 		return err
 	}
+	if err := s.lab.ShareStorage(ctx, s.lab.Host(0)); err != nil {
+		return err
+	}
 	for i, node := range s.cluster.Nodes {
-		pid, err := node.Host.LibvirtdPID()
-		if err != nil {
-			return err
-		}
-		h := &host{Node: node, index: i, root: fmt.Sprintf("/proc/%d/root", pid), env: []string{
-			"PATH=" + os.Getenv("PATH"), "LIBVIRT_DEFAULT_URI=" + lab.LibvirtURI, "pool=" + poolDir, "boot=" + bootImage,
+		h := &host{Node: node, index: i, rootHolder: node.Host.Command(ctx, "sleep", "infinity"), env: []string{
+			"PATH=" + os.Getenv("PATH"), "LIBVIRT_DEFAULT_URI=" + lab.LibvirtURI, "XDG_STATE_HOME=/run/state",
+			"pool=" + poolDir, "hidden=" + hiddenDir, "shared=" + lab.SharedImages, "boot=" + bootImage,
 			"emulator=" + lab.Emulator(), "program=" + node.Program, "socket=" + node.Socket(), "credentials=" + s.cluster.Credentials(),
 		}}
-		if err := h.run(ctx, "create_pool"); err != nil {
+		if err := h.rootHolder.Start(); err != nil {
 			return err
 		}
+		h.root = fmt.Sprintf("/proc/%d/root", h.rootHolder.Process.Pid)
 		s.hosts = append(s.hosts, h)
+		if err := h.run(ctx, "create_pools"); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -86,10 +92,20 @@ func (s *site) reset(ctx context.Context) error {
 	settings["forecast.warmup"] = "3"
 	settings["planner.round"] = `"2s"`
 	settings["planner.max_blackout"] = `"1m"` // the agents remember the speed of a limited link
-	if err := s.cluster.Reset(ctx, settings); err != nil {
+	if err := errors.Join(s.hosts[1].run(ctx, "clear_shared"), s.cluster.RemoveData(), s.cluster.Configure("advise", settings)); err != nil {
 		return err
 	}
-	return s.awaitIdle(ctx)
+	var group errgroup.Group
+	for _, h := range s.hosts {
+		group.Go(func() error { return h.startAgent(ctx) })
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	if err := s.awaitIdle(ctx); err != nil {
+		return err
+	}
+	return retry(ctx, commandInterval, func() error { return s.cluster.IssueCredentials(ctx) })
 }
 
 func (s *site) awaitIdle(ctx context.Context) error {
@@ -108,6 +124,10 @@ func (s *site) readLogs() string {
 func (s *site) stop() (err error) {
 	if s.cluster != nil {
 		err = s.cluster.Kill()
+	}
+	for _, h := range s.hosts {
+		_ = h.rootHolder.Process.Kill() // an interrupt may have ended it
+		_ = h.rootHolder.Wait()         // reports the signal
 	}
 	if s.lab != nil {
 		err = errors.Join(err, s.lab.Down(context.Background()))

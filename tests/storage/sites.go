@@ -44,6 +44,7 @@ func (s *Sites) Play(ctx context.Context, history History) Result {
 	free := <-s.free
 	defer func() { s.free <- free }()
 	p := play{site: free}
+	p.result.StepsByKind = map[Kind]int{}
 	if p.result.Err = p.playAll(ctx, history); p.result.Err == nil {
 		return p.result
 	}

@@ -24,6 +24,8 @@ type Step struct {
 	fault         fault
 	moment        moment
 	deletesSource bool
+	// comparesDryRun holds a migration without a fault, or a drain, to a dry run.
+	comparesDryRun bool
 }
 
 type action string
@@ -53,6 +55,24 @@ const (
 	prune     action = "prune"
 	// pruneInOutage prunes while the agent of the VM's host is down.
 	pruneInOutage action = "prune-in-outage"
+
+	// cloneHidden defines a shut-off linked clone in a directory that the agents cannot see.
+	cloneHidden action = "clone-hidden"
+	// swapBases exchanges the paths of a VM's two base images. Repeating it undoes that.
+	swapBases       action = "swap-bases"
+	pause           action = "pause"
+	sleep           action = "sleep"
+	crash           action = "crash"
+	revive          action = "revive"
+	coldStart       action = "cold-start"
+	edit            action = "edit"
+	toggleAutostart action = "toggle-autostart"
+	hotPlug         action = "hot-plug"
+	// attachPending adds a disk for the VM's next start.
+	attachPending   action = "attach-pending"
+	restore         action = "restore"
+	restartLibvirtd action = "restart-libvirtd"
+	maintain        action = "maintain"
 )
 
 // layout is the storage of a new VM. functions.sh has a function create_LAYOUT for each.
@@ -63,6 +83,10 @@ const (
 	rawImage         layout = "raw"
 	overlay          layout = "overlay"
 	overlayOnSymlink layout = "symlink"
+	twoOverlays      layout = "pair"
+	sharedImage      layout = "shared"
+	// overlayOnExport has its base in a directory that h0 exports, h1 mounts, and h2 has for itself.
+	overlayOnExport layout = "exported"
 )
 
 // fault is what happens during a migration.
@@ -76,6 +100,14 @@ const (
 	sourceDies      fault = "kill-source"
 	destinationDies fault = "kill-destination"
 	poolFills       fault = "fill-pool"
+
+	pauseToggles                fault = "toggle-pause"
+	diskIsPlugged               fault = "hot-plug"
+	operatorEdits               fault = "edit"
+	autostartToggles            fault = "toggle-autostart"
+	sourceLibvirtdRestarts      fault = "restart-source-libvirtd"
+	destinationLibvirtdRestarts fault = "restart-destination-libvirtd"
+	destinationVanishes         fault = "isolate-destination"
 )
 
 // moment is when a fault happens.
@@ -95,13 +127,13 @@ func (s Step) String() string {
 	switch s.action {
 	case create:
 		text += fmt.Sprintf(" (%s) on h%d", s.layout, s.hops)
-	case clone:
+	case clone, cloneHidden:
 		text += " from " + s.template
 	case write:
 		text += fmt.Sprint(" block ", s.block)
 	case migrate:
 		text += fmt.Sprintf(" to host +%d", s.hops)
-	case drain, killAgent:
+	case drain, killAgent, restartLibvirtd, maintain:
 		text += "'s host"
 	}
 	text = strings.TrimSpace(text) + s.deletionFlag()

@@ -16,11 +16,11 @@ func (p *play) create(ctx context.Context, step Step) error {
 		}
 		value = baseStamp
 	}
-	p.vms = append(p.vms, &vm{name: step.vm, content: filledWith(value), isRunning: true, disk: file{host: h}})
+	p.vms = append(p.vms, &vm{name: step.vm, content: filledWith(value), layout: step.layout, state: running, disk: file{host: h}})
 	return h.run(ctx, "create_%s %s %d", step.layout, step.vm, value)
 }
 
-// clone turns a VM into a template, and starts a linked clone of it.
+// clone turns a VM into a template, and creates a linked clone of it.
 func (p *play) clone(ctx context.Context, step Step) error {
 	template := p.findVM(step.template)
 	if template == nil {
@@ -34,8 +34,16 @@ func (p *play) clone(ctx context.Context, step Step) error {
 		return err
 	}
 	template.isTemplate = true
-	p.vms = append(p.vms, &vm{name: step.vm, content: template.content, isRunning: true, disk: file{host: template.host()}})
-	return template.host().run(ctx, "create_clone %s %s %s", step.vm, layers[0].Path, layers[0].Format)
+	v := &vm{name: step.vm, template: template, content: template.content, state: running, disk: file{host: template.host()}}
+	function := "create_clone"
+	if step.action == cloneHidden {
+		function = "define_hidden_clone"
+		v.state = shutOff
+		v.isHidden = true
+		template.hasHiddenClone = true
+	}
+	p.vms = append(p.vms, v)
+	return template.host().run(ctx, "%s %s %s %s", function, step.vm, layers[0].Path, layers[0].Format)
 }
 
 func (v *vm) guest() guest { return v.host().guest(v.name) }
@@ -47,23 +55,6 @@ func (v *vm) write(ctx context.Context, step Step) error {
 	}
 	v.content[step.block] = step.stamp()
 	return v.guest().write(step.block, step.stamp())
-}
-
-func (v *vm) canTogglePower() bool { return !v.isTemplate && !v.isLost && v.replaced == nil }
-
-func (v *vm) setPower(ctx context.Context, isOn bool) error {
-	if v.isRunning == isOn {
-		return nil
-	}
-	if !v.canTogglePower() {
-		return errInapplicable
-	}
-	v.isRunning = isOn
-	if isOn {
-		return wrongContent.wrap(v.host().run(ctx, "virsh start %s", v.name))
-	}
-	v.guest().powerOff()
-	return retry(ctx, queryInterval, func() error { return v.host().run(ctx, "virsh domstate %s | grep 'shut off'", v.name) })
 }
 
 // takeSnapshot shuts the VM down for an internal snapshot.

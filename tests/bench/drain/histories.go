@@ -20,17 +20,28 @@ const (
 	shrinkLimit  = 5 * time.Minute // for all failed histories together
 )
 
-// listHistoryNames returns the names of the cases for the seeds from 1 on.
-func (b *benchmark) listHistoryNames() (names []string) {
-	for i := range b.sequences {
-		names = append(names, fmt.Sprint("seed-", i+1))
+// historyPart is a part of the benchmark that consists of consecutive seeds.
+type historyPart struct {
+	name             string
+	firstSeed, count int
+}
+
+func (b *benchmark) listHistoryParts() []historyPart {
+	return []historyPart{{guestsPart, storage.FirstGuestSeed, b.guestSequences}, {storagePart, 1, min(b.sequences, storage.FirstGuestSeed-1)}}
+}
+
+func (p historyPart) seed(i int) uint64 { return uint64(p.firstSeed + i) }
+
+func (p historyPart) listNames() (names []string) {
+	for i := range p.count {
+		names = append(names, fmt.Sprint("seed-", p.seed(i)))
 	}
 	return names
 }
 
-// playHistories plays the random storage histories, and then shrinks and prints those that have failed.
-func (b *benchmark) playHistories(ctx context.Context) error {
-	names := b.listHistoryNames()
+// playHistories plays random histories, and then shrinks and prints those that have failed.
+func (b *benchmark) playHistories(ctx context.Context, part historyPart) error {
+	names := part.listNames()
 	if !slices.ContainsFunc(names, b.isDue) {
 		return nil
 	}
@@ -44,8 +55,8 @@ func (b *benchmark) playHistories(ctx context.Context) error {
 	for i, name := range names {
 		group.Go(func() error {
 			err := b.playIfDue(ctx, name, func() (outcome, error) {
-				played[i] = sites.Play(ctx, storage.Generate(uint64(i+1)))
-				return newHistoryOutcome(played[i]), nil
+				played[i] = sites.Play(ctx, storage.Generate(part.seed(i)))
+				return newHistoryOutcome(part.name, played[i]), nil
 			})
 			return errors.Join(err, b.keepTrace(name, played[i]))
 		})
@@ -56,14 +67,14 @@ func (b *benchmark) playHistories(ctx context.Context) error {
 	defer cancel()
 	for i, result := range played {
 		if result.Err != nil && ctx.Err() == nil {
-			fmt.Fprintf(os.Stderr, "%s: %s\n", names[i], sites.Shrink(shrinkCtx, result).DescribeFailure(uint64(i+1)))
+			fmt.Fprintf(os.Stderr, "%s: %s\n", names[i], sites.Shrink(shrinkCtx, result).DescribeFailure(part.seed(i)))
 		}
 	}
 	return errors.Join(err, sites.Stop())
 }
 
-func newHistoryOutcome(result storage.Result) outcome {
-	o := outcome{Part: storagePart, History: &result.Counts}
+func newHistoryOutcome(part string, result storage.Result) outcome {
+	o := outcome{Part: part, History: &result.Counts, HasHarmedGuest: result.HasHarmedGuest(), HasBrokenDryRun: result.HasBrokenDryRun()}
 	if result.HasLostData() {
 		o.Losses = []string{result.Err.Error()}
 	} else if result.Err != nil {

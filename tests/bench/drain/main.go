@@ -29,6 +29,7 @@ type labPart struct {
 const (
 	shapesPart  = "shapes"
 	storagePart = "storage"
+	guestsPart  = "guests"
 	linkPart    = "link"
 )
 
@@ -42,10 +43,10 @@ var labParts = []labPart{
 }
 
 type benchmark struct {
-	program, logDir string
-	match           regexp.Regexp
-	sequences       int
-	limit           time.Duration
+	program, logDir           string
+	match                     regexp.Regexp
+	sequences, guestSequences int
+	limit                     time.Duration
 
 	begun   time.Time
 	results results
@@ -61,13 +62,14 @@ func runBenchmark() {
 	flag.StringVar(&b.results.file, "out", "", "add the results to this `file`, and play only the cases that are missing or failed there")
 	flag.DurationVar(&b.limit, "limit", 24*time.Hour, "begin no case after this time")
 	flag.IntVar(&b.sequences, "sequences", 40, "the `number` of random storage histories")
+	flag.IntVar(&b.guestSequences, "guest-sequences", 24, "the `number` of random guest histories")
 	var names []string
 	for _, part := range labParts {
 		names = append(names, part.name)
 	}
 	runner.Main(runner.Benchmark[figures]{
 		Name: "drain", Title: "Migrations and drains", Summary: pageSummary,
-		Parts: append(names, storagePart, linkPart), KeepsResults: true, Measure: b.measure,
+		Parts: append(names, storagePart, guestsPart, linkPart), KeepsResults: true, Measure: b.measure,
 	})
 }
 
@@ -86,7 +88,9 @@ func (b *benchmark) measure(ctx context.Context, run *runner.Run) (figures, erro
 		run.MeasurePart(ctx, part.name, func() error { return b.playPart(ctx, sites, part) })
 	}
 	stopErr := sites.stop()
-	run.MeasurePart(ctx, storagePart, func() error { return b.playHistories(ctx) })
+	for _, part := range b.listHistoryParts() {
+		run.MeasurePart(ctx, part.name, func() error { return b.playHistories(ctx, part) })
+	}
 	run.MeasurePart(ctx, linkPart, func() error {
 		return b.playIfDue(ctx, linkPart, func() (outcome, error) {
 			links, err := measureLinks()
@@ -100,12 +104,18 @@ func (b *benchmark) measure(ctx context.Context, run *runner.Run) (figures, erro
 	if run.LacksSections || err != nil {
 		return f, err
 	}
+	if err := f.checkCoverage(); err != nil {
+		return f, err
+	}
 	b.fillPage(run.Page, &f)
-	return f, f.checkCoverage()
+	return f, nil
 }
 
 func (b *benchmark) listCaseNames() []string {
-	names := append(b.listHistoryNames(), linkPart)
+	names := []string{linkPart}
+	for _, part := range b.listHistoryParts() {
+		names = append(names, part.listNames()...)
+	}
 	for _, part := range labParts {
 		for _, c := range part.scenarios {
 			names = append(names, c.name)

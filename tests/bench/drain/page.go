@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"headroom/tests/bench/report"
+	"headroom/tests/storage"
 )
 
 const pageSummary = "Which VMs migrate, whether they keep their data, and how fast a host is drained. " +
@@ -49,6 +50,19 @@ const storageSummary = "[Random histories](../../storage/README.md) of the seeds
 	"with up to three VMs that have disks of 1 MiB. A step counts if it was applicable and checked, a migration if libvirt has the VM " +
 	"on another host, and a deletion if a stale top image is gone. The agents plan every two seconds and accept a long downtime."
 
+const guestsSummary = "[Random episodes](../../storage/README.md#guest-histories) of the seeds from 1000 on, on the same hosts. " +
+	"A step counts if it tries to move such a VM or has such an event, and not if it only prepares that. One step can have several kinds. " +
+	"A refusal passes if the dry run has predicted it and the VM is unchanged."
+
+func (f *figures) formatKinds() string {
+	var table strings.Builder
+	table.WriteString("| kind | steps |\n| --- | --: |\n")
+	for _, kind := range storage.Kinds {
+		fmt.Fprintf(&table, "| %s | %d |\n", kind, f.stepsByKind[kind])
+	}
+	return table.String()
+}
+
 // fillPage needs the results of all parts.
 func (b *benchmark) fillPage(page *report.Page, f *figures) {
 	for _, part := range labParts {
@@ -57,6 +71,7 @@ func (b *benchmark) fillPage(page *report.Page, f *figures) {
 	page.AddSection("Storage histories", storageSummary, fmt.Sprintf(
 		"| sequences | steps | migrations | deletions |\n| --: | --: | --: | --: |\n| %d | %d | %d | %d |\n",
 		f.StorageSequences, f.StorageSteps, f.StorageMigrations, f.StorageDeletions))
+	page.AddSection("Guest histories", guestsSummary, f.formatKinds())
 	page.AddSection("Drain and link speed", linkSummary, b.results.find(linkPart).Links.Table)
 	page.ShowSection("Figures", "The last line of the output has these as JSON.", f.formatTable())
 }
@@ -78,12 +93,17 @@ func (f *figures) formatTable() string {
 | shapes_moved | of %d ordinary VMs, those that migrate with one command | %d |
 | storage_steps | checked steps of random storage histories | %d |
 | data_lost | VMs that failed a check, in %d cases including those histories | %d |
+| guest_steps | checked steps of those kinds in the guest histories, which have %d migrations | %d |
+| guests_harmed | VMs that were killed, changed or left in another state, and data_lost | %d |
+| write_stall_s | the longest write of a guest after its destination has vanished, in seconds | %.1f |
+| broken_dry_runs | of %d dry runs, those whose action did something else | %d |
 | cases_failed | cases in which a step had an unexpected result | %d |
 | cases_repeated | cases that were played again after such a failure | %d |
 | parallel_virsh_ratio | duration of a drain / that of four concurrent virsh migrations | %.2f |
 | virsh_ratio | duration of a drain / that of a sequential virsh loop | %.2f |
 | link_ratio | duration of a simulated drain / its bytes at link speed, at worst | %.2f |
 | estimate_error_percent | error of the dry run's duration in those drains, at worst | %.1f |
-`, len(listShapes()), *f.ShapesMoved, f.StorageSteps, f.Cases, f.DataLost, f.CasesFailed, f.CasesRepeated,
+`, len(listShapes()), *f.ShapesMoved, f.StorageSteps, f.Cases, f.DataLost,
+		f.GuestMigrations, f.GuestSteps, f.GuestsHarmed, *f.WriteStallS, f.DryRuns, f.BrokenDryRuns, f.CasesFailed, f.CasesRepeated,
 		*f.ParallelVirshRatio, *f.VirshRatio, *f.LinkRatio, *f.EstimateErrorPercent)
 }

@@ -27,6 +27,8 @@ type outcome struct {
 	Losses []string `json:",omitzero"`
 	// Failure is why the case could not be played to its end.
 	Failure string `json:",omitzero"`
+	// These say that the failure of a history is headroom's.
+	HasHarmedGuest, HasBrokenDryRun bool `json:",omitzero"`
 	// IsRepeated means that the case has failed in an earlier run.
 	IsRepeated bool `json:",omitzero"`
 
@@ -98,10 +100,10 @@ func (r *results) find(name string) *outcome {
 	return r.outcomes[name]
 }
 
-// isOpen reports whether a case is missing or has failed. A loss is final: no later run can erase it.
+// isOpen reports whether a case is missing or has failed. No later run can erase a loss, a harm or a broken dry run.
 func (r *results) isOpen(name string) bool {
 	o := r.find(name)
-	return o == nil || o.Failure != "" && len(o.Losses) == 0
+	return o == nil || o.Failure != "" && len(o.Losses) == 0 && !o.HasHarmedGuest && !o.HasBrokenDryRun
 }
 
 func (r *results) checkPassed() (err error) {

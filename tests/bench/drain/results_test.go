@@ -3,6 +3,9 @@ package main
 import (
 	"path/filepath"
 	"testing"
+	"time"
+
+	"headroom/tests/storage"
 )
 
 func addToFile(t *testing.T, file string, outcomes ...outcome) *results {
@@ -45,5 +48,20 @@ func TestLossIsFinal(t *testing.T) {
 	later := addToFile(t, file)
 	if later.isOpen("plain") || later.checkPassed() == nil || sumOutcomes(later.outcomes).DataLost != 1 {
 		t.Error("a later run hides the loss")
+	}
+}
+
+func TestHarmAndBrokenDryRunsAreFinal(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "drain.jsonl")
+	addToFile(t, file,
+		outcome{Name: "a", Part: guestsPart, Failure: "stalled", HasHarmedGuest: true, History: &storage.Counts{GuestSteps: 300, WriteStall: time.Minute}},
+		outcome{Name: "b", Part: guestsPart, Failure: "stayed", HasBrokenDryRun: true, History: &storage.Counts{WriteStall: time.Second}})
+	later := addToFile(t, file)
+	if later.isOpen("a") || later.isOpen("b") || later.checkPassed() == nil {
+		t.Error("a later run hides them")
+	}
+	f := sumOutcomes(later.outcomes)
+	if f.GuestsHarmed != 1 || f.BrokenDryRuns != 1 || *f.WriteStallS != 60 || f.checkGuestCoverage() == nil {
+		t.Errorf("got %+v, whose coverage must not suffice", f)
 	}
 }
