@@ -56,10 +56,12 @@ func (d *Libvirt) rejectSwappedFiles(ctx context.Context, pid int, layers []laye
 	}
 	find := func() ([]string, error) { return d.pids.FindSwapped(pid, files), nil }
 	swapped, err := lookAtStorage(ctx, d, &Disk{Source: first}, find)
+	slices.Sort(swapped)
+	swapped = slices.Compact(swapped)
 	for i := range layers {
 		l := &layers[i]
 		if slices.Contains(swapped, l.path) {
-			l.openErr = fmt.Errorf("%w: it was swapped with another file of the VM", qemu.ErrNotOpen)
+			l.openErr = fmt.Errorf("%w: %s were swapped", qemu.ErrNotOpen, strings.Join(swapped, " and "))
 		} else if l.path == first {
 			l.openErr = err
 		}
