@@ -89,8 +89,10 @@ func (p *play) drainAsPreviewed(ctx context.Context, h *host, step Step) error {
 	return errors.Join(p.emptyHost(ctx, h, step, !plan.Fits), brokenDryRun.wrap(plan.compare(vms...)))
 }
 
-// updateLog lists the VMs that a host had during its update.
-const updateLog = "/run/updated"
+const (
+	updateLog = "/run/updated"  // the VMs that a host had during its update
+	runLog    = "/run/maintain" // the output of a rolling run
+)
 
 // maintain expects a rolling run to update a host if its dry run passes, and only while the host is empty.
 func (p *play) maintain(ctx context.Context, h *host, step Step) error {
@@ -107,13 +109,14 @@ func (p *play) maintain(ctx context.Context, h *host, step Step) error {
 	if err := retry(ctx, commandInterval, func() error { return h.run(ctx, "acknowledge_faults; %s --dry-run", command) }); err != nil {
 		return noProgress.wrap(err)
 	}
-	if err := h.run(ctx, "%s --timeout %s", command, patience); err != nil {
+	if err := h.run(ctx, "%s --timeout %s 2>&1 | tee %s", command, patience, runLog); err != nil {
 		return brokenDryRun.wrap(err)
 	}
 	for _, v := range p.listVMsOn(h) {
 		v.isRestored = false
 		if v.hasLeft() {
-			p.addNote("%s has not returned", v.name)
+			output, _ := h.readFile(runLog) // only for the trace
+			p.addNote("%s has not returned: %q", v.name, output)
 		}
 	}
 	return notEmpty.wrap(h.run(ctx, "test -e %s; ! grep . %[1]s", updateLog))

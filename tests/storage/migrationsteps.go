@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
-	"strings"
 )
 
 const moveAnything = " --with-disks --offline"
@@ -45,8 +45,10 @@ func (p *play) requestMigration(ctx context.Context, v *vm, command string) (isA
 
 // isTemporary recognises the refusals that would keep a VM with an obstacle from reaching the storage checks.
 func isTemporary(refusal error) bool {
-	return strings.Contains(refusal.Error(), "would have a load") || strings.Contains(refusal.Error(), "since the other hosts were asked")
+	return temporaryReasons.MatchString(refusal.Error())
 }
+
+var temporaryReasons = regexp.MustCompile(`would have a (cpu )?load|since the other hosts were asked`)
 
 // hasLeft reports whether the VM's last known host has lost its definition.
 func (v *vm) hasLeft() bool {
