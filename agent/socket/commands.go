@@ -126,7 +126,11 @@ var _ api.MaintenanceSource = (*Source)(nil)
 
 // PreviewDrain says what an order to drain this host would do.
 func (s *Source) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.DrainPlan, error) {
+	requestedAt := time.Now()
 	check := s.confirmQuorum(ctx)
+	if s.opts.RequestInventory != nil && !api.IsReadOnly(ctx) && !s.opts.View().ListedAt.After(requestedAt) {
+		s.awaitInventory(ctx, refreshTimeout) // a migration looks at its VM anew, and no event reports a changed file
+	}
 	plan, err := s.drainer.PreviewDrain(ctx, r)
 	plan.Quorum = check
 	return plan, err
