@@ -31,6 +31,10 @@ func (p *play) disturbCopy(ctx context.Context, v *vm, to *host, step Step) erro
 		p.addNote("the migration has ended before the fault")
 		return nil
 	}
+	if now, err := v.readConfiguration(); err == nil && step.fault == autostartToggles && v.config.autostarts && !now.autostarts {
+		p.addNote("autostart is held off, and disabling it now is documented to have no effect")
+		return nil
+	}
 	p.kinds[kindOfFault[step.fault]] = true
 	switch step.fault {
 	case sourceLibvirtdRestarts:
