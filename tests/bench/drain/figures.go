@@ -101,7 +101,8 @@ func (f *figures) checkGuestCoverage() error {
 	const steps, stepsOfEachKind = 200, 10
 	for _, kind := range storage.Kinds {
 		if f.stepsByKind[kind] < stepsOfEachKind {
-			return fmt.Errorf("the guest histories have %d steps of the kind %q, and need %d: raise -guest-sequences", f.stepsByKind[kind], kind, stepsOfEachKind)
+			return fmt.Errorf("the guest histories have %d steps of the kind %q, and need %d: raise -guest-sequences",
+				f.stepsByKind[kind], kind, stepsOfEachKind)
 		}
 	}
 	if f.GuestSteps < steps {
