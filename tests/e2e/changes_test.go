@@ -95,5 +95,5 @@ func checkDryRuns(s storageSite) {
 		s.mustRun(host, "virsh define "+lab.SharedImages+"/app.xml; await 'headroom drain --dry-run | grep app'")
 	}
 	s.awaitMeasured(0)
-	s.mustRun(0, "await '"+dryRun+"'; headroom drain --offline --wait --timeout 40s || { virsh dumpxml app | head; "+dryRun+"; false; }; virsh domstate app | grep 'shut off'")
+	s.mustRun(0, "await '"+dryRun+"'; headroom drain --offline --wait --timeout 40s; virsh domstate app | grep 'shut off'")
 }
