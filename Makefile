@@ -76,7 +76,7 @@ test-machines: deps deb machine-images ## test the package on whole Debian machi
 
 test-release: deps build deb machine-images ## run the tests that CI leaves out; needs root and the git history, takes hours
 	@.ci/deps release
-	HEADROOM_REQUIRE=lab,history,ansible $(GO) test -v -timeout 1h -run 'Releases|Playbook|Examples' -p 1 ./tests/e2e ./tests/proxmox
+	HEADROOM_REQUIRE=lab,history,ansible,migrations $(GO) test -v -timeout 1h -run 'SlowFaults|Releases|Playbook|Examples' -p 1 ./tests/e2e ./tests/proxmox
 	HEADROOM_REQUIRE=machines,migrations,ansible $(GO) test -v -timeout 4h ./tests/machines
 
 # The groups are those of the tests that CI runs. The first run on a machine takes some minutes.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"headroom/tests/cluster"
+	"headroom/tests/lab"
 )
 
 // storageFunctions are available to the scripts of a storageSite. Its VMs have no operating system.
@@ -32,7 +33,7 @@ define() { virsh -q define /dev/stdin <<END
 <domain type='qemu'><name>$1</name><memory unit='MiB'>32</memory><vcpu current='1'>2</vcpu>
 <os><type arch='x86_64' machine='pc'>hvm</type></os><features><acpi/></features><on_crash>preserve</on_crash>
 <pm><suspend-to-mem enabled='yes'/></pm><devices><panic model='isa'/>
-<emulator>$(ls -t /var/cache/headroom-lab/qemu-lab-* | head -1)</emulator>
+<emulator>$emulator</emulator>
 <disk type='file'><driver type='qcow2'/><source file='${2:-$PWD/$1.qcow2}'/><target dev='vda'/></disk>
 </devices></domain>
 END
@@ -90,6 +91,7 @@ func (s storageSite) removeVMs() {
 func (s storageSite) tryScript(host int, script string) (string, error) {
 	n := s.c.Nodes[host]
 	head := fmt.Sprintf("cd %s\nprogram=%s\nheadroom() { timeout 150 $program --socket %s \"$@\"; }\n", localImages, n.Program, n.Socket())
+	head += "emulator=" + lab.Emulator()
 	out, err := n.Host.Command(context.Background(), "bash", "-ec", head+storageFunctions+script).CombinedOutput()
 	return strings.TrimSpace(string(out)), err
 }
