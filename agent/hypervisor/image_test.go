@@ -88,8 +88,11 @@ func TestRenameImages(t *testing.T) {
 	if got != want {
 		t.Error(got)
 	}
-	if err := checkDisksNamed(text, []CopiedDisk{{"vda", "/i/other", "/i/c"}}); err == nil {
-		t.Error("an image that is not there was replaced")
+	if err := checkDisksNamed(text, []CopiedDisk{{"vda", "/i/other", "/i/c"}}); err != nil {
+		t.Errorf("a disk that is detached at the next start: %v", err)
+	}
+	if err := checkDisksNamed(text+text, []CopiedDisk{{"vda", "/i/c", "/i/d"}}); err == nil {
+		t.Error("an image that is named twice was accepted")
 	}
 }
 
