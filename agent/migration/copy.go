@@ -147,8 +147,9 @@ func (m *Manager) explainStall(r *negotiate.SourceRecord, c *copyProgress, p *hy
 			"Migrate the VM again when the others have ended", len(others)+1)
 	case isMirroring(p):
 		return fmt.Sprintf("the copy of its disks does not converge and is aborted: for %s the VM has written as fast as the network "+
-			"carries it (%.0f MiB/s). Migrate it when it writes less, or shut it down and use --offline. With current versions of libvirt, "+
-			"QEMU and headroom on both hosts, its writes wait for the copy", stalled.Round(time.Second), c.speed/(1<<20))
+			"carries it (%.0f MiB/s). Migrate it when it writes less, or shut it down and use --offline. With --allow-throttling and current "+
+			"versions on both hosts, its writes wait for the copy, but QEMU can crash if that copy is aborted",
+			stalled.Round(time.Second), c.speed/(1<<20))
 	}
 	remedy := "--allow-throttling or a longer --max-downtime"
 	if m.opts.AutoConverge || r.Tuning.AllowThrottling {

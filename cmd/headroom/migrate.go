@@ -45,6 +45,8 @@ migrates it and starts it again. A running VM always migrates live.
 If a VM writes to its memory faster than the network can copy it, its migration does not
 converge. --allow-throttling lets the hypervisor slow down its CPUs until it does, and
 --max-downtime lets it pause the VM for longer. Both apply to this migration only.
+With local disks on libvirt, --allow-throttling also makes each write wait for the
+destination. QEMU can crash if such a copy is aborted.
 
 --cancel stops a running migration and waits for the result. The VM keeps running on its
 source host. The exit code is 5 if cancelling is not safe or comes too late.

@@ -9,9 +9,10 @@ import (
 )
 
 const (
-	signalQEMU        = "qemu=$(cat /run/libvirt/qemu/app.pid) || exit 0; kill "
+	signalQEMU = "qemu=$(cat /run/libvirt/qemu/app.pid) || exit 0; kill "
+	// startWriterMirror begins a copy for which the guest's writes wait.
 	startWriterMirror = startRandomWriter + `; slow_link; await 'virsh domblkstat app vda | grep "wr_req [1-9]"'
-		migrate app h1; await_mirror`
+		migrate app h1 --allow-throttling; await_mirror`
 	// awaitWrites waits for more writes than replies in transit could complete.
 	awaitWrites = `writes() { timeout 5 virsh domblkstat app vda | awk '$2 == "wr_req" {print $3}'; }
 		goal=$(($(writes) + 16)); await '(($(writes) > goal))'`

@@ -119,7 +119,7 @@ func TestOrdinaryVMsMigrate(t *testing.T) {
 	})
 	site.runCase("clone in the pool", checkPoolJobIsAwaited)
 	site.runCase("random writer", func(s storageSite) { // the link carries the whole disk in 14 seconds
-		s.mustRun(0, startRandomWriter+"; slow_link; await 'virsh domblkstat app vda | grep \"wr_req [1-9]\"'; move app h1")
+		s.mustRun(0, startRandomWriter+"; slow_link; await 'virsh domblkstat app vda | grep \"wr_req [1-9]\"'; move app h1 --allow-throttling")
 	})
 	site.runCase("power-off during the copy", func(s storageSite) {
 		s.mustRun(0, `image app.qcow2 1 32M; define app; virsh autostart app; virsh start app; slow_link
@@ -134,8 +134,9 @@ func TestOrdinaryVMsMigrate(t *testing.T) {
 	site.runCase("definition with an unknown token", checkUnknownTokenBlocksDrain)
 }
 
-// startRandomWriter starts a VM with a boot sector. On each timer tick it writes 16 random sectors of the first 32 MiB with INT 13h.
-const startRandomWriter = `echo 31C08ED8FBF4BD100069FF556281C7193689F80C01A32F7CB80043B280BE277CCD134D75E4EBDE10000100007C00000000000000000000 | basenc -d --base16 >app.boot
+// startRandomWriter starts a VM with a boot sector. On each timer tick it writes 16 random sectors from 16 to 32 MiB with INT 13h.
+// When a synchronous mirror is aborted, QEMU clears their bits in a freed bitmap. Those of lower sectors would hit malloc's pointers.
+const startRandomWriter = `echo 31C08ED8FBF4BD100069C7556205193689C780CC80A32F7CB80043B280BE277CCD134D75E4EBDE10000100007C00000000000000000000 | basenc -d --base16 >app.boot
 	truncate -s 510 app.boot; printf '\x55\xaa' >>app.boot
 	image app.qcow2 1 32M; qemu-io -c 'write -s app.boot 0 512' app.qcow2; define app; virsh start app`
 

@@ -55,7 +55,7 @@ clear_host() {
   for vm in $(virsh list --all --name); do
     virsh "destroy $vm; undefine $vm --snapshots-metadata" || true
   done
-  find $pool $hidden /var/lib/libvirt/qemu/snapshot -mindepth 1 -delete
+  find $pool $hidden /var/log/libvirt/qemu /var/lib/libvirt/qemu/snapshot -mindepth 1 -delete
   virsh pool-refresh default
 }
 

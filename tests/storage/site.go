@@ -112,11 +112,13 @@ func (s *site) awaitIdle(ctx context.Context) error {
 	return retry(ctx, queryInterval, func() error { return s.cluster.CheckIdle(ctx) })
 }
 
-func (s *site) readLogs() string {
+func (s *site) readLogs(ctx context.Context) string {
 	var all string
 	for _, h := range s.hosts {
 		log, _ := os.ReadFile(h.Log()) // an agent that never started has none
 		all += fmt.Sprintf("log of %s:\n%s", h, log)
+		crashes, _ := h.Host.Exec(ctx, "grep", "-r", "-B3", "reason=crashed", "/var/log/libvirt/qemu") // fails if there is none
+		all += crashes
 	}
 	return all
 }

@@ -51,7 +51,7 @@ func (s *Sites) Play(ctx context.Context, history History) Result {
 	if ctx.Err() != nil {
 		p.result.Err = ctx.Err() // an interrupted check is no violation
 	}
-	p.result.AgentLogs = free.readLogs()
+	p.result.AgentLogs = free.readLogs(ctx)
 	return p.result
 }
 

@@ -62,7 +62,7 @@ func runBenchmark() {
 	flag.StringVar(&b.results.file, "out", "", "add the results to this `file`, and play only the cases that are missing or failed there")
 	flag.DurationVar(&b.limit, "limit", 24*time.Hour, "begin no case after this time")
 	flag.IntVar(&b.sequences, "sequences", 40, "the `number` of random storage histories")
-	flag.IntVar(&b.guestSequences, "guest-sequences", 24, "the `number` of random guest histories")
+	flag.IntVar(&b.guestSequences, "guest-sequences", 26, "the `number` of random guest histories")
 	var names []string
 	for _, part := range labParts {
 		names = append(names, part.name)

@@ -31,7 +31,9 @@ func (d *Driver) openRoute(ctx context.Context, e negotiate.StartMigration) (mig
 	source := tunnel.Source{OpenStream: d.agent.Mesh.OpenStream, DropCopy: d.hv.DropCopy, Folder: tunnel.DefaultFolder, Transport: transport}
 	files, err := d.sendFiles(ctx, &source, e, &dom)
 	out := migration.Route{Tunnelled: transport.Tunnelled, Relocations: files.Relocations, VouchedImages: dom.HasVouchedImages()}
-	out.SynchronousWrites = files.SynchronousWrites
+	// When such a mirror is aborted, QEMU frees a bitmap that the guest's pending writes still use, and may crash
+	// (mirror_run in block/mirror.c). So it needs an operator's flag, and migration.auto_converge is not enough.
+	out.SynchronousWrites = files.SynchronousWrites && e.Tuning.AllowThrottling
 	out.BytesSent = func() uint64 { return files.Bytes }
 	if err == nil && len(files.Relocations) > 0 {
 		err = d.checkSameDevices(ctx, &dom)
