@@ -134,9 +134,11 @@ func TestOrdinaryVMsMigrate(t *testing.T) {
 	site.runCase("definition with an unknown token", checkUnknownTokenBlocksDrain)
 }
 
-// startRandomWriter starts a VM with a boot sector. On each timer tick it writes 16 random sectors from 16 to 32 MiB with INT 13h.
-// When a synchronous mirror is aborted, QEMU clears their bits in a freed bitmap. Those of lower sectors would hit malloc's pointers.
-const startRandomWriter = `echo 31C08ED8FBF4BD100069C7556205193689C780CC80A32F7CB80043B280BE277CCD134D75E4EBDE10000100007C00000000000000000000 | basenc -d --base16 >app.boot
+// startRandomWriter starts a VM with a boot sector. On each timer tick it writes 16 random sectors from 8 to 16 MiB with INT 13h.
+// Writes to higher ones would not wait for a mirror that has just begun. At an abort, QEMU clears their bits in a freed bitmap,
+// where those of lower ones would hit malloc's pointers.
+const startRandomWriter = `echo 31C08ED8FBF4BD100069C7556205193689C7C1E80280CC40A3327CB80043B280BE2A7CCD134D75E1EBDB10000100007C00000000000000000000 |
+	basenc -d --base16 >app.boot
 	truncate -s 510 app.boot; printf '\x55\xaa' >>app.boot
 	image app.qcow2 1 32M; qemu-io -c 'write -s app.boot 0 512' app.qcow2; define app; virsh start app`
 
