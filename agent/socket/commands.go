@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"headroom/agent/api"
 	"headroom/agent/internal/maintenance/drain"
 	"headroom/agent/orders"
+	"headroom/planner"
 )
 
 // SaveOrder keeps an order that an operator gave.
@@ -137,10 +139,16 @@ func (s *Source) PreviewDrain(ctx context.Context, r api.DrainRequest) (api.Drai
 }
 
 // ApproveReturn lets the VMs of a host return to it whatever their mode is.
-func (s *Source) ApproveReturn(home string) error { return s.returner.ApproveReturn(home) }
+func (s *Source) ApproveReturn(home string) error {
+	return s.ApproveReturnAs(home, api.ReturnApproval{})
+}
 
 // ApproveReturnAs is ApproveReturn with options.
 func (s *Source) ApproveReturnAs(home string, r api.ReturnApproval) error {
+	isBlocked := func(vm planner.VM) bool { return vm.Unmovable != "" }
+	if s.opts.RequestInventory != nil && slices.ContainsFunc(s.opts.View().Host.VMs, isBlocked) {
+		s.awaitInventory(context.Background(), refreshTimeout) // a refusal is final, and the VM may have just been resumed
+	}
 	return s.returner.ApproveReturnAs(home, r)
 }
 

@@ -70,7 +70,7 @@ func (s *Source) findGuest(ctx context.Context, host *planner.Host, name string)
 	return s.findListedGuest(ctx, host, name)
 }
 
-// refreshTimeout is how long a dry run waits for a new inventory before it uses the last one.
+// refreshTimeout is how long a dry run or a return waits for a new inventory before it uses the last one.
 const refreshTimeout = 5 * time.Second
 
 // awaitInventory waits for an inventory that begins after the call, and reports whether it came in time.
