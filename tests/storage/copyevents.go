@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"headroom/agent/api"
 )
 
 // maxWriteStall is below the 30 seconds after which a Linux guest's disk times out.
@@ -28,8 +30,11 @@ var kindOfFault = map[fault]Kind{
 // disturbCopy causes one of those faults, unless the migration is over.
 func (p *play) disturbCopy(ctx context.Context, v *vm, to *host, step Step) error {
 	if v.hasLeft() || p.cluster.CheckIdle(ctx) == nil {
-		p.addNote("the migration has ended before the fault")
-		return nil
+		ended, err := v.host().Client.Migrations(ctx, api.Query{Limit: 1})
+		for _, m := range ended {
+			p.addNote("the migration has ended before the fault: %s", m.Reason)
+		}
+		return err
 	}
 	if now, err := v.readConfiguration(); err == nil && step.fault == autostartToggles && v.config.autostarts && !now.autostarts {
 		p.addNote("autostart is held off, and disabling it now is documented to have no effect")
