@@ -78,7 +78,6 @@ func withoutAgent(h host, steps ...step) step {
 
 const (
 	offlineAdvice = `headroom migrate --offline $vm\b.*`
-	balloonAdvice = `virsh dommemstat --period \d+`
 	virshMigrate  = "virsh migrate --live --p2p --persistent --undefinesource $vm qemu+tcp://h1/system"
 )
 
@@ -170,9 +169,8 @@ var adviceCases = []scenario{
 			withoutAgent(destination,
 				expectRefusal(virshMigrate), followAdvice(source, inBackticks("virsh metadata")), runOn(source, virshMigrate)),
 			expectOn(destination)}},
-	{name: "advice-balloon", description: "the guest reports no memory statistics", pool: sharedPool, shapes: []shape{overlay},
-		steps: []step{awaitOutput("headroom vms --json", balloonAdvice), followAdvice(source, balloonAdvice, "$vm"),
-			repeatUntilAccepted(migrateAll)}},
+	{name: "advice-balloon", description: "the guest has no period for memory statistics: the agent sets one itself", pool: sharedPool, shapes: []shape{overlay},
+		steps: []step{awaitOutput("virsh dumpxml $vm", "<stats period="), repeatUntilAccepted(migrateAll)}},
 	{name: "advice-return", description: "`undrain --return` in mode `advise`, for a shut-off VM with a local disk",
 		pool: localPool, shapes: []shape{shutOff},
 		steps: []step{runOn(source, drainAll), runOn(source, "headroom undrain --return || true"),
