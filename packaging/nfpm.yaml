@@ -2,6 +2,7 @@
 name: headroom
 arch: ${ARCH}
 version: ${VERSION}
+version_schema: none
 release: "1"
 section: admin
 priority: optional
