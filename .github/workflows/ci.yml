@@ -1,0 +1,33 @@
+# The parts of .ci/run, side by side. They run as root in Debian, which the lab needs.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  check:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [lint, test, machines]
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$PWD"
+      - run: .ci/run ${{ matrix.part }}
