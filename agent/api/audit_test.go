@@ -35,8 +35,8 @@ func TestCommandsAreAudited(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o := commands[0]; o.Order != "pause" || o.User != me.Username || o.PID != os.Getpid() || !strings.Contains(string(o.Details), "storage") || 
-o.Error != "" {
+	if o := commands[0]; o.Order != "pause" || o.User != me.Username || o.PID != os.Getpid() || !strings.Contains(string(o.Details), "storage") ||
+		o.Error != "" {
 		t.Errorf("pause: %+v", o)
 	}
 	if o := commands[1]; o.Order != "approve" || o.Target != "d2" || !strings.Contains(o.Error, "d2") {

@@ -22,4 +22,3 @@ func TestPastTimesAreReadAsMeant(t *testing.T) {
 		}
 	}
 }
-
