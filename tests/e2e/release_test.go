@@ -17,7 +17,9 @@ import (
 // each host also gets its VM back after a drain.
 func TestReleasesWorkTogether(t *testing.T) {
 	require.Asked(t, require.History)
-	releases := map[string]string{"5d685a2": "h0: its agent is too old", "0714727": "WITHOUT", "b2f7c35": "WITHOUT", "635c42b7": "WITHOUT"}
+	releases := map[string]string{
+		"5d685a2": "h0: its agent is too old", "0714727": "WITHOUT", "b2f7c35": "WITHOUT", "635c42b7": "WITHOUT", "120bf4de": "WITHOUT",
+	}
 	for commit, capacity := range releases {
 		t.Run(commit, func(t *testing.T) { playBesideRelease(t, commit, capacity) })
 	}
@@ -43,29 +45,29 @@ func playBesideRelease(t *testing.T, commit, capacity string) {
 		checkRunsOn(t, c, "web", to.Host.Name())
 		awaitAnswer(t, from, "undrain", "not drained")
 	}
-	if commit == "b2f7c35" || commit == "635c42b7" {
+	if knowsOperators {
 		checkDrainAndReturn(t, c, older, newer)
 		checkDrainAndReturn(t, c, newer, older)
 	}
 	awaitAnswer(t, newer, "capacity", capacity)
 
 	// An early release takes an operator for no host, and keeps a revocation that it does not understand.
-	remoteAccess := remoteOperator{t, older, current, t.TempDir()}
+	operator := remoteOperator{t, older, current, t.TempDir()}
 	issue := "cert operator --dir " + c.AuthorityDir() + " --host " + older.Host.Addr() + ":7947 "
-	remoteAccess.await("", issue+"ann --out "+remoteAccess.findFile("ann"), "ann has read-write access")
-	remoteAccess.await("", issue+"bob --out "+remoteAccess.findFile("bob"), "bob has read-write access")
+	operator.await("", issue+"ann --out "+operator.findFile("ann"), "ann has read-write access")
+	operator.await("", issue+"bob --out "+operator.findFile("bob"), "bob has read-write access")
 	if knowsOperators {
-		remoteAccess.await("ann", "undrain --on "+older.Host.Name(), "is not drained")
+		operator.await("ann", "undrain --on "+older.Host.Name(), "is not drained")
 	} else {
-		remoteAccess.await("ann", "drain --on "+older.Host.Name(), "certificate is refused by "+older.Host.Name())
-		remoteAccess.await("ann", "forecast web", "web runs on "+older.Host.Name())
+		operator.await("ann", "drain --on "+older.Host.Name(), "certificate is refused by "+older.Host.Name())
+		operator.await("ann", "forecast web", "web runs on "+older.Host.Name())
 	}
-	remoteAccess.await("", issue+"bob --revoke", "are revoked")
+	operator.await("", issue+"bob --revoke", "are revoked")
 
 	restartWith(t, c, older, current)
-	remoteAccess.await("bob", "status --on "+older.Host.Name(), "certificate is refused")
-	remoteAccess.await("ann", "undrain --on "+older.Host.Name(), "is not drained")
-	remoteAccess.await("ann", "audit --on "+older.Host.Name(), "ann")
+	operator.await("bob", "status --on "+older.Host.Name(), "certificate is refused")
+	operator.await("ann", "undrain --on "+older.Host.Name(), "is not drained")
+	operator.await("ann", "audit --on "+older.Host.Name(), "ann")
 	awaitAnswer(t, older, "migrations", "web", "moved")
 	awaitAnswer(t, older, "decisions", "web")
 	waitFor(t, 30*time.Second, "the upgraded host answers", func() bool {
