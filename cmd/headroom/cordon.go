@@ -4,9 +4,9 @@ import (
 	"context"
 	"text/tabwriter"
 
-	"headroom/cmd/headroom/internal/cli"
-
 	"github.com/spf13/cobra"
+
+	"headroom/cmd/headroom/internal/cli"
 )
 
 // cordonCmd closes this host to VMs, and opens it again.

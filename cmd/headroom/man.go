@@ -3,10 +3,10 @@ package main
 import (
 	"time"
 
-	"headroom/cmd/headroom/internal/cli"
-
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
+
+	"headroom/cmd/headroom/internal/cli"
 )
 
 // newManCommand returns a hidden command that writes the manual pages for the packages.

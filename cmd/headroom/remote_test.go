@@ -75,8 +75,8 @@ func playSteps(t *testing.T, steps []operatorStep) {
 	}
 }
 
-// TestOneRemoteAccess works with two hosts from a machine without an agent, as docs/guide/operators.md does.
-func TestOneRemoteAccess(t *testing.T) {
+// TestRemoteAccess works with two hosts from a machine without an agent, as docs/guide/operators.md does.
+func TestRemoteAccess(t *testing.T) {
 	own, bob := useOperatorHome(t), filepath.Join(t.TempDir(), "bob.pem")
 	c := startCapacityCluster(t, "advise")
 	operator := "cert operator --dir " + c.AuthorityDir() + " --host " + c.Hosts[0].Address() + " "

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"headroom/cmd/headroom/internal/cli"
-
 	"github.com/spf13/cobra"
+
+	"headroom/cmd/headroom/internal/cli"
 )
 
 // versionCmd prints which build of the program this is.

@@ -168,20 +168,20 @@ func waitUntil(t *testing.T, limit time.Duration, check func(context.Context) er
 const buildNextPackage = "dpkg-deb -R headroom.deb next && sed -i 's/^Version:.*/Version: 999-1/' next/DEBIAN/control && " +
 	"find next -name headroom.toml -exec sed -i '$a # more' {} + && dpkg-deb -Znone -b next next.deb"
 
-// checkOneRemoteAccess gives the first orders of docs/guide/operators.md, on the machine that has run `headroom invite`.
-func checkOneRemoteAccess(t *testing.T, remoteAccess, hv2 *machines.Machine) {
+// checkRemoteAccess runs the first commands of docs/guide/operators.md, on the machine that has run `headroom invite`.
+func checkRemoteAccess(t *testing.T, hv1, hv2 *machines.Machine) {
 	t.Helper()
 	const home = "export HOME=/root; cd; "
-	run(t, remoteAccess, home+"headroom cert operator ann")
-	waitFor(t, remoteAccess, 3*time.Minute, home+"headroom status --on hv2 | grep -q 'Hypervisor:.*, connected'")
-	waitFor(t, remoteAccess, 3*time.Minute, home+"headroom drain --on hv2 --wait | grep -q 'hv2 is drained and empty'")
-	waitFor(t, remoteAccess, time.Minute, home+"headroom undrain --on hv2")
-	if out := run(t, hv2, "headroom audit"); !strings.Contains(out, " ann ") || !strings.Contains(out, remoteAccess.Address()) {
-		t.Errorf("the audit of hv2 does not name ann at %s:\n%s", remoteAccess.Address(), out)
+	run(t, hv1, home+"headroom cert operator ann")
+	waitFor(t, hv1, 3*time.Minute, home+"headroom status --on hv2 | grep -q 'Hypervisor:.*, connected'")
+	waitFor(t, hv1, 3*time.Minute, home+"headroom drain --on hv2 --wait | grep -q 'hv2 is drained and empty'")
+	waitFor(t, hv1, time.Minute, home+"headroom undrain --on hv2")
+	if out := run(t, hv2, "headroom audit"); !strings.Contains(out, " ann ") || !strings.Contains(out, hv1.Address()) {
+		t.Errorf("the audit of hv2 does not name ann at %s:\n%s", hv1.Address(), out)
 	}
-	waitFor(t, remoteAccess, time.Minute, home+"headroom cert operator ann --revoke")
-	waitFor(t, remoteAccess, time.Minute, home+"headroom status --on hv2 2>&1 | grep -q 'it was revoked'")
-	run(t, remoteAccess, "rm /root/.config/headroom/operator.pem")
+	waitFor(t, hv1, time.Minute, home+"headroom cert operator ann --revoke")
+	waitFor(t, hv1, time.Minute, home+"headroom status --on hv2 2>&1 | grep -q 'it was revoked'")
+	run(t, hv1, "rm /root/.config/headroom/operator.pem")
 }
 
 // TestPackageOnDebian goes through the life of the package on bare hypervisors, as a user
@@ -191,7 +191,7 @@ func TestPackageOnDebian(t *testing.T) {
 	for _, m := range g.Machines() {
 		waitFor(t, m, time.Minute, "headroom members | grep -c alive | grep -qx 2")
 	}
-	checkOneRemoteAccess(t, g.Machine(1), g.Machine(2))
+	checkRemoteAccess(t, g.Machine(1), g.Machine(2))
 	for _, m := range g.Machines() {
 		if out := run(t, m, "headroom leave && headroom status"); !strings.Contains(out, "has left cluster machines") {
 			t.Errorf("headroom leave says\n%s", out)

@@ -12,9 +12,9 @@ import (
 	"strconv"
 	"strings"
 
-	"headroom/agent/platform"
-
 	"golang.org/x/sys/unix"
+
+	"headroom/agent/platform"
 )
 
 // Equal paths on two hosts may name different disks: /dev/vg0/web exists wherever a

@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"headroom/agent/hypervisor"
 	"headroom/agent/images"
 	"headroom/agent/internal/driver"
@@ -25,8 +27,6 @@ import (
 	"headroom/agent/redact"
 	"headroom/agent/tunnel"
 	"headroom/planner/negotiate"
-
-	"golang.org/x/sync/errgroup"
 )
 
 // IsInstalled reports whether this host has a daemon of libvirt.
