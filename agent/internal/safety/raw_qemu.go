@@ -39,10 +39,11 @@ var (
 		`(type=)?(pc|q35|virt)[\w.+-]* (accel|acpi|graphics|hpet|i8042|kernel[-_]irqchip|max-ram-below-4g|mem-merge|smm|usb|vmport)=.*`)}
 
 	qemuSwitches     = compileChoices(`enable-kvm no-acpi no-hpet no-reboot no-shutdown nodefaults nographic usb`)
-	qemuPlainOptions = compileChoices(`append cpu d D k msg name overcommit rtc smp uuid vga vnc`)
+	qemuPlainOptions = compileChoices(`append cpu d D k msg name overcommit rtc smp uuid vga`)
 	qemuFileOptions  = compileChoices(`bios dtb initrd kernel`)
 	qemuOptions      = map[string]qemuOption{
 		"acpitable": {properties: compileChoices(`(sig|rev|oem_\w+|asl_\w+)=.*`), fileKeys: []string{"file", "data"}},
+		"audio":     {properties: compileChoices(`(driver=)?(none|spice) (id|model)=.*`)},
 		"boot":      {properties: anyProperty, fileKeys: []string{"splash"}},
 		"chardev": {
 			properties: compileChoices(`null pty socket spicevmc spiceport qemu-vdagent (id|name|clipboard|mouse|path|host|port)=.* ` + serverProperties),
@@ -59,6 +60,7 @@ var (
 		"serial":  characterDevice,
 		"set":     {properties: compileChoices(`device\.[\w-]+\.` + deviceProperties)},
 		"smbios":  {properties: anyProperty, fileKeys: []string{"file", "path"}},
+		"vnc":     {properties: compileChoices(`none [^=]*:[^=]* (id|ipv[46]|lossy|non-adaptive|password|share|to|websocket)(=.*)?`)},
 	}
 	optionName = regexp.MustCompile(`^--?([\w-]+)$`)
 )

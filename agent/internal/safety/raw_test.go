@@ -21,6 +21,7 @@ var rawCases = map[string]rawCase{
 			`-device isa-applesmc,osk="SECRET(c)" -smbios type=2 -global nec-usb-xhci.msi=off -vnc 0.0.0.0:77`:     nil,
 			`-object rng-random,filename=/dev/urandom,id=r -device virtio-rng-pci,rng=r`:                           nil,
 			`-chardev socket,id=c,path=/run/c,server=on,wait=off -serial telnet:localhost:4321,server,nowait`:      nil,
+			`-audio spice -device ich9-intel-hda -vnc [::]:7,password=on`:                                          nil,
 			`-set device.scsi0.rotation_rate=1 -fw_cfg name=opt/a,string=x,,file=y`:                                nil,
 			`-fw_cfg name=opt/com.coreos/config,file=/srv/a,,b.ign -bios /tmp/bios -acpitable "file=/srv/my slic"`: {"/srv/a,b.ign", "/tmp/bios", "/srv/my slic"},
 		},
@@ -32,6 +33,7 @@ var rawCases = map[string]rawCase{
 			`-chardev null,backend=serial,path=/dev/ttyS0`, `-object memory-backend-file,mem-path=/dev/shm/a`, `-object secret,data=SECRET`,
 			`-acpitable file=/sys/firmware/acpi/tables/SLIC`, `-kernel /srv/../dev/sdb`, `-bios relative`, `-readconfig /etc/a`,
 			`-virtfs local,path=/srv`, `-machine pflash0=a`, `-cpu`, `-cpu 'SECRET`, `-option-of-next-year`,
+			`-audio alsa`, `-audio driver=wav,path=/srv/a`, `-vnc localhost:5500,reverse=on`, `-vnc :1,reverse`,
 		},
 	},
 	"QEMU configuration": {
