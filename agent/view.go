@@ -25,8 +25,9 @@ func (l *loop) publishView() {
 	list := l.vms.List()
 	l.a.view.Store(&view.View{
 		Host: l.buildHost(list), HasVMs: l.hasInventory && l.inventory.err == nil, VMs: list, OtherGuests: l.inventory.info.OtherGuests,
-		SpareVotes:  l.inventory.info.SpareVotes,
-		DrainAdvice: l.inventory.info.DrainAdvice, ListedAt: l.inventory.at, Resources: l.vms.Resources(),
+		SpareVotes:   l.inventory.info.SpareVotes,
+		LacksArbiter: l.inventory.info.LacksArbiter,
+		DrainAdvice:  l.inventory.info.DrainAdvice, ListedAt: l.inventory.at, Resources: l.vms.Resources(),
 		TotalWait: l.vms.TotalWait(), TotalUnserved: l.vms.TotalUnserved(), Measured: l.inventory.host, Planner: l.state, Risk: l.risk,
 	})
 	l.a.publishedAt.Store(int64(time.Since(l.a.started)))

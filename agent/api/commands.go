@@ -70,6 +70,8 @@ type QuorumCheck struct {
 	Checked bool `json:"checked"`
 	// Risk says why the host must not go offline; empty: it may.
 	Risk string `json:"risk,omitempty"`
+	// LacksArbiter is true if the host does not get the vote of the cluster's QDevice, on which its peers may count.
+	LacksArbiter bool `json:"lacks_arbiter,omitempty"`
 }
 
 // OtherGuests are the guests of a host that headroom does not move.

@@ -4905,6 +4905,9 @@ components:
         risk:
           description: 'risk says why the host must not go offline; empty: it may.'
           type: string
+        lacks_arbiter:
+          description: lacks_arbiter is true if the host does not get the vote of the cluster's QDevice, on which its peers may count.
+          type: boolean
       required:
       - checked
       type: object

@@ -14,6 +14,8 @@ type HostInfo struct {
 	// SpareVotes is how many hosts, this one first, can go offline while the platform keeps its quorum; nil: no other
 	// host depends on this one's vote.
 	SpareVotes *int
+	// LacksArbiter is true if the quorum has an arbiter, such as a QDevice, whose vote this host does not get.
+	LacksArbiter bool
 
 	// DrainAdvice is what the operator of a drain must also do on the platform; empty: nothing.
 	DrainAdvice string

@@ -85,8 +85,9 @@ func (s *Source) checkQuorum() api.QuorumCheck {
 	if s.hosts == nil {
 		return api.QuorumCheck{}
 	}
-	verdict := quorum.Check(s.opts.View().SpareVotes, s.hosts.ListLivePeers(), quorum.NoMargin)
-	return api.QuorumCheck{Checked: true, Risk: verdict.Reason}
+	host := s.opts.View()
+	verdict := quorum.Check(host.SpareVotes, s.hosts.ListLivePeers(), quorum.NoMargin)
+	return api.QuorumCheck{Checked: true, Risk: verdict.Reason, LacksArbiter: host.LacksArbiter}
 }
 
 // confirmQuorum asks the platform for the votes first, because a driver caches them.

@@ -93,8 +93,23 @@ func (c *Conductor) checkCluster(ctx context.Context, current *HostRecord) error
 				return describeProblem(&p)
 			}
 		}
-		return nil
+		if isCurrent {
+			return nil
+		}
+		return c.checkStaysOnline(&status)
 	})...)
+}
+
+// checkStaysOnline returns why a peer cannot be relied on while another host is offline.
+func (c *Conductor) checkStaysOnline(peer *api.Status) error {
+	if err := checkNoRebootPending(peer); err != nil {
+		return fmt.Errorf("%w: wait for it, or cancel it there", err)
+	}
+	if peer.Drain.Quorum.LacksArbiter && !c.IgnoresQuorum {
+		return fmt.Errorf("%s does not get the QDevice's vote: repair corosync-qdevice there, "+
+			"or add --ignore-quorum if you know that the cluster can do without it", peer.HostName)
+	}
+	return nil
 }
 
 func describeProblem(p *api.HealthProblem) error {

@@ -221,3 +221,23 @@ func TestStuckDrainOfARollingMaintenanceTimesOut(t *testing.T) {
 		o.expectRun("without progress", 0, func(*rolling.Conductor) {})
 	})
 }
+
+func TestRollingMaintenanceNeedsPeersThatStayOnline(t *testing.T) {
+	runRolling(t, func(s *Site, o *RollingOperator) {
+		peer := s.Hosts[2]
+		peer.StopAgent()
+		peer.editInfo(func(info *platform.HostInfo) { info.LacksArbiter = true })
+		peer.StartAgent()
+		s.WarmUp()
+		o.expectRun("hv3 does not get the QDevice's vote", 0, func(*rolling.Conductor) {})
+
+		ignoreQuorum := func(c *rolling.Conductor) {
+			c.Hosts = []string{"hv1"}
+			c.IgnoresQuorum = true
+		}
+		o.rig.downAt[peer] = time.Now().Add(12 * time.Hour)
+		o.expectRun("a reboot of hv3 is pending", 0, ignoreQuorum)
+		delete(o.rig.downAt, peer)
+		o.expectRun("{hv1 done}", 1, ignoreQuorum)
+	})
+}

@@ -196,7 +196,7 @@ func (m *Manager) HostInfo(ctx context.Context) (platform.HostInfo, error) {
 		info.OtherGuests, err = m.listOtherGuests(&c)
 	}
 	if err == nil {
-		info.SpareVotes, err = m.countSpareVotes(ctx, &c)
+		err = m.addVotes(ctx, &c, &info)
 	}
 	for _, name := range listInterfaces() {
 		if !guestInterface.MatchString(name) {

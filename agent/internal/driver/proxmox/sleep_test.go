@@ -45,5 +45,25 @@ func TestSpareVotes(t *testing.T) {
 		if *info.SpareVotes != c.want {
 			t.Errorf("%s: %d spare votes, want %d", name, *info.SpareVotes, c.want)
 		}
+		if want := strings.Contains(c.device, "failed"); info.LacksArbiter != want {
+			t.Errorf("%s: LacksArbiter is %v", name, info.LacksArbiter)
+		}
+	}
+}
+
+func TestStoppedQDeviceIsStillExpected(t *testing.T) {
+	const withDevice = "quorum {\n  device {\n    model: net\n    net {\n      algorithm: %s\n    }\n  }\n}\n"
+	all := cluster{node: "a", online: map[string]bool{"a": true, "b": true, "c": true}}
+	for config, want := range map[string]int{
+		"":                                 0,
+		"quorum {\n  # device {\n}\n":      0,
+		fmt.Sprintf(withDevice, "ffsplit"): 1,
+		fmt.Sprintf(withDevice, "lms"):     2,
+	} {
+		device := parseStoppedDevice([]byte(config))
+		votes := voters{device: device}.count(&all)
+		if votes.Absent != want || votes.Arbiter != 0 {
+			t.Errorf("%q: %+v, want %d absent", config, votes, want)
+		}
 	}
 }

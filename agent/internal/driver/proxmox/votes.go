@@ -3,9 +3,20 @@ package proxmox
 import (
 	"context"
 	"fmt"
+	"os"
+	"regexp"
 	"strings"
 
 	"headroom/agent/internal/cluster/quorum"
+	"headroom/agent/platform"
+)
+
+// corosyncFile is the node's world-readable copy of the cluster's configuration.
+const corosyncFile = "/etc/corosync/corosync.conf"
+
+var (
+	deviceSection = regexp.MustCompile(`(?m)^\s*device\s*\{`)
+	lmsAlgorithm  = regexp.MustCompile(`(?m)^\s*algorithm:\s*lms\s*$`)
 )
 
 // voters is corosync's configuration. The API does not show options such as two_node.
@@ -26,22 +37,48 @@ type quorumDevice struct {
 	LastPoll  string `json:"Last poll call"`
 }
 
+func (d quorumDevice) isVoting() bool {
+	return d.State == "Connected" && strings.Contains(d.LastPoll, "(cast vote)")
+}
+
+func (d quorumDevice) isAbsent() bool {
+	return d != quorumDevice{} && !d.isVoting()
+}
+
+// parseStoppedDevice returns the QDevice of a corosync.conf. Its votes are expected even while its service is stopped.
+func parseStoppedDevice(config []byte) (device quorumDevice) {
+	if !deviceSection.Match(config) {
+		return device
+	}
+	device.State = "Stopped"
+	if lmsAlgorithm.Match(config) {
+		device.Algorithm = "LMS"
+	}
+	return device
+}
+
 func (m *Manager) readVoters(ctx context.Context) (voters, error) {
 	nodes, err := getFromAPI[[]votingNode](ctx, m, "/cluster/config/nodes")
 	if err != nil {
 		return voters{}, fmt.Errorf("read the votes of the nodes: %w", err)
 	}
 	device, _ := getFromAPI[quorumDevice](ctx, m, "/cluster/config/qdevice") // one that cannot be read casts no vote
+	if device == (quorumDevice{}) {
+		config, _ := os.ReadFile(corosyncFile) // without it, the API's answer stands
+		device = parseStoppedDevice(config)
+	}
 	return voters{nodes: nodes, device: device}, nil
 }
 
-// countSpareVotes returns platform.HostInfo.SpareVotes.
-func (m *Manager) countSpareVotes(ctx context.Context, c *cluster) (*int, error) {
+// addVotes sets the fields of info that describe the quorum.
+func (m *Manager) addVotes(ctx context.Context, c *cluster, info *platform.HostInfo) error {
 	if c.name == "" {
-		return nil, nil
+		return nil
 	}
 	v, err := m.voters.Get(ctx, optionsAge, m.readVoters)
-	return v.count(c).CountSpare(), err
+	info.SpareVotes = v.count(c).CountSpare()
+	info.LacksArbiter = v.device.isAbsent()
+	return err
 }
 
 func (v voters) count(c *cluster) (votes quorum.Votes) {
@@ -59,9 +96,9 @@ func (v voters) count(c *cluster) (votes quorum.Votes) {
 	if v.device.Algorithm == "LMS" { // `pvecm qdevice setup` chooses it for an odd number of nodes
 		deviceVotes = len(c.online) - 1
 	}
-	if v.device.State == "Connected" && strings.Contains(v.device.LastPoll, "(cast vote)") {
+	if v.device.isVoting() {
 		votes.Arbiter = deviceVotes
-	} else if v.device != (quorumDevice{}) {
+	} else if v.device.isAbsent() {
 		votes.Absent += deviceVotes
 	}
 	return votes

@@ -27,9 +27,10 @@ type View struct {
 	ListedAt time.Time
 	// OtherGuests are the containers, the VMs that the agent may not see, and what is shut off.
 	OtherGuests []platform.OtherGuest
-	// DrainAdvice and SpareVotes are as in platform.HostInfo.
-	DrainAdvice string
-	SpareVotes  *int
+	// DrainAdvice, SpareVotes and LacksArbiter are as in platform.HostInfo.
+	DrainAdvice  string
+	SpareVotes   *int
+	LacksArbiter bool
 	// Of all VMs since the agent's start, in core-seconds: the run-queue wait, and the part
 	// of the demand that no core served.
 	TotalWait, TotalUnserved float64
