@@ -249,12 +249,12 @@ func (c answerCheck) checkHostLists() {
 }
 
 func (c answerCheck) checkPartialAnswers() {
-	type partialAnswer struct{ Unreachable, Missing []api.SilentHost }
+	type partialAnswer struct{ Silent, Missing []api.SilentHost }
 	for _, route := range []string{"/capacity", "/place?vcpus=1&memory_mib=1024", "/drain/plan", "/reservations", "/cluster/plan",
 		"/history/vms", "/history/vms/vm1"} {
 		answer := sites.Ask[partialAnswer](c.asked, "GET "+route, nil)
 		var got, want api.MissingReason
-		for _, h := range append(answer.Unreachable, answer.Missing...) {
+		for _, h := range append(answer.Silent, answer.Missing...) {
 			got += h.Reason
 		}
 		if c.hidesVMs() || strings.HasPrefix(route, "/history") { // a sleeping host has no VMs, but a history
