@@ -74,8 +74,8 @@ func (c *Conductor) newCensus(h *HostRecord, excused []string) *census {
 	return &census{conductor: c, host: h, excused: slices.Concat(excused, c.AllowedStopped)}
 }
 
-// check asks every host for its VMs, and fails unless each recorded one runs somewhere.
-func (s *census) check(ctx context.Context) error {
+// checkVMsRun asks every host for its VMs, and fails unless each recorded one runs somewhere.
+func (s *census) checkVMsRun(ctx context.Context) error {
 	found, unanswered := s.conductor.findGuests(ctx)
 	if unanswered == nil {
 		s.forgetShutDown(found)

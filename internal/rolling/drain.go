@@ -78,7 +78,7 @@ func (c *Conductor) undoBefore(ctx context.Context, h *HostRecord, stop *StopErr
 	if err := c.runCommand(ctx, h, "--after", c.After); err != nil {
 		return newStop(CommandFailed, "%s; then %s", stop.Reason, asStop(ctx, err).Reason)
 	}
-	if err := c.await(ctx, h.Name, Blocked, c.newCensus(h, nil).check); err != nil {
+	if err := c.await(ctx, h.Name, Blocked, c.newCensus(h, nil).checkVMsRun); err != nil {
 		return err
 	}
 	return cmp.Or[error](c.setStage(h, api.StagePending), stop)

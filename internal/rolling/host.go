@@ -172,7 +172,7 @@ func (c *Conductor) checkGatesAndVMs(ctx context.Context, h *HostRecord, census 
 	if isStop(obstacle) {
 		return obstacle
 	}
-	return cmp.Or(census.check(ctx), obstacle)
+	return cmp.Or(census.checkVMsRun(ctx), obstacle)
 }
 
 func (c *Conductor) awaitRecovery(ctx context.Context, h *HostRecord) (api.RollingStage, error) {
@@ -200,7 +200,7 @@ func (c *Conductor) finishHost(ctx context.Context, h *HostRecord) (api.RollingS
 	if c.After != nil && len(h.Away) == 0 {
 		c.awaitOtherReturns(ctx, h)
 	}
-	return api.StageDone, c.await(ctx, h.Name, Blocked, c.newCensus(h, nil).check)
+	return api.StageDone, c.await(ctx, h.Name, Blocked, c.newCensus(h, nil).checkVMsRun)
 }
 
 // awaitOtherReturns gives the VMs time that Options.After brings back, as HA does. Otherwise the next drain would move them on.

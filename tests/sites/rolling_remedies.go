@@ -47,7 +47,7 @@ func (o *RollingOperator) followRemedy(stop *rolling.StopError) (err error) {
 		case isFaulty && o.choice%3 == 1 && says("--skip "+h.Name):
 			r.skipped, o.flags.Skipped = h, []string{h.Name}
 		case isFaulty:
-			r.repair(h)
+			r.repairHost(h)
 			aborts = o.choice%3 == 2 && says("--abort")
 		case says("--ignore-quorum") && r.votes.isLenient:
 			o.flags.IgnoresQuorum = true
@@ -72,7 +72,7 @@ func (o *RollingOperator) followRemedy(stop *rolling.StopError) (err error) {
 	return err
 }
 
-func (r *RollingRig) repair(h *Host) {
+func (r *RollingRig) repairHost(h *Host) {
 	if h == r.broken {
 		r.upAt[h] = time.Now().Add(time.Minute)
 	}
@@ -85,7 +85,7 @@ func (o *RollingOperator) returnToSkipped(notes []string) error {
 	if !strings.Contains(fmt.Sprint(notes), "headroom undrain --return --on "+h.Name) {
 		return fmt.Errorf("no note about %s: %v", h.Name, notes)
 	}
-	r.InSite(func() { r.repair(h) })
+	r.InSite(func() { r.repairHost(h) })
 	time.Sleep(3 * time.Minute)
 	r.InSite(func() {
 		h.ApproveReturn()

@@ -49,7 +49,7 @@ func (p *play) disturbCopy(ctx context.Context, v *vm, to *host, step Step) erro
 	case destinationVanishes:
 		return p.isolateDestination(ctx, v, to, step)
 	case operatorEdits:
-		p.noteRefusal(v.edit(ctx, step))
+		p.noteRefusal(v.editDefinition(ctx, step))
 	case pauseToggles:
 		return p.changeDuringCopy(ctx, v, func() error { return v.togglePause(ctx) })
 	case diskIsPlugged:

@@ -96,7 +96,7 @@ func (v *vm) checkDefinition() error {
 
 // The following changes enter the model only if libvirt accepts them, which it may not during a migration.
 
-func (v *vm) edit(ctx context.Context, step Step) error {
+func (v *vm) editDefinition(ctx context.Context, step Step) error {
 	title := fmt.Sprint("step", step.Number)
 	if err := v.host().run(ctx, "edit_title %s %s", v.name, title); err != nil {
 		return err
@@ -136,8 +136,8 @@ func (v *vm) attachDisk(ctx context.Context, step Step) error {
 	return nil
 }
 
-// restore replaces a VM with one from its first definition. On shared storage, that may happen on another host.
-func (p *play) restore(ctx context.Context, v *vm, step Step) error {
+// restoreVM replaces a VM with one from its first definition. On shared storage, that may happen on another host.
+func (p *play) restoreVM(ctx context.Context, v *vm, step Step) error {
 	if err := v.setPower(ctx, false); err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 // dryRun is the plan of `headroom drain --dry-run`.
 type dryRun struct{ api.DrainPlan }
 
-func (d *dryRun) promises(v *vm) bool {
+func (d *dryRun) promisesMigration(v *vm) bool {
 	return slices.ContainsFunc(d.Moves, func(m api.DrainMove) bool { return m.Name == v.name && m.To != "" })
 }
 
@@ -27,7 +27,7 @@ func (p *play) previewDrain(ctx context.Context, h *host) (plan dryRun, err erro
 			return errors.Join(exitErr, err)
 		}
 		refusal := fmt.Errorf("the dry run on %s says %s", h, strings.Join(strings.Fields(text), " "))
-		isMissing := func(v *vm) bool { return v.mustMigrate() && !plan.promises(v) }
+		isMissing := func(v *vm) bool { return v.mustMigrate() && !plan.promisesMigration(v) }
 		if len(plan.Frozen)+len(plan.Silent) > 0 || isTemporary(refusal) || slices.ContainsFunc(p.listVMsOn(h), isMissing) {
 			return refusal
 		}
@@ -37,10 +37,10 @@ func (p *play) previewDrain(ctx context.Context, h *host) (plan dryRun, err erro
 	return plan, noProgress.wrap(err)
 }
 
-// compare returns an error unless exactly the promised VMs have left.
-func (d *dryRun) compare(vms ...*vm) error {
+// compareWithOutcome returns an error unless exactly the promised VMs have left.
+func (d *dryRun) compareWithOutcome(vms ...*vm) error {
 	for _, v := range vms {
-		if hasLeft := v.hasLeft(); d.promises(v) != hasLeft {
+		if hasLeft := v.hasLeft(); d.promisesMigration(v) != hasLeft {
 			return fmt.Errorf("%s (%s) was to leave: %t, has left: %t; the plan was %+v", v.name, v.state, !hasLeft, hasLeft, d.Moves)
 		}
 	}
@@ -65,9 +65,9 @@ func (p *play) migrateAsPreviewed(ctx context.Context, v *vm, command string) er
 		return noProgress.wrap(err)
 	}
 	if refusal != nil {
-		return brokenDryRun.wrap(plan.compare(v))
+		return brokenDryRun.wrap(plan.compareWithOutcome(v))
 	}
-	return brokenDryRun.wrap(retry(ctx, queryInterval, func() error { return plan.compare(v) }))
+	return brokenDryRun.wrap(retry(ctx, queryInterval, func() error { return plan.compareWithOutcome(v) }))
 }
 
 // drainAsPreviewed expects a drain to move the VMs that its dry run has promised, and no others.
@@ -77,16 +77,16 @@ func (p *play) drainAsPreviewed(ctx context.Context, h *host, step Step) error {
 		return err
 	}
 	vms := p.listVMsOn(h)
-	if plan.Fits == slices.ContainsFunc(vms, func(v *vm) bool { return !plan.promises(v) }) {
+	if plan.Fits == slices.ContainsFunc(vms, func(v *vm) bool { return !plan.promisesMigration(v) }) {
 		return fmt.Errorf("%w: its verdict contradicts its migrations: %+v", brokenDryRun, plan)
 	}
 	if !plan.Fits { // drain does not wait long then
 		p.noteRefusal(h.run(ctx, "headroom drain%s%s", moveAnything, step.deletionFlag()))
-		if err := retry(ctx, queryInterval, func() error { return plan.compare(vms...) }); err != nil {
+		if err := retry(ctx, queryInterval, func() error { return plan.compareWithOutcome(vms...) }); err != nil {
 			return brokenDryRun.wrap(err)
 		}
 	}
-	return errors.Join(p.emptyHost(ctx, h, step, !plan.Fits), brokenDryRun.wrap(plan.compare(vms...)))
+	return errors.Join(p.emptyHost(ctx, h, step, !plan.Fits), brokenDryRun.wrap(plan.compareWithOutcome(vms...)))
 }
 
 const (
@@ -94,8 +94,8 @@ const (
 	runLog    = "/run/maintain" // the output of a rolling run
 )
 
-// maintain expects a rolling run to update a host if its dry run passes, and only while the host is empty.
-func (p *play) maintain(ctx context.Context, h *host, step Step) error {
+// maintainHost expects a rolling run to update a host if its dry run passes, and only while the host is empty.
+func (p *play) maintainHost(ctx context.Context, h *host, step Step) error {
 	p.kinds[kindRolling] = true
 	p.noteDepartures(p.listVMsOn(h)...)
 	plan, err := p.previewDrain(ctx, h)

@@ -28,21 +28,21 @@ var guestEpisodes = []func(*generator){
 }
 
 func (g *generator) addEpisodes(seed uint64) {
-	g.append(Step{action: create, vm: localVM, layout: pick(g.random, plainImage, rawImage, overlay), hops: g.random.IntN(hostCount)})
-	g.append(Step{action: create, vm: sharedVM, layout: sharedImage, hops: g.random.IntN(hostCount)})
+	g.appendSteps(Step{action: create, vm: localVM, layout: pick(g.random, plainImage, rawImage, overlay), hops: g.random.IntN(hostCount)})
+	g.appendSteps(Step{action: create, vm: sharedVM, layout: sharedImage, hops: g.random.IntN(hostCount)})
 	episodes := slices.Concat(fileEpisodes, guestEpisodes)
 	order := rand.New(rand.NewPCG(seed/2, 1)).Perm(len(episodes))
 	halves := slices.Collect(slices.Chunk(order, (len(order)+1)/2))
 	for _, i := range halves[seed%2] {
 		if g.happens(0.5) {
-			g.append(Step{action: pick(g.random, write, write, edit, toggleAutostart, attachPending, hotPlug), vm: g.pickVM()})
+			g.appendSteps(Step{action: pick(g.random, write, write, edit, toggleAutostart, attachPending, hotPlug), vm: g.pickVM()})
 		}
 		episodes[i](g)
 	}
 }
 
-// append numbers the steps of an episode.
-func (g *generator) append(steps ...Step) {
+// appendSteps numbers the steps of an episode.
+func (g *generator) appendSteps(steps ...Step) {
 	for _, s := range steps {
 		s.Number = len(g.history) + 1
 		s.block = g.random.IntN(dataBlocks)
@@ -55,7 +55,7 @@ func (g *generator) pickVM() string { return pick(g.random, localVM, sharedVM) }
 
 func (g *generator) addVM(layout layout, host int) string {
 	name := fmt.Sprintf("vm%02d", len(g.history)+1)
-	g.append(Step{action: create, vm: name, layout: layout, hops: host})
+	g.appendSteps(Step{action: create, vm: name, layout: layout, hops: host})
 	return name
 }
 
@@ -74,82 +74,82 @@ func (g *generator) newDeparture(vm string) Step {
 func (g *generator) addExport() {
 	vm := g.addVM(overlayOnExport, hostCount-1)
 	next := Step{action: migrate, vm: vm, hops: 1, deletesSource: true}
-	g.append(next, next, Step{action: prune}, Step{action: coldStart, vm: vm}, Step{action: deleteVM, vm: vm})
+	g.appendSteps(next, next, Step{action: prune}, Step{action: coldStart, vm: vm}, Step{action: deleteVM, vm: vm})
 }
 
 func (g *generator) addHiddenClone() {
 	template := g.addVM(pick(g.random, plainImage, rawImage), g.random.IntN(hostCount))
 	vm := "hidden-" + template
-	g.append(Step{action: cloneHidden, vm: vm, template: template}, g.newMigration(template, noFault), Step{action: prune})
-	g.append(Step{action: deleteVM, vm: vm}, Step{action: deleteVM, vm: template})
+	g.appendSteps(Step{action: cloneHidden, vm: vm, template: template}, g.newMigration(template, noFault), Step{action: prune})
+	g.appendSteps(Step{action: deleteVM, vm: vm}, Step{action: deleteVM, vm: template})
 }
 
 func (g *generator) addTemplateReturn() {
 	template := g.addVM(plainImage, g.random.IntN(hostCount))
 	vm := "clone-" + template
-	g.append(Step{action: clone, vm: vm, template: template}, Step{action: drain, vm: vm, deletesSource: true})
-	g.append(Step{action: prune}, Step{action: returnVMs, deletesSource: true})
-	g.append(Step{action: deleteVM, vm: vm}, Step{action: deleteVM, vm: template})
+	g.appendSteps(Step{action: clone, vm: vm, template: template}, Step{action: drain, vm: vm, deletesSource: true})
+	g.appendSteps(Step{action: prune}, Step{action: returnVMs, deletesSource: true})
+	g.appendSteps(Step{action: deleteVM, vm: vm}, Step{action: deleteVM, vm: template})
 }
 
 func (g *generator) addSwap() {
 	vm := g.addVM(twoOverlays, g.random.IntN(hostCount))
 	swap := Step{action: swapBases, vm: vm}
-	g.append(swap)
+	g.appendSteps(swap)
 	if g.happens(0.5) {
-		g.append(Step{action: killAgent, vm: vm})
+		g.appendSteps(Step{action: killAgent, vm: vm})
 	}
-	g.append(g.newDeparture(vm), swap, g.newMigration(vm, noFault), Step{action: deleteVM, vm: vm})
+	g.appendSteps(g.newDeparture(vm), swap, g.newMigration(vm, noFault), Step{action: deleteVM, vm: vm})
 }
 
 func (g *generator) addPause() {
 	vm := pick(g.random, localVM, sharedVM, sharedVM)
-	g.append(Step{action: pause, vm: vm}, g.newDeparture(vm), g.newMigration(vm, noFault), Step{action: revive, vm: vm})
+	g.appendSteps(Step{action: pause, vm: vm}, g.newDeparture(vm), g.newMigration(vm, noFault), Step{action: revive, vm: vm})
 }
 
 func (g *generator) addHaltedGuest(halt action) {
 	vm := g.pickVM()
 	departure := g.newMigration(vm, noFault)
 	departure.action = pick(g.random, migrate, drain, maintain)
-	g.append(Step{action: halt, vm: vm}, departure, Step{action: revive, vm: vm})
+	g.appendSteps(Step{action: halt, vm: vm}, departure, Step{action: revive, vm: vm})
 }
 
 // addStateChange suspends a VM during one copy, and resumes it during the next.
 func (g *generator) addStateChange() {
 	vm := g.addVM(pick(g.random, plainImage, overlayOnSymlink), g.random.IntN(hostCount))
-	g.append(g.newMigration(vm, pauseToggles), g.newMigration(vm, pauseToggles), Step{action: revive, vm: vm}, Step{action: deleteVM, vm: vm})
+	g.appendSteps(g.newMigration(vm, pauseToggles), g.newMigration(vm, pauseToggles), Step{action: revive, vm: vm}, Step{action: deleteVM, vm: vm})
 }
 
-func (g *generator) addHotPlug() { g.append(g.newMigration(g.pickVM(), diskIsPlugged)) }
+func (g *generator) addHotPlug() { g.appendSteps(g.newMigration(g.pickVM(), diskIsPlugged)) }
 
 func (g *generator) addEdit() {
 	vm := g.pickVM()
 	if vm == localVM && g.happens(0.5) {
-		g.append(Step{action: togglePower, vm: vm})
+		g.appendSteps(Step{action: togglePower, vm: vm})
 	}
-	g.append(g.newMigration(vm, operatorEdits), g.newMigration(vm, autostartToggles), Step{action: revive, vm: vm})
+	g.appendSteps(g.newMigration(vm, operatorEdits), g.newMigration(vm, autostartToggles), Step{action: revive, vm: vm})
 }
 
 func (g *generator) addRestore() {
 	vm := g.pickVM()
-	g.append(g.newMigration(vm, noFault), Step{action: restore, vm: vm, hops: g.random.IntN(hostCount)}, g.newDeparture(vm))
+	g.appendSteps(g.newMigration(vm, noFault), Step{action: restore, vm: vm, hops: g.random.IntN(hostCount)}, g.newDeparture(vm))
 }
 
 func (g *generator) addLibvirtdRestart() {
 	vm := g.pickVM()
 	if g.happens(0.3) {
-		g.append(Step{action: restartLibvirtd, vm: vm}, g.newDeparture(vm))
+		g.appendSteps(Step{action: restartLibvirtd, vm: vm}, g.newDeparture(vm))
 		return
 	}
-	g.append(g.newMigration(vm, pick(g.random, sourceLibvirtdRestarts, destinationLibvirtdRestarts)))
+	g.appendSteps(g.newMigration(vm, pick(g.random, sourceLibvirtdRestarts, destinationLibvirtdRestarts)))
 }
 
 // addVanishing needs a VM without a base image, whose copy begins with the mirror.
 func (g *generator) addVanishing() {
 	vm := g.addVM(pick(g.random, plainImage, rawImage), g.random.IntN(hostCount))
-	g.append(g.newMigration(vm, destinationVanishes), Step{action: deleteVM, vm: vm})
+	g.appendSteps(g.newMigration(vm, destinationVanishes), Step{action: deleteVM, vm: vm})
 }
 
 func (g *generator) addRollingRun() {
-	g.append(Step{action: maintain, vm: g.pickVM(), deletesSource: g.happens(0.5)})
+	g.appendSteps(Step{action: maintain, vm: g.pickVM(), deletesSource: g.happens(0.5)})
 }

@@ -29,8 +29,8 @@ func (h *host) guest(vm string) guest {
 	return guest(h.Host.OutsidePath("/var/log/libvirt/console/" + vm + ".sock"))
 }
 
-// send returns the connection for the reply. The guest may miss the commands if that is closed early.
-func (g guest) send(commands ...byte) (net.Conn, error) {
+// sendCommands returns the connection for the reply. The guest may miss the commands if that is closed early.
+func (g guest) sendCommands(commands ...byte) (net.Conn, error) {
 	conn, err := net.Dial("unix", string(g))
 	if err != nil {
 		return nil, err
@@ -45,7 +45,7 @@ func (g guest) send(commands ...byte) (net.Conn, error) {
 }
 
 func (g guest) call(commands ...byte) ([]byte, error) {
-	conn, err := g.send(commands...)
+	conn, err := g.sendCommands(commands...)
 	if err != nil {
 		return nil, err
 	}

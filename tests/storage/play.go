@@ -101,9 +101,9 @@ func (p *play) apply(ctx context.Context, step Step) error {
 	case pruneInOutage:
 		return p.pruneInOutage(ctx, v.host())
 	case maintain:
-		return p.maintain(ctx, v.host(), step)
+		return p.maintainHost(ctx, v.host(), step)
 	case restore:
-		return p.restore(ctx, v, step)
+		return p.restoreVM(ctx, v, step)
 	case restartLibvirtd:
 		return p.restartLibvirtd(ctx, v.host())
 	}
@@ -132,7 +132,7 @@ func (v *vm) apply(ctx context.Context, step Step) error {
 	case swapBases:
 		return v.swapBases(ctx)
 	case edit:
-		return v.edit(ctx, step)
+		return v.editDefinition(ctx, step)
 	case toggleAutostart:
 		return v.toggleAutostart(ctx)
 	case hotPlug, attachPending:

@@ -44,7 +44,7 @@ func (v *vm) haltGuest(ctx context.Context, command byte, state runState) error 
 	if v.state != running {
 		return errInapplicable
 	}
-	conn, err := v.guest().send(command)
+	conn, err := v.guest().sendCommands(command)
 	if err != nil {
 		return err
 	}

@@ -61,7 +61,7 @@ func TestStoppedQDeviceIsStillExpected(t *testing.T) {
 		fmt.Sprintf(withDevice, "lms"):     2,
 	} {
 		device := parseStoppedDevice([]byte(config))
-		votes := voters{device: device}.count(&all)
+		votes := voters{device: device}.countVotes(&all)
 		if votes.Absent != want || votes.Arbiter != 0 {
 			t.Errorf("%q: %+v, want %d absent", config, votes, want)
 		}

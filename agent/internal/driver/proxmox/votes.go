@@ -30,7 +30,7 @@ type votingNode struct {
 	Votes *number `json:"quorum_votes"` // nil: one
 }
 
-// quorumDevice is the status of the QDevice. It is empty unless corosync-qdevice runs on this node.
+// quorumDevice is the status of the QDevice. The API returns an empty one unless corosync-qdevice runs on this node.
 type quorumDevice struct {
 	Algorithm string `json:"Algorithm"`
 	State     string `json:"State"`
@@ -76,12 +76,12 @@ func (m *Manager) addVotes(ctx context.Context, c *cluster, info *platform.HostI
 		return nil
 	}
 	v, err := m.voters.Get(ctx, optionsAge, m.readVoters)
-	info.SpareVotes = v.count(c).CountSpare()
+	info.SpareVotes = v.countVotes(c).CountSpare()
 	info.LacksArbiter = v.device.isAbsent()
 	return err
 }
 
-func (v voters) count(c *cluster) (votes quorum.Votes) {
+func (v voters) countVotes(c *cluster) (votes quorum.Votes) {
 	for node, isOnline := range c.online {
 		switch {
 		case node == c.node:

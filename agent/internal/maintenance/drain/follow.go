@@ -108,7 +108,7 @@ func (s *Drainer) followDrain(ctx context.Context) {
 		return
 	}
 	next := &followedPlan{request: request, situation: s.observeSituation(), at: time.Now()}
-	s.crashes.observe(request, new(s.opts.View.Host()), next.situation.others)
+	s.crashes.recordCrashes(request, new(s.opts.View.Host()), next.situation.others)
 	isSameRequest := earlier != nil && earlier.request == request
 	isFresh := isSameRequest && time.Since(earlier.at) < min(replanTime, replanRounds*s.opts.Round)
 	if isFresh && earlier.situation.isEqual(next.situation) && !s.guestsChanged.Load() {

@@ -26,7 +26,7 @@ func (s *Drainer) DescribeLosses(state *api.Drain, h *planner.Host) {
 	if err != nil { // a damaged history must not keep a host from being drained
 		list.Items = s.opts.Migrations.Latest()
 	}
-	lost := s.crashes.observe(request, h, s.opts.View.OtherGuests())
+	lost := s.crashes.recordCrashes(request, h, s.opts.View.OtherGuests())
 	hasRunLater := map[string]bool{}
 	for _, m := range list.Items { // the newest first
 		if m.Method == string(planner.MethodOffline) || hasRunLater[m.VM] {
@@ -53,8 +53,8 @@ type crashWatch struct {
 	hasCrashed map[string]bool
 }
 
-// observe notes the present guests, and returns the names of those that have crashed.
-func (w *crashWatch) observe(request orders.Drain, h *planner.Host, others []platform.OtherGuest) (crashed []string) {
+// recordCrashes notes the present guests, and returns the names of those that have crashed.
+func (w *crashWatch) recordCrashes(request orders.Drain, h *planner.Host, others []platform.OtherGuest) (crashed []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.hasCrashed == nil || !w.requestedAt.Equal(request.RequestedAt) {
