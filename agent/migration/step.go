@@ -216,6 +216,7 @@ func (m *Manager) performEffects(ctx context.Context, s side, vm negotiate.VMID,
 }
 
 func (m *Manager) finishAttempt(ctx context.Context, e negotiate.Done) {
+	m.stopSourceTimers(e.VM)
 	m.notifyDone(e)
 	m.reportLostEdit(e)
 	switch record := m.sources[e.VM].Record; {
@@ -256,6 +257,17 @@ func (m *Manager) setTimer(s side, e negotiate.SetTimer) {
 		fired.destination = negotiate.TimerFired{Kind: e.Kind, VM: e.VM}
 	}
 	m.timers[key] = time.AfterFunc(e.After, func() { m.submit(fired) })
+}
+
+// stopSourceTimers keeps the timers of an attempt from firing in the next one. There, TimerAsk would find no job while
+// the VM's files are still being sent, and take that for the end of the copy.
+func (m *Manager) stopSourceTimers(vm negotiate.VMID) {
+	for key, timer := range m.timers {
+		if key.side == sourceSide && key.vm == vm {
+			timer.Stop()
+			delete(m.timers, key)
+		}
+	}
 }
 
 // runCall runs fn on a goroutine for which Run waits when it stops. If too many calls are
