@@ -181,6 +181,17 @@ func (d *Libvirt) Resume(ctx context.Context, id string) error {
 	})
 }
 
+// RestorePause pauses a domain if it only runs because libvirt has resumed it after a failed migration.
+func (d *Libvirt) RestorePause(ctx context.Context, id string) error {
+	return d.changeDomain(ctx, id, "suspend", func(dom *libvirt.Domain) error {
+		state, reason, err := dom.GetState()
+		if err != nil || state != libvirt.DOMAIN_RUNNING || reason != int(libvirt.DOMAIN_RUNNING_MIGRATION_CANCELED) {
+			return err
+		}
+		return dom.Suspend()
+	})
+}
+
 // Stop kills a domain and keeps its definition.
 func (d *Libvirt) Stop(ctx context.Context, id string) error {
 	return d.changeDomain(ctx, id, "stop", (*libvirt.Domain).Destroy)

@@ -2,6 +2,7 @@ package migration
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -14,10 +15,12 @@ import (
 //
 //	change                  while its files are sent      during libvirt's job
 //	new definition          aborts                        aborts
-//	suspend                 carried over, if it migrates  carried over
+//	suspend                 carried over, if it migrates  carried over with GuardPaused, and else aborts
 //	resume, autostart       carried over                  waits for the job
 //	hot-plug                the driver aborts             waits for the job
 //	suspend to RAM, crash   aborts                        aborts
+//
+// libvirt hides two changes during its job: a suspend in the last moment, and the disabling of an autostart that is held off.
 
 // applyChange reacts to an event of a VM that is leaving.
 func (m *Manager) applyChange(ctx context.Context, vm negotiate.VMID, ev hypervisor.Event) error {
@@ -31,8 +34,8 @@ func (m *Manager) applyChange(ctx context.Context, vm negotiate.VMID, ev hypervi
 		return m.stepSource(ctx, vm, negotiate.Cancel{VM: vm, Reason: "its definition was changed during the copy: try again", ByChange: true})
 	case ev.Detail != hypervisor.ReasonMigrated:
 		m.runCall(ctx, func(ctx context.Context) { _ = m.checkRunState(ctx, vm) }) // without libvirt, the copy fails anyway
-	case ev.Kind == hypervisor.EventSuspended && s.Record.Guard == negotiate.GuardPaused:
-		m.runCall(ctx, func(ctx context.Context) { m.followPause(ctx, vm, s.Record.Attempt) })
+	case ev.Kind == hypervisor.EventSuspended:
+		m.runCall(ctx, func(ctx context.Context) { m.followPause(ctx, s.Record) })
 	}
 	return nil
 }
@@ -75,7 +78,8 @@ const (
 
 // followPause records a pause that an operator has caused during libvirt's job. libvirt reports that like the switchover,
 // so only the progress of the copy tells them apart. In doubt it is the switchover, and the VM runs on.
-func (m *Manager) followPause(ctx context.Context, vm negotiate.VMID, attempt negotiate.Attempt) {
+func (m *Manager) followPause(ctx context.Context, record negotiate.SourceRecord) {
+	vm := record.VM
 	hasSentMemory, isKnown := m.memorySent.Load(vm)
 	isByOperator := isKnown && !hasSentMemory.(func() bool)()
 	var readings pausedReadings
@@ -91,7 +95,30 @@ func (m *Manager) followPause(ctx context.Context, vm negotiate.VMID, attempt ne
 		}
 		isByOperator = readings.excludeSwitchover(&progress)
 	}
-	m.submitPause(vm, attempt, true)
+	m.submitPause(vm, record.Attempt, true)
+	if record.Guard != negotiate.GuardPaused { // libvirt itself would resume the copy
+		m.submit(task{vm: vm, source: negotiate.Cancel{VM: vm, Reason: "it was suspended during the copy", ByChange: true}})
+	}
+}
+
+// pauseRestorer is a Hypervisor that resumes a VM after a failed copy, even if an operator has suspended it meanwhile.
+type pauseRestorer interface {
+	RestorePause(ctx context.Context, id string) error
+}
+
+// restorePause suspends such a VM again. That must follow the decision to abort: before it, the protocol would take the
+// VM for one that has not run since the switchover, and might prefer an outdated copy.
+func (m *Manager) restorePause(ctx context.Context, record negotiate.SourceRecord) {
+	restorer, ok := m.opts.Hypervisor.(pauseRestorer)
+	if !ok || record.State != negotiate.SourceAborted || !record.Suspended {
+		return
+	}
+	m.runCall(ctx, func(ctx context.Context) {
+		err := restorer.RestorePause(ctx, string(record.VM))
+		if err != nil && !errors.Is(err, hypervisor.ErrNoSuchDomain) {
+			m.opts.Logger.Warn("a VM that was suspended during its migration may run again: check it with `virsh domstate`", "vm", record.VM, "err", err)
+		}
+	})
 }
 
 // pausedReadings follows the copy of a paused VM.

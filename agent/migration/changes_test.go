@@ -1,12 +1,15 @@
 package migration
 
 import (
+	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"headroom/agent/hypervisor"
+	"headroom/agent/hypervisor/simulated"
 	"headroom/planner/negotiate"
 )
 
@@ -51,5 +54,59 @@ func TestSwitchoverIsNotTakenForSuspend(t *testing.T) {
 		if got := slices.ContainsFunc(c.readings, func(r reading) bool { return seen.excludeSwitchover(&r) }); got != c.want {
 			t.Errorf("%s: got %t", name, got)
 		}
+	}
+}
+
+// pauseRecorder is a driver that notes whether it was asked to pause a VM again.
+type pauseRecorder struct {
+	*simulated.Driver
+	wasAsked *atomic.Bool
+}
+
+func (r pauseRecorder) RestorePause(context.Context, string) error {
+	r.wasAsked.Store(true)
+	return nil
+}
+
+// Progress reports every copy as being in its first pass.
+func (r pauseRecorder) Progress(ctx context.Context, id string) (hypervisor.JobProgress, error) {
+	progress, err := r.Driver.Progress(ctx, id)
+	progress.Pass = 1
+	return progress, err
+}
+
+func TestSuspendDuringLibvirtsJobIsKept(t *testing.T) {
+	for name, c := range map[string]struct {
+		guard              negotiate.Guard
+		isSuspended, fails bool
+		want               negotiate.Outcome
+		isPausedAgain      bool
+	}{
+		"carried over":             {guard: negotiate.GuardPaused, isSuspended: true, want: negotiate.OutcomeMoved},
+		"the copy fails":           {guard: negotiate.GuardPaused, isSuspended: true, fails: true, want: negotiate.OutcomeAborted, isPausedAgain: true},
+		"the copy would run":       {guard: negotiate.GuardLock, isSuspended: true, want: negotiate.OutcomeAborted, isPausedAgain: true},
+		"a failure without it":     {guard: negotiate.GuardPaused, fails: true, want: negotiate.OutcomeAborted},
+		"another guard without it": {guard: negotiate.GuardLock, want: negotiate.OutcomeMoved},
+	} {
+		scenario(t, []negotiate.HostID{"a", "b"}, func(b *cluster) {
+			var wasAsked atomic.Bool
+			b.wrap = func(s *simulated.Driver) Hypervisor { return pauseRecorder{s, &wasAsked} }
+			b.restart("a")
+			if c.fails {
+				b.world.Fail(vmID, simulated.FailCopy)
+			}
+			source := b.nodes["a"].manager
+			start := negotiate.Start{VM: vmID, Need: negotiate.Need{Cores: 1, MemoryMiB: 512}, Candidates: []negotiate.Candidate{{Host: "b", Guard: c.guard}}}
+			if err := source.Start(b.t.Context(), start); err != nil {
+				b.t.Fatal(err)
+			}
+			b.reach("incoming")
+			if c.isSuspended { // libvirt reports it like the switchover
+				source.HandleEvent(hypervisor.Event{Kind: hypervisor.EventSuspended, ID: vmID, Detail: hypervisor.ReasonMigrated})
+			}
+			if got := b.settle(time.Minute).Outcome; got != c.want || wasAsked.Load() != c.isPausedAgain {
+				b.t.Errorf("%s: got %s, paused again: %t", name, got, wasAsked.Load())
+			}
+		})
 	}
 }

@@ -190,6 +190,7 @@ func (m *Manager) performEffects(ctx context.Context, s side, vm negotiate.VMID,
 		switch e := e.(type) {
 		case negotiate.PersistSource:
 			m.noteMethod(sourceSide, e.Record.VM, e.Record.Attempt, e.Record.Offline)
+			m.restorePause(ctx, e.Record)
 			m.notifySource(e.Record)
 		case negotiate.PersistDestination:
 			m.noteMethod(destinationSide, e.Record.VM, e.Record.Attempt, e.Record.Need.Offline)

@@ -52,8 +52,10 @@ func checkChangesDuringCopy(site storageSite) {
 	}
 	site.runCase("suspend during the memory copy", func(s storageSite) {
 		createVMs(s.t, s.c, 0, lab.VMOptions{Name: "app", Demand: "constant:0.01"}) // a Linux guest, whose memory is not empty
-		s.mustRun(0, `slow_link; migrate app h1; await 'virsh domjobinfo app | grep "Memory processed.*MiB"'
-			virsh suspend app; sleep 2`+fastLink+awaitEnd)
+		const suspend = `slow_link; migrate app h1; await 'virsh domjobinfo app | grep "Memory processed.*MiB"'
+			virsh suspend app; sleep 2` + "\n"
+		s.mustRun(0, suspend+`headroom migrate app --cancel; await 'virsh domstate app --reason | grep "paused (user)"'`)
+		s.mustRun(0, awaitEnd+"virsh resume app;"+suspend+fastLink+awaitEnd)
 		s.mustRun(1, isPaused)
 		if err := s.c.Lab.DestroyVM(s.t.Context(), "app"); err != nil {
 			s.t.Error(err)

@@ -16,9 +16,13 @@ const maxWriteStall = 20 * time.Second
 // lockWait is how long the link stays slow for a command that may wait for the migration's end.
 const lockWait = 2 * time.Second
 
+// cancelDelay lets another command reach libvirt before a cancellation.
+const cancelDelay = 500 * time.Millisecond
+
 // kindOfFault has the faults that must fall into a copy, and so get a slower link.
 var kindOfFault = map[fault]Kind{
 	pauseToggles:                kindStateChange,
+	pausedCopyIsCancelled:       kindStateChange,
 	diskIsPlugged:               kindHotPlug,
 	operatorEdits:               kindEdit,
 	autostartToggles:            kindEdit,
@@ -52,6 +56,8 @@ func (p *play) disturbCopy(ctx context.Context, v *vm, to *host, step Step) erro
 		p.noteRefusal(v.editDefinition(ctx, step))
 	case pauseToggles:
 		return p.changeDuringCopy(ctx, v, func() error { return v.togglePause(ctx) })
+	case pausedCopyIsCancelled:
+		return p.pauseAndCancel(ctx, v)
 	case diskIsPlugged:
 		return p.changeDuringCopy(ctx, v, func() error { return v.attachDisk(ctx, step) })
 	case autostartToggles:
@@ -74,6 +80,21 @@ func (p *play) changeDuringCopy(ctx context.Context, v *vm, change func() error)
 		p.noteRefusal(<-done)
 		return err
 	}
+}
+
+// pauseAndCancel does not wait for `virsh suspend`, which only returns when the mirror has no requests left. It waits for
+// the VM's state instead, because libvirt resumes a VM after a failed copy, and the agent then pauses it again.
+func (p *play) pauseAndCancel(ctx context.Context, v *vm) error {
+	from := v.host()
+	done := make(chan error)
+	go func() { done <- v.togglePause(ctx) }()
+	time.Sleep(cancelDelay)
+	refusal := from.run(ctx, "headroom migrate %s --cancel", v.name)
+	p.noteRefusal(errors.Join(refusal, <-done))
+	if refusal != nil {
+		return nil
+	}
+	return guestHarmed.wrap(v.awaitState(ctx))
 }
 
 func (p *play) restartLibvirtd(ctx context.Context, h *host) error {

@@ -114,9 +114,10 @@ func (g *generator) addHaltedGuest(halt action) {
 	g.appendSteps(Step{action: halt, vm: vm}, departure, Step{action: revive, vm: vm})
 }
 
-// addStateChange suspends a VM during one copy, and resumes it during the next.
+// addStateChange suspends a VM during a copy that is cancelled and during one that is not, and resumes it during the next.
 func (g *generator) addStateChange() {
 	vm := g.addVM(pick(g.random, plainImage, overlayOnSymlink), g.random.IntN(hostCount))
+	g.appendSteps(g.newMigration(vm, pausedCopyIsCancelled), Step{action: revive, vm: vm})
 	g.appendSteps(g.newMigration(vm, pauseToggles), g.newMigration(vm, pauseToggles), Step{action: revive, vm: vm}, Step{action: deleteVM, vm: vm})
 }
 

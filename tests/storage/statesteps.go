@@ -50,7 +50,12 @@ func (v *vm) haltGuest(ctx context.Context, command byte, state runState) error 
 	}
 	defer conn.Close()
 	v.setState(state)
-	return retry(ctx, queryInterval, func() error { return v.host().run(ctx, "virsh domstate %s | grep '%s'", v.name, state) })
+	return v.awaitState(ctx)
+}
+
+// awaitState waits until libvirt agrees with the model.
+func (v *vm) awaitState(ctx context.Context) error {
+	return retry(ctx, queryInterval, func() error { return v.host().run(ctx, "virsh domstate %s | grep '%s'", v.name, v.state) })
 }
 
 func (v *vm) canTogglePower() bool {

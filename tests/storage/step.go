@@ -102,6 +102,7 @@ const (
 	poolFills       fault = "fill-pool"
 
 	pauseToggles                fault = "toggle-pause"
+	pausedCopyIsCancelled       fault = "pause-and-cancel"
 	diskIsPlugged               fault = "hot-plug"
 	operatorEdits               fault = "edit"
 	autostartToggles            fault = "toggle-autostart"
