@@ -19,6 +19,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"headroom/tests/cluster"
@@ -67,6 +68,8 @@ type state struct {
 	keepsLock, resumeFails, stalls bool
 	// killsTask ends the next copy before it can clean up, as does a stop on a busy node.
 	killsTask bool
+	// endsGuest is sent to the source's QEMU during a copy. qmeventd sends SIGTERM once a guest has shut down.
+	endsGuest syscall.Signal
 	// leftovers are the volumes that killed tasks have left.
 	leftovers map[volume]bool
 	// startFailure is what the destination says in place of starting its QEMU.

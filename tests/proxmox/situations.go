@@ -3,6 +3,7 @@ package proxmox
 import (
 	"os"
 	"slices"
+	"syscall"
 	"time"
 )
 
@@ -155,6 +156,10 @@ var faultSituations = []Situation{
 		play: inOrder(expectOutput("h0", migrate, "stays on this host.*stopped before its downtime.*--max-downtime"), isCancelled)},
 	{Name: "the guest stays paused at its destination", cluster: func(s *state) { s.resumeFails = true }, home: "h1", requests: 1,
 		play: inOrder(starts, retryStep(expectOutput("h0", "migrations", "lost.*on h1 and does not run")))},
+	{Name: "the guest shuts down during its copy", cluster: func(s *state) { s.endsGuest = syscall.SIGTERM }, requests: 1,
+		play: inOrder(starts, retryStep(expectOutput("h0", "migrations", "aborted|lost")), checkShutdownIsRecognised)},
+	{Name: "the guest's QEMU dies during its copy", cluster: func(s *state) { s.endsGuest = syscall.SIGKILL }, requests: 1,
+		play: inOrder(starts, retryStep(expectOutput("h0", "migrations", "lost.*on h0 and does not run")), hasLogged("h0", "alarm=.*does not run there"))},
 	{Name: "the response to the request is lost", cluster: func(s *state) { s.losesRequest = true }, play: migrations, home: "h1", requests: 1},
 	{Name: "the API is slow", play: inOrder(changeState(func(s *state) { s.delay = 2 * time.Second }), migrations), home: "h1", requests: 1},
 	{Name: "the API is down",

@@ -115,6 +115,12 @@ func (c *Cluster) migrate(t *task, g *guest, to string, withDisks bool) error {
 	case s.failure != "":
 		c.writeLog(t, "migration status error: failed - %s", s.failure)
 		err = errors.New("online migrate failure - aborting")
+	case s.endsGuest != 0:
+		_ = old.cmd.Process.Signal(s.endsGuest) // it runs
+		_ = old.cmd.Wait()                      // its status is for the agent to find
+		c.change(func() { g.process = nil })
+		c.writeLog(t, "query migrate failed: VM %d not running", g.vmid)
+		err = errors.New("online migrate failure - too many query migrate failures - aborting")
 	case s.killsTask:
 		err = errKilled
 	case s.stalls:

@@ -34,6 +34,9 @@ type departure struct {
 	isSeenWhole   bool
 	expectedBytes uint64
 	hasOwnLimit   bool
+	// pid is that of the VM's QEMU, and wasShutDown says that the guest has ended it during the copy.
+	pid         int
+	wasShutDown bool
 }
 
 // Start writes the move to the journal, and carries it out in the background.
@@ -50,7 +53,7 @@ func (d *Driver) Start(_ context.Context, m driver.Migration) error {
 	}
 	r.Attempt++
 	dep := departure{Attempt: r.Attempt, Host: m.To[0], State: negotiate.SourceReserving,
-		isSeenWhole: true, expectedBytes: m.Bytes, hasOwnLimit: m.Domain.CopyLimit > 0,
+		isSeenWhole: true, expectedBytes: m.Bytes, hasOwnLimit: m.Domain.CopyLimit > 0, pid: m.Domain.PID,
 		Request: Request{Reference: m.Domain.Reference, From: d.info.Load().Node, At: time.Now(), WithDisks: m.Domain.LocalDisks != ""}}
 	dep.Name, dep.MaxDowntime = m.Domain.Name, m.Limits.MaxDowntime
 	dep.Request.Method = m.Method
@@ -137,6 +140,10 @@ func (d *Driver) startAndFollow(ctx context.Context, vm planner.VMID, dep depart
 		return
 	}
 	f := &follower{vm: vm, dep: dep}
+	if dep.Request.Method == planner.MethodLive {
+		f.exit = watchExit(dep.pid)
+		defer f.exit.close()
+	}
 	task, err := d.manager.StartMigration(ctx, dep.Request)
 	switch {
 	case errors.Is(err, ErrRefused) && d.findRestarter(dep.Request) == nil:
@@ -188,6 +195,9 @@ func (d *Driver) concludeDeparture(ctx context.Context, vm planner.VMID, dep dep
 	switch {
 	case place.Node == "":
 		result.Outcome, reason = negotiate.OutcomeAborted, "the VM was removed"
+	case dep.wasShutDown:
+		result.Outcome, reason = negotiate.OutcomeAborted, "the VM was shut down during the copy"
+		d.agent.Cluster.AnnounceCancellation(ctx, dep.Host, vm)
 	case !place.IsLive && dep.Request.Method == planner.MethodRestart:
 		result.Outcome = negotiate.OutcomeLost
 		reason = joinReasons("the container is on "+place.Node+" and has not started", failure)
@@ -247,7 +257,7 @@ func (d *Driver) closeDeparture(vm planner.VMID, dep departure, reason string, r
 		delete(d.seen, vm)
 	}
 	d.agent.Notify(migration.Update{VM: vm, Attempt: dep.Attempt, Role: migration.RoleSource, Peer: dep.Host,
-		State: string(result.Outcome), Closed: true, Cancelled: isCancelled, Reason: reason, Done: &result})
+		State: string(result.Outcome), Closed: true, Cancelled: isCancelled, Interrupted: dep.wasShutDown && !isCancelled, Reason: reason, Done: &result})
 	d.noteRecord(vm, r) // last, so that no snapshot frees the VM before the planner can know the outcome
 }
 

@@ -41,6 +41,8 @@ type follower struct {
 	hasTriedStart bool
 	hasAlarmed    bool
 	finishPolls   int
+	// exit is nil unless this agent has requested a live migration.
+	exit *exitWatch
 }
 
 // followDeparture waits until the manager has finished with the guest, and takes the outcome from where it is.
@@ -52,7 +54,8 @@ func (d *Driver) followDeparture(ctx context.Context, f *follower, result migrat
 		next = polled.Add(followInterval)
 		place, err := d.manager.FollowMigration(ctx, request)
 		f.failure = cmp.Or(f.whyStopped, place.Failure, f.failure)
-		isDown := !place.IsLive && place.Node != "" && request.Method != planner.MethodOffline
+		f.dep.wasShutDown = place.HasFailedBeforeHandover && f.exit.hasExitedCleanly()
+		isDown := !place.IsLive && place.Node != "" && request.Method != planner.MethodOffline && !f.dep.wasShutDown
 		isUntouched := place.Node == request.From && !place.IsBack && place.Failure == ""
 		switch {
 		case err != nil:

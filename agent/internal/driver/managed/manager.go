@@ -94,6 +94,8 @@ type Place struct {
 	IsLive bool
 	// Failure is what the manager says about a task of the order that has failed.
 	Failure string
+	// HasFailedBeforeHandover is true if it is certain that the failed task has not itself ended the VM's process at the source.
+	HasFailedBeforeHandover bool
 	// Leftover says what a failed move has left behind, and what to do about it.
 	Leftover string
 	// IsBack says that the move has succeeded, and that the VM is at its source again.

@@ -210,6 +210,8 @@ func (m *Manager) FollowMigration(ctx context.Context, o managed.Request) (manag
 	if isTraced {
 		place.IsAutomatic = place.IsEvacuation || c.ha.failsBack(&s, o.From, place.Node) || m.isReturnAfterMaintenance(ctx, o, place.Node)
 	}
+	// Proxmox VE moves the configuration before it stops the source's QEMU.
+	place.HasFailedBeforeHandover = place.Failure != "" && place.Node == o.From
 	place.IsBack = copying != nil && place.Failure == "" && place.Node == o.From
 	return place, nil
 }
