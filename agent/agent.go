@@ -360,6 +360,7 @@ func (a *Agent) clusterOptions() peers.Options {
 		CompareDisks:    func(ctx context.Context, need planner.Need) []string { return a.driver.CompareDisks(ctx, need) },
 		CompareHardware: func(ctx context.Context, need planner.Need) []string { return a.driver.CompareHardware(ctx, need) },
 		Processor:       a.processor, HasProcessorOf: a.hasProcessorOf,
+		AddVoterState:  a.addVoterState,
 		Hosts:          a.hosts,
 		ReceiveMessage: a.receiveMessage,
 		Read:           func(ctx context.Context, target string) api.Reply { return a.source.Read(ctx, target) },

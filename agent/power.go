@@ -71,3 +71,10 @@ func (a *Agent) whyStaysOn() string {
 	}
 	return a.hostInfo().WhyStaysOn
 }
+
+// addVoterState tells the peers whether the platform's quorum can rely on this host.
+func (a *Agent) addVoterState(tags *mesh.Tags) {
+	info := a.hostInfo()
+	tags.LacksArbiter = info.LacksArbiter
+	tags.IsRebootPending = info.SpareVotes != nil && a.power.FindPendingReboot() != ""
+}

@@ -164,7 +164,8 @@ func TestTagsRoundTrip(t *testing.T) {
 		word := rapid.StringMatching(`[ -~]{0,80}`)
 		want := Tags{Version: rapid.IntRange(0, 9).Draw(t, "v"), Name: word.Draw(t, "n"), RPCAddr: word.Draw(t, "rpc"),
 			CPUModel: word.Draw(t, "cpu"), Pools: word.Draw(t, "p"), Zone: word.Draw(t, "z"), Draining: rapid.Bool().Draw(t, "d"),
-			Cordoned: rapid.Bool().Draw(t, "c"), PauseVersion: rapid.Uint64().Draw(t, "order")}
+			Cordoned: rapid.Bool().Draw(t, "c"), PauseVersion: rapid.Uint64().Draw(t, "order"),
+			LacksArbiter: rapid.Bool().Draw(t, "na"), IsRebootPending: rapid.Bool().Draw(t, "rb")}
 		want.Paused = want.PauseVersion > 0 && rapid.Bool().Draw(t, "paused")
 		m, err := want.encode()
 		if err != nil {
@@ -191,7 +192,8 @@ func TestTagsFitSerf(t *testing.T) {
 		m := network.startHost(1, func(c *Config) { c.Join = nil })
 		longest := 0
 		for n := 1; n < 400; n++ {
-			tags := Tags{Zone: string(bytes.Repeat([]byte("z"), n)), Pools: "p", CPUModel: "c", Draining: true, Cordoned: true, ClosedReason: "ECC errors"}
+			tags := Tags{Zone: string(bytes.Repeat([]byte("z"), n)), Pools: "p", CPUModel: "c", Draining: true, Cordoned: true, ClosedReason: "ECC errors",
+				LacksArbiter: true, IsRebootPending: true}
 			if _, err := m.completeTags(tags).encode(); err != nil {
 				break
 			}

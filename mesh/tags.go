@@ -33,8 +33,10 @@ func (t Tags) encode() (map[string]string, error) {
 	if size > maxTags {
 		return nil, fmt.Errorf("name, addresses, CPU model, pools and zone take %d bytes, at most %d fit: shorten mesh.name or mesh.zone", size, maxTags)
 	}
-	if t.Cordoned { // maxTags leaves space for it, so a cordon never makes the tags too large
-		m["c"] = "1"
+	for key, isSet := range map[string]bool{"c": t.Cordoned, "na": t.LacksArbiter, "rb": t.IsRebootPending} {
+		if isSet { // maxTags leaves space for these, so they never make the tags too large
+			m[key] = "1"
+		}
 	}
 	for _, optional := range [][2]string{{"pr", t.Processor}, {"why", t.ClosedReason}} {
 		key, value := optional[0], optional[1]
@@ -56,7 +58,7 @@ func decodeTags(m map[string]string) Tags {
 	return Tags{PauseVersion: order, Paused: paused, Version: version, Name: replaceUnprintable(m["n"]), RPCAddr: replaceUnprintable(m["rpc"]),
 		CertFingerprint: replaceUnprintable(m["fp"]), CPUModel: replaceUnprintable(m["cpu"]), Pools: replaceUnprintable(m["p"]),
 		Processor: replaceUnprintable(m["pr"]), Zone: replaceUnprintable(m["z"]), Draining: m["drain"] == "1",
-		Cordoned: m["c"] == "1", ClosedReason: replaceUnprintable(m["why"])}
+		Cordoned: m["c"] == "1", ClosedReason: replaceUnprintable(m["why"]), LacksArbiter: m["na"] == "1", IsRebootPending: m["rb"] == "1"}
 }
 
 // encodePause returns the letter p (paused) or r (resumed) and the order's version.

@@ -76,6 +76,9 @@ type Tags struct {
 	Draining        bool
 	Cordoned        bool
 	ClosedReason    string // for the drain or the cordon; left out if it does not fit
+	// LacksArbiter and IsRebootPending tell peers that the platform's quorum cannot rely on the host.
+	LacksArbiter    bool
+	IsRebootPending bool
 	// PauseVersion and Paused are the newest order to pause or resume migrations that
 	// the host knows. Version 0 means none.
 	PauseVersion uint64

@@ -68,6 +68,8 @@ type Options struct {
 	// whether a VM needs that one. Both may be nil.
 	Processor      func() string
 	HasProcessorOf func(need *planner.Need) bool
+	// AddVoterState adds to this host's tags what its peers need for the check of the quorum. It may be nil.
+	AddVoterState func(*mesh.Tags)
 	// Hosts is the host inventory. Without it, the states of the hosts follow from HasLeft, Members and ListAsleep.
 	Hosts *hosts.Inventory
 	// HasLeft says whether a host that is not alive has left the cluster for good; nil: none has.

@@ -120,6 +120,9 @@ func poolsOf(t mesh.Tags) []string {
 func (c *Cluster) updateTags(h planner.Host) {
 	tags := c.addAdmission(hostTags(h, c.opts.Zone))
 	tags.Processor = c.ownProcessor()
+	if c.opts.AddVoterState != nil {
+		c.opts.AddVoterState(&tags)
+	}
 	name := h.CPUModel
 	c.ownCPUModel.Store(&name)
 	p := c.opts.Orders.Pause()

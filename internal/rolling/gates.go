@@ -100,16 +100,24 @@ func (c *Conductor) checkCluster(ctx context.Context, current *HostRecord) error
 	})...)
 }
 
-// checkStaysOnline returns why a peer cannot be relied on while another host is offline.
+// checkStaysOnline returns why a peer cannot be relied on while another host is offline. The agents' check of the
+// quorum knows both facts too, but only by gossip.
 func (c *Conductor) checkStaysOnline(peer *api.Status) error {
 	if err := checkNoRebootPending(peer); err != nil {
 		return fmt.Errorf("%w: wait for it, or cancel it there", err)
 	}
-	if peer.Drain.Quorum.LacksArbiter && !c.IgnoresQuorum {
-		return fmt.Errorf("%s does not get the QDevice's vote: repair corosync-qdevice there, "+
-			"or add --ignore-quorum if you know that the cluster can do without it", peer.HostName)
+	if peer.Drain.Quorum.LacksArbiter {
+		return c.refuseForQuorum(peer.HostName+" does not get the QDevice's vote", "repair corosync-qdevice there")
 	}
 	return nil
+}
+
+// refuseForQuorum returns nil if the operator has overridden the check.
+func (c *Conductor) refuseForQuorum(risk, remedy string) error {
+	if c.IgnoresQuorum {
+		return nil
+	}
+	return fmt.Errorf("%s: %s, or add --ignore-quorum if you know that the cluster can do without it", risk, remedy)
 }
 
 func describeProblem(p *api.HealthProblem) error {
@@ -127,10 +135,10 @@ func (c *Conductor) checkQuorum(ctx context.Context, h *HostRecord, check api.Qu
 			check.Risk = "its agent is too old to count the votes of the quorum, and the other hosts are no majority"
 		}
 	}
-	if check.Risk == "" || c.IgnoresQuorum {
+	if check.Risk == "" {
 		return nil
 	}
-	return fmt.Errorf("%s: bring more voters online, or add --ignore-quorum if you know that the cluster can do without it", check.Risk)
+	return c.refuseForQuorum(check.Risk, "bring more voters online")
 }
 
 func describeOtherDrain(host string, d *api.Drain) error {

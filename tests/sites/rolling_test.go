@@ -241,3 +241,46 @@ func TestRollingMaintenanceNeedsPeersThatStayOnline(t *testing.T) {
 		o.expectRun("{hv1 done}", 1, ignoreQuorum)
 	})
 }
+
+func TestDrainAndSleepCountOnlyReliablePeers(t *testing.T) {
+	require.Time(t)
+	Run(t, "advise", func(s *Site) {
+		s.BeginPacking([]HostSpec{newHost("hv1"), newHost("hv2"), newHost("hv3"), newHost("hv4")})
+		own, peer := s.Hosts[3], s.Hosts[0]
+		restart := func(h *Host, spareVotes int, lacksArbiter bool) {
+			h.StopAgent()
+			h.editInfo(func(info *platform.HostInfo) { info.SpareVotes, info.LacksArbiter = &spareVotes, lacksArbiter })
+			h.StartAgent()
+			s.WarmUp()
+		}
+		expectRisk := func(want string) {
+			t.Helper()
+			preview := Ask[api.DrainPlan](own, "GET /drain/plan", nil).Quorum.Risk
+			state := Ask[api.Drain](own, "GET /drain", nil).Quorum.Risk
+			if preview != state || !strings.Contains(preview, want) || want == "" && preview != "" {
+				s.T.Errorf("the dry run says %q and the drain %q, want %q", preview, state, want)
+			}
+		}
+		expectNoSleep := func(want string) {
+			t.Helper()
+			if _, err := Try[api.Power](own, "POST /power/sleep", api.SleepRequest{}); err == nil || !strings.Contains(err.Error(), want) {
+				s.T.Errorf("the sleep ends with %v, want %q", err, want)
+			}
+		}
+		restart(own, 2, false)
+		restart(peer, 2, true)
+		expectRisk("hv1 does not get the QDevice's vote")
+		expectNoSleep("hv1 does not get the QDevice's vote")
+
+		peer.machine.change(func() { peer.machine.isRebootScheduled = true })
+		restart(peer, 2, false)
+		expectRisk("")
+		expectNoSleep("hv1, whose reboot is pending")
+		restart(own, 1, false)
+		expectRisk("hv1, whose reboot is pending")
+
+		peer.machine.change(func() { peer.machine.isRebootScheduled = false })
+		s.WarmUp()
+		expectRisk("")
+	})
+}

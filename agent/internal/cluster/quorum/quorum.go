@@ -53,25 +53,33 @@ const (
 
 // Verdict is the result of Check. With the zero value, the host may go offline.
 type Verdict struct {
-	// MissingHosts is how many more hosts would have to be online, and Reason says why.
+	// MissingHosts is how many more hosts would have to be online. It is 0 if more hosts would not help.
 	MissingHosts int
-	Reason       string
+	// Reason says why the host must stay online.
+	Reason string
 }
 
-// Check takes platform.HostInfo.SpareVotes. A drained peer counts as offline, because it may reboot at any time.
+// Check takes platform.HostInfo.SpareVotes. A peer counts as offline if its reboot is pending, or if it is drained and so
+// may reboot at any time. The spare votes include the arbiter's, so they are void if a peer does not get that vote.
 func Check(spare *int, livePeers []hosts.Host, margin Margin) Verdict {
 	if spare == nil {
 		return Verdict{}
 	}
-	var drained []string
+	var drained, rebooting []string
+	var verdict Verdict
 	for _, peer := range livePeers {
-		if peer.IsDraining() {
+		switch tags := &peer.Gossip.Tags; {
+		case peer.IsDraining():
 			drained = append(drained, peer.Name)
+		case tags.IsRebootPending:
+			rebooting = append(rebooting, peer.Name)
+		case tags.LacksArbiter:
+			verdict.Reason = peer.Name + " does not get the QDevice's vote (check corosync-qdevice there)"
 		}
 	}
-	missing := 1 + len(drained) + int(margin) - *spare
+	missing := 1 + len(drained) + len(rebooting) + int(margin) - *spare
 	if missing <= 0 {
-		return Verdict{}
+		return verdict
 	}
 	reason := "the cluster would lose its quorum without this host"
 	if missing <= int(margin) {
@@ -79,6 +87,9 @@ func Check(spare *int, livePeers []hosts.Host, margin Margin) Verdict {
 	}
 	if *spare > 0 && len(drained) > 0 {
 		reason += " and the drained " + names.ListFew(drained)
+	}
+	if *spare > 0 && len(rebooting) > 0 {
+		reason += " and " + names.ListFew(rebooting) + ", whose reboot is pending"
 	}
 	return Verdict{MissingHosts: missing, Reason: reason}
 }
