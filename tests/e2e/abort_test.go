@@ -2,6 +2,8 @@ package e2e
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -10,9 +12,9 @@ import (
 
 const (
 	signalQEMU = "qemu=$(cat /run/libvirt/qemu/app.pid) || exit 0; kill "
-	// startWriterMirror begins a copy for which the guest's writes wait.
+	// startWriterMirror begins a copy for which the guest's writes wait. The destination may still be recovering from an outage.
 	startWriterMirror = startRandomWriter + `; slow_link; await 'virsh domblkstat app vda | grep "wr_req [1-9]"'
-		migrate app h1 --allow-throttling; await_mirror`
+		await 'migrate app h1 --allow-throttling'; await_mirror`
 	// awaitWrites waits for more writes than replies in transit could complete.
 	awaitWrites = `writes() { timeout 5 virsh domblkstat app vda | awk '$2 == "wr_req" {print $3}'; }
 		goal=$(($(writes) + 16)); await '(($(writes) > goal))'`
@@ -24,27 +26,46 @@ func checkAborts(site storageSite) {
 	site.runCase("repeated cancellations", func(s storageSite) {
 		s.mustRun(0, startLargeVM+"slow_link; for n in 1 2 3 4; do migrate app h1; headroom migrate app --cancel; done"+fastLink+"move app h1")
 	})
-	site.runCase("cancellation while its QEMU hangs", func(s storageSite) {
-		s.mustRun(0, startWriterMirror)
+	site.runSynchronousAbort("cancellation while its QEMU hangs", func(s storageSite) error {
 		s.mustRun(1, signalQEMU+"-STOP $qemu; sleep 2")
-		s.expectWithin(5*time.Second, "headroom migrate app --cancel >/dev/null 2>&1 &\n"+awaitWrites)
+		errWrites := s.checkWithin(5*time.Second, "headroom migrate app --cancel >/dev/null 2>&1 &\n"+awaitWrites)
 		s.mustRun(1, signalQEMU+"-CONT $qemu || true")
-		s.mustRun(0, awaitEnd+"virsh domstate app | grep running")
+		s.mustRun(0, awaitEnd)
+		return errWrites
 	})
-	site.runCase("dead host", func(s storageSite) {
-		s.mustRun(0, startWriterMirror)
+	site.runSynchronousAbort("dead host", func(s storageSite) error {
 		host := s.c.Lab.Host(1)
 		if err := s.c.Lab.CutLink(host); err != nil {
-			s.t.Fatal(err)
+			return err
 		}
-		s.t.Cleanup(func() {
-			if err := s.c.Lab.HealLink(host); err != nil {
-				s.t.Error(err)
+		errWrites := s.checkWithin(20*time.Second, awaitWrites)
+		_, errReason := s.tryScript(0, "await 'headroom migrations --json | grep \"has not answered\"'")
+		_, errCopy := s.tryScript(1, "! virsh domstate app | grep running")
+		return errors.Join(errWrites, errReason, errCopy, s.c.Lab.HealLink(host))
+	})
+}
+
+// maxAbortTries bounds the repetitions of a case whose QEMU has crashed.
+const maxAbortTries = 3
+
+// runSynchronousAbort runs a case that aborts a synchronous mirror, after which the guest must still run. QEMU has a
+// use-after-free there. So the case is repeated if libvirt reports that QEMU has crashed, and for no other failure.
+func (s storageSite) runSynchronousAbort(name string, abort func(storageSite) error) {
+	s.runCase(name, func(s storageSite) {
+		for try := 1; ; try++ {
+			s.mustRun(0, startWriterMirror)
+			err := abort(s)
+			state := s.mustRun(0, "virsh domstate app --reason")
+			if err == nil && strings.HasPrefix(state, "running") {
+				return
 			}
-		})
-		s.expectWithin(20*time.Second, awaitWrites)
-		s.mustRun(0, "await 'headroom migrations --json | grep \"has not answered\"'")
-		s.mustRun(1, "! virsh domstate app | grep running")
+			if state != "shut off (crashed)" || try == maxAbortTries {
+				s.t.Fatalf("the VM is %s: %v", state, err)
+			}
+			s.t.Log("QEMU has crashed, so the case is repeated:\n" + s.mustRun(0, "tail -n 5 /var/log/libvirt/qemu/app.log"))
+			s.mustRun(0, awaitEnd)
+			s.removeVMs()
+		}
 	})
 }
 
@@ -52,12 +73,12 @@ func TestSlowFaults(t *testing.T) {
 	require.Asked(t, require.Migrations)
 	site := prepareStorageSite(t)
 	site.startAgents(nil)
-	site.runCase("the destination's QEMU hangs", func(s storageSite) {
-		s.mustRun(0, startWriterMirror)
+	site.runSynchronousAbort("the destination's QEMU hangs", func(s storageSite) error {
 		s.mustRun(1, signalQEMU+"-STOP $qemu")
-		s.expectWithin(20*time.Second, awaitWrites)
+		errWrites := s.checkWithin(20*time.Second, awaitWrites)
 		s.mustRun(1, signalQEMU+"-CONT $qemu || true")
 		s.mustRun(0, awaitEnd)
+		return errWrites
 	})
 	site.runCase("short outage", func(s storageSite) {
 		s.mustRun(0, startWriterMirror)
@@ -82,14 +103,18 @@ func TestSlowFaults(t *testing.T) {
 	})
 }
 
-// expectWithin runs a script on h0, and limits its time.
-func (s storageSite) expectWithin(limit time.Duration, script string) {
+// checkWithin runs a script on h0, and limits its time.
+func (s storageSite) checkWithin(limit time.Duration, script string) error {
 	s.t.Helper()
 	began := time.Now()
-	s.mustRun(0, script)
+	out, err := s.tryScript(0, script)
 	took := time.Since(began).Round(100 * time.Millisecond)
 	s.t.Log("took", took)
-	if took > limit {
-		s.t.Errorf("the limit is %s", limit)
+	if err != nil {
+		return fmt.Errorf("%s: %w\n%s", script, err, out)
 	}
+	if took > limit {
+		return fmt.Errorf("%s took %s, and the limit is %s", script, took, limit)
+	}
+	return nil
 }
