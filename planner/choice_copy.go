@@ -24,6 +24,7 @@ type copyPlan struct {
 	pace             Pace
 	refusals         []Refusal
 	converges        bool
+	hasDisks         bool
 }
 
 const mib = 1 << 20
@@ -51,7 +52,7 @@ func planCopy(vm *VM, link LinkEstimate, learned *Learned, p *Policy) copyPlan {
 		return c
 	}
 	mayThrottle := p.AutoConverge || vm.Limits.AllowThrottling
-	c := copyPlan{link: link, dirtyRate: vm.DirtyRate, dirtyRateAssumed: !vm.HasDirtyRate}
+	c := copyPlan{link: link, dirtyRate: vm.DirtyRate, dirtyRateAssumed: !vm.HasDirtyRate, hasDisks: vm.diskBytes() > 0}
 	size := vm.memoryBytes()
 	if c.dirtyRateAssumed {
 		c.dirtyRate = BytesPerSecond(learned.dirtyShare(p) * size)
@@ -144,10 +145,14 @@ func (c *copyPlan) checkLimits(p *Policy, firstPass time.Duration) {
 		if c.dirtyRateAssumed {
 			how = "assumed"
 		}
+		advice := adviseLimits(firstPass, p)
+		if c.hasDisks {
+			advice += "; with throttling on libvirt, QEMU can crash if the copy of its disks is aborted"
+		}
 		c.refusals = append(c.refusals, refuse(RefuseNoConverge,
 			"pre-copy would not finish: the VM changes %.1f MiB/s (%s), %.0f %% of the bandwidth of %.1f MiB/s; the limit is %.0f %%; "+
 				"migrate or drain with %s", float64(c.dirtyRate)/mib, how, 100*c.ratio, float64(c.link.Bandwidth)/mib,
-			100*p.MaxDirtyRatio, adviseLimits(firstPass, p)))
+			100*p.MaxDirtyRatio, advice))
 	default:
 		c.refusals = append(c.refusals, refuse(RefuseNoConverge,
 			"pre-copy would not finish: it would take %s; the limits are %s and %d rounds, and do not apply to `headroom migrate`",

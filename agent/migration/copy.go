@@ -157,6 +157,9 @@ func (m *Manager) explainStall(r *negotiate.SourceRecord, c *copyProgress, p *hy
 	} else if r.Operator == "" {
 		remedy += ", or allow migration.auto_converge and restart the agent"
 	}
+	if hasMirror := c.mirror.highest > 0; hasMirror && !m.opts.AutoConverge && !r.Tuning.AllowThrottling {
+		remedy += ". With --allow-throttling, QEMU can crash if the copy of the disks is aborted"
+	}
 	return fmt.Sprintf("the copy does not converge and is aborted: for %s the VM has changed its memory as fast as "+
 		"the network carries it (%.0f MiB/s). Migrate or drain with %s", stalled.Round(time.Second), c.speed/(1<<20), remedy)
 }

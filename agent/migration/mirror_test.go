@@ -35,3 +35,14 @@ func TestMirrorMustShrink(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceToThrottleStatesItsRiskWithDisks(t *testing.T) {
+	m := Manager{opts: Options{NoProgress: time.Second}}
+	for mirrored, want := range map[uint64]bool{0: false, 1 << 20: true} {
+		progress := copyProgress{sentAt: time.Minute, mirror: mirrorProgress{highest: mirrored}}
+		why := m.explainStall(&negotiate.SourceRecord{}, &progress, &hypervisor.JobProgress{Pass: 5}, time.Minute)
+		if !strings.Contains(why, "--allow-throttling") || strings.Contains(why, "QEMU can crash") != want {
+			t.Errorf("with %d bytes of disks: %q", mirrored, why)
+		}
+	}
+}

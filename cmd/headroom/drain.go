@@ -49,7 +49,7 @@ These guests only move with a flag:
   VMs too busy to converge        --allow-throttling or --max-downtime
 
 With libvirt, the old disk images stay on this host unless you add --delete-source.
---allow-throttling has a risk with local disks: see the help of migrate.
+With --allow-throttling on libvirt, QEMU can crash if a copy of local disks is aborted.
 
 With --force the drain fills hosts to their limit and suspends anti-affinity until the VMs
 return, where necessary. It never exceeds a memory limit or skips a safety check.

@@ -53,7 +53,7 @@ var drainAction = Action{
 		deleteSourceFlag,
 		{"offline", "Also move guests that are shut off"},
 		{"restart-containers", "Also move running containers, each with a restart"},
-		{"allow-throttling", "Throttle busy VMs until their migrations converge"},
+		{"allow-throttling", "Throttle busy VMs (on libvirt, an aborted disk copy can then crash QEMU)"},
 		{"force", "Fill other hosts to their limit, and suspend anti-affinity"},
 	},
 	Give: drainHost,
