@@ -87,33 +87,33 @@ func TestPlaceAndReserve(t *testing.T) {
 	c := startCapacityCluster(t, "advise")
 	xml := clitest.WriteInput(t, `<domain><name>new</name><memory unit="MiB">64</memory><metadata><vm xmlns="urn:headroom:1"><policy>`+
 		`<host rule="must-not">hv1</host></policy></vm></metadata><devices><graphics type="vnc" passwd="secret"/></devices></domain>`)
-	checkCommands(t, c.on(0), []commandCase{
-		{"place --like DB1 --anti-affinity db1", cli.ExitOK, "not hv2: must not share a host with db1"},
-		{"place --like bd1", cli.ExitNotFound, "did you mean db1?"},
-		{"place --size small", cli.ExitConflict, "hv1: needs 1024 MiB of memory, 448 MiB are free"},
-		{"place --vcpus 1", cli.ExitUsage, "virtual CPUs and memory"},
-		{"place --like db1 --reserve", cli.ExitUsage, "give the VM's name"},
-		{"place many --vcpus 1 --memory 300M --count 3 --reserve", cli.ExitConflict, "only 2 of the 3 VMs can be placed"},
-		{"reserve", cli.ExitOK, "Nothing is reserved"},
-		{"place --reserve --xml " + xml, cli.ExitOK, "Start new on hv2"},
-		{"place --reserve --xml " + xml, cli.ExitOK, "its slot is held there already"},
-		{"reserve launch --cores 2", cli.ExitUsage, "needs an end"},
-		{"reserve launch --memory 1G --for 1h", cli.ExitConflict, "448 MiB are free"},
-		{"reserve closing --vm web1 --cores 3 --for 1h", cli.ExitConflict, "than it has virtual CPUs"},
-		{"reserve closing --vm db1 --cores 1 --for 1h", cli.ExitNotFound, "it runs on hv2"},
-		{"reserve launch --memory 448M --from +1d --for 1h", cli.ExitOK, "launch hv1 the host 0.00 448"},
-		{"reserve launch --release", cli.ExitOK, "launch on hv1 is released"},
-		{"reserve lunch --memory 400M --for 1h", cli.ExitOK, "lunch"},
+	clitest.CheckCommands(t, c.on(0), []clitest.CommandCase{
+		{Command: "place --like DB1 --anti-affinity db1", Code: cli.ExitOK, Says: "not hv2: must not share a host with db1"},
+		{Command: "place --like bd1", Code: cli.ExitNotFound, Says: "did you mean db1?"},
+		{Command: "place --size small", Code: cli.ExitConflict, Says: "hv1: needs 1024 MiB of memory, 448 MiB are free"},
+		{Command: "place --vcpus 1", Code: cli.ExitUsage, Says: "virtual CPUs and memory"},
+		{Command: "place --like db1 --reserve", Code: cli.ExitUsage, Says: "give the VM's name"},
+		{Command: "place many --vcpus 1 --memory 300M --count 3 --reserve", Code: cli.ExitConflict, Says: "only 2 of the 3 VMs can be placed"},
+		{Command: "reserve", Code: cli.ExitOK, Says: "Nothing is reserved"},
+		{Command: "place --reserve --xml " + xml, Code: cli.ExitOK, Says: "Start new on hv2"},
+		{Command: "place --reserve --xml " + xml, Code: cli.ExitOK, Says: "its slot is held there already"},
+		{Command: "reserve launch --cores 2", Code: cli.ExitUsage, Says: "needs an end"},
+		{Command: "reserve launch --memory 1G --for 1h", Code: cli.ExitConflict, Says: "448 MiB are free"},
+		{Command: "reserve closing --vm web1 --cores 3 --for 1h", Code: cli.ExitConflict, Says: "than it has virtual CPUs"},
+		{Command: "reserve closing --vm db1 --cores 1 --for 1h", Code: cli.ExitNotFound, Says: "it runs on hv2"},
+		{Command: "reserve launch --memory 448M --from +1d --for 1h", Code: cli.ExitOK, Says: "launch hv1 the host 0.00 448"},
+		{Command: "reserve launch --release", Code: cli.ExitOK, Says: "launch on hv1 is released"},
+		{Command: "reserve lunch --memory 400M --for 1h", Code: cli.ExitOK, Says: "lunch"},
 	})
 	c.awaitOutput(1, "capacity", "Without hv2, db1 fits on no host: hv1: needs")
 	c.awaitOutput(1, "report --idle-watts 100", "No host could be powered off: N+1 requires at least two hosts")
 	c.awaitOutput(1, "report --html", "No host could be powered off")
 	c.awaitOutput(1, "report --json", `"limit": "hosts"`)
-	checkCommands(t, c.on(1), []commandCase{
-		{"capacity --check", cli.ExitFailed, "N+1 not met: the cluster cannot tolerate the failure of hv2"},
-		{"reserve lunch --release", cli.ExitConflict, "only that host's operators"},
-		{"reserve", cli.ExitOK, "new hv2 a new VM"},
-		{"audit", cli.ExitOK, "host hv1"},
+	clitest.CheckCommands(t, c.on(1), []clitest.CommandCase{
+		{Command: "capacity --check", Code: cli.ExitFailed, Says: "N+1 not met: the cluster cannot tolerate the failure of hv2"},
+		{Command: "reserve lunch --release", Code: cli.ExitConflict, Says: "only that host's operators"},
+		{Command: "reserve", Code: cli.ExitOK, Says: "new hv2 a new VM"},
+		{Command: "audit", Code: cli.ExitOK, Says: "host hv1"},
 	})
 	if out, _ := c.on(0)("audit --json"); strings.Contains(out, "secret") || !strings.Contains(out, `"place"`) {
 		t.Errorf("the audit log: %s", out)
@@ -150,7 +150,7 @@ func TestManyCallersOverbookNoHost(t *testing.T) {
 			t.Errorf("%s has promised %d of its 7 slots", name, n)
 		}
 	}
-	checkCommands(t, c.on(0), []commandCase{{"place --vcpus 1 --memory 64", cli.ExitConflict, "0 MiB are free"}})
+	clitest.CheckCommands(t, c.on(0), []clitest.CommandCase{{Command: "place --vcpus 1 --memory 64", Code: cli.ExitConflict, Says: "0 MiB are free"}})
 }
 
 func TestDrainAndReturn(t *testing.T) {
@@ -160,19 +160,20 @@ func TestDrainAndReturn(t *testing.T) {
 			t.Parallel()
 			c := startCapacityCluster(t, mode)
 			c.awaitOutput(0, "drain --dry-run --for 2h", "web1 hv2")
-			checkCommands(t, c.on(0), []commandCase{
-				{"reserve closing --vm web1 --cores 1 --for 1h", cli.ExitOK, "closing hv1 VM web1"},
-				{"drain --for 8d", cli.ExitUsage, "at most a week"},
-				{"drain --at 2001-01-01", cli.ExitUsage, "within the next year"},
-				{"drain --at +1d", cli.ExitOK, "is scheduled to be empty by"},
-				{"status", cli.ExitOK, "Planned drain:"},
-				{"cluster", cli.ExitOK, "drain planned (to be empty by"},
-				{"undrain --return", cli.ExitOK, "no VMs are waiting to return from a drain"},
-				{"drain --at +2m --wait", cli.ExitOK, "drained and empty"},
+			clitest.CheckCommands(t, c.on(0), []clitest.CommandCase{
+				{Command: "reserve closing --vm web1 --cores 1 --for 1h", Code: cli.ExitOK, Says: "closing hv1 VM web1"},
+				{Command: "drain --for 8d", Code: cli.ExitUsage, Says: "at most a week"},
+				{Command: "drain --at 2001-01-01", Code: cli.ExitUsage, Says: "within the next year"},
+				{Command: "drain --at +1d", Code: cli.ExitOK, Says: "is scheduled to be empty by"},
+				{Command: "status", Code: cli.ExitOK, Says: "Planned drain:"},
+				{Command: "cluster", Code: cli.ExitOK, Says: "drain planned (to be empty by"},
+				{Command: "undrain --return", Code: cli.ExitOK, Says: "no VMs are waiting to return from a drain"},
+				{Command: "drain --at +2m --wait", Code: cli.ExitOK, Says: "drained and empty"},
 			})
 			c.awaitOutput(1, "reserve", "NOTE closing hv2 VM web1")
-			checkCommands(t, c.on(1), []commandCase{{"drain --dry-run", cli.ExitConflict, "hv1: the host is being drained"}})
-			checkCommands(t, c.on(0), []commandCase{{"undrain --return", cli.ExitOK, says}})
+			clitest.CheckCommands(t, c.on(1), []clitest.CommandCase{{Command: "drain --dry-run", Code: cli.ExitConflict,
+				Says: "hv1: the host is being drained"}})
+			clitest.CheckCommands(t, c.on(0), []clitest.CommandCase{{Command: "undrain --return", Code: cli.ExitOK, Says: says}})
 		})
 	}
 }
@@ -188,7 +189,10 @@ func TestOtherHostsGetOnlySlots(t *testing.T) {
 	}
 	defer other.Close()
 	c.awaitOutput(0, "capacity", "No data from hv3: its agent is too old")
-	checkCommands(t, c.on(0), []commandCase{{"capacity --check", cli.ExitFailed, "N+1 unknown"}, {"reserve mine --cores 1 --for 1h", cli.ExitOK, "mine"}})
+	clitest.CheckCommands(t, c.on(0), []clitest.CommandCase{
+		{Command: "capacity --check", Code: cli.ExitFailed, Says: "N+1 unknown"},
+		{Command: "reserve mine --cores 1 --for 1h", Code: cli.ExitOK, Says: "mine"},
+	})
 	web1, _ := simulated.ExampleVM(1, 0)
 	hold := func(name, kind string, cores float64, lasts time.Duration) string {
 		return fmt.Sprintf(`{"hold":{"name":%q,"kind":%q,"cores":%g,"need":{"vm":%q}},"ends_in_ns":%d}`, name, kind, cores, web1.ID, lasts)
@@ -247,23 +251,23 @@ func TestEndCountsFromTheBeginning(t *testing.T) {
 func TestCapacityCommandsReadWhatPeopleType(t *testing.T) {
 	t.Parallel()
 	c := startCapacityCluster(t, "advise")
-	checkCommands(t, c.on(0), []commandCase{
-		{"place --vcpus 1 --memory 0.25 GB", cli.ExitOK, "1 vCPU and 256 MiB"},
-		{"place G --cpus 1 --memory 256", cli.ExitOK, "Start G on"},
-		{"place --memory 256MB new --cores 1", cli.ExitOK, "1 vCPU and 256 MiB"},
-		{"place --vcpus 1 --memory 8", cli.ExitUsage, "such as 8G"},
-		{"place --vcpus 1 --memory 1G --anti-affinity wbe1", cli.ExitUsage, "did you mean web1?"},
-		{"place --vcpus 1 --memory 64M --anti-affinity web9", cli.ExitOK, `there is no VM "web9"`},
-		{"place --vcpus 1 --memory 1G --not-host nowhere", cli.ExitUsage, "there is no host or zone"},
-		{"place --vcpus 1 --memory 1G --affinity web1 --anti-affinity web1", cli.ExitUsage, "remove that first"},
-		{"place --vcpus 1 --memory 1G --anti-affinity zone:a", cli.ExitUsage, "zones:LABEL"},
-		{"reserve night --cores 1 --from +3d --until 06:00", cli.ExitOK, "06:00"},
-		{"reserve list", cli.ExitOK, "night"},
-		{"drain hv2", cli.ExitUsage, "takes no name"},
-		{"rules add web1 pin here", cli.ExitOK, "pin here"},
+	clitest.CheckCommands(t, c.on(0), []clitest.CommandCase{
+		{Command: "place --vcpus 1 --memory 0.25 GB", Code: cli.ExitOK, Says: "1 vCPU and 256 MiB"},
+		{Command: "place G --cpus 1 --memory 256", Code: cli.ExitOK, Says: "Start G on"},
+		{Command: "place --memory 256MB new --cores 1", Code: cli.ExitOK, Says: "1 vCPU and 256 MiB"},
+		{Command: "place --vcpus 1 --memory 8", Code: cli.ExitUsage, Says: "such as 8G"},
+		{Command: "place --vcpus 1 --memory 1G --anti-affinity wbe1", Code: cli.ExitUsage, Says: "did you mean web1?"},
+		{Command: "place --vcpus 1 --memory 64M --anti-affinity web9", Code: cli.ExitOK, Says: `there is no VM "web9"`},
+		{Command: "place --vcpus 1 --memory 1G --not-host nowhere", Code: cli.ExitUsage, Says: "there is no host or zone"},
+		{Command: "place --vcpus 1 --memory 1G --affinity web1 --anti-affinity web1", Code: cli.ExitUsage, Says: "remove that first"},
+		{Command: "place --vcpus 1 --memory 1G --anti-affinity zone:a", Code: cli.ExitUsage, Says: "zones:LABEL"},
+		{Command: "reserve night --cores 1 --from +3d --until 06:00", Code: cli.ExitOK, Says: "06:00"},
+		{Command: "reserve list", Code: cli.ExitOK, Says: "night"},
+		{Command: "drain hv2", Code: cli.ExitUsage, Says: "takes no name"},
+		{Command: "rules add web1 pin here", Code: cli.ExitOK, Says: "pin here"},
 	})
 	c.awaitOutput(0, "drain --dry-run --at +2h", "pinned")
-	checkCommands(t, c.on(0), []commandCase{{"drain --at +2h --json", cli.ExitOK, "it would keep web1 (is pinned"}})
+	clitest.CheckCommands(t, c.on(0), []clitest.CommandCase{{Command: "drain --at +2h --json", Code: cli.ExitOK, Says: "it would keep web1 (is pinned"}})
 	for range 2 {
 		if out, _ := c.on(0)("drain --wait --timeout 1s"); strings.Contains(out, "not known yet") {
 			t.Fatal(out)

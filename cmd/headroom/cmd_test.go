@@ -327,21 +327,6 @@ func TestWaitUsesOneConnection(t *testing.T) {
 	}
 }
 
-type commandCase struct {
-	command string
-	code    int
-	says    string
-}
-
-func checkCommands(t *testing.T, run func(string) (string, int), cases []commandCase) {
-	t.Helper()
-	for _, c := range cases {
-		if out, code := run(c.command); code != c.code || !strings.Contains(out, c.says) {
-			t.Errorf("headroom %s: exit %d, want %d and %q:\n%s", c.command, code, c.code, c.says, out)
-		}
-	}
-}
-
 func runHeadroom(t *testing.T, args ...string) (out string, code int, err error) {
 	return clitest.RunCommand(t, newRoot, args)
 }

@@ -18,10 +18,10 @@ func TestConfigWarnsAndShows(t *testing.T) {
 		}
 		return out, code
 	}
-	checkCommands(t, run, []commandCase{
-		{"config check", cli.ExitOK, ":2: migration.bandwidth_bytes_per_s: 100 bytes per second"},
-		{"config check --strict", cli.ExitFailed, "warning: "},
-		{"config show", cli.ExitOK, "reserve_memory_mib = 4096"},
-		{"config show --json", cli.ExitOK, `"interval": "1s"`},
+	clitest.CheckCommands(t, run, []clitest.CommandCase{
+		{Command: "config check", Code: cli.ExitOK, Says: ":2: migration.bandwidth_bytes_per_s: 100 bytes per second"},
+		{Command: "config check --strict", Code: cli.ExitFailed, Says: "warning: "},
+		{Command: "config show", Code: cli.ExitOK, Says: "reserve_memory_mib = 4096"},
+		{Command: "config show --json", Code: cli.ExitOK, Says: `"interval": "1s"`},
 	})
 }

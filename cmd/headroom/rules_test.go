@@ -23,32 +23,32 @@ func startTwoHosts(t *testing.T) func(command string) (string, int) {
 
 func TestRulesAreWrittenAndChecked(t *testing.T) {
 	t.Parallel()
-	checkCommands(t, startTwoHosts(t), []commandCase{
-		{"rules", cli.ExitOK, `db2 hv2 - not-understood <host> has no attribute level; did you mean rule="must-not"?`},
-		{"rules add DB1 anti-affinity DB2, web1 wbe1", cli.ExitOK, "must run apart from DB2 holds"},
-		{"rules db1", cli.ExitOK, "must run apart from web1 broken web1 runs on hv1 too"},
-		{"rules web1", cli.ExitOK, "db1 hv1 must run apart from web1 broken"},
-		{"vms", cli.ExitOK, `rule "must run apart from wbe1": no running VM has this name; did you mean web1?`},
-		{"rules add db2 pin", cli.ExitNotFound, "it runs on hv2; run this command there"},
-		{"rules add db1 host hv2 --level never", cli.ExitUsage, "must, must-not, should or should-not"},
-		{"rules remove db1 anti-affinity", cli.ExitOK, "There are no rules"},
-		{"audit", cli.ExitOK, "change-rules"},
+	clitest.CheckCommands(t, startTwoHosts(t), []clitest.CommandCase{
+		{Command: "rules", Code: cli.ExitOK, Says: `db2 hv2 - not-understood <host> has no attribute level; did you mean rule="must-not"?`},
+		{Command: "rules add DB1 anti-affinity DB2, web1 wbe1", Code: cli.ExitOK, Says: "must run apart from DB2 holds"},
+		{Command: "rules db1", Code: cli.ExitOK, Says: "must run apart from web1 broken web1 runs on hv1 too"},
+		{Command: "rules web1", Code: cli.ExitOK, Says: "db1 hv1 must run apart from web1 broken"},
+		{Command: "vms", Code: cli.ExitOK, Says: `rule "must run apart from wbe1": no running VM has this name; did you mean web1?`},
+		{Command: "rules add db2 pin", Code: cli.ExitNotFound, Says: "it runs on hv2; run this command there"},
+		{Command: "rules add db1 host hv2 --level never", Code: cli.ExitUsage, Says: "must, must-not, should or should-not"},
+		{Command: "rules remove db1 anti-affinity", Code: cli.ExitOK, Says: "There are no rules"},
+		{Command: "audit", Code: cli.ExitOK, Says: "change-rules"},
 	})
 }
 
 func TestVMsAndHostsAreFoundAsPeopleNameThem(t *testing.T) {
 	t.Parallel()
-	checkCommands(t, startTwoHosts(t), []commandCase{
-		{"forecast WEB1", cli.ExitOK, "VM: web1"},
-		{"forecast db2.example.com", cli.ExitOK, "VM: db2"},
-		{"forecast wbe1", cli.ExitNotFound, "did you mean web1?"},
-		{"vms --all", cli.ExitOK, "hv2 db2 running"},
-		{"migrate DB2 hv1", cli.ExitNotFound, "it runs on hv2; run this command there"},
-		{"approve db2", cli.ExitNotFound, "it runs on hv2; run this command there"},
-		{"migrate web1.test", cli.ExitNotFound, "did you mean web1 on hv1?"},
-		{"migrate db1 vh2", cli.ExitNotFound, "did you mean hv2?"},
-		{"migrate db1 hv2 --to hv2", cli.ExitUsage, "not both"},
-		{"rules add web1 pin", cli.ExitOK, "pin here"},
-		{"audit --vm WEB1 --since 1d", cli.ExitOK, "change-rules"},
+	clitest.CheckCommands(t, startTwoHosts(t), []clitest.CommandCase{
+		{Command: "forecast WEB1", Code: cli.ExitOK, Says: "VM: web1"},
+		{Command: "forecast db2.example.com", Code: cli.ExitOK, Says: "VM: db2"},
+		{Command: "forecast wbe1", Code: cli.ExitNotFound, Says: "did you mean web1?"},
+		{Command: "vms --all", Code: cli.ExitOK, Says: "hv2 db2 running"},
+		{Command: "migrate DB2 hv1", Code: cli.ExitNotFound, Says: "it runs on hv2; run this command there"},
+		{Command: "approve db2", Code: cli.ExitNotFound, Says: "it runs on hv2; run this command there"},
+		{Command: "migrate web1.test", Code: cli.ExitNotFound, Says: "did you mean web1 on hv1?"},
+		{Command: "migrate db1 vh2", Code: cli.ExitNotFound, Says: "did you mean hv2?"},
+		{Command: "migrate db1 hv2 --to hv2", Code: cli.ExitUsage, Says: "not both"},
+		{Command: "rules add web1 pin", Code: cli.ExitOK, Says: "pin here"},
+		{Command: "audit --vm WEB1 --since 1d", Code: cli.ExitOK, Says: "change-rules"},
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -96,4 +97,21 @@ func RunCommand(t *testing.T, newRoot func(out, errOut io.Writer) *cobra.Command
 	root.SetArgs(append([]string{"--socket", filepath.Join(t.TempDir(), "none.sock")}, args...))
 	err = root.ExecuteContext(context.Background())
 	return b.String(), cli.ExitCode(err), err
+}
+
+// CommandCase is a command line, with its expected exit code and a part of its output.
+type CommandCase struct {
+	Command string
+	Code    int
+	Says    string
+}
+
+// CheckCommands runs the cases in order.
+func CheckCommands(t *testing.T, run func(command string) (out string, code int), cases []CommandCase) {
+	t.Helper()
+	for _, c := range cases {
+		if out, code := run(c.Command); code != c.Code || !strings.Contains(out, c.Says) {
+			t.Errorf("headroom %s: exit %d, want %d and %q:\n%s", c.Command, code, c.Code, c.Says, out)
+		}
+	}
 }

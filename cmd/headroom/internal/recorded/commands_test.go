@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"strings"
 	"testing"
 	"time"
 
@@ -46,19 +45,4 @@ func newRoot(out, errOut io.Writer) *cobra.Command {
 
 func runHeadroom(t *testing.T, args ...string) (out string, code int, err error) {
 	return clitest.RunCommand(t, newRoot, args)
-}
-
-type commandCase struct {
-	command string
-	code    int
-	says    string
-}
-
-func checkCommands(t *testing.T, run func(string) (string, int), cases []commandCase) {
-	t.Helper()
-	for _, c := range cases {
-		if out, code := run(c.command); code != c.code || !strings.Contains(out, c.says) {
-			t.Errorf("headroom %s: exit %d, want %d and %q:\n%s", c.command, code, c.code, c.says, out)
-		}
-	}
 }

@@ -49,18 +49,19 @@ func TestSimulateAnswersForASite(t *testing.T) {
 		out, code, err := runHeadroom(t, append([]string{"simulate", file}, strings.Fields(flags)...)...)
 		return fmt.Sprint(out, err), code
 	}
-	checkCommands(t, run, []commandCase{
-		{"--hosts 2x4c,64G", cli.ExitOK, "Without migrations, the VMs wait 3.0 core-hours for CPU: 11 % of their demand."},
-		{"--hosts 2x16c", cli.ExitOK, "One host is enough, even without migrations, assuming 2 GiB of memory per vCPU and unlimited host memory."},
-		{"--chart " + filepath.Join(t.TempDir(), "c.svg"), cli.ExitOK, "- The cluster has 2 hosts of 4 cores"},
-		{"--hosts 2x16c,64G --idle-watts 100", cli.ExitOK, "To find out which hosts could be powered off"},
-		{"--policy none --hosts 2x4c", cli.ExitOK, "CONTENTION(core-s)"},
-		{"--hosts 6", cli.ExitUsage, "6x32c,256G"},
-		{"--hosts 1x8c,4G", cli.ExitFailed, "--vm-memory"},
-		{"--hosts 9x1c", cli.ExitFailed, "no host has more than 1"},
-		{"--fail-migrations 10", cli.ExitUsage, "such as 0.1"},
-		{"--wrong-forecasts NaN", cli.ExitUsage, "--wrong-forecasts"},
-		{"--cluster", cli.ExitUsage, "specify one of"},
+	clitest.CheckCommands(t, run, []clitest.CommandCase{
+		{Command: "--hosts 2x4c,64G", Code: cli.ExitOK, Says: "Without migrations, the VMs wait 3.0 core-hours for CPU: 11 % of their demand."},
+		{Command: "--hosts 2x16c", Code: cli.ExitOK,
+			Says: "One host is enough, even without migrations, assuming 2 GiB of memory per vCPU and unlimited host memory."},
+		{Command: "--chart " + filepath.Join(t.TempDir(), "c.svg"), Code: cli.ExitOK, Says: "- The cluster has 2 hosts of 4 cores"},
+		{Command: "--hosts 2x16c,64G --idle-watts 100", Code: cli.ExitOK, Says: "To find out which hosts could be powered off"},
+		{Command: "--policy none --hosts 2x4c", Code: cli.ExitOK, Says: "CONTENTION(core-s)"},
+		{Command: "--hosts 6", Code: cli.ExitUsage, Says: "6x32c,256G"},
+		{Command: "--hosts 1x8c,4G", Code: cli.ExitFailed, Says: "--vm-memory"},
+		{Command: "--hosts 9x1c", Code: cli.ExitFailed, Says: "no host has more than 1"},
+		{Command: "--fail-migrations 10", Code: cli.ExitUsage, Says: "such as 0.1"},
+		{Command: "--wrong-forecasts NaN", Code: cli.ExitUsage, Says: "--wrong-forecasts"},
+		{Command: "--cluster", Code: cli.ExitUsage, Says: "specify one of"},
 	})
 }
 

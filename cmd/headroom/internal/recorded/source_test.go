@@ -10,6 +10,7 @@ import (
 
 	"headroom/agent/api"
 	"headroom/cmd/headroom/internal/cli"
+	"headroom/cmd/headroom/internal/clitest"
 )
 
 // The files in exports are made up, in the forms of other programs. Those with CPU values have the means of clean.csv.
@@ -76,12 +77,12 @@ func TestSimulateReadsAFileForEachVM(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(withStranger, "notes.txt"), []byte("ask Bob\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	checkCommands(t, run, []commandCase{
-		{exports + "proxmox/db1.json " + exports + "proxmox/web1.json", cli.ExitOK, "2 VMs on 2 hosts"},
-		{exports + "proxmox", cli.ExitOK, "There is no contention to resolve"},
-		{exports + "proxmox/db1.json", cli.ExitFailed, "use one file per VM"},
-		{t.TempDir(), cli.ExitFailed, "has no files"},
-		{withStranger, cli.ExitFailed, "notes.txt: no row has a time"},
-		{exports + "two-hosts.csv --hosts 2x4c,64G", cli.ExitOK, "2 hosts are enough with"},
+	clitest.CheckCommands(t, run, []clitest.CommandCase{
+		{Command: exports + "proxmox/db1.json " + exports + "proxmox/web1.json", Code: cli.ExitOK, Says: "2 VMs on 2 hosts"},
+		{Command: exports + "proxmox", Code: cli.ExitOK, Says: "There is no contention to resolve"},
+		{Command: exports + "proxmox/db1.json", Code: cli.ExitFailed, Says: "use one file per VM"},
+		{Command: t.TempDir(), Code: cli.ExitFailed, Says: "has no files"},
+		{Command: withStranger, Code: cli.ExitFailed, Says: "notes.txt: no row has a time"},
+		{Command: exports + "two-hosts.csv --hosts 2x4c,64G", Code: cli.ExitOK, Says: "2 hosts are enough with"},
 	})
 }
