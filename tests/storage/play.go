@@ -107,11 +107,11 @@ func (p *play) apply(ctx context.Context, step Step) error {
 	case restartLibvirtd:
 		return p.restartLibvirtd(ctx, v.host())
 	}
-	return v.apply(ctx, step)
+	return v.playLocalStep(ctx, step)
 }
 
-// apply plays a step that affects only one VM.
-func (v *vm) apply(ctx context.Context, step Step) error {
+// playLocalStep plays a step that affects only one VM.
+func (v *vm) playLocalStep(ctx context.Context, step Step) error {
 	switch step.action {
 	case write:
 		return v.write(ctx, step)
